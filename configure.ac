@@ -25,7 +25,7 @@ AC_ARG_ENABLE([ubsan], [AS_HELP_STRING([--enable-ubsan], [UndefinedBehaviorSanit
 AC_ARG_ENABLE([tsan], [AS_HELP_STRING([--enable-tsan], [ThreadSanitizer])])
 AC_ARG_ENABLE([fuzzing], [AS_HELP_STRING([--enable-fuzzing], [libFuzzer targets; needs CC=clang])])
 AC_ARG_ENABLE([killpoints], [AS_HELP_STRING([--enable-killpoints],
-    [test build: named places where a role stops dead, see common/killpoint.h])])
+    [test build: named places where a role stops dead, see common/base/killpoint.h])])
 AC_ARG_ENABLE([werror], [AS_HELP_STRING([--disable-werror], [warnings are not errors])])
 
 # Each flag is tried by itself, so that gcc and clang both get all they know.

@@ -13,10 +13,10 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/cursor.h"
-#include "common/err.h"
-#include "common/role.h"
-#include "common/str.h"
+#include "common/base/cursor.h"
+#include "common/base/err.h"
+#include "common/base/role.h"
+#include "common/base/str.h"
 
 #define ACCESS_USERS_MAX (1u << 20)
 #define ACCESS_LIST_MAX (1u << 20) /* subjects of one list */

@@ -5,7 +5,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "common/num.h"
+#include "common/base/num.h"
 #include "common/quote.h"
 
 #define TOLD_MAX 1024

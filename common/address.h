@@ -6,8 +6,8 @@
 
 #include <stdint.h>
 
-#include "common/err.h"
-#include "common/str.h"
+#include "common/base/err.h"
+#include "common/base/str.h"
 
 /* address_split - "host:port" and "[host]:port"; both parts may be empty and point into text.
  * 0; -1 with Go's reason. */

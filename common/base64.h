@@ -7,7 +7,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/str.h"
+#include "common/base/str.h"
 
 /* base64_decode_url - URL alphabet without padding; base64_decode_std - the usual one, padded.  The
  * number of bytes written to out[size]; SIZE_MAX: it is none, or does not fit. */

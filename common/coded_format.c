@@ -6,7 +6,7 @@
 #include <string.h>
 #include <xxhash.h>
 
-#include "common/cursor.h"
+#include "common/base/cursor.h"
 #include "common/disk_coded_priv.h"
 
 #define CODED_MAGIC "NATSDCOD"

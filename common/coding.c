@@ -10,7 +10,7 @@
 #include <zstd.h>
 
 #include "common/coding.h"
-#include "common/cursor.h"
+#include "common/base/cursor.h"
 
 #define LEVEL 1 /* of zstd: it must not hold up who writes */
 

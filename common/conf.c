@@ -11,7 +11,7 @@
 
 #include "common/conf_lex.h"
 #include "common/conf_scalar.h"
-#include "common/path.h"
+#include "common/base/path.h"
 
 /*
  * Everything of a tree lives in blocks that go with it.  A map or an array is gathered in ordinary

@@ -11,8 +11,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/err.h"
-#include "common/str.h"
+#include "common/base/err.h"
+#include "common/base/str.h"
 
 #define CONF_BYTES_MAX (64u << 20)
 #define CONF_DEPTH_MAX 200u	   /* maps, arrays and includes inside one another */

@@ -15,9 +15,9 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/buf.h"
+#include "common/base/buf.h"
 #include "common/conf.h"
-#include "common/str.h"
+#include "common/base/str.h"
 
 enum conf_token_kind {
 	CONF_TOKEN_END,

@@ -5,7 +5,7 @@
 
 #include "common/conf_char.h"
 #include "common/lex.h"
-#include "common/num.h"
+#include "common/base/num.h"
 
 /* ---- values ---- */
 

@@ -5,11 +5,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/buf.h"
+#include "common/base/buf.h"
 #include "common/conf.h"
 #include "common/conf_char.h"
 #include "common/conf_scalar.h"
-#include "common/num.h"
+#include "common/base/num.h"
 
 #define TEXT_MAX (1u << 30)
 /* Room for any double without an exponent: 309 digits before the point, 17 + 323 behind it. */

@@ -6,7 +6,7 @@
 
 #include <stdint.h>
 
-#include "common/str.h"
+#include "common/base/str.h"
 
 enum conf_number {
 	CONF_NUMBER_OK,

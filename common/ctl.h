@@ -32,10 +32,10 @@
 #include <stdint.h>
 
 #include "common/ctl_list.h"
-#include "common/cursor.h"
-#include "common/err.h"
-#include "common/role.h"
-#include "common/str.h"
+#include "common/base/cursor.h"
+#include "common/base/err.h"
+#include "common/base/role.h"
+#include "common/base/str.h"
 
 #define CTL_FD 3      /* in every child, from exec */
 #define CTL_LOG_FD 4  /* the log socket, likewise */

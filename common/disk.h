@@ -26,7 +26,7 @@
 #include <sys/types.h>
 #include <sys/uio.h>
 
-#include "common/err.h"
+#include "common/base/err.h"
 #include "common/file_map.h"
 
 #define DISK_NAME_MAX 63

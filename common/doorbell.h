@@ -8,7 +8,7 @@
 #ifndef COMMON_DOORBELL_H
 #define COMMON_DOORBELL_H
 
-#include "common/err.h"
+#include "common/base/err.h"
 
 struct doorbell {
 	int wait; /* readable when rung; -1 at a producer's end */

@@ -6,8 +6,8 @@
 
 #include <stdint.h>
 
-#include "common/err.h"
-#include "common/str.h"
+#include "common/base/err.h"
+#include "common/base/str.h"
 
 #define DURATION_TEXT_MAX 32
 

@@ -5,8 +5,8 @@
 #ifndef COMMON_ENCODING_H
 #define COMMON_ENCODING_H
 
-#include "common/buf.h"
-#include "common/str.h"
+#include "common/base/buf.h"
+#include "common/base/str.h"
 
 enum encoding {
 	ENCODING_NONE, /* nothing was asked for */

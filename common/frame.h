@@ -17,12 +17,12 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/cursor.h"
-#include "common/err.h"
+#include "common/base/cursor.h"
+#include "common/base/err.h"
 #include "common/frame_list.h"
 #include "common/inbox.h"
-#include "common/role.h"
-#include "common/str.h"
+#include "common/base/role.h"
+#include "common/base/str.h"
 
 #define FRAME_ENUM(NAME, name, code, ...) FRAME_##NAME = code,
 enum frame_type { FRAME_LIST(FRAME_ENUM) };

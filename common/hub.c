@@ -5,9 +5,9 @@
 #include <stdlib.h>
 
 #include "common/hub_priv.h"
-#include "common/killpoint.h"
-#include "common/leaks.h"
-#include "common/log.h"
+#include "common/base/killpoint.h"
+#include "common/base/leaks.h"
+#include "common/base/log.h"
 #include "common/sandbox.h"
 
 static const struct timeval one_second = { .tv_sec = 1 };

@@ -26,7 +26,7 @@
 #include "common/frame_io.h"
 #include "common/json_out.h"
 #include "common/options.h"
-#include "common/role.h"
+#include "common/base/role.h"
 
 struct hub;
 struct hub_link; /* the pair of rings with one thread of the front, or with the sibling */

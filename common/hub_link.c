@@ -4,8 +4,8 @@
 #include <unistd.h>
 
 #include "common/hub_priv.h"
-#include "common/killpoint.h"
-#include "common/log.h"
+#include "common/base/killpoint.h"
+#include "common/base/log.h"
 #include "common/sandbox.h"
 
 /* ---- making and unmaking ---- */

@@ -10,7 +10,7 @@
 #include <sys/random.h>
 
 #include "common/journal_priv.h"
-#include "common/mono.h"
+#include "common/base/mono.h"
 
 static const uint8_t zeros[JOURNAL_SECTOR];
 

@@ -37,8 +37,8 @@
 #include "common/coding.h"
 #include "common/disk.h"
 #include "common/doorbell.h"
-#include "common/err.h"
-#include "common/str.h"
+#include "common/base/err.h"
+#include "common/base/str.h"
 
 #define JOURNAL_SEGMENT_MIN (16u << 10)
 #define JOURNAL_SEGMENT_MAX (256u << 20)
@@ -121,7 +121,7 @@ struct journal_writer *journal_writer_new(struct journal *, const struct doorbel
  *	way or this one is full (submit, wait for one), EMSGSIZE larger than a commit can be,
  *	ENOMEM.
  * journal_end - the record counts; n at most that of journal_begin.
- * journal_end_hashed - the same, when the caller knows the hash (common/checksum.h) of the payload from byte
+ * journal_end_hashed - the same, when the caller knows the hash (common/base/checksum.h) of the payload from byte
  *	`from` on, which is not 0: those bytes are not read again.
  * journal_room - payload bytes of one more record that still fit beside those begun: what must be
  *	one commit together is put only when there is room for all of it.

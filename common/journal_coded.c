@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/cursor.h"
+#include "common/base/cursor.h"
 #include "common/journal_priv.h"
 
 /* coding: what bytes of it say */

@@ -5,8 +5,8 @@
 
 #include <string.h>
 
-#include "common/checksum.h"
-#include "common/cursor.h"
+#include "common/base/checksum.h"
+#include "common/base/cursor.h"
 #include "common/journal_priv.h"
 
 #define SEGMENT_MAGIC "NATSDJNL"

@@ -9,7 +9,7 @@
 #include <time.h>
 
 #include "common/journal_priv.h"
-#include "common/mono.h"
+#include "common/base/mono.h"
 
 void
 journal_wake(struct journal *j)

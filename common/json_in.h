@@ -10,7 +10,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-#include "common/str.h"
+#include "common/base/str.h"
 
 #define JSON_IN_WHY 128
 #define JSON_IN_DEPTH 10000 /* objects and arrays in each other */

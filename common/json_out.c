@@ -8,7 +8,7 @@
 #include <time.h>
 
 #include "common/json_out.h"
-#include "common/num.h"
+#include "common/base/num.h"
 #include "common/utf8.h"
 
 #define DEPTH_MAX 60

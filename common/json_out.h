@@ -13,8 +13,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "common/buf.h"
-#include "common/mono.h"
+#include "common/base/buf.h"
+#include "common/base/mono.h"
 
 struct json_out {
 	struct buf *to;

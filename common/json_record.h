@@ -12,8 +12,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/arena.h"
-#include "common/str.h"
+#include "common/base/arena.h"
+#include "common/base/str.h"
 
 enum json_type {	 /* what a field is in the struct: */
 	JSON_TYPE_BOOL,	 /* bool */

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "common/json_when.h"
-#include "common/mono.h"
+#include "common/base/mono.h"
 #include "common/quote.h"
 
 #define LAYOUT "2006-01-02T15:04:05Z07:00"

@@ -1,24 +1,24 @@
 noinst_LIBRARIES += common/libcommon.a
 common_libcommon_a_SOURCES = \
-	common/role.h common/role.c \
-	common/err.h common/err.c \
-	common/str.h \
-	common/num.h common/num.c \
+	common/base/role.h common/base/role.c \
+	common/base/err.h common/base/err.c \
+	common/base/str.h \
+	common/base/num.h common/base/num.c \
 	common/address.h common/address.c \
-	common/resident.h common/resident.c \
-	common/mono.h common/mono.c common/clock_guard.h common/clock_guard.c \
-	common/checksum.h \
-	common/cursor.h \
-	common/buf.h common/buf.c \
+	common/base/resident.h common/base/resident.c \
+	common/base/mono.h common/base/mono.c common/base/clock_guard.h common/base/clock_guard.c \
+	common/base/checksum.h \
+	common/base/cursor.h \
+	common/base/buf.h common/base/buf.c \
 	common/disk.h common/disk.c common/disk_posix.c common/file_map.h common/file_map.c \
 	common/coding.h common/coding.c \
 	common/disk_coded.h common/disk_coded_priv.h common/disk_coded.c common/coded_format.c \
 	common/coded_view.c common/coded_write.c common/coded_erase.c \
 	common/journal.h common/journal_priv.h common/journal.c common/journal_format.c \
 	common/journal_coded.c common/journal_scan.c common/journal_segment.c common/journal_thread.c \
-	common/pool.h common/pool.c common/arena.h common/arena.c \
-	common/log.h common/log.c \
-	common/killpoint.h common/killpoint.c \
+	common/base/pool.h common/base/pool.c common/base/arena.h common/base/arena.c \
+	common/base/log.h common/base/log.c \
+	common/base/killpoint.h common/base/killpoint.c \
 	common/shm.h common/shm.c \
 	common/doorbell.h common/doorbell.c \
 	common/ring.h common/ring_shared.h common/ring.c common/ring_death.c \
@@ -27,7 +27,7 @@ common_libcommon_a_SOURCES = \
 	common/frame_list.h common/frame.h common/frame.c \
 	common/frame_io.h common/frame_io.c \
 	common/ctl_list.h common/ctl.h common/ctl.c common/ctl_codec.c \
-	common/path.h common/path.c common/conf_char.h common/conf_char.c common/conf_scalar.h common/conf_scalar.c \
+	common/base/path.h common/base/path.c common/conf_char.h common/conf_char.c common/conf_scalar.h common/conf_scalar.c \
 	common/conf.h common/lex.h common/lex.c common/conf_lex.h common/conf_lex.c common/conf_lex_value.c \
 	common/conf.c common/conf_file.c common/conf_print.c \
 	common/duration.h common/duration.c common/quote.h common/quote.c common/quote_runes.c \
@@ -38,7 +38,7 @@ common_libcommon_a_SOURCES = \
 	common/subject.h common/subject.c common/subject_set.h common/subject_set.c \
 	common/transform.h common/transform_priv.h common/transform.c common/transform_read.c common/mapping.h common/mapping.c \
 	common/base64.h common/base64.c common/nkey.h common/nkey.c \
-	common/qsbr.h common/qsbr.c \
+	common/base/qsbr.h common/base/qsbr.c \
 	common/trie_table.h common/trie_table.c \
 	common/trie.h common/trie.c \
 	common/trie_cache.h common/trie_cache.c \
@@ -47,7 +47,7 @@ common_libcommon_a_SOURCES = \
 	common/json_out.h common/json_out.c common/json_in.h common/json_in.c \
 	common/json_record.h common/json_record.c common/json_record_write.c common/json_when.h common/json_when.c \
 	common/account_table.h common/account_table.c \
-	common/wheel.h common/wheel.c \
+	common/base/wheel.h common/base/wheel.c \
 	common/echo_answer.h common/echo_answer.c \
 	common/hub.h common/hub_priv.h common/hub.c common/hub_link.c common/hub_ctl.c \
 	common/sandbox.h common/sandbox_table.h common/sandbox.c common/sandbox_probe.c
@@ -65,11 +65,11 @@ else
 common_libcommon_a_SOURCES += common/sandbox_none.c
 endif
 endif
-common_libcommon_a_SOURCES += common/leaks.h
+common_libcommon_a_SOURCES += common/base/leaks.h
 if SANITIZED
-common_libcommon_a_SOURCES += common/leaks_sanitized.c
+common_libcommon_a_SOURCES += common/base/leaks_sanitized.c
 else
-common_libcommon_a_SOURCES += common/leaks_none.c
+common_libcommon_a_SOURCES += common/base/leaks_none.c
 endif
-EXTRA_DIST += common/leaks_sanitized.c common/leaks_none.c
+EXTRA_DIST += common/base/leaks_sanitized.c common/base/leaks_none.c
 EXTRA_DIST += common/sandbox_linux.c common/sandbox_build_sanitized.c common/sandbox_build_plain.c common/sandbox_openbsd.c common/sandbox_none.c

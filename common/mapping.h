@@ -9,9 +9,9 @@
 #include <stddef.h>
 
 #include "common/access.h"
-#include "common/cursor.h"
-#include "common/err.h"
-#include "common/str.h"
+#include "common/base/cursor.h"
+#include "common/base/err.h"
+#include "common/base/str.h"
 #include "common/transform.h"
 
 struct mappings;

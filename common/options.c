@@ -7,8 +7,8 @@
 #include <string.h>
 
 #include "common/access.h"
-#include "common/cursor.h"
-#include "common/log.h"
+#include "common/base/cursor.h"
+#include "common/base/log.h"
 #include "common/tls_options.h"
 
 /* Names of the table's column of roles. */

@@ -12,11 +12,11 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/err.h"
-#include "common/log.h"
+#include "common/base/err.h"
+#include "common/base/log.h"
 #include "common/option_list.h"
-#include "common/role.h"
-#include "common/str.h"
+#include "common/base/role.h"
+#include "common/base/str.h"
 
 enum options_policy { POLICY_DEFAULT, POLICY_CLOSE, POLICY_RETRY };
 

@@ -58,9 +58,9 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/buf.h"
+#include "common/base/buf.h"
 #include "common/doorbell.h"
-#include "common/err.h"
+#include "common/base/err.h"
 
 #define RING_HEAD_BYTES 4096u
 #define RING_BYTES_MIN (1u << 16)

@@ -21,8 +21,8 @@
 
 #include <stdbool.h>
 
-#include "common/err.h"
-#include "common/role.h"
+#include "common/base/err.h"
+#include "common/base/role.h"
 
 struct sandbox_request {
 	enum role role;

@@ -23,9 +23,9 @@
 #include <unistd.h>
 
 #include "common/ctl.h"
-#include "common/log.h"
-#include "common/mono.h"
-#include "common/num.h"
+#include "common/base/log.h"
+#include "common/base/mono.h"
+#include "common/base/num.h"
 #include "common/sandbox.h"
 #include "common/sandbox_calls.h"
 #include "common/sandbox_table.h"

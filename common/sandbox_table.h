@@ -4,7 +4,7 @@
 #ifndef COMMON_SANDBOX_TABLE_H
 #define COMMON_SANDBOX_TABLE_H
 
-#include "common/role.h"
+#include "common/base/role.h"
 #include "common/sandbox.h"
 
 enum sandbox_files {

@@ -12,7 +12,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/err.h"
+#include "common/base/err.h"
 
 /* shm_make - `bytes` of zeros, close-on-exec, sealed.  The descriptor, yours; -1. */
 int shm_make(const char *name, size_t bytes, struct err *);

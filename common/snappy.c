@@ -5,7 +5,7 @@
 #include <stdbool.h>
 #include <string.h>
 
-#include "common/cursor.h"
+#include "common/base/cursor.h"
 
 #define CHUNK_MAX 65536u /* uncompressed bytes of one chunk */
 #define TABLE_BITS 12u

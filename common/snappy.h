@@ -11,7 +11,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/buf.h"
+#include "common/base/buf.h"
 
 /* snappy_frame - a whole stream of n bytes, appended to out.  0; -1: no memory, or out's bound. */
 int snappy_frame(struct buf *out, const void *, size_t n);

@@ -10,7 +10,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "common/str.h"
+#include "common/base/str.h"
 
 bool subject_valid(struct str);		/* IsValidSubject */
 bool subject_valid_runes(struct str);	/* and no NUL, no invalid UTF-8: JetStream */

@@ -10,7 +10,7 @@
 
 #include <stdbool.h>
 
-#include "common/str.h"
+#include "common/base/str.h"
 
 struct subject_set;
 

@@ -12,9 +12,9 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/cursor.h"
-#include "common/err.h"
-#include "common/str.h"
+#include "common/base/cursor.h"
+#include "common/base/err.h"
+#include "common/base/str.h"
 
 #define TLS_PIN_BYTES 32u
 #define TLS_PEM_MAX (8u << 20)

@@ -11,9 +11,9 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/cursor.h"
-#include "common/err.h"
-#include "common/str.h"
+#include "common/base/cursor.h"
+#include "common/base/err.h"
+#include "common/base/str.h"
 
 struct transform;
 

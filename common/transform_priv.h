@@ -8,8 +8,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "common/err.h"
-#include "common/str.h"
+#include "common/base/err.h"
+#include "common/base/str.h"
 
 #define MISFIT "invalid mapping destination: "
 #define MISFIT_RANGE "wildcard index out of range"

@@ -3,8 +3,8 @@
 
 #include <string.h>
 
-#include "common/log.h"
-#include "common/num.h"
+#include "common/base/log.h"
+#include "common/base/num.h"
 #include "common/transform_priv.h"
 
 /* ---- reading a destination token ---- */

@@ -25,8 +25,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/qsbr.h"
-#include "common/str.h"
+#include "common/base/qsbr.h"
+#include "common/base/str.h"
 
 struct trie;
 struct trie_node;

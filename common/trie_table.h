@@ -13,8 +13,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "common/qsbr.h"
-#include "common/str.h"
+#include "common/base/qsbr.h"
+#include "common/base/str.h"
 
 /* First in whatever stands in a table; constant while it is there. */
 struct trie_name {

@@ -8,8 +8,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "common/killpoint.h"
-#include "common/log.h"
+#include "common/base/killpoint.h"
+#include "common/base/log.h"
 #include "common/sandbox.h"
 #include "common/shm.h"
 #include "natsd-front/front.h"

@@ -18,8 +18,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/log.h"
-#include "common/wheel.h"
+#include "common/base/log.h"
+#include "common/base/wheel.h"
 #include "natsd-front/client/parser.h"
 #include "natsd-front/local.h"
 #include "natsd-front/out.h"

@@ -1,6 +1,6 @@
 #include "config.h"
 
-#include "common/log.h"
+#include "common/base/log.h"
 #include "natsd-front/conn.h"
 #include "natsd-front/conn_input.h"
 #include "natsd-front/text.h"

@@ -4,7 +4,7 @@
 #include <event2/event.h>
 #include <string.h>
 
-#include "common/log.h"
+#include "common/base/log.h"
 #include "natsd-front/front.h"
 #include "natsd-front/monitor/monitor.h"
 #include "natsd-front/peer.h"

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/num.h"
+#include "common/base/num.h"
 #include "natsd-front/fan.h"
 #include "natsd-front/peer.h"
 #include "natsd-front/request/request.h"

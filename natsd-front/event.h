@@ -5,7 +5,7 @@
 #ifndef FRONT_EVENT_H
 #define FRONT_EVENT_H
 
-#include "common/buf.h"
+#include "common/base/buf.h"
 #include "common/json_out.h"
 
 #define EVENT_MAX ((size_t)1 << 20) /* the server's tags and metadata have bounds of their own */

@@ -7,8 +7,8 @@
 #include <unistd.h>
 
 #include "common/access.h"
-#include "common/log.h"
-#include "common/resident.h"
+#include "common/base/log.h"
+#include "common/base/resident.h"
 #include "common/tls_options.h"
 #include "natsd-front/front.h"
 #include "natsd-front/gather.h"

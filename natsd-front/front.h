@@ -12,7 +12,7 @@
 #include <stdint.h>
 
 #include "common/ctl.h"
-#include "common/mono.h"
+#include "common/base/mono.h"
 #include "natsd-front/local.h"
 #include "natsd-front/seldom.h"
 #include "natsd-front/settings.h"

@@ -23,7 +23,7 @@
 
 #include <stdbool.h>
 
-#include "common/mono.h"
+#include "common/base/mono.h"
 #include "natsd-front/seating.h"
 
 struct gather;

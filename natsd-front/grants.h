@@ -9,8 +9,8 @@
 
 #include <stdbool.h>
 
-#include "common/mono.h"
-#include "common/str.h"
+#include "common/base/mono.h"
+#include "common/base/str.h"
 #include "natsd-front/permit.h"
 #include "natsd-front/permit_cache.h"
 

@@ -8,7 +8,7 @@
 #include <time.h>
 
 #include "common/doorbell.h"
-#include "common/mono.h"
+#include "common/base/mono.h"
 #include "natsd-front/helpers.h"
 #include "natsd-front/shared.h"
 #include "natsd-front/worker.h"

@@ -13,7 +13,7 @@
 
 #include <stdint.h>
 
-#include "common/str.h"
+#include "common/base/str.h"
 
 struct account;
 struct interest;

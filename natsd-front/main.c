@@ -12,9 +12,9 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "common/killpoint.h"
-#include "common/leaks.h"
-#include "common/log.h"
+#include "common/base/killpoint.h"
+#include "common/base/leaks.h"
+#include "common/base/log.h"
 #include "common/nkey.h"
 #include "common/sandbox.h"
 #include "natsd-front/front.h"

@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "common/num.h"
+#include "common/base/num.h"
 #include "natsd-front/msg.h"
 
 size_t

@@ -19,7 +19,7 @@
 
 #include <stdbool.h>
 
-#include "common/mono.h"
+#include "common/base/mono.h"
 
 struct conn;
 struct opening;

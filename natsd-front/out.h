@@ -16,7 +16,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/pool.h"
+#include "common/base/pool.h"
 #include "natsd-front/blob.h"
 
 struct out_seg {

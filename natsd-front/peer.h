@@ -13,7 +13,7 @@
 #include <stdint.h>
 
 #include "common/frame_io.h"
-#include "common/role.h"
+#include "common/base/role.h"
 #include "natsd-front/answered.h"
 #include "natsd-front/msg.h"
 #include "natsd-front/worker.h"

@@ -8,7 +8,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "common/str.h"
+#include "common/base/str.h"
 
 /* peer_rules_sub, peer_rules_pub - role: PEER_JS or PEER_RAFT.  answer: a PUB that answers a
  * request (its tail has the ingress number): it may go to any inbox, but not into the server's own

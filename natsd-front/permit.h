@@ -13,8 +13,8 @@
 #include <stdint.h>
 
 #include "common/access.h"
-#include "common/err.h"
-#include "common/str.h"
+#include "common/base/err.h"
+#include "common/base/str.h"
 
 struct permit;
 

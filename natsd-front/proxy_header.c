@@ -5,7 +5,7 @@
 #include <arpa/inet.h>
 #include <string.h>
 
-#include "common/num.h"
+#include "common/base/num.h"
 #include "natsd-front/proxy_header.h"
 
 #define V1_BEGIN "PROXY "

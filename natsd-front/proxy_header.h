@@ -14,7 +14,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/err.h"
+#include "common/base/err.h"
 
 #define PROXY_BEGIN_BYTES 6u /* tell whether there is a header, and which */
 #define PROXY_LINE_MAX 107u  /* bytes of version 1, CR LF included */

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "common/access.h"
-#include "common/log.h"
+#include "common/base/log.h"
 #include "common/shm.h"
 #include "natsd-front/front.h"
 #include "natsd-front/request/request.h"

@@ -11,7 +11,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "common/mono.h"
+#include "common/base/mono.h"
 
 #define SEATING_WINDOW_NS (20 * NS_PER_MS)
 #define SEATING_PAUSE_LEAST_NS (250 * NS_PER_MS)

@@ -8,7 +8,7 @@
 #include <stdint.h>
 #include <stdio.h>
 
-#include "common/mono.h"
+#include "common/base/mono.h"
 
 #define SELDOM_MS 60000
 

@@ -11,9 +11,9 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "common/err.h"
+#include "common/base/err.h"
 #include "common/options.h"
-#include "common/str.h"
+#include "common/base/str.h"
 
 struct account;
 struct access_account;

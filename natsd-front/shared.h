@@ -13,7 +13,7 @@
 
 #include "common/account_table.h"
 #include "common/doorbell.h"
-#include "common/qsbr.h"
+#include "common/base/qsbr.h"
 #include "common/trie.h"
 #include "natsd-front/tls/rate.h"
 

@@ -7,7 +7,7 @@
 #include <string.h>
 #include <time.h>
 
-#include "common/mono.h"
+#include "common/base/mono.h"
 #include "natsd-front/settings.h"
 #include "natsd-front/status.h"
 #include "natsd-front/tls/context.h"

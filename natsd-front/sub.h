@@ -12,8 +12,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "common/qsbr.h"
-#include "common/str.h"
+#include "common/base/qsbr.h"
+#include "common/base/str.h"
 #include "common/trie.h"
 #include "natsd-front/slots.h"
 

@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "common/mono.h"
+#include "common/base/mono.h"
 #include "natsd-front/text.h"
 
 /* "1.5" without trailing zeros */

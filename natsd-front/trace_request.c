@@ -1,6 +1,6 @@
 #include "config.h"
 
-#include "common/num.h"
+#include "common/base/num.h"
 #include "natsd-front/trace_request.h"
 
 #include <stdlib.h>

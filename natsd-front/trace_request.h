@@ -10,7 +10,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-#include "common/str.h"
+#include "common/base/str.h"
 
 #define TRACE_DEST "Nats-Trace-Dest"
 #define TRACE_ONLY "Nats-Trace-Only"

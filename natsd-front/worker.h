@@ -22,11 +22,11 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "common/mono.h"
-#include "common/qsbr.h"
+#include "common/base/mono.h"
+#include "common/base/qsbr.h"
 #include "common/ring_out.h"
 #include "common/trie_cache.h"
-#include "common/wheel.h"
+#include "common/base/wheel.h"
 #include "natsd-front/local.h"
 #include "natsd-front/out.h"
 #include "natsd-front/settings.h"

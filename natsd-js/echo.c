@@ -3,8 +3,8 @@
 #include <stdlib.h>
 
 #include "common/echo_answer.h"
-#include "common/killpoint.h"
-#include "common/log.h"
+#include "common/base/killpoint.h"
+#include "common/base/log.h"
 #include "natsd-js/echo.h"
 #include "natsd-js/echo_file.h"
 

@@ -10,8 +10,8 @@
 #define XXH_STATIC_LINKING_ONLY /* a state on the stack */
 #include <xxhash.h>
 
-#include "common/cursor.h"
-#include "common/log.h"
+#include "common/base/cursor.h"
+#include "common/base/log.h"
 #include "natsd-js/echo_file.h"
 
 #define MAGIC 0x4f484345u /* "ECHO" */

@@ -3,7 +3,7 @@
 #include <fcntl.h>
 #include <stdlib.h>
 
-#include "common/log.h"
+#include "common/base/log.h"
 #include "natsd-js/echo.h"
 #include "natsd-js/jetstream/jetstream.h"
 #include "natsd-js/service.h"

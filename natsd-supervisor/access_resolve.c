@@ -7,7 +7,7 @@
 #include <sys/random.h>
 
 #include "common/access.h"
-#include "common/num.h"
+#include "common/base/num.h"
 #include "common/tls_options.h"
 
 #define NS_PER_S 1000000000LL

@@ -7,7 +7,7 @@
 
 #include <stdbool.h>
 
-#include "common/err.h"
+#include "common/base/err.h"
 #include "common/options.h"
 
 /* The name of the user that is made up when nobody but the system account has any. */

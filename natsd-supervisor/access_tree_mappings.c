@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "common/mapping.h"
-#include "common/num.h"
+#include "common/base/num.h"
 #include "common/quote.h"
 #include "common/subject.h"
 #include "natsd-supervisor/access_tree.h"

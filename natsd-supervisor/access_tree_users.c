@@ -4,7 +4,7 @@
 #include <ctype.h>
 #include <string.h>
 
-#include "common/buf.h"
+#include "common/base/buf.h"
 #include "common/nkey.h"
 #include "common/quote.h"
 #include "natsd-supervisor/access_tree.h"

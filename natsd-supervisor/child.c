@@ -12,7 +12,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "common/log.h"
+#include "common/base/log.h"
 #include "natsd-supervisor/child.h"
 
 #define WRAPPER_WORDS_MAX 16

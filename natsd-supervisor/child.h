@@ -17,8 +17,8 @@
 #include <sys/types.h>
 
 #include "common/ctl.h"
-#include "common/err.h"
-#include "common/mono.h"
+#include "common/base/err.h"
+#include "common/base/mono.h"
 #include "natsd-supervisor/logserver.h"
 
 enum child_state { CHILD_WAITING, CHILD_STARTING, CHILD_UP, CHILD_STOPPING, CHILD_GONE };

@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "common/access.h"
-#include "common/num.h"
+#include "common/base/num.h"
 #include "common/quote.h"
 #include "common/tls_options.h"
 #include "natsd-supervisor/tls_tree.h"

@@ -6,7 +6,7 @@
 
 #include <stdbool.h>
 
-#include "common/err.h"
+#include "common/base/err.h"
 #include "common/options.h"
 
 #define CLI_NAME "nats-server" /* what stands before every message, as tools expect it */

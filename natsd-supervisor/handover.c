@@ -4,7 +4,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "common/log.h"
+#include "common/base/log.h"
 #include "common/shm.h"
 #include "natsd-supervisor/supervise_priv.h"
 

@@ -8,7 +8,7 @@
 
 #include <stdint.h>
 
-#include "common/err.h"
+#include "common/base/err.h"
 #include "common/nkey.h"
 
 #define IDENTITY_TEXT NKEY_PUBLIC_TEXT

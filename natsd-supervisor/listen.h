@@ -10,7 +10,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "common/err.h"
+#include "common/base/err.h"
 
 #define LISTEN_HOST_MAX 256
 #define LISTEN_ADDRESS_MAX (LISTEN_HOST_MAX + 16)

@@ -9,7 +9,7 @@
 #include <strings.h>
 
 #include "common/duration.h"
-#include "common/num.h"
+#include "common/base/num.h"
 #include "common/quote.h"
 
 #define TEXT_MAX 1024

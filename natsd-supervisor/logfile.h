@@ -14,9 +14,9 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "common/err.h"
-#include "common/log.h"
-#include "common/str.h"
+#include "common/base/err.h"
+#include "common/base/log.h"
+#include "common/base/str.h"
 
 struct logfile;
 

@@ -7,8 +7,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "common/log.h"
-#include "common/mono.h"
+#include "common/base/log.h"
+#include "common/base/mono.h"
 #include "natsd-supervisor/logserver.h"
 
 #define LOGSERVER_LATE_NS (10 * NS_PER_S)

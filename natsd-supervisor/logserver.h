@@ -7,7 +7,7 @@
 #ifndef SUPERVISOR_LOGSERVER_H
 #define SUPERVISOR_LOGSERVER_H
 
-#include "common/err.h"
+#include "common/base/err.h"
 #include "natsd-supervisor/logfile.h"
 
 #define LOGSERVER_BATCH 64

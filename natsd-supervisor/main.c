@@ -6,7 +6,7 @@
 
 #include <event2/event.h>
 
-#include "common/resident.h"
+#include "common/base/resident.h"
 #include "natsd-supervisor/server.h"
 #include "natsd-supervisor/start.h"
 

@@ -6,7 +6,7 @@
 
 #include <stddef.h>
 
-#include "common/str.h"
+#include "common/base/str.h"
 
 struct names { /* all zero: empty */
 	struct str *at; /* slots; a free one has p == NULL */

@@ -5,9 +5,9 @@
 #ifndef SUPERVISOR_OPTIONS_LOAD_H
 #define SUPERVISOR_OPTIONS_LOAD_H
 
-#include "common/buf.h"
+#include "common/base/buf.h"
 #include "common/conf.h"
-#include "common/err.h"
+#include "common/base/err.h"
 #include "common/options.h"
 #include "natsd-supervisor/cli.h"
 

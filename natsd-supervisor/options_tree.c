@@ -9,7 +9,7 @@
 
 #include "common/address.h"
 #include "common/duration.h"
-#include "common/num.h"
+#include "common/base/num.h"
 #include "common/quote.h"
 #include "natsd-supervisor/access_tree.h"
 #include "natsd-supervisor/loader.h"

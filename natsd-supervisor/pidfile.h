@@ -5,7 +5,7 @@
 #ifndef SUPERVISOR_PIDFILE_H
 #define SUPERVISOR_PIDFILE_H
 
-#include "common/err.h"
+#include "common/base/err.h"
 
 /* pidfile_write - 0; -1 ("open /x/pid: no such file or directory"). */
 int pidfile_write(const char *path, struct err *);

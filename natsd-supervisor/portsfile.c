@@ -12,9 +12,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "common/buf.h"
+#include "common/base/buf.h"
 #include "common/json_out.h"
-#include "common/path.h"
+#include "common/base/path.h"
 
 #define TEXT_MAX (1u << 20)
 

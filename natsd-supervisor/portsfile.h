@@ -6,7 +6,7 @@
 #ifndef SUPERVISOR_PORTSFILE_H
 #define SUPERVISOR_PORTSFILE_H
 
-#include "common/err.h"
+#include "common/base/err.h"
 #include "natsd-supervisor/listen.h"
 
 struct portsfile {

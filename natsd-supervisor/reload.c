@@ -8,9 +8,9 @@
 #include <unistd.h>
 
 #include "common/address.h"
-#include "common/buf.h"
-#include "common/log.h"
-#include "common/mono.h"
+#include "common/base/buf.h"
+#include "common/base/log.h"
+#include "common/base/mono.h"
 #include "natsd-supervisor/notify.h"
 #include "natsd-supervisor/options_load.h"
 #include "natsd-supervisor/pidfile.h"

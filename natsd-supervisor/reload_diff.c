@@ -7,9 +7,9 @@
 #include <string.h>
 
 #include "common/access.h"
-#include "common/buf.h"
+#include "common/base/buf.h"
 #include "common/duration.h"
-#include "common/log.h"
+#include "common/base/log.h"
 #include "common/quote.h"
 #include "common/tls_options.h"
 #include "natsd-supervisor/loader.h"

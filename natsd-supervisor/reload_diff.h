@@ -5,7 +5,7 @@
 #ifndef SUPERVISOR_RELOAD_DIFF_H
 #define SUPERVISOR_RELOAD_DIFF_H
 
-#include "common/err.h"
+#include "common/base/err.h"
 #include "common/options.h"
 #include "natsd-supervisor/cli.h"
 

@@ -12,7 +12,7 @@
 
 #include "common/ctl.h"
 #include "common/doorbell.h"
-#include "common/err.h"
+#include "common/base/err.h"
 
 struct rings;
 

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/mono.h"
+#include "common/base/mono.h"
 
 static int
 set(char **field, const char *value, struct err *e)

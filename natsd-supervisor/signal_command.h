@@ -5,7 +5,7 @@
 #ifndef SUPERVISOR_SIGNAL_COMMAND_H
 #define SUPERVISOR_SIGNAL_COMMAND_H
 
-#include "common/err.h"
+#include "common/base/err.h"
 
 /* signal_command - PID is a number, a file that holds one, or the beginning of one and '*'; without
  * it the one server that runs is meant.  0; -1 with nats-server's words. */

@@ -6,7 +6,7 @@
 #ifndef SUPERVISOR_SIGNALS_H
 #define SUPERVISOR_SIGNALS_H
 
-#include "common/err.h"
+#include "common/base/err.h"
 
 struct event_base;
 struct signals;

@@ -15,9 +15,9 @@
 
 #include "common/access.h"
 #include "common/address.h"
-#include "common/killpoint.h"
-#include "common/log.h"
-#include "common/mono.h"
+#include "common/base/killpoint.h"
+#include "common/base/log.h"
+#include "common/base/mono.h"
 #include "common/tls_options.h"
 #include "natsd-supervisor/notify.h"
 #include "natsd-supervisor/pidfile.h"

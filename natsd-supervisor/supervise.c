@@ -9,7 +9,7 @@
 
 #include "common/account_table.h"
 #include "common/frame_list.h"
-#include "common/log.h"
+#include "common/base/log.h"
 #include "common/sandbox.h"
 #include "natsd-supervisor/supervise_priv.h"
 #include "natsd-supervisor/usage.h"

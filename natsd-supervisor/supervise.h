@@ -10,7 +10,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "common/err.h"
+#include "common/base/err.h"
 #include "common/options.h"
 #include "natsd-supervisor/identity.h"
 #include "natsd-supervisor/logserver.h"

@@ -3,7 +3,7 @@
 
 #include <unistd.h>
 
-#include "common/log.h"
+#include "common/base/log.h"
 #include "common/sandbox.h"
 #include "natsd-supervisor/supervise_priv.h"
 #include "natsd-supervisor/usage.h"

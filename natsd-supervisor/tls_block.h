@@ -8,9 +8,9 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-#include "common/buf.h"
+#include "common/base/buf.h"
 #include "common/conf.h"
-#include "common/err.h"
+#include "common/base/err.h"
 #include "common/tls_options.h"
 #include "natsd-supervisor/loader.h"
 #include "natsd-supervisor/tls_names.h"

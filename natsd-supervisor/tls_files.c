@@ -10,7 +10,7 @@
 #include <string.h>
 #include <time.h>
 
-#include "common/buf.h"
+#include "common/base/buf.h"
 #include "common/conf.h"
 
 /* ---- PEM ---- */

@@ -10,7 +10,7 @@
 
 #include <stdint.h>
 
-#include "common/err.h"
+#include "common/base/err.h"
 #include "common/tls_options.h"
 
 /*

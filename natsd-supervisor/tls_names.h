@@ -9,8 +9,8 @@
 #include <stdint.h>
 #include <stdio.h>
 
-#include "common/err.h"
-#include "common/str.h"
+#include "common/base/err.h"
+#include "common/base/str.h"
 #include "common/tls_options.h"
 
 /* Sets of suites and groups are sets of bits: 1 << index. */

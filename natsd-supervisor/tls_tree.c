@@ -1,13 +1,13 @@
 #include "config.h"
 
-#include "common/num.h"
+#include "common/base/num.h"
 #include "natsd-supervisor/tls_tree.h"
 
 #include <ctype.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/buf.h"
+#include "common/base/buf.h"
 #include "common/duration.h"
 #include "common/quote.h"
 #include "natsd-supervisor/tls_block.h"

@@ -6,7 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "common/mono.h"
+#include "common/base/mono.h"
 #include "natsd-supervisor/usage.h"
 
 static ssize_t

@@ -10,7 +10,7 @@
 
 #include <stdint.h>
 
-#include "common/err.h"
+#include "common/base/err.h"
 
 enum volatile_kind { VOLATILE_MOUNT, VOLATILE_DIR, VOLATILE_MEMFD };
 

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/log.h"
+#include "common/base/log.h"
 #include "natsd-supervisor/supervise.h"
 
 #define WORDS_MAX 32

@@ -11,7 +11,7 @@
 #include <stdint.h>
 
 #include "common/nkey.h"
-#include "common/str.h"
+#include "common/base/str.h"
 #include "natsd-front/auth/auth_table.h"
 #include "natsd-front/auth/cert.h"
 #include "natsd-front/reasons.h"

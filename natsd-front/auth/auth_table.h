@@ -12,9 +12,9 @@
 #include <stdint.h>
 
 #include "common/access.h"
-#include "common/err.h"
+#include "common/base/err.h"
 #include "common/nkey.h"
-#include "common/str.h"
+#include "common/base/str.h"
 
 struct dn;
 struct permit;

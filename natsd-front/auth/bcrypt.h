@@ -14,7 +14,7 @@
 
 #include <stdbool.h>
 
-#include "common/str.h"
+#include "common/base/str.h"
 
 /* bcrypt_is - the text of the configuration is a hash, not a password; it may still be one that
  * nothing fits. */

@@ -4,7 +4,7 @@
 #include <string.h>
 #include <strings.h>
 
-#include "common/num.h"
+#include "common/base/num.h"
 #include "natsd-front/auth/dn.h"
 
 struct dn_attr {

@@ -4,7 +4,7 @@
 #ifndef FRONT_CLIENT_CONNECT_H
 #define FRONT_CLIENT_CONNECT_H
 
-#include "common/str.h"
+#include "common/base/str.h"
 
 struct conn;
 

@@ -2,7 +2,7 @@
 
 #include <stdlib.h>
 
-#include "common/buf.h"
+#include "common/base/buf.h"
 #include "common/quote.h"
 #include "natsd-front/client/connect_json.h"
 #include "natsd-front/client/label.h"

@@ -4,7 +4,7 @@
 #ifndef FRONT_CLIENT_LABEL_H
 #define FRONT_CLIENT_LABEL_H
 
-#include "common/str.h"
+#include "common/base/str.h"
 
 struct connect_options;
 

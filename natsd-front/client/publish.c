@@ -5,7 +5,7 @@
 
 #include "common/header.h"
 #include "common/mapping.h"
-#include "common/num.h"
+#include "common/base/num.h"
 #include "common/quote.h"
 #include "common/subject.h"
 #include "natsd-front/client/client_priv.h"

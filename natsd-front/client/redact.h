@@ -6,7 +6,7 @@
 
 #include <stddef.h>
 
-#include "common/str.h"
+#include "common/base/str.h"
 
 /*
  * redact - the text with "[REDACTED]" for the values of keys that begin with pass or auth_token, and

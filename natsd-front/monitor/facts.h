@@ -10,8 +10,8 @@
 #include <stdint.h>
 
 #include "common/ctl.h"
-#include "common/err.h"
-#include "common/mono.h"
+#include "common/base/err.h"
+#include "common/base/mono.h"
 #include "common/options.h"
 #include "common/trie.h"
 #include "natsd-front/settings.h"

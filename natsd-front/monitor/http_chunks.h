@@ -12,7 +12,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/str.h"
+#include "common/base/str.h"
 
 #define HTTP_BODY_SKIPPED_MAX (256u << 10) /* a larger request body ends the connection */
 

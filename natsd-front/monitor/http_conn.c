@@ -10,7 +10,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "common/log.h"
+#include "common/base/log.h"
 #include "natsd-front/monitor/http_chunks.h"
 #include "natsd-front/monitor/http_conn.h"
 #include "natsd-front/monitor/http_tls.h"

@@ -14,9 +14,9 @@
 #ifndef FRONT_HTTP_CONN_H
 #define FRONT_HTTP_CONN_H
 
-#include "common/buf.h"
-#include "common/err.h"
-#include "common/str.h"
+#include "common/base/buf.h"
+#include "common/base/err.h"
+#include "common/base/str.h"
 #include "natsd-front/monitor/http_request.h"
 
 #define HTTP_CONNS_MAX 1024u	     /* beyond it the one idle for longest is closed */

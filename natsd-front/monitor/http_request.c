@@ -3,7 +3,7 @@
 #include <string.h>
 #include <strings.h>
 
-#include "common/num.h"
+#include "common/base/num.h"
 #include "natsd-front/monitor/http_request.h"
 
 #define BAD "400 Bad Request"

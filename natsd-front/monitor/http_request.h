@@ -11,7 +11,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/str.h"
+#include "common/base/str.h"
 
 #define HTTP_HEAD_MAX (1u << 20) /* bytes; larger ones are answered 431 */
 

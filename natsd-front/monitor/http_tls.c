@@ -10,7 +10,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "common/log.h"
+#include "common/base/log.h"
 #include "natsd-front/monitor/http_tls.h"
 #include "natsd-front/tls/handshake.h"
 

@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "common/num.h"
+#include "common/base/num.h"
 #include "natsd-front/monitor/http_url.h"
 
 static int unescape(struct str, bool plus_is_blank, struct buf *out);

@@ -6,8 +6,8 @@
 
 #include <stdbool.h>
 
-#include "common/buf.h"
-#include "common/str.h"
+#include "common/base/buf.h"
+#include "common/base/str.h"
 
 /* http_target_split - "/a?b", or "http://host/a?b"; the query without '?'.  -1: neither. */
 int http_target_split(struct str target, struct str *path, struct str *query);

@@ -11,8 +11,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "common/buf.h"
-#include "common/str.h"
+#include "common/base/buf.h"
+#include "common/base/str.h"
 
 enum metrics_type { METRICS_GAUGE, METRICS_COUNTER, METRICS_UNTYPED };
 

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/log.h"
+#include "common/base/log.h"
 #include "natsd-front/monitor/http_conn.h"
 #include "natsd-front/monitor/http_url.h"
 #include "natsd-front/monitor/monitor.h"

@@ -11,7 +11,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "common/buf.h"
+#include "common/base/buf.h"
 #include "common/json_out.h"
 #include "natsd-front/monitor/facts.h"
 #include "natsd-front/monitor/params.h"

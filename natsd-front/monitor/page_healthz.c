@@ -3,7 +3,7 @@
  */
 #include "config.h"
 
-#include "common/log.h"
+#include "common/base/log.h"
 #include "common/quote.h"
 #include "natsd-front/monitor/page.h"
 

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/num.h"
+#include "common/base/num.h"
 #include "common/quote.h"
 #include "natsd-front/monitor/http_url.h"
 #include "natsd-front/monitor/params.h"

@@ -5,8 +5,8 @@
 #ifndef FRONT_PRESS_H
 #define FRONT_PRESS_H
 
-#include "common/buf.h"
-#include "common/err.h"
+#include "common/base/buf.h"
+#include "common/base/err.h"
 #include "natsd-front/monitor/facts.h"
 #include "natsd-front/monitor/page.h"
 

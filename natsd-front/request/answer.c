@@ -5,7 +5,7 @@
 #include "common/encoding.h"
 #include "common/header.h"
 #include "common/json_out.h"
-#include "common/log.h"
+#include "common/base/log.h"
 #include "natsd-front/monitor/press.h"
 #include "natsd-front/request/request.h"
 #include "natsd-front/request/service.h"

@@ -12,7 +12,7 @@
 #ifndef FRONT_TLS_HANDSHAKE_H
 #define FRONT_TLS_HANDSHAKE_H
 
-#include "common/buf.h"
+#include "common/base/buf.h"
 #include "natsd-front/helpers.h"
 #include "natsd-front/tls/tls.h"
 

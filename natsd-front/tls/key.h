@@ -10,7 +10,7 @@
 #include <openssl/x509.h>
 #include <stdbool.h>
 
-#include "common/err.h"
+#include "common/base/err.h"
 
 struct tls_key;
 

@@ -8,7 +8,7 @@
 #include <stdbool.h>
 #include <stdlib.h>
 
-#include "common/log.h"
+#include "common/base/log.h"
 #include "natsd-front/heap.h"
 #include "natsd-front/tls/bio.h"
 #include "natsd-front/tls/library.h"

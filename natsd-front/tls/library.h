@@ -7,7 +7,7 @@
 
 #include <openssl/bio.h>
 
-#include "common/err.h"
+#include "common/base/err.h"
 
 /* tls_library_begin - before anything else of OpenSSL is used: no configuration file, no engines.
  * Once, in main(). */

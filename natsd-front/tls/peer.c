@@ -9,7 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/buf.h"
+#include "common/base/buf.h"
 #include "natsd-front/tls/peer.h"
 
 #define SUBJECT_MAX 8192u

@@ -11,7 +11,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "common/mono.h"
+#include "common/base/mono.h"
 
 struct tls_rate {
 	pthread_mutex_t lock;

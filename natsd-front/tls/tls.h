@@ -18,8 +18,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/buf.h"
-#include "common/err.h"
+#include "common/base/buf.h"
+#include "common/base/err.h"
 #include "natsd-front/blob.h"
 #include "natsd-front/tls/bio.h"
 #include "natsd-front/tls/context.h"

@@ -5,7 +5,7 @@
 #include <openssl/x509_vfy.h>
 #include <string.h>
 
-#include "common/buf.h"
+#include "common/base/buf.h"
 #include "natsd-front/tls/peer.h"
 #include "natsd-front/tls/tls.h"
 #include "natsd-front/tls/why.h"

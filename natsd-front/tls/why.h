@@ -6,7 +6,7 @@
 
 #include <openssl/types.h>
 
-#include "common/err.h"
+#include "common/base/err.h"
 
 /* tls_why - of the failure this thread's error queue tells of; empties the queue. */
 void tls_why(SSL *, struct err *);

@@ -1,6 +1,6 @@
 #include "config.h"
 
-#include "common/num.h"
+#include "common/base/num.h"
 #include "common/subject.h"
 #include "natsd-js/api/ack_subject.h"
 

@@ -10,7 +10,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "common/str.h"
+#include "common/base/str.h"
 
 struct ack_subject { /* what is no number counts as the largest, which nothing has */
 	struct str stream, consumer;

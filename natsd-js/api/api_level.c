@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "common/json_out.h"
-#include "common/num.h"
+#include "common/base/num.h"
 #include "natsd-js/api/api_level.h"
 
 #define TEXT_MAX ((size_t)64 << 20)

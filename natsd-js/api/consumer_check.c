@@ -7,8 +7,8 @@
 #include <string.h>
 
 #include "common/duration.h"
-#include "common/mono.h"
-#include "common/num.h"
+#include "common/base/mono.h"
+#include "common/base/num.h"
 #include "common/subject.h"
 #include "natsd-js/api/consumer_config.h"
 

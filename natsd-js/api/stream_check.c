@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "common/duration.h"
-#include "common/mono.h"
+#include "common/base/mono.h"
 #include "common/quote.h"
 #include "common/subject.h"
 #include "common/transform.h"

@@ -3,8 +3,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "common/log.h"
-#include "common/num.h"
+#include "common/base/log.h"
+#include "common/base/num.h"
 #include "natsd-js/jetstream/advisory.h"
 #include "natsd-js/jetstream/names.h"
 

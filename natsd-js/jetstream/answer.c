@@ -7,8 +7,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/killpoint.h"
-#include "common/log.h"
+#include "common/base/killpoint.h"
+#include "common/base/log.h"
 #include "natsd-js/jetstream/jetstream_priv.h"
 
 #define SPARES_MAX 4096u

@@ -5,7 +5,7 @@
 
 #include <string.h>
 
-#include "common/num.h"
+#include "common/base/num.h"
 #include "common/subject.h"
 #include "natsd-js/api/api_fields.h"
 #include "natsd-js/jetstream/consumer.h"

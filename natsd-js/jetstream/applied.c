@@ -2,8 +2,8 @@
 
 #include <stdlib.h>
 
-#include "common/cursor.h"
-#include "common/log.h"
+#include "common/base/cursor.h"
+#include "common/base/log.h"
 #include "natsd-js/jetstream/applied.h"
 
 #define KEY STR("applied")

@@ -6,7 +6,7 @@
 #include <string.h>
 #include <sys/random.h>
 
-#include "common/log.h"
+#include "common/base/log.h"
 #include "common/subject.h"
 #include "natsd-js/jetstream/advisory.h"
 #include "natsd-js/jetstream/names.h"

@@ -18,7 +18,7 @@
 #ifndef NATSD_JS_JETSTREAM_CONSUMER_H
 #define NATSD_JS_JETSTREAM_CONSUMER_H
 
-#include "common/wheel.h"
+#include "common/base/wheel.h"
 #include "natsd-js/api/ack_subject.h"
 #include "natsd-js/api/consumer_config.h"
 #include "natsd-js/jetstream/deliveries.h"

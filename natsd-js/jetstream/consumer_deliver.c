@@ -8,8 +8,8 @@
 #include <string.h>
 
 #include "common/header.h"
-#include "common/log.h"
-#include "common/num.h"
+#include "common/base/log.h"
+#include "common/base/num.h"
 #include "natsd-js/jetstream/consumer.h"
 
 #define STATUS_MAX 1024u

@@ -13,8 +13,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/cursor.h"
-#include "common/log.h"
+#include "common/base/cursor.h"
+#include "common/base/log.h"
 #include "natsd-js/jetstream/consumer.h"
 
 #define POSITION_BYTES 72u

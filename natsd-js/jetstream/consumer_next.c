@@ -5,7 +5,7 @@
 
 #include <stdlib.h>
 
-#include "common/log.h"
+#include "common/base/log.h"
 #include "natsd-js/jetstream/consumer.h"
 
 /* ---- what it takes ---- */

@@ -10,7 +10,7 @@
 
 #include "common/header.h"
 #include "common/json_in.h"
-#include "common/log.h"
+#include "common/base/log.h"
 #include "common/subject.h"
 #include "natsd-js/api/api_level.h"
 #include "natsd-js/jetstream/message_get.h"

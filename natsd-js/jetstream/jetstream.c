@@ -5,8 +5,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "common/checksum.h"
-#include "common/log.h"
+#include "common/base/checksum.h"
+#include "common/base/log.h"
 #include "natsd-js/jetstream/applied.h"
 #include "natsd-js/jetstream/consumer.h"
 

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "common/header.h"
-#include "common/log.h"
+#include "common/base/log.h"
 #include "common/transform.h"
 #include "natsd-js/jetstream/advisory.h"
 #include "natsd-js/jetstream/applied.h"

@@ -2,7 +2,7 @@
 #ifndef NATSD_JS_JETSTREAM_NAMES_H
 #define NATSD_JS_JETSTREAM_NAMES_H
 
-#include "common/str.h"
+#include "common/base/str.h"
 
 #define NAME_SHORT 9u /* with its end */
 

@@ -9,11 +9,11 @@
 #include <string.h>
 #include <strings.h>
 
-#include "common/cursor.h"
+#include "common/base/cursor.h"
 #include "common/duration.h"
 #include "common/header.h"
-#include "common/log.h"
-#include "common/num.h"
+#include "common/base/log.h"
+#include "common/base/num.h"
 #include "common/subject.h"
 #include "common/transform.h"
 #include "natsd-js/jetstream/applied.h"

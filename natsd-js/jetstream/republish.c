@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/cursor.h"
+#include "common/base/cursor.h"
 #include "common/subject.h"
 #include "common/transform.h"
 #include "natsd-js/jetstream/jetstream_priv.h"

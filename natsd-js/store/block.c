@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/cursor.h"
+#include "common/base/cursor.h"
 #include "natsd-js/store/store_priv.h"
 
 #define HEAD_PAYLOAD 36u

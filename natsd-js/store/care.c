@@ -9,7 +9,7 @@
 #include <inttypes.h>
 #include <xxhash.h>
 
-#include "common/cursor.h"
+#include "common/base/cursor.h"
 #include "common/disk_coded.h"
 #include "natsd-js/store/store_priv.h"
 

@@ -11,7 +11,7 @@
 #include <string.h>
 #include <xxhash.h>
 
-#include "common/cursor.h"
+#include "common/base/cursor.h"
 #include "common/disk_coded.h"
 #include "natsd-js/store/store_priv.h"
 

@@ -13,7 +13,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/buf.h"
+#include "common/base/buf.h"
 #include "natsd-js/store/record.h"
 
 #define CONTENTS_STEP 16u /* messages between two places */

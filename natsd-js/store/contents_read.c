@@ -3,8 +3,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/checksum.h"
-#include "common/cursor.h"
+#include "common/base/checksum.h"
+#include "common/base/cursor.h"
 #include "natsd-js/store/store_priv.h"
 
 /* ---- pages ---- */

@@ -16,9 +16,9 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/buf.h"
-#include "common/cursor.h"
-#include "common/str.h"
+#include "common/base/buf.h"
+#include "common/base/cursor.h"
+#include "common/base/str.h"
 
 #define IDS_ENTRY_BYTES 32u
 #define IDS_FILES 16u

@@ -11,10 +11,10 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "common/buf.h"
+#include "common/base/buf.h"
 #include "common/disk.h"
 #include "common/doorbell.h"
-#include "common/err.h"
+#include "common/base/err.h"
 #include "common/journal.h"
 #include "natsd-js/store/contents.h"
 #include "natsd-js/store/sums.h"

@@ -11,7 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/cursor.h"
+#include "common/base/cursor.h"
 #include "natsd-js/store/store_priv.h"
 
 /* ---- where they lie ---- */

@@ -13,7 +13,7 @@
 #include <stdint.h>
 
 #include "common/disk.h"
-#include "common/err.h"
+#include "common/base/err.h"
 #include "common/journal.h"
 
 struct block;

@@ -9,7 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/cursor.h"
+#include "common/base/cursor.h"
 #include "natsd-js/store/large.h"
 #include "natsd-js/store/store_priv.h"
 

@@ -15,7 +15,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "common/mono.h"
+#include "common/base/mono.h"
 #include "natsd-js/store/keep.h"
 #include "natsd-js/store/store_priv.h"
 

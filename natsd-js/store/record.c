@@ -5,8 +5,8 @@
 #include <string.h>
 #include <sys/random.h>
 
-#include "common/checksum.h"
-#include "common/cursor.h"
+#include "common/base/checksum.h"
+#include "common/base/cursor.h"
 #include "natsd-js/store/record.h"
 
 #define RESYNC_FACTOR 64u

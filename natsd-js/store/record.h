@@ -9,7 +9,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/str.h"
+#include "common/base/str.h"
 
 #define RECORD_HEAD 40u
 #define RECORD_HASHED 12u /* the check covers what stands from here on */

@@ -12,7 +12,7 @@
 #include <string.h>
 #include <sys/random.h>
 
-#include "common/cursor.h"
+#include "common/base/cursor.h"
 #include "natsd-js/store/snapshot.h"
 #include "natsd-js/store/snapshot_priv.h"
 

@@ -18,8 +18,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "common/err.h"
-#include "common/mono.h"
+#include "common/base/err.h"
+#include "common/base/mono.h"
 #include "natsd-js/store/job.h"
 
 struct store;

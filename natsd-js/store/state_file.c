@@ -8,8 +8,8 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "common/cursor.h"
-#include "common/log.h"
+#include "common/base/cursor.h"
+#include "common/base/log.h"
 #include "natsd-js/store/store_priv.h"
 
 #define STATE_MAX ((size_t)1 << 30)

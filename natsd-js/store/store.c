@@ -14,9 +14,9 @@
 #include <sys/random.h>
 #include <unistd.h>
 
-#include "common/cursor.h"
+#include "common/base/cursor.h"
 #include "common/disk_coded.h"
-#include "common/mono.h"
+#include "common/base/mono.h"
 #include "natsd-js/store/store_priv.h"
 
 #define WAIT_MS 100 /* a look at the journal's error, when nothing rings */

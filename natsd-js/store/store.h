@@ -24,10 +24,10 @@
 
 #include "common/disk.h"
 #include "common/doorbell.h"
-#include "common/err.h"
+#include "common/base/err.h"
 #include "common/journal.h"
-#include "common/mono.h"
-#include "common/str.h"
+#include "common/base/mono.h"
+#include "common/base/str.h"
 
 struct store;
 struct stream;
@@ -287,7 +287,7 @@ enum store_result stream_enforce(struct stream *, const struct stream_limits *,
  *	yes.  To what it says no, because a marker takes its place or others have to agree first,
  *	it is not asked again for EXPIRE_AGAIN_NS, while others go when they are due.  last: no other message has its subject.
  *	STORE_BUSY: some is left, ask again after a submit.
- * A clock that was set forward expires nothing until that has stood for a while (common/clock_guard.h).
+ * A clock that was set forward expires nothing until that has stood for a while (common/base/clock_guard.h).
  */
 #define EXPIRE_AGAIN_NS (2 * NS_PER_S)
 void stream_max_age(struct stream *, int64_t ns, int64_t now);

@@ -10,11 +10,11 @@
 #include <pthread.h>
 #include <stdatomic.h>
 
-#include "common/buf.h"
-#include "common/clock_guard.h"
-#include "common/cursor.h"
-#include "common/mono.h"
-#include "common/wheel.h"
+#include "common/base/buf.h"
+#include "common/base/clock_guard.h"
+#include "common/base/cursor.h"
+#include "common/base/mono.h"
+#include "common/base/wheel.h"
 #include "natsd-js/store/contents.h"
 #include "natsd-js/store/ids.h"
 #include "natsd-js/store/index.h"

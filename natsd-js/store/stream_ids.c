@@ -10,7 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/cursor.h"
+#include "common/base/cursor.h"
 #include "natsd-js/store/store_priv.h"
 
 #define FILE_BYTES (4u << 20)	   /* before another one is begun, */

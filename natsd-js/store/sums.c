@@ -10,7 +10,7 @@
 #include <sys/stat.h>
 #include <xxhash.h>
 
-#include "common/cursor.h"
+#include "common/base/cursor.h"
 #include "natsd-js/store/sums_priv.h"
 
 #define MAP_BYTES ((size_t)64 << 30) /* of address space; nothing is written through it */

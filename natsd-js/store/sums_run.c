@@ -11,8 +11,8 @@
 #include <unistd.h>
 #include <xxhash.h>
 
-#include "common/cursor.h"
-#include "common/num.h"
+#include "common/base/cursor.h"
+#include "common/base/num.h"
 #include "natsd-js/store/sums_run.h"
 
 #define MAP_BYTES ((size_t)64 << 30) /* of address space, while one is made */

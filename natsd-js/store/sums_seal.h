@@ -14,7 +14,7 @@
 #include <stdint.h>
 
 #include "common/coding.h"
-#include "common/str.h"
+#include "common/base/str.h"
 
 #define SUMS_SEAL_TOKENS 48u /* of a key; those behind them are in the hash of all */
 #define SUMS_SEAL_KEY_MAX (8u * SUMS_SEAL_TOKENS + 16u)

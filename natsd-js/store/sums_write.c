@@ -9,7 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/cursor.h"
+#include "common/base/cursor.h"
 #include "natsd-js/store/sums_priv.h"
 
 #define FRESH_BYTES (1u << 20) /* of pages: a transaction may keep all of them in memory */

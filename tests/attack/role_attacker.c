@@ -21,7 +21,7 @@
 #include <unistd.h>
 
 #include "common/ctl.h"
-#include "common/log.h"
+#include "common/base/log.h"
 #include "common/hub_priv.h"
 #include "common/inbox.h"
 #include "common/ring_out.h"

@@ -7,7 +7,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "common/mono.h"
+#include "common/base/mono.h"
 #include "natsd-js/store/store.h"
 
 #define BENCH_STREAMS 1000u

@@ -12,8 +12,8 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "common/mono.h"
-#include "common/num.h"
+#include "common/base/mono.h"
+#include "common/base/num.h"
 #include "tests/bench/load.h"
 #include "tests/bench/load_conn.h"
 #include "tests/bench/load_start.h"

@@ -16,8 +16,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/err.h"
-#include "common/mono.h"
+#include "common/base/err.h"
+#include "common/base/mono.h"
 
 #define LOAD_READ_BYTES (256u << 10)
 #define LOAD_CARRY_BYTES 24576u /* the longest control line or message that two reads may share */

@@ -15,7 +15,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "common/mono.h"
+#include "common/base/mono.h"
 #include "tests/bench/load_start.h"
 
 /*

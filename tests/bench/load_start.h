@@ -6,7 +6,7 @@
 
 #include <stdint.h>
 
-#include "common/err.h"
+#include "common/base/err.h"
 
 /*
  * load_start_once - starts argv (searched in PATH, output discarded) with a free port of 127.0.0.1

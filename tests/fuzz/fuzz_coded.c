@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/cursor.h"
+#include "common/base/cursor.h"
 #include "common/disk_coded_priv.h"
 #include "common/disk_memory.h"
 #include "tests/fuzz/fuzz.h"

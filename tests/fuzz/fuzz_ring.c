@@ -20,7 +20,7 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-#include "common/cursor.h"
+#include "common/base/cursor.h"
 #include "common/ring.h"
 #include "common/ring_shared.h"
 #include "tests/fuzz/fuzz.h"

@@ -7,8 +7,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/checksum.h"
-#include "common/cursor.h"
+#include "common/base/checksum.h"
+#include "common/base/cursor.h"
 #include "common/disk_memory.h"
 #include "common/journal_priv.h"
 #include "natsd-js/store/record.h"

@@ -2,7 +2,7 @@
 """Memory that nobody points to any more when a program ends: there is none, in any role.
 
 Needs --enable-asan and --enable-killpoints: the roles run without their sandbox, in which nothing could look
-into them (common/leaks.h).
+into them (common/base/leaks.h).
 """
 
 import os

@@ -16,7 +16,7 @@
 #include <check.h>
 
 #include "common/account_table.h"
-#include "common/mono.h"
+#include "common/base/mono.h"
 #include "common/options.h"
 #include "common/shm.h"
 #include "tests/unit/hub_stage.h"

@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "common/checksum.h"
+#include "common/base/checksum.h"
 #include "tests/unit/journal_rig.h"
 #include "tests/unit/store_coding.h"
 #include "tests/unit/unit.h"

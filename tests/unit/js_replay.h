@@ -4,8 +4,8 @@
 #ifndef TESTS_UNIT_JS_REPLAY_H
 #define TESTS_UNIT_JS_REPLAY_H
 
-#include "common/buf.h"
-#include "common/str.h"
+#include "common/base/buf.h"
+#include "common/base/str.h"
 #include "natsd-js/api/api_error.h"
 
 /* One line of the file: its first word, and the rest.  What is written to out is compared with the answer that follows;

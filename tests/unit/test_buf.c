@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "common/buf.h"
+#include "common/base/buf.h"
 #include "tests/unit/unit.h"
 
 START_TEST(grows_and_keeps)

@@ -16,7 +16,7 @@
 #include <unistd.h>
 
 #include "common/conf.h"
-#include "common/path.h"
+#include "common/base/path.h"
 #include "tests/unit/unit.h"
 
 static const char *const environment[][2] = {

@@ -1,6 +1,6 @@
 #include "config.h"
 
-#include "common/cursor.h"
+#include "common/base/cursor.h"
 #include "tests/unit/unit.h"
 
 START_TEST(writes_what_it_reads)

@@ -5,9 +5,9 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "common/err.h"
-#include "common/log.h"
-#include "common/role.h"
+#include "common/base/err.h"
+#include "common/base/log.h"
+#include "common/base/role.h"
 #include "tests/unit/unit.h"
 
 START_TEST(err_tells_from_outside_in)

@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "common/account_table.h"
-#include "common/mono.h"
+#include "common/base/mono.h"
 #include "common/quote.h"
 #include "natsd-front/answered.h"
 #include "natsd-front/msg.h"

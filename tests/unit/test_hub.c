@@ -16,7 +16,7 @@
 #include <jansson.h>
 
 #include "common/account_table.h"
-#include "common/killpoint.h"
+#include "common/base/killpoint.h"
 #include "common/ring_shared.h"
 #include "tests/unit/hub_stage.h"
 #include "tests/unit/store_dir.h"

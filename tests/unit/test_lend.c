@@ -8,7 +8,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "common/mono.h"
+#include "common/base/mono.h"
 #include "tests/unit/front_rig.h"
 #include "tests/unit/unit.h"
 

@@ -1,6 +1,6 @@
 #include "config.h"
 
-#include "common/num.h"
+#include "common/base/num.h"
 #include "tests/unit/unit.h"
 
 struct u64_case {

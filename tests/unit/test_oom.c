@@ -13,19 +13,19 @@
 #include <string.h>
 
 #include "common/access.h"
-#include "common/buf.h"
+#include "common/base/buf.h"
 #include "common/conf.h"
 #include "common/frame_io.h"
 #include "common/header.h"
 #include "common/json_out.h"
 #include "common/options.h"
 #include "common/tls_options.h"
-#include "common/pool.h"
-#include "common/qsbr.h"
+#include "common/base/pool.h"
+#include "common/base/qsbr.h"
 #include "common/ring_out.h"
 #include "common/trie.h"
 #include "common/trie_cache.h"
-#include "common/wheel.h"
+#include "common/base/wheel.h"
 #include "tests/unit/unit.h"
 
 #define RUNS_MAX 20000u /* a scenario that asks for more never ends */

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/buf.h"
+#include "common/base/buf.h"
 #include "natsd-front/client/parser.h"
 #include "tests/unit/unit.h"
 

@@ -3,7 +3,7 @@
 #include <stdint.h>
 #include <string.h>
 
-#include "common/pool.h"
+#include "common/base/pool.h"
 #include "tests/unit/unit.h"
 
 START_TEST(objects_are_apart)

@@ -5,7 +5,7 @@
 #include <stdatomic.h>
 #include <stdlib.h>
 
-#include "common/qsbr.h"
+#include "common/base/qsbr.h"
 
 struct thing {
 	struct qsbr_head head;

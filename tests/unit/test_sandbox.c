@@ -27,7 +27,7 @@
 #include <unistd.h>
 
 #include "common/ctl.h"
-#include "common/log.h"
+#include "common/base/log.h"
 #include "common/ring.h"
 #include "common/sandbox.h"
 

@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/clock_guard.h"
+#include "common/base/clock_guard.h"
 #include "natsd-js/store/record.h"
 #include "natsd-js/store/store.h"
 #include "tests/unit/any_disk.h"

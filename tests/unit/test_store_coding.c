@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "common/cursor.h"
+#include "common/base/cursor.h"
 #include "common/disk_coded_priv.h"
 #include "tests/unit/unit.h"
 

@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/cursor.h"
+#include "common/base/cursor.h"
 #include "common/disk_faulty.h"
 #include "natsd-js/store/record.h"
 #include "tests/unit/any_disk.h"

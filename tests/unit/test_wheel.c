@@ -3,7 +3,7 @@
 #include <check.h>
 #include <stdlib.h>
 
-#include "common/wheel.h"
+#include "common/base/wheel.h"
 #include "tests/unit/seed.h"
 
 #define TICK_NS (WHEEL_TICK_MS * NS_PER_MS)

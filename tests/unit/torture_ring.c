@@ -21,8 +21,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "common/mono.h"
-#include "common/num.h"
+#include "common/base/mono.h"
+#include "common/base/num.h"
 #include "common/ring.h"
 #include "common/ring_shared.h"
 

@@ -7,7 +7,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "common/str.h"
+#include "common/base/str.h"
 
 /*
  * num_parse_u64, num_parse_i64 - decimal digits (for i64 an optional leading '-'), the whole of s.

@@ -3,7 +3,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
-#include "common/wheel.h"
+#include "common/base/wheel.h"
 
 #define TICK_NS (WHEEL_TICK_MS * NS_PER_MS)
 #define WORD_BITS 64

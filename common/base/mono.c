@@ -3,7 +3,7 @@
 #include <assert.h>
 #include <time.h>
 
-#include "common/mono.h"
+#include "common/base/mono.h"
 
 static int64_t
 clock_ns(clockid_t clock)

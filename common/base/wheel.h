@@ -11,7 +11,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "common/mono.h"
+#include "common/base/mono.h"
 
 #define WHEEL_TICK_MS 20
 #define WHEEL_SLOTS 4096

@@ -1,6 +1,6 @@
 #include "config.h"
 
-#include "common/num.h"
+#include "common/base/num.h"
 
 static bool
 parse_digits(struct str s, uint64_t *out)

@@ -5,7 +5,7 @@
 #include <stddef.h>
 #include <sys/prctl.h>
 
-#include "common/leaks.h"
+#include "common/base/leaks.h"
 
 #pragma weak __lsan_do_recoverable_leak_check /* ThreadSanitizer has none */
 

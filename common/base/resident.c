@@ -7,7 +7,7 @@
 #include <stdint.h>
 #include <unistd.h>
 
-#include "common/resident.h"
+#include "common/base/resident.h"
 
 /* Code is never written to, so that its pages are those of the file. */
 static int

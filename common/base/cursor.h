@@ -13,7 +13,7 @@
 #include <stdint.h>
 #include <string.h>
 
-#include "common/str.h"
+#include "common/base/str.h"
 
 struct rd {
 	const uint8_t *at;

@@ -3,7 +3,7 @@
 #include <stdbool.h>
 #include <time.h>
 
-#include "common/clock_guard.h"
+#include "common/base/clock_guard.h"
 
 #ifdef CLOCK_BOOTTIME
 #define BOOT_CLOCK CLOCK_BOOTTIME

@@ -5,7 +5,7 @@
 #include <stdatomic.h>
 #include <stdlib.h>
 
-#include "common/qsbr.h"
+#include "common/base/qsbr.h"
 
 /*
  * The epoch grows by one with every retired object, which then carries the new value.  A thread

@@ -1,6 +1,6 @@
 #include "config.h"
 
-#include "common/leaks.h"
+#include "common/base/leaks.h"
 
 void
 leaks_search(const void *root)

@@ -1,6 +1,6 @@
 #include "config.h"
 
-#include "common/role.h"
+#include "common/base/role.h"
 
 const char *
 role_name(enum role role)

@@ -1,6 +1,6 @@
 #include "config.h"
 
-#include "common/killpoint.h"
+#include "common/base/killpoint.h"
 
 #ifdef NATSD_KILLPOINTS
 #include <signal.h>
@@ -8,7 +8,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "common/num.h"
+#include "common/base/num.h"
 
 #define KILLPOINT_NAME_MAX 64
 

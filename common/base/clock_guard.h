@@ -11,7 +11,7 @@
 
 #include <stdint.h>
 
-#include "common/mono.h"
+#include "common/base/mono.h"
 
 #define CLOCK_GUARD_NS (600 * NS_PER_S)
 #define CLOCK_GUARD_JUMP_NS (60 * NS_PER_S) /* less is no jump */

@@ -6,8 +6,8 @@
 #include <stdint.h>
 #include <stdlib.h>
 
-#include "common/num.h"
-#include "common/pool.h"
+#include "common/base/num.h"
+#include "common/base/pool.h"
 
 /*
  * Each object stands behind a pointer to its slab, so that a slab counts what of it is out and
