@@ -9,7 +9,7 @@
 
 #include "common/json_out.h"
 #include "common/base/num.h"
-#include "common/utf8.h"
+#include "common/text/utf8.h"
 
 #define DEPTH_MAX 60
 #define DOUBLE_DIGITS 17 /* always enough to tell two doubles apart */

@@ -9,7 +9,7 @@
 #include "common/json_in.h"
 #include "common/json_record.h"
 #include "common/json_when.h"
-#include "common/quote.h"
+#include "common/text/quote.h"
 
 static const char *const type_names[] = {
 	[JSON_TYPE_BOOL] = "bool",

@@ -5,7 +5,7 @@
 
 #include "common/json_when.h"
 #include "common/base/mono.h"
-#include "common/quote.h"
+#include "common/text/quote.h"
 
 #define LAYOUT "2006-01-02T15:04:05Z07:00"
 #define DAY 86400

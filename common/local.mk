@@ -4,7 +4,7 @@ common_libcommon_a_SOURCES = \
 	common/base/err.h common/base/err.c \
 	common/base/str.h \
 	common/base/num.h common/base/num.c \
-	common/address.h common/address.c \
+	common/text/address.h common/text/address.c \
 	common/base/resident.h common/base/resident.c \
 	common/base/mono.h common/base/mono.c common/base/clock_guard.h common/base/clock_guard.c \
 	common/base/checksum.h \
@@ -30,20 +30,20 @@ common_libcommon_a_SOURCES = \
 	common/base/path.h common/base/path.c common/conf_char.h common/conf_char.c common/conf_scalar.h common/conf_scalar.c \
 	common/conf.h common/lex.h common/lex.c common/conf_lex.h common/conf_lex.c common/conf_lex_value.c \
 	common/conf.c common/conf_file.c common/conf_print.c \
-	common/duration.h common/duration.c common/quote.h common/quote.c common/quote_runes.c \
+	common/text/duration.h common/text/duration.c common/text/quote.h common/text/quote.c common/text/quote_runes.c \
 	common/access.h common/access.c common/access_codec.c \
 	common/tls_options.h common/tls_options.c \
 	common/option_list.h common/options.h common/options.c \
-	common/utf8.h common/utf8.c \
+	common/text/utf8.h common/text/utf8.c \
 	common/subject.h common/subject.c common/subject_set.h common/subject_set.c \
 	common/transform.h common/transform_priv.h common/transform.c common/transform_read.c common/mapping.h common/mapping.c \
-	common/base64.h common/base64.c common/nkey.h common/nkey.c \
+	common/text/base64.h common/text/base64.c common/nkey.h common/nkey.c \
 	common/base/qsbr.h common/base/qsbr.c \
 	common/trie_table.h common/trie_table.c \
 	common/trie.h common/trie.c \
 	common/trie_cache.h common/trie_cache.c \
-	common/header.h common/header.c \
-	common/snappy.h common/snappy.c common/encoding.h common/encoding.c \
+	common/text/header.h common/text/header.c \
+	common/text/snappy.h common/text/snappy.c common/text/encoding.h common/text/encoding.c \
 	common/json_out.h common/json_out.c common/json_in.h common/json_in.c \
 	common/json_record.h common/json_record.c common/json_record_write.c common/json_when.h common/json_when.c \
 	common/account_table.h common/account_table.c \

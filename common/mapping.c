@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/quote.h"
+#include "common/text/quote.h"
 #include "common/subject.h"
 #include "common/subject_set.h"
 

@@ -5,7 +5,7 @@
 #include <xxhash.h>
 
 #include "common/subject.h"
-#include "common/utf8.h"
+#include "common/text/utf8.h"
 
 static bool token_is(struct str token, char c);
 static bool token_is_wildcard(struct str token);

@@ -7,9 +7,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/encoding.h"
+#include "common/text/encoding.h"
 #include "common/json_out.h"
-#include "common/quote.h"
+#include "common/text/quote.h"
 #include "common/subject.h"
 #include "natsd-front/conn.h"
 #include "natsd-front/own_msg.h"

@@ -5,7 +5,7 @@
 #include <stdatomic.h>
 #include <stdlib.h>
 
-#include "common/quote.h"
+#include "common/text/quote.h"
 #include "common/subject.h"
 #include "common/subject_set.h"
 

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/address.h"
+#include "common/text/address.h"
 #include "common/mapping.h"
 #include "common/tls_options.h"
 #include "natsd-front/auth/auth_table.h"

@@ -4,7 +4,7 @@
 
 #include <string.h>
 
-#include "common/quote.h"
+#include "common/text/quote.h"
 
 #define NS_PER_S 1000000000LL
 #define TIMEOUT_HIGH_NS (60 * NS_PER_S)

@@ -5,7 +5,7 @@
 
 #include "common/mapping.h"
 #include "common/base/num.h"
-#include "common/quote.h"
+#include "common/text/quote.h"
 #include "common/subject.h"
 #include "natsd-supervisor/access_tree.h"
 

@@ -3,8 +3,8 @@
 
 #include <string.h>
 
-#include "common/duration.h"
-#include "common/quote.h"
+#include "common/text/duration.h"
+#include "common/text/quote.h"
 #include "common/subject.h"
 #include "natsd-supervisor/access_tree.h"
 

@@ -2,7 +2,7 @@
 #include "config.h"
 
 #include "common/nkey.h"
-#include "common/quote.h"
+#include "common/text/quote.h"
 #include "natsd-supervisor/access_tree.h"
 
 /* False: told, and not worth an entry. */

@@ -6,7 +6,7 @@
 
 #include "common/base/buf.h"
 #include "common/nkey.h"
-#include "common/quote.h"
+#include "common/text/quote.h"
 #include "natsd-supervisor/access_tree.h"
 
 /* ---- kinds of connections ---- */

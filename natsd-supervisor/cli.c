@@ -8,7 +8,7 @@
 
 #include "common/access.h"
 #include "common/base/num.h"
-#include "common/quote.h"
+#include "common/text/quote.h"
 #include "common/tls_options.h"
 #include "natsd-supervisor/tls_tree.h"
 

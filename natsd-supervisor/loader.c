@@ -8,9 +8,9 @@
 #include <string.h>
 #include <strings.h>
 
-#include "common/duration.h"
+#include "common/text/duration.h"
 #include "common/base/num.h"
-#include "common/quote.h"
+#include "common/text/quote.h"
 
 #define TEXT_MAX 1024
 #define NS_PER_S 1000000000LL

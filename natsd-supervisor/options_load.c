@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "common/access.h"
-#include "common/duration.h"
+#include "common/text/duration.h"
 #include "natsd-supervisor/access_resolve.h"
 #include "natsd-supervisor/options_tree.h"
 

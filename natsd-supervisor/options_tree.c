@@ -7,10 +7,10 @@
 #include <string.h>
 #include <strings.h>
 
-#include "common/address.h"
-#include "common/duration.h"
+#include "common/text/address.h"
+#include "common/text/duration.h"
 #include "common/base/num.h"
-#include "common/quote.h"
+#include "common/text/quote.h"
 #include "natsd-supervisor/access_tree.h"
 #include "natsd-supervisor/loader.h"
 #include "natsd-supervisor/tls_tree.h"

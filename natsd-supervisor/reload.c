@@ -7,7 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "common/address.h"
+#include "common/text/address.h"
 #include "common/base/buf.h"
 #include "common/base/log.h"
 #include "common/base/mono.h"

@@ -8,9 +8,9 @@
 
 #include "common/access.h"
 #include "common/base/buf.h"
-#include "common/duration.h"
+#include "common/text/duration.h"
 #include "common/base/log.h"
-#include "common/quote.h"
+#include "common/text/quote.h"
 #include "common/tls_options.h"
 #include "natsd-supervisor/loader.h"
 

@@ -13,7 +13,7 @@
 #include <unistd.h>
 
 #include "common/base/num.h"
-#include "common/quote.h"
+#include "common/text/quote.h"
 
 #define PIDS_MAX 1024
 #define PID_TEXT_MAX 64

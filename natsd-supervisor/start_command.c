@@ -6,7 +6,7 @@
 #include <string.h>
 #include <strings.h>
 
-#include "common/quote.h"
+#include "common/text/quote.h"
 #include "common/sandbox.h"
 #include "natsd-supervisor/options_load.h"
 #include "natsd-supervisor/server.h"

@@ -14,7 +14,7 @@
 #include <unistd.h>
 
 #include "common/access.h"
-#include "common/address.h"
+#include "common/text/address.h"
 #include "common/base/killpoint.h"
 #include "common/base/log.h"
 #include "common/base/mono.h"

@@ -8,8 +8,8 @@
 #include <string.h>
 
 #include "common/base/buf.h"
-#include "common/duration.h"
-#include "common/quote.h"
+#include "common/text/duration.h"
+#include "common/text/quote.h"
 #include "natsd-supervisor/tls_block.h"
 
 #define FIRST_AUTO_NS 50000000LL

@@ -6,8 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/base64.h"
-#include "common/quote.h"
+#include "common/text/base64.h"
+#include "common/text/quote.h"
 #include "common/tls_options.h"
 #include "natsd-front/auth/auth.h"
 #include "natsd-front/auth/auth_bind.h"

@@ -1,6 +1,6 @@
 #include "config.h"
 
-#include "common/base64.h"
+#include "common/text/base64.h"
 #include "natsd-front/auth/auth_decide.h"
 #include "natsd-front/auth/secret.h"
 

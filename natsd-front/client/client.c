@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "common/quote.h"
+#include "common/text/quote.h"
 #include "common/subject.h"
 #include "natsd-front/auth/auth.h"
 #include "natsd-front/client/client.h"

@@ -1,7 +1,7 @@
 /* A connection whose permissions change while it is there (client.md 11.6). */
 #include "config.h"
 
-#include "common/quote.h"
+#include "common/text/quote.h"
 #include "natsd-front/auth/auth.h"
 #include "natsd-front/client/client.h"
 #include "natsd-front/conn.h"

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 
 #include "common/base/buf.h"
-#include "common/quote.h"
+#include "common/text/quote.h"
 #include "natsd-front/client/connect_json.h"
 #include "natsd-front/client/label.h"
 

@@ -3,10 +3,10 @@
 
 #include <stdio.h>
 
-#include "common/header.h"
+#include "common/text/header.h"
 #include "common/mapping.h"
 #include "common/base/num.h"
-#include "common/quote.h"
+#include "common/text/quote.h"
 #include "common/subject.h"
 #include "natsd-front/client/client_priv.h"
 #include "natsd-front/client/trace.h"

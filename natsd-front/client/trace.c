@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "common/quote.h"
+#include "common/text/quote.h"
 #include "natsd-front/client/redact.h"
 #include "natsd-front/client/trace.h"
 #include "natsd-front/conn.h"

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "common/json_out.h"
-#include "common/utf8.h"
+#include "common/text/utf8.h"
 #include "natsd-front/monitor/metrics.h"
 
 #define REPLACEMENT "\xef\xbf\xbd" /* U+FFFD */

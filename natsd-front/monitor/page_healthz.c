@@ -4,7 +4,7 @@
 #include "config.h"
 
 #include "common/base/log.h"
-#include "common/quote.h"
+#include "common/text/quote.h"
 #include "natsd-front/monitor/page.h"
 
 #define QUOTED_MAX 256

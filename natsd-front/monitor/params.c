@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "common/base/num.h"
-#include "common/quote.h"
+#include "common/text/quote.h"
 #include "natsd-front/monitor/http_url.h"
 #include "natsd-front/monitor/params.h"
 

@@ -2,8 +2,8 @@
 
 #include "natsd-front/request/answer.h"
 
-#include "common/encoding.h"
-#include "common/header.h"
+#include "common/text/encoding.h"
+#include "common/text/header.h"
 #include "common/json_out.h"
 #include "common/base/log.h"
 #include "natsd-front/monitor/press.h"

@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "common/duration.h"
+#include "common/text/duration.h"
 #include "common/base/mono.h"
 #include "common/base/num.h"
 #include "common/subject.h"

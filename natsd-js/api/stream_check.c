@@ -7,9 +7,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "common/duration.h"
+#include "common/text/duration.h"
 #include "common/base/mono.h"
-#include "common/quote.h"
+#include "common/text/quote.h"
 #include "common/subject.h"
 #include "common/transform.h"
 #include "natsd-js/api/stream_check_priv.h"

@@ -3,7 +3,7 @@
 
 #include <stdio.h>
 
-#include "common/quote.h"
+#include "common/text/quote.h"
 #include "common/subject.h"
 #include "common/transform.h"
 #include "natsd-js/api/stream_check_priv.h"

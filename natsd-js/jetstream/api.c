@@ -5,7 +5,7 @@
 
 #include <string.h>
 
-#include "common/header.h"
+#include "common/text/header.h"
 #include "common/json_in.h"
 #include "common/base/log.h"
 #include "common/subject.h"

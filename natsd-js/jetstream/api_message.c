@@ -6,7 +6,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "common/base64.h"
+#include "common/text/base64.h"
 #include "natsd-js/api/api_fields.h"
 #include "natsd-js/jetstream/message_get.h"
 

@@ -5,7 +5,7 @@
 
 #include <string.h>
 
-#include "common/duration.h"
+#include "common/text/duration.h"
 #include "common/base/log.h"
 #include "natsd-js/api/api_fields.h"
 #include "natsd-js/jetstream/advisory.h"

@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "common/header.h"
+#include "common/text/header.h"
 #include "common/base/log.h"
 #include "common/base/num.h"
 #include "natsd-js/jetstream/consumer.h"

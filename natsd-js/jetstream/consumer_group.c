@@ -9,7 +9,7 @@
 
 #include <string.h>
 
-#include "common/header.h"
+#include "common/text/header.h"
 #include "natsd-js/jetstream/advisory.h"
 
 /* ---- the pin ---- */

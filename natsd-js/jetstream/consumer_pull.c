@@ -7,8 +7,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/duration.h"
-#include "common/header.h"
+#include "common/text/duration.h"
+#include "common/text/header.h"
 #include "common/json_in.h"
 #include "common/base/log.h"
 #include "common/base/num.h"

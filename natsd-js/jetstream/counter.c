@@ -8,7 +8,7 @@
 #include <openssl/bn.h>
 #include <openssl/crypto.h>
 
-#include "common/header.h"
+#include "common/text/header.h"
 #include "common/json_in.h"
 #include "natsd-js/api/api_fields.h"
 #include "natsd-js/jetstream/counter.h"

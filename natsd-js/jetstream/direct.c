@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/header.h"
+#include "common/text/header.h"
 #include "common/json_in.h"
 #include "common/base/log.h"
 #include "common/subject.h"

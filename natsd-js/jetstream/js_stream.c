@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/header.h"
+#include "common/text/header.h"
 #include "common/base/log.h"
 #include "common/transform.h"
 #include "natsd-js/jetstream/advisory.h"

@@ -7,8 +7,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/duration.h"
-#include "common/header.h"
+#include "common/text/duration.h"
+#include "common/text/header.h"
 #include "natsd-js/jetstream/consumer.h"
 
 #define MARKERS_TURN 1000u

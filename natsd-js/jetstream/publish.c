@@ -10,8 +10,8 @@
 #include <strings.h>
 
 #include "common/base/cursor.h"
-#include "common/duration.h"
-#include "common/header.h"
+#include "common/text/duration.h"
+#include "common/text/header.h"
 #include "common/base/log.h"
 #include "common/base/num.h"
 #include "common/subject.h"

@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/base64.h"
+#include "common/text/base64.h"
 #include "common/nkey.h"
 #include "natsd-front/auth/bcrypt.h"
 #include "natsd-front/auth/dn.h"

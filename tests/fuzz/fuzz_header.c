@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/header.h"
+#include "common/text/header.h"
 #include "tests/fuzz/fuzz.h"
 
 static void

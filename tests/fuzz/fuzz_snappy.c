@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/snappy.h"
+#include "common/text/snappy.h"
 #include "tests/fuzz/fuzz.h"
 #include "tests/unit/unsnappy.h"
 

@@ -1,6 +1,6 @@
 #include "config.h"
 
-#include "common/address.h"
+#include "common/text/address.h"
 #include "tests/unit/unit.h"
 
 #define LISTENING 4222

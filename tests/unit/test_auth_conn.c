@@ -10,7 +10,7 @@
 #include <unistd.h>
 
 #include "common/access.h"
-#include "common/base64.h"
+#include "common/text/base64.h"
 #include "common/nkey.h"
 #include "tests/unit/front_rig.h"
 #include "tests/unit/unit.h"

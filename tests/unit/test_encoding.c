@@ -6,8 +6,8 @@
 #include <string.h>
 #include <zlib.h>
 
-#include "common/encoding.h"
-#include "common/snappy.h"
+#include "common/text/encoding.h"
+#include "common/text/snappy.h"
 #include "tests/unit/seed.h"
 #include "tests/unit/unsnappy.h"
 

@@ -8,7 +8,7 @@
 
 #include "common/account_table.h"
 #include "common/base/mono.h"
-#include "common/quote.h"
+#include "common/text/quote.h"
 #include "natsd-front/answered.h"
 #include "natsd-front/msg.h"
 #include "natsd-front/peer_rules.h"

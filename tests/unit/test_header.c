@@ -3,7 +3,7 @@
 #include <check.h>
 #include <stdlib.h>
 
-#include "common/header.h"
+#include "common/text/header.h"
 
 #define BLOCK "NATS/1.0\r\nNats-Msg-Id: 7\r\nX-Nats-Msg-Id: no\r\nother:  a: b \r\nNats-Msg-Id: 8\r\n" \
 	      "Empty:\r\n\r\n"

@@ -16,7 +16,7 @@
 #include "common/base/buf.h"
 #include "common/conf.h"
 #include "common/frame_io.h"
-#include "common/header.h"
+#include "common/text/header.h"
 #include "common/json_out.h"
 #include "common/options.h"
 #include "common/tls_options.h"

@@ -3,9 +3,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/duration.h"
+#include "common/text/duration.h"
 #include "common/options.h"
-#include "common/quote.h"
+#include "common/text/quote.h"
 #include "tests/unit/unit.h"
 
 START_TEST(defaults_are_in_bounds)

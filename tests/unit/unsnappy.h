@@ -9,7 +9,7 @@
 #include <stdint.h>
 #include <string.h>
 
-#include "common/snappy.h"
+#include "common/text/snappy.h"
 
 struct unsnappy {
 	uint8_t *out;

@@ -1,7 +1,7 @@
 /* Runes that print nothing: control, separators, format, private use, unassigned.  Go 1.26 said which. */
 #include "config.h"
 
-#include "common/quote.h"
+#include "common/text/quote.h"
 
 static const struct {
 	uint32_t from, to;

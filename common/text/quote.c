@@ -1,11 +1,11 @@
 #include "config.h"
 
-#include "common/quote.h"
+#include "common/text/quote.h"
 
 #include <assert.h>
 #include <stdio.h>
 
-#include "common/utf8.h"
+#include "common/text/utf8.h"
 
 static uint32_t
 rune_of(const uint8_t *p, unsigned len)

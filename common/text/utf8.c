@@ -1,6 +1,6 @@
 #include "config.h"
 
-#include "common/utf8.h"
+#include "common/text/utf8.h"
 
 size_t
 utf8_rune(const uint8_t *p, size_t left)

@@ -1,12 +1,12 @@
 #include "config.h"
 
-#include "common/address.h"
+#include "common/text/address.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 
 #include "common/base/num.h"
-#include "common/quote.h"
+#include "common/text/quote.h"
 
 #define TOLD_MAX 1024
 

@@ -1,6 +1,6 @@
 #include "config.h"
 
-#include "common/encoding.h"
+#include "common/text/encoding.h"
 
 #include <stdbool.h>
 #include <string.h>
@@ -8,7 +8,7 @@
 #define ZLIB_CONST /* input is not written to */
 #include <zlib.h>
 
-#include "common/snappy.h"
+#include "common/text/snappy.h"
 
 #define GZIP_WINDOW (15 + 16) /* zlib's way to say gzip */
 #define GZIP_MEMORY 8

@@ -1,6 +1,6 @@
 #include "config.h"
 
-#include "common/snappy.h"
+#include "common/text/snappy.h"
 
 #include <stdbool.h>
 #include <string.h>

@@ -1,6 +1,6 @@
 #include "config.h"
 
-#include "common/base64.h"
+#include "common/text/base64.h"
 
 static const char url_digits[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
 

@@ -1,6 +1,6 @@
 #include "config.h"
 
-#include "common/header.h"
+#include "common/text/header.h"
 
 #define STATUS_LINE "NATS/1.0\r\n"
 

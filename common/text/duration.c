@@ -1,12 +1,12 @@
 #include "config.h"
 
-#include "common/duration.h"
+#include "common/text/duration.h"
 
 #include <stdbool.h>
 #include <stdio.h>
 #include <string.h>
 
-#include "common/quote.h"
+#include "common/text/quote.h"
 
 struct unit {
 	const char *name;
