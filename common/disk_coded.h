@@ -20,7 +20,7 @@
 #ifndef COMMON_DISK_CODED_H
 #define COMMON_DISK_CODED_H
 
-#include "common/coding.h"
+#include "common/crypto/coding.h"
 #include "common/disk.h"
 
 /*

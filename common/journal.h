@@ -34,7 +34,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "common/coding.h"
+#include "common/crypto/coding.h"
 #include "common/disk.h"
 #include "common/doorbell.h"
 #include "common/base/err.h"

@@ -11,7 +11,7 @@ common_libcommon_a_SOURCES = \
 	common/base/cursor.h \
 	common/base/buf.h common/base/buf.c \
 	common/disk.h common/disk.c common/disk_posix.c common/file_map.h common/file_map.c \
-	common/coding.h common/coding.c \
+	common/crypto/coding.h common/crypto/coding.c \
 	common/disk_coded.h common/disk_coded_priv.h common/disk_coded.c common/coded_format.c \
 	common/coded_view.c common/coded_write.c common/coded_erase.c \
 	common/journal.h common/journal_priv.h common/journal.c common/journal_format.c \
@@ -37,7 +37,7 @@ common_libcommon_a_SOURCES = \
 	common/text/utf8.h common/text/utf8.c \
 	common/subject.h common/subject.c common/subject_set.h common/subject_set.c \
 	common/transform.h common/transform_priv.h common/transform.c common/transform_read.c common/mapping.h common/mapping.c \
-	common/text/base64.h common/text/base64.c common/nkey.h common/nkey.c \
+	common/text/base64.h common/text/base64.c common/crypto/nkey.h common/crypto/nkey.c \
 	common/base/qsbr.h common/base/qsbr.c \
 	common/trie_table.h common/trie_table.c \
 	common/trie.h common/trie.c \

@@ -15,7 +15,7 @@
 #include "common/base/killpoint.h"
 #include "common/base/leaks.h"
 #include "common/base/log.h"
-#include "common/nkey.h"
+#include "common/crypto/nkey.h"
 #include "common/sandbox.h"
 #include "natsd-front/front.h"
 #include "natsd-front/heap.h"

@@ -16,7 +16,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "common/nkey.h"
+#include "common/crypto/nkey.h"
 #include "natsd-front/shared.h"
 #include "natsd-front/worker.h"
 

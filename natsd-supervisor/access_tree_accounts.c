@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "common/nkey.h"
+#include "common/crypto/nkey.h"
 #include "common/base/num.h"
 #include "common/text/quote.h"
 #include "common/subject.h"

@@ -1,7 +1,7 @@
 /* The block proxies: the keys of those whose connections are believed to come through a proxy. */
 #include "config.h"
 
-#include "common/nkey.h"
+#include "common/crypto/nkey.h"
 #include "common/text/quote.h"
 #include "natsd-supervisor/access_tree.h"
 

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "common/base/buf.h"
-#include "common/nkey.h"
+#include "common/crypto/nkey.h"
 #include "common/text/quote.h"
 #include "natsd-supervisor/access_tree.h"
 

@@ -1,7 +1,7 @@
 /*
  * identity - who this server is: public keys made anew at every start of the supervisor.
  *
- * In text as common/nkey.h says: N... a server, X... a curve key (client.md 4).
+ * In text as common/crypto/nkey.h says: N... a server, X... a curve key (client.md 4).
  */
 #ifndef SUPERVISOR_IDENTITY_H
 #define SUPERVISOR_IDENTITY_H
@@ -9,7 +9,7 @@
 #include <stdint.h>
 
 #include "common/base/err.h"
-#include "common/nkey.h"
+#include "common/crypto/nkey.h"
 
 #define IDENTITY_TEXT NKEY_PUBLIC_TEXT
 

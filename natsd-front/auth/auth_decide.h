@@ -10,7 +10,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "common/nkey.h"
+#include "common/crypto/nkey.h"
 #include "common/base/str.h"
 #include "natsd-front/auth/auth_table.h"
 #include "natsd-front/auth/cert.h"

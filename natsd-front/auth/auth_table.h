@@ -13,7 +13,7 @@
 
 #include "common/access.h"
 #include "common/base/err.h"
-#include "common/nkey.h"
+#include "common/crypto/nkey.h"
 #include "common/base/str.h"
 
 struct dn;

@@ -15,7 +15,7 @@
 #include <stdint.h>
 
 #include "common/base/buf.h"
-#include "common/coding.h"
+#include "common/crypto/coding.h"
 #include "common/base/err.h"
 #include "common/base/str.h"
 

@@ -13,7 +13,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/coding.h"
+#include "common/crypto/coding.h"
 #include "common/base/str.h"
 
 #define SUMS_SEAL_TOKENS 48u /* of a key; those behind them are in the hash of all */

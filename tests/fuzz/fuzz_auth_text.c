@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "common/text/base64.h"
-#include "common/nkey.h"
+#include "common/crypto/nkey.h"
 #include "natsd-front/auth/bcrypt.h"
 #include "natsd-front/auth/dn.h"
 #include "tests/fuzz/fuzz.h"

@@ -18,9 +18,9 @@ LARGE, FAULTS = "test_store_large", "test_store_faults"
 SNAPSHOT, RESTORE = "test_store_snapshot", "test_store_restore"
 CODING, CODED, SEALED = "test_store_coding", "test_store_coded", "test_store_sealed"
 MUTANTS = [
-    ("nonce used again", "common/coding.c", "if (coding_chance(out, CODING_NONCE) != 0 ||", "if (memset(out, 7, CODING_NONCE) == NULL ||", [CODING]),
-    ("salt ignored", "common/coding.c", "(struct str){ (const char *)salt, CODING_SALT }, STR(", "(struct str){ (const char *)salt, 0 }, STR(", [CODING]),
-    ("place not authenticated", "common/coding.c", "\tmemcpy(bytes, place.p, place.n);", "\tmemset(bytes, 0, place.n);", [CODING]),
+    ("nonce used again", "common/crypto/coding.c", "if (coding_chance(out, CODING_NONCE) != 0 ||", "if (memset(out, 7, CODING_NONCE) == NULL ||", [CODING]),
+    ("salt ignored", "common/crypto/coding.c", "(struct str){ (const char *)salt, CODING_SALT }, STR(", "(struct str){ (const char *)salt, 0 }, STR(", [CODING]),
+    ("place not authenticated", "common/crypto/coding.c", "\tmemcpy(bytes, place.p, place.n);", "\tmemset(bytes, 0, place.n);", [CODING]),
     ("key not looked for", "natsd-js/store/coding.c", "if (c->ids[i] != 0 && coding_keys_find(", "if (false && coding_keys_find(", [SEALED]),
     ("erasure leaves the old frame", "common/coded_erase.c", "result = slot_write(e, x, used);", "result = 0;", [CODED]),
     ("erased frame without a copy", "common/coded_erase.c", "return (result != 0 ? -1 : disk_sync(e->c->below, e->handle));", "return (result);", [CODED]),

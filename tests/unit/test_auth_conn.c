@@ -11,7 +11,7 @@
 
 #include "common/access.h"
 #include "common/text/base64.h"
-#include "common/nkey.h"
+#include "common/crypto/nkey.h"
 #include "tests/unit/front_rig.h"
 #include "tests/unit/unit.h"
 

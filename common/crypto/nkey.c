@@ -3,7 +3,7 @@
 #include <openssl/evp.h>
 #include <string.h>
 
-#include "common/nkey.h"
+#include "common/crypto/nkey.h"
 
 #define PREFIX_SEED (18u << 3)
 #define CRC_BYTES 2

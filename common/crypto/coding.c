@@ -9,7 +9,7 @@
 #include <sys/random.h>
 #include <zstd.h>
 
-#include "common/coding.h"
+#include "common/crypto/coding.h"
 #include "common/base/cursor.h"
 
 #define LEVEL 1 /* of zstd: it must not hold up who writes */
