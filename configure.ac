@@ -1,6 +1,6 @@
 AC_PREREQ([2.71])
 AC_INIT([natsd], [0.1.0])
-AC_CONFIG_SRCDIR([common/ring.h])
+AC_CONFIG_SRCDIR([common/ring/ring.h])
 AC_CONFIG_AUX_DIR([build-aux])
 AC_CONFIG_HEADERS([config.h])
 AM_INIT_AUTOMAKE([1.16 foreign subdir-objects dist-xz no-dist-gzip -Wall -Wno-portability])

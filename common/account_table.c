@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 #include "common/account_table.h"
-#include "common/shm.h"
+#include "common/ring/shm.h"
 
 #define TABLE_STAMP 0x6e61746163637401ULL
 #define ENTRY_NAME_BYTES 256u

@@ -5,7 +5,7 @@
 #define COMMON_FRAME_IO_H
 
 #include "common/frame.h"
-#include "common/ring_out.h"
+#include "common/ring/ring_out.h"
 
 /*
  * frame_send_<name> - encodes into the ring or its list.  *at (may be NULL): the position of the

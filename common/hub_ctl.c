@@ -11,7 +11,7 @@
 #include "common/base/killpoint.h"
 #include "common/base/log.h"
 #include "common/sandbox.h"
-#include "common/shm.h"
+#include "common/ring/shm.h"
 
 static int
 take_fd(struct ctl_msg *m, int i)

@@ -36,7 +36,7 @@
 
 #include "common/crypto/coding.h"
 #include "common/disk.h"
-#include "common/doorbell.h"
+#include "common/ring/doorbell.h"
 #include "common/base/err.h"
 #include "common/base/str.h"
 

@@ -19,11 +19,11 @@ common_libcommon_a_SOURCES = \
 	common/base/pool.h common/base/pool.c common/base/arena.h common/base/arena.c \
 	common/base/log.h common/base/log.c \
 	common/base/killpoint.h common/base/killpoint.c \
-	common/shm.h common/shm.c \
-	common/doorbell.h common/doorbell.c \
-	common/ring.h common/ring_shared.h common/ring.c common/ring_death.c \
-	common/ring_out.h common/ring_out.c \
-	common/inbox.h common/inbox.c \
+	common/ring/shm.h common/ring/shm.c \
+	common/ring/doorbell.h common/ring/doorbell.c \
+	common/ring/ring.h common/ring/ring_shared.h common/ring/ring.c common/ring/ring_death.c \
+	common/ring/ring_out.h common/ring/ring_out.c \
+	common/ring/inbox.h common/ring/inbox.c \
 	common/frame_list.h common/frame.h common/frame.c \
 	common/frame_io.h common/frame_io.c \
 	common/ctl_list.h common/ctl.h common/ctl.c common/ctl_codec.c \

@@ -11,7 +11,7 @@
 #include "common/base/killpoint.h"
 #include "common/base/log.h"
 #include "common/sandbox.h"
-#include "common/shm.h"
+#include "common/ring/shm.h"
 #include "natsd-front/front.h"
 #include "natsd-front/peer.h"
 

@@ -18,7 +18,7 @@
 
 #include <stdbool.h>
 
-#include "common/ring.h"
+#include "common/ring/ring.h"
 
 struct conn;
 struct worker;

@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <time.h>
 
-#include "common/doorbell.h"
+#include "common/ring/doorbell.h"
 #include "common/base/mono.h"
 #include "natsd-front/helpers.h"
 #include "natsd-front/shared.h"

@@ -16,7 +16,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "common/ring_out.h"
+#include "common/ring/ring_out.h"
 #include "natsd-front/blob.h"
 #include "natsd-front/msg.h"
 #include "natsd-front/slots.h"

@@ -6,7 +6,7 @@
 
 #include "common/access.h"
 #include "common/base/log.h"
-#include "common/shm.h"
+#include "common/ring/shm.h"
 #include "natsd-front/front.h"
 #include "natsd-front/request/request.h"
 

@@ -12,7 +12,7 @@
 #include <stdint.h>
 
 #include "common/account_table.h"
-#include "common/doorbell.h"
+#include "common/ring/doorbell.h"
 #include "common/base/qsbr.h"
 #include "common/trie.h"
 #include "natsd-front/tls/rate.h"

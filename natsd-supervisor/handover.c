@@ -5,7 +5,7 @@
 #include <unistd.h>
 
 #include "common/base/log.h"
-#include "common/shm.h"
+#include "common/ring/shm.h"
 #include "natsd-supervisor/supervise_priv.h"
 
 /* Which text of the test's kill order is meant for this life. */

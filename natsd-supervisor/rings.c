@@ -4,7 +4,7 @@
 #include <unistd.h>
 
 #include "common/base/log.h"
-#include "common/ring.h"
+#include "common/ring/ring.h"
 #include "natsd-supervisor/rings.h"
 
 #define SIBLING_BYTES (4u << 20) /* between js and raft */

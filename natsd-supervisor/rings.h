@@ -11,7 +11,7 @@
 #include <stdint.h>
 
 #include "common/ctl.h"
-#include "common/doorbell.h"
+#include "common/ring/doorbell.h"
 #include "common/base/err.h"
 
 struct rings;

@@ -13,7 +13,7 @@
 
 #include "common/base/buf.h"
 #include "common/disk.h"
-#include "common/doorbell.h"
+#include "common/ring/doorbell.h"
 #include "common/base/err.h"
 #include "common/journal.h"
 #include "natsd-js/store/contents.h"

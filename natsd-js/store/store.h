@@ -23,7 +23,7 @@
 #include <stdint.h>
 
 #include "common/disk.h"
-#include "common/doorbell.h"
+#include "common/ring/doorbell.h"
 #include "common/base/err.h"
 #include "common/journal.h"
 #include "common/base/mono.h"
@@ -393,7 +393,7 @@ struct store_entry {
 int store_catalogue(struct disk *, const struct coding_keys *keys,
     void (*fn)(void *, const struct store_entry *), void *arg, struct err *);
 
-/* stream_mark - the highest ingress number applied (common/inbox.h); stands in the same commit as
+/* stream_mark - the highest ingress number applied (common/ring/inbox.h); stands in the same commit as
  * the changes of the turn.  stream_marked - 0: none of that life and ring. */
 enum store_result stream_mark(struct stream *, uint64_t life, uint64_t ring, uint64_t at,
     struct err *);

@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 #include "common/frame.h"
-#include "common/ring.h"
+#include "common/ring/ring.h"
 
 #define FLIPPING_MS 300
 

@@ -10,7 +10,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "common/ring_shared.h"
+#include "common/ring/ring_shared.h"
 
 /*
  * attack - does to the ring what `how` names: as its producer (cursors and records) or as its

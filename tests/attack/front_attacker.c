@@ -18,8 +18,8 @@
 #include <unistd.h>
 
 #include "common/ctl.h"
-#include "common/doorbell.h"
-#include "common/ring.h"
+#include "common/ring/doorbell.h"
+#include "common/ring/ring.h"
 #include "tests/attack/attack.h"
 
 enum { OUT, IN, DIRECTIONS };

@@ -23,8 +23,8 @@
 #include "common/ctl.h"
 #include "common/base/log.h"
 #include "common/hub_priv.h"
-#include "common/inbox.h"
-#include "common/ring_out.h"
+#include "common/ring/inbox.h"
+#include "common/ring/ring_out.h"
 #include "tests/attack/attack.h"
 #include "tests/attack/role_attacker.h"
 

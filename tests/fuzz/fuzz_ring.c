@@ -21,8 +21,8 @@
 #include <unistd.h>
 
 #include "common/base/cursor.h"
-#include "common/ring.h"
-#include "common/ring_shared.h"
+#include "common/ring/ring.h"
+#include "common/ring/ring_shared.h"
 #include "tests/fuzz/fuzz.h"
 
 #define SIZE RING_BYTES_MIN

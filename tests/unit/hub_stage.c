@@ -18,7 +18,7 @@
 #include "common/account_table.h"
 #include "common/base/mono.h"
 #include "common/options.h"
-#include "common/shm.h"
+#include "common/ring/shm.h"
 #include "tests/unit/hub_stage.h"
 
 #define WAIT_MS 20000

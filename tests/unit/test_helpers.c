@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/doorbell.h"
+#include "common/ring/doorbell.h"
 #include "natsd-front/helpers.h"
 #include "natsd-front/shared.h"
 #include "natsd-front/worker.h"

@@ -17,7 +17,7 @@
 
 #include "common/account_table.h"
 #include "common/base/killpoint.h"
-#include "common/ring_shared.h"
+#include "common/ring/ring_shared.h"
 #include "tests/unit/hub_stage.h"
 #include "tests/unit/store_dir.h"
 #include "tests/unit/unit.h"

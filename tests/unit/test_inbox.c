@@ -3,8 +3,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "common/inbox.h"
-#include "common/ring_out.h"
+#include "common/ring/inbox.h"
+#include "common/ring/ring_out.h"
 #include "tests/unit/unit.h"
 
 #define RING_BYTES (1u << 16)

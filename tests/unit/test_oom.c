@@ -22,7 +22,7 @@
 #include "common/tls_options.h"
 #include "common/base/pool.h"
 #include "common/base/qsbr.h"
-#include "common/ring_out.h"
+#include "common/ring/ring_out.h"
 #include "common/trie.h"
 #include "common/trie_cache.h"
 #include "common/base/wheel.h"

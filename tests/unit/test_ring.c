@@ -8,8 +8,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "common/ring.h"
-#include "common/ring_shared.h"
+#include "common/ring/ring.h"
+#include "common/ring/ring_shared.h"
 #include "tests/unit/unit.h"
 
 #define KB 1024u

@@ -12,8 +12,8 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-#include "common/ring.h"
-#include "common/ring_shared.h"
+#include "common/ring/ring.h"
+#include "common/ring/ring_shared.h"
 #include "tests/unit/unit.h"
 
 #define SIZE (64u << 10)

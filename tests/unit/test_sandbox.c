@@ -28,7 +28,7 @@
 
 #include "common/ctl.h"
 #include "common/base/log.h"
-#include "common/ring.h"
+#include "common/ring/ring.h"
 #include "common/sandbox.h"
 
 #define NOBODY 65534

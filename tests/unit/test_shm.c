@@ -9,8 +9,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "common/doorbell.h"
-#include "common/shm.h"
+#include "common/ring/doorbell.h"
+#include "common/ring/shm.h"
 #include "tests/unit/unit.h"
 
 #define HEAD 4096u

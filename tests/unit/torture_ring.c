@@ -23,8 +23,8 @@
 
 #include "common/base/mono.h"
 #include "common/base/num.h"
-#include "common/ring.h"
-#include "common/ring_shared.h"
+#include "common/ring/ring.h"
+#include "common/ring/ring_shared.h"
 
 #define RING_BYTES (64u << 10)
 #define KILLS_SHORT 400u

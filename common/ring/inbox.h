@@ -13,7 +13,7 @@
 
 #include <stdint.h>
 
-#include "common/ring.h"
+#include "common/ring/ring.h"
 
 struct inbox;
 

@@ -9,7 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "common/shm.h"
+#include "common/ring/shm.h"
 
 /* One interface for both kinds of memory objects; the bodies are at the end of the file. */
 static int object_make(const char *name, struct err *);

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/ring_out.h"
+#include "common/ring/ring_out.h"
 
 /* The list is a chain of blocks; a record never spans two. */
 #define BLOCK_BYTES 65536u

@@ -14,7 +14,7 @@
 #include <stdint.h>
 #include <sys/uio.h>
 
-#include "common/ring.h"
+#include "common/ring/ring.h"
 
 struct ring_out;
 

@@ -3,8 +3,8 @@
 #include <sys/mman.h>
 #include <sys/stat.h>
 
-#include "common/ring.h"
-#include "common/ring_shared.h"
+#include "common/ring/ring.h"
+#include "common/ring/ring_shared.h"
 
 #define POISON_FAULTS 2u
 #define POISON_DEATHS 3u

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/inbox.h"
+#include "common/ring/inbox.h"
 
 #define OPEN_FIRST 64u
 

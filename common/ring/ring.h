@@ -59,7 +59,7 @@
 #include <stdint.h>
 
 #include "common/base/buf.h"
-#include "common/doorbell.h"
+#include "common/ring/doorbell.h"
 #include "common/base/err.h"
 
 #define RING_HEAD_BYTES 4096u

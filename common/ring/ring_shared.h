@@ -15,7 +15,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/ring.h"
+#include "common/ring/ring.h"
 
 #define RING_LINE 128 /* two cache lines: the neighbour is fetched along */
 #define RING_STAMP 0x676e697264746102ULL /* "atdring" backwards; the lowest byte counts versions */

@@ -9,9 +9,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "common/ring.h"
-#include "common/ring_shared.h"
-#include "common/shm.h"
+#include "common/ring/ring.h"
+#include "common/ring/ring_shared.h"
+#include "common/ring/shm.h"
 
 /*
  * A producer that finds the ring empty starts over once it has gone this far, not before: below it

@@ -4,7 +4,7 @@
 #include <stdint.h>
 #include <unistd.h>
 
-#include "common/doorbell.h"
+#include "common/ring/doorbell.h"
 
 /* What makes the descriptors is chosen once, below; how they are used is the same for both. */
 static int make(int fds[2], struct err *);
