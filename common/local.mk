@@ -31,9 +31,9 @@ common_libcommon_a_SOURCES = \
 	common/conf.h common/lex.h common/lex.c common/conf_lex.h common/conf_lex.c common/conf_lex_value.c \
 	common/conf.c common/conf_file.c common/conf_print.c \
 	common/text/duration.h common/text/duration.c common/text/quote.h common/text/quote.c common/text/quote_runes.c \
-	common/access.h common/access.c common/access_codec.c \
-	common/tls_options.h common/tls_options.c \
-	common/option_list.h common/options.h common/options.c \
+	common/options/access.h common/options/access.c common/options/access_codec.c \
+	common/options/tls_options.h common/options/tls_options.c \
+	common/options/option_list.h common/options/options.h common/options/options.c \
 	common/text/utf8.h common/text/utf8.c \
 	common/subject.h common/subject.c common/subject_set.h common/subject_set.c \
 	common/transform.h common/transform_priv.h common/transform.c common/transform_read.c common/mapping.h common/mapping.c \

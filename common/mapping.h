@@ -8,7 +8,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-#include "common/access.h"
+#include "common/options/access.h"
 #include "common/base/cursor.h"
 #include "common/base/err.h"
 #include "common/base/str.h"

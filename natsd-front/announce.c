@@ -4,7 +4,7 @@
 
 #include <event2/event.h>
 
-#include "common/access.h"
+#include "common/options/access.h"
 #include "natsd-front/front.h"
 
 #define FIRST_MS 250

@@ -6,10 +6,10 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "common/access.h"
+#include "common/options/access.h"
 #include "common/base/log.h"
 #include "common/base/resident.h"
-#include "common/tls_options.h"
+#include "common/options/tls_options.h"
 #include "natsd-front/front.h"
 #include "natsd-front/gather.h"
 #include "natsd-front/helpers.h"

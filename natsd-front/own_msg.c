@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/access.h"
+#include "common/options/access.h"
 #include "natsd-front/deliver.h"
 #include "natsd-front/msg.h"
 #include "natsd-front/worker.h"

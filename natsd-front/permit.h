@@ -12,7 +12,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "common/access.h"
+#include "common/options/access.h"
 #include "common/base/err.h"
 #include "common/base/str.h"
 

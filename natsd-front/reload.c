@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/access.h"
+#include "common/options/access.h"
 #include "common/base/log.h"
 #include "common/ring/shm.h"
 #include "natsd-front/front.h"

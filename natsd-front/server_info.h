@@ -6,7 +6,7 @@
 #define FRONT_SERVER_INFO_H
 
 #include "common/json_out.h"
-#include "common/options.h"
+#include "common/options/options.h"
 
 /* server_info - the object `server`, with the next sequence number and the time.  Any thread. */
 void server_info(struct json_out *, const struct options *);

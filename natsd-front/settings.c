@@ -6,7 +6,7 @@
 
 #include "common/text/address.h"
 #include "common/mapping.h"
-#include "common/tls_options.h"
+#include "common/options/tls_options.h"
 #include "natsd-front/auth/auth_table.h"
 #include "natsd-front/client/info.h"
 #include "natsd-front/settings.h"

@@ -12,7 +12,7 @@
 #include <stdint.h>
 
 #include "common/base/err.h"
-#include "common/options.h"
+#include "common/options/options.h"
 #include "common/base/str.h"
 
 struct account;

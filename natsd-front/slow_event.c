@@ -5,7 +5,7 @@
 #include <stdatomic.h>
 #include <stdio.h>
 
-#include "common/access.h"
+#include "common/options/access.h"
 #include "natsd-front/event.h"
 #include "natsd-front/own_msg.h"
 #include "natsd-front/worker.h"

@@ -12,7 +12,7 @@
 
 #include "common/ctl.h"
 #include "common/ring/doorbell.h"
-#include "common/options.h"
+#include "common/options/options.h"
 #include "natsd-front/worker.h"
 
 #define STATUS_WHY_MAX 200

@@ -6,9 +6,9 @@
 #include <string.h>
 #include <sys/random.h>
 
-#include "common/access.h"
+#include "common/options/access.h"
 #include "common/base/num.h"
-#include "common/tls_options.h"
+#include "common/options/tls_options.h"
 
 #define NS_PER_S 1000000000LL
 

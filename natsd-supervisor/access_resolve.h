@@ -8,7 +8,7 @@
 #include <stdbool.h>
 
 #include "common/base/err.h"
-#include "common/options.h"
+#include "common/options/options.h"
 
 /* The name of the user that is made up when nobody but the system account has any. */
 #define ACCESS_GUEST_TEXT sizeof("nats-01234567")

@@ -14,7 +14,7 @@
 
 #include <stdbool.h>
 
-#include "common/access.h"
+#include "common/options/access.h"
 #include "natsd-supervisor/loader.h"
 #include "natsd-supervisor/names.h"
 

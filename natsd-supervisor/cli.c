@@ -6,10 +6,10 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "common/access.h"
+#include "common/options/access.h"
 #include "common/base/num.h"
 #include "common/text/quote.h"
-#include "common/tls_options.h"
+#include "common/options/tls_options.h"
 #include "natsd-supervisor/tls_tree.h"
 
 enum flag_kind { FLAG_BOOL, FLAG_INT, FLAG_STR };

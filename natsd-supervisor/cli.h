@@ -7,7 +7,7 @@
 #include <stdbool.h>
 
 #include "common/base/err.h"
-#include "common/options.h"
+#include "common/options/options.h"
 
 #define CLI_NAME "nats-server" /* what stands before every message, as tools expect it */
 #define CLI_FLAGS_MAX 64

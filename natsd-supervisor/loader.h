@@ -11,7 +11,7 @@
 #include <stdbool.h>
 
 #include "common/conf.h"
-#include "common/options.h"
+#include "common/options/options.h"
 #include "natsd-supervisor/options_load.h"
 
 struct loader {

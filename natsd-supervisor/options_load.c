@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/access.h"
+#include "common/options/access.h"
 #include "common/text/duration.h"
 #include "natsd-supervisor/access_resolve.h"
 #include "natsd-supervisor/options_tree.h"

@@ -8,7 +8,7 @@
 #include "common/base/buf.h"
 #include "common/conf.h"
 #include "common/base/err.h"
-#include "common/options.h"
+#include "common/options/options.h"
 #include "natsd-supervisor/cli.h"
 
 /* What there is to say: lines about a file, each ended by LF, or one reason without. */

@@ -5,7 +5,7 @@
 #define SUPERVISOR_OPTIONS_TREE_H
 
 #include "common/conf.h"
-#include "common/options.h"
+#include "common/options/options.h"
 #include "natsd-supervisor/options_load.h"
 
 /*

@@ -6,12 +6,12 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/access.h"
+#include "common/options/access.h"
 #include "common/base/buf.h"
 #include "common/text/duration.h"
 #include "common/base/log.h"
 #include "common/text/quote.h"
-#include "common/tls_options.h"
+#include "common/options/tls_options.h"
 #include "natsd-supervisor/loader.h"
 
 #define VALUE_TEXT_MAX CLI_VALUE_MAX

@@ -6,7 +6,7 @@
 #define SUPERVISOR_RELOAD_DIFF_H
 
 #include "common/base/err.h"
-#include "common/options.h"
+#include "common/options/options.h"
 #include "natsd-supervisor/cli.h"
 
 /* reload_diff_check - 0; -1: the first change that a running server cannot take. */

@@ -10,7 +10,7 @@
 #include <stdint.h>
 
 #include "common/ctl.h"
-#include "common/options.h"
+#include "common/options/options.h"
 #include "natsd-supervisor/access_resolve.h"
 #include "natsd-supervisor/cli.h"
 #include "natsd-supervisor/identity.h"

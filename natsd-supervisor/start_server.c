@@ -13,12 +13,12 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "common/access.h"
+#include "common/options/access.h"
 #include "common/text/address.h"
 #include "common/base/killpoint.h"
 #include "common/base/log.h"
 #include "common/base/mono.h"
-#include "common/tls_options.h"
+#include "common/options/tls_options.h"
 #include "natsd-supervisor/notify.h"
 #include "natsd-supervisor/pidfile.h"
 #include "natsd-supervisor/reload.h"

@@ -11,7 +11,7 @@
 #include <stdint.h>
 
 #include "common/base/err.h"
-#include "common/options.h"
+#include "common/options/options.h"
 #include "natsd-supervisor/identity.h"
 #include "natsd-supervisor/logserver.h"
 

@@ -11,7 +11,7 @@
 #include "common/base/buf.h"
 #include "common/conf.h"
 #include "common/base/err.h"
-#include "common/tls_options.h"
+#include "common/options/tls_options.h"
 #include "natsd-supervisor/loader.h"
 #include "natsd-supervisor/tls_names.h"
 

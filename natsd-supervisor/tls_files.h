@@ -11,7 +11,7 @@
 #include <stdint.h>
 
 #include "common/base/err.h"
-#include "common/tls_options.h"
+#include "common/options/tls_options.h"
 
 /*
  * tls_files_pair - a certificate with its chain, and the key that belongs to it, both malloc'ed and

@@ -11,7 +11,7 @@
 
 #include "common/base/err.h"
 #include "common/base/str.h"
-#include "common/tls_options.h"
+#include "common/options/tls_options.h"
 
 /* Sets of suites and groups are sets of bits: 1 << index. */
 typedef uint64_t tls_name_set;

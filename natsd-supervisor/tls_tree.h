@@ -6,7 +6,7 @@
 #define SUPERVISOR_TLS_TREE_H
 
 #include "common/conf.h"
-#include "common/tls_options.h"
+#include "common/options/tls_options.h"
 #include "natsd-supervisor/loader.h"
 
 /* tls_tree - NULL: told; the first mistake ends it. */

@@ -8,7 +8,7 @@
 
 #include "common/text/base64.h"
 #include "common/text/quote.h"
-#include "common/tls_options.h"
+#include "common/options/tls_options.h"
 #include "natsd-front/auth/auth.h"
 #include "natsd-front/auth/auth_bind.h"
 #include "natsd-front/auth/auth_decide.h"

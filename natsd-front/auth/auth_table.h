@@ -11,7 +11,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/access.h"
+#include "common/options/access.h"
 #include "common/base/err.h"
 #include "common/crypto/nkey.h"
 #include "common/base/str.h"

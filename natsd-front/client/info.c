@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "common/json_out.h"
-#include "common/tls_options.h"
+#include "common/options/tls_options.h"
 #include "natsd-front/auth/auth.h"
 #include "natsd-front/auth/auth_table.h"
 #include "natsd-front/client/info.h"

@@ -1,6 +1,6 @@
 #include "config.h"
 
-#include "common/access.h"
+#include "common/options/access.h"
 #include "natsd-front/monitor/facts.h"
 
 const struct facts_account *

@@ -12,7 +12,7 @@
 #include "common/ctl.h"
 #include "common/base/err.h"
 #include "common/base/mono.h"
-#include "common/options.h"
+#include "common/options/options.h"
 #include "common/trie.h"
 #include "natsd-front/settings.h"
 #include "natsd-front/snapshot.h"

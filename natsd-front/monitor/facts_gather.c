@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/access.h"
+#include "common/options/access.h"
 #include "natsd-front/closed.h"
 #include "natsd-front/monitor/facts.h"
 #include "natsd-front/shared.h"

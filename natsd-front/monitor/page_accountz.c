@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/access.h"
+#include "common/options/access.h"
 #include "common/subject.h"
 #include "common/transform.h"
 #include "natsd-front/monitor/page.h"

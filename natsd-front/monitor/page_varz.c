@@ -5,8 +5,8 @@
 
 #include <time.h>
 
-#include "common/access.h"
-#include "common/tls_options.h"
+#include "common/options/access.h"
+#include "common/options/tls_options.h"
 #include "natsd-front/monitor/page.h"
 #include "natsd-front/server_info.h"
 

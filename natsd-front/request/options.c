@@ -3,7 +3,7 @@
 #include <ctype.h>
 #include <string.h>
 
-#include "common/options.h"
+#include "common/options/options.h"
 #include "natsd-front/request/service.h"
 
 #define TAG_MAX 4096 /* bytes of one that is looked for */

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/access.h"
+#include "common/options/access.h"
 #include "common/account_table.h"
 #include "natsd-front/conn.h"
 #include "natsd-front/interest.h"

@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "common/access.h"
+#include "common/options/access.h"
 #include "common/json_out.h"
 #include "natsd-front/auth/auth.h"
 #include "natsd-front/auth/auth_table.h"

@@ -11,7 +11,7 @@
 #include <openssl/types.h>
 
 #include "common/base/err.h"
-#include "common/tls_options.h"
+#include "common/options/tls_options.h"
 
 enum tls_use {
 	TLS_CLIENTS,

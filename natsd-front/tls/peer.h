@@ -10,7 +10,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/tls_options.h"
+#include "common/options/tls_options.h"
 #include "natsd-front/auth/cert.h"
 
 #define TLS_HASH_BYTES 32u

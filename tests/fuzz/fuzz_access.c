@@ -7,7 +7,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
-#include "common/access.h"
+#include "common/options/access.h"
 #include "tests/fuzz/fuzz.h"
 
 #define BYTES_MAX (1u << 20)

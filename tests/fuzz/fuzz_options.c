@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/options.h"
+#include "common/options/options.h"
 #include "tests/fuzz/fuzz.h"
 
 static void

@@ -9,7 +9,7 @@
 #include <string.h>
 #include <strings.h>
 
-#include "common/access.h"
+#include "common/options/access.h"
 #include "natsd-supervisor/access_resolve.h"
 #include "natsd-supervisor/options_tree.h"
 #include "tests/fuzz/fuzz.h"

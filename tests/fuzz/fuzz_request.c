@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/options.h"
+#include "common/options/options.h"
 #include "natsd-front/request/service.h"
 #include "tests/fuzz/fuzz.h"
 

@@ -4,7 +4,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
-#include "common/tls_options.h"
+#include "common/options/tls_options.h"
 #include "tests/fuzz/fuzz.h"
 
 #define BYTES_MAX (1u << 20)

@@ -14,10 +14,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/access.h"
+#include "common/options/access.h"
 #include "common/conf.h"
-#include "common/options.h"
-#include "common/tls_options.h"
+#include "common/options/options.h"
+#include "common/options/tls_options.h"
 #include "natsd-supervisor/access_resolve.h"
 #include "natsd-supervisor/options_load.h"
 #include "natsd-supervisor/options_tree.h"

@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "common/options.h"
+#include "common/options/options.h"
 
 static void
 print_names(const char *block, const char *names)

@@ -17,7 +17,7 @@
 
 #include "common/account_table.h"
 #include "common/base/mono.h"
-#include "common/options.h"
+#include "common/options/options.h"
 #include "common/ring/shm.h"
 #include "tests/unit/hub_stage.h"
 

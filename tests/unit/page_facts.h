@@ -10,7 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/access.h"
+#include "common/options/access.h"
 #include "natsd-front/monitor/page.h"
 #include "natsd-front/settings.h"
 #include "natsd-front/shared.h"

@@ -4,8 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/access.h"
-#include "common/tls_options.h"
+#include "common/options/access.h"
+#include "common/options/tls_options.h"
 #include "tests/unit/unit.h"
 
 #define BYTES_MAX (1u << 20)

@@ -6,9 +6,9 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "common/access.h"
-#include "common/options.h"
-#include "common/tls_options.h"
+#include "common/options/access.h"
+#include "common/options/options.h"
+#include "common/options/tls_options.h"
 #include "natsd-supervisor/access_resolve.h"
 #include "natsd-supervisor/names.h"
 #include "natsd-supervisor/options_load.h"

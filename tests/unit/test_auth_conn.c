@@ -9,7 +9,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "common/access.h"
+#include "common/options/access.h"
 #include "common/text/base64.h"
 #include "common/crypto/nkey.h"
 #include "tests/unit/front_rig.h"

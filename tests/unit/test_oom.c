@@ -12,14 +12,14 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/access.h"
+#include "common/options/access.h"
 #include "common/base/buf.h"
 #include "common/conf.h"
 #include "common/frame_io.h"
 #include "common/text/header.h"
 #include "common/json_out.h"
-#include "common/options.h"
-#include "common/tls_options.h"
+#include "common/options/options.h"
+#include "common/options/tls_options.h"
 #include "common/base/pool.h"
 #include "common/base/qsbr.h"
 #include "common/ring/ring_out.h"

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "common/text/duration.h"
-#include "common/options.h"
+#include "common/options/options.h"
 #include "common/text/quote.h"
 #include "tests/unit/unit.h"
 

@@ -12,7 +12,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "common/tls_options.h"
+#include "common/options/tls_options.h"
 #include "natsd-front/tls/library.h"
 #include "natsd-front/tls/rate.h"
 #include "natsd-front/tls/tls.h"

@@ -1,6 +1,6 @@
 #include "config.h"
 
-#include "common/access.h"
+#include "common/options/access.h"
 
 #include <assert.h>
 #include <stdlib.h>

@@ -15,7 +15,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/access.h"
+#include "common/options/access.h"
 
 #define FLAG_HAS_USERS 1u
 #define FLAG_PROXY_REQUIRED 2u

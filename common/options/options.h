@@ -14,7 +14,7 @@
 
 #include "common/base/err.h"
 #include "common/base/log.h"
-#include "common/option_list.h"
+#include "common/options/option_list.h"
 #include "common/base/role.h"
 #include "common/base/str.h"
 

@@ -1,6 +1,6 @@
 #include "config.h"
 
-#include "common/tls_options.h"
+#include "common/options/tls_options.h"
 
 #include <stdlib.h>
 #include <string.h>

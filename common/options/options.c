@@ -1,15 +1,15 @@
 #include "config.h"
 
-#include "common/options.h"
+#include "common/options/options.h"
 
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/access.h"
+#include "common/options/access.h"
 #include "common/base/cursor.h"
 #include "common/base/log.h"
-#include "common/tls_options.h"
+#include "common/options/tls_options.h"
 
 /* Names of the table's column of roles. */
 enum { FRONT = ROLE_FRONT, JS = ROLE_JS, RAFT = ROLE_RAFT };
