@@ -24,7 +24,7 @@
 
 #include "common/account_table.h"
 #include "common/frame_io.h"
-#include "common/json_out.h"
+#include "common/json/json_out.h"
 #include "common/options/options.h"
 #include "common/base/role.h"
 

@@ -44,8 +44,8 @@ common_libcommon_a_SOURCES = \
 	common/trie_cache.h common/trie_cache.c \
 	common/text/header.h common/text/header.c \
 	common/text/snappy.h common/text/snappy.c common/text/encoding.h common/text/encoding.c \
-	common/json_out.h common/json_out.c common/json_in.h common/json_in.c \
-	common/json_record.h common/json_record.c common/json_record_write.c common/json_when.h common/json_when.c \
+	common/json/json_out.h common/json/json_out.c common/json/json_in.h common/json/json_in.c \
+	common/json/json_record.h common/json/json_record.c common/json/json_record_write.c common/json/json_when.h common/json/json_when.c \
 	common/account_table.h common/account_table.c \
 	common/base/wheel.h common/base/wheel.c \
 	common/echo_answer.h common/echo_answer.c \

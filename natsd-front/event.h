@@ -6,7 +6,7 @@
 #define FRONT_EVENT_H
 
 #include "common/base/buf.h"
-#include "common/json_out.h"
+#include "common/json/json_out.h"
 
 #define EVENT_MAX ((size_t)1 << 20) /* the server's tags and metadata have bounds of their own */
 

@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "common/text/encoding.h"
-#include "common/json_out.h"
+#include "common/json/json_out.h"
 #include "common/text/quote.h"
 #include "common/subject.h"
 #include "natsd-front/conn.h"

@@ -5,7 +5,7 @@
 #ifndef FRONT_SERVER_INFO_H
 #define FRONT_SERVER_INFO_H
 
-#include "common/json_out.h"
+#include "common/json/json_out.h"
 #include "common/options/options.h"
 
 /* server_info - the object `server`, with the next sequence number and the time.  Any thread. */

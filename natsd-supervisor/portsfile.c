@@ -13,7 +13,7 @@
 #include <unistd.h>
 
 #include "common/base/buf.h"
-#include "common/json_out.h"
+#include "common/json/json_out.h"
 #include "common/base/path.h"
 
 #define TEXT_MAX (1u << 20)

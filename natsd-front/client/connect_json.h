@@ -11,7 +11,7 @@
 #include <stdint.h>
 
 #include "common/base/str.h"
-#include "common/json_record.h"
+#include "common/json/json_record.h"
 
 struct connect_options {
 	bool verbose, pedantic, echo, tls_required, headers, no_responders, new_account;

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/json_out.h"
+#include "common/json/json_out.h"
 #include "common/options/tls_options.h"
 #include "natsd-front/auth/auth.h"
 #include "natsd-front/auth/auth_table.h"

@@ -3,7 +3,7 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "common/json_out.h"
+#include "common/json/json_out.h"
 #include "common/text/utf8.h"
 #include "natsd-front/monitor/metrics.h"
 

@@ -12,7 +12,7 @@
 #include <stdint.h>
 
 #include "common/base/buf.h"
-#include "common/json_out.h"
+#include "common/json/json_out.h"
 #include "natsd-front/monitor/facts.h"
 #include "natsd-front/monitor/params.h"
 

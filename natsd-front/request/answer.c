@@ -4,7 +4,7 @@
 
 #include "common/text/encoding.h"
 #include "common/text/header.h"
-#include "common/json_out.h"
+#include "common/json/json_out.h"
 #include "common/base/log.h"
 #include "natsd-front/monitor/press.h"
 #include "natsd-front/request/request.h"

@@ -7,8 +7,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "common/json_in.h"
-#include "common/json_record.h"
+#include "common/json/json_in.h"
+#include "common/json/json_record.h"
 
 struct buf;
 struct conn;

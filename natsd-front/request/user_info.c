@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "common/options/access.h"
-#include "common/json_out.h"
+#include "common/json/json_out.h"
 #include "natsd-front/auth/auth.h"
 #include "natsd-front/auth/auth_table.h"
 #include "natsd-front/conn.h"

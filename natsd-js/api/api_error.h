@@ -6,7 +6,7 @@
 #ifndef NATSD_JS_API_API_ERROR_H
 #define NATSD_JS_API_API_ERROR_H
 
-#include "common/json_out.h"
+#include "common/json/json_out.h"
 #include "natsd-js/api/error_list.h"
 
 #define API_ERROR_ENUM(NAME, number, ...) API_##NAME = number,

@@ -1,5 +1,5 @@
 /*
- * api_fields - how the tables are written that say what stands in an object of the API (common/json_record.h).
+ * api_fields - how the tables are written that say what stands in an object of the API (common/json/json_record.h).
  * For their files only.
  */
 #ifndef NATSD_JS_API_API_FIELDS_H
@@ -7,7 +7,7 @@
 
 #include <stddef.h>
 
-#include "common/json_record.h"
+#include "common/json/json_record.h"
 
 /* A member that is called as in the struct; SAID: it is left out when it is empty. */
 #define FIELD(type_, kind, is) .name = #is, .type = JSON_TYPE_##kind, .at = offsetof(struct type_, is)

@@ -7,7 +7,7 @@
 #ifndef NATSD_JS_API_API_LEVEL_H
 #define NATSD_JS_API_API_LEVEL_H
 
-#include "common/json_record.h"
+#include "common/json/json_record.h"
 
 #define API_LEVEL 5u
 

@@ -8,7 +8,7 @@
 #ifndef NATSD_JS_API_STREAM_CONFIG_H
 #define NATSD_JS_API_STREAM_CONFIG_H
 
-#include "common/json_record.h"
+#include "common/json/json_record.h"
 #include "natsd-js/api/api_error.h"
 
 #define JS_NAME_MAX 255u

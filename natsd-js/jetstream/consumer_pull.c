@@ -9,7 +9,7 @@
 
 #include "common/text/duration.h"
 #include "common/text/header.h"
-#include "common/json_in.h"
+#include "common/json/json_in.h"
 #include "common/base/log.h"
 #include "common/base/num.h"
 #include "natsd-js/api/api_fields.h"

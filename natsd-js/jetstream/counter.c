@@ -9,7 +9,7 @@
 #include <openssl/crypto.h>
 
 #include "common/text/header.h"
-#include "common/json_in.h"
+#include "common/json/json_in.h"
 #include "natsd-js/api/api_fields.h"
 #include "natsd-js/jetstream/counter.h"
 

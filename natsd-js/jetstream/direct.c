@@ -9,7 +9,7 @@
 #include <string.h>
 
 #include "common/text/header.h"
-#include "common/json_in.h"
+#include "common/json/json_in.h"
 #include "common/base/log.h"
 #include "common/subject.h"
 #include "natsd-js/api/api_level.h"

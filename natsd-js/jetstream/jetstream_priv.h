@@ -19,7 +19,7 @@
 #ifndef NATSD_JS_JETSTREAM_PRIV_H
 #define NATSD_JS_JETSTREAM_PRIV_H
 
-#include "common/json_when.h"
+#include "common/json/json_when.h"
 #include "natsd-js/api/stream_config.h"
 #include "natsd-js/jetstream/jetstream.h"
 #include "natsd-js/store/store.h"

@@ -3,7 +3,7 @@
 
 #include <assert.h>
 
-#include "common/json_out.h"
+#include "common/json/json_out.h"
 #include "natsd-js/api/consumer_config.h"
 #include "natsd-js/api/stream_config.h"
 #include "tests/fuzz/fuzz.h"

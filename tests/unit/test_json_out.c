@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <time.h>
 
-#include "common/json_out.h"
+#include "common/json/json_out.h"
 
 static void
 want(struct json_out *j, const char *expected)

@@ -17,7 +17,7 @@
 #include "common/conf.h"
 #include "common/frame_io.h"
 #include "common/text/header.h"
-#include "common/json_out.h"
+#include "common/json/json_out.h"
 #include "common/options/options.h"
 #include "common/options/tls_options.h"
 #include "common/base/pool.h"

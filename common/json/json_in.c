@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "common/text/utf8.h"
-#include "common/json_in.h"
+#include "common/json/json_in.h"
 
 /* ---- is it JSON at all ---- */
 

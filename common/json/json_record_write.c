@@ -3,9 +3,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/json_out.h"
-#include "common/json_record.h"
-#include "common/json_when.h"
+#include "common/json/json_out.h"
+#include "common/json/json_record.h"
+#include "common/json/json_when.h"
 
 static bool
 is_empty(const struct json_field *f, const void *at)

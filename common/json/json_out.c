@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <time.h>
 
-#include "common/json_out.h"
+#include "common/json/json_out.h"
 #include "common/base/num.h"
 #include "common/text/utf8.h"
 

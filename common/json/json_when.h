@@ -4,7 +4,7 @@
 #ifndef COMMON_JSON_WHEN_H
 #define COMMON_JSON_WHEN_H
 
-#include "common/json_record.h"
+#include "common/json/json_record.h"
 
 /* json_when_read - of the value as it stands in the document.  0; -1 and what Go says: parsing time "x" as
  * "2006-01-02T15:04:05Z07:00": cannot parse "x" as "2006". */

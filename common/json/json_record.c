@@ -6,9 +6,9 @@
 #include <string.h>
 #include <strings.h>
 
-#include "common/json_in.h"
-#include "common/json_record.h"
-#include "common/json_when.h"
+#include "common/json/json_in.h"
+#include "common/json/json_record.h"
+#include "common/json/json_when.h"
 #include "common/text/quote.h"
 
 static const char *const type_names[] = {

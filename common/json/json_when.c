@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "common/json_when.h"
+#include "common/json/json_when.h"
 #include "common/base/mono.h"
 #include "common/text/quote.h"
 
