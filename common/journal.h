@@ -35,7 +35,7 @@
 #include <stdint.h>
 
 #include "common/crypto/coding.h"
-#include "common/disk.h"
+#include "common/disk/disk.h"
 #include "common/ring/doorbell.h"
 #include "common/base/err.h"
 #include "common/base/str.h"

@@ -10,10 +10,10 @@ common_libcommon_a_SOURCES = \
 	common/base/checksum.h \
 	common/base/cursor.h \
 	common/base/buf.h common/base/buf.c \
-	common/disk.h common/disk.c common/disk_posix.c common/file_map.h common/file_map.c \
+	common/disk/disk.h common/disk/disk.c common/disk/disk_posix.c common/disk/file_map.h common/disk/file_map.c \
 	common/crypto/coding.h common/crypto/coding.c \
-	common/disk_coded.h common/disk_coded_priv.h common/disk_coded.c common/coded_format.c \
-	common/coded_view.c common/coded_write.c common/coded_erase.c \
+	common/disk/disk_coded.h common/disk/disk_coded_priv.h common/disk/disk_coded.c common/disk/coded_format.c \
+	common/disk/coded_view.c common/disk/coded_write.c common/disk/coded_erase.c \
 	common/journal.h common/journal_priv.h common/journal.c common/journal_format.c \
 	common/journal_coded.c common/journal_scan.c common/journal_segment.c common/journal_thread.c \
 	common/base/pool.h common/base/pool.c common/base/arena.h common/base/arena.c \

@@ -11,7 +11,7 @@
 #include <xxhash.h>
 
 #include "common/base/cursor.h"
-#include "common/disk_coded.h"
+#include "common/disk/disk_coded.h"
 #include "natsd-js/store/store_priv.h"
 
 #define CATALOGUE_MAGIC "NATSDCAT"

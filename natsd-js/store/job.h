@@ -12,7 +12,7 @@
 #include <stdint.h>
 
 #include "common/base/buf.h"
-#include "common/disk.h"
+#include "common/disk/disk.h"
 #include "common/ring/doorbell.h"
 #include "common/base/err.h"
 #include "common/journal.h"

@@ -12,7 +12,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "common/disk.h"
+#include "common/disk/disk.h"
 #include "common/base/err.h"
 #include "common/journal.h"
 

@@ -15,7 +15,7 @@
 #include <unistd.h>
 
 #include "common/base/cursor.h"
-#include "common/disk_coded.h"
+#include "common/disk/disk_coded.h"
 #include "common/base/mono.h"
 #include "natsd-js/store/store_priv.h"
 

@@ -22,7 +22,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "common/disk.h"
+#include "common/disk/disk.h"
 #include "common/ring/doorbell.h"
 #include "common/base/err.h"
 #include "common/journal.h"

@@ -8,8 +8,8 @@
 #include <string.h>
 
 #include "common/base/cursor.h"
-#include "common/disk_coded_priv.h"
-#include "common/disk_memory.h"
+#include "common/disk/disk_coded_priv.h"
+#include "common/disk/disk_memory.h"
 #include "tests/fuzz/fuzz.h"
 
 #define FILE_BYTES (256u << 10)

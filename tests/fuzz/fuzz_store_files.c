@@ -9,7 +9,7 @@
 
 #include "common/base/checksum.h"
 #include "common/base/cursor.h"
-#include "common/disk_memory.h"
+#include "common/disk/disk_memory.h"
 #include "common/journal_priv.h"
 #include "natsd-js/store/record.h"
 #include "natsd-js/store/store.h"

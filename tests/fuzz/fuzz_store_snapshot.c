@@ -9,7 +9,7 @@
 #include <string.h>
 
 #include "common/base/cursor.h"
-#include "common/disk_memory.h"
+#include "common/disk/disk_memory.h"
 #include "natsd-js/store/record.h"
 #include "natsd-js/store/restore.h"
 #include "natsd-js/store/snapshot.h"

@@ -13,7 +13,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "common/disk_faulty.h"
+#include "common/disk/disk_faulty.h"
 #include "tests/unit/any_disk.h"
 #include "tests/unit/seed.h"
 #include "tests/unit/store_dir.h"

@@ -13,7 +13,7 @@
 #ifndef TESTS_UNIT_ANY_DISK_H
 #define TESTS_UNIT_ANY_DISK_H
 
-#include "common/disk_memory.h"
+#include "common/disk/disk_memory.h"
 
 struct disk *any_disk(uint64_t capacity_bytes);
 

@@ -9,7 +9,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/disk.h"
+#include "common/disk/disk.h"
 #include "natsd-js/store/restore.h"
 #include "natsd-js/store/snapshot.h"
 

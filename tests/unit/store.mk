@@ -3,9 +3,9 @@ EXTRA_DIST += tests/unit/store_mutants.py tests/unit/store_coding.h tests/unit/s
 dist_check_SCRIPTS += tests/unit/store_codings tests/unit/store_disks
 TESTS += tests/unit/store_codings tests/unit/store_disks
 check_LIBRARIES += tests/libdisktest.a
-tests_libdisktest_a_SOURCES = common/disk_memory.h common/disk_memory_priv.h \
-	common/disk_memory.c common/disk_memory_image.c \
-	common/disk_faulty.h common/disk_faulty.c \
+tests_libdisktest_a_SOURCES = common/disk/disk_memory.h common/disk/disk_memory_priv.h \
+	common/disk/disk_memory.c common/disk/disk_memory_image.c \
+	common/disk/disk_faulty.h common/disk/disk_faulty.c \
 	tests/unit/any_disk.h tests/unit/any_disk.c
 STORE_TEST_LIBS = natsd-js/store/libstore.a $(STORE_LIBS) tests/libdisktest.a $(TEST_LIBS)
 

@@ -8,7 +8,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "common/disk.h"
+#include "common/disk/disk.h"
 #include "natsd-js/store/store.h"
 
 /* What was reported since rig_open: how often damage, and the last of these sentences. */

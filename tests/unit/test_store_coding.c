@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "common/base/cursor.h"
-#include "common/disk_coded_priv.h"
+#include "common/disk/disk_coded_priv.h"
 #include "tests/unit/unit.h"
 
 static size_t

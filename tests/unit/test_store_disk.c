@@ -10,9 +10,9 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "common/disk.h"
-#include "common/disk_faulty.h"
-#include "common/disk_memory.h"
+#include "common/disk/disk.h"
+#include "common/disk/disk_faulty.h"
+#include "common/disk/disk_memory.h"
 #include "tests/unit/unit.h"
 
 enum body { BODY_POSIX, BODY_MEMORY, BODY_FAULTY };

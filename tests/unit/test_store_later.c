@@ -7,7 +7,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "common/disk_faulty.h"
+#include "common/disk/disk_faulty.h"
 #include "tests/unit/any_disk.h"
 #include "tests/unit/store_coding.h"
 #include "tests/unit/store_rig.h"

@@ -6,7 +6,7 @@
 #include <errno.h>
 #include <string.h>
 
-#include "common/disk_faulty.h"
+#include "common/disk/disk_faulty.h"
 #include "tests/unit/any_disk.h"
 #include "tests/unit/store_dir.h"
 #include "tests/unit/store_rig.h"

@@ -12,7 +12,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/disk_faulty.h"
+#include "common/disk/disk_faulty.h"
 #include "tests/unit/any_disk.h"
 #include "tests/unit/seed.h"
 #include "tests/unit/store_coding.h"

@@ -9,7 +9,7 @@
 #include <string.h>
 
 #include "common/base/cursor.h"
-#include "common/disk_faulty.h"
+#include "common/disk/disk_faulty.h"
 #include "natsd-js/store/record.h"
 #include "tests/unit/any_disk.h"
 #include "tests/unit/snapshot_rig.h"

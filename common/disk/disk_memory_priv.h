@@ -6,7 +6,7 @@
 
 #include <pthread.h>
 
-#include "common/disk_memory.h"
+#include "common/disk/disk_memory.h"
 
 #define NODES_MAX 16384
 #define HANDLES_MAX 4096

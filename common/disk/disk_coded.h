@@ -21,7 +21,7 @@
 #define COMMON_DISK_CODED_H
 
 #include "common/crypto/coding.h"
-#include "common/disk.h"
+#include "common/disk/disk.h"
 
 /*
  * disk_coded - over `below`, which stays the caller's and must live longer; the keys are copied.  A file

@@ -9,7 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/disk_coded_priv.h"
+#include "common/disk/disk_coded_priv.h"
 
 struct erasing {
 	struct coded *c;

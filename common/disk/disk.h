@@ -27,7 +27,7 @@
 #include <sys/uio.h>
 
 #include "common/base/err.h"
-#include "common/file_map.h"
+#include "common/disk/file_map.h"
 
 #define DISK_NAME_MAX 63
 #define DISK_SECTOR 512u /* what a torn write is a multiple of */

@@ -10,7 +10,7 @@
 #include <pthread.h>
 #include <stdatomic.h>
 
-#include "common/disk_coded.h"
+#include "common/disk/disk_coded.h"
 
 #define CODED_HEAD 64u
 #define CODED_COPY 4096u			/* where it stands again */

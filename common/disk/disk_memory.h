@@ -25,7 +25,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "common/disk.h"
+#include "common/disk/disk.h"
 
 #define CHOICES_MAX 4096u
 

@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/disk_coded_priv.h"
+#include "common/disk/disk_coded_priv.h"
 
 /* The next bytes of the vector, at most FRAME_MAX and of one part; NULL: there are no more. */
 static const uint8_t *

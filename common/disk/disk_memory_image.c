@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "common/disk_memory_priv.h"
+#include "common/disk/disk_memory_priv.h"
 
 struct choice
 choice_all(void)

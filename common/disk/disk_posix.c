@@ -16,7 +16,7 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
-#include "common/disk.h"
+#include "common/disk/disk.h"
 
 struct posix {
 	struct disk disk;

@@ -9,7 +9,7 @@
 #include <string.h>
 #include <sys/mman.h>
 
-#include "common/file_map.h"
+#include "common/disk/file_map.h"
 
 static pthread_once_t once = PTHREAD_ONCE_INIT;
 static struct sigaction before; /* who had the signal */

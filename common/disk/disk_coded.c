@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/disk_coded_priv.h"
+#include "common/disk/disk_coded_priv.h"
 
 static struct coded *
 coded_of(struct disk *disk)

@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/disk_coded_priv.h"
+#include "common/disk/disk_coded_priv.h"
 
 #define READ_LEAST 4096u
 #define READ_ON 65536u /* when one frame after the other is looked at */

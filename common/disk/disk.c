@@ -9,7 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/disk.h"
+#include "common/disk/disk.h"
 
 static void
 name_check(const char *name)

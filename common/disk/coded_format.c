@@ -7,7 +7,7 @@
 #include <xxhash.h>
 
 #include "common/base/cursor.h"
-#include "common/disk_coded_priv.h"
+#include "common/disk/disk_coded_priv.h"
 
 #define CODED_MAGIC "NATSDCOD"
 #define CODED_VERSION 1u
