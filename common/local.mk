@@ -35,13 +35,13 @@ common_libcommon_a_SOURCES = \
 	common/options/tls_options.h common/options/tls_options.c \
 	common/options/option_list.h common/options/options.h common/options/options.c \
 	common/text/utf8.h common/text/utf8.c \
-	common/subject.h common/subject.c common/subject_set.h common/subject_set.c \
-	common/transform.h common/transform_priv.h common/transform.c common/transform_read.c common/mapping.h common/mapping.c \
+	common/subject/subject.h common/subject/subject.c common/subject/subject_set.h common/subject/subject_set.c \
+	common/subject/transform.h common/subject/transform_priv.h common/subject/transform.c common/subject/transform_read.c common/subject/mapping.h common/subject/mapping.c \
 	common/text/base64.h common/text/base64.c common/crypto/nkey.h common/crypto/nkey.c \
 	common/base/qsbr.h common/base/qsbr.c \
-	common/trie_table.h common/trie_table.c \
-	common/trie.h common/trie.c \
-	common/trie_cache.h common/trie_cache.c \
+	common/subject/trie_table.h common/subject/trie_table.c \
+	common/subject/trie.h common/subject/trie.c \
+	common/subject/trie_cache.h common/subject/trie_cache.c \
 	common/text/header.h common/text/header.c \
 	common/text/snappy.h common/text/snappy.c common/text/encoding.h common/text/encoding.c \
 	common/json/json_out.h common/json/json_out.c common/json/json_in.h common/json/json_in.c \

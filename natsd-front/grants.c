@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/subject.h"
+#include "common/subject/subject.h"
 
 #define PRUNE_EVERY_NS (1000 * NS_PER_MS)
 #define PRUNE_EVERY 4096u /* replies kept since */

@@ -10,7 +10,7 @@
 #include "common/text/encoding.h"
 #include "common/json/json_out.h"
 #include "common/text/quote.h"
-#include "common/subject.h"
+#include "common/subject/subject.h"
 #include "natsd-front/conn.h"
 #include "natsd-front/own_msg.h"
 #include "natsd-front/permit.h"

@@ -6,7 +6,7 @@
 #include <unistd.h>
 
 #include "common/ctl.h"
-#include "common/subject.h"
+#include "common/subject/subject.h"
 #include "natsd-front/conn.h"
 #include "natsd-front/deliver.h"
 #include "natsd-front/interest.h"

@@ -6,8 +6,8 @@
 #include <stdlib.h>
 
 #include "common/text/quote.h"
-#include "common/subject.h"
-#include "common/subject_set.h"
+#include "common/subject/subject.h"
+#include "common/subject/subject_set.h"
 
 struct permit {
 	uint64_t serial;

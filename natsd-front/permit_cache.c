@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/subject.h"
+#include "common/subject/subject.h"
 
 #define ENTRIES 1024u /* a power of two */
 #define KEY_MAX 104u  /* longer ones are asked anew each time; an entry is two cache lines */

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "common/text/address.h"
-#include "common/mapping.h"
+#include "common/subject/mapping.h"
 #include "common/options/tls_options.h"
 #include "natsd-front/auth/auth_table.h"
 #include "natsd-front/client/info.h"

@@ -14,7 +14,7 @@
 #include "common/account_table.h"
 #include "common/ring/doorbell.h"
 #include "common/base/qsbr.h"
-#include "common/trie.h"
+#include "common/subject/trie.h"
 #include "natsd-front/tls/rate.h"
 
 #define SHARED_WORKERS_MAX 256u

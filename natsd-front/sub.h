@@ -14,7 +14,7 @@
 
 #include "common/base/qsbr.h"
 #include "common/base/str.h"
-#include "common/trie.h"
+#include "common/subject/trie.h"
 #include "natsd-front/slots.h"
 
 struct account;

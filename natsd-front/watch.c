@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/subject.h"
+#include "common/subject/subject.h"
 #include "natsd-front/peer.h"
 #include "natsd-front/sub.h"
 #include "natsd-front/watch.h"

@@ -25,7 +25,7 @@
 #include "common/base/mono.h"
 #include "common/base/qsbr.h"
 #include "common/ring/ring_out.h"
-#include "common/trie_cache.h"
+#include "common/subject/trie_cache.h"
 #include "common/base/wheel.h"
 #include "natsd-front/local.h"
 #include "natsd-front/out.h"

@@ -6,7 +6,7 @@
 #include "common/crypto/nkey.h"
 #include "common/base/num.h"
 #include "common/text/quote.h"
-#include "common/subject.h"
+#include "common/subject/subject.h"
 #include "natsd-supervisor/access_tree.h"
 
 /* One account while its block is read. */

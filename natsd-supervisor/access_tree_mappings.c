@@ -3,10 +3,10 @@
 
 #include <string.h>
 
-#include "common/mapping.h"
+#include "common/subject/mapping.h"
 #include "common/base/num.h"
 #include "common/text/quote.h"
-#include "common/subject.h"
+#include "common/subject/subject.h"
 #include "natsd-supervisor/access_tree.h"
 
 #define WEIGHT_MAX 100

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "common/text/quote.h"
-#include "common/subject.h"
+#include "common/subject/subject.h"
 #include "natsd-front/auth/auth.h"
 #include "natsd-front/client/client.h"
 #include "natsd-front/client/client_priv.h"

@@ -4,10 +4,10 @@
 #include <stdio.h>
 
 #include "common/text/header.h"
-#include "common/mapping.h"
+#include "common/subject/mapping.h"
 #include "common/base/num.h"
 #include "common/text/quote.h"
-#include "common/subject.h"
+#include "common/subject/subject.h"
 #include "natsd-front/client/client_priv.h"
 #include "natsd-front/client/trace.h"
 #include "natsd-front/deliver.h"

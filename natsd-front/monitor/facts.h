@@ -13,7 +13,7 @@
 #include "common/base/err.h"
 #include "common/base/mono.h"
 #include "common/options/options.h"
-#include "common/trie.h"
+#include "common/subject/trie.h"
 #include "natsd-front/settings.h"
 #include "natsd-front/snapshot.h"
 #include "natsd-front/status.h"

@@ -7,8 +7,8 @@
 #include <string.h>
 
 #include "common/options/access.h"
-#include "common/subject.h"
-#include "common/transform.h"
+#include "common/subject/subject.h"
+#include "common/subject/transform.h"
 #include "natsd-front/monitor/page.h"
 
 /* One destination as it is shown: weights are sums. */

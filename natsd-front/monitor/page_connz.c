@@ -7,7 +7,7 @@
 #include <string.h>
 #include <strings.h>
 
-#include "common/subject.h"
+#include "common/subject/subject.h"
 #include "natsd-front/monitor/page.h"
 
 /* How a list is put into order; ties by connection id. */

@@ -5,7 +5,7 @@
 
 #include <string.h>
 
-#include "common/subject.h"
+#include "common/subject/subject.h"
 #include "natsd-front/monitor/page.h"
 
 int

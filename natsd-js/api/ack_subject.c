@@ -1,7 +1,7 @@
 #include "config.h"
 
 #include "common/base/num.h"
-#include "common/subject.h"
+#include "common/subject/subject.h"
 #include "natsd-js/api/ack_subject.h"
 
 #define TOKENS_V1 9u

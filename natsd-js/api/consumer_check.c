@@ -9,7 +9,7 @@
 #include "common/text/duration.h"
 #include "common/base/mono.h"
 #include "common/base/num.h"
-#include "common/subject.h"
+#include "common/subject/subject.h"
 #include "natsd-js/api/consumer_config.h"
 
 #define WAIT_DEFAULT (30 * NS_PER_S)

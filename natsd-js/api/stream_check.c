@@ -10,8 +10,8 @@
 #include "common/text/duration.h"
 #include "common/base/mono.h"
 #include "common/text/quote.h"
-#include "common/subject.h"
-#include "common/transform.h"
+#include "common/subject/subject.h"
+#include "common/subject/transform.h"
 #include "natsd-js/api/stream_check_priv.h"
 
 #define WINDOW_DEFAULT (120 * NS_PER_S)

@@ -4,8 +4,8 @@
 #include <stdio.h>
 
 #include "common/text/quote.h"
-#include "common/subject.h"
-#include "common/transform.h"
+#include "common/subject/subject.h"
+#include "common/subject/transform.h"
 #include "natsd-js/api/stream_check_priv.h"
 
 static const struct stream_config *

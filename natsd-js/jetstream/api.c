@@ -8,7 +8,7 @@
 #include "common/text/header.h"
 #include "common/json/json_in.h"
 #include "common/base/log.h"
-#include "common/subject.h"
+#include "common/subject/subject.h"
 #include "natsd-js/api/api_level.h"
 #include "natsd-js/jetstream/consumer.h"
 #include "natsd-js/jetstream/message_get.h"

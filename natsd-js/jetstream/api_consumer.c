@@ -6,7 +6,7 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "common/subject.h"
+#include "common/subject/subject.h"
 #include "natsd-js/api/api_fields.h"
 #include "natsd-js/jetstream/advisory.h"
 

@@ -7,7 +7,7 @@
 #include <sys/random.h>
 
 #include "common/base/log.h"
-#include "common/subject.h"
+#include "common/subject/subject.h"
 #include "natsd-js/jetstream/advisory.h"
 #include "natsd-js/jetstream/names.h"
 

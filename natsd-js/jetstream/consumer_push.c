@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "common/subject.h"
+#include "common/subject/subject.h"
 #include "natsd-js/jetstream/consumer.h"
 #include "natsd-js/jetstream/names.h"
 

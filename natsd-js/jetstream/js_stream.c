@@ -6,7 +6,7 @@
 
 #include "common/text/header.h"
 #include "common/base/log.h"
-#include "common/transform.h"
+#include "common/subject/transform.h"
 #include "natsd-js/jetstream/advisory.h"
 #include "natsd-js/jetstream/applied.h"
 

@@ -1,6 +1,6 @@
 #include "config.h"
 
-#include "common/subject.h"
+#include "common/subject/subject.h"
 #include "natsd-js/api/api_fields.h"
 #include "natsd-js/jetstream/message_get.h"
 

@@ -8,8 +8,8 @@
 #include <string.h>
 
 #include "common/base/cursor.h"
-#include "common/subject.h"
-#include "common/transform.h"
+#include "common/subject/subject.h"
+#include "common/subject/transform.h"
 #include "natsd-js/jetstream/jetstream_priv.h"
 
 #define FIRST_LINE 10u /* "NATS/1.0" and its end */

@@ -9,7 +9,7 @@
 #include <string.h>
 
 #include "common/base/cursor.h"
-#include "common/subject.h"
+#include "common/subject/subject.h"
 #include "natsd-js/store/store_priv.h"
 
 #define PLACE_BYTES 8u /* block and offset, in front of the record */

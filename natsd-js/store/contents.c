@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "common/base/cursor.h"
-#include "common/subject.h"
+#include "common/subject/subject.h"
 #include "natsd-js/store/contents.h"
 
 #define HEAD_BYTES CONTENTS_HEAD

@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/subject.h"
+#include "common/subject/subject.h"
 #include "natsd-js/store/find_priv.h"
 
 enum known { KNOWN_NOT_YET, KNOWN_NO, KNOWN_YES };

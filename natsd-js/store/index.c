@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/subject.h"
+#include "common/subject/subject.h"
 #include "natsd-js/store/index.h"
 
 #define SEARCH_BY_CHAIN 16u /* one of so many messages has the subject: its chain is shorter */

@@ -7,7 +7,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "common/subject.h"
+#include "common/subject/subject.h"
 #include "natsd-js/store/store_priv.h"
 
 struct moving {

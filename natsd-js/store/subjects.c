@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/subject.h"
+#include "common/subject/subject.h"
 #include "natsd-js/store/subjects.h"
 
 #define SIZE_FIRST 8u

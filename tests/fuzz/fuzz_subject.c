@@ -6,8 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/subject.h"
-#include "common/trie.h"
+#include "common/subject/subject.h"
+#include "common/subject/trie.h"
 #include "tests/fuzz/fuzz.h"
 
 static void

@@ -7,8 +7,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/subject.h"
-#include "common/subject_set.h"
+#include "common/subject/subject.h"
+#include "common/subject/subject_set.h"
 #include "tests/fuzz/fuzz.h"
 
 #define LIST_MAX 64

@@ -7,8 +7,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/mapping.h"
-#include "common/transform.h"
+#include "common/subject/mapping.h"
+#include "common/subject/transform.h"
 #include "tests/fuzz/fuzz.h"
 
 static void

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "common/subject.h"
+#include "common/subject/subject.h"
 #include "tests/unit/store_model.h"
 
 static const char *const subjects[MODEL_SUBJECTS] = { "a.1", "a.2", "a.3.x", "b.1", "b.2", "b.3.y",

@@ -23,8 +23,8 @@
 #include "common/base/pool.h"
 #include "common/base/qsbr.h"
 #include "common/ring/ring_out.h"
-#include "common/trie.h"
-#include "common/trie_cache.h"
+#include "common/subject/trie.h"
+#include "common/subject/trie_cache.h"
 #include "common/base/wheel.h"
 #include "tests/unit/unit.h"
 

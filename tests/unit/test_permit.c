@@ -8,8 +8,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/subject.h"
-#include "common/subject_set.h"
+#include "common/subject/subject.h"
+#include "common/subject/subject_set.h"
 #include "natsd-front/grants.h"
 #include "natsd-front/permit.h"
 #include "natsd-front/permit_cache.h"

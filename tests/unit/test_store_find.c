@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/subject.h"
+#include "common/subject/subject.h"
 #include "natsd-js/store/store.h"
 #include "tests/unit/any_disk.h"
 #include "tests/unit/seed.h"

@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "common/base/cursor.h"
-#include "common/subject.h"
+#include "common/subject/subject.h"
 #include "natsd-js/store/contents.h"
 #include "natsd-js/store/index.h"
 #include "natsd-js/store/record.h"

@@ -3,7 +3,7 @@
 #include <check.h>
 #include <stdlib.h>
 
-#include "common/subject.h"
+#include "common/subject/subject.h"
 
 /* One row a subject, one column a function of client.md 10.2. */
 static const struct {

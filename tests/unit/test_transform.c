@@ -6,8 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/mapping.h"
-#include "common/transform.h"
+#include "common/subject/mapping.h"
+#include "common/subject/transform.h"
 
 static uint32_t
 always(void *ctx, uint32_t n)

@@ -4,8 +4,8 @@
 #include <stdatomic.h>
 #include <stdlib.h>
 
-#include "common/subject.h"
-#include "common/trie.h"
+#include "common/subject/subject.h"
+#include "common/subject/trie.h"
 #include "tests/unit/seed.h"
 #include "tests/unit/unit.h"
 

@@ -4,8 +4,8 @@
 #include <stdlib.h>
 #include <time.h>
 
-#include "common/subject.h"
-#include "common/trie_cache.h"
+#include "common/subject/subject.h"
+#include "common/subject/trie_cache.h"
 #include "tests/unit/seed.h"
 
 struct bench {

@@ -12,7 +12,7 @@
 #include "common/base/cursor.h"
 #include "common/base/err.h"
 #include "common/base/str.h"
-#include "common/transform.h"
+#include "common/subject/transform.h"
 
 struct mappings;
 

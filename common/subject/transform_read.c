@@ -5,7 +5,7 @@
 
 #include "common/base/log.h"
 #include "common/base/num.h"
-#include "common/transform_priv.h"
+#include "common/subject/transform_priv.h"
 
 /* ---- reading a destination token ---- */
 

@@ -4,7 +4,7 @@
 #define XXH_INLINE_ALL /* what is hashed is short */
 #include <xxhash.h>
 
-#include "common/subject.h"
+#include "common/subject/subject.h"
 #include "common/text/utf8.h"
 
 static bool token_is(struct str token, char c);

@@ -4,7 +4,7 @@
 #include <stddef.h>
 #include <stdlib.h>
 
-#include "common/trie_table.h"
+#include "common/subject/trie_table.h"
 
 #define SLOTS_MIN 4u
 

@@ -1,13 +1,13 @@
 #include "config.h"
 
-#include "common/mapping.h"
+#include "common/subject/mapping.h"
 
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/text/quote.h"
-#include "common/subject.h"
-#include "common/subject_set.h"
+#include "common/subject/subject.h"
+#include "common/subject/subject_set.h"
 
 #define WHOLE 100u
 

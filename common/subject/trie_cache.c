@@ -4,8 +4,8 @@
 #include <stddef.h>
 #include <stdlib.h>
 
-#include "common/subject.h"
-#include "common/trie_cache.h"
+#include "common/subject/subject.h"
+#include "common/subject/trie_cache.h"
 
 #define WAYS 8		      /* entries a set; the least recently used of them goes */
 #define BLOCK_MIN 256u	      /* bytes of an entry's block: small ones are used over and over */

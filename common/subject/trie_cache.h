@@ -13,7 +13,7 @@
 #ifndef COMMON_TRIE_CACHE_H
 #define COMMON_TRIE_CACHE_H
 
-#include "common/trie.h"
+#include "common/subject/trie.h"
 
 #define TRIE_CACHE_ENTRIES 8192
 #define TRIE_CACHE_SUBJECT_MAX 256 /* longer subjects are matched anew each time */

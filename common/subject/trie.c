@@ -8,9 +8,9 @@
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
-#include "common/subject.h"
-#include "common/trie.h"
-#include "common/trie_table.h"
+#include "common/subject/subject.h"
+#include "common/subject/trie.h"
+#include "common/subject/trie_table.h"
 
 #define GENERATIONS 256
 #define FIRST_IS_WILDCARD GENERATIONS /* in place of a hash: bumps all counters */

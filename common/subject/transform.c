@@ -1,6 +1,6 @@
 #include "config.h"
 
-#include "common/transform.h"
+#include "common/subject/transform.h"
 
 #include <limits.h>
 #include <stdio.h>
@@ -8,8 +8,8 @@
 #include <string.h>
 
 #include "common/base/log.h"
-#include "common/subject.h"
-#include "common/transform_priv.h"
+#include "common/subject/subject.h"
+#include "common/subject/transform_priv.h"
 
 #define NUMBER_ROOM 16u	  /* digits of a number, its sign, and some */
 

@@ -4,14 +4,14 @@
  */
 #include "config.h"
 
-#include "common/subject_set.h"
+#include "common/subject/subject_set.h"
 
 #include <assert.h>
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/subject.h"
+#include "common/subject/subject.h"
 
 #define NONE UINT32_MAX
 #define ROOT 0u
