@@ -22,8 +22,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "common/account_table.h"
-#include "common/frame_io.h"
+#include "common/message/account_table.h"
+#include "common/message/frame_io.h"
 #include "common/json/json_out.h"
 #include "common/options/options.h"
 #include "common/base/role.h"

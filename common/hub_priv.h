@@ -4,7 +4,7 @@
 
 #include <sys/queue.h>
 
-#include "common/ctl.h"
+#include "common/message/ctl.h"
 #include "common/hub.h"
 
 struct event;

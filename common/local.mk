@@ -24,9 +24,9 @@ common_libcommon_a_SOURCES = \
 	common/ring/ring.h common/ring/ring_shared.h common/ring/ring.c common/ring/ring_death.c \
 	common/ring/ring_out.h common/ring/ring_out.c \
 	common/ring/inbox.h common/ring/inbox.c \
-	common/frame_list.h common/frame.h common/frame.c \
-	common/frame_io.h common/frame_io.c \
-	common/ctl_list.h common/ctl.h common/ctl.c common/ctl_codec.c \
+	common/message/frame_list.h common/message/frame.h common/message/frame.c \
+	common/message/frame_io.h common/message/frame_io.c \
+	common/message/ctl_list.h common/message/ctl.h common/message/ctl.c common/message/ctl_codec.c \
 	common/base/path.h common/base/path.c common/conf_char.h common/conf_char.c common/conf_scalar.h common/conf_scalar.c \
 	common/conf.h common/lex.h common/lex.c common/conf_lex.h common/conf_lex.c common/conf_lex_value.c \
 	common/conf.c common/conf_file.c common/conf_print.c \
@@ -46,7 +46,7 @@ common_libcommon_a_SOURCES = \
 	common/text/snappy.h common/text/snappy.c common/text/encoding.h common/text/encoding.c \
 	common/json/json_out.h common/json/json_out.c common/json/json_in.h common/json/json_in.c \
 	common/json/json_record.h common/json/json_record.c common/json/json_record_write.c common/json/json_when.h common/json/json_when.c \
-	common/account_table.h common/account_table.c \
+	common/message/account_table.h common/message/account_table.c \
 	common/base/wheel.h common/base/wheel.c \
 	common/echo_answer.h common/echo_answer.c \
 	common/hub.h common/hub_priv.h common/hub.c common/hub_link.c common/hub_ctl.c \

@@ -22,7 +22,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#include "common/ctl.h"
+#include "common/message/ctl.h"
 #include "common/base/log.h"
 #include "common/base/mono.h"
 #include "common/base/num.h"

@@ -11,7 +11,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "common/ctl.h"
+#include "common/message/ctl.h"
 #include "common/base/mono.h"
 #include "natsd-front/local.h"
 #include "natsd-front/seldom.h"

@@ -5,7 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "common/ctl.h"
+#include "common/message/ctl.h"
 #include "common/subject/subject.h"
 #include "natsd-front/conn.h"
 #include "natsd-front/deliver.h"

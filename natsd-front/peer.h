@@ -12,7 +12,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "common/frame_io.h"
+#include "common/message/frame_io.h"
 #include "common/base/role.h"
 #include "natsd-front/answered.h"
 #include "natsd-front/msg.h"

@@ -2,7 +2,7 @@
 
 #include <stddef.h>
 
-#include "common/account_table.h"
+#include "common/message/account_table.h"
 #include "natsd-front/peer_rules.h"
 #include "natsd-front/worker.h"
 

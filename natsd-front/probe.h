@@ -6,7 +6,7 @@
 
 #include <stdbool.h>
 
-#include "common/ctl.h"
+#include "common/message/ctl.h"
 
 bool probe_allowed(void);
 

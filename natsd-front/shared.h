@@ -11,7 +11,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "common/account_table.h"
+#include "common/message/account_table.h"
 #include "common/ring/doorbell.h"
 #include "common/base/qsbr.h"
 #include "common/subject/trie.h"

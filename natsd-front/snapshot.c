@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/ctl.h"
+#include "common/message/ctl.h"
 #include "natsd-front/auth/auth.h"
 #include "natsd-front/conn.h"
 #include "natsd-front/peer.h"

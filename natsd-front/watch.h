@@ -12,7 +12,7 @@
 
 #include <stdint.h>
 
-#include "common/frame.h"
+#include "common/message/frame.h"
 
 struct account;
 struct watches;

@@ -16,7 +16,7 @@
 #include <stdint.h>
 #include <sys/types.h>
 
-#include "common/ctl.h"
+#include "common/message/ctl.h"
 #include "common/base/err.h"
 #include "common/base/mono.h"
 #include "natsd-supervisor/logserver.h"

@@ -10,7 +10,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "common/ctl.h"
+#include "common/message/ctl.h"
 #include "common/ring/doorbell.h"
 #include "common/base/err.h"
 

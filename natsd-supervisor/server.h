@@ -9,7 +9,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "common/ctl.h"
+#include "common/message/ctl.h"
 #include "common/options/options.h"
 #include "natsd-supervisor/access_resolve.h"
 #include "natsd-supervisor/cli.h"

@@ -7,8 +7,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "common/account_table.h"
-#include "common/frame_list.h"
+#include "common/message/account_table.h"
+#include "common/message/frame_list.h"
 #include "common/base/log.h"
 #include "common/sandbox.h"
 #include "natsd-supervisor/supervise_priv.h"

@@ -4,7 +4,7 @@
 
 #include <stdio.h>
 
-#include "common/account_table.h"
+#include "common/message/account_table.h"
 #include "natsd-front/auth/auth.h"
 #include "natsd-front/conn.h"
 #include "natsd-front/event.h"

@@ -9,7 +9,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "common/ctl.h"
+#include "common/message/ctl.h"
 #include "common/base/err.h"
 #include "common/base/mono.h"
 #include "common/options/options.h"

@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "common/options/access.h"
-#include "common/account_table.h"
+#include "common/message/account_table.h"
 #include "natsd-front/conn.h"
 #include "natsd-front/interest.h"
 #include "natsd-front/msg_trace.h"

@@ -8,7 +8,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "common/frame.h"
+#include "common/message/frame.h"
 #include "common/ring/ring.h"
 
 #define FLIPPING_MS 300

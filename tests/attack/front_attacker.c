@@ -17,7 +17,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "common/ctl.h"
+#include "common/message/ctl.h"
 #include "common/ring/doorbell.h"
 #include "common/ring/ring.h"
 #include "tests/attack/attack.h"

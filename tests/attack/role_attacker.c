@@ -20,7 +20,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "common/ctl.h"
+#include "common/message/ctl.h"
 #include "common/base/log.h"
 #include "common/hub_priv.h"
 #include "common/ring/inbox.h"

@@ -9,7 +9,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "common/ctl.h"
+#include "common/message/ctl.h"
 #include "tests/fuzz/fuzz.h"
 
 #define LIFE 1u

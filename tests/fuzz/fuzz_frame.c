@@ -8,8 +8,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/frame.h"
-#include "common/frame_io.h"
+#include "common/message/frame.h"
+#include "common/message/frame_io.h"
 #include "tests/fuzz/fuzz.h"
 
 static void

@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "common/frame.h"
+#include "common/message/frame.h"
 
 /* "JS | RAFT" as "js, raft". */
 static void

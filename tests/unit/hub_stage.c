@@ -15,7 +15,7 @@
 
 #include <check.h>
 
-#include "common/account_table.h"
+#include "common/message/account_table.h"
 #include "common/base/mono.h"
 #include "common/options/options.h"
 #include "common/ring/shm.h"

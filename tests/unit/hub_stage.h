@@ -11,8 +11,8 @@
 #include <stdint.h>
 #include <sys/types.h>
 
-#include "common/ctl.h"
-#include "common/frame_io.h"
+#include "common/message/ctl.h"
+#include "common/message/frame_io.h"
 
 #define STAGE_RING_BYTES (64u << 10)
 #define STAGE_NATSD_LIFE 0xfeedfacecafebeefULL

@@ -5,8 +5,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "common/account_table.h"
-#include "common/ctl.h"
+#include "common/message/account_table.h"
+#include "common/message/ctl.h"
 #include "tests/unit/unit.h"
 
 enum { SUPERVISOR = ROLE_SUPERVISOR, FRONT = ROLE_FRONT, JS = ROLE_JS, RAFT = ROLE_RAFT };

@@ -7,8 +7,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "common/frame.h"
-#include "common/frame_io.h"
+#include "common/message/frame.h"
+#include "common/message/frame_io.h"
 #include "tests/unit/unit.h"
 
 #define TAIL_FULL { .has_ingress = true, .ingress = { 0x1122334455667788, 9, 4096 },	\

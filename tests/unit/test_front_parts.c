@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/account_table.h"
+#include "common/message/account_table.h"
 #include "common/base/mono.h"
 #include "common/text/quote.h"
 #include "natsd-front/answered.h"

@@ -15,7 +15,7 @@
 
 #include <jansson.h>
 
-#include "common/account_table.h"
+#include "common/message/account_table.h"
 #include "common/base/killpoint.h"
 #include "common/ring/ring_shared.h"
 #include "tests/unit/hub_stage.h"

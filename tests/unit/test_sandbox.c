@@ -26,7 +26,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "common/ctl.h"
+#include "common/message/ctl.h"
 #include "common/base/log.h"
 #include "common/ring/ring.h"
 #include "common/sandbox.h"

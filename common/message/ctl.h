@@ -31,7 +31,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "common/ctl_list.h"
+#include "common/message/ctl_list.h"
 #include "common/base/cursor.h"
 #include "common/base/err.h"
 #include "common/base/role.h"

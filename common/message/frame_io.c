@@ -3,7 +3,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
-#include "common/frame_io.h"
+#include "common/message/frame_io.h"
 
 /* What the generated senders hand to the one that does the work. */
 typedef void encode_fn(struct wr *, const void *frame);

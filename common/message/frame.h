@@ -19,7 +19,7 @@
 
 #include "common/base/cursor.h"
 #include "common/base/err.h"
-#include "common/frame_list.h"
+#include "common/message/frame_list.h"
 #include "common/ring/inbox.h"
 #include "common/base/role.h"
 #include "common/base/str.h"

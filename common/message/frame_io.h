@@ -4,7 +4,7 @@
 #ifndef COMMON_FRAME_IO_H
 #define COMMON_FRAME_IO_H
 
-#include "common/frame.h"
+#include "common/message/frame.h"
 #include "common/ring/ring_out.h"
 
 /*

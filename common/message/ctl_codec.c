@@ -1,6 +1,6 @@
 #include "config.h"
 
-#include "common/ctl.h"
+#include "common/message/ctl.h"
 
 #define FRONT_THREADS_MAX 256u
 #define BUFFER_BYTES (64u + CTL_TEXT_MAX)

@@ -6,7 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "common/account_table.h"
+#include "common/message/account_table.h"
 #include "common/ring/shm.h"
 
 #define TABLE_STAMP 0x6e61746163637401ULL

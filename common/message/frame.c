@@ -1,7 +1,7 @@
 #include "config.h"
 
-#include "common/account_table.h"
-#include "common/frame.h"
+#include "common/message/account_table.h"
+#include "common/message/frame.h"
 
 /* The words that frame_list.h uses for roles. */
 enum { FRONT = ROLE_FRONT, JS = ROLE_JS, RAFT = ROLE_RAFT };
