@@ -27,9 +27,9 @@ common_libcommon_a_SOURCES = \
 	common/message/frame_list.h common/message/frame.h common/message/frame.c \
 	common/message/frame_io.h common/message/frame_io.c \
 	common/message/ctl_list.h common/message/ctl.h common/message/ctl.c common/message/ctl_codec.c \
-	common/base/path.h common/base/path.c common/conf_char.h common/conf_char.c common/conf_scalar.h common/conf_scalar.c \
-	common/conf.h common/lex.h common/lex.c common/conf_lex.h common/conf_lex.c common/conf_lex_value.c \
-	common/conf.c common/conf_file.c common/conf_print.c \
+	common/base/path.h common/base/path.c common/conf/conf_char.h common/conf/conf_char.c common/conf/conf_scalar.h common/conf/conf_scalar.c \
+	common/conf/conf.h common/conf/lex.h common/conf/lex.c common/conf/conf_lex.h common/conf/conf_lex.c common/conf/conf_lex_value.c \
+	common/conf/conf.c common/conf/conf_file.c common/conf/conf_print.c \
 	common/text/duration.h common/text/duration.c common/text/quote.h common/text/quote.c common/text/quote_runes.c \
 	common/options/access.h common/options/access.c common/options/access_codec.c \
 	common/options/tls_options.h common/options/tls_options.c \

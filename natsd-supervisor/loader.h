@@ -10,7 +10,7 @@
 
 #include <stdbool.h>
 
-#include "common/conf.h"
+#include "common/conf/conf.h"
 #include "common/options/options.h"
 #include "natsd-supervisor/options_load.h"
 

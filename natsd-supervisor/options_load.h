@@ -6,7 +6,7 @@
 #define SUPERVISOR_OPTIONS_LOAD_H
 
 #include "common/base/buf.h"
-#include "common/conf.h"
+#include "common/conf/conf.h"
 #include "common/base/err.h"
 #include "common/options/options.h"
 #include "natsd-supervisor/cli.h"

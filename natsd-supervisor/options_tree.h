@@ -4,7 +4,7 @@
 #ifndef SUPERVISOR_OPTIONS_TREE_H
 #define SUPERVISOR_OPTIONS_TREE_H
 
-#include "common/conf.h"
+#include "common/conf/conf.h"
 #include "common/options/options.h"
 #include "natsd-supervisor/options_load.h"
 

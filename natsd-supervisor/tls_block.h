@@ -9,7 +9,7 @@
 #include <stddef.h>
 
 #include "common/base/buf.h"
-#include "common/conf.h"
+#include "common/conf/conf.h"
 #include "common/base/err.h"
 #include "common/options/tls_options.h"
 #include "natsd-supervisor/loader.h"

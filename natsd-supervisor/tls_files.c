@@ -11,7 +11,7 @@
 #include <time.h>
 
 #include "common/base/buf.h"
-#include "common/conf.h"
+#include "common/conf/conf.h"
 
 /* ---- PEM ---- */
 

@@ -5,7 +5,7 @@
 #ifndef SUPERVISOR_TLS_TREE_H
 #define SUPERVISOR_TLS_TREE_H
 
-#include "common/conf.h"
+#include "common/conf/conf.h"
 #include "common/options/tls_options.h"
 #include "natsd-supervisor/loader.h"
 

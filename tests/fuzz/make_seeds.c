@@ -15,7 +15,7 @@
 #include <string.h>
 
 #include "common/options/access.h"
-#include "common/conf.h"
+#include "common/conf/conf.h"
 #include "common/options/options.h"
 #include "common/options/tls_options.h"
 #include "natsd-supervisor/access_resolve.h"

@@ -14,7 +14,7 @@
 
 #include "common/options/access.h"
 #include "common/base/buf.h"
-#include "common/conf.h"
+#include "common/conf/conf.h"
 #include "common/message/frame_io.h"
 #include "common/text/header.h"
 #include "common/json/json_out.h"

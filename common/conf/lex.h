@@ -8,7 +8,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "common/conf_lex.h"
+#include "common/conf/conf_lex.h"
 
 /* What a step of the lexer ends with. */
 enum lex_step {

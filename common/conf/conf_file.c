@@ -8,7 +8,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "common/conf.h"
+#include "common/conf/conf.h"
 
 /* The reason as nats-server writes it: strerror(3) with a small first letter. */
 static int

@@ -1,6 +1,6 @@
 #include "config.h"
 
-#include "common/conf_scalar.h"
+#include "common/conf/conf_scalar.h"
 
 #include <ctype.h>
 #include <stdbool.h>

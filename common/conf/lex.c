@@ -1,11 +1,11 @@
 #include "config.h"
 
-#include "common/lex.h"
+#include "common/conf/lex.h"
 
 #include <assert.h>
 #include <string.h>
 
-#include "common/conf_char.h"
+#include "common/conf/conf_char.h"
 
 /* ---- characters ---- */
 

@@ -3,8 +3,8 @@
 #include <string.h>
 #include <strings.h>
 
-#include "common/conf_char.h"
-#include "common/lex.h"
+#include "common/conf/conf_char.h"
+#include "common/conf/lex.h"
 #include "common/base/num.h"
 
 /* ---- values ---- */

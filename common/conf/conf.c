@@ -1,6 +1,6 @@
 #include "config.h"
 
-#include "common/conf.h"
+#include "common/conf/conf.h"
 
 #include <assert.h>
 #include <ctype.h>
@@ -9,8 +9,8 @@
 #include <string.h>
 #include <strings.h>
 
-#include "common/conf_lex.h"
-#include "common/conf_scalar.h"
+#include "common/conf/conf_lex.h"
+#include "common/conf/conf_scalar.h"
 #include "common/base/path.h"
 
 /*

@@ -6,9 +6,9 @@
 #include <string.h>
 
 #include "common/base/buf.h"
-#include "common/conf.h"
-#include "common/conf_char.h"
-#include "common/conf_scalar.h"
+#include "common/conf/conf.h"
+#include "common/conf/conf_char.h"
+#include "common/conf/conf_scalar.h"
 #include "common/base/num.h"
 
 #define TEXT_MAX (1u << 30)

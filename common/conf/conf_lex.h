@@ -16,7 +16,7 @@
 #include <stdint.h>
 
 #include "common/base/buf.h"
-#include "common/conf.h"
+#include "common/conf/conf.h"
 #include "common/base/str.h"
 
 enum conf_token_kind {

@@ -1,12 +1,12 @@
 #include "config.h"
 
-#include "common/conf_lex.h"
+#include "common/conf/conf_lex.h"
 
 #include <string.h>
 #include <strings.h>
 
-#include "common/conf_char.h"
-#include "common/lex.h"
+#include "common/conf/conf_char.h"
+#include "common/conf/lex.h"
 
 static enum lex_step at_root_key(struct conf_lex *, struct conf_token *);
 static enum lex_step at_root_value_end(struct conf_lex *, struct conf_token *);

@@ -1,6 +1,6 @@
 #include "config.h"
 
-#include "common/conf_char.h"
+#include "common/conf/conf_char.h"
 
 /* The zeros of Unicode 15: each is followed by its nine other digits. */
 static const uint32_t zeros[] = { 0x30, 0x660, 0x6f0, 0x7c0, 0x966, 0x9e6, 0xa66, 0xae6, 0xb66,
