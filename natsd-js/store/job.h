@@ -15,7 +15,7 @@
 #include "common/disk/disk.h"
 #include "common/ring/doorbell.h"
 #include "common/base/err.h"
-#include "common/journal.h"
+#include "common/journal/journal.h"
 #include "natsd-js/store/contents.h"
 #include "natsd-js/store/sums.h"
 

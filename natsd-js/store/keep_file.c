@@ -10,7 +10,7 @@
 #include <string.h>
 
 #include "common/base/cursor.h"
-#include "common/journal.h"
+#include "common/journal/journal.h"
 #include "natsd-js/store/keep.h"
 #include "natsd-js/store/store_priv.h"
 

@@ -14,7 +14,7 @@
 
 #include "common/disk/disk.h"
 #include "common/base/err.h"
-#include "common/journal.h"
+#include "common/journal/journal.h"
 
 struct block;
 

@@ -1,7 +1,7 @@
 /*
  * store - streams of messages that are on the disk before anybody hears of them.
  *
- * All streams share one journal (common/journal.h): what is put in one turn is one commit.
+ * All streams share one journal (common/journal/journal.h): what is put in one turn is one commit.
  *
  *	store_append(stream, &m, &err);		any number of changes, of any streams
  *	ticket = store_submit(store);		the end of the turn
@@ -25,7 +25,7 @@
 #include "common/disk/disk.h"
 #include "common/ring/doorbell.h"
 #include "common/base/err.h"
-#include "common/journal.h"
+#include "common/journal/journal.h"
 #include "common/base/mono.h"
 #include "common/base/str.h"
 

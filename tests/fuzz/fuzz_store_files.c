@@ -10,7 +10,7 @@
 #include "common/base/checksum.h"
 #include "common/base/cursor.h"
 #include "common/disk/disk_memory.h"
-#include "common/journal_priv.h"
+#include "common/journal/journal_priv.h"
 #include "natsd-js/store/record.h"
 #include "natsd-js/store/store.h"
 #include "tests/fuzz/fuzz.h"

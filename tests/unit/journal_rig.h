@@ -8,7 +8,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/journal.h"
+#include "common/journal/journal.h"
 
 #define SEGMENT JOURNAL_SEGMENT_MIN
 #define RECORDS_MAX 4096u

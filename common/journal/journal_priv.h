@@ -10,7 +10,7 @@
 #include <pthread.h>
 #include <stdatomic.h>
 
-#include "common/journal.h"
+#include "common/journal/journal.h"
 
 #define JOURNAL_SECTOR 512u
 #define JOURNAL_COMMIT_HEAD 64u

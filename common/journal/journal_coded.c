@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "common/base/cursor.h"
-#include "common/journal_priv.h"
+#include "common/journal/journal_priv.h"
 
 /* coding: what bytes of it say */
 #define CODED 1u

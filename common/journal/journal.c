@@ -9,7 +9,7 @@
 #include <string.h>
 #include <sys/random.h>
 
-#include "common/journal_priv.h"
+#include "common/journal/journal_priv.h"
 #include "common/base/mono.h"
 
 static const uint8_t zeros[JOURNAL_SECTOR];

@@ -8,7 +8,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "common/journal_priv.h"
+#include "common/journal/journal_priv.h"
 
 #define FILL_BYTES (256u << 10)
 

@@ -7,7 +7,7 @@
 
 #include "common/base/checksum.h"
 #include "common/base/cursor.h"
-#include "common/journal_priv.h"
+#include "common/journal/journal_priv.h"
 
 #define SEGMENT_MAGIC "NATSDJNL"
 #define SEGMENT_VERSION 1u

@@ -8,7 +8,7 @@
 #include <poll.h>
 #include <time.h>
 
-#include "common/journal_priv.h"
+#include "common/journal/journal_priv.h"
 #include "common/base/mono.h"
 
 void

@@ -15,7 +15,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/journal_priv.h"
+#include "common/journal/journal_priv.h"
 
 #define RESYNC_FACTOR 64u /* bytes hashed for each byte looked at, before it is given up */
 
