@@ -8,7 +8,7 @@
 #include "common/base/killpoint.h"
 #include "common/base/leaks.h"
 #include "common/base/log.h"
-#include "common/sandbox.h"
+#include "common/sandbox/sandbox.h"
 
 static const struct timeval one_second = { .tv_sec = 1 };
 

@@ -10,7 +10,7 @@
 #include "common/hub_priv.h"
 #include "common/base/killpoint.h"
 #include "common/base/log.h"
-#include "common/sandbox.h"
+#include "common/sandbox/sandbox.h"
 #include "common/ring/shm.h"
 
 static int

@@ -50,19 +50,19 @@ common_libcommon_a_SOURCES = \
 	common/base/wheel.h common/base/wheel.c \
 	common/echo_answer.h common/echo_answer.c \
 	common/hub.h common/hub_priv.h common/hub.c common/hub_link.c common/hub_ctl.c \
-	common/sandbox.h common/sandbox_table.h common/sandbox.c common/sandbox_probe.c
+	common/sandbox/sandbox.h common/sandbox/sandbox_table.h common/sandbox/sandbox.c common/sandbox/sandbox_probe.c
 if LINUX
-common_libcommon_a_SOURCES += common/sandbox_linux.c common/sandbox_calls.h common/sandbox_calls.c
+common_libcommon_a_SOURCES += common/sandbox/sandbox_linux.c common/sandbox/sandbox_calls.h common/sandbox/sandbox_calls.c
 if SANITIZED
-common_libcommon_a_SOURCES += common/sandbox_build_sanitized.c
+common_libcommon_a_SOURCES += common/sandbox/sandbox_build_sanitized.c
 else
-common_libcommon_a_SOURCES += common/sandbox_build_plain.c
+common_libcommon_a_SOURCES += common/sandbox/sandbox_build_plain.c
 endif
 else
 if OPENBSD
-common_libcommon_a_SOURCES += common/sandbox_openbsd.c
+common_libcommon_a_SOURCES += common/sandbox/sandbox_openbsd.c
 else
-common_libcommon_a_SOURCES += common/sandbox_none.c
+common_libcommon_a_SOURCES += common/sandbox/sandbox_none.c
 endif
 endif
 common_libcommon_a_SOURCES += common/base/leaks.h
@@ -72,4 +72,4 @@ else
 common_libcommon_a_SOURCES += common/base/leaks_none.c
 endif
 EXTRA_DIST += common/base/leaks_sanitized.c common/base/leaks_none.c
-EXTRA_DIST += common/sandbox_linux.c common/sandbox_build_sanitized.c common/sandbox_build_plain.c common/sandbox_openbsd.c common/sandbox_none.c
+EXTRA_DIST += common/sandbox/sandbox_linux.c common/sandbox/sandbox_build_sanitized.c common/sandbox/sandbox_build_plain.c common/sandbox/sandbox_openbsd.c common/sandbox/sandbox_none.c

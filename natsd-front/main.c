@@ -16,7 +16,7 @@
 #include "common/base/leaks.h"
 #include "common/base/log.h"
 #include "common/crypto/nkey.h"
-#include "common/sandbox.h"
+#include "common/sandbox/sandbox.h"
 #include "natsd-front/front.h"
 #include "natsd-front/heap.h"
 #include "natsd-front/probe.h"

@@ -2,7 +2,7 @@
 
 #include <stdio.h>
 
-#include "common/sandbox.h"
+#include "common/sandbox/sandbox.h"
 #include "natsd-front/probe.h"
 
 #ifdef NATSD_KILLPOINTS

@@ -7,7 +7,7 @@
 #include <strings.h>
 
 #include "common/text/quote.h"
-#include "common/sandbox.h"
+#include "common/sandbox/sandbox.h"
 #include "natsd-supervisor/options_load.h"
 #include "natsd-supervisor/server.h"
 #include "natsd-supervisor/signal_command.h"

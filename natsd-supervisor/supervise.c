@@ -10,7 +10,7 @@
 #include "common/message/account_table.h"
 #include "common/message/frame_list.h"
 #include "common/base/log.h"
-#include "common/sandbox.h"
+#include "common/sandbox/sandbox.h"
 #include "natsd-supervisor/supervise_priv.h"
 #include "natsd-supervisor/usage.h"
 

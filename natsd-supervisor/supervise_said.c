@@ -4,7 +4,7 @@
 #include <unistd.h>
 
 #include "common/base/log.h"
-#include "common/sandbox.h"
+#include "common/sandbox/sandbox.h"
 #include "natsd-supervisor/supervise_priv.h"
 #include "natsd-supervisor/usage.h"
 

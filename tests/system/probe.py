@@ -2,7 +2,7 @@
 """Each confined program, fully started, tries what it must never be able to do (faults.md 87, 88).
 
 Needs a build with --enable-killpoints: there $NATSD_PROBE makes the supervisor ask for every act of
-common/sandbox_probe.c, and the answers stand in the log.
+common/sandbox/sandbox_probe.c, and the answers stand in the log.
 """
 
 import os

@@ -29,7 +29,7 @@
 #include "common/message/ctl.h"
 #include "common/base/log.h"
 #include "common/ring/ring.h"
-#include "common/sandbox.h"
+#include "common/sandbox/sandbox.h"
 
 #define NOBODY 65534
 

@@ -8,8 +8,8 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "common/sandbox.h"
-#include "common/sandbox_table.h"
+#include "common/sandbox/sandbox.h"
+#include "common/sandbox/sandbox_table.h"
 
 bool
 sandbox_separates_users(void)

@@ -26,9 +26,9 @@
 #include "common/base/log.h"
 #include "common/base/mono.h"
 #include "common/base/num.h"
-#include "common/sandbox.h"
-#include "common/sandbox_calls.h"
-#include "common/sandbox_table.h"
+#include "common/sandbox/sandbox.h"
+#include "common/sandbox/sandbox_calls.h"
+#include "common/sandbox/sandbox_table.h"
 
 /* Landlock's interface, declared here: Debian 12's kernel headers are older than the kernels. */
 #define LANDLOCK_CREATE_RULESET 444

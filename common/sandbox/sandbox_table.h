@@ -5,7 +5,7 @@
 #define COMMON_SANDBOX_TABLE_H
 
 #include "common/base/role.h"
-#include "common/sandbox.h"
+#include "common/sandbox/sandbox.h"
 
 enum sandbox_files {
 	SANDBOX_FILES_NONE,  /* opens nothing, ever */

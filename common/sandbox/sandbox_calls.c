@@ -2,7 +2,7 @@
 
 #include <seccomp.h>
 
-#include "common/sandbox_calls.h"
+#include "common/sandbox/sandbox_calls.h"
 
 #define CALL(name) SCMP_SYS(name)
 

@@ -18,7 +18,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "common/sandbox.h"
+#include "common/sandbox/sandbox.h"
 
 #define HELD_MAX 64
 

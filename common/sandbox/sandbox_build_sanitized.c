@@ -2,7 +2,7 @@
 
 #include <seccomp.h>
 
-#include "common/sandbox_calls.h"
+#include "common/sandbox/sandbox_calls.h"
 
 /* The runtime maps its shadow lazily and reads its own maps when it reports. */
 const int sandbox_calls_build[] = { SCMP_SYS(open), SCMP_SYS(readlink), SCMP_SYS(mincore),

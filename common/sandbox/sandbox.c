@@ -5,8 +5,8 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "common/sandbox.h"
-#include "common/sandbox_table.h"
+#include "common/sandbox/sandbox.h"
+#include "common/sandbox/sandbox_table.h"
 
 /* The rights of every process on one screen; a test tries one forbidden act a cell. */
 static const struct sandbox_row rows[] = {

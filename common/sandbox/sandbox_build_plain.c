@@ -1,5 +1,5 @@
 #include "config.h"
 
-#include "common/sandbox_calls.h"
+#include "common/sandbox/sandbox_calls.h"
 
 const int sandbox_calls_build[] = { -1 };
