@@ -48,8 +48,8 @@ common_libcommon_a_SOURCES = \
 	common/json/json_record.h common/json/json_record.c common/json/json_record_write.c common/json/json_when.h common/json/json_when.c \
 	common/message/account_table.h common/message/account_table.c \
 	common/base/wheel.h common/base/wheel.c \
-	common/echo_answer.h common/echo_answer.c \
-	common/hub.h common/hub_priv.h common/hub.c common/hub_link.c common/hub_ctl.c \
+	common/hub/echo_answer.h common/hub/echo_answer.c \
+	common/hub/hub.h common/hub/hub_priv.h common/hub/hub.c common/hub/hub_link.c common/hub/hub_ctl.c \
 	common/sandbox/sandbox.h common/sandbox/sandbox_table.h common/sandbox/sandbox.c common/sandbox/sandbox_probe.c
 if LINUX
 common_libcommon_a_SOURCES += common/sandbox/sandbox_linux.c common/sandbox/sandbox_calls.h common/sandbox/sandbox_calls.c

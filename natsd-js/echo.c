@@ -2,7 +2,7 @@
 
 #include <stdlib.h>
 
-#include "common/echo_answer.h"
+#include "common/hub/echo_answer.h"
 #include "common/base/killpoint.h"
 #include "common/base/log.h"
 #include "natsd-js/echo.h"

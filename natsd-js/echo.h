@@ -7,7 +7,7 @@
 #ifndef JS_ECHO_H
 #define JS_ECHO_H
 
-#include "common/hub.h"
+#include "common/hub/hub.h"
 
 #define ECHO_SUBJECT "$SYS.REQ.DEV.ECHO.JS"
 

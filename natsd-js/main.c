@@ -3,7 +3,7 @@
  */
 #include "config.h"
 
-#include "common/hub.h"
+#include "common/hub/hub.h"
 #include "natsd-js/service.h"
 
 int

@@ -6,7 +6,7 @@
 #ifndef NATSD_JS_SERVICE_H
 #define NATSD_JS_SERVICE_H
 
-#include "common/hub.h"
+#include "common/hub/hub.h"
 
 struct service;
 

@@ -4,7 +4,7 @@
 #ifndef RAFT_ECHO_H
 #define RAFT_ECHO_H
 
-#include "common/hub.h"
+#include "common/hub/hub.h"
 
 #define ECHO_SUBJECT "$SYS.REQ.DEV.ECHO.RAFT"
 

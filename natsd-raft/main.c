@@ -4,7 +4,7 @@
  */
 #include "config.h"
 
-#include "common/hub.h"
+#include "common/hub/hub.h"
 #include "natsd-raft/echo.h"
 
 int

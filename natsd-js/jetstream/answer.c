@@ -1,6 +1,6 @@
 /*
  * An answer leaves when what it says is durable: the store's ticket is done.  Then the verdict stands in the inbox,
- * the answer in the ring back, and the request may be forgotten, in this order (common/hub.h).
+ * the answer in the ring back, and the request may be forgotten, in this order (common/hub/hub.h).
  */
 #include "config.h"
 

@@ -13,7 +13,7 @@
  *	deliveries.c	  what is not acknowledged
  *	api_consumer.c	  what is asked on $JS.API.CONSUMER
  *
- * A turn delivers first and writes what it changed to the store then; both become visible together (common/hub.h).
+ * A turn delivers first and writes what it changed to the store then; both become visible together (common/hub/hub.h).
  */
 #ifndef NATSD_JS_JETSTREAM_CONSUMER_H
 #define NATSD_JS_JETSTREAM_CONSUMER_H

@@ -10,7 +10,7 @@
 #ifndef NATSD_JS_JETSTREAM_JETSTREAM_H
 #define NATSD_JS_JETSTREAM_JETSTREAM_H
 
-#include "common/hub.h"
+#include "common/hub/hub.h"
 
 struct jetstream;
 

@@ -22,7 +22,7 @@
 
 #include "common/message/ctl.h"
 #include "common/base/log.h"
-#include "common/hub_priv.h"
+#include "common/hub/hub_priv.h"
 #include "common/ring/inbox.h"
 #include "common/ring/ring_out.h"
 #include "tests/attack/attack.h"

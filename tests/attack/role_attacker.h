@@ -2,7 +2,7 @@
 #ifndef TESTS_ROLE_ATTACKER_H
 #define TESTS_ROLE_ATTACKER_H
 
-#include "common/hub.h"
+#include "common/hub/hub.h"
 
 /* role_attacker_main - runs as the role whose echo it is given; the exit code. */
 int role_attacker_main(const struct hub_role *echo, void *ctx);

@@ -4,7 +4,7 @@
 #include <pthread.h>
 #include <stdlib.h>
 
-#include "common/hub_priv.h"
+#include "common/hub/hub_priv.h"
 #include "common/base/killpoint.h"
 #include "common/base/leaks.h"
 #include "common/base/log.h"

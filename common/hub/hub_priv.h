@@ -5,7 +5,7 @@
 #include <sys/queue.h>
 
 #include "common/message/ctl.h"
-#include "common/hub.h"
+#include "common/hub/hub.h"
 
 struct event;
 struct event_base;

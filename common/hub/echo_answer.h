@@ -5,7 +5,7 @@
 #ifndef COMMON_ECHO_ANSWER_H
 #define COMMON_ECHO_ANSWER_H
 
-#include "common/hub.h"
+#include "common/hub/hub.h"
 
 /* echo_answer - publishes the answer to rq, when it has a reply subject; rq->verdict says what was
  * decided.  -1: the list of the ring back is at its bound, nothing was said. */

@@ -7,7 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "common/hub_priv.h"
+#include "common/hub/hub_priv.h"
 #include "common/base/killpoint.h"
 #include "common/base/log.h"
 #include "common/sandbox/sandbox.h"

@@ -3,7 +3,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "common/echo_answer.h"
+#include "common/hub/echo_answer.h"
 
 static const char *
 verdict_text(uint64_t verdict)
