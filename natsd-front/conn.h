@@ -22,8 +22,8 @@
 #include "common/base/wheel.h"
 #include "natsd-front/client/parser.h"
 #include "natsd-front/local.h"
-#include "natsd-front/out.h"
-#include "natsd-front/reasons.h"
+#include "natsd-front/base/out.h"
+#include "natsd-front/base/reasons.h"
 #include "natsd-front/sub.h"
 #include "natsd-front/worker.h"
 

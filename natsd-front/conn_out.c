@@ -10,7 +10,7 @@
 #include "natsd-front/conn_tls.h"
 #include "natsd-front/deliver.h"
 #include "natsd-front/slow_event.h"
-#include "natsd-front/text.h"
+#include "natsd-front/base/text.h"
 #include "natsd-front/tls/tls.h"
 
 #define OUT_BATCH_MAX ((size_t)64 << 20) /* bytes that one write deadline is for */

@@ -3,7 +3,7 @@
 #include "common/base/log.h"
 #include "natsd-front/conn.h"
 #include "natsd-front/conn_input.h"
-#include "natsd-front/text.h"
+#include "natsd-front/base/text.h"
 
 static struct conn_list *
 wait_list(struct worker *w, unsigned bits)

@@ -16,7 +16,7 @@
 #include <stdint.h>
 
 #include "natsd-front/local.h"
-#include "natsd-front/msg.h"
+#include "natsd-front/base/msg.h"
 
 struct account;
 struct conn;

@@ -5,7 +5,7 @@
 #include <stdio.h>
 
 #include "natsd-front/own_msg.h"
-#include "natsd-front/server_info.h"
+#include "natsd-front/base/server_info.h"
 #include "natsd-front/worker.h"
 
 #define ID_CHARS 22

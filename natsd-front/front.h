@@ -14,7 +14,7 @@
 #include "common/message/ctl.h"
 #include "common/base/mono.h"
 #include "natsd-front/local.h"
-#include "natsd-front/seldom.h"
+#include "natsd-front/base/seldom.h"
 #include "natsd-front/settings.h"
 #include "natsd-front/shared.h"
 #include "natsd-front/status.h"

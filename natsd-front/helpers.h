@@ -17,7 +17,7 @@
 #include <stdint.h>
 
 #include "common/base/err.h"
-#include "natsd-front/slots.h"
+#include "natsd-front/base/slots.h"
 
 struct helpers;
 struct shared;

@@ -17,9 +17,9 @@
 #include <stdint.h>
 
 #include "common/ring/ring_out.h"
-#include "natsd-front/blob.h"
-#include "natsd-front/msg.h"
-#include "natsd-front/slots.h"
+#include "natsd-front/base/blob.h"
+#include "natsd-front/base/msg.h"
+#include "natsd-front/base/slots.h"
 
 #define LOCAL_RING_BYTES (1u << 20)	 /* between workers */
 #define LOCAL_RING_BYTES_MAIN (1u << 16) /* to and from main */

@@ -16,7 +16,7 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/auth/cert.c natsd-front/auth/cert.h \
 	natsd-front/auth/dn.c natsd-front/auth/dn.h \
 	natsd-front/auth/secret.c natsd-front/auth/secret.h \
-	natsd-front/blob.c natsd-front/blob.h \
+	natsd-front/base/blob.c natsd-front/base/blob.h \
 	natsd-front/client/client.c natsd-front/client/client.h natsd-front/client/client_permit.c \
 	natsd-front/client/connect.c natsd-front/client/connect.h \
 	natsd-front/client/connect_json.c natsd-front/client/connect_json.h \
@@ -39,7 +39,7 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/deliver_ring.c natsd-front/fan.h \
 	natsd-front/event.c natsd-front/event.h \
 	natsd-front/front.c natsd-front/front.h \
-	natsd-front/base_fd.h natsd-front/heap.h \
+	natsd-front/base_fd.h natsd-front/base/heap.h \
 	natsd-front/gather.c natsd-front/gather.h natsd-front/seating.c natsd-front/seating.h \
 	natsd-front/helpers.c natsd-front/helpers.h \
 	natsd-front/grants.c natsd-front/grants.h \
@@ -76,17 +76,17 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/monitor/page_varz.c \
 	natsd-front/monitor/params.h natsd-front/monitor/params.c \
 	natsd-front/monitor/press.h natsd-front/monitor/press.c \
-	natsd-front/msg.c natsd-front/msg.h natsd-front/msg_trace.c natsd-front/msg_trace.h \
+	natsd-front/base/msg.c natsd-front/base/msg.h natsd-front/msg_trace.c natsd-front/msg_trace.h \
 	natsd-front/trace_request.c natsd-front/trace_request.h \
 	natsd-front/opening.c natsd-front/opening.h \
-	natsd-front/out.c natsd-front/out.h \
+	natsd-front/base/out.c natsd-front/base/out.h \
 	natsd-front/own_msg.c natsd-front/own_msg.h \
 	natsd-front/peer.c natsd-front/peer.h \
 	natsd-front/peer_rules.c natsd-front/peer_rules.h \
 	natsd-front/permit.c natsd-front/permit.h natsd-front/permit_cache.c natsd-front/permit_cache.h \
 	natsd-front/probe.c natsd-front/probe.h \
 	natsd-front/proxy_header.c natsd-front/proxy_header.h \
-	natsd-front/reasons.c natsd-front/reasons.h \
+	natsd-front/base/reasons.c natsd-front/base/reasons.h \
 	natsd-front/request/answer.c natsd-front/request/answer.h \
 	natsd-front/request/fill.c natsd-front/request/fill.h \
 	natsd-front/request/options.c natsd-front/request/order.c \
@@ -94,17 +94,17 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/request/service.c natsd-front/request/service.h \
 	natsd-front/request/user_info.c \
 	natsd-front/reload.c \
-	natsd-front/server_info.c natsd-front/server_info.h \
+	natsd-front/base/server_info.c natsd-front/base/server_info.h \
 	natsd-front/settings.c natsd-front/settings.h \
 	natsd-front/shared.c natsd-front/shared.h \
-	natsd-front/seldom.h \
-	natsd-front/slots.c natsd-front/slots.h \
+	natsd-front/base/seldom.h \
+	natsd-front/base/slots.c natsd-front/base/slots.h \
 	natsd-front/slow_event.c natsd-front/slow_event.h \
 	natsd-front/snapshot.c natsd-front/snapshot.h \
 	natsd-front/status.c natsd-front/status.h \
 	natsd-front/sub.c natsd-front/sub.h \
 	natsd-front/tally.c natsd-front/tally.h \
-	natsd-front/text.c natsd-front/text.h \
+	natsd-front/base/text.c natsd-front/base/text.h \
 	natsd-front/tls/bio.c natsd-front/tls/bio.h \
 	natsd-front/tls/context.c natsd-front/tls/context.h \
 	natsd-front/tls/handshake.c natsd-front/tls/handshake.h \
@@ -121,9 +121,9 @@ else
 natsd_front_libfront_a_SOURCES += natsd-front/auth/bcrypt_crypt.c
 endif
 if GLIBC_HEAP
-natsd_front_libfront_a_SOURCES += natsd-front/heap_glibc.c
+natsd_front_libfront_a_SOURCES += natsd-front/base/heap_glibc.c
 else
-natsd_front_libfront_a_SOURCES += natsd-front/heap_none.c
+natsd_front_libfront_a_SOURCES += natsd-front/base/heap_none.c
 endif
 if LINUX
 natsd_front_libfront_a_SOURCES += natsd-front/base_fd_epoll.c
@@ -131,7 +131,7 @@ else
 natsd_front_libfront_a_SOURCES += natsd-front/base_fd_kqueue.c
 endif
 EXTRA_DIST += natsd-front/auth/bcrypt_openbsd.c natsd-front/auth/bcrypt_crypt.c \
-	natsd-front/base_fd_epoll.c natsd-front/base_fd_kqueue.c natsd-front/heap_glibc.c natsd-front/heap_none.c
+	natsd-front/base_fd_epoll.c natsd-front/base_fd_kqueue.c natsd-front/base/heap_glibc.c natsd-front/base/heap_none.c
 natsd_front_natsd_front_SOURCES = natsd-front/main.c natsd-front/tsan.c
 natsd_front_natsd_front_LDADD = natsd-front/libfront.a $(COMMON_LIBS) $(JANSSON_LIBS) $(CRYPT_LIBS) \
 	$(LIBSSL_LIBS)

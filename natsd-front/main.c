@@ -18,7 +18,7 @@
 #include "common/crypto/nkey.h"
 #include "common/sandbox/sandbox.h"
 #include "natsd-front/front.h"
-#include "natsd-front/heap.h"
+#include "natsd-front/base/heap.h"
 #include "natsd-front/probe.h"
 #include "natsd-front/tls/library.h"
 

@@ -15,8 +15,8 @@
 #include "natsd-front/own_msg.h"
 #include "natsd-front/permit.h"
 #include "natsd-front/permit_cache.h"
-#include "natsd-front/server_info.h"
-#include "natsd-front/text.h"
+#include "natsd-front/base/server_info.h"
+#include "natsd-front/base/text.h"
 #include "natsd-front/trace_request.h"
 
 #define EVENT_MAX ((size_t)64 << 20)

@@ -7,7 +7,7 @@
 
 #include "common/options/access.h"
 #include "natsd-front/deliver.h"
-#include "natsd-front/msg.h"
+#include "natsd-front/base/msg.h"
 #include "natsd-front/worker.h"
 
 struct own_msg {

@@ -15,7 +15,7 @@
 #include "common/message/frame_io.h"
 #include "common/base/role.h"
 #include "natsd-front/answered.h"
-#include "natsd-front/msg.h"
+#include "natsd-front/base/msg.h"
 #include "natsd-front/worker.h"
 
 struct sub;

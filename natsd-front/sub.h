@@ -15,7 +15,7 @@
 #include "common/base/qsbr.h"
 #include "common/base/str.h"
 #include "common/subject/trie.h"
-#include "natsd-front/slots.h"
+#include "natsd-front/base/slots.h"
 
 struct account;
 struct conn;

@@ -28,10 +28,10 @@
 #include "common/subject/trie_cache.h"
 #include "common/base/wheel.h"
 #include "natsd-front/local.h"
-#include "natsd-front/out.h"
+#include "natsd-front/base/out.h"
 #include "natsd-front/settings.h"
 #include "natsd-front/shared.h"
-#include "natsd-front/slots.h"
+#include "natsd-front/base/slots.h"
 #include "natsd-front/tally.h"
 
 #define WORKER_READ_BYTES 65536u   /* one read of one socket */

@@ -18,7 +18,7 @@
 #include "natsd-front/client/connect.h"
 #include "natsd-front/client/connect_json.h"
 #include "natsd-front/conn.h"
-#include "natsd-front/text.h"
+#include "natsd-front/base/text.h"
 #include "natsd-front/tls/tls.h"
 
 #define NONCE_BYTES 11

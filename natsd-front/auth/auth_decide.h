@@ -14,7 +14,7 @@
 #include "common/base/str.h"
 #include "natsd-front/auth/auth_table.h"
 #include "natsd-front/auth/cert.h"
-#include "natsd-front/reasons.h"
+#include "natsd-front/base/reasons.h"
 
 struct auth_creds { /* of CONNECT; n 0: not said */
 	struct str user, pass, token, nkey, sig, proxy_sig;

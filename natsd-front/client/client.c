@@ -15,7 +15,7 @@
 #include "natsd-front/conn.h"
 #include "natsd-front/deliver.h"
 #include "natsd-front/grants.h"
-#include "natsd-front/text.h"
+#include "natsd-front/base/text.h"
 #include "natsd-front/watch.h"
 
 #define QUOTED_MAX (TEXT_ERR_MAX - 128)

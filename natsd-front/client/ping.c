@@ -4,7 +4,7 @@
 #include "natsd-front/client/client.h"
 #include "natsd-front/client/trace.h"
 #include "natsd-front/conn.h"
-#include "natsd-front/text.h"
+#include "natsd-front/base/text.h"
 
 #define FIRST_PING_NS (2 * NS_PER_S)
 #define RTT_VALID_NS (3600 * NS_PER_S)

@@ -14,7 +14,7 @@
 #include "natsd-front/fan.h"
 #include "natsd-front/grants.h"
 #include "natsd-front/msg_trace.h"
-#include "natsd-front/text.h"
+#include "natsd-front/base/text.h"
 #include "natsd-front/trace_request.h"
 
 #define QUOTED_MAX (TEXT_ERR_MAX - 128)

@@ -6,7 +6,7 @@
 #include "natsd-front/client/redact.h"
 #include "natsd-front/client/trace.h"
 #include "natsd-front/conn.h"
-#include "natsd-front/text.h"
+#include "natsd-front/base/text.h"
 
 /* More than a line of the log takes, so that the log is what marks the cut. */
 #define TRACE_LINE_MAX (LOG_TEXT_MAX + 256)

@@ -14,7 +14,7 @@
 #include "natsd-front/monitor/http_chunks.h"
 #include "natsd-front/monitor/http_conn.h"
 #include "natsd-front/monitor/http_tls.h"
-#include "natsd-front/seldom.h"
+#include "natsd-front/base/seldom.h"
 #include "natsd-front/tls/context.h"
 
 #define READ_BYTES 16384u

@@ -5,7 +5,7 @@
 #include <strings.h>
 
 #include "natsd-front/monitor/page.h"
-#include "natsd-front/text.h"
+#include "natsd-front/base/text.h"
 
 static const struct {
 	const char *path;

@@ -9,7 +9,7 @@
 #include "natsd-front/monitor/press.h"
 #include "natsd-front/request/request.h"
 #include "natsd-front/request/service.h"
-#include "natsd-front/server_info.h"
+#include "natsd-front/base/server_info.h"
 #include "natsd-front/status.h"
 
 #define CODE_BAD_REQUEST 400

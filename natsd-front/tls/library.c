@@ -9,7 +9,7 @@
 #include <stdlib.h>
 
 #include "common/base/log.h"
-#include "natsd-front/heap.h"
+#include "natsd-front/base/heap.h"
 #include "natsd-front/tls/bio.h"
 #include "natsd-front/tls/library.h"
 

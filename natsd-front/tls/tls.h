@@ -20,7 +20,7 @@
 
 #include "common/base/buf.h"
 #include "common/base/err.h"
-#include "natsd-front/blob.h"
+#include "natsd-front/base/blob.h"
 #include "natsd-front/tls/bio.h"
 #include "natsd-front/tls/context.h"
 #include "natsd-front/tls/peer.h"

@@ -9,7 +9,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "natsd-front/out.h"
+#include "natsd-front/base/out.h"
 #include "tests/unit/unit.h"
 
 struct rig {

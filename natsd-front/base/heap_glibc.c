@@ -2,7 +2,7 @@
 
 #include <malloc.h>
 
-#include "natsd-front/heap.h"
+#include "natsd-front/base/heap.h"
 
 #define ARENAS_MAX 2 /* messages do not come there, memory counts */
 

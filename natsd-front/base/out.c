@@ -8,7 +8,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "natsd-front/out.h"
+#include "natsd-front/base/out.h"
 
 #define OUT_IOV_MAX 256
 #define OUT_SEGS_PER_SLAB 100

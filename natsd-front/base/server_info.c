@@ -1,6 +1,6 @@
 #include "config.h"
 
-#include "natsd-front/server_info.h"
+#include "natsd-front/base/server_info.h"
 
 #include <stdatomic.h>
 #include <string.h>

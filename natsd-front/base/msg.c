@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "common/base/num.h"
-#include "natsd-front/msg.h"
+#include "natsd-front/base/msg.h"
 
 size_t
 msg_line_digits(char *out, struct str reply, struct str hdr, struct str size)

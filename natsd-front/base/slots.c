@@ -3,7 +3,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
-#include "natsd-front/slots.h"
+#include "natsd-front/base/slots.h"
 
 #define SLOTS_FIRST 64u
 

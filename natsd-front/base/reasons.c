@@ -1,6 +1,6 @@
 #include "config.h"
 
-#include "natsd-front/reasons.h"
+#include "natsd-front/base/reasons.h"
 
 const char *
 reason_text(enum reason r)

@@ -1,6 +1,6 @@
 #include "config.h"
 
-#include "natsd-front/heap.h"
+#include "natsd-front/base/heap.h"
 
 void
 heap_begin(void)

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "common/base/mono.h"
-#include "natsd-front/text.h"
+#include "natsd-front/base/text.h"
 
 /* "1.5" without trailing zeros */
 static int

@@ -3,8 +3,8 @@
 #include <assert.h>
 #include <stdlib.h>
 
-#include "natsd-front/blob.h"
-#include "natsd-front/heap.h"
+#include "natsd-front/base/blob.h"
+#include "natsd-front/base/heap.h"
 
 static const size_t blob_sizes[BLOB_CLASSES] = { BLOB_SMALL, BLOB_MEDIUM, BLOB_LARGE };
 /* unused blobs that a trim leaves in each list: 32 KiB, 128 KiB, 256 KiB */

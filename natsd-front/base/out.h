@@ -17,7 +17,7 @@
 #include <stdint.h>
 
 #include "common/base/pool.h"
-#include "natsd-front/blob.h"
+#include "natsd-front/base/blob.h"
 
 struct out_seg {
 	struct out_seg *next;

@@ -16,7 +16,7 @@
 #include <stdint.h>
 
 #include "common/base/str.h"
-#include "natsd-front/blob.h"
+#include "natsd-front/base/blob.h"
 
 struct msg_trace;
 
