@@ -21,7 +21,7 @@
 #include "natsd-front/conn.h"
 #include "natsd-front/conn_input.h"
 #include "natsd-front/conn_tls.h"
-#include "natsd-front/grants.h"
+#include "natsd-front/auth/grants.h"
 #include "natsd-front/opening.h"
 #include "natsd-front/tls/tls.h"
 

@@ -7,7 +7,7 @@
 #include "natsd-front/client/client.h"
 #include "natsd-front/client/trace.h"
 #include "natsd-front/fan.h"
-#include "natsd-front/grants.h"
+#include "natsd-front/auth/grants.h"
 #include "natsd-front/msg_trace.h"
 
 #define STALL_US 2000	   /* a publisher waits for a receiver above its gate */

@@ -19,7 +19,7 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/base/blob.c natsd-front/base/blob.h \
 	natsd-front/client/client.c natsd-front/client/client.h natsd-front/client/client_permit.c \
 	natsd-front/client/connect.c natsd-front/client/connect.h \
-	natsd-front/client/connect_json.c natsd-front/client/connect_json.h \
+	natsd-front/auth/connect_json.c natsd-front/auth/connect_json.h \
 	natsd-front/client/info.c natsd-front/client/info.h \
 	natsd-front/client/label.c natsd-front/client/label.h \
 	natsd-front/client/client_event.c natsd-front/client/client_event.h \
@@ -42,7 +42,7 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/base_fd.h natsd-front/base/heap.h \
 	natsd-front/gather.c natsd-front/gather.h natsd-front/seating.c natsd-front/seating.h \
 	natsd-front/helpers.c natsd-front/helpers.h \
-	natsd-front/grants.c natsd-front/grants.h \
+	natsd-front/auth/grants.c natsd-front/auth/grants.h \
 	natsd-front/interest.c natsd-front/interest.h natsd-front/watch.c natsd-front/watch.h \
 	natsd-front/lame.c \
 	natsd-front/lend.c natsd-front/lend.h \
@@ -83,7 +83,7 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/own_msg.c natsd-front/own_msg.h \
 	natsd-front/peer.c natsd-front/peer.h \
 	natsd-front/peer_rules.c natsd-front/peer_rules.h \
-	natsd-front/permit.c natsd-front/permit.h natsd-front/permit_cache.c natsd-front/permit_cache.h \
+	natsd-front/auth/permit.c natsd-front/auth/permit.h natsd-front/auth/permit_cache.c natsd-front/auth/permit_cache.h \
 	natsd-front/probe.c natsd-front/probe.h \
 	natsd-front/proxy_header.c natsd-front/proxy_header.h \
 	natsd-front/base/reasons.c natsd-front/base/reasons.h \

@@ -15,7 +15,7 @@
 #include "natsd-front/msg_trace.h"
 #include "natsd-front/own_msg.h"
 #include "natsd-front/peer.h"
-#include "natsd-front/permit_cache.h"
+#include "natsd-front/auth/permit_cache.h"
 #include "natsd-front/snapshot.h"
 #include "natsd-front/tls/library.h"
 #include "natsd-front/worker.h"

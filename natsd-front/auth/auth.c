@@ -16,7 +16,7 @@
 #include "natsd-front/client/client.h"
 #include "natsd-front/client/client_event.h"
 #include "natsd-front/client/connect.h"
-#include "natsd-front/client/connect_json.h"
+#include "natsd-front/auth/connect_json.h"
 #include "natsd-front/conn.h"
 #include "natsd-front/base/text.h"
 #include "natsd-front/tls/tls.h"

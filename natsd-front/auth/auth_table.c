@@ -8,7 +8,7 @@
 #include "natsd-front/auth/bcrypt.h"
 #include "natsd-front/auth/dn.h"
 #include "natsd-front/auth/secret.h"
-#include "natsd-front/permit.h"
+#include "natsd-front/auth/permit.h"
 
 /* ---- looking up ---- */
 

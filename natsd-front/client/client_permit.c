@@ -5,7 +5,7 @@
 #include "natsd-front/auth/auth.h"
 #include "natsd-front/client/client.h"
 #include "natsd-front/conn.h"
-#include "natsd-front/grants.h"
+#include "natsd-front/auth/grants.h"
 #include "natsd-front/base/text.h"
 
 #define QUOTED_MAX (TEXT_ERR_MAX - 128)

@@ -5,7 +5,7 @@
 #include "natsd-front/auth/auth.h"
 #include "natsd-front/client/client.h"
 #include "natsd-front/client/connect.h"
-#include "natsd-front/client/connect_json.h"
+#include "natsd-front/auth/connect_json.h"
 #include "natsd-front/client/label.h"
 #include "natsd-front/client/trace.h"
 #include "natsd-front/conn.h"

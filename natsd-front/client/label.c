@@ -4,7 +4,7 @@
 
 #include "common/base/buf.h"
 #include "common/text/quote.h"
-#include "natsd-front/client/connect_json.h"
+#include "natsd-front/auth/connect_json.h"
 #include "natsd-front/client/label.h"
 
 #define LABEL_MAX ((size_t)1 << 20) /* beyond any line that is taken */

@@ -12,7 +12,7 @@
 #include "natsd-front/client/trace.h"
 #include "natsd-front/deliver.h"
 #include "natsd-front/fan.h"
-#include "natsd-front/grants.h"
+#include "natsd-front/auth/grants.h"
 #include "natsd-front/msg_trace.h"
 #include "natsd-front/base/text.h"
 #include "natsd-front/trace_request.h"

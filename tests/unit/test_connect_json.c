@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "natsd-front/client/connect_json.h"
+#include "natsd-front/auth/connect_json.h"
 #include "natsd-front/client/label.h"
 #include "natsd-front/client/redact.h"
 #include "tests/unit/unit.h"

@@ -10,9 +10,9 @@
 
 #include "common/subject/subject.h"
 #include "common/subject/subject_set.h"
-#include "natsd-front/grants.h"
-#include "natsd-front/permit.h"
-#include "natsd-front/permit_cache.h"
+#include "natsd-front/auth/grants.h"
+#include "natsd-front/auth/permit.h"
+#include "natsd-front/auth/permit_cache.h"
 #include "tests/unit/seed.h"
 
 #define LIST_MAX 12

@@ -11,7 +11,7 @@
 #include <stdbool.h>
 
 #include "common/base/str.h"
-#include "natsd-front/permit.h"
+#include "natsd-front/auth/permit.h"
 
 struct permit_cache;
 

@@ -1,6 +1,6 @@
 #include "config.h"
 
-#include "natsd-front/grants.h"
+#include "natsd-front/auth/grants.h"
 
 #include <assert.h>
 #include <stdint.h>

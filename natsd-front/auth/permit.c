@@ -1,6 +1,6 @@
 #include "config.h"
 
-#include "natsd-front/permit.h"
+#include "natsd-front/auth/permit.h"
 
 #include <stdatomic.h>
 #include <stdlib.h>

@@ -1,6 +1,6 @@
 #include "config.h"
 
-#include "natsd-front/permit_cache.h"
+#include "natsd-front/auth/permit_cache.h"
 
 #include <stdint.h>
 #include <stdlib.h>

@@ -2,7 +2,7 @@
 
 #include <stddef.h>
 
-#include "natsd-front/client/connect_json.h"
+#include "natsd-front/auth/connect_json.h"
 
 #define KEPT(is, kind) \
 	{ .name = #is, .type = JSON_TYPE_##kind, .at = offsetof(struct connect_options, is) }

@@ -11,8 +11,8 @@
 
 #include "common/base/mono.h"
 #include "common/base/str.h"
-#include "natsd-front/permit.h"
-#include "natsd-front/permit_cache.h"
+#include "natsd-front/auth/permit.h"
+#include "natsd-front/auth/permit_cache.h"
 
 #define GRANTS_REPLIES_MAX (1u << 20) /* of one connection; further ones may not be answered */
 
