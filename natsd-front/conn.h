@@ -24,7 +24,7 @@
 #include "natsd-front/local.h"
 #include "natsd-front/base/out.h"
 #include "natsd-front/base/reasons.h"
-#include "natsd-front/sub.h"
+#include "natsd-front/account/sub.h"
 #include "natsd-front/worker.h"
 
 struct auth;

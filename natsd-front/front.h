@@ -15,7 +15,7 @@
 #include "common/base/mono.h"
 #include "natsd-front/local.h"
 #include "natsd-front/base/seldom.h"
-#include "natsd-front/settings.h"
+#include "natsd-front/account/settings.h"
 #include "natsd-front/shared.h"
 #include "natsd-front/status.h"
 #include "natsd-front/turns.h"

@@ -5,7 +5,7 @@
 
 #include "natsd-front/interest.h"
 #include "natsd-front/shared.h"
-#include "natsd-front/sub.h"
+#include "natsd-front/account/sub.h"
 
 #define BUCKETS_FIRST 64u
 

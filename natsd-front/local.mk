@@ -95,14 +95,14 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/request/user_info.c \
 	natsd-front/reload.c \
 	natsd-front/base/server_info.c natsd-front/base/server_info.h \
-	natsd-front/settings.c natsd-front/settings.h \
+	natsd-front/account/settings.c natsd-front/account/settings.h \
 	natsd-front/shared.c natsd-front/shared.h \
 	natsd-front/base/seldom.h \
 	natsd-front/base/slots.c natsd-front/base/slots.h \
 	natsd-front/slow_event.c natsd-front/slow_event.h \
 	natsd-front/snapshot.c natsd-front/snapshot.h \
 	natsd-front/status.c natsd-front/status.h \
-	natsd-front/sub.c natsd-front/sub.h \
+	natsd-front/account/sub.c natsd-front/account/sub.h \
 	natsd-front/tally.c natsd-front/tally.h \
 	natsd-front/base/text.c natsd-front/base/text.h \
 	natsd-front/tls/bio.c natsd-front/tls/bio.h \

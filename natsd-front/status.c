@@ -8,7 +8,7 @@
 #include <time.h>
 
 #include "common/base/mono.h"
-#include "natsd-front/settings.h"
+#include "natsd-front/account/settings.h"
 #include "natsd-front/status.h"
 #include "natsd-front/tls/context.h"
 

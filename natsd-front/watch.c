@@ -7,7 +7,7 @@
 
 #include "common/subject/subject.h"
 #include "natsd-front/peer.h"
-#include "natsd-front/sub.h"
+#include "natsd-front/account/sub.h"
 #include "natsd-front/watch.h"
 #include "natsd-front/worker.h"
 

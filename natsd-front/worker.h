@@ -29,7 +29,7 @@
 #include "common/base/wheel.h"
 #include "natsd-front/local.h"
 #include "natsd-front/base/out.h"
-#include "natsd-front/settings.h"
+#include "natsd-front/account/settings.h"
 #include "natsd-front/shared.h"
 #include "natsd-front/base/slots.h"
 #include "natsd-front/tally.h"

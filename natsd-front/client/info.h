@@ -6,7 +6,7 @@
 
 #include <stdbool.h>
 
-#include "natsd-front/settings.h"
+#include "natsd-front/account/settings.h"
 
 struct conn;
 

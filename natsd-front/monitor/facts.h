@@ -14,7 +14,7 @@
 #include "common/base/mono.h"
 #include "common/options/options.h"
 #include "common/subject/trie.h"
-#include "natsd-front/settings.h"
+#include "natsd-front/account/settings.h"
 #include "natsd-front/snapshot.h"
 #include "natsd-front/status.h"
 

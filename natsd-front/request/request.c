@@ -14,7 +14,7 @@
 #include "natsd-front/own_msg.h"
 #include "natsd-front/request/answer.h"
 #include "natsd-front/request/service.h"
-#include "natsd-front/settings.h"
+#include "natsd-front/account/settings.h"
 
 #define SUBJECT_MAX 256 /* of the table, with an id in it */
 #define BODY_MAX 65536u	/* bytes, with headers: HELPER_PAGES_MAX of them may wait */

@@ -10,7 +10,7 @@
 #include "natsd-front/gather.h"
 #include "natsd-front/helpers.h"
 #include "natsd-front/local.h"
-#include "natsd-front/settings.h"
+#include "natsd-front/account/settings.h"
 #include "natsd-front/shared.h"
 #include "natsd-front/snapshot.h"
 #include "natsd-front/worker.h"

@@ -12,7 +12,7 @@
 
 #include "common/options/access.h"
 #include "natsd-front/monitor/page.h"
-#include "natsd-front/settings.h"
+#include "natsd-front/account/settings.h"
 #include "natsd-front/shared.h"
 
 #define SECOND NS_PER_S

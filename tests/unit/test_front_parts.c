@@ -14,7 +14,7 @@
 #include "natsd-front/peer_rules.h"
 #include "natsd-front/base/reasons.h"
 #include "natsd-front/base/slots.h"
-#include "natsd-front/sub.h"
+#include "natsd-front/account/sub.h"
 #include "natsd-front/base/text.h"
 #include "natsd-front/turns.h"
 #include "natsd-front/worker.h"

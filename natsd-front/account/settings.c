@@ -9,7 +9,7 @@
 #include "common/options/tls_options.h"
 #include "natsd-front/auth/auth_table.h"
 #include "natsd-front/client/info.h"
-#include "natsd-front/settings.h"
+#include "natsd-front/account/settings.h"
 #include "natsd-front/shared.h"
 #include "natsd-front/tls/context.h"
 

@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "common/subject/subject.h"
-#include "natsd-front/sub.h"
+#include "natsd-front/account/sub.h"
 
 struct sub *
 sub_new(enum sub_kind kind, struct str sid, struct str subject, struct str queue)
