@@ -21,11 +21,11 @@
 #include "common/base/log.h"
 #include "common/base/wheel.h"
 #include "natsd-front/client/parser.h"
-#include "natsd-front/local.h"
+#include "natsd-front/worker/local.h"
 #include "natsd-front/base/out.h"
 #include "natsd-front/base/reasons.h"
 #include "natsd-front/account/sub.h"
-#include "natsd-front/worker.h"
+#include "natsd-front/worker/worker.h"
 
 struct auth;
 struct auth_user;

@@ -15,7 +15,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "natsd-front/local.h"
+#include "natsd-front/worker/local.h"
 #include "natsd-front/base/msg.h"
 
 struct account;

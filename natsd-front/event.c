@@ -6,7 +6,7 @@
 
 #include "natsd-front/own_msg.h"
 #include "natsd-front/base/server_info.h"
-#include "natsd-front/worker.h"
+#include "natsd-front/worker/worker.h"
 
 #define ID_CHARS 22
 #define SUBJECT_MAX 256

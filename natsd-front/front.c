@@ -12,7 +12,7 @@
 #include "common/options/tls_options.h"
 #include "natsd-front/front.h"
 #include "natsd-front/gather.h"
-#include "natsd-front/helpers.h"
+#include "natsd-front/worker/helpers.h"
 #include "natsd-front/monitor/monitor.h"
 #include "natsd-front/monitor/press.h"
 #include "natsd-front/peer.h"

@@ -13,13 +13,13 @@
 
 #include "common/message/ctl.h"
 #include "common/base/mono.h"
-#include "natsd-front/local.h"
+#include "natsd-front/worker/local.h"
 #include "natsd-front/base/seldom.h"
 #include "natsd-front/account/settings.h"
-#include "natsd-front/shared.h"
+#include "natsd-front/worker/shared.h"
 #include "natsd-front/status.h"
 #include "natsd-front/turns.h"
-#include "natsd-front/worker.h"
+#include "natsd-front/worker/worker.h"
 
 struct event;
 struct event_base;

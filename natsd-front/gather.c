@@ -5,7 +5,7 @@
 #include <stdlib.h>
 
 #include "natsd-front/gather.h"
-#include "natsd-front/worker.h"
+#include "natsd-front/worker/worker.h"
 
 struct guest {
 	struct gather *gather;

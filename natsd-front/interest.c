@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "natsd-front/interest.h"
-#include "natsd-front/shared.h"
+#include "natsd-front/worker/shared.h"
 #include "natsd-front/account/sub.h"
 
 #define BUCKETS_FIRST 64u

@@ -41,12 +41,12 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/front.c natsd-front/front.h \
 	natsd-front/base_fd.h natsd-front/base/heap.h \
 	natsd-front/gather.c natsd-front/gather.h natsd-front/seating.c natsd-front/seating.h \
-	natsd-front/helpers.c natsd-front/helpers.h \
+	natsd-front/worker/helpers.c natsd-front/worker/helpers.h \
 	natsd-front/auth/grants.c natsd-front/auth/grants.h \
 	natsd-front/interest.c natsd-front/interest.h natsd-front/watch.c natsd-front/watch.h \
 	natsd-front/lame.c \
 	natsd-front/lend.c natsd-front/lend.h \
-	natsd-front/local.c natsd-front/local.h \
+	natsd-front/worker/local.c natsd-front/worker/local.h \
 	natsd-front/monitor/facts.h natsd-front/monitor/facts.c natsd-front/monitor/facts_gather.c \
 	natsd-front/monitor/http_chunks.h natsd-front/monitor/http_chunks.c \
 	natsd-front/monitor/http_conn.h natsd-front/monitor/http_conn.c \
@@ -96,7 +96,7 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/reload.c \
 	natsd-front/base/server_info.c natsd-front/base/server_info.h \
 	natsd-front/account/settings.c natsd-front/account/settings.h \
-	natsd-front/shared.c natsd-front/shared.h \
+	natsd-front/worker/shared.c natsd-front/worker/shared.h \
 	natsd-front/base/seldom.h \
 	natsd-front/base/slots.c natsd-front/base/slots.h \
 	natsd-front/slow_event.c natsd-front/slow_event.h \
@@ -114,7 +114,7 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/tls/rate.c natsd-front/tls/rate.h \
 	natsd-front/tls/tls.c natsd-front/tls/tls.h \
 	natsd-front/tls/why.c natsd-front/tls/why.h \
-	natsd-front/worker.c natsd-front/worker.h natsd-front/worker_main.c
+	natsd-front/worker/worker.c natsd-front/worker/worker.h natsd-front/worker_main.c
 if OPENBSD
 natsd_front_libfront_a_SOURCES += natsd-front/auth/bcrypt_openbsd.c
 else

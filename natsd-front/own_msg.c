@@ -8,7 +8,7 @@
 #include "common/options/access.h"
 #include "natsd-front/deliver.h"
 #include "natsd-front/base/msg.h"
-#include "natsd-front/worker.h"
+#include "natsd-front/worker/worker.h"
 
 struct own_msg {
 	struct own_msg *next;

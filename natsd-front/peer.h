@@ -16,7 +16,7 @@
 #include "common/base/role.h"
 #include "natsd-front/answered.h"
 #include "natsd-front/base/msg.h"
-#include "natsd-front/worker.h"
+#include "natsd-front/worker/worker.h"
 
 struct sub;
 

@@ -4,7 +4,7 @@
 
 #include "common/message/account_table.h"
 #include "natsd-front/peer_rules.h"
-#include "natsd-front/worker.h"
+#include "natsd-front/worker/worker.h"
 
 #define ANY_ACCOUNT 0u
 

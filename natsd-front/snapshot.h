@@ -17,8 +17,8 @@
 #include <stdint.h>
 
 #include "common/crypto/nkey.h"
-#include "natsd-front/shared.h"
-#include "natsd-front/worker.h"
+#include "natsd-front/worker/shared.h"
+#include "natsd-front/worker/worker.h"
 
 #define SNAPSHOT_COUNTERS 1u
 #define SNAPSHOT_CONNS 2u

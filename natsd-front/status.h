@@ -13,7 +13,7 @@
 #include "common/message/ctl.h"
 #include "common/ring/doorbell.h"
 #include "common/options/options.h"
-#include "natsd-front/worker.h"
+#include "natsd-front/worker/worker.h"
 
 #define STATUS_WHY_MAX 200
 

@@ -5,7 +5,7 @@
 
 #include "natsd-front/conn.h"
 #include "natsd-front/tally.h"
-#include "natsd-front/worker.h"
+#include "natsd-front/worker/worker.h"
 
 #define SIZE_FIRST 16u
 

@@ -9,7 +9,7 @@
 #include "natsd-front/peer.h"
 #include "natsd-front/account/sub.h"
 #include "natsd-front/watch.h"
-#include "natsd-front/worker.h"
+#include "natsd-front/worker/worker.h"
 
 #define BUCKETS 1024u
 

@@ -10,7 +10,7 @@
 #include "natsd-front/auth/auth_table.h"
 #include "natsd-front/client/info.h"
 #include "natsd-front/account/settings.h"
-#include "natsd-front/shared.h"
+#include "natsd-front/worker/shared.h"
 #include "natsd-front/tls/context.h"
 
 struct settings_count {

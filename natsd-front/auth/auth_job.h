@@ -10,7 +10,7 @@
 #include <stdbool.h>
 
 #include "natsd-front/auth/auth_decide.h"
-#include "natsd-front/helpers.h"
+#include "natsd-front/worker/helpers.h"
 
 struct auth_job;
 struct conn;

@@ -6,7 +6,7 @@
 #include "common/options/access.h"
 #include "natsd-front/closed.h"
 #include "natsd-front/monitor/facts.h"
-#include "natsd-front/shared.h"
+#include "natsd-front/worker/shared.h"
 
 struct closed_list { /* being copied */
 	struct snapshot_conn *at;

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 
 #include "natsd-front/monitor/press.h"
-#include "natsd-front/shared.h"
+#include "natsd-front/worker/shared.h"
 
 struct press {
 	pthread_mutex_t lock; /* guards facts */

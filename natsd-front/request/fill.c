@@ -9,7 +9,7 @@
 #include "natsd-front/monitor/page.h"
 #include "natsd-front/request/request.h"
 #include "natsd-front/request/service.h"
-#include "natsd-front/shared.h"
+#include "natsd-front/worker/shared.h"
 #include "natsd-front/account/sub.h"
 
 #define ACCOUNT_TOKEN 3 /* of $SYS.REQ.ACCOUNT.<name>.CONNZ */

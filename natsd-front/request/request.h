@@ -17,7 +17,7 @@
 #include "common/base/buf.h"
 #include "common/base/err.h"
 #include "common/base/str.h"
-#include "natsd-front/helpers.h"
+#include "natsd-front/worker/helpers.h"
 
 #define REQUEST_ANSWER_MAX (512u << 20)
 

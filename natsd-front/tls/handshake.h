@@ -13,7 +13,7 @@
 #define FRONT_TLS_HANDSHAKE_H
 
 #include "common/base/buf.h"
-#include "natsd-front/helpers.h"
+#include "natsd-front/worker/helpers.h"
 #include "natsd-front/tls/tls.h"
 
 #define TLS_HANDSHAKE_IN_MAX (128u << 10) /* bytes of a client that wait for a step */

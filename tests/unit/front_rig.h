@@ -8,12 +8,12 @@
 #include <pthread.h>
 
 #include "natsd-front/gather.h"
-#include "natsd-front/helpers.h"
-#include "natsd-front/local.h"
+#include "natsd-front/worker/helpers.h"
+#include "natsd-front/worker/local.h"
 #include "natsd-front/account/settings.h"
-#include "natsd-front/shared.h"
+#include "natsd-front/worker/shared.h"
 #include "natsd-front/snapshot.h"
-#include "natsd-front/worker.h"
+#include "natsd-front/worker/worker.h"
 
 #define RIG_WORKERS_MAX 8
 

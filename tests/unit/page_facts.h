@@ -13,7 +13,7 @@
 #include "common/options/access.h"
 #include "natsd-front/monitor/page.h"
 #include "natsd-front/account/settings.h"
-#include "natsd-front/shared.h"
+#include "natsd-front/worker/shared.h"
 
 #define SECOND NS_PER_S
 #define START (1700000000 * SECOND)

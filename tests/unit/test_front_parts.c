@@ -17,7 +17,7 @@
 #include "natsd-front/account/sub.h"
 #include "natsd-front/base/text.h"
 #include "natsd-front/turns.h"
-#include "natsd-front/worker.h"
+#include "natsd-front/worker/worker.h"
 #include "tests/unit/unit.h"
 
 /* ---- handles ---- */

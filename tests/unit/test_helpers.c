@@ -9,9 +9,9 @@
 #include <string.h>
 
 #include "common/ring/doorbell.h"
-#include "natsd-front/helpers.h"
-#include "natsd-front/shared.h"
-#include "natsd-front/worker.h"
+#include "natsd-front/worker/helpers.h"
+#include "natsd-front/worker/shared.h"
+#include "natsd-front/worker/worker.h"
 #include "tests/unit/unit.h"
 
 #define WORKERS 3

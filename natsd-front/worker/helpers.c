@@ -9,9 +9,9 @@
 
 #include "common/ring/doorbell.h"
 #include "common/base/mono.h"
-#include "natsd-front/helpers.h"
-#include "natsd-front/shared.h"
-#include "natsd-front/worker.h"
+#include "natsd-front/worker/helpers.h"
+#include "natsd-front/worker/shared.h"
+#include "natsd-front/worker/worker.h"
 
 #define HELPER_STACK_BYTES (256u << 10) /* OpenSSL and bcrypt use some tens of KiB */
 #define STOP_WAIT_MS 500 /* for jobs under way; bcrypt of a high cost takes hours */

@@ -27,10 +27,10 @@
 #include "common/ring/ring_out.h"
 #include "common/subject/trie_cache.h"
 #include "common/base/wheel.h"
-#include "natsd-front/local.h"
+#include "natsd-front/worker/local.h"
 #include "natsd-front/base/out.h"
 #include "natsd-front/account/settings.h"
-#include "natsd-front/shared.h"
+#include "natsd-front/worker/shared.h"
 #include "natsd-front/base/slots.h"
 #include "natsd-front/tally.h"
 

@@ -10,7 +10,7 @@
 #include "natsd-front/conn_tls.h"
 #include "natsd-front/deliver.h"
 #include "natsd-front/gather.h"
-#include "natsd-front/helpers.h"
+#include "natsd-front/worker/helpers.h"
 #include "natsd-front/lend.h"
 #include "natsd-front/msg_trace.h"
 #include "natsd-front/own_msg.h"
@@ -18,7 +18,7 @@
 #include "natsd-front/auth/permit_cache.h"
 #include "natsd-front/snapshot.h"
 #include "natsd-front/tls/library.h"
-#include "natsd-front/worker.h"
+#include "natsd-front/worker/worker.h"
 
 #define SPIN_MOST_US 20
 #define SPIN_STEP_US 8

@@ -6,7 +6,7 @@
 
 #include "natsd-front/closed.h"
 #include "natsd-front/interest.h"
-#include "natsd-front/shared.h"
+#include "natsd-front/worker/shared.h"
 #include "natsd-front/watch.h"
 
 #define NAME_BUCKETS 4096u /* a power of two */

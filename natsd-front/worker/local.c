@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "natsd-front/local.h"
+#include "natsd-front/worker/local.h"
 
 int
 link_make(struct link *a, const struct doorbell *bell_a, struct link *b,
