@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "natsd-front/closed.h"
-#include "natsd-front/conn.h"
+#include "natsd-front/conn/conn.h"
 #include "natsd-front/snapshot.h"
 
 struct closed_ring {

@@ -4,7 +4,7 @@
 
 #include "natsd-front/client/client.h"
 #include "natsd-front/confirm.h"
-#include "natsd-front/conn.h"
+#include "natsd-front/conn/conn.h"
 
 #define WEIGHT ((uint64_t)1 << 48) /* of one fresh mark; split at most once per worker and hop */
 

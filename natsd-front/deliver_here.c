@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "natsd-front/client/client.h"
-#include "natsd-front/client/trace.h"
+#include "natsd-front/conn/trace.h"
 #include "natsd-front/fan.h"
 #include "natsd-front/auth/grants.h"
 #include "natsd-front/msg_trace.h"

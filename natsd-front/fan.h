@@ -6,7 +6,7 @@
 
 #include <stdatomic.h>
 
-#include "natsd-front/conn.h"
+#include "natsd-front/conn/conn.h"
 #include "natsd-front/deliver.h"
 
 struct fan_list { /* receivers of another worker */

@@ -1,6 +1,6 @@
 #include "config.h"
 
-#include "natsd-front/conn.h"
+#include "natsd-front/conn/conn.h"
 #include "natsd-front/deliver.h"
 #include "natsd-front/lend.h"
 

@@ -7,10 +7,10 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/answered.c natsd-front/answered.h \
 	natsd-front/turns.c natsd-front/turns.h \
 	natsd-front/attach.c \
-	natsd-front/auth/auth.c natsd-front/auth/auth.h \
-	natsd-front/auth/auth_bind.c natsd-front/auth/auth_bind.h \
+	natsd-front/conn/auth.c natsd-front/conn/auth.h \
+	natsd-front/conn/auth_bind.c natsd-front/conn/auth_bind.h \
 	natsd-front/auth/auth_decide.c natsd-front/auth/auth_decide.h \
-	natsd-front/auth/auth_job.c natsd-front/auth/auth_job.h \
+	natsd-front/conn/auth_job.c natsd-front/conn/auth_job.h \
 	natsd-front/auth/auth_table.c natsd-front/auth/auth_table.h \
 	natsd-front/auth/bcrypt.c natsd-front/auth/bcrypt.h natsd-front/auth/bcrypt_fits.h \
 	natsd-front/auth/cert.c natsd-front/auth/cert.h \
@@ -24,16 +24,16 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/client/label.c natsd-front/client/label.h \
 	natsd-front/client/client_event.c natsd-front/client/client_event.h \
 	natsd-front/client/client_priv.h natsd-front/client/publish.c \
-	natsd-front/client/parser.c natsd-front/client/parser.h \
+	natsd-front/conn/parser.c natsd-front/conn/parser.h \
 	natsd-front/client/ping.c \
-	natsd-front/client/redact.c natsd-front/client/redact.h \
-	natsd-front/client/trace.c natsd-front/client/trace.h \
+	natsd-front/conn/redact.c natsd-front/conn/redact.h \
+	natsd-front/conn/trace.c natsd-front/conn/trace.h \
 	natsd-front/closed.c natsd-front/closed.h \
 	natsd-front/confirm.c natsd-front/confirm.h \
-	natsd-front/conn.c natsd-front/conn.h \
-	natsd-front/conn_input.c natsd-front/conn_input.h \
-	natsd-front/conn_out.c natsd-front/conn_wait.c \
-	natsd-front/conn_tls.c natsd-front/conn_tls.h \
+	natsd-front/conn/conn.c natsd-front/conn/conn.h \
+	natsd-front/conn/conn_input.c natsd-front/conn/conn_input.h \
+	natsd-front/conn/conn_out.c natsd-front/conn/conn_wait.c \
+	natsd-front/conn/conn_tls.c natsd-front/conn/conn_tls.h \
 	natsd-front/control.c \
 	natsd-front/deliver.c natsd-front/deliver.h natsd-front/deliver_here.c \
 	natsd-front/deliver_ring.c natsd-front/fan.h \
@@ -78,14 +78,14 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/monitor/press.h natsd-front/monitor/press.c \
 	natsd-front/base/msg.c natsd-front/base/msg.h natsd-front/msg_trace.c natsd-front/msg_trace.h \
 	natsd-front/trace_request.c natsd-front/trace_request.h \
-	natsd-front/opening.c natsd-front/opening.h \
+	natsd-front/conn/opening.c natsd-front/conn/opening.h \
 	natsd-front/base/out.c natsd-front/base/out.h \
 	natsd-front/own_msg.c natsd-front/own_msg.h \
 	natsd-front/peer.c natsd-front/peer.h \
 	natsd-front/peer_rules.c natsd-front/peer_rules.h \
 	natsd-front/auth/permit.c natsd-front/auth/permit.h natsd-front/auth/permit_cache.c natsd-front/auth/permit_cache.h \
 	natsd-front/probe.c natsd-front/probe.h \
-	natsd-front/proxy_header.c natsd-front/proxy_header.h \
+	natsd-front/conn/proxy_header.c natsd-front/conn/proxy_header.h \
 	natsd-front/base/reasons.c natsd-front/base/reasons.h \
 	natsd-front/request/answer.c natsd-front/request/answer.h \
 	natsd-front/request/fill.c natsd-front/request/fill.h \
@@ -103,11 +103,11 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/snapshot.c natsd-front/snapshot.h \
 	natsd-front/status.c natsd-front/status.h \
 	natsd-front/account/sub.c natsd-front/account/sub.h \
-	natsd-front/tally.c natsd-front/tally.h \
+	natsd-front/conn/tally.c natsd-front/conn/tally.h \
 	natsd-front/base/text.c natsd-front/base/text.h \
 	natsd-front/tls/bio.c natsd-front/tls/bio.h \
 	natsd-front/tls/context.c natsd-front/tls/context.h \
-	natsd-front/tls/handshake.c natsd-front/tls/handshake.h \
+	natsd-front/conn/handshake.c natsd-front/conn/handshake.h \
 	natsd-front/tls/key.c natsd-front/tls/key.h \
 	natsd-front/tls/library.c natsd-front/tls/library.h \
 	natsd-front/tls/peer.c natsd-front/tls/peer.h \

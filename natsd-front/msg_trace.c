@@ -11,7 +11,7 @@
 #include "common/json/json_out.h"
 #include "common/text/quote.h"
 #include "common/subject/subject.h"
-#include "natsd-front/conn.h"
+#include "natsd-front/conn/conn.h"
 #include "natsd-front/own_msg.h"
 #include "natsd-front/auth/permit.h"
 #include "natsd-front/auth/permit_cache.h"

@@ -7,7 +7,7 @@
 
 #include "common/message/ctl.h"
 #include "common/subject/subject.h"
-#include "natsd-front/conn.h"
+#include "natsd-front/conn/conn.h"
 #include "natsd-front/deliver.h"
 #include "natsd-front/interest.h"
 #include "natsd-front/msg_trace.h"

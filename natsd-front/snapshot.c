@@ -7,8 +7,8 @@
 #include <string.h>
 
 #include "common/message/ctl.h"
-#include "natsd-front/auth/auth.h"
-#include "natsd-front/conn.h"
+#include "natsd-front/conn/auth.h"
+#include "natsd-front/conn/conn.h"
 #include "natsd-front/peer.h"
 #include "natsd-front/snapshot.h"
 #include "natsd-front/tls/tls.h"

@@ -3,11 +3,11 @@
 
 #include <string.h>
 
-#include "natsd-front/auth/auth.h"
-#include "natsd-front/auth/auth_bind.h"
+#include "natsd-front/conn/auth.h"
+#include "natsd-front/conn/auth_bind.h"
 #include "natsd-front/client/client.h"
 #include "natsd-front/client/info.h"
-#include "natsd-front/conn.h"
+#include "natsd-front/conn/conn.h"
 #include "natsd-front/event.h"
 #include "natsd-front/peer.h"
 #include "natsd-front/request/request.h"

@@ -7,7 +7,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "natsd-front/client/parser.h"
+#include "natsd-front/conn/parser.h"
 
 struct conn;
 struct permit;

@@ -5,8 +5,8 @@
 #include <stdio.h>
 
 #include "common/message/account_table.h"
-#include "natsd-front/auth/auth.h"
-#include "natsd-front/conn.h"
+#include "natsd-front/conn/auth.h"
+#include "natsd-front/conn/conn.h"
 #include "natsd-front/event.h"
 #include "natsd-front/own_msg.h"
 

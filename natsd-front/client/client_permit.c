@@ -2,9 +2,9 @@
 #include "config.h"
 
 #include "common/text/quote.h"
-#include "natsd-front/auth/auth.h"
+#include "natsd-front/conn/auth.h"
 #include "natsd-front/client/client.h"
-#include "natsd-front/conn.h"
+#include "natsd-front/conn/conn.h"
 #include "natsd-front/auth/grants.h"
 #include "natsd-front/base/text.h"
 

@@ -5,8 +5,8 @@
 #ifndef FRONT_CLIENT_CLIENT_PRIV_H
 #define FRONT_CLIENT_CLIENT_PRIV_H
 
-#include "natsd-front/client/parser.h"
-#include "natsd-front/conn.h"
+#include "natsd-front/conn/parser.h"
+#include "natsd-front/conn/conn.h"
 
 /* What the parser does next, from what became of the connection. */
 static inline enum parser_next

@@ -2,13 +2,13 @@
 
 #include <stdlib.h>
 
-#include "natsd-front/auth/auth.h"
+#include "natsd-front/conn/auth.h"
 #include "natsd-front/client/client.h"
 #include "natsd-front/client/connect.h"
 #include "natsd-front/auth/connect_json.h"
 #include "natsd-front/client/label.h"
-#include "natsd-front/client/trace.h"
-#include "natsd-front/conn.h"
+#include "natsd-front/conn/trace.h"
+#include "natsd-front/conn/conn.h"
 
 /* Flags that CONNECT sets. */
 #define FLAGS_SAID                                                                          \

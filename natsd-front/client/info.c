@@ -5,10 +5,10 @@
 
 #include "common/json/json_out.h"
 #include "common/options/tls_options.h"
-#include "natsd-front/auth/auth.h"
+#include "natsd-front/conn/auth.h"
 #include "natsd-front/auth/auth_table.h"
 #include "natsd-front/client/info.h"
-#include "natsd-front/conn.h"
+#include "natsd-front/conn/conn.h"
 
 #define INFO_MAX 65536
 #define API_LEVEL 5

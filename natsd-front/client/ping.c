@@ -2,8 +2,8 @@
 #include "config.h"
 
 #include "natsd-front/client/client.h"
-#include "natsd-front/client/trace.h"
-#include "natsd-front/conn.h"
+#include "natsd-front/conn/trace.h"
+#include "natsd-front/conn/conn.h"
 #include "natsd-front/base/text.h"
 
 #define FIRST_PING_NS (2 * NS_PER_S)

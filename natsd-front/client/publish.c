@@ -9,7 +9,7 @@
 #include "common/text/quote.h"
 #include "common/subject/subject.h"
 #include "natsd-front/client/client_priv.h"
-#include "natsd-front/client/trace.h"
+#include "natsd-front/conn/trace.h"
 #include "natsd-front/deliver.h"
 #include "natsd-front/fan.h"
 #include "natsd-front/auth/grants.h"

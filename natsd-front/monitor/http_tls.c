@@ -12,7 +12,7 @@
 
 #include "common/base/log.h"
 #include "natsd-front/monitor/http_tls.h"
-#include "natsd-front/tls/handshake.h"
+#include "natsd-front/conn/handshake.h"
 
 #define READ_BYTES 8192u
 #define OUT_MAX (512u << 10)

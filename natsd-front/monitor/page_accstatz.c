@@ -4,7 +4,7 @@
 #include "config.h"
 
 #include "natsd-front/monitor/page.h"
-#include "natsd-front/tally.h"
+#include "natsd-front/conn/tally.h"
 
 static int
 accstatz_parse(struct page_call *call)

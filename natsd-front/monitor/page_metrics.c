@@ -14,7 +14,7 @@
 #include "natsd-front/monitor/metrics.h"
 #include "natsd-front/monitor/page.h"
 #include "natsd-front/monitor/page_metrics.h"
-#include "natsd-front/tally.h"
+#include "natsd-front/conn/tally.h"
 
 #define DEPTH_MAX 8u /* of objects in a page */
 

@@ -2,8 +2,8 @@
 #include "config.h"
 
 #include "natsd-front/client/info.h"
-#include "natsd-front/client/trace.h"
-#include "natsd-front/conn.h"
+#include "natsd-front/conn/trace.h"
+#include "natsd-front/conn/conn.h"
 #include "natsd-front/monitor/press.h"
 #include "natsd-front/request/fill.h"
 #include "natsd-front/request/request.h"

@@ -8,7 +8,7 @@
 
 #include "common/options/access.h"
 #include "common/message/account_table.h"
-#include "natsd-front/conn.h"
+#include "natsd-front/conn/conn.h"
 #include "natsd-front/interest.h"
 #include "natsd-front/msg_trace.h"
 #include "natsd-front/own_msg.h"

@@ -5,9 +5,9 @@
 
 #include "common/options/access.h"
 #include "common/json/json_out.h"
-#include "natsd-front/auth/auth.h"
+#include "natsd-front/conn/auth.h"
 #include "natsd-front/auth/auth_table.h"
-#include "natsd-front/conn.h"
+#include "natsd-front/conn/conn.h"
 #include "natsd-front/request/fill.h"
 
 /* "subject", or "subject queue". */

@@ -6,8 +6,8 @@
 #include <stdlib.h>
 
 #include "natsd-front/base_fd.h"
-#include "natsd-front/conn.h"
-#include "natsd-front/conn_tls.h"
+#include "natsd-front/conn/conn.h"
+#include "natsd-front/conn/conn_tls.h"
 #include "natsd-front/deliver.h"
 #include "natsd-front/gather.h"
 #include "natsd-front/worker/helpers.h"

@@ -32,7 +32,7 @@
 #include "natsd-front/account/settings.h"
 #include "natsd-front/worker/shared.h"
 #include "natsd-front/base/slots.h"
-#include "natsd-front/tally.h"
+#include "natsd-front/conn/tally.h"
 
 #define WORKER_READ_BYTES 65536u   /* one read of one socket */
 #define WORKER_JOIN_BYTES 65536u   /* what a connection kept may be put in front of it */

@@ -10,7 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "natsd-front/client/parser.h"
+#include "natsd-front/conn/parser.h"
 #include "tests/fuzz/fuzz.h"
 
 #define LINE_MAX 64

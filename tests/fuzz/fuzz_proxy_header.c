@@ -8,7 +8,7 @@
 #include <stdbool.h>
 #include <stdlib.h>
 
-#include "natsd-front/proxy_header.h"
+#include "natsd-front/conn/proxy_header.h"
 #include "tests/fuzz/fuzz.h"
 
 static void

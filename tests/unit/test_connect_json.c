@@ -5,7 +5,7 @@
 
 #include "natsd-front/auth/connect_json.h"
 #include "natsd-front/client/label.h"
-#include "natsd-front/client/redact.h"
+#include "natsd-front/conn/redact.h"
 #include "tests/unit/unit.h"
 
 static int

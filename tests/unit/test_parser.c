@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "common/base/buf.h"
-#include "natsd-front/client/parser.h"
+#include "natsd-front/conn/parser.h"
 #include "tests/unit/unit.h"
 
 /* What the parser asked for, as text: a golden transcript compares with it. */

@@ -5,7 +5,7 @@
 #include <arpa/inet.h>
 #include <string.h>
 
-#include "natsd-front/proxy_header.h"
+#include "natsd-front/conn/proxy_header.h"
 #include "tests/unit/unit.h"
 
 #define SIG "\r\n\r\n\0\r\nQUIT\n"

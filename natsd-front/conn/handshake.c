@@ -2,7 +2,7 @@
 
 #include <stdlib.h>
 
-#include "natsd-front/tls/handshake.h"
+#include "natsd-front/conn/handshake.h"
 
 #define OUT_MAX (256u << 10)
 

@@ -3,9 +3,9 @@
 #include <string.h>
 
 #include "common/text/quote.h"
-#include "natsd-front/client/redact.h"
-#include "natsd-front/client/trace.h"
-#include "natsd-front/conn.h"
+#include "natsd-front/conn/redact.h"
+#include "natsd-front/conn/trace.h"
+#include "natsd-front/conn/conn.h"
 #include "natsd-front/base/text.h"
 
 /* More than a line of the log takes, so that the log is what marks the cut. */

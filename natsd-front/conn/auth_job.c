@@ -3,10 +3,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "natsd-front/auth/auth_job.h"
+#include "natsd-front/conn/auth_job.h"
 #include "natsd-front/auth/bcrypt.h"
 #include "natsd-front/auth/secret.h"
-#include "natsd-front/conn.h"
+#include "natsd-front/conn/conn.h"
 
 struct auth_job {
 	struct helper_job job; /* first */

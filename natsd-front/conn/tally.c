@@ -3,8 +3,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "natsd-front/conn.h"
-#include "natsd-front/tally.h"
+#include "natsd-front/conn/conn.h"
+#include "natsd-front/conn/tally.h"
 #include "natsd-front/worker/worker.h"
 
 #define SIZE_FIRST 16u

@@ -20,7 +20,7 @@
 
 #include "common/base/log.h"
 #include "common/base/wheel.h"
-#include "natsd-front/client/parser.h"
+#include "natsd-front/conn/parser.h"
 #include "natsd-front/worker/local.h"
 #include "natsd-front/base/out.h"
 #include "natsd-front/base/reasons.h"

@@ -1,8 +1,8 @@
 #include "config.h"
 
 #include "common/base/log.h"
-#include "natsd-front/conn.h"
-#include "natsd-front/conn_input.h"
+#include "natsd-front/conn/conn.h"
+#include "natsd-front/conn/conn_input.h"
 #include "natsd-front/base/text.h"
 
 static struct conn_list *

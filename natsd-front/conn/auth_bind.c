@@ -1,10 +1,10 @@
 #include "config.h"
 
 
-#include "natsd-front/auth/auth_bind.h"
+#include "natsd-front/conn/auth_bind.h"
 #include "natsd-front/auth/auth_table.h"
 #include "natsd-front/client/client.h"
-#include "natsd-front/conn.h"
+#include "natsd-front/conn/conn.h"
 
 #define SUBS_OVER_MS 20 /* between the error and the end of who has too many subscriptions */
 #define SUBS_LOG_NS (2 * NS_PER_S)

@@ -4,7 +4,7 @@
 #include <endian.h>
 #include <string.h>
 
-#include "natsd-front/client/parser.h"
+#include "natsd-front/conn/parser.h"
 
 enum parser_phase { PHASE_START, PHASE_BLANKS, PHASE_ARG, PHASE_PAYLOAD, PHASE_SKIP };
 

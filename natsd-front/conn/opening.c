@@ -10,12 +10,12 @@
 
 #include "natsd-front/client/client.h"
 #include "natsd-front/client/info.h"
-#include "natsd-front/conn.h"
-#include "natsd-front/conn_input.h"
-#include "natsd-front/conn_tls.h"
-#include "natsd-front/opening.h"
-#include "natsd-front/proxy_header.h"
-#include "natsd-front/tls/handshake.h"
+#include "natsd-front/conn/conn.h"
+#include "natsd-front/conn/conn_input.h"
+#include "natsd-front/conn/conn_tls.h"
+#include "natsd-front/conn/opening.h"
+#include "natsd-front/conn/proxy_header.h"
+#include "natsd-front/conn/handshake.h"
 
 #define FIRST_BYTES 4u /* after that many nobody waits for the end of the delay */
 #define SNIFF_BYTES 6u

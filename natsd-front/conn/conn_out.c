@@ -5,9 +5,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "natsd-front/client/trace.h"
-#include "natsd-front/conn.h"
-#include "natsd-front/conn_tls.h"
+#include "natsd-front/conn/trace.h"
+#include "natsd-front/conn/conn.h"
+#include "natsd-front/conn/conn_tls.h"
 #include "natsd-front/deliver.h"
 #include "natsd-front/slow_event.h"
 #include "natsd-front/base/text.h"

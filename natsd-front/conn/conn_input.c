@@ -5,11 +5,11 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "natsd-front/auth/auth.h"
+#include "natsd-front/conn/auth.h"
 #include "natsd-front/client/client.h"
-#include "natsd-front/conn.h"
-#include "natsd-front/conn_input.h"
-#include "natsd-front/conn_tls.h"
+#include "natsd-front/conn/conn.h"
+#include "natsd-front/conn/conn_input.h"
+#include "natsd-front/conn/conn_tls.h"
 #include "natsd-front/tls/tls.h"
 
 static size_t

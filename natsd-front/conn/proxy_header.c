@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "common/base/num.h"
-#include "natsd-front/proxy_header.h"
+#include "natsd-front/conn/proxy_header.h"
 
 #define V1_BEGIN "PROXY "
 #define V1_FIELDS 5

@@ -6,9 +6,9 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "natsd-front/conn.h"
-#include "natsd-front/conn_input.h"
-#include "natsd-front/conn_tls.h"
+#include "natsd-front/conn/conn.h"
+#include "natsd-front/conn/conn_input.h"
+#include "natsd-front/conn/conn_tls.h"
 #include "natsd-front/tls/tls.h"
 
 #define TURN_BYTES ((size_t)256 << 10) /* of one connection, before others have their turn */

@@ -3,7 +3,7 @@
 #include <stdbool.h>
 #include <strings.h>
 
-#include "natsd-front/client/redact.h"
+#include "natsd-front/conn/redact.h"
 
 /*
  * A text, not a syntax: the line may be anything.  A key is found where it stands, then what looks

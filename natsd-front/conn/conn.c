@@ -13,16 +13,16 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "natsd-front/auth/auth.h"
+#include "natsd-front/conn/auth.h"
 #include "natsd-front/client/client.h"
 #include "natsd-front/client/client_event.h"
-#include "natsd-front/client/trace.h"
+#include "natsd-front/conn/trace.h"
 #include "natsd-front/closed.h"
-#include "natsd-front/conn.h"
-#include "natsd-front/conn_input.h"
-#include "natsd-front/conn_tls.h"
+#include "natsd-front/conn/conn.h"
+#include "natsd-front/conn/conn_input.h"
+#include "natsd-front/conn/conn_tls.h"
 #include "natsd-front/auth/grants.h"
-#include "natsd-front/opening.h"
+#include "natsd-front/conn/opening.h"
 #include "natsd-front/tls/tls.h"
 
 #define CONN_DRAIN_READS 16 /* of what a peer still sends when we close */
