@@ -4,7 +4,7 @@
 
 #include <stdio.h>
 
-#include "natsd-front/own_msg.h"
+#include "natsd-front/deliver/own_msg.h"
 #include "natsd-front/base/server_info.h"
 #include "natsd-front/worker/worker.h"
 

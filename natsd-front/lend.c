@@ -1,7 +1,7 @@
 #include "config.h"
 
 #include "natsd-front/conn/conn.h"
-#include "natsd-front/deliver.h"
+#include "natsd-front/deliver/deliver.h"
 #include "natsd-front/lend.h"
 
 /* Deliveries of one turn that are made for others; more are worth a processor of their own.  (100

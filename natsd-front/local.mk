@@ -29,14 +29,14 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/conn/redact.c natsd-front/conn/redact.h \
 	natsd-front/conn/trace.c natsd-front/conn/trace.h \
 	natsd-front/closed.c natsd-front/closed.h \
-	natsd-front/confirm.c natsd-front/confirm.h \
+	natsd-front/deliver/confirm.c natsd-front/deliver/confirm.h \
 	natsd-front/conn/conn.c natsd-front/conn/conn.h \
 	natsd-front/conn/conn_input.c natsd-front/conn/conn_input.h \
 	natsd-front/conn/conn_out.c natsd-front/conn/conn_wait.c \
 	natsd-front/conn/conn_tls.c natsd-front/conn/conn_tls.h \
 	natsd-front/control.c \
-	natsd-front/deliver.c natsd-front/deliver.h natsd-front/deliver_here.c \
-	natsd-front/deliver_ring.c natsd-front/fan.h \
+	natsd-front/deliver/deliver.c natsd-front/deliver/deliver.h natsd-front/deliver/deliver_here.c \
+	natsd-front/deliver/deliver_ring.c natsd-front/deliver/fan.h \
 	natsd-front/event.c natsd-front/event.h \
 	natsd-front/front.c natsd-front/front.h \
 	natsd-front/base_fd.h natsd-front/base/heap.h \
@@ -76,11 +76,11 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/monitor/page_varz.c \
 	natsd-front/monitor/params.h natsd-front/monitor/params.c \
 	natsd-front/monitor/press.h natsd-front/monitor/press.c \
-	natsd-front/base/msg.c natsd-front/base/msg.h natsd-front/msg_trace.c natsd-front/msg_trace.h \
-	natsd-front/trace_request.c natsd-front/trace_request.h \
+	natsd-front/base/msg.c natsd-front/base/msg.h natsd-front/deliver/msg_trace.c natsd-front/deliver/msg_trace.h \
+	natsd-front/deliver/trace_request.c natsd-front/deliver/trace_request.h \
 	natsd-front/conn/opening.c natsd-front/conn/opening.h \
 	natsd-front/base/out.c natsd-front/base/out.h \
-	natsd-front/own_msg.c natsd-front/own_msg.h \
+	natsd-front/deliver/own_msg.c natsd-front/deliver/own_msg.h \
 	natsd-front/peer.c natsd-front/peer.h \
 	natsd-front/peer_rules.c natsd-front/peer_rules.h \
 	natsd-front/auth/permit.c natsd-front/auth/permit.h natsd-front/auth/permit_cache.c natsd-front/auth/permit_cache.h \

@@ -7,7 +7,7 @@
 
 #include "common/options/access.h"
 #include "natsd-front/event.h"
-#include "natsd-front/own_msg.h"
+#include "natsd-front/deliver/own_msg.h"
 #include "natsd-front/worker/worker.h"
 
 #define MINUTE_S 60u

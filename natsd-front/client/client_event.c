@@ -8,7 +8,7 @@
 #include "natsd-front/conn/auth.h"
 #include "natsd-front/conn/conn.h"
 #include "natsd-front/event.h"
-#include "natsd-front/own_msg.h"
+#include "natsd-front/deliver/own_msg.h"
 
 #define SUBJECT_MAX (ACCOUNT_NAME_MAX + 128) /* a server's id is shorter than that */
 #define CONNECTED "io.nats.server.advisory.v1.client_connect"

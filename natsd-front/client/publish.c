@@ -10,12 +10,12 @@
 #include "common/subject/subject.h"
 #include "natsd-front/client/client_priv.h"
 #include "natsd-front/conn/trace.h"
-#include "natsd-front/deliver.h"
-#include "natsd-front/fan.h"
+#include "natsd-front/deliver/deliver.h"
+#include "natsd-front/deliver/fan.h"
 #include "natsd-front/auth/grants.h"
-#include "natsd-front/msg_trace.h"
+#include "natsd-front/deliver/msg_trace.h"
 #include "natsd-front/base/text.h"
-#include "natsd-front/trace_request.h"
+#include "natsd-front/deliver/trace_request.h"
 
 #define QUOTED_MAX (TEXT_ERR_MAX - 128)
 

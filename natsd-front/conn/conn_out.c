@@ -8,7 +8,7 @@
 #include "natsd-front/conn/trace.h"
 #include "natsd-front/conn/conn.h"
 #include "natsd-front/conn/conn_tls.h"
-#include "natsd-front/deliver.h"
+#include "natsd-front/deliver/deliver.h"
 #include "natsd-front/slow_event.h"
 #include "natsd-front/base/text.h"
 #include "natsd-front/tls/tls.h"

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "natsd-front/trace_request.h"
+#include "natsd-front/deliver/trace_request.h"
 #include "tests/fuzz/fuzz.h"
 
 static void

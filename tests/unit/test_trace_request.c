@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "natsd-front/trace_request.h"
+#include "natsd-front/deliver/trace_request.h"
 
 #define V "NATS/1.0\r\n"
 #define DEST "Nats-Trace-Dest: t\r\n"

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "common/base/num.h"
-#include "natsd-front/fan.h"
+#include "natsd-front/deliver/fan.h"
 #include "natsd-front/peer.h"
 #include "natsd-front/request/request.h"
 

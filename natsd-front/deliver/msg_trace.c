@@ -1,6 +1,6 @@
 #include "config.h"
 
-#include "natsd-front/msg_trace.h"
+#include "natsd-front/deliver/msg_trace.h"
 
 #include <pthread.h>
 #include <stdatomic.h>
@@ -12,12 +12,12 @@
 #include "common/text/quote.h"
 #include "common/subject/subject.h"
 #include "natsd-front/conn/conn.h"
-#include "natsd-front/own_msg.h"
+#include "natsd-front/deliver/own_msg.h"
 #include "natsd-front/auth/permit.h"
 #include "natsd-front/auth/permit_cache.h"
 #include "natsd-front/base/server_info.h"
 #include "natsd-front/base/text.h"
-#include "natsd-front/trace_request.h"
+#include "natsd-front/deliver/trace_request.h"
 
 #define EVENT_MAX ((size_t)64 << 20)
 #define QUOTED_MAX (TEXT_ERR_MAX - 128)

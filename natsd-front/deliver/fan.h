@@ -7,7 +7,7 @@
 #include <stdatomic.h>
 
 #include "natsd-front/conn/conn.h"
-#include "natsd-front/deliver.h"
+#include "natsd-front/deliver/deliver.h"
 
 struct fan_list { /* receivers of another worker */
 	struct handle *at;

@@ -6,9 +6,9 @@
 #include <string.h>
 
 #include "natsd-front/client/client.h"
-#include "natsd-front/confirm.h"
-#include "natsd-front/fan.h"
-#include "natsd-front/msg_trace.h"
+#include "natsd-front/deliver/confirm.h"
+#include "natsd-front/deliver/fan.h"
+#include "natsd-front/deliver/msg_trace.h"
 
 #define HOPS_MAX 16u /* workers asked for a queue member, at least, before nobody is left */
 

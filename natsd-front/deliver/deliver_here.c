@@ -6,9 +6,9 @@
 
 #include "natsd-front/client/client.h"
 #include "natsd-front/conn/trace.h"
-#include "natsd-front/fan.h"
+#include "natsd-front/deliver/fan.h"
 #include "natsd-front/auth/grants.h"
-#include "natsd-front/msg_trace.h"
+#include "natsd-front/deliver/msg_trace.h"
 
 #define STALL_US 2000	   /* a publisher waits for a receiver above its gate */
 #define STALL_FULL_US 5000 /* at max_pending */

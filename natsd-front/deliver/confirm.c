@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "natsd-front/client/client.h"
-#include "natsd-front/confirm.h"
+#include "natsd-front/deliver/confirm.h"
 #include "natsd-front/conn/conn.h"
 
 #define WEIGHT ((uint64_t)1 << 48) /* of one fresh mark; split at most once per worker and hop */

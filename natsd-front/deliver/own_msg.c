@@ -1,12 +1,12 @@
 #include "config.h"
 
-#include "natsd-front/own_msg.h"
+#include "natsd-front/deliver/own_msg.h"
 
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/options/access.h"
-#include "natsd-front/deliver.h"
+#include "natsd-front/deliver/deliver.h"
 #include "natsd-front/base/msg.h"
 #include "natsd-front/worker/worker.h"
 

@@ -1,7 +1,7 @@
 #include "config.h"
 
 #include "common/base/num.h"
-#include "natsd-front/trace_request.h"
+#include "natsd-front/deliver/trace_request.h"
 
 #include <stdlib.h>
 #include <string.h>
