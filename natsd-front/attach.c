@@ -13,7 +13,7 @@
 #include "common/sandbox/sandbox.h"
 #include "common/ring/shm.h"
 #include "natsd-front/front.h"
-#include "natsd-front/peer.h"
+#include "natsd-front/role/peer.h"
 
 static int
 take_fd(struct ctl_msg *m, int i)

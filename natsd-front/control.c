@@ -7,7 +7,7 @@
 #include "common/base/log.h"
 #include "natsd-front/front.h"
 #include "natsd-front/monitor/monitor.h"
-#include "natsd-front/peer.h"
+#include "natsd-front/role/peer.h"
 #include "natsd-front/probe.h"
 
 /* ---- from the supervisor ---- */

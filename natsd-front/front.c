@@ -15,7 +15,7 @@
 #include "natsd-front/worker/helpers.h"
 #include "natsd-front/monitor/monitor.h"
 #include "natsd-front/monitor/press.h"
-#include "natsd-front/peer.h"
+#include "natsd-front/role/peer.h"
 #include "natsd-front/request/request.h"
 
 #define SYNCED_WAIT_MS 250 /* clients are let in by then, whoever is not ready */

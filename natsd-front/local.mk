@@ -4,7 +4,7 @@ noinst_LIBRARIES += natsd-front/libfront.a
 natsd_front_libfront_a_SOURCES = \
 	natsd-front/accept.c \
 	natsd-front/announce.c \
-	natsd-front/answered.c natsd-front/answered.h \
+	natsd-front/role/answered.c natsd-front/role/answered.h \
 	natsd-front/turns.c natsd-front/turns.h \
 	natsd-front/attach.c \
 	natsd-front/conn/auth.c natsd-front/conn/auth.h \
@@ -43,7 +43,7 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/gather.c natsd-front/gather.h natsd-front/seating.c natsd-front/seating.h \
 	natsd-front/worker/helpers.c natsd-front/worker/helpers.h \
 	natsd-front/auth/grants.c natsd-front/auth/grants.h \
-	natsd-front/interest.c natsd-front/interest.h natsd-front/watch.c natsd-front/watch.h \
+	natsd-front/role/interest.c natsd-front/role/interest.h natsd-front/role/watch.c natsd-front/role/watch.h \
 	natsd-front/lame.c \
 	natsd-front/lend.c natsd-front/lend.h \
 	natsd-front/worker/local.c natsd-front/worker/local.h \
@@ -81,8 +81,8 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/conn/opening.c natsd-front/conn/opening.h \
 	natsd-front/base/out.c natsd-front/base/out.h \
 	natsd-front/deliver/own_msg.c natsd-front/deliver/own_msg.h \
-	natsd-front/peer.c natsd-front/peer.h \
-	natsd-front/peer_rules.c natsd-front/peer_rules.h \
+	natsd-front/role/peer.c natsd-front/role/peer.h \
+	natsd-front/role/peer_rules.c natsd-front/role/peer_rules.h \
 	natsd-front/auth/permit.c natsd-front/auth/permit.h natsd-front/auth/permit_cache.c natsd-front/auth/permit_cache.h \
 	natsd-front/probe.c natsd-front/probe.h \
 	natsd-front/conn/proxy_header.c natsd-front/conn/proxy_header.h \

@@ -9,7 +9,7 @@
 #include "common/message/ctl.h"
 #include "natsd-front/conn/auth.h"
 #include "natsd-front/conn/conn.h"
-#include "natsd-front/peer.h"
+#include "natsd-front/role/peer.h"
 #include "natsd-front/snapshot.h"
 #include "natsd-front/tls/tls.h"
 

@@ -16,7 +16,7 @@
 #include "natsd-front/deliver/deliver.h"
 #include "natsd-front/auth/grants.h"
 #include "natsd-front/base/text.h"
-#include "natsd-front/watch.h"
+#include "natsd-front/role/watch.h"
 
 #define QUOTED_MAX (TEXT_ERR_MAX - 128)
 

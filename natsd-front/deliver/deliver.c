@@ -5,7 +5,7 @@
 
 #include "common/base/num.h"
 #include "natsd-front/deliver/fan.h"
-#include "natsd-front/peer.h"
+#include "natsd-front/role/peer.h"
 #include "natsd-front/request/request.h"
 
 static bool

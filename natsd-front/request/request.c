@@ -9,7 +9,7 @@
 #include "common/options/access.h"
 #include "common/message/account_table.h"
 #include "natsd-front/conn/conn.h"
-#include "natsd-front/interest.h"
+#include "natsd-front/role/interest.h"
 #include "natsd-front/deliver/msg_trace.h"
 #include "natsd-front/deliver/own_msg.h"
 #include "natsd-front/request/answer.h"

@@ -5,9 +5,9 @@
 #include <xxhash.h>
 
 #include "natsd-front/closed.h"
-#include "natsd-front/interest.h"
+#include "natsd-front/role/interest.h"
 #include "natsd-front/worker/shared.h"
-#include "natsd-front/watch.h"
+#include "natsd-front/role/watch.h"
 
 #define NAME_BUCKETS 4096u /* a power of two */
 

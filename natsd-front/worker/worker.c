@@ -14,7 +14,7 @@
 #include "natsd-front/lend.h"
 #include "natsd-front/deliver/msg_trace.h"
 #include "natsd-front/deliver/own_msg.h"
-#include "natsd-front/peer.h"
+#include "natsd-front/role/peer.h"
 #include "natsd-front/auth/permit_cache.h"
 #include "natsd-front/snapshot.h"
 #include "natsd-front/tls/library.h"

@@ -3,7 +3,7 @@
 #include <stddef.h>
 
 #include "common/message/account_table.h"
-#include "natsd-front/peer_rules.h"
+#include "natsd-front/role/peer_rules.h"
 #include "natsd-front/worker/worker.h"
 
 #define ANY_ACCOUNT 0u

@@ -3,7 +3,7 @@
 #include <pthread.h>
 #include <stdlib.h>
 
-#include "natsd-front/interest.h"
+#include "natsd-front/role/interest.h"
 #include "natsd-front/worker/shared.h"
 #include "natsd-front/account/sub.h"
 

@@ -14,7 +14,7 @@
 
 #include "common/message/frame_io.h"
 #include "common/base/role.h"
-#include "natsd-front/answered.h"
+#include "natsd-front/role/answered.h"
 #include "natsd-front/base/msg.h"
 #include "natsd-front/worker/worker.h"
 

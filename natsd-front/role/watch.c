@@ -6,9 +6,9 @@
 #include <string.h>
 
 #include "common/subject/subject.h"
-#include "natsd-front/peer.h"
+#include "natsd-front/role/peer.h"
 #include "natsd-front/account/sub.h"
-#include "natsd-front/watch.h"
+#include "natsd-front/role/watch.h"
 #include "natsd-front/worker/worker.h"
 
 #define BUCKETS 1024u

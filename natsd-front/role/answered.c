@@ -2,7 +2,7 @@
 
 #include <stdlib.h>
 
-#include "natsd-front/answered.h"
+#include "natsd-front/role/answered.h"
 
 #define ANSWERED_FIRST 64u
 #define ANSWERED_SIZE_MAX (1u << 24)

@@ -9,12 +9,12 @@
 #include "common/subject/subject.h"
 #include "natsd-front/conn/conn.h"
 #include "natsd-front/deliver/deliver.h"
-#include "natsd-front/interest.h"
+#include "natsd-front/role/interest.h"
 #include "natsd-front/deliver/msg_trace.h"
-#include "natsd-front/peer.h"
-#include "natsd-front/peer_rules.h"
+#include "natsd-front/role/peer.h"
+#include "natsd-front/role/peer_rules.h"
 #include "natsd-front/snapshot.h"
-#include "natsd-front/watch.h"
+#include "natsd-front/role/watch.h"
 
 #define PEER_LIST_MAX ((size_t)96 << 20) /* one message of the largest size, and some */
 #define PEER_DRAIN_FRAMES 256		 /* of one role in one turn */
