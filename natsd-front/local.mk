@@ -22,7 +22,7 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/auth/connect_json.c natsd-front/auth/connect_json.h \
 	natsd-front/client/info.c natsd-front/client/info.h \
 	natsd-front/client/label.c natsd-front/client/label.h \
-	natsd-front/client/client_event.c natsd-front/client/client_event.h \
+	natsd-front/event/client_event.c natsd-front/event/client_event.h \
 	natsd-front/client/client_priv.h natsd-front/client/publish.c \
 	natsd-front/conn/parser.c natsd-front/conn/parser.h \
 	natsd-front/client/ping.c \
@@ -37,7 +37,7 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/control.c \
 	natsd-front/deliver/deliver.c natsd-front/deliver/deliver.h natsd-front/deliver/deliver_here.c \
 	natsd-front/deliver/deliver_ring.c natsd-front/deliver/fan.h \
-	natsd-front/event.c natsd-front/event.h \
+	natsd-front/event/event.c natsd-front/event/event.h \
 	natsd-front/front.c natsd-front/front.h \
 	natsd-front/base_fd.h natsd-front/base/heap.h \
 	natsd-front/gather.c natsd-front/gather.h natsd-front/seating.c natsd-front/seating.h \
@@ -99,7 +99,7 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/worker/shared.c natsd-front/worker/shared.h \
 	natsd-front/base/seldom.h \
 	natsd-front/base/slots.c natsd-front/base/slots.h \
-	natsd-front/slow_event.c natsd-front/slow_event.h \
+	natsd-front/event/slow_event.c natsd-front/event/slow_event.h \
 	natsd-front/snapshot.c natsd-front/snapshot.h \
 	natsd-front/status.c natsd-front/status.h \
 	natsd-front/account/sub.c natsd-front/account/sub.h \

@@ -8,7 +8,7 @@
 #include "natsd-front/client/client.h"
 #include "natsd-front/client/info.h"
 #include "natsd-front/conn/conn.h"
-#include "natsd-front/event.h"
+#include "natsd-front/event/event.h"
 #include "natsd-front/role/peer.h"
 #include "natsd-front/request/request.h"
 #include "natsd-front/tls/tls.h"

@@ -14,7 +14,7 @@
 #include "natsd-front/auth/auth_decide.h"
 #include "natsd-front/conn/auth_job.h"
 #include "natsd-front/client/client.h"
-#include "natsd-front/client/client_event.h"
+#include "natsd-front/event/client_event.h"
 #include "natsd-front/client/connect.h"
 #include "natsd-front/auth/connect_json.h"
 #include "natsd-front/conn/conn.h"

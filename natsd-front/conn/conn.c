@@ -15,7 +15,7 @@
 
 #include "natsd-front/conn/auth.h"
 #include "natsd-front/client/client.h"
-#include "natsd-front/client/client_event.h"
+#include "natsd-front/event/client_event.h"
 #include "natsd-front/conn/trace.h"
 #include "natsd-front/closed.h"
 #include "natsd-front/conn/conn.h"

@@ -9,7 +9,7 @@
 #include "natsd-front/conn/conn.h"
 #include "natsd-front/conn/conn_tls.h"
 #include "natsd-front/deliver/deliver.h"
-#include "natsd-front/slow_event.h"
+#include "natsd-front/event/slow_event.h"
 #include "natsd-front/base/text.h"
 #include "natsd-front/tls/tls.h"
 

@@ -1,13 +1,13 @@
 #include "config.h"
 
-#include "natsd-front/client/client_event.h"
+#include "natsd-front/event/client_event.h"
 
 #include <stdio.h>
 
 #include "common/message/account_table.h"
 #include "natsd-front/conn/auth.h"
 #include "natsd-front/conn/conn.h"
-#include "natsd-front/event.h"
+#include "natsd-front/event/event.h"
 #include "natsd-front/deliver/own_msg.h"
 
 #define SUBJECT_MAX (ACCOUNT_NAME_MAX + 128) /* a server's id is shorter than that */

@@ -1,12 +1,12 @@
 #include "config.h"
 
-#include "natsd-front/slow_event.h"
+#include "natsd-front/event/slow_event.h"
 
 #include <stdatomic.h>
 #include <stdio.h>
 
 #include "common/options/access.h"
-#include "natsd-front/event.h"
+#include "natsd-front/event/event.h"
 #include "natsd-front/deliver/own_msg.h"
 #include "natsd-front/worker/worker.h"
 

@@ -1,6 +1,6 @@
 #include "config.h"
 
-#include "natsd-front/event.h"
+#include "natsd-front/event/event.h"
 
 #include <stdio.h>
 
