@@ -54,27 +54,27 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/monitor/http_tls.h natsd-front/monitor/http_tls.c \
 	natsd-front/monitor/http_url.h natsd-front/monitor/http_url.c \
 	natsd-front/monitor/monitor.h natsd-front/monitor/monitor.c \
-	natsd-front/monitor/page.h natsd-front/monitor/page.c \
-	natsd-front/monitor/metrics.h natsd-front/monitor/metrics.c \
-	natsd-front/monitor/page_accountz.c \
-	natsd-front/monitor/page_accstatz.c \
-	natsd-front/monitor/page_connz.c \
-	natsd-front/monitor/page_debug_vars.c \
-	natsd-front/monitor/page_gatewayz.c \
-	natsd-front/monitor/page_healthz.c \
-	natsd-front/monitor/page_ipqueuesz.c \
-	natsd-front/monitor/page_jsz.c \
-	natsd-front/monitor/page_leafz.c \
-	natsd-front/monitor/page_messages.c \
-	natsd-front/monitor/page_metrics.h natsd-front/monitor/page_metrics.c \
-	natsd-front/monitor/page_metrics_connz.c \
-	natsd-front/monitor/page_metrics_natsd.c \
-	natsd-front/monitor/page_raftz.c \
-	natsd-front/monitor/page_root.c \
-	natsd-front/monitor/page_routez.c \
-	natsd-front/monitor/page_subsz.c \
-	natsd-front/monitor/page_varz.c \
-	natsd-front/monitor/params.h natsd-front/monitor/params.c \
+	natsd-front/monitor/page/page.h natsd-front/monitor/page/page.c \
+	natsd-front/monitor/page/metrics.h natsd-front/monitor/page/metrics.c \
+	natsd-front/monitor/page/page_accountz.c \
+	natsd-front/monitor/page/page_accstatz.c \
+	natsd-front/monitor/page/page_connz.c \
+	natsd-front/monitor/page/page_debug_vars.c \
+	natsd-front/monitor/page/page_gatewayz.c \
+	natsd-front/monitor/page/page_healthz.c \
+	natsd-front/monitor/page/page_ipqueuesz.c \
+	natsd-front/monitor/page/page_jsz.c \
+	natsd-front/monitor/page/page_leafz.c \
+	natsd-front/monitor/page/page_messages.c \
+	natsd-front/monitor/page/page_metrics.h natsd-front/monitor/page/page_metrics.c \
+	natsd-front/monitor/page/page_metrics_connz.c \
+	natsd-front/monitor/page/page_metrics_natsd.c \
+	natsd-front/monitor/page/page_raftz.c \
+	natsd-front/monitor/page/page_root.c \
+	natsd-front/monitor/page/page_routez.c \
+	natsd-front/monitor/page/page_subsz.c \
+	natsd-front/monitor/page/page_varz.c \
+	natsd-front/monitor/page/params.h natsd-front/monitor/page/params.c \
 	natsd-front/monitor/press.h natsd-front/monitor/press.c \
 	natsd-front/base/msg.c natsd-front/base/msg.h natsd-front/deliver/msg_trace.c natsd-front/deliver/msg_trace.h \
 	natsd-front/deliver/trace_request.c natsd-front/deliver/trace_request.h \

@@ -10,7 +10,7 @@
 #include "natsd-front/monitor/http_conn.h"
 #include "natsd-front/monitor/http_url.h"
 #include "natsd-front/monitor/monitor.h"
-#include "natsd-front/monitor/page.h"
+#include "natsd-front/monitor/page/page.h"
 #include "natsd-front/monitor/press.h"
 
 #define STACK_BYTES (1u << 20)

@@ -8,7 +8,7 @@
 #include "common/base/buf.h"
 #include "common/base/err.h"
 #include "natsd-front/monitor/facts.h"
-#include "natsd-front/monitor/page.h"
+#include "natsd-front/monitor/page/page.h"
 
 struct conn;
 struct press;

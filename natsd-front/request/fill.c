@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "common/subject/subject.h"
-#include "natsd-front/monitor/page.h"
+#include "natsd-front/monitor/page/page.h"
 #include "natsd-front/request/request.h"
 #include "natsd-front/request/service.h"
 #include "natsd-front/worker/shared.h"

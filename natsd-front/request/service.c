@@ -4,7 +4,7 @@
 
 #include <stddef.h>
 
-#include "natsd-front/monitor/page.h"
+#include "natsd-front/monitor/page/page.h"
 #include "natsd-front/request/fill.h"
 
 /* ---- options, by the structs of nats-server that its errors name ---- */

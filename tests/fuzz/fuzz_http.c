@@ -9,8 +9,8 @@
 
 #include "natsd-front/monitor/http_request.h"
 #include "natsd-front/monitor/http_url.h"
-#include "natsd-front/monitor/metrics.h"
-#include "natsd-front/monitor/page.h"
+#include "natsd-front/monitor/page/metrics.h"
+#include "natsd-front/monitor/page/page.h"
 #include "tests/fuzz/fuzz.h"
 
 static void

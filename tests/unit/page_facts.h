@@ -11,7 +11,7 @@
 #include <string.h>
 
 #include "common/options/access.h"
-#include "natsd-front/monitor/page.h"
+#include "natsd-front/monitor/page/page.h"
 #include "natsd-front/account/settings.h"
 #include "natsd-front/worker/shared.h"
 

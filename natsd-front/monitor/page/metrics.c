@@ -5,7 +5,7 @@
 
 #include "common/json/json_out.h"
 #include "common/text/utf8.h"
-#include "natsd-front/monitor/metrics.h"
+#include "natsd-front/monitor/page/metrics.h"
 
 #define REPLACEMENT "\xef\xbf\xbd" /* U+FFFD */
 

@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "common/subject/subject.h"
-#include "natsd-front/monitor/page.h"
+#include "natsd-front/monitor/page/page.h"
 
 int
 page_subsz_check(struct page_call *call)

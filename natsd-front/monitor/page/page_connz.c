@@ -8,7 +8,7 @@
 #include <strings.h>
 
 #include "common/subject/subject.h"
-#include "natsd-front/monitor/page.h"
+#include "natsd-front/monitor/page/page.h"
 
 /* How a list is put into order; ties by connection id. */
 struct connz_sort {

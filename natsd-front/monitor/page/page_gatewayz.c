@@ -3,7 +3,7 @@
  */
 #include "config.h"
 
-#include "natsd-front/monitor/page.h"
+#include "natsd-front/monitor/page/page.h"
 
 static int
 gatewayz_parse(struct page_call *call)

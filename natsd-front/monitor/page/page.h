@@ -14,7 +14,7 @@
 #include "common/base/buf.h"
 #include "common/json/json_out.h"
 #include "natsd-front/monitor/facts.h"
-#include "natsd-front/monitor/params.h"
+#include "natsd-front/monitor/page/params.h"
 
 enum page_state { PAGE_OPEN, PAGE_CLOSED, PAGE_ALL, PAGE_NEITHER };
 

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <strings.h>
 
-#include "natsd-front/monitor/page.h"
+#include "natsd-front/monitor/page/page.h"
 #include "natsd-front/base/text.h"
 
 static const struct {

@@ -3,7 +3,7 @@
 
 #include <stdio.h>
 
-#include "natsd-front/monitor/page_metrics.h"
+#include "natsd-front/monitor/page/page_metrics.h"
 
 static const char *const role_names[STATUS_ROLES] = { [STATUS_FRONT] = "front", [PEER_JS] = "js",
 	[PEER_RAFT] = "raft" };

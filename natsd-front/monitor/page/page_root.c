@@ -4,7 +4,7 @@
 #include "config.h"
 
 #include "natsd-front/monitor/http_url.h"
-#include "natsd-front/monitor/page.h"
+#include "natsd-front/monitor/page/page.h"
 
 #define SOURCE "https://github.com/nats-io/nats-server/tree/v" NATS_VERSION
 #define HELP "https://docs.nats.io/running-a-nats-service/nats_admin/monitoring"

@@ -11,9 +11,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "natsd-front/monitor/metrics.h"
-#include "natsd-front/monitor/page.h"
-#include "natsd-front/monitor/page_metrics.h"
+#include "natsd-front/monitor/page/metrics.h"
+#include "natsd-front/monitor/page/page.h"
+#include "natsd-front/monitor/page/page_metrics.h"
 #include "natsd-front/conn/tally.h"
 
 #define DEPTH_MAX 8u /* of objects in a page */

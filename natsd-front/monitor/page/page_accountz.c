@@ -9,7 +9,7 @@
 #include "common/options/access.h"
 #include "common/subject/subject.h"
 #include "common/subject/transform.h"
-#include "natsd-front/monitor/page.h"
+#include "natsd-front/monitor/page/page.h"
 
 /* One destination as it is shown: weights are sums. */
 struct target {

@@ -3,7 +3,7 @@
  */
 #include "config.h"
 
-#include "natsd-front/monitor/page.h"
+#include "natsd-front/monitor/page/page.h"
 #include "natsd-front/conn/tally.h"
 
 static int

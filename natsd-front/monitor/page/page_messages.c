@@ -3,7 +3,7 @@
  */
 #include "config.h"
 
-#include "natsd-front/monitor/page.h"
+#include "natsd-front/monitor/page/page.h"
 
 static void
 flow(struct json_out *j, const char *key, uint64_t msgs, uint64_t bytes)

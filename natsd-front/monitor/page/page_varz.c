@@ -7,7 +7,7 @@
 
 #include "common/options/access.h"
 #include "common/options/tls_options.h"
-#include "natsd-front/monitor/page.h"
+#include "natsd-front/monitor/page/page.h"
 #include "natsd-front/base/server_info.h"
 
 #define TLS_TIMEOUT_NS (2LL * NS_PER_S) /* without TLS */

@@ -3,7 +3,7 @@
  */
 #include "config.h"
 
-#include "natsd-front/monitor/page.h"
+#include "natsd-front/monitor/page/page.h"
 
 static int
 raftz_build(struct page_call *call, const struct facts *f, struct buf *out)

@@ -3,7 +3,7 @@
  */
 #include "config.h"
 
-#include "natsd-front/monitor/page.h"
+#include "natsd-front/monitor/page/page.h"
 
 static int
 parse_bools(struct params *p, const char *const *keys, unsigned n, bool *last)

@@ -5,7 +5,7 @@
 
 #include "common/base/log.h"
 #include "common/text/quote.h"
-#include "natsd-front/monitor/page.h"
+#include "natsd-front/monitor/page/page.h"
 
 #define QUOTED_MAX 256
 

@@ -8,7 +8,7 @@
 #include "common/base/num.h"
 #include "common/text/quote.h"
 #include "natsd-front/monitor/http_url.h"
-#include "natsd-front/monitor/params.h"
+#include "natsd-front/monitor/page/params.h"
 
 #define QUOTED_MAX 4096
 

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "natsd-front/monitor/page_metrics.h"
+#include "natsd-front/monitor/page/page_metrics.h"
 
 static uint64_t pending_of(const struct snapshot_conn *c) { return (c->pending_bytes); }
 static uint64_t subs_of(const struct snapshot_conn *c) { return (c->nsubs); }

@@ -5,7 +5,7 @@
 
 #include <string.h>
 
-#include "natsd-front/monitor/page.h"
+#include "natsd-front/monitor/page/page.h"
 
 #define EVENTS "SendQ" /* nats-server's queue of what it publishes itself */
 

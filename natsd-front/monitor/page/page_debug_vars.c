@@ -5,7 +5,7 @@
  */
 #include "config.h"
 
-#include "natsd-front/monitor/page.h"
+#include "natsd-front/monitor/page/page.h"
 
 static void
 debug_vars_needs(const struct page_call *call, struct facts_needs *needs)
