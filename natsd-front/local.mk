@@ -48,11 +48,11 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/lend.c natsd-front/lend.h \
 	natsd-front/worker/local.c natsd-front/worker/local.h \
 	natsd-front/monitor/facts.h natsd-front/monitor/facts.c natsd-front/monitor/facts_gather.c \
-	natsd-front/monitor/http_chunks.h natsd-front/monitor/http_chunks.c \
-	natsd-front/monitor/http_conn.h natsd-front/monitor/http_conn.c \
-	natsd-front/monitor/http_request.h natsd-front/monitor/http_request.c \
-	natsd-front/monitor/http_tls.h natsd-front/monitor/http_tls.c \
-	natsd-front/monitor/http_url.h natsd-front/monitor/http_url.c \
+	natsd-front/monitor/http/http_chunks.h natsd-front/monitor/http/http_chunks.c \
+	natsd-front/monitor/http/http_conn.h natsd-front/monitor/http/http_conn.c \
+	natsd-front/monitor/http/http_request.h natsd-front/monitor/http/http_request.c \
+	natsd-front/monitor/http/http_tls.h natsd-front/monitor/http/http_tls.c \
+	natsd-front/monitor/http/http_url.h natsd-front/monitor/http/http_url.c \
 	natsd-front/monitor/monitor.h natsd-front/monitor/monitor.c \
 	natsd-front/monitor/page/page.h natsd-front/monitor/page/page.c \
 	natsd-front/monitor/page/metrics.h natsd-front/monitor/page/metrics.c \

@@ -7,8 +7,8 @@
 #include <string.h>
 
 #include "common/base/log.h"
-#include "natsd-front/monitor/http_conn.h"
-#include "natsd-front/monitor/http_url.h"
+#include "natsd-front/monitor/http/http_conn.h"
+#include "natsd-front/monitor/http/http_url.h"
 #include "natsd-front/monitor/monitor.h"
 #include "natsd-front/monitor/page/page.h"
 #include "natsd-front/monitor/press.h"

@@ -7,8 +7,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "natsd-front/monitor/http_request.h"
-#include "natsd-front/monitor/http_url.h"
+#include "natsd-front/monitor/http/http_request.h"
+#include "natsd-front/monitor/http/http_url.h"
 #include "natsd-front/monitor/page/metrics.h"
 #include "natsd-front/monitor/page/page.h"
 #include "tests/fuzz/fuzz.h"

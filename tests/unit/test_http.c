@@ -15,10 +15,10 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "natsd-front/monitor/http_chunks.h"
-#include "natsd-front/monitor/http_conn.h"
-#include "natsd-front/monitor/http_request.h"
-#include "natsd-front/monitor/http_url.h"
+#include "natsd-front/monitor/http/http_chunks.h"
+#include "natsd-front/monitor/http/http_conn.h"
+#include "natsd-front/monitor/http/http_request.h"
+#include "natsd-front/monitor/http/http_url.h"
 
 static const struct {
 	const char *head, *why; /* NULL: fine */

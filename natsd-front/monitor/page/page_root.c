@@ -3,7 +3,7 @@
  */
 #include "config.h"
 
-#include "natsd-front/monitor/http_url.h"
+#include "natsd-front/monitor/http/http_url.h"
 #include "natsd-front/monitor/page/page.h"
 
 #define SOURCE "https://github.com/nats-io/nats-server/tree/v" NATS_VERSION

@@ -7,7 +7,7 @@
 
 #include "common/base/num.h"
 #include "common/text/quote.h"
-#include "natsd-front/monitor/http_url.h"
+#include "natsd-front/monitor/http/http_url.h"
 #include "natsd-front/monitor/page/params.h"
 
 #define QUOTED_MAX 4096

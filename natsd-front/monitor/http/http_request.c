@@ -4,7 +4,7 @@
 #include <strings.h>
 
 #include "common/base/num.h"
-#include "natsd-front/monitor/http_request.h"
+#include "natsd-front/monitor/http/http_request.h"
 
 #define BAD "400 Bad Request"
 #define BAD_NAME "400 Bad Request: invalid header name"

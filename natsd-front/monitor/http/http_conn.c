@@ -11,9 +11,9 @@
 #include <unistd.h>
 
 #include "common/base/log.h"
-#include "natsd-front/monitor/http_chunks.h"
-#include "natsd-front/monitor/http_conn.h"
-#include "natsd-front/monitor/http_tls.h"
+#include "natsd-front/monitor/http/http_chunks.h"
+#include "natsd-front/monitor/http/http_conn.h"
+#include "natsd-front/monitor/http/http_tls.h"
 #include "natsd-front/base/seldom.h"
 #include "natsd-front/tls/context.h"
 

@@ -1,7 +1,7 @@
 #include "config.h"
 
 #include "common/base/num.h"
-#include "natsd-front/monitor/http_chunks.h"
+#include "natsd-front/monitor/http/http_chunks.h"
 
 #define DIGITS_MAX 16
 #define OTHER_MAX (16u << 10) /* bytes that are no data: sizes, extensions, trailers */

@@ -11,7 +11,7 @@
 #include <unistd.h>
 
 #include "common/base/log.h"
-#include "natsd-front/monitor/http_tls.h"
+#include "natsd-front/monitor/http/http_tls.h"
 #include "natsd-front/conn/handshake.h"
 
 #define READ_BYTES 8192u

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "common/base/num.h"
-#include "natsd-front/monitor/http_url.h"
+#include "natsd-front/monitor/http/http_url.h"
 
 static int unescape(struct str, bool plus_is_blank, struct buf *out);
 static int clean(struct str path, struct buf *out);
