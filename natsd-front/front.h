@@ -17,7 +17,7 @@
 #include "natsd-front/base/seldom.h"
 #include "natsd-front/account/settings.h"
 #include "natsd-front/worker/shared.h"
-#include "natsd-front/status.h"
+#include "natsd-front/monitor/status.h"
 #include "natsd-front/turns.h"
 #include "natsd-front/worker/worker.h"
 

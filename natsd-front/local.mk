@@ -28,7 +28,7 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/client/ping.c \
 	natsd-front/conn/redact.c natsd-front/conn/redact.h \
 	natsd-front/conn/trace.c natsd-front/conn/trace.h \
-	natsd-front/closed.c natsd-front/closed.h \
+	natsd-front/monitor/closed.c natsd-front/monitor/closed.h \
 	natsd-front/deliver/confirm.c natsd-front/deliver/confirm.h \
 	natsd-front/conn/conn.c natsd-front/conn/conn.h \
 	natsd-front/conn/conn_input.c natsd-front/conn/conn_input.h \
@@ -100,8 +100,8 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/base/seldom.h \
 	natsd-front/base/slots.c natsd-front/base/slots.h \
 	natsd-front/event/slow_event.c natsd-front/event/slow_event.h \
-	natsd-front/snapshot.c natsd-front/snapshot.h \
-	natsd-front/status.c natsd-front/status.h \
+	natsd-front/monitor/snapshot.c natsd-front/monitor/snapshot.h \
+	natsd-front/monitor/status.c natsd-front/monitor/status.h \
 	natsd-front/account/sub.c natsd-front/account/sub.h \
 	natsd-front/conn/tally.c natsd-front/conn/tally.h \
 	natsd-front/base/text.c natsd-front/base/text.h \

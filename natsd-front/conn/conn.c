@@ -17,7 +17,7 @@
 #include "natsd-front/client/client.h"
 #include "natsd-front/event/client_event.h"
 #include "natsd-front/conn/trace.h"
-#include "natsd-front/closed.h"
+#include "natsd-front/monitor/closed.h"
 #include "natsd-front/conn/conn.h"
 #include "natsd-front/conn/conn_input.h"
 #include "natsd-front/conn/conn_tls.h"

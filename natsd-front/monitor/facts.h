@@ -15,8 +15,8 @@
 #include "common/options/options.h"
 #include "common/subject/trie.h"
 #include "natsd-front/account/settings.h"
-#include "natsd-front/snapshot.h"
-#include "natsd-front/status.h"
+#include "natsd-front/monitor/snapshot.h"
+#include "natsd-front/monitor/status.h"
 
 #define FACTS_PATIENCE_MS 1000 /* for workers, for the supervisor; then without them */
 

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "common/options/access.h"
-#include "natsd-front/closed.h"
+#include "natsd-front/monitor/closed.h"
 #include "natsd-front/monitor/facts.h"
 #include "natsd-front/worker/shared.h"
 

@@ -10,7 +10,7 @@
 #include "natsd-front/request/request.h"
 #include "natsd-front/request/service.h"
 #include "natsd-front/base/server_info.h"
-#include "natsd-front/status.h"
+#include "natsd-front/monitor/status.h"
 
 #define CODE_BAD_REQUEST 400
 #define CODE_ERROR 500

@@ -8,7 +8,7 @@
 #include "natsd-front/request/fill.h"
 #include "natsd-front/request/request.h"
 #include "natsd-front/request/service.h"
-#include "natsd-front/status.h"
+#include "natsd-front/monitor/status.h"
 
 #define RELOAD_MS 30000
 

@@ -13,7 +13,7 @@
 #include "natsd-front/deliver/msg_trace.h"
 #include "natsd-front/role/peer.h"
 #include "natsd-front/role/peer_rules.h"
-#include "natsd-front/snapshot.h"
+#include "natsd-front/monitor/snapshot.h"
 #include "natsd-front/role/watch.h"
 
 #define PEER_LIST_MAX ((size_t)96 << 20) /* one message of the largest size, and some */

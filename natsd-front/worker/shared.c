@@ -4,7 +4,7 @@
 #include <string.h>
 #include <xxhash.h>
 
-#include "natsd-front/closed.h"
+#include "natsd-front/monitor/closed.h"
 #include "natsd-front/role/interest.h"
 #include "natsd-front/worker/shared.h"
 #include "natsd-front/role/watch.h"

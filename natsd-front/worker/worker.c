@@ -16,7 +16,7 @@
 #include "natsd-front/deliver/own_msg.h"
 #include "natsd-front/role/peer.h"
 #include "natsd-front/auth/permit_cache.h"
-#include "natsd-front/snapshot.h"
+#include "natsd-front/monitor/snapshot.h"
 #include "natsd-front/tls/library.h"
 #include "natsd-front/worker/worker.h"
 

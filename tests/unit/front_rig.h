@@ -12,7 +12,7 @@
 #include "natsd-front/worker/local.h"
 #include "natsd-front/account/settings.h"
 #include "natsd-front/worker/shared.h"
-#include "natsd-front/snapshot.h"
+#include "natsd-front/monitor/snapshot.h"
 #include "natsd-front/worker/worker.h"
 
 #define RIG_WORKERS_MAX 8

@@ -10,7 +10,7 @@
 #include "natsd-front/conn/auth.h"
 #include "natsd-front/conn/conn.h"
 #include "natsd-front/role/peer.h"
-#include "natsd-front/snapshot.h"
+#include "natsd-front/monitor/snapshot.h"
 #include "natsd-front/tls/tls.h"
 
 #define COPIES_A_TURN 512u /* of connections and subscriptions: some hundred microseconds */

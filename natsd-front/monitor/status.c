@@ -9,7 +9,7 @@
 
 #include "common/base/mono.h"
 #include "natsd-front/account/settings.h"
-#include "natsd-front/status.h"
+#include "natsd-front/monitor/status.h"
 #include "natsd-front/tls/context.h"
 
 struct status {

@@ -3,9 +3,9 @@
 #include <pthread.h>
 #include <stdlib.h>
 
-#include "natsd-front/closed.h"
+#include "natsd-front/monitor/closed.h"
 #include "natsd-front/conn/conn.h"
-#include "natsd-front/snapshot.h"
+#include "natsd-front/monitor/snapshot.h"
 
 struct closed_ring {
 	pthread_mutex_t lock;
