@@ -11,7 +11,7 @@
 #include "common/base/resident.h"
 #include "common/options/tls_options.h"
 #include "natsd-front/front.h"
-#include "natsd-front/gather.h"
+#include "natsd-front/loop/gather.h"
 #include "natsd-front/worker/helpers.h"
 #include "natsd-front/monitor/monitor.h"
 #include "natsd-front/monitor/press.h"

@@ -39,13 +39,13 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/deliver/deliver_ring.c natsd-front/deliver/fan.h \
 	natsd-front/event/event.c natsd-front/event/event.h \
 	natsd-front/front.c natsd-front/front.h \
-	natsd-front/base_fd.h natsd-front/base/heap.h \
-	natsd-front/gather.c natsd-front/gather.h natsd-front/seating.c natsd-front/seating.h \
+	natsd-front/loop/base_fd.h natsd-front/base/heap.h \
+	natsd-front/loop/gather.c natsd-front/loop/gather.h natsd-front/loop/seating.c natsd-front/loop/seating.h \
 	natsd-front/worker/helpers.c natsd-front/worker/helpers.h \
 	natsd-front/auth/grants.c natsd-front/auth/grants.h \
 	natsd-front/role/interest.c natsd-front/role/interest.h natsd-front/role/watch.c natsd-front/role/watch.h \
 	natsd-front/lame.c \
-	natsd-front/lend.c natsd-front/lend.h \
+	natsd-front/loop/lend.c natsd-front/loop/lend.h \
 	natsd-front/worker/local.c natsd-front/worker/local.h \
 	natsd-front/monitor/facts.h natsd-front/monitor/facts.c natsd-front/monitor/facts_gather.c \
 	natsd-front/monitor/http/http_chunks.h natsd-front/monitor/http/http_chunks.c \
@@ -114,7 +114,7 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/tls/rate.c natsd-front/tls/rate.h \
 	natsd-front/tls/tls.c natsd-front/tls/tls.h \
 	natsd-front/tls/why.c natsd-front/tls/why.h \
-	natsd-front/worker/worker.c natsd-front/worker/worker.h natsd-front/worker_main.c
+	natsd-front/worker/worker.c natsd-front/worker/worker.h natsd-front/loop/worker_main.c
 if OPENBSD
 natsd_front_libfront_a_SOURCES += natsd-front/auth/bcrypt_openbsd.c
 else
@@ -126,12 +126,12 @@ else
 natsd_front_libfront_a_SOURCES += natsd-front/base/heap_none.c
 endif
 if LINUX
-natsd_front_libfront_a_SOURCES += natsd-front/base_fd_epoll.c
+natsd_front_libfront_a_SOURCES += natsd-front/loop/base_fd_epoll.c
 else
-natsd_front_libfront_a_SOURCES += natsd-front/base_fd_kqueue.c
+natsd_front_libfront_a_SOURCES += natsd-front/loop/base_fd_kqueue.c
 endif
 EXTRA_DIST += natsd-front/auth/bcrypt_openbsd.c natsd-front/auth/bcrypt_crypt.c \
-	natsd-front/base_fd_epoll.c natsd-front/base_fd_kqueue.c natsd-front/base/heap_glibc.c natsd-front/base/heap_none.c
+	natsd-front/loop/base_fd_epoll.c natsd-front/loop/base_fd_kqueue.c natsd-front/base/heap_glibc.c natsd-front/base/heap_none.c
 natsd_front_natsd_front_SOURCES = natsd-front/main.c natsd-front/tsan.c
 natsd_front_natsd_front_LDADD = natsd-front/libfront.a $(COMMON_LIBS) $(JANSSON_LIBS) $(CRYPT_LIBS) \
 	$(LIBSSL_LIBS)

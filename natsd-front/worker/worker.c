@@ -5,13 +5,13 @@
 #include <event2/event.h>
 #include <stdlib.h>
 
-#include "natsd-front/base_fd.h"
+#include "natsd-front/loop/base_fd.h"
 #include "natsd-front/conn/conn.h"
 #include "natsd-front/conn/conn_tls.h"
 #include "natsd-front/deliver/deliver.h"
-#include "natsd-front/gather.h"
+#include "natsd-front/loop/gather.h"
 #include "natsd-front/worker/helpers.h"
-#include "natsd-front/lend.h"
+#include "natsd-front/loop/lend.h"
 #include "natsd-front/deliver/msg_trace.h"
 #include "natsd-front/deliver/own_msg.h"
 #include "natsd-front/role/peer.h"

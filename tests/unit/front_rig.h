@@ -7,7 +7,7 @@
 
 #include <pthread.h>
 
-#include "natsd-front/gather.h"
+#include "natsd-front/loop/gather.h"
 #include "natsd-front/worker/helpers.h"
 #include "natsd-front/worker/local.h"
 #include "natsd-front/account/settings.h"

@@ -16,7 +16,7 @@ TESTS += tests/unit/test_volatile
 # The files of other systems, compiled against declarations of our own: they must not rot.
 check_LIBRARIES += tests/unit/libsandbox_openbsd.a tests/unit/libsandbox_none.a
 tests_unit_libsandbox_openbsd_a_SOURCES = common/sandbox/sandbox_openbsd.c natsd-front/auth/bcrypt_openbsd.c \
-	natsd-front/base_fd_kqueue.c natsd-front/base/heap_none.c common/ring/doorbell.c common/ring/shm.c \
+	natsd-front/loop/base_fd_kqueue.c natsd-front/base/heap_none.c common/ring/doorbell.c common/ring/shm.c \
 	tests/unit/openbsd_decls.h tests/unit/openbsd/config.h tests/unit/openbsd/sys/event.h
 tests_unit_libsandbox_openbsd_a_CPPFLAGS = -iquote $(top_srcdir)/tests/unit/openbsd $(AM_CPPFLAGS) \
 	-include $(top_srcdir)/tests/unit/openbsd_decls.h -I$(top_srcdir)/tests/unit/openbsd

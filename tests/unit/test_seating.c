@@ -1,7 +1,7 @@
 /* Which workers should have threads of their own: a machine that exists only here. */
 #include "config.h"
 
-#include "natsd-front/seating.h"
+#include "natsd-front/loop/seating.h"
 #include "tests/unit/unit.h"
 
 #define N 3

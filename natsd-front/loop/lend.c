@@ -2,7 +2,7 @@
 
 #include "natsd-front/conn/conn.h"
 #include "natsd-front/deliver/deliver.h"
-#include "natsd-front/lend.h"
+#include "natsd-front/loop/lend.h"
 
 /* Deliveries of one turn that are made for others; more are worth a processor of their own.  (100
  * requests in flight take 1.63 us of CPU each instead of 1.85 us, one at a time 35 us instead of 59 us.) */

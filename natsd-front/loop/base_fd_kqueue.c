@@ -7,7 +7,7 @@
 #include <stddef.h>
 #include <unistd.h>
 
-#include "natsd-front/base_fd.h"
+#include "natsd-front/loop/base_fd.h"
 
 int
 base_fd_next(void)

@@ -4,7 +4,7 @@
 
 #include <unistd.h>
 
-#include "natsd-front/base_fd.h"
+#include "natsd-front/loop/base_fd.h"
 
 int
 base_fd_next(void)

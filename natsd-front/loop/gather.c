@@ -4,7 +4,7 @@
 #include <semaphore.h>
 #include <stdlib.h>
 
-#include "natsd-front/gather.h"
+#include "natsd-front/loop/gather.h"
 #include "natsd-front/worker/worker.h"
 
 struct guest {

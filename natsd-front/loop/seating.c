@@ -1,6 +1,6 @@
 #include "config.h"
 
-#include "natsd-front/seating.h"
+#include "natsd-front/loop/seating.h"
 
 #define FULL_PERCENT 2u	       /* of its time asleep, at most: one thread is not enough */
 #define FULL_WINDOWS 2u

@@ -24,7 +24,7 @@
 #include <stdbool.h>
 
 #include "common/base/mono.h"
-#include "natsd-front/seating.h"
+#include "natsd-front/loop/seating.h"
 
 struct gather;
 struct worker;
