@@ -2,11 +2,11 @@ natsdexec_PROGRAMS += natsd-front/natsd-front
 noinst_LIBRARIES += natsd-front/libfront.a
 # All of the front but its main(), so that tests can link its parts.
 natsd_front_libfront_a_SOURCES = \
-	natsd-front/accept.c \
-	natsd-front/announce.c \
+	natsd-front/process/accept.c \
+	natsd-front/process/announce.c \
 	natsd-front/role/answered.c natsd-front/role/answered.h \
-	natsd-front/turns.c natsd-front/turns.h \
-	natsd-front/attach.c \
+	natsd-front/process/turns.c natsd-front/process/turns.h \
+	natsd-front/process/attach.c \
 	natsd-front/conn/auth.c natsd-front/conn/auth.h \
 	natsd-front/conn/auth_bind.c natsd-front/conn/auth_bind.h \
 	natsd-front/auth/auth_decide.c natsd-front/auth/auth_decide.h \
@@ -34,17 +34,17 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/conn/conn_input.c natsd-front/conn/conn_input.h \
 	natsd-front/conn/conn_out.c natsd-front/conn/conn_wait.c \
 	natsd-front/conn/conn_tls.c natsd-front/conn/conn_tls.h \
-	natsd-front/control.c \
+	natsd-front/process/control.c \
 	natsd-front/deliver/deliver.c natsd-front/deliver/deliver.h natsd-front/deliver/deliver_here.c \
 	natsd-front/deliver/deliver_ring.c natsd-front/deliver/fan.h \
 	natsd-front/event/event.c natsd-front/event/event.h \
-	natsd-front/front.c natsd-front/front.h \
+	natsd-front/process/front.c natsd-front/process/front.h \
 	natsd-front/loop/base_fd.h natsd-front/base/heap.h \
 	natsd-front/loop/gather.c natsd-front/loop/gather.h natsd-front/loop/seating.c natsd-front/loop/seating.h \
 	natsd-front/worker/helpers.c natsd-front/worker/helpers.h \
 	natsd-front/auth/grants.c natsd-front/auth/grants.h \
 	natsd-front/role/interest.c natsd-front/role/interest.h natsd-front/role/watch.c natsd-front/role/watch.h \
-	natsd-front/lame.c \
+	natsd-front/process/lame.c \
 	natsd-front/loop/lend.c natsd-front/loop/lend.h \
 	natsd-front/worker/local.c natsd-front/worker/local.h \
 	natsd-front/monitor/facts.h natsd-front/monitor/facts.c natsd-front/monitor/facts_gather.c \
@@ -84,7 +84,7 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/role/peer.c natsd-front/role/peer.h \
 	natsd-front/role/peer_rules.c natsd-front/role/peer_rules.h \
 	natsd-front/auth/permit.c natsd-front/auth/permit.h natsd-front/auth/permit_cache.c natsd-front/auth/permit_cache.h \
-	natsd-front/probe.c natsd-front/probe.h \
+	natsd-front/process/probe.c natsd-front/process/probe.h \
 	natsd-front/conn/proxy_header.c natsd-front/conn/proxy_header.h \
 	natsd-front/base/reasons.c natsd-front/base/reasons.h \
 	natsd-front/request/answer.c natsd-front/request/answer.h \
@@ -93,7 +93,7 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/request/request.c natsd-front/request/request.h \
 	natsd-front/request/service.c natsd-front/request/service.h \
 	natsd-front/request/user_info.c \
-	natsd-front/reload.c \
+	natsd-front/process/reload.c \
 	natsd-front/base/server_info.c natsd-front/base/server_info.h \
 	natsd-front/account/settings.c natsd-front/account/settings.h \
 	natsd-front/worker/shared.c natsd-front/worker/shared.h \
@@ -132,12 +132,12 @@ natsd_front_libfront_a_SOURCES += natsd-front/loop/base_fd_kqueue.c
 endif
 EXTRA_DIST += natsd-front/auth/bcrypt_openbsd.c natsd-front/auth/bcrypt_crypt.c \
 	natsd-front/loop/base_fd_epoll.c natsd-front/loop/base_fd_kqueue.c natsd-front/base/heap_glibc.c natsd-front/base/heap_none.c
-natsd_front_natsd_front_SOURCES = natsd-front/main.c natsd-front/tsan.c
+natsd_front_natsd_front_SOURCES = natsd-front/main.c natsd-front/process/tsan.c
 natsd_front_natsd_front_LDADD = natsd-front/libfront.a $(COMMON_LIBS) $(JANSSON_LIBS) $(CRYPT_LIBS) \
 	$(LIBSSL_LIBS)
-EXTRA_DIST += natsd-front/alloc_plan.c
+EXTRA_DIST += natsd-front/process/alloc_plan.c
 if KILLPOINTS
-natsd_front_natsd_front_SOURCES += natsd-front/alloc_plan.c
+natsd_front_natsd_front_SOURCES += natsd-front/process/alloc_plan.c
 natsd_front_natsd_front_LDFLAGS = $(AM_LDFLAGS) -Wl,--wrap=malloc,--wrap=calloc,--wrap=realloc \
 	-Wl,--wrap=reallocarray,--wrap=aligned_alloc,--wrap=strdup,--wrap=strndup,--wrap=front_attach
 else

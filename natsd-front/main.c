@@ -17,9 +17,9 @@
 #include "common/base/log.h"
 #include "common/crypto/nkey.h"
 #include "common/sandbox/sandbox.h"
-#include "natsd-front/front.h"
+#include "natsd-front/process/front.h"
 #include "natsd-front/base/heap.h"
-#include "natsd-front/probe.h"
+#include "natsd-front/process/probe.h"
 #include "natsd-front/tls/library.h"
 
 /* What libraries would open files for later, when none can be opened any more. */

@@ -3,7 +3,7 @@
 the next life serves; later the one connection or request in whose work it happens is refused, told in the log,
 and nobody else notices.  No crash, nothing that hangs, no message lost in silence.
 
-Needs a build with --enable-killpoints: natsd-front/alloc_plan.c.  NATSD_LONG=1: each allocation; else every 3rd
+Needs a build with --enable-killpoints: natsd-front/process/alloc_plan.c.  NATSD_LONG=1: each allocation; else every 3rd
 of a step, every 11th of those of a fresh server.
 """
 

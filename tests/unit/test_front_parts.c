@@ -16,7 +16,7 @@
 #include "natsd-front/base/slots.h"
 #include "natsd-front/account/sub.h"
 #include "natsd-front/base/text.h"
-#include "natsd-front/turns.h"
+#include "natsd-front/process/turns.h"
 #include "natsd-front/worker/worker.h"
 #include "tests/unit/unit.h"
 

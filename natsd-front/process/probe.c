@@ -3,7 +3,7 @@
 #include <stdio.h>
 
 #include "common/sandbox/sandbox.h"
-#include "natsd-front/probe.h"
+#include "natsd-front/process/probe.h"
 
 #ifdef NATSD_KILLPOINTS
 #define PROBE_ALLOWED true

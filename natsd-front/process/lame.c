@@ -5,7 +5,7 @@
 #include <event2/event.h>
 
 #include "common/base/log.h"
-#include "natsd-front/front.h"
+#include "natsd-front/process/front.h"
 
 static void
 lame_wait(struct front *f, int64_t ns)

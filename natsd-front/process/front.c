@@ -10,7 +10,7 @@
 #include "common/base/log.h"
 #include "common/base/resident.h"
 #include "common/options/tls_options.h"
-#include "natsd-front/front.h"
+#include "natsd-front/process/front.h"
 #include "natsd-front/loop/gather.h"
 #include "natsd-front/worker/helpers.h"
 #include "natsd-front/monitor/monitor.h"

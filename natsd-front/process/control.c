@@ -5,10 +5,10 @@
 #include <string.h>
 
 #include "common/base/log.h"
-#include "natsd-front/front.h"
+#include "natsd-front/process/front.h"
 #include "natsd-front/monitor/monitor.h"
 #include "natsd-front/role/peer.h"
-#include "natsd-front/probe.h"
+#include "natsd-front/process/probe.h"
 
 /* ---- from the supervisor ---- */
 

@@ -3,7 +3,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
-#include "natsd-front/turns.h"
+#include "natsd-front/process/turns.h"
 
 int
 turns_init(struct turns *t, unsigned nworkers)

@@ -18,7 +18,7 @@
 #include "natsd-front/account/settings.h"
 #include "natsd-front/worker/shared.h"
 #include "natsd-front/monitor/status.h"
-#include "natsd-front/turns.h"
+#include "natsd-front/process/turns.h"
 #include "natsd-front/worker/worker.h"
 
 struct event;

@@ -12,7 +12,7 @@
 #include "common/base/log.h"
 #include "common/sandbox/sandbox.h"
 #include "common/ring/shm.h"
-#include "natsd-front/front.h"
+#include "natsd-front/process/front.h"
 #include "natsd-front/role/peer.h"
 
 static int

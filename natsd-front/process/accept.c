@@ -11,7 +11,7 @@
 #include <unistd.h>
 
 #include "common/base/log.h"
-#include "natsd-front/front.h"
+#include "natsd-front/process/front.h"
 
 #define ACCEPT_BATCH 64
 #define ACCEPT_RETRY_FIRST_MS 10

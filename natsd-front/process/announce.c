@@ -5,7 +5,7 @@
 #include <event2/event.h>
 
 #include "common/options/access.h"
-#include "natsd-front/front.h"
+#include "natsd-front/process/front.h"
 
 #define FIRST_MS 250
 #define MOST_MS 10000

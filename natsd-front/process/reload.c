@@ -7,7 +7,7 @@
 #include "common/options/access.h"
 #include "common/base/log.h"
 #include "common/ring/shm.h"
-#include "natsd-front/front.h"
+#include "natsd-front/process/front.h"
 #include "natsd-front/request/request.h"
 
 static void
