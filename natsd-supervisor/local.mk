@@ -1,19 +1,19 @@
 # From file and command line to options; unit tests link it too.
 SUPERVISOR_OPTIONS = \
-	natsd-supervisor/access_resolve.h natsd-supervisor/access_resolve.c \
-	natsd-supervisor/access_tree.h natsd-supervisor/access_tree.c \
-	natsd-supervisor/access_tree_users.c natsd-supervisor/access_tree_permissions.c \
-	natsd-supervisor/access_tree_accounts.c natsd-supervisor/access_tree_mappings.c \
-	natsd-supervisor/access_tree_proxies.c \
-	natsd-supervisor/cli.h natsd-supervisor/cli.c natsd-supervisor/cli_usage.c \
-	natsd-supervisor/loader.h natsd-supervisor/loader.c \
-	natsd-supervisor/names.h natsd-supervisor/names.c \
-	natsd-supervisor/options_load.h natsd-supervisor/options_load.c \
-	natsd-supervisor/options_tree.h natsd-supervisor/options_tree.c \
-	natsd-supervisor/tls_block.h natsd-supervisor/tls_block.c \
-	natsd-supervisor/tls_files.h natsd-supervisor/tls_files.c \
-	natsd-supervisor/tls_names.h natsd-supervisor/tls_names.c \
-	natsd-supervisor/tls_tree.h natsd-supervisor/tls_tree.c
+	natsd-supervisor/config/access_resolve.h natsd-supervisor/config/access_resolve.c \
+	natsd-supervisor/config/access_tree.h natsd-supervisor/config/access_tree.c \
+	natsd-supervisor/config/access_tree_users.c natsd-supervisor/config/access_tree_permissions.c \
+	natsd-supervisor/config/access_tree_accounts.c natsd-supervisor/config/access_tree_mappings.c \
+	natsd-supervisor/config/access_tree_proxies.c \
+	natsd-supervisor/config/cli.h natsd-supervisor/config/cli.c natsd-supervisor/config/cli_usage.c \
+	natsd-supervisor/config/loader.h natsd-supervisor/config/loader.c \
+	natsd-supervisor/config/names.h natsd-supervisor/config/names.c \
+	natsd-supervisor/config/options_load.h natsd-supervisor/config/options_load.c \
+	natsd-supervisor/config/options_tree.h natsd-supervisor/config/options_tree.c \
+	natsd-supervisor/config/tls_block.h natsd-supervisor/config/tls_block.c \
+	natsd-supervisor/config/tls_files.h natsd-supervisor/config/tls_files.c \
+	natsd-supervisor/config/tls_names.h natsd-supervisor/config/tls_names.c \
+	natsd-supervisor/config/tls_tree.h natsd-supervisor/config/tls_tree.c
 
 sbin_PROGRAMS += natsd-supervisor/natsd-supervisor
 natsd_supervisor_natsd_supervisor_SOURCES = natsd-supervisor/main.c \
@@ -27,7 +27,7 @@ natsd_supervisor_natsd_supervisor_SOURCES = natsd-supervisor/main.c \
 	natsd-supervisor/pidfile.h natsd-supervisor/pidfile.c \
 	natsd-supervisor/portsfile.h natsd-supervisor/portsfile.c \
 	natsd-supervisor/reload.h natsd-supervisor/reload.c \
-	natsd-supervisor/reload_diff.h natsd-supervisor/reload_diff.c \
+	natsd-supervisor/config/reload_diff.h natsd-supervisor/config/reload_diff.c \
 	natsd-supervisor/rings.h natsd-supervisor/rings.c \
 	natsd-supervisor/server.h natsd-supervisor/server.c \
 	natsd-supervisor/signal_command.h natsd-supervisor/signal_command.c \

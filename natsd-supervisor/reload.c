@@ -12,9 +12,9 @@
 #include "common/base/log.h"
 #include "common/base/mono.h"
 #include "natsd-supervisor/notify.h"
-#include "natsd-supervisor/options_load.h"
+#include "natsd-supervisor/config/options_load.h"
 #include "natsd-supervisor/pidfile.h"
-#include "natsd-supervisor/reload_diff.h"
+#include "natsd-supervisor/config/reload_diff.h"
 #include "natsd-supervisor/server.h"
 
 /* ---- may it be taken? ---- */

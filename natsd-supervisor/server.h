@@ -11,8 +11,8 @@
 
 #include "common/message/ctl.h"
 #include "common/options/options.h"
-#include "natsd-supervisor/access_resolve.h"
-#include "natsd-supervisor/cli.h"
+#include "natsd-supervisor/config/access_resolve.h"
+#include "natsd-supervisor/config/cli.h"
 #include "natsd-supervisor/identity.h"
 #include "natsd-supervisor/listen.h"
 #include "natsd-supervisor/logfile.h"

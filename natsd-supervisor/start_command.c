@@ -8,11 +8,11 @@
 
 #include "common/text/quote.h"
 #include "common/sandbox/sandbox.h"
-#include "natsd-supervisor/options_load.h"
+#include "natsd-supervisor/config/options_load.h"
 #include "natsd-supervisor/server.h"
 #include "natsd-supervisor/signal_command.h"
 #include "natsd-supervisor/start.h"
-#include "natsd-supervisor/tls_names.h"
+#include "natsd-supervisor/config/tls_names.h"
 
 static void __attribute__((noreturn))
 die(const char *why)

@@ -10,8 +10,8 @@
 #include <strings.h>
 
 #include "common/options/access.h"
-#include "natsd-supervisor/access_resolve.h"
-#include "natsd-supervisor/options_tree.h"
+#include "natsd-supervisor/config/access_resolve.h"
+#include "natsd-supervisor/config/options_tree.h"
 #include "tests/fuzz/fuzz.h"
 
 static int

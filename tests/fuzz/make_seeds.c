@@ -18,9 +18,9 @@
 #include "common/conf/conf.h"
 #include "common/options/options.h"
 #include "common/options/tls_options.h"
-#include "natsd-supervisor/access_resolve.h"
-#include "natsd-supervisor/options_load.h"
-#include "natsd-supervisor/options_tree.h"
+#include "natsd-supervisor/config/access_resolve.h"
+#include "natsd-supervisor/config/options_load.h"
+#include "natsd-supervisor/config/options_tree.h"
 
 #define BYTES_MAX (1u << 20)
 

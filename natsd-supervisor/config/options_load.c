@@ -1,14 +1,14 @@
 #include "config.h"
 
-#include "natsd-supervisor/options_load.h"
+#include "natsd-supervisor/config/options_load.h"
 
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/options/access.h"
 #include "common/text/duration.h"
-#include "natsd-supervisor/access_resolve.h"
-#include "natsd-supervisor/options_tree.h"
+#include "natsd-supervisor/config/access_resolve.h"
+#include "natsd-supervisor/config/options_tree.h"
 
 void
 report_free(struct report *r)

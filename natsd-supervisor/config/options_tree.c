@@ -1,6 +1,6 @@
 #include "config.h"
 
-#include "natsd-supervisor/options_tree.h"
+#include "natsd-supervisor/config/options_tree.h"
 
 #include <ctype.h>
 #include <stdlib.h>
@@ -11,9 +11,9 @@
 #include "common/text/duration.h"
 #include "common/base/num.h"
 #include "common/text/quote.h"
-#include "natsd-supervisor/access_tree.h"
-#include "natsd-supervisor/loader.h"
-#include "natsd-supervisor/tls_tree.h"
+#include "natsd-supervisor/config/access_tree.h"
+#include "natsd-supervisor/config/loader.h"
+#include "natsd-supervisor/config/tls_tree.h"
 
 /* ---- values by type ---- */
 

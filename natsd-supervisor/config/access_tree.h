@@ -15,8 +15,8 @@
 #include <stdbool.h>
 
 #include "common/options/access.h"
-#include "natsd-supervisor/loader.h"
-#include "natsd-supervisor/names.h"
+#include "natsd-supervisor/config/loader.h"
+#include "natsd-supervisor/config/names.h"
 
 struct access_tree {
 	struct loader *l;

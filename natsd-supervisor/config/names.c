@@ -1,6 +1,6 @@
 #include "config.h"
 
-#include "natsd-supervisor/names.h"
+#include "natsd-supervisor/config/names.h"
 
 #include <stdint.h>
 #include <stdlib.h>

@@ -1,6 +1,6 @@
 #include "config.h"
 
-#include "natsd-supervisor/access_tree.h"
+#include "natsd-supervisor/config/access_tree.h"
 
 #include <string.h>
 

@@ -1,6 +1,6 @@
 #include "config.h"
 
-#include "natsd-supervisor/cli.h"
+#include "natsd-supervisor/config/cli.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -10,7 +10,7 @@
 #include "common/base/num.h"
 #include "common/text/quote.h"
 #include "common/options/tls_options.h"
-#include "natsd-supervisor/tls_tree.h"
+#include "natsd-supervisor/config/tls_tree.h"
 
 enum flag_kind { FLAG_BOOL, FLAG_INT, FLAG_STR };
 

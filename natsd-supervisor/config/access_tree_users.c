@@ -7,7 +7,7 @@
 #include "common/base/buf.h"
 #include "common/crypto/nkey.h"
 #include "common/text/quote.h"
-#include "natsd-supervisor/access_tree.h"
+#include "natsd-supervisor/config/access_tree.h"
 
 /* ---- kinds of connections ---- */
 

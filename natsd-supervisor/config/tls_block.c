@@ -1,12 +1,12 @@
 #include "config.h"
 
-#include "natsd-supervisor/tls_block.h"
+#include "natsd-supervisor/config/tls_block.h"
 
 #include <stdlib.h>
 #include <string.h>
 
-#include "natsd-supervisor/tls_files.h"
-#include "natsd-supervisor/tls_tree.h"
+#include "natsd-supervisor/config/tls_files.h"
+#include "natsd-supervisor/config/tls_tree.h"
 
 #define TIMEOUT_NS 2000000000LL
 

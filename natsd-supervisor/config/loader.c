@@ -1,6 +1,6 @@
 #include "config.h"
 
-#include "natsd-supervisor/loader.h"
+#include "natsd-supervisor/config/loader.h"
 
 #include <stdarg.h>
 #include <stdio.h>

@@ -1,6 +1,6 @@
 #include "config.h"
 
-#include "natsd-supervisor/access_resolve.h"
+#include "natsd-supervisor/config/access_resolve.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -12,7 +12,7 @@
 
 #include "common/conf/conf.h"
 #include "common/options/options.h"
-#include "natsd-supervisor/options_load.h"
+#include "natsd-supervisor/config/options_load.h"
 
 struct loader {
 	struct options *o;

@@ -1,6 +1,6 @@
 #include "config.h"
 
-#include "natsd-supervisor/tls_names.h"
+#include "natsd-supervisor/config/tls_names.h"
 
 #include <openssl/evp.h>
 #include <string.h>

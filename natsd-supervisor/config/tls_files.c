@@ -1,6 +1,6 @@
 #include "config.h"
 
-#include "natsd-supervisor/tls_files.h"
+#include "natsd-supervisor/config/tls_files.h"
 
 #include <openssl/bio.h>
 #include <openssl/evp.h>

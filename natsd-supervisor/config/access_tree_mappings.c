@@ -7,7 +7,7 @@
 #include "common/base/num.h"
 #include "common/text/quote.h"
 #include "common/subject/subject.h"
-#include "natsd-supervisor/access_tree.h"
+#include "natsd-supervisor/config/access_tree.h"
 
 #define WEIGHT_MAX 100
 

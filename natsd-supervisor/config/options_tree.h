@@ -6,7 +6,7 @@
 
 #include "common/conf/conf.h"
 #include "common/options/options.h"
-#include "natsd-supervisor/options_load.h"
+#include "natsd-supervisor/config/options_load.h"
 
 /*
  * options_tree - the root's keys into *o; everything wrong or strange goes to the report.  *authorization:

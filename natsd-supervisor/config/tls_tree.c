@@ -1,7 +1,7 @@
 #include "config.h"
 
 #include "common/base/num.h"
-#include "natsd-supervisor/tls_tree.h"
+#include "natsd-supervisor/config/tls_tree.h"
 
 #include <ctype.h>
 #include <stdlib.h>
@@ -10,7 +10,7 @@
 #include "common/base/buf.h"
 #include "common/text/duration.h"
 #include "common/text/quote.h"
-#include "natsd-supervisor/tls_block.h"
+#include "natsd-supervisor/config/tls_block.h"
 
 #define FIRST_AUTO_NS 50000000LL
 

@@ -12,8 +12,8 @@
 #include "common/conf/conf.h"
 #include "common/base/err.h"
 #include "common/options/tls_options.h"
-#include "natsd-supervisor/loader.h"
-#include "natsd-supervisor/tls_names.h"
+#include "natsd-supervisor/config/loader.h"
+#include "natsd-supervisor/config/tls_names.h"
 
 struct tls_block_pair {
 	const struct conf_value *cert, *key;

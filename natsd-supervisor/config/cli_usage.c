@@ -1,6 +1,6 @@
 #include "config.h"
 
-#include "natsd-supervisor/cli.h"
+#include "natsd-supervisor/config/cli.h"
 
 static const char usage[] =
     "\n"

@@ -7,7 +7,7 @@
 
 #include "common/base/err.h"
 #include "common/options/options.h"
-#include "natsd-supervisor/cli.h"
+#include "natsd-supervisor/config/cli.h"
 
 /* reload_diff_check - 0; -1: the first change that a running server cannot take. */
 int reload_diff_check(const struct options *old, const struct options *next, const struct cli *,

@@ -7,7 +7,7 @@
 #include "common/base/num.h"
 #include "common/text/quote.h"
 #include "common/subject/subject.h"
-#include "natsd-supervisor/access_tree.h"
+#include "natsd-supervisor/config/access_tree.h"
 
 /* One account while its block is read. */
 struct reading {

@@ -9,7 +9,7 @@
 #include "common/conf/conf.h"
 #include "common/base/err.h"
 #include "common/options/options.h"
-#include "natsd-supervisor/cli.h"
+#include "natsd-supervisor/config/cli.h"
 
 /* What there is to say: lines about a file, each ended by LF, or one reason without. */
 struct report {

@@ -3,7 +3,7 @@
 
 #include "common/crypto/nkey.h"
 #include "common/text/quote.h"
-#include "natsd-supervisor/access_tree.h"
+#include "natsd-supervisor/config/access_tree.h"
 
 /* False: told, and not worth an entry. */
 static bool

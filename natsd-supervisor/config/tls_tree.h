@@ -7,7 +7,7 @@
 
 #include "common/conf/conf.h"
 #include "common/options/tls_options.h"
-#include "natsd-supervisor/loader.h"
+#include "natsd-supervisor/config/loader.h"
 
 /* tls_tree - NULL: told; the first mistake ends it. */
 struct tls_options *tls_tree(struct loader *, const struct conf_value *);

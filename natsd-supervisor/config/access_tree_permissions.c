@@ -6,7 +6,7 @@
 #include "common/text/duration.h"
 #include "common/text/quote.h"
 #include "common/subject/subject.h"
-#include "natsd-supervisor/access_tree.h"
+#include "natsd-supervisor/config/access_tree.h"
 
 #define NO_SUBJECTS "Expected subject permissions to be a subject, or array of subjects, got %s"
 

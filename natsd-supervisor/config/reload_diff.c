@@ -1,6 +1,6 @@
 #include "config.h"
 
-#include "natsd-supervisor/reload_diff.h"
+#include "natsd-supervisor/config/reload_diff.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -12,7 +12,7 @@
 #include "common/base/log.h"
 #include "common/text/quote.h"
 #include "common/options/tls_options.h"
-#include "natsd-supervisor/loader.h"
+#include "natsd-supervisor/config/loader.h"
 
 #define VALUE_TEXT_MAX CLI_VALUE_MAX
 #define NS_PER_S 1000000000.0
