@@ -19,7 +19,7 @@
 #include "common/message/ctl.h"
 #include "common/base/err.h"
 #include "common/base/mono.h"
-#include "natsd-supervisor/logserver.h"
+#include "natsd-supervisor/log/logserver.h"
 
 enum child_state { CHILD_WAITING, CHILD_STARTING, CHILD_UP, CHILD_STOPPING, CHILD_GONE };
 

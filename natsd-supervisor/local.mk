@@ -21,8 +21,8 @@ natsd_supervisor_natsd_supervisor_SOURCES = natsd-supervisor/main.c \
 	natsd-supervisor/child.h natsd-supervisor/child.c \
 	natsd-supervisor/identity.h natsd-supervisor/identity.c \
 	natsd-supervisor/listen.h natsd-supervisor/listen.c \
-	natsd-supervisor/logfile.h natsd-supervisor/logfile.c \
-	natsd-supervisor/logserver.h natsd-supervisor/logserver.c \
+	natsd-supervisor/log/logfile.h natsd-supervisor/log/logfile.c \
+	natsd-supervisor/log/logserver.h natsd-supervisor/log/logserver.c \
 	natsd-supervisor/notify.h natsd-supervisor/notify.c \
 	natsd-supervisor/pidfile.h natsd-supervisor/pidfile.c \
 	natsd-supervisor/portsfile.h natsd-supervisor/portsfile.c \

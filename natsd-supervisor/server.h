@@ -15,8 +15,8 @@
 #include "natsd-supervisor/config/cli.h"
 #include "natsd-supervisor/identity.h"
 #include "natsd-supervisor/listen.h"
-#include "natsd-supervisor/logfile.h"
-#include "natsd-supervisor/logserver.h"
+#include "natsd-supervisor/log/logfile.h"
+#include "natsd-supervisor/log/logserver.h"
 #include "natsd-supervisor/portsfile.h"
 #include "natsd-supervisor/supervise.h"
 

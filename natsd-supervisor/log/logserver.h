@@ -8,7 +8,7 @@
 #define SUPERVISOR_LOGSERVER_H
 
 #include "common/base/err.h"
-#include "natsd-supervisor/logfile.h"
+#include "natsd-supervisor/log/logfile.h"
 
 #define LOGSERVER_BATCH 64
 

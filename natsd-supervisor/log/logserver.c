@@ -9,7 +9,7 @@
 
 #include "common/base/log.h"
 #include "common/base/mono.h"
-#include "natsd-supervisor/logserver.h"
+#include "natsd-supervisor/log/logserver.h"
 
 #define LOGSERVER_LATE_NS (10 * NS_PER_S)
 #define RECEIVE_BYTES (1 << 20) /* lines that wait while the disk is slow */

@@ -16,7 +16,7 @@
 #include <unistd.h>
 
 #include "common/base/mono.h"
-#include "natsd-supervisor/logfile.h"
+#include "natsd-supervisor/log/logfile.h"
 
 #define LINE_HEAD_MAX 96
 #define BACKUP_SUFFIX_MAX 40
