@@ -18,7 +18,7 @@ SUPERVISOR_OPTIONS = \
 sbin_PROGRAMS += natsd-supervisor/natsd-supervisor
 natsd_supervisor_natsd_supervisor_SOURCES = natsd-supervisor/main.c \
 	$(SUPERVISOR_OPTIONS) \
-	natsd-supervisor/child.h natsd-supervisor/child.c \
+	natsd-supervisor/children/child.h natsd-supervisor/children/child.c \
 	natsd-supervisor/identity.h natsd-supervisor/identity.c \
 	natsd-supervisor/listen.h natsd-supervisor/listen.c \
 	natsd-supervisor/log/logfile.h natsd-supervisor/log/logfile.c \
@@ -28,16 +28,16 @@ natsd_supervisor_natsd_supervisor_SOURCES = natsd-supervisor/main.c \
 	natsd-supervisor/portsfile.h natsd-supervisor/portsfile.c \
 	natsd-supervisor/reload.h natsd-supervisor/reload.c \
 	natsd-supervisor/config/reload_diff.h natsd-supervisor/config/reload_diff.c \
-	natsd-supervisor/rings.h natsd-supervisor/rings.c \
+	natsd-supervisor/children/rings.h natsd-supervisor/children/rings.c \
 	natsd-supervisor/server.h natsd-supervisor/server.c \
 	natsd-supervisor/signal_command.h natsd-supervisor/signal_command.c \
 	natsd-supervisor/signals.h natsd-supervisor/signals.c \
 	natsd-supervisor/start.h natsd-supervisor/start_command.c natsd-supervisor/start_server.c \
-	natsd-supervisor/supervise.h natsd-supervisor/supervise_priv.h natsd-supervisor/supervise.c \
-	natsd-supervisor/supervise_reload.c natsd-supervisor/supervise_said.c natsd-supervisor/handover.c \
-	natsd-supervisor/usage.h natsd-supervisor/usage.c \
-	natsd-supervisor/volatile.h natsd-supervisor/volatile.c \
-	natsd-supervisor/wrapper.h natsd-supervisor/wrapper.c
+	natsd-supervisor/children/supervise.h natsd-supervisor/children/supervise_priv.h natsd-supervisor/children/supervise.c \
+	natsd-supervisor/children/supervise_reload.c natsd-supervisor/children/supervise_said.c natsd-supervisor/children/handover.c \
+	natsd-supervisor/children/usage.h natsd-supervisor/children/usage.c \
+	natsd-supervisor/children/volatile.h natsd-supervisor/children/volatile.c \
+	natsd-supervisor/children/wrapper.h natsd-supervisor/children/wrapper.c
 # Only here, so that a build with another prefix has all other objects in common with this one.
 natsd_supervisor_natsd_supervisor_CPPFLAGS = $(AM_CPPFLAGS) -DLIBEXECDIR='"$(libexecdir)/natsd"'
 natsd_supervisor_natsd_supervisor_LDADD = $(COMMON_LIBS)

@@ -18,7 +18,7 @@
 #include "natsd-supervisor/log/logfile.h"
 #include "natsd-supervisor/log/logserver.h"
 #include "natsd-supervisor/portsfile.h"
-#include "natsd-supervisor/supervise.h"
+#include "natsd-supervisor/children/supervise.h"
 
 struct event;
 struct event_base;

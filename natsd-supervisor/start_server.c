@@ -25,7 +25,7 @@
 #include "natsd-supervisor/server.h"
 #include "natsd-supervisor/signals.h"
 #include "natsd-supervisor/start.h"
-#include "natsd-supervisor/wrapper.h"
+#include "natsd-supervisor/children/wrapper.h"
 
 #define PAYLOAD_FRIENDLY (8 << 20)
 

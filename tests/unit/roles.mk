@@ -8,7 +8,7 @@ TESTS += tests/unit/test_sandbox
 
 check_PROGRAMS += tests/unit/test_volatile
 tests_unit_test_volatile_SOURCES = tests/unit/test_volatile.c \
-	natsd-supervisor/volatile.h natsd-supervisor/volatile.c
+	natsd-supervisor/children/volatile.h natsd-supervisor/children/volatile.c
 tests_unit_test_volatile_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
 tests_unit_test_volatile_LDADD = $(TEST_LIBS)
 TESTS += tests/unit/test_volatile

@@ -11,7 +11,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "natsd-supervisor/volatile.h"
+#include "natsd-supervisor/children/volatile.h"
 #include "tests/unit/unit.h"
 
 #define NOBODY 65534

@@ -1,12 +1,12 @@
 #include "config.h"
 
-#include "natsd-supervisor/wrapper.h"
+#include "natsd-supervisor/children/wrapper.h"
 
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/base/log.h"
-#include "natsd-supervisor/supervise.h"
+#include "natsd-supervisor/children/supervise.h"
 
 #define WORDS_MAX 32
 

@@ -5,7 +5,7 @@
 
 #include "common/base/log.h"
 #include "common/ring/ring.h"
-#include "natsd-supervisor/rings.h"
+#include "natsd-supervisor/children/rings.h"
 
 #define SIBLING_BYTES (4u << 20) /* between js and raft */
 

@@ -15,7 +15,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#include "natsd-supervisor/volatile.h"
+#include "natsd-supervisor/children/volatile.h"
 
 /* ---- a tmpfs of our own, attached to no place ---- */
 

@@ -11,8 +11,8 @@
 #include "common/message/frame_list.h"
 #include "common/base/log.h"
 #include "common/sandbox/sandbox.h"
-#include "natsd-supervisor/supervise_priv.h"
-#include "natsd-supervisor/usage.h"
+#include "natsd-supervisor/children/supervise_priv.h"
+#include "natsd-supervisor/children/usage.h"
 
 #ifdef NATSD_SANITIZED
 #define REPORTS_TO_STDERR true /* the sanitizers' reports are looked for there */

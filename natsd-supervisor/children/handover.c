@@ -6,7 +6,7 @@
 
 #include "common/base/log.h"
 #include "common/ring/shm.h"
-#include "natsd-supervisor/supervise_priv.h"
+#include "natsd-supervisor/children/supervise_priv.h"
 
 /* Which text of the test's kill order is meant for this life. */
 static struct str

@@ -5,10 +5,10 @@
 #include <event2/event.h>
 #include <limits.h>
 
-#include "natsd-supervisor/child.h"
-#include "natsd-supervisor/rings.h"
-#include "natsd-supervisor/supervise.h"
-#include "natsd-supervisor/volatile.h"
+#include "natsd-supervisor/children/child.h"
+#include "natsd-supervisor/children/rings.h"
+#include "natsd-supervisor/children/supervise.h"
+#include "natsd-supervisor/children/volatile.h"
 
 enum { SUPERVISE_FRONT, SUPERVISE_JS, SUPERVISE_RAFT, SUPERVISE_CHILDREN };
 

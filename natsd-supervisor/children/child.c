@@ -13,7 +13,7 @@
 #include <unistd.h>
 
 #include "common/base/log.h"
-#include "natsd-supervisor/child.h"
+#include "natsd-supervisor/children/child.h"
 
 #define WRAPPER_WORDS_MAX 16
 #define PROGRAM_FD (CTL_LOG_FD + 1) /* until it runs */

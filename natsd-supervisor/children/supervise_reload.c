@@ -9,7 +9,7 @@
 #include <string.h>
 
 #include "common/base/log.h"
-#include "natsd-supervisor/supervise_priv.h"
+#include "natsd-supervisor/children/supervise_priv.h"
 
 static void
 tell_verdict(struct supervise *s, unsigned i, bool use)

@@ -5,8 +5,8 @@
 
 #include "common/base/log.h"
 #include "common/sandbox/sandbox.h"
-#include "natsd-supervisor/supervise_priv.h"
-#include "natsd-supervisor/usage.h"
+#include "natsd-supervisor/children/supervise_priv.h"
+#include "natsd-supervisor/children/usage.h"
 
 static bool
 all_up(const struct supervise *s)
