@@ -17,7 +17,7 @@
 #include "common/base/err.h"
 #include "common/journal/journal.h"
 #include "natsd-js/store/contents.h"
-#include "natsd-js/store/sums.h"
+#include "natsd-js/store/index/sums.h"
 
 struct job_hole {
 	uint32_t at, bytes;

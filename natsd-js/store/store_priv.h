@@ -26,7 +26,7 @@
 #include "natsd-js/store/space.h"
 #include "natsd-js/store/store.h"
 #include "natsd-js/store/subjects.h"
-#include "natsd-js/store/sums.h"
+#include "natsd-js/store/index/sums.h"
 
 #define STORE_BUCKETS 4096u
 #define EXPIRE_WHILES 3u /* each half of EXPIRE_AGAIN_NS */

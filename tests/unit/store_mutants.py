@@ -171,10 +171,10 @@ MUTANTS += [
 STUCK, FULL = "test_store_stuck", "test_store_full"
 MUTANTS += [
     ("an append asks the index", "natsd-js/store/append.c", "s->store->replaying || !s->sums_doubtful ?", "s->store->replaying ?", ["test_store_index"]),
-    ("runs of the index are not listed", "natsd-js/store/sums_write.c", "error = runs_list(s, txn, &next);", "error = 0;", ["test_store_index", "test_store_sums"]),
-    ("what is gone comes back from an older run", "natsd-js/store/sums_write.c", "(p->value.mv_size > 0 || !g->oldest)", "p->value.mv_size > 0", ["test_store_sums"]),
-    ("what is void in a run counts again", "natsd-js/store/sums_write.c", "return (p->serial >= g->since &&", "return (", ["test_store_sums"]),
-    ("a key in a crowded place is not found", "natsd-js/store/sums_places.c", "if (b[COUNT_AT] < GOES_ON)", "if (true)", ["test_store_sums"]),
+    ("runs of the index are not listed", "natsd-js/store/index/sums_write.c", "error = runs_list(s, txn, &next);", "error = 0;", ["test_store_index", "test_store_sums"]),
+    ("what is gone comes back from an older run", "natsd-js/store/index/sums_write.c", "(p->value.mv_size > 0 || !g->oldest)", "p->value.mv_size > 0", ["test_store_sums"]),
+    ("what is void in a run counts again", "natsd-js/store/index/sums_write.c", "return (p->serial >= g->since &&", "return (", ["test_store_sums"]),
+    ("a key in a crowded place is not found", "natsd-js/store/index/sums_places.c", "if (b[COUNT_AT] < GOES_ON)", "if (true)", ["test_store_sums"]),
     ("the journal's messages are not added to the index", "natsd-js/store/stream_sums.c", "\t\tsum->count += found.count;\n", "", [MODEL]),
     ("what is stuck is not kept", "natsd-js/store/keep.c", "if (!store->cut_keeps)", "if (true)", [STUCK]),
     ("the journal forgets what is stuck", "natsd-js/store/checkpoint.c", "store->cut_holds = owes && !store->cut_keeps;", "", [STUCK]),

@@ -13,7 +13,7 @@
 #include <unistd.h>
 
 #include "natsd-js/store/store.h"
-#include "natsd-js/store/sums.h"
+#include "natsd-js/store/index/sums.h"
 #include "tests/unit/store_coding.h"
 #include "tests/unit/store_dir.h"
 #include "tests/unit/unit.h"

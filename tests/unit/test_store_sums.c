@@ -10,8 +10,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "natsd-js/store/sums.h"
-#include "natsd-js/store/sums_places.h"
+#include "natsd-js/store/index/sums.h"
+#include "natsd-js/store/index/sums_places.h"
 #include "tests/unit/seed.h"
 #include "tests/unit/store_coding.h"
 #include "tests/unit/store_dir.h"

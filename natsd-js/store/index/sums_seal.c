@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "natsd-js/store/sums_seal.h"
+#include "natsd-js/store/index/sums_seal.h"
 
 #define HASH_KEY 16u
 

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "natsd-js/store/sums_pairs.h"
+#include "natsd-js/store/index/sums_pairs.h"
 
 static size_t
 length_at(const uint8_t *p)

@@ -10,7 +10,7 @@
 #include <string.h>
 
 #include "common/base/cursor.h"
-#include "natsd-js/store/sums_priv.h"
+#include "natsd-js/store/index/sums_priv.h"
 
 #define FRESH_BYTES (1u << 20) /* of pages: a transaction may keep all of them in memory */
 #define PAIR_BYTES 64u	       /* in a page, beside key and value: about */

@@ -11,7 +11,7 @@
 #include <xxhash.h>
 
 #include "common/base/cursor.h"
-#include "natsd-js/store/sums_priv.h"
+#include "natsd-js/store/index/sums_priv.h"
 
 #define MAP_BYTES ((size_t)64 << 30) /* of address space; nothing is written through it */
 #define VALUE_BYTES 32u

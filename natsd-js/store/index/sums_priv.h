@@ -10,10 +10,10 @@
 
 #include <pthread.h>
 
-#include "natsd-js/store/sums.h"
-#include "natsd-js/store/sums_merge.h"
-#include "natsd-js/store/sums_run.h"
-#include "natsd-js/store/sums_seal.h"
+#include "natsd-js/store/index/sums.h"
+#include "natsd-js/store/index/sums_merge.h"
+#include "natsd-js/store/index/sums_run.h"
+#include "natsd-js/store/index/sums_seal.h"
 
 #define KEY_TEXT_MAX 400u /* LMDB takes 511 bytes, of which 17 are ours */
 #define KEY_MAX (9u + KEY_TEXT_MAX + 8u)

@@ -3,7 +3,7 @@
 #include <string.h>
 #include <xxhash.h>
 
-#include "natsd-js/store/sums_places.h"
+#include "natsd-js/store/index/sums_places.h"
 
 #define TAGS_AT (4u * PLACES_SLOTS)
 #define COUNT_AT (TAGS_AT + PLACES_SLOTS)

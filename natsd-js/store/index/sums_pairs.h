@@ -8,7 +8,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "natsd-js/store/sums.h"
+#include "natsd-js/store/index/sums.h"
 
 struct sums_pair {
 	const uint8_t *key, *value; /* value NULL: it goes */

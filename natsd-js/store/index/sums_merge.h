@@ -8,7 +8,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "natsd-js/store/sums_pairs.h"
+#include "natsd-js/store/index/sums_pairs.h"
 
 #define SUMS_RUNS_MAX 64u
 

@@ -3,7 +3,7 @@
 #include <assert.h>
 #include <string.h>
 
-#include "natsd-js/store/sums_merge.h"
+#include "natsd-js/store/index/sums_merge.h"
 
 void
 merge_begin(struct sums_merge *m, const uint8_t *prefix, size_t n)

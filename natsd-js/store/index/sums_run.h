@@ -15,7 +15,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "natsd-js/store/sums_places.h"
+#include "natsd-js/store/index/sums_places.h"
 
 #define RUN_PATH 512u
 

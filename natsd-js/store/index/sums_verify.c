@@ -5,7 +5,7 @@
 
 #include <string.h>
 
-#include "natsd-js/store/sums_priv.h"
+#include "natsd-js/store/index/sums_priv.h"
 
 void
 sums_walk_end(struct sums *s)
