@@ -7,10 +7,10 @@ natsd_js_natsd_js_SOURCES = natsd-js/main.c natsd-js/echo.h natsd-js/echo.c \
 	natsd-js/jetstream/js_stream.c natsd-js/jetstream/publish.c \
 	natsd-js/jetstream/advisory.h natsd-js/jetstream/advisory.c \
 	natsd-js/jetstream/names.h natsd-js/jetstream/names.c \
-	natsd-js/jetstream/deliveries.h natsd-js/jetstream/deliveries.c \
-	natsd-js/jetstream/consumer.h natsd-js/jetstream/consumer.c natsd-js/jetstream/consumer_keep.c \
-	natsd-js/jetstream/consumer_next.c natsd-js/jetstream/consumer_pull.c natsd-js/jetstream/consumer_ack.c \
-	natsd-js/jetstream/consumer_push.c natsd-js/jetstream/consumer_deliver.c natsd-js/jetstream/consumer_subject.c natsd-js/jetstream/consumer_group.c \
+	natsd-js/consumer/deliveries.h natsd-js/consumer/deliveries.c \
+	natsd-js/consumer/consumer.h natsd-js/consumer/consumer.c natsd-js/consumer/consumer_keep.c \
+	natsd-js/consumer/consumer_next.c natsd-js/consumer/consumer_pull.c natsd-js/consumer/consumer_ack.c \
+	natsd-js/consumer/consumer_push.c natsd-js/consumer/consumer_deliver.c natsd-js/consumer/consumer_subject.c natsd-js/consumer/consumer_group.c \
 	natsd-js/jetstream/api_consumer.c natsd-js/jetstream/direct.c natsd-js/jetstream/republish.c natsd-js/jetstream/retention.c \
 	natsd-js/jetstream/counter.h natsd-js/jetstream/counter.c natsd-js/jetstream/markers.c \
 	natsd-js/jetstream/message_get.h natsd-js/jetstream/message_get.c

@@ -5,7 +5,7 @@
 #ifndef NATSD_JS_JETSTREAM_ADVISORY_H
 #define NATSD_JS_JETSTREAM_ADVISORY_H
 
-#include "natsd-js/jetstream/consumer.h"
+#include "natsd-js/consumer/consumer.h"
 
 /* advise_stream, advise_consumer - `what` is the token of the subject, CREATED, `action` the word in the text, create. */
 void advise_stream(struct jetstream *, const struct js_stream *, const char *what, const char *action);

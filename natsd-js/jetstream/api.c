@@ -10,7 +10,7 @@
 #include "common/base/log.h"
 #include "common/subject/subject.h"
 #include "natsd-js/api/api_level.h"
-#include "natsd-js/jetstream/consumer.h"
+#include "natsd-js/consumer/consumer.h"
 #include "natsd-js/jetstream/message_get.h"
 
 #define TYPE_PREFIX "io.nats.jetstream.api.v1."

@@ -8,7 +8,7 @@
 #include "common/base/num.h"
 #include "common/subject/subject.h"
 #include "natsd-js/api/api_fields.h"
-#include "natsd-js/jetstream/consumer.h"
+#include "natsd-js/consumer/consumer.h"
 
 #define NAMES_PAGE 1024u
 #define LIST_PAGE 256u

@@ -8,7 +8,7 @@
 #include "common/base/checksum.h"
 #include "common/base/log.h"
 #include "natsd-js/jetstream/applied.h"
-#include "natsd-js/jetstream/consumer.h"
+#include "natsd-js/consumer/consumer.h"
 
 #define SLOTS_FIRST 64u
 #define TURN_MS 100 /* between two looks at what the store has to do, and at what is old */

@@ -9,7 +9,7 @@
 
 #include "common/text/duration.h"
 #include "common/text/header.h"
-#include "natsd-js/jetstream/consumer.h"
+#include "natsd-js/consumer/consumer.h"
 
 #define MARKERS_TURN 1000u
 

@@ -17,7 +17,7 @@
 #include "common/subject/subject.h"
 #include "common/subject/transform.h"
 #include "natsd-js/jetstream/applied.h"
-#include "natsd-js/jetstream/consumer.h"
+#include "natsd-js/consumer/consumer.h"
 #include "natsd-js/jetstream/counter.h"
 
 #define HEADERS_MAX 65535u

@@ -11,6 +11,6 @@ tests_unit_test_consumer_config_SOURCES = tests/unit/test_consumer_config.c test
 	tests/unit/js_replay.c
 tests_unit_test_consumer_config_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
 tests_unit_test_consumer_config_LDADD = natsd-js/api/libapi.a $(TEST_LIBS)
-tests_unit_test_js_parts_SOURCES = tests/unit/test_js_parts.c natsd-js/jetstream/deliveries.c natsd-js/jetstream/names.c
+tests_unit_test_js_parts_SOURCES = tests/unit/test_js_parts.c natsd-js/consumer/deliveries.c natsd-js/jetstream/names.c
 tests_unit_test_js_parts_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
 tests_unit_test_js_parts_LDADD = natsd-js/api/libapi.a $(TEST_LIBS)

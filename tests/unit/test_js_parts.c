@@ -6,7 +6,7 @@
 #include <stdlib.h>
 
 #include "natsd-js/api/ack_subject.h"
-#include "natsd-js/jetstream/deliveries.h"
+#include "natsd-js/consumer/deliveries.h"
 #include "natsd-js/jetstream/names.h"
 #include "tests/unit/unit.h"
 

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 
 #include "common/base/log.h"
-#include "natsd-js/jetstream/consumer.h"
+#include "natsd-js/consumer/consumer.h"
 
 /* ---- what it takes ---- */
 

@@ -6,7 +6,7 @@
 
 #include <stdio.h>
 
-#include "natsd-js/jetstream/consumer.h"
+#include "natsd-js/consumer/consumer.h"
 #include "natsd-js/jetstream/names.h"
 
 #define SUBJECT_MAX (2 * JS_NAME_MAX + 40)

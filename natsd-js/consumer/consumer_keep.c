@@ -15,7 +15,7 @@
 
 #include "common/base/cursor.h"
 #include "common/base/log.h"
-#include "natsd-js/jetstream/consumer.h"
+#include "natsd-js/consumer/consumer.h"
 
 #define POSITION_BYTES 72u
 #define OPEN_BYTES 32u

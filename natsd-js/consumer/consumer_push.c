@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "common/subject/subject.h"
-#include "natsd-js/jetstream/consumer.h"
+#include "natsd-js/consumer/consumer.h"
 #include "natsd-js/jetstream/names.h"
 
 #define WINDOW_MOST (INT64_C(32) << 20) /* bytes on their way before the receiver has to answer */

@@ -15,7 +15,7 @@
 #include "natsd-js/api/api_fields.h"
 #include "natsd-js/api/api_level.h"
 #include "natsd-js/jetstream/applied.h"
-#include "natsd-js/jetstream/consumer.h"
+#include "natsd-js/consumer/consumer.h"
 
 #define TURN_MESSAGES 512u /* for one consumer, before the others have theirs */
 #define STATUS_MAX 512u

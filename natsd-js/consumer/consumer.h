@@ -21,7 +21,7 @@
 #include "common/base/wheel.h"
 #include "natsd-js/api/ack_subject.h"
 #include "natsd-js/api/consumer_config.h"
-#include "natsd-js/jetstream/deliveries.h"
+#include "natsd-js/consumer/deliveries.h"
 #include "natsd-js/jetstream/jetstream_priv.h"
 #include "natsd-js/jetstream/names.h"
 

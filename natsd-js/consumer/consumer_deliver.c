@@ -10,7 +10,7 @@
 #include "common/text/header.h"
 #include "common/base/log.h"
 #include "common/base/num.h"
-#include "natsd-js/jetstream/consumer.h"
+#include "natsd-js/consumer/consumer.h"
 
 #define STATUS_MAX 1024u
 

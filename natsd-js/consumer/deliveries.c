@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "natsd-js/jetstream/deliveries.h"
+#include "natsd-js/consumer/deliveries.h"
 
 #define ROOM_FIRST 16u
 
