@@ -11,7 +11,7 @@
 #include "common/subject/subject.h"
 #include "natsd-js/api/api_level.h"
 #include "natsd-js/consumer/consumer.h"
-#include "natsd-js/jetstream/message_get.h"
+#include "natsd-js/stream/message_get.h"
 
 #define TYPE_PREFIX "io.nats.jetstream.api.v1."
 #define ANSWER_MAX ((size_t)32 << 20)

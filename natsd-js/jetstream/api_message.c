@@ -8,7 +8,7 @@
 
 #include "common/text/base64.h"
 #include "natsd-js/api/api_fields.h"
-#include "natsd-js/jetstream/message_get.h"
+#include "natsd-js/stream/message_get.h"
 
 #define REFUSE(c, error) api_fail(&(c)->why, error, NULL, NULL)
 

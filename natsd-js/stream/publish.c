@@ -18,7 +18,7 @@
 #include "common/subject/transform.h"
 #include "natsd-js/jetstream/applied.h"
 #include "natsd-js/consumer/consumer.h"
-#include "natsd-js/jetstream/counter.h"
+#include "natsd-js/stream/counter.h"
 
 #define HEADERS_MAX 65535u
 

@@ -13,7 +13,7 @@
 #include "common/base/log.h"
 #include "common/subject/subject.h"
 #include "natsd-js/api/api_level.h"
-#include "natsd-js/jetstream/message_get.h"
+#include "natsd-js/stream/message_get.h"
 
 #define SUBJECTS_MAX 1024u
 #define BYTES_DEFAULT (INT64_C(64) << 20)

@@ -11,7 +11,7 @@
 #include "common/text/header.h"
 #include "common/json/json_in.h"
 #include "natsd-js/api/api_fields.h"
-#include "natsd-js/jetstream/counter.h"
+#include "natsd-js/stream/counter.h"
 
 #define REFUSE(why, error) api_fail(why, error, NULL, NULL)
 #define SOURCES STR("Nats-Counter-Sources")

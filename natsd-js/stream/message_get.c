@@ -2,7 +2,7 @@
 
 #include "common/subject/subject.h"
 #include "natsd-js/api/api_fields.h"
-#include "natsd-js/jetstream/message_get.h"
+#include "natsd-js/stream/message_get.h"
 
 static const struct json_field fields[] = { ALWAYS(message_get, UINT64, seq), ALWAYS(message_get, STR, last_by_subj),
 	ALWAYS(message_get, STR, next_by_subj), ALWAYS(message_get, INT, batch), ALWAYS(message_get, INT, max_bytes),
