@@ -1,16 +1,16 @@
 # JetStream's API, without a server
-JS_TESTS = tests/unit/test_stream_config tests/unit/test_consumer_config tests/unit/test_js_parts
+JS_TESTS = tests/unit/natsd-js/test_stream_config tests/unit/natsd-js/test_consumer_config tests/unit/natsd-js/test_js_parts
 check_PROGRAMS += $(JS_TESTS)
 TESTS += $(JS_TESTS)
 EXTRA_DIST += tests/js/record tests/js/stream_config.txt tests/js/consumer_config.txt tests/js/streams.talk \
 	tests/js/consumers.talk tests/js/push.talk tests/js/direct.talk tests/js/retention.talk tests/js/advisory.talk tests/js/counter.talk tests/js/group.talk
-tests_unit_test_stream_config_SOURCES = tests/unit/test_stream_config.c tests/unit/js_replay.h tests/unit/js_replay.c
-tests_unit_test_stream_config_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
-tests_unit_test_stream_config_LDADD = natsd-js/api/libapi.a $(TEST_LIBS)
-tests_unit_test_consumer_config_SOURCES = tests/unit/test_consumer_config.c tests/unit/js_replay.h \
-	tests/unit/js_replay.c
-tests_unit_test_consumer_config_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
-tests_unit_test_consumer_config_LDADD = natsd-js/api/libapi.a $(TEST_LIBS)
-tests_unit_test_js_parts_SOURCES = tests/unit/test_js_parts.c natsd-js/consumer/deliveries.c natsd-js/jetstream/names.c
-tests_unit_test_js_parts_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
-tests_unit_test_js_parts_LDADD = natsd-js/api/libapi.a $(TEST_LIBS)
+tests_unit_natsd_js_test_stream_config_SOURCES = tests/unit/natsd-js/test_stream_config.c tests/unit/natsd-js/js_replay.h tests/unit/natsd-js/js_replay.c
+tests_unit_natsd_js_test_stream_config_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
+tests_unit_natsd_js_test_stream_config_LDADD = natsd-js/api/libapi.a $(TEST_LIBS)
+tests_unit_natsd_js_test_consumer_config_SOURCES = tests/unit/natsd-js/test_consumer_config.c tests/unit/natsd-js/js_replay.h \
+	tests/unit/natsd-js/js_replay.c
+tests_unit_natsd_js_test_consumer_config_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
+tests_unit_natsd_js_test_consumer_config_LDADD = natsd-js/api/libapi.a $(TEST_LIBS)
+tests_unit_natsd_js_test_js_parts_SOURCES = tests/unit/natsd-js/test_js_parts.c natsd-js/consumer/deliveries.c natsd-js/jetstream/names.c
+tests_unit_natsd_js_test_js_parts_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
+tests_unit_natsd_js_test_js_parts_LDADD = natsd-js/api/libapi.a $(TEST_LIBS)

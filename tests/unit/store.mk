@@ -1,131 +1,131 @@
 # the I/O table, the journal and the store of natsd-js
-EXTRA_DIST += tests/unit/store_mutants.py tests/unit/store_coding.h tests/unit/store_life.h
+EXTRA_DIST += tests/unit/store_mutants.py tests/unit/natsd-js/store_coding.h tests/unit/natsd-js/store_life.h
 dist_check_SCRIPTS += tests/unit/store_codings tests/unit/store_disks
 TESTS += tests/unit/store_codings tests/unit/store_disks
 check_LIBRARIES += tests/libdisktest.a
 tests_libdisktest_a_SOURCES = common/disk/disk_memory.h common/disk/disk_memory_priv.h \
 	common/disk/disk_memory.c common/disk/disk_memory_image.c \
 	common/disk/disk_faulty.h common/disk/disk_faulty.c \
-	tests/unit/any_disk.h tests/unit/any_disk.c
+	tests/unit/natsd-js/any_disk.h tests/unit/natsd-js/any_disk.c
 STORE_TEST_LIBS = natsd-js/store/libstore.a $(STORE_LIBS) tests/libdisktest.a $(TEST_LIBS)
 
 # The one that takes longest begins first.
-STORE_TESTS = tests/unit/test_store_model tests/unit/test_store_disk tests/unit/test_store_journal_faults \
-	tests/unit/test_store_journal \
-	tests/unit/test_store_parts tests/unit/test_store_damage tests/unit/test_store_refused tests/unit/test_store_tool \
-	tests/unit/test_store_oom tests/unit/test_store_care tests/unit/test_store_large \
-	tests/unit/test_store_faults tests/unit/test_store_index tests/unit/test_store_snapshot tests/unit/test_store_restore \
-	tests/unit/test_store_ids tests/unit/test_store_find tests/unit/test_store_read tests/unit/test_store_memory \
-	tests/unit/test_store_owners tests/unit/test_store_stuck tests/unit/test_store_full \
-	tests/unit/test_store_kill tests/unit/test_store_limits tests/unit/test_store_later tests/unit/test_store_sums \
-	tests/unit/test_store_coding tests/unit/test_store_coded tests/unit/test_store_sealed
+STORE_TESTS = tests/unit/natsd-js/test_store_model tests/unit/natsd-js/test_store_disk tests/unit/natsd-js/test_store_journal_faults \
+	tests/unit/natsd-js/test_store_journal \
+	tests/unit/natsd-js/test_store_parts tests/unit/natsd-js/test_store_damage tests/unit/natsd-js/test_store_refused tests/unit/natsd-js/test_store_tool \
+	tests/unit/natsd-js/test_store_oom tests/unit/natsd-js/test_store_care tests/unit/natsd-js/test_store_large \
+	tests/unit/natsd-js/test_store_faults tests/unit/natsd-js/test_store_index tests/unit/natsd-js/test_store_snapshot tests/unit/natsd-js/test_store_restore \
+	tests/unit/natsd-js/test_store_ids tests/unit/natsd-js/test_store_find tests/unit/natsd-js/test_store_read tests/unit/natsd-js/test_store_memory \
+	tests/unit/natsd-js/test_store_owners tests/unit/natsd-js/test_store_stuck tests/unit/natsd-js/test_store_full \
+	tests/unit/natsd-js/test_store_kill tests/unit/natsd-js/test_store_limits tests/unit/natsd-js/test_store_later tests/unit/natsd-js/test_store_sums \
+	tests/unit/natsd-js/test_store_coding tests/unit/natsd-js/test_store_coded tests/unit/natsd-js/test_store_sealed
 check_PROGRAMS += $(STORE_TESTS)
 TESTS += $(STORE_TESTS)
 
-tests_unit_test_store_disk_SOURCES = tests/unit/test_store_disk.c
-tests_unit_test_store_disk_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
-tests_unit_test_store_disk_LDADD = $(STORE_TEST_LIBS)
-tests_unit_test_store_coding_SOURCES = tests/unit/test_store_coding.c
-tests_unit_test_store_coding_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
-tests_unit_test_store_coding_LDADD = $(STORE_TEST_LIBS)
-tests_unit_test_store_coded_SOURCES = tests/unit/test_store_coded.c tests/unit/seed.h
-tests_unit_test_store_coded_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
-tests_unit_test_store_coded_LDADD = $(STORE_TEST_LIBS)
-tests_unit_test_store_sealed_SOURCES = tests/unit/test_store_sealed.c tests/unit/store_dir.h
-tests_unit_test_store_sealed_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
-tests_unit_test_store_sealed_LDADD = $(STORE_TEST_LIBS)
-tests_unit_test_store_journal_SOURCES = tests/unit/test_store_journal.c \
-	tests/unit/journal_rig.h tests/unit/journal_rig.c
-tests_unit_test_store_journal_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
-tests_unit_test_store_journal_LDADD = $(STORE_TEST_LIBS)
-tests_unit_test_store_journal_faults_SOURCES = tests/unit/test_store_journal_faults.c tests/unit/seed.h \
-	tests/unit/journal_rig.h tests/unit/journal_rig.c
-tests_unit_test_store_journal_faults_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
-tests_unit_test_store_journal_faults_LDADD = $(STORE_TEST_LIBS)
-tests_unit_test_store_model_SOURCES = tests/unit/test_store_model.c tests/unit/store_model.h \
-	tests/unit/store_dir.h \
-	tests/unit/store_model.c tests/unit/seed.h
-tests_unit_test_store_model_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
-tests_unit_test_store_model_LDADD = $(STORE_TEST_LIBS)
-tests_unit_test_store_owners_SOURCES = tests/unit/test_store_owners.c tests/unit/seed.h \
-	tests/unit/store_rig.h tests/unit/store_rig.c
-tests_unit_test_store_owners_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
-tests_unit_test_store_owners_LDADD = $(STORE_TEST_LIBS)
-tests_unit_test_store_parts_SOURCES = tests/unit/test_store_parts.c tests/unit/seed.h
-tests_unit_test_store_parts_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
-tests_unit_test_store_parts_LDADD = $(STORE_TEST_LIBS)
-tests_unit_test_store_damage_SOURCES = tests/unit/test_store_damage.c tests/unit/damage_rig.h \
-	tests/unit/store_model.h tests/unit/store_model.c tests/unit/seed.h
-tests_unit_test_store_damage_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
-tests_unit_test_store_damage_LDADD = $(STORE_TEST_LIBS)
-tests_unit_test_store_refused_SOURCES = tests/unit/test_store_refused.c tests/unit/damage_rig.h \
-	tests/unit/store_model.h tests/unit/store_model.c tests/unit/seed.h
-tests_unit_test_store_refused_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
-tests_unit_test_store_refused_LDADD = $(STORE_TEST_LIBS)
-tests_unit_test_store_tool_SOURCES = tests/unit/test_store_tool.c tests/unit/store_dir.h
-tests_unit_test_store_tool_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
-tests_unit_test_store_tool_LDADD = $(STORE_TEST_LIBS)
-tests_unit_test_store_care_SOURCES = tests/unit/test_store_care.c
-tests_unit_test_store_care_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
-tests_unit_test_store_care_LDADD = $(STORE_TEST_LIBS)
-tests_unit_test_store_large_SOURCES = tests/unit/test_store_large.c tests/unit/seed.h
-tests_unit_test_store_large_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
-tests_unit_test_store_large_LDADD = $(STORE_TEST_LIBS)
-tests_unit_test_store_faults_SOURCES = tests/unit/test_store_faults.c tests/unit/seed.h \
-	tests/unit/store_rig.h tests/unit/store_rig.c
-tests_unit_test_store_faults_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
-tests_unit_test_store_faults_LDADD = $(STORE_TEST_LIBS)
-tests_unit_test_store_stuck_SOURCES = tests/unit/test_store_stuck.c tests/unit/seed.h \
-	tests/unit/store_rig.h tests/unit/store_rig.c
-tests_unit_test_store_stuck_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
-tests_unit_test_store_stuck_LDADD = $(STORE_TEST_LIBS)
-tests_unit_test_store_full_SOURCES = tests/unit/test_store_full.c tests/unit/store_dir.h \
-	tests/unit/store_rig.h tests/unit/store_rig.c
-tests_unit_test_store_full_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
-tests_unit_test_store_full_LDADD = $(STORE_TEST_LIBS)
-tests_unit_test_store_kill_SOURCES = tests/unit/test_store_kill.c tests/unit/store_dir.h \
-	tests/unit/store_rig.h tests/unit/store_rig.c
-tests_unit_test_store_kill_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
-tests_unit_test_store_kill_LDADD = $(STORE_TEST_LIBS)
-tests_unit_test_store_later_SOURCES = tests/unit/test_store_later.c \
-	tests/unit/store_rig.h tests/unit/store_rig.c
-tests_unit_test_store_later_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
-tests_unit_test_store_later_LDADD = $(STORE_TEST_LIBS)
-tests_unit_test_store_limits_SOURCES = tests/unit/test_store_limits.c tests/unit/store_dir.h \
-	tests/unit/store_rig.h tests/unit/store_rig.c
-tests_unit_test_store_limits_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
-tests_unit_test_store_limits_LDADD = $(STORE_TEST_LIBS)
-tests_unit_test_store_sums_SOURCES = tests/unit/test_store_sums.c tests/unit/store_dir.h tests/unit/seed.h
-tests_unit_test_store_sums_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
-tests_unit_test_store_sums_LDADD = $(STORE_TEST_LIBS)
-tests_unit_test_store_index_SOURCES = tests/unit/test_store_index.c tests/unit/store_dir.h
-tests_unit_test_store_index_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
-tests_unit_test_store_index_LDADD = $(STORE_TEST_LIBS)
-tests_unit_test_store_memory_SOURCES = tests/unit/test_store_memory.c tests/unit/store_dir.h
-tests_unit_test_store_memory_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
-tests_unit_test_store_memory_LDADD = $(STORE_TEST_LIBS)
-SNAPSHOT_RIG = tests/unit/snapshot_rig.h tests/unit/snapshot_rig.c tests/unit/store_coding.h
-tests_unit_test_store_restore_SOURCES = tests/unit/test_store_restore.c $(SNAPSHOT_RIG) \
-	tests/unit/store_model.h tests/unit/store_model.c tests/unit/seed.h
-tests_unit_test_store_restore_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
-tests_unit_test_store_restore_LDADD = $(STORE_TEST_LIBS)
-tests_unit_test_store_snapshot_SOURCES = tests/unit/test_store_snapshot.c tests/unit/store_dir.h \
-	tests/unit/store_model.h tests/unit/store_model.c tests/unit/seed.h $(SNAPSHOT_RIG)
-tests_unit_test_store_snapshot_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
-tests_unit_test_store_snapshot_LDADD = $(STORE_TEST_LIBS)
-tests_unit_test_store_ids_SOURCES = tests/unit/test_store_ids.c
-tests_unit_test_store_ids_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
-tests_unit_test_store_ids_LDADD = $(STORE_TEST_LIBS)
-tests_unit_test_store_read_SOURCES = tests/unit/test_store_read.c tests/unit/seed.h tests/unit/store_dir.h
-tests_unit_test_store_read_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
-tests_unit_test_store_read_LDADD = $(STORE_TEST_LIBS)
-tests_unit_test_store_find_SOURCES = tests/unit/test_store_find.c tests/unit/seed.h
-tests_unit_test_store_find_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
-tests_unit_test_store_find_LDADD = $(STORE_TEST_LIBS)
-tests_unit_test_store_oom_SOURCES = tests/unit/test_store_oom.c tests/unit/store_dir.h
-tests_unit_test_store_oom_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
-tests_unit_test_store_oom_LDADD = $(STORE_TEST_LIBS)
-tests_unit_test_store_oom_LDFLAGS = $(AM_LDFLAGS) -Wl,--wrap=malloc,--wrap=calloc,--wrap=realloc \
+tests_unit_natsd_js_test_store_disk_SOURCES = tests/unit/natsd-js/test_store_disk.c
+tests_unit_natsd_js_test_store_disk_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
+tests_unit_natsd_js_test_store_disk_LDADD = $(STORE_TEST_LIBS)
+tests_unit_natsd_js_test_store_coding_SOURCES = tests/unit/natsd-js/test_store_coding.c
+tests_unit_natsd_js_test_store_coding_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
+tests_unit_natsd_js_test_store_coding_LDADD = $(STORE_TEST_LIBS)
+tests_unit_natsd_js_test_store_coded_SOURCES = tests/unit/natsd-js/test_store_coded.c tests/unit/seed.h
+tests_unit_natsd_js_test_store_coded_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
+tests_unit_natsd_js_test_store_coded_LDADD = $(STORE_TEST_LIBS)
+tests_unit_natsd_js_test_store_sealed_SOURCES = tests/unit/natsd-js/test_store_sealed.c tests/unit/natsd-js/store_dir.h
+tests_unit_natsd_js_test_store_sealed_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
+tests_unit_natsd_js_test_store_sealed_LDADD = $(STORE_TEST_LIBS)
+tests_unit_natsd_js_test_store_journal_SOURCES = tests/unit/natsd-js/test_store_journal.c \
+	tests/unit/natsd-js/journal_rig.h tests/unit/natsd-js/journal_rig.c
+tests_unit_natsd_js_test_store_journal_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
+tests_unit_natsd_js_test_store_journal_LDADD = $(STORE_TEST_LIBS)
+tests_unit_natsd_js_test_store_journal_faults_SOURCES = tests/unit/natsd-js/test_store_journal_faults.c tests/unit/seed.h \
+	tests/unit/natsd-js/journal_rig.h tests/unit/natsd-js/journal_rig.c
+tests_unit_natsd_js_test_store_journal_faults_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
+tests_unit_natsd_js_test_store_journal_faults_LDADD = $(STORE_TEST_LIBS)
+tests_unit_natsd_js_test_store_model_SOURCES = tests/unit/natsd-js/test_store_model.c tests/unit/natsd-js/store_model.h \
+	tests/unit/natsd-js/store_dir.h \
+	tests/unit/natsd-js/store_model.c tests/unit/seed.h
+tests_unit_natsd_js_test_store_model_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
+tests_unit_natsd_js_test_store_model_LDADD = $(STORE_TEST_LIBS)
+tests_unit_natsd_js_test_store_owners_SOURCES = tests/unit/natsd-js/test_store_owners.c tests/unit/seed.h \
+	tests/unit/natsd-js/store_rig.h tests/unit/natsd-js/store_rig.c
+tests_unit_natsd_js_test_store_owners_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
+tests_unit_natsd_js_test_store_owners_LDADD = $(STORE_TEST_LIBS)
+tests_unit_natsd_js_test_store_parts_SOURCES = tests/unit/natsd-js/test_store_parts.c tests/unit/seed.h
+tests_unit_natsd_js_test_store_parts_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
+tests_unit_natsd_js_test_store_parts_LDADD = $(STORE_TEST_LIBS)
+tests_unit_natsd_js_test_store_damage_SOURCES = tests/unit/natsd-js/test_store_damage.c tests/unit/natsd-js/damage_rig.h \
+	tests/unit/natsd-js/store_model.h tests/unit/natsd-js/store_model.c tests/unit/seed.h
+tests_unit_natsd_js_test_store_damage_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
+tests_unit_natsd_js_test_store_damage_LDADD = $(STORE_TEST_LIBS)
+tests_unit_natsd_js_test_store_refused_SOURCES = tests/unit/natsd-js/test_store_refused.c tests/unit/natsd-js/damage_rig.h \
+	tests/unit/natsd-js/store_model.h tests/unit/natsd-js/store_model.c tests/unit/seed.h
+tests_unit_natsd_js_test_store_refused_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
+tests_unit_natsd_js_test_store_refused_LDADD = $(STORE_TEST_LIBS)
+tests_unit_natsd_js_test_store_tool_SOURCES = tests/unit/natsd-js/test_store_tool.c tests/unit/natsd-js/store_dir.h
+tests_unit_natsd_js_test_store_tool_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
+tests_unit_natsd_js_test_store_tool_LDADD = $(STORE_TEST_LIBS)
+tests_unit_natsd_js_test_store_care_SOURCES = tests/unit/natsd-js/test_store_care.c
+tests_unit_natsd_js_test_store_care_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
+tests_unit_natsd_js_test_store_care_LDADD = $(STORE_TEST_LIBS)
+tests_unit_natsd_js_test_store_large_SOURCES = tests/unit/natsd-js/test_store_large.c tests/unit/seed.h
+tests_unit_natsd_js_test_store_large_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
+tests_unit_natsd_js_test_store_large_LDADD = $(STORE_TEST_LIBS)
+tests_unit_natsd_js_test_store_faults_SOURCES = tests/unit/natsd-js/test_store_faults.c tests/unit/seed.h \
+	tests/unit/natsd-js/store_rig.h tests/unit/natsd-js/store_rig.c
+tests_unit_natsd_js_test_store_faults_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
+tests_unit_natsd_js_test_store_faults_LDADD = $(STORE_TEST_LIBS)
+tests_unit_natsd_js_test_store_stuck_SOURCES = tests/unit/natsd-js/test_store_stuck.c tests/unit/seed.h \
+	tests/unit/natsd-js/store_rig.h tests/unit/natsd-js/store_rig.c
+tests_unit_natsd_js_test_store_stuck_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
+tests_unit_natsd_js_test_store_stuck_LDADD = $(STORE_TEST_LIBS)
+tests_unit_natsd_js_test_store_full_SOURCES = tests/unit/natsd-js/test_store_full.c tests/unit/natsd-js/store_dir.h \
+	tests/unit/natsd-js/store_rig.h tests/unit/natsd-js/store_rig.c
+tests_unit_natsd_js_test_store_full_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
+tests_unit_natsd_js_test_store_full_LDADD = $(STORE_TEST_LIBS)
+tests_unit_natsd_js_test_store_kill_SOURCES = tests/unit/natsd-js/test_store_kill.c tests/unit/natsd-js/store_dir.h \
+	tests/unit/natsd-js/store_rig.h tests/unit/natsd-js/store_rig.c
+tests_unit_natsd_js_test_store_kill_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
+tests_unit_natsd_js_test_store_kill_LDADD = $(STORE_TEST_LIBS)
+tests_unit_natsd_js_test_store_later_SOURCES = tests/unit/natsd-js/test_store_later.c \
+	tests/unit/natsd-js/store_rig.h tests/unit/natsd-js/store_rig.c
+tests_unit_natsd_js_test_store_later_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
+tests_unit_natsd_js_test_store_later_LDADD = $(STORE_TEST_LIBS)
+tests_unit_natsd_js_test_store_limits_SOURCES = tests/unit/natsd-js/test_store_limits.c tests/unit/natsd-js/store_dir.h \
+	tests/unit/natsd-js/store_rig.h tests/unit/natsd-js/store_rig.c
+tests_unit_natsd_js_test_store_limits_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
+tests_unit_natsd_js_test_store_limits_LDADD = $(STORE_TEST_LIBS)
+tests_unit_natsd_js_test_store_sums_SOURCES = tests/unit/natsd-js/test_store_sums.c tests/unit/natsd-js/store_dir.h tests/unit/seed.h
+tests_unit_natsd_js_test_store_sums_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
+tests_unit_natsd_js_test_store_sums_LDADD = $(STORE_TEST_LIBS)
+tests_unit_natsd_js_test_store_index_SOURCES = tests/unit/natsd-js/test_store_index.c tests/unit/natsd-js/store_dir.h
+tests_unit_natsd_js_test_store_index_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
+tests_unit_natsd_js_test_store_index_LDADD = $(STORE_TEST_LIBS)
+tests_unit_natsd_js_test_store_memory_SOURCES = tests/unit/natsd-js/test_store_memory.c tests/unit/natsd-js/store_dir.h
+tests_unit_natsd_js_test_store_memory_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
+tests_unit_natsd_js_test_store_memory_LDADD = $(STORE_TEST_LIBS)
+SNAPSHOT_RIG = tests/unit/natsd-js/snapshot_rig.h tests/unit/natsd-js/snapshot_rig.c tests/unit/natsd-js/store_coding.h
+tests_unit_natsd_js_test_store_restore_SOURCES = tests/unit/natsd-js/test_store_restore.c $(SNAPSHOT_RIG) \
+	tests/unit/natsd-js/store_model.h tests/unit/natsd-js/store_model.c tests/unit/seed.h
+tests_unit_natsd_js_test_store_restore_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
+tests_unit_natsd_js_test_store_restore_LDADD = $(STORE_TEST_LIBS)
+tests_unit_natsd_js_test_store_snapshot_SOURCES = tests/unit/natsd-js/test_store_snapshot.c tests/unit/natsd-js/store_dir.h \
+	tests/unit/natsd-js/store_model.h tests/unit/natsd-js/store_model.c tests/unit/seed.h $(SNAPSHOT_RIG)
+tests_unit_natsd_js_test_store_snapshot_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
+tests_unit_natsd_js_test_store_snapshot_LDADD = $(STORE_TEST_LIBS)
+tests_unit_natsd_js_test_store_ids_SOURCES = tests/unit/natsd-js/test_store_ids.c
+tests_unit_natsd_js_test_store_ids_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
+tests_unit_natsd_js_test_store_ids_LDADD = $(STORE_TEST_LIBS)
+tests_unit_natsd_js_test_store_read_SOURCES = tests/unit/natsd-js/test_store_read.c tests/unit/seed.h tests/unit/natsd-js/store_dir.h
+tests_unit_natsd_js_test_store_read_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
+tests_unit_natsd_js_test_store_read_LDADD = $(STORE_TEST_LIBS)
+tests_unit_natsd_js_test_store_find_SOURCES = tests/unit/natsd-js/test_store_find.c tests/unit/seed.h
+tests_unit_natsd_js_test_store_find_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
+tests_unit_natsd_js_test_store_find_LDADD = $(STORE_TEST_LIBS)
+tests_unit_natsd_js_test_store_oom_SOURCES = tests/unit/natsd-js/test_store_oom.c tests/unit/natsd-js/store_dir.h
+tests_unit_natsd_js_test_store_oom_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
+tests_unit_natsd_js_test_store_oom_LDADD = $(STORE_TEST_LIBS)
+tests_unit_natsd_js_test_store_oom_LDFLAGS = $(AM_LDFLAGS) -Wl,--wrap=malloc,--wrap=calloc,--wrap=realloc \
 	-Wl,--wrap=reallocarray,--wrap=free
 
 check_PROGRAMS += tests/fuzz/replay_store_snapshot

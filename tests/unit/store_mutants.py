@@ -234,7 +234,7 @@ def flags(*packages):
 
 
 def sources():
-    yield "tests/unit/any_disk.c"
+    yield "tests/unit/natsd-js/any_disk.c"
     yield from ("common/" + c + ".c" for c in COMMON)
     yield from ("natsd-js/store/" + f for f in sorted(os.listdir(os.path.join(TOP, "natsd-js/store")))
                 if f.endswith(".c") and f != "natsd-store.c")

@@ -19,7 +19,7 @@
 #include "common/base/killpoint.h"
 #include "common/ring/ring_shared.h"
 #include "tests/unit/hub_stage.h"
-#include "tests/unit/store_dir.h"
+#include "tests/unit/natsd-js/store_dir.h"
 #include "tests/unit/unit.h"
 
 #define FILE_HEAD 40u

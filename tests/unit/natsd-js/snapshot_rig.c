@@ -1,0 +1,219 @@
+#include "config.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "tests/unit/natsd-js/any_disk.h"
+#include "tests/unit/natsd-js/snapshot_rig.h"
+#include "tests/unit/natsd-js/store_coding.h"
+#include "tests/unit/unit.h"
+
+unsigned snap_damage;
+char snap_report[256];
+
+static void
+report(void *arg, bool damage, const char *text)
+{
+	(void)arg;
+	if (!damage)
+		return;
+	snap_damage++;
+	snprintf(snap_report, sizeof(snap_report), "%s", text);
+}
+
+struct store *
+snap_open_with(struct disk *d, bool thread, const char *index)
+{
+	struct store_options o = store_options_default();
+
+	o.journal.segment_bytes = 32u << 10;
+	o.journal.segments = 6;
+	o.block_bytes = 4096;
+	o.write_cache = 20000;
+	o.write_age_ns = 3600 * NS_PER_S; /* no clock decides what a seed does */
+	o.read_cache = 20000;
+	o.large_bytes = 1500;
+	o.thread = thread;
+	o.report = report;
+	o.index = index;
+	o.subject_cache = 500;
+	return (store_test_open(d, &o));
+}
+
+struct store *
+snap_open(struct disk *d)
+{
+	return (snap_open_with(d, false, NULL));
+}
+
+struct store *
+snap_open_large(struct disk *d)
+{
+	struct store_options o = store_options_default();
+
+	o.journal.segment_bytes = 1u << 20;
+	o.journal.segments = 6;
+	o.block_bytes = 1u << 20;
+	o.write_cache = 2u << 20;
+	o.read_cache = 1u << 20;
+	o.thread = false;
+	return (store_test_open(d, &o));
+}
+
+void
+snap_must(enum store_result result, const struct err *err)
+{
+	if (result != STORE_OK)
+		ck_abort_msg("%d: %s", result, err->text);
+}
+
+bool
+snap_is_long(void)
+{
+	return (getenv("NATSD_LONG") != NULL);
+}
+
+/* ---- taking and restoring ---- */
+
+void
+taken_begin(struct taken *t, struct stream *s)
+{
+	struct err err;
+
+	*t = (struct taken){ .bytes = malloc(TAKEN_MAX) };
+	ck_assert_ptr_nonnull(t->bytes);
+	snap_must(snapshot_begin(s, &t->snap, &err), &err);
+}
+
+enum store_result
+taken_some(struct taken *t, size_t room)
+{
+	size_t n;
+	struct err err;
+	enum store_result result = snapshot_read(t->snap, t->bytes + t->n,
+	    room < TAKEN_MAX - t->n ? room : TAKEN_MAX - t->n, &n, &err);
+
+	if (result == STORE_NONE)
+		return (STORE_NONE);
+	snap_must(result, &err);
+	t->n += n;
+	return (n == 0 ? STORE_NONE : STORE_OK);
+}
+
+void
+taken_free(struct taken *t)
+{
+	snapshot_end(t->snap);
+	free(t->bytes);
+	*t = (struct taken){ .snap = NULL };
+}
+
+void
+taken_all(struct taken *t, struct stream *s)
+{
+	taken_begin(t, s);
+	while (taken_some(t, 65536) == STORE_OK)
+		;
+	snapshot_end(t->snap);
+	t->snap = NULL;
+}
+
+enum store_result
+snap_restore(struct store *store, struct str name, const struct taken *t, size_t piece,
+    struct restore **r, struct err *err)
+{
+	struct stream_identity c = { .account = STR("ACC"), .name = name };
+	enum store_result result;
+	size_t at = 0, n, taken;
+
+	while ((result = restore_begin(store, &c, r, err)) == STORE_BUSY)
+		snap_must(store_checkpoint(store, err), err);
+	while (result == STORE_OK && at < t->n) {
+		n = t->n - at < piece ? t->n - at : piece;
+		result = restore_write(*r, t->bytes + at, n, &taken, err);
+		at += taken;
+		if (result == STORE_BUSY)
+			result = store_checkpoint(store, err);
+	}
+	return (result);
+}
+
+enum store_result
+snap_finish(struct store *store, struct restore **r, struct stream **s, struct err *err)
+{
+	enum store_result result = STORE_OK;
+
+	do {
+		if (result == STORE_BUSY && (result = store_checkpoint(store, err)) != STORE_OK)
+			return (result);
+		result = restore_end(r, s, err);
+	} while (result == STORE_BUSY);
+	return (result);
+}
+
+struct stream *
+snap_restored(struct store *store, struct str name, const struct taken *t, size_t piece)
+{
+	struct restore *r;
+	struct stream *s;
+	struct err err;
+
+	snap_must(snap_restore(store, name, t, piece, &r, &err), &err);
+	ck_assert_ptr_null(stream_find(store, STR("ACC"), name));
+	snap_must(snap_finish(store, &r, &s, &err), &err);
+	snap_must(store_wait(store, &err), &err);
+	ck_assert_ptr_eq(stream_find(store, STR("ACC"), name), s);
+	return (s);
+}
+
+struct stream *
+snap_make(struct store *store, struct str name)
+{
+	struct stream_identity c = { .account = STR("ACC"), .name = name, .created = 77 };
+	struct stream *s;
+	struct err err;
+
+	snap_must(stream_create(store, &c, &s, &err), &err);
+	return (s);
+}
+
+void
+snap_put(struct store *store, struct stream *s, const char *text)
+{
+	struct store_message m = { .subject = STR("a.b"), .payload = str_of(text), .time = 5 };
+	struct err err;
+
+	while (stream_append(s, &m, NULL) != STORE_OK)
+		snap_must(store_checkpoint(store, &err), &err);
+}
+
+void
+snap_fill(struct store *store, struct stream *s, unsigned n)
+{
+	char text[200];
+
+	for (unsigned i = 0; i < n; i++) {
+		snprintf(text, sizeof(text), "message %u of some length, %0100u", i, i);
+		snap_put(store, s, text);
+	}
+}
+
+static void
+count_blocks(void *arg, const char *path, uint8_t *data, size_t n)
+{
+	unsigned *count = arg;
+
+	(void)data;
+	(void)n;
+	*count += strstr(path, ".blk") != NULL;
+}
+
+unsigned
+snap_blocks(struct disk *d)
+{
+	unsigned count = 0;
+
+	any_disk_each(d, count_blocks, &count);
+	return (count);
+}

@@ -1,0 +1,243 @@
+/*
+ * A full disk: no messages, but removals, state and reads; and messages again when there is space.
+ */
+#define _GNU_SOURCE
+#include "config.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <sched.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mount.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "tests/unit/natsd-js/any_disk.h"
+#include "tests/unit/natsd-js/store_dir.h"
+#include "tests/unit/natsd-js/store_rig.h"
+#include "tests/unit/unit.h"
+
+#define CAPACITY (1u << 20)
+#define SECOND 20u /* turns */
+
+struct full {
+	struct disk *disk;
+	struct store *store;
+	struct stream *stream;
+	struct mono now;
+	uint64_t last, removed;
+};
+
+static void
+turns(struct full *x, unsigned n)
+{
+	for (; n > 0; n--) {
+		x->now = mono_add_ms(x->now, 1000 / SECOND);
+		store_turn(x->store, x->now);
+		store_run(x->store);
+	}
+}
+
+static enum store_result
+append(struct full *x)
+{
+	static const char payload[500];
+	struct store_message m = { .subject = STR("s"), .time = 1,
+		.payload = { .p = payload, .n = sizeof(payload) } };
+	enum store_result result = stream_append(x->stream, &m, NULL);
+
+	if (result == STORE_OK && store_wait(x->store, NULL) == STORE_OK)
+		x->last = m.seq;
+	return (result);
+}
+
+/* Until no message is taken. */
+static void
+fill(struct full *x)
+{
+	enum store_result result = STORE_OK;
+
+	for (unsigned i = 0; result != STORE_FULL; i++) {
+		ck_assert_uint_lt(i, 1000000);
+		result = append(x);
+		ck_assert(result == STORE_OK || result == STORE_BUSY || result == STORE_FULL);
+		if (i % 8 == 0 || result == STORE_BUSY)
+			turns(x, 1);
+	}
+}
+
+/* The change is taken and durable, at once or after a few turns. */
+static void
+settled(struct full *x, enum store_result result)
+{
+	ck_assert(result == STORE_OK);
+	for (unsigned i = 0; store_wait(x->store, NULL) != STORE_OK; i++) {
+		ck_assert_uint_lt(i, 4);
+		turns(x, 1);
+	}
+}
+
+/* All that is no message, again and again: each change is durable. */
+static void
+go_on(struct full *x, unsigned rounds)
+{
+	struct store_message m;
+	char value[40];
+	struct str got;
+
+	for (unsigned i = 0; i < rounds; i++) {
+		struct str v = { .p = value, .n = (size_t)snprintf(value, sizeof(value),
+		    "floor %u", i) };
+
+		for (unsigned k = 0; stream_put(x->stream, STR("consumer"), v, NULL) != STORE_OK; k++) {
+			ck_assert_uint_lt(k, 4);
+			turns(x, 1);
+		}
+		settled(x, i % 50 == 0 ? stream_remove(x->stream, ++x->removed, NULL) : STORE_OK);
+		turns(x, 1);
+		ck_assert(stream_get(x->stream, STR("consumer"), &got) == STORE_OK);
+		ck_assert(str_eq(got, v));
+	}
+	ck_assert(stream_load(x->stream, x->last, &m, NULL) == STORE_OK);
+	ck_assert_ptr_null(stream_fenced(x->stream));
+}
+
+static void
+start(struct full *x, struct disk *d)
+{
+	*x = (struct full){ .disk = d, .now = mono_now(), .store = rig_open(d) };
+	x->stream = rig_make(x->store, "S");
+	turns(x, 2);
+}
+
+static void
+again(struct full *x)
+{
+	store_abandon(x->store);
+	x->store = rig_open(x->disk);
+	ck_assert_msg(rig_damage == 0, "%s", rig_report);
+	x->stream = rig_find(x->store, "S");
+}
+
+static uint64_t
+free_bytes(struct disk *d)
+{
+	uint64_t bytes;
+
+	ck_assert_int_eq(disk_space(d, DISK_ROOT, &bytes), 0);
+	return (bytes);
+}
+
+static void
+purge_and_heal(struct full *x)
+{
+	struct store_message m;
+	uint64_t purged;
+
+	again(x);
+	ck_assert(stream_load(x->stream, x->last, &m, NULL) == STORE_OK);
+	ck_assert(stream_purge_keep(x->stream, 10, &purged, NULL) == STORE_OK);
+	ck_assert(store_wait(x->store, NULL) == STORE_OK);
+	rig_checkpoint(x->store);
+	turns(x, SECOND);
+	ck_assert(append(x) == STORE_OK);
+	again(x);
+	ck_assert(append(x) == STORE_OK);
+}
+
+START_TEST(removals_and_state_go_on_faults_49)
+{
+	struct disk *d = any_disk(CAPACITY);
+	struct full x;
+
+	start(&x, d);
+	fill(&x);
+	/* Somebody else takes what is left. */
+	any_disk_set_capacity(d, CAPACITY - free_bytes(d));
+	go_on(&x, 3000);
+	ck_assert(append(&x) == STORE_FULL);
+	purge_and_heal(&x);
+	store_abandon(x.store);
+	disk_free(d);
+}
+END_TEST
+
+START_TEST(space_comes_back_faults_50)
+{
+	struct disk *d = any_disk(CAPACITY);
+	struct full x;
+
+	start(&x, d);
+	for (unsigned i = 0; i < 20; i++)
+		ck_assert(append(&x) == STORE_OK);
+	for (unsigned round = 0; round < 5; round++) {
+		any_disk_set_capacity(d, CAPACITY - free_bytes(d));
+		turns(&x, SECOND / 10); /* 100 ms */
+		ck_assert(append(&x) == STORE_FULL);
+		go_on(&x, 100);
+		any_disk_set_capacity(d, CAPACITY);
+		turns(&x, SECOND);
+		ck_assert(append(&x) == STORE_OK);
+	}
+	store_abandon(x.store);
+	disk_free(d);
+}
+END_TEST
+
+/* ---- the same on a file system that is really full ---- */
+
+/* A tmpfs of our own; who may not mount one gets it within a user namespace. */
+static bool
+mount_small(const char *dir)
+{
+	if (unshare(CLONE_NEWNS) != 0 && unshare(CLONE_NEWUSER | CLONE_NEWNS) != 0)
+		return (false);
+	return (mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL) == 0 &&
+	    mount("natsd", dir, "tmpfs", 0, "size=1m") == 0);
+}
+
+/* Takes all that is left. */
+static void
+stuff(const char *dir)
+{
+	char path[100], zeros[4096] = { 0 };
+	int fd;
+
+	snprintf(path, sizeof(path), "%s/stuffing", dir);
+	fd = open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
+	ck_assert_int_ge(fd, 0);
+	while (write(fd, zeros, sizeof(zeros)) > 0)
+		;
+	ck_assert_int_eq(errno, ENOSPC);
+	close(fd);
+}
+
+START_TEST(a_real_one)
+{
+	char dir[] = STORE_DIR_INIT;
+	struct disk *d;
+	struct full x;
+
+	ck_assert_ptr_nonnull(store_dir_make(dir));
+	ck_assert_msg(mount_small(dir), "no tmpfs can be mounted: %s", strerror(errno));
+	d = store_dir_open(dir);
+	start(&x, d);
+	fill(&x);
+	stuff(dir);
+	go_on(&x, 3000);
+	ck_assert(append(&x) == STORE_FULL);
+	purge_and_heal(&x);
+	store_abandon(x.store);
+	disk_free(d);
+	ck_assert_int_eq(umount(dir), 0);
+	rmdir(dir);
+}
+END_TEST
+
+UNIT_MAIN("store_full",
+    tcase_add_test(tc, removals_and_state_go_on_faults_49);
+    tcase_add_test(tc, space_comes_back_faults_50);
+    tcase_add_test(tc, a_real_one);)
