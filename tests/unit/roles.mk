@@ -6,12 +6,12 @@ tests_unit_test_sandbox_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
 tests_unit_test_sandbox_LDADD = $(TEST_LIBS)
 TESTS += tests/unit/test_sandbox
 
-check_PROGRAMS += tests/unit/test_volatile
-tests_unit_test_volatile_SOURCES = tests/unit/test_volatile.c \
+check_PROGRAMS += tests/unit/natsd-supervisor/test_volatile
+tests_unit_natsd_supervisor_test_volatile_SOURCES = tests/unit/natsd-supervisor/test_volatile.c \
 	natsd-supervisor/children/volatile.h natsd-supervisor/children/volatile.c
-tests_unit_test_volatile_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
-tests_unit_test_volatile_LDADD = $(TEST_LIBS)
-TESTS += tests/unit/test_volatile
+tests_unit_natsd_supervisor_test_volatile_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
+tests_unit_natsd_supervisor_test_volatile_LDADD = $(TEST_LIBS)
+TESTS += tests/unit/natsd-supervisor/test_volatile
 
 # The files of other systems, compiled against declarations of our own: they must not rot.
 check_LIBRARIES += tests/unit/libsandbox_openbsd.a tests/unit/libsandbox_none.a
