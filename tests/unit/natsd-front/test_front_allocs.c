@@ -14,7 +14,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "tests/unit/front_rig.h"
+#include "tests/unit/natsd-front/front_rig.h"
 #include "tests/unit/unit.h"
 
 #define MESSAGES 1000000

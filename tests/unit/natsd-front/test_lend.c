@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 #include "common/base/mono.h"
-#include "tests/unit/front_rig.h"
+#include "tests/unit/natsd-front/front_rig.h"
 #include "tests/unit/unit.h"
 
 #define QUIET "{\"verbose\":false,\"pedantic\":false,\"headers\":true}"

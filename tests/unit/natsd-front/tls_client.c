@@ -9,7 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "tests/unit/tls_client.h"
+#include "tests/unit/natsd-front/tls_client.h"
 
 #define DAY 86400L
 

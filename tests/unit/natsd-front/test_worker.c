@@ -7,7 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "tests/unit/front_rig.h"
+#include "tests/unit/natsd-front/front_rig.h"
 #include "tests/unit/unit.h"
 
 #define QUIET "{\"verbose\":false,\"pedantic\":false,\"headers\":true,\"no_responders\":true}"

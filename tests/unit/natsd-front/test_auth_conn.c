@@ -12,7 +12,7 @@
 #include "common/options/access.h"
 #include "common/text/base64.h"
 #include "common/crypto/nkey.h"
-#include "tests/unit/front_rig.h"
+#include "tests/unit/natsd-front/front_rig.h"
 #include "tests/unit/unit.h"
 
 /* "pw" */

@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "tests/unit/page_facts.h"
+#include "tests/unit/natsd-front/page_facts.h"
 
 /* ---- refused options ---- */
 

@@ -16,8 +16,8 @@
 #include "natsd-front/tls/library.h"
 #include "natsd-front/tls/rate.h"
 #include "natsd-front/tls/tls.h"
-#include "tests/unit/front_rig.h"
-#include "tests/unit/tls_client.h"
+#include "tests/unit/natsd-front/front_rig.h"
+#include "tests/unit/natsd-front/tls_client.h"
 #include "tests/unit/unit.h"
 
 static struct test_pair ca, client;

@@ -10,7 +10,7 @@
 #include <unistd.h>
 
 #include "common/options/access.h"
-#include "tests/unit/front_rig.h"
+#include "tests/unit/natsd-front/front_rig.h"
 
 static struct settings *
 make_settings(void (*change)(struct options *))
