@@ -43,11 +43,11 @@ tests_unit_natsd_front_test_permit_SOURCES = tests/unit/natsd-front/test_permit.
 tests_unit_natsd_front_test_permit_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
 tests_unit_natsd_front_test_permit_LDADD = $(FRONT_TEST_LIBS)
 
-check_PROGRAMS += tests/unit/natsd-front/test_trace_request tests/unit/test_encoding
-TESTS += tests/unit/natsd-front/test_trace_request tests/unit/test_encoding
+check_PROGRAMS += tests/unit/natsd-front/test_trace_request tests/unit/common/test_encoding
+TESTS += tests/unit/natsd-front/test_trace_request tests/unit/common/test_encoding
 tests_unit_natsd_front_test_trace_request_SOURCES = tests/unit/natsd-front/test_trace_request.c
 tests_unit_natsd_front_test_trace_request_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
 tests_unit_natsd_front_test_trace_request_LDADD = $(FRONT_TEST_LIBS)
-tests_unit_test_encoding_SOURCES = tests/unit/test_encoding.c tests/unit/unsnappy.h tests/unit/seed.h
-tests_unit_test_encoding_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
-tests_unit_test_encoding_LDADD = $(FRONT_TEST_LIBS)
+tests_unit_common_test_encoding_SOURCES = tests/unit/common/test_encoding.c tests/unit/unsnappy.h tests/unit/seed.h
+tests_unit_common_test_encoding_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
+tests_unit_common_test_encoding_LDADD = $(FRONT_TEST_LIBS)

@@ -1,10 +1,10 @@
 # what a role may do
 if LINUX
-check_PROGRAMS += tests/unit/test_sandbox
-tests_unit_test_sandbox_SOURCES = tests/unit/test_sandbox.c
-tests_unit_test_sandbox_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
-tests_unit_test_sandbox_LDADD = $(TEST_LIBS)
-TESTS += tests/unit/test_sandbox
+check_PROGRAMS += tests/unit/common/test_sandbox
+tests_unit_common_test_sandbox_SOURCES = tests/unit/common/test_sandbox.c
+tests_unit_common_test_sandbox_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
+tests_unit_common_test_sandbox_LDADD = $(TEST_LIBS)
+TESTS += tests/unit/common/test_sandbox
 
 check_PROGRAMS += tests/unit/natsd-supervisor/test_volatile
 tests_unit_natsd_supervisor_test_volatile_SOURCES = tests/unit/natsd-supervisor/test_volatile.c \

@@ -19,7 +19,7 @@
 #include "common/base/mono.h"
 #include "common/options/options.h"
 #include "common/ring/shm.h"
-#include "tests/unit/hub_stage.h"
+#include "tests/unit/common/hub_stage.h"
 
 #define WAIT_MS 20000
 #define NOBODY 65534

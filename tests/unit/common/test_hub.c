@@ -18,7 +18,7 @@
 #include "common/message/account_table.h"
 #include "common/base/killpoint.h"
 #include "common/ring/ring_shared.h"
-#include "tests/unit/hub_stage.h"
+#include "tests/unit/common/hub_stage.h"
 #include "tests/unit/natsd-js/store_dir.h"
 #include "tests/unit/unit.h"
 
