@@ -57,11 +57,12 @@ frame_may(enum role from, enum role to, uint16_t type, uint32_t len, struct err 
 
 /* ---- the tail ---- */
 
-enum tail_tag { TAIL_INGRESS = 1, TAIL_CID = 2, TAIL_CLIENT = 3, TAIL_TO = 4 };
+enum tail_tag { TAIL_INGRESS = 1, TAIL_CID = 2, TAIL_CLIENT = 3, TAIL_TO = 4, TAIL_SERIAL = 5 };
 
 #define TAIL_HEAD 4u
 #define TAIL_INGRESS_BYTES 24u
 #define TAIL_CID_BYTES 8u
+#define TAIL_SERIAL_BYTES 8u
 
 static size_t
 tail_size(const struct frame_tail *tail)
@@ -78,6 +79,8 @@ tail_size(const struct frame_tail *tail)
 		n += TAIL_HEAD + tail->client.n;
 	if (tail->to.n > 0)
 		n += TAIL_HEAD + tail->to.n;
+	if (tail->serial != 0)
+		n += TAIL_HEAD + TAIL_SERIAL_BYTES;
 	return (n);
 }
 
@@ -110,6 +113,10 @@ tail_encode(struct wr *out, const struct frame_tail *tail)
 		tail_field(out, TAIL_TO, tail->to.n);
 		wr_bytes(out, tail->to.p, tail->to.n);
 	}
+	if (tail->serial != 0) {
+		tail_field(out, TAIL_SERIAL, TAIL_SERIAL_BYTES);
+		wr_u64(out, tail->serial);
+	}
 }
 
 static int
@@ -134,6 +141,9 @@ tail_known(struct frame_tail *tail, uint8_t tag, struct str value)
 	case TAIL_TO:
 		tail->to = value;
 		return (0);
+	case TAIL_SERIAL:
+		tail->serial = rd_u64(&in);
+		return (tail->serial >> FRAME_LANE_SHIFT < FRAME_LANES ? rd_end(&in) : -1);
 	default:
 		return (0); /* of a later build */
 	}

@@ -10,6 +10,7 @@
  *	| tag u8 | 0 u8 | len u16 | len bytes |
  * A tag that is not known is skipped; 0 or one that comes twice is an error.
  *	1 ingress: life u64, ring u64, position u64	2 cid: u64	3 client: text	4 to: a subject
+ *	5 serial: u64
  */
 #ifndef COMMON_FRAME_H
 #define COMMON_FRAME_H
@@ -37,12 +38,21 @@ const char *frame_name(uint16_t type);
  */
 int frame_may(enum role from, enum role to, uint16_t type, uint32_t len, struct err *);
 
+/*
+ * The serial number of a PUB lets a restarted sender repeat frames that it may have sent already.
+ * Its top 8 bits are a lane; the rest rises strictly within that lane, across restarts.  For each
+ * ring and lane the front drops a PUB at or below the highest serial number that it has seen.
+ */
+#define FRAME_LANES 64u
+#define FRAME_LANE_SHIFT 56
+
 struct frame_tail {
 	bool has_ingress; /* PUB: the request that this answers */
 	struct ingress ingress;
 	bool has_cid; /* MSG: the client connection it came from, 0 for an internal one */
 	uint64_t cid;
-	struct str client; /* MSG: "<ip>:<port>", for logs and events; STR_NONE */
+	struct str client; /* MSG, JetStream API requests: the client as JSON; else STR_NONE */
+	uint64_t serial;   /* PUB: see FRAME_LANES; 0: none */
 	struct str to;	   /* PUB: who listens here gets it, and sees the frame's subject; STR_NONE: the same */
 };
 

@@ -22,14 +22,12 @@ label(const char *taken, const char *unread)
 }
 
 static void
-client_json(struct json_out *j, const struct conn *c, bool over)
+identity_json(struct json_out *j, const struct conn *c)
 {
 	const struct conn_labels *l = c->labels;
 	char ip[CONN_IP_MAX];
 
 	conn_client_ip(c, ip);
-	json_key(j, "client");
-	json_object_begin(j);
 	json_ktime(j, "start", (struct wall){ .ns = c->start_wall_ns }, true);
 	json_kstr_oe(j, "host", str_of(ip));
 	json_ku64_oe(j, "id", c->cid);
@@ -38,6 +36,36 @@ client_json(struct json_out *j, const struct conn *c, bool over)
 	json_kstr_oe(j, "name", label(l == NULL ? NULL : l->name, auth_unread_name(c)));
 	json_kstr_oe(j, "lang", label(l == NULL ? NULL : l->lang, auth_unread_lang(c)));
 	json_kstr_oe(j, "ver", label(l == NULL ? NULL : l->version, auth_unread_version(c)));
+}
+
+struct str
+client_event_requester(const struct conn *c, struct buf *scratch)
+{
+	const struct options *o = &c->worker->settings->o;
+	struct json_out j;
+
+	scratch->len = 0;
+	json_begin(&j, scratch, 0);
+	json_object_begin(&j);
+	identity_json(&j, c);
+	json_ki64_oe(&j, "rtt", c->rtt_ns);
+	json_kstr(&j, "server", str_of(o->server_name[0] != '\0' ? o->server_name : o->server_id));
+	if (auth_signed(c))
+		json_kstr(&j, "issuer_key", str_of(c->account->name));
+	json_kstr(&j, "kind", STR("Client"));
+	json_kstr(&j, "client_type", STR("nats"));
+	json_object_end(&j);
+	if (json_end(&j) != 0)
+		return (STR_NONE);
+	return (buf_str(scratch));
+}
+
+static void
+client_json(struct json_out *j, const struct conn *c, bool over)
+{
+	json_key(j, "client");
+	json_object_begin(j);
+	identity_json(j, c);
 	if (over) {
 		json_ki64_oe(j, "rtt", c->rtt_ns);
 		json_ktime(j, "stop", wall_now(), true);

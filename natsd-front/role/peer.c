@@ -9,6 +9,7 @@
 #include "common/subject/subject.h"
 #include "natsd-front/conn/conn.h"
 #include "natsd-front/deliver/deliver.h"
+#include "natsd-front/event/client_event.h"
 #include "natsd-front/role/interest.h"
 #include "natsd-front/deliver/msg_trace.h"
 #include "natsd-front/role/peer.h"
@@ -57,6 +58,7 @@ peer_new(unsigned index, const struct local_peer_rings *r, uint64_t our_life)
 	p->role = peer_role(index);
 	p->from = from;
 	p->taken = BUF_INIT(ring_size(from));
+	p->client = BUF_INIT(UINT16_MAX);
 	frame_join_init(&p->join);
 	p->state = CTL_PEER_STARTING;
 	p->dirty = frame_send_hello(p->to, &hello, NULL) == 0;
@@ -72,6 +74,7 @@ peer_free(struct peer *p)
 	ring_detach(p->from);
 	frame_join_free(&p->join);
 	buf_free(&p->taken);
+	buf_free(&p->client);
 	answered_free(&p->answered);
 	close(p->bell_fd[0]);
 	close(p->bell_fd[1]);
@@ -168,11 +171,26 @@ peer_sent(struct worker *w, struct peer *p)
 		peers_look(w);
 }
 
+/* Whether this is a JetStream API request that can cause an audit event. */
+static bool
+is_audited(struct str subject)
+{
+	const char *api;
+	struct str verb;
+
+	if (!str_starts(subject, STR("$JS.")) || str_starts(subject, STR("$JS.ACK.")))
+		return (false);
+	if ((api = memmem(subject.p, subject.n, ".API.", 5)) == NULL)
+		return (false);
+	verb = (struct str){ api + 5, subject.n - (size_t)(api + 5 - subject.p) };
+	return (!str_starts(verb, STR("CONSUMER.MSG.NEXT.")) &&
+	    !str_starts(verb, STR("DIRECT.GET.")));
+}
+
 bool
 peer_send_msg(struct worker *w, const struct sub *s, const struct msg *m, struct conn *publisher)
 {
 	struct peer *p = w->peers[s->role];
-	char client[CONN_IP_MAX + 10] = "", ip[CONN_IP_MAX];
 	struct frame_msg f = {
 		.account = s->account->id,
 		.sid = s->role_sid,
@@ -190,10 +208,9 @@ peer_send_msg(struct worker *w, const struct sub *s, const struct msg *m, struct
 	if (m->reply.n != 0 && trie_has(s->account->trie, m->reply))
 		f.flags |= FRAME_MSG_REPLY_HEARD;
 	if (publisher != NULL) {
-		conn_ip(publisher, ip);
-		snprintf(client, sizeof(client), "%s:%u", ip, publisher->port);
 		f.tail.cid = publisher->cid;
-		f.tail.client = str_of(client);
+		if (is_audited(m->subject))
+			f.tail.client = client_event_requester(publisher, &p->client);
 	}
 	if (frame_send_msg(p->to, &f, &p->sent_at) != 0)
 		return (false);
@@ -353,7 +370,13 @@ static int
 pub_is_new(struct worker *w, struct peer *p, const struct frame_pub *f, struct err *e)
 {
 	const struct ingress *in = &f->tail.ingress;
+	uint64_t *highest = &p->serials[f->tail.serial >> FRAME_LANE_SHIFT];
 
+	if (f->tail.serial != 0) {
+		if (f->tail.serial <= *highest)
+			return (0);
+		*highest = f->tail.serial;
+	}
 	if (!f->tail.has_ingress)
 		return (1);
 	if (in->life != w->shared->natsd_life || in->ring != ring_serial(ring_out_ring(p->to)))

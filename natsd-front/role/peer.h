@@ -29,6 +29,8 @@ struct peer {
 	struct frame_join join;
 	struct buf taken; /* the record in work, copied out of the ring */
 	struct answered answered;
+	uint64_t serials[FRAME_LANES]; /* the highest serial number of a PUB, by lane */
+	struct buf client;   /* scratch for frame_tail.client */
 	uint64_t hello_life; /* of whoever writes the ring back now */
 	uint64_t sent_at;    /* position of the last request; UINT64_MAX: it is still listed */
 	uint32_t life, state; /* as the supervisor says: enum ctl_peer_state */

@@ -12,7 +12,8 @@
 #include "tests/unit/unit.h"
 
 #define TAIL_FULL { .has_ingress = true, .ingress = { 0x1122334455667788, 9, 4096 },	\
-	.has_cid = true, .cid = 77, .client = STR("127.0.0.1:4711"), .to = STR("_INBOX.x") }
+	.has_cid = true, .cid = 77, .client = STR("127.0.0.1:4711"), .to = STR("_INBOX.x"), \
+	.serial = 9 }
 
 /* A full one and an empty one of each frame; the empty one is as short as the type can be. */
 static const struct frame_hello full_hello = { .life = 3, .tail = TAIL_FULL };
@@ -158,11 +159,13 @@ START_TEST(every_cut_is_refused)
 	uint8_t bytes[1024];
 	union any_frame any;
 	size_t n = encode(e, e->full, bytes, sizeof(bytes));
-	size_t to = n - 4 - strlen("_INBOX.x"), client = to - 4 - strlen("127.0.0.1:4711"), cid = client - 12;
+	size_t serial = n - 12, to = serial - 4 - strlen("_INBOX.x");
+	size_t client = to - 4 - strlen("127.0.0.1:4711"), cid = client - 12;
 	size_t ingress = cid - 28;
 
 	for (size_t cut = 0; cut < n; cut++) {
-		bool whole = cut == to || cut == client || cut == cid || cut == ingress;
+		bool whole = cut == serial || cut == to || cut == client || cut == cid ||
+		    cut == ingress;
 
 		ck_assert_int_eq(decode(e, bytes, cut, &any), whole ? 0 : -1);
 	}
