@@ -8,6 +8,9 @@ common_libcommon_a_SOURCES = \
 	common/base/resident.h common/base/resident.c \
 	common/base/mono.h common/base/mono.c common/base/clock_guard.h common/base/clock_guard.c \
 	common/base/checksum.h \
+	common/base/id_table.h common/base/id_table.c common/base/name_list.h common/base/name_list.c \
+	common/base/histogram.h common/base/histogram.c \
+	common/subject/filter_tree.h common/subject/filter_tree.c \
 	common/base/cursor.h \
 	common/base/buf.h common/base/buf.c \
 	common/disk/disk.h common/disk/disk.c common/disk/disk_posix.c common/disk/file_map.h common/disk/file_map.c \

@@ -1,0 +1,45 @@
+/*
+ * filter_tree - items under subject filters, found by a subject or by another filter.
+ *
+ * A search visits only the branches that can match, however many filters there are.  Unlike the
+ * subscription trie it has one owner and no concurrent readers.  A zeroed tree is empty, and an
+ * empty tree holds no memory.
+ */
+#ifndef COMMON_SUBJECT_FILTER_TREE_H
+#define COMMON_SUBJECT_FILTER_TREE_H
+
+#include <stdbool.h>
+
+#include "common/base/str.h"
+
+struct filter_tree {
+	struct filter_node *root;
+};
+
+/* The filters of one item are chained, so that they can be removed together. */
+struct filter_entry;
+
+/*
+ * filter_tree_add - files the item under a filter, which is copied, and adds the entry to *chain
+ *	(NULL at first).  0; -1: no memory.
+ * filter_tree_remove - removes all entries of the chain and sets it to NULL.
+ */
+int filter_tree_add(struct filter_tree *, struct str filter, void *item,
+    struct filter_entry **chain);
+void filter_tree_remove(struct filter_tree *, struct filter_entry **chain);
+
+/* Called once for each entry found; may not change the tree.  false ends the search. */
+typedef bool filter_visit(void *arg, void *item);
+
+/*
+ * filter_tree_match - the filters that match a subject, whose own tokens are all literal.
+ * filter_tree_overlap - the filters that have some subject in common with this one.
+ * Both return false when the visitor ended the search.
+ */
+bool filter_tree_match(const struct filter_tree *, struct str subject, filter_visit *, void *arg);
+bool filter_tree_overlap(const struct filter_tree *, struct str filter, filter_visit *, void *arg);
+
+/* filter_tree_first - some item with a filter that matches the subject; NULL: none. */
+void *filter_tree_first(const struct filter_tree *, struct str subject);
+
+#endif
