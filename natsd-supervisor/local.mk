@@ -6,6 +6,8 @@ SUPERVISOR_OPTIONS = \
 	natsd-supervisor/config/access_tree_accounts.c natsd-supervisor/config/access_tree_mappings.c \
 	natsd-supervisor/config/access_tree_proxies.c \
 	natsd-supervisor/config/cli.h natsd-supervisor/config/cli.c natsd-supervisor/config/cli_usage.c \
+	natsd-supervisor/config/jetstream_rules.h natsd-supervisor/config/jetstream_rules.c \
+	natsd-supervisor/config/jetstream_tree.h natsd-supervisor/config/jetstream_tree.c \
 	natsd-supervisor/config/loader.h natsd-supervisor/config/loader.c \
 	natsd-supervisor/config/names.h natsd-supervisor/config/names.c \
 	natsd-supervisor/config/options_load.h natsd-supervisor/config/options_load.c \
@@ -35,6 +37,9 @@ natsd_supervisor_natsd_supervisor_SOURCES = natsd-supervisor/main.c \
 	natsd-supervisor/start.h natsd-supervisor/start_command.c natsd-supervisor/start_server.c \
 	natsd-supervisor/children/supervise.h natsd-supervisor/children/supervise_priv.h natsd-supervisor/children/supervise.c \
 	natsd-supervisor/children/supervise_reload.c natsd-supervisor/children/supervise_said.c natsd-supervisor/children/handover.c \
+	natsd-supervisor/children/memory_limit.h natsd-supervisor/children/memory_limit.c \
+	natsd-supervisor/children/storage.h natsd-supervisor/children/storage.c \
+	natsd-supervisor/children/store_dir.h natsd-supervisor/children/store_dir.c \
 	natsd-supervisor/children/usage.h natsd-supervisor/children/usage.c \
 	natsd-supervisor/children/volatile.h natsd-supervisor/children/volatile.c \
 	natsd-supervisor/children/wrapper.h natsd-supervisor/children/wrapper.c

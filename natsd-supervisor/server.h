@@ -39,6 +39,7 @@ struct server {
 	struct identity identity;
 	struct listener client, monitor;
 	struct portsfile ports;
+	struct storage storage;
 
 	struct event_base *base;
 	struct logfile *logfile;

@@ -19,6 +19,7 @@
 #include "common/base/log.h"
 #include "common/base/mono.h"
 #include "common/options/tls_options.h"
+#include "natsd-supervisor/config/jetstream_rules.h"
 #include "natsd-supervisor/notify.h"
 #include "natsd-supervisor/pidfile.h"
 #include "natsd-supervisor/reload.h"
@@ -89,6 +90,7 @@ start_process(struct server *s)
 	s->start_wall_ns = wall_now().ns;
 	s->client = s->monitor = LISTENER_NONE;
 	s->ports = PORTSFILE_NONE;
+	s->storage = STORAGE_CLOSED;
 	if (s->options.front_threads == 0)
 		s->options.front_threads = default_threads();
 	if ((s->base = event_base_new()) == NULL)
@@ -289,13 +291,19 @@ start_children(struct server *s)
 	struct supervise_setup setup;
 	struct err e;
 
+	if ((s->options.jetstream || s->cli.dev_roles) &&
+	    storage_open(&s->storage, &s->options, &e) != 0)
+		fatal("%s", e.text);
 	if (server_resolve(s, &s->options, &resolved, &e) != 0)
 		fatal("%s", e.text);
+	if (resolved.jetstream)
+		jetstream_log_banner(&resolved);
 	setup = (struct supervise_setup){
 		.base = s->base,
 		.options = &resolved,
 		.identity = &s->identity,
 		.log = s->log,
+		.storage = &s->storage,
 		.client_listener = s->client.fd,
 		.monitor_listener = s->monitor.fd,
 		.front_threads = (uint32_t)s->options.front_threads,
@@ -429,7 +437,8 @@ start_end(struct server *s)
 	portsfile_remove(&s->ports);
 	listen_close(&s->client);
 	listen_close(&s->monitor);
-	supervise_free(s->supervise); /* nobody is left; memory and the volatile store go */
+	supervise_free(s->supervise);
+	storage_close(&s->storage);
 	logserver_drain(s->log);
 	log_info("Server Exiting..");
 	signals_free(s->signals);

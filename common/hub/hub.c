@@ -107,9 +107,10 @@ hub_new(const struct hub_role *role, void *ctx)
 void
 hub_confine(struct hub *h)
 {
+	const int dirs[] = { h->file_store, h->store };
 	struct sandbox_request rq = { .role = h->role->role,
-		.dirs = &h->store,
-		.ndirs = h->store == -1 ? 0 : 1,
+		.dirs = h->file_store == -1 ? &dirs[1] : dirs,
+		.ndirs = (h->file_store == -1 ? 0u : 1u) + (h->store == -1 ? 0u : 1u),
 		.allow_probe = KILLPOINT_BUILD };
 	struct err e;
 

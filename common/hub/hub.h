@@ -61,6 +61,11 @@ struct hub_role {
 	void (*heard)(void *ctx, struct hub *, const struct frame_heard *);
 	/* status - add keys to the role's share of a monitoring page. */
 	void (*status)(void *ctx, struct json_out *);
+	/* validate - may refuse the options of a reload.  0; -1: the reason.  May be NULL. */
+	int (*validate)(void *ctx, const struct options *next, struct err *);
+	/* configured - a reload has changed hub_options(); the account table holds every account
+	 * that they name.  Pointers into the previous options are invalid.  May be NULL. */
+	void (*configured)(void *ctx, struct hub *);
 };
 
 /* hub_new - reads the handover from descriptor CTL_FD up to GO.  Exits with a log line when it is
@@ -77,6 +82,12 @@ const struct options *hub_options(const struct hub *); /* the ones in use now */
 const struct account_table *hub_accounts(const struct hub *);
 uint32_t hub_life(const struct hub *);
 bool hub_dev(const struct hub *); /* --dev-roles */
+uint64_t hub_server_life(const struct hub *); /* random; new at each start of the supervisor */
+bool hub_restarting(const struct hub *);      /* stopping for restart-js, not for a shutdown */
+
+/* Descriptors that stay the hub's; -1: none.  See enum ctl_store. */
+int hub_file_store(const struct hub *);
+int hub_outbox_memory(const struct hub *);
 
 /* hub_subscribe - interest in a subject of an account; sid is the role's and the same in every
  * life.  Only from catalogue(). */

@@ -40,12 +40,12 @@ options_from(int fd, struct options *o, struct err *e)
 	if (shm_read_all(fd, OPTIONS_ENCODED_MAX, &p, &n, e) != 0)
 		return (-1);
 	if (options_init(o, e) != 0) {
-		free(p);
+		options_encoded_free(p, n);
 		return (-1);
 	}
 	if ((rc = options_decode(o, p, n, e)) != 0)
 		options_free(o);
-	free(p);
+	options_encoded_free(p, n);
 	return (rc);
 }
 
@@ -78,6 +78,10 @@ on_config(struct hub *h, struct ctl_msg *m)
 		use_options(h, &o);
 		return;
 	}
+	if (good && h->role->validate != NULL && h->role->validate(h->ctx, &o, &e) != 0) {
+		options_free(&o);
+		good = false;
+	}
 	if (h->next_valid)
 		options_free(&h->next_options);
 	h->next_valid = good;
@@ -95,10 +99,13 @@ on_config_verdict(struct hub *h, bool use)
 	if (!h->next_valid)
 		return;
 	h->next_valid = false;
-	if (use)
-		use_options(h, &h->next_options);
-	else
+	if (!use) {
 		options_free(&h->next_options);
+		return;
+	}
+	use_options(h, &h->next_options);
+	if (h->role->configured != NULL)
+		h->role->configured(h->ctx, h);
 }
 
 /* ---- handover ---- */
@@ -152,7 +159,33 @@ on_accounts(struct hub *h, struct ctl_msg *m)
 		fatal("account table: %s", e.text);
 }
 
+static void
+on_store(struct hub *h, struct ctl_msg *m)
+{
+	struct ctl_store_msg c;
+
+	if (ctl_get_store(m, &c) != 0)
+		broken(m);
+	if (c.kind == CTL_STORE_FILE)
+		h->file_store = take_fd(m, 0);
+	else if (c.kind == CTL_STORE_OUTBOX)
+		h->outbox_memory = take_fd(m, 0);
+	else
+		h->store = take_fd(m, 0);
+}
+
 /* ---- later ---- */
+
+static void
+on_stop(struct hub *h, struct ctl_msg *m)
+{
+	struct ctl_stop c;
+
+	if (ctl_get_stop(m, &c) != 0)
+		broken(m);
+	h->stopping = true;
+	h->restarting = c.restart != 0;
+}
 
 static void
 on_ping(struct hub *h, struct ctl_msg *m)
@@ -224,7 +257,7 @@ handle(struct hub *h, struct ctl_msg *m)
 		on_accounts(h, m);
 		break;
 	case CTL_STORE:
-		h->store = take_fd(m, 0);
+		on_store(h, m);
 		break;
 	case CTL_PING:
 		on_ping(h, m);
@@ -236,7 +269,7 @@ handle(struct hub *h, struct ctl_msg *m)
 		on_probe(h, m);
 		break;
 	case CTL_STOP:
-		h->stopping = true;
+		on_stop(h, m);
 		break;
 	case CTL_GO:
 		break;
@@ -285,6 +318,7 @@ hub_ctl_handover(struct hub *h)
 	struct pollfd p = { .fd = ctl_fd(h->ctl), .events = POLLIN };
 	struct ctl_msg m = { 0 };
 
+	h->file_store = h->outbox_memory = -1;
 	while (m.type != CTL_GO)
 		if (next(h, &m) == 0)
 			poll(&p, 1, -1);
@@ -310,4 +344,28 @@ hub_ctl_flush(struct hub *h)
 		exit(0);
 	if (ctl_wants_write(h->ctl))
 		event_add(h->ctl_write, NULL);
+}
+
+int
+hub_file_store(const struct hub *h)
+{
+	return (h->file_store);
+}
+
+int
+hub_outbox_memory(const struct hub *h)
+{
+	return (h->outbox_memory);
+}
+
+uint64_t
+hub_server_life(const struct hub *h)
+{
+	return (h->natsd_life);
+}
+
+bool
+hub_restarting(const struct hub *h)
+{
+	return (h->restarting);
 }

@@ -54,7 +54,8 @@ struct hub {
 	struct options options, next_options;
 	bool next_valid;
 	struct account_table *accounts;
-	int store;
+	int store, file_store, outbox_memory;
+	bool restarting;
 	uint64_t natsd_life;
 	bool dev;
 	bool has_options, running, stopping;

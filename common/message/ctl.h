@@ -39,7 +39,7 @@
 
 #define CTL_FD 3      /* in every child, from exec */
 #define CTL_LOG_FD 4  /* the log socket, likewise */
-#define CTL_STAMP 0x6e617406u /* grows with every change of this file, ctl_list.h or ring.h */
+#define CTL_STAMP 0x6e617407u /* grows with every change of this file, ctl_list.h or ring.h */
 #define CTL_FDS_MAX 2
 
 #define CTL_ENUM(NAME, name, code, ...) CTL_##NAME = code,
@@ -77,8 +77,16 @@ struct ctl_bell { uint32_t owner; uint32_t thread; };
 struct ctl_ring { uint32_t from; uint32_t to; uint32_t thread; uint32_t peer_life; };
 
 struct ctl_accounts { uint32_t unused; };	/* fd: account_table.h */
-enum ctl_store { CTL_STORE_VOLATILE = 1 };
-struct ctl_store_msg { uint32_t kind; };		/* fd: a directory on memory, or one memfd */
+
+#define HUB_OUTBOX_BYTES ((size_t)768 << 20)
+
+enum ctl_store {
+	CTL_STORE_VOLATILE = 1, /* a directory in memory that outlives natsd-js */
+	CTL_STORE_FILE,		/* the directory <store_dir>/natsd */
+	CTL_STORE_OUTBOX,	/* HUB_OUTBOX_BYTES of shared memory (shm.h), kept like the first */
+};
+
+struct ctl_store_msg { uint32_t kind; }; /* fd: see enum ctl_store */
 struct ctl_go { uint32_t unused; };
 struct ctl_ready { uint32_t unused; };
 struct ctl_ping { uint64_t number; };
@@ -101,7 +109,7 @@ struct ctl_peer {
 struct ctl_peer_fault { uint32_t role; struct str why; };
 struct ctl_lame_duck { uint32_t unused; };
 struct ctl_lame_done { uint32_t unused; };
-struct ctl_stop { uint32_t unused; };
+struct ctl_stop { uint32_t restart; /* 1: a new process takes over; 0: shutdown */ };
 struct ctl_stopped { uint32_t unused; };
 struct ctl_usage_ask { uint64_t token; };
 

@@ -73,16 +73,31 @@ UNUSED(GO, go)
 UNUSED(READY, ready)
 UNUSED(LAME_DUCK, lame_duck)
 UNUSED(LAME_DONE, lame_done)
-UNUSED(STOP, stop)
 UNUSED(STOPPED, stopped)
 #undef UNUSED
 PLAIN(GO, go)
 PLAIN(READY, ready)
 PLAIN(LAME_DUCK, lame_duck)
 PLAIN(LAME_DONE, lame_done)
-PLAIN(STOP, stop)
 PLAIN(STOPPED, stopped)
 GETTER(accounts, ctl_accounts)
+
+/* ---- STOP ---- */
+
+static void
+put_stop(struct wr *out, const struct ctl_stop *m)
+{
+	wr_u32(out, m->restart);
+}
+
+static bool
+get_stop(struct rd *in, struct ctl_stop *m)
+{
+	m->restart = rd_u32(in);
+	return (m->restart <= 1);
+}
+
+PLAIN(STOP, stop)
 
 /* ---- HELLO ---- */
 
@@ -283,7 +298,7 @@ static bool
 get_store(struct rd *in, struct ctl_store_msg *m)
 {
 	m->kind = rd_u32(in);
-	return (m->kind == CTL_STORE_VOLATILE);
+	return (m->kind >= CTL_STORE_VOLATILE && m->kind <= CTL_STORE_OUTBOX);
 }
 
 int

@@ -165,7 +165,14 @@ access_add_account(struct access *a, struct str name, struct err *e)
 		.max_subs = ACCESS_NO_LIMIT,
 		.max_payload = ACCESS_NO_LIMIT,
 		.max_leafs = ACCESS_NO_LIMIT,
-		.trace_sampling = 100 };
+		.trace_sampling = 100,
+		.jetstream = { .max_memory = ACCESS_NO_LIMIT,
+		    .max_store = ACCESS_NO_LIMIT,
+		    .max_streams = ACCESS_NO_LIMIT,
+		    .max_consumers = ACCESS_NO_LIMIT,
+		    .max_ack_pending = ACCESS_NO_LIMIT,
+		    .memory_max_stream_bytes = ACCESS_NO_LIMIT,
+		    .store_max_stream_bytes = ACCESS_NO_LIMIT } };
 	if (access_str(a, &to->name, name, e) != 0)
 		return (NULL);
 	a->naccounts++;
@@ -291,6 +298,19 @@ mapping_equal(const struct access_mapping *a, const struct access_mapping *b)
 	return (true);
 }
 
+static bool
+jetstream_equal(const struct access_jetstream *a, const struct access_jetstream *b)
+{
+	return (a->enabled == b->enabled && a->max_bytes_required == b->max_bytes_required &&
+	    a->max_memory == b->max_memory &&
+	    a->max_store == b->max_store &&
+	    a->max_streams == b->max_streams &&
+	    a->max_consumers == b->max_consumers &&
+	    a->max_ack_pending == b->max_ack_pending &&
+	    a->memory_max_stream_bytes == b->memory_max_stream_bytes &&
+	    a->store_max_stream_bytes == b->store_max_stream_bytes);
+}
+
 bool
 access_account_equal(const struct access_account *a, const struct access_account *b)
 {
@@ -298,7 +318,8 @@ access_account_equal(const struct access_account *a, const struct access_account
 	    a->max_conns != b->max_conns || a->max_subs != b->max_subs ||
 	    a->max_payload != b->max_payload || a->max_leafs != b->max_leafs ||
 	    a->nmappings != b->nmappings || !str_eq(a->trace_dest, b->trace_dest) ||
-	    a->trace_sampling != b->trace_sampling)
+	    a->trace_sampling != b->trace_sampling ||
+	    !jetstream_equal(&a->jetstream, &b->jetstream))
 		return (false);
 	for (size_t i = 0; i < a->nmappings; i++)
 		if (!mapping_equal(&a->mappings[i], &b->mappings[i]))

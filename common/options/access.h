@@ -80,6 +80,13 @@ struct access_mapping {
 	size_t n;
 };
 
+struct access_jetstream {
+	bool enabled; /* false in every account while the server has no JetStream */
+	int64_t max_memory, max_store, max_streams, max_consumers; /* ACCESS_NO_LIMIT */
+	int64_t max_ack_pending, memory_max_stream_bytes, store_max_stream_bytes; /* likewise */
+	bool max_bytes_required;
+};
+
 struct access_account {
 	struct str name;
 	struct str nkey; /* empty: none */
@@ -88,6 +95,7 @@ struct access_account {
 	size_t nmappings;
 	struct str trace_dest;	/* msg_trace; empty: none */
 	uint32_t trace_sampling; /* 1..100 */
+	struct access_jetstream jetstream;
 };
 
 struct access {

@@ -86,6 +86,20 @@ encode_mapping(struct wr *out, const struct access_mapping *m)
 }
 
 static void
+encode_jetstream(struct wr *out, const struct access_jetstream *js)
+{
+	wr_u8(out, js->enabled);
+	wr_u8(out, js->max_bytes_required);
+	wr_u64(out, (uint64_t)js->max_memory);
+	wr_u64(out, (uint64_t)js->max_store);
+	wr_u64(out, (uint64_t)js->max_streams);
+	wr_u64(out, (uint64_t)js->max_consumers);
+	wr_u64(out, (uint64_t)js->max_ack_pending);
+	wr_u64(out, (uint64_t)js->memory_max_stream_bytes);
+	wr_u64(out, (uint64_t)js->store_max_stream_bytes);
+}
+
+static void
 encode_account(struct wr *out, const struct access_account *a, bool whole)
 {
 	wr_str32(out, a->name);
@@ -94,6 +108,7 @@ encode_account(struct wr *out, const struct access_account *a, bool whole)
 	wr_u64(out, (uint64_t)a->max_payload);
 	wr_u64(out, (uint64_t)a->max_leafs);
 	wr_u32(out, a->trace_sampling);
+	encode_jetstream(out, &a->jetstream);
 	wr_str32(out, a->trace_dest);
 	wr_u32(out, whole ? (uint32_t)a->nmappings : 0);
 	if (!whole)
@@ -266,6 +281,23 @@ decode_mapping(struct access *a, struct rd *in, struct access_mapping *m, struct
 	return (0);
 }
 
+static bool
+decode_jetstream(struct rd *in, struct access_jetstream *js)
+{
+	uint8_t enabled = rd_u8(in), required = rd_u8(in);
+
+	js->enabled = enabled != 0;
+	js->max_bytes_required = required != 0;
+	js->max_memory = (int64_t)rd_u64(in);
+	js->max_store = (int64_t)rd_u64(in);
+	js->max_streams = (int64_t)rd_u64(in);
+	js->max_consumers = (int64_t)rd_u64(in);
+	js->max_ack_pending = (int64_t)rd_u64(in);
+	js->memory_max_stream_bytes = (int64_t)rd_u64(in);
+	js->store_max_stream_bytes = (int64_t)rd_u64(in);
+	return (!in->short_ && enabled <= 1 && required <= 1);
+}
+
 static int
 decode_account(struct access *a, struct rd *in, bool whole, struct err *e)
 {
@@ -282,7 +314,8 @@ decode_account(struct access *a, struct rd *in, bool whole, struct err *e)
 	to->max_payload = (int64_t)rd_u64(in);
 	to->max_leafs = (int64_t)rd_u64(in);
 	to->trace_sampling = rd_u32(in);
-	if (in->short_ || to->trace_sampling < 1 || to->trace_sampling > 100)
+	if (!decode_jetstream(in, &to->jetstream) || to->trace_sampling < 1 ||
+	    to->trace_sampling > 100)
 		return (broken(e, "account"));
 	if (read_str(a, in, &to->trace_dest, e) != 0 ||
 	    read_count(in, whole ? ACCESS_LIST_MAX : 0, MAPPING_BYTES, &to->nmappings, e) != 0 ||

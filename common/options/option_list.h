@@ -8,7 +8,7 @@
  *  default	in the unit of the type: DUR in nanoseconds, SIZE in bytes
  *  min, max	bounds of what the file may say; of strings, their bytes.  The default is always allowed
  *  roles	who is told (role.h bits; the supervisor always knows)
- *  reload	LIVE (a reload changes it), NO (a change refuses the reload), FREE (read once, silent),
+ *  reload	LIVE (a reload changes it), NO (a change refuses the reload),
  *		RULE (reload_diff.c knows which changes refuse it)
  *  name	nats-server's internal name, which stands in its refusal text
  *  text	one line about it; natsd.conf(5) is compared with the keys by make check
@@ -54,7 +54,29 @@
 	O(max_payload,            SIZE,   "max_payload",                            1048576,           INT64_MIN,        INT32_MAX,  FRONT | JS,        LIVE, "MaxPayload", "bytes of a message")                             \
 	O(max_pending,            SIZE,   "max_pending",                            67108864,          INT64_MIN,        INT64_MAX,  FRONT,             NO,   "MaxPending", "bytes waiting for a client")                     \
 	O(no_fast_producer_stall, BOOL,   "no_fast_producer_stall",                 0,                 0,                1,          FRONT,             LIVE, "NoFastProducerStall", "drop for slow clients, stall nobody")   \
-	O(store_dir,              STR,    "store_dir|storedir",                     "",                0,                4095,       0,                 FREE, "StoreDir", "directory of JetStream")                           \
+	O(jetstream,              BOOL,   "jetstream|jetstream.enabled|jetstream.enable", 0,                 0,                1,          FRONT | JS,        RULE, "JetStream", "JetStream is on") \
+	O(js_strict,              BOOL,   "jetstream.strict",                       1,                 0,                1,          FRONT | JS,        RULE, "NoJetStreamStrict", "refuse unknown fields in requests") \
+	O(js_max_memory,          SIZE,   "jetstream.max_memory_store|jetstream.max_mem_store|jetstream.max_mem", -1,                INT64_MIN,        INT64_MAX,  FRONT | JS,        RULE, "JetStreamMaxMemory", "bytes of all memory streams") \
+	O(js_max_store,           SIZE,   "jetstream.max_file_store|jetstream.max_file", -1,                INT64_MIN,        INT64_MAX,  FRONT | JS,        RULE, "JetStreamMaxStore", "bytes of all file streams") \
+	O(js_domain,              STR,    "jetstream.domain",                       "",                0,                255,        FRONT | JS,        NO,   "JetStreamDomain", "JetStream domain") \
+	O(js_key,                 STR,    "jetstream.key|jetstream.ek|jetstream.encryption_key", "",                0,                65535,      JS,                RULE, "JetStreamKey", "key of file streams") \
+	O(js_prev_key,            STR,    "jetstream.prev_key|jetstream.prev_ek|jetstream.prev_encryption_key", "",                0,                65535,      JS,                RULE, "JetStreamOldKey", "the key before it") \
+	O(js_cipher,              STR,    "jetstream.cipher",                       "chacha",          0,                6,          JS,                RULE, "JetStreamCipher", "chacha or aes") \
+	O(js_max_ack_pending,     INT,    "jetstream.limits.max_ack_pending",       0,                 INT64_MIN,        INT64_MAX,  FRONT | JS,        RULE, "JetStreamLimits", "unacknowledged messages a consumer") \
+	O(js_max_request_batch,   INT,    "jetstream.limits.max_request_batch",     0,                 INT64_MIN,        INT64_MAX,  FRONT | JS,        RULE, "JetStreamLimits", "messages of a pull request") \
+	O(js_max_ha_assets,       INT,    "jetstream.limits.max_ha_assets",         0,                 INT64_MIN,        INT64_MAX,  FRONT | JS,        RULE, "JetStreamLimits", "replicated streams and consumers") \
+	O(js_default_max_consumers, INT,    "jetstream.limits.default_max_consumers", 1000,              INT64_MIN,        INT64_MAX,  FRONT | JS,        RULE, "JetStreamLimits", "consumers of a stream without a limit") \
+	O(js_duplicate_window,    DUR,    "jetstream.limits.duplicate_window",      0,                 INT64_MIN,        INT64_MAX,  FRONT | JS,        RULE, "JetStreamLimits", "longest duplicate window") \
+	O(js_max_batch_inflight_per_stream, INT,    "jetstream.limits.batch.max_inflight_per_stream", 0,                 INT64_MIN,        INT64_MAX,  FRONT | JS,        RULE, "JetStreamLimits", "open batches of a stream") \
+	O(js_max_batch_inflight_total, INT,    "jetstream.limits.batch.max_inflight_total", 0,                 INT64_MIN,        INT64_MAX,  FRONT | JS,        RULE, "JetStreamLimits", "open batches of the server") \
+	O(js_max_batch_size,      INT,    "jetstream.limits.batch.max_msgs",        0,                 INT64_MIN,        INT64_MAX,  FRONT | JS,        RULE, "JetStreamLimits", "messages of an atomic batch") \
+	O(js_max_batch_timeout,   DUR,    "jetstream.limits.batch.timeout",         0,                 INT64_MIN,        INT64_MAX,  FRONT | JS,        RULE, "JetStreamLimits", "idle time of an open batch") \
+	O(js_request_queue_limit, INT,    "jetstream.request_queue_limit",          10000,             INT64_MIN,        INT64_MAX,  JS,                NO,   "JetStreamRequestQueueLimit", "waiting API requests") \
+	O(js_info_queue_limit,    INT,    "jetstream.info_queue_limit",             0,                 INT64_MIN,        INT64_MAX,  JS,                NO,   "JetStreamInfoQueueLimit", "waiting info requests") \
+	O(js_max_buffered_msgs,   INT,    "jetstream.max_buffered_msgs",            0,                 INT64_MIN,        INT64_MAX,  JS,                NO,   "StreamMaxBufferedMsgs", "publishes waiting for a stream") \
+	O(js_max_buffered_size,   SIZE,   "jetstream.max_buffered_size",            0,                 INT64_MIN,        INT64_MAX,  JS,                NO,   "StreamMaxBufferedSize", "their bytes") \
+	O(store_dir,              STR,    "store_dir|storedir|jetstream.store_dir|jetstream.storedir|jetstream.store", "",                0,                4000,       FRONT | JS,        RULE, "StoreDir", "directory of JetStream") \
+	O(js_sync_interval,       DUR,    "jetstream.sync_interval|jetstream.sync", 0,                 0,                INT64_MAX,  FRONT | JS,        NO,   "SyncInterval", "time between disk syncs; 0: before every acknowledgement") \
 	O(pid_file,               STR,    "pid_file|pidfile",                       "",                0,                4095,       0,                 LIVE, "PidFile", "file for the process id")                           \
 	O(ports_file_dir,         STR,    "ports_file_dir",                         "",                0,                4095,       0,                 LIVE, "PortsFileDir", "directory for the ports file")                 \
 	O(log_file,               STR,    "log_file|logfile",                       "",                0,                4095,       0,                 LIVE, "LogFile", "log to this file")                                  \
@@ -73,6 +95,8 @@
 	O(gather,                 BOOL,   "natsd.gather",                           1,                 0,                1,          FRONT,             NO,   "natsd.gather", "workers share a thread while one is enough")      \
 	O(log_min,                LEVEL,  "natsd.log_min",                          LOG_LVL_INFO,      LOG_LVL_INFO,     LOG_LVL_ERROR, FRONT | JS | RAFT, LIVE, "natsd.log_min", "least level that is logged")                   \
 	O(ring_bytes,             SIZE,   "natsd.ring_bytes",                       67108864,          65536,            1073741824, FRONT | JS | RAFT, NO,   "natsd.ring_bytes", "bytes of a ring between two programs")                \
+	O(write_cache,            SIZE,   "natsd.write_cache",                      67108864,          0,                INT64_MAX,  JS,                NO,   "natsd.write_cache", "bytes of recent writes kept in memory") \
+	O(write_cache_age,        DUR,    "natsd.write_cache_age",                  2 * OPTION_NS_S,   0,                INT64_MAX,  JS,                NO,   "natsd.write_cache_age", "for how long") \
 	O(slow_consumer_event,    INT,    "natsd.slow_consumer_event",              0,                 0,                1000000000, FRONT,             LIVE, "natsd.slow_consumer_event", "slow consumers of an account a minute that make an event")
 
 #define OPTION_LISTEN_LIST(L) \
@@ -129,8 +153,7 @@
 	U("gateway", "gateways")                            \
 	U("leafnodes", "leaf nodes")                        \
 	U("leaf", "leaf nodes")                             \
-	U("jetstream", "JetStream")                         \
-	U("default_js_domain", "JetStream")                 \
+	U("default_js_domain", "leaf nodes")                \
 	U("websocket", "WebSocket")                         \
 	U("ws", "WebSocket")                                \
 	U("mqtt", "MQTT")

@@ -34,7 +34,7 @@ static const struct option_row rows[] = { OPTION_LIST(ROW) };
 #define NROWS (sizeof(rows) / sizeof(rows[0]))
 
 /* The encoding begins with it; grows when rows change their order or meaning. */
-#define STAMP (0x6f707402u + (uint32_t)NROWS)
+#define STAMP (0x6f707403u + (uint32_t)NROWS)
 #define ENCODED_FIRST (64u << 10) /* bytes taken at first; most files need less */
 
 const struct option_row *
@@ -116,6 +116,15 @@ option_string(const struct options *o, const struct option_row *r)
 	return (s);
 }
 
+/* Some strings are keys, so all are wiped. */
+static void
+free_string(char *s)
+{
+	if (s != NULL)
+		explicit_bzero(s, strlen(s));
+	free(s);
+}
+
 /* Replaces a malloc'ed string. */
 static int
 set_string(char **at, struct str s, struct err *e)
@@ -127,7 +136,7 @@ set_string(char **at, struct str s, struct err *e)
 	if (s.n > 0)
 		memcpy(copy, s.p, s.n);
 	copy[s.n] = '\0';
-	free(*at);
+	free_string(*at);
 	*at = copy;
 	return (0);
 }
@@ -184,7 +193,7 @@ free_row(struct options *o, const struct option_row *r)
 	char *s;
 
 	memcpy(&s, place(o, r), sizeof(s));
-	free(s);
+	free_string(s);
 }
 
 void

@@ -35,6 +35,7 @@ enum options_policy { POLICY_DEFAULT, POLICY_CLOSE, POLICY_RETRY };
 #define OPTION_C_LEVEL int64_t /* enum log_level: INFO, WARN, ERROR */
 
 #define OPTIONS_ENCODED_MAX (64u << 20) /* bytes */
+#define OPTIONS_STORE_NAME "natsd"	/* the directory of file streams, in store_dir */
 
 struct options {
 #define OPTION_FIELD(field, TYPE, ...) OPTION_C_##TYPE field;
@@ -90,7 +91,6 @@ enum option_type {
 enum option_reload {
 	OPTION_RELOAD_LIVE,
 	OPTION_RELOAD_NO,
-	OPTION_RELOAD_FREE,
 	OPTION_RELOAD_RULE,
 };
 

@@ -79,9 +79,16 @@ give_listeners(struct supervise *s, struct supervised *sd, struct err *e)
 static int
 give_store(struct supervise *s, struct supervised *sd, struct err *e)
 {
-	struct ctl_store_msg m = { .kind = CTL_STORE_VOLATILE };
+	const struct storage *st = s->setup.storage;
+	const int fds[] = { [CTL_STORE_VOLATILE] = st->memory.fd,
+		[CTL_STORE_FILE] = st->files,
+		[CTL_STORE_OUTBOX] = st->outbox };
+	struct ctl_store_msg m;
 
-	return (ctl_send_store(sd->child.ctl, &m, s->store.fd, e));
+	for (m.kind = CTL_STORE_VOLATILE; m.kind <= CTL_STORE_OUTBOX; m.kind++)
+		if (fds[m.kind] != -1 && ctl_send_store(sd->child.ctl, &m, fds[m.kind], e) != 0)
+			return (-1);
+	return (0);
 }
 
 void

@@ -10,7 +10,7 @@
 #include "common/message/account_table.h"
 #include "common/message/frame_list.h"
 #include "common/base/log.h"
-#include "common/sandbox/sandbox.h"
+#include "common/options/access.h"
 #include "natsd-supervisor/children/supervise_priv.h"
 #include "natsd-supervisor/children/usage.h"
 
@@ -22,7 +22,6 @@
 #define STOP_MS 3000	      /* after that who was asked to stop is killed */
 #define HOPELESS_LIVES 5u     /* in a row, at the start: it will not come up */
 #define STARTING_SILENT 6     /* times the policy's silence: a recovery is no hang */
-#define VOLATILE_LEAST (64u << 20)
 #define RING_BESIDE_PAYLOAD (64u << 10) /* names and heads of a message of max_payload */
 
 static void start_child(struct supervise *, struct supervised *);
@@ -479,14 +478,19 @@ ring_bytes(const struct options *o)
 	return ((uint32_t)bytes);
 }
 
-/* As much as nats-server lets streams in memory take: three quarters of what the machine has. */
-static uint64_t
-memory_share(void)
+/* Before any child starts, so that natsd-js need not wait for the front to learn the numbers. */
+static int
+number_accounts(struct supervise *s, struct err *e)
 {
-	long pages = sysconf(_SC_PHYS_PAGES), size = sysconf(_SC_PAGESIZE);
-	uint64_t all = pages > 0 && size > 0 ? (uint64_t)pages * (uint64_t)size : 0;
+	struct account_table *table = account_table_attach(s->accounts, true, e);
+	const struct access *a = s->options.access;
+	int rc = table == NULL ? -1 : 0;
 
-	return (all / 4 * 3 > VOLATILE_LEAST ? all / 4 * 3 : VOLATILE_LEAST);
+	for (size_t i = 1; i < a->naccounts && rc == 0; i++)
+		if (i != a->system_account && account_table_add(table, a->accounts[i].name, e) == 0)
+			rc = -1;
+	account_table_detach(table);
+	return (rc);
 }
 
 static int
@@ -500,13 +504,7 @@ make_shared(struct supervise *s, struct err *e)
 	s->rings = rings_new(s->setup.front_threads, roles, ring_bytes(&s->options), e);
 	if (s->rings == NULL || (s->accounts = account_table_make(e)) == -1)
 		return (-1);
-	if (!s->children[SUPERVISE_JS].wanted)
-		return (0);
-	if (volatile_make(&s->store, VOLATILE_LEAST, memory_share(), sandbox_user_id(ROLE_JS),
-		sandbox_group_id(ROLE_JS), e) != 0)
-		return (-1);
-	log_debug("Volatile store: %s", volatile_text(&s->store));
-	return (0);
+	return (number_accounts(s, e));
 }
 
 static int
@@ -536,13 +534,13 @@ supervise_new(const struct supervise_setup *setup, struct err *e)
 	s->setup = *setup;
 	s->setup.options = NULL; /* ours is the copy */
 	s->accounts = -1;
-	s->store.fd = -1;
 	for (unsigned i = 0; i < SUPERVISE_CHILDREN; i++) {
 		s->children[i].owner = s;
 		s->children[i].program.fd = -1;
 		s->children[i].child.role = roles[i];
 		s->children[i].child.state = CHILD_WAITING;
-		s->children[i].wanted = roles[i] == ROLE_FRONT || setup->dev_roles;
+		s->children[i].wanted = roles[i] == ROLE_FRONT || setup->dev_roles ||
+		    (roles[i] == ROLE_JS && s->options.jetstream);
 	}
 	if (make_shared(s, e) != 0 || make_timers(s, e) != 0) {
 		supervise_free(s);
@@ -572,7 +570,6 @@ supervise_free(struct supervise *s)
 	rings_free(s->rings);
 	if (s->accounts != -1)
 		close(s->accounts);
-	volatile_remove(&s->store);
 	options_free(&s->options);
 	free(s);
 }

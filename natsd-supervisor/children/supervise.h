@@ -12,6 +12,7 @@
 
 #include "common/base/err.h"
 #include "common/options/options.h"
+#include "natsd-supervisor/children/storage.h"
 #include "natsd-supervisor/identity.h"
 #include "natsd-supervisor/log/logserver.h"
 
@@ -23,6 +24,7 @@ struct supervise_setup {
 	const struct options *options;	 /* copied */
 	const struct identity *identity; /* borrowed */
 	struct logserver *log;		 /* borrowed */
+	const struct storage *storage;	 /* borrowed; open while natsd-js runs */
 	int client_listener, monitor_listener; /* borrowed; monitor -1: none */
 	uint32_t front_threads;
 	bool dev_roles;
@@ -40,7 +42,7 @@ struct supervise_setup {
 	void *ctx;
 };
 
-/* supervise_new - makes rings, bells, account table and volatile store.  NULL: the reason. */
+/* supervise_new - makes rings, bells and the account table.  NULL: the reason. */
 struct supervise *supervise_new(const struct supervise_setup *, struct err *);
 void supervise_free(struct supervise *); /* what is still running is killed */
 

@@ -8,7 +8,6 @@
 #include "natsd-supervisor/children/child.h"
 #include "natsd-supervisor/children/rings.h"
 #include "natsd-supervisor/children/supervise.h"
-#include "natsd-supervisor/children/volatile.h"
 
 enum { SUPERVISE_FRONT, SUPERVISE_JS, SUPERVISE_RAFT, SUPERVISE_CHILDREN };
 
@@ -28,7 +27,6 @@ struct supervise {
 	struct options options; /* committed */
 	struct supervised children[SUPERVISE_CHILDREN];
 	struct rings *rings;
-	struct volatile_store store;
 	int accounts;
 	struct event *tick, *wake, *deadline;
 	uint64_t pings, highest_cid;

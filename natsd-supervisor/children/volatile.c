@@ -9,7 +9,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/file.h>
-#include <sys/mman.h>
 #include <sys/stat.h>
 #include <sys/statfs.h>
 #include <sys/syscall.h>
@@ -58,6 +57,7 @@ make_mount(uint64_t bytes)
 /* ---- a private directory in somebody's tmpfs ---- */
 
 #define DIR_PREFIX "natsd-volatile-"
+#define PLACE_MAX 100u /* bytes of its path that leave room for our name */
 #define DEPTH_MAX 8u /* of directories in it */
 
 /* Everything in it; dir stays the caller's. */
@@ -89,14 +89,14 @@ entries_remove(int dir, unsigned depth)
 
 /* Who uses one has it locked, as long as a process of that tree lives. */
 static void
-wipe_one(int place, const char *name)
+wipe_one(int place, const char *name, unsigned uid)
 {
 	int dir = openat(place, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
 	struct stat st;
 
 	if (dir == -1)
 		return;
-	if (fstat(dir, &st) == 0 && st.st_uid == geteuid() && flock(dir, LOCK_EX | LOCK_NB) == 0) {
+	if (fstat(dir, &st) == 0 && st.st_uid == uid && flock(dir, LOCK_EX | LOCK_NB) == 0) {
 		entries_remove(dir, DEPTH_MAX);
 		unlinkat(place, name, AT_REMOVEDIR);
 	}
@@ -105,14 +105,14 @@ wipe_one(int place, const char *name)
 
 /* What supervisors left there that were killed: it would take memory for ever. */
 static void
-wipe_abandoned(const char *place)
+wipe_abandoned(const char *place, unsigned uid)
 {
 	DIR *entries = opendir(place);
 	struct dirent *d;
 
 	while (entries != NULL && (d = readdir(entries)) != NULL)
 		if (strncmp(d->d_name, DIR_PREFIX, strlen(DIR_PREFIX)) == 0)
-			wipe_one(dirfd(entries), d->d_name);
+			wipe_one(dirfd(entries), d->d_name, uid);
 	if (entries != NULL)
 		closedir(entries);
 }
@@ -138,43 +138,48 @@ make_locked(struct volatile_store *v, const char *place)
 	return (-1);
 }
 
-static int
-make_dir(struct volatile_store *v, uint64_t bytes)
+/* Free bytes of a tmpfs that we may write to; 0 for any other place. */
+static uint64_t
+room_in(const char *place, unsigned uid)
 {
-	static const char *const places[] = { "/dev/shm", "/run", "/tmp" };
 	struct statfs fs;
-	int dir;
 
-	for (unsigned i = 0; i < sizeof(places) / sizeof(places[0]); i++) {
-		if (statfs(places[i], &fs) != 0 || fs.f_type != TMPFS_MAGIC)
-			continue;
-		wipe_abandoned(places[i]);
-		if (statfs(places[i], &fs) != 0 ||
-		    (uint64_t)fs.f_bavail * (uint64_t)fs.f_bsize < bytes)
-			continue;
-		dir = make_locked(v, places[i]);
-		if (dir != -1)
-			return (dir);
-	}
-	v->path[0] = '\0';
-	return (-1);
+	if (place == NULL || strlen(place) > PLACE_MAX || access(place, W_OK | X_OK) != 0 ||
+	    statfs(place, &fs) != 0 || fs.f_type != TMPFS_MAGIC)
+		return (0);
+	wipe_abandoned(place, uid);
+	if (statfs(place, &fs) != 0)
+		return (0);
+	return (fs.f_blocks == 0 ? UINT64_MAX : (uint64_t)fs.f_bavail * (uint64_t)fs.f_bsize);
+}
+
+static int
+make_dir(struct volatile_store *v, unsigned uid, struct err *e)
+{
+	const char *const places[] = { "/dev/shm", "/run", "/tmp", getenv("TMPDIR") };
+	const char *best = NULL;
+	uint64_t room;
+
+	*v = (struct volatile_store){ .kind = VOLATILE_DIR, .fd = -1 };
+	for (unsigned i = 0; i < sizeof(places) / sizeof(places[0]); i++)
+		if ((room = room_in(places[i], uid)) > v->room) {
+			v->room = room;
+			best = places[i];
+		}
+	if (best == NULL)
+		return (err_set(e, "memory streams need a writable tmpfs with free space; mount "
+		    "one on /dev/shm, /run, /tmp or TMPDIR"));
+	if ((v->fd = make_locked(v, best)) == -1)
+		return (err_sys(e, "create the directory of memory streams in %s", best));
+	return (0);
 }
 
 int
-volatile_make(struct volatile_store *v, uint64_t least, uint64_t most, unsigned uid, unsigned gid,
-    struct err *e)
+volatile_make(struct volatile_store *v, uint64_t bytes, unsigned uid, unsigned gid, struct err *e)
 {
-	*v = (struct volatile_store){ .kind = VOLATILE_MOUNT, .fd = make_mount(most) };
-	if (v->fd == -1) {
-		v->kind = VOLATILE_DIR;
-		v->fd = make_dir(v, least);
-	}
-	if (v->fd == -1) {
-		v->kind = VOLATILE_MEMFD;
-		v->fd = memfd_create("natsd-volatile", MFD_CLOEXEC);
-	}
-	if (v->fd == -1)
-		return (err_sys(e, "volatile store"));
+	*v = (struct volatile_store){ .kind = VOLATILE_MOUNT, .room = bytes };
+	if ((v->fd = make_mount(bytes)) == -1 && make_dir(v, uid, e) != 0)
+		return (-1);
 	if (geteuid() == 0 && fchown(v->fd, uid, gid) != 0)
 		return (err_sys(e, "volatile store: owner"));
 	return (0);
@@ -203,8 +208,6 @@ volatile_text(const struct volatile_store *v)
 		return ("a tmpfs of its own");
 	case VOLATILE_DIR:
 		return (v->path);
-	case VOLATILE_MEMFD:
-		return ("one memory file");
 	}
 	return ("?");
 }

@@ -56,7 +56,7 @@ resolve_system(struct options *o, bool *named, struct err *e)
 	a->system_account = access_find_account(a,
 	    unnamed ? STR("$SYS") : str_of(o->system_account));
 	*named = a->system_account != ACCESS_NO_ACCOUNT;
-	if (*named || !unnamed || o->no_system_account)
+	if (*named || !unnamed || (o->no_system_account && !o->jetstream))
 		return (0);
 	if (access_add_account(a, STR("$SYS"), e) == NULL)
 		return (-1);

@@ -8,6 +8,7 @@
 #include "common/text/quote.h"
 #include "common/subject/subject.h"
 #include "natsd-supervisor/config/access_tree.h"
+#include "natsd-supervisor/config/jetstream_tree.h"
 
 /* One account while its block is read. */
 struct reading {
@@ -45,35 +46,6 @@ refuse_sharing(struct access_tree *t, const struct conf_item *item, const char *
 		loader_error(t->l, "%s should be an array, got %s", Key, conf_type_name(item->value));
 	else if (item->value->array.n > 0)
 		loader_unbuilt(t->l, key, "exports and imports");
-}
-
-static void
-refuse_jetstream(struct access_tree *t, const struct conf_value *v)
-{
-	switch (v->kind) {
-	case CONF_BOOL:
-		if (v->boolean)
-			break;
-		return;
-	case CONF_STRING:
-		if (loader_key(v->string, "disabled|disable"))
-			return;
-		if (loader_key(v->string, "enabled|enable"))
-			break;
-		loader_error_nowhere(t->l, "Expected 'enabled' or 'disabled' for string value, got '"
-		    STR_FMT "'", STR_ARG(v->string));
-		return;
-	case CONF_MAP:
-		break;
-	case CONF_INT:
-	case CONF_FLOAT:
-	case CONF_TIME:
-	case CONF_ARRAY:
-		loader_error_nowhere(t->l, "Expected map, bool or string to define JetStream, got %s",
-		    conf_type_name(v));
-		return;
-	}
-	loader_unbuilt(t->l, "jetstream", "JetStream");
 }
 
 /* ---- limits ---- */
@@ -223,7 +195,7 @@ account_item(struct access_tree *t, struct reading *r, const struct conf_item *i
 	} else if (loader_key(item->key, "imports")) {
 		refuse_sharing(t, item, "imports", "Imports");
 	} else if (loader_key(item->key, "jetstream")) {
-		refuse_jetstream(t, v);
+		jetstream_set_account(t->l, &account_of(t, r)->jetstream, v);
 	} else {
 		loader_unknown(t->l, item);
 	}

@@ -26,7 +26,6 @@ enum flag_use {
 	FLAG_VERSION,
 	FLAG_HELP,
 	FLAG_HELP_TLS,
-	FLAG_JETSTREAM,
 	FLAG_DEV_ROLES,
 };
 
@@ -57,8 +56,8 @@ static const struct flag flags[] = {
 	{ "VV", FLAG_BOOL, FLAG_TRACING, "tv", false },
 	{ "DV", FLAG_BOOL, FLAG_TRACING, "dt", false },
 	{ "DVV", FLAG_BOOL, FLAG_TRACING, "dtv", false },
-	{ "sd|store_dir", FLAG_STR, FLAG_JETSTREAM, "store_dir", false },
-	{ "js|jetstream", FLAG_BOOL, FLAG_JETSTREAM, NULL, false },
+	{ "sd|store_dir", FLAG_STR, FLAG_OPTION, "store_dir", false },
+	{ "js|jetstream", FLAG_BOOL, FLAG_OPTION, "jetstream", false },
 	{ "c|config", FLAG_STR, FLAG_CONFIG, NULL, false },
 	{ "t", FLAG_BOOL, FLAG_TEST, NULL, false },
 	{ "sl|signal", FLAG_STR, FLAG_SIGNAL, NULL, false },
@@ -214,7 +213,6 @@ take_switches(struct cli *c)
 		case FLAG_AUTH:
 		case FLAG_TLS:
 		case FLAG_FEATURE:
-		case FLAG_JETSTREAM:
 			break;
 		}
 	}
@@ -351,9 +349,7 @@ cli_apply(const struct cli *c, struct options *o, bool reload, struct err *e)
 			apply_tracing(&flags[i], v, o);
 		if (flags[i].use == FLAG_AUTH && apply_auth(&flags[i], v, o, reload, e) != 0)
 			return (-1);
-		if ((flags[i].use == FLAG_OPTION ||
-		    (flags[i].use == FLAG_JETSTREAM && flags[i].what != NULL)) &&
-		    apply_option(&flags[i], v, o, e) != 0)
+		if (flags[i].use == FLAG_OPTION && apply_option(&flags[i], v, o, e) != 0)
 			return (-1);
 	}
 	return (reload ? 0 : apply_tls(c, o, e));
@@ -364,18 +360,10 @@ cli_check(const struct cli *c, struct err *e)
 {
 	for (size_t i = 0; i < NFLAGS; i++) {
 		const struct flag *f = &flags[i];
-		const char *feature = f->what;
 
-		if (f->use != FLAG_FEATURE && f->use != FLAG_JETSTREAM)
-			continue;
-		if (f->use == FLAG_JETSTREAM) {
-			if (c->dev_roles)
-				continue;
-			feature = "JetStream";
-		}
-		if (!asks_for_nothing(f, &c->values[i]))
+		if (f->use == FLAG_FEATURE && !asks_for_nothing(f, &c->values[i]))
 			return (err_set(e, "flag -%.*s needs %s, which this natsd does not have yet",
-			    (int)strcspn(f->names, "|"), f->names, feature));
+			    (int)strcspn(f->names, "|"), f->names, f->what));
 	}
 	return (0);
 }

@@ -8,6 +8,7 @@
 #include "common/options/access.h"
 #include "common/text/duration.h"
 #include "natsd-supervisor/config/access_resolve.h"
+#include "natsd-supervisor/config/jetstream_rules.h"
 #include "natsd-supervisor/config/options_tree.h"
 
 void
@@ -29,7 +30,8 @@ apply_defaults(struct options *o)
 {
 	static const char *const zero_is_default[] = { "port", "max_connections", "max_control_line",
 		"max_payload", "max_pending", "ping_interval", "ping_max", "write_deadline",
-		"max_closed_clients", "lame_duck_duration", "lame_duck_grace_period" };
+		"max_closed_clients", "lame_duck_duration", "lame_duck_grace_period",
+		"js_default_max_consumers" };
 
 	for (size_t i = 0; i < sizeof(zero_is_default) / sizeof(zero_is_default[0]); i++) {
 		const struct option_row *r = options_row(zero_is_default[i]);
@@ -104,6 +106,7 @@ options_load(struct options *o, const struct cli *cli, const char *guest, bool r
 	apply_defaults(o);
 	if (default_hosts(o, &e) != 0 || access_resolve(o, authorization, guest, &e) != 0)
 		goto fail;
+	jetstream_resolve(o, cli->dev_roles);
 	return (0);
 fail:
 	if (e.text[0] != '\0')
@@ -143,7 +146,7 @@ options_check(const struct options *o, struct err *e)
 		    (long long)o->max_payload, (long long)o->max_pending));
 	if (strchr(o->server_name, ' ') != NULL)
 		return (err_set(e, "server name cannot contain spaces"));
-	if (access_check(o, e) != 0)
+	if (access_check(o, e) != 0 || jetstream_check(o, e) != 0)
 		return (-1);
 	if ((o->ring_bytes & (o->ring_bytes - 1)) != 0)
 		return (err_set(e, "natsd.ring_bytes (%lld) is not a power of two",

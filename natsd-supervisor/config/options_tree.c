@@ -12,6 +12,7 @@
 #include "common/base/num.h"
 #include "common/text/quote.h"
 #include "natsd-supervisor/config/access_tree.h"
+#include "natsd-supervisor/config/jetstream_tree.h"
 #include "natsd-supervisor/config/loader.h"
 #include "natsd-supervisor/config/tls_tree.h"
 
@@ -325,6 +326,26 @@ set_system_account(struct loader *l, const struct option_row *r, const struct co
 		store_string(l, r, v->string);
 }
 
+/* It may stand at the top or in the block jetstream, but not in both. */
+static void
+set_store_dir(struct loader *l, const struct option_row *r, const struct conf_value *v)
+{
+	if (l->o->store_dir[0] != '\0')
+		loader_error(l, "Duplicate 'store_dir' configuration");
+	else
+		set_string(l, r, v);
+}
+
+static void
+set_sync_interval(struct loader *l, const struct option_row *r, const struct conf_value *v)
+{
+	struct option_row named = *r;
+
+	named.field = loader_key(l->key, "sync") ? "sync" : "sync_interval"; /* for error texts */
+	if (v->kind != CONF_STRING || !loader_key(v->string, "always"))
+		set_duration(l, &named, v);
+}
+
 typedef void option_setter(struct loader *, const struct option_row *, const struct conf_value *);
 
 struct special {
@@ -341,6 +362,18 @@ static const struct special specials[] = {
 	{ "lame_duck_grace_period", set_lame_duck },
 	{ "trace_verbose", set_trace_kind },
 	{ "trace_headers", set_trace_kind },
+	{ "store_dir", set_store_dir },
+	{ "js_sync_interval", set_sync_interval },
+	{ "js_strict", jetstream_set_strict },
+	{ "js_cipher", jetstream_set_cipher },
+	{ "js_max_memory", jetstream_set_size },
+	{ "js_max_store", jetstream_set_size },
+	{ "js_max_buffered_size", jetstream_set_size },
+	{ "js_max_buffered_msgs", jetstream_set_count },
+	{ "js_request_queue_limit", jetstream_set_count },
+	{ "js_info_queue_limit", jetstream_set_count },
+	{ "js_duplicate_window", jetstream_set_duration },
+	{ "js_max_batch_timeout", jetstream_set_duration },
 };
 
 static option_setter *const setters[] = {
@@ -410,25 +443,17 @@ static const struct unbuilt unbuilts[] = { OPTION_UNBUILT_LIST(UNBUILT_ROW) };
 
 /* Values that leave a feature off. */
 static bool
-asks_for_nothing(const char *key, const struct conf_value *v)
+asks_for_nothing(const struct conf_value *v)
 {
-	const struct conf_item *enabled;
-
 	switch (v->kind) {
 	case CONF_BOOL:
 		return (!v->boolean);
 	case CONF_INT:
 		return (v->integer == 0);
 	case CONF_STRING:
-		return (v->string.n == 0 ||
-		    (strcmp(key, "jetstream") == 0 && v->string.n >= strlen("disable") &&
-		    strncasecmp(v->string.p, "disable", strlen("disable")) == 0));
+		return (v->string.n == 0);
 	case CONF_MAP:
-		if (strcmp(key, "jetstream") != 0)
-			return (v->map.n == 0);
-		if ((enabled = conf_find(v, "enabled")) == NULL)
-			enabled = conf_find(v, "enable");
-		return (enabled != NULL && enabled->value->kind == CONF_BOOL && !enabled->value->boolean);
+		return (v->map.n == 0);
 	case CONF_ARRAY:
 		return (v->array.n == 0);
 	case CONF_FLOAT:
@@ -442,7 +467,7 @@ static void
 refuse_unbuilt(struct loader *l, const struct unbuilt *u, const struct conf_value *v)
 {
 	loader_look(l, v);
-	if (!asks_for_nothing(u->key, v))
+	if (!asks_for_nothing(v))
 		loader_unbuilt(l, u->key, u->feature);
 }
 
@@ -478,23 +503,79 @@ find_row(const char *block, struct str key)
 	return (NULL);
 }
 
-/* natsd's own options. */
-static void
-natsd_block(struct loader *l, const struct conf_value *map)
-{
-	const struct option_row *r;
+/* A block whose keys are rows of the table. */
+struct block {
+	const char *prefix;	   /* of its keys in the table */
+	const char *key, *name;	   /* of an inner block: in the file, in error texts */
+	const struct block *inner; /* NULL: none */
+	const struct unbuilt *unbuilt; /* ends with a NULL key; NULL: none */
+};
 
+static const struct unbuilt jetstream_unbuilts[] = {
+	{ "extension_hint", "leaf nodes" },
+	{ "unique_tag", "clustering" },
+	{ "max_outstanding_catchup", "clustering" },
+	{ "meta_compact", "clustering" },
+	{ "meta_compact_size", "clustering" },
+	{ "meta_compact_sync", "clustering" },
+	{ "max_concurrent_io", "a pool of disk threads" },
+	{ "tpm", "TPM support" },
+	{ NULL, NULL },
+};
+
+static const struct block natsd_block = { .prefix = "natsd." };
+static const struct block batch_block = { .prefix = "jetstream.limits.batch.", .key = "batch",
+	.name = "batch limits" };
+static const struct block limits_block = { .prefix = "jetstream.limits.", .key = "limits",
+	.name = "JetStreamLimits", .inner = &batch_block };
+static const struct block jetstream_block = { .prefix = "jetstream.", .inner = &limits_block,
+	.unbuilt = jetstream_unbuilts };
+
+static void
+block_item(struct loader *l, const struct block *b, const struct conf_item *item)
+{
+	const struct option_row *r = find_row(b->prefix, item->key);
+
+	if (r != NULL && memchr(item->key.p, '.', item->key.n) == NULL) {
+		set_row(l, r, item->value);
+		return;
+	}
+	for (const struct unbuilt *u = b->unbuilt; u != NULL && u->key != NULL; u++)
+		if (loader_key(item->key, u->key)) {
+			refuse_unbuilt(l, u, item->value);
+			return;
+		}
+	loader_unknown(l, item);
+}
+
+static void
+set_block(struct loader *l, const struct block *b, const struct conf_value *map)
+{
 	if (!loader_want(l, map, CONF_MAP))
 		return;
 	for (size_t i = 0; i < map->map.n; i++) {
 		const struct conf_item *item = &map->map.at[i];
 
 		loader_item(l, item);
-		if ((r = find_row("natsd.", item->key)) != NULL)
-			set_row(l, r, item->value);
+		if (b->inner == NULL || !loader_key(item->key, b->inner->key))
+			block_item(l, b, item);
+		else if (item->value->kind == CONF_MAP)
+			set_block(l, b->inner, item->value);
 		else
-			loader_unknown(l, item);
+			loader_error(l, "Expected a map to define %s, got %s", b->inner->name,
+			    conf_type_name(item->value));
 	}
+}
+
+static void
+set_jetstream(struct loader *l, const struct conf_value *v)
+{
+	struct err e;
+
+	if (jetstream_switch(v, &l->o->jetstream, &e) != 0)
+		loader_error(l, "%s", e.text);
+	else if (v->kind == CONF_MAP)
+		set_block(l, &jetstream_block, v);
 }
 
 static void
@@ -514,6 +595,10 @@ root_item(struct loader *l, struct access_tree *access, const struct conf_item *
 	const struct option_row *r;
 
 	loader_item(l, item);
+	if (loader_key(item->key, "jetstream")) {
+		set_jetstream(l, item->value);
+		return;
+	}
 	if (memchr(item->key.p, '.', item->key.n) == NULL && (r = find_row("", item->key)) != NULL) {
 		set_row(l, r, item->value);
 		return;
@@ -533,7 +618,7 @@ root_item(struct loader *l, struct access_tree *access, const struct conf_item *
 	if (loader_key(item->key, "tls"))
 		set_tls(l, item->value);
 	else if (loader_key(item->key, "natsd"))
-		natsd_block(l, item->value);
+		set_block(l, &natsd_block, item->value);
 	else
 		loader_unknown(l, item);
 }

@@ -12,6 +12,7 @@
 #include "common/base/log.h"
 #include "common/text/quote.h"
 #include "common/options/tls_options.h"
+#include "natsd-supervisor/config/jetstream_rules.h"
 #include "natsd-supervisor/config/loader.h"
 
 #define VALUE_TEXT_MAX CLI_VALUE_MAX
@@ -313,6 +314,7 @@ static const struct part parts[] = {
 	{ "proxy_protocol", check_proxy_required, log_user },
 	{ "ping_interval", NULL, log_token },
 	{ "max_control_line", NULL, log_auth_timeout },
+	{ "jetstream", NULL, jetstream_log_reload },
 	{ "allow_non_tls", check_tls, log_tls },
 	{ "front_threads", NULL, log_proxies },
 };
@@ -340,9 +342,12 @@ check_row(const struct option_row *r, const struct options *old, const struct op
 	case OPTION_RELOAD_RULE:
 		if (strcmp(r->field, "no_auth_user") == 0)
 			return (check_no_auth_user(old, next, e));
-		return (check_system_account(old, next, e));
+		if (strcmp(r->field, "system_account") == 0)
+			return (check_system_account(old, next, e));
+		if (strcmp(r->field, "jetstream") == 0) /* for all its options */
+			return (jetstream_check_reload(old, next, e));
+		break;
 	case OPTION_RELOAD_LIVE:
-	case OPTION_RELOAD_FREE:
 		break;
 	}
 	return (0);

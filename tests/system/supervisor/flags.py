@@ -39,7 +39,7 @@ WRONG = (
 	 "nats-server: server name cannot contain spaces\n"),
 )
 
-UNBUILT = (["-js"], ["--jetstream"], ["-sd", "/tmp/x"], ["--cluster", "nats://127.0.0.1:-1"],
+UNBUILT = (["--cluster", "nats://127.0.0.1:-1"],
            ["--routes", "nats://127.0.0.1:1"], ["-s"], ["-r", "udp://x:514"], ["--profile", "6060"])
 
 

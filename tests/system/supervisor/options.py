@@ -192,8 +192,7 @@ CASES = (
 UNBUILT = (
     ("operator: /x", "operators and JWTs"),
     ("resolver: MEM", "operators and JWTs"),
-    ("jetstream: enabled", "JetStream"),
-    ("jetstream { store_dir: /tmp/x }", "JetStream"),
+    ("default_js_domain { A: hub }", "leaf nodes"),
     ("cluster { port: -1 }", "clustering"),
     ("gateway { name: a, port: -1 }", "gateways"),
     ("leafnodes { port: -1 }", "leaf nodes"),

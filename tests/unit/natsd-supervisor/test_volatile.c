@@ -27,7 +27,7 @@ make(struct volatile_store *v, struct said *said)
 {
 	int dir, file;
 
-	ck_assert_int_eq(volatile_make(v, 1 << 20, 1 << 20, NOBODY, NOBODY, NULL), 0);
+	ck_assert_int_eq(volatile_make(v, 1 << 20, NOBODY, NOBODY, NULL), 0);
 	said->kind = v->kind;
 	memcpy(said->path, v->path, sizeof(said->path));
 	if (v->kind != VOLATILE_DIR)

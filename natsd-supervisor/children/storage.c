@@ -1,0 +1,98 @@
+#include "config.h"
+
+#include "natsd-supervisor/children/storage.h"
+
+#include <sys/param.h>
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "common/message/ctl.h"
+#include "common/ring/shm.h"
+#include "common/sandbox/sandbox.h"
+#include "natsd-supervisor/children/memory_limit.h"
+#include "natsd-supervisor/children/store_dir.h"
+
+/* The part of a disk or of memory that streams may fill; indexes and journals need the rest. */
+static int64_t
+share(uint64_t bytes)
+{
+	return ((int64_t)(MIN(bytes, (uint64_t)INT64_MAX) / 4 * 3));
+}
+
+static int
+open_files(struct storage *st, const struct options *o, struct err *e)
+{
+	const char *tmp = getenv("TMPDIR");
+
+	if (o->store_dir[0] != '\0') {
+		snprintf(st->store_dir, sizeof(st->store_dir), "%s", o->store_dir);
+	} else {
+		snprintf(st->store_dir, sizeof(st->store_dir), "%s/nats",
+		    tmp == NULL || tmp[0] == '\0' ? "/tmp" : tmp);
+		log_warn("Temporary storage directory used, data could be lost on system reboot");
+	}
+	for (size_t n = strlen(st->store_dir); n > 1 && st->store_dir[n - 1] == '/'; n--)
+		st->store_dir[n - 1] = '\0';
+	if ((st->files = store_dir_open(st->store_dir, e)) == -1)
+		return (-1);
+	if (o->js_max_store < 0)
+		st->default_max_store = share(store_dir_capacity(st->files));
+	return (0);
+}
+
+static int
+open_memory(struct storage *st, struct err *e)
+{
+	uint64_t limit = memory_limit();
+
+	if (volatile_make(&st->memory, limit, sandbox_user_id(ROLE_JS), sandbox_group_id(ROLE_JS),
+	    e) != 0)
+		return (-1);
+	log_debug("Volatile store: %s", volatile_text(&st->memory));
+	st->default_max_memory = share(MIN(limit, st->memory.room));
+	st->outbox = shm_make("natsd-outbox", HUB_OUTBOX_BYTES, e);
+	return (st->outbox == -1 ? -1 : 0);
+}
+
+int
+storage_open(struct storage *st, const struct options *o, struct err *e)
+{
+	*st = STORAGE_CLOSED;
+	if (o->jetstream)
+		log_info("Starting JetStream");
+	if ((o->jetstream && open_files(st, o, e) != 0) || open_memory(st, e) != 0) {
+		storage_close(st);
+		return (err_wrap(e, "Can't start JetStream"));
+	}
+	return (0);
+}
+
+void
+storage_close(struct storage *st)
+{
+	volatile_remove(&st->memory);
+	if (st->outbox != -1)
+		close(st->outbox);
+	if (st->files != -1)
+		close(st->files);
+	*st = STORAGE_CLOSED;
+}
+
+int
+storage_resolve(const struct storage *st, struct options *o, struct err *e)
+{
+	if (st->outbox == -1)
+		return (0);
+	if (o->js_max_memory > st->default_max_memory)
+		log_warn("max_memory_store is above the %lld MB that memory streams have room for in "
+		    "%s; lower it, or provide more memory there",
+		    (long long)(st->default_max_memory >> 20), volatile_text(&st->memory));
+	if (o->js_max_memory < 0)
+		o->js_max_memory = st->default_max_memory;
+	if (o->js_max_store < 0 || st->files == -1)
+		o->js_max_store = st->default_max_store;
+	return (option_set_string(o, options_row("store_dir"), str_of(st->store_dir), e));
+}

@@ -1,0 +1,32 @@
+/*
+ * storage - everything that holds JetStream's state while natsd-js restarts.  The supervisor keeps
+ * it for as long as JetStream is on and hands it to each natsd-js.
+ */
+#ifndef SUPERVISOR_STORAGE_H
+#define SUPERVISOR_STORAGE_H
+
+#include <limits.h>
+
+#include "common/options/options.h"
+#include "natsd-supervisor/children/volatile.h"
+
+struct storage {
+	struct volatile_store memory; /* memory streams */
+	int outbox;		      /* shared memory; -1: the storage is closed */
+	int files;		      /* <store_dir>/natsd; -1: --dev-roles without JetStream */
+	char store_dir[PATH_MAX];
+	int64_t default_max_memory, default_max_store; /* measured when it was opened */
+};
+
+#define STORAGE_CLOSED ((struct storage){ .memory.fd = -1, .outbox = -1, .files = -1 })
+
+/* storage_open - for the configured options.  0; -1: the reason, and it is closed. */
+int storage_open(struct storage *, const struct options *, struct err *);
+
+/* storage_close - discards memory streams and unlocks the directory; a closed one is fine. */
+void storage_close(struct storage *);
+
+/* storage_resolve - fills in store_dir and the limits that the options leave open.  0; -1. */
+int storage_resolve(const struct storage *, struct options *, struct err *);
+
+#endif

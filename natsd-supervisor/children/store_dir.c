@@ -1,0 +1,224 @@
+#include "config.h"
+
+#include "natsd-supervisor/children/store_dir.h"
+
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <poll.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "common/options/options.h"
+#include "common/sandbox/sandbox.h"
+
+#define OPEN_DIR (O_RDONLY | O_DIRECTORY | O_CLOEXEC)
+#define LOCK_WAIT_MS 2000 /* natsd-js of a server that was just killed may still be exiting */
+#define LOCK_STEP_MS 2
+#define DEPTH_MAX 8u
+#define STAT_BLOCK_BYTES 512u
+#define UNKNOWN_DISK_BYTES (UINT64_C(1) << 40)
+#define ADVICE_WRITABLE "; make it writable or choose another store_dir"
+
+/* ---- reading directories ---- */
+
+static DIR *
+list_open(int at, const char *name)
+{
+	int fd = openat(at, name, OPEN_DIR);
+	DIR *list = fd == -1 ? NULL : fdopendir(fd);
+
+	if (list == NULL && fd != -1)
+		close(fd);
+	return (list);
+}
+
+static const char *
+list_next(DIR *list)
+{
+	const struct dirent *d;
+
+	while ((d = readdir(list)) != NULL)
+		if (strcmp(d->d_name, ".") != 0 && strcmp(d->d_name, "..") != 0 &&
+		    strcmp(d->d_name, "lost+found") != 0)
+			return (d->d_name);
+	return (NULL);
+}
+
+static bool
+has_entries(int at, const char *name)
+{
+	DIR *list = list_open(at, name);
+	bool any = list != NULL && list_next(list) != NULL;
+
+	if (list != NULL)
+		closedir(list);
+	return (any);
+}
+
+/* nats-server keeps jetstream/<account>/streams/<stream>.  What we may not read counts as data. */
+static bool
+has_nats_server_streams(int parent)
+{
+	DIR *accounts = list_open(parent, "jetstream");
+	char streams[NAME_MAX + sizeof("/streams")];
+	const char *account;
+	bool any = false;
+
+	if (accounts == NULL)
+		return (errno == EACCES);
+	while (!any && (account = list_next(accounts)) != NULL) {
+		snprintf(streams, sizeof(streams), "%s/streams", account);
+		any = has_entries(dirfd(accounts), streams);
+	}
+	closedir(accounts);
+	return (any);
+}
+
+static uint64_t
+bytes_below(int at, const char *name, unsigned depth)
+{
+	DIR *list = list_open(at, name);
+	uint64_t bytes = 0;
+	const char *entry;
+	struct stat st;
+
+	if (list == NULL)
+		return (0);
+	while ((entry = list_next(list)) != NULL) {
+		if (fstatat(dirfd(list), entry, &st, AT_SYMLINK_NOFOLLOW) != 0)
+			continue;
+		bytes += (uint64_t)st.st_blocks * STAT_BLOCK_BYTES;
+		if (S_ISDIR(st.st_mode) && depth > 0)
+			bytes += bytes_below(dirfd(list), entry, depth - 1);
+	}
+	closedir(list);
+	return (bytes);
+}
+
+uint64_t
+store_dir_capacity(int dir)
+{
+	struct statvfs fs;
+
+	if (fstatvfs(dir, &fs) != 0)
+		return (UNKNOWN_DISK_BYTES);
+	return ((uint64_t)fs.f_bavail * fs.f_frsize + bytes_below(dir, ".", DEPTH_MAX));
+}
+
+/* ---- opening ---- */
+
+/* The new name is synced: a power cut must not take the whole store with it. */
+static int
+make_one(const char *path)
+{
+	char above[PATH_MAX + sizeof("/..")];
+	int parent, rc;
+
+	if (mkdir(path, 0700) != 0)
+		return (errno == EEXIST ? 0 : -1);
+	snprintf(above, sizeof(above), "%s/..", path);
+	if ((parent = open(above, OPEN_DIR)) == -1)
+		return (-1);
+	rc = fsync(parent) == 0 || errno == EINVAL ? 0 : -1;
+	close(parent);
+	return (rc);
+}
+
+static int
+make_all(char *path)
+{
+	int rc = 0;
+
+	for (char *at = strchr(path + 1, '/'); at != NULL && rc == 0; at = strchr(at + 1, '/')) {
+		*at = '\0';
+		rc = make_one(path);
+		*at = '/';
+	}
+	return (rc == 0 ? make_one(path) : rc);
+}
+
+/* Starting empty beside another server's streams would look like the loss of all data. */
+static int
+check_foreign(const char *store_dir, struct err *e)
+{
+	int parent = open(store_dir, OPEN_DIR);
+	bool foreign;
+
+	if (parent == -1)
+		return (0);
+	foreign = !has_entries(parent, OPTIONS_STORE_NAME) && has_nats_server_streams(parent);
+	close(parent);
+	if (!foreign)
+		return (0);
+	return (err_set(e, "\"%s/jetstream\" holds the streams of a nats-server; convert them with "
+	    "\"natsd-store import\" or choose another store_dir", store_dir));
+}
+
+static int
+lock(int dir, const char *path, struct err *e)
+{
+	for (int waited = 0; flock(dir, LOCK_EX | LOCK_NB) != 0; waited += LOCK_STEP_MS) {
+		if (errno != EWOULDBLOCK)
+			return (err_sys(e, "lock storage directory \"%s\"", path));
+		if (waited >= LOCK_WAIT_MS)
+			return (err_set(e, "storage directory \"%s\" is in use by another process; "
+			    "stop it or choose another store_dir", path));
+		poll(NULL, 0, LOCK_STEP_MS);
+	}
+	return (0);
+}
+
+/* Only an empty directory changes its owner, and never one that a symbolic link leads to. */
+static int
+give_to_js(int dir, const char *path, struct err *e)
+{
+	unsigned uid = sandbox_user_id(ROLE_JS), gid = sandbox_group_id(ROLE_JS);
+	struct stat st, name;
+
+	if (fstat(dir, &st) != 0 || lstat(path, &name) != 0)
+		return (err_sys(e, "storage directory \"%s\"", path));
+	if ((st.st_mode & S_IWUSR) == 0 || faccessat(dir, ".", W_OK | X_OK, 0) != 0)
+		return (err_set(e, "storage directory is not writable: \"%s\"" ADVICE_WRITABLE,
+		    path));
+	if (!sandbox_separates_users() || st.st_uid == uid)
+		return (0);
+	if (has_entries(dir, ".") || name.st_dev != st.st_dev || name.st_ino != st.st_ino)
+		return (err_set(e, "storage directory does not belong to the user of natsd-js; "
+		    "run: chown -R %u:%u \"%s/\"", uid, gid, path));
+	if (fchmod(dir, 0700) != 0 || fchown(dir, uid, gid) != 0)
+		return (err_sys(e, "give storage directory \"%s\" to the user of natsd-js", path));
+	return (0);
+}
+
+int
+store_dir_open(const char *store_dir, struct err *e)
+{
+	char path[PATH_MAX];
+	int dir;
+
+	if (snprintf(path, sizeof(path), "%s/" OPTIONS_STORE_NAME, store_dir) >= (int)sizeof(path))
+		return (err_set(e, "the path of the storage directory is too long"));
+	if (check_foreign(store_dir, e) != 0)
+		return (-1);
+	if (make_all(path) != 0 && errno != ENOTDIR)
+		return (err_set(e, "could not create storage directory \"%s\": %s" ADVICE_WRITABLE,
+		    path, strerror(errno)));
+	if ((dir = open(path, OPEN_DIR)) == -1 && errno == ENOTDIR)
+		return (err_set(e, "storage directory is not a directory: \"%s\"; choose another "
+		    "store_dir", path));
+	if (dir == -1)
+		return (err_set(e, "could not open storage directory \"%s\": %s" ADVICE_WRITABLE,
+		    path, strerror(errno)));
+	if (lock(dir, path, e) != 0 || give_to_js(dir, path, e) != 0) {
+		close(dir);
+		return (-1);
+	}
+	return (dir);
+}

@@ -1,0 +1,181 @@
+#include "config.h"
+
+#include "natsd-supervisor/config/jetstream_rules.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "common/options/access.h"
+#include "common/subject/subject.h"
+#include "common/text/quote.h"
+
+#define BYTES_TEXT_MAX 32
+#define NOT_RELOADED "config reload not supported for "
+
+void
+jetstream_resolve(struct options *o, bool dev_roles)
+{
+	struct access *a = o->access;
+	size_t built_in = a->system_account == ACCESS_NO_ACCOUNT || a->system_account == 0 ? 1 : 2;
+
+	if (o->js_info_queue_limit == 0)
+		o->js_info_queue_limit = o->js_request_queue_limit;
+	if (o->jetstream) {
+		a->accounts[0].jetstream.enabled = a->naccounts == built_in;
+		return;
+	}
+	for (size_t i = 0; i < a->naccounts; i++)
+		a->accounts[i].jetstream.enabled = i == 0 && dev_roles;
+}
+
+static int
+check_domain(const char *domain, struct err *e)
+{
+	static const char *const reserved[] = { "ACK", "FC", "SNAPSHOT", "EVENT" };
+	char subject[UINT8_MAX + sizeof("$JS..API.>")], quoted[QUOTE_TEXT_MAX];
+
+	snprintf(subject, sizeof(subject), "$JS.%s.API.>", domain);
+	if (!subject_valid(str_of(subject)))
+		return (err_set(e, "invalid domain name: derived %s is not a valid subject",
+		    quote(str_of(subject), quoted)));
+	if (strpbrk(domain, " \t\r\n\f.*>") != NULL)
+		return (err_set(e, "invalid domain name: may not contain ., * or >"));
+	for (size_t i = 0; i < sizeof(reserved) / sizeof(reserved[0]); i++)
+		if (strcmp(domain, reserved[i]) == 0)
+			return (err_set(e, "invalid domain name: \"%s\" is reserved", domain));
+	return (0);
+}
+
+int
+jetstream_check(const struct options *o, struct err *e)
+{
+	const struct access *a = o->access;
+
+	if (o->js_domain[0] != '\0' && check_domain(o->js_domain, e) != 0)
+		return (-1);
+	if (o->jetstream && a->system_account != ACCESS_NO_ACCOUNT &&
+	    a->accounts[a->system_account].jetstream.enabled)
+		return (err_set(e, "Not allowed to enable JetStream on the system account"));
+	return (0);
+}
+
+/* ---- reloads ---- */
+
+static const char *
+cipher_name(const struct options *o)
+{
+	return (strcmp(o->js_cipher, "aes") == 0 ? "AES-GCM" : "ChaCha20-Poly1305");
+}
+
+/* Unlike other refusals, those of keys do not show the values. */
+static int
+check_fixed(const struct options *old, const struct options *next, struct err *e)
+{
+	if (old->js_strict != next->js_strict)
+		return (err_set(e, NOT_RELOADED "NoJetStreamStrict: %s",
+		    old->js_strict ? "old=false, new=true" : "old=true, new=false"));
+	if (strcmp(old->js_key, next->js_key) != 0)
+		return (err_set(e, NOT_RELOADED "JetStreamKey"));
+	if (strcmp(old->js_prev_key, next->js_prev_key) != 0)
+		return (err_set(e, NOT_RELOADED "JetStreamOldKey"));
+	if (strcmp(old->js_cipher, next->js_cipher) != 0)
+		return (err_set(e, NOT_RELOADED "JetStreamCipher: old=%s, new=%s", cipher_name(old),
+		    cipher_name(next)));
+	return (0);
+}
+
+/* A limit that is set may grow; it may go only together with JetStream.  -1 is "not set". */
+static int
+check_limit(int64_t old, int64_t next, bool stays_on, struct err *e)
+{
+	if (old == next || (next == -1 && !stays_on))
+		return (0);
+	if (next == -1)
+		return (err_set(e, NOT_RELOADED "jetstream max memory and max store"));
+	if (old == -1)
+		return (err_set(e, NOT_RELOADED "jetstream dynamic max memory and store"));
+	if (next < old)
+		return (err_set(e, NOT_RELOADED "decreasing jetstream max memory and store"));
+	return (0);
+}
+
+int
+jetstream_check_reload(const struct options *old, const struct options *next, struct err *e)
+{
+	if (check_fixed(old, next, e) != 0)
+		return (-1);
+	if (!old->jetstream)
+		return (0);
+	if (check_limit(old->js_max_memory, next->js_max_memory, next->jetstream, e) != 0 ||
+	    check_limit(old->js_max_store, next->js_max_store, next->jetstream, e) != 0)
+		return (-1);
+	if (strcmp(old->store_dir, next->store_dir) == 0)
+		return (0);
+	if (next->store_dir[0] != '\0')
+		return (err_set(e, NOT_RELOADED "jetstream storage directory"));
+	return (next->jetstream ? err_set(e, NOT_RELOADED "jetstream storage dir") : 0);
+}
+
+/* ---- log lines ---- */
+
+static const char *
+bytes_text(int64_t bytes, char out[BYTES_TEXT_MAX])
+{
+	const char *unit = "KMGTPE";
+	double scaled = (double)bytes / 1024;
+
+	for (; scaled >= 1024; unit++)
+		scaled /= 1024;
+	if (bytes < 1024)
+		snprintf(out, BYTES_TEXT_MAX, "%lld B", (long long)bytes);
+	else
+		snprintf(out, BYTES_TEXT_MAX, "%.2f %cB", scaled, *unit);
+	return (out);
+}
+
+static bool
+limits_differ(const struct options *old, const struct options *next)
+{
+	size_t n;
+	const struct option_row *r = options_rows(&n);
+
+	for (size_t i = 0; i < n; i++)
+		if (strcmp(r[i].name, "JetStreamLimits") == 0 && option_differs(&r[i], old, next))
+			return (true);
+	return (false);
+}
+
+void
+jetstream_log_reload(const struct options *old, const struct options *next)
+{
+	char text[BYTES_TEXT_MAX];
+
+	if (old->jetstream != next->jetstream)
+		log_info("Reloaded: JetStream");
+	if (old->jetstream && next->js_max_memory > old->js_max_memory)
+		log_info("Reloaded: JetStream max_mem_store = %s",
+		    bytes_text(next->js_max_memory, text));
+	if (old->jetstream && next->js_max_store > old->js_max_store)
+		log_info("Reloaded: JetStream max_file_store = %s",
+		    bytes_text(next->js_max_store, text));
+	if (limits_differ(old, next))
+		log_info("Reloaded: JetStream limits");
+}
+
+void
+jetstream_log_banner(const struct options *o)
+{
+	char text[BYTES_TEXT_MAX];
+
+	log_info("---------------- JETSTREAM ----------------");
+	if (o->js_strict)
+		log_info("  Strict:          true");
+	log_info("  Max Memory:      %s", bytes_text(o->js_max_memory, text));
+	log_info("  Max Storage:     %s", bytes_text(o->js_max_store, text));
+	log_info("  Store Directory: \"%s/" OPTIONS_STORE_NAME "\"", o->store_dir);
+	if (o->js_domain[0] != '\0')
+		log_info("  Domain:          %s", o->js_domain);
+	if (o->js_key[0] != '\0')
+		log_info("  Encryption:      %s", cipher_name(o));
+	log_info("-------------------------------------------");
+}
