@@ -40,7 +40,7 @@ disk_close(struct disk *disk, int handle)
 {
 	int saved = errno;
 
-	if (handle >= 0)
+	if (handle >= 0 && handle != DISK_ROOT)
 		disk->ops->close(disk, handle);
 	errno = saved;
 }

@@ -103,7 +103,7 @@ void disk_free(struct disk *); /* NULL is fine */
 
 /*
  * disk_open - a handle, yours to disk_close; -1.  Symbolic links are not followed.
- * disk_close - preserves errno; a handle of -1 is fine.
+ * disk_close - preserves errno; -1 and DISK_ROOT are ignored.
  */
 int disk_open(struct disk *, int dir, const char *name, enum disk_open);
 void disk_close(struct disk *, int handle);

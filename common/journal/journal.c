@@ -155,6 +155,20 @@ journal_room(struct journal_writer *w)
 	return (max - s->len - JOURNAL_RECORD_HEAD - 8);
 }
 
+size_t
+journal_room_max(const struct journal *j)
+{
+	return (stage_max(j) - JOURNAL_RECORD_HEAD - 8);
+}
+
+size_t
+journal_staged(struct journal_writer *w)
+{
+	const struct stage *s = stage_filling(w);
+
+	return (s == NULL ? 0 : s->len);
+}
+
 uint64_t
 journal_ticket(const struct journal_writer *w)
 {
@@ -505,13 +519,21 @@ batch_complete(struct journal *j)
 	j->batch_bytes = 0;
 }
 
+static void
+ring_all(struct journal *j)
+{
+	for (struct journal_writer *w = j->writers; w != NULL; w = w->next)
+		doorbell_ring(&w->bell);
+}
+
 static enum journal_ran
 failed(struct journal *j, const struct err *err)
 {
 	pthread_mutex_lock(&j->error_lock);
 	j->error = *err;
 	pthread_mutex_unlock(&j->error_lock);
-	atomic_store(&j->failed, true);
+	if (!atomic_exchange(&j->failed, true))
+		ring_all(j);
 	return (JOURNAL_FAILED);
 }
 
@@ -551,6 +573,8 @@ journal_run(struct journal *j)
 		return (failed(j, &err));
 	batch_complete(j);
 	atomic_store(&j->failed, false);
+	if (mark) /* segments may be free now, or wiped */
+		ring_all(j);
 	return (JOURNAL_RAN);
 }
 

@@ -125,6 +125,7 @@ struct journal_writer *journal_writer_new(struct journal *, const struct doorbel
  *	`from` on, which is not 0: those bytes are not read again.
  * journal_room - payload bytes of one more record that still fit beside those begun: what must be
  *	one commit together is put only when there is room for all of it.
+ * journal_room_max - the same of an empty stage.  journal_staged - bytes put since the last submit.
  * journal_submit - hands the stage over, if there is anything in it; its ticket (or the last
  * one's).
  * journal_submit_here - the same, and when the sync thread has nothing to do it is not woken: the caller
@@ -137,6 +138,8 @@ void journal_end(struct journal_writer *, uint16_t type, uint64_t owner, size_t 
 void journal_end_hashed(struct journal_writer *, uint16_t type, uint64_t owner, size_t n, uint16_t from,
     uint64_t hash);
 size_t journal_room(struct journal_writer *);
+size_t journal_room_max(const struct journal *);
+size_t journal_staged(struct journal_writer *);
 uint64_t journal_submit(struct journal_writer *);
 uint64_t journal_submit_here(struct journal_writer *);
 uint64_t journal_ticket(const struct journal_writer *);

@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <pwd.h>
 #include <stdio.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "common/sandbox/sandbox.h"
@@ -23,6 +24,20 @@ sandbox_row(enum role role)
 		if (rows[i].role == role)
 			return (&rows[i]);
 	return (NULL);
+}
+
+bool
+sandbox_has_directory(const struct sandbox_request *rq)
+{
+	struct stat st;
+
+	return (rq->ndirs > 0 && fstat(rq->dirs[0], &st) == 0 && S_ISDIR(st.st_mode));
+}
+
+const char *
+sandbox_root(const struct sandbox_request *rq)
+{
+	return (rq->root == NULL && sandbox_has_directory(rq) ? "." : rq->root);
 }
 
 int

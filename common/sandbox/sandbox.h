@@ -26,8 +26,8 @@
 
 struct sandbox_request {
 	enum role role;
-	const char *root;     /* directory to be confined to as root; NULL: an empty one */
-	const int *dirs;      /* descriptors of directories below which files may be used */
+	const char *root;     /* root directory as root; NULL: dirs[0], or else an empty one */
+	const int *dirs;      /* files may be used below these; the first is the working directory */
 	unsigned ndirs;
 	bool allow_probe;     /* test builds: fatal calls are refused instead, so that a probe goes on */
 };

@@ -144,7 +144,7 @@ drop_root(const struct sandbox_row *row, const struct sandbox_request *rq, struc
 	errno = 0;
 	if ((pw = getpwnam(row->user)) == NULL)
 		return (err_set(e, "no user %s", row->user));
-	if (change_root(rq->root, e) != 0 || change_user(pw, e) != 0)
+	if (change_root(sandbox_root(rq), e) != 0 || change_user(pw, e) != 0)
 		return (-1);
 	return (renew_death_signal(parent, e));
 }
@@ -356,6 +356,8 @@ sandbox_enter(const struct sandbox_request *rq, struct err *e)
 
 	if (row == NULL)
 		return (err_set(e, "no sandbox for the %s", role_name(rq->role)));
+	if (sandbox_has_directory(rq) && fchdir(rq->dirs[0]) != 0)
+		return (err_sys(e, "sandbox: enter the store"));
 	if (sandbox_separates_users() && drop_root(row, rq, e) != 0)
 		return (err_wrap(e, "sandbox"));
 	if (trap_install(e) != 0 || no_new_rights(e) != 0 || landlock_enter(row, rq, e) != 0 ||

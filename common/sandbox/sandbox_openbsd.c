@@ -67,7 +67,9 @@ sandbox_enter(const struct sandbox_request *rq, struct err *e)
 
 	if (row == NULL)
 		return (err_set(e, "no sandbox for the %s", role_name(rq->role)));
-	if (sandbox_separates_users() && drop_root(row, rq->root, e) != 0)
+	if (sandbox_has_directory(rq) && fchdir(rq->dirs[0]) != 0)
+		return (err_sys(e, "sandbox: enter the store"));
+	if (sandbox_separates_users() && drop_root(row, sandbox_root(rq), e) != 0)
 		return (err_wrap(e, "sandbox"));
 	if (see_only(row, e) != 0)
 		return (err_wrap(e, "sandbox"));

@@ -26,4 +26,9 @@ struct sandbox_row {
 
 const struct sandbox_row *sandbox_row(enum role); /* NULL: not a confined role */
 
+/* sandbox_has_directory - dirs[0] is there, and is not a single file in memory. */
+bool sandbox_has_directory(const struct sandbox_request *);
+/* sandbox_root - the path for chroot, once dirs[0] is the working directory; NULL: an empty one. */
+const char *sandbox_root(const struct sandbox_request *);
+
 #endif

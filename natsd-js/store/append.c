@@ -161,7 +161,7 @@ append_large(struct stream *s, struct record *r, size_t n, bool id, struct err *
 	struct large *l;
 	uint8_t *p;
 
-	if (large_waits(s->store, n)) {
+	if (!s->store->room_promised && large_waits(s->store, n)) {
 		err_set(err, "large records are on their way");
 		return (STORE_BUSY);
 	}
@@ -203,6 +203,10 @@ wait_for_folder(struct stream *s, struct err *err)
 	if (s->has_folder) {
 		err_set(err, "message too large for the journal");
 		return (STORE_ERROR);
+	}
+	if (stream_fenced(s) != NULL) {
+		err_set(err, "%s", stream_fenced(s));
+		return (STORE_FULL);
 	}
 	s->store->cut_wanted = true;
 	stream_touch(s);

@@ -185,7 +185,7 @@ stream_digest(struct stream *s, uint64_t first, uint64_t last, uint64_t *digest,
 {
 	enum store_result result;
 	struct store_message m;
-	uint64_t seq = stream_first(s); /* what was lost below it is no difference any more */
+	uint64_t seq = stream_first_seq(s); /* what was lost below it is no difference any more */
 	uint8_t head[24];
 	struct wr out;
 

@@ -127,6 +127,8 @@ stream_free(struct stream *s)
 	char *text;
 
 	snapshots_end(s);
+	purge_forget(s);
+	over_forget(s);
 	if (dead != NULL && dead->uid == s->uid)
 		dead->kept = keep_bury(s);
 	keep_done(s);

@@ -238,31 +238,41 @@ cut_stream(struct stream *s, struct err *err)
 	return (j);
 }
 
-static struct job *
-cut_store(struct store *store)
+static int
+cut_catalogue(struct store *store, struct job *j)
 {
-	struct job *j;
 	uint32_t count = 0;
 
 	for (struct dead_stream *d = store->dead; d != NULL; d = d->next)
 		count++;
-	if (!store->catalogue_dirty && count == 0 && !store->cut_keeps && !keep_ends(store))
+	if (count > 0 && (j->remove = calloc(count, sizeof(*j->remove))) == NULL)
+		return (-1);
+	for (struct dead_stream *d = store->dead; d != NULL; d = d->next)
+		j->remove[j->remove_count++] = d->uid;
+	j->with_catalogue = true;
+	return (catalogue_encode(store, &j->catalogue) != 0 ? -1 : keep_cut(store, j));
+}
+
+static struct job *
+cut_store(struct store *store)
+{
+	bool catalogue = store->catalogue_dirty || store->dead != NULL || store->cut_keeps ||
+	    keep_ends(store);
+	struct job *j;
+
+	if (!catalogue && !store->mark_dirty)
 		return (NULL);
 	j = job_new(0);
-	if (j != NULL)
-		j->store = store;
-	if (j != NULL && count > 0)
-		j->remove = calloc(count, sizeof(*j->remove));
-	if (j == NULL || (count > 0 && j->remove == NULL) ||
-	    catalogue_encode(store, &j->catalogue) != 0 || keep_cut(store, j) != 0) {
+	if (j == NULL || (catalogue && cut_catalogue(store, j) != 0)) {
 		job_free(j);
 		store->cut_failed = true;
 		store->keep_ticket = KEEP_NONE;
 		return (NULL);
 	}
-	for (struct dead_stream *d = store->dead; d != NULL; d = d->next)
-		j->remove[j->remove_count++] = d->uid;
-	store->catalogue_dirty = false;
+	j->store = store;
+	j->with_mark = store->mark_dirty;
+	j->mark = store->mark;
+	store->catalogue_dirty = store->mark_dirty = false;
 	return (j);
 }
 
@@ -316,7 +326,7 @@ cut_begin(struct store *store, struct mono now)
 	store_submit(store);
 	journal_barrier(store->writer);
 	store->cutting = true;
-	store->sums_full = store->cut_wanted = false;
+	store->sums_full = store->sums_over = store->cut_wanted = false;
 	store->loose_bytes = 0;
 	store->large_heads = 0;
 	store->cut_sent = store->cut_failed = store->cut_owes = false;
@@ -461,6 +471,7 @@ store_landed(struct store *store, struct job *j)
 	if (j->failed) {
 		store->keep_ticket = KEEP_NONE;
 		store->catalogue_dirty = true;
+		store->mark_dirty |= j->with_mark;
 		cut_error(store, &j->err);
 		return;
 	}

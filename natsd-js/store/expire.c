@@ -82,6 +82,12 @@ stream_tell(struct stream *s, store_told *fn, void *arg)
 	s->told_arg = arg;
 }
 
+void *
+stream_told_arg(const struct stream *s)
+{
+	return (s->told_arg);
+}
+
 /* ---- what is due ---- */
 
 struct expiring {
@@ -91,6 +97,7 @@ struct expiring {
 	void *arg;
 	struct err *err;
 	bool refused;
+	unsigned steps;
 };
 
 /* It was asked for, and refused, less than EXPIRE_AGAIN_NS ago. */
@@ -129,6 +136,9 @@ expire_one(struct expiring *x, const struct store_message *m, enum removal why)
 		x->refused = true;
 		return (STORE_OK);
 	}
+	result = store_slice_step(s->store, &x->steps, x->err);
+	if (result != STORE_OK)
+		return (result);
 	if (x->may != NULL && !x->may(x->arg, m, why, sum != NULL && sum->count == 1)) {
 		/* Without memory for it, it is asked for again a little early. */
 		(void)seqset_add(&s->refused[0], seq, seq);
@@ -269,7 +279,7 @@ stream_expire(struct stream *s, int64_t now,
 	result = s->max_age > 0 ? expire_by_age(&x) : STORE_OK;
 	if (result == STORE_OK)
 		result = expire_by_ttl(&x);
-	expires_again(s, now + SPACING_NS);
+	expires_again(s, result == STORE_BUSY ? now : now + SPACING_NS);
 	return (result);
 }
 

@@ -398,7 +398,7 @@ next_literal(struct stream_filter *f, uint64_t from, uint64_t *seq, struct err *
 	return (next_match(f, from > sum->first ? from : sum->first, sum->last, seq, err));
 }
 
-static enum store_result
+enum store_result
 filter_next(struct stream_filter *f, uint64_t from, uint64_t *seq, struct err *err)
 {
 	if (f->all || f->stream->offline)
@@ -594,7 +594,7 @@ stream_filtered(struct stream_filter *f, uint64_t seq, struct filter_state *st, 
 		return (stream_ready(s, err));
 	if (f->all)
 		return (filtered_all(s, seq, st, err));
-	if (seq > stream_first(s))
+	if (seq > stream_first_seq(s))
 		return (filtered_from(f, seq, st, err));
 	if (f->literal) {
 		struct subject_sum *sum = stream_sum(s, f->subjects[0]);
@@ -727,42 +727,4 @@ stream_at_time(struct stream *s, int64_t time, uint64_t *seq, struct err *err)
 		return (STORE_OK);
 	}
 	return (stream_ready(s, err));
-}
-
-enum store_result
-stream_purge_filter(struct stream *s, struct str filter, uint64_t seq, uint64_t keep,
-    uint64_t *purged, struct err *err)
-{
-	struct stream_filter *f = stream_filter_new(s, &filter, 1);
-	uint64_t below = seq == 0 ? UINT64_MAX : seq, left = UINT64_MAX, from = 0, to, next;
-	enum store_result result = STORE_OK;
-	struct filter_state st;
-
-	*purged = 0;
-	if (f == NULL)
-		return (store_no_memory(err));
-	if (keep > 0) {
-		result = stream_filtered(f, 0, &st, err);
-		left = keep >= st.messages ? 0 : st.messages - keep;
-	}
-	if (result == STORE_OK && left > 0)
-		result = filter_next(f, 0, &from, err);
-	while (result == STORE_OK && from != 0 && from < below) {
-		/* A run of neighbours is one range of the journal. */
-		to = from;
-		do {
-			result = filter_next(f, to + 1, &next, err);
-		} while (result == STORE_OK && next == to + 1 && next < below &&
-		    to - from + 1 < left && (to = next) != 0);
-		if (result != STORE_OK)
-			break;
-		result = stream_remove_range(s, from, to, err);
-		if (result != STORE_OK)
-			break;
-		*purged += to - from + 1;
-		left -= to - from + 1;
-		from = left == 0 ? 0 : next;
-	}
-	stream_filter_free(f);
-	return (result);
 }

@@ -44,6 +44,9 @@ listed_text(const struct listed *l)
 
 bool filter_matches(const struct stream_filter *, struct str subject);
 
+/* filter_next - the first sequence at or after `from` that matches; 0: none. */
+enum store_result filter_next(struct stream_filter *, uint64_t from, uint64_t *seq, struct err *);
+
 /* What all subjects that match begin with. */
 struct str filter_prefix(const struct stream_filter *);
 

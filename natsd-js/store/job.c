@@ -176,6 +176,10 @@ store_do(const struct job_place *at, struct job *j)
 
 	if (j->space != SPACE_NOTHING)
 		return (space_do(at, j, &j->err));
+	if (j->with_mark && mark_write(at, j, &j->err) != 0)
+		return (-1);
+	if (!j->with_catalogue)
+		return (0);
 	if (catalogue_write(j->store, &j->catalogue, &j->err) != 0 || keep_do(at, j) != 0)
 		return (-1);
 	j->remove_failed = folders_remove(at, j, &err) != 0;

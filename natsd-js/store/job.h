@@ -57,6 +57,10 @@ struct catalogue_part {
 
 struct store;
 
+struct store_mark {
+	uint64_t life, position;
+};
+
 #define JOB_POINTS 2u
 
 struct job {
@@ -92,6 +96,8 @@ struct job {
 	struct store *store;
 	int space; /* nothing but this enum space_job */
 	uint64_t space_bytes;
+	bool with_mark, with_catalogue;
+	struct store_mark mark;
 	struct catalogue_part catalogue; /* written anew, with that of the other owners */
 	uint64_t *remove;     /* folders of deleted streams */
 	uint32_t remove_count;

@@ -3,6 +3,7 @@
  */
 #include "config.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 #include "natsd-js/store/store_priv.h"
@@ -33,7 +34,8 @@ first_bytes(struct stream *s, struct subject_sum *sum)
 const char *
 stream_admits(struct stream *s, const struct stream_limits *l, const struct store_message *m)
 {
-	struct subject_sum *sum = stream_sum(s, m->subject);
+	bool by_subject = l->discard_new && l->max_per_subject > 0;
+	struct subject_sum *sum = by_subject ? stream_sum(s, m->subject) : NULL;
 	bool full = subject_is_full(sum, l);
 	uint64_t bytes = stream_counts(s, m);
 
@@ -54,13 +56,16 @@ stream_admits(struct stream *s, const struct stream_limits *l, const struct stor
 struct enforcing {
 	struct stream *stream;
 	struct err *err;
+	unsigned steps;
 };
 
 static enum store_result
-remove_one(const struct enforcing *e, uint64_t seq, enum removal why)
+remove_one(struct enforcing *e, uint64_t seq, enum removal why)
 {
-	enum store_result result;
+	enum store_result result = store_slice_step(e->stream->store, &e->steps, e->err);
 
+	if (result != STORE_OK)
+		return (result);
 	e->stream->why = why;
 	result = stream_remove_range(e->stream, seq, seq, e->err);
 	e->stream->why = REMOVAL_ASKED;
@@ -68,7 +73,7 @@ remove_one(const struct enforcing *e, uint64_t seq, enum removal why)
 }
 
 static enum store_result
-enforce_subject(const struct enforcing *e, struct str subject, uint64_t max)
+enforce_subject(struct enforcing *e, struct str subject, uint64_t max)
 {
 	struct subject_sum *sum;
 	enum store_result result = STORE_OK;
@@ -84,53 +89,88 @@ enforce_subject(const struct enforcing *e, struct str subject, uint64_t max)
 	return (result);
 }
 
-#define OVER_AT_ONCE 256u
+#define OVER_BYTES (4u << 20)
 
-struct over { /* subjects that have too many */
+struct over { /* subjects that have too many messages; kept from one slice to the next */
 	uint64_t max;
 	struct buf texts; /* a length and the text of each */
-	unsigned count;
+	size_t at;	  /* the first one that is not done */
+	bool more;	  /* not all of them fitted */
 };
+
+void
+over_forget(struct stream *s)
+{
+	if (s->over != NULL)
+		buf_free(&s->over->texts);
+	free(s->over);
+	s->over = NULL;
+}
 
 static bool
 over_collect(void *arg, struct str subject, struct sum *sum)
 {
 	struct over *o = arg;
-	uint16_t n = (uint16_t)subject.n;
+	struct wr out;
+	uint8_t *p;
 
 	if (sum->count <= o->max)
 		return (true);
-	if (buf_add(&o->texts, &n, sizeof(n)) != 0 || buf_add_str(&o->texts, subject) != 0)
+	p = buf_room(&o->texts, 2 + subject.n);
+	o->more = p == NULL;
+	if (o->more)
 		return (false);
-	return (++o->count < OVER_AT_ONCE);
+	out = wr_of(p, 2 + subject.n);
+	wr_str16(&out, subject);
+	o->texts.len += 2 + subject.n;
+	return (true);
 }
 
-/* Some at a time, until there are none: what goes must not be looked through meanwhile. */
 static enum store_result
-enforce_all(const struct enforcing *e, uint64_t max)
+over_find(struct stream *s, uint64_t max, struct err *err)
 {
-	struct over o = { .max = max };
 	enum store_result result;
 
-	do {
-		o.count = 0;
-		o.texts = BUF_INIT((size_t)1 << 26);
-		result = stream_sums_each(e->stream, STR_NONE, over_collect, &o, e->err);
-		for (size_t at = 0; at < o.texts.len && result == STORE_OK;) {
-			uint16_t n;
+	over_forget(s);
+	s->over = malloc(sizeof(*s->over));
+	if (s->over == NULL)
+		return (store_no_memory(err));
+	*s->over = (struct over){ .max = max, .texts = BUF_INIT(OVER_BYTES) };
+	result = stream_sums_each(s, STR_NONE, over_collect, s->over, err);
+	if (result == STORE_OK && s->over->more && s->over->texts.len == 0)
+		result = store_no_memory(err);
+	if (result != STORE_OK)
+		over_forget(s);
+	return (result);
+}
 
-			memcpy(&n, o.texts.data + at, sizeof(n));
-			result = enforce_subject(e, (struct str){ .n = n,
-				.p = (const char *)o.texts.data + at + sizeof(n) }, max);
-			at += sizeof(n) + n;
-		}
-		buf_free(&o.texts);
-	} while (result == STORE_OK && o.count > 0);
+/* The subjects are listed first, because a removal would disturb the walk over them. */
+static enum store_result
+enforce_all(struct enforcing *e, uint64_t max)
+{
+	struct stream *s = e->stream;
+	enum store_result result;
+	struct over *o;
+
+	if ((s->over == NULL || s->over->max != max) &&
+	    (result = over_find(s, max, e->err)) != STORE_OK)
+		return (result);
+	for (o = s->over; o->at < o->texts.len;) {
+		struct rd in = rd_of(o->texts.data + o->at, o->texts.len - o->at);
+		struct str subject = rd_str16(&in);
+
+		result = enforce_subject(e, subject, max);
+		if (result != STORE_OK)
+			return (result);
+		o->at += 2 + subject.n;
+	}
+	result = o->more ? STORE_BUSY : STORE_OK;
+	over_forget(s);
 	return (result);
 }
 
 static enum store_result
-enforce_subjects(const struct enforcing *e, const struct str *subject, uint64_t max)
+enforce_subjects(struct enforcing *e, const struct str *subject, uint64_t max)
 {
 	if (max == 0)
 		return (STORE_OK);
@@ -138,7 +178,7 @@ enforce_subjects(const struct enforcing *e, const struct str *subject, uint64_t 
 }
 
 static enum store_result
-remove_oldest(const struct enforcing *e, enum removal why)
+remove_oldest(struct enforcing *e, enum removal why)
 {
 	uint64_t seq;
 	enum store_result result = stream_live_next(e->stream, 0, &seq, e->err);
@@ -150,7 +190,7 @@ enum store_result
 stream_enforce(struct stream *s, const struct stream_limits *l, const struct str *subject,
     struct err *err)
 {
-	const struct enforcing e = { .stream = s, .err = err };
+	struct enforcing e = { .stream = s, .err = err };
 	enum store_result result = enforce_subjects(&e, subject, l->max_per_subject);
 
 	/* Who wants the new ones refused keeps what was there before the limit. */

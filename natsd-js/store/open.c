@@ -91,7 +91,8 @@ directory_open(struct store *store, int dir, const char *name, struct err *err)
 static int
 directories_open(struct store *store, struct err *err)
 {
-	store->top = directory_open(store, DISK_ROOT, "natsd", err);
+	store->top = store->options.in_place ? DISK_ROOT :
+	    directory_open(store, DISK_ROOT, "natsd", err);
 	if (store->top < 0 || lock_take(store, err) != 0)
 		return (-1);
 	store->journal_dir = directory_open(store, store->top, "journal", err);
@@ -185,10 +186,8 @@ owner_writes(struct store *store, const struct journal_options *journal, struct 
 
 /* The highest commit that files speak of: a journal that was lost does not begin below it. */
 static uint64_t
-commit_known(const struct store_shared *shared)
+commit_known(const struct store_shared *shared, uint64_t known)
 {
-	uint64_t known = 0;
-
 	for (unsigned i = 0; i < shared->count; i++)
 		for (struct stream *s = shared->owners[i]->all; s != NULL; s = s->next_all)
 			known = s->point_commit > known ? s->point_commit : known;
@@ -204,7 +203,9 @@ journal_begin_life(struct store_shared *shared, struct err *err)
 	struct journal_options options = first->options.journal;
 
 	options.id = first->id;
-	options.known = commit_known(shared);
+	if (mark_load(first, &options.known, err) != 0)
+		return (-1);
+	options.known = commit_known(shared, options.known);
 	options.read_only = first->options.read_only;
 	first->journal = journal_open(first->below, first->journal_dir, &options, &from, err);
 	if (first->journal == NULL)

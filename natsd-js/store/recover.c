@@ -524,6 +524,10 @@ store_replay(struct store *store, const struct journal_entry *e, struct err *err
 	struct stream *s = store_by_uid(store, e->owner);
 	struct err why = { .sys = 0 };
 
+	if (e->type == STORE_J_MARK && e->owner == 0) {
+		mark_replay(store, e);
+		return (0);
+	}
 	if (s != NULL && s->unread)
 		stream_read(s);
 	if (e->type == STORE_J_CREATE)

@@ -40,7 +40,7 @@ stream_live_next(struct stream *s, uint64_t seq, uint64_t *found, struct err *er
 }
 
 uint64_t
-stream_first(const struct stream *s)
+stream_first_seq(const struct stream *s)
 {
 	for (uint32_t i = 0; i < s->block_count; i++) {
 		struct block *b = s->blocks[i];
@@ -217,7 +217,7 @@ static void
 drop_all(struct stream *s)
 {
 	if (s->told != NULL && !s->store->replaying)
-		s->told(s->told_arg, stream_first(s), s->last_seq, STR_NONE, s->why);
+		s->told(s->told_arg, stream_first_seq(s), s->last_seq, STR_NONE, s->why);
 	if (!s->sums_skip) {
 		subjects_clear(&s->subjects);
 		s->sums_clear = true;
@@ -235,7 +235,7 @@ is_all(struct stream *s, uint64_t first, uint64_t last)
 {
 	if (s->block_count < 2 && s->messages < ALL_AT_ONCE)
 		return (false);
-	return (last >= s->last_seq && first <= stream_first(s));
+	return (last >= s->last_seq && first <= stream_first_seq(s));
 }
 
 int
@@ -309,6 +309,7 @@ stream_apply_cut(struct stream *s, uint64_t last, uint64_t *done, struct err *er
 		return (0);
 	if (s->ids != NULL && ids_reserve(s->ids) != 0)
 		return (err_set(err, "out of memory"));
+	purge_forget(s);
 	if (s->last_seq > s->cut_seq)
 		s->cut_seq = s->last_seq;
 	if (stream_apply_remove(s, last + 1, s->last_seq, done, err) != 0 ||
@@ -523,7 +524,7 @@ enum store_result
 stream_purge_all(struct stream *s, uint64_t *purged, struct err *err)
 {
 	enum store_result result = stream_ready(s, err);
-	uint64_t first = stream_first(s), had = s->messages;
+	uint64_t first = stream_first_seq(s), had = s->messages;
 
 	*purged = 0;
 	if (result == STORE_OK && first <= s->last_seq)
@@ -536,7 +537,7 @@ stream_purge_all(struct stream *s, uint64_t *purged, struct err *err)
 enum store_result
 stream_purge_below(struct stream *s, uint64_t seq, uint64_t *purged, struct err *err)
 {
-	uint64_t first = stream_first(s), had = s->messages;
+	uint64_t first = stream_first_seq(s), had = s->messages;
 	enum store_result result = stream_ready(s, err);
 
 	*purged = 0;
@@ -552,41 +553,21 @@ stream_purge_below(struct stream *s, uint64_t seq, uint64_t *purged, struct err 
 	return (result);
 }
 
-/* The sequence of the message that has n - 1 newer ones; n is at least 1. */
-static enum store_result
-nth_from_end(const struct stream *s, uint64_t n, uint64_t *seq, struct err *err)
-{
-	for (uint32_t i = s->block_count; i > 0; i--) {
-		struct block *b = s->blocks[i - 1];
-
-		if (b->live >= n && block_know(b, err) != STORE_OK)
-			return (STORE_ERROR);
-		if (b->live < n) {
-			n -= b->live;
-			continue;
-		}
-		for (uint32_t at = block_numbers(b) - 1;; at--) {
-			at = block_live_prev(b, at);
-			*seq = b->first + at;
-			if (--n == 0)
-				return (STORE_OK);
-		}
-	}
-	*seq = stream_first(s);
-	return (STORE_OK);
-}
-
 enum store_result
 stream_purge_keep(struct stream *s, uint64_t keep, uint64_t *purged, struct err *err)
 {
-	enum store_result result;
-	uint64_t seq;
+	enum store_result result = stream_ready(s, err);
+	uint64_t last = 0;
 
 	*purged = 0;
 	if (keep == 0)
 		return (stream_purge_all(s, purged, err));
-	if (keep >= s->messages)
-		return (stream_ready(s, err));
-	result = nth_from_end(s, keep, &seq, err);
-	return (result != STORE_OK ? result : stream_purge_below(s, seq, purged, err));
+	for (unsigned n = 0; result == STORE_OK && n < SLICE_STEPS && s->messages - n > keep; n++)
+		result = stream_live_next(s, last + 1, &last, err);
+	if (result == STORE_OK)
+		result = stream_purge_below(s, last + 1, purged, err);
+	if (result != STORE_OK || s->messages <= keep)
+		return (result);
+	err_set(err, "more is left to remove");
+	return (STORE_BUSY);
 }

@@ -20,8 +20,6 @@
 #include "natsd-js/store/store_priv.h"
 
 #define WAIT_MS 100 /* a look at the journal's error, when nothing rings */
-#define RESERVE_SEGMENTS 2u /* for what was put before a checkpoint begins, and to say what is released */
-#define BEHIND_LEAST (1u << 20) /* bytes: less is nothing to wait for */
 #define LOOSE_BYTES 64u /* a change that is no message, in memory, until it is in the files */
 
 struct store_options
@@ -53,17 +51,30 @@ store_report(struct store *store, bool damage, const char *fmt, ...)
 
 /* ---- turns ---- */
 
+static void
+submit_prepare(struct store *store)
+{
+	struct submit submit = { .mark_before = store->mark };
+
+	checkpoint_note(store);
+	mark_put(store);
+	submit.bytes = journal_staged(store->writer);
+	if (submit.bytes > 0)
+		store->submits[journal_ticket(store->writer) % JOURNAL_STAGES] = submit;
+	store->room_promised = false;
+}
+
 uint64_t
 store_submit(struct store *store)
 {
-	checkpoint_note(store);
+	submit_prepare(store);
 	return (journal_submit(store->writer));
 }
 
 uint64_t
 store_submit_here(struct store *store)
 {
-	checkpoint_note(store);
+	submit_prepare(store);
 	return (journal_submit_here(store->writer));
 }
 
@@ -134,33 +145,16 @@ store_wait(struct store *store, struct err *err)
 	return (result);
 }
 
-/* More than the write cache waits, and a checkpoint that may succeed is on its way or comes. */
-static bool
-is_behind(const struct store *store)
+bool
+store_changed(const struct store *store)
 {
-	uint64_t waits = keep_waits(store) + store->loose_bytes;
-
-	return (!store->cut_failed && waits > BEHIND_LEAST &&
-	    waits / 2 > store->options.write_cache);
+	return (journal_staged(store->writer) > 0);
 }
 
-/* Sums that the index does not know stay in memory: at most a quarter of what there is for sums. */
-#define SUM_BYTES 128u
-#define SUMS_BEHIND_LEAST 512u
-
-/* The same of sums.  While the index cannot be written they stay in memory. */
-bool
-stream_sums_wait(struct stream *s)
+const char *
+store_failure(struct store *store)
 {
-	size_t most = s->store->options.subject_cache / 4 / SUM_BYTES;
-
-	if (most < SUMS_BEHIND_LEAST)
-		most = SUMS_BEHIND_LEAST;
-	if (s->store->sums == NULL || s->subjects.dirty < most / 2)
-		return (false);
-	s->store->sums_full = true;
-	return (!s->store->cut_failed && !s->store->sums_failing &&
-	    s->subjects.dirty >= most);
+	return (journal_error(store->journal, &store->failure) ? store->failure.text : NULL);
 }
 
 uint8_t *
@@ -187,13 +181,12 @@ store_begin(struct stream *s, size_t n, bool data, enum store_result *result, st
 		return (NULL);
 	}
 	/* Also while checkpoints fail: one can only begin when the journal takes what was put before it. */
-	if (is_behind(store) || stream_sums_wait(s) ||
-	    journal_free_segments(store->journal) < RESERVE_SEGMENTS) {
+	if (stream_must_wait(s)) {
 		err_set(err, "the journal waits for a checkpoint");
 		*result = STORE_BUSY;
 		return (NULL);
 	}
-	p = journal_begin(store->writer, n);
+	p = journal_begin(store->writer, n + MARK_ROOM);
 	if (p != NULL)
 		return (p);
 	if (errno == EAGAIN)
@@ -359,10 +352,28 @@ stream_fenced(const struct stream *s)
 void
 stream_state(struct stream *s, struct stream_state *st)
 {
-	uint64_t first = stream_first(s);
+	uint64_t first = stream_first_seq(s);
 
 	*st = (struct stream_state){ .messages = s->messages, .bytes = s->bytes,
 		.first_seq = first, .last_seq = s->last_seq, .last_time = s->last_time,
 		.deleted = s->last_seq + 1 - first - s->messages, .lost = s->lost.size,
 		.subjects = stream_sums_count(s), .blocks = s->block_count };
+}
+
+uint64_t
+stream_messages(const struct stream *s)
+{
+	return (s->messages);
+}
+
+uint64_t
+stream_bytes(const struct stream *s)
+{
+	return (s->bytes);
+}
+
+uint64_t
+stream_last_seq(const struct stream *s)
+{
+	return (s->last_seq);
 }

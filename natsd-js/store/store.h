@@ -50,6 +50,7 @@ struct store_options {
 	const char *index;	 /* path of its folder; NULL: none, all of them are in memory */
 	unsigned owners;	 /* threads that have streams; 0 as 1, at most STORE_OWNERS_MAX */
 	bool thread;		 /* a sync thread; else the owner calls store_run() */
+	bool in_place;		 /* the root of the disk is the folder `natsd` itself */
 	bool in_memory;		 /* messages count as many bytes as in memory streams of nats-server */
 	bool packed;		 /* blocks of all streams are compressed, and the journal */
 	/* With a cipher all that is written is sealed with the first key; files of the others can be
@@ -122,6 +123,43 @@ enum journal_ran store_run(struct store *);
 /* store_wait - until all that was submitted is done; STORE_ERROR when the journal fails. */
 enum store_result store_wait(struct store *, struct err *);
 
+/* store_failure - why the journal cannot commit now; NULL: it can.  It retries by itself. */
+const char *store_failure(struct store *);
+
+/*
+ * Everything put between two submits is recovered as a whole or not at all.  The store submits by
+ * itself only in store_turn, store_wait, store_checkpoint and store_close.
+ *
+ * store_changed - something was put since the last submit.
+ * store_mark - a position of the (first) owner's choice, committed with the next submit.  A mark
+ *	without any change is a commit of its own; while all stages are in flight it waits for a
+ *	later submit.
+ * store_marked - the last committed position, also after crashes and checkpoints; 0 when that mark
+ *	had another `life`.
+ */
+bool store_changed(const struct store *);
+void store_mark(struct store *, uint64_t life, uint64_t position);
+uint64_t store_marked(const struct store *, uint64_t life);
+
+/*
+ * store_has_room - true: until the next submit, no single change returns STORE_BUSY before `bytes`
+ *	plus STORE_SLACK_BYTES more have been put.  A change counts as its strings plus at most
+ *	STORE_CHANGE_BYTES.  More than store_commit_max() bytes are taken to be one message.
+ *	false: store_submit, store_done and store_turn (without a thread also store_run) make room,
+ *	and the bell rings when they should be called again.
+ * store_commit_max - the most bytes of small changes that store_has_room can accept.
+ *
+ * With journal segments below 4 MiB the slack is a quarter of a segment.
+ *
+ * Bulk removals (stream_purge_filter, stream_purge_keep, stream_enforce, stream_expire) work in
+ * slices: STORE_BUSY means "call again with the same arguments".  After store_has_room a slice
+ * removes at least 64 messages, and goes beyond those only while the slack stays free.
+ */
+#define STORE_SLACK_BYTES (1u << 20)
+#define STORE_CHANGE_BYTES 176u
+bool store_has_room(struct store *, size_t bytes);
+size_t store_commit_max(const struct store *);
+
 /*
  * store_turn - once a turn of the owner, and at least each 100 ms: begins a checkpoint when the
  *	journal or the write cache fill up or are old, takes back what was written.  Never waits.
@@ -176,6 +214,12 @@ struct stream_state {
 };
 void stream_state(struct stream *, struct stream_state *);
 
+/* Single fields of the state, in constant time. */
+uint64_t stream_messages(const struct stream *);
+uint64_t stream_bytes(const struct stream *);
+uint64_t stream_first_seq(const struct stream *);
+uint64_t stream_last_seq(const struct stream *);
+
 /* ---- messages ---- */
 
 /*
@@ -197,6 +241,7 @@ enum removal {
 };
 typedef void store_told(void *, uint64_t first, uint64_t last, struct str subject, enum removal);
 void stream_tell(struct stream *, store_told *, void *arg);
+void *stream_told_arg(const struct stream *); /* NULL before stream_tell */
 
 struct store_message {
 	uint64_t seq;
@@ -243,7 +288,7 @@ enum store_result stream_truncate(struct stream *, uint64_t last, struct err *);
  *	= seq, last = seq - 1.
  * stream_purge_keep - the oldest, until `keep` are left.
  * stream_purge_filter - what matches: below seq (0: any), and all but the newest `keep`.
- * *purged is how many went.  STORE_BUSY: some of the work is done, ask again.
+ * *purged is how many went in this call.  STORE_BUSY: some of the work is done, ask again.
  */
 enum store_result stream_purge_all(struct stream *, uint64_t *purged, struct err *);
 enum store_result stream_purge_below(struct stream *, uint64_t seq, uint64_t *purged,

@@ -195,6 +195,8 @@ struct stream {
 	uint64_t state_bytes, state_live; /* of the state file; and what it was when written anew */
 	struct job *job; /* on its way; NULL */
 	struct stream_filter *filters; /* of its readers */
+	struct purge *purge;	       /* an unfinished purge by subject */
+	struct over *over;	       /* subjects that are still above their limit */
 	struct snapshot *snapshots; /* that are being read */
 	struct block *ghosts;
 	int64_t max_age; /* ns; 0: none */
@@ -282,6 +284,11 @@ struct store_shared {
 	_Atomic uint64_t kept_bytes;
 };
 
+struct submit { /* one that may still be in flight */
+	size_t bytes;
+	struct store_mark mark_before;
+};
+
 struct store {
 	struct store_shared *shared;
 	unsigned number; /* among the owners */
@@ -290,6 +297,11 @@ struct store {
 	struct store_options options;
 	struct journal *journal;
 	struct journal_writer *writer;
+	struct submit submits[JOURNAL_STAGES]; /* by ticket */
+	struct store_mark mark, mark_next;     /* submitted last; for the next submit */
+	bool mark_dirty;		       /* only the journal has it */
+	bool room_promised;		       /* store_has_room said yes since the last submit */
+	struct err failure;		       /* what store_failure returns */
 	char *index_path;     /* of an owner but the first */
 	struct doorbell bell; /* ours, when there is a thread and the owner has none */
 	int top, streams_dir, journal_dir, lock;
@@ -328,6 +340,7 @@ struct store {
 	bool sums_failing; /* the last batch could not be written */
 	bool sums_damaged; /* the index, as this life has found */
 	bool sums_full; /* so many are dirty that it is time for a checkpoint */
+	bool sums_over; /* so many that changes have to wait for it */
 	struct block *newest, *oldest; /* of those with an index */
 	size_t index_bytes;
 	/* the checkpoint on its way */
@@ -382,8 +395,28 @@ stream_ready(const struct stream *s, struct err *err)
 void store_sleep(struct store *);   /* until something is done, or for a while */
 enum store_result store_no_memory(struct err *);
 
-/* stream_sums_wait - so many sums are dirty that the next checkpoint must come first. */
+/* room.c */
+/* stream_sums_wait - so many sums are dirty that the next checkpoint must come first.
+ * stream_must_wait - a soft limit refuses the next change.
+ * store_slice_step - counts one step of a bulk removal; STORE_BUSY: its slice is over. */
+#define SLICE_STEPS 4096u
 bool stream_sums_wait(struct stream *);
+bool stream_must_wait(struct stream *);
+enum store_result store_slice_step(struct store *, unsigned *steps, struct err *);
+
+/* purge.c, limits.c: drop what an unfinished bulk removal remembers */
+void purge_forget(struct stream *);
+void over_forget(struct stream *);
+
+/* mark.c */
+/* mark_put - into the journal, if it has changed.  mark_write - the file, on the thread of the jobs.
+ * mark_load - before the journal is read; *commit is one that the journal must have reached. */
+#define MARK_BYTES 16u
+#define MARK_ROOM (JOURNAL_RECORD_HEAD + MARK_BYTES + 8u)
+void mark_put(struct store *);
+void mark_replay(struct store *, const struct journal_entry *);
+int mark_write(const struct job_place *, const struct job *, struct err *);
+int mark_load(struct store *, uint64_t *commit, struct err *);
 
 /* owners.c */
 /* owners_new - those that the options ask for, with nothing open; NULL: no memory.
@@ -399,7 +432,8 @@ uint64_t store_name_hash(struct str account, struct str name);
 static inline bool
 store_is_dirty(const struct store *store)
 {
-	return (store->dirty != NULL || store->catalogue_dirty || store->dead != NULL);
+	return (store->dirty != NULL || store->catalogue_dirty || store->mark_dirty ||
+	    store->dead != NULL);
 }
 
 /* coding.c */
@@ -564,7 +598,6 @@ int stream_apply_remove(struct stream *, uint64_t first, uint64_t last, uint64_t
     struct err *);
 int stream_apply_advance(struct stream *, uint64_t last);
 int stream_apply_cut(struct stream *, uint64_t last, uint64_t *done, struct err *);
-uint64_t stream_first(const struct stream *); /* while that block cannot be read: the first it may be */
 void stream_forget_empty(struct stream *); /* blocks in which nothing lives */
 int stream_gone_add(struct stream *, uint32_t number, bool keep);
 /* stream_remove_range - first <= last <= last_seq; journal and memory. */
