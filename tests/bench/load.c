@@ -30,12 +30,18 @@ static const struct mode modes[] = {
 	{ "flow", load_flow_run },
 	{ "request", load_request_run },
 	{ "idle", load_idle_run },
+	{ "put", load_put_run },
+	{ "get", load_get_run },
+	{ "pull", load_pull_run },
+	{ "push", load_push_run },
+	{ "ordered", load_ordered_run },
 };
 
 static void
 usage(void)
 {
 	fputs("usage: load flow|request|idle -p port [options]\n"
+	      "       load put|get|pull|push|ordered -p port [options]	(stream S, consumer C)\n"
 	      "       load start [-r runs] -- server argument ...	(%p: the port)\n"
 	      "  -a address  of the server (127.0.0.1)\n"
 	      "  -b bytes    payload (128)\n"
@@ -44,6 +50,8 @@ usage(void)
 	      "  -K count    subscribers of each subject (0: publish only)\n"
 	      "  -F count    requests under way in each pair (1)\n"
 	      "  -c count    idle connections (10000)\n"
+	      "  -k count    keys to put or get (1)\n"
+	      "  -R count    puts or gets per second (no limit)\n"
 	      "  -n count    messages to publish, rounded up to whole writes\n"
 	      "  -t ms       or the time to publish for (1000)\n"
 	      "  -w ms       warm up before (0)\n"
@@ -70,7 +78,7 @@ plan_parse(struct load_plan *plan, int argc, char *argv[])
 {
 	int ch;
 
-	while ((ch = getopt(argc, argv, "a:p:b:P:S:K:F:c:n:t:w:TW")) != -1)
+	while ((ch = getopt(argc, argv, "a:p:b:P:S:K:F:c:k:R:n:t:w:TW")) != -1)
 		switch (ch) {
 		case 'a': plan->host = optarg; break;
 		case 'p': plan->port = (uint16_t)count_or_usage(optarg, 1, 65535); break;
@@ -82,6 +90,8 @@ plan_parse(struct load_plan *plan, int argc, char *argv[])
 		case 'K': plan->subscribers = count_or_usage(optarg, 0, 1000); break;
 		case 'F': plan->in_flight = count_or_usage(optarg, 1, 10000); break;
 		case 'c': plan->connections = count_or_usage(optarg, 1, 1000000); break;
+		case 'k': plan->keys = count_or_usage(optarg, 1, 100000000); break;
+		case 'R': plan->rate = count_or_usage(optarg, 1, 100000000); break;
 		case 'n': plan->messages = count_or_usage(optarg, 1, 1000000000); break;
 		case 't': plan->ms = count_or_usage(optarg, 1, 3600000); break;
 		case 'w': plan->warm_ms = count_or_usage(optarg, 0, 3600000); break;
@@ -174,6 +184,7 @@ run_mode(const struct mode *mode, int argc, char *argv[], struct err *e)
 		.subjects = 1,
 		.in_flight = 1,
 		.connections = 10000,
+		.keys = 1,
 		.ms = 1000 };
 
 	plan_parse(&plan, argc, argv);

@@ -24,6 +24,8 @@ struct load_plan {
 	unsigned subscribers; /* of each subject */
 	unsigned in_flight;   /* requests of each pair */
 	unsigned connections; /* idle ones */
+	unsigned keys;	      /* subjects of the stream */
+	unsigned rate;	      /* JetStream requests per second; 0: no limit */
 	uint64_t messages;    /* published in all; 0: as many as fit into `ms` */
 	int64_t ms;
 	int64_t warm_ms;
@@ -55,5 +57,10 @@ int64_t load_cpu_ns(void);
 int load_flow_run(const struct load_plan *, struct load_result *, struct err *);
 int load_request_run(const struct load_plan *, struct load_result *, struct err *);
 int load_idle_run(const struct load_plan *, struct load_result *, struct err *);
+int load_put_run(const struct load_plan *, struct load_result *, struct err *);
+int load_get_run(const struct load_plan *, struct load_result *, struct err *);
+int load_pull_run(const struct load_plan *, struct load_result *, struct err *);
+int load_push_run(const struct load_plan *, struct load_result *, struct err *);
+int load_ordered_run(const struct load_plan *, struct load_result *, struct err *);
 
 #endif

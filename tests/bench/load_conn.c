@@ -13,10 +13,12 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/base/num.h"
 #include "tests/bench/load_conn.h"
 #include "tests/bench/load_tls.h"
 
 #define EVENTS_MAX 256
+#define WORDS_MAX 6 /* HMSG subject sid reply header-size size */
 #define CONNECT_LINES                                                                              \
 	"CONNECT {\"verbose\":false,\"pedantic\":false,\"lang\":\"load\",\"version\":\"1\","       \
 	"\"protocol\":1,\"headers\":true,\"no_responders\":true}\r\nPING\r\n"
@@ -271,12 +273,50 @@ take_msg(struct load_conn *c, const uint8_t *msg, struct err *e)
 	return (c->deliver(c, msg, e));
 }
 
+/* The number of words in the line, which single spaces separate. */
+static size_t
+split_words(const char *p, const char *end, struct str word[WORDS_MAX])
+{
+	const char *space;
+	size_t n;
+
+	for (n = 0; n < WORDS_MAX && p < end; p = space + 1) {
+		space = memchr(p, ' ', (size_t)(end - p));
+		if (space == NULL)
+			space = end;
+		word[n++] = (struct str){ p, (size_t)(space - p) };
+	}
+	return (n);
+}
+
+/* The MSG or HMSG at p, whose line has `line` bytes.  Its length; 0: not all is there; -1. */
+static ssize_t
+take_parsed(struct load_conn *c, const char *p, size_t line, size_t have, struct err *e)
+{
+	struct str word[WORDS_MAX];
+	struct load_msg msg = { 0 };
+	size_t n = split_words(p, p + line, word), least = *p == 'H' ? 5 : 4;
+	uint64_t size, header = 0;
+
+	if (n < least || num_parse_u64(word[n - 1], 0, LOAD_CARRY_BYTES, &size) != 0 ||
+	    (*p == 'H' && num_parse_u64(word[n - 2], 0, size, &header) != 0))
+		return (err_set(e, "connection %u: bad line \"%.*s\"", c->number, (int)line, p));
+	if (have < line + size + 4)
+		return (0);
+	if (n > least)
+		msg.reply = word[3];
+	msg.header = (struct str){ p + line + 2, (size_t)header };
+	msg.payload = (struct str){ p + line + 2 + header, (size_t)(size - header) };
+	return (c->parsed(c, &msg, e) == 0 ? (ssize_t)(line + size + 4) : -1);
+}
+
 /* Everything complete in [p, p + n).  The number of bytes taken; -1. */
 static ssize_t
 take_all(struct load_conn *c, const uint8_t *p, size_t n, struct err *e)
 {
 	const uint8_t *start = p, *end = p + n, *nl;
 	size_t line;
+	ssize_t taken;
 
 	while (p < end) {
 		if (*p == 'M' && c->msg_len != 0) {
@@ -293,6 +333,13 @@ take_all(struct load_conn *c, const uint8_t *p, size_t n, struct err *e)
 		line = (size_t)(nl - p);
 		if (line > 0 && p[line - 1] == '\r')
 			line--;
+		if (c->parsed != NULL && (*p == 'M' || *p == 'H')) {
+			taken = take_parsed(c, (const char *)p, line, (size_t)(end - p), e);
+			if (taken <= 0)
+				return (taken < 0 ? -1 : p - start);
+			p += taken;
+			continue;
+		}
 		if (take_line(c, (const char *)p, line, e) != 0)
 			return (-1);
 		p = nl + 1;

@@ -5,7 +5,8 @@
  * All messages that one connection is sent have one length, because subjects, numbers and payloads
  * of a run are of fixed width.  So a reader steps from message to message without parsing: it
  * compares the beginning with what must stand there and hands the message on.  Anything that does
- * not begin with 'M' is a control line.
+ * not begin with 'M' is a control line.  JetStream's messages vary in length: a connection that
+ * sets `parsed` has each one cut into its parts instead.
  *
  * One thread, one epoll set, one read buffer for all connections.
  */
@@ -18,6 +19,7 @@
 
 #include "common/base/err.h"
 #include "common/base/mono.h"
+#include "common/base/str.h"
 
 #define LOAD_READ_BYTES (256u << 10)
 #define LOAD_CARRY_BYTES 24576u /* the longest control line or message that two reads may share */
@@ -36,6 +38,13 @@ struct load_net {
 
 struct load_tls;
 
+/* A parsed message; the parts point into the read buffer, and absent ones are empty. */
+struct load_msg {
+	struct str reply;
+	struct str header;
+	struct str payload;
+};
+
 struct load_conn {
 	int fd;
 	struct load_tls *tls; /* NULL: plain */
@@ -48,6 +57,7 @@ struct load_conn {
 	size_t line_len; /* of the whole MSG line, the payload stands behind it */
 	size_t msg_len;	 /* of the whole message; 0: none is expected */
 	int (*deliver)(struct load_conn *, const uint8_t *msg, struct err *);
+	int (*parsed)(struct load_conn *, const struct load_msg *, struct err *);
 
 	uint64_t pongs; /* received */
 

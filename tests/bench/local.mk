@@ -7,6 +7,7 @@ tests_bench_load_SOURCES = \
 	tests/bench/load_hist.h tests/bench/load_hist.c \
 	tests/bench/load_tls.h tests/bench/load_tls.c \
 	tests/bench/load_start.h tests/bench/load_start.c \
+	tests/bench/load_stream.c tests/bench/load_consumer.c \
 	tests/bench/load_flow.c tests/bench/load_request.c tests/bench/load_idle.c
 tests_bench_load_LDADD = common/libcommon.a $(LIBSSL_LIBS) $(LIBCRYPTO_LIBS)
 endif
