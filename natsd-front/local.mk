@@ -102,6 +102,10 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/event/slow_event.c natsd-front/event/slow_event.h \
 	natsd-front/monitor/snapshot.c natsd-front/monitor/snapshot.h \
 	natsd-front/monitor/status.c natsd-front/monitor/status.h \
+	natsd-front/account/account.c natsd-front/account/account.h \
+	natsd-front/client/write.c natsd-front/conn/kind.h \
+	natsd-front/loop/assembly.c natsd-front/loop/assembly.h \
+	natsd-front/loop/turn.c natsd-front/loop/turn.h \
 	natsd-front/account/sub.c natsd-front/account/sub.h \
 	natsd-front/conn/tally.c natsd-front/conn/tally.h \
 	natsd-front/base/text.c natsd-front/base/text.h \

@@ -21,7 +21,7 @@ sbin_PROGRAMS += natsd-supervisor/natsd-supervisor
 natsd_supervisor_natsd_supervisor_SOURCES = natsd-supervisor/main.c \
 	$(SUPERVISOR_OPTIONS) \
 	natsd-supervisor/children/child.h natsd-supervisor/children/child.c \
-	natsd-supervisor/identity.h natsd-supervisor/identity.c \
+	natsd-supervisor/children/identity.h natsd-supervisor/children/identity.c \
 	natsd-supervisor/listen.h natsd-supervisor/listen.c \
 	natsd-supervisor/log/logfile.h natsd-supervisor/log/logfile.c \
 	natsd-supervisor/log/logserver.h natsd-supervisor/log/logserver.c \

@@ -13,7 +13,7 @@
 #include "common/options/options.h"
 #include "natsd-supervisor/config/access_resolve.h"
 #include "natsd-supervisor/config/cli.h"
-#include "natsd-supervisor/identity.h"
+#include "natsd-supervisor/children/identity.h"
 #include "natsd-supervisor/listen.h"
 #include "natsd-supervisor/log/logfile.h"
 #include "natsd-supervisor/log/logserver.h"

@@ -4,14 +4,16 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/json/json_out.h"
 #include "common/text/address.h"
 #include "common/subject/mapping.h"
 #include "common/options/tls_options.h"
+#include "natsd-front/account/account.h"
 #include "natsd-front/auth/auth_table.h"
-#include "natsd-front/client/info.h"
 #include "natsd-front/account/settings.h"
-#include "natsd-front/worker/shared.h"
 #include "natsd-front/tls/context.h"
+
+#define API_LEVEL 5
 
 struct settings_count {
 	_Atomic uint32_t refs;
@@ -29,6 +31,55 @@ settings_advertise(struct settings *s, struct err *e)
 		return (err_wrap(e, "invalid ClientAdvertise value of %s", s->o.client_advertise));
 	s->info_host = strndup(host.p, host.n);
 	return (s->info_host == NULL ? err_set(e, "no memory") : 0);
+}
+
+/* The object without its closing brace, of keys written by fill. */
+static char *
+info_part(const struct settings *s, void (*fill)(struct json_out *, const struct settings *))
+{
+	struct buf b = BUF_INIT(SETTINGS_INFO_MAX);
+	struct json_out j;
+	char *text = NULL;
+
+	json_begin(&j, &b, 0);
+	json_object_begin(&j);
+	fill(&j, s);
+	json_object_end(&j);
+	if (json_end(&j) == 0 && b.len >= 2)
+		text = strndup((const char *)b.data + 1, b.len - 2);
+	buf_free(&b);
+	return (text);
+}
+
+static void
+info_fill_head(struct json_out *j, const struct settings *s)
+{
+	const char *name = s->o.server_name[0] != '\0' ? s->o.server_name : s->o.server_id;
+
+	json_kstr(j, "server_id", str_of(s->o.server_id));
+	json_kstr(j, "server_name", str_of(name));
+	json_kstr(j, "version", STR(NATS_VERSION));
+	json_ku64(j, "proto", 1);
+	json_kstr(j, "go", STR("c17 " __VERSION__));
+	json_kstr(j, "host", str_of(s->info_host));
+	json_ki64(j, "port", s->info_port);
+	json_kbool(j, "headers", s->headers);
+}
+
+static void
+info_fill_tail(struct json_out *j, const struct settings *s)
+{
+	json_ku64(j, "api_lvl", API_LEVEL);
+	json_kstr_oe(j, "xkey", str_of(s->o.xkey));
+}
+
+/* The parts of INFO that are the same for every connection. */
+static int
+info_prepare(struct settings *s)
+{
+	s->info_head = info_part(s, info_fill_head);
+	s->info_tail = info_part(s, info_fill_tail);
+	return (s->info_head == NULL || s->info_tail == NULL ? -1 : 0);
 }
 
 static uint32_t
@@ -85,18 +136,18 @@ account_mappings(struct account_settings *to, const struct access_account *said,
 }
 
 int
-settings_bind(struct settings *s, struct shared *sh, struct err *e)
+settings_bind(struct settings *s, struct accounts *all, struct err *e)
 {
 	const struct access *a = s->o.access;
 	size_t i;
 
 	for (i = 0; i < a->naccounts; i++) {
 		if (i == 0)
-			s->accounts[i].account = sh->global;
+			s->accounts[i].account = all->global;
 		else if (i == a->system_account)
-			s->accounts[i].account = sh->system;
+			s->accounts[i].account = all->system;
 		else
-			s->accounts[i].account = shared_account_named(sh, a->accounts[i].name, e);
+			s->accounts[i].account = accounts_named(all, a->accounts[i].name, e);
 		if (s->accounts[i].account == NULL)
 			return (-1);
 	}

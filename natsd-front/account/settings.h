@@ -16,14 +16,15 @@
 #include "common/base/str.h"
 
 struct account;
+struct accounts;
 struct access_account;
 struct auth_table;
 struct mappings;
 struct settings_count;
-struct shared;
 struct tls_context;
 
 #define SETTINGS_NO_SUBS_LIMIT UINT32_MAX
+#define SETTINGS_INFO_MAX 65536 /* bytes of one part of INFO */
 
 /* What the configuration says of one account; a connection points at that of its account. */
 struct account_settings {
@@ -64,7 +65,7 @@ struct settings {
  * else sees the settings.  0; -1: the reason.
  */
 struct settings *settings_new(const uint8_t *p, size_t n, struct err *);
-int settings_bind(struct settings *, struct shared *, struct err *);
+int settings_bind(struct settings *, struct accounts *, struct err *);
 
 /* settings_hold - one more reference; settings_release - one less, NULL is fine.  Any thread. */
 const struct settings *settings_hold(const struct settings *);

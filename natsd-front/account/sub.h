@@ -20,17 +20,22 @@
 struct account;
 struct conn;
 
-enum sub_kind { SUB_CLIENT, SUB_ROLE, SUB_OWN /* the server answers: request.h */ };
+enum sub_kind {
+	SUB_CONN, /* of a connection */
+	SUB_ROLE, /* of natsd-js or natsd-raft */
+	SUB_OWN,  /* a service of the server itself (request.h) */
+	SUB_KINDS
+};
 
 struct sub {
 	struct trie_sub node; /* first: the trie's */
 	struct qsbr_head retire;
 	struct account *account;
-	struct conn *conn;    /* SUB_CLIENT; only its worker follows it */
-	struct handle handle; /* SUB_CLIENT: among the subscriptions of its worker */
+	struct conn *conn;    /* SUB_CONN; only its worker follows it */
+	struct handle handle; /* SUB_CONN: among the subscriptions of its worker */
 	union {
 		uint64_t role_sid; /* SUB_ROLE: the role's own id of it; SUB_OWN: which service */
-		uint64_t number;   /* SUB_CLIENT: among all that its connection ever made */
+		uint64_t number;   /* SUB_CONN: among all that its connection ever made */
 	};
 	uint64_t delivered;   /* owner only */
 	_Atomic uint64_t max; /* written by the owner; 0: none */

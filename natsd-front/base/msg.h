@@ -22,7 +22,19 @@ struct msg_trace;
 
 #define MSG_SHARE_MIN 8192u /* bytes of a body that is shared rather than copied per receiver */
 
+/*
+ * Where a message entered the server; the numbers are those of message traces.  Authentication,
+ * publish permissions, limits and stalling apply to connections only, not to the internal sources.
+ */
+enum msg_source {
+	MSG_FROM_CLIENT = 0,
+	MSG_FROM_SYSTEM = 3, /* events, replies on the system account, natsd-raft */
+	MSG_FROM_JETSTREAM = 5,
+	MSG_FROM_ACCOUNT = 6, /* the server, on behalf of an ordinary account */
+};
+
 struct msg {
+	enum msg_source source;
 	struct str subject;
 	struct str to;	  /* who listens here gets it; n 0: who listens on subject */
 	struct str reply; /* n 0: none */

@@ -16,12 +16,13 @@
 #include "natsd-front/deliver/deliver.h"
 #include "natsd-front/auth/grants.h"
 #include "natsd-front/base/text.h"
+#include "natsd-front/event/client_event.h"
+#include "natsd-front/event/slow_event.h"
 #include "natsd-front/role/watch.h"
 
 #define QUOTED_MAX (TEXT_ERR_MAX - 128)
 
 #define SUBS_LOG_NS (2 * NS_PER_S) /* the line about too many subscriptions, at most this often */
-#define STALL_LOG_US 5000	   /* stalled this long in one read is worth a line */
 
 /* Subscriptions cost more than messages: many of them at once are spread over turns, so that a turn
  * stays short for everybody else. */
@@ -42,24 +43,6 @@ quoted(char out[QUOTED_MAX], struct str s)
 {
 	quote_into(out, QUOTED_MAX, s);
 	return (out);
-}
-
-void
-client_stall(struct conn *c, uint32_t us)
-{
-	uint32_t left = c->stalled_us < CONN_STALL_READ_US ? CONN_STALL_READ_US - c->stalled_us : 0;
-	struct worker *w = c->worker;
-
-	if (us > left)
-		us = left;
-	if (us == 0)
-		return;
-	c->stalled_us += us;
-	c->stall_us = us;
-	conn_pause(c, CONN_PAUSE_STALL, mono_add_ns(w->now, us * NS_PER_US));
-	if (c->stalled_us >= STALL_LOG_US)
-		conn_log_seldom(c, LOG_LVL_WARN, "Producer was stalled for a total of %ums",
-		    c->stalled_us / 1000);
 }
 
 /* ---- SUB, UNSUB ---- */
@@ -124,7 +107,7 @@ static bool
 subscribe(struct conn *c, struct str subject, struct str queue, struct str sid)
 {
 	struct worker *w = c->worker;
-	struct sub *s = sub_new(SUB_CLIENT, sid, subject, queue);
+	struct sub *s = sub_new(SUB_CONN, sid, subject, queue);
 
 	if (s == NULL)
 		return (false);
@@ -229,19 +212,7 @@ pong(struct conn *c)
 	}
 }
 
-static enum parser_next
-op_ping(void *ctx)
-{
-	struct conn *c = ctx;
-
-	trace_op(c, "PING", STR_NONE);
-	c->active_in = c->worker->now;
-	if ((c->flags & CONN_TRUSTED) == 0 || !confirm_begin(c))
-		client_confirmed(c);
-	return (client_next(c));
-}
-
-void
+static void
 client_confirmed(struct conn *c)
 {
 	struct sub *s;
@@ -255,6 +226,18 @@ client_confirmed(struct conn *c)
 	if ((s = slots_find(&c->worker->subs, c->leaving)) != NULL)
 		client_drop_sub(c, s);
 	c->leaving = HANDLE_NONE;
+}
+
+static enum parser_next
+op_ping(void *ctx)
+{
+	struct conn *c = ctx;
+
+	trace_op(c, "PING", STR_NONE);
+	c->active_in = c->worker->now;
+	if ((c->flags & CONN_TRUSTED) == 0 || !confirm_begin(c))
+		client_confirmed(c);
+	return (client_next(c));
 }
 
 static enum parser_next
@@ -376,7 +359,7 @@ op_pub(void *ctx, const struct parser_pub *p)
 	return (client_pub(ctx, p));
 }
 
-const struct parser_ops client_ops = {
+static const struct parser_ops client_ops = {
 	.op_connect = op_connect,
 	.op_pub_line = op_pub_line,
 	.op_pub = op_pub,
@@ -389,7 +372,7 @@ const struct parser_ops client_ops = {
 	.op_fault = op_fault,
 };
 
-void
+static void
 client_refuse(struct conn *c)
 {
 	conn_err(c, "maximum connections exceeded");
@@ -397,23 +380,21 @@ client_refuse(struct conn *c)
 	conn_close(c, REASON_MAX_CONNECTIONS);
 }
 
-void
+static void
 client_opened(struct conn *c)
 {
 	auth_expect(c);
 	c->ping_at = mono_add_ns(c->worker->now, c->worker->settings->ping_interval_ns);
 }
 
-void
-client_begin(struct conn *c, bool refuse)
+static void
+client_greet(struct conn *c)
 {
 	info_send(c, INFO_FIRST);
-	if (refuse)
-		client_refuse(c);
 }
 
 void
-client_end(struct conn *c)
+client_drop_subs(struct conn *c)
 {
 	uint32_t i = 0;
 
@@ -426,8 +407,50 @@ client_end(struct conn *c)
 	}
 }
 
-void
+static void
+client_end(struct conn *c)
+{
+	client_event_end(c);
+	client_drop_subs(c);
+}
+
+static void
 client_settings(struct conn *c)
 {
 	c->parser.line_max = c->worker->settings->max_control_line;
 }
+
+static void
+client_slow(struct conn *c)
+{
+	slow_event_count(c->worker, c->account);
+}
+
+static void
+client_lame_duck(struct conn *c)
+{
+	if (info_takes_lame(c))
+		info_send(c, INFO_LAME_DUCK);
+}
+
+const struct conn_kind client_kind = {
+	.name = "Client",
+	.source = MSG_FROM_CLIENT,
+	.verbs = PARSER_CLIENT,
+	.ops = &client_ops,
+	.greet = client_greet,
+	.refuse = client_refuse,
+	.opened = client_opened,
+	.authenticated = client_event_connect,
+	.connected = client_connected,
+	.write_msg = client_write_msg,
+	.write_no_responders = client_write_no_responders,
+	.drop_sub = client_drop_sub,
+	.confirmed = client_confirmed,
+	.ping_due = client_ping_due,
+	.slow = client_slow,
+	.permit_moved = client_permit_moved,
+	.reloaded = client_settings,
+	.lame_duck = client_lame_duck,
+	.end = client_end,
+};

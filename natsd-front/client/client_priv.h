@@ -28,4 +28,8 @@ client_active(struct conn *c)
 enum parser_next client_pub_line(struct conn *, const struct parser_pub *);
 enum parser_next client_pub(struct conn *, const struct parser_pub *);
 
+/* See struct conn_kind. */
+ssize_t client_write_msg(struct delivery *, struct sub *);
+void client_write_no_responders(struct sub *, struct str subject, struct str reply);
+
 #endif

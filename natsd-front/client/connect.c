@@ -118,7 +118,7 @@ static void
 authenticate(struct conn *c, bool again)
 {
 	if (again)
-		client_end(c);
+		client_drop_subs(c);
 	if (auth_connect(c) == AUTH_DONE)
 		client_connected(c);
 }

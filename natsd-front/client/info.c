@@ -10,57 +10,6 @@
 #include "natsd-front/client/info.h"
 #include "natsd-front/conn/conn.h"
 
-#define INFO_MAX 65536
-#define API_LEVEL 5
-
-/* The object without its closing brace, of keys written by fill. */
-static char *
-info_part(const struct settings *s, void (*fill)(struct json_out *, const struct settings *))
-{
-	struct buf b = BUF_INIT(INFO_MAX);
-	struct json_out j;
-	char *text = NULL;
-
-	json_begin(&j, &b, 0);
-	json_object_begin(&j);
-	fill(&j, s);
-	json_object_end(&j);
-	if (json_end(&j) == 0 && b.len >= 2)
-		text = strndup((const char *)b.data + 1, b.len - 2);
-	buf_free(&b);
-	return (text);
-}
-
-static void
-info_fill_head(struct json_out *j, const struct settings *s)
-{
-	const char *name = s->o.server_name[0] != '\0' ? s->o.server_name : s->o.server_id;
-
-	json_kstr(j, "server_id", str_of(s->o.server_id));
-	json_kstr(j, "server_name", str_of(name));
-	json_kstr(j, "version", STR(NATS_VERSION));
-	json_ku64(j, "proto", 1);
-	json_kstr(j, "go", STR("c17 " __VERSION__));
-	json_kstr(j, "host", str_of(s->info_host));
-	json_ki64(j, "port", s->info_port);
-	json_kbool(j, "headers", s->headers);
-}
-
-static void
-info_fill_tail(struct json_out *j, const struct settings *s)
-{
-	json_ku64(j, "api_lvl", API_LEVEL);
-	json_kstr_oe(j, "xkey", str_of(s->o.xkey));
-}
-
-int
-info_prepare(struct settings *s)
-{
-	s->info_head = info_part(s, info_fill_head);
-	s->info_tail = info_part(s, info_fill_tail);
-	return (s->info_head == NULL || s->info_tail == NULL ? -1 : 0);
-}
-
 static void
 info_fill_tls(struct json_out *j, const struct conn *c, enum info_kind kind)
 {
@@ -111,7 +60,7 @@ void
 info_send(struct conn *c, enum info_kind kind)
 {
 	const struct settings *s = c->worker->settings;
-	struct buf b = BUF_INIT(INFO_MAX);
+	struct buf b = BUF_INIT(SETTINGS_INFO_MAX);
 	struct json_out j;
 
 	json_begin(&j, &b, 0);

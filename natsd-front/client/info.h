@@ -21,7 +21,4 @@ void info_send(struct conn *, enum info_kind);
 /* info_takes_lame - it understands INFO_LAME_DUCK, and may be told. */
 bool info_takes_lame(const struct conn *);
 
-/* info_prepare - settings->info_head and info_tail, what is the same for every client. 0; -1. */
-int info_prepare(struct settings *);
-
 #endif

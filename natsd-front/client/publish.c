@@ -110,7 +110,8 @@ client_msg(struct conn *c, const struct parser_pub *p, struct msg *m)
 	char *line;
 
 	*m = (struct msg){ .subject = p->subject, .reply = p->reply, .line = p->line,
-		.body = p->body, .hdr = p->hdr, .joined = true, .blob = c->worker->feeding };
+		.body = p->body, .hdr = p->hdr, .joined = true, .blob = c->worker->feeding,
+		.source = MSG_FROM_CLIENT };
 	if (p->canonical && (p->hdr != 0 || p->hdr_digits.n == 0))
 		return (true);
 	line = worker_scratch(c->worker, MSG_LINE_MAX(p->reply.n));

@@ -13,9 +13,7 @@
 #include "natsd-front/conn/auth_bind.h"
 #include "natsd-front/auth/auth_decide.h"
 #include "natsd-front/conn/auth_job.h"
-#include "natsd-front/client/client.h"
-#include "natsd-front/event/client_event.h"
-#include "natsd-front/client/connect.h"
+#include "natsd-front/conn/tally.h"
 #include "natsd-front/auth/connect_json.h"
 #include "natsd-front/conn/conn.h"
 #include "natsd-front/base/text.h"
@@ -311,7 +309,7 @@ accept_as(struct conn *c, const struct auth_decision *d)
 		return (AUTH_OVER);
 	if (c->auth != NULL)
 		c->auth->has_signed = d->user != NULL && d->user->is_nkey;
-	client_event_connect(c);
+	c->kind->authenticated(c);
 	return (AUTH_DONE);
 }
 
@@ -454,7 +452,7 @@ on_answer(const struct auth_job *job, struct worker *w)
 		return;
 	c->state = CONN_OPEN;
 	if (c->auth->connecting)
-		client_connected(c);
+		c->kind->connected(c);
 	conn_resume(c, CONN_PAUSE_AUTH);
 }
 

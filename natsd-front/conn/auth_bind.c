@@ -3,8 +3,8 @@
 
 #include "natsd-front/conn/auth_bind.h"
 #include "natsd-front/auth/auth_table.h"
-#include "natsd-front/client/client.h"
 #include "natsd-front/conn/conn.h"
+#include "natsd-front/conn/tally.h"
 
 #define SUBS_OVER_MS 20 /* between the error and the end of who has too many subscriptions */
 #define SUBS_LOG_NS (2 * NS_PER_S)
@@ -35,7 +35,7 @@ point_at_user(struct conn *c, const struct auth_user *u)
 	c->user = u;
 	c->permit = u == NULL ? NULL : u->permit;
 	if (c->state != CONN_CLOSING && c->permit != from)
-		client_permit_moved(c, from);
+		c->kind->permit_moved(c, from);
 }
 
 static void

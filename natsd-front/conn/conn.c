@@ -14,10 +14,7 @@
 #include <unistd.h>
 
 #include "natsd-front/conn/auth.h"
-#include "natsd-front/client/client.h"
-#include "natsd-front/event/client_event.h"
 #include "natsd-front/conn/trace.h"
-#include "natsd-front/monitor/closed.h"
 #include "natsd-front/conn/conn.h"
 #include "natsd-front/conn/conn_input.h"
 #include "natsd-front/conn/conn_tls.h"
@@ -153,7 +150,7 @@ conn_on_event(evutil_socket_t fd, short what, void *arg)
 	struct conn *c = arg;
 
 	(void)fd;
-	worker_enter(c->worker);
+	c->worker->hooks->enter(c->worker);
 	c->worker->worked = true;
 	if (what & EV_WRITE)
 		conn_flush(c);
@@ -195,6 +192,7 @@ conn_new(struct worker *w, const struct local_adopt *a)
 		pool_put(w->conn_pool, c);
 		return (NULL);
 	}
+	c->kind = a->kind;
 	c->worker = w;
 	c->cid = a->cid;
 	c->fd = a->fd;
@@ -205,7 +203,7 @@ conn_new(struct worker *w, const struct local_adopt *a)
 	memcpy(c->addr, a->addr, sizeof(c->addr));
 	c->started = w->now;
 	c->start_wall_ns = c->last_wall_ns = wall_now().ns;
-	parser_init(&c->parser, PARSER_CLIENT, w->settings->max_control_line);
+	parser_init(&c->parser, c->kind->verbs, w->settings->max_control_line);
 	if (auth_begin(c) != 0) {
 		auth_end(c);
 		slots_remove(&w->conns, c->handle);
@@ -229,7 +227,7 @@ conn_adopt(struct worker *w, const struct local_adopt *a)
 	}
 	setsockopt(c->fd, IPPROTO_TCP, TCP_NODELAY, &one, sizeof(one));
 	w->stats.total_conns++;
-	conn_log(c, LOG_LVL_DEBUG, "Client connection created");
+	conn_log(c, LOG_LVL_DEBUG, "%s connection created", c->kind->name);
 	opening_begin(c, a->refuse);
 	conn_arm(c);
 	conn_set_timer(c);
@@ -244,7 +242,7 @@ conn_close(struct conn *c, enum reason reason)
 		return;
 	c->state = CONN_CLOSING;
 	c->reason = (uint8_t)reason;
-	conn_log(c, LOG_LVL_DEBUG, "Client connection closed: %s", reason_text(reason));
+	conn_log(c, LOG_LVL_DEBUG, "%s connection closed: %s", c->kind->name, reason_text(reason));
 	conn_list_remove(c);
 	conn_list_add(&c->worker->closing, c);
 }
@@ -324,9 +322,8 @@ conn_unregister(struct conn *c)
 	struct worker *w = c->worker;
 
 	opening_end(c);
-	closed_ring_add(w->shared->closed, c, wall_now().ns);
-	client_event_end(c);
-	client_end(c);
+	w->hooks->conn_closed(c);
+	c->kind->end(c);
 	trace_this(c, false);
 	auth_end(c);
 	slots_remove(&w->conns, c->handle);
@@ -429,7 +426,7 @@ conn_on_timer(struct wheel_timer *t, void *worker)
 		auth_late(c);
 	if ((c->state == CONN_OPEN || c->state == CONN_AUTHENTICATING) &&
 	    !mono_before(w->now, c->ping_at))
-		client_ping_due(c);
+		c->kind->ping_due(c);
 	if (c->state != CONN_CLOSING || (c->flags & CONN_LINGER) != 0)
 		conn_set_timer(c);
 }

@@ -20,6 +20,7 @@
 
 #include "common/base/log.h"
 #include "common/base/wheel.h"
+#include "natsd-front/conn/kind.h"
 #include "natsd-front/conn/parser.h"
 #include "natsd-front/worker/local.h"
 #include "natsd-front/base/out.h"
@@ -85,6 +86,7 @@ struct conn_proxied { /* whom a proxy connects for */
 
 struct conn {
 	struct event ev;
+	const struct conn_kind *kind;
 	struct worker *worker;
 	struct account *account;
 	const struct permit *permit; /* what its user may; NULL: everything */
@@ -164,6 +166,10 @@ void conn_close_all(struct worker *, enum reason);
  * what is held of its input at the end of the turn. */
 void conn_pause(struct conn *, enum conn_pause, struct mono until);
 void conn_resume(struct conn *, enum conn_pause);
+
+/* conn_stall - it published to a slow receiver: not read for us microseconds, as far as the
+ * allowance of this read goes. */
+void conn_stall(struct conn *, uint32_t us);
 
 /* conn_run_waiting - once a turn: lists whose time or reason is over. */
 void conn_run_waiting(struct worker *);

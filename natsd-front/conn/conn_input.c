@@ -6,7 +6,6 @@
 #include <unistd.h>
 
 #include "natsd-front/conn/auth.h"
-#include "natsd-front/client/client.h"
 #include "natsd-front/conn/conn.h"
 #include "natsd-front/conn/conn_input.h"
 #include "natsd-front/conn/conn_tls.h"
@@ -123,7 +122,7 @@ input_parse_shared(struct conn *c, const uint8_t *p, size_t n)
 	size_t used;
 
 	c->worker->feeding = NULL;
-	used = parser_feed(&c->parser, &client_ops, c, p, n, &end);
+	used = parser_feed(&c->parser, c->kind->ops, c, p, n, &end);
 	if (c->state == CONN_CLOSING)
 		return;
 	if (used < n && held_keep(c, p + used, n - used) != 0) {
@@ -142,7 +141,7 @@ conn_input_held(struct conn *c)
 	if (b == NULL)
 		return;
 	c->worker->feeding = b;
-	c->held_at += parser_feed(&c->parser, &client_ops, c, b->data + c->held_at, held_bytes(c),
+	c->held_at += parser_feed(&c->parser, c->kind->ops, c, b->data + c->held_at, held_bytes(c),
 	    &end);
 	c->worker->feeding = NULL;
 	if (c->state == CONN_CLOSING)
@@ -170,7 +169,7 @@ input_read_held(struct conn *c)
 		return;
 	}
 	c->held_end += (size_t)n;
-	worker_drain(c->worker);
+	c->worker->hooks->drain(c->worker);
 	c->worker->feed_old = have;
 	conn_input_held(c);
 }
@@ -195,7 +194,7 @@ input_read_shared(struct conn *c)
 	if (have != 0)
 		memcpy(w->read_buf, c->held->data + c->held_at, have);
 	held_drop(c);
-	worker_drain(w);
+	w->hooks->drain(w);
 	w->feed_old = have;
 	input_parse_shared(c, w->read_buf, have + (size_t)n);
 }
@@ -260,7 +259,7 @@ input_read_tls(struct conn *c)
 		input_over(c, n);
 		return;
 	}
-	worker_drain(c->worker);
+	c->worker->hooks->drain(c->worker);
 	while (c->state == CONN_OPEN && tls_holds(c->tls) && (c->flags & CONN_TLS_OVER) == 0) {
 		if (c->paused != 0 || c->at != NULL)
 			open_for_later(c);

@@ -5,11 +5,10 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "natsd-front/conn/tally.h"
 #include "natsd-front/conn/trace.h"
 #include "natsd-front/conn/conn.h"
 #include "natsd-front/conn/conn_tls.h"
-#include "natsd-front/deliver/deliver.h"
-#include "natsd-front/event/slow_event.h"
 #include "natsd-front/base/text.h"
 #include "natsd-front/tls/tls.h"
 
@@ -32,7 +31,7 @@ conn_is_slow(struct conn *c)
 {
 	c->worker->stats.slow_consumers++;
 	tally_slow(c->worker, c->account);
-	slow_event_count(c->worker, c->account);
+	c->kind->slow(c);
 }
 
 static void
@@ -51,7 +50,7 @@ conn_much_waits(struct conn *c)
 	const struct settings *s = c->worker->settings;
 
 	if (!c->waits_write) {
-		deliver_publish_rings(c->worker);
+		worker_publish(c->worker);
 		conn_flush(c);
 	}
 	if (c->out.pending > s->max_pending && c->state != CONN_CLOSING)

@@ -5,6 +5,8 @@
 #include "natsd-front/conn/conn_input.h"
 #include "natsd-front/base/text.h"
 
+#define STALL_LOG_US 5000 /* stalled this long in one read is worth a line */
+
 static struct conn_list *
 wait_list(struct worker *w, unsigned bits)
 {
@@ -49,6 +51,24 @@ conn_resume(struct conn *c, enum conn_pause bit)
 		return;
 	c->paused = (uint8_t)(c->paused & ~(unsigned)bit);
 	conn_place(c);
+}
+
+void
+conn_stall(struct conn *c, uint32_t us)
+{
+	uint32_t left = c->stalled_us < CONN_STALL_READ_US ? CONN_STALL_READ_US - c->stalled_us : 0;
+	struct worker *w = c->worker;
+
+	if (us > left)
+		us = left;
+	if (us == 0)
+		return;
+	c->stalled_us += us;
+	c->stall_us = us;
+	conn_pause(c, CONN_PAUSE_STALL, mono_add_ns(w->now, us * NS_PER_US));
+	if (c->stalled_us >= STALL_LOG_US)
+		conn_log_seldom(c, LOG_LVL_WARN, "Producer was stalled for a total of %ums",
+		    c->stalled_us / 1000);
 }
 
 static void

@@ -8,8 +8,6 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "natsd-front/client/client.h"
-#include "natsd-front/client/info.h"
 #include "natsd-front/conn/conn.h"
 #include "natsd-front/conn/conn_input.h"
 #include "natsd-front/conn/conn_tls.h"
@@ -65,7 +63,7 @@ options_of(const struct conn *c)
 static void
 say_info(struct conn *c)
 {
-	info_send(c, INFO_FIRST);
+	c->kind->greet(c);
 	if (c->state != CONN_CLOSING)
 		conn_flush(c);
 }
@@ -77,9 +75,11 @@ opening_begin(struct conn *c, bool refuse)
 	struct opening *p;
 
 	if (o->tls == NULL && !o->proxy_protocol) {
-		client_begin(c, refuse);
+		c->kind->greet(c);
+		if (refuse)
+			c->kind->refuse(c);
 		if (c->state != CONN_CLOSING)
-			client_opened(c);
+			c->kind->opened(c);
 		return;
 	}
 	if ((p = c->opening = calloc(1, sizeof(*p))) == NULL) {
@@ -92,7 +92,7 @@ opening_begin(struct conn *c, bool refuse)
 	if (!p->first)
 		say_info(c);
 	if (refuse) {
-		client_refuse(c);
+		c->kind->refuse(c);
 		return;
 	}
 	if (p->first && o->tls->first_delay_ns > 0)
@@ -367,7 +367,7 @@ opening_over(struct conn *c)
 {
 	opening_end(c);
 	c->state = CONN_OPEN;
-	client_opened(c);
+	c->kind->opened(c);
 	if (c->state == CONN_OPEN && conn_held(c).n != 0 && c->at == NULL)
 		conn_list_add(&c->worker->resume, c);
 	if (c->state == CONN_OPEN) {
@@ -502,7 +502,7 @@ handshake_done(struct conn *c)
 	conn_log(c, LOG_LVL_DEBUG, "TLS version %s, cipher suite %s", tls_version(c->tls),
 	    tls_cipher(c->tls));
 	if (first)
-		info_send(c, INFO_FIRST);
+		c->kind->greet(c);
 	if (!conn_tls_hold(c, hs->in.data + hs->in_at, hs->in.len - hs->in_at))
 		return;
 	opening_over(c);

@@ -9,13 +9,6 @@
 
 #define SIZE_FIRST 16u
 
-void
-tallies_free(struct tallies *t)
-{
-	free(t->at);
-	*t = (struct tallies){ .size = 0 };
-}
-
 /* NULL: no memory. */
 static struct tally *
 tally_of(struct worker *w, const struct account *a)

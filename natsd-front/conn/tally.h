@@ -22,13 +22,6 @@ struct tally {
 	uint64_t slow_consumers;
 };
 
-struct tallies { /* of a worker */
-	struct tally *at; /* [size], by number of the account */
-	uint32_t size;
-};
-
-void tallies_free(struct tallies *);
-
 /* tally_join - what it did until now was not for its account.  tally_leave - it is its account's no
  * longer, or is gone. */
 void tally_join(struct conn *);

@@ -2,7 +2,6 @@
 
 #include <string.h>
 
-#include "natsd-front/client/client.h"
 #include "natsd-front/deliver/confirm.h"
 #include "natsd-front/conn/conn.h"
 
@@ -45,7 +44,7 @@ on_marked(struct worker *w, const struct local_mark *m)
 	c->mark_open -= m->weight;
 	if (c->mark_open != 0)
 		return;
-	client_confirmed(c);
+	c->kind->confirmed(c);
 	conn_resume(c, CONN_PAUSE_MARK);
 }
 

@@ -3,15 +3,12 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/base/num.h"
 #include "natsd-front/deliver/fan.h"
-#include "natsd-front/role/peer.h"
-#include "natsd-front/request/request.h"
 
 static bool
 is_here(const struct worker *w, const struct sub *s)
 {
-	return (s->kind == SUB_CLIENT && s->worker == w->index);
+	return (s->kind == SUB_CONN && s->worker == w->index);
 }
 
 static struct sub *
@@ -26,18 +23,21 @@ deliver_must_wait(struct worker *w, struct account *a, struct str subject)
 	const struct trie_result *r = trie_cache_match(w->cache, a->id, a->trie, subject);
 	uint32_t i;
 
-	for (i = 0; r != NULL && i < r->total; i++)
-		if (result_sub(r, i)->kind == SUB_ROLE && !peer_ready(w, result_sub(r, i)->role))
+	for (i = 0; r != NULL && i < r->total; i++) {
+		const struct sub *s = result_sub(r, i);
+		const struct sub_ops *ops = &w->shared->sub_ops[s->kind];
+
+		if (ops->must_wait != NULL && ops->must_wait(w, s))
 			return (true);
+	}
 	return (false);
 }
 
-/* To a role, or to the server itself. */
+/* To a subscription without a connection. */
 static bool
-send_inside(const struct delivery *d, const struct sub *s)
+send_inside(struct delivery *d, struct sub *s)
 {
-	return (s->kind == SUB_OWN ? request_take(d->w, s, d->msg, d->publisher)
-				   : peer_send_msg(d->w, s, d->msg, d->publisher));
+	return (d->w->shared->sub_ops[s->kind].take(d, s));
 }
 
 static bool
@@ -52,7 +52,7 @@ deliver_plain(struct delivery *d, const struct trie_result *r)
 		s = result_sub(r, i);
 		if (is_here(w, s))
 			taken |= deliver_here(d, s);
-		else if (s->kind != SUB_CLIENT)
+		else if (s->kind != SUB_CONN)
 			taken |= send_inside(d, s);
 		else
 			fan_add(w->fan, s);
@@ -73,7 +73,7 @@ deliver_queue(struct delivery *d, const struct trie_result *r, const struct trie
 		if (is_here(w, s)) {
 			if (deliver_here(d, s))
 				return (true);
-		} else if (s->kind != SUB_CLIENT) {
+		} else if (s->kind != SUB_CONN) {
 			if (send_inside(d, s))
 				return (true);
 		} else if (fan_add_queue(w->fan, s, q->name)) {
@@ -120,7 +120,6 @@ deliver(struct worker *w, struct account *a, const struct msg *m, struct conn *p
 		d.source = (struct local_source){ publisher->handle, (uint16_t)w->index };
 		d.cid = publisher->cid;
 		d.subs_made = publisher->subs_made;
-		d.from_client = true;
 	}
 	taken = deliver_plain(&d, r);
 	for (i = 0; i < r->nqueues; i++)
@@ -142,36 +141,6 @@ deliver(struct worker *w, struct account *a, const struct msg *m, struct conn *p
 
 /* ---- nobody took it ---- */
 
-/* "HMSG <reply> <sid> <n> <n>\r\nNATS/1.0 503\r\nNats-Subject: <subject>\r\n\r\n\r\n" */
-static void
-write_503(struct conn *c, struct str sid, struct str subject, struct str reply)
-{
-	static const char head[] = "NATS/1.0 503\r\nNats-Subject: ";
-	size_t n = sizeof(head) - 1 + subject.n + 4;
-	char size[24], *p;
-	unsigned digits = num_put_u64(size, n);
-	size_t total = 5 + reply.n + 1 + sid.n + 1 + digits + 1 + digits + 2 + n + 2;
-
-	p = (char *)conn_room(c, total);
-	if (p == NULL)
-		return;
-#define PUT(from, len) (memcpy(p, from, len), p += (len))
-	PUT("HMSG ", 5);
-	PUT(reply.p, reply.n);
-	*p++ = ' ';
-	PUT(sid.p, sid.n);
-	*p++ = ' ';
-	PUT(size, digits);
-	*p++ = ' ';
-	PUT(size, digits);
-	PUT("\r\n", 2);
-	PUT(head, sizeof(head) - 1);
-	PUT(subject.p, subject.n);
-	PUT("\r\n\r\n\r\n", 6);
-#undef PUT
-	conn_wrote(c, total);
-}
-
 void
 deliver_nobody(struct worker *w, struct conn *c, struct str subject, struct str reply,
     uint64_t subs_made)
@@ -188,7 +157,7 @@ deliver_nobody(struct worker *w, struct conn *c, struct str subject, struct str 
 	for (i = 0; r != NULL && i < r->plain; i++) {
 		s = result_sub(r, i);
 		if (is_here(w, s) && s->conn == c && s->number <= subs_made) {
-			write_503(c, sub_sid(s), subject, reply);
+			c->kind->write_no_responders(s, subject, reply);
 			return;
 		}
 	}

@@ -20,15 +20,26 @@
 
 struct account;
 struct conn;
+struct delivery;
 struct fan;
+struct sub;
 struct worker;
+
+/*
+ * What a kind of subscription does with a message, on the publisher's worker.  SUB_CONN has no
+ * entries: its messages go to the connection's worker, and there through its struct conn_kind.
+ */
+struct sub_ops {
+	bool (*take)(struct delivery *, struct sub *);		/* false: not taken */
+	bool (*must_wait)(struct worker *, const struct sub *); /* NULL: never */
+};
 
 enum deliver_result {
 	DELIVER_NOBODY, /* nobody took it */
 	DELIVER_TAKEN,
 };
 
-/* deliver - publisher NULL: one of the roles. */
+/* deliver - publisher is NULL for the internal sources. */
 enum deliver_result deliver(struct worker *, struct account *, const struct msg *,
     struct conn *publisher);
 
@@ -49,9 +60,6 @@ bool deliver_may_be_lent(const struct ring_rec *);
 
 /* deliver_discard - a record that nobody will look at any more: gives up the blob that it holds. */
 void deliver_discard(const struct ring_rec *);
-
-/* deliver_publish_rings - everything committed so far becomes visible to the other workers. */
-void deliver_publish_rings(struct worker *);
 
 struct fan *fan_new(unsigned nworkers);
 void fan_free(struct fan *, unsigned nworkers);

@@ -4,23 +4,12 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "natsd-front/client/client.h"
-#include "natsd-front/conn/trace.h"
 #include "natsd-front/deliver/fan.h"
 #include "natsd-front/auth/grants.h"
 #include "natsd-front/deliver/msg_trace.h"
 
 #define STALL_US 2000	   /* a publisher waits for a receiver above its gate */
 #define STALL_FULL_US 5000 /* at max_pending */
-
-/* How this receiver sees the message. */
-struct shape {
-	const char *verb;
-	size_t verb_n;
-	struct str line;
-	struct str body;
-	bool joined;
-};
 
 bool
 delivery_share(struct delivery *d)
@@ -57,97 +46,6 @@ delivery_end(struct delivery *d)
 		blob_drop(d->w->mem.blobs, d->blob);
 }
 
-static bool
-make_plain_line(struct delivery *d)
-{
-	struct fan *f = d->w->fan;
-	size_t want = MSG_LINE_MAX(d->msg->reply.n);
-	char *line;
-
-	if (d->plain_line.n != 0)
-		return (true);
-	if (f->line_size < want) {
-		line = realloc(f->line, want);
-		if (line == NULL)
-			return (false);
-		f->line = line;
-		f->line_size = want;
-	}
-	d->plain_line = (struct str){ f->line, msg_line_plain(f->line, d->msg) };
-	return (true);
-}
-
-static bool
-shape_for(struct delivery *d, const struct conn *c, struct shape *s)
-{
-	const struct msg *m = d->msg;
-
-	if (m->hdr == 0 || (c->flags & CONN_HEADERS) != 0) {
-		*s = (struct shape){ m->hdr == 0 ? "MSG " : "HMSG ", m->hdr == 0 ? 4 : 5, m->line,
-			m->body, m->joined };
-		return (true);
-	}
-	if (!make_plain_line(d))
-		return (false);
-	*s = (struct shape){ "MSG ", 4, d->plain_line,
-		{ m->body.p + m->hdr, m->body.n - m->hdr }, false };
-	return (true);
-}
-
-/* "MSG subject sid", without what comes behind. */
-static char *
-write_head(char *p, const struct shape *s, struct str subject, struct str sid)
-{
-	memcpy(p, s->verb, s->verb_n);
-	p += s->verb_n;
-	memcpy(p, subject.p, subject.n);
-	p += subject.n;
-	*p++ = ' ';
-	memcpy(p, sid.p, sid.n);
-	return (p + sid.n);
-}
-
-static bool
-write_copied(struct delivery *d, struct conn *c, const struct shape *s, struct str sid)
-{
-	size_t head = s->verb_n + d->msg->subject.n + 1 + sid.n;
-	size_t n = head + s->line.n + s->body.n + 2;
-	char *p = (char *)conn_room(c, n);
-
-	if (p == NULL)
-		return (false);
-	p = write_head(p, s, d->msg->subject, sid);
-	if (s->joined) {
-		memcpy(p, s->line.p, s->line.n + s->body.n + 2);
-	} else {
-		memcpy(p, s->line.p, s->line.n);
-		memcpy(p + s->line.n, s->body.p, s->body.n);
-		memcpy(p + s->line.n + s->body.n, "\r\n", 2);
-	}
-	conn_wrote(c, n);
-	return (true);
-}
-
-static bool
-write_shared(struct delivery *d, struct conn *c, const struct shape *s, struct str sid)
-{
-	size_t n = s->verb_n + d->msg->subject.n + 1 + sid.n + s->line.n;
-	size_t skip = d->msg->body.n - s->body.n;
-	char *p;
-
-	if (!delivery_share(d)) {
-		conn_no_memory(c, REASON_WRITE_ERROR, "its output");
-		return (false);
-	}
-	if ((p = (char *)conn_room(c, n)) == NULL)
-		return (false);
-	p = write_head(p, s, d->msg->subject, sid);
-	memcpy(p, s->line.p, s->line.n);
-	out_commit(&c->out, n);
-	conn_refer(c, d->blob, d->blob_at + skip, s->body.n + 2);
-	return (true);
-}
-
 /* The receiver is above its gate: its publisher waits a little (client.md 13.3). */
 static void
 stall_publisher(struct delivery *d, struct conn *slow)
@@ -158,7 +56,7 @@ stall_publisher(struct delivery *d, struct conn *slow)
 	slow->stalls++;
 	d->w->stats.stalled++;
 	if (d->publisher != NULL)
-		client_stall(d->publisher, stall.us);
+		conn_stall(d->publisher, stall.us);
 	else if (d->source.conn.life != 0)
 		local_say(&d->w->links[d->source.worker], LOCAL_STALL, &stall, sizeof(stall));
 }
@@ -174,26 +72,7 @@ count_out(struct delivery *d, struct conn *c, struct sub *sub, size_t bytes)
 	w->stats.out_msgs++;
 	w->stats.out_bytes += bytes;
 	if (++sub->delivered == sub_max(sub))
-		client_drop_sub(c, sub);
-}
-
-/* The log, with the message where it was written to, before its subscription may go. */
-static void
-trace_here(const struct delivery *d, const struct conn *c, const struct sub *sub,
-    const struct shape *s)
-{
-	char head[LOG_TEXT_MAX];
-	struct str sid = sub_sid(sub);
-	size_t n = s->verb_n + d->msg->subject.n + 1 + sid.n;
-
-	if (sub->delivered + 1 == sub_max(sub))
-		conn_log(c, LOG_LVL_DEBUG, "Auto-unsubscribe limit of %llu reached for sid '" STR_FMT
-		    "'", (unsigned long long)sub_max(sub), STR_ARG(sid));
-	if (!log_traces() || n > sizeof(head))
-		return;
-	write_head(head, s, d->msg->subject, sid);
-	trace_delivery(c, (struct str){ head, n }, s->line, s->body,
-	    s->body.n == d->msg->body.n ? d->msg->hdr : 0);
+		c->kind->drop_sub(c, sub);
 }
 
 /* The limit of UNSUB with a number: the subscription goes when it is passed. */
@@ -270,10 +149,9 @@ bool
 deliver_here(struct delivery *d, struct sub *sub)
 {
 	struct conn *c = sub->conn;
-	bool gated = d->from_client && (c->flags & CONN_GATED) != 0;
+	bool gated = (c->flags & CONN_GATED) != 0 && d->msg->source == MSG_FROM_CLIENT;
 	const char *why = refusal(d, c, sub);
-	struct shape shape;
-	bool ok;
+	ssize_t bytes;
 
 	if (why != NULL)
 		return (refuse(d, c, sub, why));
@@ -290,21 +168,13 @@ deliver_here(struct delivery *d, struct sub *sub)
 		    "stalled and consumer is slow");
 		return (false);
 	}
-	if (!shape_for(d, c, &shape)) {
-		conn_no_memory(c, REASON_WRITE_ERROR, "its output");
-		return (false);
-	}
-	ok = shape.body.n < MSG_SHARE_MIN ? write_copied(d, c, &shape, sub_sid(sub))
-					  : write_shared(d, c, &shape, sub_sid(sub));
-	if (!ok)
+	if ((bytes = c->kind->write_msg(d, sub)) < 0)
 		return (false);
 	if (gated)
 		stall_publisher(d, c);
 	note_trace(d, c, sub, NULL);
 	if (c->permit != NULL && d->msg->reply.n != 0)
 		note_reply(d, c);
-	if (log_debugs() || log_traces())
-		trace_here(d, c, sub, &shape);
-	count_out(d, c, sub, shape.body.n);
+	count_out(d, c, sub, (size_t)bytes);
 	return (true);
 }

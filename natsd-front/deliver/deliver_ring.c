@@ -5,7 +5,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "natsd-front/client/client.h"
 #include "natsd-front/deliver/confirm.h"
 #include "natsd-front/deliver/fan.h"
 #include "natsd-front/deliver/msg_trace.h"
@@ -75,7 +74,8 @@ send_record(struct delivery *d, unsigned to, enum local_type type, const struct 
 		.cid = d->cid,
 		.subs_made = d->subs_made,
 		.source = d->source,
-		.flags = (uint16_t)(flags | (d->from_client ? LOCAL_CLIENT : 0)),
+		.flags = (uint8_t)flags,
+		.source_kind = (uint8_t)m->source,
 		.hops = hops,
 		.account = d->account->id,
 		.nhandles = nhandles,
@@ -152,20 +152,6 @@ deliver_fan_out(struct delivery *d, bool sole)
 	f->nqueues = 0;
 }
 
-void
-deliver_publish_rings(struct worker *w)
-{
-	unsigned i;
-
-	w->congested = false;
-	for (i = 0; i < w->shared->nworkers; i++) {
-		struct link *l = &w->links[i];
-
-		if (l->to != NULL && !link_flush(l))
-			w->congested = true;
-	}
-}
-
 /* ---- what comes in ---- */
 
 /* The record's message; its strings lie in the record or its blob.  Returns the handles. */
@@ -187,6 +173,7 @@ record_msg(const struct ring_rec *rec, struct local_msg *head, struct msg *m, st
 	p += head->queue_n;
 	m->line = (struct str){ p, head->line_n };
 	m->reply = (struct str){ p + 1, head->reply_n };
+	m->source = (enum msg_source)head->source_kind;
 	m->hdr = head->hdr;
 	m->blob = head->blob;
 	m->trace = head->trace;
@@ -296,7 +283,7 @@ choose_again(struct delivery *d, struct str queue, const struct sub *refused,
 	start = next_place(w, r, q, refused);
 	for (i = 0; i < q->n; i++) {
 		s = (struct sub *)r->subs[q->first + (start + i) % q->n];
-		if (s->kind != SUB_CLIENT)
+		if (s->kind != SUB_CONN)
 			continue;
 		if (s->worker == w->index) {
 			if (deliver_here(d, s))
@@ -322,8 +309,8 @@ on_msg(struct worker *w, const struct ring_rec *rec)
 	const struct handle *handles = record_msg(rec, &head, &m, &queue);
 	struct delivery d = { .w = w, .msg = &m, .source = head.source, .cid = head.cid,
 		.subs_made = head.subs_made,
-		.account = shared_account(w->shared, head.account),
-		.from_client = (head.flags & LOCAL_CLIENT) != 0, .claimed = true, .joint = head.joint };
+		.account = accounts_get(&w->shared->accounts, head.account),
+		.claimed = true, .joint = head.joint };
 	bool taken = false;
 	struct handle h;
 	struct sub *s = NULL;
@@ -374,7 +361,7 @@ on_stall(struct worker *w, const struct ring_rec *rec)
 	memcpy(&st, rec->data, sizeof(st));
 	c = slots_find(&w->conns, st.conn);
 	if (c != NULL)
-		client_stall(c, st.us);
+		conn_stall(c, st.us);
 }
 
 void

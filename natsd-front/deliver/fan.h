@@ -1,5 +1,5 @@
 /*
- * fan - one delivery in work: what its parts (deliver.c, deliver_local.c, deliver_ring.c) share.
+ * fan - one delivery in work: what its parts (deliver.c, deliver_here.c, deliver_ring.c) share.
  */
 #ifndef FRONT_FAN_H
 #define FRONT_FAN_H
@@ -47,7 +47,6 @@ struct delivery {
 	struct conn *publisher; /* of this worker, or NULL */
 	struct local_source source;
 	uint64_t cid, subs_made; /* of the publisher, when it published */
-	bool from_client;
 	bool passes_on; /* came from another worker and goes on to a third */
 	bool passed_on; /* to a third worker: what becomes of it is not known here */
 	struct joint *joint; /* NULL: none */

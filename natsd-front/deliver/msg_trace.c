@@ -21,7 +21,6 @@
 
 #define EVENT_MAX ((size_t)64 << 20)
 #define QUOTED_MAX (TEXT_ERR_MAX - 128)
-#define KIND_CLIENT 0 /* as the peer numbers kinds of connections */
 
 struct msg_trace {
 	_Atomic uint32_t shares;
@@ -110,7 +109,7 @@ ingress_print(struct buf *to, const struct conn *c, struct str subject)
 	struct json_out j;
 
 	event_begin(&j, to, "in");
-	json_ku64(&j, "kind", KIND_CLIENT);
+	json_ku64(&j, "kind", c->kind->source);
 	json_ku64(&j, "cid", c->cid);
 	json_kstr_oe(&j, "name", str_of(conn_name(c)));
 	json_kstr(&j, "acc", str_of(c->account->name));
@@ -147,7 +146,7 @@ may_trace_to(const struct conn *c, struct str dest)
 {
 	if (str_starts(dest, STR("_GR_.")) || str_starts(dest, STR("$GR.")))
 		return (false);
-	if (str_starts(dest, STR("$NRG.")) && c->account != c->worker->shared->system)
+	if (str_starts(dest, STR("$NRG.")) && c->account != c->worker->shared->accounts.system)
 		return (false);
 	return (c->permit == NULL || permit_cache_publish(c->worker->permits, c->permit, dest));
 }
@@ -288,7 +287,7 @@ msg_trace_egress(struct msg_trace *t, const struct conn *c, const struct sub *s,
 	if (t == NULL)
 		return;
 	event_begin(&j, &event, "eg");
-	json_ku64(&j, "kind", KIND_CLIENT);
+	json_ku64(&j, "kind", c->kind->source);
 	json_ku64(&j, "cid", c->cid);
 	json_kstr_oe(&j, "name", str_of(conn_name(c)));
 	if (c->account != t->account)

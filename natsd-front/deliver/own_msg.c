@@ -26,6 +26,7 @@ publish(struct worker *w, struct account *a, struct str subject, const struct bu
 	struct msg m = { .subject = subject, .body = buf_str(body), .hdr = (uint32_t)hdr };
 	size_t n = body->len - 2;
 
+	m.source = a->id == ACCOUNT_SYSTEM ? MSG_FROM_SYSTEM : MSG_FROM_ACCOUNT;
 	m.body.n = n;
 	line[0] = ' ';
 	m.line = (struct str){ line, blanks + msg_line_write(line + blanks, STR_NONE, hdr, n) };

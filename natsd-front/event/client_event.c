@@ -117,7 +117,7 @@ tell(struct conn *c, struct account *to, const char *head, const char *name, con
 void
 client_event_connect(struct conn *c)
 {
-	tell(c, c->worker->shared->system, "$SYS.ACCOUNT.", c->account->name, ".CONNECT");
+	tell(c, c->worker->shared->accounts.system, "$SYS.ACCOUNT.", c->account->name, ".CONNECT");
 }
 
 static bool
@@ -130,7 +130,7 @@ was_refused(const struct conn *c)
 void
 client_event_end(struct conn *c)
 {
-	struct account *system = c->worker->shared->system;
+	struct account *system = c->worker->shared->accounts.system;
 
 	if (was_refused(c)) {
 		tell(c, system, "$SYS.SERVER.", c->worker->settings->o.server_id, ".CLIENT.AUTH.ERR");

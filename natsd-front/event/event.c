@@ -52,12 +52,12 @@ event_of_server(struct worker *w, const char *what)
 	struct json_out j;
 
 	snprintf(subject, sizeof(subject), "$SYS.SERVER.%s.%s", w->settings->o.server_id, what);
-	if (!own_msg_wanted(w, w->shared->system, str_of(subject)))
+	if (!own_msg_wanted(w, w->shared->accounts.system, str_of(subject)))
 		return;
 	json_begin(&j, &body, 0);
 	server_info_value(&j, &w->settings->o);
 	if (json_end(&j) == 0 && buf_add(&body, "\r\n", 2) == 0)
-		own_msg_later(w, w->shared->system, str_of(subject), &body);
+		own_msg_later(w, w->shared->accounts.system, str_of(subject), &body);
 	else
 		buf_free(&body);
 }

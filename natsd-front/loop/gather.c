@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "natsd-front/loop/gather.h"
+#include "natsd-front/loop/turn.h"
 #include "natsd-front/worker/worker.h"
 
 struct guest {
@@ -45,7 +46,7 @@ on_called(evutil_socket_t fd, short what, void *arg)
 
 	(void)fd;
 	(void)what;
-	worker_enter(g->gather->host);
+	turn_enter(g->gather->host);
 	g->called = true;
 }
 
@@ -116,7 +117,7 @@ take(struct gather *ga, struct guest *g)
 		return;
 	atomic_store(&public_of(g)->seat, GATHER_GUEST);
 	g->w->guest = true;
-	worker_awake(g->w);
+	turn_awake(g->w);
 	g->here = g->called = true;
 	ga->here++;
 }
@@ -125,7 +126,7 @@ static void
 send_off(struct gather *ga, struct guest *g)
 {
 	event_del(g->event);
-	worker_asleep(g->w);
+	turn_asleep(g->w);
 	g->w->guest = false;
 	g->here = false;
 	ga->here--;
@@ -196,7 +197,7 @@ gather_awake(struct gather *ga)
 		return;
 	for (unsigned i = 1; i < ga->n; i++)
 		if (ga->guests[i].here && !ga->guests[i].w->online)
-			worker_awake(ga->guests[i].w);
+			turn_awake(ga->guests[i].w);
 }
 
 bool
@@ -207,17 +208,17 @@ gather_sleep(struct gather *ga)
 	if (ga == NULL || ga->here == 0)
 		return (true);
 	for (i = 1; i < ga->n; i++)
-		if (ga->guests[i].here && !worker_may_sleep(ga->guests[i].w))
+		if (ga->guests[i].here && !turn_may_sleep(ga->guests[i].w))
 			break;
 	if (i == ga->n) {
 		for (i = 1; i < ga->n; i++)
 			if (ga->guests[i].here)
-				worker_asleep(ga->guests[i].w);
+				turn_asleep(ga->guests[i].w);
 		return (true);
 	}
 	while (i-- > 1)
 		if (ga->guests[i].here)
-			worker_rings_awake(ga->guests[i].w);
+			turn_rings_awake(ga->guests[i].w);
 	return (false);
 }
 
@@ -226,7 +227,7 @@ guest_turn(struct guest *g, struct mono now)
 {
 	struct worker *w = g->w;
 
-	if (!g->called && !worker_has_work(w) && (g->due.ns == 0 || mono_before(now, g->due))) {
+	if (!g->called && !turn_has_work(w) && (g->due.ns == 0 || mono_before(now, g->due))) {
 		qsbr_quiescent(w->qsbr);
 		return;
 	}
@@ -234,7 +235,7 @@ guest_turn(struct guest *g, struct mono now)
 		event_base_loop(w->base, EVLOOP_ONCE | EVLOOP_NONBLOCK);
 	g->called = false;
 	g->due = (struct mono){ 0 };
-	worker_turn(w);
+	turn_take(w);
 }
 
 /* ---- who sits where ---- */
@@ -326,7 +327,7 @@ gather_next(struct gather *ga)
 	for (unsigned i = 1; i < ga->n; i++) {
 		if (!ga->guests[i].here)
 			continue;
-		other = ga->guests[i].due = worker_next_wake(ga->guests[i].w);
+		other = ga->guests[i].due = turn_next_wake(ga->guests[i].w);
 		if (other.ns != 0 && (when.ns == 0 || mono_before(other, when)))
 			when = other;
 	}

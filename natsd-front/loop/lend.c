@@ -36,7 +36,7 @@ lent_turn(struct worker *b, const struct worker *w)
 	b->wall_ns = w->wall_ns;
 	b->lent = true;
 	all = take_deliveries(b, b->links[w->index].from);
-	deliver_publish_rings(b);
+	worker_publish(b);
 	conn_flush_dirty(b);
 	b->lent = false;
 	return (all && b->dirty.head == NULL && b->closing.head == NULL && b->resume.head == NULL &&

@@ -22,7 +22,7 @@
 struct worker;
 
 /* lend_publish - publishes what is committed for sleeping workers, where it is little, and does their
- * part.  Everything else is left to deliver_publish_rings().  At the end of a turn. */
+ * part.  Everything else is left to worker_publish().  At the end of a turn. */
 void lend_publish(struct worker *);
 
 #endif

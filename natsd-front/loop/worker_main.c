@@ -5,10 +5,9 @@
 
 #include "natsd-front/conn/auth.h"
 #include "natsd-front/conn/auth_bind.h"
-#include "natsd-front/client/client.h"
-#include "natsd-front/client/info.h"
 #include "natsd-front/conn/conn.h"
 #include "natsd-front/event/event.h"
+#include "natsd-front/loop/turn.h"
 #include "natsd-front/role/peer.h"
 #include "natsd-front/request/request.h"
 #include "natsd-front/tls/tls.h"
@@ -39,6 +38,12 @@ check_pins(struct conn *c)
 }
 
 static void
+refuse(struct conn *c)
+{
+	c->kind->refuse(c);
+}
+
+static void
 on_settings(struct worker *w, const struct local_settings *m)
 {
 	const struct settings *old = w->settings;
@@ -54,13 +59,13 @@ on_settings(struct worker *w, const struct local_settings *m)
 		if ((c = slots_at(&w->conns, i)) == NULL)
 			continue;
 		auth_reload(c, old, m->access_changed);
-		client_settings(c);
+		c->kind->reloaded(c);
 		if (pins)
 			check_pins(c);
 	}
 	w->reloading = false;
 	for (i = 0; i < m->close_random; i++)
-		conn_close_random(w, client_refuse);
+		conn_close_random(w, refuse);
 	worker_say_main(w, LOCAL_SETTINGS_USED, NULL, 0);
 }
 
@@ -73,8 +78,7 @@ shut_down(struct conn *c)
 static void
 tell_lame(struct conn *c)
 {
-	if (info_takes_lame(c))
-		info_send(c, INFO_LAME_DUCK);
+	c->kind->lame_duck(c);
 }
 
 static void

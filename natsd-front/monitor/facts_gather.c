@@ -116,7 +116,7 @@ static int
 gather_accounts(struct facts *f, const struct shared *s, struct err *e)
 {
 	const struct access *access = f->o->access;
-	struct account_list l = { .size = s->naccounts };
+	struct account_list l = { .size = s->accounts.highest };
 	struct account *a;
 	size_t i;
 
@@ -126,7 +126,7 @@ gather_accounts(struct facts *f, const struct shared *s, struct err *e)
 		free(l.at);
 		return (err_set(e, "no memory for accounts"));
 	}
-	shared_each_account(s, note_account, &l);
+	accounts_each(&s->accounts, note_account, &l);
 	qsort(l.at, l.n, sizeof(*l.at), by_name);
 	for (i = 0; i < access->naccounts; i++) {
 		if ((a = find_account(&l, access->accounts[i].name)) != NULL)

@@ -304,7 +304,7 @@ fill_conns(struct worker *w, const struct snapshot_ask *ask, struct snapshot_par
 static int
 fill_tallies(struct worker *w, struct snapshot_part *part)
 {
-	uint32_t n = atomic_load_explicit(&w->shared->naccounts, memory_order_acquire) + 1;
+	uint32_t n = atomic_load_explicit(&w->shared->accounts.highest, memory_order_acquire) + 1;
 
 	if ((part->tallies = malloc(n * sizeof(*part->tallies))) == NULL)
 		return (-1);
@@ -316,7 +316,7 @@ fill_tallies(struct worker *w, struct snapshot_part *part)
 static int
 fill_caches(struct worker *w, struct snapshot_part *part)
 {
-	uint32_t n = atomic_load_explicit(&w->shared->naccounts, memory_order_acquire) + 1;
+	uint32_t n = atomic_load_explicit(&w->shared->accounts.highest, memory_order_acquire) + 1;
 
 	if ((part->caches = malloc(n * sizeof(*part->caches))) == NULL)
 		return (-1);

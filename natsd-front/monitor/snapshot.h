@@ -17,6 +17,7 @@
 #include <stdint.h>
 
 #include "common/crypto/nkey.h"
+#include "natsd-front/conn/tally.h"
 #include "natsd-front/worker/shared.h"
 #include "natsd-front/worker/worker.h"
 

@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "common/base/log.h"
+#include "natsd-front/client/client.h"
 #include "natsd-front/process/front.h"
 
 #define ACCEPT_BATCH 64
@@ -79,7 +80,8 @@ fill_address(struct local_adopt *a, const struct sockaddr_storage *ss)
 static void
 hand_over(struct front *f, int fd, const struct sockaddr_storage *ss)
 {
-	struct local_adopt a = { .fd = fd, .refuse = is_one_too_many(f), .cid = next_cid(f) };
+	struct local_adopt a = { .kind = &client_kind, .fd = fd, .refuse = is_one_too_many(f),
+		.cid = next_cid(f) };
 	unsigned to = least_loaded(f);
 
 	fill_address(&a, ss);

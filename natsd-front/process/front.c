@@ -10,6 +10,8 @@
 #include "common/base/log.h"
 #include "common/base/resident.h"
 #include "common/options/tls_options.h"
+#include "natsd-front/loop/assembly.h"
+#include "natsd-front/loop/turn.h"
 #include "natsd-front/process/front.h"
 #include "natsd-front/loop/gather.h"
 #include "natsd-front/worker/helpers.h"
@@ -203,11 +205,11 @@ make_accounts(struct front *f, struct err *e)
 	const struct access *a = f->settings->o.access;
 
 	if (a->system_account != ACCESS_NO_ACCOUNT &&
-	    shared_name_system(f->shared, a->accounts[a->system_account].name, e) != 0)
+	    accounts_name_system(&f->shared->accounts, a->accounts[a->system_account].name, e) != 0)
 		return (-1);
-	if (f->accounts != NULL && shared_use_table(f->shared, f->accounts, e) != 0)
+	if (f->accounts != NULL && accounts_use_table(&f->shared->accounts, f->accounts, e) != 0)
 		return (-1);
-	return (settings_bind(f->settings, f->shared, e) != 0
+	return (settings_bind(f->settings, &f->shared->accounts, e) != 0
 		? -1 : requests_open(f->shared, f->settings, e));
 }
 
@@ -250,7 +252,7 @@ front_make(struct front *f, struct err *e)
 	unsigned i, n = f->hello.front_threads;
 	long cpus;
 
-	f->shared = shared_new(n, f->hello.natsd_life, closed);
+	f->shared = assembly_shared_new(n, f->hello.natsd_life, closed);
 	if (f->shared == NULL)
 		return (err_set(e, "no memory"));
 	if (o->tls != NULL)
@@ -268,7 +270,7 @@ front_make(struct front *f, struct err *e)
 	status_main_bell(f->status, &f->bell);
 	for (i = 0; i < n; i++) {
 		f->shared->pub[i].bell = f->bells[i];
-		f->threads[i].worker = worker_new(f->shared, i, f->settings, e);
+		f->threads[i].worker = assembly_worker_new(f->shared, i, f->settings, e);
 		if (f->threads[i].worker == NULL)
 			return (-1);
 	}
@@ -290,7 +292,7 @@ front_start(struct front *f, struct err *e)
 	pthread_attr_init(&attr);
 	pthread_attr_setstacksize(&attr, WORKER_STACK_BYTES);
 	for (i = 0; i < f->shared->nworkers && rc == 0; i++) {
-		rc = pthread_create(&f->threads[i].id, &attr, worker_run, f->threads[i].worker);
+		rc = pthread_create(&f->threads[i].id, &attr, turn_loop, f->threads[i].worker);
 		f->threads[i].runs = rc == 0;
 	}
 	pthread_attr_destroy(&attr);
@@ -370,7 +372,7 @@ front_free(struct front *f)
 	if (f->threads != NULL && f->threads[0].worker != NULL)
 		gather_free(f->threads[0].worker->gather);
 	for (i = 0; f->shared != NULL && i < f->shared->nworkers; i++) {
-		worker_free(f->threads[i].worker);
+		assembly_worker_free(f->threads[i].worker);
 		link_free(&f->threads[i].link);
 	}
 	settings_release(f->settings);
@@ -378,7 +380,7 @@ front_free(struct front *f)
 	if (f->shared != NULL)
 		helpers_free(f->shared->helpers);
 	press_free(f->press);
-	shared_free(f->shared);
+	assembly_shared_free(f->shared);
 	status_free(f->status);
 	account_table_detach(f->accounts);
 	ctl_free(f->ctl);

@@ -28,7 +28,7 @@ offer_read(struct front *f, struct ctl_msg *m, struct err *e)
 	f->next = settings_new(p, n, e);
 	explicit_bzero(p, n); /* passwords are in it */
 	free(p);
-	if (f->next == NULL || settings_bind(f->next, f->shared, e) != 0)
+	if (f->next == NULL || settings_bind(f->next, &f->shared->accounts, e) != 0)
 		return (-1);
 	return (requests_open(f->shared, f->next, e));
 }

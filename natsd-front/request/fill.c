@@ -235,7 +235,7 @@ count_sub(struct trie_sub *node, void *arg)
 	const struct sub *s = (const struct sub *)node;
 	struct counting *c = arg;
 
-	if (s->kind != SUB_CLIENT || (c->queue.n != 0 && !str_eq(c->queue, sub_queue(s))))
+	if (s->kind != SUB_CONN || (c->queue.n != 0 && !str_eq(c->queue, sub_queue(s))))
 		return;
 	c->n += subject_has_wildcard(c->subject) ? subject_subset(sub_subject(s), c->subject)
 						 : subject_matches(c->subject, sub_subject(s));

@@ -9,6 +9,7 @@
 #include "common/options/access.h"
 #include "common/message/account_table.h"
 #include "natsd-front/conn/conn.h"
+#include "natsd-front/deliver/fan.h"
 #include "natsd-front/role/interest.h"
 #include "natsd-front/deliver/msg_trace.h"
 #include "natsd-front/deliver/own_msg.h"
@@ -24,7 +25,7 @@
 static int
 open_one(struct shared *sh, struct account *a, const struct options *o, struct err *e)
 {
-	enum service_where where = a == sh->system ? SERVICE_SYSTEM : SERVICE_OTHERS;
+	enum service_where where = a == sh->accounts.system ? SERVICE_SYSTEM : SERVICE_OTHERS;
 	char subject[SUBJECT_MAX];
 	const struct service *s;
 	size_t head;
@@ -139,16 +140,19 @@ request_announce(struct worker *w)
 	struct str to = announced(w, subject);
 	struct request *rq;
 
-	if (!own_msg_wanted(w, w->shared->system, to))
+	if (!own_msg_wanted(w, w->shared->accounts.system, to))
 		return;
-	rq = request_new(w, SERVICE_STATSZ, w->shared->system, NULL, to);
+	rq = request_new(w, SERVICE_STATSZ, w->shared->accounts.system, NULL, to);
 	if (rq != NULL && !helpers_submit(w->shared->helpers, &rq->job))
 		request_free(rq);
 }
 
 bool
-request_take(struct worker *w, const struct sub *sub, const struct msg *m, const struct conn *asker)
+request_take(struct delivery *d, struct sub *sub)
 {
+	struct worker *w = d->w;
+	const struct msg *m = d->msg;
+	const struct conn *asker = d->publisher;
 	const struct service *s = service_at((unsigned)sub->role_sid);
 	char subject[SUBJECT_MAX];
 	struct str reply = m->reply;

@@ -23,7 +23,7 @@
 
 struct account;
 struct conn;
-struct msg;
+struct delivery;
 struct press;
 struct service;
 struct settings;
@@ -48,7 +48,7 @@ struct request {
 int requests_open(struct shared *, const struct settings *, struct err *);
 
 /* request_take - a message for one of them.  False: it is refused, as if nobody were there. */
-bool request_take(struct worker *, const struct sub *, const struct msg *, const struct conn *asker);
+bool request_take(struct delivery *, struct sub *);
 
 /* request_announce - the figures of the server (STATSZ), if anybody listens. */
 void request_announce(struct worker *);

@@ -9,12 +9,12 @@
 #include "common/subject/subject.h"
 #include "natsd-front/conn/conn.h"
 #include "natsd-front/deliver/deliver.h"
+#include "natsd-front/deliver/fan.h"
 #include "natsd-front/event/client_event.h"
 #include "natsd-front/role/interest.h"
 #include "natsd-front/deliver/msg_trace.h"
 #include "natsd-front/role/peer.h"
 #include "natsd-front/role/peer_rules.h"
-#include "natsd-front/monitor/snapshot.h"
 #include "natsd-front/role/watch.h"
 
 #define PEER_LIST_MAX ((size_t)96 << 20) /* one message of the largest size, and some */
@@ -188,8 +188,17 @@ is_audited(struct str subject)
 }
 
 bool
-peer_send_msg(struct worker *w, const struct sub *s, const struct msg *m, struct conn *publisher)
+peer_must_wait(struct worker *w, const struct sub *s)
 {
+	return (!peer_ready(w, s->role));
+}
+
+bool
+peer_take_msg(struct delivery *d, struct sub *s)
+{
+	struct worker *w = d->w;
+	const struct msg *m = d->msg;
+	const struct conn *publisher = d->publisher;
 	struct peer *p = w->peers[s->role];
 	struct frame_msg f = {
 		.account = s->account->id,
@@ -275,7 +284,7 @@ on_sub(struct worker *w, struct peer *p, struct rd *in, struct err *e)
 
 	if (frame_sub_decode(in, &f) != 0)
 		return (err_set(e, "broken SUB"));
-	a = shared_account(w->shared, f.account);
+	a = accounts_get(&w->shared->accounts, f.account);
 	if (a == NULL)
 		return (err_set(e, "SUB in account %u, which does not exist", f.account));
 	if (!subject_valid(f.subject) || !subject_valid_sub(f.subject) ||
@@ -299,7 +308,7 @@ on_unsub(struct worker *w, struct peer *p, struct rd *in, struct err *e)
 
 	if (frame_unsub_decode(in, &f) != 0)
 		return (err_set(e, "broken UNSUB"));
-	a = shared_account(w->shared, f.account);
+	a = accounts_get(&w->shared->accounts, f.account);
 	if (a == NULL)
 		return (err_set(e, "UNSUB in account %u, which does not exist", f.account));
 	interest_unsub(w->shared->interest, w->shared, p->index, a, f.sid);
@@ -314,7 +323,7 @@ on_watch(struct worker *w, struct peer *p, struct rd *in, struct err *e)
 
 	if (frame_watch_decode(in, &f) != 0)
 		return (err_set(e, "broken WATCH"));
-	a = shared_account(w->shared, f.account);
+	a = accounts_get(&w->shared->accounts, f.account);
 	if (a == NULL || !subject_valid_publish(f.subject))
 		return (err_set(e, "WATCH of what cannot be"));
 	if (watch_begin(w, p->hello_life, a, &f) != 0)
@@ -400,7 +409,7 @@ pub_may_go(const struct peer *p, const struct frame_pub *f)
 
 /* As the writer of protocol lines wants it: line, headers, payload, CR LF in one blob. */
 static enum deliver_result
-pub_route(struct worker *w, struct account *a, const struct frame_pub *f)
+pub_route(struct worker *w, enum role from, struct account *a, const struct frame_pub *f)
 {
 	size_t size = f->headers.n + f->payload.n;
 	struct blob *b = blob_new(w->mem.blobs, MSG_LINE_MAX(f->reply.n) + size + 2);
@@ -423,6 +432,7 @@ pub_route(struct worker *w, struct account *a, const struct frame_pub *f)
 		memcpy(p + f->headers.n, f->payload.p, f->payload.n);
 	memcpy(p + size, "\r\n", 2);
 	m.blob = b;
+	m.source = from == ROLE_JS ? MSG_FROM_JETSTREAM : MSG_FROM_SYSTEM;
 	result = deliver(w, a, &m, NULL);
 	blob_drop(w->mem.blobs, b);
 	return (result);
@@ -448,7 +458,7 @@ on_pub(struct worker *w, struct peer *p, struct rd *in, struct err *e)
 
 	if (frame_pub_decode(in, &f) != 0)
 		return (err_set(e, "broken PUB"));
-	a = shared_account(w->shared, f.account);
+	a = accounts_get(&w->shared->accounts, f.account);
 	if (a == NULL)
 		return (err_set(e, "PUB in account %u, which does not exist", f.account));
 	if ((fresh = pub_is_new(w, p, &f, e)) < 0)
@@ -457,7 +467,8 @@ on_pub(struct worker *w, struct peer *p, struct rd *in, struct err *e)
 		log_debug("natsd-%s may not publish to " STR_FMT, role_name(p->role), STR_ARG(f.subject));
 		return (0);
 	}
-	if (fresh && pub_route(w, a, &f) == DELIVER_NOBODY && (f.flags & FRAME_PUB_TELL) != 0)
+	if (fresh && pub_route(w, p->role, a, &f) == DELIVER_NOBODY &&
+	    (f.flags & FRAME_PUB_TELL) != 0)
 		say_nobody(w, p, &f);
 	return (0);
 }
@@ -469,7 +480,7 @@ on_status(struct worker *w, struct peer *p, struct rd *in, struct err *e)
 
 	if (frame_status_decode(in, &f) != 0)
 		return (err_set(e, "broken STATUS"));
-	snapshot_status(w, p->index, f.token, f.json);
+	w->hooks->role_status(w, p->index, f.token, f.json);
 	return (0);
 }
 

@@ -18,6 +18,7 @@
 #include "natsd-front/base/msg.h"
 #include "natsd-front/worker/worker.h"
 
+struct delivery;
 struct sub;
 
 struct peer {
@@ -53,8 +54,9 @@ peer_ready(const struct worker *w, unsigned index)
 	return (w->peers[index] != NULL && w->peers[index]->ready);
 }
 
-/* peer_send_msg - a message that matched its subscription.  False: it does not get there. */
-bool peer_send_msg(struct worker *, const struct sub *, const struct msg *, struct conn *publisher);
+/* The struct sub_ops of SUB_ROLE: a MSG frame; publishers wait while the role is away or full. */
+bool peer_take_msg(struct delivery *, struct sub *);
+bool peer_must_wait(struct worker *, const struct sub *);
 
 /* peers_drain - handles what the roles wrote.  True when something was there. */
 bool peers_drain(struct worker *);

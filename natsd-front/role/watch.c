@@ -105,7 +105,7 @@ look(const struct watch *x)
 		for (uint32_t i = 0; i < r.total && !found; i++) {
 			const struct sub *s = (const struct sub *)r.subs[i];
 
-			found = s->kind == SUB_CLIENT && str_eq(sub_subject(s), subject) &&
+			found = s->kind == SUB_CONN && str_eq(sub_subject(s), subject) &&
 			    str_eq(sub_queue(s), queue);
 		}
 	trie_result_free(&r);

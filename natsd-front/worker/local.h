@@ -57,7 +57,6 @@ struct local_source {
 };
 
 #define LOCAL_SOLE 1u	/* nobody else took it: when this one does not either, say NOBODY */
-#define LOCAL_CLIENT 2u /* published by a client: it waits for slow receivers */
 
 /*
  * DELIVER: a message for subscriptions of the receiving worker.  QUEUE: for one member of a queue
@@ -72,7 +71,8 @@ struct local_msg {
 	uint64_t cid; /* of the publisher */
 	uint64_t subs_made; /* by the publisher, before it published */
 	struct local_source source;
-	uint16_t flags;
+	uint8_t flags;
+	uint8_t source_kind; /* enum msg_source */
 	uint16_t hops; /* QUEUE: how often another worker was asked */
 	uint32_t account;
 	uint32_t nhandles;
@@ -101,7 +101,9 @@ struct local_mark {
 	uint64_t weight;
 };
 
+struct conn_kind;
 struct local_adopt { /* a fresh socket; the receiver owns it */
+	const struct conn_kind *kind;
 	int fd;
 	uint64_t cid;
 	uint16_t port;

@@ -1,20 +1,7 @@
 /*
  * worker - a thread with its own event loop, connections, buffers and caches (docs/front.md).
  *
- * A turn of a worker:
- *
- *	worker_enter	online; rings awake; what other workers and main said; what roles said
- *	conn_on_event	per ready socket: read once; drain the other workers' rings up to the cursors
- *			seen now; parse, route, deliver
- *	worker_leave	timers; connections that may go on; publish rings; write to sockets; close;
- *			snapshots; quiescent
- *			(deliveries to a worker that sleeps may be done for it then: lend.h)
- *	worker_wait	spin a little, or declare sleep on all rings, go offline, wait
- *
- * Which thread has the turn: that of the worker, or that of worker 0 for as long as it has time (gather.h).
- *
- * Rings are published before sockets are written: what a PONG promises is on its way before the
- * PONG is.
+ * This is its state; loop/turn.h runs it.
  */
 #ifndef FRONT_WORKER_H
 #define FRONT_WORKER_H
@@ -32,7 +19,6 @@
 #include "natsd-front/account/settings.h"
 #include "natsd-front/worker/shared.h"
 #include "natsd-front/base/slots.h"
-#include "natsd-front/conn/tally.h"
 
 #define WORKER_READ_BYTES 65536u   /* one read of one socket */
 #define WORKER_JOIN_BYTES 65536u   /* what a connection kept may be put in front of it */
@@ -50,6 +36,8 @@ struct msg_trace;
 struct own_msg;
 struct peer;
 struct permit_cache;
+struct tally;
+struct worker;
 
 enum { PEER_JS, PEER_RAFT, PEER_COUNT };
 
@@ -64,8 +52,22 @@ struct conn_list {
 	struct conn *head;
 };
 
+struct tallies { /* traffic of connections that are gone (conn/tally.h) */
+	struct tally *at; /* [size], by number of the account */
+	uint32_t size;
+};
+
+/* Calls from the lower layers to the higher ones; loop/assembly.c names the functions. */
+struct worker_hooks {
+	void (*enter)(struct worker *); /* first in every callback of the event loop */
+	void (*drain)(struct worker *); /* between reading input and acting on it */
+	void (*conn_closed)(struct conn *);
+	void (*role_status)(struct worker *, unsigned role, uint64_t token, struct str json);
+};
+
 struct worker {
 	unsigned index;
+	const struct worker_hooks *hooks;
 	struct shared *shared;
 	const struct settings *settings;
 	struct event_base *base;
@@ -126,7 +128,7 @@ struct worker {
 	bool guest;			/* another thread than its own runs it (gather.h) */
 	bool lent;			/* another worker does our deliveries, we sleep (lend.h) */
 	bool online;			/* may hold pointers into shared structures */
-	bool in_turn;			/* worker_enter was called, worker_leave was not */
+	bool in_turn;			/* turn_enter was called, turn_leave was not */
 	bool roles_unready;		/* natsd-js or natsd-raft is away or its ring is full */
 	bool congested;			/* a list to a ring is not empty: read no sockets */
 	bool worked;			/* something happened in this turn */
@@ -138,40 +140,8 @@ struct worker {
 	struct tallies tallies;
 };
 
-/* worker_new - everything but the thread and the rings.  NULL: the reason. */
-struct worker *worker_new(struct shared *, unsigned index, const struct settings *, struct err *);
-void worker_free(struct worker *); /* after its thread ended */
-
-/* worker_run - the body of the thread; returns after LOCAL_STOP. */
-void *worker_run(void *);
-
-/* worker_enter - the first thing in every callback of the event loop: one trampoline for all. */
-void worker_enter(struct worker *);
-
-/*
- * For gather.c, which runs a worker on the thread of another one:
- *
- * worker_awake - its rings know that it is awake, and its turn is this thread's; worker_asleep - the
- *	turn is given back, the rings were told before.
- * worker_rings_awake - the rings alone.
- * worker_may_sleep - nothing is left to do, and all rings know that it sleeps.
- * worker_has_work - a turn would find something, sockets aside.
- * worker_turn - from worker_enter to worker_leave, after what events have begun.
- * worker_next_wake - when it has to have a turn at the latest; 0: never.
- */
-void worker_awake(struct worker *);
-void worker_asleep(struct worker *);
-void worker_rings_awake(struct worker *);
-bool worker_may_sleep(struct worker *);
-bool worker_has_work(struct worker *);
-void worker_turn(struct worker *);
-struct mono worker_next_wake(const struct worker *);
-
-/* worker_drain - handles what the other workers said up to the cursors seen now. */
-void worker_drain(struct worker *);
-
-/* worker_from_main - a record of the main thread (worker_main.c). */
-void worker_from_main(struct worker *, const struct ring_rec *);
+/* worker_publish - everything committed so far becomes visible to the other workers. */
+void worker_publish(struct worker *);
 
 /* worker_random - uniform in [0, n), n > 0. */
 uint32_t worker_random(struct worker *, uint32_t n);

@@ -13,7 +13,7 @@
 #include "common/base/err.h"
 #include "common/options/options.h"
 #include "natsd-supervisor/children/storage.h"
-#include "natsd-supervisor/identity.h"
+#include "natsd-supervisor/children/identity.h"
 #include "natsd-supervisor/log/logserver.h"
 
 struct event_base;

@@ -10,6 +10,9 @@
 #include <unistd.h>
 
 #include "common/options/access.h"
+#include "natsd-front/client/client.h"
+#include "natsd-front/loop/assembly.h"
+#include "natsd-front/loop/turn.h"
 #include "tests/unit/natsd-front/front_rig.h"
 
 static struct settings *
@@ -39,16 +42,16 @@ rig_make(struct rig *r, unsigned n, void (*change)(struct options *))
 	unsigned i, j;
 
 	*r = (struct rig){ .n = n, .settings = make_settings(change) };
-	r->shared = shared_new(n, 1, 100);
+	r->shared = assembly_shared_new(n, 1, 100);
 	ck_assert_ptr_nonnull(r->shared);
-	ck_assert_msg(settings_bind(r->settings, r->shared, &e) == 0, "%s", e.text);
+	ck_assert_msg(settings_bind(r->settings, &r->shared->accounts, &e) == 0, "%s", e.text);
 	r->shared->helpers = helpers_new(r->shared, 2, 1, &e);
 	ck_assert_msg(r->shared->helpers != NULL, "%s", e.text);
 	ck_assert_int_eq(doorbell_make(&r->main_bell, &e), 0);
 	for (i = 0; i < n; i++) {
 		ck_assert_int_eq(doorbell_make(&r->bells[i], &e), 0);
 		r->shared->pub[i].bell = r->bells[i];
-		r->workers[i] = worker_new(r->shared, i, r->settings, &e);
+		r->workers[i] = assembly_worker_new(r->shared, i, r->settings, &e);
 		ck_assert_msg(r->workers[i] != NULL, "%s", e.text);
 	}
 	for (i = 0; i < n; i++) {
@@ -68,7 +71,7 @@ rig_run(struct rig *r)
 
 	ck_assert_int_eq(helpers_start(r->shared->helpers, &e), 0);
 	for (i = 0; i < r->n; i++)
-		ck_assert_int_eq(pthread_create(&r->threads[i], NULL, worker_run,
+		ck_assert_int_eq(pthread_create(&r->threads[i], NULL, turn_loop,
 		    r->workers[i]), 0);
 }
 
@@ -123,7 +126,7 @@ rig_reload(struct rig *r, void (*change)(struct options *))
 	unsigned i;
 
 	r->settings = make_settings(change);
-	ck_assert_msg(settings_bind(r->settings, r->shared, &e) == 0, "%s", e.text);
+	ck_assert_msg(settings_bind(r->settings, &r->shared->accounts, &e) == 0, "%s", e.text);
 	m.settings = r->settings;
 	m.access_changed = !access_equal(old->o.access, r->settings->o.access);
 	for (i = 0; i < r->n; i++) {
@@ -156,13 +159,13 @@ rig_stop(struct rig *r)
 	while (helpers_stuck(r->shared->helpers));
 	gather_free(r->workers[0]->gather);
 	for (i = 0; i < r->n; i++) {
-		worker_free(r->workers[i]);
+		assembly_worker_free(r->workers[i]);
 		link_free(&r->links[i]);
 		doorbell_close(&r->bells[i]);
 	}
 	doorbell_close(&r->main_bell);
 	helpers_free(r->shared->helpers);
-	shared_free(r->shared);
+	assembly_shared_free(r->shared);
 	settings_release(r->settings);
 }
 
@@ -170,7 +173,7 @@ int
 rig_connect_info(struct rig *r, unsigned worker, char *line, size_t size)
 {
 	struct local_adopt a = { .cid = ++r->cid, .family = AF_INET, .port = 1,
-		.addr = { 127, 0, 0, 1 } };
+		.addr = { 127, 0, 0, 1 }, .kind = &client_kind };
 	int fds[2];
 
 	ck_assert_int_eq(socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, fds), 0);

@@ -94,7 +94,7 @@ START_TEST(test_sub_map_against_a_list)
 		s = (struct str){ sid, (size_t)snprintf(sid, sizeof(sid), "%u", i) };
 		ck_assert_ptr_eq(sub_map_find(&map, s), list[i]);
 		if (list[i] == NULL) {
-			list[i] = sub_new(SUB_CLIENT, s, STR("a"), STR_NONE);
+			list[i] = sub_new(SUB_CONN, s, STR("a"), STR_NONE);
 			ck_assert_int_eq(sub_map_add(&map, list[i]), 0);
 			used++;
 		} else {
@@ -117,7 +117,7 @@ END_TEST
 
 START_TEST(test_claims_stop_at_the_limit)
 {
-	struct sub *s = sub_new(SUB_CLIENT, STR("1"), STR("foo"), STR("q"));
+	struct sub *s = sub_new(SUB_CONN, STR("1"), STR("foo"), STR("q"));
 
 	ck_assert(sub_claim(s));
 	s->delivered = 3;

@@ -36,7 +36,7 @@ setup(unsigned quick, unsigned slow)
 	struct err e;
 	unsigned i;
 
-	shared = shared_new(WORKERS, 1, 0);
+	shared = shared_new(WORKERS, 1);
 	ck_assert_ptr_nonnull(shared);
 	for (i = 0; i < WORKERS; i++)
 		ck_assert_int_eq(doorbell_make(&shared->pub[i].bell, &e), 0);

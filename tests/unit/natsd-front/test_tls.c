@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "common/options/tls_options.h"
+#include "natsd-front/client/client.h"
 #include "natsd-front/tls/library.h"
 #include "natsd-front/tls/rate.h"
 #include "natsd-front/tls/tls.h"
@@ -126,7 +127,8 @@ END_TEST
 
 START_TEST(test_first)
 {
-	struct local_adopt a = { .cid = 1, .family = AF_INET };
+	struct local_adopt a = { .kind = &client_kind,
+		.cid = 1, .family = AF_INET };
 	struct rig r;
 	char line[2048];
 	int fds[2];

@@ -3,7 +3,7 @@
 #include <openssl/evp.h>
 #include <sys/random.h>
 
-#include "natsd-supervisor/identity.h"
+#include "natsd-supervisor/children/identity.h"
 
 static int
 make_key(int type, enum nkey_kind kind, char out[IDENTITY_TEXT], struct err *e)

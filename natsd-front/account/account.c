@@ -1,0 +1,166 @@
+#include "config.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <xxhash.h>
+
+#include "natsd-front/account/account.h"
+
+#define NAME_BUCKETS 4096u /* a power of two */
+
+static struct account **
+bucket_of(const struct accounts *all, struct str name)
+{
+	return (&all->by_name[XXH3_64bits(name.p, name.n) & (NAME_BUCKETS - 1)]);
+}
+
+static void
+account_link(struct accounts *all, struct account *a)
+{
+	struct account **bucket = bucket_of(all, str_of(a->name));
+
+	a->name_next = *bucket;
+	*bucket = a;
+}
+
+static struct account *
+account_new(struct accounts *all, uint32_t id, struct str name)
+{
+	struct account *a = calloc(1, sizeof(*a));
+
+	if (a == NULL)
+		return (NULL);
+	a->id = id;
+	memcpy(a->name, name.p, name.n);
+	a->trie = trie_new(all->qsbr);
+	if (a->trie == NULL) {
+		free(a);
+		return (NULL);
+	}
+	account_link(all, a);
+	atomic_store_explicit(&all->by_id[id], a, memory_order_release);
+	if (id > all->highest)
+		all->highest = id;
+	return (a);
+}
+
+static void
+account_free(struct account *a)
+{
+	if (a == NULL)
+		return;
+	trie_free(a->trie);
+	free(a);
+}
+
+int
+accounts_init(struct accounts *all, struct qsbr *qsbr)
+{
+	all->qsbr = qsbr;
+	all->by_id = calloc(ACCOUNTS_MAX, sizeof(*all->by_id)); /* touched as far as used */
+	all->by_name = calloc(NAME_BUCKETS, sizeof(struct account *));
+	if (all->by_id == NULL || all->by_name == NULL)
+		return (-1);
+	all->global = account_new(all, ACCOUNT_GLOBAL, STR("$G"));
+	all->system = account_new(all, ACCOUNT_SYSTEM, STR("$SYS"));
+	return (all->global == NULL || all->system == NULL ? -1 : 0);
+}
+
+void
+accounts_free(struct accounts *all)
+{
+	for (uint32_t id = 1; id <= all->highest; id++)
+		account_free(all->by_id[id]);
+	free(all->by_id);
+	free(all->by_name);
+}
+
+struct account *
+accounts_get(const struct accounts *all, uint32_t id)
+{
+	if (id >= ACCOUNTS_MAX)
+		return (NULL);
+	return (atomic_load_explicit(&all->by_id[id], memory_order_acquire));
+}
+
+static struct account *
+find(const struct accounts *all, struct str name)
+{
+	struct account *a;
+
+	for (a = *bucket_of(all, name); a != NULL; a = a->name_next)
+		if (str_eq(str_of(a->name), name))
+			return (a);
+	return (NULL);
+}
+
+static uint32_t
+number_for(struct accounts *all, struct str name, struct err *e)
+{
+	if (all->table != NULL)
+		return (account_table_add(all->table, name, e));
+	if (name.n == 0 || name.n > ACCOUNT_NAME_MAX || all->highest == ACCOUNTS_MAX - 1) {
+		err_set(e, "account name of %zu bytes, or too many accounts", name.n);
+		return (0);
+	}
+	return (all->highest + 1);
+}
+
+struct account *
+accounts_named(struct accounts *all, struct str name, struct err *e)
+{
+	struct account *a = find(all, name);
+	uint32_t id;
+
+	if (a != NULL)
+		return (a);
+	if ((id = number_for(all, name, e)) == 0)
+		return (NULL);
+	if ((a = account_new(all, id, name)) == NULL)
+		err_set(e, "no memory for account " STR_FMT, STR_ARG(name));
+	return (a);
+}
+
+int
+accounts_use_table(struct accounts *all, struct account_table *table, struct err *e)
+{
+	uint32_t id, count = account_table_count(table);
+	char name[ACCOUNT_NAME_MAX + 1];
+
+	all->table = table;
+	for (id = ACCOUNT_SYSTEM + 1; id <= count; id++) {
+		if (account_table_name(table, id, name) != 0)
+			return (err_set(e, "account %u has no name", id));
+		if (find(all, str_of(name)) == NULL &&
+		    account_new(all, id, str_of(name)) == NULL)
+			return (err_set(e, "no memory for account %s", name));
+	}
+	return (0);
+}
+
+int
+accounts_name_system(struct accounts *all, struct str name, struct err *e)
+{
+	struct account **at, *a = all->system;
+
+	if (name.n == 0 || name.n > ACCOUNT_NAME_MAX)
+		return (err_set(e, "system account name of %zu bytes", name.n));
+	for (at = bucket_of(all, str_of(a->name)); *at != a; at = &(*at)->name_next)
+		continue;
+	*at = a->name_next;
+	memset(a->name, 0, sizeof(a->name));
+	memcpy(a->name, name.p, name.n);
+	account_link(all, a);
+	return (0);
+}
+
+void
+accounts_each(const struct accounts *all, void (*fn)(struct account *, void *), void *arg)
+{
+	uint32_t id, last = all->highest;
+	struct account *a;
+
+	for (id = 1; id <= last; id++)
+		if ((a = accounts_get(all, id)) != NULL)
+			fn(a, arg);
+}

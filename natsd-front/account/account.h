@@ -1,0 +1,59 @@
+/*
+ * account - the accounts at run time, by number and by name.
+ *
+ * The main thread adds accounts; every thread may look them up by number.  What the configuration
+ * says about an account changes with a reload and is in settings.h.
+ */
+#ifndef FRONT_ACCOUNT_H
+#define FRONT_ACCOUNT_H
+
+#include <stdatomic.h>
+#include <stdint.h>
+
+#include "common/base/qsbr.h"
+#include "common/message/account_table.h"
+#include "common/subject/trie.h"
+
+/*
+ * An account: a number that is never used again, a name, and who subscribes in it.  Made once per
+ * name, by the main thread, and as old as the front: one that left the configuration stays as an
+ * empty shell.
+ */
+struct account {
+	uint32_t id;
+	struct trie *trie;
+	_Atomic uint32_t conns; /* bound to it, of all workers */
+	_Atomic int64_t subs_logged_ns; /* rate of "maximum subscriptions exceeded" in the log */
+	_Atomic uint64_t slow_minute; /* slow_event.c: second in which it began, slow consumers since */
+	struct account *name_next; /* main only: same bucket */
+	char name[ACCOUNT_NAME_MAX + 1];
+};
+
+struct accounts {
+	struct account *global, *system; /* $G, and the system account, usually $SYS */
+	struct account *_Atomic *by_id;	 /* [ACCOUNTS_MAX] */
+	struct account **by_name;	 /* hash buckets; main thread only */
+	_Atomic uint32_t highest;	 /* of the numbers in use */
+	struct account_table *table;	 /* the source of numbers; NULL in tests */
+	struct qsbr *qsbr;
+};
+
+/* accounts_init - fills a zeroed struct with $G and $SYS.  0; -1: no memory.  Free it either way. */
+int accounts_init(struct accounts *, struct qsbr *);
+void accounts_free(struct accounts *);
+
+/* accounts_get - by number; NULL: there is none.  accounts_each - calls fn for each.  Any thread. */
+struct account *accounts_get(const struct accounts *, uint32_t id);
+void accounts_each(const struct accounts *, void (*fn)(struct account *, void *), void *);
+
+/* accounts_named - finds or makes the account.  NULL: the reason.  Main thread only. */
+struct account *accounts_named(struct accounts *, struct str name, struct err *);
+
+/* accounts_name_system - renames $SYS, before any other account or thread exists.  0; -1. */
+int accounts_name_system(struct accounts *, struct str name, struct err *);
+
+/* accounts_use_table - takes numbers from the shared table from now on, so that accounts keep them
+ * when the front restarts.  After accounts_name_system.  0; -1. */
+int accounts_use_table(struct accounts *, struct account_table *, struct err *);
+
+#endif

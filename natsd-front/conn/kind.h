@@ -1,0 +1,48 @@
+/*
+ * kind - what differs between kinds of connections.
+ *
+ * conn/ and deliver/ know sockets, buffers, timers and subscriptions, but no protocol.  Each
+ * protocol fills in one struct conn_kind, and the listener names it for the sockets it accepts.
+ * All functions are required and run on the connection's worker.
+ */
+#ifndef FRONT_CONN_KIND_H
+#define FRONT_CONN_KIND_H
+
+#include <sys/types.h>
+
+#include "natsd-front/base/msg.h"
+#include "natsd-front/conn/parser.h"
+
+struct conn;
+struct delivery;
+struct permit;
+struct sub;
+
+struct conn_kind {
+	const char *name;	/* in the log and in events: "Client" */
+	enum msg_source source; /* of the messages it publishes */
+	enum parser_kind verbs;
+	const struct parser_ops *ops; /* their context is the struct conn */
+
+	/* Opening, in this order. */
+	void (*greet)(struct conn *);	      /* write the server's first line */
+	void (*refuse)(struct conn *);	      /* there are too many connections: say so, close */
+	void (*opened)(struct conn *);	      /* PROXY header and TLS handshake are done */
+	void (*authenticated)(struct conn *); /* also after a reload */
+	void (*connected)(struct conn *);     /* a login that waited for a helper may go on */
+
+	/* Delivery.  write_msg returns the size of the body as written, or -1. */
+	ssize_t (*write_msg)(struct delivery *, struct sub *);
+	void (*write_no_responders)(struct sub *, struct str subject, struct str reply);
+	void (*drop_sub)(struct conn *, struct sub *); /* it reached its limit */
+	void (*confirmed)(struct conn *);	       /* see deliver/confirm.h */
+
+	void (*ping_due)(struct conn *);
+	void (*slow)(struct conn *); /* it was counted as a slow consumer */
+	void (*permit_moved)(struct conn *, const struct permit *from);
+	void (*reloaded)(struct conn *);
+	void (*lame_duck)(struct conn *);
+	void (*end)(struct conn *); /* it is closed; account, user and counters are still valid */
+};
+
+#endif

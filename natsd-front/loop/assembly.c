@@ -1,0 +1,182 @@
+#include "config.h"
+
+#include <sys/random.h>
+
+#include <event2/event.h>
+#include <stdlib.h>
+
+#include "natsd-front/auth/permit_cache.h"
+#include "natsd-front/conn/conn.h"
+#include "natsd-front/conn/conn_tls.h"
+#include "natsd-front/deliver/deliver.h"
+#include "natsd-front/deliver/msg_trace.h"
+#include "natsd-front/deliver/own_msg.h"
+#include "natsd-front/loop/assembly.h"
+#include "natsd-front/loop/turn.h"
+#include "natsd-front/monitor/closed.h"
+#include "natsd-front/monitor/snapshot.h"
+#include "natsd-front/request/request.h"
+#include "natsd-front/role/interest.h"
+#include "natsd-front/role/peer.h"
+#include "natsd-front/role/watch.h"
+
+#define CONNS_PER_SLAB 16
+
+static const struct sub_ops sub_ops[SUB_KINDS] = {
+	[SUB_ROLE] = { .take = peer_take_msg, .must_wait = peer_must_wait },
+	[SUB_OWN] = { .take = request_take },
+};
+
+static void
+record_closed(struct conn *c)
+{
+	closed_ring_add(c->worker->shared->closed, c, wall_now().ns);
+}
+
+static const struct worker_hooks hooks = {
+	.enter = turn_enter,
+	.drain = turn_drain,
+	.conn_closed = record_closed,
+	.role_status = snapshot_status,
+};
+
+struct shared *
+assembly_shared_new(unsigned nworkers, uint64_t natsd_life, uint32_t max_closed)
+{
+	struct shared *sh = shared_new(nworkers, natsd_life);
+
+	if (sh == NULL)
+		return (NULL);
+	sh->sub_ops = sub_ops;
+	sh->closed = closed_ring_new(max_closed);
+	sh->interest = interest_new();
+	sh->watches = watches_new();
+	if (sh->closed == NULL || sh->interest == NULL || sh->watches == NULL) {
+		assembly_shared_free(sh);
+		return (NULL);
+	}
+	return (sh);
+}
+
+void
+assembly_shared_free(struct shared *sh)
+{
+	if (sh == NULL)
+		return;
+	if (sh->interest != NULL)
+		interest_free(sh->interest, sh);
+	watches_free(sh->watches);
+	closed_ring_free(sh->closed);
+	shared_free(sh);
+}
+
+static int
+worker_memory(struct worker *w)
+{
+	const struct settings *s = w->settings;
+
+	w->links = calloc(w->shared->nworkers, sizeof(*w->links));
+	w->conn_pool = pool_new(sizeof(struct conn), CONNS_PER_SLAB, 0);
+	w->cache = trie_cache_new(s->o.no_sublist_cache ? 0 : TRIE_CACHE_ENTRIES);
+	w->wheel = wheel_new(mono_now());
+	w->fan = fan_new(w->shared->nworkers);
+	w->permits = permit_cache_new();
+	w->read_buf = malloc(WORKER_JOIN_BYTES + WORKER_READ_BYTES);
+	if (w->links == NULL || w->conn_pool == NULL || w->cache == NULL || w->wheel == NULL ||
+	    w->fan == NULL || w->permits == NULL || w->read_buf == NULL)
+		return (-1);
+	return (out_mem_init(&w->mem));
+}
+
+struct worker *
+assembly_worker_new(struct shared *sh, unsigned index, const struct settings *s, struct err *e)
+{
+	struct worker *w = calloc(1, sizeof(*w));
+
+	if (w == NULL) {
+		err_set(e, "no memory for worker %u", index);
+		return (NULL);
+	}
+	w->index = index;
+	w->hooks = &hooks;
+	w->shared = sh;
+	sh->pub[index].worker = w;
+	w->settings = s;
+	w->conns = w->subs = SLOTS_INIT;
+	w->second = w->now = mono_now();
+	w->wall_offset_ns = wall_now().ns - w->now.ns;
+	w->role_epoch = 1;
+	while (w->random == 0)
+		if (getrandom(&w->random, sizeof(w->random), 0) != sizeof(w->random))
+			w->random = (uint64_t)w->now.ns;
+	if (worker_memory(w) != 0 || turn_make_events(w) != 0) {
+		err_set(e, "no memory or event loop for worker %u", index);
+		assembly_worker_free(w);
+		return (NULL);
+	}
+	return (w);
+}
+
+static void
+free_conns(struct worker *w)
+{
+	struct conn_list *rest[] = { &w->closing, &w->lingering };
+	unsigned i;
+
+	for (i = 0; i < sizeof(rest) / sizeof(rest[0]); i++)
+		while (rest[i]->head != NULL)
+			conn_free(rest[i]->head);
+}
+
+/* What other workers said after our last turn. */
+static void
+discard_unread(struct ring *r)
+{
+	struct ring_rec rec;
+
+	while (r != NULL && ring_peek(r, &rec) == 1) {
+		deliver_discard(&rec);
+		ring_next(r, &rec);
+	}
+}
+
+void
+assembly_worker_free(struct worker *w)
+{
+	unsigned i;
+
+	if (w == NULL)
+		return;
+	free_conns(w);
+	for (i = 0; w->links != NULL && i < w->shared->nworkers; i++) {
+		discard_unread(w->links[i].from);
+		link_free(&w->links[i]);
+	}
+	link_free(&w->main);
+	for (i = 0; i < PEER_COUNT; i++)
+		peer_free(w->peers[i]);
+	if (w->bell_event != NULL)
+		event_free(w->bell_event);
+	if (w->tick_event != NULL)
+		event_free(w->tick_event);
+	if (w->base != NULL)
+		event_base_free(w->base);
+	out_mem_free(&w->mem);
+	if (w->conn_pool != NULL)
+		pool_free(w->conn_pool);
+	trie_cache_free(w->cache);
+	wheel_free(w->wheel);
+	fan_free(w->fan, w->shared->nworkers);
+	permit_cache_free(w->permits);
+	msg_trace_discard(w);
+	own_msg_discard(w);
+	slots_free(&w->conns);
+	slots_free(&w->subs);
+	free(w->tallies.at);
+	free(w->links);
+	free(w->scratch);
+	free(w->mapped);
+	free(w->read_buf);
+	conn_tls_room_free(w->tls_room);
+	free(w);
+}

@@ -1,0 +1,474 @@
+#include "config.h"
+
+#include <event2/event.h>
+#include <stdlib.h>
+
+#include "natsd-front/loop/base_fd.h"
+#include "natsd-front/conn/conn.h"
+#include "natsd-front/deliver/deliver.h"
+#include "natsd-front/loop/gather.h"
+#include "natsd-front/loop/turn.h"
+#include "natsd-front/worker/helpers.h"
+#include "natsd-front/loop/lend.h"
+#include "natsd-front/deliver/msg_trace.h"
+#include "natsd-front/deliver/own_msg.h"
+#include "natsd-front/role/peer.h"
+#include "natsd-front/monitor/snapshot.h"
+#include "natsd-front/tls/library.h"
+#include "natsd-front/worker/worker.h"
+
+#define SPIN_MOST_US 20
+#define SPIN_STEP_US 8
+#define SPIN_QUIET_NS NS_PER_S	/* after this long without work nobody spins */
+#define REST_SECONDS 3		/* seconds after work in which memory is given back */
+#define ROLE_POLL_MS WHEEL_TICK_MS
+#define BELL_CLEAR_EVERY 256	/* a bell that is a pipe must not get full */
+
+/* ---- rings that this thread consumes ---- */
+
+/* fn for each of them until it says false. */
+static bool
+each_ring(struct worker *w, bool (*fn)(struct ring *))
+{
+	unsigned i;
+
+	if (!fn(w->main.from))
+		return (false);
+	for (i = 0; i < w->shared->nworkers; i++)
+		if (w->links[i].from != NULL && !fn(w->links[i].from))
+			return (false);
+	for (i = 0; i < PEER_COUNT; i++)
+		if (w->peers[i] != NULL && !w->peers[i]->faulty && !fn(w->peers[i]->from))
+			return (false);
+	return (true);
+}
+
+static bool
+ring_awake(struct ring *r)
+{
+	ring_wake(r);
+	return (true);
+}
+
+static bool
+ring_is_empty(struct ring *r)
+{
+	return (ring_write_seen(r) == ring_read_at(r));
+}
+
+static void
+drain_main(struct worker *w)
+{
+	struct ring_rec rec;
+
+	while (ring_peek(w->main.from, &rec) == 1) {
+		w->worked = true;
+		worker_from_main(w, &rec);
+		ring_next(w->main.from, &rec);
+		ring_release(w->main.from, rec.end);
+	}
+}
+
+static void
+drain_link(struct worker *w, struct ring *r)
+{
+	uint64_t until = ring_write_seen(r), end = 0;
+	struct ring_rec rec;
+
+	while (ring_read_at(r) < until && ring_peek(r, &rec) == 1) {
+		deliver_record(w, &rec);
+		ring_next(r, &rec);
+		end = rec.end;
+	}
+	if (end != 0) {
+		w->worked = true;
+		ring_release(r, end);
+	}
+}
+
+void
+turn_drain(struct worker *w)
+{
+	unsigned i;
+
+	for (i = 0; i < w->shared->nworkers; i++)
+		if (w->links[i].from != NULL)
+			drain_link(w, w->links[i].from);
+}
+
+/* ---- a turn ---- */
+
+/* Awake before the lock: whoever has borrowed our turn is waited for, and nobody borrows it next.  A
+ * worker without siblings has nobody who could; that of a guest stays locked by its own thread. */
+void
+turn_awake(struct worker *w)
+{
+	each_ring(w, ring_awake);
+	if (w->shared->nworkers > 1 && !w->guest)
+		pthread_mutex_lock(&w->shared->pub[w->index].turn);
+	qsbr_online(w->qsbr);
+	w->online = true;
+}
+
+void
+turn_asleep(struct worker *w)
+{
+	qsbr_offline(w->qsbr);
+	w->online = false;
+	if (w->shared->nworkers > 1 && !w->guest)
+		pthread_mutex_unlock(&w->shared->pub[w->index].turn);
+}
+
+void
+turn_enter(struct worker *w)
+{
+	if (w->in_turn)
+		return;
+	if (!w->online)
+		turn_awake(w);
+	w->in_turn = true;
+	w->worked = false;
+	w->subs_left = WORKER_SUBS_A_TURN;
+	w->receivers_left = WORKER_RECEIVERS_A_TURN;
+	w->now = mono_now();
+	w->wall_ns = w->now.ns + w->wall_offset_ns;
+	drain_main(w);
+	turn_drain(w);
+	if (peers_drain(w))
+		w->worked = true;
+	w->rings_spoke = w->worked;
+}
+
+static void
+report_blocked(struct worker *w)
+{
+	uint64_t n = tls_rate_blocked(&w->shared->tls_rate);
+
+	if (n > 0)
+		log_warn("Rejected %llu connections due to TLS rate limiting",
+		    (unsigned long long)n);
+}
+
+static void
+second_work(struct worker *w)
+{
+	unsigned i;
+
+	if (mono_diff_ns(w->now, w->second) < NS_PER_S)
+		return;
+	w->second = w->now;
+	w->wall_offset_ns = wall_now().ns - w->now.ns;
+	if (w->rest_due > 0)
+		w->rest_due--;
+	if (w->stats.dropped != w->dropped_told)
+		log_error("worker %u: no memory for %llu messages, which were dropped", w->index,
+		    (unsigned long long)(w->stats.dropped - w->dropped_told));
+	w->dropped_told = w->stats.dropped;
+	report_blocked(w);
+	blob_store_trim(w->mem.blobs);
+	pool_trim(w->mem.segs);
+	pool_trim(w->conn_pool);
+	ring_rest(ring_out_ring(w->main.to));
+	for (i = 0; i < w->shared->nworkers; i++)
+		if (w->links[i].to != NULL)
+			ring_rest(ring_out_ring(w->links[i].to));
+	for (i = 0; i < PEER_COUNT; i++)
+		if (w->peers[i] != NULL)
+			ring_rest(ring_out_ring(w->peers[i]->to));
+}
+
+static void
+stop_when_done(struct worker *w)
+{
+	if (!w->stopping || w->stopped)
+		return;
+	if (w->lingering.head != NULL && mono_before(w->now, w->stop_by))
+		return;
+	w->stopped = true;
+	worker_say_main(w, LOCAL_STOPPED, NULL, 0);
+}
+
+static void
+turn_leave(struct worker *w)
+{
+	if (w->shared->helpers != NULL)
+		helpers_collect(w->shared->helpers, w);
+	wheel_run(w->wheel, w->now, conn_on_timer, w);
+	conn_run_waiting(w);
+	snapshot_obey(w);
+	stop_when_done(w);
+	own_msg_send(w);
+	msg_trace_send(w);
+	lend_publish(w);
+	worker_publish(w);
+	peers_flush(w);
+	link_flush(&w->main);
+	while (w->dirty.head != NULL || w->closing.head != NULL) {
+		conn_flush_dirty(w);
+		conn_end_turn(w);
+	}
+	snapshot_answer(w);
+	if (w->worked) {
+		atomic_store_explicit(&w->shared->pub[w->index].useful,
+		    w->stats.in_msgs + w->stats.out_msgs, memory_order_relaxed);
+		w->busy_at = w->now;
+		w->rest_due = REST_SECONDS;
+	}
+	second_work(w);
+	qsbr_quiescent(w->qsbr);
+	qsbr_reclaim(w->shared->qsbr);
+	w->in_turn = false;
+}
+
+/* ---- waiting ---- */
+
+static void
+earlier(struct mono *when, struct mono other)
+{
+	if (other.ns != 0 && (when->ns == 0 || mono_before(other, *when)))
+		*when = other;
+}
+
+struct mono
+turn_next_wake(const struct worker *w)
+{
+	struct mono when = { 0 }, wheel = { 0 };
+	const struct conn *c;
+
+	if (wheel_next(w->wheel, &wheel))
+		earlier(&when, wheel);
+	for (c = w->stall_wait.head; c != NULL; c = c->next)
+		earlier(&when, c->wait_until);
+	if (w->role_wait.head != NULL)
+		earlier(&when, mono_add_ms(w->now, ROLE_POLL_MS));
+	if (w->rest_due > 0)
+		earlier(&when, mono_add_ns(w->second, NS_PER_S));
+	if (w->stopping)
+		earlier(&when, w->stop_by);
+	earlier(&when, gather_next(w->gather));
+	return (when);
+}
+
+static void
+arm_tick(struct worker *w)
+{
+	struct mono when = turn_next_wake(w);
+	struct timeval tv;
+	int64_t ns;
+
+	if (when.ns == w->tick_at.ns)
+		return;
+	w->tick_at = when;
+	if (when.ns == 0) {
+		event_del(w->tick_event);
+		return;
+	}
+	ns = mono_diff_ns(when, mono_now());
+	ns = ns < 0 ? 0 : ns + NS_PER_US; /* the event loop rounds down */
+	tv.tv_sec = ns / NS_PER_S;
+	tv.tv_usec = ns % NS_PER_S / NS_PER_US;
+	event_add(w->tick_event, &tv);
+}
+
+static void
+on_tick(evutil_socket_t fd, short what, void *arg)
+{
+	struct worker *w = arg;
+
+	(void)fd;
+	(void)what;
+	turn_enter(w);
+	w->tick_at = (struct mono){ 0 };
+}
+
+static void
+on_bell(evutil_socket_t fd, short what, void *arg)
+{
+	struct worker *w = arg;
+
+	(void)fd;
+	(void)what;
+	/* Edge-triggered: each ring of the bell is seen once, and it need not be emptied for
+	 * that. */
+	if ((w->rung + 1) % BELL_CLEAR_EVERY == 0)
+		doorbell_clear(&w->shared->pub[w->index].bell);
+	turn_enter(w);
+	w->rung++;
+}
+
+/*
+ * How long it would have paid to poll is learned from how long the last sleeps were, if a ring
+ * ended them: sockets are not polled.
+ */
+static void
+learn_from_sleep(struct worker *w)
+{
+	int64_t ns;
+
+	if (w->slept.ns == 0)
+		return;
+	ns = mono_diff_ns(w->now, w->slept);
+	w->slept = (struct mono){ 0 };
+	if (ns < SPIN_MOST_US * NS_PER_US && w->rings_spoke)
+		w->spin_us = w->spin_us + SPIN_STEP_US > SPIN_MOST_US ? SPIN_MOST_US
+								      : w->spin_us + SPIN_STEP_US;
+	else
+		w->spin_us /= 2;
+}
+
+/* Polls the rings a little.  True: something is there. */
+static bool
+spin(struct worker *w)
+{
+	struct mono until;
+	bool found = false;
+	bool none = false;
+
+	if (w->spin_us == 0 || mono_diff_ns(w->now, w->busy_at) > SPIN_QUIET_NS ||
+	    !w->shared->may_spin ||
+	    !atomic_compare_exchange_strong(&w->shared->spinning, &none, true))
+		return (false);
+	until = mono_add_ns(mono_now(), w->spin_us * NS_PER_US);
+	while (!found && mono_before(mono_now(), until))
+		found = !each_ring(w, ring_is_empty);
+	atomic_store(&w->shared->spinning, false);
+	if (!found)
+		w->spin_us /= 2;
+	return (found);
+}
+
+/* Something that no ring tells of. */
+static bool
+has_duty(const struct worker *w)
+{
+	/* The ring they wait for got room after this turn had looked at them. */
+	return (w->resume.head != NULL || w->copying != NULL || w->own != NULL || w->stopped ||
+	    (!w->congested && w->ring_wait.head != NULL));
+}
+
+bool
+turn_has_work(struct worker *w)
+{
+	return (has_duty(w) || !each_ring(w, ring_is_empty) ||
+	    atomic_load(&w->shared->pub[w->index].ask) != NULL);
+}
+
+void
+turn_rings_awake(struct worker *w)
+{
+	each_ring(w, ring_awake);
+}
+
+bool
+turn_may_sleep(struct worker *w)
+{
+	if (has_duty(w))
+		return (false);
+	if (each_ring(w, ring_sleep) && atomic_load(&w->shared->pub[w->index].ask) == NULL)
+		return (true);
+	each_ring(w, ring_awake);
+	return (false);
+}
+
+/* The same of all who sit on this thread. */
+static bool
+may_sleep(struct worker *w)
+{
+	if (has_duty(w) || spin(w) || !turn_may_sleep(w))
+		return (false);
+	if (gather_sleep(w->gather))
+		return (true);
+	each_ring(w, ring_awake);
+	return (false);
+}
+
+static void
+sleep_until_event(struct worker *w)
+{
+	struct worker_public *pub = &w->shared->pub[w->index];
+	struct mono begin = mono_now(), end;
+
+	w->slept = begin;
+	atomic_store_explicit(&pub->asleep_since, begin.ns, memory_order_relaxed);
+	turn_asleep(w);
+	event_base_loop(w->base, EVLOOP_ONCE);
+	end = w->in_turn ? w->now : mono_now();
+	atomic_store_explicit(&pub->asleep_since, 0, memory_order_relaxed);
+	atomic_store_explicit(&pub->slept_ns,
+	    atomic_load_explicit(&pub->slept_ns, memory_order_relaxed) + mono_diff_ns(end, begin),
+	    memory_order_relaxed);
+}
+
+static void
+turn_wait(struct worker *w)
+{
+	arm_tick(w);
+	if (may_sleep(w))
+		sleep_until_event(w);
+	else
+		event_base_loop(w->base, EVLOOP_ONCE | EVLOOP_NONBLOCK);
+	gather_awake(w->gather);
+}
+
+void
+turn_take(struct worker *w)
+{
+	turn_enter(w);
+	learn_from_sleep(w);
+	turn_leave(w);
+}
+
+void *
+turn_loop(void *arg)
+{
+	struct worker *w = arg;
+
+	w->qsbr = qsbr_register(w->shared->qsbr);
+	if (w->qsbr == NULL)
+		fatal("no memory for worker %u", w->index);
+	tls_library_thread_begin();
+	turn_take(w);
+	while (!w->stopped) {
+		if (gather_asked(&w->shared->pub[w->index]) && !w->stopping)
+			gather_go(w);
+		turn_wait(w);
+		turn_take(w);
+		gather_turn(w->gather);
+	}
+	gather_end(w->gather);
+	snapshot_forget(w);
+	tls_library_thread_end();
+	turn_asleep(w);
+	qsbr_unregister(w->qsbr);
+	return (NULL);
+}
+
+/* ---- making ---- */
+
+int
+turn_make_events(struct worker *w)
+{
+	struct event_config *cfg = event_config_new();
+	int next;
+
+	if (cfg == NULL)
+		return (-1);
+	/*
+	 * No precise timers: they cost a system call a turn.  No change list either: a socket that
+	 * is closed and its number that comes back in one turn would look like nothing happened.
+	 */
+	event_config_set_flag(cfg, EVENT_BASE_FLAG_NOLOCK | EVENT_BASE_FLAG_IGNORE_ENV |
+	    EVENT_BASE_FLAG_NO_CACHE_TIME);
+	next = base_fd_next();
+	w->base = event_base_new_with_config(cfg);
+	w->base_fd = base_fd_check(next);
+	event_config_free(cfg);
+	if (w->base == NULL)
+		return (-1);
+	w->bell_event = event_new(w->base, w->shared->pub[w->index].bell.wait,
+	    EV_READ | EV_PERSIST | EV_ET, on_bell, w);
+	w->tick_event = event_new(w->base, -1, 0, on_tick, w);
+	if (w->bell_event == NULL || w->tick_event == NULL || event_add(w->bell_event, NULL) != 0)
+		return (-1);
+	return (0);
+}

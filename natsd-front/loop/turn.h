@@ -1,0 +1,58 @@
+/*
+ * turn - the event loop of a worker.
+ *
+ * A turn of a worker:
+ *
+ *	turn_enter	online; rings awake; what other workers and main said; what roles said
+ *	conn_on_event	per ready socket: read once; drain the other workers' rings up to the cursors
+ *			seen now; parse, route, deliver
+ *	turn_leave	timers; connections that may go on; publish rings; write to sockets; close;
+ *			snapshots; quiescent
+ *			(deliveries to a worker that sleeps may be done for it then: lend.h)
+ *	turn_wait	spin a little, or declare sleep on all rings, go offline, wait
+ *
+ * Which thread has the turn: that of the worker, or that of worker 0 for as long as it has time (gather.h).
+ *
+ * Rings are published before sockets are written: what a PONG promises is on its way before the
+ * PONG is.
+ */
+#ifndef FRONT_TURN_H
+#define FRONT_TURN_H
+
+#include "natsd-front/worker/worker.h"
+
+/* turn_make_events - the event loop of a new worker.  0; -1. */
+int turn_make_events(struct worker *);
+
+/* turn_loop - the body of the thread; returns after LOCAL_STOP. */
+void *turn_loop(void *);
+
+/* turn_enter - the first thing in every callback of the event loop: one trampoline for all. */
+void turn_enter(struct worker *);
+
+/*
+ * For gather.c, which runs a worker on the thread of another one:
+ *
+ * turn_awake - its rings know that it is awake, and its turn is this thread's; turn_asleep - the
+ *	turn is given back, the rings were told before.
+ * turn_rings_awake - the rings alone.
+ * turn_may_sleep - nothing is left to do, and all rings know that it sleeps.
+ * turn_has_work - a turn would find something, sockets aside.
+ * turn_take - from turn_enter to turn_leave, after what events have begun.
+ * turn_next_wake - when it has to have a turn at the latest; 0: never.
+ */
+void turn_awake(struct worker *);
+void turn_asleep(struct worker *);
+void turn_rings_awake(struct worker *);
+bool turn_may_sleep(struct worker *);
+bool turn_has_work(struct worker *);
+void turn_take(struct worker *);
+struct mono turn_next_wake(const struct worker *);
+
+/* turn_drain - handles what the other workers said up to the cursors seen now. */
+void turn_drain(struct worker *);
+
+/* worker_from_main - a record of the main thread (worker_main.c). */
+void worker_from_main(struct worker *, const struct ring_rec *);
+
+#endif
