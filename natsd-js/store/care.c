@@ -142,7 +142,9 @@ sums_care(struct store *store)
 	struct stream *s = store_by_uid(store, store->verify_uid);
 	enum sums_result result;
 
-	if (s == NULL || !s->sums_unseen)
+	while (s != NULL && !s->sums_unseen)
+		s = s->next_all;
+	if (s == NULL)
 		for (s = store->all; s != NULL && !s->sums_unseen; s = s->next_all)
 			;
 	store->verify_uid = s == NULL ? 0 : s->uid;

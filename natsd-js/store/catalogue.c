@@ -90,9 +90,9 @@ link_out(struct store *store, struct stream *s)
 	store->stream_count--;
 	if (!s->dirty)
 		return;
-	for (at = &store->dirty; *at != s; at = &(*at)->next_dirty)
-		;
-	*at = s->next_dirty;
+	*s->prev_dirty = s->next_dirty;
+	if (s->next_dirty != NULL)
+		s->next_dirty->prev_dirty = s->prev_dirty;
 }
 
 struct stream *
@@ -546,6 +546,24 @@ catalogue_settle(struct store *store)
 
 /* ---- folders that are nobody's ---- */
 
+int
+store_quarantine(struct store *store, int dir, const char *name, const char *as, struct err *err)
+{
+	int quarantine = disk_open_dir(store->disk, store->top, "quarantine", err), result;
+	char beside[DISK_NAME_MAX + 1];
+
+	if (quarantine < 0)
+		return (-1);
+	result = disk_rename(store->disk, dir, name, quarantine, as);
+	disk_close(store->disk, quarantine);
+	/* Landlock before Linux 5.19 refuses every rename between two directories. */
+	if (result != 0 && errno == EXDEV) {
+		snprintf(beside, sizeof(beside), "quarantine.%s", as);
+		result = disk_rename(store->disk, dir, name, dir, beside);
+	}
+	return (result == 0 ? 0 : err_sys(err, "move %s to quarantine", name));
+}
+
 struct strays {
 	struct store *store;
 	char (*names)[20];
@@ -590,16 +608,16 @@ void
 catalogue_strays(struct store *store)
 {
 	struct strays x = { .store = store };
-	int quarantine = -1;
+	bool move = disk_list(store->disk, store->streams_dir, stray_found, &x) == 0 &&
+	    !store->options.read_only;
 
-	if (disk_list(store->disk, store->streams_dir, stray_found, &x) == 0 && x.count > 0 &&
-	    !store->options.read_only)
-		quarantine = disk_open_dir(store->disk, store->top, "quarantine", NULL);
-	for (unsigned i = 0; i < x.count; i++)
-		store_report(store, true, "folder %s belongs to no stream that is known%s", x.names[i],
-		    quarantine >= 0 && disk_rename(store->disk, store->streams_dir, x.names[i],
-		    quarantine, x.names[i]) == 0 ? ": it is in quarantine" : "");
-	disk_close(store->disk, quarantine);
+	for (unsigned i = 0; i < x.count; i++) {
+		bool moved = move &&
+		    store_quarantine(store, store->streams_dir, x.names[i], x.names[i], NULL) == 0;
+
+		store_report(store, true, "folder %s belongs to no stream that is known%s",
+		    x.names[i], moved ? ": it is in quarantine" : "");
+	}
 	free(x.names);
 }
 

@@ -174,7 +174,7 @@ cut_done(struct stream *s)
 	for (uint32_t i = 0; i < s->small_count; i++)
 		s->smalls[i].changed = false;
 	seqset_clear(&s->removed_fresh);
-	s->marks_changed = s->state_whole = false;
+	s->state_whole = false;
 	s->erasure_count = 0;
 	if (s->ids != NULL)
 		s->ids->changed = false;
@@ -560,6 +560,7 @@ cut_end(struct store *store, struct mono now)
 		store->cut_aside = false;
 		return;
 	}
+	store_sums_renew(store);
 	store_sums_trim(store);
 	if (store->cut_failed) {
 		store->retry_at = mono_add_ms(now, RETRY_MS);

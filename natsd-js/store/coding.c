@@ -22,7 +22,7 @@
 
 /* ---- the file ---- */
 
-/* ENOENT: there is none; EINVAL: it is damaged. */
+/* ENOENT: there is none; EINVAL: it is damaged; ENOTSUP: it is of a later format. */
 static int
 keys_load(struct store *store)
 {
@@ -52,7 +52,7 @@ keys_load(struct store *store)
 		c->ids[c->count++] = rd_u64(&in);
 	n = rd_left(&in);
 	free(p);
-	errno = EINVAL;
+	errno = version > KEYS_VERSION ? ENOTSUP : EINVAL;
 	return (version == KEYS_VERSION && n == 8 ? 0 : -1);
 }
 
@@ -106,7 +106,7 @@ look_at(void *arg, const char *name, bool is_dir)
 	int coded;
 
 	/* What was set aside is not needed. */
-	if (strlen(name) > DISK_NAME_MAX || (is_dir && strcmp(name, "quarantine") == 0))
+	if (strlen(name) > DISK_NAME_MAX || str_starts(str_of(name), STR("quarantine")))
 		return (true);
 	if (is_dir) {
 		inner.dir = disk_open(disk, x->dir, name, DISK_DIR);
@@ -234,6 +234,9 @@ store_coding_open(struct store *store, struct err *err)
 
 	if (sealed && store->shared->keys.count == 0)
 		return (err_set(err, "the store is to be encrypted, but no key was given"));
+	if (!there && error == ENOTSUP)
+		return (err_set(err, "the store was written by a later release of natsd, in a "
+		    "format that this one cannot read"));
 	if (!there && error != ENOENT && error != EINVAL && error != EFBIG)
 		return (err_sys(err, "read the names of the keys"));
 	if ((!there && (error != ENOENT || !is_new(store))) || key_missing(store) != 0) {

@@ -41,6 +41,9 @@ stream_filter_new(struct stream *s, const struct str *subjects, unsigned n)
 		f->all |= str_eq(subjects[i], STR(">"));
 	}
 	f->next = s->filters;
+	f->prev = &s->filters;
+	if (f->next != NULL)
+		f->next->prev = &f->next;
 	s->filters = f;
 	return (f);
 }
@@ -48,13 +51,11 @@ stream_filter_new(struct stream *s, const struct str *subjects, unsigned n)
 void
 stream_filter_free(struct stream_filter *f)
 {
-	struct stream_filter **at;
-
 	if (f == NULL)
 		return;
-	for (at = &f->stream->filters; *at != f; at = &(*at)->next)
-		;
-	*at = f->next;
+	*f->prev = f->next;
+	if (f->next != NULL)
+		f->next->prev = f->prev;
 	filter_unlist(f);
 	free(f->list);
 	free(f->found);
@@ -391,7 +392,7 @@ next_literal(struct stream_filter *f, uint64_t from, uint64_t *seq, struct err *
 		return (STORE_OK);
 	}
 	/* Of two the other one is the last. */
-	if (sum->count == 2 && !sum->first_old && !sum->last_old) {
+	if (!sum->last_old && (from == sum->last || (sum->count == 2 && !sum->first_old))) {
 		*seq = sum->last;
 		return (STORE_OK);
 	}
@@ -401,10 +402,13 @@ next_literal(struct stream_filter *f, uint64_t from, uint64_t *seq, struct err *
 enum store_result
 filter_next(struct stream_filter *f, uint64_t from, uint64_t *seq, struct err *err)
 {
-	if (f->all || f->stream->offline)
+	if (f->all || f->stream->offline || from > f->stream->last_seq)
 		return (stream_live_next(f->stream, from, seq, err));
-	return (f->literal ? next_literal(f, from, seq, err) :
-	    next_match(f, from, UINT64_MAX, seq, err));
+	if (f->literal)
+		return (next_literal(f, from, seq, err));
+	if (filter_summed_next(f, from, seq))
+		return (STORE_OK);
+	return (next_match(f, from, UINT64_MAX, seq, err));
 }
 
 enum store_result
@@ -527,8 +531,6 @@ sum_one(void *arg, struct str subject, struct sum *at)
 	struct summing *x = arg;
 	struct filter_state one = { .messages = 0 };
 
-	if (!filter_matches(x->filter, subject))
-		return (true);
 	x->result = settle(x->filter->stream, subject, at, x->err);
 	if (x->result != STORE_OK)
 		return (false);
@@ -538,18 +540,7 @@ sum_one(void *arg, struct str subject, struct sum *at)
 	return (true);
 }
 
-struct str
-filter_prefix(const struct stream_filter *f)
-{
-	struct str s = f->count == 1 ? f->subjects[0] : STR_NONE;
-
-	for (size_t i = 0; i < s.n; i++)
-		if (s.p[i] == '*' || s.p[i] == '>')
-			s.n = i;
-	return (s);
-}
-
-/* Each of the subjects that match, with its sum; it may be of others, too. */
+/* Each of the subjects that match, with its sum. */
 static enum store_result
 each_match(struct stream_filter *f, bool (*fn)(void *, struct str, struct sum *), void *arg,
     struct err *err)
@@ -560,7 +551,7 @@ each_match(struct stream_filter *f, bool (*fn)(void *, struct str, struct sum *)
 	if (result != STORE_OK)
 		return (result);
 	if (!filter_list(f))
-		return (stream_sums_each(f->stream, filter_prefix(f), fn, arg, err));
+		return (filter_each(f, fn, arg, err));
 	for (uint32_t i = 0; i < f->list_count && go_on && result == STORE_OK; i++) {
 		struct str text = listed_text(f->list[i]);
 		struct subject_sum *at = stream_sum(f->stream, text);
@@ -583,6 +574,36 @@ sums_each_match(struct summing *x)
 	return (result != STORE_OK ? result : x->result);
 }
 
+struct behind {
+	uint64_t from;
+	struct filter_state state;
+	bool split; /* a subject has messages on both sides of `from` */
+};
+
+static bool
+behind_one(void *arg, struct str subject, struct sum *sum)
+{
+	struct behind *x = arg;
+
+	(void)subject;
+	x->split = sum->first < x->from && sum->last >= x->from;
+	if (sum->first >= x->from)
+		sum_add(&x->state, sum->count, sum->first, sum->last);
+	return (!x->split);
+}
+
+/* From the sums if they can tell, else message by message. */
+static enum store_result
+filtered_behind(struct stream_filter *f, uint64_t from, struct filter_state *st, struct err *err)
+{
+	struct behind x = { .from = from };
+
+	if (!filter_list(f) || each_match(f, behind_one, &x, err) != STORE_OK || x.split)
+		return (filtered_from(f, from, st, err));
+	*st = x.state;
+	return (STORE_OK);
+}
+
 enum store_result
 stream_filtered(struct stream_filter *f, uint64_t seq, struct filter_state *st, struct err *err)
 {
@@ -594,8 +615,10 @@ stream_filtered(struct stream_filter *f, uint64_t seq, struct filter_state *st, 
 		return (stream_ready(s, err));
 	if (f->all)
 		return (filtered_all(s, seq, st, err));
+	if (seq > s->last_seq)
+		return (STORE_OK);
 	if (seq > stream_first_seq(s))
-		return (filtered_from(f, seq, st, err));
+		return (filtered_behind(f, seq, st, err));
 	if (f->literal) {
 		struct subject_sum *sum = stream_sum(s, f->subjects[0]);
 		enum store_result result = sum == NULL ? STORE_OK : subject_settle(s, sum, err);
@@ -630,8 +653,6 @@ last_one(void *arg, struct str subject, struct sum *at)
 	struct lasts *x = arg;
 	uint64_t seq;
 
-	if (!filter_matches(x->filter, subject))
-		return (true);
 	x->result = settle(x->filter->stream, subject, at, x->err);
 	if (x->result != STORE_OK || at->first > x->upto)
 		return (x->result == STORE_OK);

@@ -11,6 +11,63 @@
 #include "natsd-js/store/find_priv.h"
 
 #define LIST_MAX 1024u
+#define SUMMED_MAX 32u /* subjects whose sums are read to find the next message */
+
+/* ---- the subjects that match ---- */
+
+struct visit {
+	const struct stream_filter *filter;
+	unsigned part; /* which of its subjects is being walked */
+	bool (*fn)(void *, struct str, struct sum *);
+	void *arg;
+	bool stopped;
+};
+
+/* A subject belongs to the first part of the filter that matches it. */
+static bool
+visit_one(void *arg, struct str subject, struct sum *sum)
+{
+	struct visit *v = arg;
+
+	if (!subject_matches(subject, v->filter->subjects[v->part]))
+		return (true);
+	for (unsigned i = 0; i < v->part; i++)
+		if (subject_matches(subject, v->filter->subjects[i]))
+			return (true);
+	v->stopped = !v->fn(v->arg, subject, sum);
+	return (!v->stopped);
+}
+
+static struct str
+literal_prefix(struct str filter)
+{
+	for (size_t i = 0; i < filter.n; i++)
+		if (filter.p[i] == '*' || filter.p[i] == '>')
+			filter.n = i;
+	return (filter);
+}
+
+enum store_result
+filter_each(struct stream_filter *f, bool (*fn)(void *, struct str, struct sum *), void *arg,
+    struct err *err)
+{
+	struct visit v = { .filter = f, .fn = fn, .arg = arg };
+	enum store_result result = STORE_OK;
+	struct stream *s = f->stream;
+	struct sum sum;
+
+	if (f->all)
+		return (stream_sums_each(s, STR_NONE, fn, arg, err));
+	for (; v.part < f->count && !v.stopped && result == STORE_OK; v.part++) {
+		struct str part = f->subjects[v.part];
+
+		if (subject_has_wildcard(part))
+			result = stream_sums_each(s, literal_prefix(part), visit_one, &v, err);
+		else if (stream_sum_look(s, part, &sum))
+			(void)visit_one(&v, part, &sum);
+	}
+	return (result);
+}
 
 /* ---- the list ---- */
 
@@ -20,6 +77,7 @@ filter_unlist(struct stream_filter *f)
 	for (uint32_t i = 0; i < f->list_count; i++)
 		free(f->list[i]);
 	f->list_count = 0;
+	filter_tree_remove(&f->stream->listing, &f->entries);
 	f->is_listed = f->broad = false;
 	f->found_in = 0;
 }
@@ -31,7 +89,8 @@ list_add(struct stream_filter *f, struct str subject)
 	uint32_t hash = (uint32_t)subject_hash(subject);
 	struct listed **list, *l;
 
-	for (uint32_t i = 0; i < f->list_count; i++)
+	/* filter_each, which makes the list of a wildcard filter, names no subject twice. */
+	for (uint32_t i = 0; (f->is_listed || f->literals) && i < f->list_count; i++)
 		if (f->list[i]->hash == hash && str_eq(listed_text(f->list[i]), subject))
 			return (0);
 	if (f->list_count == f->list_room) {
@@ -63,8 +122,6 @@ list_one(void *arg, struct str subject, struct sum *sum)
 	struct listing *x = arg;
 
 	(void)sum;
-	if (!filter_matches(x->filter, subject))
-		return (true);
 	x->filter->broad = x->filter->list_count == LIST_MAX;
 	x->failed = !x->filter->broad && list_add(x->filter, subject) != 0;
 	return (!x->failed && !x->filter->broad);
@@ -80,8 +137,16 @@ list_make(struct stream_filter *f)
 		f->broad = f->count > LIST_MAX;
 		for (unsigned i = 0; i < f->count && !f->broad && !x.failed; i++)
 			x.failed = list_add(f, f->subjects[i]) != 0;
-	} else if (stream_sums_each(f->stream, filter_prefix(f), list_one, &x, NULL) != STORE_OK) {
-		x.failed = true;
+	} else {
+		if (filter_each(f, list_one, &x, NULL) != STORE_OK)
+			x.failed = true;
+		for (unsigned i = 0; i < f->count && !f->broad && !x.failed; i++)
+			x.failed = filter_tree_add(&f->stream->listing, f->subjects[i], f,
+			    &f->entries) != 0;
+	}
+	if (f->broad) {
+		filter_unlist(f);
+		f->broad = true;
 	}
 	f->is_listed = !x.failed;
 }
@@ -94,18 +159,50 @@ filter_list(struct stream_filter *f)
 	return (f->is_listed && !f->broad);
 }
 
+bool
+filter_summed_next(struct stream_filter *f, uint64_t from, uint64_t *seq)
+{
+	struct sum sum;
+	uint64_t next;
+
+	*seq = 0;
+	if (!filter_list(f) || f->list_count > SUMMED_MAX)
+		return (false);
+	for (uint32_t i = 0; i < f->list_count && (*seq == 0 || *seq > from); i++) {
+		if (!stream_sum_look(f->stream, listed_text(f->list[i]), &sum) || sum.last < from)
+			continue;
+		if (sum.first >= from && !sum.first_old)
+			next = sum.first;
+		else if (sum.last == from && !sum.last_old)
+			next = sum.last;
+		else
+			return (false);
+		if (*seq == 0 || next < *seq)
+			*seq = next;
+	}
+	return (f->is_listed && !f->stream->sums_doubtful);
+}
+
+static bool
+filter_see(void *arg, void *item)
+{
+	const struct str *subject = arg;
+	struct stream_filter *f = item;
+
+	if (!f->is_listed || f->broad)
+		return (true);
+	/* What was found stays right: no other message has this subject. */
+	if (f->list_count == LIST_MAX)
+		f->broad = true;
+	else if (list_add(f, *subject) != 0)
+		f->is_listed = false;
+	return (true);
+}
+
 void
 stream_filters_see(struct stream *s, struct str subject)
 {
-	for (struct stream_filter *f = s->filters; f != NULL; f = f->next) {
-		if (!f->is_listed || f->broad || f->literals || !filter_matches(f, subject))
-			continue;
-		/* What was found stays right: no other message has this subject. */
-		if (f->list_count == LIST_MAX)
-			f->broad = true;
-		else if (list_add(f, subject) != 0)
-			f->is_listed = false;
-	}
+	(void)filter_tree_match(&s->listing, subject, filter_see, &subject);
 }
 
 void

@@ -14,7 +14,8 @@ struct listed { /* a subject that matches; one allocation */
 
 struct stream_filter {
 	struct stream *stream;
-	struct stream_filter *next; /* of its stream */
+	struct stream_filter *next, **prev; /* of its stream */
+	struct filter_entry *entries;	    /* in the stream's `listing` */
 	unsigned count;
 	bool all;	      /* matches everything */
 	bool literal;	      /* one subject without wildcards */
@@ -47,10 +48,15 @@ bool filter_matches(const struct stream_filter *, struct str subject);
 /* filter_next - the first sequence at or after `from` that matches; 0: none. */
 enum store_result filter_next(struct stream_filter *, uint64_t from, uint64_t *seq, struct err *);
 
-/* What all subjects that match begin with. */
-struct str filter_prefix(const struct stream_filter *);
-
 /* find_list.c */
+/* filter_each - each subject that matches, once; visits only the literal prefixes of the filter. */
+enum store_result filter_each(struct stream_filter *, bool (*fn)(void *, struct str, struct sum *),
+    void *arg, struct err *);
+
+/* filter_summed_next - as filter_next, from the sums of a few subjects alone; false: they cannot
+ * tell. */
+bool filter_summed_next(struct stream_filter *, uint64_t from, uint64_t *seq);
+
 /* filter_list - the list is there; false: the subjects are too many, or it cannot be made now.
  * filter_unlist - it is freed, and made again when it is needed. */
 bool filter_list(struct stream_filter *);

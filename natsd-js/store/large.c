@@ -175,6 +175,8 @@ large_failed(struct store *store, struct large *l)
 {
 	struct stream *s = store_by_uid(store, l->uid);
 
+	if (store->options.failed != NULL)
+		store->options.failed(store->options.arg, l->uid, l->seq);
 	if (s == NULL)
 		return;
 	store_report(store, false, "stream %016" PRIx64 ": sequence %" PRIu64 " was not stored: %s",

@@ -149,7 +149,7 @@ fail(struct large *l, const struct err *err)
 	l->err = *err;
 	memset(l->ahead.payload, 0, l->ahead.n);
 	wr_u64(&out, l->seq);
-	l->ahead.type = STORE_J_ADVANCE;
+	l->ahead.type = STORE_J_FAILED;
 }
 
 /* Those of the list that go to the same file as `first`, up to the first that cannot be written.  While one is

@@ -109,7 +109,6 @@ catalogue_find(struct store *store, struct err *err)
 {
 	struct err why;
 	char name[40];
-	int quarantine;
 
 	if (catalogue_load(store, &why) == 0)
 		return (0);
@@ -125,16 +124,9 @@ catalogue_find(struct store *store, struct err *err)
 	if (why.sys == 0)
 		store_report(store, true, "%s", why.text);
 	if (why.sys == 0 && !store->options.read_only) {
-		quarantine = disk_open_dir(store->disk, store->top, "quarantine", err);
-		if (quarantine < 0)
-			return (-1);
 		snprintf(name, sizeof(name), "catalogue.%" PRId64, wall_now().ns);
-		if (disk_rename(store->disk, store->top, "catalogue", quarantine, name) != 0) {
-			err_sys(err, "move the catalogue to quarantine");
-			disk_close(store->disk, quarantine);
+		if (store_quarantine(store, store->top, "catalogue", name, err) != 0)
 			return (-1);
-		}
-		disk_close(store->disk, quarantine);
 	}
 	return (catalogue_rebuild(store, why.sys == 0, err));
 }

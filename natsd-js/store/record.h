@@ -14,15 +14,14 @@
 #define RECORD_HEAD 40u
 #define RECORD_HASHED 12u /* the check covers what stands from here on */
 #define RECORD_ALIGN 8u
-#define RECORD_MAX (64u << 20)
+#define RECORD_MAX (65u << 20) /* a message of 64 MiB with its subject and added headers */
 
 enum record_type {
 	RECORD_BLOCK = 1,
 	RECORD_MESSAGE,
 	RECORD_REMOVED,
 	RECORD_SMALL,
-	RECORD_MARK,
-	RECORD_POINT,
+	RECORD_POINT = 6,
 	RECORD_IDENTITY,
 	RECORD_WITHIN,
 	RECORD_ENTRY,

@@ -472,14 +472,6 @@ replay_id(struct stream *s, struct rd *in)
 }
 
 static int
-replay_mark(struct stream *s, struct rd *in)
-{
-	uint64_t life = rd_u64(in), ring = rd_u64(in), at = rd_u64(in);
-
-	return (rd_end(in) != 0 ? 0 : mark_set(s, life, ring, at));
-}
-
-static int
 replay_change(struct stream *s, const struct journal_entry *e, struct err *err)
 {
 	struct rd in = rd_of(e->payload.p, e->payload.n);
@@ -498,10 +490,8 @@ replay_change(struct stream *s, const struct journal_entry *e, struct err *err)
 	case STORE_J_ERASE:
 		return (stream_apply_erase(s, rd_u64(&in), err));
 	case STORE_J_ADVANCE:
+	case STORE_J_FAILED:
 		result = stream_apply_advance(s, rd_u64(&in));
-		break;
-	case STORE_J_MARK:
-		result = replay_mark(s, &in);
 		break;
 	case STORE_J_SMALL:
 		result = replay_small(s, &in);
@@ -518,13 +508,33 @@ replay_change(struct stream *s, const struct journal_entry *e, struct err *err)
 	return (result == 0 ? 0 : err_set(err, "out of memory"));
 }
 
+/* Reports a large record that was not written; true: the entry is that record's message id. */
+static bool
+replay_failure(struct store *store, const struct journal_entry *e)
+{
+	struct rd in = rd_of(e->payload.p, e->payload.n);
+	bool its_id = e->type == STORE_J_ID && e->owner == store->failed_uid &&
+	    ids_entry_get(&in).seq == store->failed_seq;
+
+	store->failed_uid = 0;
+	if (e->type != STORE_J_FAILED)
+		return (its_id);
+	store->failed_uid = e->owner;
+	store->failed_seq = rd_u64(&in);
+	if (store->options.failed != NULL)
+		store->options.failed(store->options.arg, e->owner, store->failed_seq);
+	return (false);
+}
+
 int
 store_replay(struct store *store, const struct journal_entry *e, struct err *err)
 {
 	struct stream *s = store_by_uid(store, e->owner);
 	struct err why = { .sys = 0 };
 
-	if (e->type == STORE_J_MARK && e->owner == 0) {
+	if (replay_failure(store, e))
+		return (0);
+	if (e->type == STORE_J_MARK) {
 		mark_replay(store, e);
 		return (0);
 	}

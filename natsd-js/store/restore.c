@@ -159,18 +159,6 @@ take_small(struct restore *r, const struct record *rec, struct err *err)
 }
 
 static enum store_result
-take_mark(struct restore *r, const struct record *rec, struct err *err)
-{
-	struct rd in = rd_of(rec->payload.p, rec->payload.n);
-	uint64_t life = rd_u64(&in);
-
-	if (rd_end(&in) != 0)
-		return (wrong(r, err, "a mark that makes no sense"));
-	return (mark_set(r->stream, life, rec->seq, (uint64_t)rec->time) == 0 ? STORE_OK :
-	    store_no_memory(err));
-}
-
-static enum store_result
 take_ids(struct restore *r, const struct record *rec, struct err *err)
 {
 	struct rd in = rd_of(rec->payload.p, rec->payload.n);
@@ -242,8 +230,6 @@ take_record(struct restore *r, const struct record *rec, struct err *err)
 	switch (rec->type) {
 	case RECORD_SMALL:
 		return (take_small(r, rec, err));
-	case RECORD_MARK:
-		return (take_mark(r, rec, err));
 	case RECORD_IDS:
 		return (take_ids(r, rec, err));
 	case RECORD_REMOVED:
@@ -511,14 +497,11 @@ hidden_set_aside(struct stream *s)
 {
 	struct store *store = s->store;
 	char name[20], aside[32];
-	int quarantine = disk_open_dir(store->disk, store->top, "quarantine", NULL);
 
 	snprintf(name, sizeof(name), "%016" PRIx64, s->uid);
 	snprintf(aside, sizeof(aside), "%s.restore", name);
-	if (quarantine >= 0 && disk_rename(store->disk, store->streams_dir, name, quarantine,
-		aside) == 0)
+	if (store_quarantine(store, store->streams_dir, name, aside, NULL) == 0)
 		store_report(store, true, "stream %s was being restored: it is in quarantine", name);
-	disk_close(store->disk, quarantine);
 }
 
 void

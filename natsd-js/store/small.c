@@ -1,5 +1,5 @@
 /*
- * Small state: keys and values, and ingress marks, beside the messages of a stream.
+ * Small state: keys and values beside the messages of a stream.
  */
 #include "config.h"
 
@@ -150,46 +150,12 @@ small_forget_gone(struct stream *s)
 	s->smalls_changed = false;
 }
 
-/* A mark of another life: its rings died with it. */
-static void
-marks_forget_others(struct stream *s, uint64_t life)
-{
-	uint32_t kept = 0;
-
-	for (uint32_t i = 0; i < s->mark_count; i++)
-		if (s->marks[i].life == life)
-			s->marks[kept++] = s->marks[i];
-	s->mark_count = kept;
-}
-
-int
-mark_set(struct stream *s, uint64_t life, uint64_t ring, uint64_t at)
-{
-	if (s->mark_count > 0 && s->marks[0].life != life)
-		marks_forget_others(s, life);
-	s->marks_changed = true;
-	for (uint32_t i = 0; i < s->mark_count; i++) {
-		struct mark *m = &s->marks[i];
-
-		if (m->life != life || m->ring != ring)
-			continue;
-		if (at > m->at)
-			m->at = at;
-		return (0);
-	}
-	if (room_for(&s->marks, &s->mark_room, s->mark_count + 1, sizeof(*s->marks)) != 0)
-		return (-1);
-	s->marks[s->mark_count++] = (struct mark){ .life = life, .ring = ring, .at = at };
-	return (0);
-}
-
 void
 small_free(struct stream *s)
 {
 	for (uint32_t i = 0; i < s->small_count; i++)
 		small_drop(&s->smalls[i]);
 	free(s->smalls);
-	free(s->marks);
 }
 
 /* ---- the API ---- */
@@ -271,32 +237,4 @@ stream_keys(struct stream *s, bool (*fn)(void *, struct str, struct str), void *
 	for (uint32_t i = 0; i < s->small_count; i++)
 		if (!s->smalls[i].gone && !fn(arg, s->smalls[i].key, s->smalls[i].value))
 			return;
-}
-
-enum store_result
-stream_mark(struct stream *s, uint64_t life, uint64_t ring, uint64_t at, struct err *err)
-{
-	enum store_result result;
-	uint8_t *p = store_begin(s, 24, false, &result, err);
-	struct wr out;
-
-	if (p == NULL)
-		return (result);
-	out = wr_of(p, 24);
-	wr_u64(&out, life);
-	wr_u64(&out, ring);
-	wr_u64(&out, at);
-	if (mark_set(s, life, ring, at) != 0)
-		return (store_no_memory(err));
-	store_end(s, STORE_J_MARK, 24);
-	return (STORE_OK);
-}
-
-uint64_t
-stream_marked(const struct stream *s, uint64_t life, uint64_t ring)
-{
-	for (uint32_t i = 0; i < s->mark_count; i++)
-		if (s->marks[i].life == life && s->marks[i].ring == ring)
-			return (s->marks[i].at);
-	return (0);
 }

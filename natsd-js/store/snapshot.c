@@ -16,7 +16,7 @@
 #include "natsd-js/store/snapshot.h"
 #include "natsd-js/store/snapshot_priv.h"
 
-enum step { STEP_HEAD, STEP_SMALL, STEP_MARKS, STEP_IDS, STEP_MESSAGES, STEP_END, STEP_DONE };
+enum step { STEP_HEAD, STEP_SMALL, STEP_IDS, STEP_MESSAGES, STEP_END, STEP_DONE };
 
 struct pinned {
 	struct block *block; /* NULL: passed */
@@ -34,8 +34,6 @@ struct snapshot {
 	uint32_t block_count, block_at;
 	struct small *smalls;
 	uint32_t small_count, small_at;
-	struct mark *marks;
-	uint32_t mark_count, mark_at;
 	struct id_list ids;
 	uint32_t id_at;
 	uint64_t seq; /* the next one to be said */
@@ -216,14 +214,11 @@ static int
 hold_state(struct snapshot *x, struct stream *s)
 {
 	x->smalls = calloc((size_t)s->small_count + 1, sizeof(*x->smalls));
-	x->marks = calloc((size_t)s->mark_count + 1, sizeof(*x->marks));
-	if (x->smalls == NULL || x->marks == NULL)
+	if (x->smalls == NULL)
 		return (-1);
 	for (uint32_t i = 0; i < s->small_count; i++)
 		if (!s->smalls[i].gone)
 			x->smalls[x->small_count++] = small_hold(&s->smalls[i]);
-	for (uint32_t i = 0; i < s->mark_count; i++)
-		x->marks[x->mark_count++] = s->marks[i];
 	return (0);
 }
 
@@ -288,7 +283,6 @@ snapshot_end(struct snapshot *x)
 		small_drop(&x->smalls[x->small_at]);
 	free(x->blocks);
 	free(x->smalls);
-	free(x->marks);
 	free(x->ids.list);
 	buf_free(&x->part);
 	free(x);
@@ -354,22 +348,6 @@ put_small(struct snapshot *x, struct err *err)
 	small_drop(m);
 	x->small_at++;
 	return (STORE_OK);
-}
-
-static enum store_result
-put_mark(struct snapshot *x, struct err *err)
-{
-	const struct mark *m = &x->marks[x->mark_at];
-	uint8_t life[8];
-	struct wr out = wr_of(life, sizeof(life));
-	struct record r = { .type = RECORD_MARK, .seq = m->ring, .time = (int64_t)m->at,
-		.payload = payload_of(life, sizeof(life)) };
-	enum store_result result;
-
-	wr_u64(&out, m->life);
-	result = put(x, &r, err);
-	x->mark_at += result == STORE_OK;
-	return (result);
 }
 
 static enum store_result
@@ -503,8 +481,6 @@ step_is_over(const struct snapshot *x)
 	switch (x->step) {
 	case STEP_SMALL:
 		return (x->small_at == x->small_count);
-	case STEP_MARKS:
-		return (x->mark_at == x->mark_count);
 	case STEP_IDS:
 		return (x->id_at == x->ids.count);
 	case STEP_MESSAGES:
@@ -526,8 +502,6 @@ step_put(struct snapshot *x, struct err *err)
 	switch (x->step) {
 	case STEP_SMALL:
 		return (put_small(x, err));
-	case STEP_MARKS:
-		return (put_mark(x, err));
 	case STEP_IDS:
 		return (put_ids(x, err));
 	case STEP_MESSAGES:

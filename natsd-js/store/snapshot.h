@@ -7,7 +7,7 @@
  *		...
  *	snapshot_end(snap);
  *
- * Messages, gaps, small state, marks and ids are those of the moment of snapshot_begin, whatever happens
+ * Messages, gaps, small state and ids are those of the moment of snapshot_begin, whatever happens
  * to the stream until the end: blocks that go, or are written anew, stay for the snapshot, and of a
  * block from which something is removed it keeps what was dead.  With three exceptions: what is
  * erased (stream_erase) is in no byte that is read later, and shown as gone; what the medium lost

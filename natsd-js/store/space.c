@@ -8,6 +8,7 @@
 
 #define RESERVE "reserve"
 #define RESERVE_FRESH "reserve.new"
+#define FILL_WORDS 8192u
 #define SHARE 8u /* of what is free, at most */
 #define MARGIN_SEGMENTS 2u /* that the journal may still make */
 #define SPACE_SEGMENTS 2u  /* with fewer free ones it needs the reserve */
@@ -116,15 +117,21 @@ space_is_full(const struct store *store, struct err *err)
 
 /* ---- on the thread of the jobs ---- */
 
+/* Pseudo-random bytes: zeros take no space on a file system that compresses or deduplicates. */
 static int
 reserve_fill(struct disk *disk, int handle, uint64_t size)
 {
-	static const uint8_t zeros[256u << 10];
-	uint64_t n;
+	uint64_t words[FILL_WORDS], state, n;
 
+	if (coding_chance(&state, sizeof(state)) != 0)
+		return (-1);
 	for (uint64_t at = 0; at < size; at += n) {
-		n = least(size - at, sizeof(zeros));
-		if (disk_write_all(disk, handle, zeros, (size_t)n, at) != 0)
+		for (unsigned i = 0; i < FILL_WORDS; i++) {
+			state = state * UINT64_C(6364136223846793005) + 1;
+			words[i] = state ^ state >> 32;
+		}
+		n = least(size - at, sizeof(words));
+		if (disk_write_all(disk, handle, words, (size_t)n, at) != 0)
 			return (-1);
 	}
 	return (disk_sync(disk, handle));

@@ -72,22 +72,6 @@ put_smalls(struct state_out *o)
 	}
 }
 
-static void
-put_marks(struct state_out *o)
-{
-	struct stream *s = o->stream;
-	uint8_t life[8];
-	struct wr out;
-
-	for (uint32_t i = 0; i < s->mark_count; i++) {
-		out = wr_of(life, sizeof(life));
-		wr_u64(&out, s->marks[i].life);
-		put(o, &(struct record){ .type = RECORD_MARK, .seq = s->marks[i].ring,
-			.time = (int64_t)s->marks[i].at,
-			.payload = { .p = (const char *)life, .n = sizeof(life) } });
-	}
-}
-
 /* What is dead in the block, if that is not much: for the case that its file is gone. */
 static void
 put_pairs(struct wr *out, const struct block *b)
@@ -178,8 +162,6 @@ put_copy(struct state_out *o)
 			.headers = s->name, .payload = s->hidden ? STR("h") : STR_NONE });
 	put_ranges(o, o->whole ? &s->removed : &s->removed_fresh);
 	put_smalls(o);
-	if (o->whole || s->marks_changed)
-		put_marks(o);
 	if (s->ids != NULL && (o->whole || s->ids->changed))
 		put_ids(o);
 	for (uint32_t i = 0; i < s->gone_count; i++)
@@ -357,7 +339,6 @@ static int
 apply(struct entries *e, const struct record *r, struct err *err)
 {
 	struct stream *s = e->stream;
-	struct rd in = rd_of(r->payload.p, r->payload.n);
 	uint64_t last = (uint64_t)r->time;
 	int result = 0;
 
@@ -375,9 +356,6 @@ apply(struct entries *e, const struct record *r, struct err *err)
 			result = small_set(s, r->subject, r->payload);
 		else if (r->subject.n > 0)
 			small_unset(s, r->subject);
-		break;
-	case RECORD_MARK:
-		result = mark_set(s, rd_u64(&in), r->seq, last);
 		break;
 	case RECORD_ENTRY:
 		result = apply_entry(s, r);
@@ -508,7 +486,6 @@ state_load(struct stream *s, int folder, struct err *err)
 	small_forget_gone(s);
 	for (uint32_t i = 0; i < s->small_count; i++)
 		s->smalls[i].changed = false;
-	s->marks_changed = false;
 	blocks_order(s);
 	if (points.damaged > 0 || points.whole != COPIES) {
 		stream_touch(s); /* the next checkpoint makes it whole again */

@@ -212,6 +212,9 @@ stream_touch(struct stream *s)
 	assert(!s->unread); /* what is not known must not be written */
 	s->dirty = true;
 	s->next_dirty = s->store->dirty;
+	s->prev_dirty = &s->store->dirty;
+	if (s->next_dirty != NULL)
+		s->next_dirty->prev_dirty = &s->next_dirty;
 	s->store->dirty = s;
 }
 

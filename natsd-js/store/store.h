@@ -68,6 +68,9 @@ struct store_options {
 	 * of it outlives a process that this stream ends.  Of several owners each calls it, from its
 	 * thread.  NULL: nobody wants to know. */
 	void (*opening)(void *arg, uint64_t uid);
+	/* A large record could not be written: called before its ticket is done, and again if
+	 * store_open replays that commit.  May be NULL. */
+	void (*failed)(void *arg, uint64_t uid, uint64_t seq);
 	void *arg;
 	/* Streams that have ended the process twice: they stay offline, and their files are left alone. */
 	const uint64_t *closed;
@@ -401,6 +404,12 @@ enum store_result stream_filtered(struct stream_filter *, uint64_t seq, struct f
 enum store_result stream_subjects(struct stream_filter *,
     void (*fn)(void *, struct str subject, const struct filter_state *), void *arg, struct err *);
 
+/* stream_subjects_page - the same, sorted by their bytes: at most `limit`, after the first `offset`.
+ * *total, how many match, is set before fn is called. */
+enum store_result stream_subjects_page(struct stream_filter *, uint64_t offset, uint64_t limit,
+    void (*fn)(void *, struct str subject, const struct filter_state *), void *arg,
+    uint64_t *total, struct err *);
+
 /* stream_digest - of the messages in first..last: the same on each store that has the same ones.
  * STORE_DAMAGED: some cannot be read. */
 enum store_result stream_digest(struct stream *, uint64_t first, uint64_t last, uint64_t *digest,
@@ -437,11 +446,5 @@ struct store_entry {
 };
 int store_catalogue(struct disk *, const struct coding_keys *keys,
     void (*fn)(void *, const struct store_entry *), void *arg, struct err *);
-
-/* stream_mark - the highest ingress number applied (common/ring/inbox.h); stands in the same commit as
- * the changes of the turn.  stream_marked - 0: none of that life and ring. */
-enum store_result stream_mark(struct stream *, uint64_t life, uint64_t ring, uint64_t at,
-    struct err *);
-uint64_t stream_marked(const struct stream *, uint64_t life, uint64_t ring);
 
 #endif

@@ -15,6 +15,7 @@
 #include "common/base/cursor.h"
 #include "common/base/mono.h"
 #include "common/base/wheel.h"
+#include "common/subject/filter_tree.h"
 #include "natsd-js/store/contents.h"
 #include "natsd-js/store/ids.h"
 #include "natsd-js/store/index.h"
@@ -47,6 +48,7 @@ enum store_journal { /* types of the journal's records */
 	STORE_J_CUT,
 	STORE_J_ERASE,
 	STORE_J_LARGE,
+	STORE_J_FAILED,
 	STORE_J_RESTORE = 20,
 	STORE_J_SHOW,
 	STORE_J_ID,
@@ -123,10 +125,6 @@ struct small {
 	bool changed, gone;
 };
 
-struct mark {
-	uint64_t life, ring, at;
-};
-
 struct gone_block { /* its file goes with the next job */
 	uint32_t number;
 	bool keep; /* under another name: it has damage */
@@ -139,7 +137,7 @@ struct stream {
 	struct store *store;
 	struct stream *next_uid, *next_name; /* in their buckets */
 	struct stream *next_all, *prev_all;
-	struct stream *next_dirty;
+	struct stream *next_dirty, **prev_dirty;
 	uint64_t uid;
 	int64_t created;
 	struct str account, name; /* one allocation, at account.p */
@@ -151,7 +149,7 @@ struct stream {
 	bool resync;	 /* what its files hold may be in the page cache only */
 	bool offline;	 /* its files could not be read: nothing of it is touched */
 	bool hidden;	 /* it is being restored: nobody finds it, the next life removes it */
-	bool smalls_changed, marks_changed;
+	bool smalls_changed;
 	bool state_whole; /* the state file is to be written anew */
 	bool packed;	  /* its blocks are compressed, if those of all are not */
 	unsigned failures; /* jobs in a row that failed */
@@ -188,13 +186,12 @@ struct stream {
 	struct small *smalls; /* by key */
 	uint32_t small_count, small_room;
 	struct ids *ids; /* NULL: it never had any */
-	struct mark *marks;
-	uint32_t mark_count, mark_room;
 	uint64_t point_commit; /* the files hold all up to this one */
 	uint8_t state_serial; /* of its last batch */
 	uint64_t state_bytes, state_live; /* of the state file; and what it was when written anew */
 	struct job *job; /* on its way; NULL */
 	struct stream_filter *filters; /* of its readers */
+	struct filter_tree listing;    /* those that keep a list of the subjects they match */
 	struct purge *purge;	       /* an unfinished purge by subject */
 	struct over *over;	       /* subjects that are still above their limit */
 	struct snapshot *snapshots; /* that are being read */
@@ -315,6 +312,7 @@ struct store {
 	struct dead_stream *twins; /* opening: folders whose streams have the name of another */
 	bool catalogue_dirty, catalogue_damaged;
 	bool replaying;
+	uint64_t failed_uid, failed_seq; /* replay: the previous record was this failed message */
 	bool journal_damaged; /* reading it back, something was missing */
 	uint64_t tail_bytes; /* in all blocks, waiting or on their way */
 	uint64_t loose_bytes; /* what removals and state since the last cut take beside them, about */
@@ -469,6 +467,8 @@ bool catalogue_is_dead(const struct store *, uint64_t uid);
 bool catalogue_is_twin(const struct store *, uint64_t uid);
 /* catalogue_strays - after the journal: folders of no stream go to quarantine. */
 void catalogue_strays(struct store *);
+/* store_quarantine - sets a file or folder aside under a new name. */
+int store_quarantine(struct store *, int dir, const char *name, const char *as, struct err *);
 void catalogue_settle(struct store *);
 /* catalogue_rebuild - from the folders of the streams; damaged: there was one. */
 int catalogue_rebuild(struct store *, bool damaged, struct err *);
@@ -653,8 +653,8 @@ uint64_t stream_sums_count(struct stream *);
  * pushes out nothing that is written.  false: it has no messages. */
 bool stream_sum_look(struct stream *, struct str subject, struct sum *);
 void stream_sum_out(struct stream *, struct subject_sum *, uint64_t seq);
-/* stream_sums_each - of the subjects that begin with prefix, in no order, until fn says false; fn
- * may not look up sums.  STORE_BUSY: again. */
+/* stream_sums_each - of the subjects that begin with prefix and perhaps others, in no order, until fn
+ * says false; fn may not look up sums.  STORE_BUSY: again. */
 enum store_result stream_sums_each(struct stream *, struct str prefix,
     bool (*fn)(void *, struct str subject, struct sum *), void *arg, struct err *);
 int stream_sums_open(struct stream *, struct err *); /* after its state */
@@ -662,6 +662,7 @@ int stream_sums_make(struct stream *, struct err *); /* from its blocks */
 int stream_sums_cut(struct stream *, struct job *);  /* -1: no memory */
 void stream_sums_landed(struct stream *, const struct job *, bool failed);
 void store_sums_trim(struct store *);
+void store_sums_renew(struct store *); /* replaces a worn index; between two checkpoints */
 
 /* find_list.c */
 /* stream_filters_see - a subject has its first message.  stream_filters_renew - which there are is
@@ -713,7 +714,6 @@ int blocks_rewrite(struct stream *, uint32_t at, uint32_t count, struct err *);
 bool small_is_listed(struct str key);
 int small_set(struct stream *, struct str key, struct str value);
 void small_unset(struct stream *, struct str key);
-int mark_set(struct stream *, uint64_t life, uint64_t ring, uint64_t at);
 void small_free(struct stream *);
 /* small_hold - the same key and value, whatever becomes of them; small_drop - no longer. */
 struct small small_hold(const struct small *);

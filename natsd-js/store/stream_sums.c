@@ -385,6 +385,16 @@ each_found(void *arg, struct str text, bool whole, const struct sum *found)
 	return (!e->stopped);
 }
 
+static bool
+each_in_memory(void *arg, struct prefix_link *link)
+{
+	const struct subject_sum *at = (const struct subject_sum *)link;
+	struct sum sum = sum_of(at);
+	struct each *e = arg;
+
+	return (at->count == 0 || e->fn(e->arg, subject_text(at), &sum));
+}
+
 enum store_result
 stream_sums_each(struct stream *s, struct str prefix, bool (*fn)(void *, struct str, struct sum *),
     void *arg, struct err *err)
@@ -400,16 +410,8 @@ stream_sums_each(struct stream *s, struct str prefix, bool (*fn)(void *, struct 
 		err_set(err, "the index of the stream has to be made again");
 		return (STORE_BUSY);
 	}
-	for (size_t i = 0; i < s->subjects.size && !e.stopped; i++) {
-		struct subject_sum *at = s->subjects.slots[i];
-		struct sum sum;
-
-		if (at == NULL || at->count == 0 || at->len < prefix.n ||
-		    (prefix.n > 0 && memcmp(at->text, prefix.p, prefix.n) != 0))
-			continue;
-		sum = sum_of(at);
-		e.stopped = !fn(arg, subject_text(at), &sum);
-	}
+	if (!e.stopped)
+		(void)prefixes_each(&s->subjects.prefixes, prefix, each_in_memory, &e);
 	return (STORE_OK);
 }
 
@@ -445,7 +447,7 @@ stream_sums_cut(struct stream *s, struct job *j)
 	j->sums_clear = s->sums_clear;
 	j->sums_cut = s->sums_cut;
 	/* One of several parts says commit 0: not to be trusted. */
-	j->sums_whole = t->dirty == 0;
+	j->sums_whole = t->dirty == 0 && !s->sums_doubtful;
 	j->sums_point = (struct sums_point){ .subjects = t->count, .life = s->store->id };
 	s->sums_clear = false;
 	return (0);
@@ -471,6 +473,33 @@ stream_sums_landed(struct stream *s, const struct job *j, bool failed)
 	for (size_t i = 0; i < t->size; i++)
 		if (t->slots[i] != NULL && t->slots[i]->cut > s->sums_landed)
 			subjects_changed(t, t->slots[i]);
+}
+
+/* What was only in the old index is counted again when it is next needed. */
+static void
+index_lost(struct stream *s)
+{
+	struct subjects *t = &s->subjects;
+
+	s->sums_unseen = false;
+	s->sums_doubtful |= t->partial;
+	for (size_t i = 0; i < t->size; i++)
+		if (t->slots[i] != NULL)
+			subjects_changed(t, t->slots[i]);
+}
+
+void
+store_sums_renew(struct store *store)
+{
+	if (store->sums == NULL || !sums_worn(store->sums))
+		return;
+	sums_renew(store->sums, &store->shared->keys);
+	store->verify_uid = 0;
+	store->sums_damaged = sums_worn(store->sums);
+	if (!store->sums_damaged)
+		store_report(store, false, "the subject index was replaced and will be rebuilt");
+	for (struct stream *s = store->all; s != NULL; s = s->next_all)
+		index_lost(s);
 }
 
 /* Memory for sums is shared by all streams, to each by what it has. */

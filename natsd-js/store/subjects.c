@@ -68,20 +68,23 @@ bytes_of(const struct subject_sum *s)
 struct subject_sum *
 subjects_add(struct subjects *t, struct str subject)
 {
+	size_t grouped = t->prefixes.bytes;
 	struct subject_sum *s;
 
 	if (subject.n > UINT16_MAX || grow(t) != 0)
 		return (NULL);
 	s = calloc(1, sizeof(*s) + subject.n);
-	if (s == NULL)
+	if (s == NULL || prefixes_add(&t->prefixes, subject, &s->link) != 0) {
+		free(s);
 		return (NULL);
+	}
 	s->len = (uint16_t)subject.n;
 	s->hash = (uint32_t)subject_hash(subject);
 	if (subject.n > 0)
 		memcpy(s->text, subject.p, subject.n);
 	place(t, s);
 	t->used++;
-	t->bytes += bytes_of(s);
+	t->bytes += bytes_of(s) + t->prefixes.bytes - grouped;
 	return (s);
 }
 
@@ -89,7 +92,7 @@ subjects_add(struct subjects *t, struct str subject)
 void
 subjects_forget(struct subjects *t, struct subject_sum *s)
 {
-	size_t mask = t->size - 1, gap = s->hash & mask, i;
+	size_t mask = t->size - 1, gap = s->hash & mask, grouped = t->prefixes.bytes, i;
 
 	while (t->slots[gap] != s)
 		gap = (gap + 1) & mask;
@@ -104,7 +107,8 @@ subjects_forget(struct subjects *t, struct subject_sum *s)
 		gap = i;
 	}
 	t->used--;
-	t->bytes -= bytes_of(s);
+	prefixes_remove(&t->prefixes, subject_text(s), &s->link);
+	t->bytes -= bytes_of(s) + grouped - t->prefixes.bytes;
 	t->dirty -= s->dirty;
 	t->behind -= s->behind;
 	free(s);
@@ -171,6 +175,7 @@ subjects_clear(struct subjects *t)
 		free(t->slots[i]);
 		t->slots[i] = NULL;
 	}
+	prefixes_clear(&t->prefixes);
 	t->used = t->bytes = t->dirty = t->behind = 0;
 	t->count = 0;
 	t->partial = false;

@@ -13,8 +13,10 @@
 #include <stdint.h>
 
 #include "common/base/str.h"
+#include "natsd-js/store/prefixes.h"
 
 struct subject_sum {
+	struct prefix_link link; /* must be first */
 	uint64_t first, last, count;
 	uint32_t hash;
 	uint32_t cut; /* in which it was last set apart; 0: never */
@@ -28,7 +30,8 @@ struct subject_sum {
 struct subjects {
 	struct subject_sum **slots; /* by hash; a power of two; NULL: free */
 	size_t size, used;
-	size_t bytes; /* of all sums */
+	struct prefixes prefixes;
+	size_t bytes; /* of all sums and prefixes */
 	size_t dirty; /* how many */
 	size_t behind; /* the same */
 	size_t behind_at; /* none before this slot */

@@ -44,7 +44,7 @@ SHORT = (
 		Row("the same, bytes written beside each record", *at_most(1024)))),
 	(("interval",), (
 		Row("append with sync_interval, 128 B, CPU us", *at_most(0.5)),
-		Row("append with sync_interval, 1 KiB, CPU us", *at_most(0.8)))),
+		Row("append with sync_interval, 1 KiB, CPU us", *times("<=", 1.5)))),
 )
 
 

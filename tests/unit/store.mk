@@ -18,6 +18,7 @@ STORE_TESTS = tests/unit/natsd-js/test_store_model tests/unit/natsd-js/test_stor
 	tests/unit/natsd-js/test_store_ids tests/unit/natsd-js/test_store_find tests/unit/natsd-js/test_store_read tests/unit/natsd-js/test_store_memory \
 	tests/unit/natsd-js/test_store_owners tests/unit/natsd-js/test_store_stuck tests/unit/natsd-js/test_store_full \
 	tests/unit/natsd-js/test_store_kill tests/unit/natsd-js/test_store_limits tests/unit/natsd-js/test_store_later tests/unit/natsd-js/test_store_sums \
+	tests/unit/natsd-js/test_store_room tests/unit/natsd-js/test_store_upkeep \
 	tests/unit/natsd-js/test_store_coding tests/unit/natsd-js/test_store_coded tests/unit/natsd-js/test_store_sealed
 check_PROGRAMS += $(STORE_TESTS)
 TESTS += $(STORE_TESTS)
@@ -104,6 +105,14 @@ tests_unit_natsd_js_test_store_index_LDADD = $(STORE_TEST_LIBS)
 tests_unit_natsd_js_test_store_memory_SOURCES = tests/unit/natsd-js/test_store_memory.c tests/unit/natsd-js/store_dir.h
 tests_unit_natsd_js_test_store_memory_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
 tests_unit_natsd_js_test_store_memory_LDADD = $(STORE_TEST_LIBS)
+tests_unit_natsd_js_test_store_room_SOURCES = tests/unit/natsd-js/test_store_room.c \
+	tests/unit/natsd-js/store_rig.h tests/unit/natsd-js/store_rig.c
+tests_unit_natsd_js_test_store_room_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
+tests_unit_natsd_js_test_store_room_LDADD = $(STORE_TEST_LIBS)
+tests_unit_natsd_js_test_store_upkeep_SOURCES = tests/unit/natsd-js/test_store_upkeep.c \
+	tests/unit/natsd-js/store_rig.h tests/unit/natsd-js/store_rig.c
+tests_unit_natsd_js_test_store_upkeep_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
+tests_unit_natsd_js_test_store_upkeep_LDADD = $(STORE_TEST_LIBS)
 SNAPSHOT_RIG = tests/unit/natsd-js/snapshot_rig.h tests/unit/natsd-js/snapshot_rig.c tests/unit/natsd-js/store_coding.h
 tests_unit_natsd_js_test_store_restore_SOURCES = tests/unit/natsd-js/test_store_restore.c $(SNAPSHOT_RIG) \
 	tests/unit/natsd-js/store_model.h tests/unit/natsd-js/store_model.c tests/unit/seed.h

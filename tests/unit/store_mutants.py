@@ -4,6 +4,7 @@
 Run by hand: tests/unit/store_mutants.py <build tree> [name...].  Each mutant is one replacement in a copy of the sources,
 compiled without make; the tests named run until one fails.  Exit 1: a mutant survived, or no longer applies.
 """
+import glob
 import os
 import re
 import shutil
@@ -115,7 +116,7 @@ MUTANTS = [
     ("large record that was never committed is a witness", "natsd-js/store/recover.c", "(r->flags & RECORD_EARLY) == 0", "true", [MODEL]),
     ("large record that failed stays", "natsd-js/store/large.c", "\tif (l->block != NULL)\n\t\tlarge_void(l);", "", [LARGE]),
     ("failed large record's file is written again", "natsd-js/store/large.c", "\tb->broken = b->changed = true;\n\tfor", "\tfor", [LARGE, MODEL]),
-    ("failed large record is in the journal", "natsd-js/store/large_write.c", "l->ahead.type = STORE_J_ADVANCE;", "", [LARGE]),
+    ("failed large record is in the journal", "natsd-js/store/large_write.c", "l->ahead.type = STORE_J_FAILED;", "", [LARGE]),
     ("checkpoint sent with a large record that failed", "natsd-js/store/large.c", "\t\ts->job->failed = true;\n", "", [LARGE, MODEL]),
     ("job empties the file of a large record", "natsd-js/store/append.c", "return (!b->is_new || b->flight == NULL);", "return (true);", [LARGE, MODEL]),
     ("large record without its bytes counts", "natsd-js/store/large.c", "return (data != NULL || !large_is_absent(&err));", "return (true);", [LARGE]),
@@ -134,16 +135,16 @@ MUTANTS = [
     ("small state not read back", "natsd-js/store/recover.c", "result = replay_small(s, &in);", "result = 0;", [FAULTS]),
     ("small state stands once", "natsd-js/store/state_file.c", "\tput_smalls(o);\n\tif", "\tstatic int k; if (k++ % 2 == 0) put_smalls(o);\n\tif", [FAULTS]),
     ("what a read finds does not count", "natsd-js/store/append.c", "\tblock_lost(b, seq);", "", [FAULTS]),
-    ("nothing is set aside", "natsd-js/store/open.c", 'if (disk_rename(store->disk, store->top, "catalogue", quarantine, name) != 0) {',
-     'if (disk_unlink(store->disk, store->top, "catalogue") != 0) {', [FAULTS]),
+    ("nothing is set aside", "natsd-js/store/open.c", 'if (store_quarantine(store, store->top, "catalogue", name, err) != 0)',
+     'if (disk_unlink(store->disk, store->top, "catalogue") != 0)', [FAULTS]),
     ("one stream's error is everybody's", "natsd-js/store/checkpoint.c", "\tstream_fence(s, err);\n\ts->probe_at",
      "\tfor (struct stream *o = s->store->all; o != NULL; o = o->next_all)\n\t\tstream_fence(o, err);\n\ts->probe_at", [FAULTS]),
     ("half a removal is not in the journal", "natsd-js/store/remove.c", "\t\tput_range(s, p, first, done - 1);\n", "", [MODEL]),
 ]
 MEMORY, READ, FIND = "test_store_memory", "test_store_read", "test_store_find"
 MUTANTS += [
-    ("sums wait without end", "natsd-js/store/store.c", "s->subjects.dirty >= most);", "false && s->subjects.dirty >= most);", [MEMORY]),
-    ("bytes wait without end", "natsd-js/store/store.c", "waits / 2 > store->options.write_cache);", "waits / 2000 > store->options.write_cache);", [MEMORY]),
+    ("sums wait without end", "natsd-js/store/room.c", "s->subjects.dirty >= most);", "false && s->subjects.dirty >= most);", [MEMORY]),
+    ("bytes wait without end", "natsd-js/store/room.c", "waits / 2 > store->options.write_cache);", "waits / 2000 > store->options.write_cache);", [MEMORY]),
     ("sums are never given up", "natsd-js/store/stream_sums.c", "\tif (total <= most)\n\t\treturn;", "\treturn;", [MEMORY]),
     ("indexes of blocks are never given up", "natsd-js/store/block.c", "if (sum > store->options.read_cache && b != keep)", "if (false && b != keep)", [MEMORY]),
     ("what is known goes before it is in the file", "natsd-js/store/block.c", "\t    b->synced == b->len && b->flight == NULL && b->kept.len", "\t    b->kept.len", [READ]),
@@ -206,7 +207,7 @@ HELPERS = ["store_model", "store_rig", "snapshot_rig", "journal_rig"]
 # What the items of spec/faults.md ask for, where nothing above takes it away: their numbers come first.
 OOM, REFUSED = "test_store_oom", "test_store_refused"
 MUTANTS += [
-    ("19: a purge of a subject in two commits", "natsd-js/store/find.c", "\t\t*purged += to - from + 1;\n", "\t\t*purged += to - from + 1;\n\t\t(void)store_wait(s->store, NULL);\n", [FAULTS]),
+    ("19: a purge of a subject in two commits", "natsd-js/store/purge.c", "\t\t*purged += run;\n", "\t\t*purged += run;\n\t\t(void)store_wait(s->store, NULL);\n", [FAULTS]),
     ("22: created is forgotten", "natsd-js/store/catalogue.c", "\ts->created = created;", "\ts->created = created - 1;", [FAULTS]),
     ("33: nothing is read behind what is damaged", "natsd-js/store/record.c",
      "\t\tif (claim < RECORD_HEAD || claim > n - at)\n\t\t\tcontinue;", "\t\tif (claim < RECORD_HEAD || claim > n - at)\n\t\t\treturn (n);", [DAMAGE]),
@@ -226,7 +227,7 @@ MUTANTS += [
 ]
 COMMON = ["coding", "disk_coded", "coded_format", "coded_view", "coded_write", "coded_erase", "journal_coded",
           "disk", "disk_posix", "disk_memory", "disk_memory_image", "disk_faulty", "journal", "journal_format", "journal_scan",
-          "journal_segment", "journal_thread", "err", "buf", "mono", "doorbell", "clock_guard", "subject", "utf8", "log", "wheel", "file_map"]
+          "journal_segment", "journal_thread", "err", "buf", "mono", "doorbell", "clock_guard", "subject", "utf8", "log", "wheel", "file_map", "filter_tree", "name_list"]
 
 
 def flags(*packages):
@@ -235,9 +236,9 @@ def flags(*packages):
 
 def sources():
     yield "tests/unit/natsd-js/any_disk.c"
-    yield from ("common/" + c + ".c" for c in COMMON)
-    yield from ("natsd-js/store/" + f for f in sorted(os.listdir(os.path.join(TOP, "natsd-js/store")))
-                if f.endswith(".c") and f != "natsd-store.c")
+    for name in COMMON:
+        yield from glob.glob(f"common/*/{name}.c", root_dir=TOP)
+    yield from (f for f in sorted(glob.glob("natsd-js/store/**/*.c", root_dir=TOP, recursive=True)) if not f.endswith("natsd-store.c"))
 
 
 class Broken(Exception):
@@ -264,9 +265,9 @@ class Tree:
         self.command(["xargs", "-P2", "-I{}", "cc", *self.flags, "-c", "{}", "-o", "{}.o"], files)
 
     def program(self, test):
-        with open(os.path.join(self.top, "tests/unit", test + ".c"), encoding="utf-8") as f:
+        with open(os.path.join(self.top, "tests/unit/natsd-js", test + ".c"), encoding="utf-8") as f:
             text = f.read()
-        return ["tests/unit/%s.c" % name for name in (test, *HELPERS) if name == test or '/%s.h"' % name in text or
+        return ["tests/unit/natsd-js/%s.c" % name for name in (test, *HELPERS) if name == test or '/%s.h"' % name in text or
                 (name == "store_model" and "/damage_rig.h" in text)]
 
     def run(self, test):
@@ -307,7 +308,20 @@ class Tree:
         return why
 
 
+def applies():
+    """Does each replacement still fit exactly one place?"""
+    stale = 0
+    for name, path, old, *_ in MUTANTS:
+        with open(os.path.join(TOP, path), encoding="utf-8") as f:
+            if f.read().count(old) != 1:
+                print(f"does not apply: {name}: {path}: {old!r}")
+                stale = 1
+    return stale
+
+
 def main():
+    if sys.argv[1:] == ["--applies"]:
+        return applies()
     build, only = os.path.abspath(sys.argv[1]), sys.argv[2:]
     todo = [m for m in MUTANTS if not only or m[0] in only]
     bad = 0 if todo else 1

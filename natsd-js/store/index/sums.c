@@ -79,6 +79,7 @@ value_make(struct sums *s, uint8_t *value, const MDB_val *key, struct str subjec
 	}
 	if (subject.n <= KEY_TEXT_MAX)
 		wr_bytes(&out, subject.p, subject.n);
+	atomic_fetch_add_explicit(&s->seals, 1, memory_order_relaxed);
 	return (sums_seal_value(s->seal, (struct str){ key->mv_data, key->mv_size }, plain,
 	    wr_len(&out), value));
 }
@@ -142,6 +143,19 @@ size_check(MDB_env *env, const char *path, size_t *page)
 	return ((uint64_t)st.st_size < (info.me_last_pgno + 1) * stat_.ms_psize ? -1 : 0);
 }
 
+static uint64_t
+seals_load(struct sums *s, MDB_txn *txn)
+{
+	uint8_t bytes[9];
+	MDB_val key = { .mv_size = sums_key_begin(bytes, 0, TAG_SEALS), .mv_data = bytes }, value;
+	struct rd in;
+
+	if (mdb_get(txn, s->table, &key, &value) != 0)
+		return (0);
+	in = rd_of(value.mv_data, value.mv_size);
+	return (rd_u64(&in));
+}
+
 /* How the table is sealed stands in it: other, when that is another way than it has to be. */
 static int
 seal_open(struct sums *s, MDB_txn *txn, const struct coding_keys *keys, bool *other)
@@ -177,6 +191,7 @@ seal_open(struct sums *s, MDB_txn *txn, const struct coding_keys *keys, bool *ot
 		memcpy(coding, value.mv_data, sizeof(coding));
 	}
 	*other = false;
+	s->seals = seals_load(s, txn);
 	s->seal = sums_seal_new(keys, coding + 16);
 	return (s->seal == NULL ? ENOMEM : 0);
 }
@@ -294,6 +309,29 @@ sums_good(struct sums *s)
 	if (s->deaths[0] != '\0')
 		(void)remove(s->deaths);
 	s->deaths[0] = '\0';
+}
+
+bool
+sums_worn(struct sums *s)
+{
+	int error;
+
+	if (s->env == NULL || s->seals >= SEALS_MAX)
+		return (true);
+	error = mdb_txn_renew(s->reader);
+	mdb_txn_reset(s->reader);
+	return (error == MDB_PANIC);
+}
+
+void
+sums_renew(struct sums *s, const struct coding_keys *keys)
+{
+	bool other = false;
+
+	env_close(s);
+	throw_away(s->folder);
+	if (try_open(s, s->folder, keys, &other, NULL) != 0)
+		env_close(s);
 }
 
 void

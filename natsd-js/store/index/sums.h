@@ -54,6 +54,15 @@ struct sums *sums_open(const char *folder, const struct coding_keys *, size_t me
 void sums_good(struct sums *);
 void sums_close(struct sums *);
 
+/*
+ * sums_worn - the index has to be replaced: LMDB refuses all work after a failed write of its meta
+ *	page, or its key has sealed as many values as random nonces allow.
+ * sums_renew - replaces it by an empty one with a new key, while no other thread uses it.  If that
+ *	fails it stays worn, and every call fails.
+ */
+bool sums_worn(struct sums *);
+void sums_renew(struct sums *, const struct coding_keys *);
+
 enum sums_result sums_point(struct sums *, uint64_t uid, struct sums_point *);
 enum sums_result sums_find(struct sums *, uint64_t uid, struct str subject, struct sum *);
 

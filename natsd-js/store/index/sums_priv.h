@@ -21,8 +21,9 @@
 #define VALUE_MAX (CODING_SEALED + SUM_BYTES + KEY_TEXT_MAX)
 #define POINT_BYTES 40u
 #define MERGES_MAX 4u
+#define SEALS_MAX (UINT64_C(1) << 31) /* half of what NIST SP 800-38D 8.3 allows for one key */
 
-enum sums_tag { TAG_POINT, TAG_WHOLE, TAG_RUNS };
+enum sums_tag { TAG_POINT, TAG_WHOLE, TAG_RUNS, TAG_SEALS };
 
 struct sums_set { /* newest first */
 	unsigned count;
@@ -50,6 +51,7 @@ struct sums {
 	MDB_dbi table; /* points */
 	MDB_dbi fresh; /* sums that are in no run yet */
 	struct sums_seal *seal; /* NULL: none */
+	_Atomic uint64_t seals; /* values sealed with its key, ever */
 	uint8_t open[VALUE_MAX]; /* the value that was read last */
 	size_t page;		 /* bytes of one */
 	MDB_txn *reader; /* the owner's, reset between two look-ups */

@@ -272,7 +272,7 @@ remove_some(struct sums *s, uint64_t uid)
 	bool none;
 	int error;
 
-	if (mdb_txn_begin(s->env, NULL, 0, &txn) != 0)
+	if (s->env == NULL || mdb_txn_begin(s->env, NULL, 0, &txn) != 0)
 		return (SUMS_ERROR);
 	error = fresh_remove(s, txn, uid, REMOVE_AT_ONCE, &none);
 	if (none)
@@ -611,11 +611,23 @@ fits(struct sums *s, MDB_txn *txn, const struct sums_batch *batches, unsigned n,
 }
 
 static int
+seals_put(struct sums *s, MDB_txn *txn)
+{
+	uint8_t bytes[9], count[8];
+	MDB_val key = val(bytes, sums_key_begin(bytes, 0, TAG_SEALS));
+	MDB_val value = val(count, sizeof(count));
+	struct wr out = wr_of(count, sizeof(count));
+
+	wr_u64(&out, s->seals);
+	return (mdb_put(txn, s->table, &key, &value, 0));
+}
+
+static int
 write_all(struct sums *s, MDB_txn *txn, const struct sums_batch *batches, unsigned n,
     const struct sums_pair *list, size_t count)
 {
 	struct sums_run *r = NULL;
-	int error = 0;
+	int error = s->seal == NULL ? 0 : seals_put(s, txn);
 
 	for (unsigned i = 0; i < n && error == 0; i++)
 		error = point_put(s, txn, &batches[i]);
@@ -648,7 +660,7 @@ sums_write(struct sums *s, const struct sums_batch *batches, unsigned n, struct 
 	pthread_mutex_lock(&s->writing);
 	digest = s->digest;
 	if (error == 0)
-		error = mdb_txn_begin(s->env, NULL, 0, &txn);
+		error = s->env == NULL ? MDB_PANIC : mdb_txn_begin(s->env, NULL, 0, &txn);
 	if (error == 0)
 		error = write_all(s, txn, batches, n, list, count);
 	free(list);

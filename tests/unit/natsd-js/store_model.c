@@ -436,14 +436,8 @@ model_step(struct model *m, struct store *store, struct seed *seed, int64_t now)
 		return (purge(ms, s, seed));
 	if (what < 87)
 		return (seed_below(seed, 2) == 0 ? enforce(ms, s, seed) : expire(ms, s, seed, now));
-	if (what < 93)
+	if (what < 96)
 		return (small(ms, s, seed));
-	if (what < 96) {
-		if (stream_mark(s, 7, 3, ms->mark + 8, NULL) != STORE_OK)
-			return (false);
-		ms->mark += 8;
-		return (true);
-	}
 	if (what < 98)
 		return (truncate_to(ms, s, seed));
 	if (what < 99) {
@@ -624,7 +618,7 @@ model_stream_differs(const struct model_stream *ms, struct stream *s)
 		    (result == STORE_OK && memcmp(value.p, &ms->small[k], 4) != 0))
 			return ("small state");
 	}
-	return (stream_marked(s, 7, 3) == ms->mark ? ids_differ(ms, s) : "mark");
+	return (ids_differ(ms, s));
 }
 
 /* Of the streams that have this owner; -1: all of them. */

@@ -37,7 +37,6 @@ struct model_stream {
 	int64_t last_time;
 	struct model_message messages[MODEL_SEQS];
 	uint32_t small[MODEL_KEYS]; /* 0: none */
-	uint64_t mark;
 	struct model_id ids[MODEL_IDS];
 	int64_t now; /* when it was changed last */
 	uint32_t erased[MODEL_SEQS]; /* the how manieth erasure it was; 0: none */

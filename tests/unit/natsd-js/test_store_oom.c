@@ -159,7 +159,6 @@ use(struct store *store, struct acked *a)
 		now.removed = 3;
 	if (stream_put(s, STR("k"), STR("v"), NULL) == STORE_OK)
 		now.put = true;
-	(void)stream_mark(s, 1, 2, 3, NULL);
 	if (store_wait(store, NULL) == STORE_OK)
 		*a = now;
 	f = stream_filter_new(s, &STR("a"), 1);

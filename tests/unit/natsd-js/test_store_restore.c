@@ -429,7 +429,7 @@ static const struct senseless {
 	{ "an end that", 1, { 2, 2, 6 }, { 1, 2, 2 }, { 0 }, 2, 0, 4 },
 	{ "not known", 2, { 2, 2, 6 }, { 1, 2, 2 }, { 0 }, 2, 0, 3 },
 	{ "no such size", 1, { 4, 2, 6 }, { 1, 1, 1 }, { 0 }, 1, 0, 3 },
-	{ "a mark that", 1, { 5, 2, 6 }, { 1, 1, 1 }, { 0 }, 1, 0, 3 },
+	{ "no such type", 1, { 5, 2, 6 }, { 1, 1, 1 }, { 0 }, 1, 0, 3 },
 };
 
 START_TEST(what_makes_no_sense_is_refused)

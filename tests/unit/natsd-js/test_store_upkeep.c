@@ -1,0 +1,268 @@
+/*
+ * The store on unfriendly machines and over a long time, and the cost of looking up by prefix.
+ */
+#include "config.h"
+
+#include <unistd.h>
+#include <xxhash.h>
+#include <zstd.h>
+
+#include "natsd-js/store/index/sums_priv.h"
+#include "natsd-js/store/store_priv.h"
+#include "tests/unit/natsd-js/store_dir.h"
+#include "tests/unit/natsd-js/store_rig.h"
+#include "tests/unit/unit.h"
+
+static char dir[] = STORE_DIR_INIT, index_dir[64];
+static struct disk *disk;
+static struct store *store;
+
+/* Encrypted, and with all sums in the index after each checkpoint. */
+static void
+store_start(void)
+{
+	struct coding_keys keys = { .cipher = CIPHER_AES };
+	struct store_options o = rig_options();
+
+	ck_assert_int_eq(coding_keys_add(&keys, STR("secret"), NULL), 0);
+	o.keys = &keys;
+	o.index = index_dir;
+	o.subject_cache = 1;
+	store = store_open(disk, &o, NULL);
+	ck_assert_ptr_nonnull(store);
+}
+
+static void
+add_keys(unsigned from, unsigned to)
+{
+	char subject[32];
+
+	for (unsigned i = from; i < to; i++) {
+		snprintf(subject, sizeof(subject), "k.%03u.v", i);
+		ck_assert(stream_append(rig_find(store, "S"),
+		    &(struct store_message){ .subject = str_of(subject) }, NULL) == STORE_OK);
+	}
+}
+
+static void
+begin(void)
+{
+	memcpy(dir, STORE_DIR_INIT, sizeof(dir));
+	ck_assert_ptr_nonnull(store_dir_make(dir));
+	snprintf(index_dir, sizeof(index_dir), "%s/index", dir);
+	disk = store_dir_open(dir);
+	store_start();
+	rig_make(store, "S");
+	add_keys(0, 50);
+	rig_checkpoint(store);
+}
+
+static void
+end(void)
+{
+	store_abandon(store);
+	disk_free(disk);
+	store_dir_remove(dir);
+}
+
+static void
+is_next_key(void *arg, struct str subject, const struct filter_state *state)
+{
+	unsigned *next = arg;
+	char expected[32];
+
+	snprintf(expected, sizeof(expected), "k.%03u.v", (*next)++);
+	ck_assert(str_eq(subject, str_of(expected)));
+	ck_assert_uint_eq(state->messages, 1);
+}
+
+/* Through a filter whose parts overlap, in pages of seven. */
+static void
+expect_keys(unsigned count)
+{
+	const struct str parts[] = { STR("k.001.*"), STR("k.*.v"), STR("k.002.v") };
+	struct stream_filter *f = stream_filter_new(rig_find(store, "S"), parts, 3);
+	unsigned next = 0;
+	uint64_t total;
+
+	for (unsigned offset = 0; offset < count + 7; offset += 7) {
+		ck_assert(stream_subjects_page(f, offset, 7, is_next_key, &next, &total, NULL) ==
+		    STORE_OK);
+		ck_assert_uint_eq(total, count);
+	}
+	ck_assert_uint_eq(next, count);
+	stream_filter_free(f);
+}
+
+static bool
+count_visit(void *arg, struct str subject, struct sum *sum)
+{
+	(void)subject;
+	(void)sum;
+	++*(unsigned *)arg;
+	return (true);
+}
+
+START_TEST(a_prefix_visits_only_its_subjects)
+{
+	unsigned visits = 0;
+
+	begin();
+	add_keys(50, 100); /* these are in memory only */
+	stream_sums_each(rig_find(store, "S"), STR("k.007."), count_visit, &visits, NULL);
+	stream_sums_each(rig_find(store, "S"), STR("k.077."), count_visit, &visits, NULL);
+	ck_assert_uint_eq(visits, 2);
+	expect_keys(100);
+	end();
+}
+END_TEST
+
+START_TEST(the_index_gets_a_new_key_before_its_nonces_run_out)
+{
+	begin();
+	store->sums->seals = SEALS_MAX - 15;
+	add_keys(50, 60);
+	ck_assert_int_eq(store_close(store, NULL), 0);
+	store_start();
+	ck_assert_uint_eq(store->sums->seals, SEALS_MAX - 5);
+	add_keys(60, 70);
+	rig_checkpoint(store);
+	ck_assert_uint_eq(store->sums->seals, 0);
+	expect_keys(70);
+	end();
+}
+END_TEST
+
+/* LMDB writes its meta page through a descriptor of its own, the only one with O_DSYNC. */
+static void
+spoil_meta_descriptor(void)
+{
+	int fd = 3, read_only = open(dir, O_RDONLY | O_CLOEXEC);
+
+	while (fcntl(fd, F_GETFL) == -1 || (fcntl(fd, F_GETFL) & O_DSYNC) == 0)
+		ck_assert_int_lt(++fd, 1024);
+	ck_assert_int_eq(dup2(read_only, fd), fd);
+	close(read_only);
+}
+
+START_TEST(the_index_is_written_again_after_its_meta_page_failed)
+{
+	begin();
+	spoil_meta_descriptor();
+	add_keys(50, 60);
+	rig_checkpoint(store);
+	ck_assert(store->sums_failing);
+	/* A checkpoint before the sums are counted again must not call the new index complete. */
+	ck_assert(stream_put(rig_find(store, "S"), STR("k"), STR("v"), NULL) == STORE_OK);
+	rig_checkpoint(store);
+	ck_assert(!store->sums_failing);
+	store_abandon(store);
+	store_start();
+	expect_keys(60);
+	end();
+}
+END_TEST
+
+static const struct disk_ops *plain_ops;
+
+static int
+rename_within(struct disk *d, int from_dir, const char *from, int to_dir, const char *to)
+{
+	errno = EXDEV;
+	return (from_dir != to_dir ? -1 : plain_ops->rename(d, from_dir, from, to_dir, to));
+}
+
+static void
+damage_catalogue(void *arg, const char *path, uint8_t *data, size_t n)
+{
+	*(bool *)arg |= strstr(path, "natsd/quarantine.catalogue.") != NULL;
+	if (strcmp(path, "natsd/catalogue") == 0)
+		data[n - 1] ^= 1;
+}
+
+static struct disk *
+closed_store(void)
+{
+	struct disk *d = disk_memory(64u << 20);
+
+	store = rig_open(d);
+	rig_make(store, "S");
+	ck_assert_int_eq(store_close(store, NULL), 0);
+	return (d);
+}
+
+START_TEST(quarantine_needs_no_rename_between_folders)
+{
+	struct disk *d = closed_store();
+	struct disk_ops ops = *d->ops;
+	bool set_aside = false;
+
+	disk_memory_each(d, damage_catalogue, &set_aside);
+	plain_ops = d->ops;
+	ops.rename = rename_within;
+	d->ops = &ops;
+	store = rig_open(d);
+	rig_find(store, "S");
+	store_abandon(store);
+	d->ops = plain_ops;
+	disk_memory_each(d, damage_catalogue, &set_aside);
+	ck_assert(set_aside);
+	disk_free(d);
+}
+END_TEST
+
+static void
+compress_reserve(void *arg, const char *path, uint8_t *data, size_t n)
+{
+	void *packed = malloc(ZSTD_compressBound(n));
+
+	if (strcmp(path, "natsd/reserve") == 0)
+		*(bool *)arg = n > 0 && ZSTD_compress(packed, ZSTD_compressBound(n), data, n, 3) >= n;
+	free(packed);
+}
+
+START_TEST(the_reserve_cannot_be_compressed)
+{
+	struct disk *d = closed_store();
+	bool keeps_its_size = false;
+
+	disk_memory_each(d, compress_reserve, &keeps_its_size);
+	ck_assert(keeps_its_size);
+	disk_free(d);
+}
+END_TEST
+
+static void
+raise_version(void *arg, const char *path, uint8_t *data, size_t n)
+{
+	struct wr out;
+
+	(void)arg;
+	if (strcmp(path, "natsd/keys") != 0)
+		return;
+	data[8]++;
+	out = wr_of(data + n - 8, 8);
+	wr_u64(&out, XXH3_64bits(data, n - 8));
+}
+
+START_TEST(a_later_format_is_refused)
+{
+	struct store_options o = rig_options();
+	struct disk *d = closed_store();
+	struct err err;
+
+	disk_memory_each(d, raise_version, NULL);
+	ck_assert_ptr_null(store_open(d, &o, &err));
+	ck_assert_ptr_nonnull(strstr(err.text, "later release"));
+	disk_free(d);
+}
+END_TEST
+
+UNIT_MAIN("store_upkeep",
+    tcase_set_timeout(tc, 60);
+    tcase_add_test(tc, a_prefix_visits_only_its_subjects);
+    tcase_add_test(tc, the_index_gets_a_new_key_before_its_nonces_run_out);
+    tcase_add_test(tc, the_index_is_written_again_after_its_meta_page_failed);
+    tcase_add_test(tc, quarantine_needs_no_rename_between_folders);
+    tcase_add_test(tc, the_reserve_cannot_be_compressed);
+    tcase_add_test(tc, a_later_format_is_refused);)
