@@ -16,7 +16,7 @@ import time
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 SOURCE = os.path.abspath(os.path.join(HERE, "..", ".."))
-PEER_VERSION = "2.15.2"
+PEER_VERSION = "2.15.4"
 PEER_MODULE = "github.com/nats-io/nats-server/v2@v" + PEER_VERSION
 WORKERS = 2
 START_S = float(os.environ.get("NATSD_TIME_FACTOR", "1")) * 20

@@ -1,0 +1,108 @@
+"""A server with JetStream under measurement."""
+
+import json
+import os
+import signal
+import subprocess
+import time
+from pathlib import Path
+
+from js_client import API, TIMEOUT_S, Client
+from server import BenchError, Load, Server, children_of
+
+POLL_S = 0.0005
+
+
+class JetStreamServer(Server):
+	"""Has a connected `client`.  natsd always syncs before it acknowledges; `durable` makes nats-server do so."""
+
+	def __init__(self, kind, load_program, durable=False):
+		sync = ", sync_interval: always" if durable else ""
+		super().__init__(kind, more=f"jetstream {{ store_dir: store{sync} }}\n")
+		self.load_program = load_program
+		self.client = None
+
+	def __enter__(self):
+		super().__enter__()
+		try:
+			self._connect()
+			self._await(f"{API}.INFO")
+		except BaseException:
+			self.__exit__()
+			raise
+		self.pids = children_of(self.process.pid)
+		return self
+
+	def __exit__(self, *_):
+		if self.client:
+			self.client.__exit__()
+		super().__exit__()
+
+	def _attempts(self, what):
+		end = time.monotonic() + TIMEOUT_S
+		while self.process.poll() is None and time.monotonic() < end:
+			yield
+			time.sleep(POLL_S)
+		raise BenchError(f"{self.kind.name}: waited in vain for {what}:\n{self.log_text()}")
+
+	def _connect(self):
+		"""Returns when core NATS has delivered a message."""
+		for _ in self._attempts("the client port"):
+			try:
+				self.client = Client(self.port)
+			except ConnectionRefusedError:
+				continue
+			self.client.ask(self.client.inbox)
+			return
+
+	def _await(self, subject):
+		"""Repeats an API request until it succeeds."""
+		for _ in self._attempts(subject):
+			self.client.send([(subject, "")])
+			payload = self.client.receive().payload
+			if payload and "error" not in (reply := json.loads(payload)):
+				return reply
+		return None
+
+	def load(self, *words):
+		return Load(self.load_program, self, [str(word) for word in words])
+
+	def measure(self, *words):
+		"""The figures of one run of the load generator, and the server's CPU per operation."""
+		with self.load(*words) as load:
+			before = self.cpu_ns()
+			got = load.go()
+			return {**got, "cpu_ns": (self.cpu_ns() - before) / got["ops"]}
+
+	def fill(self, messages, keys=1):
+		self.measure("put", "-F", 1000, "-n", messages, "-k", keys)
+
+	def js_pid(self):
+		for _ in self._attempts("natsd-js"):
+			for pid in children_of(self.process.pid):
+				if b"natsd-js" in Path(f"/proc/{pid}/cmdline").read_bytes():
+					return pid
+		return None
+
+	def restart(self, stream, messages, crash=False):
+		"""Starts the server again; ms until core NATS answers, and until the stream reports its messages."""
+		self.client.__exit__()
+		if crash:
+			os.killpg(self.process.pid, signal.SIGKILL)
+			self.process.wait()
+			time.sleep(0.5)  # the kernel is still freeing the children
+		else:
+			self.stop()
+		command = self.kind.command(self.folder, str(self.port), more=self.more)
+		with open(self.log, "a") as log:
+			begin = time.monotonic()
+			self.process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log,
+			                                cwd=self.folder, env=self.kind.env, start_new_session=True)
+		self._connect()
+		core = time.monotonic()
+		found = self._await(f"{API}.STREAM.INFO.{stream}")["state"]["messages"]
+		times = {"core NATS": (core - begin) * 1e3, "JetStream": (time.monotonic() - begin) * 1e3}
+		if found != messages:
+			raise BenchError(f"{self.kind.name}: {found} of {messages} messages after a restart")
+		self.pids = children_of(self.process.pid)
+		return times
