@@ -6,6 +6,7 @@ SUPERVISOR_OPTIONS = \
 	natsd-supervisor/config/access_tree_accounts.c natsd-supervisor/config/access_tree_mappings.c \
 	natsd-supervisor/config/access_tree_proxies.c \
 	natsd-supervisor/config/cli.h natsd-supervisor/config/cli.c natsd-supervisor/config/cli_usage.c \
+	natsd-supervisor/config/features.h natsd-supervisor/config/features.c \
 	natsd-supervisor/config/jetstream_rules.h natsd-supervisor/config/jetstream_rules.c \
 	natsd-supervisor/config/jetstream_tree.h natsd-supervisor/config/jetstream_tree.c \
 	natsd-supervisor/config/loader.h natsd-supervisor/config/loader.c \
@@ -25,6 +26,8 @@ natsd_supervisor_natsd_supervisor_SOURCES = natsd-supervisor/main.c \
 	natsd-supervisor/listen.h natsd-supervisor/listen.c \
 	natsd-supervisor/log/logfile.h natsd-supervisor/log/logfile.c \
 	natsd-supervisor/log/logserver.h natsd-supervisor/log/logserver.c \
+	natsd-supervisor/log/syslog_sink.h natsd-supervisor/log/syslog_sink.c \
+	natsd-supervisor/restart_request.h natsd-supervisor/restart_request.c \
 	natsd-supervisor/notify.h natsd-supervisor/notify.c \
 	natsd-supervisor/pidfile.h natsd-supervisor/pidfile.c \
 	natsd-supervisor/portsfile.h natsd-supervisor/portsfile.c \
@@ -37,6 +40,7 @@ natsd_supervisor_natsd_supervisor_SOURCES = natsd-supervisor/main.c \
 	natsd-supervisor/start.h natsd-supervisor/start_command.c natsd-supervisor/start_server.c \
 	natsd-supervisor/children/supervise.h natsd-supervisor/children/supervise_priv.h natsd-supervisor/children/supervise.c \
 	natsd-supervisor/children/supervise_reload.c natsd-supervisor/children/supervise_said.c natsd-supervisor/children/handover.c \
+	natsd-supervisor/children/supervise_restart.c natsd-supervisor/children/supervise_stop.c \
 	natsd-supervisor/children/memory_limit.h natsd-supervisor/children/memory_limit.c \
 	natsd-supervisor/children/storage.h natsd-supervisor/children/storage.c \
 	natsd-supervisor/children/store_dir.h natsd-supervisor/children/store_dir.c \

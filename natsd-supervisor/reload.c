@@ -11,6 +11,8 @@
 #include "common/base/buf.h"
 #include "common/base/log.h"
 #include "common/base/mono.h"
+#include "natsd-supervisor/config/jetstream_rules.h"
+#include "natsd-supervisor/log/syslog_sink.h"
 #include "natsd-supervisor/notify.h"
 #include "natsd-supervisor/config/options_load.h"
 #include "natsd-supervisor/pidfile.h"
@@ -35,6 +37,34 @@ check_log_file(const struct options *old, const struct options *next, struct err
 }
 
 static int
+check_syslog(const struct options *old, const struct options *next, struct err *e)
+{
+	struct logfile_options was, is;
+	struct syslog_sink *sink;
+
+	server_log_options(old, &was);
+	server_log_options(next, &is);
+	if (is.path[0] != '\0' || is.syslog == NULL ||
+	    (was.path[0] == '\0' && was.syslog != NULL && strcmp(was.syslog, is.syslog) == 0))
+		return (0);
+	if ((sink = syslog_sink_open(is.syslog, e)) == NULL)
+		return (err_wrap(e, "error connecting to syslog"));
+	syslog_sink_close(sink);
+	return (0);
+}
+
+/* finish() closes the storage again if JetStream ends up off. */
+static int
+prepare_storage(struct server *s, const struct options *next, struct err *e)
+{
+	if (next->jetstream == s->options.jetstream)
+		return (0);
+	if (s->cli.dev_roles)
+		return (err_set(e, "config reload not supported for JetStream with --dev-roles"));
+	return (next->jetstream ? storage_open(&s->storage, next, e) : 0);
+}
+
+static int
 check_next(struct server *s, struct options *next, struct err *e)
 {
 	struct str host;
@@ -53,7 +83,9 @@ check_next(struct server *s, struct options *next, struct err *e)
 	    address_told(str_of(next->client_advertise), next->port, &host, &port, &why) != 0)
 		return (err_set(e, "invalid ClientAdvertise value of %s, err=%s", next->client_advertise,
 		    why.text));
-	return (check_log_file(&s->options, next, e));
+	if (check_log_file(&s->options, next, e) != 0 || check_syslog(&s->options, next, e) != 0)
+		return (-1);
+	return (prepare_storage(s, next, e));
 }
 
 /* ---- what changed ---- */
@@ -79,7 +111,8 @@ apply_log(struct server *s, const struct options *old, const struct options *nex
 	struct err e;
 
 	if (strcmp(old->log_file, next->log_file) == 0 && old->logtime == next->logtime &&
-	    old->logtime_utc == next->logtime_utc)
+	    old->logtime_utc == next->logtime_utc && old->syslog == next->syslog &&
+	    strcmp(old->remote_syslog, next->remote_syslog) == 0)
 		return;
 	server_log_options(next, &o);
 	if (logfile_reconfigure(s->logfile, &o, &e) != 0)
@@ -106,6 +139,8 @@ static void
 finish(struct server *s)
 {
 	s->reloading = false;
+	if (!s->options.jetstream && !s->cli.dev_roles)
+		storage_close(&s->storage);
 	if (s->ready)
 		notify_send("READY=1");
 	if (s->reload_token != 0)
@@ -133,6 +168,8 @@ on_done(void *ctx, const char *why)
 	memset(&s->next, 0, sizeof(s->next));
 	options_set_log(&s->options);
 	reload_diff_log(&old, &s->options); /* into the log as it was, as nats-server tells it */
+	if (s->options.jetstream && !old.jetstream)
+		jetstream_log_banner(supervise_options(s->supervise));
 	apply_log(s, &old, &s->options);
 	apply_files(s, &old, &s->options);
 	options_free(&old);

@@ -51,4 +51,6 @@ server_log_options(const struct options *o, struct logfile_options *out)
 {
 	*out = (struct logfile_options){ .path = o->log_file, .time = o->logtime,
 		.utc = o->logtime_utc, .size_limit = o->log_size_limit, .max_files = o->log_max_num };
+	if (o->syslog || o->remote_syslog[0] != '\0')
+		out->syslog = o->remote_syslog;
 }

@@ -22,6 +22,7 @@
 
 struct event;
 struct event_base;
+struct restart_listener;
 struct signals;
 
 struct server {
@@ -45,6 +46,7 @@ struct server {
 	struct logfile *logfile;
 	struct logserver *log;
 	struct signals *signals;
+	struct restart_listener *restarts;
 	struct event *child_event, *watchdog_event;
 	struct supervise *supervise;
 

@@ -14,6 +14,7 @@
 
 #include "common/base/num.h"
 #include "common/text/quote.h"
+#include "natsd-supervisor/restart_request.h"
 
 #define PIDS_MAX 1024
 #define PID_TEXT_MAX 64
@@ -30,6 +31,7 @@ static const struct command commands[] = {
 	{ "reopen", SIGUSR1 },
 	{ "ldm", SIGUSR2 },
 	{ "reload", SIGHUP },
+	{ "restart-js", RESTART_SIGNAL },
 };
 
 struct pids {
@@ -105,22 +107,33 @@ several(const struct pids *pids, struct err *e)
 	return (err_set(e, "%s", text));
 }
 
+static int
+send_one(const struct command *c, pid_t pid, struct err *e)
+{
+	if (c->signal == RESTART_SIGNAL)
+		return (restart_request(pid, e));
+	if (kill(pid, c->signal) == 0)
+		return (0);
+	err_set(e, "%s", strerror(errno));
+	e->text[0] = (char)tolower((unsigned char)e->text[0]);
+	return (-1);
+}
+
 /* Sends it to all; the failures, a line each, are the reason. */
 static int
 send_all(const struct command *c, const struct pids *pids, const char *prefix, struct err *e)
 {
-	char text[ERR_TEXT_MAX] = "", pid[16], reason[128];
+	char text[ERR_TEXT_MAX] = "", pid[16];
+	struct err why;
 	size_t n = 0;
 
 	for (unsigned i = 0; i < pids->n; i++) {
 		snprintf(pid, sizeof(pid), "%d", (int)pids->at[i]);
-		if (strncmp(pid, prefix, strlen(prefix)) != 0 || kill(pids->at[i], c->signal) == 0)
+		if (strncmp(pid, prefix, strlen(prefix)) != 0 || send_one(c, pids->at[i], &why) == 0)
 			continue;
-		snprintf(reason, sizeof(reason), "%s", strerror(errno));
-		reason[0] = (char)tolower((unsigned char)reason[0]);
 		if (n < sizeof(text) - 1)
 			n += (size_t)snprintf(text + n, sizeof(text) - n, "\nsignal \"%s\" %s: %s", c->name,
-			    pid, reason);
+			    pid, why.text);
 	}
 	return (text[0] == '\0' ? 0 : err_set(e, "%s", text));
 }

@@ -1,10 +1,13 @@
 /* start_command - the phases before there is a log: flags and configuration. */
 #include "config.h"
 
+#include <errno.h>
+#include <libgen.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
+#include <unistd.h>
 
 #include "common/text/quote.h"
 #include "common/sandbox/sandbox.h"
@@ -107,11 +110,37 @@ die_of(const struct report *r)
 	exit(1);
 }
 
+/* Only that it exists: the user who tests a file need not be the one who runs the server. */
+static int
+check_directory_of(const char *option, const char *path, struct err *e)
+{
+	char copy[PATH_MAX];
+
+	snprintf(copy, sizeof(copy), "%s", path);
+	if (access(dirname(copy), F_OK) != 0 && errno != EACCES)
+		return (err_sys(e, "%s: the directory of \"%s\"", option, path));
+	return (0);
+}
+
+/* Everything that would stop a start and can be seen without changing the machine. */
+static int
+check_start(const struct options *o, struct err *e)
+{
+	if (options_check(o, e) != 0 || access_check_system(o, e) != 0 ||
+	    options_check_monitor(o, e) != 0 || check_directory_of("log_file", o->log_file, e) != 0)
+		return (-1);
+	return (check_directory_of("pid_file", o->pid_file, e));
+}
+
 static void __attribute__((noreturn))
 end_test(const struct server *s, const struct report *r)
 {
+	struct err e;
+
 	if (r->warnings.len > 0 || r->errors.len > 0)
 		die_of(r);
+	if (check_start(&s->options, &e) != 0)
+		die(e.text);
 	fprintf(stderr, "%s: configuration file %s is valid (%s)\n", CLI_NAME, s->cli.config,
 	    s->options.config_digest);
 	exit(0);

@@ -19,16 +19,20 @@
 #include "common/base/log.h"
 #include "common/base/mono.h"
 #include "common/options/tls_options.h"
+#include "natsd-supervisor/config/features.h"
 #include "natsd-supervisor/config/jetstream_rules.h"
+#include "natsd-supervisor/config/options_load.h"
 #include "natsd-supervisor/notify.h"
 #include "natsd-supervisor/pidfile.h"
 #include "natsd-supervisor/reload.h"
+#include "natsd-supervisor/restart_request.h"
 #include "natsd-supervisor/server.h"
 #include "natsd-supervisor/signals.h"
 #include "natsd-supervisor/start.h"
 #include "natsd-supervisor/children/wrapper.h"
 
 #define PAYLOAD_FRIENDLY (8 << 20)
+#define LAME_DUCK_SPARE_US 30000000 /* for the shutdown that follows it */
 
 /* ---- the process ---- */
 
@@ -99,7 +103,7 @@ start_process(struct server *s)
 
 /* There is no log yet to say it in. */
 static void
-refuse_log(const struct err *e)
+refuse_log(const char *what, const struct err *e)
 {
 	time_t now = time(NULL);
 	struct tm tm;
@@ -107,7 +111,7 @@ refuse_log(const struct err *e)
 
 	if (localtime_r(&now, &tm) != NULL)
 		strftime(text, sizeof(text), "%Y/%m/%d %H:%M:%S ", &tm);
-	fprintf(stderr, "%serror opening file: %s\n", text, e->text);
+	fprintf(stderr, "%serror %s: %s\n", text, what, e->text);
 	exit(1);
 }
 
@@ -119,7 +123,7 @@ start_log(struct server *s)
 
 	server_log_options(&s->options, &o);
 	if ((s->logfile = logfile_open(&o, &e)) == NULL)
-		refuse_log(&e);
+		refuse_log(o.path[0] != '\0' ? "opening file" : "connecting to syslog", &e);
 	if ((s->log = logserver_new(s->base, s->logfile, &e)) == NULL)
 		fatal("%s", e.text);
 	options_set_log(&s->options);
@@ -140,6 +144,7 @@ log_banner(const struct server *s)
 	log_info("  natsd:    %s", PACKAGE_VERSION);
 	log_info("  Name:     %s", o->server_name[0] != '\0' ? o->server_name : s->identity.server_id);
 	log_info("  ID:       %s", s->identity.server_id);
+	features_log_start(o);
 	if (!access_required(o->access))
 		log_info("Authentication is off: every client is let in");
 	if (access_warns(o))
@@ -170,11 +175,8 @@ start_monitor(struct server *s)
 	bool tls = o->https_port != 0;
 	struct err e;
 
-	if (o->http_port != 0 && tls)
-		fatal("Can't start monitoring: can't specify both HTTP (%lld) and HTTPs (%lld) ports",
-		    (long long)o->http_port, (long long)o->https_port);
-	if (tls && o->tls == NULL)
-		fatal("Can't start monitoring: TLS cert and key required for HTTPS");
+	if (options_check_monitor(o, &e) != 0)
+		fatal("Can't start monitoring: %s", e.text);
 	if (o->http_port == 0 && !tls)
 		return;
 	if (listen_open(&s->monitor, o->http_host, tls ? o->https_port : o->http_port, &e) != 0)
@@ -318,8 +320,10 @@ start_children(struct server *s)
 	if (KILLPOINT_BUILD)
 		wrapper_from_environment(&setup);
 	if ((s->supervise = supervise_new(&setup, &e)) == NULL ||
-	    supervise_start(s->supervise, &e) != 0)
+	    supervise_start(s->supervise, &e) != 0) {
+		storage_close(&s->storage);
 		fatal("%s", e.text);
+	}
 	options_free(&resolved);
 }
 
@@ -355,12 +359,16 @@ static void
 on_ldm(void *ctx)
 {
 	struct server *s = ctx;
+	char state[64];
 
 	if (s->lame_duck || s->stopping)
 		return;
 	s->lame_duck = true;
 	listen_close(&s->client); /* with the front's: who comes now is refused, not left waiting */
+	snprintf(state, sizeof(state), "EXTEND_TIMEOUT_USEC=%lld",
+	    (long long)(s->options.lame_duck_duration / NS_PER_US + LAME_DUCK_SPARE_US));
 	notify_send("STOPPING=1");
+	notify_send(state);
 	supervise_lame_duck(s->supervise);
 }
 
@@ -425,6 +433,8 @@ start_signals(struct server *s)
 	s->child_event = evsignal_new(s->base, SIGCHLD, on_child, s);
 	if (s->child_event == NULL || event_add(s->child_event, NULL) != 0)
 		fatal("signals: out of memory");
+	if ((s->restarts = restart_listener_new(s->base, s->supervise, &e)) == NULL)
+		fatal("%s", e.text);
 	start_watchdog(s);
 	supervise_reap(s->supervise); /* who died before we listened */
 	hold_signals(SIG_UNBLOCK);
@@ -441,6 +451,7 @@ start_end(struct server *s)
 	storage_close(&s->storage);
 	logserver_drain(s->log);
 	log_info("Server Exiting..");
+	restart_listener_free(s->restarts);
 	signals_free(s->signals);
 	event_free(s->child_event);
 	if (s->watchdog_event != NULL)

@@ -93,6 +93,20 @@ on_config(struct hub *h, struct ctl_msg *m)
 		fatal("control: %s", e.text);
 }
 
+/* The subscriptions of new accounts are visible in the rings before the reload counts as done. */
+static void
+say_config_used(struct hub *h)
+{
+	struct ctl_config_used used = { .generation = h->options.generation };
+	struct hub_link *l = hub_link_main(h);
+	struct err e;
+
+	if (l != NULL)
+		hub_link_settle(l);
+	if (ctl_send_config_used(h->ctl, &used, &e) != 0)
+		fatal("control: %s", e.text);
+}
+
 static void
 on_config_verdict(struct hub *h, bool use)
 {
@@ -106,6 +120,7 @@ on_config_verdict(struct hub *h, bool use)
 	use_options(h, &h->next_options);
 	if (h->role->configured != NULL)
 		h->role->configured(h->ctx, h);
+	say_config_used(h);
 }
 
 /* ---- handover ---- */
@@ -118,8 +133,8 @@ on_hello(struct hub *h, struct ctl_msg *m)
 	if (ctl_get_hello(m, &c) != 0)
 		broken(m);
 	if (c.stamp != CTL_STAMP)
-		fatal("the supervisor is another build (%08x, we %08x): install all of natsd anew",
-		    c.stamp, CTL_STAMP);
+		fatal("the supervisor is another build (%08x, we %08x): install all of natsd anew "
+		    "and restart the whole server", c.stamp, CTL_STAMP);
 	if (c.role != (uint32_t)h->role->role)
 		fatal("started in the role of another");
 	h->natsd_life = c.natsd_life;

@@ -18,7 +18,7 @@
  *	CONFIG(generation)		   ->	reload: keep it beside the one in use
  *					   <-	CONFIG_VALID(generation, "" or why not)
  *	CONFIG_USE | CONFIG_DROP	   ->
- *					   <-	CONFIG_USED(generation), of the front: by all its threads
+ *					   <-	CONFIG_USED(generation): by all its threads
  *	PEER(role, life, state)		   ->	a sibling came, went, or has new rings (RING* before)
  *					   <-	DRAINED(life): the old rings of that front are read
  *					   <-	PEER_FAULT(role, why): replace it, on fresh rings
@@ -32,6 +32,8 @@
 #include <stdint.h>
 
 #include "common/message/ctl_list.h"
+#include "common/message/frame_list.h"
+#include "common/ring/ring.h"
 #include "common/base/cursor.h"
 #include "common/base/err.h"
 #include "common/base/role.h"
@@ -39,7 +41,14 @@
 
 #define CTL_FD 3      /* in every child, from exec */
 #define CTL_LOG_FD 4  /* the log socket, likewise */
-#define CTL_STAMP 0x6e617407u /* grows with every change of this file, ctl_list.h or ring.h */
+
+/*
+ * Programs work together only if their stamps are equal.  CTL_VERSION grows with every change of
+ * the control messages and of what natsd-js keeps in the memory that STORE hands over.
+ */
+#define CTL_VERSION 8u
+#define CTL_STAMP (0x6e000000u | CTL_VERSION << 16 | FRAME_VERSION << 8 | RING_VERSION)
+
 #define CTL_FDS_MAX 2
 
 #define CTL_ENUM(NAME, name, code, ...) CTL_##NAME = code,
@@ -96,7 +105,13 @@ struct ctl_config_use { uint32_t generation; };
 struct ctl_config_drop { uint32_t generation; };
 struct ctl_config_used { uint32_t generation; };
 
-enum ctl_peer_state { CTL_PEER_STARTING = 1, CTL_PEER_UP, CTL_PEER_GONE, CTL_PEER_WAITING };
+enum ctl_peer_state {
+	CTL_PEER_STARTING = 1,
+	CTL_PEER_UP,
+	CTL_PEER_GONE,
+	CTL_PEER_WAITING,
+	CTL_PEER_OFF, /* it will not come back: drop its rings and its subscriptions */
+};
 
 struct ctl_peer {
 	uint32_t role;
@@ -115,7 +130,7 @@ struct ctl_usage_ask { uint64_t token; };
 
 struct ctl_usage { /* of all processes of this natsd; a jailed front cannot read /proc */
 	uint64_t token;
-	uint64_t cpu_permille; /* since the last question; 1000 = one core */
+	uint64_t cpu_permille; /* over a second or more; 1000 = one core */
 	uint64_t rss_bytes;    /* sum of Pss when readable, else of RSS */
 	uint64_t cpu_ns;
 	uint64_t log_dropped; /* lines that the log could not take, since the start */

@@ -367,7 +367,7 @@ get_peer(struct rd *in, struct ctl_peer *m)
 	m->state = rd_u32(in);
 	m->restarts = rd_u32(in);
 	m->why = rd_str16(in);
-	return (is_child(m->role) && m->state >= CTL_PEER_STARTING && m->state <= CTL_PEER_WAITING);
+	return (is_child(m->role) && m->state >= CTL_PEER_STARTING && m->state <= CTL_PEER_OFF);
 }
 
 PLAIN(PEER, peer)

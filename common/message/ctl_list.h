@@ -39,7 +39,7 @@
 	C(PROBED,	probed,	       24,   FRONT | JS | RAFT,	 16 + CTL_TEXT_MAX,   0)	\
 	C(CID,		cid,	       25,   FRONT,		 16,		      0)	\
 	C(DRAINED,	drained,       26,   JS | RAFT,		 16,		      0)	\
-	C(CONFIG_USED,	config_used,   27,   FRONT,		 16,		      0)	\
+	C(CONFIG_USED,	config_used,   27,   FRONT | JS | RAFT,	 16,		      0)	\
 	C(RELOAD_ASK,	reload_ask,    28,   FRONT,		 16,		      0)	\
 	C(RELOADED,	reloaded,      29,   SUPERVISOR,	 16 + CTL_TEXT_MAX,   0)
 /* clang-format on */

@@ -398,18 +398,26 @@ frame_account_decode(struct rd *in, struct frame_account *f)
 	return (tail_decode(in, &f->tail));
 }
 
-/* ---- STATUS_ASK: token u64 ---- */
+/* ---- STATUS_ASK: token u64; parts, offset, limit u32; account, stream, consumer str16 ---- */
 
 size_t
 frame_status_ask_size(const struct frame_status_ask *f)
 {
-	return (sum(8, STR_NONE, STR_NONE, 0, tail_size(&f->tail)));
+	const struct frame_query *q = &f->query;
+
+	return (sum(26, q->account, q->stream, q->consumer.n, tail_size(&f->tail)));
 }
 
 void
 frame_status_ask_encode(struct wr *out, const struct frame_status_ask *f)
 {
 	wr_u64(out, f->token);
+	wr_u32(out, f->query.parts);
+	wr_u32(out, f->query.offset);
+	wr_u32(out, f->query.limit);
+	wr_str16(out, f->query.account);
+	wr_str16(out, f->query.stream);
+	wr_str16(out, f->query.consumer);
 	tail_encode(out, &f->tail);
 }
 
@@ -417,6 +425,12 @@ int
 frame_status_ask_decode(struct rd *in, struct frame_status_ask *f)
 {
 	f->token = rd_u64(in);
+	f->query.parts = rd_u32(in);
+	f->query.offset = rd_u32(in);
+	f->query.limit = rd_u32(in);
+	f->query.account = rd_str16(in);
+	f->query.stream = rd_str16(in);
+	f->query.consumer = rd_str16(in);
 	return (tail_decode(in, &f->tail));
 }
 

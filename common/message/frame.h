@@ -106,8 +106,29 @@ struct frame_account { /* an account came or went; its name stands in the accoun
 	struct frame_tail tail;
 };
 
-struct frame_status_ask { /* a monitoring page asks for its share, within a second */
+/* Parts of natsd-js's STATUS, with the keys that they add to it. */
+enum frame_query_part {
+	QUERY_STATS = 1 << 0,	  /* "stats", as in /varz */
+	QUERY_TOTALS = 1 << 1,	  /* "streams", "consumers", "messages", "bytes" */
+	QUERY_ACCOUNTS = 1 << 2,  /* "account_details", as in /jsz */
+	QUERY_STREAMS = 1 << 3,	  /* in those, the streams */
+	QUERY_CONSUMERS = 1 << 4, /* and their consumers */
+	QUERY_DIRECT = 1 << 5,	  /* and their direct consumers */
+	QUERY_CONFIG = 1 << 6,	  /* and the configuration of each */
+	QUERY_HEALTH = 1 << 7,	  /* "faults", "stream_found", "consumer_found" */
+};
+
+#define QUERY_NAME_MAX 256u /* one more than any name has */
+
+struct frame_query {
+	uint32_t parts;
+	uint32_t offset, limit;		      /* of accounts, in the order of their names */
+	struct str account, stream, consumer; /* empty: all */
+};
+
+struct frame_status_ask { /* a monitoring page asks for its share */
 	uint64_t token;
+	struct frame_query query;
 	struct frame_tail tail;
 };
 

@@ -52,7 +52,7 @@
 	O(https_port,             INT,    "https_port",                             0,                 -1,               65535,      FRONT,             NO,   "HTTPSPort", "monitoring port with TLS")                        \
 	O(max_control_line,       SIZE,   "max_control_line",                       4096,              INT64_MIN,        INT32_MAX,  FRONT,             LIVE, "MaxControlLine", "bytes of a protocol line")                   \
 	O(max_payload,            SIZE,   "max_payload",                            1048576,           INT64_MIN,        INT32_MAX,  FRONT | JS,        LIVE, "MaxPayload", "bytes of a message")                             \
-	O(max_pending,            SIZE,   "max_pending",                            67108864,          INT64_MIN,        INT64_MAX,  FRONT,             NO,   "MaxPending", "bytes waiting for a client")                     \
+	O(max_pending,            SIZE,   "max_pending",                            67108864,          INT64_MIN,        INT64_MAX,  FRONT | JS,        NO,   "MaxPending", "bytes waiting for a client")                     \
 	O(no_fast_producer_stall, BOOL,   "no_fast_producer_stall",                 0,                 0,                1,          FRONT,             LIVE, "NoFastProducerStall", "drop for slow clients, stall nobody")   \
 	O(jetstream,              BOOL,   "jetstream|jetstream.enabled|jetstream.enable", 0,                 0,                1,          FRONT | JS,        RULE, "JetStream", "JetStream is on") \
 	O(js_strict,              BOOL,   "jetstream.strict",                       1,                 0,                1,          FRONT | JS,        RULE, "NoJetStreamStrict", "refuse unknown fields in requests") \
@@ -82,6 +82,8 @@
 	O(log_file,               STR,    "log_file|logfile",                       "",                0,                4095,       0,                 LIVE, "LogFile", "log to this file")                                  \
 	O(log_size_limit,         INT,    "log_size_limit|logfile_size_limit",      0,                 INT64_MIN,        INT64_MAX,  0,                 NO,   "LogSizeLimit", "bytes before the log is rotated")              \
 	O(log_max_num,            INT,    "log_max_num|logfile_max_num",            0,                 INT64_MIN,        INT64_MAX,  0,                 NO,   "LogMaxFiles", "log files kept")                                \
+	O(syslog,                 BOOL,   "syslog",                                 0,                 0,                1,          0,                 LIVE, "Syslog", "log to the local syslog") \
+	O(remote_syslog,          STR,    "remote_syslog",                          "",                0,                511,        0,                 LIVE, "RemoteSyslog", "log to the syslog at this URL") \
 	O(allow_non_tls,          BOOL,   "allow_non_tls",                          0,                 0,                1,          FRONT,             NO,   "AllowNonTLS", "TLS is optional for clients")                   \
 	O(write_deadline,         DUR,    "write_deadline",                         10 * OPTION_NS_S,  INT64_MIN,        INT64_MAX,  FRONT,             LIVE, "WriteDeadline", "time for one write to a client")              \
 	O(write_timeout,          POLICY, "write_timeout",                          0,                 0,                2,          FRONT,             NO,   "WriteTimeout", "what a missed write deadline does")            \
@@ -91,12 +93,18 @@
 	O(max_traced_msg_len,     INT,    "max_traced_msg_len",                     0,                 INT64_MIN,        INT64_MAX,  FRONT,             LIVE, "MaxTracedMsgLen", "bytes of a traced payload")                 \
 	O(server_tags,            TAGS,   "server_tags",                            "",                0,                65535,      FRONT,             LIVE, "Tags", "tags of this server")                                  \
 	O(server_metadata,        MAP,    "server_metadata",                        "",                0,                65535,      FRONT,             LIVE, "Metadata", "metadata of this server")                          \
+	O(feature_flags,          MAP,    "feature_flags",                          "",                0,                65535,      0,                 RULE, "FeatureFlags", "the flags as written; the next four follow from it") \
+	O(js_ack_fc_v2,           BOOL,   "",                                       0,                 0,                1,          FRONT | JS,        RULE, "FeatureFlags", "acknowledgement subjects name domain and account") \
+	O(js_api_reply_v2,        BOOL,   "",                                       0,                 0,                1,          FRONT | JS,        RULE, "FeatureFlags", "likewise the reply subjects of API requests") \
+	O(js_raft_delete_range,   BOOL,   "",                                       1,                 0,                1,          FRONT | JS,        RULE, "FeatureFlags", "replicate deletions as ranges") \
+	O(js_snapshot_sources,    BOOL,   "",                                       0,                 0,                1,          FRONT | JS,        RULE, "FeatureFlags", "replicate the state of sources") \
 	O(front_threads,          INT,    "natsd.front_threads",                    0,                 0,                128,        FRONT,             NO,   "natsd.front_threads", "worker threads of natsd-front")         \
 	O(gather,                 BOOL,   "natsd.gather",                           1,                 0,                1,          FRONT,             NO,   "natsd.gather", "workers share a thread while one is enough")      \
 	O(log_min,                LEVEL,  "natsd.log_min",                          LOG_LVL_INFO,      LOG_LVL_INFO,     LOG_LVL_ERROR, FRONT | JS | RAFT, LIVE, "natsd.log_min", "least level that is logged")                   \
 	O(ring_bytes,             SIZE,   "natsd.ring_bytes",                       67108864,          65536,            1073741824, FRONT | JS | RAFT, NO,   "natsd.ring_bytes", "bytes of a ring between two programs")                \
 	O(write_cache,            SIZE,   "natsd.write_cache",                      67108864,          0,                INT64_MAX,  JS,                NO,   "natsd.write_cache", "bytes of recent writes kept in memory") \
 	O(write_cache_age,        DUR,    "natsd.write_cache_age",                  2 * OPTION_NS_S,   0,                INT64_MAX,  JS,                NO,   "natsd.write_cache_age", "for how long") \
+	O(events,                 BOOL,   "natsd.events",                           0,                 0,                1,          JS,                LIVE, "natsd.events", "publish advisories that nats-server lacks") \
 	O(slow_consumer_event,    INT,    "natsd.slow_consumer_event",              0,                 0,                1000000000, FRONT,             LIVE, "natsd.slow_consumer_event", "slow consumers of an account a minute that make an event")
 
 #define OPTION_LISTEN_LIST(L) \
@@ -127,9 +135,6 @@
 #define OPTION_UNBUILT_LIST(U) \
 	U("prof_port", "profiling")                         \
 	U("prof_block_rate", "profiling")                   \
-	U("feature_flags", "feature flags")                 \
-	U("syslog", "syslog")                               \
-	U("remote_syslog", "syslog")                        \
 	U("connect_error_reports", "clustering")            \
 	U("reconnect_error_reports", "clustering")          \
 	U("default_sentinel", "operators and JWTs")         \

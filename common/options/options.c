@@ -33,8 +33,7 @@ static const struct option_row rows[] = { OPTION_LIST(ROW) };
 
 #define NROWS (sizeof(rows) / sizeof(rows[0]))
 
-/* The encoding begins with it; grows when rows change their order or meaning. */
-#define STAMP (0x6f707403u + (uint32_t)NROWS)
+#define ENCODING_VERSION 0x6f707404u /* grows with any change that the table does not show */
 #define ENCODED_FIRST (64u << 10) /* bytes taken at first; most files need less */
 
 const struct option_row *
@@ -258,6 +257,20 @@ fail:
 
 /* ---- to a child ---- */
 
+/* The encoding begins with a hash of its layout, so that another build refuses it. */
+static uint32_t
+stamp(void)
+{
+	uint32_t hash = ENCODING_VERSION;
+
+	for (size_t i = 0; i < NROWS; i++) {
+		for (const char *c = rows[i].field; *c != '\0'; c++)
+			hash = hash * 31 + (uint8_t)*c;
+		hash = (hash * 31 + (uint32_t)rows[i].type) * 31 + rows[i].roles;
+	}
+	return (hash);
+}
+
 static bool
 tells_tls(const struct options *o, enum role role)
 {
@@ -274,7 +287,7 @@ tells_tls(const struct options *o, enum role role)
 static void
 encode(struct wr *out, const struct options *o, enum role role)
 {
-	wr_u32(out, STAMP);
+	wr_u32(out, stamp());
 	wr_u32(out, (uint32_t)role);
 	for (size_t i = 0; i < NROWS; i++) {
 		if ((rows[i].roles & role) == 0)
@@ -382,7 +395,7 @@ options_decode(struct options *o, const uint8_t *p, size_t n, struct err *e)
 	struct str s;
 	uint32_t role;
 
-	if (rd_u32(&in) != STAMP)
+	if (rd_u32(&in) != stamp())
 		return (err_set(e, "options of another build"));
 	role = rd_u32(&in);
 	if (role != ROLE_FRONT && role != ROLE_JS && role != ROLE_RAFT)

@@ -35,6 +35,7 @@ enum options_policy { POLICY_DEFAULT, POLICY_CLOSE, POLICY_RETRY };
 #define OPTION_C_LEVEL int64_t /* enum log_level: INFO, WARN, ERROR */
 
 #define OPTIONS_ENCODED_MAX (64u << 20) /* bytes */
+#define OPTIONS_API_LEVEL 5u		/* of the JetStream API */
 #define OPTIONS_STORE_NAME "natsd"	/* the directory of file streams, in store_dir */
 
 struct options {

@@ -62,6 +62,7 @@
 #include "common/ring/doorbell.h"
 #include "common/base/err.h"
 
+#define RING_VERSION 2u /* of the layout; part of CTL_STAMP */
 #define RING_HEAD_BYTES 4096u
 #define RING_BYTES_MIN (1u << 16)
 #define RING_BYTES_MAX (1u << 30)

@@ -18,7 +18,7 @@
 #include "common/ring/ring.h"
 
 #define RING_LINE 128 /* two cache lines: the neighbour is fetched along */
-#define RING_STAMP 0x676e697264746102ULL /* "atdring" backwards; the lowest byte counts versions */
+#define RING_STAMP (0x676e697264746100ULL | RING_VERSION) /* "atdring" backwards */
 
 /* `working` and `poisoned` are positions, which are multiples of 8, with this bit; 0: none. */
 #define RING_WORKING 1u

@@ -26,35 +26,38 @@ kill_spec(const struct supervise *s, const struct child *c)
 	return (c->life == 1 ? str_of(spec) : STR_NONE);
 }
 
-static int
-say_hello(struct supervise *s, struct supervised *sd, struct err *e)
+int
+handover_hello(struct supervise *s, struct child *c, struct err *e)
 {
+	bool enabling = s->reload == RELOAD_ENABLE && c->role == ROLE_JS;
 	struct ctl_hello m = { .stamp = CTL_STAMP,
-		.role = (uint32_t)sd->child.role,
+		.role = (uint32_t)c->role,
 		.natsd_life = s->setup.identity->life,
 		.front_threads = s->setup.front_threads,
 		.dev_roles = s->setup.dev_roles,
 		.cid_base = s->highest_cid,
-		.kill_spec = kill_spec(s, &sd->child) };
+		.kill_spec = kill_spec(s, c) };
 
-	return (ctl_send_hello(sd->child.ctl, &m, e));
+	if (ctl_send_hello(c->ctl, &m, e) != 0)
+		return (-1);
+	return (handover_config(c, enabling ? &s->next : &s->options, e));
 }
 
 int
-handover_config(struct supervised *sd, const struct options *o, struct err *e)
+handover_config(struct child *c, const struct options *o, struct err *e)
 {
 	struct ctl_config m = { .generation = o->generation };
 	uint8_t *p;
 	size_t n;
 	int fd, rc;
 
-	if (options_encode(o, sd->child.role, &p, &n, e) != 0)
+	if (options_encode(o, c->role, &p, &n, e) != 0)
 		return (-1);
 	fd = shm_make_sealed_copy("natsd-options", p, n, e);
 	options_encoded_free(p, n);
 	if (fd == -1)
 		return (-1);
-	rc = ctl_send_config(sd->child.ctl, &m, fd, e);
+	rc = ctl_send_config(c->ctl, &m, fd, e);
 	close(fd);
 	return (rc);
 }
@@ -108,6 +111,8 @@ handover_peer(struct supervised *to, const struct supervised *about)
 
 	if (to->child.ctl == NULL)
 		return;
+	if (!about->wanted)
+		m.state = CTL_PEER_OFF;
 	if (ctl_send_peer(to->child.ctl, &m, &e) != 0) /* dead, and about to be buried */
 		log_debug("%s: %s", role_program(to->child.role), e.text);
 	supervise_flush(to);
@@ -133,7 +138,7 @@ handover(struct supervise *s, struct supervised *sd, struct err *e)
 	struct ctl_go go = { 0 };
 	struct ctl *ctl = sd->child.ctl;
 
-	if (say_hello(s, sd, e) != 0 || handover_config(sd, &s->options, e) != 0)
+	if (handover_hello(s, &sd->child, e) != 0)
 		return (-1);
 	if (sd->child.role == ROLE_FRONT && give_listeners(s, sd, e) != 0)
 		return (-1);

@@ -81,6 +81,51 @@ add_bell(struct rings *rs, enum role owner, uint32_t thread, struct err *e)
 	return (doorbell_make(&b->bell, e));
 }
 
+int
+rings_add(struct rings *rs, enum role hub, uint32_t threads, struct err *e)
+{
+	if (add_bell(rs, hub, 0, e) != 0)
+		return (-1);
+	for (uint32_t t = 0; t < threads; t++)
+		if (add_link(rs, ROLE_FRONT, hub, t, e) != 0 ||
+		    add_link(rs, hub, ROLE_FRONT, t, e) != 0)
+			return (-1);
+	return (0);
+}
+
+/* Closes the ring if the hub is at one of its ends. */
+static bool
+drop_link(const struct link *l, enum role hub)
+{
+	if (l->from != hub && l->to != hub)
+		return (false);
+	if (l->memory != -1)
+		close(l->memory);
+	return (true);
+}
+
+void
+rings_remove(struct rings *rs, enum role hub)
+{
+	uint32_t links = 0, old = 0, bells = 0;
+
+	for (uint32_t i = 0; i < rs->nlinks; i++)
+		if (!drop_link(&rs->links[i], hub))
+			rs->links[links++] = rs->links[i];
+	for (uint32_t i = 0; i < rs->nold; i++)
+		if (!drop_link(&rs->old[i].link, hub))
+			rs->old[old++] = rs->old[i];
+	for (uint32_t i = 0; i < rs->nbells; i++) {
+		if (rs->bells[i].owner == hub)
+			doorbell_close(&rs->bells[i].bell);
+		else
+			rs->bells[bells++] = rs->bells[i];
+	}
+	rs->nlinks = links;
+	rs->nold = old;
+	rs->nbells = bells;
+}
+
 static int
 make_all(struct rings *rs, uint32_t threads, unsigned roles, struct err *e)
 {
@@ -89,16 +134,9 @@ make_all(struct rings *rs, uint32_t threads, unsigned roles, struct err *e)
 	for (uint32_t t = 0; t < threads; t++)
 		if (add_bell(rs, ROLE_FRONT, t, e) != 0)
 			return (-1);
-	for (unsigned i = 0; i < 2; i++) {
-		if ((roles & (unsigned)hubs[i]) == 0)
-			continue;
-		if (add_bell(rs, hubs[i], 0, e) != 0)
+	for (unsigned i = 0; i < 2; i++)
+		if ((roles & (unsigned)hubs[i]) != 0 && rings_add(rs, hubs[i], threads, e) != 0)
 			return (-1);
-		for (uint32_t t = 0; t < threads; t++)
-			if (add_link(rs, ROLE_FRONT, hubs[i], t, e) != 0 ||
-			    add_link(rs, hubs[i], ROLE_FRONT, t, e) != 0)
-				return (-1);
-	}
 	if ((roles & ROLE_JS) != 0 && (roles & ROLE_RAFT) != 0 &&
 	    (add_link(rs, ROLE_JS, ROLE_RAFT, 0, e) != 0 ||
 		add_link(rs, ROLE_RAFT, ROLE_JS, 0, e) != 0))

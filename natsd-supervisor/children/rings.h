@@ -22,6 +22,13 @@ struct rings *rings_new(uint32_t threads, unsigned roles, uint32_t bytes, struct
 void rings_free(struct rings *);
 
 /*
+ * rings_add - the bell of a hub that was not among the roles, and its rings with the front.  0; -1.
+ * rings_remove - drops all of a hub's, with their contents; also after a failed rings_add.
+ */
+int rings_add(struct rings *, enum role hub, uint32_t threads, struct err *);
+void rings_remove(struct rings *, enum role hub);
+
+/*
  * rings_renew - new memory, with new serials, for every ring between a and b; the old one is given up.
  * rings_retire - the same between the front, whose life has ended, and a hub; what the hub has not
  * released yet is kept, and handed to every new life of the hub too, until it says DRAINED.

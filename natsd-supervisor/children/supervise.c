@@ -19,15 +19,11 @@
 #else
 #define REPORTS_TO_STDERR false
 #endif
-#define STOP_MS 3000	      /* after that who was asked to stop is killed */
 #define HOPELESS_LIVES 5u     /* in a row, at the start: it will not come up */
 #define STARTING_SILENT 6     /* times the policy's silence: a recovery is no hang */
 #define RING_BESIDE_PAYLOAD (64u << 10) /* names and heads of a message of max_payload */
 
 static void start_child(struct supervise *, struct supervised *);
-static void stop_next(struct supervise *);
-
-static const struct timeval stop_time = { .tv_sec = STOP_MS / 1000 };
 
 void
 supervise_tell_front(struct supervise *s, const struct supervised *about)
@@ -118,12 +114,12 @@ make_events(struct supervise *s, struct supervised *sd, struct err *e)
 	return (0);
 }
 
-static int
-spawn(struct supervise *s, struct supervised *sd, struct err *e)
+int
+supervise_spawn(struct supervise *s, struct child *c, const struct program *p, struct err *e)
 {
-	char *const *wrapper = sd->child.role == ROLE_FRONT ? s->setup.front_wrapper : NULL;
+	char *const *wrapper = c->role == ROLE_FRONT ? s->setup.front_wrapper : NULL;
 	bool own_stderr = REPORTS_TO_STDERR || wrapper != NULL;
-	struct last_words *words = &sd->child.words;
+	struct last_words *words = &c->words;
 	int log_fd, err_fd = -1;
 
 	*words = (struct last_words){ .fatal = false };
@@ -133,10 +129,17 @@ spawn(struct supervise *s, struct supervised *sd, struct err *e)
 		close(log_fd);
 		return (-1);
 	}
-	if (child_spawn(&sd->child, &sd->program, log_fd, err_fd, wrapper, e) != 0)
+	return (child_spawn(c, p, log_fd, err_fd, wrapper, e));
+}
+
+static int
+spawn(struct supervise *s, struct supervised *sd, struct err *e)
+{
+	if (supervise_spawn(s, &sd->child, &sd->program, e) != 0)
 		return (-1);
 	if (make_events(s, sd, e) != 0 || handover(s, sd, e) != 0)
 		return (-1);
+	reload_spawned(s, sd);
 	supervise_flush(sd);
 	return (0);
 }
@@ -172,6 +175,15 @@ give_up_hopeless(struct supervise *s, const struct supervised *sd)
 		s->setup.on_hopeless(s->setup.ctx, role_program(sd->child.role), sd->child.why);
 }
 
+/* A reload or a restart may be waiting for the process that is gone. */
+static void
+tell_lost(struct supervise *s, struct supervised *sd)
+{
+	reload_lost(s, sd);
+	if (sd->child.role == ROLE_JS)
+		restart_lost(s);
+}
+
 static void
 start_child(struct supervise *s, struct supervised *sd)
 {
@@ -186,7 +198,9 @@ start_child(struct supervise *s, struct supervised *sd)
 			give_renewed_rings_of_front(s);
 			supervise_tell_hubs(s);
 		}
-		supervise_tell_front(s, sd);
+		/* During restart-js the front goes on filling the rings as if nothing happened. */
+		if (sd->child.role != ROLE_JS || s->restart.step != RESTART_START)
+			supervise_tell_front(s, sd);
 		return;
 	}
 	if (sd->child.pid != 0) {
@@ -196,6 +210,7 @@ start_child(struct supervise *s, struct supervised *sd)
 	child_not_started(&sd->child, e.text);
 	log_error("%s, life %u: %s", role_program(sd->child.role), sd->child.life + 1, sd->child.why);
 	give_up_hopeless(s, sd);
+	tell_lost(s, sd);
 }
 
 /* Starts who has waited long enough, and comes again for who has not. */
@@ -231,6 +246,15 @@ on_wake(evutil_socket_t fd, short what, void *arg)
 	(void)fd;
 	(void)what;
 	start_waiting(arg);
+}
+
+void
+supervise_start_soon(struct supervise *s, struct supervised *sd)
+{
+	sd->child.state = CHILD_WAITING;
+	sd->child.wait_until = mono_now();
+	sd->child.useless = 0;
+	event_active(s->wake, EV_TIMEOUT, 0);
 }
 
 /* By a signal that says the program was wrong, or because it hung: not by our kill or an operator's. */
@@ -299,12 +323,15 @@ bury(struct supervise *s, struct supervised *sd, int status)
 	if (rings_answered(s->rings, sd->child.role))
 		sd->child.useful++;
 	child_buried(&sd->child, status, asked);
-	reload_lost(s, sd);
-	if (asked) {
+	tell_lost(s, sd);
+	if (asked || !sd->wanted) {
 		stop_next(s);
 		return;
 	}
 	log_error("%s, life %u: %s", role_program(sd->child.role), sd->child.life, sd->child.why);
+	sd->crashed = true;
+	if (sd->child.role == ROLE_JS && !sd->was_up && sd->child.words.fatal)
+		sd->child.useless = HOPELESS_LIVES; /* its store will not open next time either */
 	give_up_hopeless(s, sd);
 	if (sd->child.role == ROLE_FRONT) {
 		supervise_tell_hubs(s);
@@ -329,17 +356,20 @@ supervise_reap(struct supervise *s)
 	int status;
 	pid_t pid;
 
-	while ((pid = waitpid(-1, &status, WNOHANG)) > 0)
+	while ((pid = waitpid(-1, &status, WNOHANG)) > 0) {
+		if (pid == s->restart.trial.pid)
+			restart_trial_exited(s, status);
 		for (unsigned i = 0; i < SUPERVISE_CHILDREN; i++)
 			if (s->children[i].child.pid == pid)
 				bury(s, &s->children[i], status);
+	}
 }
 
 /* ---- the watchdog ---- */
 
 /* The answer says that every thread has turned since. */
-static void
-ask(struct supervise *s, struct supervised *sd)
+void
+supervise_ping(struct supervise *s, struct supervised *sd)
 {
 	struct ctl_ping m = { .number = ++s->pings };
 	struct err e;
@@ -377,7 +407,7 @@ watch(struct supervise *s, struct supervised *sd)
 		return;
 	}
 	if (c->state == CHILD_UP)
-		ask(s, sd);
+		supervise_ping(s, sd);
 }
 
 static void
@@ -390,77 +420,6 @@ on_tick(evutil_socket_t fd, short what, void *arg)
 	for (unsigned i = 0; i < SUPERVISE_CHILDREN; i++)
 		if (s->children[i].wanted && !s->stopping)
 			watch(s, &s->children[i]);
-}
-
-/* ---- the end ---- */
-
-static void
-on_deadline(evutil_socket_t fd, short what, void *arg)
-{
-	struct supervise *s = arg;
-
-	(void)fd;
-	(void)what;
-	for (unsigned i = 0; i < SUPERVISE_CHILDREN; i++)
-		child_kill(&s->children[i].child, "slow to stop");
-}
-
-static void
-ask_to_stop(struct supervised *sd)
-{
-	struct ctl_stop m = { 0 };
-	struct err e;
-
-	if (sd->child.pid == 0 || sd->child.state == CHILD_STOPPING)
-		return;
-	sd->child.state = CHILD_STOPPING;
-	if (ctl_send_stop(sd->child.ctl, &m, &e) != 0)
-		child_kill(&sd->child, e.text);
-	supervise_flush(sd);
-}
-
-/* The front first: what it still hands over is stored before js and raft go. */
-static void
-stop_next(struct supervise *s)
-{
-	bool left = false;
-
-	if (!s->stopping)
-		return;
-	if (s->children[SUPERVISE_FRONT].child.pid != 0) {
-		ask_to_stop(&s->children[SUPERVISE_FRONT]);
-		return;
-	}
-	for (unsigned i = 0; i < SUPERVISE_CHILDREN; i++) {
-		ask_to_stop(&s->children[i]);
-		left |= s->children[i].child.pid != 0;
-	}
-	if (!left)
-		s->setup.on_stopped(s->setup.ctx);
-}
-
-void
-supervise_stop(struct supervise *s)
-{
-	if (s->stopping)
-		return;
-	s->stopping = true;
-	event_add(s->deadline, &stop_time);
-	stop_next(s);
-}
-
-void
-supervise_lame_duck(struct supervise *s)
-{
-	struct supervised *front = &s->children[SUPERVISE_FRONT];
-	struct ctl_lame_duck m = { 0 };
-	struct err e;
-
-	s->lame = true;
-	if (front->child.ctl == NULL || ctl_send_lame_duck(front->child.ctl, &m, &e) != 0)
-		s->setup.on_lame_done(s->setup.ctx);
-	else
-		supervise_flush(front);
 }
 
 /* ---- the begin ---- */
@@ -514,7 +473,7 @@ make_timers(struct supervise *s, struct err *e)
 
 	s->tick = event_new(s->setup.base, -1, EV_PERSIST, on_tick, s);
 	s->wake = evtimer_new(s->setup.base, on_wake, s);
-	s->deadline = evtimer_new(s->setup.base, on_deadline, s);
+	s->deadline = evtimer_new(s->setup.base, stop_overdue, s);
 	if (s->tick == NULL || s->wake == NULL || s->deadline == NULL ||
 	    event_add(s->tick, &every) != 0)
 		return (err_set(e, "timers: no memory"));
@@ -533,7 +492,8 @@ supervise_new(const struct supervise_setup *setup, struct err *e)
 	}
 	s->setup = *setup;
 	s->setup.options = NULL; /* ours is the copy */
-	s->accounts = -1;
+	s->accounts = s->restart.spare.fd = -1;
+	s->usage_asked = mono_now();
 	for (unsigned i = 0; i < SUPERVISE_CHILDREN; i++) {
 		s->children[i].owner = s;
 		s->children[i].program.fd = -1;
@@ -561,6 +521,7 @@ supervise_free(struct supervise *s)
 		if (s->children[i].program.fd != -1)
 			close(s->children[i].program.fd);
 	}
+	restart_free(s);
 	if (s->tick != NULL)
 		event_free(s->tick);
 	if (s->wake != NULL)
@@ -571,6 +532,7 @@ supervise_free(struct supervise *s)
 	if (s->accounts != -1)
 		close(s->accounts);
 	options_free(&s->options);
+	options_free(&s->next);
 	free(s);
 }
 

@@ -64,8 +64,16 @@ int supervise_reload(struct supervise *, const struct options *next,
 /* supervise_reloaded - to the front, which asked with that token; why empty: it was taken. */
 void supervise_reloaded(struct supervise *, uint64_t token, const char *why);
 
+/*
+ * supervise_restart_js - replaces natsd-js with the executable now on disk; if that does not work,
+ * the previous one goes on.  One at a time.  0: done will be called once, with an empty why on
+ * success, unless the server stops first.  -1: the reason; nothing has changed.
+ */
+int supervise_restart_js(struct supervise *, void (*done)(void *ctx, const char *why), void *ctx,
+    struct err *);
+
 void supervise_lame_duck(struct supervise *);
-void supervise_stop(struct supervise *); /* the front first; who is slow is killed */
+void supervise_stop(struct supervise *); /* the front last; who is slow is killed */
 
 /* supervise_options - the committed ones. */
 const struct options *supervise_options(const struct supervise *);

@@ -18,8 +18,24 @@ struct supervised {
 	struct program program;
 	bool wanted;	   /* runs in this natsd at all */
 	bool was_up;	   /* in any of its lives */
-	bool answered;	   /* the reload under way */
+	bool crashed;	   /* since it was last up */
+	bool offered;	   /* this process has the options of the reload under way */
+	bool awaited;	   /* the present step of the reload waits for it */
 	unsigned probe;	   /* act that is being tried */
+};
+
+enum reload_step { RELOAD_IDLE, RELOAD_OFFER, RELOAD_ENABLE, RELOAD_HUBS, RELOAD_FRONT };
+enum restart_step { RESTART_IDLE, RESTART_TRIAL, RESTART_STOP, RESTART_START, RESTART_FALLBACK };
+
+struct restart {
+	enum restart_step step;
+	struct child trial;
+	struct event *trial_readable;
+	bool trial_passed;
+	struct program spare; /* the new executable until it is started, then the previous one */
+	struct err why;	      /* of the failure */
+	void (*done)(void *ctx, const char *why);
+	void *ctx;
 };
 
 struct supervise {
@@ -33,9 +49,12 @@ struct supervise {
 	uint64_t usage_cpu_ns;	/* at the front's last question */
 	struct mono usage_asked;
 	bool ready, stopping, lame;
+	uint64_t usage_permille;
+	uint64_t stop_ping; /* the front is stopped when it has answered this one; 0: not sent */
 
-	bool reloading;
-	bool using; /* committed, and the front's threads change over */
+	struct restart restart;
+
+	enum reload_step reload;
 	struct options next;
 	char refused[CTL_TEXT_MAX];
 	void (*reload_done)(void *ctx, const char *why);
@@ -45,7 +64,9 @@ struct supervise {
 /* handover.c: everything from HELLO to GO, to a child just spawned. */
 int handover(struct supervise *, struct supervised *, struct err *);
 /* handover_config - the options that role may know, as a sealed memory object, in a CONFIG. */
-int handover_config(struct supervised *, const struct options *, struct err *);
+int handover_config(struct child *, const struct options *, struct err *);
+/* handover_hello - only HELLO and CONFIG, which a program of another version refuses. */
+int handover_hello(struct supervise *, struct child *, struct err *);
 /* handover_rings - the rings between `to` and `peer`, made anew since. */
 void handover_rings(struct supervise *, struct supervised *to, enum role peer);
 /* handover_peer - how `about` is doing, told to `to`. */
@@ -53,8 +74,21 @@ void handover_peer(struct supervised *to, const struct supervised *about);
 
 /* supervise_reload.c */
 void reload_answered(struct supervise *, struct supervised *, uint32_t generation, struct str why);
-void reload_used(struct supervise *, uint32_t generation); /* the front has it in use */
-void reload_lost(struct supervise *, struct supervised *); /* it died before it said so */
+void reload_used(struct supervise *, struct supervised *, uint32_t generation);
+void reload_spawned(struct supervise *, struct supervised *);
+void reload_ready(struct supervise *, struct supervised *);
+void reload_lost(struct supervise *, struct supervised *); /* it exited or could not be started */
+
+/* supervise_restart.c; restart_ready and restart_lost concern natsd-js, as those above. */
+void restart_trial_exited(struct supervise *, int status);
+void restart_ready(struct supervise *);
+void restart_lost(struct supervise *);
+void restart_free(struct supervise *);
+
+/* supervise_stop.c */
+void stop_ask(struct supervised *, bool restart); /* sends STOP */
+void stop_next(struct supervise *); /* during a shutdown: after an exit or the front's PONG */
+void stop_overdue(evutil_socket_t, short, void *supervise);
 
 /* supervise_said.c: one message.  0; -1: the child broke the rules. */
 int supervise_said(struct supervise *, struct supervised *, struct ctl_msg *);
@@ -63,5 +97,10 @@ int supervise_said(struct supervise *, struct supervised *, struct ctl_msg *);
 void supervise_flush(struct supervised *); /* arms the write event when something is kept */
 void supervise_tell_front(struct supervise *, const struct supervised *about);
 void supervise_tell_hubs(struct supervise *);
+void supervise_ping(struct supervise *, struct supervised *);
+/* supervise_spawn - child_spawn with the sockets that lead to our log. */
+int supervise_spawn(struct supervise *, struct child *, const struct program *, struct err *);
+/* supervise_start_soon - starts a child that has no process, without back-off, in the next turn. */
+void supervise_start_soon(struct supervise *, struct supervised *);
 
 #endif

@@ -1,7 +1,13 @@
 /*
- * supervise_reload - all or nothing: every program keeps the next options beside the ones in use and
- * says whether it could live with them; only when all can are they committed and taken into use.  It is
- * over when every thread of the front has changed over, so that "Reloaded" in the log is true.
+ * supervise_reload - changes the options of all programs or of none.  Each step ends when no child
+ * is awaited any more:
+ *
+ *	OFFER	every program keeps the next options and says whether it can use them
+ *	ENABLE	if they turn JetStream on, natsd-js starts with them; its failure refuses the reload
+ *	HUBS	they are committed; natsd-js and natsd-raft change over, or natsd-js stops
+ *	FRONT	every thread of the front changes over, having read the hubs' new subscriptions
+ *
+ * So all of the change is in effect when the log says "Reloaded".
  */
 #include "config.h"
 
@@ -12,16 +18,37 @@
 #include "natsd-supervisor/children/supervise_priv.h"
 
 static void
-tell_verdict(struct supervise *s, unsigned i, bool use)
+refuse(struct supervise *s, const char *prefix, struct str why)
 {
-	struct supervised *sd = &s->children[i];
-	struct ctl_config_use u = { .generation = s->next.generation };
-	struct ctl_config_drop d = { .generation = s->next.generation };
+	if (s->refused[0] == '\0')
+		snprintf(s->refused, sizeof(s->refused), "%s" STR_FMT, prefix, STR_ARG(why));
+}
+
+static void
+offer(struct supervise *s, struct supervised *sd)
+{
+	struct err e;
+
+	if (sd->child.ctl == NULL)
+		return;
+	sd->offered = sd->awaited = true;
+	if (handover_config(&sd->child, &s->next, &e) != 0)
+		child_kill(&sd->child, e.text);
+	supervise_flush(sd);
+}
+
+static void
+tell_verdict(struct supervised *sd, uint32_t generation, bool use)
+{
+	struct ctl_config_use u = { .generation = generation };
+	struct ctl_config_drop d = { .generation = generation };
 	struct err e;
 	int rc;
 
-	if (sd->child.ctl == NULL)
-		return; /* its next life starts with what is committed */
+	if (!sd->offered)
+		return; /* a later process starts with the committed options */
+	sd->offered = false;
+	sd->awaited = use;
 	rc = use ? ctl_send_config_use(sd->child.ctl, &u, &e) :
 		   ctl_send_config_drop(sd->child.ctl, &d, &e);
 	if (rc != 0)
@@ -29,101 +56,179 @@ tell_verdict(struct supervise *s, unsigned i, bool use)
 	supervise_flush(sd);
 }
 
-static void
-over(struct supervise *s)
-{
-	s->reloading = s->using = false;
-	s->reload_done(s->reload_ctx, s->refused);
-}
+/* ---- turning JetStream on and off ---- */
 
 static void
-finish(struct supervise *s)
+enable_js(struct supervise *s, struct supervised *js)
 {
-	static const unsigned order[] = { SUPERVISE_JS, SUPERVISE_RAFT, SUPERVISE_FRONT };
-	bool use = s->refused[0] == '\0';
+	struct err e;
 
-	for (unsigned i = 0; i < sizeof(order) / sizeof(order[0]); i++)
-		if (s->children[order[i]].wanted)
-			tell_verdict(s, order[i], use);
-	if (use) {
-		options_free(&s->options);
-		s->options = s->next;
-	} else
-		options_free(&s->next);
-	s->using = use && s->children[SUPERVISE_FRONT].child.ctl != NULL;
-	if (!s->using)
-		over(s);
-}
-
-static void
-finish_when_all_answered(struct supervise *s)
-{
-	if (!s->reloading)
+	if ((js->program.fd == -1 && child_program(ROLE_JS, &js->program, &e) != 0) ||
+	    rings_add(s->rings, ROLE_JS, s->setup.front_threads, &e) != 0) {
+		rings_remove(s->rings, ROLE_JS);
+		refuse(s, "Can't start JetStream: ", str_of(e.text));
 		return;
-	for (unsigned i = 0; i < SUPERVISE_CHILDREN; i++)
-		if (s->children[i].wanted && !s->children[i].answered)
-			return;
-	finish(s);
+	}
+	js->wanted = js->awaited = true;
+	handover_rings(s, &s->children[SUPERVISE_FRONT], ROLE_JS);
+	supervise_start_soon(s, js);
+}
+
+/* Stops natsd-js if the committed options have no use for it; called again after its exit. */
+static void
+disable_js(struct supervise *s, struct supervised *js)
+{
+	if (!js->wanted || s->options.jetstream || s->setup.dev_roles)
+		return;
+	js->offered = false;
+	if (js->child.ctl != NULL) {
+		js->awaited = true;
+		stop_ask(js, false);
+		return;
+	}
+	js->wanted = false;
+	js->child.state = CHILD_GONE;
+	rings_remove(s->rings, ROLE_JS);
+	supervise_tell_front(s, js);
+	restart_lost(s);
+}
+
+/* ---- the steps ---- */
+
+static void
+decide(struct supervise *s)
+{
+	/* A running front has given the new accounts their numbers, which natsd-js needs. */
+	if (s->next.jetstream && !s->children[SUPERVISE_FRONT].offered)
+		refuse(s, "", STR("natsd-front is restarting; try again"));
+	if (s->refused[0] != '\0') {
+		for (unsigned i = 0; i < SUPERVISE_CHILDREN; i++)
+			tell_verdict(&s->children[i], s->next.generation, false);
+		options_free(&s->next);
+		return;
+	}
+	options_free(&s->options);
+	s->options = s->next;
+	memset(&s->next, 0, sizeof(s->next));
+}
+
+static void
+next_step(struct supervise *s)
+{
+	struct supervised *js = &s->children[SUPERVISE_JS];
+
+	switch (s->reload) {
+	case RELOAD_OFFER:
+		s->reload = RELOAD_ENABLE;
+		if (s->refused[0] == '\0' && s->next.jetstream && !js->wanted)
+			enable_js(s, js);
+		break;
+	case RELOAD_ENABLE:
+		s->reload = RELOAD_HUBS;
+		decide(s);
+		disable_js(s, js);
+		tell_verdict(js, s->options.generation, true);
+		tell_verdict(&s->children[SUPERVISE_RAFT], s->options.generation, true);
+		break;
+	case RELOAD_HUBS:
+		s->reload = RELOAD_FRONT;
+		disable_js(s, js);
+		tell_verdict(&s->children[SUPERVISE_FRONT], s->options.generation, true);
+		break;
+	case RELOAD_FRONT:
+		s->reload = RELOAD_IDLE;
+		s->reload_done(s->reload_ctx, s->refused);
+		break;
+	case RELOAD_IDLE:
+		break;
+	}
+}
+
+static void
+advance(struct supervise *s)
+{
+	while (s->reload != RELOAD_IDLE) {
+		for (unsigned i = 0; i < SUPERVISE_CHILDREN; i++)
+			if (s->children[i].awaited)
+				return;
+		next_step(s);
+	}
+}
+
+/* ---- what the children do ---- */
+
+static bool
+is_undecided(const struct supervise *s)
+{
+	return (s->reload == RELOAD_OFFER || s->reload == RELOAD_ENABLE);
+}
+
+static bool
+is_being_enabled(const struct supervise *s, const struct supervised *sd)
+{
+	return (s->reload == RELOAD_ENABLE && sd->child.role == ROLE_JS);
 }
 
 void
 reload_answered(struct supervise *s, struct supervised *sd, uint32_t generation, struct str why)
 {
-	if (!s->reloading || s->using || sd->answered || generation != s->next.generation)
+	if (!is_undecided(s) || !sd->offered || generation != s->next.generation)
 		return;
-	sd->answered = true;
-	if (why.n > 0 && s->refused[0] == '\0')
-		snprintf(s->refused, sizeof(s->refused), STR_FMT, STR_ARG(why));
-	finish_when_all_answered(s);
+	if (why.n > 0)
+		refuse(s, "", why);
+	sd->awaited = false;
+	advance(s);
 }
 
 void
-reload_used(struct supervise *s, uint32_t generation)
+reload_used(struct supervise *s, struct supervised *sd, uint32_t generation)
 {
-	if (s->using && generation == s->options.generation)
-		over(s);
+	if (is_undecided(s) || generation != s->options.generation)
+		return;
+	sd->awaited = false;
+	advance(s);
+}
+
+void
+reload_spawned(struct supervise *s, struct supervised *sd)
+{
+	if (is_undecided(s) && !is_being_enabled(s, sd))
+		offer(s, sd);
+}
+
+void
+reload_ready(struct supervise *s, struct supervised *sd)
+{
+	if (!is_being_enabled(s, sd))
+		return;
+	sd->awaited = false;
+	advance(s);
 }
 
 void
 reload_lost(struct supervise *s, struct supervised *sd)
 {
-	if (s->using) {
-		if (sd == &s->children[SUPERVISE_FRONT])
-			over(s); /* its next life starts with what is committed */
-		return;
-	}
-	if (!s->reloading || sd->answered)
-		return;
-	sd->answered = true;
-	finish_when_all_answered(s);
+	if (is_being_enabled(s, sd))
+		refuse(s, "Can't start JetStream: ", str_of(sd->child.why));
+	sd->offered = sd->awaited = false;
+	advance(s);
 }
 
 int
 supervise_reload(struct supervise *s, const struct options *next,
     void (*done)(void *ctx, const char *why), void *ctx, struct err *e)
 {
-	if (s->reloading)
+	if (s->reload != RELOAD_IDLE)
 		return (err_set(e, "another reload is under way"));
 	if (options_copy(&s->next, next, e) != 0)
 		return (-1);
-	s->reloading = true;
+	s->reload = RELOAD_OFFER;
 	s->refused[0] = '\0';
 	s->reload_done = done;
 	s->reload_ctx = ctx;
-	for (unsigned i = 0; i < SUPERVISE_CHILDREN; i++) {
-		struct supervised *sd = &s->children[i];
-		struct err why;
-
-		sd->answered = !sd->wanted || sd->child.ctl == NULL;
-		if (sd->answered)
-			continue;
-		if (handover_config(sd, next, &why) != 0) {
-			child_kill(&sd->child, why.text);
-			sd->answered = true;
-		}
-		supervise_flush(sd);
-	}
-	finish_when_all_answered(s);
+	for (unsigned i = 0; i < SUPERVISE_CHILDREN; i++)
+		offer(s, &s->children[i]);
+	advance(s);
 	return (0);
 }
 

@@ -42,14 +42,18 @@ on_ready(struct supervise *s, struct supervised *sd, struct ctl_msg *msg)
 	sd->child.state = CHILD_UP;
 	sd->was_up = true;
 	sd->child.silent = 0;
-	if (sd->child.life > 1)
+	if (sd->crashed)
 		log_info("%s is back, life %u, after %s", role_program(sd->child.role),
 		    sd->child.life, sd->child.why);
+	sd->crashed = false;
 	for (unsigned i = 0; i < SUPERVISE_CHILDREN; i++)
 		if (s->children[i].wanted && (&s->children[i] == sd || sd->child.role == ROLE_FRONT))
 			supervise_tell_front(s, &s->children[i]);
 	if (sd->child.role == ROLE_FRONT)
 		supervise_tell_hubs(s);
+	reload_ready(s, sd);
+	if (sd->child.role == ROLE_JS)
+		restart_ready(s);
 	if (s->setup.probe)
 		probe_next(sd);
 	if (!s->ready && all_up(s)) {
@@ -64,7 +68,6 @@ on_pong(struct supervise *s, struct supervised *sd, struct ctl_msg *msg)
 {
 	struct ctl_pong m;
 
-	(void)s;
 	if (ctl_get_pong(msg, &m) != 0)
 		return (-1);
 	/* A busy one may answer when it is asked again already: it lives all the same. */
@@ -72,6 +75,8 @@ on_pong(struct supervise *s, struct supervised *sd, struct ctl_msg *msg)
 		return (0);
 	sd->child.silent = 0;
 	sd->child.pong = m.number;
+	if (m.number == s->stop_ping && sd->child.pid != 0)
+		stop_next(s);
 	if (m.useful > sd->child.useful)
 		sd->child.useful = m.useful;
 	return (0);
@@ -135,10 +140,13 @@ on_usage_ask(struct supervise *s, struct supervised *sd, struct ctl_msg *msg)
 	m.cpu_ns = u.cpu_ns;
 	m.rss_bytes = u.rss_bytes;
 	m.log_dropped = logserver_dropped(s->setup.log);
-	if (passed > 0 && u.cpu_ns > s->usage_cpu_ns)
-		m.cpu_permille = (u.cpu_ns - s->usage_cpu_ns) * 1000 / (uint64_t)passed;
-	s->usage_asked = now;
-	s->usage_cpu_ns = u.cpu_ns;
+	if (passed >= NS_PER_S) { /* the kernel counts in ticks, too coarse for a shorter time */
+		s->usage_permille = u.cpu_ns > s->usage_cpu_ns ?
+		    (u.cpu_ns - s->usage_cpu_ns) * 1000 / (uint64_t)passed : 0;
+		s->usage_asked = now;
+		s->usage_cpu_ns = u.cpu_ns;
+	}
+	m.cpu_permille = s->usage_permille;
 	if (ctl_send_usage(sd->child.ctl, &m, &e) != 0)
 		log_warn("usage: %s", e.text);
 	return (0);
@@ -210,10 +218,9 @@ on_config_used(struct supervise *s, struct supervised *sd, struct ctl_msg *msg)
 {
 	struct ctl_config_used m;
 
-	(void)sd;
 	if (ctl_get_config_used(msg, &m) != 0)
 		return (-1);
-	reload_used(s, m.generation);
+	reload_used(s, sd, m.generation);
 	return (0);
 }
 

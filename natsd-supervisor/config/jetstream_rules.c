@@ -12,20 +12,79 @@
 #define BYTES_TEXT_MAX 32
 #define NOT_RELOADED "config reload not supported for "
 
-void
-jetstream_resolve(struct options *o, bool dev_roles)
+/* What follows "$JS.<domain>.API.", and the subject that it stands for. */
+static const struct {
+	const char *suffix, *subject;
+} domain_subjects[] = {
+	{ "INFO", "$JS.API.INFO" },
+	{ "STREAM.>", "$JS.API.STREAM.>" },
+	{ "CONSUMER.>", "$JS.API.CONSUMER.>" },
+	{ "DIRECT.>", "$JS.API.DIRECT.>" },
+	{ "META.>", "$JS.API.META.>" },
+	{ "SERVER.>", "$JS.API.SERVER.>" },
+	{ "ACCOUNT.>", "$JS.API.ACCOUNT.>" },
+	{ "$KV.>", "$KV.>" },
+	{ "$OBJ.>", "$OBJ.>" },
+};
+
+#define DOMAIN_SUBJECTS (sizeof(domain_subjects) / sizeof(domain_subjects[0]))
+
+/* The account's array has room.  A mapping of the same source in the file wins. */
+static int
+add_mapping(struct access *a, struct access_account *to, struct str source, struct str subject,
+    struct err *e)
+{
+	struct access_mapping *m = &to->mappings[to->nmappings];
+
+	for (size_t i = 0; i < to->nmappings; i++)
+		if (str_eq(to->mappings[i].source, source))
+			return (0);
+	if ((m->at = access_alloc(a, sizeof(*m->at))) == NULL)
+		return (err_set(e, "out of memory"));
+	*m->at = (struct access_destination){ .subject = subject, .weight = 100 };
+	m->n = 1;
+	to->nmappings++;
+	return (access_str(a, &m->source, source, e));
+}
+
+static int
+map_domain(struct access *a, struct access_account *to, const char *domain, struct err *e)
+{
+	char source[UINT8_MAX + sizeof("$JS..API.CONSUMER.>")];
+	struct access_mapping *all;
+
+	if ((all = access_alloc(a, (to->nmappings + DOMAIN_SUBJECTS) * sizeof(*all))) == NULL)
+		return (err_set(e, "out of memory"));
+	if (to->nmappings > 0)
+		memcpy(all, to->mappings, to->nmappings * sizeof(*all));
+	to->mappings = all;
+	for (size_t i = 0; i < DOMAIN_SUBJECTS; i++) {
+		snprintf(source, sizeof(source), "$JS.%s.API.%s", domain,
+		    domain_subjects[i].suffix);
+		if (add_mapping(a, to, str_of(source), str_of(domain_subjects[i].subject), e) != 0)
+			return (-1);
+	}
+	return (0);
+}
+
+int
+jetstream_resolve(struct options *o, bool dev_roles, struct err *e)
 {
 	struct access *a = o->access;
-	size_t built_in = a->system_account == ACCESS_NO_ACCOUNT || a->system_account == 0 ? 1 : 2;
 
 	if (o->js_info_queue_limit == 0)
 		o->js_info_queue_limit = o->js_request_queue_limit;
-	if (o->jetstream) {
-		a->accounts[0].jetstream.enabled = a->naccounts == built_in;
-		return;
+	if (!o->jetstream) {
+		for (size_t i = 0; i < a->naccounts; i++)
+			a->accounts[i].jetstream.enabled = i == 0 && dev_roles;
+		return (0);
 	}
-	for (size_t i = 0; i < a->naccounts; i++)
-		a->accounts[i].jetstream.enabled = i == 0 && dev_roles;
+	/* $G has JetStream when the system account is the only other one. */
+	a->accounts[0].jetstream.enabled = a->naccounts == 2 && a->system_account == 1;
+	for (size_t i = 0; i < a->naccounts && o->js_domain[0] != '\0'; i++)
+		if (i != a->system_account && map_domain(a, &a->accounts[i], o->js_domain, e) != 0)
+			return (-1);
+	return (0);
 }
 
 static int
@@ -177,5 +236,6 @@ jetstream_log_banner(const struct options *o)
 		log_info("  Domain:          %s", o->js_domain);
 	if (o->js_key[0] != '\0')
 		log_info("  Encryption:      %s", cipher_name(o));
+	log_info("  API Level:       %u", OPTIONS_API_LEVEL);
 	log_info("-------------------------------------------");
 }

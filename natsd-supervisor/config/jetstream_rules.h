@@ -4,8 +4,11 @@
 
 #include "common/options/options.h"
 
-/* jetstream_resolve - decides which accounts have JetStream; call it after access_resolve. */
-void jetstream_resolve(struct options *, bool dev_roles);
+/*
+ * jetstream_resolve - decides which accounts have JetStream and maps the subjects of the domain to
+ * the plain API in each.  Call it after access_resolve.  0; -1: no memory.
+ */
+int jetstream_resolve(struct options *, bool dev_roles, struct err *);
 
 /* jetstream_check - the domain and the system account.  0; -1. */
 int jetstream_check(const struct options *, struct err *);

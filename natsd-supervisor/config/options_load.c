@@ -8,6 +8,7 @@
 #include "common/options/access.h"
 #include "common/text/duration.h"
 #include "natsd-supervisor/config/access_resolve.h"
+#include "natsd-supervisor/config/features.h"
 #include "natsd-supervisor/config/jetstream_rules.h"
 #include "natsd-supervisor/config/options_tree.h"
 
@@ -106,7 +107,9 @@ options_load(struct options *o, const struct cli *cli, const char *guest, bool r
 	apply_defaults(o);
 	if (default_hosts(o, &e) != 0 || access_resolve(o, authorization, guest, &e) != 0)
 		goto fail;
-	jetstream_resolve(o, cli->dev_roles);
+	if (jetstream_resolve(o, cli->dev_roles, &e) != 0)
+		goto fail;
+	features_resolve(o);
 	return (0);
 fail:
 	if (e.text[0] != '\0')
@@ -151,5 +154,16 @@ options_check(const struct options *o, struct err *e)
 	if ((o->ring_bytes & (o->ring_bytes - 1)) != 0)
 		return (err_set(e, "natsd.ring_bytes (%lld) is not a power of two",
 		    (long long)o->ring_bytes));
+	return (0);
+}
+
+int
+options_check_monitor(const struct options *o, struct err *e)
+{
+	if (o->http_port != 0 && o->https_port != 0)
+		return (err_set(e, "can't specify both HTTP (%lld) and HTTPs (%lld) ports",
+		    (long long)o->http_port, (long long)o->https_port));
+	if (o->https_port != 0 && o->tls == NULL)
+		return (err_set(e, "TLS cert and key required for HTTPS"));
 	return (0);
 }

@@ -31,4 +31,7 @@ int options_load(struct options *, const struct cli *, const char *guest, bool r
 /* options_check - what only all options together can tell (config.md 6.1, 6.5).  0; -1. */
 int options_check(const struct options *, struct err *);
 
+/* options_check_monitor - one monitoring port at most, and TLS for https.  0; -1. */
+int options_check_monitor(const struct options *, struct err *);
+
 #endif

@@ -207,13 +207,16 @@ item_compare(const void *va, const void *vb)
 }
 
 static void
-add_pair(struct loader *l, struct buf *pairs, const struct conf_item *item)
+add_pair(struct loader *l, struct buf *pairs, const struct conf_item *item, enum conf_kind kind)
 {
 	struct str value;
 
-	if (!loader_want(l, item->value, CONF_STRING))
+	if (!loader_want(l, item->value, kind))
 		return;
-	value = item->value->string;
+	if (kind == CONF_BOOL)
+		value = str_of(item->value->boolean ? "true" : "false");
+	else
+		value = item->value->string;
 	if ((item->key.n > 0 && (memchr(item->key.p, '\n', item->key.n) != NULL ||
 	    memchr(item->key.p, '\t', item->key.n) != NULL)) ||
 	    (value.n > 0 && memchr(value.p, '\n', value.n) != NULL))
@@ -224,7 +227,8 @@ add_pair(struct loader *l, struct buf *pairs, const struct conf_item *item)
 }
 
 static void
-set_map(struct loader *l, const struct option_row *r, const struct conf_value *v)
+set_pairs(struct loader *l, const struct option_row *r, const struct conf_value *v,
+    enum conf_kind kind)
 {
 	struct buf pairs = BUF_INIT(1u << 20);
 	const struct conf_item **sorted;
@@ -242,13 +246,41 @@ set_map(struct loader *l, const struct option_row *r, const struct conf_value *v
 		sorted[i] = &v->map.at[i];
 	qsort(sorted, v->map.n, sizeof(*sorted), item_compare);
 	for (size_t i = 0; i < v->map.n; i++)
-		add_pair(l, &pairs, sorted[i]);
+		add_pair(l, &pairs, sorted[i], kind);
 	free(sorted);
 	store_string(l, r, buf_str(&pairs));
 	buf_free(&pairs);
 }
 
+static void
+set_map(struct loader *l, const struct option_row *r, const struct conf_value *v)
+{
+	set_pairs(l, r, v, CONF_STRING);
+}
+
 /* ---- options with rules of their own ---- */
+
+static void
+set_feature_flags(struct loader *l, const struct option_row *r, const struct conf_value *v)
+{
+	char quoted[QUOTE_TEXT_MAX];
+
+	if (v->kind != CONF_MAP) {
+		loader_error(l, "error parsing feature flags: unsupported type %s",
+		    conf_type_name(v));
+		return;
+	}
+	for (size_t i = 0; i < v->map.n; i++) {
+		const struct conf_item *flag = &v->map.at[i];
+
+		if (flag->value->kind == CONF_BOOL)
+			continue;
+		loader_error_at(l, flag->value, "error parsing feature flag %s: expected bool, "
+		    "got %s", quote(flag->key, quoted), conf_type_name(flag->value));
+		return;
+	}
+	set_pairs(l, r, v, CONF_BOOL);
+}
 
 /* A written 0 refuses everybody; not to write it allows the default. */
 static void
@@ -362,6 +394,7 @@ static const struct special specials[] = {
 	{ "lame_duck_grace_period", set_lame_duck },
 	{ "trace_verbose", set_trace_kind },
 	{ "trace_headers", set_trace_kind },
+	{ "feature_flags", set_feature_flags },
 	{ "store_dir", set_store_dir },
 	{ "js_sync_interval", set_sync_interval },
 	{ "js_strict", jetstream_set_strict },

@@ -12,6 +12,7 @@
 #include "common/base/log.h"
 #include "common/text/quote.h"
 #include "common/options/tls_options.h"
+#include "natsd-supervisor/config/features.h"
 #include "natsd-supervisor/config/jetstream_rules.h"
 #include "natsd-supervisor/config/loader.h"
 
@@ -316,6 +317,7 @@ static const struct part parts[] = {
 	{ "max_control_line", NULL, log_auth_timeout },
 	{ "jetstream", NULL, jetstream_log_reload },
 	{ "allow_non_tls", check_tls, log_tls },
+	{ "feature_flags", NULL, features_log_reload },
 	{ "front_threads", NULL, log_proxies },
 };
 

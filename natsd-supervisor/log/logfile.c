@@ -17,6 +17,7 @@
 
 #include "common/base/mono.h"
 #include "natsd-supervisor/log/logfile.h"
+#include "natsd-supervisor/log/syslog_sink.h"
 
 #define LINE_HEAD_MAX 96
 #define BACKUP_SUFFIX_MAX 40
@@ -31,6 +32,7 @@ enum sink {
 struct logfile {
 	struct logfile_options options;
 	char *path; /* NULL: stderr */
+	struct syslog_sink *syslog; /* takes the place of stderr; NULL: none */
 	int fd;
 	enum sink sink;
 	bool regular; /* a file that we may shorten and rename */
@@ -149,6 +151,7 @@ logfile_close(struct logfile *l)
 	if (l == NULL)
 		return;
 	close_file(l);
+	syslog_sink_close(l->syslog);
 	free(l->path);
 	free(l);
 }
@@ -157,15 +160,20 @@ int
 logfile_reconfigure(struct logfile *l, const struct logfile_options *o, struct err *e)
 {
 	bool named = o->path != NULL && o->path[0] != '\0';
+	struct syslog_sink *sink = NULL;
 
 	if (named && use_path(l, o->path, e) != 0)
 		return (-1);
+	if (!named && o->syslog != NULL && (sink = syslog_sink_open(o->syslog, e)) == NULL)
+		return (-1);
+	syslog_sink_close(l->syslog);
+	l->syslog = sink;
 	if (!named && l->path != NULL) {
 		close_file(l);
 		use_stderr(l);
 	}
 	l->options = *o;
-	l->options.path = NULL; /* ours is l->path */
+	l->options.path = l->options.syslog = NULL; /* they were only lent */
 	l->limit = o->size_limit;
 	return (0);
 }
@@ -251,6 +259,10 @@ put_line(struct logfile *l, enum log_level level, int64_t wall_ns, struct str te
 	size_t n = 1 + line_head(l, line + 1, level, wall_ns), nend = strlen(end);
 	ssize_t wrote;
 
+	if (l->syslog != NULL) {
+		l->dropped += !syslog_sink_write(l->syslog, level, wall_ns, text);
+		return;
+	}
 	if (text.n > LOG_TEXT_MAX)
 		text.n = LOG_TEXT_MAX;
 	line[0] = '\n';

@@ -22,6 +22,7 @@ struct logfile;
 
 struct logfile_options {
 	const char *path;    /* "" or NULL: stderr */
+	const char *syslog;  /* instead of stderr: see syslog_sink_open; NULL: no */
 	bool time, utc;	     /* date and time before each line; in UTC */
 	int64_t size_limit;  /* bytes before the file is rotated; 0: never */
 	int64_t max_files;   /* kept, the one in use included; <= 0: all */

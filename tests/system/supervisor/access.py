@@ -508,12 +508,11 @@ ROOT = (
 	('mappings { a: b }', None),
 	('maps { a: b }\naccounts { A {} }', None),
 	('mappings { "a..": b }', ('F:1:0: Subject "a.." is not a valid subject',)),
-	('no_auth_user: x', None),
 	('no_auth_user: 5', ('F:1:0: interface conversion: interface {} is int64, not string',)),
-	('system_account: A', None),
+	('system_account: A, accounts: [A]', None),
 	('system_account: 5', ('F:1:0: system account name must be a string',)),
 	('system: 5', ('F:1:0: system account name must be a string',)),
-	('system: A', None),
+	('system: A, accounts: [A]', None),
 	('SYSTEM: A', None),
 	('no_system_account: true', None),
 	('no_system_account: 5', ('F:1:0: interface conversion: interface {} is int64, not bool',)),
@@ -523,10 +522,10 @@ ROOT = (
 	('allow_non_tls: 5', ('F:1:0: interface conversion: interface {} is int64, not bool',)),
 	('proxy_protocol: 5', ('F:1:0: interface conversion: interface {} is int64, not bool',)),
 	('proxy_protocol: true', None),
-	('https: 5', None),
+	('https: 5', ('TLS cert and key required for HTTPS',)),
 	('https: "x"', ('F:1:0: could not parse address string "x"',)),
 	('https_port: "x"', ('F:1:0: interface conversion: interface {} is string, not int64',)),
-	('https_port: -1', None),
+	('https_port: -1', ('TLS cert and key required for HTTPS',)),
 	('http_base_path: "x"', None),
 )
 
@@ -636,7 +635,6 @@ PROXIES = (
 	('proxies { trusted: 5 }', ("F:1:10: expected proxies' trusted field to be an array, got int64",)),
 	('proxies { TRUSTED: [ ] }', None),
 	('proxies { trusted: [5 ] }', ("F:1:20: expected proxies' trusted entry to be a map/struct, got int64",)),
-	('proxies { trusted: [{}] }', None),
 	('proxies { trusted: [{key: 5}] }', ('F:1:21: interface conversion: interface {} is int64, not string',)),
 	('proxies { trusted: [{key: x}, {key: y}] }', ('F:1:21: invalid proxy key "x"', 'F:1:31: invalid proxy key "y"')),
 	('proxies { trusted: [{key: "%s"}, {public_key: "%s"}, {Key: "%s"}] }' % KEYS, None),
@@ -685,7 +683,7 @@ def start(text, *args):
 
 @test(server=False)
 def together():
-	"""What only all options together can tell is told at the start, not by -t."""
+	"""What only all options together can tell is told at the start and by -t."""
 	for text, said in (
 		("no_auth_user: x", 'no_auth_user: "x" present, but users/nkeys are not defined'),
 		("no_auth_user: x\nauthorization { users: [] }",
@@ -696,7 +694,7 @@ def together():
 		("proxies { trusted: [{}] }", 'proxy trusted key "" is invalid'),
 		("system_account: A", "error resolving system account: account missing"),
 		('system_account: "$SYS"', "error resolving system account: account missing")):
-		equal(check_file(text, {})[0], 0, text)
+		equal(check_file(text, {}), (1, said + "\n"), text)
 		equal(start(text), (1, "nats-server: %s\n" % said), text)
 
 

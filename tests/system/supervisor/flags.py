@@ -40,7 +40,7 @@ WRONG = (
 )
 
 UNBUILT = (["--cluster", "nats://127.0.0.1:-1"],
-           ["--routes", "nats://127.0.0.1:1"], ["-s"], ["-r", "udp://x:514"], ["--profile", "6060"])
+           ["--routes", "nats://127.0.0.1:1"], ["--profile", "6060"])
 
 
 def run(args, **kw):

@@ -175,8 +175,8 @@ CASES = (
     ('jetstream: disabled', None),
     ('jetstream: false', None),
     ('jetstream { enabled: false }', None),
-    ('max_payload: 100MB', None),
-    ('lame_duck_duration: "30s"\nlame_duck_grace_period: "40s"', None),
+    ('max_payload: 100MB, max_pending: 100MB', None),
+    ('lame_duck_duration: "30s"\nlame_duck_grace_period: "20s"', None),
     ('log_file: $NATSD_TEST_ABSENT',
      ("variable reference for 'NATSD_TEST_ABSENT' on line 1 can not be found",)),
     ('store_dir: 5',
@@ -198,11 +198,9 @@ UNBUILT = (
     ("leafnodes { port: -1 }", "leaf nodes"),
     ("websocket { port: -1, no_tls: true }", "WebSocket"),
     ("mqtt { port: -1 }", "MQTT"),
-    ("syslog: true", "syslog"),
     ("prof_port: 6060", "profiling"),
     ("ocsp: true", "OCSP"),
     ("default_sentinel: x", "operators and JWTs"),
-    ("feature_flags { x: true }", "feature flags"),
 )
 
 # natsd's own block.
@@ -277,13 +275,13 @@ def the_example_is_valid():
 
 @test(server=False)
 def together():
-	"""What only all options together can tell is told at the start, not by -t."""
+	"""What only all options together can tell is told at the start and by -t."""
 	for text, said in (
 		("max_payload: 100MB",
 		 "max_payload (104857600) cannot be higher than max_pending (67108864)"),
 		('lame_duck_duration: "30s"\nlame_duck_grace_period: "40s"',
 		 "lame duck grace period (40s) should be strictly lower than lame duck duration (30s)")):
-		equal(check_file(text)[0], 0, text)
+		equal(check_file(text)[0], 1, text)
 		with tempfile.NamedTemporaryFile("w", suffix=".conf") as f:
 			f.write(text + "\n")
 			f.flush()

@@ -29,7 +29,8 @@ static const struct frame_pub full_pub = { .account = 2, .flags = FRAME_PUB_TELL
 	.tail = TAIL_FULL };
 static const struct frame_account full_account = { .account = 3, .what = FRAME_ACCOUNT_REMOVED,
 	.tail = TAIL_FULL };
-static const struct frame_status_ask full_status_ask = { .token = 1234, .tail = TAIL_FULL };
+static const struct frame_status_ask full_status_ask = { .token = 1234,
+	.query = { QUERY_HEALTH, 2, 3, { "A", 1 }, { "S", 1 }, { "C", 1 } }, .tail = TAIL_FULL };
 static const struct frame_status full_status = { .token = 1234, .json = STR("{\"a\":1}"),
 	.tail = TAIL_FULL };
 static const struct frame_nobody full_nobody = { .account = 3, .to = STR("_INBOX.x"), .reply = STR("$JS.ACK.S.c.1"),

@@ -377,6 +377,7 @@ START_TEST(reload)
 	ck_assert_int_eq(ctl_get_config_valid(&s.msg, &valid), 0);
 	ck_assert(valid.generation == 2 && valid.why.n == 0);
 	ck_assert_int_eq(ctl_send_config_use(s.ctl, &(struct ctl_config_use){ 2 }, NULL), 0);
+	stage_ctl(&s, CTL_CONFIG_USED);
 	ck_assert_int_eq(ctl_send_config(s.ctl, &(struct ctl_config){ 3 }, s.store, NULL), 0);
 	stage_ctl(&s, CTL_CONFIG_VALID);
 	ck_assert_int_eq(ctl_get_config_valid(&s.msg, &valid), 0);

@@ -1,0 +1,93 @@
+/*
+ * supervise_stop - the shutdown.  natsd-js and natsd-raft go first, so that the front can deliver
+ * their last replies; its answer to a ping shows that every worker has read them.
+ */
+#include "config.h"
+
+#include "common/base/log.h"
+#include "natsd-supervisor/children/supervise_priv.h"
+
+static const struct timeval stop_time = { .tv_sec = 3 }; /* for the hubs, and again for the front */
+
+static bool
+hubs_run(const struct supervise *s)
+{
+	return (s->children[SUPERVISE_JS].child.pid != 0 ||
+	    s->children[SUPERVISE_RAFT].child.pid != 0);
+}
+
+void
+stop_overdue(evutil_socket_t fd, short what, void *arg)
+{
+	struct supervise *s = arg;
+
+	(void)fd;
+	(void)what;
+	for (unsigned i = 0; i < SUPERVISE_CHILDREN; i++)
+		if (i != SUPERVISE_FRONT || !hubs_run(s))
+			child_kill(&s->children[i].child, "slow to stop");
+}
+
+void
+stop_ask(struct supervised *sd, bool restart)
+{
+	struct ctl_stop m = { .restart = restart };
+	struct err e;
+
+	if (sd->child.pid == 0 || sd->child.state == CHILD_STOPPING)
+		return;
+	if (sd->child.role == ROLE_JS && !restart)
+		log_info("Initiating JetStream Shutdown...");
+	sd->child.state = CHILD_STOPPING;
+	if (ctl_send_stop(sd->child.ctl, &m, &e) != 0)
+		child_kill(&sd->child, e.text);
+	supervise_flush(sd);
+}
+
+void
+stop_next(struct supervise *s)
+{
+	struct supervised *front = &s->children[SUPERVISE_FRONT], *js = &s->children[SUPERVISE_JS];
+
+	if (!s->stopping || hubs_run(s))
+		return;
+	if (front->child.pid == 0) {
+		s->setup.on_stopped(s->setup.ctx);
+		return;
+	}
+	event_add(s->deadline, &stop_time);
+	if (js->child.state == CHILD_GONE && js->wanted && s->stop_ping == 0) {
+		log_info("JetStream Shutdown");
+		supervise_tell_front(s, js);
+		supervise_ping(s, front);
+		s->stop_ping = front->child.ping;
+	} else {
+		stop_ask(front, false);
+	}
+}
+
+void
+supervise_stop(struct supervise *s)
+{
+	if (s->stopping)
+		return;
+	s->stopping = true;
+	event_add(s->deadline, &stop_time);
+	stop_ask(&s->children[SUPERVISE_JS], false);
+	stop_ask(&s->children[SUPERVISE_RAFT], false);
+	stop_next(s);
+}
+
+void
+supervise_lame_duck(struct supervise *s)
+{
+	struct supervised *front = &s->children[SUPERVISE_FRONT];
+	struct ctl_lame_duck m = { 0 };
+	struct err e;
+
+	s->lame = true;
+	if (front->child.ctl == NULL || ctl_send_lame_duck(front->child.ctl, &m, &e) != 0)
+		s->setup.on_lame_done(s->setup.ctx);
+	else
+		supervise_flush(front);
+}
