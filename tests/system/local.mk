@@ -53,7 +53,8 @@ dist_check_SCRIPTS += $(SYSTEM_TESTS) $(SYSTEM_KILL_TESTS) \
 	tests/system/natsd.py tests/system/steps.py tests/system/js.py tests/system/certs.py tests/system/wire.py \
 	tests/system/wire_tls.py tests/system/nkeys.py tests/system/kills/load.py
 EXTRA_DIST += tests/system/kills/model.py tests/system/kills/model_driver.py \
-	tests/system/kills/model_requests.py tests/system/kills/model_state.py
+	tests/system/kills/model_requests.py tests/system/kills/model_state.py \
+	tests/system/kills/model_copies.py
 EXTRA_DIST += tests/system/clients tests/system/unsnappy tests/system/log_texts.expected
 
 # Preloaded into natsd-front by per_message.py.

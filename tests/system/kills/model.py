@@ -3,7 +3,7 @@
 
 A random mix of requests (model_requests.py) is compared with a model (model_state.py), reply by reply
 (model_driver.py).  Each case ends with SIGKILL for the whole server and compares what is in files.
-Against nats-server (-s), `undisturbed` checks the model itself.
+Against nats-server (-s), nothing is killed, which checks the model itself.
 
 	NATSD_SEED=N	repeats the requests of an earlier run
 	NATSD_KILLS=N	random kills; NATSD_LONG=1 means 1,000, and 20 at each named point
@@ -20,6 +20,7 @@ import time
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 
 from load import long_run
+from model_copies import Copies
 from model_driver import Driver
 from model_requests import KINDS
 from natsd import Server, Skip, add, build_dir, gone, kill_quietly, main, read_text, test, tree, true, wait_until
@@ -89,13 +90,14 @@ def undisturbed():
 		true(not deaths(driver.server), "natsd-js died")
 
 
-def round_with_kill(driver):
+def round_with_kill(driver, more_work=lambda: None):
 	"""Kills natsd-js at work, and sometimes again while it recovers.  A third death could set the
 	request in work aside as poisonous."""
 	server, rng = driver.server, driver.rng
 	victims = [server.role("js")]
 
 	def kill():
+		more_work()
 		time.sleep(10 ** rng.uniform(-5, -2))
 		os.kill(victims[0], signal.SIGKILL)
 		if rng.random() < 0.1:
@@ -114,6 +116,16 @@ def killed_at_random():
 		for _ in range(KILLS):
 			driver.round()  # a process that has done work is replaced without back-off
 			round_with_kill(driver)
+
+
+@test(server=False)
+def mirrors_and_sources():
+	with checked_server("copies") as driver, contextlib.closing(Copies(driver.server)) as copies:
+		for _ in range(max(1, KILLS // 3)):
+			driver.round(copies.publish)
+			if not driver.server.peer:
+				round_with_kill(driver, copies.publish)
+		copies.compare()
 
 
 def killed_at(point):

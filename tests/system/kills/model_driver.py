@@ -117,7 +117,7 @@ class Connection:
 		self.routes = {}  # sid: (link, channel); without a channel, the subject is the channel
 		for link in links:
 			name = link.name
-			for subject in (f"re.{name}.*", f"copy.{name}.>", f"{ADVISORY}.STREAM.*.{name}", f"{ADVISORY}.CONSUMER.*.{name}.*"):
+			for subject in (f"re.{name}.>", f"copy.{name}.>", f"{ADVISORY}.STREAM.*.{name}", f"{ADVISORY}.CONSUMER.*.{name}.*"):
 				self.routes[self.client.sub(subject)] = (link, None)
 			for consumer in model_requests.CONSUMER_NAMES:
 				inbox = f"out.{name}.{consumer}"

@@ -93,7 +93,8 @@ def create_stream(link):
 	config = {"name": link.name, "subjects": [f"{link.name}.>"], "description": link.unique(),
 	          "storage": rng.choice(("file", "memory")), "duplicate_window": HOUR_NS, "allow_direct": True,
 	          "retention": rng.choice(("limits", "limits", "interest", "workqueue")),
-	          "allow_rollup_hdrs": True, "allow_atomic": True, "allow_msg_counter": False, **some_limits(link)}
+	          "allow_rollup_hdrs": True, "allow_atomic": True, "allow_batched": True,
+	          "allow_msg_counter": False, **some_limits(link)}
 	if rng.random() < 0.15:
 		config.update(allow_msg_counter=True, retention="limits", discard="old")
 	if rng.random() < 0.3:
@@ -181,6 +182,20 @@ def publish_atomic_batch(link, stream):
 		else:
 			message.headers["Nats-Batch-Commit"] = "1"
 			link.send(message, {"json": {**stream.append(message), "batch": batch, "count": count}})
+
+
+@kind(2, when=unlimited)
+def publish_fast_batch(link, stream):
+	"""The reply subject holds the batch, its flow window, the message's number, and start, append or commit."""
+	batch, count = link.unique().replace(".", "-"), link.rng.randint(2, 8)
+	for number, operation in enumerate((0, *[1] * (count - 2), 2), 1):
+		message, inbox = some_message(link), f"re.{link.name}.{batch}.100.fail.{number}.{operation}.$FI"
+		stored = stream.append(message)
+		if number == 1:
+			link.expect(inbox, {"json": {"type": "ack", "seq": 0}})
+		elif number == count:
+			link.expect(inbox, {"json": {**stored, "batch": batch, "count": count}})
+		link.write(message, inbox)
 
 
 @kind(1, when=lambda stream: ordinary(stream) and stream.config["max_bytes"] < 0)
