@@ -26,6 +26,7 @@ common_libcommon_a_SOURCES = \
 	common/ring/doorbell.h common/ring/doorbell.c \
 	common/ring/ring.h common/ring/ring_shared.h common/ring/ring.c common/ring/ring_death.c \
 	common/ring/ring_out.h common/ring/ring_out.c \
+	common/ring/ring_merge.h common/ring/ring_merge.c \
 	common/ring/inbox.h common/ring/inbox.c \
 	common/message/frame_list.h common/message/frame.h common/message/frame.c \
 	common/message/frame_io.h common/message/frame_io.c \

@@ -45,7 +45,6 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/auth/grants.c natsd-front/auth/grants.h \
 	natsd-front/role/interest.c natsd-front/role/interest.h natsd-front/role/watch.c natsd-front/role/watch.h \
 	natsd-front/process/lame.c \
-	natsd-front/loop/lend.c natsd-front/loop/lend.h \
 	natsd-front/worker/local.c natsd-front/worker/local.h \
 	natsd-front/monitor/facts.h natsd-front/monitor/facts.c natsd-front/monitor/facts_gather.c \
 	natsd-front/monitor/http/http_chunks.h natsd-front/monitor/http/http_chunks.c \
@@ -105,6 +104,7 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/account/account.c natsd-front/account/account.h \
 	natsd-front/client/write.c natsd-front/conn/kind.h \
 	natsd-front/loop/assembly.c natsd-front/loop/assembly.h \
+	natsd-front/loop/order.c natsd-front/loop/order.h \
 	natsd-front/loop/turn.c natsd-front/loop/turn.h \
 	natsd-front/account/sub.c natsd-front/account/sub.h \
 	natsd-front/conn/tally.c natsd-front/conn/tally.h \

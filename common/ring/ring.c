@@ -44,6 +44,7 @@ struct ring {
 	uint64_t released_seen; /* the other side's cursor as last checked */
 	uint64_t base;		/* memory from here to tail is in use */
 	uint64_t skip_from, skip_to;
+	uint64_t stamp;
 	uint64_t reserved_at;
 	uint32_t reserved_len;
 	uint32_t restart_bytes;
@@ -193,6 +194,7 @@ ring_commit(struct ring *r, uint16_t type, uint16_t flags, uint32_t len)
 		r->skip_to = r->base = at;
 		r->skip_told = false;
 	}
+	head.stamp = r->stamp;
 	memcpy(record, &head, sizeof(head));
 	memset(record + RING_RECORD_HEAD + len, 0, bytes - RING_RECORD_HEAD - len);
 	note_touched(r, at, bytes);
@@ -247,10 +249,17 @@ ring_publish(struct ring *r)
 		ring_call(r);
 }
 
-bool
-ring_is_asleep(const struct ring *r)
+void
+ring_set_stamp(struct ring *r, uint64_t stamp)
 {
-	return (atomic_load_explicit(&r->shared->asleep, memory_order_relaxed) != 0);
+	r->stamp = stamp;
+}
+
+void
+ring_promise(struct ring *r, bool more)
+{
+	if (!r->dead)
+		atomic_store_explicit(&r->shared->promised, r->tail + more, memory_order_release);
 }
 
 uint32_t
@@ -363,6 +372,7 @@ peek_head(struct ring *r, struct ring_rec *rec)
 	words = (const void *)(r->data + (r->read & r->mask));
 	ring_head_unpack(&head, __atomic_load_n(&words[0], __ATOMIC_RELAXED));
 	rec->verdict = __atomic_load_n(&words[1], __ATOMIC_RELAXED);
+	rec->stamp = __atomic_load_n(&words[2], __ATOMIC_RELAXED);
 	rec->len = head.len;
 	rec->type = head.type;
 	rec->flags = head.flags;
@@ -383,6 +393,26 @@ int
 ring_peek(struct ring *r, struct ring_rec *rec)
 {
 	return (peek_head(r, rec));
+}
+
+/* The promise is read first: one that has been kept since then shows as a record. */
+enum ring_front
+ring_front(struct ring *r, uint64_t *stamp)
+{
+	const uint64_t *words;
+	uint64_t promised;
+
+	*stamp = 0;
+	if (!r->dead && r->read == r->write_seen) {
+		promised = atomic_load_explicit(&r->shared->promised, memory_order_acquire);
+		if (refresh_write(r) && r->read == r->write_seen)
+			return (promised > r->read ? RING_PROMISED : RING_EMPTY);
+	}
+	if (!r->dead) {
+		words = (const void *)(r->data + (r->read & r->mask));
+		*stamp = __atomic_load_n(&words[2], __ATOMIC_RELAXED);
+	}
+	return (RING_HAS_RECORD);
 }
 
 int

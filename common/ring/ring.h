@@ -24,16 +24,17 @@
  *
  * A record, 8-byte aligned:
  *
- *	0      4      6       8         16
- *	| len  | type | flags | verdict | len bytes, then up to 7 zeros
+ *	0      4      6       8         16      24
+ *	| len  | type | flags | verdict | stamp | len bytes, then up to 7 zeros
  *
  * len	 of the payload alone, at most ring_record_max()
  * type	 what the record is, not 0
  * verdict  0 from the producer; the consumer stores what it decided before its answer leaves, so
  *	 that the record is never decided again (ring_set_verdict)
+ * stamp its place among the records of other rings (ring_merge.h); 0: none
  *
  * E.g. a record of type 4 with the payload "abc" at position 0: 03 00 00 00  04 00  00 00
- * 00*8  61 62 63 00*5; the next one starts at position 24.
+ * 00*16  61 62 63 00*5; the next one starts at position 32.
  *
  * Starting over: a producer that finds the ring empty, and itself some way into it, continues at the
  * next multiple of size, so that a lightly used ring lives in its first pages.  It publishes the
@@ -62,11 +63,11 @@
 #include "common/ring/doorbell.h"
 #include "common/base/err.h"
 
-#define RING_VERSION 2u /* of the layout; part of CTL_STAMP */
+#define RING_VERSION 3u /* of the layout; part of CTL_STAMP */
 #define RING_HEAD_BYTES 4096u
 #define RING_BYTES_MIN (1u << 16)
 #define RING_BYTES_MAX (1u << 30)
-#define RING_RECORD_HEAD 16u
+#define RING_RECORD_HEAD 24u
 #define RING_KEEP_BYTES (1u << 20) /* pages below this offset are never given back */
 
 enum ring_side { RING_PRODUCER, RING_CONSUMER };
@@ -79,6 +80,7 @@ struct ring_rec {
 	uint16_t type;
 	uint16_t flags;
 	uint64_t verdict; /* 0: none yet */
+	uint64_t stamp;
 	uint64_t at;	  /* position of its head: the third part of its ingress number */
 	uint64_t end;	  /* position behind it: what ring_release() takes */
 };
@@ -128,18 +130,23 @@ const char *ring_why(const struct ring *);
 uint8_t *ring_reserve(struct ring *, uint32_t len);
 uint64_t ring_commit(struct ring *, uint16_t type, uint16_t flags, uint32_t len);
 
+/* ring_set_stamp - the stamp of the records that are committed from now on. */
+void ring_set_stamp(struct ring *, uint64_t stamp);
+
+/* ring_promise - tells the consumer that the committed records are about to be published, and with
+ * `more` that further ones wait for room.  See ring_merge.h. */
+void ring_promise(struct ring *, bool more);
+
 /* ring_publish - all committed records become visible; rings the bell of a consumer asleep.  Costs
  * a full barrier: once a batch. */
 void ring_publish(struct ring *);
 
 /*
  * ring_publish_quiet - the same without the bell.  True: the consumer has declared itself asleep;
- * its work is then done for it, or ring_call() rings.
- * ring_is_asleep - whether it has, as of now: a hint.
+ * ring_call() has to follow.
  */
 bool ring_publish_quiet(struct ring *);
 void ring_call(struct ring *);
-bool ring_is_asleep(const struct ring *);
 
 /* ring_used - bytes between released and what was committed; refreshes from the other side. */
 uint32_t ring_used(struct ring *);
@@ -168,6 +175,13 @@ void ring_rest(struct ring *);
  */
 int ring_peek(struct ring *, struct ring_rec *);
 int ring_take(struct ring *, struct buf *scratch, struct ring_rec *);
+
+/*
+ * ring_front - the state of the ring for ring_merge().  With RING_HAS_RECORD, *stamp is that of the
+ * oldest unread record.  A dead ring has a record with stamp 0: taking it reports the violation.
+ */
+enum ring_front { RING_EMPTY, RING_PROMISED, RING_HAS_RECORD };
+enum ring_front ring_front(struct ring *, uint64_t *stamp);
 
 /* ring_next - done looking at it: the read cursor moves behind rec. */
 void ring_next(struct ring *, const struct ring_rec *);

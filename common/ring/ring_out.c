@@ -10,6 +10,7 @@
 #define BLOCK_BYTES 65536u
 
 struct entry {
+	uint64_t stamp;
 	uint32_t len;
 	uint16_t type;
 	uint16_t flags;
@@ -30,17 +31,22 @@ struct ring_out {
 	struct block *spare; /* one empty block, so that a list that comes and goes costs no malloc */
 	size_t listed;	     /* bytes of entries */
 	size_t max;
+	const uint64_t *stamp;
+	bool unflushed;
+	bool must_call; /* within ring_out_flush_all: the consumer sleeps */
 	bool listing; /* the reservation stands in the list */
 };
 
 struct ring_out *
 ring_out_new(struct ring *ring, size_t max_bytes)
 {
+	static const uint64_t no_stamp;
 	struct ring_out *out;
 
 	if ((out = calloc(1, sizeof(*out))) == NULL)
 		return (NULL);
 	out->ring = ring;
+	out->stamp = &no_stamp;
 	out->max = max_bytes;
 	return (out);
 }
@@ -110,9 +116,9 @@ block_put(struct ring_out *out, struct block *block)
 
 /* Adds an entry to a block that has room for it; where its bytes go. */
 static uint8_t *
-entry_add(struct block *block, uint16_t type, uint16_t flags, uint32_t len)
+entry_add(struct block *block, uint64_t stamp, uint16_t type, uint16_t flags, uint32_t len)
 {
-	struct entry entry = { .len = len, .type = type, .flags = flags };
+	struct entry entry = { .stamp = stamp, .len = len, .type = type, .flags = flags };
 	uint8_t *at = block->bytes + block->to;
 
 	assert(entry_bytes(len) <= block->size - block->to);
@@ -167,12 +173,14 @@ ring_out_commit(struct ring_out *out, uint16_t type, uint16_t flags, uint32_t le
 	uint64_t position;
 
 	if (!out->listing) {
+		out->unflushed = true;
+		ring_set_stamp(out->ring, *out->stamp);
 		position = ring_commit(out->ring, type, flags, len);
 		if (at != NULL)
 			*at = position;
 		return;
 	}
-	entry_add(out->last, type, flags, len);
+	entry_add(out->last, *out->stamp, type, flags, len);
 	out->listed += entry_bytes(len);
 	out->listing = false;
 	if (at != NULL)
@@ -199,8 +207,9 @@ ring_out_put_parts(struct ring_out *out, uint16_t type, const uint8_t *p, size_t
 	block_append(out, block);
 	while (n > 0) {
 		uint32_t part = n > most ? most : (uint32_t)n;
+		uint16_t flags = n > part ? RING_FLAG_FRAGMENT : 0;
 
-		memcpy(entry_add(block, type, n > part ? RING_FLAG_FRAGMENT : 0, part), p, part);
+		memcpy(entry_add(block, *out->stamp, type, flags, part), p, part);
 		p += part;
 		n -= part;
 	}
@@ -221,6 +230,7 @@ drain_one(struct ring_out *out)
 	if ((to = ring_reserve(out->ring, entry.len)) == NULL)
 		return (false);
 	memcpy(to, block->bytes + block->from + sizeof(entry), entry.len);
+	ring_set_stamp(out->ring, entry.stamp);
 	ring_commit(out->ring, entry.type, entry.flags, entry.len);
 	block->from += entry_bytes(entry.len);
 	out->listed -= entry_bytes(entry.len);
@@ -239,22 +249,58 @@ drain(struct ring_out *out)
 	while (out->listed > 0)
 		if (!drain_one(out))
 			break;
-	ring_publish(out->ring);
 	return (out->listed == 0);
+}
+
+/* Moves as much of the list into the ring as fits, and asks for room for the rest. */
+static void
+stage(struct ring_out *out)
+{
+	assert(!out->listing);
+	out->unflushed = false;
+	if (drain(out))
+		return;
+	if (ring_dead(out->ring)) {
+		list_drop(out);
+		return;
+	}
+	ring_want_room(out->ring);
+	drain(out);
 }
 
 bool
 ring_out_flush(struct ring_out *out)
 {
-	assert(!out->listing);
-	if (drain(out))
-		return (true);
-	if (ring_dead(out->ring)) {
-		list_drop(out);
-		return (true);
-	}
-	ring_want_room(out->ring);
-	return (drain(out));
+	stage(out);
+	ring_publish(out->ring);
+	return (out->listed == 0);
+}
+
+/* The bells come last: waking a consumer may cost us the processor, with promises open. */
+void
+ring_out_flush_all(struct ring_out *const *outs, unsigned n)
+{
+	for (unsigned i = 0; i < n; i++)
+		stage(outs[i]);
+	for (unsigned i = 0; i < n; i++)
+		ring_promise(outs[i]->ring, outs[i]->listed != 0);
+	for (unsigned i = 0; i < n; i++)
+		outs[i]->must_call = ring_publish_quiet(outs[i]->ring);
+	for (unsigned i = 0; i < n; i++)
+		if (outs[i]->must_call)
+			ring_call(outs[i]->ring);
+}
+
+void
+ring_out_follow(struct ring_out *out, const uint64_t *stamp)
+{
+	out->stamp = stamp;
+}
+
+bool
+ring_out_pending(const struct ring_out *out)
+{
+	return (out->unflushed || out->listed != 0);
 }
 
 size_t

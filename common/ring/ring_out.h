@@ -43,6 +43,15 @@ int ring_out_put_parts(struct ring_out *, uint16_t type, const uint8_t *, size_t
  * True when nothing is left; the list of a dead ring is dropped. */
 bool ring_out_flush(struct ring_out *);
 
+/* ring_out_flush_all - flushes n of them as if at one moment, for consumers that use ring_merge(). */
+void ring_out_flush_all(struct ring_out *const *, unsigned n);
+
+/* ring_out_follow - from now on each record is stamped with the value of *stamp at its commit. */
+void ring_out_follow(struct ring_out *, const uint64_t *stamp);
+
+/* ring_out_pending - some record is listed, or was committed since the last flush. */
+bool ring_out_pending(const struct ring_out *);
+
 size_t ring_out_listed_bytes(const struct ring_out *);
 
 #endif

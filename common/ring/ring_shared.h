@@ -34,6 +34,7 @@ struct ring_shared {
 	_Alignas(RING_LINE) _Atomic uint64_t write;
 	_Atomic uint64_t skip_from;
 	_Atomic uint64_t skip_to;
+	_Atomic uint64_t promised; /* above `write`: records will follow */
 
 	/* the consumer's */
 	_Alignas(RING_LINE) _Atomic uint64_t read;
@@ -55,12 +56,13 @@ static_assert(sizeof(struct ring_shared) <= RING_HEAD_BYTES, "the head fits its 
 static_assert(ATOMIC_LLONG_LOCK_FREE == 2 && ATOMIC_INT_LOCK_FREE == 2,
     "an atomic between processes cannot have a lock");
 
-/* As in memory: little endian, 16 bytes. */
+/* As in memory: little endian, 24 bytes. */
 struct ring_record_head {
 	uint32_t len;
 	uint16_t type;
 	uint16_t flags;
 	uint64_t verdict;
+	uint64_t stamp;
 };
 
 static_assert(sizeof(struct ring_record_head) == RING_RECORD_HEAD, "no padding");

@@ -152,8 +152,10 @@ conn_on_event(evutil_socket_t fd, short what, void *arg)
 	(void)fd;
 	c->worker->hooks->enter(c->worker);
 	c->worker->worked = true;
-	if (what & EV_WRITE)
+	if (what & EV_WRITE) {
+		worker_publish(c->worker);
 		conn_flush(c);
+	}
 	if ((what & EV_READ) && c->state == CONN_OPEN)
 		conn_input(c);
 	else if ((what & EV_READ) && c->state == CONN_OPENING)
@@ -168,7 +170,6 @@ conn_arm(struct conn *c)
 	bool writes = c->waits_write && conn_unwritten(c);
 	short want = (short)(EV_PERSIST | (reads ? EV_READ : 0) | (writes ? EV_WRITE : 0));
 
-	assert(!c->worker->lent);
 	if (event_initialized(&c->ev)) {
 		if (event_get_events(&c->ev) == want && event_pending(&c->ev, want, NULL) != 0)
 			return;

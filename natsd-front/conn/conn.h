@@ -42,6 +42,7 @@ enum conn_pause {
 	CONN_PAUSE_STALL = 4, /* it published to a slow receiver */
 	CONN_PAUSE_AUTH = 8,
 	CONN_PAUSE_MARK = 16, /* its PONG waits for other workers (confirm.h) */
+	CONN_PAUSE_ORDER = 32, /* older messages of another worker come first (loop/order.h) */
 };
 
 #define CONN_ROLE_WAIT_MS 2000

@@ -97,6 +97,25 @@ conn_held_skip(struct conn *c, size_t n)
 		held_drop(c);
 }
 
+bool
+conn_input_in_order(struct conn *c)
+{
+	struct worker *w = c->worker;
+
+	w->hooks->drain(w);
+	if (w->awaited == NULL)
+		return (true);
+	conn_pause(c, CONN_PAUSE_ORDER, (struct mono){ 0 });
+	return (false);
+}
+
+void
+conn_input_check_end(struct conn *c)
+{
+	if ((c->flags & CONN_TLS_OVER) != 0 && c->at == NULL)
+		conn_close(c, REASON_CLIENT_CLOSED);
+}
+
 static void
 input_over(struct conn *c, ssize_t n)
 {
@@ -169,9 +188,9 @@ input_read_held(struct conn *c)
 		return;
 	}
 	c->held_end += (size_t)n;
-	c->worker->hooks->drain(c->worker);
 	c->worker->feed_old = have;
-	conn_input_held(c);
+	if (conn_input_in_order(c))
+		conn_input_held(c);
 }
 
 static void
@@ -194,9 +213,11 @@ input_read_shared(struct conn *c)
 	if (have != 0)
 		memcpy(w->read_buf, c->held->data + c->held_at, have);
 	held_drop(c);
-	w->hooks->drain(w);
 	w->feed_old = have;
-	input_parse_shared(c, w->read_buf, have + (size_t)n);
+	if (conn_input_in_order(c))
+		input_parse_shared(c, w->read_buf, have + (size_t)n);
+	else if (held_keep(c, w->read_buf, have + (size_t)n) != 0)
+		conn_no_memory(c, REASON_READ_ERROR, "what it sends");
 }
 
 /* ---- TLS: one read of ciphertext, opened to where its plaintext is wanted ---- */
@@ -259,8 +280,8 @@ input_read_tls(struct conn *c)
 		input_over(c, n);
 		return;
 	}
-	c->worker->hooks->drain(c->worker);
-	while (c->state == CONN_OPEN && tls_holds(c->tls) && (c->flags & CONN_TLS_OVER) == 0) {
+	conn_input_in_order(c);
+	while (c->state != CONN_CLOSING && tls_holds(c->tls) && (c->flags & CONN_TLS_OVER) == 0) {
 		if (c->paused != 0 || c->at != NULL)
 			open_for_later(c);
 		else if (is_large(c))
@@ -268,8 +289,7 @@ input_read_tls(struct conn *c)
 		else
 			open_shared(c);
 	}
-	if ((c->flags & CONN_TLS_OVER) != 0)
-		conn_close(c, REASON_CLIENT_CLOSED);
+	conn_input_check_end(c);
 }
 
 void
@@ -282,6 +302,10 @@ conn_input(struct conn *c)
 		return;
 	if (w->congested) {
 		conn_pause(c, CONN_PAUSE_RING, (struct mono){ 0 });
+		return;
+	}
+	if (w->awaited != NULL) {
+		conn_pause(c, CONN_PAUSE_ORDER, (struct mono){ 0 });
 		return;
 	}
 	c->stalled_us = 0;

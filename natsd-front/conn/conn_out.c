@@ -258,8 +258,6 @@ conn_flush(struct conn *c)
 		conn_gate_opens(c);
 	if (!conn_unwritten(c)) {
 		conn_all_written(c);
-	} else if (w->lent) {
-		conn_mark_dirty(c);
 	} else if (!c->waits_write) {
 		c->waits_write = true;
 		conn_arm(c);

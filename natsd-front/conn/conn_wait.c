@@ -10,6 +10,8 @@
 static struct conn_list *
 wait_list(struct worker *w, unsigned bits)
 {
+	if (bits & CONN_PAUSE_ORDER)
+		return (&w->order_wait);
 	if (bits & CONN_PAUSE_AUTH)
 		return (&w->auth_wait);
 	if (bits & CONN_PAUSE_ROLE)
@@ -111,6 +113,7 @@ conn_go_on(struct conn *c)
 {
 	conn_arm(c);
 	conn_input_held(c);
+	conn_input_check_end(c);
 }
 
 void

@@ -368,7 +368,7 @@ opening_over(struct conn *c)
 	opening_end(c);
 	c->state = CONN_OPEN;
 	c->kind->opened(c);
-	if (c->state == CONN_OPEN && conn_held(c).n != 0 && c->at == NULL)
+	if (c->state == CONN_OPEN && conn_held(c).n != 0 && conn_input_in_order(c) && c->at == NULL)
 		conn_list_add(&c->worker->resume, c);
 	if (c->state == CONN_OPEN) {
 		conn_arm(c);

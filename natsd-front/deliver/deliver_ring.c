@@ -117,8 +117,6 @@ send_record(struct delivery *d, unsigned to, enum local_type type, const struct 
 	ring_out_commit(l->to, (uint16_t)type, 0, n, &at);
 	if (at == UINT64_MAX)
 		w->congested = true;
-	l->dirty = true;
-	l->receivers += nhandles;
 	if (type == LOCAL_QUEUE || d->joint != NULL || ((flags & LOCAL_SOLE) != 0 && m->reply.n != 0))
 		note_trust(d, l, at);
 }
@@ -212,7 +210,6 @@ say_nobody(struct delivery *d)
 	memcpy(p + sizeof(n), d->msg->subject.p, n.subject_n);
 	memcpy(p + sizeof(n) + n.subject_n, d->msg->reply.p, n.reply_n);
 	ring_out_commit(l->to, LOCAL_NOBODY, 0, len, NULL);
-	l->dirty = true;
 }
 
 void
@@ -334,8 +331,7 @@ on_msg(struct worker *w, const struct ring_rec *rec)
 	if (head.blob != NULL)
 		blob_drop(w->mem.blobs, head.blob);
 	msg_trace_done(w, head.trace);
-	if (!w->lent)
-		msg_trace_send(w);
+	msg_trace_send(w);
 }
 
 static void
@@ -375,17 +371,6 @@ deliver_record(struct worker *w, const struct ring_rec *rec)
 		on_stall(w, rec);
 	else
 		confirm_record(w, rec);
-}
-
-bool
-deliver_may_be_lent(const struct ring_rec *rec)
-{
-	struct local_msg head;
-
-	if (rec->type != LOCAL_DELIVER && rec->type != LOCAL_QUEUE)
-		return (false);
-	memcpy(&head, rec->data, sizeof(head));
-	return (head.hops == 0);
 }
 
 void

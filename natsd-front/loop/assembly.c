@@ -12,6 +12,7 @@
 #include "natsd-front/deliver/msg_trace.h"
 #include "natsd-front/deliver/own_msg.h"
 #include "natsd-front/loop/assembly.h"
+#include "natsd-front/loop/order.h"
 #include "natsd-front/loop/turn.h"
 #include "natsd-front/monitor/closed.h"
 #include "natsd-front/monitor/snapshot.h"
@@ -35,7 +36,7 @@ record_closed(struct conn *c)
 
 static const struct worker_hooks hooks = {
 	.enter = turn_enter,
-	.drain = turn_drain,
+	.drain = order_input,
 	.conn_closed = record_closed,
 	.role_status = snapshot_status,
 };
@@ -76,6 +77,7 @@ worker_memory(struct worker *w)
 	const struct settings *s = w->settings;
 
 	w->links = calloc(w->shared->nworkers, sizeof(*w->links));
+	w->inbound = calloc(w->shared->nworkers, sizeof(struct ring *));
 	w->conn_pool = pool_new(sizeof(struct conn), CONNS_PER_SLAB, 0);
 	w->cache = trie_cache_new(s->o.no_sublist_cache ? 0 : TRIE_CACHE_ENTRIES);
 	w->wheel = wheel_new(mono_now());
@@ -83,7 +85,7 @@ worker_memory(struct worker *w)
 	w->permits = permit_cache_new();
 	w->read_buf = malloc(WORKER_JOIN_BYTES + WORKER_READ_BYTES);
 	if (w->links == NULL || w->conn_pool == NULL || w->cache == NULL || w->wheel == NULL ||
-	    w->fan == NULL || w->permits == NULL || w->read_buf == NULL)
+	    w->fan == NULL || w->permits == NULL || w->read_buf == NULL || w->inbound == NULL)
 		return (-1);
 	return (out_mem_init(&w->mem));
 }
@@ -174,6 +176,7 @@ assembly_worker_free(struct worker *w)
 	slots_free(&w->subs);
 	free(w->tallies.at);
 	free(w->links);
+	free(w->inbound);
 	free(w->scratch);
 	free(w->mapped);
 	free(w->read_buf);

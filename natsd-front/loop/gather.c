@@ -116,7 +116,6 @@ take(struct gather *ga, struct guest *g)
 	if (atomic_load(&public_of(g)->seat) != GATHER_FREE || event_add(g->event, NULL) != 0)
 		return;
 	atomic_store(&public_of(g)->seat, GATHER_GUEST);
-	g->w->guest = true;
 	turn_awake(g->w);
 	g->here = g->called = true;
 	ga->here++;
@@ -127,7 +126,6 @@ send_off(struct gather *ga, struct guest *g)
 {
 	event_del(g->event);
 	turn_asleep(g->w);
-	g->w->guest = false;
 	g->here = false;
 	ga->here--;
 	atomic_store(&public_of(g)->seat, GATHER_OWN);
@@ -171,7 +169,6 @@ gather_asked(const struct worker_public *pub)
 	return (atomic_load_explicit(&pub->seat, memory_order_relaxed) == GATHER_ASKED);
 }
 
-/* Its turn stays locked meanwhile: nobody else borrows it. */
 void
 gather_go(struct worker *w)
 {

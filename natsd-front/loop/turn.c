@@ -7,9 +7,9 @@
 #include "natsd-front/conn/conn.h"
 #include "natsd-front/deliver/deliver.h"
 #include "natsd-front/loop/gather.h"
+#include "natsd-front/loop/order.h"
 #include "natsd-front/loop/turn.h"
 #include "natsd-front/worker/helpers.h"
-#include "natsd-front/loop/lend.h"
 #include "natsd-front/deliver/msg_trace.h"
 #include "natsd-front/deliver/own_msg.h"
 #include "natsd-front/role/peer.h"
@@ -26,7 +26,7 @@
 
 /* ---- rings that this thread consumes ---- */
 
-/* fn for each of them until it says false. */
+/* fn for each of them until it says false.  While one is awaited, the others have to wait. */
 static bool
 each_ring(struct worker *w, bool (*fn)(struct ring *))
 {
@@ -34,6 +34,8 @@ each_ring(struct worker *w, bool (*fn)(struct ring *))
 
 	if (!fn(w->main.from))
 		return (false);
+	if (w->awaited != NULL)
+		return (fn(w->awaited));
 	for (i = 0; i < w->shared->nworkers; i++)
 		if (w->links[i].from != NULL && !fn(w->links[i].from))
 			return (false);
@@ -69,43 +71,12 @@ drain_main(struct worker *w)
 	}
 }
 
-static void
-drain_link(struct worker *w, struct ring *r)
-{
-	uint64_t until = ring_write_seen(r), end = 0;
-	struct ring_rec rec;
-
-	while (ring_read_at(r) < until && ring_peek(r, &rec) == 1) {
-		deliver_record(w, &rec);
-		ring_next(r, &rec);
-		end = rec.end;
-	}
-	if (end != 0) {
-		w->worked = true;
-		ring_release(r, end);
-	}
-}
-
-void
-turn_drain(struct worker *w)
-{
-	unsigned i;
-
-	for (i = 0; i < w->shared->nworkers; i++)
-		if (w->links[i].from != NULL)
-			drain_link(w, w->links[i].from);
-}
-
 /* ---- a turn ---- */
 
-/* Awake before the lock: whoever has borrowed our turn is waited for, and nobody borrows it next.  A
- * worker without siblings has nobody who could; that of a guest stays locked by its own thread. */
 void
 turn_awake(struct worker *w)
 {
 	each_ring(w, ring_awake);
-	if (w->shared->nworkers > 1 && !w->guest)
-		pthread_mutex_lock(&w->shared->pub[w->index].turn);
 	qsbr_online(w->qsbr);
 	w->online = true;
 }
@@ -115,8 +86,6 @@ turn_asleep(struct worker *w)
 {
 	qsbr_offline(w->qsbr);
 	w->online = false;
-	if (w->shared->nworkers > 1 && !w->guest)
-		pthread_mutex_unlock(&w->shared->pub[w->index].turn);
 }
 
 void
@@ -133,9 +102,7 @@ turn_enter(struct worker *w)
 	w->now = mono_now();
 	w->wall_ns = w->now.ns + w->wall_offset_ns;
 	drain_main(w);
-	turn_drain(w);
-	if (peers_drain(w))
-		w->worked = true;
+	order_turn(w);
 	w->rings_spoke = w->worked;
 }
 
@@ -199,14 +166,16 @@ turn_leave(struct worker *w)
 	stop_when_done(w);
 	own_msg_send(w);
 	msg_trace_send(w);
-	lend_publish(w);
 	worker_publish(w);
-	peers_flush(w);
 	link_flush(&w->main);
 	while (w->dirty.head != NULL || w->closing.head != NULL) {
 		conn_flush_dirty(w);
-		conn_end_turn(w);
+		if (w->closing.head != NULL) {
+			conn_end_turn(w);
+			worker_publish(w);
+		}
 	}
+	peers_check(w);
 	snapshot_answer(w);
 	if (w->worked) {
 		atomic_store_explicit(&w->shared->pub[w->index].useful,
@@ -343,7 +312,8 @@ has_duty(const struct worker *w)
 {
 	/* The ring they wait for got room after this turn had looked at them. */
 	return (w->resume.head != NULL || w->copying != NULL || w->own != NULL || w->stopped ||
-	    (!w->congested && w->ring_wait.head != NULL));
+	    (!w->congested && w->ring_wait.head != NULL) ||
+	    (!w->roles_unready && w->role_wait.head != NULL));
 }
 
 bool

@@ -4,11 +4,10 @@
  * A turn of a worker:
  *
  *	turn_enter	online; rings awake; what other workers and main said; what roles said
- *	conn_on_event	per ready socket: read once; drain the other workers' rings up to the cursors
- *			seen now; parse, route, deliver
+ *	conn_on_event	per ready socket: read once; catch up with the other workers (order.h);
+ *			parse, route, deliver
  *	turn_leave	timers; connections that may go on; publish rings; write to sockets; close;
  *			snapshots; quiescent
- *			(deliveries to a worker that sleeps may be done for it then: lend.h)
  *	turn_wait	spin a little, or declare sleep on all rings, go offline, wait
  *
  * Which thread has the turn: that of the worker, or that of worker 0 for as long as it has time (gather.h).
@@ -33,8 +32,7 @@ void turn_enter(struct worker *);
 /*
  * For gather.c, which runs a worker on the thread of another one:
  *
- * turn_awake - its rings know that it is awake, and its turn is this thread's; turn_asleep - the
- *	turn is given back, the rings were told before.
+ * turn_awake - its rings know that it is awake, and it is online; turn_asleep - it goes offline.
  * turn_rings_awake - the rings alone.
  * turn_may_sleep - nothing is left to do, and all rings know that it sleeps.
  * turn_has_work - a turn would find something, sockets aside.
@@ -48,9 +46,6 @@ bool turn_may_sleep(struct worker *);
 bool turn_has_work(struct worker *);
 void turn_take(struct worker *);
 struct mono turn_next_wake(const struct worker *);
-
-/* turn_drain - handles what the other workers said up to the cursors seen now. */
-void turn_drain(struct worker *);
 
 /* worker_from_main - a record of the main thread (worker_main.c). */
 void worker_from_main(struct worker *, const struct ring_rec *);

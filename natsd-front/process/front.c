@@ -178,8 +178,7 @@ make_links(struct front *f, struct err *e)
 			return (-1);
 		for (j = i + 1; j < n; j++) {
 			b = f->threads[j].worker;
-			if (link_make(&a->links[j], &f->bells[i], &b->links[i], &f->bells[j],
-			    LOCAL_RING_BYTES, e) != 0)
+			if (worker_link(a, b, e) != 0)
 				return (-1);
 		}
 	}

@@ -61,7 +61,7 @@ peer_new(unsigned index, const struct local_peer_rings *r, uint64_t our_life)
 	p->client = BUF_INIT(UINT16_MAX);
 	frame_join_init(&p->join);
 	p->state = CTL_PEER_STARTING;
-	p->dirty = frame_send_hello(p->to, &hello, NULL) == 0;
+	frame_send_hello(p->to, &hello, NULL);
 	return (p);
 }
 
@@ -157,6 +157,8 @@ peer_fresh_rings(struct worker *w, const struct local_peer_rings *r)
 		peer_free(old);
 	}
 	w->peers[i] = fresh;
+	w->to_role[i] = fresh->to;
+	ring_out_follow(fresh->to, &w->stamp);
 	peers_look(w);
 }
 
@@ -165,7 +167,6 @@ peer_fresh_rings(struct worker *w, const struct local_peer_rings *r)
 static void
 peer_sent(struct worker *w, struct peer *p)
 {
-	p->dirty = true;
 	peer_look(p);
 	if (!p->ready && !w->roles_unready)
 		peers_look(w);
@@ -249,7 +250,7 @@ peer_ask_status(struct worker *w, unsigned index, uint64_t token)
 }
 
 void
-peers_flush(struct worker *w)
+peers_check(struct worker *w)
 {
 	bool look = w->roles_unready;
 	unsigned i;
@@ -257,10 +258,9 @@ peers_flush(struct worker *w)
 	for (i = 0; i < PEER_COUNT; i++) {
 		struct peer *p = w->peers[i];
 
-		if (p == NULL || (!p->dirty && ring_out_listed_bytes(p->to) == 0))
+		if (p == NULL)
 			continue;
-		p->dirty = false;
-		if (!ring_out_flush(p->to))
+		if (ring_out_pending(p->to))
 			look = true;
 		if (ring_dead(ring_out_ring(p->to)))
 			peer_accuse(w, p, ring_why(ring_out_ring(p->to)));
@@ -549,6 +549,8 @@ peer_drain(struct worker *w, struct peer *p)
 	int rc = 1;
 
 	for (i = 0; i < PEER_DRAIN_FRAMES && !w->congested; i++) {
+		if (ring_read_at(p->from) >= p->input_end && !ring_dead(p->from))
+			break;
 		rc = peer_take(w, p, &e);
 		if (rc <= 0)
 			break;
@@ -559,6 +561,14 @@ peer_drain(struct worker *w, struct peer *p)
 		answered_forget(&p->answered, ring_released(ring_out_ring(p->to)),
 		    ring_write_seen(p->from), ring_read_at(p->from));
 	return (i != 0);
+}
+
+void
+peers_note_input(struct worker *w)
+{
+	for (unsigned i = 0; i < PEER_COUNT; i++)
+		if (w->peers[i] != NULL && !w->peers[i]->faulty)
+			w->peers[i]->input_end = ring_write_seen(w->peers[i]->from);
 }
 
 bool

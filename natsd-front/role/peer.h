@@ -33,9 +33,9 @@ struct peer {
 	uint64_t serials[FRAME_LANES]; /* the highest serial number of a PUB, by lane */
 	struct buf client;   /* scratch for frame_tail.client */
 	uint64_t hello_life; /* of whoever writes the ring back now */
+	uint64_t input_end;  /* peers_drain() reads the ring back up to here */
 	uint64_t sent_at;    /* position of the last request; UINT64_MAX: it is still listed */
 	uint32_t life, state; /* as the supervisor says: enum ctl_peer_state */
-	bool dirty;	     /* something to publish */
 	bool ready;	     /* up, and its ring has room */
 	bool faulty;	     /* broke a rule: waits for fresh rings */
 };
@@ -58,11 +58,13 @@ peer_ready(const struct worker *w, unsigned index)
 bool peer_take_msg(struct delivery *, struct sub *);
 bool peer_must_wait(struct worker *, const struct sub *);
 
-/* peers_drain - handles what the roles wrote.  True when something was there. */
+/* peers_note_input - notes how far the roles have written: the counterpart of reading a socket.
+ * peers_drain - handles the frames up to there.  True when there were some. */
+void peers_note_input(struct worker *);
 bool peers_drain(struct worker *);
 
-/* peers_flush - publishes what was written to them; looks whether they are ready. */
-void peers_flush(struct worker *);
+/* peers_check - after worker_publish(): looks whether they are ready. */
+void peers_check(struct worker *);
 
 /* peers_look - recomputes worker->roles_unready. */
 void peers_look(struct worker *);

@@ -41,16 +41,11 @@ local_say(struct link *l, enum local_type type, const void *what, uint32_t n)
 	if (n != 0)
 		memcpy(p, what, n);
 	ring_out_commit(l->to, (uint16_t)type, 0, n, NULL);
-	l->dirty = true;
 	return (true);
 }
 
 bool
 link_flush(struct link *l)
 {
-	if (!l->dirty && ring_out_listed_bytes(l->to) == 0)
-		return (true);
-	l->dirty = false;
-	l->receivers = 0;
-	return (ring_out_flush(l->to));
+	return (!ring_out_pending(l->to) || ring_out_flush(l->to));
 }

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/mono.h"
 #include "natsd-front/worker/shared.h"
 
 struct shared *
@@ -15,16 +16,15 @@ shared_new(unsigned nworkers, uint64_t natsd_life)
 		return (NULL);
 	tls_rate_init(&s->tls_rate, 0);
 	s->nworkers = nworkers;
+	s->stamps = (uint64_t)mono_now().ns; /* above those of an earlier front */
 	s->natsd_life = natsd_life;
 	s->pub = aligned_alloc(64, nworkers * sizeof(*s->pub));
 	s->qsbr = qsbr_new();
 	if (s->pub == NULL || s->qsbr == NULL)
 		goto fail;
 	memset(s->pub, 0, nworkers * sizeof(*s->pub));
-	for (i = 0; i < nworkers; i++) {
-		pthread_mutex_init(&s->pub[i].turn, NULL);
+	for (i = 0; i < nworkers; i++)
 		sem_init(&s->pub[i].sit, 0, 0);
-	}
 	if (accounts_init(&s->accounts, s->qsbr) != 0)
 		goto fail;
 	return (s);
@@ -40,10 +40,8 @@ shared_free(struct shared *s)
 
 	if (s == NULL)
 		return;
-	for (i = 0; s->pub != NULL && i < s->nworkers; i++) {
-		pthread_mutex_destroy(&s->pub[i].turn);
+	for (i = 0; s->pub != NULL && i < s->nworkers; i++)
 		sem_destroy(&s->pub[i].sit);
-	}
 	accounts_free(&s->accounts);
 	if (s->qsbr != NULL)
 		qsbr_free(s->qsbr);

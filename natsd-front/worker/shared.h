@@ -35,8 +35,7 @@ struct worker_public {
 	_Atomic uint32_t conns;	 /* registered connections; main adds, the worker takes away */
 	_Atomic uint64_t useful; /* messages routed: proof of work for the watchdog */
 	struct snapshot_ask *_Atomic ask; /* snapshot.h; set by who asks, cleared by the worker */
-	struct worker *worker;		  /* for whoever holds its turn */
-	pthread_mutex_t turn; /* held by the worker while it is awake; lend.h */
+	struct worker *worker;		  /* for the thread that runs it */
 	_Atomic unsigned char seat; /* enum gather_seat */
 	sem_t sit; /* its thread waits while another one runs the worker */
 	_Atomic int64_t slept_ns, asleep_since; /* its thread: in all; monotonic clock, 0: it does not */
@@ -63,6 +62,7 @@ struct shared {
 	atomic_bool spinning;	/* some worker polls instead of sleeping */
 	bool may_spin;		/* there are processors to spare */
 	_Atomic int64_t seldom_logged_ns[SHARED_SELDOM]; /* by text and account: conn_log_seldom */
+	_Atomic uint64_t stamps; /* the last one drawn (loop/order.h); far from the fields read often */
 };
 
 /* shared_new - with accounts $G and $SYS.  NULL: no memory. */

@@ -50,16 +50,42 @@ worker_say_main(struct worker *w, unsigned type, const void *what, uint32_t n)
 		w->stats.dropped++;
 }
 
+static void
+use_link(struct worker *w, unsigned other)
+{
+	w->inbound[other] = w->links[other].from;
+	ring_out_follow(w->links[other].to, &w->stamp);
+}
+
+int
+worker_link(struct worker *a, struct worker *b, struct err *e)
+{
+	const struct worker_public *pub = a->shared->pub;
+
+	if (link_make(&a->links[b->index], &pub[a->index].bell, &b->links[a->index],
+		&pub[b->index].bell, LOCAL_RING_BYTES, e) != 0)
+		return (-1);
+	use_link(a, b->index);
+	use_link(b, a->index);
+	return (0);
+}
+
 void
 worker_publish(struct worker *w)
 {
-	unsigned i;
+	struct ring_out *outs[SHARED_WORKERS_MAX + PEER_COUNT];
+	unsigned n = 0, to_workers;
 
+	for (unsigned i = 0; i < w->shared->nworkers; i++)
+		if (w->links[i].to != NULL && ring_out_pending(w->links[i].to))
+			outs[n++] = w->links[i].to;
+	to_workers = n;
+	for (unsigned i = 0; i < PEER_COUNT; i++)
+		if (w->to_role[i] != NULL && ring_out_pending(w->to_role[i]))
+			outs[n++] = w->to_role[i];
+	if (n != 0)
+		ring_out_flush_all(outs, n);
 	w->congested = false;
-	for (i = 0; i < w->shared->nworkers; i++) {
-		struct link *l = &w->links[i];
-
-		if (l->to != NULL && !link_flush(l))
-			w->congested = true;
-	}
+	for (unsigned i = 0; i < to_workers; i++)
+		w->congested |= ring_out_pending(outs[i]);
 }

@@ -77,7 +77,11 @@ struct worker {
 	struct qsbr_thread *qsbr;
 	struct link *links;		/* [nworkers]; nothing at our own place */
 	struct link main;
+	struct ring_out *to_role[PEER_COUNT]; /* owned by peers[] */
 	struct peer *peers[PEER_COUNT];	/* NULL: that role does not run */
+	struct ring **inbound;		/* [nworkers]: links[].from, for ring_merge() */
+	uint64_t stamp;			/* of the records it writes (loop/order.h) */
+	struct ring *awaited;		/* input waits for a promised record there; NULL: none */
 
 	struct slots conns, subs;
 	struct pool *conn_pool;
@@ -100,6 +104,7 @@ struct worker {
 	struct conn_list lingering;	/* closed, with output that should still get out */
 	struct conn_list resume;	/* no longer paused: held input, then the socket again */
 	struct conn_list ring_wait;	/* paused while some list is not empty */
+	struct conn_list order_wait;	/* paused while a ring is awaited */
 	struct conn_list role_wait;	/* paused while a role is away or full */
 	struct conn_list auth_wait;	/* paused while a helper looks at its credentials */
 	struct conn_list mark_wait;	/* paused for marks of other workers */
@@ -125,8 +130,6 @@ struct worker {
 	uint32_t subs_left;		/* lines of WORKER_SUBS_A_TURN that may still be taken */
 	uint32_t receivers_left;	/* of WORKER_RECEIVERS_A_TURN */
 	uint8_t rest_due;		/* seconds of quiet after which memory is given back */
-	bool guest;			/* another thread than its own runs it (gather.h) */
-	bool lent;			/* another worker does our deliveries, we sleep (lend.h) */
 	bool online;			/* may hold pointers into shared structures */
 	bool in_turn;			/* turn_enter was called, turn_leave was not */
 	bool roles_unready;		/* natsd-js or natsd-raft is away or its ring is full */
@@ -140,7 +143,11 @@ struct worker {
 	struct tallies tallies;
 };
 
-/* worker_publish - everything committed so far becomes visible to the other workers. */
+/* worker_link - the rings between two workers.  0; -1. */
+int worker_link(struct worker *, struct worker *, struct err *);
+
+/* worker_publish - everything committed so far becomes visible to the other workers and to the
+ * roles.  It comes before every write to a socket. */
 void worker_publish(struct worker *);
 
 /* worker_random - uniform in [0, n), n > 0. */

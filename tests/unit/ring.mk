@@ -55,6 +55,12 @@ tests_unit_common_test_inbox_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
 tests_unit_common_test_inbox_LDADD = $(TEST_LIBS)
 TESTS += tests/unit/common/test_inbox
 
+check_PROGRAMS += tests/unit/common/test_ring_merge
+tests_unit_common_test_ring_merge_SOURCES = tests/unit/common/test_ring_merge.c
+tests_unit_common_test_ring_merge_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
+tests_unit_common_test_ring_merge_LDADD = $(TEST_LIBS)
+TESTS += tests/unit/common/test_ring_merge
+
 check_PROGRAMS += tests/unit/common/torture_ring
 tests_unit_common_torture_ring_SOURCES = tests/unit/common/torture_ring.c
 tests_unit_common_torture_ring_LDADD = $(TEST_LIBS)

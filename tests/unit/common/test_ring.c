@@ -84,9 +84,8 @@ take_one(struct ring *r, uint32_t n, uint32_t len)
 
 START_TEST(worked_example)
 {
-	static const uint8_t bytes[24] = { 3, 0, 0, 0, 4, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 'a', 'b',
-		'c' };
-	uint8_t stored[24];
+	static const uint8_t bytes[32] = { 3, 0, 0, 0, 4, [24] = 'a', 'b', 'c' };
+	uint8_t stored[32];
 	struct ring_rec rec;
 	struct pair pair;
 	uint8_t *p;
@@ -99,11 +98,11 @@ START_TEST(worked_example)
 	ck_assert_int_eq(ring_peek(pair.consumer, &rec), 0);
 	ring_publish(pair.producer);
 	ck_assert_int_eq(ring_peek(pair.consumer, &rec), 1);
-	ck_assert(rec.at == 0 && rec.end == 24 && rec.len == 3 && rec.type == 4);
+	ck_assert(rec.at == 0 && rec.end == 32 && rec.len == 3 && rec.type == 4);
 	ck_assert(rec.flags == 0 && rec.verdict == 0);
 	ck_assert_mem_eq(rec.data, "abc", 3);
-	ck_assert_int_eq(pread(pair.fd, stored, 24, RING_HEAD_BYTES), 24);
-	ck_assert_mem_eq(stored, bytes, 24);
+	ck_assert_int_eq(pread(pair.fd, stored, 32, RING_HEAD_BYTES), 32);
+	ck_assert_mem_eq(stored, bytes, 32);
 	ring_next(pair.consumer, &rec);
 	ck_assert_int_eq(ring_peek(pair.consumer, &rec), 0);
 	ck_assert_uint_eq(ring_serial(pair.consumer), 77);
@@ -144,24 +143,24 @@ START_TEST(full_then_room_again)
 	pair_open(&pair, SMALL);
 	ck_assert_ptr_null(ring_reserve(pair.producer, ring_record_max(pair.producer) + 1));
 	ck_assert_ptr_null(ring_reserve(pair.producer, UINT32_MAX));
-	while (put(pair.producer, n, 1000))
+	while (put(pair.producer, n, 992))
 		n++;
-	ck_assert_uint_eq(n, SMALL / (16 + 1000));
+	ck_assert_uint_eq(n, SMALL / (24 + 992));
 	room = SMALL - n * 1016;
 	ck_assert_uint_eq(ring_used(pair.producer), n * 1016);
-	ck_assert(!put(pair.producer, n, room - 15));
-	ck_assert(put(pair.producer, n, room - 16));
+	ck_assert(!put(pair.producer, n, room - 23));
+	ck_assert(put(pair.producer, n, room - 24));
 	ck_assert_uint_eq(ring_used(pair.producer), SMALL);
 	ck_assert(!put(pair.producer, 0, 0));
 	ring_publish(pair.producer);
-	take_one(pair.consumer, 0, 1000);
-	ck_assert(!put(pair.producer, 0, 1008));
-	ck_assert(put(pair.producer, 0, 1000));
+	take_one(pair.consumer, 0, 992);
+	ck_assert(!put(pair.producer, 0, 1000));
+	ck_assert(put(pair.producer, 0, 992));
 	ring_publish(pair.producer);
 	for (uint32_t i = 1; i < n; i++)
-		take_one(pair.consumer, i, 1000);
-	take_one(pair.consumer, n, room - 16);
-	take_one(pair.consumer, 0, 1000);
+		take_one(pair.consumer, i, 992);
+	take_one(pair.consumer, n, room - 24);
+	take_one(pair.consumer, 0, 992);
 	ck_assert_uint_eq(ring_used(pair.producer), 0);
 	pair_close(&pair);
 }
@@ -296,7 +295,7 @@ START_TEST(comes_back_at_a_jump)
 	ring_publish(pair.producer);
 	ring_detach(pair.producer);
 	ck_assert_ptr_nonnull(pair.producer = ring_attach(pair.fd, RING_PRODUCER, NULL, &err));
-	ck_assert_uint_eq(ring_used(pair.producer), 216);
+	ck_assert_uint_eq(ring_used(pair.producer), 224);
 	ring_detach(pair.consumer);
 	ck_assert_ptr_nonnull(pair.consumer = ring_attach(pair.fd, RING_CONSUMER, NULL, &err));
 	ck_assert_uint_eq(ring_read_at(pair.consumer), SMALL);
@@ -501,7 +500,7 @@ START_TEST(died_before_the_jump)
 	ck_assert(put(pair.producer, n, 100));
 	ring_publish(pair.producer);
 	take_one(pair.consumer, n, 100);
-	ck_assert_uint_eq(ring_read_at(pair.consumer), at + 120);
+	ck_assert_uint_eq(ring_read_at(pair.consumer), at + 128);
 	munmap(head, RING_HEAD_BYTES);
 	pair_close(&pair);
 }

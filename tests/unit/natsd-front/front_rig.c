@@ -58,8 +58,7 @@ rig_make(struct rig *r, unsigned n, void (*change)(struct options *))
 		ck_assert_int_eq(link_make(&r->links[i], &r->main_bell, &r->workers[i]->main,
 		    &r->bells[i], LOCAL_RING_BYTES_MAIN, &e), 0);
 		for (j = i + 1; j < n; j++)
-			ck_assert_int_eq(link_make(&r->workers[i]->links[j], &r->bells[i],
-			    &r->workers[j]->links[i], &r->bells[j], LOCAL_RING_BYTES, &e), 0);
+			ck_assert_int_eq(worker_link(r->workers[i], r->workers[j], &e), 0);
 	}
 }
 
