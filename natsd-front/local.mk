@@ -110,6 +110,8 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/conn/tally.c natsd-front/conn/tally.h \
 	natsd-front/base/text.c natsd-front/base/text.h \
 	natsd-front/tls/bio.c natsd-front/tls/bio.h \
+	natsd-front/tls/chain.c natsd-front/tls/chain.h \
+	natsd-front/tls/ticket.c natsd-front/tls/ticket.h \
 	natsd-front/tls/context.c natsd-front/tls/context.h \
 	natsd-front/conn/handshake.c natsd-front/conn/handshake.h \
 	natsd-front/tls/key.c natsd-front/tls/key.h \

@@ -284,6 +284,8 @@ conn_hang_up(struct conn *c)
 		for (i = 0; i < CONN_DRAIN_READS; i++)
 			if (recv(c->fd, c->worker->read_buf, WORKER_READ_BYTES, MSG_DONTWAIT) <= 0)
 				break;
+	} else if ((c->flags & CONN_TLS_OVER) != 0) {
+		conn_tls_hang_up(c);
 	}
 	close(c->fd);
 }

@@ -7,9 +7,11 @@
 #include <stdatomic.h>
 #include <stdlib.h>
 
+#include "natsd-front/tls/chain.h"
 #include "natsd-front/tls/context.h"
 #include "natsd-front/tls/key.h"
 #include "natsd-front/tls/library.h"
+#include "natsd-front/tls/ticket.h"
 #include "natsd-front/tls/why.h"
 
 /*
@@ -17,10 +19,6 @@
  * certificates, and the ciphers that the file names on its own responsibility.
  */
 #define SECURITY_LEVEL 1
-#define TICKETS_PER_HANDSHAKE 1
-#define TICKET_SECONDS (7L * 24 * 3600)
-
-static const unsigned char session_owner[] = "natsd";
 
 struct own { /* a certificate that we show */
 	X509 *leaf;
@@ -31,6 +29,8 @@ struct own { /* a certificate that we show */
 struct tls_context {
 	_Atomic unsigned refs;
 	SSL_CTX *ssl[TLS_USES];
+	struct tls_tickets *tickets[TLS_USES];
+	STACK_OF(X509) *anchors; /* of ca_file, when clients are verified */
 	struct own *own; /* in the order of the file */
 	size_t nown;
 };
@@ -39,7 +39,7 @@ static int make_one(struct tls_context *, enum tls_use, const struct tls_options
 static int offer(SSL_CTX *, const struct tls_options *, struct err *);
 static int read_all(struct tls_context *, const struct tls_options *, struct err *);
 static int present(struct tls_context *, SSL_CTX *, struct err *);
-static int demand(SSL_CTX *, const struct tls_options *, struct err *);
+static int demand(struct tls_context *, SSL_CTX *, const struct tls_options *, struct err *);
 
 struct tls_context *
 tls_context_new(const struct tls_options *o, struct err *e)
@@ -73,8 +73,11 @@ tls_context_release(struct tls_context *t)
 
 	if (t == NULL || atomic_fetch_sub(&t->refs, 1) != 1)
 		return;
-	for (i = 0; i < TLS_USES; i++)
+	for (i = 0; i < TLS_USES; i++) {
 		SSL_CTX_free(t->ssl[i]);
+		tls_tickets_free(t->tickets[i]);
+	}
+	sk_X509_pop_free(t->anchors, X509_free);
 	for (i = 0; i < t->nown; i++) {
 		X509_free(t->own[i].leaf);
 		sk_X509_pop_free(t->own[i].chain, X509_free);
@@ -102,13 +105,11 @@ make_one(struct tls_context *t, enum tls_use use, const struct tls_options *o, s
 	    SSL_OP_CIPHER_SERVER_PREFERENCE | SSL_OP_PRIORITIZE_CHACHA);
 	SSL_CTX_set_mode(ctx, SSL_MODE_RELEASE_BUFFERS | SSL_MODE_ENABLE_PARTIAL_WRITE |
 	    SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER);
-	SSL_CTX_set_session_cache_mode(ctx, SSL_SESS_CACHE_OFF);
-	SSL_CTX_set_num_tickets(ctx, TICKETS_PER_HANDSHAKE);
-	SSL_CTX_set_timeout(ctx, TICKET_SECONDS);
-	SSL_CTX_set_session_id_context(ctx, session_owner, sizeof(session_owner) - 1);
+	if ((t->tickets[use] = tls_tickets_new(ctx)) == NULL)
+		return (err_set(e, "no memory"));
 	if (offer(ctx, o, e) != 0 || present(t, ctx, e) != 0)
 		return (-1);
-	return (use == TLS_CLIENTS && o->verify ? demand(ctx, o, e) : 0);
+	return (use == TLS_CLIENTS && o->verify ? demand(t, ctx, o, e) : 0);
 }
 
 static int
@@ -143,12 +144,12 @@ at_end(void)
 }
 
 static int
-read_chain(struct own *own, BIO *in)
+read_chain(STACK_OF(X509) *certs, BIO *in)
 {
 	X509 *cert;
 
 	while ((cert = PEM_read_bio_X509(in, NULL, NULL, NULL)) != NULL) {
-		if (sk_X509_push(own->chain, cert) <= 0) {
+		if (sk_X509_push(certs, cert) <= 0) {
 			X509_free(cert);
 			return (-1);
 		}
@@ -166,7 +167,7 @@ read_own(struct own *own, const char *cert_pem, const char *key_pem, struct err 
 	if (in != NULL && own->chain != NULL)
 		own->leaf = PEM_read_bio_X509(in, NULL, NULL, NULL);
 	if (own->leaf != NULL)
-		rc = read_chain(own, in);
+		rc = read_chain(own->chain, in);
 	BIO_free(in);
 	if (rc != 0)
 		return (tls_library_error(e, "certificate"));
@@ -231,38 +232,53 @@ present(struct tls_context *t, SSL_CTX *ctx, struct err *e)
 
 /* ---- the clients' certificates ---- */
 
+/* In the place of X509_verify_cert(), within a handshake, which holds the context. */
 static int
-trust(SSL_CTX *ctx, STACK_OF(X509_NAME) *names, BIO *in)
+verify(X509_STORE_CTX *store, void *context)
 {
-	X509_STORE *store = SSL_CTX_get_cert_store(ctx);
-	X509_NAME *name;
-	X509 *cert;
-	int rc = 0;
+	SSL *ssl = X509_STORE_CTX_get_ex_data(store, SSL_get_ex_data_X509_STORE_CTX_idx());
+	const struct tls_context *t = context;
+	int64_t seconds_left = 0;
+	int error;
 
-	while (rc == 0 && (cert = PEM_read_bio_X509(in, NULL, NULL, NULL)) != NULL) {
-		name = X509_NAME_dup(X509_get_subject_name(cert));
-		if (X509_STORE_add_cert(store, cert) != 1 || name == NULL ||
-		    sk_X509_NAME_push(names, name) <= 0) {
-			X509_NAME_free(name);
-			rc = -1;
-		}
-		X509_free(cert);
-	}
-	return (rc == 0 && at_end() ? 0 : -1);
+	error = tls_chain_verify(X509_STORE_CTX_get0_cert(store),
+	    X509_STORE_CTX_get0_untrusted(store), t->anchors, &seconds_left);
+	if (error == X509_V_OK && tls_ticket_limit(ssl, seconds_left) != 0)
+		error = X509_V_ERR_OUT_OF_MEM;
+	X509_STORE_CTX_set_error(store, error);
+	return (tls_why_unverified(error == X509_V_OK, store));
 }
 
 static int
-demand(SSL_CTX *ctx, const struct tls_options *o, struct err *e)
+trust(struct tls_context *t, STACK_OF(X509_NAME) *names, BIO *in)
+{
+	X509_NAME *name;
+
+	if (read_chain(t->anchors, in) != 0)
+		return (-1);
+	for (int i = 0; i < sk_X509_num(t->anchors); i++) {
+		name = X509_NAME_dup(X509_get_subject_name(sk_X509_value(t->anchors, i)));
+		if (name == NULL || sk_X509_NAME_push(names, name) <= 0) {
+			X509_NAME_free(name);
+			return (-1);
+		}
+	}
+	return (0);
+}
+
+static int
+demand(struct tls_context *t, SSL_CTX *ctx, const struct tls_options *o, struct err *e)
 {
 	STACK_OF(X509_NAME) *names = sk_X509_NAME_new_null();
 	BIO *in = o->ca_pem == NULL ? NULL : BIO_new_mem_buf(o->ca_pem, -1);
 	int rc = 0;
 
-	SSL_CTX_set_verify(ctx, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT,
-	    tls_why_unverified);
-	if (names == NULL || (o->ca_pem != NULL && in == NULL))
+	SSL_CTX_set_verify(ctx, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, NULL);
+	SSL_CTX_set_cert_verify_callback(ctx, verify, t);
+	t->anchors = sk_X509_new_null();
+	if (names == NULL || t->anchors == NULL || (o->ca_pem != NULL && in == NULL))
 		rc = err_set(e, "no memory");
-	else if (in != NULL && trust(ctx, names, in) != 0)
+	else if (in != NULL && trust(t, names, in) != 0)
 		rc = tls_library_error(e, "certificate authorities");
 	BIO_free(in);
 	if (rc != 0) {

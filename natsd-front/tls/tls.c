@@ -138,19 +138,33 @@ tls_holds(const struct tls *t)
 	return (t->io.in_n != 0 || SSL_pending(t->ssl) > 0);
 }
 
+/* TLS 1.2 has no way to change keys but renegotiation, which is off. */
+static void
+count_record(struct tls *t)
+{
+	if (++t->records_sealed >= TLS_RECORDS_PER_KEY && SSL_version(t->ssl) == TLS1_3_VERSION &&
+	    SSL_key_update(t->ssl, SSL_KEY_UPDATE_NOT_REQUESTED) == 1)
+		t->records_sealed = 0;
+}
+
+/* Each write makes one record, and the client may have asked for short ones. */
 int
 tls_seal(struct tls *t, const uint8_t *p, size_t n, struct buf *out)
 {
 	size_t done;
-	int rc;
 
 	assert(n <= TLS_RECORD_BYTES);
 	t->io.out = out;
-	rc = SSL_write_ex(t->ssl, p, n, &done) == 1 && done == n ? 0 : -1;
+	for (; n > 0; p += done, n -= done) {
+		count_record(t);
+		if (SSL_write_ex(t->ssl, p, n, &done) != 1)
+			break;
+	}
 	t->io.out = NULL;
-	if (rc != 0)
-		ERR_clear_error();
-	return (rc);
+	if (n == 0)
+		return (0);
+	ERR_clear_error();
+	return (-1);
 }
 
 void

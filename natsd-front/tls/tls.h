@@ -32,6 +32,7 @@
 #define TLS_BATCH_BYTES 61440u	    /* of plaintext, for one write */
 #define TLS_BATCH_SEALED (TLS_BATCH_BYTES + 4 * TLS_RECORD_OVERHEAD) /* fits a large blob */
 #define TLS_IDLE_RECORDS_MAX 16u    /* messages of the protocol itself without data between them */
+#define TLS_RECORDS_PER_KEY (1u << 23) /* a third of the limit of AES-GCM (RFC 8446, 5.5) */
 
 enum tls_result {
 	TLS_OK,
@@ -48,6 +49,7 @@ struct tls {
 	struct blob *unsent;   /* sealed, not yet written */
 	size_t unsent_at, unsent_end;
 	size_t sealed; /* bytes of plaintext that the unsent rest stands for */
+	uint32_t records_sealed; /* with the current key */
 	uint8_t idle_records;
 	bool established;
 	bool flooded; /* too many of them */
@@ -72,7 +74,7 @@ enum tls_result tls_open(struct tls *, uint8_t *to, size_t n, size_t *got, struc
 /* tls_holds - tls_open would find something without more input. */
 bool tls_holds(const struct tls *);
 
-/* tls_seal - one record of n bytes (n <= TLS_RECORD_BYTES) appended to out.  0; -1. */
+/* tls_seal - n bytes (n <= TLS_RECORD_BYTES) appended to out, usually as one record.  0; -1. */
 int tls_seal(struct tls *, const uint8_t *p, size_t n, struct buf *out);
 
 /* tls_say_end - our last word, appended to out. */

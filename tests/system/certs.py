@@ -14,6 +14,7 @@ import os
 import shutil
 import subprocess
 import tempfile
+import time
 
 _dir = None
 _numbers = itertools.count(1)
@@ -70,6 +71,25 @@ def _key(kind, path):
 	else:
 		_openssl("ecparam", "-name", "prime256v1" if kind == "ec" else kind, "-genkey", "-noout", "-out", path)
 	os.chmod(path, 0o644)
+
+
+def make(name, issuer, extensions="", start=-3600, end=3600, digest="sha256", key=None):
+	"""Any certificate, valid or not.  issuer None: self-signed; no extensions: version 1; start and
+	end: seconds from now; key: the file of an existing one."""
+	cert = Cert(_path("cert.pem"), key or _path("key.pem"))
+	request, config, index = _path("csr"), _path("cnf"), _path("index")
+	if key is None:
+		_key("ec", cert.key)
+	with open(config, "w") as f, open(index, "w"):
+		f.write(f"[test]\ndatabase={index}\npolicy=names\nrand_serial=yes\n"
+		        f"[names]\ncommonName=supplied\n[wanted]\n{extensions}\n")
+	_openssl("req", "-new", "-key", cert.key, "-subj", "/CN=" + name, "-out", request)
+	start, end = (time.strftime("%y%m%d%H%M%SZ", time.gmtime(time.time() + t)) for t in (start, end))
+	_openssl("ca", "-batch", "-notext", "-config", config, "-name", "test", "-md", digest,
+	         "-in", request, "-out", cert.cert, "-outdir", _dir, "-startdate", start, "-enddate", end,
+	         "-keyfile", (issuer or cert).key, *(("-cert", issuer.cert) if issuer else ("-selfsign",)),
+	         *(("-extensions", "wanted") if extensions else ()))
+	return cert
 
 
 class Authority(Cert):

@@ -20,6 +20,7 @@ SYSTEM_TESTS = \
 	tests/system/kills/supervisor.py \
 	tests/system/tls.py \
 	tests/system/deliver.py \
+	tests/system/tls_certificates.py \
 	tests/system/limits.py \
 	tests/system/auth.py \
 	tests/system/preauth.py \

@@ -200,8 +200,10 @@ open_some(struct http_tls *t, int fd, void *to, size_t n)
 		return (-1);
 	if (got > 0)
 		return ((ssize_t)got);
-	if (result == TLS_OVER)
+	if (result == TLS_OVER) {
+		http_tls_say_end(t, fd);
 		return (0);
+	}
 	errno = result == TLS_FAILED ? EPROTO : EAGAIN;
 	return (-1);
 }

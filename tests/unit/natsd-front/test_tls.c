@@ -14,6 +14,7 @@
 
 #include "common/options/tls_options.h"
 #include "natsd-front/client/client.h"
+#include "natsd-front/conn/conn.h"
 #include "natsd-front/tls/library.h"
 #include "natsd-front/tls/rate.h"
 #include "natsd-front/tls/tls.h"
@@ -107,6 +108,44 @@ round_trips(SSL *sub, SSL *pub)
 }
 
 static const int versions[] = { TLS1_2_VERSION, TLS1_3_VERSION };
+
+static int
+wear_out_key(struct conn *c)
+{
+	c->tls->records_sealed = TLS_RECORDS_PER_KEY - 1;
+	return (0);
+}
+
+static void
+count_key_updates(int write, int version, int type, const void *p, size_t n, SSL *ssl, void *count)
+{
+	(void)version;
+	(void)ssl;
+	if (!write && type == SSL3_RT_HANDSHAKE && n > 0 && *(const uint8_t *)p == SSL3_MT_KEY_UPDATE)
+		++*(int *)count;
+}
+
+START_TEST(test_worn_key_is_replaced)
+{
+	int updates = 0;
+	struct rig r;
+	SSL *ssl;
+
+	begin(&r, 1, NULL);
+	ssl = tls_client(&r, 0, NULL, TLS1_3_VERSION);
+	SSL_set_msg_callback(ssl, count_key_updates);
+	SSL_set_msg_callback_arg(ssl, &updates);
+	for (int i = 0; i < 3; i++) {
+		tls_say(ssl, "PING\r\n");
+		tls_expect(ssl, "PONG\r\n");
+		ck_assert_int_eq(updates, i > 0);
+		if (i == 0)
+			ck_assert_int_eq(snapshot_order(r.shared, r.cid, wear_out_key, 20000), 0);
+	}
+	tls_disconnect(ssl);
+	rig_stop(&r);
+}
+END_TEST
 
 START_TEST(test_round_trips)
 {
@@ -399,6 +438,7 @@ free_pairs(void)
 UNIT_MAIN("tls",
     tcase_add_unchecked_fixture(tc, make_pairs, free_pairs);
     tcase_add_loop_test(tc, test_round_trips, 0, 2);
+    tcase_add_test(tc, test_worn_key_is_replaced);
     tcase_add_test(tc, test_first);
     tcase_add_loop_test(tc, test_certificate_wanted, 0, 2);
     tcase_add_test(tc, test_half_a_handshake);

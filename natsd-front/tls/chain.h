@@ -1,0 +1,27 @@
+/*
+ * chain - whether a client's certificate leads to one in ca_file, by the rules of nats-server.
+ *
+ * X509_verify_cert() follows a single path and has other rules, so it refuses clients that
+ * nats-server accepts, and accepts some that it refuses.  Here the search and the rules are ours;
+ * parsing, signatures, name constraints and policies are OpenSSL's.
+ *
+ *  - Every certificate in ca_file is an anchor, self-signed or not, the client's own included.
+ *  - Every issuer with the right name is tried; key identifiers do not count.
+ *  - Every certificate of a path, the anchor too, is within its dates, allows client authentication
+ *    if it lists extended key usages, and has no critical extension that is not understood.
+ *  - Issuers are authorities.  Signatures use SHA-256, SHA-384, SHA-512 or Ed25519.
+ */
+#ifndef FRONT_TLS_CHAIN_H
+#define FRONT_TLS_CHAIN_H
+
+#include <openssl/x509.h>
+#include <stdint.h>
+
+/*
+ * tls_chain_verify - `shown` is what the client sent.  X509_V_OK, and *seconds_left tells when the
+ * first certificate of the path expires; else an X509_V_ERR_* code.  Any thread.
+ */
+int tls_chain_verify(X509 *leaf, const STACK_OF(X509) *shown, const STACK_OF(X509) *anchors,
+    int64_t *seconds_left);
+
+#endif
