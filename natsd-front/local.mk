@@ -62,6 +62,8 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/monitor/page/page_gatewayz.c \
 	natsd-front/monitor/page/page_healthz.c \
 	natsd-front/monitor/page/page_ipqueuesz.c \
+	natsd-front/monitor/page/js_report.h natsd-front/monitor/page/js_report.c \
+	natsd-front/monitor/page/page_metrics_jsz.c \
 	natsd-front/monitor/page/page_jsz.c \
 	natsd-front/monitor/page/page_leafz.c \
 	natsd-front/monitor/page/page_messages.c \
@@ -81,6 +83,7 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/base/out.c natsd-front/base/out.h \
 	natsd-front/deliver/own_msg.c natsd-front/deliver/own_msg.h \
 	natsd-front/role/peer.c natsd-front/role/peer.h \
+	natsd-front/role/early.c natsd-front/role/early.h \
 	natsd-front/role/peer_rules.c natsd-front/role/peer_rules.h \
 	natsd-front/auth/permit.c natsd-front/auth/permit.h natsd-front/auth/permit_cache.c natsd-front/auth/permit_cache.h \
 	natsd-front/process/probe.c natsd-front/process/probe.h \

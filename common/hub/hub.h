@@ -61,6 +61,8 @@ struct hub_role {
 	void (*heard)(void *ctx, struct hub *, const struct frame_heard *);
 	/* status - add keys to the role's share of a monitoring page. */
 	void (*status)(void *ctx, struct json_out *);
+	/* report - add the keys that the query of a monitoring page asks for.  May be NULL. */
+	void (*report)(void *ctx, const struct frame_query *, struct json_out *);
 	/* validate - may refuse the options of a reload.  0; -1: the reason.  May be NULL. */
 	int (*validate)(void *ctx, const struct options *next, struct err *);
 	/* configured - a reload has changed hub_options(); the account table holds every account

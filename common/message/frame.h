@@ -122,7 +122,7 @@ enum frame_query_part {
 
 struct frame_query {
 	uint32_t parts;
-	uint32_t offset, limit;		      /* of accounts, in the order of their names */
+	uint32_t offset, limit;		      /* of accounts by name, unless `account` is found */
 	struct str account, stream, consumer; /* empty: all */
 };
 

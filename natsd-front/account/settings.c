@@ -13,7 +13,6 @@
 #include "natsd-front/account/settings.h"
 #include "natsd-front/tls/context.h"
 
-#define API_LEVEL 5
 
 struct settings_count {
 	_Atomic uint32_t refs;
@@ -69,7 +68,7 @@ info_fill_head(struct json_out *j, const struct settings *s)
 static void
 info_fill_tail(struct json_out *j, const struct settings *s)
 {
-	json_ku64(j, "api_lvl", API_LEVEL);
+	json_ku64(j, "api_lvl", OPTIONS_API_LEVEL);
 	json_kstr_oe(j, "xkey", str_of(s->o.xkey));
 }
 

@@ -5,6 +5,8 @@
 #include <stdatomic.h>
 #include <string.h>
 
+#define JETSTREAM_FLAGS 7u /* the capability bits of every nats-server that runs JetStream */
+
 /* "a\nb" as a list. */
 void
 server_info_tags(struct json_out *j, const struct options *o)
@@ -53,14 +55,14 @@ server_info_metadata(struct json_out *j, const struct options *o)
 }
 
 void
-server_info_features(struct json_out *j)
+server_info_features(struct json_out *j, const struct options *o)
 {
 	json_key(j, "feature_flags");
 	json_object_begin(j);
-	json_kbool(j, "js_ack_fc_v2", false);
-	json_kbool(j, "js_api_reply_v2", false);
-	json_kbool(j, "js_raft_delete_range", true);
-	json_kbool(j, "js_snapshot_sources", false);
+	json_kbool(j, "js_ack_fc_v2", o->js_ack_fc_v2);
+	json_kbool(j, "js_api_reply_v2", o->js_api_reply_v2);
+	json_kbool(j, "js_raft_delete_range", o->js_raft_delete_range);
+	json_kbool(j, "js_snapshot_sources", o->js_snapshot_sources);
 	json_object_end(j);
 }
 
@@ -87,12 +89,13 @@ server_info_value(struct json_out *j, const struct options *o)
 	json_kstr(j, "name", str_of(o->server_name[0] != '\0' ? o->server_name : o->server_id));
 	json_kstr(j, "host", str_of(o->host));
 	json_kstr(j, "id", str_of(o->server_id));
+	json_kstr_oe(j, "domain", str_of(o->js_domain));
 	json_kstr(j, "ver", STR(NATS_VERSION));
 	server_info_tags(j, o);
 	server_info_metadata(j, o);
-	server_info_features(j);
-	json_kbool(j, "jetstream", false);
-	json_ku64(j, "flags", 0);
+	server_info_features(j, o);
+	json_kbool(j, "jetstream", o->jetstream);
+	json_ku64(j, "flags", o->jetstream ? JETSTREAM_FLAGS : 0);
 	json_ku64(j, "seq", next_seq());
 	json_ktime(j, "time", wall_now(), false);
 	json_object_end(j);

@@ -15,6 +15,6 @@ void server_info_value(struct json_out *, const struct options *); /* without it
 /* Parts of it, with their keys; left out when empty. */
 void server_info_tags(struct json_out *, const struct options *);
 void server_info_metadata(struct json_out *, const struct options *);
-void server_info_features(struct json_out *);
+void server_info_features(struct json_out *, const struct options *);
 
 #endif

@@ -35,12 +35,14 @@ info_fill_conn(struct json_out *j, const struct conn *c, enum info_kind kind)
 	    kind == INFO_FIRST ? auth->says_required : auth->required);
 	info_fill_tls(j, c, kind);
 	json_ki64(j, "max_payload", c->max_payload);
+	json_kbool_oe(j, "jetstream", c->worker->settings->o.jetstream);
 	json_ku64(j, "client_id", c->cid);
 	/* Before its header is read it would be the proxy's. */
 	if (!c->worker->settings->o.proxy_protocol || c->state != CONN_OPENING || c->tls != NULL)
 		json_kstr_oe(j, "client_ip", str_of(ip));
 	if (kind == INFO_FIRST)
 		json_kstr_oe(j, "nonce", auth_nonce(c));
+	json_kstr_oe(j, "domain", str_of(c->worker->settings->o.js_domain));
 	if (kind == INFO_LAME_DUCK)
 		json_kbool(j, "ldm", true);
 	if (kind == INFO_CONNECTED) {

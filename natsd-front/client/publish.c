@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "common/options/access.h"
 #include "common/text/header.h"
 #include "common/subject/mapping.h"
 #include "common/base/num.h"
@@ -16,6 +17,7 @@
 #include "natsd-front/deliver/msg_trace.h"
 #include "natsd-front/base/text.h"
 #include "natsd-front/deliver/trace_request.h"
+#include "natsd-front/role/early.h"
 
 #define QUOTED_MAX (TEXT_ERR_MAX - 128)
 
@@ -129,6 +131,8 @@ client_must_hold(struct conn *c, const struct parser_pub *p)
 {
 	struct worker *w = c->worker;
 
+	if (w->early != NULL)
+		return (early_hold(c, p->subject, p->reply, p->size));
 	if (c->patience_epoch == w->role_epoch ||
 	    !deliver_must_wait(w, c->account, p->subject))
 		return (false);
@@ -150,7 +154,10 @@ publish(struct conn *c, const struct parser_pub *p, struct msg_trace *t)
 		return;
 	}
 	m.trace = t;
-	if (deliver(w, c->account, &m, c) == DELIVER_NOBODY && p->reply.n != 0)
+	if (w->early != NULL)
+		early_keep(c, &m);
+	if (deliver(w, c->account, &m, c) == DELIVER_NOBODY && p->reply.n != 0 &&
+	    (w->early == NULL || !c->limits->said->jetstream.enabled))
 		deliver_nobody(w, c, p->subject, p->reply, c->subs_made);
 	if (w->congested)
 		conn_pause(c, CONN_PAUSE_RING, (struct mono){ 0 });

@@ -18,6 +18,7 @@
 #include "natsd-front/monitor/snapshot.h"
 #include "natsd-front/request/request.h"
 #include "natsd-front/role/interest.h"
+#include "natsd-front/role/early.h"
 #include "natsd-front/role/peer.h"
 #include "natsd-front/role/watch.h"
 
@@ -150,6 +151,7 @@ assembly_worker_free(struct worker *w)
 	if (w == NULL)
 		return;
 	free_conns(w);
+	early_free(w->early);
 	for (i = 0; w->links != NULL && i < w->shared->nworkers; i++) {
 		discard_unread(w->links[i].from);
 		link_free(&w->links[i]);

@@ -64,6 +64,10 @@ drain_main(struct worker *w)
 	struct ring_rec rec;
 
 	while (ring_peek(w->main.from, &rec) == 1) {
+		/* These two follow whatever natsd-js wrote before the supervisor spoke. */
+		if ((rec.type == LOCAL_SETTINGS || rec.type == LOCAL_PEER_STATE) &&
+		    !peer_caught_up(w->peers[PEER_JS]))
+			return;
 		w->worked = true;
 		worker_from_main(w, &rec);
 		ring_next(w->main.from, &rec);

@@ -8,6 +8,7 @@
 #include "natsd-front/conn/conn.h"
 #include "natsd-front/event/event.h"
 #include "natsd-front/loop/turn.h"
+#include "natsd-front/role/early.h"
 #include "natsd-front/role/peer.h"
 #include "natsd-front/request/request.h"
 #include "natsd-front/tls/tls.h"
@@ -128,6 +129,10 @@ worker_from_main(struct worker *w, const struct ring_rec *rec)
 		return;
 	case LOCAL_PEER_STATE:
 		peer_state(w, &m.state);
+		early_update(w, false);
+		return;
+	case LOCAL_SYNCED:
+		early_update(w, true);
 		return;
 	case LOCAL_PEER_RINGS:
 		peer_fresh_rings(w, &m.rings);
@@ -144,7 +149,6 @@ worker_from_main(struct worker *w, const struct ring_rec *rec)
 	case LOCAL_TURNED:
 	case LOCAL_SETTINGS_USED:
 	case LOCAL_PEER_FAULT:
-	case LOCAL_SYNCED:
 	case LOCAL_STOPPED:
 		break;
 	}

@@ -19,6 +19,7 @@
 #include "natsd-front/monitor/status.h"
 
 #define FACTS_PATIENCE_MS 1000 /* for workers, for the supervisor; then without them */
+#define FACTS_JS_PATIENCE_MS 2000
 
 enum facts_page { /* those whose requests are counted, in the order of their names */
 	FACTS_ROOT,
@@ -61,6 +62,8 @@ struct facts {
 	struct snapshot *workers; /* NULL: not needed */
 	struct snapshot_conn *closed;
 	size_t nclosed;
+	char *js_report;       /* well-formed JSON; NULL: not needed, JetStream off, or no reply */
+	struct mono js_ask_at; /* after a timeout natsd-js is not asked before this */
 };
 
 struct facts_source { /* lives longer than who gathers */
@@ -73,6 +76,7 @@ struct facts_needs {
 	unsigned what; /* SNAPSHOT_* */
 	uint64_t cid;  /* 0: all */
 	bool subs;	/* of closed connections too */
+	struct frame_query js; /* parts 0: nothing */
 };
 
 /* facts_gather - 0; -1: the reason; facts_forget in both cases. */

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/json/json_in.h"
 #include "common/options/access.h"
 #include "natsd-front/monitor/closed.h"
 #include "natsd-front/monitor/facts.h"
@@ -21,6 +22,25 @@ struct account_list { /* as they are at run time */
 
 static void copy_closed(const struct snapshot_conn *, void *);
 static int gather_accounts(struct facts *, const struct shared *, struct err *);
+
+/* The pause after a timeout keeps a row of requests from each waiting for a natsd-js that hangs. */
+static void
+gather_js(struct facts *f, struct shared *shared, const struct frame_query *query)
+{
+	struct mono asked = mono_now();
+	char why[JSON_IN_WHY];
+
+	if (!f->o->jetstream || query->parts == 0 || mono_before(asked, f->js_ask_at))
+		return;
+	f->js_report = snapshot_js(shared, query, FACTS_JS_PATIENCE_MS);
+	if (f->js_report == NULL) {
+		f->js_ask_at = mono_add_ns(mono_now(), mono_diff_ns(mono_now(), asked) / 2);
+	} else if (json_in_check(str_of(f->js_report), why) != 0) {
+		log_error("monitoring: the reply of natsd-js is not JSON: %s", why);
+		free(f->js_report);
+		f->js_report = NULL;
+	}
+}
 
 int
 facts_gather(struct facts *f, const struct facts_source *from, const struct facts_needs *needs,
@@ -45,6 +65,7 @@ facts_gather(struct facts *f, const struct facts_source *from, const struct fact
 	f->nclosed = closed.n;
 	if (closed.failed)
 		return (err_set(e, "no memory for closed connections"));
+	gather_js(f, from->shared, &needs->js);
 	if (needs->usage && status_usage(from->status, &usage, FACTS_PATIENCE_MS) == 0)
 		f->usage = usage;
 	if (needs->workers && (f->workers = snapshot_take(from->shared, needs->what, needs->cid,
@@ -63,6 +84,8 @@ facts_forget(struct facts *f)
 	f->o = NULL;
 	snapshot_free(f->workers);
 	f->workers = NULL;
+	free(f->js_report);
+	f->js_report = NULL;
 	for (i = 0; i < f->nclosed; i++)
 		snapshot_conn_clear(&f->closed[i]);
 	free(f->closed);

@@ -24,14 +24,16 @@ struct snapshot_ask {
 	unsigned what;
 	uint64_t cid;
 	uint64_t token;
+	struct frame_query query; /* SNAPSHOT_JS; its names stand in: */
+	char account[QUERY_NAME_MAX], stream[QUERY_NAME_MAX], consumer[QUERY_NAME_MAX];
 	int (*order)(struct conn *); /* NULL: it is a question */
 	_Atomic int obeyed;	     /* what that said; -1: nothing yet */
 	_Atomic unsigned left;	    /* workers that have not answered */
 	_Atomic unsigned roles_left; /* roles that have not */
 	_Atomic unsigned refs;
 	struct doorbell done;
-	_Atomic bool role_said[PEER_COUNT]; /* its part of `to` is complete, likewise: */
-	_Atomic bool part_done[];	    /* [nparts] */
+	char *_Atomic report;	    /* of natsd-js */
+	_Atomic bool part_done[];	    /* [nparts]: that part of `to` is complete */
 };
 
 static void
@@ -40,6 +42,7 @@ ask_unref(struct snapshot_ask *ask)
 	if (atomic_fetch_sub(&ask->refs, 1) != 1)
 		return;
 	snapshot_free(ask->to);
+	free(atomic_load(&ask->report));
 	doorbell_close(&ask->done);
 	free(ask);
 }
@@ -383,20 +386,16 @@ role_done(struct snapshot_ask *ask)
 		doorbell_ring(&ask->done);
 }
 
-/* Worker 0 asks the roles; the ask stays with it until both have said something. */
+/* Worker 0 asks natsd-js and keeps the ask for the reply. */
 static void
 ask_roles(struct worker *w, struct snapshot_ask *ask)
 {
-	unsigned i;
+	struct frame_status_ask frame = { .token = ask->token, .query = ask->query };
 
-	for (i = 0; i < PEER_COUNT; i++) {
-		if (w->peers[i] == NULL) {
-			role_done(ask);
-			continue;
-		}
-		if (!peer_ask_status(w, i, ask->token))
-			role_done(ask);
-	}
+	if (peer_ask_status(w, PEER_JS, &frame))
+		worker_publish(w);
+	else
+		role_done(ask);
 	if (w->roles_ask != NULL)
 		ask_unref(w->roles_ask);
 	atomic_fetch_add(&ask->refs, 1);
@@ -454,7 +453,7 @@ snapshot_answer(struct worker *w)
 			return;
 		w->copied = 0;
 		rc = fill_counts(w, ask, &ask->to->parts[w->index]);
-		if (w->index == 0 && (ask->what & SNAPSHOT_ROLES) != 0)
+		if (w->index == 0 && (ask->what & SNAPSHOT_JS) != 0)
 			ask_roles(w, ask);
 	}
 	part = &ask->to->parts[w->index];
@@ -469,16 +468,13 @@ void
 snapshot_status(struct worker *w, unsigned role, uint64_t token, struct str json)
 {
 	struct snapshot_ask *ask = w->roles_ask;
-	struct snapshot_role *r;
 
-	if (ask == NULL || ask->token != token)
+	if (ask == NULL || ask->token != token || role != PEER_JS)
 		return;
-	r = &ask->to->roles[role];
-	if (atomic_load(&ask->role_said[role]))
-		return;
-	r->json = copy_str(json);
-	atomic_store_explicit(&ask->role_said[role], true, memory_order_release);
+	atomic_store(&ask->report, copy_str(json));
 	role_done(ask);
+	w->roles_ask = NULL;
+	ask_unref(ask);
 }
 
 void
@@ -516,7 +512,7 @@ ask_new(struct shared *sh, unsigned what, uint64_t cid)
 	ask->cid = cid;
 	ask->token = atomic_fetch_add(&tokens, 1) + 1;
 	atomic_init(&ask->left, sh->nworkers);
-	atomic_init(&ask->roles_left, (what & SNAPSHOT_ROLES) != 0 ? PEER_COUNT : 0);
+	atomic_init(&ask->roles_left, (what & SNAPSHOT_JS) != 0 ? 1 : 0);
 	atomic_init(&ask->refs, 1);
 	atomic_init(&ask->obeyed, -1);
 	return (ask);
@@ -572,13 +568,6 @@ ask_move(struct snapshot_ask *ask, struct snapshot *out)
 		out->parts[i].done = true;
 		ask->to->parts[i] = (struct snapshot_part){ .done = false };
 	}
-	for (i = 0; i < PEER_COUNT; i++) {
-		if (!atomic_load_explicit(&ask->role_said[i], memory_order_acquire))
-			continue;
-		out->roles[i].said = true;
-		out->roles[i].json = ask->to->roles[i].json;
-		ask->to->roles[i].json = NULL;
-	}
 }
 
 struct snapshot *
@@ -601,6 +590,36 @@ snapshot_take(struct shared *sh, unsigned what, uint64_t cid, int timeout_ms)
 	ask_move(ask, out);
 	ask_unref(ask);
 	return (out);
+}
+
+/* A name that had to be cut is still too long to match anything. */
+static struct str
+keep_name(char to[QUERY_NAME_MAX], struct str name)
+{
+	struct str kept = { to, name.n < QUERY_NAME_MAX ? name.n : QUERY_NAME_MAX };
+
+	if (kept.n > 0)
+		memcpy(to, name.p, kept.n);
+	return (kept);
+}
+
+char *
+snapshot_js(struct shared *sh, const struct frame_query *query, int timeout_ms)
+{
+	struct snapshot_ask *ask = ask_new(sh, SNAPSHOT_JS, 0);
+	char *report;
+
+	if (ask == NULL)
+		return (NULL);
+	ask->query = *query;
+	ask->query.account = keep_name(ask->account, query->account);
+	ask->query.stream = keep_name(ask->stream, query->stream);
+	ask->query.consumer = keep_name(ask->consumer, query->consumer);
+	ask_send(sh, ask);
+	ask_wait(ask, timeout_ms);
+	report = atomic_exchange(&ask->report, NULL);
+	ask_unref(ask);
+	return (report);
 }
 
 int
@@ -634,8 +653,6 @@ snapshot_free(struct snapshot *s)
 		free(s->parts[i].tallies);
 		free(s->parts[i].caches);
 	}
-	for (i = 0; i < PEER_COUNT; i++)
-		free(s->roles[i].json);
 	free(s->parts);
 	free(s);
 }

@@ -16,6 +16,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "common/message/frame.h"
 #include "common/crypto/nkey.h"
 #include "natsd-front/conn/tally.h"
 #include "natsd-front/worker/shared.h"
@@ -24,7 +25,7 @@
 #define SNAPSHOT_COUNTERS 1u
 #define SNAPSHOT_CONNS 2u
 #define SNAPSHOT_SUBS 4u  /* of each connection: subject, queue, sid */
-#define SNAPSHOT_ROLES 8u /* what js and raft say of themselves */
+#define SNAPSHOT_JS 8u /* only for snapshot_js */
 #define SNAPSHOT_TALLIES 16u /* of accounts */
 #define SNAPSHOT_LOAD 32u    /* rings, and connections that wait */
 #define SNAPSHOT_CACHES 64u  /* of matches, by account */
@@ -89,15 +90,9 @@ struct snapshot_part { /* of one worker */
 	uint32_t waiting[SNAPSHOT_WAITS]; /* connections that wait instead of being read */
 };
 
-struct snapshot_role {
-	bool said;  /* false: it does not run, is away, or did not answer in time */
-	char *json; /* one object */
-};
-
 struct snapshot {
 	unsigned nparts;
 	struct snapshot_part *parts;
-	struct snapshot_role roles[PEER_COUNT];
 };
 
 /*
@@ -107,6 +102,10 @@ struct snapshot {
  */
 struct snapshot *snapshot_take(struct shared *, unsigned what, uint64_t cid, int timeout_ms);
 void snapshot_free(struct snapshot *);
+
+/* snapshot_js - natsd-js's reply to the query: unchecked text, yours to free.  NULL: none came in
+ * time.  One thread at a time. */
+char *snapshot_js(struct shared *, const struct frame_query *, int timeout_ms);
 
 /*
  * snapshot_order - the other way round: fn is called with the open connection of that id, by its worker,

@@ -252,6 +252,8 @@ on_synced(struct front *f, uint32_t role)
 {
 	int i = peer_index(role);
 
+	if (i == PEER_JS)
+		front_tell_all(f, LOCAL_SYNCED, NULL, 0);
 	if (i < 0 || !f->waits_synced)
 		return;
 	f->synced |= 1u << i;

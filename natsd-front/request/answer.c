@@ -112,7 +112,7 @@ answer_page(struct answer *a, const struct request_options *o)
 		rc = print_page(a, &call);
 	else if (call.params.error.len != 0)
 		rc = refusal(a, CODE_ERROR, buf_str(&call.params.error), true);
-	else if (!call.silent)
+	else
 		rc = -1; /* not even the reason found room */
 	page_end(&call);
 	return (rc);

@@ -180,21 +180,19 @@ fill_own_statz(struct page_call *call, const struct request *rq, const struct re
 
 /* ---- the others ---- */
 
-/* Who has no JetStream leads nobody. */
 int
 fill_jsz(struct page_call *call, const struct request *rq, const struct request_options *o)
 {
 	(void)rq;
-	call->silent = o->leader_only;
-	return (o->leader_only ? -1 : 0);
+	call->jsz = o->jsz;
+	return (take_text(call, &call->acc, &o->account));
 }
 
 int
 fill_account_jsz(struct page_call *call, const struct request *rq, const struct request_options *o)
 {
-	(void)rq;
-	(void)o;
-	return (params_refuse(&call->params, "jetstream not enabled"));
+	call->jsz = o->jsz;
+	return (take(call, &call->acc, account_named(rq)));
 }
 
 int
@@ -204,6 +202,8 @@ fill_healthz(struct page_call *call, const struct request *rq, const struct requ
 
 	(void)rq;
 	to->details = o->details;
+	to->js_enabled_only = o->js_enabled || o->js_enabled_only;
+	to->js_server_only = o->js_server_only;
 	return (take_text(call, &to->account, &o->account) != 0 ||
 		    take_text(call, &to->stream, &o->stream) != 0
 		? -1 : take_text(call, &to->consumer, &o->consumer));

@@ -49,19 +49,22 @@ static const struct json_field statz_fields[] = {
 };
 #define PART "HealthzOptions"
 static const struct json_field healthz_fields[] = {
-	CHECKED("js-enabled", BOOL, PART), CHECKED("js-enabled-only", BOOL, PART),
-	CHECKED("js-server-only", BOOL, PART), CHECKED("js-meta-only", BOOL, PART),
+	HERE("js-enabled", BOOL, js_enabled, PART),
+	HERE("js-enabled-only", BOOL, js_enabled_only, PART),
+	HERE("js-server-only", BOOL, js_server_only, PART), CHECKED("js-meta-only", BOOL, PART),
+	CHECKED("leaf-remotes-connected", BOOL, PART), CHECKED("operators-valid", BOOL, PART),
 	HERE("account", TEXT, account, PART), HERE("stream", TEXT, stream, PART),
 	HERE("consumer", TEXT, consumer, PART), HERE("details", BOOL, details, PART), FILTERS,
 };
 #undef PART
 #define PART "JSzOptions"
 static const struct json_field jsz_fields[] = {
-	CHECKED("account", TEXT, PART), CHECKED("accounts", BOOL, PART),
-	CHECKED("streams", BOOL, PART), CHECKED("consumer", BOOL, PART), CHECKED("direct_consumer", BOOL, PART),
-	CHECKED("config", BOOL, PART), HERE("leader_only", BOOL, leader_only, PART),
-	CHECKED("offset", INT, PART), CHECKED("limit", INT, PART), CHECKED("raft", BOOL, PART),
-	CHECKED("stream_leader_only", BOOL, PART), FILTERS,
+	HERE("account", TEXT, account, PART), HERE("accounts", BOOL, jsz.accounts, PART),
+	HERE("streams", BOOL, jsz.streams, PART), HERE("consumer", BOOL, jsz.consumers, PART),
+	HERE("direct_consumer", BOOL, jsz.direct_consumers, PART),
+	HERE("config", BOOL, jsz.config, PART), HERE("leader_only", BOOL, jsz.leader_only, PART),
+	HERE("offset", INT, jsz.offset, PART), HERE("limit", INT, jsz.limit, PART),
+	HERE("raft", BOOL, jsz.raft, PART), CHECKED("stream_leader_only", BOOL, PART), FILTERS,
 };
 #undef PART
 static const struct json_field routez_fields[] = {
@@ -154,7 +157,7 @@ static const struct service services[] = {
 	ACCOUNT("CONNZ", .options = &connz, .page = &page_connz, .fill = fill_account_connz),
 	ACCOUNT("SUBSZ", .options = &subsz, .page = &page_subsz, .fill = fill_account_subsz),
 	ACCOUNT("LEAFZ", .options = &leafz, .page = &page_leafz),
-	ACCOUNT("JSZ", .options = &jsz, .page = &page_jsz, .fill = fill_account_jsz),
+	ACCOUNT("JSZ", .options = &jsz, .page = &page_account_jsz, .fill = fill_account_jsz),
 	ACCOUNT("INFO", .options = &info, .page = &page_account, .fill = fill_account),
 	ACCOUNT("STATZ", .options = &statz, .page = &page_accstatz, .fill = fill_account_statz),
 	{ .subject = "$SYS.REQ.USER.INFO", .write = user_info, .imported = true },

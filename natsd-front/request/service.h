@@ -9,23 +9,23 @@
 
 #include "common/json/json_in.h"
 #include "common/json/json_record.h"
+#include "natsd-front/monitor/page/page.h"
 
 struct buf;
 struct conn;
 struct options;
-struct page;
-struct page_call;
 struct request;
 
 /* What a request may say; each service reads some of it. */
 struct request_options {
-	bool auth, subscriptions, subscriptions_detail, details, all, leader_only, include_unused;
+	bool auth, subscriptions, subscriptions_detail, details, all, include_unused;
 	int64_t offset, limit, state;
 	uint64_t cid;
 	struct json_text sort, mqtt_client, user, acc, account, filter_subject, test, stream,
 	    consumer, filter, name;
 	struct json_value accounts; /* JSON_NULL: not said */
-	bool trace;
+	bool trace, js_enabled, js_enabled_only, js_server_only;
+	struct page_jsz jsz;
 
 	/* Whom it is for (20.2). */
 	bool exact_match;

@@ -13,6 +13,7 @@
 #include "natsd-front/event/client_event.h"
 #include "natsd-front/role/interest.h"
 #include "natsd-front/deliver/msg_trace.h"
+#include "natsd-front/role/early.h"
 #include "natsd-front/role/peer.h"
 #include "natsd-front/role/peer_rules.h"
 #include "natsd-front/role/watch.h"
@@ -102,6 +103,8 @@ peers_look(struct worker *w)
 		if (w->peers[i] == NULL)
 			continue;
 		peer_look(w->peers[i]);
+		if (i == PEER_JS && w->early != NULL)
+			w->peers[i]->ready = false;
 		unready |= !w->peers[i]->ready;
 	}
 	if (unready && !w->roles_unready)
@@ -122,6 +125,30 @@ peer_accuse(struct worker *w, struct peer *p, const char *why)
 	peers_look(w);
 }
 
+bool
+peer_caught_up(struct peer *p)
+{
+	if (p == NULL || p->faulty)
+		return (true);
+	if (p->barrier == 0)
+		p->barrier = ring_write_seen(p->from);
+	if (ring_read_at(p->from) < p->barrier)
+		return (false);
+	p->barrier = 0;
+	return (true);
+}
+
+static void
+peer_remove(struct worker *w, unsigned index)
+{
+	interest_synced(w->shared->interest, w->shared, index, w->index, UINT64_MAX);
+	if (index == PEER_JS)
+		watches_synced(w, UINT64_MAX);
+	peer_free(w->peers[index]);
+	w->peers[index] = NULL;
+	w->to_role[index] = NULL;
+}
+
 void
 peer_state(struct worker *w, const struct local_peer_state *st)
 {
@@ -131,6 +158,8 @@ peer_state(struct worker *w, const struct local_peer_state *st)
 		return;
 	w->peers[i]->life = st->life;
 	w->peers[i]->state = st->state;
+	if (st->state == CTL_PEER_OFF)
+		peer_remove(w, (unsigned)i);
 	peers_look(w);
 }
 
@@ -139,12 +168,14 @@ peer_fresh_rings(struct worker *w, const struct local_peer_rings *r)
 {
 	int i = peer_index(r->role);
 	struct peer *old, *fresh;
+	bool first;
 
 	if (i < 0) {
 		rings_drop(r);
 		return;
 	}
 	old = w->peers[i];
+	first = old == NULL;
 	fresh = peer_new((unsigned)i, r, w->shared->natsd_life);
 	if (fresh == NULL) {
 		log_error("no memory for fresh rings with natsd-%s",
@@ -159,6 +190,8 @@ peer_fresh_rings(struct worker *w, const struct local_peer_rings *r)
 	w->peers[i] = fresh;
 	w->to_role[i] = fresh->to;
 	ring_out_follow(fresh->to, &w->stamp);
+	if (i == PEER_JS && first && w->settings->o.jetstream)
+		early_begin(w);
 	peers_look(w);
 }
 
@@ -167,7 +200,8 @@ peer_fresh_rings(struct worker *w, const struct local_peer_rings *r)
 static void
 peer_sent(struct worker *w, struct peer *p)
 {
-	peer_look(p);
+	if (p->ready)
+		peer_look(p);
 	if (!p->ready && !w->roles_unready)
 		peers_look(w);
 }
@@ -238,12 +272,12 @@ peer_send_heard(struct worker *w, const struct frame_heard *f)
 }
 
 bool
-peer_ask_status(struct worker *w, unsigned index, uint64_t token)
+peer_ask_status(struct worker *w, unsigned index, const struct frame_status_ask *ask)
 {
 	struct peer *p = w->peers[index];
-	struct frame_status_ask ask = { .token = token };
 
-	if (p == NULL || !p->ready || frame_send_status_ask(p->to, &ask, NULL) != 0)
+	if (p == NULL || p->faulty || (p->state != CTL_PEER_UP && p->state != CTL_PEER_STARTING) ||
+	    frame_send_status_ask(p->to, ask, NULL) != 0)
 		return (false);
 	peer_sent(w, p);
 	return (true);

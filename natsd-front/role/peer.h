@@ -35,6 +35,7 @@ struct peer {
 	uint64_t hello_life; /* of whoever writes the ring back now */
 	uint64_t input_end;  /* peers_drain() reads the ring back up to here */
 	uint64_t sent_at;    /* position of the last request; UINT64_MAX: it is still listed */
+	uint64_t barrier;    /* the position that peer_caught_up waits for; 0: none */
 	uint32_t life, state; /* as the supervisor says: enum ctl_peer_state */
 	bool ready;	     /* up, and its ring has room */
 	bool faulty;	     /* broke a rule: waits for fresh rings */
@@ -69,6 +70,10 @@ void peers_check(struct worker *);
 /* peers_look - recomputes worker->roles_unready. */
 void peers_look(struct worker *);
 
+/* peer_caught_up - call it until it is true: then all that the role had written at the first call
+ * is handled.  NULL is fine. */
+bool peer_caught_up(struct peer *);
+
 void peer_state(struct worker *, const struct local_peer_state *);
 void peer_fresh_rings(struct worker *, const struct local_peer_rings *);
 
@@ -77,6 +82,6 @@ void peer_send_heard(struct worker *, const struct frame_heard *);
 
 /* peer_ask_status - STATUS_ASK; the answer reaches snapshot_status().  False: it cannot be
  * asked. */
-bool peer_ask_status(struct worker *, unsigned index, uint64_t token);
+bool peer_ask_status(struct worker *, unsigned index, const struct frame_status_ask *);
 
 #endif

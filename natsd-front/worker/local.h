@@ -46,7 +46,7 @@ enum local_type {
 	LOCAL_TURNED,
 	LOCAL_SETTINGS_USED,
 	LOCAL_PEER_FAULT,
-	LOCAL_SYNCED,
+	LOCAL_SYNCED, /* main passes that of natsd-js on to every worker */
 	LOCAL_STOPPED,
 };
 

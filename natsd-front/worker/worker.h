@@ -28,6 +28,7 @@
 
 struct conn;
 struct conn_tls_room;
+struct early;
 struct event;
 struct event_base;
 struct fan;
@@ -83,6 +84,7 @@ struct worker {
 	uint64_t stamp;			/* of the records it writes (loop/order.h) */
 	struct ring *awaited;		/* input waits for a promised record there; NULL: none */
 
+	struct early *early;		/* role/early.h */
 	struct slots conns, subs;
 	struct pool *conn_pool;
 	struct out_mem mem;

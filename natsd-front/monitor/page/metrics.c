@@ -1,6 +1,7 @@
 #include "config.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "common/json/json_out.h"
@@ -59,7 +60,12 @@ metrics_family(struct metrics *m, const char *prefix, struct str name, enum metr
 {
 	static const char *const types[] = { [METRICS_GAUGE] = "gauge",
 		[METRICS_COUNTER] = "counter", [METRICS_UNTYPED] = "untyped" };
+	char renamed[METRICS_NAME_MAX / 2];
 
+	if (m->rename != NULL && strchr(prefix, '_') != NULL) {
+		snprintf(renamed, sizeof(renamed), "%s%s", m->rename, strchr(prefix, '_'));
+		prefix = renamed;
+	}
 	make_name(m->name, prefix, name);
 	add(m, STR("# HELP "));
 	add(m, str_of(m->name));
@@ -143,5 +149,13 @@ metrics_num(struct metrics *m, double v)
 	json_num(&j, v);
 	if (json_end(&j) != 0)
 		m->failed = true;
+	add(m, STR("\n"));
+}
+
+void
+metrics_digits(struct metrics *m, struct str digits)
+{
+	before_value(m);
+	add(m, digits);
 	add(m, STR("\n"));
 }

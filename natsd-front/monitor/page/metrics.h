@@ -17,9 +17,11 @@
 enum metrics_type { METRICS_GAUGE, METRICS_COUNTER, METRICS_UNTYPED };
 
 #define METRICS_NAME_MAX 256u
+#define METRICS_RENAME_MAX 32u
 
 struct metrics {
 	struct buf *to;
+	const char *rename; /* replaces the first word of each prefix of several words; NULL: no */
 	char name[METRICS_NAME_MAX]; /* of the family in work */
 	unsigned labels; /* of the sample in work */
 	bool failed;
@@ -37,6 +39,7 @@ void metrics_sample(struct metrics *);
 void metrics_label(struct metrics *, const char *name, struct str value);
 void metrics_u64(struct metrics *, uint64_t);
 void metrics_i64(struct metrics *, int64_t);
+void metrics_digits(struct metrics *, struct str); /* a number as JSON writes it */
 void metrics_num(struct metrics *, double); /* finite */
 
 #endif

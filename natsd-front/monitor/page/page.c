@@ -70,6 +70,7 @@ page_end(struct page_call *call)
 	free(call->healthz.stream);
 	free(call->healthz.consumer);
 	free(call->queues);
+	free(call->metrics.prefix);
 	*call = (struct page_call){ .page = NULL };
 }
 

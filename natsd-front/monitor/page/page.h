@@ -35,11 +35,18 @@ struct page_subsz { /* 8.1 */
 };
 
 struct page_healthz { /* 12.1 */
-	bool details;
+	bool details, js_enabled_only, js_server_only;
 	char *account, *stream, *consumer;
 };
 
+struct page_jsz { /* the account is page_call.acc */
+	bool accounts, streams, consumers, direct_consumers, config, leader_only, raft;
+	int64_t offset, limit;
+};
+
 struct page_metrics {
+	char *prefix;	   /* in place of "gnatsd" and "jetstream"; NULL: those */
+	uint32_t js_parts; /* enum frame_query_part */
 	bool detailed; /* a line for each connection too */
 	int64_t limit; /* at most so many of them */
 };
@@ -58,8 +65,9 @@ struct page_call {
 	struct page_connz connz;
 	struct page_subsz subsz;
 	struct page_healthz healthz;
+	struct page_jsz jsz;
 	struct page_metrics metrics;
-	char *acc;   /* of accountz */
+	char *acc;   /* of accountz and jsz */
 	char **accounts; /* [naccounts], of accstatz; NULL: all */
 	size_t naccounts;
 	uint64_t count; /* of subscribers */
@@ -91,7 +99,7 @@ extern const struct page page_root, page_varz, page_connz, page_subsz, page_acco
     page_ipqueuesz, page_debug_vars;
 /* For messages only: STATSZ, IDZ, an account alone, a number, what natsd has none of. */
 extern const struct page page_statsz, page_idz, page_account, page_subscribers, page_profilez,
-    page_nothing;
+    page_nothing, page_account_jsz;
 
 /* page_find - by path below the base path; NULL: there is none. */
 const struct page *page_find(struct str path);
@@ -113,6 +121,9 @@ page_indent(const struct page_call *call, unsigned blanks)
 {
 	return (call->message ? 0 : blanks);
 }
+
+/* page_health_status - the status that /healthz would give: "ok", "error" or "unavailable". */
+const char *page_health_status(const struct page_healthz *, const struct facts *);
 
 /* page_natsd - natsd's own key, when it is asked for. */
 void page_natsd(struct json_out *, const struct page_call *, const struct facts *);

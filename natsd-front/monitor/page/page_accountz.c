@@ -205,7 +205,7 @@ detail(struct json_out *j, const struct facts *f, const struct facts_account *a)
 	json_kbool_oe(j, "is_system", facts_is_system(f, a));
 	json_kbool(j, "expired", false);
 	json_kbool(j, "complete", true);
-	json_kbool(j, "jetstream_enabled", false);
+	json_kbool(j, "jetstream_enabled", a->said->jetstream.enabled);
 	json_ku64(j, "leafnode_connections", 0);
 	json_ku64(j, "client_connections", a->conns);
 	json_ku64(j, "subscriptions", a->stats.subs);

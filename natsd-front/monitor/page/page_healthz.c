@@ -3,15 +3,23 @@
  */
 #include "config.h"
 
+#include <stdio.h>
+#include <stdlib.h>
+
 #include "common/base/log.h"
+#include "common/options/access.h"
 #include "common/text/quote.h"
+#include "natsd-front/monitor/page/js_report.h"
 #include "natsd-front/monitor/page/page.h"
 
 #define QUOTED_MAX 256
 
 struct verdict {
 	int code;
-	const char *type, *error; /* NULL: healthy */
+	const char *type; /* NULL: healthy */
+	char error[4 * QUOTED_MAX];
+	const char *account, *stream, *consumer; /* that were not found */
+	struct json_value faults;		 /* of streams: all, of which error is the first */
 };
 
 static int
@@ -19,50 +27,182 @@ healthz_parse(struct page_call *call)
 {
 	struct page_healthz *h = &call->healthz;
 	struct params *p = &call->params;
-	bool js_only = false; /* what js-enabled and its like leave out is not there yet */
+	bool moot = false; /* options about clusters, leaf nodes and operators: there are none */
 	bool old_word = false;
 
 	if (params_bool(p, "js-enabled", &old_word) != 0)
 		return (-1);
 	if (old_word)
 		log_warn("Healthcheck: js-enabled deprecated, use js-enabled-only instead");
-	if (params_bool(p, "js-enabled-only", &js_only) != 0 ||
-	    params_bool(p, "js-server-only", &js_only) != 0 ||
-	    params_bool(p, "js-meta-only", &js_only) != 0 ||
+	if (params_bool(p, "js-enabled-only", &h->js_enabled_only) != 0 ||
+	    params_bool(p, "js-server-only", &h->js_server_only) != 0 ||
+	    params_bool(p, "js-meta-only", &moot) != 0 ||
+	    params_bool(p, "leaf-remotes-connected", &moot) != 0 ||
+	    params_bool(p, "operators-valid", &moot) != 0 ||
 	    params_bool(p, "details", &h->details) != 0)
 		return (-1);
+	h->js_enabled_only |= old_word;
 	h->account = params_text(p, "account");
 	h->stream = params_text(p, "stream");
 	h->consumer = params_text(p, "consumer");
 	return (0);
 }
 
+static void
+healthz_needs(const struct page_call *call, struct facts_needs *needs)
+{
+	const struct page_healthz *h = &call->healthz;
+
+	if (!h->js_enabled_only && !h->js_server_only)
+		needs->js = (struct frame_query){ .parts = QUERY_HEALTH,
+			.account = str_of(h->account),
+			.stream = str_of(h->stream),
+			.consumer = str_of(h->consumer) };
+}
+
+/* ---- the verdict ---- */
+
+static struct verdict
+verdict(int code, const char *type, const char *error)
+{
+	struct verdict v = { .code = code, .type = type };
+
+	snprintf(v.error, sizeof(v.error), "%s", error);
+	return (v);
+}
+
+static bool
+has_jetstream(const struct access *a, const char *name)
+{
+	uint32_t i = access_find_account(a, str_of(name));
+
+	return (i != ACCESS_NO_ACCOUNT && a->accounts[i].jetstream.enabled);
+}
+
+static bool
+reports(const struct facts *f, const char *key)
+{
+	return (str_eq(js_get(js_report(f), key).text, STR("true")));
+}
+
+static struct verdict
+judge_names(const struct page_healthz *h, const struct facts *f)
+{
+	char account[QUOTED_MAX], stream[QUOTED_MAX], consumer[QUOTED_MAX];
+	struct verdict v = { .code = 404, .account = h->account };
+
+	quote_into(account, sizeof(account), str_of(h->account));
+	quote_into(stream, sizeof(stream), str_of(h->stream));
+	quote_into(consumer, sizeof(consumer), str_of(h->consumer));
+	if (h->account != NULL && !has_jetstream(f->o->access, h->account)) {
+		v.type = "ACCOUNT";
+		snprintf(v.error, sizeof(v.error), "JetStream account %s not found", account);
+	} else if (h->stream != NULL && !reports(f, "stream_found")) {
+		v.type = "STREAM";
+		v.stream = h->stream;
+		snprintf(v.error, sizeof(v.error), "JetStream stream %s not found on account %s",
+		    stream, account);
+	} else if (h->consumer != NULL && !reports(f, "consumer_found")) {
+		v.type = "CONSUMER";
+		v.stream = h->stream;
+		v.consumer = h->consumer;
+		snprintf(v.error, sizeof(v.error), "JetStream consumer %s not found for stream %s "
+		    "on account %s", consumer, stream, account);
+	} else {
+		v.code = 200;
+	}
+	return (v);
+}
+
+static struct verdict
+judge_streams(const struct page_healthz *h, const struct facts *f)
+{
+	struct json_value faults = js_get(js_report(f), "faults"), first;
+	struct verdict v;
+	size_t at = 0;
+	char *error;
+
+	if (!js_next(faults, &at, &first))
+		return (judge_names(h, f));
+	error = js_text(js_get(first, "error"));
+	v = verdict(503, "STREAM", error != NULL ? error : JS_UNAVAILABLE);
+	v.faults = faults;
+	free(error);
+	return (v);
+}
+
+/* js-enabled-only serves liveness probes, so a natsd-js that is busy or starting passes it. */
 static struct verdict
 judge(const struct page_healthz *h, const struct facts *f)
 {
 	if (h->stream != NULL && h->account == NULL)
-		return ((struct verdict){ 400, "BAD_REQUEST",
-		    "\"account\" must not be empty when checking stream health" });
+		return (verdict(400, "BAD_REQUEST",
+		    "\"account\" must not be empty when checking stream health"));
 	if (h->consumer != NULL && h->stream == NULL)
-		return ((struct verdict){ 400, "BAD_REQUEST",
-		    "\"stream\" must not be empty when checking consumer health" });
+		return (verdict(400, "BAD_REQUEST",
+		    "\"stream\" must not be empty when checking consumer health"));
 	if (!f->listening)
-		return ((struct verdict){ 500, "CONNECTION",
-		    "failed to be ready for connections after 1ms: server" });
-	return ((struct verdict){ 200, NULL, NULL });
+		return (verdict(500, "CONNECTION",
+		    "failed to be ready for connections after 1ms: server"));
+	if (h->js_server_only || !f->o->jetstream ||
+	    (h->js_enabled_only && f->roles[PEER_JS].state != CTL_PEER_WAITING))
+		return (verdict(200, NULL, ""));
+	if (h->js_enabled_only || f->js_report == NULL)
+		return (verdict(503, "JETSTREAM", JS_UNAVAILABLE));
+	return (judge_streams(h, f));
+}
+
+static const char *
+status_of(const struct verdict *v, bool details)
+{
+	if (v->type == NULL)
+		return ("ok");
+	return (details || v->code == 400 || v->code == 500 ? "error" : "unavailable");
+}
+
+const char *
+page_health_status(const struct page_healthz *h, const struct facts *f)
+{
+	struct verdict v = judge(h, f);
+
+	return (status_of(&v, h->details));
+}
+
+/* ---- the page ---- */
+
+static void
+tell(const struct verdict *v, bool details)
+{
+	char quoted[sizeof(v->error)];
+	struct json_value fault;
+	size_t n = 0;
+
+	for (size_t at = 0; js_next(v->faults, &at, &fault);)
+		n++;
+	quote_into(quoted, sizeof(quoted), str_of(v->error));
+	if (details)
+		log_warn("Healthcheck failed: %zu errors", n == 0 ? 1 : n);
+	else
+		log_warn("Healthcheck failed: %s", quoted);
 }
 
 static void
-tell(const char *error, bool details)
+write_errors(struct json_out *j, const struct verdict *v)
 {
-	char quoted[QUOTED_MAX];
-
-	if (details) {
-		log_warn("Healthcheck failed: 1 errors");
+	if (v->faults.kind == JSON_ARRAY) {
+		js_copy(j, "errors", v->faults);
 		return;
 	}
-	quote_into(quoted, sizeof(quoted), str_of(error));
-	log_warn("Healthcheck failed: %s", quoted);
+	json_key(j, "errors");
+	json_array_begin(j);
+	json_object_begin(j);
+	json_kstr(j, "type", str_of(v->type));
+	json_kstr_oe(j, "account", str_of(v->account));
+	json_kstr_oe(j, "stream", str_of(v->stream));
+	json_kstr_oe(j, "consumer", str_of(v->consumer));
+	json_kstr(j, "error", str_of(v->error));
+	json_object_end(j);
+	json_array_end(j);
 }
 
 static int
@@ -72,24 +212,17 @@ healthz_build(struct page_call *call, const struct facts *f, struct buf *out)
 	struct json_out j;
 
 	call->status = v.code;
-	if (v.error != NULL)
-		tell(v.error, call->healthz.details);
+	if (v.type != NULL)
+		tell(&v, call->healthz.details);
 	json_begin(&j, out, 0);
 	json_object_begin(&j);
-	json_kstr(&j, "status", v.error == NULL ? STR("ok") : STR("error"));
+	json_kstr(&j, "status", str_of(status_of(&v, call->healthz.details)));
 	if (call->message) /* HTTP says it in its own line */
 		json_ki64(&j, "status_code", v.code);
-	if (v.error != NULL && !call->healthz.details)
-		json_kstr(&j, "error", str_of(v.error));
-	if (v.error != NULL && call->healthz.details) {
-		json_key(&j, "errors");
-		json_array_begin(&j);
-		json_object_begin(&j);
-		json_kstr(&j, "type", str_of(v.type));
-		json_kstr(&j, "error", str_of(v.error));
-		json_object_end(&j);
-		json_array_end(&j);
-	}
+	if (!call->healthz.details)
+		json_kstr_oe(&j, "error", str_of(v.error));
+	else if (v.type != NULL)
+		write_errors(&j, &v);
 	page_natsd(&j, call, f);
 	json_object_end(&j);
 	return (json_end(&j));
@@ -100,5 +233,6 @@ const struct page page_healthz = {
 	.counter = FACTS_HEALTHZ,
 	.count_first = true,
 	.parse = healthz_parse,
+	.needs = healthz_needs,
 	.build = healthz_build,
 };

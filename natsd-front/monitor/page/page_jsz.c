@@ -1,39 +1,80 @@
 /*
- * /jsz: JetStream (11), which is off.
+ * /jsz: JetStream.  natsd-js supplies the figures and the details.
  */
 #include "config.h"
 
+#include "common/options/access.h"
+#include "common/text/quote.h"
+#include "natsd-front/monitor/page/js_report.h"
 #include "natsd-front/monitor/page/page.h"
 
-static int
-parse_bools(struct params *p, const char *const *keys, unsigned n, bool *last)
-{
-	unsigned i;
-
-	for (i = 0; i < n; i++) {
-		if (params_bool(p, keys[i], last) != 0)
-			return (-1);
-	}
-	return (0);
-}
-
-/* In the order in which nats-server finds fault.  Who is off leads nobody. */
+/* In the order in which nats-server finds fault.  A single server leads all its streams. */
 static int
 jsz_parse(struct page_call *call)
 {
-	static const char *const what[] = { "accounts", "streams", "consumers",
-		"direct-consumers", "config" };
-	static const char *const which[] = { "raft", "stream-leader-only" };
 	struct params *p = &call->params;
-	int64_t offset = 0, limit = 0;
-	bool shown = false, leader = false;
+	struct page_jsz *o = &call->jsz;
+	bool led_streams_only = false;
 
-	if (parse_bools(p, what, sizeof(what) / sizeof(what[0]), &shown) != 0 ||
-	    params_int(p, "offset", &offset) != 0 || params_int(p, "limit", &limit) != 0 ||
-	    params_bool(p, "leader-only", &leader) != 0 ||
-	    parse_bools(p, which, sizeof(which) / sizeof(which[0]), &shown) != 0)
+	call->acc = params_text(p, "acc");
+	if (params_bool(p, "accounts", &o->accounts) != 0 ||
+	    params_bool(p, "streams", &o->streams) != 0 ||
+	    params_bool(p, "consumers", &o->consumers) != 0 ||
+	    params_bool(p, "direct-consumers", &o->direct_consumers) != 0 ||
+	    params_bool(p, "config", &o->config) != 0 || params_int(p, "offset", &o->offset) != 0 ||
+	    params_int(p, "limit", &o->limit) != 0 ||
+	    params_bool(p, "leader-only", &o->leader_only) != 0 ||
+	    params_bool(p, "raft", &o->raft) != 0)
 		return (-1);
-	return (leader ? params_refuse(p, "filtered response: not leader") : 0);
+	return (params_bool(p, "stream-leader-only", &led_streams_only));
+}
+
+static uint32_t
+clamp(int64_t n)
+{
+	return (n < 0 ? 0 : n > UINT32_MAX ? UINT32_MAX : (uint32_t)n);
+}
+
+static void
+account_needs(const struct page_call *call, struct facts_needs *needs)
+{
+	const struct page_jsz *o = &call->jsz;
+
+	needs->js.account = str_of(call->acc);
+	needs->js.parts = QUERY_ACCOUNTS;
+	if (o->streams)
+		needs->js.parts |= QUERY_STREAMS;
+	if (o->consumers)
+		needs->js.parts |= QUERY_CONSUMERS;
+	if (o->direct_consumers)
+		needs->js.parts |= QUERY_DIRECT;
+	if (o->config)
+		needs->js.parts |= QUERY_CONFIG;
+}
+
+/* The range applies unless the named account has JetStream; a limit of 0 then lists none. */
+static void
+jsz_needs(const struct page_call *call, struct facts_needs *needs)
+{
+	const struct page_jsz *o = &call->jsz;
+	struct frame_query *q = &needs->js;
+
+	account_needs(call, needs);
+	q->parts |= QUERY_STATS | QUERY_TOTALS | QUERY_HEALTH;
+	if (o->consumers)
+		q->parts |= QUERY_STREAMS;
+	if (!o->accounts && (call->acc != NULL || (q->parts & QUERY_STREAMS) == 0))
+		return;
+	q->offset = o->limit < 0 ? 0 : clamp(o->offset);
+	q->limit = o->limit < 0 ? UINT32_MAX : o->limit == 0 ? PAGE_LIMIT : clamp(o->limit);
+}
+
+static int
+refuse(struct page_call *call, struct buf *out, int status, const char *why)
+{
+	call->status = status;
+	call->text = true;
+	return (buf_add_str(out, str_of(why)));
 }
 
 static void
@@ -46,7 +87,7 @@ nothing(struct json_out *j, const char *const *keys, unsigned n)
 }
 
 static int
-jsz_build(struct page_call *call, const struct facts *f, struct buf *out)
+build_disabled(struct page_call *call, const struct facts *f, struct buf *out)
 {
 	static const char *const used[] = { "memory", "storage", "reserved_memory", "reserved_storage",
 		"accounts", "ha_assets" };
@@ -75,10 +116,83 @@ jsz_build(struct page_call *call, const struct facts *f, struct buf *out)
 	return (json_end(&j));
 }
 
+static int
+build_enabled(struct page_call *call, const struct facts *f, struct buf *out)
+{
+	struct json_value report = js_report(f), stats = js_get(report, "stats");
+	struct json_value streams = js_get(report, "streams");
+	struct json_value consumers = js_get(report, "consumers");
+	struct json_out j;
+
+	json_begin(&j, out, page_indent(call, 2));
+	json_object_begin(&j);
+	js_copy_members(&j, stats);
+	json_kstr(&j, "server_id", str_of(f->o->server_id));
+	json_ktime(&j, "now", f->now, false);
+	js_write_config(&j, f->o, true);
+	js_write_limits(&j, f->o);
+	js_copy(&j, "streams", streams);
+	if (call->jsz.raft && !str_eq(streams.text, STR("0")))
+		js_copy(&j, "streams_leader", streams);
+	js_copy(&j, "consumers", consumers);
+	if (call->jsz.raft && !str_eq(consumers.text, STR("0")))
+		js_copy(&j, "consumers_leader", consumers);
+	js_copy(&j, "messages", js_get(report, "messages"));
+	js_copy(&j, "bytes", js_get(report, "bytes"));
+	js_copy(&j, "account_details", js_get(report, "account_details"));
+	js_copy(&j, "total", js_get(stats, "accounts"));
+	js_copy(&j, "faults", js_get(report, "faults"));
+	page_natsd(&j, call, f);
+	json_object_end(&j);
+	return (json_end(&j));
+}
+
+static int
+jsz_build(struct page_call *call, const struct facts *f, struct buf *out)
+{
+	if (f->js_report != NULL)
+		return (build_enabled(call, f, out));
+	if (f->o->jetstream)
+		return (refuse(call, out, 503, JS_UNAVAILABLE));
+	if (!call->jsz.leader_only)
+		return (build_disabled(call, f, out));
+	call->silent = true;
+	return (refuse(call, out, 400, "filtered response: not leader"));
+}
+
+static int
+account_build(struct page_call *call, const struct facts *f, struct buf *out)
+{
+	const struct access *a = f->o->access;
+	uint32_t account = access_find_account(a, str_of(call->acc));
+	char quoted[QUOTE_TEXT_MAX];
+	struct json_value detail;
+	size_t at = 0;
+
+	if (!f->o->jetstream)
+		return (refuse(call, out, 400, "jetstream not enabled"));
+	if (account == ACCESS_NO_ACCOUNT || !a->accounts[account].jetstream.enabled) {
+		call->text = true;
+		return (buf_addf(out, "account %s not %s", quote(str_of(call->acc), quoted),
+		    account == ACCESS_NO_ACCOUNT ? "found" : "jetstream enabled"));
+	}
+	if (!js_next(js_get(js_report(f), "account_details"), &at, &detail))
+		return (refuse(call, out, 503, JS_UNAVAILABLE));
+	return (buf_add_str(out, detail.text));
+}
+
+const struct page page_account_jsz = {
+	.path = "account jsz",
+	.counter = FACTS_UNCOUNTED,
+	.needs = account_needs,
+	.build = account_build,
+};
+
 const struct page page_jsz = {
 	.path = "/jsz",
 	.counter = FACTS_JSZ,
 	.count_first = true,
 	.parse = jsz_parse,
+	.needs = jsz_needs,
 	.build = jsz_build,
 };

@@ -3,6 +3,7 @@
  */
 #include "config.h"
 
+#include "natsd-front/monitor/page/js_report.h"
 #include "natsd-front/monitor/page/page.h"
 
 static void
@@ -70,6 +71,8 @@ statsz_build(struct page_call *call, const struct facts *f, struct buf *out)
 	kinds_oe(&j, "stale_connection_stats", c.stale_conns);
 	json_ku64_oe(&j, "stalled_clients", c.stalled);
 	json_ku64(&j, "active_servers", 1);
+	if (f->o->jetstream)
+		js_write_summary(&j, f, false);
 	json_ku64(&j, "gomaxprocs", f->threads);
 	json_object_end(&j);
 	return (json_end(&j));
@@ -135,6 +138,7 @@ statsz_needs(const struct page_call *call, struct facts_needs *needs)
 	(void)call;
 	needs->workers = needs->usage = needs->accounts = true;
 	needs->what = SNAPSHOT_COUNTERS;
+	needs->js.parts = QUERY_STATS;
 }
 
 #define PAGE(of, ...)								\

@@ -23,6 +23,44 @@ static const char *const shown[] = { "server_id", "server_name", "version", "dom
 	"name" };
 
 static int
+parse_prefix(struct params *p, struct page_metrics *o)
+{
+	if ((o->prefix = params_text(p, "prefix")) == NULL ||
+	    (strlen(o->prefix) <= METRICS_RENAME_MAX &&
+		o->prefix[strspn(o->prefix, "abcdefghijklmnopqrstuvwxyz_")] == '\0'))
+		return (0);
+	return (params_refuse(p, "prefix must be up to %u lower-case letters and underscores",
+	    METRICS_RENAME_MAX));
+}
+
+/* Each level includes those before it; the default is the last. */
+static int
+parse_jsz(struct params *p, struct page_metrics *o)
+{
+	static const struct {
+		const char *name;
+		uint32_t parts;
+	} levels[] = {
+		{ "server", QUERY_STATS | QUERY_TOTALS | QUERY_HEALTH },
+		{ "accounts", QUERY_ACCOUNTS },
+		{ "streams", QUERY_STREAMS | QUERY_CONFIG },
+		{ "consumers", QUERY_CONSUMERS },
+		{ "all", 0 },
+	};
+	char *level = params_text(p, "jsz");
+	bool found = false;
+
+	for (size_t i = 0; i < sizeof(levels) / sizeof(levels[0]) && !found; i++) {
+		o->js_parts |= levels[i].parts;
+		found = strcmp(levels[i].name, level != NULL ? level : "all") == 0;
+	}
+	free(level);
+	if (!found)
+		return (params_refuse(p, "jsz must be server, accounts, streams, consumers or all"));
+	return (0);
+}
+
+static int
 metrics_parse(struct page_call *call)
 {
 	struct page_metrics *o = &call->metrics;
@@ -31,7 +69,8 @@ metrics_parse(struct page_call *call)
 
 	o->detailed = connz != NULL && strcmp(connz, "detailed") == 0;
 	free(connz);
-	if (params_int(&call->params, "limit", &o->limit) != 0)
+	if (params_int(&call->params, "limit", &o->limit) != 0 ||
+	    parse_prefix(&call->params, o) != 0 || parse_jsz(&call->params, o) != 0)
 		return (-1);
 	page_range(&offset, &o->limit);
 	return (0);
@@ -40,7 +79,7 @@ metrics_parse(struct page_call *call)
 static void
 metrics_needs(const struct page_call *call, struct facts_needs *needs)
 {
-	(void)call;
+	needs->js = (struct frame_query){ .parts = call->metrics.js_parts, .limit = UINT32_MAX };
 	needs->workers = needs->usage = needs->accounts = true;
 	needs->what = SNAPSHOT_COUNTERS | SNAPSHOT_CONNS | SNAPSHOT_TALLIES | SNAPSHOT_LOAD;
 }
@@ -222,12 +261,20 @@ accounts(struct metrics *m, const struct facts *f)
 /* ---- all of it ---- */
 
 static void
-health(struct metrics *m, const struct facts *f)
+health(struct metrics *m, const struct facts *f, const char *prefix, struct page_healthz check)
 {
-	metrics_family(m, "gnatsd_healthz", STR("status"), METRICS_GAUGE, NULL);
+	const char *status = page_health_status(&check, f);
+	bool ok = strcmp(status, "ok") == 0;
+
+	metrics_family(m, prefix, STR("status"), METRICS_GAUGE, NULL);
 	metrics_sample(m);
 	metrics_label(m, "server_id", str_of(f->o->server_id));
-	metrics_u64(m, !f->listening); /* 0 is well */
+	metrics_u64(m, !ok); /* the exporter's two metrics have opposite senses */
+	metrics_family(m, prefix, STR("status_value"), METRICS_GAUGE, NULL);
+	metrics_sample(m);
+	metrics_label(m, "server_id", str_of(f->o->server_id));
+	metrics_label(m, "value", str_of(status));
+	metrics_u64(m, ok);
 }
 
 static int
@@ -236,13 +283,21 @@ metrics_build(struct page_call *call, const struct facts *f, struct buf *out)
 	struct metrics m;
 
 	metrics_begin(&m, out);
+	m.rename = call->metrics.prefix;
 	if (flatten_page(&m, "gnatsd_varz", &page_varz, f) != 0)
 		return (-1);
 	times(&m, f);
 	if (flatten_page(&m, "gnatsd_subsz", &page_subsz, f) != 0 ||
 	    page_metrics_connz(&m, &call->metrics, f) != 0 || accounts(&m, f) != 0)
 		return (-1);
-	health(&m, f);
+	health(&m, f, "gnatsd_healthz", (struct page_healthz){ .details = false });
+	if (f->o->jetstream) {
+		health(&m, f, "gnatsd_healthz_js_enabled_only",
+		    (struct page_healthz){ .js_enabled_only = true });
+		health(&m, f, "gnatsd_healthz_js_server_only",
+		    (struct page_healthz){ .js_server_only = true });
+		page_metrics_jsz(&m, f);
+	}
 	page_metrics_natsd(&m, f);
 	return (metrics_end(&m));
 }

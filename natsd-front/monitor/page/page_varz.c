@@ -7,6 +7,7 @@
 
 #include "common/options/access.h"
 #include "common/options/tls_options.h"
+#include "natsd-front/monitor/page/js_report.h"
 #include "natsd-front/monitor/page/page.h"
 #include "natsd-front/base/server_info.h"
 
@@ -18,6 +19,7 @@ varz_needs(const struct page_call *call, struct facts_needs *needs)
 	(void)call;
 	needs->workers = needs->usage = needs->accounts = true;
 	needs->what = SNAPSHOT_COUNTERS;
+	needs->js.parts = QUERY_STATS;
 }
 
 static void
@@ -63,8 +65,10 @@ policy_text(int64_t policy)
 }
 
 static void
-limits(struct json_out *j, const struct options *o)
+limits(struct json_out *j, const struct facts *f)
 {
+	const struct options *o = f->o;
+
 	json_ki64(j, "max_connections", o->max_connections);
 	json_ki64_oe(j, "max_subscriptions", o->max_subscriptions);
 	json_ki64(j, "ping_interval", o->ping_interval);
@@ -82,7 +86,7 @@ limits(struct json_out *j, const struct options *o)
 	empty(j, "leaf");
 	empty(j, "mqtt");
 	empty(j, "websocket");
-	empty(j, "jetstream");
+	js_write_summary(j, f, true);
 	seconds(j, "tls_timeout", o->tls == NULL ? TLS_TIMEOUT_NS : o->tls->timeout_ns);
 	json_ki64(j, "write_deadline", o->write_deadline);
 	json_kstr_oe(j, "write_timeout", policy_text(o->write_timeout));
@@ -162,7 +166,7 @@ configuration(struct json_out *j, const struct facts *f)
 	json_kstr(j, "config_digest", str_of(o->config_digest));
 	server_info_tags(j, o);
 	server_info_metadata(j, o);
-	server_info_features(j);
+	server_info_features(j, o);
 	json_kstr_oe(j, "system_account", facts_system_account(f));
 }
 
@@ -221,7 +225,7 @@ varz_build(struct page_call *call, const struct facts *f, struct buf *out)
 	json_begin(&j, out, page_indent(call, 2));
 	json_object_begin(&j);
 	identity(&j, f);
-	limits(&j, f->o);
+	limits(&j, f);
 	process(&j, f);
 	traffic(&j, facts_conns(f), &c);
 	json_ku64(&j, "subscriptions", subscriptions(f));

@@ -38,7 +38,6 @@ static const struct {
 					 "\"\\\"\": invalid syntax" },
 	{ "/accstatz", "unused=2", "Error decoding boolean for 'unused': strconv.ParseBool: parsing "
 				   "\"2\": invalid syntax" },
-	{ "/jsz", "leader-only=true", "filtered response: not leader" },
 	{ "/jsz", "limit=1.5", "Error decoding int for 'limit': strconv.Atoi: parsing \"1.5\": invalid syntax" },
 	{ "/leafz", "subs=detail", "Error decoding boolean for 'subs': strconv.ParseBool: parsing "
 				   "\"detail\": invalid syntax" },

@@ -1,0 +1,166 @@
+/*
+ * The JetStream part of /metrics, with the names and labels of prometheus-nats-exporter.
+ *
+ * The samples of a family must stand together, so one walk through the report fills a buffer for
+ * each family.
+ */
+#include "config.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "common/json/json_when.h"
+#include "natsd-front/monitor/page/js_report.h"
+#include "natsd-front/monitor/page/page_metrics.h"
+
+enum level { SERVER, ACCOUNT, STREAM, CONSUMER, LEVELS };
+
+static const struct {
+	const char *prefix;
+	const char *below; /* key of the list of the next level */
+} levels[LEVELS] = {
+	[SERVER] = { "jetstream_server", "account_details" },
+	[ACCOUNT] = { "jetstream_account", "stream_detail" },
+	[STREAM] = { "jetstream_stream", "consumer_detail" },
+	[CONSUMER] = { "jetstream_consumer", NULL },
+};
+
+static const struct family {
+	const char *name, *path;
+	enum level level;
+	bool age; /* the value is a time, shown as the seconds since */
+} families[] = {
+	{ "total_streams", "streams", SERVER, false },
+	{ "total_consumers", "consumers", SERVER, false },
+	{ "total_messages", "messages", SERVER, false },
+	{ "total_message_bytes", "bytes", SERVER, false },
+	{ "max_memory", "reserved_memory", ACCOUNT, false },
+	{ "max_storage", "reserved_storage", ACCOUNT, false },
+	{ "memory_used", "memory", ACCOUNT, false },
+	{ "storage_used", "storage", ACCOUNT, false },
+	{ "total_messages", "state.messages", STREAM, false },
+	{ "total_bytes", "state.bytes", STREAM, false },
+	{ "first_seq", "state.first_seq", STREAM, false },
+	{ "last_seq", "state.last_seq", STREAM, false },
+	{ "consumer_count", "state.consumer_count", STREAM, false },
+	{ "subject_count", "state.num_subjects", STREAM, false },
+	{ "limit_messages", "config.max_msgs", STREAM, false },
+	{ "limit_bytes", "config.max_bytes", STREAM, false },
+	{ "delivered_consumer_seq", "delivered.consumer_seq", CONSUMER, false },
+	{ "delivered_stream_seq", "delivered.stream_seq", CONSUMER, false },
+	{ "ack_floor_consumer_seq", "ack_floor.consumer_seq", CONSUMER, false },
+	{ "ack_floor_stream_seq", "ack_floor.stream_seq", CONSUMER, false },
+	{ "num_ack_pending", "num_ack_pending", CONSUMER, false },
+	{ "num_redelivered", "num_redelivered", CONSUMER, false },
+	{ "num_waiting", "num_waiting", CONSUMER, false },
+	{ "num_pending", "num_pending", CONSUMER, false },
+	{ "last_delivery_seconds", "delivered.last_active", CONSUMER, true },
+	{ "last_ack_seconds", "ack_floor.last_active", CONSUMER, true },
+};
+
+#define FAMILIES (sizeof(families) / sizeof(families[0]))
+
+struct walk {
+	const struct facts *facts;
+	char *names[LEVELS]; /* of the objects on the way to the present one */
+	char *description;   /* of the consumer */
+	struct metrics out[FAMILIES];
+	struct buf text[FAMILIES];
+};
+
+static void
+begin_sample(struct metrics *m, const struct walk *w, enum level level)
+{
+	const struct options *o = w->facts->o;
+
+	metrics_sample(m);
+	metrics_label(m, "server_id", str_of(o->server_id));
+	metrics_label(m, "server_name", str_of(o->server_name));
+	metrics_label(m, "domain", str_of(o->js_domain));
+	metrics_label(m, "is_meta_leader", STR("true"));
+	if (level >= ACCOUNT) {
+		metrics_label(m, "account", str_of(w->names[ACCOUNT]));
+		metrics_label(m, "account_name", str_of(w->names[ACCOUNT]));
+		metrics_label(m, "account_id", str_of(w->names[ACCOUNT]));
+	}
+	if (level >= STREAM) {
+		metrics_label(m, "stream_name", str_of(w->names[STREAM]));
+		metrics_label(m, "stream_leader", str_of(o->server_name));
+		metrics_label(m, "is_stream_leader", STR("true"));
+	}
+	if (level == CONSUMER) {
+		metrics_label(m, "consumer_name", str_of(w->names[CONSUMER]));
+		metrics_label(m, "is_consumer_leader", STR("true"));
+		metrics_label(m, "consumer_desc", str_of(w->description));
+	}
+}
+
+/* A number that the report leaves out is 0; a time that it leaves out has no sample. */
+static void
+sample(struct metrics *m, const struct walk *w, const struct family *family, struct json_value v)
+{
+	char why[JSON_RECORD_WHY_MAX];
+	struct json_when when;
+
+	if (!family->age) {
+		begin_sample(m, w, family->level);
+		metrics_digits(m, v.kind == JSON_NUMBER ? v.text : STR("0"));
+	} else if (v.kind == JSON_STRING && json_when_read(v.text, &when, why) == 0) {
+		begin_sample(m, w, family->level);
+		metrics_num(m, ((double)w->facts->now.ns - (double)json_when_ns(&when)) / NS_PER_S);
+	}
+}
+
+static void
+visit(struct walk *w, enum level level, struct json_value object)
+{
+	struct json_value list = { .kind = JSON_NULL }, element;
+
+	if (level != SERVER)
+		w->names[level] = js_text(js_get(object, "name"));
+	if (level == CONSUMER)
+		w->description = js_text(js_get(object, "config.description"));
+	else
+		list = js_get(object, levels[level].below);
+	for (size_t i = 0; i < FAMILIES; i++)
+		if (families[i].level == level)
+			sample(&w->out[i], w, &families[i], js_get(object, families[i].path));
+	for (size_t at = 0; level != CONSUMER && js_next(list, &at, &element);)
+		visit(w, level + 1, element);
+	free(w->names[level]);
+	free(w->description);
+	w->names[level] = w->description = NULL;
+}
+
+static void
+setting(struct metrics *m, const struct walk *w, const char *name, int64_t value)
+{
+	metrics_family(m, levels[SERVER].prefix, str_of(name), METRICS_GAUGE, NULL);
+	begin_sample(m, w, SERVER);
+	metrics_i64(m, value);
+}
+
+void
+page_metrics_jsz(struct metrics *m, const struct facts *f)
+{
+	struct walk w = { .facts = f };
+
+	setting(m, &w, "jetstream_disabled", f->js_report == NULL);
+	setting(m, &w, "max_memory", f->o->js_max_memory);
+	setting(m, &w, "max_storage", f->o->js_max_store);
+	if (f->js_report == NULL)
+		return;
+	for (size_t i = 0; i < FAMILIES; i++) {
+		w.text[i] = BUF_INIT(PAGE_BYTES_MAX);
+		metrics_begin(&w.out[i], &w.text[i]);
+		w.out[i].rename = m->rename;
+		metrics_family(&w.out[i], levels[families[i].level].prefix,
+		    str_of(families[i].name), METRICS_GAUGE, NULL);
+	}
+	visit(&w, SERVER, js_report(f));
+	for (size_t i = 0; i < FAMILIES; i++) {
+		if (metrics_end(&w.out[i]) != 0 || buf_add_str(m->to, buf_str(&w.text[i])) != 0)
+			m->failed = true;
+		buf_free(&w.text[i]);
+	}
+}
