@@ -99,6 +99,7 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/base/server_info.c natsd-front/base/server_info.h \
 	natsd-front/account/settings.c natsd-front/account/settings.h \
 	natsd-front/worker/shared.c natsd-front/worker/shared.h \
+	natsd-front/base/reserve.c natsd-front/base/reserve.h \
 	natsd-front/base/seldom.h \
 	natsd-front/base/slots.c natsd-front/base/slots.h \
 	natsd-front/event/slow_event.c natsd-front/event/slow_event.h \

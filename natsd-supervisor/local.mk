@@ -50,7 +50,8 @@ natsd_supervisor_natsd_supervisor_SOURCES = natsd-supervisor/main.c \
 # Only here, so that a build with another prefix has all other objects in common with this one.
 natsd_supervisor_natsd_supervisor_CPPFLAGS = $(AM_CPPFLAGS) -DLIBEXECDIR='"$(libexecdir)/natsd"'
 natsd_supervisor_natsd_supervisor_LDADD = $(COMMON_LIBS)
-dist_man_MANS += natsd-supervisor/natsd-supervisor.8 natsd-supervisor/natsd.conf.5
+dist_man_MANS += natsd-supervisor/natsd-supervisor.8 natsd-supervisor/natsd.conf.5 \
+	natsd-supervisor/nats-server.8
 
 # Tools, scripts and client test suites look for nats-server.
 install-exec-hook:

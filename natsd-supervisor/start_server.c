@@ -15,10 +15,12 @@
 
 #include "common/options/access.h"
 #include "common/text/address.h"
+#include "common/text/duration.h"
 #include "common/base/killpoint.h"
 #include "common/base/log.h"
 #include "common/base/mono.h"
 #include "common/options/tls_options.h"
+#include "common/sandbox/sandbox.h"
 #include "natsd-supervisor/config/features.h"
 #include "natsd-supervisor/config/jetstream_rules.h"
 #include "natsd-supervisor/config/options_load.h"
@@ -147,6 +149,9 @@ log_banner(const struct server *s)
 	features_log_start(o);
 	if (!access_required(o->access))
 		log_info("Authentication is off: every client is let in");
+	if (geteuid() == 0 && !sandbox_separates_users())
+		log_warn("All programs stay root: users of their own need CAP_SETUID, CAP_SETGID, "
+		    "CAP_SYS_CHROOT and more than one uid");
 	if (access_warns(o))
 		log_warn("Plaintext passwords detected, use nkeys or bcrypt");
 	if (s->cli.config != NULL)
@@ -230,9 +235,13 @@ static void
 on_ready(void *ctx)
 {
 	struct server *s = ctx;
+	char took[DURATION_TEXT_MAX];
 	struct err e;
 
 	s->ready = true;
+	if (s->options.jetstream)
+		log_info("Took %s to start JetStream",
+		    duration_print(wall_now().ns - s->start_wall_ns, took));
 	if (portsfile_write(&s->ports, s->options.ports_file_dir, s->argv0, &s->client, &s->monitor,
 	    &e) != 0)
 		log_error("Error writing ports file %s", e.text);
@@ -270,6 +279,10 @@ on_hopeless(void *ctx, const char *program, const char *why)
 		return;
 	err_set(&e, "%s cannot be started: %s", program, why);
 	log_bytes(LOG_LVL_FATAL, e.text, strlen(e.text));
+	if (strstr(why, "stopped by its sandbox") != NULL)
+		log_error("A system-call filter around natsd must let it install its own; under "
+		    "systemd add: SystemCallFilter=seccomp landlock_create_ruleset "
+		    "landlock_add_rule landlock_restrict_self chroot");
 	s->failed = true;
 	stop(s);
 }

@@ -64,7 +64,7 @@
 #include "common/base/err.h"
 
 #define RING_VERSION 3u /* of the layout; part of CTL_STAMP */
-#define RING_HEAD_BYTES 4096u
+#define RING_HEAD_BYTES 65536u /* a multiple of every page size; only its first page is used */
 #define RING_BYTES_MIN (1u << 16)
 #define RING_BYTES_MAX (1u << 30)
 #define RING_RECORD_HEAD 24u

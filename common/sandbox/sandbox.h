@@ -37,7 +37,7 @@ struct sandbox_request {
 int sandbox_users_exist(struct err *);
 
 /* sandbox_separates_users - are we root, with other users to change to?  In a container with a single
- * uid, root is treated as anybody. */
+ * uid, or without the capabilities for the change, root is treated as anybody. */
 bool sandbox_separates_users(void);
 
 /* sandbox_enter - no way back; before the first thread is made (landlock holds for the caller).  -1: the reason; the caller exits. */

@@ -7,6 +7,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <grp.h>
+#include <linux/capability.h>
 #include <pthread.h>
 #include <pwd.h>
 #include <sched.h>
@@ -54,6 +55,17 @@ struct landlock_beneath {
 #define LANDLOCK_SCOPE_ALL 3ULL		    /* 6: abstract sockets, signals */
 #define LANDLOCK_FS_EXECUTE 1ULL
 
+/* Containers often run as root without these. */
+static bool
+may_change_user_and_root(void)
+{
+	const uint32_t needed = 1u << CAP_SETUID | 1u << CAP_SETGID | 1u << CAP_SYS_CHROOT;
+	struct __user_cap_header_struct head = { .version = _LINUX_CAPABILITY_VERSION_3 };
+	struct __user_cap_data_struct caps[_LINUX_CAPABILITY_U32S_3];
+
+	return (syscall(SYS_capget, &head, caps) != 0 || (caps[0].effective & needed) == needed);
+}
+
 bool
 sandbox_separates_users(void)
 {
@@ -62,7 +74,7 @@ sandbox_separates_users(void)
 	ssize_t n;
 	int fd;
 
-	if (geteuid() != 0)
+	if (geteuid() != 0 || !may_change_user_and_root())
 		return (false);
 	if ((fd = open("/proc/self/uid_map", O_RDONLY | O_CLOEXEC)) == -1)
 		return (true);

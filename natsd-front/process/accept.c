@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "common/base/log.h"
+#include "natsd-front/base/reserve.h"
 #include "natsd-front/client/client.h"
 #include "natsd-front/process/front.h"
 
@@ -116,7 +117,8 @@ accept_one(struct front *f)
 {
 	struct sockaddr_storage ss;
 	socklen_t n = sizeof(ss);
-	int fd = accept4(f->listen_fd, (struct sockaddr *)&ss, &n, SOCK_NONBLOCK | SOCK_CLOEXEC);
+	int fd = reserve_accept(f->listen_fd, (struct sockaddr *)&ss, &n,
+	    RESERVE_CLIENTS(f->shared->nworkers));
 
 	if (fd >= 0) {
 		f->retry_ms = 0;

@@ -175,6 +175,14 @@ lock(int dir, const char *path, struct err *e)
 	return (0);
 }
 
+/* Root may lack the right to write where natsd-js will; then only a read-only mount counts. */
+static bool
+is_writable(int dir, const struct stat *st)
+{
+	return ((st->st_mode & S_IWUSR) != 0 && (faccessat(dir, ".", W_OK | X_OK, 0) == 0 ||
+	    (errno == EACCES && sandbox_separates_users())));
+}
+
 /* Only an empty directory changes its owner, and never one that a symbolic link leads to. */
 static int
 give_to_js(int dir, const char *path, struct err *e)
@@ -184,7 +192,7 @@ give_to_js(int dir, const char *path, struct err *e)
 
 	if (fstat(dir, &st) != 0 || lstat(path, &name) != 0)
 		return (err_sys(e, "storage directory \"%s\"", path));
-	if ((st.st_mode & S_IWUSR) == 0 || faccessat(dir, ".", W_OK | X_OK, 0) != 0)
+	if (!is_writable(dir, &st))
 		return (err_set(e, "storage directory is not writable: \"%s\"" ADVICE_WRITABLE,
 		    path));
 	if (!sandbox_separates_users() || st.st_uid == uid)

@@ -178,7 +178,9 @@ int
 volatile_make(struct volatile_store *v, uint64_t bytes, unsigned uid, unsigned gid, struct err *e)
 {
 	*v = (struct volatile_store){ .kind = VOLATILE_MOUNT, .room = bytes };
-	if ((v->fd = make_mount(bytes)) == -1 && make_dir(v, uid, e) != 0)
+	/* Others cannot mount, and a service manager's filter may kill them for trying. */
+	v->fd = geteuid() == 0 ? make_mount(bytes) : -1;
+	if (v->fd == -1 && make_dir(v, uid, e) != 0)
 		return (-1);
 	if (geteuid() == 0 && fchown(v->fd, uid, gid) != 0)
 		return (err_sys(e, "volatile store: owner"));

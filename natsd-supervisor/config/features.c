@@ -57,7 +57,7 @@ log_list(const struct options *o, bool supported, const char *label)
 			    STR_ARG(f.name), f.row != NULL ? states[f.row->number][f.on] : "");
 	any = list.len > 0;
 	if (any)
-		log_info("%s: " STR_FMT, label, STR_ARG(buf_str(&list)));
+		log_info("%s" STR_FMT, label, STR_ARG(buf_str(&list)));
 	buf_free(&list);
 	return (any);
 }
@@ -68,9 +68,9 @@ features_log_start(const struct options *o)
 	if (o->feature_flags[0] == '\0')
 		return;
 	log_info("  Feature flags:");
-	if (!log_list(o, true, "    Configured"))
-		log_info("    Configured: none");
-	(void)log_list(o, false, "    Unsupported");
+	if (!log_list(o, true, "    Configured:    "))
+		log_info("    Configured:    none");
+	(void)log_list(o, false, "    Unsupported:   ");
 }
 
 void
@@ -87,6 +87,6 @@ features_log_reload(const struct options *old, const struct options *next)
 		log_info("Reloaded: feature_flags %s = %s", *name,
 		    option_number(next, options_row(*name)) != 0 ? "true" : "false");
 	}
-	if (!log_list(next, false, "Reloaded: feature_flags, unsupported") && !changed)
+	if (!log_list(next, false, "Reloaded: feature_flags, unsupported: ") && !changed)
 		log_info("Reloaded: feature_flags");
 }

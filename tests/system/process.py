@@ -272,7 +272,7 @@ def port_in_use(server):
 
 @test(server=False, natsd_only=True)
 def not_built_yet_is_refused():
-	for text in ("jetstream: enabled\n", "cluster { port: -1 }\n", "leafnodes { port: -1 }\n",
+	for text in ("cluster { port: -1 }\n", "leafnodes { port: -1 }\n",
 	             "mqtt { port: -1 }\n", "websocket { port: -1, no_tls: true }\n",
 	             "gateway { name: a, port: -1 }\n"):
 		path = written("port: -1\n" + text)
@@ -282,7 +282,7 @@ def not_built_yet_is_refused():
 			os.unlink(path)
 		equal(out.returncode, 1, text)
 		true(text.split()[0].strip(":") in out.stderr, out.stderr)
-	for flags in (("-js",), ("--cluster", "nats://127.0.0.1:-1"), ("--tls",)):
+	for flags in (("--cluster", "nats://127.0.0.1:-1"), ("--tls",)):
 		out = run("-a", "127.0.0.1", "-p", "-1", *flags)
 		equal(out.returncode, 1, flags)
 

@@ -13,6 +13,13 @@ tests_unit_natsd_supervisor_test_volatile_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
 tests_unit_natsd_supervisor_test_volatile_LDADD = $(TEST_LIBS)
 TESTS += tests/unit/natsd-supervisor/test_volatile
 
+check_PROGRAMS += tests/unit/natsd-supervisor/test_memory_limit
+tests_unit_natsd_supervisor_test_memory_limit_SOURCES = tests/unit/natsd-supervisor/test_memory_limit.c \
+	natsd-supervisor/children/memory_limit.h natsd-supervisor/children/memory_limit.c
+tests_unit_natsd_supervisor_test_memory_limit_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
+tests_unit_natsd_supervisor_test_memory_limit_LDADD = $(TEST_LIBS)
+TESTS += tests/unit/natsd-supervisor/test_memory_limit
+
 # The files of other systems, compiled against declarations of our own: they must not rot.
 check_LIBRARIES += tests/unit/libsandbox_openbsd.a tests/unit/libsandbox_none.a
 tests_unit_libsandbox_openbsd_a_SOURCES = common/sandbox/sandbox_openbsd.c natsd-front/auth/bcrypt_openbsd.c \

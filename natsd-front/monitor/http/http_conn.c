@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "common/base/log.h"
+#include "natsd-front/base/reserve.h"
 #include "natsd-front/monitor/http/http_chunks.h"
 #include "natsd-front/monitor/http/http_conn.h"
 #include "natsd-front/monitor/http/http_tls.h"
@@ -189,7 +190,7 @@ static bool
 accept_one(struct http_server *s, int fd)
 {
 	static const struct timeval pause = { .tv_usec = ACCEPT_PAUSE_MS * 1000 };
-	int peer = accept4(fd, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
+	int peer = reserve_accept(fd, NULL, NULL, RESERVE_MONITOR);
 	char again[SELDOM_TEXT];
 	int error = errno;
 
@@ -417,6 +418,10 @@ look_for_request(struct http_conn *c)
 
 	if (n > HTTP_HEAD_MAX || (n == 0 && in.n > HTTP_HEAD_MAX) || c->server->held > HTTP_HELD_MAX) {
 		http_conn_refuse(c, "431 Request Header Fields Too Large");
+		return;
+	}
+	if (n == 0 && http_first_line_bad(in, c->seen, &why)) {
+		http_conn_refuse(c, why);
 		return;
 	}
 	c->seen = in.n;

@@ -47,6 +47,19 @@ http_head_end(struct str in, size_t from)
 	return (0);
 }
 
+bool
+http_first_line_bad(struct str in, size_t from, const char **why)
+{
+	struct http_request r = { .minor = 0 };
+	struct str line;
+
+	if (from >= in.n || memchr(in.p + from, '\n', in.n - from) == NULL ||
+	    memrchr(in.p, '\n', from) != NULL)
+		return (false);
+	*why = BAD;
+	return (cut_line(&in, &line) && first_line(line, &r, why) != 0);
+}
+
 int
 http_request_parse(struct str head, struct http_request *r, const char **why)
 {

@@ -31,6 +31,9 @@ struct http_request {
  */
 size_t http_head_end(struct str received, size_t from);
 
+/* http_first_line_bad - the first line ends after `from` and is no request line; *why as below. */
+bool http_first_line_bad(struct str received, size_t from, const char **why);
+
 /*
  * http_request_parse - a whole head.  0; -1: *why is what follows "HTTP/1.1 " in the answer, for
  * instance "400 Bad Request: invalid header name", which is its body too unless another text stands
