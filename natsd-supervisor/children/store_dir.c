@@ -205,6 +205,15 @@ give_to_js(int dir, const char *path, struct err *e)
 	return (0);
 }
 
+static int
+unusable(const char *verb, const char *path, struct err *e)
+{
+	struct err why;
+
+	err_sys(&why, "could not %s storage directory \"%s\"", verb, path);
+	return (err_set(e, "%s" ADVICE_WRITABLE, why.text));
+}
+
 int
 store_dir_open(const char *store_dir, struct err *e)
 {
@@ -216,14 +225,12 @@ store_dir_open(const char *store_dir, struct err *e)
 	if (check_foreign(store_dir, e) != 0)
 		return (-1);
 	if (make_all(path) != 0 && errno != ENOTDIR)
-		return (err_set(e, "could not create storage directory \"%s\": %s" ADVICE_WRITABLE,
-		    path, strerror(errno)));
+		return (unusable("create", path, e));
 	if ((dir = open(path, OPEN_DIR)) == -1 && errno == ENOTDIR)
 		return (err_set(e, "storage directory is not a directory: \"%s\"; choose another "
 		    "store_dir", path));
 	if (dir == -1)
-		return (err_set(e, "could not open storage directory \"%s\": %s" ADVICE_WRITABLE,
-		    path, strerror(errno)));
+		return (unusable("open", path, e));
 	if (lock(dir, path, e) != 0 || give_to_js(dir, path, e) != 0) {
 		close(dir);
 		return (-1);

@@ -68,7 +68,7 @@ jetstream_set_cipher(struct loader *l, const struct option_row *r, const struct 
 static int
 parse_size(const struct conf_value *v, int64_t *bytes, struct err *e)
 {
-	static const char units[] = "KMGT";
+	static const char units[] = { 'K', 'M', 'G', 'T' };
 	char quoted[QUOTE_TEXT_MAX];
 	struct str digits;
 	const char *unit;
@@ -82,7 +82,7 @@ parse_size(const struct conf_value *v, int64_t *bytes, struct err *e)
 	if (num_parse_i64(digits, INT64_MIN, INT64_MAX, bytes) != 0)
 		return (err_set(e, "strconv.ParseInt: parsing %s: invalid syntax",
 		    quote(digits, quoted)));
-	if ((unit = memchr(units, v->string.p[digits.n], strlen(units))) == NULL)
+	if ((unit = memchr(units, v->string.p[digits.n], sizeof(units))) == NULL)
 		return (err_set(e, "sizes defined as strings must end in K, M, G, T"));
 	if (!num_mul_i64(*bytes, INT64_C(1024) << (10 * (unit - units)), bytes))
 		return (err_set(e, "value is too big"));

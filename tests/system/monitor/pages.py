@@ -493,5 +493,11 @@ def closed_reasons_in_time_54(server):
 		equal({cid: got.get(cid) for cid in want}, want)
 
 
+@test(http=True)
+def jsz_without_jetstream(server):
+	answer = get(server, "/jsz?leader-only=1")
+	equal((answer.status, answer.body), (400, "filtered response: not leader"))
+
+
 if __name__ == "__main__":
 	main()
