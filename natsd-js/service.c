@@ -2,17 +2,22 @@
 
 #include <fcntl.h>
 #include <stdlib.h>
+#include <unistd.h>
 
+#include "common/base/killpoint.h"
 #include "common/base/log.h"
+#include "common/disk/disk.h"
+#include "common/message/ctl.h"
+#include "common/ring/shm.h"
 #include "natsd-js/echo.h"
 #include "natsd-js/jetstream/jetstream.h"
 #include "natsd-js/service.h"
 
 struct service {
 	struct echo *echo;
-	struct jetstream *jetstream;
+	struct jetstream *jetstream; /* NULL: not open */
 	struct hub *hub;
-	int store; /* until it is recovered */
+	struct jetstream_storage storage; /* until it is open */
 };
 
 struct service *
@@ -23,9 +28,18 @@ service_new(void)
 	if (s == NULL)
 		fatal("no memory");
 	s->echo = echo_new();
-	s->jetstream = jetstream_new();
-	s->store = -1;
 	return (s);
+}
+
+static struct disk *
+disk_of(int dir)
+{
+	int copy = fcntl(dir, F_DUPFD_CLOEXEC, 3);
+	struct disk *disk = copy == -1 ? NULL : disk_posix(copy);
+
+	if (disk == NULL)
+		fatal("no descriptor or memory for a store");
+	return (disk);
 }
 
 static int
@@ -34,20 +48,33 @@ service_open(void *ctx, struct hub *h, int store, struct err *e)
 	struct service *s = ctx;
 
 	s->hub = h;
-	if (hub_dev(h) && store != -1)
-		s->store = fcntl(store, F_DUPFD_CLOEXEC, 3);
+	if (store != -1 && hub_outbox_memory(h) != -1) {
+		s->storage.outbox = shm_map(hub_outbox_memory(h), HUB_OUTBOX_BYTES, true, e);
+		if (s->storage.outbox == NULL)
+			return (err_wrap(e, "the outbox"));
+		s->storage.memory = disk_of(store);
+	}
+	if (hub_file_store(h) != -1) {
+		/* LMDB opens by path, in the working directory that the sandbox would set. */
+		if (killpoint_no_sandbox() && fchdir(hub_file_store(h)) != 0)
+			return (err_sys(e, "the store directory"));
+		s->storage.files = disk_of(hub_file_store(h));
+		s->storage.index = "index";
+	}
 	return (echo_role.open(s->echo, h, store, e));
 }
 
-/* Without its store JetStream is not there; the rest is. */
+/* With --dev-roles alone, the echo serves even if JetStream cannot. */
 static int
 service_recover(void *ctx, struct err *e)
 {
 	struct service *s = ctx;
-	struct err why;
 
-	if (s->store != -1 && jetstream_open(s->jetstream, s->hub, s->store, &why) != 0)
-		log_error("JetStream is off: %s", why.text);
+	if (s->storage.outbox != NULL && (s->jetstream = jetstream_open(s->hub, &s->storage, e)) == NULL) {
+		if (hub_options(s->hub)->jetstream)
+			return (-1);
+		log_error("JetStream is off: %s", e->text);
+	}
 	return (echo_role.recover(s->echo, e));
 }
 
@@ -57,7 +84,8 @@ service_catalogue(void *ctx, struct hub *h)
 	struct service *s = ctx;
 
 	echo_role.catalogue(s->echo, h);
-	jetstream_catalogue(s->jetstream, h);
+	if (s->jetstream != NULL)
+		jetstream_catalogue(s->jetstream);
 }
 
 static void
@@ -65,7 +93,9 @@ service_message(void *ctx, struct hub *h, const struct hub_request *rq)
 {
 	struct service *s = ctx;
 
-	if (!jetstream_message(s->jetstream, h, rq))
+	if (s->jetstream != NULL && (rq->msg.sid & JETSTREAM_SID) != 0)
+		jetstream_message(s->jetstream, rq);
+	else
 		echo_role.message(s->echo, h, rq);
 }
 
@@ -75,7 +105,8 @@ service_nobody(void *ctx, struct hub *h, const struct frame_nobody *f)
 	struct service *s = ctx;
 
 	(void)h;
-	jetstream_nobody(s->jetstream, f);
+	if (s->jetstream != NULL)
+		jetstream_nobody(s->jetstream, f);
 }
 
 static void
@@ -84,7 +115,8 @@ service_heard(void *ctx, struct hub *h, const struct frame_heard *f)
 	struct service *s = ctx;
 
 	(void)h;
-	jetstream_heard(s->jetstream, f);
+	if (s->jetstream != NULL)
+		jetstream_heard(s->jetstream, f);
 }
 
 static int
@@ -92,7 +124,8 @@ service_turn(void *ctx, struct hub *h)
 {
 	struct service *s = ctx;
 
-	return (jetstream_turn(s->jetstream, h));
+	(void)h;
+	return (s->jetstream == NULL ? -1 : jetstream_turn(s->jetstream));
 }
 
 static void
@@ -101,7 +134,28 @@ service_status(void *ctx, struct json_out *j)
 	struct service *s = ctx;
 
 	echo_role.status(s->echo, j);
-	jetstream_status(s->jetstream, j);
+	if (s->jetstream != NULL)
+		jetstream_status(s->jetstream, j);
+}
+
+static void
+service_configured(void *ctx, struct hub *h)
+{
+	struct service *s = ctx;
+
+	(void)h;
+	if (s->jetstream != NULL)
+		jetstream_configured(s->jetstream);
+}
+
+static void
+service_stop(void *ctx, struct hub *h)
+{
+	struct service *s = ctx;
+
+	if (s->jetstream != NULL)
+		jetstream_close(s->jetstream, !hub_restarting(h));
+	s->jetstream = NULL;
 }
 
 const struct hub_role service_role = {
@@ -114,4 +168,6 @@ const struct hub_role service_role = {
 	.nobody = service_nobody,
 	.heard = service_heard,
 	.status = service_status,
+	.configured = service_configured,
+	.stop = service_stop,
 };

@@ -10,6 +10,8 @@
 #include "common/base/log.h"
 #include "common/sandbox/sandbox.h"
 
+#define FINISH_MS 500 /* at a shutdown, for requests that have arrived */
+
 static const struct timeval one_second = { .tv_sec = 1 };
 
 /* ---- events: they only say that a turn is due ---- */
@@ -124,18 +126,16 @@ hub_confine(struct hub *h)
 		fatal("%s", e.text);
 }
 
-/* Every link in turn until there is nothing left anywhere. */
-static void
+/* One batch from every link, so that steady input starves neither commits nor control messages. */
+static bool
 drain(struct hub *h)
 {
 	struct hub_link *l, *next;
-	bool more;
+	bool more = false;
 
-	do {
-		more = false;
-		TAILQ_FOREACH_SAFE(l, &h->links, entry, next)
-			more |= hub_link_turn(h, l);
-	} while (more);
+	TAILQ_FOREACH_SAFE(l, &h->links, entry, next)
+		more |= hub_link_turn(h, l);
+	return (more);
 }
 
 static bool
@@ -174,12 +174,30 @@ turn(struct hub *h)
 {
 	struct hub_link *l;
 
-	drain(h);
+	(void)drain(h);
 	role_turn(h);
 	hub_ctl_flush(h);
 	event_base_loop(h->base, sleep_allowed(h) ? EVLOOP_ONCE : EVLOOP_NONBLOCK);
 	TAILQ_FOREACH(l, &h->links, entry)
 		hub_link_wake(l);
+}
+
+/* At a restart the next process takes what is left in the inboxes. */
+static void
+finish(struct hub *h)
+{
+	struct mono until = mono_add_ms(mono_now(), FINISH_MS);
+	struct hub_link *l;
+
+	for (bool more = !h->restarting; more && mono_before(mono_now(), until);) {
+		more = drain(h);
+		role_turn(h);
+	}
+	if (h->role->stop != NULL)
+		h->role->stop(h->ctx, h);
+	TAILQ_FOREACH(l, &h->links, entry)
+		if (l->in != NULL && l->out != NULL)
+			hub_link_settle(l);
 }
 
 int
@@ -198,8 +216,7 @@ hub_run(struct hub *h)
 		fatal("control: %s", e.text);
 	while (!h->stopping)
 		turn(h);
-	drain(h);
-	role_turn(h);
+	finish(h);
 	ctl_send_stopped(h->ctl, &stopped, &e);
 	leaks_search(h);
 	return (0);

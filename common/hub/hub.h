@@ -63,6 +63,8 @@ struct hub_role {
 	void (*status)(void *ctx, struct json_out *);
 	/* report - add the keys that the query of a monitoring page asks for.  May be NULL. */
 	void (*report)(void *ctx, const struct frame_query *, struct json_out *);
+	/* stop - after the last turn.  May be NULL. */
+	void (*stop)(void *ctx, struct hub *);
 	/* validate - may refuse the options of a reload.  0; -1: the reason.  May be NULL. */
 	int (*validate)(void *ctx, const struct options *next, struct err *);
 	/* configured - a reload has changed hub_options(); the account table holds every account
@@ -96,20 +98,13 @@ int hub_outbox_memory(const struct hub *);
 void hub_subscribe(struct hub *, uint32_t account, uint64_t sid, struct str subject,
     struct str queue);
 
-/*
- * hub_interest, hub_no_interest - the same later, because of a request on that link: it counts before the answer of
- *	that request does.  hub_bell - for threads of the role: a turn follows.
- */
-void hub_interest(struct hub_link *, uint32_t account, uint64_t sid, struct str subject, struct str queue);
-void hub_no_interest(struct hub_link *, uint32_t account, uint64_t sid);
+/* hub_bell - for threads of the role: a turn follows. */
 const struct doorbell *hub_bell(const struct hub *);
 
 /*
- * What is not the answer to a request: hub_thread - the thread of the front where a request came in.  hub_front - the
- *	link with that thread of the front that lives now, good until the next turn; NULL: there is no front.
+ * hub_front - the link with that thread of the running front, good until the next turn; NULL: there is none.
  * hub_is_held - so much waits for room there that more should wait with its sender; a turn follows when there is some.
  */
-uint32_t hub_thread(const struct hub_link *);
 struct hub_link *hub_front(struct hub *, uint32_t thread);
 bool hub_is_held(const struct hub_link *);
 
@@ -123,5 +118,28 @@ void hub_unwatch(struct hub_link *, uint32_t account, uint64_t id);
 void hub_verdict(struct hub_link *, uint64_t at, uint64_t verdict);
 int hub_publish(struct hub_link *, const struct frame_pub *);
 void hub_done(struct hub_link *, uint64_t at, uint64_t end);
+
+/* ---- for a role that keeps its output across a crash by itself ---- */
+
+/*
+ * hub_send - a frame that is already encoded.  -1: it is larger than the ring, or the list is full.
+ * hub_flush - makes what was sent visible to the front.  false: some of it still waits for room.
+ */
+int hub_send(struct hub_link *, uint16_t type, struct str frame);
+bool hub_flush(struct hub *);
+
+/* A request, named without a link.  One whose ring is gone is ignored. */
+struct hub_place {
+	uint64_t ring, at, end;
+};
+
+/*
+ * hub_finish - hub_verdict and hub_done.
+ * hub_finished_before - from recover(): if the request is still in its inbox, it comes with a verdict.
+ * hub_work - a request is worked on outside message(), or no longer: a crash counts against it.
+ */
+void hub_finish(struct hub *, const struct hub_place *);
+void hub_finished_before(struct hub *, const struct hub_place *);
+void hub_work(struct hub *, const struct hub_place *, bool working);
 
 #endif

@@ -177,25 +177,6 @@ hub_subscribe(struct hub *h, uint32_t account, uint64_t sid, struct str subject,
 		fatal("interest: %s", ring_why(ring_out_ring(l->out)));
 }
 
-/* A front that died has no interests; the next one hears all of them anew. */
-void
-hub_interest(struct hub_link *l, uint32_t account, uint64_t sid, struct str subject, struct str queue)
-{
-	struct frame_sub sub = { .account = account, .sid = sid, .subject = subject, .queue = queue };
-
-	if (!l->peer_gone && frame_send_sub(l->out, &sub, NULL) != 0)
-		log_error("interest in " STR_FMT ": %s", STR_ARG(subject), ring_why(ring_out_ring(l->out)));
-}
-
-void
-hub_no_interest(struct hub_link *l, uint32_t account, uint64_t sid)
-{
-	struct frame_unsub unsub = { .account = account, .sid = sid };
-
-	if (!l->peer_gone && frame_send_unsub(l->out, &unsub, NULL) != 0)
-		log_error("the end of an interest: %s", ring_why(ring_out_ring(l->out)));
-}
-
 int
 hub_publish(struct hub_link *l, const struct frame_pub *pub)
 {
@@ -221,12 +202,6 @@ hub_unwatch(struct hub_link *l, uint32_t account, uint64_t id)
 
 	if (!l->peer_gone && frame_send_unwatch(l->out, &f, NULL) != 0)
 		log_error("to watch no more: %s", ring_why(ring_out_ring(l->out)));
-}
-
-uint32_t
-hub_thread(const struct hub_link *l)
-{
-	return (l->thread);
 }
 
 struct hub_link *
@@ -272,6 +247,76 @@ hub_done(struct hub_link *l, uint64_t at, uint64_t end)
 	if (l->ndone == HUB_BATCH)
 		hub_link_settle(l);
 	l->done[l->ndone++] = (struct hub_span){ .at = at, .end = end };
+}
+
+int
+hub_send(struct hub_link *l, uint16_t type, struct str frame)
+{
+	uint8_t *record;
+
+	l->answered += type == FRAME_PUB;
+	if (frame.n > ring_record_max(ring_out_ring(l->out)))
+		return (ring_out_put_parts(l->out, type, (const uint8_t *)frame.p, frame.n));
+	if ((record = ring_out_reserve(l->out, (uint32_t)frame.n)) == NULL)
+		return (-1);
+	memcpy(record, frame.p, frame.n);
+	ring_out_commit(l->out, type, 0, (uint32_t)frame.n, NULL);
+	return (0);
+}
+
+bool
+hub_flush(struct hub *h)
+{
+	struct hub_link *l;
+	bool all = true;
+
+	TAILQ_FOREACH(l, &h->links, entry)
+		if (l->peer == ROLE_FRONT && !l->peer_gone && link_is_whole(l))
+			all &= ring_out_flush(l->out) && !ring_dead(ring_out_ring(l->out));
+	return (all);
+}
+
+static struct hub_link *
+link_of(struct hub *h, const struct hub_place *place)
+{
+	struct hub_link *l;
+
+	TAILQ_FOREACH(l, &h->links, entry)
+		if (l->in != NULL && ring_serial(inbox_ring(l->in)) == place->ring)
+			return (l);
+	return (NULL);
+}
+
+void
+hub_finish(struct hub *h, const struct hub_place *place)
+{
+	struct hub_link *l = link_of(h, place);
+
+	if (l == NULL)
+		return;
+	hub_verdict(l, place->at, verdict_make(VERDICT_DONE, 0));
+	hub_done(l, place->at, place->end);
+}
+
+void
+hub_finished_before(struct hub *h, const struct hub_place *place)
+{
+	struct hub_link *l = link_of(h, place);
+
+	if (l != NULL && place->at >= ring_read_at(inbox_ring(l->in)) &&
+	    place->at < ring_write_seen(inbox_ring(l->in)))
+		hub_verdict(l, place->at, verdict_make(VERDICT_DONE, 0));
+}
+
+void
+hub_work(struct hub *h, const struct hub_place *place, bool working)
+{
+	struct hub_link *l = link_of(h, place);
+
+	if (l != NULL && working)
+		ring_work(inbox_ring(l->in), place->at);
+	else if (l != NULL)
+		ring_work_done(inbox_ring(l->in));
 }
 
 /* ---- listening ---- */

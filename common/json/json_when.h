@@ -17,4 +17,11 @@ const char *json_when_print(const struct json_when *, char out[JSON_WHEN_MAX]);
 /* json_when_ns - since the epoch; what lies outside of the years 1678 to 2262 is as early, or as late, as can be said. */
 int64_t json_when_ns(const struct json_when *);
 
+/* json_when_is_set - it was given, and is not Go's zero time 0001-01-01T00:00:00Z. */
+static inline bool
+json_when_is_set(const struct json_when *when)
+{
+	return (when->said && (when->seconds != INT64_C(-62135596800) || when->ns != 0));
+}
+
 #endif

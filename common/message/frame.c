@@ -486,12 +486,12 @@ frame_nobody_decode(struct rd *in, struct frame_nobody *f)
 	return (tail_decode(in, &f->tail));
 }
 
-/* ---- WATCH: account u32, id u64, subject str16, queue str16 ---- */
+/* ---- WATCH: account u32, id u64, flags u32, subject str16, queue str16 ---- */
 
 size_t
 frame_watch_size(const struct frame_watch *f)
 {
-	return (sum(16, f->subject, f->queue, 0, tail_size(&f->tail)));
+	return (sum(20, f->subject, f->queue, 0, tail_size(&f->tail)));
 }
 
 void
@@ -499,6 +499,7 @@ frame_watch_encode(struct wr *out, const struct frame_watch *f)
 {
 	wr_u32(out, f->account);
 	wr_u64(out, f->id);
+	wr_u32(out, f->flags);
 	wr_str16(out, f->subject);
 	wr_str16(out, f->queue);
 	tail_encode(out, &f->tail);
@@ -509,6 +510,7 @@ frame_watch_decode(struct rd *in, struct frame_watch *f)
 {
 	f->account = rd_u32(in);
 	f->id = rd_u64(in);
+	f->flags = rd_u32(in);
 	f->subject = rd_str16(in);
 	f->queue = rd_str16(in);
 	if (!account_is_possible(f->account))

@@ -145,9 +145,12 @@ struct frame_nobody { /* nobody took that PUB */
 	struct frame_tail tail;
 };
 
+#define FRAME_WATCH_MATCHING 1u /* any subscription that matches the subject counts */
+
 struct frame_watch { /* HEARD is to follow, now and whenever it changes */
 	uint32_t account;
-	uint64_t id; /* the sender's */
+	uint64_t id; /* the sender's; unique over all accounts */
+	uint32_t flags;
 	struct str subject, queue; /* is there a subscription to exactly this, in this group or, without one, in none? */
 	struct frame_tail tail;
 };

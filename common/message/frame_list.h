@@ -32,7 +32,7 @@
 	F(STATUS_ASK, status_ask,  8,	 FRONT,		      JS | RAFT,	 26,  4096)		\
 	F(STATUS,     status,	   9,	 JS | RAFT,	      FRONT,		 12,  FRAME_STATUS_MAX) \
 	F(NOBODY,     nobody,	   10,	 FRONT,		      JS | RAFT,	 8,   FRAME_SUBJECT_MAX) \
-	F(WATCH,      watch,	   11,	 JS,		      FRONT,		 16,  FRAME_SUBJECT_MAX) \
+	F(WATCH,      watch,	   11,	 JS,		      FRONT,		 20,  FRAME_SUBJECT_MAX) \
 	F(UNWATCH,    unwatch,	   12,	 JS,		      FRONT,		 12,  1024)		\
 	F(HEARD,      heard,	   13,	 FRONT,		      JS,		 24,  1024)
 /* clang-format on */

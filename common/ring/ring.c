@@ -467,7 +467,7 @@ ring_set_verdict(struct ring *r, uint64_t at, uint64_t v)
 {
 	uint64_t *words = (void *)(r->data + (at & r->mask));
 
-	assert(at >= r->released && at < r->read && v != 0);
+	assert(at >= r->released && at < r->write_seen && v != 0);
 	if (!r->dead)
 		__atomic_store_n(&words[1], v, __ATOMIC_RELEASE);
 }

@@ -177,17 +177,21 @@ interest_sub(struct interest *in, struct shared *sh, unsigned role, unsigned rin
 	return (rc);
 }
 
-void
+struct str
 interest_unsub(struct interest *in, struct shared *sh, unsigned role, struct account *a,
     uint64_t sid)
 {
+	struct str subject = STR_NONE;
 	struct entry **at;
 
 	pthread_mutex_lock(&in->lock);
 	at = find(in, role, a->id, sid);
-	if (*at != NULL)
+	if (*at != NULL) {
+		subject = sub_subject((*at)->sub);
 		remove_at(in, sh, at);
+	}
 	pthread_mutex_unlock(&in->lock);
+	return (subject);
 }
 
 void

@@ -28,7 +28,8 @@ void interest_free(struct interest *, struct shared *);
 /* interest_sub - 0; -1: no memory.  Saying the same again only renews it. */
 int interest_sub(struct interest *, struct shared *, unsigned role, unsigned ring, uint64_t life,
     struct account *, uint64_t sid, struct str subject, struct str queue);
-void interest_unsub(struct interest *, struct shared *, unsigned role, struct account *,
+/* interest_unsub - returns its subject, valid for the worker's turn; empty: there was none. */
+struct str interest_unsub(struct interest *, struct shared *, unsigned role, struct account *,
     uint64_t sid);
 void interest_synced(struct interest *, struct shared *, unsigned role, unsigned ring,
     uint64_t life);

@@ -331,6 +331,7 @@ on_sub(struct worker *w, struct peer *p, struct rd *in, struct err *e)
 	if (interest_sub(w->shared->interest, w->shared, p->index, w->index, p->hello_life, a,
 	    f.sid, f.subject, f.queue) != 0)
 		log_error("no memory for interest of natsd-%s", role_name(p->role));
+	watch_touched(w, a, f.subject);
 	return (0);
 }
 
@@ -338,6 +339,7 @@ static int
 on_unsub(struct worker *w, struct peer *p, struct rd *in, struct err *e)
 {
 	struct frame_unsub f;
+	struct str subject;
 	struct account *a;
 
 	if (frame_unsub_decode(in, &f) != 0)
@@ -345,7 +347,9 @@ on_unsub(struct worker *w, struct peer *p, struct rd *in, struct err *e)
 	a = accounts_get(&w->shared->accounts, f.account);
 	if (a == NULL)
 		return (err_set(e, "UNSUB in account %u, which does not exist", f.account));
-	interest_unsub(w->shared->interest, w->shared, p->index, a, f.sid);
+	subject = interest_unsub(w->shared->interest, w->shared, p->index, a, f.sid);
+	if (subject.n > 0)
+		watch_touched(w, a, subject);
 	return (0);
 }
 

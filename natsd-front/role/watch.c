@@ -4,20 +4,21 @@
 #include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/queue.h>
 
-#include "common/subject/subject.h"
+#include "common/base/id_table.h"
+#include "common/subject/filter_tree.h"
 #include "natsd-front/role/peer.h"
 #include "natsd-front/account/sub.h"
 #include "natsd-front/role/watch.h"
 #include "natsd-front/worker/worker.h"
 
-#define BUCKETS 1024u
-
 struct watch {
-	struct watch *next;
+	LIST_ENTRY(watch) link;
+	struct filter_entry *entry;
 	struct account *account;
 	uint64_t id, life;
-	bool heard;
+	bool heard, matching;
 	uint32_t subject_n, queue_n;
 	char text[]; /* subject, queue */
 };
@@ -26,7 +27,9 @@ struct watches {
 	_Atomic uint32_t count;
 	pthread_mutex_t lock;
 	uint64_t changes;
-	struct watch *buckets[BUCKETS]; /* by subject */
+	LIST_HEAD(, watch) list;
+	struct id_table by_id;
+	struct filter_tree by_subject;
 };
 
 struct watches *
@@ -45,40 +48,27 @@ watch_subject(const struct watch *x)
 	return ((struct str){ x->text, x->subject_n });
 }
 
-static struct watch **
-bucket_of(struct watches *all, struct str subject)
-{
-	return (&all->buckets[subject_hash(subject) % BUCKETS]);
-}
-
+/* NULL is fine. */
 static void
-watch_drop(struct watches *all, struct watch **at)
+watch_drop(struct watches *all, struct watch *x)
 {
-	struct watch *x = *at;
-
-	*at = x->next;
+	if (x == NULL)
+		return;
+	LIST_REMOVE(x, link);
+	id_table_remove(&all->by_id, x->id);
+	filter_tree_remove(&all->by_subject, &x->entry);
 	free(x);
 	atomic_fetch_sub(&all->count, 1);
 }
 
-/* All of those that fn says yes to. */
 static void
-drop_those(struct watches *all, bool (*fn)(const struct watch *, const void *), const void *arg)
+drop_older(struct watches *all, uint64_t life)
 {
-	for (unsigned i = 0; i < BUCKETS; i++)
-		for (struct watch **at = &all->buckets[i]; *at != NULL;)
-			if (fn(*at, arg))
-				watch_drop(all, at);
-			else
-				at = &(*at)->next;
-}
-
-static bool
-any(const struct watch *x, const void *arg)
-{
-	(void)x;
-	(void)arg;
-	return (true);
+	for (struct watch *x = LIST_FIRST(&all->list), *next; x != NULL; x = next) {
+		next = LIST_NEXT(x, link);
+		if (x->life < life)
+			watch_drop(all, x);
+	}
 }
 
 void
@@ -86,7 +76,8 @@ watches_free(struct watches *all)
 {
 	if (all == NULL)
 		return;
-	drop_those(all, any, NULL);
+	drop_older(all, UINT64_MAX);
+	id_table_free(&all->by_id);
 	pthread_mutex_destroy(&all->lock);
 	free(all);
 }
@@ -101,12 +92,13 @@ look(const struct watch *x)
 	struct trie_result r = { .subs = NULL };
 	bool found = false;
 
+	if (x->matching)
+		return (trie_has(x->account->trie, subject));
 	if (trie_match(x->account->trie, subject, &r) == 0)
 		for (uint32_t i = 0; i < r.total && !found; i++) {
 			const struct sub *s = (const struct sub *)r.subs[i];
 
-			found = s->kind == SUB_CONN && str_eq(sub_subject(s), subject) &&
-			    str_eq(sub_queue(s), queue);
+			found = str_eq(sub_subject(s), subject) && str_eq(sub_queue(s), queue);
 		}
 	trie_result_free(&r);
 	return (found);
@@ -121,70 +113,70 @@ tell(struct worker *w, struct watch *x)
 	peer_send_heard(w, &f);
 }
 
+struct touch {
+	struct worker *worker;
+	const struct account *account;
+};
+
+static bool
+look_again(void *arg, void *item)
+{
+	const struct touch *t = arg;
+	struct watch *x = item;
+
+	if (x->account == t->account && look(x) != x->heard) {
+		x->heard = !x->heard;
+		tell(t->worker, x);
+	}
+	return (true);
+}
+
 void
 watch_touched(struct worker *w, struct account *a, struct str subject)
 {
 	struct watches *all = w->shared->watches;
-	bool heard;
 
 	/* Not a plain load: who begins to watch meanwhile either is seen here, or sees the subscription. */
 	if (atomic_fetch_add(&all->count, 0) == 0)
 		return;
 	pthread_mutex_lock(&all->lock);
-	for (struct watch *x = *bucket_of(all, subject); x != NULL; x = x->next) {
-		if (x->account != a || !str_eq(watch_subject(x), subject) || (heard = look(x)) == x->heard)
-			continue;
-		x->heard = heard;
-		tell(w, x);
-	}
+	(void)filter_tree_overlap(&all->by_subject, subject, look_again, &(struct touch){ w, a });
 	pthread_mutex_unlock(&all->lock);
 }
 
 /* ---- what natsd-js says ---- */
 
-static bool
-is_that(const struct watch *x, const void *arg)
-{
-	const struct frame_unwatch *f = arg;
-
-	return (x->id == f->id && x->account->id == f->account);
-}
-
-static bool
-is_older(const struct watch *x, const void *arg)
-{
-	const uint64_t *life = arg;
-
-	return (x->life < *life);
-}
-
 int
 watch_begin(struct worker *w, uint64_t life, struct account *a, const struct frame_watch *f)
 {
 	struct watches *all = w->shared->watches;
-	struct frame_unwatch before = { .account = f->account, .id = f->id };
-	struct watch *x = calloc(1, sizeof(*x) + f->subject.n + f->queue.n), **at;
+	struct watch *x = calloc(1, sizeof(*x) + f->subject.n + f->queue.n);
+	int rc = 0;
 
 	if (x == NULL)
 		return (-1);
 	x->account = a;
 	x->id = f->id;
 	x->life = life;
+	x->matching = (f->flags & FRAME_WATCH_MATCHING) != 0;
 	x->subject_n = (uint32_t)f->subject.n;
 	x->queue_n = (uint32_t)f->queue.n;
 	memcpy(x->text, f->subject.p, f->subject.n);
 	if (f->queue.n > 0)
 		memcpy(x->text + f->subject.n, f->queue.p, f->queue.n);
 	pthread_mutex_lock(&all->lock);
-	drop_those(all, is_that, &before);
-	at = bucket_of(all, f->subject);
-	x->next = *at;
-	*at = x;
+	watch_drop(all, id_table_get(&all->by_id, f->id));
+	LIST_INSERT_HEAD(&all->list, x, link);
 	atomic_fetch_add(&all->count, 1);
-	x->heard = look(x);
-	tell(w, x);
+	if (id_table_put(&all->by_id, x->id, x) != 0 ||
+	    filter_tree_add(&all->by_subject, f->subject, x, &x->entry) != 0) {
+		watch_drop(all, x);
+		rc = -1;
+	} else if (!(x->heard = look(x)) || !x->matching) {
+		tell(w, x);
+	}
 	pthread_mutex_unlock(&all->lock);
-	return (0);
+	return (rc);
 }
 
 void
@@ -193,7 +185,7 @@ watch_end(struct worker *w, const struct frame_unwatch *f)
 	struct watches *all = w->shared->watches;
 
 	pthread_mutex_lock(&all->lock);
-	drop_those(all, is_that, f);
+	watch_drop(all, id_table_get(&all->by_id, f->id));
 	pthread_mutex_unlock(&all->lock);
 }
 
@@ -203,6 +195,6 @@ watches_synced(struct worker *w, uint64_t life)
 	struct watches *all = w->shared->watches;
 
 	pthread_mutex_lock(&all->lock);
-	drop_those(all, is_older, &life);
+	drop_older(all, life);
 	pthread_mutex_unlock(&all->lock);
 }

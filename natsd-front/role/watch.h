@@ -1,6 +1,6 @@
 /*
  * watch - natsd-js wants to know whether there is a subscription to a subject: to exactly that one, in a queue group or in
- * none (jetstream-consumers.md 15.1).
+ * none (for a push consumer); or any that matches (for a waiting pull request, which presumes one and is only told of its end).
  *
  * Who adds or removes a subscription says so; that costs next to nothing while nobody watches.  What is found out then goes
  * to natsd-js on the ring of that worker.  Each answer has a number: over another ring an older one may arrive later.

@@ -11,6 +11,7 @@
 #include "common/base/num.h"
 #include "common/subject/subject.h"
 #include "natsd-js/api/consumer_config.h"
+#include "natsd-js/api/reserved.h"
 
 #define WAIT_DEFAULT (30 * NS_PER_S)
 #define PIN_DEFAULT (120 * NS_PER_S)
@@ -201,8 +202,10 @@ fill_limits(struct check *x)
 		c->priority_timeout = PIN_DEFAULT;
 	if (c->ack_policy == ACK_FLOW_CONTROL && !c->pedantic) {
 		c->flow_control = true;
-		c->idle_heartbeat = NS_PER_S;
+		if (c->idle_heartbeat == 0)
+			c->idle_heartbeat = NS_PER_S;
 	}
+	c->pause_until.zone = 0;
 	return (0);
 }
 
@@ -263,8 +266,8 @@ check_flow(struct check *x)
 		return (0);
 	if (FIRST_BROKEN(x, before) != 0)
 		return (-1);
-	if (c->idle_heartbeat != NS_PER_S)
-		return (INVALID(x, "flow control ack policy heartbeat needs to be 1s"));
+	if (c->idle_heartbeat < NS_PER_S || c->idle_heartbeat > 60 * NS_PER_S)
+		return (INVALID(x, "flow control ack policy heartbeat needs to be between 1s and 1m0s"));
 	return (FIRST_BROKEN(x, after));
 }
 
@@ -295,7 +298,8 @@ check_push(struct check *x)
 	const struct consumer_config *c = x->c;
 	const struct rule rules[] = {
 		{ subject_has_wildcard(c->deliver_subject), API_CONSUMER_DELIVER_TO_WILDCARDS },
-		{ !subject_valid(c->deliver_subject), API_CONSUMER_INVALID_DELIVER_SUBJECT },
+		{ !subject_valid(c->deliver_subject) || js_is_reserved(c->deliver_subject),
+		    API_CONSUMER_INVALID_DELIVER_SUBJECT },
 		{ stored_by(x->around->stream, c->deliver_subject), API_CONSUMER_DELIVER_CYCLE },
 		{ c->max_waiting != 0, API_CONSUMER_PUSH_MAX_WAITING },
 		{ c->max_ack_pending > 0 && c->ack_policy == ACK_NONE,

@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "common/json/json_when.h"
 #include "natsd-js/api/api_fields.h"
 #include "natsd-js/api/api_level.h"
 #include "natsd-js/api/consumer_config.h"
@@ -73,8 +74,8 @@ level_needed(const struct consumer_config *c)
 {
 	if (c->ack_policy == ACK_FLOW_CONTROL)
 		return (4);
-	return (c->pause_until.said || c->priority_policy != PRIORITY_NONE || c->priority_timeout != 0 ||
-	    c->priority_groups.n > 0);
+	return (json_when_is_set(&c->pause_until) || c->priority_policy != PRIORITY_NONE ||
+	    c->priority_timeout != 0 || c->priority_groups.n > 0);
 }
 
 struct consumer_config *
@@ -122,4 +123,17 @@ bool
 consumer_config_same(const struct consumer_config *a, const struct consumer_config *b)
 {
 	return (api_level_same(&config_record, offsetof(struct consumer_config, metadata), a, b));
+}
+
+int
+consumer_config_encode(struct buf *out, const struct consumer_config *c)
+{
+	struct json_out j;
+
+	json_begin(&j, out, 0);
+	json_object_begin(&j);
+	json_key(&j, "config");
+	consumer_config_write(&j, c, false);
+	json_object_end(&j);
+	return (json_end(&j));
 }

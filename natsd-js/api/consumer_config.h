@@ -42,6 +42,9 @@ void consumer_config_free(struct consumer_config *);
 void consumer_config_write(struct json_out *, const struct consumer_config *, bool told);
 bool consumer_config_same(const struct consumer_config *, const struct consumer_config *);
 
+/* consumer_config_encode - appends a body for consumer_config_read.  0; -1: no memory. */
+int consumer_config_encode(struct buf *, const struct consumer_config *);
+
 /* What it is checked against. */
 struct consumer_around {
 	const struct stream_config *stream;

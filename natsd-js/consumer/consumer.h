@@ -1,266 +1,292 @@
 /*
- * consumer - one consumer of a stream (jetstream-consumers.md 11 to 22).
+ * consumer - a position in a stream, the deliveries that await an acknowledgement, and the clients
+ * that wait for messages.
  *
- *	consumer.c	  made, changed, ended; its turn and its clock
- *	consumer_subject.c  where it listens
- *	consumer_keep.c	  what of it stands beside the messages of its stream, and comes back from there
- *	consumer_next.c	  which message is the next one, and how many are left
- *	consumer_pull.c	  who waits for messages, and gets them
- *	consumer_group.c  who of them is served first
- *	consumer_push.c	  those that do not wait to be asked
- *	consumer_deliver.c  a message as it leaves, and what is known of it then
- *	consumer_ack.c	  acknowledgements, and what is delivered again
- *	deliveries.c	  what is not acknowledged
- *	api_consumer.c	  what is asked on $JS.API.CONSUMER
+ *	consumer.c		created, updated, reset, deleted
+ *	consumer_timer.c	everything that is due, by one timer
+ *	consumer_follow.c	messages come into the stream, and go
+ *	consumer_next.c		which message is next, and how many are left
+ *	consumer_deliver.c	a message leaves
+ *	consumer_pull.c		waiting pull requests; consumer_group.c: which is served first
+ *	consumer_push.c		flow control, heartbeats and the rate limit
+ *	consumer_ack.c		acknowledgements and redelivery; consumer_exhaust.c: its end
+ *	consumer_subject.c	its subscriptions and reply subjects
+ *	consumer_keep.c		its state in the store
+ *	consumer_info.c		its JSON
  *
- * A turn delivers first and writes what it changed to the store then; both become visible together (common/hub/hub.h).
+ * Times are nanoseconds of the monotonic clock unless they say "wall".
  */
 #ifndef NATSD_JS_JETSTREAM_CONSUMER_H
 #define NATSD_JS_JETSTREAM_CONSUMER_H
 
-#include "common/base/wheel.h"
+#include "common/base/histogram.h"
 #include "natsd-js/api/ack_subject.h"
-#include "natsd-js/api/consumer_config.h"
 #include "natsd-js/consumer/deliveries.h"
-#include "natsd-js/jetstream/jetstream_priv.h"
-#include "natsd-js/jetstream/names.h"
-
-/* A time so many ns behind another one, whatever a client has asked for. */
-static inline int64_t
-later(int64_t at, int64_t ns)
-{
-	return (ns > 0 && at > INT64_MAX - ns ? INT64_MAX : at + ns);
-}
+#include "natsd-js/jetstream/proposal.h"
 
 struct position { /* of one delivery: in the consumer's order, and in the stream's */
 	uint64_t number, seq;
 };
 
-/* A request for messages, as long as it waits.  Times are ns of the monotonic clock. */
-struct pull {
-	struct pull *next;
-	uint32_t thread;      /* of the front, where it came in */
-	int64_t batch;	      /* messages that it still wants */
-	int64_t max_bytes;    /* bytes that it still takes; 0: any number */
-	int64_t expires;      /* 0: never */
-	int64_t beat, beat_at; /* each so many ns it hears that we are here, and when next; 0: not */
-	uint64_t given;	      /* messages that it got */
-	bool no_wait;
-	bool grouped;	      /* it says its group: it is no shorthand */
-	unsigned priority;    /* those with less come first; PULL_LAST: without one */
-	int64_t min_pending, min_ack_pending; /* only with so many; 0: with any */
-	char pin[NAME_LONG];  /* which pin it knows; empty: none */
-	char reply[];
-};
-#define PULL_LAST 10u
-
-struct pin { /* of one client, in this life */
-	char id[NAME_LONG]; /* empty: nobody has it */
-	int64_t since;	    /* ns since the epoch */
-	int64_t until;	    /* monotonic */
-};
-
-struct pull_asked { /* the names are those of the JSON */
+struct pull_body { /* the names are those of the JSON */
 	int64_t batch, expires, max_bytes, idle_heartbeat, min_pending, min_ack_pending, priority;
 	bool no_wait, is_json;
 	struct str group, id;
 };
 
-/* What one that delivers without being asked remembers beside that; a new life begins anew. */
-struct push {
-	bool heard;	 /* somebody listens on the deliver subject */
-	uint64_t change; /* which is known from this one on (frame_heard) */
-	int64_t beat_at;
-	int64_t rate_at; /* by the rate limit all that was sent is over then */
-	int64_t bytes, window, asked; /* on their way; as many may be; for so many an answer was asked */
-	char flow[5];	 /* to this name; empty: none is outstanding */
+/* A pull request while it waits. */
+struct pull {
+	TAILQ_ENTRY(pull) link;
+	struct js_consumer *consumer;
+	uint64_t id, turn;	  /* tickets: from its arrival, and from when it last queued up */
+	int64_t batch, max_bytes; /* that it still takes; 0 bytes: any number */
+	int64_t expires;
+	int64_t heartbeat, heartbeat_at;
+	int64_t min_pending, min_ack_pending; /* overflow groups; 0: no condition */
+	unsigned priority;		      /* the lowest is served first */
+	bool no_wait, served;
+	bool grouped;	      /* it names a priority group */
+	bool stored, changed; /* the store has it; not as it is now */
+	char pin[NAME_LONG];  /* the pin that it knows; empty: none */
+	struct watch watch;   /* on its reply subject */
+	struct str reply;
 };
 
-struct replay { /* at the speed at which they came; a new life begins anew */
-	uint64_t until;	 /* the last sequence that there was when it began; 0: not, or over */
-	int64_t time;	 /* of the message before, ns since the epoch; 0: there was none */
-	int64_t sent_at; /* when that left; monotonic */
+struct pin {
+	char id[NAME_LONG]; /* empty: no client is pinned */
+	int64_t since_wall, until;
 };
 
-#define CONSUMER_CHUNK 64u /* sequences whose deliveries stand in one value of the store */
+struct push { /* not stored: flow control and rate begin anew after a restart */
+	struct watch watch;
+	bool bound; /* the deliver subject has a subscriber */
+	int64_t heartbeat_at, sent_at;
+	double tokens; /* bytes that the rate limit allowed at tokens_at */
+	int64_t tokens_at;
+	bool short_of_tokens; /* a message waits for them */
+	int64_t bytes, window; /* on their way; the most that may be */
+	int64_t asked;	       /* of these, the outstanding flow control request covers so many */
+	char flow[5];	       /* last token of its reply subject; empty: none is outstanding */
+};
+
+struct replay {		   /* at the original speed; not stored */
+	uint64_t until;	   /* the last sequence when it began; 0: not, or over */
+	int64_t last_wall; /* time of the message before; 0: none */
+	int64_t sent_at;   /* when that left */
+};
+
+/* deliver_policy last_per_subject: up to `resume`, only the listed sequences are delivered. */
+struct lasts {
+	uint64_t *seqs;
+	uint32_t count, at;
+	uint64_t resume; /* 0: not, or over */
+};
 
 struct js_consumer {
-	struct js_consumer *next; /* of the stream, by name */
+	struct jetstream *js;
 	struct js_stream *stream;
 	struct consumer_config *config;
-	char *name;
-	uint64_t id;	 /* of this one, whatever came before under its name */
-	int64_t created; /* ns since the epoch */
+	struct str name; /* terminated */
+	uint64_t id;	 /* random: tells it from an earlier consumer of its name */
+	int64_t created_wall;
+	struct endpoint *endpoints;
+	struct filter_entry *filters; /* in the stream's tree */
+	uint64_t search;	      /* the last search of that tree that found it */
 
-	struct stream_filter *filter;
-	uint64_t next_seq, next_number; /* what is looked at next, and how it will be counted */
+	struct stream_filter *filter; /* made when it is needed */
+	uint64_t next_seq;	      /* everything below was delivered or does not match */
+	uint64_t skip_to;	      /* nor does anything below this; UINT64_MAX: nothing at all */
+	struct lasts lasts;
+	int64_t left; /* num_pending */
+	bool left_known;
+
 	struct position delivered, floor;
-	int64_t delivered_at, acked_at; /* ns since the epoch; 0: never */
+	int64_t delivered_wall, acked_wall; /* 0: never */
 	struct deliveries open;
-	uint64_t *lasts; /* last messages of their subjects, which come first; up to `resume` there is nothing else */
-	uint32_t lasts_count, lasts_at;
-	uint64_t resume;
-	int64_t left; /* messages at or behind next_seq */
-	bool left_doubtful;
+	int64_t overdue_at; /* no delivery times out earlier */
 
-	struct replay replay;
-	struct push push;
+	TAILQ_HEAD(pull_list, pull) pulls;
+	uint32_t waiting;
+	uint64_t tickets;
 	struct pin pin;
-	struct pull *pulls, **pulls_end;
-	unsigned waiting;
-	struct js_consumer *next_hungry; /* those with somebody who waits */
-	bool hungry;			 /* in the list of js->hungry */
-	bool paused;			 /* when it was looked at last */
-	bool limited;			 /* as much as may be is not acknowledged */
+	struct push push;
+	struct replay replay;
+	struct histogram *latency; /* from storing to delivery; only with sample_freq */
 
-	struct wheel_timer timer;
-	int64_t due;	   /* what it is set to; INT64_MAX: not set */
-	int64_t active_at; /* somebody was here; both monotonic */
+	struct timer timer;
+	int64_t active_at;
+	bool paused;  /* when its timer last looked */
+	bool limited; /* delivery stopped at max_ack_pending */
 
-	struct js_consumer *next_changed;
-	bool changed, pulls_changed;
-	uint64_t *chunks; /* that changed */
-	uint32_t chunk_count, chunk_room;
+	struct dirty dirty;
+	bool pulls_changed;
+	struct buf chunks; /* uint64_t: the chunks of `open` that changed */
 };
+
+static inline struct js_consumer *
+js_consumer_find(const struct js_stream *s, struct str name)
+{
+	return (name_list_find(&s->consumers, name));
+}
 
 /* ---- consumer.c ---- */
 
-struct js_consumer *js_consumer_find(const struct js_stream *, struct str name);
-/* consumer_make - takes the configuration over.  -1: why.  consumer_change - the same, for one that is there. */
-int consumer_make(struct jetstream *, struct js_stream *, struct consumer_config *, struct hub_link *,
-    struct js_consumer **, struct api_failure *);
-int consumer_change(struct jetstream *, struct js_consumer *, struct consumer_config *, struct hub_link *,
-    struct api_failure *);
-/* consumer_reset - it begins anew at that sequence, and forgets what it delivered. */
-void consumer_reset(struct jetstream *, struct js_consumer *, uint64_t seq);
-/* consumer_end - those who wait hear of it; all it had in the store goes, too. */
-void consumer_end(struct jetstream *, struct js_consumer *, struct hub_link *);
-/* consumers_let_go - what they hold of the store's stream, which is about to go.  consumers_take_up - it stays.
- * consumers_free - of a stream that has gone, with all that the store had. */
-void consumers_let_go(struct js_stream *);
-void consumers_take_up(struct js_stream *);
-void consumers_free(struct jetstream *, struct js_stream *, struct hub_link *);
-/* consumer_add - one that was made, or found in the store. */
-int consumer_add(struct jetstream *, struct js_consumer *);
-void consumer_free(struct jetstream *, struct js_consumer *);
+/* consumer_new - one of the stream, at no position yet; takes the configuration over. */
+struct js_consumer *consumer_new(struct js_stream *, struct str name, uint64_t id, int64_t created,
+    struct consumer_config *);
+void consumers_free(struct js_stream *); /* what is stored stays */
 
-bool consumer_takes(const struct js_consumer *, struct str subject);
-/* consumers_see - a message was stored.  consumers_lose - some go: a store_told.  consumers_purged - they went because
- * somebody said so: consumers go on behind them, as if they had seen them. */
-void consumers_see(struct jetstream *, struct js_stream *, uint64_t seq, struct str subject);
-void consumers_lose(void *js_stream, uint64_t first, uint64_t last, struct str subject, enum removal);
-void consumers_purged(struct jetstream *, struct js_stream *);
+/* Waiting clients are told: that it is deleted; that the server shuts down. */
+void consumer_announce_deletion(struct js_consumer *);
+void consumers_shut_down(struct js_stream *);
 
-/* consumers_turn - whoever waits gets what there is.  In how many ms it has to be called again at the latest; -1. */
-int consumers_turn(struct jetstream *, struct mono now);
-/* consumer_clock - looks at all that can be due, and sets its timer anew.  consumer_due - it is to ring at that time at
- * the latest. */
-void consumer_clock(struct jetstream *, struct js_consumer *, int64_t now);
-void consumer_due(struct jetstream *, struct js_consumer *, int64_t at);
-/* consumer_wake - there may be something for those who wait. */
-void consumer_wake(struct jetstream *, struct js_consumer *);
+/* ---- consumer_timer.c ---- */
 
-bool consumer_is_paused(const struct js_consumer *);
-bool consumer_acks(const struct js_consumer *); /* what it delivers has to be acknowledged */
+/* consumer_due - it is looked at by that time.  consumer_wake - now, if a client waits. */
+void consumer_due(struct js_consumer *, int64_t at);
+void consumer_wake(struct js_consumer *);
+int64_t consumer_pause_left(const struct js_consumer *); /* 0: it is not paused */
 
-/* ---- consumer_subject.c ---- */
+/* ---- consumer_follow.c ---- */
 
-/* consumer_slots - what comes for its subscriptions is its own.  consumer_subscribe - from the catalogue.
- * consumer_listen, consumer_listen_no_more - because of a request on that link. */
-int consumer_slots(struct jetstream *, struct js_consumer *, bool add);
-void consumer_subscribe(struct js_consumer *, struct hub *);
-void consumer_listen(struct js_consumer *, struct hub_link *);
-void consumer_listen_no_more(struct js_consumer *, struct hub_link *);
-
-/* ---- consumer_keep.c ---- */
-
-/* consumer_changed - it is written with the next commit.  seq: with what is known of this delivery; 0: of none. */
-void consumer_changed(struct jetstream *, struct js_consumer *, uint64_t seq);
-void consumers_keep(struct jetstream *);
-int consumer_keep_config(struct jetstream *, struct js_consumer *, struct err *);
-void consumer_forget(struct jetstream *, struct js_consumer *);
-void consumers_load(struct jetstream *, struct js_stream *);
+/* consumers_see - a message was stored.  consumers_lose - messages are about to go: one, or a range
+ * without a subject.  consumers_purged - after a purge (filter empty: of all subjects). */
+void consumers_see(struct js_stream *, uint64_t seq, struct str subject);
+void consumers_lose(struct js_stream *, uint64_t first, uint64_t last, struct str subject);
+void consumers_purged(struct js_stream *, struct str filter);
 
 /* ---- consumer_next.c ---- */
 
-int consumer_start(struct js_consumer *, struct err *); /* where a new one begins */
-int consumer_filter(struct js_consumer *);		/* after its configuration changed; -1: no memory */
-int consumer_lasts(struct js_consumer *, struct err *);	/* the list, made again */
+/* consumer_seek - it has delivered nothing, and goes on at that sequence; 0: by its deliver policy. */
+void consumer_seek(struct js_consumer *, uint64_t seq);
+
+/* consumer_drop_filter - forgets what it knows of the messages ahead.  Also before the store's stream
+ * is deleted. */
+void consumer_drop_filter(struct js_consumer *);
+void consumers_drop_filters(struct js_stream *);
+
 uint64_t consumer_left(struct js_consumer *);
 
-enum next { NEXT_MESSAGE, NEXT_NONE, NEXT_LIMIT };
-struct next_message {
-	struct store_message m;
-	uint32_t delivery; /* from 1 on */
-	bool from_lasts, from_queue;
+enum next {
+	NEXT_MESSAGE,
+	NEXT_NONE,  /* the end of the stream */
+	NEXT_LIMIT, /* max_ack_pending */
+	NEXT_LATER, /* its timer is set to try again */
 };
-/* consumer_next - the message is good until the stream changes.  consumer_not_next - nobody took it. */
-enum next consumer_next(struct jetstream *, struct js_consumer *, struct next_message *);
-void consumer_not_next(struct js_consumer *, const struct next_message *);
+struct next_message {
+	struct store_message m; /* borrowed until the next call on the store */
+	uint32_t attempt;	/* from 1 */
+	uint64_t left;		/* behind it */
+};
 
-/* ---- consumer_pull.c ---- */
-
-void consumer_pull(struct jetstream *, struct js_consumer *, const struct hub_request *, struct str body);
-void consumer_serve(struct jetstream *, struct js_consumer *, int64_t now);
-/* consumer_pulls_look - who is over hears so; end: there is nothing left for those who do not want to wait.
- * The next time that something is due; INT64_MAX: nothing is. */
-int64_t consumer_pulls_look(struct jetstream *, struct js_consumer *, int64_t now, bool end);
-void consumer_pulls_end(struct jetstream *, struct js_consumer *, const char *status);
-/* consumer_unheard - nobody listens on that subject any more. */
-void consumer_unheard(struct jetstream *, struct js_consumer *, struct str reply);
-void consumer_add_pull(struct js_consumer *, struct pull *);
+/* consumer_next - the message to deliver.  It stays the next one until it is delivered. */
+enum next consumer_next(struct js_consumer *, struct next_message *);
 
 /* ---- consumer_deliver.c ---- */
 
+#define CONSUMER_SUBJECT_MAX (3 * JS_NAME_MAX + 160)
+
 struct outgoing {
-	struct str subject, reply, headers, payload;
-	size_t size; /* what counts for limits: all of it */
+	struct next_message next;
+	struct str reply, headers, payload;
+	size_t size; /* as max_bytes counts it */
+	char text[CONSUMER_SUBJECT_MAX];
 };
-/* consumer_outgoing - good until the next one.  -1: no memory. */
-int consumer_outgoing(struct jetstream *, struct js_consumer *, struct next_message *, struct outgoing *);
-/* consumer_send - to whoever listens on `to`.  false: there is no room; a turn follows when there is some. */
-bool consumer_send(struct jetstream *, const struct js_consumer *, uint32_t thread, struct str to,
-    const struct outgoing *);
-/* consumer_replay_begin - at once when it is not asked for.  consumer_replay_at - when this one may leave; now, if it may. */
-void consumer_replay_begin(struct js_consumer *);
-int64_t consumer_replay_at(struct js_consumer *, const struct next_message *, int64_t now);
-void consumer_note(struct jetstream *, struct js_consumer *, const struct next_message *, int64_t now);
-/* consumer_say - a status: what stands behind NATS/1.0. */
-void consumer_say(struct jetstream *, const struct js_consumer *, uint32_t thread, struct str to, struct str reply,
-    const char *fmt, ...) __attribute__((format(printf, 6, 7)));
+
+/*
+ * consumer_serve - delivers until nothing or nobody is left, or other consumers should have a turn.
+ * consumer_deliver - one message, to that subject.  false: its delivery cannot be recorded.
+ * consumer_status - "NATS/1.0 " and this.
+ */
+enum next consumer_serve(struct js_consumer *);
+bool consumer_deliver(struct js_consumer *, struct str to, const struct outgoing *);
+void consumer_status(const struct js_consumer *, struct str to, struct str reply, const char *fmt, ...)
+    __attribute__((format(printf, 4, 5)));
+
+/* consumer_heartbeat - sends one if *at has come, and moves *at on without drift. */
+void consumer_heartbeat(const struct js_consumer *, struct str to, int64_t interval, int64_t *at);
+
+/* ---- consumer_pull.c ---- */
+
+void consumer_pull(struct js_consumer *, const struct request *, struct str body);
+bool consumer_offer_pulls(struct js_consumer *, struct outgoing *); /* false: none took it */
+
+/* consumer_tend_pulls - expiry and heartbeats.  at_end: no message is left for no_wait requests. */
+void consumer_tend_pulls(struct js_consumer *, bool at_end);
+
+/* consumer_end_pulls - all, with this status; pending: and what each still wanted. */
+void consumer_end_pulls(struct js_consumer *, const char *status, bool pending);
+void consumer_drop_pulls_to(struct js_consumer *, struct str reply);
+
+struct pull *pull_add(struct js_consumer *, const struct pull *like); /* a copy, in its turn */
+void pull_free(struct pull *);
 
 /* ---- consumer_group.c ---- */
 
 enum turn { TURN_NOW, TURN_LATER, TURN_NEVER /* it has a pin that is over */ };
-/* consumer_turn_of - for a message that is at hand; pinned: it has got the pin for it, which consumer_not_pinned() takes
- * back.  consumer_add_pin - to what leaves.  -1: no memory. */
-enum turn consumer_turn_of(struct jetstream *, struct js_consumer *, struct pull *, int64_t now, bool *pinned);
-void consumer_not_pinned(struct js_consumer *);
-int consumer_add_pin(struct jetstream *, const struct js_consumer *, struct outgoing *);
-void consumer_unpin(struct jetstream *, struct js_consumer *, struct str group, const char *reason);
-int64_t consumer_pin_look(struct jetstream *, struct js_consumer *, int64_t now); /* as consumer_pulls_look */
-/* consumer_group_refusal - the status for what does not go with the consumer; NULL: it does. */
-const char *consumer_group_refusal(struct jetstream *, struct js_consumer *, const struct pull_asked *);
+
+/* consumer_turn_of - for the message at hand.  consumer_pin - it gets that message. */
+enum turn consumer_turn_of(const struct js_consumer *, const struct pull *, const struct outgoing *);
+void consumer_pin(struct js_consumer *, struct pull *, struct outgoing *);
+void consumer_unpin(struct js_consumer *, struct str group, const char *reason);
+void consumer_tend_pin(struct js_consumer *);
+
+/* consumer_group_refusal - the status for a request that does not suit the consumer; NULL: it does. */
+const char *consumer_group_refusal(struct js_consumer *, const struct pull_body *);
 
 /* ---- consumer_push.c ---- */
 
-void consumer_push_begin(struct js_consumer *);
-void consumer_serve_push(struct jetstream *, struct js_consumer *, int64_t now);
-int64_t consumer_push_look(struct jetstream *, struct js_consumer *, int64_t now); /* as consumer_pulls_look */
-void consumer_heard(struct jetstream *, struct js_consumer *, const struct frame_heard *);
-void consumer_flow(struct jetstream *, struct js_consumer *, const struct hub_request *);
+void consumer_push_begin(struct js_consumer *); /* also with another deliver subject */
+bool consumer_push_ready(const struct js_consumer *);
+bool consumer_offer_push(struct js_consumer *, struct outgoing *); /* false: not now */
+void consumer_tend_push(struct js_consumer *);
+void consumer_take_flow(struct request *, void *consumer);
 
-/* ---- consumer_ack.c ---- */
+/* ---- consumer_ack.c, consumer_exhaust.c ---- */
 
-void consumer_ack(struct jetstream *, struct js_consumer *, const struct hub_request *);
-struct str consumer_trimmed(struct str); /* what somebody sent, without the blanks at its ends */
-/* consumer_release - this delivery is settled: the floor follows. */
-void consumer_release(struct jetstream *, struct js_consumer *, struct delivery *);
-int64_t consumer_wait(const struct js_consumer *, const struct delivery *); /* ns, from its last delivery on */
-/* consumer_overdue - what was not acknowledged in time is delivered again.  When it has to be asked again. */
-int64_t consumer_overdue(struct jetstream *, struct js_consumer *, int64_t now);
-void consumer_give_up(struct jetstream *, struct js_consumer *, struct delivery *);
-/* consumer_undelivered - nobody took it: it does not count, and comes again at once. */
-void consumer_undelivered(struct jetstream *, struct js_consumer *, uint64_t seq);
+void consumer_take_ack(struct request *, void *consumer);
+struct str consumer_trimmed(struct str); /* without white space at its ends */
+
+/* consumer_propose_ack - 0; -1: it cannot be recorded, and must not be confirmed. */
+int consumer_propose_ack(struct js_consumer *, enum ack_kind, struct position);
+
+/* consumer_release - the delivery is settled, and the floor follows. */
+void consumer_release(struct js_consumer *, struct delivery *);
+
+int64_t consumer_deadline(const struct js_consumer *, const struct delivery *);
+void consumer_await(struct js_consumer *, struct delivery *, int64_t since_wall);
+void consumer_tend_deliveries(struct js_consumer *); /* queues those that are overdue */
+
+/* consumer_undelivered - the front found no subscriber on `to` for that delivery. */
+void consumer_undelivered(struct js_consumer *, struct str to, const struct ack_subject *);
+
+/* consumer_is_last_attempt - max_deliver allows no further one.
+ * consumer_exhaust - ends its deliveries by the consumer's policy.  false: not now. */
+bool consumer_is_last_attempt(const struct js_consumer *, const struct delivery *);
+bool consumer_exhaust(struct js_consumer *, struct delivery *);
+
+/* ---- consumer_subject.c ---- */
+
+void consumer_listen(struct js_consumer *);
+struct str consumer_ack_subject(const struct js_consumer *, const struct next_message *,
+    char text[CONSUMER_SUBJECT_MAX]);
+struct str consumer_flow_subject(const struct js_consumer *, char text[CONSUMER_SUBJECT_MAX]);
+
+/* ---- consumer_keep.c ---- */
+
+/* consumer_changed - it is written with the commit, and the delivery of `seq` too unless that is 0. */
+void consumer_changed(struct js_consumer *, uint64_t seq);
+void pull_changed(struct pull *);
+void pull_forget(const struct pull *);
+void consumer_forget(struct js_consumer *);
+
+/* consumers_load - 0; -1: one cannot be read, and none is loaded: retention would ignore it. */
+int consumers_load(struct js_stream *, struct err *);
+
+/* ---- consumer_info.c ---- */
+
+/* consumer_info_write - the members of consumer info. */
+enum consumer_info_config { CONFIG_NONE, CONFIG_STORED, CONFIG_WITH_VERSIONS };
+void consumer_info_write(struct json_out *, struct js_consumer *, enum consumer_info_config);
 
 #endif

@@ -1,16 +1,17 @@
 /*
- * Acknowledgements, and what comes again without them (jetstream-consumers.md 18 and 19).
+ * Acknowledgements, and redelivery when they do not come.
  */
 #include "config.h"
 
-#include <string.h>
-
 #include "common/text/duration.h"
-#include "common/base/log.h"
 #include "natsd-js/api/api_fields.h"
 #include "natsd-js/jetstream/advisory.h"
+#include "natsd-js/stream/retention.h"
 
-/* ---- settled ---- */
+/* Between two searches for overdue deliveries, for each open one: about 2 % of a processor. */
+#define SEARCH_GAP_NS 200
+
+/* ---- applying ---- */
 
 static struct delivery *
 first_open(struct deliveries *open, uint64_t from)
@@ -23,17 +24,16 @@ first_open(struct deliveries *open, uint64_t from)
 }
 
 void
-consumer_release(struct jetstream *js, struct js_consumer *c, struct delivery *d)
+consumer_release(struct js_consumer *c, struct delivery *d)
 {
 	struct position was = { d->number, d->seq };
 	bool counted = !d->given_up;
 	struct delivery *next;
 
 	deliveries_drop(&c->open, d);
-	consumer_changed(js, c, was.seq);
-	retention_settled(js, c->stream, was.seq);
+	consumer_changed(c, was.seq);
 	if (c->limited)
-		consumer_wake(js, c);
+		consumer_wake(c);
 	if (!counted)
 		return;
 	if (c->open.open == 0) {
@@ -44,56 +44,194 @@ consumer_release(struct jetstream *js, struct js_consumer *c, struct delivery *d
 	}
 }
 
-/* It is in the stream still, and may be acknowledged late. */
-void
-consumer_give_up(struct jetstream *js, struct js_consumer *c, struct delivery *d)
+static void
+acknowledge(struct js_consumer *c, struct delivery *d)
 {
-	advise_given_up(js, c, d->seq, d->again + 1);
-	deliveries_give_up(&c->open, d);
-	consumer_changed(js, c, d->seq);
-	if (c->limited)
-		consumer_wake(js, c);
+	uint64_t seq = d->seq;
+
+	consumer_release(c, d);
+	retention_release(c->stream, seq);
 }
 
 static void
-release_up_to(struct jetstream *js, struct js_consumer *c, const struct ack_subject *a)
+acknowledge_up_to(struct js_consumer *c, struct position acked, struct delivery *d)
 {
-	struct delivery *d;
-
-	if (a->number <= c->floor.number || a->seq <= c->floor.seq)
+	if (acked.number <= c->floor.number || acked.seq <= c->floor.seq)
 		return;
-	while ((d = deliveries_from(&c->open, 0)) != NULL && d->seq <= a->seq)
-		consumer_release(js, c, d);
-	c->floor = (struct position){ a->number, a->seq };
-	consumer_changed(js, c, 0);
+	if (d != NULL)
+		acked.number = d->number; /* a redelivery carries a higher one */
+	while ((d = deliveries_within(&c->open, 0, acked.seq)) != NULL)
+		acknowledge(c, d);
+	c->floor = c->open.open == 0 ? c->delivered : acked;
+	consumer_changed(c, 0);
 }
 
-/* false: it was never delivered, and nobody hears that it was acknowledged. */
-static bool
-acknowledge(struct jetstream *js, struct js_consumer *c, const struct ack_subject *a, bool sample)
+int64_t
+consumer_deadline(const struct js_consumer *c, const struct delivery *d)
 {
-	struct delivery *d;
+	const struct json_ints *backoff = &c->config->backoff;
 
-	if (a->seq >= c->next_seq)
-		return (false);
-	c->acked_at = wall_now().ns;
-	if (c->config->ack_policy == ACK_ALL)
-		release_up_to(js, c, a);
-	else if ((d = deliveries_find(&c->open, a->seq)) != NULL) {
-		if (sample)
-			advise_ack(js, c, a, mono_now().ns - d->at);
-		consumer_release(js, c, d);
-	}
-	return (true);
+	if (c->config->ack_policy == ACK_FLOW_CONTROL)
+		return (TIMER_NEVER);
+	if (backoff->n == 0)
+		return (later(d->at, c->config->ack_wait));
+	return (later(d->at, backoff->list[d->again < backoff->n ? d->again : backoff->n - 1]));
 }
 
-/* ---- not now, and not yet ---- */
+void
+consumer_await(struct js_consumer *c, struct delivery *d, int64_t since_wall)
+{
+	int64_t deadline;
+
+	deliveries_unqueue(&c->open, d);
+	d->at = later(since_wall, c->js->now - c->js->wall);
+	consumer_changed(c, d->seq);
+	if ((deadline = consumer_deadline(c, d)) < c->overdue_at) {
+		c->overdue_at = deadline;
+		consumer_due(c, deadline > c->js->now ? deadline : c->js->now + 1);
+	}
+}
+
+void
+consumer_apply_ack(struct proposal *p)
+{
+	struct js_consumer *c = p->consumer;
+	struct delivery *d = deliveries_find(&c->open, p->progress.seq);
+
+	switch (p->progress.ack) {
+	case ACK_ONE:
+		c->acked_wall = p->time;
+		if (d != NULL)
+			acknowledge(c, d);
+		return;
+	case ACK_UP_TO:
+		c->acked_wall = p->time;
+		acknowledge_up_to(c, (struct position){ p->progress.number, p->progress.seq }, d);
+		return;
+	case ACK_POSTPONE:
+		consumer_await(c, d, p->time);
+		return;
+	case ACK_RETURNED:
+	case ACK_REDELIVER:
+		d->unseen = p->progress.ack == ACK_RETURNED;
+		must(deliveries_queue(&c->open, d));
+		break;
+	case ACK_EXHAUSTED:
+		deliveries_count(&c->open, d, d->again + 1);
+		deliveries_give_up(&c->open, d);
+		break;
+	}
+	consumer_changed(c, d->seq);
+	consumer_wake(c);
+}
+
+/* ---- deciding ---- */
+
+static int
+propose_at(struct js_consumer *c, enum ack_kind kind, struct position at, int64_t wall)
+{
+	struct proposal p = { .kind = PROPOSE_ACK, .time = wall, .stream = c->stream, .consumer = c,
+		.progress = { .ack = kind, .seq = at.seq, .number = at.number } };
+	struct api_failure why;
+
+	return (propose(&p, &why));
+}
+
+int
+consumer_propose_ack(struct js_consumer *c, enum ack_kind kind, struct position at)
+{
+	return (propose_at(c, kind, at, c->js->wall));
+}
+
+static struct position
+position_of(const struct ack_subject *a)
+{
+	return ((struct position){ a->number, a->seq });
+}
+
+/* NULL: it is acknowledged, exhausted, or was never delivered. */
+static struct delivery *
+pending(struct js_consumer *c, uint64_t seq)
+{
+	struct delivery *d = deliveries_find(&c->open, seq);
+
+	return (d == NULL || d->given_up ? NULL : d);
+}
+
+/* Like the other verbs below: 0 if a client that asks for a confirmation gets it. */
+static int
+settle(struct js_consumer *c, const struct ack_subject *a)
+{
+	if (a->seq >= c->next_seq)
+		return (-1);
+	return (consumer_propose_ack(c, c->config->ack_policy == ACK_ALL ? ACK_UP_TO : ACK_ONE,
+	    position_of(a)));
+}
+
+static int
+on_ack(struct js_consumer *c, const struct ack_subject *a)
+{
+	const struct delivery *d;
+
+	if (c->config->sample_freq.n > 0 && c->config->ack_policy == ACK_EXPLICIT &&
+	    (d = pending(c, a->seq)) != NULL)
+		advise_ack(c, a, d->at > 0 ? c->js->now - d->at : 0);
+	return (settle(c, a));
+}
+
+static int
+on_term(struct js_consumer *c, const struct ack_subject *a, struct str reason)
+{
+	if (settle(c, a) != 0)
+		return (-1);
+	advise_terminated(c, a, reason);
+	return (0);
+}
 
 struct nak {
 	int64_t delay;
 };
 static const struct json_field nak_fields[] = { ALWAYS(nak, INT, delay) };
 static const struct json_record nak_record = JSON_RECORD("ConsumerNakOptions", nak_fields);
+
+static bool
+read_delay(const struct js_consumer *c, struct str text, struct nak *nak)
+{
+	char why[JSON_RECORD_WHY_MAX];
+
+	if (text.p[0] == '{' ? json_record_take(text, &nak_record, nak, NULL, false, why) == 0 :
+			       duration_parse(text, &nak->delay, NULL) == 0)
+		return (true);
+	log_warn("JetStream consumer '%s > %s > %s' bad NAK delay value", STREAM_ARG(c->stream),
+	    c->name.p);
+	return (false);
+}
+
+static int
+on_nak(struct js_consumer *c, const struct ack_subject *a, struct str delay)
+{
+	struct nak nak = { .delay = 0 };
+
+	if (pending(c, a->seq) == NULL || a->number <= c->floor.number ||
+	    a->number > c->delivered.number + 1)
+		return (0);
+	advise_nak(c, a);
+	if (delay.n == 0 || !read_delay(c, delay, &nak))
+		return (consumer_propose_ack(c, ACK_REDELIVER, position_of(a)));
+	return (propose_at(c, ACK_POSTPONE, position_of(a),
+	    later(c->js->wall - c->config->ack_wait, nak.delay)));
+}
+
+static int
+on_progress(struct js_consumer *c, const struct ack_subject *a)
+{
+	const struct delivery *d = pending(c, a->seq);
+
+	if (d == NULL || d->queued != 0)
+		return (0);
+	c->delivered_wall = c->js->wall;
+	return (consumer_propose_ack(c, ACK_POSTPONE, position_of(a)));
+}
 
 static bool
 is_blank(char c)
@@ -111,136 +249,94 @@ consumer_trimmed(struct str s)
 	return (s);
 }
 
-/* false: at once. */
+/* If the text begins with the verb, it becomes what follows. */
 static bool
-nak_delay(const struct js_consumer *c, struct str rest, int64_t *delay)
+cut_verb(struct str *text, struct str verb)
 {
-	struct nak nak = { .delay = 0 };
-	char why[JSON_RECORD_WHY_MAX];
-
-	rest = consumer_trimmed(rest);
-	if (rest.n == 0)
+	if (!str_starts(*text, verb))
 		return (false);
-	if (rest.p[0] == '{' ? json_record_take(rest, &nak_record, &nak, NULL, false, why) == 0 :
-	    duration_parse(rest, &nak.delay, NULL) == 0) {
-		*delay = nak.delay;
-		return (true);
-	}
-	log_warn("consumer %s: a NAK with a delay that is none: " STR_FMT, c->name, STR_ARG(rest));
-	return (false);
-}
-
-static void
-not_now(struct jetstream *js, struct js_consumer *c, const struct ack_subject *a, struct str rest)
-{
-	struct delivery *d = deliveries_find(&c->open, a->seq);
-	int64_t now = mono_now().ns, delay;
-
-	if (d == NULL || d->given_up || a->number <= c->floor.number || a->number > c->next_number)
-		return;
-	advise_nak(js, c, a);
-	if (nak_delay(c, rest, &delay)) {
-		deliveries_unqueue(&c->open, d);
-		d->at = later(now - c->config->ack_wait, delay);
-		consumer_changed(js, c, d->seq);
-		consumer_clock(js, c, now);
-	} else if (deliveries_queue(&c->open, d) == 0) {
-		consumer_wake(js, c);
-	}
-}
-
-static bool
-terminate(struct jetstream *js, struct js_consumer *c, const struct ack_subject *a, struct str reason)
-{
-	if (!acknowledge(js, c, a, false))
-		return (false);
-	advise_terminated(js, c, a, consumer_trimmed(reason));
+	*text = consumer_trimmed((struct str){ text->p + verb.n, text->n - verb.n });
 	return (true);
 }
 
-static void
-in_work(struct jetstream *js, struct js_consumer *c, const struct ack_subject *a)
-{
-	struct delivery *d = deliveries_find(&c->open, a->seq);
-
-	if (d == NULL || d->given_up)
-		return;
-	d->at = mono_now().ns;
-	c->delivered_at = wall_now().ns;
-	consumer_changed(js, c, d->seq);
-}
-
 void
-consumer_ack(struct jetstream *js, struct js_consumer *c, const struct hub_request *rq)
+consumer_take_ack(struct request *rq, void *consumer)
 {
-	struct str said = rq->msg.payload;
+	struct js_consumer *c = consumer;
+	struct str body = rq->msg.payload;
 	struct ack_subject a;
-	bool good = ack_subject_read(rq->msg.subject, &a), confirm = good;
-	struct answer *answer;
+	int rc = 0;
 
-	c->active_at = mono_now().ns;
-	if (good && str_starts(said, STR("+NXT"))) {
-		(void)acknowledge(js, c, &a, true);
-		consumer_pull(js, c, rq, (struct str){ said.p + 4, said.n - 4 });
+	if (!ack_subject_read(rq->msg.subject, &a)) {
+		request_no_responders(rq);
 		return;
 	}
-	if (good && (said.n == 0 || str_eq(said, STR("+ACK")) || str_eq(said, STR("+OK"))))
-		confirm = acknowledge(js, c, &a, true);
-	else if (good && str_starts(said, STR("+TERM")))
-		confirm = terminate(js, c, &a, (struct str){ said.p + 5, said.n - 5 });
-	else if (good && str_starts(said, STR("-NAK")))
-		not_now(js, c, &a, (struct str){ said.p + 4, said.n - 4 });
-	else if (good && str_eq(said, STR("+WPI")))
-		in_work(js, c, &a);
-	answer = answer_new(js, rq);
-	if (answer == NULL)
+	c->active_at = c->js->now;
+	if (c->config->inactive_threshold > 0)
+		consumer_due(c, later(c->active_at, c->config->inactive_threshold));
+	if (body.n == 0 || str_eq(body, STR("+ACK")) || str_eq(body, STR("+OK"))) {
+		rc = on_ack(c, &a);
+	} else if (cut_verb(&body, STR("+NXT"))) {
+		(void)on_ack(c, &a);
+		consumer_pull(c, rq, body);
 		return;
-	answer->silent = !confirm;
-	answer_send(js, answer);
+	} else if (cut_verb(&body, STR("+TERM"))) {
+		rc = on_term(c, &a, body);
+	} else if (cut_verb(&body, STR("-NAK"))) {
+		rc = on_nak(c, &a, body);
+	} else if (str_eq(body, STR("+WPI"))) {
+		rc = on_progress(c, &a);
+	}
+	if (rc == 0 && rq->msg.reply.n > 0)
+		request_reply(rq, STR_NONE, STR_NONE);
 }
 
-/* ---- what comes again ---- */
+/* ---- without an acknowledgement ---- */
 
-int64_t
-consumer_wait(const struct js_consumer *c, const struct delivery *d)
+static bool
+time_out(struct js_consumer *c, struct delivery *d)
 {
-	const struct json_ints *backoff = &c->config->backoff;
-
-	return (backoff->n == 0 ? c->config->ack_wait : backoff->list[d->again < backoff->n ? d->again : backoff->n - 1]);
+	if (consumer_is_last_attempt(c, d))
+		return (consumer_exhaust(c, d));
+	return (lane_has_room(c->stream->lane, 0) &&
+	    consumer_propose_ack(c, ACK_REDELIVER, (struct position){ d->number, d->seq }) == 0);
 }
 
-int64_t
-consumer_overdue(struct jetstream *js, struct js_consumer *c, int64_t now)
+/* Returns the next deadline. */
+static int64_t
+time_out_overdue(struct js_consumer *c)
 {
-	int64_t most = c->config->max_deliver, due, next = INT64_MAX;
-	struct delivery *d;
+	int64_t next = TIMER_NEVER;
 
-	if (!consumer_acks(c))
-		return (next);
-	for (d = deliveries_from(&c->open, 0); d != NULL; d = deliveries_after(&c->open, d)) {
-		if (d->given_up || d->queued != 0)
-			continue;
-		due = later(d->at, consumer_wait(c, d));
-		if (due > now) {
-			next = due < next ? due : next;
-		} else if (most == 1 || (most > 0 && d->again >= most)) {
-			consumer_give_up(js, c, d);
-		} else if (deliveries_queue(&c->open, d) == 0) {
-			consumer_wake(js, c);
-		}
+	for (struct delivery *d = deliveries_from(&c->open, 0); d != NULL;
+	     d = deliveries_after(&c->open, d)) {
+		int64_t deadline = d->given_up || d->queued ? TIMER_NEVER : consumer_deadline(c, d);
+
+		if (deadline > c->js->now)
+			next = earlier_of(next, deadline);
+		else if (!time_out(c, d))
+			return (c->js->now + BUSY_RETRY_NS);
 	}
 	return (next);
 }
 
 void
-consumer_undelivered(struct jetstream *js, struct js_consumer *c, uint64_t seq)
+consumer_tend_deliveries(struct js_consumer *c)
 {
-	struct delivery *d = deliveries_find(&c->open, seq);
+	int64_t soonest = c->js->now + (int64_t)(c->open.end - c->open.first) * SEARCH_GAP_NS;
 
-	if (d == NULL || d->given_up)
-		return;
-	d->unseen = true;
-	consumer_changed(js, c, seq);
-	if (deliveries_queue(&c->open, d) == 0)
-		consumer_wake(js, c);
+	if (c->overdue_at <= c->js->now && (c->overdue_at = time_out_overdue(c)) < soonest)
+		c->overdue_at = soonest;
+	consumer_due(c, c->overdue_at);
+}
+
+void
+consumer_undelivered(struct js_consumer *c, struct str to, const struct ack_subject *a)
+{
+	const struct delivery *d = pending(c, a->seq);
+
+	consumer_drop_pulls_to(c, to);
+	/* A subscriber that may not receive the message would refuse it for ever: it times out. */
+	if (d != NULL && d->again + 1 == a->delivery && !c->push.bound)
+		(void)consumer_propose_ack(c, ACK_RETURNED, position_of(a));
 }

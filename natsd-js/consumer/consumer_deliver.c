@@ -1,150 +1,176 @@
 /*
- * A message as it leaves a consumer (jetstream-consumers.md 14).
+ * The delivery loop, and the messages and statuses that leave a consumer.
  */
 #include "config.h"
 
+#include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
-#include <string.h>
 
-#include "common/text/header.h"
-#include "common/base/log.h"
-#include "common/base/num.h"
 #include "natsd-js/consumer/consumer.h"
+#include "natsd-js/stream/headers.h"
+#include "natsd-js/stream/retention.h"
 
-#define STATUS_MAX 1024u
+#define STATUS_MAX (CONSUMER_SUBJECT_MAX + 256)
+#define TURN_MESSAGES 512u /* for one consumer, before the others have theirs */
 
 void
-consumer_say(struct jetstream *js, const struct js_consumer *c, uint32_t thread, struct str to, struct str reply,
-    const char *fmt, ...)
+consumer_status(const struct js_consumer *c, struct str to, struct str reply, const char *fmt, ...)
 {
-	struct hub_link *link = hub_front(js->hub, thread);
-	char text[STATUS_MAX] = "NATS/1.0 ";
-	size_t head = strlen(text);
-	struct frame_pub pub = { .account = c->stream->account->id, .flags = FRAME_PUB_TELL, .subject = to,
-		.reply = reply };
+	struct frame_pub pub = { .account = c->stream->account->id, .subject = to, .reply = reply };
+	char status[STATUS_MAX], text[STATUS_MAX + sizeof("NATS/1.0 \r\n\r\n")];
 	va_list args;
-	int n;
 
 	va_start(args, fmt);
-	n = vsnprintf(text + head, sizeof(text) - head - 4, fmt, args);
+	vsnprintf(status, sizeof(status), fmt, args);
 	va_end(args);
-	if (link == NULL || n < 0 || (size_t)n >= sizeof(text) - head - 4)
-		return;
-	memcpy(text + head + n, "\r\n\r\n", 5);
+	snprintf(text, sizeof(text), "NATS/1.0 %s\r\n\r\n", status);
 	pub.headers = str_of(text);
-	if (hub_publish(link, &pub) != 0)
-		log_warn("consumer %s: a status found no room in the ring back", c->name);
-}
-
-/* $JS.ACK.<stream>.<consumer>.<delivery>.<sequence>.<number>.<time>.<how many are left> */
-static struct str
-ack_reply(const struct js_consumer *c, const struct next_message *next, uint64_t left, char text[FRAME_SUBJECT_MAX])
-{
-	const uint64_t numbers[] = { next->delivery, next->m.seq, c->next_number, (uint64_t)next->m.time, left };
-	struct str stream = c->stream->config->name, name = str_of(c->name);
-	char *p = text;
-
-#define PUT(s) (memcpy(p, (s).p, (s).n), p += (s).n)
-	PUT(STR("$JS.ACK."));
-	PUT(stream);
-	*p++ = '.';
-	PUT(name);
-#undef PUT
-	for (size_t i = 0; i < sizeof(numbers) / sizeof(*numbers); i++) {
-		*p++ = '.';
-		p += num_put_u64(p, numbers[i]);
-	}
-	return ((struct str){ text, (size_t)(p - text) });
-}
-
-/* Instead of the payload its size. */
-static int
-headers_only(struct outgoing *out, struct buf *scratch)
-{
-	char size[20];
-	struct str text = { size, num_put_u64(size, out->payload.n) };
-
-	scratch->len = 0;
-	if (header_set(scratch, out->headers, STR("Nats-Msg-Size"), text) != 0)
-		return (-1);
-	out->headers = buf_str(scratch);
-	out->payload = STR_NONE;
-	return (0);
-}
-
-int
-consumer_outgoing(struct jetstream *js, struct js_consumer *c, struct next_message *next, struct outgoing *out)
-{
-	static char text[FRAME_SUBJECT_MAX];
-
-	*out = (struct outgoing){ .subject = next->m.subject, .headers = next->m.headers, .payload = next->m.payload };
-	out->reply = ack_reply(c, next, consumer_left(c), text);
-	if (c->config->headers_only && headers_only(out, &js->scratch) != 0)
-		return (-1);
-	out->size = out->subject.n + out->reply.n + out->headers.n + out->payload.n;
-	return (0);
-}
-
-bool
-consumer_send(struct jetstream *js, const struct js_consumer *c, uint32_t thread, struct str to,
-    const struct outgoing *out)
-{
-	struct hub_link *link = hub_front(js->hub, thread);
-	struct frame_pub pub = { .account = c->stream->account->id, .flags = FRAME_PUB_TELL, .subject = out->subject,
-		.reply = out->reply, .headers = out->headers, .payload = out->payload, .tail = { .to = to } };
-
-	return (link != NULL && !hub_is_held(link) && hub_publish(link, &pub) == 0);
+	lane_publish(c->stream->lane, &pub);
 }
 
 void
-consumer_replay_begin(struct js_consumer *c)
+consumer_heartbeat(const struct js_consumer *c, struct str to, int64_t interval, int64_t *at)
 {
-	struct stream_state st;
+	char text[CONSUMER_SUBJECT_MAX];
+	struct str stalled = STR("");
 
-	stream_state(c->stream->stored, &st);
-	c->replay = (struct replay){ .until = c->config->replay_policy == REPLAY_ORIGINAL ? st.last_seq : 0 };
+	if (*at > c->js->now)
+		return;
+	if (c->push.flow[0] != '\0')
+		stalled = consumer_flow_subject(c, text);
+	consumer_status(c, to, STR_NONE, "100 Idle Heartbeat\r\nNats-Last-Consumer: %" PRIu64
+	    "\r\nNats-Last-Stream: %" PRIu64 "%s" STR_FMT, c->delivered.number, c->next_seq - 1,
+	    stalled.n > 0 ? "\r\nNats-Consumer-Stalled: " : "", STR_ARG(stalled));
+	*at = later(*at, interval);
+	if (*at <= c->js->now)
+		*at = later(c->js->now, interval);
 }
 
-int64_t
-consumer_replay_at(struct js_consumer *c, const struct next_message *next, int64_t now)
-{
-	struct replay *r = &c->replay;
-	int64_t at;
-
-	if (r->until == 0 || r->time == 0)
-		return (now);
-	at = next->m.time > r->time ? later(r->sent_at, next->m.time - r->time) : now;
-	return (at > now ? at : now);
-}
+/* ---- one message ---- */
 
 void
-consumer_note(struct jetstream *js, struct js_consumer *c, const struct next_message *next, int64_t now)
+consumer_apply_delivery(struct proposal *p)
 {
-	struct position here = { c->next_number++, next->m.seq };
+	struct position here = { p->progress.number, p->progress.seq };
+	struct js_consumer *c = p->consumer;
+	bool first = here.seq >= c->next_seq;
 	struct delivery *d;
 
 	c->delivered.number = here.number;
-	if (here.seq > c->delivered.seq)
+	c->delivered_wall = p->time;
+	if (first) {
 		c->delivered.seq = here.seq;
-	c->delivered_at = wall_now().ns;
-	c->active_at = now;
-	c->replay.time = next->m.time;
-	c->replay.sent_at = now;
+		c->next_seq = here.seq + 1;
+		c->left--;
+	}
+	if (c->config->ack_policy == ACK_NONE) {
+		c->floor = here;
+		consumer_changed(c, 0);
+		return;
+	}
+	d = first ? must_have(deliveries_add(&c->open, here.seq, here.number, 0)) :
+		    deliveries_find(&c->open, here.seq);
+	deliveries_count(&c->open, d, p->progress.attempt - 1);
+	d->unseen = false;
+	consumer_await(c, d, p->time);
+}
+
+static void
+note_sent(struct js_consumer *c, const struct next_message *next)
+{
+	c->active_at = c->replay.sent_at = c->js->now;
+	c->replay.last_wall = next->m.time;
 	if (c->next_seq > c->replay.until)
 		c->replay.until = 0;
-	if (!consumer_acks(c)) {
-		c->floor = here;
-		retention_settled(js, c->stream, here.seq);
-		consumer_changed(js, c, 0);
+	if (c->config->sample_freq.n == 0 || next->attempt > 1)
 		return;
+	if (c->latency == NULL)
+		c->latency = must_alloc(sizeof(*c->latency));
+	histogram_add(c->latency, c->js->wall - next->m.time);
+}
+
+bool
+consumer_deliver(struct js_consumer *c, struct str to, const struct outgoing *out)
+{
+	const struct next_message *next = &out->next;
+	struct proposal p = { .kind = PROPOSE_DELIVERY, .time = c->js->wall, .stream = c->stream,
+		.consumer = c, .progress = { .seq = next->m.seq, .number = c->delivered.number + 1,
+		    .attempt = next->attempt } };
+	struct frame_pub pub = { .account = c->stream->account->id, .flags = FRAME_PUB_TELL,
+		.subject = next->m.subject, .reply = out->reply, .headers = out->headers,
+		.payload = out->payload, .tail.to = to };
+	struct api_failure why;
+
+	if (propose(&p, &why) != 0) {
+		consumer_due(c, c->js->now + NS_PER_S);
+		return (false);
 	}
-	d = next->from_queue ? deliveries_find(&c->open, here.seq) : deliveries_add(&c->open, here.seq, here.number, now);
-	if (d == NULL) {
-		log_error("consumer %s: no memory for a delivery", c->name);
-		return;
+	lane_publish(c->stream->lane, &pub);
+	note_sent(c, next);
+	if (c->config->ack_policy == ACK_NONE)
+		retention_release(c->stream, next->m.seq);
+	return (true);
+}
+
+/* ---- the loop ---- */
+
+static void
+prepare(struct js_consumer *c, struct outgoing *out)
+{
+	const struct store_message *m = &out->next.m;
+
+	out->reply = consumer_ack_subject(c, &out->next, out->text);
+	out->headers = m->headers;
+	out->payload = m->payload;
+	if (c->config->headers_only) {
+		headers_begin(&c->js->scratch, m->headers);
+		headers_add_number(&c->js->scratch, "Nats-Msg-Size", m->payload.n);
+		out->headers = headers_end(&c->js->scratch);
+		out->payload = STR_NONE;
 	}
-	d->at = now;
-	consumer_changed(js, c, here.seq);
-	consumer_due(js, c, later(now, consumer_wait(c, d)));
+	out->size = m->subject.n + out->reply.n + out->headers.n + out->payload.n;
+}
+
+/* When the message may leave, if the original gaps between messages are kept. */
+static int64_t
+replay_at(const struct replay *r, int64_t wall)
+{
+	if (r->until == 0 || r->last_wall == 0 || wall - r->last_wall <= NS_PER_MS)
+		return (0);
+	return (later(r->sent_at, wall - r->last_wall));
+}
+
+static enum next
+postpone(struct js_consumer *c, int64_t until)
+{
+	consumer_due(c, until);
+	return (NEXT_LATER);
+}
+
+enum next
+consumer_serve(struct js_consumer *c)
+{
+	bool push = consumer_is_push(c->config);
+	struct outgoing out;
+	enum next found;
+	int64_t at;
+
+	c->limited = false;
+	if (consumer_pause_left(c) > 0)
+		return (NEXT_NONE);
+	for (unsigned n = 0; push ? consumer_push_ready(c) : c->waiting > 0; n++) {
+		if (n == TURN_MESSAGES || !lane_has_room(c->stream->lane, 0))
+			return (postpone(c, c->js->now + 1));
+		if ((found = consumer_next(c, &out.next)) != NEXT_MESSAGE) {
+			c->limited = found == NEXT_LIMIT;
+			return (found);
+		}
+		if ((at = replay_at(&c->replay, out.next.m.time)) > c->js->now)
+			return (postpone(c, at));
+		prepare(c, &out);
+		if (!(push ? consumer_offer_push(c, &out) : consumer_offer_pulls(c, &out)))
+			break;
+	}
+	return (NEXT_NONE);
 }

@@ -20,99 +20,66 @@ group_of(const struct js_consumer *c)
 	return (c->config->priority_groups.n > 0 ? c->config->priority_groups.list[0] : STR_NONE);
 }
 
-static void
-pin(struct jetstream *js, struct js_consumer *c, struct pull *p, int64_t now)
+void
+consumer_pin(struct js_consumer *c, struct pull *p, struct outgoing *out)
 {
-	if (!p->grouped)
-		return;
-	name_unique(c->pin.id);
-	memcpy(p->pin, c->pin.id, sizeof(p->pin));
-	c->pin.since = wall_now().ns;
-	c->pin.until = later(now, c->config->priority_timeout);
-	c->pulls_changed = true;
-	consumer_due(js, c, c->pin.until);
-	advise_pinned(js, c, group_of(c));
-}
-
-static void
-forget_pin(struct js_consumer *c)
-{
-	c->pin.id[0] = '\0';
-	c->pin.since = 0;
-	c->pin.until = INT64_MAX;
+	if (c->pin.id[0] == '\0' && p->grouped) {
+		name_unique(c->pin.id);
+		memcpy(p->pin, c->pin.id, sizeof(p->pin));
+		c->pin.since_wall = c->js->wall;
+		c->pin.until = later(c->js->now, c->config->priority_timeout);
+		consumer_due(c, c->pin.until);
+		advise_pinned(c, group_of(c));
+	}
+	must(header_set(&c->js->pinned, out->headers, STR("Nats-Pin-Id"), str_of(c->pin.id)));
+	out->headers = buf_str(&c->js->pinned);
 }
 
 void
-consumer_unpin(struct jetstream *js, struct js_consumer *c, struct str group, const char *reason)
+consumer_unpin(struct js_consumer *c, struct str group, const char *reason)
 {
-	forget_pin(c);
-	advise_unpinned(js, c, group, reason);
-	consumer_wake(js, c);
+	c->pin = (struct pin){ .id = "" };
+	consumer_changed(c, 0);
+	advise_unpinned(c, group, reason);
+	consumer_wake(c);
 }
 
-int64_t
-consumer_pin_look(struct jetstream *js, struct js_consumer *c, int64_t now)
+void
+consumer_tend_pin(struct js_consumer *c)
 {
 	if (c->pin.id[0] == '\0')
-		return (INT64_MAX);
-	if (c->pin.until <= now)
-		consumer_unpin(js, c, group_of(c), "timeout");
-	return (c->pin.until);
+		return;
+	if (c->pin.until <= c->js->now)
+		consumer_unpin(c, group_of(c), "timeout");
+	else
+		consumer_due(c, c->pin.until);
 }
 
 /* ---- a message for one of them ---- */
 
 static bool
-overflows(struct js_consumer *c, const struct pull *p)
+overflows(const struct js_consumer *c, const struct pull *p, uint64_t pending)
 {
 	if (p->min_pending <= 0 && p->min_ack_pending <= 0)
 		return (true);
-	return ((p->min_pending > 0 && (uint64_t)p->min_pending <= consumer_left(c) + 1) ||
+	return ((p->min_pending > 0 && (uint64_t)p->min_pending <= pending) ||
 	    (p->min_ack_pending > 0 && (uint64_t)p->min_ack_pending <= c->open.open));
 }
 
 enum turn
-consumer_turn_of(struct jetstream *js, struct js_consumer *c, struct pull *p, int64_t now, bool *pinned)
+consumer_turn_of(const struct js_consumer *c, const struct pull *p, const struct outgoing *out)
 {
-	*pinned = false;
 	if (c->config->priority_policy == PRIORITY_OVERFLOW)
-		return (overflows(c, p) ? TURN_NOW : TURN_LATER);
-	if (c->config->priority_policy != PRIORITY_PINNED_CLIENT)
-		return (TURN_NOW);
-	if (c->pin.id[0] == '\0') {
-		if (p->pin[0] != '\0')
-			return (TURN_NEVER);
-		pin(js, c, p, now);
-		*pinned = true;
-		return (TURN_NOW);
-	}
-	if (strcmp(p->pin, c->pin.id) == 0)
+		return (overflows(c, p, out->next.left + 1) ? TURN_NOW : TURN_LATER);
+	if (c->config->priority_policy != PRIORITY_PINNED_CLIENT || strcmp(p->pin, c->pin.id) == 0)
 		return (TURN_NOW);
 	return (p->pin[0] == '\0' ? TURN_LATER : TURN_NEVER);
-}
-
-void
-consumer_not_pinned(struct js_consumer *c)
-{
-	forget_pin(c);
-}
-
-int
-consumer_add_pin(struct jetstream *js, const struct js_consumer *c, struct outgoing *out)
-{
-	if (c->config->priority_policy != PRIORITY_PINNED_CLIENT)
-		return (0);
-	js->pinned.len = 0;
-	if (header_set(&js->pinned, out->headers, STR("Nats-Pin-Id"), str_of(c->pin.id)) != 0)
-		return (-1);
-	out->headers = buf_str(&js->pinned);
-	return (0);
 }
 
 /* ---- what a request says ---- */
 
 const char *
-consumer_group_refusal(struct jetstream *js, struct js_consumer *c, const struct pull_asked *q)
+consumer_group_refusal(struct js_consumer *c, const struct pull_body *q)
 {
 	const struct consumer_config *config = c->config;
 	bool there = false;
@@ -134,8 +101,8 @@ consumer_group_refusal(struct jetstream *js, struct js_consumer *c, const struct
 	if (c->pin.id[0] == '\0')
 		return (NULL);
 	if (str_eq(q->id, str_of(c->pin.id))) {
-		c->pin.until = later(mono_now().ns, config->priority_timeout);
-		consumer_due(js, c, c->pin.until);
+		c->pin.until = later(c->js->now, config->priority_timeout);
+		consumer_changed(c, 0);
 	} else if (q->id.n > 0) {
 		return ("423 Nats-Pin-Id mismatch");
 	}

@@ -1,394 +1,453 @@
 /*
- * What a consumer has in the store, as small state of its stream, in one commit with all else of a turn:
+ * A consumer in the small state of its stream; natsd-js/store/FORMAT has the bytes.
  *
- *	consumer/<name>		u64 id, i64 created, its configuration as a request has it
- *	position/<name>		9 numbers: struct position_bytes
- *	open/<name>/<chunk>	what is not acknowledged of CONSUMER_CHUNK sequences; chunk: u64, its high byte first
- *	pulls/<name>		who waits
+ *	consumer/<name>		id, creation time, configuration
+ *	cursor/<id>		its position and its pin
+ *	open/<id><chunk>	the open deliveries among CHUNK sequences
+ *	pull/<id><ticket>	a waiting request
+ *
+ * The keys sort in this order, so one pass loads them.  What must outlive natsd-js but not the server
+ * carries the epoch of the outbox, and only that may hold monotonic times.
  */
 #include "config.h"
 
-#include <endian.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
-
-#include "common/base/cursor.h"
-#include "common/base/log.h"
 #include "natsd-js/consumer/consumer.h"
 
-#define POSITION_BYTES 72u
-#define OPEN_BYTES 32u
-#define PULL_BYTES 80u /* and the pin and the reply */
+#define CONFIG_PREFIX STR("consumer/")
+#define CURSOR_PREFIX STR("cursor/")
+#define OPEN_PREFIX STR("open/")
+#define PULL_PREFIX STR("pull/")
 
-enum { OPEN_GIVEN_UP = 1, OPEN_UNSEEN = 2, PULL_NO_WAIT = 1, PULL_GROUPED = 2 };
+#define CHUNK 64u
+#define OPEN_BYTES 26u
+#define CURSOR_BYTES (11 * 8 + 2 + NAME_LONG)
+#define PULL_BYTES (8 * 8 + 2 + 2 + NAME_LONG + 2) /* and the reply subject */
 
-struct key {
-	char text[SMALL_KEY_MAX];
-	size_t n;
-};
+enum { OPEN_GIVEN_UP = 1, OPEN_UNSEEN = 2 };
+enum { PULL_NO_WAIT = 1, PULL_GROUPED = 2, PULL_SERVED = 4 };
 
-static struct str
-key_of(struct key *k, const char *kind, const struct js_consumer *c)
+static uint64_t
+epoch_of(const struct js_stream *s)
 {
-	int n = snprintf(k->text, sizeof(k->text), "%s/%s", kind, c->name);
-
-	k->n = n < 0 ? 0 : (size_t)n;
-	return ((struct str){ k->text, k->n });
+	return (s->lane->outbox.epoch);
 }
 
 static struct str
-chunk_key(struct key *k, const struct js_consumer *c, uint64_t chunk)
+written(const void *bytes, const struct wr *out)
 {
-	uint64_t big = htobe64(chunk);
-
-	(void)key_of(k, "open", c);
-	k->text[k->n++] = '/';
-	memcpy(k->text + k->n, &big, sizeof(big));
-	k->n += sizeof(big);
-	return ((struct str){ k->text, k->n });
+	return ((struct str){ bytes, wr_len(out) });
 }
 
-/* An empty value is none. */
-static int
-put(struct jetstream *js, struct js_consumer *c, struct str key, struct str value, struct err *err)
+static struct str
+config_key(char key[SMALL_KEY_MAX], struct str name)
 {
-	unsigned tries = 0;
-	enum store_result r;
+	char *at = key;
 
-	do
-		r = value.n > 0 ? stream_put(c->stream->stored, key, value, err) :
-		    stream_unset(c->stream->stored, key, err);
-	while (js_again(js, r, &tries));
-	return (r == STORE_OK || (r == STORE_NONE && value.n == 0) ? 0 : -1);
+	(void)str_place(&at, CONFIG_PREFIX);
+	return ((struct str){ key, CONFIG_PREFIX.n + str_place(&at, name).n });
 }
 
-/* The monotonic clock and that of the world, whose times outlive the machine's. */
-static int64_t
-to_wall(int64_t at)
+/* The number is big endian, so that keys sort by it. */
+static struct str
+state_key(char key[SMALL_KEY_MAX], struct str prefix, const struct js_consumer *c, uint64_t number)
 {
-	return (wall_now().ns - (mono_now().ns - at));
+	struct wr out = wr_of(key, SMALL_KEY_MAX);
+
+	wr_bytes(&out, prefix.p, prefix.n);
+	wr_u64(&out, c->id);
+	wr_u64(&out, __builtin_bswap64(number));
+	return (written(key, &out));
 }
 
-static int64_t
-from_wall(int64_t at)
+static bool
+put(const struct js_consumer *c, struct str prefix, uint64_t number, struct str value)
 {
-	return (mono_now().ns - (wall_now().ns - at));
+	char key[SMALL_KEY_MAX];
+
+	return (js_stream_flush(c->stream, state_key(key, prefix, c, number), value));
 }
 
-/* ---- written ---- */
+static void
+read_pin(struct rd *in, char id[NAME_LONG])
+{
+	struct str text = rd_str16(in);
+
+	if (text.n < NAME_LONG)
+		(void)str_place(&id, text);
+}
+
+/* ---- the configuration ---- */
 
 int
-consumer_keep_config(struct jetstream *js, struct js_consumer *c, struct err *err)
+consumer_record_config(struct proposal *p, struct api_failure *why)
 {
-	struct buf text = BUF_INIT(SMALL_VALUE_MAX);
-	uint8_t head[16];
+	const struct consumer_config *config = p->definition.config;
+	struct buf *value = &p->stream->js->scratch;
+	char key[SMALL_KEY_MAX], head[24];
 	struct wr out = wr_of(head, sizeof(head));
-	struct json_out j;
-	struct key k;
-	int rc = -1;
+	struct err err;
 
-	wr_u64(&out, c->id);
-	wr_u64(&out, (uint64_t)c->created);
-	if (buf_add(&text, head, sizeof(head)) == 0) {
-		json_begin(&j, &text, 0);
-		json_object_begin(&j);
-		json_key(&j, "config");
-		consumer_config_write(&j, c->config, false);
-		json_object_end(&j);
-		rc = json_end(&j) != 0 ? err_set(err, "no memory") :
-		    put(js, c, key_of(&k, "consumer", c), buf_str(&text), err);
-	}
-	buf_free(&text);
-	return (rc);
+	wr_u64(&out, p->definition.id);
+	wr_u64(&out, (uint64_t)p->definition.created);
+	wr_u64(&out, config->mem_storage || config->direct ? epoch_of(p->stream) : 0);
+	value->len = 0;
+	must(buf_add(value, head, sizeof(head)));
+	must(consumer_config_encode(value, config));
+	if (stream_put(p->stream->stored, config_key(key, p->definition.name), buf_str(value),
+		&err) == STORE_OK)
+		return (0);
+	log_error("consumer of stream " STREAM_FMT ": %s", STREAM_ARG(p->stream), err.text);
+	return (api_fail(why, API_CONSUMER_CREATE, "error creating store for consumer", NULL));
 }
 
-void
-consumer_changed(struct jetstream *js, struct js_consumer *c, uint64_t seq)
+int
+consumer_record_delete(struct proposal *p, struct api_failure *why)
 {
-	uint32_t room = c->chunk_room == 0 ? 8 : c->chunk_room * 2;
-	uint64_t chunk = seq / CONSUMER_CHUNK, *list;
+	char key[SMALL_KEY_MAX];
+	struct err err;
 
-	if (!c->changed) {
-		c->changed = true;
-		c->next_changed = js->changed;
-		js->changed = c;
-	}
-	if (seq == 0 || (c->chunk_count > 0 && c->chunks[c->chunk_count - 1] == chunk))
-		return;
-	if (c->chunk_count == c->chunk_room) {
-		list = reallocarray(c->chunks, room, sizeof(*list));
-		if (list == NULL) {
-			log_warn("consumer %s: no memory to note a delivery", c->name);
-			return;
-		}
-		c->chunks = list;
-		c->chunk_room = room;
-	}
-	c->chunks[c->chunk_count++] = chunk;
+	if (stream_unset(p->stream->stored, config_key(key, p->consumer->name), &err) != STORE_OK)
+		return (api_fail(why, API_STREAM_GENERAL, err.text, NULL));
+	return (0);
 }
 
-static int
-keep_chunk(struct jetstream *js, struct js_consumer *c, uint64_t chunk, struct err *err)
-{
-	uint8_t bytes[CONSUMER_CHUNK * OPEN_BYTES];
-	struct wr out = wr_of(bytes, sizeof(bytes));
-	uint64_t first = chunk * CONSUMER_CHUNK;
-	struct delivery *d = deliveries_from(&c->open, first);
-	struct key k;
+/* ---- the cursor ---- */
 
-	while (d != NULL && d->seq < first + CONSUMER_CHUNK) {
-		wr_u64(&out, d->seq);
-		wr_u64(&out, d->number);
-		wr_u64(&out, (uint64_t)to_wall(d->at));
-		wr_u32(&out, d->again);
-		wr_u32(&out, (d->given_up ? OPEN_GIVEN_UP : 0) | (d->unseen ? OPEN_UNSEEN : 0));
-		d = deliveries_after(&c->open, d);
-	}
-	return (put(js, c, chunk_key(&k, c, chunk), (struct str){ (const char *)bytes, wr_len(&out) }, err));
-}
-
-static int
-keep_position(struct jetstream *js, struct js_consumer *c, struct err *err)
+static struct str
+cursor_encode(const struct js_consumer *c, char bytes[CURSOR_BYTES])
 {
-	const uint64_t numbers[] = { c->next_seq, c->next_number, c->delivered.number, c->delivered.seq,
-		c->floor.number, c->floor.seq, (uint64_t)c->delivered_at, (uint64_t)c->acked_at, c->resume };
-	uint8_t bytes[POSITION_BYTES];
-	struct wr out = wr_of(bytes, sizeof(bytes));
-	struct key k;
+	const uint64_t numbers[] = { c->next_seq, c->lasts.resume, c->delivered.number,
+		c->delivered.seq, c->floor.number, c->floor.seq, (uint64_t)c->delivered_wall,
+		(uint64_t)c->acked_wall, epoch_of(c->stream), (uint64_t)c->pin.since_wall,
+		(uint64_t)c->pin.until };
+	struct wr out = wr_of(bytes, CURSOR_BYTES);
 
 	for (size_t i = 0; i < sizeof(numbers) / sizeof(*numbers); i++)
 		wr_u64(&out, numbers[i]);
-	return (put(js, c, key_of(&k, "position", c), (struct str){ (const char *)bytes, wr_len(&out) }, err));
-}
-
-static int
-keep_pulls(struct jetstream *js, struct js_consumer *c, struct err *err)
-{
-	size_t size = 0;
-	uint8_t *bytes;
-	struct wr out;
-	struct key k;
-	int rc;
-
-	for (const struct pull *p = c->pulls; p != NULL; p = p->next)
-		size += PULL_BYTES + strlen(p->pin) + strlen(p->reply);
-	bytes = malloc(size + 1);
-	if (bytes == NULL)
-		return (err_set(err, "no memory"));
-	out = wr_of(bytes, size);
-	for (const struct pull *p = c->pulls; p != NULL; p = p->next) {
-		wr_u32(&out, p->thread);
-		wr_u32(&out, (p->no_wait ? PULL_NO_WAIT : 0) | (p->grouped ? PULL_GROUPED : 0));
-		wr_u64(&out, (uint64_t)p->batch);
-		wr_u64(&out, (uint64_t)p->max_bytes);
-		wr_u64(&out, (uint64_t)p->expires);
-		wr_u64(&out, (uint64_t)p->beat);
-		wr_u64(&out, (uint64_t)p->beat_at);
-		wr_u64(&out, p->given);
-		wr_u64(&out, (uint64_t)p->min_pending);
-		wr_u64(&out, (uint64_t)p->min_ack_pending);
-		wr_u32(&out, p->priority);
-		wr_str16(&out, str_of(p->pin));
-		wr_str16(&out, str_of(p->reply));
-	}
-	rc = put(js, c, key_of(&k, "pulls", c), (struct str){ (const char *)bytes, wr_len(&out) }, err);
-	free(bytes);
-	return (rc);
-}
-
-static void
-keep_one(struct jetstream *js, struct js_consumer *c)
-{
-	struct err err;
-	int rc = keep_position(js, c, &err);
-
-	for (uint32_t i = 0; rc == 0 && i < c->chunk_count; i++)
-		rc = keep_chunk(js, c, c->chunks[i], &err);
-	if (rc == 0 && c->pulls_changed)
-		rc = keep_pulls(js, c, &err);
-	if (rc != 0)
-		log_error("consumer %s of " STR_FMT ": %s", c->name, STR_ARG(c->stream->config->name), err.text);
-	c->chunk_count = 0;
-	c->changed = c->pulls_changed = false;
-}
-
-void
-consumers_keep(struct jetstream *js)
-{
-	struct js_consumer *c;
-
-	while ((c = js->changed) != NULL) {
-		js->changed = c->next_changed;
-		keep_one(js, c);
-	}
-}
-
-/* Chunks that are there have a delivery, or have changed since. */
-void
-consumer_forget(struct jetstream *js, struct js_consumer *c)
-{
-	static const char *const kinds[] = { "consumer", "position", "pulls" };
-	struct delivery *d;
-	struct err err;
-	struct key k;
-
-	for (size_t i = 0; i < sizeof(kinds) / sizeof(*kinds); i++)
-		if (put(js, c, key_of(&k, kinds[i], c), STR_NONE, &err) != 0)
-			log_error("consumer %s: %s", c->name, err.text);
-	for (d = deliveries_from(&c->open, 0); d != NULL; d = deliveries_after(&c->open, d))
-		consumer_changed(js, c, d->seq);
-	for (uint32_t i = 0; i < c->chunk_count; i++)
-		(void)put(js, c, chunk_key(&k, c, c->chunks[i]), STR_NONE, &err);
-}
-
-/* ---- read ---- */
-
-static void
-load_position(struct js_consumer *c)
-{
-	struct key k;
-	struct str text;
-	struct rd in;
-
-	if (stream_get(c->stream->stored, key_of(&k, "position", c), &text) != STORE_OK)
-		return;
-	in = rd_of(text.p, text.n);
-	c->next_seq = rd_u64(&in);
-	c->next_number = rd_u64(&in);
-	c->delivered.number = rd_u64(&in);
-	c->delivered.seq = rd_u64(&in);
-	c->floor.number = rd_u64(&in);
-	c->floor.seq = rd_u64(&in);
-	c->delivered_at = (int64_t)rd_u64(&in);
-	c->acked_at = (int64_t)rd_u64(&in);
-	c->resume = rd_u64(&in);
+	wr_str16(&out, str_of(c->pin.id));
+	return (written(bytes, &out));
 }
 
 static bool
-load_open(void *arg, struct str key, struct str value)
+cursor_decode(struct js_consumer *c, uint64_t number, struct rd *in)
 {
-	struct js_consumer *c = arg;
-	struct rd in = rd_of(value.p, value.n);
-	struct delivery *d;
-	struct key k;
-
-	if (!str_starts(key, key_of(&k, "open", c)) || key.n != k.n + 9 || key.p[k.n] != '/')
-		return (true);
-	while (rd_left(&in) >= OPEN_BYTES) {
-		uint64_t seq = rd_u64(&in), number = rd_u64(&in);
-		int64_t at = from_wall((int64_t)rd_u64(&in));
-		uint32_t again = rd_u32(&in), flags = rd_u32(&in);
-
-		d = deliveries_add(&c->open, seq, number, at);
-		if (d == NULL)
-			return (false);
-		deliveries_count(&c->open, d, again);
-		d->unseen = (flags & OPEN_UNSEEN) != 0;
-		if ((flags & OPEN_GIVEN_UP) != 0)
-			deliveries_give_up(&c->open, d);
+	(void)number;
+	c->next_seq = rd_u64(in);
+	c->lasts.resume = rd_u64(in);
+	c->delivered.number = rd_u64(in);
+	c->delivered.seq = rd_u64(in);
+	c->floor.number = rd_u64(in);
+	c->floor.seq = rd_u64(in);
+	c->delivered_wall = (int64_t)rd_u64(in);
+	c->acked_wall = (int64_t)rd_u64(in);
+	if (rd_u64(in) == epoch_of(c->stream)) {
+		c->pin.since_wall = (int64_t)rd_u64(in);
+		c->pin.until = (int64_t)rd_u64(in);
+		read_pin(in, c->pin.id);
 	}
 	return (true);
 }
 
-static void
-load_pulls(struct js_consumer *c)
+/* Progress is written with the commit.  Only a fenced stream can refuse it, so that is tried first. */
+int
+consumer_record_progress(struct proposal *p, struct api_failure *why)
 {
-	struct str text, reply, pin;
-	struct pull *p, head;
-	uint32_t flags;
-	struct key k;
-	struct rd in;
+	char key[SMALL_KEY_MAX], bytes[CURSOR_BYTES];
+	struct stream *stored = p->stream->stored;
+	struct err err;
 
-	if (stream_get(c->stream->stored, key_of(&k, "pulls", c), &text) != STORE_OK)
-		return;
-	in = rd_of(text.p, text.n);
-	while (rd_left(&in) >= PULL_BYTES) {
-		head = (struct pull){ .thread = rd_u32(&in) };
-		flags = rd_u32(&in);
-		head.no_wait = (flags & PULL_NO_WAIT) != 0;
-		head.grouped = (flags & PULL_GROUPED) != 0;
-		head.batch = (int64_t)rd_u64(&in);
-		head.max_bytes = (int64_t)rd_u64(&in);
-		head.expires = (int64_t)rd_u64(&in);
-		head.beat = (int64_t)rd_u64(&in);
-		head.beat_at = (int64_t)rd_u64(&in);
-		head.given = rd_u64(&in);
-		head.min_pending = (int64_t)rd_u64(&in);
-		head.min_ack_pending = (int64_t)rd_u64(&in);
-		head.priority = rd_u32(&in);
-		pin = rd_str16(&in);
-		if (pin.n > 0 && pin.n < sizeof(head.pin))
-			memcpy(head.pin, pin.p, pin.n);
-		reply = rd_str16(&in);
-		p = in.short_ ? NULL : calloc(1, sizeof(*p) + reply.n + 1);
-		if (p == NULL)
-			return;
-		memcpy(p, &head, sizeof(head));
-		memcpy(p->reply, reply.p, reply.n);
-		consumer_add_pull(c, p);
+	if (stream_fenced(stored) == NULL || stream_put(stored, state_key(key, CURSOR_PREFIX,
+		p->consumer, 0), cursor_encode(p->consumer, bytes), &err) == STORE_OK)
+		return (0);
+	return (api_fail(why, API_STREAM_STORE_FAILED, stream_fenced(stored), NULL));
+}
+
+/* ---- open deliveries ---- */
+
+static struct str
+chunk_encode(struct js_consumer *c, uint64_t chunk, char bytes[CHUNK * OPEN_BYTES])
+{
+	uint64_t first = chunk * CHUNK, last = first + CHUNK - 1;
+	const struct delivery *d = deliveries_within(&c->open, first, last);
+	struct wr out = wr_of(bytes, (size_t)CHUNK * OPEN_BYTES);
+
+	for (; d != NULL && d < c->open.list + c->open.end && d->seq <= last; d++) {
+		if (d->number == 0)
+			continue;
+		wr_u8(&out, (uint8_t)(d->seq - first));
+		wr_u64(&out, d->number);
+		wr_u64(&out, (uint64_t)later(d->at, c->js->wall - c->js->now));
+		wr_u32(&out, d->again);
+		wr_u32(&out, d->queued);
+		wr_u8(&out, (uint8_t)((d->given_up ? OPEN_GIVEN_UP : 0) | (d->unseen ? OPEN_UNSEEN : 0)));
+	}
+	return (written(bytes, &out));
+}
+
+static bool
+chunk_decode(struct js_consumer *c, uint64_t chunk, struct rd *in)
+{
+	struct deliveries *open = &c->open;
+
+	while (rd_left(in) >= OPEN_BYTES) {
+		uint64_t seq = chunk * CHUNK + rd_u8(in), number = rd_u64(in);
+		int64_t at = later((int64_t)rd_u64(in), c->js->now - c->js->wall);
+		uint32_t again = rd_u32(in), ticket = rd_u32(in), flags = rd_u8(in);
+		struct delivery *d;
+
+		/* After damage a chunk may be newer or older than the cursor. */
+		if (number == 0 || seq >= c->next_seq ||
+		    (open->end > 0 && open->list[open->end - 1].seq >= seq))
+			continue;
+		d = must_have(deliveries_add(open, seq, number, at));
+		deliveries_count(open, d, again);
+		d->unseen = (flags & OPEN_UNSEEN) != 0;
+		if (flags & OPEN_GIVEN_UP)
+			deliveries_give_up(open, d);
+		else if (ticket != 0)
+			must(deliveries_restore(open, d, ticket));
+	}
+	return (true);
+}
+
+/* ---- waiting requests ---- */
+
+static struct str
+pull_encode(const struct pull *p, struct buf *value)
+{
+	const int64_t numbers[] = { p->batch, p->max_bytes, p->expires, p->heartbeat, p->min_pending,
+		p->min_ack_pending };
+	struct wr out;
+
+	value->len = 0;
+	out = wr_of(must_have(buf_room(value, PULL_BYTES + p->reply.n)), PULL_BYTES + p->reply.n);
+	wr_u64(&out, epoch_of(p->consumer->stream));
+	wr_u64(&out, p->turn);
+	for (size_t i = 0; i < sizeof(numbers) / sizeof(*numbers); i++)
+		wr_u64(&out, (uint64_t)numbers[i]);
+	wr_u8(&out, (uint8_t)p->priority);
+	wr_u8(&out, (uint8_t)((p->no_wait ? PULL_NO_WAIT : 0) | (p->grouped ? PULL_GROUPED : 0) |
+	    (p->served ? PULL_SERVED : 0)));
+	wr_str16(&out, str_of(p->pin));
+	wr_str16(&out, p->reply);
+	return (written(value->data, &out));
+}
+
+static bool
+pull_decode(struct js_consumer *c, uint64_t id, struct rd *in)
+{
+	struct pull p = { .id = id, .stored = true };
+	int64_t *const numbers[] = { &p.batch, &p.max_bytes, &p.expires, &p.heartbeat,
+		&p.min_pending, &p.min_ack_pending };
+	unsigned flags;
+
+	if (rd_u64(in) != epoch_of(c->stream))
+		return (false);
+	p.turn = rd_u64(in);
+	for (size_t i = 0; i < sizeof(numbers) / sizeof(*numbers); i++)
+		*numbers[i] = (int64_t)rd_u64(in);
+	p.priority = rd_u8(in);
+	flags = rd_u8(in);
+	p.no_wait = (flags & PULL_NO_WAIT) != 0;
+	p.grouped = (flags & PULL_GROUPED) != 0;
+	p.served = (flags & PULL_SERVED) != 0;
+	read_pin(in, p.pin);
+	p.reply = rd_str16(in);
+	if (in->short_)
+		return (false);
+	/* Its last heartbeat is not stored: one at once keeps the client from missing two. */
+	pull_add(c, &p)->heartbeat_at = p.heartbeat > 0 ? c->js->now : TIMER_NEVER;
+	return (true);
+}
+
+/* ---- writing ---- */
+
+static bool
+flush_chunks(struct js_consumer *c)
+{
+	char bytes[CHUNK * OPEN_BYTES];
+	uint64_t chunk;
+
+	for (; c->chunks.len > 0; c->chunks.len -= sizeof(chunk)) {
+		memcpy(&chunk, c->chunks.data + c->chunks.len - sizeof(chunk), sizeof(chunk));
+		if (!put(c, OPEN_PREFIX, chunk, chunk_encode(c, chunk, bytes)))
+			return (false);
+	}
+	return (true);
+}
+
+static bool
+flush_pulls(struct js_consumer *c)
+{
+	struct pull *p;
+
+	TAILQ_FOREACH(p, &c->pulls, link) {
+		if (p->changed && !put(c, PULL_PREFIX, p->id, pull_encode(p, &c->js->scratch)))
+			return (false);
+		p->stored = true;
+		p->changed = false;
+	}
+	c->pulls_changed = false;
+	return (true);
+}
+
+/* The cursor last: should the commit overflow, a crash repeats deliveries rather than skips them. */
+static bool
+flush(struct dirty *d)
+{
+	struct js_consumer *c = OWNER_OF(d, struct js_consumer, dirty);
+	char bytes[CURSOR_BYTES];
+
+	return (flush_chunks(c) && (!c->pulls_changed || flush_pulls(c)) &&
+	    put(c, CURSOR_PREFIX, 0, cursor_encode(c, bytes)));
+}
+
+/* Only the newest are searched: a chunk that is listed twice is merely written twice. */
+static bool
+is_listed(const struct js_consumer *c, uint64_t chunk)
+{
+	const uint64_t *list = (const void *)c->chunks.data;
+	size_t n = c->chunks.len / sizeof(*list);
+
+	for (size_t i = 1; i <= n && i <= 32; i++)
+		if (list[n - i] == chunk)
+			return (true);
+	return (false);
+}
+
+void
+consumer_changed(struct js_consumer *c, uint64_t seq)
+{
+	uint64_t chunk = seq / CHUNK;
+
+	js_stream_touch(c->stream);
+	if (!c->dirty.listed) {
+		c->dirty.flush = flush;
+		lane_dirty(c->stream->lane, &c->dirty, CURSOR_BYTES + STORE_CHANGE_BYTES);
+	}
+	if (seq != 0 && !is_listed(c, chunk)) {
+		must(buf_add(&c->chunks, &chunk, sizeof(chunk)));
+		lane_dirty(c->stream->lane, &c->dirty, CHUNK * OPEN_BYTES + STORE_CHANGE_BYTES);
 	}
 }
+
+void
+pull_changed(struct pull *p)
+{
+	struct js_consumer *c = p->consumer;
+
+	if (p->changed)
+		return;
+	p->changed = c->pulls_changed = true;
+	consumer_changed(c, 0);
+	lane_dirty(c->stream->lane, &c->dirty, PULL_BYTES + p->reply.n + STORE_CHANGE_BYTES);
+}
+
+void
+pull_forget(const struct pull *p)
+{
+	if (p->stored && p->consumer->stream->stored != NULL)
+		(void)put(p->consumer, PULL_PREFIX, p->id, STR_NONE);
+}
+
+/* Keys for which the commit has no room belong to no consumer, and go when the stream is loaded. */
+void
+consumer_forget(struct js_consumer *c)
+{
+	for (struct delivery *d = deliveries_from(&c->open, 0); d != NULL;
+	     d = deliveries_after(&c->open, d))
+		consumer_changed(c, d->seq);
+	deliveries_free(&c->open);
+	if (put(c, CURSOR_PREFIX, 0, STR_NONE))
+		(void)flush_chunks(c);
+}
+
+/* ---- loading ---- */
 
 struct loading {
-	struct jetstream *js;
 	struct js_stream *stream;
+	struct id_table consumers;
+	struct arena memory;
+	struct buf stale; /* struct str: keys to remove */
+	bool unreadable;  /* some consumer is */
+	struct err *err;
 };
 
-static struct js_consumer *
-load_config(struct js_stream *s, struct str name, struct str value)
+/* Like the decoders: false if the key is stale. */
+static bool
+load_config(struct loading *l, struct str name, struct rd *in)
 {
-	struct js_consumer *c = calloc(1, sizeof(*c));
-	struct rd in = rd_of(value.p, value.n);
+	uint64_t id = rd_u64(in), created = rd_u64(in), epoch = rd_u64(in);
+	struct consumer_config *config;
 	struct api_failure why;
 
-	if (c == NULL)
-		return (NULL);
-	c->stream = s;
-	c->pulls_end = &c->pulls;
-	c->active_at = mono_now().ns;
-	c->due = INT64_MAX;
-	c->id = rd_u64(&in);
-	c->created = (int64_t)rd_u64(&in);
-	c->config = consumer_config_read(rd_bytes(&in, rd_left(&in)), false, &why);
-	c->name = strndup(name.p, name.n);
-	consumer_push_begin(c);
-	return (c);
-}
-
-static bool
-load_one(void *arg, struct str key, struct str value)
-{
-	struct str prefix = STR("consumer/");
-	struct loading *l = arg;
-	struct js_consumer *c;
-	struct err err;
-
-	if (!str_starts(key, prefix))
-		return (true);
-	c = load_config(l->stream, (struct str){ key.p + prefix.n, key.n - prefix.n }, value);
-	if (c == NULL || c->config == NULL || c->name == NULL || consumer_filter(c) != 0) {
-		log_error("consumer " STR_FMT " cannot be read, and is not there", STR_ARG(key));
-		consumer_free(l->js, c);
+	if (epoch != 0 && epoch != epoch_of(l->stream))
+		return (false);
+	config = consumer_config_read(rd_bytes(in, rd_left(in)), true, &why);
+	if (config == NULL || name.n > JS_NAME_MAX) {
+		consumer_config_free(config);
+		l->unreadable = true;
+		(void)err_set(l->err, "stopped - unsupported consumer \"" STR_FMT "\"", STR_ARG(name));
 		return (true);
 	}
-	load_position(c);
-	stream_keys(l->stream->stored, load_open, c);
-	load_pulls(c);
-	if (c->resume != 0 && consumer_lasts(c, &err) != 0)
-		log_error("consumer %s: %s", c->name, err.text);
-	if (consumer_add(l->js, c) != 0)
-		fatal("consumer %s: no memory", c->name);
-	consumer_replay_begin(c);
-	consumer_wake(l->js, c);
-	consumer_clock(l->js, c, c->active_at);
+	must(id_table_put(&l->consumers, id, consumer_new(l->stream, name, id, (int64_t)created, config)));
 	return (true);
 }
 
-void
-consumers_load(struct jetstream *js, struct js_stream *s)
+static bool
+load_state(struct loading *l, struct str key, struct rd *in)
 {
-	struct loading l = { .js = js, .stream = s };
+	const struct {
+		struct str prefix;
+		bool (*decode)(struct js_consumer *, uint64_t number, struct rd *);
+	} kinds[] = { { CURSOR_PREFIX, cursor_decode }, { OPEN_PREFIX, chunk_decode },
+		{ PULL_PREFIX, pull_decode } };
 
-	stream_keys(s->stored, load_one, &l);
+	for (size_t i = 0; i < sizeof(kinds) / sizeof(*kinds); i++) {
+		struct rd numbers = rd_of(key.p, key.n);
+		struct js_consumer *c;
+
+		if (!str_eq(rd_bytes(&numbers, kinds[i].prefix.n), kinds[i].prefix))
+			continue;
+		c = id_table_get(&l->consumers, rd_u64(&numbers));
+		return (c != NULL && kinds[i].decode(c, __builtin_bswap64(rd_u64(&numbers)), in));
+	}
+	return (true);
+}
+
+static bool
+load_key(void *arg, struct str key, struct str value)
+{
+	struct rd in = rd_of(value.p, value.n);
+	size_t skip = CONFIG_PREFIX.n;
+	struct loading *l = arg;
+
+	if (str_starts(key, CONFIG_PREFIX) ?
+		!load_config(l, (struct str){ key.p + skip, key.n - skip }, &in) :
+		!load_state(l, key, &in)) {
+		key = must_copy(&l->memory, key);
+		must(buf_add(&l->stale, &key, sizeof(key)));
+	}
+	return (!l->unreadable);
+}
+
+int
+consumers_load(struct js_stream *s, struct err *err)
+{
+	struct loading l = { .stream = s, .stale = BUF_UNBOUNDED, .err = err };
+	const struct str *stale;
+	struct js_consumer *c;
+
+	stream_keys(s->stored, load_key, &l);
+	NAME_LIST_FOREACH(c, &s->consumers)
+		deliveries_restored(&c->open);
+	stale = (const void *)l.stale.data;
+	for (size_t i = 0; i < l.stale.len / sizeof(*stale) && lane_has_room(s->lane, 0); i++)
+		(void)js_stream_flush(s, stale[i], STR_NONE);
+	id_table_free(&l.consumers);
+	arena_free(&l.memory);
+	buf_free(&l.stale);
+	if (l.unreadable)
+		consumers_free(s);
+	return (l.unreadable ? -1 : 0);
 }

@@ -1,251 +1,242 @@
 /*
- * Which message is the next one of a consumer (jetstream-consumers.md 12 and 13).
+ * Which message a consumer delivers next.
  */
 #include "config.h"
 
-#include <stdlib.h>
-
-#include "common/base/log.h"
+#include "common/json/json_when.h"
 #include "natsd-js/consumer/consumer.h"
 
-/* ---- what it takes ---- */
+#define READ_RETRY_NS (250 * NS_PER_MS)
 
-int
-consumer_filter(struct js_consumer *c)
+static struct stream_filter *
+filter_of(struct js_consumer *c)
 {
 	const struct str *filters;
-	struct stream_filter *f;
 	unsigned n;
 
-	filters = consumer_filters(c->config, &n);
-	f = stream_filter_new(c->stream->stored, filters, n);
-	if (f == NULL)
-		return (-1);
-	stream_filter_free(c->filter);
-	c->filter = f;
-	c->left_doubtful = true;
-	return (0);
-}
-
-/* The last message of each subject at or below upto, but those in front of from. */
-static int
-lasts_find(struct js_consumer *c, uint64_t from, uint64_t upto, uint64_t **list, uint32_t *count, struct err *err)
-{
-	struct stream_state st;
-	unsigned n = 0, skip = 0;
-	uint64_t *seqs;
-
-	stream_state(c->stream->stored, &st);
-	seqs = calloc(st.subjects + 1, sizeof(*seqs));
-	if (seqs == NULL)
-		return (err_set(err, "no memory"));
-	if (stream_lasts(c->filter, upto, seqs, (unsigned)st.subjects, &n, err) != STORE_OK || n > st.subjects) {
-		free(seqs);
-		return (-1);
+	if (c->filter == NULL) {
+		filters = consumer_filters(c->config, &n);
+		c->filter = must_have(stream_filter_new(c->stream->stored, filters, n));
 	}
-	while (skip < n && seqs[skip] < from)
-		skip++;
-	for (unsigned i = skip; i < n; i++)
-		seqs[i - skip] = seqs[i];
-	*list = seqs;
-	*count = n - skip;
-	return (0);
+	return (c->filter);
 }
 
-int
-consumer_lasts(struct js_consumer *c, struct err *err)
+void
+consumer_drop_filter(struct js_consumer *c)
 {
-	free(c->lasts);
-	c->lasts = NULL;
-	c->lasts_at = c->lasts_count = 0;
-	return (lasts_find(c, c->next_seq, c->resume, &c->lasts, &c->lasts_count, err));
+	stream_filter_free(c->filter);
+	c->filter = NULL;
+	c->skip_to = 0;
+	c->left_known = false;
 }
 
+void
+consumers_drop_filters(struct js_stream *s)
+{
+	struct js_consumer *c;
+
+	NAME_LIST_FOREACH(c, &s->consumers)
+		consumer_drop_filter(c);
+}
+
+/* ---- how many are left ---- */
+
+static void
+set_lasts(struct js_consumer *c, uint64_t resume)
+{
+	free(c->lasts.seqs);
+	c->lasts = (struct lasts){ .resume = resume };
+}
+
+static bool
+list_lasts(struct js_consumer *c)
+{
+	struct lasts *l = &c->lasts;
+	unsigned room = 64, n;
+	struct err err;
+
+	do {
+		room *= 16;
+		set_lasts(c, l->resume);
+		l->seqs = must_have(reallocarray(NULL, room, sizeof(*l->seqs)));
+		if (stream_lasts(filter_of(c), l->resume, l->seqs, room, &n, &err) != STORE_OK)
+			return (false);
+	} while (n > room);
+	l->count = n;
+	while (l->at < n && l->seqs[l->at] < c->next_seq)
+		l->at++;
+	return (true);
+}
+
+/* After a read error the count stays unknown, and the last one is shown. */
 uint64_t
 consumer_left(struct js_consumer *c)
 {
+	uint64_t from = c->lasts.resume >= c->next_seq ? c->lasts.resume + 1 : c->next_seq;
 	struct filter_state found = { .messages = 0 };
-	uint64_t *lasts;
-	uint32_t n = 0;
 	struct err err;
 
-	if (c->left_doubtful && c->config->deliver_policy == DELIVER_LAST_PER_SUBJECT) {
-		if (lasts_find(c, c->next_seq, UINT64_MAX, &lasts, &n, &err) == 0)
-			free(lasts);
-		c->left = n;
-	} else if (c->left_doubtful && stream_filtered(c->filter, c->next_seq, &found, &err) == STORE_OK) {
-		c->left = (int64_t)found.messages;
+	if (!c->left_known && (c->lasts.resume == 0 || list_lasts(c)) &&
+	    stream_filtered(filter_of(c), from, &found, &err) == STORE_OK) {
+		c->left = (int64_t)found.messages + (c->lasts.count - c->lasts.at);
+		c->left_known = true;
+		if (c->left == 0)
+			c->skip_to = UINT64_MAX;
 	}
-	c->left_doubtful = false;
 	return (c->left < 0 ? 0 : (uint64_t)c->left);
 }
 
-/* ---- where a new one begins ---- */
+/* ---- where it begins ---- */
 
-static uint64_t
-at_time(struct js_consumer *c, const struct stream_state *st)
+static bool
+is_filtered(const struct js_consumer *c)
 {
-	const struct json_when *when = &c->config->opt_start_time;
-	struct store_message m;
-	uint64_t seq = st->first_seq;
-	struct err err;
 	unsigned n;
 
-	if (stream_at_time(c->stream->stored, json_when_ns(when), &seq, &err) != STORE_OK)
-		return (st->last_seq + 1);
 	(void)consumer_filters(c->config, &n);
-	if (n > 0 && stream_next(c->filter, seq, &m, &err) == STORE_OK && m.seq < st->last_seq)
+	return (n > 0);
+}
+
+static uint64_t
+seq_at_start_time(struct js_consumer *c, uint64_t last)
+{
+	int64_t time = json_when_ns(&c->config->opt_start_time);
+	struct store_message m;
+	struct err err;
+	uint64_t seq;
+
+	if (stream_at_time(c->stream->stored, time, &seq, &err) != STORE_OK)
+		return (0);
+	if (is_filtered(c) && stream_next(filter_of(c), seq, &m, &err) == STORE_OK && m.seq < last)
 		return (m.seq);
 	return (seq);
 }
 
 static uint64_t
-last_one(struct js_consumer *c, const struct stream_state *st)
+seq_of_last(struct js_consumer *c, uint64_t last)
 {
 	struct filter_state found = { .last_seq = 0 };
 	struct err err;
-	unsigned n;
 
-	(void)consumer_filters(c->config, &n);
-	if (n == 0)
-		return (st->last_seq);
-	(void)stream_filtered(c->filter, 0, &found, &err);
+	if (!is_filtered(c))
+		return (last);
+	(void)stream_filtered(filter_of(c), 0, &found, &err);
 	return (found.last_seq);
 }
 
-static int
-last_per_subject(struct js_consumer *c, const struct stream_state *st, uint64_t *seq, struct err *err)
+static uint64_t
+first_seq(struct js_consumer *c, uint64_t last)
 {
-	*seq = st->first_seq;
-	if (c->stream->config->max_msgs_per_subject == 1)
-		return (0);
-	c->next_seq = 0;
-	c->resume = st->last_seq;
-	if (consumer_lasts(c, err) != 0)
-		return (-1);
-	*seq = c->lasts_count > 0 ? c->lasts[0] : st->last_seq;
-	if (c->lasts_count == 0)
-		c->resume = 0;
-	return (0);
+	uint64_t seq = c->config->opt_start_seq, first = stream_first_seq(c->stream->stored);
+
+	if (c->config->deliver_policy == DELIVER_LAST)
+		seq = seq_of_last(c, last);
+	else if (c->config->deliver_policy == DELIVER_NEW)
+		seq = last + 1;
+	else if (c->config->deliver_policy == DELIVER_BY_START_TIME)
+		seq = seq_at_start_time(c, last);
+	else if (c->lasts.resume != 0 && consumer_left(c) > 0)
+		seq = c->lasts.seqs[0];
+	else if (c->lasts.resume != 0 && c->left_known)
+		seq = last;
+	return (seq > first ? seq : first > 0 ? first : 1);
 }
 
-int
-consumer_start(struct js_consumer *c, struct err *err)
+void
+consumer_seek(struct js_consumer *c, uint64_t seq)
 {
-	const struct consumer_config *config = c->config;
-	struct stream_state st;
-	uint64_t seq = 0;
+	uint64_t last = stream_last_seq(c->stream->stored);
+	bool listed = c->config->deliver_policy == DELIVER_LAST_PER_SUBJECT &&
+	    c->stream->config->max_msgs_per_subject != 1;
 
-	stream_state(c->stream->stored, &st);
-	if (config->opt_start_seq > 0)
-		seq = config->opt_start_seq;
-	else if (config->deliver_policy == DELIVER_LAST)
-		seq = last_one(c, &st);
-	else if (config->deliver_policy == DELIVER_NEW)
-		seq = st.last_seq + 1;
-	else if (config->deliver_policy == DELIVER_BY_START_TIME)
-		seq = at_time(c, &st);
-	else if (config->deliver_policy == DELIVER_LAST_PER_SUBJECT && last_per_subject(c, &st, &seq, err) != 0)
-		return (-1);
-	if (seq > st.last_seq && config->opt_start_seq == 0)
-		seq = st.last_seq + 1;
-	else if (seq < st.first_seq)
-		seq = st.first_seq;
-	c->next_seq = seq == 0 ? 1 : seq;
+	set_lasts(c, listed ? last : 0);
+	c->skip_to = 0;
+	c->left_known = c->limited = false;
+	c->next_seq = seq != 0 ? seq : first_seq(c, last);
 	c->delivered = c->floor = (struct position){ .seq = c->next_seq - 1 };
-	c->left_doubtful = true;
-	return (0);
+	c->delivered_wall = c->acked_wall = 0;
+	consumer_changed(c, 0);
 }
 
 /* ---- the next one ---- */
 
-/* Of those that are delivered again. */
-static bool
-again(struct jetstream *js, struct js_consumer *c, struct next_message *next)
+static enum store_result
+next_redelivery(struct js_consumer *c, struct next_message *next, struct err *err)
 {
-	int64_t most = c->config->max_deliver;
+	enum store_result r;
 	struct delivery *d;
-	struct err err;
 
-	while ((d = deliveries_next(&c->open)) != NULL) {
-		if (most > 0 && (int64_t)d->again + !d->unseen >= most) {
-			consumer_give_up(js, c, d);
+	while ((d = deliveries_peek(&c->open)) != NULL) {
+		if (consumer_is_last_attempt(c, d)) {
+			if (!consumer_exhaust(c, d))
+				return (STORE_BUSY);
 			continue;
 		}
-		if (stream_load(c->stream->stored, d->seq, &next->m, &err) != STORE_OK) {
-			consumer_changed(js, c, d->seq);
-			consumer_release(js, c, d);
-			continue;
-		}
-		if (!d->unseen)
-			deliveries_count(&c->open, d, d->again + 1);
-		d->unseen = false;
-		next->from_queue = true;
-		next->delivery = d->again + 1;
-		return (true);
+		next->attempt = d->again + (d->unseen ? 1 : 2);
+		if ((r = stream_load(c->stream->stored, d->seq, &next->m, err)) != STORE_NONE)
+			return (r);
+		consumer_release(c, d);
 	}
-	return (false);
+	return (STORE_NONE);
 }
 
-/* Of the last ones of their subjects; behind them all that came since. */
-static bool
-of_lasts(struct js_consumer *c, struct next_message *next)
+static enum store_result
+next_listed(struct js_consumer *c, struct store_message *m, struct err *err)
 {
-	struct err err;
+	struct lasts *l = &c->lasts;
+	enum store_result r;
 
-	while (c->lasts_at < c->lasts_count)
-		if (stream_load(c->stream->stored, c->lasts[c->lasts_at++], &next->m, &err) == STORE_OK) {
-			c->next_seq = next->m.seq + 1;
-			next->from_lasts = true;
-			return (true);
-		}
-	free(c->lasts);
-	c->lasts = NULL;
-	c->lasts_at = c->lasts_count = 0;
-	c->next_seq = c->resume + 1;
-	c->resume = 0;
-	return (false);
+	if (!c->left_known)
+		return (STORE_ERROR); /* the list could not be made */
+	for (; l->at < l->count; l->at++)
+		if (l->seqs[l->at] >= c->next_seq &&
+		    (r = stream_load(c->stream->stored, l->seqs[l->at], m, err)) != STORE_NONE)
+			return (r);
+	if (c->next_seq <= l->resume)
+		c->next_seq = l->resume + 1;
+	set_lasts(c, 0);
+	return (STORE_NONE);
+}
+
+static enum store_result
+next_new(struct js_consumer *c, struct store_message *m, struct err *err)
+{
+	enum store_result r = c->lasts.resume != 0 ? next_listed(c, m, err) : STORE_NONE;
+	uint64_t last;
+
+	if (r == STORE_NONE && c->skip_to != UINT64_MAX)
+		r = stream_next(filter_of(c), c->skip_to > c->next_seq ? c->skip_to : c->next_seq, m,
+		    err);
+	if (r != STORE_NONE)
+		return (r);
+	last = stream_last_seq(c->stream->stored);
+	if (c->next_seq <= last) {
+		c->next_seq = last + 1;
+		consumer_changed(c, 0);
+	}
+	c->skip_to = UINT64_MAX;
+	c->left = 0;
+	return (STORE_NONE);
 }
 
 enum next
-consumer_next(struct jetstream *js, struct js_consumer *c, struct next_message *next)
+consumer_next(struct js_consumer *c, struct next_message *next)
 {
-	struct stream_state st;
+	int64_t most = c->config->max_ack_pending;
+	enum store_result r;
 	struct err err;
 
-	*next = (struct next_message){ .delivery = 1 };
-	if (c->open.again_count > 0 && again(js, c, next))
-		return (NEXT_MESSAGE);
-	if (consumer_acks(c) && c->config->max_ack_pending > 0 && c->open.open >= c->config->max_ack_pending)
-		return (NEXT_LIMIT);
-	if (c->resume != 0 && of_lasts(c, next)) {
-		c->left--;
-		return (NEXT_MESSAGE);
+	next->left = consumer_left(c);
+	if ((r = next_redelivery(c, next, &err)) == STORE_NONE) {
+		if (most > 0 && c->open.open >= most)
+			return (NEXT_LIMIT);
+		next->attempt = 1;
+		next->left -= next->left > 0;
+		r = next_new(c, &next->m, &err);
 	}
-	if (stream_next(c->filter, c->next_seq, &next->m, &err) == STORE_OK) {
-		c->next_seq = next->m.seq + 1;
-		c->left--;
-		return (NEXT_MESSAGE);
-	}
-	stream_state(c->stream->stored, &st);
-	if (st.last_seq >= c->next_seq)
-		c->next_seq = st.last_seq + 1;
-	c->left = 0;
-	return (NEXT_NONE);
-}
-
-void
-consumer_not_next(struct js_consumer *c, const struct next_message *next)
-{
-	struct delivery *d;
-
-	if (next->from_queue) {
-		d = deliveries_find(&c->open, next->m.seq);
-		d->unseen = true;
-		(void)deliveries_queue(&c->open, d);
-		return;
-	}
-	c->next_seq = next->m.seq;
-	c->lasts_at -= next->from_lasts;
-	c->left++;
+	if (r == STORE_OK || r == STORE_NONE)
+		return (r == STORE_OK ? NEXT_MESSAGE : NEXT_NONE);
+	/* What cannot be read is not skipped: the store reports it as lost if it is. */
+	consumer_due(c, c->js->now + (r == STORE_ERROR ? READ_RETRY_NS : BUSY_RETRY_NS));
+	return (NEXT_LATER);
 }

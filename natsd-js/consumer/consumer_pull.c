@@ -1,402 +1,319 @@
 /*
- * Who waits for messages, and gets them (jetstream-consumers.md 14 and 16).
+ * Pull requests: admitted, served in turn, and ended.
  */
 #include "config.h"
 
 #include <inttypes.h>
-#include <stdlib.h>
-#include <string.h>
 
+#include "common/base/num.h"
+#include "common/json/json_in.h"
+#include "common/subject/subject.h"
 #include "common/text/duration.h"
 #include "common/text/header.h"
-#include "common/json/json_in.h"
-#include "common/base/log.h"
-#include "common/base/num.h"
 #include "natsd-js/api/api_fields.h"
 #include "natsd-js/api/api_level.h"
-#include "natsd-js/jetstream/applied.h"
 #include "natsd-js/consumer/consumer.h"
 
-#define TURN_MESSAGES 512u /* for one consumer, before the others have theirs */
-#define STATUS_MAX 512u
-#define PENDING "\r\nNats-Pending-Messages: %" PRId64 "\r\nNats-Pending-Bytes: %" PRId64
+#define PRIORITY_LAST 10u /* of a request that is no JSON */
+#define HEARTBEAT_MIN NS_PER_MS
 
-#define SAY(p, ...) consumer_say(js, c, (p)->thread, str_of((p)->reply), STR_NONE, __VA_ARGS__)
+/* ---- the queue ---- */
 
-/* ---- the list ---- */
-
-void
-consumer_add_pull(struct js_consumer *c, struct pull *p)
+static bool
+goes_before(const struct pull *a, const struct pull *b)
 {
-	struct pull **at = c->pulls_end;
-
-	if (c->config->priority_policy == PRIORITY_PRIORITIZED)
-		for (at = &c->pulls; *at != NULL && (*at)->priority <= p->priority;)
-			at = &(*at)->next;
-	p->next = *at;
-	*at = p;
-	if (p->next == NULL)
-		c->pulls_end = &p->next;
-	c->waiting++;
+	if (a->consumer->config->priority_policy == PRIORITY_PRIORITIZED && a->priority != b->priority)
+		return (a->priority < b->priority);
+	return (a->turn < b->turn);
 }
 
-static struct pull *
-take_out(struct js_consumer *c, struct pull **at)
+static void
+insert(struct pull *p)
 {
-	struct pull *p = *at;
+	struct pull_list *list = &p->consumer->pulls;
+	struct pull *before = TAILQ_LAST(list, pull_list);
 
-	*at = p->next;
-	if (p->next == NULL)
-		c->pulls_end = at;
-	c->waiting--;
+	while (before != NULL && goes_before(p, before))
+		before = TAILQ_PREV(before, pull_list, link);
+	if (before == NULL)
+		TAILQ_INSERT_HEAD(list, p, link);
+	else
+		TAILQ_INSERT_AFTER(list, before, p, link);
+}
+
+struct pull *
+pull_add(struct js_consumer *c, const struct pull *like)
+{
+	struct pull *p = must_have(malloc(sizeof(*p) + like->reply.n));
+	char *text = (char *)(p + 1);
+
+	*p = *like;
+	p->consumer = c;
+	p->reply = str_place(&text, like->reply);
+	p->heartbeat_at = p->heartbeat > 0 ? later(c->js->now, p->heartbeat) : TIMER_NEVER;
+	insert(p);
+	c->waiting++;
+	if (c->tickets < p->turn)
+		c->tickets = p->turn;
 	return (p);
 }
 
-static void
-pull_end(struct jetstream *js, struct js_consumer *c, struct pull **at)
+void
+pull_free(struct pull *p)
 {
-	free(take_out(c, at));
-	c->pulls_changed = true;
-	consumer_changed(js, c, 0);
+	TAILQ_REMOVE(&p->consumer->pulls, p, link);
+	p->consumer->waiting--;
+	watch_end(p->consumer->js, &p->watch);
+	free(p);
 }
 
 static void
-timed_out(struct jetstream *js, struct js_consumer *c, struct pull **at)
+drop(struct pull *p)
 {
-	struct pull *p = *at;
+	struct js_consumer *c = p->consumer;
 
-	SAY(p, "408 Request Timeout" PENDING, p->batch, p->max_bytes);
-	if (p->expires > c->active_at)
-		c->active_at = p->expires;
-	pull_end(js, c, at);
+	pull_forget(p);
+	pull_free(p);
+	c->active_at = c->js->now;
+	if (c->waiting == 0 && c->config->inactive_threshold > 0)
+		consumer_due(c, later(c->active_at, c->config->inactive_threshold));
 }
 
 static void
-beat(struct jetstream *js, struct js_consumer *c, struct pull *p, int64_t now)
+end(struct pull *p, const char *status, bool pending)
 {
-	SAY(p, "100 Idle Heartbeat\r\nNats-Last-Consumer: %" PRIu64 "\r\nNats-Last-Stream: %" PRIu64,
-	    c->next_number - 1, c->next_seq - 1);
-	p->beat_at = later(now, p->beat);
-	c->pulls_changed = true;
-	consumer_changed(js, c, 0);
-}
-
-int64_t
-consumer_pulls_look(struct jetstream *js, struct js_consumer *c, int64_t now, bool end)
-{
-	struct pull **at = &c->pulls, *p;
-	int64_t next = INT64_MAX;
-
-	while ((p = *at) != NULL) {
-		if (p->expires != 0 && p->expires <= now) {
-			timed_out(js, c, at);
-			continue;
-		}
-		if (end && p->no_wait && (p->expires == 0 || p->given > 0)) {
-			SAY(p, "404 No Messages");
-			c->active_at = now;
-			pull_end(js, c, at);
-			continue;
-		}
-		if (p->beat != 0 && p->beat_at <= now)
-			beat(js, c, p, now);
-		if (p->beat != 0 && p->beat_at < next)
-			next = p->beat_at;
-		if (p->expires != 0 && p->expires < next)
-			next = p->expires;
-		at = &p->next;
-	}
-	return (next);
+	if (pending)
+		consumer_status(p->consumer, p->reply, STR_NONE, "%s\r\nNats-Pending-Messages: %" PRId64
+		    "\r\nNats-Pending-Bytes: %" PRId64, status, p->batch, p->max_bytes);
+	else
+		consumer_status(p->consumer, p->reply, STR_NONE, "%s", status);
+	drop(p);
 }
 
 void
-consumer_pulls_end(struct jetstream *js, struct js_consumer *c, const char *status)
+consumer_end_pulls(struct js_consumer *c, const char *status, bool pending)
 {
-	while (c->pulls != NULL) {
-		SAY(c->pulls, "%s", status);
-		pull_end(js, c, &c->pulls);
-	}
+	while (c->waiting > 0)
+		end(TAILQ_FIRST(&c->pulls), status, pending);
 }
 
 void
-consumer_unheard(struct jetstream *js, struct js_consumer *c, struct str reply)
+consumer_drop_pulls_to(struct js_consumer *c, struct str reply)
 {
-	struct pull **at = &c->pulls;
+	for (struct pull *p = TAILQ_FIRST(&c->pulls), *next; p != NULL; p = next) {
+		next = TAILQ_NEXT(p, link);
+		if (str_eq(p->reply, reply))
+			drop(p);
+	}
+}
 
-	while (*at != NULL)
-		if (str_eq(str_of((*at)->reply), reply))
-			pull_end(js, c, at);
+/* ---- waiting ---- */
+
+static void
+on_interest(struct watch *w, bool interest)
+{
+	if (!interest)
+		drop(OWNER_OF(w, struct pull, watch));
+}
+
+/* Returns when it next needs attention. */
+static int64_t
+keep_waiting(struct js_consumer *c, struct pull *p)
+{
+	if (p->watch.id == 0) {
+		p->watch = (struct watch){ .changed = on_interest, .matching = true };
+		watch_begin(c->stream->account, &p->watch, p->reply, STR_NONE);
+	}
+	consumer_heartbeat(c, p->reply, p->heartbeat, &p->heartbeat_at);
+	return (earlier_of(p->expires, p->heartbeat_at));
+}
+
+void
+consumer_tend_pulls(struct js_consumer *c, bool at_end)
+{
+	int64_t due = TIMER_NEVER;
+
+	for (struct pull *p = TAILQ_FIRST(&c->pulls), *next; p != NULL; p = next) {
+		next = TAILQ_NEXT(p, link);
+		if (p->expires <= c->js->now)
+			end(p, "408 Request Timeout", true);
+		else if (at_end && p->no_wait && (p->expires == TIMER_NEVER || p->served))
+			end(p, "404 No Messages", false);
 		else
-			at = &(*at)->next;
+			due = earlier_of(due, keep_waiting(c, p));
+	}
+	consumer_due(c, due);
 }
 
-/* ---- a message for one of them ---- */
+/* ---- serving ---- */
 
-static bool
-takes(struct jetstream *js, struct js_consumer *c, struct pull *p, size_t size)
-{
-	if (p->max_bytes <= 0 || size <= (uint64_t)p->max_bytes)
-		return (true);
-	SAY(p, "409 Message Size Exceeds MaxBytes" PENDING, p->batch, p->max_bytes);
-	pull_end(js, c, &c->pulls);
-	return (false);
-}
-
-/* The first whose turn it is and that takes so many bytes; NULL: nobody does. */
+/* The first request that takes the message; those that never will are ended on the way. */
 static struct pull *
-pull_for(struct jetstream *js, struct js_consumer *c, size_t size, int64_t now)
+choose(struct js_consumer *c, const struct outgoing *out)
 {
-	unsigned passed = 0;
-	struct pull *p;
-	bool pinned;
+	for (struct pull *p = TAILQ_FIRST(&c->pulls), *next; p != NULL; p = next) {
+		enum turn turn = consumer_turn_of(c, p, out);
 
-	while ((p = c->pulls) != NULL) {
-		if (p->expires != 0 && p->expires <= now) {
-			timed_out(js, c, &c->pulls);
-			continue;
-		}
-		switch (consumer_turn_of(js, c, p, now, &pinned)) {
-		case TURN_NEVER:
-			SAY(p, "423 Nats-Wrong-Pin-Id" PENDING, p->batch, p->max_bytes);
-			pull_end(js, c, &c->pulls);
-			continue;
-		case TURN_LATER:
-			consumer_add_pull(c, take_out(c, &c->pulls));
-			if (++passed >= c->waiting)
-				return (NULL);
-			continue;
-		case TURN_NOW:
-			break;
-		}
-		if (takes(js, c, p, size))
+		next = TAILQ_NEXT(p, link);
+		if (p->expires <= c->js->now)
+			end(p, "408 Request Timeout", true);
+		else if (turn == TURN_NEVER)
+			end(p, "423 Nats-Wrong-Pin-Id", true);
+		else if (turn == TURN_NOW && p->max_bytes > 0 && out->size > (uint64_t)p->max_bytes)
+			end(p, "409 Message Size Exceeds MaxBytes", true);
+		else if (turn == TURN_NOW)
 			return (p);
-		if (pinned)
-			consumer_not_pinned(c);
 	}
 	return (NULL);
 }
 
-/* It has got one more: it goes behind the others, or is done. */
 static void
-pull_served(struct jetstream *js, struct js_consumer *c, struct pull *p, size_t size, int64_t now)
+queue_again(struct js_consumer *c, struct pull *p)
 {
-	bool bounded = p->max_bytes > 0;
-
-	if (bounded && (p->max_bytes -= (int64_t)size) == 0)
-		p->batch = 1;
-	p->given++;
-	p->batch--;
-	c->pulls_changed = true;
-	if (p->batch <= 0) {
-		if (p->max_bytes > 0)
-			SAY(p, "409 Batch Completed" PENDING, p->batch, p->max_bytes);
-		pull_end(js, c, &c->pulls);
-		return;
+	p->served = true;
+	if (p->heartbeat > 0)
+		p->heartbeat_at = later(c->js->now, p->heartbeat);
+	if (c->waiting > 1) {
+		p->turn = ++c->tickets;
+		TAILQ_REMOVE(&c->pulls, p, link);
+		insert(p);
 	}
-	if (p->beat != 0)
-		p->beat_at = later(now, p->beat);
-	consumer_add_pull(c, take_out(c, &c->pulls));
+	pull_changed(p);
 }
 
-/* false: nobody takes it, or not now. */
-static bool
-deliver(struct jetstream *js, struct js_consumer *c, struct next_message *next, int64_t now)
+bool
+consumer_offer_pulls(struct js_consumer *c, struct outgoing *out)
 {
-	int64_t at = consumer_replay_at(c, next, now);
-	struct outgoing out;
-	struct pull *p;
+	struct pull *p = choose(c, out);
 
-	if (at > now) {
-		consumer_due(js, c, at);
+	if (p == NULL)
 		return (false);
-	}
-	if (consumer_outgoing(js, c, next, &out) != 0 || (p = pull_for(js, c, out.size, now)) == NULL ||
-	    consumer_add_pin(js, c, &out) != 0 || !consumer_send(js, c, p->thread, str_of(p->reply), &out))
+	if (c->config->priority_policy == PRIORITY_PINNED_CLIENT)
+		consumer_pin(c, p, out);
+	if (!consumer_deliver(c, p->reply, out))
 		return (false);
-	consumer_note(js, c, next, now);
-	pull_served(js, c, p, out.size, now);
+	if (p->max_bytes > 0 && (p->max_bytes -= (int64_t)out->size) == 0)
+		p->batch = 1;
+	if (p->batch > INT64_MIN && --p->batch > 0)
+		queue_again(c, p);
+	else if (p->max_bytes > 0)
+		end(p, "409 Batch Completed", true);
+	else
+		drop(p);
 	return (true);
 }
 
-void
-consumer_serve(struct jetstream *js, struct js_consumer *c, int64_t now)
-{
-	enum next found = NEXT_NONE;
-	struct next_message next;
-	unsigned n = 0;
+/* ---- admission ---- */
 
-	while (c->pulls != NULL && !consumer_is_paused(c)) {
-		if (n++ == TURN_MESSAGES) {
-			js->more = true;
-			consumer_wake(js, c);
-			return;
-		}
-		found = consumer_next(js, c, &next);
-		if (found != NEXT_MESSAGE)
-			break;
-		if (!deliver(js, c, &next, now)) {
-			consumer_not_next(c, &next);
-			consumer_due(js, c, consumer_pulls_look(js, c, now, false));
-			consumer_wake(js, c);
-			return;
-		}
-	}
-	c->limited = found == NEXT_LIMIT;
-	consumer_due(js, c, consumer_pulls_look(js, c, now, !c->limited));
-}
+static const struct json_field body_fields[] = { ALWAYS(pull_body, INT, expires),
+	ALWAYS(pull_body, INT, batch), ALWAYS(pull_body, INT, max_bytes),
+	ALWAYS(pull_body, BOOL, no_wait), ALWAYS(pull_body, INT, idle_heartbeat),
+	ALWAYS(pull_body, STR, group), ALWAYS(pull_body, INT, min_pending),
+	ALWAYS(pull_body, INT, min_ack_pending), ALWAYS(pull_body, STR, id),
+	ALWAYS(pull_body, INT, priority) };
+static const struct json_record body_record = JSON_RECORD("JSApiConsumerGetNextRequest", body_fields);
 
-/* ---- a request ---- */
-
-static const struct json_field asked_fields[] = { ALWAYS(pull_asked, INT, expires), ALWAYS(pull_asked, INT, batch),
-	ALWAYS(pull_asked, INT, max_bytes), ALWAYS(pull_asked, BOOL, no_wait), ALWAYS(pull_asked, INT, idle_heartbeat),
-	ALWAYS(pull_asked, STR, group), ALWAYS(pull_asked, INT, min_pending), ALWAYS(pull_asked, INT, min_ack_pending),
-	ALWAYS(pull_asked, STR, id), ALWAYS(pull_asked, INT, priority) };
-static const struct json_record asked_record = JSON_RECORD("JSApiConsumerGetNextRequest", asked_fields);
-
-#define REFUSE(status, ...) (buf_addf(status, __VA_ARGS__), -1)
-
+/* In these checks the text of an error is the status to reply with. */
 static int
-read_asked(struct str body, struct pull_asked *q, struct arena *memory, struct buf *status)
+read_body(struct str text, struct pull_body *q, struct arena *memory, struct err *status)
 {
 	char why[JSON_RECORD_WHY_MAX];
 
-	*q = (struct pull_asked){ .batch = 1 };
-	body = consumer_trimmed(body);
-	if (body.n == 0 || body.p[0] != '{') {
-		if (num_parse_go_int(body, &q->batch) != 0)
+	text = consumer_trimmed(text);
+	if (text.n == 0 || text.p[0] != '{') {
+		if (num_parse_go_int(text, &q->batch) != 0)
 			q->batch = 1;
 		return (0);
 	}
-	q->batch = 0;
 	q->is_json = true;
-	if (json_in_check(body, why) != 0 ||
-	    json_record_take(body, &asked_record, q, memory, false, why) != 0)
-		return (REFUSE(status, "400 Bad Request - %s", why));
+	if (json_in_check(text, why) != 0 ||
+	    json_record_take(text, &body_record, q, memory, false, why) != 0)
+		return (err_set(status, "400 Bad Request - %s", why));
 	if (q->idle_heartbeat > 0 && q->idle_heartbeat > q->expires / 2)
-		return (REFUSE(status, "400 Bad Request - heartbeat value too large"));
+		return (err_set(status, "400 Bad Request - heartbeat value too large"));
 	return (0);
 }
 
 static int
-within_limits(const struct consumer_config *c, const struct pull_asked *q, struct buf *status)
+check_limits(const struct consumer_config *c, const struct pull_body *q, struct err *status)
 {
 	char text[DURATION_TEXT_MAX];
 
 	if (c->max_batch > 0 && q->batch > c->max_batch)
-		return (REFUSE(status, "409 Exceeded MaxRequestBatch of %" PRId64, c->max_batch));
+		return (err_set(status, "409 Exceeded MaxRequestBatch of %" PRId64, c->max_batch));
 	if (c->max_expires > 0 && q->expires > c->max_expires)
-		return (REFUSE(status, "409 Exceeded MaxRequestExpires of %s", duration_print(c->max_expires, text)));
+		return (err_set(status, "409 Exceeded MaxRequestExpires of %s",
+		    duration_print(c->max_expires, text)));
 	if (c->max_bytes > 0 && q->max_bytes > c->max_bytes)
-		return (REFUSE(status, "409 Exceeded MaxRequestMaxBytes of %" PRId64, c->max_bytes));
+		return (err_set(status, "409 Exceeded MaxRequestMaxBytes of %" PRId64, c->max_bytes));
 	return (0);
 }
 
-static uint64_t
-promised(const struct js_consumer *c)
-{
-	uint64_t sum = 0;
-
-	for (const struct pull *p = c->pulls; p != NULL && sum <= INT64_MAX; p = p->next)
-		sum += p->batch > 0 ? (uint64_t)p->batch : 0;
-	return (sum);
-}
-
-/* Who does not want to wait is told at once that there is nothing for it. */
 static int
-there_is_some(struct jetstream *js, struct js_consumer *c, const struct pull_asked *q, struct buf *status)
+check_no_wait(struct js_consumer *c, const struct pull_body *q, struct err *status)
 {
-	uint64_t there = consumer_left(c) + c->open.queued;
+	uint64_t available = consumer_left(c) + c->open.queued, promised = 0;
+	const struct pull *p;
 
-	if (!q->no_wait)
-		return (0);
-	if (there == 0 && q->expires == 0)
-		return (REFUSE(status, "404 No Messages"));
-	if (there > 0)
-		(void)consumer_pulls_look(js, c, mono_now().ns, false);
-	return (there > 0 && there < promised(c) ? REFUSE(status, "408 Requests Pending") : 0);
-}
-
-static int
-wait_for(struct js_consumer *c, const struct hub_request *rq, const struct pull_asked *q)
-{
-	struct str reply = rq->msg.reply;
-	struct pull *p = calloc(1, sizeof(*p) + reply.n + 1);
-	int64_t now = mono_now().ns;
-
-	if (p == NULL)
-		return (-1);
-	p->thread = hub_thread(rq->link);
-	p->batch = q->batch;
-	p->max_bytes = q->max_bytes;
-	p->no_wait = q->no_wait;
-	p->expires = q->expires > 0 ? later(now, q->expires) : 0;
-	p->beat = q->idle_heartbeat;
-	p->grouped = q->is_json && q->group.n > 0;
-	p->priority = q->is_json ? (unsigned)q->priority : PULL_LAST;
-	p->min_pending = q->min_pending;
-	p->min_ack_pending = q->min_ack_pending;
-	if (q->id.n > 0)
-		memcpy(p->pin, q->id.p, q->id.n < sizeof(p->pin) ? q->id.n : sizeof(p->pin) - 1);
-	p->beat_at = later(now, q->idle_heartbeat);
-	memcpy(p->reply, reply.p, reply.n);
-	consumer_add_pull(c, p);
-	c->pulls_changed = true;
+	if (available == 0)
+		return (q->expires == 0 ? err_set(status, "404 No Messages") : 0);
+	TAILQ_FOREACH(p, &c->pulls, link)
+		if (p->batch > 0 && (promised += (uint64_t)p->batch) > available)
+			return (err_set(status, "408 Requests Pending"));
 	return (0);
 }
 
-/* -1: the status says why; an empty one: nobody hears anything. */
 static int
-admit(struct jetstream *js, struct js_consumer *c, const struct hub_request *rq, struct str body, struct buf *status)
+admit(struct js_consumer *c, const struct pull_body *q, struct err *status)
 {
-	struct arena memory = ARENA_INIT;
 	const char *refusal;
-	struct pull_asked q;
-	int rc;
 
-	if (consumer_is_push(c->config))
-		return (REFUSE(status, "409 Consumer is push based"));
-	if (api_level_asked(header_get(rq->msg.headers, STR("Nats-Required-Api-Level"))))
-		return (REFUSE(status, "412 Required Api Level"));
-	rc = read_asked(body, &q, &memory, status);
-	if (rc == 0)
-		rc = within_limits(c->config, &q, status);
-	if (rc == 0 && (refusal = consumer_group_refusal(js, c, &q)) != NULL)
-		rc = REFUSE(status, "%s", refusal);
-	if (rc == 0)
-		rc = there_is_some(js, c, &q, status);
-	if (rc == 0 && c->waiting >= (uint64_t)c->config->max_waiting)
-		rc = q.idle_heartbeat > 0 ? -1 : REFUSE(status, "409 Exceeded MaxWaiting");
-	if (rc == 0)
-		rc = wait_for(c, rq, &q);
-	arena_free(&memory);
-	return (rc);
+	if (check_limits(c->config, q, status) != 0)
+		return (-1);
+	if ((refusal = consumer_group_refusal(c, q)) != NULL)
+		return (err_set(status, "%s", refusal));
+	if (q->no_wait && check_no_wait(c, q, status) != 0)
+		return (-1);
+	if (c->waiting < c->config->max_waiting)
+		return (0);
+	/* No status for a client that misses its heartbeats instead: it would pull again at once. */
+	return (err_set(status, "%s", q->idle_heartbeat > 0 ? "" : "409 Exceeded MaxWaiting"));
+}
+
+static void
+enqueue(struct js_consumer *c, struct str reply, const struct pull_body *q)
+{
+	struct pull p = { .id = c->tickets + 1, .turn = c->tickets + 1, .batch = q->batch,
+		.max_bytes = q->max_bytes, .no_wait = q->no_wait, .grouped = q->group.n > 0,
+		.expires = q->expires != 0 ? later(c->js->now, q->expires) : TIMER_NEVER,
+		.priority = q->is_json ? (unsigned)q->priority : PRIORITY_LAST,
+		.min_pending = q->min_pending, .min_ack_pending = q->min_ack_pending, .reply = reply };
+
+	if (q->idle_heartbeat > 0)
+		p.heartbeat = q->idle_heartbeat > HEARTBEAT_MIN ? q->idle_heartbeat : HEARTBEAT_MIN;
+	if (q->id.n > 0)
+		memcpy(p.pin, q->id.p, q->id.n < sizeof(p.pin) ? q->id.n : sizeof(p.pin) - 1);
+	pull_changed(pull_add(c, &p));
+	consumer_tend_pulls(c, consumer_serve(c) == NEXT_NONE);
 }
 
 void
-consumer_pull(struct jetstream *js, struct js_consumer *c, const struct hub_request *rq, struct str body)
+consumer_pull(struct js_consumer *c, const struct request *rq, struct str body)
 {
-	struct buf status = BUF_INIT(STATUS_MAX);
-	struct answer *a = answer_new(js, rq);
-	uint64_t seq;
+	struct arena memory = ARENA_INIT;
+	struct pull_body q = { .batch = 0 };
+	struct err status = { .text = "" };
 
-	if (a == NULL)
+	if (!subject_valid_publish(rq->msg.reply) || str_starts(rq->msg.reply, STR("$JS.")))
 		return;
-	c->active_at = mono_now().ns;
-	a->silent = true;
-	/* It waits since an earlier life, or has got what it wanted. */
-	if (rq->msg.reply.n == 0 || rq->poisoned || verdict_kind(rq->verdict) == VERDICT_DONE ||
-	    applied_find(c->stream, &rq->ingress, &seq)) {
-		answer_send(js, a);
-		return;
-	}
-	if (admit(js, c, rq, body, &status) == 0) {
-		applied_note(js, c->stream, &rq->ingress, 0);
-		consumer_changed(js, c, 0);
-		consumer_wake(js, c);
-	} else if (status.len > 0) {
-		a->silent = buf_addf(&a->headers, "NATS/1.0 " STR_FMT "\r\n\r\n", STR_ARG(buf_str(&status))) != 0;
-		a->verdict = verdict_make(VERDICT_ERROR, 0);
-	}
-	buf_free(&status);
-	answer_send(js, a);
+	c->active_at = c->js->now;
+	if (consumer_is_push(c->config))
+		request_status(rq, "409 Consumer is push based");
+	else if (api_level_asked(header_get(rq->msg.headers, STR("Nats-Required-Api-Level"))))
+		request_status(rq, "412 Required Api Level");
+	else if (read_body(body, &q, &memory, &status) == 0 && admit(c, &q, &status) == 0)
+		enqueue(c, rq->msg.reply, &q);
+	else if (status.text[0] != '\0')
+		request_status(rq, status.text);
+	arena_free(&memory);
 }

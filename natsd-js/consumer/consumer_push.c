@@ -1,195 +1,180 @@
 /*
- * Consumers that deliver without being asked, to a subject where somebody listens (jetstream-consumers.md 15).
+ * Push consumers deliver to a subject while it has a subscriber.
  */
 #include "config.h"
 
-#include <inttypes.h>
-#include <stdio.h>
-#include <string.h>
-
-#include "common/subject/subject.h"
+#include "common/base/num.h"
+#include "common/text/header.h"
+#include "natsd-js/api/consumer_extension.h"
 #include "natsd-js/consumer/consumer.h"
-#include "natsd-js/jetstream/names.h"
 
-#define WINDOW_MOST (INT64_C(32) << 20) /* bytes on their way before the receiver has to answer */
-#define WINDOW_FIRST (WINDOW_MOST / 16)
-#define TURN_MESSAGES 512u
-#define FLOW_SUBJECT_MAX (2 * JS_NAME_MAX + 40)
+#define WINDOW_MAX (INT64_C(32) << 20) /* bytes on their way before the subscriber has to reply */
+#define WINDOW_FIRST (WINDOW_MAX / 16)
+#define BURST_DEFAULT (1 << 20)
 
-/* ---- statuses ---- */
-
-static struct str
-flow_subject(const struct js_consumer *c, char text[FLOW_SUBJECT_MAX])
+static void
+restart_heartbeat(struct js_consumer *c)
 {
-	int n = snprintf(text, FLOW_SUBJECT_MAX, "$JS.FC." STR_FMT ".%s.%s", STR_ARG(c->stream->config->name), c->name,
-	    c->push.flow);
+	int64_t interval = c->config->idle_heartbeat;
 
-	return ((struct str){ text, n < 0 ? 0 : (size_t)n });
+	c->push.sent_at = c->js->now;
+	c->push.heartbeat_at = interval > 0 ? later(c->js->now, interval) : TIMER_NEVER;
 }
 
 static void
-beat(struct jetstream *js, struct js_consumer *c, int64_t now)
+on_interest(struct watch *w, bool interest)
 {
-	char text[FLOW_SUBJECT_MAX], stalled[FLOW_SUBJECT_MAX + 40] = "";
+	struct js_consumer *c = OWNER_OF(w, struct js_consumer, push.watch);
 
-	if (c->push.flow[0] != '\0')
-		snprintf(stalled, sizeof(stalled), "\r\nNats-Consumer-Stalled: " STR_FMT, STR_ARG(flow_subject(c, text)));
-	consumer_say(js, c, 0, c->config->deliver_subject, STR_NONE,
-	    "100 Idle Heartbeat\r\nNats-Last-Consumer: %" PRIu64 "\r\nNats-Last-Stream: %" PRIu64 "%s",
-	    c->next_number - 1, c->next_seq - 1, stalled);
-	c->push.beat_at = later(now, c->config->idle_heartbeat);
+	c->push.bound = interest;
+	c->active_at = c->js->now;
+	restart_heartbeat(c);
+	consumer_due(c, c->js->now);
 }
-
-/* ---- flow control ---- */
-
-/* Behind a message of that size: the receiver is to say when it has come so far. */
-static void
-flow_ask(struct jetstream *js, struct js_consumer *c, size_t size)
-{
-	struct push *p = &c->push;
-	char text[FLOW_SUBJECT_MAX], name[NAME_SHORT];
-
-	p->bytes += (int64_t)size;
-	if (p->flow[0] != '\0') {
-		if (p->bytes - p->asked >= p->window)
-			p->asked += (int64_t)size;
-		return;
-	}
-	if (p->bytes <= p->window / 2 || name_make(name) != 0)
-		return;
-	memcpy(p->flow, name, sizeof(p->flow) - 1);
-	p->asked = p->bytes;
-	consumer_say(js, c, 0, c->config->deliver_subject, flow_subject(c, text), "100 FlowControl Request");
-}
-
-void
-consumer_flow(struct jetstream *js, struct js_consumer *c, const struct hub_request *rq)
-{
-	struct push *p = &c->push;
-	struct answer *a = answer_new(js, rq);
-	char text[FLOW_SUBJECT_MAX];
-
-	if (p->flow[0] != '\0' && str_eq(rq->msg.subject, flow_subject(c, text))) {
-		p->window = p->window * 2 < WINDOW_MOST ? p->window * 2 : WINDOW_MOST;
-		p->bytes = p->bytes > p->asked ? p->bytes - p->asked : 0;
-		p->flow[0] = '\0';
-		p->asked = 0;
-		consumer_wake(js, c);
-	}
-	if (a == NULL)
-		return;
-	a->silent = true;
-	answer_send(js, a);
-}
-
-/* ---- so many bytes a second ---- */
-
-/* When a message of that size may go; it goes. */
-static int64_t
-rate(struct js_consumer *c, size_t size, int64_t now)
-{
-	uint64_t bytes = c->config->rate_limit_bps / 8;
-	int64_t burst = c->stream->config->max_msg_size, cost, from = c->push.rate_at > now ? c->push.rate_at : now;
-
-	if (bytes == 0)
-		return (now);
-	if (burst <= 0)
-		burst = 1 << 20;
-	cost = (int64_t)((double)size * (double)NS_PER_S / (double)bytes);
-	burst = (int64_t)((double)burst * (double)NS_PER_S / (double)bytes);
-	if (c->push.rate_at > now && from + cost - burst > now)
-		return (from + cost - burst);
-	c->push.rate_at = from + cost;
-	return (now);
-}
-
-/* ---- delivering ---- */
 
 void
 consumer_push_begin(struct js_consumer *c)
 {
-	c->push = (struct push){ .window = WINDOW_FIRST, .heard = c->push.heard, .change = c->push.change };
+	watch_end(c->js, &c->push.watch);
+	c->push = (struct push){ .watch.changed = on_interest, .window = WINDOW_FIRST };
+	watch_begin(c->stream->account, &c->push.watch, c->config->deliver_subject,
+	    c->config->deliver_group);
 }
 
-/* false: not now. */
-static bool
-deliver(struct jetstream *js, struct js_consumer *c, struct next_message *next, int64_t now)
-{
-	struct outgoing out;
-	int64_t when;
+/* ---- flow control ---- */
 
-	if (consumer_outgoing(js, c, next, &out) != 0)
+bool
+consumer_push_ready(const struct js_consumer *c)
+{
+	return (c->push.bound && c->push.bytes <= c->push.window);
+}
+
+static void
+flow_request(struct js_consumer *c)
+{
+	char text[CONSUMER_SUBJECT_MAX], name[NAME_SHORT];
+
+	name_make(name);
+	memcpy(c->push.flow, name, sizeof(c->push.flow) - 1);
+	c->push.asked = c->push.bytes;
+	consumer_status(c, c->config->deliver_subject, consumer_flow_subject(c, text),
+	    "100 FlowControl Request");
+}
+
+static void
+flow_count(struct js_consumer *c, size_t size)
+{
+	struct push *p = &c->push;
+
+	p->bytes += (int64_t)size;
+	if (p->flow[0] == '\0' && p->bytes > p->window / 2)
+		flow_request(c);
+	else if (p->flow[0] != '\0' && p->bytes - p->asked >= p->window)
+		p->asked += (int64_t)size;
+}
+
+static uint64_t
+header_number(const struct request *rq, struct str name)
+{
+	uint64_t n;
+
+	return (num_parse_u64(header_get(rq->msg.headers, name), 0, UINT64_MAX, &n) == 0 ? n : 0);
+}
+
+void
+consumer_take_flow(struct request *rq, void *consumer)
+{
+	struct position acked = { header_number(rq, STR("Nats-Last-Consumer")),
+		header_number(rq, STR("Nats-Last-Stream")) };
+	struct js_consumer *c = consumer;
+	struct str subject = rq->msg.subject;
+	struct push *p = &c->push;
+	size_t n = strlen(p->flow);
+
+	if (n == 0 || subject.n < n || memcmp(subject.p + subject.n - n, p->flow, n) != 0)
+		return;
+	p->window = p->window * 2 < WINDOW_MAX ? p->window * 2 : WINDOW_MAX;
+	p->bytes = p->bytes > p->asked ? p->bytes - p->asked : 0;
+	p->flow[0] = '\0';
+	p->asked = 0;
+	p->sent_at = c->js->now;
+	if (c->config->ack_policy == ACK_FLOW_CONTROL)
+		(void)consumer_propose_ack(c, ACK_UP_TO, acked);
+	if (p->bytes > p->window)
+		flow_request(c);
+	consumer_wake(c);
+}
+
+/* With ack_policy flow_control, only the reply to a request acknowledges. */
+static bool
+awaits_flow_ack(const struct js_consumer *c)
+{
+	return (c->config->ack_policy == ACK_FLOW_CONTROL && c->open.open > 0 &&
+	    c->push.flow[0] == '\0');
+}
+
+/* ---- the rate limit: a token bucket ---- */
+
+static double
+burst_of(const struct js_consumer *c)
+{
+	const int64_t choices[] = { consumer_burst(c->config), c->stream->config->max_msg_size,
+		c->js->options->max_payload, BURST_DEFAULT };
+	size_t i = 0;
+
+	while (choices[i] <= 0)
+		i++;
+	return ((double)choices[i]);
+}
+
+/* The bucket grows to hold a message that is larger than the burst, which so waits its full time. */
+static bool
+take_tokens(struct js_consumer *c, double cost)
+{
+	double per_ns = (double)c->config->rate_limit_bps / 8 / (double)NS_PER_S, burst = burst_of(c);
+	struct push *p = &c->push;
+	double most = p->short_of_tokens ? burst + cost : burst;
+
+	p->tokens += p->tokens_at == 0 ? burst : (double)(c->js->now - p->tokens_at) * per_ns;
+	p->tokens = p->tokens < most ? p->tokens : most;
+	p->tokens_at = c->js->now;
+	p->short_of_tokens = p->tokens < cost;
+	if (p->short_of_tokens)
+		consumer_due(c, later(c->js->now, (int64_t)((cost - p->tokens) / per_ns) + 1));
+	else
+		p->tokens -= cost;
+	return (!p->short_of_tokens);
+}
+
+/* ---- delivering ---- */
+
+bool
+consumer_offer_push(struct js_consumer *c, struct outgoing *out)
+{
+	const struct consumer_config *config = c->config;
+
+	if ((config->rate_limit_bps > 0 && !take_tokens(c, (double)out->size)) ||
+	    !consumer_deliver(c, config->deliver_subject, out))
 		return (false);
-	when = consumer_replay_at(c, next, now);
-	if (when <= now)
-		when = rate(c, out.size, now);
-	if (when > now) {
-		consumer_due(js, c, when);
-		return (false);
-	}
-	if (!consumer_send(js, c, 0, c->config->deliver_subject, &out)) {
-		consumer_wake(js, c);
-		return (false);
-	}
-	consumer_note(js, c, next, now);
-	c->push.beat_at = later(now, c->config->idle_heartbeat);
-	if (c->config->flow_control)
-		flow_ask(js, c, c->config->deliver_subject.n + out.size - next->m.subject.n);
+	restart_heartbeat(c);
+	if (config->flow_control)
+		flow_count(c, config->deliver_subject.n + out->size - out->next.m.subject.n);
+	if (awaits_flow_ack(c) && c->open.open >= config->max_ack_pending)
+		flow_request(c);
 	return (true);
 }
 
 void
-consumer_serve_push(struct jetstream *js, struct js_consumer *c, int64_t now)
+consumer_tend_push(struct js_consumer *c)
 {
-	struct next_message next;
-	unsigned n = 0;
+	struct push *p = &c->push;
 
-	c->limited = false;
-	while (c->push.heard && !consumer_is_paused(c) &&
-	    !(c->config->flow_control && c->push.bytes > c->push.window)) {
-		if (n++ == TURN_MESSAGES) {
-			js->more = true;
-			consumer_wake(js, c);
-			return;
-		}
-		switch (consumer_next(js, c, &next)) {
-		case NEXT_LIMIT:
-			c->limited = true;
-			return;
-		case NEXT_NONE:
-			return;
-		case NEXT_MESSAGE:
-			break;
-		}
-		if (!deliver(js, c, &next, now)) {
-			consumer_not_next(c, &next);
-			return;
-		}
-	}
-}
-
-int64_t
-consumer_push_look(struct jetstream *js, struct js_consumer *c, int64_t now)
-{
-	if (c->config->idle_heartbeat <= 0 || !c->push.heard)
-		return (INT64_MAX);
-	if (c->push.beat_at <= now)
-		beat(js, c, now);
-	return (c->push.beat_at);
-}
-
-void
-consumer_heard(struct jetstream *js, struct js_consumer *c, const struct frame_heard *f)
-{
-	int64_t now = mono_now().ns;
-
-	if (f->change <= c->push.change)
+	if (!p->bound)
 		return;
-	c->push.change = f->change;
-	c->push.heard = f->heard != 0;
-	c->active_at = now;
-	c->push.beat_at = later(now, c->config->idle_heartbeat);
-	if (c->push.heard)
-		consumer_wake(js, c);
-	consumer_clock(js, c, now);
+	consumer_heartbeat(c, c->config->deliver_subject, c->config->idle_heartbeat, &p->heartbeat_at);
+	consumer_due(c, p->heartbeat_at);
+	if (awaits_flow_ack(c) && c->js->now - p->sent_at >= NS_PER_S)
+		flow_request(c);
+	else if (awaits_flow_ack(c))
+		consumer_due(c, p->sent_at + NS_PER_S);
 }

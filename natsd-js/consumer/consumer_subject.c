@@ -1,112 +1,83 @@
 /*
- * Where a consumer listens: for acknowledgements and, with flow control, for answers, both in two forms
- * (jetstream-consumers.md 10); and what it wants to know about its deliver subject.
+ * The subjects on which a consumer takes acknowledgements and flow control replies.  It accepts both
+ * forms, and hands out the second only with the feature flag js_ack_fc_v2:
+ *
+ *	$JS.ACK.<stream>.<consumer>. ...
+ *	$JS.ACK.<domain or _>.<hash of the account>.<stream>.<consumer>. ...
  */
 #include "config.h"
 
-#include <stdio.h>
-
+#include "common/base/num.h"
 #include "natsd-js/consumer/consumer.h"
-#include "natsd-js/jetstream/names.h"
 
-#define SUBJECT_MAX (2 * JS_NAME_MAX + 40)
-
-static const struct form {
-	bool flow;
-	const char *head, *tail;
-	bool account; /* behind the head it has its hash */
-} forms[] = {
-	{ false, "$JS.ACK.", ".*.*.*.*.*", false },
-	{ false, "$JS.ACK._.", ".*.*.*.*.>", true },
-	{ true, "$JS.FC.", ".*", false },
-	{ true, "$JS.FC._.", ".*", true },
-};
-#define FORMS (sizeof(forms) / sizeof(*forms))
-
-/* The same in every life. */
-static uint64_t
-sid_of(const struct js_consumer *c, unsigned form)
+static char *
+put_token(char *at, struct str token)
 {
-	return ((c->id + form) | UINT64_C(1) << 63);
+	(void)str_place(&at, token);
+	*at = '.';
+	return (at + 1);
 }
 
-static bool
-listens(const struct js_consumer *c, const struct form *f)
+static char *
+put_head(char *at, const struct js_consumer *c, struct str prefix, bool v2)
 {
-	return (f->flow ? c->config->flow_control : consumer_acks(c));
-}
+	const char *domain = c->js->options->js_domain;
 
-static struct str
-subject_of(const struct js_consumer *c, const struct form *f, char text[SUBJECT_MAX])
-{
-	char account[NAME_SHORT] = "";
-	int n;
-
-	if (f->account)
-		name_hash(str_of(c->stream->account->name), account);
-	n = snprintf(text, SUBJECT_MAX, "%s%s%s" STR_FMT ".%s%s", f->head, account, f->account ? "." : "",
-	    STR_ARG(c->stream->config->name), c->name, f->tail);
-	return ((struct str){ text, n < 0 ? 0 : (size_t)n });
-}
-
-int
-consumer_slots(struct jetstream *js, struct js_consumer *c, bool add)
-{
-	uint64_t by_name = js_name_key(c->stream->uid, str_of(c->name));
-
-	if (add)
-		(void)js_slot_add(js, by_name, c->stream, c); /* else it is found in the list */
-	else
-		js_slot_drop(js, by_name);
-	for (unsigned i = 0; i < FORMS; i++)
-		if (!add)
-			js_slot_drop(js, sid_of(c, i));
-		else if (js_slot_add(js, sid_of(c, i), c->stream, c) != 0)
-			return (-1);
-	return (0);
+	at = put_token(at, prefix);
+	if (v2) {
+		at = put_token(at, domain[0] == '\0' ? STR("_") :
+		    (struct str){ domain, strnlen(domain, JS_NAME_MAX) });
+		at = put_token(at, str_of(c->stream->account->hash));
+	}
+	return (put_token(put_token(at, c->stream->name), c->name));
 }
 
 static void
-watch(const struct js_consumer *c, struct hub_link *link)
+listen_on(struct js_consumer *c, struct str prefix, char wildcard, const struct endpoint_ops *ops)
 {
-	struct frame_watch f = { .account = c->stream->account->id, .id = sid_of(c, 0),
-		.subject = c->config->deliver_subject, .queue = c->config->deliver_group };
+	struct endpoint_owner owner = { c->stream->account, c->stream, c->id, ops, c };
+	char text[CONSUMER_SUBJECT_MAX];
 
-	if (consumer_is_push(c->config) && link != NULL)
-		hub_watch(link, &f);
-}
+	for (int v2 = 0; v2 <= 1; v2++) {
+		char *end = put_head(text, c, prefix, v2);
 
-/* Another front counts its changes anew. */
-void
-consumer_subscribe(struct js_consumer *c, struct hub *h)
-{
-	char text[SUBJECT_MAX];
-
-	c->push.heard = false;
-	c->push.change = 0;
-	for (unsigned i = 0; i < FORMS; i++)
-		if (listens(c, &forms[i]))
-			hub_subscribe(h, c->stream->account->id, sid_of(c, i), subject_of(c, &forms[i], text), STR_NONE);
-	watch(c, hub_front(h, 0));
+		*end++ = wildcard;
+		endpoint_open(&c->endpoints, &owner, (struct str){ text, (size_t)(end - text) });
+	}
 }
 
 void
-consumer_listen(struct js_consumer *c, struct hub_link *link)
+consumer_listen(struct js_consumer *c)
 {
-	char text[SUBJECT_MAX];
+	static const struct endpoint_ops acks = { .take = consumer_take_ack },
+					 flow = { .take = consumer_take_flow };
 
-	for (unsigned i = 0; i < FORMS; i++)
-		if (listens(c, &forms[i]))
-			hub_interest(link, c->stream->account->id, sid_of(c, i), subject_of(c, &forms[i], text), STR_NONE);
-	watch(c, link);
+	if (c->config->ack_policy == ACK_EXPLICIT || c->config->ack_policy == ACK_ALL)
+		listen_on(c, STR("$JS.ACK"), '>', &acks);
+	if (c->config->flow_control)
+		listen_on(c, STR("$JS.FC"), '*', &flow);
 }
 
-void
-consumer_listen_no_more(struct js_consumer *c, struct hub_link *link)
+struct str
+consumer_ack_subject(const struct js_consumer *c, const struct next_message *next,
+    char text[CONSUMER_SUBJECT_MAX])
 {
-	for (unsigned i = 0; i < FORMS && link != NULL; i++)
-		if (listens(c, &forms[i]))
-			hub_no_interest(link, c->stream->account->id, sid_of(c, i));
-	if (consumer_is_push(c->config) && link != NULL)
-		hub_unwatch(link, c->stream->account->id, sid_of(c, 0));
+	const uint64_t numbers[] = { next->attempt, next->m.seq, c->delivered.number + 1,
+		(uint64_t)next->m.time, next->left };
+	char *at = put_head(text, c, STR("$JS.ACK"), c->js->options->js_ack_fc_v2);
+
+	for (size_t i = 0; i < sizeof(numbers) / sizeof(*numbers); i++) {
+		at += num_put_u64(at, numbers[i]);
+		*at++ = '.';
+	}
+	return ((struct str){ text, (size_t)(at - text) - 1 });
+}
+
+struct str
+consumer_flow_subject(const struct js_consumer *c, char text[CONSUMER_SUBJECT_MAX])
+{
+	char *at = put_head(text, c, STR("$JS.FC"), c->js->options->js_ack_fc_v2);
+
+	(void)str_place(&at, str_of(c->push.flow));
+	return ((struct str){ text, (size_t)(at - text) });
 }

@@ -66,6 +66,8 @@ place_of(const struct deliveries *d, uint64_t seq)
 {
 	uint32_t low = d->first, high = d->end, mid;
 
+	if (low < high && d->list[low].seq >= seq) /* most acknowledgements come in order */
+		return (low);
 	while (low < high) {
 		mid = low + (high - low) / 2;
 		if (d->list[mid].seq < seq)
@@ -77,12 +79,18 @@ place_of(const struct deliveries *d, uint64_t seq)
 }
 
 struct delivery *
-deliveries_from(struct deliveries *d, uint64_t seq)
+deliveries_within(struct deliveries *d, uint64_t first, uint64_t last)
 {
-	for (uint32_t i = place_of(d, seq); i < d->end; i++)
+	for (uint32_t i = place_of(d, first); i < d->end && d->list[i].seq <= last; i++)
 		if (d->list[i].number != 0)
 			return (&d->list[i]);
 	return (NULL);
+}
+
+struct delivery *
+deliveries_from(struct deliveries *d, uint64_t seq)
+{
+	return (deliveries_within(d, seq, UINT64_MAX));
 }
 
 struct delivery *
@@ -177,20 +185,39 @@ deliveries_unqueue(struct deliveries *d, struct delivery *e)
 }
 
 struct delivery *
-deliveries_next(struct deliveries *d)
+deliveries_peek(struct deliveries *d)
 {
-	struct delivery_again *first;
-	struct delivery *e;
+	for (; d->again_count > 0; d->again_count--) {
+		const struct delivery_again *first = &d->again[d->again_first];
+		struct delivery *e = deliveries_find(d, first->seq);
 
-	while (d->again_count > 0) {
-		first = &d->again[d->again_first];
-		d->again_first = (d->again_first + 1) % d->again_room;
-		d->again_count--;
-		e = deliveries_find(d, first->seq);
-		if (e != NULL && e->queued == first->ticket) {
-			deliveries_unqueue(d, e);
+		if (e != NULL && e->queued == first->ticket)
 			return (e);
-		}
+		d->again_first = (d->again_first + 1) % d->again_room;
 	}
 	return (NULL);
+}
+
+int
+deliveries_restore(struct deliveries *d, struct delivery *e, uint32_t ticket)
+{
+	d->last_ticket = ticket - 1;
+	return (deliveries_queue(d, e));
+}
+
+static int
+by_ticket(const void *a, const void *b)
+{
+	const struct delivery_again *x = a, *y = b;
+
+	return ((x->ticket > y->ticket) - (x->ticket < y->ticket));
+}
+
+void
+deliveries_restored(struct deliveries *d)
+{
+	if (d->again_count == 0)
+		return;
+	qsort(d->again, d->again_count, sizeof(*d->again), by_ticket);
+	d->last_ticket = d->again[d->again_count - 1].ticket;
 }

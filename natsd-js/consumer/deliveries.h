@@ -43,6 +43,8 @@ struct delivery *deliveries_add(struct deliveries *, uint64_t seq, uint64_t numb
 struct delivery *deliveries_find(struct deliveries *, uint64_t seq); /* NULL: it is not there */
 /* deliveries_from - the first at or above seq; NULL: none. */
 struct delivery *deliveries_from(struct deliveries *, uint64_t seq);
+/* deliveries_within - the first in first..last; NULL: none. */
+struct delivery *deliveries_within(struct deliveries *, uint64_t first, uint64_t last);
 /* deliveries_after - the next one; NULL: it was the last. */
 struct delivery *deliveries_after(struct deliveries *, struct delivery *);
 void deliveries_drop(struct deliveries *, struct delivery *);
@@ -52,9 +54,14 @@ void deliveries_give_up(struct deliveries *, struct delivery *);
 void deliveries_count(struct deliveries *, struct delivery *, uint32_t n);
 
 /* deliveries_queue - it is delivered again, behind the others; fine when it waits already.  -1: no memory.
- * deliveries_unqueue - not any more.  deliveries_next - the first one, which waits no longer; NULL: none. */
+ * deliveries_unqueue - not any more.  deliveries_peek - the first one in the queue; NULL: none. */
 int deliveries_queue(struct deliveries *, struct delivery *);
 void deliveries_unqueue(struct deliveries *, struct delivery *);
-struct delivery *deliveries_next(struct deliveries *);
+struct delivery *deliveries_peek(struct deliveries *);
+
+/* While loading: deliveries_restore queues one with the ticket it had (-1: no memory), and
+ * deliveries_restored then puts the queue into the order of the tickets. */
+int deliveries_restore(struct deliveries *, struct delivery *, uint32_t ticket);
+void deliveries_restored(struct deliveries *);
 
 #endif

@@ -1,91 +1,356 @@
-/*
- * $JS.API: who is asked what, and what all answers have (jetstream-streams.md 1 to 3).
- */
 #include "config.h"
 
-#include <string.h>
-
-#include "common/text/header.h"
 #include "common/json/json_in.h"
-#include "common/base/log.h"
 #include "common/subject/subject.h"
+#include "common/text/header.h"
 #include "natsd-js/api/api_level.h"
-#include "natsd-js/consumer/consumer.h"
+#include "natsd-js/jetstream/advisory.h"
+#include "natsd-js/jetstream/api.h"
 #include "natsd-js/stream/message_get.h"
 
-#define TYPE_PREFIX "io.nats.jetstream.api.v1."
-#define ANSWER_MAX ((size_t)32 << 20)
+#define API_PREFIX "$JS.API."
+#define REPLY_KEPT_BYTES ((size_t)256 << 10)
+
+enum names { NAMES_NONE, NAMES_STREAM, NAMES_CONSUMER, NAMES_OPEN /* a stream, and any more */ };
+
+enum { /* beside enum request_kind */
+	QUIET = 0x100,	      /* neither counted nor audited */
+	QUIET_IF_GOOD = 0x200, /* only its errors are */
+	SYSTEM = 0x400,	      /* for the system account alone */
+	CHANGE = REQUEST_API,
+	INFO = REQUEST_API | REQUEST_INFO | REQUEST_READS,
+	SURVEY = INFO | REQUEST_ACCOUNT,
+};
 
 struct row {
-	const char *subject; /* behind $JS.API. */
-	int (*answer)(struct api_call *);
-	const char *type;
-	const char *without; /* members that an error has beside it */
-	bool clustered;	     /* there is nobody else to be asked about */
+	struct str verb;  /* behind the prefix */
+	enum names names; /* behind the verb */
+	unsigned kind;
+	int (*handle)(struct api_call *);
+	const char *type;	  /* NULL: the handler replies by itself, with messages */
+	const char *beside_error; /* members that a failed reply has, too */
 };
 
-#define STREAM(what, fn, type, without) { "STREAM." what ".*", fn, "stream_" type "_response", without, false }
-#define CONSUMER(what, fn, type, without) { "CONSUMER." what, fn, "consumer_" type "_response", without, false }
-#define CLUSTER(subject, type) { subject, NULL, type "_response", NULL, true }
+static int pull(struct api_call *), get_directly(struct api_call *), no_cluster(struct api_call *);
+
+#define NO_PAGE "\"total\":0,\"offset\":0,\"limit\":0"
+#define ROW(verb, names, kind, handle, type, beside)                                               \
+	{ { verb, sizeof(verb) - 1 }, NAMES_##names, kind, handle,                                 \
+		"io.nats.jetstream.api.v1." type "_response", beside }
+#define RAW(verb, names, kind, handle)                                                             \
+	{ { verb, sizeof(verb) - 1 }, NAMES_##names, kind, handle, NULL, NULL }
+#define CLUSTERED(verb, names, type) ROW(verb, names, INFO, no_cluster, type, NULL)
+
+/* The most frequent first. */
 static const struct row rows[] = {
-	{ "INFO", api_account_info, "account_info_response", NULL, false },
-	STREAM("CREATE", api_stream_create, "create", NULL),
-	STREAM("UPDATE", api_stream_update, "update", NULL),
-	STREAM("INFO", api_stream_info, "info", "\"total\":0,\"offset\":0,\"limit\":0"),
-	STREAM("DELETE", api_stream_delete, "delete", NULL),
-	STREAM("PURGE", api_stream_purge, "purge", "\"purged\":0"),
-	STREAM("MSG.GET", api_message_get, "msg_get", NULL),
-	STREAM("MSG.DELETE", api_message_delete, "msg_delete", NULL),
-	{ "STREAM.NAMES", api_stream_names, "stream_names_response",
-	    "\"total\":0,\"offset\":0,\"limit\":0,\"streams\":null", false },
-	{ "STREAM.LIST", api_stream_list, "stream_list_response",
-	    "\"total\":0,\"offset\":0,\"limit\":0,\"streams\":null", false },
-	CONSUMER("CREATE.>", api_consumer_create, "create", NULL),
-	CONSUMER("DURABLE.CREATE.*.*", api_consumer_create, "create", NULL),
-	CONSUMER("INFO.*.*", api_consumer_info, "info", NULL),
-	CONSUMER("DELETE.*.*", api_consumer_delete, "delete", NULL),
-	CONSUMER("PAUSE.*.*", api_consumer_pause, "pause",
+	RAW("CONSUMER.MSG.NEXT.", CONSUMER, 0, pull),
+	RAW("DIRECT.GET.", OPEN, REQUEST_READS, get_directly),
+	ROW("INFO", NONE, SURVEY, api_account_info, "account_info", NULL),
+	ROW("STREAM.CREATE.", STREAM, CHANGE, api_stream_create, "stream_create", NULL),
+	ROW("STREAM.UPDATE.", STREAM, CHANGE, api_stream_update, "stream_update", NULL),
+	ROW("STREAM.INFO.", STREAM, INFO, api_stream_info, "stream_info", NO_PAGE),
+	ROW("STREAM.DELETE.", STREAM, CHANGE, api_stream_delete, "stream_delete", NULL),
+	ROW("STREAM.PURGE.", STREAM, CHANGE, api_stream_purge, "stream_purge", "\"purged\":0"),
+	ROW("STREAM.MSG.GET.", STREAM, REQUEST_API | REQUEST_READS | QUIET_IF_GOOD, api_message_get,
+	    "stream_msg_get", NULL),
+	ROW("STREAM.MSG.DELETE.", STREAM, CHANGE, api_message_delete, "stream_msg_delete", NULL),
+	ROW("STREAM.NAMES", NONE, INFO, api_stream_names, "stream_names",
+	    NO_PAGE ",\"streams\":null"),
+	ROW("STREAM.LIST", NONE, SURVEY, api_stream_list, "stream_list", NO_PAGE ",\"streams\":[]"),
+	ROW("CONSUMER.CREATE.", OPEN, CHANGE, api_consumer_create, "consumer_create", NULL),
+	ROW("CONSUMER.DURABLE.CREATE.", CONSUMER, CHANGE, api_consumer_create, "consumer_create",
+	    NULL),
+	ROW("CONSUMER.INFO.", CONSUMER, INFO, api_consumer_info, "consumer_info", NULL),
+	ROW("CONSUMER.DELETE.", CONSUMER, CHANGE, api_consumer_delete, "consumer_delete", NULL),
+	ROW("CONSUMER.PAUSE.", CONSUMER, CHANGE, api_consumer_pause, "consumer_pause",
 	    "\"paused\":false,\"pause_until\":\"0001-01-01T00:00:00Z\""),
-	CONSUMER("UNPIN.*.*", api_consumer_unpin, "unpin", NULL),
-	CONSUMER("RESET.*.*", api_consumer_reset, "reset", "\"reset_seq\":0"),
-	CONSUMER("NAMES.*", api_consumer_names, "names", "\"total\":0,\"offset\":0,\"limit\":0,\"consumers\":[]"),
-	CONSUMER("LIST.*", api_consumer_list, "list", "\"total\":0,\"offset\":0,\"limit\":0,\"consumers\":[]"),
-	CLUSTER("CONSUMER.LEADER.STEPDOWN.*.*", "consumer_leader_stepdown"),
-	CLUSTER("CONSUMER.PEER.REMOVE.*.*", "consumer_remove_peer"),
-	CLUSTER("CONSUMER.PEER.EVACUATE.*.*", "consumer_evacuate_peer"),
-	CLUSTER("STREAM.LEADER.STEPDOWN.*", "stream_leader_stepdown"),
-	CLUSTER("STREAM.PEER.REMOVE.*", "stream_remove_peer"),
-	CLUSTER("STREAM.PEER.EVACUATE.*", "stream_evacuate_peer"),
-	CLUSTER("STREAM.CANCEL_MOVE.*", "stream_cancel_move"),
+	ROW("CONSUMER.UNPIN.", CONSUMER, CHANGE, api_consumer_unpin, "consumer_unpin", NULL),
+	ROW("CONSUMER.RESET.", CONSUMER, QUIET, api_consumer_reset, "consumer_reset",
+	    "\"reset_seq\":0"),
+	ROW("CONSUMER.NAMES.", STREAM, INFO, api_consumer_names, "consumer_names",
+	    NO_PAGE ",\"consumers\":[]"),
+	ROW("CONSUMER.LIST.", STREAM, INFO, api_consumer_list, "consumer_list",
+	    NO_PAGE ",\"consumers\":[]"),
+	ROW("ACCOUNT.PURGE.", STREAM, CHANGE | REQUEST_ACCOUNT | SYSTEM, api_account_purge,
+	    "account_purge", NULL),
+	CLUSTERED("CONSUMER.LEADER.STEPDOWN.", CONSUMER, "consumer_leader_stepdown"),
+	CLUSTERED("CONSUMER.PEER.REMOVE.", CONSUMER, "consumer_remove_peer"),
+	CLUSTERED("CONSUMER.PEER.EVACUATE.", CONSUMER, "consumer_evacuate_peer"),
+	CLUSTERED("STREAM.LEADER.STEPDOWN.", STREAM, "stream_leader_stepdown"),
+	CLUSTERED("STREAM.PEER.REMOVE.", STREAM, "stream_remove_peer"),
+	CLUSTERED("STREAM.PEER.EVACUATE.", STREAM, "stream_evacuate_peer"),
+	CLUSTERED("STREAM.CANCEL_MOVE.", STREAM, "stream_cancel_move"),
 };
 
-/* Behind the prefix; NULL: nobody answers. */
-static const struct row *
-row_find(struct str subject)
+/* What the system account gets for any request of an ordinary account. */
+static const struct row system_row = ROW("", OPEN, QUIET, NULL, "system", NULL);
+
+/* ---- routing ---- */
+
+/* The token behind the verb, and all that follows it. */
+static void
+split_names(const struct row *row, struct str subject, struct str *stream, struct str *rest)
 {
-	for (size_t i = 0; i < sizeof(rows) / sizeof(*rows); i++)
-		if (subject_matches(subject, str_of(rows[i].subject)))
-			return (&rows[i]);
+	size_t skip = sizeof(API_PREFIX) - 1 + row->verb.n;
+	struct subject_iter names = subject_iter((struct str){ subject.p + skip, subject.n - skip });
+
+	(void)subject_next(&names, stream);
+	*rest = names.more ? names.rest : STR_NONE;
+}
+
+static bool
+names_fit(const struct row *row, struct str stream, struct str rest)
+{
+	switch (row->names) {
+	case NAMES_NONE:
+		return (stream.n == 0 && rest.n == 0);
+	case NAMES_STREAM:
+		return (rest.n == 0);
+	case NAMES_CONSUMER:
+		return (rest.n > 0 && memchr(rest.p, '.', rest.n) == NULL);
+	case NAMES_OPEN:
+		break;
+	}
+	return (true);
+}
+
+static void
+route(struct request *rq)
+{
+	struct str subject = rq->msg.subject, verb, stream, rest;
+
+	rq->route = NULL;
+	if (!str_starts(subject, STR(API_PREFIX)))
+		return;
+	verb = (struct str){ subject.p + strlen(API_PREFIX), subject.n - strlen(API_PREFIX) };
+	for (const struct row *row = rows; row < rows + sizeof(rows) / sizeof(*rows); row++) {
+		if (!str_starts(verb, row->verb))
+			continue;
+		split_names(row, subject, &stream, &rest);
+		if (!names_fit(row, stream, rest) ||
+		    ((row->kind & SYSTEM) && rq->account != rq->js->system))
+			return;
+		rq->route = row;
+		rq->kind = row->kind;
+		rq->stream = js_stream_find(rq->account, stream);
+		return;
+	}
+}
+
+/* ---- replying ---- */
+
+static void
+begin_reply(struct api_call *c, const struct row *row)
+{
+	c->js->reply.len = 0;
+	json_begin(c->j, &c->js->reply, 0);
+	json_object_begin(c->j);
+	json_kstr(c->j, "type", str_of(row->type));
+}
+
+static void
+write_error(struct api_call *c, const struct row *row)
+{
+	begin_reply(c, row);
+	json_key(c->j, "error");
+	api_failure_write(c->j, &c->why);
+	if (row->beside_error != NULL)
+		must(buf_addf(&c->js->reply, ",%s", row->beside_error));
+	json_object_end(c->j);
+}
+
+static void
+end_reply(struct api_call *c, const struct row *row, int result)
+{
+	struct jetstream *js = c->js;
+
+	if (result == 0)
+		json_object_end(c->j);
+	if (result == 0 && json_end(c->j) != 0)
+		result = api_refuse(c, API_INSUFFICIENT_RESOURCES);
+	if (result != 0)
+		write_error(c, row);
+	request_reply(c->rq, str_of(c->headers), buf_str(&js->reply));
+	if (!(row->kind & (result == 0 ? QUIET | QUIET_IF_GOOD : QUIET))) {
+		c->account->api_total++;
+		c->account->api_errors += result != 0;
+		js->api_total++;
+		js->api_errors += result != 0;
+		advise_api(c->rq, buf_str(&js->reply));
+	}
+	if (js->reply.size > REPLY_KEPT_BYTES)
+		buf_free(&js->reply);
+}
+
+static void
+respond(struct request *rq, int (*write)(struct api_call *, void *), void *arg)
+{
+	const struct row *row = rq->route;
+	struct json_out j;
+	struct api_call c = { .js = rq->js, .account = rq->account, .rq = rq, .j = &j };
+	int result;
+
+	split_names(row, rq->msg.subject, &c.stream, &c.consumer);
+	if (row->type != NULL)
+		begin_reply(&c, row);
+	result = write(&c, arg);
+	if (row->type != NULL && !c.silent && !rq->deferred)
+		end_reply(&c, row, result);
+}
+
+static int
+handle(struct api_call *c, void *arg)
+{
+	const struct row *row = c->rq->route;
+
+	(void)arg;
+	if (row->type == NULL || row->handle == no_cluster)
+		return (row->handle(c));
+	if (api_level_asked(header_get(c->rq->msg.headers, STR("Nats-Required-Api-Level"))))
+		return (api_refuse(c, API_REQUIRED_API_LEVEL));
+	if (row == &system_row || (!c->account->limits.enabled && !(row->kind & SYSTEM)))
+		return (api_refuse(c, API_NOT_ENABLED_FOR_ACCOUNT));
+	return (row->handle(c));
+}
+
+/* As in nats-server, a subject that no handler knows gets no reply. */
+static void
+take(struct request *rq, void *arg)
+{
+	const struct row *row = rq->route;
+
+	if (row == NULL)
+		return;
+	if (rq->account == rq->js->system && !(row->kind & SYSTEM) &&
+	    row->handle != api_account_info)
+		rq->route = &system_row;
+	respond(rq, handle, arg);
+}
+
+static int
+fail_with(struct api_call *c, void *why)
+{
+	c->why = *(struct api_failure *)why;
+	return (-1);
+}
+
+static void
+refuse(struct request *rq, const struct api_failure *why)
+{
+	const struct row *row = rq->route;
+	struct api_failure copy = *why;
+
+	if (row != NULL && row->type != NULL)
+		respond(rq, fail_with, &copy);
+	else if (row != NULL)
+		request_no_responders(rq);
+}
+
+const struct endpoint_ops api_endpoint = { .route = route, .take = take, .refuse = refuse };
+
+void
+api_reply_later(struct request *rq, int (*write)(struct api_call *, void *), void *arg)
+{
+	route(rq);
+	if (rq->route != NULL)
+		respond(rq, write, arg);
+}
+
+/* ---- the small handlers ---- */
+
+static int
+pull(struct api_call *c)
+{
+	struct js_stream *s = c->rq->stream;
+	struct js_consumer *consumer = s == NULL ? NULL : js_consumer_find(s, c->consumer);
+
+	if (consumer == NULL)
+		request_no_responders(c->rq);
+	else
+		consumer_pull(consumer, c->rq, c->rq->msg.payload);
+	return (0);
+}
+
+static int
+get_directly(struct api_call *c)
+{
+	if (c->rq->stream == NULL || !c->rq->stream->config->allow_direct)
+		request_no_responders(c->rq);
+	else
+		direct_get(c->rq, c->consumer);
+	return (0);
+}
+
+static int
+no_cluster(struct api_call *c)
+{
+	return (api_refuse(c, API_CLUSTER_REQUIRED));
+}
+
+int
+api_account_info(struct api_call *c)
+{
+	js_account_write_usage(c->j, c->account);
+	json_kstr_oe(c->j, "domain", str_of(c->js->options->js_domain));
+	json_key(c->j, "api");
+	json_object_begin(c->j);
+	json_ku64(c->j, "level", API_LEVEL);
+	json_ku64(c->j, "total", c->account->api_total);
+	json_ku64(c->j, "errors", c->account->api_errors);
+	json_object_end(c->j);
+	return (0);
+}
+
+int
+api_account_purge(struct api_call *c)
+{
+	json_kbool(c->j, "initiated", true);
+	return (js_account_purge(c->js, c->stream, &c->why));
+}
+
+/* ---- for all handlers ---- */
+
+int
+api_refuse(struct api_call *c, enum api_error error)
+{
+	api_fail(&c->why, error, NULL, NULL);
+	return (-1);
+}
+
+struct js_stream *
+api_stream(struct api_call *c)
+{
+	struct js_stream *s = c->rq->stream;
+
+	if (s == NULL)
+		api_refuse(c, API_STREAM_NOT_FOUND);
+	else if (s->offline != NULL)
+		api_fail(&c->why, API_STREAM_OFFLINE_REASON, s->offline, NULL);
+	else
+		return (s);
 	return (NULL);
 }
 
-static struct str
-last_token(struct str subject)
+int
+api_read(struct api_call *c, const struct json_record *record, void *to, struct arena *memory)
 {
-	struct subject_iter rest = subject_iter(subject);
-	struct str token = STR_NONE;
+	bool strict = c->js->options->js_strict;
+	char why[JSON_RECORD_WHY_MAX];
 
-	while (subject_next(&rest, &token))
-		;
-	return (token);
+	if (json_record_take(c->rq->msg.payload, record, to, memory, strict, why) != 0)
+		return (api_fail(&c->why, API_INVALID_JSON, why, NULL));
+	return (0);
 }
 
-void
-write_when(struct json_out *j, const struct json_when *when)
+int
+api_read_optional(struct api_call *c, const struct json_record *record, void *to,
+    struct arena *memory)
 {
-	char text[JSON_WHEN_MAX];
+	struct str body = consumer_trimmed(c->rq->msg.payload);
 
-	json_str(j, when->said ? str_of(json_when_print(when, text)) : STR("0001-01-01T00:00:00Z"));
+	if (body.n == 0 || (body.p[0] != '{' && body.p[0] != '['))
+		return (0);
+	return (api_read(c, record, to, memory));
 }
 
 bool
@@ -104,144 +369,21 @@ api_is_empty(struct str body)
 	return (v.kind == JSON_OBJECT && !json_in_next_member(&v, &at, &key, &member));
 }
 
-struct js_stream *
-api_stream(struct api_call *c)
+uint64_t
+api_write_page(struct json_out *j, uint64_t total, int64_t offset, unsigned limit)
 {
-	struct js_stream *s = js_stream_find(c->account, c->stream);
+	uint64_t first = offset < 0 ? 0 : (uint64_t)offset < total ? (uint64_t)offset : total;
 
-	if (s == NULL)
-		api_fail(&c->why, API_STREAM_NOT_FOUND, NULL, NULL);
-	return (s);
-}
-
-int
-api_read_optional(struct api_call *c, const struct json_record *record, void *to, struct arena *memory)
-{
-	struct str body = c->rq->msg.payload;
-	char why[JSON_RECORD_WHY_MAX];
-	size_t at = 0;
-
-	while (at < body.n && strchr(" \t\r\n", body.p[at]) != NULL && body.p[at] != '\0')
-		at++;
-	if (at == body.n || (body.p[at] != '{' && body.p[at] != '['))
-		return (0);
-	return (json_record_take(body, record, to, memory, true, why) == 0 ? 0 :
-	    api_fail(&c->why, API_INVALID_JSON, why, NULL));
-}
-
-static int
-ask(const struct row *row, struct api_call *c)
-{
-	if (row->clustered)
-		return (api_fail(&c->why, API_CLUSTER_REQUIRED, NULL, NULL));
-	if (api_level_asked(header_get(c->rq->msg.headers, STR("Nats-Required-Api-Level"))))
-		return (api_fail(&c->why, API_REQUIRED_API_LEVEL, NULL, NULL));
-	return (row->answer(c));
-}
-
-static void
-type_write(struct json_out *j, const struct row *row)
-{
-	char type[100] = TYPE_PREFIX;
-
-	strncat(type, row->type, sizeof(type) - sizeof(TYPE_PREFIX));
-	json_object_begin(j);
-	json_kstr(j, "type", str_of(type));
-}
-
-/* The answer of a call that failed has nothing of what it wrote before. */
-static void
-error_write(struct answer *a, const struct row *row, const struct api_failure *why)
-{
-	struct json_out j;
-
-	a->body.len = 0;
-	json_begin(&j, &a->body, 0);
-	type_write(&j, row);
-	json_key(&j, "error");
-	api_failure_write(&j, why);
-	if (row->without != NULL && buf_addf(&a->body, ",%s", row->without) != 0)
-		j.failed = true;
-	json_object_end(&j);
-	a->verdict = verdict_make(VERDICT_ERROR, why->error);
-	a->silent |= json_end(&j) != 0;
-}
-
-/* As the front says it when nobody listens. */
-static void
-nobody_answers(struct jetstream *js, const struct hub_request *rq)
-{
-	struct answer *a = answer_new(js, rq);
-
-	if (a == NULL)
-		return;
-	a->silent = buf_addf(&a->headers, "NATS/1.0 503\r\nNats-Subject: " STR_FMT "\r\n\r\n",
-	    STR_ARG(rq->msg.subject)) != 0;
-	answer_send(js, a);
-}
-
-/* $JS.API.CONSUMER.MSG.NEXT.<stream>.<consumer> and $JS.API.DIRECT.GET.<stream> are no questions: the answer is messages. */
-static bool
-is_read(struct jetstream *js, const struct hub_request *rq, struct str subject)
-{
-	struct str prefix = STR("CONSUMER.MSG.NEXT."), direct = STR("DIRECT.GET."), stream, name;
-	struct js_account *a = js_account_of(js, rq->msg.account);
-	struct js_consumer *c = NULL;
-	struct subject_iter rest;
-	struct js_stream *s;
-
-	if (str_starts(subject, direct)) {
-		if (a == NULL || !direct_get(js, a, rq, (struct str){ subject.p + direct.n, subject.n - direct.n }))
-			nobody_answers(js, rq);
-		return (true);
-	}
-	if (!str_starts(subject, prefix))
-		return (false);
-	rest = subject_iter((struct str){ subject.p + prefix.n, subject.n - prefix.n });
-	if (a != NULL && subject_next(&rest, &stream) && subject_next(&rest, &name) &&
-	    (s = js_stream_find(a, stream)) != NULL)
-		c = js_consumer_find(s, name);
-	if (c != NULL)
-		consumer_pull(js, c, rq, rq->msg.payload);
-	else
-		nobody_answers(js, rq);
-	return (true);
+	json_ku64(j, "total", total);
+	json_ku64(j, "offset", first);
+	json_ku64(j, "limit", limit);
+	return (first);
 }
 
 void
-api_request(struct jetstream *js, const struct hub_request *rq)
+write_when(struct json_out *j, const struct json_when *when)
 {
-	struct str subject = { rq->msg.subject.p + 8, rq->msg.subject.n > 8 ? rq->msg.subject.n - 8 : 0 };
-	struct api_call call = { .js = js, .rq = rq };
-	const struct row *row;
-	struct answer *a;
-	struct json_out j;
+	char text[JSON_WHEN_MAX];
 
-	if (is_read(js, rq, subject) || (a = answer_new(js, rq)) == NULL)
-		return;
-	row = row_find(subject);
-	call.account = js_account_of(js, rq->msg.account);
-	call.stream = last_token(subject);
-	if (row == NULL || call.account == NULL) { /* nobody knows that subject: no answer at all */
-		a->silent = true;
-		answer_send(js, a);
-		return;
-	}
-	a->body.max = ANSWER_MAX;
-	json_begin(&j, &a->body, 0);
-	type_write(&j, row);
-	call.j = &j;
-	call.account->api_total++;
-	if (ask(row, &call) != 0) {
-		call.account->api_errors++;
-		error_write(a, row, &call.why);
-	} else {
-		json_object_end(&j);
-		if (json_end(&j) != 0) {
-			api_fail(&call.why, API_INSUFFICIENT_RESOURCES, NULL, NULL);
-			error_write(a, row, &call.why);
-		}
-	}
-	a->silent |= call.unheard;
-	answer_send(js, a);
+	json_str(j, when->said ? str_of(json_when_print(when, text)) : STR("0001-01-01T00:00:00Z"));
 }

@@ -3,109 +3,55 @@
  */
 #include "config.h"
 
-#include <inttypes.h>
-#include <string.h>
+#include <stdio.h>
 
-#include "common/subject/subject.h"
+#include "common/text/header.h"
 #include "natsd-js/api/api_fields.h"
+#include "natsd-js/api/consumer_extension.h"
 #include "natsd-js/jetstream/advisory.h"
+#include "natsd-js/jetstream/api.h"
 
 #define NAMES_PAGE 1024u
 #define LIST_PAGE 256u
-#define CONSUMERS_MAX 1000u /* of a stream without a limit of its own */
-#define REFUSE(c, error) api_fail(&(c)->why, error, NULL, NULL)
+#define CONSUMERS_DEFAULT 1000 /* of a stream, if neither it, its account nor the server has a limit */
+#define IDENTITY "Nats-Stream-Identity"
 
-/* ---- whom it is about ---- */
-
-static struct str
-token_at(struct str subject, unsigned at)
-{
-	struct subject_iter rest = subject_iter(subject);
-	struct str token = STR_NONE;
-
-	for (unsigned i = 0; i <= at; i++)
-		if (!subject_next(&rest, &token))
-			return (STR_NONE);
-	return (token);
-}
-
-/* The last two tokens of the subject, but for a filter behind them: $JS.API.CONSUMER.<verb>.<stream>.<consumer> */
 static struct js_consumer *
 find(struct api_call *c)
 {
-	struct js_stream *s = js_stream_find(c->account, token_at(c->rq->msg.subject, 4));
-	struct js_consumer *o;
+	struct js_stream *s = api_stream(c);
+	struct js_consumer *o = s == NULL ? NULL : js_consumer_find(s, c->consumer);
 
-	if (s == NULL) {
-		REFUSE(c, API_STREAM_NOT_FOUND);
-		return (NULL);
-	}
-	o = js_consumer_find(s, token_at(c->rq->msg.subject, 5));
-	if (o == NULL)
-		REFUSE(c, API_CONSUMER_NOT_FOUND);
+	if (s != NULL && o == NULL)
+		api_refuse(c, API_CONSUMER_NOT_FOUND);
 	return (o);
 }
 
-/* ---- what a consumer says of itself ---- */
-
-static void
-write_position(struct json_out *j, const char *key, const struct position *p, int64_t last)
+static struct proposal
+proposal_for(struct js_consumer *o, enum proposal_kind kind)
 {
-	json_key(j, key);
-	json_object_begin(j);
-	json_ku64(j, "consumer_seq", p->number);
-	json_ku64(j, "stream_seq", p->seq);
-	if (last != 0)
-		json_ktime(j, "last_active", (struct wall){ .ns = last }, false);
-	json_object_end(j);
+	return ((struct proposal){ .kind = kind, .time = o->js->wall, .stream = o->stream, .consumer = o });
 }
 
-static int64_t
-pause_left(const struct js_consumer *o)
+static int
+propose_update(struct api_call *c, struct js_consumer *o, struct consumer_config *config)
 {
-	const struct json_when *until = &o->config->pause_until;
-	int64_t end = until->said ? json_when_ns(until) : 0, now = wall_now().ns;
+	struct proposal p = proposal_for(o, PROPOSE_CONSUMER_UPDATE);
 
-	return (end > now ? end - now : 0);
+	p.definition.config = config;
+	p.definition.name = o->name;
+	p.definition.id = o->id;
+	p.definition.created = o->created_wall;
+	return (propose(&p, &c->why));
 }
 
-/* Only the first group has a pin. */
-static void
-write_group(struct json_out *j, const struct js_consumer *o)
+static int
+propose_reset(struct api_call *c, struct js_consumer *o, uint64_t seq)
 {
-	json_key(j, "priority_groups");
-	json_array_begin(j);
-	json_object_begin(j);
-	json_kstr(j, "group", o->config->priority_groups.list[0]);
-	json_kstr_oe(j, "pinned_client_id", str_of(o->pin.id));
-	json_ktime(j, "pinned_ts", o->pin.since == 0 ? JSON_TIME_ZERO : (struct wall){ .ns = o->pin.since }, false);
-	json_object_end(j);
-	json_array_end(j);
-}
+	struct proposal p = proposal_for(o, PROPOSE_CONSUMER_RESET);
 
-static void
-write_info(struct json_out *j, struct jetstream *js, struct js_consumer *o, bool told)
-{
-	int64_t paused = pause_left(o);
-
-	(void)consumer_pulls_look(js, o, mono_now().ns, false);
-	json_kstr(j, "stream_name", o->stream->config->name);
-	json_kstr(j, "name", str_of(o->name));
-	json_ktime(j, "created", (struct wall){ .ns = o->created }, false);
-	json_key(j, "config");
-	consumer_config_write(j, o->config, told);
-	write_position(j, "delivered", &o->delivered, o->delivered_at);
-	write_position(j, "ack_floor", &o->floor, o->acked_at);
-	json_ku64(j, "num_ack_pending", o->open.open);
-	json_ku64(j, "num_redelivered", o->config->max_deliver == 1 ? 0 : o->open.repeated);
-	json_ku64(j, "num_waiting", o->waiting);
-	json_ku64(j, "num_pending", consumer_left(o));
-	json_kbool_oe(j, "push_bound", o->push.heard);
-	json_kbool_oe(j, "paused", paused > 0);
-	json_ki64_oe(j, "pause_remaining", paused);
-	json_ktime(j, "ts", wall_now(), false);
-	if (o->config->priority_groups.n > 0)
-		write_group(j, o);
+	p.progress.seq = seq != 0 ? seq : o->floor.seq + 1;
+	return (propose(&p, &c->why));
 }
 
 int
@@ -114,85 +60,196 @@ api_consumer_info(struct api_call *c)
 	struct js_consumer *o;
 
 	if (!api_is_empty(c->rq->msg.payload))
-		return (REFUSE(c, API_NOT_EMPTY_REQUEST));
+		return (api_refuse(c, API_NOT_EMPTY_REQUEST));
 	if ((o = find(c)) == NULL)
 		return (-1);
-	write_info(c->j, c->js, o, true);
+	consumer_info_write(c->j, o, CONFIG_WITH_VERSIONS);
 	return (0);
 }
 
-/* ---- made, changed, gone ---- */
+/* ---- consumers of mirrors and sources ---- */
+
+static bool
+is_internal(const struct consumer_config *config)
+{
+	return (config->direct || config->sourcing);
+}
+
+static void
+reply_with_identity(struct api_call *c, char identity[NAME_SHORT])
+{
+	js_stream_identity(c->rq->stream, identity);
+	snprintf(c->headers, sizeof(c->headers), "NATS/1.0\r\n" IDENTITY ": %s\r\n\r\n", identity);
+}
+
+static int
+check_identity(struct api_call *c)
+{
+	struct str expected = header_get(c->rq->msg.headers, STR(IDENTITY));
+	char identity[NAME_SHORT];
+
+	reply_with_identity(c, identity);
+	if (expected.n > 0 && !str_eq(expected, str_of(identity)))
+		return (api_fail(&c->why, API_CONSUMER_STREAM_IDENTITY_MISMATCH, identity, NULL));
+	return (0);
+}
+
+/* A stream that removes what was delivered must first know that the copy is stored. */
+static void
+adapt_sourcing(const struct js_stream *s, struct consumer_config *config)
+{
+	char suffix[NAME_SHORT], name[JS_NAME_MAX + 2 * NAME_SHORT];
+
+	if (s->config->retention == RETENTION_LIMITS) {
+		name_make(suffix);
+		snprintf(name, sizeof(name), STR_FMT "-%s", STR_ARG(config->name), suffix);
+		config->name = must_copy(&config->memory, str_of(name));
+		return;
+	}
+	config->direct = false;
+	config->durable_name = config->name;
+	config->ack_policy = ACK_FLOW_CONTROL;
+	config->ack_wait = config->max_deliver = config->inactive_threshold = 0;
+}
+
+/* ---- create, update, delete ---- */
+
+static bool
+is_no_rival(void *self, void *item)
+{
+	const struct js_consumer *other = item;
+
+	return (other == self || is_internal(other->config));
+}
 
 /* A message of a work queue has one consumer. */
 static int
-fits_queue(struct api_call *c, const struct js_stream *s, const struct consumer_config *config, const struct js_consumer *self)
+check_work_queue(struct api_call *c, const struct consumer_config *config, struct js_consumer *self)
 {
+	const struct js_stream *s = c->rq->stream;
 	unsigned n;
+	const struct str *filters = consumer_filters(config, &n);
 
-	if (s->config->retention != RETENTION_WORKQUEUE)
+	if (s->config->retention != RETENTION_WORKQUEUE || is_internal(config))
 		return (0);
-	(void)consumer_filters(config, &n);
-	for (const struct js_consumer *o = s->consumers; o != NULL; o = o->next)
-		if (o != self && n == 0 && self == NULL)
-			return (REFUSE(c, API_CONSUMER_WQ_MULTIPLE_UNFILTERED));
-	for (const struct js_consumer *o = s->consumers; o != NULL; o = o->next)
-		if (o != self && n > 0 && consumer_config_meets(o->config, config))
-			return (REFUSE(c, API_CONSUMER_WQ_CONSUMER_NOT_UNIQUE));
+	if (n == 0 && !filter_tree_overlap(&s->filters, STR(">"), is_no_rival, self))
+		return (api_refuse(c, API_CONSUMER_WQ_MULTIPLE_UNFILTERED));
+	for (unsigned i = 0; i < n; i++)
+		if (!filter_tree_overlap(&s->filters, filters[i], is_no_rival, self))
+			return (api_refuse(c, API_CONSUMER_WQ_CONSUMER_NOT_UNIQUE));
+	return (0);
+}
+
+static bool
+is_full(const struct js_stream *s)
+{
+	int64_t most = s->config->max_consumers, of_account = s->account->limits.max_consumers;
+
+	if (of_account > 0 && (most <= 0 || of_account < most))
+		most = of_account;
+	if (most <= 0 && (most = s->js->options->js_default_max_consumers) == 0)
+		most = CONSUMERS_DEFAULT;
+	return (most > 0 && s->consumers.count - s->exempt_consumers >= most);
+}
+
+static int
+create(struct api_call *c, struct consumer_config *config, struct js_consumer **made)
+{
+	struct proposal p = { .kind = PROPOSE_CONSUMER_CREATE, .time = wall_now().ns,
+		.stream = c->rq->stream,
+		.definition = { .config = config, .name = config->name, .id = random_u64() } };
+	char name[NAME_SHORT];
+
+	if (config->action == CONSUMER_UPDATE)
+		return (api_refuse(c, API_CONSUMER_DOES_NOT_EXIST));
+	if (!is_internal(config) && is_full(p.stream))
+		return (api_refuse(c, API_MAXIMUM_CONSUMERS_LIMIT));
+	if (check_work_queue(c, config, NULL) != 0)
+		return (-1);
+	if (config->name.n > JS_NAME_MAX)
+		return (api_failf(&c->why, API_CONSUMER_NAME_TOO_LONG, "%u", JS_NAME_MAX));
+	if (config->name.n > 0 && memchr(config->name.p, '\0', config->name.n) != NULL)
+		return (api_refuse(c, API_CONSUMER_BAD_DURABLE_NAME));
+	while (p.definition.name.n == 0 || js_consumer_find(p.stream, p.definition.name) != NULL) {
+		name_make(name);
+		p.definition.name = str_of(name);
+	}
+	p.definition.created = p.time;
+	if (propose(&p, &c->why) != 0)
+		return (-1);
+	*made = p.consumer;
 	return (0);
 }
 
 static int
-make_or_change(struct api_call *c, struct js_stream *s, struct consumer_config *config, struct js_consumer **o)
+update(struct api_call *c, struct js_consumer *o, struct consumer_config *config)
 {
-	const struct consumer_around around = { .stream = s->config, .standalone = true };
-	int64_t most = s->config->max_consumers;
-	bool same;
+	bool same = consumer_config_same(o->config, config);
 
-	*o = config->name.n > 0 ? js_consumer_find(s, config->name) : NULL;
-	if (*o != NULL)
-		config->pause_until = (*o)->config->pause_until;
-	if (consumer_config_check(config, &around, &c->why) != 0)
-		return (-1);
-	if (*o == NULL) {
-		if (config->action == CONSUMER_UPDATE)
-			return (REFUSE(c, API_CONSUMER_DOES_NOT_EXIST));
-		if (s->consumer_count >= (most > 0 ? (uint64_t)most : CONSUMERS_MAX))
-			return (REFUSE(c, API_MAXIMUM_CONSUMERS_LIMIT));
-		if (fits_queue(c, s, config, NULL) != 0)
-			return (-1);
-		return (consumer_make(c->js, s, config, c->rq->link, o, &c->why));
-	}
-	same = consumer_config_same((*o)->config, config);
 	if (config->action == CONSUMER_CREATE && !same)
-		return (REFUSE(c, API_CONSUMER_ALREADY_EXISTS));
-	if (fits_queue(c, s, config, *o) != 0)
+		return (api_refuse(c, API_CONSUMER_ALREADY_EXISTS));
+	if (check_work_queue(c, config, o) != 0 ||
+	    (!same && consumer_config_may_replace(o->config, config, &c->why) != 0))
 		return (-1);
-	if (!same && consumer_config_may_replace((*o)->config, config, &c->why) != 0)
+	if (o->push.bound && !config->sourcing &&
+	    !str_eq(o->config->deliver_subject, config->deliver_subject))
+		return (api_refuse(c, API_CONSUMER_NAME_EXIST));
+	/* A mirror or source that asks again has lost what it did not acknowledge. */
+	if (config->sourcing && propose_reset(c, o, 0) != 0)
 		return (-1);
-	return (consumer_change(c->js, *o, config, c->rq->link, &c->why));
+	return (propose_update(c, o, config));
+}
+
+/* What a request cannot change. */
+static void
+inherit(struct consumer_config *config, const struct consumer_config *old)
+{
+	config->pause_until = old->pause_until;
+	if (config->sourcing && old->sourcing) {
+		config->deliver_policy = old->deliver_policy;
+		config->opt_start_seq = old->opt_start_seq;
+		config->opt_start_time = old->opt_start_time;
+	}
+}
+
+static int
+create_or_update(struct api_call *c, struct consumer_config *config, struct js_consumer **o)
+{
+	struct consumer_around around = { .standalone = true,
+		.max_ack_pending = c->js->options->js_max_ack_pending,
+		.account_max_ack_pending = c->account->limits.max_ack_pending,
+		.max_request_batch = c->js->options->js_max_request_batch };
+	struct js_stream *s;
+
+	if (consumer_config_placed(config, c->rq->msg.subject, &c->why) != 0 ||
+	    (s = api_stream(c)) == NULL || (is_internal(config) && check_identity(c) != 0))
+		return (-1);
+	if (config->direct && config->sourcing && config->name.n > 0)
+		adapt_sourcing(s, config);
+	if ((*o = js_consumer_find(s, config->name)) != NULL)
+		inherit(config, (*o)->config);
+	around.stream = s->config;
+	if (consumer_config_check(config, &around, &c->why) != 0 ||
+	    consumer_extension_check(config, &c->why) != 0)
+		return (-1);
+	return (*o == NULL ? create(c, config, o) : update(c, *o, config));
 }
 
 int
 api_consumer_create(struct api_call *c)
 {
-	struct consumer_config *config = consumer_config_read(c->rq->msg.payload, true, &c->why);
+	struct consumer_config *config =
+	    consumer_config_read(c->rq->msg.payload, c->js->options->js_strict, &c->why);
 	struct js_consumer *o = NULL;
-	struct js_stream *s;
-	int rc;
 
-	if (config == NULL)
-		return (-1);
-	rc = consumer_config_placed(config, c->rq->msg.subject, &c->why);
-	s = rc != 0 ? NULL : js_stream_find(c->account, config->stream_name);
-	if (rc == 0 && s == NULL)
-		rc = REFUSE(c, API_STREAM_NOT_FOUND);
-	if (rc == 0)
-		rc = make_or_change(c, s, config, &o);
-	if (rc != 0) {
+	if (config == NULL || create_or_update(c, config, &o) != 0) {
 		consumer_config_free(config);
+		c->headers[0] = '\0';
 		return (-1);
 	}
-	write_info(c->j, c->js, o, true);
+	if (consumer_pause_left(o) > 0)
+		advise_pause(o);
+	consumer_info_write(c->j, o, CONFIG_WITH_VERSIONS);
 	return (0);
 }
 
@@ -200,14 +257,15 @@ int
 api_consumer_delete(struct api_call *c)
 {
 	struct js_consumer *o;
+	struct proposal p;
 
 	if (!api_is_empty(c->rq->msg.payload))
-		return (REFUSE(c, API_NOT_EMPTY_REQUEST));
+		return (api_refuse(c, API_NOT_EMPTY_REQUEST));
 	if ((o = find(c)) == NULL)
 		return (-1);
-	consumer_end(c->js, o, c->rq->link);
+	p = proposal_for(o, PROPOSE_CONSUMER_DELETE);
 	json_kbool(c->j, "success", true);
-	return (0);
+	return (propose(&p, &c->why));
 }
 
 /* ---- paused ---- */
@@ -218,33 +276,39 @@ struct pause {
 static const struct json_field pause_fields[] = { ALWAYS(pause, TIME, pause_until) };
 static const struct json_record pause_record = JSON_RECORD("JSApiConsumerPauseRequest", pause_fields);
 
+static struct consumer_config *
+paused_until(const struct js_consumer *o, struct json_when until, struct api_failure *why)
+{
+	struct consumer_config changed = *o->config;
+	struct buf *text = &o->js->scratch;
+
+	changed.pause_until = until;
+	changed.pause_until.said = json_when_is_set(&until);
+	changed.pause_until.zone = 0;
+	text->len = 0;
+	must(consumer_config_encode(text, &changed));
+	return (consumer_config_read(buf_str(text), false, why));
+}
+
 int
 api_consumer_pause(struct api_call *c)
 {
 	struct pause pause = { .pause_until = { .said = false } };
-	char why[JSON_RECORD_WHY_MAX];
-	struct json_when before;
+	struct consumer_config *config;
 	struct js_consumer *o;
-	struct err err;
 
-	if (c->rq->msg.payload.n > 0 && json_record_take(c->rq->msg.payload, &pause_record, &pause, NULL, true, why) != 0)
-		return (api_fail(&c->why, API_INVALID_JSON, why, NULL));
-	if ((o = find(c)) == NULL)
+	if ((c->rq->msg.payload.n > 0 && api_read(c, &pause_record, &pause, NULL) != 0) ||
+	    (o = find(c)) == NULL || (config = paused_until(o, pause.pause_until, &c->why)) == NULL)
 		return (-1);
-	before = o->config->pause_until;
-	pause.pause_until.zone = 0;
-	o->config->pause_until = pause.pause_until;
-	if (consumer_keep_config(c->js, o, &err) != 0) {
-		o->config->pause_until = before;
-		return (api_fail(&c->why, API_CONSUMER_CREATE, err.text, NULL));
+	if (propose_update(c, o, config) != 0) {
+		consumer_config_free(config);
+		return (-1);
 	}
-	consumer_wake(c->js, o);
-	consumer_clock(c->js, o, mono_now().ns);
-	advise_pause(c->js, o);
-	json_kbool(c->j, "paused", consumer_is_paused(o));
+	advise_pause(o);
+	json_kbool(c->j, "paused", consumer_pause_left(o) > 0);
 	json_key(c->j, "pause_until");
-	write_when(c->j, &pause.pause_until);
-	json_ki64_oe(c->j, "pause_remaining", pause_left(o));
+	write_when(c->j, &config->pause_until);
+	json_ki64_oe(c->j, "pause_remaining", consumer_pause_left(o));
 	return (0);
 }
 
@@ -264,15 +328,15 @@ unpin(struct api_call *c, struct str group)
 	if (group.n == 0)
 		return (api_fail(&c->why, API_INVALID_JSON, "consumer group not specified", NULL));
 	if (!priority_group_valid(group))
-		return (REFUSE(c, API_CONSUMER_INVALID_GROUP_NAME));
+		return (api_refuse(c, API_CONSUMER_INVALID_GROUP_NAME));
 	if ((o = find(c)) == NULL)
 		return (-1);
 	for (unsigned i = 0; i < o->config->priority_groups.n; i++)
 		if (str_eq(o->config->priority_groups.list[i], group)) {
-			consumer_unpin(c->js, o, group, "admin");
+			consumer_unpin(o, group, "admin");
 			return (0);
 		}
-	return (REFUSE(c, API_CONSUMER_INVALID_PRIORITY_GROUP));
+	return (api_refuse(c, API_CONSUMER_INVALID_PRIORITY_GROUP));
 }
 
 int
@@ -318,24 +382,25 @@ int
 api_consumer_reset(struct api_call *c)
 {
 	struct reset reset = { .seq = 0 };
-	char why[JSON_RECORD_WHY_MAX];
+	char why[JSON_RECORD_WHY_MAX], identity[NAME_SHORT];
 	const char *refusal;
 	struct js_consumer *o;
 
 	if (c->rq->msg.payload.n > 0 && json_record_take(c->rq->msg.payload, &reset_record, &reset, NULL, false, why) != 0)
 		return (api_fail(&c->why, API_INVALID_JSON, why, NULL));
-	if ((o = find(c)) == NULL) {
-		c->unheard = true; /* each consumer listens for this itself */
+	if (c->rq->msg.reply.n == 0 || (o = find(c)) == NULL) {
+		c->silent = true; /* each consumer listens for this itself */
 		return (-1);
 	}
 	refusal = reset_refusal(o, reset.seq);
 	if (refusal != NULL)
 		return (api_fail(&c->why, API_CONSUMER_INVALID_RESET, refusal, NULL));
-	if (reset.seq == 0)
-		reset.seq = o->floor.seq + 1;
-	consumer_reset(c->js, o, reset.seq);
-	write_info(c->j, c->js, o, true);
-	json_ku64(c->j, "reset_seq", reset.seq);
+	if (propose_reset(c, o, reset.seq) != 0)
+		return (-1);
+	if (header_get(c->rq->msg.headers, STR(IDENTITY)).p != NULL)
+		reply_with_identity(c, identity);
+	consumer_info_write(c->j, o, CONFIG_WITH_VERSIONS);
+	json_ku64(c->j, "reset_seq", o->next_seq);
 	return (0);
 }
 
@@ -352,19 +417,18 @@ list(struct api_call *c, unsigned limit, void (*write)(struct api_call *, struct
 {
 	struct paged asked = { .offset = 0 };
 	struct js_stream *s;
+	struct js_consumer *o;
 	uint64_t offset, i = 0;
 
 	if (api_read_optional(c, &paged_record, &asked, NULL) != 0 || (s = api_stream(c)) == NULL)
 		return (-1);
-	offset = asked.offset < 0 ? 0 : (uint64_t)asked.offset;
-	offset = offset < s->consumer_count ? offset : s->consumer_count;
-	json_ku64(c->j, "total", s->consumer_count);
-	json_ku64(c->j, "offset", offset);
-	json_ku64(c->j, "limit", limit);
+	offset = api_write_page(c->j, s->consumers.count - s->direct_consumers, asked.offset, limit);
 	json_key(c->j, "consumers");
 	json_array_begin(c->j);
-	for (struct js_consumer *o = s->consumers; o != NULL; o = o->next)
-		if (i++ >= offset && i <= offset + limit)
+	NAME_LIST_FOREACH(o, &s->consumers)
+		if (i == offset + limit)
+			break;
+		else if (!o->config->direct && i++ >= offset)
 			write(c, o);
 	json_array_end(c->j);
 	return (0);
@@ -373,14 +437,14 @@ list(struct api_call *c, unsigned limit, void (*write)(struct api_call *, struct
 static void
 write_name(struct api_call *c, struct js_consumer *o)
 {
-	json_str(c->j, str_of(o->name));
+	json_str(c->j, o->name);
 }
 
 static void
 write_entry(struct api_call *c, struct js_consumer *o)
 {
 	json_object_begin(c->j);
-	write_info(c->j, c->js, o, false);
+	consumer_info_write(c->j, o, CONFIG_STORED);
 	json_object_end(c->j);
 }
 

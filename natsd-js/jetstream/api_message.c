@@ -3,14 +3,12 @@
  */
 #include "config.h"
 
-#include <inttypes.h>
 #include <stdlib.h>
 
 #include "common/text/base64.h"
 #include "natsd-js/api/api_fields.h"
 #include "natsd-js/stream/message_get.h"
-
-#define REFUSE(c, error) api_fail(&(c)->why, error, NULL, NULL)
+#include "natsd-js/stream/task.h"
 
 struct removal_of {
 	uint64_t seq;
@@ -24,12 +22,9 @@ static const struct json_record delete_record = JSON_RECORD("JSApiMsgDeleteReque
 static int
 read_body(struct api_call *c, const struct json_record *record, void *to, struct arena *memory)
 {
-	char why[JSON_RECORD_WHY_MAX];
-
 	if (c->rq->msg.payload.n == 0)
-		return (REFUSE(c, API_BAD_REQUEST));
-	return (json_record_take(c->rq->msg.payload, record, to, memory, true, why) == 0 ? 0 :
-	    api_fail(&c->why, API_INVALID_JSON, why, NULL));
+		return (api_refuse(c, API_BAD_REQUEST));
+	return (api_read(c, record, to, memory));
 }
 
 /* ---- asked for ---- */
@@ -81,11 +76,11 @@ api_message_get(struct api_call *c)
 	struct js_stream *s = NULL;
 	struct store_message m;
 	enum store_result r;
-	struct err err;
+	struct err err = { .text = "the message cannot be read" };
 	int rc = read_body(c, &message_get_record, &g, &memory);
 
 	if (rc == 0 && !makes_sense(&g))
-		rc = REFUSE(c, API_BAD_REQUEST);
+		rc = api_refuse(c, API_BAD_REQUEST);
 	if (rc == 0 && (s = api_stream(c)) == NULL)
 		rc = -1;
 	if (rc == 0) {
@@ -97,8 +92,10 @@ api_message_get(struct api_call *c)
 			r = stream_load(s->stored, g.seq, &m, &err);
 		if (r == STORE_OK)
 			write_message(c->j, &m, !g.no_hdr);
+		else if (r == STORE_NONE)
+			rc = api_refuse(c, API_NO_MESSAGE_FOUND);
 		else
-			rc = REFUSE(c, API_NO_MESSAGE_FOUND);
+			rc = api_fail(&c->why, API_STREAM_GENERAL, err.text, NULL);
 	}
 	arena_free(&memory);
 	return (rc);
@@ -106,29 +103,36 @@ api_message_get(struct api_call *c)
 
 /* ---- removed ---- */
 
+static int
+decide_delete(struct api_call *c, const struct js_stream *s, uint64_t seq)
+{
+	const char *refusal = NULL;
+
+	if (s->config->sealed)
+		return (api_refuse(c, API_STREAM_SEALED));
+	if (s->config->deny_delete)
+		refusal = "message delete not permitted";
+	else if (s->config->storage == STORAGE_FILE && seq > stream_last_seq(s->stored))
+		refusal = "stream store EOF";
+	else if (s->config->storage == STORAGE_FILE && seq < stream_first_seq(s->stored))
+		refusal = "no message found";
+	return (refusal == NULL ? 0 : api_fail(&c->why, API_STREAM_MSG_DELETE_FAILED, refusal, NULL));
+}
+
 int
 api_message_delete(struct api_call *c)
 {
+	struct proposal p = { .kind = PROPOSE_REMOVE, .time = c->js->wall };
 	struct removal_of d = { .seq = 0 };
-	enum store_result r;
-	struct js_stream *s;
-	unsigned tries = 0;
-	struct err err;
-	uint64_t cut;
 
-	if (read_body(c, &delete_record, &d, NULL) != 0 || (s = api_stream(c)) == NULL)
+	if (read_body(c, &delete_record, &d, NULL) != 0 || (p.stream = api_stream(c)) == NULL ||
+	    decide_delete(c, p.stream, d.seq) != 0)
 		return (-1);
-	if (s->config->sealed)
-		return (REFUSE(c, API_STREAM_SEALED));
-	if (s->config->deny_delete)
-		return (api_fail(&c->why, API_STREAM_MSG_DELETE_FAILED, "message delete not permitted", NULL));
-	do
-		r = d.no_erase ? stream_remove(s->stored, d.seq, &err) : stream_erase(s->stored, d.seq, &cut, &err);
-	while (js_again(c->js, r, &tries));
-	if (r == STORE_NONE)
-		return (api_failf(&c->why, API_SEQUENCE_NOT_FOUND, "%" PRIu64, d.seq));
-	if (r != STORE_OK)
-		return (api_fail(&c->why, API_STREAM_MSG_DELETE_FAILED, err.text, NULL));
-	json_kbool(c->j, "success", true);
+	p.removal.seq = d.seq;
+	p.removal.erase = !d.no_erase;
+	if (propose(&p, &c->why) != 0)
+		return (-1);
+	if (!task_defers_reply(c))
+		json_kbool(c->j, "success", true);
 	return (0);
 }

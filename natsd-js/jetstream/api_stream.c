@@ -1,19 +1,17 @@
 /*
- * What is asked about streams (jetstream-streams.md 3).
+ * API requests about streams.
  */
 #include "config.h"
 
-#include <string.h>
-
-#include "common/base/num.h"
 #include "common/subject/subject.h"
 #include "natsd-js/api/api_fields.h"
 #include "natsd-js/consumer/consumer.h"
+#include "natsd-js/jetstream/api.h"
+#include "natsd-js/stream/stream_info.h"
+#include "natsd-js/stream/task.h"
 
 #define NAMES_PAGE 1024u
 #define LIST_PAGE 256u
-#define SUBJECTS_PAGE 100000u
-#define REFUSE(c, error) api_fail(&(c)->why, error, NULL, NULL)
 
 /* ---- bodies ---- */
 
@@ -36,111 +34,9 @@ struct purge {
 
 static const struct json_field purge_fields[] = { ALWAYS(purge, UINT64, seq), ALWAYS(purge, STR, filter),
 	ALWAYS(purge, UINT64, keep) };
-static const struct json_record purge_record = JSON_RECORD("JSApiStreamPurgeRequest", purge_fields);
+static const struct json_record purge_body = JSON_RECORD("JSApiStreamPurgeRequest", purge_fields);
 
-/* ---- what a stream says of itself ---- */
-
-static struct wall
-time_of(struct stream *stored, uint64_t seq)
-{
-	struct store_message m;
-	struct err err;
-
-	return (stream_load(stored, seq, &m, &err) == STORE_OK ? (struct wall){ .ns = m.time } : JSON_TIME_ZERO);
-}
-
-static void
-write_deleted(struct json_out *j, struct stream *stored, const struct stream_state *st)
-{
-	struct stream_filter *all = stream_filter_new(stored, NULL, 0);
-	uint64_t seq = st->first_seq;
-	struct store_message m;
-	struct err err;
-
-	json_key(j, "deleted");
-	json_array_begin(j);
-	for (; all != NULL && seq <= st->last_seq && stream_next(all, seq, &m, &err) == STORE_OK; seq = m.seq + 1)
-		for (; seq < m.seq; seq++)
-			json_u64(j, seq);
-	for (; seq <= st->last_seq; seq++)
-		json_u64(j, seq);
-	json_array_end(j);
-	stream_filter_free(all);
-}
-
-struct counting {
-	struct json_out *j;
-	uint64_t n;
-};
-
-static void
-write_subject(void *arg, struct str subject, const struct filter_state *st)
-{
-	struct counting *c = arg;
-
-	if (c->n++ >= SUBJECTS_PAGE)
-		return;
-	json_key_str(c->j, subject);
-	json_u64(c->j, st->messages);
-}
-
-/* How many; an object only when there are any. */
-static uint64_t
-write_subjects(struct json_out *j, struct stream *stored, struct str filter)
-{
-	struct stream_filter *f = filter.n == 0 ? NULL : stream_filter_new(stored, &filter, 1);
-	struct counting c = { .j = j };
-	struct filter_state st;
-	struct err err;
-
-	if (f != NULL && stream_filtered(f, 0, &st, &err) == STORE_OK && st.messages > 0) {
-		json_key(j, "subjects");
-		json_object_begin(j);
-		(void)stream_subjects(f, write_subject, &c, &err);
-		json_object_end(j);
-	}
-	stream_filter_free(f);
-	return (c.n);
-}
-
-static uint64_t
-write_state(struct json_out *j, const struct js_stream *s, const struct paged *asked)
-{
-	struct stream *stored = s->stored;
-	struct stream_state st;
-	uint64_t subjects = 0;
-
-	stream_state(stored, &st);
-	if (s->counted_at > st.last_time)
-		st.last_time = s->counted_at;
-	json_key(j, "state");
-	json_object_begin(j);
-	json_ku64(j, "messages", st.messages);
-	json_ku64(j, "bytes", st.bytes);
-	json_ku64(j, "first_seq", st.last_seq == 0 ? 0 : st.first_seq); /* 0: it was never used */
-	json_ktime(j, "first_ts", st.messages == 0 ? JSON_TIME_ZERO : time_of(stored, st.first_seq), false);
-	json_ku64(j, "last_seq", st.last_seq);
-	json_ktime(j, "last_ts", st.last_time == 0 ? JSON_TIME_ZERO : (struct wall){ .ns = st.last_time }, false);
-	json_ku64_oe(j, "num_subjects", st.subjects);
-	if (asked != NULL)
-		subjects = write_subjects(j, stored, asked->subjects_filter);
-	json_ku64_oe(j, "num_deleted", st.deleted);
-	if (asked != NULL && asked->deleted_details && st.deleted > 0)
-		write_deleted(j, stored, &st);
-	json_ku64(j, "consumer_count", s->consumer_count);
-	json_object_end(j);
-	return (subjects);
-}
-
-static void
-write_config(struct json_out *j, const struct js_stream *s)
-{
-	json_key(j, "config");
-	stream_config_write(j, s->config, true);
-	json_ktime(j, "created", (struct wall){ .ns = stream_created(s->stored) }, false);
-}
-
-/* ---- created, changed, gone ---- */
+/* ---- create and update ---- */
 
 static const struct stream_config *
 find_config(void *arg, struct str name)
@@ -151,92 +47,185 @@ find_config(void *arg, struct str name)
 }
 
 static int
-check(struct api_call *c, struct stream_config *config, const struct js_stream *self)
+check_config(struct api_call *c, struct stream_config *config)
 {
-	const struct stream_around around = { .standalone = true, .find = find_config, .arg = c->account };
+	const struct access_jetstream *limits = &c->account->limits;
+	int64_t most = config->storage == STORAGE_MEMORY ? limits->memory_max_stream_bytes :
+							   limits->store_max_stream_bytes;
+	const struct stream_around around = { .standalone = true,
+		.duplicate_window = c->js->options->js_duplicate_window,
+		.max_bytes_required = limits->max_bytes_required,
+		.max_stream_bytes = most > 0 ? most : 0, .find = find_config, .arg = c->account };
 
 	if (stream_config_check(config, &around, &c->why) != 0)
 		return (-1);
-	for (const struct js_stream *s = c->account->streams; s != NULL; s = s->next)
-		if (s != self && stream_config_meets(s->config, config))
-			return (REFUSE(c, API_STREAM_SUBJECT_OVERLAP));
+	if (config->mirror != NULL || config->sources.n > 0 || config->allow_msg_schedules ||
+	    config->allow_atomic || config->allow_batched)
+		return (api_fail(&c->why, API_STREAM_INVALID_CONFIG,
+		    "natsd does not support mirrors, sources, schedules or batches yet", NULL));
 	return (0);
+}
+
+static bool
+is_same_stream(void *self, void *other)
+{
+	return (self == other);
+}
+
+static int
+check_overlap(struct api_call *c, const struct stream_config *config, struct js_stream *self)
+{
+	for (unsigned i = 0; i < config->subjects.n; i++)
+		if (!filter_tree_overlap(&c->account->subjects, config->subjects.list[i],
+			is_same_stream, self))
+			return (api_refuse(c, API_STREAM_SUBJECT_OVERLAP));
+	return (0);
+}
+
+int
+api_stream_check(struct api_call *c, struct stream_config *config)
+{
+	if (check_config(c, config) != 0 ||
+	    js_account_may_reserve(c->account, config, NULL, &c->why) != 0)
+		return (-1);
+	return (check_overlap(c, config, NULL));
+}
+
+static int
+decide_create(struct api_call *c, struct stream_config *config)
+{
+	const struct js_stream *s = c->rq->stream;
+	struct lane *lane = c->js->lanes[config->storage];
+
+	if (stream_config_may_create(config, c->stream, &c->why) != 0)
+		return (-1);
+	if (s != NULL) {
+		if (api_stream(c) == NULL || check_config(c, config) != 0)
+			return (-1);
+		return (stream_config_same(config, s->config) ? 0 :
+		    api_refuse(c, API_STREAM_NAME_EXIST));
+	}
+	if (api_stream_check(c, config) != 0)
+		return (-1);
+	if (lane->failure != NULL)
+		return (api_fail(&c->why, API_STREAM_CREATE, lane->failure, NULL));
+	return (request_claims(c->rq, lane) ? 0 : -1);
 }
 
 int
 api_stream_create(struct api_call *c)
 {
-	struct stream_config *config = stream_config_read(c->rq->msg.payload, true, &c->why);
-	struct js_stream *s;
-	int rc;
+	struct stream_config *config =
+	    stream_config_read(c->rq->msg.payload, c->js->options->js_strict, &c->why);
+	struct proposal p = { .kind = PROPOSE_STREAM_CREATE, .time = wall_now().ns,
+		.stream = c->rq->stream, .setup = { .account = c->account, .config = config } };
+	int rc = config == NULL ? -1 : decide_create(c, config);
 
-	if (config == NULL)
-		return (-1);
-	s = js_stream_find(c->account, c->stream);
-	rc = stream_config_may_create(config, c->stream, &c->why);
-	if (rc == 0)
-		rc = check(c, config, s);
-	if (rc == 0 && s != NULL)
-		rc = stream_config_same(config, s->config) ? 1 : REFUSE(c, API_STREAM_NAME_EXIST);
-	if (rc == 0)
-		rc = js_stream_create(c->js, c->account, config, c->rq->link, &s, &c->why);
-	else
+	/* Creating the same stream again succeeds and changes nothing. */
+	if (rc != 0 || p.stream != NULL || (rc = propose(&p, &c->why)) != 0)
 		stream_config_free(config);
-	if (rc < 0)
+	if (rc != 0)
 		return (-1);
-	write_config(c->j, s);
-	(void)write_state(c->j, s, NULL);
-	json_ktime(c->j, "ts", wall_now(), false);
+	stream_info_write(c->j, p.stream, INFO_VERSIONS, NULL);
 	json_kbool(c->j, "did_create", true);
 	return (0);
 }
 
-static void
-write_cluster(struct api_call *c)
+static int
+check_consumer_limits(struct api_call *c, const struct js_stream *s,
+    const struct consumer_limits *limits)
 {
-	json_key(c->j, "cluster");
-	json_object_begin(c->j);
-	json_kstr(c->j, "leader", str_of(c->js->options->server_name[0] != '\0' ? c->js->options->server_name :
-	    c->js->options->server_id));
-	json_object_end(c->j);
+	struct buf *names = &c->js->scratch;
+	const struct js_consumer *o;
+
+	if (limits->inactive_threshold == s->config->consumer_limits.inactive_threshold &&
+	    limits->max_ack_pending == s->config->consumer_limits.max_ack_pending)
+		return (0);
+	names->len = 0;
+	NAME_LIST_FOREACH(o, &s->consumers)
+		if ((limits->inactive_threshold > 0 &&
+			o->config->inactive_threshold > limits->inactive_threshold) ||
+		    (limits->max_ack_pending > 0 &&
+			o->config->max_ack_pending > limits->max_ack_pending))
+			must(buf_addf(names, "%s%s", names->len > 0 ? ", " : "", o->name.p));
+	return (names->len == 0 ? 0 : api_failf(&c->why, API_STREAM_UPDATE,
+	    "change to limits violates consumers: " STR_FMT, STR_ARG(buf_str(names))));
+}
+
+static int
+decide_update(struct api_call *c, struct stream_config *config)
+{
+	struct js_stream *s;
+
+	if (check_config(c, config) != 0)
+		return (-1);
+	if (!str_eq(config->name, c->stream))
+		return (api_refuse(c, API_STREAM_MISMATCH));
+	if ((s = api_stream(c)) == NULL ||
+	    stream_config_may_replace(s->config, config, &c->why) != 0 ||
+	    js_account_may_reserve(c->account, config, s->config, &c->why) != 0 ||
+	    check_consumer_limits(c, s, &config->consumer_limits) != 0 ||
+	    check_overlap(c, config, s) != 0)
+		return (-1);
+	return (request_claims(c->rq, s->lane) ? 0 : -1);
 }
 
 int
 api_stream_update(struct api_call *c)
 {
-	struct stream_config *config = stream_config_read(c->rq->msg.payload, true, &c->why);
-	struct js_stream *s = NULL;
-	int rc = config == NULL ? -1 : check(c, config, js_stream_find(c->account, c->stream));
+	struct stream_config *config =
+	    stream_config_read(c->rq->msg.payload, c->js->options->js_strict, &c->why);
+	struct proposal p = { .kind = PROPOSE_STREAM_UPDATE, .time = c->js->wall,
+		.stream = c->rq->stream, .setup = { .config = config } };
 
-	if (rc == 0 && !str_eq(config->name, c->stream))
-		rc = REFUSE(c, API_STREAM_MISMATCH);
-	if (rc == 0 && (s = api_stream(c)) == NULL)
-		rc = -1;
-	if (rc == 0)
-		rc = stream_config_may_replace(s->config, config, &c->why);
-	if (rc == 0)
-		rc = js_stream_update(c->js, s, config, c->rq->link, &c->why);
-	if (rc != 0) {
+	if (config == NULL || decide_update(c, config) != 0 || propose(&p, &c->why) != 0) {
 		stream_config_free(config);
 		return (-1);
 	}
-	write_config(c->j, s);
-	(void)write_state(c->j, s, NULL);
-	json_ktime(c->j, "ts", wall_now(), false);
+	if (!task_defers_reply(c))
+		stream_info_write(c->j, p.stream, INFO_VERSIONS | INFO_DOMAIN, NULL);
 	return (0);
 }
+
+/* ---- delete and purge ---- */
 
 int
 api_stream_delete(struct api_call *c)
 {
-	struct js_stream *s;
+	struct proposal p = { .kind = PROPOSE_STREAM_DELETE, .stream = c->rq->stream };
 
 	if (!api_is_empty(c->rq->msg.payload))
-		return (REFUSE(c, API_NOT_EMPTY_REQUEST));
-	s = api_stream(c);
-	if (s == NULL || js_stream_delete(c->js, s, c->rq->link, &c->why) != 0)
+		return (api_refuse(c, API_NOT_EMPTY_REQUEST));
+	if (p.stream == NULL)
+		return (api_refuse(c, API_STREAM_NOT_FOUND));
+	if (propose(&p, &c->why) != 0)
 		return (-1);
+	c->rq->stream = NULL;
 	json_kbool(c->j, "success", true);
+	return (0);
+}
+
+static int
+purge(struct api_call *c, const struct purge *asked)
+{
+	struct proposal p = { .kind = PROPOSE_PURGE, .time = c->js->wall,
+		.purge.what = { .below = asked->seq, .keep = asked->keep,
+		    .filter = str_eq(asked->filter, STR(">")) ? STR_NONE : asked->filter } };
+
+	if (asked->seq > 0 && asked->keep > 0)
+		return (api_refuse(c, API_BAD_REQUEST));
+	if ((p.stream = api_stream(c)) == NULL)
+		return (-1);
+	if (p.stream->config->sealed)
+		return (api_refuse(c, API_STREAM_SEALED));
+	if (p.stream->config->deny_purge)
+		return (api_fail(&c->why, API_STREAM_PURGE_FAILED, "stream purge not permitted", NULL));
+	if (asked->seq != 1 && propose(&p, &c->why) != 0)
+		return (-1);
+	if (!task_defers_reply(c)) {
+		json_kbool(c->j, "success", true);
+		json_ku64(c->j, "purged", p.purge.purged);
+	}
 	return (0);
 }
 
@@ -244,186 +233,130 @@ int
 api_stream_purge(struct api_call *c)
 {
 	struct arena memory = ARENA_INIT;
-	struct purge p = { .seq = 0 };
-	struct js_stream *s = NULL;
-	uint64_t purged = 0, more;
-	enum store_result r;
-	unsigned tries = 0;
-	struct err err;
-	int rc = api_read_optional(c, &purge_record, &p, &memory);
+	struct purge asked = { .seq = 0 };
+	int rc = api_read_optional(c, &purge_body, &asked, &memory) != 0 ? -1 : purge(c, &asked);
 
-	if (rc == 0 && p.seq > 0 && p.keep > 0)
-		rc = REFUSE(c, API_BAD_REQUEST);
-	if (rc == 0 && (s = api_stream(c)) == NULL)
-		rc = -1;
-	if (rc == 0 && s->config->sealed)
-		rc = REFUSE(c, API_STREAM_SEALED);
-	if (rc == 0 && s->config->deny_purge)
-		rc = api_fail(&c->why, API_STREAM_PURGE_FAILED, "stream purge not permitted", NULL);
-	if (rc != 0 || p.seq == 1) {
-		arena_free(&memory);
-		json_kbool(c->j, "success", true);
-		json_ku64(c->j, "purged", 0);
-		return (rc);
-	}
-	do {
-		more = 0;
-		if (p.filter.n > 0 && !str_eq(p.filter, STR(">")))
-			r = stream_purge_filter(s->stored, p.filter, p.seq, p.keep, &more, &err);
-		else if (p.seq > 0)
-			r = stream_purge_below(s->stored, p.seq, &more, &err);
-		else if (p.keep > 0)
-			r = stream_purge_keep(s->stored, p.keep, &more, &err);
-		else
-			r = stream_purge_all(s->stored, &more, &err);
-		purged += more;
-		tries = more > 0 ? 0 : tries;
-	} while (js_again(c->js, r, &tries));
 	arena_free(&memory);
-	if (r != STORE_OK)
-		return (api_fail(&c->why, API_STREAM_GENERAL, err.text, NULL));
-	if (purged > 0)
-		consumers_purged(c->js, s);
-	json_kbool(c->j, "success", true);
-	json_ku64(c->j, "purged", purged);
-	return (0);
+	return (rc);
 }
 
-/* ---- asked about ---- */
+/* ---- info and lists ---- */
 
 int
 api_stream_info(struct api_call *c)
 {
 	struct arena memory = ARENA_INIT;
 	struct paged asked = { .offset = 0 };
-	struct buf body = BUF_INIT(32u << 20);
-	struct json_out *outer = c->j, j;
-	struct js_stream *s = NULL;
-	uint64_t subjects = 0;
-	int rc = api_read_optional(c, &info_record, &asked, &memory);
+	struct subject_page page;
+	struct js_stream *s;
+	int rc = -1;
 
-	if (rc == 0 && (s = api_stream(c)) == NULL)
-		rc = -1;
-	if (rc == 0) { /* how many subjects there are stands before what says them */
-		json_begin(&j, &body, 0);
-		json_object_begin(&j);
-		c->j = &j;
-		write_config(&j, s);
-		subjects = write_state(&j, s, &asked);
-		write_cluster(c);
-		json_ktime(&j, "ts", wall_now(), false);
-		json_object_end(&j);
-		c->j = outer;
-		json_ku64(outer, "total", subjects);
-		json_ku64(outer, "offset", subjects > 0 && asked.offset > 0 ? (uint64_t)asked.offset : 0);
-		json_ku64(outer, "limit", subjects > 0 ? SUBJECTS_PAGE : 0);
-		if (json_end(&j) != 0 || buf_addf(outer->to, ",%.*s", (int)body.len - 2, (char *)body.data + 1) != 0)
-			outer->failed = true;
+	if (api_read_optional(c, &info_record, &asked, &memory) == 0 && (s = api_stream(c)) != NULL) {
+		subject_page_read(&page, s, asked.subjects_filter, asked.offset);
+		(void)api_write_page(c->j, page.total, asked.offset, page.total > 0 ? SUBJECTS_PAGE : 0);
+		stream_info_write(c->j, s, INFO_VERSIONS | INFO_DOMAIN | INFO_CLUSTER |
+		    (asked.deleted_details ? INFO_DELETED : 0), &page);
+		subject_page_free(&page);
+		rc = 0;
 	}
-	buf_free(&body);
 	arena_free(&memory);
 	return (rc);
 }
 
 static bool
-takes(const struct js_stream *s, struct str subject)
+collect(void *arg, void *item)
 {
-	for (unsigned i = 0; i < s->config->subjects.n; i++)
-		if (subject_collide(s->config->subjects.list[i], subject))
-			return (true);
-	return (subject.n == 0);
+	struct js_stream *s = item;
+
+	if (name_list_find(arg, s->name) == NULL)
+		must(name_list_add(arg, s->name, s));
+	return (true);
 }
 
-/* One page of those that take the subject; write: the entry of one. */
+/* write: the member "streams", for one page of those that take the subject asked for. */
 static int
-list(struct api_call *c, unsigned limit, void (*write)(struct api_call *, struct js_stream *), bool null)
+list(struct api_call *c, unsigned limit, void (*write)(struct json_out *, const struct name_list *))
 {
+	struct name_list matching = { .at = NULL }, page = c->account->streams;
 	struct arena memory = ARENA_INIT;
 	struct paged asked = { .offset = 0 };
-	uint64_t total = 0, i = 0, offset;
 	int rc = api_read_optional(c, &list_record, &asked, &memory);
+	uint32_t first;
 
-	for (struct js_stream *s = c->account->streams; rc == 0 && s != NULL; s = s->next)
-		total += takes(s, asked.subject);
-	offset = asked.offset < 0 ? 0 : (uint64_t)asked.offset < total ? (uint64_t)asked.offset : total;
-	json_ku64(c->j, "total", total);
-	json_ku64(c->j, "offset", offset);
-	json_ku64(c->j, "limit", limit);
-	json_key(c->j, "streams");
-	if (offset == total && null) {
-		json_put_null(c->j);
-	} else {
-		json_array_begin(c->j);
-		for (struct js_stream *s = c->account->streams; rc == 0 && s != NULL; s = s->next)
-			if (takes(s, asked.subject) && i++ >= offset && i <= offset + limit)
-				write(c, s);
-		json_array_end(c->j);
+	if (asked.subject.n > 0) {
+		(void)filter_tree_overlap(&c->account->subjects, asked.subject, collect, &matching);
+		page = matching;
 	}
+	first = (uint32_t)api_write_page(c->j, page.count, asked.offset, limit);
+	page.count = page.count - first < limit ? page.count - first : limit;
+	if (page.count > 0)
+		page.at += first;
+	json_key(c->j, "streams");
+	write(c->j, &page);
+	name_list_free(&matching);
 	arena_free(&memory);
 	return (rc);
 }
 
 static void
-write_name(struct api_call *c, struct js_stream *s)
+write_names(struct json_out *j, const struct name_list *page)
 {
-	json_str(c->j, s->config->name);
+	if (page->count == 0) {
+		json_put_null(j);
+		return;
+	}
+	json_array_begin(j);
+	for (uint32_t i = 0; i < page->count; i++)
+		json_str(j, page->at[i].name);
+	json_array_end(j);
 }
 
 static void
-write_entry(struct api_call *c, struct js_stream *s)
+write_offline(struct json_out *j, const struct name_list *offline)
 {
-	json_object_begin(c->j);
-	json_key(c->j, "config");
-	stream_config_write(c->j, s->config, false);
-	json_ktime(c->j, "created", (struct wall){ .ns = stream_created(s->stored) }, false);
-	(void)write_state(c->j, s, NULL);
-	json_ktime(c->j, "ts", wall_now(), false);
-	json_object_end(c->j);
+	const struct js_stream *s;
+
+	json_key(j, "missing");
+	write_names(j, offline);
+	json_key(j, "offline");
+	json_object_begin(j);
+	NAME_LIST_FOREACH(s, offline) {
+		json_key_str(j, s->name);
+		json_str(j, str_of(s->offline));
+	}
+	json_object_end(j);
+}
+
+static void
+write_infos(struct json_out *j, const struct name_list *page)
+{
+	struct name_list offline = { .at = NULL };
+	struct js_stream *s;
+
+	json_array_begin(j);
+	NAME_LIST_FOREACH(s, page) {
+		if (s->offline != NULL) {
+			must(name_list_add(&offline, s->name, s));
+			continue;
+		}
+		json_object_begin(j);
+		stream_info_write(j, s, INFO_DOMAIN, NULL);
+		json_object_end(j);
+	}
+	json_array_end(j);
+	if (offline.count > 0)
+		write_offline(j, &offline);
+	name_list_free(&offline);
 }
 
 int
 api_stream_names(struct api_call *c)
 {
-	return (list(c, NAMES_PAGE, write_name, true));
+	return (list(c, NAMES_PAGE, write_names));
 }
 
 int
 api_stream_list(struct api_call *c)
 {
-	return (list(c, LIST_PAGE, write_entry, false));
-}
-
-int
-api_account_info(struct api_call *c)
-{
-	static const char *const limits[] = { "max_memory", "max_storage", "max_streams", "max_consumers",
-		"max_ack_pending", "memory_max_stream_bytes", "storage_max_stream_bytes" };
-	uint64_t bytes = 0, streams = 0, reserved = 0, consumers = 0;
-	struct stream_state st;
-
-	for (struct js_stream *s = c->account->streams; s != NULL; s = s->next, streams++) {
-		stream_state(s->stored, &st);
-		bytes += st.bytes;
-		consumers += s->consumer_count;
-		reserved += s->config->max_bytes > 0 ? (uint64_t)s->config->max_bytes : 0;
-	}
-	json_ku64(c->j, "memory", bytes);
-	json_ku64(c->j, "storage", 0);
-	json_ku64(c->j, "reserved_memory", reserved);
-	json_ku64(c->j, "reserved_storage", 0);
-	json_ku64(c->j, "streams", streams);
-	json_ku64(c->j, "consumers", consumers);
-	json_key(c->j, "limits");
-	json_object_begin(c->j);
-	for (size_t i = 0; i < sizeof(limits) / sizeof(*limits); i++)
-		json_ki64(c->j, limits[i], -1);
-	json_kbool(c->j, "max_bytes_required", false);
-	json_object_end(c->j);
-	json_key(c->j, "api");
-	json_object_begin(c->j);
-	json_ku64(c->j, "level", 5);
-	json_ku64(c->j, "total", c->account->api_total - 1);
-	json_ku64(c->j, "errors", c->account->api_errors);
-	json_object_end(c->j);
-	return (0);
+	return (list(c, LIST_PAGE, write_infos));
 }

@@ -1,11 +1,8 @@
 /*
- * jetstream - streams as clients know them: what is asked on $JS.API, and what is published on their subjects
- * (jetstream-streams.md).
+ * jetstream - streams and consumers as clients know them, between the hub and the stores.
  *
- * It stands between the hub, which brings requests and takes answers, and the store, which keeps everything.  A
- * request is answered when what it did is durable there, in jetstream_turn().
- *
- * One thread: that of the hub.
+ * The functions are those of struct hub_role, on the hub's thread.  docs/js.md follows a request
+ * through the files.
  */
 #ifndef NATSD_JS_JETSTREAM_JETSTREAM_H
 #define NATSD_JS_JETSTREAM_JETSTREAM_H
@@ -14,17 +11,30 @@
 
 struct jetstream;
 
-struct jetstream *jetstream_new(void); /* exits without memory */
+/* The disks of the two stores, which jetstream_open takes over, and HUB_OUTBOX_BYTES of memory that
+ * lives exactly as long as the volatile store. */
+struct jetstream_storage {
+	struct disk *files; /* NULL: only memory streams can be created */
+	struct disk *memory;
+	const char *index; /* folder of the file store's index; NULL: it stays in memory */
+	void *outbox;
+};
 
-/* jetstream_open - the store in this directory, which becomes its own, and all streams of it.  0; -1. */
-int jetstream_open(struct jetstream *, struct hub *, int dir, struct err *);
+/* jetstream_open - recovers the stores and the streams of all enabled accounts.  NULL: the reason. */
+struct jetstream *jetstream_open(struct hub *, const struct jetstream_storage *, struct err *);
 
-/* As those of struct hub_role.  jetstream_message - false: it is none of ours. */
-void jetstream_catalogue(struct jetstream *, struct hub *);
-bool jetstream_message(struct jetstream *, struct hub *, const struct hub_request *);
+/* jetstream_close - commits and frees.  shutdown: the whole server stops, not only natsd-js. */
+void jetstream_close(struct jetstream *, bool shutdown);
+
+void jetstream_configured(struct jetstream *);
+void jetstream_catalogue(struct jetstream *);
+void jetstream_message(struct jetstream *, const struct hub_request *);
 void jetstream_nobody(struct jetstream *, const struct frame_nobody *);
 void jetstream_heard(struct jetstream *, const struct frame_heard *);
-int jetstream_turn(struct jetstream *, struct hub *);
+int jetstream_turn(struct jetstream *);
 void jetstream_status(struct jetstream *, struct json_out *);
+
+/* Every subscription id of JetStream has this bit. */
+#define JETSTREAM_SID (UINT64_C(1) << 63)
 
 #endif

@@ -1,7 +1,7 @@
 #include "config.h"
 
 #include <stdint.h>
-#include <sys/random.h>
+#include <stdlib.h>
 
 #include <openssl/sha.h>
 
@@ -26,22 +26,29 @@ name_hash(struct str text, char out[NAME_SHORT])
 	name_of(digest, out, NAME_SHORT - 1);
 }
 
-int
+void
 name_make(char out[NAME_SHORT])
 {
 	uint8_t chance[NAME_SHORT - 1];
 
-	if (getrandom(chance, sizeof(chance), 0) != sizeof(chance))
-		return (-1);
+	arc4random_buf(chance, sizeof(chance));
 	name_of(chance, out, NAME_SHORT - 1);
-	return (0);
 }
 
 void
 name_unique(char out[NAME_LONG])
 {
-	uint8_t chance[NAME_LONG - 1] = { 0 };
+	uint8_t chance[NAME_LONG - 1];
 
-	(void)!getrandom(chance, sizeof(chance), 0);
+	arc4random_buf(chance, sizeof(chance));
 	name_of(chance, out, NAME_LONG - 1);
+}
+
+uint64_t
+random_u64(void)
+{
+	uint64_t value;
+
+	arc4random_buf(&value, sizeof(value));
+	return (value);
 }

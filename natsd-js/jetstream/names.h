@@ -2,14 +2,18 @@
 #ifndef NATSD_JS_JETSTREAM_NAMES_H
 #define NATSD_JS_JETSTREAM_NAMES_H
 
+#include <stdint.h>
+
 #include "common/base/str.h"
 
 #define NAME_SHORT 9u /* with its end */
 
 void name_hash(struct str, char out[NAME_SHORT]); /* of that text, always the same */
-int name_make(char out[NAME_SHORT]);		  /* one that nobody has; -1: there is no chance */
+void name_make(char out[NAME_SHORT]);		  /* a random one */
 
 #define NAME_LONG 23u
 void name_unique(char out[NAME_LONG]); /* of an event */
+
+uint64_t random_u64(void);
 
 #endif

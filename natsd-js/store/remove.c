@@ -507,10 +507,16 @@ stream_erase(struct stream *s, uint64_t seq, uint64_t *cut, struct err *err)
 	if (result != STORE_OK)
 		return (result);
 	result = put_sequence(s, STORE_J_ERASE, seq, err);
-	s->store->cut_wanted = true;
-	/* One on its way does not have it. */
-	*cut = s->store->cuts + (s->store->cutting ? 2 : 1);
+	*cut = store_cut_soon(s->store);
 	return (result);
+}
+
+uint64_t
+store_cut_soon(struct store *store)
+{
+	store->cut_wanted = true;
+	/* One on its way does not have it. */
+	return (store->cuts + (store->cutting ? 2 : 1));
 }
 
 enum store_result

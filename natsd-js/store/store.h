@@ -280,6 +280,8 @@ enum store_result stream_remove(struct stream *, uint64_t seq, struct err *);
  */
 enum store_result stream_erase(struct stream *, uint64_t seq, uint64_t *cut, struct err *);
 uint64_t store_cuts(const struct store *);
+/* store_cut_soon - asks for a checkpoint; returns the cut that covers every erasure so far. */
+uint64_t store_cut_soon(struct store *);
 
 /* stream_truncate - everything above `last` goes, and those sequences will be used again: for a
  * replicated log. */

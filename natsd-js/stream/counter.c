@@ -1,20 +1,15 @@
-/*
- * Messages that count: each adds to the last one of its subject, with numbers of any length (jetstream-streams.md 8.6).
- */
 #include "config.h"
 
-#include <string.h>
-
+#include <jansson.h>
 #include <openssl/bn.h>
 #include <openssl/crypto.h>
 
 #include "common/text/header.h"
-#include "common/json/json_in.h"
 #include "natsd-js/api/api_fields.h"
 #include "natsd-js/stream/counter.h"
 
-#define REFUSE(why, error) api_fail(why, error, NULL, NULL)
-#define SOURCES STR("Nats-Counter-Sources")
+#define SOURCES "Nats-Counter-Sources"
+#define DIGITS_MAX 100000u /* more than a header can bring; the conversion is quadratic */
 
 /* An optional sign, and digits. */
 static bool
@@ -22,7 +17,7 @@ is_number(struct str s)
 {
 	size_t i = s.n > 0 && (s.p[0] == '+' || s.p[0] == '-');
 
-	if (i == s.n)
+	if (i == s.n || s.n > DIGITS_MAX)
 		return (false);
 	for (; i < s.n; i++)
 		if (s.p[i] < '0' || s.p[i] > '9')
@@ -30,35 +25,58 @@ is_number(struct str s)
 	return (true);
 }
 
-static bool
-says(const struct store_message *m, const char *header)
-{
-	return (header_get(m->headers, str_of(header)).n > 0);
-}
-
 int
-counter_check(const struct js_stream *s, const struct store_message *m, struct api_failure *why)
+counter_check(struct publish *p)
 {
-	static const char *const others[] = { "Nats-Rollup", "Nats-Expected-Stream", "Nats-Expected-Last-Msg-Id",
-		"Nats-Expected-Last-Sequence", "Nats-Expected-Last-Subject-Sequence",
-		"Nats-Expected-Last-Subject-Sequence-Subject" };
-	struct str by = header_get(m->headers, STR("Nats-Incr"));
+	const struct js_headers *h = p->h;
 
-	if (by.n == 0)
+	if (h->increment.n == 0)
 		return (0);
-	if (!s->config->allow_msg_counter)
-		return (REFUSE(why, API_MESSAGE_INCR_DISABLED));
-	if (!is_number(by))
-		return (REFUSE(why, API_MESSAGE_INCR_INVALID));
-	if (m->payload.n > 0)
-		return (REFUSE(why, API_MESSAGE_INCR_PAYLOAD));
-	for (size_t i = 0; i < sizeof(others) / sizeof(*others); i++)
-		if (says(m, others[i]))
-			return (REFUSE(why, API_MESSAGE_INCR_INVALID));
+	if (!is_number(h->increment))
+		return (publish_refuse(p, API_MESSAGE_INCR_INVALID));
+	if (!p->stream->config->allow_msg_counter)
+		return (publish_refuse(p, API_MESSAGE_INCR_DISABLED));
+	if (p->proposed.m.payload.n > 0)
+		return (publish_refuse(p, API_MESSAGE_INCR_PAYLOAD));
+	if (h->rollup.n + h->expected_stream.n + h->expected_id.n + h->expected_seq.n +
+		h->expected_subject_seq.n + h->expected_subject.n > 0)
+		return (publish_refuse(p, API_MESSAGE_INCR_INVALID));
 	return (0);
 }
 
-/* ---- the sum ---- */
+/* ---- arithmetic on decimal text ---- */
+
+static BIGNUM *
+number_of(struct arena *memory, struct str text)
+{
+	BIGNUM *n = NULL;
+
+	(void)BN_dec2bn(&n, must_copy(memory, text).p + (text.p[0] == '+'));
+	return (must_have(n));
+}
+
+/* Empty: a or b is no number. */
+static struct str
+compute(struct arena *memory, int (*op)(BIGNUM *, const BIGNUM *, const BIGNUM *), struct str a,
+    struct str b)
+{
+	struct str result;
+	BIGNUM *x, *y;
+	char *text;
+
+	if (!is_number(a) || !is_number(b))
+		return (STR_NONE);
+	x = number_of(memory, a);
+	y = number_of(memory, b);
+	text = must_have(op(x, x, y) == 0 ? NULL : BN_bn2dec(x));
+	result = must_copy(memory, str_of(text));
+	OPENSSL_free(text);
+	BN_free(x);
+	BN_free(y);
+	return (result);
+}
+
+/* ---- the total ---- */
 
 struct total {
 	struct str val;
@@ -66,80 +84,98 @@ struct total {
 static const struct json_field total_fields[] = { ALWAYS(total, STR, val) };
 static const struct json_record total_record = JSON_RECORD("CounterValue", total_fields);
 
-static BIGNUM *
-number_of(struct str text)
+/* Empty: the payload holds none. */
+static struct str
+total_of(struct arena *memory, struct str payload)
 {
-	char *digits = is_number(text) ? strndup(text.p + (text.p[0] == '+'), text.n - (text.p[0] == '+')) : NULL;
-	BIGNUM *n = NULL;
-
-	if (digits != NULL && BN_dec2bn(&n, digits) == 0) {
-		BN_free(n);
-		n = NULL;
-	}
-	free(digits);
-	return (n);
-}
-
-/* What the last message of the subject says; no message: 0.  NULL: it is none that counts. */
-static BIGNUM *
-before(const struct js_stream *s, struct str subject, struct buf *sources)
-{
-	struct arena memory = ARENA_INIT;
-	struct total total = { .val = STR("0") };
+	struct total total = { .val = STR_NONE };
 	char why[JSON_RECORD_WHY_MAX];
-	struct store_message last;
-	BIGNUM *n = NULL;
-	struct err err;
 
-	if (stream_last(s->stored, subject, UINT64_MAX, &last, &err) != STORE_OK)
-		return (number_of(total.val));
-	if (buf_add_str(sources, header_get(last.headers, SOURCES)) == 0 &&
-	    json_record_take(last.payload, &total_record, &total, &memory, false, why) == 0 && last.payload.n > 0)
-		n = number_of(total.val);
-	arena_free(&memory);
-	return (n);
+	if (json_record_take(payload, &total_record, &total, memory, false, why) != 0)
+		return (STR_NONE);
+	return (total.val);
 }
 
-static int
-put(struct counted *c, const struct store_message *m, const BIGNUM *sum, const struct buf *sources)
+/* The n-th word of a Nats-Stream-Source header, from 0; empty: it has fewer. */
+static struct str
+word(struct str text, unsigned n)
 {
-	char *text = BN_bn2dec(sum);
-	int rc = text == NULL || buf_add_str(&c->val, str_of(text)) != 0 ||
-	    buf_addf(&c->payload, "{\"val\":\"%s\"}", text) != 0 ||
-	    (sources->len > 0 ? header_set(&c->headers, m->headers, SOURCES, buf_str(sources)) :
-	    buf_add_str(&c->headers, m->headers)) != 0 ? -1 : 0;
+	const char *blank;
 
-	OPENSSL_free(text);
-	return (rc);
+	for (; (blank = memchr(text.p, ' ', text.n)) != NULL && n > 0; n--)
+		text = (struct str){ blank + 1, text.n - (size_t)(blank + 1 - text.p) };
+	if (blank != NULL)
+		text.n = (size_t)(blank - text.p);
+	return (n > 0 ? STR_NONE : text);
+}
+
+/* Sets all[stream][subject] and returns what it was; empty: `all` has another shape. */
+static struct str
+swap_share(struct arena *memory, json_t *all, struct str stream, struct str subject, struct str value)
+{
+	json_t *shares = json_object_getn(all, stream.p, stream.n), *share;
+	struct str before;
+
+	if (shares == NULL && json_object_setn_new(all, stream.p, stream.n, shares = json_object()) != 0)
+		return (STR_NONE);
+	share = json_object_getn(shares, subject.p, subject.n);
+	before = share == NULL ? STR("0") : must_copy(memory, str_of(json_string_value(share)));
+	if (json_object_setn_new(shares, subject.p, subject.n, json_stringn(value.p, value.n)) != 0)
+		return (STR_NONE);
+	return (before);
+}
+
+/* A sourced message carries its origin's total: the increment is the change since the last one. */
+static struct str
+sourced_increment(struct publish *p, struct str *sources)
+{
+	json_t *all = sources->n == 0 ? json_object() : json_loadb(sources->p, sources->n, 0, NULL);
+	struct store_message *m = &p->proposed.m;
+	struct str value = total_of(&p->memory, m->payload), subject = word(p->h->source, 4), change;
+	char *text;
+
+	change = compute(&p->memory, BN_sub, value, swap_share(&p->memory, all, word(p->h->source, 0),
+	    subject.n > 0 ? subject : m->subject, value));
+	if (change.n > 0) {
+		text = must_have(json_dumps(all, JSON_COMPACT | JSON_SORT_KEYS));
+		*sources = must_copy(&p->memory, str_of(text));
+		m->headers = headers_with(&p->memory, m->headers, "Nats-Incr", change);
+		free(text);
+	}
+	json_decref(all);
+	return (change);
 }
 
 int
-counter_add(const struct js_stream *s, const struct store_message *m, struct counted *c, struct api_failure *why)
+counter_add(struct publish *p, const struct publish *earlier)
 {
-	struct buf sources = BUF_INIT(FRAME_PAYLOAD_MAX);
-	struct str by = header_get(m->headers, STR("Nats-Incr"));
-	BIGNUM *sum, *more;
-	int rc = 0;
+	struct store_message *m = &p->proposed.m, last;
+	struct str total = STR("0"), sources = STR_NONE, increment = p->h->increment;
+	struct buf *payload = &p->stream->js->scratch;
+	enum store_result r = STORE_OK;
+	struct err err;
 
-	*c = (struct counted){ BUF_INIT(FRAME_PAYLOAD_MAX), BUF_INIT(FRAME_PAYLOAD_MAX), BUF_INIT(FRAME_PAYLOAD_MAX) };
-	if (by.n == 0)
-		return (REFUSE(why, API_MESSAGE_INCR_MISSING));
-	sum = before(s, m->subject, &sources);
-	more = number_of(by);
-	if (sum == NULL)
-		rc = REFUSE(why, API_MESSAGE_COUNTER_BROKEN);
-	else if (more == NULL || BN_add(sum, sum, more) == 0 || put(c, m, sum, &sources) != 0)
-		rc = REFUSE(why, API_INSUFFICIENT_RESOURCES);
-	BN_free(sum);
-	BN_free(more);
-	buf_free(&sources);
-	return (rc);
-}
-
-void
-counted_free(struct counted *c)
-{
-	buf_free(&c->headers);
-	buf_free(&c->payload);
-	buf_free(&c->val);
+	if (increment.n == 0)
+		return (publish_refuse(p, API_MESSAGE_INCR_MISSING));
+	if (earlier != NULL)
+		last = earlier->proposed.m;
+	else
+		r = stream_last(p->stream->stored, m->subject, UINT64_MAX, &last, &err);
+	if (r == STORE_OK) {
+		total = total_of(&p->memory, last.payload);
+		sources = header_get(last.headers, STR(SOURCES));
+	}
+	if (p->h->source.n > 0)
+		increment = sourced_increment(p, &sources);
+	p->total = compute(&p->memory, BN_add, total, increment);
+	if (p->total.n == 0 || (r != STORE_OK && r != STORE_NONE))
+		return (publish_refuse(p, API_MESSAGE_COUNTER_BROKEN));
+	if (sources.n > 0)
+		m->headers = headers_with(&p->memory, m->headers, SOURCES, sources);
+	payload->len = 0;
+	must(buf_addf(payload, "{\"val\":\"%s\"}", p->total.p));
+	m->payload = must_copy(&p->memory, buf_str(payload));
+	if (m->headers.n + m->payload.n > (uint64_t)p->stream->js->options->max_payload)
+		return (publish_refuse(p, API_STREAM_MESSAGE_EXCEEDS_MAXIMUM));
+	return (0);
 }

@@ -3,27 +3,21 @@
  */
 #include "config.h"
 
-#include <inttypes.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
-
 #include "common/text/header.h"
 #include "common/json/json_in.h"
 #include "common/base/log.h"
 #include "common/subject/subject.h"
 #include "natsd-js/api/api_level.h"
+#include "natsd-js/stream/headers.h"
 #include "natsd-js/stream/message_get.h"
 
 #define SUBJECTS_MAX 1024u
-#define BYTES_DEFAULT (INT64_C(64) << 20)
+#define BACKLOG_MAX ((uint64_t)80 << 20) /* of the outbox, whatever max_bytes says */
 
 struct reading {
 	struct js_stream *s;
-	const struct hub_request *rq;
+	const struct request *rq;
 	struct message_get get;
-	struct answer *answer; /* what is said last */
-	struct buf headers;
 	uint64_t left, last; /* messages behind the one that is said, and the one that was said before */
 	int64_t sent, bytes;
 };
@@ -31,63 +25,26 @@ struct reading {
 static void
 status(struct reading *r, const char *text)
 {
-	if (buf_addf(&r->answer->headers, "NATS/1.0 %s\r\n\r\n", text) != 0)
-		r->answer->silent = true;
-}
-
-static int
-add(struct buf *out, const char *key, struct str value)
-{
-	struct buf next = BUF_INIT(out->max);
-
-	if (header_set(&next, buf_str(out), str_of(key), value) != 0) {
-		buf_free(&next);
-		return (-1);
-	}
-	buf_free(out);
-	*out = next;
-	return (0);
-}
-
-static int
-add_number(struct buf *out, const char *key, uint64_t value)
-{
-	char text[24];
-
-	snprintf(text, sizeof(text), "%" PRIu64, value);
-	return (add(out, key, str_of(text)));
-}
-
-static int
-add_time(struct buf *out, int64_t ns)
-{
-	struct buf text = BUF_INIT(64);
-	struct json_out j;
-	int rc;
-
-	json_begin(&j, &text, 0);
-	json_time(&j, (struct wall){ .ns = ns }, false);
-	rc = json_end(&j) != 0 ? -1 :
-	    add(out, "Nats-Time-Stamp", (struct str){ (const char *)text.data + 1, text.len - 2 });
-	buf_free(&text);
-	return (rc);
+	request_status(r->rq, text);
 }
 
 /* The message's own headers, and behind them which one it is; of several also how many follow. */
-static int
-write_headers(struct reading *r, const struct store_message *m, bool several)
+static void
+reply_with(struct reading *r, const struct store_message *m, bool several)
 {
-	struct buf *out = &r->headers;
+	struct buf *out = &r->s->js->scratch;
 
-	out->len = 0;
-	if (buf_add_str(out, m->headers) != 0 || add(out, "Nats-Stream", r->s->config->name) != 0 ||
-	    add(out, "Nats-Subject", m->subject) != 0 || add_number(out, "Nats-Sequence", m->seq) != 0 ||
-	    add_time(out, m->time) != 0)
-		return (-1);
-	if (several && (add_number(out, "Nats-Num-Pending", r->left) != 0 ||
-	    add_number(out, "Nats-Last-Sequence", r->last) != 0))
-		return (-1);
-	return (0);
+	if (r->get.no_hdr && r->get.multi_last.n == 0) {
+		request_reply(r->rq, STR_NONE, m->payload);
+		return;
+	}
+	headers_begin(out, m->headers);
+	headers_add_place(out, r->s->name, m);
+	if (several) {
+		headers_add_number(out, "Nats-Num-Pending", r->left);
+		headers_add_number(out, "Nats-Last-Sequence", r->last);
+	}
+	request_reply(r->rq, headers_end(out), m->payload);
 }
 
 /* ---- several ---- */
@@ -96,30 +53,27 @@ write_headers(struct reading *r, const struct store_message *m, bool several)
 static int
 say(struct reading *r, const struct store_message *m)
 {
-	struct frame_pub pub = { .account = r->rq->msg.account, .subject = r->rq->msg.reply, .payload = m->payload };
+	const struct outbox *outbox = &r->rq->lane->outbox;
+	int64_t most = r->get.max_bytes > 0 ? r->get.max_bytes : r->s->js->options->max_pending;
 
-	if (!r->get.no_hdr || r->get.multi_last.n > 0) {
-		if (write_headers(r, m, true) != 0)
-			return (-1);
-		pub.headers = buf_str(&r->headers);
-	}
+	reply_with(r, m, true);
 	r->last = m->seq;
 	r->bytes += (int64_t)(m->subject.n + m->headers.n + m->payload.n);
 	r->sent++;
-	if (hub_publish(r->rq->link, &pub) != 0 || hub_is_held(r->rq->link))
-		return (-1);
-	return (r->bytes >= (r->get.max_bytes > 0 ? r->get.max_bytes : BYTES_DEFAULT) ? -1 : 0);
+	return (r->bytes >= most || outbox->end - outbox->released >= BACKLOG_MAX ? -1 : 0);
 }
 
 static void
 say_end(struct reading *r, uint64_t up_to)
 {
-	struct buf *out = &r->answer->headers;
+	struct buf *out = &r->s->js->scratch;
 
-	if (buf_addf(out, "NATS/1.0 204 EOB\r\nNats-Num-Pending: %" PRIu64 "\r\nNats-Last-Sequence: %" PRIu64 "\r\n", r->left,
-	    r->last) != 0 || (up_to != 0 && buf_addf(out, "Nats-UpTo-Sequence: %" PRIu64 "\r\n", up_to) != 0) ||
-	    buf_add_str(out, STR("\r\n")) != 0)
-		r->answer->silent = true;
+	headers_begin(out, STR("NATS/1.0 204 EOB\r\n\r\n"));
+	headers_add_number(out, "Nats-Num-Pending", r->left);
+	headers_add_number(out, "Nats-Last-Sequence", r->last);
+	if (up_to != 0)
+		headers_add_number(out, "Nats-UpTo-Sequence", up_to);
+	request_reply(r->rq, headers_end(out), STR_NONE);
 }
 
 static void
@@ -221,7 +175,6 @@ static void
 read_one(struct reading *r)
 {
 	const struct message_get *g = &r->get;
-	struct answer *a = r->answer;
 	struct store_message m;
 	enum store_result found;
 	struct err err;
@@ -234,14 +187,10 @@ read_one(struct reading *r)
 		found = message_next(r->s->stored, g, &m, &err);
 	else
 		found = stream_load(r->s->stored, g->seq, &m, &err);
-	if (found != STORE_OK) {
-		status(r, "404 Message Not Found");
-		return;
-	}
-	if (!g->no_hdr && (write_headers(r, &m, false) != 0 || buf_add_str(&a->headers, buf_str(&r->headers)) != 0))
-		a->silent = true;
-	if (buf_add_str(&a->body, m.payload) != 0)
-		a->silent = true;
+	if (found == STORE_OK)
+		reply_with(r, &m, false);
+	else
+		status(r, found == STORE_NONE ? "404 Message Not Found" : "500 it cannot be read");
 }
 
 /* ---- the request ---- */
@@ -286,21 +235,13 @@ read_request(struct reading *r, struct str subject, struct arena *memory)
 	return (says_nothing(g) ? "408 Empty Request" : contradicts_itself(g) ? "408 Bad Request" : NULL);
 }
 
-bool
-direct_get(struct jetstream *js, struct js_account *a, const struct hub_request *rq, struct str of)
+void
+direct_get(const struct request *rq, struct str subject)
 {
-	const char *dot = memchr(of.p, '.', of.n);
-	struct str name = { of.p, dot == NULL ? of.n : (size_t)(dot - of.p) };
-	struct str subject = dot == NULL ? STR_NONE : (struct str){ dot + 1, of.n - name.n - 1 };
-	struct reading r = { .s = js_stream_find(a, name), .rq = rq, .headers = BUF_INIT(FRAME_PAYLOAD_MAX) };
+	struct reading r = { .s = rq->stream, .rq = rq };
 	struct arena memory = ARENA_INIT;
 	const char *wrong;
 
-	if (r.s == NULL || !r.s->config->allow_direct)
-		return (false);
-	r.answer = answer_new(js, rq);
-	if (r.answer == NULL)
-		return (true);
 	wrong = rq->msg.reply.n == 0 ? "" : read_request(&r, subject, &memory);
 	if (wrong != NULL)
 		status(&r, wrong);
@@ -311,7 +252,4 @@ direct_get(struct jetstream *js, struct js_account *a, const struct hub_request 
 	else
 		read_one(&r);
 	arena_free(&memory);
-	buf_free(&r.headers);
-	answer_send(js, r.answer);
-	return (true);
 }

@@ -1,332 +1,358 @@
 #include "config.h"
 
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
-
-#include "common/text/header.h"
-#include "common/base/log.h"
-#include "common/subject/transform.h"
 #include "natsd-js/jetstream/advisory.h"
-#include "natsd-js/jetstream/applied.h"
+#include "natsd-js/stream/publish.h"
+#include "natsd-js/stream/retention.h"
+#include "natsd-js/stream/task.h"
 
 #define CONFIG_KEY STR("config")
-#define TRIES_MAX 3u
 
-bool
-js_again(struct jetstream *js, enum store_result r, unsigned *tries)
+/* ---- following the configuration ---- */
+
+static uint64_t
+positive(int64_t limit)
 {
+	return (limit > 0 ? (uint64_t)limit : 0);
+}
+
+static void
+subscribe(struct js_stream *s, const struct json_strs *subjects)
+{
+	struct endpoint_owner owner = { .account = s->account, .stream = s, .id = s->id,
+		.ops = &publish_endpoint };
+	struct endpoint *before = s->endpoints;
+
+	s->endpoints = NULL;
+	filter_tree_remove(&s->account->subjects, &s->subjects);
+	for (unsigned i = 0; i < subjects->n; i++) {
+		must(filter_tree_add(&s->account->subjects, subjects->list[i], s, &s->subjects));
+		endpoint_open(&s->endpoints, &owner, subjects->list[i]);
+	}
+	endpoints_close(&before);
+}
+
+/* Replaces the configuration, and all that is derived from it; NULL: by nothing. */
+static void
+set_config(struct js_stream *s, struct stream_config *c)
+{
+	uint64_t reserved = c == NULL ? 0 : positive(c->max_bytes);
 	struct err err;
 
-	if (r != STORE_BUSY || ++*tries > TRIES_MAX)
-		return (false);
-	return (store_checkpoint(js->store, &err) == STORE_OK);
+	s->account->reserved_bytes[s->lane->index] += reserved - s->limits.max_bytes;
+	s->lane->reserved_bytes += reserved - s->limits.max_bytes;
+	subscribe(s, c == NULL ? &(struct json_strs){ .n = 0 } : &c->subjects);
+	transform_free(s->transform);
+	transform_free(s->republish);
+	stream_config_free(s->config);
+	s->config = c;
+	if (c == NULL)
+		return;
+	s->transform = c->subject_transform == NULL ? NULL :
+	    transform_new(c->subject_transform->src, c->subject_transform->dest, false, &err);
+	s->republish = c->republish == NULL ? NULL :
+	    transform_new(c->republish->src, c->republish->dest, false, &err);
+	s->limits = (struct stream_limits){ .max_msgs = positive(c->max_msgs), .max_bytes = reserved,
+		.max_per_subject = positive(c->max_msgs_per_subject),
+		.discard_new = c->discard == DISCARD_NEW,
+		.discard_new_per_subject = c->discard_new_per_subject };
 }
 
-struct js_stream *
-js_stream_find(struct js_account *a, struct str name)
-{
-	const struct interest_slot *slot = js_slot_find(a->js, js_name_key(a->id, name));
-	struct js_stream *s = a->streams;
-
-	if (slot != NULL && slot->consumer == NULL && slot->stream->account == a && str_eq(slot->stream->config->name, name))
-		return (slot->stream);
-	while (s != NULL && !str_eq(s->config->name, name))
-		s = s->next;
-	return (s);
-}
-
+/* The store keeps these only while it is open. */
 static void
-account_add(struct js_account *a, struct js_stream *s)
-{
-	struct js_stream **at = &a->streams;
-
-	while (*at != NULL && str_cmp((*at)->config->name, s->config->name) < 0)
-		at = &(*at)->next;
-	s->next = *at;
-	*at = s;
-	s->account = a;
-	(void)js_slot_add(a->js, js_name_key(a->id, s->config->name), s, NULL); /* else it is found in the list */
-}
-
-/* ---- its subjects ---- */
-
-/* The same in every life: from the unique id of the stream and the subject's place. */
-static uint64_t
-sid_of(const struct js_stream *s, unsigned i)
-{
-	uint64_t x = stream_uid(s->stored) + i * UINT64_C(0x9e3779b97f4a7c15);
-
-	x = (x ^ x >> 31) * UINT64_C(0xbf58476d1ce4e5b9);
-	return (x | UINT64_C(1) << 63);
-}
-
-void
-js_stream_subscribe(struct jetstream *js, struct js_stream *s, struct hub *h)
-{
-	for (unsigned i = 0; i < s->config->subjects.n; i++)
-		if (js_slot_add(js, sid_of(s, i), s, NULL) == 0)
-			hub_subscribe(h, s->account->id, sid_of(s, i), s->config->subjects.list[i], STR_NONE);
-}
-
-static void
-subjects_begin(struct jetstream *js, struct js_stream *s, struct hub_link *link)
-{
-	for (unsigned i = 0; i < s->config->subjects.n; i++)
-		if (js_slot_add(js, sid_of(s, i), s, NULL) == 0)
-			hub_interest(link, s->account->id, sid_of(s, i), s->config->subjects.list[i], STR_NONE);
-}
-
-static void
-subjects_end(struct jetstream *js, const struct js_stream *s, struct hub_link *link, unsigned from)
-{
-	for (unsigned i = from; i < s->config->subjects.n; i++) {
-		js_slot_drop(js, sid_of(s, i));
-		hub_no_interest(link, s->account->id, sid_of(s, i));
-	}
-}
-
-/* ---- what the store is told ---- */
-
-static int
-config_put(struct jetstream *js, struct stream *stored, const struct stream_config *c, struct err *err)
-{
-	struct buf text = BUF_INIT(SMALL_VALUE_MAX), subjects = BUF_INIT(SMALL_VALUE_MAX);
-	enum store_result r = STORE_ERROR;
-	unsigned tries = 0;
-	struct json_out j;
-	int bad = 0;
-
-	json_begin(&j, &text, 0);
-	stream_config_write(&j, c, false);
-	for (unsigned i = 0; i < c->subjects.n; i++)
-		bad |= (i > 0 ? buf_add_str(&subjects, STR(" ")) : 0) |
-		    buf_add_str(&subjects, c->subjects.list[i]);
-	if (json_end(&j) != 0 || bad != 0)
-		(void)err_set(err, "no memory");
-	else
-		do {
-			r = stream_put(stored, CONFIG_KEY, buf_str(&text), err);
-			if (r == STORE_OK)
-				r = stream_put(stored, STORE_SUBJECTS, buf_str(&subjects), err);
-		} while (js_again(js, r, &tries));
-	buf_free(&text);
-	buf_free(&subjects);
-	return (r == STORE_OK ? 0 : -1);
-}
-
-/* What the store forgets with each life of ours, and what a new configuration changes at once. */
-static void
-settle(struct jetstream *js, struct js_stream *s)
+configure_store(struct js_stream *s, int64_t now)
 {
 	const struct stream_config *c = s->config;
-	struct stream_limits limits = js_stream_limits(s);
-	int64_t now = wall_now().ns;
-	unsigned tries = 0;
-	enum store_result r;
 	struct err err;
 
 	stream_max_age(s->stored, c->max_age, now);
 	stream_ids(s->stored, c->duplicate_window, now);
-	do
-		r = stream_enforce(s->stored, &limits, NULL, &err);
-	while (js_again(js, r, &tries));
-	transform_free(s->transform);
-	s->transform = c->subject_transform == NULL ? NULL :
-	    transform_new(c->subject_transform->src, c->subject_transform->dest, false, &err);
-	transform_free(s->republish);
-	s->republish = c->republish == NULL ? NULL :
-	    transform_new(c->republish->src, c->republish->dest, false, &err);
+	if (c->storage == STORAGE_FILE &&
+	    stream_compress(s->stored, c->compression != 0, &err) != STORE_OK)
+		log_error("stream " STREAM_FMT ": %s", STREAM_ARG(s), err.text);
 }
 
-struct stream_limits
-js_stream_limits(const struct js_stream *s)
+enum store_result
+js_stream_store_config(struct stream *stored, const struct stream_config *c, struct err *err)
 {
-	const struct stream_config *c = s->config;
+	struct buf text = BUF_UNBOUNDED;
+	enum store_result r;
+	struct json_out j;
 
-	return ((struct stream_limits){
-	    .max_msgs = c->max_msgs > 0 ? (uint64_t)c->max_msgs : 0,
-	    .max_bytes = c->max_bytes > 0 ? (uint64_t)c->max_bytes : 0,
-	    .max_per_subject = c->max_msgs_per_subject > 0 ? (uint64_t)c->max_msgs_per_subject : 0,
-	    .max_msg_size = c->max_msg_size > 0 ? (uint64_t)c->max_msg_size : 0,
-	    .discard_new = c->discard == DISCARD_NEW,
-	    .discard_new_per_subject = c->discard_new_per_subject });
+	json_begin(&j, &text, 0);
+	stream_config_write(&j, c, false);
+	must(json_end(&j));
+	r = stream_put(stored, CONFIG_KEY, buf_str(&text), err);
+	text.len = 0;
+	for (unsigned i = 0; i < c->subjects.n; i++)
+		must(buf_addf(&text, "%s" STR_FMT, i > 0 ? " " : "", STR_ARG(c->subjects.list[i])));
+	if (r == STORE_OK) /* only for listings of the store: the configuration decides */
+		(void)stream_put(stored, STORE_SUBJECTS, buf_str(&text), err);
+	buf_free(&text);
+	return (r);
 }
 
-/* ---- made, found again, changed, ended ---- */
+/* ---- into service, and out of it ---- */
 
-/* What natsd does not do yet is said no to, and not forgotten. */
-static int
-is_built(const struct stream_config *c, struct api_failure *why)
+static void
+count_bytes(struct js_stream *s, uint64_t bytes)
 {
-	const struct {
-		bool wanted;
-		const char *what;
-	} missing[] = {
-		{ c->storage == STORAGE_FILE, "file storage" },
-		{ c->mirror != NULL || c->sources.n > 0, "mirrors and sources" },
-		{ c->allow_msg_schedules, "message schedules" },
-		{ c->allow_atomic || c->allow_batched, "batches" },
-	};
+	s->account->used_bytes[s->lane->index] += bytes - s->used_bytes;
+	s->lane->used_bytes += bytes - s->used_bytes;
+	s->used_bytes = bytes;
+}
 
-	for (size_t i = 0; i < sizeof(missing) / sizeof(*missing); i++)
-		if (missing[i].wanted)
-			return (api_failf(why, API_STREAM_INVALID_CONFIG, "natsd does not support %s yet",
-			    missing[i].what));
-	return (0);
+void
+js_stream_changed(struct js_stream *s)
+{
+	js_stream_touch(s);
+	count_bytes(s, stream_bytes(s->stored));
 }
 
 static void
-js_stream_free(struct jetstream *js, struct js_stream *s)
+on_removal(void *arg, uint64_t first, uint64_t last, struct str subject, enum removal why)
 {
-	struct js_stream **at = &js->noted;
+	(void)why;
+	consumers_lose(arg, first, last, subject);
+}
 
-	js_slot_drop(js, js_name_key(s->account->id, s->config->name));
-	while (*at != NULL && *at != s)
-		at = &(*at)->next_noted;
-	if (*at == s)
-		*at = s->next_noted;
-	free(s->applied);
-	for (at = &js->settled; *at != NULL && *at != s;)
-		at = &(*at)->next_settled;
-	if (*at == s)
-		*at = s->next_settled;
-	free(s->settled);
-	transform_free(s->transform);
-	transform_free(s->republish);
-	stream_config_free(s->config);
+static struct js_stream *
+js_stream_new(struct js_account *a, struct lane *lane, struct stream *stored)
+{
+	struct str name = stream_name(stored);
+	struct buf *head = &a->js->scratch;
+	struct js_stream *s;
+	struct json_out j;
+	char *text;
+
+	head->len = 0;
+	json_begin(&j, head, 0);
+	json_object_begin(&j);
+	json_kstr(&j, "stream", name);
+	json_kstr_oe(&j, "domain", str_of(a->js->options->js_domain));
+	must(j.failed ? -1 : buf_add_str(head, STR(",\"seq\":")));
+
+	s = must_alloc(sizeof(*s) + head->len + name.n + 1);
+	*s = (struct js_stream){ .js = a->js, .account = a, .lane = lane, .stored = stored,
+		.id = stream_uid(stored) * STORAGES + lane->index, .last.id = BUF_UNBOUNDED };
+	text = (char *)(s + 1);
+	s->ack_head = str_place(&text, buf_str(head));
+	s->name = str_place(&text, name);
+	STAILQ_INIT(&s->parked.list);
+	STAILQ_INIT(&s->tasks);
+	must(name_list_add(&a->streams, s->name, s));
+	stream_tell(stored, on_removal, s);
+	return (s);
+}
+
+static void
+js_stream_free(struct js_stream *s)
+{
+	requests_orphan(s);
+	tasks_free(s);
+	consumers_free(s);
+	set_config(s, NULL);
+	count_bytes(s, 0);
+	timer_stop(&s->lane->timers, &s->expiry);
+	lane_clean(s->lane, &s->last.dirty);
+	name_list_remove(&s->account->streams, s->name);
+	buf_free(&s->last.id);
+	free(s->offline);
 	free(s);
 }
 
-int
-js_stream_create(struct jetstream *js, struct js_account *a, struct stream_config *c, struct hub_link *link,
-    struct js_stream **made, struct api_failure *why)
+/* Strict, so that a stream that a later release configured is not served wrongly. */
+static struct stream_config *
+read_config(struct stream *stored, struct err *err)
 {
-	struct js_stream *s = is_built(c, why) != 0 ? NULL : calloc(1, sizeof(*s));
-	struct stream_identity id = { .account = str_of(a->name), .name = c->name, .created = wall_now().ns,
-		.first_seq = c->first_seq };
-	unsigned tries = 0;
-	enum store_result r;
-	struct err err;
+	struct stream_config *c;
+	struct api_failure why;
+	struct str text;
 
-	if (s == NULL)
-		return (-1);
-	do
-		r = stream_create(js->store, &id, &s->stored, &err);
-	while (js_again(js, r, &tries));
-	if (r != STORE_OK || config_put(js, s->stored, c, &err) != 0) {
-		log_error("stream create failed for '%s > " STR_FMT "': %s", a->name, STR_ARG(c->name), err.text);
-		if (r == STORE_OK)
-			(void)stream_delete(s->stored, &err);
-		free(s);
-		return (api_fail(why, API_STREAM_CREATE, "error creating store for stream", NULL));
+	if (stream_get(stored, CONFIG_KEY, &text) != STORE_OK) {
+		const char *fenced = stream_fenced(stored);
+
+		(void)err_set(err, "%s", fenced != NULL ? fenced : "its configuration is lost");
+		return (NULL);
 	}
-	s->config = c;
-	s->uid = stream_uid(s->stored);
-	account_add(a, s);
-	stream_tell(s->stored, consumers_lose, s);
-	settle(js, s);
-	subjects_begin(js, s, link);
-	advise_stream(js, s, "CREATED", "create");
-	*made = s;
-	return (0);
-}
-
-int
-js_stream_update(struct jetstream *js, struct js_stream *s, struct stream_config *c, struct hub_link *link,
-    struct api_failure *why)
-{
-	unsigned before = s->config->subjects.n, kept;
-	struct err err;
-
-	if (is_built(c, why) != 0)
-		return (-1);
-	if (config_put(js, s->stored, c, &err) != 0)
-		return (api_fail(why, API_STREAM_UPDATE, err.text, NULL));
-	if (before > c->subjects.n)
-		subjects_end(js, s, link, c->subjects.n);
-	kept = s->config->retention;
-	stream_config_free(s->config);
-	s->config = c;
-	settle(js, s);
-	if (kept != c->retention)
-		retention_sweep(js, s, false);
-	advise_stream(js, s, "UPDATED", "modify");
-	subjects_begin(js, s, link); /* the same number with another subject takes the place of the old one */
-	return (0);
-}
-
-int
-js_stream_delete(struct jetstream *js, struct js_stream *s, struct hub_link *link, struct api_failure *why)
-{
-	struct js_stream **at = &s->account->streams;
-	unsigned tries = 0;
-	enum store_result r;
-	struct err err;
-
-	subjects_end(js, s, link, 0);
-	consumers_let_go(s);
-	do
-		r = stream_delete(s->stored, &err);
-	while (js_again(js, r, &tries));
-	if (r != STORE_OK) {
-		consumers_take_up(s);
-		subjects_begin(js, s, link);
-		return (api_fail(why, API_STREAM_DELETE, err.text, NULL));
-	}
-	while (*at != s)
-		at = &(*at)->next;
-	*at = s->next;
-	consumers_free(js, s, link);
-	advise_stream(js, s, "DELETED", "delete");
-	js_stream_free(js, s);
-	return (0);
+	if ((c = stream_config_read(text, true, &why)) == NULL)
+		(void)err_set(err, "unsupported - config error: %s", why.text);
+	return (c);
 }
 
 static void
-last_id_find(struct js_stream *s)
+set_offline(struct js_stream *s, const char *why)
 {
-	struct store_message m;
-	struct stream_state st;
-	struct str id;
+	log_error("stream " STREAM_FMT " is offline: %s", STREAM_ARG(s), why);
+	s->offline = must_have(strdup(why));
+	s->config = must_alloc(sizeof(*s->config));
+	s->config->name = s->name;
+	s->config->storage = s->lane->index;
+}
+
+struct js_stream *
+js_stream_load(struct js_account *a, struct lane *lane, struct stream *stored)
+{
+	struct js_stream *s = js_stream_find(a, stream_name(stored));
+	struct stream_config *c;
 	struct err err;
 
-	stream_state(s->stored, &st);
-	if (st.last_seq == 0 || stream_load(s->stored, st.last_seq, &m, &err) != STORE_OK)
-		return;
-	id = header_get(m.headers, STR("Nats-Msg-Id"));
-	snprintf(s->last_id, sizeof(s->last_id), STR_FMT, STR_ARG(id));
+	if (s != NULL) {
+		log_error("stream " STREAM_FMT " exists in files and in memory", STREAM_ARG(s));
+		return (NULL);
+	}
+	s = js_stream_new(a, lane, stored);
+	if ((c = read_config(stored, &err)) == NULL || consumers_load(s, &err) != 0) {
+		stream_config_free(c);
+		set_offline(s, err.text);
+		return (s);
+	}
+	set_config(s, c);
+	configure_store(s, s->js->wall);
+	tasks_load(s);
+	js_stream_changed(s);
+	return (s);
+}
+
+void
+js_stream_unload(struct js_stream *s)
+{
+	lane_flush(s->lane);
+	stream_tell(s->stored, NULL, NULL);
+	js_stream_free(s);
+}
+
+/* ---- proposals ---- */
+
+static void
+note_catalogue(const struct js_stream *s)
+{
+	if (s->lane->index == STORAGE_FILE)
+		s->js->catalogue_commit = s->lane->open;
 }
 
 int
-js_stream_recover(struct jetstream *js, struct stream *stored, struct err *err)
+js_stream_record_create(struct proposal *p, struct api_failure *why)
 {
-	struct js_account *a = js->accounts;
-	struct api_failure why;
-	struct js_stream *s;
-	struct str text;
+	const struct stream_config *c = p->setup.config;
+	const struct js_account *a = p->setup.account;
+	struct stream_identity id = { .account = a->name, .name = c->name, .created = p->time,
+		.first_seq = c->first_seq };
+	struct err err, ignored;
 
-	while (a != NULL && !str_eq(str_of(a->name), stream_account(stored)))
-		a = a->next;
-	if (a == NULL)
-		return (err_set(err, "there is no such account"));
-	if (stream_get(stored, CONFIG_KEY, &text) != STORE_OK)
-		return (err_set(err, "it has no configuration"));
-	s = calloc(1, sizeof(*s));
-	if (s == NULL)
-		return (err_set(err, "no memory"));
-	s->config = stream_config_read(text, false, &why);
-	if (s->config == NULL) {
-		free(s);
-		return (err_set(err, "its configuration: %s", why.text));
+	if (stream_create(a->js->lanes[c->storage]->store, &id, &p->setup.stored, &err) == STORE_OK) {
+		if (js_stream_store_config(p->setup.stored, c, &err) == STORE_OK)
+			return (0);
+		(void)stream_delete(p->setup.stored, &ignored);
 	}
-	s->stored = stored;
-	s->uid = stream_uid(stored);
-	account_add(a, s);
-	settle(js, s);
-	last_id_find(s);
-	applied_load(js, s);
-	consumers_load(js, s);
-	stream_tell(stored, consumers_lose, s);
+	log_error("stream create failed for '%s > " STR_FMT "': %s", a->name.p, STR_ARG(c->name),
+	    err.text);
+	return (api_fail(why, API_STREAM_CREATE, "error creating store for stream", NULL));
+}
+
+void
+js_stream_apply_create(struct proposal *p)
+{
+	struct js_account *a = p->setup.account;
+
+	p->stream = js_stream_new(a, a->js->lanes[p->setup.config->storage], p->setup.stored);
+	set_config(p->stream, p->setup.config);
+	configure_store(p->stream, p->time);
+	note_catalogue(p->stream);
+	advise_stream(p->stream, ACTION_CREATE);
+}
+
+int
+js_stream_record_update(struct proposal *p, struct api_failure *why)
+{
+	struct err err;
+
+	if (js_stream_store_config(p->stream->stored, p->setup.config, &err) != STORE_OK)
+		return (api_fail(why, API_STREAM_UPDATE, err.text, NULL));
 	return (0);
+}
+
+void
+js_stream_apply_update(struct proposal *p)
+{
+	struct js_stream *s = p->stream;
+	bool new_retention = s->config->retention != p->setup.config->retention;
+
+	set_config(s, p->setup.config);
+	configure_store(s, p->time);
+	note_catalogue(s);
+	task_enforce_limits(s, NULL);
+	if (new_retention)
+		retention_changed(s);
+	advise_stream(s, ACTION_MODIFY);
+}
+
+int
+js_stream_record_delete(struct proposal *p, struct api_failure *why)
+{
+	struct err err;
+
+	consumers_drop_filters(p->stream);
+	if (stream_delete(p->stream->stored, &err) != STORE_OK)
+		return (api_fail(why, API_STREAM_DELETE, err.text, NULL));
+	return (0);
+}
+
+void
+js_stream_apply_delete(struct proposal *p)
+{
+	struct js_consumer *c;
+
+	p->stream->stored = NULL;
+	NAME_LIST_FOREACH(c, &p->stream->consumers)
+		consumer_announce_deletion(c);
+	note_catalogue(p->stream);
+	advise_stream(p->stream, ACTION_DELETE);
+	js_stream_free(p->stream);
+	p->stream = NULL;
+}
+
+/* ---- for the other parts ---- */
+
+bool
+js_stream_flush(struct js_stream *s, struct str key, struct str value)
+{
+	struct err err;
+	enum store_result r = value.n > 0 ? stream_put(s->stored, key, value, &err) :
+					    stream_unset(s->stored, key, &err);
+
+	if (r == STORE_OK || r == STORE_NONE || r == STORE_BUSY)
+		return (r != STORE_BUSY);
+	/* Replies that depend on this state are in the outbox: the commit must not happen. */
+	if (stream_fenced(s->stored) == NULL)
+		fatal("stream " STREAM_FMT ": state cannot be stored: %s", STREAM_ARG(s), err.text);
+	return (true); /* proposals were refused beforehand: consumer_record_progress */
+}
+
+void
+js_stream_identity(const struct js_stream *s, char out[NAME_SHORT])
+{
+	char text[JSON_WHEN_MAX];
+
+	name_hash(time_text(stream_created(s->stored), text), out);
+}
+
+static uint32_t
+random_below(void *ctx, uint32_t n)
+{
+	(void)ctx;
+	return ((uint32_t)(random_u64() % n));
+}
+
+bool
+js_transform(const struct transform *t, struct str *subject, struct arena *memory)
+{
+	size_t room = transform_room(t, subject->n);
+	char *text = must_have(arena_get(memory, room + 1));
+	struct wr out = wr_of(text, room);
+
+	if (!transform_match(t, *subject, &(struct chance){ .below = random_below }, &out) ||
+	    wr_end(&out) != 0)
+		return (false);
+	*subject = (struct str){ text, wr_len(&out) };
+	return (true);
 }

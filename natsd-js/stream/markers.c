@@ -9,7 +9,8 @@
 
 #include "common/text/duration.h"
 #include "common/text/header.h"
-#include "natsd-js/consumer/consumer.h"
+#include "natsd-js/stream/markers.h"
+#include "natsd-js/stream/publish.h"
 
 #define MARKERS_TURN 1000u
 
@@ -40,7 +41,7 @@ may_go(void *arg, const struct store_message *m, enum removal why, bool last)
 }
 
 static void
-mark(struct jetstream *js, struct js_stream *s, const char *subject)
+mark(struct js_stream *s, const char *subject)
 {
 	int64_t ttl = s->config->subject_delete_marker_ttl;
 	struct buf headers = BUF_INIT(1024);
@@ -48,19 +49,34 @@ mark(struct jetstream *js, struct js_stream *s, const char *subject)
 
 	if (buf_addf(&headers, "NATS/1.0\r\nNats-Marker-Reason: MaxAge\r\nNats-TTL: %s\r\nNats-Rollup: sub\r\n\r\n",
 	    duration_print(ttl, text)) == 0)
-		js_publish_own(js, s, str_of(subject), buf_str(&headers));
+		(void)publish_own(s, str_of(subject), buf_str(&headers), STR_NONE);
 	buf_free(&headers);
 }
 
-void
-stream_expire_marked(struct jetstream *js, struct js_stream *s, int64_t now)
+static void
+expire(struct timer *timer)
 {
+	struct js_stream *s = OWNER_OF(timer, struct js_stream, expiry);
+	bool marks = s->config->subject_delete_marker_ttl > 0 && !s->config->allow_msg_counter;
 	struct markers all = { .n = 0 };
 	struct err err;
 
-	(void)stream_expire(s->stored, now, s->config->subject_delete_marker_ttl > 0 ? may_go : NULL, &all, &err);
+	if (js_stream_is_busy(s))
+		timer_set(&s->lane->timers, timer, s->js->now + BUSY_RETRY_NS);
+	else if (stream_expire(s->stored, s->js->wall, marks ? may_go : NULL, &all, &err) == STORE_BUSY)
+		timer_set(&s->lane->timers, timer, s->js->now + 1);
 	for (unsigned i = 0; i < all.n; i++) {
-		mark(js, s, all.subjects[i]);
+		if (lane_has_room(s->lane, 0)) /* else the store asks again */
+			mark(s, all.subjects[i]);
 		free(all.subjects[i]);
 	}
+	js_stream_changed(s);
+}
+
+void
+markers_expiry_due(struct js_stream *s)
+{
+	s->expiry.fire = expire;
+	if (s->offline == NULL)
+		timer_advance(&s->lane->timers, &s->expiry, s->js->now);
 }

@@ -2,7 +2,8 @@
 #ifndef NATSD_JS_JETSTREAM_MESSAGE_GET_H
 #define NATSD_JS_JETSTREAM_MESSAGE_GET_H
 
-#include "natsd-js/jetstream/jetstream_priv.h"
+#include "common/json/json_when.h"
+#include "natsd-js/stream/js_stream.h"
 
 struct message_get { /* the names are those of the JSON */
 	uint64_t seq, up_to_seq;
@@ -18,7 +19,7 @@ extern const struct json_record message_get_record;
 enum store_result message_last(struct stream *, struct str subject, struct store_message *, struct err *);
 enum store_result message_next(struct stream *, const struct message_get *, struct store_message *, struct err *);
 
-/* direct_get - a request on $JS.API.DIRECT.GET; of: what stands behind that and a dot.  false: nobody answers there. */
-bool direct_get(struct jetstream *, struct js_account *, const struct hub_request *, struct str of);
+/* direct_get - a request on $JS.API.DIRECT.GET.<stream>[.<subject>]. */
+void direct_get(const struct request *, struct str subject);
 
 #endif

@@ -1,130 +1,109 @@
-/*
- * Streams that keep a message only as long as a consumer needs it: by interest, and work queues (jetstream-consumers.md 21.3).
- *
- * Who has done with a message says so while requests are handled; it is looked at, and removed, when the turn ends.
- */
 #include "config.h"
 
-#include <inttypes.h>
-#include <stdlib.h>
-
-#include "common/base/log.h"
 #include "natsd-js/consumer/consumer.h"
+#include "natsd-js/stream/retention.h"
+#include "natsd-js/stream/task.h"
 
-static bool
-keeps_all(const struct js_stream *s)
-{
-	return (s->config->retention == RETENTION_LIMITS);
-}
-
-static bool
-is_taken(const struct js_stream *s, struct str subject)
-{
-	for (const struct js_consumer *c = s->consumers; c != NULL; c = c->next)
-		if (consumer_takes(c, subject))
-			return (true);
-	return (false);
-}
+#define SWEEP_SLICE 4096u /* messages */
 
 bool
 retention_takes(const struct js_stream *s, struct str subject)
 {
-	return (s->config->retention != RETENTION_INTEREST || is_taken(s, subject));
+	return (s->config->retention != RETENTION_INTEREST ||
+	    filter_tree_first(&s->filters, subject) != NULL);
+}
+
+/* A message that has used up its deliveries is still needed. */
+static bool
+has_finished(void *seq, void *consumer)
+{
+	struct js_consumer *c = consumer;
+
+	return (*(uint64_t *)seq < c->next_seq && deliveries_find(&c->open, *(uint64_t *)seq) == NULL);
+}
+
+static bool
+is_needed(const struct js_stream *s, struct store_message *m)
+{
+	return (!filter_tree_match(&s->filters, m->subject, has_finished, &m->seq));
 }
 
 void
-retention_settled(struct jetstream *js, struct js_stream *s, uint64_t seq)
+retention_release(struct js_stream *s, uint64_t seq)
 {
-	uint32_t room = s->settled_room == 0 ? 64 : s->settled_room * 2;
-	uint64_t *list;
+	struct store_message m;
+	struct err err;
 
-	if (keeps_all(s))
+	if (s->config->retention == RETENTION_LIMITS)
 		return;
-	if (s->settled_count == s->settled_room) {
-		list = reallocarray(s->settled, room, sizeof(*list));
-		if (list == NULL) {
-			log_warn("stream " STR_FMT ": no memory to note what is done", STR_ARG(s->config->name));
-			return;
-		}
-		s->settled = list;
-		s->settled_room = room;
-	}
-	if (s->settled_count++ == 0) {
-		s->next_settled = js->settled;
-		js->settled = s;
-	}
-	s->settled[s->settled_count - 1] = seq;
-}
-
-/* What was never delivered, and what is not acknowledged; also what was given up. */
-static bool
-needs(struct js_consumer *c, const struct store_message *m)
-{
-	return (consumer_takes(c, m->subject) && (m->seq >= c->next_seq || deliveries_find(&c->open, m->seq) != NULL));
-}
-
-static bool
-is_needed(const struct js_stream *s, const struct store_message *m)
-{
-	for (struct js_consumer *c = s->consumers; c != NULL; c = c->next)
-		if (needs(c, m))
-			return (true);
-	return (false);
-}
-
-static void
-remove_it(struct jetstream *js, struct js_stream *s, uint64_t seq)
-{
-	unsigned tries = 0;
-	enum store_result r;
-	struct err err;
-
-	do
-		r = stream_remove(s->stored, seq, &err);
-	while (js_again(js, r, &tries));
-	if (r != STORE_OK && r != STORE_NONE)
-		log_error("stream " STR_FMT ": message %" PRIu64 " is done and stays: %s", STR_ARG(s->config->name), seq,
-		    err.text);
+	if (s->consumers.count > 1 &&
+	    (stream_load(s->stored, seq, &m, &err) != STORE_OK || is_needed(s, &m)))
+		return;
+	if (!lane_has_room(s->lane, 0) || stream_remove(s->stored, seq, &err) == STORE_BUSY)
+		task_sweep(s, STR_NONE, seq, false);
+	js_stream_changed(s);
 }
 
 void
-retention_turn(struct jetstream *js)
+retention_withdrawn(struct js_stream *s, const struct consumer_config *config, uint64_t from)
 {
-	struct store_message m;
-	struct js_stream *s;
-	struct err err;
-
-	while ((s = js->settled) != NULL) {
-		js->settled = s->next_settled;
-		for (uint32_t i = 0; i < s->settled_count; i++)
-			if (stream_load(s->stored, s->settled[i], &m, &err) == STORE_OK && !is_needed(s, &m))
-				remove_it(js, s, m.seq);
-		s->settled_count = 0;
-	}
-}
-
-void
-retention_sweep(struct jetstream *js, struct js_stream *s, bool untaken)
-{
-	struct stream_filter *all;
-	struct store_message m;
-	uint64_t seq = 0, purged;
-	struct err err;
+	unsigned n;
+	const struct str *filters = consumer_filters(config, &n);
 
 	if (s->config->retention != RETENTION_INTEREST)
 		return;
-	if (s->consumers == NULL) {
-		unsigned tries = 0;
+	if (s->consumers.count == 0)
+		task_purge(s, &(struct proposed_purge){ .filter = STR_NONE });
+	else if (n == 0)
+		task_sweep(s, STR_NONE, from, true);
+	else
+		for (unsigned i = 0; i < n; i++)
+			task_sweep(s, filters[i], from, true);
+}
 
-		while (js_again(js, stream_purge_all(s->stored, &purged, &err), &tries))
-			;
+void
+retention_changed(struct js_stream *s)
+{
+	if (s->config->retention != RETENTION_INTEREST)
 		return;
+	if (s->consumers.count == 0)
+		task_purge(s, &(struct proposed_purge){ .filter = STR_NONE });
+	else
+		task_sweep(s, STR_NONE, 0, false);
+}
+
+/* No consumer has finished with this sequence or a later one. */
+static uint64_t
+frontier(const struct js_stream *s)
+{
+	const struct js_consumer *c;
+	uint64_t seq = 0;
+
+	NAME_LIST_FOREACH(c, &s->consumers)
+		if (c->next_seq > seq)
+			seq = c->next_seq;
+	return (seq);
+}
+
+enum store_result
+retention_sweep(struct js_stream *s, struct str filter, uint64_t *seq, bool unwanted, struct err *err)
+{
+	struct stream_filter *f = must_have(stream_filter_new(s->stored, &filter, filter.n > 0));
+	uint64_t end = unwanted ? UINT64_MAX : frontier(s);
+	enum store_result r = STORE_OK;
+	struct store_message m;
+
+	for (unsigned n = 0; r == STORE_OK && *seq < end; n++) {
+		if (n == SWEEP_SLICE || !lane_has_room(s->lane, 0))
+			r = STORE_BUSY;
+		else
+			r = stream_next(f, *seq, &m, err);
+		if (r == STORE_OK && !is_needed(s, &m) &&
+		    (unwanted || filter_tree_first(&s->filters, m.subject) != NULL))
+			r = stream_remove(s->stored, m.seq, err);
+		if (r == STORE_OK)
+			*seq = m.seq + 1;
 	}
-	all = stream_filter_new(s->stored, NULL, 0);
-	while (all != NULL && stream_next(all, seq, &m, &err) == STORE_OK) {
-		seq = m.seq + 1;
-		if ((untaken || is_taken(s, m.subject)) && !is_needed(s, &m))
-			remove_it(js, s, m.seq);
-	}
-	stream_filter_free(all);
+	stream_filter_free(f);
+	return (r == STORE_NONE ? STORE_OK : r);
 }

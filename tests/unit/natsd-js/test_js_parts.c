@@ -10,6 +10,16 @@
 #include "natsd-js/jetstream/names.h"
 #include "tests/unit/unit.h"
 
+static struct delivery *
+dequeue(struct deliveries *d)
+{
+	struct delivery *e = deliveries_peek(d);
+
+	if (e != NULL)
+		deliveries_unqueue(d, e);
+	return (e);
+}
+
 /* ---- deliveries ---- */
 
 START_TEST(dropped_ones_leave_no_trace)
@@ -64,15 +74,15 @@ START_TEST(again_in_the_order_of_asking)
 		/* Taken out and asked again it is the last one. */
 		deliveries_unqueue(&d, deliveries_find(&d, 3));
 		ck_assert_int_eq(deliveries_queue(&d, deliveries_find(&d, 3)), 0);
-		ck_assert_uint_eq(deliveries_next(&d)->seq, 5);
-		ck_assert_uint_eq(deliveries_next(&d)->seq, 9);
-		ck_assert_uint_eq(deliveries_next(&d)->seq, 1);
-		ck_assert_uint_eq(deliveries_next(&d)->seq, 3);
-		ck_assert_ptr_null(deliveries_next(&d));
+		ck_assert_uint_eq(dequeue(&d)->seq, 5);
+		ck_assert_uint_eq(dequeue(&d)->seq, 9);
+		ck_assert_uint_eq(dequeue(&d)->seq, 1);
+		ck_assert_uint_eq(dequeue(&d)->seq, 3);
+		ck_assert_ptr_null(dequeue(&d));
 	}
 	ck_assert_int_eq(deliveries_queue(&d, deliveries_find(&d, 7)), 0);
 	deliveries_drop(&d, deliveries_find(&d, 7));
-	ck_assert_ptr_null(deliveries_next(&d));
+	ck_assert_ptr_null(dequeue(&d));
 	deliveries_free(&d);
 }
 END_TEST
@@ -135,7 +145,8 @@ START_TEST(short_names)
 
 	name_hash(STR("$G"), name);
 	ck_assert_str_eq(name, "szMpdrwD");
-	ck_assert_int_eq(name_make(name) | name_make(other), 0);
+	name_make(name);
+	name_make(other);
 	ck_assert_uint_eq(strlen(name), 8);
 	ck_assert_str_ne(name, other);
 }

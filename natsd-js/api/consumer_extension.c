@@ -1,0 +1,63 @@
+#include "config.h"
+
+#include "common/base/num.h"
+#include "common/subject/subject.h"
+#include "natsd-js/api/consumer_extension.h"
+#include "natsd-js/api/reserved.h"
+
+#define POLICY "natsd.max_deliver_policy"
+#define DEAD_LETTER "natsd.dead_letter"
+#define BURST "natsd.rate_limit_burst"
+
+enum exhaust_policy
+consumer_exhaust_policy(const struct consumer_config *c)
+{
+	struct str text = json_pairs_get(&c->metadata, STR(POLICY));
+
+	if (str_eq(text, STR("drop")))
+		return (EXHAUST_DROP);
+	return (str_eq(text, STR("dead_letter")) ? EXHAUST_DEAD_LETTER : EXHAUST_KEEP);
+}
+
+struct str
+consumer_dead_letter(const struct consumer_config *c)
+{
+	return (json_pairs_get(&c->metadata, STR(DEAD_LETTER)));
+}
+
+int64_t
+consumer_burst(const struct consumer_config *c)
+{
+	struct str text = json_pairs_get(&c->metadata, STR(BURST));
+	int64_t bytes;
+
+	return (text.n > 0 && num_parse_i64(text, 1, INT64_MAX, &bytes) == 0 ? bytes : 0);
+}
+
+static const char *
+refusal(const struct consumer_config *c)
+{
+	enum exhaust_policy policy = consumer_exhaust_policy(c);
+	struct str subject = consumer_dead_letter(c);
+
+	if (policy == EXHAUST_KEEP && json_pairs_get(&c->metadata, STR(POLICY)).n > 0)
+		return (POLICY " must be drop or dead_letter");
+	if (policy != EXHAUST_KEEP && (c->max_deliver <= 0 || c->ack_policy == ACK_NONE))
+		return (POLICY " needs max_deliver and acknowledgements");
+	if ((policy == EXHAUST_DEAD_LETTER) != (subject.n > 0))
+		return (DEAD_LETTER " and " POLICY " dead_letter need each other");
+	if (subject.n > 0 && (!subject_valid_publish(subject) || js_is_reserved(subject)))
+		return (DEAD_LETTER " must be a literal subject that is not reserved");
+	if (json_pairs_get(&c->metadata, STR(BURST)).n > 0 &&
+	    (consumer_burst(c) == 0 || c->rate_limit_bps == 0))
+		return (BURST " must be a positive number of bytes, and needs rate_limit_bps");
+	return (NULL);
+}
+
+int
+consumer_extension_check(const struct consumer_config *c, struct api_failure *why)
+{
+	const char *text = refusal(c);
+
+	return (text == NULL ? 0 : api_fail(why, API_CONSUMER_CREATE, text, NULL));
+}

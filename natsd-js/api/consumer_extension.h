@@ -1,0 +1,23 @@
+/*
+ * consumer_extension - natsd's own consumer settings.  They are metadata, which clients and
+ * nats-server pass on unchanged:
+ *
+ *	natsd.max_deliver_policy	drop, dead_letter
+ *	natsd.dead_letter		the subject of dead letters
+ *	natsd.rate_limit_burst		bytes
+ */
+#ifndef NATSD_JS_API_CONSUMER_EXTENSION_H
+#define NATSD_JS_API_CONSUMER_EXTENSION_H
+
+#include "natsd-js/api/consumer_config.h"
+
+enum exhaust_policy { EXHAUST_KEEP, EXHAUST_DROP, EXHAUST_DEAD_LETTER };
+
+enum exhaust_policy consumer_exhaust_policy(const struct consumer_config *);
+struct str consumer_dead_letter(const struct consumer_config *); /* empty: not set */
+int64_t consumer_burst(const struct consumer_config *);		 /* 0: not set */
+
+/* consumer_extension_check - refuses a setting that is invalid or would have no effect.  0; -1. */
+int consumer_extension_check(const struct consumer_config *, struct api_failure *);
+
+#endif

@@ -1,0 +1,83 @@
+/*
+ * A message has used up max_deliver.  As in nats-server it stays in the stream, unless the consumer's
+ * metadata asks to drop it or to make a dead letter of it.
+ */
+#include "config.h"
+
+#include "natsd-js/api/consumer_extension.h"
+#include "natsd-js/jetstream/advisory.h"
+#include "natsd-js/stream/publish.h"
+
+enum copied { COPY_STORED, COPY_REFUSED, COPY_LATER };
+
+bool
+consumer_is_last_attempt(const struct js_consumer *c, const struct delivery *d)
+{
+	return (c->config->max_deliver > 0 && (int64_t)d->again + !d->unseen >= c->config->max_deliver);
+}
+
+/* JetStream's own headers were meant for the first stream, and would act on the second. */
+static struct str
+letter_headers(const struct js_consumer *c, const struct store_message *m, uint64_t deliveries,
+    struct arena *memory)
+{
+	static const char *const own[] = { "Nats-", NULL };
+	struct buf *out = &c->js->scratch;
+
+	headers_begin(out, headers_without(memory, m->headers, own));
+	headers_add_place(out, c->stream->name, m);
+	headers_add(out, "Nats-Consumer", c->name);
+	headers_add_number(out, "Nats-Num-Delivered", deliveries);
+	return (must_copy(memory, headers_end(out)));
+}
+
+/* Only a stream of the same storage can take the copy in one commit with the acknowledgement. */
+static enum copied
+store_dead_letter(struct js_consumer *c, uint64_t seq, uint64_t deliveries)
+{
+	struct str subject = consumer_dead_letter(c->config);
+	struct js_stream *s = c->stream, *to = filter_tree_first(&s->account->subjects, subject);
+	struct arena memory = ARENA_INIT;
+	enum copied result = COPY_LATER;
+	struct store_message m;
+	struct err err;
+
+	if (to == NULL || to == s || to->lane != s->lane) {
+		log_warn("JetStream consumer '%s > %s > %s' keeps a dead letter: no other stream of "
+			 "the same storage takes its subject", STREAM_ARG(s), c->name.p);
+		return (COPY_REFUSED);
+	}
+	if (stream_load(s->stored, seq, &m, &err) != STORE_OK)
+		return (COPY_REFUSED);
+	m.headers = letter_headers(c, &m, deliveries, &memory);
+	m.payload = must_copy(&memory, m.payload);
+	if (!js_stream_is_busy(to) && lane_has_room(s->lane, m.headers.n + m.payload.n))
+		result = publish_own(to, subject, m.headers, m.payload) ? COPY_REFUSED : COPY_STORED;
+	arena_free(&memory);
+	return (result);
+}
+
+bool
+consumer_exhaust(struct js_consumer *c, struct delivery *d)
+{
+	enum exhaust_policy policy = consumer_exhaust_policy(c->config);
+	struct position at = { d->number, d->seq };
+	uint64_t deliveries = (uint64_t)d->again + 1;
+	bool drop = policy == EXHAUST_DROP;
+
+	if (!lane_has_room(c->stream->lane, 0))
+		return (false);
+	if (policy == EXHAUST_DEAD_LETTER && stream_fenced(c->stream->stored) == NULL) {
+		enum copied copied = store_dead_letter(c, at.seq, deliveries);
+
+		if (copied == COPY_LATER)
+			return (false);
+		if (deliveries_find(&c->open, at.seq) == NULL)
+			return (true); /* reading it found it lost */
+		drop = copied == COPY_STORED;
+	}
+	if (consumer_propose_ack(c, drop ? ACK_ONE : ACK_EXHAUSTED, at) != 0)
+		return (false);
+	advise_max_deliveries(c, at.seq, deliveries);
+	return (true);
+}

@@ -1,0 +1,165 @@
+/*
+ * Consumers follow their stream.  The stream's filter tree finds those that a subject concerns, so a
+ * message costs nothing for the others.
+ */
+#include "config.h"
+
+#include "common/subject/subject.h"
+#include "natsd-js/jetstream/advisory.h"
+
+/* Several filters of one consumer may match. */
+static bool
+first_visit(struct js_consumer *c)
+{
+	bool first = c->search != c->stream->searches;
+
+	c->search = c->stream->searches;
+	return (first);
+}
+
+static bool
+see(void *arg, void *item)
+{
+	struct js_consumer *c = item;
+	uint64_t seq = *(uint64_t *)arg;
+
+	if (first_visit(c) && seq >= c->next_seq) {
+		c->left++;
+		if (c->skip_to == UINT64_MAX)
+			c->skip_to = seq;
+		if (!c->limited)
+			consumer_wake(c);
+	}
+	return (true);
+}
+
+void
+consumers_see(struct js_stream *s, uint64_t seq, struct str subject)
+{
+	s->searches++;
+	(void)filter_tree_match(&s->filters, subject, see, &seq);
+}
+
+/* ---- removals ---- */
+
+static void
+lose_deliveries(struct js_consumer *c, uint64_t first, uint64_t last)
+{
+	struct delivery *d;
+
+	while ((d = deliveries_within(&c->open, first, last)) != NULL) {
+		struct ack_subject of = { .delivery = d->again + 1, .seq = d->seq, .number = d->number };
+
+		if (!d->given_up && !c->stream->purging)
+			advise_terminated(c, &of, STR("Unacknowledged message was deleted"));
+		c->acked_wall = c->js->wall;
+		first = d->seq + 1;
+		consumer_release(c, d);
+	}
+}
+
+static int
+compare_seqs(const void *a, const void *b)
+{
+	uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
+
+	return ((x > y) - (x < y));
+}
+
+static bool
+lose_one(void *arg, void *item)
+{
+	struct js_consumer *c = item;
+	const struct lasts *l = &c->lasts;
+	uint64_t seq = *(uint64_t *)arg;
+
+	if (!first_visit(c))
+		return (true);
+	if (seq < c->next_seq)
+		lose_deliveries(c, seq, seq);
+	else if (seq > l->resume ||
+	    (l->count > 0 && bsearch(&seq, l->seqs, l->count, sizeof(seq), compare_seqs) != NULL))
+		c->left--;
+	return (true);
+}
+
+void
+consumers_lose(struct js_stream *s, uint64_t first, uint64_t last, struct str subject)
+{
+	struct js_consumer *c;
+
+	if (first == last && subject.n > 0) {
+		s->searches++;
+		(void)filter_tree_match(&s->filters, subject, lose_one, &first);
+		return;
+	}
+	NAME_LIST_FOREACH(c, &s->consumers) {
+		if (last >= c->next_seq && last >= c->skip_to)
+			c->left_known = false;
+		lose_deliveries(c, first, last);
+	}
+}
+
+/* ---- purges ---- */
+
+struct purged {
+	struct str filter;
+	uint64_t first; /* the first sequence left that matches; 0: not looked up yet */
+};
+
+static bool
+is_covered(const struct js_consumer *c, struct str filter)
+{
+	unsigned n;
+	const struct str *filters = consumer_filters(c->config, &n);
+
+	for (unsigned i = 0; i < n; i++)
+		if (!subject_subset(filters[i], filter))
+			return (false);
+	return (n > 0);
+}
+
+static uint64_t
+first_matching(struct stream *stored, struct str filter)
+{
+	struct stream_filter *f = must_have(stream_filter_new(stored, &filter, 1));
+	struct store_message m;
+	struct err err;
+	enum store_result r = stream_next(f, 0, &m, &err);
+
+	stream_filter_free(f);
+	if (r == STORE_NONE)
+		return (stream_last_seq(stored) + 1);
+	return (r == STORE_OK ? m.seq : stream_first_seq(stored));
+}
+
+/* It goes on behind the purged messages, as if it had delivered them. */
+static bool
+skip_purged(void *arg, void *item)
+{
+	struct js_consumer *c = item;
+	struct purged *p = arg;
+	uint64_t first = stream_first_seq(c->stream->stored);
+
+	if (p->filter.n > 0 && is_covered(c, p->filter)) {
+		if (p->first == 0)
+			p->first = first_matching(c->stream->stored, p->filter);
+		first = p->first;
+	}
+	if (c->next_seq < first)
+		c->next_seq = first;
+	if (c->floor.seq < first - 1)
+		c->floor.seq = first - 1;
+	c->delivered.seq = c->next_seq - 1;
+	if (c->open.open == 0)
+		c->floor = c->delivered;
+	consumer_changed(c, 0);
+	return (true);
+}
+
+void
+consumers_purged(struct js_stream *s, struct str filter)
+{
+	(void)filter_tree_overlap(&s->filters, filter.n > 0 ? filter : STR(">"), skip_purged,
+	    &(struct purged){ .filter = filter });
+}

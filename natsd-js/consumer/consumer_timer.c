@@ -1,0 +1,108 @@
+/*
+ * A consumer has one timer.  When it fires, each part does what is due and asks for the next time
+ * with consumer_due; an idle durable consumer asks for none.
+ */
+#include "config.h"
+
+#include "common/json/json_when.h"
+#include "natsd-js/jetstream/advisory.h"
+
+#define EPHEMERAL_THRESHOLD (5 * NS_PER_S)
+#define INACTIVE_SLACK (100 * NS_PER_MS) /* a client that pulls just in time still finds it */
+
+static bool
+has_clients(const struct js_consumer *c)
+{
+	return (c->waiting > 0 || c->push.bound);
+}
+
+int64_t
+consumer_pause_left(const struct js_consumer *c)
+{
+	const struct json_when *until = &c->config->pause_until;
+	int64_t end = until->said ? json_when_ns(until) : 0;
+
+	return (end > c->js->wall ? end - c->js->wall : 0);
+}
+
+static void
+tend_pause(struct js_consumer *c)
+{
+	int64_t left = consumer_pause_left(c);
+
+	if (left > 0)
+		consumer_due(c, later(c->js->now, left));
+	else if (c->paused)
+		advise_pause(c);
+	c->paused = left > 0;
+}
+
+static int64_t
+inactive_at(struct js_consumer *c)
+{
+	int64_t threshold = c->config->inactive_threshold;
+	bool push = consumer_is_push(c->config);
+
+	/* A push consumer first waits for the front to report on its subscribers. */
+	if (threshold <= 0 || has_clients(c) || (push && c->push.watch.change == 0))
+		return (TIMER_NEVER);
+	if (!push || threshold == EPHEMERAL_THRESHOLD)
+		threshold = later(threshold, INACTIVE_SLACK);
+	if (push || later(c->active_at, threshold) > c->js->now)
+		return (later(c->active_at, threshold));
+	/* A client may still be working on what it has pulled. */
+	for (struct delivery *d = deliveries_from(&c->open, 0); d != NULL;
+	     d = deliveries_after(&c->open, d))
+		if (!d->given_up && consumer_deadline(c, d) > c->active_at)
+			c->active_at = consumer_deadline(c, d);
+	return (later(c->active_at, threshold));
+}
+
+static void
+tend_inactivity(struct js_consumer *c)
+{
+	struct proposal deletion = { .kind = PROPOSE_CONSUMER_DELETE, .time = c->js->wall,
+		.stream = c->stream, .consumer = c };
+	int64_t at = inactive_at(c);
+	struct api_failure why;
+
+	if (at > c->js->now)
+		consumer_due(c, at);
+	else if (propose(&deletion, &why) != 0)
+		consumer_due(c, c->js->now + NS_PER_S);
+}
+
+static void
+on_timer(struct timer *t)
+{
+	struct js_consumer *c = OWNER_OF(t, struct js_consumer, timer);
+	enum next stopped;
+
+	if (js_stream_is_busy(c->stream)) {
+		consumer_due(c, c->js->now + BUSY_RETRY_NS);
+		return;
+	}
+	tend_pause(c);
+	consumer_tend_deliveries(c);
+	consumer_tend_pin(c);
+	stopped = consumer_serve(c);
+	if (consumer_is_push(c->config))
+		consumer_tend_push(c);
+	else
+		consumer_tend_pulls(c, stopped == NEXT_NONE);
+	tend_inactivity(c); /* last: it may free the consumer */
+}
+
+void
+consumer_due(struct js_consumer *c, int64_t at)
+{
+	c->timer.fire = on_timer;
+	timer_advance(&c->stream->lane->timers, &c->timer, at);
+}
+
+void
+consumer_wake(struct js_consumer *c)
+{
+	if (has_clients(c))
+		consumer_due(c, c->js->now);
+}

@@ -1,0 +1,114 @@
+/*
+ * lane - a store and an outbox that are committed together: why every request takes effect once.
+ *
+ * Work changes the store and appends its output to the outbox: replies, deliveries, advisories, and
+ * a note that the request is finished.  A commit of the store records how far the outbox reached
+ * (the mark).  Output leaves only when its commit is durable.  Whenever natsd-js dies:
+ *
+ *	up to the mark	the changes are stored.  The next process writes a verdict into the inbox
+ *			record of each finished request, so that it is not run again, and sends the
+ *			output.  The front drops what it already has, by serial number.
+ *	behind the mark	nothing is stored and nothing was sent.  The requests are still in the inbox
+ *			and run again, in their order.
+ *
+ * File streams and memory streams have a lane each, so that the latter never wait for a disk.  A
+ * lane has one commit in flight; what arrives meanwhile is the next.  The hub's thread only.
+ */
+#ifndef NATSD_JS_CORE_LANE_H
+#define NATSD_JS_CORE_LANE_H
+
+#include <sys/queue.h>
+
+#include "common/hub/hub.h"
+#include "natsd-js/core/outbox.h"
+#include "natsd-js/core/timer.h"
+#include "natsd-js/store/store.h"
+
+/* State that changes often and is written once, just before the commit.  A member of its owner. */
+struct dirty {
+	TAILQ_ENTRY(dirty) link;
+	bool (*flush)(struct dirty *); /* false: the commit is full, ask again for the next */
+	bool listed;
+};
+
+struct lane {
+	struct hub *hub;
+	unsigned index;
+	struct disk *disk;
+	struct store *store;
+	bool threaded;	      /* the store has a sync thread */
+	uint32_t large_bytes; /* the write of a larger record can fail by itself */
+	const char *failure;  /* why the journal cannot commit at present; NULL: it can */
+	struct timers timers; /* fired only while the commit has room */
+
+	TAILQ_HEAD(, dirty) dirty;
+	size_t dirty_bytes;
+
+	/* Commits are numbered: the one being filled, the last durable one, the last one sent. */
+	uint64_t open, durable, sent;
+	struct {
+		uint64_t number; /* 0: none */
+		uint64_t ticket, outbox_end;
+	} in_flight;
+
+	struct outbox outbox;
+	uint64_t send_at;	/* position of the next entry to send */
+	uint64_t recovered_end; /* entries below it are of an earlier process */
+	struct buf failed;	/* large messages that were not written: struct lane_condition */
+	int64_t trim_at;
+
+	uint64_t used_bytes, reserved_bytes; /* of all its streams; kept by them */
+};
+
+/* lane_open - opens the store on the disk, which it takes over, and recovers the outbox in `memory`.
+ * NULL: the reason. */
+struct lane *lane_open(struct hub *, unsigned index, struct disk *, struct store_options,
+    void *memory, size_t bytes, struct err *);
+
+/* lane_close - commits, sends and frees.  checkpoint: the next start has no journal to replay. */
+void lane_close(struct lane *, bool checkpoint);
+
+/* lane_has_room - whether a piece of work that stores `bytes` may begin.  It then meets no
+ * STORE_BUSY, except from bulk calls.  After false a later turn has room. */
+bool lane_has_room(struct lane *, size_t bytes);
+
+/* lane_dirty - flush it with this commit; `bytes` more will be written.  lane_clean - do not. */
+void lane_dirty(struct lane *, struct dirty *, size_t bytes);
+void lane_clean(struct lane *, struct dirty *);
+void lane_flush(struct lane *); /* all of it now */
+
+/* lane_fire_timers - those that are due, for a bounded time. */
+void lane_fire_timers(struct lane *, int64_t now);
+
+/* lane_commit - ends a turn: submits the open commit if none is in flight, and sends the output of
+ * those that are durable.  Never waits. */
+void lane_commit(struct lane *, int64_t now);
+
+/* lane_due - when it needs its next turn, unless the hub's bell rings before. */
+int64_t lane_due(struct lane *, int64_t now);
+
+/* ---- output, all on one ring and so in order (lane_output.c) ---- */
+
+void lane_publish(struct lane *, struct frame_pub *); /* sets its serial */
+void lane_subscribe(struct lane *, const struct frame_sub *);
+void lane_unsubscribe(struct lane *, const struct frame_unsub *);
+
+/* lane_finish - the request at that place has had its whole effect. */
+void lane_finish(struct lane *, const struct hub_place *);
+
+/*
+ * lane_only_if - the next lane_publish counts only if the messages first..last of that stream were
+ * all written, or, with `written` false, if they were not.  Large messages bypass the journal, so
+ * their fate is known only with the commit.
+ */
+struct lane_condition {
+	uint64_t uid, first, last;
+	bool written;
+};
+void lane_only_if(struct lane *, const struct lane_condition *);
+
+/* For lane.c: verdicts for what an earlier process finished; the committed output. */
+void lane_recover_output(struct lane *);
+void lane_send(struct lane *);
+
+#endif

@@ -1,0 +1,138 @@
+/*
+ * The entries of a lane's outbox: appended, recovered, sent.  Most are encoded frames, with the
+ * frame's type.
+ */
+#include "config.h"
+
+#include "common/base/killpoint.h"
+#include "common/base/log.h"
+#include "natsd-js/core/lane.h"
+
+enum { ENTRY_FINISHED = 0x8000, ENTRY_CONDITION };
+
+#define RESERVE_BYTES ((size_t)32 << 20) /* of the outbox, for entries that may not be dropped */
+
+/* ---- appending ---- */
+
+static struct wr
+append(struct lane *l, uint16_t type, size_t bytes)
+{
+	return (wr_of(outbox_append(&l->outbox, type, bytes), bytes));
+}
+
+void
+lane_publish(struct lane *l, struct frame_pub *pub)
+{
+	struct wr out;
+	size_t bytes;
+
+	pub->tail.serial = (uint64_t)l->index << FRAME_LANE_SHIFT | (l->outbox.end + 1);
+	bytes = frame_pub_size(pub);
+	if (bytes > frame_max(FRAME_PUB) || bytes + RESERVE_BYTES > outbox_room(&l->outbox)) {
+		log_warn("JetStream dropped an outgoing message of %zu bytes: too large",
+		    pub->headers.n + pub->payload.n);
+		return;
+	}
+	out = append(l, FRAME_PUB, bytes);
+	frame_pub_encode(&out, pub);
+}
+
+void
+lane_subscribe(struct lane *l, const struct frame_sub *sub)
+{
+	struct wr out = append(l, FRAME_SUB, frame_sub_size(sub));
+
+	frame_sub_encode(&out, sub);
+}
+
+void
+lane_unsubscribe(struct lane *l, const struct frame_unsub *unsub)
+{
+	struct wr out = append(l, FRAME_UNSUB, frame_unsub_size(unsub));
+
+	frame_unsub_encode(&out, unsub);
+}
+
+void
+lane_finish(struct lane *l, const struct hub_place *place)
+{
+	memcpy(outbox_append(&l->outbox, ENTRY_FINISHED, sizeof(*place)), place, sizeof(*place));
+}
+
+void
+lane_only_if(struct lane *l, const struct lane_condition *c)
+{
+	memcpy(outbox_append(&l->outbox, ENTRY_CONDITION, sizeof(*c)), c, sizeof(*c));
+}
+
+/* ---- sending ---- */
+
+void
+lane_recover_output(struct lane *l)
+{
+	struct outbox_entry entry;
+
+	l->send_at = l->outbox.released;
+	l->recovered_end = l->outbox.end;
+	for (uint64_t at = l->send_at; at < l->recovered_end;) {
+		at = outbox_read(&l->outbox, at, &entry);
+		if (entry.type == ENTRY_FINISHED)
+			hub_finished_before(l->hub, (const void *)entry.body.p);
+	}
+}
+
+static bool
+holds(const struct lane *l, const struct lane_condition *c)
+{
+	const struct lane_condition *failed = (const void *)l->failed.data;
+
+	for (size_t i = 0; i < l->failed.len / sizeof(*failed); i++)
+		if (failed[i].uid == c->uid && failed[i].first >= c->first &&
+		    failed[i].first <= c->last)
+			return (!c->written);
+	return (c->written);
+}
+
+/* Without a front, output is dropped: its clients are gone.  false: the ring is full. */
+static bool
+send_entry(struct lane *l)
+{
+	struct outbox_entry entry;
+	uint64_t next = outbox_read(&l->outbox, l->send_at, &entry);
+	struct hub_link *link;
+	bool wanted = true;
+
+	while (entry.type == ENTRY_CONDITION && next < l->outbox.committed) {
+		wanted = holds(l, (const void *)entry.body.p);
+		next = outbox_read(&l->outbox, next, &entry);
+	}
+	if (entry.type == ENTRY_FINISHED) {
+		if (l->send_at >= l->recovered_end)
+			hub_finish(l->hub, (const void *)entry.body.p);
+	} else if (entry.type != ENTRY_CONDITION && wanted &&
+	    (link = hub_front(l->hub, 0)) != NULL) {
+		if (hub_is_held(link))
+			return (false);
+		if (hub_send(link, entry.type, entry.body) != 0)
+			log_warn("JetStream dropped an outgoing message of %zu bytes: "
+				 "natsd.ring_bytes is too small", entry.body.n);
+	}
+	l->send_at = next;
+	return (true);
+}
+
+void
+lane_send(struct lane *l)
+{
+	while (l->outbox.released < l->outbox.committed) {
+		while (l->send_at < l->outbox.committed && send_entry(l))
+			;
+		if (!hub_flush(l->hub))
+			return; /* a turn follows when the front has made room */
+		KILL_POINT("js: sent");
+		outbox_release(&l->outbox, l->send_at);
+	}
+	l->sent = l->durable;
+	if (l->outbox.released == l->outbox.end)
+		l->failed.len = 0;
+}

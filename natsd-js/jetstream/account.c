@@ -1,0 +1,166 @@
+#include "config.h"
+
+#include "natsd-js/jetstream/api.h"
+#include "natsd-js/jetstream/proposal.h"
+
+static struct js_account *
+account_new(struct jetstream *js, struct str name)
+{
+	struct js_account *a = must_alloc(sizeof(*a) + name.n + 1);
+	char *text = (char *)(a + 1);
+
+	a->js = js;
+	a->name = str_place(&text, name);
+	name_hash(name, a->hash);
+	must(name_list_add(&js->accounts, a->name, a));
+	return (a);
+}
+
+/* drop_memory: as in nats-server, memory streams end with their account's JetStream. */
+static void
+unload(struct js_account *a, bool drop_memory)
+{
+	struct api_failure why;
+	struct js_stream *s;
+
+	while ((s = name_list_last(&a->streams)) != NULL) {
+		struct proposal deletion = { .kind = PROPOSE_STREAM_DELETE, .stream = s };
+
+		if (!drop_memory || s->lane->index != STORAGE_MEMORY || propose(&deletion, &why) != 0)
+			js_stream_unload(s);
+	}
+	a->loaded = false;
+}
+
+static void
+read_account_table(struct jetstream *js)
+{
+	const struct account_table *table = hub_accounts(js->hub);
+	char name[ACCOUNT_NAME_MAX + 1];
+	struct js_account *a;
+
+	while (account_table_name(table, js->account_ids_seen + 1, name) == 0) {
+		if ((a = name_list_find(&js->accounts, str_of(name))) == NULL)
+			a = account_new(js, str_of(name));
+		/* A name that comes again has a new number, under which it subscribes anew. */
+		unload(a, false);
+		endpoints_close(&a->api);
+		id_table_remove(&js->account_by_id, a->id);
+		a->id = ++js->account_ids_seen;
+		must(id_table_put(&js->account_by_id, a->id, a));
+	}
+}
+
+static void
+read_options(struct jetstream *js)
+{
+	const struct access *access = js->options->access;
+	struct js_account *a;
+
+	NAME_LIST_FOREACH(a, &js->accounts)
+		a->configured = a->limits.enabled = false;
+	js->system = NULL;
+	for (size_t i = 0; i < access->naccounts; i++) {
+		if ((a = name_list_find(&js->accounts, access->accounts[i].name)) == NULL)
+			continue; /* until the front has given it a number */
+		a->configured = true;
+		a->limits = access->accounts[i].jetstream;
+		if (i == access->system_account)
+			js->system = a;
+	}
+}
+
+struct loading {
+	struct jetstream *js;
+	struct lane *lane;
+};
+
+static bool
+load_if_enabled(void *arg, struct stream *stored)
+{
+	const struct loading *l = arg;
+	struct js_account *a = name_list_find(&l->js->accounts, stream_account(stored));
+
+	if (a != NULL && a->limits.enabled && !a->loaded)
+		(void)js_stream_load(a, l->lane, stored);
+	return (true);
+}
+
+void
+js_accounts_configure(struct jetstream *js)
+{
+	struct js_account *a;
+	bool load = false;
+
+	read_account_table(js);
+	read_options(js);
+	NAME_LIST_FOREACH(a, &js->accounts) {
+		struct endpoint_owner owner = { .account = a, .ops = &api_endpoint };
+
+		if (a->loaded && !a->limits.enabled)
+			unload(a, true);
+		if (!a->configured)
+			endpoints_close(&a->api);
+		else if (a->api == NULL)
+			endpoint_open(&a->api, &owner, STR("$JS.API.>"));
+		load |= a->limits.enabled && !a->loaded;
+	}
+	for (unsigned i = 0; i < STORAGES && load; i++)
+		if (js->lanes[i] != NULL)
+			stream_each(js->lanes[i]->store, load_if_enabled,
+			    &(struct loading){ js, js->lanes[i] });
+	NAME_LIST_FOREACH(a, &js->accounts)
+		a->loaded = a->limits.enabled;
+}
+
+void
+js_accounts_free(struct jetstream *js)
+{
+	struct js_account *a;
+
+	NAME_LIST_FOREACH(a, &js->accounts)
+		unload(a, false);
+	NAME_LIST_FOREACH(a, &js->accounts) {
+		endpoints_close(&a->api);
+		free(a);
+	}
+	name_list_free(&js->accounts);
+	id_table_free(&js->account_by_id);
+}
+
+struct search {
+	struct str account;
+	struct stream *found;
+};
+
+static bool
+find_of_account(void *arg, struct stream *stored)
+{
+	struct search *s = arg;
+
+	if (str_eq(stream_account(stored), s->account))
+		s->found = stored;
+	return (s->found == NULL);
+}
+
+int
+js_account_purge(struct jetstream *js, struct str name, struct api_failure *why)
+{
+	struct js_account *a = name_list_find(&js->accounts, name);
+	struct proposal deletion = { .kind = PROPOSE_STREAM_DELETE };
+	struct err err;
+
+	while (a != NULL && (deletion.stream = name_list_last(&a->streams)) != NULL)
+		if (propose(&deletion, why) != 0)
+			return (-1);
+	while (js->lanes[STORAGE_FILE] != NULL) {
+		struct search search = { .account = name };
+
+		stream_each(js->lanes[STORAGE_FILE]->store, find_of_account, &search);
+		if (search.found == NULL)
+			break;
+		if (stream_delete(search.found, &err) != STORE_OK)
+			return (api_fail(why, API_STREAM_DELETE, err.text, NULL));
+	}
+	return (0);
+}

@@ -1,0 +1,52 @@
+/*
+ * account - JetStream's view of an account: its streams, its limits and what it uses.
+ *
+ * Every configured account answers $JS.API, if only to say that JetStream is not enabled.  Streams
+ * are loaded while their account is enabled; the files of the others stay untouched.
+ */
+#ifndef NATSD_JS_JETSTREAM_ACCOUNT_H
+#define NATSD_JS_JETSTREAM_ACCOUNT_H
+
+#include "common/options/access.h"
+#include "common/subject/filter_tree.h"
+#include "natsd-js/jetstream/endpoint.h"
+#include "natsd-js/jetstream/names.h"
+
+struct js_account {
+	struct jetstream *js;
+	struct str name;       /* terminated */
+	char hash[NAME_SHORT]; /* of the name, as subjects have it */
+	uint32_t id;	       /* in the account table */
+	struct access_jetstream limits;
+	bool configured; /* the options name it */
+	bool loaded;	 /* its streams are in service */
+	struct endpoint *api;
+
+	struct name_list streams;
+	struct filter_tree subjects; /* of its streams */
+	uint64_t consumers;
+	uint64_t used_bytes[STORAGES], reserved_bytes[STORAGES];
+	uint64_t api_total, api_errors;
+};
+
+/* js_accounts_configure - follows the options and the account table. */
+void js_accounts_configure(struct jetstream *);
+void js_accounts_free(struct jetstream *); /* unloads their streams */
+
+/* js_account_purge - deletes all streams of that account, loaded or not.  0; -1: why. */
+int js_account_purge(struct jetstream *, struct str name, struct api_failure *);
+
+/*
+ * The limits of the account and of the server (account_limits.c).  0; -1: why not.
+ * js_account_may_reserve - for a new stream, or for the update of `old`.
+ * js_account_may_store - `bytes` more of that storage.
+ */
+int js_account_may_reserve(const struct js_account *, const struct stream_config *,
+    const struct stream_config *old, struct api_failure *);
+int js_account_may_store(const struct js_account *, enum storage, uint64_t bytes,
+    struct api_failure *);
+
+/* js_account_write_usage - the members from "memory" to "limits" of account info. */
+void js_account_write_usage(struct json_out *, const struct js_account *);
+
+#endif

@@ -1,0 +1,127 @@
+#include "config.h"
+
+#include "common/base/checksum.h"
+#include "common/subject/subject.h"
+#include "natsd-js/stream/js_stream.h"
+
+#define SUBJECT_MAX (FRAME_SUBJECT_MAX - 64) /* leaves room for the rest of the frame */
+
+/* The front restarts a natsd-js that sends it an invalid subject, and clients choose subjects. */
+static bool
+is_sendable(struct str subject)
+{
+	return (subject.n <= SUBJECT_MAX && subject_valid(subject) && subject_valid_sub(subject));
+}
+
+static struct lane *
+lane_of(const struct endpoint_owner *o)
+{
+	return (o->stream != NULL ? o->stream->lane : o->account->js->lanes[STORAGE_MEMORY]);
+}
+
+void
+endpoint_open(struct endpoint **list, const struct endpoint_owner *owner, struct str subject)
+{
+	struct jetstream *js = owner->account->js;
+	struct frame_sub sub = { .account = owner->account->id, .subject = subject };
+	uint64_t seed = owner->id ^ (uint64_t)sub.account << 40;
+	struct endpoint *e;
+	char *text;
+
+	if (!is_sendable(subject)) {
+		log_warn("JetStream cannot subscribe to an invalid or overlong subject");
+		return;
+	}
+	sub.sid = XXH3_64bits_withSeed(subject.p, subject.n, seed) | JETSTREAM_SID;
+	e = must_alloc(sizeof(*e) + subject.n);
+	text = (char *)(e + 1);
+	*e = (struct endpoint){ *list, *owner, sub.sid, str_place(&text, subject) };
+	*list = e;
+	if (js->announced && id_table_get(&js->endpoints, e->sid) == NULL)
+		lane_subscribe(lane_of(owner), &sub);
+	must(id_table_put(&js->endpoints, e->sid, e));
+}
+
+void
+endpoints_close(struct endpoint **list)
+{
+	struct endpoint *e;
+
+	while ((e = *list) != NULL) {
+		struct frame_unsub unsub = { .account = e->owner.account->id, .sid = e->sid };
+		struct jetstream *js = e->owner.account->js;
+
+		if (id_table_get(&js->endpoints, e->sid) == e) {
+			id_table_remove(&js->endpoints, e->sid);
+			if (js->announced)
+				lane_unsubscribe(lane_of(&e->owner), &unsub);
+		}
+		*list = e->next;
+		free(e);
+	}
+}
+
+/* A watch shows nothing to clients, so it does not wait for a commit. */
+static void
+watch_send(struct jetstream *js, struct watch *w)
+{
+	struct frame_watch f = { .account = w->account, .id = w->id, .subject = w->subject,
+		.queue = w->queue, .flags = w->matching ? FRAME_WATCH_MATCHING : 0 };
+	struct hub_link *link = hub_front(js->hub, 0);
+
+	w->change = 0; /* each front numbers its reports anew */
+	if (link != NULL && subject_valid_publish(w->subject))
+		hub_watch(link, &f);
+}
+
+void
+watch_begin(struct js_account *a, struct watch *w, struct str subject, struct str queue)
+{
+	struct jetstream *js = a->js;
+
+	watch_end(js, w);
+	/* The inbox may still hold reports for the watches of an earlier process. */
+	w->id = ((uint64_t)hub_life(js->hub) << 44) + ++js->watch_count;
+	w->account = a->id;
+	w->subject = subject;
+	w->queue = queue;
+	must(id_table_put(&js->watches, w->id, w));
+	if (js->announced)
+		watch_send(js, w);
+}
+
+void
+watch_end(struct jetstream *js, struct watch *w)
+{
+	struct hub_link *link;
+
+	if (w->id == 0)
+		return;
+	id_table_remove(&js->watches, w->id);
+	if (js->announced && (link = hub_front(js->hub, 0)) != NULL)
+		hub_unwatch(link, w->account, w->id);
+	w->id = 0;
+}
+
+void
+watch_report(struct jetstream *js, const struct frame_heard *f)
+{
+	struct watch *w = id_table_get(&js->watches, f->id);
+
+	if (w == NULL || f->change <= w->change)
+		return;
+	w->change = f->change;
+	w->changed(w, f->heard != 0);
+}
+
+void
+endpoints_announce(struct jetstream *js)
+{
+	const struct endpoint *e;
+	struct watch *w;
+
+	for (size_t i = 0; (e = id_table_next(&js->endpoints, &i)) != NULL;)
+		hub_subscribe(js->hub, e->owner.account->id, e->sid, e->subject, STR_NONE);
+	for (size_t i = 0; (w = id_table_next(&js->watches, &i)) != NULL;)
+		watch_send(js, w);
+}

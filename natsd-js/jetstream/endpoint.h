@@ -1,0 +1,62 @@
+/*
+ * endpoint - JetStream's standing orders to the front: subscriptions, and watches on the interest
+ * in a subject.  A new front gets all of them again.
+ */
+#ifndef NATSD_JS_JETSTREAM_ENDPOINT_H
+#define NATSD_JS_JETSTREAM_ENDPOINT_H
+
+#include "natsd-js/jetstream/jetstream_priv.h"
+
+struct endpoint_ops {
+	/* route - sets the request's stream and kind where the subscription does not decide them.
+	 * Changes nothing else: a parked request is routed again.  May be NULL. */
+	void (*route)(struct request *);
+	/* take - does the work, and replies. */
+	void (*take)(struct request *, void *arg);
+	/* refuse - replies with this error and changes nothing.  NULL: no reply. */
+	void (*refuse)(struct request *, const struct api_failure *);
+};
+
+struct endpoint_owner {
+	struct js_account *account;
+	struct js_stream *stream; /* whose order its requests keep; may be NULL */
+	uint64_t id;		  /* unique in the account, and the same after a restart */
+	const struct endpoint_ops *ops;
+	void *arg;
+};
+
+struct endpoint {
+	struct endpoint *next; /* of the same owner */
+	struct endpoint_owner owner;
+	uint64_t sid;
+	struct str subject;
+};
+
+/*
+ * endpoint_open - subscribes, and adds the endpoint to *list.  The front learns of it with the
+ *	commit of the stream's lane, before any later reply.  A subject that the owner has on another
+ *	list is taken over without a gap.
+ * endpoints_close - unsubscribes the whole list.  Messages still on their way get a 503.
+ */
+void endpoint_open(struct endpoint **list, const struct endpoint_owner *, struct str subject);
+void endpoints_close(struct endpoint **list);
+
+struct watch { /* a member of its owner, who sets `changed` */
+	void (*changed)(struct watch *, bool interest);
+	uint64_t id;	 /* 0: not begun */
+	uint64_t change; /* number of the newest report */
+	uint32_t account;
+	bool matching;		   /* any subscription that matches counts, not only an equal one */
+	struct str subject, queue; /* borrowed until watch_end */
+};
+
+/* watch_begin - `changed` is called soon, and whenever interest appears or goes.  A matching
+ *	watch presumes interest, and is not told of it at first.
+ * watch_end - fine when it has not begun. */
+void watch_begin(struct js_account *, struct watch *, struct str subject, struct str queue);
+void watch_end(struct jetstream *, struct watch *);
+void watch_report(struct jetstream *, const struct frame_heard *);
+
+void endpoints_announce(struct jetstream *); /* subscriptions and watches, to a new front */
+
+#endif

@@ -1,0 +1,25 @@
+#include "config.h"
+
+#include "common/base/killpoint.h"
+#include "natsd-js/jetstream/proposal.h"
+
+static const struct {
+	int (*record)(struct proposal *, struct api_failure *);
+	void (*apply)(struct proposal *);
+} steps[] = {
+#define ROW(KIND, record, apply) [PROPOSE_##KIND] = { record, apply },
+	PROPOSAL_LIST(ROW)
+};
+
+int
+propose(struct proposal *p, struct api_failure *why)
+{
+	KILL_POINT("js: decided");
+	if (steps[p->kind].record(p, why) != 0)
+		return (-1);
+	steps[p->kind].apply(p);
+	if (p->stream != NULL)
+		js_stream_changed(p->stream);
+	KILL_POINT("js: applied");
+	return (0);
+}

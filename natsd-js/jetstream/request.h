@@ -1,0 +1,61 @@
+/*
+ * request - every message that reaches JetStream: a publish, an API call, a pull, an acknowledgement.
+ *
+ * A request runs in one lane (core/lane.h): its changes, its replies and the note that it is finished
+ * are one commit.  When that commit has no room, or the stream is busy with a long task, the request
+ * is parked behind the stream's earlier ones.  It stays in the inbox meanwhile, and other streams go
+ * on.
+ */
+#ifndef NATSD_JS_JETSTREAM_REQUEST_H
+#define NATSD_JS_JETSTREAM_REQUEST_H
+
+#include "natsd-js/core/lane.h"
+
+enum request_kind {	  /* bits */
+	REQUEST_READS = 1,	  /* changes nothing */
+	REQUEST_ACCOUNT = 2, /* shows all streams of the account */
+	REQUEST_API = 4,	  /* when parked, counts against request_queue_limit ... */
+	REQUEST_INFO = 8,	  /* ... or, with this, against info_queue_limit */
+	REQUEST_INGEST = 16, /* when parked, counts against max_buffered_msgs and _size */
+};
+
+struct request {
+	struct jetstream *js;
+	struct hub_place place;
+	struct frame_msg msg; /* borrowed */
+	bool poisoned;	      /* it has ended natsd-js before */
+
+	/* Set anew for each attempt. */
+	struct js_account *account;
+	struct js_stream *stream; /* NULL: it names none that exists */
+	unsigned kind;
+	const void *route; /* from its endpoint's route() to its take() */
+	struct lane *lane;
+	bool deferred;
+};
+
+struct request_queue {
+	STAILQ_HEAD(, parked) list;
+	uint64_t count, bytes;
+};
+
+/* request_reply - nothing happens without a reply subject.  request_status - "NATS/1.0 <status>". */
+void request_reply(const struct request *, struct str headers, struct str payload);
+void request_status(const struct request *, const char *status);
+void request_no_responders(const struct request *);
+
+/*
+ * For a take() that has changed nothing yet.  After false it returns, and is called again later.
+ * request_needs_room - it will store that many bytes beyond its own.
+ * request_claims - it is about to claim a stream name or subjects in that lane, its own from now on.
+ */
+bool request_needs_room(struct request *, size_t bytes);
+bool request_claims(struct request *, struct lane *);
+
+void request_arrived(struct jetstream *, const struct hub_request *);
+void requests_resume(struct jetstream *);     /* parked ones, as far as they can go on */
+int64_t requests_due(struct jetstream *);     /* when to try that again */
+void requests_orphan(struct js_stream *);     /* the stream goes: its parked ones are routed anew */
+void requests_free(struct jetstream *);	      /* after the streams; they stay in the inbox */
+
+#endif

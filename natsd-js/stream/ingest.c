@@ -1,0 +1,118 @@
+/*
+ * A client's message on a subject of a stream, and the reply to it.
+ */
+#include "config.h"
+
+#include <inttypes.h>
+
+#include "common/base/num.h"
+#include "natsd-js/stream/publish.h"
+
+void
+publish_nak(struct request *rq, const struct api_failure *why)
+{
+	struct buf *body = &rq->js->scratch;
+	struct str headers = STR_NONE;
+	struct json_out j;
+
+	if (rq->stream->config->no_ack)
+		return;
+	if (why->error == API_STREAM_TOO_MANY_REQUESTS)
+		headers = STR("NATS/1.0 429 Too Many Requests\r\n\r\n");
+	body->len = 0;
+	json_begin(&j, body, 0);
+	json_object_begin(&j);
+	json_key(&j, "error");
+	api_failure_write(&j, why);
+	json_kstr(&j, "stream", rq->stream->name);
+	json_ku64(&j, "seq", 0);
+	json_object_end(&j);
+	must(json_end(&j));
+	request_reply(rq, headers, buf_str(body));
+}
+
+/* The error that takes the place of the next reply if a large message is not written. */
+static void
+nak_unless_written(struct request rq, const struct pub_ack *ack)
+{
+	struct lane_condition condition = { .uid = stream_uid(rq.stream->stored),
+		.first = ack->large_from, .last = ack->seq, .written = false };
+	struct api_failure why;
+
+	api_fail(&why, API_STREAM_STORE_FAILED, "the message could not be written", NULL);
+	lane_only_if(rq.lane, &condition);
+	publish_nak(&rq, &why);
+	condition.written = true;
+	lane_only_if(rq.lane, &condition);
+}
+
+static void
+add_batch(struct buf *body, const struct pub_ack *ack)
+{
+	struct json_out j;
+
+	must(buf_add_str(body, STR(",\"batch\":")));
+	json_begin(&j, body, 0);
+	json_str(&j, ack->batch);
+	must(json_end(&j) | buf_addf(body, ",\"count\":%" PRIu64, ack->count));
+}
+
+void
+publish_ack(const struct request *rq, const struct pub_ack *ack)
+{
+	const struct js_stream *s = rq->stream;
+	struct buf *body = &rq->js->scratch;
+	char *at;
+
+	if (s->config->no_ack || rq->msg.reply.n == 0)
+		return;
+	if (ack->large_from != 0)
+		nak_unless_written(*rq, ack);
+	body->len = 0;
+	at = must_have(buf_room(body, s->ack_head.n + 20));
+	body->len = str_place(&at, s->ack_head).n;
+	body->len += num_put_u64(at, ack->seq);
+	if (ack->duplicate)
+		must(buf_add_str(body, STR(",\"duplicate\": true")));
+	if (ack->total.n > 0)
+		must(buf_addf(body, ",\"val\":\"" STR_FMT "\"", STR_ARG(ack->total)));
+	if (ack->batch.n > 0)
+		add_batch(body, ack);
+	must(buf_add_str(body, STR("}")));
+	request_reply(rq, STR_NONE, buf_str(body));
+}
+
+static void
+take_single(struct request *rq, struct publish *p)
+{
+	uint64_t seq;
+
+	if (publish_now(p) != 0) {
+		publish_nak(rq, &p->why);
+		return;
+	}
+	seq = p->duplicate != 0 ? p->duplicate : p->proposed.m.seq;
+	publish_ack(rq, &(struct pub_ack){ .seq = seq, .duplicate = p->duplicate != 0,
+	    .total = p->total, .large_from = publish_is_large(p) ? seq : 0 });
+}
+
+static void
+take(struct request *rq, void *arg)
+{
+	struct store_message m = { .subject = rq->msg.subject, .headers = rq->msg.headers,
+		.payload = rq->msg.payload };
+	struct publish p;
+
+	(void)arg;
+	publish_begin(&p, rq->stream, FROM_CLIENT, &m);
+	take_single(rq, &p);
+	publish_end(&p);
+}
+
+static void
+route(struct request *rq)
+{
+	rq->kind = REQUEST_INGEST;
+}
+
+const struct endpoint_ops publish_endpoint = { .route = route, .take = take, .refuse = publish_nak };

@@ -1,0 +1,103 @@
+/*
+ * js_stream - a stream in service: its configuration, its subscriptions and its consumers, on top
+ * of the store's struct stream.  It is created, updated and deleted by proposals.
+ */
+#ifndef NATSD_JS_STREAM_JS_STREAM_H
+#define NATSD_JS_STREAM_JS_STREAM_H
+
+#include "common/subject/transform.h"
+#include "natsd-js/jetstream/account.h"
+
+/* For the log. */
+#define STREAM_FMT "'%s > %s'"
+#define STREAM_ARG(s) (s)->account->name.p, (s)->name.p
+
+/* The last sequence that was used, whose message may be gone (message.c). */
+struct last_message {
+	bool known; /* read from the store at the first need */
+	int64_t time;
+	struct buf id;
+	struct dirty dirty;
+};
+
+struct js_stream {
+	struct jetstream *js;
+	struct js_account *account;
+	struct lane *lane;
+	struct stream *stored;
+	struct str name; /* terminated */
+	uint64_t id;	 /* unique over both stores */
+	char *offline;	 /* why it can only be deleted; NULL: it is in service */
+
+	struct stream_config *config;
+	struct stream_limits limits;
+	struct transform *transform, *republish; /* NULL: none */
+	struct str ack_head;			 /* a publish acknowledgement up to its sequence */
+	struct endpoint *endpoints;
+	struct filter_entry *subjects; /* in the account's tree */
+
+	uint64_t commit;     /* of its lane: the last one that concerns this stream */
+	uint64_t used_bytes; /* as counted in account and lane */
+	struct last_message last;
+	struct timer expiry;
+
+	struct request_queue parked;
+	TAILQ_ENTRY(js_stream) congested;
+
+	STAILQ_HEAD(, task) tasks; /* task.h */
+	struct timer task_timer;
+	struct dirty tasks_dirty;
+	bool purging; /* what the store removes now is part of a purge */
+
+	struct name_list consumers;
+	struct filter_tree filters; /* of its consumers */
+	uint64_t searches;	    /* of that tree, to visit each consumer once */
+	uint32_t direct_consumers;  /* of mirrors and sources: not shown ... */
+	uint32_t exempt_consumers;  /* ... and not counted against limits */
+};
+
+static inline struct js_stream *
+js_stream_find(const struct js_account *a, struct str name)
+{
+	return (name_list_find(&a->streams, name));
+}
+
+/* js_stream_is_busy - with a long task: requests are parked, and timers try again later. */
+#define BUSY_RETRY_NS (5 * NS_PER_MS)
+static inline bool
+js_stream_is_busy(const struct js_stream *s)
+{
+	return (!STAILQ_EMPTY(&s->tasks));
+}
+
+/* js_stream_touch - reads of the stream wait for the open commit.
+ * js_stream_changed - the same, and its bytes are counted anew. */
+static inline void
+js_stream_touch(struct js_stream *s)
+{
+	s->commit = s->lane->open;
+}
+void js_stream_changed(struct js_stream *);
+
+/*
+ * js_stream_load - puts a stored stream into service, with its consumers; offline if it cannot be
+ *	read.  NULL: the account has another stream of that name.
+ * js_stream_unload - takes it out of service; what is stored stays.
+ */
+struct js_stream *js_stream_load(struct js_account *, struct lane *, struct stream *);
+void js_stream_unload(struct js_stream *);
+
+/* js_stream_store_config - where js_stream_load finds it.  Results as of stream_put. */
+enum store_result js_stream_store_config(struct stream *, const struct stream_config *, struct err *);
+
+/* js_stream_flush - sets small state, or removes it if the value is empty, for a struct dirty.
+ * false: the commit is full. */
+bool js_stream_flush(struct js_stream *, struct str key, struct str value);
+
+/* js_stream_identity - differs between two streams of one name. */
+void js_stream_identity(const struct js_stream *, char out[NAME_SHORT]);
+
+/* js_transform - replaces *subject by the result, in the arena.  false: it does not match. */
+bool js_transform(const struct transform *, struct str *subject, struct arena *);
+
+#endif

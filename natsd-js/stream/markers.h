@@ -1,0 +1,10 @@
+/* markers - expiry by age and TTL, and the delete markers that it leaves. */
+#ifndef NATSD_JS_STREAM_MARKERS_H
+#define NATSD_JS_STREAM_MARKERS_H
+
+#include "natsd-js/stream/js_stream.h"
+
+/* markers_expiry_due - the store says that messages may have expired; they go when there is room. */
+void markers_expiry_due(struct js_stream *);
+
+#endif

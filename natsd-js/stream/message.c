@@ -1,0 +1,142 @@
+/*
+ * The proposal of a message: stored, shown to the consumers, published again, and what it displaces.
+ */
+#include "config.h"
+
+#include "common/subject/subject.h"
+#include "common/text/header.h"
+#include "natsd-js/api/reserved.h"
+#include "natsd-js/jetstream/advisory.h"
+#include "natsd-js/stream/publish.h"
+#include "natsd-js/stream/task.h"
+
+#define LAST_KEY STR("last") /* sequence u64, time i64, message id */
+
+/* ---- the last sequence ---- */
+
+static bool
+flush_last(struct dirty *d)
+{
+	struct js_stream *s = OWNER_OF(d, struct js_stream, last.dirty);
+	size_t bytes = 16 + s->last.id.len;
+	struct buf *value = &s->js->scratch;
+	struct wr out;
+
+	value->len = 0;
+	out = wr_of(must_have(buf_room(value, bytes)), bytes);
+	wr_u64(&out, stream_last_seq(s->stored));
+	wr_u64(&out, (uint64_t)s->last.time);
+	wr_bytes(&out, s->last.id.data, s->last.id.len);
+	value->len = bytes;
+	return (js_stream_flush(s, LAST_KEY, buf_str(value)));
+}
+
+static void
+set_last(struct js_stream *s, int64_t time, struct str id)
+{
+	s->last.known = true;
+	s->last.time = time;
+	s->last.id.len = 0;
+	if (id.n > 0)
+		must(buf_add_str(&s->last.id, id));
+}
+
+const struct last_message *
+message_last_used(struct js_stream *s)
+{
+	uint64_t seq = stream_last_seq(s->stored);
+	struct store_message m;
+	struct str value;
+	struct err err;
+
+	if (!s->last.known && stream_get(s->stored, LAST_KEY, &value) == STORE_OK) {
+		struct rd in = rd_of(value.p, value.n);
+
+		if (rd_u64(&in) == seq) {
+			int64_t time = (int64_t)rd_u64(&in);
+
+			set_last(s, time, rd_bytes(&in, rd_left(&in)));
+		}
+	}
+	if (!s->last.known && seq > 0 && stream_load(s->stored, seq, &m, &err) == STORE_OK)
+		set_last(s, m.time, header_get(m.headers, STR("Nats-Msg-Id")));
+	return (&s->last);
+}
+
+/* ---- the proposal ---- */
+
+static enum store_result
+store(struct stream *stored, struct proposed_message *pm, struct err *err)
+{
+	uint64_t unused = pm->m.seq - !pm->skipped; /* sequences up to this one get no message */
+	enum store_result r = STORE_OK;
+
+	if (unused > stream_last_seq(stored) && (r = stream_advance(stored, unused, err)) != STORE_OK)
+		return (r);
+	if (!pm->skipped)
+		return (stream_append(stored, &pm->m, err));
+	return (pm->m.id.n == 0 ? r : stream_id_put(stored, pm->m.id, pm->m.seq, pm->m.time, err));
+}
+
+int
+message_record(struct proposal *p, struct api_failure *why)
+{
+	struct err err;
+	enum store_result r = store(p->stream->stored, p->message, &err);
+
+	if (r == STORE_OK)
+		return (0);
+	if (r == STORE_BUSY)
+		return (api_fail(why, API_STREAM_TOO_MANY_REQUESTS, NULL, NULL));
+	if (r != STORE_FULL)
+		return (api_fail(why, API_STREAM_STORE_FAILED, err.text, NULL));
+	advise_out_of_storage(p->stream);
+	return (api_fail(why, API_INSUFFICIENT_RESOURCES, NULL, NULL));
+}
+
+static void
+republish(const struct js_stream *s, const struct proposed_message *pm)
+{
+	struct frame_pub pub = { .account = s->account->id, .subject = pm->m.subject };
+	struct buf *headers = &s->js->scratch;
+	struct arena memory = ARENA_INIT;
+
+	if (js_transform(s->republish, &pub.subject, &memory) && subject_valid_publish(pub.subject) &&
+	    !js_is_reserved(pub.subject)) {
+		headers_begin(headers, pm->m.headers);
+		headers_add_place(headers, s->name, &pm->m);
+		headers_add_number(headers, "Nats-Last-Sequence", pm->previous);
+		if (s->config->republish->headers_only)
+			headers_add_number(headers, "Nats-Msg-Size", pm->m.payload.n);
+		else
+			pub.payload = pm->m.payload;
+		pub.headers = headers_end(headers);
+		lane_publish(s->lane, &pub);
+	}
+	arena_free(&memory);
+}
+
+void
+message_apply(struct proposal *p)
+{
+	const struct proposed_message *pm = p->message;
+	const struct store_message *m = &pm->m;
+	struct js_stream *s = p->stream;
+
+	set_last(s, m->time, pm->id);
+	if (pm->id.n > 0 || pm->skipped) {
+		s->last.dirty.flush = flush_last;
+		lane_dirty(s->lane, &s->last.dirty, pm->id.n + STORE_CHANGE_BYTES);
+	}
+	if (pm->ends_schedule.n > 0)
+		task_purge(s, &(struct proposed_purge){ .filter = pm->ends_schedule, .below = m->seq });
+	if (!pm->skipped) {
+		consumers_see(s, m->seq, m->subject);
+		if (s->republish != NULL)
+			republish(s, pm);
+		task_enforce_limits(s, &m->subject);
+	}
+	if (pm->rollup != ROLLUP_NONE)
+		task_purge(s, &(struct proposed_purge){ .below = m->seq,
+		    .filter = pm->rollup == ROLLUP_SUBJECT ? m->subject : STR_NONE });
+}

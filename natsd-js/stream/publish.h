@@ -1,0 +1,85 @@
+/*
+ * publish - a message on its way into a stream.
+ *
+ *	ingest.c	takes it from a client, and acknowledges it
+ *	publish.c	decides: the checks, in the order of nats-server
+ *	message.c	records and applies the proposal
+ */
+#ifndef NATSD_JS_STREAM_PUBLISH_H
+#define NATSD_JS_STREAM_PUBLISH_H
+
+#include "natsd-js/jetstream/proposal.h"
+#include "natsd-js/stream/headers.h"
+
+enum origin {
+	FROM_CLIENT,
+	FROM_SERVER, /* a delete marker, a scheduled message, a dead letter */
+	FROM_SOURCE, /* another stream has checked its headers */
+	FROM_MIRROR, /* likewise, and it keeps its sequence and time */
+};
+
+/* Messages of an atomic batch that are decided and not yet proposed.  Zeroed: none. */
+struct in_flight {
+	struct name_list subjects; /* the last struct publish of each */
+	struct name_list ids;
+	uint64_t count;
+	uint64_t added, bytes; /* by which the stream will grow */
+};
+
+struct publish {
+	struct js_stream *stream;
+	enum origin origin;
+	struct in_flight *before; /* NULL: it is decided alone */
+	struct arena memory;	  /* for what is rewritten */
+	const struct js_headers *h;
+	struct proposed_message proposed;
+	uint64_t duplicate;  /* sequence of the message that has its id; 0: none */
+	struct str total;    /* of a counter */
+	uint64_t on_subject; /* in an atomic batch: messages of its subject, with it */
+	struct api_failure why;
+	struct js_headers parsed;
+};
+
+extern const struct endpoint_ops publish_endpoint;
+
+/* publish_begin - borrows the message; its time 0 is now.  publish_end - frees. */
+void publish_begin(struct publish *, struct js_stream *, enum origin, const struct store_message *);
+void publish_end(struct publish *);
+
+/*
+ * publish_decide - fills in `proposed`, or `duplicate`.
+ * publish_propose - stores what was decided.
+ * publish_now - both.
+ * 0; -1: p->why.
+ */
+int publish_decide(struct publish *);
+int publish_propose(struct publish *);
+int publish_now(struct publish *);
+
+/* publish_refuse - with an error that has no text to fill in.  -1. */
+int publish_refuse(struct publish *, enum api_error);
+
+/* publish_admissible - the checks that need no header: sealed, size, storage.  0; -1: p->why. */
+int publish_admissible(struct publish *);
+
+/* publish_own - a message of the server; a refusal is logged.  0; -1. */
+int publish_own(struct js_stream *, struct str subject, struct str headers, struct str payload);
+
+/* The reply to a publisher (ingest.c); none if the stream has no_ack. */
+struct pub_ack {
+	uint64_t seq;
+	bool duplicate;
+	struct str total, batch;
+	uint64_t count;	     /* of the batch */
+	uint64_t large_from; /* a message from this sequence on may be large; 0: none is */
+};
+void publish_ack(const struct request *, const struct pub_ack *);
+void publish_nak(struct request *, const struct api_failure *);
+
+/* publish_is_large - its write can still fail after it was proposed: see lane_only_if. */
+bool publish_is_large(const struct publish *);
+
+/* message_last_used - the id and time that go with the stream's last sequence (message.c). */
+const struct last_message *message_last_used(struct js_stream *);
+
+#endif

@@ -1,0 +1,27 @@
+/*
+ * retention - interest streams and work queues keep a message only while a consumer needs it: until
+ * each one whose filter matches has acknowledged it.  Nothing here affects other streams.
+ */
+#ifndef NATSD_JS_STREAM_RETENTION_H
+#define NATSD_JS_STREAM_RETENTION_H
+
+#include "natsd-js/api/consumer_config.h"
+#include "natsd-js/stream/js_stream.h"
+
+/* retention_takes - whether a message on this subject is stored at all. */
+bool retention_takes(const struct js_stream *, struct str subject);
+
+/* retention_release - a consumer has finished with the message; it goes if no other needs it. */
+void retention_release(struct js_stream *, uint64_t seq);
+
+/* retention_withdrawn - a consumer with these filters, which needed nothing below `from`, was
+ * deleted, updated or reset.  retention_changed - the stream's policy was updated. */
+void retention_withdrawn(struct js_stream *, const struct consumer_config *, uint64_t from);
+void retention_changed(struct js_stream *);
+
+/* retention_sweep - one slice of a task: removes what matches the filter from *seq on and is not
+ * needed.  unwanted: also what no consumer's filter matches.  STORE_BUSY: go on at *seq. */
+enum store_result retention_sweep(struct js_stream *, struct str filter, uint64_t *seq, bool unwanted,
+    struct err *);
+
+#endif

@@ -1,0 +1,117 @@
+#include "config.h"
+
+#include "natsd-js/stream/publish.h"
+#include "natsd-js/stream/stream_info.h"
+
+static void
+write_subject(void *arg, struct str subject, const struct filter_state *st)
+{
+	json_key_str(arg, subject);
+	json_u64(arg, st->messages);
+}
+
+void
+subject_page_read(struct subject_page *page, struct js_stream *s, struct str filter, int64_t offset)
+{
+	struct stream_filter *f;
+	struct json_out j;
+	struct err err;
+
+	*page = (struct subject_page){ .counts = BUF_UNBOUNDED };
+	if (filter.n == 0)
+		return;
+	f = must_have(stream_filter_new(s->stored, &filter, 1));
+	json_begin(&j, &page->counts, 0);
+	json_object_begin(&j);
+	if (stream_subjects_page(f, offset < 0 ? 0 : (uint64_t)offset, SUBJECTS_PAGE, write_subject,
+		&j, &page->total, &err) != STORE_OK)
+		log_error("stream " STREAM_FMT ": listing subjects: %s", STREAM_ARG(s), err.text);
+	json_object_end(&j);
+	must(json_end(&j));
+	stream_filter_free(f);
+}
+
+void
+subject_page_free(struct subject_page *page)
+{
+	buf_free(&page->counts);
+}
+
+static void
+write_time(struct json_out *j, const char *key, int64_t ns)
+{
+	json_ktime(j, key, ns == 0 ? JSON_TIME_ZERO : (struct wall){ .ns = ns }, false);
+}
+
+static void
+write_deleted(struct json_out *j, struct stream *stored, const struct stream_state *st)
+{
+	struct stream_filter *all = must_have(stream_filter_new(stored, NULL, 0));
+	struct store_message m;
+	uint64_t left = st->deleted;
+	struct err err;
+
+	json_key(j, "deleted");
+	json_array_begin(j);
+	for (uint64_t seq = st->first_seq; left > 0 && seq <= st->last_seq && !j->failed; seq++) {
+		if (stream_next(all, seq, &m, &err) != STORE_OK)
+			m.seq = st->last_seq + 1;
+		for (; seq < m.seq && left > 0 && !j->failed; seq++, left--)
+			json_u64(j, seq);
+	}
+	json_array_end(j);
+	stream_filter_free(all);
+}
+
+void
+stream_info_write_state(struct json_out *j, struct js_stream *s, unsigned parts,
+    const struct subject_page *page)
+{
+	struct store_message first;
+	struct stream_state st;
+	struct err err;
+
+	stream_state(s->stored, &st);
+	if (st.messages == 0 || stream_load(s->stored, st.first_seq, &first, &err) != STORE_OK)
+		first.time = 0;
+	/* A message without interest is not stored, but its time is the last. */
+	if (s->config->retention == RETENTION_INTEREST && message_last_used(s)->time > st.last_time)
+		st.last_time = s->last.time;
+	json_key(j, "state");
+	json_object_begin(j);
+	json_ku64(j, "messages", st.messages);
+	json_ku64(j, "bytes", st.bytes);
+	json_ku64(j, "first_seq", st.last_seq == 0 ? s->config->first_seq : st.first_seq);
+	write_time(j, "first_ts", first.time);
+	json_ku64(j, "last_seq", st.last_seq);
+	write_time(j, "last_ts", st.last_time);
+	json_ku64_oe(j, "num_subjects", st.subjects);
+	if (page != NULL && page->counts.len > strlen("{}")) {
+		json_key(j, "subjects");
+		json_raw(j, buf_str(&page->counts));
+	}
+	json_ku64_oe(j, "num_deleted", st.deleted);
+	if ((parts & INFO_DELETED) && st.deleted > 0)
+		write_deleted(j, s->stored, &st);
+	json_ku64(j, "consumer_count", s->consumers.count - s->direct_consumers);
+	json_object_end(j);
+}
+
+void
+stream_info_write(struct json_out *j, struct js_stream *s, unsigned parts,
+    const struct subject_page *page)
+{
+	json_key(j, "config");
+	stream_config_write(j, s->config, (parts & INFO_VERSIONS) != 0);
+	write_time(j, "created", stream_created(s->stored));
+	stream_info_write_state(j, s, parts, page);
+	if (parts & INFO_DOMAIN)
+		json_kstr_oe(j, "domain", str_of(s->js->options->js_domain));
+	if (parts & INFO_CLUSTER) {
+		json_key(j, "cluster");
+		json_object_begin(j);
+		json_kstr(j, "leader", js_server_name(s->js));
+		json_object_end(j);
+	}
+	json_ktime(j, "ts", wall_now(), false);
+}

@@ -1,0 +1,31 @@
+/* stream_info - the JSON of a stream, for the API and for monitoring. */
+#ifndef NATSD_JS_STREAM_STREAM_INFO_H
+#define NATSD_JS_STREAM_STREAM_INFO_H
+
+#include "natsd-js/stream/js_stream.h"
+
+enum info_part {	   /* bits */
+	INFO_VERSIONS = 1, /* the server's version and API level, in the metadata */
+	INFO_DOMAIN = 2,
+	INFO_CLUSTER = 4,
+	INFO_DELETED = 8, /* each deleted sequence */
+};
+
+#define SUBJECTS_PAGE 100000u
+
+/* One page of the subjects that match a filter, sorted.  An empty filter matches none. */
+struct subject_page {
+	uint64_t total;
+	struct buf counts; /* a JSON object */
+};
+void subject_page_read(struct subject_page *, struct js_stream *, struct str filter, int64_t offset);
+void subject_page_free(struct subject_page *);
+
+/* stream_info_write - the members from "config" to "ts".  stream_info_write_state - the member
+ * "state" alone.  The stream is not offline; the page may be NULL. */
+void stream_info_write(struct json_out *, struct js_stream *, unsigned parts,
+    const struct subject_page *);
+void stream_info_write_state(struct json_out *, struct js_stream *, unsigned parts,
+    const struct subject_page *);
+
+#endif

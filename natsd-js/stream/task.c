@@ -1,0 +1,373 @@
+#include "config.h"
+
+#include <inttypes.h>
+
+#include "natsd-js/consumer/consumer.h"
+#include "natsd-js/stream/retention.h"
+#include "natsd-js/stream/stream_info.h"
+#include "natsd-js/stream/task.h"
+
+#define TASKS_KEY STR("tasks")
+#define TASK_BYTES (1 + 4 * 8 + 5 * 4) /* stored, without its texts */
+#define REQUEST_KEPT_MAX ((size_t)256 << 10) /* of the request's body, for the audit event */
+
+enum task_kind { TASK_PURGE = 1, TASK_ERASE, TASK_LIMITS, TASK_SWEEP, TASK_SWEEP_UNWANTED };
+
+struct task {
+	STAILQ_ENTRY(task) link;
+	enum task_kind kind;
+	struct str filter;
+	uint64_t seq; /* a purge: below it; a sweep: from it; an erasure: the store's cut */
+	uint64_t keep, purged;
+	struct frame_msg request; /* to reply to; without a subject: none */
+	struct arena memory;
+};
+
+/* ---- one slice ---- */
+
+static enum store_result
+purge_slice(struct js_stream *s, struct task *t, struct err *err)
+{
+	enum store_result r;
+	uint64_t purged = 0;
+
+	s->purging = true;
+	if (t->filter.n > 0)
+		r = stream_purge_filter(s->stored, t->filter, t->seq, t->keep, &purged, err);
+	else if (t->seq > 0)
+		r = stream_purge_below(s->stored, t->seq, &purged, err);
+	else
+		r = stream_purge_keep(s->stored, t->keep, &purged, err);
+	s->purging = false;
+	t->purged += purged;
+	if (r == STORE_OK && t->purged > 0)
+		consumers_purged(s, t->filter);
+	return (r);
+}
+
+/* The bytes are overwritten by a checkpoint. */
+static enum store_result
+await_erasure(const struct js_stream *s, const struct task *t, struct err *err)
+{
+	const char *fenced = stream_fenced(s->stored);
+
+	if (fenced == NULL)
+		return (store_cuts(s->lane->store) >= t->seq ? STORE_OK : STORE_BUSY);
+	(void)err_set(err, "the message is removed but not yet erased: %s", fenced);
+	return (STORE_ERROR);
+}
+
+static enum store_result
+slice(struct js_stream *s, struct task *t, struct err *err)
+{
+	switch (t->kind) {
+	case TASK_PURGE:
+		return (purge_slice(s, t, err));
+	case TASK_ERASE:
+		return (await_erasure(s, t, err));
+	case TASK_LIMITS:
+		return (stream_enforce(s->stored, &s->limits, t->filter.n > 0 ? &t->filter : NULL, err));
+	case TASK_SWEEP:
+	case TASK_SWEEP_UNWANTED:
+		return (retention_sweep(s, t->filter, &t->seq, t->kind == TASK_SWEEP_UNWANTED, err));
+	}
+	(void)err_set(err, "a stored task of the unknown kind %d", (int)t->kind);
+	return (STORE_ERROR);
+}
+
+/* ---- the stored list ---- */
+
+static size_t
+task_bytes(const struct task *t)
+{
+	const struct frame_msg *m = &t->request;
+
+	return (TASK_BYTES + t->filter.n + m->subject.n + m->reply.n + m->payload.n + m->tail.client.n);
+}
+
+static void
+task_encode(struct wr *out, const struct task *t, uint64_t epoch)
+{
+	wr_u8(out, (uint8_t)t->kind);
+	wr_u64(out, t->seq);
+	wr_u64(out, t->keep);
+	wr_u64(out, t->purged);
+	wr_str32(out, t->filter);
+	wr_str32(out, t->request.subject);
+	wr_str32(out, t->request.reply);
+	wr_str32(out, t->request.payload);
+	wr_str32(out, t->request.tail.client);
+	wr_u64(out, epoch);
+}
+
+static bool
+task_decode(struct rd *in, struct task *t, uint64_t epoch)
+{
+	*t = (struct task){ .kind = (enum task_kind)rd_u8(in) };
+	t->seq = rd_u64(in);
+	t->keep = rd_u64(in);
+	t->purged = rd_u64(in);
+	t->filter = rd_str32(in);
+	t->request.subject = rd_str32(in);
+	t->request.reply = rd_str32(in);
+	t->request.payload = rd_str32(in);
+	t->request.tail.client = rd_str32(in);
+	if (rd_u64(in) != epoch)
+		t->request.subject = STR_NONE; /* its client went with the earlier server */
+	return (!in->short_);
+}
+
+static bool
+flush_tasks(struct dirty *d)
+{
+	struct js_stream *s = OWNER_OF(d, struct js_stream, tasks_dirty);
+	struct buf *value = &s->js->scratch;
+	const struct task *t;
+
+	value->len = 0;
+	STAILQ_FOREACH(t, &s->tasks, link) {
+		struct wr out = wr_of(must_have(buf_room(value, task_bytes(t))), task_bytes(t));
+
+		if (value->len + task_bytes(t) > STORE_SLACK_BYTES)
+			break; /* the rest is stored as the list gets shorter */
+		task_encode(&out, t, s->lane->outbox.epoch);
+		value->len += wr_len(&out);
+	}
+	return (js_stream_flush(s, TASKS_KEY, buf_str(value)));
+}
+
+/* ---- the queue ---- */
+
+struct outcome {
+	const struct task *task;
+	const char *failure; /* NULL: none */
+};
+
+static int
+write_outcome(struct api_call *c, void *arg)
+{
+	const struct outcome *o = arg;
+	enum task_kind kind = o->task->kind;
+
+	if (o->failure != NULL)
+		return (api_fail(&c->why, kind == TASK_ERASE ? API_STREAM_MSG_DELETE_FAILED :
+		    API_STREAM_GENERAL, o->failure, NULL));
+	if (str_starts(c->rq->msg.subject, STR("$JS.API.STREAM.UPDATE."))) {
+		stream_info_write(c->j, c->rq->stream, INFO_VERSIONS | INFO_DOMAIN, NULL);
+		return (0);
+	}
+	json_kbool(c->j, "success", true);
+	if (kind == TASK_PURGE)
+		json_ku64(c->j, "purged", o->task->purged);
+	return (0);
+}
+
+static void
+drop_first(struct js_stream *s)
+{
+	struct task *t = STAILQ_FIRST(&s->tasks);
+
+	STAILQ_REMOVE_HEAD(&s->tasks, link);
+	arena_free(&t->memory);
+	free(t);
+}
+
+static void
+report(struct js_stream *s, const struct task *t, const char *failure)
+{
+	struct request rq = { .js = s->js, .account = s->account, .lane = s->lane, .msg = t->request };
+
+	if (failure != NULL)
+		log_error("stream " STREAM_FMT ": removing messages: %s", STREAM_ARG(s), failure);
+	rq.msg.account = s->account->id;
+	if (rq.msg.subject.n > 0)
+		api_reply_later(&rq, write_outcome, &(struct outcome){ t, failure });
+}
+
+static void
+on_timer(struct timer *timer)
+{
+	struct js_stream *s = OWNER_OF(timer, struct js_stream, task_timer);
+	struct task *t = STAILQ_FIRST(&s->tasks);
+	struct err err;
+	enum store_result r = slice(s, t, &err);
+	bool waiting = r == STORE_BUSY && t->kind == TASK_ERASE;
+
+	if (!waiting) {
+		js_stream_changed(s);
+		lane_dirty(s->lane, &s->tasks_dirty, task_bytes(t));
+	}
+	if (r != STORE_BUSY) {
+		report(s, t, r == STORE_OK ? NULL : err.text);
+		drop_first(s);
+	}
+	if (js_stream_is_busy(s))
+		timer_set(&s->lane->timers, timer, s->js->now + (waiting ? NS_PER_MS : 1));
+}
+
+static void
+keep_request(struct task *t, struct frame_msg m)
+{
+	t->request.subject = must_copy(&t->memory, m.subject);
+	t->request.reply = must_copy(&t->memory, m.reply);
+	t->request.payload = must_copy(&t->memory, m.payload.n > REQUEST_KEPT_MAX ? STR_NONE : m.payload);
+	t->request.tail.client = must_copy(&t->memory, m.tail.client);
+}
+
+static void
+enqueue(struct js_stream *s, const struct task *from)
+{
+	struct task *t = must_alloc(sizeof(*t));
+
+	*t = *from;
+	t->filter = must_copy(&t->memory, from->filter);
+	keep_request(t, from->request);
+	STAILQ_INSERT_TAIL(&s->tasks, t, link);
+	s->task_timer.fire = on_timer;
+	s->tasks_dirty.flush = flush_tasks;
+	timer_advance(&s->lane->timers, &s->task_timer, s->js->now);
+	lane_dirty(s->lane, &s->tasks_dirty, task_bytes(t));
+}
+
+static struct task *
+last_task(const struct js_stream *s)
+{
+	struct task *t = STAILQ_FIRST(&s->tasks);
+
+	while (t != NULL && STAILQ_NEXT(t, link) != NULL)
+		t = STAILQ_NEXT(t, link);
+	return (t);
+}
+
+static void
+start(struct js_stream *s, struct task *t)
+{
+	struct err err;
+	enum store_result r = slice(s, t, &err);
+
+	if (r == STORE_BUSY)
+		enqueue(s, t);
+	else if (r != STORE_OK)
+		report(s, t, err.text);
+}
+
+void
+task_purge(struct js_stream *s, const struct proposed_purge *what)
+{
+	start(s, &(struct task){ .kind = TASK_PURGE, .filter = what->filter, .seq = what->below,
+	    .keep = what->keep });
+}
+
+void
+task_enforce_limits(struct js_stream *s, const struct str *subject)
+{
+	struct err err;
+
+	/* Nearly always the first call is enough. */
+	if (stream_enforce(s->stored, &s->limits, subject, &err) != STORE_OK)
+		start(s, &(struct task){ .kind = TASK_LIMITS,
+		    .filter = subject != NULL ? *subject : STR_NONE });
+}
+
+void
+task_sweep(struct js_stream *s, struct str filter, uint64_t from, bool unwanted)
+{
+	struct task t = { .kind = unwanted ? TASK_SWEEP_UNWANTED : TASK_SWEEP, .filter = filter,
+		.seq = from };
+	struct task *first = STAILQ_FIRST(&s->tasks);
+
+	if (first == NULL)
+		start(s, &t);
+	else if (first->kind != t.kind || first->filter.n > 0 || first->seq > from)
+		enqueue(s, &t);
+}
+
+bool
+task_defers_reply(struct api_call *c)
+{
+	struct task *t = last_task(c->rq->stream);
+
+	if (t != NULL) {
+		keep_request(t, c->rq->msg);
+		c->silent = true;
+	}
+	return (t != NULL);
+}
+
+void
+tasks_load(struct js_stream *s)
+{
+	struct str value;
+	struct task t;
+
+	if (stream_get(s->stored, TASKS_KEY, &value) != STORE_OK)
+		return;
+	for (struct rd in = rd_of(value.p, value.n); task_decode(&in, &t, s->lane->outbox.epoch);) {
+		/* Cuts count from the opening of the store. */
+		if (t.kind == TASK_ERASE)
+			t.seq = store_cut_soon(s->lane->store);
+		enqueue(s, &t);
+	}
+}
+
+void
+tasks_free(struct js_stream *s)
+{
+	timer_stop(&s->lane->timers, &s->task_timer);
+	lane_clean(s->lane, &s->tasks_dirty);
+	while (js_stream_is_busy(s))
+		drop_first(s);
+}
+
+/* ---- proposals ---- */
+
+static struct task
+purge_task(const struct proposal *p)
+{
+	return ((struct task){ .kind = TASK_PURGE, .filter = p->purge.what.filter,
+	    .seq = p->purge.what.below, .keep = p->purge.what.keep, .purged = p->purge.purged });
+}
+
+int
+purge_record(struct proposal *p, struct api_failure *why)
+{
+	struct task t = purge_task(p);
+	struct err err;
+	enum store_result r = purge_slice(p->stream, &t, &err);
+
+	p->purge.purged = t.purged;
+	p->purge.unfinished = r != STORE_OK;
+	if (r != STORE_OK && r != STORE_BUSY && t.purged == 0)
+		return (api_fail(why, API_STREAM_GENERAL, err.text, NULL));
+	return (0);
+}
+
+void
+purge_apply(struct proposal *p)
+{
+	struct task t = purge_task(p);
+
+	if (p->purge.unfinished)
+		enqueue(p->stream, &t);
+}
+
+int
+removal_record(struct proposal *p, struct api_failure *why)
+{
+	struct stream *stored = p->stream->stored;
+	struct err err;
+	enum store_result r = p->removal.erase ?
+	    stream_erase(stored, p->removal.seq, &p->removal.cut, &err) :
+	    stream_remove(stored, p->removal.seq, &err);
+
+	if (r == STORE_NONE)
+		return (api_failf(why, API_SEQUENCE_NOT_FOUND, "%" PRIu64, p->removal.seq));
+	return (r == STORE_OK ? 0 : api_fail(why, API_STREAM_MSG_DELETE_FAILED, err.text, NULL));
+}
+
+void
+removal_apply(struct proposal *p)
+{
+	if (p->removal.erase)
+		enqueue(p->stream, &(struct task){ .kind = TASK_ERASE, .seq = p->removal.cut });
+}

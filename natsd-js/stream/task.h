@@ -1,0 +1,25 @@
+/*
+ * task - removals that may take more than one commit: a purge, an erasure, lowered limits, a sweep
+ * of an interest stream.
+ *
+ * Most are finished at once.  The rest of a long one is stored with the stream and done in slices, so
+ * it is completed after any crash.  Meanwhile the stream is busy and all other streams go on.
+ */
+#ifndef NATSD_JS_STREAM_TASK_H
+#define NATSD_JS_STREAM_TASK_H
+
+#include "natsd-js/jetstream/api.h"
+#include "natsd-js/jetstream/proposal.h"
+
+void task_purge(struct js_stream *, const struct proposed_purge *);
+void task_enforce_limits(struct js_stream *, const struct str *subject); /* NULL: of all subjects */
+void task_sweep(struct js_stream *, struct str filter, uint64_t from, bool unwanted);
+
+/* task_defers_reply - true: the purge, message deletion or stream update has left a task, which
+ * replies to the request when it ends. */
+bool task_defers_reply(struct api_call *);
+
+void tasks_load(struct js_stream *);
+void tasks_free(struct js_stream *);
+
+#endif
