@@ -18,7 +18,7 @@ AC_CANONICAL_HOST
 PKG_PROG_PKG_CONFIG
 
 # nats-server's version that this server shows to clients and tools.
-AC_DEFINE([NATS_VERSION], ["2.15.2"], [the nats-server release whose wire, API and tools we speak])
+AC_DEFINE([NATS_VERSION], ["2.15.4"], [the nats-server release whose wire, API and tools we speak])
 
 AC_ARG_ENABLE([asan], [AS_HELP_STRING([--enable-asan], [AddressSanitizer])])
 AC_ARG_ENABLE([ubsan], [AS_HELP_STRING([--enable-ubsan], [UndefinedBehaviorSanitizer])])

@@ -106,6 +106,7 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/monitor/snapshot.c natsd-front/monitor/snapshot.h \
 	natsd-front/monitor/status.c natsd-front/monitor/status.h \
 	natsd-front/account/account.c natsd-front/account/account.h \
+	natsd-front/base/reserved.h \
 	natsd-front/client/write.c natsd-front/conn/kind.h \
 	natsd-front/loop/assembly.c natsd-front/loop/assembly.h \
 	natsd-front/loop/order.c natsd-front/loop/order.h \

@@ -64,8 +64,8 @@ prepare_storage(struct server *s, const struct options *next, struct err *e)
 	return (next->jetstream ? storage_open(&s->storage, next, e) : 0);
 }
 
-static int
-check_next(struct server *s, struct options *next, struct err *e)
+int
+reload_check(const struct server *s, struct options *next, struct err *e)
 {
 	struct str host;
 	int64_t port;
@@ -83,6 +83,14 @@ check_next(struct server *s, struct options *next, struct err *e)
 	    address_told(str_of(next->client_advertise), next->port, &host, &port, &why) != 0)
 		return (err_set(e, "invalid ClientAdvertise value of %s, err=%s", next->client_advertise,
 		    why.text));
+	return (0);
+}
+
+static int
+check_next(struct server *s, struct options *next, struct err *e)
+{
+	if (reload_check(s, next, e) != 0)
+		return (-1);
 	if (check_log_file(&s->options, next, e) != 0 || check_syslog(&s->options, next, e) != 0)
 		return (-1);
 	return (prepare_storage(s, next, e));

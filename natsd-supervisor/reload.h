@@ -6,7 +6,13 @@
 
 #include <stdint.h>
 
+struct err;
+struct options;
 struct server;
+
+/* reload_check - whether the server could change to these options, as far as the options alone
+ * tell.  Fills in what they leave to the running server.  0; -1. */
+int reload_check(const struct server *, struct options *next, struct err *);
 
 /* reload_begin - reads the file again and offers it to every program.  The outcome is logged, now or
  * later; while one is under way a second request is remembered. */

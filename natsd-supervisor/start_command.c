@@ -12,10 +12,13 @@
 #include "common/text/quote.h"
 #include "common/sandbox/sandbox.h"
 #include "natsd-supervisor/config/options_load.h"
+#include "natsd-supervisor/reload.h"
 #include "natsd-supervisor/server.h"
 #include "natsd-supervisor/signal_command.h"
 #include "natsd-supervisor/start.h"
 #include "natsd-supervisor/config/tls_names.h"
+
+#define EXIT_NEEDS_RESTART 3 /* of --test_reload */
 
 static void __attribute__((noreturn))
 die(const char *why)
@@ -132,8 +135,27 @@ check_start(const struct options *o, struct err *e)
 	return (check_directory_of("pid_file", o->pid_file, e));
 }
 
+static void
+test_reload(struct server *s)
+{
+	struct report report = REPORT_INIT;
+	struct cli cli = s->cli;
+	struct err e;
+
+	cli.config = cli.test_reload;
+	if (options_load(&s->next, &cli, s->guest, true, &report) != 0)
+		die_of(&report);
+	report_free(&report);
+	if (reload_check(s, &s->next, &e) == 0)
+		return;
+	if (!str_starts(str_of(e.text), STR("config reload not supported")))
+		die(e.text);
+	fprintf(stderr, "%s: %s\n", CLI_NAME, e.text);
+	exit(EXIT_NEEDS_RESTART);
+}
+
 static void __attribute__((noreturn))
-end_test(const struct server *s, const struct report *r)
+end_test(struct server *s, const struct report *r)
 {
 	struct err e;
 
@@ -141,8 +163,13 @@ end_test(const struct server *s, const struct report *r)
 		die_of(r);
 	if (check_start(&s->options, &e) != 0)
 		die(e.text);
+	if (s->cli.test_reload != NULL)
+		test_reload(s);
 	fprintf(stderr, "%s: configuration file %s is valid (%s)\n", CLI_NAME, s->cli.config,
 	    s->options.config_digest);
+	if (s->cli.test_reload != NULL)
+		fprintf(stderr, "%s: configuration file %s can be reloaded\n", CLI_NAME,
+		    s->cli.test_reload);
 	exit(0);
 }
 
@@ -153,6 +180,8 @@ start_configuration(struct server *s)
 	struct err e;
 	int rc;
 
+	if (s->cli.test_reload != NULL && !s->cli.test)
+		die("--test_reload can only be used together with -t");
 	if (s->cli.test && s->cli.config == NULL)
 		die("must specify [-c, --config] option to check configuration file syntax");
 	if (access_guest_make(s->guest, &e) != 0)

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/text/quote.h"
 #include "common/text/utf8.h"
 #include "common/json/json_in.h"
 
@@ -13,7 +14,7 @@ struct check {
 	const uint8_t *at, *end;
 	char *why;
 	unsigned depth;
-	bool stream; /* more may come: the end is not a blank */
+	bool stream; /* more values may follow */
 	uint8_t objects[JSON_IN_DEPTH / 8 + 1]; /* a bit for each open level: an object, not an array */
 };
 
@@ -36,48 +37,54 @@ skip_blanks(struct check *c)
 		c->at++;
 }
 
-/* The byte as Go shows it: 'x', '\n', '\x01'; those of UTF-8 one by one, as if they were Latin-1. */
+/* The character at hand as Go shows it: 'x', '\n', '\x01'. */
 static void
-show_byte(char out[16], uint8_t b)
+show_character(char out[16], const struct check *c)
 {
 	static const char names[] = "abtnvfr";
+	size_t n = utf8_rune(c->at, (size_t)(c->end - c->at));
+	uint8_t b = *c->at;
 
 	if (b == '\'' || b == '\\')
 		snprintf(out, 16, "'\\%c'", b);
 	else if (b >= 0x07 && b <= 0x0d)
 		snprintf(out, 16, "'\\%c'", names[b - 0x07]);
-	else if (b < 0x20 || b == 0x7f)
+	else if (b < 0x20 || b == 0x7f || n == 0)
 		snprintf(out, 16, "'\\x%02x'", b);
-	else if (b < 0x80)
-		snprintf(out, 16, "'%c'", b);
-	else if (b <= 0xa0 || b == 0xad)
-		snprintf(out, 16, "'\\u%04x'", b);
 	else
-		snprintf(out, 16, "'%c%c'", 0xc0 | b >> 6, 0x80 | (b & 0x3f));
+		snprintf(out, 16, "'%.*s'", (int)n, (const char *)c->at);
 }
 
-/* The byte at hand is wrong inside of a value; the end reads as a blank there. */
-static int
-wrong_inside(struct check *c, const char *where)
-{
-	char byte[16];
-
-	if (c->at == c->end && c->stream) {
-		snprintf(c->why, JSON_IN_WHY, "unexpected EOF");
-		return (-1);
-	}
-	show_byte(byte, c->at == c->end ? ' ' : *c->at);
-	snprintf(c->why, JSON_IN_WHY, "invalid character %s %s", byte, where);
-	return (-1);
-}
-
-/* The byte at hand, or the end, is wrong where blanks are not. */
+/* The character at hand, or the end, is wrong. */
 static int
 wrong(struct check *c, const char *where)
 {
-	if (c->at < c->end || c->stream)
-		return (wrong_inside(c, where));
-	snprintf(c->why, JSON_IN_WHY, "unexpected end of JSON input");
+	char shown[16];
+
+	if (c->at == c->end) {
+		snprintf(c->why, JSON_IN_WHY, "unexpected %s", c->stream ? "EOF" : "end of JSON input");
+		return (-1);
+	}
+	show_character(shown, c);
+	snprintf(c->why, JSON_IN_WHY, "invalid character %s %s", shown, where);
+	return (-1);
+}
+
+/* The escape sequence of n bytes that begins at `start`. */
+static int
+wrong_escape(struct check *c, const uint8_t *start, size_t n)
+{
+	struct str text = { (const char *)start, (size_t)(c->end - start) };
+	char shown[32];
+
+	if (c->at == c->end)
+		return (wrong(c, ""));
+	text.n = n < text.n ? n : text.n;
+	snprintf(shown, sizeof(shown), "`" STR_FMT "`", STR_ARG(text));
+	for (size_t i = 0; i < text.n; i++)
+		if (start[i] <= ' ' || start[i] >= 0x7f || start[i] == '`')
+			quote_into(shown, sizeof(shown), text);
+	snprintf(c->why, JSON_IN_WHY, "invalid escape sequence %s in string", shown);
 	return (-1);
 }
 
@@ -97,15 +104,16 @@ is_hex(uint8_t b)
 static int
 check_escape(struct check *c)
 {
+	const uint8_t *start = c->at - 1;
 	unsigned i;
 
 	if (c->at == c->end || strchr("bfnrt\\/\"u", *c->at) == NULL || *c->at == '\0')
-		return (wrong_inside(c, "in string escape code"));
+		return (wrong_escape(c, start, 2));
 	if (*c->at++ != 'u')
 		return (0);
 	for (i = 0; i < 4; i++, c->at++)
 		if (c->at == c->end || !is_hex(*c->at))
-			return (wrong_inside(c, "in \\u hexadecimal character escape"));
+			return (wrong_escape(c, start, 6));
 	return (0);
 }
 
@@ -114,7 +122,7 @@ check_string(struct check *c)
 {
 	for (c->at++; !next_is(c, '"'); ) {
 		if (c->at == c->end || *c->at < 0x20)
-			return (wrong(c, "in string literal"));
+			return (wrong(c, "in string"));
 		if (*c->at++ == '\\' && check_escape(c) != 0)
 			return (-1);
 	}
@@ -123,10 +131,10 @@ check_string(struct check *c)
 }
 
 static int
-check_digits(struct check *c, const char *where)
+check_digits(struct check *c)
 {
 	if (c->at == c->end || !is_digit(*c->at))
-		return (wrong_inside(c, where));
+		return (wrong(c, "in numeric literal"));
 	while (c->at < c->end && is_digit(*c->at))
 		c->at++;
 	return (0);
@@ -139,18 +147,18 @@ check_number(struct check *c)
 		c->at++;
 	if (next_is(c, '0'))
 		c->at++;
-	else if (check_digits(c, "in numeric literal") != 0)
+	else if (check_digits(c) != 0)
 		return (-1);
 	if (next_is(c, '.')) {
 		c->at++;
-		if (check_digits(c, "after decimal point in numeric literal") != 0)
+		if (check_digits(c) != 0)
 			return (-1);
 	}
 	if (next_is(c, 'e') || next_is(c, 'E')) {
 		c->at++;
 		if (next_is(c, '+') || next_is(c, '-'))
 			c->at++;
-		return (check_digits(c, "in exponent of numeric literal"));
+		return (check_digits(c));
 	}
 	return (0);
 }
@@ -165,7 +173,7 @@ check_word(struct check *c, const char *word)
 		if (next_is(c, (uint8_t)*w))
 			continue;
 		snprintf(where, sizeof(where), "in literal %s (expecting '%c')", word, *w);
-		return (wrong_inside(c, where));
+		return (wrong(c, where));
 	}
 	return (0);
 }

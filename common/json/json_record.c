@@ -70,19 +70,30 @@ struct place {
 	const struct json_record *record;
 	const struct json_field *field;
 	const struct place *outer; /* NULL: not inside of another */
+	struct str key;		   /* as written, with its quotes; empty: an element of a list */
+	size_t index;		   /* of that element */
 };
+
+/* Of the first element of the list or map at p. */
+static struct place
+place_within(const struct place *p)
+{
+	return ((struct place){ .record = p->record, .field = p->field, .outer = p });
+}
 
 static size_t
 path_put(const struct place *p, char *out, size_t size)
 {
-	size_t n = p->outer == NULL ? 0 : path_put(p->outer, out, size);
+	size_t n = p->outer == NULL ? (size_t)snprintf(out, size, "%s", p->record->name)
+				    : path_put(p->outer, out, size);
 	int more;
 
 	if (n >= size)
 		return (n);
-	more = snprintf(out + n, size - n, "%s%s%s%s", p->outer == NULL ? "" : ".",
-	    p->field->inside == NULL ? "" : p->field->inside, p->field->inside == NULL ? "" : ".",
-	    p->field->name);
+	if (p->key.n == 0)
+		more = snprintf(out + n, size - n, ".%zu", p->index);
+	else
+		more = snprintf(out + n, size - n, ".%.*s", (int)(p->key.n - 2), p->key.p + 1);
 	return (n + (more < 0 ? 0 : (size_t)more));
 }
 
@@ -95,9 +106,8 @@ misfit(struct reading *r, const struct place *p, const char *what, const char *t
 		return;
 	r->refused = true;
 	path_put(p, path, sizeof(path));
-	say(r->why,
-	    "json: cannot unmarshal %s into Go struct field %s.%s of type %s", what, p->record->name,
-	    path, type);
+	say(r->why, "json: cannot unmarshal %s into %s%s of type %s", what,
+	    p->key.n == 0 ? "" : "Go struct field ", path, type);
 }
 
 static const char *
@@ -161,44 +171,46 @@ fit_number(struct reading *r, const struct place *p, const struct json_value *v,
 static void
 fit_numbers(struct reading *r, const struct place *p, const struct json_value *v)
 {
+	struct place in = place_within(p);
 	struct json_value item;
 	size_t at = 0;
 
 	if (v->kind != JSON_ARRAY)
 		misfit(r, p, kind_name(v), type_name(p->field));
 	else
-		while (json_in_next(v, &at, &item))
+		for (; json_in_next(v, &at, &item); in.index++)
 			if (item.kind != JSON_NULL)
-				fit_number(r, p, &item, type_name(p->field) + 2);
+				fit_number(r, &in, &item, type_name(p->field) + 2);
 }
 
 static void
 fit_texts(struct reading *r, const struct place *p, const struct json_value *v)
 {
+	struct place in = place_within(p);
 	struct json_value item;
 	size_t at = 0;
 
 	if (v->kind != JSON_ARRAY)
 		misfit(r, p, kind_name(v), type_name(p->field));
 	else
-		while (json_in_next(v, &at, &item))
+		for (; json_in_next(v, &at, &item); in.index++)
 			if (item.kind != JSON_STRING && item.kind != JSON_NULL)
-				misfit(r, p, kind_name(&item), type_names[JSON_TYPE_TEXT]);
+				misfit(r, &in, kind_name(&item), type_names[JSON_TYPE_TEXT]);
 }
 
 static void
 fit_pairs(struct reading *r, const struct place *p, const struct json_value *v)
 {
+	struct place in = place_within(p);
 	struct json_value item;
-	struct str key;
 	size_t at = 0;
 
 	if (v->kind != JSON_OBJECT)
 		misfit(r, p, kind_name(v), type_name(p->field));
 	else
-		while (json_in_next_member(v, &at, &key, &item))
+		while (json_in_next_member(v, &at, &in.key, &item))
 			if (item.kind != JSON_STRING && item.kind != JSON_NULL)
-				misfit(r, p, kind_name(&item), type_names[JSON_TYPE_TEXT]);
+				misfit(r, &in, kind_name(&item), type_names[JSON_TYPE_TEXT]);
 }
 
 static int fit_members(struct reading *, const struct json_record *, const struct place *outer,
@@ -216,6 +228,7 @@ fit_record(struct reading *r, const struct place *p, const struct json_value *v)
 static int
 fit_records(struct reading *r, const struct place *p, const struct json_value *v)
 {
+	struct place in = place_within(p);
 	struct json_value item;
 	size_t at = 0;
 
@@ -223,8 +236,8 @@ fit_records(struct reading *r, const struct place *p, const struct json_value *v
 		misfit(r, p, kind_name(v), type_name(p->field));
 		return (0);
 	}
-	while (json_in_next(v, &at, &item))
-		if (item.kind != JSON_NULL && fit_record(r, p, &item) != 0)
+	for (; json_in_next(v, &at, &item); in.index++)
+		if (item.kind != JSON_NULL && fit_record(r, &in, &item) != 0)
 			return (-1);
 	return (0);
 }
@@ -241,13 +254,12 @@ name_find(const struct json_names *names, const struct json_value *v)
 	return (i);
 }
 
-/* What Go leaves to the type itself goes before all that it finds: -1. */
 static int
 fit_name(struct reading *r, const struct json_names *names, const struct json_value *v)
 {
 	char quoted[QUOTE_TEXT_MAX];
 
-	if (name_find(names, v) < names->n)
+	if (r->refused || name_find(names, v) < names->n)
 		return (0);
 	if (names->refusal != NULL && names->refusal[strlen(names->refusal) - 1] == ' ')
 		say(r->why, "%s" STR_FMT, names->refusal, STR_ARG(v->text));
@@ -302,7 +314,9 @@ fit(struct reading *r, const struct place *p, const struct json_value *v)
 	case JSON_TYPE_NAME:
 		return (fit_name(r, p->field->names, v));
 	case JSON_TYPE_TIME:
-		return (v->kind == JSON_NULL ? 0 : json_when_read(v->text, &when, r->why));
+		if (v->kind != JSON_STRING)
+			misfit(r, p, kind_name(v), "time.Time");
+		return (r->refused ? 0 : json_when_read(v->text, &when, r->why));
 	}
 	return (0);
 }
@@ -332,6 +346,7 @@ fit_members(struct reading *r, const struct json_record *record, const struct pl
 	size_t at = 0;
 
 	while (json_in_next_member(object, &at, &key, &v)) {
+		p.key = key;
 		p.field = field_find(record, key);
 		if (p.field == NULL)
 			unknown(r, key);

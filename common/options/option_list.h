@@ -51,6 +51,8 @@
 	O(http_base_path,         STR,    "http_base_path",                         "",                0,                255,        FRONT,             NO,   "HTTPBasePath", "path before every monitoring page")            \
 	O(https_port,             INT,    "https_port",                             0,                 -1,               65535,      FRONT,             NO,   "HTTPSPort", "monitoring port with TLS")                        \
 	O(max_control_line,       SIZE,   "max_control_line",                       4096,              INT64_MIN,        INT32_MAX,  FRONT,             LIVE, "MaxControlLine", "bytes of a protocol line")                   \
+	O(max_connect_line,       SIZE,   "max_connect_line",                       0,                 0,                INT32_MAX,  FRONT,             LIVE, "MaxConnectLine", "bytes of a CONNECT line")                    \
+	O(allowed_algorithms,     TAGS,   "allowed_algorithms",                     "",                0,                255,        FRONT,             RULE, "AllowedAlgorithms", "signature algorithms of keys")            \
 	O(max_payload,            SIZE,   "max_payload",                            1048576,           INT64_MIN,        INT32_MAX,  FRONT | JS,        LIVE, "MaxPayload", "bytes of a message")                             \
 	O(max_pending,            SIZE,   "max_pending",                            67108864,          INT64_MIN,        INT64_MAX,  FRONT | JS,        NO,   "MaxPending", "bytes waiting for a client")                     \
 	O(no_fast_producer_stall, BOOL,   "no_fast_producer_stall",                 0,                 0,                1,          FRONT,             LIVE, "NoFastProducerStall", "drop for slow clients, stall nobody")   \

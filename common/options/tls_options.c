@@ -12,6 +12,8 @@
 #define FLAG_MAP 2u
 #define FLAG_INSECURE 4u
 #define FLAG_FIRST 8u
+#define FLAG_OPTIONAL 16u
+#define FLAG_ALL 31u
 
 /* ---- strings ---- */
 
@@ -133,6 +135,7 @@ static void
 copy_numbers(struct tls_options *to, const struct tls_options *from)
 {
 	to->verify = from->verify;
+	to->verify_optional = from->verify_optional;
 	to->map = from->map;
 	to->insecure = from->insecure;
 	to->timeout_ns = from->timeout_ns;
@@ -193,7 +196,8 @@ tls_options_equal(const struct tls_options *a, const struct tls_options *b)
 	for (unsigned i = 0; i < NSTRINGS; i++)
 		if (!same(string_of(a, i), string_of(b, i)))
 			return (false);
-	return (a->verify == b->verify && a->map == b->map && a->insecure == b->insecure &&
+	return (a->verify == b->verify && a->verify_optional == b->verify_optional &&
+	    a->map == b->map && a->insecure == b->insecure &&
 	    a->timeout_ns == b->timeout_ns && a->first_delay_ns == b->first_delay_ns &&
 	    a->first == b->first && a->min_version == b->min_version &&
 	    a->rate_limit == b->rate_limit && a->not_after_s == b->not_after_s);
@@ -233,6 +237,7 @@ tls_options_encode(const struct tls_options *t, struct wr *out)
 	wr_u32(out, (uint32_t)t->npins);
 	wr_bytes(out, t->pins, t->npins * sizeof(*t->pins));
 	wr_u8(out, (uint8_t)((t->verify ? FLAG_VERIFY : 0) | (t->map ? FLAG_MAP : 0) |
+	    (t->verify_optional ? FLAG_OPTIONAL : 0) |
 	    (t->insecure ? FLAG_INSECURE : 0) | (t->first ? FLAG_FIRST : 0)));
 	wr_u64(out, (uint64_t)t->timeout_ns);
 	wr_u64(out, (uint64_t)t->first_delay_ns);
@@ -319,6 +324,7 @@ decode_numbers(struct rd *in, struct tls_options *t, struct err *e)
 	unsigned flags = rd_u8(in);
 
 	t->verify = (flags & FLAG_VERIFY) != 0;
+	t->verify_optional = (flags & FLAG_OPTIONAL) != 0;
 	t->map = (flags & FLAG_MAP) != 0;
 	t->insecure = (flags & FLAG_INSECURE) != 0;
 	t->first = (flags & FLAG_FIRST) != 0;
@@ -327,7 +333,7 @@ decode_numbers(struct rd *in, struct tls_options *t, struct err *e)
 	t->rate_limit = (int64_t)rd_u64(in);
 	t->not_after_s = (int64_t)rd_u64(in);
 	t->min_version = rd_u8(in);
-	if (in->short_ || flags > (FLAG_VERIFY | FLAG_MAP | FLAG_INSECURE | FLAG_FIRST) ||
+	if (in->short_ || flags > FLAG_ALL ||
 	    (t->min_version != 12 && t->min_version != 13) || t->first_delay_ns < 0)
 		return (err_set(e, "tls: a number is out of bounds"));
 	return (0);

@@ -33,6 +33,7 @@ struct tls_options {
 	size_t nmore;
 	char *ca_pem;	/* of ca_file or, when verify needs one, of the system; NULL: none */
 	bool verify;	/* client certificates are required and checked */
+	bool verify_optional; /* they are asked for, and checked if there is one */
 	bool map;	/* verify_and_map: the certificate names the user */
 	bool insecure;
 	int64_t timeout_ns; /* of a handshake */

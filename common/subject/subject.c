@@ -154,13 +154,12 @@ subject_subset(struct str a, struct str b)
 	return (!ai.more);
 }
 
-/* As nats-server has it: between two patterns a token that merely begins with * or > collides. */
 static bool
 tokens_collide(struct str a, struct str b)
 {
 	if (a.n == 0 || b.n == 0)
 		return (false);
-	if (a.p[0] == '*' || a.p[0] == '>' || b.p[0] == '*' || b.p[0] == '>')
+	if (token_is_wildcard(a) || token_is_wildcard(b))
 		return (true);
 	return (str_eq(a, b));
 }

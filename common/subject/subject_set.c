@@ -240,6 +240,7 @@ subject_set_free(struct subject_set *s)
 struct look {
 	const struct subject_set *set;
 	struct str queue;
+	bool filter;	 /* a `>` of the subject is a wildcard */
 	bool plain_only; /* stop at the first one without queue */
 	struct subject_set_match *m;
 };
@@ -279,6 +280,8 @@ walk(const struct look *l, uint32_t at, struct subject_iter rest)
 	}
 	if (n->rest != NONE)
 		meet(l, n->rest);
+	if (l->filter && str_eq(token, STR(">")))
+		return;
 	if (n->star != NONE && !(l->plain_only && l->m->plain))
 		walk(l, n->star, rest);
 	if (!(l->plain_only && l->m->plain) && (next = edge_find(l->set, at, token)) != NONE)
@@ -302,6 +305,17 @@ subject_set_match(const struct subject_set *s, struct str subject, struct str qu
 	*m = (struct subject_set_match){ 0 };
 	if (!has_empty_token(subject))
 		walk(&l, ROOT, subject_iter(subject));
+}
+
+void
+subject_set_cover(const struct subject_set *s, struct str filter, struct str queue,
+    struct subject_set_match *m)
+{
+	struct look l = { .set = s, .queue = queue, .filter = true, .m = m };
+
+	*m = (struct subject_set_match){ 0 };
+	if (!has_empty_token(filter))
+		walk(&l, ROOT, subject_iter(filter));
 }
 
 bool

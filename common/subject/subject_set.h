@@ -32,6 +32,10 @@ struct subject_set_match {
 void subject_set_match(const struct subject_set *, struct str subject, struct str queue,
     struct subject_set_match *);
 
+/* subject_set_cover - the same for a filter: only entries that match all that it matches count. */
+void subject_set_cover(const struct subject_set *, struct str filter, struct str queue,
+    struct subject_set_match *);
+
 /* subject_set_plain - whether a subject without queue is met. */
 bool subject_set_plain(const struct subject_set *, struct str subject);
 

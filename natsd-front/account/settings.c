@@ -94,6 +94,8 @@ settings_limits(struct settings *s)
 
 	s->max_payload = (int32_t)o->max_payload;
 	s->max_control_line = o->max_control_line < 0 ? 0 : (uint32_t)o->max_control_line;
+	s->max_connect_line = o->max_connect_line > 0 ? (uint32_t)o->max_connect_line
+						      : s->max_control_line;
 	s->max_subs = subs_limit(o->max_subscriptions == 0 ? -1 : o->max_subscriptions);
 	s->max_conns = o->max_connections;
 	s->max_pending = o->max_pending < 0 ? 0 : (size_t)o->max_pending;

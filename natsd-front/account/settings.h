@@ -43,7 +43,7 @@ struct settings {
 	struct account_settings *accounts; /* [o.access->naccounts]; [0] is $G */
 	int64_t auth_timeout_ns;
 	int32_t max_payload;	  /* -1: no limit */
-	uint32_t max_control_line;
+	uint32_t max_control_line, max_connect_line;
 	uint32_t max_subs;	  /* of a connection; SETTINGS_NO_SUBS_LIMIT */
 	int64_t max_conns;	  /* -1: nobody */
 	size_t max_pending;	  /* bytes */

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "common/subject/subject.h"
+#include "natsd-front/base/reserved.h"
 
 #define PRUNE_EVERY_NS (1000 * NS_PER_MS)
 #define PRUNE_EVERY 4096u /* replies kept since */
@@ -237,7 +238,7 @@ grants_delivered(struct grants **g, const struct permit *p, struct permit_cache 
 	struct terms t;
 
 	if (!permit_responses(p, &t.max, &t.ttl_ns) || reply.n == 0 ||
-	    grants_publish(*g, p, cache, reply, now))
+	    reserved_js_request(reply).n != 0 || grants_publish(*g, p, cache, reply, now))
 		return (0);
 	if (grants_get(g) == NULL || reply_add(*g, reply, now.ns) != 0)
 		return (-1);

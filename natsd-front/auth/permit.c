@@ -115,7 +115,7 @@ is_allowed(const struct subject_set *allow, struct str subject, struct str queue
 {
 	struct subject_set_match m;
 
-	subject_set_match(allow, subject, queue, &m);
+	subject_set_cover(allow, subject, queue, &m);
 	return (queue.n != 0 && m.queued ? m.fits : m.plain);
 }
 
@@ -124,7 +124,7 @@ is_denied(const struct subject_set *deny, struct str subject, struct str queue)
 {
 	struct subject_set_match m;
 
-	subject_set_match(deny, subject, queue, &m);
+	subject_set_cover(deny, subject, queue, &m);
 	return (m.plain || (queue.n != 0 && m.fits));
 }
 
@@ -146,7 +146,12 @@ permit_overlaps(const struct permit *p, struct str subject, struct str queue)
 bool
 permit_deliver(const struct permit *p, struct str subject, struct str queue)
 {
-	return (p->sub_deny == NULL || !is_denied(p->sub_deny, subject, queue));
+	struct subject_set_match m;
+
+	if (p->sub_deny == NULL)
+		return (true);
+	subject_set_match(p->sub_deny, subject, queue, &m);
+	return (!m.plain && !m.fits);
 }
 
 bool

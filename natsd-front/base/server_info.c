@@ -9,14 +9,14 @@
 
 /* "a\nb" as a list. */
 void
-server_info_tags(struct json_out *j, const struct options *o)
+server_info_list(struct json_out *j, const char *key, const char *lines)
 {
-	struct str rest = str_of(o->server_tags), line;
+	struct str rest = str_of(lines), line;
 	const char *end;
 
 	if (rest.n == 0)
 		return;
-	json_key(j, "tags");
+	json_key(j, key);
 	json_array_begin(j);
 	while (rest.n > 0) {
 		end = memchr(rest.p, '\n', rest.n);
@@ -28,6 +28,12 @@ server_info_tags(struct json_out *j, const struct options *o)
 		rest.n -= line.n + (end != NULL);
 	}
 	json_array_end(j);
+}
+
+void
+server_info_tags(struct json_out *j, const struct options *o)
+{
+	server_info_list(j, "tags", o->server_tags);
 }
 
 void

@@ -17,4 +17,7 @@ void server_info_tags(struct json_out *, const struct options *);
 void server_info_metadata(struct json_out *, const struct options *);
 void server_info_features(struct json_out *, const struct options *);
 
+/* server_info_list - the lines of a text as an array under that key; nothing when it is empty. */
+void server_info_list(struct json_out *, const char *key, const char *lines);
+
 #endif

@@ -418,6 +418,7 @@ static void
 client_settings(struct conn *c)
 {
 	c->parser.line_max = c->worker->settings->max_control_line;
+	c->parser.connect_max = c->worker->settings->max_connect_line;
 }
 
 static void

@@ -63,7 +63,7 @@ may_reply_to(struct str reply)
 {
 	if (reply.n == 0 || (reply.p[0] != '$' && reply.p[0] != '_'))
 		return (true);
-	return (!str_starts(reply, STR("_R_.")) && !is_under(reply, STR("$JS.ACK.")) &&
+	return (!str_starts(reply, STR("_R_.")) && !is_under(reply, STR("$JS.")) &&
 	    !is_under(reply, STR("_GR_.")) && !is_under(reply, STR("$GR.")));
 }
 

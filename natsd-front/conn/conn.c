@@ -205,6 +205,7 @@ conn_new(struct worker *w, const struct local_adopt *a)
 	c->started = w->now;
 	c->start_wall_ns = c->last_wall_ns = wall_now().ns;
 	parser_init(&c->parser, c->kind->verbs, w->settings->max_control_line);
+	c->parser.connect_max = w->settings->max_connect_line;
 	if (auth_begin(c) != 0) {
 		auth_end(c);
 		slots_remove(&w->conns, c->handle);

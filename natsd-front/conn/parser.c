@@ -72,7 +72,7 @@ parser_init(struct parser *p, enum parser_kind kind, uint32_t line_max)
 {
 	unsigned v;
 
-	*p = (struct parser){ .phase = PHASE_START, .line_max = line_max };
+	*p = (struct parser){ .phase = PHASE_START, .line_max = line_max, .connect_max = line_max };
 	for (v = 0; v < VERB_COUNT; v++)
 		if (parser_verbs[v].kinds & KIND(kind))
 			p->allowed |= (uint16_t)(1u << v);
@@ -497,7 +497,7 @@ phase_arg(struct feed *f)
 	/* An unfinished line may end in the CR that does not count. */
 	if (lf == NULL)
 		cr = f->at[n - 1] == '\r';
-	if (n - (cr ? 1 : 0) > p->line_max)
+	if (n - (cr ? 1 : 0) > (p->verb == VERB_CONNECT ? p->connect_max : p->line_max))
 		return (feed_fault(f, PARSER_FAULT_LINE));
 	if (lf == NULL) {
 		p->scanned = (uint32_t)n;

@@ -98,6 +98,7 @@ struct parser {
 	uint16_t candidates; /* verbs that begin with those letters */
 	uint16_t allowed;    /* verbs of this kind of connection */
 	uint32_t line_max;   /* max_control_line; set by the owner at any time between calls */
+	uint32_t connect_max; /* likewise max_connect_line; at first the same */
 	uint32_t scanned;    /* bytes of the argument known to hold no LF */
 	/* PAYLOAD: where things lie behind the argument's begin */
 	uint32_t subject_n, reply_at, reply_n, hdr_at, hdr_n, size_at, size_n;

@@ -18,34 +18,18 @@ struct own_msg {
 	char subject[];
 };
 
-static void
-publish(struct worker *w, struct account *a, struct str subject, const struct buf *body, size_t hdr,
-    size_t blanks)
+void
+own_msg_publish(struct worker *w, struct account *a, struct str subject, const struct buf *body,
+    size_t hdr)
 {
-	char line[MSG_LINE_MAX(0) + 1];
+	char line[MSG_LINE_MAX(0)];
 	struct msg m = { .subject = subject, .body = buf_str(body), .hdr = (uint32_t)hdr };
 	size_t n = body->len - 2;
 
 	m.source = a->id == ACCOUNT_SYSTEM ? MSG_FROM_SYSTEM : MSG_FROM_ACCOUNT;
 	m.body.n = n;
-	line[0] = ' ';
-	m.line = (struct str){ line, blanks + msg_line_write(line + blanks, STR_NONE, hdr, n) };
+	m.line = (struct str){ line, msg_line_write(line, STR_NONE, hdr, n) };
 	deliver(w, a, &m, NULL);
-}
-
-/* The empty reply stands in the line, as in all that the server itself sends. */
-void
-own_msg_publish(struct worker *w, struct account *a, struct str subject, const struct buf *body,
-    size_t hdr)
-{
-	publish(w, a, subject, body, hdr, 1);
-}
-
-void
-own_msg_import(struct worker *w, struct account *a, struct str subject, const struct buf *body,
-    size_t hdr)
-{
-	publish(w, a, subject, body, hdr, 0);
 }
 
 /* ---- at the end of a turn ---- */

@@ -18,10 +18,6 @@ struct worker;
 void own_msg_publish(struct worker *, struct account *, struct str subject, const struct buf *body,
     size_t hdr);
 
-/* own_msg_import - the same, as it looks when it came from another account. */
-void own_msg_import(struct worker *, struct account *, struct str subject, const struct buf *body,
-    size_t hdr);
-
 /*
  * own_msg_later - the same, from wherever in a turn it is found out, even in deliver(): it goes when the
  * turn ends, or the next one.  The bytes of body change hands, also when that fails for lack of memory:

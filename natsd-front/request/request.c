@@ -84,8 +84,7 @@ on_done(struct helper_job *job, struct worker *w)
 	struct request *rq = (struct request *)job;
 
 	if (rq->answer.len != 0)
-		(rq->service->imported ? own_msg_import : own_msg_publish)(w, rq->account, rq->reply,
-		    &rq->answer, rq->answer_hdr);
+		own_msg_publish(w, rq->account, rq->reply, &rq->answer, rq->answer_hdr);
 	request_free(rq);
 }
 

@@ -130,7 +130,7 @@ static const struct json_record connz = JSON_RECORD("ConnzEventOptions", connz_f
 	{ .subject = "$SYS.REQ.SERVER.@." name, .options = &order, .act = what, .mute = true }
 #define ACCOUNT(name, ...) { .subject = "$SYS.REQ.ACCOUNT.*." name, __VA_ARGS__ }
 #define OTHERS(name, ...)							\
-	{ .subject = "$SYS.REQ." name, .where = SERVICE_OTHERS, .imported = true, __VA_ARGS__ }
+	{ .subject = "$SYS.REQ." name, .where = SERVICE_OTHERS, __VA_ARGS__ }
 #define STATSZ .options = &statsz, .page = &page_statsz, .bare = true, .announces = true
 
 static const struct service services[] = {
@@ -160,7 +160,7 @@ static const struct service services[] = {
 	ACCOUNT("JSZ", .options = &jsz, .page = &page_account_jsz, .fill = fill_account_jsz),
 	ACCOUNT("INFO", .options = &info, .page = &page_account, .fill = fill_account),
 	ACCOUNT("STATZ", .options = &statz, .page = &page_accstatz, .fill = fill_account_statz),
-	{ .subject = "$SYS.REQ.USER.INFO", .write = user_info, .imported = true },
+	{ .subject = "$SYS.REQ.USER.INFO", .write = user_info },
 	{ .subject = "$SYS.DEBUG.SUBSCRIBERS", .page = &page_subscribers, .fill = fill_subscribers,
 	    .bare = true },
 	OTHERS("ACCOUNT.PING.CONNZ", .options = &connz, .page = &page_connz, .fill = fill_own_connz),

@@ -56,7 +56,6 @@ struct service {
 
 	bool bare;	/* the page is the whole answer */
 	bool announces; /* without a reply subject it goes to whom it may concern */
-	bool imported;	/* written like a message from another account: one blank */
 };
 
 #define SERVICE_STATSZ 0u /* the first row */

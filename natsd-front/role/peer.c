@@ -7,6 +7,7 @@
 
 #include "common/message/ctl.h"
 #include "common/subject/subject.h"
+#include "natsd-front/base/reserved.h"
 #include "natsd-front/conn/conn.h"
 #include "natsd-front/deliver/deliver.h"
 #include "natsd-front/deliver/fan.h"
@@ -210,15 +211,9 @@ peer_sent(struct worker *w, struct peer *p)
 static bool
 is_audited(struct str subject)
 {
-	const char *api;
-	struct str verb;
+	struct str verb = reserved_js_request(subject);
 
-	if (!str_starts(subject, STR("$JS.")) || str_starts(subject, STR("$JS.ACK.")))
-		return (false);
-	if ((api = memmem(subject.p, subject.n, ".API.", 5)) == NULL)
-		return (false);
-	verb = (struct str){ api + 5, subject.n - (size_t)(api + 5 - subject.p) };
-	return (!str_starts(verb, STR("CONSUMER.MSG.NEXT.")) &&
+	return (verb.n != 0 && !str_starts(verb, STR("CONSUMER.MSG.NEXT.")) &&
 	    !str_starts(verb, STR("DIRECT.GET.")));
 }
 

@@ -109,7 +109,9 @@ make_one(struct tls_context *t, enum tls_use use, const struct tls_options *o, s
 		return (err_set(e, "no memory"));
 	if (offer(ctx, o, e) != 0 || present(t, ctx, e) != 0)
 		return (-1);
-	return (use == TLS_CLIENTS && o->verify ? demand(t, ctx, o, e) : 0);
+	if (use == TLS_CLIENTS && (o->verify || o->verify_optional))
+		return (demand(t, ctx, o, e));
+	return (0);
 }
 
 static int
@@ -273,7 +275,8 @@ demand(struct tls_context *t, SSL_CTX *ctx, const struct tls_options *o, struct 
 	BIO *in = o->ca_pem == NULL ? NULL : BIO_new_mem_buf(o->ca_pem, -1);
 	int rc = 0;
 
-	SSL_CTX_set_verify(ctx, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, NULL);
+	SSL_CTX_set_verify(ctx, SSL_VERIFY_PEER | (o->verify ? SSL_VERIFY_FAIL_IF_NO_PEER_CERT : 0),
+	    NULL);
 	SSL_CTX_set_cert_verify_callback(ctx, verify, t);
 	t->anchors = sk_X509_new_null();
 	if (names == NULL || t->anchors == NULL || (o->ca_pem != NULL && in == NULL))

@@ -5,6 +5,7 @@
 #include <assert.h>
 #include <stdio.h>
 #include <string.h>
+#include <strings.h>
 
 #include "common/options/access.h"
 #include "common/base/num.h"
@@ -22,6 +23,7 @@ enum flag_use {
 	FLAG_FEATURE, /* needs the feature `what`, which is not built, unless it asks for nothing */
 	FLAG_CONFIG,
 	FLAG_TEST,
+	FLAG_TEST_RELOAD,
 	FLAG_SIGNAL,
 	FLAG_VERSION,
 	FLAG_HELP,
@@ -60,6 +62,7 @@ static const struct flag flags[] = {
 	{ "js|jetstream", FLAG_BOOL, FLAG_OPTION, "jetstream", false },
 	{ "c|config", FLAG_STR, FLAG_CONFIG, NULL, false },
 	{ "t", FLAG_BOOL, FLAG_TEST, NULL, false },
+	{ "test_reload", FLAG_STR, FLAG_TEST_RELOAD, NULL, false },
 	{ "sl|signal", FLAG_STR, FLAG_SIGNAL, NULL, false },
 	{ "v|version", FLAG_BOOL, FLAG_VERSION, NULL, false },
 	{ "h|help", FLAG_BOOL, FLAG_HELP, NULL, false },
@@ -138,7 +141,10 @@ take_value(struct cli *c, const struct flag *f, struct str name, const char *val
 	switch (f->kind) {
 	case FLAG_BOOL:
 		v->number = 1;
-		if (value != NULL && parse_bool(value, &v->number) != 0)
+		if (value != NULL && str_eq(name, STR("tlsverify")) &&
+		    strcasecmp(value, "optional") == 0)
+			v->number = TLS_VERIFY_OPTIONAL;
+		else if (value != NULL && parse_bool(value, &v->number) != 0)
 			return (err_set(e, "invalid boolean value %s for -" STR_FMT ": parse error",
 			    quote(str_of(value), quoted), STR_ARG(name)));
 		break;
@@ -195,6 +201,9 @@ take_switches(struct cli *c)
 			break;
 		case FLAG_TEST:
 			c->test = v->number != 0;
+			break;
+		case FLAG_TEST_RELOAD:
+			c->test_reload = v->given && v->string[0] != '\0' ? v->string : NULL;
 			break;
 		case FLAG_VERSION:
 			c->version = v->number != 0;
@@ -315,7 +324,7 @@ apply_tls(const struct cli *c, struct options *o, struct err *e)
 		return (0);
 	if (!on->given || on->number != 0) {
 		t = tls_from_flags(o->tls, string_of(c, "tlscert"), string_of(c, "tlskey"),
-		    string_of(c, "tlscacert"), value_of(c, "tlsverify")->number != 0, e);
+		    string_of(c, "tlscacert"), (enum tls_verify)value_of(c, "tlsverify")->number, e);
 		if (t == NULL)
 			return (-1);
 	}
@@ -332,6 +341,8 @@ cli_tls_flag(const struct cli *c, char value[CLI_VALUE_MAX])
 			continue;
 		snprintf(value, CLI_VALUE_MAX, "%s",
 		    flags[i].kind == FLAG_BOOL ? "true" : c->values[i].string);
+		if (c->values[i].number == TLS_VERIFY_OPTIONAL)
+			return ("TLSVerifyOptional");
 		return (flags[i].what);
 	}
 	return (NULL);

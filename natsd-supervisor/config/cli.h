@@ -24,6 +24,7 @@ struct cli {
 	bool test; /* -t */
 	bool dev_roles;
 	const char *config; /* NULL: no file */
+	const char *test_reload; /* with -t: the file to try a reload to; NULL: none */
 	const char *signal; /* NULL: start a server */
 	const char *command; /* the first argument that is no flag; NULL */
 };

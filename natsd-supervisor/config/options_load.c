@@ -40,6 +40,8 @@ apply_defaults(struct options *o)
 		if (option_number(o, r) == 0)
 			option_set_number(o, r, r->number);
 	}
+	if (o->max_connect_line == 0 && o->max_control_line > 0)
+		o->max_connect_line = o->max_control_line;
 }
 
 static int
@@ -102,7 +104,7 @@ options_load(struct options *o, const struct cli *cli, const char *guest, bool r
 		goto fail;
 	if (cli->config != NULL && load_file(o, cli->config, &authorization, report, &e) != 0)
 		goto fail;
-	if (!cli->test && cli_apply(cli, o, reload, &e) != 0)
+	if (cli_apply(cli, o, reload, &e) != 0)
 		goto fail;
 	apply_defaults(o);
 	if (default_hosts(o, &e) != 0 || access_resolve(o, authorization, guest, &e) != 0)

@@ -303,6 +303,44 @@ set_max_sub_tokens(struct loader *l, const struct option_row *r, const struct co
 		option_set_number(l->o, r, v->integer);
 }
 
+static void
+set_max_connect_line(struct loader *l, const struct option_row *r, const struct conf_value *v)
+{
+	if (v->kind == CONF_INT && v->integer < 0)
+		loader_error(l, STR_FMT " value cannot be negative", STR_ARG(l->key));
+	else
+		set_int(l, r, v);
+}
+
+/* Both names of Ed25519 allow nkeys, which are the only keys so far. */
+static void
+set_algorithms(struct loader *l, const struct option_row *r, const struct conf_value *v)
+{
+	size_t n = v->kind == CONF_ARRAY ? v->array.n : 1;
+	struct buf names = BUF_INIT((size_t)r->max);
+	char quoted[QUOTE_TEXT_MAX];
+
+	if (n == 0)
+		loader_error(l, "allowed_algorithms cannot be empty");
+	for (size_t i = 0; i < n; i++) {
+		const struct conf_value *name = v->kind == CONF_ARRAY ? v->array.at[i] : v;
+
+		if (!loader_want(l, name, CONF_STRING))
+			continue;
+		if (loader_key(name->string, "ed25519|ed25519-nkey"))
+			add_tag(l, &names, name->string);
+		else if (str_starts(name->string, STR("ML-DSA-")))
+			loader_unbuilt(l, "allowed_algorithms", "post-quantum keys");
+		else
+			loader_error_at(l, v, "unsupported algorithm %s in allowed_algorithms",
+			    quote(name->string, quoted));
+	}
+	if (has_line(&names, STR("ed25519")))
+		add_tag(l, &names, STR("ed25519-nkey"));
+	store_string(l, r, buf_str(&names));
+	buf_free(&names);
+}
+
 /* Two options whose durations must say their unit. */
 static void
 set_lame_duck(struct loader *l, const struct option_row *r, const struct conf_value *v)
@@ -389,6 +427,8 @@ static const struct special specials[] = {
 	{ "server_name", set_server_name },
 	{ "system_account", set_system_account },
 	{ "max_connections", set_max_connections },
+	{ "max_connect_line", set_max_connect_line },
+	{ "allowed_algorithms", set_algorithms },
 	{ "max_sub_tokens", set_max_sub_tokens },
 	{ "lame_duck_duration", set_lame_duck },
 	{ "lame_duck_grace_period", set_lame_duck },

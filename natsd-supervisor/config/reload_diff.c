@@ -193,6 +193,19 @@ log_auth_timeout(const struct options *old, const struct options *next)
 	log_seconds("authorization", old->access->timeout_ns, next->access->timeout_ns);
 }
 
+static void
+log_algorithms(const struct options *old, const struct options *next)
+{
+	char names[VALUE_TEXT_MAX];
+
+	if (strcmp(old->allowed_algorithms, next->allowed_algorithms) == 0)
+		return;
+	snprintf(names, sizeof(names), "%s", next->allowed_algorithms);
+	for (char *end = names; (end = strchr(end, '\n')) != NULL;)
+		*end = end[1] == '\0' ? '\0' : ' ';
+	log_info("Reloaded: allowed_algorithms = [%s]", names);
+}
+
 /* ---- TLS ---- */
 
 static int
@@ -315,6 +328,7 @@ static const struct part parts[] = {
 	{ "proxy_protocol", check_proxy_required, log_user },
 	{ "ping_interval", NULL, log_token },
 	{ "max_control_line", NULL, log_auth_timeout },
+	{ "allowed_algorithms", NULL, log_algorithms },
 	{ "jetstream", NULL, jetstream_log_reload },
 	{ "allow_non_tls", check_tls, log_tls },
 	{ "feature_flags", NULL, features_log_reload },

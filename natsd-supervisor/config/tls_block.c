@@ -87,7 +87,7 @@ load_authorities(struct tls_options *t, const char *file, struct err *e)
 {
 	if (file != NULL)
 		return (tls_files_authorities(file, &t->ca_pem, e));
-	if (t->verify && (t->ca_pem = tls_files_system(e)) == NULL)
+	if ((t->verify || t->verify_optional) && (t->ca_pem = tls_files_system(e)) == NULL)
 		return (-1);
 	return (0);
 }
@@ -117,6 +117,9 @@ tls_block_build(struct tls_block *b, struct err *e)
 	if (check_suites(b, e) != 0)
 		return (-1);
 	t->verify = t->verify || t->map;
+	if (t->verify && t->verify_optional)
+		return (err_set(e, "error parsing tls config, cannot combine 'verify: optional' with "
+		    "options requiring client certificates"));
 	if (t->timeout_ns == 0)
 		t->timeout_ns = TIMEOUT_NS;
 	if ((single ? load_single(b, e) : load_several(b, e)) != 0 || load_ca_file(b, e) != 0)
@@ -139,7 +142,7 @@ keep_from_file(struct tls_options *t, const struct tls_options *file)
 
 struct tls_options *
 tls_from_flags(const struct tls_options *file, const char *cert, const char *key, const char *ca,
-    bool verify, struct err *e)
+    enum tls_verify verify, struct err *e)
 {
 	struct tls_options *t = tls_options_new(e);
 
@@ -147,7 +150,8 @@ tls_from_flags(const struct tls_options *file, const char *cert, const char *key
 		return (NULL);
 	if (file != NULL)
 		keep_from_file(t, file);
-	t->verify = verify;
+	t->verify = verify == TLS_VERIFY_ON;
+	t->verify_optional = verify == TLS_VERIFY_OPTIONAL;
 	if (cert[0] == '\0')
 		err_set(e, "TLS Server certificate must be present and valid");
 	else if (key[0] == '\0')

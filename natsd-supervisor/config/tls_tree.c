@@ -72,7 +72,15 @@ set_insecure(struct tls_block *b, const struct conf_item *item)
 static bool
 set_verify(struct tls_block *b, const struct conf_item *item)
 {
-	return (take_bool(b, item, "verify", &b->t->verify));
+	const struct conf_value *v = item->value;
+
+	b->t->verify = v->kind == CONF_BOOL && v->boolean;
+	b->t->verify_optional = v->kind == CONF_STRING && loader_key(v->string, "optional");
+	if (v->kind == CONF_BOOL || b->t->verify_optional)
+		return (true);
+	loader_error(b->l, "error parsing tls config, expected 'verify' to be a boolean or "
+	    "'optional'");
+	return (false);
 }
 
 static bool

@@ -12,11 +12,13 @@
 /* tls_tree - NULL: told; the first mistake ends it. */
 struct tls_options *tls_tree(struct loader *, const struct conf_value *);
 
+enum tls_verify { TLS_VERIFY_OFF, TLS_VERIFY_ON, TLS_VERIFY_OPTIONAL };
+
 /*
  * tls_from_flags - the block that the command line makes: its files and defaults, over what the file's
  * block (NULL: there is none) says about time and verdicts.  NULL: the reason.
  */
 struct tls_options *tls_from_flags(const struct tls_options *file, const char *cert, const char *key,
-    const char *ca, bool verify, struct err *);
+    const char *ca, enum tls_verify, struct err *);
 
 #endif

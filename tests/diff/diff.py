@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""diff - what clients see of natsd, compared with what they see of nats-server 2.15.2.
+"""diff - what clients see of natsd, compared with what they see of nats-server 2.15.4.
 
 	diff.py [-j N] [-w 1,2,8] [--cuts N|all] [name ...]	natsd against the golden transcripts (TAP)
 	diff.py --record [name ...]	writes the transcripts of $NATS_SERVER to golden/
@@ -174,7 +174,7 @@ def run_all(jobs, parallel):
 def peer_binary():
 	path = os.environ.get("NATS_SERVER", "")
 	if not os.access(path, os.X_OK):
-		print("Bail out! NATS_SERVER does not name nats-server 2.15.2")
+		print("Bail out! NATS_SERVER does not name nats-server 2.15.4")
 		sys.exit(1)
 	return path
 

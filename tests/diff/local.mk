@@ -1,4 +1,4 @@
-# Differential tests: what clients see of natsd against what they see of nats-server 2.15.2.
+# Differential tests: what clients see of natsd against what they see of nats-server 2.15.4.
 DIFF_TESTS = tests/diff/diff.py
 TESTS += $(DIFF_TESTS)
 dist_check_SCRIPTS += $(DIFF_TESTS) tests/diff/script.py tests/diff/stream.py tests/diff/normal.py \

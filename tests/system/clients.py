@@ -173,7 +173,7 @@ def cli_bench_sub(server):
 
 def cli_account_info(server):
 	out = nats(server, "account", "info")
-	true("Connected Server Version: 2.15.2" in out and "127.0.0.1" in out, out)
+	true("Connected Server Version: 2.15.4" in out and "127.0.0.1" in out, out)
 
 
 def cli_check_connection(server):

@@ -22,7 +22,7 @@ def info_first_line_1(server):
 	info = json.loads(line[5:])
 	for key, want in (("proto", 1), ("headers", True), ("max_payload", 1048576), ("api_lvl", 5),
 	                  ("host", "127.0.0.1"), ("port", server.port), ("client_ip", "127.0.0.1"),
-	                  ("version", "2.15.2")):
+	                  ("version", "2.15.4")):
 		equal(info.get(key), want, key)
 	true(re.fullmatch(r"N[A-Z2-7]{55}", info["server_id"]), "server_id %r" % info["server_id"])
 	equal(info["server_name"], info["server_id"], "server_name")

@@ -36,6 +36,7 @@ SYSTEM_TESTS = \
 	tests/system/storm.py \
 	tests/system/log_texts.py \
 	tests/system/mappings.py \
+	tests/system/edges.py \
 	tests/system/core.py \
 	tests/system/process.py \
 	tests/system/slow.py \

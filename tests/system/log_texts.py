@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""What the log says of a client: every line of a session, in its order, as nats-server 2.15.2 says it.
+"""What the log says of a client: every line of a session, in its order, as nats-server 2.15.4 says it.
 
 log_texts.expected holds what nats-server itself wrote in these sessions.  It is made anew by
 

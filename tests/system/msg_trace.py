@@ -110,7 +110,7 @@ def event_45(server):
 	s = event["server"]
 	equal(list(s), ["name", "host", "id", "ver", "tags", "metadata", "feature_flags", "jetstream", "flags", "seq", "time"])
 	equal([s["name"], s["host"], s["id"], s["ver"], s["tags"], s["metadata"], s["jetstream"], s["flags"]],
-	      ["traced", "127.0.0.1", c.info["server_id"], "2.15.2", ["x:1", "y"], {"color": "blue"}, False, 0])
+	      ["traced", "127.0.0.1", c.info["server_id"], "2.15.4", ["x:1", "y"], {"color": "blue"}, False, 0])
 	equal(s["feature_flags"], {"js_ack_fc_v2": False, "js_api_reply_v2": False, "js_raft_delete_range": True,
 	                           "js_snapshot_sources": False})
 	true(s["time"].endswith("Z"), "UTC")
@@ -432,7 +432,7 @@ def hearer_without_headers(server):
 	"""Two blanks, where the reply would be, with headers and without."""
 	c = as_user(server)
 	plain = Client(server, dict(QUIET, user="a", **{"pass": "p"}))
-	for options, mark in ((plain, b"MSG trace 1  "), (as_user(server), b"HMSG trace 1  40 ")):
+	for options, mark in ((plain, b"MSG trace 1 "), (as_user(server), b"HMSG trace 1 40 ")):
 		options.sub("trace")
 		options.flush()
 		c.hpub("foo", block(DEST, "Accept-Encoding: other"))

@@ -85,8 +85,8 @@ SUBSCRIBE = {
 	"t5": ({"allow": [">"], "deny": ["> >"]}, [("foo", None, True), ("foo", "bar", False)]),
 	"t6": ({"deny": ["foo >"]}, [("foo", "bar", False), ("foo", None, True), ("bar", "bar", True)]),
 	"t7": ({"allow": [">"], "deny": ["foo.bar"]}, [("foo.*", None, True), ("foo.bar", None, False)]),
-	"t8": ({"allow": [">"], "deny": ["foo.*"]}, [("foo.>", None, False), ("foo.*", None, False), (">", None, True)]),
-	"t9": ({"allow": ["foo.*"]}, [("foo.>", None, True), ("foo.*", None, True), (">", None, False)]),
+	"t8": ({"allow": [">"], "deny": ["foo.*"]}, [("foo.>", None, True), ("foo.*", None, False), (">", None, True)]),
+	"t9": ({"allow": ["foo.*"]}, [("foo.>", None, False), ("foo.*", None, True), (">", None, False)]),
 	"t11": ({"deny": ["foo q"]}, [("foo", "r", True), ("foo", "q", False), ("foo", None, True)]),
 	"t10": ({"allow": ["foo.bar"]}, [("foo.*", None, False), ("foo.bar", None, True)]),
 }
@@ -353,13 +353,15 @@ def ref_denied(rules, subject, queue):
 
 def ref_subscribe(rules, subject, queue):
 	lists = rules["subscribe"]
+	if subject.endswith(">"):  # only an entry that ends in > covers it
+		lists = {name: [e for e in entries if e.split()[0].endswith(">")] for name, entries in lists.items()}
 	ok = True
 	if "allow" in lists:
 		ok = plain(lists["allow"], subject)
 		patterns = queue_rules(lists["allow"], subject)
 		if queue and patterns:
 			ok = queue_fits(queue, patterns)
-	return ok and not ref_denied(rules, subject, queue)
+	return ok and not ref_denied({"subscribe": lists}, subject, queue)
 
 
 class Chance(random.Random):

@@ -26,7 +26,7 @@ def version_49():
 	for flag in ("-v", "--version", "-version", "version"):
 		out = run(flag)
 		equal(out.returncode, 0, flag)
-		equal(out.stdout.splitlines()[0].split(" (")[0], "nats-server: v2.15.2", flag)
+		equal(out.stdout.splitlines()[0].split(" (")[0], "nats-server: v2.15.4", flag)
 		equal(out.stderr, "", flag)
 
 

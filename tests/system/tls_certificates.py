@@ -144,6 +144,28 @@ for case, function in REFUSED.items():
 	add("refuses_" + case, chain_case(function, "refused"), server=False)
 
 
+@test(config=block(ROOT, "verify: optional"))
+def optional_certificate(server):
+	shown = (None, OWN, Authority().issue("stranger"))
+	equal([visit(server, client_context(cert))[0] for cert in shown], ["full", "full", "refused"])
+	with TlsClient(server) as c:
+		true("tls_verify" not in c.info, "INFO has tls_verify")
+
+
+@test(args=("--tlsverify=optional", "--tlscert", OWN.cert, "--tlskey", OWN.key, "--tlscacert", ROOT.cert))
+def optional_certificate_by_flag(server):
+	optional_certificate(server)
+
+
+@test(config=block(ROOT))
+def verify_goes_with_its_block(server):
+	server.configure("")
+	server.signal(signal.SIGHUP)
+	server.wait_log("Reloaded server configuration")
+	with TlsClient(server, shake=False) as c:
+		equal([key for key in c.info if key.startswith("tls_")], [])
+
+
 # ---- sessions ----
 
 

@@ -230,7 +230,6 @@ struct selection {
 	const struct snapshot_conn **list;
 	size_t n, size;
 	size_t first, shown;
-	uint64_t total;
 	bool failed;
 };
 
@@ -276,7 +275,6 @@ consider(struct selection *s, const struct page_connz *o, const struct snapshot_
 
 	if (!in_account(o, c))
 		return;
-	s->total++;
 	if (!passes(o, c) || s->failed || (o->cid != 0 && s->n == 1))
 		return;
 	if (s->n == s->size) {
@@ -311,7 +309,9 @@ compare(const void *a, const void *b, void *ctx)
 	ky = o->sort->key(y, o->f);
 	if (kx != ky)
 		return ((kx < ky) != o->sort->descending ? -1 : 1);
-	return (x->cid < y->cid ? -1 : x->cid > y->cid);
+	if (x->cid == y->cid)
+		return (0);
+	return ((x->cid < y->cid) != o->sort->descending ? -1 : 1);
 }
 
 /* The part of the list that offset and limit name; the sum of both may be more than a number. */
@@ -338,8 +338,6 @@ select_conns(const struct page_connz *o, const struct facts *f)
 		for (k = 0; k < part->nconns; k++)
 			consider(&s, o, &part->conns[k]);
 	}
-	if (o->acc == NULL && o->state != PAGE_CLOSED && o->state != PAGE_NEITHER)
-		s.total = facts_conns(f); /* of all, though only one was asked for */
 	for (k = 0; k < f->nclosed; k++)
 		consider(&s, o, &f->closed[k]);
 	if (s.n > 0)
@@ -477,7 +475,7 @@ connz_build(struct page_call *call, const struct facts *f, struct buf *out)
 	json_kstr(&j, "server_id", unknown ? STR_NONE : str_of(f->o->server_id));
 	json_ktime(&j, "now", f->now, false);
 	json_ku64(&j, "num_connections", s.shown);
-	json_ku64(&j, "total", s.total);
+	json_ku64(&j, "total", s.n);
 	json_ki64(&j, "offset", o->offset);
 	json_ki64(&j, "limit", o->limit);
 	json_key(&j, "connections");

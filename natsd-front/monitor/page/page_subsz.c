@@ -3,6 +3,7 @@
  */
 #include "config.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 #include "common/subject/subject.h"
@@ -77,59 +78,57 @@ is_candidate(const struct page_subsz *s, const struct snapshot_sub *sub)
 	return (s->test == NULL || subject_matches(str_of(s->test), str_of(sub->subject)));
 }
 
-struct listing {
-	struct json_out *j;
-	uint64_t skip, left, total;
-	bool begun;
-};
-
-static void
-list_one(struct listing *l, const struct snapshot_sub *sub)
+static int
+compare(const void *a, const void *b)
 {
-	l->total++;
-	if (l->skip > 0) {
-		l->skip--;
-		return;
-	}
-	if (l->left == 0 || l->j == NULL)
-		return;
-	l->left--;
-	if (!l->begun) {
-		json_key(l->j, "subscriptions_list");
-		json_array_begin(l->j);
-		l->begun = true;
-	}
-	page_sub_json(l->j, sub, true);
+	const struct snapshot_sub *x = a, *y = b;
+
+	if (x->cid != y->cid)
+		return (x->cid < y->cid ? -1 : 1);
+	return (strcmp(x->sid, y->sid));
 }
 
-static void
-list_conn(struct listing *l, const struct page_subsz *s, const struct snapshot_conn *c)
+static int
+collect(struct buf *list, const struct page_subsz *s, const struct snapshot_conn *c)
 {
-	uint32_t i;
-
-	for (i = 0; c->subs != NULL && i < c->nsubs; i++) {
-		if (is_candidate(s, &c->subs[i]))
-			list_one(l, &c->subs[i]);
-	}
+	for (uint32_t i = 0; c->subs != NULL && i < c->nsubs; i++)
+		if (is_candidate(s, &c->subs[i]) && buf_add(list, &c->subs[i], sizeof(*c->subs)) != 0)
+			return (-1);
+	return (0);
 }
 
-/* One worker's after the other's; without j they are only counted. */
-static uint64_t
+/* Sorted by connection and sid, so that pages follow each other without gaps. */
+static void
+write_list(struct json_out *j, const struct page_subsz *s, struct snapshot_sub *subs, size_t n)
+{
+	uint64_t first = (uint64_t)s->offset;
+
+	json_ku64(j, "total", n);
+	json_ki64(j, "offset", s->offset);
+	json_ki64(j, "limit", s->limit);
+	if (first >= n)
+		return;
+	qsort(subs, n, sizeof(*subs), compare);
+	json_key(j, "subscriptions_list");
+	json_array_begin(j);
+	for (uint64_t i = first; i < n && i - first < (uint64_t)s->limit; i++)
+		page_sub_json(j, &subs[i], true);
+	json_array_end(j);
+}
+
+static int
 list(struct json_out *j, const struct page_subsz *s, const struct facts *f)
 {
-	struct listing l = { .j = j, .skip = (uint64_t)s->offset, .left = (uint64_t)s->limit };
-	const struct snapshot_part *part;
-	unsigned i;
-	uint32_t k;
+	struct buf subs = BUF_INIT(SIZE_MAX / 2);
+	int rc = 0;
 
-	for (i = 0; i < f->workers->nparts; i++) {
-		part = &f->workers->parts[i];
-		for (k = 0; k < part->nconns; k++)
-			list_conn(&l, s, &part->conns[k]);
-	}
-	if (l.begun)
-		json_array_end(j);
-	return (l.total);
+	for (unsigned i = 0; s->subs && i < f->workers->nparts; i++)
+		for (uint32_t k = 0; k < f->workers->parts[i].nconns && rc == 0; k++)
+			rc = collect(&subs, s, &f->workers->parts[i].conns[k]);
+	if (rc == 0)
+		write_list(j, s, (void *)subs.data, subs.len / sizeof(struct snapshot_sub));
+	buf_free(&subs);
+	return (rc);
 }
 
 static int
@@ -143,11 +142,8 @@ subsz_build(struct page_call *call, const struct facts *f, struct buf *out)
 	json_kstr(&j, "server_id", str_of(f->o->server_id));
 	json_ktime(&j, "now", f->now, false);
 	statistics(&j, s, f);
-	json_ku64(&j, "total", s->subs ? list(NULL, s, f) : 0);
-	json_ki64(&j, "offset", s->offset);
-	json_ki64(&j, "limit", s->limit);
-	if (s->subs)
-		(void)list(&j, s, f);
+	if (list(&j, s, f) != 0)
+		return (-1);
 	page_natsd(&j, call, f);
 	json_object_end(&j);
 	return (json_end(&j));

@@ -79,6 +79,7 @@ limits(struct json_out *j, const struct facts *f)
 	json_ki64(j, "https_port", o->https_port);
 	seconds(j, "auth_timeout", o->access->timeout_ns);
 	json_ki64(j, "max_control_line", o->max_control_line);
+	json_ki64_oe(j, "max_connect_line", o->max_connect_line);
 	json_ki64(j, "max_payload", o->max_payload);
 	json_ki64(j, "max_pending", o->max_pending);
 	empty(j, "cluster");
@@ -167,6 +168,8 @@ configuration(struct json_out *j, const struct facts *f)
 	server_info_tags(j, o);
 	server_info_metadata(j, o);
 	server_info_features(j, o);
+	server_info_list(j, "allowed_algorithms", o->allowed_algorithms);
+	server_info_list(j, "key_algorithms", "ed25519");
 	json_kstr_oe(j, "system_account", facts_system_account(f));
 }
 

@@ -37,7 +37,7 @@ def varz(server):
 	with used(server):
 		v = page(server, "/varz")
 		true(re.match(r"^N[A-Z2-7]{55}$", v["server_id"]), v["server_id"])
-		equal(v["version"], "2.15.2")
+		equal(v["version"], "2.15.4")
 		equal(v["port"], server.port)
 		equal(v["http_port"], -1)
 		for key, want in (("connections", 1), ("total_connections", 1), ("in_msgs", 1), ("in_bytes", 5),
@@ -121,10 +121,10 @@ def connz_one(server):
 	with Client(server, connect=QUIET), used(server):
 		cid = [c for c in conns(server) if c["subscriptions"] == 2][0]["cid"]
 		p = page(server, "/connz?cid=%d" % cid)
-		equal((p["num_connections"], p["total"], p["limit"]), (1, 2, 1))
+		equal((p["num_connections"], p["total"], p["limit"]), (1, 1, 1))
 		equal(p["connections"][0]["cid"], cid)
 		p = page(server, "/connz?cid=999999")
-		equal((p["num_connections"], p["total"], p["connections"]), (0, 2, []))
+		equal((p["num_connections"], p["total"], p["connections"]), (0, 0, []))
 
 
 @test(http=True, workers=(1, 2))

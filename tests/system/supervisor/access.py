@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Who may connect, and TLS: what these blocks may say, in nats-server's own words.
 
-Each row was recorded from nats-server 2.15.2 (and is checked against it with -s): the text of a file
+Each row was recorded from nats-server 2.15.4 (and is checked against it with -s): the text of a file
 and what `-t` says about it, in any order; None: it is valid.  F stands for the file's name, U-KEY for
 the public key of a user, "CERT" and "KEY" for files that fit each other, "KEY2" for another key,
 "GARB" for one without PEM and "EMPTY" for an empty one.
@@ -366,7 +366,7 @@ TLS = (
 	('tls { cert_file: "CERT", key_file: "KEY", ca_file: "CERT", verify: true }', None),
 	('tls { cert_file: "CERT", key_file: "KEY", verify: true }', None),
 	('tls { verify: 5 }',
-	 ("F:1:6: error parsing tls config, expected 'verify' to be a boolean",)),
+	 ("F:1:6: error parsing tls config, expected 'verify' to be a boolean or 'optional'",)),
 	('tls { verify_and_map: 5 }',
 	 ("F:1:6: error parsing tls config, expected 'verify_and_map' to be a boolean",)),
 	('tls { verify_and_map: true }', None),

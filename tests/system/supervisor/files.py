@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """What a configuration file may look like, and what comes of it: the checklist of config.md, whose numbers end the names.
 
-Checked against nats-server 2.15.2 with -s."""
+Checked against nats-server 2.15.4 with -s."""
 
 import os
 import re

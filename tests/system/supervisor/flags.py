@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""The command line: what is said where, and the exit code; recorded from nats-server 2.15.2."""
+"""The command line: what is said where, and the exit code; recorded from nats-server 2.15.4."""
 
 import json
 import os
@@ -93,7 +93,7 @@ def version_comes_first():
 	for args in (["-p=0x10", "-v"], ["-v", "-h"], ["-v", "foo"], ["VERSION"], ["-V=false", "-version"]):
 		out = run(args)
 		equal(out.returncode, 0, args)
-		equal(out.stdout.split("\n")[0], "nats-server: v2.15.2", args)
+		equal(out.stdout.split("\n")[0], "nats-server: v2.15.4", args)
 	out = run(["HELP"])
 	equal((out.returncode, "Usage:" in out.stdout), (0, True))
 

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """What the options' values may be, in nats-server's own words.
 
-Each row was recorded from nats-server 2.15.2 (and is checked against it with -s): the text of a file
+Each row was recorded from nats-server 2.15.4 (and is checked against it with -s): the text of a file
 and what `-t` says about it, in any order; None: it is valid.  F stands for the file's name.
 """
 

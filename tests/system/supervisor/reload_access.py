@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """Reload of users, accounts and TLS: nats-server's lines and refusals (config.md 12), recorded from
-2.15.2 and checked against it with -s."""
+2.15.4 and checked against it with -s."""
 
 import os
 import re

@@ -130,7 +130,7 @@ static const struct {
 	{ STR("*.a"),	    STR("b.*"),	     false,  true },
 	{ STR("*.a"),	    STR("*.b"),	     false,  false },
 	{ STR("x.*foo"),    STR("*.bar"),    false,  false },
-	{ STR("*.*foo"),    STR("*.bar"),    false,  true },
+	{ STR("*.*foo"),    STR("*.bar"),    false,  false },
 	{ STR("a.b"),	    STR("*foo.b"),   false,  false },
 };
 

@@ -125,14 +125,14 @@ static const struct {
 	{ "{\"verbose\":1}",
 	    "json: cannot unmarshal number into Go struct field ClientOpts.verbose of type bool" },
 	{ "{\"VERBOSE\":\"x\"}",
-	    "json: cannot unmarshal string into Go struct field ClientOpts.verbose of type bool" },
+	    "json: cannot unmarshal string into Go struct field ClientOpts.VERBOSE of type bool" },
 	{ "{\"protocol\":1.5}",
 	    "json: cannot unmarshal number 1.5 into Go struct field ClientOpts.protocol of type int" },
 	{ "[]", "json: cannot unmarshal array into Go value of type server.ClientOpts" },
 	{ "{\"a\":tru}", "invalid character '}' in literal true (expecting 'e')" },
-	{ "{\"a\":\"\x01\"}", "invalid character '\\x01' in string literal" },
-	{ "\xff", "invalid character '\xc3\xbf' looking for beginning of value" },
-	{ "{\"a\":\"\\", "invalid character ' ' in string escape code" },
+	{ "{\"a\":\"\x01\"}", "invalid character '\\x01' in string" },
+	{ "\xff", "invalid character '\\xff' looking for beginning of value" },
+	{ "{\"a\":\"\\", "unexpected end of JSON input" },
 	{ "{\"a\":1", "unexpected end of JSON input" },
 };
 

@@ -116,17 +116,30 @@ ref_denied(const struct list *deny, const char *subject, const char *queue)
 	return (queue[0] != '\0' && ref_queued(deny, subject, queue) == 1);
 }
 
+/* The entries that match everything that the filter matches. */
+static struct list
+covering(const struct list *all, const char *filter)
+{
+	struct list some = { .given = all->given };
+
+	for (size_t i = 0; i < all->n; i++)
+		if (subject_subset(str_of(filter), str_of(all->at[i].subject)))
+			some.at[some.n++] = all->at[i];
+	return (some);
+}
+
 static bool
 ref_subscribe(const struct rules *r, const char *subject, const char *queue)
 {
+	struct list allow = covering(&r->sub_allow, subject), deny = covering(&r->sub_deny, subject);
 	bool ok = true;
 
-	if (r->sub_allow.given) {
-		ok = ref_plain(&r->sub_allow, subject) != 0;
-		if (queue[0] != '\0' && ref_queued(&r->sub_allow, subject, queue) != -1)
-			ok = ref_queued(&r->sub_allow, subject, queue) == 1;
+	if (allow.given) {
+		ok = ref_plain(&allow, subject) != 0;
+		if (queue[0] != '\0' && ref_queued(&allow, subject, queue) != -1)
+			ok = ref_queued(&allow, subject, queue) == 1;
 	}
-	return (ok && !ref_denied(&r->sub_deny, subject, queue));
+	return (ok && !ref_denied(&deny, subject, queue));
 }
 
 static bool
@@ -208,8 +221,8 @@ static const struct {
 	{ ">", "> >", "foo", "bar", false, true },
 	{ NULL, "foo >", "foo", "bar", false, true },
 	{ ">", "foo.bar", "foo.*", "", true, true },
-	{ ">", "foo.*", "foo.>", "", false, true },
-	{ "foo.*", NULL, "foo.>", "", true, false },
+	{ ">", "foo.*", "foo.>", "", true, true },
+	{ "foo.*", NULL, "foo.>", "", false, false },
 	{ "foo.bar", NULL, "foo.*", "", false, false },
 	{ NULL, "foo", "foo.>", "", true, false },
 	{ NULL, "foo.a", "foo.>", "", true, true },

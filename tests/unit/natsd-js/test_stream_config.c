@@ -1,5 +1,5 @@
 /*
- * Configurations of streams, as nats-server 2.15.2 takes and refuses them.
+ * Configurations of streams, as nats-server 2.15.4 takes and refuses them.
  */
 #include "config.h"
 

@@ -1,0 +1,27 @@
+/*
+ * reserved - subjects that mean something to the server itself.
+ */
+#ifndef FRONT_RESERVED_H
+#define FRONT_RESERVED_H
+
+#include "common/base/str.h"
+
+/* reserved_js_request - what follows `$JS.API.` or `$JS.<domain>.API.`; empty for other subjects. */
+static inline struct str
+reserved_js_request(struct str subject)
+{
+	const char *end = subject.p + subject.n, *dot;
+
+	if (!str_starts(subject, STR("$JS.")) || str_starts(subject, STR("$JS.ACK.")) ||
+	    str_starts(subject, STR("$JS.FC.")))
+		return (STR_NONE);
+	dot = subject.p + 3;
+	for (int token = 0; token < 2 && dot != NULL; token++) {
+		if (end - dot > 5 && memcmp(dot, ".API.", 5) == 0)
+			return ((struct str){ dot + 5, (size_t)(end - dot - 5) });
+		dot = memchr(dot + 1, '.', (size_t)(end - dot - 1));
+	}
+	return (STR_NONE);
+}
+
+#endif

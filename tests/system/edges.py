@@ -1,0 +1,127 @@
+#!/usr/bin/env python3
+"""Small rules of the protocol and the command line.  Checked against nats-server with -s."""
+
+import json
+import pathlib
+import signal
+import subprocess
+import tempfile
+import urllib.request
+
+from natsd import equal, main, seconds, server_binary, test, true
+from wire import QUIET, Client
+
+USERS = """authorization { users: [
+	{ user: allow, password: p, permissions: { subscribe: "foo.*" } }
+	{ user: deny, password: p, permissions: { subscribe: { deny: "foo.*" } } }
+] }"""
+LAME = "lame_duck_duration: '2m', lame_duck_grace_period: '1m'"
+
+
+def page(server, path):
+	with urllib.request.urlopen(f"http://127.0.0.1:{server.http}{path}", timeout=seconds(10)) as reply:
+		return json.load(reply)
+
+
+def login(server, user):
+	return Client(server, {**QUIET, "user": user, "pass": "p"})
+
+
+@test(config=USERS)
+def permission_covers_the_whole_filter(server):
+	with login(server, "allow") as allow, login(server, "deny") as deny:
+		allow.sub("foo.>")
+		allow.expect_err('Permissions Violation for Subscription to "foo.>"')
+		deny.sub("foo.>")
+		deny.pub("foo.a", "filtered")
+		deny.pub("foo.a.b", "delivered")
+		equal(deny.msg().payload, b"delivered")
+
+
+@test()
+def reply_under_js_is_refused(server):
+	with Client(server, QUIET) as c:
+		c.pub("a", reply="$JS.API.STREAM.DELETE.S")
+		c.expect_err('Permissions Violation for Publish with Reply of "$JS.API.STREAM.DELETE.S"')
+
+
+@test(config="accounts { $SYS { users: [{ user: sys, password: p }] } }")
+def event_has_single_spaces(server):
+	with login(server, "sys") as c:
+		c.sub("$SYS.ACCOUNT.*.DISCONNECT")
+		c.flush()
+		with login(server, "sys") as other:
+			other.flush()
+		c.expect_re(rb"MSG \S+ 1 \d+\r\n")
+
+
+@test(config="max_connect_line: 8192")
+def connect_has_its_own_line_limit(server):
+	with Client(server, dict(QUIET, name="n" * 5000)) as c:
+		c.flush()
+		c.sub("s" * 5000)
+		c.expect_err("maximum control line exceeded")
+	with Client(server, dict(QUIET, name="n" * 8192)) as c:
+		c.expect_err("maximum control line exceeded")
+
+
+@test(config="max_control_line: 2000", http=True)
+def varz_shows_connect_line_and_algorithms(server):
+	varz = page(server, "/varz")
+	equal([varz["max_connect_line"], varz["key_algorithms"], varz.get("allowed_algorithms")],
+	      [2000, ["ed25519"], None])
+	server.configure("allowed_algorithms: [ED25519]")
+	server.signal(signal.SIGHUP)
+	server.wait_log("Reloaded server configuration")
+	equal(page(server, "/varz")["allowed_algorithms"], ["ed25519", "ed25519-nkey"])
+
+
+@test(workers=(2,), config=USERS, http=True)
+def pages_of_lists_fit_together(server):
+	clients = [login(server, user) for user in ("allow", "deny", "allow")]
+	for c in clients:
+		c.send("SUB foo.a b\r\nSUB foo.a a\r\nPING\r\n")
+		c.until(b"PONG\r\n")
+	cids = [c.info["client_id"] for c in clients]
+	equal([page(server, "/connz?" + query)["total"] for query in ("user=allow", f"cid={cids[0]}")], [2, 1])
+	equal([page(server, f"/connz?sort=msgs_to&limit=1&offset={i}")["connections"][0]["cid"] for i in range(3)],
+	      cids[::-1])
+	equal([(s["cid"], s["sid"]) for s in page(server, "/subsz?subs=1&test=foo.a")["subscriptions_list"]],
+	      [(cid, sid) for cid in cids[::2] for sid in "ab"])
+
+
+@test(config=LAME, natsd_only=True)
+def term_right_after_lame_duck(server):
+	with Client(server, QUIET) as c:
+		c.flush()
+		for number in (signal.SIGSTOP, signal.SIGUSR2, signal.SIGTERM, signal.SIGCONT):
+			server.signal(number)
+		server.wait_log("Entering lame duck mode")
+		server.signal(signal.SIGUSR1)
+		server.wait_log("File log re-opened")
+		c.flush()
+		true("Initiating Shutdown" not in server.log(), "the server is shutting down")
+		server.signal(signal.SIGINT)
+		c.expect_eof()
+
+
+@test(server=False)
+def reload_is_tested():
+	with tempfile.TemporaryDirectory() as folder:
+		old, new = pathlib.Path(folder, "old.conf"), pathlib.Path(folder, "new.conf")
+		old.write_text("debug: false\n")
+		for flags, text, status, words in (
+			(["-t"], "debug: true", 0, "new.conf can be reloaded"),
+			(["-t"], "max_subs: 1", 3, "config reload not supported for MaxSubs"),
+			(["-t"], "nonsense: 1", 1, "unknown field"),
+			(["-t"], "allowed_algorithms: []", 1, "cannot be empty"),
+			(["-t"], "allowed_algorithms: [ml-dsa-44]", 1, 'unsupported algorithm "ml-dsa-44"'),
+			([], "debug: true", 1, "only be used together with -t"),
+		):
+			new.write_text(text + "\n")
+			done = subprocess.run([server_binary(), *flags, "-c", old, "--test_reload", new],
+			                      capture_output=True, text=True, timeout=seconds(20), check=False)
+			equal((done.returncode, words in done.stderr), (status, True), done.stderr)
+
+
+main()
