@@ -22,6 +22,7 @@ natsd_js_libjetstream_a_SOURCES = \
 	natsd-js/jetstream/endpoint.c natsd-js/jetstream/endpoint.h \
 	natsd-js/jetstream/jetstream.c natsd-js/jetstream/jetstream.h \
 	natsd-js/jetstream/jetstream_priv.h \
+	natsd-js/jetstream/monitor.c natsd-js/jetstream/monitor.h \
 	natsd-js/jetstream/names.c natsd-js/jetstream/names.h \
 	natsd-js/jetstream/proposal.c natsd-js/jetstream/proposal.h \
 	natsd-js/jetstream/request.c natsd-js/jetstream/request.h \

@@ -11,6 +11,7 @@
 #include "common/ring/shm.h"
 #include "natsd-js/echo.h"
 #include "natsd-js/jetstream/jetstream.h"
+#include "natsd-js/jetstream/monitor.h"
 #include "natsd-js/service.h"
 
 struct service {
@@ -134,8 +135,15 @@ service_status(void *ctx, struct json_out *j)
 	struct service *s = ctx;
 
 	echo_role.status(s->echo, j);
+}
+
+static void
+service_report(void *ctx, const struct frame_query *query, struct json_out *j)
+{
+	struct service *s = ctx;
+
 	if (s->jetstream != NULL)
-		jetstream_status(s->jetstream, j);
+		jetstream_report(s->jetstream, query, j);
 }
 
 static void
@@ -168,6 +176,7 @@ const struct hub_role service_role = {
 	.nobody = service_nobody,
 	.heard = service_heard,
 	.status = service_status,
+	.report = service_report,
 	.configured = service_configured,
 	.stop = service_stop,
 };

@@ -65,8 +65,6 @@ struct hub_role {
 	void (*report)(void *ctx, const struct frame_query *, struct json_out *);
 	/* stop - after the last turn.  May be NULL. */
 	void (*stop)(void *ctx, struct hub *);
-	/* validate - may refuse the options of a reload.  0; -1: the reason.  May be NULL. */
-	int (*validate)(void *ctx, const struct options *next, struct err *);
 	/* configured - a reload has changed hub_options(); the account table holds every account
 	 * that they name.  Pointers into the previous options are invalid.  May be NULL. */
 	void (*configured)(void *ctx, struct hub *);

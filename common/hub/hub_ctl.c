@@ -78,10 +78,6 @@ on_config(struct hub *h, struct ctl_msg *m)
 		use_options(h, &o);
 		return;
 	}
-	if (good && h->role->validate != NULL && h->role->validate(h->ctx, &o, &e) != 0) {
-		options_free(&o);
-		good = false;
-	}
 	if (h->next_valid)
 		options_free(&h->next_options);
 	h->next_valid = good;

@@ -324,7 +324,7 @@ hub_work(struct hub *h, const struct hub_place *place, bool working)
 static void
 link_status(struct hub *h, struct hub_link *l, const struct frame_status_ask *ask)
 {
-	struct buf text = BUF_INIT(FRAME_STATUS_MAX / 2);
+	struct buf text = BUF_INIT(FRAME_STATUS_MAX);
 	struct frame_status answer = { .token = ask->token };
 	struct json_out j;
 	struct hub_link *i;
@@ -349,10 +349,14 @@ link_status(struct hub *h, struct hub_link *l, const struct frame_status_ask *as
 	}
 	json_array_end(&j);
 	h->role->status(h->ctx, &j);
+	if (h->role->report != NULL)
+		h->role->report(h->ctx, &ask->query, &j);
 	json_object_end(&j);
 	answer.json = buf_str(&text);
-	if (json_end(&j) == 0 && !l->peer_gone)
+	if (!l->peer_gone && (json_end(&j) != 0 || frame_send_status(l->out, &answer, NULL) != 0)) {
+		answer.json = STR(FRAME_STATUS_TOO_LARGE);
 		frame_send_status(l->out, &answer, NULL);
+	}
 	buf_free(&text);
 }
 

@@ -116,6 +116,8 @@ enum frame_query_part {
 	QUERY_DIRECT = 1 << 5,	  /* and their direct consumers */
 	QUERY_CONFIG = 1 << 6,	  /* and the configuration of each */
 	QUERY_HEALTH = 1 << 7,	  /* "faults", "stream_found", "consumer_found" */
+	QUERY_PAST_LOSSES = 1 << 8, /* among the faults, losses before a stream's first message */
+	QUERY_LATENCY = 1 << 9,	    /* "delivery_latency" in consumers that sample */
 };
 
 #define QUERY_NAME_MAX 256u /* one more than any name has */
@@ -131,6 +133,8 @@ struct frame_status_ask { /* a monitoring page asks for its share */
 	struct frame_query query;
 	struct frame_tail tail;
 };
+
+#define FRAME_STATUS_TOO_LARGE "{}" /* in place of a reply that exceeds the frame or the ring */
 
 struct frame_status {
 	uint64_t token;

@@ -63,6 +63,7 @@ struct facts {
 	struct snapshot_conn *closed;
 	size_t nclosed;
 	char *js_report;       /* well-formed JSON; NULL: not needed, JetStream off, or no reply */
+	bool js_too_large;     /* so it lacks the details of accounts */
 	struct mono js_ask_at; /* after a timeout natsd-js is not asked before this */
 };
 

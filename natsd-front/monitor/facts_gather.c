@@ -33,7 +33,16 @@ gather_js(struct facts *f, struct shared *shared, const struct frame_query *quer
 	if (!f->o->jetstream || query->parts == 0 || mono_before(asked, f->js_ask_at))
 		return;
 	f->js_report = snapshot_js(shared, query, FACTS_JS_PATIENCE_MS);
-	if (f->js_report == NULL) {
+	if (f->js_report != NULL && strcmp(f->js_report, FRAME_STATUS_TOO_LARGE) == 0) {
+		struct frame_query less = *query;
+
+		free(f->js_report);
+		f->js_report = NULL;
+		f->js_too_large = true;
+		less.parts &= ~(uint32_t)QUERY_ACCOUNTS;
+		if (less.parts != query->parts)
+			gather_js(f, shared, &less);
+	} else if (f->js_report == NULL) {
 		f->js_ask_at = mono_add_ns(mono_now(), mono_diff_ns(mono_now(), asked) / 2);
 	} else if (json_in_check(str_of(f->js_report), why) != 0) {
 		log_error("monitoring: the reply of natsd-js is not JSON: %s", why);
@@ -84,6 +93,7 @@ facts_forget(struct facts *f)
 	f->o = NULL;
 	snapshot_free(f->workers);
 	f->workers = NULL;
+	f->js_too_large = false;
 	free(f->js_report);
 	f->js_report = NULL;
 	for (i = 0; i < f->nclosed; i++)

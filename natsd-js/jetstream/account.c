@@ -1,5 +1,7 @@
 #include "config.h"
 
+#include <stdio.h>
+
 #include "natsd-js/jetstream/api.h"
 #include "natsd-js/jetstream/proposal.h"
 
@@ -36,10 +38,16 @@ static void
 read_account_table(struct jetstream *js)
 {
 	const struct account_table *table = hub_accounts(js->hub);
+	const struct access *access = js->options->access;
 	char name[ACCOUNT_NAME_MAX + 1];
 	struct js_account *a;
 
 	while (account_table_name(table, js->account_ids_seen + 1, name) == 0) {
+		/* The table calls the system account $SYS, whatever its name. */
+		if (js->account_ids_seen + 1 == ACCOUNT_SYSTEM &&
+		    access->system_account != ACCESS_NO_ACCOUNT && access->system_account != 0)
+			snprintf(name, sizeof(name), STR_FMT,
+			    STR_ARG(access->accounts[access->system_account].name));
 		if ((a = name_list_find(&js->accounts, str_of(name))) == NULL)
 			a = account_new(js, str_of(name));
 		/* A name that comes again has a new number, under which it subscribes anew. */

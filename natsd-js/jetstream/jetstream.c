@@ -211,17 +211,6 @@ jetstream_turn(struct jetstream *js)
 	return (due <= js->now ? 0 : (int)((due - js->now - 1) / NS_PER_MS) + 1);
 }
 
-void
-jetstream_status(struct jetstream *js, struct json_out *j)
-{
-	const struct js_account *a;
-	uint64_t streams = 0;
-
-	NAME_LIST_FOREACH(a, &js->accounts)
-		streams += a->streams.count;
-	json_ku64(j, "streams", streams);
-}
-
 struct str
 js_server_name(const struct jetstream *js)
 {

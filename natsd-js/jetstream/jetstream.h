@@ -32,7 +32,6 @@ void jetstream_message(struct jetstream *, const struct hub_request *);
 void jetstream_nobody(struct jetstream *, const struct frame_nobody *);
 void jetstream_heard(struct jetstream *, const struct frame_heard *);
 int jetstream_turn(struct jetstream *);
-void jetstream_status(struct jetstream *, struct json_out *);
 
 /* Every subscription id of JetStream has this bit. */
 #define JETSTREAM_SID (UINT64_C(1) << 63)

@@ -364,6 +364,14 @@ stream_state(struct stream *s, struct stream_state *st)
 }
 
 uint64_t
+stream_lost(struct stream *s, bool ever)
+{
+	if (ever || s->lost.size == 0)
+		return (s->lost.size);
+	return (s->messages == 0 ? 0 : seqset_count(&s->lost, stream_first_seq(s), s->last_seq));
+}
+
+uint64_t
 stream_messages(const struct stream *s)
 {
 	return (s->messages);

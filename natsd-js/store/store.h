@@ -203,6 +203,9 @@ int64_t stream_created(const struct stream *);
  * is not known, which is not the same as nothing. */
 const char *stream_fenced(const struct stream *);
 
+/* stream_lost - sequences that the medium lost: ever, or only from the first message on. */
+uint64_t stream_lost(struct stream *, bool ever);
+
 /* stream_compress - its blocks are compressed from the next one on; for this life of the store. */
 enum store_result stream_compress(struct stream *, bool, struct err *);
 

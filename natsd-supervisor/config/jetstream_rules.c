@@ -105,6 +105,34 @@ check_domain(const char *domain, struct err *e)
 	return (0);
 }
 
+/* Takes an account's limit from what the server's leaves; negative ones are not set. */
+static bool
+reserve(int64_t *left, int64_t limit)
+{
+	if (*left < 0 || limit < 0)
+		return (true);
+	*left -= limit;
+	return (*left >= 0);
+}
+
+static int
+check_account_limits(const struct options *o, struct err *e)
+{
+	int64_t memory = o->js_max_memory, store = o->js_max_store;
+
+	for (size_t i = 0; i < o->access->naccounts; i++) {
+		const struct access_jetstream *js = &o->access->accounts[i].jetstream;
+
+		if (js->enabled && !reserve(&memory, js->max_memory))
+			return (err_set(e, "insufficient memory resources available (10028): their "
+			    "limits add up to more than max_memory_store"));
+		if (js->enabled && !reserve(&store, js->max_store))
+			return (err_set(e, "insufficient storage resources available (10047): their "
+			    "limits add up to more than max_file_store"));
+	}
+	return (0);
+}
+
 int
 jetstream_check(const struct options *o, struct err *e)
 {
@@ -115,6 +143,8 @@ jetstream_check(const struct options *o, struct err *e)
 	if (o->jetstream && a->system_account != ACCESS_NO_ACCOUNT &&
 	    a->accounts[a->system_account].jetstream.enabled)
 		return (err_set(e, "Not allowed to enable JetStream on the system account"));
+	if (check_account_limits(o, e) != 0)
+		return (err_wrap(e, "Error enabling jetstream on configured accounts"));
 	return (0);
 }
 

@@ -10,7 +10,7 @@
  */
 int jetstream_resolve(struct options *, bool dev_roles, struct err *);
 
-/* jetstream_check - the domain and the system account.  0; -1. */
+/* jetstream_check - the domain, the system account and the sum of the accounts' limits.  0; -1. */
 int jetstream_check(const struct options *, struct err *);
 
 /* jetstream_check_reload - the JetStream options that the table marks RULE.  0; -1: refused. */

@@ -16,6 +16,7 @@ from certs import Authority
 from nkeys import Key
 from js import streams
 from natsd import Failure, Skip, add, build_dir, equal, main, seconds, true, wait_until
+from operate import JS, Session, restart_js
 from wire import Client
 
 DIR = os.environ.get("NATSD_CLIENTS_DIR") or os.path.join(build_dir(), "clients")
@@ -306,6 +307,28 @@ for function, config in ((cli_context_password, USERS), (cli_context_nkey, USERS
 for name, function in (("python_jetstream", run_scenario("python", "jetstream")), ("go_jetstream", run_scenario("go", "jetstream")),
                        ("cli_jetstream", cli_jetstream)):
 	add(name, with_jetstream(function), workers=(2,), server=False)
+
+
+def through_restarts(server):
+	"""The Go and Python clients publish, consume and watch keys while natsd-js is replaced 50 times."""
+	commands = [command_of(name) + [server.url, "restarts"] for name in ("go", "python")]
+	programs = [Program(command) for command in commands]
+	try:
+		for _ in range(50):
+			for program, rounds in [(p, p.output.count("ROUND")) for p in programs]:
+				program.wait_for("ROUND %d\n" % (rounds + 1))
+			equal(restart_js(server), (0, ""))
+		with Session(server) as session:
+			session.pub("stop")
+			session.flush()
+		for program in programs:
+			program.finish()
+	finally:
+		for program in programs:
+			program.stop()
+
+
+add("through_restarts", through_restarts, workers=(2,), config=JS, natsd_only=True)
 
 if shutil.which("node") is None:
 	CLIENTS["js"] = (["node"], "/nonexistent")

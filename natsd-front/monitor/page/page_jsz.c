@@ -8,6 +8,8 @@
 #include "natsd-front/monitor/page/js_report.h"
 #include "natsd-front/monitor/page/page.h"
 
+#define TOO_LARGE "the reply exceeds 64 MiB or natsd.ring_bytes; ask for fewer accounts or details"
+
 /* In the order in which nats-server finds fault.  A single server leads all its streams. */
 static int
 jsz_parse(struct page_call *call)
@@ -50,6 +52,8 @@ account_needs(const struct page_call *call, struct facts_needs *needs)
 		needs->js.parts |= QUERY_DIRECT;
 	if (o->config)
 		needs->js.parts |= QUERY_CONFIG;
+	if (call->natsd)
+		needs->js.parts |= QUERY_LATENCY;
 }
 
 /* The range applies unless the named account has JetStream; a limit of 0 then lists none. */
@@ -60,7 +64,7 @@ jsz_needs(const struct page_call *call, struct facts_needs *needs)
 	struct frame_query *q = &needs->js;
 
 	account_needs(call, needs);
-	q->parts |= QUERY_STATS | QUERY_TOTALS | QUERY_HEALTH;
+	q->parts |= QUERY_STATS | QUERY_TOTALS | QUERY_HEALTH | QUERY_PAST_LOSSES;
 	if (o->consumers)
 		q->parts |= QUERY_STREAMS;
 	if (!o->accounts && (call->acc != NULL || (q->parts & QUERY_STREAMS) == 0))
@@ -150,6 +154,8 @@ build_enabled(struct page_call *call, const struct facts *f, struct buf *out)
 static int
 jsz_build(struct page_call *call, const struct facts *f, struct buf *out)
 {
+	if (f->js_too_large)
+		return (refuse(call, out, 400, TOO_LARGE));
 	if (f->js_report != NULL)
 		return (build_enabled(call, f, out));
 	if (f->o->jetstream)
@@ -176,6 +182,8 @@ account_build(struct page_call *call, const struct facts *f, struct buf *out)
 		return (buf_addf(out, "account %s not %s", quote(str_of(call->acc), quoted),
 		    account == ACCESS_NO_ACCOUNT ? "found" : "jetstream enabled"));
 	}
+	if (f->js_too_large)
+		return (refuse(call, out, 400, TOO_LARGE));
 	if (!js_next(js_get(js_report(f), "account_details"), &at, &detail))
 		return (refuse(call, out, 503, JS_UNAVAILABLE));
 	return (buf_add_str(out, detail.text));

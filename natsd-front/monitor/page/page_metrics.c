@@ -44,7 +44,7 @@ parse_jsz(struct params *p, struct page_metrics *o)
 		{ "server", QUERY_STATS | QUERY_TOTALS | QUERY_HEALTH },
 		{ "accounts", QUERY_ACCOUNTS },
 		{ "streams", QUERY_STREAMS | QUERY_CONFIG },
-		{ "consumers", QUERY_CONSUMERS },
+		{ "consumers", QUERY_CONSUMERS | QUERY_LATENCY },
 		{ "all", 0 },
 	};
 	char *level = params_text(p, "jsz");

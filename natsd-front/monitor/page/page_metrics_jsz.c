@@ -15,6 +15,12 @@
 
 enum level { SERVER, ACCOUNT, STREAM, CONSUMER, LEVELS };
 
+enum reading {
+	NUMBER,	  /* 0 if the report leaves it out */
+	OPTIONAL, /* no sample then */
+	AGE,	  /* an optional time, shown as the seconds since */
+};
+
 static const struct {
 	const char *prefix;
 	const char *below; /* key of the list of the next level */
@@ -28,34 +34,38 @@ static const struct {
 static const struct family {
 	const char *name, *path;
 	enum level level;
-	bool age; /* the value is a time, shown as the seconds since */
+	enum reading reading;
 } families[] = {
-	{ "total_streams", "streams", SERVER, false },
-	{ "total_consumers", "consumers", SERVER, false },
-	{ "total_messages", "messages", SERVER, false },
-	{ "total_message_bytes", "bytes", SERVER, false },
-	{ "max_memory", "reserved_memory", ACCOUNT, false },
-	{ "max_storage", "reserved_storage", ACCOUNT, false },
-	{ "memory_used", "memory", ACCOUNT, false },
-	{ "storage_used", "storage", ACCOUNT, false },
-	{ "total_messages", "state.messages", STREAM, false },
-	{ "total_bytes", "state.bytes", STREAM, false },
-	{ "first_seq", "state.first_seq", STREAM, false },
-	{ "last_seq", "state.last_seq", STREAM, false },
-	{ "consumer_count", "state.consumer_count", STREAM, false },
-	{ "subject_count", "state.num_subjects", STREAM, false },
-	{ "limit_messages", "config.max_msgs", STREAM, false },
-	{ "limit_bytes", "config.max_bytes", STREAM, false },
-	{ "delivered_consumer_seq", "delivered.consumer_seq", CONSUMER, false },
-	{ "delivered_stream_seq", "delivered.stream_seq", CONSUMER, false },
-	{ "ack_floor_consumer_seq", "ack_floor.consumer_seq", CONSUMER, false },
-	{ "ack_floor_stream_seq", "ack_floor.stream_seq", CONSUMER, false },
-	{ "num_ack_pending", "num_ack_pending", CONSUMER, false },
-	{ "num_redelivered", "num_redelivered", CONSUMER, false },
-	{ "num_waiting", "num_waiting", CONSUMER, false },
-	{ "num_pending", "num_pending", CONSUMER, false },
-	{ "last_delivery_seconds", "delivered.last_active", CONSUMER, true },
-	{ "last_ack_seconds", "ack_floor.last_active", CONSUMER, true },
+	{ "total_streams", "streams", SERVER, NUMBER },
+	{ "total_consumers", "consumers", SERVER, NUMBER },
+	{ "total_messages", "messages", SERVER, NUMBER },
+	{ "total_message_bytes", "bytes", SERVER, NUMBER },
+	{ "max_memory", "reserved_memory", ACCOUNT, NUMBER },
+	{ "max_storage", "reserved_storage", ACCOUNT, NUMBER },
+	{ "memory_used", "memory", ACCOUNT, NUMBER },
+	{ "storage_used", "storage", ACCOUNT, NUMBER },
+	{ "total_messages", "state.messages", STREAM, NUMBER },
+	{ "total_bytes", "state.bytes", STREAM, NUMBER },
+	{ "first_seq", "state.first_seq", STREAM, NUMBER },
+	{ "last_seq", "state.last_seq", STREAM, NUMBER },
+	{ "consumer_count", "state.consumer_count", STREAM, NUMBER },
+	{ "subject_count", "state.num_subjects", STREAM, NUMBER },
+	{ "limit_messages", "config.max_msgs", STREAM, NUMBER },
+	{ "limit_bytes", "config.max_bytes", STREAM, NUMBER },
+	{ "delivered_consumer_seq", "delivered.consumer_seq", CONSUMER, NUMBER },
+	{ "delivered_stream_seq", "delivered.stream_seq", CONSUMER, NUMBER },
+	{ "ack_floor_consumer_seq", "ack_floor.consumer_seq", CONSUMER, NUMBER },
+	{ "ack_floor_stream_seq", "ack_floor.stream_seq", CONSUMER, NUMBER },
+	{ "num_ack_pending", "num_ack_pending", CONSUMER, NUMBER },
+	{ "num_redelivered", "num_redelivered", CONSUMER, NUMBER },
+	{ "num_waiting", "num_waiting", CONSUMER, NUMBER },
+	{ "num_pending", "num_pending", CONSUMER, NUMBER },
+	{ "last_delivery_seconds", "delivered.last_active", CONSUMER, AGE },
+	{ "last_ack_seconds", "ack_floor.last_active", CONSUMER, AGE },
+	/* natsd only */
+	{ "delivery_latency_p50_ns", "delivery_latency.p50", CONSUMER, OPTIONAL },
+	{ "delivery_latency_p90_ns", "delivery_latency.p90", CONSUMER, OPTIONAL },
+	{ "delivery_latency_p99_ns", "delivery_latency.p99", CONSUMER, OPTIONAL },
 };
 
 #define FAMILIES (sizeof(families) / sizeof(families[0]))
@@ -95,14 +105,13 @@ begin_sample(struct metrics *m, const struct walk *w, enum level level)
 	}
 }
 
-/* A number that the report leaves out is 0; a time that it leaves out has no sample. */
 static void
 sample(struct metrics *m, const struct walk *w, const struct family *family, struct json_value v)
 {
 	char why[JSON_RECORD_WHY_MAX];
 	struct json_when when;
 
-	if (!family->age) {
+	if (family->reading == NUMBER || (family->reading == OPTIONAL && v.kind == JSON_NUMBER)) {
 		begin_sample(m, w, family->level);
 		metrics_digits(m, v.kind == JSON_NUMBER ? v.text : STR("0"));
 	} else if (v.kind == JSON_STRING && json_when_read(v.text, &when, why) == 0) {

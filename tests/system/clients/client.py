@@ -165,5 +165,35 @@ async def jetstream(url):
 	await nc.close()
 
 
+async def restarts(url):
+	"""Rounds of publishing, consuming and watching, until a message on "stop"."""
+	errors = []
+
+	async def on_error(error):
+		errors.append(error)
+
+	nc = await nats.connect(url, allow_reconnect=False, error_cb=on_error)
+	stop = await nc.subscribe("stop")
+	js = nc.jetstream(timeout=WAIT)
+	await js.add_stream(name="PY", subjects=["py"], storage=StorageType.MEMORY)
+	pull = await js.pull_subscribe("py", durable="d")
+	kv = await js.create_key_value(bucket="PY")
+	watch = await kv.watchall()
+	assert await watch.updates(WAIT) is None
+	n = 0
+	while stop.pending_msgs == 0:
+		n += 1
+		assert (await js.publish("py", b"%d" % n)).seq == n
+		m, = await pull.fetch(1, timeout=WAIT)
+		assert (m.data, m.metadata.sequence.consumer) == (b"%d" % n, n), (n, m)
+		await m.ack_sync(timeout=WAIT)
+		assert await kv.put("key", b"%d" % n) == n
+		assert (await watch.updates(WAIT)).value == b"%d" % n
+		print("ROUND", n, flush=True)
+	info = await pull.consumer_info()
+	assert (info.num_pending, info.num_ack_pending, errors) == (0, 0, []), (info, errors)
+	await nc.close()
+
+
 asyncio.run(globals()[sys.argv[2]](sys.argv[1]))
 print("DONE")

@@ -218,9 +218,62 @@ func streams(url string) {
 	check(js.DeleteStream(ctx, "S"))
 }
 
+// restarts runs rounds of publishing, consuming and watching, until a message on "stop".
+func restarts(url string) {
+	const batch = 20
+	ctx, cancel := context.WithTimeout(context.Background(), 30*wait)
+	defer cancel()
+	nc := connect(url, nats.NoReconnect(),
+		nats.ErrorHandler(func(_ *nats.Conn, _ *nats.Subscription, err error) { check(err) }))
+	stop := make(chan *nats.Msg, 1)
+	_, err := nc.ChanSubscribe("stop", stop)
+	check(err)
+	js, err := jetstream.New(nc)
+	check(err)
+	stream, err := js.CreateStream(ctx, jetstream.StreamConfig{Name: "GO", Subjects: []string{"go"}})
+	check(err)
+	consumer, err := stream.CreateConsumer(ctx, jetstream.ConsumerConfig{Durable: "d"})
+	check(err)
+	messages, err := consumer.Messages()
+	check(err)
+	kv, err := js.CreateKeyValue(ctx, jetstream.KeyValueConfig{Bucket: "GO", Storage: jetstream.MemoryStorage})
+	check(err)
+	watch, err := kv.WatchAll(ctx)
+	check(err)
+	insist(<-watch.Updates() == nil, "an empty bucket")
+	for round, seq := uint64(1), uint64(0); len(stop) == 0; round++ {
+		var acks [batch]jetstream.PubAckFuture
+		for i := range acks {
+			acks[i], err = js.PublishAsync("go", []byte(fmt.Sprint(seq+uint64(i)+1)), jetstream.WithRetryAttempts(0))
+			check(err)
+		}
+		for _, future := range acks {
+			seq++
+			select {
+			case ack := <-future.Ok():
+				insist(ack.Sequence == seq, "the sequence number of a publish")
+			case err := <-future.Err():
+				check(err)
+			}
+			m, err := messages.Next()
+			check(err)
+			insist(string(m.Data()) == fmt.Sprint(seq), "a message lost or doubled")
+			check(m.Ack())
+		}
+		_, err = kv.Update(ctx, "key", []byte("value"), round-1)
+		check(err)
+		insist((<-watch.Updates()).Revision() == round, "an update lost or doubled")
+		fmt.Println("ROUND", round)
+	}
+	info, err := consumer.Info(ctx)
+	check(err)
+	insist(info.NumPending == 0 && info.NumAckPending == 0, "messages left over")
+}
+
 func main() {
 	scenarios := map[string]func(string){"publish": publish, "request": request, "queue": queue,
-		"headers": headers, "drain": drain, "reconnect": reconnect, "jetstream": streams}
+		"headers": headers, "drain": drain, "reconnect": reconnect, "jetstream": streams,
+		"restarts": restarts}
 	scenarios[os.Args[2]](os.Args[1])
 	fmt.Println("DONE")
 }

@@ -1,0 +1,117 @@
+#!/usr/bin/env python3
+"""The server and its surroundings: syslog, capabilities, descriptors, the service manager."""
+
+import contextlib
+import itertools
+import os
+import re
+import shutil
+import signal
+import socket
+import time
+from pathlib import Path
+
+from monitor.web import Web, page
+from natsd import Server, Skip, equal, main, seconds, test, true
+from operate import JS, Session, contains, refuses_to_start, reload, restart_js, under
+from wire import Client
+
+UNIT = Path(__file__).resolve().parents[2] / "contrib/natsd.service.in"
+
+
+def receive_until(receiver, mark):
+	receiver.settimeout(seconds(20))
+	text = ""
+	while mark not in text:
+		data = receiver.recv(65536)
+		true(data, f"closed before {mark!r}: {text}")
+		text += data.decode()
+	return text
+
+
+def log_to_syslog(server, url):
+	server.command = lambda: [server.binary, "-a", "127.0.0.1", "-p", "-1", "-r", url]
+
+
+@test(server=False)
+def remote_syslog():
+	for scheme, family, kind, stamp in (("udp", socket.AF_INET, socket.SOCK_DGRAM, r"\d{4}-\S+ \S+"),
+	                                   ("tcp", socket.AF_INET, socket.SOCK_STREAM, r"\d{4}-\S+ \S+"),
+	                                   ("unix", socket.AF_UNIX, socket.SOCK_STREAM, r"\w{3} [ \d]\d [\d:]{8}")):
+		with socket.socket(family, kind) as daemon, Server(start=False) as server:
+			daemon.settimeout(seconds(20))
+			daemon.bind(server.dir + "/syslog" if scheme == "unix" else ("127.0.0.1", 0))
+			address = daemon.getsockname()
+			log_to_syslog(server, f"unix://{address}" if scheme == "unix" else f"{scheme}://127.0.0.1:{address[1]}")
+			if kind == socket.SOCK_STREAM:
+				daemon.listen()
+			server.start(wait=False)
+			with daemon.accept()[0] if kind == socket.SOCK_STREAM else daemon.dup() as receiver:
+				text = receive_until(receiver, "Server is ready\n")
+			true(re.search(rf"(?m)^<5>{stamp} {Path(server.binary).name}\[{server.pid}\]: Server is ready$", text), text)
+
+
+@test(start=False)
+def syslog_of_an_unknown_kind(server):
+	log_to_syslog(server, "ftp://127.0.0.1")
+	refuses_to_start(server, 'invalid network type: "ftp"')
+
+
+@test(server=False, natsd_only=True)
+def root_with_few_capabilities():
+	if os.geteuid() != 0 or not shutil.which("setpriv"):
+		raise Skip("needs root and setpriv")
+	of_unit = re.findall(r"CAP_(\w+)", UNIT.read_text())
+	for names in ([], ["setuid", "setgid", "chown", "kill"], of_unit):
+		with Server(JS, start=False) as server:
+			under(server, "setpriv", "--inh-caps=-all", "--bounding-set=" + ",+".join(["-all", *names]).lower())
+			for count in (1, 2):
+				server.start()
+				with Session(server) as s:
+					s.add_stream("S")
+					equal((restart_js(server), s.request("S")["seq"]), ((0, ""), count))
+				server.finish()
+			equal("All programs stay root" in server.log(), names is not of_unit)
+
+
+@test(workers=(2,), start=False, http=True, natsd_only=True)
+def reload_without_descriptors(server):
+	under(server, "sh", "-c", 'ulimit -n 100 && exec "$@"', "sh")
+	server.start()
+	with Session(server) as s, contextlib.ExitStack() as crowd:
+		for _ in range(100):
+			crowd.enter_context(Client(server, info=False))
+		server.wait_log("Accept Error")
+		reload(server, JS)
+		s.add_stream("S")
+		equal(page(server, "/healthz"), {"status": "ok"})
+
+
+@test(http=True)
+def cpu_is_measured_over_a_second(server):
+	begin = time.monotonic()
+	figures = [page(server, "/varz")["cpu"] for _ in range(100)]
+	changes = sum(a != b for a, b in itertools.pairwise(figures))
+	true(changes <= time.monotonic() - begin + 1, f"{changes} changes: {figures}")
+
+
+@test(http=True)
+def bad_first_line_is_refused_at_once(server):
+	with Web(server) as web:
+		web.socket.settimeout(4)  # an incomplete head is refused after five seconds
+		web.send("CONNECT {}\r\nPING\r\n")
+		equal(web.answer().status, 400)
+
+
+@test(config='lame_duck_duration: "10m"', start=False, natsd_only=True)
+def lame_duck_asks_systemd_for_time(server):
+	with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as manager:
+		manager.bind(server.dir + "/notify")
+		under(server, "env", f"NOTIFY_SOCKET={server.dir}/notify")
+		server.start()
+		server.signal(signal.SIGUSR2)
+		contains(receive_until(manager, "EXTEND_"), "EXTEND_TIMEOUT_USEC=630000000")
+		equal(server.process.wait(seconds(20)), 0)
+
+
+main()
