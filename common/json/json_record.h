@@ -89,7 +89,6 @@ struct json_field {
 	const char *name; /* lower case */
 	enum json_type type;
 	size_t at;	    /* in the struct; JSON_NOT_KEPT: it is only checked */
-	const char *inside; /* the part of the record that has it, in errors; NULL: itself */
 	const char *as;	    /* its type there; NULL: as `type` is called */
 	const struct json_record *record;
 	const struct json_names *names;

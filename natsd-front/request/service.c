@@ -9,95 +9,81 @@
 
 /* ---- options, by the structs of nats-server that its errors name ---- */
 
-#define AS(key, kind, member, part, called)					\
+#define AS(key, kind, member, called)					\
 	{ .name = key, .type = JSON_TYPE_##kind, .at = offsetof(struct request_options, member),	\
-	    .inside = part, .as = called }
-#define HERE(key, kind, member, part) AS(key, kind, member, part, NULL)
-#define CHECKED(key, kind, part)						\
-	{ .name = key, .type = JSON_TYPE_##kind, .at = JSON_NOT_KEPT, .inside = part }
+	    .as = called }
+#define HERE(key, kind, member) AS(key, kind, member, NULL)
+#define CHECKED(key, kind)						\
+	{ .name = key, .type = JSON_TYPE_##kind, .at = JSON_NOT_KEPT }
 
-#define FILTER "EventFilterOptions"
 #define FILTERS									\
-	HERE("server_name", TEXT, server_name, FILTER), HERE("cluster", TEXT, cluster, FILTER),	\
-	    HERE("host", TEXT, host, FILTER), HERE("exact_match", BOOL, exact_match, FILTER),	\
-	    HERE("tags", TEXTS, tags, FILTER), HERE("domain", TEXT, domain, FILTER)
+	HERE("server_name", TEXT, server_name), HERE("cluster", TEXT, cluster),	\
+	    HERE("host", TEXT, host), HERE("exact_match", BOOL, exact_match),	\
+	    HERE("tags", TEXTS, tags), HERE("domain", TEXT, domain)
 
-#define PART "ConnzOptions"
 static const struct json_field connz_fields[] = {
-	AS("sort", TEXT, sort, PART, "server.SortOpt"), HERE("auth", BOOL, auth, PART),
-	HERE("subscriptions", BOOL, subscriptions, PART),
-	HERE("subscriptions_detail", BOOL, subscriptions_detail, PART),
-	HERE("offset", INT, offset, PART), HERE("limit", INT, limit, PART),
-	HERE("cid", UINT64, cid, PART), HERE("mqtt_client", TEXT, mqtt_client, PART),
-	AS("state", INT, state, PART, "server.ConnState"), HERE("user", TEXT, user, PART),
-	HERE("acc", TEXT, acc, PART), HERE("filter_subject", TEXT, filter_subject, PART), FILTERS,
+	AS("sort", TEXT, sort, "server.SortOpt"), HERE("auth", BOOL, auth),
+	HERE("subscriptions", BOOL, subscriptions),
+	HERE("subscriptions_detail", BOOL, subscriptions_detail),
+	HERE("offset", INT, offset), HERE("limit", INT, limit),
+	HERE("cid", UINT64, cid), HERE("mqtt_client", TEXT, mqtt_client),
+	AS("state", INT, state, "server.ConnState"), HERE("user", TEXT, user),
+	HERE("acc", TEXT, acc), HERE("filter_subject", TEXT, filter_subject), FILTERS,
 };
-#undef PART
-#define PART "SubszOptions"
 static const struct json_field subsz_fields[] = {
-	HERE("offset", INT, offset, PART), HERE("limit", INT, limit, PART),
-	HERE("subscriptions", BOOL, subscriptions, PART), HERE("account", TEXT, account, PART),
-	HERE("test", TEXT, test, PART), FILTERS,
+	HERE("offset", INT, offset), HERE("limit", INT, limit),
+	HERE("subscriptions", BOOL, subscriptions), HERE("account", TEXT, account),
+	HERE("test", TEXT, test), FILTERS,
 };
-#undef PART
 static const struct json_field accountz_fields[] = {
-	HERE("account", TEXT, account, "AccountzOptions"), FILTERS,
+	HERE("account", TEXT, account), FILTERS,
 };
 static const struct json_field statz_fields[] = {
-	HERE("accounts", TEXTS, accounts, "AccountStatzOptions"),
-	HERE("include_unused", BOOL, include_unused, "AccountStatzOptions"), FILTERS,
+	HERE("accounts", TEXTS, accounts),
+	HERE("include_unused", BOOL, include_unused), FILTERS,
 };
-#define PART "HealthzOptions"
 static const struct json_field healthz_fields[] = {
-	HERE("js-enabled", BOOL, js_enabled, PART),
-	HERE("js-enabled-only", BOOL, js_enabled_only, PART),
-	HERE("js-server-only", BOOL, js_server_only, PART), CHECKED("js-meta-only", BOOL, PART),
-	CHECKED("leaf-remotes-connected", BOOL, PART), CHECKED("operators-valid", BOOL, PART),
-	HERE("account", TEXT, account, PART), HERE("stream", TEXT, stream, PART),
-	HERE("consumer", TEXT, consumer, PART), HERE("details", BOOL, details, PART), FILTERS,
+	HERE("js-enabled", BOOL, js_enabled),
+	HERE("js-enabled-only", BOOL, js_enabled_only),
+	HERE("js-server-only", BOOL, js_server_only), CHECKED("js-meta-only", BOOL),
+	CHECKED("leaf-remotes-connected", BOOL), CHECKED("operators-valid", BOOL),
+	HERE("account", TEXT, account), HERE("stream", TEXT, stream),
+	HERE("consumer", TEXT, consumer), HERE("details", BOOL, details), FILTERS,
 };
-#undef PART
-#define PART "JSzOptions"
 static const struct json_field jsz_fields[] = {
-	HERE("account", TEXT, account, PART), HERE("accounts", BOOL, jsz.accounts, PART),
-	HERE("streams", BOOL, jsz.streams, PART), HERE("consumer", BOOL, jsz.consumers, PART),
-	HERE("direct_consumer", BOOL, jsz.direct_consumers, PART),
-	HERE("config", BOOL, jsz.config, PART), HERE("leader_only", BOOL, jsz.leader_only, PART),
-	HERE("offset", INT, jsz.offset, PART), HERE("limit", INT, jsz.limit, PART),
-	HERE("raft", BOOL, jsz.raft, PART), CHECKED("stream_leader_only", BOOL, PART), FILTERS,
+	HERE("account", TEXT, account), HERE("accounts", BOOL, jsz.accounts),
+	HERE("streams", BOOL, jsz.streams), HERE("consumer", BOOL, jsz.consumers),
+	HERE("direct_consumer", BOOL, jsz.direct_consumers),
+	HERE("config", BOOL, jsz.config), HERE("leader_only", BOOL, jsz.leader_only),
+	HERE("offset", INT, jsz.offset), HERE("limit", INT, jsz.limit),
+	HERE("raft", BOOL, jsz.raft), CHECKED("stream_leader_only", BOOL), FILTERS,
 };
-#undef PART
 static const struct json_field routez_fields[] = {
-	CHECKED("subscriptions", BOOL, "RoutezOptions"),
-	CHECKED("subscriptions_detail", BOOL, "RoutezOptions"), FILTERS,
+	CHECKED("subscriptions", BOOL),
+	CHECKED("subscriptions_detail", BOOL), FILTERS,
 };
-#define PART "GatewayzOptions"
 static const struct json_field gatewayz_fields[] = {
-	CHECKED("name", TEXT, PART), CHECKED("accounts", BOOL, PART),
-	CHECKED("account_name", TEXT, PART),
-	CHECKED("subscriptions", BOOL, PART), CHECKED("subscriptions_detail", BOOL, PART), FILTERS,
+	CHECKED("name", TEXT), CHECKED("accounts", BOOL),
+	CHECKED("account_name", TEXT),
+	CHECKED("subscriptions", BOOL), CHECKED("subscriptions_detail", BOOL), FILTERS,
 };
-#undef PART
 static const struct json_field leafz_fields[] = {
-	CHECKED("subscriptions", BOOL, "LeafzOptions"), CHECKED("account", TEXT, "LeafzOptions"),
+	CHECKED("subscriptions", BOOL), CHECKED("account", TEXT),
 	FILTERS,
 };
 static const struct json_field ipqueuesz_fields[] = {
-	FILTERS, HERE("all", BOOL, all, "IpqueueszOptions"),
-	HERE("filter", TEXT, filter, "IpqueueszOptions"),
+	FILTERS, HERE("all", BOOL, all),
+	HERE("filter", TEXT, filter),
 };
 static const struct json_field raftz_fields[] = {
-	FILTERS, CHECKED("account", TEXT, "RaftzOptions"), CHECKED("group", TEXT, "RaftzOptions"),
+	FILTERS, CHECKED("account", TEXT), CHECKED("group", TEXT),
 };
-#define PART "ProfilezOptions"
 static const struct json_field profilez_fields[] = {
-	HERE("name", TEXT, name, PART), CHECKED("debug", INT, PART),
-	{ .name = "duration", .type = JSON_TYPE_INT, .at = JSON_NOT_KEPT, .inside = PART, .as = "time.Duration" }, FILTERS,
+	HERE("name", TEXT, name), CHECKED("debug", INT),
+	{ .name = "duration", .type = JSON_TYPE_INT, .at = JSON_NOT_KEPT, .as = "time.Duration" }, FILTERS,
 };
-#undef PART
 static const struct json_field plain_fields[] = { FILTERS };
 #undef FILTER
-#define FILTER NULL
 static const struct json_field order_fields[] = {
 	HERE("cid", UINT64, cid, NULL), HERE("trace", BOOL, trace, NULL), FILTERS,
 };

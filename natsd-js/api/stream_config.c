@@ -65,8 +65,7 @@ static const char *const discard_list[] = { "old", "new" }, *const compression_l
 static const struct json_names discards = { discard_list, 2, true, NULL },
     compressions = { compression_list, 2, false, "unknown compression algorithm" };
 
-#define IN .inside = "StreamConfig"
-#define OF(kind, is) FIELD(stream_config, kind, is), IN
+#define OF(kind, is) FIELD(stream_config, kind, is)
 #define LONG .as = "int64"
 #define DURATION .as = "time.Duration"
 static const struct json_field config_fields[] = {

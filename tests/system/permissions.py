@@ -99,10 +99,11 @@ def subscribe_table(server):
 		for subject, queue, want in rows:
 			equal(may_subscribe(c, subject, queue), want, "%s: SUB %s %s" % (name, subject, queue))
 	server.wait_log('Subscription Violation - Subject "foo", Queue: "bar", SID 77')
-	# What was allowed in an odd way gets what it asked for.
-	c, root = as_user(server, "t9"), as_user(server)
+	# A filter that a deny entry covers in part gets the rest.
+	c, root = as_user(server, "t8"), as_user(server)
 	sid = c.sub("foo.>")
 	c.flush()
+	root.pub("foo.a")
 	root.pub("foo.a.b")
 	root.flush()
 	c.expect("MSG foo.a.b %s 0\r\n\r\n" % sid)

@@ -87,7 +87,7 @@ def connz_of_accounts_21(server):
 		p = page(server, "/connz?acc=B&limit=1")
 		equal((p["total"], [c["name"] for c in p["connections"]]), (1, ["of b"]))
 		p = page(server, "/connz?user=a")
-		equal((p["total"], [c["name"] for c in p["connections"]]), (2, ["of a"]))
+		equal((p["total"], [c["name"] for c in p["connections"]]), (1, ["of a"]))
 		cid = p["connections"][0]["cid"]
 		equal(conns(server, "?acc=B&cid=%d" % cid), [])
 		equal(conns(server, "?user=b&cid=%d" % cid), [])
