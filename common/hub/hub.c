@@ -126,29 +126,6 @@ hub_confine(struct hub *h)
 		fatal("%s", e.text);
 }
 
-/* One batch from every link, so that steady input starves neither commits nor control messages. */
-static bool
-drain(struct hub *h)
-{
-	struct hub_link *l, *next;
-	bool more = false;
-
-	TAILQ_FOREACH_SAFE(l, &h->links, entry, next)
-		more |= hub_link_turn(h, l);
-	return (more);
-}
-
-static bool
-sleep_allowed(struct hub *h)
-{
-	struct hub_link *l;
-
-	TAILQ_FOREACH(l, &h->links, entry)
-		if (!hub_link_sleep(l))
-			return (false);
-	return (true);
-}
-
 /* What the role finishes now is answered and released as what it finished at once. */
 static void
 role_turn(struct hub *h)
@@ -174,10 +151,10 @@ turn(struct hub *h)
 {
 	struct hub_link *l;
 
-	(void)drain(h);
+	(void)hub_drain(h);
 	role_turn(h);
 	hub_ctl_flush(h);
-	event_base_loop(h->base, sleep_allowed(h) ? EVLOOP_ONCE : EVLOOP_NONBLOCK);
+	event_base_loop(h->base, hub_may_sleep(h) ? EVLOOP_ONCE : EVLOOP_NONBLOCK);
 	TAILQ_FOREACH(l, &h->links, entry)
 		hub_link_wake(l);
 }
@@ -190,7 +167,7 @@ finish(struct hub *h)
 	struct hub_link *l;
 
 	for (bool more = !h->restarting; more && mono_before(mono_now(), until);) {
-		more = drain(h);
+		more = hub_drain(h);
 		role_turn(h);
 	}
 	if (h->role->stop != NULL)

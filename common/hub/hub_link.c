@@ -467,21 +467,25 @@ hub_is_held(const struct hub_link *l)
 static bool
 link_is_over(struct hub_link *l)
 {
+	uint64_t stamp;
+
+	if (ring_front(inbox_ring(l->in), &stamp) == RING_HAS_RECORD)
+		return (false);
 	forget_parts(l, ring_read_at(inbox_ring(l->in)));
 	return (inbox_open(l->in) == 0);
 }
 
-bool
-hub_link_turn(struct hub *h, struct hub_link *l)
+unsigned
+hub_link_take(struct hub *h, struct hub_link *l, uint64_t stamp, unsigned most)
 {
+	struct ring *ring = inbox_ring(l->in);
 	struct ring_rec rec, whole;
+	uint64_t next;
 	unsigned n;
 	int rc = 0;
 
-	if (!link_is_whole(l))
-		return (false);
-	for (n = 0; n < HUB_BATCH; n++) {
-		if (hub_is_held(l))
+	for (n = 0; n < most && !hub_is_held(l); n++) {
+		if (n > 0 && (ring_front(ring, &next) != RING_HAS_RECORD || next != stamp))
 			break;
 		if ((rc = inbox_take(l->in, &l->scratch, &rec)) != 1)
 			break;
@@ -490,19 +494,25 @@ hub_link_turn(struct hub *h, struct hub_link *l)
 			link_frame(h, l, &whole);
 	}
 	if (rc < 0)
-		link_broken(h, l, ring_why(inbox_ring(l->in)));
+		link_broken(h, l, ring_why(ring));
+	return (n);
+}
+
+void
+hub_link_end_turn(struct hub *h, struct hub_link *l)
+{
+	if (!link_is_whole(l))
+		return;
 	/* Nothing is released whose answer found a ring that its consumer broke. */
 	if (!l->peer_gone && ring_dead(ring_out_ring(l->out)))
 		link_broken(h, l, ring_why(ring_out_ring(l->out)));
 	hub_link_settle(l);
-	if (l->peer_gone && n < HUB_BATCH && link_is_over(l)) {
+	if (l->peer_gone && link_is_over(l)) {
 		log_debug("rings of life %u of %s are read to their end", l->peer_life,
 		    role_name(l->peer));
 		say_drained(h, l);
 		hub_link_free(h, l);
-		return (false);
 	}
-	return (n == HUB_BATCH);
 }
 
 bool

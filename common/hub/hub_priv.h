@@ -1,4 +1,4 @@
-/* hub_priv - shared by the files of the hub (hub.c, hub_link.c, hub_ctl.c) and nobody else. */
+/* hub_priv - shared by the files of the hub and nobody else. */
 #ifndef COMMON_HUB_PRIV_H
 #define COMMON_HUB_PRIV_H
 
@@ -18,7 +18,7 @@ struct event_base;
 
 #define HUB_LISTED_MAX (256u << 20) /* bytes waiting for room in one ring */
 #define HUB_LISTED_HIGH (1u << 20)  /* above it nothing more is read from that link */
-#define HUB_BATCH 256		    /* records taken from one link before the next has its turn */
+#define HUB_BATCH 256		    /* records taken in one turn, for each link */
 
 struct hub_span {
 	uint64_t at, end;
@@ -67,12 +67,18 @@ struct hub {
 void hub_link_add(struct hub *, const struct ctl_ring *, int memory, int bell);
 void hub_link_peer_gone(struct hub *, enum role peer, uint32_t newest_life);
 void hub_link_greet(struct hub *, struct hub_link *);
-bool hub_link_turn(struct hub *, struct hub_link *);  /* true: there may be more */
+/* hub_link_take - handles the next record, and those behind it that have this stamp.  How many. */
+unsigned hub_link_take(struct hub *, struct hub_link *, uint64_t stamp, unsigned most);
+void hub_link_end_turn(struct hub *, struct hub_link *); /* may free it */
 void hub_link_settle(struct hub_link *); /* answers visible, then their records released */
 bool hub_link_sleep(struct hub_link *);		      /* false: something is there */
 void hub_link_wake(struct hub_link *);
 void hub_link_free(struct hub *, struct hub_link *);
 struct hub_link *hub_link_main(struct hub *); /* thread 0 of the newest front; NULL */
+
+/* hub_order.c */
+bool hub_drain(struct hub *);	  /* one batch of input; true: there may be more */
+bool hub_may_sleep(struct hub *); /* tells the rings; false: input can be taken */
 
 /* hub_ctl.c */
 void hub_ctl_handover(struct hub *); /* until GO */

@@ -85,7 +85,7 @@ static const struct json_field profilez_fields[] = {
 static const struct json_field plain_fields[] = { FILTERS };
 #undef FILTER
 static const struct json_field order_fields[] = {
-	HERE("cid", UINT64, cid, NULL), HERE("trace", BOOL, trace, NULL), FILTERS,
+	HERE("cid", UINT64, cid), HERE("trace", BOOL, trace), FILTERS,
 };
 
 static const struct json_record connz = JSON_RECORD("ConnzEventOptions", connz_fields),

@@ -37,6 +37,7 @@ SYSTEM_TESTS = \
 	tests/system/log_texts.py \
 	tests/system/mappings.py \
 	tests/system/edges.py \
+	tests/system/order.py \
 	tests/system/core.py \
 	tests/system/process.py \
 	tests/system/slow.py \
