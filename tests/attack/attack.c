@@ -113,10 +113,11 @@ type_pub(struct ring_shared *base)
 static void
 status_ask(struct ring_shared *base)
 {
+	enum { STATUS_ASK_BYTES = 26 }; /* with an empty query */
 	uint64_t at = atomic_load(&base->write);
 
-	memset(data_of(base) + at % base->size + RING_RECORD_HEAD, 0, 8);
-	forge(base, 8, FRAME_STATUS_ASK, 0);
+	memset(data_of(base) + at % base->size + RING_RECORD_HEAD, 0, STATUS_ASK_BYTES);
+	forge(base, STATUS_ASK_BYTES, FRAME_STATUS_ASK, 0);
 }
 
 static void
