@@ -38,6 +38,16 @@ natsd_js_libjetstream_a_SOURCES = \
 	natsd-js/stream/retention.c natsd-js/stream/retention.h \
 	natsd-js/stream/stream_info.c natsd-js/stream/stream_info.h \
 	natsd-js/stream/task.c natsd-js/stream/task.h \
+	natsd-js/batch/atomic.c \
+	natsd-js/batch/batch.c natsd-js/batch/batch.h \
+	natsd-js/batch/fast.c \
+	natsd-js/schedule/pattern.c natsd-js/schedule/pattern.h \
+	natsd-js/schedule/schedule.c natsd-js/schedule/schedule.h \
+	natsd-js/schedule/schedule_check.c \
+	natsd-js/schedule/zone.c natsd-js/schedule/zone.h \
+	natsd-js/source/source.c natsd-js/source/source.h \
+	natsd-js/source/source_copy.c \
+	natsd-js/source/source_setup.c \
 	natsd-js/consumer/consumer.c natsd-js/consumer/consumer.h \
 	natsd-js/consumer/consumer_ack.c \
 	natsd-js/consumer/consumer_deliver.c \

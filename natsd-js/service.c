@@ -12,6 +12,7 @@
 #include "natsd-js/echo.h"
 #include "natsd-js/jetstream/jetstream.h"
 #include "natsd-js/jetstream/monitor.h"
+#include "natsd-js/schedule/zone.h"
 #include "natsd-js/service.h"
 
 struct service {
@@ -54,6 +55,7 @@ service_open(void *ctx, struct hub *h, int store, struct err *e)
 		if (s->storage.outbox == NULL)
 			return (err_wrap(e, "the outbox"));
 		s->storage.memory = disk_of(store);
+		zones_load();
 	}
 	if (hub_file_store(h) != -1) {
 		/* LMDB opens by path, in the working directory that the sandbox would set. */

@@ -48,4 +48,26 @@ str_starts(struct str s, struct str prefix)
 	return (s.n >= prefix.n && memcmp(s.p, prefix.p, prefix.n) == 0);
 }
 
+/* str_cut - what precedes the first separator.  *s becomes what follows it; STR_NONE without one. */
+static inline struct str
+str_cut(struct str *s, char separator)
+{
+	const char *at = s->n == 0 ? NULL : memchr(s->p, separator, s->n);
+	struct str head = { s->p, at == NULL ? s->n : (size_t)(at - s->p) };
+
+	*s = at == NULL ? STR_NONE : (struct str){ at + 1, s->n - head.n - 1 };
+	return (head);
+}
+
+/* str_terminate - copies as much as fits into `size` bytes with a terminator. */
+static inline void
+str_terminate(char *to, size_t size, struct str s)
+{
+	size_t n = s.n < size ? s.n : size - 1;
+
+	if (n > 0)
+		memcpy(to, s.p, n);
+	to[n] = '\0';
+}
+
 #endif

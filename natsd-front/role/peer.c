@@ -435,7 +435,7 @@ pub_may_go(const struct peer *p, const struct frame_pub *f)
 {
 	struct str to = f->tail.to.n > 0 ? f->tail.to : f->subject;
 
-	return (subject_valid_publish(f->subject) && subject_valid_publish(to) &&
+	return (subject_valid(f->subject) && (f->tail.to.n == 0 || subject_valid_publish(to)) &&
 	    (f->reply.n == 0 || subject_valid(f->reply)) &&
 	    peer_rules_pub(p->index, f->account, to, f->tail.has_ingress));
 }

@@ -31,6 +31,6 @@ ack_subject_read(struct str subject, struct ack_subject *a)
 	at = n == TOKENS_V1 ? 2 : 4;
 	*a = (struct ack_subject){ .stream = tokens[at], .consumer = tokens[at + 1],
 		.delivery = number_of(tokens[at + 2]), .seq = number_of(tokens[at + 3]),
-		.number = number_of(tokens[at + 4]) };
+		.number = number_of(tokens[at + 4]), .time = tokens[at + 5], .pending = tokens[at + 6] };
 	return (true);
 }

@@ -15,6 +15,7 @@
 struct ack_subject { /* what is no number counts as the largest, which nothing has */
 	struct str stream, consumer;
 	uint64_t delivery, seq, number;
+	struct str time, pending; /* as text: acknowledgements do not need them */
 };
 
 /* ack_subject_read - borrowed from the subject.  false: it is none. */

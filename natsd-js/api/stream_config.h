@@ -54,6 +54,15 @@ struct stream_source { /* of a mirror, or one of several */
 	struct source_consumer *consumer;
 };
 
+/* A null in the list is an empty transform. */
+static inline const struct subject_transform *
+source_transform_at(const struct stream_source *s, unsigned i)
+{
+	static const struct subject_transform empty;
+
+	return (s->subject_transforms.list[i] != NULL ? s->subject_transforms.list[i] : &empty);
+}
+
 struct consumer_limits {
 	int64_t inactive_threshold; /* ns */
 	int64_t max_ack_pending;

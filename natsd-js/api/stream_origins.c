@@ -14,12 +14,6 @@ find(const struct check *x, struct str name)
 	return (x->around->find == NULL ? NULL : x->around->find(x->around->arg, name));
 }
 
-static struct subject_transform *
-transform_at(const struct stream_source *s, unsigned i)
-{
-	return (s->subject_transforms.list[i]);
-}
-
 /* A consumer that was made by hand says itself from where on, and what. */
 static bool
 consumer_fits(const struct stream_source *s)
@@ -41,7 +35,7 @@ check_transforms(struct check *x, const struct stream_source *s, const struct tr
 	struct err e;
 
 	for (unsigned i = 0; i < s->subject_transforms.n; i++) {
-		const struct subject_transform *t = transform_at(s, i);
+		const struct subject_transform *t = source_transform_at(s, i);
 
 		if (t->src.n > 0 && !subject_valid(t->src))
 			return (api_failf(x->why, errors->source, "invalid subject " STR_FMT, STR_ARG(t->src)));
@@ -57,7 +51,7 @@ transforms_meet(const struct stream_source *s, bool (*meet)(struct str, struct s
 {
 	for (unsigned i = 0; i < s->subject_transforms.n; i++)
 		for (unsigned k = 0; k < s->subject_transforms.n; k++)
-			if (i != k && meet(transform_at(s, i)->src, transform_at(s, k)->src))
+			if (i != k && meet(source_transform_at(s, i)->src, source_transform_at(s, k)->src))
 				return (true);
 	return (false);
 }
@@ -157,8 +151,8 @@ same_source(const struct stream_source *a, const struct stream_source *b)
 	    a->subject_transforms.n != b->subject_transforms.n)
 		return (false);
 	for (unsigned i = 0; i < a->subject_transforms.n; i++)
-		if (!str_eq(or_everything(transform_at(a, i)->src), or_everything(transform_at(b, i)->src)) ||
-		    !str_eq(or_everything(transform_at(a, i)->dest), or_everything(transform_at(b, i)->dest)))
+		if (!str_eq(or_everything(source_transform_at(a, i)->src), or_everything(source_transform_at(b, i)->src)) ||
+		    !str_eq(or_everything(source_transform_at(a, i)->dest), or_everything(source_transform_at(b, i)->dest)))
 			return (false);
 	return (a->subject_transforms.n > 0 ||
 	    str_eq(or_everything(a->filter_subject), or_everything(b->filter_subject)));

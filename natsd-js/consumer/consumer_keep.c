@@ -6,8 +6,8 @@
  *	open/<id><chunk>	the open deliveries among CHUNK sequences
  *	pull/<id><ticket>	a waiting request
  *
- * The keys sort in this order, so one pass loads them.  What must outlive natsd-js but not the server
- * carries the epoch of the outbox, and only that may hold monotonic times.
+ * What must outlive natsd-js but not the server carries the epoch of the outbox, and only that may
+ * hold monotonic times.
  */
 #include "config.h"
 
@@ -65,15 +65,6 @@ put(const struct js_consumer *c, struct str prefix, uint64_t number, struct str 
 	char key[SMALL_KEY_MAX];
 
 	return (js_stream_flush(c->stream, state_key(key, prefix, c, number), value));
-}
-
-static void
-read_pin(struct rd *in, char id[NAME_LONG])
-{
-	struct str text = rd_str16(in);
-
-	if (text.n < NAME_LONG)
-		(void)str_place(&id, text);
 }
 
 /* ---- the configuration ---- */
@@ -143,7 +134,7 @@ cursor_decode(struct js_consumer *c, uint64_t number, struct rd *in)
 	if (rd_u64(in) == epoch_of(c->stream)) {
 		c->pin.since_wall = (int64_t)rd_u64(in);
 		c->pin.until = (int64_t)rd_u64(in);
-		read_pin(in, c->pin.id);
+		str_terminate(c->pin.id, sizeof(c->pin.id), rd_str16(in));
 	}
 	return (true);
 }
@@ -251,7 +242,7 @@ pull_decode(struct js_consumer *c, uint64_t id, struct rd *in)
 	p.no_wait = (flags & PULL_NO_WAIT) != 0;
 	p.grouped = (flags & PULL_GROUPED) != 0;
 	p.served = (flags & PULL_SERVED) != 0;
-	read_pin(in, p.pin);
+	str_terminate(p.pin, sizeof(p.pin), rd_str16(in));
 	p.reply = rd_str16(in);
 	if (in->short_)
 		return (false);
@@ -364,26 +355,29 @@ consumer_forget(struct js_consumer *c)
 
 /* ---- loading ---- */
 
+typedef bool state_decoder(struct js_consumer *, uint64_t number, struct rd *);
+
 struct loading {
 	struct js_stream *stream;
 	struct id_table consumers;
-	struct arena memory;
-	struct buf stale; /* struct str: keys to remove */
+	state_decoder *decode;
 	bool unreadable;  /* some consumer is */
 	struct err *err;
 };
 
 /* Like the decoders: false if the key is stale. */
 static bool
-load_config(struct loading *l, struct str name, struct rd *in)
+load_config(void *arg, struct str name, struct str value)
 {
-	uint64_t id = rd_u64(in), created = rd_u64(in), epoch = rd_u64(in);
+	struct loading *l = arg;
+	struct rd in = rd_of(value.p, value.n);
+	uint64_t id = rd_u64(&in), created = rd_u64(&in), epoch = rd_u64(&in);
 	struct consumer_config *config;
 	struct api_failure why;
 
 	if (epoch != 0 && epoch != epoch_of(l->stream))
 		return (false);
-	config = consumer_config_read(rd_bytes(in, rd_left(in)), true, &why);
+	config = consumer_config_read(rd_bytes(&in, rd_left(&in)), true, &why);
 	if (config == NULL || name.n > JS_NAME_MAX) {
 		consumer_config_free(config);
 		l->unreadable = true;
@@ -395,59 +389,38 @@ load_config(struct loading *l, struct str name, struct rd *in)
 }
 
 static bool
-load_state(struct loading *l, struct str key, struct rd *in)
+load_state(void *arg, struct str key, struct str value)
 {
-	const struct {
-		struct str prefix;
-		bool (*decode)(struct js_consumer *, uint64_t number, struct rd *);
-	} kinds[] = { { CURSOR_PREFIX, cursor_decode }, { OPEN_PREFIX, chunk_decode },
-		{ PULL_PREFIX, pull_decode } };
+	struct rd numbers = rd_of(key.p, key.n), in = rd_of(value.p, value.n);
+	const struct loading *l = arg;
+	struct js_consumer *c = id_table_get(&l->consumers, rd_u64(&numbers));
 
-	for (size_t i = 0; i < sizeof(kinds) / sizeof(*kinds); i++) {
-		struct rd numbers = rd_of(key.p, key.n);
-		struct js_consumer *c;
-
-		if (!str_eq(rd_bytes(&numbers, kinds[i].prefix.n), kinds[i].prefix))
-			continue;
-		c = id_table_get(&l->consumers, rd_u64(&numbers));
-		return (c != NULL && kinds[i].decode(c, __builtin_bswap64(rd_u64(&numbers)), in));
-	}
-	return (true);
+	return (c != NULL && l->decode(c, __builtin_bswap64(rd_u64(&numbers)), &in));
 }
 
-static bool
-load_key(void *arg, struct str key, struct str value)
+static void
+load_states(struct loading *l, struct str prefix, state_decoder *decode)
 {
-	struct rd in = rd_of(value.p, value.n);
-	size_t skip = CONFIG_PREFIX.n;
-	struct loading *l = arg;
-
-	if (str_starts(key, CONFIG_PREFIX) ?
-		!load_config(l, (struct str){ key.p + skip, key.n - skip }, &in) :
-		!load_state(l, key, &in)) {
-		key = must_copy(&l->memory, key);
-		must(buf_add(&l->stale, &key, sizeof(key)));
-	}
-	return (!l->unreadable);
+	l->decode = decode;
+	js_stream_read_keys(l->stream, prefix, load_state, l);
 }
 
 int
 consumers_load(struct js_stream *s, struct err *err)
 {
-	struct loading l = { .stream = s, .stale = BUF_UNBOUNDED, .err = err };
-	const struct str *stale;
+	struct loading l = { .stream = s, .err = err };
 	struct js_consumer *c;
 
-	stream_keys(s->stored, load_key, &l);
+	js_stream_read_keys(s, CONFIG_PREFIX, load_config, &l);
+	if (l.unreadable) {
+		consumers_free(s);
+	} else {
+		load_states(&l, CURSOR_PREFIX, cursor_decode);
+		load_states(&l, OPEN_PREFIX, chunk_decode);
+		load_states(&l, PULL_PREFIX, pull_decode);
+	}
 	NAME_LIST_FOREACH(c, &s->consumers)
 		deliveries_restored(&c->open);
-	stale = (const void *)l.stale.data;
-	for (size_t i = 0; i < l.stale.len / sizeof(*stale) && lane_has_room(s->lane, 0); i++)
-		(void)js_stream_flush(s, stale[i], STR_NONE);
 	id_table_free(&l.consumers);
-	arena_free(&l.memory);
-	buf_free(&l.stale);
-	if (l.unreadable)
-		consumers_free(s);
 	return (l.unreadable ? -1 : 0);
 }

@@ -291,8 +291,7 @@ enqueue(struct js_consumer *c, struct str reply, const struct pull_body *q)
 
 	if (q->idle_heartbeat > 0)
 		p.heartbeat = q->idle_heartbeat > HEARTBEAT_MIN ? q->idle_heartbeat : HEARTBEAT_MIN;
-	if (q->id.n > 0)
-		memcpy(p.pin, q->id.p, q->id.n < sizeof(p.pin) ? q->id.n : sizeof(p.pin) - 1);
+	str_terminate(p.pin, sizeof(p.pin), q->id);
 	pull_changed(pull_add(c, &p));
 	consumer_tend_pulls(c, consumer_serve(c) == NEXT_NONE);
 }

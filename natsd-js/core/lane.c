@@ -68,6 +68,9 @@ lane_open(struct hub *hub, unsigned index, struct disk *disk, struct store_optio
 bool
 lane_has_room(struct lane *l, size_t bytes)
 {
+	/* The store would take such a sum for one large message. */
+	if (l->dirty_bytes > 0 && l->dirty_bytes + bytes > store_commit_max(l->store))
+		return (false);
 	return (l->outbox.end - l->outbox.released < BACKLOG_MAX &&
 	    store_has_room(l->store, l->dirty_bytes + bytes));
 }

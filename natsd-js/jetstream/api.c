@@ -133,6 +133,8 @@ route(struct request *rq)
 		rq->route = row;
 		rq->kind = row->kind;
 		rq->stream = js_stream_find(rq->account, stream);
+		if (row->handle == get_directly && (rq->stream == NULL || !rq->stream->config->allow_direct))
+			rq->stream = filter_tree_first(&rq->account->direct_mirrors, stream);
 		return;
 	}
 }
@@ -274,7 +276,7 @@ pull(struct api_call *c)
 static int
 get_directly(struct api_call *c)
 {
-	if (c->rq->stream == NULL || !c->rq->stream->config->allow_direct)
+	if (c->rq->stream == NULL)
 		request_no_responders(c->rq);
 	else
 		direct_get(c->rq, c->consumer);

@@ -57,13 +57,7 @@ check_config(struct api_call *c, struct stream_config *config)
 		.max_bytes_required = limits->max_bytes_required,
 		.max_stream_bytes = most > 0 ? most : 0, .find = find_config, .arg = c->account };
 
-	if (stream_config_check(config, &around, &c->why) != 0)
-		return (-1);
-	if (config->mirror != NULL || config->sources.n > 0 || config->allow_msg_schedules ||
-	    config->allow_atomic || config->allow_batched)
-		return (api_fail(&c->why, API_STREAM_INVALID_CONFIG,
-		    "natsd does not support mirrors, sources, schedules or batches yet", NULL));
-	return (0);
+	return (stream_config_check(config, &around, &c->why));
 }
 
 static bool

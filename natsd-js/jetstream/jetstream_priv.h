@@ -39,6 +39,8 @@ struct jetstream {
 	uint64_t parked_api[2];		   /* parked API requests: [1] those for information */
 	uint64_t catalogue_commit; /* of the file lane: the last to change which streams exist */
 
+	uint32_t batches[2]; /* open ones, by enum batch_kind */
+
 	struct buf scratch, pinned; /* headers of a message on its way */
 	struct buf reply;	    /* body of an API reply */
 };

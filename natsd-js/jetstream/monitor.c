@@ -7,6 +7,7 @@
 #include "common/base/histogram.h"
 #include "natsd-js/api/api_level.h"
 #include "natsd-js/consumer/consumer.h"
+#include "natsd-js/source/source.h"
 #include "natsd-js/stream/stream_info.h"
 
 #define FAULT_TEXT_MAX (2 * QUERY_NAME_MAX + ERR_TEXT_MAX + 64)
@@ -159,6 +160,7 @@ write_stream(struct json_out *j, struct js_stream *s, uint32_t parts)
 		write_consumers(j, s, parts, false);
 	if ((parts & QUERY_CONSUMERS) && (parts & QUERY_DIRECT))
 		write_consumers(j, s, parts, true);
+	sources_write(j, s);
 }
 
 static void

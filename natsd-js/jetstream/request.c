@@ -81,7 +81,7 @@ lane_for(const struct request *rq)
 bool
 request_needs_room(struct request *rq, size_t bytes)
 {
-	rq->deferred = !lane_has_room(rq->lane, size_of(rq) + bytes);
+	rq->deferred = !lane_has_room(rq->lane, bytes);
 	return (!rq->deferred);
 }
 
@@ -91,7 +91,7 @@ request_claims(struct request *rq, struct lane *lane)
 	rq->lane = lane;
 	/* Or a crash could leave two streams with the same name or subjects. */
 	rq->deferred = lane->index == STORAGE_MEMORY && catalogue_unsettled(rq->js);
-	return (!rq->deferred && request_needs_room(rq, size_of(rq)));
+	return (!rq->deferred && request_needs_room(rq, 2 * size_of(rq)));
 }
 
 /* ---- running ---- */
@@ -131,7 +131,7 @@ may_start(struct request *rq)
 		return (lane_has_room(rq->js->lanes[STORAGE_MEMORY], 0));
 	if (rq->stream != NULL && js_stream_is_busy(rq->stream))
 		return (false);
-	return (request_needs_room(rq, 0));
+	return (request_needs_room(rq, size_of(rq)));
 }
 
 /* false: not now, and nothing has changed. */

@@ -46,7 +46,7 @@ void request_no_responders(const struct request *);
 
 /*
  * For a take() that has changed nothing yet.  After false it returns, and is called again later.
- * request_needs_room - it will store that many bytes beyond its own.
+ * request_needs_room - it will store that many bytes, more than it brings.
  * request_claims - it is about to claim a stream name or subjects in that lane, its own from now on.
  */
 bool request_needs_room(struct request *, size_t bytes);

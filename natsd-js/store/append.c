@@ -264,7 +264,8 @@ stream_append(struct stream *s, struct store_message *m, struct err *err)
 	}
 	if (id && (result = stream_ids_prepare(s, err)) != STORE_OK)
 		return (result);
-	if (n > s->store->options.large_bytes && s->has_folder)
+	if (n > s->store->options.large_bytes && s->has_folder &&
+	    (!m->journalled || n > s->store->options.journal.segment_bytes / 2))
 		result = append_large(s, &r, n, id, err);
 	else if (n > s->store->options.journal.segment_bytes / 2)
 		result = wait_for_folder(s, err);

@@ -255,6 +255,7 @@ struct store_message {
 	int64_t expires; /* the same; 0: when the limit of age says so; STORE_NEVER: not even then */
 	struct str subject, headers, payload;
 	struct str id; /* of one that is stored: by which a second one is found out; not given out */
+	bool journalled; /* of one that is stored: it cannot fail by itself, if the journal can hold it */
 };
 #define STORE_NEVER INT64_MAX
 

@@ -100,13 +100,9 @@ total_of(struct arena *memory, struct str payload)
 static struct str
 word(struct str text, unsigned n)
 {
-	const char *blank;
-
-	for (; (blank = memchr(text.p, ' ', text.n)) != NULL && n > 0; n--)
-		text = (struct str){ blank + 1, text.n - (size_t)(blank + 1 - text.p) };
-	if (blank != NULL)
-		text.n = (size_t)(blank - text.p);
-	return (n > 0 ? STR_NONE : text);
+	while (n-- > 0)
+		(void)str_cut(&text, ' ');
+	return (str_cut(&text, ' '));
 }
 
 /* Sets all[stream][subject] and returns what it was; empty: `all` has another shape. */

@@ -6,7 +6,7 @@
 #include <inttypes.h>
 
 #include "common/base/num.h"
-#include "natsd-js/stream/publish.h"
+#include "natsd-js/batch/batch.h"
 
 void
 publish_nak(struct request *rq, const struct api_failure *why)
@@ -105,7 +105,12 @@ take(struct request *rq, void *arg)
 
 	(void)arg;
 	publish_begin(&p, rq->stream, FROM_CLIENT, &m);
-	take_single(rq, &p);
+	if (batch_is_fast(rq, &p))
+		batch_take_fast(rq, &p);
+	else if (p.h->batch_id.n > 0)
+		batch_take_atomic(rq, &p);
+	else
+		take_single(rq, &p);
 	publish_end(&p);
 }
 

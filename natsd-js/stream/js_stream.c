@@ -1,7 +1,9 @@
 #include "config.h"
 
+#include "natsd-js/batch/batch.h"
 #include "natsd-js/jetstream/advisory.h"
-#include "natsd-js/stream/publish.h"
+#include "natsd-js/schedule/schedule.h"
+#include "natsd-js/source/source.h"
 #include "natsd-js/stream/retention.h"
 #include "natsd-js/stream/task.h"
 
@@ -41,6 +43,7 @@ set_config(struct js_stream *s, struct stream_config *c)
 	s->account->reserved_bytes[s->lane->index] += reserved - s->limits.max_bytes;
 	s->lane->reserved_bytes += reserved - s->limits.max_bytes;
 	subscribe(s, c == NULL ? &(struct json_strs){ .n = 0 } : &c->subjects);
+	sources_configure(s, c);
 	transform_free(s->transform);
 	transform_free(s->republish);
 	stream_config_free(s->config);
@@ -55,6 +58,8 @@ set_config(struct js_stream *s, struct stream_config *c)
 		.max_per_subject = positive(c->max_msgs_per_subject),
 		.discard_new = c->discard == DISCARD_NEW,
 		.discard_new_per_subject = c->discard_new_per_subject };
+	batches_configure(s);
+	schedules_configure(s);
 }
 
 /* The store keeps these only while it is open. */
@@ -111,8 +116,12 @@ js_stream_changed(struct js_stream *s)
 static void
 on_removal(void *arg, uint64_t first, uint64_t last, struct str subject, enum removal why)
 {
+	struct js_stream *s = arg;
+
 	(void)why;
-	consumers_lose(arg, first, last, subject);
+	consumers_lose(s, first, last, subject);
+	if (s->schedules != NULL)
+		schedules_lose(s, first, subject);
 }
 
 static struct js_stream *
@@ -149,6 +158,8 @@ js_stream_free(struct js_stream *s)
 {
 	requests_orphan(s);
 	tasks_free(s);
+	batches_free(s);
+	schedules_free(s);
 	consumers_free(s);
 	set_config(s, NULL);
 	count_bytes(s, 0);
@@ -209,6 +220,7 @@ js_stream_load(struct js_account *a, struct lane *lane, struct stream *stored)
 	set_config(s, c);
 	configure_store(s, s->js->wall);
 	tasks_load(s);
+	batches_load(s);
 	js_stream_changed(s);
 	return (s);
 }
@@ -320,12 +332,49 @@ js_stream_flush(struct js_stream *s, struct str key, struct str value)
 	enum store_result r = value.n > 0 ? stream_put(s->stored, key, value, &err) :
 					    stream_unset(s->stored, key, &err);
 
-	if (r == STORE_OK || r == STORE_NONE || r == STORE_BUSY)
-		return (r != STORE_BUSY);
+	if (r == STORE_OK || r == STORE_NONE)
+		return (true);
+	if (r == STORE_BUSY || store_failure(s->lane->store) != NULL)
+		return (false);
 	/* Replies that depend on this state are in the outbox: the commit must not happen. */
 	if (stream_fenced(s->stored) == NULL)
 		fatal("stream " STREAM_FMT ": state cannot be stored: %s", STREAM_ARG(s), err.text);
 	return (true); /* proposals were refused beforehand: consumer_record_progress */
+}
+
+struct reading {
+	struct str prefix;
+	key_reader *read;
+	void *arg;
+	struct arena memory;
+	struct buf stale; /* struct str */
+};
+
+static bool
+read_key(void *arg, struct str key, struct str value)
+{
+	struct reading *r = arg;
+
+	if (str_starts(key, r->prefix) &&
+	    !r->read(r->arg, (struct str){ key.p + r->prefix.n, key.n - r->prefix.n }, value)) {
+		key = must_copy(&r->memory, key);
+		must(buf_add(&r->stale, &key, sizeof(key)));
+	}
+	return (true);
+}
+
+void
+js_stream_read_keys(struct js_stream *s, struct str prefix, key_reader *read, void *arg)
+{
+	struct reading r = { .prefix = prefix, .read = read, .arg = arg, .stale = BUF_UNBOUNDED };
+	const struct str *stale;
+
+	stream_keys(s->stored, read_key, &r);
+	stale = (const void *)r.stale.data;
+	for (size_t n = r.stale.len / sizeof(*stale); n > 0 && lane_has_room(s->lane, 0); n--)
+		(void)js_stream_flush(s, stale[n - 1], STR_NONE);
+	arena_free(&r.memory);
+	buf_free(&r.stale);
 }
 
 void

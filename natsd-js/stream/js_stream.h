@@ -49,6 +49,10 @@ struct js_stream {
 	struct dirty tasks_dirty;
 	bool purging; /* what the store removes now is part of a purge */
 
+	struct name_list batches[2]; /* batch/batch.h: the open ones of each kind */
+	struct schedules *schedules; /* schedule/schedule.h; NULL: it allows none */
+	struct name_list sources;    /* source/source.h; or its one mirror origin */
+
 	struct name_list consumers;
 	struct filter_tree filters; /* of its consumers */
 	uint64_t searches;	    /* of that tree, to visit each consumer once */
@@ -93,6 +97,11 @@ enum store_result js_stream_store_config(struct stream *, const struct stream_co
 /* js_stream_flush - sets small state, or removes it if the value is empty, for a struct dirty.
  * false: the commit is full. */
 bool js_stream_flush(struct js_stream *, struct str key, struct str value);
+
+/* js_stream_read_keys - calls `read` for the small state under a prefix, in order and without the
+ * prefix.  A key for which it returns false is stale, and is removed. */
+typedef bool key_reader(void *arg, struct str key, struct str value);
+void js_stream_read_keys(struct js_stream *, struct str prefix, key_reader *read, void *arg);
 
 /* js_stream_identity - differs between two streams of one name. */
 void js_stream_identity(const struct js_stream *, char out[NAME_SHORT]);

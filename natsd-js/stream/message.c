@@ -7,7 +7,7 @@
 #include "common/text/header.h"
 #include "natsd-js/api/reserved.h"
 #include "natsd-js/jetstream/advisory.h"
-#include "natsd-js/stream/publish.h"
+#include "natsd-js/schedule/schedule.h"
 #include "natsd-js/stream/task.h"
 
 #define LAST_KEY STR("last") /* sequence u64, time i64, message id */
@@ -132,6 +132,8 @@ message_apply(struct proposal *p)
 		task_purge(s, &(struct proposed_purge){ .filter = pm->ends_schedule, .below = m->seq });
 	if (!pm->skipped) {
 		consumers_see(s, m->seq, m->subject);
+		if (s->schedules != NULL)
+			schedules_see(s, m);
 		if (s->republish != NULL)
 			republish(s, pm);
 		task_enforce_limits(s, &m->subject);

@@ -5,6 +5,7 @@
 
 #include "common/base/num.h"
 #include "common/subject/subject.h"
+#include "natsd-js/schedule/schedule.h"
 #include "natsd-js/stream/counter.h"
 #include "natsd-js/stream/message_get.h"
 #include "natsd-js/stream/retention.h"
@@ -242,10 +243,9 @@ check_ttl(struct publish *p)
 static int
 check_headers(struct publish *p)
 {
-	if (!is_copied(p) && (counter_check(p) != 0 || check_expectations(p) != 0))
+	if (!is_copied(p) &&
+	    (counter_check(p) != 0 || check_expectations(p) != 0 || schedule_check(p) != 0))
 		return (-1);
-	if (p->origin == FROM_CLIENT && (p->h->schedule.n > 0 || p->h->schedule_next.n > 0))
-		return (publish_refuse(p, API_MESSAGE_SCHEDULES_DISABLED));
 	if (p->origin == FROM_CLIENT && p->h->source.n > 0)
 		return (publish_refuse(p, API_MESSAGE_SOURCE_HDR_NOT_ALLOWED));
 	if (check_duplicate(p) != 0)
@@ -387,6 +387,7 @@ publish_begin(struct publish *p, struct js_stream *s, enum origin origin,
 	p->memory = ARENA_INIT;
 	p->h = &none;
 	p->proposed = (struct proposed_message){ .m = *m };
+	p->proposed.m.journalled |= origin != FROM_CLIENT; /* no publisher would learn of a failure */
 	p->duplicate = p->on_subject = 0;
 	p->total = STR_NONE;
 	if (m->time == 0)

@@ -1,5 +1,6 @@
 #include "config.h"
 
+#include "natsd-js/source/source.h"
 #include "natsd-js/stream/publish.h"
 #include "natsd-js/stream/stream_info.h"
 
@@ -113,5 +114,6 @@ stream_info_write(struct json_out *j, struct js_stream *s, unsigned parts,
 		json_kstr(j, "leader", js_server_name(s->js));
 		json_object_end(j);
 	}
+	sources_write(j, s);
 	json_ktime(j, "ts", wall_now(), false);
 }

@@ -1,0 +1,55 @@
+/*
+ * batch - several messages of one publisher with one acknowledgement.
+ *
+ * An atomic batch (atomic.c) is staged, then decided as a whole and stored in one commit.  A fast
+ * batch (fast.c) is stored message by message, under flow control.  An open batch of either kind is
+ * kept with its stream, so it outlives natsd-js; it does not outlive the server.
+ */
+#ifndef NATSD_JS_BATCH_BATCH_H
+#define NATSD_JS_BATCH_BATCH_H
+
+#include "natsd-js/stream/publish.h"
+
+#define BATCH_ID_MAX 64u
+
+enum batch_kind { BATCH_ATOMIC, BATCH_FAST };
+
+struct batch {
+	struct js_stream *stream;
+	enum batch_kind kind;
+	struct str id;
+	struct timer timeout;
+	struct dirty dirty;
+
+	struct batch_progress {
+		uint64_t count;		/* the highest batch sequence accepted */
+		uint64_t journal_bytes; /* atomic: what its commit will need */
+		uint64_t stored_seq;	/* fast: stream sequence of its last message */
+		uint64_t large_from;	/* fast: as in struct pub_ack */
+		uint64_t acked;		/* fast: the batch sequence last acknowledged */
+		uint64_t spacing;	/* fast: messages between two acknowledgements */
+	} progress;
+
+	struct buf staged; /* atomic: its messages */
+	size_t staged_stored;
+	uint32_t pieces; /* in the store */
+};
+
+/* A request whose publish is begun.  batch_is_fast - by its reply subject. */
+void batch_take_atomic(struct request *, struct publish *);
+void batch_take_fast(struct request *, struct publish *);
+bool batch_is_fast(const struct request *, struct publish *);
+
+struct batch *batch_find(const struct js_stream *, enum batch_kind, struct str id);
+struct batch *batch_open(struct js_stream *, enum batch_kind, struct str id); /* NULL: too many */
+void batch_changed(struct batch *, size_t staged_bytes); /* its timeout begins anew */
+void batch_close(struct batch *);
+
+/* batch_strip_level - removes Nats-Required-Api-Level.  -1: the level is too high. */
+int batch_strip_level(struct publish *);
+
+void batches_load(struct js_stream *);
+void batches_configure(struct js_stream *); /* closes those that are no longer allowed */
+void batches_free(struct js_stream *);
+
+#endif

@@ -1,0 +1,296 @@
+/*
+ * The live schedules of a stream.  In its small state:
+ *
+ *	timer/<sequence>	the next time i64, and the subject
+ *	timers			present once all stored messages were searched for schedules, which is
+ *				needed after a restore or when an existing stream begins to allow them
+ */
+#include "config.h"
+
+#include "common/base/checksum.h"
+#include "common/subject/subject.h"
+#include "common/text/header.h"
+#include "natsd-js/schedule/schedule.h"
+
+#define KEY_PREFIX STR("timer/")
+#define SEARCHED_KEY STR("timers")
+#define SEARCH_SLICE 2048u
+#define RECHECK_NS (3600 * NS_PER_S) /* the wall clock may be set, or the message purged */
+#define GRID_NS (4 * NS_PER_MS)
+
+struct schedule {
+	struct js_stream *stream;
+	struct timer timer;
+	uint64_t seq;
+	int64_t at; /* ns since the epoch */
+	struct str subject;
+};
+
+struct schedules {
+	struct js_stream *stream;
+	struct id_table by_subject;
+	uint64_t seed; /* of the hash: clients cannot make subjects collide */
+	struct timer search;
+	uint64_t search_at, search_end;
+};
+
+static void on_timer(struct timer *);
+
+static uint64_t
+hash_of(const struct js_stream *s, struct str subject)
+{
+	return (XXH3_64bits_withSeed(subject.p, subject.n, s->schedules->seed));
+}
+
+static struct schedule *
+find(const struct js_stream *s, struct str subject)
+{
+	return (id_table_get(&s->schedules->by_subject, hash_of(s, subject)));
+}
+
+static void
+store(const struct schedule *e, bool live)
+{
+	struct buf *value = &e->stream->js->scratch;
+	char key[SMALL_KEY_MAX], at[8];
+	struct wr out = wr_of(at, sizeof(at));
+
+	wr_u64(&out, (uint64_t)e->at);
+	value->len = 0;
+	if (live)
+		must(buf_add(value, at, sizeof(at)) || buf_add_str(value, e->subject));
+	out = wr_of(key, sizeof(key));
+	wr_bytes(&out, KEY_PREFIX.p, KEY_PREFIX.n);
+	wr_u64(&out, __builtin_bswap64(e->seq));
+	(void)js_stream_flush(e->stream, (struct str){ key, wr_len(&out) }, buf_str(value));
+}
+
+/* Times are put on a grid, where the sequence orders those that are equal. */
+static void
+arm(struct schedule *e)
+{
+	const struct jetstream *js = e->stream->js;
+	int64_t at = js->now + (e->at > js->wall ? earlier_of(e->at - js->wall, RECHECK_NS) : 0);
+
+	timer_set(&e->stream->lane->timers, &e->timer,
+	    (at / GRID_NS + 1) * GRID_NS + (int64_t)(e->seq % GRID_NS));
+}
+
+static struct schedule *
+add(struct js_stream *s, struct str subject, uint64_t seq, int64_t at)
+{
+	struct schedule *e = must_alloc(sizeof(*e) + subject.n);
+	char *text = (char *)(e + 1);
+
+	*e = (struct schedule){ s, { .fire = on_timer }, seq, at, str_place(&text, subject) };
+	must(id_table_put(&s->schedules->by_subject, hash_of(s, subject), e));
+	arm(e);
+	return (e);
+}
+
+static void
+cancel(struct schedule *e)
+{
+	struct js_stream *s = e->stream;
+
+	store(e, false);
+	id_table_remove(&s->schedules->by_subject, hash_of(s, e->subject));
+	timer_stop(&s->lane->timers, &e->timer);
+	free(e);
+}
+
+void
+schedules_see(struct js_stream *s, const struct store_message *m)
+{
+	struct schedule *replaced = find(s, m->subject);
+	struct js_headers h;
+	bool repeats;
+	int64_t at;
+
+	headers_read(&h, m->headers);
+	if (replaced != NULL)
+		cancel(replaced);
+	if (h.schedule.n > 0 && schedule_next(&h, m->time, m->time, &at, &repeats) == 0)
+		store(add(s, m->subject, m->seq, at), true);
+}
+
+/* The store must not be changed from here: the timer finds the message gone. */
+void
+schedules_lose(struct js_stream *s, uint64_t seq, struct str subject)
+{
+	struct schedule *e = subject.n == 0 ? NULL : find(s, subject);
+
+	if (e != NULL && e->seq == seq)
+		timer_advance(&s->lane->timers, &e->timer, s->js->now);
+}
+
+/* ---- firing ---- */
+
+static void
+keep(struct arena *memory, struct store_message *m)
+{
+	m->headers = must_copy(memory, m->headers);
+	m->payload = must_copy(memory, m->payload);
+}
+
+static struct str
+copy_headers(const struct schedule *e, const struct js_headers *h, struct str own, struct str next,
+    struct arena *memory)
+{
+	static const char *const dropped[] = { "Nats-Schedule", "Nats-Expected-", "Nats-Msg-Id:",
+		"Nats-TTL:", "Nats-Rollup:", NULL };
+	struct buf *out = &e->stream->js->scratch;
+
+	headers_begin(out, headers_without(memory, own, dropped));
+	headers_add(out, "Nats-Scheduler", e->subject);
+	headers_add(out, "Nats-Schedule-Next", next);
+	if (h->schedule_ttl.n > 0)
+		headers_add(out, "Nats-TTL", h->schedule_ttl);
+	if (h->schedule_rollup.n > 0)
+		headers_add(out, "Nats-Rollup", h->schedule_rollup);
+	return (must_copy(memory, headers_end(out)));
+}
+
+/* STORE_OK: e->at is its next time.  STORE_NONE: it is over.  Anything else: try again. */
+static enum store_result
+fire(struct schedule *e, struct store_message m, struct arena *memory)
+{
+	struct js_stream *s = e->stream;
+	struct store_message sampled;
+	char text[JSON_WHEN_MAX];
+	enum store_result r;
+	struct js_headers h;
+	struct err err;
+	bool repeats;
+	int64_t next;
+
+	keep(memory, &m);
+	headers_read(&h, m.headers);
+	if (!subject_valid_publish(h.schedule_target) || str_eq(h.schedule_target, e->subject) ||
+	    schedule_next(&h, e->at, s->js->wall, &next, &repeats) != 0)
+		return (STORE_NONE);
+	if (h.schedule_source.n > 0 &&
+	    (r = stream_last(s->stored, h.schedule_source, UINT64_MAX, &sampled, &err)) != STORE_NONE) {
+		if (r != STORE_OK)
+			return (r);
+		m = sampled;
+		keep(memory, &m);
+	}
+	m.headers = copy_headers(e, &h, m.headers,
+	    repeats ? time_text(next - next % NS_PER_S, text) : STR("purge"), memory);
+	if (!lane_has_room(s->lane, m.headers.n + m.payload.n))
+		return (STORE_BUSY);
+	if (publish_own(s, h.schedule_target, m.headers, m.payload) != 0)
+		return (STORE_ERROR);
+	if (!repeats)
+		return (STORE_NONE);
+	e->at = next;
+	store(e, true);
+	return (STORE_OK);
+}
+
+static void
+on_timer(struct timer *t)
+{
+	struct schedule *e = OWNER_OF(t, struct schedule, timer);
+	struct js_stream *s = e->stream;
+	struct arena memory = ARENA_INIT;
+	struct store_message m;
+	struct err err;
+	enum store_result r = js_stream_is_busy(s) ? STORE_BUSY : stream_load(s->stored, e->seq, &m, &err);
+
+	if (r == STORE_OK && e->at <= s->js->wall)
+		r = s->config->sealed ? STORE_NONE : fire(e, m, &memory);
+	if (r == STORE_OK)
+		arm(e);
+	else if (r == STORE_NONE)
+		cancel(e);
+	else
+		timer_set(&s->lane->timers, t, s->js->now + (r == STORE_BUSY ? BUSY_RETRY_NS : NS_PER_S));
+	arena_free(&memory);
+}
+
+/* ---- loading ---- */
+
+static void
+adopt_if_last(struct js_stream *s, struct store_message m)
+{
+	struct arena memory = ARENA_INIT;
+	uint64_t seq = m.seq;
+	struct err err;
+
+	if (stream_last(s->stored, must_copy(&memory, m.subject), UINT64_MAX, &m, &err) == STORE_OK &&
+	    m.seq == seq)
+		schedules_see(s, &m);
+	arena_free(&memory);
+}
+
+static void
+search(struct timer *t)
+{
+	struct schedules *all = OWNER_OF(t, struct schedules, search);
+	struct js_stream *s = all->stream;
+	struct stream_filter *f = must_have(stream_filter_new(s->stored, NULL, 0));
+	enum store_result r = STORE_OK;
+	struct store_message m;
+	struct err err;
+
+	for (unsigned n = 0; n < SEARCH_SLICE && lane_has_room(s->lane, 0); n++) {
+		r = all->search_at > all->search_end ? STORE_NONE :
+						       stream_next(f, all->search_at, &m, &err);
+		if (r != STORE_OK)
+			break;
+		all->search_at = m.seq + 1;
+		if (header_get(m.headers, STR("Nats-Schedule")).n > 0 && find(s, m.subject) == NULL)
+			adopt_if_last(s, m);
+	}
+	stream_filter_free(f);
+	if (r == STORE_NONE)
+		(void)js_stream_flush(s, SEARCHED_KEY, STR("1"));
+	else
+		timer_set(&s->lane->timers, t, s->js->now + (r == STORE_OK ? 1 : NS_PER_S));
+}
+
+static bool
+load_one(void *stream, struct str key, struct str value)
+{
+	struct rd name = rd_of(key.p, key.n), in = rd_of(value.p, value.n);
+	int64_t at = (int64_t)rd_u64(&in);
+	struct str subject = rd_bytes(&in, rd_left(&in));
+
+	if (subject.n == 0 || find(stream, subject) != NULL)
+		return (false);
+	(void)add(stream, subject, __builtin_bswap64(rd_u64(&name)), at);
+	return (true);
+}
+
+void
+schedules_configure(struct js_stream *s)
+{
+	struct str value;
+
+	if (!s->config->allow_msg_schedules || s->schedules != NULL)
+		return;
+	s->schedules = must_alloc(sizeof(*s->schedules));
+	*s->schedules = (struct schedules){ .stream = s, .seed = random_u64(), .search.fire = search,
+		.search_end = stream_last_seq(s->stored) };
+	js_stream_read_keys(s, KEY_PREFIX, load_one, s);
+	if (stream_get(s->stored, SEARCHED_KEY, &value) != STORE_OK)
+		timer_set(&s->lane->timers, &s->schedules->search, s->js->now);
+}
+
+void
+schedules_free(struct js_stream *s)
+{
+	struct schedule *e;
+
+	if (s->schedules == NULL)
+		return;
+	for (size_t i = 0; (e = id_table_next(&s->schedules->by_subject, &i)) != NULL;) {
+		timer_stop(&s->lane->timers, &e->timer);
+		free(e);
+	}
+	timer_stop(&s->lane->timers, &s->schedules->search);
+	id_table_free(&s->schedules->by_subject);
+	free(s->schedules);
+}

@@ -1,0 +1,27 @@
+/*
+ * schedule - stored messages that publish a copy of themselves later, once or repeatedly.
+ *
+ * The last message of a subject is a schedule if it has the header Nats-Schedule.  Its next time is
+ * stored with the stream and changes in one commit with the copy, so each firing happens once.
+ */
+#ifndef NATSD_JS_SCHEDULE_SCHEDULE_H
+#define NATSD_JS_SCHEDULE_SCHEDULE_H
+
+#include "natsd-js/schedule/pattern.h"
+#include "natsd-js/stream/publish.h"
+
+/* schedule_check - the scheduling headers of a message (schedule_check.c).  0; -1: p->why. */
+int schedule_check(struct publish *);
+
+/* schedule_next - as pattern_next, from the headers.  0, or the error that they deserve. */
+enum api_error schedule_next(const struct js_headers *, int64_t previous, int64_t now, int64_t *next,
+    bool *repeats);
+
+/* For a stream with schedules: a message was stored; one is about to go. */
+void schedules_see(struct js_stream *, const struct store_message *);
+void schedules_lose(struct js_stream *, uint64_t seq, struct str subject);
+
+void schedules_configure(struct js_stream *); /* loads them, once the stream allows them */
+void schedules_free(struct js_stream *);
+
+#endif

@@ -1,0 +1,341 @@
+/*
+ * In the stream's small state, under source/<hash of the source's name>: the origin's sequence u64
+ * and identity str16; then, valid in that epoch u64 of the outbox, the running consumer: its last
+ * delivery u64, heartbeat i64, name str16 and deliver subject str16.
+ */
+#include "config.h"
+
+#include <stdio.h>
+
+#include "common/base/num.h"
+#include "common/text/header.h"
+#include "natsd-js/api/ack_subject.h"
+#include "natsd-js/source/source.h"
+
+#define KEY_BYTES (sizeof("source/") + NAME_SHORT)
+#define STATE_BYTES (4 * 8 + 3 * 2 + NAME_SHORT + JS_NAME_MAX) /* and the deliver subject */
+#define SEARCH_SPAN 4096u				     /* sequences of one slice */
+
+/* ---- the stored state ---- */
+
+static struct str
+key_of(const struct source *src, char key[KEY_BYTES])
+{
+	char hash[NAME_SHORT];
+
+	name_hash(src->name, hash);
+	(void)snprintf(key, KEY_BYTES, "%s/%s", src->mirror ? "mirror" : "source", hash);
+	return (str_of(key));
+}
+
+static bool
+flush(struct dirty *d)
+{
+	struct source *src = OWNER_OF(d, struct source, dirty);
+	bool running = src->state == SOURCE_COPYING && src->endpoints != NULL;
+	struct str subject = running ? src->endpoints->subject : STR_NONE;
+	struct buf *value = &src->stream->js->scratch;
+	char key[KEY_BYTES];
+	struct wr out;
+
+	value->len = 0;
+	out = wr_of(must_have(buf_room(value, STATE_BYTES + subject.n)), STATE_BYTES + subject.n);
+	wr_u64(&out, src->seq);
+	wr_str16(&out, str_of(src->identity));
+	wr_u64(&out, running ? src->stream->lane->outbox.epoch : 0);
+	wr_u64(&out, src->number);
+	wr_u64(&out, (uint64_t)src->heartbeat);
+	wr_str16(&out, str_of(src->consumer));
+	wr_str16(&out, subject);
+	value->len = wr_len(&out);
+	return (js_stream_flush(src->stream, key_of(src, key), buf_str(value)));
+}
+
+void
+source_changed(struct source *src)
+{
+	if (!src->dirty.listed)
+		lane_dirty(src->stream->lane, &src->dirty, STATE_BYTES + STORE_CHANGE_BYTES);
+}
+
+static void
+load(struct source *src)
+{
+	struct js_stream *s = src->stream;
+	char key[KEY_BYTES];
+	struct str value;
+	uint64_t epoch;
+	struct rd in;
+
+	timer_set(&s->lane->timers, &src->timer, s->js->now);
+	if (stream_get(s->stored, key_of(src, key), &value) != STORE_OK) {
+		src->state = src->mirror ? SOURCE_WAITING : SOURCE_SEARCHING;
+		src->search_below = stream_last_seq(s->stored) + 1;
+		src->search_span = SEARCH_SPAN;
+		return;
+	}
+	in = rd_of(value.p, value.n);
+	src->seq = rd_u64(&in);
+	str_terminate(src->identity, sizeof(src->identity), rd_str16(&in));
+	epoch = rd_u64(&in);
+	src->number = rd_u64(&in);
+	src->heartbeat = (int64_t)rd_u64(&in);
+	str_terminate(src->consumer, sizeof(src->consumer), rd_str16(&in));
+	src->state = SOURCE_WAITING;
+	if (epoch == s->lane->outbox.epoch)
+		source_copy_from(src, rd_str16(&in));
+}
+
+/* ---- the position, from the stored copies ---- */
+
+/* "<origin> <sequence> <filters> <destinations> <subject> <identity>"; older servers wrote the first
+ * two words or an acknowledgement subject. */
+static void
+note_position(struct source *src, struct str rest)
+{
+	struct str origin = str_cut(&rest, ' '), seq = str_cut(&rest, ' '), mapping = src->mapping;
+	struct ack_subject old;
+
+	if (ack_subject_read(origin, &old) && str_eq(old.stream, src->config->name))
+		src->seq = old.seq;
+	if (!str_eq(origin, src->origin))
+		return;
+	while (rest.n > 0 && mapping.n > 0)
+		if (!str_eq(str_cut(&rest, ' '), str_cut(&mapping, ' ')))
+			return;
+	(void)str_cut(&rest, ' ');
+	if (num_parse_u64(seq, 1, STORE_SEQ_MAX, &src->seq) == 0)
+		str_terminate(src->identity, sizeof(src->identity), rest);
+}
+
+/* The store reads forwards, so a slice is a span of sequences, widened across gaps. */
+void
+source_search(struct source *src)
+{
+	struct stream *stored = src->stream->stored;
+	struct stream_filter *all = must_have(stream_filter_new(stored, NULL, 0));
+	uint64_t from = src->search_below > src->search_span ? src->search_below - src->search_span : 0;
+	struct store_message m;
+	bool empty = true;
+	struct err err;
+
+	for (uint64_t seq = from;
+	     stream_next(all, seq, &m, &err) == STORE_OK && m.seq < src->search_below; seq = m.seq + 1) {
+		struct str header = header_get(m.headers, STR("Nats-Stream-Source"));
+
+		if (header.n > 0)
+			note_position(src, header);
+		empty = false;
+	}
+	stream_filter_free(all);
+	src->search_below = from;
+	src->search_span = empty && src->search_span <= from / 2 ? src->search_span * 2 : SEARCH_SPAN;
+	if (src->seq != 0 || from <= stream_first_seq(stored)) {
+		src->state = SOURCE_WAITING;
+		source_changed(src);
+	}
+}
+
+/* ---- following the configuration ---- */
+
+static void
+add_hash(struct buf *name, const char *before, struct str text)
+{
+	char hash[NAME_SHORT];
+
+	name_hash(text, hash);
+	must(buf_addf(name, "%s%s", before, hash));
+}
+
+static void
+add_subjects(struct buf *name, const struct stream_source *c, bool destinations)
+{
+	const struct subject_transform only = { .src = c->filter_subject };
+	unsigned n = c->subject_transforms.n;
+
+	for (unsigned i = 0; i < n || i == 0; i++) {
+		const struct subject_transform *t = n == 0 ? &only : source_transform_at(c, i);
+		struct str subject = destinations ? t->dest : t->src;
+
+		must(buf_add_str(name, i == 0 ? STR(" ") : STR("\f")));
+		must(buf_add_str(name, subject.n > 0 ? subject : STR(">")));
+	}
+}
+
+static struct str
+name_of(const struct stream_source *c, struct buf *name)
+{
+	name->len = 0;
+	must(buf_add_str(name, c->name));
+	if (c->external != NULL)
+		add_hash(name, ":", c->external->api);
+	if (c->consumer != NULL)
+		add_hash(name, ":C=", c->consumer->name);
+	add_subjects(name, c, false);
+	add_subjects(name, c, true);
+	return (buf_str(name));
+}
+
+static struct source *
+source_new(struct js_stream *s, const struct stream_source *c, struct str name, bool mirror)
+{
+	struct source *src = must_alloc(sizeof(*src));
+	struct err err;
+
+	*src = (struct source){ .stream = s, .config = c, .mirror = mirror, .dirty.flush = flush,
+		.timer.fire = source_on_timer, .transform_count = c->subject_transforms.n };
+	src->name = src->mapping = must_copy(&src->memory, name);
+	src->origin = str_cut(&src->mapping, ' ');
+	src->transforms =
+	    must_have(arena_get(&src->memory, src->transform_count * sizeof(struct transform *)));
+	for (unsigned i = 0; i < src->transform_count; i++) {
+		const struct subject_transform *t = source_transform_at(c, i);
+
+		if (t->dest.n > 0)
+			src->transforms[i] = transform_new(t->src, t->dest, false, &err);
+	}
+	load(src);
+	return (src);
+}
+
+static void
+source_free(struct source *src)
+{
+	struct js_stream *s = src->stream;
+
+	endpoints_close(&src->endpoints);
+	timer_stop(&s->lane->timers, &src->timer);
+	lane_clean(s->lane, &src->dirty);
+	filter_tree_remove(&s->account->direct_mirrors, &src->direct);
+	for (unsigned i = 0; i < src->transform_count; i++)
+		transform_free(src->transforms[i]);
+	arena_free(&src->memory);
+	free(src->error);
+	free(src);
+}
+
+/* One that is in `before` goes on, and is taken out of it. */
+static struct source *
+start(struct js_stream *s, struct name_list *before, const struct stream_source *c, bool mirror)
+{
+	struct str name = name_of(c, &s->js->scratch);
+	struct source *src = name_list_find(&s->sources, name);
+
+	if (src != NULL)
+		return (src);
+	if ((src = name_list_find(before, name)) != NULL && src->mirror == mirror)
+		name_list_remove(before, name);
+	else
+		src = source_new(s, c, name, mirror);
+	src->config = c;
+	must(name_list_add(&s->sources, src->name, src));
+	return (src);
+}
+
+void
+sources_configure(struct js_stream *s, const struct stream_config *c)
+{
+	struct filter_tree *direct_mirrors = &s->account->direct_mirrors;
+	struct name_list before = s->sources;
+	char key[KEY_BYTES];
+	struct source *src;
+
+	s->sources = (struct name_list){ .at = NULL };
+	if (c != NULL && c->mirror != NULL) {
+		src = start(s, &before, c->mirror, true);
+		filter_tree_remove(direct_mirrors, &src->direct);
+		if (c->mirror_direct)
+			must(filter_tree_add(direct_mirrors, c->mirror->name, s, &src->direct));
+	}
+	for (unsigned i = 0; c != NULL && i < c->sources.n; i++)
+		(void)start(s, &before, c->sources.list[i], false);
+	NAME_LIST_FOREACH(src, &before) {
+		if (c != NULL || s->stored == NULL)
+			source_delete_consumer(src);
+		if (c != NULL)
+			(void)js_stream_flush(s, key_of(src, key), STR_NONE);
+		source_free(src);
+	}
+	name_list_free(&before);
+}
+
+/* ---- info ---- */
+
+void
+source_set_error(struct source *src, struct str json)
+{
+	free(src->error);
+	src->error = json.n == 0 ? NULL : must_have(strndup(json.p, json.n));
+}
+
+void
+source_fail(struct source *src, enum api_error error, const char *text)
+{
+	struct buf *out = &src->stream->js->scratch;
+	struct api_failure why;
+	struct json_out j;
+
+	api_fail(&why, error, text, NULL);
+	out->len = 0;
+	json_begin(&j, out, 0);
+	api_failure_write(&j, &why);
+	must(json_end(&j));
+	source_set_error(src, buf_str(out));
+}
+
+static void
+write_pair(struct json_out *j, const char *first, struct str a, const char *second, struct str b)
+{
+	json_object_begin(j);
+	json_kstr(j, first, a);
+	json_kstr(j, second, b);
+	json_object_end(j);
+}
+
+static void
+write_source(struct json_out *j, const struct source *src)
+{
+	const struct stream_source *c = src->config;
+
+	json_object_begin(j);
+	json_kstr(j, "name", c->name);
+	if (c->external != NULL) {
+		json_key(j, "external");
+		write_pair(j, "api", c->external->api, "deliver", c->external->deliver);
+	}
+	json_ku64(j, "lag", src->lag);
+	json_ku64_oe(j, "seq", src->mirror ? 0 : src->seq);
+	json_ki64(j, "active", src->heard_at == 0 ? -1 : mono_now().ns - src->heard_at);
+	if (src->error != NULL) {
+		json_key(j, "error");
+		json_raw(j, str_of(src->error));
+	}
+	json_kstr_oe(j, "filter_subject", c->filter_subject);
+	if (c->subject_transforms.n > 0) {
+		json_key(j, "subject_transforms");
+		json_array_begin(j);
+		for (unsigned i = 0; i < c->subject_transforms.n; i++)
+			write_pair(j, "src", source_transform_at(c, i)->src, "dest",
+			    source_transform_at(c, i)->dest);
+		json_array_end(j);
+	}
+	json_object_end(j);
+}
+
+void
+sources_write(struct json_out *j, const struct js_stream *s)
+{
+	const struct source *src = name_list_last(&s->sources);
+
+	if (src == NULL)
+		return;
+	json_key(j, src->mirror ? "mirror" : "sources");
+	if (src->mirror) {
+		write_source(j, src);
+		return;
+	}
+	json_array_begin(j);
+	NAME_LIST_FOREACH(src, &s->sources)
+		write_source(j, src);
+	json_array_end(j);
+}

@@ -1,0 +1,79 @@
+/*
+ * source - a stream copies from other streams: from one mirror origin, or from several sources.
+ *
+ * Each is a client of the public API, as in nats-server: it asks the origin for a push consumer and
+ * subscribes to its deliver subject.  So the origin may be in another account or on another server,
+ * wherever imports lead.  The position changes in one commit with the copy, and flow control is
+ * answered after that commit.
+ *
+ *	source.c	the sources of a stream, their stored state and their info
+ *	source_setup.c	asks for the consumer, again and again
+ *	source_copy.c	takes its messages and heartbeats
+ */
+#ifndef NATSD_JS_SOURCE_SOURCE_H
+#define NATSD_JS_SOURCE_SOURCE_H
+
+#include "natsd-js/stream/js_stream.h"
+
+/* sources_configure - starts and stops them by this configuration, which they borrow from now on;
+ * NULL: the stream is deleted, or unloaded if it still has its store. */
+void sources_configure(struct js_stream *, const struct stream_config *);
+
+/* sources_write - the member "mirror" or "sources" of stream info, if it has one. */
+void sources_write(struct json_out *, const struct js_stream *);
+
+/* ---- within this folder ---- */
+
+enum source_state {
+	SOURCE_SEARCHING, /* the stored messages, backwards, for its position */
+	SOURCE_WAITING,	  /* until it asks for a consumer */
+	SOURCE_ASKING,
+	SOURCE_COPYING,
+};
+
+struct source {
+	struct js_stream *stream;
+	const struct stream_source *config;
+	bool mirror;
+	struct arena memory;
+	/* "<origin> <filters> <destinations>" names it across updates and in Nats-Stream-Source. */
+	struct str name, origin, mapping;
+	struct transform **transforms; /* one for each of the configuration's; NULL: unchanged */
+	unsigned transform_count;
+	struct filter_entry *direct; /* in the account's direct_mirrors */
+
+	uint64_t seq;		   /* in the origin, of the last message taken; 0: none */
+	char identity[NAME_SHORT]; /* of the origin; empty: unknown */
+	bool recreated;		   /* the origin was: it is copied from its start */
+	uint64_t search_below, search_span;
+
+	enum source_state state;
+	struct timer timer;
+	struct dirty dirty;
+	struct endpoint *endpoints; /* the reply subject, or the deliver subject */
+	char consumer[JS_NAME_MAX + 1];
+	uint64_t number; /* of the consumer's last delivery */
+	uint64_t lag;
+	int64_t heartbeat, asked_at, heard_at; /* monotonic; 0: never */
+	unsigned failures;
+	unsigned api_level; /* that it asks for: lowered for an older origin */
+	uint64_t stalled_on; /* hash of the flow control subject that the last heartbeats named */
+	unsigned stalls;
+	uint64_t refused_seq; /* the last one whose refusal was logged */
+	char *error; /* as JSON; NULL: none */
+};
+
+void source_changed(struct source *); /* it is written with the commit */
+void source_set_error(struct source *, struct str json);
+void source_fail(struct source *, enum api_error, const char *text);
+void source_search(struct source *); /* one slice */
+
+void source_on_timer(struct timer *);
+void source_restart(struct source *); /* soon, with a new consumer */
+void source_listen(struct source *, struct str subject, const struct endpoint_ops *);
+void source_delete_consumer(const struct source *);
+
+void source_copy_from(struct source *, struct str deliver_subject);
+void source_skip_to(struct source *, uint64_t seq); /* a mirror's origin has nothing up to there */
+
+#endif

@@ -1,0 +1,172 @@
+#include "config.h"
+
+#include <inttypes.h>
+
+#include "common/base/num.h"
+#include "common/subject/subject.h"
+#include "common/text/header.h"
+#include "natsd-js/api/ack_subject.h"
+#include "natsd-js/source/source.h"
+#include "natsd-js/stream/publish.h"
+
+#define STALLS_REPORTED 3u /* heartbeats in a row that name one flow control request */
+
+/* ---- heartbeats and flow control ---- */
+
+static void
+answer_flow(const struct source *src, struct str subject)
+{
+	struct js_stream *s = src->stream;
+	struct buf *headers = &s->js->scratch;
+
+	if (!str_starts(subject, STR("$JS.FC.")) || !subject_valid_publish(subject))
+		return;
+	headers_begin(headers, STR_NONE);
+	headers_add_number(headers, "Nats-Last-Consumer", src->number);
+	headers_add_number(headers, "Nats-Last-Stream", src->seq);
+	lane_publish(s->lane, &(struct frame_pub){ .account = s->account->id, .subject = subject,
+	    .headers = headers_end(headers) });
+}
+
+/* subject empty: the consumer is not stalled. */
+static void
+note_stall(struct source *src, struct str subject)
+{
+	uint64_t hash = subject.n == 0 ? 0 : subject_hash(subject);
+
+	if (hash != src->stalled_on) {
+		src->stalled_on = hash;
+		src->stalls = 0;
+		source_set_error(src, STR_NONE);
+	}
+	if (subject.n == 0 || ++src->stalls != STALLS_REPORTED)
+		return;
+	log_warn("JetStream %s \"" STR_FMT "\" for stream " STREAM_FMT " is stalled on flow control, "
+		 "replies are not reaching the consumer", src->mirror ? "mirror" : "source",
+	    STR_ARG(src->config->name), STREAM_ARG(src->stream));
+	source_fail(src, API_SOURCE_CONSUMER_FLOW_CONTROL_STALLED, NULL);
+}
+
+static void
+take_heartbeat(struct source *src, struct str headers)
+{
+	struct str stalled = header_get(headers, STR("Nats-Consumer-Stalled"));
+	uint64_t last;
+
+	if (num_parse_u64(header_get(headers, STR("Nats-Last-Consumer")), 1, UINT64_MAX, &last) == 0 &&
+	    last != src->number) {
+		source_restart(src);
+		return;
+	}
+	note_stall(src, stalled);
+	answer_flow(src, stalled);
+}
+
+/* ---- messages ---- */
+
+static struct str
+copied_headers(const struct source *src, const struct frame_msg *from, uint64_t seq,
+    struct arena *memory)
+{
+	/* A mirror keeps the first. */
+	static const char *const dropped[] = { "Nats-Stream-Source:", "Nats-Expected-", "Nats-Batch-",
+		NULL };
+	struct str kept = headers_without(memory, from->headers, dropped + src->mirror);
+	struct buf *out = &src->stream->js->scratch;
+
+	if (src->mirror)
+		return (kept);
+	headers_begin(out, kept);
+	must(buf_addf(out, "Nats-Stream-Source: " STR_FMT " %" PRIu64 " " STR_FMT " " STR_FMT "%s%s\r\n",
+	    STR_ARG(src->origin), seq, STR_ARG(src->mapping), STR_ARG(from->subject),
+	    src->identity[0] == '\0' ? "" : " ", src->identity));
+	return (must_copy(memory, headers_end(out)));
+}
+
+static int
+store_copy(struct source *src, const struct frame_msg *from, const struct ack_subject *of)
+{
+	struct store_message m = { .subject = from->subject, .payload = from->payload };
+	struct arena memory = ARENA_INIT;
+	struct publish p;
+	int rc;
+
+	m.headers = copied_headers(src, from, of->seq, &memory);
+	for (unsigned i = 0; i < src->transform_count; i++)
+		if (src->transforms[i] != NULL && js_transform(src->transforms[i], &m.subject, &memory))
+			break;
+	if (src->mirror) {
+		m.seq = of->seq;
+		(void)num_parse_i64(of->time, 0, INT64_MAX, &m.time);
+	}
+	publish_begin(&p, src->stream, src->mirror ? FROM_MIRROR : FROM_SOURCE, &m);
+	if ((rc = publish_now(&p)) != 0 && src->refused_seq != of->seq) {
+		src->refused_seq = of->seq;
+		log_warn("stream " STREAM_FMT " refuses message %" PRIu64 " of \"" STR_FMT "\": %s",
+		    STREAM_ARG(src->stream), of->seq, STR_ARG(src->config->name), p.why.text);
+	}
+	publish_end(&p);
+	arena_free(&memory);
+	return (rc);
+}
+
+/* A gap in the deliveries, or a refused copy, starts a new consumer at the missing message. */
+static void
+take_message(struct source *src, const struct frame_msg *m)
+{
+	struct ack_subject of;
+
+	if (!ack_subject_read(m->reply, &of) || of.delivery != 1 || of.seq > STORE_SEQ_MAX ||
+	    !str_eq(of.consumer, str_of(src->consumer)))
+		return;
+	if (of.seq <= src->seq) {
+		src->number += of.number == src->number + 1;
+	} else if (of.number == src->number + 1 && store_copy(src, m, &of) == 0) {
+		src->number++;
+		src->seq = of.seq;
+	} else {
+		src->failures = 2; /* a full stream is not asked for in a tight loop */
+		source_restart(src);
+		return;
+	}
+	(void)num_parse_u64(of.pending, 0, UINT64_MAX, &src->lag);
+	note_stall(src, STR_NONE);
+	source_changed(src);
+}
+
+static void
+take(struct request *rq, void *arg)
+{
+	const struct frame_msg *m = &rq->msg;
+	struct source *src = arg;
+
+	src->heard_at = rq->js->now;
+	if (m->payload.n > 0 || !str_starts(m->headers, STR("NATS/1.0 100")))
+		take_message(src, m);
+	else if (m->reply.n > 0)
+		answer_flow(src, m->reply);
+	else
+		take_heartbeat(src, m->headers);
+}
+
+void
+source_copy_from(struct source *src, struct str deliver_subject)
+{
+	static const struct endpoint_ops deliveries = { .take = take };
+
+	source_listen(src, deliver_subject, &deliveries);
+	src->state = SOURCE_COPYING;
+	src->heard_at = src->stream->js->now;
+	timer_set(&src->stream->lane->timers, &src->timer, src->heard_at + NS_PER_S);
+}
+
+void
+source_skip_to(struct source *src, uint64_t seq)
+{
+	struct proposed_message gap = { .m.seq = seq, .skipped = true };
+	struct proposal p = { .kind = PROPOSE_MESSAGE, .stream = src->stream, .message = &gap };
+	struct api_failure why;
+
+	if (seq > src->seq && seq < STORE_SEQ_MAX && propose(&p, &why) == 0)
+		src->seq = seq;
+}
