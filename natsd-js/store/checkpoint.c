@@ -325,6 +325,7 @@ cut_begin(struct store *store, struct mono now)
 
 	store_submit(store);
 	journal_barrier(store->writer);
+	store->cuts_begun++;
 	store->cutting = true;
 	store->sums_full = store->sums_over = store->cut_wanted = false;
 	store->loose_bytes = 0;
@@ -569,7 +570,7 @@ cut_end(struct store *store, struct mono now)
 	}
 	store->retry_at = now;
 	if (!store->cut_owes)
-		store->cuts++;
+		store->cuts = store->cuts_begun;
 	if (store->sums != NULL)
 		sums_good(store->sums);
 	if (store->cut_holds)

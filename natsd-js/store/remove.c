@@ -515,8 +515,7 @@ uint64_t
 store_cut_soon(struct store *store)
 {
 	store->cut_wanted = true;
-	/* One on its way does not have it. */
-	return (store->cuts + (store->cutting ? 2 : 1));
+	return (store->cuts_begun + 1); /* one on its way does not have it */
 }
 
 enum store_result

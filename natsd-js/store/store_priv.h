@@ -346,6 +346,7 @@ struct store {
 	bool cutting;	       /* there is one */
 	bool cut_sent;	       /* its jobs run */
 	bool cut_failed;
+	uint64_t cuts_begun; /* `cuts` is the number of the last that succeeded */
 	bool cut_aside;  /* it is no checkpoint: probes, or about space */
 	bool cut_owes;	 /* an erasure is still to be done */
 	bool cut_holds;	 /* the journal has to keep what stuck streams need */

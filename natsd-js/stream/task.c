@@ -9,6 +9,7 @@
 
 #define TASKS_KEY STR("tasks")
 #define TASK_BYTES (1 + 4 * 8 + 5 * 4) /* stored, without its texts */
+#define ERASE_WAIT_NS (30 * NS_PER_S)
 #define REQUEST_KEPT_MAX ((size_t)256 << 10) /* of the request's body, for the audit event */
 
 enum task_kind { TASK_PURGE = 1, TASK_ERASE, TASK_LIMITS, TASK_SWEEP, TASK_SWEEP_UNWANTED };
@@ -19,6 +20,7 @@ struct task {
 	struct str filter;
 	uint64_t seq; /* a purge: below it; a sweep: from it; an erasure: the store's cut */
 	uint64_t keep, purged;
+	int64_t queued_at; /* monotonic; not stored */
 	struct frame_msg request; /* to reply to; without a subject: none */
 	struct arena memory;
 };
@@ -51,9 +53,12 @@ await_erasure(const struct js_stream *s, const struct task *t, struct err *err)
 {
 	const char *fenced = stream_fenced(s->stored);
 
-	if (fenced == NULL)
-		return (store_cuts(s->lane->store) >= t->seq ? STORE_OK : STORE_BUSY);
-	(void)err_set(err, "the message is removed but not yet erased: %s", fenced);
+	if (store_cuts(s->lane->store) >= t->seq)
+		return (STORE_OK);
+	if (fenced == NULL && s->js->now - t->queued_at < ERASE_WAIT_NS)
+		return (STORE_BUSY);
+	(void)err_set(err, "the message is removed but not yet erased: %s",
+	    fenced != NULL ? fenced : "the disk is failing or too slow");
 	return (STORE_ERROR);
 }
 
@@ -220,6 +225,7 @@ enqueue(struct js_stream *s, const struct task *from)
 	struct task *t = must_alloc(sizeof(*t));
 
 	*t = *from;
+	t->queued_at = s->js->now;
 	t->filter = must_copy(&t->memory, from->filter);
 	keep_request(t, from->request);
 	STAILQ_INSERT_TAIL(&s->tasks, t, link);
