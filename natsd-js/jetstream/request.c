@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "natsd-js/jetstream/advisory.h"
+#include "natsd-js/stream/markers.h"
 
 #define RESUMED_PER_TURN 1024u /* of one stream */
 #define STATUS_MAX 600u
@@ -138,7 +139,7 @@ may_start(struct request *rq)
 static bool
 run(struct request *rq, const struct endpoint *e)
 {
-	if (!may_start(rq))
+	if ((rq->stream != NULL && !rq->poisoned && !markers_catch_up(rq->stream)) || !may_start(rq))
 		return (false);
 	if (rq->poisoned) {
 		refuse(rq, e, API_INSUFFICIENT_RESOURCES, NULL);

@@ -48,7 +48,7 @@ expires_again(struct stream *s, int64_t least)
 	struct store_message m;
 	uint64_t seq = 0;
 
-	for (uint32_t i = 0; i < s->block_count; i++) {
+	for (uint32_t i = 0; i < s->block_count && !s->ttl_ignored; i++) {
 		const struct block *b = s->blocks[i];
 
 		if (b->expires != 0 && (when == 0 || b->expires < when))
@@ -73,6 +73,19 @@ stream_max_age(struct stream *s, int64_t ns, int64_t now)
 {
 	s->max_age = ns;
 	expires_again(s, now);
+}
+
+void
+stream_ignore_ttl(struct stream *s, bool ignore)
+{
+	s->ttl_ignored = ignore;
+}
+
+bool
+stream_expiry_is_due(struct stream *s, int64_t now)
+{
+	return (s->expires != 0 && s->expires <= now && !s->offline &&
+	    s->expires <= clock_guard_now(&s->store->clock, now));
 }
 
 void
@@ -168,7 +181,7 @@ expire_by_age(struct expiring *x)
 			result = STORE_OK;
 		else if (result == STORE_OK && m.time > x->now - s->max_age)
 			return (STORE_OK);
-		else if (result == STORE_OK && m.expires != STORE_NEVER)
+		else if (result == STORE_OK && (m.expires != STORE_NEVER || s->ttl_ignored))
 			result = expire_one(x, &m, REMOVAL_MAX_AGE);
 		if (result != STORE_OK)
 			return (result);
@@ -277,7 +290,7 @@ stream_expire(struct stream *s, int64_t now,
 	x.now = now = clock_guard_now(&s->store->clock, now);
 	refused_forget(s, now);
 	result = s->max_age > 0 ? expire_by_age(&x) : STORE_OK;
-	if (result == STORE_OK)
+	if (result == STORE_OK && !s->ttl_ignored)
 		result = expire_by_ttl(&x);
 	expires_again(s, result == STORE_BUSY ? now : now + SPACING_NS);
 	return (result);

@@ -351,6 +351,11 @@ enum store_result stream_expire(struct stream *, int64_t now,
     bool (*may)(void *, const struct store_message *, enum removal, bool last), void *arg,
     struct err *);
 
+/* stream_ignore_ttl - the messages' own `expires` do not count; set before stream_max_age.
+ * stream_expiry_is_due - stream_expire has work at `now`; exact, unlike store_due's timers. */
+void stream_ignore_ttl(struct stream *, bool);
+bool stream_expiry_is_due(struct stream *, int64_t now);
+
 /* ---- ids: a message that comes twice is found out ---- */
 
 /*

@@ -196,6 +196,7 @@ struct stream {
 	struct over *over;	       /* subjects that are still above their limit */
 	struct snapshot *snapshots; /* that are being read */
 	struct block *ghosts;
+	bool ttl_ignored;
 	int64_t max_age; /* ns; 0: none */
 	struct seqset refused[EXPIRE_WHILES]; /* may not expire yet: those of this while, of the last one, ... */
 	int64_t refused_at;		      /* when this one began */

@@ -69,6 +69,7 @@ configure_store(struct js_stream *s, int64_t now)
 	const struct stream_config *c = s->config;
 	struct err err;
 
+	stream_ignore_ttl(s->stored, !c->allow_msg_ttl);
 	stream_max_age(s->stored, c->max_age, now);
 	stream_ids(s->stored, c->duplicate_window, now);
 	if (c->storage == STORAGE_FILE &&

@@ -58,9 +58,10 @@ expire(struct timer *timer)
 {
 	struct js_stream *s = OWNER_OF(timer, struct js_stream, expiry);
 	bool marks = s->config->subject_delete_marker_ttl > 0 && !s->config->allow_msg_counter;
-	struct markers all = { .n = 0 };
+	struct markers all;
 	struct err err;
 
+	all.n = 0;
 	if (js_stream_is_busy(s))
 		timer_set(&s->lane->timers, timer, s->js->now + BUSY_RETRY_NS);
 	else if (stream_expire(s->stored, s->js->wall, marks ? may_go : NULL, &all, &err) == STORE_BUSY)
@@ -79,4 +80,15 @@ markers_expiry_due(struct js_stream *s)
 	s->expiry.fire = expire;
 	if (s->offline == NULL)
 		timer_advance(&s->lane->timers, &s->expiry, s->js->now);
+}
+
+bool
+markers_catch_up(struct js_stream *s)
+{
+	if (s->offline != NULL || !stream_expiry_is_due(s->stored, s->js->wall) ||
+	    !lane_has_room(s->lane, 0))
+		return (true);
+	s->expiry.fire = expire;
+	expire(&s->expiry);
+	return (!stream_expiry_is_due(s->stored, s->js->wall));
 }

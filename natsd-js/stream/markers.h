@@ -7,4 +7,7 @@
 /* markers_expiry_due - the store says that messages may have expired; they go when there is room. */
 void markers_expiry_due(struct js_stream *);
 
+/* markers_catch_up - before a request, which must not see expired messages.  false: not done yet. */
+bool markers_catch_up(struct js_stream *);
+
 #endif

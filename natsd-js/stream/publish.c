@@ -218,7 +218,8 @@ check_rollup(struct publish *p)
 	return (0);
 }
 
-/* No message expires before a delete marker of its subject would. */
+/* No message expires before a delete marker of its subject would.  A copy keeps its TTL also in a
+ * stream that does not allow them yet. */
 static int
 check_ttl(struct publish *p)
 {
@@ -227,10 +228,10 @@ check_ttl(struct publish *p)
 	int64_t ns, least = c->subject_delete_marker_ttl / NS_PER_S;
 	char text[20];
 
-	if (p->h->ttl.n == 0 || !c->allow_msg_ttl)
+	if (p->h->ttl.n == 0)
 		return (0);
 	if (ttl_parse(p->h->ttl, &ns) != 0)
-		return (publish_refuse(p, API_MESSAGE_TTL_INVALID));
+		return (is_copied(p) ? 0 : publish_refuse(p, API_MESSAGE_TTL_INVALID));
 	if (ns < least * NS_PER_S && c->max_msgs_per_subject != 1) {
 		ns = least * NS_PER_S;
 		m->headers = headers_with(&p->memory, m->headers, "Nats-TTL",
