@@ -262,10 +262,10 @@ write_health(struct json_out *j, const struct jetstream *js, const struct frame_
 	json_kbool(j, "consumer_found",
 	    stream != NULL && js_consumer_find(stream, q->consumer) != NULL);
 	NAME_LIST_FOREACH(a, &js->accounts) {
-		if (q->account.n != 0 && a != account)
+		if (q->account.n != 0 && !str_eq(a->name, q->account))
 			continue;
 		NAME_LIST_FOREACH(s, &a->streams)
-			if (q->stream.n == 0 || s == stream)
+			if (q->stream.n == 0 || str_eq(s->name, q->stream))
 				check_stream(&faults, s, q->parts);
 	}
 	list_end(&faults);

@@ -8,6 +8,7 @@ import re
 import shutil
 import signal
 import socket
+import subprocess
 import time
 from pathlib import Path
 
@@ -72,6 +73,37 @@ def root_with_few_capabilities():
 					equal((restart_js(server), s.request("S")["seq"]), ((0, ""), count))
 				server.finish()
 			equal("All programs stay root" in server.log(), names is not of_unit)
+
+
+def with_mounts(server, script, *wrapper):
+	"""The server starts in a mount namespace of its own, after the script."""
+	if os.geteuid() != 0 or subprocess.run("unshare -m setpriv true", shell=True, check=False).returncode != 0:
+		raise Skip("needs root, mount namespaces and setpriv")
+	under(server, "unshare", "-m", "sh", "-ec", script + '; exec "$@"', "sh", *wrapper)
+
+
+@test(config=JS, start=False, natsd_only=True)
+def read_only_file_system(server):
+	with_mounts(server, "mkdir -p data/natsd; mount --bind -o ro data data")
+	refuses_to_start(server, "make it writable or choose another store_dir")
+
+
+@test(config=JS, start=False, http=True, natsd_only=True, args=("-D",))
+def small_shared_memory(server):
+	"""Docker's default: memory streams reach their limit before the tmpfs is full."""
+	with_mounts(server, "mount -t tmpfs -o size=64m none /dev/shm; echo x >/dev/shm/other",
+	            "setpriv", "--inh-caps=-all", "--bounding-set=-sys_admin")
+	server.start()
+	if "Volatile store: /dev/shm" not in server.log():
+		raise Skip("this machine has a larger tmpfs")
+	limit = page(server, "/jsz")["config"]["max_memory"]
+	true(47 << 20 < limit < 48 << 20, f"a limit of {limit}")
+	with Session(server) as s:
+		s.add_stream("M", storage="memory")
+		while "error" not in (reply := s.request("M", "x" * 30000)):
+			pass
+		used = page(server, "/jsz")["memory"]
+		true(used > 0.99 * limit, f"{reply} at {used} of {limit} bytes")
 
 
 @test(workers=(2,), start=False, http=True, natsd_only=True)
