@@ -15,7 +15,9 @@
 #include "natsd-supervisor/children/memory_limit.h"
 #include "natsd-supervisor/children/store_dir.h"
 
-/* The part of a disk or of memory that streams may fill; indexes and journals need the rest. */
+#define STORE_OVERHEAD ((uint64_t)16 << 20) /* of any store: journal and reserve */
+
+/* The part of a disk or of memory that streams may fill; indexes and framing need the rest. */
 static int64_t
 share(uint64_t bytes)
 {
@@ -46,13 +48,14 @@ open_files(struct storage *st, const struct options *o, struct err *e)
 static int
 open_memory(struct storage *st, struct err *e)
 {
-	uint64_t limit = memory_limit();
+	uint64_t limit = memory_limit(), room;
 
-	if (volatile_make(&st->memory, limit, sandbox_user_id(ROLE_JS), sandbox_group_id(ROLE_JS),
-	    e) != 0)
+	if (volatile_make(&st->memory, limit + STORE_OVERHEAD, sandbox_user_id(ROLE_JS),
+	    sandbox_group_id(ROLE_JS), e) != 0)
 		return (-1);
 	log_debug("Volatile store: %s", volatile_text(&st->memory));
-	st->default_max_memory = share(MIN(limit, st->memory.room));
+	room = st->memory.room - MIN(st->memory.room, STORE_OVERHEAD);
+	st->default_max_memory = share(MIN(limit, room));
 	st->outbox = shm_make("natsd-outbox", HUB_OUTBOX_BYTES, e);
 	return (st->outbox == -1 ? -1 : 0);
 }

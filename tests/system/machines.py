@@ -97,7 +97,7 @@ def small_shared_memory(server):
 	if "Volatile store: /dev/shm" not in server.log():
 		raise Skip("this machine has a larger tmpfs")
 	limit = page(server, "/jsz")["config"]["max_memory"]
-	true(47 << 20 < limit < 48 << 20, f"a limit of {limit}")
+	true(35 << 20 < limit < 36 << 20, f"a limit of {limit}")
 	with Session(server) as s:
 		s.add_stream("M", storage="memory")
 		while "error" not in (reply := s.request("M", "x" * 30000)):
