@@ -35,6 +35,19 @@ tests_fuzz_fuzz_header_LDFLAGS = $(AM_LDFLAGS) $(FUZZ_FLAGS)
 tests_fuzz_fuzz_header_LDADD = $(COMMON_LIBS)
 endif
 
+check_PROGRAMS += tests/fuzz/replay_js_headers
+tests_fuzz_replay_js_headers_SOURCES = tests/fuzz/fuzz_js_headers.c tests/fuzz/fuzz.h tests/fuzz/replay.c
+tests_fuzz_replay_js_headers_LDADD = $(JETSTREAM_LIBS) $(COMMON_LIBS)
+TESTS += tests/fuzz/replay_js_headers
+
+if FUZZING
+noinst_PROGRAMS += tests/fuzz/fuzz_js_headers
+tests_fuzz_fuzz_js_headers_SOURCES = tests/fuzz/fuzz_js_headers.c tests/fuzz/fuzz.h
+tests_fuzz_fuzz_js_headers_CFLAGS = $(AM_CFLAGS) $(FUZZ_FLAGS)
+tests_fuzz_fuzz_js_headers_LDFLAGS = $(AM_LDFLAGS) $(FUZZ_FLAGS)
+tests_fuzz_fuzz_js_headers_LDADD = $(JETSTREAM_LIBS) $(COMMON_LIBS)
+endif
+
 check_PROGRAMS += tests/fuzz/replay_ring tests/fuzz/replay_frame tests/fuzz/replay_ctl
 tests_fuzz_replay_ring_SOURCES = tests/fuzz/fuzz_ring.c tests/fuzz/fuzz.h tests/fuzz/replay.c
 tests_fuzz_replay_ring_LDADD = $(COMMON_LIBS)

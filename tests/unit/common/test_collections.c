@@ -1,0 +1,111 @@
+/*
+ * The filter tree, the id table and the histogram, against linear searches.
+ */
+#include "config.h"
+
+#include "common/base/histogram.h"
+#include "common/base/id_table.h"
+#include "common/subject/filter_tree.h"
+#include "common/subject/subject.h"
+#include "tests/unit/seed.h"
+#include "tests/unit/unit.h"
+
+#define ITEMS 64u
+#define ROUNDS 5000u
+
+struct item {
+	char filter[8];
+	struct filter_entry *entry;
+	unsigned visits;
+};
+
+static struct str
+random_subject(struct seed *seed, bool wildcards, char text[8])
+{
+	size_t tokens = 1 + seed_below(seed, 4);
+
+	for (size_t i = 0; i < tokens; i++) {
+		text[2 * i] = "abc*>"[seed_below(seed, !wildcards ? 3 : i + 1 < tokens ? 4 : 5)];
+		text[2 * i + 1] = i + 1 < tokens ? '.' : '\0';
+	}
+	return (str_of(text));
+}
+
+static bool
+count_visit(void *arg, void *item)
+{
+	(void)arg;
+	((struct item *)item)->visits++;
+	return (true);
+}
+
+START_TEST(filters_are_found_once)
+{
+	struct seed seed = seed_start("filter_tree");
+	struct filter_tree tree = { .root = NULL };
+	static struct item items[ITEMS];
+	char text[8];
+
+	for (unsigned round = 0; round < ROUNDS; round++) {
+		struct item *it = &items[seed_below(&seed, ITEMS)];
+		struct str wanted = random_subject(&seed, round % 2, text);
+
+		if (it->entry != NULL)
+			filter_tree_remove(&tree, &it->entry);
+		else
+			ck_assert_int_eq(filter_tree_add(&tree, random_subject(&seed, true, it->filter),
+			    it, &it->entry), 0);
+		(round % 2 ? filter_tree_overlap : filter_tree_match)(&tree, wanted, count_visit, NULL);
+		for (it = items; it < items + ITEMS; it->visits = 0, it++)
+			if (it->visits != (it->entry != NULL && subject_collide(wanted, str_of(it->filter))))
+				ck_abort_msg("%s finds %s %u times", text, it->filter, it->visits);
+	}
+	for (unsigned i = 0; i < ITEMS; i++)
+		filter_tree_remove(&tree, &items[i].entry);
+	ck_assert_ptr_null(tree.root);
+}
+END_TEST
+
+START_TEST(ids_survive_the_removal_of_others)
+{
+	struct seed seed = seed_start("id_table");
+	struct id_table table = { .slots = NULL };
+	uint64_t ids[ITEMS];
+	bool there[ITEMS] = { false };
+
+	for (unsigned i = 0; i < ITEMS; i++)
+		ids[i] = i == 0 ? 0 : seed_next(&seed);
+	for (unsigned round = 0; round < ROUNDS; round++) {
+		unsigned i = seed_below(&seed, ITEMS);
+
+		there[i] = !there[i];
+		if (there[i])
+			ck_assert_int_eq(id_table_put(&table, ids[i], &ids[i]), 0);
+		else
+			id_table_remove(&table, ids[i]);
+		for (i = 0; i < ITEMS; i++)
+			if (id_table_get(&table, ids[i]) != (there[i] ? &ids[i] : NULL))
+				ck_abort_msg("id %u in round %u", i, round);
+	}
+	id_table_free(&table);
+}
+END_TEST
+
+START_TEST(percentiles_are_close)
+{
+	static struct histogram h;
+
+	ck_assert_int_eq(histogram_percentile(&h, 50), 0);
+	for (int64_t us = 1; us <= 10000; us++)
+		histogram_add(&h, us * 1000);
+	for (unsigned percent = 1; percent <= 100; percent++)
+		ck_assert_double_eq_tol((double)histogram_percentile(&h, percent) / percent, 1e5, 6.3e3);
+	histogram_add(&h, INT64_MAX);
+	ck_assert_int_gt(histogram_percentile(&h, 100), INT64_MAX / 10 * 9);
+}
+END_TEST
+
+UNIT_MAIN("collections",
+    tcase_add_test(tc, filters_are_found_once);
+    tcase_add_test(tc, ids_survive_the_removal_of_others);
+    tcase_add_test(tc, percentiles_are_close);)
