@@ -7,6 +7,16 @@ JETSTREAM_LIBS = natsd-js/libjetstream.a natsd-js/api/libapi.a natsd-js/store/li
 
 noinst_LIBRARIES += natsd-js/libjetstream.a
 natsd_js_libjetstream_a_SOURCES = \
+	natsd-js/archive/blocks.c natsd-js/archive/blocks.h \
+	natsd-js/archive/decrypt.c natsd-js/archive/decrypt.h \
+	natsd-js/archive/highway.c natsd-js/archive/highway.h \
+	natsd-js/archive/loader.c natsd-js/archive/loader.h \
+	natsd-js/archive/natsarc.c natsd-js/archive/natsarc.h \
+	natsd-js/archive/saved_consumer.c natsd-js/archive/saved_consumer.h \
+	natsd-js/archive/tar.c natsd-js/archive/tar.h \
+	natsd-js/archive/unpack.c natsd-js/archive/unpack.h \
+	natsd-js/backup/transfer.c natsd-js/backup/transfer.h \
+	natsd-js/backup/receive.c natsd-js/backup/send.c \
 	natsd-js/core/lane.c natsd-js/core/lane.h \
 	natsd-js/core/lane_output.c \
 	natsd-js/core/must.h \
@@ -66,3 +76,4 @@ natsd_js_libjetstream_a_SOURCES = \
 dist_man_MANS += natsd-js/natsd-js.8
 include natsd-js/api/local.mk
 include natsd-js/store/local.mk
+include natsd-js/tool/local.mk

@@ -2,10 +2,11 @@
 
 #include "common/text/snappy.h"
 
+#include <pthread.h>
 #include <stdbool.h>
 #include <string.h>
 
-#include "common/base/cursor.h"
+#include "common/base/varint.h"
 
 #define CHUNK_MAX 65536u /* uncompressed bytes of one chunk */
 #define TABLE_BITS 12u
@@ -16,16 +17,35 @@ enum { CHUNK_COMPRESSED = 0x00, CHUNK_PLAIN = 0x01, CHUNK_STREAM = 0xff };
 
 /* ---- checksum ---- */
 
+/* crc_table[k][b]: what the byte b adds when k more bytes follow it. */
+static uint32_t crc_table[8][256];
+
+static void
+crc_table_fill(void)
+{
+	for (uint32_t byte = 0; byte < 256; byte++) {
+		uint32_t crc = byte;
+
+		for (unsigned bit = 0; bit < 64; bit++) {
+			crc = (crc >> 1) ^ (0x82f63b78u & (0u - (crc & 1)));
+			crc_table[bit / 8][byte] = crc;
+		}
+	}
+}
+
 static uint32_t
 crc32c(const uint8_t *p, size_t n)
 {
+	static pthread_once_t once = PTHREAD_ONCE_INIT;
 	uint32_t crc = 0xffffffffu;
 
-	for (size_t i = 0; i < n; i++) {
-		crc ^= p[i];
-		for (unsigned bit = 0; bit < 8; bit++)
-			crc = (crc >> 1) ^ (0x82f63b78u & (0u - (crc & 1)));
-	}
+	pthread_once(&once, crc_table_fill);
+	for (; n >= 8; p += 8, n -= 8)
+		crc = crc_table[7][(crc ^ p[0]) & 0xff] ^ crc_table[6][(crc >> 8 ^ p[1]) & 0xff] ^
+		    crc_table[5][(crc >> 16 ^ p[2]) & 0xff] ^ crc_table[4][crc >> 24 ^ p[3]] ^
+		    crc_table[3][p[4]] ^ crc_table[2][p[5]] ^ crc_table[1][p[6]] ^ crc_table[0][p[7]];
+	for (; n > 0; p++, n--)
+		crc = crc >> 8 ^ crc_table[0][(crc ^ *p) & 0xff];
 	return (~crc);
 }
 
@@ -97,14 +117,6 @@ put_copy(struct wr *out, size_t offset, size_t n)
 	}
 }
 
-static void
-put_length(struct wr *out, size_t n)
-{
-	for (; n >= 0x80; n >>= 7)
-		wr_u8(out, (uint8_t)(n | 0x80));
-	wr_u8(out, (uint8_t)n);
-}
-
 /* Greedy: the last place where the same four bytes stood. */
 static void
 compress(struct wr *out, const uint8_t *p, size_t n)
@@ -113,7 +125,7 @@ compress(struct wr *out, const uint8_t *p, size_t n)
 	size_t at = 0, done = 0, from, len;
 	uint32_t slot;
 
-	put_length(out, n);
+	wr_uvarint(out, n);
 	while (n >= MARGIN && at < n - MARGIN) {
 		slot = slot_of(load32(p + at));
 		from = seen[slot];

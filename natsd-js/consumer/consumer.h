@@ -280,6 +280,10 @@ void pull_changed(struct pull *);
 void pull_forget(const struct pull *);
 void consumer_forget(struct js_consumer *);
 
+/* consumer_store_detached - into a stream that is being restored: a consumer that has only its
+ * definition, positions and deliveries, whose times are wall times.  0; -1: why. */
+int consumer_store_detached(struct stream *, struct js_consumer *, uint64_t epoch, struct err *);
+
 /* consumers_load - 0; -1: one cannot be read, and none is loaded: retention would ignore it. */
 int consumers_load(struct js_stream *, struct err *);
 

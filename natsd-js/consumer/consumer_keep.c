@@ -69,23 +69,32 @@ put(const struct js_consumer *c, struct str prefix, uint64_t number, struct str 
 
 /* ---- the configuration ---- */
 
+static enum store_result
+config_put(struct stream *stored, const struct js_consumer *c, uint64_t epoch, struct err *err)
+{
+	char key[SMALL_KEY_MAX], head[24];
+	struct wr out = wr_of(head, sizeof(head));
+	struct buf value = BUF_UNBOUNDED;
+	enum store_result r;
+
+	wr_u64(&out, c->id);
+	wr_u64(&out, (uint64_t)c->created_wall);
+	wr_u64(&out, c->config->mem_storage || c->config->direct ? epoch : 0);
+	must(buf_add(&value, head, sizeof(head)));
+	must(consumer_config_encode(&value, c->config));
+	r = stream_put(stored, config_key(key, c->name), buf_str(&value), err);
+	buf_free(&value);
+	return (r);
+}
+
 int
 consumer_record_config(struct proposal *p, struct api_failure *why)
 {
-	const struct consumer_config *config = p->definition.config;
-	struct buf *value = &p->stream->js->scratch;
-	char key[SMALL_KEY_MAX], head[24];
-	struct wr out = wr_of(head, sizeof(head));
+	const struct js_consumer proposed = { .config = p->definition.config, .id = p->definition.id,
+		.name = p->definition.name, .created_wall = p->definition.created };
 	struct err err;
 
-	wr_u64(&out, p->definition.id);
-	wr_u64(&out, (uint64_t)p->definition.created);
-	wr_u64(&out, config->mem_storage || config->direct ? epoch_of(p->stream) : 0);
-	value->len = 0;
-	must(buf_add(value, head, sizeof(head)));
-	must(consumer_config_encode(value, config));
-	if (stream_put(p->stream->stored, config_key(key, p->definition.name), buf_str(value),
-		&err) == STORE_OK)
+	if (config_put(p->stream->stored, &proposed, epoch_of(p->stream), &err) == STORE_OK)
 		return (0);
 	log_error("consumer of stream " STREAM_FMT ": %s", STREAM_ARG(p->stream), err.text);
 	return (api_fail(why, API_CONSUMER_CREATE, "error creating store for consumer", NULL));
@@ -109,8 +118,8 @@ cursor_encode(const struct js_consumer *c, char bytes[CURSOR_BYTES])
 {
 	const uint64_t numbers[] = { c->next_seq, c->lasts.resume, c->delivered.number,
 		c->delivered.seq, c->floor.number, c->floor.seq, (uint64_t)c->delivered_wall,
-		(uint64_t)c->acked_wall, epoch_of(c->stream), (uint64_t)c->pin.since_wall,
-		(uint64_t)c->pin.until };
+		(uint64_t)c->acked_wall, c->pin.id[0] == '\0' ? 0 : epoch_of(c->stream),
+		(uint64_t)c->pin.since_wall, (uint64_t)c->pin.until };
 	struct wr out = wr_of(bytes, CURSOR_BYTES);
 
 	for (size_t i = 0; i < sizeof(numbers) / sizeof(*numbers); i++)
@@ -156,7 +165,7 @@ consumer_record_progress(struct proposal *p, struct api_failure *why)
 /* ---- open deliveries ---- */
 
 static struct str
-chunk_encode(struct js_consumer *c, uint64_t chunk, char bytes[CHUNK * OPEN_BYTES])
+chunk_encode(struct js_consumer *c, uint64_t chunk, int64_t to_wall, char bytes[CHUNK * OPEN_BYTES])
 {
 	uint64_t first = chunk * CHUNK, last = first + CHUNK - 1;
 	const struct delivery *d = deliveries_within(&c->open, first, last);
@@ -167,7 +176,7 @@ chunk_encode(struct js_consumer *c, uint64_t chunk, char bytes[CHUNK * OPEN_BYTE
 			continue;
 		wr_u8(&out, (uint8_t)(d->seq - first));
 		wr_u64(&out, d->number);
-		wr_u64(&out, (uint64_t)later(d->at, c->js->wall - c->js->now));
+		wr_u64(&out, (uint64_t)later(d->at, to_wall));
 		wr_u32(&out, d->again);
 		wr_u32(&out, d->queued);
 		wr_u8(&out, (uint8_t)((d->given_up ? OPEN_GIVEN_UP : 0) | (d->unseen ? OPEN_UNSEEN : 0)));
@@ -261,7 +270,8 @@ flush_chunks(struct js_consumer *c)
 
 	for (; c->chunks.len > 0; c->chunks.len -= sizeof(chunk)) {
 		memcpy(&chunk, c->chunks.data + c->chunks.len - sizeof(chunk), sizeof(chunk));
-		if (!put(c, OPEN_PREFIX, chunk, chunk_encode(c, chunk, bytes)))
+		if (!put(c, OPEN_PREFIX, chunk,
+			chunk_encode(c, chunk, c->js->wall - c->js->now, bytes)))
 			return (false);
 	}
 	return (true);
@@ -351,6 +361,25 @@ consumer_forget(struct js_consumer *c)
 	deliveries_free(&c->open);
 	if (put(c, CURSOR_PREFIX, 0, STR_NONE))
 		(void)flush_chunks(c);
+}
+
+int
+consumer_store_detached(struct stream *stored, struct js_consumer *c, uint64_t epoch,
+    struct err *err)
+{
+	char key[SMALL_KEY_MAX], bytes[CHUNK * OPEN_BYTES];
+	const struct delivery *d;
+
+	for (uint64_t chunk = 0; (d = deliveries_from(&c->open, chunk * CHUNK)) != NULL; chunk++) {
+		chunk = d->seq / CHUNK;
+		if (stream_put(stored, state_key(key, OPEN_PREFIX, c, chunk),
+			chunk_encode(c, chunk, 0, bytes), err) != STORE_OK)
+			return (-1);
+	}
+	if (stream_put(stored, state_key(key, CURSOR_PREFIX, c, 0), cursor_encode(c, bytes), err) !=
+	    STORE_OK)
+		return (-1);
+	return (config_put(stored, c, epoch, err) == STORE_OK ? 0 : -1);
 }
 
 /* ---- loading ---- */

@@ -163,7 +163,9 @@ lane_commit(struct lane *l, int64_t now)
 	}
 	lane_send(l);
 	/* A checkpoint must not see changes that have no mark yet. */
-	if (!store_changed(l->store))
+	if (store_changed(l->store))
+		store_tend(l->store, (struct mono){ now });
+	else
 		store_turn(l->store, (struct mono){ now });
 	l->failure = l->in_flight.number == 0 ? NULL : store_failure(l->store);
 	if (now >= l->trim_at) {

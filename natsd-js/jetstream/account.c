@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "natsd-js/backup/transfer.h"
 #include "natsd-js/jetstream/api.h"
 #include "natsd-js/jetstream/proposal.h"
 
@@ -25,6 +26,7 @@ unload(struct js_account *a, bool drop_memory)
 	struct api_failure why;
 	struct js_stream *s;
 
+	transfers_cancel(a);
 	while ((s = name_list_last(&a->streams)) != NULL) {
 		struct proposal deletion = { .kind = PROPOSE_STREAM_DELETE, .stream = s };
 

@@ -25,6 +25,7 @@ struct js_account {
 	struct name_list streams;
 	struct filter_tree subjects; /* of its streams */
 	struct filter_tree direct_mirrors; /* with mirror_direct, by their origin's name */
+	LIST_HEAD(, transfer) transfers; /* backups and restores */
 	uint64_t consumers;
 	uint64_t used_bytes[STORAGES], reserved_bytes[STORAGES];
 	uint64_t api_total, api_errors;

@@ -37,9 +37,9 @@ advisory_domain(struct advisory *a)
 	json_kstr_oe(&a->j, "domain", str_of(a->js->options->js_domain));
 }
 
-/* account NULL: nowhere. */
-static void
-publish(struct advisory *a, struct lane *lane, const struct js_account *account, const char *subject)
+void
+advisory_publish(struct advisory *a, struct lane *lane, const struct js_account *account,
+    const char *subject)
 {
 	json_object_end(&a->j);
 	if (account != NULL && json_end(&a->j) == 0)
@@ -56,7 +56,7 @@ send_in(struct advisory *a, const struct js_account *account, const char *what,
 
 	snprintf(subject, sizeof(subject), "$JS.EVENT.%s.%s%s%s", what, s->name.p,
 	    c == NULL ? "" : ".", c == NULL ? "" : c->name.p);
-	publish(a, s->lane, account, subject);
+	advisory_publish(a, s->lane, account, subject);
 }
 
 void
@@ -87,7 +87,7 @@ advise_api(const struct request *rq, struct str response)
 	json_kstr_oe(&a.j, "request", rq->msg.payload);
 	json_kstr(&a.j, "response", response);
 	advisory_domain(&a);
-	publish(&a, rq->lane, rq->account, "$JS.EVENT.ADVISORY.API");
+	advisory_publish(&a, rq->lane, rq->account, "$JS.EVENT.ADVISORY.API");
 }
 
 void
@@ -99,7 +99,8 @@ advise_api_limit(struct jetstream *js, uint64_t dropped)
 	json_kstr(&a.j, "server", js_server_name(js));
 	advisory_domain(&a);
 	json_ku64(&a.j, "dropped", dropped);
-	publish(&a, js->lanes[STORAGE_MEMORY], js->system, "$JS.EVENT.ADVISORY.API.LIMIT_REACHED");
+	advisory_publish(&a, js->lanes[STORAGE_MEMORY], js->system,
+	    "$JS.EVENT.ADVISORY.API.LIMIT_REACHED");
 }
 
 void
@@ -118,7 +119,8 @@ advise_out_of_storage(const struct js_stream *s)
 	json_kstr(&a.j, "stream", s->name);
 	json_kstr(&a.j, "cluster", STR(""));
 	advisory_domain(&a);
-	publish(&a, js->lanes[STORAGE_MEMORY], js->system, "$JS.EVENT.ADVISORY.SERVER.OUT_OF_STORAGE");
+	advisory_publish(&a, js->lanes[STORAGE_MEMORY], js->system,
+	    "$JS.EVENT.ADVISORY.SERVER.OUT_OF_STORAGE");
 }
 
 /* ---- streams ---- */

@@ -10,6 +10,7 @@
  * advisory_begin - the members type ("io.nats.jetstream." and this), id and timestamp.
  * advisory_domain - the member domain, if the server has one.
  * advisory_send - ends it, and publishes it on $JS.EVENT.<what>.<stream>[.<consumer>].
+ * advisory_publish - the same on any subject; nowhere if the account is NULL.
  */
 struct advisory {
 	struct jetstream *js;
@@ -18,6 +19,8 @@ struct advisory {
 };
 void advisory_begin(struct advisory *, struct jetstream *, const char *type);
 void advisory_domain(struct advisory *);
+void advisory_publish(struct advisory *, struct lane *, const struct js_account *,
+    const char *subject);
 void advisory_send(struct advisory *, const char *what, const struct js_stream *,
     const struct js_consumer *);
 

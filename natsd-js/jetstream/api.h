@@ -58,6 +58,8 @@ int api_stream_names(struct api_call *);
 int api_stream_list(struct api_call *);
 int api_stream_delete(struct api_call *);
 int api_stream_purge(struct api_call *);
+int api_stream_snapshot(struct api_call *);
+int api_stream_restore(struct api_call *);
 int api_message_get(struct api_call *);
 int api_message_delete(struct api_call *);
 int api_consumer_create(struct api_call *);

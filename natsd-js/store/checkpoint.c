@@ -694,7 +694,7 @@ store_wants_checkpoint(const struct store *store)
 }
 
 void
-store_turn(struct store *store, struct mono now)
+store_tend(struct store *store, struct mono now)
 {
 	if (store->cutting)
 		cut_go_on(store, now);
@@ -710,6 +710,12 @@ store_turn(struct store *store, struct mono now)
 		probes_begin(store, now, false);
 	if (store->cutting)
 		cut_go_on(store, now);
+}
+
+void
+store_turn(struct store *store, struct mono now)
+{
+	store_tend(store, now);
 	if (!store->cutting && wants(store, now) && !journal_error(store->journal, NULL)) {
 		cut_begin(store, now);
 		cut_go_on(store, now);

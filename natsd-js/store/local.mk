@@ -25,8 +25,3 @@ natsd_js_store_libstore_a_SOURCES = \
 	natsd-js/store/index/sums_places.h natsd-js/store/index/sums_places.c natsd-js/store/index/sums_write.c natsd-js/store/index/sums_verify.c \
 	natsd-js/store/subjects.h natsd-js/store/subjects.c natsd-js/store/tail.c
 EXTRA_DIST += natsd-js/store/FORMAT
-
-dist_man_MANS += natsd-js/store/natsd-store.8
-sbin_PROGRAMS += natsd-js/store/natsd-store
-natsd_js_store_natsd_store_SOURCES = natsd-js/store/natsd-store.c
-natsd_js_store_natsd_store_LDADD = natsd-js/store/libstore.a $(STORE_LIBS) $(COMMON_LIBS)

@@ -167,6 +167,12 @@ block_lost(struct block *b, uint64_t seq)
 	seqset_add(&b->stream->lost, seq, seq);
 }
 
+uint64_t
+stream_lost_after(const struct stream *s, uint64_t seq)
+{
+	return (seqset_next(&s->lost, seq + 1));
+}
+
 void
 block_void(struct block *b, uint64_t seq, const struct record *r)
 {

@@ -113,7 +113,7 @@ restore_abandon(struct restore *r)
 	/* Without memory for it the next life finds it. */
 	if (store_dead_add(store, r->stream->uid, false) == 0) {
 		stream_free(r->stream);
-		store->catalogue_dirty = true;
+		store->catalogue_dirty = store->cut_wanted = true;
 	}
 	restore_free(r);
 }
@@ -287,8 +287,8 @@ take_bytes(struct restore *r, const uint8_t *p, size_t n, struct err *err)
 }
 
 /* Room for more, or not before a checkpoint. */
-static enum store_result
-may_go_on(struct restore *r, struct err *err)
+enum store_result
+restore_ready(struct restore *r, struct err *err)
 {
 	struct stream *s = r->stream;
 
@@ -344,7 +344,7 @@ restore_write(struct restore *r, const void *bytes, size_t n, size_t *taken, str
 	size_t need;
 
 	*taken = 0;
-	while ((result = may_go_on(r, err)) == STORE_OK && *taken < n) {
+	while ((result = restore_ready(r, err)) == STORE_OK && *taken < n) {
 		if (r->part.len > 0) {
 			result = gather(r, p, n, taken, err);
 		} else {
@@ -360,6 +360,67 @@ restore_write(struct restore *r, const void *bytes, size_t n, size_t *taken, str
 			return (result);
 	}
 	return (*taken == n && result == STORE_BUSY ? STORE_OK : result);
+}
+
+/* ---- message by message ---- */
+
+struct stream *
+restore_stream(const struct restore *r)
+{
+	return (r->stream);
+}
+
+int
+restore_message(struct restore *r, const struct store_message *m, struct err *err)
+{
+	struct stream *s = r->stream;
+	struct record rec = { .type = RECORD_MESSAGE, .seq = m->seq, .expires = m->expires,
+		.time = m->time < s->last_time ? s->last_time : m->time, .subject = m->subject,
+		.headers = m->headers, .payload = m->payload };
+	struct id_entry id;
+
+	assert(m->seq > s->last_seq && m->seq <= STORE_SEQ_MAX);
+	if (record_length(&rec) == 0)
+		return (err_set(err, "message sequence %" PRIu64 " is too large", m->seq));
+	stream_touch(s);
+	if (stream_apply_advance(s, m->seq - 1) != 0 || stream_apply_message(s, &rec, err) != 0)
+		return (err_set(err, "out of memory"));
+	if (m->id.n == 0)
+		return (0);
+	id = ids_entry(m->id, rec.seq, rec.time);
+	if (stream_ids_prepare(s, err) != STORE_OK)
+		return (-1);
+	return (stream_ids_apply(s, &id) == 0 ? 0 : err_set(err, "out of memory"));
+}
+
+int
+restore_remove(struct restore *r, uint64_t first, uint64_t last, struct err *err)
+{
+	uint64_t done;
+
+	if (last > r->stream->last_seq)
+		last = r->stream->last_seq;
+	if (first == 0 || first > last)
+		return (0);
+	return (stream_apply_remove(r->stream, first, last, &done, err));
+}
+
+int
+restore_complete(struct restore *r, int64_t created, uint64_t last_seq, int64_t last_time,
+    struct err *err)
+{
+	struct stream *s = r->stream;
+
+	assert(last_seq <= STORE_SEQ_MAX);
+	if (stream_apply_advance(s, last_seq) != 0)
+		return (err_set(err, "out of memory"));
+	if (created != 0)
+		s->created = created;
+	if (last_time > s->last_time)
+		s->last_time = last_time;
+	stream_touch(s);
+	r->whole = true;
+	return (0);
 }
 
 /* ---- its end ---- */

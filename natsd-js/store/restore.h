@@ -41,4 +41,21 @@ enum store_result restore_write(struct restore *, const void *, size_t n, size_t
 enum store_result restore_end(struct restore **, struct stream **, struct err *);
 void restore_abandon(struct restore *);
 
+/*
+ * Instead of restore_write, for data in another format.  Those that return int: 0; -1 with a reason.
+ *
+ * restore_ready - ask before every megabyte or so.  STORE_BUSY: wait for turns of the store.
+ * restore_message - keeps its sequence, which must be above all before it, and its id.
+ * restore_remove - whatever was restored in first..last.
+ * restore_complete - all is there, and sequences up to last_seq are used; restore_end comes next.
+ *	created: replaces that of restore_begin, unless 0.
+ * restore_stream - the hidden stream: for reading, stream_put and stream_compress.
+ */
+enum store_result restore_ready(struct restore *, struct err *);
+int restore_message(struct restore *, const struct store_message *, struct err *);
+int restore_remove(struct restore *, uint64_t first, uint64_t last, struct err *);
+int restore_complete(struct restore *, int64_t created, uint64_t last_seq, int64_t last_time,
+    struct err *);
+struct stream *restore_stream(const struct restore *);
+
 #endif

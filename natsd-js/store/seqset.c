@@ -138,3 +138,13 @@ seqset_free(struct seqset *s)
 	free(s->ranges);
 	*s = (struct seqset){ .ranges = NULL };
 }
+
+uint64_t
+seqset_next(const struct seqset *s, uint64_t seq)
+{
+	size_t i = find(s, seq);
+
+	if (i == s->count)
+		return (0);
+	return (s->ranges[i].first > seq ? s->ranges[i].first : seq);
+}

@@ -28,6 +28,7 @@ struct seqset {
 int seqset_reserve(struct seqset *, size_t changes);
 int seqset_add(struct seqset *, uint64_t first, uint64_t last);
 bool seqset_has(const struct seqset *, uint64_t seq);
+uint64_t seqset_next(const struct seqset *, uint64_t seq); /* the lowest >= seq in it; 0: none */
 
 /* seqset_next_absent - the lowest sequence >= seq that is not in it (UINT64_MAX + 1 wraps to 0).
  * seqset_prev_absent - the highest <= seq that is not; 0: none. */

@@ -191,6 +191,11 @@ stream_put(struct stream *s, struct str key, struct str value, struct err *err)
 		err_set(err, "an empty value is not kept");
 		return (STORE_ERROR);
 	}
+	/* A stream that is being restored goes to its files without the journal. */
+	if (s->hidden && key.n > 0 && key.n <= SMALL_KEY_MAX && value.n <= SMALL_VALUE_MAX) {
+		stream_touch(s);
+		return (small_set(s, key, value) == 0 ? STORE_OK : store_no_memory(err));
+	}
 	result = journal_small(s, key, value, err);
 	if (result != STORE_OK)
 		return (result);

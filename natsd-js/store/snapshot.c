@@ -439,23 +439,58 @@ pinned_next(const struct snapshot *x, const struct pinned *p)
 	return (number == INDEX_NONE ? 0 : p->first + number);
 }
 
+/* Moves to the block of the next message; *seq is 0 behind the last one. */
+static enum store_result
+seek(struct snapshot *x, uint64_t *seq, struct err *err)
+{
+	for (*seq = 0; x->block_at < x->block_count; x->block_at++) {
+		struct pinned *p = &x->blocks[x->block_at];
+		enum store_result result = block_know(p->block, err);
+
+		if (result != STORE_OK || (*seq = pinned_next(x, p)) != 0)
+			return (result);
+		unpin(x, p);
+	}
+	return (STORE_OK);
+}
+
 static enum store_result
 put_next(struct snapshot *x, struct err *err)
 {
-	for (; x->block_at < x->block_count; x->block_at++) {
-		struct pinned *p = &x->blocks[x->block_at];
-		enum store_result result = block_know(p->block, err);
-		uint64_t seq = result != STORE_OK ? 0 : pinned_next(x, p);
+	uint64_t seq;
+	enum store_result result = seek(x, &seq, err);
 
-		if (result != STORE_OK)
-			return (result);
-		if (seq > x->seq)
-			return (put_gap(x, seq - 1, err));
-		if (seq != 0)
-			return (put_message(x, p->block, err));
-		unpin(x, p);
+	if (result != STORE_OK)
+		return (result);
+	if (seq == x->seq)
+		return (put_message(x, x->blocks[x->block_at].block, err));
+	return (put_gap(x, seq == 0 ? x->info.last_seq : seq - 1, err));
+}
+
+enum store_result
+snapshot_next(struct snapshot *x, struct store_message *m, struct err *err)
+{
+	enum store_result result;
+	struct record r;
+	uint64_t seq;
+
+	if (x->stream == NULL) {
+		err_set(err, "the stream was deleted");
+		return (STORE_ERROR);
 	}
-	return (put_gap(x, x->info.last_seq, err));
+	do {
+		if (seek(x, &seq, err) != STORE_OK)
+			return (STORE_ERROR);
+		if (seq == 0)
+			return (STORE_NONE);
+		result = block_read(x->blocks[x->block_at].block, seq, &r, err);
+		x->seq = seq + 1;
+	} while (result == STORE_DAMAGED);
+	if (result != STORE_OK)
+		return (STORE_ERROR);
+	*m = (struct store_message){ .seq = r.seq, .time = r.time, .expires = r.expires,
+		.subject = r.subject, .headers = r.headers, .payload = r.payload };
+	return (STORE_OK);
 }
 
 static enum store_result

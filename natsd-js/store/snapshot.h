@@ -45,4 +45,8 @@ void snapshot_info(const struct snapshot *, struct snapshot_info *);
 enum store_result snapshot_read(struct snapshot *, void *buf, size_t room, size_t *n, struct err *);
 void snapshot_end(struct snapshot *);
 
+/* snapshot_next - instead of snapshot_read: the next message, borrowed.  Damaged ones are left out.
+ * STORE_NONE: that was all; STORE_ERROR: the stream is gone, or a block cannot be read. */
+enum store_result snapshot_next(struct snapshot *, struct store_message *, struct err *);
+
 #endif

@@ -166,12 +166,14 @@ size_t store_commit_max(const struct store *);
 /*
  * store_turn - once a turn of the owner, and at least each 100 ms: begins a checkpoint when the
  *	journal or the write cache fill up or are old, takes back what was written.  Never waits.
+ * store_tend - the same without beginning a checkpoint, for when changes are not submitted yet.
  * store_wants_checkpoint - it would begin one now.
  * store_checkpoint - a whole one, waited for.  A stream whose files cannot be written is fenced,
  *	and keeps its records in memory and in the journal; the next checkpoint tries again.
  *	STORE_OK; STORE_FULL, STORE_ERROR: some are left.
  */
 void store_turn(struct store *, struct mono now);
+void store_tend(struct store *, struct mono now);
 bool store_wants_checkpoint(const struct store *);
 enum store_result store_checkpoint(struct store *, struct err *);
 
@@ -208,6 +210,9 @@ uint64_t stream_lost(struct stream *, bool ever);
 
 /* stream_compress - its blocks are compressed from the next one on; for this life of the store. */
 enum store_result stream_compress(struct stream *, bool, struct err *);
+
+/* stream_lost_after - the next sequence that damage has taken since the store was opened; 0: none. */
+uint64_t stream_lost_after(const struct stream *, uint64_t seq);
 
 struct stream_state {
 	uint64_t messages, bytes; /* bytes as nats-server counts them */

@@ -243,6 +243,17 @@ note_catalogue(const struct js_stream *s)
 		s->js->catalogue_commit = s->lane->open;
 }
 
+void
+js_stream_restored(struct js_account *a, struct lane *lane, struct stream *stored)
+{
+	struct js_stream *s = js_stream_load(a, lane, stored);
+
+	if (s == NULL)
+		bug("a stream was restored under a name in use");
+	note_catalogue(s);
+	advise_stream(s, ACTION_CREATE);
+}
+
 int
 js_stream_record_create(struct proposal *p, struct api_failure *why)
 {

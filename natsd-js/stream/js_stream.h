@@ -91,6 +91,9 @@ void js_stream_changed(struct js_stream *);
 struct js_stream *js_stream_load(struct js_account *, struct lane *, struct stream *);
 void js_stream_unload(struct js_stream *);
 
+/* js_stream_restored - js_stream_load for a stream that appears with the open commit. */
+void js_stream_restored(struct js_account *, struct lane *, struct stream *);
+
 /* js_stream_store_config - where js_stream_load finds it.  Results as of stream_put. */
 enum store_result js_stream_store_config(struct stream *, const struct stream_config *, struct err *);
 

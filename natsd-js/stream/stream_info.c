@@ -4,6 +4,8 @@
 #include "natsd-js/stream/publish.h"
 #include "natsd-js/stream/stream_info.h"
 
+#define LOST_SHOWN 10000u
+
 static void
 write_subject(void *arg, struct str subject, const struct filter_state *st)
 {
@@ -64,9 +66,26 @@ write_deleted(struct json_out *j, struct stream *stored, const struct stream_sta
 	stream_filter_free(all);
 }
 
+/* The size of a damaged message is not known. */
+static void
+write_lost(struct json_out *j, const struct stream *stored)
+{
+	uint64_t seq = 0;
+
+	json_key(j, "lost");
+	json_object_begin(j);
+	json_key(j, "msgs");
+	json_array_begin(j);
+	for (unsigned n = 0; n < LOST_SHOWN && (seq = stream_lost_after(stored, seq)) != 0; n++)
+		json_u64(j, seq);
+	json_array_end(j);
+	json_ku64(j, "bytes", 0);
+	json_object_end(j);
+}
+
 void
-stream_info_write_state(struct json_out *j, struct js_stream *s, unsigned parts,
-    const struct subject_page *page)
+stream_info_write_counts(struct json_out *j, struct js_stream *s, unsigned parts,
+    const struct subject_page *page, uint64_t consumers)
 {
 	struct store_message first;
 	struct stream_state st;
@@ -78,7 +97,6 @@ stream_info_write_state(struct json_out *j, struct js_stream *s, unsigned parts,
 	/* A message without interest is not stored, but its time is the last. */
 	if (s->config->retention == RETENTION_INTEREST && message_last_used(s)->time > st.last_time)
 		st.last_time = s->last.time;
-	json_key(j, "state");
 	json_object_begin(j);
 	json_ku64(j, "messages", st.messages);
 	json_ku64(j, "bytes", st.bytes);
@@ -94,8 +112,18 @@ stream_info_write_state(struct json_out *j, struct js_stream *s, unsigned parts,
 	json_ku64_oe(j, "num_deleted", st.deleted);
 	if ((parts & INFO_DELETED) && st.deleted > 0)
 		write_deleted(j, s->stored, &st);
-	json_ku64(j, "consumer_count", s->consumers.count - s->direct_consumers);
+	if (stream_lost_after(s->stored, 0) != 0)
+		write_lost(j, s->stored);
+	json_ku64(j, "consumer_count", consumers);
 	json_object_end(j);
+}
+
+void
+stream_info_write_state(struct json_out *j, struct js_stream *s, unsigned parts,
+    const struct subject_page *page)
+{
+	json_key(j, "state");
+	stream_info_write_counts(j, s, parts, page, s->consumers.count - s->direct_consumers);
 }
 
 void

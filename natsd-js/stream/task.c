@@ -141,6 +141,18 @@ flush_tasks(struct dirty *d)
 	return (js_stream_flush(s, TASKS_KEY, buf_str(value)));
 }
 
+enum store_result
+tasks_store_cleanup(struct stream *stored, const struct stream_config *c, struct err *err)
+{
+	char bytes[2 * TASK_BYTES];
+	struct wr out = wr_of(bytes, sizeof(bytes));
+
+	task_encode(&out, &(struct task){ .kind = TASK_LIMITS }, 0);
+	if (c->retention != RETENTION_LIMITS)
+		task_encode(&out, &(struct task){ .kind = TASK_SWEEP }, 0);
+	return (stream_put(stored, TASKS_KEY, (struct str){ bytes, wr_len(&out) }, err));
+}
+
 /* ---- the queue ---- */
 
 struct outcome {

@@ -174,3 +174,29 @@ noinst_PROGRAMS += tests/bench/bench_store
 tests_bench_bench_store_SOURCES = tests/bench/bench_store.h tests/bench/bench_store.c \
 	tests/bench/bench_store_append.c tests/bench/bench_store_large.c
 tests_bench_bench_store_LDADD = natsd-js/store/libstore.a $(STORE_LIBS) $(COMMON_LIBS)
+
+check_PROGRAMS += tests/fuzz/replay_archive
+tests_fuzz_replay_archive_SOURCES = tests/fuzz/fuzz_archive.c tests/fuzz/fuzz.h tests/fuzz/replay.c
+tests_fuzz_replay_archive_LDADD = $(JETSTREAM_LIBS) tests/libdisktest.a $(COMMON_LIBS)
+TESTS += tests/fuzz/replay_archive
+if FUZZING
+noinst_PROGRAMS += tests/fuzz/fuzz_archive
+tests_fuzz_fuzz_archive_SOURCES = tests/fuzz/fuzz_archive.c tests/fuzz/fuzz.h
+tests_fuzz_fuzz_archive_CFLAGS = $(AM_CFLAGS) $(FUZZ_FLAGS)
+tests_fuzz_fuzz_archive_LDFLAGS = $(AM_LDFLAGS) $(FUZZ_FLAGS)
+tests_fuzz_fuzz_archive_LDADD = $(tests_fuzz_replay_archive_LDADD)
+endif
+
+# the store through the running server
+STORAGE_TESTS = tests/system/storage/backup.py tests/system/storage/importing.py \
+	tests/system/storage/power_cut.py tests/system/storage/files.py \
+	tests/system/storage/full_disk.py
+TESTS += $(STORAGE_TESTS)
+dist_check_SCRIPTS += $(STORAGE_TESTS)
+EXTRA_DIST += tests/system/storage/storage_client.py tests/system/storage/make_data.py \
+	tests/system/storage/data
+check_PROGRAMS += tests/system/storage/natsd-js
+tests_system_storage_natsd_js_SOURCES = $(natsd_js_natsd_js_SOURCES) \
+	tests/system/storage/power_cut_disk.c
+tests_system_storage_natsd_js_LDADD = tests/libdisktest.a $(natsd_js_natsd_js_LDADD)
+tests_system_storage_natsd_js_LDFLAGS = $(AM_LDFLAGS) -Wl,--wrap=store_open

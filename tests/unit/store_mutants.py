@@ -238,7 +238,7 @@ def sources():
     yield "tests/unit/natsd-js/any_disk.c"
     for name in COMMON:
         yield from glob.glob(f"common/*/{name}.c", root_dir=TOP)
-    yield from (f for f in sorted(glob.glob("natsd-js/store/**/*.c", root_dir=TOP, recursive=True)) if not f.endswith("natsd-store.c"))
+    yield from sorted(glob.glob("natsd-js/store/**/*.c", root_dir=TOP, recursive=True))
 
 
 class Broken(Exception):

@@ -1,10 +1,11 @@
 /*
- * natsd-store - looks at a store directory that no server has open; changes nothing.
+ * natsd-store - inspects a store that no server has open, or imports that of a nats-server.
  *
  *	natsd-store ls <dir>			account, stream, uid, subjects
  *	natsd-store stat <dir>			the state of each stream
  *	natsd-store verify <dir>		reads everything; exit 2: something is damaged
  *	natsd-store dump <dir> <account> <stream>	every message, a line of head and then its bytes
+ *	natsd-store import <dir> [--into <dir>] [--cipher aes|chacha]
  *
  * -k file: a key that its files may be sealed with; once for each key there is.
  *
@@ -14,16 +15,14 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <getopt.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
-#include "natsd-js/store/store.h"
-
-#define EXIT_DAMAGE 2
-#define KEY_FILE_MAX 4096u
+#include "natsd-js/tool/import.h"
 
 struct tool {
 	struct store *store;
@@ -196,7 +195,9 @@ static int
 usage(void)
 {
 	fprintf(stderr, "usage: natsd-store [-k key_file]... ls|stat|verify <store_dir>\n"
-	    "       natsd-store [-k key_file]... dump <store_dir> <account> <stream>\n");
+	    "       natsd-store [-k key_file]... dump <store_dir> <account> <stream>\n"
+	    "       natsd-store [-k key_file]... import <store_dir> [--into <store_dir>]\n"
+	    "                   [--cipher aes|chacha]\n");
 	return (EXIT_FAILURE);
 }
 
@@ -225,11 +226,11 @@ is_use(int argc, char *const argv[])
 
 /* The bytes of the file, but for a line end behind them. */
 static int
-key_load(struct coding_keys *keys, const char *path)
+key_load(struct tool_keys *keys, const char *path)
 {
-	char bytes[KEY_FILE_MAX + 1];
+	char *bytes = keys->bytes[keys->coding.count];
 	int fd = open(path, O_RDONLY | O_CLOEXEC), result = -1;
-	ssize_t n = fd < 0 ? -1 : read(fd, bytes, sizeof(bytes));
+	ssize_t n = fd < 0 ? -1 : read(fd, bytes, KEY_FILE_MAX + 1);
 	struct err err;
 
 	if (n < 0)
@@ -239,9 +240,9 @@ key_load(struct coding_keys *keys, const char *path)
 	else {
 		while (n > 0 && (bytes[n - 1] == '\n' || bytes[n - 1] == '\r'))
 			n--;
-		result = coding_keys_add(keys, (struct str){ bytes, (size_t)n }, &err);
+		keys->text[keys->coding.count] = (struct str){ bytes, (size_t)n };
+		result = coding_keys_add(&keys->coding, keys->text[keys->coding.count], &err);
 	}
-	explicit_bzero(bytes, sizeof(bytes));
 	if (fd >= 0)
 		close(fd);
 	if (result != 0)
@@ -249,39 +250,29 @@ key_load(struct coding_keys *keys, const char *path)
 	return (result);
 }
 
-int
-main(int argc, char *argv[])
+static int
+inspect(char *argv[], const struct coding_keys *keys)
 {
 	struct store_options options = store_options_default();
-	struct coding_keys keys = { .cipher = CIPHER_NONE };
 	struct tool tool = { .store = NULL };
 	struct disk *disk;
 	struct err err;
-	int fd, flag, status;
+	char path[PATH_MAX];
+	int fd, status;
 
-	while ((flag = getopt(argc, argv, "k:")) != -1)
-		if (flag != 'k')
-			return (usage());
-		else if (key_load(&keys, optarg) != 0)
-			return (EXIT_FAILURE);
-	/* As if the flags were not there. */
-	argc -= optind - 1;
-	argv += optind - 1;
-	if (!is_use(argc, argv))
-		return (usage());
-	fd = open(argv[2], O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	fd = open(import_path(path, argv[2], "natsd"), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	disk = fd < 0 ? NULL : disk_posix(fd);
 	if (disk == NULL) {
-		fprintf(stderr, "natsd-store: %s: %s\n", argv[2], strerror(errno));
+		fprintf(stderr, "natsd-store: %s: %s\n", path, strerror(errno));
 		return (EXIT_FAILURE);
 	}
 	options.read_only = true;
 	options.thread = false;
 	options.report = report;
 	options.arg = &tool;
-	options.keys = &keys;
+	options.keys = keys;
+	options.in_place = true;
 	tool.store = store_open(disk, &options, &err);
-	coding_keys_wipe(&keys);
 	if (tool.store == NULL) {
 		fprintf(stderr, "natsd-store: %s: %s\n", argv[2], err.text);
 		disk_free(disk);
@@ -293,4 +284,44 @@ main(int argc, char *argv[])
 	if (fflush(stdout) != 0)
 		status = EXIT_FAILURE;
 	return (status == EXIT_SUCCESS && tool.damaged > 0 ? EXIT_DAMAGE : status);
+}
+
+static int
+import(const char *from, const char *into, const char *cipher, struct tool_keys *keys)
+{
+	bool aes = cipher != NULL && strcmp(cipher, "aes") == 0;
+
+	if (cipher != NULL && (keys->coding.count == 0 || (!aes && strcmp(cipher, "chacha") != 0)))
+		return (usage());
+	if (keys->coding.count > 0)
+		keys->coding.cipher = aes ? CIPHER_AES : CIPHER_CHACHA;
+	return (import_run(from, into == NULL ? from : into, keys));
+}
+
+int
+main(int argc, char *argv[])
+{
+	static const struct option flags[] = { { "into", required_argument, NULL, 'i' },
+		{ "cipher", required_argument, NULL, 'c' }, { NULL, 0, NULL, 0 } };
+	static struct tool_keys keys;
+	const char *into = NULL, *cipher = NULL;
+	int flag;
+
+	while ((flag = getopt_long(argc, argv, "k:", flags, NULL)) != -1)
+		if (flag == 'i')
+			into = optarg;
+		else if (flag == 'c')
+			cipher = optarg;
+		else if (flag != 'k' || keys.coding.count == CODING_KEYS_MAX)
+			return (usage());
+		else if (key_load(&keys, optarg) != 0)
+			return (EXIT_FAILURE);
+	/* As if the flags were not there. */
+	argc -= optind - 1;
+	argv += optind - 1;
+	if (argc == 3 && strcmp(argv[1], "import") == 0)
+		return (import(argv[2], into, cipher, &keys));
+	if (!is_use(argc, argv) || into != NULL || cipher != NULL)
+		return (usage());
+	return (inspect(argv, &keys.coding));
 }

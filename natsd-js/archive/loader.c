@@ -1,0 +1,179 @@
+#include "config.h"
+
+#include <inttypes.h>
+
+#include "natsd-js/archive/loader.h"
+#include "natsd-js/consumer/consumer.h"
+#include "natsd-js/stream/headers.h"
+#include "natsd-js/stream/task.h"
+
+#define CONSUMERS_BYTES_MAX ((size_t)512 << 20)
+#define CONSUMER_BYTES_LEAST 512u /* that each entry counts, however short */
+
+int
+loader_begin(struct loader *l, struct store *store, struct str account,
+    const struct stream_config *config, struct err *err)
+{
+	struct stream_identity id = { .account = account, .name = config->name,
+		.created = wall_now().ns };
+	bool compress = config->storage == STORAGE_FILE && config->compression != 0;
+
+	*l = (struct loader){ .config = config, .began = id.created, .max_payload = UINT64_MAX,
+		.around = { .stream = config, .standalone = true } };
+	if (restore_begin(store, &id, &l->restore, err) != STORE_OK)
+		return (-1);
+	return (stream_compress(restore_stream(l->restore), compress, err) == STORE_OK ? 0 : -1);
+}
+
+void
+loader_free(struct loader *l)
+{
+	struct saved_consumer *c;
+
+	NAME_LIST_FOREACH(c, &l->consumers)
+		saved_consumer_free(c);
+	name_list_free(&l->consumers);
+	restore_abandon(l->restore);
+	*l = (struct loader){ .restore = NULL };
+}
+
+/* ---- messages ---- */
+
+void
+loader_reach(struct loader *l, uint64_t seq, int64_t time)
+{
+	if (seq > l->last_seq) {
+		l->last_seq = seq;
+		l->last_time = time;
+	}
+}
+
+/* It will stand in protocol lines. */
+static bool
+is_deliverable(struct str subject)
+{
+	for (size_t i = 0; i < subject.n; i++)
+		if (memchr(" \t\r\n", subject.p[i], 4) != NULL)
+			return (false);
+	return (subject.n > 0 && subject.n <= FRAME_SUBJECT_MAX);
+}
+
+int
+loader_message(struct loader *l, const struct store_message *from, struct err *err)
+{
+	int64_t window = l->config->duplicate_window, ttl;
+	struct store_message m = *from;
+	struct js_headers h;
+
+	if (!is_deliverable(m.subject))
+		return (err_set(err, "message sequence %" PRIu64 " has an invalid subject", m.seq));
+	l->stored_seq = m.seq;
+	loader_reach(l, m.seq, m.time);
+	headers_read(&h, m.headers);
+	if (window > 0 && later(m.time, window) > l->began)
+		m.id = h.id;
+	if (l->config->allow_msg_ttl && h.ttl.n > 0 && ttl_parse(h.ttl, &ttl) == 0) {
+		m.expires = later(m.time, ttl);
+		if (m.expires <= l->began)
+			return (0);
+	}
+	return (restore_message(l->restore, &m, err));
+}
+
+/* ---- consumers ---- */
+
+struct saved_consumer *
+loader_consumer(struct loader *l, struct str name, size_t bytes, struct err *err)
+{
+	struct saved_consumer *c = name_list_find(&l->consumers, name);
+
+	l->consumer_bytes += CONSUMER_BYTES_LEAST + name.n + bytes;
+	if (l->consumer_bytes > CONSUMERS_BYTES_MAX) {
+		err_set(err, "the consumers take more than %zu bytes", CONSUMERS_BYTES_MAX);
+		return (NULL);
+	}
+	if (c == NULL) {
+		c = must_have(saved_consumer_new(name));
+		must(name_list_add(&l->consumers, c->name, c));
+	}
+	return (c);
+}
+
+static void
+take_state(struct js_consumer *c, const struct saved_state *s)
+{
+	c->delivered = (struct position){ s->delivered.consumer_seq, s->delivered.stream_seq };
+	c->floor = (struct position){ s->ack_floor.consumer_seq, s->ack_floor.stream_seq };
+	for (size_t i = 0; i < s->count; i++) {
+		const struct saved_delivery *from = &s->list[i];
+		uint64_t number = from->consumer_seq != 0 ? from->consumer_seq : c->floor.number + 1;
+		struct delivery *d =
+		    must_have(deliveries_add(&c->open, from->stream_seq, number, from->time));
+
+		deliveries_count(&c->open, d,
+		    from->redeliveries < INT32_MAX ? (uint32_t)from->redeliveries : INT32_MAX);
+		if (!from->pending)
+			deliveries_give_up(&c->open, d);
+	}
+}
+
+static int
+check_consumer(const struct loader *l, const struct saved_consumer *c, struct err *err)
+{
+	struct api_failure why;
+
+	if (c->config == NULL)
+		return (err_set(err, "it has no configuration"));
+	if (c->name.n > JS_NAME_MAX || !js_name_valid(c->name) ||
+	    memchr(c->name.p, '\0', c->name.n) != NULL ||
+	    (c->config->durable_name.n > 0 && !str_eq(c->config->durable_name, c->name)))
+		return (err_set(err, "invalid name"));
+	if (consumer_config_check(c->config, &l->around, &why) != 0)
+		return (err_set(err, "%s", why.text));
+	return (0);
+}
+
+int
+loader_store_consumer(struct loader *l, const struct saved_consumer *from, struct err *err)
+{
+	struct js_consumer c = { .config = from->config, .name = from->name, .id = random_u64() | 1,
+		.created_wall = from->created != 0 ? from->created : l->began };
+	int result;
+
+	if (check_consumer(l, from, err) != 0)
+		return (-1);
+	if (from->has_state)
+		take_state(&c, &from->state);
+	else if (c.config->deliver_policy == DELIVER_NEW)
+		c.delivered.seq = c.floor.seq = l->last_seq;
+	else if (c.config->opt_start_seq > 0)
+		c.delivered.seq = c.floor.seq = c.config->opt_start_seq - 1;
+	c.next_seq = c.delivered.seq + 1;
+	/* It has seen messages that the copy lacks; new ones will get their sequences. */
+	if (c.delivered.number > 0 && c.delivered.seq > l->last_seq) {
+		c.next_seq = l->last_seq + 1;
+		c.delivered.seq = l->last_seq;
+		c.floor.seq = c.floor.seq < l->last_seq ? c.floor.seq : l->last_seq;
+	}
+	result = consumer_store_detached(restore_stream(l->restore), &c, l->epoch, err);
+	deliveries_free(&c.open);
+	return (result);
+}
+
+int
+loader_complete(struct loader *l, struct err *err)
+{
+	struct stream *stored = restore_stream(l->restore);
+	const struct saved_consumer *c;
+
+	if (l->last_seq == 0 && l->config->first_seq > 0)
+		l->last_seq = l->config->first_seq - 1;
+	NAME_LIST_FOREACH(c, &l->consumers)
+		if (loader_store_consumer(l, c, err) != 0)
+			return (err_wrap(err, "failed to add consumer \"" STR_FMT "\"",
+			    STR_ARG(c->name)));
+	if (js_stream_store_config(stored, l->config, err) != STORE_OK ||
+	    tasks_store_cleanup(stored, l->config, err) != STORE_OK)
+		return (-1);
+	return (restore_complete(l->restore, l->created, l->last_seq, l->last_time, err));
+}

@@ -1,0 +1,31 @@
+/*
+ * natsarc - the backup format of nats-server 2.15: a magic, then entries of the form
+ *
+ *	name length, time, sequence, header length, payload length (varints), name, headers, payload
+ *
+ * First "state.json", then "consumers/<name>" for each consumer, the messages with their subjects
+ * as names, and an entry of all zeros.
+ */
+#ifndef NATSD_JS_ARCHIVE_NATSARC_H
+#define NATSD_JS_ARCHIVE_NATSARC_H
+
+#include "natsd-js/archive/loader.h"
+
+#define NATSARC_MAGIC STR("NATSARC1")
+#define NATSARC_STATE STR("state.json")
+#define NATSARC_CONSUMERS "consumers/"
+
+struct natsarc { /* a reader; zeroed, but for the first member */
+	struct loader *loader;
+	bool has_state;
+	uint64_t first_seq;
+	int64_t consumers_left;
+};
+
+/* natsarc_step - loads the entry at the front of *in, behind the magic, and advances *in. */
+enum step natsarc_step(struct natsarc *, struct str *in, struct err *);
+
+/* natsarc_write - appends an entry, whose name is the subject.  -1: no memory. */
+int natsarc_write(struct buf *, const struct store_message *);
+
+#endif

@@ -1,0 +1,59 @@
+/*
+ * saved_consumer - a consumer as nats-server's backups and store files describe it.
+ */
+#ifndef NATSD_JS_ARCHIVE_SAVED_CONSUMER_H
+#define NATSD_JS_ARCHIVE_SAVED_CONSUMER_H
+
+#include "common/base/err.h"
+#include "common/json/json_out.h"
+#include "natsd-js/api/consumer_config.h"
+
+struct saved_position {
+	uint64_t consumer_seq, stream_seq;
+};
+
+struct saved_delivery {
+	uint64_t stream_seq;
+	bool pending; /* it awaits its acknowledgement; then the next two are set */
+	uint64_t consumer_seq;
+	int64_t time; /* ns since the epoch */
+	uint64_t redeliveries;
+};
+
+struct saved_state { /* zeroed: nothing was delivered */
+	struct saved_position delivered, ack_floor;
+	struct saved_delivery *list; /* by stream sequence; the owner frees it */
+	size_t count, room;
+};
+
+struct saved_consumer {
+	struct str name;
+	int64_t created;		/* ns since the epoch; 0: not known */
+	struct consumer_config *config; /* not checked yet; NULL: not read */
+	bool has_state;
+	struct saved_state state;
+};
+
+struct saved_consumer *saved_consumer_new(struct str name); /* NULL: no memory */
+void saved_consumer_free(struct saved_consumer *);
+
+/*
+ * saved_consumer_read_entry - configuration and state, from an entry of a NATSARC1 archive.
+ * saved_consumer_read_meta - the configuration, from the file meta.inf.
+ * saved_consumer_read_state - the state, from the file o.dat.
+ * All 0; -1 with the reason.
+ */
+int saved_consumer_read_entry(struct saved_consumer *, struct str json, struct err *);
+int saved_consumer_read_meta(struct saved_consumer *, struct str json, struct err *);
+int saved_consumer_read_state(struct saved_consumer *, struct str bytes, struct err *);
+
+/* saved_consumer_write_entry - the reverse of saved_consumer_read_entry. */
+void saved_consumer_write_entry(struct json_out *, const struct consumer_config *,
+    const struct saved_state *);
+
+int saved_state_add(struct saved_state *, const struct saved_delivery *); /* -1: no memory */
+
+/* saved_created - the creation time in a meta.inf, of a stream too; 0: it has none. */
+int64_t saved_created(struct str json);
+
+#endif

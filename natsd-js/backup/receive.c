@@ -1,0 +1,387 @@
+/*
+ * STREAM.RESTORE: chunks fill a hidden stream, which appears with the reply to the empty message
+ * that ends them.  Each chunk is answered when it has been read; after a failure they are still
+ * answered, because clients look for an error only at the end.
+ */
+#include "config.h"
+
+#include <inttypes.h>
+
+#include "common/json/json_in.h"
+#include "natsd-js/archive/unpack.h"
+#include "natsd-js/backup/transfer.h"
+#include "natsd-js/stream/stream_info.h"
+
+#define RESUMABLE_NS (600 * NS_PER_S)
+#define REPLIES_MAX ((size_t)1 << 20)
+#define BYTES_MAX (UINT64_C(1) << 56) /* keeps the sums of used bytes from wrapping */
+
+struct receiver {
+	struct transfer t;
+	enum { READING, WRITING /* the store's files */, SHOWN, FAILED } phase;
+	struct stream_config *config;
+	struct loader loader;
+	struct unpack *unpack;
+	struct api_failure why;
+	uint64_t received; /* bytes of chunks */
+	uint64_t counted;  /* bytes that count as used in account and lane */
+	struct buf replies; /* of chunks that are not answered yet, each followed by a blank */
+	struct str end_reply; /* empty until the end has come */
+	struct str resume;    /* the client's token; empty: none */
+	int64_t gives_up_at;  /* 0: it does not wait for the client */
+};
+
+static struct request
+request_of(const struct receiver *x, struct str reply)
+{
+	return ((struct request){ .js = x->t.account->js, .account = x->t.account,
+	    .lane = x->t.lane, .msg = { .account = x->t.account->id, .reply = reply } });
+}
+
+/* ---- failure and end ---- */
+
+static void
+count_bytes(struct receiver *x, uint64_t bytes)
+{
+	x->t.account->used_bytes[x->t.lane->index] += bytes - x->counted;
+	x->t.lane->used_bytes += bytes - x->counted;
+	x->counted = bytes;
+}
+
+static void
+release(struct receiver *x)
+{
+	count_bytes(x, 0);
+	unpack_free(x->unpack);
+	x->unpack = NULL;
+	loader_free(&x->loader);
+}
+
+static void
+fail(struct receiver *x, enum api_error error, const char *text)
+{
+	if (x->phase != FAILED)
+		api_fail(&x->why, error, text, NULL);
+	x->phase = FAILED;
+	release(x);
+}
+
+static void
+fail_to_add(struct receiver *x, const struct api_failure *why)
+{
+	struct err err;
+
+	err_set(&err, "error adding stream: %s (%d)", why->text, (int)why->error);
+	fail(x, API_STREAM_RESTORE, err.text);
+}
+
+static void
+send_result(struct receiver *x)
+{
+	struct request rq = request_of(x, x->end_reply);
+	struct buf text = BUF_UNBOUNDED;
+	struct json_out j;
+
+	json_begin(&j, &text, 0);
+	json_object_begin(&j);
+	json_kstr(&j, "type", STR("io.nats.jetstream.api.v1.stream_create_response"));
+	if (x->phase == SHOWN) {
+		stream_info_write(&j, js_stream_find(rq.account, x->t.name), INFO_VERSIONS, NULL);
+	} else {
+		json_key(&j, "error");
+		api_failure_write(&j, &x->why);
+	}
+	json_object_end(&j);
+	must(json_end(&j));
+	request_reply(&rq, STR_NONE, buf_str(&text));
+	buf_free(&text);
+}
+
+static void
+finish(struct receiver *x)
+{
+	struct advisory a;
+
+	send_result(x);
+	log_info("Restore of stream '%s > " STR_FMT "' ended after %" PRIu64 " bytes: %s",
+	    x->t.account->name.p, STR_ARG(x->t.name), x->received,
+	    x->phase == SHOWN ? "complete" : x->why.text);
+	transfer_advisory_begin(&a, &x->t, "advisory.v1.restore_complete", true);
+	json_ku64(&a.j, "bytes", x->received);
+	transfer_advisory_send(&a, &x->t, "RESTORE_COMPLETE", NULL);
+	release(x);
+	transfer_end(&x->t);
+	stream_config_free(x->config);
+	buf_free(&x->replies);
+	free(x);
+}
+
+static void
+on_cancel(struct transfer *t)
+{
+	struct receiver *x = OWNER_OF(t, struct receiver, t);
+
+	fail(x, API_STREAM_RESTORE, "JetStream was stopped");
+	finish(x);
+}
+
+/* ---- reading ---- */
+
+/* What the archive announces counts from the start, so that one too large is refused early. */
+static bool
+fits_limits(struct receiver *x)
+{
+	uint64_t bytes = stream_bytes(restore_stream(x->loader.restore));
+	struct api_failure why;
+
+	if (x->loader.announced_bytes > bytes)
+		bytes = x->loader.announced_bytes;
+	if (bytes > BYTES_MAX)
+		return (false);
+	count_bytes(x, bytes);
+	return (js_account_may_store(x->t.account, x->config->storage, 0, &why) == 0);
+}
+
+static int
+complete(struct receiver *x, struct err *err)
+{
+	const int64_t limits[] = { x->config->max_consumers, x->t.account->limits.max_consumers };
+
+	for (unsigned i = 0; i < 2; i++)
+		if (limits[i] > 0 && x->loader.consumers.count > limits[i])
+			return (err_set(err, "maximum consumers limit reached"));
+	x->phase = WRITING;
+	return (loader_complete(&x->loader, err));
+}
+
+/* true: there is more to do, and the timer is set for it. */
+static bool
+read_slice(struct receiver *x)
+{
+	bool memory = x->config->storage == STORAGE_MEMORY;
+	enum step step = STEP_FAILED;
+	struct err err;
+	enum store_result ready = restore_ready(x->loader.restore, &err);
+
+	if (ready == STORE_OK)
+		step = unpack_slice(x->unpack, x->end_reply.n > 0, &err);
+	else if (ready == STORE_BUSY)
+		step = STEP_AGAIN;
+	if (!fits_limits(x))
+		fail(x, memory ? API_MEMORY_RESOURCES_EXCEEDED : API_STORAGE_RESOURCES_EXCEEDED, NULL);
+	else if (step == STEP_FAILED || (step == STEP_DONE && complete(x, &err) != 0))
+		fail(x, API_STREAM_RESTORE, err.text);
+	if (step == STEP_AGAIN)
+		transfer_wake(&x->t, ready == STORE_BUSY ? BUSY_RETRY_NS : 0);
+	return (step == STEP_AGAIN);
+}
+
+static void
+answer_chunks(struct receiver *x)
+{
+	struct str all = buf_str(&x->replies);
+
+	for (size_t from = 0, at = 0; at < all.n; at++)
+		if (all.p[at] == ' ') {
+			struct request rq = request_of(x, (struct str){ all.p + from, at - from });
+
+			request_reply(&rq, STR_NONE, STR_NONE);
+			from = at + 1;
+		}
+	x->replies.len = 0;
+}
+
+/* Name, subjects and limits are checked again: they were not held meanwhile. */
+static void
+try_to_show(struct receiver *x)
+{
+	struct request rq = request_of(x, STR_NONE);
+	struct api_call call = { .js = rq.js, .account = rq.account, .rq = &rq };
+	enum store_result result = STORE_BUSY;
+	struct stream *stored = NULL;
+	struct err err;
+
+	if (js_stream_find(rq.account, x->t.name) != NULL)
+		fail(x, API_STREAM_NAME_EXIST_RESTORE_FAILED, NULL);
+	else if (api_stream_check(&call, x->config) != 0)
+		fail_to_add(x, &call.why);
+	else if (request_claims(&rq, x->t.lane))
+		result = restore_end(&x->loader.restore, &stored, &err);
+	if (result == STORE_OK) {
+		js_stream_restored(rq.account, x->t.lane, stored);
+		x->phase = SHOWN;
+	} else if (result != STORE_BUSY) {
+		fail(x, API_STREAM_RESTORE, err.text);
+	}
+}
+
+static void
+await_client(struct receiver *x)
+{
+	int64_t now = x->t.account->js->now;
+
+	if (x->gives_up_at == 0)
+		x->gives_up_at = now + (x->resume.n > 0 ? RESUMABLE_NS : TRANSFER_STALL_NS);
+	if (now < x->gives_up_at) {
+		transfer_wake(&x->t, x->gives_up_at - now);
+		return;
+	}
+	fail(x, API_STREAM_RESTORE, "the client sent no more chunks");
+	finish(x);
+}
+
+static void
+on_timer(struct timer *timer)
+{
+	struct receiver *x = OWNER_OF(timer, struct receiver, t.timer);
+
+	if (x->phase == READING && read_slice(x))
+		return;
+	answer_chunks(x);
+	if (x->end_reply.n > 0 && x->phase == WRITING)
+		try_to_show(x);
+	if (x->end_reply.n == 0)
+		await_client(x);
+	else if (x->phase == WRITING)
+		transfer_wake(&x->t, BUSY_RETRY_NS);
+	else
+		finish(x);
+}
+
+static void
+on_chunk(struct request *rq, void *transfer)
+{
+	struct receiver *x = OWNER_OF(transfer, struct receiver, t);
+	const struct frame_msg *m = &rq->msg;
+	struct err err;
+
+	if (x->end_reply.n > 0)
+		return;
+	x->received += m->payload.n;
+	x->gives_up_at = 0;
+	if (m->reply.n == 0)
+		fail(x, API_STREAM_RESTORE, "a chunk has no reply subject");
+	else if (m->payload.n == 0)
+		x->end_reply = must_copy(&x->t.memory, m->reply);
+	else if (buf_addf(&x->replies, STR_FMT " ", STR_ARG(m->reply)) != 0)
+		fail(x, API_STREAM_RESTORE, "too many chunks wait for their replies");
+	else if (x->phase == READING && unpack_add(x->unpack, m->payload, &err) != 0)
+		fail(x, API_STREAM_RESTORE, err.text);
+	transfer_wake(&x->t, 0);
+}
+
+/* ---- the request ---- */
+
+/* "state" is not used: the archive has it too.  *resume keeps its quotes. */
+static struct stream_config *
+read_request(struct api_call *c, struct str *resume)
+{
+	struct str body = c->rq->msg.payload, config = STR("{}"), key;
+	bool strict = c->js->options->js_strict;
+	struct json_value object, value;
+	char why[JSON_IN_WHY] = "the request is not an object";
+
+	if (json_in_check(body, why) != 0 || (object = json_in_value(body)).kind != JSON_OBJECT) {
+		api_fail(&c->why, API_INVALID_JSON, why, NULL);
+		return (NULL);
+	}
+	for (size_t at = 0; json_in_next_member(&object, &at, &key, &value);)
+		if (json_in_key_is(key, "config")) {
+			config = value.text;
+		} else if (json_in_key_is(key, "natsd_resume") && value.kind == JSON_STRING) {
+			*resume = value.text;
+		} else if (strict && !json_in_key_is(key, "state")) {
+			api_failf(&c->why, API_INVALID_JSON, "json: unknown field " STR_FMT,
+			    STR_ARG(key));
+			return (NULL);
+		}
+	return (stream_config_read(config, strict, &c->why));
+}
+
+/* As in nats-server, overlapping subjects are reported only at the end. */
+static int
+check_request(struct api_call *c, struct stream_config *config)
+{
+	if (config->name.n == 0)
+		config->name = must_copy(&config->memory, c->stream);
+	if (!str_eq(config->name, c->stream))
+		return (api_refuse(c, API_STREAM_MISMATCH));
+	if (memchr(c->stream.p, '/', c->stream.n) != NULL ||
+	    memchr(c->stream.p, '\\', c->stream.n) != NULL)
+		return (api_refuse(c, API_STREAM_NAME_CONTAINS_PATH_SEPARATORS));
+	if (api_stream_check(c, config) != 0 && c->why.error != API_STREAM_SUBJECT_OVERLAP)
+		return (-1);
+	if (c->rq->stream != NULL)
+		return (api_refuse(c, API_STREAM_NAME_EXIST_RESTORE_FAILED));
+	if (transfer_may_begin(c) != 0)
+		return (-1);
+	return (request_claims(c->rq, c->js->lanes[config->storage]) ? 0 : -1);
+}
+
+static struct receiver *
+find_resumable(const struct api_call *c, struct str resume)
+{
+	struct transfer *t;
+
+	LIST_FOREACH(t, &c->account->transfers, link) {
+		struct receiver *x = OWNER_OF(t, struct receiver, t);
+
+		if (t->cancel == on_cancel && resume.n > 0 && str_eq(t->name, c->stream) &&
+		    str_eq(x->resume, resume) && x->phase != FAILED && x->end_reply.n == 0)
+			return (x);
+	}
+	return (NULL);
+}
+
+static struct receiver *
+start(struct api_call *c, struct stream_config *config, struct str resume)
+{
+	static const struct endpoint_ops chunks = { .take = on_chunk };
+	const struct options *o = c->js->options;
+	struct receiver *x = must_alloc(sizeof(*x));
+	struct advisory a;
+	struct err err;
+
+	*x = (struct receiver){ .t = { .cancel = on_cancel, .timer.fire = on_timer },
+		.config = config, .replies = BUF_INIT(REPLIES_MAX),
+		.unpack = must_have(unpack_new(&x->loader)) };
+	transfer_begin(&x->t, c, "RESTORE", "", &chunks);
+	x->resume = must_copy(&x->t.memory, resume);
+	if (c->why.error == API_STREAM_SUBJECT_OVERLAP)
+		fail_to_add(x, &c->why);
+	else if (loader_begin(&x->loader, x->t.lane->store, c->account->name, config, &err) != 0)
+		fail(x, API_STREAM_RESTORE, err.text);
+	x->loader.max_payload = (uint64_t)o->max_payload;
+	x->loader.epoch = x->t.lane->outbox.epoch;
+	x->loader.around.max_ack_pending = o->js_max_ack_pending;
+	x->loader.around.account_max_ack_pending = c->account->limits.max_ack_pending;
+	x->loader.around.max_request_batch = o->js_max_request_batch;
+	transfer_advisory_begin(&a, &x->t, "advisory.v1.restore_create", false);
+	transfer_advisory_send(&a, &x->t, "RESTORE_CREATE", NULL);
+	return (x);
+}
+
+int
+api_stream_restore(struct api_call *c)
+{
+	struct str resume = STR_NONE;
+	struct stream_config *config;
+	struct receiver *x;
+
+	if (api_is_empty(c->rq->msg.payload))
+		return (api_refuse(c, API_BAD_REQUEST));
+	if ((config = read_request(c, &resume)) == NULL)
+		return (-1);
+	if ((x = find_resumable(c, resume)) == NULL && check_request(c, config) == 0)
+		x = start(c, config, resume);
+	else
+		stream_config_free(config);
+	if (x == NULL)
+		return (-1);
+	x->gives_up_at = 0;
+	transfer_wake(&x->t, 0);
+	json_kstr(c->j, "deliver_subject", str_of(x->t.subject));
+	if (resume.n > 0)
+		json_ku64(c->j, "natsd_offset", x->received);
+	return (0);
+}

@@ -1,0 +1,343 @@
+/*
+ * STREAM.SNAPSHOT: the stream as it is now, as a NATSARC1 archive in chunks with flow control.
+ */
+#include "config.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "common/subject/subject.h"
+#include "common/text/snappy.h"
+#include "natsd-js/api/api_fields.h"
+#include "natsd-js/api/reserved.h"
+#include "natsd-js/archive/natsarc.h"
+#include "natsd-js/backup/transfer.h"
+#include "natsd-js/store/snapshot.h"
+#include "natsd-js/stream/stream_info.h"
+
+#define SIZE_LEAST 1024
+#define CHUNK_DEFAULT (128 << 10)
+#define CHUNK_MOST (1 << 20)
+#define WINDOW_DEFAULT (8 << 20)
+#define WINDOW_MOST (32 << 20)
+#define SLICE_BYTES ((size_t)256 << 10)
+#define INTEREST_NS (2 * NS_PER_S) /* for the client to subscribe */
+
+struct asked {
+	struct str deliver_subject;
+	bool no_consumers, jsck; /* every message is verified anyway */
+	int64_t chunk_size, window_size, natsd_deadline;
+	struct json_strs natsd_consumers, natsd_exclude;
+};
+
+static const struct json_field asked_fields[] = {
+	ALWAYS(asked, STR, deliver_subject),
+	ALWAYS(asked, BOOL, no_consumers),
+	ALWAYS(asked, BOOL, jsck),
+	ALWAYS(asked, INT, chunk_size),
+	ALWAYS(asked, INT, window_size),
+	ALWAYS(asked, INT, natsd_deadline),
+	ALWAYS(asked, STRS, natsd_consumers),
+	ALWAYS(asked, STRS, natsd_exclude),
+};
+static const struct json_record asked_record =
+    JSON_RECORD("JSApiStreamSnapshotRequest", asked_fields);
+
+struct sender {
+	struct transfer t;
+	struct snapshot *snapshot; /* NULL: all of it is in `packed` */
+	struct buf plain, packed;
+	size_t packed_sent;
+	size_t chunk_bytes;
+	uint64_t window, sent, acknowledged; /* chunks */
+	struct watch watch;		     /* on the deliver subject */
+	bool interest;
+	int64_t waits_until; /* for interest, or for an acknowledgement */
+	int64_t deadline;
+};
+
+/* ---- the head of the archive ---- */
+
+static bool
+is_named(const struct json_strs *names, struct str name)
+{
+	for (unsigned i = 0; i < names->n; i++)
+		if (str_eq(names->list[i], name))
+			return (true);
+	return (false);
+}
+
+static bool
+is_included(const struct js_consumer *c, const struct asked *asked)
+{
+	if (asked->no_consumers || c->config->direct || is_named(&asked->natsd_exclude, c->name))
+		return (false);
+	return (asked->natsd_consumers.n == 0 || is_named(&asked->natsd_consumers, c->name));
+}
+
+static void
+write_entry(struct sender *x, struct str name, const struct json_out *j)
+{
+	must(json_end(j));
+	must(natsarc_write(&x->plain, &(struct store_message){ .subject = name, .time = x->t.start,
+	    .payload = buf_str(j->to) }));
+	buf_free(j->to);
+}
+
+static void
+write_consumer(struct sender *x, struct js_consumer *c)
+{
+	struct saved_state state = { .delivered = { c->delivered.number, c->delivered.seq },
+		.ack_floor = { c->floor.number, c->floor.seq } };
+	char name[sizeof(NATSARC_CONSUMERS) + JS_NAME_MAX];
+	struct consumer_config named = *c->config;
+	struct buf text = BUF_UNBOUNDED;
+	struct json_out j;
+
+	for (struct delivery *d = deliveries_from(&c->open, 0); d != NULL;
+	     d = deliveries_after(&c->open, d)) {
+		int64_t time = later(d->at, c->js->wall - c->js->now);
+
+		/* One that is queued for redelivery has to be overdue after a restore. */
+		must(saved_state_add(&state, &(struct saved_delivery){ .stream_seq = d->seq,
+		    .pending = !d->given_up, .consumer_seq = d->number, .redeliveries = d->again,
+		    .time = d->queued != 0 || time < 1 ? 1 : time }));
+	}
+	named.name = c->name;
+	json_begin(&j, &text, 0);
+	saved_consumer_write_entry(&j, &named, &state);
+	snprintf(name, sizeof(name), NATSARC_CONSUMERS "%s", c->name.p);
+	write_entry(x, str_of(name), &j);
+	free(state.list);
+}
+
+static void
+write_head(struct sender *x, struct js_stream *s, const struct asked *asked)
+{
+	struct buf text = BUF_UNBOUNDED;
+	uint64_t consumers = 0;
+	struct js_consumer *c;
+	struct json_out j;
+
+	NAME_LIST_FOREACH(c, &s->consumers)
+		consumers += is_included(c, asked);
+	must(buf_add_str(&x->plain, NATSARC_MAGIC));
+	json_begin(&j, &text, 0);
+	stream_info_write_counts(&j, s, 0, NULL, consumers);
+	write_entry(x, NATSARC_STATE, &j);
+	NAME_LIST_FOREACH(c, &s->consumers)
+		if (is_included(c, asked))
+			write_consumer(x, c);
+}
+
+/* ---- chunks ---- */
+
+static size_t
+unsent(const struct sender *x)
+{
+	return (x->packed.len - x->packed_sent);
+}
+
+static int
+produce_slice(struct sender *x, struct err *err)
+{
+	while (x->snapshot != NULL && x->plain.len < SLICE_BYTES) {
+		struct store_message m = { .seq = 0 }; /* as such, it ends the archive */
+		enum store_result result = snapshot_next(x->snapshot, &m, err);
+
+		if (result == STORE_ERROR)
+			return (-1);
+		must(natsarc_write(&x->plain, &m));
+		if (result == STORE_NONE) {
+			snapshot_end(x->snapshot);
+			x->snapshot = NULL;
+		}
+	}
+	if (x->packed_sent > 0)
+		buf_drop_front(&x->packed, x->packed_sent);
+	must(snappy_frame(&x->packed, x->plain.data, x->plain.len));
+	x->packed_sent = x->plain.len = 0;
+	return (0);
+}
+
+/* Only a full chunk asks for an acknowledgement. */
+static void
+send_chunk(struct sender *x, size_t bytes)
+{
+	char reply[2 * TRANSFER_SUBJECT_MAX] = "";
+
+	if (bytes == x->chunk_bytes)
+		snprintf(reply, sizeof(reply), "%s.%zu.%" PRIu64, x->t.subject, bytes, ++x->sent);
+	lane_publish(x->t.lane, &(struct frame_pub){ .account = x->t.account->id,
+	    .subject = x->watch.subject, .reply = str_of(reply),
+	    .payload = { (const char *)x->packed.data + x->packed_sent, bytes } });
+	x->packed_sent += bytes;
+	x->waits_until = x->t.account->js->now + TRANSFER_STALL_NS;
+}
+
+/* Sends the empty message at the end and frees the sender.  Both texts may be NULL. */
+static void
+finish(struct sender *x, const char *status, const char *error)
+{
+	char headers[ERR_TEXT_MAX + 32] = "";
+	struct advisory a;
+
+	if (status != NULL)
+		snprintf(headers, sizeof(headers), "NATS/1.0 %s\r\n\r\n", status);
+	lane_publish(x->t.lane, &(struct frame_pub){ .account = x->t.account->id,
+	    .subject = x->watch.subject, .headers = str_of(headers) });
+	log_info("Snapshot of stream '%s > " STR_FMT "' ended: %s", x->t.account->name.p,
+	    STR_ARG(x->t.name), error == NULL ? "complete" : error);
+	transfer_advisory_begin(&a, &x->t, "advisory.v1.snapshot_complete", true);
+	transfer_advisory_send(&a, &x->t, "SNAPSHOT_COMPLETE", error);
+	watch_end(x->t.account->js, &x->watch);
+	transfer_end(&x->t);
+	snapshot_end(x->snapshot);
+	buf_free(&x->plain);
+	buf_free(&x->packed);
+	free(x);
+}
+
+static bool
+may_send(const struct sender *x)
+{
+	return (x->interest && x->sent - x->acknowledged < x->window);
+}
+
+static void
+work(struct sender *x)
+{
+	char status[ERR_TEXT_MAX + 4];
+	struct err err;
+
+	if (x->snapshot != NULL && unsent(x) < x->chunk_bytes && produce_slice(x, &err) != 0) {
+		snprintf(status, sizeof(status), "500 %s", err.text);
+		finish(x, status, err.text);
+		return;
+	}
+	while (unsent(x) >= x->chunk_bytes && may_send(x) && lane_has_room(x->t.lane, 0))
+		send_chunk(x, x->chunk_bytes);
+	if (x->snapshot != NULL || unsent(x) >= x->chunk_bytes) {
+		transfer_wake(&x->t, 0);
+		return;
+	}
+	if (unsent(x) > 0)
+		send_chunk(x, unsent(x));
+	finish(x, x->sent > 0 ? "204" : NULL, NULL);
+}
+
+static void
+on_timer(struct timer *timer)
+{
+	struct sender *x = OWNER_OF(timer, struct sender, t.timer);
+	int64_t now = x->t.account->js->now;
+
+	if (now >= x->deadline)
+		finish(x, "408 Deadline Exceeded", "deadline exceeded");
+	else if (may_send(x))
+		work(x);
+	else if (now < x->waits_until)
+		transfer_wake(&x->t, earlier_of(x->waits_until, x->deadline) - now);
+	else if (x->interest)
+		finish(x, "408 No Flow Response", "no flow response");
+	else
+		finish(x, "408 No Interest", "no interest");
+}
+
+static void
+on_interest(struct watch *watch, bool interest)
+{
+	struct sender *x = OWNER_OF(watch, struct sender, watch);
+
+	if (x->interest && !interest)
+		x->waits_until = 0;
+	x->interest = interest;
+	transfer_wake(&x->t, 0);
+}
+
+static void
+on_acknowledgement(struct request *rq, void *transfer)
+{
+	struct sender *x = OWNER_OF(transfer, struct sender, t);
+
+	(void)rq;
+	if (x->acknowledged < x->sent)
+		x->acknowledged++;
+	transfer_wake(&x->t, 0);
+}
+
+static void
+on_cancel(struct transfer *t)
+{
+	finish(OWNER_OF(t, struct sender, t), "500 JetStream was stopped", "JetStream was stopped");
+}
+
+/* ---- the request ---- */
+
+static int64_t
+size_within(int64_t asked, int64_t otherwise, int64_t least, int64_t most)
+{
+	if (asked == 0)
+		return (otherwise);
+	return (asked < least ? least : asked > most ? most : asked);
+}
+
+static void
+start(struct api_call *c, const struct asked *asked, struct snapshot *snapshot)
+{
+	static const struct endpoint_ops acknowledgements = { .take = on_acknowledgement };
+	int64_t chunk = size_within(asked->chunk_size, CHUNK_DEFAULT, SIZE_LEAST, CHUNK_MOST);
+	int64_t window = size_within(asked->window_size, WINDOW_DEFAULT, chunk, WINDOW_MOST);
+	int64_t allowed = asked->natsd_deadline > 0 ? asked->natsd_deadline : TIMER_NEVER;
+	struct sender *x = must_alloc(sizeof(*x));
+	struct advisory a;
+
+	*x = (struct sender){ .t = { .cancel = on_cancel, .timer.fire = on_timer },
+		.snapshot = snapshot, .plain = BUF_UNBOUNDED, .packed = BUF_UNBOUNDED,
+		.chunk_bytes = (size_t)chunk, .window = (uint64_t)(window / chunk),
+		.watch = { .changed = on_interest, .matching = true, .confirm = true },
+		.waits_until = c->js->now + INTEREST_NS, .deadline = later(c->js->now, allowed) };
+	transfer_begin(&x->t, c, "ACK", ".>", &acknowledgements);
+	watch_begin(c->account, &x->watch, must_copy(&x->t.memory, asked->deliver_subject),
+	    STR_NONE);
+	write_head(x, c->rq->stream, asked);
+	transfer_wake(&x->t, 0);
+	transfer_advisory_begin(&a, &x->t, "advisory.v1.snapshot_create", false);
+	stream_info_write_state(&a.j, c->rq->stream, 0, NULL);
+	transfer_advisory_send(&a, &x->t, "SNAPSHOT_CREATE", NULL);
+}
+
+static int
+take_request(struct api_call *c, struct arena *memory)
+{
+	struct asked asked = { .chunk_size = 0 };
+	struct snapshot *snapshot;
+	struct js_stream *s;
+	struct err err;
+
+	if (api_is_empty(c->rq->msg.payload))
+		return (api_refuse(c, API_BAD_REQUEST));
+	if ((s = api_stream(c)) == NULL || api_read(c, &asked_record, &asked, memory) != 0 ||
+	    transfer_may_begin(c) != 0)
+		return (-1);
+	if (asked.deliver_subject.n > FRAME_SUBJECT_MAX / 2 ||
+	    !subject_valid_publish(asked.deliver_subject) || js_is_reserved(asked.deliver_subject))
+		return (api_refuse(c, API_SNAPSHOT_DELIVER_SUBJECT_INVALID));
+	if (snapshot_begin(s->stored, &snapshot, &err) != STORE_OK)
+		return (api_fail(&c->why, API_STREAM_SNAPSHOT, err.text, NULL));
+	start(c, &asked, snapshot);
+	json_key(c->j, "config");
+	stream_config_write(c->j, s->config, false);
+	stream_info_write_state(c->j, s, 0, NULL);
+	return (0);
+}
+
+int
+api_stream_snapshot(struct api_call *c)
+{
+	struct arena memory = ARENA_INIT;
+	int result = take_request(c, &memory);
+
+	arena_free(&memory);
+	return (result);
+}

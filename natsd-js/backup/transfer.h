@@ -1,0 +1,51 @@
+/*
+ * transfer - a backup (send.c) or a restore (receive.c) that is running.
+ *
+ * Both work in slices from a timer of their stream's lane.  They are not stored: a restart of
+ * natsd-js ends them, and the store removes what an unfinished restore has written.
+ */
+#ifndef NATSD_JS_BACKUP_TRANSFER_H
+#define NATSD_JS_BACKUP_TRANSFER_H
+
+#include "natsd-js/jetstream/advisory.h"
+#include "natsd-js/jetstream/api.h"
+
+#define TRANSFER_STALL_NS (5 * NS_PER_S) /* without a word from the client */
+#define TRANSFER_SUBJECT_MAX (JS_NAME_MAX + 128)
+
+struct transfer {
+	LIST_ENTRY(transfer) link; /* of its account */
+	struct js_account *account;
+	struct lane *lane;
+	void (*cancel)(struct transfer *); /* ends it and frees it */
+	struct str name;		   /* of the stream */
+	struct str client;		   /* JSON, for advisories */
+	int64_t start;			   /* ns since the epoch */
+	char subject[TRANSFER_SUBJECT_MAX];
+	struct endpoint *endpoints;
+	struct timer timer;
+	struct arena memory;
+};
+
+/* transfer_may_begin - 0; -1: the account has too many, see call->why. */
+int transfer_may_begin(struct api_call *);
+
+/* transfer_begin - in the request's lane.  Its subject is $JS.SNAPSHOT.<kind>.<stream>.<unique>;
+ * ops gets the messages on that subject followed by `wildcard`. */
+void transfer_begin(struct transfer *, struct api_call *, const char *kind, const char *wildcard,
+    const struct endpoint_ops *);
+void transfer_end(struct transfer *);
+
+/* transfer_wake - its timer fires in that many nanoseconds, but not again in this turn. */
+void transfer_wake(struct transfer *, int64_t ns);
+
+/* transfer_advisory_begin - up to "stream", and if it has ended, "start" and "end".
+ * transfer_advisory_send - the rest; error may be NULL. */
+void transfer_advisory_begin(struct advisory *, const struct transfer *, const char *type,
+    bool ended);
+void transfer_advisory_send(struct advisory *, const struct transfer *, const char *what,
+    const char *error);
+
+void transfers_cancel(struct js_account *);
+
+#endif

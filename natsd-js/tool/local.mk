@@ -1,0 +1,6 @@
+# natsd-store: inspects a store, and imports that of a nats-server
+dist_man_MANS += natsd-js/tool/natsd-store.8
+sbin_PROGRAMS += natsd-js/store/natsd-store
+natsd_js_store_natsd_store_SOURCES = natsd-js/tool/natsd-store.c natsd-js/tool/import.h \
+	natsd-js/tool/import.c natsd-js/tool/import_stream.c
+natsd_js_store_natsd_store_LDADD = $(JETSTREAM_LIBS) $(COMMON_LIBS)

@@ -1,0 +1,249 @@
+#!/usr/bin/env python3
+"""STREAM.SNAPSHOT and STREAM.RESTORE.  With NATSD_PEER=nats-server, that restores our backup too."""
+
+import io
+import json
+import os
+import random
+import sys
+import tarfile
+from pathlib import Path
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
+
+from natsd import Skip, equal, main, test, true, wait_until
+from storage_client import (
+	JetStream,
+	check_sample,
+	check_sample_goes_on,
+	crash,
+	describe,
+	file_server,
+	fill_sample,
+	settings,
+	store_of,
+	unpack,
+)
+
+on_files = test(config=settings(), natsd_only=True)
+
+
+def s2(data):
+	"""An S2 stream of one uncompressed chunk."""
+	crc = 0xFFFFFFFF
+	for byte in data:
+		crc ^= byte
+		for _ in range(8):
+			crc = crc >> 1 ^ 0x82F63B78 * (crc & 1)
+	crc ^= 0xFFFFFFFF
+	masked = ((crc >> 15 | crc << 17) + 0xA282EAD8) & 0xFFFFFFFF
+	return b"\xff\6\0\0S2sTwO\1" + (len(data) + 4).to_bytes(3, "little") + masked.to_bytes(4, "little") + data
+
+
+def entry(name, payload, seq=0):
+	return bytes([len(name), 0, seq, 0, len(payload)]) + name + payload
+
+
+def archive(rest=b"\0" * 5, **state):
+	return s2(b"NATSARC1" + entry(b"state.json", json.dumps(state).encode()) + rest)
+
+
+def tar(name, data):
+	out, member = io.BytesIO(), tarfile.TarInfo(name)
+	member.size = len(data)
+	with tarfile.open(fileobj=out, mode="w") as writer:
+		writer.addfile(member, io.BytesIO(data))
+	return s2(out.getvalue())
+
+
+def renamed(request, name, **config):
+	return {**request, "config": {**request["config"], "name": name, "subjects": [f"{name}.>"], **config}}
+
+
+def fill_random(js, count=100):
+	js.create("S")
+	js.pipeline((f"S.{i}", random.randbytes(1000)) for i in range(count))
+
+
+def restored(reply):
+	true("error" not in reply, reply)
+	return reply
+
+
+@on_files
+def backups_of_nats_server_are_restored(server):
+	for version in ("2.14", "2.15"):
+		folder = Path(server.dir) / version
+		expected = unpack(f"nats-{version}-compressed", folder)
+		with JetStream(server) as js:
+			reply = js.restore(json.loads((folder / "backup.json").read_text()), (folder / "backup.s2").read_bytes())
+			equal(restored(reply)["created"] == expected["created"], version == "2.14", "only a tar has the creation time")
+			check_sample(js, expected)
+		crash(server)
+		server.start()
+		with JetStream(server) as js:
+			check_sample(js, expected)
+			check_sample_goes_on(js)
+			js.must("STREAM.DELETE.S")
+
+
+@on_files
+def nats_server_restores_our_backup(server):
+	if not os.environ.get("NATSD_PEER"):
+		raise Skip("needs NATSD_PEER")
+	with JetStream(server) as js, file_server(binary=os.environ["NATSD_PEER"]) as peer, JetStream(peer) as other:
+		fill_sample(js)
+		restored(other.restore(*js.backup("S")))
+		check_sample(other, describe(js))
+		check_sample_goes_on(other)
+
+
+@on_files
+def name_and_storage_may_change(server):
+	with JetStream(server) as js:
+		fill_sample(js, storage="memory")
+		js.must("CONSUMER.CREATE.S", stream_name="S", config={"mem_storage": True, "inactive_threshold": 10**12})
+		for source, name, storage in (("S", "F", "file"), ("F", "M", "memory")):
+			request, data = js.backup(source)
+			restored(js.restore(renamed(request, name, storage=storage), data))
+			check_sample(js, describe(js), name)
+
+
+@on_files
+def consumers_can_be_left_out(server):
+	with JetStream(server) as js:
+		fill_sample(js)
+		for options, names in (({"no_consumers": True}, []), ({"natsd_consumers": ["idle"]}, ["idle"]),
+		                       ({"natsd_exclude": ["idle"]}, ["busy", "n" * 150])):
+			request, data = js.backup("S", **options)
+			restored(js.restore(renamed(request, "T"), data))
+			equal(js.must("CONSUMER.NAMES.T")["consumers"], names)
+			js.must("STREAM.DELETE.T")
+
+
+@on_files
+def chunks_follow_the_window_and_show_one_moment(server):
+	with JetStream(server) as js, JetStream(server) as other:
+		js.create("E")
+		js.begin_backup("E")
+		equal([(bool(m.reply), m.header) for m in js.chunks()], [(False, b"")] * 2, "a small backup")
+		fill_random(js, 600)
+		expected = describe(js)
+		request = js.begin_backup("S", chunk_size=4096, window_size=8192)
+		chunks = js.msgs(2)
+		other.must("STREAM.PURGE.S")
+		other.store("S.later")
+		js.silent()
+		for chunk in chunks:
+			js.pub(chunk.reply)
+		chunks += js.chunks()
+		full = [m for m in chunks if len(m.payload) == 4096]
+		true(all(m.reply.startswith("$JS.SNAPSHOT.ACK.S.") and m.reply.endswith(f".4096.{i}") for i, m in enumerate(full, 1)),
+		     "reply subjects")
+		true(len(full) >= len(chunks) - 2, "short chunks")
+		equal(chunks[-1].header, b"NATS/1.0 204\r\n\r\n")
+		restored(js.restore(renamed(request, "T"), b"".join(m.payload for m in chunks)))
+		equal(describe(js, "T"), expected)
+
+
+@on_files
+def a_backup_ends_with_its_deadline_or_its_stream(server):
+	with JetStream(server) as js, JetStream(server) as other:
+		fill_random(js, 600)
+		js.begin_backup("S", chunk_size=1024, window_size=1024, natsd_deadline=10**7)
+		equal(wait_until(lambda: js.msg().header, "the end"), b"NATS/1.0 408 Deadline Exceeded\r\n\r\n")
+		js.begin_backup("S", chunk_size=1024, window_size=1024)
+		other.must("STREAM.DELETE.S")
+		true(js.chunks()[-1].header.startswith(b"NATS/1.0 500 "), "the end of a deleted stream")
+
+
+@on_files
+def stalled_transfers_are_given_up(server):
+	with JetStream(server) as js, JetStream(server) as events:
+		fill_random(js)
+		request, data = js.backup("S")
+		request = renamed(request, "T")
+		js.state("S")
+		events.sub("$JS.EVENT.ADVISORY.STREAM.>")
+		events.flush()
+		js.send_chunks(js.must("STREAM.RESTORE.T", **request)["deliver_subject"], data[:5000])
+		true(b" 503" in js.request("T.x").header, "the stream takes messages while it is restored")
+		js.must("STREAM.SNAPSHOT.S", deliver_subject="nobody")
+		js.begin_backup("S", chunk_size=1024, window_size=1024)
+		equal(js.msgs(2)[1].header, b"NATS/1.0 408 No Flow Response\r\n\r\n")
+		seen = [(m.subject.split(".", 4)[4], json.loads(m.payload)) for m in events.msgs(6)]
+		equal({(what, e.get("error"), e.get("bytes")) for what, e in seen}, {
+			("RESTORE_CREATE.T", None, None), ("RESTORE_COMPLETE.T", None, 5000), ("SNAPSHOT_CREATE.S", None, None),
+			("SNAPSHOT_COMPLETE.S", "no interest", None), ("SNAPSHOT_COMPLETE.S", "no flow response", None)})
+		equal({what: " ".join(list(e)[3:]) for what, e in seen}, {
+			"RESTORE_CREATE.T": "stream client", "RESTORE_COMPLETE.T": "stream start end bytes client",
+			"SNAPSHOT_CREATE.S": "stream state client", "SNAPSHOT_COMPLETE.S": "stream start end client error"})
+		restored(js.restore(request, data))
+
+
+@on_files
+def a_restore_is_resumed(server):
+	with JetStream(server) as js:
+		fill_random(js)
+		request, data = js.backup("S")
+		request = {**renamed(request, "T"), "natsd_resume": "token"}
+		js.send_chunks(js.must("STREAM.RESTORE.T", **request)["deliver_subject"], data[:50000])
+	with JetStream(server) as js:
+		reply = js.must("STREAM.RESTORE.T", **request)
+		equal(reply["natsd_offset"], 50000)
+		js.send_chunks(reply["deliver_subject"], data[50000:])
+		restored(js.store(reply["deliver_subject"]))
+		equal(describe(js, "T"), describe(js))
+
+
+@on_files
+def bad_requests_are_refused(server):
+	with JetStream(server) as js:
+		js.create("S")
+		for code, verb, body in (
+			(10003, "SNAPSHOT.S", {}), (10059, "SNAPSHOT.X", {"deliver_subject": "a"}),
+			(10025, "SNAPSHOT.S", {"deliver_subject": 1}), (10015, "SNAPSHOT.S", {"deliver_subject": "a.*"}),
+			(10015, "SNAPSHOT.S", {"deliver_subject": "$JS.API.STREAM.PURGE.S"}),
+			(10003, "RESTORE.T", {}), (10025, "RESTORE.T", {"config": 1}), (10056, "RESTORE.T", {"config": {"name": "U"}}),
+			(10130, "RESTORE.S", {"config": {"name": "S"}}), (10047, "RESTORE.T", {"config": {"max_bytes": 1 << 60}}),
+		):
+			equal(js.ask(f"STREAM.{verb}", **body)["error"]["err_code"], code, f"{verb} {body}")
+		subject = js.must("STREAM.RESTORE.T", config={"name": "T"})["deliver_subject"]
+		js.create("T", storage="memory")
+		js.send_chunks(subject, archive())
+		equal(js.store(subject)["error"]["err_code"], 10130, "the name was taken meanwhile")
+
+
+@test(config=settings("max_file_store: 150000"), natsd_only=True)
+def bad_backups_leave_nothing(server):
+	with JetStream(server) as js:
+		fill_random(js)
+		request, large = js.backup("S")
+		request = renamed(request, "T")
+		js.create("E")
+		js.store("E.x", b"hello")
+		small = js.backup("E")[1]
+		for data, cause in (
+			(b"rubbish", "restore failed: s2: corrupt input"),
+			(archive(b""), "restore failed: EOF"),
+			(archive(first_seq=5, last_seq=1), "inconsistent message count"),
+			(archive(consumer_count=1), "expected consumer"),
+			(archive(entry(b"a", b"", 2) + entry(b"a", b"", 1)), "message sequence 1 out of order"),
+			(archive(entry(b"a\r\nb", b"", 1)), "invalid subject"),
+			(archive(b"\1\0\1\0\xff\xff\xff\x7f"), "exceeds maximum payload size"),
+			(archive(bytes=1 << 63), "insufficient storage"),
+			(large, "insufficient storage"),
+			(tar("../x", b""), "unexpected content"),
+			(tar("meta.inf", b'{"name":"U"}'), "stream names do not match"),
+			(tar("msgs/1.blk", b"x" * 100), "damaged record"),
+			*((small[:at], "restore failed") for at in range(0, len(small), 7)),
+			*((small[:at] + bytes([small[at] ^ 0xFF]) + small[at + 1:], "restore failed") for at in range(0, len(small), 7)),
+		):
+			reply = js.restore(request, data)
+			true(cause in reply.get("error", {}).get("description", ""), f"{cause}: {reply}")
+		equal(js.must("STREAM.NAMES")["streams"], ["E", "S"])
+		equal(js.must("INFO")["storage"], js.state("S")["bytes"] + js.state("E")["bytes"])
+		wait_until(lambda: len(os.listdir(store_of(server) / "streams")) == 2, "the folders to go")
+
+
+main()

@@ -1,0 +1,219 @@
+#!/usr/bin/env python3
+"""File streams through the running server: damage, write errors, encryption, compression, erasure,
+and the kept stores of format 1."""
+
+import json
+import os
+import pwd
+import subprocess
+import sys
+import urllib.error
+import urllib.request
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
+
+from natsd import add, equal, main, read_text, seconds, test, true, wait_until
+from storage_client import (
+	JetStream,
+	check_sample,
+	check_sample_goes_on,
+	contents,
+	crash,
+	describe,
+	file_server,
+	fill_sample,
+	settings,
+	store_of,
+	tool,
+	unpack,
+)
+
+on_files = test(config=settings() + "\nnatsd { write_cache_age: 50ms }", natsd_only=True, http=True)
+
+
+def page(server, path):
+	try:
+		with urllib.request.urlopen(f"http://127.0.0.1:{server.http}{path}", timeout=seconds(20)) as reply:
+			return json.load(reply)
+	except urllib.error.HTTPError as reply:
+		return json.load(reply)
+
+
+def files_with(server, text, folder="."):
+	return [path for path, data in contents(store_of(server) / folder).items() if text in data]
+
+
+def cached_bytes(server):
+	return page(server, "/jsz?natsd=1")["natsd"]["write_cache_bytes"]
+
+
+def two_streams(server, js):
+	"""Returns the block file of BAD."""
+	for name in ("BAD", "GOOD"):
+		js.create(name, allow_direct=True)
+		js.pipeline((f"{name}.{i}", f"<{name} {i}>".encode()) for i in range(1, 21))
+	wait_until(lambda: cached_bytes(server) == 0, "a checkpoint")
+	return files_with(server, b"<BAD 20>", "streams")[0]
+
+
+def only_bad_is_named(server, js):
+	for path in ("/healthz", "/jsz"):
+		text = str(page(server, path))
+		true("$G > BAD" in text and "GOOD" not in text, f"{path}: {text}")
+	true("error" not in js.store("GOOD.x") and js.get("GOOD", 1), "the other stream is affected")
+
+
+@on_files
+def a_damaged_record_is_never_served(server):
+	with JetStream(server) as js:
+		block = two_streams(server, js)
+		with open(block, "r+b") as file:
+			for seq in (5, 9, 13):
+				os.pwrite(file.fileno(), b"!", block.read_bytes().index(b"<BAD %d>" % seq))
+		js.get("GOOD", 1)
+		equal(js.get("BAD", 5), None)
+		equal(js.request("$JS.API.DIRECT.GET.BAD.BAD.9").payload, b"")
+		js.must("CONSUMER.CREATE.BAD.C", stream_name="BAD", config={"durable_name": "C", "ack_policy": "explicit"})
+		equal([js.pull("BAD", "C").payload for _ in range(17)], [b"<BAD %d>" % i for i in range(1, 21) if i not in (5, 9, 13)])
+		state = js.state("BAD")
+		equal((state["messages"], state["lost"]["msgs"]), (17, [5, 9, 13]))
+		only_bad_is_named(server, js)
+
+
+@on_files
+def a_write_error_fences_one_stream(server):
+	with JetStream(server) as js:
+		folder = two_streams(server, js).parent
+		away = folder.rename(store_of(server).parent / "away")
+		wait_until(lambda: "error" in js.store("BAD.x", b"meanwhile"), "the fence", every=0.05)
+		only_bad_is_named(server, js)
+		away.rename(folder)
+		last = wait_until(lambda: js.store("BAD.x", b"after").get("seq"), "the fence to fall", every=0.05)
+		equal(page(server, "/healthz")["status"], "ok")
+	crash(server)
+	server.start()
+	with JetStream(server) as js:
+		equal([js.get("BAD", seq) for seq in range(20, last + 1)], [b"<BAD 20>", *[b"meanwhile"] * (last - 21), b"after"])
+
+
+@on_files
+def an_unreadable_stream_is_offline_and_untouched(server):
+	with JetStream(server) as js:
+		folder = two_streams(server, js).parent
+	server.stop()
+	(folder / "state").write_bytes(b"rubbish" * 100)
+	before = contents(folder)
+	server.start()
+	with JetStream(server) as js:
+		true("offline" in js.ask("STREAM.INFO.BAD")["error"]["description"], "not offline")
+		only_bad_is_named(server, js)
+		wait_until(lambda: cached_bytes(server) == 0, "a checkpoint")
+		true(contents(folder) == before, "its files were changed")
+		js.must("STREAM.DELETE.BAD")
+		equal(page(server, "/healthz")["status"], "ok")
+
+
+@on_files
+def deletions_survive_and_an_erased_message_is_in_no_file(server):
+	with JetStream(server) as js:
+		js.create("S")
+		js.pipeline(("S.x", b"<message %d>" % i) for i in range(1, 2002))
+		js.pipeline(("$JS.API.STREAM.MSG.DELETE.S", b'{"seq":%d,"no_erase":true}' % i) for i in range(4, 2001, 2))
+		true(files_with(server, b"<message 2>"), "the message cannot be seen in the files")
+		js.must("STREAM.MSG.DELETE.S", seq=2)
+	crash(server)
+	equal(files_with(server, b"<message 2>"), [])
+	server.start()
+	with JetStream(server) as js:
+		equal(js.state("S", deleted_details=True)["deleted"], list(range(2, 2001, 2)))
+
+
+@test(config=settings() + "\nnatsd { write_cache: 2MB, write_cache_age: 300ms }", natsd_only=True, http=True)
+def the_write_cache_is_bounded_and_empties(server):
+	with JetStream(server) as js:
+		for i in range(20):
+			js.create(f"S{i}")
+		seen = []
+		for _ in range(20):
+			js.pipeline((f"S{i}.x", bytes(50000)) for i in range(20))
+			seen.append(cached_bytes(server))
+		true(0 < max(seen) <= (2 << 20) + 100000, seen)
+		wait_until(lambda: cached_bytes(server) == 0, "the cache to empty", 3)
+
+
+@on_files
+def compression_makes_blocks_smaller(server):
+	payloads = [b"text %d " % i * 100 for i in range(1000)]
+	with JetStream(server) as js:
+		js.create("S", compression="s2")
+		js.pipeline(("S.x", payload) for payload in payloads)
+	server.stop()
+	stored = sum(map(len, contents(store_of(server) / "streams").values()))
+	true(stored < sum(map(len, payloads)) / 5, f"{stored} bytes")
+	server.start()
+	with JetStream(server) as js:
+		equal([js.get("S", seq) for seq in range(1, 1001, 37)], payloads[::37])
+
+
+def start_is_refused(server, more):
+	before, logged = contents(store_of(server)), len(server.log())
+	server.configure(settings(more))
+	server.start(wait=False)
+	equal(server.process.wait(seconds(20)), 1)
+	true("key" in server.log()[logged:] + read_text(server.err_path), "the cause is not named")
+	true(contents(store_of(server)) == before, "the store was changed")
+
+
+def key_id(data):
+	return data[16:24] if data.startswith(b"NATSDCOD") else None
+
+
+def encrypted(cipher, next_cipher):
+	def case():
+		with file_server(f"key: first, cipher: {cipher}") as server:
+			server.tolerant = True
+			with JetStream(server) as js:
+				fill_sample(js)
+				expected = describe(js)
+			crash(server)
+			stored = contents(store_of(server))
+			equal([path for path, data in stored.items() if b"payload" in data or b"S.hot" in data], [])
+			catalogue = stored[store_of(server) / "catalogue"]
+			equal(catalogue[13], {"aes": 1, "chacha": 2}[cipher], "the cipher")
+			start_is_refused(server, "key: wrong" if cipher == "aes" else "")
+			for previous in (", prev_encryption_key: first", ""):
+				server.configure(settings(f"key: second, cipher: {next_cipher}{previous}") + "\nnatsd { write_cache_age: 50ms }")
+				server.start()
+				with JetStream(server) as js:
+					check_sample(js, expected)
+				wait_until(lambda: key_id(catalogue) not in map(key_id, contents(store_of(server) / "streams").values()),
+				           "the old key to go out of use", every=0.05)
+				equal(server.stop(), 0)
+			equal(server.complaints(), [])
+	return case
+
+
+add("aes_and_a_new_key", encrypted("aes", "chacha"), server=False, natsd_only=True)
+add("chacha_and_a_new_key", encrypted("chacha", "chacha"), server=False, natsd_only=True)
+
+
+def kept(variant):
+	def case():
+		with file_server(f"key: secret, cipher: {variant}" if variant in ("aes", "chacha") else "", start=False) as server:
+			expected = unpack(f"format1-{variant}", server.dir)
+			if variant == "plain":
+				equal(tool("verify", store_of(server).parent).returncode, 0)
+			if os.geteuid() == 0 and any(user.pw_name == "_natsjs" for user in pwd.getpwall()):
+				subprocess.run(["chown", "-fR", "_natsjs:", store_of(server)], check=False)
+			server.start()
+			with JetStream(server) as js:
+				check_sample(js, expected)
+				equal(js.must("STREAM.INFO.S")["created"], expected["created"])
+				check_sample_goes_on(js)
+			true("[ERR]" not in server.log(), "errors in the log")
+	return case
+
+
+for name in ("plain", "compressed", "aes", "chacha"):
+	add(f"format_1_{name}", kept(name), server=False, natsd_only=True)
+main()

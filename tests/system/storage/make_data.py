@@ -1,0 +1,69 @@
+#!/usr/bin/env python3
+"""Makes the archives in data/ that are missing.  Those of a released format are never replaced.
+
+usage: make_data.py format1 NATSD_SUPERVISOR | make_data.py nats-VERSION NATS_SERVER
+"""
+
+import json
+import os
+import sys
+import tarfile
+import time
+from pathlib import Path
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
+
+from storage_client import DATA, JetStream, crash, describe, file_server, fill_sample
+
+VARIANTS = {
+	"plain": ("", {}),
+	"compressed": ("", {"compression": "s2"}),
+	"aes": ("key: secret, cipher: aes", {"compression": "s2"}),
+	"chacha": ("key: secret, cipher: chacha", {"compression": "s2"}),
+	"killed": ("", {}),
+}
+
+
+def tidy(member):
+	member.uid = member.gid = member.mtime = 0
+	member.uname = member.gname = ""
+	return None if Path(member.name).name.startswith("reserve") else member
+
+
+def make(path, binary, variant):
+	more, config = VARIANTS[variant]
+	with file_server(more, binary=binary) as server:
+		folder = Path(server.dir)
+		with JetStream(server) as js:
+			fill_sample(js, **config)
+			if server.peer:
+				time.sleep(1)  # it writes the state of consumers in the background
+			if server.peer and variant == "compressed":
+				request, data = js.backup("S")
+				(folder / "backup.json").write_text(json.dumps(request))
+				(folder / "backup.s2").write_bytes(data)
+		if not server.peer and variant != "killed":
+			server.stop()
+			server.start()
+		with JetStream(server) as js:
+			if not server.peer:
+				js.must("STREAM.MSG.DELETE.S", seq=99, no_erase=True)  # stays in the journal
+			expected = {**describe(js), "created": js.must("STREAM.INFO.S")["created"]}
+		(folder / "expected.json").write_text(json.dumps(expected))
+		if variant == "killed" or not server.peer:
+			crash(server)
+		server.stop()
+		with tarfile.open(path, "w:xz") as archive:
+			for member in (folder / "store", folder / "expected.json", *folder.glob("backup.*")):
+				archive.add(member, member.name, filter=tidy)
+
+
+def main():
+	prefix, binary = sys.argv[1:]
+	for variant in VARIANTS:
+		path = DATA / f"{prefix}-{variant}.tar.xz"
+		if not path.exists():
+			make(path, os.path.abspath(binary), variant)
+
+
+main()
