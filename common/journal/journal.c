@@ -421,6 +421,8 @@ commit_write(struct journal *j, struct commit_head *head, uint64_t *link)
 	part += n;
 	commit_head_encode(bytes, journal_place(j->id, s->serial, j->at), head);
 	pad = (size_t)journal_pad(head->bytes, JOURNAL_SECTOR) - head->bytes;
+	if (s->zeros > s->bytes - (j->at + head->bytes + pad))
+		s->zeros = s->bytes - (j->at + head->bytes + pad);
 	if (pad > 0) {
 		part->iov_len = pad;
 		memcpy(&(part++)->iov_base, &(const uint8_t *){ zeros }, sizeof(void *));

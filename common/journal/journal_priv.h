@@ -33,6 +33,7 @@ struct segment {
 	uint32_t slot;
 	int handle;
 	uint64_t bytes;
+	uint64_t zeros; /* so many bytes at its end are known to be zero */
 	uint64_t serial, first, released; /* as its header says */
 	uint64_t last;			  /* highest commit in it; 0: none */
 };

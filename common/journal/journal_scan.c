@@ -603,6 +603,8 @@ segments_settle(struct scan *s, unsigned used)
 			report(s, false, "journal segment %08x is left as it is", g->slot);
 			g->state = SEGMENT_ALIEN;
 		} else if (g->state == SEGMENT_BLANK) {
+			if (g->bytes > JOURNAL_SECTOR && segment_is_empty(s, g) > 0)
+				g->zeros = g->bytes - JOURNAL_SECTOR;
 			(void)segment_blank_fill(j, g, NULL); /* else one file less */
 		} else if (g->state == SEGMENT_FULL) {
 			g->last = i + 1 < used ? void_from(j, i, used) - 1 : j->number;

@@ -80,11 +80,23 @@ fill(struct disk *disk, int handle, uint64_t bytes)
 	return (disk_sync(disk, handle));
 }
 
+/* Overwrites the part that was used. */
+static int
+clear(struct journal *j, struct segment *s)
+{
+	if (fill(j->disk, s->handle, s->bytes - s->zeros) != 0)
+		return (-1);
+	s->zeros = s->bytes;
+	return (0);
+}
+
 int
 segment_blank_fill(struct journal *j, struct segment *s, struct err *err)
 {
+	if (s->bytes != j->options.segment_bytes)
+		s->zeros = 0;
 	s->bytes = j->options.segment_bytes;
-	if (fill(j->disk, s->handle, s->bytes) != 0) {
+	if (clear(j, s) != 0) {
 		s->state = SEGMENT_ALIEN;
 		return (err_sys(err, "fill journal segment %08x", s->slot));
 	}
@@ -149,7 +161,7 @@ segment_make(struct journal *j, struct segment *s, struct err *err)
 		return (-1);
 	}
 	*s = (struct segment){ .state = SEGMENT_FREE, .slot = slot, .handle = handle,
-		.bytes = j->options.segment_bytes };
+		.bytes = j->options.segment_bytes, .zeros = j->options.segment_bytes };
 	return (0);
 }
 
@@ -288,7 +300,7 @@ segment_wipe_free(struct journal *j)
 		if (s->wipe == 0 || s->state != SEGMENT_FREE)
 			continue;
 		s->wipe = 0;
-		if (fill(j->disk, s->handle, s->bytes) == 0)
+		if (clear(j, s) == 0)
 			continue;
 		if (s == j->active)
 			j->active = NULL;

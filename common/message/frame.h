@@ -109,7 +109,7 @@ struct frame_account { /* an account came or went; its name stands in the accoun
 /* Parts of natsd-js's STATUS, with the keys that they add to it. */
 enum frame_query_part {
 	QUERY_STATS = 1 << 0,	  /* "stats", as in /varz */
-	QUERY_TOTALS = 1 << 1,	  /* "streams", "consumers", "messages", "bytes" */
+	QUERY_TOTALS = 1 << 1,	  /* "streams", "consumers", "messages", "bytes", "write_cache_bytes" */
 	QUERY_ACCOUNTS = 1 << 2,  /* "account_details", as in /jsz */
 	QUERY_STREAMS = 1 << 3,	  /* in those, the streams */
 	QUERY_CONSUMERS = 1 << 4, /* and their consumers */

@@ -109,6 +109,8 @@ write_totals(struct json_out *j, const struct jetstream *js)
 	json_ku64(j, "consumers", consumers);
 	json_ku64(j, "messages", messages);
 	json_ku64(j, "bytes", bytes);
+	if (js->lanes[STORAGE_FILE] != NULL)
+		json_ku64(j, "write_cache_bytes", store_cached_bytes(js->lanes[STORAGE_FILE]->store));
 }
 
 /* ---- details ---- */

@@ -21,6 +21,7 @@
 #define SHRINK_LEAST (64u << 10)
 #define SHRINK_MOST (256u << 10)
 #define RETRY_MS 200 /* after a checkpoint that failed */
+#define WIPE_MS 20   /* between checkpoints while the journal waits to be wiped */
 #define PROBES_SLOWER 16u /* what fails again and again after good probes is probed so much less often */
 #define SUMS_FETCHED_MAX 4096u
 
@@ -676,6 +677,10 @@ wants(const struct store *store, struct mono now)
 	    store->options.write_cache || store->sums_full || store->cut_wanted)
 		return (true);
 	if (journal_is_half_full(store))
+		return (true);
+	/* An erasure waits for the commits that share its segment. */
+	if (journal_wiped(store->journal) < store->wipe && store->stuck_count == 0 &&
+	    mono_diff_ns(now, store->cut_at) >= WIPE_MS * NS_PER_MS)
 		return (true);
 	return (mono_diff_ns(now, store->cut_at) >= store->options.write_age_ns);
 }

@@ -30,6 +30,19 @@ stream_folder(struct stream *s, struct err *err)
 	return (folder >= 0 ? folder : err_sys(err, "open the folder of stream %s", name));
 }
 
+/* A missing block is lost, but a missing folder may come back: it must not look like the former. */
+static int
+folder_of_blocks(struct stream *s, struct err *err)
+{
+	int folder = stream_folder(s, err);
+
+	if (folder < 0 && errno == ENOENT) {
+		errno = EIO;
+		err_sys(err, "the folder of stream %016" PRIx64 " is missing", s->uid);
+	}
+	return (folder);
+}
+
 /* ---- files open for reading ---- */
 
 #define MAPPED_MOST 4096u /* bytes; more are copied by the system as fast */
@@ -60,7 +73,7 @@ static int
 handle_open(struct stream *s, const char *name, struct err *err)
 {
 	struct disk *disk = s->store->disk;
-	int folder = stream_folder(s, err), handle;
+	int folder = folder_of_blocks(s, err), handle;
 
 	if (folder < 0)
 		return (-1);

@@ -9,6 +9,8 @@
 #define RESERVE "reserve"
 #define RESERVE_FRESH "reserve.new"
 #define FILL_WORDS 8192u
+#define AMPLE_BYTES (UINT64_C(1) << 30)
+#define RESERVE_DELAY_MS 10000 /* writing it would slow down the first commits of a new store */
 #define SHARE 8u /* of what is free, at most */
 #define MARGIN_SEGMENTS 2u /* that the journal may still make */
 #define SPACE_SEGMENTS 2u  /* with fewer free ones it needs the reserve */
@@ -33,6 +35,7 @@ space_open(struct store *store)
 		had = 0;
 	disk_close(store->disk, handle);
 	store->space.held = had > 0;
+	store->space.reserve_at = mono_add_ms(mono_now(), RESERVE_DELAY_MS);
 	store->space.size = least(o->reserve, least((free_bytes + had) / SHARE,
 	    (uint64_t)o->journal.segments * o->journal.segment_bytes / 2));
 }
@@ -80,6 +83,8 @@ space_turn(struct store *store, struct mono now)
 	if (x->wanted && x->held)
 		return (SPACE_GIVE_UP);
 	x->wanted = false;
+	if (space > AMPLE_BYTES && mono_diff_ns(now, x->reserve_at) < 0)
+		return (SPACE_NOTHING);
 	return (!x->held && space >= need + x->size ? SPACE_RESERVE : SPACE_NOTHING);
 }
 

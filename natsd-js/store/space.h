@@ -30,6 +30,7 @@ enum space_job { SPACE_NOTHING, SPACE_GIVE_UP, SPACE_RESERVE };
 
 struct space {
 	struct mono look_at;
+	struct mono reserve_at; /* with ample space, the reserve is not made before */
 	_Atomic bool full;   /* whatever owner asks */
 	_Atomic bool wanted; /* a write of one of them failed for want of space */
 	bool held;	     /* the reserve is there */

@@ -151,6 +151,12 @@ store_changed(const struct store *store)
 	return (journal_staged(store->writer) > 0);
 }
 
+uint64_t
+store_cached_bytes(const struct store *store)
+{
+	return (store->tail_bytes);
+}
+
 const char *
 store_failure(struct store *store)
 {

@@ -126,6 +126,9 @@ enum journal_ran store_run(struct store *);
 /* store_wait - until all that was submitted is done; STORE_ERROR when the journal fails. */
 enum store_result store_wait(struct store *, struct err *);
 
+/* store_cached_bytes - of messages that are not in their block files yet. */
+uint64_t store_cached_bytes(const struct store *);
+
 /* store_failure - why the journal cannot commit now; NULL: it can.  It retries by itself. */
 const char *store_failure(struct store *);
 

@@ -88,7 +88,7 @@ message_record(struct proposal *p, struct api_failure *why)
 		return (0);
 	if (r == STORE_BUSY)
 		return (api_fail(why, API_STREAM_TOO_MANY_REQUESTS, NULL, NULL));
-	if (r != STORE_FULL)
+	if (r != STORE_FULL || stream_fenced(p->stream->stored) != NULL)
 		return (api_fail(why, API_STREAM_STORE_FAILED, err.text, NULL));
 	advise_out_of_storage(p->stream);
 	return (api_fail(why, API_INSUFFICIENT_RESOURCES, NULL, NULL));

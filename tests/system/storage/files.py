@@ -44,7 +44,7 @@ def files_with(server, text, folder="."):
 
 
 def cached_bytes(server):
-	return page(server, "/jsz?natsd=1")["natsd"]["write_cache_bytes"]
+	return page(server, "/jsz?natsd=1")["write_cache_bytes"]
 
 
 def two_streams(server, js):

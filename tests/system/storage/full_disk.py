@@ -46,10 +46,12 @@ def small_server():
 
 
 def publish_until_refused(js, subject, payload):
-	"""The last sequence that was acknowledged."""
-	last = 0
-	while "error" not in (reply := js.store(subject, payload)):
-		last = reply["seq"]
+	"""The last sequence that was acknowledged.  A checkpoint can bring room back after a refusal."""
+	last = refusals = 0
+	while refusals < 10:
+		reply = js.store(subject, payload)
+		last, refusals = (last, refusals + 1) if "error" in reply else (reply["seq"], 0)
+		time.sleep(0.02 if refusals else 0)
 	return last
 
 

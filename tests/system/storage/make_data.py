@@ -42,7 +42,7 @@ def make(path, binary, variant):
 				request, data = js.backup("S")
 				(folder / "backup.json").write_text(json.dumps(request))
 				(folder / "backup.s2").write_bytes(data)
-		if not server.peer and variant != "killed":
+		if not server.peer:
 			server.stop()
 			server.start()
 		with JetStream(server) as js:
@@ -62,7 +62,7 @@ def main():
 	prefix, binary = sys.argv[1:]
 	for variant in VARIANTS:
 		path = DATA / f"{prefix}-{variant}.tar.xz"
-		if not path.exists():
+		if not path.exists() and (variant != "killed" or prefix.startswith("nats-")):
 			make(path, os.path.abspath(binary), variant)
 
 
