@@ -470,7 +470,7 @@ make_room(struct journal *j, uint64_t n, struct err *err)
 	/* A segment is durable before the next one begins, so that survivors are a prefix. */
 	if (j->options.policy == JOURNAL_INTERVAL && interval_sync(j, err) != 0)
 		return (-1);
-	return (segment_next(j, j->number + 1, err));
+	return (segment_next(j, j->number + 1, n, err));
 }
 
 static int
@@ -551,7 +551,9 @@ journal_run(struct journal *j)
 {
 	bool says = j->plain_end || atomic_load(&j->wipe) != j->wipe_seen ||
 	    atomic_load(&j->released) > j->released_said;
-	bool mark = atomic_exchange(&j->mark, false) && says;
+	/* Only a commit ends a failure, and writers put nothing while it lasts. */
+	bool mark = (atomic_exchange(&j->mark, false) && says) ||
+	    (j->batch_parts == 0 && atomic_load(&j->failed));
 	struct err err;
 
 	if (j->fatal)
@@ -667,10 +669,22 @@ journal_id(const struct journal *j)
 static bool
 options_good(const struct journal_options *o)
 {
-	return (o->segment_bytes >= JOURNAL_SEGMENT_MIN &&
+	return (o->first_bytes % JOURNAL_SEGMENT_MIN == 0 && o->segment_bytes >= JOURNAL_SEGMENT_MIN &&
 	    o->segment_bytes <= JOURNAL_SEGMENT_MAX &&
 	    o->segment_bytes % JOURNAL_SECTOR == 0 && o->segments >= JOURNAL_SEGMENTS_MIN &&
 	    o->segments <= JOURNAL_SEGMENTS_MAX);
+}
+
+/* That of the largest segment that is ready, so that the first commit need not wait for one. */
+static uint32_t
+size_found(const struct journal *j)
+{
+	uint64_t largest = 0;
+
+	for (unsigned i = 0; i < j->segment_count; i++)
+		if (j->segments[i].state == SEGMENT_FREE && j->segments[i].bytes > largest)
+			largest = j->segments[i].bytes;
+	return (segment_size_for(j, largest));
 }
 
 struct journal *
@@ -704,6 +718,7 @@ journal_open(struct disk *disk, int dir, const struct journal_options *options,
 	while (j->id == 0 && !options->read_only)
 		if (getrandom(&j->id, sizeof(j->id), 0) != sizeof(j->id))
 			j->id = 0;
+	j->size = size_found(j);
 	segment_count_free(j);
 	return (j);
 }

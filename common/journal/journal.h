@@ -56,6 +56,7 @@ enum journal_policy {
 
 struct journal_options {
 	uint32_t segment_bytes; /* of new segments; a multiple of 512 */
+	uint32_t first_bytes;	/* if not 0, segments start so small and grow as they fill */
 	uint32_t segments;	/* at most so many files */
 	enum journal_policy policy;
 	int64_t interval_ns; /* of JOURNAL_INTERVAL */

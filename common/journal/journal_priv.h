@@ -111,6 +111,7 @@ struct journal {
 	uint64_t id;
 	struct segment *segments; /* a table of fixed size */
 	unsigned segment_count;
+	uint32_t size; /* of new segments: from first_bytes up to segment_bytes */
 	struct segment *active;
 	uint64_t at;	      /* where the next commit goes in it */
 	uint64_t record_link; /* check of the record before, in it */
@@ -189,8 +190,10 @@ void journal_coding_free(struct journal_coding *);
 /* journal_segment.c */
 void segment_name(char name[JOURNAL_NAME_BYTES], uint32_t slot);
 bool segment_name_parse(const char *name, uint32_t *slot);
-/* segment_next - a segment for commit `first` becomes active; -1: none, or no space. */
-int segment_next(struct journal *, uint64_t first, struct err *);
+/* segment_size_for - the smallest size of a segment that is at least n, or the largest one. */
+uint32_t segment_size_for(const struct journal *, uint64_t n);
+/* segment_next - a segment for commit `first`, of n bytes, becomes active; -1: none, or no space. */
+int segment_next(struct journal *, uint64_t first, uint64_t n, struct err *);
 /* segment_prepare - one is kept ready, filled with zeros; false: none was needed or possible. */
 bool segment_prepare(struct journal *);
 /* segment_blank_fill - a file without a header gets its size and zeros.

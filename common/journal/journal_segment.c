@@ -11,6 +11,7 @@
 #include "common/journal/journal_priv.h"
 
 #define FILL_BYTES (256u << 10)
+#define GROWTH 4u
 
 void
 segment_name(char name[JOURNAL_NAME_BYTES], uint32_t slot)
@@ -43,11 +44,11 @@ segment_name_parse(const char *name, uint32_t *slot)
 	return (strcmp(name + 8, ".jnl") == 0);
 }
 
-/* Of a life with smaller ones: its file goes when there has to be another. */
+/* Its file goes when there has to be another. */
 static bool
 is_too_small(const struct journal *j, const struct segment *s)
 {
-	return (s->state == SEGMENT_FREE && s->bytes < j->options.segment_bytes);
+	return (s->state == SEGMENT_FREE && s->bytes < j->size);
 }
 
 void
@@ -93,9 +94,11 @@ clear(struct journal *j, struct segment *s)
 int
 segment_blank_fill(struct journal *j, struct segment *s, struct err *err)
 {
-	if (s->bytes != j->options.segment_bytes)
+	uint32_t size = segment_size_for(j, s->bytes);
+
+	if (s->bytes != size)
 		s->zeros = 0;
-	s->bytes = j->options.segment_bytes;
+	s->bytes = size;
 	if (clear(j, s) != 0) {
 		s->state = SEGMENT_ALIEN;
 		return (err_sys(err, "fill journal segment %08x", s->slot));
@@ -150,7 +153,7 @@ segment_make(struct journal *j, struct segment *s, struct err *err)
 	handle = disk_open(j->disk, j->dir, fresh, DISK_CREATE);
 	if (handle < 0)
 		return (err_sys(err, "create journal segment %s", fresh));
-	if (fill(j->disk, handle, j->options.segment_bytes) != 0 ||
+	if (fill(j->disk, handle, j->size) != 0 ||
 	    disk_rename(j->disk, j->dir, fresh, j->dir, name) != 0 ||
 	    disk_sync(j->disk, j->dir) != 0) {
 		err_sys(err, "fill journal segment %s", name);
@@ -161,7 +164,7 @@ segment_make(struct journal *j, struct segment *s, struct err *err)
 		return (-1);
 	}
 	*s = (struct segment){ .state = SEGMENT_FREE, .slot = slot, .handle = handle,
-		.bytes = j->options.segment_bytes, .zeros = j->options.segment_bytes };
+		.bytes = j->size, .zeros = j->size };
 	return (0);
 }
 
@@ -196,7 +199,7 @@ segment_free_one(struct journal *j)
 {
 	for (unsigned i = 0; i < j->segment_count; i++)
 		if (j->segments[i].state == SEGMENT_FREE &&
-		    j->segments[i].bytes >= j->options.segment_bytes)
+		    j->segments[i].bytes >= j->size)
 			return (&j->segments[i]);
 	return (NULL);
 }
@@ -208,6 +211,8 @@ segment_prepare(struct journal *j)
 
 	if (segment_free_one(j) != NULL && !(j->no_room && journal_free_segments(j) < 2))
 		return (false);
+	if (j->no_room)
+		j->size = segment_size_for(j, 0);
 	made = segment_grow(j, NULL) != NULL;
 	segment_count_free(j);
 	return (made);
@@ -250,14 +255,34 @@ segment_take(struct journal *j, struct err *err)
 	return (s == NULL ? segment_grow(j, err) : s);
 }
 
-int
-segment_next(struct journal *j, uint64_t first, struct err *err)
+uint32_t
+segment_size_for(const struct journal *j, uint64_t n)
 {
+	uint32_t most = j->options.segment_bytes;
+	uint32_t size = j->options.first_bytes == 0 ? most : j->options.first_bytes;
+
+	while (size < n && size < most)
+		size *= GROWTH;
+	return (size < most ? size : most);
+}
+
+int
+segment_next(struct journal *j, uint64_t first, uint64_t n, struct err *err)
+{
+	uint32_t least = segment_size_for(j, JOURNAL_SECTOR + n);
 	struct segment *s;
 
-	if (j->active != NULL && j->active->state == SEGMENT_ACTIVE)
+	if (j->active != NULL && j->active->state == SEGMENT_ACTIVE) {
 		j->active->state = SEGMENT_FULL;
+		j->size = segment_size_for(j, (uint64_t)j->size + !j->no_room);
+	}
+	if (j->size < least)
+		j->size = least;
 	s = segment_take(j, err);
+	if (s == NULL && j->no_room && j->size > least) { /* a full disk may take a small one */
+		j->size = least;
+		s = segment_take(j, err);
+	}
 	if (s == NULL)
 		return (-1);
 	s->state = SEGMENT_ACTIVE;

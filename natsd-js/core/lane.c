@@ -167,7 +167,7 @@ lane_commit(struct lane *l, int64_t now)
 		store_tend(l->store, (struct mono){ now });
 	else
 		store_turn(l->store, (struct mono){ now });
-	l->failure = l->in_flight.number == 0 ? NULL : store_failure(l->store);
+	l->failure = store_failure(l->store);
 	if (now >= l->trim_at) {
 		outbox_trim(&l->outbox);
 		l->trim_at = now + NS_PER_S;

@@ -20,6 +20,7 @@ open_lane(struct jetstream *js, enum storage storage, struct disk *disk, struct 
 {
 	size_t bytes = HUB_OUTBOX_BYTES / STORAGES;
 
+	o.journal.first_bytes = 256u << 10;
 	js->lanes[storage] =
 	    lane_open(js->hub, storage, disk, o, (char *)outbox + storage * bytes, bytes, err);
 	return (js->lanes[storage] == NULL ? -1 : 0);

@@ -10,7 +10,7 @@ natsd_js_store_libstore_a_SOURCES = \
 	natsd-js/store/index.h natsd-js/store/index.c natsd-js/store/job.h natsd-js/store/job.c natsd-js/store/job_stream.c \
 	natsd-js/store/keep.h natsd-js/store/keep.c natsd-js/store/keep_file.c \
 	natsd-js/store/large.h natsd-js/store/large.c natsd-js/store/large_write.c \
-	natsd-js/store/mark.c natsd-js/store/purge.c natsd-js/store/room.c \
+	natsd-js/store/cut.c natsd-js/store/mark.c natsd-js/store/purge.c natsd-js/store/room.c \
 	natsd-js/store/find_page.c natsd-js/store/prefixes.h natsd-js/store/prefixes.c \
 	natsd-js/store/open.c natsd-js/store/owners.c \
 	natsd-js/store/know.c natsd-js/store/later.c natsd-js/store/read.c natsd-js/store/restore.h natsd-js/store/restore.c \

@@ -265,6 +265,19 @@ owner_settle(struct store *store)
 		journal_release(store->writer, journal_synced(store->journal));
 }
 
+/* Each opening begins a segment, so crashes in quick succession would use all of them up. */
+static void
+segments_regain(struct store_shared *shared)
+{
+	struct store *first = shared->owners[0];
+
+	if (first->options.read_only ||
+	    journal_free_segments(first->journal) >= first->options.journal.segments / 2)
+		return;
+	for (unsigned i = 0; i < shared->count; i++)
+		(void)store_checkpoint(shared->owners[i], NULL);
+}
+
 static int
 store_start(struct store_shared *shared, struct err *err)
 {
@@ -293,6 +306,7 @@ store_start(struct store_shared *shared, struct err *err)
 		if (later_begin(shared->owners[i]) != 0)
 			return (err_set(err, "out of memory"));
 	catalogue_strays(first);
+	segments_regain(shared);
 	if (first->options.opening != NULL)
 		first->options.opening(first->options.arg, 0);
 	return (0);

@@ -733,6 +733,10 @@ int state_identity(struct store *, int folder, uint64_t uid, struct record *, ui
 /* state_load - 0; -1: it cannot be read; ENOENT in err->sys: there is none. */
 int state_load(struct stream *, int folder, struct err *);
 
+/* cut.c */
+struct block *block_numbered(struct stream *, uint32_t number); /* ghosts too; NULL */
+struct job *cut_stream(struct stream *, struct err *);
+
 /* checkpoint.c */
 void checkpoint_note(struct store *);
 void checkpoint_free(struct store *); /* what is on its way is waited for, and forgotten */

@@ -348,6 +348,8 @@ js_stream_flush(struct js_stream *s, struct str key, struct str value)
 		return (true);
 	if (r == STORE_BUSY || store_failure(s->lane->store) != NULL)
 		return (false);
+	if (store_failure(s->lane->store) != NULL)
+		return (false); /* no commit succeeds meanwhile */
 	/* Replies that depend on this state are in the outbox: the commit must not happen. */
 	if (stream_fenced(s->stored) == NULL)
 		fatal("stream " STREAM_FMT ": state cannot be stored: %s", STREAM_ARG(s), err.text);

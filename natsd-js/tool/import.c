@@ -120,6 +120,7 @@ fill_store(struct import *im, const char *source, struct err *err)
 	o.keys = &im->keys->coding;
 	o.write_cache = WRITE_CACHE;
 	o.reserve = 0;
+	o.journal.first_bytes = 256u << 10; /* messages bypass the journal */
 	im->store = store_open(disk, &o, err);
 	if (im->store != NULL && import_each(source, visit_account, im, err) == 0)
 		result = store_close(im->store, err);

@@ -171,6 +171,7 @@ open_on_model(struct disk *disk, const struct store_options *options, struct err
 	model->ops = &ops;
 	/* Small and frequent, so that cuts also meet checkpoints and new segments. */
 	small.journal.segment_bytes = 1u << 20;
+	small.journal.first_bytes = JOURNAL_SEGMENT_MIN;
 	small.block_bytes = 16u << 10;
 	small.write_age_ns = 30 * NS_PER_MS;
 	small.reserve = 0;

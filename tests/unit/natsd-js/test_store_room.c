@@ -113,6 +113,60 @@ START_TEST(the_mark_outlives_streams_and_journal)
 }
 END_TEST
 
+START_TEST(crashes_in_a_row_do_not_use_up_the_journal)
+{
+	struct disk *d = any_disk(64u << 20);
+
+	for (unsigned i = 0; i < 30; i++) {
+		struct store *store = rig_open(d);
+		struct stream *s = i == 0 ? rig_make(store, "S") : rig_find(store, "S");
+
+		ck_assert_uint_eq(stream_messages(s), i);
+		append(s, "a", 1);
+		ck_assert(store_wait(store, NULL) == STORE_OK);
+		store_abandon(store);
+	}
+	disk_free(d);
+}
+END_TEST
+
+static void
+largest_segment(void *arg, const char *path, uint8_t *data, size_t n)
+{
+	(void)data;
+	if (strstr(path, ".jnl") != NULL && n > *(size_t *)arg)
+		*(size_t *)arg = n;
+}
+
+START_TEST(segments_grow_with_their_use)
+{
+	struct disk *d = disk_memory(64u << 20);
+	struct store_options o = rig_options();
+	struct store *store;
+	size_t largest = 0;
+
+	o.journal.first_bytes = JOURNAL_SEGMENT_MIN;
+	o.journal.segment_bytes = o.large_bytes = 512u << 10;
+	store = store_open(d, &o, NULL);
+	rig_make(store, "S");
+	turn(store);
+	disk_memory_each(d, largest_segment, &largest);
+	ck_assert_uint_eq(largest, o.journal.first_bytes);
+	for (unsigned i = 0; i < 40; i++) {
+		make_room(store, 100000);
+		append(rig_find(store, "S"), "a", 100000);
+		turn(store);
+	}
+	disk_memory_each(d, largest_segment, &largest);
+	ck_assert_uint_eq(largest, o.journal.segment_bytes);
+	store_abandon(store);
+	store = store_open(d, &o, NULL);
+	ck_assert_uint_eq(stream_messages(rig_find(store, "S")), 40);
+	store_abandon(store);
+	disk_free(d);
+}
+END_TEST
+
 START_TEST(promised_room_is_there)
 {
 	struct disk *d = disk_memory(256u << 20);
@@ -237,6 +291,8 @@ UNIT_MAIN("store_room",
     tcase_set_timeout(tc, 60);
     tcase_add_test(tc, a_turn_and_its_mark_survive_together);
     tcase_add_test(tc, the_mark_outlives_streams_and_journal);
+    tcase_add_test(tc, crashes_in_a_row_do_not_use_up_the_journal);
+    tcase_add_test(tc, segments_grow_with_their_use);
     tcase_add_test(tc, promised_room_is_there);
     tcase_add_test(tc, a_failed_large_record_is_reported_again_after_a_crash);
     tcase_add_loop_test(tc, bulk_removals_work_in_slices, 0, sizeof(left) / sizeof(left[0]));)
