@@ -199,4 +199,17 @@ def delivery_latency(server):
 		true(re.search(f"(?m)^jetstream_consumer_delivery_latency_{name}_ns{{.*}} {ns}$", text), text)
 
 
+@test(config=JS, http=True, natsd_only=True)
+def mirrors_and_sources(server):
+	with Session(server) as s:
+		s.add_stream("A")
+		s.add_stream("B", mirror={"name": "A"})
+		s.add_stream("C", sources=[{"name": "A"}])
+	_, b, c = page(server, "/jsz?streams=1")["account_details"][0]["stream_detail"]
+	equal((b["mirror"]["name"], c["sources"][0]["name"]), ("A", "A"))
+	text = get(server, "/metrics").body
+	for kind, name in (("mirror", "B"), ("source", "C")):
+		true(re.search(f'(?m)^jetstream_stream_{kind}_lag{{.*stream_name="{name}".*{kind}_name="A".*}} 0$', text), text)
+
+
 main()

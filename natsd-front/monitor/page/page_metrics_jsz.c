@@ -13,7 +13,7 @@
 #include "natsd-front/monitor/page/js_report.h"
 #include "natsd-front/monitor/page/page_metrics.h"
 
-enum level { SERVER, ACCOUNT, STREAM, CONSUMER, LEVELS };
+enum level { SERVER, ACCOUNT, STREAM, CONSUMER, SOURCE, MIRROR, LEVELS };
 
 enum reading {
 	NUMBER,	  /* 0 if the report leaves it out */
@@ -23,13 +23,39 @@ enum reading {
 
 static const struct {
 	const char *prefix;
-	const char *below; /* key of the list of the next level */
+	const char *key; /* in the parent: of a list of these objects, or of a single one */
+	enum level parent;
 } levels[LEVELS] = {
-	[SERVER] = { "jetstream_server", "account_details" },
-	[ACCOUNT] = { "jetstream_account", "stream_detail" },
-	[STREAM] = { "jetstream_stream", "consumer_detail" },
-	[CONSUMER] = { "jetstream_consumer", NULL },
+	[SERVER] = { "jetstream_server", NULL, LEVELS },
+	[ACCOUNT] = { "jetstream_account", "account_details", SERVER },
+	[STREAM] = { "jetstream_stream", "stream_detail", ACCOUNT },
+	[CONSUMER] = { "jetstream_consumer", "consumer_detail", STREAM },
+	[SOURCE] = { "jetstream_stream_source", "sources", STREAM },
+	[MIRROR] = { "jetstream_stream_mirror", "mirror", STREAM },
 };
+
+/* Labels that come from the report; they also apply to the levels below. */
+static const struct {
+	const char *name, *path;
+	enum level level;
+} labels[] = {
+	{ "account", "name", ACCOUNT },
+	{ "account_name", "name", ACCOUNT },
+	{ "account_id", "id", ACCOUNT },
+	{ "stream_name", "name", STREAM },
+	{ "stream_leader", "cluster.leader", STREAM },
+	{ "consumer_name", "name", CONSUMER },
+	{ "consumer_desc", "config.description", CONSUMER },
+	{ "source_name", "name", SOURCE },
+	{ "source_api", "external.api", SOURCE },
+	{ "source_deliver", "external.deliver", SOURCE },
+	{ "source_filter", "filter_subject", SOURCE }, /* natsd only: a name may occur twice */
+	{ "mirror_name", "name", MIRROR },
+	{ "mirror_api", "external.api", MIRROR },
+	{ "mirror_deliver", "external.deliver", MIRROR },
+};
+
+#define LABELS (sizeof(labels) / sizeof(labels[0]))
 
 static const struct family {
 	const char *name, *path;
@@ -62,6 +88,10 @@ static const struct family {
 	{ "num_pending", "num_pending", CONSUMER, NUMBER },
 	{ "last_delivery_seconds", "delivered.last_active", CONSUMER, AGE },
 	{ "last_ack_seconds", "ack_floor.last_active", CONSUMER, AGE },
+	{ "lag", "lag", SOURCE, NUMBER },
+	{ "active_duration_ns", "active", SOURCE, NUMBER },
+	{ "lag", "lag", MIRROR, NUMBER },
+	{ "active_duration_ns", "active", MIRROR, NUMBER },
 	/* natsd only */
 	{ "delivery_latency_p50_ns", "delivery_latency.p50", CONSUMER, OPTIONAL },
 	{ "delivery_latency_p90_ns", "delivery_latency.p90", CONSUMER, OPTIONAL },
@@ -72,8 +102,7 @@ static const struct family {
 
 struct walk {
 	const struct facts *facts;
-	char *names[LEVELS]; /* of the objects on the way to the present one */
-	char *description;   /* of the consumer */
+	char *values[LABELS]; /* of the present object and its parents; NULL: none */
 	struct metrics out[FAMILIES];
 	struct buf text[FAMILIES];
 };
@@ -88,21 +117,13 @@ begin_sample(struct metrics *m, const struct walk *w, enum level level)
 	metrics_label(m, "server_name", str_of(o->server_name));
 	metrics_label(m, "domain", str_of(o->js_domain));
 	metrics_label(m, "is_meta_leader", STR("true"));
-	if (level >= ACCOUNT) {
-		metrics_label(m, "account", str_of(w->names[ACCOUNT]));
-		metrics_label(m, "account_name", str_of(w->names[ACCOUNT]));
-		metrics_label(m, "account_id", str_of(w->names[ACCOUNT]));
-	}
-	if (level >= STREAM) {
-		metrics_label(m, "stream_name", str_of(w->names[STREAM]));
-		metrics_label(m, "stream_leader", str_of(o->server_name));
+	for (size_t i = 0; i < LABELS; i++)
+		if (w->values[i] != NULL)
+			metrics_label(m, labels[i].name, str_of(w->values[i]));
+	if (level >= STREAM)
 		metrics_label(m, "is_stream_leader", STR("true"));
-	}
-	if (level == CONSUMER) {
-		metrics_label(m, "consumer_name", str_of(w->names[CONSUMER]));
+	if (level == CONSUMER)
 		metrics_label(m, "is_consumer_leader", STR("true"));
-		metrics_label(m, "consumer_desc", str_of(w->description));
-	}
 }
 
 static void
@@ -121,24 +142,34 @@ sample(struct metrics *m, const struct walk *w, const struct family *family, str
 }
 
 static void
+set_labels(struct walk *w, enum level level, struct json_value object)
+{
+	for (size_t i = 0; i < LABELS; i++)
+		if (labels[i].level == level) {
+			free(w->values[i]);
+			w->values[i] = js_text(js_get(object, labels[i].path));
+		}
+}
+
+static void
 visit(struct walk *w, enum level level, struct json_value object)
 {
-	struct json_value list = { .kind = JSON_NULL }, element;
+	struct json_value member, element;
 
-	if (level != SERVER)
-		w->names[level] = js_text(js_get(object, "name"));
-	if (level == CONSUMER)
-		w->description = js_text(js_get(object, "config.description"));
-	else
-		list = js_get(object, levels[level].below);
+	set_labels(w, level, object);
 	for (size_t i = 0; i < FAMILIES; i++)
 		if (families[i].level == level)
 			sample(&w->out[i], w, &families[i], js_get(object, families[i].path));
-	for (size_t at = 0; level != CONSUMER && js_next(list, &at, &element);)
-		visit(w, level + 1, element);
-	free(w->names[level]);
-	free(w->description);
-	w->names[level] = w->description = NULL;
+	for (enum level child = ACCOUNT; child < LEVELS; child++) {
+		if (levels[child].parent != level)
+			continue;
+		member = js_get(object, levels[child].key);
+		if (member.kind == JSON_OBJECT)
+			visit(w, child, member);
+		for (size_t at = 0; js_next(member, &at, &element);)
+			visit(w, child, element);
+	}
+	set_labels(w, level, (struct json_value){ .kind = JSON_NULL });
 }
 
 static void
