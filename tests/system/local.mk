@@ -44,6 +44,7 @@ SYSTEM_TESTS = \
 	tests/system/gather.py
 # Those that need a build with --enable-killpoints, in whole or in part.
 SYSTEM_KILL_TESTS = \
+	tests/system/kills/model.py \
 	tests/system/memory.py \
 	tests/system/kills/points.py \
 	tests/system/attacks.py \
@@ -55,7 +56,7 @@ TESTS += $(SYSTEM_KILL_TESTS) $(SYSTEM_TESTS)
 dist_check_SCRIPTS += $(SYSTEM_TESTS) $(SYSTEM_KILL_TESTS) \
 	tests/system/natsd.py tests/system/steps.py tests/system/js.py tests/system/certs.py tests/system/wire.py \
 	tests/system/wire_tls.py tests/system/nkeys.py tests/system/kills/load.py
-EXTRA_DIST += tests/system/kills/model.py tests/system/kills/model_driver.py \
+EXTRA_DIST += tests/system/kills/model_driver.py \
 	tests/system/kills/model_requests.py tests/system/kills/model_state.py \
 	tests/system/kills/model_copies.py
 EXTRA_DIST += tests/system/clients tests/system/unsnappy tests/system/log_texts.expected
