@@ -141,17 +141,21 @@ num_parse_size(struct str s)
 	return ((int32_t)v);
 }
 
+/* Two digits for each division: an acknowledgement subject has some forty. */
 unsigned
 num_put_u64(char *to, uint64_t v)
 {
-	char digits[20];
-	unsigned n = 0;
+	unsigned n = 1, at;
 
-	do {
-		digits[n++] = (char)('0' + v % 10);
-		v /= 10;
-	} while (v > 0);
-	for (unsigned i = 0; i < n; i++)
-		to[i] = digits[n - 1 - i];
+	for (uint64_t limit = 10; n < 20 && v >= limit; limit *= 10)
+		n++;
+	for (at = n; at >= 2; at -= 2, v /= 100) {
+		uint8_t pair = (uint8_t)(v % 100);
+
+		to[at - 2] = (char)('0' + pair / 10);
+		to[at - 1] = (char)('0' + pair % 10);
+	}
+	if (at == 1)
+		to[0] = (char)('0' + v);
 	return (n);
 }

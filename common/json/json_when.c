@@ -212,25 +212,37 @@ json_when_read(struct str value, struct json_when *to, char why[JSON_RECORD_WHY_
 
 /* ---- writing ---- */
 
+/* The last `width` digits, and a character behind them. */
+static char *
+put_field(char *at, int64_t value, int width, char behind)
+{
+	uint32_t rest = (uint32_t)value;
+
+	for (int i = width - 1; i >= 0; i--, rest /= 10)
+		at[i] = (char)('0' + rest % 10);
+	at[width] = behind;
+	return (at + width + 1);
+}
+
 const char *
 json_when_print(const struct json_when *w, char out[JSON_WHEN_MAX])
 {
 	int64_t local = w->seconds + w->zone, days = (local >= 0 ? local : local - DAY + 1) / DAY;
 	int64_t year, month, day, rest = local - days * DAY;
-	int zone_minutes = (w->zone < 0 ? -w->zone : w->zone) / 60, n;
+	int zone_minutes = (w->zone < 0 ? -w->zone : w->zone) / 60;
+	char *at;
 
 	date_of(days, &year, &month, &day);
-	n = snprintf(out, JSON_WHEN_MAX, "%04d-%02d-%02dT%02d:%02d:%02d.%09u", (int)(year % 10000), (int)(month % 100),
-	    (int)(day % 100), (int)(rest / 3600), (int)(rest / 60 % 60), (int)(rest % 60), w->ns % 1000000000u);
-	while (n > 0 && out[n - 1] == '0')
-		n--;
-	if (n > 0 && out[n - 1] == '.')
-		n--;
-	if (w->zone == 0)
-		snprintf(out + n, (size_t)(JSON_WHEN_MAX - n), "Z");
-	else
-		snprintf(out + n, (size_t)(JSON_WHEN_MAX - n), "%c%02d:%02d", w->zone < 0 ? '-' : '+',
-		    zone_minutes / 60 % 100, zone_minutes % 60);
+	at = put_field(put_field(put_field(out, year, 4, '-'), month, 2, '-'), day, 2, 'T');
+	at = put_field(put_field(at, rest / 3600, 2, ':'), rest / 60 % 60, 2, ':');
+	at = put_field(put_field(at, rest % 60, 2, '.'), w->ns, 9, '0');
+	while (at[-1] == '0')
+		at--;
+	at -= at[-1] == '.';
+	*at++ = w->zone == 0 ? 'Z' : w->zone < 0 ? '-' : '+';
+	*at = '\0';
+	if (w->zone != 0)
+		(void)put_field(put_field(at, zone_minutes / 60, 2, ':'), zone_minutes % 60, 2, '\0');
 	return (out);
 }
 

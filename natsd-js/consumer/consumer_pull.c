@@ -137,7 +137,8 @@ consumer_tend_pulls(struct js_consumer *c, bool at_end)
 		next = TAILQ_NEXT(p, link);
 		if (p->expires <= c->js->now)
 			end(p, "408 Request Timeout", true);
-		else if (at_end && p->no_wait && (p->expires == TIMER_NEVER || p->served))
+		else if ((at_end || p->heartbeat_at <= c->js->now) && p->no_wait &&
+		    (p->expires == TIMER_NEVER || p->served))
 			end(p, "404 No Messages", false);
 		else
 			due = earlier_of(due, keep_waiting(c, p));
@@ -293,7 +294,10 @@ enqueue(struct js_consumer *c, struct str reply, const struct pull_body *q)
 		p.heartbeat = q->idle_heartbeat > HEARTBEAT_MIN ? q->idle_heartbeat : HEARTBEAT_MIN;
 	str_terminate(p.pin, sizeof(p.pin), q->id);
 	pull_changed(pull_add(c, &p));
-	consumer_tend_pulls(c, consumer_serve(c) == NEXT_NONE);
+	if (c->config->priority_policy == PRIORITY_PRIORITIZED)
+		consumer_wake(c); /* a more urgent request may follow in this turn */
+	else
+		consumer_tend_pulls(c, consumer_serve(c) == NEXT_NONE);
 }
 
 void
