@@ -270,6 +270,12 @@ ring_used(struct ring *r)
 	return ((uint32_t)(r->tail - r->base));
 }
 
+bool
+ring_used_above(struct ring *r, uint32_t bytes)
+{
+	return (r->tail - r->base > bytes && ring_used(r) > bytes);
+}
+
 uint64_t
 ring_released(struct ring *r)
 {

@@ -151,6 +151,9 @@ void ring_call(struct ring *);
 /* ring_used - bytes between released and what was committed; refreshes from the other side. */
 uint32_t ring_used(struct ring *);
 
+/* ring_used_above - whether ring_used() exceeds that; asks the other side only if it might. */
+bool ring_used_above(struct ring *, uint32_t bytes);
+
 /* ring_released - the other side's cursor, checked; also positions below it need no memory. */
 uint64_t ring_released(struct ring *);
 

@@ -1,6 +1,5 @@
 #include "config.h"
 
-#define XXH_INLINE_ALL
 #define XXH_INLINE_ALL /* what is hashed is short */
 #include <xxhash.h>
 
@@ -13,6 +12,46 @@ static bool has_space(struct str token);
 static bool utf8_clean(struct str);
 static bool any_wildcard(struct str, bool *tail);
 
+typedef uint8_t bytes16 __attribute__((vector_size(16)));
+typedef uint64_t words2 __attribute__((vector_size(16)));
+
+/* Whether one of the 16 bytes at p is special, or is a dot in front of another.  Reads 17. */
+static inline bool
+has_special(const char *p)
+{
+	bytes16 at, next;
+	words2 found;
+
+	memcpy(&at, p, sizeof(at));
+	memcpy(&next, p + 1, sizeof(next));
+	found = (words2)((at <= ' ') | (at == '*') | (at == '>') | ((at == '.') & (next == '.')));
+	return ((found[0] | found[1]) != 0);
+}
+
+bool
+subject_is_plain(struct str s)
+{
+	size_t i = 0, last = s.n - 1;
+
+	if (s.n == 0 || s.p[0] == '.' || s.p[last] == '.')
+		return (false);
+	if (last >= sizeof(bytes16)) {
+		for (; i < last - sizeof(bytes16); i += sizeof(bytes16))
+			if (has_special(s.p + i))
+				return (false);
+		if (has_special(s.p + last - sizeof(bytes16)))
+			return (false);
+		i = last;
+	}
+	for (; i <= last; i++) {
+		uint8_t c = (uint8_t)s.p[i];
+
+		if (c <= '>' && (c <= ' ' || c == '*' || c == '>' || (c == '.' && s.p[i + 1] == '.')))
+			return (false);
+	}
+	return (true);
+}
+
 bool
 subject_valid(struct str s)
 {
@@ -20,6 +59,8 @@ subject_valid(struct str s)
 	struct str token;
 	bool ended = false;
 
+	if (subject_is_plain(s))
+		return (true);
 	while (subject_next(&it, &token)) {
 		if (token.n == 0 || ended || has_space(token))
 			return (false);
@@ -65,7 +106,7 @@ subject_valid_literal(struct str s)
 bool
 subject_valid_publish(struct str s)
 {
-	return (subject_valid(s) && !subject_has_wildcard(s));
+	return (subject_is_plain(s) || (subject_valid(s) && !subject_has_wildcard(s)));
 }
 
 bool

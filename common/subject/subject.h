@@ -19,6 +19,10 @@ bool subject_valid_literal(struct str); /* IsValidLiteralSubject: pedantic PUB *
 bool subject_valid_publish(struct str); /* valid and no wildcard token */
 bool subject_has_wildcard(struct str);	/* some token is a wildcard */
 
+/* subject_is_plain - a quick test that nearly all subjects pass: no empty token, and no byte that is
+ * `*`, `>`, a space or below it.  Such a subject is valid for publishing. */
+bool subject_is_plain(struct str);
+
 /* subject_tokens - how many, 1 for "". */
 unsigned subject_tokens(struct str);
 

@@ -56,6 +56,7 @@ struct walk {
 	const struct trie_node *node;
 	size_t at; /* subject.n + 1 after the last token */
 	enum { WALK_ARRIVED, WALK_LITERAL, WALK_STAR, WALK_LEAVE, WALK_OVER } step;
+	bool passed_star; /* some node on the way down has a branch for `*` */
 };
 
 static struct trie_node *node_for(struct trie *, struct str subject);
@@ -453,6 +454,8 @@ has_empty_token(struct str subject)
 {
 	const char *at = subject.p, *end = subject.p + subject.n, *dot;
 
+	if (subject_is_plain(subject))
+		return (false);
 	if (subject.n == 0 || *at == '.' || end[-1] == '.')
 		return (true);
 	while ((dot = memchr(at, '.', (size_t)(end - at))) != NULL) {
@@ -486,7 +489,7 @@ walk_enter(struct walk *w, const struct trie_node *child, struct str token)
 static void
 walk_leave(struct walk *w)
 {
-	if (w->node->kind == NODE_ROOT) {
+	if (!w->passed_star || w->node->kind == NODE_ROOT) {
 		w->step = WALK_OVER;
 		return;
 	}
@@ -530,8 +533,11 @@ walk_next(struct walk *w)
 			token = walk_token(w);
 			child = (struct trie_node *)trie_table_find(&w->node->children,
 			    token_hash(w->trie, token), token);
-			if (child != NULL)
-				walk_enter(w, child, token);
+			if (child == NULL)
+				break;
+			if (atomic_load_explicit(&w->node->star, memory_order_relaxed) != NULL)
+				w->passed_star = true;
+			walk_enter(w, child, token);
 			break;
 		case WALK_STAR:
 			child = atomic_load_explicit(&w->node->star, memory_order_acquire);

@@ -20,7 +20,7 @@
 #include "natsd-front/role/watch.h"
 
 #define PEER_LIST_MAX ((size_t)96 << 20) /* one message of the largest size, and some */
-#define PEER_DRAIN_FRAMES 256		 /* of one role in one turn */
+#define PEER_DRAIN_FRAMES 1024		 /* of one role in one turn */
 
 enum role
 peer_role(unsigned index)
@@ -91,7 +91,7 @@ peer_look(struct peer *p)
 	uint32_t size = ring_size(ring_out_ring(p->to));
 
 	p->ready = p->state == CTL_PEER_UP && !p->faulty && ring_out_listed_bytes(p->to) == 0 &&
-	    ring_used(ring_out_ring(p->to)) <= size / 4 * 3;
+	    !ring_used_above(ring_out_ring(p->to), size / 4 * 3);
 }
 
 void
@@ -244,8 +244,6 @@ peer_take_msg(struct delivery *d, struct sub *s)
 		return (false);
 	if (msg_trace_only(m->trace))
 		return (true);
-	if (m->reply.n != 0 && trie_has(s->account->trie, m->reply))
-		f.flags |= FRAME_MSG_REPLY_HEARD;
 	if (publisher != NULL) {
 		f.tail.cid = publisher->cid;
 		if (is_audited(m->subject))
@@ -555,7 +553,7 @@ on_frame(struct worker *w, struct peer *p, const struct ring_rec *rec, struct er
 
 /* 1: one frame or a part of one was handled; 0: nothing there; -1: a violation. */
 static int
-peer_take(struct worker *w, struct peer *p, struct err *e)
+peer_take(struct worker *w, struct peer *p, uint64_t *end, struct err *e)
 {
 	struct ring_rec rec, whole;
 	int rc = ring_take(p->from, &p->taken, &rec);
@@ -570,7 +568,7 @@ peer_take(struct worker *w, struct peer *p, struct err *e)
 		rc = on_frame(w, p, &whole, e) == 0 ? 1 : -1;
 	else if (rc == 0)
 		rc = 1;
-	ring_release(p->from, rec.end);
+	*end = rec.end;
 	return (rc);
 }
 
@@ -579,15 +577,18 @@ peer_drain(struct worker *w, struct peer *p)
 {
 	struct err e;
 	unsigned i;
+	uint64_t end = 0;
 	int rc = 1;
 
 	for (i = 0; i < PEER_DRAIN_FRAMES && !w->congested; i++) {
 		if (ring_read_at(p->from) >= p->input_end && !ring_dead(p->from))
 			break;
-		rc = peer_take(w, p, &e);
+		rc = peer_take(w, p, &end, &e);
 		if (rc <= 0)
 			break;
 	}
+	if (end != 0)
+		ring_release(p->from, end);
 	if (rc < 0)
 		peer_accuse(w, p, e.text);
 	else if (i != 0)

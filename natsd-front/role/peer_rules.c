@@ -65,6 +65,8 @@ peer_rules_pub(unsigned role, uint32_t account, struct str subject, bool answer)
 {
 	size_t i;
 
+	if (role == PEER_JS && !str_starts(subject, STR("$")) && !str_starts(subject, STR("_GR_.")))
+		return (true); /* the usual case, which no row is about */
 	if (allowed(role, account, subject, MAY_PUB))
 		return (true);
 	if (!answer && role != PEER_JS) /* a consumer delivers wherever its client listens */

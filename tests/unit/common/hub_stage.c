@@ -294,7 +294,7 @@ front_expect(struct stage *s, struct stage_front *f, enum frame_type type, struc
 uint64_t
 front_ask(struct stage_front *f, struct str payload, struct str reply)
 {
-	struct frame_msg msg = { .account = ACCOUNT_GLOBAL, .sid = 1, .flags = FRAME_MSG_REPLY_HEARD,
+	struct frame_msg msg = { .account = ACCOUNT_GLOBAL, .sid = 1,
 		.subject = STR("$SYS.REQ.DEV.ECHO"), .reply = reply, .payload = payload };
 	uint64_t at;
 

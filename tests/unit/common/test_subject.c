@@ -134,6 +134,30 @@ static const struct {
 	{ STR("a.b"),	    STR("*foo.b"),   false,  false },
 };
 
+/* Every special byte at every place of every length, across the borders of the 16-byte blocks. */
+START_TEST(test_plain)
+{
+	char text[70];
+
+	for (size_t n = 1; n < sizeof(text); n++) {
+		for (size_t at = 0; at < n; at++) {
+			struct str s = { text, n };
+			bool wrong = false;
+
+			memset(text, 0xe9, sizeof(text));
+			for (const char *c = " \t\r\n*>"; *c != '\0'; c++) {
+				text[at] = *c;
+				wrong |= subject_is_plain(s);
+			}
+			text[at] = '.';
+			wrong |= subject_is_plain(s) != (at > 0 && at < n - 1);
+			text[at + 1] = '.';
+			ck_assert_msg(!wrong && !subject_is_plain(s), "byte %zu of %zu", at, n);
+		}
+	}
+}
+END_TEST
+
 START_TEST(test_pairs)
 {
 	ck_assert_int_eq(subject_subset(pairs[_i].a, pairs[_i].b), pairs[_i].subset);
@@ -182,6 +206,7 @@ main(void)
 	suite_add_tcase(suite, tc);
 	tcase_add_loop_test(tc, test_validity, 0, ROWS(validity));
 	tcase_add_loop_test(tc, test_matches, 0, ROWS(matches));
+	tcase_add_test(tc, test_plain);
 	tcase_add_loop_test(tc, test_pairs, 0, ROWS(pairs));
 	tcase_add_test(tc, test_tokens);
 	tcase_add_test(tc, test_first_hash);
