@@ -329,7 +329,7 @@ frame_msg_decode(struct rd *in, struct frame_msg *f)
 	f->reply = rd_str16(in);
 	f->headers = rd_str32(in);
 	f->payload = rd_str32(in);
-	if (!account_is_possible(f->account) || f->flags != 0)
+	if (!account_is_possible(f->account) || (f->flags & ~FRAME_MSG_REPLY_HEARD) != 0)
 		return (-1);
 	return (tail_decode(in, &f->tail));
 }

@@ -79,6 +79,8 @@ struct frame_synced { /* all interest of this life has been said */
 	struct frame_tail tail;
 };
 
+#define FRAME_MSG_REPLY_HEARD 1u /* subjects under $JS.: the reply subject has a subscriber */
+
 struct frame_msg { /* a message that matched a subscription of the receiver */
 	uint32_t account;
 	uint64_t sid;

@@ -244,6 +244,9 @@ peer_take_msg(struct delivery *d, struct sub *s)
 		return (false);
 	if (msg_trace_only(m->trace))
 		return (true);
+	if (m->reply.n != 0 && str_starts(m->subject, STR("$JS.")) &&
+	    trie_has(s->account->trie, m->reply))
+		f.flags |= FRAME_MSG_REPLY_HEARD;
 	if (publisher != NULL) {
 		f.tail.cid = publisher->cid;
 		if (is_audited(m->subject))

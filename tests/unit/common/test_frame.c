@@ -21,7 +21,7 @@ static const struct frame_sub full_sub = { .account = 1, .sid = 1ULL << 60,
 	.subject = STR("$JS.API.>"), .queue = STR("workers"), .tail = TAIL_FULL };
 static const struct frame_unsub full_unsub = { .account = 65535, .sid = 5, .tail = TAIL_FULL };
 static const struct frame_synced full_synced = { .life = UINT64_MAX, .tail = TAIL_FULL };
-static const struct frame_msg full_msg = { .account = 2, .sid = 8,
+static const struct frame_msg full_msg = { .account = 2, .sid = 8, .flags = FRAME_MSG_REPLY_HEARD,
 	.subject = STR("a.b"), .reply = STR("_INBOX.x"), .headers = STR("NATS/1.0\r\n\r\n"),
 	.payload = STR("hello\0world"), .tail = TAIL_FULL };
 static const struct frame_pub full_pub = { .account = 2, .flags = FRAME_PUB_TELL, .subject = STR("a.b"),
