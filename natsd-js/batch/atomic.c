@@ -25,7 +25,7 @@ journal_size(const struct publish *p)
 {
 	size_t bytes = staged_size(&p->proposed.m);
 
-	if (p->proposed.m.payload.n > p->stream->lane->large_bytes)
+	if (!p->proposed.m.journalled && p->proposed.m.payload.n > p->stream->lane->large_bytes)
 		bytes -= p->proposed.m.payload.n;
 	return (bytes + (size_t)CHANGES_PER_MESSAGE * STORE_CHANGE_BYTES);
 }
@@ -88,14 +88,20 @@ decide_all(const struct batch *b, struct publish *all, bool whole, struct api_fa
 static int
 propose_all(struct publish *all, struct pub_ack *ack, struct api_failure *why)
 {
+	struct js_stream *s = all->stream;
+
+	for (uint64_t i = 0; i < ack->count; i++)
+		s->batch_bytes += journal_size(&all[i]);
 	for (struct publish *p = all; p < all + ack->count; p++) {
 		if (publish_propose(p) != 0) {
 			if (p > all) /* the only way to take the earlier ones back */
 				fatal("an atomic batch is stored in part, and its commit abandoned: %s",
 				    p->why.text);
 			*why = p->why;
+			s->batch_bytes = 0;
 			return (-1);
 		}
+		s->batch_bytes -= journal_size(p);
 		if (publish_is_large(p))
 			ack->large_from = all->proposed.m.seq;
 		ack->seq = p->proposed.m.seq;
@@ -207,8 +213,9 @@ batch_take_atomic(struct request *rq, struct publish *p)
 	bool whole = bytes <= store_commit_max(rq->lane->store);
 	uint64_t seq = 0;
 
-	if (b != NULL && commits &&
-	    !request_needs_room(rq, whole ? bytes : b->progress.journal_bytes + journal_size(p)))
+	/* Asking for the whole size also waits until a new stream can take large messages. */
+	if (b != NULL && commits && (!request_needs_room(rq, bytes) ||
+		!request_needs_room(rq, b->progress.journal_bytes + journal_size(p))))
 		return;
 	if (find_or_open(p, &b, &seq) != 0 || add(p, b, seq) != 0) {
 		publish_nak(rq, &p->why);

@@ -10,6 +10,7 @@
 #include "natsd-js/stream/message_get.h"
 #include "natsd-js/stream/retention.h"
 
+#define STORED_SUBJECT_MAX 65535u
 #define HEADERS_MAX 65535u
 #define FILE_MESSAGE_MAX ((uint64_t)32 << 20) /* what nats-server can restore from a backup */
 #define RECORD_OVERHEAD_MAX 128u
@@ -72,6 +73,11 @@ check_size(struct publish *p)
 
 	if (c->storage == STORAGE_FILE && store_message_bytes(m) > FILE_MESSAGE_MAX)
 		return (store_refuses(p, "message too large"));
+	/* The store would refuse these too, but in the middle of an atomic batch. */
+	if (m->subject.n > STORED_SUBJECT_MAX)
+		return (store_refuses(p, "subject too long"));
+	if (m->seq > STORE_SEQ_MAX)
+		return (store_refuses(p, "no sequence is left"));
 	if (c->sealed)
 		return (publish_refuse(p, API_STREAM_SEALED));
 	if (c->max_msg_size > 0 && m->headers.n + m->payload.n > (uint64_t)c->max_msg_size)

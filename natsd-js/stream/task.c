@@ -240,7 +240,11 @@ enqueue(struct js_stream *s, const struct task *from)
 	t->queued_at = s->js->now;
 	t->filter = must_copy(&t->memory, from->filter);
 	keep_request(t, from->request);
-	STAILQ_INSERT_TAIL(&s->tasks, t, link);
+	/* The limits must not evict for messages that a roll-up of the same batch removes. */
+	if (s->batch_bytes > 0 && t->kind == TASK_PURGE)
+		STAILQ_INSERT_HEAD(&s->tasks, t, link);
+	else
+		STAILQ_INSERT_TAIL(&s->tasks, t, link);
 	s->task_timer.fire = on_timer;
 	s->tasks_dirty.flush = flush_tasks;
 	timer_advance(&s->lane->timers, &s->task_timer, s->js->now);
@@ -257,11 +261,19 @@ last_task(const struct js_stream *s)
 	return (t);
 }
 
+/* Removals must leave room in the commit for the rest of an atomic batch. */
+static bool
+waits_for_batch(const struct js_stream *s)
+{
+	return (s->batch_bytes > 0 &&
+	    (js_stream_is_busy(s) || !lane_has_room(s->lane, s->batch_bytes)));
+}
+
 static void
 start(struct js_stream *s, struct task *t)
 {
 	struct err err;
-	enum store_result r = slice(s, t, &err);
+	enum store_result r = waits_for_batch(s) ? STORE_BUSY : slice(s, t, &err);
 
 	if (r == STORE_BUSY)
 		enqueue(s, t);
@@ -282,7 +294,7 @@ task_enforce_limits(struct js_stream *s, const struct str *subject)
 	struct err err;
 
 	/* Nearly always the first call is enough. */
-	if (stream_enforce(s->stored, &s->limits, subject, &err) != STORE_OK)
+	if (waits_for_batch(s) || stream_enforce(s->stored, &s->limits, subject, &err) != STORE_OK)
 		start(s, &(struct task){ .kind = TASK_LIMITS,
 		    .filter = subject != NULL ? *subject : STR_NONE });
 }
