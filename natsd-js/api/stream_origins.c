@@ -189,6 +189,9 @@ check_source(struct check *x, unsigned i)
 		return (REFUSE(x, API_SOURCE_DUPLICATE_DETECTED));
 	if (s->filter_subject.n > 0 && s->subject_transforms.n > 0)
 		return (REFUSE(x, API_SOURCE_MULTIPLE_FILTERS_NOT_ALLOWED));
+	if (s->filter_subject.n > 0 && !subject_valid(s->filter_subject))
+		return (api_failf(x->why, errors.source, "invalid subject " STR_FMT,
+		    STR_ARG(s->filter_subject)));
 	if (check_transforms(x, s, &errors) != 0)
 		return (-1);
 	if (transforms_meet(s, subject_subset))
