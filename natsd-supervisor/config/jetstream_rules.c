@@ -82,7 +82,7 @@ jetstream_resolve(struct options *o, bool dev_roles, struct err *e)
 	/* $G has JetStream when the system account is the only other one. */
 	a->accounts[0].jetstream.enabled = a->naccounts == 2 && a->system_account == 1;
 	for (size_t i = 0; i < a->naccounts && o->js_domain[0] != '\0'; i++)
-		if (i != a->system_account && map_domain(a, &a->accounts[i], o->js_domain, e) != 0)
+		if (map_domain(a, &a->accounts[i], o->js_domain, e) != 0)
 			return (-1);
 	return (0);
 }
