@@ -371,6 +371,17 @@ check_cluster(struct check *x)
 
 /* ---- all of them ---- */
 
+static int
+check_mirror_filter(struct check *x)
+{
+	struct str filter = x->c->mirror == NULL ? STR_NONE : x->c->mirror->filter_subject;
+
+	if (filter.n == 0 || subject_valid(filter))
+		return (0);
+	return (api_failf(x->why, API_STREAM_CREATE,
+	    "subject filter '" STR_FMT "' for the mirror invalid subject", STR_ARG(filter)));
+}
+
 int
 stream_config_may_create(const struct stream_config *c, struct str name, struct api_failure *why)
 {
@@ -394,7 +405,7 @@ stream_config_check(struct stream_config *c, const struct stream_around *around,
 	static int (*const steps[])(struct check *) = { check_texts, check_numbers, check_age, check_window,
 		check_counter, check_discard, check_markers, check_schedules, check_persist, stream_origins_check,
 		check_subjects, check_bytes, check_transform,
-		check_republish, check_placement, check_cluster };
+		check_republish, check_placement, check_cluster, check_mirror_filter };
 	struct check x = { .c = c, .around = around, .why = why };
 
 	for (size_t i = 0; i < sizeof(steps) / sizeof(*steps); i++)
