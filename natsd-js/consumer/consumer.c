@@ -161,6 +161,8 @@ consumer_apply_update(struct proposal *p)
 	if (consumer_is_push(old))
 		follow_deliver_subject(c, old);
 	if (!same_filters(old, c->config)) {
+		if (c->open.open > 0 && c->stream->refiltered_below < c->next_seq)
+			c->stream->refiltered_below = c->next_seq;
 		index_filters(c);
 		consumer_drop_filter(c);
 		retention_withdrawn(c->stream, old, lowest_needed(c));

@@ -88,7 +88,7 @@ consumers_lose(struct js_stream *s, uint64_t first, uint64_t last, struct str su
 {
 	struct js_consumer *c;
 
-	if (first == last && subject.n > 0) {
+	if (first == last && subject.n > 0 && !(s->purging && first < s->refiltered_below)) {
 		s->searches++;
 		(void)filter_tree_match(&s->filters, subject, lose_one, &first);
 		return;

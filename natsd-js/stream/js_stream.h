@@ -57,6 +57,7 @@ struct js_stream {
 	struct name_list consumers;
 	struct filter_tree filters; /* of its consumers */
 	uint64_t searches;	    /* of that tree, to visit each consumer once */
+	uint64_t refiltered_below;  /* pending messages may no longer match their consumer */
 	uint32_t direct_consumers;  /* of mirrors and sources: not shown ... */
 	uint32_t exempt_consumers;  /* ... and not counted against limits */
 };
