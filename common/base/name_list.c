@@ -73,3 +73,9 @@ name_list_free(struct name_list *l)
 	free(l->at);
 	*l = (struct name_list){ .at = NULL };
 }
+
+void *
+name_list_last(const struct name_list *l)
+{
+	return (l->count == 0 ? NULL : l->at[l->count - 1].item);
+}

@@ -26,11 +26,7 @@ void name_list_remove(struct name_list *, struct str name);	 /* a missing name i
 void name_list_free(struct name_list *);			 /* the items stay the caller's */
 
 /* name_list_last - the item that is cheapest to remove; NULL: the list is empty. */
-static inline void *
-name_list_last(const struct name_list *l)
-{
-	return (l->count == 0 ? NULL : l->at[l->count - 1].item);
-}
+void *name_list_last(const struct name_list *);
 
 /* NAME_LIST_FOREACH - sets var to each item in order; the list is not changed meanwhile. */
 #define NAME_LIST_FOREACH(var, list)                                                               \

@@ -269,7 +269,7 @@ static bool
 retry(struct parked *p, const struct request_queue *from)
 {
 	const struct endpoint *e = route(&p->rq);
-	bool first = queue_of(&p->rq) == from, done = false;
+	bool first = from != NULL && queue_of(&p->rq) == from, done = false;
 
 	if (first || queue_of(&p->rq)->count == 0) {
 		hub_work(p->rq.js->hub, &p->rq.place, true);

@@ -15,12 +15,6 @@
 #define FILE_MESSAGE_MAX ((uint64_t)32 << 20) /* what nats-server can restore from a backup */
 #define RECORD_OVERHEAD_MAX 128u
 
-int
-publish_refuse(struct publish *p, enum api_error error)
-{
-	return (api_fail(&p->why, error, NULL, NULL));
-}
-
 static int
 store_refuses(struct publish *p, const char *why)
 {

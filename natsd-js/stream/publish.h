@@ -57,7 +57,12 @@ int publish_propose(struct publish *);
 int publish_now(struct publish *);
 
 /* publish_refuse - with an error that has no text to fill in.  -1. */
-int publish_refuse(struct publish *, enum api_error);
+static inline int
+publish_refuse(struct publish *p, enum api_error error)
+{
+	(void)api_fail(&p->why, error, NULL, NULL);
+	return (-1);
+}
 
 /* publish_admissible - the checks that need no header: sealed, size, storage.  0; -1: p->why. */
 int publish_admissible(struct publish *);
