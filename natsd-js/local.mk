@@ -35,6 +35,7 @@ natsd_js_libjetstream_a_SOURCES = \
 	natsd-js/jetstream/monitor.c natsd-js/jetstream/monitor.h \
 	natsd-js/jetstream/names.c natsd-js/jetstream/names.h \
 	natsd-js/jetstream/proposal.c natsd-js/jetstream/proposal.h \
+	natsd-js/jetstream/repeats.c natsd-js/jetstream/repeats.h \
 	natsd-js/jetstream/request.c natsd-js/jetstream/request.h \
 	natsd-js/stream/counter.c natsd-js/stream/counter.h \
 	natsd-js/stream/direct.c \

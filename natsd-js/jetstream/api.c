@@ -6,6 +6,7 @@
 #include "natsd-js/api/api_level.h"
 #include "natsd-js/jetstream/advisory.h"
 #include "natsd-js/jetstream/api.h"
+#include "natsd-js/jetstream/repeats.h"
 #include "natsd-js/stream/message_get.h"
 
 #define API_PREFIX "$JS.API."
@@ -176,6 +177,8 @@ end_reply(struct api_call *c, const struct row *row, int result)
 	if (result != 0)
 		write_error(c, row);
 	request_reply(c->rq, str_of(c->headers), buf_str(&js->reply));
+	if (!c->not_run)
+		repeats_keep(c->rq, str_of(c->headers), buf_str(&js->reply));
 	if (!(row->kind & (result == 0 ? QUIET | QUIET_IF_GOOD : QUIET))) {
 		c->account->api_total++;
 		c->account->api_errors += result != 0;
@@ -199,7 +202,11 @@ respond(struct request *rq, int (*write)(struct api_call *, void *), void *arg)
 	if (row->type != NULL)
 		begin_reply(&c, row);
 	result = write(&c, arg);
-	if (row->type != NULL && !c.silent && !rq->deferred)
+	if (row->type == NULL || rq->deferred)
+		return;
+	if (c.silent)
+		repeats_await(rq);
+	else
 		end_reply(&c, row, result);
 }
 
@@ -229,13 +236,15 @@ take(struct request *rq, void *arg)
 	if (rq->account == rq->js->system && !(row->kind & SYSTEM) &&
 	    row->handle != api_account_info)
 		rq->route = &system_row;
-	respond(rq, handle, arg);
+	if (row->type == NULL || !repeats_answer(rq))
+		respond(rq, handle, arg);
 }
 
 static int
 fail_with(struct api_call *c, void *why)
 {
 	c->why = *(struct api_failure *)why;
+	c->not_run = true;
 	return (-1);
 }
 

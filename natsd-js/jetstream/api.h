@@ -18,6 +18,7 @@ struct api_call {
 	struct json_out *j;	     /* inside the reply's object, behind its type */
 	struct api_failure why;
 	char headers[64]; /* of the reply; empty: none */
+	bool not_run;	  /* it was refused unseen, so a repetition may run */
 	bool silent;	  /* no reply, or not yet */
 };
 

@@ -247,9 +247,10 @@ api_stream_info(struct api_call *c)
 
 	if (api_read_optional(c, &info_record, &asked, &memory) == 0 && (s = api_stream(c)) != NULL) {
 		subject_page_read(&page, s, asked.subjects_filter, asked.offset);
+		c->rq->deferred = page.unfinished;
 		(void)api_write_page(c->j, page.total, asked.offset, page.total > 0 ? SUBJECTS_PAGE : 0);
 		stream_info_write(c->j, s, INFO_VERSIONS | INFO_DOMAIN | INFO_CLUSTER |
-		    (asked.deleted_details ? INFO_DELETED : 0), &page);
+		    (asked.deleted_details && !page.unfinished ? INFO_DELETED : 0), &page);
 		subject_page_free(&page);
 		rc = 0;
 	}

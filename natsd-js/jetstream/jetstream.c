@@ -2,6 +2,7 @@
 
 #include "common/message/ctl.h"
 #include "natsd-js/consumer/consumer.h"
+#include "natsd-js/jetstream/repeats.h"
 #include "natsd-js/stream/markers.h"
 
 /* ---- opening and closing ---- */
@@ -116,6 +117,7 @@ jetstream_close(struct jetstream *js, bool shutdown)
 				consumers_shut_down(s);
 	js_accounts_free(js);
 	requests_free(js);
+	repeats_expire(js, TIMER_NEVER);
 	if (js->lanes[STORAGE_MEMORY] != NULL)
 		lane_close(js->lanes[STORAGE_MEMORY], false);
 	if (js->lanes[STORAGE_FILE] != NULL)
@@ -198,6 +200,7 @@ jetstream_turn(struct jetstream *js)
 	int64_t due = TIMER_NEVER;
 
 	read_clocks(js);
+	repeats_expire(js, js->now);
 	requests_resume(js);
 	for (l = lanes; *l != NULL; l++) {
 		store_due((*l)->store, (struct mono){ js->now }, on_expiry, NULL);

@@ -28,6 +28,7 @@ struct jetstream {
 	uint32_t account_ids_seen;	/* entries of the shared account table */
 	struct js_account *system;	/* NULL: there is no system account */
 	uint64_t api_total, api_errors; /* since natsd-js started */
+	struct repeats *repeats;	/* NULL: no reply is kept */
 	int64_t full_advised_at;	/* when a full store was last reported */
 
 	struct id_table endpoints, watches;

@@ -129,6 +129,7 @@ stream_free(struct stream *s)
 	snapshots_end(s);
 	purge_forget(s);
 	over_forget(s);
+	page_forget(s);
 	if (dead != NULL && dead->uid == s->uid)
 		dead->kept = keep_bury(s);
 	keep_done(s);

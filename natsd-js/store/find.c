@@ -286,8 +286,8 @@ seek_prev(struct stream *s, struct str subject, uint64_t from, uint64_t upto, ui
 	return (STORE_OK);
 }
 
-static enum store_result
-settle(struct stream *s, struct str subject, struct sum *sum, struct err *err)
+enum store_result
+sum_settle(struct stream *s, struct str subject, struct sum *sum, struct err *err)
 {
 	enum store_result result = STORE_OK;
 	uint64_t seq;
@@ -318,7 +318,7 @@ subject_settle(struct stream *s, struct subject_sum *at, struct err *err)
 
 	if (!at->first_old && !at->last_old)
 		return (STORE_OK);
-	result = settle(s, subject_text(at), &sum, err);
+	result = sum_settle(s, subject_text(at), &sum, err);
 	if (result != STORE_OK)
 		return (result);
 	at->first = sum.first;
@@ -531,7 +531,7 @@ sum_one(void *arg, struct str subject, struct sum *at)
 	struct summing *x = arg;
 	struct filter_state one = { .messages = 0 };
 
-	x->result = settle(x->filter->stream, subject, at, x->err);
+	x->result = sum_settle(x->filter->stream, subject, at, x->err);
 	if (x->result != STORE_OK)
 		return (false);
 	sum_add(x->sum != NULL ? x->sum : &one, at->count, at->first, at->last);
@@ -653,7 +653,7 @@ last_one(void *arg, struct str subject, struct sum *at)
 	struct lasts *x = arg;
 	uint64_t seq;
 
-	x->result = settle(x->filter->stream, subject, at, x->err);
+	x->result = sum_settle(x->filter->stream, subject, at, x->err);
 	if (x->result != STORE_OK || at->first > x->upto)
 		return (x->result == STORE_OK);
 	seq = at->last;

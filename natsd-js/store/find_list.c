@@ -47,6 +47,12 @@ literal_prefix(struct str filter)
 	return (filter);
 }
 
+struct str
+filter_prefix(const struct stream_filter *f)
+{
+	return (f->count == 1 ? literal_prefix(f->subjects[0]) : STR_NONE);
+}
+
 enum store_result
 filter_each(struct stream_filter *f, bool (*fn)(void *, struct str, struct sum *), void *arg,
     struct err *err)

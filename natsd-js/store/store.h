@@ -424,7 +424,8 @@ enum store_result stream_subjects(struct stream_filter *,
     void (*fn)(void *, struct str subject, const struct filter_state *), void *arg, struct err *);
 
 /* stream_subjects_page - the same, sorted by their bytes: at most `limit`, after the first `offset`.
- * *total, how many match, is set before fn is called. */
+ * *total, how many match, is set before fn is called.  STORE_BUSY: a slice of a long listing is done
+ * and fn was not called; call again with the same arguments, if possible before the stream changes. */
 enum store_result stream_subjects_page(struct stream_filter *, uint64_t offset, uint64_t limit,
     void (*fn)(void *, struct str subject, const struct filter_state *), void *arg,
     uint64_t *total, struct err *);

@@ -193,6 +193,7 @@ struct stream {
 	struct stream_filter *filters; /* of its readers */
 	struct filter_tree listing;    /* those that keep a list of the subjects they match */
 	struct purge *purge;	       /* an unfinished purge by subject */
+	struct page *page;	       /* an unfinished listing of subjects */
 	struct over *over;	       /* subjects that are still above their limit */
 	struct snapshot *snapshots; /* that are being read */
 	struct block *ghosts;
@@ -407,6 +408,10 @@ enum store_result store_slice_step(struct store *, unsigned *steps, struct err *
 /* purge.c, limits.c: drop what an unfinished bulk removal remembers */
 void purge_forget(struct stream *);
 void over_forget(struct stream *);
+
+/* find_page.c: while a listing runs, the sums of its stream stay in memory */
+bool page_is_running(struct stream *);
+void page_forget(struct stream *);
 
 /* mark.c */
 /* mark_put - into the journal, if it has changed.  mark_write - the file, on the thread of the jobs.

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "natsd-js/store/store_priv.h"
+#include "natsd-js/store/find_priv.h"
 
 #define CATCH_UP_NS NS_PER_MS /* of a turn */
 
@@ -385,6 +385,18 @@ each_found(void *arg, struct str text, bool whole, const struct sum *found)
 	return (!e->stopped);
 }
 
+static int
+each_in_index(struct each *e, struct str prefix, struct sums_cursor *cursor, struct err *err)
+{
+	struct stream *s = e->stream;
+
+	if (!s->subjects.partial ||
+	    sums_each_from(s->store->sums, s->uid, prefix, cursor, each_found, e) == SUMS_OK)
+		return (0);
+	s->sums_doubtful = s->store->sums_damaged = true;
+	return (err_set(err, "the index of the stream has to be made again"));
+}
+
 static bool
 each_in_memory(void *arg, struct prefix_link *link)
 {
@@ -404,14 +416,28 @@ stream_sums_each(struct stream *s, struct str prefix, bool (*fn)(void *, struct 
 	if (s->sums_doubtful && stream_sums_make(s, err) != 0)
 		return (STORE_ERROR);
 	(void)catch_up_some(s, NULL);
-	if (s->subjects.partial &&
-	    sums_each(s->store->sums, s->uid, prefix, each_found, &e) != SUMS_OK) {
-		s->sums_doubtful = s->store->sums_damaged = true;
-		err_set(err, "the index of the stream has to be made again");
+	if (each_in_index(&e, prefix, &(struct sums_cursor){ .n = 0 }, err) != 0)
 		return (STORE_BUSY);
-	}
 	if (!e.stopped)
 		(void)prefixes_each(&s->subjects.prefixes, prefix, each_in_memory, &e);
+	return (STORE_OK);
+}
+
+enum store_result
+stream_sums_walk(struct stream *s, struct str prefix, struct sums_walk *w,
+    bool (*fn)(void *, struct str, struct sum *), void *arg, struct err *err)
+{
+	struct each e = { .stream = s, .fn = fn, .arg = arg };
+
+	while (!w->done && w->slot < s->subjects.size) {
+		struct subject_sum *at = s->subjects.slots[w->slot++];
+
+		if (at != NULL && !each_in_memory(&e, &at->link))
+			return (STORE_OK);
+	}
+	if (!w->done && each_in_index(&e, prefix, &w->cursor, err) != 0)
+		return (STORE_BUSY);
+	w->done = !e.stopped;
 	return (STORE_OK);
 }
 
@@ -516,7 +542,8 @@ store_sums_trim(struct store *store)
 	if (total <= most)
 		return;
 	for (struct stream *s = store->all; s != NULL; s = s->next_all)
-		subjects_trim(&s->subjects,
-		    (size_t)((double)s->subjects.bytes * (double)most / (double)total),
-		    s->sums_landed);
+		if (!page_is_running(s))
+			subjects_trim(&s->subjects,
+			    (size_t)((double)s->subjects.bytes * (double)most / (double)total),
+			    s->sums_landed);
 }

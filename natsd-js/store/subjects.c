@@ -84,6 +84,7 @@ subjects_add(struct subjects *t, struct str subject)
 		memcpy(s->text, subject.p, subject.n);
 	place(t, s);
 	t->used++;
+	t->changes++;
 	t->bytes += bytes_of(s) + t->prefixes.bytes - grouped;
 	return (s);
 }
@@ -107,6 +108,7 @@ subjects_forget(struct subjects *t, struct subject_sum *s)
 		gap = i;
 	}
 	t->used--;
+	t->changes++;
 	prefixes_remove(&t->prefixes, subject_text(s), &s->link);
 	t->bytes -= bytes_of(s) + grouped - t->prefixes.bytes;
 	t->dirty -= s->dirty;
@@ -178,6 +180,7 @@ subjects_clear(struct subjects *t)
 	prefixes_clear(&t->prefixes);
 	t->used = t->bytes = t->dirty = t->behind = 0;
 	t->count = 0;
+	t->changes++;
 	t->partial = false;
 }
 

@@ -36,6 +36,7 @@ struct subjects {
 	size_t behind; /* the same */
 	size_t behind_at; /* none before this slot */
 	size_t hand;  /* where the next one to give up is looked for */
+	uint64_t changes; /* of the slots, ever */
 	uint64_t count; /* subjects with messages, in memory or not */
 	bool partial;	/* some are not in memory */
 };

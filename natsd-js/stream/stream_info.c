@@ -17,6 +17,7 @@ void
 subject_page_read(struct subject_page *page, struct js_stream *s, struct str filter, int64_t offset)
 {
 	struct stream_filter *f;
+	enum store_result r;
 	struct json_out j;
 	struct err err;
 
@@ -26,8 +27,10 @@ subject_page_read(struct subject_page *page, struct js_stream *s, struct str fil
 	f = must_have(stream_filter_new(s->stored, &filter, 1));
 	json_begin(&j, &page->counts, 0);
 	json_object_begin(&j);
-	if (stream_subjects_page(f, offset < 0 ? 0 : (uint64_t)offset, SUBJECTS_PAGE, write_subject,
-		&j, &page->total, &err) != STORE_OK)
+	r = stream_subjects_page(f, offset < 0 ? 0 : (uint64_t)offset, SUBJECTS_PAGE, write_subject,
+	    &j, &page->total, &err);
+	page->unfinished = r == STORE_BUSY;
+	if (r != STORE_OK && r != STORE_BUSY)
 		log_error("stream " STREAM_FMT ": listing subjects: %s", STREAM_ARG(s), err.text);
 	json_object_end(&j);
 	must(json_end(&j));

@@ -15,6 +15,7 @@ enum info_part {	   /* bits */
 
 /* One page of the subjects that match a filter, sorted.  An empty filter matches none. */
 struct subject_page {
+	bool unfinished; /* the listing is long: read it again in the next turn */
 	uint64_t total;
 	struct buf counts; /* a JSON object */
 };

@@ -8,6 +8,7 @@
 #include "natsd-js/stream/task.h"
 
 #define TASKS_KEY STR("tasks")
+#define PURGE_SPAN 4096u /* sequences of one slice */
 #define TASK_BYTES (1 + 4 * 8 + 5 * 4) /* stored, without its texts */
 #define ERASE_WAIT_NS (30 * NS_PER_S)
 #define REQUEST_KEPT_MAX ((size_t)256 << 10) /* of the request's body, for the audit event */
@@ -27,6 +28,18 @@ struct task {
 
 /* ---- one slice ---- */
 
+/* The store reads each message that goes, unless all do. */
+static enum store_result
+purge_below(struct stream *stored, uint64_t seq, uint64_t *purged, struct err *err)
+{
+	uint64_t first = stream_first_seq(stored);
+	bool part = seq <= stream_last_seq(stored) && seq > first && seq - first > PURGE_SPAN &&
+	    stream_messages(stored) > PURGE_SPAN;
+	enum store_result r = stream_purge_below(stored, part ? first + PURGE_SPAN : seq, purged, err);
+
+	return (r == STORE_OK && part ? STORE_BUSY : r);
+}
+
 static enum store_result
 purge_slice(struct js_stream *s, struct task *t, struct err *err)
 {
@@ -37,7 +50,7 @@ purge_slice(struct js_stream *s, struct task *t, struct err *err)
 	if (t->filter.n > 0)
 		r = stream_purge_filter(s->stored, t->filter, t->seq, t->keep, &purged, err);
 	else if (t->seq > 0)
-		r = stream_purge_below(s->stored, t->seq, &purged, err);
+		r = purge_below(s->stored, t->seq, &purged, err);
 	else
 		r = stream_purge_keep(s->stored, t->keep, &purged, err);
 	s->purging = false;

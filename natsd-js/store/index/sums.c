@@ -473,8 +473,8 @@ sums_find(struct sums *s, uint64_t uid, struct str subject, struct sum *sum)
 }
 
 static enum sums_result
-each(struct sums *s, struct sums_merge *m, bool (*fn)(void *, struct str, bool, const struct sum *),
-    void *arg)
+each(struct sums *s, struct sums_merge *m, struct sums_cursor *cursor,
+    bool (*fn)(void *, struct str, bool, const struct sum *), void *arg)
 {
 	const struct merge_part *p;
 	struct sum sum;
@@ -483,16 +483,27 @@ each(struct sums *s, struct sums_merge *m, bool (*fn)(void *, struct str, bool, 
 	while ((p = merge_next(m)) != NULL) {
 		if (p->value.mv_size == 0)
 			continue;
-		if (sums_value_read(s, &p->key, &p->value, &sum, &text) != 0)
+		if (p->key.mv_size > KEY_MAX || sums_value_read(s, &p->key, &p->value, &sum, &text) != 0)
 			return (SUMS_ERROR);
-		if (!fn(arg, text, text.n > 0 && text.n <= KEY_TEXT_MAX, &sum))
-			break;
+		if (fn(arg, text, text.n > 0 && text.n <= KEY_TEXT_MAX, &sum))
+			continue;
+		memcpy(cursor->key, p->key.mv_data, p->key.mv_size);
+		cursor->key[p->key.mv_size] = 0; /* the lowest key above it */
+		cursor->n = p->key.mv_size + 1;
+		break;
 	}
 	return (m->error == 0 ? SUMS_OK : SUMS_ERROR);
 }
 
 enum sums_result
 sums_each(struct sums *s, uint64_t uid, struct str prefix,
+    bool (*fn)(void *, struct str, bool, const struct sum *), void *arg)
+{
+	return (sums_each_from(s, uid, prefix, &(struct sums_cursor){ .n = 0 }, fn, arg));
+}
+
+enum sums_result
+sums_each_from(struct sums *s, uint64_t uid, struct str prefix, struct sums_cursor *cursor,
     bool (*fn)(void *, struct str, bool, const struct sum *), void *arg)
 {
 	uint8_t bytes[KEY_MAX];
@@ -511,10 +522,12 @@ sums_each(struct sums *s, uint64_t uid, struct str prefix,
 	if (result == SUMS_OK) {
 		runs = sums_runs_see(s);
 		merge_begin(&m, bytes, n);
+		if (cursor->n > 0)
+			m.from = (MDB_val){ .mv_size = cursor->n, .mv_data = cursor->key };
 		merge_add(&m, UINT64_MAX, s->reader, s->fresh);
 		for (unsigned i = 0; i < runs->count && runs->list[i]->serial >= since; i++)
 			merge_add(&m, runs->list[i]->serial, runs->list[i]->txn, runs->list[i]->table);
-		result = each(s, &m, fn, arg);
+		result = each(s, &m, cursor, fn, arg);
 		merge_end(&m);
 	}
 	mdb_txn_reset(s->reader);

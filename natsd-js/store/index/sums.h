@@ -74,6 +74,14 @@ enum sums_result sums_find(struct sums *, uint64_t uid, struct str subject, stru
 enum sums_result sums_each(struct sums *, uint64_t uid, struct str prefix,
     bool (*fn)(void *, struct str text, bool whole, const struct sum *), void *arg);
 
+/* sums_each_from - the same, behind the subject at which fn last returned false. */
+struct sums_cursor { /* zeroed: at the beginning */
+	uint8_t key[511];
+	size_t n;
+};
+enum sums_result sums_each_from(struct sums *, uint64_t uid, struct str prefix, struct sums_cursor *,
+    bool (*fn)(void *, struct str text, bool whole, const struct sum *), void *arg);
+
 /*
  * sums_verify - some more of the stream, `n` keys, all of one moment: are they what the point says,
  *	and are they found?  What is not found could not be told from what is not there.  Another

@@ -8,6 +8,11 @@
 void
 merge_begin(struct sums_merge *m, const uint8_t *prefix, size_t n)
 {
+	static const uint8_t first[8] = { 0, 0, 0, 0, 0, 0, 0, 1 };
+	const uint8_t *from = n > 0 ? prefix : first;
+
+	m->from.mv_size = n > 0 ? n : sizeof(first);
+	memcpy(&m->from.mv_data, &from, sizeof(from)); /* only read from */
 	m->count = 0;
 	m->error = 0;
 	m->prefix = prefix;
@@ -60,8 +65,6 @@ part_new(struct sums_merge *m, uint64_t serial)
 void
 merge_add(struct sums_merge *m, uint64_t serial, MDB_txn *txn, MDB_dbi table)
 {
-	static const uint8_t first[8] = { 0, 0, 0, 0, 0, 0, 0, 1 };
-	const uint8_t *from = m->prefix_n > 0 ? m->prefix : first;
 	struct merge_part *p = part_new(m, serial);
 	int error = mdb_cursor_open(txn, table, &p->cursor);
 
@@ -72,8 +75,7 @@ merge_add(struct sums_merge *m, uint64_t serial, MDB_txn *txn, MDB_dbi table)
 		m->error = error;
 		return;
 	}
-	p->key.mv_size = m->prefix_n > 0 ? m->prefix_n : sizeof(first);
-	memcpy(&p->key.mv_data, &from, sizeof(from));
+	p->key = m->from;
 	cursor_move(m, p, MDB_SET_RANGE);
 }
 

@@ -25,6 +25,7 @@ struct merge_part {
 struct sums_merge {
 	struct merge_part parts[SUMS_RUNS_MAX + 2];
 	unsigned count;
+	MDB_val from; /* parts that are added begin at this key; merge_begin sets it to the prefix */
 	const uint8_t *prefix; /* of all keys; the caller's */
 	size_t prefix_n;
 	int error; /* of LMDB; sticky */

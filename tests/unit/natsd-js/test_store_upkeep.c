@@ -25,6 +25,7 @@ store_start(void)
 	struct store_options o = rig_options();
 
 	ck_assert_int_eq(coding_keys_add(&keys, STR("secret"), NULL), 0);
+	o.journal.segment_bytes = o.block_bytes = 2u << 20;
 	o.keys = &keys;
 	o.index = index_dir;
 	o.subject_cache = 1;
@@ -38,7 +39,7 @@ add_keys(unsigned from, unsigned to)
 	char subject[32];
 
 	for (unsigned i = from; i < to; i++) {
-		snprintf(subject, sizeof(subject), "k.%03u.v", i);
+		snprintf(subject, sizeof(subject), "k.%05u.v", i);
 		ck_assert(stream_append(rig_find(store, "S"),
 		    &(struct store_message){ .subject = str_of(subject) }, NULL) == STORE_OK);
 	}
@@ -71,7 +72,7 @@ is_next_key(void *arg, struct str subject, const struct filter_state *state)
 	unsigned *next = arg;
 	char expected[32];
 
-	snprintf(expected, sizeof(expected), "k.%03u.v", (*next)++);
+	snprintf(expected, sizeof(expected), "k.%05u.v", (*next)++);
 	ck_assert(str_eq(subject, str_of(expected)));
 	ck_assert_uint_eq(state->messages, 1);
 }
@@ -80,7 +81,7 @@ is_next_key(void *arg, struct str subject, const struct filter_state *state)
 static void
 expect_keys(unsigned count)
 {
-	const struct str parts[] = { STR("k.001.*"), STR("k.*.v"), STR("k.002.v") };
+	const struct str parts[] = { STR("k.00001.*"), STR("k.*.v"), STR("k.00002.v") };
 	struct stream_filter *f = stream_filter_new(rig_find(store, "S"), parts, 3);
 	unsigned next = 0;
 	uint64_t total;
@@ -109,10 +110,39 @@ START_TEST(a_prefix_visits_only_its_subjects)
 
 	begin();
 	add_keys(50, 100); /* these are in memory only */
-	stream_sums_each(rig_find(store, "S"), STR("k.007."), count_visit, &visits, NULL);
-	stream_sums_each(rig_find(store, "S"), STR("k.077."), count_visit, &visits, NULL);
+	stream_sums_each(rig_find(store, "S"), STR("k.00007."), count_visit, &visits, NULL);
+	stream_sums_each(rig_find(store, "S"), STR("k.00077."), count_visit, &visits, NULL);
 	ck_assert_uint_eq(visits, 2);
 	expect_keys(100);
+	end();
+}
+END_TEST
+
+START_TEST(a_long_listing_works_in_slices)
+{
+	unsigned count = 20000, next = 5000, slices = 0;
+	struct stream_filter *f;
+	uint64_t total;
+
+	begin();
+	ck_assert(store_has_room(store, 0));
+	add_keys(50, 11000);
+	rig_checkpoint(store);
+	ck_assert(store_has_room(store, 0));
+	add_keys(11000, count);
+	f = stream_filter_new(rig_find(store, "S"), &STR("k.>"), 1);
+	while (stream_subjects_page(f, 5000, 10000, is_next_key, &next, &total, NULL) == STORE_BUSY) {
+		if (++slices == 2)
+			rig_checkpoint(store);
+		if (slices == 3 && _i == 1) { /* a change in between */
+			add_keys(count, count + 1);
+			count++;
+		}
+	}
+	ck_assert_uint_ge(slices, 3);
+	ck_assert_uint_eq(total, count);
+	ck_assert_uint_eq(next, 15000);
+	stream_filter_free(f);
 	end();
 }
 END_TEST
@@ -261,6 +291,7 @@ END_TEST
 UNIT_MAIN("store_upkeep",
     tcase_set_timeout(tc, 60);
     tcase_add_test(tc, a_prefix_visits_only_its_subjects);
+    tcase_add_loop_test(tc, a_long_listing_works_in_slices, 0, 2);
     tcase_add_test(tc, the_index_gets_a_new_key_before_its_nonces_run_out);
     tcase_add_test(tc, the_index_is_written_again_after_its_meta_page_failed);
     tcase_add_test(tc, quarantine_needs_no_rename_between_folders);

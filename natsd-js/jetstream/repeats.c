@@ -1,0 +1,155 @@
+#include "config.h"
+
+#include "common/base/checksum.h"
+#include "common/text/header.h"
+#include "natsd-js/jetstream/account.h"
+#include "natsd-js/jetstream/repeats.h"
+
+#define KEPT_NS (5 * NS_PER_S)
+#define AWAITED_NS (600 * NS_PER_S)
+#define BYTES_MAX ((size_t)64 << 20) /* of one list; beyond it the oldest go early */
+
+struct kept { /* the texts follow */
+	STAILQ_ENTRY(kept) link;
+	uint64_t key;
+	uint64_t request; /* of one that is awaited: the key that its reply will get */
+	uint32_t account;
+	int64_t until;
+	struct lane *lane;
+	struct str headers, payload;
+};
+
+struct kept_list {
+	STAILQ_HEAD(, kept) by_age;
+	struct id_table by_key;
+	size_t bytes;
+};
+
+struct repeats {
+	uint64_t seed; /* of the keys, so that clients cannot make them collide */
+	struct kept_list replies, awaited;
+};
+
+static size_t
+bytes_of(const struct kept *k)
+{
+	return (sizeof(*k) + k->headers.n + k->payload.n);
+}
+
+static void
+list_expire(struct kept_list *l, int64_t now)
+{
+	struct kept *k;
+
+	while ((k = STAILQ_FIRST(&l->by_age)) != NULL && (k->until <= now || l->bytes > BYTES_MAX)) {
+		STAILQ_REMOVE_HEAD(&l->by_age, link);
+		if (id_table_get(&l->by_key, k->key) == k)
+			id_table_remove(&l->by_key, k->key);
+		l->bytes -= bytes_of(k);
+		free(k);
+	}
+}
+
+static void
+list_add(struct kept_list *l, const struct kept *like)
+{
+	struct kept *k = must_alloc(bytes_of(like));
+	char *text = (char *)(k + 1);
+
+	*k = *like;
+	k->headers = str_place(&text, like->headers);
+	k->payload = str_place(&text, like->payload);
+	STAILQ_INSERT_TAIL(&l->by_age, k, link);
+	must(id_table_put(&l->by_key, k->key, k));
+	l->bytes += bytes_of(k);
+}
+
+static uint64_t
+hash_on(uint64_t hash, struct str text)
+{
+	return (XXH3_64bits_withSeed(text.p, text.n, hash) | 1);
+}
+
+static uint64_t
+key_of(const struct request *rq, struct str text)
+{
+	struct repeats *r = rq->js->repeats;
+
+	if (r == NULL) {
+		r = rq->js->repeats = must_alloc(sizeof(*r));
+		r->seed = random_u64();
+		STAILQ_INIT(&r->replies.by_age);
+		STAILQ_INIT(&r->awaited.by_age);
+	}
+	return (hash_on(hash_on(r->seed + rq->msg.account, rq->msg.subject), text));
+}
+
+/* 0: it has no id. */
+static uint64_t
+request_key(const struct request *rq)
+{
+	struct str id = header_get(rq->msg.headers, STR("Nats-Request-Id"));
+
+	return (id.n == 0 ? 0 : hash_on(key_of(rq, id), rq->msg.payload));
+}
+
+bool
+repeats_answer(struct request *rq)
+{
+	uint64_t key = request_key(rq);
+	const struct kept *k = key == 0 ? NULL : id_table_get(&rq->js->repeats->replies.by_key, key);
+
+	if (k == NULL || k->until <= rq->js->now || k->account != rq->msg.account)
+		return (false);
+	rq->lane = k->lane; /* it must not overtake the commit of the first reply */
+	if (request_needs_room(rq, 0))
+		request_reply(rq, k->headers, k->payload);
+	return (true);
+}
+
+void
+repeats_await(const struct request *rq)
+{
+	uint64_t key = request_key(rq);
+
+	if (key != 0)
+		list_add(&rq->js->repeats->awaited, &(struct kept){ .key = key_of(rq, rq->msg.reply),
+		    .request = key, .until = rq->js->now + AWAITED_NS });
+}
+
+void
+repeats_keep(const struct request *rq, struct str headers, struct str payload)
+{
+	uint64_t key = request_key(rq);
+	struct repeats *r = rq->js->repeats;
+	const struct kept *awaited;
+
+	if (r == NULL)
+		return;
+	awaited = key != 0 ? NULL : id_table_get(&r->awaited.by_key, key_of(rq, rq->msg.reply));
+	if (awaited != NULL) {
+		key = awaited->request;
+		id_table_remove(&r->awaited.by_key, awaited->key);
+	}
+	if (key != 0)
+		list_add(&r->replies, &(struct kept){ .key = key, .account = rq->msg.account,
+		    .until = rq->js->now + KEPT_NS, .lane = rq->lane, .headers = headers,
+		    .payload = payload });
+}
+
+void
+repeats_expire(struct jetstream *js, int64_t now)
+{
+	struct repeats *r = js->repeats;
+
+	if (r == NULL)
+		return;
+	list_expire(&r->replies, now);
+	list_expire(&r->awaited, now);
+	if (r->replies.bytes + r->awaited.bytes > 0)
+		return;
+	id_table_free(&r->replies.by_key);
+	id_table_free(&r->awaited.by_key);
+	free(r);
+	js->repeats = NULL;
+}

@@ -1,0 +1,23 @@
+/*
+ * repeats - API requests with the header Nats-Request-Id: the same id, subject and body within five
+ * seconds of the reply get that reply again, and do not run.
+ *
+ * The replies are kept in memory, so a restart of natsd-js forgets them.
+ */
+#ifndef NATSD_JS_JETSTREAM_REPEATS_H
+#define NATSD_JS_JETSTREAM_REPEATS_H
+
+#include "natsd-js/jetstream/request.h"
+
+/* repeats_answer - true: the request is a repetition, and has been dealt with. */
+bool repeats_answer(struct request *);
+
+/* repeats_await - the request will be answered later, when only its reply subject is known.
+ * repeats_keep - its reply, now or then.  Both ignore requests without an id. */
+void repeats_await(const struct request *);
+void repeats_keep(const struct request *, struct str headers, struct str payload);
+
+/* repeats_expire - frees the replies that are too old at that time; TIMER_NEVER: everything. */
+void repeats_expire(struct jetstream *, int64_t now);
+
+#endif

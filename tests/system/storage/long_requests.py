@@ -1,0 +1,77 @@
+#!/usr/bin/env python3
+"""API requests that take long, are repeated, or outlast natsd-js."""
+
+import datetime
+import json
+import os
+import signal
+import sys
+import time
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
+
+from natsd import equal, main, seconds, test, true, wait_until
+from storage_client import JetStream, settings
+
+on_files = test(config=settings(), natsd_only=True)
+
+
+@on_files
+def other_streams_answer_during_long_work(server):
+	count = 30000
+	with JetStream(server) as js:
+		for name in "ST":
+			js.create(name, storage="memory")
+		js.send(b"".join(b"PUB S.%05d 0\r\n\r\n" % i for i in range(count)))
+		equal(js.state("S")["messages"], count)
+
+		def beside(verb, body):
+			js.send(f"PUB $JS.API.STREAM.{verb}.S {js.inbox} {len(body)}\r\n{body}\r\nPUB T.x {js.inbox} 0\r\n\r\n".encode())
+			first, second = (json.loads(m.payload) for m in js.msgs(2))
+			equal(first.get("stream"), "T", "the first reply")
+			return second
+
+		listed = beside("INFO", '{"subjects_filter":"S.*","offset":7}')
+		true(list(listed["state"]["subjects"]) == [f"S.{i:05}" for i in range(7, count)], "the page")
+		equal(beside("PURGE", f'{{"seq":{count}}}')["purged"], count - 1)
+
+
+@on_files
+def a_repeated_request_id_gets_the_first_reply(server):
+	with JetStream(server) as js, JetStream(server) as audit:
+		js.create("S")
+		js.pipeline([("S.x", b"")] * 3)
+		audit.sub("$JS.EVENT.ADVISORY.API")
+		audit.flush()
+
+		def ask(verb, body=b"", request_id="one"):
+			return js.store(f"$JS.API.STREAM.{verb}.S", body, {"Nats-Request-Id": request_id})
+
+		equal([ask("MSG.DELETE", b'{"seq":1}').get("success") for _ in range(2)], [True, True], "a deferred reply")
+		begin = time.monotonic()
+		equal([ask("PURGE", request_id=i)["purged"] for i in ("one", "one", "two")], [2, 2, 0])
+		js.state("S")
+		equal([json.loads(m.payload)["subject"].split(".")[-2] for m in audit.msgs(4)], ["DELETE", "PURGE", "PURGE", "INFO"])
+		wait_until(lambda: ask("PURGE")["purged"] == 0, "the id to be forgotten", every=0.1)
+		true(time.monotonic() - begin > 4.9, "it was forgotten early")
+
+
+@on_files
+def a_pause_outlasts_natsd_js(server):
+	server.tolerant = True
+	with JetStream(server) as js, JetStream(server) as events:
+		js.create("S")
+		js.store("S.x", b"held")
+		js.must("CONSUMER.CREATE.S.C", stream_name="S", config={"durable_name": "C", "ack_policy": "explicit"})
+		events.sub("$JS.EVENT.ADVISORY.CONSUMER.PAUSE.S.C")
+		events.flush()
+		until = time.time() + seconds(1.5)
+		text = datetime.datetime.fromtimestamp(until, datetime.timezone.utc).isoformat()
+		true(js.must("CONSUMER.PAUSE.S.C", pause_until=text)["paused"], "not paused")
+		os.kill(server.role("js"), signal.SIGKILL)
+		equal(js.pull("S", "C").payload, b"held")
+		true(time.time() >= until - 0.001, "delivered during the pause")
+		equal([json.loads(m.payload)["paused"] for m in events.msgs(2)], [True, False])
+
+
+main()
