@@ -53,7 +53,7 @@ static bool
 is_deliverable(struct str subject)
 {
 	for (size_t i = 0; i < subject.n; i++)
-		if (memchr(" \t\r\n", subject.p[i], 4) != NULL)
+		if (subject.p[i] != '\0' && strchr(" \t\r\n", subject.p[i]) != NULL)
 			return (false);
 	return (subject.n > 0 && subject.n <= FRAME_SUBJECT_MAX);
 }

@@ -245,6 +245,8 @@ check_stream(struct list *faults, const struct js_stream *s, uint32_t parts)
 		write_fault(faults, s, "could not be recovered", s->offline);
 	} else if (fenced != NULL || s->lane->failure != NULL) {
 		write_fault(faults, s, "write error", fenced != NULL ? fenced : s->lane->failure);
+	} else if (s->lane->index == STORAGE_FILE && store_is_full(s->lane->store)) {
+		write_fault(faults, s, "write error", "the disk is full");
 	} else if ((lost = stream_lost(s->stored, (parts & QUERY_PAST_LOSSES) != 0)) > 0) {
 		snprintf(count, sizeof(count), "%llu message(s) lost", (unsigned long long)lost);
 		write_fault(faults, s, "is damaged", count);

@@ -456,9 +456,13 @@ space_begin(struct store *store, struct mono now)
 static bool
 wants(const struct store *store, struct mono now)
 {
-	if (!store_is_dirty(store))
-		return (false);
 	if (mono_diff_ns(now, store->retry_at) < 0)
+		return (false);
+	/* An erasure waits for the commits that share its segment, even for empty ones. */
+	if (journal_wiped(store->journal) < store->wipe && store->stuck_count == 0 &&
+	    mono_diff_ns(now, store->cut_at) >= WIPE_MS * NS_PER_MS)
+		return (true);
+	if (!store_is_dirty(store))
 		return (false);
 	if (keep_waits(store) + store->loose_bytes + store->large_heads >
 	    store->options.write_cache || store->sums_full || store->cut_wanted)
@@ -466,11 +470,7 @@ wants(const struct store *store, struct mono now)
 	if (journal_is_half_full(store))
 		return (true);
 	/* Only a checkpoint frees the space of what was removed. */
-	if (space_is_full(store, NULL) && mono_diff_ns(now, store->cut_at) >= FULL_MS * NS_PER_MS)
-		return (true);
-	/* An erasure waits for the commits that share its segment. */
-	if (journal_wiped(store->journal) < store->wipe && store->stuck_count == 0 &&
-	    mono_diff_ns(now, store->cut_at) >= WIPE_MS * NS_PER_MS)
+	if (store_is_full(store) && mono_diff_ns(now, store->cut_at) >= FULL_MS * NS_PER_MS)
 		return (true);
 	return (mono_diff_ns(now, store->cut_at) >= store->options.write_age_ns);
 }

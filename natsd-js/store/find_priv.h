@@ -51,16 +51,6 @@ enum store_result filter_next(struct stream_filter *, uint64_t from, uint64_t *s
 /* sum_settle - makes first and last of a copy of a sum exact. */
 enum store_result sum_settle(struct stream *, struct str subject, struct sum *, struct err *);
 
-/* stream_sums_walk - after stream_sums_each: the same, but it goes on where fn has stopped it, as
- * long as subjects.changes stays the same (stream_sums.c). */
-struct sums_walk {
-	size_t slot;
-	struct sums_cursor cursor;
-	bool done;
-};
-enum store_result stream_sums_walk(struct stream *, struct str prefix, struct sums_walk *,
-    bool (*fn)(void *, struct str, struct sum *), void *arg, struct err *);
-
 /* find_list.c */
 struct str filter_prefix(const struct stream_filter *); /* of all subjects that match */
 

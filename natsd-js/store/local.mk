@@ -19,7 +19,7 @@ natsd_js_store_libstore_a_SOURCES = \
 	natsd-js/store/record.h natsd-js/store/record.c natsd-js/store/recover.c \
 	natsd-js/store/remove.c natsd-js/store/seqset.h natsd-js/store/seqset.c \
 	natsd-js/store/small.c natsd-js/store/space.h natsd-js/store/space.c natsd-js/store/state_file.c \
-	natsd-js/store/stream_sums.c natsd-js/store/index/sums.h natsd-js/store/index/sums.c \
+	natsd-js/store/stream_sums.h natsd-js/store/stream_sums.c natsd-js/store/index/sums.h natsd-js/store/index/sums.c \
 	natsd-js/store/index/sums_pairs.h natsd-js/store/index/sums_pairs.c natsd-js/store/index/sums_merge.h natsd-js/store/index/sums_merge.c \
 	natsd-js/store/index/sums_priv.h natsd-js/store/index/sums_run.h natsd-js/store/index/sums_run.c natsd-js/store/index/sums_seal.h natsd-js/store/index/sums_seal.c \
 	natsd-js/store/index/sums_places.h natsd-js/store/index/sums_places.c natsd-js/store/index/sums_write.c natsd-js/store/index/sums_verify.c \

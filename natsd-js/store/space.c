@@ -120,6 +120,12 @@ space_is_full(const struct store *store, struct err *err)
 	return (full);
 }
 
+bool
+store_is_full(const struct store *store)
+{
+	return (space_is_full(store, NULL));
+}
+
 /* ---- on the thread of the jobs ---- */
 
 /* Pseudo-random bytes: zeros take no space on a file system that compresses or deduplicates. */

@@ -126,6 +126,9 @@ enum journal_ran store_run(struct store *);
 /* store_wait - until all that was submitted is done; STORE_ERROR when the journal fails. */
 enum store_result store_wait(struct store *, struct err *);
 
+/* store_is_full - it refuses messages until the disk has more free space. */
+bool store_is_full(const struct store *);
+
 /* store_cached_bytes - of messages that are not in their block files yet. */
 uint64_t store_cached_bytes(const struct store *);
 
@@ -223,7 +226,7 @@ struct stream_state {
 	int64_t last_time;
 	uint64_t deleted;  /* sequences between first and last that hold nothing */
 	uint64_t lost;	   /* of these: the medium lost them */
-	uint64_t subjects; /* when thousands came at once, for a moment: at most so many */
+	uint64_t subjects;
 	uint64_t blocks;
 };
 void stream_state(struct stream *, struct stream_state *);

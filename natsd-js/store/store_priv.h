@@ -26,7 +26,7 @@
 #include "natsd-js/store/seqset.h"
 #include "natsd-js/store/space.h"
 #include "natsd-js/store/store.h"
-#include "natsd-js/store/subjects.h"
+#include "natsd-js/store/stream_sums.h"
 #include "natsd-js/store/index/sums.h"
 
 #define STORE_BUCKETS 4096u
@@ -644,32 +644,6 @@ uint8_t *large_load(struct store *, uint64_t uid, const struct large_head *, str
     struct err *);
 bool large_is_absent(const struct err *);
 bool large_holds(struct store *, const struct journal_entry *);
-
-/* stream_sums.c */
-/* stream_sum - of a subject that has messages; NULL.  stream_sum_get - also when it has none; NULL:
- * no memory.  Both until the next of these calls.  stream_sum_out - a message of it goes. */
-struct subject_sum *stream_sum(struct stream *, struct str subject);
-struct subject_sum *stream_sum_get(struct stream *, struct str subject);
-/* stream_sum_later - as stream_sum_get, for a message that comes: the index is not asked yet.
- * store_sums_catch_up - it is, for some of those, in each turn; before they are written for all.
- * stream_sums_count - how many subjects there are: when thousands came at once at most so many. */
-struct subject_sum *stream_sum_later(struct stream *, struct str subject);
-void store_sums_catch_up(struct store *);
-uint64_t stream_sums_count(struct stream *);
-/* stream_sum_look - a copy of what is known of it, which brings nothing into memory: who only reads
- * pushes out nothing that is written.  false: it has no messages. */
-bool stream_sum_look(struct stream *, struct str subject, struct sum *);
-void stream_sum_out(struct stream *, struct subject_sum *, uint64_t seq);
-/* stream_sums_each - of the subjects that begin with prefix and perhaps others, in no order, until fn
- * says false; fn may not look up sums.  STORE_BUSY: again. */
-enum store_result stream_sums_each(struct stream *, struct str prefix,
-    bool (*fn)(void *, struct str subject, struct sum *), void *arg, struct err *);
-int stream_sums_open(struct stream *, struct err *); /* after its state */
-int stream_sums_make(struct stream *, struct err *); /* from its blocks */
-int stream_sums_cut(struct stream *, struct job *);  /* -1: no memory */
-void stream_sums_landed(struct stream *, const struct job *, bool failed);
-void store_sums_trim(struct store *);
-void store_sums_renew(struct store *); /* replaces a worn index; between two checkpoints */
 
 /* find_list.c */
 /* stream_filters_see - a subject has its first message.  stream_filters_renew - which there are is

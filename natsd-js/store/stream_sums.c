@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "natsd-js/store/find_priv.h"
+#include "natsd-js/store/store_priv.h"
 
 #define CATCH_UP_NS NS_PER_MS /* of a turn */
 
@@ -268,11 +268,7 @@ store_sums_catch_up(struct store *store)
 uint64_t
 stream_sums_count(struct stream *s)
 {
-	struct mono until = mono_now();
-
-	until.ns += CATCH_UP_NS;
-	if (s->subjects.behind > 0)
-		(void)catch_up_some(s, &until);
+	(void)catch_up_some(s, NULL);
 	return (s->subjects.count);
 }
 

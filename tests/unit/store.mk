@@ -200,3 +200,6 @@ tests_system_storage_natsd_js_SOURCES = $(natsd_js_natsd_js_SOURCES) \
 	tests/system/storage/power_cut_disk.c
 tests_system_storage_natsd_js_LDADD = tests/libdisktest.a $(natsd_js_natsd_js_LDADD)
 tests_system_storage_natsd_js_LDFLAGS = $(AM_LDFLAGS) -Wl,--wrap=store_open
+check_PROGRAMS += tests/system/storage/set_config
+tests_system_storage_set_config_SOURCES = tests/system/storage/set_config.c
+tests_system_storage_set_config_LDADD = natsd-js/store/libstore.a $(STORE_LIBS) $(COMMON_LIBS)

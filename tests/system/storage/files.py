@@ -5,14 +5,13 @@ and the kept stores of format 1."""
 import json
 import os
 import pwd
+import shutil
 import subprocess
 import sys
-import urllib.error
-import urllib.request
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 
-from natsd import add, equal, main, read_text, seconds, test, true, wait_until
+from natsd import add, build_dir, equal, main, read_text, seconds, test, true, wait_until
 from storage_client import (
 	JetStream,
 	check_sample,
@@ -22,6 +21,7 @@ from storage_client import (
 	describe,
 	file_server,
 	fill_sample,
+	page,
 	settings,
 	store_of,
 	tool,
@@ -31,16 +31,13 @@ from storage_client import (
 on_files = test(config=settings() + "\nnatsd { write_cache_age: 50ms }", natsd_only=True, http=True)
 
 
-def page(server, path):
-	try:
-		with urllib.request.urlopen(f"http://127.0.0.1:{server.http}{path}", timeout=seconds(20)) as reply:
-			return json.load(reply)
-	except urllib.error.HTTPError as reply:
-		return json.load(reply)
-
-
 def files_with(server, text, folder="."):
 	return [path for path, data in contents(store_of(server) / folder).items() if text in data]
+
+
+def hand_over(server):
+	if os.geteuid() == 0 and any(user.pw_name == "_natsjs" for user in pwd.getpwall()):
+		subprocess.run(["chown", "-fR", "_natsjs:", store_of(server)], check=False)
 
 
 def cached_bytes(server):
@@ -101,6 +98,7 @@ def an_unreadable_stream_is_offline_and_untouched(server):
 	with JetStream(server) as js:
 		folder = two_streams(server, js).parent
 	server.stop()
+	state = (folder / "state").read_bytes()
 	(folder / "state").write_bytes(b"rubbish" * 100)
 	before = contents(folder)
 	server.start()
@@ -109,8 +107,65 @@ def an_unreadable_stream_is_offline_and_untouched(server):
 		only_bad_is_named(server, js)
 		wait_until(lambda: cached_bytes(server) == 0, "a checkpoint")
 		true(contents(folder) == before, "its files were changed")
+	server.stop()
+	(folder / "state").write_bytes(state)
+	server.start()
+	with JetStream(server) as js:
+		equal((js.get("BAD", 20), page(server, "/healthz")["status"]), (b"<BAD 20>", "ok"))
+
+
+@on_files
+def a_configuration_of_a_later_release_is_offline(server):
+	with JetStream(server) as js:
+		folder = two_streams(server, js).parent
+		config = js.must("STREAM.INFO.BAD")["config"]
+	for change, reason in (({"novelty": 1}, '"novelty"'), ({"retention": "x"}, "x"), ({"metadata": {"_nats.req.level": "99"}}, "99")):
+		server.stop()
+		subprocess.run([f"{build_dir()}/tests/system/storage/set_config", store_of(server).parent, "BAD",
+		                json.dumps({**config, **change})], check=True)
+		hand_over(server)
+		before = contents(folder)
+		server.start()
+		with JetStream(server) as js:
+			error = js.ask("STREAM.INFO.BAD").get("error", {})
+			print("#", error)
+			true(error.get("err_code") == 10194 and reason in error["description"], f"{change}: {error}")
+			equal(js.must("STREAM.NAMES")["streams"], ["BAD", "GOOD"])
+			true(all(path.read_bytes() == data for path, data in before.items() if path.suffix == ".blk"), "blocks changed")
+	with JetStream(server) as js:
 		js.must("STREAM.DELETE.BAD")
 		equal(page(server, "/healthz")["status"], "ok")
+
+
+@on_files
+def a_shortened_block_loses_only_its_end(server):
+	with JetStream(server) as js:
+		block = two_streams(server, js)
+	server.stop()
+	os.truncate(block, block.read_bytes().index(b"<BAD 19>"))
+	for seq in (21, 22):
+		server.start()
+		with JetStream(server) as js:
+			equal(js.store("BAD.x", b"new")["seq"], seq)
+			equal([js.get("BAD", i) for i in (1, 18, 19, 20, 21)], [b"<BAD 1>", b"<BAD 18>", None, None, b"new"])
+		server.stop()
+
+
+@on_files
+def only_memory_streams_go_with_a_crash_and_the_index(server):
+	with JetStream(server) as js:
+		fill_sample(js, compression="s2")
+		js.create("M", storage="memory")
+		expected = describe(js)
+	for seq in (102, 103):
+		crash(server)
+		shutil.rmtree(store_of(server) / "index")
+		server.start()
+		with JetStream(server) as js:
+			equal(js.must("STREAM.NAMES")["streams"], ["S"])
+			check_sample(js, expected)
+			equal(js.store("S.more", b"more")["seq"], seq)
+			expected = describe(js)
 
 
 @on_files
@@ -203,8 +258,7 @@ def kept(variant):
 			expected = unpack(f"format1-{variant}", server.dir)
 			if variant == "plain":
 				equal(tool("verify", store_of(server).parent).returncode, 0)
-			if os.geteuid() == 0 and any(user.pw_name == "_natsjs" for user in pwd.getpwall()):
-				subprocess.run(["chown", "-fR", "_natsjs:", store_of(server)], check=False)
+			hand_over(server)
 			server.start()
 			with JetStream(server) as js:
 				check_sample(js, expected)

@@ -11,7 +11,7 @@ from pathlib import Path
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 
 from natsd import Skip, equal, main, seconds, test, true, wait_until
-from storage_client import JetStream, crash, file_server, store_of
+from storage_client import JetStream, crash, file_server, page, store_of
 
 LIBC = ctypes.CDLL(None, use_errno=True)
 NEW_MOUNTS, NEW_USER, PRIVATE_TREE, DETACH = 0x20000, 0x10000000, 0x44000, 2
@@ -33,7 +33,7 @@ CAN_MOUNT = enter_namespace()
 
 @contextlib.contextmanager
 def small_server():
-	with file_server("max_file_store: 10G", start=False) as server:
+	with file_server("max_file_store: 10G", start=False, http=True) as server:
 		top = store_of(server).parent
 		top.mkdir()
 		if not CAN_MOUNT or LIBC.mount(b"natsd", bytes(top), b"tmpfs", 0, b"size=160m") != 0:
@@ -83,6 +83,7 @@ def filled_by_another_program():
 		filler = fill(server)
 		last = publish_until_refused(js, "S.x", b"during") or 10
 		within(10 * 0.1, lambda: all("error" in js.store("S.x") for _ in range(10)), "ten refusals")
+		true("write error" in page(server, "/healthz").get("error", ""), "/healthz is silent")
 		equal(js.get("S", 1), b"before")
 		equal(js.request(js.pull("S", "C").reply, b"+ACK").header, b"")
 		equal(js.must("STREAM.PURGE.T")["purged"], 10)

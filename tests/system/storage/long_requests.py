@@ -22,8 +22,9 @@ def other_streams_answer_during_long_work(server):
 	with JetStream(server) as js:
 		for name in "ST":
 			js.create(name, storage="memory")
-		js.send(b"".join(b"PUB S.%05d 0\r\n\r\n" % i for i in range(count)))
-		equal(js.state("S")["messages"], count)
+		for start in range(0, count, 5000):
+			js.send(b"".join(b"PUB S.%05d 0\r\n\r\n" % i for i in range(start, start + 5000)))
+			equal(js.state("S")["messages"], start + 5000)
 
 		def beside(verb, body):
 			js.send(f"PUB $JS.API.STREAM.{verb}.S {js.inbox} {len(body)}\r\n{body}\r\nPUB T.x {js.inbox} 0\r\n\r\n".encode())

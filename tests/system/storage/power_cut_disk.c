@@ -42,7 +42,7 @@ static void
 check(bool good, const char *name)
 {
 	if (!good)
-		fatal("power cut disk: %s: %s", name, strerror(errno));
+		fatal("power cut disk: %s: errno %d", name, errno);
 }
 
 /* LMDB reaches the index by path, not through the disk. */

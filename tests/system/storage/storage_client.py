@@ -6,10 +6,12 @@ import os
 import random
 import subprocess
 import tarfile
+import urllib.error
+import urllib.request
 import zlib
 from pathlib import Path
 
-from natsd import Server, build_dir, equal, gone, kill_quietly, tree, true, wait_until
+from natsd import Server, build_dir, equal, gone, kill_quietly, seconds, tree, true, wait_until
 from wire import HEADERS, Client
 
 DATA = Path(__file__).parent / "data"
@@ -47,6 +49,14 @@ def crash(server):
 		kill_quietly(pid)
 	server.kill()
 	wait_until(lambda: all(gone(pid) for pid in pids), "all processes to end")
+
+
+def page(server, path):
+	try:
+		with urllib.request.urlopen(f"http://127.0.0.1:{server.http}{path}", timeout=seconds(20)) as reply:
+			return json.load(reply)
+	except urllib.error.HTTPError as reply:
+		return json.load(reply)
 
 
 def tool(*args):
