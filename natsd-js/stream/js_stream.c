@@ -1,5 +1,6 @@
 #include "config.h"
 
+#include "natsd-js/api/api_level.h"
 #include "natsd-js/batch/batch.h"
 #include "natsd-js/jetstream/advisory.h"
 #include "natsd-js/schedule/schedule.h"
@@ -186,9 +187,17 @@ read_config(struct stream *stored, struct err *err)
 		(void)err_set(err, "%s", fenced != NULL ? fenced : "its configuration is lost");
 		return (NULL);
 	}
-	if ((c = stream_config_read(text, true, &why)) == NULL)
+	if ((c = stream_config_read(text, true, &why)) == NULL) {
 		(void)err_set(err, "unsupported - config error: %s", why.text);
-	return (c);
+		return (NULL);
+	}
+	text = json_pairs_get(&c->metadata, STR("_nats.req.level"));
+	if (!api_level_asked(text))
+		return (c);
+	(void)err_set(err, "unsupported - required API level: " STR_FMT ", current API level: %u",
+	    STR_ARG(text), API_LEVEL);
+	stream_config_free(c);
+	return (NULL);
 }
 
 static void

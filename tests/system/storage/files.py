@@ -128,7 +128,6 @@ def a_configuration_of_a_later_release_is_offline(server):
 		server.start()
 		with JetStream(server) as js:
 			error = js.ask("STREAM.INFO.BAD").get("error", {})
-			print("#", error)
 			true(error.get("err_code") == 10194 and reason in error["description"], f"{change}: {error}")
 			equal(js.must("STREAM.NAMES")["streams"], ["BAD", "GOOD"])
 			true(all(path.read_bytes() == data for path, data in before.items() if path.suffix == ".blk"), "blocks changed")
