@@ -29,7 +29,8 @@ ERRORS = (
 	("jetstream { limits { duplicate_window: x } }", 'time: invalid duration "x"'),
 	('jetstream { domain: "a.b" }', "invalid domain name: may not contain ., * or >"),
 	('jetstream { domain: "a b" }', 'invalid domain name: derived "$JS.a b.API.>" is not a valid subject'),
-	("jetstream { domain: ACK }", 'invalid domain name: "ACK" is reserved'),
+	*((f"jetstream {{ domain: {name} }}", f'invalid domain name: "{name}" is reserved')
+	  for name in ("ACK", "FC", "SNAPSHOT", "EVENT")),
 	("accounts { A { jetstream { mem: x } } }", 'Expected a parseable size for "mem", got x'),
 	("accounts { A { jetstream { max_bytes: 1 } } }", 'Expected a parseable bool for "max_bytes", got 1'),
 	("feature_flags: 1", "error parsing feature flags: unsupported type int64"),

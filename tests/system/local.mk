@@ -78,6 +78,7 @@ clean-local-clients:
 
 include tests/system/supervisor.mk
 include tests/system/monitor.mk
+include tests/system/jetstream.mk
 
 # It looks at the outcome of the tests that the tables name.
 EXTRA_DIST += tests/conformance

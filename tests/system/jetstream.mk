@@ -1,0 +1,12 @@
+# JetStream's features, one topic a file; the same programs run against nats-server.
+JETSTREAM_SYSTEM_TESTS = \
+	tests/system/jetstream/sources.py \
+	tests/system/jetstream/batches.py \
+	tests/system/jetstream/crashes.py \
+	tests/system/jetstream/extremes.py \
+	tests/system/jetstream/delivery.py \
+	tests/system/jetstream/api.py \
+	tests/system/jetstream/schedules.py \
+	tests/system/jetstream/acks.py
+TESTS += $(JETSTREAM_SYSTEM_TESTS)
+dist_check_SCRIPTS += $(JETSTREAM_SYSTEM_TESTS) tests/system/jetstream/harness.py
