@@ -74,3 +74,23 @@ api_level_asked(struct str value)
 
 	return (value.n > 0 && num_parse_i64(value, INT64_MIN, API_LEVEL, &level) != 0);
 }
+
+int
+api_level_check(struct str json, struct err *err)
+{
+	static const struct json_field fields[] = { { .name = "metadata", .type = JSON_TYPE_PAIRS } };
+	static const struct json_record record = JSON_RECORD("StreamConfig", fields);
+	struct json_pairs metadata = { .n = 0 };
+	struct arena memory = ARENA_INIT;
+	char why[JSON_RECORD_WHY_MAX];
+	struct str level = STR_NONE;
+	int result = 0;
+
+	if (json_record_take(json, &record, &metadata, &memory, false, why) == 0)
+		level = json_pairs_get(&metadata, STR("_nats.req.level"));
+	if (api_level_asked(level))
+		result = err_set(err, "unsupported - required API level: " STR_FMT
+		    ", current API level: %u", STR_ARG(level), API_LEVEL);
+	arena_free(&memory);
+	return (result);
+}

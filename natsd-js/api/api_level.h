@@ -7,6 +7,7 @@
 #ifndef NATSD_JS_API_API_LEVEL_H
 #define NATSD_JS_API_API_LEVEL_H
 
+#include "common/base/err.h"
 #include "common/json/json_record.h"
 
 #define API_LEVEL 5u
@@ -23,5 +24,8 @@ bool api_level_same(const struct json_record *, size_t metadata, const void *, c
 
 /* api_level_asked - a request with this header (empty: without) needs more than there is. */
 bool api_level_asked(struct str value);
+
+/* api_level_check - -1: the metadata of this stored configuration needs more than there is. */
+int api_level_check(struct str json, struct err *);
 
 #endif

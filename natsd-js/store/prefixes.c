@@ -7,7 +7,7 @@
 #include "natsd-js/store/prefixes.h"
 
 #define TOKENS_MAX 12u	/* of a prefix; bounds the groups that one subject can make */
-#define GROUP_EXTRA 24u /* bytes of malloc and of the buckets, per group */
+#define GROUP_EXTRA 32u /* bytes of malloc and of the buckets, per group */
 
 struct prefix_group {
 	struct prefix_link link; /* among the groups of its parent; must be first */
@@ -122,7 +122,7 @@ group_get(struct prefixes *t, struct str prefix)
 		return (g);
 	if (prefix.n > 0 && (parent = group_get(t, prefix_of(prefix.p, prefix.n - 1))) == NULL)
 		return (NULL);
-	if ((t->count == t->size && grow(t) != 0) || (g = malloc(sizeof(*g) + prefix.n)) == NULL) {
+	if ((2 * t->count >= t->size && grow(t) != 0) || (g = malloc(sizeof(*g) + prefix.n)) == NULL) {
 		group_prune(t, parent);
 		return (NULL);
 	}

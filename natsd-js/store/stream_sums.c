@@ -428,6 +428,7 @@ stream_sums_walk(struct stream *s, struct str prefix, struct sums_walk *w,
 	while (!w->done && w->slot < s->subjects.size) {
 		struct subject_sum *at = s->subjects.slots[w->slot++];
 
+		subjects_prefetch(&s->subjects, w->slot);
 		if (at != NULL && !each_in_memory(&e, &at->link))
 			return (STORE_OK);
 	}
@@ -455,6 +456,7 @@ stream_sums_cut(struct stream *s, struct job *j)
 		struct subject_sum *at = t->slots[i];
 		struct sum sum;
 
+		subjects_prefetch(t, i);
 		if (at == NULL || !at->dirty)
 			continue;
 		sum = sum_of(at);

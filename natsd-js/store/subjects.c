@@ -17,7 +17,7 @@ find_hashed(const struct subjects *t, struct str subject, uint32_t hash)
 	if (t->size == 0)
 		return (NULL);
 	for (i = hash & (t->size - 1); t->slots[i] != NULL; i = (i + 1) & (t->size - 1))
-		if (t->slots[i]->hash == hash && str_eq(subject_text(t->slots[i]), subject))
+		if (t->hashes[i] == hash && str_eq(subject_text(t->slots[i]), subject))
 			return (t->slots[i]);
 	return (NULL);
 }
@@ -29,31 +29,34 @@ subjects_find(const struct subjects *t, struct str subject)
 }
 
 static void
-place(struct subjects *t, struct subject_sum *s)
+place(struct subjects *t, struct subject_sum *s, uint32_t hash)
 {
-	size_t i = s->hash & (t->size - 1);
+	size_t i = hash & (t->size - 1);
 
 	while (t->slots[i] != NULL)
 		i = (i + 1) & (t->size - 1);
 	t->slots[i] = s;
+	t->hashes[i] = hash;
 }
 
 static int
 grow(struct subjects *t)
 {
 	struct subject_sum **old = t->slots, **slots;
+	const uint32_t *old_hashes = t->hashes;
 	size_t old_size = t->size, size = old_size == 0 ? SIZE_FIRST : old_size * 2;
 
 	if ((t->used + 1) * 4 <= t->size * 3)
 		return (0);
-	slots = calloc(size, sizeof(struct subject_sum *));
+	slots = calloc(size, sizeof(struct subject_sum *) + sizeof(uint32_t));
 	if (slots == NULL)
 		return (-1);
 	t->slots = slots;
+	t->hashes = (uint32_t *)(slots + size);
 	t->size = size;
 	for (size_t i = 0; i < old_size; i++)
 		if (old[i] != NULL)
-			place(t, old[i]);
+			place(t, old[i], old_hashes[i]);
 	free(old);
 	t->behind_at = 0;
 	return (0);
@@ -82,7 +85,7 @@ subjects_add(struct subjects *t, struct str subject)
 	s->hash = (uint32_t)subject_hash(subject);
 	if (subject.n > 0)
 		memcpy(s->text, subject.p, subject.n);
-	place(t, s);
+	place(t, s, s->hash);
 	t->used++;
 	t->changes++;
 	t->bytes += bytes_of(s) + t->prefixes.bytes - grouped;
@@ -99,11 +102,12 @@ subjects_forget(struct subjects *t, struct subject_sum *s)
 		gap = (gap + 1) & mask;
 	t->slots[gap] = NULL;
 	for (i = (gap + 1) & mask; t->slots[i] != NULL; i = (i + 1) & mask) {
-		size_t want = t->slots[i]->hash & mask;
+		size_t want = t->hashes[i] & mask;
 
 		if (((i - want) & mask) < ((i - gap) & mask))
 			continue;
 		t->slots[gap] = t->slots[i];
+		t->hashes[gap] = t->hashes[i];
 		t->slots[i] = NULL;
 		gap = i;
 	}
@@ -163,6 +167,7 @@ subjects_trim(struct subjects *t, size_t bytes, uint32_t landed)
 
 	for (size_t n = 0; t->bytes > bytes && n < t->size; n++) {
 		t->hand = (t->hand + 1) & (t->size - 1);
+		subjects_prefetch(t, t->hand);
 		while ((s = t->slots[t->hand]) != NULL && !s->dirty && s->cut <= landed) {
 			t->partial |= s->count > 0;
 			subjects_forget(t, s);

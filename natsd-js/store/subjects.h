@@ -29,6 +29,7 @@ struct subject_sum {
 
 struct subjects {
 	struct subject_sum **slots; /* by hash; a power of two; NULL: free */
+	uint32_t *hashes;	    /* of each slot, behind them: probing reads no sum */
 	size_t size, used;
 	struct prefixes prefixes;
 	size_t bytes; /* of all sums and prefixes */
@@ -45,6 +46,13 @@ static inline struct str
 subject_text(const struct subject_sum *s)
 {
 	return ((struct str){ .p = s->text, .n = s->len });
+}
+
+/* subjects_prefetch - for loops over the slots, whose sums lie all over the heap. */
+static inline void
+subjects_prefetch(const struct subjects *t, size_t slot)
+{
+	__builtin_prefetch(t->slots[(slot + 16) & (t->size - 1)]);
 }
 
 /* subjects_find - one that is in memory, gone or not. */

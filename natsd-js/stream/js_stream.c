@@ -187,17 +187,11 @@ read_config(struct stream *stored, struct err *err)
 		(void)err_set(err, "%s", fenced != NULL ? fenced : "its configuration is lost");
 		return (NULL);
 	}
-	if ((c = stream_config_read(text, true, &why)) == NULL) {
-		(void)err_set(err, "unsupported - config error: %s", why.text);
+	if (api_level_check(text, err) != 0)
 		return (NULL);
-	}
-	text = json_pairs_get(&c->metadata, STR("_nats.req.level"));
-	if (!api_level_asked(text))
-		return (c);
-	(void)err_set(err, "unsupported - required API level: " STR_FMT ", current API level: %u",
-	    STR_ARG(text), API_LEVEL);
-	stream_config_free(c);
-	return (NULL);
+	if ((c = stream_config_read(text, true, &why)) == NULL)
+		(void)err_set(err, "unsupported - config error: %s", why.text);
+	return (c);
 }
 
 static void

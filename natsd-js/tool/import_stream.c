@@ -10,6 +10,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "natsd-js/api/api_level.h"
 #include "natsd-js/archive/blocks.h"
 #include "natsd-js/archive/decrypt.h"
 #include "natsd-js/tool/import.h"
@@ -276,7 +277,8 @@ load_config(struct source *s, const char *folder, struct err *err)
 	const struct stream_around around = { .standalone = true, .find = no_other_stream };
 	struct api_failure why;
 
-	if (read_meta(s, folder, "", &s->key, err) != 0)
+	if (read_meta(s, folder, "", &s->key, err) != 0 ||
+	    api_level_check(buf_str(&s->file), err) != 0)
 		return (-1);
 	s->config = stream_config_read(buf_str(&s->file), false, &why);
 	if (s->config != NULL && s->config->num_replicas > 1) {
