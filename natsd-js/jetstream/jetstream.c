@@ -69,6 +69,7 @@ open_files(struct jetstream *js, const struct jetstream_storage *storage, struct
 		o.journal.interval_ns = js->options->js_sync_interval;
 	}
 	o.write_cache = (uint64_t)js->options->write_cache / 2; /* one half fills, one is written */
+	o.subject_cache = (uint64_t)js->options->subject_cache;
 	o.write_age_ns = js->options->write_cache_age;
 	o.keys = keys.count > 0 ? &keys : NULL;
 	o.in_place = true;

@@ -12,6 +12,7 @@
 #define BEHIND_LEAST (1u << 20) /* fewer unwritten bytes are never waited for */
 #define SUM_BYTES 128u		/* memory of one subject's sum, roughly */
 #define SUMS_BEHIND_LEAST 512u
+#define SUMS_BEHIND_MOST 131072u /* setting more apart would hold up the owner */
 #define SLICE_STEPS_LEAST 64u
 
 /* Twice the write cache is unwritten, and a checkpoint can be expected to succeed. */
@@ -32,6 +33,8 @@ stream_sums_wait(struct stream *s)
 
 	if (most < SUMS_BEHIND_LEAST)
 		most = SUMS_BEHIND_LEAST;
+	if (most > SUMS_BEHIND_MOST)
+		most = SUMS_BEHIND_MOST;
 	if (s->store->sums == NULL || s->subjects.dirty < most / 2)
 		return (false);
 	s->store->sums_full = true;

@@ -442,30 +442,32 @@ stream_sums_walk(struct stream *s, struct str prefix, struct sums_walk *w,
 
 #define SUMS_AT_ONCE 65536u
 
+/* Of one stream in one checkpoint: their copies take about a tenth of the cache. */
+static size_t
+sums_at_once(const struct store *store)
+{
+	size_t share = store->options.subject_cache / 1024;
+
+	return (share > SUMS_AT_ONCE ? share : SUMS_AT_ONCE);
+}
+
 int
 stream_sums_cut(struct stream *s, struct job *j)
 {
 	struct subjects *t = &s->subjects;
-	size_t left = SUMS_AT_ONCE;
 
 	if (s->store->sums == NULL)
 		return (0);
 	(void)catch_up_some(s, NULL);
 	s->sums_cut++;
-	for (size_t i = 0; i < t->size && t->dirty > 0 && left > 0; i++) {
-		struct subject_sum *at = t->slots[i];
-		struct sum sum;
+	for (size_t left = sums_at_once(s->store); t->dirty > 0 && left > 0; left--) {
+		struct subject_sum *at = LIST_FIRST(&t->dirty_list);
+		struct sum sum = sum_of(at);
 
-		subjects_prefetch(t, i);
-		if (at == NULL || !at->dirty)
-			continue;
-		sum = sum_of(at);
 		if (sums_put(s->store->sums, &j->sums, s->uid, subject_text(at), &sum) != 0)
 			return (-1);
-		at->dirty = false;
+		subjects_clean(t, at);
 		at->cut = s->sums_cut;
-		t->dirty--;
-		left--;
 	}
 	j->with_sums = true;
 	j->sums_clear = s->sums_clear;

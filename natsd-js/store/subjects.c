@@ -115,7 +115,7 @@ subjects_forget(struct subjects *t, struct subject_sum *s)
 	t->changes++;
 	prefixes_remove(&t->prefixes, subject_text(s), &s->link);
 	t->bytes -= bytes_of(s) + grouped - t->prefixes.bytes;
-	t->dirty -= s->dirty;
+	subjects_clean(t, s);
 	t->behind -= s->behind;
 	free(s);
 }
@@ -123,8 +123,21 @@ subjects_forget(struct subjects *t, struct subject_sum *s)
 void
 subjects_changed(struct subjects *t, struct subject_sum *s)
 {
-	t->dirty += !s->dirty;
+	if (s->dirty)
+		return;
+	LIST_INSERT_HEAD(&t->dirty_list, s, dirty_link);
 	s->dirty = true;
+	t->dirty++;
+}
+
+void
+subjects_clean(struct subjects *t, struct subject_sum *s)
+{
+	if (!s->dirty)
+		return;
+	LIST_REMOVE(s, dirty_link);
+	s->dirty = false;
+	t->dirty--;
 }
 
 void
@@ -182,6 +195,7 @@ subjects_clear(struct subjects *t)
 		free(t->slots[i]);
 		t->slots[i] = NULL;
 	}
+	LIST_INIT(&t->dirty_list);
 	prefixes_clear(&t->prefixes);
 	t->used = t->bytes = t->dirty = t->behind = 0;
 	t->count = 0;

@@ -11,12 +11,14 @@
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <sys/queue.h>
 
 #include "common/base/str.h"
 #include "natsd-js/store/prefixes.h"
 
 struct subject_sum {
 	struct prefix_link link; /* must be first */
+	LIST_ENTRY(subject_sum) dirty_link;
 	uint64_t first, last, count;
 	uint32_t hash;
 	uint32_t cut; /* in which it was last set apart; 0: never */
@@ -33,6 +35,7 @@ struct subjects {
 	size_t size, used;
 	struct prefixes prefixes;
 	size_t bytes; /* of all sums and prefixes */
+	LIST_HEAD(, subject_sum) dirty_list;
 	size_t dirty; /* how many */
 	size_t behind; /* the same */
 	size_t behind_at; /* none before this slot */
@@ -67,6 +70,7 @@ void subjects_forget(struct subjects *, struct subject_sum *);
 void subjects_count_in(struct subjects *, struct subject_sum *, uint64_t seq);
 void subjects_count_out(struct subjects *, struct subject_sum *, uint64_t seq);
 void subjects_changed(struct subjects *, struct subject_sum *); /* it is dirty */
+void subjects_clean(struct subjects *, struct subject_sum *);	/* not any more */
 
 /* subjects_trim - gives up sums of which the disk knows everything up to cut `landed`, until they
  * take at most `bytes`. */
