@@ -35,6 +35,7 @@ common_libcommon_a_SOURCES = \
 	common/conf/conf.h common/conf/lex.h common/conf/lex.c common/conf/conf_lex.h common/conf/conf_lex.c common/conf/conf_lex_value.c \
 	common/conf/conf.c common/conf/conf_file.c common/conf/conf_print.c \
 	common/text/duration.h common/text/duration.c common/text/quote.h common/text/quote.c common/text/quote_runes.c \
+	common/crypto/name_hash.h common/crypto/name_hash.c \
 	common/options/access.h common/options/access.c common/options/access_codec.c \
 	common/options/tls_options.h common/options/tls_options.c \
 	common/options/option_list.h common/options/options.h common/options/options.c \

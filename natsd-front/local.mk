@@ -106,6 +106,12 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/monitor/snapshot.c natsd-front/monitor/snapshot.h \
 	natsd-front/monitor/status.c natsd-front/monitor/status.h \
 	natsd-front/account/account.c natsd-front/account/account.h \
+	natsd-front/import/crossing.c natsd-front/import/crossing.h \
+	natsd-front/import/import.c natsd-front/import/import.h \
+	natsd-front/import/latency.c natsd-front/import/latency.h \
+	natsd-front/import/replies.c natsd-front/import/replies.h \
+	natsd-front/import/sampling.c natsd-front/import/sampling.h \
+	natsd-front/monitor/page/page_sharing.c \
 	natsd-front/base/reserved.h \
 	natsd-front/client/write.c natsd-front/conn/kind.h \
 	natsd-front/loop/assembly.c natsd-front/loop/assembly.h \

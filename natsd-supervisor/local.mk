@@ -3,6 +3,8 @@ SUPERVISOR_OPTIONS = \
 	natsd-supervisor/config/access_resolve.h natsd-supervisor/config/access_resolve.c \
 	natsd-supervisor/config/access_tree.h natsd-supervisor/config/access_tree.c \
 	natsd-supervisor/config/access_tree_users.c natsd-supervisor/config/access_tree_permissions.c \
+	natsd-supervisor/config/sharing.h natsd-supervisor/config/sharing_tree.c \
+	natsd-supervisor/config/sharing_resolve.c natsd-supervisor/config/sharing_subject.c \
 	natsd-supervisor/config/access_tree_accounts.c natsd-supervisor/config/access_tree_mappings.c \
 	natsd-supervisor/config/access_tree_proxies.c \
 	natsd-supervisor/config/cli.h natsd-supervisor/config/cli.c natsd-supervisor/config/cli_usage.c \

@@ -311,6 +311,36 @@ jetstream_equal(const struct access_jetstream *a, const struct access_jetstream 
 	    a->store_max_stream_bytes == b->store_max_stream_bytes);
 }
 
+static bool
+export_equal(const struct access_export *a, const struct access_export *b)
+{
+	return (str_eq(a->subject, b->subject) && a->service == b->service &&
+	    list_equal(&a->approved, &b->approved) && a->token_position == b->token_position &&
+	    a->response == b->response && a->threshold_ns == b->threshold_ns &&
+	    str_eq(a->latency_subject, b->latency_subject) &&
+	    a->latency_sampling == b->latency_sampling && a->allow_trace == b->allow_trace);
+}
+
+static bool
+import_equal(const struct access_import *a, const struct access_import *b)
+{
+	return (a->account == b->account && a->export == b->export && str_eq(a->remote, b->remote) &&
+	    str_eq(a->local, b->local) && str_eq(a->to_local, b->to_local) && a->share == b->share &&
+	    a->allow_trace == b->allow_trace);
+}
+
+static bool
+sharing_equal(const struct access_account *a, const struct access_account *b)
+{
+	bool equal = a->nexports == b->nexports && a->nimports == b->nimports;
+
+	for (size_t i = 0; equal && i < a->nexports; i++)
+		equal = export_equal(&a->exports[i], &b->exports[i]);
+	for (size_t i = 0; equal && i < a->nimports; i++)
+		equal = import_equal(&a->imports[i], &b->imports[i]);
+	return (equal);
+}
+
 bool
 access_account_equal(const struct access_account *a, const struct access_account *b)
 {
@@ -318,7 +348,7 @@ access_account_equal(const struct access_account *a, const struct access_account
 	    a->max_conns != b->max_conns || a->max_subs != b->max_subs ||
 	    a->max_payload != b->max_payload || a->max_leafs != b->max_leafs ||
 	    a->nmappings != b->nmappings || !str_eq(a->trace_dest, b->trace_dest) ||
-	    a->trace_sampling != b->trace_sampling ||
+	    a->trace_sampling != b->trace_sampling || !sharing_equal(a, b) ||
 	    !jetstream_equal(&a->jetstream, &b->jetstream))
 		return (false);
 	for (size_t i = 0; i < a->nmappings; i++)

@@ -27,6 +27,8 @@
 #define ACCESS_TIMEOUT_NS (2LL * 1000000000LL)
 #define ACCESS_RESPONSES_MAX 1
 #define ACCESS_RESPONSES_TTL_NS (120LL * 1000000000LL)
+#define ACCESS_THRESHOLD_NS (120LL * 1000000000LL)
+#define ACCESS_THRESHOLD_MAX_NS (INT64_MAX / 2) /* so that a deadline does not overflow */
 
 /* Kinds of connections, as allowed_connection_types names them (accounts.md 7.3). */
 enum access_type {
@@ -80,6 +82,30 @@ struct access_mapping {
 	size_t n;
 };
 
+enum access_response { ACCESS_SINGLETON, ACCESS_STREAMED, ACCESS_CHUNKED };
+
+struct access_export {
+	struct str subject;
+	bool service;		     /* else a stream */
+	struct access_list approved; /* names of the accounts that may import it; none: all */
+	uint32_t token_position;     /* from 1: this token has to be the importer's name; 0: none */
+	/* Of a service: */
+	enum access_response response;
+	int64_t threshold_ns;	    /* later responses are dropped */
+	struct str latency_subject; /* empty: latency is not tracked */
+	uint32_t latency_sampling;  /* percent; 0: only requests with tracing headers */
+	bool allow_trace;
+};
+
+/* An import that its export allows. */
+struct access_import {
+	uint32_t account, export; /* indexes: the exporter, and the export among its own */
+	struct str remote, local; /* the filter in the exporter's and in the importer's account */
+	struct str to_remote, to_local; /* transforms between them; empty unless wildcards are renamed */
+	bool share;			/* a service is told who asks */
+	bool allow_trace;		/* of a stream */
+};
+
 struct access_jetstream {
 	bool enabled; /* false in every account while the server has no JetStream */
 	int64_t max_memory, max_store, max_streams, max_consumers; /* ACCESS_NO_LIMIT */
@@ -93,6 +119,9 @@ struct access_account {
 	int64_t max_conns, max_subs, max_payload, max_leafs; /* ACCESS_NO_LIMIT */
 	struct access_mapping *mappings;
 	size_t nmappings;
+	struct access_export *exports; /* these two for the front only */
+	struct access_import *imports;
+	size_t nexports, nimports;
 	struct str trace_dest;	/* msg_trace; empty: none */
 	uint32_t trace_sampling; /* 1..100 */
 	struct access_jetstream jetstream;
@@ -148,6 +177,12 @@ bool access_has_proxy(const struct access *, struct str key);
 
 /* access_find_account - its index; ACCESS_NO_ACCOUNT.  Slow: every account is looked at. */
 uint32_t access_find_account(const struct access *, struct str name);
+
+static inline const struct access_export *
+access_export_of(const struct access *a, const struct access_import *im)
+{
+	return (&a->accounts[im->account].exports[im->export]);
+}
 
 /* access_required - whether a client must authenticate at all (accounts.md 7.5). */
 bool access_required(const struct access *);

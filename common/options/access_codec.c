@@ -34,6 +34,8 @@
 #define MAPPING_BYTES 8u
 #define PERMISSIONS_BYTES 37u
 #define USER_BYTES 25u
+#define EXPORT_BYTES 32u
+#define IMPORT_BYTES 26u
 #define PROXY_BYTES 4u
 
 /* ---- to bytes ---- */
@@ -100,6 +102,33 @@ encode_jetstream(struct wr *out, const struct access_jetstream *js)
 }
 
 static void
+encode_export(struct wr *out, const struct access_export *x)
+{
+	wr_str32(out, x->subject);
+	wr_str32(out, x->latency_subject);
+	encode_list(out, &x->approved);
+	wr_u8(out, x->service);
+	wr_u8(out, x->allow_trace);
+	wr_u8(out, (uint8_t)x->response);
+	wr_u32(out, x->token_position);
+	wr_u32(out, x->latency_sampling);
+	wr_u64(out, (uint64_t)x->threshold_ns);
+}
+
+static void
+encode_import(struct wr *out, const struct access_import *im)
+{
+	wr_u32(out, im->account);
+	wr_u32(out, im->export);
+	wr_str32(out, im->remote);
+	wr_str32(out, im->local);
+	wr_str32(out, im->to_remote);
+	wr_str32(out, im->to_local);
+	wr_u8(out, im->share);
+	wr_u8(out, im->allow_trace);
+}
+
+static void
 encode_account(struct wr *out, const struct access_account *a, bool whole)
 {
 	wr_str32(out, a->name);
@@ -116,6 +145,12 @@ encode_account(struct wr *out, const struct access_account *a, bool whole)
 	for (size_t i = 0; i < a->nmappings; i++)
 		encode_mapping(out, &a->mappings[i]);
 	wr_str32(out, a->nkey);
+	wr_u32(out, (uint32_t)a->nexports);
+	for (size_t i = 0; i < a->nexports; i++)
+		encode_export(out, &a->exports[i]);
+	wr_u32(out, (uint32_t)a->nimports);
+	for (size_t i = 0; i < a->nimports; i++)
+		encode_import(out, &a->imports[i]);
 }
 
 void
@@ -299,6 +334,82 @@ decode_jetstream(struct rd *in, struct access_jetstream *js)
 }
 
 static int
+read_bool(struct rd *in, bool *to, struct err *e)
+{
+	unsigned flags;
+	int rc = read_flags(in, 1, &flags, e);
+
+	*to = flags != 0;
+	return (rc);
+}
+
+static int
+decode_export(struct access *a, struct rd *in, struct access_export *x, struct err *e)
+{
+	if (read_str(a, in, &x->subject, e) != 0 || read_str(a, in, &x->latency_subject, e) != 0 ||
+	    decode_list(a, in, &x->approved, e) != 0 || read_bool(in, &x->service, e) != 0 ||
+	    read_bool(in, &x->allow_trace, e) != 0)
+		return (-1);
+	x->response = (enum access_response)rd_u8(in);
+	x->token_position = rd_u32(in);
+	x->latency_sampling = rd_u32(in);
+	x->threshold_ns = (int64_t)rd_u64(in);
+	if (in->short_ || x->response > ACCESS_CHUNKED || x->latency_sampling > 100 ||
+	    x->threshold_ns > ACCESS_THRESHOLD_MAX_NS)
+		return (broken(e, "export"));
+	return (0);
+}
+
+static int
+decode_import(struct access *a, struct rd *in, struct access_import *im, struct err *e)
+{
+	im->account = rd_u32(in);
+	im->export = rd_u32(in);
+	if (read_str(a, in, &im->remote, e) != 0 || read_str(a, in, &im->local, e) != 0 ||
+	    read_str(a, in, &im->to_remote, e) != 0 || read_str(a, in, &im->to_local, e) != 0 ||
+	    read_bool(in, &im->share, e) != 0)
+		return (-1);
+	return (read_bool(in, &im->allow_trace, e));
+}
+
+static int
+decode_sharing(struct access *a, struct rd *in, struct access_account *to, struct err *e)
+{
+	void *at;
+
+	if (read_count(in, ACCESS_LIST_MAX, EXPORT_BYTES, &to->nexports, e) != 0 ||
+	    make_array(a, &at, to->nexports, sizeof(*to->exports), e) != 0)
+		return (-1);
+	to->exports = at;
+	for (size_t i = 0; i < to->nexports; i++)
+		if (decode_export(a, in, &to->exports[i], e) != 0)
+			return (-1);
+	if (read_count(in, ACCESS_LIST_MAX, IMPORT_BYTES, &to->nimports, e) != 0 ||
+	    make_array(a, &at, to->nimports, sizeof(*to->imports), e) != 0)
+		return (-1);
+	to->imports = at;
+	for (size_t i = 0; i < to->nimports; i++)
+		if (decode_import(a, in, &to->imports[i], e) != 0)
+			return (-1);
+	return (0);
+}
+
+static int
+check_imports(const struct access *a, struct err *e)
+{
+	for (size_t i = 0; i < a->naccounts; i++) {
+		for (size_t k = 0; k < a->accounts[i].nimports; k++) {
+			const struct access_import *im = &a->accounts[i].imports[k];
+
+			if (im->account >= a->naccounts ||
+			    im->export >= a->accounts[im->account].nexports)
+				return (broken(e, "import"));
+		}
+	}
+	return (0);
+}
+
+static int
 decode_account(struct access *a, struct rd *in, bool whole, struct err *e)
 {
 	struct str name = rd_str32(in);
@@ -325,7 +436,9 @@ decode_account(struct access *a, struct rd *in, bool whole, struct err *e)
 	for (size_t i = 0; i < to->nmappings; i++)
 		if (decode_mapping(a, in, &to->mappings[i], e) != 0)
 			return (-1);
-	return (whole ? read_str(a, in, &to->nkey, e) : 0);
+	if (!whole)
+		return (0);
+	return (read_str(a, in, &to->nkey, e) != 0 ? -1 : decode_sharing(a, in, to, e));
 }
 
 static int
@@ -344,7 +457,7 @@ decode_accounts(struct access *a, struct rd *in, bool whole, struct err *e)
 	a->system_account = rd_u32(in);
 	if (in->short_ || (a->system_account != ACCESS_NO_ACCOUNT && a->system_account >= n))
 		return (broken(e, "system account"));
-	return (0);
+	return (check_imports(a, e));
 }
 
 static int

@@ -125,7 +125,11 @@
 	B("permissions", "publish|pub|import|subscribe|sub|export|allow|deny|allow_responses|" \
 	    "publish_allow_responses") \
 	B("allow_responses", "max|max_msgs|max_messages|max_responses|expires|expiration|ttl") \
-	B("accounts", "nkey|users|default_permissions|limits|mappings|maps|msg_trace|trace_dest") \
+	B("accounts", "nkey|users|default_permissions|limits|mappings|maps|msg_trace|trace_dest|" \
+	    "exports|imports") \
+	B("exports", "stream|service|accounts|account_token_position|response|response_type|" \
+	    "threshold|response_threshold|response_max_time|response_time|latency|allow_trace") \
+	B("imports", "stream|service|prefix|to|share|allow_trace") \
 	B("limits", "max_connections|max_conn|max_subscriptions|max_subs|max_payload|max_pay|" \
 	    "max_leafnodes|max_leafs") \
 	B("msg_trace", "dest|sampling") \

@@ -49,6 +49,11 @@ account_free(struct account *a)
 {
 	if (a == NULL)
 		return;
+	for (struct export_latency *l = a->latencies, *next; l != NULL; l = next) {
+		next = l->next;
+		pthread_mutex_destroy(&l->lock);
+		free(l);
+	}
 	trie_free(a->trie);
 	free(a);
 }
@@ -163,4 +168,29 @@ accounts_each(const struct accounts *all, void (*fn)(struct account *, void *), 
 	for (id = 1; id <= last; id++)
 		if ((a = accounts_get(all, id)) != NULL)
 			fn(a, arg);
+}
+
+struct export_latency *
+account_latency(const struct account *a, struct str subject)
+{
+	uint64_t hash = XXH3_64bits(subject.p, subject.n);
+	struct export_latency *l = a->latencies;
+
+	while (l != NULL && l->subject_hash != hash)
+		l = l->next;
+	return (l);
+}
+
+struct export_latency *
+account_track_latency(struct account *a, struct str subject)
+{
+	struct export_latency *l = account_latency(a, subject);
+
+	if (l != NULL || (l = calloc(1, sizeof(*l))) == NULL)
+		return (l);
+	l->subject_hash = XXH3_64bits(subject.p, subject.n);
+	pthread_mutex_init(&l->lock, NULL);
+	l->next = a->latencies;
+	a->latencies = l;
+	return (l);
 }

@@ -7,12 +7,22 @@
 #ifndef FRONT_ACCOUNT_H
 #define FRONT_ACCOUNT_H
 
+#include <pthread.h>
 #include <stdatomic.h>
 #include <stdint.h>
 
+#include "common/base/histogram.h"
 #include "common/base/qsbr.h"
 #include "common/message/account_table.h"
 #include "common/subject/trie.h"
+
+/* How long the sampled requests of one exported service took.  It outlives reloads. */
+struct export_latency {
+	struct export_latency *next;
+	uint64_t subject_hash;
+	pthread_mutex_t lock;
+	struct histogram total;
+};
 
 /*
  * An account: a number that is never used again, a name, and who subscribes in it.  Made once per
@@ -25,6 +35,8 @@ struct account {
 	_Atomic uint32_t conns; /* bound to it, of all workers */
 	_Atomic int64_t subs_logged_ns; /* rate of "maximum subscriptions exceeded" in the log */
 	_Atomic uint64_t slow_minute; /* slow_event.c: second in which it began, slow consumers since */
+	_Atomic uint32_t responses; /* that it owes to other accounts */
+	struct export_latency *_Atomic latencies;
 	struct account *name_next; /* main only: same bucket */
 	char name[ACCOUNT_NAME_MAX + 1];
 };
@@ -55,5 +67,10 @@ int accounts_name_system(struct accounts *, struct str name, struct err *);
 /* accounts_use_table - takes numbers from the shared table from now on, so that accounts keep them
  * when the front restarts.  After accounts_name_system.  0; -1. */
 int accounts_use_table(struct accounts *, struct account_table *, struct err *);
+
+/* account_latency - of the export with this subject; NULL: it was never tracked.  Any thread.
+ * account_track_latency - the same, made if need be; NULL: no memory.  Main thread only. */
+struct export_latency *account_latency(const struct account *, struct str subject);
+struct export_latency *account_track_latency(struct account *, struct str subject);
 
 #endif

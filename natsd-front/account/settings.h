@@ -19,6 +19,7 @@ struct account;
 struct accounts;
 struct access_account;
 struct auth_table;
+struct imports;
 struct mappings;
 struct settings_count;
 struct tls_context;
@@ -41,6 +42,7 @@ struct settings {
 	struct options o;
 	struct auth_table *auth;
 	struct account_settings *accounts; /* [o.access->naccounts]; [0] is $G */
+	struct imports *imports; /* NULL: none.  For workers only: see imports_open() */
 	int64_t auth_timeout_ns;
 	int32_t max_payload;	  /* -1: no limit */
 	uint32_t max_control_line, max_connect_line;

@@ -24,6 +24,7 @@ enum sub_kind {
 	SUB_CONN, /* of a connection */
 	SUB_ROLE, /* of natsd-js or natsd-raft */
 	SUB_OWN,  /* a service of the server itself (request.h) */
+	SUB_IMPORT, /* leads into another account (import.h) */
 	SUB_KINDS
 };
 
@@ -34,7 +35,7 @@ struct sub {
 	struct conn *conn;    /* SUB_CONN; only its worker follows it */
 	struct handle handle; /* SUB_CONN: among the subscriptions of its worker */
 	union {
-		uint64_t role_sid; /* SUB_ROLE: the role's own id of it; SUB_OWN: which service */
+		uint64_t role_sid; /* SUB_ROLE: the role's own id of it; else: which service or import */
 		uint64_t number;   /* SUB_CONN: among all that its connection ever made */
 	};
 	uint64_t delivered;   /* owner only */

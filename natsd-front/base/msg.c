@@ -39,3 +39,29 @@ msg_line_plain(char *out, const struct msg *m)
 {
 	return (msg_line_write(out, m->reply, 0, m->body.n - m->hdr));
 }
+
+int
+msg_compose(struct msg *m, struct blob_store *blobs, struct str reply, struct str headers,
+    struct str payload)
+{
+	size_t size = headers.n + payload.n;
+	struct blob *b = blob_new(blobs, MSG_LINE_MAX(reply.n) + size + 2);
+	char *p;
+
+	if (b == NULL)
+		return (-1);
+	p = (char *)b->data;
+	m->blob = b;
+	m->line = (struct str){ p, msg_line_write(p, reply, headers.n, size) };
+	m->reply = (struct str){ p + 1, reply.n };
+	p += m->line.n;
+	m->body = (struct str){ p, size };
+	m->hdr = (uint32_t)headers.n;
+	m->joined = true;
+	if (headers.n != 0)
+		memcpy(p, headers.p, headers.n);
+	if (payload.n != 0)
+		memcpy(p + headers.n, payload.p, payload.n);
+	memcpy(p + size, "\r\n", 2);
+	return (0);
+}

@@ -52,6 +52,11 @@ msg_to(const struct msg *m)
 	return (m->to.n > 0 ? m->to : m->subject);
 }
 
+/* msg_compose - sets reply, line and body to copies in a new m->blob, which the caller drops.
+ * 0; -1: no memory. */
+int msg_compose(struct msg *, struct blob_store *, struct str reply, struct str headers,
+    struct str payload);
+
 /* msg_line_max - bytes that msg_line_write needs at most for a reply of n bytes. */
 #define MSG_LINE_MAX(reply_n) ((reply_n) + 2 * 21 + 4)
 

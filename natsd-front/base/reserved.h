@@ -24,4 +24,13 @@ reserved_js_request(struct str subject)
 	return (STR_NONE);
 }
 
+/* reserved_js - whether a message to this subject makes JetStream act, or speaks in its name. */
+static inline bool
+reserved_js(struct str subject)
+{
+	return (reserved_js_request(subject).n != 0 || str_starts(subject, STR("$JS.ACK.")) ||
+	    str_starts(subject, STR("$JS.FC.")) || str_starts(subject, STR("$JS.SNAPSHOT.")) ||
+	    str_starts(subject, STR("$JS.EVENT.")));
+}
+
 #endif

@@ -18,7 +18,7 @@
 #include "natsd-front/base/text.h"
 #include "natsd-front/event/client_event.h"
 #include "natsd-front/event/slow_event.h"
-#include "natsd-front/role/watch.h"
+#include "natsd-front/import/import.h"
 
 #define QUOTED_MAX (TEXT_ERR_MAX - 128)
 
@@ -123,7 +123,7 @@ subscribe(struct conn *c, struct str subject, struct str queue, struct str sid)
 		goto unslot;
 	if (trie_insert(c->account->trie, &s->node, subject, queue) != 0)
 		goto unmap;
-	watch_touched(w, c->account, subject);
+	import_interest_changed(w, c->account, subject, true);
 	return (true);
 unmap:
 	sub_map_remove(&c->subs, s);
@@ -142,7 +142,7 @@ client_drop_sub(struct conn *c, struct sub *s)
 	sub_map_remove(&c->subs, s);
 	slots_remove(&c->worker->subs, s->handle);
 	trie_remove(s->account->trie, &s->node);
-	watch_touched(c->worker, s->account, sub_subject(s));
+	import_interest_changed(c->worker, s->account, sub_subject(s), false);
 	sub_retire(c->worker->shared->qsbr, s);
 }
 

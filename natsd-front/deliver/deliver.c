@@ -27,10 +27,34 @@ deliver_must_wait(struct worker *w, struct account *a, struct str subject)
 		const struct sub *s = result_sub(r, i);
 		const struct sub_ops *ops = &w->shared->sub_ops[s->kind];
 
-		if (ops->must_wait != NULL && ops->must_wait(w, s))
+		if (ops->must_wait != NULL && ops->must_wait(w, s, subject))
 			return (true);
 	}
 	return (false);
+}
+
+bool
+deliver_has_interest(struct worker *w, struct account *a, const struct interest_query *q)
+{
+	struct trie_result r = { .subs = NULL };
+	bool found = false;
+
+	if (!q->exact && w->settings->imports == NULL)
+		return (trie_has(a->trie, q->subject));
+	if (trie_match(a->trie, q->subject, &r) != 0)
+		r.total = 0;
+	for (uint32_t i = 0; i < r.total && !found; i++) {
+		const struct sub *s = result_sub(&r, i);
+		const struct sub_ops *ops = &w->shared->sub_ops[s->kind];
+
+		if (ops->has_interest != NULL)
+			found = ops->has_interest(w, s, q);
+		else
+			found = !q->exact ||
+			    (str_eq(sub_subject(s), q->subject) && str_eq(sub_queue(s), q->queue));
+	}
+	trie_result_free(&r);
+	return (found);
 }
 
 /* To a subscription without a connection. */
@@ -40,7 +64,7 @@ send_inside(struct delivery *d, struct sub *s)
 	return (d->w->shared->sub_ops[s->kind].take(d, s));
 }
 
-static bool
+static inline bool
 deliver_plain(struct delivery *d, const struct trie_result *r)
 {
 	struct worker *w = d->w;
@@ -48,6 +72,7 @@ deliver_plain(struct delivery *d, const struct trie_result *r)
 	struct sub *s;
 	uint32_t i;
 
+	w->receivers_left -= r->total < w->receivers_left ? r->total : w->receivers_left;
 	for (i = 0; i < r->plain; i++) {
 		s = result_sub(r, i);
 		if (is_here(w, s))
@@ -100,13 +125,64 @@ joint_new(void)
 	return (j);
 }
 
+void
+delivery_begin(struct delivery *d, struct worker *w, struct account *a, const struct msg *m,
+    struct conn *publisher)
+{
+	*d = (struct delivery){ .w = w, .account = a, .msg = m, .publisher = publisher };
+	if (publisher != NULL) {
+		d->source = (struct local_source){ publisher->handle, (uint16_t)w->index };
+		d->cid = publisher->cid;
+		d->subs_made = publisher->subs_made;
+	}
+}
+
+/*
+ * Writes the records for the other workers; false: there are none.  With `only`, nobody else takes
+ * the message, and those workers tell the publisher if their receivers refuse it too.
+ */
+static inline bool
+send_away(struct delivery *d, bool only)
+{
+	struct fan *fan = d->w->fan;
+	uint32_t away = fan->remote + fan->nqueues;
+
+	if (away != 0) {
+		if (only && away > 1 && !fan->sure && wants_to_know(d->publisher, d->msg))
+			d->joint = joint_new();
+		deliver_fan_out(d, only && away == 1);
+		joint_drop(d, d->joint, false);
+		fan->sure = false;
+	}
+	if (fan->starved) {
+		fan->starved = false;
+		delivery_lost(d->w, d->publisher);
+	}
+	return (away != 0);
+}
+
+bool
+deliver_to_plain(struct delivery *d, const struct trie_result *r)
+{
+	bool taken = deliver_plain(d, r);
+
+	return (send_away(d, false) || taken);
+}
+
+bool
+deliver_to_queue(struct delivery *d, const struct trie_result *r, const struct trie_queue *q)
+{
+	bool taken = deliver_queue(d, r, q);
+
+	return (send_away(d, false) || taken);
+}
+
 enum deliver_result
 deliver(struct worker *w, struct account *a, const struct msg *m, struct conn *publisher)
 {
 	const struct trie_result *r = trie_cache_match(w->cache, a->id, a->trie, msg_to(m));
 	struct delivery d;
-	bool taken = false;
-	uint32_t i, away;
+	bool taken;
 
 	if (r == NULL) {
 		delivery_lost(w, publisher);
@@ -114,29 +190,15 @@ deliver(struct worker *w, struct account *a, const struct msg *m, struct conn *p
 	}
 	if (r->total == 0)
 		return (DELIVER_NOBODY);
-	w->receivers_left -= r->total < w->receivers_left ? r->total : w->receivers_left;
-	d = (struct delivery){ .w = w, .account = a, .msg = m, .publisher = publisher };
-	if (publisher != NULL) {
-		d.source = (struct local_source){ publisher->handle, (uint16_t)w->index };
-		d.cid = publisher->cid;
-		d.subs_made = publisher->subs_made;
-	}
+	delivery_begin(&d, w, a, m, publisher);
 	taken = deliver_plain(&d, r);
-	for (i = 0; i < r->nqueues; i++)
+	for (uint32_t i = 0; i < r->nqueues && !d.meets_import; i++)
 		taken |= deliver_queue(&d, r, &r->queues[i]);
-	away = w->fan->remote + w->fan->nqueues;
-	if (!taken && away > 1 && !w->fan->sure && wants_to_know(publisher, m))
-		d.joint = joint_new();
-	if (away != 0)
-		deliver_fan_out(&d, !taken && away == 1);
-	joint_drop(&d, d.joint, false);
-	w->fan->sure = false;
-	if (w->fan->starved) {
-		w->fan->starved = false;
-		delivery_lost(w, publisher);
-	}
+	taken |= send_away(&d, !taken && !d.meets_import);
+	if (d.meets_import)
+		taken |= w->hooks->cross(&d, r);
 	delivery_end(&d);
-	return (taken || away != 0 ? DELIVER_TAKEN : DELIVER_NOBODY);
+	return (taken ? DELIVER_TAKEN : DELIVER_NOBODY);
 }
 
 /* ---- nobody took it ---- */

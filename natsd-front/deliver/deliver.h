@@ -25,13 +25,23 @@ struct fan;
 struct sub;
 struct worker;
 
+struct interest_query {
+	struct str subject, queue;
+	bool exact;    /* only a subscription to this very subject, in this queue group, counts */
+	bool streamed; /* behind a stream import, where no other import is followed */
+};
+
 /*
  * What a kind of subscription does with a message, on the publisher's worker.  SUB_CONN has no
  * entries: its messages go to the connection's worker, and there through its struct conn_kind.
  */
 struct sub_ops {
-	bool (*take)(struct delivery *, struct sub *);		/* false: not taken */
-	bool (*must_wait)(struct worker *, const struct sub *); /* NULL: never */
+	/* False: not taken. */
+	bool (*take)(struct delivery *, struct sub *);
+	/* Whether publishers to this subject have to wait for a role.  NULL: never. */
+	bool (*must_wait)(struct worker *, const struct sub *, struct str subject);
+	/* Whether it counts for deliver_has_interest().  NULL: by its own subject and queue. */
+	bool (*has_interest)(struct worker *, const struct sub *, const struct interest_query *);
 };
 
 enum deliver_result {
@@ -45,6 +55,9 @@ enum deliver_result deliver(struct worker *, struct account *, const struct msg 
 
 /* deliver_must_wait - among those who would hear this subject is a role that is away or full. */
 bool deliver_must_wait(struct worker *, struct account *, struct str subject);
+
+/* deliver_has_interest - whether somebody subscribes to a subject, also by way of an import. */
+bool deliver_has_interest(struct worker *, struct account *, const struct interest_query *);
 
 /* deliver_nobody - the 503 status to a publisher that asked for it and listens on reply with one of
  * its first subs_made subscriptions. */

@@ -47,6 +47,8 @@ struct delivery {
 	struct conn *publisher; /* of this worker, or NULL */
 	struct local_source source;
 	uint64_t cid, subs_made; /* of the publisher, when it published */
+	bool meets_import; /* set by a SUB_IMPORT among its receivers */
+	bool streamed; /* came through a stream import: the server takes no request from it */
 	bool passes_on; /* came from another worker and goes on to a third */
 	bool passed_on; /* to a third worker: what becomes of it is not known here */
 	struct joint *joint; /* NULL: none */
@@ -55,6 +57,16 @@ struct delivery {
 	size_t blob_at;
 	struct str plain_line;	/* made when first needed */
 };
+
+/*
+ * The steps of deliver(), for a message that goes to several accounts.  delivery_begin() and
+ * delivery_end() stand around the others, which return whether a receiver took it.  Receivers on
+ * other workers count as having taken it.
+ */
+void delivery_begin(struct delivery *, struct worker *, struct account *, const struct msg *,
+    struct conn *publisher);
+bool deliver_to_plain(struct delivery *, const struct trie_result *);
+bool deliver_to_queue(struct delivery *, const struct trie_result *, const struct trie_queue *);
 
 /* fan_add, fan_add_queue - false: at its limit, or no memory (starved); nobody is added. */
 bool fan_add(struct fan *, struct sub *);

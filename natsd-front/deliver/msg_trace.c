@@ -271,6 +271,34 @@ msg_trace_mapped(struct msg_trace *t, struct str to)
 	event_end(t, &j, &event);
 }
 
+static void
+note_crossing(struct msg_trace *t, const char *type, const char *account, struct str from,
+    struct str to)
+{
+	struct buf event = BUF_INIT(EVENT_MAX);
+	struct json_out j;
+
+	if (t == NULL)
+		return;
+	event_begin(&j, &event, type);
+	json_kstr(&j, "acc", str_of(account));
+	json_kstr_oe(&j, "from", from);
+	json_kstr(&j, "to", to);
+	event_end(t, &j, &event);
+}
+
+void
+msg_trace_stream(struct msg_trace *t, const char *account, struct str to)
+{
+	note_crossing(t, "se", account, STR_NONE, to);
+}
+
+void
+msg_trace_service(struct msg_trace *t, const char *account, struct str from, struct str to)
+{
+	note_crossing(t, "si", account, from, to);
+}
+
 void
 msg_trace_ingress_error(struct msg_trace *t, const char *text)
 {

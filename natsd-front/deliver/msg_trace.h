@@ -46,6 +46,8 @@ bool msg_trace_only(const struct msg_trace *);
 
 /* What happened; t NULL: nothing is noted.  msg_trace_egress - error NULL: delivered. */
 void msg_trace_mapped(struct msg_trace *, struct str to);
+void msg_trace_stream(struct msg_trace *, const char *account, struct str to);
+void msg_trace_service(struct msg_trace *, const char *account, struct str from, struct str to);
 void msg_trace_ingress_error(struct msg_trace *, const char *text);
 void msg_trace_egress(struct msg_trace *, const struct conn *, const struct sub *,
     const char *error);

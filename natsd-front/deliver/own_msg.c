@@ -44,7 +44,7 @@ own_msg_wanted(const struct worker *w, const struct account *a, struct str subje
 void
 own_msg_later(struct worker *w, struct account *a, struct str subject, struct buf *body)
 {
-	struct own_msg *m = malloc(sizeof(*m) + subject.n), **at = &w->own;
+	struct own_msg *m = malloc(sizeof(*m) + subject.n);
 
 	if (m == NULL) {
 		buf_free(body);
@@ -52,9 +52,11 @@ own_msg_later(struct worker *w, struct account *a, struct str subject, struct bu
 	}
 	*m = (struct own_msg){ .account = a, .body = *body, .subject_n = subject.n };
 	memcpy(m->subject, subject.p, subject.n);
-	while (*at != NULL)
-		at = &(*at)->next;
-	*at = m;
+	if (w->own == NULL)
+		w->own = m;
+	else
+		w->own_last->next = m;
+	w->own_last = m;
 }
 
 static struct own_msg *

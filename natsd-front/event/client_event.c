@@ -22,7 +22,7 @@ label(const char *taken, const char *unread)
 }
 
 static void
-identity_json(struct json_out *j, const struct conn *c)
+identity_json(struct json_out *j, const struct conn *c, struct str via)
 {
 	const struct conn_labels *l = c->labels;
 	char ip[CONN_IP_MAX];
@@ -32,6 +32,7 @@ identity_json(struct json_out *j, const struct conn *c)
 	json_kstr_oe(j, "host", str_of(ip));
 	json_ku64_oe(j, "id", c->cid);
 	json_kstr(j, "acc", str_of(c->account->name));
+	json_kstr_oe(j, "svc", via);
 	json_kstr_oe(j, "user", str_of(auth_shown(c)));
 	json_kstr_oe(j, "name", label(l == NULL ? NULL : l->name, auth_unread_name(c)));
 	json_kstr_oe(j, "lang", label(l == NULL ? NULL : l->lang, auth_unread_lang(c)));
@@ -39,25 +40,34 @@ identity_json(struct json_out *j, const struct conn *c)
 }
 
 struct str
-client_event_requester(const struct conn *c, struct buf *scratch)
+client_event_requester(const struct worker *w, const struct requester *r, struct buf *scratch)
 {
-	const struct options *o = &c->worker->settings->o;
+	const struct options *o = &w->settings->o;
+	const char *server = o->server_name[0] != '\0' ? o->server_name : o->server_id;
+	const struct conn *c = r->conn;
 	struct json_out j;
 
 	scratch->len = 0;
 	json_begin(&j, scratch, 0);
 	json_object_begin(&j);
-	identity_json(&j, c);
-	json_ki64_oe(&j, "rtt", c->rtt_ns);
-	json_kstr(&j, "server", str_of(o->server_name[0] != '\0' ? o->server_name : o->server_id));
-	if (auth_signed(c))
-		json_kstr(&j, "issuer_key", str_of(c->account->name));
-	json_kstr(&j, "kind", STR("Client"));
-	json_kstr(&j, "client_type", STR("nats"));
+	if (c != NULL && r->details) {
+		identity_json(&j, c, r->via);
+	} else {
+		json_kstr(&j, "acc", str_of((c != NULL ? c->account : r->account)->name));
+		json_kstr_oe(&j, "svc", r->via);
+	}
+	json_ki64_oe(&j, "rtt", c != NULL ? c->rtt_ns : 0);
+	if (r->details || r->server)
+		json_kstr(&j, "server", str_of(server));
+	if (c != NULL && r->details) {
+		if (auth_signed(c))
+			json_kstr(&j, "issuer_key", str_of(c->account->name));
+		json_kstr(&j, "kind", STR("Client"));
+		json_kstr(&j, "client_type", STR("nats"));
+	}
+	json_kstr_oe(&j, "reply", r->reply);
 	json_object_end(&j);
-	if (json_end(&j) != 0)
-		return (STR_NONE);
-	return (buf_str(scratch));
+	return (json_end(&j) == 0 ? buf_str(scratch) : STR_NONE);
 }
 
 static void
@@ -65,7 +75,7 @@ client_json(struct json_out *j, const struct conn *c, bool over)
 {
 	json_key(j, "client");
 	json_object_begin(j);
-	identity_json(j, c);
+	identity_json(j, c, STR_NONE);
 	if (over) {
 		json_ki64_oe(j, "rtt", c->rtt_ns);
 		json_ktime(j, "stop", wall_now(), true);

@@ -25,7 +25,7 @@ make_id(struct worker *w, char id[ID_CHARS])
 }
 
 void
-event_begin(struct json_out *j, struct buf *out, struct worker *w, const char *type)
+event_begin_typed(struct json_out *j, struct buf *out, struct worker *w, const char *type)
 {
 	char id[ID_CHARS];
 
@@ -34,6 +34,12 @@ event_begin(struct json_out *j, struct buf *out, struct worker *w, const char *t
 	json_kstr(j, "type", str_of(type));
 	json_kstr(j, "id", make_id(w, id));
 	json_ktime(j, "timestamp", wall_now(), false);
+}
+
+void
+event_begin(struct json_out *j, struct buf *out, struct worker *w, const char *type)
+{
+	event_begin_typed(j, out, w, type);
 	server_info(j, &w->settings->o);
 }
 

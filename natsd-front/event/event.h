@@ -17,6 +17,9 @@ struct worker;
 void event_begin(struct json_out *, struct buf *out, struct worker *, const char *type);
 int event_end(struct json_out *);
 
+/* event_begin_typed - as event_begin(), without `server`. */
+void event_begin_typed(struct json_out *, struct buf *out, struct worker *, const char *type);
+
 /* event_of_server - "$SYS.SERVER.<id>.<what>", to who listens: nothing but who the server is. */
 void event_of_server(struct worker *, const char *what);
 

@@ -11,6 +11,9 @@
 #include "natsd-front/deliver/deliver.h"
 #include "natsd-front/deliver/msg_trace.h"
 #include "natsd-front/deliver/own_msg.h"
+#include "natsd-front/import/crossing.h"
+#include "natsd-front/import/import.h"
+#include "natsd-front/import/replies.h"
 #include "natsd-front/loop/assembly.h"
 #include "natsd-front/loop/order.h"
 #include "natsd-front/loop/turn.h"
@@ -27,6 +30,8 @@
 static const struct sub_ops sub_ops[SUB_KINDS] = {
 	[SUB_ROLE] = { .take = peer_take_msg, .must_wait = peer_must_wait },
 	[SUB_OWN] = { .take = request_take },
+	[SUB_IMPORT] = { .take = import_take, .must_wait = import_must_wait,
+	    .has_interest = import_has_interest },
 };
 
 static void
@@ -38,6 +43,8 @@ record_closed(struct conn *c)
 static const struct worker_hooks hooks = {
 	.enter = turn_enter,
 	.drain = order_input,
+	.cross = crossing_begin,
+	.interest_changed = import_interest_changed,
 	.conn_closed = record_closed,
 	.role_status = snapshot_status,
 };
@@ -53,7 +60,9 @@ assembly_shared_new(unsigned nworkers, uint64_t natsd_life, uint32_t max_closed)
 	sh->closed = closed_ring_new(max_closed);
 	sh->interest = interest_new();
 	sh->watches = watches_new();
-	if (sh->closed == NULL || sh->interest == NULL || sh->watches == NULL) {
+	sh->replies = replies_new(nworkers);
+	if (sh->closed == NULL || sh->interest == NULL || sh->watches == NULL ||
+	    sh->replies == NULL) {
 		assembly_shared_free(sh);
 		return (NULL);
 	}
@@ -67,6 +76,7 @@ assembly_shared_free(struct shared *sh)
 		return;
 	if (sh->interest != NULL)
 		interest_free(sh->interest, sh);
+	replies_free(sh->replies, sh->nworkers);
 	watches_free(sh->watches);
 	closed_ring_free(sh->closed);
 	shared_free(sh);
@@ -108,6 +118,7 @@ assembly_worker_new(struct shared *sh, unsigned index, const struct settings *s,
 	w->conns = w->subs = SLOTS_INIT;
 	w->second = w->now = mono_now();
 	w->wall_offset_ns = wall_now().ns - w->now.ns;
+	w->crossings = w->request_info = w->headers = BUF_INIT(INT32_MAX);
 	w->role_epoch = 1;
 	while (w->random == 0)
 		if (getrandom(&w->random, sizeof(w->random), 0) != sizeof(w->random))
@@ -179,6 +190,9 @@ assembly_worker_free(struct worker *w)
 	free(w->tallies.at);
 	free(w->links);
 	free(w->inbound);
+	buf_free(&w->crossings);
+	buf_free(&w->request_info);
+	buf_free(&w->headers);
 	free(w->scratch);
 	free(w->mapped);
 	free(w->read_buf);

@@ -3,6 +3,7 @@
 #include <event2/event.h>
 #include <stdlib.h>
 
+#include "natsd-front/import/replies.h"
 #include "natsd-front/loop/base_fd.h"
 #include "natsd-front/conn/conn.h"
 #include "natsd-front/deliver/deliver.h"
@@ -165,6 +166,8 @@ turn_leave(struct worker *w)
 	if (w->shared->helpers != NULL)
 		helpers_collect(w->shared->helpers, w);
 	wheel_run(w->wheel, w->now, conn_on_timer, w);
+	if (w->replies_due.ns != 0)
+		replies_run(w);
 	conn_run_waiting(w);
 	snapshot_obey(w);
 	stop_when_done(w);
@@ -218,6 +221,7 @@ turn_next_wake(const struct worker *w)
 		earlier(&when, mono_add_ns(w->second, NS_PER_S));
 	if (w->stopping)
 		earlier(&when, w->stop_by);
+	earlier(&when, w->replies_due);
 	earlier(&when, gather_next(w->gather));
 	return (when);
 }

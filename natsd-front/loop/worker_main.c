@@ -11,6 +11,7 @@
 #include "natsd-front/role/early.h"
 #include "natsd-front/role/peer.h"
 #include "natsd-front/request/request.h"
+#include "natsd-front/role/watch.h"
 #include "natsd-front/tls/tls.h"
 
 #define STOP_LINGER_MS 100 /* for the output of connections that are closed at the end */
@@ -111,6 +112,8 @@ worker_from_main(struct worker *w, const struct ring_rec *rec)
 		return;
 	case LOCAL_SETTLE:
 		each_conn(w, auth_limit);
+		if (w->index == 0)
+			watches_review(w);
 		worker_say_main(w, LOCAL_SETTINGS_USED, NULL, 0);
 		return;
 	case LOCAL_LAME:

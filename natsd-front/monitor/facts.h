@@ -40,6 +40,7 @@ enum facts_page { /* those whose requests are counted, in the order of their nam
 struct facts_account {
 	const char *name;
 	const struct access_account *said; /* by the configuration */
+	const struct account *live;
 	uint32_t id;
 	uint32_t conns; /* clients bound to it */
 	struct trie_stats stats;

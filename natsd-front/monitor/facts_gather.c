@@ -139,6 +139,7 @@ fill_account(struct facts_account *f, const struct account *a, const struct acce
 {
 	f->name = a->name;
 	f->said = said;
+	f->live = a;
 	f->id = a->id;
 	f->conns = atomic_load_explicit(&a->conns, memory_order_relaxed);
 	trie_stats(a->trie, &f->stats);

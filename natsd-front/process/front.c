@@ -10,6 +10,7 @@
 #include "common/base/log.h"
 #include "common/base/resident.h"
 #include "common/options/tls_options.h"
+#include "natsd-front/import/import.h"
 #include "natsd-front/loop/assembly.h"
 #include "natsd-front/loop/turn.h"
 #include "natsd-front/process/front.h"
@@ -208,8 +209,10 @@ make_accounts(struct front *f, struct err *e)
 		return (-1);
 	if (f->accounts != NULL && accounts_use_table(&f->shared->accounts, f->accounts, e) != 0)
 		return (-1);
-	return (settings_bind(f->settings, &f->shared->accounts, e) != 0
-		? -1 : requests_open(f->shared, f->settings, e));
+	if (settings_bind(f->settings, &f->shared->accounts, e) != 0 ||
+	    imports_open(f->settings, f->shared, e) != 0)
+		return (-1);
+	return (requests_open(f->shared, f->settings, e));
 }
 
 static int
@@ -374,6 +377,10 @@ front_free(struct front *f)
 		assembly_worker_free(f->threads[i].worker);
 		link_free(&f->threads[i].link);
 	}
+	imports_close(f->next);
+	imports_close(f->settings);
+	imports_close(f->old);
+	settings_release(f->next);
 	settings_release(f->settings);
 	settings_release(f->old);
 	if (f->shared != NULL)

@@ -7,12 +7,14 @@
 #include "common/options/access.h"
 #include "common/base/log.h"
 #include "common/ring/shm.h"
+#include "natsd-front/import/import.h"
 #include "natsd-front/process/front.h"
 #include "natsd-front/request/request.h"
 
 static void
 offer_drop(struct front *f)
 {
+	imports_close(f->next);
 	settings_release(f->next);
 	f->next = NULL;
 }
@@ -28,7 +30,8 @@ offer_read(struct front *f, struct ctl_msg *m, struct err *e)
 	f->next = settings_new(p, n, e);
 	explicit_bzero(p, n); /* passwords are in it */
 	free(p);
-	if (f->next == NULL || settings_bind(f->next, &f->shared->accounts, e) != 0)
+	if (f->next == NULL || settings_bind(f->next, &f->shared->accounts, e) != 0 ||
+	    imports_open(f->next, f->shared, e) != 0)
 		return (-1);
 	return (requests_open(f->shared, f->next, e));
 }
@@ -152,6 +155,7 @@ reload_used(struct front *f)
 		front_tell_all(f, LOCAL_SETTLE, NULL, 0);
 		return;
 	}
+	imports_close(f->old);
 	settings_release(f->old);
 	f->old = NULL;
 	used.generation = f->settings->o.generation;

@@ -157,6 +157,8 @@ request_take(struct delivery *d, struct sub *sub)
 	struct str reply = m->reply;
 	struct request *rq;
 
+	if (d->streamed)
+		return (false);
 	if (msg_trace_only(m->trace) || asker == NULL)
 		return (true);
 	if (reply.n == 0 && s->announces)

@@ -109,6 +109,8 @@ must_wait(const struct conn *c, struct str subject, struct str reply, size_t siz
 {
 	if (str_starts(subject, STR("$JS.")))
 		return (true);
+	if (c->worker->settings->imports != NULL && deliver_must_wait(c->worker, c->account, subject))
+		return (true); /* copies do not cross into other accounts */
 	if (!c->limits->said->jetstream.enabled)
 		return (false);
 	return (COPY_BYTES + subject.n + reply.n + size > c->worker->early->room ||

@@ -218,8 +218,9 @@ is_audited(struct str subject)
 }
 
 bool
-peer_must_wait(struct worker *w, const struct sub *s)
+peer_must_wait(struct worker *w, const struct sub *s, struct str subject)
 {
+	(void)subject;
 	return (!peer_ready(w, s->role));
 }
 
@@ -242,6 +243,8 @@ peer_take_msg(struct delivery *d, struct sub *s)
 
 	if (p == NULL || !p->ready)
 		return (false);
+	if (d->streamed && reserved_js_request(msg_to(m)).n != 0)
+		return (false);
 	if (msg_trace_only(m->trace))
 		return (true);
 	if (m->reply.n != 0 && str_starts(m->subject, STR("$JS.")) &&
@@ -250,7 +253,8 @@ peer_take_msg(struct delivery *d, struct sub *s)
 	if (publisher != NULL) {
 		f.tail.cid = publisher->cid;
 		if (is_audited(m->subject))
-			f.tail.client = client_event_requester(publisher, &p->client);
+			f.tail.client = client_event_requester(w,
+			    &(struct requester){ .conn = publisher, .details = true }, &p->client);
 	}
 	if (frame_send_msg(p->to, &f, &p->sent_at) != 0)
 		return (false);
@@ -327,7 +331,7 @@ on_sub(struct worker *w, struct peer *p, struct rd *in, struct err *e)
 	if (interest_sub(w->shared->interest, w->shared, p->index, w->index, p->hello_life, a,
 	    f.sid, f.subject, f.queue) != 0)
 		log_error("no memory for interest of natsd-%s", role_name(p->role));
-	watch_touched(w, a, f.subject);
+	w->hooks->interest_changed(w, a, f.subject, true);
 	return (0);
 }
 
@@ -345,7 +349,7 @@ on_unsub(struct worker *w, struct peer *p, struct rd *in, struct err *e)
 		return (err_set(e, "UNSUB in account %u, which does not exist", f.account));
 	subject = interest_unsub(w->shared->interest, w->shared, p->index, a, f.sid);
 	if (subject.n > 0)
-		watch_touched(w, a, subject);
+		w->hooks->interest_changed(w, a, subject, false);
 	return (0);
 }
 
@@ -441,34 +445,19 @@ pub_may_go(const struct peer *p, const struct frame_pub *f)
 	    peer_rules_pub(p->index, f->account, to, f->tail.has_ingress));
 }
 
-/* As the writer of protocol lines wants it: line, headers, payload, CR LF in one blob. */
 static enum deliver_result
 pub_route(struct worker *w, enum role from, struct account *a, const struct frame_pub *f)
 {
-	size_t size = f->headers.n + f->payload.n;
-	struct blob *b = blob_new(w->mem.blobs, MSG_LINE_MAX(f->reply.n) + size + 2);
-	struct msg m = { .subject = f->subject, .to = f->tail.to, .hdr = (uint32_t)f->headers.n, .joined = true };
+	struct msg m = { .subject = f->subject, .to = f->tail.to,
+		.source = from == ROLE_JS ? MSG_FROM_JETSTREAM : MSG_FROM_SYSTEM };
 	enum deliver_result result;
-	char *p;
 
-	if (b == NULL) {
+	if (msg_compose(&m, w->mem.blobs, f->reply, f->headers, f->payload) != 0) {
 		w->stats.dropped++;
 		return (DELIVER_TAKEN);
 	}
-	p = (char *)b->data;
-	m.line = (struct str){ p, msg_line_write(p, f->reply, f->headers.n, size) };
-	m.reply = (struct str){ p + 1, f->reply.n };
-	p += m.line.n;
-	m.body = (struct str){ p, size };
-	if (f->headers.n != 0)
-		memcpy(p, f->headers.p, f->headers.n);
-	if (f->payload.n != 0)
-		memcpy(p + f->headers.n, f->payload.p, f->payload.n);
-	memcpy(p + size, "\r\n", 2);
-	m.blob = b;
-	m.source = from == ROLE_JS ? MSG_FROM_JETSTREAM : MSG_FROM_SYSTEM;
 	result = deliver(w, a, &m, NULL);
-	blob_drop(w->mem.blobs, b);
+	blob_drop(w->mem.blobs, m.blob);
 	return (result);
 }
 

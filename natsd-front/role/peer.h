@@ -57,7 +57,7 @@ peer_ready(const struct worker *w, unsigned index)
 
 /* The struct sub_ops of SUB_ROLE: a MSG frame; publishers wait while the role is away or full. */
 bool peer_take_msg(struct delivery *, struct sub *);
-bool peer_must_wait(struct worker *, const struct sub *);
+bool peer_must_wait(struct worker *, const struct sub *, struct str subject);
 
 /* peers_note_input - notes how far the roles have written: the counterpart of reading a socket.
  * peers_drain - handles the frames up to there.  True when there were some. */

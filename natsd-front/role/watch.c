@@ -8,6 +8,7 @@
 
 #include "common/base/id_table.h"
 #include "common/subject/filter_tree.h"
+#include "natsd-front/deliver/deliver.h"
 #include "natsd-front/role/peer.h"
 #include "natsd-front/account/sub.h"
 #include "natsd-front/role/watch.h"
@@ -84,24 +85,13 @@ watches_free(struct watches *all)
 
 /* ---- is anybody there ---- */
 
-/* Wildcards do not count, nor, without a group, members of one. */
 static bool
-look(const struct watch *x)
+look(struct worker *w, const struct watch *x)
 {
-	struct str subject = watch_subject(x), queue = { x->text + x->subject_n, x->queue_n };
-	struct trie_result r = { .subs = NULL };
-	bool found = false;
+	struct interest_query query = { .subject = watch_subject(x),
+		.queue = { x->text + x->subject_n, x->queue_n }, .exact = !x->matching };
 
-	if (x->matching)
-		return (trie_has(x->account->trie, subject));
-	if (trie_match(x->account->trie, subject, &r) == 0)
-		for (uint32_t i = 0; i < r.total && !found; i++) {
-			const struct sub *s = (const struct sub *)r.subs[i];
-
-			found = str_eq(sub_subject(s), subject) && str_eq(sub_queue(s), queue);
-		}
-	trie_result_free(&r);
-	return (found);
+	return (deliver_has_interest(w, x->account, &query));
 }
 
 static void
@@ -124,11 +114,30 @@ look_again(void *arg, void *item)
 	const struct touch *t = arg;
 	struct watch *x = item;
 
-	if (x->account == t->account && look(x) != x->heard) {
+	if (x->account == t->account && look(t->worker, x) != x->heard) {
 		x->heard = !x->heard;
 		tell(t->worker, x);
 	}
 	return (true);
+}
+
+/* Not a plain load: a watch that begins meanwhile either is seen here, or sees the subscription. */
+bool
+watches_any(struct watches *all)
+{
+	return (atomic_fetch_add(&all->count, 0) != 0);
+}
+
+void
+watches_review(struct worker *w)
+{
+	struct watches *all = w->shared->watches;
+	struct watch *x;
+
+	pthread_mutex_lock(&all->lock);
+	LIST_FOREACH(x, &all->list, link)
+		(void)look_again(&(struct touch){ w, x->account }, x);
+	pthread_mutex_unlock(&all->lock);
 }
 
 void
@@ -136,8 +145,7 @@ watch_touched(struct worker *w, struct account *a, struct str subject)
 {
 	struct watches *all = w->shared->watches;
 
-	/* Not a plain load: who begins to watch meanwhile either is seen here, or sees the subscription. */
-	if (atomic_fetch_add(&all->count, 0) == 0)
+	if (!watches_any(all))
 		return;
 	pthread_mutex_lock(&all->lock);
 	(void)filter_tree_overlap(&all->by_subject, subject, look_again, &(struct touch){ w, a });
@@ -172,7 +180,7 @@ watch_begin(struct worker *w, uint64_t life, struct account *a, const struct fra
 	    filter_tree_add(&all->by_subject, f->subject, x, &x->entry) != 0) {
 		watch_drop(all, x);
 		rc = -1;
-	} else if (!(x->heard = look(x)) || !x->matching || (f->flags & FRAME_WATCH_CONFIRM)) {
+	} else if (!(x->heard = look(w, x)) || !x->matching || (f->flags & FRAME_WATCH_CONFIRM)) {
 		tell(w, x);
 	}
 	pthread_mutex_unlock(&all->lock);

@@ -29,4 +29,7 @@ void watches_synced(struct worker *, uint64_t life); /* what older lives watched
 /* watch_touched - a subscription came or went. */
 void watch_touched(struct worker *, struct account *, struct str subject);
 
+bool watches_any(struct watches *);   /* false: watch_touched() would do nothing */
+void watches_review(struct worker *); /* a reload may have changed imports */
+
 #endif

@@ -25,6 +25,7 @@ struct helpers;
 struct interest;
 struct watches;
 struct press;
+struct replies;
 struct snapshot_ask;
 struct sub_ops;
 struct worker;
@@ -53,6 +54,7 @@ struct shared {
 	struct helpers *helpers;
 	struct press *press; /* pages; NULL: in tests, none */
 	struct closed_ring *closed;
+	struct replies *replies; /* [nworkers]: of requests between accounts */
 	struct interest *interest; /* of natsd-js and natsd-raft */
 	struct watches *watches;   /* what natsd-js wants to know about subscriptions */
 	uint64_t natsd_life;

@@ -29,6 +29,7 @@
 struct conn;
 struct conn_tls_room;
 struct early;
+struct delivery;
 struct event;
 struct event_base;
 struct fan;
@@ -62,6 +63,8 @@ struct tallies { /* traffic of connections that are gone (conn/tally.h) */
 struct worker_hooks {
 	void (*enter)(struct worker *); /* first in every callback of the event loop */
 	void (*drain)(struct worker *); /* between reading input and acting on it */
+	bool (*cross)(struct delivery *, const struct trie_result *); /* it matched an import */
+	void (*interest_changed)(struct worker *, struct account *, struct str subject, bool added);
 	void (*conn_closed)(struct conn *);
 	void (*role_status)(struct worker *, unsigned role, uint64_t token, struct str json);
 };
@@ -94,6 +97,9 @@ struct worker {
 	struct msg_trace *traced;	/* complete, to be sent at the end of the turn */
 	struct own_msg *own;		/* messages of the server itself, likewise */
 	struct permit_cache *permits;	/* verdicts asked for lately */
+	struct own_msg *own_last;
+	struct buf crossings, request_info, headers; /* scratch of import/crossing.c */
+	struct mono replies_due;	/* import/replies.c has timers to run; 0: none */
 	char *scratch;
 	size_t scratch_size;
 	char *mapped;

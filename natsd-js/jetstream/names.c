@@ -3,8 +3,6 @@
 #include <stdint.h>
 #include <stdlib.h>
 
-#include <openssl/sha.h>
-
 #include "natsd-js/jetstream/names.h"
 
 static void
@@ -15,15 +13,6 @@ name_of(const uint8_t *bytes, char *out, unsigned n)
 	for (unsigned i = 0; i < n; i++)
 		out[i] = digits[bytes[i] % (sizeof(digits) - 1)];
 	out[n] = '\0';
-}
-
-void
-name_hash(struct str text, char out[NAME_SHORT])
-{
-	uint8_t digest[SHA256_DIGEST_LENGTH];
-
-	SHA256((const uint8_t *)text.p, text.n, digest);
-	name_of(digest, out, NAME_SHORT - 1);
 }
 
 void

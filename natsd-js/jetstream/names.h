@@ -5,10 +5,10 @@
 #include <stdint.h>
 
 #include "common/base/str.h"
+#include "common/crypto/name_hash.h"
 
 #define NAME_SHORT 9u /* with its end */
 
-void name_hash(struct str, char out[NAME_SHORT]); /* of that text, always the same */
 void name_make(char out[NAME_SHORT]);		  /* a random one */
 
 #define NAME_LONG 23u

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "common/text/quote.h"
+#include "natsd-supervisor/config/sharing.h"
 
 #define NS_PER_S 1000000000LL
 #define TIMEOUT_HIGH_NS (60 * NS_PER_S)
@@ -13,6 +14,7 @@ void
 access_tree_init(struct access_tree *t, struct loader *l)
 {
 	*t = (struct access_tree){ .l = l, .a = l->o->access };
+	t->exports = t->imports = BUF_INIT(SIZE_MAX / 2);
 }
 
 bool
@@ -150,6 +152,10 @@ void
 access_tree_end(struct access_tree *t)
 {
 	t->a->has_users = t->a->nusers > 0;
+	if (t->accounts != NULL && t->l->report->errors.len == 0)
+		sharing_resolve(t);
+	buf_free(&t->exports);
+	buf_free(&t->imports);
 	names_free(&t->users);
 	*t = (struct access_tree){ .a = NULL };
 }

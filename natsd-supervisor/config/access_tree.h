@@ -23,6 +23,8 @@ struct access_tree {
 	struct access *a;    /* of the options: the account $G and what was read so far */
 	struct names users;  /* and nkeys, of all accounts: they share their names */
 	bool authorization;  /* the block was written */
+	const struct conf_value *accounts; /* that block; NULL: there is none */
+	struct buf exports, imports;	   /* as written: see sharing.h */
 };
 
 void access_tree_init(struct access_tree *, struct loader *);

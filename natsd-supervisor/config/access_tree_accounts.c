@@ -9,6 +9,7 @@
 #include "common/subject/subject.h"
 #include "natsd-supervisor/config/access_tree.h"
 #include "natsd-supervisor/config/jetstream_tree.h"
+#include "natsd-supervisor/config/sharing.h"
 
 /* One account while its block is read. */
 struct reading {
@@ -37,15 +38,6 @@ set_nkey(struct access_tree *t, struct access_account *a, const struct conf_valu
 	else
 		loader_error(t->l, "Not a valid public nkey for an account: %s",
 		    quote(v->kind == CONF_STRING ? v->string : str_of(loader_text(v, text)), quoted));
-}
-
-static void
-refuse_sharing(struct access_tree *t, const struct conf_item *item, const char *key, const char *Key)
-{
-	if (item->value->kind != CONF_ARRAY)
-		loader_error(t->l, "%s should be an array, got %s", Key, conf_type_name(item->value));
-	else if (item->value->array.n > 0)
-		loader_unbuilt(t->l, key, "exports and imports");
 }
 
 /* ---- limits ---- */
@@ -191,9 +183,9 @@ account_item(struct access_tree *t, struct reading *r, const struct conf_item *i
 	} else if (loader_key(item->key, "msg_trace|trace_dest")) {
 		set_trace(t, account_of(t, r), item);
 	} else if (loader_key(item->key, "exports")) {
-		refuse_sharing(t, item, "exports", "Exports");
+		sharing_read_exports(t, r->account, v);
 	} else if (loader_key(item->key, "imports")) {
-		refuse_sharing(t, item, "imports", "Imports");
+		sharing_read_imports(t, r->account, v);
 	} else if (loader_key(item->key, "jetstream")) {
 		jetstream_set_account(t->l, &account_of(t, r)->jetstream, v);
 	} else {
@@ -286,4 +278,5 @@ access_accounts(struct access_tree *t, const struct conf_value *v)
 	else if (v->kind == CONF_MAP)
 		for (size_t i = 0; i < v->map.n; i++)
 			one_account(t, &v->map.at[i]);
+	t->accounts = v;
 }

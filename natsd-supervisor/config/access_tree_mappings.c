@@ -8,6 +8,7 @@
 #include "common/text/quote.h"
 #include "common/subject/subject.h"
 #include "natsd-supervisor/config/access_tree.h"
+#include "natsd-supervisor/config/sharing.h"
 
 #define WEIGHT_MAX 100
 
@@ -111,15 +112,26 @@ read_destinations(struct access_tree *t, struct access_mapping *m, const struct 
 	return (good);
 }
 
+static int
+expand_mapping(struct access *a, struct access_mapping *m, struct str account, struct err *e)
+{
+	for (size_t i = 0; i < m->n; i++)
+		if (sharing_expand(a, &m->at[i].subject, account, STR_NONE, e) != 0)
+			return (-1);
+	return (sharing_expand(a, &m->source, account, STR_NONE, e));
+}
+
 /* Whether the front can make a mapping of it. */
 static bool
-check_mapping(struct access_tree *t, const struct access_mapping *m, const struct conf_value *v)
+check_mapping(struct access_tree *t, struct access_mapping *m, struct str account,
+    const struct conf_value *v)
 {
 	char source[QUOTE_TEXT_MAX], dest[QUOTE_TEXT_MAX];
 	struct mappings *compiled;
 	struct err e;
 
-	if ((compiled = mappings_new(m, 1, STR(""), &e)) != NULL) {
+	if (expand_mapping(t->a, m, account, &e) == 0 &&
+	    (compiled = mappings_new(m, 1, STR(""), &e)) != NULL) {
 		mappings_free(compiled);
 		return (true);
 	}
@@ -134,7 +146,7 @@ check_mapping(struct access_tree *t, const struct access_mapping *m, const struc
 
 static bool
 read_mapping(struct access_tree *t, struct access_mapping *m, const struct conf_item *item,
-    const struct conf_value *block)
+    const struct conf_value *block, struct str account)
 {
 	char quoted[QUOTE_TEXT_MAX];
 
@@ -146,7 +158,7 @@ read_mapping(struct access_tree *t, struct access_mapping *m, const struct conf_
 	loader_item(t->l, item);
 	*m = (struct access_mapping){ .n = 0 };
 	return (access_keep(t, &m->source, item->key) && read_destinations(t, m, item->value) &&
-	    check_mapping(t, m, item->value));
+	    check_mapping(t, m, account, item->value));
 }
 
 /* ---- the block ---- */
@@ -169,6 +181,6 @@ access_mappings(struct access_tree *t, const struct conf_value *v, uint32_t acco
 		memcpy(all, to->mappings, to->nmappings * sizeof(*all));
 	to->mappings = all;
 	for (size_t i = 0; i < v->map.n; i++)
-		if (read_mapping(t, &all[to->nmappings], &v->map.at[i], v))
+		if (read_mapping(t, &all[to->nmappings], &v->map.at[i], v, to->name))
 			to->nmappings++;
 }

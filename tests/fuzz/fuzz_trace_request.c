@@ -4,7 +4,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/json/json_in.h"
 #include "natsd-front/deliver/trace_request.h"
+#include "natsd-front/import/sampling.h"
 #include "tests/fuzz/fuzz.h"
 
 static void
@@ -18,6 +20,17 @@ static void
 lies_in(struct str part, struct str all)
 {
 	must(part.n == 0 || (part.p >= all.p && part.p + part.n <= all.p + all.n));
+}
+
+/* The headers that ask for a latency event go into it as well-formed JSON. */
+static void
+check_sampling(struct str headers)
+{
+	struct buf json = BUF_INIT(SIZE_MAX / 2);
+	char why[JSON_IN_WHY];
+
+	must(!sampling_wanted(headers, &json) || json_in_check(buf_str(&json), why) == 0);
+	buf_free(&json);
 }
 
 int
@@ -42,5 +55,6 @@ LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
 	}
 	trace_request_free(&r);
 	trace_request_sampled(headers);
+	check_sampling(headers);
 	return (0);
 }

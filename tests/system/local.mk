@@ -21,6 +21,7 @@ SYSTEM_TESTS = \
 	tests/system/tls.py \
 	tests/system/deliver.py \
 	tests/system/tls_certificates.py \
+	tests/system/imports.py \
 	tests/system/limits.py \
 	tests/system/auth.py \
 	tests/system/preauth.py \

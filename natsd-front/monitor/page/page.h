@@ -115,6 +115,9 @@ int page_subsz_check(struct page_call *);
 /* page_parse_subs - ?subs=: a truth, or "detail", which is both.  0; -1: refused. */
 int page_parse_subs(struct params *, bool *subs, bool *detail);
 
+/* page_sharing - the keys exports and imports of an account; natsd: with our own figures. */
+void page_sharing(struct json_out *, const struct facts *, const struct facts_account *, bool natsd);
+
 /* page_indent - blanks a level, which the monitoring port writes. */
 static inline unsigned
 page_indent(const struct page_call *call, unsigned blanks)

@@ -194,7 +194,7 @@ mappings_json(struct json_out *j, const struct access_account *a)
 /* ---- one account ---- */
 
 static int
-detail(struct json_out *j, const struct facts *f, const struct facts_account *a)
+detail(struct json_out *j, const struct facts *f, const struct facts_account *a, bool natsd)
 {
 	struct trie_cache_stats cache = facts_cache(f, a);
 	int rc;
@@ -210,6 +210,7 @@ detail(struct json_out *j, const struct facts *f, const struct facts_account *a)
 	json_ku64(j, "client_connections", a->conns);
 	json_ku64(j, "subscriptions", a->stats.subs);
 	rc = mappings_json(j, a->said);
+	page_sharing(j, f, a, natsd);
 	json_kstr(j, "name_tag", str_of(a->name));
 	json_key(j, "sublist_stats");
 	json_object_begin(j);
@@ -237,7 +238,7 @@ account_build(struct page_call *call, const struct facts *f, struct buf *out)
 	if (a == NULL)
 		return (no_such_account(call, out));
 	json_begin(&j, out, 0);
-	return (detail(&j, f, a) != 0 ? -1 : json_end(&j));
+	return (detail(&j, f, a, call->natsd) != 0 ? -1 : json_end(&j));
 }
 
 static int
@@ -258,7 +259,7 @@ accountz_build(struct page_call *call, const struct facts *f, struct buf *out)
 		names(&j, f);
 	} else {
 		json_key(&j, "account_detail");
-		rc = detail(&j, f, a);
+		rc = detail(&j, f, a, call->natsd);
 	}
 	page_natsd(&j, call, f);
 	json_object_end(&j);

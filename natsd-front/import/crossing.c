@@ -1,0 +1,463 @@
+#include "config.h"
+
+#include <stdlib.h>
+
+#include "common/text/header.h"
+#include "natsd-front/auth/permit.h"
+#include "natsd-front/base/reserved.h"
+#include "natsd-front/deliver/msg_trace.h"
+#include "natsd-front/event/client_event.h"
+#include "natsd-front/import/crossing.h"
+#include "natsd-front/import/import.h"
+#include "natsd-front/import/replies.h"
+
+/* A border that a request or a response has crossed. */
+struct hop {
+	const struct hop *before;
+	const struct delivery *origin; /* in the publisher's account */
+	uint64_t export_id;
+	unsigned depth;
+	bool response;
+	struct requester requester; /* of a request */
+};
+
+/* The message as another account sees it. */
+struct leg {
+	struct msg msg;
+	struct delivery d;
+	struct blob *subject, *rest; /* what the message points into; NULL: nothing new */
+};
+
+/* Work that waits in worker->crossings, which is a stack: an import, or a queue group. */
+struct step {
+	const struct import *import; /* of a group: the stream that leads to it; NULL: none */
+	struct str queue;
+	uint32_t members;
+	uint32_t place; /* in its match, unless subscriptions have changed since */
+};
+
+static bool follow(struct delivery *, const struct trie_result *, const struct hop *);
+
+static size_t
+steps(const struct worker *w)
+{
+	return (w->crossings.len / sizeof(struct step));
+}
+
+/* Valid until the next push. */
+static struct step *
+step_at(const struct worker *w, size_t i)
+{
+	return ((struct step *)(void *)w->crossings.data + i);
+}
+
+static void
+push(struct delivery *d, struct step step)
+{
+	if (buf_add(&d->w->crossings, &step, sizeof(step)) != 0)
+		delivery_lost(d->w, d->publisher);
+}
+
+static void
+push_groups(struct delivery *d, const struct trie_result *r, const struct import *via)
+{
+	for (uint32_t i = 0; i < r->nqueues; i++)
+		push(d, (struct step){ via, r->queues[i].name, r->queues[i].n, i });
+}
+
+static const struct trie_result *
+match(struct delivery *d)
+{
+	static const struct trie_result nobody;
+	const struct trie_result *r;
+
+	r = trie_cache_match(d->w->cache, d->account->id, d->account->trie, msg_to(d->msg));
+	if (r == NULL)
+		delivery_lost(d->w, d->publisher);
+	return (r == NULL ? &nobody : r);
+}
+
+/* ---- legs ---- */
+
+/* A message from a consumer is routed by `to`, and goes on showing the stream's subject. */
+static void
+leg_begin(struct leg *l, const struct delivery *from, struct account *a, struct str subject)
+{
+	l->msg = *from->msg;
+	if (l->msg.to.n == 0 || subject.n == 0)
+		l->msg.subject = subject;
+	if (l->msg.to.n != 0)
+		l->msg.to = subject;
+	l->subject = l->rest = NULL;
+	delivery_begin(&l->d, from->w, a, &l->msg, from->publisher);
+}
+
+static void
+leg_through(struct leg *l, const struct delivery *from, const struct import *im)
+{
+	struct blob *memory;
+
+	leg_begin(l, from, im->to->account, import_subject(from->w, im, msg_to(from->msg), &memory));
+	l->subject = memory;
+	l->d.streamed = im->kind == IMPORT_STREAM;
+}
+
+static void
+leg_end(struct leg *l)
+{
+	delivery_end(&l->d);
+	if (l->subject != NULL)
+		blob_drop(l->d.w->mem.blobs, l->subject);
+	if (l->rest != NULL)
+		blob_drop(l->d.w->mem.blobs, l->rest);
+}
+
+/* Writes the message anew with this reply subject and these headers.  False: no memory. */
+static bool
+leg_rewrite(struct leg *l, struct str reply, struct str headers)
+{
+	struct str payload = { l->msg.body.p + l->msg.hdr, l->msg.body.n - l->msg.hdr };
+
+	if (msg_compose(&l->msg, l->d.w->mem.blobs, reply, headers, payload) != 0) {
+		delivery_lost(l->d.w, l->d.publisher);
+		return (false);
+	}
+	l->rest = l->msg.blob;
+	return (true);
+}
+
+/* Ends the trace at this border unless it is allowed.  False: nothing but the trace was to cross. */
+static bool
+leg_pass_trace(struct leg *l, bool allowed)
+{
+	if (allowed || l->msg.trace == NULL)
+		return (true);
+	if (msg_trace_only(l->msg.trace))
+		return (false);
+	l->msg.trace = NULL;
+	return (true);
+}
+
+/* ---- streams ---- */
+
+static bool
+stream_to_plain(struct delivery *from, const struct import *im)
+{
+	const struct trie_result *r;
+	struct leg l;
+	bool taken = false;
+
+	leg_through(&l, from, im);
+	r = match(&l.d);
+	push_groups(from, r, im);
+	for (uint32_t i = 0; l.msg.trace != NULL && i < r->plain; i++) {
+		if (((const struct sub *)r->subs[i])->kind == SUB_IMPORT)
+			continue;
+		msg_trace_stream(l.msg.trace, l.d.account->name, msg_to(&l.msg));
+		taken = true;
+	}
+	if (leg_pass_trace(&l, im->config->allow_trace))
+		taken = deliver_to_plain(&l.d, r);
+	leg_end(&l);
+	return (taken);
+}
+
+static bool
+to_group(struct delivery *d, const struct step *group)
+{
+	const struct trie_result *r = match(d);
+
+	for (uint32_t i = 0; i < r->nqueues; i++) {
+		const struct trie_queue *q = &r->queues[(group->place + i) % r->nqueues];
+
+		if (str_eq(q->name, group->queue))
+			return (deliver_to_queue(d, r, q));
+	}
+	return (false);
+}
+
+static bool
+offer(struct delivery *from, const struct step *group)
+{
+	struct leg l;
+	bool taken;
+
+	if (group->import == NULL)
+		return (to_group(from, group));
+	leg_through(&l, from, group->import);
+	msg_trace_stream(l.msg.trace, l.d.account->name, msg_to(&l.msg));
+	taken = !leg_pass_trace(&l, group->import->config->allow_trace) || to_group(&l.d, group);
+	leg_end(&l);
+	return (taken);
+}
+
+/* To one of n groups of the same name; all their members have the same chance. */
+static bool
+to_one_of(struct delivery *d, const struct step *groups, size_t n)
+{
+	uint32_t members = 0;
+	size_t chosen = 0;
+
+	for (size_t i = 0; i < n; i++) {
+		members += groups[i].members;
+		if (worker_random(d->w, members) < groups[i].members)
+			chosen = i;
+	}
+	for (size_t i = 0; i < n; i++)
+		if (offer(d, &groups[(chosen + i) % n]))
+			return (true);
+	return (false);
+}
+
+static int
+by_queue(const void *a, const void *b)
+{
+	return (str_cmp(((const struct step *)a)->queue, ((const struct step *)b)->queue));
+}
+
+static bool
+to_groups(struct delivery *d, struct step *groups, size_t n)
+{
+	bool taken = false;
+
+	qsort(groups, n, sizeof(*groups), by_queue);
+	for (size_t first = 0, end = 0; first < n; first = end) {
+		while (end < n && str_eq(groups[end].queue, groups[first].queue))
+			end++;
+		taken |= to_one_of(d, groups + first, end - first);
+	}
+	return (taken);
+}
+
+/* ---- requests and responses ---- */
+
+/* False: the message has passed this export before, or too many. */
+static bool
+hop_begin(struct hop *hop, const struct hop *before, const struct delivery *from, uint64_t export_id)
+{
+	*hop = (struct hop){ .before = before, .export_id = export_id,
+		.origin = before == NULL ? from : before->origin,
+		.depth = before == NULL ? 1 : before->depth + 1 };
+	for (; before != NULL; before = before->before)
+		if (before->export_id == export_id)
+			return (false);
+	return (hop->depth <= IMPORT_CHAIN_MAX);
+}
+
+static bool
+arrive(struct leg *l, const struct hop *hop)
+{
+	const struct trie_result *r = match(&l->d);
+	bool taken = deliver_to_plain(&l->d, r);
+
+	if (l->d.meets_import)
+		return (follow(&l->d, r, hop) || taken);
+	for (uint32_t i = 0; i < r->nqueues; i++)
+		taken |= deliver_to_queue(&l->d, r, &r->queues[i]);
+	return (taken);
+}
+
+/* Acknowledgements find their way back by an import of their own. */
+static bool
+needs_mapping(const struct msg *m)
+{
+	return (m->reply.n != 0 && !str_starts(m->reply, STR("$JS.ACK.")) &&
+	    !msg_trace_only(m->trace));
+}
+
+/* Delivers the message with a new reply subject, which lasts only if somebody takes it. */
+static bool
+arrive_mapped(struct leg *l, const struct hop *hop, struct reply *back, struct str headers)
+{
+	struct str subject = { back->subject, REPLY_SUBJECT_MAX };
+	struct worker *w = l->d.w;
+	struct reply *unused;
+
+	back->responder = l->d.account;
+	back->original = l->msg.reply;
+	back->export_id = hop->export_id;
+	if (replies_add(w, back) != 0) {
+		free(back->sample);
+		w->stats.dropped++;
+		return (false);
+	}
+	if (leg_rewrite(l, subject, headers) && arrive(l, hop))
+		return (true);
+	if ((unused = replies_claim(w, l->d.account, subject, true)) != NULL)
+		replies_release(w, unused, LATENCY_NO_RESPONDER, NULL);
+	return (false);
+}
+
+/*
+ * Whether this is a JetStream request under another name, on a subject that somebody else chose: as
+ * a reply subject, or as the deliver subject of a consumer.  It would run with the sender's rights.
+ */
+static bool
+is_disguised_request(const struct delivery *from, const struct hop *hop, struct str to)
+{
+	const struct msg *sent = hop->origin->msg;
+	const struct conn *c = from->publisher;
+
+	if (!reserved_js(to) || reserved_js(msg_to(from->msg)))
+		return (false);
+	if (str_starts(msg_to(sent), STR("_R_.")))
+		return (true);
+	if (c != NULL) /* only allow_responses can have let it through */
+		return (c->permit != NULL && !permit_publish(c->permit, sent->subject));
+	return (sent->reply.n == 0 || str_starts(sent->reply, STR("$JS.")));
+}
+
+/* JetStream reads the original reply subject of fast batches and of pulls. */
+static bool
+shows_reply(const struct msg *m)
+{
+	return ((m->reply.n > 4 && memcmp(m->reply.p + m->reply.n - 4, ".$FI", 4) == 0) ||
+	    str_starts(msg_to(m), STR("$JS.API.CONSUMER.MSG.NEXT.")));
+}
+
+/* The first import of a chain decides how much is told. */
+static void
+describe_requester(struct hop *hop, const struct delivery *from, const struct import *im,
+    const struct msg *m)
+{
+	struct requester *r = &hop->requester;
+
+	if (hop->before != NULL && !hop->before->response) {
+		*r = hop->before->requester;
+		r->via = str_of(from->account->name);
+	} else {
+		*r = (struct requester){ .conn = from->publisher, .account = hop->origin->account,
+			.details = im->config->share && hop->before == NULL,
+			.reply = shows_reply(m) ? m->reply : STR_NONE };
+	}
+	r->server |= im->config->share || im->to->account->id == ACCOUNT_SYSTEM;
+}
+
+/* The headers of a request, in the worker's scratch.  Empty: no memory. */
+static struct str
+request_headers(struct worker *w, const struct msg *m, const struct hop *hop, bool trace_ended)
+{
+	struct str info = client_event_requester(w, &hop->requester, &w->request_info);
+	struct str sent = { m->body.p, m->hdr };
+
+	if (info.n == 0 || header_set(&w->headers, sent, STR("Nats-Request-Info"), info) != 0)
+		return (STR_NONE);
+	if (!trace_ended)
+		return (buf_str(&w->headers));
+	if (header_set(&w->request_info, buf_str(&w->headers), STR("Nats-Trace-Dest"),
+		STR("trace disabled")) != 0)
+		return (STR_NONE);
+	return (buf_str(&w->request_info));
+}
+
+static bool
+send_request(struct delivery *from, const struct import *im, struct leg *l, const struct hop *hop)
+{
+	struct reply back = { .requester = from->account, .threshold_ns = im->export->threshold_ns,
+		.singleton = im->export->response == ACCESS_SINGLETON };
+	struct str headers;
+
+	back.sample = latency_sample(from, im);
+	headers = request_headers(from->w, &l->msg, hop, l->msg.trace != from->msg->trace);
+	if (headers.n != 0 && needs_mapping(&l->msg))
+		return (arrive_mapped(l, hop, &back, headers));
+	if (back.sample != NULL && l->msg.reply.n == 0)
+		latency_report(from->w, back.sample, LATENCY_NO_REPLY, NULL);
+	free(back.sample);
+	if (headers.n == 0)
+		delivery_lost(from->w, from->publisher);
+	return (headers.n != 0 && leg_rewrite(l, l->msg.reply, headers) && arrive(l, hop));
+}
+
+static bool
+request(struct delivery *from, const struct import *im, const struct hop *before)
+{
+	struct hop hop;
+	struct leg l;
+	bool taken = false;
+
+	if (!hop_begin(&hop, before, from, im->export_id))
+		return (false);
+	leg_through(&l, from, im);
+	if (!is_disguised_request(from, &hop, msg_to(&l.msg))) {
+		msg_trace_service(l.msg.trace, l.d.account->name, msg_to(from->msg), msg_to(&l.msg));
+		describe_requester(&hop, from, im, &l.msg);
+		taken = leg_pass_trace(&l, im->export->allow_trace) &&
+		    send_request(from, im, &l, &hop);
+	}
+	leg_end(&l);
+	return (taken);
+}
+
+static bool
+send_response(struct delivery *from, const struct reply *r, const struct hop *hop)
+{
+	struct reply back = { .requester = from->account, .threshold_ns = r->threshold_ns,
+		.singleton = r->singleton };
+	struct leg l;
+	bool taken;
+
+	leg_begin(&l, from, r->requester, r->original);
+	l.msg.trace = NULL;
+	if (needs_mapping(&l.msg))
+		taken = arrive_mapped(&l, hop, &back, (struct str){ l.msg.body.p, l.msg.hdr });
+	else
+		taken = arrive(&l, hop);
+	leg_end(&l);
+	return (taken);
+}
+
+static bool
+respond(struct delivery *from, const struct hop *before)
+{
+	const struct msg *m = from->msg;
+	struct reply *r;
+	struct hop hop;
+	bool taken = false;
+
+	if (msg_trace_only(m->trace) ||
+	    (r = replies_claim(from->w, from->account, msg_to(m), m->body.n == 0)) == NULL)
+		return (false);
+	if (hop_begin(&hop, before, from, r->export_id)) {
+		hop.response = true;
+		taken = send_response(from, r, &hop);
+	}
+	replies_release(from->w, r, taken ? LATENCY_OK : LATENCY_ABANDONED, from->publisher);
+	return (taken);
+}
+
+/* ---- all that a match holds ---- */
+
+static bool
+follow(struct delivery *d, const struct trie_result *r, const struct hop *before)
+{
+	struct worker *w = d->w;
+	size_t first = steps(w), groups;
+	const struct import *im;
+	bool taken = false;
+
+	for (uint32_t i = 0; i < r->plain; i++)
+		if ((im = import_of(w, (const struct sub *)r->subs[i])) != NULL)
+			push(d, (struct step){ .import = im });
+	groups = steps(w);
+	push_groups(d, r, NULL);
+	for (size_t i = first; i < groups; i++) {
+		im = step_at(w, i)->import;
+		if (im->kind == IMPORT_SERVICE)
+			taken |= request(d, im, before);
+		else if (im->kind == IMPORT_RESPONSES)
+			taken |= respond(d, before);
+		else if (before == NULL)
+			taken |= stream_to_plain(d, im);
+	}
+	if (steps(w) > groups)
+		taken |= to_groups(d, step_at(w, groups), steps(w) - groups);
+	w->crossings.len = first * sizeof(struct step);
+	return (taken);
+}
+
+bool
+crossing_begin(struct delivery *d, const struct trie_result *r)
+{
+	return (follow(d, r, NULL));
+}

@@ -1,0 +1,129 @@
+#include "config.h"
+
+#include <stdlib.h>
+
+#include "natsd-front/deliver/own_msg.h"
+#include "natsd-front/event/client_event.h"
+#include "natsd-front/event/event.h"
+#include "natsd-front/import/import.h"
+#include "natsd-front/import/latency.h"
+#include "natsd-front/import/sampling.h"
+
+struct latency_sample {
+	struct account *exporter;
+	struct export_latency *figures;
+	struct mono arrived;
+	struct wall sent; /* by the requester, judging by its round-trip time */
+	int64_t rtt_ns;
+	struct str subject, requester, headers; /* in text[]; the last two are JSON */
+	char text[];
+};
+
+static struct str
+keep(char **at, struct str s)
+{
+	struct str kept = { *at, s.n };
+
+	if (s.n != 0)
+		memcpy(*at, s.p, s.n);
+	*at += s.n;
+	return (kept);
+}
+
+struct latency_sample *
+latency_sample(const struct delivery *d, const struct import *im)
+{
+	struct requester who = { .conn = d->publisher, .details = im->config->share };
+	struct str subject = im->export->latency_subject, requester;
+	struct worker *w = d->w;
+	struct latency_sample *s;
+	char *at;
+
+	if (im->latency == NULL || d->publisher == NULL)
+		return (NULL);
+	w->headers.len = 0;
+	if (worker_random(w, 100) >= im->export->latency_sampling &&
+	    !sampling_wanted((struct str){ d->msg->body.p, d->msg->hdr }, &w->headers))
+		return (NULL);
+	requester = client_event_requester(w, &who, &w->request_info);
+	if ((s = malloc(sizeof(*s) + subject.n + requester.n + w->headers.len)) == NULL)
+		return (NULL);
+	*s = (struct latency_sample){ .exporter = im->to->account, .figures = im->latency,
+		.arrived = mono_now(), .sent = { .ns = wall_now().ns - d->publisher->rtt_ns },
+		.rtt_ns = d->publisher->rtt_ns };
+	at = s->text;
+	s->subject = keep(&at, subject);
+	s->requester = keep(&at, requester);
+	s->headers = keep(&at, buf_str(&w->headers));
+	return (s);
+}
+
+size_t
+latency_bytes(const struct latency_sample *s)
+{
+	return (s == NULL ? 0 : sizeof(*s) + s->subject.n + s->requester.n + s->headers.n);
+}
+
+static struct str
+description(enum latency_status status)
+{
+	switch (status) {
+	case LATENCY_NO_REPLY:
+		return (STR("Bad Request"));
+	case LATENCY_ABANDONED:
+		return (STR("Request Timeout"));
+	case LATENCY_NO_RESPONDER:
+		return (STR("Service Unavailable"));
+	case LATENCY_TIMEOUT:
+		return (STR("Service Timeout"));
+	case LATENCY_OK:
+		break;
+	}
+	return (STR_NONE);
+}
+
+static void
+put_object(struct json_out *j, const char *key, struct str json)
+{
+	if (json.n == 0)
+		return;
+	json_key(j, key);
+	json_raw(j, json);
+}
+
+void
+latency_report(struct worker *w, const struct latency_sample *s, enum latency_status status,
+    const struct conn *responder)
+{
+	struct requester who = { .conn = responder, .details = true };
+	int64_t service = 0, system = 0, total = 0;
+	struct buf body = BUF_INIT(EVENT_MAX), scratch = BUF_INIT(EVENT_MAX);
+	struct mono answered = mono_now();
+	struct json_out j;
+
+	event_begin_typed(&j, &body, w, "io.nats.server.metric.v1.service_latency");
+	json_ku64(&j, "status", status);
+	json_kstr_oe(&j, "description", description(status));
+	put_object(&j, "requestor", s->requester);
+	if (status == LATENCY_OK && responder != NULL)
+		put_object(&j, "responder", client_event_requester(w, &who, &scratch));
+	buf_free(&scratch);
+	put_object(&j, "header", s->headers);
+	if (status == LATENCY_OK) {
+		service = mono_diff_ns(answered, s->arrived);
+		system = mono_diff_ns(mono_now(), answered);
+		total = s->rtt_ns + service + system;
+		service -= responder == NULL ? 0 : responder->rtt_ns;
+		pthread_mutex_lock(&s->figures->lock);
+		histogram_add(&s->figures->total, total);
+		pthread_mutex_unlock(&s->figures->lock);
+	}
+	json_ktime(&j, "start", s->sent, false);
+	json_ki64(&j, "service", service < 0 ? 0 : service);
+	json_ki64(&j, "system", system);
+	json_ki64(&j, "total", total);
+	if (event_end(&j) == 0)
+		own_msg_later(w, s->exporter, s->subject, &body);
+	else
+		buf_free(&body);
+}
