@@ -37,6 +37,8 @@ common_libcommon_a_SOURCES = \
 	common/text/duration.h common/text/duration.c common/text/quote.h common/text/quote.c common/text/quote_runes.c \
 	common/crypto/name_hash.h common/crypto/name_hash.c \
 	common/options/access.h common/options/access.c common/options/access_codec.c \
+	common/options/listener.h common/options/listener.c \
+	common/text/origin.h common/text/origin.c \
 	common/options/tls_options.h common/options/tls_options.c \
 	common/options/option_list.h common/options/options.h common/options/options.c \
 	common/text/utf8.h common/text/utf8.c \

@@ -34,6 +34,11 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/conn/conn_input.c natsd-front/conn/conn_input.h \
 	natsd-front/conn/conn_out.c natsd-front/conn/conn_wait.c \
 	natsd-front/conn/conn_tls.c natsd-front/conn/conn_tls.h \
+	natsd-front/conn/conn_ws.c natsd-front/conn/conn_ws.h \
+	natsd-front/websocket/codec.c natsd-front/websocket/codec.h \
+	natsd-front/websocket/frame.c natsd-front/websocket/frame.h \
+	natsd-front/websocket/reader.c natsd-front/websocket/reader.h \
+	natsd-front/websocket/upgrade.c natsd-front/websocket/upgrade.h \
 	natsd-front/process/control.c \
 	natsd-front/deliver/deliver.c natsd-front/deliver/deliver.h natsd-front/deliver/deliver_here.c \
 	natsd-front/deliver/deliver_ring.c natsd-front/deliver/fan.h \
@@ -49,7 +54,7 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/monitor/facts.h natsd-front/monitor/facts.c natsd-front/monitor/facts_gather.c \
 	natsd-front/monitor/http/http_chunks.h natsd-front/monitor/http/http_chunks.c \
 	natsd-front/monitor/http/http_conn.h natsd-front/monitor/http/http_conn.c \
-	natsd-front/monitor/http/http_request.h natsd-front/monitor/http/http_request.c \
+	natsd-front/base/http_request.h natsd-front/base/http_request.c \
 	natsd-front/monitor/http/http_tls.h natsd-front/monitor/http/http_tls.c \
 	natsd-front/monitor/http/http_url.h natsd-front/monitor/http/http_url.c \
 	natsd-front/monitor/monitor.h natsd-front/monitor/monitor.c \

@@ -62,10 +62,12 @@ enter_sandbox(struct err *e)
 int
 main(void)
 {
-	struct front f = { .listen_fd = -1, .monitor_fd = -1, .bell = DOORBELL_NONE };
+	struct front f = { .monitor_fd = -1, .bell = DOORBELL_NONE };
 	struct err e;
 	int status;
 
+	for (size_t i = 0; i < LISTENER_COUNT; i++)
+		f.listen_fds[i] = -1;
 	log_to_supervisor(CTL_LOG_FD);
 	process_settings();
 	preload();

@@ -8,6 +8,7 @@ SUPERVISOR_OPTIONS = \
 	natsd-supervisor/config/access_tree_accounts.c natsd-supervisor/config/access_tree_mappings.c \
 	natsd-supervisor/config/access_tree_proxies.c \
 	natsd-supervisor/config/cli.h natsd-supervisor/config/cli.c natsd-supervisor/config/cli_usage.c \
+	natsd-supervisor/config/websocket_rules.h natsd-supervisor/config/websocket_rules.c \
 	natsd-supervisor/config/features.h natsd-supervisor/config/features.c \
 	natsd-supervisor/config/jetstream_rules.h natsd-supervisor/config/jetstream_rules.c \
 	natsd-supervisor/config/jetstream_tree.h natsd-supervisor/config/jetstream_tree.c \

@@ -104,7 +104,7 @@ write_whole(const char *path, struct str text, struct err *e)
 
 int
 portsfile_write(struct portsfile *p, const char *dir, const char *argv0,
-    const struct listener *client, const struct listener *monitor, struct err *e)
+    const struct listener listeners[LISTENER_COUNT], const struct listener *monitor, struct err *e)
 {
 	struct buf text = BUF_INIT(TEXT_MAX);
 	struct json_out j;
@@ -119,8 +119,9 @@ portsfile_write(struct portsfile *p, const char *dir, const char *argv0,
 		return (err_set(e, "out of memory"));
 	json_begin(&j, &text, 0);
 	json_object_begin(&j);
-	put_listener(&j, "nats", client);
+	put_listener(&j, "nats", &listeners[LISTENER_CLIENT]);
 	put_listener(&j, "monitoring", monitor);
+	put_listener(&j, "websocket", &listeners[LISTENER_WEBSOCKET]);
 	json_object_end(&j);
 	if (json_end(&j) != 0)
 		rc = err_set(e, "out of memory");

@@ -7,6 +7,7 @@
 #define SUPERVISOR_PORTSFILE_H
 
 #include "common/base/err.h"
+#include "common/options/listener.h"
 #include "natsd-supervisor/listen.h"
 
 struct portsfile {
@@ -18,7 +19,7 @@ struct portsfile {
 /* portsfile_write - takes away what it wrote before and writes anew; dir "" writes nothing.  monitor
  * may have no socket.  0; -1. */
 int portsfile_write(struct portsfile *, const char *dir, const char *argv0,
-    const struct listener *client, const struct listener *monitor, struct err *);
+    const struct listener listeners[LISTENER_COUNT], const struct listener *monitor, struct err *);
 
 void portsfile_remove(struct portsfile *);
 

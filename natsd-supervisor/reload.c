@@ -71,8 +71,9 @@ reload_check(const struct server *s, struct options *next, struct err *e)
 	int64_t port;
 	struct err why;
 
-	if (next->port == -1)
-		next->port = s->options.port;
+	for (enum listener_id id = 0; id < LISTENER_COUNT; id++)
+		if (*options_port_slot(next, id) == -1 && s->listeners[id].fd != -1)
+			*options_port_slot(next, id) = s->listeners[id].port;
 	if (next->front_threads == 0)
 		next->front_threads = s->options.front_threads;
 	if (options_check(next, e) != 0 || reload_diff_check(&s->options, next, &s->cli, e) != 0)
@@ -106,9 +107,10 @@ apply_files(struct server *s, const struct options *old, const struct options *n
 	if (next->pid_file[0] != '\0' && strcmp(old->pid_file, next->pid_file) != 0 &&
 	    pidfile_write(next->pid_file, &e) != 0)
 		log_error("Failed to write pidfile: %s", e.text);
-	s->client.scheme = server_client_scheme(next);
+	s->listeners[LISTENER_CLIENT].scheme = server_client_scheme(next);
 	if (strcmp(old->ports_file_dir, next->ports_file_dir) != 0 &&
-	    portsfile_write(&s->ports, next->ports_file_dir, s->argv0, &s->client, &s->monitor, &e) != 0)
+	    portsfile_write(&s->ports, next->ports_file_dir, s->argv0, s->listeners, &s->monitor,
+		&e) != 0)
 		log_error("Error writing ports file %s", e.text);
 }
 

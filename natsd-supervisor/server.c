@@ -27,7 +27,7 @@ server_resolve(struct server *s, const struct options *configured, struct option
 	o->generation = ++s->generation;
 	o->start_wall_ns = s->start_wall_ns;
 	o->config_load_wall_ns = wall_now().ns;
-	o->bound_port = s->client.port;
+	o->bound_port = s->listeners[LISTENER_CLIENT].port;
 	o->bound_http_port = s->monitor.fd == -1 ? 0 : s->monitor.port;
 	if ((o->server_name[0] == '\0' && set(&o->server_name, s->identity.server_id, e) != 0) ||
 	    set(&o->server_id, s->identity.server_id, e) != 0 ||

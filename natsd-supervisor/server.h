@@ -38,7 +38,7 @@ struct server {
 	char guest[ACCESS_GUEST_TEXT];
 
 	struct identity identity;
-	struct listener client, monitor;
+	struct listener listeners[LISTENER_COUNT], monitor;
 	struct portsfile ports;
 	struct storage storage;
 

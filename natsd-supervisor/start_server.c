@@ -94,7 +94,9 @@ start_process(struct server *s)
 	sigaction(SIGPIPE, &ignore, NULL);
 	notify_init();
 	s->start_wall_ns = wall_now().ns;
-	s->client = s->monitor = LISTENER_NONE;
+	for (size_t i = 0; i < LISTENER_COUNT; i++)
+		s->listeners[i] = LISTENER_NONE;
+	s->monitor = LISTENER_NONE;
 	s->ports = PORTSFILE_NONE;
 	s->storage = STORAGE_CLOSED;
 	if (s->options.front_threads == 0)
@@ -197,7 +199,7 @@ log_client_listener(const struct server *s)
 	const struct options *o = &s->options;
 	bool strict = o->tls != NULL && o->tls->first && o->tls->first_delay_ns == 0;
 
-	log_info("Listening for client connections on %s", s->client.address);
+	log_info("Listening for client connections on %s", s->listeners[LISTENER_CLIENT].address);
 	if (o->proxy_protocol)
 		log_info("PROXY protocol enabled for client connections");
 	if (o->tls != NULL)
@@ -208,9 +210,35 @@ log_client_listener(const struct server *s)
 		    "connect");
 }
 
+static void
+start_websocket(struct server *s)
+{
+	struct listener *l = &s->listeners[LISTENER_WEBSOCKET];
+	struct options *o = &s->options;
+	struct err e;
+
+	if (o->ws_port == 0)
+		return;
+	if (listen_open(l, o->ws_host, o->ws_port, &e) != 0)
+		fatal("Unable to listen for websocket connections: %s", e.text);
+	o->ws_port = l->port;
+	l->scheme = o->ws_tls != NULL ? "wss" : "ws";
+	log_info("Listening for websocket clients on %s://%s", l->scheme, l->address);
+	if (o->ws_tls == NULL)
+		log_warn("Websocket not configured with TLS. DO NOT USE IN PRODUCTION!");
+}
+
+static void
+close_listeners(struct server *s)
+{
+	for (size_t i = 0; i < LISTENER_COUNT; i++)
+		listen_close(&s->listeners[i]);
+}
+
 void
 start_listeners(struct server *s)
 {
+	struct listener *client = &s->listeners[LISTENER_CLIENT];
 	const struct options *o = &s->options;
 	struct str host;
 	int64_t port;
@@ -221,10 +249,11 @@ start_listeners(struct server *s)
 		fatal("Error setting server INFO with ClientAdvertise value of %s, err=%s",
 		    o->client_advertise, e.text);
 	start_monitor(s);
-	if (listen_open(&s->client, o->host, o->port, &e) != 0)
-		fatal("Error listening on port: %s, \"%s\"", s->client.address, e.text);
-	s->options.port = s->client.port; /* a reload that says -1 again changes nothing */
-	s->client.scheme = server_client_scheme(&s->options);
+	start_websocket(s);
+	if (listen_open(client, o->host, o->port, &e) != 0)
+		fatal("Error listening on port: %s, \"%s\"", client->address, e.text);
+	s->options.port = client->port; /* a reload that says -1 again changes nothing */
+	client->scheme = server_client_scheme(&s->options);
 	log_client_listener(s);
 }
 
@@ -242,7 +271,7 @@ on_ready(void *ctx)
 	if (s->options.jetstream)
 		log_info("Took %s to start JetStream",
 		    duration_print(wall_now().ns - s->start_wall_ns, took));
-	if (portsfile_write(&s->ports, s->options.ports_file_dir, s->argv0, &s->client, &s->monitor,
+	if (portsfile_write(&s->ports, s->options.ports_file_dir, s->argv0, s->listeners, &s->monitor,
 	    &e) != 0)
 		log_error("Error writing ports file %s", e.text);
 	log_info("Server is ready");
@@ -319,7 +348,7 @@ start_children(struct server *s)
 		.identity = &s->identity,
 		.log = s->log,
 		.storage = &s->storage,
-		.client_listener = s->client.fd,
+		.listeners = s->listeners,
 		.monitor_listener = s->monitor.fd,
 		.front_threads = (uint32_t)s->options.front_threads,
 		.dev_roles = s->cli.dev_roles,
@@ -377,7 +406,7 @@ on_ldm(void *ctx)
 	if (s->lame_duck || s->stopping)
 		return;
 	s->lame_duck = true;
-	listen_close(&s->client); /* with the front's: who comes now is refused, not left waiting */
+	close_listeners(s); /* with the front's: who comes now is refused, not left waiting */
 	snprintf(state, sizeof(state), "EXTEND_TIMEOUT_USEC=%lld",
 	    (long long)(s->options.lame_duck_duration / NS_PER_US + LAME_DUCK_SPARE_US));
 	notify_send("STOPPING=1");
@@ -458,7 +487,7 @@ start_end(struct server *s)
 {
 	hold_signals(SIG_BLOCK);
 	portsfile_remove(&s->ports);
-	listen_close(&s->client);
+	close_listeners(s);
 	listen_close(&s->monitor);
 	supervise_free(s->supervise);
 	storage_close(&s->storage);

@@ -9,6 +9,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 #include <string.h>
+#include <strings.h>
 
 struct str {
 	const char *p;
@@ -46,6 +47,19 @@ static inline bool
 str_starts(struct str s, struct str prefix)
 {
 	return (s.n >= prefix.n && memcmp(s.p, prefix.p, prefix.n) == 0);
+}
+
+static inline bool
+str_ends(struct str s, struct str suffix)
+{
+	return (s.n >= suffix.n && memcmp(s.p + s.n - suffix.n, suffix.p, suffix.n) == 0);
+}
+
+/* str_eq_fold - equal but for the case of ASCII letters; for text without NUL. */
+static inline bool
+str_eq_fold(struct str a, struct str b)
+{
+	return (a.n == b.n && (a.n == 0 || strncasecmp(a.p, b.p, a.n) == 0));
 }
 
 /* str_cut - what precedes the first separator.  *s becomes what follows it; STR_NONE without one. */

@@ -68,9 +68,9 @@ struct ctl_hello {
 struct ctl_config { uint32_t generation; };	/* fd: sealed memfd, options.h */
 
 enum ctl_listener {
-	CTL_LISTEN_CLIENT = 1,
-	CTL_LISTEN_MONITOR = 2,
-	CTL_LISTEN_MONITOR_TLS = 3, /* instead of it */
+	CTL_LISTEN_MONITOR = 1,
+	CTL_LISTEN_MONITOR_TLS = 2, /* instead of it */
+	CTL_LISTEN_CLIENT = 3,	    /* plus an enum listener_id */
 };
 
 struct ctl_listener_msg { uint32_t kind; struct str address; };

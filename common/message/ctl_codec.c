@@ -1,6 +1,7 @@
 #include "config.h"
 
 #include "common/message/ctl.h"
+#include "common/options/listener.h"
 
 #define FRONT_THREADS_MAX 256u
 #define BUFFER_BYTES (64u + CTL_TEXT_MAX)
@@ -196,8 +197,7 @@ get_listener(struct rd *in, struct ctl_listener_msg *m)
 {
 	m->kind = rd_u32(in);
 	m->address = rd_str16(in);
-	return (m->kind == CTL_LISTEN_CLIENT || m->kind == CTL_LISTEN_MONITOR ||
-	    m->kind == CTL_LISTEN_MONITOR_TLS);
+	return (m->kind >= CTL_LISTEN_MONITOR && m->kind < (uint32_t)CTL_LISTEN_CLIENT + LISTENER_COUNT);
 }
 
 int

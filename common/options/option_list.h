@@ -79,6 +79,25 @@
 	O(js_max_buffered_size,   SIZE,   "jetstream.max_buffered_size",            0,                 INT64_MIN,        INT64_MAX,  JS,                NO,   "StreamMaxBufferedSize", "their bytes") \
 	O(store_dir,              STR,    "store_dir|storedir|jetstream.store_dir|jetstream.storedir|jetstream.store", "",                0,                4000,       FRONT | JS,        RULE, "StoreDir", "directory of JetStream") \
 	O(js_sync_interval,       DUR,    "jetstream.sync_interval|jetstream.sync", 0,                 0,                INT64_MAX,  FRONT | JS,        NO,   "SyncInterval", "time between disk syncs; 0: before every acknowledgement") \
+	O(ws_host,                STR,    "websocket.host|websocket.net",           "0.0.0.0",         0,                255,        FRONT,             RULE, "Websocket", "WebSocket listen address") \
+	O(ws_port,                INT,    "websocket.port",                         0,                 INT64_MIN,        INT64_MAX,  FRONT,             RULE, "Websocket", "WebSocket port") \
+	O(ws_advertise,           STR,    "websocket.advertise",                    "",                0,                255,        FRONT,             RULE, "Websocket", "host[:port] told to WebSocket clients") \
+	O(ws_no_tls,              BOOL,   "websocket.no_tls",                       0,                 0,                1,          FRONT,             RULE, "Websocket", "WebSocket may run without TLS") \
+	O(ws_same_origin,         BOOL,   "websocket.same_origin",                  0,                 0,                1,          FRONT,             RULE, "Websocket", "the Origin must match the request") \
+	O(ws_allowed_origins,     TAGS,   "websocket.allowed_origins|websocket.allowed_origin|websocket.allow_origins|websocket.allow_origin|websocket.origins|websocket.origin", "",                0,                1048576,    FRONT,             RULE, "Websocket", "the Origin must be one of these") \
+	O(ws_handshake_timeout,   DUR,    "websocket.handshake_timeout",            0,                 INT64_MIN,        INT64_MAX,  FRONT,             RULE, "Websocket", "time for TLS and the upgrade") \
+	O(ws_compression,         BOOL,   "websocket.compression|websocket.compress", 0,                 0,                1,          FRONT,             RULE, "Websocket", "offer permessage-deflate") \
+	O(ws_user,                STR,    "websocket.authorization.user|websocket.authorization.username", "",                0,                65535,      FRONT,             RULE, "Websocket", "user of WebSocket clients") \
+	O(ws_password,            STR,    "websocket.authorization.pass|websocket.authorization.password", "",                0,                65535,      FRONT,             RULE, "Websocket", "its password") \
+	O(ws_token,               STR,    "websocket.authorization.token",          "",                0,                65535,      FRONT,             RULE, "Websocket", "token of WebSocket clients") \
+	O(ws_auth_timeout,        DUR,    "websocket.authorization.timeout",        0,                 INT64_MIN,        INT64_MAX,  FRONT,             RULE, "Websocket", "time to authenticate") \
+	O(ws_no_auth_user,        STR,    "websocket.no_auth_user",                 "",                0,                65535,      FRONT,             RULE, "Websocket", "user of clients without credentials") \
+	O(ws_jwt_cookie,          STR,    "websocket.jwt_cookie",                   "",                0,                4096,       FRONT,             RULE, "Websocket", "cookie with the JWT") \
+	O(ws_user_cookie,         STR,    "websocket.user_cookie",                  "",                0,                4096,       FRONT,             RULE, "Websocket", "cookie with the user name") \
+	O(ws_pass_cookie,         STR,    "websocket.pass_cookie",                  "",                0,                4096,       FRONT,             RULE, "Websocket", "cookie with the password") \
+	O(ws_token_cookie,        STR,    "websocket.token_cookie",                 "",                0,                4096,       FRONT,             RULE, "Websocket", "cookie with the token") \
+	O(ws_headers,             MAP,    "websocket.headers",                      "",                0,                65535,      FRONT,             RULE, "Websocket", "headers of the upgrade response") \
+	O(ws_ping_interval,       DUR,    "websocket.ping_interval",                0,                 INT64_MIN,        INT64_MAX,  FRONT,             RULE, "Websocket", "time between pings over WebSocket") \
 	O(pid_file,               STR,    "pid_file|pidfile",                       "",                0,                4095,       0,                 LIVE, "PidFile", "file for the process id")                           \
 	O(ports_file_dir,         STR,    "ports_file_dir",                         "",                0,                4095,       0,                 LIVE, "PortsFileDir", "directory for the ports file")                 \
 	O(log_file,               STR,    "log_file|logfile",                       "",                0,                4095,       0,                 LIVE, "LogFile", "log to this file")                                  \
@@ -166,8 +185,6 @@
 	U("leafnodes", "leaf nodes")                        \
 	U("leaf", "leaf nodes")                             \
 	U("default_js_domain", "leaf nodes")                \
-	U("websocket", "WebSocket")                         \
-	U("ws", "WebSocket")                                \
 	U("mqtt", "MQTT")
 /* clang-format on */
 

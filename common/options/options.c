@@ -204,7 +204,8 @@ options_free(struct options *o)
 	for (unsigned i = 0; made_string(o, i) != NULL; i++)
 		free(*made_string(o, i));
 	access_free(o->access);
-	tls_options_free(o->tls);
+	for (enum listener_id id = 0; id < LISTENER_COUNT; id++)
+		tls_options_free(*options_tls_slot(o, id));
 	memset(o, 0, sizeof(*o));
 }
 
@@ -229,6 +230,21 @@ fail:
 	return (-1);
 }
 
+/* Replaces each borrowed tls block with a copy, or with NULL on failure. */
+static int
+own_tls(struct options *o, struct err *e)
+{
+	int rc = 0;
+
+	for (enum listener_id id = 0; id < LISTENER_COUNT; id++) {
+		struct tls_options **slot = options_tls_slot(o, id);
+
+		if (*slot != NULL && (*slot = tls_options_copy(*slot, e)) == NULL)
+			rc = -1;
+	}
+	return (rc);
+}
+
 int
 options_copy(struct options *o, const struct options *from, struct err *e)
 {
@@ -239,8 +255,7 @@ options_copy(struct options *o, const struct options *from, struct err *e)
 	for (unsigned i = 0; made_string(o, i) != NULL; i++)
 		*made_string(o, i) = NULL;
 	o->access = access_copy(from->access, e);
-	o->tls = tls_options_copy(from->tls, e);
-	if (o->access == NULL || (o->tls == NULL && from->tls != NULL))
+	if (own_tls(o, e) != 0 || o->access == NULL)
 		goto fail;
 	for (size_t i = 0; i < NROWS; i++)
 		if (option_is_string(&rows[i]) &&
@@ -271,16 +286,18 @@ stamp(void)
 	return (hash);
 }
 
-static bool
-tells_tls(const struct options *o, enum role role)
+static void
+encode_tls(struct wr *out, const struct tls_options *tls)
 {
-	return (role == ROLE_FRONT && o->tls != NULL);
+	wr_u8(out, tls != NULL);
+	if (tls != NULL)
+		tls_options_encode(tls, out);
 }
 
 /*
  *	| stamp u32 | role u32 | values of the rows that the role is told, in their order |
  *	| generation u32 | start i64 | load i64 | made strings | port i64 | http port i64 |
- *	| access | has tls u8 | tls |
+ *	| access | for each listener: has tls u8, tls |
  *
  * A number is 8 bytes, a string its length in 4 and its bytes; little endian.
  */
@@ -305,9 +322,8 @@ encode(struct wr *out, const struct options *o, enum role role)
 	wr_u64(out, (uint64_t)o->bound_port);
 	wr_u64(out, (uint64_t)o->bound_http_port);
 	access_encode(o->access, role, out);
-	wr_u8(out, tells_tls(o, role));
-	if (tells_tls(o, role))
-		tls_options_encode(o->tls, out);
+	for (enum listener_id id = 0; id < LISTENER_COUNT; id++)
+		encode_tls(out, role == ROLE_FRONT ? options_listener(o, id).tls : NULL);
 }
 
 int
@@ -368,24 +384,33 @@ decode_row(struct rd *in, struct options *o, const struct option_row *r, struct 
 	return (0);
 }
 
+static int
+decode_tls(struct rd *in, struct tls_options **slot, enum role role, struct err *e)
+{
+	uint8_t has_tls = rd_u8(in);
+
+	if (in->short_ || has_tls > (role == ROLE_FRONT))
+		return (err_set(e, "options: TLS is said wrongly"));
+	if (has_tls == 0)
+		return (0);
+	tls_options_free(*slot);
+	return ((*slot = tls_options_decode(in, e)) == NULL ? -1 : 0);
+}
+
 /* What is no row: accounts and users, TLS. */
 static int
 decode_parts(struct rd *in, struct options *o, enum role role, struct err *e)
 {
 	struct access *access = access_decode(in, role, e);
-	uint8_t has_tls;
 
 	if (access == NULL)
 		return (-1);
 	access_free(o->access);
 	o->access = access;
-	has_tls = rd_u8(in);
-	if (in->short_ || has_tls > (role == ROLE_FRONT))
-		return (err_set(e, "options: TLS is said wrongly"));
-	if (has_tls == 0)
-		return (0);
-	tls_options_free(o->tls);
-	return ((o->tls = tls_options_decode(in, e)) == NULL ? -1 : 0);
+	for (enum listener_id id = 0; id < LISTENER_COUNT; id++)
+		if (decode_tls(in, options_tls_slot(o, id), role, e) != 0)
+			return (-1);
+	return (0);
 }
 
 int

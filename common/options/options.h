@@ -14,6 +14,7 @@
 
 #include "common/base/err.h"
 #include "common/base/log.h"
+#include "common/options/listener.h"
 #include "common/options/option_list.h"
 #include "common/base/role.h"
 #include "common/base/str.h"
@@ -55,6 +56,7 @@ struct options {
 	int64_t bound_http_port; /* of the monitoring listener, with TLS or without */
 	struct access *access;	  /* accounts, users, permissions (access.h); never NULL */
 	struct tls_options *tls;  /* of clients and of monitoring; NULL: none */
+	struct tls_options *ws_tls;
 };
 
 /* 0; -1: no memory, and nothing to free.  options_free leaves it empty. */

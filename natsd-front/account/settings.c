@@ -21,20 +21,24 @@ struct settings_count {
 
 /* What INFO says: the address that clients shall be told, else the listener's. */
 static int
-settings_advertise(struct settings *s, struct err *e)
+settings_advertise(struct settings *s, enum listener_id id, struct err *e)
 {
-	struct str host = str_of(s->o.bound_host), told = str_of(s->o.client_advertise);
+	struct listener_settings *l = &s->listeners[id];
+	bool client = id == LISTENER_CLIENT;
+	struct str host = str_of(client ? s->o.bound_host : l->o.host);
+	struct str told = str_of(client ? s->o.client_advertise : "");
 
-	s->info_port = s->o.bound_port;
-	if (told.n != 0 && address_told(told, s->o.bound_port, &host, &s->info_port, e) != 0)
+	l->info_port = client ? s->o.bound_port : l->o.port;
+	if (told.n != 0 && address_told(told, s->o.bound_port, &host, &l->info_port, e) != 0)
 		return (err_wrap(e, "invalid ClientAdvertise value of %s", s->o.client_advertise));
-	s->info_host = strndup(host.p, host.n);
-	return (s->info_host == NULL ? err_set(e, "no memory") : 0);
+	l->info_host = strndup(host.p, host.n);
+	return (l->info_host == NULL ? err_set(e, "no memory") : 0);
 }
 
 /* The object without its closing brace, of keys written by fill. */
 static char *
-info_part(const struct settings *s, void (*fill)(struct json_out *, const struct settings *))
+info_part(const struct settings *s, const struct listener_settings *l,
+    void (*fill)(struct json_out *, const struct settings *, const struct listener_settings *))
 {
 	struct buf b = BUF_INIT(SETTINGS_INFO_MAX);
 	struct json_out j;
@@ -42,7 +46,7 @@ info_part(const struct settings *s, void (*fill)(struct json_out *, const struct
 
 	json_begin(&j, &b, 0);
 	json_object_begin(&j);
-	fill(&j, s);
+	fill(&j, s, l);
 	json_object_end(&j);
 	if (json_end(&j) == 0 && b.len >= 2)
 		text = strndup((const char *)b.data + 1, b.len - 2);
@@ -51,7 +55,7 @@ info_part(const struct settings *s, void (*fill)(struct json_out *, const struct
 }
 
 static void
-info_fill_head(struct json_out *j, const struct settings *s)
+info_fill_head(struct json_out *j, const struct settings *s, const struct listener_settings *l)
 {
 	const char *name = s->o.server_name[0] != '\0' ? s->o.server_name : s->o.server_id;
 
@@ -60,25 +64,48 @@ info_fill_head(struct json_out *j, const struct settings *s)
 	json_kstr(j, "version", STR(NATS_VERSION));
 	json_ku64(j, "proto", 1);
 	json_kstr(j, "go", STR("c17 " __VERSION__));
-	json_kstr(j, "host", str_of(s->info_host));
-	json_ki64(j, "port", s->info_port);
+	json_kstr(j, "host", str_of(l->info_host));
+	json_ki64(j, "port", l->info_port);
 	json_kbool(j, "headers", s->headers);
 }
 
 static void
-info_fill_tail(struct json_out *j, const struct settings *s)
+info_fill_tail(struct json_out *j, const struct settings *s, const struct listener_settings *l)
 {
+	(void)l;
 	json_ku64(j, "api_lvl", OPTIONS_API_LEVEL);
 	json_kstr_oe(j, "xkey", str_of(s->o.xkey));
 }
 
-/* The parts of INFO that are the same for every connection. */
 static int
-info_prepare(struct settings *s)
+settings_listener(struct settings *s, enum listener_id id, struct err *e)
 {
-	s->info_head = info_part(s, info_fill_head);
-	s->info_tail = info_part(s, info_fill_tail);
-	return (s->info_head == NULL || s->info_tail == NULL ? -1 : 0);
+	struct listener_settings *l = &s->listeners[id];
+
+	l->o = options_listener(&s->o, id);
+	if (l->o.auth_timeout_ns == 0)
+		l->o.auth_timeout_ns = s->o.access->timeout_ns;
+	if (l->o.ping_interval_ns <= 0)
+		l->o.ping_interval_ns = s->o.ping_interval;
+	l->auth = auth_table_view(s->auth, &l->o);
+	if (settings_advertise(s, id, e) != 0)
+		return (-1);
+	if (l->o.tls != NULL && (l->tls = tls_context_new(l->o.tls, e)) == NULL)
+		return (err_wrap(e, "tls"));
+	l->info_head = info_part(s, l, info_fill_head);
+	return (l->info_head == NULL ? err_set(e, "no memory") : 0);
+}
+
+static bool
+maps_certificates(const struct options *o)
+{
+	for (enum listener_id id = 0; id < LISTENER_COUNT; id++) {
+		const struct tls_options *tls = options_listener(o, id).tls;
+
+		if (tls != NULL && tls->map)
+			return (true);
+	}
+	return (false);
 }
 
 static uint32_t
@@ -101,7 +128,6 @@ settings_limits(struct settings *s)
 	s->max_pending = o->max_pending < 0 ? 0 : (size_t)o->max_pending;
 	s->stall_gate = s->max_pending / 4 * 3;
 	s->write_deadline_ns = o->write_deadline;
-	s->ping_interval_ns = o->ping_interval;
 	s->headers = !o->no_header_support;
 }
 
@@ -161,8 +187,7 @@ settings_access(struct settings *s, struct err *e)
 	const struct access *a = s->o.access;
 	size_t i;
 
-	s->auth_timeout_ns = a->timeout_ns;
-	s->auth = auth_table_new(a, s->o.tls != NULL && s->o.tls->map, e);
+	s->auth = auth_table_new(a, maps_certificates(&s->o), e);
 	if (s->auth == NULL)
 		return (-1);
 	if ((s->accounts = calloc(a->naccounts, sizeof(*s->accounts))) == NULL)
@@ -180,14 +205,16 @@ settings_free(struct settings *s)
 {
 	size_t i;
 
-	tls_context_release(s->tls);
+	for (i = 0; i < LISTENER_COUNT; i++) {
+		tls_context_release(s->listeners[i].tls);
+		free(s->listeners[i].info_host);
+		free(s->listeners[i].info_head);
+	}
 	auth_table_free(s->auth);
 	for (i = 0; s->accounts != NULL && i < s->o.access->naccounts; i++)
 		mappings_free(s->accounts[i].mappings);
 	free(s->accounts);
 	options_free(&s->o);
-	free(s->info_host);
-	free(s->info_head);
 	free(s->info_tail);
 	free(s->count);
 	free(s);
@@ -218,13 +245,10 @@ settings_new(const uint8_t *p, size_t n, struct err *e)
 		err_wrap(e, "configuration");
 		goto fail;
 	}
-	if (settings_advertise(s, e) != 0)
-		goto fail;
-	if (s->o.tls != NULL && (s->tls = tls_context_new(s->o.tls, e)) == NULL) {
-		err_wrap(e, "tls");
-		goto fail;
-	}
-	if (info_prepare(s) != 0) {
+	for (enum listener_id id = 0; id < LISTENER_COUNT; id++)
+		if (settings_listener(s, id, e) != 0)
+			goto fail;
+	if ((s->info_tail = info_part(s, NULL, info_fill_tail)) == NULL) {
 		err_set(e, "no memory");
 		goto fail;
 	}

@@ -14,11 +14,11 @@
 #include "common/base/err.h"
 #include "common/options/options.h"
 #include "common/base/str.h"
+#include "natsd-front/auth/auth_table.h"
 
 struct account;
 struct accounts;
 struct access_account;
-struct auth_table;
 struct imports;
 struct mappings;
 struct settings_count;
@@ -37,13 +37,23 @@ struct account_settings {
 	const struct access_account *said; /* by the same generation of the configuration */
 };
 
+/* What applies to the connections of one listener, with the server's defaults filled in. */
+struct listener_settings {
+	struct listener_options o;
+	struct auth_table auth;	 /* a view of settings.auth */
+	struct tls_context *tls; /* NULL: none.  Monitoring uses that of LISTENER_CLIENT */
+	char *info_host;	 /* as INFO says it, an advertised address considered */
+	int64_t info_port;
+	char *info_head; /* `{"server_id":... ,"headers":true` */
+};
+
 struct settings {
 	struct settings_count *count; /* of the references to it */
 	struct options o;
 	struct auth_table *auth;
 	struct account_settings *accounts; /* [o.access->naccounts]; [0] is $G */
 	struct imports *imports; /* NULL: none.  For workers only: see imports_open() */
-	int64_t auth_timeout_ns;
+	struct listener_settings listeners[LISTENER_COUNT];
 	int32_t max_payload;	  /* -1: no limit */
 	uint32_t max_control_line, max_connect_line;
 	uint32_t max_subs;	  /* of a connection; SETTINGS_NO_SUBS_LIMIT */
@@ -51,12 +61,7 @@ struct settings {
 	size_t max_pending;	  /* bytes */
 	size_t stall_gate;	  /* bytes: producers wait above it */
 	int64_t write_deadline_ns;
-	int64_t ping_interval_ns;
 	bool headers;
-	struct tls_context *tls; /* of clients and of monitoring; NULL: none */
-	char *info_host;	  /* as INFO says it, client_advertise considered */
-	int64_t info_port;
-	char *info_head;	  /* `{"server_id":... ,"headers":true` */
 	char *info_tail;	  /* `,"api_lvl":5,"xkey":"X..."}` */
 };
 

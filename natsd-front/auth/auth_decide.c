@@ -142,10 +142,10 @@ check_single(const struct auth_table *t, const struct auth_creds *c, const struc
 
 	if (a->proxy_required && f->proxy.n == 0)
 		refuse(d, REASON_PROXY_REQUIRED);
-	else if (a->token.n != 0)
-		compare(d, a->token, t->token_hashed, c->token);
-	else if (a->user.n != 0 && str_eq(a->user, c->user))
-		compare(d, a->password, t->password_hashed, c->pass);
+	else if (t->token.n != 0)
+		compare(d, t->token, t->token_hashed, c->token);
+	else if (t->user.n != 0 && str_eq(t->user, c->user))
+		compare(d, t->password, t->password_hashed, c->pass);
 	else
 		refuse_unknown(d, c);
 }

@@ -171,6 +171,33 @@ add_proxies(struct auth_table *t, struct err *e)
 	return (0);
 }
 
+static void
+set_login(struct auth_table *t, const struct listener_options *l)
+{
+	t->user = l->user;
+	t->password = l->password;
+	t->token = l->token;
+	t->token_hashed = bcrypt_is(l->token);
+	t->password_hashed = bcrypt_is(l->password);
+	t->no_auth = auth_table_nkey(t, l->no_auth_user);
+	if (t->no_auth == NULL)
+		t->no_auth = auth_table_user(t, l->no_auth_user);
+}
+
+struct auth_table
+auth_table_view(const struct auth_table *t, const struct listener_options *l)
+{
+	struct auth_table view = *t;
+
+	if (l->user.n != 0 || l->token.n != 0 || l->no_auth_user.n != 0) {
+		set_login(&view, l);
+		view.required = true;
+	}
+	if (l->access_type != ACCESS_STANDARD)
+		view.says_required = view.required;
+	return (view);
+}
+
 struct auth_table *
 auth_table_new(const struct access *a, bool certificates, struct err *e)
 {
@@ -182,16 +209,13 @@ auth_table_new(const struct access *a, bool certificates, struct err *e)
 	}
 	t->access = a;
 	t->required = access_required(a);
-	t->token_hashed = bcrypt_is(a->token);
-	t->password_hashed = bcrypt_is(a->password);
 	if (add_users(t, certificates, e) != 0 || add_proxies(t, e) != 0) {
 		auth_table_free(t);
 		return (NULL);
 	}
 	t->nonce = t->has_nkeys || t->nproxies > 0;
-	t->no_auth = auth_table_nkey(t, a->no_auth_user);
-	if (t->no_auth == NULL)
-		t->no_auth = auth_table_user(t, a->no_auth_user);
+	set_login(t, &(struct listener_options){ .user = a->user, .password = a->password,
+	    .token = a->token, .no_auth_user = a->no_auth_user });
 	t->says_required = t->required && (t->no_auth == NULL || a->guest);
 	return (t);
 }

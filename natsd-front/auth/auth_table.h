@@ -12,6 +12,7 @@
 #include <stdint.h>
 
 #include "common/options/access.h"
+#include "common/options/listener.h"
 #include "common/base/err.h"
 #include "common/crypto/nkey.h"
 #include "common/base/str.h"
@@ -40,6 +41,7 @@ struct auth_table {
 	struct auth_proxy *proxies;
 	size_t nproxies;
 	bool has_users, has_nkeys;	  /* any of that kind */
+	struct str user, password, token; /* the single user or token */
 	bool token_hashed, password_hashed; /* of the single token or user */
 	const struct auth_user *no_auth;  /* for who says no credentials; NULL: nobody */
 	bool says_required;		  /* auth_required in the first INFO; later ones: required */
@@ -56,6 +58,9 @@ struct auth_table {
 /* auth_table_new - certificates: user names may be those of certificates.  NULL: the reason. */
 struct auth_table *auth_table_new(const struct access *, bool certificates, struct err *);
 void auth_table_free(struct auth_table *); /* NULL is fine */
+
+/* auth_table_view - the table as a listener with its own credentials sees it.  Borrows from both. */
+struct auth_table auth_table_view(const struct auth_table *, const struct listener_options *);
 
 /* auth_table_user, auth_table_nkey - by name, by text of the key.  NULL: there is none. */
 const struct auth_user *auth_table_user(const struct auth_table *, struct str name);

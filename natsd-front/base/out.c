@@ -160,6 +160,34 @@ out_write(struct out *o, struct out_mem *mem, int fd, size_t max)
 	return (n);
 }
 
+void
+out_move(struct out *o, struct out_mem *mem, uint8_t *to, size_t n)
+{
+	o->pending -= n;
+	for (size_t here; n > 0; to += here, n -= here) {
+		here = o->head->end - o->head->start;
+		if (here > n)
+			here = n;
+		memcpy(to, o->head->blob->data + o->head->start, here);
+		out_taken(o, mem, here);
+	}
+}
+
+int
+out_prepend(struct out *o, struct out_mem *mem, const void *p, size_t n)
+{
+	struct out front = { .head = NULL };
+
+	if (out_copy(&front, mem, p, n) != 0)
+		return (-1);
+	front.head->next = o->head;
+	o->head = front.head;
+	if (o->tail == NULL)
+		o->tail = o->head;
+	o->pending += n;
+	return (0);
+}
+
 unsigned
 out_chunks(const struct out *o)
 {

@@ -86,6 +86,11 @@ out_learn(struct out *o)
 	o->usual = (o->usual + o->pending) / 2;
 }
 
+/* For framing.  out_move - removes the first n bytes to `to`.  out_prepend - puts a copy of n bytes
+ * in front; 0; -1: no memory. */
+void out_move(struct out *, struct out_mem *, uint8_t *to, size_t n);
+int out_prepend(struct out *, struct out_mem *, const void *, size_t n);
+
 /* out_chunks - segments waiting, for the log. */
 unsigned out_chunks(const struct out *);
 void out_drop(struct out *, struct out_mem *); /* forgets everything */

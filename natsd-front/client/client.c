@@ -384,7 +384,7 @@ static void
 client_opened(struct conn *c)
 {
 	auth_expect(c);
-	c->ping_at = mono_add_ns(c->worker->now, c->worker->settings->ping_interval_ns);
+	c->ping_at = mono_add_ns(c->worker->now, conn_listener(c)->o.ping_interval_ns);
 }
 
 static void

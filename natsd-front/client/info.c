@@ -15,19 +15,18 @@ info_fill_tls(struct json_out *j, const struct conn *c, enum info_kind kind)
 {
 	const struct options *o = &c->worker->settings->o;
 	bool first = kind == INFO_FIRST && (c->flags & CONN_TLS_FIRST) != 0;
+	bool tls = conn_listener(c)->tls != NULL;
 
-	if (o->tls == NULL)
-		return;
-	json_kbool_oe(j, "tls_required", !o->allow_non_tls || first);
-	json_kbool_oe(j, "tls_verify", o->tls->verify);
-	json_kbool_oe(j, "tls_available", o->allow_non_tls);
+	json_kbool_oe(j, "tls_required", tls && (!o->allow_non_tls || first || c->ws != NULL));
+	json_kbool_oe(j, "tls_verify", o->tls != NULL && o->tls->verify);
+	json_kbool_oe(j, "tls_available", tls && (o->allow_non_tls || c->ws != NULL));
 }
 
 /* What differs from client to client, in the middle. */
 static void
 info_fill_conn(struct json_out *j, const struct conn *c, enum info_kind kind)
 {
-	const struct auth_table *auth = c->worker->settings->auth;
+	const struct auth_table *auth = &conn_listener(c)->auth;
 	char ip[CONN_IP_MAX];
 
 	conn_client_ip(c, ip);
@@ -38,7 +37,8 @@ info_fill_conn(struct json_out *j, const struct conn *c, enum info_kind kind)
 	json_kbool_oe(j, "jetstream", c->worker->settings->o.jetstream);
 	json_ku64(j, "client_id", c->cid);
 	/* Before its header is read it would be the proxy's. */
-	if (!c->worker->settings->o.proxy_protocol || c->state != CONN_OPENING || c->tls != NULL)
+	if (!c->worker->settings->o.proxy_protocol || c->state != CONN_OPENING || c->tls != NULL ||
+	    c->ws != NULL)
 		json_kstr_oe(j, "client_ip", str_of(ip));
 	if (kind == INFO_FIRST)
 		json_kstr_oe(j, "nonce", auth_nonce(c));
@@ -71,7 +71,7 @@ info_send(struct conn *c, enum info_kind kind)
 	json_object_end(&j);
 	if (json_end(&j) == 0 && b.len >= 2) {
 		conn_put(c, "INFO {", 6);
-		conn_put(c, s->info_head, strlen(s->info_head));
+		conn_put(c, conn_listener(c)->info_head, strlen(conn_listener(c)->info_head));
 		conn_put(c, ",", 1);
 		conn_put(c, b.data + 1, b.len - 2);
 		conn_put(c, ",", 1);

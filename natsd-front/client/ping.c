@@ -12,7 +12,7 @@
 void
 client_ping_first(struct conn *c)
 {
-	int64_t interval = c->worker->settings->ping_interval_ns;
+	int64_t interval = conn_listener(c)->o.ping_interval_ns;
 	int64_t ns = interval < FIRST_PING_NS ? interval : FIRST_PING_NS;
 	uint32_t fifth = (uint32_t)(ns / 5 / NS_PER_US);
 
@@ -71,7 +71,7 @@ void
 client_ping_due(struct conn *c)
 {
 	const struct settings *s = c->worker->settings;
-	int64_t interval = s->ping_interval_ns;
+	int64_t interval = conn_listener(c)->o.ping_interval_ns;
 
 	conn_log(c, LOG_LVL_DEBUG, "Client Ping Timer");
 	if (ping_needless(c, interval)) {

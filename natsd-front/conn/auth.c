@@ -16,6 +16,7 @@
 #include "natsd-front/conn/tally.h"
 #include "natsd-front/auth/connect_json.h"
 #include "natsd-front/conn/conn.h"
+#include "natsd-front/conn/conn_ws.h"
 #include "natsd-front/base/text.h"
 #include "natsd-front/tls/tls.h"
 
@@ -191,7 +192,7 @@ make_nonce(struct conn *c)
 int
 auth_begin(struct conn *c)
 {
-	const struct auth_table *t = c->worker->settings->auth;
+	const struct auth_table *t = &conn_listener(c)->auth;
 
 	auth_bind_global(c);
 	c->parser.connect_only = t->required;
@@ -201,10 +202,10 @@ auth_begin(struct conn *c)
 void
 auth_expect(struct conn *c)
 {
-	const struct settings *s = c->worker->settings;
+	const struct listener_settings *l = conn_listener(c);
 
-	if (s->auth->required)
-		c->due_at = mono_add_ns(c->worker->now, s->auth_timeout_ns);
+	if (l->auth.required)
+		c->due_at = mono_add_ns(c->worker->now, l->o.auth_timeout_ns);
 }
 
 void
@@ -252,13 +253,14 @@ static void
 decide(const struct conn *c, const struct settings *s, struct auth_decision *d)
 {
 	struct auth_creds creds = creds_of(c);
-	struct auth_facts facts = { .type = ACCESS_STANDARD,
-		.maps = s->o.tls != NULL && s->o.tls->map,
+	const struct listener_settings *l = &s->listeners[c->listener];
+	struct auth_facts facts = { .type = conn_access_type(c),
+		.maps = l->o.tls != NULL && l->o.tls->map,
 		.cert = (c->flags & CONN_TLS_READY) == 0 || c->tls->peer == NULL
 		    ? NULL : &c->tls->peer->identity,
 		.proxy = str_of(auth_proxy(c)) };
 
-	auth_decide(s->auth, &creds, &facts, d);
+	auth_decide(&l->auth, &creds, &facts, d);
 }
 
 static int
@@ -404,12 +406,32 @@ evaluate(struct conn *c, struct str proven)
 	return (AUTH_OVER);
 }
 
+/* Cookies of a WebSocket upgrade stand in for credentials that CONNECT left empty. */
+static int
+take_cookies(struct conn *c)
+{
+	struct connect_options *o = &c->auth->said;
+	struct json_text *const fields[WS_COOKIES] = { [WS_COOKIE_JWT] = &o->jwt,
+		[WS_COOKIE_USER] = &o->user, [WS_COOKIE_PASS] = &o->pass,
+		[WS_COOKIE_TOKEN] = &o->auth_token };
+
+	for (enum ws_cookie i = 0; i < WS_COOKIES; i++)
+		if (fields[i]->n == 0 && conn_ws_cookie(c, i) != NULL &&
+		    say(fields[i], str_of(conn_ws_cookie(c, i))) != 0)
+			return (-1);
+	return (0);
+}
+
 enum auth_result
 auth_connect(struct conn *c)
 {
 	c->due_at = (struct mono){ 0 };
 	c->auth->connecting = true;
 	c->auth->proxy[0] = '\0';
+	if (take_cookies(c) != 0) {
+		conn_no_memory(c, REASON_READ_ERROR, "its credentials");
+		return (AUTH_OVER);
+	}
 	auth_bind_global(c);
 	return (evaluate(c, STR_NONE));
 }
@@ -464,7 +486,7 @@ auth_first(struct conn *c, uint8_t first)
 
 	if (first == 'C' || first == 'c')
 		return;
-	u = auth_decide_first(c->worker->settings->auth, ACCESS_STANDARD);
+	u = auth_decide_first(&conn_listener(c)->auth, conn_access_type(c));
 	if (u == NULL)
 		return;
 	c->due_at = (struct mono){ 0 };
@@ -512,7 +534,7 @@ static void
 reload_waiting(struct conn *c)
 {
 	auth_repoint(c, NULL);
-	if (c->worker->settings->auth->required)
+	if (conn_listener(c)->auth.required)
 		return;
 	c->parser.connect_only = false;
 	c->due_at = (struct mono){ 0 };

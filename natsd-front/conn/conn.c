@@ -18,6 +18,7 @@
 #include "natsd-front/conn/conn.h"
 #include "natsd-front/conn/conn_input.h"
 #include "natsd-front/conn/conn_tls.h"
+#include "natsd-front/conn/conn_ws.h"
 #include "natsd-front/auth/grants.h"
 #include "natsd-front/conn/opening.h"
 #include "natsd-front/tls/tls.h"
@@ -84,17 +85,21 @@ has_line(const struct conn *c, enum log_level level)
 void
 conn_log_bytes(const struct conn *c, enum log_level level, struct str text)
 {
+	static const char *const id_names[LISTENER_COUNT] = { "cid", "wid" };
 	const char *label = c->labels != NULL && c->labels->text != NULL ? c->labels->text : "";
-	char ip[CONN_IP_MAX], line[LOG_TEXT_MAX];
+	const char *forwarded = conn_ws_forwarded_for(c);
+	char via[CONN_IP_MAX] = "", ip[CONN_IP_MAX], line[LOG_TEXT_MAX];
 	size_t n, left;
 	int head;
 
 	if (!has_line(c, level))
 		return;
 	conn_ip(c, ip);
+	if (forwarded != NULL)
+		snprintf(via, sizeof(via), strchr(forwarded, ':') != NULL ? "[%s]/" : "%s/", forwarded);
 	head = snprintf(line, sizeof(line),
-	    c->family == AF_INET6 ? "[%s]:%u - cid:%llu%s - " : "%s:%u - cid:%llu%s - ", ip, c->port,
-	    (unsigned long long)c->cid, label);
+	    c->family == AF_INET6 ? "%s[%s]:%u - %s:%llu%s - " : "%s%s:%u - %s:%llu%s - ", via, ip,
+	    c->port, id_names[c->listener], (unsigned long long)c->cid, label);
 	if (head < 0)
 		return;
 	n = (size_t)head < sizeof(line) ? (size_t)head : sizeof(line) - 1;
@@ -194,6 +199,7 @@ conn_new(struct worker *w, const struct local_adopt *a)
 		return (NULL);
 	}
 	c->kind = a->kind;
+	c->listener = a->listener;
 	c->worker = w;
 	c->cid = a->cid;
 	c->fd = a->fd;
@@ -228,8 +234,6 @@ conn_adopt(struct worker *w, const struct local_adopt *a)
 		return;
 	}
 	setsockopt(c->fd, IPPROTO_TCP, TCP_NODELAY, &one, sizeof(one));
-	w->stats.total_conns++;
-	conn_log(c, LOG_LVL_DEBUG, "%s connection created", c->kind->name);
 	opening_begin(c, a->refuse);
 	conn_arm(c);
 	conn_set_timer(c);
@@ -302,6 +306,7 @@ conn_destroy(struct conn *c)
 	event_del(&c->ev);
 	opening_end(c);
 	conn_hang_up(c);
+	conn_ws_free(c);
 	tls_free(c->tls, w->mem.blobs);
 	free(c->proxied);
 	if (c->held != NULL)
@@ -326,7 +331,8 @@ conn_unregister(struct conn *c)
 	struct worker *w = c->worker;
 
 	opening_end(c);
-	w->hooks->conn_closed(c);
+	if (!conn_awaits_upgrade(c))
+		w->hooks->conn_closed(c);
 	c->kind->end(c);
 	trace_this(c, false);
 	auth_end(c);
@@ -339,9 +345,10 @@ conn_linger_or_destroy(struct conn *c)
 {
 	struct worker *w = c->worker;
 
-	if (reason_flushes(c->reason) && c->out.pending != 0 && !c->waits_write)
+	conn_ws_closing(c);
+	if (reason_flushes(c->reason) && conn_unwritten(c) && !c->waits_write)
 		conn_flush(c);
-	if (reason_flushes(c->reason) && c->reason != REASON_WRITE_ERROR && c->out.pending != 0) {
+	if (reason_flushes(c->reason) && c->reason != REASON_WRITE_ERROR && conn_unwritten(c)) {
 		c->flags |= CONN_LINGER;
 		c->waits_write = true;
 		c->ping_at = c->due_at = (struct mono){ 0 };

@@ -103,12 +103,14 @@ struct conn {
 	uint8_t paused;	 /* enum conn_pause bits */
 	uint8_t reason;	 /* enum reason, from conn_close on */
 	uint8_t protocol;
+	uint8_t listener; /* enum listener_id */
 	uint8_t family;
 	bool waits_write; /* EV_WRITE is armed */
 	uint16_t port;
 	uint8_t addr[16];
 
 	struct tls *tls;	 /* NULL: plain.  A helper has it during the handshake */
+	struct conn_ws *ws;	 /* NULL: no WebSocket, or not upgraded yet */
 	struct opening *opening; /* NULL: it is open */
 	struct conn_proxied *proxied; /* NULL: nobody; the log names the socket's address still */
 
@@ -146,6 +148,33 @@ struct conn {
 	struct conn *dirty_next;
 	struct conn *next, **at; /* in closing, resume or one of the wait lists */
 };
+
+static inline const struct listener_settings *
+conn_listener(const struct conn *c)
+{
+	return (&c->worker->settings->listeners[c->listener]);
+}
+
+/* conn_access_type - one bit of enum access_type. */
+static inline unsigned
+conn_access_type(const struct conn *c)
+{
+	return (conn_listener(c)->o.access_type);
+}
+
+/* conn_type_name - as monitoring and events show it. */
+static inline const char *
+conn_type_name(const struct conn *c)
+{
+	return (c->ws != NULL ? "websocket" : "nats");
+}
+
+/* conn_awaits_upgrade - it is still an HTTP connection, which monitoring does not list. */
+static inline bool
+conn_awaits_upgrade(const struct conn *c)
+{
+	return (c->listener == LISTENER_WEBSOCKET && c->ws == NULL);
+}
 
 /* conn_adopt - a fresh socket from the main thread; takes it over.  */
 void conn_adopt(struct worker *, const struct local_adopt *);
@@ -219,6 +248,11 @@ void conn_ok(struct conn *);
 
 /* conn_unwritten - something waits for the socket, be it plain or sealed. */
 bool conn_unwritten(const struct conn *);
+
+/* For the layers below a protocol.  conn_mark_dirty - flush it at the end of the turn.
+ * conn_write_raw - like out_write, through TLS if it has that. */
+void conn_mark_dirty(struct conn *);
+ssize_t conn_write_raw(struct conn *, size_t max);
 
 /* conn_flush - one write of what waits.  conn_flush_dirty - of all that were written to. */
 void conn_flush(struct conn *);

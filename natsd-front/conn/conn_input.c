@@ -9,7 +9,10 @@
 #include "natsd-front/conn/conn.h"
 #include "natsd-front/conn/conn_input.h"
 #include "natsd-front/conn/conn_tls.h"
+#include "natsd-front/conn/conn_ws.h"
 #include "natsd-front/tls/tls.h"
+
+#define DECODES_PER_TURN 16 /* bounds what one read of compressed frames costs a turn */
 
 static size_t
 held_bytes(const struct conn *c)
@@ -109,11 +112,23 @@ conn_input_in_order(struct conn *c)
 	return (false);
 }
 
-void
-conn_input_check_end(struct conn *c)
+/* Closes a connection whose peer has ended TLS or its WebSocket, once its input is used up. */
+static void
+input_check_end(struct conn *c)
 {
+	if (c->ws != NULL && c->at == NULL)
+		conn_ws_check_end(c);
 	if ((c->flags & CONN_TLS_OVER) != 0 && c->at == NULL)
 		conn_close(c, REASON_CLIENT_CLOSED);
+}
+
+/* first: the first byte of a read.  False: the connection is closing. */
+static bool
+input_check_first(struct conn *c, uint8_t first)
+{
+	if (held_bytes(c) == 0 && c->parser.connect_only && parser_is_fresh(&c->parser))
+		auth_first(c, first);
+	return (c->state != CONN_CLOSING);
 }
 
 static void
@@ -151,8 +166,8 @@ input_parse_shared(struct conn *c, const uint8_t *p, size_t n)
 	input_after(c, end);
 }
 
-void
-conn_input_held(struct conn *c)
+static void
+input_parse_held(struct conn *c)
 {
 	enum parser_end end;
 	struct blob *b = c->held;
@@ -190,7 +205,7 @@ input_read_held(struct conn *c)
 	c->held_end += (size_t)n;
 	c->worker->feed_old = have;
 	if (conn_input_in_order(c))
-		conn_input_held(c);
+		input_parse_held(c);
 }
 
 static void
@@ -205,11 +220,8 @@ input_read_shared(struct conn *c)
 		input_over(c, n);
 		return;
 	}
-	if (have == 0 && c->parser.connect_only && parser_is_fresh(&c->parser)) {
-		auth_first(c, w->read_buf[0]);
-		if (c->state == CONN_CLOSING)
-			return;
-	}
+	if (!input_check_first(c, w->read_buf[have]))
+		return;
 	if (have != 0)
 		memcpy(w->read_buf, c->held->data + c->held_at, have);
 	held_drop(c);
@@ -220,7 +232,13 @@ input_read_shared(struct conn *c)
 		conn_no_memory(c, REASON_READ_ERROR, "what it sends");
 }
 
-/* ---- TLS: one read of ciphertext, opened to where its plaintext is wanted ---- */
+/* ---- TLS and WebSocket: one read, decoded to where its payload is wanted ---- */
+
+static size_t
+decode(struct conn *c, uint8_t *to, size_t n)
+{
+	return (c->ws != NULL ? conn_ws_open(c, to, n) : conn_tls_open(c, to, n));
+}
 
 static bool
 is_large(const struct conn *c)
@@ -239,9 +257,9 @@ open_large(struct conn *c)
 		conn_no_memory(c, REASON_READ_ERROR, "what it sends");
 		return;
 	}
-	conn_held_add(c, conn_tls_open(c, c->held->data + c->held_end, want));
+	conn_held_add(c, decode(c, c->held->data + c->held_end, want));
 	if (c->state == CONN_OPEN)
-		conn_input_held(c);
+		input_parse_held(c);
 }
 
 /* It was paused in the midst of this read. */
@@ -262,8 +280,8 @@ open_shared(struct conn *c)
 	struct worker *w = c->worker;
 	size_t have = held_bytes(c), n;
 
-	n = conn_tls_open(c, w->read_buf + have, WORKER_READ_BYTES);
-	if (n == 0 || c->state != CONN_OPEN)
+	n = decode(c, w->read_buf + have, WORKER_READ_BYTES);
+	if (n == 0 || c->state != CONN_OPEN || !input_check_first(c, w->read_buf[have]))
 		return;
 	if (have != 0)
 		memcpy(w->read_buf, c->held->data + c->held_at, have);
@@ -289,7 +307,45 @@ input_read_tls(struct conn *c)
 		else
 			open_shared(c);
 	}
-	conn_input_check_end(c);
+	input_check_end(c);
+}
+
+/* Frames stay undecoded while the connection is paused, since they may be compressed. */
+static void
+open_frames(struct conn *c)
+{
+	for (unsigned i = 0; c->at == NULL && conn_ws_holds(c); i++) {
+		if (i == DECODES_PER_TURN)
+			conn_list_add(&c->worker->resume, c);
+		else if (is_large(c))
+			open_large(c);
+		else
+			open_shared(c);
+	}
+	conn_ws_keep(c);
+}
+
+static void
+input_read_ws(struct conn *c)
+{
+	ssize_t n = conn_ws_read(c);
+
+	if (n <= 0) {
+		input_over(c, n);
+		return;
+	}
+	conn_input_in_order(c);
+	open_frames(c);
+	input_check_end(c);
+}
+
+void
+conn_input_resume(struct conn *c)
+{
+	input_parse_held(c);
+	if (c->ws != NULL)
+		open_frames(c);
+	input_check_end(c);
 }
 
 void
@@ -309,7 +365,9 @@ conn_input(struct conn *c)
 		return;
 	}
 	c->stalled_us = 0;
-	if (c->tls != NULL)
+	if (c->ws != NULL)
+		input_read_ws(c);
+	else if (c->tls != NULL)
 		input_read_tls(c);
 	else if (is_large(c))
 		input_read_held(c);

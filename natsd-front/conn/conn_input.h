@@ -19,15 +19,12 @@ struct conn;
 /* conn_input - the socket is readable: one read, parsed. */
 void conn_input(struct conn *);
 
-/* conn_input_held - goes on with what is held; the connection is not paused (any more). */
-void conn_input_held(struct conn *);
+/* conn_input_resume - goes on with what is held; the connection is not paused (any more). */
+void conn_input_resume(struct conn *);
 
 /* conn_input_in_order - input was just read.  False: messages that may have caused it have not
  * arrived yet; the connection is paused, and the input has to be held. */
 bool conn_input_in_order(struct conn *);
-
-/* conn_input_check_end - closes a connection whose peer has ended TLS, once its input is used up. */
-void conn_input_check_end(struct conn *);
 
 /*
  * For who reads the socket before the parser does (opening.h): conn_held - what is held;

@@ -9,6 +9,7 @@
 #include "natsd-front/conn/trace.h"
 #include "natsd-front/conn/conn.h"
 #include "natsd-front/conn/conn_tls.h"
+#include "natsd-front/conn/conn_ws.h"
 #include "natsd-front/base/text.h"
 #include "natsd-front/tls/tls.h"
 
@@ -16,7 +17,7 @@
 #define OUT_SOON ((size_t)128 << 10)	 /* bytes that are written before the end of the turn */
 #define OUT_WRITES_MAX 64
 
-static void
+void
 conn_mark_dirty(struct conn *c)
 {
 	if ((c->flags & CONN_DIRTY) != 0)
@@ -206,6 +207,7 @@ conn_forget_output(struct conn *c)
 {
 	out_drop(&c->out, &c->worker->mem);
 	conn_tls_forget(c);
+	conn_ws_forget(c);
 	conn_all_written(c);
 }
 
@@ -223,14 +225,15 @@ conn_write_failed(struct conn *c)
 bool
 conn_unwritten(const struct conn *c)
 {
-	return (c->out.pending != 0 || (c->tls != NULL && c->tls->unsent != NULL));
+	return (c->out.pending != 0 || (c->tls != NULL && c->tls->unsent != NULL) ||
+	    (c->ws != NULL && conn_ws_unwritten(c)));
 }
 
-static ssize_t
-conn_write(struct conn *c)
+ssize_t
+conn_write_raw(struct conn *c, size_t max)
 {
-	return (c->tls != NULL ? conn_tls_write(c)
-			       : out_write(&c->out, &c->worker->mem, c->fd, SIZE_MAX));
+	return (c->tls != NULL ? conn_tls_write(c, max)
+			       : out_write(&c->out, &c->worker->mem, c->fd, max));
 }
 
 void
@@ -245,7 +248,7 @@ conn_flush(struct conn *c)
 		if (c->batch_left == 0)
 			conn_new_batch(c);
 		before = c->out.pending;
-		n = conn_write(c);
+		n = c->ws != NULL ? conn_ws_write(c) : conn_write_raw(c, SIZE_MAX);
 		if (n < 0) {
 			conn_write_failed(c);
 			return;

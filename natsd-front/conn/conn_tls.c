@@ -211,13 +211,13 @@ next_record(struct conn *c, struct conn_tls_room *room, size_t most, const uint8
 
 /* Bytes of plaintext sealed into room->sealed; -1. */
 static ssize_t
-seal_batch(struct conn *c, struct conn_tls_room *room)
+seal_batch(struct conn *c, struct conn_tls_room *room, size_t max)
 {
 	const uint8_t *p;
 	size_t n, sum = 0;
 
-	while (c->out.head != NULL && sum < TLS_BATCH_BYTES) {
-		n = next_record(c, room, TLS_BATCH_BYTES - sum, &p);
+	while (c->out.head != NULL && sum < max) {
+		n = next_record(c, room, max - sum, &p);
 		if (n != 0 && tls_seal(c->tls, p, n, &room->sealed) != 0) {
 			errno = EPROTO;
 			return (-1);
@@ -229,7 +229,7 @@ seal_batch(struct conn *c, struct conn_tls_room *room)
 }
 
 static ssize_t
-write_batch(struct conn *c)
+write_batch(struct conn *c, size_t max)
 {
 	struct conn_tls_room *room = room_of(c->worker);
 	ssize_t sealed, n;
@@ -238,7 +238,7 @@ write_batch(struct conn *c)
 		errno = ENOMEM;
 		return (-1);
 	}
-	if ((sealed = seal_batch(c, room)) < 0)
+	if ((sealed = seal_batch(c, room, max < TLS_BATCH_BYTES ? max : TLS_BATCH_BYTES)) < 0)
 		return (-1);
 	n = write_some(c->fd, room->sealed.data, room->sealed.len);
 	if (n < 0)
@@ -252,7 +252,7 @@ write_batch(struct conn *c)
 }
 
 ssize_t
-conn_tls_write(struct conn *c)
+conn_tls_write(struct conn *c, size_t max)
 {
 	struct tls *t = c->tls;
 	ssize_t n, sum = 0;
@@ -264,9 +264,10 @@ conn_tls_write(struct conn *c)
 				return (-1);
 			sum += n;
 		}
-		if (t->unsent != NULL || c->out.head == NULL || (c->flags & CONN_TLS_READY) == 0)
+		if (t->unsent != NULL || c->out.head == NULL || (size_t)sum == max ||
+		    (c->flags & CONN_TLS_READY) == 0)
 			return (sum);
-		if ((n = write_batch(c)) < 0)
+		if ((n = write_batch(c, max - (size_t)sum)) < 0)
 			return (-1);
 		sum += n;
 		if (t->unsent != NULL)

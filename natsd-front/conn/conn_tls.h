@@ -30,7 +30,7 @@ bool conn_tls_hold(struct conn *, const uint8_t *, size_t n);
 
 /* conn_tls_write - like out_write: seals and writes what waits.  Bytes of plaintext that the socket
  * took; 0: it is full; -1: errno. */
-ssize_t conn_tls_write(struct conn *);
+ssize_t conn_tls_write(struct conn *, size_t max);
 
 /* conn_tls_send - sealed bytes of the handshake; what the socket does not take goes out later. */
 void conn_tls_send(struct conn *, const uint8_t *, size_t n);

@@ -112,8 +112,7 @@ static void
 conn_go_on(struct conn *c)
 {
 	conn_arm(c);
-	conn_input_held(c);
-	conn_input_check_end(c);
+	conn_input_resume(c);
 }
 
 void

@@ -11,6 +11,7 @@
 #include "natsd-front/conn/conn.h"
 #include "natsd-front/conn/conn_input.h"
 #include "natsd-front/conn/conn_tls.h"
+#include "natsd-front/conn/conn_ws.h"
 #include "natsd-front/conn/opening.h"
 #include "natsd-front/conn/proxy_header.h"
 #include "natsd-front/conn/handshake.h"
@@ -18,6 +19,7 @@
 #define FIRST_BYTES 4u /* after that many nobody waits for the end of the delay */
 #define SNIFF_BYTES 6u
 #define PROXY_WAIT_MS 5000
+#define UPGRADE_WAIT_NS (30 * NS_PER_S) /* without handshake_timeout */
 #define READ_BYTES 4096u
 #define TLS_FIRST_BYTE 0x16
 
@@ -28,6 +30,7 @@ enum opening_phase {
 	OPENING_PROXY,
 	OPENING_SNIFF_AGAIN,
 	OPENING_HANDSHAKE,
+	OPENING_UPGRADE,
 };
 
 struct opening {
@@ -35,6 +38,7 @@ struct opening {
 	bool wants_tls; /* as far as is known: a handshake comes */
 	bool first;	/* and INFO behind it */
 	bool sniffs;	/* the client decides */
+	bool refuse;	/* after the upgrade: there are too many connections */
 	struct mono by; /* when the phase is over */
 	struct tls_handshake *hs;
 };
@@ -68,12 +72,56 @@ say_info(struct conn *c)
 		conn_flush(c);
 }
 
+static void
+count_created(struct conn *c)
+{
+	c->worker->stats.total_conns++;
+	conn_log(c, LOG_LVL_DEBUG, "%s connection created", c->kind->name);
+}
+
+/* One deadline covers the TLS handshake and the upgrade. */
+static void
+begin_websocket(struct conn *c, bool refuse)
+{
+	int64_t ns = options_of(c)->ws_handshake_timeout;
+
+	if ((c->opening = calloc(1, sizeof(*c->opening))) == NULL) {
+		conn_no_memory(c, REASON_READ_ERROR, "its opening");
+		return;
+	}
+	c->opening->refuse = refuse;
+	c->state = CONN_OPENING;
+	if (conn_listener(c)->tls != NULL)
+		begin_handshake(c);
+	opening_wait(c, c->tls != NULL ? OPENING_HANDSHAKE : OPENING_UPGRADE,
+	    ns > 0 ? ns : UPGRADE_WAIT_NS);
+}
+
+/* seen: bytes of the request that were looked at before. */
+static void
+try_upgrade(struct conn *c, size_t seen)
+{
+	if (!conn_ws_upgrade(c, seen))
+		return;
+	count_created(c);
+	c->kind->greet(c);
+	if (c->opening->refuse)
+		c->kind->refuse(c);
+	if (c->state != CONN_CLOSING)
+		opening_over(c);
+}
+
 void
 opening_begin(struct conn *c, bool refuse)
 {
 	const struct options *o = options_of(c);
 	struct opening *p;
 
+	if (c->listener == LISTENER_WEBSOCKET) {
+		begin_websocket(c, refuse);
+		return;
+	}
+	count_created(c);
 	if (o->tls == NULL && !o->proxy_protocol) {
 		c->kind->greet(c);
 		if (refuse)
@@ -152,6 +200,13 @@ opening_input(struct conn *c)
 
 	if (c->opening->phase == OPENING_HANDSHAKE) {
 		handshake_input(c);
+		return;
+	}
+	if (c->opening->phase == OPENING_UPGRADE) {
+		size_t seen = conn_held(c).n;
+
+		conn_ws_receive(c);
+		try_upgrade(c, seen);
 		return;
 	}
 	to = conn_held_room(c, READ_BYTES);
@@ -246,6 +301,7 @@ opening_look(struct conn *c)
 		begin_last(c);
 		return;
 	case OPENING_HANDSHAKE:
+	case OPENING_UPGRADE:
 		return;
 	}
 }
@@ -291,8 +347,13 @@ opening_late(struct conn *c)
 		p->wants_tls = starts_like_tls(c);
 		begin_last(c);
 		return;
+	case OPENING_UPGRADE:
+		conn_log(c, LOG_LVL_ERROR, "websocket handshake error: timeout");
+		conn_close(c, REASON_READ_ERROR);
+		return;
 	case OPENING_HANDSHAKE:
-		conn_log(c, LOG_LVL_DEBUG, "TLS handshake timeout");
+		conn_log(c, conn_awaits_upgrade(c) ? LOG_LVL_ERROR : LOG_LVL_DEBUG,
+		    "TLS handshake timeout");
 		conn_close(c, REASON_TLS_HANDSHAKE);
 		return;
 	}
@@ -355,7 +416,7 @@ static void
 begin_last(struct conn *c)
 {
 	/* A reload may have taken TLS away meanwhile. */
-	if (!c->opening->wants_tls || c->worker->settings->tls == NULL)
+	if (!c->opening->wants_tls || conn_listener(c)->tls == NULL)
 		opening_over(c);
 	else
 		begin_handshake(c);
@@ -418,7 +479,7 @@ begin_handshake(struct conn *c)
 	struct worker *w = c->worker;
 	struct str held = conn_held(c);
 
-	if (!tls_rate_allow(&w->shared->tls_rate, w->now)) {
+	if (c->listener == LISTENER_CLIENT && !tls_rate_allow(&w->shared->tls_rate, w->now)) {
 		conn_err(c, "Connection throttling is active. Please try again later.");
 		conn_close(c, REASON_MAX_CONNECTIONS);
 		return;
@@ -428,7 +489,7 @@ begin_handshake(struct conn *c)
 		return;
 	}
 	conn_log(c, LOG_LVL_DEBUG, "Starting TLS client connection handshake");
-	p->hs = tls_handshake_new(w->settings->tls, TLS_CLIENTS);
+	p->hs = tls_handshake_new(conn_listener(c)->tls, TLS_CLIENTS);
 	if (p->hs == NULL || buf_add(&p->hs->in, held.p, held.n) != 0) {
 		conn_close(c, REASON_TLS_HANDSHAKE);
 		return;
@@ -438,7 +499,7 @@ begin_handshake(struct conn *c)
 		.drop = step_drop };
 	c->tls = p->hs->tls;
 	conn_held_skip(c, held.n);
-	opening_wait(c, OPENING_HANDSHAKE, options_of(c)->tls->timeout_ns);
+	opening_wait(c, OPENING_HANDSHAKE, conn_listener(c)->o.tls->timeout_ns);
 	if (p->hs->in.len != 0)
 		handshake_go_on(c);
 	conn_arm(c);
@@ -467,9 +528,13 @@ handshake_input(struct conn *c)
 static void
 handshake_go_on(struct conn *c)
 {
+	static const uint8_t not_https[] = "HTTP/1.0 400 Bad Request\r\n\r\n"
+					   "Client sent an HTTP request to an HTTPS server.\n";
 	struct tls_handshake *hs = c->opening->hs;
 
 	if (!hs->begun && !tls_looks_like(hs->in.data, hs->in.len)) {
+		if (conn_awaits_upgrade(c))
+			conn_tls_send(c, not_https, sizeof(not_https) - 1);
 		handshake_failed(c, LOG_LVL_DEBUG,
 		    "tls: first record does not look like a TLS handshake");
 		return;
@@ -489,7 +554,7 @@ handshake_go_on(struct conn *c)
 static void
 handshake_done(struct conn *c)
 {
-	const struct tls_options *o = options_of(c)->tls;
+	const struct tls_options *o = conn_listener(c)->o.tls;
 	struct tls_handshake *hs = c->opening->hs;
 	bool first = c->opening->first;
 
@@ -505,7 +570,13 @@ handshake_done(struct conn *c)
 		c->kind->greet(c);
 	if (!conn_tls_hold(c, hs->in.data + hs->in_at, hs->in.len - hs->in_at))
 		return;
-	opening_over(c);
+	if (!conn_awaits_upgrade(c)) {
+		opening_over(c);
+		return;
+	}
+	c->opening->phase = OPENING_UPGRADE;
+	conn_arm(c);
+	try_upgrade(c, 0);
 }
 
 static void

@@ -7,6 +7,8 @@
  *	 first,	     tls	  protocol		   behind a header
  *	 a delay
  *
+ * On the WebSocket port the phases are HANDSHAKE, if it has TLS, and UPGRADE; INFO follows them.
+ *
  * Phases that the configuration does not ask for are passed over; without TLS and PROXY protocol
  * nothing waits, and nothing is allocated.  A connection is registered all the time: monitoring
  * shows it, it counts, and it can be closed.  No thread blocks: a phase waits for bytes and for the

@@ -63,7 +63,7 @@ client_event_requester(const struct worker *w, const struct requester *r, struct
 		if (auth_signed(c))
 			json_kstr(&j, "issuer_key", str_of(c->account->name));
 		json_kstr(&j, "kind", STR("Client"));
-		json_kstr(&j, "client_type", STR("nats"));
+		json_kstr(&j, "client_type", str_of(conn_type_name(c)));
 	}
 	json_kstr_oe(&j, "reply", r->reply);
 	json_object_end(&j);
@@ -84,7 +84,7 @@ client_json(struct json_out *j, const struct conn *c, bool over)
 		json_kstr(j, "issuer_key", str_of(c->account->name));
 	json_kstr(j, "name_tag", str_of(c->account->name));
 	json_kstr(j, "kind", STR("Client"));
-	json_kstr(j, "client_type", STR("nats"));
+	json_kstr(j, "client_type", str_of(conn_type_name(c)));
 	json_object_end(j);
 }
 

@@ -8,6 +8,7 @@
 #include "natsd-front/auth/permit_cache.h"
 #include "natsd-front/conn/conn.h"
 #include "natsd-front/conn/conn_tls.h"
+#include "natsd-front/conn/conn_ws.h"
 #include "natsd-front/deliver/deliver.h"
 #include "natsd-front/deliver/msg_trace.h"
 #include "natsd-front/deliver/own_msg.h"
@@ -197,5 +198,6 @@ assembly_worker_free(struct worker *w)
 	free(w->mapped);
 	free(w->read_buf);
 	conn_tls_room_free(w->tls_room);
+	conn_ws_room_free(w->ws_room);
 	free(w);
 }

@@ -33,7 +33,7 @@ check_pins(struct conn *c)
 	bool proven = (c->flags & CONN_TLS_READY) != 0;
 
 	if (c->state == CONN_CLOSING ||
-	    (proven && tls_peer_pinned(c->tls->peer, c->worker->settings->o.tls)))
+	    (proven && tls_peer_pinned(c->tls->peer, conn_listener(c)->o.tls)))
 		return;
 	atomic_fetch_add(&c->worker->shared->unpinned, 1);
 	conn_close(c, REASON_TLS_HANDSHAKE);
@@ -51,18 +51,22 @@ on_settings(struct worker *w, const struct local_settings *m)
 	const struct settings *old = w->settings;
 	struct conn *c;
 	uint32_t i;
-	bool pins;
+	bool pins[LISTENER_COUNT];
 
 	w->settings = m->settings;
-	pins = tls_pins_differ(old->o.tls, w->settings->o.tls) && w->settings->o.tls != NULL &&
-	    w->settings->o.tls->npins != 0;
+	for (i = 0; i < LISTENER_COUNT; i++) {
+		const struct tls_options *tls = w->settings->listeners[i].o.tls;
+
+		pins[i] = tls != NULL && tls->npins != 0 &&
+		    tls_pins_differ(old->listeners[i].o.tls, tls);
+	}
 	w->reloading = true;
 	for (i = 0; i < w->conns.size; i++) {
 		if ((c = slots_at(&w->conns, i)) == NULL)
 			continue;
 		auth_reload(c, old, m->access_changed);
 		c->kind->reloaded(c);
-		if (pins)
+		if (pins[c->listener])
 			check_pins(c);
 	}
 	w->reloading = false;

@@ -211,7 +211,7 @@ snapshot_conn_of(struct snapshot_conn *to, const struct conn *c, bool with_subs)
 	*to = (struct snapshot_conn){
 		.cid = c->cid,
 		.kind = "Client",
-		.type = "nats",
+		.type = conn_type_name(c),
 		.port = conn_client_port(c),
 		.start_wall_ns = c->start_wall_ns,
 		.last_wall_ns = c->last_wall_ns,
@@ -293,7 +293,7 @@ fill_conns(struct worker *w, const struct snapshot_ask *ask, struct snapshot_par
 		if (copies >= COPIES_A_TURN)
 			return (1);
 		c = slots_at(&w->conns, w->copied);
-		if (c == NULL || (ask->cid != 0 && c->cid != ask->cid))
+		if (c == NULL || conn_awaits_upgrade(c) || (ask->cid != 0 && c->cid != ask->cid))
 			continue;
 		if (copy_conn(part, c, subs) != 0)
 			return (-1);

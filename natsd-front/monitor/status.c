@@ -79,7 +79,8 @@ struct tls_context *
 status_tls(struct status *s)
 {
 	const struct settings *settings = status_settings(s);
-	struct tls_context *tls = settings->tls == NULL ? NULL : tls_context_hold(settings->tls);
+	struct tls_context *clients = settings->listeners[LISTENER_CLIENT].tls;
+	struct tls_context *tls = clients == NULL ? NULL : tls_context_hold(clients);
 
 	settings_release(settings);
 	return (tls);

@@ -79,10 +79,10 @@ fill_address(struct local_adopt *a, const struct sockaddr_storage *ss)
 }
 
 static void
-hand_over(struct front *f, int fd, const struct sockaddr_storage *ss)
+hand_over(struct front *f, enum listener_id id, int fd, const struct sockaddr_storage *ss)
 {
 	struct local_adopt a = { .kind = &client_kind, .fd = fd, .refuse = is_one_too_many(f),
-		.cid = next_cid(f) };
+		.cid = next_cid(f), .listener = (uint8_t)id };
 	unsigned to = least_loaded(f);
 
 	fill_address(&a, ss);
@@ -94,7 +94,7 @@ hand_over(struct front *f, int fd, const struct sockaddr_storage *ss)
 }
 
 static void
-accept_later(struct front *f, int error)
+accept_later(struct front *f, enum listener_id id, int error)
 {
 	struct timeval tv;
 	char again[SELDOM_TEXT];
@@ -105,7 +105,7 @@ accept_later(struct front *f, int error)
 	if (seldom_tell(&f->accept_failed, again))
 		log_error("Temporary Client Accept Error(%s), sleeping %lldms%s", strerror(error),
 		    (long long)f->retry_ms, again);
-	event_del(f->accept_event);
+	event_del(f->accept_events[id]);
 	tv.tv_sec = f->retry_ms / 1000;
 	tv.tv_usec = f->retry_ms % 1000 * 1000;
 	event_add(f->retry_event, &tv);
@@ -113,16 +113,16 @@ accept_later(struct front *f, int error)
 
 /* 1: one was accepted; 0: none now; -1: later. */
 static int
-accept_one(struct front *f)
+accept_one(struct front *f, enum listener_id id)
 {
 	struct sockaddr_storage ss;
 	socklen_t n = sizeof(ss);
-	int fd = reserve_accept(f->listen_fd, (struct sockaddr *)&ss, &n,
+	int fd = reserve_accept(f->listen_fds[id], (struct sockaddr *)&ss, &n,
 	    RESERVE_CLIENTS(f->shared->nworkers));
 
 	if (fd >= 0) {
 		f->retry_ms = 0;
-		hand_over(f, fd, &ss);
+		hand_over(f, id, fd, &ss);
 		return (1);
 	}
 	switch (errno) {
@@ -132,7 +132,7 @@ accept_one(struct front *f)
 	case ECONNABORTED:
 		return (1);
 	default: /* no descriptors, no memory: it may last */
-		accept_later(f, errno);
+		accept_later(f, id, errno);
 		return (-1);
 	}
 }
@@ -141,11 +141,13 @@ static void
 on_listener(evutil_socket_t fd, short what, void *arg)
 {
 	struct front *f = arg;
+	enum listener_id id = 0;
 	unsigned i;
 
-	(void)fd;
 	(void)what;
-	for (i = 0; i < ACCEPT_BATCH && accept_one(f) == 1; i++)
+	while (f->listen_fds[id] != fd)
+		id++;
+	for (i = 0; i < ACCEPT_BATCH && accept_one(f, id) == 1; i++)
 		continue;
 	front_flush(f);
 }
@@ -157,8 +159,9 @@ on_retry(evutil_socket_t fd, short what, void *arg)
 
 	(void)fd;
 	(void)what;
-	if (f->accepting)
-		event_add(f->accept_event, NULL);
+	for (size_t i = 0; i < LISTENER_COUNT; i++)
+		if (f->accept_events[i] != NULL)
+			event_add(f->accept_events[i], NULL);
 }
 
 #ifdef TCP_USER_TIMEOUT
@@ -167,12 +170,14 @@ accept_settings(struct front *f)
 {
 	const struct settings *s = f->settings;
 	int64_t times = s->o.ping_max < 0 ? 1 : s->o.ping_max < INT32_MAX ? s->o.ping_max + 1 : INT32_MAX;
-	int64_t ms = s->ping_interval_ns < 0 ? 0 : s->ping_interval_ns / NS_PER_MS;
+	int64_t ms = s->o.ping_interval < 0 ? 0 : s->o.ping_interval / NS_PER_MS;
 	unsigned most = ms < INT32_MAX / times ? (unsigned)(ms * times) : INT32_MAX;
 
 	/* Accepted sockets inherit it; 0, or a failure: the kernel's own patience. */
-	if (f->listen_fd >= 0)
-		setsockopt(f->listen_fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &most, sizeof(most));
+	for (size_t i = 0; i < LISTENER_COUNT; i++)
+		if (f->listen_fds[i] >= 0)
+			setsockopt(f->listen_fds[i], IPPROTO_TCP, TCP_USER_TIMEOUT, &most,
+			    sizeof(most));
 }
 #else
 void
@@ -185,16 +190,18 @@ accept_settings(struct front *f)
 int
 accept_begin(struct front *f, struct err *e)
 {
-	if (f->accepting || f->listen_fd < 0 || f->lame != LAME_NOT || f->stopping)
+	if (f->accepting || f->listen_fds[LISTENER_CLIENT] < 0 || f->lame != LAME_NOT || f->stopping)
 		return (0);
-	if (f->accept_event == NULL)
-		f->accept_event =
-		    event_new(f->base, f->listen_fd, EV_READ | EV_PERSIST, on_listener, f);
-	if (f->retry_event == NULL)
-		f->retry_event = event_new(f->base, -1, 0, on_retry, f);
-	if (f->accept_event == NULL || f->retry_event == NULL ||
-	    event_add(f->accept_event, NULL) != 0)
+	if ((f->retry_event = event_new(f->base, -1, 0, on_retry, f)) == NULL)
 		return (err_set(e, "no event for the listener"));
+	for (size_t i = 0; i < LISTENER_COUNT; i++) {
+		if (f->listen_fds[i] < 0)
+			continue;
+		f->accept_events[i] =
+		    event_new(f->base, f->listen_fds[i], EV_READ | EV_PERSIST, on_listener, f);
+		if (f->accept_events[i] == NULL || event_add(f->accept_events[i], NULL) != 0)
+			return (err_set(e, "no event for the listener"));
+	}
 	accept_settings(f);
 	f->accepting = true;
 	status_set_listening(f->status, true);
@@ -206,12 +213,15 @@ accept_end(struct front *f)
 {
 	f->accepting = false;
 	status_set_listening(f->status, false);
-	if (f->accept_event != NULL)
-		event_free(f->accept_event);
 	if (f->retry_event != NULL)
 		event_free(f->retry_event);
-	f->accept_event = f->retry_event = NULL;
-	if (f->listen_fd >= 0)
-		close(f->listen_fd);
-	f->listen_fd = -1;
+	f->retry_event = NULL;
+	for (size_t i = 0; i < LISTENER_COUNT; i++) {
+		if (f->accept_events[i] != NULL)
+			event_free(f->accept_events[i]);
+		if (f->listen_fds[i] >= 0)
+			close(f->listen_fds[i]);
+		f->accept_events[i] = NULL;
+		f->listen_fds[i] = -1;
+	}
 }

@@ -85,8 +85,8 @@ on_listener(struct front *f, struct ctl_msg *m, struct err *e)
 
 	if (ctl_get_listener(m, &l) != 0)
 		return (err_set(e, "broken LISTENER"));
-	if (l.kind == CTL_LISTEN_CLIENT && f->listen_fd < 0)
-		f->listen_fd = take_fd(m, 0);
+	if (l.kind >= CTL_LISTEN_CLIENT && f->listen_fds[l.kind - CTL_LISTEN_CLIENT] < 0)
+		f->listen_fds[l.kind - CTL_LISTEN_CLIENT] = take_fd(m, 0);
 	else if ((l.kind == CTL_LISTEN_MONITOR || l.kind == CTL_LISTEN_MONITOR_TLS) &&
 	    f->monitor_fd < 0) {
 		f->monitor_fd = take_fd(m, 0);

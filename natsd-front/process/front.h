@@ -59,9 +59,9 @@ struct front {
 	unsigned old_users;
 	bool unsettled; /* they will be asked for a second look (LOCAL_SETTLE) */
 
-	int listen_fd, monitor_fd;
+	int listen_fds[LISTENER_COUNT], monitor_fd; /* -1: none */
 	bool monitor_tls; /* https */
-	struct event *accept_event, *retry_event;
+	struct event *accept_events[LISTENER_COUNT], *retry_event;
 	int64_t retry_ms;     /* pause after a failed accept */
 	struct seldom accept_failed;
 	uint64_t cid, cid_told; /* last one given; up to where the supervisor knows */

@@ -108,6 +108,7 @@ struct local_adopt { /* a fresh socket; the receiver owns it */
 	uint64_t cid;
 	uint16_t port;
 	uint8_t family;
+	uint8_t listener; /* enum listener_id */
 	bool refuse; /* max_connections: INFO, the error, the end */
 	uint8_t addr[16];
 };

@@ -28,6 +28,7 @@
 
 struct conn;
 struct conn_tls_room;
+struct conn_ws_room;
 struct early;
 struct delivery;
 struct event;
@@ -106,6 +107,7 @@ struct worker {
 	size_t mapped_size;
 	uint8_t *read_buf;		/* JOIN + READ bytes, shared by all connections */
 	struct conn_tls_room *tls_room;	/* conn_tls.c; NULL: no connection needed it yet */
+	struct conn_ws_room *ws_room;	/* conn_ws.c; likewise */
 
 	struct conn_list dirty;		/* written to in this turn */
 	struct conn_list closing;	/* to be closed at the end of the turn */

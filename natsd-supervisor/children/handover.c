@@ -66,14 +66,17 @@ static int
 give_listeners(struct supervise *s, struct supervised *sd, struct err *e)
 {
 	const struct supervise_setup *su = &s->setup;
-	struct ctl_listener_msg client = { .kind = CTL_LISTEN_CLIENT,
-		.address = str_of(s->options.bound_host) };
 	struct ctl_listener_msg monitor = {
 		.kind = s->options.https_port != 0 ? CTL_LISTEN_MONITOR_TLS : CTL_LISTEN_MONITOR,
 		.address = str_of(s->options.http_host) };
 
-	if (ctl_send_listener(sd->child.ctl, &client, su->client_listener, e) != 0)
-		return (-1);
+	for (uint32_t id = 0; id < LISTENER_COUNT; id++) {
+		const struct listener *l = &su->listeners[id];
+		struct ctl_listener_msg m = { CTL_LISTEN_CLIENT + id, str_of(l->host) };
+
+		if (l->fd != -1 && ctl_send_listener(sd->child.ctl, &m, l->fd, e) != 0)
+			return (-1);
+	}
 	if (su->monitor_listener == -1)
 		return (0);
 	return (ctl_send_listener(sd->child.ctl, &monitor, su->monitor_listener, e));

@@ -12,6 +12,7 @@
 
 #include "common/base/err.h"
 #include "common/options/options.h"
+#include "natsd-supervisor/listen.h"
 #include "natsd-supervisor/children/storage.h"
 #include "natsd-supervisor/children/identity.h"
 #include "natsd-supervisor/log/logserver.h"
@@ -25,7 +26,8 @@ struct supervise_setup {
 	const struct identity *identity; /* borrowed */
 	struct logserver *log;		 /* borrowed */
 	const struct storage *storage;	 /* borrowed; open while natsd-js runs */
-	int client_listener, monitor_listener; /* borrowed; monitor -1: none */
+	const struct listener *listeners; /* [LISTENER_COUNT]; borrowed */
+	int monitor_listener;		 /* borrowed; -1: none */
 	uint32_t front_threads;
 	bool dev_roles;
 

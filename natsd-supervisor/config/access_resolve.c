@@ -105,17 +105,38 @@ has_user(const struct access *a, struct str name)
 	return (false);
 }
 
+static int
+check_no_auth_user(const struct access *a, struct str name, struct err *e)
+{
+	if (name.n > 0 && !a->has_users)
+		return (err_set(e, "no_auth_user: \"" STR_FMT "\" present, but users/nkeys are not defined",
+		    STR_ARG(name)));
+	if (name.n > 0 && !has_user(a, name))
+		return (err_set(e, "no_auth_user: \"" STR_FMT "\" not present as user or nkey in "
+		    "authorization block or account configuration", STR_ARG(name)));
+	return (0);
+}
+
+int
+access_check_listener(const struct options *o, enum listener_id id, struct err *e)
+{
+	struct listener_options l = options_listener(o, id);
+
+	if (check_no_auth_user(o->access, l.no_auth_user, e) != 0)
+		return (-1);
+	if (o->access->nusers > (o->access->guest ? 1u : 0u) && (l.user.n > 0 || l.token.n > 0))
+		return (err_set(e, "%s authentication %s not compatible with presence of users/nkeys",
+		    l.name, l.user.n > 0 ? "username" : "token"));
+	return (0);
+}
+
 int
 access_check(const struct options *o, struct err *e)
 {
 	const struct access *a = o->access;
 
-	if (a->no_auth_user.n > 0 && !a->has_users)
-		return (err_set(e, "no_auth_user: \"" STR_FMT "\" present, but users/nkeys are not defined",
-		    STR_ARG(a->no_auth_user)));
-	if (a->no_auth_user.n > 0 && !has_user(a, a->no_auth_user))
-		return (err_set(e, "no_auth_user: \"" STR_FMT "\" not present as user or nkey in "
-		    "authorization block or account configuration", STR_ARG(a->no_auth_user)));
+	if (check_no_auth_user(a, a->no_auth_user, e) != 0)
+		return (-1);
 	for (size_t i = 0; i < a->nproxies; i++)
 		if (a->proxies[i].n == 0) /* an entry without a key */
 			return (err_set(e, "proxy trusted key \"\" is invalid"));
@@ -145,9 +166,14 @@ is_bcrypt(struct str s)
 static bool
 user_warns(const struct options *o, const struct access_user *u)
 {
-	bool mapped = o->tls != NULL && o->tls->map &&
-	    (u->types == 0 || (u->types & ACCESS_STANDARD) != 0);
+	bool mapped = false;
 
+	for (enum listener_id id = 0; id < LISTENER_COUNT; id++) {
+		struct listener_options l = options_listener(o, id);
+
+		mapped |= l.tls != NULL && l.tls->map &&
+		    (u->types == 0 || (u->types & l.access_type) != 0);
+	}
 	if (u->nkey.n > 0 || (u->password.n == 0 && mapped))
 		return (false);
 	if (o->access->guest && str_eq(u->name, o->access->no_auth_user))

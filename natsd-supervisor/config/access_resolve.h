@@ -32,4 +32,7 @@ int access_check_system(const struct options *, struct err *);
 /* access_warns - some password stands there in clear text. */
 bool access_warns(const struct options *);
 
+/* access_check_listener - a listener's own credentials fit the users.  0; -1. */
+int access_check_listener(const struct options *, enum listener_id, struct err *);
+
 #endif

@@ -11,6 +11,7 @@
 #include "natsd-supervisor/config/features.h"
 #include "natsd-supervisor/config/jetstream_rules.h"
 #include "natsd-supervisor/config/options_tree.h"
+#include "natsd-supervisor/config/websocket_rules.h"
 
 void
 report_free(struct report *r)
@@ -50,6 +51,9 @@ default_hosts(struct options *o, struct err *e)
 	const struct option_row *host = options_row("host"), *http = options_row("http_host");
 
 	if (o->host[0] == '\0' && option_set_string(o, host, str_of(host->string), e) != 0)
+		return (-1);
+	if (o->ws_host[0] == '\0' &&
+	    option_set_string(o, options_row("ws_host"), str_of(host->string), e) != 0)
 		return (-1);
 	if (o->http_host[0] == '\0' && option_set_string(o, http, str_of(o->host), e) != 0)
 		return (-1);
@@ -151,7 +155,7 @@ options_check(const struct options *o, struct err *e)
 		    (long long)o->max_payload, (long long)o->max_pending));
 	if (strchr(o->server_name, ' ') != NULL)
 		return (err_set(e, "server name cannot contain spaces"));
-	if (access_check(o, e) != 0 || jetstream_check(o, e) != 0)
+	if (access_check(o, e) != 0 || jetstream_check(o, e) != 0 || websocket_check(o, e) != 0)
 		return (-1);
 	if ((o->ring_bytes & (o->ring_bytes - 1)) != 0)
 		return (err_set(e, "natsd.ring_bytes (%lld) is not a power of two",

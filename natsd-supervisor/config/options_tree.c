@@ -15,6 +15,7 @@
 #include "natsd-supervisor/config/jetstream_tree.h"
 #include "natsd-supervisor/config/loader.h"
 #include "natsd-supervisor/config/tls_tree.h"
+#include "natsd-supervisor/config/websocket_rules.h"
 
 /* ---- values by type ---- */
 
@@ -67,19 +68,20 @@ set_string(struct loader *l, const struct option_row *r, const struct conf_value
 static void
 set_duration(struct loader *l, const struct option_row *r, const struct conf_value *v)
 {
+	const char *name = strncmp(r->field, "ws_", 3) == 0 ? r->field + 3 : r->field;
 	struct err e;
 	int64_t ns;
 
 	loader_look(l, v);
 	if (v->kind == CONF_STRING) {
 		if (duration_parse(v->string, &ns, &e) != 0)
-			loader_error(l, "error parsing %s: %s", r->field, e.text);
+			loader_error(l, "error parsing %s: %s", name, e.text);
 		else
 			store_number(l, r, ns);
 		return;
 	}
 	loader_warning(l, "invalid use of field \"%s\": %s should be converted to a duration",
-	    r->field, r->field);
+	    name, name);
 	if (!loader_want(l, v, CONF_INT))
 		return;
 	if (!num_mul_i64(v->integer, 1000000000, &ns))
@@ -416,6 +418,22 @@ set_sync_interval(struct loader *l, const struct option_row *r, const struct con
 		set_duration(l, &named, v);
 }
 
+static void
+set_auth_timeout(struct loader *l, const struct option_row *r, const struct conf_value *v)
+{
+	int64_t ns;
+
+	if (loader_seconds(l, v, "authorization", &ns))
+		store_number(l, r, ns);
+}
+
+static void
+set_headers(struct loader *l, const struct option_row *r, const struct conf_value *v)
+{
+	if (websocket_headers_ok(l, v))
+		set_map(l, r, v);
+}
+
 typedef void option_setter(struct loader *, const struct option_row *, const struct conf_value *);
 
 struct special {
@@ -447,6 +465,10 @@ static const struct special specials[] = {
 	{ "js_info_queue_limit", jetstream_set_count },
 	{ "js_duplicate_window", jetstream_set_duration },
 	{ "js_max_batch_timeout", jetstream_set_duration },
+	{ "ws_allowed_origins", websocket_set_origins },
+	{ "ws_handshake_timeout", websocket_set_timeout },
+	{ "ws_auth_timeout", set_auth_timeout },
+	{ "ws_headers", set_headers },
 };
 
 static option_setter *const setters[] = {
@@ -582,6 +604,8 @@ struct block {
 	const char *key, *name;	   /* of an inner block: in the file, in error texts */
 	const struct block *inner; /* NULL: none */
 	const struct unbuilt *unbuilt; /* ends with a NULL key; NULL: none */
+	struct listen_key listen;      /* of a block with a listener; otherwise its key is NULL */
+	enum listener_id listener;
 };
 
 static const struct unbuilt jetstream_unbuilts[] = {
@@ -603,6 +627,22 @@ static const struct block limits_block = { .prefix = "jetstream.limits.", .key =
 	.name = "JetStreamLimits", .inner = &batch_block };
 static const struct block jetstream_block = { .prefix = "jetstream.", .inner = &limits_block,
 	.unbuilt = jetstream_unbuilts };
+static const struct block websocket_auth_block = { .prefix = "websocket.authorization.",
+	.key = "authorization|authentication", .name = "authorization" };
+static const struct block websocket_block = { .prefix = "websocket.", .name = "websocket",
+	.inner = &websocket_auth_block, .listen = { "listen", "ws_host", "ws_port" },
+	.listener = LISTENER_WEBSOCKET };
+
+static void
+set_tls(struct loader *l, enum listener_id id, const struct conf_value *v)
+{
+	struct tls_options *t = tls_tree(l, v), **slot = options_tls_slot(l->o, id);
+
+	if (t == NULL)
+		return;
+	tls_options_free(*slot);
+	*slot = t;
+}
 
 static void
 block_item(struct loader *l, const struct block *b, const struct conf_item *item)
@@ -618,7 +658,12 @@ block_item(struct loader *l, const struct block *b, const struct conf_item *item
 			refuse_unbuilt(l, u, item->value);
 			return;
 		}
-	loader_unknown(l, item);
+	if (b->listen.key != NULL && loader_key(item->key, b->listen.key))
+		set_listen(l, &b->listen, item->value);
+	else if (b->listen.key != NULL && loader_key(item->key, "tls"))
+		set_tls(l, b->listener, item->value);
+	else
+		loader_unknown(l, item);
 }
 
 static void
@@ -652,14 +697,12 @@ set_jetstream(struct loader *l, const struct conf_value *v)
 }
 
 static void
-set_tls(struct loader *l, const struct conf_value *v)
+set_listener_block(struct loader *l, const struct block *b, const struct conf_value *v)
 {
-	struct tls_options *t = tls_tree(l, v);
-
-	if (t == NULL)
-		return;
-	tls_options_free(l->o->tls);
-	l->o->tls = t;
+	if (v->kind == CONF_MAP)
+		set_block(l, b, v);
+	else if (!asks_for_nothing(v))
+		loader_error(l, "Expected %s to be a map, got %s", b->name, conf_type_name(v));
 }
 
 static void
@@ -689,7 +732,9 @@ root_item(struct loader *l, struct access_tree *access, const struct conf_item *
 	if (access_tree_item(access, item))
 		return;
 	if (loader_key(item->key, "tls"))
-		set_tls(l, item->value);
+		set_tls(l, LISTENER_CLIENT, item->value);
+	else if (loader_key(item->key, "websocket|ws"))
+		set_listener_block(l, &websocket_block, item->value);
 	else if (loader_key(item->key, "natsd"))
 		set_block(l, &natsd_block, item->value);
 	else

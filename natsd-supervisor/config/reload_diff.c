@@ -15,6 +15,7 @@
 #include "natsd-supervisor/config/features.h"
 #include "natsd-supervisor/config/jetstream_rules.h"
 #include "natsd-supervisor/config/loader.h"
+#include "natsd-supervisor/config/websocket_rules.h"
 
 #define VALUE_TEXT_MAX CLI_VALUE_MAX
 #define NS_PER_S 1000000000.0
@@ -362,6 +363,8 @@ check_row(const struct option_row *r, const struct options *old, const struct op
 			return (check_system_account(old, next, e));
 		if (strcmp(r->field, "jetstream") == 0) /* for all its options */
 			return (jetstream_check_reload(old, next, e));
+		if (strcmp(r->field, "ws_port") == 0) /* likewise */
+			return (websocket_check_reload(old, next, e));
 		break;
 	case OPTION_RELOAD_LIVE:
 		break;

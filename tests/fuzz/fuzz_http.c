@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "natsd-front/monitor/http/http_request.h"
+#include "natsd-front/base/http_request.h"
 #include "natsd-front/monitor/http/http_url.h"
 #include "natsd-front/monitor/page/metrics.h"
 #include "natsd-front/monitor/page/page.h"

@@ -258,3 +258,17 @@ tests_fuzz_fuzz_js_config_CFLAGS = $(AM_CFLAGS) $(FUZZ_FLAGS)
 tests_fuzz_fuzz_js_config_LDFLAGS = $(AM_LDFLAGS) $(FUZZ_FLAGS)
 tests_fuzz_fuzz_js_config_LDADD = $(JS_API_FUZZED)
 endif
+
+check_PROGRAMS += tests/fuzz/replay_websocket
+tests_fuzz_replay_websocket_SOURCES = tests/fuzz/fuzz_websocket.c tests/fuzz/fuzz.h \
+	tests/fuzz/replay.c
+tests_fuzz_replay_websocket_LDADD = $(FRONT_FUZZ_LIBS)
+TESTS += tests/fuzz/replay_websocket
+
+if FUZZING
+noinst_PROGRAMS += tests/fuzz/fuzz_websocket
+tests_fuzz_fuzz_websocket_SOURCES = tests/fuzz/fuzz_websocket.c tests/fuzz/fuzz.h
+tests_fuzz_fuzz_websocket_CFLAGS = $(AM_CFLAGS) $(FUZZ_FLAGS)
+tests_fuzz_fuzz_websocket_LDFLAGS = $(AM_LDFLAGS) $(FUZZ_FLAGS)
+tests_fuzz_fuzz_websocket_LDADD = $(FRONT_FUZZ_LIBS)
+endif

@@ -17,7 +17,7 @@
 #include "common/base/buf.h"
 #include "common/base/err.h"
 #include "common/base/str.h"
-#include "natsd-front/monitor/http/http_request.h"
+#include "natsd-front/base/http_request.h"
 
 #define HTTP_CONNS_MAX 1024u	     /* beyond it the one idle for longest is closed */
 #define HTTP_HELD_MAX (64u << 20)    /* bytes of heads, of all connections */

@@ -3,6 +3,7 @@
  */
 #include "config.h"
 
+#include <stdio.h>
 #include <time.h>
 
 #include "common/options/access.h"
@@ -40,8 +41,8 @@ identity(struct json_out *j, const struct facts *f)
 	json_kstr(j, "version", STR(NATS_VERSION));
 	json_ku64(j, "proto", 1);
 	json_kstr(j, "go", STR(PACKAGE_STRING));
-	json_kstr(j, "host", str_of(f->settings->info_host));
-	json_ki64(j, "port", f->settings->info_port);
+	json_kstr(j, "host", str_of(f->settings->listeners[LISTENER_CLIENT].info_host));
+	json_ki64(j, "port", f->settings->listeners[LISTENER_CLIENT].info_port);
 	json_kbool_oe(j, "auth_required", access_required(o->access));
 	json_kbool_oe(j, "tls_required", o->tls != NULL && !o->allow_non_tls);
 	json_kbool_oe(j, "tls_verify", o->tls != NULL && o->tls->verify);
@@ -52,6 +53,73 @@ static void
 seconds(struct json_out *j, const char *key, int64_t ns)
 {
 	json_knum(j, key, (double)ns / NS_PER_S);
+}
+
+/* A certificate may outlive what fits into nanoseconds. */
+static void
+expiry(struct json_out *j, int64_t s)
+{
+	char text[64];
+	time_t when = (time_t)s;
+	struct tm tm;
+
+	if (gmtime_r(&when, &tm) == NULL ||
+	    strftime(text, sizeof(text), "%Y-%m-%dT%H:%M:%SZ", &tm) == 0)
+		return;
+	json_kstr(j, "tls_cert_not_after", str_of(text));
+}
+
+static void
+pinned_certs(struct json_out *j, const struct tls_options *tls)
+{
+	char hex[2 * TLS_PIN_BYTES + 1];
+
+	if (tls == NULL || tls->npins == 0)
+		return;
+	json_key(j, "tls_pinned_certs");
+	json_array_begin(j);
+	for (size_t i = 0; i < tls->npins; i++) {
+		for (size_t k = 0; k < TLS_PIN_BYTES; k++)
+			snprintf(hex + 2 * k, 3, "%02x", tls->pins[i][k]);
+		json_str(j, str_of(hex));
+	}
+	json_array_end(j);
+}
+
+static void
+allowed_origins(struct json_out *j, struct str lines)
+{
+	if (lines.n == 0)
+		return;
+	json_key(j, "allowed_origins");
+	json_array_begin(j);
+	while (lines.n > 0)
+		json_str(j, str_cut(&lines, '\n'));
+	json_array_end(j);
+}
+
+static void
+websocket(struct json_out *j, const struct options *o)
+{
+	json_key(j, "websocket");
+	json_object_begin(j);
+	json_kstr_oe(j, "host", o->ws_port == 0 ? STR_NONE : str_of(o->ws_host));
+	json_ki64_oe(j, "port", o->ws_port);
+	json_kstr_oe(j, "advertise", str_of(o->ws_advertise));
+	json_kstr_oe(j, "no_auth_user", str_of(o->ws_no_auth_user));
+	json_kstr_oe(j, "jwt_cookie", str_of(o->ws_jwt_cookie));
+	json_ki64_oe(j, "handshake_timeout", o->ws_handshake_timeout);
+	if (o->ws_auth_timeout != 0)
+		seconds(j, "auth_timeout", o->ws_auth_timeout);
+	json_kbool_oe(j, "no_tls", o->ws_no_tls);
+	json_kbool_oe(j, "tls_map", o->ws_tls != NULL && o->ws_tls->map);
+	pinned_certs(j, o->ws_tls);
+	json_kbool_oe(j, "same_origin", o->ws_same_origin);
+	allowed_origins(j, str_of(o->ws_allowed_origins));
+	json_kbool_oe(j, "compression", o->ws_compression);
+	if (o->ws_tls != NULL)
+		expiry(j, o->ws_tls->not_after_s);
+	json_object_end(j);
 }
 
 static struct str
@@ -86,7 +154,7 @@ limits(struct json_out *j, const struct facts *f)
 	empty(j, "gateway");
 	empty(j, "leaf");
 	empty(j, "mqtt");
-	empty(j, "websocket");
+	websocket(j, o);
 	js_write_summary(j, f, true);
 	seconds(j, "tls_timeout", o->tls == NULL ? TLS_TIMEOUT_NS : o->tls->timeout_ns);
 	json_ki64(j, "write_deadline", o->write_deadline);
@@ -203,20 +271,6 @@ proxies(struct json_out *j, const struct access *a)
 		json_array_end(j);
 	}
 	json_object_end(j);
-}
-
-/* A certificate may outlive what fits into nanoseconds. */
-static void
-expiry(struct json_out *j, int64_t s)
-{
-	char text[64];
-	time_t when = (time_t)s;
-	struct tm tm;
-
-	if (gmtime_r(&when, &tm) == NULL ||
-	    strftime(text, sizeof(text), "%Y-%m-%dT%H:%M:%SZ", &tm) == 0)
-		return;
-	json_kstr(j, "tls_cert_not_after", str_of(text));
 }
 
 static int

@@ -17,7 +17,7 @@
 
 #include "natsd-front/monitor/http/http_chunks.h"
 #include "natsd-front/monitor/http/http_conn.h"
-#include "natsd-front/monitor/http/http_request.h"
+#include "natsd-front/base/http_request.h"
 #include "natsd-front/monitor/http/http_url.h"
 
 static const struct {

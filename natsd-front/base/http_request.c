@@ -4,7 +4,7 @@
 #include <strings.h>
 
 #include "common/base/num.h"
-#include "natsd-front/monitor/http/http_request.h"
+#include "natsd-front/base/http_request.h"
 
 #define BAD "400 Bad Request"
 #define BAD_NAME "400 Bad Request: invalid header name"
@@ -24,7 +24,6 @@ struct seen {
 };
 
 static bool cut_line(struct str *rest, struct str *line);
-static struct str trim(struct str);
 static int first_line(struct str line, struct http_request *, const char **why);
 static int header_line(struct str line, struct http_request *, struct seen *);
 static int take_header(struct str name, struct str value, struct http_request *, struct seen *);
@@ -76,7 +75,7 @@ http_request_parse(struct str head, struct http_request *r, const char **why)
 			if (first)
 				return (-1); /* nothing there to continue */
 			/* It stands behind a blank, which no host has. */
-			seen.bad_host = seen.bad_host || (seen.is_host && trim(line).n > 0);
+			seen.bad_host = seen.bad_host || (seen.is_host && http_trim(line).n > 0);
 			continue;
 		}
 		first = false;
@@ -168,8 +167,8 @@ first_line(struct str line, struct http_request *r, const char **why)
 	    r, why));
 }
 
-static struct str
-trim(struct str s)
+struct str
+http_trim(struct str s)
 {
 	while (s.n > 0 && (s.p[0] == ' ' || s.p[0] == '\t')) {
 		s.p++;
@@ -218,7 +217,7 @@ header_line(struct str line, struct http_request *r, struct seen *seen)
 	if (colon == NULL)
 		return (-1);
 	name = (struct str){ .p = line.p, .n = (size_t)(colon - line.p) };
-	value = trim((struct str){ .p = colon + 1, .n = line.n - name.n - 1 });
+	value = http_trim((struct str){ .p = colon + 1, .n = line.n - name.n - 1 });
 	if (!is_name(name, &blanks) || !is_value(value))
 		return (-1);
 	if (blanks) { /* it counts as no header that we know */
@@ -264,7 +263,7 @@ lists(struct str s, struct str word)
 		item = s;
 		if (comma != NULL)
 			item.n = (size_t)(comma - s.p);
-		if (is_word(trim(item), word))
+		if (is_word(http_trim(item), word))
 			return (true);
 		if (comma == NULL)
 			return (false);
@@ -335,4 +334,27 @@ conclude(struct http_request *r, const struct seen *seen, const char **why)
 	if (seen->says_close || r->expects_more || (seen->expects && (r->body_n > 0 || r->chunked)))
 		r->keep_alive = false;
 	return (0);
+}
+
+struct str
+http_header_next(struct str *lines, const char *name)
+{
+	while (lines->n > 0) {
+		struct str line = str_cut(lines, '\n');
+
+		if (is_word(str_cut(&line, ':'), str_of(name)) && line.p != NULL)
+			return (http_trim(str_cut(&line, '\r')));
+	}
+	return (STR_NONE);
+}
+
+bool
+http_header_lists(struct str head, const char *name, const char *word)
+{
+	struct str value;
+
+	while ((value = http_header_next(&head, name)).p != NULL)
+		if (lists(value, str_of(word)))
+			return (true);
+	return (false);
 }

@@ -41,4 +41,13 @@ bool http_first_line_bad(struct str received, size_t from, const char **why);
  */
 int http_request_parse(struct str head, struct http_request *, const char **why);
 
+/*
+ * Of a head that was parsed.  http_header_next - the value of the next header of that name, and
+ * *lines is what follows it; STR_NONE: there is none.  http_header_lists - some header of that name
+ * has the word in its comma-separated list.
+ */
+struct str http_header_next(struct str *lines, const char *name);
+bool http_header_lists(struct str head, const char *name, const char *word);
+struct str http_trim(struct str); /* of spaces and tabs */
+
 #endif

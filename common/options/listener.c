@@ -1,0 +1,39 @@
+#include "config.h"
+
+#include "common/options/listener.h"
+
+#include "common/options/access.h"
+#include "common/options/options.h"
+
+struct listener_options
+options_listener(const struct options *o, enum listener_id id)
+{
+	const struct listener_options all[LISTENER_COUNT] = {
+		[LISTENER_CLIENT] = { .name = "client", .host = o->host, .port = o->port,
+		    .tls = o->tls, .access_type = ACCESS_STANDARD },
+		[LISTENER_WEBSOCKET] = { .name = "websocket", .host = o->ws_host,
+		    .port = o->ws_port, .tls = o->ws_tls, .access_type = ACCESS_WEBSOCKET,
+		    .user = str_of(o->ws_user), .password = str_of(o->ws_password),
+		    .token = str_of(o->ws_token), .no_auth_user = str_of(o->ws_no_auth_user),
+		    .auth_timeout_ns = o->ws_auth_timeout,
+		    .ping_interval_ns = o->ws_ping_interval },
+	};
+
+	return (all[id]);
+}
+
+int64_t *
+options_port_slot(struct options *o, enum listener_id id)
+{
+	int64_t *const all[LISTENER_COUNT] = { &o->port, &o->ws_port };
+
+	return (all[id]);
+}
+
+struct tls_options **
+options_tls_slot(struct options *o, enum listener_id id)
+{
+	struct tls_options **const all[LISTENER_COUNT] = { &o->tls, &o->ws_tls };
+
+	return (all[id]);
+}

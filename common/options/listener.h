@@ -1,0 +1,36 @@
+/*
+ * listener - what the ports for connections have in common, whichever protocol they speak.
+ * The monitoring port is not one of them.
+ */
+#ifndef COMMON_OPTIONS_LISTENER_H
+#define COMMON_OPTIONS_LISTENER_H
+
+#include <stdint.h>
+
+#include "common/base/str.h"
+
+struct options;
+struct tls_options;
+
+enum listener_id { LISTENER_CLIENT, LISTENER_WEBSOCKET, LISTENER_COUNT };
+
+/* Borrowed from a struct options. */
+struct listener_options {
+	const char *name; /* in error texts */
+	const char *host;
+	int64_t port;		       /* 0: off */
+	const struct tls_options *tls; /* NULL: none */
+	unsigned access_type;	       /* one bit of enum access_type */
+
+	/* If user, token or no_auth_user is set, all four replace the server's. */
+	struct str user, password, token, no_auth_user;
+	int64_t auth_timeout_ns, ping_interval_ns; /* 0: the server's */
+};
+
+struct listener_options options_listener(const struct options *, enum listener_id);
+
+/* Where the options keep a listener's port and tls block. */
+int64_t *options_port_slot(struct options *, enum listener_id);
+struct tls_options **options_tls_slot(struct options *, enum listener_id);
+
+#endif

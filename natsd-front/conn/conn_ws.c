@@ -1,0 +1,375 @@
+#include "config.h"
+
+#include "natsd-front/conn/conn_ws.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "natsd-front/base/http_request.h"
+#include "natsd-front/conn/conn.h"
+#include "natsd-front/conn/conn_input.h"
+#include "natsd-front/conn/conn_tls.h"
+#include "natsd-front/tls/tls.h"
+#include "natsd-front/websocket/reader.h"
+
+#define READ_BYTES (TLS_READ_BYTES + TLS_RECORD_BYTES) /* all plaintext of one TLS read */
+#define BATCH_BYTES ((size_t)256 << 10)		       /* copied or compressed at a time */
+#define COMPRESS_ABOVE 64u
+#define PONGS_MAX 4096u /* bytes; beyond it only the latest ping is answered */
+
+struct conn_ws_room {
+	struct ws_codec codec;
+	struct buf plain, deflated, frames;
+	uint8_t in[READ_BYTES];
+};
+
+enum close_frame { CLOSE_NOT_DUE, CLOSE_DUE, CLOSE_SENT };
+
+struct conn_ws {
+	struct ws_reader reader;
+	struct str input;  /* not yet decoded; in the worker's buffer, or in kept */
+	char *kept;
+	enum ws_event end; /* WS_EVENT_NONE while frames may follow */
+
+	size_t framed; /* bytes at the front of c->out that are ready for the wire */
+	struct buf pongs;
+	enum close_frame close; /* its payload is reader.control */
+
+	char *cookies[WS_COOKIES], *forwarded_for;
+};
+
+static struct conn_ws_room *
+room_of(struct worker *w)
+{
+	if (w->ws_room == NULL && (w->ws_room = calloc(1, sizeof(*w->ws_room))) != NULL)
+		w->ws_room->plain = w->ws_room->deflated = w->ws_room->frames =
+		    BUF_INIT(2 * BATCH_BYTES);
+	return (w->ws_room);
+}
+
+void
+conn_ws_room_free(struct conn_ws_room *room)
+{
+	if (room == NULL)
+		return;
+	ws_codec_free(&room->codec);
+	buf_free(&room->plain);
+	buf_free(&room->deflated);
+	buf_free(&room->frames);
+	free(room);
+}
+
+/* Returns what read(2) did; under TLS *plain may be empty even so. */
+static ssize_t
+read_plain(struct conn *c, struct str *plain)
+{
+	struct conn_ws_room *room = room_of(c->worker);
+	ssize_t n;
+
+	if (room == NULL)
+		return (-1);
+	n = c->tls != NULL ? conn_tls_read(c) : read(c->fd, room->in, sizeof(room->in));
+	if (n > 0)
+		*plain = (struct str){ (const char *)room->in,
+			c->tls != NULL ? conn_tls_open(c, room->in, sizeof(room->in)) : (size_t)n };
+	return (n);
+}
+
+/* ---- the upgrade ---- */
+
+void
+conn_ws_receive(struct conn *c)
+{
+	struct str more = STR_NONE;
+	ssize_t n = read_plain(c, &more);
+	uint8_t *to;
+
+	if (n == 0 || (c->flags & CONN_TLS_OVER) != 0)
+		conn_close(c, REASON_CLIENT_CLOSED);
+	else if (n < 0 && errno != EAGAIN && errno != EINTR)
+		conn_close(c, REASON_READ_ERROR);
+	if (more.n == 0)
+		return;
+	if ((to = conn_held_room(c, more.n)) == NULL) {
+		conn_no_memory(c, REASON_READ_ERROR, "its upgrade request");
+		return;
+	}
+	memcpy(to, more.p, more.n);
+	conn_held_add(c, more.n);
+}
+
+static bool
+copy_text(char **to, struct str text)
+{
+	return (text.n == 0 || (*to = strndup(text.p, text.n)) != NULL);
+}
+
+static bool
+begin_framing(struct conn *c, const struct ws_upgrade *u)
+{
+	struct conn_ws_room *room = room_of(c->worker);
+
+	if (room == NULL || (c->ws = malloc(sizeof(*c->ws))) == NULL)
+		return (false);
+	*c->ws = (struct conn_ws){ .reader = { .codec = &room->codec, .mode = u->mode },
+		.framed = c->out.pending, .pongs = BUF_INIT(PONGS_MAX) };
+	for (size_t i = 0; i < WS_COOKIES; i++)
+		if (!copy_text(&c->ws->cookies[i], u->cookies[i]))
+			return (false);
+	return (copy_text(&c->ws->forwarded_for, u->forwarded_for));
+}
+
+/* end: of the head in `held`, or 0.  Returns NULL or why the connection ends. */
+static const char *
+answer(struct conn *c, struct str held, size_t end, struct ws_upgrade *u)
+{
+	struct buf response = BUF_INIT(WS_RESPONSE_MAX);
+	const char *why = "request too large";
+
+	if ((end == 0 ? held.n : end) > WS_REQUEST_MAX)
+		ws_refusal(&response, "431 Request Header Fields Too Large");
+	else
+		why = ws_upgrade((struct str){ held.p, end == 0 ? held.n : end },
+		    &c->worker->settings->o, u, &response);
+	if (why == NULL && end < held.n)
+		why = "client sent data before handshake is complete";
+	else if (response.len > 0)
+		conn_put(c, response.data, response.len);
+	buf_free(&response);
+	if (why == NULL && u->path == WS_PATH_LEAF)
+		why = "Not configured to accept leaf node connections";
+	return (why);
+}
+
+bool
+conn_ws_upgrade(struct conn *c, size_t seen)
+{
+	struct str held = conn_held(c);
+	struct ws_upgrade u;
+	const char *why;
+	size_t end;
+
+	if (held.n == seen || c->state == CONN_CLOSING)
+		return (false);
+	end = http_head_end(held, seen);
+	if (end == 0 && held.n <= WS_REQUEST_MAX && !http_first_line_bad(held, seen, &why))
+		return (false);
+	if ((why = answer(c, held, end, &u)) != NULL) {
+		conn_log(c, LOG_LVL_ERROR, "websocket handshake error: %s", why);
+		conn_close(c, REASON_PROTOCOL);
+	} else if (!begin_framing(c, &u)) {
+		conn_no_memory(c, REASON_READ_ERROR, "its WebSocket");
+	}
+	conn_held_skip(c, held.n);
+	return (c->state != CONN_CLOSING);
+}
+
+const char *
+conn_ws_cookie(const struct conn *c, enum ws_cookie which)
+{
+	return (c->ws == NULL ? NULL : c->ws->cookies[which]);
+}
+
+const char *
+conn_ws_forwarded_for(const struct conn *c)
+{
+	return (c->ws == NULL ? NULL : c->ws->forwarded_for);
+}
+
+/* ---- reading ---- */
+
+ssize_t
+conn_ws_read(struct conn *c)
+{
+	return (read_plain(c, &c->ws->input));
+}
+
+bool
+conn_ws_holds(const struct conn *c)
+{
+	return (c->ws->end == WS_EVENT_NONE && (c->ws->input.n > 0 || c->ws->reader.has_output));
+}
+
+static void
+queue_pong(struct conn *c)
+{
+	struct conn_ws *ws = c->ws;
+
+	if (ws->pongs.len + WS_HEAD_MAX + WS_CONTROL_MAX > PONGS_MAX)
+		ws->pongs.len = 0;
+	if (ws_add_control(&ws->pongs, WS_PONG, &ws->reader.control) != 0)
+		conn_no_memory(c, REASON_WRITE_ERROR, "its output");
+	conn_mark_dirty(c);
+}
+
+size_t
+conn_ws_open(struct conn *c, uint8_t *to, size_t n)
+{
+	struct conn_ws *ws = c->ws;
+	struct ws_output out = { .room = n };
+
+	out.p = to;
+	ws->reader.inflated_max = c->max_payload > 0 ? (uint64_t)c->max_payload : INT32_MAX;
+	while ((ws->end = ws_read(&ws->reader, &ws->input, &out)) == WS_EVENT_PING)
+		queue_pong(c);
+	return (n - out.room);
+}
+
+void
+conn_ws_keep(struct conn *c)
+{
+	struct conn_ws *ws = c->ws;
+
+	if (ws->input.n == 0 || ws->end != WS_EVENT_NONE) {
+		free(ws->kept);
+		ws->kept = NULL;
+		ws->input = STR_NONE;
+	} else if (ws->kept == NULL) {
+		if ((ws->kept = malloc(ws->input.n)) == NULL)
+			conn_no_memory(c, REASON_READ_ERROR, "what it sends");
+		else
+			ws->input.p = memcpy(ws->kept, ws->input.p, ws->input.n);
+	}
+}
+
+void
+conn_ws_check_end(struct conn *c)
+{
+	struct conn_ws *ws = c->ws;
+
+	if (ws->end == WS_EVENT_NONE || c->state == CONN_CLOSING)
+		return;
+	ws->close = CLOSE_DUE;
+	if (ws->end == WS_EVENT_CLOSE) {
+		conn_close(c, REASON_CLIENT_CLOSED);
+		return;
+	}
+	conn_log(c, LOG_LVL_ERROR, "read error: %.*s", ws->reader.control.n - 2,
+	    ws->reader.control.data + 2);
+	worker_publish(c->worker);
+	conn_flush(c); /* nothing is written after a read error */
+	conn_close(c, REASON_READ_ERROR);
+}
+
+/* ---- writing ---- */
+
+/* Moves the front of c->out into room->frames. */
+static int
+frame_copy(struct conn *c, struct conn_ws_room *room, bool compress)
+{
+	size_t most = c->ws->reader.mode.small_frames ? WS_SMALL_FRAME : SIZE_MAX;
+	size_t n = c->out.pending < BATCH_BYTES ? c->out.pending : BATCH_BYTES;
+	uint8_t *plain = buf_room(&room->plain, n);
+	struct str data = { (const char *)plain, n };
+
+	if (plain == NULL)
+		return (-1);
+	out_move(&c->out, &c->worker->mem, plain, n);
+	room->deflated.len = 0;
+	if (compress && ws_deflate(&room->codec, data, &room->deflated) != 0)
+		return (-1);
+	return (ws_add_data(&room->frames, compress ? buf_str(&room->deflated) : data, compress,
+	    most));
+}
+
+static int
+frame_data(struct conn *c, struct conn_ws_room *room)
+{
+	struct ws_mode mode = c->ws->reader.mode;
+	size_t n = c->out.pending;
+	bool compress = mode.deflate && n > COMPRESS_ABOVE;
+
+	if (compress || (mode.small_frames && n > WS_SMALL_FRAME))
+		return (frame_copy(c, room, compress));
+	c->ws->framed = n;
+	return (ws_add_head(&room->frames, WS_FIN | WS_BINARY, n));
+}
+
+/* Pongs go first and the close frame last. */
+static int
+frame_next(struct conn *c)
+{
+	struct conn_ws_room *room = c->worker->ws_room;
+	struct conn_ws *ws = c->ws;
+	int rc = 0;
+
+	room->frames.len = 0;
+	if (ws->pongs.len > 0) {
+		rc = buf_add_str(&room->frames, buf_str(&ws->pongs));
+		buf_free(&ws->pongs);
+	}
+	if (c->out.pending > 0) {
+		rc |= frame_data(c, room);
+	} else if (ws->close == CLOSE_DUE) {
+		ws->close = CLOSE_SENT;
+		rc |= ws_add_control(&room->frames, WS_CLOSE, &ws->reader.control);
+	}
+	if (rc != 0 || room->frames.len == 0)
+		return (rc);
+	ws->framed += room->frames.len;
+	return (out_prepend(&c->out, &c->worker->mem, room->frames.data, room->frames.len));
+}
+
+ssize_t
+conn_ws_write(struct conn *c)
+{
+	struct conn_ws *ws = c->ws;
+	size_t before = c->out.pending, saved;
+	ssize_t n;
+
+	if (ws->framed == 0 && frame_next(c) != 0) {
+		errno = ENOMEM;
+		return (-1);
+	}
+	saved = before > c->out.pending ? before - c->out.pending : 0; /* by compression */
+	if ((n = conn_write_raw(c, ws->framed)) < 0)
+		return (-1);
+	ws->framed -= (size_t)n;
+	return (n + (ssize_t)saved);
+}
+
+bool
+conn_ws_unwritten(const struct conn *c)
+{
+	return (c->ws->pongs.len > 0 || c->ws->close == CLOSE_DUE);
+}
+
+/* ---- the end ---- */
+
+void
+conn_ws_closing(struct conn *c)
+{
+	if (c->ws == NULL || c->ws->close != CLOSE_NOT_DUE)
+		return;
+	ws_close_for(&c->ws->reader.control, (enum reason)c->reason);
+	c->ws->close = CLOSE_DUE;
+}
+
+void
+conn_ws_forget(struct conn *c)
+{
+	if (c->ws == NULL)
+		return;
+	c->ws->framed = c->ws->pongs.len = 0;
+	c->ws->close = CLOSE_SENT;
+}
+
+void
+conn_ws_free(struct conn *c)
+{
+	struct conn_ws *ws = c->ws;
+
+	if (ws == NULL)
+		return;
+	for (size_t i = 0; i < WS_COOKIES; i++) {
+		if (ws->cookies[i] != NULL)
+			explicit_bzero(ws->cookies[i], strlen(ws->cookies[i]));
+		free(ws->cookies[i]);
+	}
+	ws_reader_end(&ws->reader);
+	buf_free(&ws->pongs);
+	free(ws->forwarded_for);
+	free(ws->kept);
+	free(ws);
+}

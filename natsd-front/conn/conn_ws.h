@@ -1,0 +1,53 @@
+/*
+ * conn_ws - the WebSocket layer of a connection, between its socket (or TLS) and its protocol.
+ *
+ *	socket --conn_ws_read--> frames --conn_ws_open--> payload --> parser
+ *	socket <--conn_ws_write-- | framed | not yet framed | <-- c->out
+ *
+ * Protocols append plain bytes to c->out as on any connection.  The front of that queue is framed
+ * when everything framed before has been written.
+ */
+#ifndef FRONT_CONN_WS_H
+#define FRONT_CONN_WS_H
+
+#include <sys/types.h>
+
+#include "natsd-front/websocket/upgrade.h"
+
+struct conn;
+struct conn_ws_room;
+
+void conn_ws_room_free(struct conn_ws_room *); /* of a worker; NULL is fine */
+
+/* conn_ws_receive - reads more of the upgrade request into the held input. */
+void conn_ws_receive(struct conn *);
+
+/* conn_ws_upgrade - answers the request that is held.  True: c->ws is set.  False: the request is
+ * incomplete, or the connection is closing. */
+bool conn_ws_upgrade(struct conn *, size_t seen_bytes);
+
+/* conn_ws_read - like read(2), into a buffer of the worker.  Call conn_ws_open while
+ * conn_ws_holds, and conn_ws_keep before another connection reads. */
+ssize_t conn_ws_read(struct conn *);
+bool conn_ws_holds(const struct conn *);
+size_t conn_ws_open(struct conn *, uint8_t *to, size_t n);
+void conn_ws_keep(struct conn *);
+
+/* conn_ws_check_end - all payload is parsed: acts on a close frame or bad frame that followed. */
+void conn_ws_check_end(struct conn *);
+
+/* conn_ws_write - like out_write.  conn_ws_unwritten - a pong or the close frame is due. */
+ssize_t conn_ws_write(struct conn *);
+bool conn_ws_unwritten(const struct conn *);
+
+/* conn_ws_closing - a close frame for c->reason follows the output.  conn_ws_forget - the output
+ * was dropped.  These and conn_ws_free do nothing on other connections. */
+void conn_ws_closing(struct conn *);
+void conn_ws_forget(struct conn *);
+void conn_ws_free(struct conn *);
+
+/* From the upgrade request.  NULL: absent, or no WebSocket. */
+const char *conn_ws_cookie(const struct conn *, enum ws_cookie);
+const char *conn_ws_forwarded_for(const struct conn *);
+
+#endif

@@ -1,0 +1,46 @@
+/*
+ * reader - turns a client's frames into a byte stream.  No I/O; resumable at every byte.
+ *
+ * Frames and messages are never collected: payload is unmasked and inflated straight into the
+ * caller's buffer.  A connection therefore holds this struct and, inside a compressed message, one
+ * inflater, whatever lengths its frames announce.
+ */
+#ifndef FRONT_WEBSOCKET_READER_H
+#define FRONT_WEBSOCKET_READER_H
+
+#include "natsd-front/websocket/codec.h"
+#include "natsd-front/websocket/frame.h"
+
+enum ws_event {
+	WS_EVENT_NONE,	 /* the input is used up, or the output is full */
+	WS_EVENT_PING,	 /* control is the payload of the pong */
+	WS_EVENT_CLOSE,	 /* control is the payload of the answering close frame */
+	WS_EVENT_BROKEN, /* likewise: a status, then the reason as text */
+};
+
+/* Zero it and set the first three members. */
+struct ws_reader {
+	struct ws_codec *codec;
+	struct ws_mode mode;
+	uint64_t inflated_max; /* bytes of one compressed message */
+
+	struct ws_control control;
+	bool has_output; /* ws_read may produce more without input */
+
+	uint8_t head[WS_HEAD_MAX], head_n;
+	bool in_frame, in_message;
+	uint64_t length, done; /* of the frame's payload */
+	z_stream *inflater;    /* NULL: the message is not compressed */
+	uint64_t compressed;   /* bytes of the message so far */
+};
+
+struct ws_output {
+	uint8_t *p;
+	size_t room;
+};
+
+/* ws_read - advances *in and *out.  After WS_EVENT_CLOSE or _BROKEN only ws_reader_end is valid. */
+enum ws_event ws_read(struct ws_reader *, struct str *in, struct ws_output *out);
+void ws_reader_end(struct ws_reader *);
+
+#endif
