@@ -9,6 +9,7 @@
 
 #define TASKS_KEY STR("tasks")
 #define PURGE_SPAN 4096u /* sequences of one slice */
+#define TASKS_PER_TURN 32u
 #define TASK_BYTES (1 + 4 * 8 + 5 * 4) /* stored, without its texts */
 #define ERASE_WAIT_NS (30 * NS_PER_S)
 #define REQUEST_KEPT_MAX ((size_t)256 << 10) /* of the request's body, for the audit event */
@@ -214,16 +215,15 @@ report(struct js_stream *s, const struct task *t, const char *failure)
 		api_reply_later(&rq, write_outcome, &(struct outcome){ t, failure });
 }
 
-static void
-on_timer(struct timer *timer)
+/* One slice of the first task.  true: that has ended it. */
+static bool
+advance(struct js_stream *s)
 {
-	struct js_stream *s = OWNER_OF(timer, struct js_stream, task_timer);
 	struct task *t = STAILQ_FIRST(&s->tasks);
 	struct err err;
 	enum store_result r = slice(s, t, &err);
-	bool waiting = r == STORE_BUSY && t->kind == TASK_ERASE;
 
-	if (!waiting) {
+	if (r != STORE_BUSY || t->kind != TASK_ERASE) {
 		js_stream_changed(s);
 		lane_dirty(s->lane, &s->tasks_dirty, task_bytes(t));
 	}
@@ -231,8 +231,22 @@ on_timer(struct timer *timer)
 		report(s, t, r == STORE_OK ? NULL : err.text);
 		drop_first(s);
 	}
-	if (js_stream_is_busy(s))
-		timer_set(&s->lane->timers, timer, s->js->now + (waiting ? NS_PER_MS : 1));
+	return (r != STORE_BUSY);
+}
+
+/* Each commit stores the whole list, so short tasks share one. */
+static void
+on_timer(struct timer *timer)
+{
+	struct js_stream *s = OWNER_OF(timer, struct js_stream, task_timer);
+	const struct task *next;
+
+	for (unsigned n = 0; n < TASKS_PER_TURN; n++)
+		if (!advance(s) || !js_stream_is_busy(s) || !lane_has_room(s->lane, 0))
+			break;
+	if ((next = STAILQ_FIRST(&s->tasks)) != NULL)
+		timer_set(&s->lane->timers, timer,
+		    s->js->now + (next->kind == TASK_ERASE ? NS_PER_MS : 1));
 }
 
 static void
