@@ -111,6 +111,7 @@ struct access_jetstream {
 	int64_t max_memory, max_store, max_streams, max_consumers; /* ACCESS_NO_LIMIT */
 	int64_t max_ack_pending, memory_max_stream_bytes, store_max_stream_bytes; /* likewise */
 	bool max_bytes_required;
+	bool api_imported; /* a service import covers $JS.API.INFO: no "not enabled" replies */
 };
 
 struct access_account {

@@ -92,6 +92,7 @@ encode_jetstream(struct wr *out, const struct access_jetstream *js)
 {
 	wr_u8(out, js->enabled);
 	wr_u8(out, js->max_bytes_required);
+	wr_u8(out, js->api_imported);
 	wr_u64(out, (uint64_t)js->max_memory);
 	wr_u64(out, (uint64_t)js->max_store);
 	wr_u64(out, (uint64_t)js->max_streams);
@@ -319,10 +320,11 @@ decode_mapping(struct access *a, struct rd *in, struct access_mapping *m, struct
 static bool
 decode_jetstream(struct rd *in, struct access_jetstream *js)
 {
-	uint8_t enabled = rd_u8(in), required = rd_u8(in);
+	uint8_t enabled = rd_u8(in), required = rd_u8(in), imported = rd_u8(in);
 
 	js->enabled = enabled != 0;
 	js->max_bytes_required = required != 0;
+	js->api_imported = imported != 0;
 	js->max_memory = (int64_t)rd_u64(in);
 	js->max_store = (int64_t)rd_u64(in);
 	js->max_streams = (int64_t)rd_u64(in);
@@ -330,7 +332,7 @@ decode_jetstream(struct rd *in, struct access_jetstream *js)
 	js->max_ack_pending = (int64_t)rd_u64(in);
 	js->memory_max_stream_bytes = (int64_t)rd_u64(in);
 	js->store_max_stream_bytes = (int64_t)rd_u64(in);
-	return (!in->short_ && enabled <= 1 && required <= 1);
+	return (!in->short_ && enabled <= 1 && required <= 1 && imported <= 1);
 }
 
 static int

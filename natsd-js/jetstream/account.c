@@ -109,7 +109,7 @@ js_accounts_configure(struct jetstream *js)
 
 		if (a->loaded && !a->limits.enabled)
 			unload(a, true);
-		if (!a->configured)
+		if (!a->configured || (!a->limits.enabled && a->limits.api_imported))
 			endpoints_close(&a->api);
 		else if (a->api == NULL)
 			endpoint_open(&a->api, &owner, STR("$JS.API.>"));

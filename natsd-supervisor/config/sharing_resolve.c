@@ -274,6 +274,7 @@ add_import(struct resolver *r, struct written_import *w, uint32_t exporter, stru
 	    (!w->service && check_cycle(r, w, exporter, im->remote, e) != 0) ||
 	    check_unique(r, w, im, e) != 0)
 		return (-1);
+	owner->jetstream.api_imported |= w->service && subject_subset(STR("$JS.API.INFO"), im->local);
 	owner->nimports++;
 	return (0);
 }

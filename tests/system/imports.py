@@ -322,7 +322,8 @@ JETSTREAM = accounts(
 	A={"jetstream": True, "exports": [{"service": "$JS.API.>", "response": "stream"}, {"service": "$JS.ACK.>"},
 	                                  {"service": "$JS.FC.>"}, {"service": "in"}, {"stream": "push.>"}]},
 	B={"jetstream": True, "imports": [service("A", "$JS.API.>", to="A.API.>"), service("A", "$JS.ACK.S.C.>"),
-	                                  service("A", "$JS.FC.>"), service("A", "in"), stream("A", "push.>")]})
+	                                  service("A", "$JS.FC.>"), service("A", "in"), stream("A", "push.>")]},
+	C={"imports": [service("A", "$JS.API.>")]})
 
 
 def ask(c, subject, **body):
@@ -351,7 +352,8 @@ def create_consumer(b, **config):
 @with_jetstream
 def stream_names_are_by_account(server, b):
 	equal(ask(b, "$JS.API.STREAM.CREATE.S", name="S", storage="memory")["state"]["messages"], 0)
-	equal(ask(login(server, "A", "inbox"), "$JS.API.STREAM.INFO.S")["state"]["messages"], 1)
+	for user in "AC":
+		equal(ask(login(server, user, "inbox"), "$JS.API.STREAM.INFO.S")["state"]["messages"], 1)
 
 
 @with_jetstream
