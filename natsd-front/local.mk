@@ -117,6 +117,7 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/import/replies.c natsd-front/import/replies.h \
 	natsd-front/import/sampling.c natsd-front/import/sampling.h \
 	natsd-front/monitor/page/page_sharing.c \
+	natsd-front/role/dry_run.c natsd-front/role/dry_run.h \
 	natsd-front/base/reserved.h \
 	natsd-front/client/write.c natsd-front/conn/kind.h \
 	natsd-front/loop/assembly.c natsd-front/loop/assembly.h \

@@ -111,6 +111,9 @@ bool hub_is_held(const struct hub_link *);
 void hub_watch(struct hub_link *, const struct frame_watch *);
 void hub_unwatch(struct hub_link *, uint32_t account, uint64_t id);
 
+/* hub_traced - the reply to a request with FRAME_MSG_DRY_RUN, which finishes it. */
+void hub_traced(const struct hub_request *, const struct frame_traced *);
+
 /* hub_verdict, hub_publish, hub_done - see above.  hub_publish: dropped when the front of that link
  * is dead.  -1: the link's list of what did not fit is at its bound. */
 void hub_verdict(struct hub_link *, uint64_t at, uint64_t verdict);

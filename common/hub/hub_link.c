@@ -195,6 +195,15 @@ hub_watch(struct hub_link *l, const struct frame_watch *f)
 		log_error("to watch " STR_FMT ": %s", STR_ARG(f->subject), ring_why(ring_out_ring(l->out)));
 }
 
+/* If it cannot be sent, the next one completes this trace too. */
+void
+hub_traced(const struct hub_request *rq, const struct frame_traced *f)
+{
+	if (!rq->link->peer_gone)
+		(void)frame_send_traced(rq->link->out, f, NULL);
+	hub_done(rq->link, rq->at, rq->end);
+}
+
 void
 hub_unwatch(struct hub_link *l, uint32_t account, uint64_t id)
 {
@@ -424,6 +433,7 @@ link_frame(struct hub *h, struct hub_link *l, const struct ring_rec *rec)
 	case FRAME_SYNCED:
 	case FRAME_PUB:
 	case FRAME_STATUS:
+	case FRAME_TRACED:
 	default:
 		good = false; /* frame_may has refused them */
 		break;

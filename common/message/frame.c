@@ -329,7 +329,8 @@ frame_msg_decode(struct rd *in, struct frame_msg *f)
 	f->reply = rd_str16(in);
 	f->headers = rd_str32(in);
 	f->payload = rd_str32(in);
-	if (!account_is_possible(f->account) || (f->flags & ~FRAME_MSG_REPLY_HEARD) != 0)
+	if (!account_is_possible(f->account) ||
+	    (f->flags & ~(FRAME_MSG_REPLY_HEARD | FRAME_MSG_DRY_RUN)) != 0)
 		return (-1);
 	return (tail_decode(in, &f->tail));
 }
@@ -572,4 +573,39 @@ frame_heard_decode(struct rd *in, struct frame_heard *f)
 	if (!account_is_possible(f->account) || f->heard > 1)
 		return (-1);
 	return (tail_decode(in, &f->tail));
+}
+
+/* ---- TRACED: token u64, no interest u8, stream str16, subject str16, error str16 ---- */
+
+size_t
+frame_traced_size(const struct frame_traced *f)
+{
+	if (f->error.n > UINT16_MAX)
+		return (SIZE_MAX);
+	return (sum(15, f->stream, f->subject, f->error.n, tail_size(&f->tail)));
+}
+
+void
+frame_traced_encode(struct wr *out, const struct frame_traced *f)
+{
+	wr_u64(out, f->token);
+	wr_u8(out, f->no_interest);
+	wr_str16(out, f->stream);
+	wr_str16(out, f->subject);
+	wr_str16(out, f->error);
+	tail_encode(out, &f->tail);
+}
+
+int
+frame_traced_decode(struct rd *in, struct frame_traced *f)
+{
+	uint8_t no_interest;
+
+	f->token = rd_u64(in);
+	no_interest = rd_u8(in);
+	f->no_interest = no_interest != 0;
+	f->stream = rd_str16(in);
+	f->subject = rd_str16(in);
+	f->error = rd_str16(in);
+	return (no_interest > 1 ? -1 : tail_decode(in, &f->tail));
 }

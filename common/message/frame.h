@@ -52,7 +52,7 @@ struct frame_tail {
 	bool has_cid; /* MSG: the client connection it came from, 0 for an internal one */
 	uint64_t cid;
 	struct str client; /* MSG, JetStream API requests: the client as JSON; else STR_NONE */
-	uint64_t serial;   /* PUB: see FRAME_LANES; 0: none */
+	uint64_t serial;   /* PUB: see FRAME_LANES; a dry run: its token; 0: none */
 	struct str to;	   /* PUB: who listens here gets it, and sees the frame's subject; STR_NONE: the same */
 };
 
@@ -80,6 +80,7 @@ struct frame_synced { /* all interest of this life has been said */
 };
 
 #define FRAME_MSG_REPLY_HEARD 1u /* subjects under $JS.: the reply subject has a subscriber */
+#define FRAME_MSG_DRY_RUN 2u	 /* change nothing; TRACED is to say what would happen */
 
 struct frame_msg { /* a message that matched a subscription of the receiver */
 	uint32_t account;
@@ -171,6 +172,15 @@ struct frame_heard {
 	uint64_t id;
 	uint64_t change; /* the highest is the newest, whichever ring brings it */
 	uint32_t heard;	 /* 1: somebody listens */
+	struct frame_tail tail;
+};
+
+struct frame_traced { /* what a stream would do with the message of a dry run */
+	uint64_t token;
+	struct str stream;  /* empty: the subscription is not a stream's */
+	struct str subject; /* as it would be stored; empty with an error */
+	struct str error;
+	bool no_interest; /* its retention policy would drop it */
 	struct frame_tail tail;
 };
 

@@ -12,7 +12,7 @@
 #ifndef COMMON_FRAME_LIST_H
 #define COMMON_FRAME_LIST_H
 
-#define FRAME_VERSION 2u /* grows with every change of a frame; part of CTL_STAMP */
+#define FRAME_VERSION 3u /* grows with every change of a frame; part of CTL_STAMP */
 
 #define FRAME_PAYLOAD_MAX (64u << 20) /* headers and payload of one message */
 #define FRAME_MESSAGE_MAX (FRAME_PAYLOAD_MAX + (1u << 20)) /* subject, reply and tail too */
@@ -34,7 +34,8 @@
 	F(NOBODY,     nobody,	   10,	 FRONT,		      JS | RAFT,	 8,   FRAME_SUBJECT_MAX) \
 	F(WATCH,      watch,	   11,	 JS,		      FRONT,		 20,  FRAME_SUBJECT_MAX) \
 	F(UNWATCH,    unwatch,	   12,	 JS,		      FRONT,		 12,  1024)		\
-	F(HEARD,      heard,	   13,	 FRONT,		      JS,		 24,  1024)
+	F(HEARD,      heard,	   13,	 FRONT,		      JS,		 24,  1024)		\
+	F(TRACED,     traced,	   14,	 JS,		      FRONT,		 15,  1048576)
 /* clang-format on */
 
 #endif

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/message/frame.h"
 #include "common/text/encoding.h"
 #include "common/json/json_out.h"
 #include "common/text/quote.h"
@@ -297,6 +298,22 @@ void
 msg_trace_service(struct msg_trace *t, const char *account, struct str from, struct str to)
 {
 	note_crossing(t, "si", account, from, to);
+}
+
+void
+msg_trace_jetstream(struct msg_trace *t, const struct frame_traced *f)
+{
+	struct buf event = BUF_INIT(EVENT_MAX);
+	struct json_out j;
+
+	if (t == NULL)
+		return;
+	event_begin(&j, &event, "js");
+	json_kstr(&j, "stream", f->stream);
+	json_kstr_oe(&j, "subject", f->subject);
+	json_kbool_oe(&j, "nointerest", f->no_interest);
+	json_kstr_oe(&j, "error", f->error);
+	event_end(t, &j, &event);
 }
 
 void

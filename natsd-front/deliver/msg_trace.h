@@ -20,6 +20,7 @@
 #include "common/base/str.h"
 
 struct conn;
+struct frame_traced;
 struct msg_trace;
 struct sub;
 struct worker;
@@ -48,6 +49,7 @@ bool msg_trace_only(const struct msg_trace *);
 void msg_trace_mapped(struct msg_trace *, struct str to);
 void msg_trace_stream(struct msg_trace *, const char *account, struct str to);
 void msg_trace_service(struct msg_trace *, const char *account, struct str from, struct str to);
+void msg_trace_jetstream(struct msg_trace *, const struct frame_traced *);
 void msg_trace_ingress_error(struct msg_trace *, const char *text);
 void msg_trace_egress(struct msg_trace *, const struct conn *, const struct sub *,
     const char *error);

@@ -7,6 +7,7 @@
 
 #include "common/message/ctl.h"
 #include "common/subject/subject.h"
+#include "common/text/header.h"
 #include "natsd-front/base/reserved.h"
 #include "natsd-front/conn/conn.h"
 #include "natsd-front/deliver/deliver.h"
@@ -60,7 +61,7 @@ peer_new(unsigned index, const struct local_peer_rings *r, uint64_t our_life)
 	p->role = peer_role(index);
 	p->from = from;
 	p->taken = BUF_INIT(ring_size(from));
-	p->client = BUF_INIT(UINT16_MAX);
+	p->scratch = BUF_INIT(UINT16_MAX);
 	frame_join_init(&p->join);
 	p->state = CTL_PEER_STARTING;
 	frame_send_hello(p->to, &hello, NULL);
@@ -76,7 +77,8 @@ peer_free(struct peer *p)
 	ring_detach(p->from);
 	frame_join_free(&p->join);
 	buf_free(&p->taken);
-	buf_free(&p->client);
+	buf_free(&p->scratch);
+	dry_runs_free(&p->dry_runs);
 	answered_free(&p->answered);
 	close(p->bell_fd[0]);
 	close(p->bell_fd[1]);
@@ -224,6 +226,21 @@ peer_must_wait(struct worker *w, const struct sub *s, struct str subject)
 	return (!peer_ready(w, s->role));
 }
 
+/* False: only the trace was to go.  A stored message does not ask for a trace again. */
+static bool
+send_trace(struct worker *w, struct peer *p, struct frame_msg *f, struct msg_trace *t)
+{
+	if (p->index == PEER_JS && !str_starts(f->subject, STR("$JS.")) &&
+	    !str_starts(f->subject, STR("$SYS."))) {
+		dry_run_ask(&p->dry_runs, p->to, f, t);
+		peer_sent(w, p);
+		if (header_set(&p->scratch, f->headers, STR("Nats-Trace-Dest"),
+			STR("trace disabled")) == 0)
+			f->headers = buf_str(&p->scratch);
+	}
+	return (!msg_trace_only(t));
+}
+
 bool
 peer_take_msg(struct delivery *d, struct sub *s)
 {
@@ -245,7 +262,7 @@ peer_take_msg(struct delivery *d, struct sub *s)
 		return (false);
 	if (d->streamed && reserved_js_request(msg_to(m)).n != 0)
 		return (false);
-	if (msg_trace_only(m->trace))
+	if (m->trace != NULL && !send_trace(w, p, &f, m->trace))
 		return (true);
 	if (m->reply.n != 0 && str_starts(m->subject, STR("$JS.")) &&
 	    trie_has(s->account->trie, m->reply))
@@ -254,7 +271,7 @@ peer_take_msg(struct delivery *d, struct sub *s)
 		f.tail.cid = publisher->cid;
 		if (is_audited(m->subject))
 			f.tail.client = client_event_requester(w,
-			    &(struct requester){ .conn = publisher, .details = true }, &p->client);
+			    &(struct requester){ .conn = publisher, .details = true }, &p->scratch);
 	}
 	if (frame_send_msg(p->to, &f, &p->sent_at) != 0)
 		return (false);
@@ -508,6 +525,17 @@ on_status(struct worker *w, struct peer *p, struct rd *in, struct err *e)
 }
 
 static int
+on_traced(struct worker *w, struct peer *p, struct rd *in, struct err *e)
+{
+	struct frame_traced f;
+
+	if (frame_traced_decode(in, &f) != 0)
+		return (err_set(e, "broken TRACED"));
+	dry_run_answer(&p->dry_runs, w, &f);
+	return (0);
+}
+
+static int
 on_frame(struct worker *w, struct peer *p, const struct ring_rec *rec, struct err *e)
 {
 	struct rd in = rd_of(rec->data, rec->len);
@@ -531,6 +559,8 @@ on_frame(struct worker *w, struct peer *p, const struct ring_rec *rec, struct er
 		return (on_unwatch(w, &in, e));
 	case FRAME_PUB:
 		return (on_pub(w, p, &in, e));
+	case FRAME_TRACED:
+		return (on_traced(w, p, &in, e));
 	case FRAME_STATUS:
 		return (on_status(w, p, &in, e));
 	case FRAME_MSG:

@@ -16,6 +16,7 @@
 #include "common/base/role.h"
 #include "natsd-front/role/answered.h"
 #include "natsd-front/base/msg.h"
+#include "natsd-front/role/dry_run.h"
 #include "natsd-front/worker/worker.h"
 
 struct delivery;
@@ -30,8 +31,9 @@ struct peer {
 	struct frame_join join;
 	struct buf taken; /* the record in work, copied out of the ring */
 	struct answered answered;
+	struct dry_runs dry_runs;
 	uint64_t serials[FRAME_LANES]; /* the highest serial number of a PUB, by lane */
-	struct buf client;   /* scratch for frame_tail.client */
+	struct buf scratch;  /* for a part of the MSG in work */
 	uint64_t hello_life; /* of whoever writes the ring back now */
 	uint64_t input_end;  /* peers_drain() reads the ring back up to here */
 	uint64_t sent_at;    /* position of the last request; UINT64_MAX: it is still listed */

@@ -15,6 +15,8 @@ struct endpoint_ops {
 	void (*take)(struct request *, void *arg);
 	/* refuse - replies with this error and changes nothing.  NULL: no reply. */
 	void (*refuse)(struct request *, const struct api_failure *);
+	/* dry_run - calls hub_traced() with what take() would do.  NULL: it is not traced. */
+	void (*dry_run)(struct request *, const struct hub_request *);
 };
 
 struct endpoint_owner {

@@ -258,6 +258,13 @@ request_arrived(struct jetstream *js, const struct hub_request *from)
 		return;
 	}
 	e = route(&rq);
+	if ((rq.msg.flags & FRAME_MSG_DRY_RUN) != 0) {
+		if (e != NULL && e->owner.ops->dry_run != NULL && !rq.poisoned)
+			e->owner.ops->dry_run(&rq, from);
+		else
+			hub_traced(from, &(struct frame_traced){ .token = rq.msg.tail.serial });
+		return;
+	}
 	if ((queue_of(&rq)->count > 0 || !run(&rq, e)) && !overflows(&rq, e))
 		park(parked_new(&rq), false);
 }

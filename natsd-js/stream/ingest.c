@@ -114,10 +114,34 @@ take(struct request *rq, void *arg)
 	publish_end(&p);
 }
 
+/* A message of a batch is decided with its batch, later. */
+static void
+dry_run(struct request *rq, const struct hub_request *from)
+{
+	struct store_message m = { .subject = rq->msg.subject, .headers = rq->msg.headers,
+		.payload = rq->msg.payload };
+	struct frame_traced f = { .token = rq->msg.tail.serial, .stream = rq->stream->name };
+	struct publish p;
+
+	publish_begin(&p, rq->stream, FROM_CLIENT, &m);
+	if (p.h->batch_id.n == 0 && !batch_is_fast(rq, &p)) {
+		if (publish_decide(&p) != 0)
+			f.error = str_of(p.why.text);
+		else if (p.duplicate != 0)
+			f.error = STR("msgid is duplicate");
+		else
+			f.subject = p.proposed.m.subject;
+		f.no_interest = p.proposed.skipped;
+	}
+	hub_traced(from, &f);
+	publish_end(&p);
+}
+
 static void
 route(struct request *rq)
 {
 	rq->kind = REQUEST_INGEST;
 }
 
-const struct endpoint_ops publish_endpoint = { .route = route, .take = take, .refuse = publish_nak };
+const struct endpoint_ops publish_endpoint = { .route = route, .take = take, .refuse = publish_nak,
+	.dry_run = dry_run };

@@ -203,7 +203,7 @@ fuzz-seeds: tests/fuzz/make_seeds
 	rm -f $(srcdir)/tests/fuzz/corpus/*/made-*
 	tests/fuzz/make_seeds $(srcdir)/tests/fuzz/corpus $(SEED_CONFIGURATIONS)
 SEED_CONFIGURATIONS = $(SEED_NAMES:%=$(srcdir)/tests/fuzz/corpus/options_tree/%)
-SEED_NAMES = whole conf-40 conf-79 conf-103 hand-guest
+SEED_NAMES = whole conf-40 conf-79 conf-103 hand-guest imports
 .PHONY: fuzz-seeds
 
 check_PROGRAMS += tests/fuzz/replay_subject_set tests/fuzz/replay_snappy tests/fuzz/replay_trace_request

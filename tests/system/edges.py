@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Small rules of the protocol and the command line.  Checked against nats-server with -s."""
 
+import base64
 import json
 import pathlib
 import signal
@@ -8,8 +9,8 @@ import subprocess
 import tempfile
 import urllib.request
 
-from natsd import equal, main, seconds, server_binary, test, true
-from wire import QUIET, Client
+from natsd import Server, equal, main, seconds, server_binary, test, true, wait_until
+from wire import HEADERS, QUIET, Client
 
 USERS = """authorization { users: [
 	{ user: allow, password: p, permissions: { subscribe: "foo.*" } }
@@ -88,6 +89,50 @@ def pages_of_lists_fit_together(server):
 	      cids[::-1])
 	equal([(s["cid"], s["sid"]) for s in page(server, "/subsz?subs=1&test=foo.a")["subscriptions_list"]],
 	      [(cid, sid) for cid in cids[::2] for sid in "ab"])
+
+
+def ask(c, verb, **body):
+	c.pub("$JS.API." + verb, json.dumps(body) if body else "", reply="inbox")
+	return json.loads(c.msg().payload)
+
+
+@test(workers=(2,), server=False)
+def trace_into_a_stream(workers):
+	def trace(more):
+		c.hpub("in", f"NATS/1.0\r\nNats-Trace-Dest: inbox\r\n{more}\r\n\r\n".encode())
+		ingress, stream = json.loads(c.msg().payload)["events"]
+		equal((ingress["kind"], stream["type"], stream["stream"]), (0, "js", "S"))
+		return stream.get("subject"), stream.get("error")
+
+	with tempfile.TemporaryDirectory() as store, Server("", workers, ("-js", "-sd", store)) as server:
+		admin, c = Client(server, HEADERS), Client(server, HEADERS)
+		c.sub("inbox")
+		ask(c, "STREAM.CREATE.S", name="S", subjects=["in"], storage="memory",
+		    subject_transform={"src": "in", "dest": "kept"})
+		equal(trace("Nats-Trace-Only: true"), ("kept", None))
+		equal(trace("Nats-Msg-Id: 1"), ("kept", None))
+		equal(trace("Nats-Msg-Id: 1"), (None, "msgid is duplicate"))
+		equal(trace("Nats-Expected-Stream: T"), (None, "expected stream does not match"))
+		admin.sub("inbox")
+		stored = ask(admin, "STREAM.MSG.GET.S", last_by_subj="kept")["message"]
+		equal((stored["seq"], b"trace disabled" in base64.b64decode(stored["hdrs"])), (1, True))
+
+
+@test(server=False)
+def internal_sources_need_no_permission():
+	"""The only connection that the account may have can use none of the subjects of the mirror and the event."""
+	config = """accounts { A { jetstream: on, limits { max_conn: 1, max_subs: 2 }, users: [{ user: a, password: p,
+		permissions { publish: ["$JS.API.STREAM.>", S], subscribe: [inbox, "$JS.EVENT.>"] } }] } }"""
+	with tempfile.TemporaryDirectory() as store, Server(config, args=("-js", "-sd", store)) as server:
+		c = login(server, "a")
+		c.sub("inbox")
+		ask(c, "STREAM.CREATE.S", name="S", storage="memory")
+		c.pub("S", "data")
+		ask(c, "STREAM.CREATE.M", name="M", storage="memory", mirror={"name": "S"})
+		wait_until(lambda: ask(c, "STREAM.INFO.M")["state"]["messages"] == 1, "the copy")
+		c.sub("$JS.EVENT.ADVISORY.STREAM.DELETED.M")
+		c.pub("$JS.API.STREAM.DELETE.M", reply="nobody")
+		equal(json.loads(c.msg().payload)["action"], "delete")
 
 
 @test(config=LAME, natsd_only=True)

@@ -39,7 +39,10 @@ static const struct frame_watch full_watch = { .account = 1, .id = 1ULL << 63, .
 	.tail = TAIL_FULL };
 static const struct frame_unwatch full_unwatch = { .account = 1, .id = 7, .tail = TAIL_FULL };
 static const struct frame_heard full_heard = { .account = 1, .id = 7, .change = 9, .heard = 1, .tail = TAIL_FULL };
+static const struct frame_traced full_traced = { .token = 7, .stream = STR("S"), .subject = STR("a"),
+	.error = STR("sealed"), .no_interest = true, .tail = TAIL_FULL };
 
+static const struct frame_traced empty_traced;
 static const struct frame_hello empty_hello;
 static const struct frame_sub empty_sub = { .account = 1 };
 static const struct frame_unsub empty_unsub = { .account = 1 };
@@ -237,7 +240,7 @@ START_TEST(fields_out_of_range)
 	REFUSED(sub, .account = 0);
 	REFUSED(sub, .account = 65536);
 	REFUSED(unsub, .account = 0);
-	REFUSED(msg, .account = 1, .flags = 2);
+	REFUSED(msg, .account = 1, .flags = 4);
 	REFUSED(msg, .account = 0);
 	REFUSED(pub, .account = 1, .flags = 2);
 	REFUSED(nobody, .account = 0);
