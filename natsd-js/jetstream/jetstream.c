@@ -21,6 +21,7 @@ open_lane(struct jetstream *js, enum storage storage, struct disk *disk, struct 
 {
 	size_t bytes = HUB_OUTBOX_BYTES / STORAGES;
 
+	o.scrub_ns = 3600 * NS_PER_S;
 	o.journal.first_bytes = 256u << 10;
 	js->lanes[storage] =
 	    lane_open(js->hub, storage, disk, o, (char *)outbox + storage * bytes, bytes, err);

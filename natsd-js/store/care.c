@@ -114,6 +114,14 @@ little_run(const struct stream *s, uint32_t at, uint64_t *bytes)
 	return (count);
 }
 
+static bool
+scrub_is_due(const struct block *b, int64_t now)
+{
+	int64_t last = b->scrubbed > b->last_time ? b->scrubbed : b->last_time;
+
+	return (now < last || now - last >= b->stream->store->options.scrub_ns);
+}
+
 /* How many bytes it took. */
 static uint64_t
 care_for(struct stream *s, uint32_t at)
@@ -126,10 +134,14 @@ care_for(struct stream *s, uint32_t at)
 		stream_touch(s);
 		return (bytes);
 	}
-	if ((is_sparse(b) || is_coded_otherwise(b)) && block_rewrite(b, NULL) == 0)
+	if ((is_sparse(b) || is_coded_otherwise(b)) && block_rewrite(b, NULL) == 0) {
 		stream_touch(s);
-	else
-		(void)block_verify(b, NULL);
+		return (len);
+	}
+	if (!scrub_is_due(b, wall_now().ns))
+		return (0);
+	b->scrubbed = wall_now().ns;
+	(void)block_verify(b, NULL);
 	return (len);
 }
 

@@ -45,6 +45,7 @@ struct store_options {
 	uint64_t read_cache;	 /* bytes for what is remembered of blocks that were searched */
 	uint64_t care_rate;	 /* bytes a second that are read and written for scrubbing and for
 				  * blocks with much that is dead; 0: neither */
+	int64_t scrub_ns;	 /* a block is not scrubbed sooner after its last scrub or message */
 	uint64_t subject_cache;	 /* bytes for sums by subject; the others are in the index */
 	uint64_t id_cache;	 /* bytes for ids of messages within their windows, of all streams */
 	const char *index;	 /* path of its folder; NULL: none, all of them are in memory */

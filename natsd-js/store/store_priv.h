@@ -85,6 +85,7 @@ struct block {
 	bool broken;	  /* its file could not be written: never again */
 	uint64_t first, last; /* span; first - 1: empty */
 	int64_t last_time;
+	int64_t scrubbed; /* wall clock; 0: not since the store was opened */
 	int64_t expires; /* no message of it expires by itself before; 0: none does */
 	bool never;	 /* some are not even subject to the limit of age */
 	uint32_t live, head; /* live messages; numbers below head are dead */
