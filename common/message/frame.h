@@ -151,7 +151,6 @@ struct frame_nobody { /* nobody took that PUB */
 };
 
 #define FRAME_WATCH_MATCHING 1u /* any subscription that matches the subject counts */
-#define FRAME_WATCH_CONFIRM 2u  /* a matching watch reports interest at its start, too */
 
 struct frame_watch { /* HEARD is to follow, now and whenever it changes */
 	uint32_t account;

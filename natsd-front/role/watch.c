@@ -180,7 +180,7 @@ watch_begin(struct worker *w, uint64_t life, struct account *a, const struct fra
 	    filter_tree_add(&all->by_subject, f->subject, x, &x->entry) != 0) {
 		watch_drop(all, x);
 		rc = -1;
-	} else if (!(x->heard = look(w, x)) || !x->matching || (f->flags & FRAME_WATCH_CONFIRM)) {
+	} else if (!(x->heard = look(w, x)) || !x->matching) {
 		tell(w, x);
 	}
 	pthread_mutex_unlock(&all->lock);

@@ -51,8 +51,9 @@ struct sender {
 	size_t chunk_bytes;
 	uint64_t window, sent, acknowledged; /* chunks */
 	struct watch watch;		     /* on the deliver subject */
-	bool interest;
-	int64_t waits_until; /* for interest, or for an acknowledgement */
+	bool interest, deserted;
+	int64_t starts_at;   /* even without interest */
+	int64_t waits_until; /* for an acknowledgement */
 	int64_t deadline;
 };
 
@@ -201,7 +202,7 @@ finish(struct sender *x, const char *status, const char *error)
 static bool
 may_send(const struct sender *x)
 {
-	return (x->interest && x->sent - x->acknowledged < x->window);
+	return (x->sent - x->acknowledged < x->window);
 }
 
 static void
@@ -234,23 +235,26 @@ on_timer(struct timer *timer)
 
 	if (now >= x->deadline)
 		finish(x, "408 Deadline Exceeded", "deadline exceeded");
+	else if (x->deserted)
+		finish(x, "408 No Interest", "no interest");
+	else if (!x->interest && now < x->starts_at)
+		transfer_wake(&x->t, earlier_of(x->starts_at, x->deadline) - now);
 	else if (may_send(x))
 		work(x);
 	else if (now < x->waits_until)
 		transfer_wake(&x->t, earlier_of(x->waits_until, x->deadline) - now);
-	else if (x->interest)
-		finish(x, "408 No Flow Response", "no flow response");
 	else
-		finish(x, "408 No Interest", "no interest");
+		finish(x, "408 No Flow Response", "no flow response");
 }
 
+/* Only a subscription to exactly this subject counts.  The `nats` tool chooses a subject that its
+ * reply wildcard matches too, and subscribes to it after it has our reply. */
 static void
 on_interest(struct watch *watch, bool interest)
 {
 	struct sender *x = OWNER_OF(watch, struct sender, watch);
 
-	if (x->interest && !interest)
-		x->waits_until = 0;
+	x->deserted |= x->interest && !interest;
 	x->interest = interest;
 	transfer_wake(&x->t, 0);
 }
@@ -295,8 +299,8 @@ start(struct api_call *c, const struct asked *asked, struct snapshot *snapshot)
 	*x = (struct sender){ .t = { .cancel = on_cancel, .timer.fire = on_timer },
 		.snapshot = snapshot, .plain = BUF_UNBOUNDED, .packed = BUF_UNBOUNDED,
 		.chunk_bytes = (size_t)chunk, .window = (uint64_t)(window / chunk),
-		.watch = { .changed = on_interest, .matching = true, .confirm = true },
-		.waits_until = c->js->now + INTEREST_NS, .deadline = later(c->js->now, allowed) };
+		.watch = { .changed = on_interest },
+		.starts_at = c->js->now + INTEREST_NS, .deadline = later(c->js->now, allowed) };
 	transfer_begin(&x->t, c, "ACK", ".>", &acknowledgements);
 	watch_begin(c->account, &x->watch, must_copy(&x->t.memory, asked->deliver_subject),
 	    STR_NONE);

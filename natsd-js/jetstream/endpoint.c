@@ -69,8 +69,6 @@ watch_send(struct jetstream *js, struct watch *w)
 		.queue = w->queue, .flags = w->matching ? FRAME_WATCH_MATCHING : 0 };
 	struct hub_link *link = hub_front(js->hub, 0);
 
-	if (w->confirm)
-		f.flags |= FRAME_WATCH_CONFIRM;
 	w->change = 0; /* each front numbers its reports anew */
 	if (link != NULL && subject_valid_publish(w->subject))
 		hub_watch(link, &f);

@@ -49,7 +49,6 @@ struct watch { /* a member of its owner, who sets `changed` */
 	uint64_t change; /* number of the newest report */
 	uint32_t account;
 	bool matching;		   /* any subscription that matches counts, not only an equal one */
-	bool confirm;		   /* a matching watch reports interest at its start, too */
 	struct str subject, queue; /* borrowed until watch_end */
 };
 

@@ -147,6 +147,18 @@ def chunks_follow_the_window_and_show_one_moment(server):
 
 
 @on_files
+def chunks_wait_for_their_own_subscription(server):
+	with JetStream(server) as js:
+		js.create("S")
+		js.sub("replies.*")
+		js.must("STREAM.SNAPSHOT.S", deliver_subject="replies.backup")
+		for _ in range(5):
+			js.state("S")
+		sid = js.sub("replies.backup")
+		equal([bool(m.payload) for m in js.msgs(4) if m.sid == sid], [True, False])
+
+
+@on_files
 def a_backup_ends_with_its_deadline_or_its_stream(server):
 	with JetStream(server) as js, JetStream(server) as other:
 		fill_random(js, 600)
@@ -168,7 +180,9 @@ def stalled_transfers_are_given_up(server):
 		events.flush()
 		js.send_chunks(js.must("STREAM.RESTORE.T", **request)["deliver_subject"], data[:5000])
 		true(b" 503" in js.request("T.x").header, "the stream takes messages while it is restored")
-		js.must("STREAM.SNAPSHOT.S", deliver_subject="nobody")
+		with JetStream(server) as leaver:
+			leaver.begin_backup("S", chunk_size=1024, window_size=1024)
+			leaver.msg()
 		js.begin_backup("S", chunk_size=1024, window_size=1024)
 		equal(js.msgs(2)[1].header, b"NATS/1.0 408 No Flow Response\r\n\r\n")
 		seen = [(m.subject.split(".", 4)[4], json.loads(m.payload)) for m in events.msgs(6)]
