@@ -101,7 +101,8 @@ AS_CASE([$host_cpu], [x86_64], [
 
 PKG_CHECK_MODULES([LIBEVENT], [libevent_core >= 2.1])
 PKG_CHECK_MODULES([LIBCRYPTO], [libcrypto >= 3.0])
-PKG_CHECK_MODULES([LIBSSL], [libssl >= 3.0])
+PKG_CHECK_MODULES([LIBSSL], [libssl >= 3.0 libevent_extra libevent_openssl])
+PKG_CHECK_MODULES([SODIUM], [libsodium])
 PKG_CHECK_MODULES([XXHASH], [libxxhash])
 AC_CHECK_HEADER([xxh_x86dispatch.h],
   [AC_CHECK_LIB([xxhash], [XXH3_64bits_dispatch],

@@ -81,3 +81,16 @@ common_libcommon_a_SOURCES += common/base/leaks_none.c
 endif
 EXTRA_DIST += common/base/leaks_sanitized.c common/base/leaks_none.c
 EXTRA_DIST += common/sandbox/sandbox_linux.c common/sandbox/sandbox_build_sanitized.c common/sandbox/sandbox_build_plain.c common/sandbox/sandbox_openbsd.c common/sandbox/sandbox_none.c
+common_libcommon_a_SOURCES += \
+	common/jwt/claims.h \
+	common/jwt/claims_account.c \
+	common/jwt/claims_priv.h \
+	common/jwt/claims_sharing.c \
+	common/jwt/claims_template.c \
+	common/jwt/claims_user.c \
+	common/jwt/fields.c common/jwt/fields.h \
+	common/jwt/jwt.c common/jwt/jwt.h \
+	common/jwt/trust.c common/jwt/trust.h \
+	common/subject/import_subject.c common/subject/import_subject.h \
+	common/crypto/xkey.c common/crypto/xkey.h \
+	common/message/keep.c common/message/keep.h

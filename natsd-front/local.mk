@@ -167,3 +167,23 @@ else
 natsd_front_natsd_front_LDFLAGS = $(AM_LDFLAGS)
 endif
 dist_man_MANS += natsd-front/natsd-front.8
+natsd_front_libfront_a_SOURCES += \
+	natsd-front/base/zones.c natsd-front/base/zones.h \
+	natsd-front/net/dns.c natsd-front/net/dns.h \
+	natsd-front/net/fetch.c natsd-front/net/fetch.h \
+	natsd-front/account/claimed.c natsd-front/account/claimed.h \
+	natsd-front/account/login.c natsd-front/account/login.h \
+	natsd-front/worker/errand.h \
+	natsd-front/conn/auth_jwt.c natsd-front/conn/auth_jwt.h \
+	natsd-front/request/callout.c natsd-front/request/callout.h \
+	natsd-front/request/callout_json.c \
+	natsd-front/request/claims.c natsd-front/request/claims.h \
+	natsd-front/monitor/page/page_claims.c natsd-front/monitor/page/page_claims.h \
+	natsd-front/resolver/install.c \
+	natsd-front/resolver/keeper_link.c \
+	natsd-front/resolver/link.c \
+	natsd-front/resolver/load.c \
+	natsd-front/resolver/protocol.c \
+	natsd-front/resolver/resolver.c natsd-front/resolver/resolver.h \
+	natsd-front/resolver/resolver_priv.h \
+	natsd-front/resolver/store.c

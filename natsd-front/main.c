@@ -48,9 +48,9 @@ process_settings(void)
 }
 
 static int
-enter_sandbox(struct err *e)
+enter_sandbox(const struct front *f, struct err *e)
 {
-	struct sandbox_request rq = { .role = ROLE_FRONT,
+	struct sandbox_request rq = { .role = ROLE_FRONT, .connects = f->dns != NULL,
 		.allow_probe = probe_allowed() };
 
 	/* Under an instrument of a test build the filter would stop the instrument. */
@@ -75,7 +75,7 @@ main(void)
 		fatal("natsd-front: %s", e.text);
 	if (front_make(&f, &e) != 0)
 		fatal("natsd-front: %s", e.text);
-	if (enter_sandbox(&e) != 0)
+	if (enter_sandbox(&f, &e) != 0)
 		fatal("natsd-front: sandbox: %s", e.text);
 	if (front_start(&f, &e) != 0)
 		fatal("natsd-front: %s", e.text);

@@ -113,6 +113,15 @@ service_nobody(void *ctx, struct hub *h, const struct frame_nobody *f)
 }
 
 static void
+service_account(void *ctx, uint32_t account)
+{
+	struct service *s = ctx;
+
+	if (s->jetstream != NULL)
+		jetstream_account(s->jetstream, account);
+}
+
+static void
 service_heard(void *ctx, struct hub *h, const struct frame_heard *f)
 {
 	struct service *s = ctx;
@@ -177,6 +186,7 @@ const struct hub_role service_role = {
 	.turn = service_turn,
 	.nobody = service_nobody,
 	.heard = service_heard,
+	.account = service_account,
 	.status = service_status,
 	.report = service_report,
 	.configured = service_configured,

@@ -4,7 +4,7 @@ SUPERVISOR_OPTIONS = \
 	natsd-supervisor/config/access_tree.h natsd-supervisor/config/access_tree.c \
 	natsd-supervisor/config/access_tree_users.c natsd-supervisor/config/access_tree_permissions.c \
 	natsd-supervisor/config/sharing.h natsd-supervisor/config/sharing_tree.c \
-	natsd-supervisor/config/sharing_resolve.c natsd-supervisor/config/sharing_subject.c \
+	natsd-supervisor/config/sharing_resolve.c \
 	natsd-supervisor/config/access_tree_accounts.c natsd-supervisor/config/access_tree_mappings.c \
 	natsd-supervisor/config/access_tree_proxies.c \
 	natsd-supervisor/config/cli.h natsd-supervisor/config/cli.c natsd-supervisor/config/cli_usage.c \
@@ -14,6 +14,8 @@ SUPERVISOR_OPTIONS = \
 	natsd-supervisor/config/jetstream_tree.h natsd-supervisor/config/jetstream_tree.c \
 	natsd-supervisor/config/loader.h natsd-supervisor/config/loader.c \
 	natsd-supervisor/config/names.h natsd-supervisor/config/names.c \
+	natsd-supervisor/config/operator.h natsd-supervisor/config/operator_rules.c \
+	natsd-supervisor/config/operator_tree.c \
 	natsd-supervisor/config/options_load.h natsd-supervisor/config/options_load.c \
 	natsd-supervisor/config/options_tree.h natsd-supervisor/config/options_tree.c \
 	natsd-supervisor/config/tls_block.h natsd-supervisor/config/tls_block.c \
@@ -26,6 +28,8 @@ natsd_supervisor_natsd_supervisor_SOURCES = natsd-supervisor/main.c \
 	$(SUPERVISOR_OPTIONS) \
 	natsd-supervisor/children/child.h natsd-supervisor/children/child.c \
 	natsd-supervisor/children/identity.h natsd-supervisor/children/identity.c \
+	natsd-supervisor/keeper/jwt_dir.h natsd-supervisor/keeper/jwt_dir.c \
+	natsd-supervisor/keeper/keeper.h natsd-supervisor/keeper/keeper.c \
 	natsd-supervisor/listen.h natsd-supervisor/listen.c \
 	natsd-supervisor/log/logfile.h natsd-supervisor/log/logfile.c \
 	natsd-supervisor/log/logserver.h natsd-supervisor/log/logserver.c \

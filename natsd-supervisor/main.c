@@ -9,12 +9,15 @@
 #include "common/base/resident.h"
 #include "natsd-supervisor/server.h"
 #include "natsd-supervisor/start.h"
+#include "natsd-supervisor/keeper/keeper.h"
 
 int
 main(int argc, char *argv[])
 {
 	static struct server s; /* zeros; reached only through pointers */
 
+	if (argc == 1 && strcmp(argv[0], role_program(ROLE_KEEPER)) == 0)
+		return (keeper_main());
 	start_command_line(&s, argc, argv); /* -v, -h, --signal, a wrong flag: answered, and done */
 	start_configuration(&s);	    /* the file below the flags; -t ends here */
 	start_process(&s);		    /* descriptors, limits, the service manager's socket */

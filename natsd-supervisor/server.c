@@ -32,6 +32,8 @@ server_resolve(struct server *s, const struct options *configured, struct option
 	if ((o->server_name[0] == '\0' && set(&o->server_name, s->identity.server_id, e) != 0) ||
 	    set(&o->server_id, s->identity.server_id, e) != 0 ||
 	    set(&o->xkey, s->identity.xkey, e) != 0 ||
+	    set(&o->server_seed, s->identity.server_seed, e) != 0 ||
+	    set(&o->xkey_seed, s->identity.xkey_seed, e) != 0 ||
 	    set(&o->bound_host, configured->host, e) != 0 ||
 	    storage_resolve(&s->storage, o, e) != 0) {
 		options_free(o);

@@ -17,6 +17,7 @@
 #include "natsd-supervisor/signal_command.h"
 #include "natsd-supervisor/start.h"
 #include "natsd-supervisor/config/tls_names.h"
+#include "natsd-supervisor/config/operator.h"
 
 #define EXIT_NEEDS_RESTART 3 /* of --test_reload */
 
@@ -129,7 +130,8 @@ check_directory_of(const char *option, const char *path, struct err *e)
 static int
 check_start(const struct options *o, struct err *e)
 {
-	if (options_check(o, e) != 0 || access_check_system(o, e) != 0 ||
+	if (options_check(o, e) != 0 || operator_check_start(o, e) != 0 ||
+	    access_check_system(o, e) != 0 ||
 	    options_check_monitor(o, e) != 0 || check_directory_of("log_file", o->log_file, e) != 0)
 		return (-1);
 	return (check_directory_of("pid_file", o->pid_file, e));
@@ -193,7 +195,8 @@ start_configuration(struct server *s)
 		die_of(&report);
 	fprintf(stderr, STR_FMT, STR_ARG(buf_str(&report.warnings)));
 	report_free(&report);
-	if (options_check(&s->options, &e) != 0 || access_check_system(&s->options, &e) != 0 ||
+	if (options_check(&s->options, &e) != 0 || operator_check_start(&s->options, &e) != 0 ||
+	    access_check_system(&s->options, &e) != 0 ||
 	    sandbox_users_exist(&e) != 0)
 		die(e.text);
 }

@@ -32,6 +32,7 @@
 #include "natsd-supervisor/signals.h"
 #include "natsd-supervisor/start.h"
 #include "natsd-supervisor/children/wrapper.h"
+#include "natsd-supervisor/config/operator.h"
 
 #define PAYLOAD_FRIENDLY (8 << 20)
 #define LAME_DUCK_SPARE_US 30000000 /* for the shutdown that follows it */
@@ -149,7 +150,8 @@ log_banner(const struct server *s)
 	log_info("  Name:     %s", o->server_name[0] != '\0' ? o->server_name : s->identity.server_id);
 	log_info("  ID:       %s", s->identity.server_id);
 	features_log_start(o);
-	if (!access_required(o->access))
+	operator_log_start(o);
+	if (!access_required(o->access) && !options_operator_mode(o) && o->callout_issuer[0] == '\0')
 		log_info("Authentication is off: every client is let in");
 	if (geteuid() == 0 && !sandbox_separates_users())
 		log_warn("All programs stay root: users of their own need CAP_SETUID, CAP_SETGID, "

@@ -14,6 +14,8 @@ role_name(enum role role)
 		return ("js");
 	case ROLE_RAFT:
 		return ("raft");
+	case ROLE_KEEPER:
+		return ("keeper");
 	}
 	return ("?");
 }
@@ -30,6 +32,8 @@ role_program(enum role role)
 		return ("natsd-js");
 	case ROLE_RAFT:
 		return ("natsd-raft");
+	case ROLE_KEEPER:
+		return ("natsd-keeper");
 	}
 	return ("?");
 }

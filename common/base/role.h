@@ -12,9 +12,10 @@ enum role {
 	ROLE_FRONT = 2,
 	ROLE_JS = 4,
 	ROLE_RAFT = 8,
+	ROLE_KEEPER = 16,
 };
 
-/* role_name - "supervisor", "front", "js" or "raft"; "?" for anything else.  Static storage. */
+/* role_name - "supervisor", "front", "js" and so on; "?" for anything else.  Static storage. */
 const char *role_name(enum role);
 
 /* role_program - "natsd-front" and so on: the name of the executable and of the man page. */

@@ -10,6 +10,7 @@
 #include <stddef.h>
 #include <string.h>
 #include <strings.h>
+#include <strings.h>
 
 struct str {
 	const char *p;
@@ -31,6 +32,12 @@ static inline bool
 str_eq(struct str a, struct str b)
 {
 	return (a.n == b.n && (a.n == 0 || memcmp(a.p, b.p, a.n) == 0));
+}
+
+static inline bool
+str_eq_any_case(struct str s, const char *word)
+{
+	return (s.n == strlen(word) && (s.n == 0 || strncasecmp(s.p, word, s.n) == 0));
 }
 
 /* str_cmp - < 0, 0, > 0 in the order of their bytes; one that the other begins with is before it. */
@@ -82,6 +89,17 @@ str_terminate(char *to, size_t size, struct str s)
 	if (n > 0)
 		memcpy(to, s.p, n);
 	to[n] = '\0';
+}
+
+/* str_trim - without the white space at both ends. */
+static inline struct str
+str_trim(struct str s)
+{
+	while (s.n > 0 && memchr(" \t\r\n", s.p[s.n - 1], 4) != NULL)
+		s.n--;
+	while (s.n > 0 && memchr(" \t\r\n", s.p[0], 4) != NULL)
+		s = (struct str){ s.p + 1, s.n - 1 };
+	return (s);
 }
 
 #endif

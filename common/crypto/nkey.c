@@ -1,6 +1,6 @@
 #include "config.h"
 
-#include <openssl/evp.h>
+#include <sodium.h>
 #include <string.h>
 
 #include "common/crypto/nkey.h"
@@ -167,60 +167,47 @@ nkey_decode_seed(struct str text, enum nkey_kind *kind, uint8_t seed[NKEY_KEY_BY
 	return (rc);
 }
 
+bool
+nkey_is(struct str text, enum nkey_kind kind)
+{
+	uint8_t key[NKEY_KEY_BYTES];
+
+	return (nkey_decode(text, kind, key) == 0);
+}
+
 /* ---- signatures ---- */
 
 int
 nkey_public(const uint8_t seed[NKEY_KEY_BYTES], uint8_t key[NKEY_KEY_BYTES])
 {
-	EVP_PKEY *k = EVP_PKEY_new_raw_private_key(EVP_PKEY_ED25519, NULL, seed, NKEY_KEY_BYTES);
-	size_t n = NKEY_KEY_BYTES;
-	int rc = -1;
+	uint8_t secret[crypto_sign_SECRETKEYBYTES];
+	int rc = crypto_sign_seed_keypair(key, secret, seed);
 
-	if (k != NULL && EVP_PKEY_get_raw_public_key(k, key, &n) == 1 && n == NKEY_KEY_BYTES)
-		rc = 0;
-	EVP_PKEY_free(k);
+	explicit_bzero(secret, sizeof(secret));
 	return (rc);
 }
 
 int
 nkey_sign(const uint8_t seed[NKEY_KEY_BYTES], struct str msg, uint8_t sig[NKEY_SIG_BYTES])
 {
-	EVP_PKEY *k = EVP_PKEY_new_raw_private_key(EVP_PKEY_ED25519, NULL, seed, NKEY_KEY_BYTES);
-	EVP_MD_CTX *ctx = EVP_MD_CTX_new();
-	size_t n = NKEY_SIG_BYTES;
-	int rc = -1;
+	uint8_t secret[crypto_sign_SECRETKEYBYTES], key[NKEY_KEY_BYTES];
+	int rc = crypto_sign_seed_keypair(key, secret, seed);
 
-	if (k != NULL && ctx != NULL && EVP_DigestSignInit(ctx, NULL, NULL, NULL, k) == 1 &&
-	    EVP_DigestSign(ctx, sig, &n, (const uint8_t *)msg.p, msg.n) == 1 &&
-	    n == NKEY_SIG_BYTES)
-		rc = 0;
-	EVP_MD_CTX_free(ctx);
-	EVP_PKEY_free(k);
+	if (rc == 0)
+		rc = crypto_sign_detached(sig, NULL, (const uint8_t *)msg.p, msg.n, secret);
+	explicit_bzero(secret, sizeof(secret));
 	return (rc);
 }
 
+/* Unlike OpenSSL, libsodium refuses keys of small order, for which anybody can sign. */
 bool
 nkey_verify(const uint8_t key[NKEY_KEY_BYTES], struct str msg, const uint8_t sig[NKEY_SIG_BYTES])
 {
-	EVP_PKEY *k = EVP_PKEY_new_raw_public_key(EVP_PKEY_ED25519, NULL, key, NKEY_KEY_BYTES);
-	EVP_MD_CTX *ctx = EVP_MD_CTX_new();
-	bool ok;
-
-	ok = k != NULL && ctx != NULL && EVP_DigestVerifyInit(ctx, NULL, NULL, NULL, k) == 1 &&
-	    EVP_DigestVerify(ctx, sig, NKEY_SIG_BYTES, (const uint8_t *)msg.p, msg.n) == 1;
-	EVP_MD_CTX_free(ctx);
-	EVP_PKEY_free(k);
-	return (ok);
+	return (crypto_sign_verify_detached(sig, (const uint8_t *)msg.p, msg.n, key) == 0);
 }
 
 int
 nkey_preload(struct err *e)
 {
-	static const uint8_t seed[NKEY_KEY_BYTES] = { 1 };
-	uint8_t key[NKEY_KEY_BYTES], sig[NKEY_SIG_BYTES];
-
-	if (nkey_public(seed, key) != 0 || nkey_sign(seed, STR("preload"), sig) != 0 ||
-	    !nkey_verify(key, STR("preload"), sig))
-		return (err_set(e, "OpenSSL cannot do Ed25519"));
-	return (0);
+	return (sodium_init() < 0 ? err_set(e, "libsodium cannot be initialized") : 0);
 }

@@ -37,6 +37,7 @@ void nkey_encode(char out[NKEY_PUBLIC_TEXT], enum nkey_kind, const uint8_t key[N
  * is none. */
 int nkey_decode(struct str text, enum nkey_kind, uint8_t key[NKEY_KEY_BYTES]);
 int nkey_decode_any(struct str text, uint8_t key[NKEY_KEY_BYTES]);
+bool nkey_is(struct str text, enum nkey_kind);
 
 /* nkey_decode_seed - likewise of a seed; *kind: of its public key.  The caller wipes seed. */
 int nkey_decode_seed(struct str text, enum nkey_kind *kind, uint8_t seed[NKEY_KEY_BYTES]);

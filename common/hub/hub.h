@@ -59,6 +59,8 @@ struct hub_role {
 	void (*nobody)(void *ctx, struct hub *, const struct frame_nobody *);
 	/* heard - what hub_watch() asked, now or since.  NULL: it asks nothing. */
 	void (*heard)(void *ctx, struct hub *, const struct frame_heard *);
+	/* account - the account table has new limits for this account.  May be NULL. */
+	void (*account)(void *ctx, uint32_t account);
 	/* status - add keys to the role's share of a monitoring page. */
 	void (*status)(void *ctx, struct json_out *);
 	/* report - add the keys that the query of a monitoring page asks for.  May be NULL. */
@@ -142,5 +144,8 @@ struct hub_place {
 void hub_finish(struct hub *, const struct hub_place *);
 void hub_finished_before(struct hub *, const struct hub_place *);
 void hub_work(struct hub *, const struct hub_place *, bool working);
+
+/* hub_tell_account - to the front, in order with hub_subscribe(). */
+void hub_tell_account(struct hub *, const struct frame_account *);
 
 #endif

@@ -167,6 +167,15 @@ hub_link_greet(struct hub *h, struct hub_link *l)
 }
 
 void
+hub_tell_account(struct hub *h, const struct frame_account *f)
+{
+	struct hub_link *l = hub_link_main(h);
+
+	if (frame_send_account(l->out, f, NULL) != 0)
+		log_error("account %u: %s", f->account, ring_why(ring_out_ring(l->out)));
+}
+
+void
 hub_subscribe(struct hub *h, uint32_t account, uint64_t sid, struct str subject, struct str queue)
 {
 	struct frame_sub sub = { .account = account, .sid = sid, .subject = subject,
@@ -415,6 +424,8 @@ link_frame(struct hub *h, struct hub_link *l, const struct ring_rec *rec)
 		break;
 	case FRAME_ACCOUNT:
 		good = frame_account_decode(&in, &account) == 0;
+		if (good && h->role->account != NULL && !l->peer_gone)
+			h->role->account(h->ctx, account.account);
 		break;
 	case FRAME_NOBODY:
 		good = frame_nobody_decode(&in, &nobody) == 0;

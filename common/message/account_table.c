@@ -9,7 +9,7 @@
 #include "common/message/account_table.h"
 #include "common/ring/shm.h"
 
-#define TABLE_STAMP 0x6e61746163637401ULL
+#define TABLE_STAMP 0x6e61746163637402ULL
 #define ENTRY_NAME_BYTES 256u
 
 struct entry {
@@ -18,11 +18,21 @@ struct entry {
 	char name[ENTRY_NAME_BYTES];
 };
 
+#define LIMIT_VALUES 11
+#define READ_TRIES 1000 /* so that a faulty writer cannot stall a reader */
+
+/* The writer fills the copy that is not current, so its death never leaves half an update. */
+struct limits {
+	_Atomic uint64_t version; /* 0: never set */
+	_Atomic int64_t copies[2][LIMIT_VALUES];
+};
+
 struct table {
 	uint64_t stamp;
 	uint32_t capacity;
 	_Atomic uint32_t count; /* accounts 1..count exist; stored after their entries */
 	struct entry entries[ACCOUNTS_MAX];
+	struct limits limits[ACCOUNTS_MAX];
 };
 
 struct account_table {
@@ -136,4 +146,43 @@ account_table_name(const struct account_table *table, uint32_t account, char *ou
 	memcpy(out, copy.name, copy.len);
 	out[copy.len] = '\0';
 	return (0);
+}
+
+void
+account_table_set_limits(struct account_table *table, uint32_t account,
+    const struct access_jetstream *js)
+{
+	const int64_t values[LIMIT_VALUES] = { js->tier, js->enabled, js->max_memory, js->max_store,
+		js->max_streams, js->max_consumers, js->max_ack_pending, js->memory_max_stream_bytes,
+		js->store_max_stream_bytes, js->max_bytes_required, js->api_imported };
+	struct limits *l = &table->shared->limits[account];
+	uint64_t next = l->version + 1;
+
+	for (int i = 0; i < LIMIT_VALUES; i++)
+		l->copies[next % 2][i] = values[i];
+	l->version = next;
+}
+
+bool
+account_table_limits(const struct account_table *table, uint32_t account,
+    struct access_jetstream *js)
+{
+	struct limits *l = &table->shared->limits[account % ACCOUNTS_MAX];
+	int64_t v[LIMIT_VALUES];
+	uint64_t version;
+	int tries = 0;
+
+	do {
+		if ((version = l->version) == 0)
+			return (false);
+		for (int i = 0; i < LIMIT_VALUES; i++)
+			v[i] = l->copies[version % 2][i];
+	} while (l->version != version && ++tries < READ_TRIES);
+	*js = (struct access_jetstream){
+		.tier = (uint64_t)v[0] > ACCESS_TIER_R1 ? ACCESS_TIER_MISSING : (enum access_tier)v[0],
+		.enabled = v[1] != 0, .max_memory = v[2], .max_store = v[3], .max_streams = v[4],
+		.max_consumers = v[5], .max_ack_pending = v[6], .memory_max_stream_bytes = v[7],
+		.store_max_stream_bytes = v[8], .max_bytes_required = v[9] != 0,
+		.api_imported = v[10] != 0 };
+	return (true);
 }

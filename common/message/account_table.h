@@ -5,7 +5,7 @@
  * used again.  The front writes (through the descriptor it was handed for that), js and raft read.
  * Number 0 is never given; 1 is $G, 2 is $SYS.
  *
- *	head: stamp, capacity, _Atomic count | entries of 8 + 256 bytes: len u32, 0, name
+ *	head: stamp, capacity, _Atomic count | entries: len u32, 0, name[256] | limits
  *
  * A reader copies an entry and checks its length; the writer's end stores count last.
  */
@@ -17,6 +17,7 @@
 
 #include "common/base/err.h"
 #include "common/base/str.h"
+#include "common/options/access.h"
 
 #define ACCOUNT_GLOBAL 1u
 #define ACCOUNT_SYSTEM 2u
@@ -35,5 +36,12 @@ uint32_t account_table_add(struct account_table *, struct str name, struct err *
 /* account_table_name - copied into out[ACCOUNT_NAME_MAX + 1]; -1: no such number. */
 int account_table_name(const struct account_table *, uint32_t account, char *out);
 uint32_t account_table_count(const struct account_table *);
+
+/* The JetStream limits from an account's JWT, which thus outlive the front and natsd-js.  Only the
+ * front sets them.  account_table_limits - false: none were ever set, and *limits is unchanged. */
+void account_table_set_limits(struct account_table *, uint32_t account,
+    const struct access_jetstream *);
+bool account_table_limits(const struct account_table *, uint32_t account,
+    struct access_jetstream *limits);
 
 #endif

@@ -46,7 +46,7 @@
  * Programs work together only if their stamps are equal.  CTL_VERSION grows with every change of
  * the control messages and of what natsd-js keeps in the memory that STORE hands over.
  */
-#define CTL_VERSION 8u
+#define CTL_VERSION 9u
 #define CTL_STAMP (0x6e000000u | CTL_VERSION << 16 | FRAME_VERSION << 8 | RING_VERSION)
 
 #define CTL_FDS_MAX 2
@@ -91,8 +91,9 @@ struct ctl_accounts { uint32_t unused; };	/* fd: account_table.h */
 
 enum ctl_store {
 	CTL_STORE_VOLATILE = 1, /* a directory in memory that outlives natsd-js */
-	CTL_STORE_FILE,		/* the directory <store_dir>/natsd */
+	CTL_STORE_FILE,		/* the directory <store_dir>/natsd, or the keeper's */
 	CTL_STORE_OUTBOX,	/* HUB_OUTBOX_BYTES of shared memory (shm.h), kept like the first */
+	CTL_STORE_KEEPER,	/* after GO: a socket between the front and the keeper (keep.h) */
 };
 
 struct ctl_store_msg { uint32_t kind; }; /* fd: see enum ctl_store */

@@ -52,7 +52,7 @@ put_text(struct wr *out, struct str text)
 static bool
 is_child(uint32_t role)
 {
-	return (role == ROLE_FRONT || role == ROLE_JS || role == ROLE_RAFT);
+	return (role == ROLE_FRONT || role == ROLE_JS || role == ROLE_RAFT || role == ROLE_KEEPER);
 }
 
 /* Messages of one number that says nothing yet. */
@@ -298,7 +298,7 @@ static bool
 get_store(struct rd *in, struct ctl_store_msg *m)
 {
 	m->kind = rd_u32(in);
-	return (m->kind >= CTL_STORE_VOLATILE && m->kind <= CTL_STORE_OUTBOX);
+	return (m->kind >= CTL_STORE_VOLATILE && m->kind <= CTL_STORE_KEEPER);
 }
 
 int

@@ -10,6 +10,8 @@
 
 #define CTL_TEXT_MAX 4096u /* bytes of a reason or name in a control message */
 
+#define CTL_CHILDREN (ROLE_FRONT | ROLE_JS | ROLE_RAFT | ROLE_KEEPER)
+
 /* clang-format off */
 #define CTL_LIST(C)									\
 	/*NAME,		name,	       code, from,		 max payload,	      fds */	\
@@ -21,10 +23,10 @@
 	C(ACCOUNTS,	accounts,      6,    SUPERVISOR,	 8,		      1)	\
 	C(STORE,	store,	       7,    SUPERVISOR,	 8,		      1)	\
 	C(GO,		go,	       8,    SUPERVISOR,	 8,		      0)	\
-	C(READY,	ready,	       9,    FRONT | JS | RAFT,	 8,		      0)	\
+	C(READY,	ready,	       9,    CTL_CHILDREN,		 8,		      0)	\
 	C(PING,		ping,	       10,   SUPERVISOR,	 16,		      0)	\
-	C(PONG,		pong,	       11,   FRONT | JS | RAFT,	 32,		      0)	\
-	C(CONFIG_VALID, config_valid,  12,   FRONT | JS | RAFT,	 16 + CTL_TEXT_MAX,   0)	\
+	C(PONG,		pong,	       11,   CTL_CHILDREN,		 32,		      0)	\
+	C(CONFIG_VALID, config_valid,  12,   CTL_CHILDREN,		 16 + CTL_TEXT_MAX,   0)	\
 	C(CONFIG_USE,	config_use,    13,   SUPERVISOR,	 16,		      0)	\
 	C(CONFIG_DROP,	config_drop,   14,   SUPERVISOR,	 16,		      0)	\
 	C(PEER,		peer,	       15,   SUPERVISOR,	 64 + CTL_TEXT_MAX,   0)	\
@@ -39,7 +41,7 @@
 	C(PROBED,	probed,	       24,   FRONT | JS | RAFT,	 16 + CTL_TEXT_MAX,   0)	\
 	C(CID,		cid,	       25,   FRONT,		 16,		      0)	\
 	C(DRAINED,	drained,       26,   JS | RAFT,		 16,		      0)	\
-	C(CONFIG_USED,	config_used,   27,   FRONT | JS | RAFT,	 16,		      0)	\
+	C(CONFIG_USED,	config_used,   27,   CTL_CHILDREN,		 16,		      0)	\
 	C(RELOAD_ASK,	reload_ask,    28,   FRONT,		 16,		      0)	\
 	C(RELOADED,	reloaded,      29,   SUPERVISOR,	 16 + CTL_TEXT_MAX,   0)
 /* clang-format on */

@@ -377,6 +377,8 @@ frame_pub_decode(struct rd *in, struct frame_pub *f)
 size_t
 frame_account_size(const struct frame_account *f)
 {
+	if (f->what == FRAME_ACCOUNT_WANTED)
+		return (sum(12, STR_NONE, STR_NONE, f->name.n, tail_size(&f->tail)));
 	return (sum(8, STR_NONE, STR_NONE, 0, tail_size(&f->tail)));
 }
 
@@ -385,6 +387,8 @@ frame_account_encode(struct wr *out, const struct frame_account *f)
 {
 	wr_u32(out, f->account);
 	wr_u32(out, f->what);
+	if (f->what == FRAME_ACCOUNT_WANTED)
+		wr_str32(out, f->name);
 	tail_encode(out, &f->tail);
 }
 
@@ -393,8 +397,9 @@ frame_account_decode(struct rd *in, struct frame_account *f)
 {
 	f->account = rd_u32(in);
 	f->what = rd_u32(in);
+	f->name = f->what == FRAME_ACCOUNT_WANTED ? rd_str32(in) : STR_NONE;
 	if (!account_is_possible(f->account) ||
-	    (f->what != FRAME_ACCOUNT_ADDED && f->what != FRAME_ACCOUNT_REMOVED))
+	    f->what < FRAME_ACCOUNT_CHANGED || f->what > FRAME_ACCOUNT_WANTED)
 		return (-1);
 	return (tail_decode(in, &f->tail));
 }

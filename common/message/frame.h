@@ -99,11 +99,16 @@ struct frame_pub { /* publish in an account */
 	struct frame_tail tail;
 };
 
-enum { FRAME_ACCOUNT_ADDED = 1, FRAME_ACCOUNT_REMOVED = 2 };
+enum {
+	FRAME_ACCOUNT_CHANGED = 1, /* from the front: the account table has new limits for it */
+	FRAME_ACCOUNT_SERVED,	   /* the answer, behind the account's subscriptions */
+	FRAME_ACCOUNT_WANTED,	   /* from natsd-js: it has streams of an unknown account */
+};
 
-struct frame_account { /* an account came or went; its name stands in the account table */
-	uint32_t account;
+struct frame_account {
+	uint32_t account; /* WANTED: the system account */
 	uint32_t what;
+	struct str name; /* WANTED only */
 	struct frame_tail tail;
 };
 

@@ -28,7 +28,7 @@
 	F(SYNCED,     synced,	   4,	 JS | RAFT,	      FRONT,		 8,   1024)		\
 	F(MSG,	      msg,	   5,	 FRONT,		      JS | RAFT,	 28,  FRAME_MESSAGE_MAX) \
 	F(PUB,	      pub,	   6,	 JS | RAFT,	      FRONT,		 20,  FRAME_MESSAGE_MAX) \
-	F(ACCOUNT,    account,	   7,	 FRONT,		      JS | RAFT,	 8,   4096)		\
+	F(ACCOUNT,    account,	   7,	 FRONT | JS,	      FRONT | JS | RAFT, 8,   4096)		\
 	F(STATUS_ASK, status_ask,  8,	 FRONT,		      JS | RAFT,	 26,  4096)		\
 	F(STATUS,     status,	   9,	 JS | RAFT,	      FRONT,		 12,  FRAME_STATUS_MAX) \
 	F(NOBODY,     nobody,	   10,	 FRONT,		      JS | RAFT,	 8,   FRAME_SUBJECT_MAX) \

@@ -3,6 +3,7 @@
 #include "common/options/access.h"
 
 #include <assert.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -377,4 +378,46 @@ access_equal(const struct access *a, const struct access *b)
 		if (!str_eq(a->proxies[i], b->proxies[i]))
 			return (false);
 	return (true);
+}
+
+/* ---- what the server adds to accounts and users ---- */
+
+/* What follows "$JS.<domain>.API.", and the subject that it stands for. */
+static const struct {
+	const char *suffix, *subject;
+} domain_subjects[ACCESS_DOMAIN_SUBJECTS] = {
+	{ "INFO", "$JS.API.INFO" },
+	{ "STREAM.>", "$JS.API.STREAM.>" },
+	{ "CONSUMER.>", "$JS.API.CONSUMER.>" },
+	{ "DIRECT.>", "$JS.API.DIRECT.>" },
+	{ "META.>", "$JS.API.META.>" },
+	{ "SERVER.>", "$JS.API.SERVER.>" },
+	{ "ACCOUNT.>", "$JS.API.ACCOUNT.>" },
+	{ "$KV.>", "$KV.>" },
+	{ "$OBJ.>", "$OBJ.>" },
+};
+
+struct str
+access_domain_mapping(const char *domain, size_t i, char source[ACCESS_DOMAIN_SOURCE_MAX])
+{
+	snprintf(source, ACCESS_DOMAIN_SOURCE_MAX, "$JS.%s.API.%s", domain, domain_subjects[i].suffix);
+	return (str_of(domain_subjects[i].subject));
+}
+
+static void
+deny(struct access_list *l, const char *subject)
+{
+	l->at[l->n++] = (struct access_subject){ .subject = str_of(subject) };
+	l->given = true;
+}
+
+void
+access_deny_callout(struct access_permissions *p, bool service)
+{
+	deny(&p->pub_deny, ACCESS_CALLOUT_SUBJECT);
+	if (service)
+		return;
+	deny(&p->pub_deny, "$SYS._INBOX.>");
+	deny(&p->sub_deny, ACCESS_CALLOUT_SUBJECT);
+	deny(&p->sub_deny, "$SYS._INBOX.>");
 }

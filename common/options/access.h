@@ -106,7 +106,11 @@ struct access_import {
 	bool allow_trace;		/* of a stream */
 };
 
+/* Only account JWTs have tiers.  MISSING: there are some, but none for one replica. */
+enum access_tier { ACCESS_TIER_NONE, ACCESS_TIER_R1, ACCESS_TIER_MISSING };
+
 struct access_jetstream {
+	enum access_tier tier;
 	bool enabled; /* false in every account while the server has no JetStream */
 	int64_t max_memory, max_store, max_streams, max_consumers; /* ACCESS_NO_LIMIT */
 	int64_t max_ack_pending, memory_max_stream_bytes, store_max_stream_bytes; /* likewise */
@@ -184,6 +188,16 @@ access_export_of(const struct access *a, const struct access_import *im)
 {
 	return (&a->accounts[im->account].exports[im->export]);
 }
+
+/* access_deny_callout - keeps a user of a callout's account from forging, reading and answering its
+ * requests; the service itself only from forging.  Both deny lists have room for two more. */
+#define ACCESS_CALLOUT_SUBJECT "$SYS.REQ.USER.AUTH"
+void access_deny_callout(struct access_permissions *, bool service);
+
+/* access_domain_mapping - mapping i of a JetStream domain: writes its source, returns its target. */
+#define ACCESS_DOMAIN_SUBJECTS 9u
+#define ACCESS_DOMAIN_SOURCE_MAX (UINT8_MAX + sizeof("$JS..API.CONSUMER.>"))
+struct str access_domain_mapping(const char *domain, size_t i, char source[ACCESS_DOMAIN_SOURCE_MAX]);
 
 /* access_required - whether a client must authenticate at all (accounts.md 7.5). */
 bool access_required(const struct access *);

@@ -23,6 +23,7 @@
 #define COMMON_OPTION_LIST_H
 
 /* clang-format off */
+#define OPTIONS_URL_MAX 4095
 #define OPTION_NS_S 1000000000LL
 #define OPTION_LIST(O) \
 	O(server_name,            STR,    "server_name",                            "",                0,                255,        FRONT | JS | RAFT, NO,   "ServerName", "name of this server")                            \
@@ -41,7 +42,7 @@
 	O(max_subscriptions,      INT,    "max_subscriptions|max_subs",             0,                 INT64_MIN,        INT64_MAX,  FRONT,             NO,   "MaxSubs", "subscriptions a connection")                        \
 	O(max_sub_tokens,         INT,    "max_sub_tokens|max_subscription_tokens", 0,                 1,                255,        FRONT,             NO,   "MaxSubTokens", "tokens of a subscription")                     \
 	O(no_auth_user,           STR,    "no_auth_user",                           "",                0,                65535,      0,                 RULE, "NoAuthUser", "user for those who name none")                   \
-	O(system_account,         STR,    "system_account|system",                  "",                0,                65535,      0,                 RULE, "SystemAccount", "account of the server itself")                \
+	O(system_account,         STR,    "system_account|system",                  "",                0,                65535,      FRONT | KEEPER,    RULE, "SystemAccount", "account of the server itself")                \
 	O(no_system_account,      BOOL,   "no_system_account|no_system|no_sys_acc", 0,                 0,                1,          0,                 NO,   "NoSystemAccount", "make no account $SYS")                      \
 	O(proxy_protocol,         BOOL,   "proxy_protocol",                         0,                 0,                1,          FRONT,             NO,   "ProxyProtocol", "expect a PROXY header from clients")          \
 	O(ping_interval,          DUR,    "ping_interval",                          120 * OPTION_NS_S, INT64_MIN,        INT64_MAX,  FRONT,             LIVE, "PingInterval", "time between server pings")                    \
@@ -52,7 +53,7 @@
 	O(https_port,             INT,    "https_port",                             0,                 -1,               65535,      FRONT,             NO,   "HTTPSPort", "monitoring port with TLS")                        \
 	O(max_control_line,       SIZE,   "max_control_line",                       4096,              INT64_MIN,        INT32_MAX,  FRONT,             LIVE, "MaxControlLine", "bytes of a protocol line")                   \
 	O(max_connect_line,       SIZE,   "max_connect_line",                       0,                 0,                INT32_MAX,  FRONT,             LIVE, "MaxConnectLine", "bytes of a CONNECT line")                    \
-	O(allowed_algorithms,     TAGS,   "allowed_algorithms",                     "",                0,                255,        FRONT,             RULE, "AllowedAlgorithms", "signature algorithms of keys")            \
+	O(allowed_algorithms,     TAGS,   "allowed_algorithms",                     "",                0,                255,        FRONT | KEEPER,    RULE, "AllowedAlgorithms", "signature algorithms of keys")            \
 	O(max_payload,            SIZE,   "max_payload",                            1048576,           INT64_MIN,        INT32_MAX,  FRONT | JS,        LIVE, "MaxPayload", "bytes of a message")                             \
 	O(max_pending,            SIZE,   "max_pending",                            67108864,          INT64_MIN,        INT64_MAX,  FRONT | JS,        NO,   "MaxPending", "bytes waiting for a client")                     \
 	O(no_fast_producer_stall, BOOL,   "no_fast_producer_stall",                 0,                 0,                1,          FRONT,             LIVE, "NoFastProducerStall", "drop for slow clients, stall nobody")   \
@@ -63,7 +64,7 @@
 	O(js_domain,              STR,    "jetstream.domain",                       "",                0,                255,        FRONT | JS,        NO,   "JetStreamDomain", "JetStream domain") \
 	O(js_key,                 STR,    "jetstream.key|jetstream.ek|jetstream.encryption_key", "",                0,                65535,      JS,                RULE, "JetStreamKey", "key of file streams") \
 	O(js_prev_key,            STR,    "jetstream.prev_key|jetstream.prev_ek|jetstream.prev_encryption_key", "",                0,                65535,      JS,                RULE, "JetStreamOldKey", "the key before it") \
-	O(js_cipher,              STR,    "jetstream.cipher",                       "chacha",          0,                6,          JS,                RULE, "JetStreamCipher", "chacha or aes") \
+	O(js_cipher,              STR,    "jetstream.cipher",                       "chacha",          0,                255,        JS,                RULE, "JetStreamCipher", "chacha or aes") \
 	O(js_max_ack_pending,     INT,    "jetstream.limits.max_ack_pending",       0,                 INT64_MIN,        INT64_MAX,  FRONT | JS,        RULE, "JetStreamLimits", "unacknowledged messages a consumer") \
 	O(js_max_request_batch,   INT,    "jetstream.limits.max_request_batch",     0,                 INT64_MIN,        INT64_MAX,  FRONT | JS,        RULE, "JetStreamLimits", "messages of a pull request") \
 	O(js_max_ha_assets,       INT,    "jetstream.limits.max_ha_assets",         0,                 INT64_MIN,        INT64_MAX,  FRONT | JS,        RULE, "JetStreamLimits", "replicated streams and consumers") \
@@ -112,6 +113,30 @@
 	O(lame_duck_duration,     DUR,    "lame_duck_duration",                     120 * OPTION_NS_S, 30 * OPTION_NS_S, INT64_MAX,  FRONT,             NO,   "LameDuckDuration", "time to close all clients in")             \
 	O(lame_duck_grace_period, DUR,    "lame_duck_grace_period",                 10 * OPTION_NS_S,  0,                INT64_MAX,  FRONT,             NO,   "LameDuckGracePeriod", "time before the first is closed")       \
 	O(max_traced_msg_len,     INT,    "max_traced_msg_len",                     0,                 INT64_MIN,        INT64_MAX,  FRONT,             LIVE, "MaxTracedMsgLen", "bytes of a traced payload")                 \
+	O(default_sentinel,       STR,    "default_sentinel",                       "",                0,                1048576,    FRONT,             RULE, "DefaultSentinel", "user JWT of clients that send none") \
+	O(trusted_keys,           TAGS,   "trusted|trusted_keys",                   "",                0,                65535,      FRONT | KEEPER,    NO,   "TrustedKeys", "keys that sign accounts") \
+	O(operators,              TAGS,   "operator|operators|root|roots|root_operator|root_operators", "",                0,                1048576,    FRONT | KEEPER,    RULE, "TrustedOperators", "operator JWTs") \
+	O(resolver,               INT,    "resolver|account_resolver|accounts_resolver", 0,                 0,                4,          FRONT | KEEPER,    RULE, "AccountResolver", "source of account JWTs: enum options_resolver") \
+	O(resolver_url,           STR,    "",                                       "",                0,                OPTIONS_URL_MAX, FRONT,             RULE, "AccountResolver", "of the URL resolver") \
+	O(resolver_ca,            STR,    "resolver_tls",                           "",                0,                33554432,   FRONT,             RULE, "AccountResolver", "its authorities, in PEM") \
+	O(resolver_cert,          STR,    "",                                       "",                0,                33554432,   FRONT,             RULE, "AccountResolver", "its client certificate, in PEM") \
+	O(resolver_key,           STR,    "",                                       "",                0,                33554432,   FRONT,             RULE, "AccountResolver", "the key of that certificate") \
+	O(resolver_dir,           STR,    "",                                       "",                0,                4000,       0,                 RULE, "AccountResolver", "directory of account JWTs") \
+	O(resolver_limit,         INT,    "",                                       0,                 0,                INT64_MAX,  FRONT,             RULE, "AccountResolver", "JWTs in it") \
+	O(resolver_ttl,           DUR,    "",                                       0,                 INT64_MIN,        INT64_MAX,  FRONT,             RULE, "AccountResolver", "time that a cache keeps an unused JWT") \
+	O(resolver_interval,      DUR,    "",                                       0,                 INT64_MIN,        INT64_MAX,  FRONT,             RULE, "AccountResolver", "time between comparisons with other servers") \
+	O(resolver_timeout,       DUR,    "",                                       1900000000,        INT64_MIN,        INT64_MAX,  FRONT,             RULE, "AccountResolver", "time to fetch a JWT") \
+	O(resolver_allow_delete,  BOOL,   "",                                       0,                 0,                1,          FRONT | KEEPER,    RULE, "AccountResolver", "operators may delete accounts") \
+	O(resolver_hard_delete,   BOOL,   "",                                       0,                 0,                1,          FRONT | KEEPER,    RULE, "AccountResolver", "keep no record of a deletion") \
+	O(resolver_preload,       MAP,    "resolver_preload",                       "",                0,                33554432,   FRONT,             RULE, "AccountResolver", "account JWTs by key") \
+	O(pinned_accounts,        TAGS,   "resolver_pinned_accounts",               "",                0,                1048576,    FRONT,             RULE, "AccountResolver", "the only accounts that may connect") \
+	O(callout_issuer,         STR,    "",                                       "",                0,                255,        FRONT,             NO,   "AuthCallout", "key that signs auth callout responses") \
+	O(callout_account,        STR,    "",                                       "$G",              0,                255,        FRONT,             NO,   "AuthCallout", "account of the auth callout") \
+	O(callout_xkey,           STR,    "",                                       "",                0,                255,        FRONT,             NO,   "AuthCallout", "key for which its requests are encrypted") \
+	O(callout_users,          TAGS,   "",                                       "",                0,                1048576,    FRONT,             NO,   "AuthCallout", "users that bypass it") \
+	O(callout_allowed,        TAGS,   "",                                       "",                0,                1048576,    FRONT,             NO,   "AuthCallout", "accounts whose configured users it decides on") \
+	O(server_seed,            STR,    "",                                       "",                0,                255,        FRONT,             RULE, "AuthCallout", "private part of the server id") \
+	O(xkey_seed,              STR,    "",                                       "",                0,                255,        FRONT,             RULE, "AuthCallout", "private part of the server xkey") \
 	O(server_tags,            TAGS,   "server_tags",                            "",                0,                65535,      FRONT,             LIVE, "Tags", "tags of this server")                                  \
 	O(server_metadata,        MAP,    "server_metadata",                        "",                0,                65535,      FRONT,             LIVE, "Metadata", "metadata of this server")                          \
 	O(feature_flags,          MAP,    "feature_flags",                          "",                0,                65535,      0,                 RULE, "FeatureFlags", "the flags as written; the next four follow from it") \
@@ -137,7 +162,8 @@
 /* Blocks and what may stand in them; read by parts of the supervisor of their own. */
 #define OPTION_BLOCK_LIST(B) \
 	B("authorization", "user|username|pass|password|token|timeout|users|default_permissions|" \
-	    "default_permission|permissions|proxy_required") \
+	    "default_permission|permissions|proxy_required|auth_callout|auth_hook") \
+	B("auth_callout", "issuer|account|acc|auth_users|users|xkey|key|allowed_accounts") \
 	B("users", "user|username|pass|password|nkey|permissions|permission|authorization|" \
 	    "allowed_connection_types|connection_types|clients|proxy_required") \
 	B("proxies", "trusted|key|public_key") \
@@ -163,21 +189,6 @@
 	U("prof_block_rate", "profiling")                   \
 	U("connect_error_reports", "clustering")            \
 	U("reconnect_error_reports", "clustering")          \
-	U("default_sentinel", "operators and JWTs")         \
-	U("operator", "operators and JWTs")                 \
-	U("operators", "operators and JWTs")                \
-	U("root", "operators and JWTs")                     \
-	U("roots", "operators and JWTs")                    \
-	U("root_operator", "operators and JWTs")            \
-	U("root_operators", "operators and JWTs")           \
-	U("resolver", "operators and JWTs")                 \
-	U("account_resolver", "operators and JWTs")         \
-	U("accounts_resolver", "operators and JWTs")        \
-	U("resolver_tls", "operators and JWTs")             \
-	U("resolver_preload", "operators and JWTs")         \
-	U("resolver_pinned_accounts", "operators and JWTs") \
-	U("trusted", "operators and JWTs")                  \
-	U("trusted_keys", "operators and JWTs")             \
 	U("ocsp", "OCSP")                                   \
 	U("ocsp_cache", "OCSP")                             \
 	U("cluster", "clustering")                          \

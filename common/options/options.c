@@ -12,7 +12,7 @@
 #include "common/options/tls_options.h"
 
 /* Names of the table's column of roles. */
-enum { FRONT = ROLE_FRONT, JS = ROLE_JS, RAFT = ROLE_RAFT };
+enum { FRONT = ROLE_FRONT, JS = ROLE_JS, RAFT = ROLE_RAFT, KEEPER = ROLE_KEEPER };
 
 #define DEFAULT_BOOL(v) .number = (v)
 #define DEFAULT_INT(v) .number = (v)
@@ -165,6 +165,42 @@ bool
 option_in_bounds(const struct option_row *r, int64_t v)
 {
 	return (v == r->number || (v >= r->min && v <= r->max));
+}
+
+bool
+options_list_has(const char *lines, struct str entry)
+{
+	for (struct str rest = str_of(lines); rest.n > 0 && entry.n > 0;)
+		if (str_eq(str_cut(&rest, '\n'), entry))
+			return (true);
+	return (false);
+}
+
+/* ---- operator mode ---- */
+
+bool
+options_operator_mode(const struct options *o)
+{
+	return (o->operators[0] != '\0' || o->trusted_keys[0] != '\0');
+}
+
+bool
+options_need_keeper(const struct options *o)
+{
+	return (o->resolver == RESOLVER_FULL || o->resolver == RESOLVER_CACHE);
+}
+
+bool
+options_keep_deletions(const struct options *o)
+{
+	return (o->resolver == RESOLVER_FULL && !o->resolver_hard_delete);
+}
+
+bool
+options_account_pinned(const struct options *o, struct str account)
+{
+	return (o->pinned_accounts[0] == '\0' || str_eq(account, str_of(o->system_account)) ||
+	    options_list_has(o->pinned_accounts, account));
 }
 
 /* ---- all of them ---- */
@@ -423,7 +459,7 @@ options_decode(struct options *o, const uint8_t *p, size_t n, struct err *e)
 	if (rd_u32(&in) != stamp())
 		return (err_set(e, "options of another build"));
 	role = rd_u32(&in);
-	if (role != ROLE_FRONT && role != ROLE_JS && role != ROLE_RAFT)
+	if (role != ROLE_FRONT && role != ROLE_JS && role != ROLE_RAFT && role != ROLE_KEEPER)
 		return (err_set(e, "options for nobody"));
 	for (size_t i = 0; i < NROWS; i++)
 		if ((rows[i].roles & role) != 0 && decode_row(&in, o, &rows[i], e) != 0)

@@ -20,6 +20,7 @@
 #include "common/base/str.h"
 
 enum options_policy { POLICY_DEFAULT, POLICY_CLOSE, POLICY_RETRY };
+enum options_resolver { RESOLVER_NONE, RESOLVER_MEMORY, RESOLVER_URL, RESOLVER_FULL, RESOLVER_CACHE };
 
 /*
  * C types of the option types; strings are malloc'ed, never NULL.  TAGS: one a line.  MAP: key TAB
@@ -76,6 +77,14 @@ int options_decode(struct options *, const uint8_t *, size_t, struct err *);
 
 /* options_set_log - from now on this process logs the levels that they ask for. */
 void options_set_log(const struct options *);
+
+/* options_list_has - whether an option of type TAGS has this entry. */
+bool options_list_has(const char *lines, struct str);
+
+bool options_operator_mode(const struct options *);  /* users and accounts are JWTs */
+bool options_need_keeper(const struct options *);    /* the resolver has a directory */
+bool options_keep_deletions(const struct options *); /* in that directory */
+bool options_account_pinned(const struct options *, struct str account); /* or none is */
 
 /* ---- the table, for those that treat all options alike ---- */
 

@@ -15,6 +15,7 @@ static const struct sandbox_row rows[] = {
 	{ ROLE_FRONT, "_natsd",	  SANDBOX_FILES_NONE,  SANDBOX_NET_ACCEPTED },
 	{ ROLE_JS,    "_natsjs",   SANDBOX_FILES_BELOW, SANDBOX_NET_NONE },
 	{ ROLE_RAFT,  "_natsraft", SANDBOX_FILES_BELOW, SANDBOX_NET_NONE },
+	{ ROLE_KEEPER, "_natskeep", SANDBOX_FILES_BELOW, SANDBOX_NET_NONE },
 };
 
 const struct sandbox_row *
@@ -47,7 +48,7 @@ sandbox_users_exist(struct err *e)
 		return (0);
 	for (unsigned i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
 		errno = 0;
-		if (getpwnam(rows[i].user) == NULL)
+		if (rows[i].role != ROLE_KEEPER && getpwnam(rows[i].user) == NULL)
 			return (err_set(e,
 			    "no user %s for %s; this makes all of them: "
 			    "for u in _natsd _natsjs _natsraft; do useradd --system "

@@ -10,6 +10,7 @@
  *	front	    _natsd	empty		none		       accepts, talks	no
  *	js	    _natsjs	its store	below its store	       none		no
  *	raft	    _natsraft	its logs	below its logs	       none		no
+ *	keeper	    its owner	the JWTs	below that directory   none		no
  *
  * As root: the user changes, the root directory too.  Not as root: both are left out, the
  * system-call filter and landlock still apply.  A forbidden call gets EPERM, or kills the process with
@@ -29,6 +30,7 @@ struct sandbox_request {
 	const char *root;     /* root directory as root; NULL: dirs[0], or else an empty one */
 	const int *dirs;      /* files may be used below these; the first is the working directory */
 	unsigned ndirs;
+	bool connects;	      /* it may open IP sockets and connect them, but not listen */
 	bool allow_probe;     /* test builds: fatal calls are refused instead, so that a probe goes on */
 };
 

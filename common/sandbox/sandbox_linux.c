@@ -19,6 +19,7 @@
 #include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
+#include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <unistd.h>
@@ -51,6 +52,7 @@ struct landlock_beneath {
 #define LANDLOCK_FS_REFER (1ULL << 13)	    /* 2 */
 #define LANDLOCK_FS_TRUNCATE (1ULL << 14)   /* 3 */
 #define LANDLOCK_NET_ALL 3ULL		    /* 4: bind and connect of TCP */
+#define LANDLOCK_NET_CONNECT 2ULL
 #define LANDLOCK_FS_IOCTL (1ULL << 15)	    /* 5 */
 #define LANDLOCK_SCOPE_ALL 3ULL		    /* 6: abstract sockets, signals */
 #define LANDLOCK_FS_EXECUTE 1ULL
@@ -147,12 +149,31 @@ renew_death_signal(pid_t parent, struct err *e)
 	return (0);
 }
 
+/* An existing directory is used as it is, even if root owns it: then only the capabilities go. */
+static int
+become_owner(const struct sandbox_request *rq, struct err *e)
+{
+	struct __user_cap_header_struct head = { .version = _LINUX_CAPABILITY_VERSION_3 };
+	struct __user_cap_data_struct none[_LINUX_CAPABILITY_U32S_3] = { { 0 } };
+	char name[] = "the directory's owner";
+	struct stat st;
+
+	if (rq->ndirs == 0 || fstat(rq->dirs[0], &st) != 0)
+		return (err_set(e, "no directory to be confined to"));
+	if (change_root(".", e) != 0 || change_user(
+	    &(struct passwd){ .pw_name = name, .pw_uid = st.st_uid, .pw_gid = st.st_gid }, e) != 0)
+		return (-1);
+	return (syscall(SYS_capset, &head, none) != 0 ? err_sys(e, "drop capabilities") : 0);
+}
+
 static int
 drop_root(const struct sandbox_row *row, const struct sandbox_request *rq, struct err *e)
 {
 	pid_t parent = getppid();
 	struct passwd *pw;
 
+	if (row->role == ROLE_KEEPER)
+		return (become_owner(rq, e) != 0 ? -1 : renew_death_signal(parent, e));
 	errno = 0;
 	if ((pw = getpwnam(row->user)) == NULL)
 		return (err_set(e, "no user %s", row->user));
@@ -213,6 +234,8 @@ landlock_enter(const struct sandbox_row *row, const struct sandbox_request *rq, 
 	if (version < 1)
 		return (0); /* a kernel without it; sandbox_describe says so */
 	a = landlock_handled(version);
+	if (rq->connects)
+		a.net &= ~LANDLOCK_NET_CONNECT;
 	size = version >= 6 ? sizeof(a) : version >= 4 ? 2 * sizeof(uint64_t) : sizeof(uint64_t);
 	if ((set = (int)syscall(LANDLOCK_CREATE_RULESET, &a, size, 0)) == -1)
 		return (err_sys(e, "landlock: rules"));
@@ -311,6 +334,18 @@ allow_narrow(scmp_filter_ctx f)
 }
 
 static int
+allow_connecting(scmp_filter_ctx f)
+{
+	static const scmp_datum_t families[] = { AF_INET, AF_INET6 };
+	int rc = seccomp_rule_add(f, SCMP_ACT_ALLOW, SCMP_SYS(connect), 0);
+
+	for (unsigned i = 0; i < 2 && rc == 0; i++)
+		rc = seccomp_rule_add(f, SCMP_ACT_ALLOW, SCMP_SYS(socket), 2,
+		    SCMP_A0(SCMP_CMP_EQ, families[i], 0), SCMP_A2(SCMP_CMP_EQ, 0, 0));
+	return (rc);
+}
+
+static int
 filter_fill(scmp_filter_ctx f, const struct sandbox_row *row, bool probes)
 {
 	int rc;
@@ -330,7 +365,7 @@ filter_fill(scmp_filter_ctx f, const struct sandbox_row *row, bool probes)
 }
 
 static int
-seccomp_enter(const struct sandbox_row *row, bool probes, struct err *e)
+seccomp_enter(const struct sandbox_row *row, const struct sandbox_request *rq, struct err *e)
 {
 	scmp_filter_ctx f = seccomp_init(SCMP_ACT_ERRNO(EPERM));
 	int rc;
@@ -339,7 +374,8 @@ seccomp_enter(const struct sandbox_row *row, bool probes, struct err *e)
 		return (err_set(e, "system-call filter: no memory"));
 	/* Threads that a sanitizer's runtime has made by now are confined with us. */
 	if ((rc = seccomp_attr_set(f, SCMP_FLTATR_CTL_TSYNC, 1)) == 0 &&
-	    (rc = filter_fill(f, row, probes)) == 0)
+	    (rc = filter_fill(f, row, rq->allow_probe)) == 0 &&
+	    (!rq->connects || (rc = allow_connecting(f)) == 0))
 		rc = seccomp_load(f);
 	seccomp_release(f);
 	if (rc != 0) {
@@ -373,7 +409,7 @@ sandbox_enter(const struct sandbox_request *rq, struct err *e)
 	if (sandbox_separates_users() && drop_root(row, rq, e) != 0)
 		return (err_wrap(e, "sandbox"));
 	if (trap_install(e) != 0 || no_new_rights(e) != 0 || landlock_enter(row, rq, e) != 0 ||
-	    seccomp_enter(row, rq->allow_probe, e) != 0)
+	    seccomp_enter(row, rq, e) != 0)
 		return (err_wrap(e, "sandbox"));
 	return (0);
 }

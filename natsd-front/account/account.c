@@ -20,7 +20,9 @@ account_link(struct accounts *all, struct account *a)
 	struct account **bucket = bucket_of(all, str_of(a->name));
 
 	a->name_next = *bucket;
+	pthread_mutex_lock(&all->lock);
 	*bucket = a;
+	pthread_mutex_unlock(&all->lock);
 }
 
 static struct account *
@@ -62,6 +64,7 @@ int
 accounts_init(struct accounts *all, struct qsbr *qsbr)
 {
 	all->qsbr = qsbr;
+	pthread_mutex_init(&all->lock, NULL);
 	all->by_id = calloc(ACCOUNTS_MAX, sizeof(*all->by_id)); /* touched as far as used */
 	all->by_name = calloc(NAME_BUCKETS, sizeof(struct account *));
 	if (all->by_id == NULL || all->by_name == NULL)
@@ -97,6 +100,17 @@ find(const struct accounts *all, struct str name)
 		if (str_eq(str_of(a->name), name))
 			return (a);
 	return (NULL);
+}
+
+struct account *
+accounts_find(struct accounts *all, struct str name)
+{
+	struct account *a;
+
+	pthread_mutex_lock(&all->lock);
+	a = find(all, name);
+	pthread_mutex_unlock(&all->lock);
+	return (a);
 }
 
 static uint32_t

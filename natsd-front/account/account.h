@@ -37,14 +37,17 @@ struct account {
 	_Atomic uint64_t slow_minute; /* slow_event.c: second in which it began, slow consumers since */
 	_Atomic uint32_t responses; /* that it owes to other accounts */
 	struct export_latency *_Atomic latencies;
-	struct account *name_next; /* main only: same bucket */
+	struct claimed *claimed; /* its JWT (claimed.h); NULL: none */
+	atomic_bool in_service;	 /* that JWT has reached all workers and natsd-js */
+	struct account *name_next; /* same bucket */
 	char name[ACCOUNT_NAME_MAX + 1];
 };
 
 struct accounts {
 	struct account *global, *system; /* $G, and the system account, usually $SYS */
 	struct account *_Atomic *by_id;	 /* [ACCOUNTS_MAX] */
-	struct account **by_name;	 /* hash buckets; main thread only */
+	struct account **by_name;	 /* hash buckets */
+	pthread_mutex_t lock; /* of by_name and account.claimed; the main thread reads without it */
 	_Atomic uint32_t highest;	 /* of the numbers in use */
 	struct account_table *table;	 /* the source of numbers; NULL in tests */
 	struct qsbr *qsbr;
@@ -57,6 +60,9 @@ void accounts_free(struct accounts *);
 /* accounts_get - by number; NULL: there is none.  accounts_each - calls fn for each.  Any thread. */
 struct account *accounts_get(const struct accounts *, uint32_t id);
 void accounts_each(const struct accounts *, void (*fn)(struct account *, void *), void *);
+
+/* accounts_find - by name; NULL: there is none.  Any thread. */
+struct account *accounts_find(struct accounts *, struct str name);
 
 /* accounts_named - finds or makes the account.  NULL: the reason.  Main thread only. */
 struct account *accounts_named(struct accounts *, struct str name, struct err *);

@@ -12,6 +12,7 @@
 #include "natsd-front/auth/auth_table.h"
 #include "natsd-front/account/settings.h"
 #include "natsd-front/tls/context.h"
+#include "common/jwt/trust.h"
 
 
 struct settings_count {
@@ -140,17 +141,33 @@ lower_limit(int64_t a, int64_t b)
 	return (a < b ? a : b);
 }
 
-static void
-account_limits(struct account_settings *to, const struct access_account *said,
+void
+account_settings_lower(struct account_settings *to, int64_t max_payload, int64_t max_subs)
+{
+	int64_t payload = lower_limit(max_payload, to->max_payload);
+
+	to->max_payload = payload > INT32_MAX ? INT32_MAX : (int32_t)payload;
+	if (subs_limit(max_subs) < to->max_subs)
+		to->max_subs = subs_limit(max_subs);
+}
+
+void
+account_settings_limit(struct account_settings *to, const struct access_account *said,
     const struct settings *s)
 {
-	int64_t payload = lower_limit(said->max_payload, s->max_payload);
-	uint32_t subs = subs_limit(said->max_subs);
-
 	to->said = said;
 	to->max_conns = said->max_conns;
-	to->max_payload = payload > INT32_MAX ? INT32_MAX : (int32_t)payload;
-	to->max_subs = subs < s->max_subs ? subs : s->max_subs;
+	to->max_payload = s->max_payload;
+	to->max_subs = s->max_subs;
+	account_settings_lower(to, said->max_payload, said->max_subs);
+}
+
+const struct account_settings *
+settings_account(const struct settings *s, struct str name)
+{
+	uint32_t i = access_find_account(s->o.access, name);
+
+	return (i == ACCESS_NO_ACCOUNT ? NULL : &s->accounts[i]);
 }
 
 static int
@@ -187,13 +204,21 @@ settings_access(struct settings *s, struct err *e)
 	const struct access *a = s->o.access;
 	size_t i;
 
+	if ((s->trust = malloc(sizeof(*s->trust))) == NULL)
+		return (err_set(e, "no memory"));
+	if (trust_init(s->trust, &s->o, e) != 0)
+		return (-1);
 	s->auth = auth_table_new(a, maps_certificates(&s->o), e);
 	if (s->auth == NULL)
 		return (-1);
+	s->auth->by_jwt = options_operator_mode(&s->o);
+	s->auth->nonce |= s->auth->by_jwt;
+	if (!s->auth->required && (s->auth->by_jwt || s->o.callout_issuer[0] != '\0'))
+		s->auth->required = s->auth->says_required = true;
 	if ((s->accounts = calloc(a->naccounts, sizeof(*s->accounts))) == NULL)
 		return (err_set(e, "no memory for accounts"));
 	for (i = 0; i < a->naccounts; i++) {
-		account_limits(&s->accounts[i], &a->accounts[i], s);
+		account_settings_limit(&s->accounts[i], &a->accounts[i], s);
 		if (account_mappings(&s->accounts[i], &a->accounts[i], e) != 0)
 			return (-1);
 	}
@@ -214,6 +239,9 @@ settings_free(struct settings *s)
 	for (i = 0; s->accounts != NULL && i < s->o.access->naccounts; i++)
 		mappings_free(s->accounts[i].mappings);
 	free(s->accounts);
+	if (s->trust != NULL)
+		trust_free(s->trust);
+	free(s->trust);
 	options_free(&s->o);
 	free(s->info_tail);
 	free(s->count);

@@ -50,6 +50,7 @@ struct listener_settings {
 struct settings {
 	struct settings_count *count; /* of the references to it */
 	struct options o;
+	struct trust *trust;
 	struct auth_table *auth;
 	struct account_settings *accounts; /* [o.access->naccounts]; [0] is $G */
 	struct imports *imports; /* NULL: none.  For workers only: see imports_open() */
@@ -73,6 +74,15 @@ struct settings {
  */
 struct settings *settings_new(const uint8_t *p, size_t n, struct err *);
 int settings_bind(struct settings *, struct accounts *, struct err *);
+
+/* settings_account - a configured account by name; NULL: there is none. */
+const struct account_settings *settings_account(const struct settings *, struct str name);
+
+/* account_settings_limit - to what the account and the server allow.
+ * account_settings_lower - further, for one user; a negative limit is none. */
+void account_settings_limit(struct account_settings *, const struct access_account *,
+    const struct settings *);
+void account_settings_lower(struct account_settings *, int64_t max_payload, int64_t max_subs);
 
 /* settings_hold - one more reference; settings_release - one less, NULL is fine.  Any thread. */
 const struct settings *settings_hold(const struct settings *);

@@ -179,7 +179,9 @@ auth_decide(const struct auth_table *t, const struct auth_creds *c, const struct
 	*d = (struct auth_decision){ .verdict = AUTH_ACCEPT };
 	if (!check_proxy(t, c, f, d) || !t->required)
 		return;
-	if (find_nkey(t, c, d) || find_user(t, c, f, d))
+	if (t->by_jwt)
+		d->verdict = AUTH_JWT;
+	else if (find_nkey(t, c, d) || find_user(t, c, f, d))
 		check_found(t, c, f, d);
 	else
 		check_single(t, c, f, d);

@@ -33,6 +33,7 @@ enum auth_verdict {
 	AUTH_REFUSE,
 	AUTH_BCRYPT, /* accept when creds.pass or creds.token fits the hash in proof */
 	AUTH_NKEY,   /* accept when sig is that of the nonce by the user's key */
+	AUTH_JWT,    /* conn/auth_jwt.h decides */
 };
 
 struct auth_decision {

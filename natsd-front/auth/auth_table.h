@@ -37,6 +37,7 @@ struct auth_proxy { /* a trusted one */
 struct auth_table {
 	const struct access *access;
 	bool required;			  /* clients must authenticate */
+	bool by_jwt;			  /* and only user JWTs count */
 	bool nonce;			  /* INFO has a nonce: somebody may sign it */
 	struct auth_proxy *proxies;
 	size_t nproxies;

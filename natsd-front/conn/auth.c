@@ -19,6 +19,7 @@
 #include "natsd-front/conn/conn_ws.h"
 #include "natsd-front/base/text.h"
 #include "natsd-front/tls/tls.h"
+#include "natsd-front/conn/auth_jwt.h"
 
 #define NONCE_BYTES 11
 #define NONCE_TEXT BASE64_URL_TEXT(NONCE_BYTES)
@@ -92,13 +93,15 @@ auth_settle(struct conn *c)
 	struct auth *a = c->auth;
 
 	a->connecting = false;
-	if (!says_anything(&a->said) && a->nonce[0] == '\0')
+	json_text_wipe(&a->said.jwt); /* the login has its copy */
+	if (c->jwt == NULL && !says_anything(&a->said) && a->nonce[0] == '\0')
 		auth_free(c);
 }
 
 void
 auth_free(struct conn *c)
 {
+	auth_jwt_free(c);
 	if (c->auth == NULL)
 		return;
 	connect_options_free(&c->auth->said);
@@ -118,13 +121,18 @@ const char *
 auth_shown(const struct conn *c)
 {
 	const struct connect_options *o = c->auth == NULL ? NULL : &c->auth->said;
+	const struct login *l = auth_jwt_login(c);
 
 	if (o == NULL)
 		return ("");
+	if (l != NULL && l->by_callout && l->name[0] != '\0')
+		return (l->name);
 	if (o->nkey.n != 0)
 		return (o->nkey.p);
 	if (o->user.n != 0)
 		return (o->user.p);
+	if (l != NULL && (auth_jwt_claims(c) != NULL || o->auth_token.n == 0))
+		return (l->key);
 	return (o->auth_token.n != 0 ? "[REDACTED]" : "");
 }
 
@@ -137,6 +145,8 @@ auth_text(const struct conn *c, char out[AUTH_TEXT_MAX])
 
 	if (o != NULL && o->nkey.n != 0)
 		kind = "Nkey ";
+	else if (auth_jwt_login(c) != NULL && shown == auth_jwt_login(c)->key)
+		kind = "JWT User ";
 	else if (o != NULL && o->user.n == 0 && o->auth_token.n != 0)
 		kind = "Token ";
 	n = strlen(kind);
@@ -145,10 +155,12 @@ auth_text(const struct conn *c, char out[AUTH_TEXT_MAX])
 	return (out);
 }
 
-bool
-auth_signed(const struct conn *c)
+const char *
+auth_issuer(const struct conn *c)
 {
-	return (c->auth != NULL && c->auth->has_signed);
+	if (auth_jwt_claims(c) != NULL)
+		return (auth_jwt_login(c)->issuer);
+	return (c->auth != NULL && c->auth->has_signed ? c->account->name : "");
 }
 
 const char *
@@ -223,6 +235,10 @@ auth_late(struct conn *c)
 		conn_close(c, REASON_MAX_SUBSCRIPTIONS);
 		return;
 	}
+	if (c->jwt != NULL) {
+		auth_jwt_late(c);
+		return;
+	}
 	conn_log_seldom(c, LOG_LVL_DEBUG, "Authentication Timeout");
 	conn_err(c, "Authentication Timeout");
 	conn_close(c, REASON_AUTH_TIMEOUT);
@@ -230,8 +246,8 @@ auth_late(struct conn *c)
 
 /* ---- deciding ---- */
 
-static void
-refuse_for(struct conn *c, enum reason reason)
+void
+auth_refuse_for(struct conn *c, enum reason reason)
 {
 	char text[AUTH_TEXT_MAX];
 
@@ -246,7 +262,7 @@ refuse_for(struct conn *c, enum reason reason)
 void
 auth_refuse(struct conn *c)
 {
-	refuse_for(c, REASON_AUTH_FAILURE);
+	auth_refuse_for(c, REASON_AUTH_FAILURE);
 }
 
 static void
@@ -300,19 +316,88 @@ take_user(struct conn *c, const struct auth_decision *d)
 	return (say(&o->user, d->user->name));
 }
 
+static bool
+is_connecting(const struct conn *c)
+{
+	return (c->auth != NULL && c->auth->connecting);
+}
+
+/* Whether the configured auth callout has the last word.  passed: the credentials were right. */
+static bool
+is_delegated(const struct conn *c, const struct auth_user *u, bool passed)
+{
+	const struct auth_table *t = &conn_listener(c)->auth;
+	const struct options *o = &c->worker->settings->o;
+	bool single = u == NULL && t->token.n == 0 && str_eq(t->user, creds_of(c).user);
+
+	if (o->callout_issuer[0] == '\0' || (single && options_list_has(o->callout_users, t->user)))
+		return (false);
+	if (u == NULL)
+		return (true);
+	if (options_list_has(o->callout_users, u->name))
+		return (false);
+	return (!passed || u->said->account == 0 || o->callout_allowed[0] == '\0' ||
+	    options_list_has(o->callout_allowed, o->access->accounts[u->said->account].name));
+}
+
+/* Only a CONNECT can wait for the callout. */
+static enum auth_result
+delegate(struct conn *c)
+{
+	const struct settings *s = c->worker->settings;
+	const struct account_settings *where = settings_account(s, str_of(s->o.callout_account));
+
+	if (where != NULL && is_connecting(c))
+		c->worker->hooks->callout(c, where->account);
+	else
+		auth_refuse(c);
+	return (c->state == CONN_CLOSING ? AUTH_OVER : AUTH_LATER);
+}
+
+static enum auth_result
+refuse_or_delegate(struct conn *c, const struct auth_user *u, enum reason reason)
+{
+	if (reason == REASON_AUTH_FAILURE && is_delegated(c, u, false))
+		return (delegate(c));
+	auth_refuse_for(c, reason);
+	return (AUTH_OVER);
+}
+
 static enum auth_result
 accept_as(struct conn *c, const struct auth_decision *d)
 {
 	if (take_user(c, d) != 0) {
-		refuse_for(c, REASON_AUTH_FAILURE);
+		auth_refuse_for(c, REASON_AUTH_FAILURE);
 		return (AUTH_OVER);
 	}
 	if (!auth_bind(c, d->user))
 		return (AUTH_OVER);
+	if (is_delegated(c, d->user, true))
+		return (delegate(c));
 	if (c->auth != NULL)
 		c->auth->has_signed = d->user != NULL && d->user->is_nkey;
 	c->kind->authenticated(c);
 	return (AUTH_DONE);
+}
+
+void
+auth_pause(struct conn *c)
+{
+	if (c->state != CONN_OPEN)
+		return;
+	conn_pause(c, CONN_PAUSE_AUTH, (struct mono){ 0 });
+	c->state = CONN_AUTHENTICATING;
+}
+
+void
+auth_resume(struct conn *c)
+{
+	if (c->state == CONN_CLOSING)
+		return;
+	c->state = CONN_OPEN;
+	if (c->auth->connecting)
+		c->kind->connected(c);
+	conn_resume(c, CONN_PAUSE_AUTH);
 }
 
 static void on_answer(const struct auth_job *, struct worker *);
@@ -326,19 +411,11 @@ ask_helper(struct conn *c, const struct auth_decision *d)
 		a->job = auth_job_start(c, d, auth_nonce(c), on_answer);
 	if (a == NULL || a->job == NULL) {
 		conn_log(c, LOG_LVL_WARN, "too many connections wait for authentication");
-		refuse_for(c, REASON_AUTH_FAILURE);
+		auth_refuse_for(c, REASON_AUTH_FAILURE);
 		return (AUTH_OVER);
 	}
-	if (c->state == CONN_OPEN)
-		conn_pause(c, CONN_PAUSE_AUTH, (struct mono){ 0 });
-	c->state = CONN_AUTHENTICATING;
+	auth_pause(c);
 	return (AUTH_LATER);
-}
-
-static bool
-is_connecting(const struct conn *c)
-{
-	return (c->auth != NULL && c->auth->connecting);
 }
 
 /* It is there already, with subscriptions, and would be in another account now. */
@@ -392,8 +469,10 @@ evaluate(struct conn *c, struct str proven)
 		if (d.why != NULL)
 			conn_log(c, LOG_LVL_DEBUG, "%s", d.why);
 		auth_repoint(c, NULL);
-		refuse_for(c, d.reason);
-		return (AUTH_OVER);
+		return (refuse_or_delegate(c, d.user, d.reason));
+	case AUTH_JWT:
+		auth_jwt_connect(c);
+		return (c->state == CONN_CLOSING ? AUTH_OVER : AUTH_LATER);
 	case AUTH_BCRYPT:
 	case AUTH_NKEY:
 		if (proven.n != 0 && str_eq(proven, d.proof))
@@ -433,15 +512,19 @@ auth_connect(struct conn *c)
 		return (AUTH_OVER);
 	}
 	auth_bind_global(c);
+	auth_jwt_free(c);
 	return (evaluate(c, STR_NONE));
 }
 
 static void
 refuse_wrong(struct conn *c, bool proxy)
 {
+	struct auth_decision d;
+
+	decide(c, c->worker->settings, &d);
 	if (proxy)
 		conn_log(c, LOG_LVL_DEBUG, "%s", AUTH_PROXY_WHY);
-	refuse_for(c, proxy ? REASON_PROXY_NOT_TRUSTED : REASON_AUTH_FAILURE);
+	(void)refuse_or_delegate(c, d.user, proxy ? REASON_PROXY_NOT_TRUSTED : REASON_AUTH_FAILURE);
 }
 
 /* The settings may be others than those that it was found by. */
@@ -472,10 +555,7 @@ on_answer(const struct auth_job *job, struct worker *w)
 		take_proxy(c, auth_job_proof(job));
 	if (evaluate(c, fits && !auth_job_is_proxy(job) ? auth_job_proof(job) : STR_NONE) != AUTH_DONE)
 		return;
-	c->state = CONN_OPEN;
-	if (c->auth->connecting)
-		c->kind->connected(c);
-	conn_resume(c, CONN_PAUSE_AUTH);
+	auth_resume(c);
 }
 
 void
@@ -487,7 +567,7 @@ auth_first(struct conn *c, uint8_t first)
 	if (first == 'C' || first == 'c')
 		return;
 	u = auth_decide_first(&conn_listener(c)->auth, conn_access_type(c));
-	if (u == NULL)
+	if (u == NULL || is_delegated(c, u, true))
 		return;
 	c->due_at = (struct mono){ 0 };
 	d.user = u;
@@ -545,13 +625,15 @@ auth_reload(struct conn *c, const struct settings *old, bool changed)
 {
 	bool waits = c->parser.connect_only && (c->flags & CONN_CONNECTED) == 0;
 
-	if (!changed) {
+	if (c->jwt != NULL && (c->state == CONN_CLOSING || !lost_proxy(c))) {
+		auth_jwt_reload(c, old, changed);
+	} else if (!changed) {
 		auth_repoint_same(c, old);
 	} else if (c->state == CONN_CLOSING) {
 		auth_repoint(c, NULL);
 	} else if (lost_proxy(c)) {
 		auth_repoint(c, NULL);
-		refuse_for(c, REASON_PROXY_NOT_TRUSTED);
+		auth_refuse_for(c, REASON_PROXY_NOT_TRUSTED);
 	} else if (waits) {
 		reload_waiting(c);
 	} else if (c->state == CONN_AUTHENTICATING && is_connecting(c)) {

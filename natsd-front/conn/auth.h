@@ -18,6 +18,7 @@
 #include <stdint.h>
 
 #include "common/base/str.h"
+#include "natsd-front/base/reasons.h"
 
 struct conn;
 struct connect_options;
@@ -49,6 +50,11 @@ void auth_settle(struct conn *);
 
 /* auth_refuse - it may not: the error, the log line, the end. */
 void auth_refuse(struct conn *);
+void auth_refuse_for(struct conn *, enum reason);
+
+/* auth_pause - it is not read while somebody else decides.  auth_resume - it has been let in. */
+void auth_pause(struct conn *);
+void auth_resume(struct conn *);
 
 /* auth_first - its first operation, which begins with this byte, is not CONNECT though one is
  * expected: it becomes no_auth_user, if it may. */
@@ -63,8 +69,8 @@ void auth_late(struct conn *);
  */
 void auth_reload(struct conn *, const struct settings *old, bool changed);
 
-/* auth_signed - an nkey user was let in: monitoring names its account as issuer. */
-bool auth_signed(const struct conn *);
+/* auth_issuer - the key that signed its JWT, or the account of an nkey user; "": neither. */
+const char *auth_issuer(const struct conn *);
 
 /* auth_unread_* - the client's own words of a CONNECT that is not done with, or was refused; NULL: it
  * said none.  Borrowed. */

@@ -96,7 +96,20 @@ auth_limit(struct conn *c)
 bool
 auth_bind(struct conn *c, const struct auth_user *u)
 {
-	const struct account_settings *to = limits_of(c, u);
+	return (auth_bind_to(c, limits_of(c, u), u));
+}
+
+void
+auth_rebind(struct conn *c, const struct account_settings *to, const struct auth_user *u)
+{
+	point_at(c, to, u);
+	if (c->subs.used > to->max_subs || to->max_subs == 0)
+		check_subs(c);
+}
+
+bool
+auth_bind_to(struct conn *c, const struct account_settings *to, const struct auth_user *u)
+{
 	uint32_t others;
 
 	auth_unbind(c);

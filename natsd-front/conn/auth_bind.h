@@ -7,6 +7,7 @@
 
 #include <stdbool.h>
 
+struct account_settings;
 struct auth_user;
 struct conn;
 struct settings;
@@ -29,5 +30,10 @@ void auth_unbind(struct conn *);
  */
 void auth_repoint(struct conn *, const struct auth_user *);
 void auth_repoint_same(struct conn *, const struct settings *old);
+
+/* For a user that is not in the settings; both must outlive the binding.  auth_bind_to - as
+ * auth_bind().  auth_rebind - other limits and permissions in the same account. */
+bool auth_bind_to(struct conn *, const struct account_settings *, const struct auth_user *);
+void auth_rebind(struct conn *, const struct account_settings *, const struct auth_user *);
 
 #endif

@@ -94,6 +94,7 @@ struct conn {
 	const struct account_settings *limits; /* of its account; these two, and user, belong to */
 	const struct auth_user *user;	       /* worker->settings.  NULL: nobody of a list */
 	struct auth *auth;   /* what it said of itself; NULL: nothing */
+	struct auth_jwt *jwt; /* NULL, or the owner of permit, limits and user (auth_jwt.h) */
 	struct grants *grants; /* NULL: none needed yet */
 	struct handle handle;
 	uint64_t cid;

@@ -39,7 +39,7 @@ deliver_has_interest(struct worker *w, struct account *a, const struct interest_
 	struct trie_result r = { .subs = NULL };
 	bool found = false;
 
-	if (!q->exact && w->settings->imports == NULL)
+	if (!q->exact && w->settings->imports == NULL && w->claimed_imports == NULL)
 		return (trie_has(a->trie, q->subject));
 	if (trie_match(a->trie, q->subject, &r) != 0)
 		r.total = 0;

@@ -22,14 +22,22 @@ void
 own_msg_publish(struct worker *w, struct account *a, struct str subject, const struct buf *body,
     size_t hdr)
 {
-	char line[MSG_LINE_MAX(0)];
+	(void)own_msg_request(w, a, subject, STR_NONE, body, hdr);
+}
+
+bool
+own_msg_request(struct worker *w, struct account *a, struct str subject, struct str reply,
+    const struct buf *body, size_t hdr)
+{
+	char line[MSG_LINE_MAX(OWN_MSG_REPLY_MAX)];
 	struct msg m = { .subject = subject, .body = buf_str(body), .hdr = (uint32_t)hdr };
 	size_t n = body->len - 2;
 
 	m.source = a->id == ACCOUNT_SYSTEM ? MSG_FROM_SYSTEM : MSG_FROM_ACCOUNT;
 	m.body.n = n;
-	m.line = (struct str){ line, msg_line_write(line, STR_NONE, hdr, n) };
-	deliver(w, a, &m, NULL);
+	m.reply = reply;
+	m.line = (struct str){ line, msg_line_write(line, reply, hdr, n) };
+	return (deliver(w, a, &m, NULL) == DELIVER_TAKEN);
 }
 
 /* ---- at the end of a turn ---- */

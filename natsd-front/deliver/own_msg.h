@@ -18,6 +18,11 @@ struct worker;
 void own_msg_publish(struct worker *, struct account *, struct str subject, const struct buf *body,
     size_t hdr);
 
+/* own_msg_request - the same with a reply subject, which may be empty.  False: nobody took it. */
+#define OWN_MSG_REPLY_MAX 160
+bool own_msg_request(struct worker *, struct account *, struct str subject, struct str reply,
+    const struct buf *body, size_t hdr);
+
 /*
  * own_msg_later - the same, from wherever in a turn it is found out, even in deliver(): it goes when the
  * turn ends, or the next one.  The bytes of body change hands, also when that fails for lack of memory:

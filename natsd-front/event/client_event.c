@@ -9,6 +9,7 @@
 #include "natsd-front/conn/conn.h"
 #include "natsd-front/event/event.h"
 #include "natsd-front/deliver/own_msg.h"
+#include "natsd-front/conn/auth_jwt.h"
 
 #define SUBJECT_MAX (ACCOUNT_NAME_MAX + 128) /* a server's id is shorter than that */
 #define CONNECTED "io.nats.server.advisory.v1.client_connect"
@@ -39,6 +40,16 @@ identity_json(struct json_out *j, const struct conn *c, struct str via)
 	json_kstr_oe(j, "ver", label(l == NULL ? NULL : l->version, auth_unread_version(c)));
 }
 
+static void
+claims_json(struct json_out *j, const struct conn *c, bool even_bearer, struct str name_tag)
+{
+	json_kstr_oe(j, "jwt", auth_jwt_token(c, even_bearer));
+	json_kstr_oe(j, "issuer_key", str_of(auth_issuer(c)));
+	json_kstr_oe(j, "name_tag", name_tag);
+	if (auth_jwt_login(c) != NULL)
+		strs_write(j, "tags", auth_jwt_login(c)->user.jwt.tags);
+}
+
 struct str
 client_event_requester(const struct worker *w, const struct requester *r, struct buf *scratch)
 {
@@ -60,8 +71,8 @@ client_event_requester(const struct worker *w, const struct requester *r, struct
 	if (r->details || r->server)
 		json_kstr(&j, "server", str_of(server));
 	if (c != NULL && r->details) {
-		if (auth_signed(c))
-			json_kstr(&j, "issuer_key", str_of(c->account->name));
+		claims_json(&j, c, false,
+		    auth_jwt_login(c) == NULL ? STR_NONE : auth_jwt_login(c)->user.jwt.name);
 		json_kstr(&j, "kind", STR("Client"));
 		json_kstr(&j, "client_type", str_of(conn_type_name(c)));
 	}
@@ -71,7 +82,7 @@ client_event_requester(const struct worker *w, const struct requester *r, struct
 }
 
 static void
-client_json(struct json_out *j, const struct conn *c, bool over)
+client_json(struct json_out *j, const struct conn *c, bool over, bool to_system)
 {
 	json_key(j, "client");
 	json_object_begin(j);
@@ -80,9 +91,7 @@ client_json(struct json_out *j, const struct conn *c, bool over)
 		json_ki64_oe(j, "rtt", c->rtt_ns);
 		json_ktime(j, "stop", wall_now(), true);
 	}
-	if (auth_signed(c))
-		json_kstr(j, "issuer_key", str_of(c->account->name));
-	json_kstr(j, "name_tag", str_of(c->account->name));
+	claims_json(j, c, to_system, auth_jwt_account_tag(c));
 	json_kstr(j, "kind", STR("Client"));
 	json_kstr(j, "client_type", str_of(conn_type_name(c)));
 	json_object_end(j);
@@ -96,6 +105,15 @@ flow_json(struct json_out *j, const char *key, uint64_t msgs, uint64_t bytes)
 	json_ku64(j, "msgs", msgs);
 	json_ku64(j, "bytes", bytes);
 	json_object_end(j);
+}
+
+/* The account of an auth callout is told why that failed. */
+static const char *
+reason_for(const struct conn *c, const struct account *to)
+{
+	if (c->jwt != NULL && c->jwt->callout == to && c->jwt->refusal != NULL)
+		return (c->jwt->refusal);
+	return (reason_text((enum reason)c->reason));
 }
 
 /* In an account, if somebody listens there; the subject: "<head><name><tail>". */
@@ -112,11 +130,11 @@ tell(struct conn *c, struct account *to, const char *head, const char *name, con
 	if (!own_msg_wanted(w, to, str_of(subject)))
 		return;
 	event_begin(&j, &body, w, over ? DISCONNECTED : CONNECTED);
-	client_json(&j, c, over);
+	client_json(&j, c, over, to->id == ACCOUNT_SYSTEM);
 	if (over) {
 		flow_json(&j, "sent", c->in_msgs, c->in_bytes);
 		flow_json(&j, "received", c->out_msgs, c->out_bytes);
-		json_kstr(&j, "reason", str_of(reason_text((enum reason)c->reason)));
+		json_kstr(&j, "reason", str_of(reason_for(c, to)));
 	}
 	if (event_end(&j) == 0)
 		own_msg_later(w, to, str_of(subject), &body);
@@ -144,7 +162,8 @@ client_event_end(struct conn *c)
 
 	if (was_refused(c)) {
 		tell(c, system, "$SYS.SERVER.", c->worker->settings->o.server_id, ".CLIENT.AUTH.ERR");
-		tell(c, c->account, "$SYS.ACCOUNT", "", ".CLIENT.AUTH.ERR");
+		tell(c, c->jwt != NULL && c->jwt->callout != NULL ? c->jwt->callout : c->account,
+		    "$SYS.ACCOUNT", "", ".CLIENT.AUTH.ERR");
 	}
 	tell(c, system, "$SYS.ACCOUNT.", c->account->name, ".DISCONNECT");
 }

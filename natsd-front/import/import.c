@@ -39,8 +39,8 @@ subscribe(struct imports *all, enum import_kind kind, struct account *a, struct 
 	return (&all->at[all->n++]);
 }
 
-static bool
-open_responses(struct imports *all, struct account *a)
+bool
+imports_respond(struct imports *all, struct account *a)
 {
 	char filter[REPLY_SUBJECT_MAX];
 
@@ -65,12 +65,11 @@ open_transforms(struct import *im)
 	return (to_local != NULL && to_remote != NULL);
 }
 
-static bool
-open_one(struct settings *s, const struct account_settings *importer, const struct access_import *c)
+bool
+imports_add(struct imports *all, const struct account_settings *importer,
+    const struct account_settings *exporter, const struct access_import *c,
+    const struct access_export *x)
 {
-	const struct access_export *x = access_export_of(s->o.access, c);
-	const struct account_settings *exporter = &s->accounts[c->account];
-	struct imports *all = s->imports;
 	struct import *im = x->service ? subscribe(all, IMPORT_SERVICE, importer->account, c->local)
 				       : subscribe(all, IMPORT_STREAM, exporter->account, c->remote);
 
@@ -90,7 +89,29 @@ open_one(struct settings *s, const struct account_settings *importer, const stru
 	    (im->latency = account_track_latency(exporter->account, x->subject)) == NULL)
 		return (false);
 	/* The importer responds too when a response has a reply subject. */
-	return (open_responses(all, exporter->account) && open_responses(all, importer->account));
+	return (imports_respond(all, importer->account));
+}
+
+static bool
+open_one(struct settings *s, const struct account_settings *importer, const struct access_import *c)
+{
+	const struct access_export *x = access_export_of(s->o.access, c);
+	const struct account_settings *exporter = &s->accounts[c->account];
+
+	return (imports_add(s->imports, importer, exporter, c, x) &&
+	    (!x->service || imports_respond(s->imports, exporter->account)));
+}
+
+struct imports *
+imports_new(struct shared *sh, const struct account *owner, uint16_t version, size_t n)
+{
+	struct imports *all = calloc(1, sizeof(*all) + (n + 1) * sizeof(struct import));
+
+	if (all == NULL)
+		return (NULL);
+	all->shared = sh;
+	all->serial = owner->id << 16 | version;
+	return (all);
 }
 
 int
@@ -119,8 +140,13 @@ imports_open(struct settings *s, struct shared *sh, struct err *e)
 void
 imports_close(const struct settings *s)
 {
-	struct imports *all = s == NULL ? NULL : s->imports;
+	if (s != NULL)
+		imports_free(s->imports);
+}
 
+void
+imports_free(struct imports *all)
+{
 	if (all == NULL)
 		return;
 	for (struct import *im = all->at; im < all->at + all->n; im++) {
@@ -134,10 +160,16 @@ imports_close(const struct settings *s)
 	free(all);
 }
 
+static const struct imports *
+imports_in_use(const struct worker *w, uint32_t importer)
+{
+	return (w->claimed_imports != NULL ? w->claimed_imports[importer] : w->settings->imports);
+}
+
 const struct import *
 import_of(const struct worker *w, const struct sub *s)
 {
-	const struct imports *all = w->settings->imports;
+	const struct imports *all = imports_in_use(w, (uint32_t)(s->role_sid >> 48));
 
 	if (s->kind != SUB_IMPORT || all == NULL || s->role_sid >> 32 != all->serial)
 		return (NULL);
@@ -284,7 +316,7 @@ touch_exporter(struct worker *w, const struct import *im, struct str local)
 void
 import_interest_changed(struct worker *w, struct account *a, struct str subject, bool added)
 {
-	const struct imports *all = w->settings->imports;
+	const struct imports *all = imports_in_use(w, a->id);
 
 	watch_touched(w, a, subject);
 	if (all == NULL)

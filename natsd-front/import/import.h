@@ -39,6 +39,20 @@ struct import {
 int imports_open(struct settings *, struct shared *, struct err *);
 void imports_close(const struct settings *);
 
+/*
+ * In operator mode each account has a set of its own, which workers find in claimed_imports.
+ * imports_new - with room for n; `version` differs from those of the account's sets still in use.
+ * imports_add - the arguments must outlive the set.
+ * imports_respond - the account takes part in services.
+ * NULL, false: no memory, and the set may only be freed.  Main thread.
+ */
+struct imports *imports_new(struct shared *, const struct account *, uint16_t version, size_t n);
+bool imports_add(struct imports *, const struct account_settings *importer,
+    const struct account_settings *exporter, const struct access_import *,
+    const struct access_export *);
+bool imports_respond(struct imports *, struct account *);
+void imports_free(struct imports *); /* NULL is fine */
+
 /* import_of - NULL: another kind of subscription, or one of another generation. */
 const struct import *import_of(const struct worker *, const struct sub *);
 

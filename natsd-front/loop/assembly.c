@@ -25,6 +25,7 @@
 #include "natsd-front/role/early.h"
 #include "natsd-front/role/peer.h"
 #include "natsd-front/role/watch.h"
+#include "natsd-front/request/callout.h"
 
 #define CONNS_PER_SLAB 16
 
@@ -46,6 +47,7 @@ static const struct worker_hooks hooks = {
 	.drain = order_input,
 	.cross = crossing_begin,
 	.interest_changed = import_interest_changed,
+	.callout = callout_start,
 	.conn_closed = record_closed,
 	.role_status = snapshot_status,
 };
@@ -98,6 +100,9 @@ worker_memory(struct worker *w)
 	w->read_buf = malloc(WORKER_JOIN_BYTES + WORKER_READ_BYTES);
 	if (w->links == NULL || w->conn_pool == NULL || w->cache == NULL || w->wheel == NULL ||
 	    w->fan == NULL || w->permits == NULL || w->read_buf == NULL || w->inbound == NULL)
+		return (-1);
+	if (options_operator_mode(&s->o) &&
+	    (w->claimed_imports = calloc(ACCOUNTS_MAX, sizeof(struct imports *))) == NULL)
 		return (-1);
 	return (out_mem_init(&w->mem));
 }
@@ -190,6 +195,7 @@ assembly_worker_free(struct worker *w)
 	slots_free(&w->subs);
 	free(w->tallies.at);
 	free(w->links);
+	free(w->claimed_imports);
 	free(w->inbound);
 	buf_free(&w->crossings);
 	buf_free(&w->request_info);

@@ -13,6 +13,7 @@
 #include "natsd-front/request/request.h"
 #include "natsd-front/role/watch.h"
 #include "natsd-front/tls/tls.h"
+#include "natsd-front/conn/auth_jwt.h"
 
 #define STOP_LINGER_MS 100 /* for the output of connections that are closed at the end */
 
@@ -76,6 +77,41 @@ on_settings(struct worker *w, const struct local_settings *m)
 }
 
 static void
+review(struct conn *c)
+{
+	struct local_account m = { .id = c->account->id, .cid = c->cid };
+
+	auth_jwt_review(c);
+	if (c->state != CONN_CLOSING && c->limits->max_conns >= 0 &&
+	    c->account->conns > c->limits->max_conns)
+		worker_say_main(c->worker, LOCAL_CONNECTED, &m, sizeof(m));
+}
+
+/* Calls fn for the account's connections from m->cid on, and reports back. */
+static void
+each_in_account(struct worker *w, const struct local_account *m, void (*fn)(struct conn *))
+{
+	const struct account *a = accounts_get(&w->shared->accounts, m->id);
+
+	for (uint32_t i = 0; i < w->conns.size && a->conns > 0; i++) {
+		struct conn *c = slots_at(&w->conns, i);
+
+		if (c != NULL && c->account == a && c->cid >= m->cid && c->state != CONN_CLOSING)
+			fn(c);
+	}
+	worker_say_main(w, LOCAL_REVIEWED, m, sizeof(*m));
+}
+
+static void
+on_imports(struct worker *w, const struct local_account *m)
+{
+	w->claimed_imports[m->id] = m->imports;
+	if (w->index == 0)
+		watches_review(w);
+	worker_say_main(w, LOCAL_REVIEWED, m, sizeof(*m));
+}
+
+static void
 shut_down(struct conn *c)
 {
 	conn_close(c, REASON_SHUTDOWN);
@@ -102,6 +138,7 @@ worker_from_main(struct worker *w, const struct ring_rec *rec)
 		struct local_adopt adopt;
 		struct local_settings settings;
 		struct local_number number;
+		struct local_account account;
 		struct local_peer_state state;
 		struct local_peer_rings rings;
 	} m;
@@ -147,6 +184,21 @@ worker_from_main(struct worker *w, const struct ring_rec *rec)
 	case LOCAL_STOP:
 		on_stop(w);
 		return;
+	case LOCAL_CLAIMS:
+		peer_account_changed(w, m.account.id);
+		each_in_account(w, &m.account, review);
+		return;
+	case LOCAL_IMPORTS:
+		on_imports(w, &m.account);
+		return;
+	case LOCAL_TRIM:
+		each_in_account(w, &m.account, auth_limit);
+		return;
+	case LOCAL_ERRAND:
+	case LOCAL_CONNECTED:
+	case LOCAL_REVIEWED:
+	case LOCAL_JS_SERVES:
+	case LOCAL_JS_WANTS:
 	case LOCAL_DELIVER:
 	case LOCAL_QUEUE:
 	case LOCAL_NOBODY:

@@ -2,6 +2,7 @@
 
 #include "common/options/access.h"
 #include "natsd-front/monitor/facts.h"
+#include "natsd-front/account/claimed.h"
 
 const struct facts_account *
 facts_account_named(const struct facts *f, struct str name)
@@ -26,7 +27,15 @@ system_account(const struct facts *f)
 bool
 facts_is_system(const struct facts *f, const struct facts_account *a)
 {
-	return (a->said != NULL && a->said == system_account(f));
+	return (a->said != NULL && str_eq(a->said->name, facts_system_account(f)));
+}
+
+struct str
+facts_account_tag(const struct facts_account *a)
+{
+	bool named = a->claimed != NULL && a->claimed->claims.jwt.name.n > 0;
+
+	return (named ? a->claimed->claims.jwt.name : str_of(a->name));
 }
 
 struct str

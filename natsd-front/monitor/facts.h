@@ -39,7 +39,8 @@ enum facts_page { /* those whose requests are counted, in the order of their nam
 
 struct facts_account {
 	const char *name;
-	const struct access_account *said; /* by the configuration */
+	const struct access_account *said; /* by the configuration or its JWT */
+	struct claimed *claimed;	   /* held; NULL: it has no JWT */
 	const struct account *live;
 	uint32_t id;
 	uint32_t conns; /* clients bound to it */
@@ -59,6 +60,7 @@ struct facts {
 	struct ctl_usage usage; /* of the last time that the supervisor answered */
 	struct facts_account *accounts; /* those of the configuration, in its order; when needed */
 	size_t naccounts;
+	uint64_t pinned_account_fails;
 	uint64_t closed_total; /* connections that are gone */
 	struct snapshot *workers; /* NULL: not needed */
 	struct snapshot_conn *closed;
@@ -89,6 +91,9 @@ void facts_forget(struct facts *);
 /* facts_account_named - NULL: there is none.  facts_is_system - whether that is the system account. */
 const struct facts_account *facts_account_named(const struct facts *, struct str name);
 bool facts_is_system(const struct facts *, const struct facts_account *);
+
+/* facts_account_tag - the name in its JWT, or else its name. */
+struct str facts_account_tag(const struct facts_account *);
 
 /* facts_system_account - its name; empty: there is none. */
 struct str facts_system_account(const struct facts *);

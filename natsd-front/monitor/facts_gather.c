@@ -8,6 +8,7 @@
 #include "natsd-front/monitor/closed.h"
 #include "natsd-front/monitor/facts.h"
 #include "natsd-front/worker/shared.h"
+#include "natsd-front/account/claimed.h"
 
 struct closed_list { /* being copied */
 	struct snapshot_conn *at;
@@ -21,7 +22,7 @@ struct account_list { /* as they are at run time */
 };
 
 static void copy_closed(const struct snapshot_conn *, void *);
-static int gather_accounts(struct facts *, const struct shared *, struct err *);
+static int gather_accounts(struct facts *, struct shared *, struct err *);
 
 /* The pause after a timeout keeps a row of requests from each waiting for a natsd-js that hangs. */
 static void
@@ -100,6 +101,8 @@ facts_forget(struct facts *f)
 		snapshot_conn_clear(&f->closed[i]);
 	free(f->closed);
 	f->closed = NULL;
+	for (i = 0; i < f->naccounts; i++)
+		claimed_release(f->accounts[i].claimed);
 	free(f->accounts);
 	f->accounts = NULL;
 	f->naccounts = 0;
@@ -145,9 +148,22 @@ fill_account(struct facts_account *f, const struct account *a, const struct acce
 	trie_stats(a->trie, &f->stats);
 }
 
+/* The system account is among the configured ones already. */
+static void
+add_claimed(struct facts *f, struct claimed *c)
+{
+	struct facts_account *to;
+
+	if (c == NULL)
+		return;
+	to = &f->accounts[c->account->id == ACCOUNT_SYSTEM ? f->o->access->system_account : f->naccounts++];
+	fill_account(to, c->account, &c->claims.account);
+	to->claimed = c;
+}
+
 /* An account that left the configuration is not shown: nobody can be in it. */
 static int
-gather_accounts(struct facts *f, const struct shared *s, struct err *e)
+gather_accounts(struct facts *f, struct shared *s, struct err *e)
 {
 	const struct access *access = f->o->access;
 	struct account_list l = { .size = s->accounts.highest };
@@ -155,7 +171,7 @@ gather_accounts(struct facts *f, const struct shared *s, struct err *e)
 	size_t i;
 
 	l.at = calloc(l.size + 1, sizeof(struct account *));
-	f->accounts = calloc(access->naccounts + 1, sizeof(*f->accounts));
+	f->accounts = calloc(access->naccounts + l.size, sizeof(*f->accounts));
 	if (l.at == NULL || f->accounts == NULL) {
 		free(l.at);
 		return (err_set(e, "no memory for accounts"));
@@ -166,6 +182,9 @@ gather_accounts(struct facts *f, const struct shared *s, struct err *e)
 		if ((a = find_account(&l, access->accounts[i].name)) != NULL)
 			fill_account(&f->accounts[f->naccounts++], a, &access->accounts[i]);
 	}
+	for (i = 0; i < l.n; i++)
+		add_claimed(f, claimed_of(&s->accounts, l.at[i]));
+	f->pinned_account_fails = s->pinned_account_fails;
 	free(l.at);
 	return (0);
 }

@@ -12,6 +12,7 @@
 #include "natsd-front/role/peer.h"
 #include "natsd-front/monitor/snapshot.h"
 #include "natsd-front/tls/tls.h"
+#include "natsd-front/conn/auth_jwt.h"
 
 #define COPIES_A_TURN 512u /* of connections and subscriptions: some hundred microseconds */
 
@@ -194,6 +195,7 @@ snapshot_conn_copy(struct snapshot_conn *to, const struct snapshot_conn *from, b
 	to->tls_certs = NULL;
 	to->ntls_certs = 0;
 	to->user = copy_text(from->user);
+	to->claims = copy_text(from->claims);
 	to->name = copy_text(from->name);
 	to->lang = copy_text(from->lang);
 	to->version = copy_text(from->version);
@@ -203,6 +205,28 @@ snapshot_conn_copy(struct snapshot_conn *to, const struct snapshot_conn *from, b
 	    (to->version == NULL) != (from->version == NULL))
 		return (-1);
 	return (with_subs && from->subs != NULL ? copy_snapshot_subs(to, from) : 0);
+}
+
+static char *
+copy_claims(const struct conn *c)
+{
+	struct buf text = BUF_INIT((size_t)8 * JWT_MAX);
+	const struct login *l = auth_jwt_login(c);
+	struct json_out j;
+	char *copy;
+
+	if (l == NULL && auth_issuer(c)[0] == '\0')
+		return (NULL);
+	json_begin(&j, &text, 0);
+	json_object_begin(&j);
+	json_kstr_oe(&j, "jwt", auth_jwt_token(c, false));
+	json_kstr_oe(&j, "issuer_key", str_of(auth_issuer(c)));
+	if (l != NULL)
+		strs_write(&j, "tags", l->user.jwt.tags);
+	json_object_end(&j);
+	copy = json_end(&j) == 0 ? strndup((const char *)text.data, text.len) : NULL;
+	buf_free(&text);
+	return (copy);
 }
 
 int
@@ -229,8 +253,7 @@ snapshot_conn_of(struct snapshot_conn *to, const struct conn *c, bool with_subs)
 	if (auth_shown(c)[0] != '\0')
 		to->user = copy_text(auth_shown(c));
 	snprintf(to->proxy, sizeof(to->proxy), "%s", auth_proxy(c));
-	if (auth_signed(c))
-		to->issuer = c->account->name;
+	to->claims = copy_claims(c);
 	to->name = copy_word(c->labels == NULL ? NULL : c->labels->name, auth_unread_name(c));
 	to->lang = copy_word(c->labels == NULL ? NULL : c->labels->lang, auth_unread_lang(c));
 	to->version = copy_word(c->labels == NULL ? NULL : c->labels->version,
@@ -250,6 +273,7 @@ snapshot_conn_clear(struct snapshot_conn *c)
 	free(c->tls_certs);
 	free(c->subs);
 	free(c->user);
+	free(c->claims);
 	free(c->name);
 	free(c->lang);
 	free(c->version);

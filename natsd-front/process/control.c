@@ -9,6 +9,7 @@
 #include "natsd-front/monitor/monitor.h"
 #include "natsd-front/role/peer.h"
 #include "natsd-front/process/probe.h"
+#include "natsd-front/resolver/resolver.h"
 
 /* ---- from the supervisor ---- */
 
@@ -179,12 +180,17 @@ control_one(struct front *f, struct ctl_msg *m)
 	case CTL_PROBE:
 		on_probe(f, m);
 		return;
+	case CTL_STORE:
+		if (f->resolver == NULL)
+			break;
+		resolver_keeper(f->resolver, m->fds[0]);
+		m->fds[0] = -1;
+		return;
 	case CTL_BELL:	   /* a bell lives as long as its thread; the copy is closed */
 	case CTL_LISTENER: /* likewise */
 		return;
 	case CTL_HELLO:
 	case CTL_ACCOUNTS:
-	case CTL_STORE:
 	case CTL_GO:
 	case CTL_READY:
 	case CTL_PONG:
@@ -277,6 +283,8 @@ static void
 said(struct front *f, unsigned worker, const struct ring_rec *rec)
 {
 	struct local_peer_fault fault;
+	struct local_account account;
+	struct local_errand errand;
 	struct local_peer_state st;
 	struct local_number n;
 
@@ -295,6 +303,17 @@ said(struct front *f, unsigned worker, const struct ring_rec *rec)
 	case LOCAL_SYNCED:
 		memcpy(&st, rec->data, sizeof(st));
 		on_synced(f, st.role);
+		return;
+	case LOCAL_ERRAND:
+		memcpy(&errand, rec->data, sizeof(errand));
+		resolver_errand(f->resolver, errand.errand);
+		return;
+	case LOCAL_CONNECTED:
+	case LOCAL_REVIEWED:
+	case LOCAL_JS_SERVES:
+	case LOCAL_JS_WANTS:
+		memcpy(&account, rec->data, sizeof(account));
+		resolver_report(f->resolver, (enum local_type)rec->type, &account);
 		return;
 	case LOCAL_STOPPED:
 		on_stopped(f, worker);

@@ -20,6 +20,9 @@
 #include "natsd-front/monitor/press.h"
 #include "natsd-front/role/peer.h"
 #include "natsd-front/request/request.h"
+#include "natsd-front/base/zones.h"
+#include "natsd-front/net/dns.h"
+#include "natsd-front/resolver/resolver.h"
 
 #define SYNCED_WAIT_MS 250 /* clients are let in by then, whoever is not ready */
 #define STARTED_MS 200 /* then nothing of the start is needed any more */
@@ -130,7 +133,7 @@ front_open(struct front *f)
 	struct ctl_ready ready = { 0 };
 	struct err e;
 
-	if (!f->waits_synced)
+	if (!f->waits_synced || f->stopping)
 		return;
 	f->waits_synced = false;
 	event_del(f->synced_event);
@@ -234,6 +237,38 @@ make_helpers(struct front *f, struct err *e)
 }
 
 static void
+resolver_tells(void *f, enum local_type type, const void *what, uint32_t n)
+{
+	front_tell_all(f, type, what, n);
+}
+
+static void
+resolver_ready(void *f)
+{
+	front_open(f);
+}
+
+/* What needs files comes here, before the sandbox. */
+static int
+make_resolver(struct front *f, struct err *e)
+{
+	struct resolver_setup setup = { .base = f->base, .shared = f->shared, .ctx = f,
+		.restarted = f->hello.cid_base > 0,
+		.tell_workers = resolver_tells, .ready = resolver_ready };
+	const struct options *o = &f->settings->o;
+
+	if ((options_operator_mode(o) || o->callout_issuer[0] != '\0') &&
+	    (f->shared->zones = zones_load()) == NULL)
+		return (err_set(e, "no memory for time zones"));
+	if (o->resolver == RESOLVER_URL && (f->dns = dns_new(f->base, e)) == NULL)
+		return (-1);
+	if (!options_operator_mode(o))
+		return (0);
+	setup.dns = f->dns;
+	return ((f->resolver = resolver_new(&setup, f->settings, e)) == NULL ? -1 : 0);
+}
+
+static void
 make_gather(struct front *f)
 {
 	struct worker *host = f->threads[0].worker;
@@ -276,7 +311,7 @@ front_make(struct front *f, struct err *e)
 		if (f->threads[i].worker == NULL)
 			return (-1);
 	}
-	if (make_links(f, e) != 0)
+	if (make_links(f, e) != 0 || make_resolver(f, e) != 0)
 		return (-1);
 	if (n > 1 && o->gather)
 		make_gather(f);
@@ -323,10 +358,10 @@ front_run(struct front *f)
 	unsigned i;
 
 	f->waits_synced = true;
-	if (f->hello.dev_roles == 0)
-		front_open(f);
-	else
+	if (f->hello.dev_roles != 0)
 		event_add(f->synced_event, &wait);
+	else if (f->resolver == NULL)
+		front_open(f);
 	announce_begin(f);
 	event_base_once(f->base, -1, EV_TIMEOUT, on_started, NULL, &soon);
 	hear_and_sleep(f);
@@ -364,6 +399,10 @@ front_free(struct front *f)
 
 	accept_end(f);
 	announce_end(f);
+	resolver_free(f->resolver);
+	dns_free(f->dns);
+	if (f->shared != NULL)
+		zones_free(f->shared->zones);
 	free_event(f->lame_event);
 	free_event(f->synced_event);
 	free_event(f->bell_event);

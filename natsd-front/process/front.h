@@ -49,6 +49,8 @@ struct front {
 	struct monitor *monitor; /* NULL: no monitoring port */
 	struct press *press;
 	struct shared *shared;
+	struct resolver *resolver; /* NULL: no operator mode */
+	struct evdns_base *dns;	   /* NULL: it opens no connections, and its sandbox forbids them */
 	struct front_thread *threads; /* [shared->nworkers] */
 	struct doorbell *bells;	      /* [front_threads], of the workers, as they came */
 

@@ -10,6 +10,7 @@
 #include "natsd-front/import/import.h"
 #include "natsd-front/process/front.h"
 #include "natsd-front/request/request.h"
+#include "natsd-front/resolver/resolver.h"
 
 static void
 offer_drop(struct front *f)
@@ -130,6 +131,8 @@ reload_use(struct front *f, uint32_t generation)
 	options_set_log(&f->settings->o);
 	accept_settings(f);
 	tell_workers(f);
+	if (f->resolver != NULL)
+		resolver_reload(f->resolver, f->settings);
 }
 
 void

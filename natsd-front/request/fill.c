@@ -203,6 +203,7 @@ fill_healthz(struct page_call *call, const struct request *rq, const struct requ
 	(void)rq;
 	to->details = o->details;
 	to->js_enabled_only = o->js_enabled || o->js_enabled_only;
+	to->operators_valid = o->operators_valid;
 	to->js_server_only = o->js_server_only;
 	return (take_text(call, &to->account, &o->account) != 0 ||
 		    take_text(call, &to->stream, &o->stream) != 0

@@ -16,14 +16,16 @@
 #include "natsd-front/request/answer.h"
 #include "natsd-front/request/service.h"
 #include "natsd-front/account/settings.h"
+#include "natsd-front/request/callout.h"
+#include "natsd-front/request/claims.h"
 
 #define SUBJECT_MAX 256 /* of the table, with an id in it */
 #define BODY_MAX 65536u	/* bytes, with headers: HELPER_PAGES_MAX of them may wait */
 
 /* ---- interest ---- */
 
-static int
-open_one(struct shared *sh, struct account *a, const struct options *o, struct err *e)
+int
+requests_open_account(struct shared *sh, struct account *a, const struct options *o, struct err *e)
 {
 	enum service_where where = a == sh->accounts.system ? SERVICE_SYSTEM : SERVICE_OTHERS;
 	char subject[SUBJECT_MAX];
@@ -32,7 +34,7 @@ open_one(struct shared *sh, struct account *a, const struct options *o, struct e
 	unsigned i;
 
 	for (i = 0; (s = service_at(i)) != NULL; i++) {
-		if (s->where != where)
+		if (s->where != where || o->access->system_account == ACCESS_NO_ACCOUNT)
 			continue;
 		head = strcspn(s->subject, "@");
 		snprintf(subject, sizeof(subject), "%.*s%s%s", (int)head, s->subject,
@@ -51,8 +53,8 @@ requests_open(struct shared *sh, const struct settings *s, struct err *e)
 	const struct access *a = s->o.access;
 	size_t i;
 
-	for (i = 0; i < a->naccounts && a->system_account != ACCESS_NO_ACCOUNT; i++)
-		if (open_one(sh, s->accounts[i].account, &s->o, e) != 0)
+	for (i = 0; i < a->naccounts; i++)
+		if (requests_open_account(sh, s->accounts[i].account, &s->o, e) != 0)
 			return (-1);
 	return (0);
 }
@@ -159,6 +161,8 @@ request_take(struct delivery *d, struct sub *sub)
 
 	if (d->streamed)
 		return (false);
+	if (s == NULL)
+		return (sub->role_sid == REQUEST_SID_CALLOUT ? callout_take(d, sub) : claims_take(d, sub));
 	if (msg_trace_only(m->trace) || asker == NULL)
 		return (true);
 	if (reply.n == 0 && s->announces)

@@ -21,9 +21,14 @@
 
 #define REQUEST_ANSWER_MAX (512u << 20)
 
+/* The ids of own subscriptions above the rows of service.h. */
+#define REQUEST_SID_CALLOUT 1000u
+#define REQUEST_SID_CLAIMS 1001u /* and up */
+
 struct account;
 struct conn;
 struct delivery;
+struct options;
 struct press;
 struct service;
 struct settings;
@@ -46,6 +51,7 @@ struct request {
 /* requests_open - the subjects of all accounts of these settings that do not have them yet; without a system
  * account there are none.  0; -1.  The main thread. */
 int requests_open(struct shared *, const struct settings *, struct err *);
+int requests_open_account(struct shared *, struct account *, const struct options *, struct err *);
 
 /* request_take - a message for one of them.  False: it is refused, as if nobody were there. */
 bool request_take(struct delivery *, struct sub *);

@@ -46,7 +46,7 @@ static const struct json_field healthz_fields[] = {
 	HERE("js-enabled", BOOL, js_enabled),
 	HERE("js-enabled-only", BOOL, js_enabled_only),
 	HERE("js-server-only", BOOL, js_server_only), CHECKED("js-meta-only", BOOL),
-	CHECKED("leaf-remotes-connected", BOOL), CHECKED("operators-valid", BOOL),
+	CHECKED("leaf-remotes-connected", BOOL), HERE("operators-valid", BOOL, operators_valid),
 	HERE("account", TEXT, account), HERE("stream", TEXT, stream),
 	HERE("consumer", TEXT, consumer), HERE("details", BOOL, details), FILTERS,
 };

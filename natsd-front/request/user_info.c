@@ -9,6 +9,7 @@
 #include "natsd-front/auth/auth_table.h"
 #include "natsd-front/conn/conn.h"
 #include "natsd-front/request/fill.h"
+#include "natsd-front/conn/auth_jwt.h"
 
 /* "subject", or "subject queue". */
 static int
@@ -74,6 +75,7 @@ int
 user_info(struct buf *out, const struct conn *c)
 {
 	const struct access_user *u = c->user == NULL ? NULL : c->user->said;
+	const struct login *l = auth_jwt_login(c);
 	struct json_out j;
 	int rc = 0;
 
@@ -81,9 +83,13 @@ user_info(struct buf *out, const struct conn *c)
 	json_object_begin(&j);
 	json_kstr(&j, "user", str_of(auth_shown(c)));
 	json_kstr(&j, "account", str_of(c->account->name));
-	json_kstr(&j, "account_name", str_of(c->account->name));
+	json_kstr(&j, "account_name", auth_jwt_account_tag(c));
+	if (l != NULL)
+		json_kstr_oe(&j, "user_name", l->user.jwt.name);
 	if (u != NULL && u->permissions != NULL)
 		rc = permissions_json(&j, u->permissions);
+	if (l != NULL && l->expires > 0 && l->expires < INT64_MAX / NS_PER_S)
+		json_ki64_oe(&j, "expires", (l->expires - jwt_now()) * NS_PER_S);
 	json_object_end(&j);
 	return (rc != 0 ? rc : json_end(&j));
 }

@@ -288,6 +288,16 @@ peer_send_heard(struct worker *w, const struct frame_heard *f)
 		peer_sent(w, p);
 }
 
+void
+peer_account_changed(struct worker *w, uint32_t account)
+{
+	struct frame_account f = { .account = account, .what = FRAME_ACCOUNT_CHANGED };
+	struct peer *p = w->peers[PEER_JS];
+
+	if (p != NULL && !p->faulty && frame_send_account(p->to, &f, NULL) == 0)
+		peer_sent(w, p);
+}
+
 bool
 peer_ask_status(struct worker *w, unsigned index, const struct frame_status_ask *ask)
 {
@@ -326,6 +336,22 @@ peers_check(struct worker *w)
 }
 
 /* ---- from it ---- */
+
+static int
+on_account(struct worker *w, struct rd *in, struct err *e)
+{
+	struct local_account m = { .id = 0 };
+	struct frame_account f;
+
+	if (frame_account_decode(in, &f) != 0 || f.what == FRAME_ACCOUNT_CHANGED)
+		return (err_set(e, "broken ACCOUNT"));
+	m.id = f.account;
+	str_terminate(m.name, sizeof(m.name), f.name);
+	if (options_operator_mode(&w->settings->o))
+		worker_say_main(w, f.what == FRAME_ACCOUNT_SERVED ? LOCAL_JS_SERVES : LOCAL_JS_WANTS, &m,
+		    sizeof(m));
+	return (0);
+}
 
 static int
 on_sub(struct worker *w, struct peer *p, struct rd *in, struct err *e)
@@ -563,8 +589,9 @@ on_frame(struct worker *w, struct peer *p, const struct ring_rec *rec, struct er
 		return (on_traced(w, p, &in, e));
 	case FRAME_STATUS:
 		return (on_status(w, p, &in, e));
-	case FRAME_MSG:
 	case FRAME_ACCOUNT:
+		return (on_account(w, &in, e));
+	case FRAME_MSG:
 	case FRAME_STATUS_ASK:
 	case FRAME_NOBODY:
 	case FRAME_HEARD:

@@ -86,4 +86,7 @@ void peer_send_heard(struct worker *, const struct frame_heard *);
  * asked. */
 bool peer_ask_status(struct worker *, unsigned index, const struct frame_status_ask *);
 
+/* peer_account_changed - tells natsd-js to read its limits from the account table. */
+void peer_account_changed(struct worker *, uint32_t account);
+
 #endif

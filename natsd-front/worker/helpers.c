@@ -12,6 +12,7 @@
 #include "natsd-front/worker/helpers.h"
 #include "natsd-front/worker/shared.h"
 #include "natsd-front/worker/worker.h"
+#include "common/base/id_table.h"
 
 #define HELPER_STACK_BYTES (256u << 10) /* OpenSSL and bcrypt use some tens of KiB */
 #define STOP_WAIT_MS 500 /* for jobs under way; bcrypt of a high cost takes hours */
@@ -44,6 +45,8 @@ struct helpers {
 	struct shared *shared;
 	struct helper *threads;
 	unsigned nthreads;
+	pthread_mutex_t parking;
+	struct id_table parked;
 	bool stuck; /* some thread did not end: the memory is still in use */
 };
 
@@ -72,8 +75,8 @@ queue_take(struct queue *q)
 	return (job);
 }
 
-static void
-give_back(struct helpers *h, struct helper_job *job)
+void
+helpers_return(struct helpers *h, struct helper_job *job)
 {
 	uint16_t worker = job->worker;
 	struct done *d = &h->done[worker];
@@ -97,7 +100,7 @@ helper_run(void *arg)
 
 	while ((job = queue_take(&h->queues[self->class])) != NULL) {
 		job->work(job);
-		give_back(h, job);
+		helpers_return(h, job);
 	}
 	return (NULL);
 }
@@ -122,6 +125,29 @@ helpers_submit(struct helpers *h, struct helper_job *job)
 	}
 	pthread_mutex_unlock(&q->lock);
 	return (taken);
+}
+
+bool
+helpers_park(struct helpers *h, uint64_t key, struct helper_job *job)
+{
+	bool parked;
+
+	pthread_mutex_lock(&h->parking);
+	parked = id_table_get(&h->parked, key) == NULL && id_table_put(&h->parked, key, job) == 0;
+	pthread_mutex_unlock(&h->parking);
+	return (parked);
+}
+
+struct helper_job *
+helpers_unpark(struct helpers *h, uint64_t key)
+{
+	struct helper_job *job;
+
+	pthread_mutex_lock(&h->parking);
+	job = id_table_get(&h->parked, key);
+	id_table_remove(&h->parked, key);
+	pthread_mutex_unlock(&h->parking);
+	return (job);
 }
 
 static struct helper_job *
@@ -187,6 +213,7 @@ helpers_new(struct shared *sh, unsigned quick, unsigned slow, struct err *e)
 		return (NULL);
 	}
 	h->shared = sh;
+	pthread_mutex_init(&h->parking, NULL);
 	h->nthreads = quick + slow + 1;
 	for (i = 0; i < HELPER_CLASSES; i++)
 		queue_init(&h->queues[i]);
@@ -313,6 +340,8 @@ helpers_free(struct helpers *h)
 		return;
 	for (i = 0; i < HELPER_CLASSES; i++)
 		queue_destroy(&h->queues[i]);
+	pthread_mutex_destroy(&h->parking);
+	id_table_free(&h->parked);
 	free(h->threads);
 	free(h->done);
 	free(h);

@@ -63,4 +63,14 @@ bool helpers_submit(struct helpers *, struct helper_job *);
 /* helpers_collect - done() of all jobs of this worker that came back; once a turn. */
 void helpers_collect(struct helpers *, struct worker *);
 
+/* helpers_return - to job->worker without any work, as if a helper had done it.  Any thread. */
+void helpers_return(struct helpers *, struct helper_job *);
+
+/*
+ * helpers_park - sets a job aside that waits for a message.  False: no memory, or the key is taken.
+ * helpers_unpark - the job belongs to the first thread that asks; NULL for all others.
+ */
+bool helpers_park(struct helpers *, uint64_t key, struct helper_job *);
+struct helper_job *helpers_unpark(struct helpers *, uint64_t key);
+
 #endif

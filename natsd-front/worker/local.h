@@ -20,6 +20,7 @@
 #include "natsd-front/base/blob.h"
 #include "natsd-front/base/msg.h"
 #include "natsd-front/base/slots.h"
+#include "common/crypto/nkey.h"
 
 #define LOCAL_RING_BYTES (1u << 20)	 /* between workers */
 #define LOCAL_RING_BYTES_MAIN (1u << 16) /* to and from main */
@@ -48,6 +49,15 @@ enum local_type {
 	LOCAL_PEER_FAULT,
 	LOCAL_SYNCED, /* main passes that of natsd-js on to every worker */
 	LOCAL_STOPPED,
+	/* Operator mode; all but the first carry a struct local_account. */
+	LOCAL_ERRAND,	 /* to main */
+	LOCAL_CLAIMS,	 /* to workers: the account has other claims */
+	LOCAL_IMPORTS,	 /* to workers: and these imports */
+	LOCAL_TRIM,	 /* to workers: its connections from this cid on are too many */
+	LOCAL_CONNECTED, /* to main: a connection of an account that has too many */
+	LOCAL_REVIEWED,	 /* to main: one of those three is done */
+	LOCAL_JS_SERVES, /* to main: natsd-js has the account's limits */
+	LOCAL_JS_WANTS,	 /* to main: natsd-js has streams of the account with this name */
 };
 
 /* Who published: a connection of some worker, or nobody that can be told anything (life 0). */
@@ -118,6 +128,17 @@ struct local_settings {
 	const struct settings *settings;
 	bool access_changed; /* users or accounts are not those of the settings before */
 	uint32_t close_random; /* connections above max_connections, chosen at random */
+};
+
+struct local_errand {
+	struct errand *errand;
+};
+
+struct local_account {
+	uint32_t id;
+	uint64_t cid;
+	const struct imports *imports;
+	char name[NKEY_PUBLIC_TEXT];
 };
 
 struct local_number {

@@ -57,6 +57,9 @@ struct shared {
 	struct replies *replies; /* [nworkers]: of requests between accounts */
 	struct interest *interest; /* of natsd-js and natsd-raft */
 	struct watches *watches;   /* what natsd-js wants to know about subscriptions */
+	struct zones *zones;	   /* NULL: no user is a JWT */
+	_Atomic size_t errand_bytes; /* of the messages that wait for the resolver */
+	_Atomic uint64_t pinned_account_fails;
 	uint64_t natsd_life;
 	int64_t start_mono_ns;
 	struct tls_rate tls_rate; /* of handshakes with clients */

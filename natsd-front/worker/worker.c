@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "natsd-front/worker/worker.h"
+#include "natsd-front/worker/errand.h"
 
 uint32_t
 worker_random(struct worker *w, uint32_t n)
@@ -48,6 +49,15 @@ worker_say_main(struct worker *w, unsigned type, const void *what, uint32_t n)
 {
 	if (!local_say(&w->main, (enum local_type)type, what, n))
 		w->stats.dropped++;
+}
+
+bool
+worker_send_errand(struct worker *w, struct errand *errand)
+{
+	struct local_errand m = { errand };
+
+	errand->job.worker = (uint16_t)w->index;
+	return (!w->stopping && local_say(&w->main, LOCAL_ERRAND, &m, sizeof(m)));
 }
 
 static void

@@ -31,6 +31,7 @@ struct conn_tls_room;
 struct conn_ws_room;
 struct early;
 struct delivery;
+struct errand;
 struct event;
 struct event_base;
 struct fan;
@@ -66,6 +67,7 @@ struct worker_hooks {
 	void (*drain)(struct worker *); /* between reading input and acting on it */
 	bool (*cross)(struct delivery *, const struct trie_result *); /* it matched an import */
 	void (*interest_changed)(struct worker *, struct account *, struct str subject, bool added);
+	void (*callout)(struct conn *, struct account *); /* request/callout.h */
 	void (*conn_closed)(struct conn *);
 	void (*role_status)(struct worker *, unsigned role, uint64_t token, struct str json);
 };
@@ -75,6 +77,7 @@ struct worker {
 	const struct worker_hooks *hooks;
 	struct shared *shared;
 	const struct settings *settings;
+	const struct imports **claimed_imports; /* by importing account; NULL without operators */
 	struct event_base *base;
 	int base_fd;			/* what it waits on; -1: unknown */
 	struct gather *gather;		/* of worker 0; NULL: every worker keeps its thread */
@@ -171,5 +174,8 @@ char *worker_mapped(struct worker *, size_t n);
 
 /* worker_say_main - a record to the main thread. */
 void worker_say_main(struct worker *, unsigned type, const void *, uint32_t n);
+
+/* worker_send_errand - false: it stays the caller's. */
+bool worker_send_errand(struct worker *, struct errand *);
 
 #endif

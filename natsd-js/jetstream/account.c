@@ -5,6 +5,7 @@
 #include "natsd-js/backup/transfer.h"
 #include "natsd-js/jetstream/api.h"
 #include "natsd-js/jetstream/proposal.h"
+#include "common/crypto/nkey.h"
 
 static struct js_account *
 account_new(struct jetstream *js, struct str name)
@@ -67,8 +68,10 @@ read_options(struct jetstream *js)
 	const struct access *access = js->options->access;
 	struct js_account *a;
 
-	NAME_LIST_FOREACH(a, &js->accounts)
-		a->configured = a->limits.enabled = false;
+	NAME_LIST_FOREACH(a, &js->accounts) {
+		a->limits.enabled = false;
+		a->configured = account_table_limits(hub_accounts(js->hub), a->id, &a->limits);
+	}
 	js->system = NULL;
 	for (size_t i = 0; i < access->naccounts; i++) {
 		if ((a = name_list_find(&js->accounts, access->accounts[i].name)) == NULL)
@@ -83,17 +86,47 @@ read_options(struct jetstream *js)
 struct loading {
 	struct jetstream *js;
 	struct lane *lane;
+	bool found;
 };
 
 static bool
 load_if_enabled(void *arg, struct stream *stored)
 {
-	const struct loading *l = arg;
+	struct loading *l = arg;
 	struct js_account *a = name_list_find(&l->js->accounts, stream_account(stored));
 
-	if (a != NULL && a->limits.enabled && !a->loaded)
+	if (a != NULL && a->limits.enabled && !a->loaded) {
 		(void)js_stream_load(a, l->lane, stored);
+		l->found = true;
+	}
 	return (true);
+}
+
+/* Of the enabled accounts that are not loaded yet.  False: they have none. */
+static bool
+load_streams(struct jetstream *js)
+{
+	struct loading l = { .js = js };
+
+	for (unsigned i = 0; i < STORAGES; i++)
+		if ((l.lane = js->lanes[i]) != NULL)
+			stream_each(l.lane->store, load_if_enabled, &l);
+	return (l.found);
+}
+
+/* True: its streams have to be loaded. */
+static bool
+follow_limits(struct js_account *a)
+{
+	struct endpoint_owner owner = { .account = a, .ops = &api_endpoint };
+
+	if (a->loaded && !a->limits.enabled)
+		unload(a, true);
+	if (!a->configured || (!a->limits.enabled && a->limits.api_imported))
+		endpoints_close(&a->api);
+	else if (a->api == NULL)
+		endpoint_open(&a->api, &owner, STR("$JS.API.>"));
+	return (a->limits.enabled && !a->loaded);
 }
 
 void
@@ -104,23 +137,54 @@ js_accounts_configure(struct jetstream *js)
 
 	read_account_table(js);
 	read_options(js);
-	NAME_LIST_FOREACH(a, &js->accounts) {
-		struct endpoint_owner owner = { .account = a, .ops = &api_endpoint };
-
-		if (a->loaded && !a->limits.enabled)
-			unload(a, true);
-		if (!a->configured || (!a->limits.enabled && a->limits.api_imported))
-			endpoints_close(&a->api);
-		else if (a->api == NULL)
-			endpoint_open(&a->api, &owner, STR("$JS.API.>"));
-		load |= a->limits.enabled && !a->loaded;
-	}
-	for (unsigned i = 0; i < STORAGES && load; i++)
-		if (js->lanes[i] != NULL)
-			stream_each(js->lanes[i]->store, load_if_enabled,
-			    &(struct loading){ js, js->lanes[i] });
+	NAME_LIST_FOREACH(a, &js->accounts)
+		load |= follow_limits(a);
+	if (load)
+		(void)load_streams(js);
 	NAME_LIST_FOREACH(a, &js->accounts)
 		a->loaded = a->limits.enabled;
+}
+
+/* Logins wait for SERVED, so the subscriptions go ahead of it rather than with the next commit. */
+void
+js_account_update(struct jetstream *js, uint32_t id)
+{
+	const struct endpoint *e;
+	struct js_account *a;
+	bool has_streams;
+
+	read_account_table(js);
+	if ((a = id_table_get(&js->account_by_id, id)) == NULL ||
+	    !account_table_limits(hub_accounts(js->hub), id, &a->limits))
+		return;
+	a->configured = true;
+	has_streams = follow_limits(a) && load_streams(js);
+	a->loaded = a->limits.enabled;
+	if (a->api != NULL)
+		hub_subscribe(js->hub, id, a->api->sid, a->api->subject, STR_NONE);
+	for (size_t i = 0; has_streams && (e = id_table_next(&js->endpoints, &i)) != NULL;)
+		if (e->owner.account == a)
+			hub_subscribe(js->hub, id, e->sid, e->subject, STR_NONE);
+	hub_tell_account(js->hub, &(struct frame_account){ .account = id, .what = FRAME_ACCOUNT_SERVED });
+}
+
+static bool
+want_owner(void *arg, struct stream *stored)
+{
+	struct frame_account f = { .account = ACCOUNT_SYSTEM, .what = FRAME_ACCOUNT_WANTED,
+		.name = stream_account(stored) };
+	struct jetstream *js = arg;
+
+	if (name_list_find(&js->accounts, f.name) == NULL && nkey_is(f.name, NKEY_ACCOUNT))
+		hub_tell_account(js->hub, &f);
+	return (true);
+}
+
+void
+js_accounts_want(struct jetstream *js)
+{
+	if (js->lanes[STORAGE_FILE] != NULL)
+		stream_each(js->lanes[STORAGE_FILE]->store, want_owner, js);
 }
 
 void

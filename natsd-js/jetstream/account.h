@@ -18,7 +18,7 @@ struct js_account {
 	char hash[NAME_SHORT]; /* of the name, as subjects have it */
 	uint32_t id;	       /* in the account table */
 	struct access_jetstream limits;
-	bool configured; /* the options name it */
+	bool configured; /* the options or a JWT describe it */
 	bool loaded;	 /* its streams are in service */
 	struct endpoint *api;
 
@@ -35,6 +35,12 @@ struct js_account {
 void js_accounts_configure(struct jetstream *);
 void js_accounts_free(struct jetstream *); /* unloads their streams */
 
+/* js_account_update - follows the account table for one account, and tells the front when done. */
+void js_account_update(struct jetstream *, uint32_t id);
+
+/* js_accounts_want - asks the front for the JWTs of unknown accounts that have stored streams. */
+void js_accounts_want(struct jetstream *);
+
 /* js_account_purge - deletes all streams of that account, loaded or not.  0; -1: why. */
 int js_account_purge(struct jetstream *, struct str name, struct api_failure *);
 
@@ -50,5 +56,8 @@ int js_account_may_store(const struct js_account *, enum storage, uint64_t bytes
 
 /* js_account_write_usage - the members from "memory" to "limits" of account info. */
 void js_account_write_usage(struct json_out *, const struct js_account *);
+
+/* js_account_write_tiers - the member "tiers", if its limits are those of a tier. */
+void js_account_write_tiers(struct json_out *, const struct js_account *);
 
 #endif

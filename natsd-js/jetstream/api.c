@@ -312,6 +312,7 @@ api_account_info(struct api_call *c)
 	json_ku64(c->j, "total", c->account->api_total);
 	json_ku64(c->j, "errors", c->account->api_errors);
 	json_object_end(c->j);
+	js_account_write_tiers(c->j, c->account);
 	return (0);
 }
 

@@ -149,7 +149,15 @@ jetstream_catalogue(struct jetstream *js)
 	js->announced = false;
 	jetstream_configured(js);
 	endpoints_announce(js);
+	js_accounts_want(js);
 	js->announced = true;
+}
+
+void
+jetstream_account(struct jetstream *js, uint32_t account)
+{
+	read_clocks(js);
+	js_account_update(js, account);
 }
 
 void

@@ -30,6 +30,7 @@ void jetstream_configured(struct jetstream *);
 void jetstream_catalogue(struct jetstream *);
 void jetstream_message(struct jetstream *, const struct hub_request *);
 void jetstream_nobody(struct jetstream *, const struct frame_nobody *);
+void jetstream_account(struct jetstream *, uint32_t account);
 void jetstream_heard(struct jetstream *, const struct frame_heard *);
 int jetstream_turn(struct jetstream *);
 

@@ -65,6 +65,11 @@ child_program(enum role role, struct program *p, struct err *e)
 	char self[PATH_MAX], *end;
 	ssize_t n = readlink("/proc/self/exe", self, sizeof(self) - 1);
 
+	if (role == ROLE_KEEPER) { /* our own executable under another name */
+		snprintf(p->path, sizeof(p->path), "%s", name);
+		p->fd = open("/proc/self/exe", O_PATH | O_CLOEXEC);
+		return (p->fd == -1 ? err_sys(e, "execute %s", name) : 0);
+	}
 	self[n < 0 ? 0 : n] = '\0';
 	for (int up = 0; up < 2; up++)
 		if ((end = strrchr(self, '/')) != NULL)

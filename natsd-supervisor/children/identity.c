@@ -1,29 +1,24 @@
 #include "config.h"
 
-#include <openssl/evp.h>
+#include <sodium.h>
 #include <sys/random.h>
 
 #include "natsd-supervisor/children/identity.h"
 
 static int
-make_key(int type, enum nkey_kind kind, char out[IDENTITY_TEXT], struct err *e)
+make_key(enum nkey_kind kind, char public[IDENTITY_TEXT], char secret[NKEY_SEED_TEXT], struct err *e)
 {
-	EVP_PKEY *key = NULL;
-	EVP_PKEY_CTX *ctx = EVP_PKEY_CTX_new_id(type, NULL);
-	uint8_t public[32];
-	size_t n = sizeof(public);
-	int rc = -1;
+	uint8_t seed[NKEY_KEY_BYTES], key[NKEY_KEY_BYTES];
 
-	if (ctx == NULL || EVP_PKEY_keygen_init(ctx) <= 0 || EVP_PKEY_keygen(ctx, &key) <= 0 ||
-	    EVP_PKEY_get_raw_public_key(key, public, &n) <= 0 || n != sizeof(public))
-		err_set(e, "server key: OpenSSL cannot make it");
-	else {
-		nkey_encode(out, kind, public);
-		rc = 0;
-	}
-	EVP_PKEY_free(key);
-	EVP_PKEY_CTX_free(ctx);
-	return (rc);
+	if (getrandom(seed, sizeof(seed), 0) != (ssize_t)sizeof(seed))
+		return (err_sys(e, "random number"));
+	if (nkey_preload(e) != 0 ||
+	    (kind == NKEY_CURVE ? crypto_scalarmult_base(key, seed) : nkey_public(seed, key)) != 0)
+		return (err_set(e, "server key: libsodium cannot make it"));
+	nkey_encode(public, kind, key);
+	nkey_encode_seed(secret, kind, seed);
+	explicit_bzero(seed, sizeof(seed));
+	return (0);
 }
 
 int
@@ -31,7 +26,7 @@ identity_make(struct identity *id, struct err *e)
 {
 	if (getrandom(&id->life, sizeof(id->life), 0) != (ssize_t)sizeof(id->life))
 		return (err_sys(e, "random number"));
-	if (make_key(EVP_PKEY_ED25519, NKEY_SERVER, id->server_id, e) != 0)
+	if (make_key(NKEY_SERVER, id->server_id, id->server_seed, e) != 0)
 		return (-1);
-	return (make_key(EVP_PKEY_X25519, NKEY_CURVE, id->xkey, e));
+	return (make_key(NKEY_CURVE, id->xkey, id->xkey_seed, e));
 }

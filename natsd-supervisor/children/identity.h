@@ -1,5 +1,5 @@
 /*
- * identity - who this server is: public keys made anew at every start of the supervisor.
+ * identity - who this server is: keys made anew at every start of the supervisor.
  *
  * In text as common/crypto/nkey.h says: N... a server, X... a curve key (client.md 4).
  */
@@ -16,6 +16,7 @@
 struct identity {
 	char server_id[IDENTITY_TEXT];
 	char xkey[IDENTITY_TEXT];
+	char server_seed[NKEY_SEED_TEXT], xkey_seed[NKEY_SEED_TEXT]; /* for auth callouts */
 	uint64_t life; /* random: first part of ingress numbers */
 };
 

@@ -13,6 +13,7 @@
 #include "common/options/access.h"
 #include "natsd-supervisor/children/supervise_priv.h"
 #include "natsd-supervisor/children/usage.h"
+#include "natsd-supervisor/keeper/jwt_dir.h"
 
 #ifdef NATSD_SANITIZED
 #define REPORTS_TO_STDERR true /* the sanitizers' reports are looked for there */
@@ -28,7 +29,8 @@ static void start_child(struct supervise *, struct supervised *);
 void
 supervise_tell_front(struct supervise *s, const struct supervised *about)
 {
-	handover_peer(&s->children[SUPERVISE_FRONT], about);
+	if (about->child.role != ROLE_KEEPER)
+		handover_peer(&s->children[SUPERVISE_FRONT], about);
 }
 
 /* js and raft need to know of the front's lives: its rings belong to them. */
@@ -288,7 +290,7 @@ renew_rings_of(struct supervise *s, struct supervised *sd)
 	for (unsigned i = 0; i < SUPERVISE_CHILDREN; i++) {
 		struct supervised *peer = &s->children[i];
 
-		if (peer == sd || !peer->wanted)
+		if (peer == sd || !peer->wanted || i == SUPERVISE_KEEPER)
 			continue;
 		if (rings_renew(s->rings, sd->child.role, peer->child.role, &e) != 0)
 			fatal("%s", e.text);
@@ -320,7 +322,7 @@ bury(struct supervise *s, struct supervised *sd, int status)
 	drop_events(sd);
 	last_words(s, sd);
 	logserver_bury(s->setup.log, &sd->child.words);
-	if (rings_answered(s->rings, sd->child.role))
+	if (sd->child.role != ROLE_KEEPER && rings_answered(s->rings, sd->child.role))
 		sd->child.useful++;
 	child_buried(&sd->child, status, asked);
 	tell_lost(s, sd);
@@ -344,7 +346,7 @@ bury(struct supervise *s, struct supervised *sd, int status)
 	}
 	if (sd->child.replaced_rings)
 		renew_rings_of(s, sd);
-	else
+	else if (sd->child.role != ROLE_KEEPER)
 		rings_death(s->rings, sd->child.role, died_by_fault(sd, status));
 	supervise_tell_front(s, sd);
 	start_waiting(s);
@@ -458,10 +460,13 @@ make_shared(struct supervise *s, struct err *e)
 	unsigned roles = ROLE_FRONT;
 
 	for (unsigned i = 0; i < SUPERVISE_CHILDREN; i++)
-		if (s->children[i].wanted)
+		if (s->children[i].wanted && i != SUPERVISE_KEEPER)
 			roles |= (unsigned)s->children[i].child.role;
 	s->rings = rings_new(s->setup.front_threads, roles, ring_bytes(&s->options), e);
 	if (s->rings == NULL || (s->accounts = account_table_make(e)) == -1)
+		return (-1);
+	if (s->children[SUPERVISE_KEEPER].wanted &&
+	    (s->jwt_dir = jwt_dir_open(s->options.resolver_dir, e)) == -1)
 		return (-1);
 	return (number_accounts(s, e));
 }
@@ -483,7 +488,8 @@ make_timers(struct supervise *s, struct err *e)
 struct supervise *
 supervise_new(const struct supervise_setup *setup, struct err *e)
 {
-	static const enum role roles[SUPERVISE_CHILDREN] = { ROLE_FRONT, ROLE_JS, ROLE_RAFT };
+	static const enum role roles[SUPERVISE_CHILDREN] = { ROLE_FRONT, ROLE_JS, ROLE_RAFT,
+		ROLE_KEEPER };
 	struct supervise *s = calloc(1, sizeof(*s));
 
 	if (s == NULL || options_copy(&s->options, setup->options, e) != 0) {
@@ -492,7 +498,7 @@ supervise_new(const struct supervise_setup *setup, struct err *e)
 	}
 	s->setup = *setup;
 	s->setup.options = NULL; /* ours is the copy */
-	s->accounts = s->restart.spare.fd = -1;
+	s->accounts = s->jwt_dir = s->restart.spare.fd = -1;
 	s->usage_asked = mono_now();
 	for (unsigned i = 0; i < SUPERVISE_CHILDREN; i++) {
 		s->children[i].owner = s;
@@ -502,6 +508,7 @@ supervise_new(const struct supervise_setup *setup, struct err *e)
 		s->children[i].wanted = roles[i] == ROLE_FRONT || setup->dev_roles ||
 		    (roles[i] == ROLE_JS && s->options.jetstream);
 	}
+	s->children[SUPERVISE_KEEPER].wanted = options_need_keeper(&s->options);
 	if (make_shared(s, e) != 0 || make_timers(s, e) != 0) {
 		supervise_free(s);
 		return (NULL);
@@ -531,6 +538,8 @@ supervise_free(struct supervise *s)
 	rings_free(s->rings);
 	if (s->accounts != -1)
 		close(s->accounts);
+	if (s->jwt_dir != -1)
+		close(s->jwt_dir);
 	options_free(&s->options);
 	options_free(&s->next);
 	free(s);

@@ -9,7 +9,7 @@
 #include "natsd-supervisor/children/rings.h"
 #include "natsd-supervisor/children/supervise.h"
 
-enum { SUPERVISE_FRONT, SUPERVISE_JS, SUPERVISE_RAFT, SUPERVISE_CHILDREN };
+enum { SUPERVISE_FRONT, SUPERVISE_JS, SUPERVISE_RAFT, SUPERVISE_KEEPER, SUPERVISE_CHILDREN };
 
 struct supervised {
 	struct child child;
@@ -44,6 +44,7 @@ struct supervise {
 	struct supervised children[SUPERVISE_CHILDREN];
 	struct rings *rings;
 	int accounts;
+	int jwt_dir; /* -1: there is no keeper */
 	struct event *tick, *wake, *deadline;
 	uint64_t pings, highest_cid;
 	uint64_t usage_cpu_ns;	/* at the front's last question */

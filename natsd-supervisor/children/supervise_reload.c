@@ -129,6 +129,7 @@ next_step(struct supervise *s)
 		disable_js(s, js);
 		tell_verdict(js, s->options.generation, true);
 		tell_verdict(&s->children[SUPERVISE_RAFT], s->options.generation, true);
+		tell_verdict(&s->children[SUPERVISE_KEEPER], s->options.generation, true);
 		break;
 	case RELOAD_HUBS:
 		s->reload = RELOAD_FRONT;

@@ -54,7 +54,7 @@ on_ready(struct supervise *s, struct supervised *sd, struct ctl_msg *msg)
 	reload_ready(s, sd);
 	if (sd->child.role == ROLE_JS)
 		restart_ready(s);
-	if (s->setup.probe)
+	if (s->setup.probe && sd->child.role != ROLE_KEEPER)
 		probe_next(sd);
 	if (!s->ready && all_up(s)) {
 		s->ready = true;
@@ -106,7 +106,7 @@ on_peer_fault(struct supervise *s, struct supervised *sd, struct ctl_msg *msg)
 	if (ctl_get_peer_fault(msg, &m) != 0)
 		return (-1);
 	for (unsigned i = 0; i < SUPERVISE_CHILDREN; i++)
-		if (sd->child.role == ROLE_FRONT && i != SUPERVISE_FRONT &&
+		if (sd->child.role == ROLE_FRONT && i != SUPERVISE_FRONT && i != SUPERVISE_KEEPER &&
 		    (uint32_t)s->children[i].child.role == m.role)
 			to_replace = &s->children[i];
 	log_error("%s says of its rings with %s: " STR_FMT "; %s is started again on fresh ones",

@@ -13,7 +13,7 @@ static bool
 hubs_run(const struct supervise *s)
 {
 	return (s->children[SUPERVISE_JS].child.pid != 0 ||
-	    s->children[SUPERVISE_RAFT].child.pid != 0);
+	    s->children[SUPERVISE_RAFT].child.pid != 0 || s->children[SUPERVISE_KEEPER].child.pid != 0);
 }
 
 void
@@ -75,6 +75,7 @@ supervise_stop(struct supervise *s)
 	event_add(s->deadline, &stop_time);
 	stop_ask(&s->children[SUPERVISE_JS], false);
 	stop_ask(&s->children[SUPERVISE_RAFT], false);
+	stop_ask(&s->children[SUPERVISE_KEEPER], false);
 	stop_next(s);
 }
 

@@ -56,9 +56,9 @@ resolve_system(struct options *o, bool *named, struct err *e)
 	a->system_account = access_find_account(a,
 	    unnamed ? STR("$SYS") : str_of(o->system_account));
 	*named = a->system_account != ACCESS_NO_ACCOUNT;
-	if (*named || !unnamed || (o->no_system_account && !o->jetstream))
+	if (*named || (unnamed ? o->no_system_account && !o->jetstream : !options_operator_mode(o)))
 		return (0);
-	if (access_add_account(a, STR("$SYS"), e) == NULL)
+	if (access_add_account(a, unnamed ? STR("$SYS") : str_of(o->system_account), e) == NULL)
 		return (-1);
 	a->system_account = (uint32_t)a->naccounts - 1;
 	a->system_made = true;
@@ -79,6 +79,45 @@ add_guest(struct access *a, const char *guest, struct err *e)
 	return (0);
 }
 
+static int
+widen(struct access *a, struct access_list *l, struct err *e)
+{
+	struct access_subject *at = access_alloc(a, (l->n + 2) * sizeof(*at));
+
+	if (at == NULL)
+		return (err_set(e, "out of memory"));
+	for (size_t i = 0; i < l->n; i++)
+		at[i] = l->at[i];
+	l->at = at;
+	return (0);
+}
+
+/* The configured users of the callout's account get permissions of their own, with its denies. */
+static int
+guard_callout(struct options *o, struct err *e)
+{
+	struct access *a = o->access;
+	uint32_t account = access_find_account(a, str_of(o->callout_account));
+
+	for (size_t i = 0; i < a->nusers && o->callout_issuer[0] != '\0'; i++) {
+		struct access_user *u = &a->users[i];
+		struct access_permissions *p;
+
+		if (u->account != account)
+			continue;
+		if ((p = access_add_permissions(a, e)) == NULL)
+			return (-1);
+		if (u->permissions != NULL)
+			*p = *u->permissions;
+		p->index = (uint32_t)a->npermissions - 1;
+		if (widen(a, &p->pub_deny, e) != 0 || widen(a, &p->sub_deny, e) != 0)
+			return (-1);
+		access_deny_callout(p, options_list_has(o->callout_users, u->nkey.n > 0 ? u->nkey : u->name));
+		u->permissions = p;
+	}
+	return (0);
+}
+
 int
 access_resolve(struct options *o, bool authorization, const char *guest, struct err *e)
 {
@@ -87,7 +126,7 @@ access_resolve(struct options *o, bool authorization, const char *guest, struct 
 
 	resolve_timeout(o);
 	if (access_str(a, &a->no_auth_user, str_of(o->no_auth_user), e) != 0 ||
-	    resolve_system(o, &named, e) != 0)
+	    resolve_system(o, &named, e) != 0 || guard_callout(o, e) != 0)
 		return (-1);
 	if (named && a->naccounts == 2 && a->no_auth_user.n == 0 && !authorization)
 		return (add_guest(a, guest, e));

@@ -6,6 +6,7 @@
 
 #include "common/text/quote.h"
 #include "natsd-supervisor/config/sharing.h"
+#include "natsd-supervisor/config/operator.h"
 
 #define NS_PER_S 1000000000LL
 #define TIMEOUT_HIGH_NS (60 * NS_PER_S)
@@ -86,7 +87,7 @@ authorization_item(struct access_tree *t, const struct conf_item *item,
 	else if (loader_key(item->key, "default_permission|default_permissions|permissions"))
 		*defaults = access_permissions(t, v);
 	else if (loader_key(item->key, "auth_callout|auth_hook"))
-		loader_unbuilt(t->l, "auth_callout", "authorization callouts");
+		callout_tree(t->l, v);
 	else if (loader_key(item->key, "proxy_required"))
 		set_proxy_required(t, v);
 	else

@@ -12,23 +12,6 @@
 #define BYTES_TEXT_MAX 32
 #define NOT_RELOADED "config reload not supported for "
 
-/* What follows "$JS.<domain>.API.", and the subject that it stands for. */
-static const struct {
-	const char *suffix, *subject;
-} domain_subjects[] = {
-	{ "INFO", "$JS.API.INFO" },
-	{ "STREAM.>", "$JS.API.STREAM.>" },
-	{ "CONSUMER.>", "$JS.API.CONSUMER.>" },
-	{ "DIRECT.>", "$JS.API.DIRECT.>" },
-	{ "META.>", "$JS.API.META.>" },
-	{ "SERVER.>", "$JS.API.SERVER.>" },
-	{ "ACCOUNT.>", "$JS.API.ACCOUNT.>" },
-	{ "$KV.>", "$KV.>" },
-	{ "$OBJ.>", "$OBJ.>" },
-};
-
-#define DOMAIN_SUBJECTS (sizeof(domain_subjects) / sizeof(domain_subjects[0]))
-
 /* The account's array has room.  A mapping of the same source in the file wins. */
 static int
 add_mapping(struct access *a, struct access_account *to, struct str source, struct str subject,
@@ -50,18 +33,18 @@ add_mapping(struct access *a, struct access_account *to, struct str source, stru
 static int
 map_domain(struct access *a, struct access_account *to, const char *domain, struct err *e)
 {
-	char source[UINT8_MAX + sizeof("$JS..API.CONSUMER.>")];
+	char source[ACCESS_DOMAIN_SOURCE_MAX];
 	struct access_mapping *all;
 
-	if ((all = access_alloc(a, (to->nmappings + DOMAIN_SUBJECTS) * sizeof(*all))) == NULL)
+	if ((all = access_alloc(a, (to->nmappings + ACCESS_DOMAIN_SUBJECTS) * sizeof(*all))) == NULL)
 		return (err_set(e, "out of memory"));
 	if (to->nmappings > 0)
 		memcpy(all, to->mappings, to->nmappings * sizeof(*all));
 	to->mappings = all;
-	for (size_t i = 0; i < DOMAIN_SUBJECTS; i++) {
-		snprintf(source, sizeof(source), "$JS.%s.API.%s", domain,
-		    domain_subjects[i].suffix);
-		if (add_mapping(a, to, str_of(source), str_of(domain_subjects[i].subject), e) != 0)
+	for (size_t i = 0; i < ACCESS_DOMAIN_SUBJECTS; i++) {
+		struct str subject = access_domain_mapping(domain, i, source);
+
+		if (add_mapping(a, to, str_of(source), subject, e) != 0)
 			return (-1);
 	}
 	return (0);
@@ -80,7 +63,8 @@ jetstream_resolve(struct options *o, bool dev_roles, struct err *e)
 		return (0);
 	}
 	/* $G has JetStream when the system account is the only other one. */
-	a->accounts[0].jetstream.enabled = a->naccounts == 2 && a->system_account == 1;
+	a->accounts[0].jetstream.enabled = a->naccounts == 2 && a->system_account == 1 &&
+	    !options_operator_mode(o);
 	for (size_t i = 0; i < a->naccounts && o->js_domain[0] != '\0'; i++)
 		if (map_domain(a, &a->accounts[i], o->js_domain, e) != 0)
 			return (-1);

@@ -12,6 +12,7 @@
 #include "natsd-supervisor/config/jetstream_rules.h"
 #include "natsd-supervisor/config/options_tree.h"
 #include "natsd-supervisor/config/websocket_rules.h"
+#include "natsd-supervisor/config/operator.h"
 
 void
 report_free(struct report *r)
@@ -108,7 +109,7 @@ options_load(struct options *o, const struct cli *cli, const char *guest, bool r
 		goto fail;
 	if (cli->config != NULL && load_file(o, cli->config, &authorization, report, &e) != 0)
 		goto fail;
-	if (cli_apply(cli, o, reload, &e) != 0)
+	if (cli_apply(cli, o, reload, &e) != 0 || operator_resolve(o, &e) != 0)
 		goto fail;
 	apply_defaults(o);
 	if (default_hosts(o, &e) != 0 || access_resolve(o, authorization, guest, &e) != 0)
@@ -155,6 +156,8 @@ options_check(const struct options *o, struct err *e)
 		    (long long)o->max_payload, (long long)o->max_pending));
 	if (strchr(o->server_name, ' ') != NULL)
 		return (err_set(e, "server name cannot contain spaces"));
+	if (operator_check(o, e) != 0)
+		return (-1);
 	if (access_check(o, e) != 0 || jetstream_check(o, e) != 0 || websocket_check(o, e) != 0)
 		return (-1);
 	if ((o->ring_bytes & (o->ring_bytes - 1)) != 0)

@@ -16,6 +16,7 @@
 #include "natsd-supervisor/config/loader.h"
 #include "natsd-supervisor/config/tls_tree.h"
 #include "natsd-supervisor/config/websocket_rules.h"
+#include "natsd-supervisor/config/operator.h"
 
 /* ---- values by type ---- */
 
@@ -711,6 +712,8 @@ root_item(struct loader *l, struct access_tree *access, const struct conf_item *
 	const struct option_row *r;
 
 	loader_item(l, item);
+	if (operator_tree_item(l, item))
+		return;
 	if (loader_key(item->key, "jetstream")) {
 		set_jetstream(l, item->value);
 		return;

@@ -16,6 +16,7 @@
 #include "natsd-supervisor/config/jetstream_rules.h"
 #include "natsd-supervisor/config/loader.h"
 #include "natsd-supervisor/config/websocket_rules.h"
+#include "natsd-supervisor/config/operator.h"
 
 #define VALUE_TEXT_MAX CLI_VALUE_MAX
 #define NS_PER_S 1000000000.0
@@ -332,6 +333,7 @@ static const struct part parts[] = {
 	{ "allowed_algorithms", NULL, log_algorithms },
 	{ "jetstream", NULL, jetstream_log_reload },
 	{ "allow_non_tls", check_tls, log_tls },
+	{ "operators", NULL, operator_log_reload },
 	{ "feature_flags", NULL, features_log_reload },
 	{ "front_threads", NULL, log_proxies },
 };
@@ -361,6 +363,8 @@ check_row(const struct option_row *r, const struct options *old, const struct op
 			return (check_no_auth_user(old, next, e));
 		if (strcmp(r->field, "system_account") == 0)
 			return (check_system_account(old, next, e));
+		if (strcmp(r->field, "operators") == 0) /* and the resolver */
+			return (operator_check_reload(old, next, e));
 		if (strcmp(r->field, "jetstream") == 0) /* for all its options */
 			return (jetstream_check_reload(old, next, e));
 		if (strcmp(r->field, "ws_port") == 0) /* likewise */

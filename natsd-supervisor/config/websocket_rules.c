@@ -127,7 +127,7 @@ websocket_check(const struct options *o, struct err *e)
 	if (check_lines(o->ws_allowed_origins, check_origin, e) != 0 ||
 	    access_check_listener(o, LISTENER_WEBSOCKET, e) != 0)
 		return (-1);
-	if (o->ws_jwt_cookie[0] != '\0')
+	if (o->ws_jwt_cookie[0] != '\0' && !options_operator_mode(o))
 		return (err_set(e, "trusted operators or trusted keys configuration is required for "
 		    "JWT authentication via cookie %s", quote(str_of(o->ws_jwt_cookie), quoted)));
 	if (o->ws_advertise[0] != '\0' &&

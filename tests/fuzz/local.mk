@@ -272,3 +272,31 @@ tests_fuzz_fuzz_websocket_CFLAGS = $(AM_CFLAGS) $(FUZZ_FLAGS)
 tests_fuzz_fuzz_websocket_LDFLAGS = $(AM_LDFLAGS) $(FUZZ_FLAGS)
 tests_fuzz_fuzz_websocket_LDADD = $(FRONT_FUZZ_LIBS)
 endif
+
+check_PROGRAMS += tests/fuzz/replay_jwt
+tests_fuzz_replay_jwt_SOURCES = tests/fuzz/fuzz_jwt.c tests/fuzz/fuzz.h tests/fuzz/replay.c
+tests_fuzz_replay_jwt_LDADD = $(COMMON_LIBS)
+TESTS += tests/fuzz/replay_jwt
+
+if FUZZING
+noinst_PROGRAMS += tests/fuzz/fuzz_jwt
+tests_fuzz_fuzz_jwt_SOURCES = tests/fuzz/fuzz_jwt.c tests/fuzz/fuzz.h
+tests_fuzz_fuzz_jwt_CFLAGS = $(AM_CFLAGS) $(FUZZ_FLAGS)
+tests_fuzz_fuzz_jwt_LDFLAGS = $(AM_LDFLAGS) $(FUZZ_FLAGS)
+tests_fuzz_fuzz_jwt_LDADD = $(COMMON_LIBS)
+endif
+
+check_PROGRAMS += tests/fuzz/replay_keeper
+tests_fuzz_replay_keeper_SOURCES = tests/fuzz/fuzz_keeper.c tests/fuzz/fuzz.h tests/fuzz/replay.c \
+	natsd-supervisor/keeper/jwt_dir.c
+tests_fuzz_replay_keeper_LDADD = $(COMMON_LIBS)
+TESTS += tests/fuzz/replay_keeper
+
+if FUZZING
+noinst_PROGRAMS += tests/fuzz/fuzz_keeper
+tests_fuzz_fuzz_keeper_SOURCES = tests/fuzz/fuzz_keeper.c tests/fuzz/fuzz.h \
+	natsd-supervisor/keeper/jwt_dir.c
+tests_fuzz_fuzz_keeper_CFLAGS = $(AM_CFLAGS) $(FUZZ_FLAGS)
+tests_fuzz_fuzz_keeper_LDFLAGS = $(AM_LDFLAGS) $(FUZZ_FLAGS)
+tests_fuzz_fuzz_keeper_LDADD = $(COMMON_LIBS)
+endif

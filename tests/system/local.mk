@@ -22,6 +22,9 @@ SYSTEM_TESTS = \
 	tests/system/deliver.py \
 	tests/system/tls_certificates.py \
 	tests/system/imports.py \
+	tests/system/operators.py \
+	tests/system/resolvers.py \
+	tests/system/callout.py \
 	tests/system/limits.py \
 	tests/system/auth.py \
 	tests/system/preauth.py \
@@ -83,3 +86,4 @@ include tests/system/jetstream.mk
 
 # It looks at the outcome of the tests that the tables name.
 EXTRA_DIST += tests/conformance
+EXTRA_DIST += tests/system/claims.py

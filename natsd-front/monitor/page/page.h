@@ -35,7 +35,7 @@ struct page_subsz { /* 8.1 */
 };
 
 struct page_healthz { /* 12.1 */
-	bool details, js_enabled_only, js_server_only;
+	bool details, js_enabled_only, js_server_only, operators_valid;
 	char *account, *stream, *consumer;
 };
 

@@ -10,6 +10,8 @@
 #include "common/subject/subject.h"
 #include "common/subject/transform.h"
 #include "natsd-front/monitor/page/page.h"
+#include "natsd-front/monitor/page/page_claims.h"
+#include "natsd-front/account/claimed.h"
 
 /* One destination as it is shown: weights are sums. */
 struct target {
@@ -201,17 +203,17 @@ detail(struct json_out *j, const struct facts *f, const struct facts_account *a,
 
 	json_object_begin(j);
 	json_kstr(j, "account_name", str_of(a->name));
-	json_ktime(j, "update_time", (struct wall){ .ns = f->o->config_load_wall_ns }, false);
+	json_ktime(j, "update_time",
+	    a->claimed != NULL ? a->claimed->made : (struct wall){ .ns = f->o->config_load_wall_ns }, false);
 	json_kbool_oe(j, "is_system", facts_is_system(f, a));
-	json_kbool(j, "expired", false);
-	json_kbool(j, "complete", true);
+	page_claims_state(j, a);
 	json_kbool(j, "jetstream_enabled", a->said->jetstream.enabled);
 	json_ku64(j, "leafnode_connections", 0);
 	json_ku64(j, "client_connections", a->conns);
 	json_ku64(j, "subscriptions", a->stats.subs);
 	rc = mappings_json(j, a->said);
 	page_sharing(j, f, a, natsd);
-	json_kstr(j, "name_tag", str_of(a->name));
+	page_claims_account(j, a);
 	json_key(j, "sublist_stats");
 	json_object_begin(j);
 	page_sublist_json(j, &a->stats, &cache);

@@ -51,7 +51,7 @@ account(struct json_out *j, const struct facts *f, const struct facts_account *a
 
 	json_object_begin(j);
 	json_kstr(j, "acc", str_of(a->name));
-	json_kstr(j, "name", str_of(a->name));
+	json_kstr(j, "name", facts_account_tag(a));
 	json_ku64(j, "conns", a->conns);
 	json_ku64(j, "leafnodes", 0);
 	json_ku64(j, "total_conns", a->conns);

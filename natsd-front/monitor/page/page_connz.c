@@ -9,6 +9,7 @@
 
 #include "common/subject/subject.h"
 #include "natsd-front/monitor/page/page.h"
+#include "natsd-front/monitor/page/page_claims.h"
 
 /* How a list is put into order; ties by connection id. */
 struct connz_sort {
@@ -438,9 +439,8 @@ conn_json(struct json_out *j, const struct page_connz *o, const struct facts *f,
 		json_kstr(j, "account", str_of(c->account));
 	subs_json(j, o, c);
 	if (o->auth || is_closed)
-		json_kstr_oe(j, "issuer_key", str_of(c->issuer));
-	if (o->auth && !(is_closed && global) && facts_account_named(f, str_of(c->account)) != NULL)
-		json_kstr(j, "name_tag", str_of(c->account)); /* a reload may have taken it away */
+		page_claims_conn(j, c->claims,
+		    o->auth && !(is_closed && global) ? facts_account_named(f, str_of(c->account)) : NULL);
 	if (c->proxy[0] != '\0') {
 		json_key(j, "proxy");
 		json_object_begin(j);

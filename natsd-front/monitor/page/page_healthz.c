@@ -11,6 +11,7 @@
 #include "common/text/quote.h"
 #include "natsd-front/monitor/page/js_report.h"
 #include "natsd-front/monitor/page/page.h"
+#include "natsd-front/account/claimed.h"
 
 #define QUOTED_MAX 256
 
@@ -27,7 +28,7 @@ healthz_parse(struct page_call *call)
 {
 	struct page_healthz *h = &call->healthz;
 	struct params *p = &call->params;
-	bool moot = false; /* options about clusters, leaf nodes and operators: there are none */
+	bool moot = false; /* options about clusters and leaf nodes: there are none */
 	bool old_word = false;
 
 	if (params_bool(p, "js-enabled", &old_word) != 0)
@@ -38,7 +39,7 @@ healthz_parse(struct page_call *call)
 	    params_bool(p, "js-server-only", &h->js_server_only) != 0 ||
 	    params_bool(p, "js-meta-only", &moot) != 0 ||
 	    params_bool(p, "leaf-remotes-connected", &moot) != 0 ||
-	    params_bool(p, "operators-valid", &moot) != 0 ||
+	    params_bool(p, "operators-valid", &h->operators_valid) != 0 ||
 	    params_bool(p, "details", &h->details) != 0)
 		return (-1);
 	h->js_enabled_only |= old_word;
@@ -53,6 +54,7 @@ healthz_needs(const struct page_call *call, struct facts_needs *needs)
 {
 	const struct page_healthz *h = &call->healthz;
 
+	needs->accounts = h->account != NULL;
 	if (!h->js_enabled_only && !h->js_server_only)
 		needs->js = (struct frame_query){ .parts = QUERY_HEALTH,
 			.account = str_of(h->account),
@@ -72,11 +74,26 @@ verdict(int code, const char *type, const char *error)
 }
 
 static bool
-has_jetstream(const struct access *a, const char *name)
+has_jetstream(const struct facts *f, const char *name)
 {
-	uint32_t i = access_find_account(a, str_of(name));
+	const struct facts_account *a = facts_account_named(f, str_of(name));
 
-	return (i != ACCESS_NO_ACCOUNT && a->accounts[i].jetstream.enabled);
+	return (a != NULL && a->said->jetstream.enabled);
+}
+
+/* One valid operator is enough; otherwise the error names the one that expired last. */
+static int
+check_operators(const struct trust *t, struct err *e)
+{
+	const struct operator_claims *last = t->operators;
+
+	for (size_t i = 0; i < t->noperators; i++) {
+		if (trust_check_operator(&t->operators[i], NULL) == 0)
+			return (0);
+		if (t->operators[i].jwt.expires > last->jwt.expires)
+			last = &t->operators[i];
+	}
+	return (t->noperators == 0 ? 0 : trust_check_operator(last, e));
 }
 
 static bool
@@ -94,7 +111,7 @@ judge_names(const struct page_healthz *h, const struct facts *f)
 	quote_into(account, sizeof(account), str_of(h->account));
 	quote_into(stream, sizeof(stream), str_of(h->stream));
 	quote_into(consumer, sizeof(consumer), str_of(h->consumer));
-	if (h->account != NULL && !has_jetstream(f->o->access, h->account)) {
+	if (h->account != NULL && !has_jetstream(f, h->account)) {
 		v.type = "ACCOUNT";
 		snprintf(v.error, sizeof(v.error), "JetStream account %s not found", account);
 	} else if (h->stream != NULL && !reports(f, "stream_found")) {
@@ -135,6 +152,8 @@ judge_streams(const struct page_healthz *h, const struct facts *f)
 static struct verdict
 judge(const struct page_healthz *h, const struct facts *f)
 {
+	struct err why;
+
 	if (h->stream != NULL && h->account == NULL)
 		return (verdict(400, "BAD_REQUEST",
 		    "\"account\" must not be empty when checking stream health"));
@@ -144,6 +163,8 @@ judge(const struct page_healthz *h, const struct facts *f)
 	if (!f->listening)
 		return (verdict(500, "CONNECTION",
 		    "failed to be ready for connections after 1ms: server"));
+	if (h->operators_valid && check_operators(f->settings->trust, &why) != 0)
+		return (verdict(503, "CONNECTION", why.text));
 	if (h->js_server_only || !f->o->jetstream ||
 	    (h->js_enabled_only && f->roles[PEER_JS].state != CTL_PEER_WAITING))
 		return (verdict(200, NULL, ""));

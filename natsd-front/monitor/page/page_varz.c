@@ -11,6 +11,7 @@
 #include "natsd-front/monitor/page/js_report.h"
 #include "natsd-front/monitor/page/page.h"
 #include "natsd-front/base/server_info.h"
+#include "natsd-front/monitor/page/page_claims.h"
 
 #define TLS_TIMEOUT_NS (2LL * NS_PER_S) /* without TLS */
 
@@ -43,7 +44,7 @@ identity(struct json_out *j, const struct facts *f)
 	json_kstr(j, "go", STR(PACKAGE_STRING));
 	json_kstr(j, "host", str_of(f->settings->listeners[LISTENER_CLIENT].info_host));
 	json_ki64(j, "port", f->settings->listeners[LISTENER_CLIENT].info_port);
-	json_kbool_oe(j, "auth_required", access_required(o->access));
+	json_kbool_oe(j, "auth_required", access_required(o->access) || options_operator_mode(o));
 	json_kbool_oe(j, "tls_required", o->tls != NULL && !o->allow_non_tls);
 	json_kbool_oe(j, "tls_verify", o->tls != NULL && o->tls->verify);
 }
@@ -236,9 +237,11 @@ configuration(struct json_out *j, const struct facts *f)
 	server_info_tags(j, o);
 	server_info_metadata(j, o);
 	server_info_features(j, o);
+	page_claims_operators(j, f);
 	server_info_list(j, "allowed_algorithms", o->allowed_algorithms);
 	server_info_list(j, "key_algorithms", "ed25519");
 	json_kstr_oe(j, "system_account", facts_system_account(f));
+	json_ku64_oe(j, "pinned_account_fails", f->pinned_account_fails);
 }
 
 static uint64_t

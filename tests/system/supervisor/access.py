@@ -551,8 +551,7 @@ RANDOM = (
 # What natsd does not have, or says in words of its own.
 OWN = (
 	('authorization { auth_callout { } }',
-	 ('F:1:16: option "auth_callout" needs authorization callouts, which this natsd '
-	  'does not have yet',)),
+	 ('F:1:16: Authorization callouts require an issuer to be specified',)),
 	('accounts { A { nkey: 5 } }', ('F:1:15: Not a valid public nkey for an account: "5"',)),
 	('accounts { A { mappings { a: {weight: 5} } } }',
 	 ('F:1:26: Error adding mapping for "a" : invalid subject',)),

@@ -190,8 +190,6 @@ CASES = (
 
 # Known to nats-server, and not built yet: refused with their place, not accepted and ignored.
 UNBUILT = (
-    ("operator: /x", "operators and JWTs"),
-    ("resolver: MEM", "operators and JWTs"),
     ("default_js_domain { A: hub }", "leaf nodes"),
     ("cluster { port: -1 }", "clustering"),
     ("gateway { name: a, port: -1 }", "gateways"),
@@ -199,7 +197,6 @@ UNBUILT = (
     ("mqtt { port: -1 }", "MQTT"),
     ("prof_port: 6060", "profiling"),
     ("ocsp: true", "OCSP"),
-    ("default_sentinel: x", "operators and JWTs"),
 )
 
 # natsd's own block.

@@ -27,7 +27,7 @@ static const struct frame_msg full_msg = { .account = 2, .sid = 8, .flags = FRAM
 static const struct frame_pub full_pub = { .account = 2, .flags = FRAME_PUB_TELL, .subject = STR("a.b"),
 	.reply = STR("r"), .headers = STR("NATS/1.0\r\nA: b\r\n\r\n"), .payload = STR("{}"),
 	.tail = TAIL_FULL };
-static const struct frame_account full_account = { .account = 3, .what = FRAME_ACCOUNT_REMOVED,
+static const struct frame_account full_account = { .account = 3, .what = FRAME_ACCOUNT_SERVED,
 	.tail = TAIL_FULL };
 static const struct frame_status_ask full_status_ask = { .token = 1234,
 	.query = { QUERY_HEALTH, 2, 3, { "A", 1 }, { "S", 1 }, { "C", 1 } }, .tail = TAIL_FULL };
@@ -49,7 +49,7 @@ static const struct frame_unsub empty_unsub = { .account = 1 };
 static const struct frame_synced empty_synced;
 static const struct frame_msg empty_msg = { .account = 1 };
 static const struct frame_pub empty_pub = { .account = 1 };
-static const struct frame_account empty_account = { .account = 1, .what = FRAME_ACCOUNT_ADDED };
+static const struct frame_account empty_account = { .account = 1, .what = FRAME_ACCOUNT_CHANGED };
 static const struct frame_status_ask empty_status_ask;
 static const struct frame_status empty_status;
 static const struct frame_nobody empty_nobody = { .account = 1 };
@@ -248,7 +248,7 @@ START_TEST(fields_out_of_range)
 	REFUSED(heard, .account = 1, .heard = 2);
 	REFUSED(pub, .account = UINT32_MAX);
 	REFUSED(account, .account = 1, .what = 0);
-	REFUSED(account, .account = 1, .what = 3);
+	REFUSED(account, .account = 1, .what = 4);
 #undef REFUSED
 }
 END_TEST

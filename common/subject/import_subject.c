@@ -7,7 +7,8 @@
 #include "common/subject/subject.h"
 #include "common/subject/transform.h"
 #include "common/text/quote.h"
-#include "natsd-supervisor/config/sharing.h"
+#include "common/base/buf.h"
+#include "common/subject/import_subject.h"
 
 #define FUNCTION_MAX 128
 
@@ -49,11 +50,11 @@ expand_token(struct buf *out, struct str token, struct str account, struct str e
 
 	for (function.n = 0; function.n < call.n && call.p[function.n] != '(';)
 		function.n++;
-	if (loader_key(function, "{{account-hash"))
+	if (str_eq_any_case(function, "{{account-hash"))
 		name = account;
-	else if (loader_key(function, "{{account-hash-import"))
+	else if (str_eq_any_case(function, "{{account-hash-import"))
 		name = exporter;
-	else if (!loader_key(function, "{{account-hash-leaf-remote"))
+	else if (!str_eq_any_case(function, "{{account-hash-leaf-remote"))
 		return (add_token(out, token, e));
 	if (!str_eq((struct str){ call.p + function.n, call.n - function.n }, STR("()}}")))
 		why = "too many arguments passed to the function";

@@ -1,0 +1,144 @@
+/*
+ * Putting claims into effect.  The account points at the new ones at once.  Then every worker
+ * reviews its connections, and natsd-js reads the limits from the account table; the entry is busy
+ * until all have reported.
+ */
+#include "config.h"
+
+#include <stdlib.h>
+
+#include "natsd-front/request/request.h"
+#include "natsd-front/resolver/resolver_priv.h"
+
+#define JS_WAIT_MS 1500 /* less than clients wait for their login */
+
+static void
+replace(struct entry *e, struct claimed *c)
+{
+	struct accounts *all = &e->resolver->setup.shared->accounts;
+	struct access_jetstream limits = { .enabled = false };
+
+	if (c != NULL && e->account != all->system)
+		limits = c->claims.account.jetstream;
+	else if (c != NULL && c->claims.account.jetstream.enabled)
+		log_error("Not allowed to enable JetStream on the system account");
+	claimed_replace(all, e->account, c);
+	account_table_set_limits(all->table, e->account->id, &limits);
+	if (e->resolver->o->jetstream)
+		e->js_until = mono_add_ms(mono_now(), JS_WAIT_MS);
+	entry_tell_workers(e, LOCAL_CLAIMS, (struct local_account){ .cid = 0 });
+	link_claims_changed(e);
+}
+
+int
+install(struct entry *e, struct claimed *c, struct err *err)
+{
+	const struct resolver *r = e->resolver;
+	struct shared *sh = r->setup.shared;
+	struct account *a = accounts_named(&sh->accounts, str_of(e->name), err);
+	struct err why;
+
+	if (a == NULL || (e->account == NULL && requests_open_account(sh, a, r->o, err) != 0)) {
+		claimed_release(c);
+		return (-1);
+	}
+	if (claimed_compile(c, r->o, &why) != 0)
+		log_error("Error adding subject mapping for account [%s]: %s", e->name, why.text);
+	e->account = a;
+	replace(e, c);
+	return (0);
+}
+
+void
+uninstall(struct entry *e)
+{
+	if (entry_claimed(e) != NULL)
+		replace(e, NULL);
+}
+
+/* An expired JWT cannot bring an account into service, but it can take one out. */
+static int
+check_successor(const struct entry *e, const struct jwt *next, struct err *err)
+{
+	const struct claimed *present = entry_claimed(e);
+
+	if ((present == NULL || next->not_before > jwt_now()) &&
+	    jwt_check_time(next, jwt_now(), err) != 0)
+		return (-1);
+	return (trust_check_newer(e->resolver->settings->trust, next,
+	    present == NULL ? STR_NONE : present->claims.jwt.token, str_of(e->deletion), err));
+}
+
+int
+install_token(struct entry *e, struct str token, struct err *err)
+{
+	const struct claimed *present = entry_claimed(e);
+	struct claimed *c;
+	bool invalid;
+
+	if (present != NULL && str_eq(present->claims.jwt.token, token))
+		return (0);
+	if ((c = claimed_new(e->resolver->settings, str_of(e->name), token, &invalid, err)) == NULL)
+		return (-1);
+	if (check_successor(e, &c->claims.jwt, err) != 0) {
+		claimed_release(c);
+		return (-1);
+	}
+	if (present != NULL && present->claims.jwt.token.n == 0)
+		log_info("System account fetched and updated");
+	return (install(e, c, err));
+}
+
+void
+install_stored(struct entry *e)
+{
+	struct err why;
+
+	if (e->token != NULL && install_token(e, str_of(e->token), &why) != 0)
+		log_warn("Account [%s]: the stored JWT is not used: %s", e->name, why.text);
+}
+
+static int
+by_cid(const void *a, const void *b)
+{
+	uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
+
+	return ((x > y) - (x < y));
+}
+
+/* The oldest connections stay.  Overlapping reviews report a connection more than once. */
+static void
+trim_connections(struct entry *e)
+{
+	const struct claimed *c = entry_claimed(e);
+	int64_t room = c == NULL ? ACCESS_NO_LIMIT : c->claims.account.max_conns;
+	uint64_t *cids = (void *)e->cids.data;
+	size_t n = e->cids.len / sizeof(*cids);
+
+	qsort(cids, n, sizeof(*cids), by_cid);
+	for (size_t i = 0; i < n && room >= 0; i++)
+		if ((i == 0 || cids[i] != cids[i - 1]) && room-- == 0)
+			entry_tell_workers(e, LOCAL_TRIM, (struct local_account){ .cid = cids[i] });
+	buf_free(&e->cids);
+}
+
+void
+resolver_report(struct resolver *r, enum local_type type, const struct local_account *m)
+{
+	const struct account *a = accounts_get(&r->setup.shared->accounts, m->id);
+	struct entry *e = a == NULL ? NULL : name_list_find(&r->entries, str_of(a->name));
+
+	if (type == LOCAL_JS_WANTS)
+		(void)load_want(r, str_of(m->name));
+	if (e == NULL)
+		return;
+	if (type == LOCAL_JS_SERVES)
+		e->js_until = (struct mono){ 0 };
+	if (type == LOCAL_CONNECTED && buf_add(&e->cids, &m->cid, sizeof(m->cid)) != 0)
+		log_error("Account [%s]: no memory to apply its connection limit", e->name);
+	if (type == LOCAL_REVIEWED && --e->reviews == 0 && e->cids.len > 0)
+		trim_connections(e);
+	if (e->reviews == 0)
+		link_free_retired(e);
+	entry_touch(e);
+}

@@ -1,0 +1,189 @@
+/* Finding an account's JWT: in the store, then in the directory and at other servers, or by URL. */
+#include "config.h"
+
+#include <stdio.h>
+
+#include "natsd-front/request/claims.h"
+#include "natsd-front/resolver/resolver_priv.h"
+
+#define FETCHES_MAX 1024u	     /* at once; clients choose which accounts are looked for */
+#define REFETCH_NS (NS_PER_S * 9 / 10) /* at the earliest, for an account that is known */
+
+struct entry *
+load_want(struct resolver *r, struct str name)
+{
+	struct entry *e = entry_get(r, name);
+
+	if (e != NULL) {
+		e->wanted = true;
+		entry_touch(e);
+	}
+	return (e);
+}
+
+static bool
+is_usable(const struct entry *e)
+{
+	const struct claimed *c = entry_claimed(e);
+
+	return (c != NULL && c->claims.jwt.token.n > 0 && !claimed_expired(c) &&
+	    claimed_operator(c, e->resolver->settings) != NULL);
+}
+
+/* Without a system account, nobody could push its JWT. */
+static void
+bootstrap(struct entry *e)
+{
+	const struct resolver *r = e->resolver;
+	struct claimed *c;
+
+	if (e->account != NULL || e->token != NULL || strcmp(e->name, r->o->system_account) != 0)
+		return;
+	if ((c = claimed_bootstrap(r->settings)) != NULL && install(e, c, NULL) == 0)
+		log_info("Using bootstrapping system account");
+}
+
+static void
+finish(struct entry *e, const char *failure)
+{
+	if (!e->fetching)
+		return;
+	e->fetching = false;
+	e->resolver->fetches--;
+	entry_touch(e);
+	if (failure == NULL)
+		return;
+	log_debug("Account [%s] fetch failed: %s", e->name, failure);
+	bootstrap(e);
+}
+
+/* ---- the directory and other servers ---- */
+
+static void
+on_merged(struct entry *e, struct errand *errand, const char *failure)
+{
+	(void)errand;
+	install_stored(e);
+	finish(e, failure);
+}
+
+void
+load_found(struct entry *e, struct str token)
+{
+	if (token.n == 0)
+		finish(e, "account jwt not found");
+	else if (e->fetching)
+		store_merge(e, token, on_merged);
+}
+
+static void
+on_read(struct entry *e, struct errand *errand, const char *failure)
+{
+	store_log_failure(e, errand, failure);
+	install_stored(e);
+	if (is_usable(e) || failure != NULL ||
+	    claims_ask(e->resolver->setup.shared, ERRAND_LOOKUP, str_of(e->name), STR_NONE) != 0)
+		finish(e, NULL);
+}
+
+/* ---- the URL ---- */
+
+static struct fetch *
+get(struct resolver *r, const char *account, void (*done)(void *, struct str, const char *),
+    void *arg, struct err *e)
+{
+	char url[OPTIONS_URL_MAX + 1 + NKEY_PUBLIC_TEXT];
+	struct fetch_request rq = { .base = r->setup.base, .dns = r->setup.dns, .tls = r->tls,
+		.url = url, .timeout_ns = r->o->resolver_timeout, .body_max = JWT_MAX, .done = done,
+		.arg = arg };
+	struct str base = str_of(r->o->resolver_url);
+
+	base.n -= base.n > 0 && base.p[base.n - 1] == '/';
+	snprintf(url, sizeof(url), STR_FMT "/%s", STR_ARG(base), account);
+	return (fetch_start(&rq, e));
+}
+
+static void
+on_http(void *arg, struct str body, const char *failure)
+{
+	struct entry *e = arg;
+	struct err why;
+
+	e->http = NULL;
+	if (failure == NULL && install_token(e, str_trim(body), &why) != 0)
+		log_warn("Account [%s] validation failed: %s", e->name, why.text);
+	finish(e, failure);
+}
+
+static void
+on_probe(void *arg, struct str body, const char *failure)
+{
+	struct resolver *r = arg;
+	const char *url = r->o->resolver_url, *credentials_end = strrchr(url, '@');
+
+	(void)body;
+	r->probe = NULL;
+	if (failure != NULL)
+		fatal("could not fetch <\"%s\">: %s", credentials_end == NULL ? url : credentials_end + 1,
+		    failure);
+	resolver_scanned(r);
+}
+
+int
+load_probe(struct resolver *r, struct err *e)
+{
+	return ((r->probe = get(r, "", on_probe, r, e)) == NULL ? err_wrap(e, "resolver") : 0);
+}
+
+int
+load_configure(struct resolver *r, struct err *e)
+{
+	SSL_CTX *tls;
+
+	if (r->o->resolver != RESOLVER_URL)
+		return (0);
+	if ((tls = fetch_tls_new(r->o->resolver_ca, r->o->resolver_cert, r->o->resolver_key, e)) == NULL)
+		return (err_wrap(e, "resolver_tls"));
+	SSL_CTX_free(r->tls);
+	r->tls = tls;
+	return (0);
+}
+
+/* ---- all sources ---- */
+
+static void
+fetch(struct resolver *r, struct entry *e)
+{
+	struct err why;
+
+	e->fetching = true;
+	e->fetched = mono_now();
+	r->fetches++;
+	if (r->o->resolver != RESOLVER_URL)
+		keeper_ask(e, KEEP_READ, STR_NONE, on_read, NULL);
+	else if ((e->http = get(r, e->name, on_http, e, &why)) == NULL)
+		finish(e, why.text);
+}
+
+void
+load_step(struct entry *e)
+{
+	struct resolver *r = e->resolver;
+	int64_t age = mono_diff_ns(mono_now(), e->fetched);
+	bool wanted = e->wanted;
+
+	e->wanted = false;
+	if (e->fetching && e->http == NULL && age > r->o->resolver_timeout)
+		finish(e, "fetching jwt timed out");
+	if (!wanted || e->fetching || is_usable(e))
+		return;
+	e->used = mono_now();
+	install_stored(e);
+	if (is_usable(e) || r->o->resolver <= RESOLVER_MEMORY ||
+	    (e->account != NULL && age < REFETCH_NS))
+		return;
+	if (r->fetches < FETCHES_MAX)
+		fetch(r, e);
+	else
+		e->wanted = true;
+}

@@ -1,0 +1,42 @@
+/*
+ * resolver - in operator mode: finds account JWTs, keeps them, and puts them into effect.
+ *
+ * It runs on the main thread and never blocks.  All stored JWTs are in memory; with a directory,
+ * the keeper writes each change before it counts.  docs/accounts.md has the overview.
+ */
+#ifndef FRONT_RESOLVER_RESOLVER_H
+#define FRONT_RESOLVER_RESOLVER_H
+
+#include "natsd-front/account/settings.h"
+#include "natsd-front/worker/errand.h"
+#include "natsd-front/worker/local.h"
+
+struct evdns_base;
+struct event_base;
+struct resolver;
+
+struct resolver_setup {
+	struct event_base *base;
+	struct evdns_base *dns; /* for the URL resolver */
+	struct shared *shared;
+	bool restarted; /* an earlier front has served clients: an unreachable URL is not fatal */
+	void (*tell_workers)(void *ctx, enum local_type, const void *, uint32_t n);
+	void (*ready)(void *ctx); /* the stored JWTs are read; again after a reload */
+	void *ctx;
+};
+
+/* resolver_new - it begins to work with the event loop.  NULL: the reason. */
+struct resolver *resolver_new(const struct resolver_setup *, const struct settings *, struct err *);
+void resolver_free(struct resolver *); /* after the workers have ended; NULL is fine */
+
+/* resolver_reload - the workers have been told these settings. */
+void resolver_reload(struct resolver *, const struct settings *);
+
+/* resolver_keeper - a socket to a new keeper process; takes it over. */
+void resolver_keeper(struct resolver *, int fd);
+
+/* What workers send: LOCAL_ERRAND, and the records with a struct local_account. */
+void resolver_errand(struct resolver *, struct errand *);
+void resolver_report(struct resolver *, enum local_type, const struct local_account *);
+
+#endif

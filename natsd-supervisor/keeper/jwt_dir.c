@@ -1,0 +1,263 @@
+#include "config.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <stdio.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "common/base/log.h"
+#include "common/sandbox/sandbox.h"
+#include "natsd-supervisor/keeper/jwt_dir.h"
+
+#define LIVE ".jwt"
+#define DELETED ".jwt.deleted"
+#define TEMPORARY ".jwt.tmp"
+#define SCAN_STEP 64 /* files */
+
+struct file_name {
+	char text[NKEY_PUBLIC_TEXT + sizeof(DELETED)];
+};
+
+int
+jwt_dir_open(const char *path, struct err *e)
+{
+	char parent[PATH_MAX];
+	struct stat st;
+	bool created;
+	int fd;
+
+	for (const char *at = path; (at = strchr(at + 1, '/')) != NULL && at[1] != '\0';) {
+		str_terminate(parent, sizeof(parent), (struct str){ path, (size_t)(at - path) });
+		(void)mkdir(parent, 0755); /* a failure shows below */
+	}
+	if (!(created = mkdir(path, 0700) == 0) && errno != EEXIST)
+		return (err_sys(e, "create resolver directory \"%s\"", path));
+	if ((fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC | (created ? O_NOFOLLOW : 0))) == -1)
+		return (err_sys(e, "open resolver directory \"%s\"", path));
+	if (!sandbox_separates_users())
+		return (fd);
+	if ((created && fchown(fd, sandbox_user_id(ROLE_KEEPER), sandbox_group_id(ROLE_KEEPER)) != 0) ||
+	    (fstat(fd, &st) == 0 && st.st_uid == 0))
+		log_warn("natsd-keeper keeps user id 0, without capabilities, because root owns \"%s\"; "
+		    "give that directory and its files to the user _natskeep", path);
+	return (fd);
+}
+
+/* ---- files ---- */
+
+static struct file_name
+name_of(struct str account, const char *suffix)
+{
+	struct file_name name;
+
+	snprintf(name.text, sizeof(name.text), STR_FMT "%s", STR_ARG(account), suffix);
+	return (name);
+}
+
+/* A missing file reads as empty. */
+static int
+read_file(const struct jwt_dir *d, struct file_name name, struct str *text, struct arena *arena,
+    struct err *e)
+{
+	int fd = openat(d->fd, name.text, O_RDONLY | O_NONBLOCK | O_CLOEXEC), rc = 0;
+	struct stat st;
+	char *bytes;
+	ssize_t n;
+
+	*text = STR("");
+	if (fd == -1)
+		return (errno == ENOENT ? 0 : err_sys(e, "open %s", name.text));
+	if (fstat(fd, &st) != 0 || !S_ISREG(st.st_mode) || st.st_size > JWT_MAX)
+		rc = err_set(e, "%s is not a file of at most %u bytes", name.text, JWT_MAX);
+	else if ((bytes = arena_get(arena, (size_t)st.st_size + 1)) == NULL ||
+	    (n = read(fd, bytes, (size_t)st.st_size)) < 0)
+		rc = err_sys(e, "read %s", name.text);
+	else
+		*text = (struct str){ bytes, (size_t)n };
+	close(fd);
+	return (rc);
+}
+
+static int
+remove_file(const struct jwt_dir *d, struct file_name name, struct err *e)
+{
+	if (unlinkat(d->fd, name.text, 0) != 0)
+		return (errno == ENOENT ? 0 : err_sys(e, "remove %s", name.text));
+	return (fsync(d->fd) != 0 ? err_sys(e, "remove %s", name.text) : 0);
+}
+
+static int
+write_file(const struct jwt_dir *d, const struct keep_msg *m, const char *suffix, struct err *e)
+{
+	struct file_name name = name_of(m->account, suffix), temp = name_of(m->account, TEMPORARY);
+	int fd = openat(d->fd, temp.text, O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, 0600);
+	int rc = 0;
+
+	if (fd == -1)
+		return (err_sys(e, "create %s", name.text));
+	errno = ENOSPC; /* the meaning of a short write */
+	if (write(fd, m->text.p, m->text.n) != (ssize_t)m->text.n || fsync(fd) != 0 ||
+	    renameat(d->fd, temp.text, d->fd, name.text) != 0 || fsync(d->fd) != 0) {
+		rc = err_sys(e, "write %s", name.text);
+		(void)remove_file(d, temp, NULL);
+	}
+	close(fd);
+	return (rc);
+}
+
+/* ---- requests ---- */
+
+static int
+save(const struct jwt_dir *d, const struct keep_msg *m, struct arena *arena, struct err *e)
+{
+	struct str stored, deletion;
+	struct jwt jwt;
+
+	if (trust_account(d->trust, m->account, m->text, &jwt, arena, e) != 0 ||
+	    read_file(d, name_of(m->account, LIVE), &stored, arena, e) != 0 ||
+	    read_file(d, name_of(m->account, DELETED), &deletion, arena, e) != 0 ||
+	    trust_check_newer(d->trust, &jwt, stored, deletion, e) != 0)
+		return (-1);
+	if (!str_eq(stored, m->text) && write_file(d, m, LIVE, e) != 0)
+		return (-1);
+	return (remove_file(d, name_of(m->account, DELETED), e));
+}
+
+static int
+delete_account(const struct jwt_dir *d, const struct keep_msg *m, struct arena *arena, struct err *e)
+{
+	struct str stored, earlier;
+	struct strs accounts;
+	struct jwt jwt;
+
+	if (trust_deletion(d->trust, m->text, false, &jwt, &accounts, arena, e) != 0 ||
+	    read_file(d, name_of(m->account, LIVE), &stored, arena, e) != 0 ||
+	    read_file(d, name_of(m->account, DELETED), &earlier, arena, e) != 0)
+		return (-1);
+	if (!strs_has(accounts, m->account))
+		return (err_set(e, "the request does not name this account"));
+	if (trust_issued_at(d->trust, stored, JWT_ACCOUNT) > jwt.issued_at)
+		return (err_set(e, TRUST_REISSUED));
+	if (options_keep_deletions(d->trust->options) &&
+	    trust_issued_at(d->trust, earlier, JWT_GENERIC) <= jwt.issued_at &&
+	    write_file(d, m, DELETED, e) != 0)
+		return (-1);
+	return (remove_file(d, name_of(m->account, LIVE), e));
+}
+
+static int
+evict(const struct jwt_dir *d, struct str account, struct arena *arena, struct err *e)
+{
+	struct str stored;
+	struct jwt jwt;
+
+	if (read_file(d, name_of(account, LIVE), &stored, arena, e) != 0)
+		return (-1);
+	if (d->trust->options->resolver == RESOLVER_FULL && stored.n > 0 &&
+	    (jwt_parse(&jwt, stored, JWT_ACCOUNT, arena, e) != 0 || jwt.expires <= 0 ||
+		jwt.expires > jwt_now()))
+		return (err_set(e, "the JWT has not expired"));
+	return (remove_file(d, name_of(account, LIVE), e));
+}
+
+static int
+send_file(const struct jwt_dir *d, enum keep_type type, struct str account, struct evbuffer *out,
+    struct err *e)
+{
+	struct keep_msg m = { .type = type, .account = account };
+	struct arena arena = ARENA_INIT;
+	int rc = read_file(d, name_of(account, type == KEEP_ACCOUNT ? LIVE : DELETED), &m.text,
+	    &arena, e);
+
+	if (m.text.n > 0 && keep_write(out, &m) != 0)
+		rc = err_set(e, "out of memory");
+	arena_free(&arena);
+	return (rc);
+}
+
+static void
+scan_file(const struct jwt_dir *d, const char *name, struct evbuffer *out)
+{
+	struct str account = { name, strcspn(name, ".") };
+	bool live = strcmp(name + account.n, LIVE) == 0;
+	struct err e;
+
+	if (nkey_is(account, NKEY_ACCOUNT) && (live || strcmp(name + account.n, DELETED) == 0) &&
+	    send_file(d, live ? KEEP_ACCOUNT : KEEP_DELETION, account, out, &e) != 0)
+		log_error("Resolver directory: %s", e.text);
+}
+
+void
+jwt_dir_end_scan(struct jwt_dir *d)
+{
+	if (d->scan != NULL)
+		closedir(d->scan);
+	d->scan = NULL;
+}
+
+static int
+scan_step(struct jwt_dir *d, struct evbuffer *out, struct err *e)
+{
+	const struct dirent *entry;
+	int fd;
+
+	if (d->scan == NULL) {
+		if ((fd = openat(d->fd, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC)) == -1)
+			return (err_sys(e, "list the directory"));
+		if ((d->scan = fdopendir(fd)) == NULL) {
+			close(fd);
+			return (err_set(e, "out of memory"));
+		}
+	}
+	for (int i = 0; i < SCAN_STEP && d->scan != NULL; i++) {
+		if ((entry = readdir(d->scan)) != NULL)
+			scan_file(d, entry->d_name, out);
+		else
+			jwt_dir_end_scan(d);
+	}
+	return (0);
+}
+
+static int
+execute(struct jwt_dir *d, const struct keep_msg *m, struct evbuffer *out, struct arena *arena,
+    struct err *e)
+{
+	switch (m->type) {
+	case KEEP_SCAN:
+		return (scan_step(d, out, e));
+	case KEEP_READ:
+		return (send_file(d, KEEP_ACCOUNT, m->account, out, e));
+	case KEEP_SAVE:
+		return (save(d, m, arena, e));
+	case KEEP_DELETE:
+		return (delete_account(d, m, arena, e));
+	case KEEP_EVICT:
+		return (evict(d, m->account, arena, e));
+	case KEEP_ACCOUNT:
+	case KEEP_DELETION:
+	case KEEP_DONE:
+		break;
+	}
+	return (err_set(e, "not a request"));
+}
+
+int
+jwt_dir_serve(struct jwt_dir *d, struct evbuffer *in, struct evbuffer *out)
+{
+	struct keep_msg m, done = { .type = KEEP_DONE };
+	struct arena arena = ARENA_INIT;
+	int rc = keep_peek(in, &m);
+	struct err e;
+
+	if (rc != 1)
+		return (rc);
+	if (execute(d, &m, out, &arena, &e) != 0)
+		done.text = str_of(e.text);
+	arena_free(&arena);
+	if (d->scan != NULL)
+		return (1);
+	keep_drain(in, &m);
+	return (keep_write(out, &done) == 0 ? 1 : -1);
+}

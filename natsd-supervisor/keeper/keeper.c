@@ -1,0 +1,221 @@
+#include "config.h"
+
+#include <event2/buffer.h>
+#include <event2/bufferevent.h>
+#include <event2/event.h>
+#include <pthread.h>
+#include <signal.h>
+#include <stdio.h>
+#include <unistd.h>
+
+#include "common/base/killpoint.h"
+#include "common/base/leaks.h"
+#include "common/base/log.h"
+#include "common/message/ctl.h"
+#include "common/ring/shm.h"
+#include "common/sandbox/sandbox.h"
+#include "natsd-supervisor/keeper/jwt_dir.h"
+#include "natsd-supervisor/keeper/keeper.h"
+
+struct keeper {
+	struct event_base *base;
+	struct ctl *ctl;
+	struct bufferevent *front; /* NULL: not connected */
+	struct options options, offered;
+	struct trust trust;
+	struct jwt_dir dir;
+	bool confined;
+};
+
+/* ---- the front ---- */
+
+static void
+disconnect(struct keeper *k)
+{
+	if (k->front != NULL)
+		bufferevent_free(k->front);
+	k->front = NULL;
+	jwt_dir_end_scan(&k->dir);
+}
+
+/* One answer at a time, so that memory stays bounded and the watchdog is answered in between. */
+static void
+on_front(struct bufferevent *front, void *arg)
+{
+	struct evbuffer *out = bufferevent_get_output(front);
+	struct keeper *k = arg;
+	int rc = 1;
+
+	while (rc == 1 && evbuffer_get_length(out) == 0)
+		rc = jwt_dir_serve(&k->dir, bufferevent_get_input(front), out);
+	if (rc < 0)
+		fatal("natsd-keeper: a malformed request, or out of memory");
+}
+
+static void
+on_front_closed(struct bufferevent *front, short what, void *arg)
+{
+	(void)front;
+	(void)what;
+	disconnect(arg);
+}
+
+static int
+connect_front(struct keeper *k, int fd, struct err *e)
+{
+	disconnect(k);
+	if ((k->front = bufferevent_socket_new(k->base, fd, BEV_OPT_CLOSE_ON_FREE)) == NULL)
+		return (err_set(e, "out of memory"));
+	bufferevent_setcb(k->front, on_front, on_front, on_front_closed, k);
+	bufferevent_setwatermark(k->front, EV_READ, 0, (size_t)2 * JWT_MAX);
+	return (bufferevent_enable(k->front, EV_READ));
+}
+
+/* ---- the supervisor ---- */
+
+static int
+on_hello(struct ctl_msg *m)
+{
+	char spec[CTL_TEXT_MAX + 1];
+	struct ctl_hello hello;
+
+	if (ctl_get_hello(m, &hello) != 0 || hello.role != ROLE_KEEPER)
+		return (-1);
+	str_terminate(spec, sizeof(spec), hello.kill_spec);
+	killpoint_arm(spec);
+	return (0);
+}
+
+static int
+use_offered(struct keeper *k, struct err *e)
+{
+	struct ctl_config_used used = { .generation = k->offered.generation };
+
+	trust_free(&k->trust);
+	options_free(&k->options);
+	k->options = k->offered;
+	k->offered = (struct options){ .access = NULL };
+	if (trust_init(&k->trust, &k->options, e) != 0)
+		return (-1);
+	return (k->confined ? ctl_send_config_used(k->ctl, &used, e) : 0);
+}
+
+static int
+on_config(struct keeper *k, const struct ctl_msg *m, struct err *e)
+{
+	struct ctl_config_valid valid = { .why = STR("") };
+	uint8_t *bytes;
+	size_t n;
+	int rc;
+
+	options_free(&k->offered);
+	if (options_init(&k->offered, e) != 0 ||
+	    shm_read_all(m->fds[0], OPTIONS_ENCODED_MAX, &bytes, &n, e) != 0)
+		return (-1);
+	rc = options_decode(&k->offered, bytes, n, e);
+	options_encoded_free(bytes, n);
+	if (rc != 0)
+		return (-1);
+	valid.generation = k->offered.generation;
+	return (k->confined ? ctl_send_config_valid(k->ctl, &valid, e) : use_offered(k, e));
+}
+
+static int
+on_store(struct keeper *k, struct ctl_msg *m, struct err *e)
+{
+	struct ctl_store_msg store;
+	int fd = m->fds[0];
+
+	if (ctl_get_store(m, &store) != 0 ||
+	    store.kind != (k->confined ? CTL_STORE_KEEPER : CTL_STORE_FILE))
+		return (-1);
+	m->fds[0] = -1;
+	if (k->confined)
+		return (connect_front(k, fd, e));
+	k->dir.fd = fd;
+	return (0);
+}
+
+static int
+on_go(struct keeper *k, struct err *e)
+{
+	struct sandbox_request rq = { .role = ROLE_KEEPER, .dirs = &k->dir.fd, .ndirs = 1 };
+
+	if (!killpoint_no_sandbox() && sandbox_enter(&rq, e) != 0)
+		return (-1);
+	k->confined = true;
+	return (ctl_send_ready(k->ctl, &(struct ctl_ready){ 0 }, e));
+}
+
+static int
+obey(struct keeper *k, struct ctl_msg *m, struct err *e)
+{
+	struct ctl_ping ping;
+
+	err_set(e, "unexpected %s", ctl_name(m->type));
+	switch (m->type) {
+	case CTL_HELLO:
+		return (on_hello(m));
+	case CTL_CONFIG:
+		return (on_config(k, m, e));
+	case CTL_CONFIG_USE:
+		return (use_offered(k, e));
+	case CTL_CONFIG_DROP:
+		options_free(&k->offered);
+		return (0);
+	case CTL_STORE:
+		return (on_store(k, m, e));
+	case CTL_GO:
+		return (on_go(k, e));
+	case CTL_PING:
+		if (ctl_get_ping(m, &ping) != 0)
+			return (-1);
+		return (ctl_send_pong(k->ctl, &(struct ctl_pong){ .number = ping.number }, e));
+	case CTL_STOP:
+		return (event_base_loopbreak(k->base));
+	default:
+		return (-1);
+	}
+}
+
+static void
+on_control(evutil_socket_t fd, short what, void *arg)
+{
+	struct keeper *k = arg;
+	struct ctl_msg m;
+	struct err e;
+	int rc;
+
+	(void)fd;
+	(void)what;
+	while ((rc = ctl_recv(k->ctl, &m, &e)) == 1 && obey(k, &m, &e) == 0)
+		ctl_msg_close(&m);
+	if (rc != 0 || ctl_flush(k->ctl, &e) != 0)
+		fatal("natsd-keeper: %s", e.text);
+}
+
+int
+keeper_main(void)
+{
+	struct keeper k = { .dir = { .fd = -1, .trust = &k.trust } };
+	struct event *control;
+
+	log_to_supervisor(CTL_LOG_FD);
+	pthread_setname_np(pthread_self(), role_program(ROLE_KEEPER));
+	signal(SIGPIPE, SIG_IGN);
+	if (nkey_preload(NULL) != 0 || (k.base = event_base_new()) == NULL ||
+	    (k.ctl = ctl_new(CTL_FD, ROLE_KEEPER, ROLE_SUPERVISOR, 0)) == NULL ||
+	    (control = event_new(k.base, CTL_FD, EV_READ | EV_PERSIST, on_control, &k)) == NULL ||
+	    event_add(control, NULL) != 0)
+		fatal("natsd-keeper: out of memory");
+	event_base_dispatch(k.base);
+	disconnect(&k);
+	event_free(control);
+	event_base_free(k.base);
+	trust_free(&k.trust);
+	options_free(&k.options);
+	options_free(&k.offered);
+	ctl_free(k.ctl);
+	leaks_search(NULL);
+	return (0);
+}

@@ -1,0 +1,240 @@
+#!/usr/bin/env python3
+"""Operator mode: who may log in with a JWT, and what new claims do to connections and imports."""
+
+import datetime
+import zoneinfo
+
+import nkeys
+from claims import (ISSUED, OPERATOR_SIGNER, OTHER_USER, SIGNER, STRANGER, USER, A, B, account, arrives, ask,
+                    attempt, b64, config, ends, login, may_publish, page, payload_of, push, refuses, reload,
+                    scope, sign, soon, token, user)
+from natsd import Server, equal, main, test, true, wait_until
+
+PLAIN = config(account(A), account(B))
+TOO_MANY = "maximum account active connections exceeded"
+
+
+@test(config=config(account(A), account(B, STRANGER)))
+def bad_tokens_are_refused(server):
+	good = user(A)
+	header, _, signature = good.split(".")
+	login(server, good)
+	refuses(server, good, key=OTHER_USER)
+	refuses(server, good, key=None)
+	for jwt in (None, "x", "..", good + ".x", good[:-4], account(A), user(B), user(SIGNER), user(A, SIGNER),
+	            ".".join((header, user(A, name="x").split(".")[1], signature)), user(A, exp=ISSUED),
+	            user(A, nbf=ISSUED + 9999), user(A, subs="1"), user(A, pub={"deny": ["a b"]}),
+	            user(A, key=USER.public[:40]), sign(payload_of(good), A, "none"),
+	            sign(payload_of(good), A, "ML-DSA-44"), user(A, allowed_connection_types=["WEBSOCKET"]),
+	            user(A, allowed_connection_types=["PIGEON"]), user(A, proxy_required=True)):
+		refuses(server, jwt)
+	neutral = b"\1" + bytes(31)  # for this key, the same signature fits every nonce
+	refuses(server, user(A, key=nkeys.text(nkeys.USER, neutral)), key=None, sig=b64(neutral + bytes(32)))
+
+
+@test(config=PLAIN)
+def versions_and_algorithms(server):
+	v1 = {"iat": ISSUED, "iss": A.public, "sub": USER.public, "type": "user", "nats": {"pub": {"deny": ["x"]}}}
+	old = login(server, sign(v1, A, "ed25519"))
+	equal([may_publish(old, s) for s in "xy"], [False, True])
+	login(server, sign(payload_of(user(A)), A, "ed25519"))
+	refuses(server, sign(v1, A))
+	reload(server, PLAIN + "allowed_algorithms: ed25519-nkey")
+	old.until_eof()
+	refuses(server, sign(v1, A, "ed25519"))
+
+
+@test(config=PLAIN + f"resolver_pinned_accounts: [{A.public}]", http=True)
+def pinned_accounts(server):
+	login(server, user(A))
+	refuses(server, user(B))
+	equal(page(server, "varz")["pinned_account_fails"], 1)
+
+
+@test(config=config(account(A, OPERATOR_SIGNER, signing_keys=[SIGNER.public, A.public]),
+                    account(B, signing_keys=[SIGNER.public]), strict_signing_key_usage=True))
+def strict_operator(server):
+	login(server, user(A, SIGNER))
+	refuses(server, user(A))
+	refuses(server, user(B, SIGNER))
+
+
+@test(config=PLAIN)
+def scopes_and_templates(server):
+	def scoped(**template):
+		push(server, account(A, signing_keys=[scope(SIGNER, **template)]))
+	me = user(A, SIGNER, scoped=True, name="me", tags=["t:1", "t:2"])
+	bystander = login(server, user(A))
+	scoped(pub={"allow": ["n.{{name()}}", "{{tag(t)}}.x-{{name()}}"]})
+	refuses(server, user(A, SIGNER, scoped=True, pub={"allow": [">"]}))
+	c = login(server, me)
+	equal([may_publish(c, s) for s in ("n.me", "1.x-me", "2.x-me", "n.you")], [True, True, True, False])
+	scoped(pub={"allow": ["{{tag(missing)}}"]})
+	c.expect_eof()
+	c = login(server, me)
+	true(not may_publish(c, "x"), "an allow list that became empty denies")
+	push(server, account(A))
+	c.expect_eof()
+	for template in ({"pub": {"deny": ["{{tag(missing)}}"]}}, {"pub": {"allow": ["{{nonsense()}}"]}},
+	                 {"pub": {"allow": ["{{tag(t)}}" * 13]}}, {"proxy_required": True}):
+		scoped(**template)
+		refuses(server, me)
+	bystander.silent()
+
+
+@test(config=PLAIN + f'default_sentinel: "{user(B, bearer_token=True)}"', http=True)
+def bearer_tokens(server):
+	bearer, signed = login(server, user(A, bearer_token=True), key=None), login(server, user(A))
+	equal([c.get("jwt") for c in page(server, "connz?auth=1")["connections"]], [None, user(A)])
+	equal(ask(login(server), "$SYS.REQ.USER.INFO")["data"]["account"], B.public)
+	push(server, account(A, limits={"disallow_bearer": True}))
+	ends(bearer)
+	refuses(server, user(A, bearer_token=True))
+	signed.silent()
+
+
+def window(start, end, zone):
+	texts = (datetime.datetime.fromtimestamp(t, zoneinfo.ZoneInfo(zone)).strftime("%T") for t in (start, end))
+	return {"times": [dict(zip(("start", "end"), texts))], "times_location": zone}
+
+
+@test(config=PLAIN)
+def sources_and_windows(server):
+	login(server, user(A, src=["192.0.2.0/24", "127.0.0.0/9"]))
+	login(server, user(A, src="::1/128, 127.0.0.1/32"))
+	refuses(server, user(A, src=["127.128.0.0/9"]))
+	now = window(ISSUED, ISSUED + 3000, "Asia/Kolkata")
+	login(server, user(A, **now))
+	for zone in ("Europe/Berlin", "Nowhere/Land"):
+		refuses(server, user(A, times=now["times"], times_location=zone))
+
+
+@test(server=False)
+def everything_expires():
+	end = soon()
+	with Server(config(account(A), account(B, exp=end), exp=end)) as server:
+		stays, by_jwt, by_window, by_account = (login(server, jwt) for jwt in (
+			user(A), user(A, exp=end), user(A, **window(ISSUED, end, "UTC")), user(B)))
+		ends(by_jwt, "User Authentication Expired")
+		ends(by_window, "User Authentication Expired")
+		ends(by_account, "Account Authentication Expired")
+		wait_until(lambda: attempt(server, user(A)).line() != b"PONG", "the operator's expiry", every=0.2)
+		server.wait_log("reload a renewed operator JWT")
+		stays.silent()
+		reload(server, PLAIN)
+		login(server, user(B))
+
+
+@test(workers=(1, 8), config=config(account(A), token("account", B, OPERATOR_SIGNER, {})))
+def connection_limits(server):
+	ends(attempt(server, user(B)), TOO_MANY)
+	clients = [login(server, user(A)) for _ in range(6)]
+	push(server, account(A, limits={"conn": 2}))
+	for c in clients[2:] + [attempt(server, user(A))]:
+		ends(c, TOO_MANY)
+	for c in clients[:2]:
+		c.silent()
+
+
+@test(config=config(account(A, limits={"subs": 2, "payload": 8})))
+def subscription_and_payload_limits(server):
+	for jwt, subs, size in ((user(A), 2, 8), (user(A, subs=1, payload=4), 1, 4), (user(A, subs=1 << 32), 2, 8)):
+		c = login(server, jwt)
+		for _ in range(subs + 1):
+			c.sub("s")
+		c.pub("p", b"x" * size)
+		equal(c.flush(), b"-ERR 'maximum subscriptions exceeded'\r\n")
+		c.pub("p", b"x" * (size + 1))
+		ends(c, "Maximum Payload Violation")
+
+
+@test(workers=(1, 8), config=PLAIN)
+def revocation(server):
+	first, second = login(server, user(A)), login(server, user(A, key=OTHER_USER), key=OTHER_USER)
+	push(server, account(A, revocations={USER.public: ISSUED}))
+	ends(first, "User Authentication Revoked")
+	second.silent()
+	reload(server, config(account(A, iat=ISSUED + 1, revocations={"*": ISSUED})))
+	second.until_eof()
+	refuses(server, user(A))
+	login(server, user(A, iat=ISSUED + 1))
+
+
+@test(config=PLAIN)
+def default_permissions_and_mappings_change(server):
+	plain, own = login(server, user(A)), login(server, user(A, sub={"allow": [">"]}))
+	for c in (plain, own):
+		c.sub("to")
+		c.flush()
+	push(server, account(A, default_permissions={"sub": {"deny": ["to"]}}, mappings={"from": [{"subject": "to"}]}))
+	plain.expect_err('Permissions Violation for Subscription to "to" (sid "1")')
+	equal(arrives(plain, "from", own), ["to"])
+
+
+@test(config=PLAIN, natsd_only=True)
+def reload_and_second_connect(server):
+	a, b = login(server, user(A, pub={"deny": ["x"]}), nkey=USER.public), login(server, user(A))
+	b.connect(jwt=user(B))
+	equal(ask(b, "$SYS.REQ.USER.INFO")["data"]["account"], B.public)
+	reload(server, config(account(A)))
+	ends(b, "Account Authentication Expired")
+	refuses(server, user(B))
+	equal([may_publish(a, s) for s in "xy"], [False, True])
+
+
+def stream(subject, **more):
+	return {"type": "stream", "subject": subject, **more}
+
+
+def both_sides(server):
+	a, b = login(server, user(A)), login(server, user(B))
+	b.sub(">")
+	b.flush()
+	return a, b
+
+
+@test(workers=(8,), config=PLAIN)
+def activation_tokens(server):
+	def export(keys=(SIGNER.public,), **more):
+		push(server, account(A, signing_keys=keys, exports=[stream("s.*", token_req=True, **more)]))
+		return arrives(a, "s.1", b)
+
+	def activate(by, **more):
+		jwt = by and token("activation", B, by, dict(more, subject="s.*", kind="stream", issuer_account=A.public))
+		push(server, account(B, imports=[stream("s.*", account=A.public, local_subject="in.$1", token=jwt)]))
+		return arrives(a, "s.1", b)
+	a, b = both_sides(server)
+	export()
+	equal([activate(by) for by in (None, B, SIGNER)], [[], [], ["in.1"]])
+	equal([export(revocations={B.public: ISSUED}), export()], [[], ["in.1"]])
+	equal([export(keys=()), export(keys=[scope(SIGNER)]), export()], [[], [], ["in.1"]])
+	equal(activate(SIGNER, exp=soon()), ["in.1"])
+	wait_until(lambda: not arrives(a, "s.1", b), "the token's expiry", every=0.1)
+
+
+@test(config=config(account(A, exports=[stream("t.*", account_token_position=2)]),
+                    account(B, imports=[stream(f"t.{name}", account=A.public, to="in")
+                                        for name in (A.public, B.public, "*")])))
+def token_position(server):
+	a, b = both_sides(server)
+	equal(arrives(a, f"t.{B.public}", b), [f"in.t.{B.public}"])
+	equal(arrives(a, f"t.{A.public}", b), [])
+
+
+@test(workers=(1, 8), config=config(
+	account(A, exports=[{"type": "service", "subject": "remote"}]),
+	account(B, imports=[{"type": "service", "account": A.public, "subject": "local", "to": "remote"}])))
+def service_import(server):
+	b, a = login(server, user(B)), login(server, user(A))
+	a.sub("remote")
+	a.flush()
+	b.sub("reply")
+	b.pub("local", "question", "reply")
+	a.pub(a.msg().reply, "answer")
+	equal(b.msg().payload, b"answer")
+	push(server, account(A))
+	equal(arrives(b, "local", a), [])
+
+
+if __name__ == "__main__":
+	main()
