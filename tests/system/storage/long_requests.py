@@ -67,7 +67,7 @@ def a_pause_outlasts_natsd_js(server):
 		events.sub("$JS.EVENT.ADVISORY.CONSUMER.PAUSE.S.C")
 		events.flush()
 		until = time.time() + seconds(1.5)
-		text = datetime.datetime.fromtimestamp(until, datetime.timezone.utc).isoformat()
+		text = datetime.datetime.fromtimestamp(until, datetime.UTC).isoformat()
 		true(js.must("CONSUMER.PAUSE.S.C", pause_until=text)["paused"], "not paused")
 		os.kill(server.role("js"), signal.SIGKILL)
 		equal(js.pull("S", "C").payload, b"held")
