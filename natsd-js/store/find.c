@@ -324,7 +324,9 @@ subject_settle(struct stream *s, struct subject_sum *at, struct err *err)
 	at->first = sum.first;
 	at->last = sum.last;
 	at->first_old = at->last_old = false;
-	subjects_changed(&s->subjects, at);
+	/* The old bounds in the index stay valid, so readers need not pile up unwritten sums. */
+	if (!stream_sums_wait(s))
+		subjects_changed(&s->subjects, at);
 	return (STORE_OK);
 }
 
