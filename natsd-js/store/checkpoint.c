@@ -454,6 +454,15 @@ space_begin(struct store *store, struct mono now)
 /* ---- the API ---- */
 
 static bool
+has_files_to_delete(const struct store *store)
+{
+	for (const struct stream *s = store->dirty; s != NULL; s = s->next_dirty)
+		if (s->gone_count > 0)
+			return (true);
+	return (store->dead != NULL);
+}
+
+static bool
 wants(const struct store *store, struct mono now)
 {
 	if (mono_diff_ns(now, store->retry_at) < 0)
@@ -469,8 +478,9 @@ wants(const struct store *store, struct mono now)
 		return (true);
 	if (journal_is_half_full(store))
 		return (true);
-	/* Only a checkpoint frees the space of what was removed. */
-	if (store_is_full(store) && mono_diff_ns(now, store->cut_at) >= FULL_MS * NS_PER_MS)
+	/* Only a checkpoint frees the space of what was removed; any other one takes space. */
+	if (store_is_full(store) && mono_diff_ns(now, store->cut_at) >= FULL_MS * NS_PER_MS &&
+	    has_files_to_delete(store))
 		return (true);
 	return (mono_diff_ns(now, store->cut_at) >= store->options.write_age_ns);
 }
