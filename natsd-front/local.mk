@@ -49,6 +49,25 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/worker/helpers.c natsd-front/worker/helpers.h \
 	natsd-front/auth/grants.c natsd-front/auth/grants.h \
 	natsd-front/role/interest.c natsd-front/role/interest.h natsd-front/role/watch.c natsd-front/role/watch.h \
+	natsd-front/mqtt/broker.c natsd-front/mqtt/broker.h \
+	natsd-front/mqtt/device.c natsd-front/mqtt/device.h \
+	natsd-front/mqtt/filter.c natsd-front/mqtt/filter.h \
+	natsd-front/mqtt/flight.c natsd-front/mqtt/flight.h \
+	natsd-front/mqtt/headers.c natsd-front/mqtt/headers.h \
+	natsd-front/mqtt/message.c natsd-front/mqtt/message.h \
+	natsd-front/mqtt/packet.c natsd-front/mqtt/packet.h \
+	natsd-front/mqtt/property.c natsd-front/mqtt/property.h \
+	natsd-front/mqtt/publish.c natsd-front/mqtt/publish.h \
+	natsd-front/mqtt/record.c natsd-front/mqtt/record.h \
+	natsd-front/mqtt/request.c natsd-front/mqtt/request.h \
+	natsd-front/mqtt/retained.c natsd-front/mqtt/retained.h \
+	natsd-front/mqtt/session.c natsd-front/mqtt/session.h \
+	natsd-front/mqtt/sparkplug.c natsd-front/mqtt/sparkplug.h \
+	natsd-front/mqtt/streams.c natsd-front/mqtt/streams.h \
+	natsd-front/mqtt/subscribe.c natsd-front/mqtt/subscribe.h \
+	natsd-front/mqtt/topic.c natsd-front/mqtt/topic.h \
+	natsd-front/mqtt/wire.c natsd-front/mqtt/wire.h \
+	natsd-front/mqtt/mqtt.h \
 	natsd-front/process/lame.c \
 	natsd-front/worker/local.c natsd-front/worker/local.h \
 	natsd-front/monitor/facts.h natsd-front/monitor/facts.c natsd-front/monitor/facts_gather.c \

@@ -8,7 +8,7 @@
 
 #include "common/base/err.h"
 #include "common/options/listener.h"
-#include "natsd-supervisor/listen.h"
+#include "natsd-supervisor/children/listen.h"
 
 struct portsfile {
 	char *path; /* NULL: not written */

@@ -14,7 +14,7 @@
 #include "natsd-supervisor/config/access_resolve.h"
 #include "natsd-supervisor/config/cli.h"
 #include "natsd-supervisor/children/identity.h"
-#include "natsd-supervisor/listen.h"
+#include "natsd-supervisor/children/listen.h"
 #include "natsd-supervisor/log/logfile.h"
 #include "natsd-supervisor/log/logserver.h"
 #include "natsd-supervisor/portsfile.h"

@@ -231,6 +231,22 @@ start_websocket(struct server *s)
 }
 
 static void
+start_mqtt(struct server *s)
+{
+	struct listener *l = &s->listeners[LISTENER_MQTT];
+	struct options *o = &s->options;
+	struct err e;
+
+	if (o->mqtt_port == 0)
+		return;
+	if (listen_open(l, o->mqtt_host, o->mqtt_port, &e) != 0)
+		fatal("Unable to listen for MQTT connections: %s", e.text);
+	o->mqtt_port = l->port;
+	l->scheme = o->mqtt_tls != NULL ? "tls" : "mqtt";
+	log_info("Listening for MQTT clients on %s://%s", l->scheme, l->address);
+}
+
+static void
 close_listeners(struct server *s)
 {
 	for (size_t i = 0; i < LISTENER_COUNT; i++)
@@ -252,6 +268,7 @@ start_listeners(struct server *s)
 		    o->client_advertise, e.text);
 	start_monitor(s);
 	start_websocket(s);
+	start_mqtt(s);
 	if (listen_open(client, o->host, o->port, &e) != 0)
 		fatal("Error listening on port: %s, \"%s\"", client->address, e.text);
 	s->options.port = client->port; /* a reload that says -1 again changes nothing */

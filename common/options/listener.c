@@ -17,6 +17,11 @@ options_listener(const struct options *o, enum listener_id id)
 		    .token = str_of(o->ws_token), .no_auth_user = str_of(o->ws_no_auth_user),
 		    .auth_timeout_ns = o->ws_auth_timeout,
 		    .ping_interval_ns = o->ws_ping_interval },
+		[LISTENER_MQTT] = { .name = "mqtt", .host = o->mqtt_host, .port = o->mqtt_port,
+		    .tls = o->mqtt_tls, .access_type = ACCESS_MQTT, .user = str_of(o->mqtt_user),
+		    .password = str_of(o->mqtt_password), .token = str_of(o->mqtt_token),
+		    .no_auth_user = str_of(o->mqtt_no_auth_user),
+		    .auth_timeout_ns = o->mqtt_auth_timeout },
 	};
 
 	return (all[id]);
@@ -25,7 +30,7 @@ options_listener(const struct options *o, enum listener_id id)
 int64_t *
 options_port_slot(struct options *o, enum listener_id id)
 {
-	int64_t *const all[LISTENER_COUNT] = { &o->port, &o->ws_port };
+	int64_t *const all[LISTENER_COUNT] = { &o->port, &o->ws_port, &o->mqtt_port };
 
 	return (all[id]);
 }
@@ -33,7 +38,7 @@ options_port_slot(struct options *o, enum listener_id id)
 struct tls_options **
 options_tls_slot(struct options *o, enum listener_id id)
 {
-	struct tls_options **const all[LISTENER_COUNT] = { &o->tls, &o->ws_tls };
+	struct tls_options **const all[LISTENER_COUNT] = { &o->tls, &o->ws_tls, &o->mqtt_tls };
 
 	return (all[id]);
 }

@@ -99,6 +99,23 @@
 	O(ws_token_cookie,        STR,    "websocket.token_cookie",                 "",                0,                4096,       FRONT,             RULE, "Websocket", "cookie with the token") \
 	O(ws_headers,             MAP,    "websocket.headers",                      "",                0,                65535,      FRONT,             RULE, "Websocket", "headers of the upgrade response") \
 	O(ws_ping_interval,       DUR,    "websocket.ping_interval",                0,                 INT64_MIN,        INT64_MAX,  FRONT,             RULE, "Websocket", "time between pings over WebSocket") \
+	O(mqtt_host,              STR,    "mqtt.host|mqtt.net",                     "0.0.0.0",         0,                255,        FRONT,             RULE, "MQTT", "MQTT listen address") \
+	O(mqtt_port,              INT,    "mqtt.port",                              0,                 INT64_MIN,        INT64_MAX,  FRONT,             RULE, "MQTT", "MQTT port") \
+	O(mqtt_user,              STR,    "mqtt.authorization.user|mqtt.authorization.username", "",                0,                65535,      FRONT,             RULE, "MQTT", "user of MQTT clients") \
+	O(mqtt_password,          STR,    "mqtt.authorization.pass|mqtt.authorization.password", "",                0,                65535,      FRONT,             RULE, "MQTT", "its password") \
+	O(mqtt_token,             STR,    "mqtt.authorization.token",               "",                0,                65535,      FRONT,             RULE, "MQTT", "token of MQTT clients") \
+	O(mqtt_auth_timeout,      DUR,    "mqtt.authorization.timeout",             0,                 INT64_MIN,        INT64_MAX,  FRONT,             RULE, "MQTT", "time to authenticate") \
+	O(mqtt_no_auth_user,      STR,    "mqtt.no_auth_user",                      "",                0,                65535,      FRONT,             RULE, "MQTT", "user of clients without credentials") \
+	O(mqtt_js_domain,         STR,    "mqtt.js_domain",                         "",                0,                255,        FRONT,             RULE, "MQTT", "JetStream domain of MQTT state") \
+	O(mqtt_js_api_timeout,    DUR,    "mqtt.js_api_timeout|mqtt.api_timeout",   0,                 INT64_MIN,        INT64_MAX,  FRONT,             RULE, "MQTT", "time for a JetStream request") \
+	O(mqtt_reject_qos2,       BOOL,   "mqtt.reject_qos2_publish",               0,                 0,                1,          FRONT,             RULE, "MQTT", "refuse QoS 2 messages") \
+	O(mqtt_downgrade_qos2,    BOOL,   "mqtt.downgrade_qos2_subscribe",          0,                 0,                1,          FRONT,             RULE, "MQTT", "grant at most QoS 1") \
+	O(mqtt_ack_wait,          DUR,    "mqtt.ack_wait|mqtt.ackwait",             0,                 INT64_MIN,        INT64_MAX,  FRONT,             LIVE, "MQTT", "time before a redelivery") \
+	O(mqtt_max_ack_pending,   INT,    "mqtt.max_ack_pending|mqtt.max_pending|mqtt.max_inflight", 0,                 0,                65535,      FRONT,             LIVE, "MQTT", "unacknowledged deliveries") \
+	O(mqtt_stream_replicas,   INT,    "mqtt.stream_replicas",                   0,                 INT64_MIN,        INT64_MAX,  FRONT,             LIVE, "MQTT", "replicas of new MQTT streams") \
+	O(mqtt_consumer_replicas, INT,    "mqtt.consumer_replicas",                 0,                 INT64_MIN,        INT64_MAX,  FRONT,             LIVE, "MQTT", "obsolete; draws a warning") \
+	O(mqtt_consumer_memory_storage, BOOL,   "mqtt.consumer_memory_storage",           0,                 0,                1,          FRONT,             LIVE, "MQTT", "consumer state in memory") \
+	O(mqtt_consumer_inactive_threshold, DUR,    "mqtt.consumer_inactive_threshold|mqtt.consumer_auto_cleanup", 0,                 INT64_MIN,        INT64_MAX,  FRONT,             LIVE, "MQTT", "time until an unused consumer is deleted") \
 	O(pid_file,               STR,    "pid_file|pidfile",                       "",                0,                4095,       0,                 LIVE, "PidFile", "file for the process id")                           \
 	O(ports_file_dir,         STR,    "ports_file_dir",                         "",                0,                4095,       0,                 LIVE, "PortsFileDir", "directory for the ports file")                 \
 	O(log_file,               STR,    "log_file|logfile",                       "",                0,                4095,       0,                 LIVE, "LogFile", "log to this file")                                  \
@@ -151,6 +168,7 @@
 	O(subject_cache,          SIZE,   "natsd.subject_cache",                    268435456,         1048576,          INT64_MAX,  JS,                NO,   "natsd.subject_cache", "bytes of subjects kept in memory") \
 	O(write_cache,            SIZE,   "natsd.write_cache",                      67108864,          0,                INT64_MAX,  JS,                NO,   "natsd.write_cache", "bytes of recent writes kept in memory") \
 	O(write_cache_age,        DUR,    "natsd.write_cache_age",                  2 * OPTION_NS_S,   0,                INT64_MAX,  JS,                NO,   "natsd.write_cache_age", "for how long") \
+	O(mqtt5,                  BOOL,   "natsd.mqtt5",                            1,                 0,                1,          FRONT,             LIVE, "natsd.mqtt5", "accept MQTT 5.0 clients") \
 	O(events,                 BOOL,   "natsd.events",                           0,                 0,                1,          JS,                LIVE, "natsd.events", "publish advisories that nats-server lacks") \
 	O(slow_consumer_event,    INT,    "natsd.slow_consumer_event",              0,                 0,                1000000000, FRONT,             LIVE, "natsd.slow_consumer_event", "slow consumers of an account a minute that make an event")
 
@@ -195,8 +213,7 @@
 	U("gateway", "gateways")                            \
 	U("leafnodes", "leaf nodes")                        \
 	U("leaf", "leaf nodes")                             \
-	U("default_js_domain", "leaf nodes")                \
-	U("mqtt", "MQTT")
+	U("default_js_domain", "leaf nodes")
 /* clang-format on */
 
 #endif

@@ -37,6 +37,7 @@ struct sub {
 	union {
 		uint64_t role_sid; /* SUB_ROLE: the role's own id of it; else: which service or import */
 		uint64_t number;   /* SUB_CONN: among all that its connection ever made */
+		void *owner;	   /* SUB_CONN of MQTT: what it belongs to */
 	};
 	uint64_t delivered;   /* owner only */
 	_Atomic uint64_t max; /* written by the owner; 0: none */

@@ -28,6 +28,7 @@
 	R(NO_RESPONDERS, "No Responders Requires Headers", 1)				\
 	R(AUTH_EXPIRED, "Authentication Expired", 1)					\
 	R(REVOKED, "Credentials Revoked", 1)						\
+	R(DUPLICATE_CLIENT_ID, "Duplicate Client ID", 1)				\
 	R(KICKED, "Kicked", 1)								\
 	R(PROXY_REQUIRED, "Proxy Required", 1)						\
 	R(PROXY_NOT_TRUSTED, "Proxy Not Trusted", 1)

@@ -73,8 +73,8 @@ may_subscribe(struct conn *c, struct str subject, struct str queue)
 	    grants_subscribed(&c->grants, c->permit, subject, queue) == 0));
 }
 
-static bool
-subscribe_allowed(struct conn *c, struct str subject, struct str queue, struct str sid)
+bool
+client_may_subscribe(struct conn *c, struct str subject, struct str queue, struct str sid)
 {
 	const struct settings *s = c->worker->settings;
 	struct account *a = c->account;
@@ -103,14 +103,14 @@ subscribe_allowed(struct conn *c, struct str subject, struct str queue, struct s
 }
 
 /* Into the books of the worker, the connection and the account; all or nothing. */
-static bool
-subscribe(struct conn *c, struct str subject, struct str queue, struct str sid)
+struct sub *
+client_subscribe(struct conn *c, struct str subject, struct str queue, struct str sid)
 {
 	struct worker *w = c->worker;
 	struct sub *s = sub_new(SUB_CONN, sid, subject, queue);
 
 	if (s == NULL)
-		return (false);
+		return (NULL);
 	s->account = c->account;
 	s->conn = c;
 	s->worker = (uint16_t)w->index;
@@ -124,14 +124,14 @@ subscribe(struct conn *c, struct str subject, struct str queue, struct str sid)
 	if (trie_insert(c->account->trie, &s->node, subject, queue) != 0)
 		goto unmap;
 	import_interest_changed(w, c->account, subject, true);
-	return (true);
+	return (s);
 unmap:
 	sub_map_remove(&c->subs, s);
 unslot:
 	slots_remove(&w->subs, s->handle);
 drop:
 	sub_free(s);
-	return (false);
+	return (NULL);
 }
 
 void
@@ -153,13 +153,13 @@ op_sub(void *ctx, struct str subject, struct str queue, struct str sid)
 
 	trace_args(c, "SUB", subject.p, sid.p);
 	client_active(c);
-	if (!subscribe_allowed(c, subject, queue, sid))
+	if (!client_may_subscribe(c, subject, queue, sid))
 		return (client_next_sub(c));
 	if (sub_map_find(&c->subs, sid) != NULL) {
 		conn_ok(c);
 	} else if (!subject_valid_sub(subject)) {
 		conn_err(c, "Invalid Subject");
-	} else if (!subscribe(c, subject, queue, sid)) {
+	} else if (client_subscribe(c, subject, queue, sid) == NULL) {
 		conn_no_memory(c, REASON_READ_ERROR, "a subscription");
 	} else {
 		conn_ok(c);

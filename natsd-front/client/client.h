@@ -15,6 +15,18 @@ struct sub;
 
 extern const struct conn_kind client_kind;
 
+/*
+ * The steps of SUB and PUB that MQTT shares.  The two checks log a refusal.
+ * client_subscribe - the sid is new and the subject valid.  NULL: no memory.
+ * client_map_subject - by the account's mappings, valid until the next call; empty: it is dropped.
+ * client_waits_for_role - true, and the connection is paused, if a receiver is away or full.
+ */
+bool client_may_subscribe(struct conn *, struct str subject, struct str queue, struct str sid);
+bool client_may_publish(struct conn *, struct str subject, struct str reply);
+struct sub *client_subscribe(struct conn *, struct str subject, struct str queue, struct str sid);
+struct str client_map_subject(struct conn *, struct str subject);
+bool client_waits_for_role(struct conn *, struct str subject);
+
 /* client_drop_sub - removes one subscription, e.g. at its limit.  client_drop_subs - all. */
 void client_drop_sub(struct conn *, struct sub *);
 void client_drop_subs(struct conn *);

@@ -9,6 +9,7 @@
 #include "common/base/num.h"
 #include "common/text/quote.h"
 #include "common/subject/subject.h"
+#include "natsd-front/client/client.h"
 #include "natsd-front/client/client_priv.h"
 #include "natsd-front/conn/trace.h"
 #include "natsd-front/deliver/deliver.h"
@@ -88,7 +89,7 @@ violation(struct conn *c, struct msg_trace *t, const char *what, const char *log
 	conn_log(c, LOG_LVL_ERROR, "Publish Violation - %s %s", logged, quoted);
 }
 
-static bool
+static inline bool
 publish_allowed(struct conn *c, const struct parser_pub *p, struct msg_trace *t)
 {
 	if (!may_publish_to(c, p->subject) || !permitted(c, p->subject)) {
@@ -291,4 +292,29 @@ client_pub(struct conn *c, const struct parser_pub *p)
 	if (w->receivers_left == 0 && c->state == CONN_OPEN)
 		return (PARSER_PAUSE);
 	return (client_next(c));
+}
+
+/* ---- for other protocols ---- */
+
+bool
+client_may_publish(struct conn *c, struct str subject, struct str reply)
+{
+	return (publish_allowed(c, &(struct parser_pub){ .subject = subject, .reply = reply }, NULL));
+}
+
+struct str
+client_map_subject(struct conn *c, struct str subject)
+{
+	struct parser_pub space;
+
+	if (c->limits->mappings == NULL)
+		return (subject);
+	return (mapped(c, &(struct parser_pub){ .subject = subject }, &space)->subject);
+}
+
+bool
+client_waits_for_role(struct conn *c, struct str subject)
+{
+	return (c->worker->roles_unready &&
+	    client_must_hold(c, &(struct parser_pub){ .subject = subject }));
 }

@@ -495,7 +495,7 @@ take_cookies(struct conn *c)
 		[WS_COOKIE_TOKEN] = &o->auth_token };
 
 	for (enum ws_cookie i = 0; i < WS_COOKIES; i++)
-		if (fields[i]->n == 0 && conn_ws_cookie(c, i) != NULL &&
+		if (c->mqtt == NULL && fields[i]->n == 0 && conn_ws_cookie(c, i) != NULL &&
 		    say(fields[i], str_of(conn_ws_cookie(c, i))) != 0)
 			return (-1);
 	return (0);

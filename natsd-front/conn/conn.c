@@ -85,7 +85,7 @@ has_line(const struct conn *c, enum log_level level)
 void
 conn_log_bytes(const struct conn *c, enum log_level level, struct str text)
 {
-	static const char *const id_names[LISTENER_COUNT] = { "cid", "wid" };
+	static const char *const id_names[LISTENER_COUNT] = { "cid", "wid", "mid" };
 	const char *label = c->labels != NULL && c->labels->text != NULL ? c->labels->text : "";
 	const char *forwarded = conn_ws_forwarded_for(c);
 	char via[CONN_IP_MAX] = "", ip[CONN_IP_MAX], line[LOG_TEXT_MAX];
@@ -99,7 +99,8 @@ conn_log_bytes(const struct conn *c, enum log_level level, struct str text)
 		snprintf(via, sizeof(via), strchr(forwarded, ':') != NULL ? "[%s]/" : "%s/", forwarded);
 	head = snprintf(line, sizeof(line),
 	    c->family == AF_INET6 ? "%s[%s]:%u - %s:%llu%s - " : "%s%s:%u - %s:%llu%s - ", via, ip,
-	    c->port, id_names[c->listener], (unsigned long long)c->cid, label);
+	    c->port, c->mqtt != NULL && c->ws != NULL ? "mid_ws" : id_names[c->listener],
+	    (unsigned long long)c->cid, label);
 	if (head < 0)
 		return;
 	n = (size_t)head < sizeof(line) ? (size_t)head : sizeof(line) - 1;
@@ -270,6 +271,7 @@ conn_free_labels(struct conn *c)
 	free(c->labels->name);
 	free(c->labels->lang);
 	free(c->labels->version);
+	free(c->labels->client_id);
 	free(c->labels->text);
 	free(c->labels);
 	c->labels = NULL;

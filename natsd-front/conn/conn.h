@@ -43,6 +43,7 @@ enum conn_pause {
 	CONN_PAUSE_AUTH = 8,
 	CONN_PAUSE_MARK = 16, /* its PONG waits for other workers (confirm.h) */
 	CONN_PAUSE_ORDER = 32, /* older messages of another worker come first (loop/order.h) */
+	CONN_PAUSE_SESSION = 64, /* MQTT waits for JetStream */
 };
 
 #define CONN_ROLE_WAIT_MS 2000
@@ -76,6 +77,7 @@ enum conn_flag {
 
 struct conn_labels { /* of CONNECT, one malloc each; NULL: none */
 	char *name, *lang, *version;
+	char *client_id; /* MQTT */
 	char *text; /* behind the connection's address in the log */
 };
 
@@ -112,10 +114,12 @@ struct conn {
 
 	struct tls *tls;	 /* NULL: plain.  A helper has it during the handshake */
 	struct conn_ws *ws;	 /* NULL: no WebSocket, or not upgraded yet */
+	struct mqtt_device *mqtt; /* NULL: another protocol */
 	struct opening *opening; /* NULL: it is open */
 	struct conn_proxied *proxied; /* NULL: nobody; the log names the socket's address still */
 
 	struct parser parser;
+	uint32_t wants;	   /* like parser_wants(), for a kind with its own parser */
 	struct blob *held; /* input read but not consumed */
 	size_t held_at, held_end;
 
@@ -160,6 +164,8 @@ conn_listener(const struct conn *c)
 static inline unsigned
 conn_access_type(const struct conn *c)
 {
+	if (c->listener == LISTENER_MQTT && c->ws != NULL)
+		return (ACCESS_MQTT_WS);
 	return (conn_listener(c)->o.access_type);
 }
 
@@ -167,7 +173,7 @@ conn_access_type(const struct conn *c)
 static inline const char *
 conn_type_name(const struct conn *c)
 {
-	return (c->ws != NULL ? "websocket" : "nats");
+	return (c->listener == LISTENER_MQTT ? "mqtt" : c->ws != NULL ? "websocket" : "nats");
 }
 
 /* conn_awaits_upgrade - it is still an HTTP connection, which monitoring does not list. */

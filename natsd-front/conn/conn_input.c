@@ -15,6 +15,20 @@
 #define DECODES_PER_TURN 16 /* bounds what one read of compressed frames costs a turn */
 
 static size_t
+feed(struct conn *c, const uint8_t *p, size_t n, enum parser_end *end)
+{
+	if (c->kind->feed != NULL)
+		return (c->kind->feed(c, p, n, end));
+	return (parser_feed(&c->parser, c->kind->ops, c, p, n, end));
+}
+
+static size_t
+wants(const struct conn *c)
+{
+	return (c->kind->feed != NULL ? c->wants : parser_wants(&c->parser));
+}
+
+static size_t
 held_bytes(const struct conn *c)
 {
 	return (c->held_end - c->held_at);
@@ -33,7 +47,7 @@ held_drop(struct conn *c)
 static int
 held_keep(struct conn *c, const uint8_t *p, size_t n)
 {
-	size_t want = parser_wants(&c->parser);
+	size_t want = wants(c);
 
 	assert(c->held == NULL);
 	c->held = blob_new(c->worker->mem.blobs, want > n ? want : n);
@@ -126,7 +140,8 @@ input_check_end(struct conn *c)
 static bool
 input_check_first(struct conn *c, uint8_t first)
 {
-	if (held_bytes(c) == 0 && c->parser.connect_only && parser_is_fresh(&c->parser))
+	if (held_bytes(c) == 0 && c->parser.connect_only && c->kind->feed == NULL &&
+	    parser_is_fresh(&c->parser))
 		auth_first(c, first);
 	return (c->state != CONN_CLOSING);
 }
@@ -156,7 +171,7 @@ input_parse_shared(struct conn *c, const uint8_t *p, size_t n)
 	size_t used;
 
 	c->worker->feeding = NULL;
-	used = parser_feed(&c->parser, c->kind->ops, c, p, n, &end);
+	used = feed(c, p, n, &end);
 	if (c->state == CONN_CLOSING)
 		return;
 	if (used < n && held_keep(c, p + used, n - used) != 0) {
@@ -175,8 +190,7 @@ input_parse_held(struct conn *c)
 	if (b == NULL)
 		return;
 	c->worker->feeding = b;
-	c->held_at += parser_feed(&c->parser, c->kind->ops, c, b->data + c->held_at, held_bytes(c),
-	    &end);
+	c->held_at += feed(c, b->data + c->held_at, held_bytes(c), &end);
 	c->worker->feeding = NULL;
 	if (c->state == CONN_CLOSING)
 		return;
@@ -189,7 +203,7 @@ input_parse_held(struct conn *c)
 static void
 input_read_held(struct conn *c)
 {
-	size_t want = parser_wants(&c->parser), have = held_bytes(c);
+	size_t want = wants(c), have = held_bytes(c);
 	ssize_t n;
 
 	want = want > have ? want - have : have;
@@ -243,14 +257,14 @@ decode(struct conn *c, uint8_t *to, size_t n)
 static bool
 is_large(const struct conn *c)
 {
-	return (held_bytes(c) > WORKER_JOIN_BYTES || parser_wants(&c->parser) > WORKER_JOIN_BYTES);
+	return (held_bytes(c) > WORKER_JOIN_BYTES || wants(c) > WORKER_JOIN_BYTES);
 }
 
 /* The rest of a large operation, and nothing behind it. */
 static void
 open_large(struct conn *c)
 {
-	size_t want = parser_wants(&c->parser), have = held_bytes(c);
+	size_t want = wants(c), have = held_bytes(c);
 
 	want = want > have ? want - have : have;
 	if (conn_held_room(c, want) == NULL) {

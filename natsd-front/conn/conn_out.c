@@ -122,6 +122,8 @@ conn_errf(struct conn *c, const char *fmt, ...)
 	va_list ap;
 	int n;
 
+	if (c->kind->feed != NULL)
+		return;
 	memcpy(text, "-ERR '", 6);
 	va_start(ap, fmt);
 	n = vsnprintf(text + 6, sizeof(text) - 6 - 3, fmt, ap);

@@ -12,7 +12,7 @@ wait_list(struct worker *w, unsigned bits)
 {
 	if (bits & CONN_PAUSE_ORDER)
 		return (&w->order_wait);
-	if (bits & CONN_PAUSE_AUTH)
+	if (bits & (CONN_PAUSE_AUTH | CONN_PAUSE_SESSION))
 		return (&w->auth_wait);
 	if (bits & CONN_PAUSE_ROLE)
 		return (&w->role_wait);

@@ -160,6 +160,9 @@ conn_ws_upgrade(struct conn *c, size_t seen)
 		conn_close(c, REASON_PROTOCOL);
 	} else if (!begin_framing(c, &u)) {
 		conn_no_memory(c, REASON_READ_ERROR, "its WebSocket");
+	} else if (u.path == WS_PATH_MQTT) {
+		c->kind = c->worker->hooks->mqtt_kind;
+		c->listener = LISTENER_MQTT;
 	}
 	conn_held_skip(c, held.n);
 	return (c->state != CONN_CLOSING);

@@ -24,6 +24,12 @@ struct conn_kind {
 	enum parser_kind verbs;
 	const struct parser_ops *ops; /* their context is the struct conn */
 
+	/*
+	 * A protocol other than NATS parses for itself, like parser_feed(), and sets conn->wants.
+	 * It gets no -ERR lines, and needs no ops, write_no_responders, drop_sub or confirmed.
+	 */
+	size_t (*feed)(struct conn *, const uint8_t *, size_t n, enum parser_end *);
+
 	/* Opening, in this order. */
 	void (*greet)(struct conn *);	      /* write the server's first line */
 	void (*refuse)(struct conn *);	      /* there are too many connections: say so, close */

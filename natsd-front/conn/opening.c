@@ -61,6 +61,18 @@ options_of(const struct conn *c)
 	return (&c->worker->settings->o);
 }
 
+static const struct tls_options *
+tls_block(const struct conn *c)
+{
+	return (conn_listener(c)->o.tls);
+}
+
+static bool
+expects_proxy(const struct conn *c)
+{
+	return (c->listener == LISTENER_CLIENT && options_of(c)->proxy_protocol);
+}
+
 /* ---- begin ---- */
 
 /* INFO in clear, now: a handshake must not overtake it. */
@@ -122,7 +134,7 @@ opening_begin(struct conn *c, bool refuse)
 		return;
 	}
 	count_created(c);
-	if (o->tls == NULL && !o->proxy_protocol) {
+	if (tls_block(c) == NULL && !expects_proxy(c)) {
 		c->kind->greet(c);
 		if (refuse)
 			c->kind->refuse(c);
@@ -134,8 +146,8 @@ opening_begin(struct conn *c, bool refuse)
 		conn_no_memory(c, REASON_READ_ERROR, "its opening");
 		return;
 	}
-	p->first = o->tls != NULL && o->tls->first;
-	p->wants_tls = p->first || (o->tls != NULL && !o->allow_non_tls);
+	p->first = c->listener == LISTENER_CLIENT && tls_block(c) != NULL && tls_block(c)->first;
+	p->wants_tls = p->first || (tls_block(c) != NULL && !o->allow_non_tls);
 	c->state = CONN_OPENING;
 	if (!p->first)
 		say_info(c);
@@ -143,8 +155,8 @@ opening_begin(struct conn *c, bool refuse)
 		c->kind->refuse(c);
 		return;
 	}
-	if (p->first && o->tls->first_delay_ns > 0)
-		opening_wait(c, OPENING_FIRST, o->tls->first_delay_ns);
+	if (p->first && tls_block(c)->first_delay_ns > 0)
+		opening_wait(c, OPENING_FIRST, tls_block(c)->first_delay_ns);
 	else
 		begin_sniff(c);
 }
@@ -367,19 +379,19 @@ begin_sniff(struct conn *c)
 	const struct options *o = options_of(c);
 	struct opening *p = c->opening;
 
-	p->sniffs = !p->first && o->tls != NULL && o->allow_non_tls;
+	p->sniffs = !p->first && tls_block(c) != NULL && o->allow_non_tls;
 	if (!p->sniffs) {
 		begin_proxy(c);
 		return;
 	}
-	opening_wait(c, OPENING_SNIFF, o->tls->timeout_ns);
+	opening_wait(c, OPENING_SNIFF, tls_block(c)->timeout_ns);
 	opening_look(c);
 }
 
 static void
 begin_proxy(struct conn *c)
 {
-	if (!options_of(c)->proxy_protocol) {
+	if (!expects_proxy(c)) {
 		begin_last(c);
 		return;
 	}
@@ -392,8 +404,6 @@ begin_proxy(struct conn *c)
 static void
 take_proxy(struct conn *c, const struct proxy_header *h)
 {
-	const struct options *o = options_of(c);
-
 	if (h->known && c->proxied == NULL &&
 	    (c->proxied = calloc(1, sizeof(*c->proxied))) == NULL) {
 		conn_no_memory(c, REASON_READ_ERROR, "its opening");
@@ -404,11 +414,11 @@ take_proxy(struct conn *c, const struct proxy_header *h)
 		c->proxied->port = h->port;
 		memcpy(c->proxied->addr, h->addr, sizeof(c->proxied->addr));
 	}
-	if (!c->opening->sniffs || o->tls == NULL) {
+	if (!c->opening->sniffs || tls_block(c) == NULL) {
 		begin_last(c);
 		return;
 	}
-	opening_wait(c, OPENING_SNIFF_AGAIN, o->tls->timeout_ns);
+	opening_wait(c, OPENING_SNIFF_AGAIN, tls_block(c)->timeout_ns);
 	opening_look(c);
 }
 

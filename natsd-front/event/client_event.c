@@ -94,6 +94,7 @@ client_json(struct json_out *j, const struct conn *c, bool over, bool to_system)
 	claims_json(j, c, to_system, auth_jwt_account_tag(c));
 	json_kstr(j, "kind", STR("Client"));
 	json_kstr(j, "client_type", str_of(conn_type_name(c)));
+	json_kstr_oe(j, "client_id", str_of(c->labels == NULL ? NULL : c->labels->client_id));
 	json_object_end(j);
 }
 

@@ -26,6 +26,7 @@
 #include "natsd-front/role/peer.h"
 #include "natsd-front/role/watch.h"
 #include "natsd-front/request/callout.h"
+#include "natsd-front/mqtt/mqtt.h"
 
 #define CONNS_PER_SLAB 16
 
@@ -50,6 +51,7 @@ static const struct worker_hooks hooks = {
 	.callout = callout_start,
 	.conn_closed = record_closed,
 	.role_status = snapshot_status,
+	.mqtt_kind = &mqtt_kind,
 };
 
 struct shared *

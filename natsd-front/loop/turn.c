@@ -17,6 +17,7 @@
 #include "natsd-front/monitor/snapshot.h"
 #include "natsd-front/tls/library.h"
 #include "natsd-front/worker/worker.h"
+#include "natsd-front/mqtt/mqtt.h"
 
 #define SPIN_MOST_US 20
 #define SPIN_STEP_US 8
@@ -168,7 +169,11 @@ turn_leave(struct worker *w)
 	wheel_run(w->wheel, w->now, conn_on_timer, w);
 	if (w->replies_due.ns != 0)
 		replies_run(w);
+	if (w->mqtt != NULL)
+		mqtt_take_replies(w->mqtt);
 	conn_run_waiting(w);
+	if (w->mqtt != NULL)
+		mqtt_send_requests(w->mqtt);
 	snapshot_obey(w);
 	stop_when_done(w);
 	own_msg_send(w);
@@ -222,6 +227,8 @@ turn_next_wake(const struct worker *w)
 	if (w->stopping)
 		earlier(&when, w->stop_by);
 	earlier(&when, w->replies_due);
+	if (w->mqtt != NULL)
+		earlier(&when, mqtt_next_turn(w->mqtt));
 	earlier(&when, gather_next(w->gather));
 	return (when);
 }
@@ -414,6 +421,8 @@ turn_loop(void *arg)
 		gather_turn(w->gather);
 	}
 	gather_end(w->gather);
+	if (w->mqtt != NULL)
+		mqtt_free(w->mqtt);
 	snapshot_forget(w);
 	tls_library_thread_end();
 	turn_asleep(w);

@@ -27,6 +27,13 @@ each_conn(struct worker *w, void (*fn)(struct conn *))
 			fn(slots_at(&w->conns, i));
 }
 
+/* MQTT over WebSocket has the TLS of the WebSocket port. */
+static size_t
+tls_listener(const struct conn *c)
+{
+	return (c->ws != NULL ? LISTENER_WEBSOCKET : c->listener);
+}
+
 /* A new set of certificates, which throws out clients in clear text, too (config.md 12.6). */
 static void
 check_pins(struct conn *c)
@@ -34,7 +41,8 @@ check_pins(struct conn *c)
 	bool proven = (c->flags & CONN_TLS_READY) != 0;
 
 	if (c->state == CONN_CLOSING ||
-	    (proven && tls_peer_pinned(c->tls->peer, conn_listener(c)->o.tls)))
+	    (proven && tls_peer_pinned(c->tls->peer,
+		c->worker->settings->listeners[tls_listener(c)].o.tls)))
 		return;
 	atomic_fetch_add(&c->worker->shared->unpinned, 1);
 	conn_close(c, REASON_TLS_HANDSHAKE);
@@ -67,7 +75,7 @@ on_settings(struct worker *w, const struct local_settings *m)
 			continue;
 		auth_reload(c, old, m->access_changed);
 		c->kind->reloaded(c);
-		if (pins[c->listener])
+		if (pins[tls_listener(c)])
 			check_pins(c);
 	}
 	w->reloading = false;

@@ -197,6 +197,7 @@ snapshot_conn_copy(struct snapshot_conn *to, const struct snapshot_conn *from, b
 	to->user = copy_text(from->user);
 	to->claims = copy_text(from->claims);
 	to->name = copy_text(from->name);
+	to->mqtt_client = copy_text(from->mqtt_client);
 	to->lang = copy_text(from->lang);
 	to->version = copy_text(from->version);
 	if ((to->user == NULL) != (from->user == NULL) ||
@@ -258,6 +259,7 @@ snapshot_conn_of(struct snapshot_conn *to, const struct conn *c, bool with_subs)
 	to->lang = copy_word(c->labels == NULL ? NULL : c->labels->lang, auth_unread_lang(c));
 	to->version = copy_word(c->labels == NULL ? NULL : c->labels->version,
 	    auth_unread_version(c));
+	to->mqtt_client = copy_text(c->labels == NULL ? NULL : c->labels->client_id);
 	if (copy_tls(to, c) != 0)
 		return (-1);
 	return (with_subs ? copy_subs(to, c) : 0);
@@ -275,6 +277,7 @@ snapshot_conn_clear(struct snapshot_conn *c)
 	free(c->user);
 	free(c->claims);
 	free(c->name);
+	free(c->mqtt_client);
 	free(c->lang);
 	free(c->version);
 }

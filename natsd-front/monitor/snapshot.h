@@ -58,7 +58,7 @@ struct snapshot_conn {
 	struct snapshot_cert *tls_certs; /* of the client, leaf first; of open connections */
 	uint32_t ntls_certs;
 	uint32_t nsubs;
-	char *name, *lang, *version; /* NULL: unknown */
+	char *name, *lang, *version, *mqtt_client; /* NULL: unknown */
 	const char *account;	     /* "$G", ... */
 	char *claims; /* a JSON object with its jwt, issuer_key and tags; NULL: none of them */
 	char proxy[NKEY_PUBLIC_TEXT]; /* key of the trusted proxy that it came through; "": none */

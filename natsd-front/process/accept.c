@@ -14,6 +14,7 @@
 #include "natsd-front/base/reserve.h"
 #include "natsd-front/client/client.h"
 #include "natsd-front/process/front.h"
+#include "natsd-front/mqtt/mqtt.h"
 
 #define ACCEPT_BATCH 64
 #define ACCEPT_RETRY_FIRST_MS 10
@@ -85,6 +86,11 @@ hand_over(struct front *f, enum listener_id id, int fd, const struct sockaddr_st
 		.cid = next_cid(f), .listener = (uint8_t)id };
 	unsigned to = least_loaded(f);
 
+	if (id == LISTENER_MQTT)
+		a.kind = &mqtt_kind;
+	/* A WebSocket may turn out to carry MQTT, and connections do not move between workers. */
+	if (id == LISTENER_MQTT || (id == LISTENER_WEBSOCKET && f->settings->o.mqtt_port != 0))
+		to = MQTT_WORKER;
 	fill_address(&a, ss);
 	atomic_fetch_add_explicit(&f->shared->pub[to].conns, 1, memory_order_relaxed);
 	if (!local_say(&f->threads[to].link, LOCAL_ADOPT, &a, sizeof(a))) {

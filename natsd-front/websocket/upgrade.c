@@ -201,6 +201,8 @@ add_options(struct buf *out, const struct ws_upgrade *u, struct str configured)
 		    "server_no_context_takeover; client_no_context_takeover\r\n"));
 	if (u->mode.unmasked)
 		rc |= buf_add_str(out, STR("Nats-No-Masking: true\r\n"));
+	if (u->path == WS_PATH_MQTT)
+		rc |= buf_add_str(out, STR("Sec-Websocket-Protocol: mqtt\r\n"));
 	while (configured.n > 0) {
 		value = str_cut(&configured, '\n');
 		name = str_cut(&value, '\t');
@@ -221,7 +223,7 @@ ws_upgrade(struct str head, const struct options *o, struct ws_upgrade *u, struc
 		.forwarded_for = forwarded_for(head),
 		.cookies = { cookie(head, o->ws_jwt_cookie), cookie(head, o->ws_user_cookie),
 		    cookie(head, o->ws_pass_cookie), cookie(head, o->ws_token_cookie) } };
-	if (u->path == WS_PATH_MQTT)
+	if (u->path == WS_PATH_MQTT && o->mqtt_port == 0)
 		return (refuse(out, "404 Not Found", "mqtt websocket endpoint not enabled"));
 	if (!str_eq(r.method, STR("GET")))
 		return (refuse(out, "405 Method Not Allowed", "request method must be GET"));

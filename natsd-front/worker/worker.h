@@ -70,6 +70,7 @@ struct worker_hooks {
 	void (*callout)(struct conn *, struct account *); /* request/callout.h */
 	void (*conn_closed)(struct conn *);
 	void (*role_status)(struct worker *, unsigned role, uint64_t token, struct str json);
+	const struct conn_kind *mqtt_kind; /* of a WebSocket that asks for /mqtt */
 };
 
 struct worker {
@@ -91,6 +92,7 @@ struct worker {
 	uint64_t stamp;			/* of the records it writes (loop/order.h) */
 	struct ring *awaited;		/* input waits for a promised record there; NULL: none */
 
+	struct mqtt_broker *mqtt;	/* mqtt/mqtt.h; NULL: it has had no MQTT client */
 	struct early *early;		/* role/early.h */
 	struct slots conns, subs;
 	struct pool *conn_pool;

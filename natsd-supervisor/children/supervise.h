@@ -12,7 +12,7 @@
 
 #include "common/base/err.h"
 #include "common/options/options.h"
-#include "natsd-supervisor/listen.h"
+#include "natsd-supervisor/children/listen.h"
 #include "natsd-supervisor/children/storage.h"
 #include "natsd-supervisor/children/identity.h"
 #include "natsd-supervisor/log/logserver.h"

@@ -11,6 +11,7 @@
 #include "natsd-supervisor/config/features.h"
 #include "natsd-supervisor/config/jetstream_rules.h"
 #include "natsd-supervisor/config/options_tree.h"
+#include "natsd-supervisor/config/mqtt_rules.h"
 #include "natsd-supervisor/config/websocket_rules.h"
 #include "natsd-supervisor/config/operator.h"
 
@@ -55,6 +56,9 @@ default_hosts(struct options *o, struct err *e)
 		return (-1);
 	if (o->ws_host[0] == '\0' &&
 	    option_set_string(o, options_row("ws_host"), str_of(host->string), e) != 0)
+		return (-1);
+	if (o->mqtt_host[0] == '\0' &&
+	    option_set_string(o, options_row("mqtt_host"), str_of(host->string), e) != 0)
 		return (-1);
 	if (o->http_host[0] == '\0' && option_set_string(o, http, str_of(o->host), e) != 0)
 		return (-1);
@@ -158,7 +162,8 @@ options_check(const struct options *o, struct err *e)
 		return (err_set(e, "server name cannot contain spaces"));
 	if (operator_check(o, e) != 0)
 		return (-1);
-	if (access_check(o, e) != 0 || jetstream_check(o, e) != 0 || websocket_check(o, e) != 0)
+	if (access_check(o, e) != 0 || jetstream_check(o, e) != 0 || websocket_check(o, e) != 0 ||
+	    mqtt_check(o, e) != 0)
 		return (-1);
 	if ((o->ring_bytes & (o->ring_bytes - 1)) != 0)
 		return (err_set(e, "natsd.ring_bytes (%lld) is not a power of two",

@@ -15,6 +15,7 @@
 #include "natsd-supervisor/config/jetstream_tree.h"
 #include "natsd-supervisor/config/loader.h"
 #include "natsd-supervisor/config/tls_tree.h"
+#include "natsd-supervisor/config/mqtt_rules.h"
 #include "natsd-supervisor/config/websocket_rules.h"
 #include "natsd-supervisor/config/operator.h"
 
@@ -69,7 +70,8 @@ set_string(struct loader *l, const struct option_row *r, const struct conf_value
 static void
 set_duration(struct loader *l, const struct option_row *r, const struct conf_value *v)
 {
-	const char *name = strncmp(r->field, "ws_", 3) == 0 ? r->field + 3 : r->field;
+	bool prefixed = loader_key(str_of(r->name), "Websocket|MQTT");
+	const char *name = prefixed ? strchr(r->field, '_') + 1 : r->field;
 	struct err e;
 	int64_t ns;
 
@@ -470,6 +472,9 @@ static const struct special specials[] = {
 	{ "ws_handshake_timeout", websocket_set_timeout },
 	{ "ws_auth_timeout", set_auth_timeout },
 	{ "ws_headers", set_headers },
+	{ "mqtt_auth_timeout", set_auth_timeout },
+	{ "mqtt_max_ack_pending", mqtt_set_max_ack_pending },
+	{ "mqtt_consumer_replicas", mqtt_set_obsolete },
 };
 
 static option_setter *const setters[] = {
@@ -633,6 +638,11 @@ static const struct block websocket_auth_block = { .prefix = "websocket.authoriz
 static const struct block websocket_block = { .prefix = "websocket.", .name = "websocket",
 	.inner = &websocket_auth_block, .listen = { "listen", "ws_host", "ws_port" },
 	.listener = LISTENER_WEBSOCKET };
+static const struct block mqtt_auth_block = { .prefix = "mqtt.authorization.",
+	.key = "authorization|authentication", .name = "authorization" };
+static const struct block mqtt_block = { .prefix = "mqtt.", .name = "mqtt",
+	.inner = &mqtt_auth_block, .listen = { "listen", "mqtt_host", "mqtt_port" },
+	.listener = LISTENER_MQTT };
 
 static void
 set_tls(struct loader *l, enum listener_id id, const struct conf_value *v)
@@ -738,6 +748,8 @@ root_item(struct loader *l, struct access_tree *access, const struct conf_item *
 		set_tls(l, LISTENER_CLIENT, item->value);
 	else if (loader_key(item->key, "websocket|ws"))
 		set_listener_block(l, &websocket_block, item->value);
+	else if (loader_key(item->key, "mqtt"))
+		set_listener_block(l, &mqtt_block, item->value);
 	else if (loader_key(item->key, "natsd"))
 		set_block(l, &natsd_block, item->value);
 	else

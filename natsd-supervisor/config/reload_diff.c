@@ -15,7 +15,6 @@
 #include "natsd-supervisor/config/features.h"
 #include "natsd-supervisor/config/jetstream_rules.h"
 #include "natsd-supervisor/config/loader.h"
-#include "natsd-supervisor/config/websocket_rules.h"
 #include "natsd-supervisor/config/operator.h"
 
 #define VALUE_TEXT_MAX CLI_VALUE_MAX
@@ -347,6 +346,22 @@ part_before(const struct option_row *r)
 	return (NULL);
 }
 
+/* The refusal names the key and not its values, since some of them are secrets. */
+static int
+check_listener(const struct option_row *r, enum listener_id id, const struct options *old,
+    const struct options *next, struct err *e)
+{
+	struct listener_options was = options_listener(old, id), is = options_listener(next, id);
+
+	if (option_differs(r, old, next))
+		return (err_set(e, "config reload not supported for %s: %.*s changed", r->name,
+		    (int)strcspn(r->keys, "|"), r->keys));
+	if (was.tls == NULL || is.tls == NULL ? was.tls != is.tls : was.tls->map != is.tls->map)
+		return (err_set(e, "config reload not supported for %s: %s.tls changed", r->name,
+		    is.name));
+	return (0);
+}
+
 static int
 check_row(const struct option_row *r, const struct options *old, const struct options *next,
     struct err *e)
@@ -367,8 +382,10 @@ check_row(const struct option_row *r, const struct options *old, const struct op
 			return (operator_check_reload(old, next, e));
 		if (strcmp(r->field, "jetstream") == 0) /* for all its options */
 			return (jetstream_check_reload(old, next, e));
-		if (strcmp(r->field, "ws_port") == 0) /* likewise */
-			return (websocket_check_reload(old, next, e));
+		if (strcmp(r->name, "Websocket") == 0)
+			return (check_listener(r, LISTENER_WEBSOCKET, old, next, e));
+		if (strcmp(r->name, "MQTT") == 0)
+			return (check_listener(r, LISTENER_MQTT, old, next, e));
 		break;
 	case OPTION_RELOAD_LIVE:
 		break;
@@ -420,6 +437,8 @@ log_change(const struct option_row *r, const struct options *o)
 		return; /* the old one stays, and nothing is said */
 	if (text != NULL)
 		log_info("%s", text);
+	else if (strcmp(r->name, "MQTT") == 0)
+		log_info("Reloaded: MQTT %s = %s", r->field + strlen("mqtt_"), print_value(o, r, value));
 	else /* nats-server's own spelling of that one */
 		log_info("%s: %s = %s", strcmp(r->field, "client_advertise") == 0 ? "Reload" : "Reloaded",
 		    r->field, print_value(o, r, value));

@@ -4,7 +4,6 @@
 
 #include "common/base/mono.h"
 #include "common/base/num.h"
-#include "common/options/tls_options.h"
 #include "common/text/address.h"
 #include "common/text/duration.h"
 #include "common/text/origin.h"
@@ -134,23 +133,4 @@ websocket_check(const struct options *o, struct err *e)
 	    address_told(str_of(o->ws_advertise), o->ws_port, &host, &port, e) != 0)
 		return (err_wrap(e, "Unable to get websocket connect URLs"));
 	return (check_lines(o->ws_headers, check_header, e));
-}
-
-/* The refusal names the key and not its values, since some of them are secrets. */
-int
-websocket_check_reload(const struct options *old, const struct options *next, struct err *e)
-{
-	const struct tls_options *was = old->ws_tls, *is = next->ws_tls;
-	const char *key = NULL;
-	size_t n;
-
-	for (const struct option_row *r = options_rows(&n); n > 0; r++, n--)
-		if (strcmp(r->name, "Websocket") == 0 && option_differs(r, old, next))
-			key = r->keys;
-	if (was == NULL || is == NULL ? was != is : was->map != is->map)
-		key = "websocket.tls";
-	if (key == NULL)
-		return (0);
-	return (err_set(e, "config reload not supported for Websocket: %.*s changed",
-	    (int)strcspn(key, "|"), key));
 }

@@ -13,8 +13,7 @@ void websocket_set_timeout(struct loader *, const struct option_row *, const str
 /* websocket_headers_ok - the value is a map of strings; otherwise the error is reported. */
 bool websocket_headers_ok(struct loader *, const struct conf_value *);
 
-/* Both: 0; -1 with nats-server's text. */
+/* websocket_check - 0; -1 with nats-server's text. */
 int websocket_check(const struct options *, struct err *);
-int websocket_check_reload(const struct options *old, const struct options *next, struct err *);
 
 #endif

@@ -300,3 +300,17 @@ tests_fuzz_fuzz_keeper_CFLAGS = $(AM_CFLAGS) $(FUZZ_FLAGS)
 tests_fuzz_fuzz_keeper_LDFLAGS = $(AM_LDFLAGS) $(FUZZ_FLAGS)
 tests_fuzz_fuzz_keeper_LDADD = $(COMMON_LIBS)
 endif
+
+check_PROGRAMS += tests/fuzz/replay_mqtt
+tests_fuzz_replay_mqtt_SOURCES = tests/fuzz/fuzz_mqtt.c tests/fuzz/fuzz.h \
+	tests/fuzz/replay.c
+tests_fuzz_replay_mqtt_LDADD = $(FRONT_FUZZ_LIBS)
+TESTS += tests/fuzz/replay_mqtt
+
+if FUZZING
+noinst_PROGRAMS += tests/fuzz/fuzz_mqtt
+tests_fuzz_fuzz_mqtt_SOURCES = tests/fuzz/fuzz_mqtt.c tests/fuzz/fuzz.h
+tests_fuzz_fuzz_mqtt_CFLAGS = $(AM_CFLAGS) $(FUZZ_FLAGS)
+tests_fuzz_fuzz_mqtt_LDFLAGS = $(AM_LDFLAGS) $(FUZZ_FLAGS)
+tests_fuzz_fuzz_mqtt_LDADD = $(FRONT_FUZZ_LIBS)
+endif

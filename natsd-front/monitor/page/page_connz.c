@@ -259,13 +259,14 @@ hears(const struct page_connz *o, const struct snapshot_conn *c)
 	return (false);
 }
 
-/* Nobody has an MQTT client id yet. */
 static bool
 passes(const struct page_connz *o, const struct snapshot_conn *c)
 {
 	if (o->user != NULL && (c->user == NULL || strcmp(o->user, c->user) != 0))
 		return (false);
-	return (o->mqtt_client == NULL && (o->cid == 0 || o->cid == c->cid) && hears(o, c));
+	if (o->mqtt_client != NULL && !str_eq(str_of(o->mqtt_client), str_of(c->mqtt_client)))
+		return (false);
+	return ((o->cid == 0 || o->cid == c->cid) && hears(o, c));
 }
 
 static void
@@ -441,6 +442,7 @@ conn_json(struct json_out *j, const struct page_connz *o, const struct facts *f,
 	if (o->auth || is_closed)
 		page_claims_conn(j, c->claims,
 		    o->auth && !(is_closed && global) ? facts_account_named(f, str_of(c->account)) : NULL);
+	json_kstr_oe(j, "mqtt_client", str_of(c->mqtt_client));
 	if (c->proxy[0] != '\0') {
 		json_key(j, "proxy");
 		json_object_begin(j);

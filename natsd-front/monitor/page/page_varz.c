@@ -123,6 +123,28 @@ websocket(struct json_out *j, const struct options *o)
 	json_object_end(j);
 }
 
+static void
+mqtt(struct json_out *j, const struct options *o)
+{
+	json_key(j, "mqtt");
+	json_object_begin(j);
+	json_kstr_oe(j, "host", o->mqtt_port == 0 ? STR_NONE : str_of(o->mqtt_host));
+	json_ki64_oe(j, "port", o->mqtt_port);
+	json_kstr_oe(j, "no_auth_user", str_of(o->mqtt_no_auth_user));
+	if (o->mqtt_auth_timeout != 0)
+		seconds(j, "auth_timeout", o->mqtt_auth_timeout);
+	json_kbool_oe(j, "tls_map", o->mqtt_tls != NULL && o->mqtt_tls->map);
+	if (o->mqtt_port != 0)
+		seconds(j, "tls_timeout", o->mqtt_tls == NULL ? TLS_TIMEOUT_NS : o->mqtt_tls->timeout_ns);
+	pinned_certs(j, o->mqtt_tls);
+	json_kstr_oe(j, "js_domain", str_of(o->mqtt_js_domain));
+	json_ki64_oe(j, "ack_wait", o->mqtt_ack_wait);
+	json_ki64_oe(j, "max_ack_pending", o->mqtt_max_ack_pending);
+	if (o->mqtt_tls != NULL)
+		expiry(j, o->mqtt_tls->not_after_s);
+	json_object_end(j);
+}
+
 static struct str
 policy_text(int64_t policy)
 {
@@ -154,7 +176,7 @@ limits(struct json_out *j, const struct facts *f)
 	empty(j, "cluster");
 	empty(j, "gateway");
 	empty(j, "leaf");
-	empty(j, "mqtt");
+	mqtt(j, o);
 	websocket(j, o);
 	js_write_summary(j, f, true);
 	seconds(j, "tls_timeout", o->tls == NULL ? TLS_TIMEOUT_NS : o->tls->timeout_ns);

@@ -194,7 +194,6 @@ UNBUILT = (
     ("cluster { port: -1 }", "clustering"),
     ("gateway { name: a, port: -1 }", "gateways"),
     ("leafnodes { port: -1 }", "leaf nodes"),
-    ("mqtt { port: -1 }", "MQTT"),
     ("prof_port: 6060", "profiling"),
     ("ocsp: true", "OCSP"),
 )

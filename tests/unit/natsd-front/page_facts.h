@@ -71,7 +71,7 @@ static struct snapshot workers;
 static struct options opts;
 
 static char told_host[] = "127.0.0.1";
-static const struct settings told = { .info_host = told_host, .info_port = 4222 };
+static const struct settings told = { .listeners = { { .info_host = told_host, .info_port = 4222 } } };
 
 /* Fresh facts: two workers with three connections, two closed ones. */
 static inline struct facts

@@ -1,6 +1,6 @@
 #include "config.h"
 
-#include "natsd-supervisor/listen.h"
+#include "natsd-supervisor/children/listen.h"
 
 #include <errno.h>
 #include <netdb.h>

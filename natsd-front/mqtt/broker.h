@@ -1,0 +1,84 @@
+/*
+ * broker - the MQTT state of the worker, and of each account that has had an MQTT client.
+ *
+ *	broker --< tenant --< session --< filter --< part --< flight
+ *	                         |
+ *	                       device (one connection)
+ */
+#ifndef FRONT_MQTT_BROKER_H
+#define FRONT_MQTT_BROKER_H
+
+#include <sys/queue.h>
+
+#include "common/base/id_table.h"
+#include "common/crypto/name_hash.h"
+#include "natsd-front/conn/conn.h"
+#include "natsd-front/mqtt/mqtt.h"
+#include "natsd-front/mqtt/topic.h"
+
+#define MQTT_UNIQUE_CHARS 22
+#define MQTT_BUF BUF_INIT(SIZE_MAX / 2)
+
+struct mqtt_call;
+
+struct mqtt_broker {
+	struct worker *worker;
+	struct id_table tenants; /* by account number */
+	struct wheel *timers;	 /* of sessions */
+	char node[NAME_HASH_CHARS + 1];
+
+	/* request.c */
+	struct buf outbox, inbox;
+	struct id_table calls;
+	TAILQ_HEAD(, mqtt_call) calls_by_age;
+	uint64_t last_call;
+	bool blocked; /* the first request waits for natsd-js */
+
+	/* Scratch: of the message that comes in, and of the packet that goes out. */
+	struct buf lines, headers, packet, properties, stamped;
+	char subject[MQTT_SUBJECT_MAX], reply[MQTT_SUBJECT_MAX];
+};
+
+struct mqtt_tenant {
+	struct conn agent; /* holds the server's own subscriptions; it has no socket */
+	struct mqtt_broker *broker;
+	struct id_table sessions; /* by the hash of the client ID */
+	struct id_table shares;	  /* filter.c: members of shared subscriptions */
+	bool has_streams, swept;
+	bool keeps_retain_flag; /* some subscription asked for Retain As Published */
+};
+
+/* What a subscription of the agent calls.  This happens inside a delivery, so `take` may write to
+ * connections and queue requests, but not subscribe or unsubscribe. */
+struct mqtt_inbox {
+	void (*take)(void *ctx, const struct msg *);
+	void *ctx;
+	struct sub *sub; /* NULL: closed */
+};
+
+/* mqtt_tenant_of - made on first use.  NULL: no memory. */
+struct mqtt_tenant *mqtt_tenant_of(struct conn *);
+
+/* Both do nothing the second time.  0; -1: no memory. */
+int mqtt_inbox_open(struct mqtt_tenant *, struct mqtt_inbox *, struct str subject, struct str queue);
+void mqtt_inbox_close(struct mqtt_inbox *);
+
+/* mqtt_unique - a random name in out, terminated. */
+const char *mqtt_unique(char out[MQTT_UNIQUE_CHARS + 1]);
+
+/* mqtt_hash_key - a name_hash() as the key of an id_table. */
+uint64_t mqtt_hash_key(struct str name);
+
+static inline const struct options *
+mqtt_options(const struct mqtt_tenant *t)
+{
+	return (&t->agent.worker->settings->o);
+}
+
+static inline int64_t
+mqtt_now_ms(const struct mqtt_tenant *t)
+{
+	return (t->agent.worker->wall_ns / NS_PER_MS);
+}
+
+#endif

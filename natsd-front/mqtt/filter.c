@@ -1,0 +1,361 @@
+#include "config.h"
+
+#include "natsd-front/mqtt/filter.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "common/subject/subject.h"
+#include "natsd-front/auth/grants.h"
+#include "natsd-front/client/client.h"
+#include "natsd-front/mqtt/flight.h"
+
+#define FOREACH_PART(p, f) for ((p) = (f)->parts; (p) < (f)->parts + (f)->nparts; (p)++)
+
+static bool
+exists(const struct mqtt_consumer *c)
+{
+	return (c->name[0] != '\0');
+}
+
+static bool
+is_shared(const struct mqtt_part *p)
+{
+	return (p->filter->shared);
+}
+
+/* ---- consumers ---- */
+
+json_t *
+mqtt_part_config(const struct mqtt_part *p)
+{
+	return (mqtt_consumer_config(p->filter->session->tenant, &p->consumer, MQTT_MESSAGES_PREFIX,
+	    p->subject, is_shared(p)));
+}
+
+json_t *
+mqtt_releases_config(const struct mqtt_session *s)
+{
+	return (mqtt_consumer_config(s->tenant, &s->releases, MQTT_RELEASES_PREFIX, str_of(s->hash),
+	    false));
+}
+
+void
+mqtt_releases_name(struct mqtt_session *s)
+{
+	(void)stpcpy(stpcpy(s->releases.name, "$MQTT_PUBREL_"), s->hash);
+	(void)stpcpy(stpcpy(s->releases.deliver_subject, "$MQTT.deliver.pubrel."), s->hash);
+	s->releases.inbox.take = mqtt_take_release;
+	s->releases.inbox.ctx = s;
+}
+
+static int
+join_share(struct mqtt_session *s, const struct mqtt_part *p)
+{
+	uint64_t key = mqtt_hash_key(str_of(p->key));
+	size_t *members = id_table_get(&s->tenant->shares, key);
+
+	if (members == NULL) {
+		members = calloc(1, sizeof(*members));
+		if (members == NULL || id_table_put(&s->tenant->shares, key, members) != 0) {
+			free(members);
+			return (-1);
+		}
+	}
+	++*members;
+	s->shared++;
+	return (0);
+}
+
+/* True: it was the last member. */
+static bool
+leave_share(struct mqtt_session *s, const struct mqtt_part *p)
+{
+	uint64_t key = mqtt_hash_key(str_of(p->key));
+	size_t *members = id_table_get(&s->tenant->shares, key);
+
+	s->shared--;
+	if (--*members > 0)
+		return (false);
+	id_table_remove(&s->tenant->shares, key);
+	free(members);
+	return (true);
+}
+
+static int
+add_consumer(struct mqtt_part *p)
+{
+	struct mqtt_session *s = p->filter->session;
+	char unique[MQTT_UNIQUE_CHARS + 1];
+
+	if (!is_shared(p))
+		(void)mqtt_unique(unique);
+	else if (join_share(s, p) == 0)
+		(void)name_hash(str_of(p->key), unique);
+	else
+		return (-1);
+	(void)snprintf(p->consumer.name, MQTT_NAME_MAX, "%.11s_%s",
+	    is_shared(p) ? "$MQTT_SHARE" : s->hash, unique);
+	(void)snprintf(p->consumer.deliver_subject, MQTT_NAME_MAX, MQTT_DELIVER_PREFIX "%s", unique);
+	p->consumer.inbox = (struct mqtt_inbox){ .take = mqtt_take_stored, .ctx = p };
+	s->consumers++;
+	return (0);
+}
+
+static void
+drop_consumer(struct mqtt_part *p, bool erase)
+{
+	struct mqtt_session *s = p->filter->session;
+	bool last;
+
+	if (!exists(&p->consumer))
+		return;
+	last = !is_shared(p) || leave_share(s, p);
+	mqtt_inbox_close(&p->consumer.inbox);
+	mqtt_flights_disown(p, erase && !last);
+	if (erase && last)
+		mqtt_api(s->tenant, "CONSUMER.DELETE." MQTT_MESSAGES ".", p->consumer.name,
+		    json_object(), &(struct mqtt_call){ .session = s });
+	p->consumer.name[0] = '\0';
+	s->consumers--;
+}
+
+int
+mqtt_filter_set(struct mqtt_filter *f, uint8_t options, uint32_t identifier)
+{
+	struct mqtt_session *s = f->session;
+	struct mqtt_part *p;
+
+	s->dirty |= f->options != options || f->identifier != identifier;
+	s->no_local |= (options & MQTT_NO_LOCAL) != 0;
+	s->tenant->keeps_retain_flag |= (options & MQTT_RETAIN_AS_PUBLISHED) != 0;
+	f->options = options;
+	f->identifier = identifier;
+	if (MQTT_MAX_QOS(options) == 2)
+		mqtt_releases_name(s);
+	FOREACH_PART(p, f) {
+		if (MQTT_MAX_QOS(options) == 0 && !is_shared(p))
+			drop_consumer(p, true);
+		else if (!exists(&p->consumer) && add_consumer(p) != 0)
+			return (-1);
+	}
+	return (0);
+}
+
+void
+mqtt_filter_create(struct mqtt_filter *f, const struct mqtt_call *call)
+{
+	struct mqtt_session *s = f->session;
+	struct mqtt_part *p;
+
+	if (MQTT_MAX_QOS(f->options) == 2)
+		mqtt_consumer_create(s->tenant, MQTT_RELEASES, &s->releases, mqtt_releases_config(s),
+		    call);
+	FOREACH_PART(p, f)
+		if (exists(&p->consumer))
+			mqtt_consumer_create(s->tenant, MQTT_MESSAGES, &p->consumer,
+			    mqtt_part_config(p), call);
+}
+
+/* ---- subscriptions ---- */
+
+static int
+listen_to(struct mqtt_session *s, struct mqtt_consumer *c, bool shared)
+{
+	if (!exists(c))
+		return (0);
+	return (mqtt_inbox_open(s->tenant, &c->inbox, str_of(c->deliver_subject),
+	    shared ? str_of(c->name) : STR_NONE));
+}
+
+/* Groups of one name with different filters are distinct, so the queue is named by the consumer. */
+static enum mqtt_code
+start_part(struct conn *c, struct mqtt_part *p)
+{
+	struct str queue = is_shared(p) ? str_of(p->consumer.name) : STR_NONE;
+
+	if (p->live == NULL) {
+		if (!client_may_subscribe(c, p->subject, STR_NONE, str_of(p->key)))
+			return (c->subs.used >= c->limits->max_subs ? MQTT_QUOTA_EXCEEDED :
+			    MQTT_NOT_AUTHORIZED);
+		if ((p->live = client_subscribe(c, p->subject, queue, str_of(p->key))) == NULL)
+			return (MQTT_FAILED);
+		p->live->owner = p;
+	}
+	if (exists(&p->consumer) && c->permit != NULL &&
+	    !permit_deliver(c->permit, str_of(p->consumer.deliver_subject), STR_NONE))
+		return (MQTT_NOT_AUTHORIZED);
+	return (listen_to(p->filter->session, &p->consumer, is_shared(p)) == 0 ? MQTT_OK : MQTT_FAILED);
+}
+
+static void
+stop(struct mqtt_filter *f)
+{
+	struct mqtt_part *p;
+
+	FOREACH_PART(p, f) {
+		if (p->live != NULL)
+			client_drop_sub(p->live->conn, p->live);
+		p->live = NULL;
+		mqtt_inbox_close(&p->consumer.inbox);
+	}
+}
+
+enum mqtt_code
+mqtt_filter_start(struct mqtt_filter *f)
+{
+	struct mqtt_session *s = f->session;
+	enum mqtt_code code = listen_to(s, &s->releases, false) == 0 ? MQTT_OK : MQTT_FAILED;
+
+	for (size_t i = 0; i < f->nparts && code == MQTT_OK; i++)
+		code = start_part(s->device->conn, &f->parts[i]);
+	if (code != MQTT_OK)
+		stop(f);
+	return (code);
+}
+
+/* ---- one filter ---- */
+
+bool
+mqtt_filter_key_is_valid(struct str key)
+{
+	struct str subject = str_cut(&key, ' ');
+
+	return (subject_valid(subject) && !str_starts(subject, STR("$MQTT.")) &&
+	    (key.p == NULL || (str_starts(key, STR(MQTT_SHARE)) && key.n > strlen(MQTT_SHARE) &&
+		mqtt_topic_fault(key, false) == NULL)));
+}
+
+static int
+init_part(struct mqtt_filter *f, size_t i, struct str subject, struct str share)
+{
+	struct mqtt_part *p = &f->parts[i];
+	size_t size = subject.n + share.n + sizeof(" fwc");
+
+	if ((p->key = malloc(size)) == NULL)
+		return (-1);
+	(void)snprintf(p->key, size, STR_FMT STR_FMT "%s", STR_ARG(subject), STR_ARG(share),
+	    i == 1 ? " fwc" : "");
+	p->filter = f;
+	p->subject = (struct str){ p->key, subject.n };
+	f->nparts++;
+	return (0);
+}
+
+static void
+filter_free(struct mqtt_filter *f)
+{
+	struct mqtt_part *p;
+
+	FOREACH_PART(p, f)
+		free(p->key);
+	free(f);
+}
+
+struct mqtt_filter *
+mqtt_filter_new(struct mqtt_session *s, struct str key)
+{
+	struct str rest = key, subject = str_cut(&rest, ' ');
+	struct str share = { key.p + subject.n, key.n - subject.n };
+	bool parent = str_ends(subject, STR(".>"));
+	struct mqtt_filter *f = calloc(1, sizeof(*f) + (parent ? 2 : 1) * sizeof(f->parts[0]));
+
+	if (f == NULL)
+		return (NULL);
+	if (init_part(f, 0, subject, share) != 0 ||
+	    (parent && init_part(f, 1, (struct str){ subject.p, subject.n - 2 }, share) != 0) ||
+	    name_list_add(&s->filters, str_of(f->parts[0].key), f) != 0) {
+		filter_free(f);
+		return (NULL);
+	}
+	f->session = s;
+	f->shared = share.n > 0;
+	s->dirty = true;
+	return (f);
+}
+
+void
+mqtt_filter_remove(struct mqtt_filter *f, bool erase)
+{
+	struct mqtt_part *p;
+
+	stop(f);
+	FOREACH_PART(p, f)
+		drop_consumer(p, erase);
+	name_list_remove(&f->session->filters, str_of(f->parts[0].key));
+	f->session->dirty = true;
+	filter_free(f);
+}
+
+/* ---- all filters ---- */
+
+static void
+on_repaired(const struct mqtt_call *call, const struct mqtt_reply *r)
+{
+	if (r->error != NULL && r->code != MQTT_JS_CONSUMER_EXISTS)
+		mqtt_session_fail(call->session, "restoring a consumer", r->error);
+}
+
+void
+mqtt_filters_repair(struct mqtt_session *s)
+{
+	struct mqtt_filter *f;
+
+	NAME_LIST_FOREACH(f, &s->filters)
+		mqtt_filter_create(f, &(struct mqtt_call){ .done = on_repaired, .session = s });
+}
+
+/* A filter that this user may not have stays in the session, silent. */
+void
+mqtt_filters_resume(struct mqtt_session *s)
+{
+	bool starved = listen_to(s, &s->releases, false) != 0;
+	struct mqtt_filter *f;
+
+	NAME_LIST_FOREACH(f, &s->filters)
+		starved |= mqtt_filter_start(f) == MQTT_FAILED;
+	if (starved)
+		conn_no_memory(s->device->conn, REASON_READ_ERROR, "a subscription");
+}
+
+void
+mqtt_filters_suspend(struct mqtt_session *s)
+{
+	struct mqtt_filter *f;
+
+	mqtt_inbox_close(&s->releases.inbox);
+	NAME_LIST_FOREACH(f, &s->filters)
+		stop(f);
+}
+
+void
+mqtt_filters_review(struct conn *c, const struct permit *from)
+{
+	struct mqtt_session *s = c->mqtt != NULL && c->mqtt->accepted ? c->mqtt->session : NULL;
+	struct mqtt_filter *f;
+	struct mqtt_part *p;
+
+	if (c->grants != NULL)
+		grants_moved(c->grants, from, c->permit);
+	if (s == NULL || c->permit == NULL)
+		return;
+	NAME_LIST_FOREACH(f, &s->filters) {
+		FOREACH_PART(p, f)
+			if (!permit_subscribe(c->permit, p->subject, STR_NONE))
+				stop(f);
+	}
+}
+
+void
+mqtt_filters_clear(struct mqtt_session *s, bool erase)
+{
+	struct mqtt_filter *f;
+
+	while ((f = name_list_last(&s->filters)) != NULL)
+		mqtt_filter_remove(f, erase);
+	mqtt_inbox_close(&s->releases.inbox);
+	if (erase && exists(&s->releases))
+		mqtt_api(s->tenant, "CONSUMER.DELETE." MQTT_RELEASES ".", s->releases.name,
+		    json_object(), &(struct mqtt_call){ .session = s });
+	s->releases.name[0] = '\0';
+}

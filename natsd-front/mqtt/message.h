@@ -1,0 +1,29 @@
+/*
+ * message - an application message between MQTT and NATS, and the PUBLISH that a subscriber gets.
+ */
+#ifndef FRONT_MQTT_MESSAGE_H
+#define FRONT_MQTT_MESSAGE_H
+
+#include "natsd-front/mqtt/filter.h"
+
+struct mqtt_message {
+	unsigned flags; /* of PUBLISH */
+	struct str subject, reply, payload;
+	struct str headers; /* from a publisher: the lines for its properties; otherwise the block */
+	struct str user;    /* of the publisher */
+};
+
+struct mqtt_encoded { /* in the broker's scratch */
+	uint8_t *data;
+	size_t size;
+	size_t id_at; /* where the packet identifier belongs */
+};
+
+/* mqtt_part_wants - the part's device may have it and has not opted out, and it has not expired. */
+bool mqtt_part_wants(const struct mqtt_part *, const struct mqtt_message *);
+
+/* mqtt_encode - with m->flags.  False: the device cannot take this topic or size, or it is being
+ * closed for lack of memory. */
+bool mqtt_encode(const struct mqtt_filter *, const struct mqtt_message *, struct mqtt_encoded *);
+
+#endif

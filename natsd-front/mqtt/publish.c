@@ -1,0 +1,612 @@
+#include "config.h"
+
+#include "natsd-front/mqtt/publish.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "common/subject/subject.h"
+#include "common/text/header.h"
+#include "common/text/quote.h"
+#include "natsd-front/auth/connect_json.h"
+#include "natsd-front/client/client.h"
+#include "natsd-front/conn/auth.h"
+#include "natsd-front/deliver/fan.h"
+#include "natsd-front/mqtt/headers.h"
+#include "natsd-front/mqtt/retained.h"
+#include "natsd-front/mqtt/sparkplug.h"
+
+#define OUTBOX_BYTES ((size_t)4 << 20) /* above this a device has one packet in work at a time */
+#define HEADERS_BEGIN "NATS/1.0\r\nNmqtt-Pub:"
+#define STAGED_SUBJECT STR("Nmqtt-Subject")
+
+struct mqtt_ack {
+	uint64_t staged_seq; /* to delete once the message is stored; 0: none */
+	uint16_t id;
+	uint8_t type; /* 0: none is sent, for a retained message of QoS 0 */
+	uint8_t code;
+	uint8_t calls; /* that it waits for */
+};
+
+struct mqtt_will {
+	struct mqtt_publish publish; /* in text */
+	char *subject;		     /* mapped; NULL: not permitted */
+	char *user;
+	char text[];
+};
+
+/* One message on its way. */
+struct route {
+	struct mqtt_tenant *tenant;
+	struct mqtt_device *device; /* NULL: a Will */
+	uint32_t ack;		    /* its place in the device's ring */
+	uint64_t staged_seq;	    /* QoS 2 after PUBREL */
+	struct mqtt_message m;
+};
+
+static void unstage(const struct route *);
+
+/* ---- acknowledgements ---- */
+
+static struct mqtt_ack *
+ack_at(const struct mqtt_device *d, uint64_t place)
+{
+	return (&d->acks[place % MQTT_WINDOW]);
+}
+
+static bool
+add_ack(struct route *r, unsigned type, uint16_t id)
+{
+	struct mqtt_device *d = r->device;
+
+	if (d->acks == NULL && (d->acks = reallocarray(NULL, MQTT_WINDOW, sizeof(*d->acks))) == NULL)
+		return (false);
+	r->ack = d->end_ack++;
+	*ack_at(d, r->ack) = (struct mqtt_ack){ .id = id, .type = (uint8_t)type };
+	return (true);
+}
+
+static void
+send_acks(struct mqtt_device *d)
+{
+	for (; d->first_ack != d->end_ack; d->first_ack++) {
+		const struct mqtt_ack *a = ack_at(d, d->first_ack);
+
+		if (a->calls > 0)
+			return;
+		if (a->type != 0)
+			mqtt_write_ack(d, (enum mqtt_type)a->type, a->id, (enum mqtt_code)a->code);
+		if (d->session->change == NULL)
+			mqtt_resume(d);
+	}
+	free(d->acks);
+	d->acks = NULL;
+}
+
+/* id 0: any. */
+static bool
+is_releasing(const struct mqtt_device *d, uint16_t id)
+{
+	for (uint32_t i = d->first_ack; i != d->end_ack; i++)
+		if (ack_at(d, i)->type == MQTT_PUBCOMP && (id == 0 || ack_at(d, i)->id == id))
+			return (true);
+	return (false);
+}
+
+bool
+mqtt_publisher_must_wait(struct mqtt_device *d, const struct mqtt_packet *p)
+{
+	bool publishes = p->type == MQTT_PUBLISH || p->type == MQTT_PUBREL;
+	bool follows_release = p->type == MQTT_PUBREL || p->type == MQTT_DISCONNECT ||
+	    MQTT_QOS(p->publish.flags) == 2;
+	bool full;
+
+	if (d->acks == NULL)
+		return (false);
+	full = d->end_ack - d->first_ack == MQTT_WINDOW ||
+	    d->session->tenant->broker->outbox.len > OUTBOX_BYTES;
+	if (!(publishes && full) && !(follows_release && is_releasing(d, p->id)))
+		return (false);
+	mqtt_pause(d);
+	return (true);
+}
+
+/* A call that the route's acknowledgement waits for. */
+static struct mqtt_call
+call_for(const struct route *r, void (*done)(const struct mqtt_call *, const struct mqtt_reply *))
+{
+	struct mqtt_call call = { .done = done, .tag = r->ack, .unparsed = true };
+
+	if (r->device != NULL) {
+		call.conn = r->device->conn->handle;
+		ack_at(r->device, r->ack)->calls++;
+	}
+	return (call);
+}
+
+/* NULL: it is gone or closing. */
+static struct mqtt_device *
+device_of(const struct mqtt_call *call)
+{
+	struct conn *c = slots_find(&call->tenant->agent.worker->conns, call->conn);
+
+	return (c == NULL || c->state == CONN_CLOSING ? NULL : c->mqtt);
+}
+
+/* error NULL: the call succeeded.  Otherwise the device has to send the packet again. */
+static void
+settle(const struct mqtt_call *call, const char *error)
+{
+	struct mqtt_device *d = device_of(call);
+	char quoted[QUOTE_TEXT_MAX];
+	struct err e;
+
+	if (error != NULL) {
+		(void)err_set(&e, "JetStream failed to store an MQTT message: %s",
+		    quote(str_of(error), quoted));
+		call->tenant->has_streams = false;
+		if (d != NULL && ack_at(d, call->tag)->type != 0)
+			mqtt_refuse(d, MQTT_FAILED, e.text);
+		else
+			conn_log_seldom(d != NULL ? d->conn : &call->tenant->agent, LOG_LVL_ERROR, "%s",
+			    e.text);
+	}
+	if (d == NULL || d->conn->state == CONN_CLOSING || --ack_at(d, call->tag)->calls > 0)
+		return;
+	if (ack_at(d, call->tag)->staged_seq != 0)
+		unstage(&(struct route){ .tenant = call->tenant, .device = d, .ack = (uint32_t)call->tag });
+	send_acks(d);
+}
+
+static void
+on_stored(const struct mqtt_call *call, const struct mqtt_reply *r)
+{
+	settle(call, r->error);
+}
+
+/* ---- routing ---- */
+
+/* The block, in the broker's scratch; STR_NONE: no memory.  name: of one more line, or empty. */
+static struct str
+headers_of(const struct route *r, struct str name, struct str value)
+{
+	const char flags[] = { (char)('0' + MQTT_QOS(r->m.flags)), "0123456789abcdef"[r->m.flags] };
+	bool all_flags = str_eq(name, STAGED_SUBJECT) || ((r->m.flags & MQTT_RETAIN) != 0 &&
+	    r->tenant->keeps_retain_flag);
+	struct buf *out = &r->tenant->broker->headers;
+	int rc;
+
+	out->len = 0;
+	rc = buf_add_str(out, STR(HEADERS_BEGIN));
+	rc |= buf_add(out, flags, all_flags ? 2 : 1);
+	rc |= buf_add_str(out, STR("\r\n"));
+	if (name.n > 0)
+		rc |= mqtt_header_add(out, name, value);
+	rc |= buf_add_str(out, r->m.headers);
+	rc |= buf_add_str(out, STR("\r\n"));
+	return (rc == 0 ? buf_str(out) : STR_NONE);
+}
+
+/* The empty record has replaced the retained message, and now goes too. */
+static void
+on_cleared(const struct mqtt_call *call, const struct mqtt_reply *r)
+{
+	if (r->error == NULL)
+		mqtt_delete(call->tenant, MQTT_RETAINED, mqtt_json_number(r->json, "seq"), NULL);
+	settle(call, r->error);
+}
+
+static bool
+is_retained(const struct mqtt_message *m)
+{
+	return (((m->flags & MQTT_RETAIN) != 0) != (sparkplug_kind_of(m->subject) == SPARKPLUG_BIRTH));
+}
+
+static int
+retain(const struct route *r)
+{
+	struct mqtt_call call = call_for(r, r->m.payload.n > 0 ? on_stored : on_cleared);
+	struct mqtt_message m = r->m;
+
+	call.unparsed = m.payload.n > 0;
+	if ((m.flags & MQTT_RETAIN) != 0)
+		return (mqtt_retain(r->tenant, MQTT_RETAINED_PREFIX, &m, &call));
+	if (m.payload.n > 0)
+		mqtt_send(r->tenant, &(struct mqtt_request){ STR(SPARKPLUG_CERTIFICATES), m.subject,
+		    .payload = m.payload }, NULL);
+	m.user = STR_NONE; /* the certificate is the server's message */
+	return (mqtt_retain(r->tenant, MQTT_RETAINED_PREFIX SPARKPLUG_CERTIFICATES, &m, &call));
+}
+
+static int
+deliver_now(struct conn *c, const struct mqtt_message *from, struct str headers)
+{
+	struct msg m = { .source = MSG_FROM_CLIENT, .subject = from->subject };
+	struct worker *w = c->worker;
+
+	if (msg_compose(&m, w->mem.blobs, from->reply, headers, from->payload) != 0)
+		return (-1);
+	(void)deliver(w, c->account, &m, c);
+	blob_drop(w->mem.blobs, m.blob);
+	if (w->congested)
+		conn_pause(c, CONN_PAUSE_RING, (struct mono){ 0 });
+	return (0);
+}
+
+/* The message ID makes the store of a repeated PUBREL a duplicate. */
+static int
+store(const struct route *r, struct str headers)
+{
+	struct mqtt_call call = call_for(r, on_stored);
+	char id[24];
+
+	if (r->staged_seq != 0) {
+		(void)snprintf(id, sizeof(id), "q2-%" PRIu64, r->staged_seq);
+		headers = headers_of(r, STR("Nats-Msg-Id"), str_of(id));
+	}
+	if (headers.p == NULL)
+		return (-1);
+	mqtt_send(r->tenant, &(struct mqtt_request){ STR(MQTT_MESSAGES_PREFIX), r->m.subject,
+	    .headers = headers, .payload = r->m.payload }, &call);
+	return (0);
+}
+
+/* 0; -1: no memory. */
+static int
+route(const struct route *r)
+{
+	struct str headers;
+
+	if ((is_retained(&r->m) && retain(r) != 0) ||
+	    (headers = headers_of(r, STR_NONE, STR_NONE)).p == NULL)
+		return (-1);
+	if (r->device == NULL || r->staged_seq != 0)
+		mqtt_send(r->tenant, &(struct mqtt_request){ .subject = r->m.subject,
+		    .reply = r->m.reply, .headers = headers, .payload = r->m.payload }, NULL);
+	else if (deliver_now(r->device->conn, &r->m, headers) != 0)
+		return (-1);
+	return (MQTT_QOS(r->m.flags) > 0 ? store(r, headers) : 0);
+}
+
+static struct str
+user_of(struct conn *c)
+{
+	const struct connect_options *o = auth_said(c);
+
+	return (o == NULL ? STR_NONE : (struct str){ o->user.p, o->user.n });
+}
+
+static struct str
+reply_of(struct mqtt_broker *b, struct str topic)
+{
+	return (mqtt_topic_fault(topic, false) == NULL ? mqtt_to_subject(topic, b->reply) : STR_NONE);
+}
+
+/* All of r->m but its subject and user.  0; -1: no memory. */
+static int
+translate(struct route *r, const struct mqtt_session *s, const struct mqtt_publish *p)
+{
+	struct mqtt_broker *b = r->tenant->broker;
+	struct mqtt_property response;
+
+	b->lines.len = 0;
+	if (mqtt_properties_to_headers(p->properties, mqtt_now_ms(r->tenant), &b->lines) != 0 ||
+	    (s->no_local && mqtt_header_add(&b->lines, STR("Nmqtt-Client"), str_of(s->hash)) != 0))
+		return (-1);
+	if (mqtt_property_find(p->properties, MQTT_RESPONSE_TOPIC, &response))
+		r->m.reply = reply_of(b, response.text);
+	r->m.flags = p->flags;
+	r->m.headers = buf_str(&b->lines);
+	r->m.payload = p->payload;
+	return (0);
+}
+
+/* An empty subject is a message that a mapping drops. */
+static bool
+is_permitted(const struct route *r, struct conn *c)
+{
+	return (r->m.subject.n > 0 && client_may_publish(c, r->m.subject, r->m.reply));
+}
+
+/* ---- QoS 2 ---- */
+
+/* "<client ID>.<packet identifier>"; the reply scratch is free until PUBREL. */
+static struct str
+staged_name(const struct mqtt_session *s, uint16_t id)
+{
+	char *name = s->tenant->broker->reply;
+
+	(void)snprintf(name, MQTT_SUBJECT_MAX, "%s.%u", s->id, id);
+	return (str_of(name));
+}
+
+/* The stream keeps the first message of a subject, so a repeated PUBLISH changes nothing. */
+static void
+on_staged(const struct mqtt_call *call, const struct mqtt_reply *r)
+{
+	bool repeated = r->error != NULL && strstr(r->error, "maximum messages per subject") != NULL;
+
+	settle(call, repeated ? NULL : r->error);
+}
+
+static int
+stage(const struct route *r, uint16_t id)
+{
+	struct str headers = headers_of(r, STAGED_SUBJECT, r->m.subject);
+	struct mqtt_call call = call_for(r, on_staged);
+
+	if (headers.p == NULL)
+		return (-1);
+	if (mqtt_fits(r->device, headers.n + r->m.payload.n, 0))
+		mqtt_send(r->tenant, &(struct mqtt_request){ STR(MQTT_STAGED_PREFIX),
+		    staged_name(r->device->session, id), .headers = headers, .payload = r->m.payload },
+		    &call);
+	return (0);
+}
+
+static void
+on_unstaged(const struct mqtt_call *call, const struct mqtt_reply *r)
+{
+	settle(call, r->code == MQTT_JS_NO_SEQUENCE || r->code == MQTT_JS_NOT_DELETED ? NULL : r->error);
+}
+
+static void
+unstage(const struct route *r)
+{
+	struct mqtt_call call = call_for(r, on_unstaged);
+
+	mqtt_delete(r->tenant, MQTT_STAGED, ack_at(r->device, r->ack)->staged_seq, &call);
+	ack_at(r->device, r->ack)->staged_seq = 0;
+}
+
+/* Only the lines that properties can produce are carried over.  0; -1: no memory. */
+static int
+restore(struct route *r, const struct mqtt_stored *staged)
+{
+	struct mqtt_broker *b = r->tenant->broker;
+	struct str name, value;
+
+	b->lines.len = 0;
+	for (size_t at = 0; header_next(staged->headers, &at, &name, &value);) {
+		if (str_eq(name, STAGED_SUBJECT))
+			r->m.subject = subject_valid(value) ? value : STR_NONE;
+		else if (!str_eq(name, STR("Nmqtt-Pub")) && !str_eq(name, STR("Nmqtt-Mapped")) &&
+		    !str_starts(name, STR("Nats-")) && mqtt_header_add(&b->lines, name, value) != 0)
+			return (-1);
+	}
+	r->staged_seq = staged->seq;
+	r->m.flags = mqtt_headers_flags(staged->headers);
+	r->m.reply = reply_of(b, header_get(staged->headers, STR("Nmqtt-Response")));
+	r->m.headers = buf_str(&b->lines);
+	r->m.payload = staged->payload;
+	r->m.user = user_of(r->device->conn);
+	return (0);
+}
+
+static void
+on_loaded(const struct mqtt_call *call, const struct mqtt_reply *reply)
+{
+	struct route r = { .tenant = call->tenant, .device = device_of(call),
+		.ack = (uint32_t)call->tag };
+	const char *error = NULL;
+	struct mqtt_stored staged;
+
+	if (r.device == NULL)
+		return;
+	if (reply->code == MQTT_JS_NO_MESSAGE) {
+		ack_at(r.device, r.ack)->code = MQTT_UNKNOWN_ID;
+	} else if (mqtt_stored_of(reply, &staged) != 0) {
+		error = reply->error != NULL ? reply->error : "invalid staged message";
+	} else {
+		ack_at(r.device, r.ack)->staged_seq = staged.seq;
+		if (restore(&r, &staged) != 0 || (is_permitted(&r, r.device->conn) && route(&r) != 0))
+			error = "out of memory";
+		free(staged.memory);
+	}
+	settle(call, error);
+}
+
+void
+mqtt_on_pubrel(struct mqtt_device *d, uint16_t id)
+{
+	struct route r = { .tenant = d->session->tenant, .device = d };
+	struct mqtt_call call;
+
+	if (!add_ack(&r, MQTT_PUBCOMP, id)) {
+		conn_no_memory(d->conn, REASON_READ_ERROR, "a message of it");
+		return;
+	}
+	call = call_for(&r, on_loaded);
+	mqtt_get_last(r.tenant, MQTT_STAGED, STR(MQTT_STAGED_PREFIX), staged_name(d->session, id), &call);
+}
+
+/* ---- PUBLISH ---- */
+
+bool
+mqtt_fits(struct mqtt_device *d, size_t size, size_t allowance)
+{
+	int32_t most = d->conn->max_payload;
+	struct err e;
+
+	if (most < 0 || size <= (size_t)most + allowance)
+		return (true);
+	(void)err_set(&e, "maximum payload exceeded: %zu vs %d", size, most);
+	mqtt_refuse(d, MQTT_TOO_LARGE, e.text);
+	return (false);
+}
+
+static enum mqtt_code
+resolve_alias(struct mqtt_device *d, struct mqtt_publish *p)
+{
+	struct mqtt_property alias;
+	char **slot;
+
+	if (!mqtt_property_find(p->properties, MQTT_TOPIC_ALIAS, &alias))
+		return (p->topic.n > 0 ? MQTT_OK : MQTT_PROTOCOL_ERROR);
+	if (alias.number == 0 || alias.number > MQTT_ALIASES)
+		return (MQTT_BAD_ALIAS);
+	if (d->aliases == NULL && (d->aliases = calloc(MQTT_ALIASES, sizeof(char *))) == NULL)
+		return (MQTT_FAILED);
+	slot = &d->aliases[alias.number - 1];
+	if (p->topic.n > 0) {
+		free(*slot);
+		*slot = strndup(p->topic.p, p->topic.n);
+	}
+	p->topic = str_of(*slot);
+	return (p->topic.n > 0 ? MQTT_OK : MQTT_PROTOCOL_ERROR);
+}
+
+static void
+count_in(struct conn *c, size_t bytes)
+{
+	c->in_msgs++;
+	c->in_bytes += bytes;
+	c->worker->stats.in_msgs++;
+	c->worker->stats.in_bytes += bytes;
+}
+
+/* 0; -1: no memory.  QoS 2 is judged at PUBREL, except that 5.0 can refuse only in PUBREC. */
+static int
+publish(struct route *r, uint16_t id)
+{
+	static const unsigned ack_types[] = { 0, MQTT_PUBACK, MQTT_PUBREC, 0 };
+	size_t size = strlen(HEADERS_BEGIN "0\r\n\r\n") + r->m.headers.n + r->m.payload.n;
+	unsigned qos = MQTT_QOS(r->m.flags);
+	struct mqtt_device *d = r->device;
+
+	if (!mqtt_fits(d, size, 0))
+		return (0);
+	if ((qos > 0 || is_retained(&r->m)) && !add_ack(r, ack_types[qos], id))
+		return (-1);
+	count_in(d->conn, size);
+	if ((qos == 2 && !d->v5) || is_permitted(r, d->conn))
+		return (qos == 2 ? stage(r, id) : route(r));
+	if (qos > 0 && r->m.subject.n > 0)
+		ack_at(d, r->ack)->code = MQTT_NOT_AUTHORIZED;
+	return (0);
+}
+
+static struct str
+subject_of(const struct mqtt_device *d, struct str topic)
+{
+	return (client_map_subject(d->conn, mqtt_to_subject(topic, d->session->tenant->broker->subject)));
+}
+
+bool
+mqtt_on_publish(struct mqtt_device *d, struct mqtt_packet *p)
+{
+	struct route r = { .tenant = d->session->tenant, .device = d, .m.user = user_of(d->conn) };
+	enum mqtt_code code = resolve_alias(d, &p->publish);
+
+	if (code != MQTT_OK) {
+		mqtt_refuse(d, code, "missing topic or invalid topic alias");
+		return (true);
+	}
+	r.m.subject = subject_of(d, p->publish.topic);
+	if (client_waits_for_role(d->conn, r.m.subject))
+		return (false);
+	if (translate(&r, d->session, &p->publish) != 0 || publish(&r, p->id) != 0)
+		delivery_lost(d->conn->worker, d->conn);
+	else if (d->acks != NULL)
+		send_acks(d);
+	return (true);
+}
+
+/* ---- Wills ---- */
+
+static struct str
+append(struct wr *text, struct str s)
+{
+	wr_bytes(text, s.p, s.n);
+	return ((struct str){ (const char *)text->at - s.n, s.n });
+}
+
+int
+mqtt_will_keep(struct mqtt_device *d, const struct mqtt_publish *p)
+{
+	size_t size = p->topic.n + p->properties.n + p->payload.n;
+	struct wr text;
+
+	if (p->topic.n == 0)
+		return (0);
+	if ((d->will = calloc(1, sizeof(*d->will) + size)) == NULL)
+		return (-1);
+	text = wr_of(d->will->text, size);
+	d->will->publish.flags = p->flags;
+	d->will->publish.topic = append(&text, p->topic);
+	d->will->publish.properties = append(&text, p->properties);
+	d->will->publish.payload = append(&text, p->payload);
+	return (0);
+}
+
+static void
+will_free(struct mqtt_will *will)
+{
+	if (will == NULL)
+		return;
+	free(will->subject);
+	free(will->user);
+	free(will);
+}
+
+uint32_t
+mqtt_will_delay(const struct mqtt_will *will)
+{
+	return (mqtt_property_number(will->publish.properties, MQTT_WILL_DELAY, 0));
+}
+
+void
+mqtt_will_review(struct mqtt_device *d)
+{
+	struct route r = { .tenant = d->session->tenant };
+	struct mqtt_will *will = d->will;
+
+	if (will == NULL || d->conn->state == CONN_CLOSING)
+		return;
+	free(will->subject);
+	will->subject = NULL;
+	r.m.subject = subject_of(d, will->publish.topic);
+	if (translate(&r, d->session, &will->publish) == 0 && is_permitted(&r, d->conn))
+		will->subject = strndup(r.m.subject.p, r.m.subject.n);
+}
+
+/* As in nats-server, a 3.1.1 device that is replaced leaves no Will. */
+void
+mqtt_will_hand_over(struct mqtt_device *d)
+{
+	struct str user = user_of(d->conn);
+
+	if (d->will == NULL || d->will->subject == NULL || d->left ||
+	    (!d->v5 && d->conn->reason == REASON_DUPLICATE_CLIENT_ID))
+		return;
+	if (user.n > 0)
+		d->will->user = strndup(user.p, user.n);
+	d->session->will = d->will;
+	d->will = NULL;
+}
+
+void
+mqtt_will_end(struct mqtt_session *s, bool publishes)
+{
+	struct route r = { .tenant = s->tenant };
+
+	if (s->will != NULL && publishes) {
+		r.m.subject = str_of(s->will->subject);
+		r.m.user = str_of(s->will->user);
+		if (translate(&r, s, &s->will->publish) != 0 || route(&r) != 0)
+			delivery_lost(s->tenant->agent.worker, NULL);
+	}
+	will_free(s->will);
+	s->will = NULL;
+}
+
+void
+mqtt_publisher_end(struct mqtt_device *d)
+{
+	for (size_t i = 0; d->aliases != NULL && i < MQTT_ALIASES; i++)
+		free(d->aliases[i]);
+	free(d->aliases);
+	free(d->acks);
+	will_free(d->will);
+}

@@ -1,0 +1,38 @@
+/*
+ * publish - messages from devices, Wills included.
+ *
+ *	QoS 0	deliver
+ *	QoS 1	deliver and store, then PUBACK
+ *	QoS 2	stage, then PUBREC.  On PUBREL: load, deliver, store, unstage, then PUBCOMP
+ *
+ * Up to MQTT_WINDOW packets of a device are in work at once; they are acknowledged in order.
+ */
+#ifndef FRONT_MQTT_PUBLISH_H
+#define FRONT_MQTT_PUBLISH_H
+
+#include "natsd-front/mqtt/session.h"
+
+/* mqtt_publisher_must_wait - true, and the device is paused, if earlier packets have to finish. */
+bool mqtt_publisher_must_wait(struct mqtt_device *, const struct mqtt_packet *);
+
+/* mqtt_on_publish - false: the device is paused, and the packet has to be offered again. */
+bool mqtt_on_publish(struct mqtt_device *, struct mqtt_packet *);
+void mqtt_on_pubrel(struct mqtt_device *, uint16_t id);
+void mqtt_publisher_end(struct mqtt_device *);
+
+/* mqtt_fits - false, and the device is refused, if size exceeds max_payload plus the allowance. */
+bool mqtt_fits(struct mqtt_device *, size_t size, size_t allowance);
+
+/*
+ * mqtt_will_keep - copies the Will of a CONNECT, if it has one.  0; -1: no memory.
+ * mqtt_will_review - applies mappings and permissions now, since a closing connection has none.
+ * mqtt_will_hand_over - the device is closing: a Will that is due and permitted goes to the session.
+ * mqtt_will_end - publishes or discards the session's Will, if it has one.
+ */
+int mqtt_will_keep(struct mqtt_device *, const struct mqtt_publish *);
+void mqtt_will_review(struct mqtt_device *);
+void mqtt_will_hand_over(struct mqtt_device *);
+void mqtt_will_end(struct mqtt_session *, bool publishes);
+uint32_t mqtt_will_delay(const struct mqtt_will *); /* seconds */
+
+#endif

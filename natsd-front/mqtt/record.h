@@ -1,0 +1,22 @@
+/*
+ * record - a session as JSON in the stream $MQTT_sess.
+ *
+ * `origin`, `id`, `clean`, `subs`, `cons` and `pubrel` are nats-server's keys.  MQTT 5.0 adds
+ * `expiry` (seconds), `left` (Unix milliseconds) and `options` (filter -> [options, identifier]).
+ */
+#ifndef FRONT_MQTT_RECORD_H
+#define FRONT_MQTT_RECORD_H
+
+#include "natsd-front/mqtt/session.h"
+
+#define MQTT_ID_COLLIDES "stored session does not match client ID"
+
+/* The session's next step waits for these, and the session fails with them. */
+void mqtt_record_load(struct mqtt_session *);
+void mqtt_record_save(struct mqtt_session *);
+
+/* mqtt_records_sweep - once for each tenant, in the background: finds the sessions whose timers or
+ * shared subscriptions were in the memory of an earlier process. */
+void mqtt_records_sweep(struct mqtt_tenant *);
+
+#endif

@@ -1,0 +1,68 @@
+/*
+ * session - what outlives an MQTT connection.
+ *
+ * Its record in JetStream is the truth.  It is in memory only while it has a device, a timer,
+ * unacknowledged deliveries or a shared subscription.
+ *
+ * Work that needs JetStream is a chain of steps.  A step makes calls and names its successor in
+ * `next`, which runs when all of them are answered.  One chain runs at a time, so a second CONNECT
+ * or a timer never meets a half-changed session.  The device may vanish between any two steps.
+ */
+#ifndef FRONT_MQTT_SESSION_H
+#define FRONT_MQTT_SESSION_H
+
+#include "common/base/name_list.h"
+#include "natsd-front/mqtt/device.h"
+#include "natsd-front/mqtt/streams.h"
+
+TAILQ_HEAD(mqtt_flights, mqtt_flight);
+
+struct mqtt_session {
+	struct wheel_timer timer; /* first: for the Will and for expiry */
+	struct mqtt_tenant *tenant;
+	struct mqtt_device *device, *waiter; /* each may be NULL */
+	struct mono taken_over;
+
+	void (*next)(struct mqtt_session *);
+	struct mqtt_change *change; /* the SUBSCRIBE or UNSUBSCRIBE in work */
+	uint32_t calls;
+	bool failed; /* the chain ends, and the record is read again */
+	bool due;    /* the device left or the timer fired */
+	bool loaded, dirty, resumed;
+
+	uint64_t seq;	   /* of the record; 0: there is none */
+	uint32_t expiry_s; /* 0: it ends with its connection */
+	int64_t left_ms;   /* Unix time of the disconnect; 0 while connected */
+	struct name_list filters;
+	uint32_t consumers, shared; /* of the filters: all, and those of shared subscriptions */
+	struct mqtt_consumer releases;
+	struct mqtt_will *will; /* of a device that is gone */
+	bool no_local;		/* some filter asked for it */
+
+	/* flight.c */
+	struct mqtt_flights sent, waiting;
+	struct id_table flights; /* the sent ones by packet identifier */
+	size_t waiting_bytes;
+	uint16_t last_id;
+
+	char hash[NAME_HASH_CHARS + 1];
+	char id[];
+};
+
+/* mqtt_session_join - an authenticated device; ends with mqtt_accept or mqtt_refuse. */
+void mqtt_session_join(struct mqtt_device *);
+void mqtt_session_leave(struct mqtt_device *);
+
+/* mqtt_session_proceed - runs the steps that are due.  It may free the session. */
+void mqtt_session_proceed(struct mqtt_session *);
+
+/* mqtt_session_fail - ends the chain and closes the device. */
+void mqtt_session_fail(struct mqtt_session *, const char *what, const char *why);
+
+/* mqtt_session_review - loads a session, which then expires if its time has come. */
+void mqtt_session_review(struct mqtt_tenant *, const char *id);
+
+void mqtt_session_timer(struct wheel_timer *, void *unused);
+void mqtt_sessions_free(struct mqtt_tenant *);
+
+#endif

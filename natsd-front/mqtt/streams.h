@@ -1,0 +1,44 @@
+/*
+ * streams - the streams and consumers that hold MQTT state.  Names and settings are nats-server's.
+ */
+#ifndef FRONT_MQTT_STREAMS_H
+#define FRONT_MQTT_STREAMS_H
+
+#include "natsd-front/mqtt/request.h"
+
+#define MQTT_SESSIONS "$MQTT_sess"
+#define MQTT_MESSAGES "$MQTT_msgs" /* QoS 1 and 2, until every subscriber has acknowledged */
+#define MQTT_RETAINED "$MQTT_rmsgs"
+#define MQTT_STAGED "$MQTT_qos2in" /* QoS 2 from publishers, between PUBREC and PUBREL */
+#define MQTT_RELEASES "$MQTT_out"  /* PUBRELs to subscribers, until PUBCOMP */
+
+#define MQTT_MESSAGES_PREFIX "$MQTT.msgs."
+#define MQTT_RETAINED_PREFIX "$MQTT.rmsgs."
+#define MQTT_STAGED_PREFIX "$MQTT.qos2.in."
+#define MQTT_RELEASES_PREFIX "$MQTT.out.pubrel."
+#define MQTT_SESSIONS_PREFIX_MAX 272
+
+#define MQTT_NAME_MAX 48
+
+struct mqtt_consumer {
+	char name[MQTT_NAME_MAX]; /* "": there is none */
+	char deliver_subject[MQTT_NAME_MAX];
+	struct mqtt_inbox inbox;
+};
+
+/* mqtt_sessions_prefix - "$MQTT.sess.[<domain>.]", terminated. */
+struct str mqtt_sessions_prefix(const struct mqtt_tenant *, char out[MQTT_SESSIONS_PREFIX_MAX]);
+
+/* mqtt_streams_ensure - creates the missing ones.  The session waits for that and fails with it. */
+void mqtt_streams_ensure(struct mqtt_session *);
+
+/* mqtt_max_ack_pending - of each consumer and of each session. */
+size_t mqtt_max_ack_pending(const struct mqtt_tenant *);
+
+/* mqtt_consumer_config - NULL: no memory.  mqtt_consumer_create takes it over. */
+json_t *mqtt_consumer_config(const struct mqtt_tenant *, const struct mqtt_consumer *,
+    const char *prefix, struct str subject, bool shared);
+void mqtt_consumer_create(struct mqtt_tenant *, const char *stream, const struct mqtt_consumer *,
+    json_t *config, const struct mqtt_call *);
+
+#endif

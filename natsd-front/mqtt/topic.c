@@ -1,0 +1,76 @@
+#include "config.h"
+
+#include "natsd-front/mqtt/topic.h"
+
+#include "natsd-front/mqtt/wire.h"
+
+static bool
+is_wildcard(char c)
+{
+	return (c == '+' || c == '#');
+}
+
+const char *
+mqtt_topic_fault(struct str topic, bool filter)
+{
+	if (topic.n == 0)
+		return ("topic cannot be empty");
+	if (!mqtt_is_text(topic))
+		return ("invalid utf8 or null character in topic");
+	for (size_t i = 0; i < topic.n; i++) {
+		char c = topic.p[i];
+
+		if (c == ' ' || c == '\t' || c == '\n' || c == '\r' || c == '\f' || c == 0x7f)
+			return ("character not supported for MQTT topics");
+		if (!filter && is_wildcard(c))
+			return ("wildcards not allowed in publish's topic");
+	}
+	return (NULL);
+}
+
+bool
+mqtt_filter_is_strict(struct str f)
+{
+	for (size_t i = 0; i < f.n; i++)
+		if (is_wildcard(f.p[i]) &&
+		    ((i > 0 && f.p[i - 1] != '/') || (i + 1 < f.n && f.p[i + 1] != '/')))
+			return (false);
+	return (true);
+}
+
+struct str
+mqtt_to_subject(struct str topic, char *out)
+{
+	bool level_is_empty = true;
+	size_t n = 0;
+
+	for (size_t i = 0; i < topic.n; i++) {
+		char c = topic.p[i];
+
+		if (c == '.' || (c == '/' && level_is_empty))
+			out[n++] = '/';
+		out[n++] = (char)(c == '/' ? '.' : c == '.' ? '/' : c == '+' ? '*' : c == '#' ? '>' : c);
+		level_is_empty = c == '/';
+	}
+	if (level_is_empty)
+		out[n++] = '/';
+	return ((struct str){ out, n });
+}
+
+struct str
+mqtt_to_topic(struct str subject, char *out)
+{
+	size_t n = 0;
+
+	for (size_t i = 0; i < subject.n; i++) {
+		if (subject.p[i] == '.') {
+			out[n++] = '/';
+		} else if (subject.p[i] != '/') {
+			out[n++] = subject.p[i];
+		} else if (i + 1 < subject.n && subject.p[i + 1] == '/') {
+			out[n++] = '.';
+			i++;
+		}
+	}
+	return ((struct str){ out, n });
+}

@@ -1,0 +1,88 @@
+/*
+ * MQTT packets of both versions, and the conversions behind them.  The input also serves as a NATS
+ * header block and as a Sparkplug payload.
+ */
+#include "config.h"
+
+#include <stdlib.h>
+
+#include "natsd-front/mqtt/headers.h"
+#include "natsd-front/mqtt/packet.h"
+#include "natsd-front/mqtt/sparkplug.h"
+#include "natsd-front/mqtt/topic.h"
+#include "tests/fuzz/fuzz.h"
+
+#define NOW_MS 1700000000000
+#define INPUT_MAX 20000u
+#define HEADERS_MAX (16 * INPUT_MAX)
+
+static void
+must(bool holds)
+{
+	if (!holds)
+		abort();
+}
+
+/* Any headers give valid properties. */
+static struct str
+properties_of(struct str headers)
+{
+	static char block[MQTT_PROPERTIES_ROOM(HEADERS_MAX, 0)], scratch[sizeof(block)];
+	struct wr out = wr_of(block, MQTT_PROPERTIES_ROOM(headers.n, 0));
+
+	mqtt_headers_to_properties(headers, STR_NONE, NOW_MS, &out, scratch);
+	must(wr_end(&out) == 0 && mqtt_properties_check(mqtt_written(&out), MQTT_PUBLISH) == MQTT_OK);
+	return (mqtt_written(&out));
+}
+
+/* Topic and properties survive the way through NATS. */
+static void
+round_trip(const struct mqtt_publish *m)
+{
+	static char subject[MQTT_SUBJECT_MAX], topic[MQTT_SUBJECT_MAX];
+	struct buf headers = BUF_INIT((size_t)HEADERS_MAX);
+	struct mqtt_property alias;
+
+	must(str_eq(m->topic, mqtt_to_topic(mqtt_to_subject(m->topic, subject), topic)));
+	must(buf_add_str(&headers, STR("NATS/1.0\r\n")) == 0 &&
+	    mqtt_properties_to_headers(m->properties, NOW_MS, &headers) == 0 &&
+	    buf_add_str(&headers, STR("\r\n")) == 0);
+	must(str_eq(properties_of(buf_str(&headers)), m->properties) ||
+	    mqtt_property_find(m->properties, MQTT_TOPIC_ALIAS, &alias));
+	buf_free(&headers);
+}
+
+static void
+parse(struct str input, bool v5)
+{
+	struct mqtt_packet p = { .v5 = v5 };
+	struct str filter;
+	uint8_t options;
+	struct err why;
+
+	if (mqtt_parse_head(input, &p, &why) != MQTT_OK || p.size == 0 || p.size > input.n ||
+	    mqtt_parse_body(input, &p, &why) != MQTT_OK)
+		return;
+	if (p.type == MQTT_PUBLISH)
+		round_trip(&p.publish);
+	while (mqtt_next_filter(&p, &filter, &options))
+		p.nfilters--;
+	must(p.nfilters == 0);
+}
+
+int
+LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+	struct str input = { (const char *)data, size };
+	struct buf scratch = BUF_INIT((size_t)HEADERS_MAX);
+
+	if (size == 0 || size > INPUT_MAX)
+		return (0);
+	parse(input, false);
+	parse(input, true);
+	(void)properties_of(input);
+	(void)sparkplug_kind_of(input);
+	must(sparkplug_stamp(input, NOW_MS, &scratch).n > 0);
+	buf_free(&scratch);
+	return (0);
+}
