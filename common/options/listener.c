@@ -4,6 +4,7 @@
 
 #include "common/options/access.h"
 #include "common/options/options.h"
+#include "common/options/tls_options.h"
 
 struct listener_options
 options_listener(const struct options *o, enum listener_id id)
@@ -25,6 +26,20 @@ options_listener(const struct options *o, enum listener_id id)
 	};
 
 	return (all[id]);
+}
+
+unsigned
+options_mapped_types(const struct options *o)
+{
+	unsigned types = 0;
+
+	for (enum listener_id id = 0; id < LISTENER_COUNT; id++) {
+		struct listener_options l = options_listener(o, id);
+
+		if (l.tls != NULL && l.tls->map && (l.port != 0 || id == LISTENER_CLIENT))
+			types |= l.access_type;
+	}
+	return (types);
 }
 
 int64_t *

@@ -29,6 +29,9 @@ struct listener_options {
 
 struct listener_options options_listener(const struct options *, enum listener_id);
 
+/* The connection types (enum access_type bits) whose user comes from their certificate. */
+unsigned options_mapped_types(const struct options *);
+
 /* Where the options keep a listener's port and tls block. */
 int64_t *options_port_slot(struct options *, enum listener_id);
 struct tls_options **options_tls_slot(struct options *, enum listener_id);

@@ -97,18 +97,6 @@ settings_listener(struct settings *s, enum listener_id id, struct err *e)
 	return (l->info_head == NULL ? err_set(e, "no memory") : 0);
 }
 
-static bool
-maps_certificates(const struct options *o)
-{
-	for (enum listener_id id = 0; id < LISTENER_COUNT; id++) {
-		const struct tls_options *tls = options_listener(o, id).tls;
-
-		if (tls != NULL && tls->map)
-			return (true);
-	}
-	return (false);
-}
-
 static uint32_t
 subs_limit(int64_t n)
 {
@@ -208,7 +196,7 @@ settings_access(struct settings *s, struct err *e)
 		return (err_set(e, "no memory"));
 	if (trust_init(s->trust, &s->o, e) != 0)
 		return (-1);
-	s->auth = auth_table_new(a, maps_certificates(&s->o), e);
+	s->auth = auth_table_new(a, options_mapped_types(&s->o) != 0, e);
 	if (s->auth == NULL)
 		return (-1);
 	s->auth->by_jwt = options_operator_mode(&s->o);

@@ -116,13 +116,21 @@ check_nkey(const struct auth_table *t, const struct auth_creds *c, struct auth_d
 	d->proof = d->user->name;
 }
 
+/* The name alone must not admit a user whom another listener knows by certificate. */
+static bool
+lacks_certificate(const struct auth_table *t, const struct auth_user *u, const struct auth_facts *f)
+{
+	return (!f->maps && f->mapped_types != 0 && !u->is_nkey && u->said->password.n == 0 &&
+	    u != t->no_auth && auth_user_allows(u, f->mapped_types));
+}
+
 static void
 check_found(const struct auth_table *t, const struct auth_creds *c, const struct auth_facts *f,
     struct auth_decision *d)
 {
 	if (d->user == NULL)
 		refuse_unknown(d, c);
-	else if (!auth_user_allows(d->user, f->type))
+	else if (!auth_user_allows(d->user, f->type) || lacks_certificate(t, d->user, f))
 		refuse(d, REASON_AUTH_FAILURE);
 	else if (d->user->said->proxy_required && f->proxy.n == 0)
 		refuse(d, REASON_PROXY_REQUIRED);

@@ -23,6 +23,7 @@ struct auth_creds { /* of CONNECT; n 0: not said */
 struct auth_facts {
 	unsigned type;	/* one bit of enum access_type */
 	bool maps;	/* the listener takes the user from the certificate */
+	unsigned mapped_types; /* of all listeners that do so */
 	const struct cert_identity *cert; /* NULL: none was shown */
 	struct str proxy; /* the key that proxy_sig was found to be by; empty: not known yet */
 };

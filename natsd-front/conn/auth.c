@@ -272,6 +272,7 @@ decide(const struct conn *c, const struct settings *s, struct auth_decision *d)
 	const struct listener_settings *l = &s->listeners[c->listener];
 	struct auth_facts facts = { .type = conn_access_type(c),
 		.maps = l->o.tls != NULL && l->o.tls->map,
+		.mapped_types = options_mapped_types(&s->o),
 		.cert = (c->flags & CONN_TLS_READY) == 0 || c->tls->peer == NULL
 		    ? NULL : &c->tls->peer->identity,
 		.proxy = str_of(auth_proxy(c)) };
