@@ -630,7 +630,7 @@ auth_reload(struct conn *c, const struct settings *old, bool changed)
 		auth_jwt_reload(c, old, changed);
 	} else if (!changed) {
 		auth_repoint_same(c, old);
-	} else if (c->state == CONN_CLOSING) {
+	} else if (c->state == CONN_CLOSING || conn_awaits_upgrade(c)) {
 		auth_repoint(c, NULL);
 	} else if (lost_proxy(c)) {
 		auth_repoint(c, NULL);

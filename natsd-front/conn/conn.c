@@ -333,7 +333,9 @@ conn_unregister(struct conn *c)
 	struct worker *w = c->worker;
 
 	opening_end(c);
-	if (!conn_awaits_upgrade(c))
+	if (conn_awaits_upgrade(c))
+		w->not_upgraded--;
+	else
 		w->hooks->conn_closed(c);
 	c->kind->end(c);
 	trace_this(c, false);

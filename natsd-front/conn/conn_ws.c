@@ -112,6 +112,7 @@ begin_framing(struct conn *c, const struct ws_upgrade *u)
 
 	if (room == NULL || (c->ws = malloc(sizeof(*c->ws))) == NULL)
 		return (false);
+	c->worker->not_upgraded--;
 	*c->ws = (struct conn_ws){ .reader = { .codec = &room->codec, .mode = u->mode },
 		.framed = c->out.pending, .pongs = BUF_INIT(PONGS_MAX) };
 	for (size_t i = 0; i < WS_COOKIES; i++)

@@ -8,6 +8,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "natsd-front/conn/auth.h"
 #include "natsd-front/conn/conn.h"
 #include "natsd-front/conn/conn_input.h"
 #include "natsd-front/conn/conn_tls.h"
@@ -97,6 +98,7 @@ begin_websocket(struct conn *c, bool refuse)
 {
 	int64_t ns = options_of(c)->ws_handshake_timeout;
 
+	c->worker->not_upgraded++;
 	if ((c->opening = calloc(1, sizeof(*c->opening))) == NULL) {
 		conn_no_memory(c, REASON_READ_ERROR, "its opening");
 		return;
@@ -115,6 +117,10 @@ try_upgrade(struct conn *c, size_t seen)
 {
 	if (!conn_ws_upgrade(c, seen))
 		return;
+	if (auth_begin(c) != 0) { /* again, since a reload may have changed the rules */
+		conn_no_memory(c, REASON_READ_ERROR, "its opening");
+		return;
+	}
 	count_created(c);
 	c->kind->greet(c);
 	if (c->opening->refuse)

@@ -51,7 +51,10 @@ check_pins(struct conn *c)
 static void
 refuse(struct conn *c)
 {
-	c->kind->refuse(c);
+	if (conn_awaits_upgrade(c))
+		conn_close(c, REASON_MAX_CONNECTIONS);
+	else
+		c->kind->refuse(c);
 }
 
 static void
@@ -128,7 +131,10 @@ shut_down(struct conn *c)
 static void
 tell_lame(struct conn *c)
 {
-	c->kind->lame_duck(c);
+	if (conn_awaits_upgrade(c))
+		shut_down(c);
+	else
+		c->kind->lame_duck(c);
 }
 
 static void

@@ -393,7 +393,7 @@ fill_counts(struct worker *w, const struct snapshot_ask *ask, struct snapshot_pa
 {
 	part->stats = w->stats;
 	trie_cache_stats(w->cache, &part->cache);
-	part->conns_open = w->conns.used;
+	part->conns_open = w->conns.used - w->not_upgraded;
 	part->subs = w->subs.used;
 	if ((ask->what & SNAPSHOT_LOAD) != 0)
 		fill_load(w, part);

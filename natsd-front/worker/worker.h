@@ -95,6 +95,7 @@ struct worker {
 	struct mqtt_broker *mqtt;	/* mqtt/mqtt.h; NULL: it has had no MQTT client */
 	struct early *early;		/* role/early.h */
 	struct slots conns, subs;
+	uint32_t not_upgraded; /* of conns: see conn_awaits_upgrade() */
 	struct pool *conn_pool;
 	struct out_mem mem;
 	struct trie_cache *cache;
