@@ -136,10 +136,11 @@ forwarded_for(struct str head)
 	return (value);
 }
 
+/* The last one of that name counts. */
 static struct str
 cookie(struct str head, const char *name)
 {
-	struct str list, value;
+	struct str list, value, found = STR_NONE;
 
 	while (name[0] != '\0' && (list = http_header_next(&head, "Cookie")).p != NULL) {
 		while (list.n > 0) {
@@ -147,11 +148,11 @@ cookie(struct str head, const char *name)
 			if (!str_eq(str_cut(&value, '='), str_of(name)))
 				continue;
 			if (value.n >= 2 && value.p[0] == '"' && value.p[value.n - 1] == '"')
-				return ((struct str){ value.p + 1, value.n - 2 });
-			return (value);
+				value = (struct str){ value.p + 1, value.n - 2 };
+			found = value;
 		}
 	}
-	return (STR_NONE);
+	return (found);
 }
 
 /* ---- responses ---- */
