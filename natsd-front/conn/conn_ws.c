@@ -15,6 +15,7 @@
 
 #define READ_BYTES (TLS_READ_BYTES + TLS_RECORD_BYTES) /* all plaintext of one TLS read */
 #define BATCH_BYTES ((size_t)256 << 10)		       /* copied or compressed at a time */
+#define SHORT_FRAME (60 << 10) /* has a 16-bit length, even if compression enlarges it */
 #define COMPRESS_ABOVE 64u
 #define PONGS_MAX 4096u /* bytes; beyond it only the latest ping is answered */
 
@@ -258,12 +259,21 @@ conn_ws_check_end(struct conn *c)
 
 /* ---- writing ---- */
 
+/* nats.go drops its connection at a 64-bit frame length above eight times max_payload. */
+static size_t
+next_bytes(const struct conn *c)
+{
+	size_t most = (size_t)(c->max_payload > SHORT_FRAME ? c->max_payload : SHORT_FRAME);
+
+	return (c->out.pending < most ? c->out.pending : most);
+}
+
 /* Moves the front of c->out into room->frames. */
 static int
 frame_copy(struct conn *c, struct conn_ws_room *room, bool compress)
 {
 	size_t most = c->ws->reader.mode.small_frames ? WS_SMALL_FRAME : SIZE_MAX;
-	size_t n = c->out.pending < BATCH_BYTES ? c->out.pending : BATCH_BYTES;
+	size_t n = next_bytes(c) < BATCH_BYTES ? next_bytes(c) : BATCH_BYTES;
 	uint8_t *plain = buf_room(&room->plain, n);
 	struct str data = { (const char *)plain, n };
 
@@ -281,7 +291,7 @@ static int
 frame_data(struct conn *c, struct conn_ws_room *room)
 {
 	struct ws_mode mode = c->ws->reader.mode;
-	size_t n = c->out.pending;
+	size_t n = next_bytes(c);
 	bool compress = mode.deflate && n > COMPRESS_ABOVE;
 
 	if (compress || (mode.small_frames && n > WS_SMALL_FRAME))
