@@ -217,10 +217,15 @@ start_websocket(struct server *s)
 {
 	struct listener *l = &s->listeners[LISTENER_WEBSOCKET];
 	struct options *o = &s->options;
+	struct str host;
 	struct err e;
+	int64_t port;
 
 	if (o->ws_port == 0)
 		return;
+	if (o->ws_advertise[0] != '\0' &&
+	    address_told(str_of(o->ws_advertise), o->ws_port, &host, &port, &e) != 0)
+		fatal("Unable to get websocket connect URLs: %s", e.text);
 	if (listen_open(l, o->ws_host, o->ws_port, &e) != 0)
 		fatal("Unable to listen for websocket connections: %s", e.text);
 	o->ws_port = l->port;

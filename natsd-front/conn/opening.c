@@ -339,6 +339,18 @@ first_late(struct conn *c)
 		begin_sniff(c);
 }
 
+static void
+log_handshake_timeout(const struct conn *c)
+{
+	char ip[CONN_IP_MAX];
+
+	conn_ip(c, ip);
+	if (conn_awaits_upgrade(c))
+		log_error("websocket: TLS handshake error from %s: timeout", ip);
+	else
+		conn_log(c, LOG_LVL_DEBUG, "TLS handshake timeout");
+}
+
 void
 opening_late(struct conn *c)
 {
@@ -370,8 +382,7 @@ opening_late(struct conn *c)
 		conn_close(c, REASON_READ_ERROR);
 		return;
 	case OPENING_HANDSHAKE:
-		conn_log(c, conn_awaits_upgrade(c) ? LOG_LVL_ERROR : LOG_LVL_DEBUG,
-		    "TLS handshake timeout");
+		log_handshake_timeout(c);
 		conn_close(c, REASON_TLS_HANDSHAKE);
 		return;
 	}

@@ -4,7 +4,6 @@
 
 #include "common/base/mono.h"
 #include "common/base/num.h"
-#include "common/text/address.h"
 #include "common/text/duration.h"
 #include "common/text/origin.h"
 #include "common/text/quote.h"
@@ -116,8 +115,6 @@ int
 websocket_check(const struct options *o, struct err *e)
 {
 	char quoted[QUOTE_TEXT_MAX];
-	struct str host;
-	int64_t port;
 
 	if (o->ws_port == 0)
 		return (0);
@@ -129,8 +126,5 @@ websocket_check(const struct options *o, struct err *e)
 	if (o->ws_jwt_cookie[0] != '\0' && !options_operator_mode(o))
 		return (err_set(e, "trusted operators or trusted keys configuration is required for "
 		    "JWT authentication via cookie %s", quote(str_of(o->ws_jwt_cookie), quoted)));
-	if (o->ws_advertise[0] != '\0' &&
-	    address_told(str_of(o->ws_advertise), o->ws_port, &host, &port, e) != 0)
-		return (err_wrap(e, "Unable to get websocket connect URLs"));
 	return (check_lines(o->ws_headers, check_header, e));
 }
