@@ -37,7 +37,7 @@ options_mapped_types(const struct options *o)
 		struct listener_options l = options_listener(o, id);
 
 		if (l.tls != NULL && l.tls->map && (l.port != 0 || id == LISTENER_CLIENT))
-			types |= l.access_type;
+			types |= l.access_type | (id == LISTENER_MQTT ? ACCESS_MQTT_WS : 0u);
 	}
 	return (types);
 }

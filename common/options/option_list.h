@@ -197,6 +197,9 @@
 	    "max_leafnodes|max_leafs") \
 	B("msg_trace", "dest|sampling") \
 	B("mappings", "destination|dest|weight|cluster") \
+	B("websocket", "listen|tls|authorization|authentication") \
+	B("ws", "") \
+	B("mqtt", "listen|tls|authorization|authentication") \
 	B("maps", "") \
 	B("tls", "cert_file|key_file|ca_file|certs|certificates|verify|verify_and_map|insecure|timeout|" \
 	    "cipher_suites|allow_insecure_cipher_suites|curve_preferences|min_version|pinned_certs|" \

@@ -10,6 +10,7 @@
 #include "common/text/header.h"
 #include "common/text/quote.h"
 #include "natsd-front/auth/connect_json.h"
+#include "natsd-front/auth/permit.h"
 #include "natsd-front/client/client.h"
 #include "natsd-front/conn/auth.h"
 #include "natsd-front/deliver/fan.h"
@@ -578,6 +579,7 @@ mqtt_will_hand_over(struct mqtt_device *d)
 	struct str user = user_of(d->conn);
 
 	if (d->will == NULL || d->will->subject == NULL || d->left ||
+	    (d->conn->permit != NULL && !permit_publish(d->conn->permit, str_of(d->will->subject))) ||
 	    (!d->v5 && d->conn->reason == REASON_DUPLICATE_CLIENT_ID))
 		return;
 	if (user.n > 0)
