@@ -28,6 +28,7 @@ SYSTEM_TESTS = \
 	tests/system/limits.py \
 	tests/system/auth.py \
 	tests/system/preauth.py \
+	tests/system/websocket.py \
 	tests/system/clients.py \
 	tests/system/kills/random_kills.py \
 	tests/system/capabilities.py \
@@ -63,6 +64,7 @@ dist_check_SCRIPTS += $(SYSTEM_TESTS) $(SYSTEM_KILL_TESTS) \
 EXTRA_DIST += tests/system/kills/model_driver.py \
 	tests/system/kills/model_requests.py tests/system/kills/model_state.py \
 	tests/system/kills/model_copies.py
+EXTRA_DIST += tests/system/wire_ws.py tests/system/browser.py
 EXTRA_DIST += tests/system/clients tests/system/unsnappy tests/system/log_texts.expected
 
 # Preloaded into natsd-front by per_message.py.
@@ -78,7 +80,11 @@ clients:
 	$(srcdir)/tests/system/clients/install clients
 clean-local-clients:
 	rm -rf clients
-.PHONY: clients clean-local-clients
+# Apart from `make check`, since it needs Chromium.
+check-browser: all
+	$(srcdir)/tests/system/clients/install "$${NATSD_CLIENTS_DIR:-clients}" browser
+	$(AM_TESTS_ENVIRONMENT) NATSD_CLIENTS=browser python3 $(srcdir)/tests/system/browser.py
+.PHONY: check-browser clients clean-local-clients
 
 include tests/system/supervisor.mk
 include tests/system/monitor.mk
