@@ -5,10 +5,37 @@ import datetime
 import zoneinfo
 
 import nkeys
-from claims import (ISSUED, OPERATOR_SIGNER, OTHER_USER, SIGNER, STRANGER, USER, A, B, account, arrives, ask,
-                    attempt, b64, config, ends, login, may_publish, page, payload_of, push, refuses, reload,
-                    scope, sign, soon, token, user)
+from claims import (
+	ISSUED,
+	OPERATOR_SIGNER,
+	OTHER_USER,
+	SIGNER,
+	STRANGER,
+	USER,
+	A,
+	B,
+	account,
+	arrives,
+	ask,
+	attempt,
+	b64,
+	config,
+	ends,
+	login,
+	may_publish,
+	page,
+	payload_of,
+	push,
+	refuses,
+	reload,
+	scope,
+	sign,
+	soon,
+	token,
+	user,
+)
 from natsd import Server, equal, main, test, true, wait_until
+from wire_ws import WsClient, ws_config
 
 PLAIN = config(account(A), account(B))
 TOO_MANY = "maximum account active connections exceeded"
@@ -91,6 +118,14 @@ def bearer_tokens(server):
 	ends(bearer)
 	refuses(server, user(A, bearer_token=True))
 	signed.silent()
+
+
+@test(config=PLAIN + ws_config("jwt_cookie: jwt"))
+def jwt_cookie(server):
+	bearer = {"Cookie": "jwt=" + user(A, bearer_token=True)}
+	WsClient(server, {"verbose": False}, bearer).silent()
+	for unsigned in (WsClient(server, {"jwt": user(A)}, bearer), WsClient(server, {}, {"Cookie": "jwt=" + user(A)})):
+		unsigned.expect_err("Authorization Violation")
 
 
 def window(start, end, zone):
