@@ -14,9 +14,11 @@ import urllib.request
 from server import START_S, BenchError, Server, build_dir
 
 CPU_NEED = 0.50  # of nats-server's
-MESSAGES_PER_MS = 500  # of the nominal length of a measurement
 LOAD_TIMEOUT_S = 120
-WEBSOCKET = 'http: "127.0.0.1:-1"\nwebsocket { listen: "127.0.0.1:-1", no_tls: true }\n'
+# nats-server sends a backlog as one frame, and the client refuses one above eight times max_payload.
+# All messages together stay below that.
+MESSAGES = 400000
+WEBSOCKET = 'max_payload: 8MB\nhttp: "127.0.0.1:-1"\nwebsocket { listen: "127.0.0.1:-1", no_tls: true }\n'
 
 
 def nats_cli():
@@ -59,7 +61,7 @@ def websocket_once(kind, messages):
 
 
 def websocket(bench):
-	found = bench.in_turns(bench.samples, lambda kind: websocket_once(kind, bench.ms * MESSAGES_PER_MS))
+	found = bench.in_turns(bench.samples, lambda kind: websocket_once(kind, MESSAGES))
 	medians = {name: statistics.median(values) for name, values in found.items()}
 	natsd, peer = medians["natsd"], medians.get("peer")
 	bench.table.row("WebSocket 1:1 128 B, CPU ns/op", "%.1f", natsd, peer, f"ratio<={CPU_NEED:.2f}",
