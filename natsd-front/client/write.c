@@ -83,7 +83,8 @@ write_copied(struct delivery *d, struct conn *c, const struct shape *s, struct s
 	} else {
 		memcpy(p, s->line.p, s->line.n);
 		memcpy(p + s->line.n, s->body.p, s->body.n);
-		memcpy(p + s->line.n + s->body.n, "\r\n", 2);
+		p[s->line.n + s->body.n] = '\r';
+		p[s->line.n + s->body.n + 1] = '\n';
 	}
 	conn_wrote(c, n);
 	return (true);
