@@ -1,4 +1,4 @@
-EXTRA_DIST += etc/natsd.conf
+EXTRA_DIST += etc/natsd.conf etc/cluster.conf
 
 # An example that explains itself; an existing configuration is never replaced.
 install-data-hook:

@@ -42,6 +42,12 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/process/control.c \
 	natsd-front/deliver/deliver.c natsd-front/deliver/deliver.h natsd-front/deliver/deliver_here.c \
 	natsd-front/deliver/deliver_ring.c natsd-front/deliver/fan.h \
+	natsd-front/deliver/deliver_route.c \
+	natsd-front/route/announced.c natsd-front/route/announced.h \
+	natsd-front/route/cluster.c natsd-front/route/cluster.h \
+	natsd-front/route/route.c natsd-front/route/route.h \
+	natsd-front/route/dial.c natsd-front/route/greeting.c \
+	natsd-front/route/traffic.c natsd-front/route/urls.c \
 	natsd-front/event/event.c natsd-front/event/event.h \
 	natsd-front/process/front.c natsd-front/process/front.h \
 	natsd-front/loop/base_fd.h natsd-front/base/heap.h \

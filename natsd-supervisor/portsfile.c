@@ -121,6 +121,7 @@ portsfile_write(struct portsfile *p, const char *dir, const char *argv0,
 	json_object_begin(&j);
 	put_listener(&j, "nats", &listeners[LISTENER_CLIENT]);
 	put_listener(&j, "monitoring", monitor);
+	put_listener(&j, "cluster", &listeners[LISTENER_ROUTE]);
 	put_listener(&j, "websocket", &listeners[LISTENER_WEBSOCKET]);
 	json_object_end(&j);
 	if (json_end(&j) != 0)

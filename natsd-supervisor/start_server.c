@@ -213,6 +213,23 @@ log_client_listener(const struct server *s)
 }
 
 static void
+start_cluster(struct server *s)
+{
+	struct listener *l = &s->listeners[LISTENER_ROUTE];
+	struct options *o = &s->options;
+	struct err e;
+
+	if (o->cluster_port == 0)
+		return;
+	if (listen_open(l, o->cluster_host, o->cluster_port, &e) != 0)
+		fatal("Error listening on router port: %lld - %s", (long long)o->cluster_port, e.text);
+	o->cluster_port = l->port;
+	l->scheme = "nats";
+	log_info("Cluster name is %s", o->cluster_name);
+	log_info("Listening for route connections on %s", l->address);
+}
+
+static void
 start_websocket(struct server *s)
 {
 	struct listener *l = &s->listeners[LISTENER_WEBSOCKET];
@@ -279,6 +296,7 @@ start_listeners(struct server *s)
 	s->options.port = client->port; /* a reload that says -1 again changes nothing */
 	client->scheme = server_client_scheme(&s->options);
 	log_client_listener(s);
+	start_cluster(s);
 }
 
 /* ---- the other programs ---- */

@@ -23,6 +23,9 @@ options_listener(const struct options *o, enum listener_id id)
 		    .password = str_of(o->mqtt_password), .token = str_of(o->mqtt_token),
 		    .no_auth_user = str_of(o->mqtt_no_auth_user),
 		    .auth_timeout_ns = o->mqtt_auth_timeout },
+		[LISTENER_ROUTE] = { .name = "cluster", .host = o->cluster_host,
+		    .port = o->cluster_port, .tls = o->cluster_tls,
+		    .ping_interval_ns = o->cluster_ping_interval },
 	};
 
 	return (all[id]);
@@ -45,7 +48,8 @@ options_mapped_types(const struct options *o)
 int64_t *
 options_port_slot(struct options *o, enum listener_id id)
 {
-	int64_t *const all[LISTENER_COUNT] = { &o->port, &o->ws_port, &o->mqtt_port };
+	int64_t *const all[LISTENER_COUNT] = { &o->port, &o->ws_port, &o->mqtt_port,
+		&o->cluster_port };
 
 	return (all[id]);
 }
@@ -53,7 +57,8 @@ options_port_slot(struct options *o, enum listener_id id)
 struct tls_options **
 options_tls_slot(struct options *o, enum listener_id id)
 {
-	struct tls_options **const all[LISTENER_COUNT] = { &o->tls, &o->ws_tls, &o->mqtt_tls };
+	struct tls_options **const all[LISTENER_COUNT] = { &o->tls, &o->ws_tls, &o->mqtt_tls,
+		&o->cluster_tls };
 
 	return (all[id]);
 }

@@ -12,7 +12,13 @@
 struct options;
 struct tls_options;
 
-enum listener_id { LISTENER_CLIENT, LISTENER_WEBSOCKET, LISTENER_MQTT, LISTENER_COUNT };
+enum listener_id {
+	LISTENER_CLIENT,
+	LISTENER_WEBSOCKET,
+	LISTENER_MQTT,
+	LISTENER_ROUTE,
+	LISTENER_COUNT,
+};
 
 /* Borrowed from a struct options. */
 struct listener_options {

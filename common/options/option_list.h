@@ -80,6 +80,23 @@
 	O(js_max_buffered_size,   SIZE,   "jetstream.max_buffered_size",            0,                 INT64_MIN,        INT64_MAX,  JS,                NO,   "StreamMaxBufferedSize", "their bytes") \
 	O(store_dir,              STR,    "store_dir|storedir|jetstream.store_dir|jetstream.storedir|jetstream.store", "",                0,                4000,       FRONT | JS,        RULE, "StoreDir", "directory of JetStream") \
 	O(js_sync_interval,       DUR,    "jetstream.sync_interval|jetstream.sync", 0,                 0,                INT64_MAX,  FRONT | JS,        NO,   "SyncInterval", "time between disk syncs; 0: before every acknowledgement") \
+	O(cluster_name,           STR,    "cluster.name",                           "",                0,                255,        FRONT,             RULE, "Cluster", "name of the cluster") \
+	O(cluster_host,           STR,    "cluster.host|cluster.net",               "0.0.0.0",         0,                255,        FRONT,             RULE, "Cluster", "listen address for routes") \
+	O(cluster_port,           INT,    "cluster.port",                           0,                 -1,               65535,      FRONT,             RULE, "Cluster", "port for routes") \
+	O(cluster_advertise,      STR,    "cluster.advertise|cluster.cluster_advertise", "",                0,                255,        FRONT,             RULE, "Cluster", "host[:port] told to other servers") \
+	O(cluster_no_advertise,   BOOL,   "cluster.no_advertise",                   0,                 0,                1,          FRONT,             RULE, "Cluster", "tell clients of no other server") \
+	O(cluster_user,           STR,    "cluster.authorization.user|cluster.authorization.username", "",                0,                255,        FRONT,             RULE, "Cluster", "user of routes") \
+	O(cluster_password,       STR,    "cluster.authorization.pass|cluster.authorization.password", "",                0,                255,        FRONT,             RULE, "Cluster", "its password") \
+	O(cluster_auth_timeout,   DUR,    "cluster.authorization.timeout",          2 * OPTION_NS_S,   INT64_MIN,        INT64_MAX,  FRONT,             LIVE, "Routes", "time for a route to log in") \
+	O(cluster_routes,         TAGS,   "cluster.routes",                         "",                0,                65535,      FRONT,             RULE, "Routes", "URLs that are dialled") \
+	O(cluster_connect_retries, INT,    "cluster.connect_retries",                0,                 INT64_MIN,        INT64_MAX,  FRONT,             LIVE, "Routes", "further attempts to reach a discovered server") \
+	O(cluster_connect_backoff, BOOL,   "cluster.connect_backoff",                0,                 0,                1,          FRONT,             LIVE, "Routes", "double the pause between attempts") \
+	O(cluster_pool_size,      INT,    "cluster.pool_size",                      -1,                INT64_MIN,        INT64_MAX,  FRONT,             RULE, "Cluster", "connections to each server; only -1") \
+	O(cluster_compression,    STR,    "cluster.compression",                    "off",             0,                255,        FRONT,             RULE, "Cluster", "of routes; only off") \
+	O(cluster_ping_interval,  DUR,    "cluster.ping_interval",                  0,                 INT64_MIN,        INT64_MAX,  FRONT,             LIVE, "Routes", "time between pings on routes") \
+	O(cluster_ping_max,       INT,    "cluster.ping_max",                       0,                 INT64_MIN,        INT64_MAX,  FRONT,             LIVE, "Routes", "unanswered pings on a route") \
+	O(connect_error_reports,  INT,    "connect_error_reports",                  3600,              INT64_MIN,        INT64_MAX,  FRONT,             LIVE, "ConnectErrorReports", "failed attempts to connect for each log line") \
+	O(reconnect_error_reports, INT,    "reconnect_error_reports",                1,                 INT64_MIN,        INT64_MAX,  FRONT,             LIVE, "ReconnectErrorReports", "the same after a route was lost") \
 	O(ws_host,                STR,    "websocket.host|websocket.net",           "0.0.0.0",         0,                255,        FRONT,             RULE, "Websocket", "WebSocket listen address") \
 	O(ws_port,                INT,    "websocket.port",                         0,                 INT64_MIN,        INT64_MAX,  FRONT,             RULE, "Websocket", "WebSocket port") \
 	O(ws_advertise,           STR,    "websocket.advertise",                    "",                0,                255,        FRONT,             RULE, "Websocket", "host[:port] told to WebSocket clients") \
@@ -208,11 +225,8 @@
 #define OPTION_UNBUILT_LIST(U) \
 	U("prof_port", "profiling")                         \
 	U("prof_block_rate", "profiling")                   \
-	U("connect_error_reports", "clustering")            \
-	U("reconnect_error_reports", "clustering")          \
 	U("ocsp", "OCSP")                                   \
 	U("ocsp_cache", "OCSP")                             \
-	U("cluster", "clustering")                          \
 	U("gateway", "gateways")                            \
 	U("leafnodes", "leaf nodes")                        \
 	U("leaf", "leaf nodes")                             \

@@ -57,7 +57,7 @@ struct options {
 	int64_t bound_http_port; /* of the monitoring listener, with TLS or without */
 	struct access *access;	  /* accounts, users, permissions (access.h); never NULL */
 	struct tls_options *tls;  /* of clients and of monitoring; NULL: none */
-	struct tls_options *ws_tls, *mqtt_tls;
+	struct tls_options *ws_tls, *mqtt_tls, *cluster_tls;
 };
 
 /* 0; -1: no memory, and nothing to free.  options_free leaves it empty. */

@@ -159,11 +159,12 @@ settings_account(const struct settings *s, struct str name)
 }
 
 static int
-account_mappings(struct account_settings *to, const struct access_account *said, struct err *e)
+account_mappings(struct account_settings *to, const struct access_account *said, const char *cluster,
+    struct err *e)
 {
 	if (said->nmappings == 0)
 		return (0);
-	to->mappings = mappings_new(said->mappings, said->nmappings, STR_NONE, e);
+	to->mappings = mappings_new(said->mappings, said->nmappings, str_of(cluster), e);
 	return (to->mappings == NULL ? err_wrap(e, "mappings of " STR_FMT, STR_ARG(said->name)) : 0);
 }
 
@@ -207,7 +208,7 @@ settings_access(struct settings *s, struct err *e)
 		return (err_set(e, "no memory for accounts"));
 	for (i = 0; i < a->naccounts; i++) {
 		account_settings_limit(&s->accounts[i], &a->accounts[i], s);
-		if (account_mappings(&s->accounts[i], &a->accounts[i], e) != 0)
+		if (account_mappings(&s->accounts[i], &a->accounts[i], s->o.cluster_name, e) != 0)
 			return (-1);
 	}
 	return (0);

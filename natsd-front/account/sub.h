@@ -25,6 +25,7 @@ enum sub_kind {
 	SUB_ROLE, /* of natsd-js or natsd-raft */
 	SUB_OWN,  /* a service of the server itself (request.h) */
 	SUB_IMPORT, /* leads into another account (import.h) */
+	SUB_ROUTE,  /* of another server; its handle is that of the route's outlet (route.h) */
 	SUB_KINDS
 };
 
@@ -46,10 +47,14 @@ struct sub {
 	 * know at once whether it still takes one.  The owner's `delivered` decides: what was on
 	 * its way when max was set is not in here.
 	 */
-	_Atomic uint64_t claimed;
+	union {
+		_Atomic uint64_t claimed;
+		_Atomic uint64_t weight; /* SUB_ROUTE: members of the queue group there */
+	};
 	uint32_t sid_hash;
 	uint16_t worker;
 	bool may_refuse; /* permissions of its connection are asked for each delivery */
+	bool announced;	 /* to other servers; owner only */
 	uint8_t kind;
 	uint8_t role; /* SUB_ROLE: index of the role (peer.h) */
 	uint32_t sid_n, subject_n, queue_n;

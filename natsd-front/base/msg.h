@@ -28,6 +28,7 @@ struct msg_trace;
  */
 enum msg_source {
 	MSG_FROM_CLIENT = 0,
+	MSG_FROM_ROUTE = 1,
 	MSG_FROM_SYSTEM = 3, /* events, replies on the system account, natsd-raft */
 	MSG_FROM_JETSTREAM = 5,
 	MSG_FROM_ACCOUNT = 6, /* the server, on behalf of an ordinary account */

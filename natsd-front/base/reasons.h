@@ -24,6 +24,12 @@
 	R(MAX_PAYLOAD, "Maximum Message Payload Exceeded", 1)				\
 	R(MAX_CONTROL_LINE, "Maximum Control Line Exceeded", 1)				\
 	R(MAX_SUBSCRIPTIONS, "Maximum Subscriptions Exceeded", 1)			\
+	R(WRONG_PORT, "Incorrect Port", 1)						\
+	R(WRONG_GATEWAY, "Wrong Gateway", 1)						\
+	R(DUPLICATE_ROUTE, "Duplicate Route", 1)					\
+	R(ROUTE_REMOVED, "Route Removed", 1)						\
+	R(CLUSTER_NAME, "Cluster Name Conflict", 1)					\
+	R(DUPLICATE_NAME, "Duplicate Server Name", 1)					\
 	R(SHUTDOWN, "Server Shutdown", 1)						\
 	R(NO_RESPONDERS, "No Responders Requires Headers", 1)				\
 	R(AUTH_EXPIRED, "Authentication Expired", 1)					\

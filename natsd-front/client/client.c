@@ -19,6 +19,7 @@
 #include "natsd-front/event/client_event.h"
 #include "natsd-front/event/slow_event.h"
 #include "natsd-front/import/import.h"
+#include "natsd-front/route/cluster.h"
 
 #define QUOTED_MAX (TEXT_ERR_MAX - 128)
 
@@ -124,6 +125,8 @@ client_subscribe(struct conn *c, struct str subject, struct str queue, struct st
 	if (trie_insert(c->account->trie, &s->node, subject, queue) != 0)
 		goto unmap;
 	import_interest_changed(w, c->account, subject, true);
+	if (!cluster_subscribe(w->shared->cluster, s))
+		conn_no_memory(c, REASON_READ_ERROR, "a subscription");
 	return (s);
 unmap:
 	sub_map_remove(&c->subs, s);
@@ -142,6 +145,7 @@ client_drop_sub(struct conn *c, struct sub *s)
 	sub_map_remove(&c->subs, s);
 	slots_remove(&c->worker->subs, s->handle);
 	trie_remove(s->account->trie, &s->node);
+	cluster_unsubscribe(c->worker->shared->cluster, s);
 	import_interest_changed(c->worker, s->account, sub_subject(s), false);
 	sub_retire(c->worker->shared->qsbr, s);
 }

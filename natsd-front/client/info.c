@@ -9,6 +9,7 @@
 #include "natsd-front/auth/auth_table.h"
 #include "natsd-front/client/info.h"
 #include "natsd-front/conn/conn.h"
+#include "natsd-front/route/cluster.h"
 
 static void
 info_fill_tls(struct json_out *j, const struct conn *c, enum info_kind kind)
@@ -42,7 +43,10 @@ info_fill_conn(struct json_out *j, const struct conn *c, enum info_kind kind)
 		json_kstr_oe(j, "client_ip", str_of(ip));
 	if (kind == INFO_FIRST)
 		json_kstr_oe(j, "nonce", auth_nonce(c));
+	json_kstr_oe(j, "cluster", str_of(c->worker->settings->o.cluster_name));
 	json_kstr_oe(j, "domain", str_of(c->worker->settings->o.js_domain));
+	if (c->listener == LISTENER_CLIENT)
+		cluster_write_connect_urls(c->worker->shared->cluster, j, kind != INFO_LAME_DUCK);
 	if (kind == INFO_LAME_DUCK)
 		json_kbool(j, "ldm", true);
 	if (kind == INFO_CONNECTED) {
@@ -81,4 +85,11 @@ info_send(struct conn *c, enum info_kind kind)
 		conn_no_memory(c, REASON_WRITE_ERROR, "its INFO");
 	}
 	buf_free(&b);
+}
+
+void
+info_send_update(struct conn *c)
+{
+	if (c->listener == LISTENER_CLIENT && info_takes_lame(c))
+		info_send(c, INFO_UPDATE);
 }

@@ -85,7 +85,7 @@ has_line(const struct conn *c, enum log_level level)
 void
 conn_log_bytes(const struct conn *c, enum log_level level, struct str text)
 {
-	static const char *const id_names[LISTENER_COUNT] = { "cid", "wid", "mid" };
+	static const char *const id_names[LISTENER_COUNT] = { "cid", "wid", "mid", "rid" };
 	const char *label = c->labels != NULL && c->labels->text != NULL ? c->labels->text : "";
 	const char *forwarded = conn_ws_forwarded_for(c);
 	char via[CONN_IP_MAX] = "", ip[CONN_IP_MAX], line[LOG_TEXT_MAX];
@@ -187,18 +187,13 @@ conn_arm(struct conn *c)
 }
 
 static struct conn *
-conn_new(struct worker *w, const struct local_adopt *a)
+conn_alloc(struct worker *w, const struct local_adopt *a)
 {
 	struct conn *c = pool_get(w->conn_pool);
 
 	if (c == NULL)
 		return (NULL);
 	memset(c, 0, sizeof(*c));
-	c->handle = slots_add(&w->conns, c);
-	if (c->handle.life == 0) {
-		pool_put(w->conn_pool, c);
-		return (NULL);
-	}
 	c->kind = a->kind;
 	c->listener = a->listener;
 	c->worker = w;
@@ -213,6 +208,35 @@ conn_new(struct worker *w, const struct local_adopt *a)
 	c->start_wall_ns = c->last_wall_ns = wall_now().ns;
 	parser_init(&c->parser, c->kind->verbs, w->settings->max_control_line);
 	c->parser.connect_max = w->settings->max_connect_line;
+	return (c);
+}
+
+struct conn *
+conn_adopt_server(struct worker *w, const struct local_adopt *a)
+{
+	struct conn *c = conn_alloc(w, a);
+	int one = 1;
+
+	if (c == NULL)
+		return (NULL);
+	c->flags = 0;
+	c->account = w->shared->accounts.global;
+	setsockopt(c->fd, IPPROTO_TCP, TCP_NODELAY, &one, sizeof(one));
+	return (c);
+}
+
+static struct conn *
+conn_new(struct worker *w, const struct local_adopt *a)
+{
+	struct conn *c = conn_alloc(w, a);
+
+	if (c == NULL)
+		return (NULL);
+	c->handle = slots_add(&w->conns, c);
+	if (c->handle.life == 0) {
+		pool_put(w->conn_pool, c);
+		return (NULL);
+	}
 	if (auth_begin(c) != 0) {
 		auth_end(c);
 		slots_remove(&w->conns, c->handle);
@@ -376,7 +400,10 @@ conn_end_turn(struct worker *w)
 			conn_destroy(c);
 			continue;
 		}
-		conn_unregister(c);
+		if (c->route != NULL)
+			c->kind->end(c);
+		else
+			conn_unregister(c);
 		conn_linger_or_destroy(c);
 	}
 }

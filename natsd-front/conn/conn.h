@@ -149,6 +149,7 @@ struct conn {
 	uint64_t subs_made; /* ever */
 	struct handle leaving; /* the subscription that goes when its marks are back (confirm.h) */
 	struct conn_labels *labels;
+	struct route *route; /* NULL: it is not a route */
 
 	struct conn *dirty_next;
 	struct conn *next, **at; /* in closing, resume or one of the wait lists */
@@ -185,6 +186,10 @@ conn_awaits_upgrade(const struct conn *c)
 
 /* conn_adopt - a fresh socket from the main thread; takes it over.  */
 void conn_adopt(struct worker *, const struct local_adopt *);
+
+/* conn_adopt_server - a connection with another server.  It is not in worker->conns, so limits,
+ * reloads, lame duck and /connz leave it alone.  NULL: no memory; the socket is still open. */
+struct conn *conn_adopt_server(struct worker *, const struct local_adopt *);
 
 /* conn_close - this is the end, for that reason; the first one wins.  Nothing more is parsed. */
 void conn_close(struct conn *, enum reason);

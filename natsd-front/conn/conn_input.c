@@ -141,7 +141,7 @@ static bool
 input_check_first(struct conn *c, uint8_t first)
 {
 	if (held_bytes(c) == 0 && c->parser.connect_only && c->kind->feed == NULL &&
-	    parser_is_fresh(&c->parser))
+	    c->route == NULL && parser_is_fresh(&c->parser))
 		auth_first(c, first);
 	return (c->state != CONN_CLOSING);
 }

@@ -311,7 +311,7 @@ conn_write_late(struct conn *c)
 		    (c->flags & CONN_SLOW) != 0 ? "State" : "Detected", deadline,
 		    out_chunks(&c->out), c->out.pending);
 	}
-	if (s->o.write_timeout != POLICY_RETRY || nothing) {
+	if ((s->o.write_timeout != POLICY_RETRY && c->route == NULL) || nothing) {
 		conn_close(c, REASON_SLOW_WRITE);
 		return;
 	}

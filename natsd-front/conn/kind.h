@@ -3,7 +3,8 @@
  *
  * conn/ and deliver/ know sockets, buffers, timers and subscriptions, but no protocol.  Each
  * protocol fills in one struct conn_kind, and the listener names it for the sockets it accepts.
- * All functions are required and run on the connection's worker.
+ * The functions run on the connection's worker.  All are required, except that a route needs only
+ * write_msg, ping_due, slow and end.
  */
 #ifndef FRONT_CONN_KIND_H
 #define FRONT_CONN_KIND_H

@@ -9,23 +9,29 @@
 enum parser_phase { PHASE_START, PHASE_BLANKS, PHASE_ARG, PHASE_PAYLOAD, PHASE_SKIP };
 
 #define KIND(k) (1u << (k))
+#define ALL_KINDS (KIND(PARSER_CLIENT) | KIND(PARSER_ROUTE))
 
 /*
  * V(NAME, letters, phase behind it, needs a blank, kinds of connections, state 1, state 2)
  * No verb is the beginning of another one.  The states are what nats-server calls "one letter
- * seen" and "two letters seen" in its log; each further letter is one more.
+ * seen" and "two letters seen" in its log; each further letter is one more.  From CONNECT on, the
+ * line is one text.
  */
 #define PARSER_VERBS(V)								\
 	V(PUB, "pub", PHASE_BLANKS, true, KIND(PARSER_CLIENT), 29, 30)		\
 	V(HPUB, "hpub", PHASE_BLANKS, true, KIND(PARSER_CLIENT), 18, 19)	\
 	V(SUB, "sub", PHASE_BLANKS, true, KIND(PARSER_CLIENT), 43, 44)		\
 	V(UNSUB, "unsub", PHASE_BLANKS, true, KIND(PARSER_CLIENT), 59, 60)	\
-	V(PING, "ping", PHASE_SKIP, false, KIND(PARSER_CLIENT), 29, 34)		\
-	V(PONG, "pong", PHASE_SKIP, false, KIND(PARSER_CLIENT), 29, 37)		\
-	V(OK, "+ok", PHASE_SKIP, false, KIND(PARSER_CLIENT), 1, 2)		\
-	V(CONNECT, "connect", PHASE_BLANKS, false, KIND(PARSER_CLIENT), 10, 11) \
-	V(ERR, "-err", PHASE_BLANKS, true, KIND(PARSER_CLIENT), 4, 5)		\
-	V(INFO, "info", PHASE_BLANKS, false, KIND(PARSER_CLIENT), 71, 72)
+	V(PING, "ping", PHASE_SKIP, false, ALL_KINDS, 29, 34)			\
+	V(PONG, "pong", PHASE_SKIP, false, ALL_KINDS, 29, 37)			\
+	V(OK, "+ok", PHASE_SKIP, false, ALL_KINDS, 1, 2)			\
+	V(CONNECT, "connect", PHASE_BLANKS, false, ALL_KINDS, 10, 11)		\
+	V(ERR, "-err", PHASE_BLANKS, true, ALL_KINDS, 4, 5)			\
+	V(INFO, "info", PHASE_BLANKS, false, ALL_KINDS, 71, 72)			\
+	V(RMSG, "rmsg", PHASE_BLANKS, true, KIND(PARSER_ROUTE), 0, 0)		\
+	V(HMSG, "hmsg", PHASE_BLANKS, true, KIND(PARSER_ROUTE), 0, 0)		\
+	V(RSUB, "rs+", PHASE_BLANKS, true, KIND(PARSER_ROUTE), 0, 0)		\
+	V(RUNSUB, "rs-", PHASE_BLANKS, true, KIND(PARSER_ROUTE), 0, 0)
 
 #define STATE_START 0
 #define STATE_MSG_END_R 41
@@ -372,7 +378,7 @@ line_pub(struct feed *f, const struct args *args, bool canonical, uint32_t line_
 {
 	struct parser *p = f->p;
 	struct parser_pub *pub = &f->pub;
-	bool headers = p->verb == VERB_HPUB;
+	bool headers = p->verb == VERB_HPUB || p->verb == VERB_HMSG;
 	unsigned least = headers ? 3 : 2;
 	const struct str *a = args->at;
 	struct str none;
@@ -423,6 +429,45 @@ line_unsub(struct feed *f, const struct args *args)
 	return (f->ops->op_unsub(f->ctx, args->at[0], args->n == 2 ? size_of(args->at[1]) : -1));
 }
 
+struct str
+parser_word(struct str *s)
+{
+	struct str word = { s->p, 0 };
+	size_t n;
+
+	while (word.n < s->n && !is_blank((uint8_t)s->p[word.n]))
+		word.n++;
+	for (n = word.n; n < s->n && is_blank((uint8_t)s->p[n]); n++)
+		continue;
+	*s = (struct str){ s->p + n, s->n - n };
+	return (word);
+}
+
+static struct str
+last_word(struct str *s)
+{
+	size_t end;
+
+	while (s->n > 0 && is_blank((uint8_t)s->p[s->n - 1]))
+		s->n--;
+	for (end = s->n; s->n > 0 && !is_blank((uint8_t)s->p[s->n - 1]); s->n--)
+		continue;
+	return ((struct str){ s->p + s->n, end - s->n });
+}
+
+/* RMSG and HMSG may name any number of queue groups, so only their sizes are cut off. */
+static enum parser_next
+line_routed(struct feed *f, struct str line)
+{
+	struct args args = { .n = f->p->verb == VERB_HMSG ? 3 : 2 };
+	uint32_t line_bytes = (uint32_t)line.n + (line.p[line.n] == '\r' ? 2 : 1);
+
+	for (unsigned i = args.n - 1; i > 0; i--)
+		args.at[i] = last_word(&line);
+	args.at[0] = line;
+	return (line_pub(f, &args, false, line_bytes));
+}
+
 /* A line that is one text. */
 static enum parser_next
 line_text(struct feed *f, struct str line)
@@ -434,6 +479,12 @@ line_text(struct feed *f, struct str line)
 		return (f->ops->op_info(f->ctx, line));
 	case VERB_ERR:
 		return (f->ops->op_err(f->ctx, line));
+	case VERB_RMSG:
+	case VERB_HMSG:
+		return (line_routed(f, line));
+	case VERB_RSUB:
+	case VERB_RUNSUB:
+		return (f->ops->op_interest(f->ctx, f->p->verb == VERB_RSUB, line));
 	case VERB_PUB:
 	case VERB_HPUB:
 	case VERB_SUB:
@@ -462,7 +513,7 @@ line_words(struct feed *f, const struct args *args, bool cr, uint32_t line_bytes
 static bool
 is_text(const struct parser *p)
 {
-	return (p->verb == VERB_CONNECT || p->verb == VERB_INFO || p->verb == VERB_ERR);
+	return (p->verb >= VERB_CONNECT);
 }
 
 /* The LF of the line and its words, if it has words; NULL: the line is not complete. */

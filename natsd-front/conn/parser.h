@@ -62,7 +62,7 @@ struct parser_trouble {
  * end of the line there is what `canonical` says: exactly one blank before each argument, CR LF.
  */
 struct parser_pub {
-	struct str subject;
+	struct str subject;	/* of RMSG and HMSG: all words before the sizes */
 	struct str reply;	/* n 0: none */
 	struct str hdr_digits;	/* n 0: PUB */
 	struct str size_digits; /* as the publisher wrote them */
@@ -82,6 +82,7 @@ struct parser_ops {
 	enum parser_next (*op_pub)(void *, const struct parser_pub *);
 	enum parser_next (*op_sub)(void *, struct str subject, struct str queue, struct str sid);
 	enum parser_next (*op_unsub)(void *, struct str sid, int32_t max); /* -1: none, or bad */
+	enum parser_next (*op_interest)(void *, bool added, struct str line); /* RS+, RS- */
 	enum parser_next (*op_ping)(void *);
 	enum parser_next (*op_pong)(void *);
 	enum parser_next (*op_info)(void *, struct str json);
@@ -106,7 +107,10 @@ struct parser {
 	bool canonical;
 };
 
-enum parser_kind { PARSER_CLIENT };
+enum parser_kind { PARSER_CLIENT, PARSER_ROUTE };
+
+/* parser_word - takes the first word and the blanks behind it off a text; empty at its end. */
+struct str parser_word(struct str *);
 
 /* parser_is_fresh - no byte of an operation was seen. */
 bool parser_is_fresh(const struct parser *);

@@ -90,7 +90,8 @@ static bool
 deliver_queue(struct delivery *d, const struct trie_result *r, const struct trie_queue *q)
 {
 	struct worker *w = d->w;
-	uint32_t start = worker_random(w, q->n), i;
+	uint32_t i, start = w->shared->cluster == NULL ? worker_random(w, q->n)
+						       : deliver_weighted_member(d, r, q);
 	struct sub *s;
 
 	for (i = 0; i < q->n; i++) {
@@ -147,6 +148,8 @@ send_away(struct delivery *d, bool only)
 	struct fan *fan = d->w->fan;
 	uint32_t away = fan->remote + fan->nqueues;
 
+	if (fan->routed.len != 0)
+		deliver_to_routes(d);
 	if (away != 0) {
 		if (only && away > 1 && !fan->sure && wants_to_know(d->publisher, d->msg))
 			d->joint = joint_new();
@@ -234,6 +237,7 @@ fan_new(unsigned nworkers)
 
 	if (f == NULL)
 		return (NULL);
+	f->routed = f->routed_queues = BUF_INIT(INT32_MAX);
 	f->to = calloc(nworkers, sizeof(*f->to));
 	if (f->to == NULL) {
 		free(f);
@@ -253,6 +257,8 @@ fan_free(struct fan *f, unsigned nworkers)
 		free(f->to[i].at);
 	free(f->to);
 	free(f->queues);
+	buf_free(&f->routed);
+	buf_free(&f->routed_queues);
 	free(f->line);
 	free(f);
 }

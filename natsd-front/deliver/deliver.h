@@ -53,6 +53,11 @@ enum deliver_result {
 enum deliver_result deliver(struct worker *, struct account *, const struct msg *,
     struct conn *publisher);
 
+/* deliver_from_route - to local subscribers, and of the queue groups only to those named.
+ * deliver_route_take - the struct sub_ops of SUB_ROUTE. */
+void deliver_from_route(struct worker *, struct account *, const struct msg *, struct str queues);
+bool deliver_route_take(struct delivery *, struct sub *);
+
 /* deliver_must_wait - among those who would hear this subject is a role that is away or full. */
 bool deliver_must_wait(struct worker *, struct account *, struct str subject);
 

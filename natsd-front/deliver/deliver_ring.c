@@ -128,6 +128,12 @@ deliver_one_away(struct delivery *d, const struct fan_queue *q, uint16_t flags, 
 }
 
 void
+deliver_route_away(struct delivery *d, struct handle outlet)
+{
+	send_record(d, ROUTE_WORKER, LOCAL_DELIVER, &outlet, 1, d->queues, 0, 0);
+}
+
+void
 deliver_fan_out(struct delivery *d, bool sole)
 {
 	struct worker *w = d->w;
@@ -294,7 +300,7 @@ choose_again(struct delivery *d, struct str queue, const struct sub *refused,
 		deliver_one_away(d, &away, head->flags & LOCAL_SOLE, (uint16_t)(head->hops + 1));
 		return (true);
 	}
-	return (false);
+	return (deliver_reroute(d, r, q));
 }
 
 static void
@@ -307,7 +313,7 @@ on_msg(struct worker *w, const struct ring_rec *rec)
 	struct delivery d = { .w = w, .msg = &m, .source = head.source, .cid = head.cid,
 		.subs_made = head.subs_made,
 		.account = accounts_get(&w->shared->accounts, head.account),
-		.claimed = true, .joint = head.joint };
+		.queues = queue, .claimed = true, .joint = head.joint };
 	bool taken = false;
 	struct handle h;
 	struct sub *s = NULL;

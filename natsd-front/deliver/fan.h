@@ -34,6 +34,7 @@ struct fan {
 	uint32_t remote;     /* receivers in all lists */
 	struct fan_queue *queues;
 	uint32_t nqueues, queues_size;
+	struct buf routed, routed_queues; /* deliver_route.c */
 	bool sure;    /* some of them cannot refuse it */
 	bool starved; /* no memory for a receiver of another worker */
 	char *line; /* of receivers without headers */
@@ -55,6 +56,7 @@ struct delivery {
 	bool claimed; /* by the publisher's worker, see sub_claim() */
 	struct blob *blob;	/* the body, when it is shared: one share is ours */
 	size_t blob_at;
+	struct str queues;	/* for a route: the groups chosen for it, with blanks between */
 	struct str plain_line;	/* made when first needed */
 };
 
@@ -91,5 +93,16 @@ void joint_drop(struct delivery *, struct joint *, bool taken); /* NULL is fine 
 
 /* deliver_one_away - a QUEUE record for one member of another worker. */
 void deliver_one_away(struct delivery *, const struct fan_queue *, uint16_t flags, uint16_t hops);
+
+/* deliver_to_routes - sends to the routes whose subscriptions took the message.
+ * deliver_route_away - the record to ROUTE_WORKER for one of them. */
+void deliver_to_routes(struct delivery *);
+void deliver_route_away(struct delivery *, struct handle outlet);
+
+/* deliver_weighted_member - a random place in the group; a route counts for all its members.
+ * deliver_reroute - the local member is gone: to one on another server.  False: there is none. */
+uint32_t deliver_weighted_member(struct delivery *, const struct trie_result *,
+    const struct trie_queue *);
+bool deliver_reroute(struct delivery *, const struct trie_result *, const struct trie_queue *);
 
 #endif

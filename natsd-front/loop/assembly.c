@@ -33,6 +33,7 @@
 static const struct sub_ops sub_ops[SUB_KINDS] = {
 	[SUB_ROLE] = { .take = peer_take_msg, .must_wait = peer_must_wait },
 	[SUB_OWN] = { .take = request_take },
+	[SUB_ROUTE] = { .take = deliver_route_take },
 	[SUB_IMPORT] = { .take = import_take, .must_wait = import_must_wait,
 	    .has_interest = import_has_interest },
 };

@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "natsd-front/client/info.h"
 #include "natsd-front/conn/auth.h"
 #include "natsd-front/conn/auth_bind.h"
 #include "natsd-front/conn/conn.h"
@@ -12,6 +13,7 @@
 #include "natsd-front/role/peer.h"
 #include "natsd-front/request/request.h"
 #include "natsd-front/role/watch.h"
+#include "natsd-front/route/cluster.h"
 #include "natsd-front/tls/tls.h"
 #include "natsd-front/conn/auth_jwt.h"
 
@@ -82,6 +84,7 @@ on_settings(struct worker *w, const struct local_settings *m)
 			check_pins(c);
 	}
 	w->reloading = false;
+	cluster_reload(cluster_of(w));
 	for (i = 0; i < m->close_random; i++)
 		conn_close_random(w, refuse);
 	worker_say_main(w, LOCAL_SETTINGS_USED, NULL, 0);
@@ -143,6 +146,7 @@ on_stop(struct worker *w)
 	w->stopping = true;
 	w->stop_by = mono_add_ms(w->now, STOP_LINGER_MS);
 	conn_close_all(w, REASON_SHUTDOWN);
+	cluster_stop(cluster_of(w));
 }
 
 void
@@ -160,7 +164,13 @@ worker_from_main(struct worker *w, const struct ring_rec *rec)
 	memcpy(&m, rec->data, rec->len < sizeof(m) ? rec->len : sizeof(m));
 	switch ((enum local_type)rec->type) {
 	case LOCAL_ADOPT:
-		conn_adopt(w, &m.adopt);
+		if (m.adopt.listener == LISTENER_ROUTE)
+			cluster_accept(cluster_of(w), &m.adopt);
+		else
+			conn_adopt(w, &m.adopt);
+		return;
+	case LOCAL_URLS:
+		each_conn(w, info_send_update);
 		return;
 	case LOCAL_SETTINGS:
 		on_settings(w, &m.settings);
@@ -174,6 +184,7 @@ worker_from_main(struct worker *w, const struct ring_rec *rec)
 	case LOCAL_LAME:
 		if (w->index == 0)
 			event_of_server(w, "LAMEDUCK");
+		cluster_lame_duck(cluster_of(w));
 		each_conn(w, tell_lame);
 		return;
 	case LOCAL_ANNOUNCE:

@@ -110,6 +110,8 @@ facts_worker_stats(const struct facts *f)
 		sum.out_bytes += s->out_bytes;
 		sum.slow_consumers += s->slow_consumers;
 		sum.stalled += s->stalled;
+		if (i == ROUTE_WORKER)
+			sum.routed = s->routed;
 		sum.stale_conns += s->stale_conns;
 	}
 	return (sum);
@@ -124,4 +126,10 @@ facts_conns(const struct facts *f)
 	for (i = 0; i < f->workers->nparts; i++)
 		sum += f->workers->parts[i].conns_open;
 	return (sum);
+}
+
+uint32_t
+facts_routes(const struct facts *f)
+{
+	return (f->workers == NULL ? 0 : f->workers->parts[ROUTE_WORKER].nroutes);
 }

@@ -107,6 +107,7 @@ struct trie_cache_stats facts_cache(const struct facts *, const struct facts_acc
 
 /* facts_worker_stats - summed over the workers.  facts_conns - open connections. */
 struct worker_stats facts_worker_stats(const struct facts *);
+uint32_t facts_routes(const struct facts *);
 uint64_t facts_conns(const struct facts *);
 
 #endif

@@ -11,6 +11,7 @@
 #include "natsd-front/conn/conn.h"
 #include "natsd-front/role/peer.h"
 #include "natsd-front/monitor/snapshot.h"
+#include "natsd-front/route/cluster.h"
 #include "natsd-front/tls/tls.h"
 #include "natsd-front/conn/auth_jwt.h"
 
@@ -394,7 +395,9 @@ fill_counts(struct worker *w, const struct snapshot_ask *ask, struct snapshot_pa
 	part->stats = w->stats;
 	trie_cache_stats(w->cache, &part->cache);
 	part->conns_open = w->conns.used - w->not_upgraded;
-	part->subs = w->subs.used;
+	if (cluster_report(cluster_of(w), &part->routes, &part->nroutes) != 0)
+		return (-1);
+	part->subs = w->subs.used - part->nroutes;
 	if ((ask->what & SNAPSHOT_LOAD) != 0)
 		fill_load(w, part);
 	if ((ask->what & SNAPSHOT_TALLIES) != 0 && fill_tallies(w, part) != 0)
@@ -677,6 +680,7 @@ snapshot_free(struct snapshot *s)
 		for (j = 0; j < s->parts[i].nconns; j++)
 			snapshot_conn_clear(&s->parts[i].conns[j]);
 		free(s->parts[i].conns);
+		free(s->parts[i].routes);
 		free(s->parts[i].tallies);
 		free(s->parts[i].caches);
 	}

@@ -75,6 +75,8 @@ struct snapshot_part { /* of one worker */
 	bool done;
 	struct worker_stats stats;
 	struct trie_cache_stats cache;
+	struct route_report *routes;
+	uint32_t nroutes;
 	uint32_t conns_open; /* as many as are in conns, if all were asked for */
 	uint32_t subs;
 	struct snapshot_conn *conns;

@@ -60,26 +60,6 @@ is_one_too_many(const struct front *f)
 }
 
 static void
-fill_address(struct local_adopt *a, const struct sockaddr_storage *ss)
-{
-	const struct sockaddr_in *in4 = (const struct sockaddr_in *)ss;
-	const struct sockaddr_in6 *in6 = (const struct sockaddr_in6 *)ss;
-
-	a->family = (uint8_t)ss->ss_family;
-	if (ss->ss_family == AF_INET) {
-		memcpy(a->addr, &in4->sin_addr, 4);
-		a->port = ntohs(in4->sin_port);
-	} else if (ss->ss_family == AF_INET6 && IN6_IS_ADDR_V4MAPPED(&in6->sin6_addr)) {
-		a->family = AF_INET;
-		memcpy(a->addr, in6->sin6_addr.s6_addr + 12, 4);
-		a->port = ntohs(in6->sin6_port);
-	} else if (ss->ss_family == AF_INET6) {
-		memcpy(a->addr, &in6->sin6_addr, 16);
-		a->port = ntohs(in6->sin6_port);
-	}
-}
-
-static void
 hand_over(struct front *f, enum listener_id id, int fd, const struct sockaddr_storage *ss)
 {
 	struct local_adopt a = { .kind = &client_kind, .fd = fd, .refuse = is_one_too_many(f),
@@ -91,7 +71,12 @@ hand_over(struct front *f, enum listener_id id, int fd, const struct sockaddr_st
 	/* A WebSocket may turn out to carry MQTT, and connections do not move between workers. */
 	if (id == LISTENER_MQTT || (id == LISTENER_WEBSOCKET && f->settings->o.mqtt_port != 0))
 		to = MQTT_WORKER;
-	fill_address(&a, ss);
+	local_adopt_address(&a, (const struct sockaddr *)ss);
+	if (id == LISTENER_ROUTE) { /* not counted among the connections */
+		if (!local_say(&f->threads[ROUTE_WORKER].link, LOCAL_ADOPT, &a, sizeof(a)))
+			close(fd);
+		return;
+	}
 	atomic_fetch_add_explicit(&f->shared->pub[to].conns, 1, memory_order_relaxed);
 	if (!local_say(&f->threads[to].link, LOCAL_ADOPT, &a, sizeof(a))) {
 		atomic_fetch_sub(&f->shared->pub[to].conns, 1);

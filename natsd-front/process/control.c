@@ -300,6 +300,9 @@ said(struct front *f, unsigned worker, const struct ring_rec *rec)
 		memcpy(&fault, rec->data, sizeof(fault));
 		on_fault(f, &fault);
 		return;
+	case LOCAL_URLS:
+		front_tell_all(f, LOCAL_URLS, NULL, 0);
+		return;
 	case LOCAL_SYNCED:
 		memcpy(&st, rec->data, sizeof(st));
 		on_synced(f, st.role);

@@ -15,6 +15,7 @@
 #include "natsd-front/loop/turn.h"
 #include "natsd-front/process/front.h"
 #include "natsd-front/loop/gather.h"
+#include "natsd-front/route/cluster.h"
 #include "natsd-front/worker/helpers.h"
 #include "natsd-front/monitor/monitor.h"
 #include "natsd-front/monitor/press.h"
@@ -315,6 +316,9 @@ front_make(struct front *f, struct err *e)
 		return (-1);
 	if (n > 1 && o->gather)
 		make_gather(f);
+	if (o->cluster_port != 0 &&
+	    (f->shared->cluster = cluster_new(f->threads[ROUTE_WORKER].worker, e)) == NULL)
+		return (-1);
 	front_tell_peers(f);
 	return (make_monitor(f, e));
 }
@@ -410,6 +414,8 @@ front_free(struct front *f)
 	free_event(f->ctl_event);
 	if (f->base != NULL)
 		event_base_free(f->base);
+	if (f->shared != NULL)
+		cluster_free(f->shared->cluster);
 	if (f->threads != NULL && f->threads[0].worker != NULL)
 		gather_free(f->threads[0].worker->gather);
 	for (i = 0; f->shared != NULL && i < f->shared->nworkers; i++) {

@@ -61,9 +61,9 @@ request_is_for(const struct request_options *r, const struct options *o)
 	struct json_value tag;
 	size_t at = 0;
 
-	/* There is no cluster that could have a name. */
 	if (!names(&r->server_name, name, r->exact_match) ||
-	    !names(&r->host, o->host, r->exact_match) || r->cluster.n != 0 ||
+	    !names(&r->host, o->host, r->exact_match) ||
+	    !names(&r->cluster, o->cluster_name, r->exact_match) ||
 	    !names(&r->domain, o->js_domain, true))
 		return (false);
 	while (r->tags.kind == JSON_ARRAY && json_in_next(&r->tags, &at, &tag))

@@ -156,14 +156,17 @@ request_take(struct delivery *d, struct sub *sub)
 	const struct conn *asker = d->publisher;
 	const struct service *s = service_at((unsigned)sub->role_sid);
 	char subject[SUBJECT_MAX];
+	bool routed = m->source == MSG_FROM_ROUTE;
 	struct str reply = m->reply;
 	struct request *rq;
 
-	if (d->streamed)
+	/* What concerns a client or its own account is answered by the server that it uses. */
+	if (d->streamed || (routed && (s == NULL || s->write != NULL ||
+	    d->account->id != ACCOUNT_SYSTEM || !str_starts(m->subject, STR("$SYS.")))))
 		return (false);
 	if (s == NULL)
 		return (sub->role_sid == REQUEST_SID_CALLOUT ? callout_take(d, sub) : claims_take(d, sub));
-	if (msg_trace_only(m->trace) || asker == NULL)
+	if (msg_trace_only(m->trace) || (asker == NULL && !routed))
 		return (true);
 	if (reply.n == 0 && s->announces)
 		reply = announced(w, subject);
@@ -177,6 +180,7 @@ request_take(struct delivery *d, struct sub *sub)
 		return (true);
 	if (rq != NULL)
 		request_free(rq);
-	conn_log(asker, LOG_LVL_WARN, "no memory for its request, or too many wait");
+	if (asker != NULL)
+		conn_log(asker, LOG_LVL_WARN, "no memory for its request, or too many wait");
 	return (false);
 }

@@ -1,5 +1,6 @@
 #include "config.h"
 
+#include <netinet/in.h>
 #include <string.h>
 
 #include "natsd-front/worker/local.h"
@@ -48,4 +49,24 @@ bool
 link_flush(struct link *l)
 {
 	return (!ring_out_pending(l->to) || ring_out_flush(l->to));
+}
+
+void
+local_adopt_address(struct local_adopt *a, const struct sockaddr *sa)
+{
+	const struct sockaddr_in *in4 = (const struct sockaddr_in *)(const void *)sa;
+	const struct sockaddr_in6 *in6 = (const struct sockaddr_in6 *)(const void *)sa;
+
+	a->family = (uint8_t)sa->sa_family;
+	if (sa->sa_family == AF_INET) {
+		memcpy(a->addr, &in4->sin_addr, 4);
+		a->port = ntohs(in4->sin_port);
+	} else if (sa->sa_family == AF_INET6 && IN6_IS_ADDR_V4MAPPED(&in6->sin6_addr)) {
+		a->family = AF_INET;
+		memcpy(a->addr, in6->sin6_addr.s6_addr + 12, 4);
+		a->port = ntohs(in6->sin6_port);
+	} else if (sa->sa_family == AF_INET6) {
+		memcpy(a->addr, &in6->sin6_addr, 16);
+		a->port = ntohs(in6->sin6_port);
+	}
 }

@@ -46,6 +46,7 @@ enum local_type {
 	LOCAL_STOP,
 	LOCAL_TURNED,
 	LOCAL_SETTINGS_USED,
+	LOCAL_URLS, /* to main, and from there to every worker: connect_urls has changed */
 	LOCAL_PEER_FAULT,
 	LOCAL_SYNCED, /* main passes that of natsd-js on to every worker */
 	LOCAL_STOPPED,
@@ -122,6 +123,10 @@ struct local_adopt { /* a fresh socket; the receiver owns it */
 	bool refuse; /* max_connections: INFO, the error, the end */
 	uint8_t addr[16];
 };
+
+/* local_adopt_address - sets family, addr and port. */
+struct sockaddr;
+void local_adopt_address(struct local_adopt *, const struct sockaddr *);
 
 struct settings;
 struct local_settings {

@@ -19,8 +19,10 @@
 #include "natsd-front/tls/rate.h"
 
 #define SHARED_WORKERS_MAX 256u
+#define ROUTE_WORKER 0u /* owns the routes to other servers */
 
 struct closed_ring;
+struct cluster;
 struct helpers;
 struct interest;
 struct watches;
@@ -54,6 +56,7 @@ struct shared {
 	struct helpers *helpers;
 	struct press *press; /* pages; NULL: in tests, none */
 	struct closed_ring *closed;
+	struct cluster *cluster; /* NULL: no routes */
 	struct replies *replies; /* [nworkers]: of requests between accounts */
 	struct interest *interest; /* of natsd-js and natsd-raft */
 	struct watches *watches;   /* what natsd-js wants to know about subscriptions */

@@ -50,6 +50,9 @@ struct worker_stats { /* written by the worker only */
 	uint64_t total_conns;
 	uint64_t slow_consumers, stalled, stale_conns;
 	uint64_t dropped; /* for lack of memory, or because a list was at its bound */
+	struct {
+		uint64_t in_msgs, in_bytes, out_msgs, out_bytes, slow, stale;
+	} routed; /* the share of routes in the figures above */
 };
 
 struct conn_list {

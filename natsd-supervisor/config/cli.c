@@ -11,6 +11,7 @@
 #include "common/base/num.h"
 #include "common/text/quote.h"
 #include "common/options/tls_options.h"
+#include "natsd-supervisor/config/cluster_rules.h"
 #include "natsd-supervisor/config/tls_tree.h"
 
 enum flag_kind { FLAG_BOOL, FLAG_INT, FLAG_STR };
@@ -28,6 +29,7 @@ enum flag_use {
 	FLAG_VERSION,
 	FLAG_HELP,
 	FLAG_HELP_TLS,
+	FLAG_CLUSTER,
 	FLAG_DEV_ROLES,
 };
 
@@ -78,13 +80,12 @@ static const struct flag flags[] = {
 	{ "tlscert", FLAG_STR, FLAG_TLS, "TLSCert", true },
 	{ "tlskey", FLAG_STR, FLAG_TLS, "TLSKey", true },
 	{ "tlscacert", FLAG_STR, FLAG_TLS, "TLSCaCert", true },
-	{ "cluster", FLAG_STR, FLAG_FEATURE, "clustering", false },
-	{ "cluster_listen", FLAG_STR, FLAG_FEATURE, "clustering", false },
-	{ "cluster_name", FLAG_STR, FLAG_FEATURE, "clustering", false },
-	{ "cluster_advertise", FLAG_STR, FLAG_FEATURE, "clustering", false },
-	{ "routes", FLAG_STR, FLAG_FEATURE, "clustering", false },
-	{ "no_advertise", FLAG_BOOL, FLAG_FEATURE, "clustering", false },
-	{ "connect_retries", FLAG_INT, FLAG_FEATURE, "clustering", false },
+	{ "cluster|cluster_listen", FLAG_STR, FLAG_CLUSTER, "cluster", false },
+	{ "cluster_name", FLAG_STR, FLAG_OPTION, "cluster_name", false },
+	{ "cluster_advertise", FLAG_STR, FLAG_OPTION, "cluster_advertise", false },
+	{ "routes", FLAG_STR, FLAG_CLUSTER, "routes", false },
+	{ "no_advertise", FLAG_BOOL, FLAG_OPTION, "cluster_no_advertise", false },
+	{ "connect_retries", FLAG_INT, FLAG_OPTION, "cluster_connect_retries", false },
 	{ "profile", FLAG_INT, FLAG_FEATURE, "profiling", false },
 };
 
@@ -220,6 +221,7 @@ take_switches(struct cli *c)
 		case FLAG_OPTION:
 		case FLAG_TRACING:
 		case FLAG_AUTH:
+		case FLAG_CLUSTER:
 		case FLAG_TLS:
 		case FLAG_FEATURE:
 			break;
@@ -359,6 +361,9 @@ cli_apply(const struct cli *c, struct options *o, bool reload, struct err *e)
 		if (flags[i].use == FLAG_TRACING)
 			apply_tracing(&flags[i], v, o);
 		if (flags[i].use == FLAG_AUTH && apply_auth(&flags[i], v, o, reload, e) != 0)
+			return (-1);
+		if (flags[i].use == FLAG_CLUSTER &&
+		    cluster_apply_flag(o, flags[i].what, v->string, e) != 0)
 			return (-1);
 		if (flags[i].use == FLAG_OPTION && apply_option(&flags[i], v, o, e) != 0)
 			return (-1);

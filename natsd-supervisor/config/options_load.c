@@ -8,6 +8,7 @@
 #include "common/options/access.h"
 #include "common/text/duration.h"
 #include "natsd-supervisor/config/access_resolve.h"
+#include "natsd-supervisor/config/cluster_rules.h"
 #include "natsd-supervisor/config/features.h"
 #include "natsd-supervisor/config/jetstream_rules.h"
 #include "natsd-supervisor/config/options_tree.h"
@@ -59,6 +60,9 @@ default_hosts(struct options *o, struct err *e)
 		return (-1);
 	if (o->mqtt_host[0] == '\0' &&
 	    option_set_string(o, options_row("mqtt_host"), str_of(host->string), e) != 0)
+		return (-1);
+	if (o->cluster_host[0] == '\0' &&
+	    option_set_string(o, options_row("cluster_host"), str_of(host->string), e) != 0)
 		return (-1);
 	if (o->http_host[0] == '\0' && option_set_string(o, http, str_of(o->host), e) != 0)
 		return (-1);
@@ -168,7 +172,7 @@ options_check(const struct options *o, struct err *e)
 	if ((o->ring_bytes & (o->ring_bytes - 1)) != 0)
 		return (err_set(e, "natsd.ring_bytes (%lld) is not a power of two",
 		    (long long)o->ring_bytes));
-	return (0);
+	return (cluster_check(o, e));
 }
 
 int

@@ -12,6 +12,7 @@
 #include "common/base/num.h"
 #include "common/text/quote.h"
 #include "natsd-supervisor/config/access_tree.h"
+#include "natsd-supervisor/config/cluster_rules.h"
 #include "natsd-supervisor/config/jetstream_tree.h"
 #include "natsd-supervisor/config/loader.h"
 #include "natsd-supervisor/config/tls_tree.h"
@@ -468,6 +469,9 @@ static const struct special specials[] = {
 	{ "js_info_queue_limit", jetstream_set_count },
 	{ "js_duplicate_window", jetstream_set_duration },
 	{ "js_max_batch_timeout", jetstream_set_duration },
+	{ "cluster_routes", cluster_set_routes },
+	{ "cluster_compression", cluster_set_compression },
+	{ "cluster_auth_timeout", set_auth_timeout },
 	{ "ws_allowed_origins", websocket_set_origins },
 	{ "ws_handshake_timeout", websocket_set_timeout },
 	{ "ws_auth_timeout", set_auth_timeout },
@@ -626,6 +630,19 @@ static const struct unbuilt jetstream_unbuilts[] = {
 	{ NULL, NULL },
 };
 
+static const struct unbuilt cluster_unbuilts[] = {
+	{ "permissions", "permissions on routes" },
+	{ "accounts", "dedicated routes" },
+	{ "write_deadline", "write settings for routes alone" },
+	{ "write_timeout", "write settings for routes alone" },
+	{ NULL, NULL },
+};
+
+static const struct block cluster_auth_block = { .prefix = "cluster.authorization.",
+	.key = "authorization", .name = "authorization", .unbuilt = cluster_unbuilts };
+static const struct block cluster_block = { .prefix = "cluster.", .name = "cluster",
+	.inner = &cluster_auth_block, .unbuilt = cluster_unbuilts,
+	.listen = { "listen", "cluster_host", "cluster_port" }, .listener = LISTENER_ROUTE };
 static const struct block natsd_block = { .prefix = "natsd." };
 static const struct block batch_block = { .prefix = "jetstream.limits.batch.", .key = "batch",
 	.name = "batch limits" };
@@ -746,6 +763,8 @@ root_item(struct loader *l, struct access_tree *access, const struct conf_item *
 		return;
 	if (loader_key(item->key, "tls"))
 		set_tls(l, LISTENER_CLIENT, item->value);
+	else if (loader_key(item->key, "cluster"))
+		set_listener_block(l, &cluster_block, item->value);
 	else if (loader_key(item->key, "websocket|ws"))
 		set_listener_block(l, &websocket_block, item->value);
 	else if (loader_key(item->key, "mqtt"))

@@ -384,6 +384,8 @@ check_row(const struct option_row *r, const struct options *old, const struct op
 			return (jetstream_check_reload(old, next, e));
 		if (strcmp(r->name, "Websocket") == 0)
 			return (check_listener(r, LISTENER_WEBSOCKET, old, next, e));
+		if (strcmp(r->name, "Cluster") == 0)
+			return (check_listener(r, LISTENER_ROUTE, old, next, e));
 		if (strcmp(r->name, "MQTT") == 0)
 			return (check_listener(r, LISTENER_MQTT, old, next, e));
 		break;

@@ -43,6 +43,7 @@ SYSTEM_TESTS = \
 	tests/system/mappings.py \
 	tests/system/edges.py \
 	tests/system/order.py \
+	tests/system/routes.py \
 	tests/system/core.py \
 	tests/system/process.py \
 	tests/system/slow.py \

@@ -272,7 +272,7 @@ def port_in_use(server):
 
 @test(server=False, natsd_only=True)
 def not_built_yet_is_refused():
-	for text in ("cluster { port: -1 }\n", "leafnodes { port: -1 }\n",
+	for text in ("gateway { port: -1 }\n", "leafnodes { port: -1 }\n",
 	             "gateway { name: a, port: -1 }\n"):
 		path = written("port: -1\n" + text)
 		try:
@@ -281,7 +281,7 @@ def not_built_yet_is_refused():
 			os.unlink(path)
 		equal(out.returncode, 1, text)
 		true(text.split()[0].strip(":") in out.stderr, out.stderr)
-	for flags in (("--cluster", "nats://127.0.0.1:-1"), ("--tls",)):
+	for flags in (("--profile", "6060"), ("--tls",)):
 		out = run("-a", "127.0.0.1", "-p", "-1", *flags)
 		equal(out.returncode, 1, flags)
 

@@ -5,6 +5,7 @@
 
 #include "natsd-front/monitor/page/js_report.h"
 #include "natsd-front/monitor/page/page.h"
+#include "natsd-front/route/cluster.h"
 
 static void
 flow(struct json_out *j, const char *key, uint64_t msgs, uint64_t bytes)
@@ -17,14 +18,14 @@ flow(struct json_out *j, const char *key, uint64_t msgs, uint64_t bytes)
 }
 
 static void
-kinds_oe(struct json_out *j, const char *key, uint64_t clients)
+kinds_oe(struct json_out *j, const char *key, uint64_t all, uint64_t routes)
 {
-	if (clients == 0)
+	if (all == 0)
 		return;
 	json_key(j, key);
 	json_object_begin(j);
-	json_ku64(j, "clients", clients);
-	json_ku64(j, "routes", 0);
+	json_ku64(j, "clients", all - routes);
+	json_ku64(j, "routes", routes);
 	json_ku64(j, "gateways", 0);
 	json_ku64(j, "leafs", 0);
 	json_object_end(j);
@@ -45,6 +46,27 @@ accounts(struct json_out *j, const struct facts *f)
 	json_ku64(j, "subscriptions", subs);
 }
 
+static void
+route_stats(struct json_out *j, const struct facts *f)
+{
+	if (facts_routes(f) == 0)
+		return;
+	json_key(j, "routes");
+	json_array_begin(j);
+	for (uint32_t i = 0; i < facts_routes(f); i++) {
+		const struct route_report *r = &f->workers->parts[ROUTE_WORKER].routes[i];
+
+		json_object_begin(j);
+		json_ku64(j, "rid", r->rid);
+		json_kstr_oe(j, "name", str_of(r->name));
+		flow(j, "sent", r->out_msgs, r->out_bytes);
+		flow(j, "received", r->in_msgs, r->in_bytes);
+		json_ku64(j, "pending", r->pending);
+		json_object_end(j);
+	}
+	json_array_end(j);
+}
+
 static int
 statsz_build(struct page_call *call, const struct facts *f, struct buf *out)
 {
@@ -62,15 +84,17 @@ statsz_build(struct page_call *call, const struct facts *f, struct buf *out)
 	json_ku64(&j, "total_connections", c.total_conns);
 	accounts(&j, f);
 	flow(&j, "sent", c.out_msgs, c.out_bytes);
-	flow(&j, "sent_to_clients", c.out_msgs, c.out_bytes);
+	flow(&j, "sent_to_clients", c.out_msgs - c.routed.out_msgs, c.out_bytes - c.routed.out_bytes);
 	flow(&j, "received", c.in_msgs, c.in_bytes);
-	flow(&j, "received_from_clients", c.in_msgs, c.in_bytes);
+	flow(&j, "received_from_clients", c.in_msgs - c.routed.in_msgs,
+	    c.in_bytes - c.routed.in_bytes);
 	json_ku64(&j, "slow_consumers", c.slow_consumers);
-	kinds_oe(&j, "slow_consumer_stats", c.slow_consumers);
+	kinds_oe(&j, "slow_consumer_stats", c.slow_consumers, c.routed.slow);
 	json_ku64_oe(&j, "stale_connections", c.stale_conns);
-	kinds_oe(&j, "stale_connection_stats", c.stale_conns);
+	kinds_oe(&j, "stale_connection_stats", c.stale_conns, c.routed.stale);
 	json_ku64_oe(&j, "stalled_clients", c.stalled);
-	json_ku64(&j, "active_servers", 1);
+	route_stats(&j, f);
+	json_ku64(&j, "active_servers", 1 + facts_routes(f));
 	if (f->o->jetstream)
 		js_write_summary(&j, f, false);
 	json_ku64(&j, "gomaxprocs", f->threads);

@@ -4,6 +4,7 @@
 #include "config.h"
 
 #include "natsd-front/monitor/page/page.h"
+#include "natsd-front/route/cluster.h"
 
 static int
 routez_parse(struct page_call *call)
@@ -13,7 +14,45 @@ routez_parse(struct page_call *call)
 	return (page_parse_subs(&call->params, &subs, &detail));
 }
 
-/* A server without a cluster has none. */
+static void
+routez_needs(const struct page_call *call, struct facts_needs *needs)
+{
+	(void)call;
+	needs->workers = true;
+	needs->what = SNAPSHOT_COUNTERS;
+}
+
+static void
+route_json(struct json_out *j, const struct route_report *r, struct wall now)
+{
+	char text[PAGE_TIME_MAX];
+
+	json_object_begin(j);
+	json_ku64(j, "rid", r->rid);
+	json_kstr(j, "remote_id", str_of(r->id));
+	json_kstr(j, "remote_name", str_of(r->name));
+	json_kbool(j, "did_solicit", r->solicited);
+	json_kbool(j, "is_configured", r->configured);
+	json_kstr(j, "ip", str_of(r->ip));
+	json_ku64(j, "port", r->port);
+	json_ktime(j, "start", (struct wall){ r->start_wall_ns }, false);
+	json_ktime(j, "last_activity", (struct wall){ r->last_wall_ns }, false);
+	page_rtt(text, r->rtt_ns);
+	json_kstr_oe(j, "rtt", str_of(text));
+	page_uptime(text, now.ns - r->start_wall_ns);
+	json_kstr(j, "uptime", str_of(text));
+	page_uptime(text, now.ns - r->last_wall_ns);
+	json_kstr(j, "idle", str_of(text));
+	json_ku64(j, "pending_size", r->pending);
+	json_ku64(j, "in_msgs", r->in_msgs);
+	json_ku64(j, "out_msgs", r->out_msgs);
+	json_ku64(j, "in_bytes", r->in_bytes);
+	json_ku64(j, "out_bytes", r->out_bytes);
+	json_ku64(j, "subscriptions", r->subs);
+	json_kstr(j, "compression", STR("off"));
+	json_object_end(j);
+}
+
 static int
 routez_build(struct page_call *call, const struct facts *f, struct buf *out)
 {
@@ -25,9 +64,11 @@ routez_build(struct page_call *call, const struct facts *f, struct buf *out)
 	json_kstr(&j, "server_id", str_of(o->server_id));
 	json_kstr(&j, "server_name", str_of(o->server_name[0] != '\0' ? o->server_name : o->server_id));
 	json_ktime(&j, "now", f->now, false);
-	json_ku64(&j, "num_routes", 0);
+	json_ku64(&j, "num_routes", facts_routes(f));
 	json_key(&j, "routes");
 	json_array_begin(&j);
+	for (uint32_t i = 0; i < facts_routes(f); i++)
+		route_json(&j, &f->workers->parts[ROUTE_WORKER].routes[i], f->now);
 	json_array_end(&j);
 	page_natsd(&j, call, f);
 	json_object_end(&j);
@@ -38,5 +79,6 @@ const struct page page_routez = {
 	.path = "/routez",
 	.counter = FACTS_ROUTEZ,
 	.parse = routez_parse,
+	.needs = routez_needs,
 	.build = routez_build,
 };

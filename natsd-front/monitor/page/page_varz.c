@@ -156,6 +156,21 @@ policy_text(int64_t policy)
 }
 
 static void
+cluster(struct json_out *j, const struct options *o)
+{
+	json_key(j, "cluster");
+	json_object_begin(j);
+	json_kstr_oe(j, "name", str_of(o->cluster_name));
+	if (o->cluster_port != 0) {
+		json_kstr(j, "addr", str_of(o->cluster_host));
+		json_ki64(j, "cluster_port", o->cluster_port);
+		json_knum(j, "auth_timeout", (double)o->cluster_auth_timeout / NS_PER_S);
+		json_ki64(j, "pool_size", -1);
+	}
+	json_object_end(j);
+}
+
+static void
 limits(struct json_out *j, const struct facts *f)
 {
 	const struct options *o = f->o;
@@ -173,7 +188,7 @@ limits(struct json_out *j, const struct facts *f)
 	json_ki64_oe(j, "max_connect_line", o->max_connect_line);
 	json_ki64(j, "max_payload", o->max_payload);
 	json_ki64(j, "max_pending", o->max_pending);
-	empty(j, "cluster");
+	cluster(j, o);
 	empty(j, "gateway");
 	empty(j, "leaf");
 	mqtt(j, o);
@@ -200,21 +215,21 @@ process(struct json_out *j, const struct facts *f)
 }
 
 static void
-traffic(struct json_out *j, uint64_t conns, const struct worker_stats *c)
+traffic(struct json_out *j, const struct facts *f, const struct worker_stats *c)
 {
-	json_ku64(j, "connections", conns);
+	json_ku64(j, "connections", facts_conns(f));
 	json_ku64(j, "total_connections", c->total_conns);
-	json_ku64(j, "routes", 0);
-	json_ku64(j, "remotes", 0);
+	json_ku64(j, "routes", facts_routes(f));
+	json_ku64(j, "remotes", facts_routes(f));
 	json_ku64(j, "leafnodes", 0);
 	json_ku64(j, "in_msgs", c->in_msgs);
 	json_ku64(j, "in_bytes", c->in_bytes);
-	json_ku64(j, "in_client_msgs", c->in_msgs);
-	json_ku64(j, "in_client_bytes", c->in_bytes);
+	json_ku64(j, "in_client_msgs", c->in_msgs - c->routed.in_msgs);
+	json_ku64(j, "in_client_bytes", c->in_bytes - c->routed.in_bytes);
 	json_ku64(j, "out_msgs", c->out_msgs);
 	json_ku64(j, "out_bytes", c->out_bytes);
-	json_ku64(j, "out_client_msgs", c->out_msgs);
-	json_ku64(j, "out_client_bytes", c->out_bytes);
+	json_ku64(j, "out_client_msgs", c->out_msgs - c->routed.out_msgs);
+	json_ku64(j, "out_client_bytes", c->out_bytes - c->routed.out_bytes);
 	json_ku64(j, "slow_consumers", c->slow_consumers);
 	json_ku64(j, "stale_connections", c->stale_conns);
 	json_ku64(j, "stalled_clients", c->stalled);
@@ -238,12 +253,12 @@ requests(struct json_out *j, const struct facts *f)
 }
 
 static void
-kinds(struct json_out *j, const char *key, uint64_t clients)
+kinds(struct json_out *j, const char *key, uint64_t all, uint64_t routes)
 {
 	json_key(j, key);
 	json_object_begin(j);
-	json_ku64(j, "clients", clients);
-	json_ku64(j, "routes", 0);
+	json_ku64(j, "clients", all - routes);
+	json_ku64(j, "routes", routes);
 	json_ku64(j, "gateways", 0);
 	json_ku64(j, "leafs", 0);
 	json_object_end(j);
@@ -309,12 +324,12 @@ varz_build(struct page_call *call, const struct facts *f, struct buf *out)
 	identity(&j, f);
 	limits(&j, f);
 	process(&j, f);
-	traffic(&j, facts_conns(f), &c);
+	traffic(&j, f, &c);
 	json_ku64(&j, "subscriptions", subscriptions(f));
 	requests(&j, f);
 	configuration(&j, f);
-	kinds(&j, "slow_consumer_stats", c.slow_consumers);
-	kinds(&j, "stale_connection_stats", c.stale_conns);
+	kinds(&j, "slow_consumer_stats", c.slow_consumers, c.routed.slow);
+	kinds(&j, "stale_connection_stats", c.stale_conns, c.routed.stale);
 	json_key(&j, "disk_io_wait_stats");
 	json_object_begin(&j);
 	json_ku64(&j, "waiters", 0);

@@ -39,8 +39,7 @@ WRONG = (
 	 "nats-server: server name cannot contain spaces\n"),
 )
 
-UNBUILT = (["--cluster", "nats://127.0.0.1:-1"],
-           ["--routes", "nats://127.0.0.1:1"], ["--profile", "6060"])
+UNBUILT = (["--profile", "6060"],)
 
 
 def run(args, **kw):
