@@ -5,6 +5,7 @@
 
 #include "common/json/json_out.h"
 #include "common/options/tls_options.h"
+#include "natsd-front/client/client.h"
 #include "natsd-front/conn/auth.h"
 #include "natsd-front/auth/auth_table.h"
 #include "natsd-front/client/info.h"
@@ -45,8 +46,8 @@ info_fill_conn(struct json_out *j, const struct conn *c, enum info_kind kind)
 		json_kstr_oe(j, "nonce", auth_nonce(c));
 	json_kstr_oe(j, "cluster", str_of(c->worker->settings->o.cluster_name));
 	json_kstr_oe(j, "domain", str_of(c->worker->settings->o.js_domain));
-	if (c->listener == LISTENER_CLIENT)
-		cluster_write_connect_urls(c->worker->shared->cluster, j, kind != INFO_LAME_DUCK);
+	cluster_write_connect_urls(c->worker->shared->cluster, j, (enum listener_id)c->listener,
+	    kind != INFO_LAME_DUCK);
 	if (kind == INFO_LAME_DUCK)
 		json_kbool(j, "ldm", true);
 	if (kind == INFO_CONNECTED) {
@@ -90,6 +91,6 @@ info_send(struct conn *c, enum info_kind kind)
 void
 info_send_update(struct conn *c)
 {
-	if (c->listener == LISTENER_CLIENT && info_takes_lame(c))
+	if (c->kind == &client_kind && info_takes_lame(c))
 		info_send(c, INFO_UPDATE);
 }

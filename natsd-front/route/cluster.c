@@ -141,7 +141,7 @@ cluster_new(struct worker *w, struct err *e)
 		return (NULL);
 	}
 	cl->w = w;
-	cl->interfaces = cl->own_urls = cl->all_urls = BUF_INIT(ROUTE_URLS_MAX);
+	cl->interfaces = BUF_INIT(ROUTE_URLS_MAX);
 	pthread_mutex_init(&cl->urls_lock, NULL);
 	cl->announce_event =
 	    event_new(w->base, cl->announced.bell.wait, EV_READ | EV_PERSIST, on_bell, cl);
@@ -169,8 +169,8 @@ cluster_free(struct cluster *cl)
 	announced_free(&cl->announced);
 	id_table_free(&cl->accounts);
 	buf_free(&cl->interfaces);
-	buf_free(&cl->own_urls);
-	buf_free(&cl->all_urls);
+	for (unsigned i = 0; i < ROUTE_URL_KINDS; i++)
+		buf_free(&cl->urls[i]);
 	pthread_mutex_destroy(&cl->urls_lock);
 	free(cl);
 }

@@ -33,7 +33,8 @@ void cluster_free(struct cluster *);
 /* Any worker.  cluster_subscribe returns false when there is no memory. */
 bool cluster_subscribe(struct cluster *, struct sub *);
 void cluster_unsubscribe(struct cluster *, const struct sub *);
-void cluster_write_connect_urls(struct cluster *, struct json_out *, bool with_own);
+void cluster_write_connect_urls(struct cluster *, struct json_out *, enum listener_id,
+    bool with_own);
 
 /* cluster_of - NULL unless this worker owns the routes.  The functions below need the result. */
 struct cluster *cluster_of(const struct worker *);

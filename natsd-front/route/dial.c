@@ -101,6 +101,16 @@ failed(struct dial *d, const char *why)
 }
 
 static void
+failed_with(struct dial *d, int error)
+{
+	struct err e;
+
+	errno = error;
+	err_sys(&e, "connect");
+	failed(d, e.text);
+}
+
+static void
 on_connected(evutil_socket_t fd, short what, void *arg)
 {
 	struct dial *d = arg;
@@ -115,7 +125,7 @@ on_connected(evutil_socket_t fd, short what, void *arg)
 		dial_free(d);
 	} else if (error != 0) {
 		close(fd);
-		failed(d, strerror(error));
+		failed_with(d, error);
 	} else if ((d->route = route_new(d->cluster, &d->socket)) == NULL) {
 		retry(d);
 	} else {
@@ -134,7 +144,7 @@ connect_to(struct dial *d, const struct evutil_addrinfo *to)
 	int fd = socket(to->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
 
 	if (fd < 0 || (connect(fd, to->ai_addr, to->ai_addrlen) != 0 && errno != EINPROGRESS)) {
-		failed(d, strerror(errno));
+		failed_with(d, errno);
 		if (fd >= 0)
 			close(fd);
 		return;

@@ -14,7 +14,7 @@
 struct greeting { /* what is used of either object */
 	struct str server_id, server_name, cluster, host, ip, route_account;
 	struct str user, pass, lang, gateway;
-	struct json_strs connect_urls;
+	struct json_strs connect_urls, ws_connect_urls;
 	int64_t port;
 	bool headers, auth_required, ldm;
 };
@@ -26,6 +26,7 @@ static const struct json_field fields[] = {
 	FIELD(ip, STR), FIELD(route_account, STR), FIELD(user, STR), FIELD(pass, STR),
 	FIELD(lang, STR), FIELD(gateway, STR), FIELD(connect_urls, STRS), FIELD(port, INT),
 	FIELD(headers, BOOL), FIELD(auth_required, BOOL), FIELD(ldm, BOOL),
+	FIELD(ws_connect_urls, STRS),
 };
 static const struct json_record record = JSON_RECORD("Info", fields);
 
@@ -119,7 +120,7 @@ route_send_info(struct route *r)
 	json_kbool(j, "headers", !o->no_header_support);
 	json_kbool_oe(j, "auth_required", o->cluster_user[0] != '\0');
 	json_ki64(j, "max_payload", o->max_payload);
-	urls_write(j, buf_str(&r->cluster->own_urls));
+	urls_write_own(r->cluster, j);
 	json_kbool_oe(j, "ldm", r->cluster->lame);
 	json_kstr(j, "compression", STR("off"));
 	line_send(&l, r, "INFO");
@@ -185,9 +186,13 @@ take_connect(struct route *r, const struct greeting *g)
 static void
 take_urls(struct route *r, const struct greeting *g)
 {
-	r->urls.len = 0;
-	for (unsigned i = 0; !g->ldm && i < g->connect_urls.n; i++)
-		(void)buf_addf(&r->urls, STR_FMT "\n", STR_ARG(g->connect_urls.list[i]));
+	const struct json_strs *told[ROUTE_URL_KINDS] = { &g->connect_urls, &g->ws_connect_urls };
+
+	for (unsigned k = 0; k < ROUTE_URL_KINDS; k++) {
+		r->urls[k].len = 0;
+		for (unsigned i = 0; !g->ldm && i < told[k]->n; i++)
+			(void)buf_addf(&r->urls[k], STR_FMT "\n", STR_ARG(told[k]->list[i]));
+	}
 	urls_update(r->cluster);
 }
 

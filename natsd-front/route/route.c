@@ -191,7 +191,8 @@ end(struct conn *c)
 		urls_update(r->cluster);
 	}
 	dials_route_ended(r);
-	buf_free(&r->urls);
+	for (unsigned i = 0; i < ROUTE_URL_KINDS; i++)
+		buf_free(&r->urls[i]);
 	free(r);
 	c->route = NULL;
 }
@@ -223,7 +224,8 @@ route_new(struct cluster *cl, const struct local_adopt *socket)
 		free(r);
 		return (NULL);
 	}
-	*r = (struct route){ .cluster = cl, .conn = c, .urls = BUF_INIT(ROUTE_URLS_MAX) };
+	*r = (struct route){ .cluster = cl, .conn = c,
+		.urls = { BUF_INIT(ROUTE_URLS_MAX), BUF_INIT(ROUTE_URLS_MAX) } };
 	cluster_link(&cl->opening, r);
 	c->route = r;
 	c->parser.connect_only = true;

@@ -13,6 +13,7 @@
 
 #define ROUTE_URLS_MAX 8192 /* bytes of the client URLs of one server, and of all together */
 #define ROUTE_ADDRESS_MAX (SERVER_URL_PART_MAX + 16)
+#define ROUTE_URL_KINDS (LISTENER_WEBSOCKET + 1u) /* the listeners whose clients get URLs */
 
 struct dial;
 struct evdns_base;
@@ -23,7 +24,7 @@ struct route {
 	struct conn *conn;
 	struct dial *dial;  /* NULL: it was accepted */
 	struct sub *outlet; /* in no trie: messages for the other server are delivered to it */
-	struct buf urls;    /* for clients, each followed by a line feed */
+	struct buf urls[ROUTE_URL_KINDS]; /* for clients, each followed by a line feed */
 	char id[ROUTE_ID_MAX], name[ROUTE_NAME_MAX];
 };
 
@@ -38,11 +39,10 @@ struct cluster {
 	struct account *last_account;
 	uint64_t last_rid;
 	bool lame;
-	struct buf interfaces; /* client URLs of a server that listens on all addresses */
-	struct buf own_urls;
-	pthread_mutex_t urls_lock;
-	struct buf all_urls; /* read by every worker */
-	size_t own_bytes;    /* at its beginning */
+	struct buf interfaces; /* the addresses of this machine */
+	pthread_mutex_t urls_lock; /* other workers read the next two */
+	struct buf urls[ROUTE_URL_KINDS];
+	size_t own_bytes[ROUTE_URL_KINDS]; /* of this server's URLs, which come first */
 };
 
 /* ---- cluster.c ---- */
@@ -86,9 +86,9 @@ bool dials_reach(const struct cluster *, const struct route *, bool configured_o
 /* ---- urls.c ---- */
 
 const char *route_address(char out[ROUTE_ADDRESS_MAX], struct str host, int64_t port);
-void urls_write(struct json_out *, struct str list);
+void urls_write_own(const struct cluster *, struct json_out *);
 void urls_find_interfaces(struct cluster *);
-bool urls_collect(struct cluster *); /* true: the list has changed */
+bool urls_collect(struct cluster *); /* true: a list has changed */
 void urls_update(struct cluster *);  /* and clients are told */
 
 #endif

@@ -180,6 +180,10 @@ route_write_msg(struct delivery *d, struct sub *outlet)
 	bool shared = size >= MSG_SHARE_MIN && delivery_share(d);
 	char *start, *p;
 
+	if (line_max > c->parser.line_max) { /* the other server would close the route */
+		conn_log_seldom(c, LOG_LVL_WARN, "Dropped a message whose subject is too long");
+		return (-1);
+	}
 	if (atomic_load_explicit(&cl->announced.changed, memory_order_acquire))
 		cluster_announce(cl, NULL);
 	if ((start = (char *)conn_room(c, line_max + (shared ? 0 : size + 2))) == NULL)

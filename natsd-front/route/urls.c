@@ -5,6 +5,7 @@
 #include <ifaddrs.h>
 #include <stdio.h>
 
+#include "common/text/address.h"
 #include "natsd-front/route/route.h"
 
 const char *
@@ -49,44 +50,55 @@ reachable_host(const struct sockaddr *sa, char out[CONN_IP_MAX])
 void
 urls_find_interfaces(struct cluster *cl)
 {
-	char host[CONN_IP_MAX], url[ROUTE_ADDRESS_MAX];
+	char host[CONN_IP_MAX];
 	struct ifaddrs *all;
 
 	if (getifaddrs(&all) != 0)
 		return;
 	for (const struct ifaddrs *i = all; i != NULL; i = i->ifa_next)
 		if (reachable_host(i->ifa_addr, host))
-			add_once(&cl->interfaces,
-			    str_of(route_address(url, str_of(host), cl->w->settings->o.bound_port)));
+			add_once(&cl->interfaces, str_of(host));
 	freeifaddrs(all);
+}
+
+static void
+add_own(const struct cluster *cl, enum listener_id id, struct buf *list)
+{
+	const struct settings *s = cl->w->settings;
+	struct str hosts = str_of(s->listeners[id].info_host);
+	int64_t port = s->listeners[id].info_port;
+	char url[ROUTE_ADDRESS_MAX];
+
+	if (port == 0)
+		return;
+	if (id == LISTENER_WEBSOCKET && s->o.ws_advertise[0] != '\0')
+		(void)address_told(str_of(s->o.ws_advertise), port, &hosts, &port, NULL);
+	if (str_eq(hosts, STR("0.0.0.0")) || str_eq(hosts, STR("::")))
+		hosts = buf_str(&cl->interfaces);
+	while (hosts.n > 0)
+		add_once(list, str_of(route_address(url, str_cut(&hosts, '\n'), port)));
 }
 
 bool
 urls_collect(struct cluster *cl)
 {
-	const struct listener_settings *l = &cl->w->settings->listeners[LISTENER_CLIENT];
-	struct buf all = BUF_INIT(ROUTE_URLS_MAX), old = cl->all_urls;
-	char url[ROUTE_ADDRESS_MAX];
-	size_t own_bytes;
-	bool changed;
+	bool changed = false;
 
 	if (cl->w->settings->o.cluster_no_advertise)
 		return (false);
-	cl->own_urls.len = 0;
-	if (strcmp(l->info_host, "0.0.0.0") == 0 || strcmp(l->info_host, "::") == 0)
-		add_all(&cl->own_urls, &cl->interfaces);
-	else
-		add_once(&cl->own_urls, str_of(route_address(url, str_of(l->info_host), l->info_port)));
-	add_all(&all, &cl->own_urls);
-	own_bytes = all.len;
-	for (const struct route *r = cl->registered; r != NULL; r = r->next)
-		add_all(&all, &r->urls);
-	changed = !str_eq(buf_str(&all), buf_str(&old));
 	pthread_mutex_lock(&cl->urls_lock);
-	cl->all_urls = all;
-	cl->own_bytes = own_bytes;
+	for (enum listener_id id = 0; id < ROUTE_URL_KINDS; id++) {
+		struct buf all = BUF_INIT(ROUTE_URLS_MAX);
+
+		add_own(cl, id, &all);
+		cl->own_bytes[id] = all.len;
+		for (const struct route *r = cl->registered; r != NULL; r = r->next)
+			add_all(&all, &r->urls[id]);
+		changed |= !str_eq(buf_str(&all), buf_str(&cl->urls[id]));
+		buf_free(&cl->urls[id]);
+		cl->urls[id] = all;
+	}
 	pthread_mutex_unlock(&cl->urls_lock);
-	buf_free(&old);
 	return (changed);
 }
 
@@ -99,29 +111,35 @@ urls_update(struct cluster *cl)
 	link_flush(&cl->w->main); /* routes end after the turn has done that */
 }
 
-void
-urls_write(struct json_out *j, struct str list)
+static void
+write_part(struct json_out *j, const char *key, const struct buf *list, size_t from, size_t end)
 {
-	if (list.n == 0)
+	if (from == end)
 		return;
-	json_key(j, "connect_urls");
+	json_key(j, key);
 	json_array_begin(j);
-	while (list.n > 0)
-		json_str(j, str_cut(&list, '\n'));
+	for (struct str rest = { buf_str(list).p + from, end - from }; rest.n > 0;)
+		json_str(j, str_cut(&rest, '\n'));
 	json_array_end(j);
 }
 
 void
-cluster_write_connect_urls(struct cluster *cl, struct json_out *j, bool with_own)
+urls_write_own(const struct cluster *cl, struct json_out *j)
 {
-	struct str list;
+	static const char *const keys[ROUTE_URL_KINDS] = { "connect_urls", "ws_connect_urls" };
 
-	if (cl == NULL)
+	for (unsigned i = 0; i < ROUTE_URL_KINDS; i++)
+		write_part(j, keys[i], &cl->urls[i], 0, cl->own_bytes[i]);
+}
+
+void
+cluster_write_connect_urls(struct cluster *cl, struct json_out *j, enum listener_id id,
+    bool with_own)
+{
+	if (cl == NULL || id >= ROUTE_URL_KINDS)
 		return;
 	pthread_mutex_lock(&cl->urls_lock);
-	list = buf_str(&cl->all_urls);
-	if (!with_own && cl->own_bytes != 0)
-		list = (struct str){ list.p + cl->own_bytes, list.n - cl->own_bytes };
-	urls_write(j, list);
+	write_part(j, "connect_urls", &cl->urls[id], with_own ? 0 : cl->own_bytes[id],
+	    cl->urls[id].len);
 	pthread_mutex_unlock(&cl->urls_lock);
 }

@@ -16,6 +16,7 @@ from collections import Counter
 
 from natsd import Server, Skip, equal, main, seconds, test, true, wait_until
 from wire import HEADERS, Client, parse_msgs
+from wire_ws import WsClient
 
 WORKERS = (1, 8)
 ACCOUNTS = """accounts { A { users: [{user: A, password: p}] }, B { users: [{user: B, password: p}] }
@@ -221,6 +222,25 @@ def garbage_costs_one_route(server):
 	c.send("SUB in 1\r\nPUB svc in 0\r\n\r\nRMSG $G in 0\r\n\r\n")
 	true(b"503" in c.msg().header, "the interest went with the route")
 	c.expect_err("Unknown Protocol Operation")
+
+
+@on_the_wire(workers=(1,))
+def a_client_cannot_break_a_route(server):
+	r, c = peer(server), Client(server, HEADERS)
+	r.send("RS+ $G t.>\r\n")
+	r.flush()
+	for destination in (b"t." + b"x" * 70000, b"t.a b c", b"t.a\tb", b"t.a\nb"):
+		c.hpub("a", b"NATS/1.0\r\nNats-Trace-Dest: %s\r\n\r\n" % destination)
+		c.flush()
+	equal(r.flush(), b"")
+
+
+@on_the_wire(config=ALONE + 'websocket { listen: "127.0.0.1:-1", no_tls: true, advertise: "ws.test:80" }\n',
+             workers=(1,))
+def websocket_urls(server):
+	with peer(server, connect_urls=["127.0.0.1:1"], ws_connect_urls=["127.0.0.1:2"]) as r:
+		equal(r.info["ws_connect_urls"], ["ws.test:80"])
+		equal(WsClient(server).info["connect_urls"], ["ws.test:80", "127.0.0.1:2"])
 
 
 @on_the_wire(config=ALONE + 'write_deadline: "300ms"\nmax_pending: 4MB\n')
