@@ -20,6 +20,7 @@
 
 #define OUTBOX_BYTES ((size_t)4 << 20) /* above this a device has one packet in work at a time */
 #define HEADERS_BEGIN "NATS/1.0\r\nNmqtt-Pub:"
+#define INTERNAL STR("$MQTT.")
 #define STAGED_SUBJECT STR("Nmqtt-Subject")
 
 struct mqtt_ack {
@@ -307,7 +308,15 @@ translate(struct route *r, const struct mqtt_session *s, const struct mqtt_publi
 static bool
 is_permitted(const struct route *r, struct conn *c)
 {
-	return (r->m.subject.n > 0 && client_may_publish(c, r->m.subject, r->m.reply));
+	char subject[QUOTE_TEXT_MAX];
+
+	if (r->m.subject.n == 0 || !client_may_publish(c, r->m.subject, r->m.reply))
+		return (false);
+	if (!str_starts(r->m.subject, INTERNAL) && !str_starts(r->m.reply, INTERNAL))
+		return (true);
+	conn_log_seldom(c, LOG_LVL_ERROR, "Publish Violation - Subject %s: $MQTT is reserved",
+	    quote(r->m.subject, subject));
+	return (false);
 }
 
 /* ---- QoS 2 ---- */
