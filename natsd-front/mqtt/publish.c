@@ -161,9 +161,12 @@ settle(const struct mqtt_call *call, const char *error)
 	send_acks(d);
 }
 
+/* A staged copy goes even if its device has left, or a repeated PUBREL would deliver it again. */
 static void
 on_stored(const struct mqtt_call *call, const struct mqtt_reply *r)
 {
+	if (call->seq != 0 && r->error == NULL && device_of(call) == NULL)
+		mqtt_delete(call->tenant, MQTT_STAGED, call->seq, NULL);
 	settle(call, r->error);
 }
 
@@ -244,6 +247,7 @@ store(const struct route *r, struct str headers)
 	char id[24];
 
 	if (r->staged_seq != 0) {
+		call.seq = r->staged_seq;
 		(void)snprintf(id, sizeof(id), "q2-%" PRIu64, r->staged_seq);
 		headers = headers_of(r, STR("Nats-Msg-Id"), str_of(id));
 	}

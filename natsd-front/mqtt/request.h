@@ -33,7 +33,7 @@ struct mqtt_call {
 	void (*done)(const struct mqtt_call *, const struct mqtt_reply *); /* may be NULL */
 	struct mqtt_session *session; /* its next step waits for this call; may be NULL */
 	struct handle conn;	      /* closed if the call cannot be made */
-	uint64_t tag;
+	uint64_t tag, seq;	      /* for `done` */
 	bool unparsed; /* `done` does not look into a successful reply */
 
 	struct mqtt_tenant *tenant;
