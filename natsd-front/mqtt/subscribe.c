@@ -215,10 +215,11 @@ subscribe(struct mqtt_session *s, size_t item, uint8_t options, uint32_t identif
 	uint32_t consumers = s->consumers;
 	enum mqtt_code code;
 
-	if (MQTT_MAX_QOS(options) == 2 && mqtt_options(s->tenant)->mqtt_downgrade_qos2)
-		options--;
 	if (f == NULL && (f = mqtt_filter_new(s, str_of(s->change->items[item].key))) == NULL)
 		return (MQTT_FAILED);
+	/* A group passes unacknowledged messages to other members, which QoS 2 forbids. */
+	if (MQTT_MAX_QOS(options) == 2 && (f->shared || mqtt_options(s->tenant)->mqtt_downgrade_qos2))
+		options--;
 	code = mqtt_filter_set(f, options, identifier) != 0 ? MQTT_FAILED : mqtt_filter_start(f);
 	if (code == MQTT_OK && s->consumers > consumers)
 		code = check_quota(s);
