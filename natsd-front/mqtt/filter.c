@@ -294,6 +294,8 @@ on_repaired(const struct mqtt_call *call, const struct mqtt_reply *r)
 {
 	if (r->error != NULL && r->code != MQTT_JS_CONSUMER_EXISTS)
 		mqtt_session_fail(call->session, "restoring a consumer", r->error);
+	else if (r->error == NULL && mqtt_json_number(r->json, "num_ack_pending") == 0)
+		mqtt_flights_forget(call->session, mqtt_json_text(r->json, "name"));
 }
 
 void
@@ -311,9 +313,14 @@ mqtt_filters_resume(struct mqtt_session *s)
 {
 	bool starved = listen_to(s, &s->releases, false) != 0;
 	struct mqtt_filter *f;
+	struct mqtt_part *p;
 
-	NAME_LIST_FOREACH(f, &s->filters)
+	NAME_LIST_FOREACH(f, &s->filters) {
 		starved |= mqtt_filter_start(f) == MQTT_FAILED;
+		FOREACH_PART(p, f)
+			if (p->live == NULL)
+				mqtt_flights_disown(p, false);
+	}
 	if (starved)
 		conn_no_memory(s->device->conn, REASON_READ_ERROR, "a subscription");
 }

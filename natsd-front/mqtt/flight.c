@@ -449,6 +449,19 @@ mqtt_flights_disown(struct mqtt_part *p, bool pass_on)
 }
 
 void
+mqtt_flights_forget(struct mqtt_session *s, struct str consumer)
+{
+	struct mqtt_flight *f;
+
+	TAILQ_FOREACH(f, &s->sent, link) {
+		if (f->part != NULL && str_eq(consumer, str_of(f->part->consumer.name))) {
+			mqtt_flights_disown(f->part, false);
+			return;
+		}
+	}
+}
+
+void
 mqtt_flights_clear(struct mqtt_session *s)
 {
 	for_each(s, flight_free);

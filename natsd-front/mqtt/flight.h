@@ -34,4 +34,7 @@ void mqtt_flights_resume(struct mqtt_session *);
 void mqtt_flights_disown(struct mqtt_part *, bool pass_on);
 void mqtt_flights_clear(struct mqtt_session *);
 
+/* mqtt_flights_forget - this consumer has nothing to repeat: it is new, or its messages are gone. */
+void mqtt_flights_forget(struct mqtt_session *, struct str consumer);
+
 #endif
