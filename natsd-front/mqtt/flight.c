@@ -13,6 +13,7 @@
 
 #define ACK STR_NONE
 #define NAK STR("-NAK")
+#define REFETCH_NS (5 * NS_PER_S)
 #define SHORT_ACK_TOKENS 9u /* $JS.ACK.<stream>.<consumer>.<count>.<seq>.<3 more> */
 
 struct mqtt_flight {
@@ -20,7 +21,9 @@ struct mqtt_flight {
 	struct mqtt_part *part; /* NULL: no consumer repeats the message */
 	uint64_t seq;
 	char *ack_subject;	    /* of the message, or once released of the PUBREL; may be NULL */
-	struct mqtt_encoded packet; /* a copy while it waits */
+	struct mqtt_encoded packet; /* a copy while it waits, if memory allows */
+	struct mono refetched;	    /* when it was requested again for lack of a copy; 0: not yet */
+	int64_t expires_ms;
 	uint16_t id;		    /* 0: it waits */
 	uint8_t qos;
 	bool released;
@@ -68,7 +71,7 @@ flight_new(struct mqtt_session *s, struct mqtt_part *p, uint64_t seq, struct str
 	struct mqtt_flight *f = malloc(sizeof(*f));
 
 	if (f != NULL) {
-		*f = (struct mqtt_flight){ .part = p, .seq = seq,
+		*f = (struct mqtt_flight){ .part = p, .seq = seq, .expires_ms = INT64_MAX,
 			.ack_subject = strndup(ack_subject.p, ack_subject.n) };
 		TAILQ_INSERT_TAIL(&s->waiting, f, link);
 		if (f->ack_subject != NULL && (p == NULL || id_table_put(&p->flights, seq, f) == 0))
@@ -139,16 +142,46 @@ launch(struct mqtt_session *s, struct mqtt_flight *f, const struct mqtt_encoded 
 	drop_packet(s, f);
 }
 
+/* False: the message is on its way.  True: it has not come, so it was deleted from the stream;
+ * all flights without a copy are then left to JetStream's next attempt. */
+static bool
+refetch(struct mqtt_session *s, struct mqtt_flight *f)
+{
+	struct mono now = s->tenant->agent.worker->now;
+
+	if (f->refetched.ns == 0) {
+		f->refetched = now;
+		answer(s, str_of(f->ack_subject), NAK);
+	}
+	if (mono_diff_ns(now, f->refetched) < REFETCH_NS)
+		return (false);
+	for (struct mqtt_flight *next; f != NULL; f = next) {
+		next = TAILQ_NEXT(f, link);
+		if (f->packet.data == NULL)
+			flight_free(s, f);
+	}
+	return (true);
+}
+
 void
 mqtt_flights_launch(struct mqtt_session *s)
 {
 	struct mqtt_flight *f;
 
-	while ((f = TAILQ_FIRST(&s->waiting)) != NULL && f->packet.data != NULL && has_room(s))
-		launch(s, f, &f->packet);
+	while ((f = TAILQ_FIRST(&s->waiting)) != NULL && has_room(s)) {
+		if (f->expires_ms < mqtt_now_ms(s->tenant)) {
+			answer(s, str_of(f->ack_subject), ACK);
+			flight_free(s, f);
+		} else if (f->packet.data != NULL) {
+			launch(s, f, &f->packet);
+		} else if (!refetch(s, f)) {
+			break;
+		}
+	}
 }
 
-/* Beyond max_pending bytes a stored message is left to JetStream's next attempt. */
+/* Beyond max_pending bytes a stored message keeps only its place in the queue.  That of a shared
+ * subscription does not, since JetStream may repeat it to another member. */
 static void
 launch_or_keep(struct mqtt_session *s, struct mqtt_flight *f, const struct mqtt_encoded *e)
 {
@@ -158,12 +191,14 @@ launch_or_keep(struct mqtt_session *s, struct mqtt_flight *f, const struct mqtt_
 		launch(s, f, e);
 		return;
 	}
-	if (s->waiting_bytes < s->tenant->agent.worker->settings->max_pending)
+	if (TAILQ_FIRST(&s->waiting) == f ||
+	    s->waiting_bytes < s->tenant->agent.worker->settings->max_pending)
 		copy = malloc(e->size);
 	if (copy == NULL) {
 		if (f->part == NULL)
 			conn_close(s->device->conn, REASON_SLOW_PENDING);
-		flight_free(s, f);
+		if (f->part == NULL || f->part->filter->shared)
+			flight_free(s, f);
 		return;
 	}
 	f->packet = (struct mqtt_encoded){ memcpy(copy, e->data, e->size), e->size, e->id_at };
@@ -255,10 +290,12 @@ send_stored(struct mqtt_part *p, struct mqtt_flight *f, const struct mqtt_messag
 		write_packet(s->device, &e, false);
 		return (false);
 	}
-	if (f != NULL)
+	if (f != NULL && f->id != 0) {
 		transmit(s, f, &e);
-	else if ((f = flight_new(s, p, seq, ack_subject)) != NULL)
+	} else if (f != NULL || (f = flight_new(s, p, seq, ack_subject)) != NULL) {
+		f->expires_ms = mqtt_headers_expiry(m->headers);
 		launch_or_keep(s, f, &e);
+	}
 	return (true);
 }
 
@@ -266,7 +303,7 @@ send_stored(struct mqtt_part *p, struct mqtt_flight *f, const struct mqtt_messag
 static bool
 may_repeat(const struct mqtt_session *s, const struct mqtt_flight *f)
 {
-	return (f->id != 0 && !(f->current && s->device->v5));
+	return (f->id == 0 ? f->packet.data == NULL : !(f->current && s->device->v5));
 }
 
 void
@@ -284,17 +321,19 @@ mqtt_take_stored(void *part, const struct msg *stored)
 	f = id_table_get(&p->flights, seq);
 	if (f != NULL && f->released)
 		answer(s, stored->reply, ACK);
-	if (f != NULL && (f->released || !may_repeat(s, f)))
+	if (f != NULL && (f->released || !may_repeat(s, f))) {
+		mqtt_flights_launch(s);
 		return;
+	}
 	m.subject = (struct str){ m.subject.p + prefix.n, m.subject.n - prefix.n };
 	m.flags = flags_for(p->filter, m.flags);
 	if (attempt > 1 && MQTT_QOS(m.flags) > 0)
 		m.flags |= MQTT_DUP;
-	if (send_stored(p, f, &m, seq, stored->reply))
-		return;
-	answer(s, stored->reply, ACK);
-	if (f != NULL)
-		flight_free(s, f);
+	if (!send_stored(p, f, &m, seq, stored->reply)) {
+		answer(s, stored->reply, ACK);
+		if (f != NULL)
+			flight_free(s, f);
+	}
 	mqtt_flights_launch(s);
 }
 

@@ -160,13 +160,18 @@ mqtt_headers_to_properties(struct str headers, struct str reply, int64_t now_ms,
 	}
 }
 
+int64_t
+mqtt_headers_expiry(struct str headers)
+{
+	int64_t ms;
+
+	return (num_parse_i64(header_get(headers, EXPIRES), 0, INT64_MAX, &ms) == 0 ? ms : INT64_MAX);
+}
+
 bool
 mqtt_headers_expired(struct str headers, int64_t now_ms)
 {
-	int64_t at_ms;
-
-	return (num_parse_i64(header_get(headers, EXPIRES), 0, INT64_MAX, &at_ms) == 0 &&
-	    at_ms < now_ms);
+	return (mqtt_headers_expiry(headers) < now_ms);
 }
 
 /* The value is the QoS, then optionally all flags as a hexadecimal digit. */

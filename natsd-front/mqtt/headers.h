@@ -27,6 +27,7 @@ int mqtt_properties_to_headers(struct str block, int64_t now_ms, struct buf *lin
 void mqtt_headers_to_properties(struct str headers, struct str reply, int64_t now_ms,
     struct wr *out, char *scratch);
 
+int64_t mqtt_headers_expiry(struct str headers); /* Unix milliseconds; INT64_MAX: never */
 bool mqtt_headers_expired(struct str headers, int64_t now_ms);
 
 /* mqtt_headers_flags - the PUBLISH flags in Nmqtt-Pub; 0 for a message of a NATS client. */
