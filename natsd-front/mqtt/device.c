@@ -15,6 +15,7 @@
 #include "natsd-front/mqtt/publish.h"
 #include "natsd-front/mqtt/subscribe.h"
 
+#define HEADERS_ROOM 64 /* of max_payload, for the NATS headers that a plain message gets */
 #define PACKET_OVERHEAD (MQTT_HEAD_MAX + 2 + UINT16_MAX + 2) /* header, topic, identifier */
 
 /* ---- writing ---- */
@@ -66,8 +67,9 @@ write_capabilities(const struct mqtt_device *d, struct wr *out)
 
 	mqtt_property_write_number(out, MQTT_RECEIVE_MAXIMUM, MQTT_WINDOW);
 	mqtt_property_write_number(out, MQTT_ALIAS_MAXIMUM, MQTT_ALIASES);
-	if (c->max_payload > 0)
-		mqtt_property_write_number(out, MQTT_MAXIMUM_PACKET, (uint32_t)c->max_payload);
+	if (c->max_payload > HEADERS_ROOM)
+		mqtt_property_write_number(out, MQTT_MAXIMUM_PACKET,
+		    (uint32_t)(c->max_payload - HEADERS_ROOM));
 	if (c->worker->settings->o.mqtt_reject_qos2)
 		mqtt_property_write_number(out, MQTT_MAXIMUM_QOS, 1);
 	if (d->assigned_id)
