@@ -212,3 +212,8 @@ natsd_front_libfront_a_SOURCES += \
 	natsd-front/resolver/resolver.c natsd-front/resolver/resolver.h \
 	natsd-front/resolver/resolver_priv.h \
 	natsd-front/resolver/store.c
+natsd_front_libfront_a_SOURCES += \
+	natsd-front/ocsp/query.c natsd-front/ocsp/query.h \
+	natsd-front/ocsp/stapler.c natsd-front/ocsp/stapler.h \
+	natsd-front/ocsp/peer_check.c natsd-front/ocsp/peer_check.h \
+	natsd-front/process/ocsp.c

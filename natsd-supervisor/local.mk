@@ -16,6 +16,7 @@ SUPERVISOR_OPTIONS = \
 	natsd-supervisor/config/jetstream_tree.h natsd-supervisor/config/jetstream_tree.c \
 	natsd-supervisor/config/loader.h natsd-supervisor/config/loader.c \
 	natsd-supervisor/config/names.h natsd-supervisor/config/names.c \
+	natsd-supervisor/config/ocsp_tree.h natsd-supervisor/config/ocsp_tree.c \
 	natsd-supervisor/config/operator.h natsd-supervisor/config/operator_rules.c \
 	natsd-supervisor/config/operator_tree.c \
 	natsd-supervisor/config/options_load.h natsd-supervisor/config/options_load.c \

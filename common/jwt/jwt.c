@@ -146,6 +146,17 @@ jwt_decode(struct jwt *t, struct str token, enum jwt_kind kind, struct arena *ar
 	return (jwt_parse(t, token, kind, arena, e) != 0 ? -1 : jwt_verify(t, e));
 }
 
+bool
+jwt_is(struct str token, enum jwt_kind kind)
+{
+	struct arena arena = ARENA_INIT;
+	struct jwt jwt;
+	int rc = jwt_parse(&jwt, token, kind, &arena, NULL);
+
+	arena_free(&arena);
+	return (rc == 0);
+}
+
 int64_t
 jwt_now(void)
 {

@@ -35,6 +35,9 @@ int jwt_parse(struct jwt *, struct str token, enum jwt_kind, struct arena *, str
 int jwt_verify(const struct jwt *, struct err *);
 int jwt_decode(struct jwt *, struct str token, enum jwt_kind, struct arena *, struct err *);
 
+/* jwt_is - whether jwt_parse() accepts it. */
+bool jwt_is(struct str token, enum jwt_kind);
+
 /* jwt_now - seconds since the epoch.  jwt_check_time - 0; -1: expired or not yet valid. */
 int64_t jwt_now(void);
 int jwt_check_time(const struct jwt *, int64_t now, struct err *);

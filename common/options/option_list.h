@@ -178,6 +178,11 @@
 	O(js_api_reply_v2,        BOOL,   "",                                       0,                 0,                1,          FRONT | JS,        RULE, "FeatureFlags", "likewise the reply subjects of API requests") \
 	O(js_raft_delete_range,   BOOL,   "",                                       1,                 0,                1,          FRONT | JS,        RULE, "FeatureFlags", "replicate deletions as ranges") \
 	O(js_snapshot_sources,    BOOL,   "",                                       0,                 0,                1,          FRONT | JS,        RULE, "FeatureFlags", "replicate the state of sources") \
+	O(ocsp,                   INT,    "ocsp",                                   0,                 0,                4,          FRONT,             RULE, "OCSPConfig", "stapling: enum options_staple") \
+	O(ocsp_url,               STR,    "",                                       "",                0,                OPTIONS_URL_MAX, FRONT,             RULE, "OCSPConfig", "responder for staples") \
+	O(ocsp_skew,              DUR,    "",                                       30 * OPTION_NS_S,  0,                300 * OPTION_NS_S, FRONT,             RULE, "OCSPConfig", "tolerance for its clock") \
+	O(ocsp_cache,             BOOL,   "ocsp_cache",                             1,                 0,                1,          FRONT,             LIVE, "OCSPCacheConfig", "keep answers about clients") \
+	O(ocsp_preserve_revoked,  BOOL,   "",                                       0,                 0,                1,          FRONT,             LIVE, "OCSPCacheConfig", "keep revocations beyond their time") \
 	O(front_threads,          INT,    "natsd.front_threads",                    0,                 0,                128,        FRONT,             NO,   "natsd.front_threads", "worker threads of natsd-front")         \
 	O(gather,                 BOOL,   "natsd.gather",                           1,                 0,                1,          FRONT,             NO,   "natsd.gather", "workers share a thread while one is enough")      \
 	O(log_min,                LEVEL,  "natsd.log_min",                          LOG_LVL_INFO,      LOG_LVL_INFO,     LOG_LVL_ERROR, FRONT | JS | RAFT, LIVE, "natsd.log_min", "least level that is logged")                   \
@@ -220,13 +225,11 @@
 	B("maps", "") \
 	B("tls", "cert_file|key_file|ca_file|certs|certificates|verify|verify_and_map|insecure|timeout|" \
 	    "cipher_suites|allow_insecure_cipher_suites|curve_preferences|min_version|pinned_certs|" \
-	    "handshake_first|first|immediate|connection_rate_limit")
+	    "handshake_first|first|immediate|connection_rate_limit|ocsp_peer")
 
 #define OPTION_UNBUILT_LIST(U) \
 	U("prof_port", "profiling")                         \
 	U("prof_block_rate", "profiling")                   \
-	U("ocsp", "OCSP")                                   \
-	U("ocsp_cache", "OCSP")                             \
 	U("gateway", "gateways")                            \
 	U("leafnodes", "leaf nodes")                        \
 	U("leaf", "leaf nodes")                             \

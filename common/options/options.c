@@ -176,6 +176,18 @@ options_list_has(const char *lines, struct str entry)
 	return (false);
 }
 
+bool
+options_check_peers(const struct options *o)
+{
+	for (enum listener_id id = 0; id < LISTENER_COUNT; id++) {
+		const struct tls_options *tls = options_listener(o, id).tls;
+
+		if (tls != NULL && tls->ocsp_peer.verify)
+			return (true);
+	}
+	return (false);
+}
+
 /* ---- operator mode ---- */
 
 bool

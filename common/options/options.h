@@ -20,6 +20,7 @@
 #include "common/base/str.h"
 
 enum options_policy { POLICY_DEFAULT, POLICY_CLOSE, POLICY_RETRY };
+enum options_staple { STAPLE_UNSET, STAPLE_AUTO, STAPLE_MUST, STAPLE_ALWAYS, STAPLE_NEVER };
 enum options_resolver { RESOLVER_NONE, RESOLVER_MEMORY, RESOLVER_URL, RESOLVER_FULL, RESOLVER_CACHE };
 
 /*
@@ -81,6 +82,7 @@ void options_set_log(const struct options *);
 /* options_list_has - whether an option of type TAGS has this entry. */
 bool options_list_has(const char *lines, struct str);
 
+bool options_check_peers(const struct options *);    /* some listener has ocsp_peer */
 bool options_operator_mode(const struct options *);  /* users and accounts are JWTs */
 bool options_need_keeper(const struct options *);    /* the resolver has a directory */
 bool options_keep_deletions(const struct options *); /* in that directory */

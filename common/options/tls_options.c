@@ -137,6 +137,7 @@ copy_numbers(struct tls_options *to, const struct tls_options *from)
 	to->verify = from->verify;
 	to->verify_optional = from->verify_optional;
 	to->map = from->map;
+	to->ocsp_peer = from->ocsp_peer;
 	to->insecure = from->insecure;
 	to->timeout_ns = from->timeout_ns;
 	to->first_delay_ns = from->first_delay_ns;
@@ -185,12 +186,26 @@ pairs_equal(const struct tls_options *a, const struct tls_options *b)
 	return (true);
 }
 
+static uint8_t
+ocsp_flags(const struct tls_ocsp_peer *p)
+{
+	return ((uint8_t)(p->verify | p->warn_only << 1 | p->unknown_is_good << 2 |
+	    p->allow_unreachable << 3));
+}
+
+static bool
+ocsp_equal(const struct tls_ocsp_peer *a, const struct tls_ocsp_peer *b)
+{
+	return (ocsp_flags(a) == ocsp_flags(b) && a->timeout_ns == b->timeout_ns &&
+	    a->skew_ns == b->skew_ns && a->ttl_ns == b->ttl_ns);
+}
+
 bool
 tls_options_equal(const struct tls_options *a, const struct tls_options *b)
 {
 	if (a == NULL || b == NULL)
 		return (a == b);
-	if (!pairs_equal(a, b) || a->npins != b->npins ||
+	if (!pairs_equal(a, b) || !ocsp_equal(&a->ocsp_peer, &b->ocsp_peer) || a->npins != b->npins ||
 	    (a->npins > 0 && memcmp(a->pins, b->pins, a->npins * sizeof(*a->pins)) != 0))
 		return (false);
 	for (unsigned i = 0; i < NSTRINGS; i++)
@@ -207,6 +222,7 @@ tls_options_equal(const struct tls_options *a, const struct tls_options *b)
 
 /*
  *	| npairs u32 | npairs x (certificate, key) | 5 x string | npins u32 | npins x 32 bytes |
+ *	| ocsp_peer: flags u8, timeout i64, skew i64, ttl i64 |
  *	| flags u8 | timeout i64 | first delay i64 | rate limit i64 | not after i64 | version u8 |
  *
  * A string is its length + 1 in 4 bytes, 0 for NULL, and its bytes.
@@ -236,6 +252,10 @@ tls_options_encode(const struct tls_options *t, struct wr *out)
 		write_string(out, string_of(t, i));
 	wr_u32(out, (uint32_t)t->npins);
 	wr_bytes(out, t->pins, t->npins * sizeof(*t->pins));
+	wr_u8(out, ocsp_flags(&t->ocsp_peer));
+	wr_u64(out, (uint64_t)t->ocsp_peer.timeout_ns);
+	wr_u64(out, (uint64_t)t->ocsp_peer.skew_ns);
+	wr_u64(out, (uint64_t)t->ocsp_peer.ttl_ns);
 	wr_u8(out, (uint8_t)((t->verify ? FLAG_VERIFY : 0) | (t->map ? FLAG_MAP : 0) |
 	    (t->verify_optional ? FLAG_OPTIONAL : 0) |
 	    (t->insecure ? FLAG_INSECURE : 0) | (t->first ? FLAG_FIRST : 0)));
@@ -319,6 +339,21 @@ decode_pins(struct rd *in, struct tls_options *t, struct err *e)
 }
 
 static int
+decode_ocsp(struct rd *in, struct tls_ocsp_peer *p, struct err *e)
+{
+	unsigned flags = rd_u8(in);
+
+	*p = (struct tls_ocsp_peer){ .verify = (flags & 1) != 0, .warn_only = (flags & 2) != 0,
+		.unknown_is_good = (flags & 4) != 0, .allow_unreachable = (flags & 8) != 0 };
+	p->timeout_ns = (int64_t)rd_u64(in);
+	p->skew_ns = (int64_t)rd_u64(in);
+	p->ttl_ns = (int64_t)rd_u64(in);
+	if (in->short_ || flags != ocsp_flags(p) || p->timeout_ns < 0 || p->skew_ns < 0 || p->ttl_ns < 0)
+		return (err_set(e, "tls: ocsp_peer is out of bounds"));
+	return (0);
+}
+
+static int
 decode_numbers(struct rd *in, struct tls_options *t, struct err *e)
 {
 	unsigned flags = rd_u8(in);
@@ -354,7 +389,8 @@ tls_options_decode(struct rd *in, struct err *e)
 		if (read_string(in, at, string_max(i), *at == NULL, e) != 0)
 			goto fail;
 	}
-	if (decode_pins(in, t, e) != 0 || decode_numbers(in, t, e) != 0)
+	if (decode_pins(in, t, e) != 0 || decode_ocsp(in, &t->ocsp_peer, e) != 0 ||
+	    decode_numbers(in, t, e) != 0)
 		goto fail;
 	return (t);
 fail:

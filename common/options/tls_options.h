@@ -26,6 +26,12 @@ struct tls_pair {
 	char *key_pem; /* secret: wiped when freed */
 };
 
+struct tls_ocsp_peer {
+	bool verify, warn_only, unknown_is_good, allow_unreachable;
+	int64_t timeout_ns, skew_ns;
+	int64_t ttl_ns; /* of an answer that names no next update */
+};
+
 struct tls_options {
 	char *cert_pem; /* chain, leaf first; NULL: there is none, and every handshake fails */
 	char *key_pem;	/* secret: wiped when freed */
@@ -36,6 +42,7 @@ struct tls_options {
 	bool verify_optional; /* they are asked for, and checked if there is one */
 	bool map;	/* verify_and_map: the certificate names the user */
 	bool insecure;
+	struct tls_ocsp_peer ocsp_peer;
 	int64_t timeout_ns; /* of a handshake */
 	int64_t first_delay_ns; /* of handshake_first; 0: strict */
 	bool first;		/* handshake_first */

@@ -265,17 +265,6 @@ login_job_admit(struct login_job *job, struct conn *c)
 
 /* ---- CONNECT ---- */
 
-static bool
-is_user_jwt(struct str token)
-{
-	struct arena arena = ARENA_INIT;
-	struct jwt jwt;
-	int rc = jwt_parse(&jwt, token, JWT_USER, &arena, NULL);
-
-	arena_free(&arena);
-	return (rc == 0);
-}
-
 static void
 verify(struct helper_job *h)
 {
@@ -284,7 +273,7 @@ verify(struct helper_job *h)
 	uint8_t key[NKEY_KEY_BYTES];
 	struct login *l;
 
-	if (sentinel.n > 0 && !is_user_jwt(token))
+	if (sentinel.n > 0 && !jwt_is(token, JWT_USER))
 		token = sentinel;
 	if ((l = job->base.login = login_new(token, &job->base.why)) == NULL) {
 		err_wrap(&job->base.why, "User JWT not valid");

@@ -26,6 +26,7 @@ struct tls_handshake {
 	size_t in_at; /* bytes of in that were used */
 	enum tls_result result;
 	struct err why;
+	struct tls_ocsp_peer ocsp; /* zero until it is sent to ocsp/peer_check.h */
 	bool busy;
 	bool begun; /* the first bytes were looked at */
 };

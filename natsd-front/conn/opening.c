@@ -606,11 +606,30 @@ handshake_done(struct conn *c)
 	try_upgrade(c, 0);
 }
 
+/* True: the main thread checks the client's chain first, and our last flight waits for that. */
+static bool
+check_revocation(struct conn *c)
+{
+	const struct tls_options *o = conn_listener(c)->o.tls;
+	struct local_ocsp m = { .handshake = c->opening->hs };
+	struct tls_handshake *hs = m.handshake;
+
+	if (hs->result != TLS_OK || hs->ocsp.verify || o == NULL || !o->ocsp_peer.verify)
+		return (false);
+	hs->ocsp = o->ocsp_peer;
+	hs->busy = local_say(&c->worker->main, LOCAL_OCSP, &m, sizeof(m));
+	if (!hs->busy)
+		handshake_failed(c, LOG_LVL_ERROR, "too many OCSP checks wait");
+	return (true);
+}
+
 static void
 handshake_stepped(struct conn *c)
 {
 	struct tls_handshake *hs = c->opening->hs;
 
+	if (check_revocation(c))
+		return;
 	conn_tls_send(c, hs->out.data, hs->out.len);
 	hs->out.len = 0;
 	if (c->state != CONN_OPENING)

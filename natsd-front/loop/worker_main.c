@@ -220,6 +220,7 @@ worker_from_main(struct worker *w, const struct ring_rec *rec)
 		each_in_account(w, &m.account, auth_limit);
 		return;
 	case LOCAL_ERRAND:
+	case LOCAL_OCSP:
 	case LOCAL_CONNECTED:
 	case LOCAL_REVIEWED:
 	case LOCAL_JS_SERVES:

@@ -193,6 +193,15 @@ add_headers(struct evkeyvalq *headers, const struct evhttp_uri *uri)
 }
 
 static int
+add_content(struct evhttp_request *request, const struct fetch_request *rq)
+{
+	if (evhttp_add_header(evhttp_request_get_output_headers(request), "Content-Type",
+	    rq->content_type) != 0)
+		return (-1);
+	return (evbuffer_add(evhttp_request_get_output_buffer(request), rq->content.p, rq->content.n));
+}
+
+static int
 send_request(struct fetch *f, const struct fetch_request *rq, const struct evhttp_uri *uri)
 {
 	struct evhttp_request *request;
@@ -201,14 +210,16 @@ send_request(struct fetch *f, const struct fetch_request *rq, const struct evhtt
 	if ((f->conn = connect_to(rq, uri)) == NULL ||
 	    (request = evhttp_request_new(on_response, f)) == NULL)
 		return (-1);
-	if (add_headers(evhttp_request_get_output_headers(request), uri) != 0) {
+	if (add_headers(evhttp_request_get_output_headers(request), uri) != 0 ||
+	    (rq->content_type != NULL && add_content(request, rq) != 0)) {
 		evhttp_request_free(request);
 		return (-1);
 	}
 	evhttp_connection_set_max_headers_size(f->conn, HEADERS_MAX);
 	evhttp_connection_set_max_body_size(f->conn, (ev_ssize_t)rq->body_max);
 	target = strchr(rq->url + strlen("https://"), '/');
-	return (evhttp_make_request(f->conn, request, EVHTTP_REQ_GET, target == NULL ? "/" : target));
+	return (evhttp_make_request(f->conn, request,
+	    rq->content_type == NULL ? EVHTTP_REQ_GET : EVHTTP_REQ_POST, target == NULL ? "/" : target));
 }
 
 struct fetch *

@@ -1,5 +1,5 @@
 /*
- * fetch - one HTTP or HTTPS GET with a deadline, on a connection of its own.
+ * fetch - one HTTP or HTTPS request with a deadline, on a connection of its own.
  *
  * Redirects are not followed.  User and password in the URL become basic authentication.  Use it
  * on the thread of the event loop.
@@ -22,6 +22,8 @@ struct fetch_request {
 	struct evdns_base *dns;
 	SSL_CTX *tls; /* NULL: https is refused */
 	const char *url;
+	const char *content_type; /* NULL: GET; else POST with that content */
+	struct str content;
 	int64_t timeout_ns;
 	size_t body_max;
 	/* Called once, from the event loop; failure is NULL for status 200.  Then the fetch is freed. */

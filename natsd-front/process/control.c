@@ -10,6 +10,7 @@
 #include "natsd-front/role/peer.h"
 #include "natsd-front/process/probe.h"
 #include "natsd-front/resolver/resolver.h"
+#include "natsd-front/ocsp/peer_check.h"
 
 /* ---- from the supervisor ---- */
 
@@ -285,6 +286,7 @@ said(struct front *f, unsigned worker, const struct ring_rec *rec)
 	struct local_peer_fault fault;
 	struct local_account account;
 	struct local_errand errand;
+	struct local_ocsp ocsp;
 	struct local_peer_state st;
 	struct local_number n;
 
@@ -306,6 +308,10 @@ said(struct front *f, unsigned worker, const struct ring_rec *rec)
 	case LOCAL_SYNCED:
 		memcpy(&st, rec->data, sizeof(st));
 		on_synced(f, st.role);
+		return;
+	case LOCAL_OCSP:
+		memcpy(&ocsp, rec->data, sizeof(ocsp));
+		peer_check(f->peer_checks, ocsp.handshake);
 		return;
 	case LOCAL_ERRAND:
 		memcpy(&errand, rec->data, sizeof(errand));

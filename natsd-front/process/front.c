@@ -134,7 +134,7 @@ front_open(struct front *f)
 	struct ctl_ready ready = { 0 };
 	struct err e;
 
-	if (!f->waits_synced || f->stopping)
+	if (!f->waits_synced || f->waits_staples || f->waits_resolver || f->stopping)
 		return;
 	f->waits_synced = false;
 	event_del(f->synced_event);
@@ -244,8 +244,11 @@ resolver_tells(void *f, enum local_type type, const void *what, uint32_t n)
 }
 
 static void
-resolver_ready(void *f)
+resolver_ready(void *arg)
 {
+	struct front *f = arg;
+
+	f->waits_resolver = false;
 	front_open(f);
 }
 
@@ -266,6 +269,7 @@ make_resolver(struct front *f, struct err *e)
 	if (!options_operator_mode(o))
 		return (0);
 	setup.dns = f->dns;
+	f->waits_resolver = true;
 	return ((f->resolver = resolver_new(&setup, f->settings, e)) == NULL ? -1 : 0);
 }
 
@@ -312,7 +316,7 @@ front_make(struct front *f, struct err *e)
 		if (f->threads[i].worker == NULL)
 			return (-1);
 	}
-	if (make_links(f, e) != 0 || make_resolver(f, e) != 0)
+	if (make_links(f, e) != 0 || make_resolver(f, e) != 0 || front_ocsp_make(f, e) != 0)
 		return (-1);
 	if (n > 1 && o->gather)
 		make_gather(f);
@@ -364,7 +368,7 @@ front_run(struct front *f)
 	f->waits_synced = true;
 	if (f->hello.dev_roles != 0)
 		event_add(f->synced_event, &wait);
-	else if (f->resolver == NULL)
+	else
 		front_open(f);
 	announce_begin(f);
 	event_base_once(f->base, -1, EV_TIMEOUT, on_started, NULL, &soon);
@@ -404,6 +408,7 @@ front_free(struct front *f)
 	accept_end(f);
 	announce_end(f);
 	resolver_free(f->resolver);
+	front_ocsp_free(f);
 	dns_free(f->dns);
 	if (f->shared != NULL)
 		zones_free(f->shared->zones);

@@ -50,6 +50,9 @@ struct front {
 	struct press *press;
 	struct shared *shared;
 	struct resolver *resolver; /* NULL: no operator mode */
+	struct stapler *stapler, *next_stapler; /* of settings and next; NULL: no staples */
+	struct peer_checks *peer_checks;	/* NULL: started without OCSP */
+	bool waits_staples, waits_resolver;	/* before clients are let in */
 	struct evdns_base *dns;	   /* NULL: it opens no connections, and its sandbox forbids them */
 	struct front_thread *threads; /* [shared->nworkers] */
 	struct doorbell *bells;	      /* [front_threads], of the workers, as they came */
@@ -142,7 +145,14 @@ void lame_begin(struct front *);
 void announce_begin(struct front *);
 void announce_end(struct front *);
 
+/* ---- ocsp.c ---- */
+int front_ocsp_make(struct front *, struct err *);
+int front_ocsp_offer(struct front *, struct err *); /* a next_stapler calls reload_prepared() */
+void front_ocsp_use(struct front *);
+void front_ocsp_free(struct front *);
+
 /* ---- reload.c ---- */
+void reload_prepared(struct front *, const char *failure); /* answers the offer; NULL: valid */
 void reload_offer(struct front *, struct ctl_msg *);
 void reload_use(struct front *, uint32_t generation);
 void reload_drop(struct front *, uint32_t generation);

@@ -11,10 +11,13 @@
 #include "natsd-front/process/front.h"
 #include "natsd-front/request/request.h"
 #include "natsd-front/resolver/resolver.h"
+#include "natsd-front/ocsp/stapler.h"
 
 static void
 offer_drop(struct front *f)
 {
+	stapler_free(f->next_stapler);
+	f->next_stapler = NULL;
 	imports_close(f->next);
 	settings_release(f->next);
 	f->next = NULL;
@@ -55,14 +58,28 @@ reload_offer(struct front *f, struct ctl_msg *m)
 		fatal("broken CONFIG");
 	offer_drop(f);
 	f->answer_later = 0;
-	if (offer_read(f, m, &e) != 0)
+	if (offer_read(f, m, &e) != 0 || front_ocsp_offer(f, &e) != 0) {
 		offer_drop(f);
-	else if (f->old != NULL) {
-		/* Some worker still uses the settings before these: reload_used() answers. */
-		f->answer_later = c.generation;
-		return;
+		answer(f, c.generation, e.text);
+	} else if (f->next_stapler == NULL) {
+		reload_prepared(f, NULL);
 	}
-	answer(f, c.generation, e.text);
+}
+
+void
+reload_prepared(struct front *f, const char *failure)
+{
+	uint32_t generation = f->next->o.generation;
+
+	if (failure != NULL) {
+		offer_drop(f);
+		answer(f, generation, failure);
+	} else if (f->old != NULL) {
+		/* Some worker still uses the settings before these: reload_used() answers. */
+		f->answer_later = generation;
+	} else {
+		answer(f, generation, "");
+	}
 }
 
 /* How many have to go when max_connections became smaller, and from which worker. */
@@ -130,6 +147,7 @@ reload_use(struct front *f, uint32_t generation)
 	status_set_settings(f->status, f->settings);
 	options_set_log(&f->settings->o);
 	accept_settings(f);
+	front_ocsp_use(f);
 	tell_workers(f);
 	if (f->resolver != NULL)
 		resolver_reload(f->resolver, f->settings);

@@ -64,6 +64,9 @@ connect_json(struct json_out *j, const struct conn *c, const struct connect_opti
 	json_object_begin(j);
 	if (sentinel != NULL)
 		json_kstr(j, "jwt", sentinel->user.jwt.token);
+	else if ((conn_access_type(c) & (ACCESS_MQTT | ACCESS_MQTT_WS)) != 0 &&
+	    jwt_is((struct str){ o->jwt.p, o->jwt.n }, JWT_USER))
+		text_member(j, "jwt", o->jwt); /* its password */
 	text_member(j, "nkey", o->nkey);
 	text_member(j, "sig", o->sig);
 	text_member(j, "auth_token", o->auth_token);
@@ -93,7 +96,7 @@ certificate_json(struct json_out *j, const X509 *cert)
 static void
 tls_json(struct json_out *j, const struct tls *tls)
 {
-	const STACK_OF(X509) *chain = SSL_get0_verified_chain(tls->ssl);
+	const STACK_OF(X509) *chain = tls->path;
 	const X509 *leaf = SSL_get0_peer_certificate(tls->ssl);
 
 	json_key(j, "client_tls");

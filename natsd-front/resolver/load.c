@@ -184,6 +184,6 @@ load_step(struct entry *e)
 		return;
 	if (r->fetches < FETCHES_MAX)
 		fetch(r, e);
-	else
-		e->wanted = true;
+	else /* the server tries again for its own needs; a client has to do that itself */
+		e->wanted = e->waiting == NULL || e->imported;
 }

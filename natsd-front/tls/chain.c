@@ -242,7 +242,7 @@ time_left(const STACK_OF(X509) *path)
 
 int
 tls_chain_verify(X509 *leaf, const STACK_OF(X509) *shown, const STACK_OF(X509) *anchors,
-    int64_t *seconds_left)
+    int64_t *seconds_left, STACK_OF(X509) **path)
 {
 	struct search s = { .shown = shown, .anchors = anchors, .path = sk_X509_new_null(),
 		.error = X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT };
@@ -251,7 +251,8 @@ tls_chain_verify(X509 *leaf, const STACK_OF(X509) *shown, const STACK_OF(X509) *
 	if (s.path == NULL || sk_X509_push(s.path, leaf) <= 0) {
 		s.error = X509_V_ERR_OUT_OF_MEM;
 	} else if (is_valid(&s, leaf, false) && (contains(anchors, leaf) || complete_path(&s))) {
-		s.error = X509_V_OK;
+		*path = X509_chain_up_ref(s.path);
+		s.error = *path != NULL ? X509_V_OK : X509_V_ERR_OUT_OF_MEM;
 		*seconds_left = time_left(s.path);
 	}
 	ERR_pop_to_mark();

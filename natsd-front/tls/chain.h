@@ -20,8 +20,9 @@
 /*
  * tls_chain_verify - `shown` is what the client sent.  X509_V_OK, and *seconds_left tells when the
  * first certificate of the path expires; else an X509_V_ERR_* code.  Any thread.
+ * On success *path, from the leaf to the anchor, is the caller's.
  */
 int tls_chain_verify(X509 *leaf, const STACK_OF(X509) *shown, const STACK_OF(X509) *anchors,
-    int64_t *seconds_left);
+    int64_t *seconds_left, STACK_OF(X509) **path);
 
 #endif

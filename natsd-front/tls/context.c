@@ -4,6 +4,7 @@
 #include <openssl/pem.h>
 #include <openssl/ssl.h>
 #include <openssl/x509v3.h>
+#include <pthread.h>
 #include <stdatomic.h>
 #include <stdlib.h>
 
@@ -13,6 +14,7 @@
 #include "natsd-front/tls/library.h"
 #include "natsd-front/tls/ticket.h"
 #include "natsd-front/tls/why.h"
+#include "natsd-front/tls/tls.h"
 
 /*
  * What nats-server's library takes and ours would refuse at its usual level: 1024-bit RSA keys of
@@ -24,6 +26,8 @@ struct own { /* a certificate that we show */
 	X509 *leaf;
 	STACK_OF(X509) *chain; /* behind it */
 	struct tls_key *key;
+	void *staple; /* NULL: none */
+	size_t staple_len;
 };
 
 struct tls_context {
@@ -33,6 +37,8 @@ struct tls_context {
 	STACK_OF(X509) *anchors; /* of ca_file, when clients are verified */
 	struct own *own; /* in the order of the file */
 	size_t nown;
+	pthread_mutex_t staples_lock;
+	bool no_resumption; /* every connection has to show its chain */
 };
 
 static int make_one(struct tls_context *, enum tls_use, const struct tls_options *, struct err *);
@@ -51,6 +57,8 @@ tls_context_new(const struct tls_options *o, struct err *e)
 		return (NULL);
 	}
 	t->refs = 1;
+	t->no_resumption = o->ocsp_peer.verify;
+	pthread_mutex_init(&t->staples_lock, NULL);
 	if (read_all(t, o, e) != 0 || make_one(t, TLS_CLIENTS, o, e) != 0 ||
 	    make_one(t, TLS_MONITOR, o, e) != 0) {
 		tls_context_release(t);
@@ -81,8 +89,10 @@ tls_context_release(struct tls_context *t)
 	for (i = 0; i < t->nown; i++) {
 		X509_free(t->own[i].leaf);
 		sk_X509_pop_free(t->own[i].chain, X509_free);
+		OPENSSL_free(t->own[i].staple);
 		tls_key_free(t->own[i].key);
 	}
+	pthread_mutex_destroy(&t->staples_lock);
 	free(t->own);
 	free(t);
 }
@@ -217,6 +227,43 @@ choose(SSL *ssl, void *context)
 	return (tls_key_use(own->key, ssl, own->leaf, own->chain) == 0);
 }
 
+X509 *
+tls_context_cert(const struct tls_context *t, size_t i)
+{
+	return (t == NULL || i >= t->nown ? NULL : t->own[i].leaf);
+}
+
+int
+tls_context_staple(struct tls_context *t, size_t i, struct str der)
+{
+	void *copy = OPENSSL_memdup(der.p, der.n);
+
+	if (copy == NULL)
+		return (-1);
+	pthread_mutex_lock(&t->staples_lock);
+	OPENSSL_free(t->own[i].staple);
+	t->own[i].staple = copy;
+	t->own[i].staple_len = der.n;
+	pthread_mutex_unlock(&t->staples_lock);
+	return (0);
+}
+
+/* The library's callback for a client that asks for the status of the chosen certificate. */
+static int
+send_staple(SSL *ssl, void *context)
+{
+	struct tls_context *t = context;
+	void *copy = NULL;
+
+	pthread_mutex_lock(&t->staples_lock);
+	for (const struct own *own = t->own; own < t->own + t->nown && copy == NULL; own++)
+		if (own->staple != NULL && own->leaf == SSL_get_certificate(ssl) &&
+		    (copy = OPENSSL_memdup(own->staple, own->staple_len)) != NULL)
+			SSL_set_tlsext_status_ocsp_resp(ssl, copy, (long)own->staple_len);
+	pthread_mutex_unlock(&t->staples_lock);
+	return (copy != NULL ? SSL_TLSEXT_ERR_OK : SSL_TLSEXT_ERR_NOACK);
+}
+
 static int
 present(struct tls_context *t, SSL_CTX *ctx, struct err *e)
 {
@@ -227,6 +274,8 @@ present(struct tls_context *t, SSL_CTX *ctx, struct err *e)
 	if (SSL_CTX_use_certificate(ctx, own->leaf) != 1 ||
 	    SSL_CTX_set1_chain(ctx, own->chain) != 1)
 		return (tls_library_error(e, "certificate"));
+	SSL_CTX_set_tlsext_status_cb(ctx, send_staple);
+	SSL_CTX_set_tlsext_status_arg(ctx, t);
 	if (t->nown > 1)
 		SSL_CTX_set_cert_cb(ctx, choose, t);
 	return (tls_key_install(own->key, ctx, e));
@@ -244,7 +293,9 @@ verify(X509_STORE_CTX *store, void *context)
 	int error;
 
 	error = tls_chain_verify(X509_STORE_CTX_get0_cert(store),
-	    X509_STORE_CTX_get0_untrusted(store), t->anchors, &seconds_left);
+	    X509_STORE_CTX_get0_untrusted(store), t->anchors, &seconds_left, &tls_of(ssl)->path);
+	if (t->no_resumption)
+		seconds_left = INT32_MIN;
 	if (error == X509_V_OK && tls_ticket_limit(ssl, seconds_left) != 0)
 		error = X509_V_ERR_OUT_OF_MEM;
 	X509_STORE_CTX_set_error(store, error);

@@ -28,4 +28,10 @@ void tls_context_release(struct tls_context *); /* NULL is fine; any thread */
 /* tls_context_ssl - lives as long as the context. */
 SSL_CTX *tls_context_ssl(const struct tls_context *, enum tls_use);
 
+/* tls_context_cert - our certificate number i; NULL: there is none, or no context. */
+X509 *tls_context_cert(const struct tls_context *, size_t i);
+
+/* tls_context_staple - the OCSP response for it from now on: the one thing that changes.  0; -1. */
+int tls_context_staple(struct tls_context *, size_t i, struct str der);
+
 #endif

@@ -334,10 +334,9 @@ put_others(struct buf *b, const X509_NAME *name)
 	}
 }
 
-static void
-put_subject(struct buf *b, X509 *cert)
+void
+tls_name_text(struct buf *b, const X509_NAME *name)
 {
-	const X509_NAME *name = X509_get_subject_name(cert);
 	size_t i;
 
 	for (i = 0; i < ATTR_TYPES; i++)
@@ -360,7 +359,7 @@ cert_facts(struct tls_peer *p, struct tls_cert *c, X509 *cert)
 	int nwhole = i2d_X509(cert, &whole), rc = -1;
 	struct str subject = STR_NONE;
 
-	put_subject(&text, cert);
+	tls_name_text(&text, X509_get_subject_name(cert));
 	if (hash_of(c->spki, nkey, key) == 0 && hash_of(c->whole, nwhole, whole) == 0 &&
 	    copy_str(p, &subject, text.len == 0 ? (const void *)"" : text.data, (int)text.len) == 0)
 		rc = 0;
@@ -380,7 +379,7 @@ tls_cert_text(X509 *cert, char *out, size_t size)
 	int n = i2d_X509(cert, &whole);
 	unsigned i;
 
-	put_subject(&text, cert);
+	tls_name_text(&text, X509_get_subject_name(cert));
 	buf_addf(&text, " SHA-256: ");
 	if (hash_of(hash, n, whole) == 0)
 		for (i = 0; i < sizeof(hash); i++)

@@ -12,6 +12,7 @@
 
 #include "common/options/tls_options.h"
 #include "natsd-front/auth/cert.h"
+#include "common/base/buf.h"
 
 #define TLS_HASH_BYTES 32u
 
@@ -39,5 +40,8 @@ bool tls_peer_pinned(const struct tls_peer *, const struct tls_options *);
 
 /* tls_cert_text - "<subject> SHA-256: <hex>" into out, cut to fit. */
 void tls_cert_text(X509 *, char *out, size_t size);
+
+/* tls_name_text - appends a subject or an issuer as in struct tls_cert. */
+void tls_name_text(struct buf *, const X509_NAME *);
 
 #endif

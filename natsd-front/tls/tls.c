@@ -55,6 +55,7 @@ tls_free(struct tls *t, struct blob_store *here)
 		blob_drop(here, t->unsent);
 	tls_peer_free(t->peer);
 	free(t->unverified);
+	sk_X509_pop_free(t->path, X509_free);
 	SSL_free(t->ssl);
 	free(t);
 }

@@ -46,6 +46,7 @@ struct tls {
 	struct tls_io io;
 	char *unverified;      /* certificates that failed, for the log; NULL: none */
 	struct tls_peer *peer; /* NULL: the client showed no certificate */
+	struct stack_st_X509 *path; /* its verified chain; NULL: none, or a resumed session */
 	struct blob *unsent;   /* sealed, not yet written */
 	size_t unsent_at, unsent_end;
 	size_t sealed; /* bytes of plaintext that the unsent rest stands for */

@@ -50,6 +50,7 @@ enum local_type {
 	LOCAL_PEER_FAULT,
 	LOCAL_SYNCED, /* main passes that of natsd-js on to every worker */
 	LOCAL_STOPPED,
+	LOCAL_OCSP, /* to main */
 	/* Operator mode; all but the first carry a struct local_account. */
 	LOCAL_ERRAND,	 /* to main */
 	LOCAL_CLAIMS,	 /* to workers: the account has other claims */
@@ -133,6 +134,10 @@ struct local_settings {
 	const struct settings *settings;
 	bool access_changed; /* users or accounts are not those of the settings before */
 	uint32_t close_random; /* connections above max_connections, chosen at random */
+};
+
+struct local_ocsp {
+	struct tls_handshake *handshake;
 };
 
 struct local_errand {

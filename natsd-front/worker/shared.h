@@ -46,6 +46,11 @@ struct worker_public {
 
 #define SHARED_SELDOM 64u
 
+struct ocsp_cache_stats {
+	_Atomic uint64_t hits, misses;
+	_Atomic uint64_t by_status[3]; /* good, revoked, unknown */
+};
+
 struct shared {
 	unsigned nworkers;
 	struct worker_public *pub; /* [nworkers] */
@@ -63,6 +68,7 @@ struct shared {
 	struct zones *zones;	   /* NULL: no user is a JWT */
 	_Atomic size_t errand_bytes; /* of the messages that wait for the resolver */
 	_Atomic uint64_t pinned_account_fails;
+	struct ocsp_cache_stats ocsp_cache;
 	uint64_t natsd_life;
 	int64_t start_mono_ns;
 	struct tls_rate tls_rate; /* of handshakes with clients */

@@ -15,6 +15,7 @@
 #include "natsd-supervisor/config/mqtt_rules.h"
 #include "natsd-supervisor/config/websocket_rules.h"
 #include "natsd-supervisor/config/operator.h"
+#include "natsd-supervisor/config/ocsp_tree.h"
 
 void
 report_free(struct report *r)
@@ -164,7 +165,7 @@ options_check(const struct options *o, struct err *e)
 		    (long long)o->max_payload, (long long)o->max_pending));
 	if (strchr(o->server_name, ' ') != NULL)
 		return (err_set(e, "server name cannot contain spaces"));
-	if (operator_check(o, e) != 0)
+	if (operator_check(o, e) != 0 || ocsp_check(o, e) != 0)
 		return (-1);
 	if (access_check(o, e) != 0 || jetstream_check(o, e) != 0 || websocket_check(o, e) != 0 ||
 	    mqtt_check(o, e) != 0)

@@ -19,6 +19,7 @@
 #include "natsd-supervisor/config/mqtt_rules.h"
 #include "natsd-supervisor/config/websocket_rules.h"
 #include "natsd-supervisor/config/operator.h"
+#include "natsd-supervisor/config/ocsp_tree.h"
 
 /* ---- values by type ---- */
 
@@ -739,7 +740,7 @@ root_item(struct loader *l, struct access_tree *access, const struct conf_item *
 	const struct option_row *r;
 
 	loader_item(l, item);
-	if (operator_tree_item(l, item))
+	if (operator_tree_item(l, item) || ocsp_tree_item(l, item))
 		return;
 	if (loader_key(item->key, "jetstream")) {
 		set_jetstream(l, item->value);

@@ -135,6 +135,7 @@ keep_from_file(struct tls_options *t, const struct tls_options *file)
 {
 	t->timeout_ns = file->timeout_ns;
 	t->map = file->map;
+	t->ocsp_peer = file->ocsp_peer;
 	t->rate_limit = file->rate_limit;
 	t->first = file->first;
 	t->first_delay_ns = file->first_delay_ns;

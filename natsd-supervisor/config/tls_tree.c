@@ -11,6 +11,7 @@
 #include "common/text/duration.h"
 #include "common/text/quote.h"
 #include "natsd-supervisor/config/tls_block.h"
+#include "natsd-supervisor/config/ocsp_tree.h"
 
 #define FIRST_AUTO_NS 50000000LL
 
@@ -456,13 +457,9 @@ set_ocsp_peer(struct tls_block *b, const struct conf_item *item)
 {
 	const struct conf_value *v = item->value;
 
-	if (v->kind == CONF_BOOL && !v->boolean)
-		return (true);
 	if (v->kind == CONF_BOOL || v->kind == CONF_MAP)
-		loader_unbuilt(b->l, "ocsp_peer", "OCSP");
-	else
-		loader_error(b->l, "error parsing ocsp peer config: unsupported type %s",
-		    conf_type_name(b->map));
+		return (ocsp_tree_peer(b->l, v, &b->t->ocsp_peer));
+	loader_error(b->l, "error parsing ocsp peer config: unsupported type %s", conf_type_name(b->map));
 	return (false);
 }
 

@@ -11,6 +11,7 @@ import subprocess
 import time
 import urllib.request
 
+import jwt_rows
 from server import START_S, BenchError, Server, build_dir
 
 CPU_NEED = 0.50  # of nats-server's
@@ -68,4 +69,4 @@ def websocket(bench):
 	                None if peer is None else natsd <= CPU_NEED * peer)
 
 
-ROWS = {"websocket": websocket}
+ROWS = {"login": jwt_rows.login, "tenants": jwt_rows.tenants, "websocket": websocket}

@@ -7,8 +7,29 @@ import ctypes.util
 import json
 
 import nkeys
-from claims import (ISSUED, OTHER_USER, SIGNER, SYS, USER, A, B, account, ask, attempt, config, ends, login,
-                    may_publish, payload_of, push, refuses, reload, scope, token, user)
+from claims import (
+	ISSUED,
+	OTHER_USER,
+	SIGNER,
+	SYS,
+	USER,
+	A,
+	B,
+	account,
+	ask,
+	attempt,
+	config,
+	ends,
+	login,
+	may_publish,
+	payload_of,
+	push,
+	refuses,
+	reload,
+	scope,
+	token,
+	user,
+)
 from natsd import equal, main, seconds, test, true
 
 SUBJECT = "$SYS.REQ.USER.AUTH"
@@ -16,7 +37,7 @@ SODIUM = ctypes.CDLL(ctypes.util.find_library("sodium"))
 CURVE_SECRET = bytes(range(32))
 
 
-def configured(more="", timeout=seconds(10)):
+def configured(more="", timeout=10):
 	return f"""
 	accounts {{
 		AUTH {{ users: [{{user: auth, password: secret}}] }}
@@ -24,7 +45,7 @@ def configured(more="", timeout=seconds(10)):
 		FULL {{ users: [{{user: full, password: secret}}], limits {{ max_connections: 0 }} }}
 	}}
 	authorization {{
-		timeout: {timeout}
+		timeout: {seconds(timeout)}
 		auth_callout {{ issuer: {A.public}, account: AUTH, auth_users: [auth], {more} }}
 	}}
 	"""
@@ -109,7 +130,7 @@ def refusals_are_events(server):
 		equal(json.loads(service.c.msg().payload)["reason"], reason)
 
 
-@test(config=configured(timeout=seconds(1)))
+@test(config=configured(timeout=1))
 def who_is_delegated(server):
 	service = Service(server)
 	refuses(server, **password("auth", "wrong"))

@@ -3,11 +3,13 @@
 import base64
 import json
 import signal
+import subprocess
+import tempfile
 import time
 import urllib.request
 
 import nkeys
-from natsd import equal, seconds
+from natsd import equal, seconds, server_binary
 from wire import HEADERS, Client, parse_msgs
 
 OPERATOR, OPERATOR_SIGNER, STRANGER = (nkeys.Key(name, 14 << 3) for name in ("o", "os", "x"))
@@ -65,7 +67,7 @@ def config(*accounts, resolver="MEMORY", preload=True, **operator):
 	            {"system_account": SYS.public, "signing_keys": [OPERATOR_SIGNER.public], **operator})
 	text = f'operator: "{jwt}"\nresolver: {resolver}\n'
 	entries = [f'{payload_of(a)["sub"]}: "{a}"' for a in (account(SYS, OPERATOR_SIGNER), *accounts)]
-	return text + ("resolver_preload { %s }\n" % ", ".join(entries) if preload else "")
+	return text + (f"resolver_preload {{ {', '.join(entries)} }}\n" if preload else "")
 
 
 def attempt(server, jwt=None, key=USER, **options):
@@ -75,7 +77,7 @@ def attempt(server, jwt=None, key=USER, **options):
 		options["jwt"] = jwt
 	if jwt and key:
 		options["sig"] = key.signature(c.info["nonce"])
-	c.send("CONNECT %s\r\nPING\r\n" % json.dumps({**HEADERS, **options}))
+	c.send(f"CONNECT {json.dumps(HEADERS | options)}\r\nPING\r\n")
 	return c
 
 
@@ -137,3 +139,13 @@ def reload(server, text):
 	server.configure(text)
 	server.signal(signal.SIGHUP)
 	server.wait_log("Reloaded server configuration", count=done + 1)
+
+
+def rejection(text):
+	"""Why -t refuses this configuration; empty if it does not."""
+	with tempfile.NamedTemporaryFile("w") as file:
+		file.write(text + "\n")
+		file.flush()
+		run = subprocess.run([server_binary(), "-t", "-c", file.name], capture_output=True, text=True,
+		                     timeout=seconds(20), check=False)
+	return run.stderr if run.returncode != 0 else ""

@@ -24,6 +24,7 @@ SYSTEM_TESTS = \
 	tests/system/imports.py \
 	tests/system/operators.py \
 	tests/system/resolvers.py \
+	tests/system/ocsp.py \
 	tests/system/callout.py \
 	tests/system/limits.py \
 	tests/system/auth.py \

@@ -2,6 +2,7 @@
 """Operator mode: who may log in with a JWT, and what new claims do to connections and imports."""
 
 import datetime
+import json
 import zoneinfo
 
 import nkeys
@@ -11,6 +12,7 @@ from claims import (
 	OTHER_USER,
 	SIGNER,
 	STRANGER,
+	SYS,
 	USER,
 	A,
 	B,
@@ -27,7 +29,9 @@ from claims import (
 	payload_of,
 	push,
 	refuses,
+	rejection,
 	reload,
+	request,
 	scope,
 	sign,
 	soon,
@@ -215,6 +219,37 @@ def reload_and_second_connect(server):
 	ends(b, "Account Authentication Expired")
 	refuses(server, user(B))
 	equal([may_publish(a, s) for s in "xy"], [False, True])
+
+
+@test(config=PLAIN)
+def refusal_is_an_event(server):
+	system = login(server, user(SYS))
+	system.sub("$SYS.SERVER.*.CLIENT.AUTH.ERR")
+	system.flush()
+	refuses(server, user(A), key=OTHER_USER)
+	equal(json.loads(system.msg().payload)["reason"], "Authentication Failure")
+	system.silent()
+
+
+@test(server=False)
+def contradictions_prevent_a_start():
+	for text, error in ((config(exp=ISSUED), "is not valid: claim is expired"),
+	                    (config(assert_server_version="3.0.0"), "expected major version 3 > server major version 2"),
+	                    (PLAIN + "accounts { X {} }", "operators do not allow Accounts"),
+	                    (PLAIN + f"system_account: {A.public}", "in config and operator JWT must be identical"),
+	                    (PLAIN + f'default_sentinel: "{user(A)}"', "default sentinel must be a bearer token"),
+	                    (config(resolver="{ type: full }"), "dir has no value")):
+		true(error in rejection(text), error)
+
+
+@test(config=PLAIN)
+def system_account_exports_own_figures_only(server):
+	c = login(server, user(A))
+	push(server, account(A, imports=[
+		{"type": "service", "account": SYS.public, "subject": f"$SYS.REQ.ACCOUNT.{key.public}.CONNZ", "local_subject": to}
+		for key, to in ((A, "own"), (SYS, "other"))]))
+	equal(ask(c, "own")["data"]["num_connections"], 1)
+	equal(request(c, "other"), b"")
 
 
 def stream(subject, **more):

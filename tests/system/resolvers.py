@@ -12,8 +12,32 @@ import tempfile
 import threading
 
 import certs
-from claims import (ISSUED, JETSTREAM, OPERATOR, OPERATOR_SIGNER, SIGNER, STRANGER, SYS, A, B, account, arrives, ask,
-                    attempt, config, ends, login, manage, page, push, refuses, reload, request, token, user)
+from claims import (
+	ISSUED,
+	JETSTREAM,
+	OPERATOR,
+	OPERATOR_SIGNER,
+	SIGNER,
+	STRANGER,
+	SYS,
+	A,
+	B,
+	account,
+	arrives,
+	ask,
+	attempt,
+	config,
+	ends,
+	login,
+	manage,
+	page,
+	push,
+	refuses,
+	reload,
+	request,
+	token,
+	user,
+)
 from natsd import Server, equal, main, seconds, test, true, wait_until
 
 FAILED = "jwt update resulted in error - "

@@ -12,6 +12,7 @@
 #include "natsd-front/monitor/page/page.h"
 #include "natsd-front/base/server_info.h"
 #include "natsd-front/monitor/page/page_claims.h"
+#include "natsd-front/worker/shared.h"
 
 #define TLS_TIMEOUT_NS (2LL * NS_PER_S) /* without TLS */
 
@@ -47,6 +48,7 @@ identity(struct json_out *j, const struct facts *f)
 	json_kbool_oe(j, "auth_required", access_required(o->access) || options_operator_mode(o));
 	json_kbool_oe(j, "tls_required", o->tls != NULL && !o->allow_non_tls);
 	json_kbool_oe(j, "tls_verify", o->tls != NULL && o->tls->verify);
+	json_kbool_oe(j, "tls_ocsp_peer_verify", o->tls != NULL && o->tls->ocsp_peer.verify);
 }
 
 /* Seconds, as the file may say them with a fraction. */
@@ -118,6 +120,7 @@ websocket(struct json_out *j, const struct options *o)
 	json_kbool_oe(j, "same_origin", o->ws_same_origin);
 	allowed_origins(j, str_of(o->ws_allowed_origins));
 	json_kbool_oe(j, "compression", o->ws_compression);
+	json_kbool_oe(j, "tls_ocsp_peer_verify", o->ws_tls != NULL && o->ws_tls->ocsp_peer.verify);
 	if (o->ws_tls != NULL)
 		expiry(j, o->ws_tls->not_after_s);
 	json_object_end(j);
@@ -140,6 +143,7 @@ mqtt(struct json_out *j, const struct options *o)
 	json_kstr_oe(j, "js_domain", str_of(o->mqtt_js_domain));
 	json_ki64_oe(j, "ack_wait", o->mqtt_ack_wait);
 	json_ki64_oe(j, "max_ack_pending", o->mqtt_max_ack_pending);
+	json_kbool_oe(j, "tls_ocsp_peer_verify", o->mqtt_tls != NULL && o->mqtt_tls->ocsp_peer.verify);
 	if (o->mqtt_tls != NULL)
 		expiry(j, o->mqtt_tls->not_after_s);
 	json_object_end(j);
@@ -265,6 +269,23 @@ kinds(struct json_out *j, const char *key, uint64_t all, uint64_t routes)
 }
 
 static void
+ocsp_cache(struct json_out *j, const struct ocsp_cache_stats *s)
+{
+	uint64_t good = s->by_status[0], revoked = s->by_status[1], unknown = s->by_status[2];
+
+	json_key(j, "ocsp_peer_cache");
+	json_object_begin(j);
+	json_kstr(j, "cache_type", STR("local"));
+	json_ku64_oe(j, "cache_hits", s->hits);
+	json_ku64_oe(j, "cache_misses", s->misses);
+	json_ku64_oe(j, "cached_responses", good + revoked + unknown);
+	json_ku64_oe(j, "cached_revoked_responses", revoked);
+	json_ku64_oe(j, "cached_good_responses", good);
+	json_ku64_oe(j, "cached_unknown_responses", unknown);
+	json_object_end(j);
+}
+
+static void
 configuration(struct json_out *j, const struct facts *f)
 {
 	const struct options *o = f->o;
@@ -279,6 +300,8 @@ configuration(struct json_out *j, const struct facts *f)
 	server_info_list(j, "key_algorithms", "ed25519");
 	json_kstr_oe(j, "system_account", facts_system_account(f));
 	json_ku64_oe(j, "pinned_account_fails", f->pinned_account_fails);
+	if (o->ocsp_cache && options_check_peers(o))
+		ocsp_cache(j, f->ocsp_cache);
 }
 
 static uint64_t

@@ -559,10 +559,8 @@ OWN = (
 	 ('F:1:27: option "cluster_traffic" needs clustering, which this natsd does not have yet',)),
 	('tls { curve_preferences: [X25519MLKEM768] }',
 	 ('F:1:26: curve preference X25519MLKEM768 is not offered by this OpenSSL library',)),
-	('tls { ocsp_peer: true }',
-	 ('F:1:6: option "ocsp_peer" needs OCSP, which this natsd does not have yet',)),
 	('tls { ocsp_peer: {frob: 1} }',
-	 ('F:1:6: option "ocsp_peer" needs OCSP, which this natsd does not have yet',)),
+	 ('F:1:18: error parsing tls peer config, unknown field ["frob"]',)),
 )
 
 

@@ -194,7 +194,6 @@ UNBUILT = (
     ("gateway { name: a, port: -1 }", "gateways"),
     ("leafnodes { port: -1 }", "leaf nodes"),
     ("prof_port: 6060", "profiling"),
-    ("ocsp: true", "OCSP"),
 )
 
 # natsd's own block.

@@ -1,0 +1,329 @@
+#include "config.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/queue.h>
+
+#include "common/base/name_list.h"
+#include "common/text/base64.h"
+#include "natsd-front/base/server_info.h"
+#include "natsd-front/conn/handshake.h"
+#include "natsd-front/deliver/own_msg.h"
+#include "natsd-front/event/event.h"
+#include "natsd-front/ocsp/peer_check.h"
+#include "natsd-front/worker/worker.h"
+
+#define CACHED_MAX 100000u
+#define REJECTED "client not OCSP valid"
+
+struct cached {
+	uint8_t fingerprint[TLS_HASH_BYTES];
+	struct ocsp_answer answer;
+};
+
+struct check {
+	struct helper_job job; /* first */
+	LIST_ENTRY(check) link;
+	struct peer_checks *all;
+	struct tls_handshake *hs;
+	int depth; /* of the certificate being checked */
+	uint8_t fingerprint[TLS_HASH_BYTES];
+	bool was_revoked; /* by an answer that has expired */
+	struct ocsp_query *query;
+	const char *reason; /* why that certificate is invalid; NULL: none is */
+};
+
+struct peer_checks {
+	struct ocsp_network net;
+	struct shared *shared;
+	bool caching, preserve_revoked;
+	struct name_list cache;
+	LIST_HEAD(, check) checks;
+};
+
+/* ---- the cache ---- */
+
+static struct str
+key_of(const uint8_t *fingerprint)
+{
+	return ((struct str){ (const char *)fingerprint, TLS_HASH_BYTES });
+}
+
+static void
+forget(struct peer_checks *all, struct cached *c)
+{
+	all->shared->ocsp_cache.by_status[c->answer.status]--;
+	name_list_remove(&all->cache, key_of(c->fingerprint));
+	free(c);
+}
+
+/* A full cache gives up an arbitrary entry, but no revocation. */
+static void
+remember(struct peer_checks *all, const uint8_t *fingerprint, const struct ocsp_answer *answer)
+{
+	struct cached *c = name_list_find(&all->cache, key_of(fingerprint));
+	uint32_t random;
+
+	if (c == NULL && all->cache.count == CACHED_MAX) {
+		memcpy(&random, fingerprint, sizeof(random));
+		c = all->cache.at[random % CACHED_MAX].item;
+		if (c->answer.status == V_OCSP_CERTSTATUS_REVOKED)
+			return;
+	}
+	if (c != NULL)
+		forget(all, c);
+	if (!all->caching || (c = malloc(sizeof(*c))) == NULL)
+		return;
+	memcpy(c->fingerprint, fingerprint, sizeof(c->fingerprint));
+	c->answer = *answer;
+	if (name_list_add(&all->cache, key_of(c->fingerprint), c) == 0)
+		all->shared->ocsp_cache.by_status[answer->status]++;
+	else
+		free(c);
+}
+
+static const struct ocsp_answer *
+recall(struct check *k)
+{
+	const struct tls_ocsp_peer *o = &k->hs->ocsp;
+	struct peer_checks *all = k->all;
+	struct cached *c = name_list_find(&all->cache, key_of(k->fingerprint));
+
+	if (c != NULL && ocsp_answer_current(&c->answer, o->skew_ns / NS_PER_S, o->ttl_ns / NS_PER_S)) {
+		all->shared->ocsp_cache.hits++;
+		return (&c->answer);
+	}
+	all->shared->ocsp_cache.misses += all->caching;
+	k->was_revoked = c != NULL && c->answer.status == V_OCSP_CERTSTATUS_REVOKED;
+	if (c != NULL && !(k->was_revoked && all->preserve_revoked))
+		forget(all, c);
+	return (NULL);
+}
+
+static void
+clear_cache(struct peer_checks *all)
+{
+	for (uint32_t n = all->cache.count; n > 0; n--)
+		forget(all, all->cache.at[n - 1].item);
+}
+
+/* ---- back on the worker ---- */
+
+static void
+base64_json(struct json_out *j, const char *key, const uint8_t *bytes, size_t n)
+{
+	char *text = malloc(BASE64_STD_TEXT(n));
+
+	if (text != NULL)
+		json_kstr(j, key,
+		    (struct str){ text, base64_encode_std(text, (struct str){ (const char *)bytes, n }) });
+	free(text);
+}
+
+static void
+name_json(struct json_out *j, const char *key, const X509_NAME *name)
+{
+	struct buf text = BUF_INIT(EVENT_MAX);
+
+	tls_name_text(&text, name);
+	json_kstr_oe(j, key, buf_str(&text));
+	buf_free(&text);
+}
+
+static void
+certificate_json(struct json_out *j, const char *key, const X509 *cert)
+{
+	uint8_t fingerprint[TLS_HASH_BYTES], *der = NULL;
+	int n = i2d_X509(cert, &der);
+
+	json_key(j, key);
+	json_object_begin(j);
+	name_json(j, "subject", X509_get_subject_name(cert));
+	name_json(j, "issuer", X509_get_issuer_name(cert));
+	if (X509_digest(cert, EVP_sha256(), fingerprint, NULL) == 1)
+		base64_json(j, "fingerprint", fingerprint, sizeof(fingerprint));
+	if (n > 0)
+		base64_json(j, "raw", der, (size_t)n);
+	json_object_end(j);
+	OPENSSL_free(der);
+}
+
+static void
+send_event(struct worker *w, const struct check *k, bool about_link)
+{
+	struct account *system = w->shared->accounts.system;
+	struct buf body = BUF_INIT(EVENT_MAX);
+	struct json_out j;
+	char subject[128];
+
+	snprintf(subject, sizeof(subject), "$SYS.SERVER.%s.OCSP.PEER.%s", w->settings->o.server_id,
+	    about_link ? "LINK.INVALID" : "CONN.REJECT");
+	if (!own_msg_wanted(w, system, str_of(subject)))
+		return;
+	event_begin_typed(&j, &body, w, about_link ? "io.nats.server.advisory.v1.ocsp_peer_link_invalid" :
+	    "io.nats.server.advisory.v1.ocsp_peer_reject");
+	if (about_link)
+		certificate_json(&j, "link", sk_X509_value(k->hs->tls->path, k->depth));
+	else
+		json_kstr(&j, "kind", STR("Client"));
+	certificate_json(&j, "peer", sk_X509_value(k->hs->tls->path, 0));
+	server_info(&j, &w->settings->o);
+	json_kstr(&j, "reason", str_of(about_link ? k->reason : REJECTED));
+	if (event_end(&j) == 0)
+		own_msg_publish(w, system, str_of(subject), &body, 0);
+	buf_free(&body);
+}
+
+static void
+reject(struct tls_handshake *hs)
+{
+	hs->result = TLS_FAILED;
+	hs->out.len = 0;
+	err_set(&hs->why, REJECTED);
+}
+
+static void
+on_done(struct helper_job *job, struct worker *w)
+{
+	struct check *k = (struct check *)job;
+
+	if (k->reason != NULL) {
+		send_event(w, k, true);
+		send_event(w, k, false);
+		reject(k->hs);
+	}
+	k->hs->job.done(&k->hs->job, w);
+	free(k);
+}
+
+static void
+on_drop(struct helper_job *job)
+{
+	struct check *k = (struct check *)job;
+
+	ocsp_query_cancel(k->query);
+	k->hs->job.drop(&k->hs->job);
+	free(k);
+}
+
+/* ---- one chain ---- */
+
+/* Either moves on to the next certificate, or sets the reason. */
+static void
+judge(struct check *k, const struct ocsp_result *r)
+{
+	const struct tls_ocsp_peer *o = &k->hs->ocsp;
+	const char *problem = r->failure;
+	bool excused = o->warn_only || (!r->reached && o->allow_unreachable && !k->was_revoked);
+	char name[ERR_TEXT_MAX];
+
+	if (problem == NULL && r->answer.status == V_OCSP_CERTSTATUS_REVOKED)
+		problem = "Invalid OCSP response status: revoked";
+	if (problem == NULL && r->answer.status != V_OCSP_CERTSTATUS_GOOD && !o->unknown_is_good)
+		problem = "Invalid OCSP response status: unknown";
+	if (problem != NULL) {
+		tls_cert_text(sk_X509_value(k->hs->tls->path, k->depth), name, sizeof(name));
+		log_warn("OCSP check of [%s]: %s%s", name, problem, excused ? "; allowed anyway" : "");
+	}
+	if (problem == NULL || excused)
+		k->depth++;
+	else
+		k->reason = problem;
+}
+
+static void on_result(void *, const struct ocsp_result *);
+
+/* A responder that natsd cannot ask at all does not count as merely unreachable. */
+static void
+check_certificate(struct check *k)
+{
+	const struct tls_ocsp_peer *o = &k->hs->ocsp;
+	struct ocsp_question q = { .cert = sk_X509_value(k->hs->tls->path, k->depth),
+		.issuer = sk_X509_value(k->hs->tls->path, k->depth + 1), .url = "",
+		.timeout_ns = o->timeout_ns, .skew_s = o->skew_ns / NS_PER_S,
+		.ttl_s = o->ttl_ns / NS_PER_S, .done = on_result, .arg = k };
+	const struct ocsp_answer *known;
+
+	if (!ocsp_has_responder(q.cert))
+		k->depth++;
+	else if (X509_digest(q.cert, EVP_sha256(), k->fingerprint, NULL) != 1)
+		k->reason = "out of memory";
+	else if ((known = recall(k)) != NULL)
+		judge(k, &(struct ocsp_result){ .reached = true, .answer = *known });
+	else if ((k->query = ocsp_query_start(&k->all->net, &q)) == NULL)
+		judge(k, &(struct ocsp_result){ .reached = true, .failure = "No usable http responder" });
+}
+
+static void
+proceed(struct check *k)
+{
+	while (k->query == NULL && k->reason == NULL && k->depth + 1 < sk_X509_num(k->hs->tls->path))
+		check_certificate(k);
+	if (k->query != NULL)
+		return;
+	LIST_REMOVE(k, link);
+	helpers_return(k->all->shared->helpers, &k->job);
+}
+
+static void
+on_result(void *arg, const struct ocsp_result *r)
+{
+	struct check *k = arg;
+
+	k->query = NULL;
+	if (r->failure == NULL)
+		remember(k->all, k->fingerprint, &r->answer);
+	judge(k, r);
+	proceed(k);
+}
+
+void
+peer_check(struct peer_checks *all, struct tls_handshake *hs)
+{
+	struct check *k = hs->tls->path == NULL ? NULL : malloc(sizeof(*k));
+
+	if (k == NULL) {
+		reject(hs);
+		helpers_return(all->shared->helpers, &hs->job);
+		return;
+	}
+	*k = (struct check){ .job = { .worker = hs->job.worker, .done = on_done, .drop = on_drop },
+		.all = all, .hs = hs };
+	LIST_INSERT_HEAD(&all->checks, k, link);
+	proceed(k);
+}
+
+/* ---- all of them ---- */
+
+struct peer_checks *
+peer_checks_new(const struct ocsp_network *net, struct shared *shared)
+{
+	struct peer_checks *all = malloc(sizeof(*all));
+
+	if (all != NULL)
+		*all = (struct peer_checks){ .net = *net, .shared = shared };
+	return (all);
+}
+
+void
+peer_checks_configure(struct peer_checks *all, const struct options *o)
+{
+	all->caching = o->ocsp_cache;
+	all->preserve_revoked = o->ocsp_preserve_revoked;
+	if (!all->caching)
+		clear_cache(all);
+}
+
+void
+peer_checks_free(struct peer_checks *all)
+{
+	if (all == NULL)
+		return;
+	for (struct check *k = LIST_FIRST(&all->checks), *next; k != NULL; k = next) {
+		next = LIST_NEXT(k, link);
+		on_drop(&k->job);
+	}
+	clear_cache(all);
+	name_list_free(&all->cache);
+	free(all);
+}

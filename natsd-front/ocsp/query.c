@@ -1,0 +1,217 @@
+#include "config.h"
+
+#include <event2/http.h>
+#include <openssl/err.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <time.h>
+
+#include "common/text/base64.h"
+#include "natsd-front/net/fetch.h"
+#include "natsd-front/ocsp/query.h"
+
+#define REQUEST_MAX 256u
+#define RESPONSE_MAX 65535u /* what fits into a handshake */
+#define URL_MAX 8192
+#define UNPARSABLE "Failed OCSP response parse"
+
+struct ocsp_query {
+	struct ocsp_network net;
+	struct ocsp_question q;
+	STACK_OF(OPENSSL_STRING) *urls;
+	int attempts;
+	struct fetch *fetch;
+	bool reached;
+	size_t request_len;
+	uint8_t request[REQUEST_MAX];
+};
+
+bool
+ocsp_has_responder(X509 *cert)
+{
+	STACK_OF(OPENSSL_STRING) *urls = X509_get1_ocsp(cert);
+	bool found = false;
+
+	for (int i = 0; i < sk_OPENSSL_STRING_num(urls); i++)
+		found |= strncasecmp(sk_OPENSSL_STRING_value(urls, i), "http", 4) == 0;
+	X509_email_free(urls);
+	return (found);
+}
+
+bool
+ocsp_answer_current(const struct ocsp_answer *a, int64_t skew_s, int64_t ttl_s)
+{
+	int64_t now = time(NULL), end = a->next_update != 0 ? a->next_update : a->this_update + ttl_s;
+
+	return (a->this_update <= now + skew_s && end >= now - skew_s);
+}
+
+/* ---- the response ---- */
+
+static bool
+read_time(const ASN1_TIME *t, int64_t *seconds)
+{
+	struct tm tm;
+
+	if (t == NULL || ASN1_TIME_to_tm(t, &tm) != 1)
+		return (false);
+	*seconds = timegm(&tm);
+	return (true);
+}
+
+/* A responder may identify the certificate with another digest than we did. */
+static bool
+find_answer(OCSP_BASICRESP *basic, const struct ocsp_question *q, struct ocsp_answer *a)
+{
+	const EVP_MD *const digests[] = { EVP_sha1(), EVP_sha256(), EVP_sha384(), EVP_sha512() };
+	ASN1_GENERALIZEDTIME *from = NULL, *until = NULL;
+	bool found = false;
+
+	for (size_t i = 0; i < 4 && !found; i++) {
+		OCSP_CERTID *id = OCSP_cert_to_id(digests[i], q->cert, q->issuer);
+
+		found = id != NULL &&
+		    OCSP_resp_find_status(basic, id, &a->status, NULL, NULL, &from, &until) == 1;
+		OCSP_CERTID_free(id);
+	}
+	a->next_update = 0;
+	return (found && read_time(from, &a->this_update) &&
+	    (until == NULL || read_time(until, &a->next_update)));
+}
+
+static bool
+is_authorized(OCSP_BASICRESP *basic, X509 *issuer)
+{
+	STACK_OF(X509) *signers = sk_X509_new_null();
+	X509_STORE *store = X509_STORE_new();
+	bool ok = signers != NULL && store != NULL && sk_X509_push(signers, issuer) > 0 &&
+	    X509_STORE_add_cert(store, issuer) == 1 &&
+	    OCSP_basic_verify(basic, signers, store, OCSP_PARTIAL_CHAIN | OCSP_NOEXPLICIT) == 1;
+
+	X509_STORE_free(store);
+	sk_X509_free(signers);
+	return (ok);
+}
+
+/* Returns what is wrong with it, or NULL. */
+static const char *
+read_response(struct str der, const struct ocsp_question *q, struct ocsp_answer *a)
+{
+	const unsigned char *at = (const unsigned char *)der.p;
+	OCSP_RESPONSE *response = d2i_OCSP_RESPONSE(NULL, &at, (long)der.n);
+	OCSP_BASICRESP *basic = NULL;
+	const char *failure = NULL;
+
+	if (response == NULL || OCSP_response_status(response) != OCSP_RESPONSE_STATUS_SUCCESSFUL ||
+	    (basic = OCSP_response_get1_basic(response)) == NULL || !find_answer(basic, q, a))
+		failure = UNPARSABLE;
+	else if (!is_authorized(basic, q->issuer))
+		failure = "Invalid OCSP response delegation";
+	else if (!ocsp_answer_current(a, q->skew_s, q->ttl_s))
+		failure = "OCSP response not in effectivity window";
+	OCSP_BASICRESP_free(basic);
+	OCSP_RESPONSE_free(response);
+	ERR_clear_error();
+	return (failure);
+}
+
+/* ---- the request ---- */
+
+static bool
+encode_request(struct ocsp_query *query)
+{
+	OCSP_CERTID *id = OCSP_cert_to_id(EVP_sha1(), query->q.cert, query->q.issuer);
+	OCSP_REQUEST *request = OCSP_REQUEST_new();
+	unsigned char *at = query->request;
+	int n = 0;
+
+	if (id == NULL || request == NULL || OCSP_request_add0_id(request, id) == NULL)
+		OCSP_CERTID_free(id);
+	else if (i2d_OCSP_REQUEST(request, NULL) <= (int)REQUEST_MAX)
+		n = i2d_OCSP_REQUEST(request, &at);
+	OCSP_REQUEST_free(request);
+	query->request_len = (size_t)n;
+	return (n > 0);
+}
+
+static void on_fetched(void *, struct str body, const char *failure);
+
+static struct fetch *
+ask(struct ocsp_query *query, struct str responder, bool post)
+{
+	struct str der = { (const char *)query->request, query->request_len };
+	char url[URL_MAX], text[BASE64_STD_TEXT(REQUEST_MAX)], *escaped;
+	struct fetch_request rq = { .base = query->net.base, .dns = query->net.dns, .url = url,
+		.timeout_ns = query->q.timeout_ns, .body_max = RESPONSE_MAX, .done = on_fetched,
+		.arg = query };
+
+	if (post) {
+		str_terminate(url, sizeof(url), responder);
+		rq.content_type = "application/ocsp-request";
+		rq.content = der;
+		return (fetch_start(&rq, NULL));
+	}
+	if ((escaped = evhttp_uriencode(text, (ev_ssize_t)base64_encode_std(text, der), 0)) == NULL)
+		return (NULL);
+	responder.n -= responder.n > 0 && responder.p[responder.n - 1] == '/';
+	snprintf(url, sizeof(url), STR_FMT "/%s", STR_ARG(responder), escaped);
+	free(escaped);
+	return (fetch_start(&rq, NULL));
+}
+
+/* False: all responders and methods have been tried. */
+static bool
+try_next(struct ocsp_query *query)
+{
+	const struct ocsp_question *q = &query->q;
+	int methods = q->post ? 2 : 1, n = q->url[0] != '\0' ? 1 : sk_OPENSSL_STRING_num(query->urls);
+
+	for (; query->fetch == NULL && query->attempts < n * methods; query->attempts++) {
+		const char *url = q->url[0] != '\0' ? q->url :
+		    sk_OPENSSL_STRING_value(query->urls, query->attempts / methods);
+
+		query->fetch = ask(query, str_of(url), q->post && query->attempts % 2 == 0);
+	}
+	return (query->fetch != NULL);
+}
+
+static void
+on_fetched(void *arg, struct str body, const char *failure)
+{
+	struct ocsp_result r = { .failure = "Failed OCSP response fetch", .der = body };
+	struct ocsp_query *query = arg;
+
+	query->fetch = NULL;
+	query->reached |= failure == NULL;
+	if (failure == NULL)
+		r.failure = read_response(body, &query->q, &r.answer);
+	if (r.failure != NULL && try_next(query))
+		return;
+	r.reached = query->reached;
+	query->q.done(query->q.arg, &r);
+	ocsp_query_cancel(query);
+}
+
+struct ocsp_query *
+ocsp_query_start(const struct ocsp_network *net, const struct ocsp_question *q)
+{
+	struct ocsp_query *query = malloc(sizeof(*query));
+
+	if (query == NULL)
+		return (NULL);
+	*query = (struct ocsp_query){ .net = *net, .q = *q, .urls = X509_get1_ocsp(q->cert) };
+	if (encode_request(query) && try_next(query))
+		return (query);
+	ocsp_query_cancel(query);
+	return (NULL);
+}
+
+void
+ocsp_query_cancel(struct ocsp_query *query)
+{
+	if (query == NULL)
+		return;
+	fetch_cancel(query->fetch);
+	X509_email_free(query->urls);
+	free(query);
+}

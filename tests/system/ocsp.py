@@ -1,0 +1,211 @@
+#!/usr/bin/env python3
+"""OCSP stapling and the check of client certificates, against a responder made of openssl(1)."""
+
+import base64
+import http.server
+import json
+import signal
+import socket
+import subprocess
+import tempfile
+import threading
+import urllib.parse
+
+import certs
+from claims import page, rejection, reload
+from natsd import Failure, Server, equal, main, seconds, test, true, wait_until
+from wire import QUIET
+from wire_tls import TlsClient, context
+
+CA = certs.Authority()
+PLAIN = CA.issue("no-responder")
+KNOWN = []
+
+
+def openssl(*args, data=b""):
+	return subprocess.run(["openssl", *args], input=data, capture_output=True, timeout=60, check=False).stdout
+
+
+class Responder(http.server.BaseHTTPRequestHandler):
+	"""The path begins with the number of the certificate."""
+
+	def do_GET(self):
+		self.answer(base64.b64decode(urllib.parse.unquote(self.path.split("/")[2])))
+
+	def do_POST(self):
+		self.answer(self.rfile.read(int(self.headers["Content-Length"])))
+
+	def answer(self, request):
+		body = KNOWN[int(self.path.split("/")[1])].response(request)
+		self.send_response(200 if body else 503)
+		self.send_header("Content-Length", str(len(body)))
+		self.end_headers()
+		self.wfile.write(body)
+
+	def log_message(self, *unused):
+		pass
+
+
+HTTPD = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Responder)
+threading.Thread(target=HTTPD.serve_forever, daemon=True).start()
+
+
+class Checked(certs.Cert):
+	"""status: good, revoked, unknown or away.  about: the responder answers for that certificate instead."""
+
+	def __init__(self, status="good", extensions="", signer=CA, about=None):
+		url = f"http://127.0.0.1:{HTTPD.server_port}/{len(KNOWN)}"
+		made = certs.make(f"c{len(KNOWN)}", CA, f"authorityInfoAccess=OCSP;URI:{url}\n{extensions}")
+		super().__init__(made.cert, made.key)
+		self.status, self.signer, self.about, self.asked = status, signer, about, 0
+		self.next_update = ("-nmin", "10")
+		self.serial = openssl("x509", "-in", (about or self).cert, "-noout", "-serial").decode()[7:-1]
+		KNOWN.append(self)
+
+	def response(self, request):
+		self.asked += 1
+		if self.status == "away":
+			return b""
+		state = {"good": "V\t491231000000Z\t", "revoked": "R\t491231000000Z\t200101000000Z"}.get(self.status)
+		question = ("-issuer", CA.cert, "-cert", self.about.cert) if self.about else ("-reqin", "-")
+		with tempfile.NamedTemporaryFile("w") as index:
+			index.write(f"{state}\t{self.serial}\tunknown\t/CN=x\n" if state else "")
+			index.flush()
+			return openssl("ocsp", "-index", index.name, "-CA", CA.cert, "-rsigner", self.signer.cert, "-rkey",
+			               self.signer.key, *self.next_update, "-noverify", "-out", "/dev/null", "-respout", "-",
+			               *question, data=request)
+
+
+def tls(cert, more="handshake_first: true"):
+	return (f'tls {{ cert_file: "{cert.cert}", key_file: "{cert.key}", ca_file: "{CA.cert}", '
+	        f'timeout: {seconds(10)}, {more} }}\n')
+
+
+def staple(server):
+	text = openssl("s_client", "-status", "-connect", f"127.0.0.1:{server.port}").decode()
+	true("BEGIN CERTIFICATE" in text, "the handshake succeeds")
+	return text.split("Cert Status: ")[1].split()[0] if "Cert Status: " in text else None
+
+
+def must_staple(status="good"):
+	return Checked(status, "tlsfeature=status_request")
+
+
+def refused_reload(server, text, why):
+	server.configure(text)
+	server.signal(signal.SIGHUP)
+	server.wait_log(why)
+
+
+@test(server=False, natsd_only=True)
+def stapling_modes_and_reload():
+	first, ordinary = must_staple(), Checked()
+	with Server(tls(first)) as server:
+		equal(staple(server), "good")
+		first.status = "away"
+		for text, expected in ((tls(first), "good"), (tls(first) + "ocsp: false", None), (tls(ordinary), None),
+		                       (tls(must_staple("revoked")), "revoked"), (tls(ordinary) + "ocsp { mode: always }", "good")):
+			reload(server, text)
+			equal(staple(server), expected)
+		refused_reload(server, tls(first), "bad OCSP status update")
+		equal(staple(server), "good")
+	with Server(tls(ordinary)) as server:
+		refused_reload(server, tls(must_staple()), "not supported for turning on OCSP")
+
+
+@test(server=False)
+def no_start_without_a_good_staple():
+	for text in (tls(must_staple("away")), tls(must_staple("revoked")) + "ocsp { mode: must }"):
+		server = Server(text, start=False)
+		try:
+			server.start(wait=False)
+			equal(server.process.wait(seconds(20)), 1)
+		finally:
+			server.cleanup()
+
+
+@test(server=False, natsd_only=True)
+def options_are_checked():
+	equal(rejection('ocsp { url: "http://127.0.0.1", allowed_clockskew: "5m" }'), "")
+	for text, error in (('ocsp { allowed_clockskew: "6m" }', "6m0s is not between 0 and 5m0s"),
+	                    ("ocsp { allowed_clockskew: -1 }", "is not between"),
+	                    ('ocsp { urls: ["http://127.0.0.1"] }', "unsupported field"),
+	                    ("ocsp_cache { local_store: x }", "needs an OCSP cache on disk"),
+	                    (tls(PLAIN, "ocsp_peer: true"), "requires TLS verify")):
+		true(error in rejection(text), error)
+
+
+def peers(options=""):
+	return (tls(PLAIN, f"verify: true, ocsp_peer {{ verify: true, ca_timeout: {seconds(9)}, {options} }}") +
+	        "accounts { S { users: [{user: s}] } }\nsystem_account: S\nno_auth_user: s\n")
+
+
+def admitted(server, cert):
+	try:
+		TlsClient(server, QUIET, cert=cert).flush()
+	except (Failure, OSError):
+		return False
+	return True
+
+
+@test(config=peers(), http=True, natsd_only=True)
+def clients_are_checked_and_answers_cached(server):
+	good, delegate = Checked(), CA.issue("delegate", usage="OCSPSigning")
+	for cert in (good, good, PLAIN, Checked(signer=delegate)):
+		true(admitted(server, cert), "a good certificate is admitted")
+	for cert in (Checked("revoked"), Checked("unknown"), Checked("away"), Checked(signer=PLAIN),
+	             Checked(signer=certs.Authority()), Checked(about=good)):
+		equal((admitted(server, cert), cert.asked), (False, 1))
+	cache = page(server, "varz")["ocsp_peer_cache"]
+	equal((good.asked, cache["cache_hits"], cache["cached_revoked_responses"]), (1, 1, 1))
+
+
+@test(config=peers("unknown_is_good: true, allow_when_ca_unreachable: true") + "ocsp_cache: false")
+def lenient_options(server):
+	cert = Checked()
+	for status in ("good", "unknown", "away", "revoked"):
+		cert.status = status
+		equal(admitted(server, cert), status != "revoked", status)
+	reload(server, peers("warn_only: true") + "ocsp_cache: false")
+	true(admitted(server, cert), "a revocation is only logged")
+
+
+@test(config=peers() + "ocsp_cache: false")
+def revoked_intermediate_makes_events(server):
+	watcher = TlsClient(server, QUIET, cert=PLAIN)
+	watcher.sub("$SYS.SERVER.*.OCSP.>")
+	watcher.flush()
+	authority = Checked("revoked", "basicConstraints=critical,CA:TRUE")
+	true(not admitted(server, certs.make("leaf", authority, "basicConstraints=CA:FALSE").with_chain(authority)),
+	     "the chain is refused")
+	link, reject = (json.loads(m.payload) for m in watcher.msgs(2))
+	equal((base64.b64decode(link["link"]["raw"]), link["reason"]),
+	      (authority.der(), "Invalid OCSP response status: revoked"))
+	equal((reject["kind"], reject["peer"]["subject"], reject["reason"]), ("Client", "CN=leaf", "client not OCSP valid"))
+
+
+@test(config=peers("allow_when_ca_unreachable: true, cache_ttl_when_next_update_unset: 1, allowed_clockskew: 0") +
+      "ocsp_cache { preserve_revoked: true }", http=True, natsd_only=True)
+def expired_revocation_outlasts_the_responder(server):
+	def refused_until(condition):
+		true(not admitted(server, cert), "it stays revoked")
+		return condition()
+	cert = Checked("revoked")
+	cert.next_update = ()
+	wait_until(lambda: refused_until(lambda: "cached_responses" in page(server, "varz")["ocsp_peer_cache"]), "the answer")
+	cert.status, cert.asked = "away", 0
+	wait_until(lambda: refused_until(lambda: cert.asked >= 2), "its expiry", every=0.2)
+
+
+@test(config=peers(), natsd_only=True)
+def sessions_are_not_resumed(server):
+	ctx = context(Checked())
+	first = TlsClient(server, QUIET, ctx=ctx)
+	first.flush()
+	with socket.create_connection(("127.0.0.1", server.port)) as raw:
+		raw.recv(4096)
+		true(not ctx.wrap_socket(raw, session=first.socket.session).session_reused, "it shows its chain again")
+
+
+if __name__ == "__main__":
+	main()
