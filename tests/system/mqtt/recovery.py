@@ -1,0 +1,190 @@
+#!/usr/bin/env python3
+"""MQTT across reconnects, kills of natsd-js and restarts."""
+
+import os
+import random
+import signal
+from concurrent.futures import ThreadPoolExecutor
+
+from device import (
+	PUBACK,
+	PUBCOMP,
+	PUBLISH,
+	PUBREC,
+	PUBREL,
+	SESSION_EXPIRY,
+	SUBSCRIBE,
+	UNSUBSCRIBE,
+	Device,
+	Message,
+	api,
+	config,
+	consumers,
+	nats,
+	packet,
+	state,
+	string,
+	u16,
+	wait_empty,
+)
+from natsd import equal, main, test, wait_until
+
+PLAIN = config()
+BATCH = 50
+
+
+def receive(d, count, got, unreleased):
+	"""Acts as a subscriber until `got` has count payloads.  unreleased: its QoS 2 state."""
+	while len(got) < count:
+		first, body = d.read()
+		if first == PUBREL:
+			unreleased.discard(body[:2])
+			d.send(packet(PUBCOMP, body[:2]))
+			continue
+		m = d.parse(first, body)
+		if m.qos == 2 and u16(m.id) not in unreleased:
+			unreleased.add(u16(m.id))
+			got.append(int(m.payload))
+		elif m.qos == 1 and not (m.dup and int(m.payload) in got):
+			got.append(int(m.payload))
+		d.ack(PUBACK if m.qos == 1 else PUBREC, m.id)
+	return got
+
+
+def send_all(d, count, qos):
+	for start in range(0, count, BATCH):
+		batch = [d.offer(f"t{qos}", str(n), qos, id=1 + n % BATCH) for n in range(start, start + BATCH)]
+		for m in batch:
+			d.acked(PUBACK if qos == 1 else PUBREC, m.id)
+			if qos == 2:
+				d.ack(PUBREL, m.id)
+		for m in batch if qos == 2 else ():
+			d.acked(PUBCOMP, m.id)
+
+
+@test(config=config('js_api_timeout: "60s"'), workers=(1, 2), natsd_only=True)
+def js_is_killed_under_traffic(server):
+	server.tolerant, count = True, 1500
+	c, got = nats(server, "t2"), {1: [], 2: []}
+	subscribers = {qos: Device(server).subscribe(f"t{qos}", qos) for qos in got}
+	with ThreadPoolExecutor(4) as pool:
+		pid = server.role("js")
+		jobs = [pool.submit(receive, subscribers[qos], count, got[qos], set()) for qos in got]
+		jobs += [pool.submit(send_all, Device(server), count, qos) for qos in got]
+		for mark in (100, 600):
+			wait_until(lambda mark=mark: len(got[2]) > mark, "traffic")
+			os.kill(pid, signal.SIGKILL)
+			pid = server.role("js", other_than=pid)
+		for job in jobs:
+			job.result()
+	for numbers in (*got.values(), [int(m.payload) for m in c.msgs(count)]):
+		equal(numbers, list(range(count)))
+	c.silent()
+	wait_empty(server, "msgs")
+	wait_empty(server, "qos2in")
+
+
+@test(config=config("max_ack_pending: 20"), natsd_only=True)
+def subscriber_reconnects_under_traffic(server):
+	for qos in (1, 2):
+		Device(server, f"d{qos}", clean=False).subscribe(f"t{qos}", qos).leave()
+		send_all(Device(server), 500, qos)
+		got, unreleased = [], set()
+		for count in range(25, 501, 25):
+			d = Device(server, f"d{qos}", clean=False)
+			receive(d, count, got, unreleased)
+			d.leave()
+		equal(got, list(range(500)))
+
+
+@test(config=PLAIN, natsd_only=True)
+def publisher_vanishes_after_pubrel(server):
+	c, d = nats(server, "t"), Device(server, "d", clean=False)
+	for n in range(30):
+		d.offer("t", str(n), 2)
+		d.acked(PUBREC)
+		d.ack(PUBREL)
+		equal(int(c.msg().payload), n)
+		d.send(packet(0))
+		d.link.until_eof()
+		d = Device(server, "d", clean=False)
+		d.release()
+	c.silent()
+
+
+@test(config=config("max_ack_pending: 1"), natsd_only=True)
+def consumer_is_deleted_while_offline(server):
+	d, publisher = Device(server, "d", clean=False).subscribe("t", 1), Device(server)
+	publisher.publish("t", "old", 1)
+	d.message()
+	d.leave()
+	api(server, "CONSUMER.DELETE.$MQTT_msgs." + consumers(server)[0]["name"])
+	d = Device(server, "d", clean=False)
+	publisher.publish("t", "new", 1)
+	d.expect("t", "new", 1)
+
+
+@test(config=config(rest="max_pending: 2MB"), natsd_only=True)
+def backlog_above_max_pending(server):
+	Device(server, "d", clean=False).subscribe("t", 1).leave()
+	publisher = Device(server)
+	for n in range(200):
+		publisher.publish("t", str(n).ljust(100_000), 1)
+	d = Device(server, "d", clean=False)
+	equal([int(d.expect().payload) for _ in range(200)], list(range(200)))
+
+
+@test(config=PLAIN)
+def restart(server):
+	Device(server, "sub", clean=False).subscribe("t", 2).leave()
+	d = Device(server, "pub", clean=False)
+	d.publish("t", "missed", 1, True)
+	d.offer("t", "staged", 2)
+	d.acked(PUBREC)
+	server.finish()
+	os.unlink(server.log_path)
+	server.start()
+	d = Device(server, "sub", clean=False)
+	equal(d.present, 1)
+	d.expect("t", "missed", 1, False)
+	Device(server, "pub", clean=False).release()
+	d.expect("t", "staged", 2)
+	Device(server).subscribe("#").expect("t", "missed", 0, True)
+
+
+@test(config=PLAIN, natsd_only=True)
+def sessions_expire_after_a_front_crash(server):
+	server.tolerant = True
+	devices = [Device(server, v5=True, properties=[(SESSION_EXPIRY, s)]).subscribe("t", 1) for s in (0, 1, 1000)]
+	os.kill(server.role("front"), signal.SIGKILL)
+	devices[0].closed()
+	Device(server).leave()
+	wait_until(lambda: state(server, "sess")["messages"] == len(consumers(server)) == 1, "expiry", every=0.05)
+
+
+@test(config=PLAIN, natsd_only=True)
+def devices_vanish_at_any_step(server):
+	seed = int(os.environ.get("NATSD_SEED", random.randrange(1 << 32)))
+	print(f"# seed {seed}")
+	rng, devices = random.Random(seed), []
+	topics = [string(t) for t in ("t", "t/#", "$share/g/t")]
+	packets = [packet(SUBSCRIBE, b"\0\1\0" + t + bytes([qos])) for t in topics for qos in range(3)]
+	packets += [packet(UNSUBSCRIBE, b"\0\1\0" + t) for t in topics]
+	packets += [packet(PUBLISH | flags, topics[0] + b"\0\1\0x") for flags in range(6)]
+	packets += [packet(kind, u16(1)) for kind in (PUBACK, PUBREC, PUBREL, PUBCOMP)]
+	steady = Device(server)
+	for _ in range(300):
+		d = Device(server, f"d{rng.randrange(8)}", True, None, clean=rng.random() < 0.3, will=Message("t", "w", 1))
+		d.send(b"".join(rng.choices(packets, k=8)))
+		devices.append(d)
+		steady.publish("t", "x", rng.randrange(3))
+		if len(devices) > 4:
+			devices.pop(rng.randrange(5)).link.close()
+	for d in (*devices, steady):
+		d.link.close()
+	for stream in ("sess", "qos2in", "msgs", "out"):
+		wait_empty(server, stream)
+		wait_empty(server, stream, "consumer_count")
+
+
+main()

@@ -1,0 +1,331 @@
+#!/usr/bin/env python3
+"""MQTT 3.1.1; the cases that are not marked natsd_only also pass on nats-server."""
+
+import json
+import re
+import time
+
+from device import (
+	CONNECT,
+	PUBACK,
+	PUBCOMP,
+	PUBLISH,
+	PUBREC,
+	PUBREL,
+	Device,
+	Message,
+	api,
+	config,
+	consumers,
+	dial,
+	nats,
+	packet,
+	state,
+	stored,
+	string,
+	varint,
+	wait_empty,
+)
+
+# isort: split
+from claims import ask, page, reload
+from natsd import equal, main, test, true, wait_until
+
+PLAIN = config()
+
+
+@test(config=PLAIN)
+def first_packet(server):
+	rest = b"\2\0\0" + string("a")
+	for data, reply in ((b"\xc0\0", b""), (b"GET / HTTP/1.1\r\n\r\n", b""),
+	                    (packet(CONNECT, string("MQIsdp") + b"\3" + rest), b""),
+	                    (packet(CONNECT, string("MQTT") + b"\7" + rest), b"\x20\2\0\1")):
+		c = dial(server)
+		c.send(data)
+		equal(c.until_eof(), reply)
+	server.wait_log("must connect to the Websocket port")
+	for flags in (0x01, 0x08, 0x20, 0x1c, 0x40):
+		Device(server, flags=flags, code=None).closed()
+
+
+@test(config=PLAIN)
+def client_ids(server):
+	Device(server)
+	Device(server, "a/b")
+	Device(server, "cid-03579431", clean=False).leave()
+	for name in ("", "a.b", "a b", "a*", "a>", "a\t", "\xff", "cid-09191235"):  # the last has the same hash
+		Device(server, name, clean=False, code=2)
+	equal(Device(server, "cid-03579431", clean=False).present, 1)
+
+
+@test(config=PLAIN)
+def session_present(server):
+	for clean, present in ((False, 0), (False, 1), (True, 0)):
+		d = Device(server, "sub", clean=clean)
+		equal(d.present, present)
+		d.leave()
+
+
+@test(config=PLAIN, http=True)
+def takeover(server):
+	old = Device(server, "a", clean=False).subscribe("t", 1)
+	new = Device(server, "a", clean=False)
+	begin = time.monotonic()
+	Device(server, "a", code=None).closed()
+	true(time.monotonic() - begin > 0.9, "a second takeover is held")
+	old.closed()
+	equal(page(server, "connz?state=closed")["connections"][0]["reason"], "Duplicate Client ID")
+	Device(server).publish("t", "x", 1)
+	new.expect("t", "x", 1)
+
+
+@test(config=config(rest="max_payload: 1024"))
+def bad_packets(server):
+	other = Device(server).subscribe("#")
+	for m in (*map(Message, ("a+b", "#", "a b", "", "a\r\nPING", "a\0", "\xc0\x80")), Message("a", qos=3),
+	          Message("a", qos=1, id=0), Message("a", "x" * 1000)):
+		d = Device(server)
+		d.offer(*m)
+		d.closed()
+	for data in (b"\xc0\1", b"\x40\xff\xff\xff\x7f", b"\x30\xff\xff\xff\xff\1", b"\x30" + varint(66565), b"\xf0\0",
+	             b"\x60\2\0\1", b"\x82\2\0\1", b"\x30\2\0\5", other.connect_packet("again")):
+		d = Device(server)
+		d.send(data)
+		d.closed()
+	other.link.send_split(packet(PUBLISH, string("a") + b"x" * 999), 2)
+	other.expect("a", "x" * 999)
+
+
+@test(config=PLAIN, workers=(1, 2))
+def qos_matrix(server):
+	subscribers = [Device(server).subscribe("t", qos) for qos in range(3)]
+	d, clients = Device(server), [nats(server, "t") for _ in range(2)]
+	for qos in range(3):
+		d.publish("t", str(qos), qos)
+		for c in clients:
+			equal(c.msg()[3:], (b"NATS/1.0\r\nNmqtt-Pub:%d\r\n\r\n" % qos, b"%d" % qos))
+		for most, s in enumerate(subscribers):
+			s.expect("t", str(qos), min(qos, most))
+	for c in clients:
+		c.pub("t", "nats")
+		for s in subscribers:
+			s.expect("t", "nats", 0)
+	wait_empty(server, "msgs")
+	wait_empty(server, "out")
+
+
+@test(config=PLAIN)
+def qos2_is_released_once(server):
+	Device(server, "sub", clean=False).subscribe("t", 1).leave()
+	d, c = Device(server, "pub", clean=False), nats(server, "t")
+	for payload in "abc":
+		d.offer("t", payload, 2)
+		d.acked(PUBREC)
+	c.silent()
+	d.leave()
+	d = Device(server, "pub", clean=False)
+	for number in (1, 1, 9):
+		d.release(number)
+	equal(c.msg()[3:], (b"NATS/1.0\r\nNmqtt-Pub:2\r\n\r\n", b"a"))
+	c.silent()
+	equal((state(server, "msgs")["last_seq"], state(server, "qos2in")["messages"]), (1, 0))
+	equal(stored(server, "msgs", "t"), (b"NATS/1.0\r\nNmqtt-Pub:2\r\nNats-Msg-Id:q2-1\r\n\r\n", b"a"))
+	d.publish("t", "d", 1)
+	equal(stored(server, "msgs", "t"), (b"NATS/1.0\r\nNmqtt-Pub:1\r\n\r\n", b"d"))
+
+
+@test(config=PLAIN)
+def topics_and_subjects(server):
+	d = Device(server).subscribe("#")
+	for topic, subject in (("a/b", "a.b"), ("/", "/./"), ("//a", "/./.a"), ("a/", "a./"), ("a//b", "a./.b"),
+	                       (".", "//"), ("a.b/c", "a//b.c"), ("//.a.//", "/././/a//././")):
+		c = nats(server, subject)
+		d.publish(topic, "mqtt")
+		equal(c.msg().payload, b"mqtt")
+		d.expect(topic, "mqtt")
+		c.pub(subject, "nats")
+		d.expect(topic, "nats")
+
+
+@test(config=PLAIN)
+def filters(server):
+	d = Device(server)
+	equal(d.request({"q": 2, "$MQTT/#": 0, "r": 1, "a/#/b": 0, "a\r\nb": 0}), [2, 0x80, 1, 0x80, 0x80])
+	equal(d.request(dict.fromkeys(("#", "+/x", "$a/x", "foo/#"), 0)), [0] * 4)
+	for topic, copies in (("$b/x", 0), ("$a/x", 1), ("foo", 2), ("foo/x", 3)):
+		d.publish(topic)
+		equal(len(d.drain()), copies, topic)
+
+
+@test(config=PLAIN, natsd_only=True)
+def changed_subscriptions(server):
+	d, publisher = Device(server), Device(server)
+	for qos in (1, 2, 0, 2, 1):
+		d.subscribe("t/#", qos)
+		publisher.publish("t", "x", 2)
+		d.expect("t", "x", qos)
+	d.unsubscribe("t/#")
+	d.publish("t")
+	d.silent()
+
+
+@test(config=config('ack_wait: "200ms"'))
+def redelivery(server):
+	d = Device(server).subscribe("t", 2)
+	Device(server).publish("t", "x", 2)
+	first = d.message()
+	equal((first.dup, d.message()), (False, first._replace(dup=True)))
+	d.ack(PUBREC, first.id)
+	for _ in range(2):
+		wait_until(lambda: d.read()[0] == PUBREL, "PUBREL")
+	d.ack(PUBCOMP, first.id)
+	wait_empty(server, "out")
+
+
+@test(config=config("max_ack_pending: 1"))
+def max_ack_pending(server):
+	d, publisher = Device(server).subscribe("t", 1).subscribe("u", 1), Device(server)
+	for payload in "ab":
+		publisher.publish("t", payload, 1)
+	first = d.message()
+	d.silent()
+	d.finish(first)
+	equal(d.message().payload, "b")
+	reload(server, PLAIN)
+	publisher.publish("u", "c", 1)
+	d.expect("u", "c")
+
+
+@test(config=PLAIN)
+def stray_pubrec(server):
+	d = Device(server).subscribe("t", 2)
+	Device(server).publish("t", "x", 1)
+	m = d.message()
+	for number in (m.id, 99):
+		d.ack(PUBREC, number)
+		d.acked(PUBREL, number)
+	d.finish(m)
+	wait_empty(server, "msgs")
+	equal(state(server, "out")["last_seq"], 0)
+
+
+@test(config=PLAIN)
+def streams_and_records(server):
+	d = Device(server, "sub").subscribe("t/#", 1)
+	keys = ("subjects", "retention", "max_msgs_per_subject", "discard")
+	equal({s["config"]["name"]: [s["config"][k] for k in keys] for s in api(server, "STREAM.LIST")["streams"]}, {
+		"$MQTT_sess": [["$MQTT.sess.>"], "limits", 1, "old"],
+		"$MQTT_msgs": [["$MQTT.msgs.>"], "interest", -1, "old"],
+		"$MQTT_rmsgs": [["$MQTT.rmsgs.>"], "limits", 1, "old"],
+		"$MQTT_qos2in": [["$MQTT.qos2.in.>"], "limits", 1, "new"],
+		"$MQTT_out": [["$MQTT.out.>"], "interest", -1, "old"]})
+	record = json.loads(stored(server, "sess", "ZCesaM56")[1])
+	equal((record["id"], record["clean"], record["subs"]), ("sub", True, {"t.>": 1}))
+	for key, subject in (("t.>", "t.>"), ("t fwc", "t")):
+		c = api(server, "CONSUMER.INFO.$MQTT_msgs." + record["cons"][key]["durable_name"])["config"]
+		equal(c["filter_subject"], "$MQTT.msgs." + subject)
+		true(re.fullmatch(r"ZCesaM56_\w{22}\$MQTT\.sub\.\w{22}", c["durable_name"] + c["deliver_subject"]), c)
+	d.unsubscribe("t/#")
+	wait_until(lambda: not consumers(server), "deletion of the consumers")
+	d.leave()
+	wait_empty(server, "sess")
+
+
+@test(config=config(rest="server_name: me"))
+def retained(server):
+	early, d = Device(server).subscribe("a/b"), Device(server)
+	d.publish("a/b", "x", 1, True)
+	headers = b"NATS/1.0\r\nNmqtt-RTopic:a/b\r\nNmqtt-RFlags:3\r\nNmqtt-ROrigin:d6INCtp3\r\n\r\n"
+	equal(stored(server, "rmsgs", "a.b"), (headers, b"x"))
+	early.expect("a/b", "x", 0, False)
+	for qos, topic in enumerate(("a/b", "+/b", "a/b/#")):
+		Device(server).subscribe(topic, qos).expect("a/b", "x", min(qos, 1), True)
+	d.publish("a/b", "", 1, True)
+	wait_empty(server, "rmsgs")
+	d.subscribe("#").silent()
+
+
+@test(config=PLAIN, natsd_only=True)
+def retained_beyond_the_window(server):
+	d, topics = Device(server), [f"{n}/x" for n in range(1200)]
+	for number, topic in enumerate(topics, 1):
+		d.offer(topic, "x", 1, True, id=number)
+	for number, _ in enumerate(topics, 1):
+		d.acked(PUBACK, number)
+	d.subscribe("+/x", 1)
+	equal({d.expect()[:4] for _ in topics}, {(topic, "x", 1, True) for topic in topics})
+	d.silent()
+
+
+@test(config=PLAIN)
+def acknowledgements_keep_their_order(server):
+	d = Device(server)
+	for m in [d.offer("t", "x", 1 + n % 2, n % 3 == 0, id=n) for n in range(1, 101)]:
+		d.acked(PUBACK if m.qos == 1 else PUBREC, m.id)
+
+
+@test(config=PLAIN)
+def publish_and_hang_up(server):
+	c, d = nats(server, "t"), Device(server, will=Message("t", "will"))
+	for n in range(1500):
+		d.offer("t", str(n), 0, True)
+	d.send(b"\xe0\0")
+	d.link.close()
+	equal([int(m.payload) for m in c.msgs(1500)], list(range(1500)))
+	wait_empty(server, "sess")
+	c.silent()
+
+
+@test(config=PLAIN)
+def wills(server):
+	d = Device(server).subscribe("w", 2)
+	Device(server, will=Message("w", "left")).leave()
+	for qos in range(3):
+		Device(server, will=Message("w", "lost", qos, True)).link.close()
+		d.expect("w", "lost", qos, False)
+	Device(server).subscribe("w").expect("w", "lost", 0, True)
+
+
+@test(config=config("reject_qos2_publish: true, downgrade_qos2_subscribe: true"))
+def qos2_options(server):
+	Device(server, will=Message("w", qos=2), code=0x10)
+	d = Device(server)
+	equal(d.request({"t": 2}), [1])
+	d.offer("t", qos=2)
+	d.closed()
+
+
+@test(config=PLAIN)
+def sparkplug(server):
+	d, birth, death = Device(server), "spBv1.0/g/NBIRTH/n", "spBv1.0/g/NDEATH/n"
+	d.publish(birth, "x", 1)
+	d.subscribe("$sparkplug/#").expect("$sparkplug/certificates/" + birth, "x", 0, True)
+	d.subscribe(death).publish(death, "\x08\x01\x18\x07")
+	payload = d.expect(death).payload
+	stamp = sum((ord(c) & 127) << 7 * i for i, c in enumerate(payload[1:-2]))
+	true(abs(stamp / 1000 - time.time()) < 60 and payload.endswith("\x18\x07"), repr(payload))
+
+
+@test(config=config('js_api_timeout: "1s"'))
+def refused_store(server):
+	for d, stream in ((Device(server), "rmsgs"), (Device(server), "msgs")):
+		api(server, "STREAM.DELETE.$MQTT_" + stream)
+		d.offer("t", "x", 1, stream == "rmsgs")
+		d.closed()
+
+
+@test(config=PLAIN, natsd_only=True)
+def malformed_records(server):
+	d, c = Device(server, "pub"), nats(server)
+	ask(c, "$MQTT.qos2.in.pub.5", "x")
+	d.release(5)
+	wait_empty(server, "qos2in")
+	ask(c, "$MQTT.rmsgs.t", "null")
+	d.subscribe("t").silent()
+	ask(c, "$MQTT.sess.ZCesaM56", {"id": "sub", "subs": {"t": 1, "a\r\nb": 0, "u": 9}, "cons": {"t": None}})
+	resumed = Device(server, "sub", clean=False)
+	Device(server).publish("t", "x", 1)
+	resumed.expect("t", "x", 1)
+
+
+main()
