@@ -39,6 +39,7 @@ common_libcommon_a_SOURCES = \
 	common/options/access.h common/options/access.c common/options/access_codec.c \
 	common/options/listener.h common/options/listener.c \
 	common/text/server_url.h common/text/server_url.c \
+	common/conf/conf_charset.h common/conf/conf_charset.c \
 	common/text/origin.h common/text/origin.c \
 	common/options/tls_options.h common/options/tls_options.c \
 	common/options/option_list.h common/options/options.h common/options/options.c \

@@ -9,6 +9,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "common/conf/conf_charset.h"
 #include "common/conf/conf_lex.h"
 #include "common/conf/conf_scalar.h"
 #include "common/base/path.h"
@@ -29,6 +30,7 @@ struct conf {
 	struct block *blocks;
 	unsigned includes; /* files read besides the first */
 	struct conf_value *root;
+	struct err warning; /* the first; its text is empty without one */
 };
 
 /* An open map or array. */
@@ -483,7 +485,7 @@ is_open_file(const struct parser *p, const char *path)
 static struct conf_value *
 parse_file(struct parser *p, const char *path)
 {
-	struct conf_value *root;
+	struct conf_value *root = NULL;
 	char *data = NULL;
 	size_t n = 0;
 
@@ -493,7 +495,10 @@ parse_file(struct parser *p, const char *path)
 	}
 	if (p->reader->read(p->reader->ctx, path, &data, &n, p->err) != 0)
 		return (NULL);
-	root = parse_text(p, (struct str){ .p = data, .n = n });
+	if (conf_is_utf16((struct str){ data, n }))
+		err_set(p->err, "%s is in UTF-16; save it as UTF-8", path);
+	else
+		root = parse_text(p, conf_skip_bom((struct str){ data, n }));
 	explicit_bzero(data, n); /* passwords are in it */
 	free(data);
 	return (root);
@@ -587,6 +592,15 @@ take_token(struct parser *p, const struct conf_token *tok)
 	return (0);
 }
 
+static void
+note_lookalike(struct parser *p, struct str text, const struct conf_token *tok)
+{
+	const char *why = p->file == NULL ? NULL : conf_lookalike(text, tok->text);
+
+	if (why != NULL && conf_warning(p->conf) == NULL)
+		err_set(&p->conf->warning, "%s:%u:%u: %s", p->file, tok->line, tok->column, why);
+}
+
 /* All of a text into the map that is open; NULL with the reason. */
 static struct conf_value *
 parse_text(struct parser *p, struct str text)
@@ -606,6 +620,7 @@ parse_text(struct parser *p, struct str text)
 	for (conf_lex_next(lx, &tok); tok.kind != CONF_TOKEN_END; conf_lex_next(lx, &tok)) {
 		/* a lone '}' may close a file that an open '{' began: JSON */
 		after_key = tok.kind == CONF_TOKEN_KEY && !str_eq(tok.text, STR("}"));
+		note_lookalike(p, text, &tok);
 		if (take_token(p, &tok) != 0)
 			goto out;
 	}
@@ -667,6 +682,8 @@ conf_parse_file(const char *path, const struct conf_reader *reader, struct err *
 	p->reader = reader;
 	p->err = e == NULL ? &own : e;
 	c->root = parse_file(p, path);
+	if (c->root == NULL && conf_warning(c) != NULL)
+		err_wrap(p->err, "%s", conf_warning(c));
 	parser_free(p);
 	if (c->root == NULL) {
 		conf_free(c);
@@ -720,6 +737,12 @@ conf_free(struct conf *c)
 		free(b);
 	}
 	free(c);
+}
+
+const char *
+conf_warning(const struct conf *c)
+{
+	return (c->warning.text[0] == '\0' ? NULL : c->warning.text);
 }
 
 const struct conf_value *

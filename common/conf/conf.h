@@ -81,6 +81,9 @@ struct conf *conf_parse_text(struct str text, const char *name, const struct con
     struct err *);
 void conf_free(struct conf *);
 
+/* conf_warning - about the first character that only looks like syntax, with its place; or NULL. */
+const char *conf_warning(const struct conf *);
+
 const struct conf_value *conf_root(const struct conf *); /* a map */
 
 /* conf_find - the item of a map by key, any letter case (the first when several fit); NULL. */

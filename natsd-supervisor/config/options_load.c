@@ -79,6 +79,8 @@ load_file(struct options *o, const char *path, bool *authorization, struct repor
 
 	if ((c = conf_parse_file(path, &conf_reader_files, e)) == NULL)
 		return (-1);
+	if (conf_warning(c) != NULL)
+		(void)buf_addf(&report->warnings, "%s\n", conf_warning(c));
 	options_tree(o, c, path, report, authorization);
 	if (conf_digest(c, digest, e) != 0) {
 		conf_free(c);

@@ -283,4 +283,28 @@ def together():
 		equal((out.returncode, out.stderr), (1, "nats-server: %s\n" % said), text)
 
 
+@test(server=False, natsd_only=True)
+def files_as_editors_save_them():
+	with tempfile.TemporaryDirectory() as folder:
+		def tested(text, encoding="utf-8"):
+			with open(os.path.join(folder, "f.conf"), "wb") as f:
+				f.write(text.encode(encoding))
+			out = subprocess.run([server_binary(), "-t", "-c", f.name], capture_output=True,
+			                     text=True, timeout=seconds(20))
+			return out.returncode, out.stderr
+
+		clean = '# \u201cfine\u201d\u00a0here\nport: 4333\nserver_name: "\u201ca\u00a0b"\n'
+		equal(tested(clean)[0], 0)
+		equal(tested(clean, "utf-8-sig"), tested(clean))
+		equal(tested("\u00a0" + clean), tested(clean))
+		for text, encoding, cause in (
+			(clean, "utf-16", "UTF-16"), (clean, "utf-16-le", "UTF-16"),
+			(clean, "utf-16-be", "UTF-16"),
+			("server_name: \u201ca\u201d\n", "utf-8", "curly quote"),
+			("log_file: \u2018a b\u2019\n", "utf-8", "curly quote"),
+			("port:\u00a04333\n", "utf-8", "no-break space")):
+			status, said = tested(text, encoding)
+			true(status == 1 and cause in said, said)
+
+
 main()
