@@ -119,7 +119,7 @@ read_networks(struct fields *f, struct json_value v, struct user_rights *r)
 
 	if (list.n > 0 && (r->networks = arena_get(f->arena, list.n * sizeof(*r->networks))) == NULL)
 		fields_fail(f, "out of memory");
-	for (; r->nnetworks < list.n && !f->failed; r->nnetworks++)
+	for (; r->networks != NULL && r->nnetworks < list.n; r->nnetworks++)
 		read_network(f, list.at[r->nnetworks], &r->networks[r->nnetworks]);
 }
 

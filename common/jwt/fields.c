@@ -151,7 +151,7 @@ field_strs(struct fields *f, struct json_value object, const char *name)
 	struct json_value array = field_array(f, object, name), v;
 	struct strs list = { .at = fields_alloc(f, array, sizeof(struct str)) };
 
-	for (size_t at = 0; fields_next(f, array, &at, &v);)
+	for (size_t at = 0; list.at != NULL && fields_next(f, array, &at, &v);)
 		list.at[list.n++] = value_str(f, v, name);
 	return (list);
 }

@@ -9,6 +9,7 @@ import socket
 import subprocess
 import tempfile
 import threading
+import time
 import urllib.parse
 
 import certs
@@ -76,6 +77,26 @@ class Checked(certs.Cert):
 			               *question, data=request)
 
 
+def der(tag, *parts):
+	body = b"".join(parts)
+	length = len(body).to_bytes(2 if len(body) > 255 else 1, "big")
+	return bytes([tag]) + (bytes([0x80 + len(length)]) if len(body) > 127 else b"") + length + body
+
+
+class ShortLived(Checked):
+	"""Its answers last a few seconds, which openssl(1) cannot express."""
+
+	def response(self, request):
+		now, end = (der(0x18, time.strftime("%Y%m%d%H%M%SZ", time.gmtime(time.time() + t)).encode())
+		            for t in (0, seconds(2) + 1))
+		signer = der(0x30, der(0x31, der(0x30, bytes.fromhex("0603550403"), der(0x0c, b"natsd test ca"))))
+		single = der(0x30, request[8:], der(0x80) if self.status == "good" else der(0xa1, now), now, der(0xa0, end))
+		data = der(0x30, der(0xa1, signer), now, der(0x30, single))
+		ecdsa_sha256, basic = bytes.fromhex("300a06082a8648ce3d040302"), bytes.fromhex("06092b0601050507300101")
+		signed = der(0x30, data, ecdsa_sha256, der(3, b"\0", openssl("dgst", "-sha256", "-sign", CA.key, data=data)))
+		return der(0x30, der(0x0a, b"\0"), der(0xa0, der(0x30, basic, der(4, signed))))
+
+
 def tls(cert, more="handshake_first: true"):
 	return (f'tls {{ cert_file: "{cert.cert}", key_file: "{cert.key}", ca_file: "{CA.cert}", '
 	        f'timeout: {seconds(10)}, {more} }}\n')
@@ -133,6 +154,16 @@ def options_are_checked():
 	                    ("ocsp_cache { local_store: x }", "needs an OCSP cache on disk"),
 	                    (tls(PLAIN, "ocsp_peer: true"), "requires TLS verify")):
 		true(error in rejection(text), error)
+
+
+@test(server=False)
+def later_revocation():
+	cert = ShortLived(extensions="tlsfeature=status_request")
+	with Server(tls(cert)) as auto, Server(tls(cert) + "ocsp { mode: must }") as must:
+		equal(staple(auto), "good")
+		cert.status = "revoked"
+		equal(must.process.wait(seconds(20)), 0)
+		wait_until(lambda: staple(auto) == "revoked", "the renewed staple", every=0.2)
 
 
 def peers(options=""):
