@@ -105,8 +105,8 @@ def route_socket(server):
 def peer(server, name="x", **info):
 	"""A registered route whose other end is the test."""
 	r = route_socket(server)
-	r.send('CONNECT {"cluster":"c"}\r\nINFO %s\r\n' %
-	       json.dumps({"server_id": name, "server_name": name, "headers": True, **info}))
+	text = json.dumps({"server_id": name, "server_name": name, "headers": True, **info})
+	r.send('CONNECT {"cluster":"c"}\r\nINFO ' + text + "\r\n")
 	r.first = r.flush()
 	return r
 
