@@ -123,7 +123,9 @@ def attack_front(role, side, how):
 				c.silent()
 
 				def replaced():
-					c.send("PUB %s re.1 1\r\nx\r\n" % ECHO[role])  # makes the front look
+					# The front looks at the consumer's cursor when it needs room.
+					c.send("PUB %s re.1 1000\r\n%s\r\n" % (ECHO[role], "x" * 1000) * 16 if side == "in"
+					       else "PUB %s re.1 1\r\nx\r\n" % ECHO[role])
 					core_goes_on(core)
 					return server.roles().get(role) not in (None, victim)
 				wait_until(replaced, "a fresh natsd-" + role, 20)

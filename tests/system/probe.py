@@ -51,7 +51,12 @@ def ask_all(Probed, user):
 		for role in ROLES:
 			server.wait_log("probe %s: done" % role)
 		answers = re.findall(r"probe (\w+) ([\w-]+): (\w+)$", server.log(), re.M)
-		leaks = [a for a in answers if a[2] not in REFUSED]
+		# Started by root, natsd-js has the store as its root directory, so other paths do not exist.
+		jailed = os.geteuid() == 0 and not user
+		if jailed:
+			true(not os.path.samefile("/proc/%d/root" % server.role("js"), "/"), "natsd-js sees /")
+		leaks = [a for a in answers
+		         if a[2] not in REFUSED and not (jailed and (a[0], a[2]) == ("js", "ENOENT"))]
 		equal(leaks, [], "acts that were not refused")
 		for role in ROLES:
 			asked = {act for r, act, _ in answers if r == role}

@@ -190,7 +190,8 @@ endif
 # the store through the running server
 STORAGE_TESTS = tests/system/storage/backup.py tests/system/storage/importing.py \
 	tests/system/storage/power_cut.py tests/system/storage/files.py \
-	tests/system/storage/full_disk.py tests/system/storage/long_requests.py
+	tests/system/storage/full_disk.py tests/system/storage/long_requests.py \
+	tests/system/storage/large.py
 TESTS += $(STORAGE_TESTS)
 dist_check_SCRIPTS += $(STORAGE_TESTS)
 EXTRA_DIST += tests/system/storage/storage_client.py tests/system/storage/make_data.py \
