@@ -7,11 +7,15 @@
 #include "common/subject/filter_tree.h"
 #include "common/subject/subject.h"
 
+#define DEPTH_MAX 32 /* bounds the recursion; what follows in a filter is compared as text */
+
 struct filter_entry {
 	LIST_ENTRY(filter_entry) link;
 	struct filter_entry *next_in_chain;
 	struct filter_node *node;
 	void *item;
+	size_t tail_length; /* 0: the filter ends at its node */
+	char tail[];
 };
 
 struct filter_node {
@@ -19,6 +23,7 @@ struct filter_node {
 	struct name_list children;	/* by token, wildcards included */
 	struct filter_node *one, *rest; /* the children "*" and ">" */
 	LIST_HEAD(, filter_entry) entries;
+	unsigned depth;
 	size_t length;
 	char token[];
 };
@@ -48,6 +53,7 @@ child_of(struct filter_node *parent, struct str token)
 	if (n != NULL || (n = calloc(1, sizeof(*n) + token.n)) == NULL)
 		return (n);
 	n->parent = parent;
+	n->depth = parent->depth + 1;
 	n->length = token.n;
 	memcpy(n->token, token.p, token.n);
 	if (name_list_add(&parent->children, (struct str){ n->token, n->length }, n) != 0) {
@@ -82,16 +88,19 @@ filter_tree_add(struct filter_tree *t, struct str filter, void *item, struct fil
 	struct subject_iter tokens = subject_iter(filter);
 	struct filter_node *n, *child;
 	struct filter_entry *e;
-	struct str token;
+	struct str token, tail;
 
 	if (t->root == NULL && (t->root = calloc(1, sizeof(*t->root))) == NULL)
 		return (-1);
-	for (n = t->root; subject_next(&tokens, &token); n = child)
+	for (n = t->root; n->depth < DEPTH_MAX && subject_next(&tokens, &token); n = child)
 		if ((child = child_of(n, token)) == NULL)
 			goto fail;
-	if ((e = malloc(sizeof(*e))) == NULL)
+	tail = tokens.more ? tokens.rest : STR("");
+	if ((e = malloc(sizeof(*e) + tail.n)) == NULL)
 		goto fail;
-	*e = (struct filter_entry){ .next_in_chain = *chain, .node = n, .item = item };
+	*e = (struct filter_entry){ .next_in_chain = *chain, .node = n, .item = item,
+		.tail_length = tail.n };
+	memcpy(e->tail, tail.p, tail.n);
 	LIST_INSERT_HEAD(&n->entries, e, link);
 	*chain = e;
 	return (0);
@@ -137,6 +146,23 @@ visit_below(const struct filter_node *n, const struct search *s)
 	return (true);
 }
 
+/* n is at the greatest depth; rest is what is left of the subject, or empty. */
+static bool
+visit_tails(const struct filter_node *n, struct str rest, const struct search *s)
+{
+	const struct filter_entry *e;
+
+	LIST_FOREACH(e, &n->entries, link) {
+		struct str tail = { e->tail, e->tail_length };
+		bool found = tail.n == 0 || rest.n == 0 ? tail.n == rest.n :
+		    s->wildcards ? subject_collide(rest, tail) : subject_matches(rest, tail);
+
+		if (found && !s->visit(s->arg, e->item))
+			return (false);
+	}
+	return (true);
+}
+
 static bool
 walk(const struct filter_node *n, struct subject_iter tokens, const struct search *s)
 {
@@ -145,6 +171,8 @@ walk(const struct filter_node *n, struct subject_iter tokens, const struct searc
 
 	if (n == NULL)
 		return (true);
+	if (n->depth == DEPTH_MAX)
+		return (visit_tails(n, tokens.more ? tokens.rest : STR_NONE, s));
 	if (!subject_next(&tokens, &token))
 		return (visit_node(n, s));
 	if (s->wildcards && str_eq(token, STR(">")))

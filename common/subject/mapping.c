@@ -163,6 +163,10 @@ mappings_new(const struct access_mapping *m, size_t n, struct str cluster, struc
 		ms->n++;
 		if (compile(&ms->at[i], &m[i], cluster, e) != 0)
 			goto fail;
+		if (subject_tokens(m[i].source) > SUBJECT_SET_TOKENS_MAX) {
+			err_set(e, "a mapping has more than %u tokens", SUBJECT_SET_TOKENS_MAX);
+			goto fail;
+		}
 		if (subject_set_add(ms->sources, m[i].source, STR_NONE) != 0) {
 			err_set(e, "no memory");
 			goto fail;

@@ -12,6 +12,10 @@
 
 #include "common/base/str.h"
 
+/* Lookups recurse once for each token of an entry, so callers refuse longer ones.  A protocol line
+ * of the default size cannot hold that many. */
+#define SUBJECT_SET_TOKENS_MAX 2048u
+
 struct subject_set;
 
 struct subject_set *subject_set_new(void); /* empty; NULL: no memory */

@@ -39,6 +39,8 @@ add_all(struct subject_set *set, const struct access_list *list, enum list_kind 
 
 		if (!subject_valid_sub(s->subject))
 			return (err_set(e, "%s is not a valid subject", quote(s->subject, quoted)));
+		if (subject_tokens(s->subject) > SUBJECT_SET_TOKENS_MAX)
+			return (err_set(e, "a permission has more than %u tokens", SUBJECT_SET_TOKENS_MAX));
 		if (subject_set_add(set, s->subject,
 		    kind == LIST_SUBSCRIBE ? s->queue : STR_NONE) != 0)
 			return (err_set(e, "no memory"));

@@ -89,7 +89,7 @@ def atomic_counters(js):
 	equal(js.texts(), ['{"val":"2"}', '{"val":"5"}'])
 
 
-@scenario()
+@scenario(settings())
 def atomic_default_limits(js):
 	js.stream(allow_atomic=True, storage="memory")
 	abandoned = js.advisories("STREAM.BATCH_ABANDONED")

@@ -11,21 +11,24 @@
 #include "tests/unit/unit.h"
 
 #define ITEMS 64u
+#define STEM 30u /* tokens; the tree compares what follows the 32nd as text */
+#define TEXT_BYTES (2 * (STEM + 4))
 #define ROUNDS 5000u
 
 struct item {
-	char filter[8];
+	char filter[TEXT_BYTES];
 	struct filter_entry *entry;
 	unsigned visits;
 };
 
 static struct str
-random_subject(struct seed *seed, bool wildcards, char text[8])
+random_subject(struct seed *seed, bool wildcards, char text[TEXT_BYTES])
 {
-	size_t tokens = 1 + seed_below(seed, 4);
+	size_t stem = seed_below(seed, 2) == 0 ? 0 : STEM, tokens = stem + 1 + seed_below(seed, 4);
 
 	for (size_t i = 0; i < tokens; i++) {
-		text[2 * i] = "abc*>"[seed_below(seed, !wildcards ? 3 : i + 1 < tokens ? 4 : 5)];
+		text[2 * i] = "abc*>"[i < stem ? 0 :
+		    seed_below(seed, !wildcards ? 3 : i + 1 < tokens ? 4 : 5)];
 		text[2 * i + 1] = i + 1 < tokens ? '.' : '\0';
 	}
 	return (str_of(text));
@@ -44,7 +47,7 @@ START_TEST(filters_are_found_once)
 	struct seed seed = seed_start("filter_tree");
 	struct filter_tree tree = { .root = NULL };
 	static struct item items[ITEMS];
-	char text[8];
+	char text[TEXT_BYTES];
 
 	for (unsigned round = 0; round < ROUNDS; round++) {
 		struct item *it = &items[seed_below(&seed, ITEMS)];
