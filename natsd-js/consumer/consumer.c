@@ -116,6 +116,7 @@ consumer_apply_create(struct proposal *p)
 	struct js_consumer *c = consumer_new(p->stream, p->definition.name, p->definition.id,
 	    p->definition.created, p->definition.config);
 
+	c->push.fresh = consumer_is_push(c->config);
 	consumer_seek(c, 0);
 	advise_consumer(c, ACTION_CREATE);
 	p->consumer = c;

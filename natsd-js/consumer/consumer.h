@@ -45,6 +45,7 @@ struct pull {
 	int64_t min_pending, min_ack_pending; /* overflow groups; 0: no condition */
 	unsigned priority;		      /* the lowest is served first */
 	bool no_wait, served;
+	bool abandoned;	      /* its reply subject has lost its subscriber */
 	bool grouped;	      /* it names a priority group */
 	bool stored, changed; /* the store has it; not as it is now */
 	char pin[NAME_LONG];  /* the pin that it knows; empty: none */
@@ -60,6 +61,7 @@ struct pin {
 struct push { /* not stored: flow control and rate begin anew after a restart */
 	struct watch watch;
 	bool bound; /* the deliver subject has a subscriber */
+	bool fresh; /* just created, and the front has not reported on that yet */
 	int64_t heartbeat_at, sent_at;
 	double tokens; /* bytes that the rate limit allowed at tokens_at */
 	int64_t tokens_at;
@@ -106,7 +108,7 @@ struct js_consumer {
 	int64_t overdue_at; /* no delivery times out earlier */
 
 	TAILQ_HEAD(pull_list, pull) pulls;
-	uint32_t waiting;
+	uint32_t waiting, abandoned; /* all pulls; those without a subscriber */
 	uint64_t tickets;
 	struct pin pin;
 	struct push push;

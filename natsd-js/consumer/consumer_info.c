@@ -46,7 +46,7 @@ consumer_info_write(struct json_out *j, struct js_consumer *c, enum consumer_inf
 	write_position(j, "ack_floor", &c->floor, c->acked_wall);
 	json_ku64(j, "num_ack_pending", c->open.open);
 	json_ku64(j, "num_redelivered", c->config->max_deliver == 1 ? 0 : c->open.repeated);
-	json_ku64(j, "num_waiting", c->waiting);
+	json_ku64(j, "num_waiting", c->waiting - c->abandoned);
 	json_ku64(j, "num_pending", consumer_left(c));
 	json_kbool_oe(j, "push_bound", c->push.bound);
 	json_kbool_oe(j, "paused", pause_left > 0);

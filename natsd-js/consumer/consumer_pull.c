@@ -63,20 +63,39 @@ pull_free(struct pull *p)
 {
 	TAILQ_REMOVE(&p->consumer->pulls, p, link);
 	p->consumer->waiting--;
+	p->consumer->abandoned -= p->abandoned;
 	watch_end(p->consumer->js, &p->watch);
 	free(p);
+}
+
+static void
+note_activity(struct js_consumer *c)
+{
+	c->active_at = c->js->now;
+	if (c->waiting == c->abandoned && c->config->inactive_threshold > 0)
+		consumer_due(c, later(c->active_at, c->config->inactive_threshold));
 }
 
 static void
 drop(struct pull *p)
 {
 	struct js_consumer *c = p->consumer;
+	bool abandoned = p->abandoned;
 
 	pull_forget(p);
 	pull_free(p);
-	c->active_at = c->js->now;
-	if (c->waiting == 0 && c->config->inactive_threshold > 0)
-		consumer_due(c, later(c->active_at, c->config->inactive_threshold));
+	if (!abandoned)
+		note_activity(c);
+}
+
+static void
+drop_abandoned(struct js_consumer *c)
+{
+	for (struct pull *p = TAILQ_FIRST(&c->pulls), *next; p != NULL && c->abandoned > 0; p = next) {
+		next = TAILQ_NEXT(p, link);
+		if (p->abandoned)
+			drop(p);
+	}
 }
 
 static void
@@ -109,11 +128,19 @@ consumer_drop_pulls_to(struct js_consumer *c, struct str reply)
 
 /* ---- waiting ---- */
 
+/* A request without a subscriber stays until the next message, request or heartbeat, so that it
+ * outlasts a quick reconnect of its client. */
 static void
 on_interest(struct watch *w, bool interest)
 {
-	if (!interest)
-		drop(OWNER_OF(w, struct pull, watch));
+	struct pull *p = OWNER_OF(w, struct pull, watch);
+	struct js_consumer *c = p->consumer;
+
+	if (p->abandoned != interest)
+		return;
+	p->abandoned = !interest;
+	c->abandoned = interest ? c->abandoned - 1 : c->abandoned + 1;
+	note_activity(c);
 }
 
 /* Returns when it next needs attention. */
@@ -135,7 +162,9 @@ consumer_tend_pulls(struct js_consumer *c, bool at_end)
 
 	for (struct pull *p = TAILQ_FIRST(&c->pulls), *next; p != NULL; p = next) {
 		next = TAILQ_NEXT(p, link);
-		if (p->expires <= c->js->now)
+		if (p->abandoned && p->heartbeat_at <= c->js->now)
+			drop(p);
+		else if (p->expires <= c->js->now)
 			end(p, "408 Request Timeout", true);
 		else if ((at_end || p->heartbeat_at <= c->js->now) && p->no_wait &&
 		    (p->expires == TIMER_NEVER || p->served))
@@ -152,6 +181,7 @@ consumer_tend_pulls(struct js_consumer *c, bool at_end)
 static struct pull *
 choose(struct js_consumer *c, const struct outgoing *out)
 {
+	drop_abandoned(c);
 	for (struct pull *p = TAILQ_FIRST(&c->pulls), *next; p != NULL; p = next) {
 		enum turn turn = consumer_turn_of(c, p, out);
 
@@ -310,6 +340,9 @@ consumer_pull(struct js_consumer *c, const struct request *rq, struct str body)
 	if (!subject_valid_publish(rq->msg.reply) || str_starts(rq->msg.reply, STR("$JS.")))
 		return;
 	c->active_at = c->js->now;
+	if ((rq->msg.flags & FRAME_MSG_REPLY_HEARD) == 0)
+		return;
+	drop_abandoned(c);
 	if (consumer_is_push(c->config))
 		request_status(rq, "409 Consumer is push based");
 	else if (api_level_asked(header_get(rq->msg.headers, STR("Nats-Required-Api-Level"))))

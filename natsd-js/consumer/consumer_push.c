@@ -42,6 +42,7 @@ on_interest(struct watch *w, bool interest)
 	if (interest && c->open.queued > 1)
 		sort_redeliveries(&c->open);
 	c->push.bound = interest;
+	c->push.fresh = false;
 	c->active_at = c->js->now;
 	restart_heartbeat(c);
 	consumer_due(c, c->js->now);

@@ -13,7 +13,7 @@
 static bool
 has_clients(const struct js_consumer *c)
 {
-	return (c->waiting > 0 || c->push.bound);
+	return (c->waiting > c->abandoned || c->push.bound);
 }
 
 int64_t

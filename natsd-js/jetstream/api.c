@@ -280,7 +280,7 @@ pull(struct api_call *c)
 
 	if (consumer == NULL)
 		request_no_responders(c->rq);
-	else if (c->rq->msg.flags & FRAME_MSG_REPLY_HEARD)
+	else
 		consumer_pull(consumer, c->rq, c->rq->msg.payload);
 	return (0);
 }

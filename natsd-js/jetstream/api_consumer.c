@@ -191,7 +191,7 @@ update(struct api_call *c, struct js_consumer *o, struct consumer_config *config
 	if (check_work_queue(c, config, o) != 0 ||
 	    (!same && consumer_config_may_replace(o->config, config, &c->why) != 0))
 		return (-1);
-	if (o->push.bound && !config->sourcing &&
+	if ((o->push.bound || o->push.fresh) && !config->sourcing &&
 	    !str_eq(o->config->deliver_subject, config->deliver_subject))
 		return (api_refuse(c, API_CONSUMER_NAME_EXIST));
 	/* A mirror or source that asks again has lost what it did not acknowledge. */

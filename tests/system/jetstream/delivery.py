@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Pull requests, heartbeats, pauses, rates and inactivity, and what a restart leaves of them."""
 
+import json
 import re
 import time
 
@@ -70,6 +71,42 @@ def abandoned_pulls(js):
 	js.post("$JS.API.CONSUMER.MSG.NEXT.S.C", reply="nobody")
 	equal(js.fetch()[0].attempt, 1)
 	has(js.progress(), num_redelivered=0, num_ack_pending=1)
+
+
+@scenario(natsd_only=True)  # nats-server drops the request when it is asked for num_waiting
+def a_pull_outlasts_a_reconnect(js):
+	js.stream()
+	js.consumer()
+	inbox = js.pull()
+	js.settles(num_waiting=1)
+	inbox.close()
+	js.settles(num_waiting=0)
+	inbox = js.listen(inbox.subject)
+	js.settles(num_waiting=1)
+	js.fill(1)
+	equal(inbox.next().seq, 1)
+
+
+@scenario()
+def a_pull_without_a_subscriber_is_activity(js):
+	js.stream(storage="memory")
+	deleted = js.advisories("CONSUMER.DELETED")
+	js.consumer(inactive_threshold=3 * SECOND)
+	js.consumer("CLOCK", inactive_threshold=500 * MS)
+	has(deleted.next().json, consumer="CLOCK")
+	begin = time.monotonic()
+	js.post("$JS.API.CONSUMER.MSG.NEXT.S.C", reply="nobody")
+	deleted.next()
+	true(time.monotonic() - begin > 2.95, "deleted early")
+
+
+@scenario()
+def of_simultaneous_push_subscribers_one_wins(js):
+	js.stream()
+	bodies = [json.dumps({"stream_name": "S", "config": {"durable_name": "C", "deliver_subject": js.listen().subject}})
+	          for _ in range(5)]
+	js.send("".join(f"PUB $JS.API.CONSUMER.CREATE.S.C {js.replies.subject} {len(b)}\r\n{b}\r\n" for b in bodies))
+	equal(sum("error" not in m.json for m in js.replies.take(5)), 1)
 
 
 @scenario()

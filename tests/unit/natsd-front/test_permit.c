@@ -285,12 +285,18 @@ END_TEST
 
 START_TEST(test_bad_subject_is_refused)
 {
+	char deep[2 * 2048 + 1];
 	struct access_subject s = { .subject = STR("a..b") };
 	struct access_permissions a = { .pub_allow = { .at = &s, .n = 1, .given = true } };
 	struct err e;
 
 	ck_assert_ptr_null(permit_new(&a, &e));
 	ck_assert_str_eq(e.text, "permissions: \"a..b\" is not a valid subject");
+	for (size_t i = 0; i < sizeof(deep); i++)
+		deep[i] = i % 2 == 0 ? 'a' : '.';
+	s.subject = (struct str){ deep, sizeof(deep) };
+	ck_assert_ptr_null(permit_new(&a, &e));
+	ck_assert_str_eq(e.text, "permissions: a permission has more than 2048 tokens");
 }
 END_TEST
 
