@@ -28,6 +28,7 @@
 struct entry {
 	struct resolver *resolver;
 	char name[NKEY_PUBLIC_TEXT];
+	bool busy;
 
 	char *token, *deletion; /* stored; NULL: none */
 	int64_t expires;	/* of the token */
@@ -47,12 +48,11 @@ struct entry {
 	struct links *links, *retired;
 	bool imported; /* some account has tried to import from it */
 	bool relink;
-	int64_t relink_at; /* seconds since the epoch; 0: never */
 	uint16_t linkings;
+	int64_t relink_at; /* seconds since the epoch; 0: never */
 	uint64_t visited; /* by this search for a cycle */
 
 	struct helper_job *waiting; /* errands that return when it is idle */
-	bool busy;
 	TAILQ_ENTRY(entry) link;
 };
 

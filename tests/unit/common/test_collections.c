@@ -16,8 +16,8 @@
 #define ROUNDS 5000u
 
 struct item {
-	char filter[TEXT_BYTES];
 	struct filter_entry *entry;
+	char filter[TEXT_BYTES];
 	unsigned visits;
 };
 
