@@ -182,7 +182,7 @@ lane_due(struct lane *l, int64_t now)
 
 	if (l->outbox.released < l->outbox.committed ||
 	    (l->in_flight.number == 0 && !TAILQ_EMPTY(&l->dirty)))
-		return (now + NS_PER_MS);
+		at = now + NS_PER_MS;
 	if (!lane_has_room(l, 0))
 		return (l->in_flight.number != 0 ? at : now + NS_PER_MS);
 	if (store_due_next(l->store, &expiry))

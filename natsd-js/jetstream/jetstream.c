@@ -222,7 +222,8 @@ jetstream_turn(struct jetstream *js)
 	}
 	due = earlier_of(due, requests_due(js));
 	js->clocks_stale = true;
-	return (due <= js->now ? 0 : (int)((due - js->now - 1) / NS_PER_MS) + 1);
+	/* A timer at now + 1 only yields to the next turn, which must not sleep first. */
+	return (due <= js->now + 1 ? 0 : (int)((due - js->now - 1) / NS_PER_MS) + 1);
 }
 
 struct str
