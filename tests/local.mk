@@ -45,8 +45,11 @@ THREAD_TESTS = tests/unit/natsd-js/test_store_journal tests/unit/natsd-js/test_s
 check-kills: all $(ATTACKERS) $(check_DATA)
 	$(MAKE) $(AM_MAKEFLAGS) check-TESTS TESTS="$(KILL_TESTS)"
 # What has threads, for a build with --enable-tsan.
-check-threads: all $(filter $(check_PROGRAMS),$(THREAD_TESTS))
+check-threads: thread-programs
 	NATSD_THREADS_ONLY=1 $(MAKE) $(AM_MAKEFLAGS) check-TESTS TESTS="$(THREAD_TESTS)"
+# These two build what `check` and `check-threads` need, and run nothing.
+check-programs: all $(check_PROGRAMS) $(check_LIBRARIES) $(check_DATA)
+thread-programs: all $(filter $(check_PROGRAMS),$(THREAD_TESTS))
 # Everything, with the long form of what has one, and deliberate faults that must be noticed.
 check-long:
 	NATSD_LONG=1 NATSD_WORKERS=1,2,8 $(MAKE) $(AM_MAKEFLAGS) check
