@@ -29,6 +29,7 @@ common_libcommon_a_SOURCES = \
 	common/ring/ring_merge.h common/ring/ring_merge.c \
 	common/ring/inbox.h common/ring/inbox.c \
 	common/message/frame_list.h common/message/frame.h common/message/frame.c \
+	common/message/group_frame.h common/message/group_frame.c \
 	common/message/frame_io.h common/message/frame_io.c \
 	common/message/ctl_list.h common/message/ctl.h common/message/ctl.c common/message/ctl_codec.c \
 	common/base/path.h common/base/path.c common/conf/conf_char.h common/conf/conf_char.c common/conf/conf_scalar.h common/conf/conf_scalar.c \

@@ -61,6 +61,8 @@ struct hub_role {
 	void (*heard)(void *ctx, struct hub *, const struct frame_heard *);
 	/* account - the account table has new limits for this account.  May be NULL. */
 	void (*account)(void *ctx, uint32_t account);
+	/* group - a frame of the sibling, borrowed; NULL: the sibling has started.  May be NULL. */
+	void (*group)(void *ctx, const struct frame_group *);
 	/* status - add keys to the role's share of a monitoring page. */
 	void (*status)(void *ctx, struct json_out *);
 	/* report - add the keys that the query of a monitoring page asks for.  May be NULL. */
@@ -108,6 +110,11 @@ const struct doorbell *hub_bell(const struct hub *);
 struct hub_link *hub_front(struct hub *, uint32_t thread);
 bool hub_is_held(const struct hub_link *);
 
+/* hub_sibling - the link between natsd-js and natsd-raft; NULL: there is none.
+ * hub_send_group - on that link.  -1: there is none, or its list is full. */
+struct hub_link *hub_sibling(struct hub *);
+int hub_send_group(struct hub *, const struct frame_group *);
+
 /* hub_watch - is there a subscription to exactly that subject, in that queue group or, without one, in none?
  * role->heard() hears it now, and whenever it changes.  Each front has to be asked: in catalogue(). */
 void hub_watch(struct hub_link *, const struct frame_watch *);
@@ -126,7 +133,7 @@ void hub_done(struct hub_link *, uint64_t at, uint64_t end);
 
 /*
  * hub_send - a frame that is already encoded.  -1: it is larger than the ring, or the list is full.
- * hub_flush - makes what was sent visible to the front.  false: some of it still waits for room.
+ * hub_flush - makes what was sent visible to its readers.  false: some of it still waits for room.
  */
 int hub_send(struct hub_link *, uint16_t type, struct str frame);
 bool hub_flush(struct hub *);

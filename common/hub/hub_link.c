@@ -233,6 +233,25 @@ hub_front(struct hub *h, uint32_t thread)
 	return (hub_link_main(h));
 }
 
+struct hub_link *
+hub_sibling(struct hub *h)
+{
+	struct hub_link *l;
+
+	TAILQ_FOREACH(l, &h->links, entry)
+		if (l->peer != ROLE_FRONT && !l->peer_gone && link_is_whole(l))
+			return (l);
+	return (NULL);
+}
+
+int
+hub_send_group(struct hub *h, const struct frame_group *f)
+{
+	struct hub_link *l = hub_sibling(h);
+
+	return (l == NULL ? -1 : frame_send_group(l->out, f, NULL));
+}
+
 void
 hub_verdict(struct hub_link *l, uint64_t at, uint64_t verdict)
 {
@@ -289,7 +308,7 @@ hub_flush(struct hub *h)
 	bool all = true;
 
 	TAILQ_FOREACH(l, &h->links, entry)
-		if (l->peer == ROLE_FRONT && !l->peer_gone && link_is_whole(l))
+		if (!l->peer_gone && link_is_whole(l))
 			all &= ring_out_flush(l->out) && !ring_dead(ring_out_ring(l->out));
 	return (all);
 }
@@ -406,6 +425,7 @@ link_frame(struct hub *h, struct hub_link *l, const struct ring_rec *rec)
 	struct frame_account account;
 	struct frame_nobody nobody;
 	struct frame_heard heard;
+	struct frame_group group;
 	struct err e;
 	bool good;
 
@@ -421,6 +441,13 @@ link_frame(struct hub *h, struct hub_link *l, const struct ring_rec *rec)
 		break;
 	case FRAME_HELLO:
 		good = frame_hello_decode(&in, &hello) == 0;
+		if (good && l->peer != ROLE_FRONT && h->role->group != NULL)
+			h->role->group(h->ctx, NULL);
+		break;
+	case FRAME_GROUP:
+		good = frame_group_decode(&in, &group) == 0;
+		if (good && h->role->group != NULL)
+			h->role->group(h->ctx, &group);
 		break;
 	case FRAME_ACCOUNT:
 		good = frame_account_decode(&in, &account) == 0;

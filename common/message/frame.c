@@ -614,3 +614,35 @@ frame_traced_decode(struct rd *in, struct frame_traced *f)
 	f->error = rd_str16(in);
 	return (no_interest > 1 ? -1 : tail_decode(in, &f->tail));
 }
+
+/* ---- GROUP: verb u8, life u32, id u64, term u64, index u64, data str32 ---- */
+
+size_t
+frame_group_size(const struct frame_group *f)
+{
+	return (sum(33, STR_NONE, STR_NONE, f->data.n, tail_size(&f->tail)));
+}
+
+void
+frame_group_encode(struct wr *out, const struct frame_group *f)
+{
+	wr_u8(out, (uint8_t)f->verb);
+	wr_u32(out, f->life);
+	wr_u64(out, f->id);
+	wr_u64(out, f->term);
+	wr_u64(out, f->index);
+	wr_str32(out, f->data);
+	tail_encode(out, &f->tail);
+}
+
+int
+frame_group_decode(struct rd *in, struct frame_group *f)
+{
+	f->verb = rd_u8(in);
+	f->life = rd_u32(in);
+	f->id = rd_u64(in);
+	f->term = rd_u64(in);
+	f->index = rd_u64(in);
+	f->data = rd_str32(in);
+	return (tail_decode(in, &f->tail));
+}

@@ -188,6 +188,14 @@ struct frame_traced { /* what a stream would do with the message of a dry run */
 	struct frame_tail tail;
 };
 
+struct frame_group { /* between natsd-js and natsd-raft: see group_frame.h */
+	uint32_t verb;
+	uint32_t life; /* of natsd-raft */
+	uint64_t id, term, index;
+	struct str data;
+	struct frame_tail tail;
+};
+
 /* frame_max - bytes of the largest whole frame of that type; 0 for what is no frame. */
 size_t frame_max(uint16_t type);
 

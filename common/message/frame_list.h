@@ -12,7 +12,7 @@
 #ifndef COMMON_FRAME_LIST_H
 #define COMMON_FRAME_LIST_H
 
-#define FRAME_VERSION 3u /* grows with every change of a frame; part of CTL_STAMP */
+#define FRAME_VERSION 4u /* grows with every change of a frame; part of CTL_STAMP */
 
 #define FRAME_PAYLOAD_MAX (64u << 20) /* headers and payload of one message */
 #define FRAME_MESSAGE_MAX (FRAME_PAYLOAD_MAX + (1u << 20)) /* subject, reply and tail too */
@@ -35,7 +35,8 @@
 	F(WATCH,      watch,	   11,	 JS,		      FRONT,		 20,  FRAME_SUBJECT_MAX) \
 	F(UNWATCH,    unwatch,	   12,	 JS,		      FRONT,		 12,  1024)		\
 	F(HEARD,      heard,	   13,	 FRONT,		      JS,		 24,  1024)		\
-	F(TRACED,     traced,	   14,	 JS,		      FRONT,		 15,  1048576)
+	F(TRACED,     traced,	   14,	 JS,		      FRONT,		 15,  1048576)  \
+	F(GROUP,      group,      15,   JS | RAFT,         JS | RAFT,         33,  FRAME_MESSAGE_MAX)
 /* clang-format on */
 
 #endif

@@ -595,6 +595,7 @@ on_frame(struct worker *w, struct peer *p, const struct ring_rec *rec, struct er
 	case FRAME_STATUS_ASK:
 	case FRAME_NOBODY:
 	case FRAME_HEARD:
+	case FRAME_GROUP:
 		break;
 	}
 	return (err_set(e, "%s is not said to the front", frame_name(rec->type)));

@@ -41,7 +41,10 @@ static const struct frame_unwatch full_unwatch = { .account = 1, .id = 7, .tail 
 static const struct frame_heard full_heard = { .account = 1, .id = 7, .change = 9, .heard = 1, .tail = TAIL_FULL };
 static const struct frame_traced full_traced = { .token = 7, .stream = STR("S"), .subject = STR("a"),
 	.error = STR("sealed"), .no_interest = true, .tail = TAIL_FULL };
+static const struct frame_group full_group = { .verb = 3, .life = 2, .id = 7, .term = 4, .index = 9,
+	.data = STR("items"), .tail = TAIL_FULL };
 
+static const struct frame_group empty_group;
 static const struct frame_traced empty_traced;
 static const struct frame_hello empty_hello;
 static const struct frame_sub empty_sub = { .account = 1 };

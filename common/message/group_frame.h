@@ -1,0 +1,162 @@
+/*
+ * group_frame - the meaning of the GROUP frame, which is all that natsd-js and natsd-raft exchange.
+ *
+ * natsd-js decides which groups exist and what their entries mean; natsd-raft orders the entries and
+ * makes them durable.  Either process may restart while the other runs:
+ *
+ *   - natsd-raft sends READY when it starts and after each HELLO of natsd-js.  natsd-js copies the
+ *     `life` of the newest READY into its frames, and natsd-raft drops frames of any other life.  On
+ *     a READY with a new life natsd-js opens all its groups again.
+ *   - natsd-js may repeat frames after a crash.  natsd-raft drops a frame whose tail.serial is not
+ *     above the highest that it has seen.
+ *   - A group runs from its first OPEN until DELETE or the end of natsd-raft.  Without natsd-js it
+ *     keeps voting, replicating and leading; a leader hands over when that has lasted 5 s.
+ *
+ * `id` names a group in all frames after its OPEN; a frame with an unknown id is dropped.  Each OPEN
+ * of a name replaces the id that it had.  Ids stay valid across a restart of natsd-js.
+ */
+#ifndef COMMON_MESSAGE_GROUP_FRAME_H
+#define COMMON_MESSAGE_GROUP_FRAME_H
+
+#include "common/base/cursor.h"
+
+#define GROUP_NAME_MAX	   64u
+#define GROUP_PEERS_MAX	   1024u
+#define GROUP_WINDOW_BYTES ((uint64_t)8 << 20)
+
+/* A peer id is the hash of a server's name: its eight characters, read as a little-endian number.
+ * 0 is nobody. */
+#define PEER_ID_BYTES 8u
+
+enum group_verb {
+	/* ---- from natsd-js ---- */
+	/*
+	 * data: struct group_open.  Starts the group from its stored log or, without one, from the
+	 * given peers; a running group goes on, and only takes the id, GROUP_OBSERVER and the traffic
+	 * account.  The answer is STATUS, then everything committed above `index`.  An `index` beyond
+	 * the end of the log counts as 0.
+	 */
+	GROUP_OPEN = 1,
+	/* data: the name, also of a group that is only stored.  A leader hands over first. */
+	GROUP_DELETE,
+	/*
+	 * data: items of the types NORMAL and SNAPSHOT.  All are appended, in order and with nothing
+	 * between them, if this server leads in `term`; else none.  A leader that drops a proposal
+	 * for any reason steps down, so the items of a term have no gap.
+	 */
+	GROUP_PROPOSE,
+	/* index: bytes of `data` in COMMITTED that were consumed since the last CREDIT or OPEN.
+	 * COMMITTED is sent while less than GROUP_WINDOW_BYTES is unconsumed. */
+	GROUP_CREDIT,
+	/* data: the state at the committed `index`.  Once it is durable the log may be cut there.
+	 * Ignored unless newer than the last one.  Members that catch up are given it. */
+	GROUP_COMPACT,
+	/* index: 1 or 0.  An observer votes and replicates, and never campaigns; a leader hands over. */
+	GROUP_OBSERVE,
+	/* index: a token, rising.  READ_OK returns it once a majority has confirmed, after this frame,
+	 * that this server leads in `term`; it covers all lower tokens. */
+	GROUP_READ,
+
+	/* These have no answer but the STATUS that follows from them, and are ignored when the rules
+	 * of the protocol refuse them.  index: a peer id. */
+	GROUP_STEP_DOWN, /* 0: to any member */
+	GROUP_ADD_PEER,
+	GROUP_REMOVE_PEER,
+	GROUP_EVICT,  /* data: peer ids; of a managed group without a leader */
+	GROUP_JOINED, /* the meta layer counts this server as a member: GROUP_JOINING ends */
+	GROUP_RESCUE, /* index: the quorum for the next five minutes */
+	GROUP_RESIZE, /* index: the expected size of a meta group that does not know all peers yet */
+
+	/* ---- from natsd-raft ---- */
+	GROUP_READY,
+	/*
+	 * data: struct group_status.  At once when anything but `commit`, `last`, `match` or
+	 * PEER_CURRENT has changed; for those at most every 100 ms, and after the last change.
+	 */
+	GROUP_STATUS,
+	/*
+	 * One for each committed `index`, in order.  data: its items; other types than NORMAL and
+	 * SNAPSHOT may be among them.  Where the log was cut, one frame with the index of the snapshot
+	 * and a single SNAPSHOT item stands for everything up to there.  The commit index of the meta
+	 * group is stored, without a sync of its own, so that it is replayed without a leader.
+	 */
+	GROUP_COMMITTED,
+	GROUP_READ_OK,
+	/* About once a second, without an id.  data: for each server, its peer id u64 and when anything
+	 * last came from it, i64 of the monotonic clock. */
+	GROUP_CONTACTS,
+};
+
+/* ---- items, as in an entry of nats-server: | 1 + length u32 | type u8 | bytes | ---- */
+
+enum group_item_type { ITEM_NORMAL = 0, ITEM_ADD_PEER = 3, ITEM_REMOVE_PEER = 4, ITEM_SNAPSHOT = 6 };
+#define GROUP_ITEM_HEAD 5u
+
+/* group_item_next - false: the end, or a malformed item, which makes the cursor short. */
+bool group_item_next(struct rd *, unsigned *type, struct str *bytes);
+
+/* ---- OPEN ---- */
+
+enum group_option {
+	GROUP_MANAGED = 1,   /* members are added only by ADD_PEER: all but the meta group */
+	GROUP_VOLATILE = 2,  /* log and snapshot end with the server, not with natsd-raft; no syncs */
+	GROUP_NEW = 4,	     /* the asset is being created: an empty log has lost nothing */
+	GROUP_PREFERRED = 8, /* it campaigns at once if the group never had a term */
+	GROUP_JOINING = 16,  /* not a member yet: a learner until the leader adds it */
+	GROUP_OBSERVER = 32,
+};
+
+struct group_open {
+	struct str name;
+	struct str account;	  /* of the asset, for /raftz */
+	uint32_t traffic_account; /* in which its subjects are */
+	uint32_t options;
+	uint32_t size;	  /* expected members, at least as many as there are peers */
+	struct str peers; /* PEER_ID_BYTES each, this server among them */
+};
+
+/* ---- STATUS ---- */
+
+enum group_state { /* bits */
+	GROUP_CHANGING = 1, /* a membership change is not committed */
+	GROUP_CATCHING_UP = 2,
+	GROUP_LEARNER = 4, /* this server is not among the members */
+	GROUP_RESCUED = 8,
+	GROUP_FAILED = 16, /* its log cannot be written or read */
+};
+
+enum group_peer_state { /* bits; a follower knows only PEER_MEMBER, and PEER_LIVE of its leader */
+	PEER_MEMBER = 1,  /* else a learner that has answered */
+	PEER_LIVE = 2,	  /* it answers in this group, and did within 3 s */
+	PEER_CURRENT = 4, /* live, and not being caught up */
+};
+
+struct group_peer {
+	uint64_t id;
+	uint64_t match; /* its last index, as the leader knows it */
+	uint32_t state;
+};
+#define GROUP_PEER_BYTES 20u
+
+struct group_status {
+	uint64_t term, leader;
+	uint64_t commit;
+	uint64_t last;	   /* the last index, behind every proposal that was accepted so far */
+	uint64_t snapshot; /* index of the last one; 0: none */
+	uint32_t size, quorum;
+	uint32_t state;
+	struct str peers; /* group_peer_encode for each, this server included */
+};
+
+/* The encoders write the fixed fields and then `peers`, to which the caller may append.  The decoders
+ * borrow from `data`.  0; -1: malformed. */
+#define GROUP_OPEN_HEAD	  16u /* and the two names */
+#define GROUP_STATUS_HEAD 52u
+void group_open_encode(struct wr *, const struct group_open *);
+int group_open_decode(struct str data, struct group_open *);
+void group_status_encode(struct wr *, const struct group_status *);
+int group_status_decode(struct str data, struct group_status *);
+void group_peer_encode(struct wr *, const struct group_peer *);
+bool group_peer_next(struct rd *, struct group_peer *); /* false: the end */
+
+#endif
