@@ -17,6 +17,7 @@ natsd_js_libjetstream_a_SOURCES = \
 	natsd-js/archive/unpack.c natsd-js/archive/unpack.h \
 	natsd-js/backup/transfer.c natsd-js/backup/transfer.h \
 	natsd-js/backup/receive.c natsd-js/backup/send.c \
+	natsd-js/core/crew.c natsd-js/core/crew.h \
 	natsd-js/core/lane.c natsd-js/core/lane.h \
 	natsd-js/core/lane_output.c \
 	natsd-js/core/must.h \
@@ -34,6 +35,7 @@ natsd_js_libjetstream_a_SOURCES = \
 	natsd-js/jetstream/jetstream_priv.h \
 	natsd-js/jetstream/monitor.c natsd-js/jetstream/monitor.h \
 	natsd-js/jetstream/names.c natsd-js/jetstream/names.h \
+	natsd-js/jetstream/parallel.c natsd-js/jetstream/parallel.h \
 	natsd-js/jetstream/proposal.c natsd-js/jetstream/proposal.h \
 	natsd-js/jetstream/repeats.c natsd-js/jetstream/repeats.h \
 	natsd-js/jetstream/request.c natsd-js/jetstream/request.h \

@@ -44,6 +44,16 @@ disk_of(int dir)
 	return (disk);
 }
 
+static unsigned
+owner_count(const struct options *o)
+{
+	long quarter = sysconf(_SC_NPROCESSORS_ONLN) / 4;
+
+	if (o->js_threads > 0)
+		return ((unsigned)o->js_threads);
+	return (quarter < 1 ? 1 : quarter > 4 ? 4 : (unsigned)quarter);
+}
+
 static int
 service_open(void *ctx, struct hub *h, int store, struct err *e)
 {
@@ -55,6 +65,7 @@ service_open(void *ctx, struct hub *h, int store, struct err *e)
 		if (s->storage.outbox == NULL)
 			return (err_wrap(e, "the outbox"));
 		s->storage.memory = disk_of(store);
+		s->storage.owners = owner_count(hub_options(h));
 		zones_load();
 	}
 	if (hub_file_store(h) != -1) {

@@ -7,7 +7,6 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/random.h>
 
 #include "common/journal/journal_priv.h"
 #include "common/base/mono.h"
@@ -32,19 +31,11 @@ journal_writer_new(struct journal *j, const struct doorbell *done)
 	return (w);
 }
 
-static void
-writer_free(struct journal_writer *w)
-{
-	for (unsigned i = 0; i < JOURNAL_STAGES; i++)
-		free(w->stages[i].data);
-	free(w);
-}
-
 /* Records of one commit, at most: it must fit into a segment of its own. */
 static uint32_t
 stage_max(const struct journal *j)
 {
-	return (j->options.segment_bytes - 2 * JOURNAL_SECTOR - JOURNAL_COMMIT_HEAD -
+	return (j->options.commit_bytes - 2 * JOURNAL_SECTOR - JOURNAL_COMMIT_HEAD -
 	    (journal_codes(j) ? JOURNAL_CODED_MORE : 0));
 }
 
@@ -57,6 +48,41 @@ stage_filling(struct journal_writer *w)
 	if (ticket - atomic_load_explicit(&w->done, memory_order_acquire) > JOURNAL_STAGES)
 		return (NULL);
 	return (&w->stages[ticket % JOURNAL_STAGES]);
+}
+
+/* Bytes that the writer's open stage can still take. */
+static uint32_t
+stage_left(const struct journal_writer *w, const struct stage *s)
+{
+	uint32_t left = stage_max(w->j);
+
+	if (!w->j->options.joint)
+		return (left - s->len);
+	if (w->j->divided)
+		return (w->share - s->len);
+	for (struct journal_writer *o = w->j->writers; o != NULL; o = o->next)
+		left -= (uint32_t)journal_staged(o);
+	return (left);
+}
+
+void
+journal_divide(struct journal *j, size_t reserved)
+{
+	size_t used = reserved, count = 0, left;
+	struct journal_writer *w;
+
+	for (w = j->writers; w != NULL; w = w->next, count++)
+		used += journal_staged(w);
+	left = used < stage_max(j) ? stage_max(j) - used : 0;
+	for (w = j->writers; count > 0 && w != NULL; w = w->next)
+		w->share = (uint32_t)(journal_staged(w) + left / count);
+	j->divided = true;
+}
+
+void
+journal_unite(struct journal *j)
+{
+	j->divided = false;
 }
 
 static int
@@ -86,7 +112,7 @@ journal_begin(struct journal_writer *w, size_t n)
 		return (NULL);
 	}
 	need = (uint32_t)journal_pad(JOURNAL_RECORD_HEAD + n, 8);
-	if (s == NULL || need > max - s->len) {
+	if (s == NULL || need > stage_left(w, s)) {
 		errno = EAGAIN;
 		return (NULL);
 	}
@@ -148,11 +174,9 @@ size_t
 journal_room(struct journal_writer *w)
 {
 	struct stage *s = stage_filling(w);
-	uint32_t max = stage_max(w->j);
+	uint32_t left = s == NULL ? 0 : stage_left(w, s);
 
-	if (s == NULL || max - s->len < JOURNAL_RECORD_HEAD + 8)
-		return (0);
-	return (max - s->len - JOURNAL_RECORD_HEAD - 8);
+	return (left < JOURNAL_RECORD_HEAD + 8 ? 0 : left - JOURNAL_RECORD_HEAD - 8);
 }
 
 size_t
@@ -187,12 +211,38 @@ submitted(struct journal_writer *w, uint64_t ticket)
 	atomic_store(&w->submitted, ticket);
 }
 
+static void
+submit_group(struct journal *j)
+{
+	uint64_t group = atomic_load(&j->groups) + 1;
+	bool any = false;
+
+	assert(!j->divided);
+	for (struct journal_writer *w = j->writers; w != NULL; w = w->next) {
+		struct stage *s = stage_filling(w);
+
+		if (s == NULL || s->records == 0)
+			continue;
+		s->group = group;
+		submitted(w, journal_ticket(w));
+		any = true;
+	}
+	if (!any)
+		return;
+	atomic_store(&j->groups, group);
+	journal_wake(j);
+}
+
 uint64_t
 journal_submit(struct journal_writer *w)
 {
 	uint64_t ticket = journal_ticket(w);
 	struct stage *s = stage_filling(w);
 
+	if (w->j->options.joint) {
+		submit_group(w->j);
+		return (journal_ticket(w) - 1);
+	}
 	if (s == NULL || s->records == 0)
 		return (ticket - 1);
 	submitted(w, ticket);
@@ -208,7 +258,7 @@ journal_submit_here(struct journal_writer *w)
 	uint64_t ticket = journal_ticket(w);
 
 	/* What goes to another file first takes longer than waking somebody. */
-	if (s == NULL || s->records == 0 || s->ahead != NULL ||
+	if (s == NULL || s->records == 0 || s->ahead != NULL || j->options.joint ||
 	    j->options.policy != JOURNAL_DURABLE || !journal_take(j))
 		return (journal_submit(w));
 	submitted(w, ticket);
@@ -250,6 +300,8 @@ batch_collect_writer(struct journal *j, struct journal_writer *w)
 	while (w->taken < submitted) {
 		struct stage *s = &w->stages[(w->taken + 1) % JOURNAL_STAGES];
 
+		if (s->group > j->groups_taken)
+			break;
 		if (j->batch_parts == BATCH_PARTS || s->len > stage_max(j) - j->batch_bytes)
 			return (false);
 		if (parts < j->batch_parts && w->taken == atomic_load(&w->barrier))
@@ -276,6 +328,8 @@ batch_collect(struct journal *j)
 
 	if (w == NULL)
 		return;
+	if (j->groups_taken < atomic_load(&j->groups))
+		j->groups_taken++;
 	while (batch_collect_writer(j, w)) {
 		w = writer_behind(j, w);
 		if (w == j->first)
@@ -513,6 +567,10 @@ batch_complete(struct journal *j)
 		part->stage->commit = j->number;
 		part->stage->len = part->stage->records = 0;
 		part->stage->sealed = false;
+		if (part->stage->room > j->options.segment_bytes) {
+			free(part->stage->data);
+			*part->stage = (struct stage){ .commit = j->number };
+		}
 		atomic_store_explicit(&part->writer->done, part->ticket, memory_order_release);
 		if (i + 1 == j->batch_parts || j->batch[i + 1].writer != part->writer)
 			doorbell_ring(&part->writer->bell);
@@ -608,7 +666,7 @@ journal_release(struct journal_writer *w, uint64_t commit)
 	while (least > now && !atomic_compare_exchange_weak(&j->released, &now, least))
 		;
 	/* Segments are free when a commit says so. */
-	if (atomic_load(&j->wiped) != atomic_load(&j->wipe))
+	if (journal_wiping(j))
 		journal_want_mark(j);
 }
 
@@ -639,6 +697,12 @@ journal_wiped(const struct journal *j)
 	return (atomic_load(&j->wiped));
 }
 
+bool
+journal_wiping(const struct journal *j)
+{
+	return (atomic_load(&j->wiped) != atomic_load(&j->wipe));
+}
+
 void
 journal_want_mark(struct journal *j)
 {
@@ -662,92 +726,4 @@ uint64_t
 journal_id(const struct journal *j)
 {
 	return (j->id);
-}
-
-/* ---- opening ---- */
-
-static bool
-options_good(const struct journal_options *o)
-{
-	return (o->first_bytes % JOURNAL_SEGMENT_MIN == 0 && o->segment_bytes >= JOURNAL_SEGMENT_MIN &&
-	    o->segment_bytes <= JOURNAL_SEGMENT_MAX &&
-	    o->segment_bytes % JOURNAL_SECTOR == 0 && o->segments >= JOURNAL_SEGMENTS_MIN &&
-	    o->segments <= JOURNAL_SEGMENTS_MAX);
-}
-
-/* That of the largest segment that is ready, so that the first commit need not wait for one. */
-static uint32_t
-size_found(const struct journal *j)
-{
-	uint64_t largest = 0;
-
-	for (unsigned i = 0; i < j->segment_count; i++)
-		if (j->segments[i].state == SEGMENT_FREE && j->segments[i].bytes > largest)
-			largest = j->segments[i].bytes;
-	return (segment_size_for(j, largest));
-}
-
-struct journal *
-journal_open(struct disk *disk, int dir, const struct journal_options *options,
-    const struct journal_replay *replay, struct err *err)
-{
-	struct journal *j;
-
-	if (!options_good(options)) {
-		err_set(err, "journal: options out of range");
-		return (NULL);
-	}
-	j = calloc(1, sizeof(*j));
-	if (j == NULL) {
-		err_set(err, "journal: out of memory");
-		return (NULL);
-	}
-	j->disk = disk;
-	j->dir = dir;
-	j->options = *options;
-	j->id = options->id;
-	if (options->keys != NULL)
-		j->coding.keys = *options->keys;
-	j->options.keys = NULL;
-	j->bell = DOORBELL_NONE;
-	pthread_mutex_init(&j->error_lock, NULL);
-	if (journal_scan(j, replay, err) != 0) {
-		journal_free(j);
-		return (NULL);
-	}
-	while (j->id == 0 && !options->read_only)
-		if (getrandom(&j->id, sizeof(j->id), 0) != sizeof(j->id))
-			j->id = 0;
-	j->size = size_found(j);
-	segment_count_free(j);
-	return (j);
-}
-
-void
-journal_settle(struct journal *j)
-{
-	journal_thread_stop(j);
-	atomic_store(&j->mark, true);
-	(void)journal_run(j);
-}
-
-void
-journal_free(struct journal *j)
-{
-	struct journal_writer *w, *next;
-
-	if (j == NULL)
-		return;
-	journal_thread_stop(j);
-	for (w = j->writers; w != NULL; w = next) {
-		next = w->next;
-		writer_free(w);
-	}
-	for (unsigned i = 0; i < j->segment_count; i++)
-		if (j->segments[i].state != SEGMENT_NONE)
-			disk_close(j->disk, j->segments[i].handle);
-	free(j->segments);
-	journal_coding_free(&j->coding);
-	pthread_mutex_destroy(&j->error_lock);
-	free(j);
 }

@@ -57,6 +57,7 @@ enum journal_policy {
 struct journal_options {
 	uint32_t segment_bytes; /* of new segments; a multiple of 512 */
 	uint32_t first_bytes;	/* if not 0, segments start so small and grow as they fill */
+	uint32_t commit_bytes;	/* if larger, one commit may be so large, in a segment made for it */
 	uint32_t segments;	/* at most so many files */
 	enum journal_policy policy;
 	int64_t interval_ns; /* of JOURNAL_INTERVAL */
@@ -64,6 +65,7 @@ struct journal_options {
 	uint64_t known;	     /* a commit that the owners know of: new ones have higher numbers, also
 			      * when the files that had it are gone */
 	bool read_only;	     /* nothing is changed, and nothing can be written: for tools */
+	bool joint;	     /* the writers commit together: see journal_divide */
 	bool packed;	     /* commits are compressed */
 	/* With a cipher commits are sealed.  Copied; NULL: none.  One that is needed and was sealed
 	 * with another key fails the opening, with EKEYREJECTED, and nothing was changed. */
@@ -172,6 +174,15 @@ void journal_writer_ahead(struct journal_writer *, journal_ahead_fn *, void *arg
 void journal_end_ahead(struct journal_writer *, uint16_t type, uint64_t owner, size_t n,
     struct journal_ahead *);
 
+/*
+ * The writers of a joint journal are driven by one thread.  They share the room of one commit, and
+ * journal_submit of any of them submits the stages of all, as one commit.
+ * journal_divide - gives each an equal part of the free room less `reserved` bytes.  Until
+ *	journal_unite they may put records from different threads, and must not submit.
+ */
+void journal_divide(struct journal *, size_t reserved);
+void journal_unite(struct journal *);
+
 /* journal_barrier - what is submitted from now on is of a later commit than the last ticket: whoever
  * notes up to which commit it has everything asks for it. */
 void journal_barrier(struct journal_writer *);
@@ -196,6 +207,7 @@ uint64_t journal_done_commit(const struct journal_writer *, uint64_t ticket);
  * journal_wipe - whatever is in the segments now is overwritten with zeros as soon as no writer needs it:
  *	something in them must not be read any more.  The number of this wish.
  * journal_wiped - all wishes up to this number are done.
+ * journal_wiping - a wish is not done yet.
  * journal_want_mark - the next run writes an empty commit, so that the last one before it is known
  *	to be durable; at a clean stop.  After 100 ms of quiet the sync thread does so by itself.
  * journal_error - false: all is well; true: commits fail, with the reason.
@@ -204,6 +216,7 @@ uint64_t journal_synced(const struct journal *);
 unsigned journal_free_segments(const struct journal *);
 uint64_t journal_wipe(struct journal *);
 uint64_t journal_wiped(const struct journal *);
+bool journal_wiping(const struct journal *);
 void journal_want_mark(struct journal *);
 bool journal_error(struct journal *, struct err *);
 

@@ -78,6 +78,7 @@ struct stage {
 	bool sealed;		/* checks and links are those of a place */
 	uint64_t serial, at; /* which */
 	uint64_t commit;
+	uint64_t group; /* in a joint journal: the submit that it belongs to */
 	struct journal_ahead *ahead, **ahead_end; /* of its records; the first time NULL */
 };
 
@@ -87,6 +88,7 @@ struct journal_writer {
 	struct doorbell bell;
 	journal_ahead_fn *ahead; /* NULL: none of its records needs one */
 	void *ahead_arg;
+	uint32_t share; /* while the journal is divided: the most bytes of its stage */
 	struct stage stages[JOURNAL_STAGES]; /* ticket t lies at t % JOURNAL_STAGES */
 	_Atomic uint64_t taken;		     /* tickets up to it are in a batch, or done */
 	_Atomic uint64_t submitted, done;
@@ -129,6 +131,9 @@ struct journal {
 	uint32_t last_records; /* of the last commit */
 	struct journal_writer *writers;
 	struct journal_writer *first; /* of the next batch: nobody waits behind one that has much */
+	bool divided;
+	_Atomic uint64_t groups; /* joint submits that are complete ... */
+	uint64_t groups_taken;	 /* ... and that are in a batch, or done */
 	_Atomic uint64_t released, synced;
 	_Atomic unsigned free_segments;
 	_Atomic bool mark;

@@ -276,6 +276,8 @@ segment_next(struct journal *j, uint64_t first, uint64_t n, struct err *err)
 		j->active->state = SEGMENT_FULL;
 		j->size = segment_size_for(j, (uint64_t)j->size + !j->no_room);
 	}
+	if (least < JOURNAL_SECTOR + n)
+		least = (uint32_t)(JOURNAL_SECTOR + n); /* for this commit alone */
 	if (j->size < least)
 		j->size = least;
 	s = segment_take(j, err);
@@ -283,6 +285,7 @@ segment_next(struct journal *j, uint64_t first, uint64_t n, struct err *err)
 		j->size = least;
 		s = segment_take(j, err);
 	}
+	j->size = segment_size_for(j, j->size);
 	if (s == NULL)
 		return (-1);
 	s->state = SEGMENT_ACTIVE;
@@ -353,6 +356,20 @@ segment_wipe_all(struct journal *j)
 	segment_wipe_free(j);
 }
 
+/* Those that were made for one large commit. */
+static void
+forget_oversized(struct journal *j)
+{
+	for (struct segment *s = j->segments; s < j->segments + j->segment_count; s++)
+		if (s->state == SEGMENT_FREE && s->bytes > j->options.segment_bytes &&
+		    s->bytes <= j->options.commit_bytes && s != j->active) {
+			s->state = SEGMENT_BROKEN;
+			s->last = 0;
+			segment_forget(j, s);
+			segment_count_free(j);
+		}
+}
+
 void
 segment_recycle(struct journal *j, uint64_t released)
 {
@@ -367,4 +384,5 @@ segment_recycle(struct journal *j, uint64_t released)
 			segment_forget(j, s);
 	}
 	segment_wipe_free(j);
+	forget_oversized(j);
 }

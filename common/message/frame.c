@@ -358,6 +358,15 @@ frame_pub_encode(struct wr *out, const struct frame_pub *f)
 	tail_encode(out, &f->tail);
 }
 
+/* tail_encode writes the serial last. */
+void
+frame_pub_renumber(uint8_t *frame, size_t bytes, uint64_t serial)
+{
+	struct wr out = wr_of(frame + bytes - TAIL_SERIAL_BYTES, TAIL_SERIAL_BYTES);
+
+	wr_u64(&out, serial);
+}
+
 int
 frame_pub_decode(struct rd *in, struct frame_pub *f)
 {

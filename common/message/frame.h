@@ -209,4 +209,7 @@ size_t frame_max(uint16_t type);
 FRAME_LIST(FRAME_CODEC)
 #undef FRAME_CODEC
 
+/* frame_pub_renumber - replaces the serial of an encoded PUB that has one. */
+void frame_pub_renumber(uint8_t *frame, size_t bytes, uint64_t serial);
+
 #endif

@@ -187,6 +187,8 @@
 	O(gather,                 BOOL,   "natsd.gather",                           1,                 0,                1,          FRONT,             NO,   "natsd.gather", "workers share a thread while one is enough")      \
 	O(log_min,                LEVEL,  "natsd.log_min",                          LOG_LVL_INFO,      LOG_LVL_INFO,     LOG_LVL_ERROR, FRONT | JS | RAFT, LIVE, "natsd.log_min", "least level that is logged")                   \
 	O(ring_bytes,             SIZE,   "natsd.ring_bytes",                       67108864,          65536,            1073741824, FRONT | JS | RAFT, NO,   "natsd.ring_bytes", "bytes of a ring between two programs")                \
+	O(js_threads,             INT,    "natsd.js_threads",                       0,                 0,                8,          JS,                NO,   "natsd.js_threads", "threads that own streams") \
+	O(js_parallel_work,       INT,    "natsd.js_parallel_work",                 128,               0,                INT32_MAX,  JS,                NO,   "natsd.js_parallel_work", "least work for which they are woken") \
 	O(subject_cache,          SIZE,   "natsd.subject_cache",                    268435456,         1048576,          INT64_MAX,  JS,                NO,   "natsd.subject_cache", "bytes of subjects kept in memory") \
 	O(write_cache,            SIZE,   "natsd.write_cache",                      67108864,          0,                INT64_MAX,  JS,                NO,   "natsd.write_cache", "bytes of recent writes kept in memory") \
 	O(write_cache_age,        DUR,    "natsd.write_cache_age",                  2 * OPTION_NS_S,   0,                INT64_MAX,  JS,                NO,   "natsd.write_cache_age", "for how long") \

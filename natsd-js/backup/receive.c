@@ -44,7 +44,7 @@ static void
 count_bytes(struct receiver *x, uint64_t bytes)
 {
 	x->t.account->used_bytes[x->t.lane->index] += bytes - x->counted;
-	x->t.lane->used_bytes += bytes - x->counted;
+	x->t.lane->first->used_bytes += bytes - x->counted;
 	x->counted = bytes;
 }
 
@@ -315,7 +315,7 @@ check_request(struct api_call *c, struct stream_config *config)
 		return (api_refuse(c, API_STREAM_NAME_EXIST_RESTORE_FAILED));
 	if (transfer_may_begin(c) != 0)
 		return (-1);
-	return (request_claims(c->rq, c->js->lanes[config->storage]) ? 0 : -1);
+	return (request_claims(c->rq, js_account_lane(c->account, config)) ? 0 : -1);
 }
 
 static struct receiver *
@@ -352,7 +352,7 @@ start(struct api_call *c, struct stream_config *config, struct str resume)
 	else if (loader_begin(&x->loader, x->t.lane->store, c->account->name, config, &err) != 0)
 		fail(x, API_STREAM_RESTORE, err.text);
 	x->loader.max_payload = (uint64_t)o->max_payload;
-	x->loader.epoch = x->t.lane->outbox.epoch;
+	x->loader.epoch = x->t.lane->epoch;
 	x->loader.around.max_ack_pending = o->js_max_ack_pending;
 	x->loader.around.account_max_ack_pending = c->account->limits.max_ack_pending;
 	x->loader.around.max_request_batch = o->js_max_request_batch;

@@ -19,15 +19,10 @@ staged_size(const struct store_message *m)
 	return (3 * sizeof(uint32_t) + m->subject.n + m->headers.n + m->payload.n);
 }
 
-/* Of a large message the journal has only the head. */
 static size_t
 journal_size(const struct publish *p)
 {
-	size_t bytes = staged_size(&p->proposed.m);
-
-	if (!p->proposed.m.journalled && p->proposed.m.payload.n > p->stream->lane->large_bytes)
-		bytes -= p->proposed.m.payload.n;
-	return (bytes + (size_t)CHANGES_PER_MESSAGE * STORE_CHANGE_BYTES);
+	return (staged_size(&p->proposed.m) + (size_t)CHANGES_PER_MESSAGE * STORE_CHANGE_BYTES);
 }
 
 static void
@@ -46,23 +41,16 @@ stage(struct batch *b, const struct publish *p)
 
 /* ---- the commit ---- */
 
-/* What the batch and a last message of `more` bytes need if none of them bypasses the journal. */
-static size_t
-whole_size(const struct batch *b, size_t more)
-{
-	return (b->staged.len + more + (b->progress.count + 1) * CHANGES_PER_MESSAGE * STORE_CHANGE_BYTES);
-}
-
 /* Begins all of them, whatever the result. */
 static int
-decide_all(const struct batch *b, struct publish *all, bool whole, struct api_failure *why)
+decide_all(const struct batch *b, struct publish *all, struct api_failure *why)
 {
 	struct rd in = rd_of(b->staged.data, b->staged.len);
 	struct publish *end = all + b->progress.count, *p;
 	struct in_flight before = { .count = 0 };
 
 	for (p = all; p < end; p++) {
-		struct store_message m = { .subject = rd_str32(&in), .journalled = whole };
+		struct store_message m = { .subject = rd_str32(&in), .journalled = true };
 
 		m.headers = rd_str32(&in);
 		m.payload = rd_str32(&in);
@@ -85,16 +73,34 @@ decide_all(const struct batch *b, struct publish *all, bool whole, struct api_fa
 	return (p == end ? 0 : -1);
 }
 
+/* What the store would refuse in the middle is refused before the first message. */
+static int
+reserve_all(const struct publish *all, uint64_t count, struct api_failure *why)
+{
+	struct js_stream *s = all->stream;
+	size_t bytes = 0, ids = 0;
+	struct err err;
+
+	for (const struct publish *p = all; p < all + count; p++) {
+		bytes += journal_size(p);
+		ids += p->proposed.m.id.n > 0;
+	}
+	if (stream_can_take(s->stored, bytes, ids, &err) != STORE_OK)
+		return (api_fail(why, API_INSUFFICIENT_RESOURCES, NULL, NULL));
+	s->batch_bytes = bytes;
+	return (0);
+}
+
 static int
 propose_all(struct publish *all, struct pub_ack *ack, struct api_failure *why)
 {
 	struct js_stream *s = all->stream;
 
-	for (uint64_t i = 0; i < ack->count; i++)
-		s->batch_bytes += journal_size(&all[i]);
+	if (reserve_all(all, ack->count, why) != 0)
+		return (-1);
 	for (struct publish *p = all; p < all + ack->count; p++) {
 		if (publish_propose(p) != 0) {
-			if (p > all) /* the only way to take the earlier ones back */
+			if (p > all) /* no memory, or an unreadable file: exiting takes all back */
 				fatal("an atomic batch is stored in part, and its commit abandoned: %s",
 				    p->why.text);
 			*why = p->why;
@@ -102,8 +108,6 @@ propose_all(struct publish *all, struct pub_ack *ack, struct api_failure *why)
 			return (-1);
 		}
 		s->batch_bytes -= journal_size(p);
-		if (publish_is_large(p))
-			ack->large_from = all->proposed.m.seq;
 		ack->seq = p->proposed.m.seq;
 		ack->total = p->total;
 	}
@@ -111,13 +115,13 @@ propose_all(struct publish *all, struct pub_ack *ack, struct api_failure *why)
 }
 
 static void
-commit(struct request *rq, struct batch *b, bool whole)
+commit(struct request *rq, struct batch *b)
 {
 	struct pub_ack ack = { .batch = b->id, .count = b->progress.count };
 	struct publish *all = must_have(reallocarray(NULL, ack.count, sizeof(*all)));
 	struct api_failure why;
 
-	if (decide_all(b, all, whole, &why) == 0 && propose_all(all, &ack, &why) == 0)
+	if (decide_all(b, all, &why) == 0 && propose_all(all, &ack, &why) == 0)
 		publish_ack(rq, &ack);
 	else
 		publish_nak(rq, &why);
@@ -143,13 +147,10 @@ check_count(struct publish *p, uint64_t count)
 static int
 check_bytes(struct publish *p, const struct batch *b)
 {
-	size_t most = store_commit_max(p->stream->lane->store);
-
-	if (b->staged.len + staged_size(&p->proposed.m) > STAGED_MAX)
-		most = STAGED_MAX;
-	else if (b->progress.journal_bytes + journal_size(p) <= most)
+	if (b->staged.len + staged_size(&p->proposed.m) <= STAGED_MAX &&
+	    b->progress.journal_bytes + journal_size(p) <= store_commit_max(p->stream->lane->store))
 		return (0);
-	return (api_failf(&p->why, API_ATOMIC_PUBLISH_TOO_LARGE_BATCH, "%zu bytes", most));
+	return (api_failf(&p->why, API_ATOMIC_PUBLISH_TOO_LARGE_BATCH, "%zu bytes", STAGED_MAX));
 }
 
 static int
@@ -209,18 +210,15 @@ batch_take_atomic(struct request *rq, struct publish *p)
 {
 	struct batch *b = batch_find(rq->stream, BATCH_ATOMIC, p->h->batch_id);
 	bool commits = p->h->batch_commit.p != NULL;
-	size_t bytes = b == NULL ? 0 : whole_size(b, staged_size(&p->proposed.m));
-	bool whole = bytes <= store_commit_max(rq->lane->store);
 	uint64_t seq = 0;
 
-	/* Asking for the whole size also waits until a new stream can take large messages. */
-	if (b != NULL && commits && (!request_needs_room(rq, bytes) ||
-		!request_needs_room(rq, b->progress.journal_bytes + journal_size(p))))
+	if (b != NULL && commits &&
+	    !request_needs_room(rq, b->progress.journal_bytes + journal_size(p)))
 		return;
 	if (find_or_open(p, &b, &seq) != 0 || add(p, b, seq) != 0) {
 		publish_nak(rq, &p->why);
 	} else if (commits) {
-		commit(rq, b, whole);
+		commit(rq, b);
 	} else {
 		batch_changed(b, staged_size(&p->proposed.m));
 		if (!rq->stream->config->no_ack)

@@ -40,7 +40,7 @@ static bool
 flush(struct dirty *d)
 {
 	struct batch *b = OWNER_OF(d, struct batch, dirty);
-	struct batch_head head = { b->stream->lane->outbox.epoch, b->progress };
+	struct batch_head head = { b->stream->lane->epoch, b->progress };
 
 	b->pieces += b->pieces == 0;
 	while (b->staged_stored < b->staged.len) {
@@ -168,7 +168,7 @@ load_piece(void *arg, struct str key, struct str value)
 	if (b != NULL || piece != 0 || value.n != sizeof(head))
 		return (false);
 	memcpy(&head, value.p, sizeof(head));
-	if (head.epoch != s->lane->outbox.epoch || (b = batch_open(s, kind, id)) == NULL)
+	if (head.epoch != s->lane->epoch || (b = batch_open(s, kind, id)) == NULL)
 		return (false);
 	b->progress = head.progress;
 	b->pieces = 1;

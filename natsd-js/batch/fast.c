@@ -118,7 +118,7 @@ tell_gap(const struct fast *f, uint64_t received)
 static void
 tell_error(const struct fast *f)
 {
-	struct buf *body = &f->rq->js->scratch;
+	struct buf *body = &f->rq->lane->scratch;
 	struct json_out j;
 
 	body->len = 0;

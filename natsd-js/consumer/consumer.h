@@ -147,6 +147,10 @@ void consumers_shut_down(struct js_stream *);
 /* consumer_due - it is looked at by that time.  consumer_wake - now, if a client waits. */
 void consumer_due(struct js_consumer *, int64_t at);
 void consumer_wake(struct js_consumer *);
+
+/* consumer_leaves_fork - before work that reaches beyond its stream.  true: its lane is forked, and
+ * its timer will fire on the hub's thread instead. */
+bool consumer_leaves_fork(struct js_consumer *);
 int64_t consumer_pause_left(const struct js_consumer *); /* 0: it is not paused */
 
 /* ---- consumer_follow.c ---- */

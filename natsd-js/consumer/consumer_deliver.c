@@ -124,9 +124,9 @@ prepare(struct js_consumer *c, struct outgoing *out)
 	out->headers = m->headers;
 	out->payload = m->payload;
 	if (c->config->headers_only) {
-		headers_begin(&c->js->scratch, m->headers);
-		headers_add_number(&c->js->scratch, "Nats-Msg-Size", m->payload.n);
-		out->headers = headers_end(&c->js->scratch);
+		headers_begin(&c->stream->lane->scratch, m->headers);
+		headers_add_number(&c->stream->lane->scratch, "Nats-Msg-Size", m->payload.n);
+		out->headers = headers_end(&c->stream->lane->scratch);
 		out->payload = STR_NONE;
 	}
 	out->size = m->subject.n + out->reply.n + out->headers.n + out->payload.n;

@@ -22,7 +22,7 @@ letter_headers(const struct js_consumer *c, const struct store_message *m, uint6
     struct arena *memory)
 {
 	static const char *const own[] = { "Nats-", NULL };
-	struct buf *out = &c->js->scratch;
+	struct buf *out = &c->stream->lane->scratch;
 
 	headers_begin(out, headers_without(memory, m->headers, own));
 	headers_add_place(out, c->stream->name, m);
@@ -42,7 +42,7 @@ store_dead_letter(struct js_consumer *c, uint64_t seq, uint64_t deliveries)
 	struct store_message m;
 	struct err err;
 
-	if (to == NULL || to == s || to->lane != s->lane) {
+	if (to == NULL || to == s || to->lane->first != s->lane->first) {
 		log_warn("JetStream consumer '%s > %s > %s' keeps a dead letter: no other stream of "
 			 "the same storage takes its subject", STREAM_ARG(s), c->name.p);
 		return (COPY_REFUSED);
@@ -51,7 +51,7 @@ store_dead_letter(struct js_consumer *c, uint64_t seq, uint64_t deliveries)
 		return (COPY_REFUSED);
 	m.headers = letter_headers(c, &m, deliveries, &memory);
 	m.payload = must_copy(&memory, m.payload);
-	if (!js_stream_is_busy(to) && lane_has_room(s->lane, m.headers.n + m.payload.n))
+	if (!js_stream_is_busy(to) && lane_has_room(to->lane, m.headers.n + m.payload.n))
 		result = publish_own(to, subject, m.headers, m.payload) ? COPY_REFUSED : COPY_STORED;
 	arena_free(&memory);
 	return (result);
@@ -65,7 +65,8 @@ consumer_exhaust(struct js_consumer *c, struct delivery *d)
 	uint64_t deliveries = (uint64_t)d->again + 1;
 	bool drop = policy == EXHAUST_DROP;
 
-	if (!lane_has_room(c->stream->lane, 0))
+	if (!lane_has_room(c->stream->lane, 0) ||
+	    (policy == EXHAUST_DEAD_LETTER && consumer_leaves_fork(c)))
 		return (false);
 	if (policy == EXHAUST_DEAD_LETTER && stream_fenced(c->stream->stored) == NULL) {
 		enum copied copied = store_dead_letter(c, at.seq, deliveries);

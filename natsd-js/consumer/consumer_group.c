@@ -31,8 +31,8 @@ consumer_pin(struct js_consumer *c, struct pull *p, struct outgoing *out)
 		consumer_due(c, c->pin.until);
 		advise_pinned(c, group_of(c));
 	}
-	must(header_set(&c->js->pinned, out->headers, STR("Nats-Pin-Id"), str_of(c->pin.id)));
-	out->headers = buf_str(&c->js->pinned);
+	must(header_set(&c->stream->lane->pinned, out->headers, STR("Nats-Pin-Id"), str_of(c->pin.id)));
+	out->headers = buf_str(&c->stream->lane->pinned);
 }
 
 void

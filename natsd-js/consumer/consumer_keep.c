@@ -29,7 +29,7 @@ enum { PULL_NO_WAIT = 1, PULL_GROUPED = 2, PULL_SERVED = 4 };
 static uint64_t
 epoch_of(const struct js_stream *s)
 {
-	return (s->lane->outbox.epoch);
+	return (s->lane->epoch);
 }
 
 static struct str
@@ -283,7 +283,7 @@ flush_pulls(struct js_consumer *c)
 	struct pull *p;
 
 	TAILQ_FOREACH(p, &c->pulls, link) {
-		if (p->changed && !put(c, PULL_PREFIX, p->id, pull_encode(p, &c->js->scratch)))
+		if (p->changed && !put(c, PULL_PREFIX, p->id, pull_encode(p, &c->stream->lane->scratch)))
 			return (false);
 		p->stored = true;
 		p->changed = false;

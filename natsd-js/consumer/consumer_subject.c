@@ -46,11 +46,17 @@ listen_on(struct js_consumer *c, struct str prefix, char wildcard, const struct 
 	}
 }
 
+static void
+route(struct request *rq)
+{
+	rq->kind = REQUEST_LOCAL;
+}
+
 void
 consumer_listen(struct js_consumer *c)
 {
-	static const struct endpoint_ops acks = { .take = consumer_take_ack },
-					 flow = { .take = consumer_take_flow };
+	static const struct endpoint_ops acks = { .route = route, .take = consumer_take_ack },
+					 flow = { .route = route, .take = consumer_take_flow };
 
 	if (c->config->ack_policy == ACK_EXPLICIT || c->config->ack_policy == ACK_ALL)
 		listen_on(c, STR("$JS.ACK"), '>', &acks);

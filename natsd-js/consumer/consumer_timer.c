@@ -5,6 +5,7 @@
 #include "config.h"
 
 #include "common/json/json_when.h"
+#include "natsd-js/api/consumer_extension.h"
 #include "natsd-js/jetstream/advisory.h"
 
 #define EPHEMERAL_THRESHOLD (5 * NS_PER_S)
@@ -68,7 +69,7 @@ tend_inactivity(struct js_consumer *c)
 
 	if (at > c->js->now)
 		consumer_due(c, at);
-	else if (propose(&deletion, &why) != 0)
+	else if (!consumer_leaves_fork(c) && propose(&deletion, &why) != 0)
 		consumer_due(c, c->js->now + NS_PER_S);
 }
 
@@ -82,6 +83,8 @@ on_timer(struct timer *t)
 		consumer_due(c, c->js->now + BUSY_RETRY_NS);
 		return;
 	}
+	if (!t->local)
+		t->local = consumer_exhaust_policy(c->config) != EXHAUST_DEAD_LETTER;
 	tend_pause(c);
 	consumer_tend_deliveries(c);
 	consumer_tend_pin(c);
@@ -98,6 +101,16 @@ consumer_due(struct js_consumer *c, int64_t at)
 {
 	c->timer.fire = on_timer;
 	timer_advance(&c->stream->lane->timers, &c->timer, at);
+}
+
+bool
+consumer_leaves_fork(struct js_consumer *c)
+{
+	if (!c->stream->lane->forked)
+		return (false);
+	c->timer.local = false;
+	consumer_due(c, c->js->now);
+	return (true);
 }
 
 void

@@ -30,26 +30,39 @@ on_failed_write(void *arg, uint64_t uid, uint64_t seq)
 }
 
 static void
-lane_free(struct lane *l)
+lane_free(struct lane *first)
 {
-	if (l->store != NULL)
-		store_abandon(l->store);
-	disk_free(l->disk);
-	timers_free(&l->timers);
-	buf_free(&l->failed);
-	free(l);
+	struct lane *l;
+
+	if (first->store != NULL)
+		store_abandon(first->store);
+	disk_free(first->disk);
+	buf_free(&first->failed);
+	LANE_FOREACH(l, first) {
+		timers_free(&l->timers);
+		buf_free(&l->scratch);
+		buf_free(&l->pinned);
+		buf_free(&l->held);
+	}
+	free(first);
 }
 
 struct lane *
 lane_open(struct hub *hub, unsigned index, struct disk *disk, struct store_options options,
     void *memory, size_t bytes, struct err *err)
 {
-	struct lane *l = must_alloc(sizeof(*l));
+	unsigned owners = options.owners > 0 ? options.owners : 1;
+	struct lane *l = must_alloc(owners * sizeof(*l));
 
-	*l = (struct lane){ .hub = hub, .index = index, .disk = disk, .open = 2, .durable = 1,
-		.threaded = options.thread, .large_bytes = options.large_bytes,
-		.failed = BUF_UNBOUNDED };
-	TAILQ_INIT(&l->dirty);
+	for (unsigned i = 0; i < owners; i++) {
+		l[i] = (struct lane){ .hub = hub, .index = index, .owner = i, .owners = owners,
+			.first = l, .open = 2, .durable = 1, .threaded = options.thread,
+			.large_bytes = options.large_bytes };
+		l[i].scratch = l[i].pinned = l[i].held = l[i].failed = BUF_UNBOUNDED;
+		TAILQ_INIT(&l[i].dirty);
+	}
+	l->disk = disk;
+	options.journal.joint = owners > 1;
 	options.report = on_report;
 	options.failed = on_failed_write;
 	options.arg = l;
@@ -59,20 +72,46 @@ lane_open(struct hub *hub, unsigned index, struct disk *disk, struct store_optio
 		lane_free(l);
 		return (NULL);
 	}
+	for (unsigned i = 0; i < owners; i++) {
+		l[i].store = store_owner_at(l->store, i);
+		l[i].epoch = l->outbox.epoch;
+	}
 	lane_recover_output(l);
+	return (l);
+}
+
+struct lane *
+lane_of_name(const struct lane *any, struct str account, struct str name)
+{
+	const struct store *store = store_owner(any->store, account, name);
+	struct lane *l = any->first;
+
+	while (l->store != store)
+		l++;
 	return (l);
 }
 
 /* ---- filling a commit ---- */
 
+static size_t
+all_dirty_bytes(const struct lane *first)
+{
+	size_t bytes = 0;
+
+	for (unsigned i = 0; i < first->owners; i++)
+		bytes += first[i].dirty_bytes;
+	return (bytes);
+}
+
 bool
 lane_has_room(struct lane *l, size_t bytes)
 {
+	size_t dirty = l->forked ? l->dirty_bytes : all_dirty_bytes(l->first);
+
 	/* The store would take such a sum for one large message. */
-	if (l->dirty_bytes > 0 && l->dirty_bytes + bytes > store_commit_max(l->store))
+	if (dirty > 0 && dirty + bytes > store_commit_max(l->store))
 		return (false);
-	return (l->outbox.end - l->outbox.released < BACKLOG_MAX &&
-	    store_has_room(l->store, l->dirty_bytes + bytes));
+	return (lane_backlog(l) < BACKLOG_MAX && store_has_room(l->store, dirty + bytes));
 }
 
 void
@@ -109,29 +148,65 @@ void
 lane_fire_timers(struct lane *l, int64_t now)
 {
 	for (unsigned n = 0; n < TIMERS_PER_TURN; n++) {
-		if (timers_next(&l->timers) > now || !lane_has_room(l, 0))
+		if (timers_next(&l->timers) > now || !lane_has_room(l, 0) ||
+		    (l->forked && !timers_next_is_local(&l->timers)))
 			return;
 		timers_fire(&l->timers);
 	}
 }
 
+void
+lane_fork(struct lane *first)
+{
+	struct lane *l;
+
+	store_divide(first->store, all_dirty_bytes(first));
+	LANE_FOREACH(l, first)
+		l->forked = true;
+}
+
+void
+lane_join(struct lane *first)
+{
+	struct lane *l;
+
+	store_unite(first->store);
+	LANE_FOREACH(l, first) {
+		l->forked = false;
+		lane_release_held(l);
+	}
+}
+
 /* ---- committing ---- */
+
+static bool
+all_flushed(const struct lane *first)
+{
+	const struct lane *l;
+
+	LANE_FOREACH(l, first)
+		if (!TAILQ_EMPTY(&l->dirty))
+			return (false);
+	return (true);
+}
 
 static void
 submit(struct lane *l)
 {
+	struct lane *each;
 	bool changed;
 
-	lane_flush(l);
+	LANE_FOREACH(each, l)
+		lane_flush(each);
 	changed = store_changed(l->store);
 	if (changed) {
 		store_mark(l->store, l->outbox.epoch, l->outbox.end);
 		KILL_POINT("js: before commit");
 	}
-	l->in_flight.ticket = store_submit(l->store);
+	(void)store_submit(l->store);
 	l->in_flight.number = l->open++;
 	/* State that overflowed this commit holds the output back until the next. */
-	l->in_flight.outbox_end = TAILQ_EMPTY(&l->dirty) ? l->outbox.end : l->outbox.committed;
+	l->in_flight.outbox_end = all_flushed(l) ? l->outbox.end : l->outbox.committed;
 	while (!l->threaded && store_run(l->store) == JOURNAL_RAN)
 		;
 	if (changed)
@@ -141,7 +216,7 @@ submit(struct lane *l)
 static void
 note_durable(struct lane *l)
 {
-	if (l->in_flight.number == 0 || store_done(l->store) < l->in_flight.ticket)
+	if (l->in_flight.number == 0 || !store_all_done(l->store))
 		return;
 	if (l->in_flight.outbox_end > l->outbox.committed) {
 		KILL_POINT("js: committed");
@@ -149,6 +224,24 @@ note_durable(struct lane *l)
 	}
 	l->durable = l->in_flight.number;
 	l->in_flight.number = 0;
+}
+
+/* A checkpoint must not see changes that have no mark yet. */
+static void
+tend_stores(struct lane *first, int64_t now)
+{
+	struct lane *l;
+
+	LANE_FOREACH(l, first) {
+		if (store_changed(l->store))
+			store_tend(l->store, (struct mono){ now });
+		else
+			store_turn(l->store, (struct mono){ now });
+		l->failure = store_failure(l->store);
+		l->open = first->open;
+		l->durable = first->durable;
+		l->sent = first->sent;
+	}
 }
 
 void
@@ -162,32 +255,47 @@ lane_commit(struct lane *l, int64_t now)
 		note_durable(l);
 	}
 	lane_send(l);
-	/* A checkpoint must not see changes that have no mark yet. */
-	if (store_changed(l->store))
-		store_tend(l->store, (struct mono){ now });
-	else
-		store_turn(l->store, (struct mono){ now });
-	l->failure = store_failure(l->store);
+	tend_stores(l, now);
 	if (now >= l->trim_at) {
 		outbox_trim(&l->outbox);
 		l->trim_at = now + NS_PER_S;
 	}
 }
 
-int64_t
-lane_due(struct lane *l, int64_t now)
+static int64_t
+work_due(struct lane *l, int64_t now)
 {
-	int64_t at = now + STORE_TURN_NS;
+	int64_t at = timers_next(&l->timers);
 	struct mono expiry;
 
-	if (l->outbox.released < l->outbox.committed ||
-	    (l->in_flight.number == 0 && !TAILQ_EMPTY(&l->dirty)))
-		at = now + NS_PER_MS;
 	if (!lane_has_room(l, 0))
-		return (l->in_flight.number != 0 ? at : now + NS_PER_MS);
-	if (store_due_next(l->store, &expiry))
-		at = earlier_of(at, expiry.ns);
-	return (earlier_of(at, timers_next(&l->timers)));
+		return (l->first->in_flight.number != 0 ? TIMER_NEVER : now + NS_PER_MS);
+	return (store_due_next(l->store, &expiry) ? earlier_of(at, expiry.ns) : at);
+}
+
+int64_t
+lane_due(struct lane *first, int64_t now)
+{
+	int64_t at = now + STORE_TURN_NS;
+	struct lane *l;
+
+	if (first->outbox.released < first->outbox.committed ||
+	    (first->in_flight.number == 0 && !all_flushed(first)))
+		at = now + NS_PER_MS;
+	LANE_FOREACH(l, first)
+		at = earlier_of(at, work_due(l, now));
+	return (at);
+}
+
+static bool
+checkpoint_all(struct lane *first, struct err *err)
+{
+	struct lane *l;
+
+	LANE_FOREACH(l, first)
+		if (store_checkpoint(l->store, err) != STORE_OK)
+			return (false);
+	return (true);
 }
 
 void
@@ -200,7 +308,7 @@ lane_close(struct lane *l, bool checkpoint)
 		submit(l);
 		good = store_wait(l->store, &err) == STORE_OK;
 		note_durable(l);
-	} while (good && !TAILQ_EMPTY(&l->dirty) && store_checkpoint(l->store, &err) == STORE_OK);
+	} while (good && !all_flushed(l) && checkpoint_all(l, &err));
 	lane_send(l);
 	if (good && checkpoint) {
 		good = store_close(l->store, &err) == 0;

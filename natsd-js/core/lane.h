@@ -12,7 +12,10 @@
  *			and run again, in their order.
  *
  * File streams and memory streams have a lane each, so that the latter never wait for a disk.  A
- * lane has one commit in flight; what arrives meanwhile is the next.  The hub's thread only.
+ * lane has one commit in flight; what arrives meanwhile is the next.
+ *
+ * A store with several owners has a lane for each.  They share the first one's outbox and its commits.
+ * All run on the hub's thread, except between lane_fork and lane_join.
  */
 #ifndef NATSD_JS_CORE_LANE_H
 #define NATSD_JS_CORE_LANE_H
@@ -34,7 +37,9 @@ struct dirty {
 struct lane {
 	struct hub *hub;
 	unsigned index;
-	struct disk *disk;
+	unsigned owner, owners; /* its place among the lanes of its store, and their number */
+	struct lane *first;	/* of those */
+	uint64_t epoch;		/* of the outbox */
 	struct store *store;
 	bool threaded;	      /* the store has a sync thread */
 	uint32_t large_bytes; /* the write of a larger record can fail by itself */
@@ -44,11 +49,19 @@ struct lane {
 	TAILQ_HEAD(, dirty) dirty;
 	size_t dirty_bytes;
 
+	struct buf scratch, pinned; /* headers of a message on its way */
+	uint64_t entries;	    /* of output: a measure of its load */
+	bool forked;
+	struct buf held; /* its output while it is forked */
+
 	/* Commits are numbered: the one being filled, the last durable one, the last one sent. */
 	uint64_t open, durable, sent;
+
+	/* The rest is used in the first lane only. */
+	struct disk *disk;
 	struct {
 		uint64_t number; /* 0: none */
-		uint64_t ticket, outbox_end;
+		uint64_t outbox_end;
 	} in_flight;
 
 	struct outbox outbox;
@@ -60,8 +73,21 @@ struct lane {
 	uint64_t used_bytes, reserved_bytes; /* of all its streams; kept by them */
 };
 
+/* The lanes of a store, given the first, which may be NULL. */
+#define LANE_FOREACH(l, first)                                                                     \
+	for ((l) = (first); (l) != NULL; (l) = (l)->owner + 1 < (l)->owners ? (l) + 1 : NULL)
+
+static inline struct lane *
+lane_at(const struct lane *any, unsigned owner)
+{
+	return (any->first + owner);
+}
+
+/* lane_of_name - the lane of the same store in which a stream of that name belongs. */
+struct lane *lane_of_name(const struct lane *, struct str account, struct str name);
+
 /* lane_open - opens the store on the disk, which it takes over, and recovers the outbox in `memory`.
- * NULL: the reason. */
+ * The first lane, which stands for all in lane_close, _commit, _due, _fork and _join.  NULL: why. */
 struct lane *lane_open(struct hub *, unsigned index, struct disk *, struct store_options,
     void *memory, size_t bytes, struct err *);
 
@@ -87,6 +113,18 @@ void lane_commit(struct lane *, int64_t now);
 /* lane_due - when it needs its next turn, unless the hub's bell rings before. */
 int64_t lane_due(struct lane *, int64_t now);
 
+/* lane_fork - until lane_join, each lane may be used by a thread of its own.  It has an equal part of
+ * the commit's room, fires only local timers, and holds its output back. */
+void lane_fork(struct lane *);
+void lane_join(struct lane *);
+
+/* lane_backlog - bytes of output that are not sent; in a fork, as if all lanes held as much. */
+static inline uint64_t
+lane_backlog(const struct lane *l)
+{
+	return (l->first->outbox.end - l->first->outbox.released + l->held.len * l->owners);
+}
+
 /* ---- output, all on one ring and so in order (lane_output.c) ---- */
 
 void lane_publish(struct lane *, struct frame_pub *); /* sets its serial */
@@ -107,8 +145,9 @@ struct lane_condition {
 };
 void lane_only_if(struct lane *, const struct lane_condition *);
 
-/* For lane.c: verdicts for what an earlier process finished; the committed output. */
+/* For lane.c: verdicts for what an earlier process finished; held output; committed output. */
 void lane_recover_output(struct lane *);
+void lane_release_held(struct lane *);
 void lane_send(struct lane *);
 
 #endif

@@ -7,17 +7,55 @@
 #include "common/base/killpoint.h"
 #include "common/base/log.h"
 #include "natsd-js/core/lane.h"
+#include "natsd-js/core/must.h"
 
 enum { ENTRY_FINISHED = 0x8000, ENTRY_CONDITION };
 
+#define HELD_KEPT_BYTES ((size_t)1 << 20)
 #define RESERVE_BYTES ((size_t)32 << 20) /* of the outbox, for entries that may not be dropped */
 
 /* ---- appending ---- */
 
+struct held_head { /* the body follows */
+	uint32_t bytes;
+	uint16_t type;
+};
+
+static void *
+reserve(struct lane *l, uint16_t type, size_t bytes)
+{
+	struct held_head head = { (uint32_t)bytes, type };
+	char *at;
+
+	l->entries++;
+	if (!l->forked)
+		return (outbox_append(&l->first->outbox, type, bytes));
+	at = must_have(buf_room(&l->held, sizeof(head) + bytes));
+	l->held.len += sizeof(head) + bytes;
+	memcpy(at, &head, sizeof(head));
+	return (at + sizeof(head));
+}
+
 static struct wr
 append(struct lane *l, uint16_t type, size_t bytes)
 {
-	return (wr_of(outbox_append(&l->outbox, type, bytes), bytes));
+	return (wr_of(reserve(l, type, bytes), bytes));
+}
+
+static uint64_t
+next_serial(const struct lane *l)
+{
+	return ((uint64_t)l->index << FRAME_LANE_SHIFT | (l->first->outbox.end + 1));
+}
+
+static bool
+message_fits(struct lane *l, size_t bytes)
+{
+	if (bytes <= frame_max(FRAME_PUB) &&
+	    (l->forked || bytes + RESERVE_BYTES <= outbox_room(&l->first->outbox)))
+		return (true);
+	log_warn("JetStream dropped an outgoing message of %zu bytes: too large", bytes);
+	return (false);
 }
 
 void
@@ -26,13 +64,10 @@ lane_publish(struct lane *l, struct frame_pub *pub)
 	struct wr out;
 	size_t bytes;
 
-	pub->tail.serial = (uint64_t)l->index << FRAME_LANE_SHIFT | (l->outbox.end + 1);
+	pub->tail.serial = next_serial(l);
 	bytes = frame_pub_size(pub);
-	if (bytes > frame_max(FRAME_PUB) || bytes + RESERVE_BYTES > outbox_room(&l->outbox)) {
-		log_warn("JetStream dropped an outgoing message of %zu bytes: too large",
-		    pub->headers.n + pub->payload.n);
+	if (!message_fits(l, bytes))
 		return;
-	}
 	out = append(l, FRAME_PUB, bytes);
 	frame_pub_encode(&out, pub);
 }
@@ -56,13 +91,34 @@ lane_unsubscribe(struct lane *l, const struct frame_unsub *unsub)
 void
 lane_finish(struct lane *l, const struct hub_place *place)
 {
-	memcpy(outbox_append(&l->outbox, ENTRY_FINISHED, sizeof(*place)), place, sizeof(*place));
+	memcpy(reserve(l, ENTRY_FINISHED, sizeof(*place)), place, sizeof(*place));
 }
 
 void
 lane_only_if(struct lane *l, const struct lane_condition *c)
 {
-	memcpy(outbox_append(&l->outbox, ENTRY_CONDITION, sizeof(*c)), c, sizeof(*c));
+	memcpy(reserve(l, ENTRY_CONDITION, sizeof(*c)), c, sizeof(*c));
+}
+
+void
+lane_release_held(struct lane *l)
+{
+	struct held_head head;
+
+	for (size_t at = 0; at < l->held.len; at += sizeof(head) + head.bytes) {
+		uint8_t *body = l->held.data + at + sizeof(head);
+
+		memcpy(&head, l->held.data + at, sizeof(head));
+		if (head.type == FRAME_PUB) {
+			if (!message_fits(l, head.bytes))
+				continue;
+			frame_pub_renumber(body, head.bytes, next_serial(l));
+		}
+		memcpy(outbox_append(&l->first->outbox, head.type, head.bytes), body, head.bytes);
+	}
+	l->held.len = 0;
+	if (l->held.size > HELD_KEPT_BYTES)
+		buf_free(&l->held);
 }
 
 /* ---- sending ---- */

@@ -69,6 +69,12 @@ timers_next(const struct timers *all)
 	return (all->count == 0 ? TIMER_NEVER : all->heap[1]->at);
 }
 
+bool
+timers_next_is_local(const struct timers *all)
+{
+	return (all->count > 0 && all->heap[1]->local);
+}
+
 void
 timers_fire(struct timers *all)
 {

@@ -13,6 +13,7 @@ struct timer { /* a member of its owner, who sets `fire` */
 	void (*fire)(struct timer *);
 	int64_t at;
 	uint32_t place; /* in the heap, from 1; 0: not set */
+	bool local;	/* it may fire while its lane is forked */
 };
 
 struct timers { /* zeroed: empty */
@@ -45,6 +46,7 @@ void timer_advance(struct timers *, struct timer *, int64_t at);
 
 /* timers_next - when the first timer is due.  timers_fire - stops that timer and calls it. */
 int64_t timers_next(const struct timers *);
+bool timers_next_is_local(const struct timers *);
 void timers_fire(struct timers *);
 void timers_free(struct timers *);
 

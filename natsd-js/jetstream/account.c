@@ -109,7 +109,7 @@ load_streams(struct jetstream *js)
 	struct loading l = { .js = js };
 
 	for (unsigned i = 0; i < STORAGES; i++)
-		if ((l.lane = js->lanes[i]) != NULL)
+		LANE_FOREACH(l.lane, js->lanes[i])
 			stream_each(l.lane->store, load_if_enabled, &l);
 	return (l.found);
 }
@@ -183,8 +183,10 @@ want_owner(void *arg, struct stream *stored)
 void
 js_accounts_want(struct jetstream *js)
 {
-	if (js->lanes[STORAGE_FILE] != NULL)
-		stream_each(js->lanes[STORAGE_FILE]->store, want_owner, js);
+	const struct lane *l;
+
+	LANE_FOREACH(l, js->lanes[STORAGE_FILE])
+		stream_each(l->store, want_owner, js);
 }
 
 void
@@ -229,8 +231,10 @@ js_account_purge(struct jetstream *js, struct str name, struct api_failure *why)
 			return (-1);
 	while (js->lanes[STORAGE_FILE] != NULL) {
 		struct search search = { .account = name };
+		const struct lane *l;
 
-		stream_each(js->lanes[STORAGE_FILE]->store, find_of_account, &search);
+		LANE_FOREACH(l, js->lanes[STORAGE_FILE])
+			stream_each(l->store, find_of_account, &search);
 		if (search.found == NULL)
 			break;
 		if (stream_delete(search.found, &err) != STORE_OK)

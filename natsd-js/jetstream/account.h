@@ -54,6 +54,16 @@ int js_account_may_reserve(const struct js_account *, const struct stream_config
 int js_account_may_store(const struct js_account *, enum storage, uint64_t bytes,
     struct api_failure *);
 
+/* js_account_has_space - storing `bytes` more reaches neither limit. */
+bool js_account_has_space(const struct js_account *, enum storage, uint64_t bytes);
+
+/* js_account_lane - in which a stream of that configuration belongs.  Its storage exists. */
+static inline struct lane *
+js_account_lane(const struct js_account *a, const struct stream_config *c)
+{
+	return (lane_of_name(a->js->lanes[c->storage], a->name, c->name));
+}
+
 /* js_account_write_usage - the members from "memory" to "limits" of account info. */
 void js_account_write_usage(struct json_out *, const struct js_account *);
 

@@ -61,6 +61,13 @@ js_account_may_store(const struct js_account *a, enum storage storage, uint64_t 
 	return (0);
 }
 
+bool
+js_account_has_space(const struct js_account *a, enum storage storage, uint64_t bytes)
+{
+	return (fits(a->js->lanes[storage]->used_bytes, bytes, server_limit(a->js, storage)) &&
+	    fits(a->used_bytes[storage], bytes, account_limit(a, storage)));
+}
+
 static void
 write_usage(struct json_out *j, const struct js_account *a, const struct access_jetstream *limits)
 {

@@ -119,7 +119,7 @@ advise_out_of_storage(const struct js_stream *s)
 	json_kstr(&a.j, "stream", s->name);
 	json_kstr(&a.j, "cluster", STR(""));
 	advisory_domain(&a);
-	advisory_publish(&a, js->lanes[STORAGE_MEMORY], js->system,
+	advisory_publish(&a, lane_at(js->lanes[STORAGE_MEMORY], s->lane->owner), js->system,
 	    "$JS.EVENT.ADVISORY.SERVER.OUT_OF_STORAGE");
 }
 

@@ -44,8 +44,8 @@ static int pull(struct api_call *), get_directly(struct api_call *), no_cluster(
 
 /* The most frequent first. */
 static const struct row rows[] = {
-	RAW("CONSUMER.MSG.NEXT.", CONSUMER, 0, pull),
-	RAW("DIRECT.GET.", OPEN, REQUEST_READS, get_directly),
+	RAW("CONSUMER.MSG.NEXT.", CONSUMER, REQUEST_LOCAL, pull),
+	RAW("DIRECT.GET.", OPEN, REQUEST_READS | REQUEST_LOCAL, get_directly),
 	ROW("INFO", NONE, SURVEY, api_account_info, "account_info", NULL),
 	ROW("STREAM.CREATE.", STREAM, CHANGE, api_stream_create, "stream_create", NULL),
 	ROW("STREAM.UPDATE.", STREAM, CHANGE, api_stream_update, "stream_update", NULL),
@@ -319,6 +319,11 @@ api_account_info(struct api_call *c)
 int
 api_account_purge(struct api_call *c)
 {
+	struct lane *l;
+
+	LANE_FOREACH(l, c->js->lanes[STORAGE_FILE])
+		if (!request_claims(c->rq, l))
+			return (-1);
 	json_kbool(c->j, "initiated", true);
 	return (js_account_purge(c->js, c->stream, &c->why));
 }

@@ -103,7 +103,7 @@ decide_create(struct api_call *c, struct stream_config *config)
 		return (-1);
 	if (lane->failure != NULL)
 		return (api_fail(&c->why, API_STREAM_CREATE, lane->failure, NULL));
-	return (request_claims(c->rq, lane) ? 0 : -1);
+	return (request_claims(c->rq, js_account_lane(c->account, config)) ? 0 : -1);
 }
 
 int

@@ -80,6 +80,7 @@ watch_begin(struct js_account *a, struct watch *w, struct str subject, struct st
 	struct jetstream *js = a->js;
 
 	watch_end(js, w);
+	pthread_mutex_lock(&js->watch_lock);
 	/* The inbox may still hold reports for the watches of an earlier process. */
 	w->id = ((uint64_t)hub_life(js->hub) << 44) + ++js->watch_count;
 	w->account = a->id;
@@ -88,6 +89,7 @@ watch_begin(struct js_account *a, struct watch *w, struct str subject, struct st
 	must(id_table_put(&js->watches, w->id, w));
 	if (js->announced)
 		watch_send(js, w);
+	pthread_mutex_unlock(&js->watch_lock);
 }
 
 void
@@ -97,9 +99,11 @@ watch_end(struct jetstream *js, struct watch *w)
 
 	if (w->id == 0)
 		return;
+	pthread_mutex_lock(&js->watch_lock);
 	id_table_remove(&js->watches, w->id);
 	if (js->announced && (link = hub_front(js->hub, 0)) != NULL)
 		hub_unwatch(link, w->account, w->id);
+	pthread_mutex_unlock(&js->watch_lock);
 	w->id = 0;
 }
 

@@ -2,6 +2,7 @@
 
 #include "common/message/ctl.h"
 #include "natsd-js/consumer/consumer.h"
+#include "natsd-js/jetstream/parallel.h"
 #include "natsd-js/jetstream/repeats.h"
 #include "natsd-js/stream/markers.h"
 
@@ -22,6 +23,7 @@ open_lane(struct jetstream *js, enum storage storage, struct disk *disk, struct 
 	size_t bytes = HUB_OUTBOX_BYTES / STORAGES;
 
 	o.scrub_ns = 3600 * NS_PER_S;
+	o.journal.commit_bytes = 96u << 20; /* an ordinary commit and the largest atomic batch */
 	o.journal.first_bytes = 256u << 10;
 	js->lanes[storage] =
 	    lane_open(js->hub, storage, disk, o, (char *)outbox + storage * bytes, bytes, err);
@@ -41,6 +43,7 @@ open_memory(struct jetstream *js, const struct jetstream_storage *storage, struc
 	o.reserve = 1u << 20;
 	o.thread = false;
 	o.in_memory = true;
+	o.owners = storage->owners;
 	if (open_lane(js, STORAGE_MEMORY, storage->memory, o, storage->outbox, err) != 0)
 		return (err_wrap(err, "the store of memory streams"));
 	return (0);
@@ -74,6 +77,7 @@ open_files(struct jetstream *js, const struct jetstream_storage *storage, struct
 	o.write_age_ns = js->options->write_cache_age;
 	o.keys = keys.count > 0 ? &keys : NULL;
 	o.in_place = true;
+	o.owners = storage->owners;
 	o.index = storage->index;
 	o.done = *hub_bell(js->hub);
 	if (rc == 0)
@@ -91,13 +95,15 @@ jetstream_open(struct hub *hub, const struct jetstream_storage *storage, struct 
 
 	js->hub = hub;
 	js->options = hub_options(hub);
-	js->scratch = js->pinned = BUF_UNBOUNDED;
+	js->scratch = BUF_UNBOUNDED;
+	pthread_mutex_init(&js->watch_lock, NULL);
 	js->reply = BUF_INIT(FRAME_PAYLOAD_MAX / 2);
 	STAILQ_INIT(&js->parked.list);
 	TAILQ_INIT(&js->congested);
 	if (storage->files != NULL && open_files(js, storage, err) != 0) {
 		disk_free(storage->memory);
 	} else if (open_memory(js, storage, err) == 0) {
+		parallel_start(js);
 		jetstream_configured(js);
 		return (js);
 	}
@@ -112,6 +118,7 @@ jetstream_close(struct jetstream *js, bool shutdown)
 	struct js_stream *s;
 
 	read_clocks(js);
+	parallel_stop(js);
 	js->announced = false; /* the front keeps the subscriptions for the next natsd-js */
 	if (shutdown)
 		NAME_LIST_FOREACH(a, &js->accounts)
@@ -127,7 +134,7 @@ jetstream_close(struct jetstream *js, bool shutdown)
 	id_table_free(&js->endpoints);
 	id_table_free(&js->watches);
 	buf_free(&js->scratch);
-	buf_free(&js->pinned);
+	pthread_mutex_destroy(&js->watch_lock);
 	buf_free(&js->reply);
 	free(js);
 }
@@ -157,6 +164,7 @@ void
 jetstream_account(struct jetstream *js, uint32_t account)
 {
 	read_clocks(js);
+	parallel_settle(js);
 	js_account_update(js, account);
 }
 
@@ -173,6 +181,7 @@ jetstream_heard(struct jetstream *js, const struct frame_heard *f)
 {
 	if (js->clocks_stale)
 		read_clocks(js);
+	parallel_settle(js);
 	watch_report(js, f);
 }
 
@@ -186,6 +195,7 @@ jetstream_nobody(struct jetstream *js, const struct frame_nobody *f)
 
 	if (js->clocks_stale)
 		read_clocks(js);
+	parallel_settle(js);
 	if (a != NULL && ack_subject_read(f->reply, &delivery) &&
 	    (s = js_stream_find(a, delivery.stream)) != NULL &&
 	    (c = js_consumer_find(s, delivery.consumer)) != NULL)
@@ -208,14 +218,17 @@ jetstream_turn(struct jetstream *js)
 	/* Memory first: a read that it answered must not run again behind a later write to a file. */
 	struct lane *lanes[] = { js->lanes[STORAGE_MEMORY], js->lanes[STORAGE_FILE], NULL }, **l;
 	int64_t due = TIMER_NEVER;
+	struct lane *each;
 
 	read_clocks(js);
 	repeats_expire(js, js->now);
+	parallel_turn(js);
 	requests_resume(js);
-	for (l = lanes; *l != NULL; l++) {
-		store_due((*l)->store, (struct mono){ js->now }, on_expiry, NULL);
-		lane_fire_timers(*l, js->now);
-	}
+	for (l = lanes; *l != NULL; l++)
+		LANE_FOREACH(each, *l) {
+			store_due(each->store, (struct mono){ js->now }, on_expiry, NULL);
+			lane_fire_timers(each, js->now);
+		}
 	for (l = lanes; *l != NULL; l++) {
 		lane_commit(*l, js->now);
 		due = earlier_of(due, lane_due(*l, js->now));

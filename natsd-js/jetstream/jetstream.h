@@ -18,6 +18,7 @@ struct jetstream_storage {
 	struct disk *memory;
 	const char *index; /* folder of the file store's index; NULL: it stays in memory */
 	void *outbox;
+	unsigned owners; /* threads over which the streams are spread */
 };
 
 /* jetstream_open - recovers the stores and the streams of all enabled accounts.  NULL: the reason. */

@@ -4,6 +4,8 @@
 #ifndef NATSD_JS_JETSTREAM_PRIV_H
 #define NATSD_JS_JETSTREAM_PRIV_H
 
+#include <pthread.h>
+
 #include "common/base/id_table.h"
 #include "common/base/name_list.h"
 #include "natsd-js/api/stream_config.h"
@@ -17,7 +19,9 @@
 struct jetstream {
 	struct hub *hub;
 	const struct options *options; /* follows reloads */
-	struct lane *lanes[STORAGES];  /* by enum storage; that of files may be NULL */
+	struct lane *lanes[STORAGES];  /* the first of each storage; that of files may be NULL */
+	struct parallel *parallel;     /* NULL: one thread owns all streams */
+	uint64_t forks;		       /* how often the owners ran side by side */
 
 	/* Read once for a round of requests and once for a turn: monotonic, and since the epoch. */
 	int64_t now, wall;
@@ -29,10 +33,11 @@ struct jetstream {
 	struct js_account *system;	/* NULL: there is no system account */
 	uint64_t api_total, api_errors; /* since natsd-js started */
 	struct repeats *repeats;	/* NULL: no reply is kept */
-	int64_t full_advised_at;	/* when a full store was last reported */
+	_Atomic int64_t full_advised_at; /* when a full store was last reported */
 
 	struct id_table endpoints, watches;
 	uint64_t watch_count;
+	pthread_mutex_t watch_lock; /* owners begin and end watches in a fork */
 	bool announced; /* the front has the catalogue, and is told of each change */
 
 	struct request_queue parked;	   /* requests that name no existing stream */
@@ -40,10 +45,10 @@ struct jetstream {
 	uint64_t parked_api[2];		   /* parked API requests: [1] those for information */
 	uint64_t catalogue_commit; /* of the file lane: the last to change which streams exist */
 
-	uint32_t batches[2]; /* open ones, by enum batch_kind */
+	_Atomic uint32_t batches[2]; /* open ones, by enum batch_kind */
 
-	struct buf scratch, pinned; /* headers of a message on its way */
-	struct buf reply;	    /* body of an API reply */
+	struct buf scratch; /* for the hub's thread; streams use that of their lane */
+	struct buf reply;   /* body of an API reply */
 };
 
 /* js_server_name - as advisories and stream info show it. */

@@ -7,6 +7,7 @@
 #include "common/base/histogram.h"
 #include "natsd-js/api/api_level.h"
 #include "natsd-js/consumer/consumer.h"
+#include "natsd-js/jetstream/parallel.h"
 #include "natsd-js/source/source.h"
 #include "natsd-js/stream/stream_info.h"
 
@@ -92,7 +93,8 @@ write_server_stats(struct json_out *j, const struct jetstream *js)
 static void
 write_totals(struct json_out *j, const struct jetstream *js)
 {
-	uint64_t streams = 0, consumers = 0, messages = 0, bytes = 0;
+	uint64_t streams = 0, consumers = 0, messages = 0, bytes = 0, cached = 0;
+	const struct lane *l;
 	const struct js_account *a;
 	const struct js_stream *s;
 
@@ -109,8 +111,12 @@ write_totals(struct json_out *j, const struct jetstream *js)
 	json_ku64(j, "consumers", consumers);
 	json_ku64(j, "messages", messages);
 	json_ku64(j, "bytes", bytes);
+	json_ku64(j, "threads", js->lanes[STORAGE_MEMORY]->owners);
+	json_ku64(j, "parallel_runs", js->forks);
+	LANE_FOREACH(l, js->lanes[STORAGE_FILE])
+		cached += store_cached_bytes(l->store);
 	if (js->lanes[STORAGE_FILE] != NULL)
-		json_ku64(j, "write_cache_bytes", store_cached_bytes(js->lanes[STORAGE_FILE]->store));
+		json_ku64(j, "write_cache_bytes", cached);
 }
 
 /* ---- details ---- */
@@ -279,6 +285,7 @@ write_health(struct json_out *j, const struct jetstream *js, const struct frame_
 void
 jetstream_report(struct jetstream *js, const struct frame_query *q, struct json_out *j)
 {
+	parallel_settle(js);
 	if (q->parts & QUERY_STATS)
 		write_server_stats(j, js);
 	if (q->parts & QUERY_TOTALS)

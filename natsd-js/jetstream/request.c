@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "natsd-js/jetstream/advisory.h"
+#include "natsd-js/jetstream/parallel.h"
 #include "natsd-js/stream/markers.h"
 
 #define RESUMED_PER_TURN 1024u /* of one stream */
@@ -38,7 +39,7 @@ request_status(const struct request *rq, const char *status)
 void
 request_no_responders(const struct request *rq)
 {
-	struct buf *text = &rq->js->scratch;
+	struct buf *text = &rq->lane->scratch;
 
 	text->len = 0;
 	must(buf_addf(text, "NATS/1.0 503\r\nNats-Subject: " STR_FMT "\r\n\r\n",
@@ -48,8 +49,8 @@ request_no_responders(const struct request *rq)
 
 /* ---- choosing the lane ---- */
 
-static size_t
-size_of(const struct request *rq)
+size_t
+request_size(const struct request *rq)
 {
 	const struct frame_msg *m = &rq->msg;
 
@@ -73,7 +74,8 @@ lane_for(const struct request *rq)
 	const struct js_stream *s = rq->stream;
 
 	if (s != NULL)
-		return ((rq->kind & REQUEST_READS) && s->commit <= s->lane->sent ? memory : s->lane);
+		return ((rq->kind & REQUEST_READS) && s->commit <= s->lane->sent ?
+		    lane_at(memory, s->lane->owner) : s->lane);
 	if (files == NULL || files->failure != NULL)
 		return (memory);
 	return ((rq->kind & REQUEST_ACCOUNT) || catalogue_unsettled(rq->js) ? files : memory);
@@ -92,7 +94,7 @@ request_claims(struct request *rq, struct lane *lane)
 	rq->lane = lane;
 	/* Or a crash could leave two streams with the same name or subjects. */
 	rq->deferred = lane->index == STORAGE_MEMORY && catalogue_unsettled(rq->js);
-	return (!rq->deferred && request_needs_room(rq, 2 * size_of(rq)));
+	return (!rq->deferred && request_needs_room(rq, 2 * request_size(rq)));
 }
 
 /* ---- running ---- */
@@ -106,6 +108,7 @@ route(struct request *rq)
 		e = NULL;
 	rq->account = e == NULL ? NULL : e->owner.account;
 	rq->stream = e == NULL ? NULL : e->owner.stream;
+	rq->endpoint = e;
 	rq->kind = 0;
 	if (e != NULL && e->owner.ops->route != NULL)
 		e->owner.ops->route(rq);
@@ -132,7 +135,7 @@ may_start(struct request *rq)
 		return (lane_has_room(rq->js->lanes[STORAGE_MEMORY], 0));
 	if (rq->stream != NULL && js_stream_is_busy(rq->stream))
 		return (false);
-	return (request_needs_room(rq, size_of(rq)));
+	return (request_needs_room(rq, request_size(rq)));
 }
 
 /* false: not now, and nothing has changed. */
@@ -174,19 +177,25 @@ api_count_of(const struct request *rq)
 	return (&rq->js->parked_api[(rq->kind & REQUEST_INFO) != 0]);
 }
 
-static struct parked *
-parked_new(const struct request *rq)
+void
+request_copy(struct request *to, const struct request *rq, char *text)
 {
-	struct parked *p = must_have(malloc(sizeof(*p) + size_of(rq)));
-	struct frame_msg *m = &p->rq.msg;
-	char *text = (char *)(p + 1);
+	struct frame_msg *m = &to->msg;
 
-	p->rq = *rq;
+	*to = *rq;
 	m->subject = str_place(&text, m->subject);
 	m->reply = str_place(&text, m->reply);
 	m->headers = str_place(&text, m->headers);
 	m->payload = str_place(&text, m->payload);
 	m->tail.client = str_place(&text, m->tail.client);
+}
+
+static struct parked *
+parked_new(const struct request *rq)
+{
+	struct parked *p = must_have(malloc(sizeof(*p) + request_size(rq)));
+
+	request_copy(&p->rq, rq, (char *)(p + 1));
 	return (p);
 }
 
@@ -197,7 +206,7 @@ park(struct parked *p, bool first)
 
 	if (q->count++ == 0 && p->rq.stream != NULL)
 		TAILQ_INSERT_TAIL(&p->rq.js->congested, p->rq.stream, congested);
-	q->bytes += size_of(&p->rq);
+	q->bytes += request_size(&p->rq);
 	*api_count_of(&p->rq) += (p->rq.kind & REQUEST_API) != 0;
 	if (first)
 		STAILQ_INSERT_HEAD(&q->list, p, link);
@@ -213,7 +222,7 @@ unpark(struct request_queue *q)
 	STAILQ_REMOVE_HEAD(&q->list, link);
 	if (--q->count == 0 && p->rq.stream != NULL)
 		TAILQ_REMOVE(&p->rq.js->congested, p->rq.stream, congested);
-	q->bytes -= size_of(&p->rq);
+	q->bytes -= request_size(&p->rq);
 	*api_count_of(&p->rq) -= (p->rq.kind & REQUEST_API) != 0;
 	return (p);
 }
@@ -239,11 +248,24 @@ overflows(struct request *rq, const struct endpoint *e)
 		advise_api_limit(rq->js, 1);
 	} else if (!(rq->kind & REQUEST_INGEST) ||
 	    (!exceeds(q->count + 1, o->js_max_buffered_msgs) &&
-		!exceeds(q->bytes + size_of(rq), o->js_max_buffered_size))) {
+		!exceeds(q->bytes + request_size(rq), o->js_max_buffered_size))) {
 		return (false);
 	}
 	refuse(rq, e, API_STREAM_TOO_MANY_REQUESTS, NULL);
 	return (true);
+}
+
+bool
+request_try(struct request *rq)
+{
+	return (queue_of(rq)->count == 0 && run(rq, rq->endpoint));
+}
+
+void
+request_run_or_park(struct request *rq)
+{
+	if (!request_try(rq) && !overflows(rq, rq->endpoint))
+		park(parked_new(rq), false);
 }
 
 void
@@ -258,6 +280,9 @@ request_arrived(struct jetstream *js, const struct hub_request *from)
 		return;
 	}
 	e = route(&rq);
+	if (parallel_queue(&rq))
+		return;
+	parallel_settle(js);
 	if ((rq.msg.flags & FRAME_MSG_DRY_RUN) != 0) {
 		if (e != NULL && e->owner.ops->dry_run != NULL && !rq.poisoned)
 			e->owner.ops->dry_run(&rq, from);
@@ -265,8 +290,7 @@ request_arrived(struct jetstream *js, const struct hub_request *from)
 			hub_traced(from, &(struct frame_traced){ .token = rq.msg.tail.serial });
 		return;
 	}
-	if ((queue_of(&rq)->count > 0 || !run(&rq, e)) && !overflows(&rq, e))
-		park(parked_new(&rq), false);
+	request_run_or_park(&rq);
 }
 
 /* ---- resuming ---- */

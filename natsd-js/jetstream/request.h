@@ -17,6 +17,7 @@ enum request_kind {	  /* bits */
 	REQUEST_API = 4,	  /* when parked, counts against request_queue_limit ... */
 	REQUEST_INFO = 8,	  /* ... or, with this, against info_queue_limit */
 	REQUEST_INGEST = 16, /* when parked, counts against max_buffered_msgs and _size */
+	REQUEST_LOCAL = 32,  /* touches only its stream, so it may run in a fork (parallel.h) */
 };
 
 struct request {
@@ -28,6 +29,7 @@ struct request {
 	/* Set anew for each attempt. */
 	struct js_account *account;
 	struct js_stream *stream; /* NULL: it names none that exists */
+	const struct endpoint *endpoint; /* NULL: it is closed */
 	unsigned kind;
 	const void *route; /* from its endpoint's route() to its take() */
 	struct lane *lane;
@@ -51,6 +53,14 @@ void request_no_responders(const struct request *);
  */
 bool request_needs_room(struct request *, size_t bytes);
 bool request_claims(struct request *, struct lane *);
+
+/* request_size - of its texts.  request_copy - places them at `text`. */
+size_t request_size(const struct request *);
+void request_copy(struct request *to, const struct request *, char *text);
+
+/* For a routed request.  request_try - false: it cannot run now, and nothing has changed. */
+bool request_try(struct request *);
+void request_run_or_park(struct request *);
 
 void request_arrived(struct jetstream *, const struct hub_request *);
 void requests_resume(struct jetstream *);     /* parked ones, as far as they can go on */

@@ -51,7 +51,7 @@ find(const struct js_stream *s, struct str subject)
 static void
 store(const struct schedule *e, bool live)
 {
-	struct buf *value = &e->stream->js->scratch;
+	struct buf *value = &e->stream->lane->scratch;
 	char key[SMALL_KEY_MAX], at[8];
 	struct wr out = wr_of(at, sizeof(at));
 
@@ -139,7 +139,7 @@ copy_headers(const struct schedule *e, const struct js_headers *h, struct str ow
 {
 	static const char *const dropped[] = { "Nats-Schedule", "Nats-Expected-", "Nats-Msg-Id:",
 		"Nats-TTL:", "Nats-Rollup:", NULL };
-	struct buf *out = &e->stream->js->scratch;
+	struct buf *out = &e->stream->lane->scratch;
 
 	headers_begin(out, headers_without(memory, own, dropped));
 	headers_add(out, "Nats-Scheduler", e->subject);

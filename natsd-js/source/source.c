@@ -34,7 +34,7 @@ flush(struct dirty *d)
 	struct source *src = OWNER_OF(d, struct source, dirty);
 	bool running = src->state == SOURCE_COPYING && src->endpoints != NULL;
 	struct str subject = running ? src->endpoints->subject : STR_NONE;
-	struct buf *value = &src->stream->js->scratch;
+	struct buf *value = &src->stream->lane->scratch;
 	char key[KEY_BYTES];
 	struct wr out;
 
@@ -42,7 +42,7 @@ flush(struct dirty *d)
 	out = wr_of(must_have(buf_room(value, STATE_BYTES + subject.n)), STATE_BYTES + subject.n);
 	wr_u64(&out, src->seq);
 	wr_str16(&out, str_of(src->identity));
-	wr_u64(&out, running ? src->stream->lane->outbox.epoch : 0);
+	wr_u64(&out, running ? src->stream->lane->epoch : 0);
 	wr_u64(&out, src->number);
 	wr_u64(&out, (uint64_t)src->heartbeat);
 	wr_str16(&out, str_of(src->consumer));
@@ -82,7 +82,7 @@ load(struct source *src)
 	src->heartbeat = (int64_t)rd_u64(&in);
 	str_terminate(src->consumer, sizeof(src->consumer), rd_str16(&in));
 	src->state = SOURCE_WAITING;
-	if (epoch == s->lane->outbox.epoch)
+	if (epoch == s->lane->epoch)
 		source_copy_from(src, rd_str16(&in));
 }
 
@@ -218,7 +218,7 @@ source_free(struct source *src)
 static struct source *
 start(struct js_stream *s, struct name_list *before, const struct stream_source *c, bool mirror)
 {
-	struct str name = name_of(c, &s->js->scratch);
+	struct str name = name_of(c, &s->lane->scratch);
 	struct source *src = name_list_find(&s->sources, name);
 
 	if (src != NULL)
@@ -271,7 +271,7 @@ source_set_error(struct source *src, struct str json)
 void
 source_fail(struct source *src, enum api_error error, const char *text)
 {
-	struct buf *out = &src->stream->js->scratch;
+	struct buf *out = &src->stream->lane->scratch;
 	struct api_failure why;
 	struct json_out j;
 

@@ -17,7 +17,7 @@ static void
 answer_flow(const struct source *src, struct str subject)
 {
 	struct js_stream *s = src->stream;
-	struct buf *headers = &s->js->scratch;
+	struct buf *headers = &s->lane->scratch;
 
 	if (!str_starts(subject, STR("$JS.FC.")) || !subject_valid_publish(subject))
 		return;
@@ -72,7 +72,7 @@ copied_headers(const struct source *src, const struct frame_msg *from, uint64_t 
 	static const char *const dropped[] = { "Nats-Stream-Source:", "Nats-Expected-", "Nats-Batch-",
 		NULL };
 	struct str kept = headers_without(memory, from->headers, dropped + src->mirror);
-	struct buf *out = &src->stream->js->scratch;
+	struct buf *out = &src->stream->lane->scratch;
 
 	if (src->mirror)
 		return (kept);

@@ -149,7 +149,7 @@ write_create(const struct source *src, struct str name, struct frame_pub *pub, s
 		.ack_wait = NS_PER_S * 22 * 3600, .idle_heartbeat = NS_PER_S, .flow_control = true,
 		.direct = true, .sourcing = src->api_level >= LEVEL_SOURCING,
 		.inactive_threshold = SILENCE_NS };
-	struct buf *body = &src->stream->js->scratch;
+	struct buf *body = &src->stream->lane->scratch;
 	char token[NAME_SHORT];
 	struct json_out j;
 
@@ -327,7 +327,7 @@ origin_recreated(struct source *src)
 static void
 refused(struct source *src, const struct reply *r)
 {
-	struct buf *text = &src->stream->js->scratch;
+	struct buf *text = &src->stream->lane->scratch;
 	struct json_out j;
 
 	if (r->err_code == API_CONSUMER_STREAM_IDENTITY_MISMATCH && src->identity[0] != '\0') {

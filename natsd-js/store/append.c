@@ -255,7 +255,7 @@ stream_append(struct stream *s, struct store_message *m, struct err *err)
 		.time = m->time < s->last_time ? s->last_time : m->time, .subject = m->subject,
 		.expires = m->expires, .headers = m->headers, .payload = m->payload };
 	size_t n = record_length(&r);
-	bool id = stream_ids_wanted(s, m->id);
+	bool id = stream_ids_wanted(s, m->id), whole;
 	enum store_result result;
 
 	if (n == 0 || s->last_seq >= STORE_SEQ_MAX) {
@@ -264,10 +264,11 @@ stream_append(struct stream *s, struct store_message *m, struct err *err)
 	}
 	if (id && (result = stream_ids_prepare(s, err)) != STORE_OK)
 		return (result);
-	if (n > s->store->options.large_bytes && s->has_folder &&
-	    (!m->journalled || n > s->store->options.journal.segment_bytes / 2))
+	whole = n <= s->store->options.journal.segment_bytes / 2 ||
+	    (m->journalled && n + STORE_SLACK_BYTES <= journal_room(s->store->writer));
+	if (n > s->store->options.large_bytes && s->has_folder && (!m->journalled || !whole))
 		result = append_large(s, &r, n, id, err);
-	else if (n > s->store->options.journal.segment_bytes / 2)
+	else if (!whole)
 		result = wait_for_folder(s, err);
 	else
 		result = append_whole(s, &r, n, id, err);

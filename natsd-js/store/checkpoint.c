@@ -467,8 +467,8 @@ wants(const struct store *store, struct mono now)
 {
 	if (mono_diff_ns(now, store->retry_at) < 0)
 		return (false);
-	/* An erasure waits for the commits that share its segment, even for empty ones. */
-	if (journal_wiped(store->journal) < store->wipe && store->stuck_count == 0 &&
+	/* An erasure waits for the commits that share its segment, even empty or another owner's. */
+	if (journal_wiping(store->journal) && store->stuck_count == 0 &&
 	    mono_diff_ns(now, store->cut_at) >= WIPE_MS * NS_PER_MS)
 		return (true);
 	if (!store_is_dirty(store))

@@ -75,17 +75,19 @@ rebuild(struct ids *ids, uint64_t last, size_t more)
 }
 
 size_t
-ids_growth(const struct ids *ids)
+ids_growth(const struct ids *ids, size_t count)
 {
-	if ((ids->used + 1) * 4 <= ids->size * 3)
-		return (0);
-	return ((ids->size == 0 ? SLOTS_LEAST : ids->size) * sizeof(*ids->slots));
+	size_t size = ids->size;
+
+	while ((ids->used + count) * 4 > size * 3)
+		size = size == 0 ? SLOTS_LEAST : size * 2;
+	return ((size - ids->size) * sizeof(*ids->slots));
 }
 
 static int
 table_reserve(struct ids *ids)
 {
-	return (ids_growth(ids) == 0 ? 0 : rebuild(ids, UINT64_MAX, 1));
+	return (ids_growth(ids, 1) == 0 ? 0 : rebuild(ids, UINT64_MAX, 1));
 }
 
 static int

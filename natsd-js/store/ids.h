@@ -64,8 +64,8 @@ struct ids {
 
 struct id_entry ids_entry(struct str id, uint64_t seq, int64_t time);
 
-/* ids_growth - bytes that the table takes more when one is added; 0: none. */
-size_t ids_growth(const struct ids *);
+/* ids_growth - bytes that the table takes more when so many are added; 0: none. */
+size_t ids_growth(const struct ids *, size_t count);
 
 /* ids_reserve - the next ids_add needs no memory.  -1: none.
  * ids_add - the next entry of the log, and its effect. */

@@ -12,7 +12,7 @@
 struct index *
 index_new(void)
 {
-	static uint64_t serial; /* of the one owner */
+	static _Atomic uint64_t serial;
 	struct index *x = calloc(1, sizeof(*x));
 
 	if (x != NULL)

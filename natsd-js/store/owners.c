@@ -59,6 +59,32 @@ owner_of_entry(struct store_shared *shared, const struct journal_entry *e)
 	return (rd_end(&in) != 0 ? shared->owners[0] : owner_of_name(shared, account, name));
 }
 
+/* ---- committing together ---- */
+
+void
+store_divide(struct store *store, size_t reserved)
+{
+	journal_divide(store->journal, reserved);
+}
+
+void
+store_unite(struct store *store)
+{
+	journal_unite(store->journal);
+}
+
+bool
+store_all_done(struct store *store)
+{
+	for (unsigned i = 0; i < store->shared->count; i++) {
+		struct store *owner = store->shared->owners[i];
+
+		if (store_done(owner) + 1 < journal_ticket(owner->writer))
+			return (false);
+	}
+	return (true);
+}
+
 /* ---- making them ---- */
 
 /* Its part of the memory and of the bandwidth, and an index of its own. */
@@ -74,7 +100,8 @@ options_divide(struct store *store, unsigned i, unsigned count)
 	o->care_rate /= count;
 	if (i == 0)
 		return (0);
-	o->done = DOORBELL_NONE;
+	if (!o->journal.joint)
+		o->done = DOORBELL_NONE;
 	if (o->index == NULL)
 		return (0);
 	store->index_path = malloc(n);

@@ -95,13 +95,23 @@ folders_are_made(struct store *store)
 	return (true);
 }
 
+/* Only one large piece of work makes a commit outgrow an ordinary segment. */
+static bool
+fills_segment(struct store *store, size_t bytes)
+{
+	size_t segment = store->options.journal.segment_bytes;
+
+	return (journal_staged(store->writer) + (bytes > segment / 2 ? 0 : bytes) + slack(store) >
+	    segment);
+}
+
 static bool
 has_room(struct store *store, size_t bytes)
 {
 	size_t staged = bytes > store_commit_max(store) ? 0 : bytes;
 
-	if (journal_room(store->writer) < staged + slack(store) || is_behind(store) ||
-	    (store->sums_over && store_is_dirty(store)))
+	if (journal_room(store->writer) < staged + slack(store) || fills_segment(store, bytes) ||
+	    is_behind(store) || (store->sums_over && store_is_dirty(store)))
 		return (false);
 	if (journal_free_segments(store->journal) <
 	    RESERVE_SEGMENTS + segments_needed(store, staged))
@@ -116,10 +126,28 @@ bool
 store_has_room(struct store *store, size_t bytes)
 {
 	/* A failed journal refuses every change at once: there is nothing to wait for. */
+	if (journal_error(store->journal, NULL))
+		return (true);
 	if (!has_room(store, bytes))
-		return (journal_error(store->journal, NULL));
+		return (false);
 	store->room_promised = true;
 	return (true);
+}
+
+enum store_result
+stream_can_take(struct stream *s, size_t bytes, size_t ids, struct err *err)
+{
+	const struct store *store = s->store;
+	uint64_t space;
+
+	/* It may need a segment of its own, and then as much in blocks. */
+	if (bytes > store->options.journal.segment_bytes / 2 &&
+	    disk_space(store->disk, store->top, &space) == 0 &&
+	    space < 2 * (uint64_t)(bytes + store->options.journal.segment_bytes)) {
+		err_set(err, "the disk is full");
+		return (STORE_FULL);
+	}
+	return (ids == 0 ? STORE_OK : stream_ids_admit(s, ids, err));
 }
 
 enum store_result

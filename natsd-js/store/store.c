@@ -52,7 +52,7 @@ store_report(struct store *store, bool damage, const char *fmt, ...)
 /* ---- turns ---- */
 
 static void
-submit_prepare(struct store *store)
+owner_prepare(struct store *store)
 {
 	struct submit submit = { .mark_before = store->mark };
 
@@ -62,6 +62,16 @@ submit_prepare(struct store *store)
 	if (submit.bytes > 0)
 		store->submits[journal_ticket(store->writer) % JOURNAL_STAGES] = submit;
 	store->room_promised = false;
+}
+
+static void
+submit_prepare(struct store *store)
+{
+	if (!store->options.journal.joint)
+		owner_prepare(store);
+	else
+		for (unsigned i = 0; i < store->shared->count; i++)
+			owner_prepare(store->shared->owners[i]);
 }
 
 uint64_t
@@ -99,7 +109,7 @@ settled(struct store *store)
 {
 	uint64_t ticket = journal_ticket(store->writer) - 1;
 
-	if (store_done(store) < ticket)
+	if (store_done(store) < ticket || (store->options.journal.joint && !store_all_done(store)))
 		return (false);
 	return (ticket == 0 ||
 	    journal_synced(store->journal) >= journal_done_commit(store->writer, ticket));
@@ -148,6 +158,9 @@ store_wait(struct store *store, struct err *err)
 bool
 store_changed(const struct store *store)
 {
+	for (unsigned i = 0; store->options.journal.joint && i < store->shared->count; i++)
+		if (journal_staged(store->shared->owners[i]->writer) > 0)
+			return (true);
 	return (journal_staged(store->writer) > 0);
 }
 
@@ -171,7 +184,8 @@ store_begin(struct stream *s, size_t n, bool data, enum store_result *result, st
 	uint8_t *p;
 
 	*result = STORE_ERROR;
-	if (journal_error(store->journal, &why)) {
+	/* Work that has begun is staged to its end, and committed when the journal works again. */
+	if (!store->room_promised && journal_error(store->journal, &why)) {
 		*result = why.sys == ENOSPC || why.sys == EDQUOT ? STORE_FULL : STORE_ERROR;
 		if (err != NULL)
 			*err = why;

@@ -119,6 +119,17 @@ struct store *store_owner_at(struct store *, unsigned i);
 struct store *store_owner(struct store *, struct str account, struct str name);
 const struct doorbell *store_bell(const struct store *);
 
+/*
+ * With options.journal.joint one thread drives all owners, and they commit together: a submit of any
+ * is one of all, with the first owner's mark, and all ring options.done.
+ * store_divide, store_unite - as those of the journal.  Between them each owner may change and read
+ *	its streams on a thread of its own.
+ * store_all_done - store_done has reached the last ticket of every owner.
+ */
+void store_divide(struct store *, size_t reserved);
+void store_unite(struct store *);
+bool store_all_done(struct store *);
+
 /* store_submit, store_submit_here, store_done, store_run - as those of the journal. */
 uint64_t store_submit(struct store *);
 uint64_t store_submit_here(struct store *);
@@ -283,6 +294,10 @@ uint64_t store_message_bytes(const struct store_message *);
  */
 enum store_result stream_append(struct stream *, struct store_message *, struct err *);
 enum store_result stream_advance(struct stream *, uint64_t last, struct err *);
+
+/* stream_can_take - before messages that count only together, of these bytes and with so many ids.
+ * After STORE_OK and a first one that was stored, none of them is refused as STORE_FULL. */
+enum store_result stream_can_take(struct stream *, size_t bytes, size_t ids, struct err *);
 
 enum store_result stream_load(struct stream *, uint64_t seq, struct store_message *, struct err *);
 

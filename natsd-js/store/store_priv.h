@@ -734,6 +734,7 @@ void checkpoint_free(struct store *); /* what is on its way is waited for, and f
 #define STREAM_IDS_ROOM (JOURNAL_RECORD_HEAD + IDS_ENTRY_BYTES + 8u)
 int stream_ids_apply(struct stream *, const struct id_entry *);
 int stream_ids_truncate(struct stream *, uint64_t last);
+enum store_result stream_ids_admit(struct stream *, size_t count, struct err *); /* within id_cache */
 enum store_result stream_ids_prepare(struct stream *, struct err *);
 void stream_ids_put(struct stream *, struct str id, uint64_t seq, int64_t time);
 void stream_ids_failed(struct stream *, uint64_t seq);

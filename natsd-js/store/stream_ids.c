@@ -563,21 +563,31 @@ put(struct stream *s, uint8_t *p, const struct id_entry *e)
 }
 
 enum store_result
-stream_ids_prepare(struct stream *s, struct err *err)
+stream_ids_admit(struct stream *s, size_t count, struct err *err)
 {
 	struct ids *ids = ids_of(s);
 
 	if (ids == NULL)
 		return (store_no_memory(err));
-	if (ids_growth(ids) > 0) {
+	if (ids_growth(ids, count) > 0) {
 		ids_trim(ids); /* rather than more memory */
 		count_bytes(s);
 	}
-	if (s->store->ids_bytes + ids_growth(ids) > s->store->options.id_cache) {
+	if (s->store->ids_bytes + ids_growth(ids, count) > s->store->options.id_cache) {
 		err_set(err, "too many message ids within the duplicate window");
 		return (STORE_FULL);
 	}
-	if (ids_reserve(ids) != 0)
+	return (STORE_OK);
+}
+
+enum store_result
+stream_ids_prepare(struct stream *s, struct err *err)
+{
+	enum store_result result = stream_ids_admit(s, 1, err);
+
+	if (result != STORE_OK)
+		return (result);
+	if (ids_reserve(s->ids) != 0)
 		return (store_no_memory(err));
 	count_bytes(s);
 	return (STORE_OK);

@@ -147,7 +147,7 @@ counter_add(struct publish *p, const struct publish *earlier)
 {
 	struct store_message *m = &p->proposed.m, last;
 	struct str total = STR("0"), sources = STR_NONE, increment = p->h->increment;
-	struct buf *payload = &p->stream->js->scratch;
+	struct buf *payload = &p->stream->lane->scratch;
 	enum store_result r = STORE_OK;
 	struct err err;
 

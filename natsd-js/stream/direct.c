@@ -32,7 +32,7 @@ status(struct reading *r, const char *text)
 static void
 reply_with(struct reading *r, const struct store_message *m, bool several)
 {
-	struct buf *out = &r->s->js->scratch;
+	struct buf *out = &r->s->lane->scratch;
 
 	if (r->get.no_hdr && r->get.multi_last.n == 0) {
 		request_reply(r->rq, STR_NONE, m->payload);
@@ -53,20 +53,19 @@ reply_with(struct reading *r, const struct store_message *m, bool several)
 static int
 say(struct reading *r, const struct store_message *m)
 {
-	const struct outbox *outbox = &r->rq->lane->outbox;
 	int64_t most = r->get.max_bytes > 0 ? r->get.max_bytes : r->s->js->options->max_pending;
 
 	reply_with(r, m, true);
 	r->last = m->seq;
 	r->bytes += (int64_t)(m->subject.n + m->headers.n + m->payload.n);
 	r->sent++;
-	return (r->bytes >= most || outbox->end - outbox->released >= BACKLOG_MAX ? -1 : 0);
+	return (r->bytes >= most || lane_backlog(r->rq->lane) >= BACKLOG_MAX ? -1 : 0);
 }
 
 static void
 say_end(struct reading *r, uint64_t up_to)
 {
-	struct buf *out = &r->s->js->scratch;
+	struct buf *out = &r->s->lane->scratch;
 
 	headers_begin(out, STR("NATS/1.0 204 EOB\r\n\r\n"));
 	headers_add_number(out, "Nats-Num-Pending", r->left);

@@ -11,7 +11,7 @@
 void
 publish_nak(struct request *rq, const struct api_failure *why)
 {
-	struct buf *body = &rq->js->scratch;
+	struct buf *body = &rq->lane->scratch;
 	struct str headers = STR_NONE;
 	struct json_out j;
 
@@ -61,7 +61,7 @@ void
 publish_ack(const struct request *rq, const struct pub_ack *ack)
 {
 	const struct js_stream *s = rq->stream;
-	struct buf *body = &rq->js->scratch;
+	struct buf *body = &rq->lane->scratch;
 	char *at;
 
 	if (s->config->no_ack || rq->msg.reply.n == 0)
@@ -140,7 +140,10 @@ dry_run(struct request *rq, const struct hub_request *from)
 static void
 route(struct request *rq)
 {
-	rq->kind = REQUEST_INGEST;
+	/* The commit of an atomic batch stores more than it brings, against shared limits. */
+	bool may_commit = rq->msg.headers.n > 0 && rq->stream->config->allow_atomic;
+
+	rq->kind = may_commit ? REQUEST_INGEST : REQUEST_INGEST | REQUEST_LOCAL;
 }
 
 const struct endpoint_ops publish_endpoint = { .route = route, .take = take, .refuse = publish_nak,

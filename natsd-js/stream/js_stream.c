@@ -3,6 +3,7 @@
 #include "natsd-js/api/api_level.h"
 #include "natsd-js/batch/batch.h"
 #include "natsd-js/jetstream/advisory.h"
+#include "natsd-js/jetstream/parallel.h"
 #include "natsd-js/schedule/schedule.h"
 #include "natsd-js/source/source.h"
 #include "natsd-js/stream/retention.h"
@@ -42,7 +43,7 @@ set_config(struct js_stream *s, struct stream_config *c)
 	struct err err;
 
 	s->account->reserved_bytes[s->lane->index] += reserved - s->limits.max_bytes;
-	s->lane->reserved_bytes += reserved - s->limits.max_bytes;
+	s->lane->first->reserved_bytes += reserved - s->limits.max_bytes;
 	subscribe(s, c == NULL ? &(struct json_strs){ .n = 0 } : &c->subjects);
 	sources_configure(s, c);
 	transform_free(s->transform);
@@ -104,7 +105,7 @@ static void
 count_bytes(struct js_stream *s, uint64_t bytes)
 {
 	s->account->used_bytes[s->lane->index] += bytes - s->used_bytes;
-	s->lane->used_bytes += bytes - s->used_bytes;
+	s->lane->first->used_bytes += bytes - s->used_bytes;
 	s->used_bytes = bytes;
 }
 
@@ -112,7 +113,10 @@ void
 js_stream_changed(struct js_stream *s)
 {
 	js_stream_touch(s);
-	count_bytes(s, stream_bytes(s->stored));
+	if (s->lane->forked)
+		parallel_changed(s);
+	else
+		count_bytes(s, stream_bytes(s->stored));
 }
 
 static void
@@ -266,7 +270,7 @@ js_stream_record_create(struct proposal *p, struct api_failure *why)
 		.first_seq = c->first_seq };
 	struct err err, ignored;
 
-	if (stream_create(a->js->lanes[c->storage]->store, &id, &p->setup.stored, &err) == STORE_OK) {
+	if (stream_create(js_account_lane(a, c)->store, &id, &p->setup.stored, &err) == STORE_OK) {
 		if (js_stream_store_config(p->setup.stored, c, &err) == STORE_OK)
 			return (0);
 		(void)stream_delete(p->setup.stored, &ignored);
@@ -281,7 +285,7 @@ js_stream_apply_create(struct proposal *p)
 {
 	struct js_account *a = p->setup.account;
 
-	p->stream = js_stream_new(a, a->js->lanes[p->setup.config->storage], p->setup.stored);
+	p->stream = js_stream_new(a, js_account_lane(a, p->setup.config), p->setup.stored);
 	set_config(p->stream, p->setup.config);
 	configure_store(p->stream, p->time);
 	note_catalogue(p->stream);
@@ -351,8 +355,6 @@ js_stream_flush(struct js_stream *s, struct str key, struct str value)
 		return (true);
 	if (r == STORE_BUSY || store_failure(s->lane->store) != NULL)
 		return (false);
-	if (store_failure(s->lane->store) != NULL)
-		return (false); /* no commit succeeds meanwhile */
 	/* Replies that depend on this state are in the outbox: the commit must not happen. */
 	if (stream_fenced(s->stored) == NULL)
 		fatal("stream " STREAM_FMT ": state cannot be stored: %s", STREAM_ARG(s), err.text);

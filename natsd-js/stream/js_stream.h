@@ -38,6 +38,8 @@ struct js_stream {
 
 	uint64_t commit;     /* of its lane: the last one that concerns this stream */
 	uint64_t used_bytes; /* as counted in account and lane */
+	bool uncounted;	     /* it has changed in this fork, and is on its owner's list */
+	SLIST_ENTRY(js_stream) changed;
 	struct last_message last;
 	struct timer expiry;
 

@@ -19,7 +19,7 @@ flush_last(struct dirty *d)
 {
 	struct js_stream *s = OWNER_OF(d, struct js_stream, last.dirty);
 	size_t bytes = 16 + s->last.id.len;
-	struct buf *value = &s->js->scratch;
+	struct buf *value = &s->lane->scratch;
 	struct wr out;
 
 	value->len = 0;
@@ -98,7 +98,7 @@ static void
 republish(const struct js_stream *s, const struct proposed_message *pm)
 {
 	struct frame_pub pub = { .account = s->account->id, .subject = pm->m.subject };
-	struct buf *headers = &s->js->scratch;
+	struct buf *headers = &s->lane->scratch;
 	struct arena memory = ARENA_INIT;
 
 	if (js_transform(s->republish, &pub.subject, &memory) && subject_valid_publish(pub.subject) &&

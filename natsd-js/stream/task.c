@@ -140,7 +140,7 @@ static bool
 flush_tasks(struct dirty *d)
 {
 	struct js_stream *s = OWNER_OF(d, struct js_stream, tasks_dirty);
-	struct buf *value = &s->js->scratch;
+	struct buf *value = &s->lane->scratch;
 	const struct task *t;
 
 	value->len = 0;
@@ -149,7 +149,7 @@ flush_tasks(struct dirty *d)
 
 		if (value->len + task_bytes(t) > STORE_SLACK_BYTES)
 			break; /* the rest is stored as the list gets shorter */
-		task_encode(&out, t, s->lane->outbox.epoch);
+		task_encode(&out, t, s->lane->epoch);
 		value->len += wr_len(&out);
 	}
 	return (js_stream_flush(s, TASKS_KEY, buf_str(value)));
@@ -359,7 +359,7 @@ tasks_load(struct js_stream *s)
 
 	if (stream_get(s->stored, TASKS_KEY, &value) != STORE_OK)
 		return;
-	for (struct rd in = rd_of(value.p, value.n); task_decode(&in, &t, s->lane->outbox.epoch);) {
+	for (struct rd in = rd_of(value.p, value.n); task_decode(&in, &t, s->lane->epoch);) {
 		/* Cuts count from the opening of the store. */
 		if (t.kind == TASK_ERASE)
 			t.seq = store_cut_soon(s->lane->store);

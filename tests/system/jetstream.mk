@@ -5,6 +5,7 @@ JETSTREAM_SYSTEM_TESTS = \
 	tests/system/jetstream/crashes.py \
 	tests/system/jetstream/extremes.py \
 	tests/system/jetstream/delivery.py \
+	tests/system/jetstream/threads.py \
 	tests/system/jetstream/api.py \
 	tests/system/jetstream/schedules.py \
 	tests/system/jetstream/acks.py \

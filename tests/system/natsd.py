@@ -245,6 +245,8 @@ class Server:
 		workers share a thread when they like; of many each has its own."""
 		if self.workers is not None:
 			own = "front_threads: %d, gather: %s" % (self.workers, "true" if self.workers < 8 else "false")
+			if os.environ.get("NATSD_JS_THREADS") and "js_threads" not in config:
+				own += ", js_parallel_work: 0, js_threads: " + os.environ["NATSD_JS_THREADS"]
 			if "natsd {" in config:
 				config = config.replace("natsd {", "natsd { %s," % own, 1)
 			else:

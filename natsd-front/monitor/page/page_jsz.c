@@ -146,8 +146,11 @@ build_enabled(struct page_call *call, const struct facts *f, struct buf *out)
 	js_copy(&j, "account_details", js_get(report, "account_details"));
 	js_copy(&j, "total", js_get(stats, "accounts"));
 	js_copy(&j, "faults", js_get(report, "faults"));
-	if (call->natsd)
+	if (call->natsd) {
 		js_copy(&j, "write_cache_bytes", js_get(report, "write_cache_bytes"));
+		js_copy(&j, "threads", js_get(report, "threads"));
+		js_copy(&j, "parallel_runs", js_get(report, "parallel_runs"));
+	}
 	page_natsd(&j, call, f);
 	json_object_end(&j);
 	return (json_end(&j));

@@ -57,13 +57,15 @@ def batch_that_the_store_refuses(js):
 
 
 @scenario(settings(), natsd_only=True)
-def batch_larger_than_a_commit(js):
-	for count in (45, 60, 100):
-		js.stream(allow_atomic=True, storage="memory")
-		has(batch_of(js, *["s.a"] * count, body="x" * 100000), count=count)
+def batch_larger_than_a_segment(js):
+	for storage, count, size in (("memory", 400, 10000), ("memory", 60, 100000), ("file", 300, 60000)):
+		js.stream(allow_atomic=True, storage=storage)
+		has(batch_of(js, *["s.a"] * count, body="x" * size), count=count)
+		js.kill_js()
+		has(js.state(), messages=count, last_seq=count)
 		js.api("STREAM.DELETE.S")
 	js.stream(allow_atomic=True, storage="memory")
-	equal(code(batch_of(js, *["s.a"] * 400, body="x" * 10000)), 10199)
+	equal(code(batch_of(js, *["s.a"] * 68, body="x" * 1000000)), 10199)
 	has(js.state(), messages=0)
 
 
