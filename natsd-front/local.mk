@@ -156,6 +156,9 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/tls/ticket.c natsd-front/tls/ticket.h \
 	natsd-front/tls/context.c natsd-front/tls/context.h \
 	natsd-front/conn/handshake.c natsd-front/conn/handshake.h \
+	natsd-front/tls/alert.c natsd-front/tls/alert.h \
+	natsd-front/tls/key_channel.c natsd-front/tls/key_channel.h \
+	natsd-front/tls/key_provider.c natsd-front/tls/key_provider.h \
 	natsd-front/tls/key.c natsd-front/tls/key.h \
 	natsd-front/tls/library.c natsd-front/tls/library.h \
 	natsd-front/tls/peer.c natsd-front/tls/peer.h \
@@ -205,6 +208,7 @@ natsd_front_libfront_a_SOURCES += \
 	natsd-front/request/claims.c natsd-front/request/claims.h \
 	natsd-front/monitor/page/page_claims.c natsd-front/monitor/page/page_claims.h \
 	natsd-front/resolver/install.c \
+	natsd-front/resolver/updates.c \
 	natsd-front/resolver/keeper_link.c \
 	natsd-front/resolver/link.c \
 	natsd-front/resolver/load.c \
@@ -215,5 +219,6 @@ natsd_front_libfront_a_SOURCES += \
 natsd_front_libfront_a_SOURCES += \
 	natsd-front/ocsp/query.c natsd-front/ocsp/query.h \
 	natsd-front/ocsp/stapler.c natsd-front/ocsp/stapler.h \
+	natsd-front/ocsp/cache.c natsd-front/ocsp/cache.h \
 	natsd-front/ocsp/peer_check.c natsd-front/ocsp/peer_check.h \
 	natsd-front/process/ocsp.c

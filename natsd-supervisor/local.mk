@@ -32,6 +32,11 @@ natsd_supervisor_natsd_supervisor_SOURCES = natsd-supervisor/main.c \
 	natsd-supervisor/children/child.h natsd-supervisor/children/child.c \
 	natsd-supervisor/children/identity.h natsd-supervisor/children/identity.c \
 	natsd-supervisor/keeper/jwt_dir.h natsd-supervisor/keeper/jwt_dir.c \
+	natsd-supervisor/keeper/files.h natsd-supervisor/keeper/files.c \
+	natsd-supervisor/keeper/keyring.h natsd-supervisor/keeper/keyring.c \
+	natsd-supervisor/keeper/ocsp_file.h natsd-supervisor/keeper/ocsp_file.c \
+	natsd-supervisor/keeper/signer.h natsd-supervisor/keeper/signer.c \
+	natsd-supervisor/children/supervise_keeper.c \
 	natsd-supervisor/keeper/keeper.h natsd-supervisor/keeper/keeper.c \
 	natsd-supervisor/children/listen.h natsd-supervisor/children/listen.c \
 	natsd-supervisor/log/logfile.h natsd-supervisor/log/logfile.c \

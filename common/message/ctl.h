@@ -87,12 +87,17 @@ struct ctl_ring { uint32_t from; uint32_t to; uint32_t thread; uint32_t peer_lif
 
 struct ctl_accounts { uint32_t unused; };	/* fd: account_table.h */
 
+#define CTL_UPDATES_BYTES ((size_t)256 << 20)
 #define HUB_OUTBOX_BYTES ((size_t)768 << 20)
 
 enum ctl_store {
 	CTL_STORE_VOLATILE = 1, /* a directory in memory that outlives natsd-js */
 	CTL_STORE_FILE,		/* the directory <store_dir>/natsd, or the keeper's */
 	CTL_STORE_OUTBOX,	/* HUB_OUTBOX_BYTES of shared memory (shm.h), kept like the first */
+	CTL_STORE_UPDATES,	/* CTL_UPDATES_BYTES of shared memory that outlives the front */
+	CTL_STORE_KEY_CHANNEL,	/* a socket for private key operations (key_op.h) */
+	CTL_STORE_OCSP_DIR,	/* the keeper's directory of OCSP responses */
+	CTL_STORE_OCSP_LINK,	/* like the next, for those responses */
 	CTL_STORE_KEEPER,	/* after GO: a socket between the front and the keeper (keep.h) */
 };
 

@@ -5,6 +5,9 @@
  *
  * The keeper serves requests in order.  It answers each with any number of ACCOUNT and DELETION
  * messages and one DONE.  Every request may be repeated, as happens after a restart of the keeper.
+ *
+ * The OCSP cache has a socket of its own.  Each side begins with the responses that it has, which
+ * the keeper ends with DONE.  Then the front sends its changes, and gets no answers.
  */
 #ifndef COMMON_MESSAGE_KEEP_H
 #define COMMON_MESSAGE_KEEP_H
@@ -20,6 +23,7 @@ enum keep_type {
 	KEEP_ACCOUNT,  /* text: a stored JWT */
 	KEEP_DELETION, /* text: a stored delete request */
 	KEEP_DONE,     /* text: why the request failed; empty: it did not */
+	KEEP_OCSP,     /* account: a certificate's fingerprint; text: a response, or empty: none */
 };
 
 struct keep_msg {
@@ -29,9 +33,13 @@ struct keep_msg {
 };
 
 struct evbuffer;
+struct ocsp_table;
 
 /* keep_write - appends the whole message or nothing.  0; -1: no memory. */
 int keep_write(struct evbuffer *, const struct keep_msg *);
+
+/* keep_write_table - appends an OCSP message for each entry.  0; -1: no memory. */
+int keep_write_table(struct evbuffer *, const struct ocsp_table *);
 
 /* keep_peek - the first message, valid until keep_drain.  1; 0: incomplete; -1: malformed. */
 int keep_peek(struct evbuffer *, struct keep_msg *);

@@ -34,14 +34,19 @@ options_listener(const struct options *o, enum listener_id id)
 unsigned
 options_mapped_types(const struct options *o)
 {
+	/* MQTT over WebSocket follows the MQTT block, with the certificate of the WebSocket. */
+	bool ws_has_certs = o->ws_port != 0 && o->ws_tls != NULL &&
+	    (o->ws_tls->verify || o->ws_tls->verify_optional);
 	unsigned types = 0;
 
 	for (enum listener_id id = 0; id < LISTENER_COUNT; id++) {
 		struct listener_options l = options_listener(o, id);
 
 		if (l.tls != NULL && l.tls->map && (l.port != 0 || id == LISTENER_CLIENT))
-			types |= l.access_type | (id == LISTENER_MQTT ? ACCESS_MQTT_WS : 0u);
+			types |= l.access_type;
 	}
+	if ((types & ACCESS_MQTT) != 0 && ws_has_certs)
+		types |= ACCESS_MQTT_WS;
 	return (types);
 }
 

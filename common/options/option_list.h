@@ -154,7 +154,6 @@
 	O(resolver_url,           STR,    "",                                       "",                0,                OPTIONS_URL_MAX, FRONT,             RULE, "AccountResolver", "of the URL resolver") \
 	O(resolver_ca,            STR,    "resolver_tls",                           "",                0,                33554432,   FRONT,             RULE, "AccountResolver", "its authorities, in PEM") \
 	O(resolver_cert,          STR,    "",                                       "",                0,                33554432,   FRONT,             RULE, "AccountResolver", "its client certificate, in PEM") \
-	O(resolver_key,           STR,    "",                                       "",                0,                33554432,   FRONT,             RULE, "AccountResolver", "the key of that certificate") \
 	O(resolver_dir,           STR,    "",                                       "",                0,                4000,       0,                 RULE, "AccountResolver", "directory of account JWTs") \
 	O(resolver_limit,         INT,    "",                                       0,                 0,                INT64_MAX,  FRONT,             RULE, "AccountResolver", "JWTs in it") \
 	O(resolver_ttl,           DUR,    "",                                       0,                 INT64_MIN,        INT64_MAX,  FRONT,             RULE, "AccountResolver", "time that a cache keeps an unused JWT") \
@@ -182,6 +181,9 @@
 	O(ocsp_url,               STR,    "",                                       "",                0,                OPTIONS_URL_MAX, FRONT,             RULE, "OCSPConfig", "responder for staples") \
 	O(ocsp_skew,              DUR,    "",                                       30 * OPTION_NS_S,  0,                300 * OPTION_NS_S, FRONT,             RULE, "OCSPConfig", "tolerance for its clock") \
 	O(ocsp_cache,             BOOL,   "ocsp_cache",                             1,                 0,                1,          FRONT,             LIVE, "OCSPCacheConfig", "keep answers about clients") \
+	O(tls_keys,               STR,    "",                                       "",                0,                33554432,   KEEPER,            RULE, "TLSKeys", "the private keys of all tls blocks, in PEM") \
+	O(ocsp_store,             STR,    "",                                       "_rc_",            0,                4000,       0,                 LIVE, "OCSPCacheConfig", "directory of the cached answers") \
+	O(ocsp_save_interval,     DUR,    "",                                       300 * OPTION_NS_S, OPTION_NS_S,      INT64_MAX,  KEEPER,            LIVE, "OCSPCacheConfig", "time between saves of them") \
 	O(ocsp_preserve_revoked,  BOOL,   "",                                       0,                 0,                1,          FRONT,             LIVE, "OCSPCacheConfig", "keep revocations beyond their time") \
 	O(front_threads,          INT,    "natsd.front_threads",                    0,                 0,                128,        FRONT,             NO,   "natsd.front_threads", "worker threads of natsd-front")         \
 	O(gather,                 BOOL,   "natsd.gather",                           1,                 0,                1,          FRONT,             NO,   "natsd.gather", "workers share a thread while one is enough")      \

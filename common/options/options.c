@@ -188,6 +188,12 @@ options_check_peers(const struct options *o)
 	return (false);
 }
 
+bool
+options_cache_peers(const struct options *o)
+{
+	return (o->ocsp_cache && options_check_peers(o));
+}
+
 /* ---- operator mode ---- */
 
 bool
@@ -197,7 +203,7 @@ options_operator_mode(const struct options *o)
 }
 
 bool
-options_need_keeper(const struct options *o)
+options_have_jwt_dir(const struct options *o)
 {
 	return (o->resolver == RESOLVER_FULL || o->resolver == RESOLVER_CACHE);
 }

@@ -83,8 +83,9 @@ void options_set_log(const struct options *);
 bool options_list_has(const char *lines, struct str);
 
 bool options_check_peers(const struct options *);    /* some listener has ocsp_peer */
+bool options_cache_peers(const struct options *);    /* and the answers are cached */
 bool options_operator_mode(const struct options *);  /* users and accounts are JWTs */
-bool options_need_keeper(const struct options *);    /* the resolver has a directory */
+bool options_have_jwt_dir(const struct options *);   /* the resolver has a directory */
 bool options_keep_deletions(const struct options *); /* in that directory */
 bool options_account_pinned(const struct options *, struct str account); /* or none is */
 

@@ -31,15 +31,7 @@ tls_string(char **at, const char *s, struct err *e)
 	return (0);
 }
 
-static void
-wipe(char *s)
-{
-	if (s != NULL)
-		explicit_bzero(s, strlen(s));
-	free(s);
-}
-
-/* The strings that are not certificates with their keys. */
+/* The strings that are not our certificates. */
 #define NSTRINGS 5u
 static char **
 string_at(struct tls_options *t, unsigned i)
@@ -90,11 +82,8 @@ tls_options_free(struct tls_options *t)
 	if (t == NULL)
 		return;
 	free(t->cert_pem);
-	wipe(t->key_pem);
-	for (size_t i = 0; i < t->nmore; i++) {
+	for (size_t i = 0; i < t->nmore; i++)
 		free(t->more[i].cert_pem);
-		wipe(t->more[i].key_pem);
-	}
 	free(t->more);
 	for (unsigned i = 0; i < NSTRINGS; i++)
 		free(*string_at(t, i));
@@ -103,18 +92,16 @@ tls_options_free(struct tls_options *t)
 }
 
 static int
-copy_pairs(struct tls_options *to, const struct tls_options *from, struct err *e)
+copy_certs(struct tls_options *to, const struct tls_options *from, struct err *e)
 {
-	if (tls_string(&to->cert_pem, from->cert_pem, e) != 0 ||
-	    tls_string(&to->key_pem, from->key_pem, e) != 0)
+	if (tls_string(&to->cert_pem, from->cert_pem, e) != 0)
 		return (-1);
 	if (from->nmore == 0)
 		return (0);
 	if ((to->more = calloc(from->nmore, sizeof(*to->more))) == NULL)
 		return (err_set(e, "out of memory"));
 	for (; to->nmore < from->nmore; to->nmore++)
-		if (tls_string(&to->more[to->nmore].cert_pem, from->more[to->nmore].cert_pem, e) != 0 ||
-		    tls_string(&to->more[to->nmore].key_pem, from->more[to->nmore].key_pem, e) != 0)
+		if (tls_string(&to->more[to->nmore].cert_pem, from->more[to->nmore].cert_pem, e) != 0)
 			return (-1);
 	return (0);
 }
@@ -155,7 +142,7 @@ tls_options_copy(const struct tls_options *from, struct err *e)
 	if (from == NULL || (to = tls_options_new(e)) == NULL)
 		return (NULL);
 	copy_numbers(to, from);
-	if (copy_pairs(to, from, e) != 0 || copy_pins(to, from, e) != 0)
+	if (copy_certs(to, from, e) != 0 || copy_pins(to, from, e) != 0)
 		goto fail;
 	for (unsigned i = 0; i < NSTRINGS; i++)
 		if (tls_string(string_at(to, i), string_of(from, i), e) != 0)
@@ -175,13 +162,12 @@ same(const char *a, const char *b)
 }
 
 static bool
-pairs_equal(const struct tls_options *a, const struct tls_options *b)
+certs_equal(const struct tls_options *a, const struct tls_options *b)
 {
-	if (!same(a->cert_pem, b->cert_pem) || !same(a->key_pem, b->key_pem) || a->nmore != b->nmore)
+	if (!same(a->cert_pem, b->cert_pem) || a->nmore != b->nmore)
 		return (false);
 	for (size_t i = 0; i < a->nmore; i++)
-		if (!same(a->more[i].cert_pem, b->more[i].cert_pem) ||
-		    !same(a->more[i].key_pem, b->more[i].key_pem))
+		if (!same(a->more[i].cert_pem, b->more[i].cert_pem))
 			return (false);
 	return (true);
 }
@@ -205,7 +191,7 @@ tls_options_equal(const struct tls_options *a, const struct tls_options *b)
 {
 	if (a == NULL || b == NULL)
 		return (a == b);
-	if (!pairs_equal(a, b) || !ocsp_equal(&a->ocsp_peer, &b->ocsp_peer) || a->npins != b->npins ||
+	if (!certs_equal(a, b) || !ocsp_equal(&a->ocsp_peer, &b->ocsp_peer) || a->npins != b->npins ||
 	    (a->npins > 0 && memcmp(a->pins, b->pins, a->npins * sizeof(*a->pins)) != 0))
 		return (false);
 	for (unsigned i = 0; i < NSTRINGS; i++)
@@ -221,7 +207,7 @@ tls_options_equal(const struct tls_options *a, const struct tls_options *b)
 /* ---- to the front and back ---- */
 
 /*
- *	| npairs u32 | npairs x (certificate, key) | 5 x string | npins u32 | npins x 32 bytes |
+ *	| ncerts u32 | ncerts x certificate | 5 x string | npins u32 | npins x 32 bytes |
  *	| ocsp_peer: flags u8, timeout i64, skew i64, ttl i64 |
  *	| flags u8 | timeout i64 | first delay i64 | rate limit i64 | not after i64 | version u8 |
  *
@@ -240,14 +226,10 @@ void
 tls_options_encode(const struct tls_options *t, struct wr *out)
 {
 	wr_u32(out, t->cert_pem == NULL ? 0 : 1 + (uint32_t)t->nmore);
-	if (t->cert_pem != NULL) {
+	if (t->cert_pem != NULL)
 		write_string(out, t->cert_pem);
-		write_string(out, t->key_pem);
-	}
-	for (size_t i = 0; i < t->nmore; i++) {
+	for (size_t i = 0; i < t->nmore; i++)
 		write_string(out, t->more[i].cert_pem);
-		write_string(out, t->more[i].key_pem);
-	}
 	for (unsigned i = 0; i < NSTRINGS; i++)
 		write_string(out, string_of(t, i));
 	wr_u32(out, (uint32_t)t->npins);
@@ -292,14 +274,7 @@ read_string(struct rd *in, char **to, size_t max, bool may_miss, struct err *e)
 }
 
 static int
-read_pair(struct rd *in, char **cert, char **key, struct err *e)
-{
-	return (read_string(in, cert, TLS_PEM_MAX, false, e) == 0 &&
-		    read_string(in, key, TLS_PEM_MAX, false, e) == 0 ? 0 : -1);
-}
-
-static int
-decode_pairs(struct rd *in, struct tls_options *t, struct err *e)
+decode_certs(struct rd *in, struct tls_options *t, struct err *e)
 {
 	uint32_t n = rd_u32(in);
 
@@ -307,13 +282,13 @@ decode_pairs(struct rd *in, struct tls_options *t, struct err *e)
 		return (err_set(e, "tls: broken count of certificates"));
 	if (n == 0)
 		return (0);
-	if (read_pair(in, &t->cert_pem, &t->key_pem, e) != 0)
+	if (read_string(in, &t->cert_pem, TLS_PEM_MAX, false, e) != 0)
 		return (-1);
 	if (n > 1 && (t->more = calloc(n - 1, sizeof(*t->more))) == NULL)
 		return (err_set(e, "out of memory"));
 	t->nmore = n - 1;
 	for (size_t i = 0; i < t->nmore; i++)
-		if (read_pair(in, &t->more[i].cert_pem, &t->more[i].key_pem, e) != 0)
+		if (read_string(in, &t->more[i].cert_pem, TLS_PEM_MAX, false, e) != 0)
 			return (-1);
 	return (0);
 }
@@ -381,7 +356,7 @@ tls_options_decode(struct rd *in, struct err *e)
 
 	if (t == NULL)
 		return (NULL);
-	if (decode_pairs(in, t, e) != 0)
+	if (decode_certs(in, t, e) != 0)
 		goto fail;
 	for (unsigned i = 0; i < NSTRINGS; i++) {
 		char **at = string_at(t, i);

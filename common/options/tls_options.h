@@ -4,6 +4,7 @@
  *
  * The supervisor makes it and checks that certificate and key belong together; the front is told
  * it.  Texts are PEM, so that the front opens no file.  Plain data with one owner.
+ * The private keys are not here but in the option tls_keys, which only the keeper is told.
  */
 #ifndef COMMON_TLS_OPTIONS_H
 #define COMMON_TLS_OPTIONS_H
@@ -21,9 +22,8 @@
 #define TLS_PINS_MAX 65536u
 #define TLS_PAIRS_MAX 256u
 
-struct tls_pair {
+struct tls_own_cert {
 	char *cert_pem;
-	char *key_pem; /* secret: wiped when freed */
 };
 
 struct tls_ocsp_peer {
@@ -34,8 +34,7 @@ struct tls_ocsp_peer {
 
 struct tls_options {
 	char *cert_pem; /* chain, leaf first; NULL: there is none, and every handshake fails */
-	char *key_pem;	/* secret: wiped when freed */
-	struct tls_pair *more; /* further certificates; what a client can do chooses among all */
+	struct tls_own_cert *more; /* further certificates; what a client can do chooses among all */
 	size_t nmore;
 	char *ca_pem;	/* of ca_file or, when verify needs one, of the system; NULL: none */
 	bool verify;	/* client certificates are required and checked */
@@ -61,7 +60,7 @@ struct tls_options {
 int tls_string(char **at, const char *s, struct err *);
 
 struct tls_options *tls_options_new(struct err *); /* defaults; NULL: no memory */
-void tls_options_free(struct tls_options *);	   /* wipes the keys; NULL is fine */
+void tls_options_free(struct tls_options *);	   /* NULL is fine */
 
 /* tls_options_encode - for the front alone.  tls_options_decode - refuses what is short, or out of
  * bounds; NULL: the reason. */

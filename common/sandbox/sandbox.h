@@ -10,8 +10,9 @@
  *	front	    _natsd	empty		none		       accepts, talks	no
  *	js	    _natsjs	its store	below its store	       none		no
  *	raft	    _natsraft	its logs	below its logs	       none		no
- *	keeper	    its owner	the JWTs	below that directory   none		no
+ *	keeper	    its owner	JWTs or OCSP	below both directories none		no
  *
+ * A keeper without directories is _natskeep, or else nobody, in an empty root.
  * As root: the user changes, the root directory too.  Not as root: both are left out, the
  * system-call filter and landlock still apply.  A forbidden call gets EPERM, or kills the process with
  * SIGSYS where continuing would be wrong; the supervisor reports the number of the call

@@ -172,10 +172,11 @@ drop_root(const struct sandbox_row *row, const struct sandbox_request *rq, struc
 	pid_t parent = getppid();
 	struct passwd *pw;
 
-	if (row->role == ROLE_KEEPER)
+	if (row->role == ROLE_KEEPER && rq->ndirs > 0)
 		return (become_owner(rq, e) != 0 ? -1 : renew_death_signal(parent, e));
 	errno = 0;
-	if ((pw = getpwnam(row->user)) == NULL)
+	if ((pw = getpwnam(row->user)) == NULL &&
+	    (row->role != ROLE_KEEPER || (pw = getpwnam("nobody")) == NULL))
 		return (err_set(e, "no user %s", row->user));
 	if (change_root(sandbox_root(rq), e) != 0 || change_user(pw, e) != 0)
 		return (-1);

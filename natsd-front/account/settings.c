@@ -198,7 +198,8 @@ settings_access(struct settings *s, struct err *e)
 	if (trust_init(s->trust, &s->o, e) != 0)
 		return (-1);
 	s->auth = auth_table_new(a, options_mapped_types(&s->o) != 0, e);
-	if (s->auth == NULL)
+	if (s->auth == NULL ||
+	    (s->o.callout_issuer[0] != '\0' && auth_table_guard_callout(s->auth, e) != 0))
 		return (-1);
 	s->auth->by_jwt = options_operator_mode(&s->o);
 	s->auth->nonce |= s->auth->by_jwt;

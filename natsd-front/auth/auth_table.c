@@ -220,6 +220,16 @@ auth_table_new(const struct access *a, bool certificates, struct err *e)
 	return (t);
 }
 
+int
+auth_table_guard_callout(struct auth_table *t, struct err *e)
+{
+	struct access_subject denied;
+	struct access_permissions p = { .pub_deny.at = &denied };
+
+	access_deny_callout(&p, true);
+	return ((t->single_permit = permit_new(&p, e)) == NULL ? -1 : 0);
+}
+
 void
 auth_table_free(struct auth_table *t)
 {
@@ -231,6 +241,7 @@ auth_table_free(struct auth_table *t)
 		dn_free(t->dns[i]);
 	for (i = 0; i < t->npermits; i++)
 		permit_free(t->permits[i]);
+	permit_free(t->single_permit);
 	free(t->dns);
 	free(t->permits);
 	free(t->users);

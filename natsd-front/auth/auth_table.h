@@ -45,6 +45,7 @@ struct auth_table {
 	struct str user, password, token; /* the single user or token */
 	bool token_hashed, password_hashed; /* of the single token or user */
 	const struct auth_user *no_auth;  /* for who says no credentials; NULL: nobody */
+	struct permit *single_permit;	  /* of who logs in as no user of the table; NULL: all */
 	bool says_required;		  /* auth_required in the first INFO; later ones: required */
 
 	struct auth_user *users; /* in the order of the configuration */
@@ -59,6 +60,9 @@ struct auth_table {
 /* auth_table_new - certificates: user names may be those of certificates.  NULL: the reason. */
 struct auth_table *auth_table_new(const struct access *, bool certificates, struct err *);
 void auth_table_free(struct auth_table *); /* NULL is fine */
+
+/* auth_table_guard_callout - the single user cannot forge a callout request.  0; -1. */
+int auth_table_guard_callout(struct auth_table *, struct err *);
 
 /* auth_table_view - the table as a listener with its own credentials sees it.  Borrows from both. */
 struct auth_table auth_table_view(const struct auth_table *, const struct listener_options *);

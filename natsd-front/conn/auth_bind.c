@@ -26,6 +26,17 @@ auth_unbind(struct conn *c)
 	c->flags &= ~(uint32_t)CONN_COUNTED;
 }
 
+/* Other servers have no user either, but must be able to forward callout requests. */
+static const struct permit *
+single_permit(const struct conn *c)
+{
+	const struct listener_settings *l = conn_listener(c);
+
+	if ((l->o.access_type & (ACCESS_STANDARD | ACCESS_WEBSOCKET | ACCESS_MQTT)) == 0)
+		return (NULL);
+	return (l->auth.single_permit);
+}
+
 /* What hangs on the user; the subscriptions that it has are looked at again. */
 static void
 point_at_user(struct conn *c, const struct auth_user *u)
@@ -33,7 +44,7 @@ point_at_user(struct conn *c, const struct auth_user *u)
 	const struct permit *from = c->permit;
 
 	c->user = u;
-	c->permit = u == NULL ? NULL : u->permit;
+	c->permit = u == NULL ? single_permit(c) : u->permit;
 	if (c->state != CONN_CLOSING && c->permit != from)
 		c->kind->permit_moved(c, from);
 }
@@ -149,6 +160,8 @@ auth_repoint_same(struct conn *c, const struct settings *old)
 
 	if (c->user != NULL)
 		point_at_user(c, &s->auth->users[c->user - old->auth->users]);
+	else if (c->permit == old->auth->single_permit)
+		point_at_user(c, NULL);
 	c->limits = &s->accounts[c->limits - old->accounts];
 	c->max_payload = c->limits->max_payload;
 }

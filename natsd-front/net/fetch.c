@@ -49,25 +49,12 @@ add_certificates(SSL_CTX *ctx, const char *pem, bool own)
 	return (ok);
 }
 
-static bool
-add_key(SSL_CTX *ctx, const char *pem)
-{
-	BIO *in = BIO_new_mem_buf(pem, -1);
-	EVP_PKEY *key = in == NULL ? NULL : PEM_read_bio_PrivateKey(in, NULL, NULL, NULL);
-	bool ok = key != NULL && SSL_CTX_use_PrivateKey(ctx, key) == 1;
-
-	EVP_PKEY_free(key);
-	BIO_free(in);
-	return (ok);
-}
-
 SSL_CTX *
-fetch_tls_new(const char *authorities, const char *cert, const char *key, struct err *e)
+fetch_tls_new(const char *authorities, const char *cert, struct err *e)
 {
 	SSL_CTX *ctx = SSL_CTX_new(TLS_client_method());
 	bool ok = ctx != NULL && SSL_CTX_set_min_proto_version(ctx, TLS1_2_VERSION) == 1 &&
-	    add_certificates(ctx, authorities, false) &&
-	    (cert[0] == '\0' || (add_certificates(ctx, cert, true) && add_key(ctx, key)));
+	    add_certificates(ctx, authorities, false) && add_certificates(ctx, cert, true);
 
 	ERR_clear_error();
 	if (!ok) {

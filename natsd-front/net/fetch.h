@@ -34,8 +34,8 @@ struct fetch_request {
 struct fetch *fetch_start(const struct fetch_request *, struct err *); /* NULL: the reason */
 void fetch_cancel(struct fetch *); /* before done(), which is then not called; NULL is fine */
 
-/* fetch_tls_new - from PEM texts: the trusted authorities, and a client certificate with its key
- * or two empty strings.  NULL: the reason. */
-SSL_CTX *fetch_tls_new(const char *authorities, const char *cert, const char *key, struct err *);
+/* fetch_tls_new - from PEM texts: the trusted authorities, and a client certificate or "".
+ * The caller adds its key.  NULL: the reason. */
+SSL_CTX *fetch_tls_new(const char *authorities, const char *cert, struct err *);
 
 #endif

@@ -4,22 +4,16 @@
 #include <stdlib.h>
 #include <sys/queue.h>
 
-#include "common/base/name_list.h"
 #include "common/text/base64.h"
 #include "natsd-front/base/server_info.h"
 #include "natsd-front/conn/handshake.h"
 #include "natsd-front/deliver/own_msg.h"
 #include "natsd-front/event/event.h"
 #include "natsd-front/ocsp/peer_check.h"
+#include "natsd-front/tls/alert.h"
 #include "natsd-front/worker/worker.h"
 
-#define CACHED_MAX 100000u
 #define REJECTED "client not OCSP valid"
-
-struct cached {
-	uint8_t fingerprint[TLS_HASH_BYTES];
-	struct ocsp_answer answer;
-};
 
 struct check {
 	struct helper_job job; /* first */
@@ -36,76 +30,9 @@ struct check {
 struct peer_checks {
 	struct ocsp_network net;
 	struct shared *shared;
-	bool caching, preserve_revoked;
-	struct name_list cache;
+	struct ocsp_cache *cache;
 	LIST_HEAD(, check) checks;
 };
-
-/* ---- the cache ---- */
-
-static struct str
-key_of(const uint8_t *fingerprint)
-{
-	return ((struct str){ (const char *)fingerprint, TLS_HASH_BYTES });
-}
-
-static void
-forget(struct peer_checks *all, struct cached *c)
-{
-	all->shared->ocsp_cache.by_status[c->answer.status]--;
-	name_list_remove(&all->cache, key_of(c->fingerprint));
-	free(c);
-}
-
-/* A full cache gives up an arbitrary entry, but no revocation. */
-static void
-remember(struct peer_checks *all, const uint8_t *fingerprint, const struct ocsp_answer *answer)
-{
-	struct cached *c = name_list_find(&all->cache, key_of(fingerprint));
-	uint32_t random;
-
-	if (c == NULL && all->cache.count == CACHED_MAX) {
-		memcpy(&random, fingerprint, sizeof(random));
-		c = all->cache.at[random % CACHED_MAX].item;
-		if (c->answer.status == V_OCSP_CERTSTATUS_REVOKED)
-			return;
-	}
-	if (c != NULL)
-		forget(all, c);
-	if (!all->caching || (c = malloc(sizeof(*c))) == NULL)
-		return;
-	memcpy(c->fingerprint, fingerprint, sizeof(c->fingerprint));
-	c->answer = *answer;
-	if (name_list_add(&all->cache, key_of(c->fingerprint), c) == 0)
-		all->shared->ocsp_cache.by_status[answer->status]++;
-	else
-		free(c);
-}
-
-static const struct ocsp_answer *
-recall(struct check *k)
-{
-	const struct tls_ocsp_peer *o = &k->hs->ocsp;
-	struct peer_checks *all = k->all;
-	struct cached *c = name_list_find(&all->cache, key_of(k->fingerprint));
-
-	if (c != NULL && ocsp_answer_current(&c->answer, o->skew_ns / NS_PER_S, o->ttl_ns / NS_PER_S)) {
-		all->shared->ocsp_cache.hits++;
-		return (&c->answer);
-	}
-	all->shared->ocsp_cache.misses += all->caching;
-	k->was_revoked = c != NULL && c->answer.status == V_OCSP_CERTSTATUS_REVOKED;
-	if (c != NULL && !(k->was_revoked && all->preserve_revoked))
-		forget(all, c);
-	return (NULL);
-}
-
-static void
-clear_cache(struct peer_checks *all)
-{
-	for (uint32_t n = all->cache.count; n > 0; n--)
-		forget(all, all->cache.at[n - 1].item);
-}
 
 /* ---- back on the worker ---- */
 
@@ -178,7 +105,7 @@ static void
 reject(struct tls_handshake *hs)
 {
 	hs->result = TLS_FAILED;
-	hs->out.len = 0;
+	tls_alert_bad_certificate(hs->tls, &hs->out);
 	err_set(&hs->why, REJECTED);
 }
 
@@ -248,7 +175,8 @@ check_certificate(struct check *k)
 		k->depth++;
 	else if (X509_digest(q.cert, EVP_sha256(), k->fingerprint, NULL) != 1)
 		k->reason = "out of memory";
-	else if ((known = recall(k)) != NULL)
+	else if ((known = ocsp_cache_get(k->all->cache, k->fingerprint, &q,
+	    &k->was_revoked)) != NULL)
 		judge(k, &(struct ocsp_result){ .reached = true, .answer = *known });
 	else if ((k->query = ocsp_query_start(&k->all->net, &q)) == NULL)
 		judge(k, &(struct ocsp_result){ .reached = true, .failure = "No usable http responder" });
@@ -272,7 +200,7 @@ on_result(void *arg, const struct ocsp_result *r)
 
 	k->query = NULL;
 	if (r->failure == NULL)
-		remember(k->all, k->fingerprint, &r->answer);
+		ocsp_cache_put(k->all->cache, k->fingerprint, r);
 	judge(k, r);
 	proceed(k);
 }
@@ -296,22 +224,13 @@ peer_check(struct peer_checks *all, struct tls_handshake *hs)
 /* ---- all of them ---- */
 
 struct peer_checks *
-peer_checks_new(const struct ocsp_network *net, struct shared *shared)
+peer_checks_new(const struct ocsp_network *net, struct ocsp_cache *cache)
 {
 	struct peer_checks *all = malloc(sizeof(*all));
 
 	if (all != NULL)
-		*all = (struct peer_checks){ .net = *net, .shared = shared };
+		*all = (struct peer_checks){ .net = *net, .shared = cache->shared, .cache = cache };
 	return (all);
-}
-
-void
-peer_checks_configure(struct peer_checks *all, const struct options *o)
-{
-	all->caching = o->ocsp_cache;
-	all->preserve_revoked = o->ocsp_preserve_revoked;
-	if (!all->caching)
-		clear_cache(all);
 }
 
 void
@@ -323,7 +242,5 @@ peer_checks_free(struct peer_checks *all)
 		next = LIST_NEXT(k, link);
 		on_drop(&k->job);
 	}
-	clear_cache(all);
-	name_list_free(&all->cache);
 	free(all);
 }

@@ -7,18 +7,14 @@
 #ifndef FRONT_OCSP_PEER_CHECK_H
 #define FRONT_OCSP_PEER_CHECK_H
 
-#include "common/options/options.h"
-#include "natsd-front/ocsp/query.h"
+#include "natsd-front/ocsp/cache.h"
 
 struct peer_checks;
-struct shared;
 struct tls_handshake;
 
-struct peer_checks *peer_checks_new(const struct ocsp_network *, struct shared *); /* NULL: memory */
+/* peer_checks_new - the cache must outlive them.  NULL: no memory. */
+struct peer_checks *peer_checks_new(const struct ocsp_network *, struct ocsp_cache *);
 void peer_checks_free(struct peer_checks *); /* after the workers have ended; NULL is fine */
-
-/* peer_checks_configure - follows ocsp_cache; at the start and after each reload. */
-void peer_checks_configure(struct peer_checks *, const struct options *);
 
 /* peer_check - takes the handshake, and returns it as TLS_OK or TLS_FAILED. */
 void peer_check(struct peer_checks *, struct tls_handshake *);

@@ -11,7 +11,6 @@
 #include "natsd-front/ocsp/query.h"
 
 #define REQUEST_MAX 256u
-#define RESPONSE_MAX 65535u /* what fits into a handshake */
 #define URL_MAX 8192
 #define UNPARSABLE "Failed OCSP response parse"
 
@@ -48,35 +47,21 @@ ocsp_answer_current(const struct ocsp_answer *a, int64_t skew_s, int64_t ttl_s)
 
 /* ---- the response ---- */
 
-static bool
-read_time(const ASN1_TIME *t, int64_t *seconds)
-{
-	struct tm tm;
-
-	if (t == NULL || ASN1_TIME_to_tm(t, &tm) != 1)
-		return (false);
-	*seconds = timegm(&tm);
-	return (true);
-}
-
 /* A responder may identify the certificate with another digest than we did. */
 static bool
 find_answer(OCSP_BASICRESP *basic, const struct ocsp_question *q, struct ocsp_answer *a)
 {
 	const EVP_MD *const digests[] = { EVP_sha1(), EVP_sha256(), EVP_sha384(), EVP_sha512() };
-	ASN1_GENERALIZEDTIME *from = NULL, *until = NULL;
 	bool found = false;
 
 	for (size_t i = 0; i < 4 && !found; i++) {
 		OCSP_CERTID *id = OCSP_cert_to_id(digests[i], q->cert, q->issuer);
 
 		found = id != NULL &&
-		    OCSP_resp_find_status(basic, id, &a->status, NULL, NULL, &from, &until) == 1;
+		    ocsp_answer_read(OCSP_resp_get0(basic, OCSP_resp_find(basic, id, -1)), a);
 		OCSP_CERTID_free(id);
 	}
-	a->next_update = 0;
-	return (found && read_time(from, &a->this_update) &&
-	    (until == NULL || read_time(until, &a->next_update)));
+	return (found);
 }
 
 static bool
@@ -93,9 +78,8 @@ is_authorized(OCSP_BASICRESP *basic, X509 *issuer)
 	return (ok);
 }
 
-/* Returns what is wrong with it, or NULL. */
-static const char *
-read_response(struct str der, const struct ocsp_question *q, struct ocsp_answer *a)
+const char *
+ocsp_response_verify(struct str der, const struct ocsp_question *q, struct ocsp_answer *a)
 {
 	const unsigned char *at = (const unsigned char *)der.p;
 	OCSP_RESPONSE *response = d2i_OCSP_RESPONSE(NULL, &at, (long)der.n);
@@ -107,8 +91,6 @@ read_response(struct str der, const struct ocsp_question *q, struct ocsp_answer 
 		failure = UNPARSABLE;
 	else if (!is_authorized(basic, q->issuer))
 		failure = "Invalid OCSP response delegation";
-	else if (!ocsp_answer_current(a, q->skew_s, q->ttl_s))
-		failure = "OCSP response not in effectivity window";
 	OCSP_BASICRESP_free(basic);
 	OCSP_RESPONSE_free(response);
 	ERR_clear_error();
@@ -142,8 +124,8 @@ ask(struct ocsp_query *query, struct str responder, bool post)
 	struct str der = { (const char *)query->request, query->request_len };
 	char url[URL_MAX], text[BASE64_STD_TEXT(REQUEST_MAX)], *escaped;
 	struct fetch_request rq = { .base = query->net.base, .dns = query->net.dns, .url = url,
-		.timeout_ns = query->q.timeout_ns, .body_max = RESPONSE_MAX, .done = on_fetched,
-		.arg = query };
+		.timeout_ns = query->q.timeout_ns, .body_max = OCSP_RESPONSE_MAX,
+		.done = on_fetched, .arg = query };
 
 	if (post) {
 		str_terminate(url, sizeof(url), responder);
@@ -184,7 +166,9 @@ on_fetched(void *arg, struct str body, const char *failure)
 	query->fetch = NULL;
 	query->reached |= failure == NULL;
 	if (failure == NULL)
-		r.failure = read_response(body, &query->q, &r.answer);
+		r.failure = ocsp_response_verify(body, &query->q, &r.answer);
+	if (r.failure == NULL && !ocsp_answer_current(&r.answer, query->q.skew_s, query->q.ttl_s))
+		r.failure = "OCSP response not in effectivity window";
 	if (r.failure != NULL && try_next(query))
 		return;
 	r.reached = query->reached;

@@ -12,6 +12,7 @@
 
 #include "common/base/err.h"
 #include "common/base/str.h"
+#include "common/crypto/ocsp_table.h"
 
 struct evdns_base;
 struct event_base;
@@ -20,11 +21,6 @@ struct ocsp_query;
 struct ocsp_network {
 	struct event_base *base;
 	struct evdns_base *dns;
-};
-
-struct ocsp_answer {
-	int status;			  /* V_OCSP_CERTSTATUS_* */
-	int64_t this_update, next_update; /* seconds since the epoch; the latter may be 0: not set */
 };
 
 struct ocsp_result {
@@ -47,6 +43,9 @@ struct ocsp_question { /* its pointers must outlive the query */
 /* ocsp_query_start - it frees itself after done().  NULL: no usable responder, or no memory. */
 struct ocsp_query *ocsp_query_start(const struct ocsp_network *, const struct ocsp_question *);
 void ocsp_query_cancel(struct ocsp_query *); /* NULL is fine */
+
+/* ocsp_response_verify - all but whether it is current.  Returns what is wrong, or NULL. */
+const char *ocsp_response_verify(struct str der, const struct ocsp_question *, struct ocsp_answer *);
 
 /* ocsp_has_responder - the certificate names one with an http or https URL. */
 bool ocsp_has_responder(X509 *);

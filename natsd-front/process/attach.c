@@ -13,6 +13,8 @@
 #include "common/sandbox/sandbox.h"
 #include "common/ring/shm.h"
 #include "natsd-front/process/front.h"
+#include "natsd-front/resolver/resolver.h"
+#include "natsd-front/tls/key_channel.h"
 #include "natsd-front/role/peer.h"
 
 static int
@@ -153,6 +155,29 @@ on_accounts(struct front *f, struct ctl_msg *m, struct err *e)
 	return (f->accounts == NULL ? -1 : 0);
 }
 
+int
+front_attach_store(struct front *f, struct ctl_msg *m, struct err *e)
+{
+	struct ctl_store_msg store;
+
+	err_set(e, "broken STORE");
+	if (ctl_get_store(m, &store) != 0)
+		return (-1);
+	if (store.kind == CTL_STORE_KEY_CHANNEL)
+		return (key_channel_add(take_fd(m, 0)));
+	if (store.kind == CTL_STORE_UPDATES && f->updates == NULL) {
+		f->updates = shm_map(m->fds[0], CTL_UPDATES_BYTES, true, e);
+		return (f->updates == NULL ? -1 : 0);
+	}
+	if (store.kind == CTL_STORE_KEEPER && f->resolver != NULL)
+		resolver_keeper(f->resolver, take_fd(m, 0));
+	else if (store.kind == CTL_STORE_OCSP_LINK && f->base != NULL)
+		ocsp_cache_keeper(&f->ocsp_cache, f->base, take_fd(m, 0));
+	else
+		return (-1);
+	return (0);
+}
+
 static int
 attach_one(struct front *f, struct ctl_msg *m, struct err *e)
 {
@@ -175,6 +200,7 @@ attach_one(struct front *f, struct ctl_msg *m, struct err *e)
 		front_peer(f, m);
 		return (0);
 	case CTL_STORE:
+		return (front_attach_store(f, m, e));
 	case CTL_GO:
 	case CTL_READY:
 	case CTL_PING:

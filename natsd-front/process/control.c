@@ -182,10 +182,8 @@ control_one(struct front *f, struct ctl_msg *m)
 		on_probe(f, m);
 		return;
 	case CTL_STORE:
-		if (f->resolver == NULL)
-			break;
-		resolver_keeper(f->resolver, m->fds[0]);
-		m->fds[0] = -1;
+		if (front_attach_store(f, m, &e) != 0)
+			fatal("%s", e.text);
 		return;
 	case CTL_BELL:	   /* a bell lives as long as its thread; the copy is closed */
 	case CTL_LISTENER: /* likewise */

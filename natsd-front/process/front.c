@@ -134,7 +134,8 @@ front_open(struct front *f)
 	struct ctl_ready ready = { 0 };
 	struct err e;
 
-	if (!f->waits_synced || f->waits_staples || f->waits_resolver || f->stopping)
+	if (!f->waits_synced || f->waits_staples || f->waits_ocsp_cache || f->waits_resolver ||
+	    f->stopping)
 		return;
 	f->waits_synced = false;
 	event_del(f->synced_event);
@@ -257,7 +258,7 @@ static int
 make_resolver(struct front *f, struct err *e)
 {
 	struct resolver_setup setup = { .base = f->base, .shared = f->shared, .ctx = f,
-		.restarted = f->hello.cid_base > 0,
+		.restarted = f->hello.cid_base > 0, .updates = f->updates,
 		.tell_workers = resolver_tells, .ready = resolver_ready };
 	const struct options *o = &f->settings->o;
 

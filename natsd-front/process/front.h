@@ -18,6 +18,7 @@
 #include "natsd-front/account/settings.h"
 #include "natsd-front/worker/shared.h"
 #include "natsd-front/monitor/status.h"
+#include "natsd-front/ocsp/cache.h"
 #include "natsd-front/process/turns.h"
 #include "natsd-front/worker/worker.h"
 
@@ -52,7 +53,9 @@ struct front {
 	struct resolver *resolver; /* NULL: no operator mode */
 	struct stapler *stapler, *next_stapler; /* of settings and next; NULL: no staples */
 	struct peer_checks *peer_checks;	/* NULL: started without OCSP */
-	bool waits_staples, waits_resolver;	/* before clients are let in */
+	struct ocsp_cache ocsp_cache;
+	struct update_log *updates; /* for the resolver; NULL: none */
+	bool waits_staples, waits_ocsp_cache, waits_resolver; /* before clients are let in */
 	struct evdns_base *dns;	   /* NULL: it opens no connections, and its sandbox forbids them */
 	struct front_thread *threads; /* [shared->nworkers] */
 	struct doorbell *bells;	      /* [front_threads], of the workers, as they came */
@@ -94,6 +97,9 @@ int front_attach(struct front *, struct err *);
 
 /* front_attach_ring - RING, also later: fresh ones for a role.  0; -1: it breaks the rules. */
 int front_attach_ring(struct front *, struct ctl_msg *, struct err *);
+
+/* front_attach_store - STORE, before or after GO.  0; -1: it breaks the rules. */
+int front_attach_store(struct front *, struct ctl_msg *, struct err *);
 
 /* front_make - workers and their rings, events; nothing runs yet.  front_start - the threads. */
 int front_make(struct front *, struct err *);

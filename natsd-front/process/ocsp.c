@@ -27,6 +27,15 @@ on_first_staples(void *arg, const char *failure)
 }
 
 static void
+on_cache(void *arg)
+{
+	struct front *f = arg;
+
+	f->waits_ocsp_cache = false;
+	front_open(f);
+}
+
+static void
 on_offered_staples(void *f, const char *failure)
 {
 	reload_prepared(f, failure);
@@ -39,15 +48,17 @@ front_ocsp_make(struct front *f, struct err *e)
 	const struct options *o = &f->settings->o;
 
 	stapler_warn(f->settings);
+	f->ocsp_cache = (struct ocsp_cache){ .shared = f->shared, .loaded = on_cache, .ctx = f };
+	ocsp_cache_configure(&f->ocsp_cache, o);
+	f->waits_ocsp_cache = options_cache_peers(o);
 	f->waits_staples = stapler_wanted(f->settings);
 	if (!f->waits_staples && o->ocsp == STAPLE_UNSET && !options_check_peers(o))
 		return (0);
 	if (f->dns == NULL && (f->dns = dns_new(f->base, e)) == NULL)
 		return (-1);
 	setup.net = (struct ocsp_network){ f->base, f->dns };
-	if ((f->peer_checks = peer_checks_new(&setup.net, f->shared)) == NULL)
+	if ((f->peer_checks = peer_checks_new(&setup.net, &f->ocsp_cache)) == NULL)
 		return (err_set(e, "no memory"));
-	peer_checks_configure(f->peer_checks, o);
 	if (f->waits_staples && (f->stapler = stapler_new(&setup, f->settings, NULL, e)) == NULL)
 		return (-1);
 	return (0);
@@ -77,8 +88,9 @@ front_ocsp_use(struct front *f)
 	stapler_free(f->stapler);
 	f->stapler = f->next_stapler;
 	f->next_stapler = NULL;
-	if (f->peer_checks != NULL)
-		peer_checks_configure(f->peer_checks, &f->settings->o);
+	ocsp_cache_configure(&f->ocsp_cache, &f->settings->o);
+	if (f->waits_ocsp_cache && !options_cache_peers(&f->settings->o))
+		on_cache(f);
 }
 
 void
@@ -87,4 +99,5 @@ front_ocsp_free(struct front *f)
 	stapler_free(f->stapler);
 	stapler_free(f->next_stapler);
 	peer_checks_free(f->peer_checks);
+	ocsp_cache_free(&f->ocsp_cache);
 }

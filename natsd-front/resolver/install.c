@@ -52,6 +52,7 @@ install(struct entry *e, struct claimed *c, struct err *err)
 void
 uninstall(struct entry *e)
 {
+	(void)updates_note(e, STR_NONE, NULL); /* a shorter log always fits */
 	if (entry_claimed(e) != NULL)
 		replace(e, NULL);
 }
@@ -76,11 +77,14 @@ install_token(struct entry *e, struct str token, struct err *err)
 	struct claimed *c;
 	bool invalid;
 
-	if (present != NULL && str_eq(present->claims.jwt.token, token))
+	if (present == NULL)
+		token = updates_latest(e, token);
+	else if (str_eq(present->claims.jwt.token, token))
 		return (0);
 	if ((c = claimed_new(e->resolver->settings, str_of(e->name), token, &invalid, err)) == NULL)
 		return (-1);
-	if (check_successor(e, &c->claims.jwt, err) != 0) {
+	if (check_successor(e, &c->claims.jwt, err) != 0 ||
+	    (present != NULL && updates_note(e, token, err) != 0)) {
 		claimed_release(c);
 		return (-1);
 	}

@@ -5,6 +5,7 @@
 
 #include "natsd-front/request/claims.h"
 #include "natsd-front/resolver/resolver_priv.h"
+#include "natsd-front/tls/key.h"
 
 #define FETCHES_MAX 1024u	     /* at once; clients choose which accounts are looked for */
 #define REFETCH_NS (NS_PER_S * 9 / 10) /* at the earliest, for an account that is known */
@@ -54,7 +55,10 @@ finish(struct entry *e, const char *failure)
 	if (failure == NULL)
 		return;
 	log_debug("Account [%s] fetch failed: %s", e->name, failure);
-	bootstrap(e);
+	if (e->update == NULL)
+		bootstrap(e);
+	else
+		(void)install_token(e, str_of(e->update), NULL);
 }
 
 /* ---- the directory and other servers ---- */
@@ -135,6 +139,16 @@ load_probe(struct resolver *r, struct err *e)
 	return ((r->probe = get(r, "", on_probe, r, e)) == NULL ? err_wrap(e, "resolver") : 0);
 }
 
+static int
+add_key(SSL_CTX *tls, struct err *e)
+{
+	struct tls_key *key = tls_key_of(SSL_CTX_get0_certificate(tls), e);
+	int rc = key == NULL ? -1 : tls_key_install(key, tls, e);
+
+	tls_key_free(key);
+	return (rc);
+}
+
 int
 load_configure(struct resolver *r, struct err *e)
 {
@@ -142,8 +156,11 @@ load_configure(struct resolver *r, struct err *e)
 
 	if (r->o->resolver != RESOLVER_URL)
 		return (0);
-	if ((tls = fetch_tls_new(r->o->resolver_ca, r->o->resolver_cert, r->o->resolver_key, e)) == NULL)
+	if ((tls = fetch_tls_new(r->o->resolver_ca, r->o->resolver_cert, e)) == NULL ||
+	    (r->o->resolver_cert[0] != '\0' && add_key(tls, e) != 0)) {
+		SSL_CTX_free(tls);
 		return (err_wrap(e, "resolver_tls"));
+	}
 	SSL_CTX_free(r->tls);
 	r->tls = tls;
 	return (0);

@@ -97,9 +97,9 @@ refuse_update(struct resolver *r, struct errand *errand, bool invalid, const cha
 		account = jwt_parse(&jwt, errand->body, JWT_ACCOUNT, &arena, NULL) == 0 ?
 		    jwt.subject : STR("n/a");
 	snprintf(list, sizeof(list), "validation errors: [%s]", why);
-	if (errand->body.n == 0 && !options_need_keeper(r->o))
+	if (errand->body.n == 0 && !options_have_jwt_dir(r->o))
 		answer(r, errand, account, "jwt update error", "request body is empty");
-	else if (invalid && options_need_keeper(r->o))
+	else if (invalid && options_have_jwt_dir(r->o))
 		answer(r, errand, account, wording_of(r)->invalid, list);
 	else
 		answer(r, errand, account, wording_of(r)->failed,
@@ -112,7 +112,7 @@ apply_update(struct resolver *r, struct errand *errand, struct claimed *c)
 {
 	const struct jwt *jwt = &c->claims.jwt;
 	struct entry *e = entry_get(r, jwt->subject);
-	bool stores = options_need_keeper(r->o);
+	bool stores = options_have_jwt_dir(r->o);
 	struct err why;
 
 	if (e == NULL)

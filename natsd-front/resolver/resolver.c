@@ -55,6 +55,7 @@ entry_free(struct entry *e)
 	buf_free(&e->cids);
 	free(e->token);
 	free(e->deletion);
+	free(e->update);
 	free(e);
 }
 
@@ -103,7 +104,7 @@ settle(struct resolver *r, struct entry *e)
 		errand_return(r, (struct errand *)job);
 	}
 	if (e->account != NULL || e->token != NULL || e->deletion != NULL || e->requests > 0 ||
-	    e->http != NULL || e->imported)
+	    e->http != NULL || e->imported || e->update != NULL)
 		return;
 	name_list_remove(&r->entries, str_of(e->name));
 	entry_free(e);
@@ -265,6 +266,7 @@ resolver_new(const struct resolver_setup *setup, const struct settings *s, struc
 	r->tick = event_new(setup->base, -1, EV_PERSIST, on_tick, r);
 	if (r->turn != NULL && r->tick != NULL && event_add(r->tick, &second) == 0 &&
 	    use_settings(r, s, e) == 0 && claims_open(setup->shared, r->o, e) == 0 &&
+	    updates_restore(r, e) == 0 &&
 	    event_base_once(setup->base, -1, EV_TIMEOUT, on_start, r, NULL) == 0)
 		return (r);
 	resolver_free(r);

@@ -14,11 +14,13 @@
 struct evdns_base;
 struct event_base;
 struct resolver;
+struct update_log;
 
 struct resolver_setup {
 	struct event_base *base;
 	struct evdns_base *dns; /* for the URL resolver */
 	struct shared *shared;
+	struct update_log *updates; /* CTL_STORE_UPDATES, mapped; NULL with a directory */
 	bool restarted; /* an earlier front has served clients: an unreachable URL is not fatal */
 	void (*tell_workers)(void *ctx, enum local_type, const void *, uint32_t n);
 	void (*ready)(void *ctx); /* the stored JWTs are read; again after a reload */

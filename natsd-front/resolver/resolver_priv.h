@@ -6,6 +6,7 @@
  *	install.c	putting it into effect on the workers and in natsd-js
  *	link.c		its imports
  *	store.c		the stored JWTs and deletions
+ *	updates.c	updated JWTs that outlive the process without a directory
  *	keeper_link.c	requests to the keeper
  *	protocol.c	$SYS.REQ.CLAIMS.*
  */
@@ -32,6 +33,7 @@ struct entry {
 
 	char *token, *deletion; /* stored; NULL: none */
 	int64_t expires;	/* of the token */
+	char *update;		/* see updates.c; NULL: none */
 	struct mono used;
 	bool stale;	   /* not seen by the scan under way */
 	unsigned requests; /* that the keeper has not answered */
@@ -71,6 +73,7 @@ struct resolver {
 	int64_t stored, saving;		    /* tokens */
 	uint8_t hash[STORE_HASH_BYTES];	    /* XOR of their SHA-256 digests */
 	struct mono synced, warned;
+	size_t updates_limit; /* length at which their log is rewritten */
 
 	struct bufferevent *keeper; /* NULL: away */
 	STAILQ_HEAD(, keeper_request) requests;
@@ -127,6 +130,11 @@ void store_save(struct entry *, const struct jwt *, store_done *, struct errand 
 void store_merge(struct entry *, struct str token, store_done *); /* if it is valid and newer */
 void store_expire(struct resolver *);
 store_done store_log_failure;
+
+/* updates.c.  0; -1. */
+int updates_restore(struct resolver *, struct err *);
+int updates_note(struct entry *, struct str token, struct err *); /* empty: forgets the update */
+struct str updates_latest(const struct entry *, struct str token); /* the update wins a tie */
 
 /* keeper_link.c.  done may be called at once; a change is noted in the store before. */
 void keeper_ask(struct entry *, enum keep_type, struct str text, store_done *, struct errand *);

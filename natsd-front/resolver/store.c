@@ -123,7 +123,7 @@ store_expire(struct resolver *r)
 	struct mono now = mono_now();
 	struct entry *e;
 
-	if (!options_need_keeper(r->o))
+	if (!options_have_jwt_dir(r->o))
 		return;
 	NAME_LIST_FOREACH(e, &r->entries)
 		if (e->token != NULL && e->requests == 0 &&
@@ -193,7 +193,7 @@ preload(struct resolver *r)
 
 		if (e == NULL)
 			log_error("Skipping a preloaded account: invalid key, or out of memory");
-		else if (options_need_keeper(r->o))
+		else if (options_have_jwt_dir(r->o))
 			store_merge(e, token, store_log_failure);
 		else
 			set_token(e, token);
@@ -259,7 +259,7 @@ store_scan(struct resolver *r)
 
 	NAME_LIST_FOREACH(e, &r->entries)
 		e->stale = true;
-	if (!options_need_keeper(r->o)) {
+	if (!options_have_jwt_dir(r->o)) {
 		preload(r);
 		sweep(r);
 		resolver_scanned(r);

@@ -8,6 +8,7 @@
 #include <stdatomic.h>
 #include <stdlib.h>
 
+#include "natsd-front/tls/alert.h"
 #include "natsd-front/tls/chain.h"
 #include "natsd-front/tls/context.h"
 #include "natsd-front/tls/key.h"
@@ -117,6 +118,8 @@ make_one(struct tls_context *t, enum tls_use use, const struct tls_options *o, s
 	    SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER);
 	if ((t->tickets[use] = tls_tickets_new(ctx)) == NULL)
 		return (err_set(e, "no memory"));
+	if (use == TLS_CLIENTS && o->ocsp_peer.verify)
+		tls_alert_prepare(ctx);
 	if (offer(ctx, o, e) != 0 || present(t, ctx, e) != 0)
 		return (-1);
 	if (use == TLS_CLIENTS && (o->verify || o->verify_optional))
@@ -170,7 +173,7 @@ read_chain(STACK_OF(X509) *certs, BIO *in)
 }
 
 static int
-read_own(struct own *own, const char *cert_pem, const char *key_pem, struct err *e)
+read_own(struct own *own, const char *cert_pem, struct err *e)
 {
 	BIO *in = BIO_new_mem_buf(cert_pem, -1);
 	int rc = -1;
@@ -183,7 +186,7 @@ read_own(struct own *own, const char *cert_pem, const char *key_pem, struct err 
 	BIO_free(in);
 	if (rc != 0)
 		return (tls_library_error(e, "certificate"));
-	own->key = tls_key_from_pem(key_pem, e);
+	own->key = tls_key_of(own->leaf, e);
 	return (own->key == NULL ? -1 : 0);
 }
 
@@ -193,15 +196,15 @@ read_all(struct tls_context *t, const struct tls_options *o, struct err *e)
 	size_t i;
 
 	/* None is allowed: every handshake then fails. */
-	if (o->cert_pem == NULL || o->key_pem == NULL)
+	if (o->cert_pem == NULL)
 		return (0);
 	if ((t->own = calloc(o->nmore + 1, sizeof(*t->own))) == NULL)
 		return (err_set(e, "no memory"));
 	t->nown = o->nmore + 1;
-	if (read_own(&t->own[0], o->cert_pem, o->key_pem, e) != 0)
+	if (read_own(&t->own[0], o->cert_pem, e) != 0)
 		return (-1);
 	for (i = 0; i < o->nmore; i++)
-		if (read_own(&t->own[i + 1], o->more[i].cert_pem, o->more[i].key_pem, e) != 0)
+		if (read_own(&t->own[i + 1], o->more[i].cert_pem, e) != 0)
 			return (-1);
 	return (0);
 }

@@ -1,47 +1,25 @@
 #include "config.h"
 
-#include <openssl/pem.h>
 #include <openssl/ssl.h>
 #include <stdlib.h>
 
 #include "natsd-front/tls/key.h"
+#include "natsd-front/tls/key_provider.h"
 #include "natsd-front/tls/library.h"
 
 struct tls_key {
 	EVP_PKEY *pkey;
 };
 
-/* An encrypted key would ask a terminal. */
-static int
-no_password(char *buf, int size, int writing, void *arg)
-{
-	(void)buf;
-	(void)size;
-	(void)writing;
-	(void)arg;
-	return (-1);
-}
-
 struct tls_key *
-tls_key_from_pem(const char *pem, struct err *e)
+tls_key_of(const X509 *cert, struct err *e)
 {
-	struct tls_key *k = calloc(1, sizeof(*k));
-	BIO *in = BIO_new_mem_buf(pem, -1);
+	struct tls_key *k = malloc(sizeof(*k));
 
-	if (k == NULL || in == NULL) {
-		err_set(e, "no memory");
-		goto fail;
-	}
-	k->pkey = PEM_read_bio_PrivateKey(in, NULL, no_password, NULL);
-	if (k->pkey == NULL) {
-		tls_library_error(e, "private key");
-		goto fail;
-	}
-	BIO_free(in);
-	return (k);
-fail:
-	BIO_free(in);
+	if (k != NULL && (k->pkey = key_provider_wrap(X509_get0_pubkey(cert))) != NULL)
+		return (k);
 	free(k);
+	tls_library_error(e, "private key");
 	return (NULL);
 }
 

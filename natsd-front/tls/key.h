@@ -1,8 +1,7 @@
 /*
- * key - a private key as an opaque handle: nobody but key.c sees what is behind it.
+ * key - the handle of a private key that lives in the keeper.
  *
- * What a handshake needs of it, signatures and decryption, is asked of it through the context it is
- * installed in; so the key can later live in another process, and only key.c changes.
+ * A handshake step that uses it blocks until the keeper has answered, so no worker may run one.
  */
 #ifndef FRONT_TLS_KEY_H
 #define FRONT_TLS_KEY_H
@@ -14,8 +13,8 @@
 
 struct tls_key;
 
-/* tls_key_from_pem - NULL: the reason.  The text stays the caller's, who wipes it. */
-struct tls_key *tls_key_from_pem(const char *pem, struct err *);
+/* tls_key_of - the key of a certificate from the configuration.  NULL: the reason. */
+struct tls_key *tls_key_of(const X509 *, struct err *);
 void tls_key_free(struct tls_key *); /* NULL is fine */
 
 /* tls_key_install - handshakes of that context use it; the certificate is there already, and must

@@ -28,6 +28,7 @@
 #define TLS_RECORD_BYTES 16384u	    /* of plaintext, at most */
 #define TLS_RECORD_OVERHEAD 320u    /* of ciphertext beyond it, more than any suite needs */
 #define TLS_RECORD_HEAD 5u
+#define TLS_ALERT_BYTES 24u	    /* of an alert record in TLS 1.3 */
 #define TLS_READ_BYTES 49152u	    /* of ciphertext, in one read of a socket */
 #define TLS_BATCH_BYTES 61440u	    /* of plaintext, for one write */
 #define TLS_BATCH_SEALED (TLS_BATCH_BYTES + 4 * TLS_RECORD_OVERHEAD) /* fits a large blob */
@@ -54,6 +55,8 @@ struct tls {
 	uint8_t idle_records;
 	bool established;
 	bool flooded; /* too many of them */
+	bool has_alert;
+	uint8_t alert[TLS_ALERT_BYTES]; /* see alert.h */
 };
 
 struct tls *tls_new(const struct tls_context *, enum tls_use); /* NULL: no memory */

@@ -2,7 +2,6 @@
 
 #include <stdlib.h>
 #include <string.h>
-#include <sys/socket.h>
 #include <unistd.h>
 
 #include "common/base/log.h"
@@ -135,35 +134,6 @@ handover_rings(struct supervise *s, struct supervised *to, enum role peer)
 	supervise_flush(to);
 }
 
-/* Whenever one of the two is new.  A failed send means a death, after which this is done again. */
-static int
-link_keeper(struct supervise *s, struct err *e)
-{
-	struct supervised *ends[] = { &s->children[SUPERVISE_FRONT], &s->children[SUPERVISE_KEEPER] };
-	struct ctl_store_msg m = { .kind = CTL_STORE_KEEPER };
-	int pair[2];
-
-	if (ends[0]->child.ctl == NULL || ends[1]->child.ctl == NULL)
-		return (0);
-	if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0, pair) != 0)
-		return (err_sys(e, "socket to natsd-keeper"));
-	for (int i = 0; i < 2; i++) {
-		(void)ctl_send_store(ends[i]->child.ctl, &m, pair[i], NULL);
-		close(pair[i]);
-		supervise_flush(ends[i]);
-	}
-	return (0);
-}
-
-static int
-start_keeper(struct supervise *s, struct ctl *ctl, struct err *e)
-{
-	if (ctl_send_store(ctl, &(struct ctl_store_msg){ CTL_STORE_FILE }, s->jwt_dir, e) != 0 ||
-	    ctl_send_go(ctl, &(struct ctl_go){ 0 }, e) != 0)
-		return (-1);
-	return (link_keeper(s, e));
-}
-
 int
 handover(struct supervise *s, struct supervised *sd, struct err *e)
 {
@@ -174,7 +144,7 @@ handover(struct supervise *s, struct supervised *sd, struct err *e)
 	if (handover_hello(s, &sd->child, e) != 0)
 		return (-1);
 	if (sd->child.role == ROLE_KEEPER)
-		return (start_keeper(s, ctl, e));
+		return (keeper_handover(s, sd, e));
 	if (sd->child.role == ROLE_FRONT && give_listeners(s, sd, e) != 0)
 		return (-1);
 	if (rings_hand(s->rings, ctl, sd->child.role, 0, 1, s->children[SUPERVISE_FRONT].child.life,
@@ -183,7 +153,7 @@ handover(struct supervise *s, struct supervised *sd, struct err *e)
 		return (-1);
 	if (sd->child.role == ROLE_JS && give_store(s, sd, e) != 0)
 		return (-1);
-	if (ctl_send_go(ctl, &go, e) != 0)
-		return (-1);
-	return (sd->child.role == ROLE_FRONT ? link_keeper(s, e) : 0);
+	if (sd->child.role == ROLE_FRONT)
+		return (keeper_handover(s, sd, e));
+	return (ctl_send_go(ctl, &go, e));
 }

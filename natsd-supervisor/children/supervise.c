@@ -13,7 +13,6 @@
 #include "common/options/access.h"
 #include "natsd-supervisor/children/supervise_priv.h"
 #include "natsd-supervisor/children/usage.h"
-#include "natsd-supervisor/keeper/jwt_dir.h"
 
 #ifdef NATSD_SANITIZED
 #define REPORTS_TO_STDERR true /* the sanitizers' reports are looked for there */
@@ -182,6 +181,8 @@ static void
 tell_lost(struct supervise *s, struct supervised *sd)
 {
 	reload_lost(s, sd);
+	if (sd->child.role == ROLE_KEEPER && sd->child.state == CHILD_GONE)
+		supervise_start_soon(s, sd); /* see keeper_follow(); not during a shutdown */
 	if (sd->child.role == ROLE_JS)
 		restart_lost(s);
 }
@@ -465,8 +466,7 @@ make_shared(struct supervise *s, struct err *e)
 	s->rings = rings_new(s->setup.front_threads, roles, ring_bytes(&s->options), e);
 	if (s->rings == NULL || (s->accounts = account_table_make(e)) == -1)
 		return (-1);
-	if (s->children[SUPERVISE_KEEPER].wanted &&
-	    (s->jwt_dir = jwt_dir_open(s->options.resolver_dir, e)) == -1)
+	if (keeper_parts_make(s, e) != 0)
 		return (-1);
 	return (number_accounts(s, e));
 }
@@ -498,7 +498,8 @@ supervise_new(const struct supervise_setup *setup, struct err *e)
 	}
 	s->setup = *setup;
 	s->setup.options = NULL; /* ours is the copy */
-	s->accounts = s->jwt_dir = s->restart.spare.fd = -1;
+	s->keeper.jwt_dir = s->keeper.ocsp_dir = s->keeper.updates = -1;
+	s->accounts = s->restart.spare.fd = -1;
 	s->usage_asked = mono_now();
 	for (unsigned i = 0; i < SUPERVISE_CHILDREN; i++) {
 		s->children[i].owner = s;
@@ -508,7 +509,7 @@ supervise_new(const struct supervise_setup *setup, struct err *e)
 		s->children[i].wanted = roles[i] == ROLE_FRONT || setup->dev_roles ||
 		    (roles[i] == ROLE_JS && s->options.jetstream);
 	}
-	s->children[SUPERVISE_KEEPER].wanted = options_need_keeper(&s->options);
+	s->children[SUPERVISE_KEEPER].wanted = keeper_wanted(&s->options);
 	if (make_shared(s, e) != 0 || make_timers(s, e) != 0) {
 		supervise_free(s);
 		return (NULL);
@@ -538,8 +539,7 @@ supervise_free(struct supervise *s)
 	rings_free(s->rings);
 	if (s->accounts != -1)
 		close(s->accounts);
-	if (s->jwt_dir != -1)
-		close(s->jwt_dir);
+	keeper_parts_free(&s->keeper);
 	options_free(&s->options);
 	options_free(&s->next);
 	free(s);

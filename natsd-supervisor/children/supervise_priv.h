@@ -5,6 +5,7 @@
 #include <event2/event.h>
 #include <limits.h>
 
+#include "common/message/key_op.h"
 #include "natsd-supervisor/children/child.h"
 #include "natsd-supervisor/children/rings.h"
 #include "natsd-supervisor/children/supervise.h"
@@ -38,13 +39,22 @@ struct restart {
 	void *ctx;
 };
 
+/* What outlives the keeper and the front; a descriptor is -1 if the options do not need it. */
+struct keeper_parts {
+	int jwt_dir, ocsp_dir;
+	int updates;			   /* pushed JWTs, if there is no directory for them */
+	int channels[KEY_CHANNELS_MAX][2]; /* the front's end, the keeper's end */
+	unsigned nchannels;
+	char ocsp_path[PATH_MAX]; /* "": no OCSP cache */
+};
+
 struct supervise {
 	struct supervise_setup setup;
 	struct options options; /* committed */
 	struct supervised children[SUPERVISE_CHILDREN];
 	struct rings *rings;
 	int accounts;
-	int jwt_dir; /* -1: there is no keeper */
+	struct keeper_parts keeper;
 	struct event *tick, *wake, *deadline;
 	uint64_t pings, highest_cid;
 	uint64_t usage_cpu_ns;	/* at the front's last question */
@@ -72,6 +82,15 @@ int handover_hello(struct supervise *, struct child *, struct err *);
 void handover_rings(struct supervise *, struct supervised *to, enum role peer);
 /* handover_peer - how `about` is doing, told to `to`. */
 void handover_peer(struct supervised *to, const struct supervised *about);
+
+/* supervise_keeper.c */
+bool keeper_wanted(const struct options *);
+int keeper_parts_make(struct supervise *, struct err *);
+void keeper_parts_free(struct keeper_parts *);
+/* keeper_handover - the end of the handover to the keeper or the front, GO included. */
+int keeper_handover(struct supervise *, struct supervised *, struct err *);
+int keeper_prepare(struct supervise *, const struct options *next, struct err *); /* of a reload */
+void keeper_follow(struct supervise *); /* the reload is decided */
 
 /* supervise_reload.c */
 void reload_answered(struct supervise *, struct supervised *, uint32_t generation, struct str why);

@@ -130,6 +130,7 @@ next_step(struct supervise *s)
 		tell_verdict(js, s->options.generation, true);
 		tell_verdict(&s->children[SUPERVISE_RAFT], s->options.generation, true);
 		tell_verdict(&s->children[SUPERVISE_KEEPER], s->options.generation, true);
+		keeper_follow(s);
 		break;
 	case RELOAD_HUBS:
 		s->reload = RELOAD_FRONT;
@@ -221,7 +222,7 @@ supervise_reload(struct supervise *s, const struct options *next,
 {
 	if (s->reload != RELOAD_IDLE)
 		return (err_set(e, "another reload is under way"));
-	if (options_copy(&s->next, next, e) != 0)
+	if (keeper_prepare(s, next, e) != 0 || options_copy(&s->next, next, e) != 0)
 		return (-1);
 	s->reload = RELOAD_OFFER;
 	s->refused[0] = '\0';

@@ -1,19 +1,20 @@
 /*
  * supervise_stop - the shutdown.  natsd-js and natsd-raft go first, so that the front can deliver
- * their last replies; its answer to a ping shows that every worker has read them.
+ * their last replies; its answer to a ping shows that every worker has read them.  The keeper
+ * goes last, since the front needs it to the end.
  */
 #include "config.h"
 
 #include "common/base/log.h"
 #include "natsd-supervisor/children/supervise_priv.h"
 
-static const struct timeval stop_time = { .tv_sec = 3 }; /* for the hubs, and again for the front */
+static const struct timeval stop_time = { .tv_sec = 3 }; /* for each of the three steps */
 
 static bool
 hubs_run(const struct supervise *s)
 {
 	return (s->children[SUPERVISE_JS].child.pid != 0 ||
-	    s->children[SUPERVISE_RAFT].child.pid != 0 || s->children[SUPERVISE_KEEPER].child.pid != 0);
+	    s->children[SUPERVISE_RAFT].child.pid != 0);
 }
 
 void
@@ -24,7 +25,8 @@ stop_overdue(evutil_socket_t fd, short what, void *arg)
 	(void)fd;
 	(void)what;
 	for (unsigned i = 0; i < SUPERVISE_CHILDREN; i++)
-		if (i != SUPERVISE_FRONT || !hubs_run(s))
+		if (s->children[i].child.state == CHILD_STOPPING ||
+		    (i == SUPERVISE_FRONT && !hubs_run(s)))
 			child_kill(&s->children[i].child, "slow to stop");
 }
 
@@ -51,12 +53,14 @@ stop_next(struct supervise *s)
 
 	if (!s->stopping || hubs_run(s))
 		return;
-	if (front->child.pid == 0) {
+	if (front->child.pid == 0 && s->children[SUPERVISE_KEEPER].child.pid == 0) {
 		s->setup.on_stopped(s->setup.ctx);
 		return;
 	}
 	event_add(s->deadline, &stop_time);
-	if (js->child.state == CHILD_GONE && js->wanted && s->stop_ping == 0) {
+	if (front->child.pid == 0) {
+		stop_ask(&s->children[SUPERVISE_KEEPER], false);
+	} else if (js->child.state == CHILD_GONE && js->wanted && s->stop_ping == 0) {
 		log_info("JetStream Shutdown");
 		supervise_tell_front(s, js);
 		supervise_ping(s, front);
@@ -75,7 +79,6 @@ supervise_stop(struct supervise *s)
 	event_add(s->deadline, &stop_time);
 	stop_ask(&s->children[SUPERVISE_JS], false);
 	stop_ask(&s->children[SUPERVISE_RAFT], false);
-	stop_ask(&s->children[SUPERVISE_KEEPER], false);
 	stop_next(s);
 }
 

@@ -325,7 +325,7 @@ apply_tls(const struct cli *c, struct options *o, struct err *e)
 	if (!any)
 		return (0);
 	if (!on->given || on->number != 0) {
-		t = tls_from_flags(o->tls, string_of(c, "tlscert"), string_of(c, "tlskey"),
+		t = tls_from_flags(o, string_of(c, "tlscert"), string_of(c, "tlskey"),
 		    string_of(c, "tlscacert"), (enum tls_verify)value_of(c, "tlsverify")->number, e);
 		if (t == NULL)
 			return (-1);

@@ -74,16 +74,37 @@ stapling_item(struct loader *l, const struct conf_item *item)
 /* ---- the cache ---- */
 
 static void
+read_store(struct loader *l, struct str path)
+{
+	const struct option_row *row = options_row("ocsp_store");
+
+	if (path.n > (size_t)row->max ||
+	    option_set_string(l->o, row, path.n == 0 ? STR(".") : path, NULL) != 0)
+		loader_error(l, "error parsing OCSP peer cache config, local_store is too long");
+}
+
+static void
+read_save_interval(struct loader *l, const struct conf_value *v)
+{
+	int64_t ns = 0;
+	struct err e;
+
+	if (read_seconds(v, &ns, &e) != 0)
+		loader_error(l, "error parsing OCSP peer cache config, conversion error: %s", e.text);
+	l->o->ocsp_save_interval = ns < NS_PER_S ? NS_PER_S : ns;
+}
+
+static void
 cache_item(struct loader *l, const struct conf_item *item)
 {
 	const struct conf_value *v = item->value;
 	char quoted[QUOTE_TEXT_MAX];
 
 	loader_item(l, item);
-	if (loader_key(item->key, "local_store"))
-		loader_unbuilt(l, "local_store", "an OCSP cache on disk");
+	if (loader_key(item->key, "local_store") && v->kind == CONF_STRING)
+		read_store(l, v->string);
 	else if (loader_key(item->key, "save_interval"))
-		loader_unbuilt(l, "save_interval", "an OCSP cache on disk");
+		read_save_interval(l, v);
 	else if (loader_key(item->key, "preserve_revoked") && v->kind == CONF_BOOL)
 		l->o->ocsp_preserve_revoked = v->boolean;
 	else if (!loader_key(item->key, "type") || v->kind != CONF_STRING)

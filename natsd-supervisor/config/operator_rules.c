@@ -122,7 +122,7 @@ check_system_account(const struct trust *t, struct err *e)
 		    quote(configured, quoted)));
 	if (named.n > 0 && !str_eq(named, configured))
 		return (err_set(e, "system_account in config and operator JWT must be identical"));
-	if (configured.n == 0 && options_need_keeper(t->options))
+	if (configured.n == 0 && options_have_jwt_dir(t->options))
 		return (err_set(e, "using nats based account resolver - the system account needs to be "
 		    "specified in configuration or the operator jwt"));
 	return (0);

@@ -259,7 +259,6 @@ read_resolver_tls(struct loader *l, const struct conf_value *v)
 	}
 	store(l, "resolver_ca", str_of(tls->ca_pem));
 	store(l, "resolver_cert", str_of(tls->cert_pem));
-	store(l, "resolver_key", str_of(tls->key_pem));
 	tls_options_free(tls);
 }
 

@@ -32,7 +32,7 @@ check_suites(const struct tls_block *b, struct err *e)
 }
 
 static int
-load_pair(const struct tls_block_pair *p, char **cert_pem, char **key_pem, int64_t *not_after_s, struct err *e)
+load_pair(const struct tls_block_pair *p, char **cert_pem, char **keys, int64_t *not_after_s, struct err *e)
 {
 	char *cert = text_of(p->cert), *key = text_of(p->key);
 	int rc = -1;
@@ -40,7 +40,7 @@ load_pair(const struct tls_block_pair *p, char **cert_pem, char **key_pem, int64
 	if (cert == NULL || key == NULL)
 		err_set(e, "out of memory");
 	else
-		rc = tls_files_pair(cert, key, cert_pem, key_pem, not_after_s, e);
+		rc = tls_files_pair(cert, key, cert_pem, keys, not_after_s, e);
 	free(cert);
 	free(key);
 	return (rc);
@@ -55,7 +55,7 @@ load_single(struct tls_block *b, struct err *e)
 		return (err_set(e, "missing 'key_file' in TLS configuration"));
 	if (tls_block_empty(b->cert_file))
 		return (err_set(e, "missing 'cert_file' in TLS configuration"));
-	if (load_pair(&p, &b->t->cert_pem, &b->t->key_pem, &b->t->not_after_s, e) != 0)
+	if (load_pair(&p, &b->t->cert_pem, &b->l->o->tls_keys, &b->t->not_after_s, e) != 0)
 		return (err_wrap(e, "error parsing X509 certificate/key pair"));
 	return ((b->t->cert_file = text_of(b->cert_file)) == NULL ? err_set(e, "out of memory") : 0);
 }
@@ -71,10 +71,10 @@ load_several(struct tls_block *b, struct err *e)
 		return (err_set(e, "out of memory"));
 	for (size_t i = 0; i < b->npairs; i++) {
 		bool first = i == 0;
-		struct tls_pair *more = first ? NULL : &t->more[t->nmore];
+		struct tls_own_cert *more = first ? NULL : &t->more[t->nmore];
 
 		if (load_pair(&b->pairs[i], first ? &t->cert_pem : &more->cert_pem,
-		    first ? &t->key_pem : &more->key_pem, first ? &t->not_after_s : NULL, e) != 0)
+		    &b->l->o->tls_keys, first ? &t->not_after_s : NULL, e) != 0)
 			return (err_wrap(e, "error parsing X509 certificate/key pair %zu/%zu", i + 1,
 			    b->npairs));
 		t->nmore += !first;
@@ -142,22 +142,22 @@ keep_from_file(struct tls_options *t, const struct tls_options *file)
 }
 
 struct tls_options *
-tls_from_flags(const struct tls_options *file, const char *cert, const char *key, const char *ca,
+tls_from_flags(struct options *o, const char *cert, const char *key, const char *ca,
     enum tls_verify verify, struct err *e)
 {
 	struct tls_options *t = tls_options_new(e);
 
 	if (t == NULL)
 		return (NULL);
-	if (file != NULL)
-		keep_from_file(t, file);
+	if (o->tls != NULL)
+		keep_from_file(t, o->tls);
 	t->verify = verify == TLS_VERIFY_ON;
 	t->verify_optional = verify == TLS_VERIFY_OPTIONAL;
 	if (cert[0] == '\0')
 		err_set(e, "TLS Server certificate must be present and valid");
 	else if (key[0] == '\0')
 		err_set(e, "TLS Server private key must be present and valid");
-	else if (tls_files_pair(cert, key, &t->cert_pem, &t->key_pem, &t->not_after_s, e) != 0)
+	else if (tls_files_pair(cert, key, &t->cert_pem, &o->tls_keys, &t->not_after_s, e) != 0)
 		err_wrap(e, "error parsing X509 certificate/key pair");
 	else if (load_authorities(t, ca[0] != '\0' ? ca : NULL, e) == 0 &&
 	    tls_string(&t->cert_file, cert, e) == 0 &&

@@ -300,18 +300,25 @@ read_key(const char *file, EVP_PKEY **key, BIO *out, struct err *e)
 }
 
 static int
-texts_of(BIO *cert_out, BIO *key_out, char **cert_pem, char **key_pem, struct err *e)
+texts_of(BIO *cert_out, BIO *key_out, char **cert_pem, char **keys, struct err *e)
 {
+	char *all;
+
 	if ((*cert_pem = text_of(cert_out, e)) == NULL)
 		return (-1);
-	if ((*key_pem = text_of(key_out, e)) != NULL)
-		return (0);
-	free(*cert_pem);
-	return (-1);
+	if ((all = text_of(key_out, e)) == NULL) {
+		free(*cert_pem);
+		*cert_pem = NULL;
+		return (-1);
+	}
+	explicit_bzero(*keys, strlen(*keys));
+	free(*keys);
+	*keys = all;
+	return (0);
 }
 
 int
-tls_files_pair(const char *cert_file, const char *key_file, char **cert_pem, char **key_pem,
+tls_files_pair(const char *cert_file, const char *key_file, char **cert_pem, char **keys,
     int64_t *not_after_s, struct err *e)
 {
 	BIO *cert_out = BIO_new(BIO_s_mem()), *key_out = BIO_new(BIO_s_secmem());
@@ -319,11 +326,11 @@ tls_files_pair(const char *cert_file, const char *key_file, char **cert_pem, cha
 	X509 *leaf = NULL;
 	int rc = -1;
 
-	if (cert_out == NULL || key_out == NULL)
+	if (cert_out == NULL || key_out == NULL || BIO_puts(key_out, *keys) != (int)strlen(*keys))
 		err_set(e, "out of memory");
 	else if (read_chain(cert_file, &leaf, cert_out, e) == 0 &&
 	    read_key(key_file, &key, key_out, e) == 0 && check_pair(leaf, key, e) == 0)
-		rc = texts_of(cert_out, key_out, cert_pem, key_pem, e);
+		rc = texts_of(cert_out, key_out, cert_pem, keys, e);
 	if (rc == 0 && not_after_s != NULL)
 		*not_after_s = not_after(leaf);
 	X509_free(leaf);

@@ -14,10 +14,10 @@
 #include "common/options/tls_options.h"
 
 /*
- * tls_files_pair - a certificate with its chain, and the key that belongs to it, both malloc'ed and
- * yours.  not_after_s: of the leaf; NULL is fine.  0; -1 without any.
+ * tls_files_pair - reads a certificate with its chain into *cert_pem (malloc'ed), and appends the
+ * key that belongs to it to the malloc'ed text *keys.  not_after_s: of the leaf; may be NULL.  0; -1.
  */
-int tls_files_pair(const char *cert_file, const char *key_file, char **cert_pem, char **key_pem,
+int tls_files_pair(const char *cert_file, const char *key_file, char **cert_pem, char **keys,
     int64_t *not_after_s, struct err *);
 
 /* tls_files_authorities - those of a file, malloc'ed, yours.  0; -1. */

@@ -16,9 +16,9 @@ enum tls_verify { TLS_VERIFY_OFF, TLS_VERIFY_ON, TLS_VERIFY_OPTIONAL };
 
 /*
  * tls_from_flags - the block that the command line makes: its files and defaults, over what the file's
- * block (NULL: there is none) says about time and verdicts.  NULL: the reason.
+ * block, if any, says about time and verdicts.  Its key goes to tls_keys.  NULL: the reason.
  */
-struct tls_options *tls_from_flags(const struct tls_options *file, const char *cert, const char *key,
+struct tls_options *tls_from_flags(struct options *, const char *cert, const char *key,
     const char *ca, enum tls_verify, struct err *);
 
 #endif

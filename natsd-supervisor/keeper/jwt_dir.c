@@ -2,48 +2,20 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <limits.h>
 #include <stdio.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include "common/base/log.h"
-#include "common/sandbox/sandbox.h"
+#include "natsd-supervisor/keeper/files.h"
 #include "natsd-supervisor/keeper/jwt_dir.h"
 
 #define LIVE ".jwt"
 #define DELETED ".jwt.deleted"
-#define TEMPORARY ".jwt.tmp"
 #define SCAN_STEP 64 /* files */
 
 struct file_name {
 	char text[NKEY_PUBLIC_TEXT + sizeof(DELETED)];
 };
-
-int
-jwt_dir_open(const char *path, struct err *e)
-{
-	char parent[PATH_MAX];
-	struct stat st;
-	bool created;
-	int fd;
-
-	for (const char *at = path; (at = strchr(at + 1, '/')) != NULL && at[1] != '\0';) {
-		str_terminate(parent, sizeof(parent), (struct str){ path, (size_t)(at - path) });
-		(void)mkdir(parent, 0755); /* a failure shows below */
-	}
-	if (!(created = mkdir(path, 0700) == 0) && errno != EEXIST)
-		return (err_sys(e, "create resolver directory \"%s\"", path));
-	if ((fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC | (created ? O_NOFOLLOW : 0))) == -1)
-		return (err_sys(e, "open resolver directory \"%s\"", path));
-	if (!sandbox_separates_users())
-		return (fd);
-	if ((created && fchown(fd, sandbox_user_id(ROLE_KEEPER), sandbox_group_id(ROLE_KEEPER)) != 0) ||
-	    (fstat(fd, &st) == 0 && st.st_uid == 0))
-		log_warn("natsd-keeper keeps user id 0, without capabilities, because root owns \"%s\"; "
-		    "give that directory and its files to the user _natskeep", path);
-	return (fd);
-}
 
 /* ---- files ---- */
 
@@ -56,28 +28,11 @@ name_of(struct str account, const char *suffix)
 	return (name);
 }
 
-/* A missing file reads as empty. */
 static int
 read_file(const struct jwt_dir *d, struct file_name name, struct str *text, struct arena *arena,
     struct err *e)
 {
-	int fd = openat(d->fd, name.text, O_RDONLY | O_NONBLOCK | O_CLOEXEC), rc = 0;
-	struct stat st;
-	char *bytes;
-	ssize_t n;
-
-	*text = STR("");
-	if (fd == -1)
-		return (errno == ENOENT ? 0 : err_sys(e, "open %s", name.text));
-	if (fstat(fd, &st) != 0 || !S_ISREG(st.st_mode) || st.st_size > JWT_MAX)
-		rc = err_set(e, "%s is not a file of at most %u bytes", name.text, JWT_MAX);
-	else if ((bytes = arena_get(arena, (size_t)st.st_size + 1)) == NULL ||
-	    (n = read(fd, bytes, (size_t)st.st_size)) < 0)
-		rc = err_sys(e, "read %s", name.text);
-	else
-		*text = (struct str){ bytes, (size_t)n };
-	close(fd);
-	return (rc);
+	return (keeper_file_read(d->fd, name.text, JWT_MAX, text, arena, e));
 }
 
 static int
@@ -91,20 +46,9 @@ remove_file(const struct jwt_dir *d, struct file_name name, struct err *e)
 static int
 write_file(const struct jwt_dir *d, const struct keep_msg *m, const char *suffix, struct err *e)
 {
-	struct file_name name = name_of(m->account, suffix), temp = name_of(m->account, TEMPORARY);
-	int fd = openat(d->fd, temp.text, O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, 0600);
-	int rc = 0;
+	struct file_name name = name_of(m->account, suffix);
 
-	if (fd == -1)
-		return (err_sys(e, "create %s", name.text));
-	errno = ENOSPC; /* the meaning of a short write */
-	if (write(fd, m->text.p, m->text.n) != (ssize_t)m->text.n || fsync(fd) != 0 ||
-	    renameat(d->fd, temp.text, d->fd, name.text) != 0 || fsync(d->fd) != 0) {
-		rc = err_sys(e, "write %s", name.text);
-		(void)remove_file(d, temp, NULL);
-	}
-	close(fd);
-	return (rc);
+	return (keeper_file_write(d->fd, name.text, m->text, e));
 }
 
 /* ---- requests ---- */
@@ -238,6 +182,7 @@ execute(struct jwt_dir *d, const struct keep_msg *m, struct evbuffer *out, struc
 	case KEEP_ACCOUNT:
 	case KEEP_DELETION:
 	case KEEP_DONE:
+	case KEEP_OCSP:
 		break;
 	}
 	return (err_set(e, "not a request"));

@@ -21,9 +21,6 @@ struct jwt_dir {
 	DIR *scan; /* of the SCAN being answered */
 };
 
-/* jwt_dir_open - in the supervisor: a descriptor of the directory, created if need be.  -1. */
-int jwt_dir_open(const char *path, struct err *);
-
 /* jwt_dir_serve - answers the first request of `in`, or a part of it if it is a SCAN.
  * 1; 0: there is no complete request; -1: a malformed one, or no memory. */
 int jwt_dir_serve(struct jwt_dir *, struct evbuffer *in, struct evbuffer *out);

@@ -11,36 +11,43 @@
 #include "common/base/killpoint.h"
 #include "common/base/leaks.h"
 #include "common/base/log.h"
+#include "common/base/mono.h"
 #include "common/message/ctl.h"
 #include "common/ring/shm.h"
 #include "common/sandbox/sandbox.h"
 #include "natsd-supervisor/keeper/jwt_dir.h"
 #include "natsd-supervisor/keeper/keeper.h"
+#include "natsd-supervisor/keeper/ocsp_file.h"
+#include "natsd-supervisor/keeper/signer.h"
 
 struct keeper {
 	struct event_base *base;
 	struct ctl *ctl;
-	struct bufferevent *front; /* NULL: not connected */
+	struct bufferevent *jwt_link, *ocsp_link; /* to the front; NULL: not connected */
 	struct options options, offered;
 	struct trust trust;
 	struct jwt_dir dir;
+	struct ocsp_file ocsp;
+	struct event *save_timer;
+	struct keyring keys;
+	struct signer *signers[KEY_CHANNELS_MAX];
+	unsigned nsigners;
 	bool confined;
 };
 
 /* ---- the front ---- */
 
 static void
-disconnect(struct keeper *k)
+disconnect(struct bufferevent **link)
 {
-	if (k->front != NULL)
-		bufferevent_free(k->front);
-	k->front = NULL;
-	jwt_dir_end_scan(&k->dir);
+	if (*link != NULL)
+		bufferevent_free(*link);
+	*link = NULL;
 }
 
 /* One answer at a time, so that memory stays bounded and the watchdog is answered in between. */
 static void
-on_front(struct bufferevent *front, void *arg)
+on_jwt_link(struct bufferevent *front, void *arg)
 {
 	struct evbuffer *out = bufferevent_get_output(front);
 	struct keeper *k = arg;
@@ -53,22 +60,55 @@ on_front(struct bufferevent *front, void *arg)
 }
 
 static void
-on_front_closed(struct bufferevent *front, short what, void *arg)
+on_ocsp_link(struct bufferevent *front, void *arg)
 {
-	(void)front;
+	struct keeper *k = arg;
+
+	if (ocsp_file_serve(&k->ocsp, bufferevent_get_input(front)) != 0)
+		fatal("natsd-keeper: a malformed message about the OCSP cache");
+}
+
+static void
+on_closed(struct bufferevent *front, short what, void *arg)
+{
+	struct keeper *k = arg;
+
 	(void)what;
-	disconnect(arg);
+	disconnect(front == k->jwt_link ? &k->jwt_link : &k->ocsp_link);
 }
 
 static int
-connect_front(struct keeper *k, int fd, struct err *e)
+connect_front(struct keeper *k, struct bufferevent **link, bufferevent_data_cb serve, int fd,
+    struct err *e)
 {
-	disconnect(k);
-	if ((k->front = bufferevent_socket_new(k->base, fd, BEV_OPT_CLOSE_ON_FREE)) == NULL)
+	disconnect(link);
+	if ((*link = bufferevent_socket_new(k->base, fd, BEV_OPT_CLOSE_ON_FREE)) == NULL)
 		return (err_set(e, "out of memory"));
-	bufferevent_setcb(k->front, on_front, on_front, on_front_closed, k);
-	bufferevent_setwatermark(k->front, EV_READ, 0, (size_t)2 * JWT_MAX);
-	return (bufferevent_enable(k->front, EV_READ));
+	bufferevent_setcb(*link, serve, serve, on_closed, k);
+	bufferevent_setwatermark(*link, EV_READ, 0, (size_t)2 * JWT_MAX);
+	return (bufferevent_enable(*link, EV_READ));
+}
+
+static int
+connect_ocsp(struct keeper *k, int fd, struct err *e)
+{
+	struct keep_msg done = { .type = KEEP_DONE };
+
+	if (connect_front(k, &k->ocsp_link, on_ocsp_link, fd, e) != 0 ||
+	    keep_write_table(bufferevent_get_output(k->ocsp_link), &k->ocsp.table) != 0 ||
+	    keep_write(bufferevent_get_output(k->ocsp_link), &done) != 0)
+		return (err_set(e, "out of memory"));
+	return (0);
+}
+
+static int
+add_signer(struct keeper *k, int fd, struct err *e)
+{
+	if (!k->confined || k->nsigners == KEY_CHANNELS_MAX ||
+	    (k->signers[k->nsigners] = signer_start(&k->keys, fd, e)) == NULL)
+		return (-1);
+	k->nsigners++;
+	return (0);
 }
 
 /* ---- the supervisor ---- */
@@ -90,12 +130,16 @@ static int
 use_offered(struct keeper *k, struct err *e)
 {
 	struct ctl_config_used used = { .generation = k->offered.generation };
+	struct timeval interval = { .tv_sec = k->offered.ocsp_save_interval / NS_PER_S };
 
+	if (k->offered.ocsp_save_interval != k->options.ocsp_save_interval)
+		event_add(k->save_timer, &interval);
 	trust_free(&k->trust);
 	options_free(&k->options);
 	k->options = k->offered;
 	k->offered = (struct options){ .access = NULL };
-	if (trust_init(&k->trust, &k->options, e) != 0)
+	if (trust_init(&k->trust, &k->options, e) != 0 ||
+	    keyring_load(&k->keys, k->options.tls_keys, e) != 0)
 		return (-1);
 	return (k->confined ? ctl_send_config_used(k->ctl, &used, e) : 0);
 }
@@ -126,24 +170,42 @@ on_store(struct keeper *k, struct ctl_msg *m, struct err *e)
 	struct ctl_store_msg store;
 	int fd = m->fds[0];
 
-	if (ctl_get_store(m, &store) != 0 ||
-	    store.kind != (k->confined ? CTL_STORE_KEEPER : CTL_STORE_FILE))
+	if (ctl_get_store(m, &store) != 0)
 		return (-1);
 	m->fds[0] = -1;
-	if (k->confined)
-		return (connect_front(k, fd, e));
-	k->dir.fd = fd;
-	return (0);
+	switch (store.kind) {
+	case CTL_STORE_FILE:
+		k->dir.fd = fd;
+		return (0);
+	case CTL_STORE_OCSP_DIR:
+		k->ocsp.dir = fd;
+		return (0);
+	case CTL_STORE_KEEPER:
+		jwt_dir_end_scan(&k->dir);
+		return (connect_front(k, &k->jwt_link, on_jwt_link, fd, e));
+	case CTL_STORE_OCSP_LINK:
+		return (connect_ocsp(k, fd, e));
+	case CTL_STORE_KEY_CHANNEL:
+		return (add_signer(k, fd, e));
+	default:
+		return (-1);
+	}
 }
 
 static int
 on_go(struct keeper *k, struct err *e)
 {
-	struct sandbox_request rq = { .role = ROLE_KEEPER, .dirs = &k->dir.fd, .ndirs = 1 };
+	int dirs[2] = { -1, -1 };
+	struct sandbox_request rq = { .role = ROLE_KEEPER, .dirs = dirs };
 
+	if (k->dir.fd != -1)
+		dirs[rq.ndirs++] = k->dir.fd;
+	if (k->ocsp.dir != -1)
+		dirs[rq.ndirs++] = k->ocsp.dir;
 	if (!killpoint_no_sandbox() && sandbox_enter(&rq, e) != 0)
 		return (-1);
 	k->confined = true;
+	ocsp_file_load(&k->ocsp);
 	return (ctl_send_ready(k->ctl, &(struct ctl_ready){ 0 }, e));
 }
 
@@ -170,9 +232,10 @@ obey(struct keeper *k, struct ctl_msg *m, struct err *e)
 	case CTL_PING:
 		if (ctl_get_ping(m, &ping) != 0)
 			return (-1);
+		keyring_expire(&k->keys);
 		return (ctl_send_pong(k->ctl, &(struct ctl_pong){ .number = ping.number }, e));
 	case CTL_STOP:
-		return (event_base_loopbreak(k->base));
+		return (event_base_loopexit(k->base, NULL));
 	default:
 		return (-1);
 	}
@@ -194,28 +257,53 @@ on_control(evutil_socket_t fd, short what, void *arg)
 		fatal("natsd-keeper: %s", e.text);
 }
 
+static void
+on_save(evutil_socket_t fd, short what, void *file)
+{
+	(void)fd;
+	(void)what;
+	ocsp_file_save(file);
+}
+
+static void
+keeper_free(struct keeper *k)
+{
+	while (k->nsigners > 0)
+		signer_stop(k->signers[--k->nsigners]);
+	keyring_free(&k->keys);
+	disconnect(&k->jwt_link);
+	disconnect(&k->ocsp_link);
+	jwt_dir_end_scan(&k->dir);
+	ocsp_table_free(&k->ocsp.table);
+	event_free(k->save_timer);
+	event_base_free(k->base);
+	trust_free(&k->trust);
+	options_free(&k->options);
+	options_free(&k->offered);
+	ctl_free(k->ctl);
+}
+
 int
 keeper_main(void)
 {
-	struct keeper k = { .dir = { .fd = -1, .trust = &k.trust } };
+	struct keeper k = { .dir = { .fd = -1, .trust = &k.trust }, .ocsp.dir = -1,
+		.keys = KEYRING_INIT };
 	struct event *control;
 
 	log_to_supervisor(CTL_LOG_FD);
 	pthread_setname_np(pthread_self(), role_program(ROLE_KEEPER));
 	signal(SIGPIPE, SIG_IGN);
-	if (nkey_preload(NULL) != 0 || (k.base = event_base_new()) == NULL ||
+	if (OPENSSL_init_crypto(OPENSSL_INIT_NO_LOAD_CONFIG | OPENSSL_INIT_NO_ATEXIT, NULL) != 1 ||
+	    nkey_preload(NULL) != 0 || (k.base = event_base_new()) == NULL ||
+	    (k.save_timer = event_new(k.base, -1, EV_PERSIST, on_save, &k.ocsp)) == NULL ||
 	    (k.ctl = ctl_new(CTL_FD, ROLE_KEEPER, ROLE_SUPERVISOR, 0)) == NULL ||
 	    (control = event_new(k.base, CTL_FD, EV_READ | EV_PERSIST, on_control, &k)) == NULL ||
 	    event_add(control, NULL) != 0)
 		fatal("natsd-keeper: out of memory");
 	event_base_dispatch(k.base);
-	disconnect(&k);
+	ocsp_file_save(&k.ocsp);
 	event_free(control);
-	event_base_free(k.base);
-	trust_free(&k.trust);
-	options_free(&k.options);
-	options_free(&k.offered);
-	ctl_free(k.ctl);
+	keeper_free(&k);
 	leaks_search(NULL);
 	return (0);
 }

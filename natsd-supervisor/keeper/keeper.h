@@ -1,8 +1,9 @@
 /*
- * keeper - the process that reads and writes account JWTs for natsd-front, which opens no file.
+ * keeper - the process that holds what natsd-front must not: the TLS private keys, and the files
+ * of account JWTs and OCSP responses.
  *
- * It is the supervisor's executable, started as "natsd-keeper" and confined to the resolver's
- * directory.  It has no state beyond those files and may be killed at any time.
+ * It is the supervisor's executable, started as "natsd-keeper" and confined to the directories of
+ * those files.  It may be killed at any time.
  */
 #ifndef SUPERVISOR_KEEPER_KEEPER_H
 #define SUPERVISOR_KEEPER_KEEPER_H

@@ -2,10 +2,13 @@
 
 The WebSocket load is `nats bench`, from $NATSD_CLIENTS_DIR, clients/ of the build tree, or $PATH.
 """
+import concurrent.futures
 import json
 import os
 import pathlib
 import shutil
+import socket
+import ssl
 import statistics
 import subprocess
 import time
@@ -19,6 +22,13 @@ LOAD_TIMEOUT_S = 120
 # nats-server sends a backlog as one frame, and the client refuses one above eight times max_payload.
 # All messages together stay below that.
 MESSAGES = 400000
+HANDSHAKES = 1000
+IMPORT = """accounts {
+	S { users: [{user: service}], exports: [{service: "load.*"}] }
+	C { users: [{user: client}], imports: [{service: {account: S, subject: "load.*"}}] }
+}
+no_auth_user: client
+"""
 WEBSOCKET = 'max_payload: 8MB\nhttp: "127.0.0.1:-1"\nwebsocket { listen: "127.0.0.1:-1", no_tls: true }\n'
 
 
@@ -69,4 +79,34 @@ def websocket(bench):
 	                None if peer is None else natsd <= CPU_NEED * peer)
 
 
-ROWS = {"login": jwt_rows.login, "tenants": jwt_rows.tenants, "websocket": websocket}
+def service_import(bench):
+	bench.cpu_row("request through a service import", ("request", "-P", "10", "-F", "10", "-u", "service"), IMPORT)
+
+
+def handshakes_once(kind):
+	"""Full handshakes per second, and the server's CPU time for each in microseconds."""
+	def shake(_):
+		with socket.create_connection(("127.0.0.1", server.port), START_S) as plain:
+			plain.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+			plain.recv(4096)
+			with context.wrap_socket(plain) as secure:
+				secure.sendall(b"PING\r\n")
+				if secure.recv(6) != b"PONG\r\n":
+					raise BenchError(f"{kind.name} refused a handshake")
+	context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+	context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+	with Server(kind, tls=True) as server, concurrent.futures.ThreadPoolExecutor(8) as pool:
+		before, start = server.cpu_ns(), time.monotonic()
+		list(pool.map(shake, range(HANDSHAKES)))
+		return HANDSHAKES / (time.monotonic() - start), (server.cpu_ns() - before) / HANDSHAKES / 1000
+
+
+def handshakes(bench):
+	found = bench.in_turns(bench.samples, handshakes_once)
+	for i, name in enumerate(("TLS handshakes per second", "TLS handshake, CPU us")):
+		medians = {kind: statistics.median(v[i] for v in values) for kind, values in found.items()}
+		bench.table.row(name, "%.0f", medians["natsd"], medians.get("peer"), "-", None)
+
+
+ROWS = {"import": service_import, "handshakes": handshakes,
+        "login": jwt_rows.login, "tenants": jwt_rows.tenants, "websocket": websocket}

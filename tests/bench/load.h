@@ -17,6 +17,7 @@
 
 struct load_plan {
 	const char *host;
+	const char *responder; /* the user of responders, in another account; NULL: none */
 	uint16_t port;
 	unsigned payload;     /* bytes */
 	unsigned publishers;  /* or pairs of requester and responder */

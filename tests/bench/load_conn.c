@@ -9,6 +9,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -21,7 +22,7 @@
 #define WORDS_MAX 6 /* HMSG subject sid reply header-size size */
 #define CONNECT_LINES                                                                              \
 	"CONNECT {\"verbose\":false,\"pedantic\":false,\"lang\":\"load\",\"version\":\"1\","       \
-	"\"protocol\":1,\"headers\":true,\"no_responders\":true}\r\nPING\r\n"
+	"\"protocol\":1,\"headers\":true,\"no_responders\":true,\"user\":\"%.32s\"}\r\nPING\r\n"
 
 int
 load_net_open(struct load_net *net, const char *host, uint16_t port, bool tls, struct err *e)
@@ -112,13 +113,15 @@ static int
 shake_hands(struct load_conn *c, struct err *e)
 {
 	struct epoll_event ev = { .events = EPOLLIN, .data.ptr = c };
-	size_t n = sizeof(CONNECT_LINES) - 1;
+	const char *user = c->user == NULL ? "" : c->user;
+	char lines[sizeof(CONNECT_LINES) + 32];
+	size_t n = (size_t)snprintf(lines, sizeof(lines), CONNECT_LINES, user);
 
 	if (await_line(c, "INFO", e) != 0)
 		return (-1);
 	if (c->net->tls && (c->tls = load_tls_new(c->fd, e)) == NULL)
 		return (-1);
-	if (conn_send(c, CONNECT_LINES, n) != (ssize_t)n)
+	if (conn_send(c, lines, n) != (ssize_t)n)
 		return (err_sys(e, "CONNECT"));
 	if (await_line(c, "PONG", e) != 0)
 		return (-1);

@@ -49,6 +49,7 @@ struct load_conn {
 	int fd;
 	struct load_tls *tls; /* NULL: plain */
 	struct load_net *net;
+	const char *user; /* set before load_conn_open(); NULL: none */
 	void *owner;	 /* of whoever gave `deliver` */
 	unsigned number; /* likewise */
 

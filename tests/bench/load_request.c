@@ -99,6 +99,22 @@ take_request(struct load_conn *c, const uint8_t *msg, struct err *e)
 	return (0);
 }
 
+/* Across accounts, the server adds a header and chooses the reply subject. */
+static int
+take_imported(struct load_conn *c, const struct load_msg *m, struct err *e)
+{
+	char line[LOAD_HEAD_MAX];
+	size_t n = (size_t)snprintf(line, sizeof(line), "PUB " STR_FMT " %zu\r\n",
+	    STR_ARG(m->reply), m->payload.n);
+	uint8_t *to = n < sizeof(line) ? load_conn_room(c, n + m->payload.n + 2) : NULL;
+
+	if (to == NULL)
+		return (err_set(e, "responder %u: no room", c->number));
+	memcpy(to, line, n);
+	memcpy(to + n, m->payload.p, m->payload.n + 2); /* with its CR LF */
+	return (0);
+}
+
 static int
 take_answer(struct load_conn *c, const uint8_t *msg, struct err *e)
 {
@@ -185,6 +201,7 @@ responder_open(struct run *run, struct pair *p, unsigned number, struct err *e)
 	int n, head;
 
 	snprintf(subject, sizeof(subject), SUBJECT_FORMAT, number);
+	p->responder.user = run->plan->responder;
 	if (load_conn_open(&p->responder, &run->net, p->reply_len * (run->plan->in_flight + 1),
 		e) != 0)
 		return (err_wrap(e, "responder %u", number));
@@ -194,6 +211,10 @@ responder_open(struct run *run, struct pair *p, unsigned number, struct err *e)
 	snprintf(line, sizeof(line), "SUB %s 1\r\n", subject);
 	if (load_conn_text(&p->responder, line, e) != 0 || load_conn_sync(&p->responder, e) != 0)
 		return (-1);
+	if (run->plan->responder != NULL) {
+		p->responder.parsed = take_imported;
+		return (0);
+	}
 	n = head = snprintf(line, sizeof(line), "MSG %s 1 " INBOX_FORMAT, subject, number);
 	n += snprintf(line + n, sizeof(line) - (size_t)n, "%08u %u\r\n", 0u, payload);
 	line[head] = '\0';

@@ -54,15 +54,14 @@ some_tls(const struct access *a)
 	struct tls_options *t = tls_options_new(NULL);
 
 	if (t == NULL || tls_string(&t->cert_pem, "certificate", NULL) != 0 ||
-	    tls_string(&t->key_pem, "key", NULL) != 0 || tls_string(&t->ca_pem, "authority", NULL) != 0)
+	    tls_string(&t->ca_pem, "authority", NULL) != 0)
 		errx(1, "no memory");
 	if ((t->more = calloc(2, sizeof(*t->more))) == NULL || (t->pins = calloc(3, TLS_PIN_BYTES)) == NULL)
 		errx(1, "no memory");
 	t->nmore = a->nusers % 3;
 	t->npins = a->naccounts % 4;
 	for (size_t i = 0; i < t->nmore; i++)
-		if (tls_string(&t->more[i].cert_pem, "another", NULL) != 0 ||
-		    tls_string(&t->more[i].key_pem, "its key", NULL) != 0)
+		if (tls_string(&t->more[i].cert_pem, "another", NULL) != 0)
 			errx(1, "no memory");
 	return (t);
 }

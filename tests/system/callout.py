@@ -5,6 +5,7 @@ import base64
 import ctypes
 import ctypes.util
 import json
+import socket
 
 import nkeys
 from claims import (
@@ -22,6 +23,7 @@ from claims import (
 	ends,
 	login,
 	may_publish,
+	page,
 	payload_of,
 	push,
 	refuses,
@@ -200,6 +202,45 @@ def operator_mode(server):
 	true(not may_publish(c, "me"), "the template holds")
 	push(server, account(B, revocations={"*": ISSUED}))
 	ends(c, "User Authentication Revoked")
+
+
+SINGLE = f"authorization {{ user: auth, password: secret, auth_callout {{ issuer: {A.public}, auth_users: [auth] }} }}"
+
+
+@test(config=SINGLE, natsd_only=True)
+def single_user_cannot_forge_requests(server):
+	service = Service(server)
+	true(not may_publish(service.c, SUBJECT), "it is denied")
+	reload(server, SINGLE + "\nping_max: 9")
+	true(not may_publish(service.c, SUBJECT), "also after a reload")
+	service.admit({"aud": "$G"})
+
+
+@test(config=configured() + "system_account: AUTH")
+def one_server_event_for_a_refusal(server):
+	service, watcher = Service(server), login(server, **password("auth"))
+	watcher.sub("$SYS.SERVER.*.CLIENT.AUTH.ERR")
+	watcher.flush()
+	for _ in range(3):
+		c = service.decide(None, error="no")
+		ends(c)
+		equal(json.loads(watcher.msg().payload)["client"]["id"], c.info["client_id"])
+
+
+@test(config=configured())
+def long_connect_line(server):
+	c = login(server, name="n" * 5000, **password("auth"))
+	c.sub("s" * 5000)
+	c.expect_err("maximum control line exceeded")
+
+
+@test(config=SINGLE + '\nserver_name: s\njetstream { store_dir: js }\nmqtt { listen: "127.0.0.1:-1" }', http=True)
+def mqtt_client_is_described(server):
+	service = Service(server)
+	with socket.create_connection(("127.0.0.1", page(server, "varz")["mqtt"]["port"])) as device:
+		device.sendall(b"\x10\x10\0\4MQTT\4\2\0\0\0\4lamp")
+		client = payload_of(service.c.msg().payload.decode())["nats"]["client_info"]
+	equal((client["type"], client["mqtt_id"]), ("mqtt", "lamp"))
 
 
 if __name__ == "__main__":

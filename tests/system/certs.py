@@ -65,9 +65,11 @@ class Cert:
 
 
 def _key(kind, path):
-	"""kind: rsa, ec, or the name of another curve."""
+	"""kind: rsa, ed25519, ec, or the name of another curve."""
 	if kind == "rsa":
 		_openssl("genrsa", "-out", path, "2048")
+	elif kind == "ed25519":
+		_openssl("genpkey", "-algorithm", kind, "-out", path)
 	else:
 		_openssl("ecparam", "-name", "prime256v1" if kind == "ec" else kind, "-genkey", "-noout", "-out", path)
 	os.chmod(path, 0o644)

@@ -380,7 +380,7 @@ def reserved_subjects_28(server):
 	for subject in ("_GR_.x", "$GR.x", "$NRG.x"):
 		c.pub(subject, "x")
 		c.expect_err('Permissions Violation for Publish to "%s"' % subject)
-	for reply in ("_R_.x", "$JS.ACK.x", "_GR_.x", "$GR.x"):
+	for reply in ("_R_.x", "$JS.ACK.x", "$JS.API.INFO", "_GR_.x", "$GR.x"):
 		c.pub("a", "x", reply)
 		c.expect_err('Permissions Violation for Publish with Reply of "%s"' % reply)
 	c.pub("_GR_.", "x")

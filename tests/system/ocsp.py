@@ -4,8 +4,11 @@
 import base64
 import http.server
 import json
+import os
+import pathlib
 import signal
 import socket
+import ssl
 import subprocess
 import tempfile
 import threading
@@ -151,7 +154,9 @@ def options_are_checked():
 	for text, error in (('ocsp { allowed_clockskew: "6m" }', "6m0s is not between 0 and 5m0s"),
 	                    ("ocsp { allowed_clockskew: -1 }", "is not between"),
 	                    ('ocsp { urls: ["http://127.0.0.1"] }', "unsupported field"),
-	                    ("ocsp_cache { local_store: x }", "needs an OCSP cache on disk"),
+	                    ("ocsp_cache { local_store: 1 }", "unknown field"),
+	                    ("ocsp_cache { save_interval: x }", "conversion error"),
+	                    ("OCSP { MODE: never }", "unsupported field"),
 	                    (tls(PLAIN, "ocsp_peer: true"), "requires TLS verify")):
 		true(error in rejection(text), error)
 
@@ -236,6 +241,63 @@ def sessions_are_not_resumed(server):
 	with socket.create_connection(("127.0.0.1", server.port)) as raw:
 		raw.recv(4096)
 		true(not ctx.wrap_socket(raw, session=first.socket.session).session_reused, "it shows its chain again")
+
+
+@test(config=peers())
+def refusal_is_an_alert(server):
+	cert = Checked("revoked")
+	for version in (ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3):
+		try:
+			outcome = TlsClient(server, ctx=context(cert, version)).socket.recv(1)
+		except ssl.SSLError as e:
+			outcome = e.reason
+		equal(outcome, "SSLV3_ALERT_BAD_CERTIFICATE")
+
+
+def saved(folder):
+	file = pathlib.Path(folder, "cache.json")
+	return json.loads(file.read_text()) if file.exists() else {}
+
+
+@test(server=False)
+def cache_is_saved_and_verified():
+	good, revoked, impostor = Checked(), Checked("revoked"), Checked("revoked")
+	keys = [base64.b64encode(bytes.fromhex(cert.sha256())).decode() for cert in (good, revoked, impostor)]
+	with tempfile.TemporaryDirectory() as top:
+		text = peers() + f'ocsp_cache {{ local_store: "{top}/c" }}'
+		with Server(text) as server:
+			equal([admitted(server, cert) for cert in (good, revoked)], [True, False])
+		entries = saved(f"{top}/c")
+		equal([entries[key]["resp_status"] for key in keys[:2]], ["good", "revoked"])
+		pathlib.Path(top, "c/cache.json").write_text(json.dumps({**entries, keys[2]: entries[keys[0]]}))
+		with Server(text) as server:
+			equal([(admitted(server, cert), cert.asked) for cert in (good, revoked, impostor)],
+			      [(True, 1), (False, 1), (False, 1)])
+
+
+@test(config=peers(), natsd_only=True)
+def cache_moves_and_outlives_the_front(server):
+	cert = Checked()
+	true(admitted(server, cert), "it is good")
+	reload(server, peers() + "ocsp_cache { local_store: moved, save_interval: 1 }")
+	wait_until(lambda: saved(f"{server.dir}/moved"), "the periodic save", every=0.05)
+	server.tolerant = True
+	os.kill(server.role("front"), signal.SIGKILL)
+	server.wait_log("natsd-front is back")
+	equal((admitted(server, cert), cert.asked), (True, 1))
+
+
+@test(config='server_name: s\njetstream { store_dir: js }\nmqtt { listen: "127.0.0.1:-1"\n' +
+      tls(PLAIN, f"verify: true, ocsp_peer {{ verify: true, ca_timeout: {seconds(9)} }}") + "}", http=True)
+def mqtt_listener_checks_on_its_own(server):
+	address = ("127.0.0.1", page(server, "varz")["mqtt"]["port"])
+	for status, expected in (("good", "TLSv1.2"), ("revoked", "SSLV3_ALERT_BAD_CERTIFICATE")):
+		ctx = context(Checked(status), ssl.TLSVersion.TLSv1_2)
+		try:
+			outcome = ctx.wrap_socket(socket.create_connection(address)).version()
+		except ssl.SSLError as e:
+			outcome = e.reason
+		equal(outcome, expected)
 
 
 if __name__ == "__main__":

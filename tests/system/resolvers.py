@@ -17,9 +17,11 @@ from claims import (
 	JETSTREAM,
 	OPERATOR,
 	OPERATOR_SIGNER,
+	OTHER_USER,
 	SIGNER,
 	STRANGER,
 	SYS,
+	USER,
 	A,
 	B,
 	account,
@@ -217,11 +219,14 @@ class Accounts(http.server.BaseHTTPRequestHandler):
 
 
 @contextlib.contextmanager
-def account_server(cert=None):
+def account_server(cert=None, clients=None):
 	with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Accounts) as httpd:
 		if cert:
 			context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
 			context.load_cert_chain(cert.cert, cert.key)
+			if clients:
+				context.verify_mode = ssl.CERT_REQUIRED
+				context.load_verify_locations(clients.cert)
 			httpd.socket = context.wrap_socket(httpd.socket, server_side=True)
 		threading.Thread(target=httpd.serve_forever, args=(0.01,), daemon=True).start()
 		yield config(resolver=f'"URL(http{"s" if cert else ""}://127.0.0.1:{httpd.server_port}/jwt)"', preload=False)
@@ -249,6 +254,66 @@ def url_resolver_verifies_tls():
 			equal(server.process.wait(seconds(20)), 1)
 		finally:
 			server.cleanup()
+
+
+@test(server=False)
+def url_resolver_shows_a_certificate():
+	ca = certs.Authority()
+	cert = ca.issue("both", san="IP:127.0.0.1")
+	block = f'resolver_tls {{ ca_file: "{ca.cert}", cert_file: "{cert.cert}", key_file: "{cert.key}" }}'
+	with account_server(cert, ca) as text, Server(text + block) as server:
+		login(server, user(A))
+
+
+@test(server=False, natsd_only=True)
+def pushed_revocation_outlives_the_front():
+	with account_server() as by_url:
+		for text in (by_url, config(account(A))):
+			with Server(text) as server:
+				login(server, user(A))
+				for i in range(4):
+					push(server, account(A, name=f"version {i}"))
+				push(server, account(A, revocations={USER.public: ISSUED}))
+				kill(server, "front")
+				refuses(server, user(A))
+				login(server, user(A, key=OTHER_USER), OTHER_USER)
+
+
+@test(config=config(account(A), account(B)), natsd_only=True)
+def reload_supersedes_a_push(server):
+	for key in (A, B):
+		login(server, user(key))
+		push(server, account(key, name="pushed"))
+	reload(server, config(account(A, revocations={"*": ISSUED})))
+	kill(server, "front")
+	refuses(server, user(A))
+	refuses(server, user(B))
+
+
+@test(server=False)
+def system_user_reaches_the_domain():
+	with directory() as (text, _), Server(text.replace("jetstream {", "jetstream { domain: hub,")) as server:
+		system = login(server, user(SYS))
+		for name in ("first", "second"):
+			push(server, account(SYS, name=name))
+			system.flush()  # its earlier inbox also got the reply to the push
+			equal(ask(system, "$JS.hub.API.INFO")["error"]["err_code"], 10039)
+
+
+@test(server=False)
+def administration_stays_in_its_account():
+	with directory("type: full", *(account(key, limits=JETSTREAM) for key in (A, B))) as (text, _), Server(text) as server:
+		owner, other = login(server, user(A)), login(server, user(B))
+		create(owner, "S")
+		ask(owner, "S")
+		ask(owner, "$JS.API.CONSUMER.CREATE.S.C", {"stream_name": "S", "config": {"durable_name": "C"}})
+		for api in ("STREAM.INFO.S", "STREAM.PURGE.S", "STREAM.DELETE.S", "CONSUMER.INFO.S.C", "CONSUMER.DELETE.S.C"):
+			equal(ask(other, "$JS.API." + api)["error"]["err_code"], 10059, api)
+		for api in (f"ACCOUNT.PURGE.{A.public}", f"ACCOUNT.STREAM.MOVE.{A.public}.S"):
+			other.pub("$JS.API." + api, reply="unread")
+		equal(ask(other, "$JS.API.STREAM.CREATE.T", {"name": "S"})["error"]["err_code"], 10056)
+		state = ask(owner, "$JS.API.STREAM.INFO.S")["state"]
+		equal((state["messages"], state["consumer_count"]), (1, 1))
 
 
 if __name__ == "__main__":

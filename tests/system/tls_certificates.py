@@ -7,6 +7,7 @@ import subprocess
 import time
 
 from certs import Authority, make
+from claims import login, refuses
 from natsd import Failure, Server, add, equal, main, seconds, test, true, wait_until
 from wire import QUIET
 from wire_tls import TlsClient, context
@@ -243,6 +244,19 @@ def input_before_close_notify_is_used(server):
 		pub.send("UNSUB 1\r\n" * 3000 + "PUB a 4\r\nlast\r\n")
 		pub.socket = pub.socket.unwrap()
 		equal(sub.msg().payload, b"last")
+
+
+@test(server=False)
+def certificate_user_has_no_login_by_name():
+	"""The MQTT listener maps users of MQTT_WS only if the WebSocket listener asks for certificates."""
+	text = ("server_name: s\njetstream { store_dir: js }\nauthorization { users: [{user: any},"
+	        "{user: ws, connection_types: [STANDARD, MQTT_WS]}] }\n"
+	        f'mqtt {{ listen: "127.0.0.1:-1", {block(ROOT, "verify_and_map: true")} }}\n')
+	with Server(text) as server:
+		refuses(server, user="any")
+		login(server, user="ws")
+	with Server(text + f'websocket {{ listen: "127.0.0.1:-1", {block(ROOT)} }}') as server:
+		refuses(server, user="ws")
 
 
 main()

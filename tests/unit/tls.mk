@@ -5,6 +5,6 @@ tests_unit_natsd_front_test_proxy_header_SOURCES = tests/unit/natsd-front/test_p
 tests_unit_natsd_front_test_proxy_header_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
 tests_unit_natsd_front_test_proxy_header_LDADD = $(FRONT_TEST_LIBS)
 tests_unit_natsd_front_test_tls_SOURCES = tests/unit/natsd-front/test_tls.c tests/unit/natsd-front/tls_client.c tests/unit/natsd-front/tls_client.h \
-	$(FRONT_RIG)
+	natsd-supervisor/keeper/keyring.c natsd-supervisor/keeper/signer.c $(FRONT_RIG)
 tests_unit_natsd_front_test_tls_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
 tests_unit_natsd_front_test_tls_LDADD = $(FRONT_TEST_LIBS)

@@ -299,14 +299,12 @@ tls_sample(void)
 
 	ck_assert_ptr_nonnull(t);
 	ck_assert_int_eq(tls_string(&t->cert_pem, "CERT", NULL), 0);
-	ck_assert_int_eq(tls_string(&t->key_pem, "KEY", NULL), 0);
 	ck_assert_int_eq(tls_string(&t->ca_pem, "CA", NULL), 0);
 	ck_assert_int_eq(tls_string(&t->ciphers, "A:B", NULL), 0);
 	ck_assert_int_eq(tls_string(&t->cert_file, "file", NULL), 0);
 	ck_assert_ptr_nonnull(t->more = calloc(1, sizeof(*t->more)));
 	t->nmore = 1;
 	ck_assert_int_eq(tls_string(&t->more[0].cert_pem, "CERT2", NULL), 0);
-	ck_assert_int_eq(tls_string(&t->more[0].key_pem, "KEY2", NULL), 0);
 	ck_assert_ptr_nonnull(t->pins = calloc(2, sizeof(*t->pins)));
 	t->npins = 2;
 	t->pins[1][31] = 9;
@@ -341,9 +339,9 @@ START_TEST(tls_round)
 		ck_assert_ptr_null(tls_decoded(bytes, i));
 	ck_assert_ptr_nonnull(u = tls_options_copy(t, NULL));
 	ck_assert(tls_options_equal(t, u));
-	u->more[0].key_pem[0] = 'k';
+	u->more[0].cert_pem[0] = 'c';
 	ck_assert(!tls_options_equal(t, u));
-	u->more[0].key_pem[0] = 'K';
+	u->more[0].cert_pem[0] = 'C';
 	u->pins[0][0] = 1;
 	ck_assert(!tls_options_equal(t, u));
 	ck_assert(!tls_options_equal(t, NULL) && !tls_options_equal(NULL, t) &&

@@ -207,7 +207,7 @@ fill_parts(struct options *o, struct err *e)
 	u->permissions = p;
 	o->access->has_users = true;
 	if ((o->tls = tls_options_new(e)) == NULL || tls_string(&o->tls->cert_pem, "C", e) != 0 ||
-	    tls_string(&o->tls->key_pem, "K", e) != 0)
+	    tls_string(&o->tls_keys, "K", e) != 0)
 		return (-1);
 	return (0);
 }

@@ -15,15 +15,49 @@
 #include "common/options/tls_options.h"
 #include "natsd-front/client/client.h"
 #include "natsd-front/conn/conn.h"
+#include "natsd-front/tls/key_channel.h"
 #include "natsd-front/tls/library.h"
 #include "natsd-front/tls/rate.h"
 #include "natsd-front/tls/tls.h"
+#include "natsd-supervisor/keeper/signer.h"
 #include "tests/unit/natsd-front/front_rig.h"
 #include "tests/unit/natsd-front/tls_client.h"
 #include "tests/unit/unit.h"
 
 static struct test_pair ca, client;
 static void (*change_tls)(struct tls_options *);
+
+static struct keyring keys = KEYRING_INIT;
+static struct signer *signer;
+
+static void
+give_to_keeper(const struct test_pair *own)
+{
+	char *pem = test_pair_key_pem(own);
+
+	ck_assert_int_eq(keyring_load(&keys, pem, NULL), 0);
+	free(pem);
+}
+
+/* The channel outlives the thread, as it outlives a keeper. */
+static void
+start_keeper(void)
+{
+	static int channel[2] = { -1, -1 };
+
+	if (channel[0] == -1) {
+		ck_assert_int_eq(socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_NONBLOCK, 0, channel), 0);
+		ck_assert_int_eq(key_channel_add(channel[0]), 0);
+	}
+	ck_assert_ptr_nonnull(signer = signer_start(&keys, dup(channel[1]), NULL));
+}
+
+static void
+stop_keeper(void)
+{
+	signer_stop(signer);
+	keyring_free(&keys);
+}
 
 static void
 with_tls(struct options *o)
@@ -34,7 +68,7 @@ with_tls(struct options *o)
 	o->tls = tls_options_new(&e);
 	ck_assert_ptr_nonnull(o->tls);
 	o->tls->cert_pem = test_pair_cert_pem(&own);
-	o->tls->key_pem = test_pair_key_pem(&own);
+	give_to_keeper(&own);
 	test_pair_free(&own);
 	ck_assert_int_eq(tls_string(&o->tls->ciphers, "ECDHE-ECDSA-AES128-GCM-SHA256", &e), 0);
 	if (change_tls != NULL)
@@ -437,6 +471,7 @@ free_pairs(void)
 
 UNIT_MAIN("tls",
     tcase_add_unchecked_fixture(tc, make_pairs, free_pairs);
+    tcase_add_checked_fixture(tc, start_keeper, stop_keeper);
     tcase_add_loop_test(tc, test_round_trips, 0, 2);
     tcase_add_test(tc, test_worn_key_is_replaced);
     tcase_add_test(tc, test_first);

@@ -1,0 +1,177 @@
+/*
+ * supervise_keeper - when the keeper runs, its directories, and its sockets to the front.
+ *
+ * A reload may start it.  Once started it stays, and is replaced when it needs another directory,
+ * since its sandbox cannot be widened.
+ */
+#include "config.h"
+
+#include <stdio.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include "common/ring/shm.h"
+#include "natsd-supervisor/children/supervise_priv.h"
+#include "natsd-supervisor/keeper/files.h"
+
+static void
+close_fd(int *fd)
+{
+	if (*fd != -1)
+		close(*fd);
+	*fd = -1;
+}
+
+/* A failed send means that the child is dead; its successor gets everything again. */
+static void
+give(struct supervised *to, enum ctl_store kind, int fd)
+{
+	if (fd == -1 || to->child.ctl == NULL)
+		return;
+	(void)ctl_send_store(to->child.ctl, &(struct ctl_store_msg){ kind }, fd, NULL);
+	supervise_flush(to);
+}
+
+static int
+connect_both(struct supervise *s, enum ctl_store kind, int type, int pair[2], struct err *e)
+{
+	if (socketpair(AF_UNIX, type | SOCK_NONBLOCK | SOCK_CLOEXEC, 0, pair) != 0)
+		return (err_sys(e, "socket to natsd-keeper"));
+	give(&s->children[SUPERVISE_FRONT], kind, pair[0]);
+	give(&s->children[SUPERVISE_KEEPER], kind, pair[1]);
+	return (0);
+}
+
+/* One for each processor, like the threads that run handshakes. */
+static int
+make_channels(struct supervise *s, struct err *e)
+{
+	long cpus = sysconf(_SC_NPROCESSORS_ONLN);
+	struct keeper_parts *k = &s->keeper;
+
+	for (; k->nchannels < KEY_CHANNELS_MAX && (k->nchannels < 2 || k->nchannels < cpus);
+	    k->nchannels++)
+		if (connect_both(s, CTL_STORE_KEY_CHANNEL, SOCK_SEQPACKET,
+		    k->channels[k->nchannels], e) != 0)
+			return (-1);
+	return (0);
+}
+
+/* Returns whether the directory has changed.  Like nats-server, natsd runs without it. */
+static bool
+open_ocsp_dir(struct keeper_parts *k, const struct options *o)
+{
+	const char *path = options_cache_peers(o) ? o->ocsp_store : "";
+	struct err e;
+
+	if (strcmp(path, k->ocsp_path) == 0)
+		return (false);
+	snprintf(k->ocsp_path, sizeof(k->ocsp_path), "%s", path);
+	close_fd(&k->ocsp_dir);
+	if (path[0] != '\0' && (k->ocsp_dir = keeper_dir_open(path, "its", k->jwt_dir, &e)) == -1)
+		log_error("Unable to save OCSP peer cache: %s", e.text);
+	return (true);
+}
+
+bool
+keeper_wanted(const struct options *o)
+{
+	return (options_have_jwt_dir(o) || o->tls_keys[0] != '\0' || options_cache_peers(o));
+}
+
+int
+keeper_parts_make(struct supervise *s, struct err *e)
+{
+	const struct options *o = &s->options;
+	struct keeper_parts *k = &s->keeper;
+
+	if (options_have_jwt_dir(o)) {
+		if ((k->jwt_dir = keeper_dir_open(o->resolver_dir, "resolver", -1, e)) == -1)
+			return (-1);
+	} else if (options_operator_mode(o)) {
+		if ((k->updates = shm_make("natsd-jwt-updates", CTL_UPDATES_BYTES, e)) == -1)
+			return (-1);
+	}
+	(void)open_ocsp_dir(k, o);
+	return (o->tls_keys[0] == '\0' ? 0 : make_channels(s, e));
+}
+
+void
+keeper_parts_free(struct keeper_parts *k)
+{
+	close_fd(&k->jwt_dir);
+	close_fd(&k->ocsp_dir);
+	close_fd(&k->updates);
+	for (unsigned i = 0; i < k->nchannels; i++) {
+		close(k->channels[i][0]);
+		close(k->channels[i][1]);
+	}
+}
+
+/* ---- a new process ---- */
+
+static int
+link_both(struct supervise *s, enum ctl_store kind, struct err *e)
+{
+	int pair[2];
+
+	if (s->children[SUPERVISE_FRONT].child.ctl == NULL ||
+	    s->children[SUPERVISE_KEEPER].child.ctl == NULL)
+		return (0);
+	if (connect_both(s, kind, SOCK_STREAM, pair, e) != 0)
+		return (-1);
+	close(pair[0]);
+	close(pair[1]);
+	return (0);
+}
+
+int
+keeper_handover(struct supervise *s, struct supervised *sd, struct err *e)
+{
+	const struct keeper_parts *k = &s->keeper;
+	bool front = sd->child.role == ROLE_FRONT;
+
+	if (front) {
+		give(sd, CTL_STORE_UPDATES, k->updates);
+		for (unsigned i = 0; i < k->nchannels; i++)
+			give(sd, CTL_STORE_KEY_CHANNEL, k->channels[i][0]);
+	} else {
+		give(sd, CTL_STORE_FILE, k->jwt_dir);
+		give(sd, CTL_STORE_OCSP_DIR, k->ocsp_dir);
+	}
+	if (ctl_send_go(sd->child.ctl, &(struct ctl_go){ 0 }, e) != 0)
+		return (-1);
+	/* The keeper starts a thread for each, which must happen inside the sandbox. */
+	for (unsigned i = 0; !front && i < k->nchannels; i++)
+		give(sd, CTL_STORE_KEY_CHANNEL, k->channels[i][1]);
+	if (k->jwt_dir != -1 && link_both(s, CTL_STORE_KEEPER, e) != 0)
+		return (-1);
+	return (k->ocsp_path[0] == '\0' ? 0 : link_both(s, CTL_STORE_OCSP_LINK, e));
+}
+
+/* ---- a reload ---- */
+
+int
+keeper_prepare(struct supervise *s, const struct options *next, struct err *e)
+{
+	struct supervised *keeper = &s->children[SUPERVISE_KEEPER];
+
+	if (next->tls_keys[0] != '\0' && make_channels(s, e) != 0)
+		return (-1);
+	if (!keeper_wanted(next) || keeper->program.fd != -1)
+		return (0);
+	return (child_program(ROLE_KEEPER, &keeper->program, e));
+}
+
+void
+keeper_follow(struct supervise *s)
+{
+	struct supervised *keeper = &s->children[SUPERVISE_KEEPER];
+
+	if (open_ocsp_dir(&s->keeper, &s->options))
+		stop_ask(keeper, true);
+	if (!keeper->wanted && keeper_wanted(&s->options)) {
+		keeper->wanted = true;
+		supervise_start_soon(s, keeper);
+	}
+}
