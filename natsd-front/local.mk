@@ -42,12 +42,38 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/process/control.c \
 	natsd-front/deliver/deliver.c natsd-front/deliver/deliver.h natsd-front/deliver/deliver_here.c \
 	natsd-front/deliver/deliver_ring.c natsd-front/deliver/fan.h \
-	natsd-front/deliver/deliver_route.c \
-	natsd-front/route/announced.c natsd-front/route/announced.h \
-	natsd-front/route/cluster.c natsd-front/route/cluster.h \
-	natsd-front/route/route.c natsd-front/route/route.h \
-	natsd-front/route/dial.c natsd-front/route/greeting.c \
-	natsd-front/route/traffic.c natsd-front/route/urls.c \
+	natsd-front/deliver/deliver_remote.c \
+	natsd-front/conn/server_link.h \
+	natsd-front/account/sub_log.c \
+	natsd-front/account/sub_log.h \
+	natsd-front/base/cluster_name.c \
+	natsd-front/base/cluster_name.h \
+	natsd-front/conn/conn_s2.c \
+	natsd-front/conn/conn_s2.h \
+	natsd-front/link/compression.c \
+	natsd-front/link/compression.h \
+	natsd-front/link/dial.c \
+	natsd-front/link/dial.h \
+	natsd-front/link/info.c \
+	natsd-front/link/info.h \
+	natsd-front/link/interest_set.c \
+	natsd-front/link/interest_set.h \
+	natsd-front/link/link.c \
+	natsd-front/link/link.h \
+	natsd-front/link/links.c \
+	natsd-front/link/links.h \
+	natsd-front/link/login.c \
+	natsd-front/link/traffic.c \
+	natsd-front/route/announce.c \
+	natsd-front/route/cluster.c \
+	natsd-front/route/cluster.h \
+	natsd-front/route/greeting.c \
+	natsd-front/route/member.c \
+	natsd-front/route/permissions.c \
+	natsd-front/route/route.c \
+	natsd-front/route/route.h \
+	natsd-front/route/target.c \
+	natsd-front/route/urls.c \
 	natsd-front/event/event.c natsd-front/event/event.h \
 	natsd-front/process/front.c natsd-front/process/front.h \
 	natsd-front/loop/base_fd.h natsd-front/base/heap.h \

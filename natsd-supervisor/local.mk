@@ -4,6 +4,7 @@ SUPERVISOR_OPTIONS = \
 	natsd-supervisor/config/access_tree.h natsd-supervisor/config/access_tree.c \
 	natsd-supervisor/config/access_tree_users.c natsd-supervisor/config/access_tree_permissions.c \
 	natsd-supervisor/config/cluster_rules.h natsd-supervisor/config/cluster_rules.c \
+	natsd-supervisor/config/compression_tree.c \
 	natsd-supervisor/config/sharing.h natsd-supervisor/config/sharing_tree.c \
 	natsd-supervisor/config/sharing_resolve.c \
 	natsd-supervisor/config/access_tree_accounts.c natsd-supervisor/config/access_tree_mappings.c \

@@ -225,7 +225,8 @@ start_cluster(struct server *s)
 		fatal("Error listening on router port: %lld - %s", (long long)o->cluster_port, e.text);
 	o->cluster_port = l->port;
 	l->scheme = "nats";
-	log_info("Cluster name is %s", o->cluster_name);
+	if (o->cluster_name[0] != '\0')
+		log_info("Cluster name is %s", o->cluster_name);
 	log_info("Listening for route connections on %s", l->address);
 }
 

@@ -80,21 +80,25 @@
 	O(js_max_buffered_size,   SIZE,   "jetstream.max_buffered_size",            0,                 INT64_MIN,        INT64_MAX,  JS,                NO,   "StreamMaxBufferedSize", "their bytes") \
 	O(store_dir,              STR,    "store_dir|storedir|jetstream.store_dir|jetstream.storedir|jetstream.store", "",                0,                4000,       FRONT | JS,        RULE, "StoreDir", "directory of JetStream") \
 	O(js_sync_interval,       DUR,    "jetstream.sync_interval|jetstream.sync", 0,                 0,                INT64_MAX,  FRONT | JS,        NO,   "SyncInterval", "time between disk syncs; 0: before every acknowledgement") \
-	O(cluster_name,           STR,    "cluster.name",                           "",                0,                255,        FRONT,             RULE, "Cluster", "name of the cluster") \
+	O(cluster_name,           STR,    "cluster.name",                           "",                0,                255,        FRONT,             RULE, "Routes", "name of the cluster") \
 	O(cluster_host,           STR,    "cluster.host|cluster.net",               "0.0.0.0",         0,                255,        FRONT,             RULE, "Cluster", "listen address for routes") \
 	O(cluster_port,           INT,    "cluster.port",                           0,                 -1,               65535,      FRONT,             RULE, "Cluster", "port for routes") \
-	O(cluster_advertise,      STR,    "cluster.advertise|cluster.cluster_advertise", "",                0,                255,        FRONT,             RULE, "Cluster", "host[:port] told to other servers") \
-	O(cluster_no_advertise,   BOOL,   "cluster.no_advertise",                   0,                 0,                1,          FRONT,             RULE, "Cluster", "tell clients of no other server") \
-	O(cluster_user,           STR,    "cluster.authorization.user|cluster.authorization.username", "",                0,                255,        FRONT,             RULE, "Cluster", "user of routes") \
-	O(cluster_password,       STR,    "cluster.authorization.pass|cluster.authorization.password", "",                0,                255,        FRONT,             RULE, "Cluster", "its password") \
+	O(cluster_advertise,      STR,    "cluster.advertise|cluster.cluster_advertise", "",                0,                255,        FRONT,             RULE, "Routes", "host[:port] told to other servers") \
+	O(cluster_no_advertise,   BOOL,   "cluster.no_advertise",                   0,                 0,                1,          FRONT,             RULE, "Routes", "tell clients of no other server") \
+	O(cluster_user,           STR,    "cluster.authorization.user|cluster.authorization.username", "",                0,                255,        FRONT,             RULE, "Routes", "user of routes") \
+	O(cluster_password,       STR,    "cluster.authorization.pass|cluster.authorization.password", "",                0,                255,        FRONT,             RULE, "Routes", "its password") \
 	O(cluster_auth_timeout,   DUR,    "cluster.authorization.timeout",          2 * OPTION_NS_S,   INT64_MIN,        INT64_MAX,  FRONT,             LIVE, "Routes", "time for a route to log in") \
 	O(cluster_routes,         TAGS,   "cluster.routes",                         "",                0,                65535,      FRONT,             RULE, "Routes", "URLs that are dialled") \
 	O(cluster_connect_retries, INT,    "cluster.connect_retries",                0,                 INT64_MIN,        INT64_MAX,  FRONT,             LIVE, "Routes", "further attempts to reach a discovered server") \
 	O(cluster_connect_backoff, BOOL,   "cluster.connect_backoff",                0,                 0,                1,          FRONT,             LIVE, "Routes", "double the pause between attempts") \
-	O(cluster_pool_size,      INT,    "cluster.pool_size",                      -1,                INT64_MIN,        INT64_MAX,  FRONT,             RULE, "Cluster", "connections to each server; only -1") \
-	O(cluster_compression,    STR,    "cluster.compression",                    "off",             0,                255,        FRONT,             RULE, "Cluster", "of routes; only off") \
+	O(cluster_pool_size,      INT,    "cluster.pool_size",                      3,                 INT64_MIN,        1024,       FRONT,             RULE, "Routes", "connections to each server; -1: no pool") \
+	O(cluster_compression,    STR,    "cluster.compression",                    "accept",          0,                255,        FRONT,             RULE, "Routes", "of routes") \
 	O(cluster_ping_interval,  DUR,    "cluster.ping_interval",                  0,                 INT64_MIN,        INT64_MAX,  FRONT,             LIVE, "Routes", "time between pings on routes") \
 	O(cluster_ping_max,       INT,    "cluster.ping_max",                       0,                 INT64_MIN,        INT64_MAX,  FRONT,             LIVE, "Routes", "unanswered pings on a route") \
+	O(cluster_accounts,       TAGS,   "cluster.accounts",                       "",                0,                65535,      FRONT,      RULE, "Routes", "accounts with routes of their own") \
+	O(cluster_permissions,    STR,    "cluster.permissions|cluster.authorization.permissions", "",                0,                49152,      FRONT,      RULE, "Routes", "import and export, a line of JSON each") \
+	O(cluster_write_deadline, DUR,    "cluster.write_deadline",                 0,                 INT64_MIN,        INT64_MAX,  FRONT,      LIVE, "Routes", "time for one write to a route") \
+	O(cluster_write_timeout,  POLICY, "cluster.write_timeout",                  0,                 0,                2,          FRONT,      LIVE, "Routes", "what a missed deadline does to a route") \
 	O(connect_error_reports,  INT,    "connect_error_reports",                  3600,              INT64_MIN,        INT64_MAX,  FRONT,             LIVE, "ConnectErrorReports", "failed attempts to connect for each log line") \
 	O(reconnect_error_reports, INT,    "reconnect_error_reports",                1,                 INT64_MIN,        INT64_MAX,  FRONT,             LIVE, "ReconnectErrorReports", "the same after a route was lost") \
 	O(ws_host,                STR,    "websocket.host|websocket.net",           "0.0.0.0",         0,                255,        FRONT,             RULE, "Websocket", "WebSocket listen address") \

@@ -13,7 +13,8 @@
 #define FLAG_INSECURE 4u
 #define FLAG_FIRST 8u
 #define FLAG_OPTIONAL 16u
-#define FLAG_ALL 31u
+#define FLAG_KNOWN_URLS 32u
+#define FLAG_ALL 63u
 
 /* ---- strings ---- */
 
@@ -125,6 +126,7 @@ copy_numbers(struct tls_options *to, const struct tls_options *from)
 	to->verify_optional = from->verify_optional;
 	to->map = from->map;
 	to->ocsp_peer = from->ocsp_peer;
+	to->known_urls = from->known_urls;
 	to->insecure = from->insecure;
 	to->timeout_ns = from->timeout_ns;
 	to->first_delay_ns = from->first_delay_ns;
@@ -198,7 +200,7 @@ tls_options_equal(const struct tls_options *a, const struct tls_options *b)
 		if (!same(string_of(a, i), string_of(b, i)))
 			return (false);
 	return (a->verify == b->verify && a->verify_optional == b->verify_optional &&
-	    a->map == b->map && a->insecure == b->insecure &&
+	    a->map == b->map && a->insecure == b->insecure && a->known_urls == b->known_urls &&
 	    a->timeout_ns == b->timeout_ns && a->first_delay_ns == b->first_delay_ns &&
 	    a->first == b->first && a->min_version == b->min_version &&
 	    a->rate_limit == b->rate_limit && a->not_after_s == b->not_after_s);
@@ -239,7 +241,7 @@ tls_options_encode(const struct tls_options *t, struct wr *out)
 	wr_u64(out, (uint64_t)t->ocsp_peer.skew_ns);
 	wr_u64(out, (uint64_t)t->ocsp_peer.ttl_ns);
 	wr_u8(out, (uint8_t)((t->verify ? FLAG_VERIFY : 0) | (t->map ? FLAG_MAP : 0) |
-	    (t->verify_optional ? FLAG_OPTIONAL : 0) |
+	    (t->verify_optional ? FLAG_OPTIONAL : 0) | (t->known_urls ? FLAG_KNOWN_URLS : 0) |
 	    (t->insecure ? FLAG_INSECURE : 0) | (t->first ? FLAG_FIRST : 0)));
 	wr_u64(out, (uint64_t)t->timeout_ns);
 	wr_u64(out, (uint64_t)t->first_delay_ns);
@@ -336,6 +338,7 @@ decode_numbers(struct rd *in, struct tls_options *t, struct err *e)
 	t->verify = (flags & FLAG_VERIFY) != 0;
 	t->verify_optional = (flags & FLAG_OPTIONAL) != 0;
 	t->map = (flags & FLAG_MAP) != 0;
+	t->known_urls = (flags & FLAG_KNOWN_URLS) != 0;
 	t->insecure = (flags & FLAG_INSECURE) != 0;
 	t->first = (flags & FLAG_FIRST) != 0;
 	t->timeout_ns = (int64_t)rd_u64(in);

@@ -40,6 +40,7 @@ struct tls_options {
 	bool verify;	/* client certificates are required and checked */
 	bool verify_optional; /* they are asked for, and checked if there is one */
 	bool map;	/* verify_and_map: the certificate names the user */
+	bool known_urls; /* the certificate must name a configured server */
 	bool insecure;
 	struct tls_ocsp_peer ocsp_peer;
 	int64_t timeout_ns; /* of a handshake */

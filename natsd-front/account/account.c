@@ -65,6 +65,7 @@ accounts_init(struct accounts *all, struct qsbr *qsbr)
 {
 	all->qsbr = qsbr;
 	pthread_mutex_init(&all->lock, NULL);
+	pthread_mutex_init(&all->adding, NULL);
 	all->by_id = calloc(ACCOUNTS_MAX, sizeof(*all->by_id)); /* touched as far as used */
 	all->by_name = calloc(NAME_BUCKETS, sizeof(struct account *));
 	if (all->by_id == NULL || all->by_name == NULL)
@@ -125,8 +126,8 @@ number_for(struct accounts *all, struct str name, struct err *e)
 	return (all->highest + 1);
 }
 
-struct account *
-accounts_named(struct accounts *all, struct str name, struct err *e)
+static struct account *
+find_or_make(struct accounts *all, struct str name, struct err *e)
 {
 	struct account *a = find(all, name);
 	uint32_t id;
@@ -137,6 +138,17 @@ accounts_named(struct accounts *all, struct str name, struct err *e)
 		return (NULL);
 	if ((a = account_new(all, id, name)) == NULL)
 		err_set(e, "no memory for account " STR_FMT, STR_ARG(name));
+	return (a);
+}
+
+struct account *
+accounts_named(struct accounts *all, struct str name, struct err *e)
+{
+	struct account *a;
+
+	pthread_mutex_lock(&all->adding);
+	a = find_or_make(all, name, e);
+	pthread_mutex_unlock(&all->adding);
 	return (a);
 }
 

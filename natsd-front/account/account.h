@@ -1,7 +1,7 @@
 /*
  * account - the accounts at run time, by number and by name.
  *
- * The main thread adds accounts; every thread may look them up by number.  What the configuration
+ * Every thread may add accounts and look them up.  What the configuration
  * says about an account changes with a reload and is in settings.h.
  */
 #ifndef FRONT_ACCOUNT_H
@@ -26,7 +26,7 @@ struct export_latency {
 
 /*
  * An account: a number that is never used again, a name, and who subscribes in it.  Made once per
- * name, by the main thread, and as old as the front: one that left the configuration stays as an
+ * name, and as old as the front: one that left the configuration stays as an
  * empty shell.
  */
 struct account {
@@ -48,6 +48,7 @@ struct accounts {
 	struct account *_Atomic *by_id;	 /* [ACCOUNTS_MAX] */
 	struct account **by_name;	 /* hash buckets */
 	pthread_mutex_t lock; /* of by_name and account.claimed; the main thread reads without it */
+	pthread_mutex_t adding; /* held by the one thread that may change by_name */
 	_Atomic uint32_t highest;	 /* of the numbers in use */
 	struct account_table *table;	 /* the source of numbers; NULL in tests */
 	struct qsbr *qsbr;
@@ -64,7 +65,7 @@ void accounts_each(const struct accounts *, void (*fn)(struct account *, void *)
 /* accounts_find - by name; NULL: there is none.  Any thread. */
 struct account *accounts_find(struct accounts *, struct str name);
 
-/* accounts_named - finds or makes the account.  NULL: the reason.  Main thread only. */
+/* accounts_named - finds or makes the account.  NULL: the reason.  Any thread. */
 struct account *accounts_named(struct accounts *, struct str name, struct err *);
 
 /* accounts_name_system - renames $SYS, before any other account or thread exists.  0; -1. */

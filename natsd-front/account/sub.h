@@ -25,8 +25,20 @@ enum sub_kind {
 	SUB_ROLE, /* of natsd-js or natsd-raft */
 	SUB_OWN,  /* a service of the server itself (request.h) */
 	SUB_IMPORT, /* leads into another account (import.h) */
-	SUB_ROUTE,  /* of another server; its handle is that of the route's outlet (route.h) */
+	SUB_REMOTE, /* of another server; conn and handle are those of its link's outlet */
 	SUB_KINDS
+};
+
+/* Where a subscription came from, which decides who is told of it and which messages it gets. */
+enum interest_source {
+	INTEREST_LOCAL,	      /* a client, natsd-js, natsd-raft or the server itself */
+	INTEREST_LEAF,	      /* a leaf node whose hub we are */
+	INTEREST_HUB,	      /* a hub whose leaf node we are */
+	INTEREST_SERVICE,     /* an imported service, which every server of a cluster has itself */
+	INTEREST_ROUTE,	      /* another server of the cluster */
+	INTEREST_ROUTED_LEAF, /* a leaf node of such a server */
+	INTEREST_GATEWAY,
+	INTEREST_SOURCES
 };
 
 struct sub {
@@ -39,6 +51,8 @@ struct sub {
 		uint64_t role_sid; /* SUB_ROLE: the role's own id of it; else: which service or import */
 		uint64_t number;   /* SUB_CONN: among all that its connection ever made */
 		void *owner;	   /* SUB_CONN of MQTT: what it belongs to */
+		size_t origin_n;   /* INTEREST_ROUTED_LEAF: its sid begins with the leaf's cluster */
+		const _Atomic int64_t *rank; /* INTEREST_GATEWAY: that of its link */
 	};
 	uint64_t delivered;   /* owner only */
 	_Atomic uint64_t max; /* written by the owner; 0: none */
@@ -49,13 +63,14 @@ struct sub {
 	 */
 	union {
 		_Atomic uint64_t claimed;
-		_Atomic uint64_t weight; /* SUB_ROUTE: members of the queue group there */
+		_Atomic uint64_t weight; /* SUB_REMOTE: members of the queue group there */
 	};
 	uint32_t sid_hash;
 	uint16_t worker;
 	bool may_refuse; /* permissions of its connection are asked for each delivery */
 	bool announced;	 /* to other servers; owner only */
 	uint8_t kind;
+	uint8_t source; /* enum interest_source */
 	uint8_t role; /* SUB_ROLE: index of the role (peer.h) */
 	uint32_t sid_n, subject_n, queue_n;
 	char text[]; /* sid, subject, queue */
@@ -116,6 +131,19 @@ static inline struct str
 sub_queue(const struct sub *s)
 {
 	return ((struct str){ s->text + s->sid_n + s->subject_n, s->queue_n });
+}
+
+static inline struct str
+sub_origin(const struct sub *s)
+{
+	return ((struct str){ s->text, s->origin_n });
+}
+
+/* sub_is_of_leaf - of either end of a leaf connection of this server. */
+static inline bool
+sub_is_of_leaf(const struct sub *s)
+{
+	return (s->source == INTEREST_LEAF || s->source == INTEREST_HUB);
 }
 
 /*

@@ -29,9 +29,21 @@ struct msg_trace;
 enum msg_source {
 	MSG_FROM_CLIENT = 0,
 	MSG_FROM_ROUTE = 1,
+	MSG_FROM_GATEWAY = 2,
 	MSG_FROM_SYSTEM = 3, /* events, replies on the system account, natsd-raft */
+	MSG_FROM_LEAF = 4,
 	MSG_FROM_JETSTREAM = 5,
 	MSG_FROM_ACCOUNT = 6, /* the server, on behalf of an ordinary account */
+};
+
+/* Of a message from another server.  Only the worker that read it has this. */
+struct msg_origin {
+	const struct server_link *link;
+	struct str cluster; /* of the leaf node it came from, "_" if unnamed; empty: from no leaf */
+	struct str queues;  /* the groups to be served, with blanks between */
+	bool all_queues;    /* or else all of them */
+	bool imported;	    /* it has passed a service import */
+	bool relayed;	    /* it may go on to any route and gateway */
 };
 
 struct msg {
@@ -45,12 +57,20 @@ struct msg {
 	bool joined;	  /* line, body and CR LF are one run */
 	struct blob *blob;
 	struct msg_trace *trace; /* NULL: it is not traced */
+	const struct msg_origin *origin; /* NULL: published on this server */
 };
 
 static inline struct str
 msg_to(const struct msg *m)
 {
 	return (m->to.n > 0 ? m->to : m->subject);
+}
+
+/* msg_is_routed - the server that it was published on has already applied service imports. */
+static inline bool
+msg_is_routed(const struct msg *m)
+{
+	return (m->source == MSG_FROM_ROUTE || m->source == MSG_FROM_GATEWAY);
 }
 
 /* msg_compose - sets reply, line and body to copies in a new m->blob, which the caller drops.

@@ -26,6 +26,7 @@
 	R(MAX_SUBSCRIPTIONS, "Maximum Subscriptions Exceeded", 1)			\
 	R(WRONG_PORT, "Incorrect Port", 1)						\
 	R(WRONG_GATEWAY, "Wrong Gateway", 1)						\
+	R(MISSING_ACCOUNT, "Missing Account", 1)					\
 	R(DUPLICATE_ROUTE, "Duplicate Route", 1)					\
 	R(ROUTE_REMOVED, "Route Removed", 1)						\
 	R(CLUSTER_NAME, "Cluster Name Conflict", 1)					\

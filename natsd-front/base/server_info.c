@@ -4,6 +4,7 @@
 
 #include <stdatomic.h>
 #include <string.h>
+#include "natsd-front/base/cluster_name.h"
 
 #define JETSTREAM_FLAGS 7u /* the capability bits of every nats-server that runs JetStream */
 
@@ -95,7 +96,7 @@ server_info_value(struct json_out *j, const struct options *o)
 	json_kstr(j, "name", str_of(o->server_name[0] != '\0' ? o->server_name : o->server_id));
 	json_kstr(j, "host", str_of(o->host));
 	json_kstr(j, "id", str_of(o->server_id));
-	json_kstr_oe(j, "cluster", str_of(o->cluster_name));
+	json_kstr_oe(j, "cluster", cluster_name(o));
 	json_kstr_oe(j, "domain", str_of(o->js_domain));
 	json_kstr(j, "ver", STR(NATS_VERSION));
 	server_info_tags(j, o);

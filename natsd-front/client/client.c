@@ -19,7 +19,7 @@
 #include "natsd-front/event/client_event.h"
 #include "natsd-front/event/slow_event.h"
 #include "natsd-front/import/import.h"
-#include "natsd-front/route/cluster.h"
+#include "natsd-front/account/sub_log.h"
 
 #define QUOTED_MAX (TEXT_ERR_MAX - 128)
 
@@ -125,7 +125,7 @@ client_subscribe(struct conn *c, struct str subject, struct str queue, struct st
 	if (trie_insert(c->account->trie, &s->node, subject, queue) != 0)
 		goto unmap;
 	import_interest_changed(w, c->account, subject, true);
-	if (!cluster_subscribe(w->shared->cluster, s))
+	if (!sub_log_add(w->shared->sub_log, s))
 		conn_no_memory(c, REASON_READ_ERROR, "a subscription");
 	return (s);
 unmap:
@@ -145,7 +145,7 @@ client_drop_sub(struct conn *c, struct sub *s)
 	sub_map_remove(&c->subs, s);
 	slots_remove(&c->worker->subs, s->handle);
 	trie_remove(s->account->trie, &s->node);
-	cluster_unsubscribe(c->worker->shared->cluster, s);
+	sub_log_remove(c->worker->shared->sub_log, s);
 	import_interest_changed(c->worker, s->account, sub_subject(s), false);
 	sub_retire(c->worker->shared->qsbr, s);
 }

@@ -11,6 +11,7 @@
 #include "natsd-front/client/info.h"
 #include "natsd-front/conn/conn.h"
 #include "natsd-front/route/cluster.h"
+#include "natsd-front/base/cluster_name.h"
 
 static void
 info_fill_tls(struct json_out *j, const struct conn *c, enum info_kind kind)
@@ -44,9 +45,11 @@ info_fill_conn(struct json_out *j, const struct conn *c, enum info_kind kind)
 		json_kstr_oe(j, "client_ip", str_of(ip));
 	if (kind == INFO_FIRST)
 		json_kstr_oe(j, "nonce", auth_nonce(c));
-	json_kstr_oe(j, "cluster", str_of(c->worker->settings->o.cluster_name));
+	json_kstr_oe(j, "cluster", cluster_name(&c->worker->settings->o));
+	json_kbool_oe(j, "cluster_dynamic", cluster_name_is_generated(&c->worker->settings->o));
 	json_kstr_oe(j, "domain", str_of(c->worker->settings->o.js_domain));
-	cluster_write_connect_urls(c->worker->shared->cluster, j, (enum listener_id)c->listener,
+	cluster_write_urls(c->worker->shared->cluster, j, "connect_urls",
+	    (enum listener_id)c->listener,
 	    kind != INFO_LAME_DUCK);
 	if (kind == INFO_LAME_DUCK)
 		json_kbool(j, "ldm", true);

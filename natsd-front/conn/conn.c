@@ -22,6 +22,7 @@
 #include "natsd-front/auth/grants.h"
 #include "natsd-front/conn/opening.h"
 #include "natsd-front/tls/tls.h"
+#include "natsd-front/conn/conn_s2.h"
 
 #define CONN_DRAIN_READS 16 /* of what a peer still sends when we close */
 
@@ -219,7 +220,12 @@ conn_adopt_server(struct worker *w, const struct local_adopt *a)
 
 	if (c == NULL)
 		return (NULL);
-	c->flags = 0;
+	c->handle = slots_add(&w->server_conns, c);
+	if (c->handle.life == 0) {
+		pool_put(w->conn_pool, c);
+		return (NULL);
+	}
+	c->flags = CONN_SERVER;
 	c->account = w->shared->accounts.global;
 	setsockopt(c->fd, IPPROTO_TCP, TCP_NODELAY, &one, sizeof(one));
 	return (c);
@@ -333,6 +339,7 @@ conn_destroy(struct conn *c)
 	opening_end(c);
 	conn_hang_up(c);
 	conn_ws_free(c);
+	conn_s2_free(c);
 	tls_free(c->tls, w->mem.blobs);
 	free(c->proxied);
 	if (c->held != NULL)
@@ -357,6 +364,11 @@ conn_unregister(struct conn *c)
 	struct worker *w = c->worker;
 
 	opening_end(c);
+	if ((c->flags & CONN_SERVER) != 0) {
+		c->kind->end(c);
+		slots_remove(&w->server_conns, c->handle);
+		return;
+	}
 	if (conn_awaits_upgrade(c))
 		w->not_upgraded--;
 	else
@@ -400,10 +412,11 @@ conn_end_turn(struct worker *w)
 			conn_destroy(c);
 			continue;
 		}
-		if (c->route != NULL)
-			c->kind->end(c);
-		else
-			conn_unregister(c);
+		conn_unregister(c);
+		if (w->dirty.head != NULL) { /* other servers are told of its end */
+			worker_publish(w);
+			conn_flush_dirty(w);
+		}
 		conn_linger_or_destroy(c);
 	}
 }

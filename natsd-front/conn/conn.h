@@ -73,6 +73,7 @@ enum conn_flag {
 	CONN_TLS_FIRST = 1u << 20, /* it came before INFO */
 	CONN_TLS_OVER = 1u << 21,  /* the client said that it ends */
 	CONN_TRACED = 1u << 22,	   /* though others may not be (trace_this) */
+	CONN_SERVER = 1u << 12,	   /* its handle is one of worker->server_conns */
 };
 
 struct conn_labels { /* of CONNECT, one malloc each; NULL: none */
@@ -149,7 +150,8 @@ struct conn {
 	uint64_t subs_made; /* ever */
 	struct handle leaving; /* the subscription that goes when its marks are back (confirm.h) */
 	struct conn_labels *labels;
-	struct route *route; /* NULL: it is not a route */
+	struct server_link *link; /* NULL: the other end is no server */
+	struct conn_s2 *s2;	  /* NULL: not compressed */
 
 	struct conn *dirty_next;
 	struct conn *next, **at; /* in closing, resume or one of the wait lists */
@@ -262,9 +264,11 @@ void conn_ok(struct conn *);
 bool conn_unwritten(const struct conn *);
 
 /* For the layers below a protocol.  conn_mark_dirty - flush it at the end of the turn.
- * conn_write_raw - like out_write, through TLS if it has that. */
+ * conn_write_raw - like out_write, through S2 and TLS if it has them.
+ * conn_write_socket - the same below S2. */
 void conn_mark_dirty(struct conn *);
 ssize_t conn_write_raw(struct conn *, size_t max);
+ssize_t conn_write_socket(struct conn *, size_t max);
 
 /* conn_flush - one write of what waits.  conn_flush_dirty - of all that were written to. */
 void conn_flush(struct conn *);

@@ -11,6 +11,7 @@
 #include "natsd-front/conn/conn_tls.h"
 #include "natsd-front/conn/conn_ws.h"
 #include "natsd-front/tls/tls.h"
+#include "natsd-front/conn/conn_s2.h"
 
 #define DECODES_PER_TURN 16 /* bounds what one read of compressed frames costs a turn */
 
@@ -141,7 +142,7 @@ static bool
 input_check_first(struct conn *c, uint8_t first)
 {
 	if (held_bytes(c) == 0 && c->parser.connect_only && c->kind->feed == NULL &&
-	    c->route == NULL && parser_is_fresh(&c->parser))
+	    c->link == NULL && parser_is_fresh(&c->parser))
 		auth_first(c, first);
 	return (c->state != CONN_CLOSING);
 }
@@ -246,12 +247,20 @@ input_read_shared(struct conn *c)
 		conn_no_memory(c, REASON_READ_ERROR, "what it sends");
 }
 
-/* ---- TLS and WebSocket: one read, decoded to where its payload is wanted ---- */
+/* ---- TLS, S2 and WebSocket: one read, decoded to where its payload is wanted ---- */
 
 static size_t
 decode(struct conn *c, uint8_t *to, size_t n)
 {
-	return (c->ws != NULL ? conn_ws_open(c, to, n) : conn_tls_open(c, to, n));
+	struct str part;
+
+	if (c->ws != NULL)
+		return (conn_ws_open(c, to, n));
+	if (c->s2 == NULL)
+		return (conn_tls_open(c, to, n));
+	part = conn_s2_take(c, n);
+	memcpy(to, part.p, part.n);
+	return (part.n);
 }
 
 static bool
@@ -314,7 +323,9 @@ input_read_tls(struct conn *c)
 	}
 	conn_input_in_order(c);
 	while (c->state != CONN_CLOSING && tls_holds(c->tls) && (c->flags & CONN_TLS_OVER) == 0) {
-		if (c->paused != 0 || c->at != NULL)
+		if (c->s2 != NULL) /* plain bytes behind the INFO that began compression */
+			conn_close(c, REASON_PROTOCOL);
+		else if (c->paused != 0 || c->at != NULL)
 			open_for_later(c);
 		else if (is_large(c))
 			open_large(c);
@@ -324,11 +335,21 @@ input_read_tls(struct conn *c)
 	input_check_end(c);
 }
 
+static bool
+holds_frames(struct conn *c)
+{
+	if (c->ws == NULL)
+		return (conn_s2_holds(c));
+	if (c->s2 != NULL && !conn_ws_holds(c) && conn_s2_holds(c))
+		conn_ws_feed(c, conn_s2_take(c, SIZE_MAX));
+	return (conn_ws_holds(c));
+}
+
 /* Frames stay undecoded while the connection is paused, since they may be compressed. */
 static void
 open_frames(struct conn *c)
 {
-	for (unsigned i = 0; c->at == NULL && conn_ws_holds(c); i++) {
+	for (unsigned i = 0; c->at == NULL && holds_frames(c); i++) {
 		if (i == DECODES_PER_TURN)
 			conn_list_add(&c->worker->resume, c);
 		else if (is_large(c))
@@ -336,13 +357,14 @@ open_frames(struct conn *c)
 		else
 			open_shared(c);
 	}
-	conn_ws_keep(c);
+	if (c->ws != NULL)
+		conn_ws_keep(c);
 }
 
 static void
-input_read_ws(struct conn *c)
+input_read_frames(struct conn *c)
 {
-	ssize_t n = conn_ws_read(c);
+	ssize_t n = c->s2 != NULL ? conn_s2_read(c) : conn_ws_read(c);
 
 	if (n <= 0) {
 		input_over(c, n);
@@ -357,7 +379,7 @@ void
 conn_input_resume(struct conn *c)
 {
 	input_parse_held(c);
-	if (c->ws != NULL)
+	if (c->ws != NULL || c->s2 != NULL)
 		open_frames(c);
 	input_check_end(c);
 }
@@ -379,8 +401,8 @@ conn_input(struct conn *c)
 		return;
 	}
 	c->stalled_us = 0;
-	if (c->ws != NULL)
-		input_read_ws(c);
+	if (c->ws != NULL || c->s2 != NULL)
+		input_read_frames(c);
 	else if (c->tls != NULL)
 		input_read_tls(c);
 	else if (is_large(c))

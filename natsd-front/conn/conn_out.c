@@ -12,10 +12,29 @@
 #include "natsd-front/conn/conn_ws.h"
 #include "natsd-front/base/text.h"
 #include "natsd-front/tls/tls.h"
+#include "natsd-front/conn/conn_s2.h"
+#include "natsd-front/conn/server_link.h"
 
 #define OUT_BATCH_MAX ((size_t)64 << 20) /* bytes that one write deadline is for */
 #define OUT_SOON ((size_t)128 << 10)	 /* bytes that are written before the end of the turn */
 #define OUT_WRITES_MAX 64
+#define LINK_PENDING_MIN ((size_t)128 << 20) /* a new link gets all subscriptions at once */
+
+static size_t
+max_pending(const struct conn *c)
+{
+	size_t max = c->worker->settings->max_pending;
+
+	return (c->link != NULL && max < LINK_PENDING_MIN ? LINK_PENDING_MIN : max);
+}
+
+static int64_t
+write_deadline(const struct conn *c)
+{
+	if (c->link != NULL && c->link->timing.write_deadline_ns > 0)
+		return (c->link->timing.write_deadline_ns);
+	return (c->worker->settings->write_deadline_ns);
+}
 
 void
 conn_mark_dirty(struct conn *c)
@@ -40,7 +59,7 @@ conn_slow_pending(struct conn *c)
 {
 	conn_is_slow(c);
 	conn_log(c, LOG_LVL_INFO, "Slow Consumer Detected: MaxPending of %zu Exceeded",
-	    c->worker->settings->max_pending);
+	    max_pending(c));
 	conn_close(c, REASON_SLOW_PENDING);
 }
 
@@ -54,7 +73,7 @@ conn_much_waits(struct conn *c)
 		worker_publish(c->worker);
 		conn_flush(c);
 	}
-	if (c->out.pending > s->max_pending && c->state != CONN_CLOSING)
+	if (c->out.pending > max_pending(c) && c->state != CONN_CLOSING)
 		conn_slow_pending(c);
 	else if (c->out.pending > s->stall_gate)
 		c->flags |= CONN_GATED;
@@ -162,19 +181,17 @@ conn_gate_opens(struct conn *c)
 static void
 conn_new_batch(struct conn *c)
 {
-	const struct settings *s = c->worker->settings;
-
 	c->batch_left = c->out.pending < OUT_BATCH_MAX ? c->out.pending : OUT_BATCH_MAX;
 	c->batch_bytes = c->batch_left;
 	c->batch_chunks = out_chunks(&c->out);
-	c->write_by = mono_add_ns(c->worker->now, s->write_deadline_ns);
+	c->write_by = mono_add_ns(c->worker->now, write_deadline(c));
 }
 
 static void
 conn_recovered(struct conn *c)
 {
 	int64_t left = mono_diff_ns(c->write_by, c->worker->now);
-	int64_t ns = c->worker->settings->write_deadline_ns - left;
+	int64_t ns = write_deadline(c) - left;
 
 	c->flags &= ~(uint32_t)CONN_SLOW;
 	conn_log(c, LOG_LVL_INFO,
@@ -233,6 +250,12 @@ conn_unwritten(const struct conn *c)
 
 ssize_t
 conn_write_raw(struct conn *c, size_t max)
+{
+	return (c->s2 != NULL ? conn_s2_write(c, max) : conn_write_socket(c, max));
+}
+
+ssize_t
+conn_write_socket(struct conn *c, size_t max)
 {
 	return (c->tls != NULL ? conn_tls_write(c, max)
 			       : out_write(&c->out, &c->worker->mem, c->fd, max));
@@ -303,15 +326,17 @@ conn_write_late(struct conn *c)
 		return;
 	}
 	if ((c->flags & CONN_CONNECTED) != 0 || c->tls != NULL) {
-		conn_is_slow(c);
-		text_duration(deadline, s->write_deadline_ns);
+		if (c->link == NULL || (c->flags & CONN_SLOW) == 0)
+			conn_is_slow(c);
+		text_duration(deadline, write_deadline(c));
 		conn_log(c, LOG_LVL_INFO,
 		    "Slow Consumer %s: WriteDeadline of %s exceeded "
 		    "with %u chunks of %zu total bytes.",
 		    (c->flags & CONN_SLOW) != 0 ? "State" : "Detected", deadline,
 		    out_chunks(&c->out), c->out.pending);
 	}
-	if ((s->o.write_timeout != POLICY_RETRY && c->route == NULL) || nothing) {
+	if (nothing ||
+	    (c->link != NULL ? c->link->timing.close_when_late : s->o.write_timeout != POLICY_RETRY)) {
 		conn_close(c, REASON_SLOW_WRITE);
 		return;
 	}

@@ -190,6 +190,13 @@ conn_ws_read(struct conn *c)
 	return (read_plain(c, &c->ws->input));
 }
 
+void
+conn_ws_feed(struct conn *c, struct str frames)
+{
+	conn_ws_keep(c);
+	c->ws->input = frames;
+}
+
 bool
 conn_ws_holds(const struct conn *c)
 {

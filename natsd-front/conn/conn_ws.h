@@ -29,6 +29,7 @@ bool conn_ws_upgrade(struct conn *, size_t seen_bytes);
 /* conn_ws_read - like read(2), into a buffer of the worker.  Call conn_ws_open while
  * conn_ws_holds, and conn_ws_keep before another connection reads. */
 ssize_t conn_ws_read(struct conn *);
+void conn_ws_feed(struct conn *, struct str); /* in its place, when S2 lies below */
 bool conn_ws_holds(const struct conn *);
 size_t conn_ws_open(struct conn *, uint8_t *to, size_t n);
 void conn_ws_keep(struct conn *);

@@ -42,6 +42,9 @@ struct opening {
 	bool refuse;	/* after the upgrade: there are too many connections */
 	struct mono by; /* when the phase is over */
 	struct tls_handshake *hs;
+	/* Of opening_start_tls(): */
+	const struct tls_options *tls;
+	const struct settings *settings; /* held, since they may own those options */
 };
 
 static void opening_look(struct conn *);
@@ -65,7 +68,8 @@ options_of(const struct conn *c)
 static const struct tls_options *
 tls_block(const struct conn *c)
 {
-	return (conn_listener(c)->o.tls);
+	return (c->opening != NULL && c->opening->tls != NULL ? c->opening->tls
+							      : conn_listener(c)->o.tls);
 }
 
 static bool
@@ -199,6 +203,7 @@ opening_end(struct conn *c)
 		c->tls = NULL; /* a helper has it; it is freed when it comes back */
 	else
 		tls_handshake_free(p->hs, true, c->worker->mem.blobs);
+	settings_release(p->settings);
 	free(p);
 }
 
@@ -487,6 +492,8 @@ step_done(struct helper_job *job, struct worker *w)
 
 	w->worked = true;
 	hs->busy = false;
+	if (c == NULL || c->tls != hs->tls)
+		c = slots_find(&w->server_conns, job->conn);
 	if (c == NULL || c->opening == NULL || c->opening->hs != hs)
 		tls_handshake_free(hs, false, w->mem.blobs);
 	else if (c->state == CONN_OPENING)
@@ -497,6 +504,44 @@ static void
 step_drop(struct helper_job *job)
 {
 	tls_handshake_free((struct tls_handshake *)job, false, NULL);
+}
+
+static void
+attach_handshake(struct conn *c)
+{
+	struct tls_handshake *hs = c->opening->hs;
+
+	hs->job = (struct helper_job){ .class = HELPER_QUICK, .conn = c->handle,
+		.worker = (uint16_t)c->worker->index, .work = step_work, .done = step_done,
+		.drop = step_drop };
+	c->tls = hs->tls;
+	opening_wait(c, OPENING_HANDSHAKE, tls_block(c)->timeout_ns);
+}
+
+void
+opening_start_tls(struct conn *c, struct tls_context *context, const struct tls_options *o,
+    const char *server_name)
+{
+	struct opening *p;
+
+	conn_flush(c);
+	if (c->state != CONN_OPEN || c->tls != NULL || conn_unwritten(c) ||
+	    (p = c->opening = calloc(1, sizeof(*p))) == NULL ||
+	    (p->hs = tls_handshake_new(context, server_name != NULL ? TLS_DIAL : TLS_CLIENTS)) == NULL) {
+		conn_close(c, REASON_TLS_HANDSHAKE);
+		return;
+	}
+	p->tls = o;
+	p->settings = settings_hold(c->worker->settings);
+	p->hs->begun = server_name != NULL;
+	c->state = CONN_OPENING;
+	attach_handshake(c);
+	if (server_name == NULL)
+		conn_arm(c);
+	else if (tls_expect_name(c->tls, server_name) == 0)
+		handshake_go_on(c);
+	else
+		handshake_failed(c, LOG_LVL_ERROR, "tls: invalid server name");
 }
 
 static void
@@ -521,12 +566,8 @@ begin_handshake(struct conn *c)
 		conn_close(c, REASON_TLS_HANDSHAKE);
 		return;
 	}
-	p->hs->job = (struct helper_job){ .class = HELPER_QUICK, .conn = c->handle,
-		.worker = (uint16_t)w->index, .work = step_work, .done = step_done,
-		.drop = step_drop };
-	c->tls = p->hs->tls;
+	attach_handshake(c);
 	conn_held_skip(c, held.n);
-	opening_wait(c, OPENING_HANDSHAKE, conn_listener(c)->o.tls->timeout_ns);
 	if (p->hs->in.len != 0)
 		handshake_go_on(c);
 	conn_arm(c);
@@ -581,7 +622,7 @@ handshake_go_on(struct conn *c)
 static void
 handshake_done(struct conn *c)
 {
-	const struct tls_options *o = conn_listener(c)->o.tls;
+	const struct tls_options *o = tls_block(c);
 	struct tls_handshake *hs = c->opening->hs;
 	bool first = c->opening->first;
 
@@ -589,6 +630,7 @@ handshake_done(struct conn *c)
 		handshake_failed(c, LOG_LVL_ERROR, "certificate not pinned");
 		return;
 	}
+	conn_held_skip(c, conn_held(c).n); /* plain bytes must not pass for encrypted ones */
 	c->flags |= CONN_TLS_READY | (first ? (uint32_t)CONN_TLS_FIRST : 0u);
 	conn_log(c, LOG_LVL_DEBUG, "TLS handshake complete");
 	conn_log(c, LOG_LVL_DEBUG, "TLS version %s, cipher suite %s", tls_version(c->tls),
@@ -610,7 +652,7 @@ handshake_done(struct conn *c)
 static bool
 check_revocation(struct conn *c)
 {
-	const struct tls_options *o = conn_listener(c)->o.tls;
+	const struct tls_options *o = tls_block(c);
 	struct local_ocsp m = { .handshake = c->opening->hs };
 	struct tls_handshake *hs = m.handshake;
 

@@ -25,10 +25,20 @@
 
 struct conn;
 struct opening;
+struct tls_context;
+struct tls_options;
 
 /* opening_begin - a registered connection; refuse: there are too many already, it hears so and is
  * closed.  It is CONN_OPENING, CONN_OPEN or CONN_CLOSING afterwards. */
 void opening_begin(struct conn *, bool refuse);
+
+/*
+ * opening_start_tls - a handshake on a link, at its start or from an operation of its parser.  With
+ * a server name or address to verify, we are the client.  The options belong to the worker's
+ * settings, or live as long as the link.  conn_kind.opened is called when it is done.
+ */
+void opening_start_tls(struct conn *, struct tls_context *, const struct tls_options *,
+    const char *server_name);
 
 /* opening_input - its socket is readable.  opening_reads - whether it should be asked. */
 void opening_input(struct conn *);

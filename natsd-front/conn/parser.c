@@ -9,7 +9,9 @@
 enum parser_phase { PHASE_START, PHASE_BLANKS, PHASE_ARG, PHASE_PAYLOAD, PHASE_SKIP };
 
 #define KIND(k) (1u << (k))
-#define ALL_KINDS (KIND(PARSER_CLIENT) | KIND(PARSER_ROUTE))
+#define LEAF_AWARE (KIND(PARSER_ROUTE) | KIND(PARSER_LEAF))
+#define SERVERS (LEAF_AWARE | KIND(PARSER_GATEWAY))
+#define ALL_KINDS (KIND(PARSER_CLIENT) | SERVERS)
 
 /*
  * V(NAME, letters, phase behind it, needs a blank, kinds of connections, state 1, state 2)
@@ -28,10 +30,16 @@ enum parser_phase { PHASE_START, PHASE_BLANKS, PHASE_ARG, PHASE_PAYLOAD, PHASE_S
 	V(CONNECT, "connect", PHASE_BLANKS, false, ALL_KINDS, 10, 11)		\
 	V(ERR, "-err", PHASE_BLANKS, true, ALL_KINDS, 4, 5)			\
 	V(INFO, "info", PHASE_BLANKS, false, ALL_KINDS, 71, 72)			\
-	V(RMSG, "rmsg", PHASE_BLANKS, true, KIND(PARSER_ROUTE), 0, 0)		\
-	V(HMSG, "hmsg", PHASE_BLANKS, true, KIND(PARSER_ROUTE), 0, 0)		\
-	V(RSUB, "rs+", PHASE_BLANKS, true, KIND(PARSER_ROUTE), 0, 0)		\
-	V(RUNSUB, "rs-", PHASE_BLANKS, true, KIND(PARSER_ROUTE), 0, 0)
+	V(RMSG, "rmsg", PHASE_BLANKS, true, SERVERS, 0, 0)			\
+	V(HMSG, "hmsg", PHASE_BLANKS, true, SERVERS, 0, 0)			\
+	V(RSUB, "rs+", PHASE_BLANKS, true, SERVERS, 0, 0)			\
+	V(RUNSUB, "rs-", PHASE_BLANKS, true, SERVERS, 0, 0)			\
+	V(ASUB, "a+", PHASE_BLANKS, true, SERVERS, 0, 0)			\
+	V(AUNSUB, "a-", PHASE_BLANKS, true, SERVERS, 0, 0)			\
+	V(LSUB, "ls+", PHASE_BLANKS, true, LEAF_AWARE, 0, 0)			\
+	V(LUNSUB, "ls-", PHASE_BLANKS, true, LEAF_AWARE, 0, 0)			\
+	V(LMSG, "lmsg", PHASE_BLANKS, true, KIND(PARSER_LEAF), 0, 0)		\
+	V(ROUTED_LMSG, "lmsg", PHASE_BLANKS, true, KIND(PARSER_ROUTE), 0, 0)
 
 #define STATE_START 0
 #define STATE_MSG_END_R 41
@@ -81,7 +89,7 @@ parser_init(struct parser *p, enum parser_kind kind, uint32_t line_max)
 	*p = (struct parser){ .phase = PHASE_START, .line_max = line_max, .connect_max = line_max };
 	for (v = 0; v < VERB_COUNT; v++)
 		if (parser_verbs[v].kinds & KIND(kind))
-			p->allowed |= (uint16_t)(1u << v);
+			p->allowed |= 1u << v;
 }
 
 size_t
@@ -129,7 +137,7 @@ verb_state(unsigned verb, unsigned letters)
 }
 
 static unsigned
-first_of(uint16_t verbs)
+first_of(uint32_t verbs)
 {
 	unsigned v = 0;
 
@@ -168,12 +176,12 @@ static enum parser_next
 verb_letter(struct feed *f, uint8_t b)
 {
 	struct parser *p = f->p;
-	uint16_t left = 0;
+	uint32_t left = 0;
 	unsigned v;
 
 	if (p->verb_at == 0) {
 		p->candidates = p->allowed;
-		if (p->connect_only && lower(b) != 'c')
+		if (p->connect_only && lower(b) != 'c' && !(p->info_too && lower(b) == 'i'))
 			return (feed_fault(f, PARSER_FAULT_AUTH));
 	}
 	b = lower(b);
@@ -186,7 +194,7 @@ verb_letter(struct feed *f, uint8_t b)
 			verb_found(p, v);
 			return (PARSER_GO);
 		}
-		left |= (uint16_t)(1u << v);
+		left |= 1u << v;
 	}
 	if (left == 0)
 		return (feed_unknown(f, f->at, verb_state(first_of(p->candidates), p->verb_at)));
@@ -372,13 +380,19 @@ bad_sizes(struct feed *f, bool headers, int32_t hdr, int32_t size)
 	return (feed_bad_args(f, "HPUB", "processHeaderPub Header Size larger then TotalSize"));
 }
 
+static bool
+has_header_size(const struct parser *p)
+{
+	return (p->verb == VERB_HPUB || p->verb == VERB_HMSG || p->verb == VERB_ROUTED_LMSG);
+}
+
 /* The line of a PUB or HPUB begins at f->at. */
 static enum parser_next
 line_pub(struct feed *f, const struct args *args, bool canonical, uint32_t line_bytes)
 {
 	struct parser *p = f->p;
 	struct parser_pub *pub = &f->pub;
-	bool headers = p->verb == VERB_HPUB || p->verb == VERB_HMSG;
+	bool headers = has_header_size(p);
 	unsigned least = headers ? 3 : 2;
 	const struct str *a = args->at;
 	struct str none;
@@ -459,7 +473,7 @@ last_word(struct str *s)
 static enum parser_next
 line_routed(struct feed *f, struct str line)
 {
-	struct args args = { .n = f->p->verb == VERB_HMSG ? 3 : 2 };
+	struct args args = { .n = has_header_size(f->p) ? 3 : 2 };
 	uint32_t line_bytes = (uint32_t)line.n + (line.p[line.n] == '\r' ? 2 : 1);
 
 	for (unsigned i = args.n - 1; i > 0; i--)
@@ -481,10 +495,17 @@ line_text(struct feed *f, struct str line)
 		return (f->ops->op_err(f->ctx, line));
 	case VERB_RMSG:
 	case VERB_HMSG:
+	case VERB_LMSG:
+	case VERB_ROUTED_LMSG:
 		return (line_routed(f, line));
 	case VERB_RSUB:
+	case VERB_LSUB:
+	case VERB_ASUB:
+		return (f->ops->op_interest(f->ctx, true, line));
 	case VERB_RUNSUB:
-		return (f->ops->op_interest(f->ctx, f->p->verb == VERB_RSUB, line));
+	case VERB_LUNSUB:
+	case VERB_AUNSUB:
+		return (f->ops->op_interest(f->ctx, false, line));
 	case VERB_PUB:
 	case VERB_HPUB:
 	case VERB_SUB:
@@ -510,26 +531,21 @@ line_words(struct feed *f, const struct args *args, bool cr, uint32_t line_bytes
 	    line_bytes));
 }
 
-static bool
-is_text(const struct parser *p)
-{
-	return (p->verb >= VERB_CONNECT);
-}
-
 /* The LF of the line and its words, if it has words; NULL: the line is not complete. */
 static const uint8_t *
 line_end(struct feed *f, struct args *args, bool *cr)
 {
 	struct parser *p = f->p;
+	bool is_text = p->verb >= VERB_CONNECT;
 	const uint8_t *lf;
 
 	/* What was looked at before is not looked at again. */
-	if (is_text(p) || p->scanned != 0) {
+	if (is_text || p->scanned != 0) {
 		lf = memchr(f->at + p->scanned, '\n', feed_left(f) - p->scanned);
 		if (lf == NULL)
 			return (NULL);
 		*cr = lf > f->at && lf[-1] == '\r';
-		if (is_text(p))
+		if (is_text)
 			return (lf);
 	}
 	return (args_scan(f->at, f->end, p->verb == VERB_SUB || p->verb == VERB_UNSUB, args, cr));
@@ -556,7 +572,7 @@ phase_arg(struct feed *f)
 	}
 	p->scanned = 0;
 	p->phase = PHASE_START;
-	if (is_text(p))
+	if (p->verb >= VERB_CONNECT)
 		next = line_text(f, (struct str){ (const char *)f->at, n - (cr ? 1 : 0) });
 	else
 		next = line_words(f, &args, cr, (uint32_t)n + 1);
@@ -773,4 +789,10 @@ bool
 parser_is_fresh(const struct parser *p)
 {
 	return (p->phase == PHASE_START && p->verb_at == 0);
+}
+
+char
+parser_letter(const struct parser *p)
+{
+	return (parser_verbs[p->verb].letters[0]);
 }

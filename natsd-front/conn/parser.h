@@ -82,7 +82,7 @@ struct parser_ops {
 	enum parser_next (*op_pub)(void *, const struct parser_pub *);
 	enum parser_next (*op_sub)(void *, struct str subject, struct str queue, struct str sid);
 	enum parser_next (*op_unsub)(void *, struct str sid, int32_t max); /* -1: none, or bad */
-	enum parser_next (*op_interest)(void *, bool added, struct str line); /* RS+, RS- */
+	enum parser_next (*op_interest)(void *, bool added, struct str line); /* RS+, LS-, A+ ... */
 	enum parser_next (*op_ping)(void *);
 	enum parser_next (*op_pong)(void *);
 	enum parser_next (*op_info)(void *, struct str json);
@@ -96,8 +96,9 @@ struct parser {
 	uint8_t verb;	     /* enum parser_verb, from BLANKS on */
 	uint8_t verb_at;     /* letters seen in START */
 	bool connect_only;   /* set by the owner: nothing but CONNECT is taken now */
-	uint16_t candidates; /* verbs that begin with those letters */
-	uint16_t allowed;    /* verbs of this kind of connection */
+	bool info_too;	     /* likewise: or INFO */
+	uint32_t candidates; /* verbs that begin with those letters */
+	uint32_t allowed;    /* verbs of this kind of connection */
 	uint32_t line_max;   /* max_control_line; set by the owner at any time between calls */
 	uint32_t connect_max; /* likewise max_connect_line; at first the same */
 	uint32_t scanned;    /* bytes of the argument known to hold no LF */
@@ -107,7 +108,10 @@ struct parser {
 	bool canonical;
 };
 
-enum parser_kind { PARSER_CLIENT, PARSER_ROUTE };
+enum parser_kind { PARSER_CLIENT, PARSER_ROUTE, PARSER_GATEWAY, PARSER_LEAF };
+
+/* parser_letter - the first letter of the operation in work, in lower case. */
+char parser_letter(const struct parser *);
 
 /* parser_word - takes the first word and the blanks behind it off a text; empty at its end. */
 struct str parser_word(struct str *);

@@ -61,6 +61,8 @@ deliver_has_interest(struct worker *w, struct account *a, const struct interest_
 static bool
 send_inside(struct delivery *d, struct sub *s)
 {
+	if (s->source == INTEREST_SERVICE && msg_is_routed(d->msg))
+		return (false);
 	return (d->w->shared->sub_ops[s->kind].take(d, s));
 }
 
@@ -85,28 +87,29 @@ deliver_plain(struct delivery *d, const struct trie_result *r)
 	return (taken);
 }
 
+enum offer
+deliver_to_member(struct delivery *d, struct sub *s)
+{
+	if (is_here(d->w, s))
+		return (deliver_here(d, s) ? OFFER_TAKEN : OFFER_REFUSED);
+	if (s->kind != SUB_CONN)
+		return (send_inside(d, s) ? OFFER_TAKEN : OFFER_REFUSED);
+	return (fan_add_queue(d->w->fan, s, sub_queue(s)) ? OFFER_AWAY : OFFER_REFUSED);
+}
+
 /* One member: from a random one on, the first that takes it. */
 static bool
 deliver_queue(struct delivery *d, const struct trie_result *r, const struct trie_queue *q)
 {
-	struct worker *w = d->w;
-	uint32_t i, start = w->shared->cluster == NULL ? worker_random(w, q->n)
-						       : deliver_weighted_member(d, r, q);
-	struct sub *s;
+	enum offer result = OFFER_REFUSED;
+	uint32_t start;
 
-	for (i = 0; i < q->n; i++) {
-		s = result_sub(r, q->first + (start + i) % q->n);
-		if (is_here(w, s)) {
-			if (deliver_here(d, s))
-				return (true);
-		} else if (s->kind != SUB_CONN) {
-			if (send_inside(d, s))
-				return (true);
-		} else if (fan_add_queue(w->fan, s, q->name)) {
-			return (false);
-		}
-	}
-	return (false);
+	if (d->w->shared->links != NULL)
+		return (deliver_queue_by_tier(d, r, q));
+	start = worker_random(d->w, q->n);
+	for (uint32_t i = 0; i < q->n && result == OFFER_REFUSED; i++)
+		result = deliver_to_member(d, result_sub(r, q->first + (start + i) % q->n));
+	return (result == OFFER_TAKEN);
 }
 
 static bool
@@ -130,7 +133,8 @@ void
 delivery_begin(struct delivery *d, struct worker *w, struct account *a, const struct msg *m,
     struct conn *publisher)
 {
-	*d = (struct delivery){ .w = w, .account = a, .msg = m, .publisher = publisher };
+	*d = (struct delivery){ .w = w, .account = a, .msg = m, .publisher = publisher,
+		.chosen_from = w->fan->chosen.len };
 	if (publisher != NULL) {
 		d->source = (struct local_source){ publisher->handle, (uint16_t)w->index };
 		d->cid = publisher->cid;
@@ -148,8 +152,6 @@ send_away(struct delivery *d, bool only)
 	struct fan *fan = d->w->fan;
 	uint32_t away = fan->remote + fan->nqueues;
 
-	if (fan->routed.len != 0)
-		deliver_to_routes(d);
 	if (away != 0) {
 		if (only && away > 1 && !fan->sure && wants_to_know(d->publisher, d->msg))
 			d->joint = joint_new();
@@ -237,7 +239,7 @@ fan_new(unsigned nworkers)
 
 	if (f == NULL)
 		return (NULL);
-	f->routed = f->routed_queues = BUF_INIT(INT32_MAX);
+	f->chosen = f->chosen_queues = BUF_INIT(INT32_MAX);
 	f->to = calloc(nworkers, sizeof(*f->to));
 	if (f->to == NULL) {
 		free(f);
@@ -257,8 +259,8 @@ fan_free(struct fan *f, unsigned nworkers)
 		free(f->to[i].at);
 	free(f->to);
 	free(f->queues);
-	buf_free(&f->routed);
-	buf_free(&f->routed_queues);
+	buf_free(&f->chosen);
+	buf_free(&f->chosen_queues);
 	free(f->line);
 	free(f);
 }

@@ -49,14 +49,12 @@ enum deliver_result {
 	DELIVER_TAKEN,
 };
 
-/* deliver - publisher is NULL for the internal sources. */
+/* deliver - publisher is NULL for the internal sources and for other servers. */
 enum deliver_result deliver(struct worker *, struct account *, const struct msg *,
     struct conn *publisher);
 
-/* deliver_from_route - to local subscribers, and of the queue groups only to those named.
- * deliver_route_take - the struct sub_ops of SUB_ROUTE. */
-void deliver_from_route(struct worker *, struct account *, const struct msg *, struct str queues);
-bool deliver_route_take(struct delivery *, struct sub *);
+/* deliver_remote_take - the struct sub_ops of SUB_REMOTE. */
+bool deliver_remote_take(struct delivery *, struct sub *);
 
 /* deliver_must_wait - among those who would hear this subject is a role that is away or full. */
 bool deliver_must_wait(struct worker *, struct account *, struct str subject);

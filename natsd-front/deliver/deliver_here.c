@@ -42,6 +42,13 @@ delivery_lost(struct worker *w, struct conn *publisher)
 void
 delivery_end(struct delivery *d)
 {
+	struct buf *chosen = &d->w->fan->chosen;
+
+	if (chosen->len > d->chosen_from && d->via == NULL) {
+		d->joint = NULL;
+		deliver_to_links(d, d->chosen_from);
+		chosen->len = d->chosen_from;
+	}
 	if (d->blob != NULL)
 		blob_drop(d->w->mem.blobs, d->blob);
 }

@@ -128,7 +128,7 @@ deliver_one_away(struct delivery *d, const struct fan_queue *q, uint16_t flags, 
 }
 
 void
-deliver_route_away(struct delivery *d, struct handle outlet)
+deliver_remote_away(struct delivery *d, struct handle outlet)
 {
 	send_record(d, ROUTE_WORKER, LOCAL_DELIVER, &outlet, 1, d->queues, 0, 0);
 }
@@ -181,6 +181,7 @@ record_msg(const struct ring_rec *rec, struct local_msg *head, struct msg *m, st
 	m->hdr = head->hdr;
 	m->blob = head->blob;
 	m->trace = head->trace;
+	m->origin = NULL;
 	m->joined = head->blob == NULL;
 	m->body = (struct str){ head->blob == NULL ? p + head->line_n
 						   : (const char *)head->blob->data + head->blob_at,

@@ -34,7 +34,7 @@ struct fan {
 	uint32_t remote;     /* receivers in all lists */
 	struct fan_queue *queues;
 	uint32_t nqueues, queues_size;
-	struct buf routed, routed_queues; /* deliver_route.c */
+	struct buf chosen, chosen_queues; /* deliver_remote.c */
 	bool sure;    /* some of them cannot refuse it */
 	bool starved; /* no memory for a receiver of another worker */
 	char *line; /* of receivers without headers */
@@ -50,13 +50,15 @@ struct delivery {
 	uint64_t cid, subs_made; /* of the publisher, when it published */
 	bool meets_import; /* set by a SUB_IMPORT among its receivers */
 	bool streamed; /* came through a stream import: the server takes no request from it */
+	const struct import *via; /* that import */
+	size_t chosen_from; /* its part of fan->chosen */
 	bool passes_on; /* came from another worker and goes on to a third */
 	bool passed_on; /* to a third worker: what becomes of it is not known here */
 	struct joint *joint; /* NULL: none */
 	bool claimed; /* by the publisher's worker, see sub_claim() */
 	struct blob *blob;	/* the body, when it is shared: one share is ours */
 	size_t blob_at;
-	struct str queues;	/* for a route: the groups chosen for it, with blanks between */
+	struct str queues;	/* for a link: the groups chosen for it, with blanks between */
 	struct str plain_line;	/* made when first needed */
 };
 
@@ -94,15 +96,25 @@ void joint_drop(struct delivery *, struct joint *, bool taken); /* NULL is fine 
 /* deliver_one_away - a QUEUE record for one member of another worker. */
 void deliver_one_away(struct delivery *, const struct fan_queue *, uint16_t flags, uint16_t hops);
 
-/* deliver_to_routes - sends to the routes whose subscriptions took the message.
- * deliver_route_away - the record to ROUTE_WORKER for one of them. */
-void deliver_to_routes(struct delivery *);
-void deliver_route_away(struct delivery *, struct handle outlet);
+enum offer { OFFER_REFUSED, OFFER_TAKEN, OFFER_AWAY /* another worker decides */ };
+enum offer deliver_to_member(struct delivery *, struct sub *);
 
-/* deliver_weighted_member - a random place in the group; a route counts for all its members.
- * deliver_reroute - the local member is gone: to one on another server.  False: there is none. */
-uint32_t deliver_weighted_member(struct delivery *, const struct trie_result *,
-    const struct trie_queue *);
+/*
+ * Subscriptions of other servers that take a message are stacked in fan->chosen until delivery_end().
+ * Those behind a stream import stay there for the delivery in the exporting account.
+ * deliver_to_links - sends to those from this offset on that were reached by way of d->via.
+ * deliver_remote_away - the record to ROUTE_WORKER for one link.
+ */
+void deliver_to_links(struct delivery *, size_t from);
+void deliver_remote_away(struct delivery *, struct handle outlet);
+
+/*
+ * deliver_serves_queue - false if the server it came from did not choose us for that group.
+ * deliver_queue_by_tier - the choice of a member on a server with links.
+ * deliver_reroute - the local member is gone: to one on another server.  False: there is none.
+ */
+bool deliver_serves_queue(const struct msg *, struct str name);
+bool deliver_queue_by_tier(struct delivery *, const struct trie_result *, const struct trie_queue *);
 bool deliver_reroute(struct delivery *, const struct trie_result *, const struct trie_queue *);
 
 #endif

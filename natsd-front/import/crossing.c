@@ -24,6 +24,7 @@ struct hop {
 /* The message as another account sees it. */
 struct leg {
 	struct msg msg;
+	struct msg_origin origin;
 	struct delivery d;
 	struct blob *subject, *rest; /* what the message points into; NULL: nothing new */
 };
@@ -62,7 +63,8 @@ static void
 push_groups(struct delivery *d, const struct trie_result *r, const struct import *via)
 {
 	for (uint32_t i = 0; i < r->nqueues; i++)
-		push(d, (struct step){ via, r->queues[i].name, r->queues[i].n, i });
+		if (deliver_serves_queue(d->msg, r->queues[i].name))
+			push(d, (struct step){ via, r->queues[i].name, r->queues[i].n, i });
 }
 
 static const struct trie_result *
@@ -100,6 +102,7 @@ leg_through(struct leg *l, const struct delivery *from, const struct import *im)
 	leg_begin(l, from, im->to->account, import_subject(from->w, im, msg_to(from->msg), &memory));
 	l->subject = memory;
 	l->d.streamed = im->kind == IMPORT_STREAM;
+	l->d.via = l->d.streamed ? im : NULL;
 }
 
 static void
@@ -160,6 +163,18 @@ stream_to_plain(struct delivery *from, const struct import *im)
 		taken = deliver_to_plain(&l.d, r);
 	leg_end(&l);
 	return (taken);
+}
+
+/* Leaf nodes of the importer get one copy for their plain subscriptions and groups together. */
+static void
+stream_to_links(struct delivery *from, const struct import *im)
+{
+	struct leg l;
+
+	leg_through(&l, from, im);
+	if (leg_pass_trace(&l, im->config->allow_trace))
+		deliver_to_links(&l.d, from->chosen_from);
+	leg_end(&l);
 }
 
 static bool
@@ -248,8 +263,14 @@ static bool
 arrive(struct leg *l, const struct hop *hop)
 {
 	const struct trie_result *r = match(&l->d);
-	bool taken = deliver_to_plain(&l->d, r);
+	bool taken;
 
+	if (l->msg.origin != NULL) { /* no other server has seen it in this account */
+		l->origin = (struct msg_origin){ .link = l->msg.origin->link, .all_queues = true,
+			.imported = true, .relayed = msg_is_routed(&l->msg) };
+		l->msg.origin = &l->origin;
+	}
+	taken = deliver_to_plain(&l->d, r);
 	if (l->d.meets_import)
 		return (follow(&l->d, r, hop) || taken);
 	for (uint32_t i = 0; i < r->nqueues; i++)
@@ -376,7 +397,7 @@ request(struct delivery *from, const struct import *im, const struct hop *before
 	struct leg l;
 	bool taken = false;
 
-	if (!hop_begin(&hop, before, from, im->export_id))
+	if (msg_is_routed(from->msg) || !hop_begin(&hop, before, from, im->export_id))
 		return (false);
 	leg_through(&l, from, im);
 	if (!is_disguised_request(from, &hop, msg_to(&l.msg))) {
@@ -432,7 +453,7 @@ static bool
 follow(struct delivery *d, const struct trie_result *r, const struct hop *before)
 {
 	struct worker *w = d->w;
-	size_t first = steps(w), groups;
+	size_t first = steps(w), groups, chosen = w->fan->chosen.len;
 	const struct import *im;
 	bool taken = false;
 
@@ -452,6 +473,9 @@ follow(struct delivery *d, const struct trie_result *r, const struct hop *before
 	}
 	if (steps(w) > groups)
 		taken |= to_groups(d, step_at(w, groups), steps(w) - groups);
+	for (size_t i = first; i < groups && w->fan->chosen.len > chosen; i++)
+		if (step_at(w, i)->import->kind == IMPORT_STREAM)
+			stream_to_links(d, step_at(w, i)->import);
 	w->crossings.len = first * sizeof(struct step);
 	return (taken);
 }

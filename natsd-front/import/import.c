@@ -30,6 +30,7 @@ subscribe(struct imports *all, enum import_kind kind, struct account *a, struct 
 	if (s == NULL)
 		return (NULL);
 	s->account = a;
+	s->source = kind == IMPORT_SERVICE ? INTEREST_SERVICE : INTEREST_LOCAL;
 	s->role_sid = (uint64_t)all->serial << 32 | all->n;
 	if (trie_insert(a->trie, &s->node, filter, STR_NONE) != 0) {
 		sub_free(s);
@@ -160,7 +161,19 @@ imports_free(struct imports *all)
 	free(all);
 }
 
-static const struct imports *
+const struct import *
+imports_at(const struct imports *all, size_t i)
+{
+	return (i < all->n ? &all->at[i] : NULL);
+}
+
+bool
+imports_have_streams(const struct imports *all, const struct account *importer)
+{
+	return (id_table_get(&all->streams, importer->id) != NULL);
+}
+
+const struct imports *
 imports_in_use(const struct worker *w, uint32_t importer)
 {
 	return (w->claimed_imports != NULL ? w->claimed_imports[importer] : w->settings->imports);
@@ -222,6 +235,46 @@ import_subject(struct worker *w, const struct import *im, struct str subject, st
 	if (im->forth == NULL && !str_eq(im->config->remote, im->config->local))
 		subject = service ? im->config->remote : im->config->local;
 	return (rename_subject(w, im->forth, service ? im->to->mappings : NULL, subject, memory));
+}
+
+/* The filter for the subjects that match both of two colliding filters; out has a.n + b.n bytes. */
+static struct str
+intersect(struct str a, struct str b, char *out)
+{
+	char *p = out;
+
+	while (a.n != 0 && !str_eq(a, STR(">")) && !str_eq(b, STR(">"))) {
+		struct str x = str_cut(&a, '.'), y = str_cut(&b, '.');
+
+		p = str_eq(x, STR("*")) ? mempcpy(p, y.p, y.n) : mempcpy(p, x.p, x.n);
+		if (a.n != 0)
+			*p++ = '.';
+	}
+	if (a.n != 0)
+		p = str_eq(a, STR(">")) ? mempcpy(p, b.p, b.n) : mempcpy(p, a.p, a.n);
+	return ((struct str){ out, (size_t)(p - out) });
+}
+
+void
+imports_each_exporter(struct worker *w, const struct imports *all, const struct account *importer,
+    struct str filter, void (*fn)(void *, struct account *, struct str), void *ctx)
+{
+	for (const struct import *im = id_table_get(&all->streams, importer->id); im != NULL;
+	     im = im->next_stream) {
+		struct str local = im->config->local, remote = im->config->remote;
+		struct blob *memory = NULL;
+		char *text = NULL;
+
+		if (im->sub->account == importer || !subject_collide(filter, local))
+			continue;
+		if ((im->back != NULL || str_eq(local, remote)) &&
+		    (text = malloc(filter.n + local.n)) != NULL)
+			remote = rename_subject(w, im->back, NULL, intersect(filter, local, text), &memory);
+		fn(ctx, im->sub->account, remote.n != 0 ? remote : im->config->remote);
+		if (memory != NULL)
+			blob_drop(w->mem.blobs, memory);
+		free(text);
+	}
 }
 
 /* ---- as a subscription ---- */

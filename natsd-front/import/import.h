@@ -53,6 +53,14 @@ bool imports_add(struct imports *, const struct account_settings *importer,
 bool imports_respond(struct imports *, struct account *);
 void imports_free(struct imports *); /* NULL is fine */
 
+const struct imports *imports_in_use(const struct worker *, uint32_t importer); /* may be NULL */
+const struct import *imports_at(const struct imports *, size_t i);		/* NULL: the end */
+bool imports_have_streams(const struct imports *, const struct account *importer);
+
+/* imports_each_exporter - what a subscription asks of each account whose streams it imports. */
+void imports_each_exporter(struct worker *, const struct imports *, const struct account *importer,
+    struct str filter, void (*fn)(void *, struct account *exporter, struct str filter), void *);
+
 /* import_of - NULL: another kind of subscription, or one of another generation. */
 const struct import *import_of(const struct worker *, const struct sub *);
 

@@ -177,10 +177,13 @@ take_out(struct replies *t, struct mapping *m)
 
 /* In a chain of imports the requester is another mapping, which the same worker made. */
 static bool
-is_awaited(const struct replies *t, const struct reply *r)
+is_awaited(const struct sweep *s, const struct reply *r)
 {
-	if (str_starts(r->original, STR(PREFIX)))
-		return (find(t, r->requester, id_of(r->original), r->original) != NULL);
+	char ours[REPLY_SUBJECT_MAX];
+
+	(void)replies_filter(s->w->shared, r->requester, ours);
+	if (str_starts(r->original, (struct str){ ours, ID_AT }))
+		return (find(s->table, r->requester, id_of(r->original), r->original) != NULL);
 	return (trie_has(r->requester->trie, r->original));
 }
 
@@ -299,7 +302,7 @@ check_interest(void *sweep, void *mapping)
 	struct mapping *m = mapping;
 	struct sweep *s = sweep;
 
-	if (m->reply.requester == s->requester && !is_awaited(s->table, &m->reply))
+	if (m->reply.requester == s->requester && !is_awaited(s, &m->reply))
 		push(&s->abandoned, m);
 	return (true);
 }
@@ -334,7 +337,7 @@ on_timer(struct wheel_timer *timer, void *sweep)
 	if (m->indexed == NULL && subject_valid_literal(m->reply.original) &&
 	    filter_tree_add(&t->by_original, m->reply.original, m, &m->indexed) == 0)
 		t->nindexed++;
-	if (is_awaited(t, &m->reply))
+	if (is_awaited(s, &m->reply))
 		wheel_set(t->timers, timer, m->deadline);
 	else
 		push(&s->abandoned, m);

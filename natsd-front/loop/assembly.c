@@ -27,13 +27,14 @@
 #include "natsd-front/role/watch.h"
 #include "natsd-front/request/callout.h"
 #include "natsd-front/mqtt/mqtt.h"
+#include "natsd-front/account/sub_log.h"
 
 #define CONNS_PER_SLAB 16
 
 static const struct sub_ops sub_ops[SUB_KINDS] = {
 	[SUB_ROLE] = { .take = peer_take_msg, .must_wait = peer_must_wait },
 	[SUB_OWN] = { .take = request_take },
-	[SUB_ROUTE] = { .take = deliver_route_take },
+	[SUB_REMOTE] = { .take = deliver_remote_take },
 	[SUB_IMPORT] = { .take = import_take, .must_wait = import_must_wait,
 	    .has_interest = import_has_interest },
 };
@@ -82,6 +83,7 @@ assembly_shared_free(struct shared *sh)
 		return;
 	if (sh->interest != NULL)
 		interest_free(sh->interest, sh);
+	sub_log_free(sh->sub_log);
 	replies_free(sh->replies, sh->nworkers);
 	watches_free(sh->watches);
 	closed_ring_free(sh->closed);
@@ -124,10 +126,11 @@ assembly_worker_new(struct shared *sh, unsigned index, const struct settings *s,
 	w->shared = sh;
 	sh->pub[index].worker = w;
 	w->settings = s;
-	w->conns = w->subs = SLOTS_INIT;
+	w->conns = w->server_conns = w->subs = SLOTS_INIT;
 	w->second = w->now = mono_now();
 	w->wall_offset_ns = wall_now().ns - w->now.ns;
 	w->crossings = w->request_info = w->headers = BUF_INIT(INT32_MAX);
+	w->s2_plain = w->s2_packed = BUF_INIT(INT32_MAX);
 	w->role_epoch = 1;
 	while (w->random == 0)
 		if (getrandom(&w->random, sizeof(w->random), 0) != sizeof(w->random))
@@ -195,7 +198,10 @@ assembly_worker_free(struct worker *w)
 	msg_trace_discard(w);
 	own_msg_discard(w);
 	slots_free(&w->conns);
+	slots_free(&w->server_conns);
 	slots_free(&w->subs);
+	buf_free(&w->s2_plain);
+	buf_free(&w->s2_packed);
 	free(w->tallies.at);
 	free(w->links);
 	free(w->claimed_imports);

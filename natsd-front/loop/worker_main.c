@@ -16,6 +16,7 @@
 #include "natsd-front/route/cluster.h"
 #include "natsd-front/tls/tls.h"
 #include "natsd-front/conn/auth_jwt.h"
+#include "natsd-front/link/interest_set.h"
 
 #define STOP_LINGER_MS 100 /* for the output of connections that are closed at the end */
 
@@ -67,6 +68,7 @@ on_settings(struct worker *w, const struct local_settings *m)
 	uint32_t i;
 	bool pins[LISTENER_COUNT];
 
+	interest_swap_imports(w, NULL, old->imports, m->settings->imports);
 	w->settings = m->settings;
 	for (i = 0; i < LISTENER_COUNT; i++) {
 		const struct tls_options *tls = w->settings->listeners[i].o.tls;
@@ -84,7 +86,7 @@ on_settings(struct worker *w, const struct local_settings *m)
 			check_pins(c);
 	}
 	w->reloading = false;
-	cluster_reload(cluster_of(w));
+	cluster_reload(cluster_of(w), old);
 	for (i = 0; i < m->close_random; i++)
 		conn_close_random(w, refuse);
 	worker_say_main(w, LOCAL_SETTINGS_USED, NULL, 0);
@@ -119,6 +121,8 @@ each_in_account(struct worker *w, const struct local_account *m, void (*fn)(stru
 static void
 on_imports(struct worker *w, const struct local_account *m)
 {
+	interest_swap_imports(w, accounts_get(&w->shared->accounts, m->id),
+	    w->claimed_imports[m->id], m->imports);
 	w->claimed_imports[m->id] = m->imports;
 	if (w->index == 0)
 		watches_review(w);

@@ -3,6 +3,7 @@
 #include "common/options/access.h"
 #include "natsd-front/monitor/facts.h"
 #include "natsd-front/account/claimed.h"
+#include "natsd-front/route/cluster.h"
 
 const struct facts_account *
 facts_account_named(const struct facts *f, struct str name)
@@ -94,6 +95,23 @@ facts_cache(const struct facts *f, const struct facts_account *a)
 	return (sum);
 }
 
+static void
+derive_client_share(struct worker_stats *s)
+{
+	struct link_stats *clients = &s->linked[MSG_FROM_CLIENT];
+
+	*clients = (struct link_stats){ s->in_msgs, s->in_bytes, s->out_msgs, s->out_bytes,
+		s->slow_consumers, s->stale_conns };
+	for (const struct link_stats *l = clients + 1; l <= &s->linked[MSG_FROM_LEAF]; l++) {
+		clients->in_msgs -= l->in_msgs;
+		clients->in_bytes -= l->in_bytes;
+		clients->out_msgs -= l->out_msgs;
+		clients->out_bytes -= l->out_bytes;
+		clients->slow -= l->slow;
+		clients->stale -= l->stale;
+	}
+}
+
 struct worker_stats
 facts_worker_stats(const struct facts *f)
 {
@@ -111,9 +129,10 @@ facts_worker_stats(const struct facts *f)
 		sum.slow_consumers += s->slow_consumers;
 		sum.stalled += s->stalled;
 		if (i == ROUTE_WORKER)
-			sum.routed = s->routed;
+			memcpy(sum.linked, s->linked, sizeof(sum.linked));
 		sum.stale_conns += s->stale_conns;
 	}
+	derive_client_share(&sum);
 	return (sum);
 }
 
@@ -132,4 +151,14 @@ uint32_t
 facts_routes(const struct facts *f)
 {
 	return (f->workers == NULL ? 0 : f->workers->parts[ROUTE_WORKER].nroutes);
+}
+
+uint32_t
+facts_routed_servers(const struct facts *f)
+{
+	uint32_t n = 0;
+
+	for (uint32_t i = 0; i < facts_routes(f); i++)
+		n += f->workers->parts[ROUTE_WORKER].routes[i].first;
+	return (n);
 }

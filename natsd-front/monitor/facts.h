@@ -111,4 +111,6 @@ struct worker_stats facts_worker_stats(const struct facts *);
 uint32_t facts_routes(const struct facts *);
 uint64_t facts_conns(const struct facts *);
 
+uint32_t facts_routed_servers(const struct facts *);
+
 #endif

@@ -24,6 +24,8 @@
 #include "natsd-front/base/zones.h"
 #include "natsd-front/net/dns.h"
 #include "natsd-front/resolver/resolver.h"
+#include "natsd-front/account/sub_log.h"
+#include "natsd-front/link/interest_set.h"
 
 #define SYNCED_WAIT_MS 250 /* clients are let in by then, whoever is not ready */
 #define STARTED_MS 200 /* then nothing of the start is needed any more */
@@ -298,6 +300,8 @@ front_make(struct front *f, struct err *e)
 	f->shared = assembly_shared_new(n, f->hello.natsd_life, closed);
 	if (f->shared == NULL)
 		return (err_set(e, "no memory"));
+	if (links_wanted(o) && (f->shared->sub_log = sub_log_new(e)) == NULL)
+		return (-1);
 	if (o->tls != NULL)
 		f->shared->tls_rate.most = o->tls->rate_limit;
 	if (make_accounts(f, e) != 0 || make_helpers(f, e) != 0 || make_press(f, e) != 0)
@@ -321,6 +325,10 @@ front_make(struct front *f, struct err *e)
 		return (-1);
 	if (n > 1 && o->gather)
 		make_gather(f);
+	if (links_wanted(o) &&
+	    (f->shared->links = links_new(f->threads[ROUTE_WORKER].worker, e)) == NULL)
+		return (-1);
+	interest_swap_imports(f->threads[ROUTE_WORKER].worker, NULL, NULL, f->settings->imports);
 	if (o->cluster_port != 0 &&
 	    (f->shared->cluster = cluster_new(f->threads[ROUTE_WORKER].worker, e)) == NULL)
 		return (-1);
@@ -420,8 +428,10 @@ front_free(struct front *f)
 	free_event(f->ctl_event);
 	if (f->base != NULL)
 		event_base_free(f->base);
-	if (f->shared != NULL)
+	if (f->shared != NULL) {
 		cluster_free(f->shared->cluster);
+		links_free(f->shared->links);
+	}
 	if (f->threads != NULL && f->threads[0].worker != NULL)
 		gather_free(f->threads[0].worker->gather);
 	for (i = 0; f->shared != NULL && i < f->shared->nworkers; i++) {

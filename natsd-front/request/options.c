@@ -5,6 +5,7 @@
 
 #include "common/options/options.h"
 #include "natsd-front/request/service.h"
+#include "natsd-front/base/cluster_name.h"
 
 #define TAG_MAX 4096 /* bytes of one that is looked for */
 
@@ -63,7 +64,7 @@ request_is_for(const struct request_options *r, const struct options *o)
 
 	if (!names(&r->server_name, name, r->exact_match) ||
 	    !names(&r->host, o->host, r->exact_match) ||
-	    !names(&r->cluster, o->cluster_name, r->exact_match) ||
+	    !names(&r->cluster, cluster_name(o).p, r->exact_match) ||
 	    !names(&r->domain, o->js_domain, true))
 		return (false);
 	while (r->tags.kind == JSON_ARRAY && json_in_next(&r->tags, &at, &tag))

@@ -156,17 +156,15 @@ request_take(struct delivery *d, struct sub *sub)
 	const struct conn *asker = d->publisher;
 	const struct service *s = service_at((unsigned)sub->role_sid);
 	char subject[SUBJECT_MAX];
-	bool routed = m->source == MSG_FROM_ROUTE;
+	bool remote = m->origin != NULL;
 	struct str reply = m->reply;
 	struct request *rq;
 
-	/* What concerns a client or its own account is answered by the server that it uses. */
-	if (d->streamed || (routed && (s == NULL || s->write != NULL ||
-	    d->account->id != ACCOUNT_SYSTEM || !str_starts(m->subject, STR("$SYS.")))))
+	if (d->streamed || (remote && s != NULL && s->write != NULL))
 		return (false);
 	if (s == NULL)
 		return (sub->role_sid == REQUEST_SID_CALLOUT ? callout_take(d, sub) : claims_take(d, sub));
-	if (msg_trace_only(m->trace) || (asker == NULL && !routed))
+	if (msg_trace_only(m->trace) || (asker == NULL && !remote))
 		return (true);
 	if (reply.n == 0 && s->announces)
 		reply = announced(w, subject);

@@ -6,6 +6,7 @@
 #include "natsd-front/role/interest.h"
 #include "natsd-front/worker/shared.h"
 #include "natsd-front/account/sub.h"
+#include "natsd-front/account/sub_log.h"
 
 #define BUCKETS_FIRST 64u
 
@@ -82,8 +83,27 @@ grow(struct interest *in)
 	in->size = bigger.size;
 }
 
+static void
+sub_out(struct shared *sh, struct sub *s)
+{
+	trie_remove(s->account->trie, &s->node);
+	sub_log_remove(sh->sub_log, s);
+	sub_retire(sh->qsbr, s);
+}
+
+/* The requests that every account imports from the system account. */
+static bool
+is_built_in_import(unsigned role, const struct account *a, struct str subject)
+{
+	if (role == INTEREST_OWN && str_starts(subject, STR("$JS.")))
+		return (true);
+	return (a->id != ACCOUNT_SYSTEM &&
+	    (str_eq(subject, STR("$JS.API.>")) || str_starts(subject, STR("$SYS.REQ."))));
+}
+
 static struct sub *
-role_sub(unsigned role, struct account *a, uint64_t sid, struct str subject, struct str queue)
+role_sub(struct shared *sh, unsigned role, struct account *a, uint64_t sid, struct str subject,
+    struct str queue)
 {
 	struct sub *s = sub_new(role == INTEREST_OWN ? SUB_OWN : SUB_ROLE, STR_NONE, subject, queue);
 
@@ -92,18 +112,15 @@ role_sub(unsigned role, struct account *a, uint64_t sid, struct str subject, str
 	s->account = a;
 	s->role = (uint8_t)role;
 	s->role_sid = sid;
+	s->source = is_built_in_import(role, a, subject) ? INTEREST_SERVICE : INTEREST_LOCAL;
 	if (trie_insert(a->trie, &s->node, subject, queue) != 0) {
 		sub_free(s);
 		return (NULL);
 	}
-	return (s);
-}
-
-static void
-sub_out(struct shared *sh, struct sub *s)
-{
-	trie_remove(s->account->trie, &s->node);
-	sub_retire(sh->qsbr, s);
+	if (sub_log_add(sh->sub_log, s))
+		return (s);
+	sub_out(sh, s);
+	return (NULL);
 }
 
 static void
@@ -125,7 +142,7 @@ renew(struct shared *sh, struct entry *e, struct str subject, struct str queue)
 
 	if (str_eq(sub_subject(e->sub), subject) && str_eq(sub_queue(e->sub), queue))
 		return (0);
-	s = role_sub(e->role, e->sub->account, e->sid, subject, queue);
+	s = role_sub(sh, e->role, e->sub->account, e->sid, subject, queue);
 	if (s == NULL)
 		return (-1);
 	sub_out(sh, e->sub);
@@ -134,14 +151,14 @@ renew(struct shared *sh, struct entry *e, struct str subject, struct str queue)
 }
 
 static struct entry *
-entry_new(struct interest *in, unsigned role, struct account *a, uint64_t sid, struct str subject,
-    struct str queue)
+entry_new(struct interest *in, struct shared *sh, unsigned role, struct account *a, uint64_t sid,
+    struct str subject, struct str queue)
 {
 	struct entry *e = calloc(1, sizeof(*e)), **at;
 
 	if (e == NULL)
 		return (NULL);
-	e->sub = role_sub(role, a, sid, subject, queue);
+	e->sub = role_sub(sh, role, a, sid, subject, queue);
 	if (e->sub == NULL) {
 		free(e);
 		return (NULL);
@@ -167,7 +184,7 @@ interest_sub(struct interest *in, struct shared *sh, unsigned role, unsigned rin
 	pthread_mutex_lock(&in->lock);
 	e = *find(in, role, a->id, sid);
 	if (e == NULL)
-		e = entry_new(in, role, a, sid, subject, queue);
+		e = entry_new(in, sh, role, a, sid, subject, queue);
 	if (e != NULL && renew(sh, e, subject, queue) == 0) {
 		e->ring = ring;
 		e->life = life;

@@ -3,129 +3,107 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "common/subject/subject.h"
-#include "natsd-front/deliver/deliver.h"
-#include "natsd-front/net/dns.h"
+#include "common/crypto/name_hash.h"
+#include "natsd-front/auth/permit.h"
+#include "natsd-front/base/cluster_name.h"
 #include "natsd-front/route/route.h"
+#include "natsd-front/tls/tls.h"
 
-void
-cluster_link(struct route **list, struct route *r)
-{
-	r->at = list;
-	if ((r->next = *list) != NULL)
-		r->next->at = &r->next;
-	*list = r;
-}
+#define GENERATED_LENGTH 22
 
-void
-cluster_unlink(struct route *r)
+struct str
+cluster_random_text(struct cluster *cl, char *out, size_t n)
 {
-	if ((*r->at = r->next) != NULL)
-		r->next->at = r->at;
-}
-
-struct route *
-cluster_find(const struct cluster *cl, struct str id)
-{
-	for (struct route *r = cl->registered; r != NULL; r = r->next)
-		if (r->conn->state != CONN_CLOSING && str_eq(str_of(r->id), id))
-			return (r);
-	return (NULL);
+	for (size_t i = 0; i < n; i++)
+		out[i] = NAME_HASH_DIGITS[worker_random(cl->w, sizeof(NAME_HASH_DIGITS) - 1)];
+	return ((struct str){ out, n });
 }
 
 static void
-close_all(struct route *list, enum reason why)
+close_all(struct cluster *cl, const struct route *except, enum reason why)
 {
-	for (struct route *r = list; r != NULL; r = r->next)
-		conn_close(r->conn, why);
+	struct route *r;
+
+	LIST_FOREACH(r, &cl->routes, in_cluster)
+		if (r != except)
+			conn_close(r->link.conn, why);
 }
 
-/* ---- accounts by name ---- */
-
-static uint64_t
-account_slot(const struct cluster *cl, struct str name)
+static void
+name_changed(struct cluster *cl, const struct route *by)
 {
-	uint64_t slot = subject_hash(name);
-	const struct account *a;
-
-	while ((a = id_table_get(&cl->accounts, slot)) != NULL && !str_eq(str_of(a->name), name))
-		slot++;
-	return (slot);
+	log_info("Cluster name updated to %s", cluster_name(cluster_options(cl)).p);
+	close_all(cl, by, REASON_CLUSTER_NAME);
+	for (const struct cluster_observer *o = cl->observers; o != NULL; o = o->next)
+		if (o->renamed != NULL)
+			o->renamed(o->ctx);
 }
 
-/* Accounts are never freed, so those that have left the configuration may stay. */
-static int
-index_accounts(struct cluster *cl)
+void
+cluster_rename(struct route *by, struct str name, bool generated)
 {
-	const struct settings *s = cl->w->settings;
-
-	for (size_t i = 0; i < s->o.access->naccounts; i++) {
-		struct account *a = s->accounts[i].account;
-
-		if (id_table_put(&cl->accounts, account_slot(cl, str_of(a->name)), a) != 0)
-			return (-1);
-	}
-	return (0);
+	cluster_name_adopt(name, generated);
+	by->renamed = true;
+	name_changed(by->cluster, by);
 }
+
+/* ---- dedicated accounts ---- */
 
 struct account *
-cluster_account(struct cluster *cl, struct str name)
+cluster_dedicate(struct cluster *cl, struct str name)
 {
-	if (cl->last_account == NULL || !str_eq(str_of(cl->last_account->name), name))
-		cl->last_account = id_table_get(&cl->accounts, account_slot(cl, name));
-	return (cl->last_account);
+	struct account *a = links_account_for_interest(cl->links, name);
+
+	return (a != NULL && id_table_put(&cl->dedicated, a->id, a) == 0 ? a : NULL);
 }
 
-/* ---- this server's interest ---- */
-
-bool
-cluster_subscribe(struct cluster *cl, struct sub *s)
+static bool
+is_dedicated_in(const struct options *o, struct str name)
 {
-	s->announced = cl != NULL && announced_add(&cl->announced, s);
-	return (cl == NULL || s->announced);
-}
-
-void
-cluster_unsubscribe(struct cluster *cl, const struct sub *s)
-{
-	if (s->announced)
-		announced_remove(&cl->announced, s);
-}
-
-void
-cluster_announce(struct cluster *cl, struct route *joining)
-{
-	struct buf changes, all = BUF_INIT(ANNOUNCED_LINES_MAX);
-
-	if (announced_take(&cl->announced, &changes, joining != NULL ? &all : NULL) != 0) {
-		log_error("No memory to announce subscriptions; closing all routes");
-		close_all(cl->registered, REASON_WRITE_ERROR);
-	}
-	for (struct route *r = cl->registered; r != NULL; r = r->next)
-		route_put(r, buf_str(r == joining ? &all : &changes));
-	buf_free(&changes);
-	buf_free(&all);
+	for (struct str rest = str_of(o->cluster_accounts); rest.n > 0;)
+		if (str_eq(str_cut(&rest, '\n'), name))
+			return (true);
+	return (false);
 }
 
 static void
-on_bell(evutil_socket_t fd, short what, void *arg)
+add_dedicated(struct cluster *cl, struct str name)
 {
-	struct cluster *cl = arg;
+	size_t before = cl->dedicated.count;
+	char text[GENERATED_LENGTH];
 
-	(void)fd;
-	(void)what;
-	cl->w->hooks->enter(cl->w);
-	doorbell_clear(&cl->announced.bell);
-	cluster_announce(cl, NULL);
+	if (cluster_dedicate(cl, name) == NULL)
+		log_error("Unable to lookup account \"" STR_FMT "\" for its route", STR_ARG(name));
+	for (const struct cluster_server *s = cl->members; s != NULL; s = s->next)
+		if (cl->dedicated.count != before && ((const struct member *)s)->pool_size != 0)
+			route_send_dedication((struct route *)cluster_route_to(s, NULL), name,
+			    cluster_random_text(cl, text, sizeof(text)));
 }
 
 static void
-announce_service(struct trie_sub *node, void *cl)
+add_all_dedicated(struct cluster *cl)
 {
-	struct sub *s = (struct sub *)node;
+	const struct options *o = cluster_options(cl);
 
-	if (str_starts(sub_subject(s), STR("$SYS.")) && !cluster_subscribe(cl, s))
-		log_error("No memory to announce " STR_FMT, STR_ARG(sub_subject(s)));
+	if (o->access->system_account != ACCESS_NO_ACCOUNT)
+		add_dedicated(cl, str_of(cl->w->shared->accounts.system->name));
+	for (struct str rest = str_of(o->cluster_accounts); rest.n > 0;)
+		add_dedicated(cl, str_cut(&rest, '\n'));
+}
+
+static void
+remove_dedicated(struct cluster *cl, struct account *a)
+{
+	struct route *r;
+
+	if (a == NULL || a->id == ACCOUNT_SYSTEM)
+		return;
+	id_table_remove(&cl->dedicated, a->id);
+	LIST_FOREACH(r, &cl->routes, in_cluster)
+		if (r->place.dedicated == a)
+			conn_close(r->link.conn, REASON_ROUTE_REMOVED);
+		else if (r->member != NULL)
+			announce_account(r, a);
 }
 
 /* ---- from start to stop ---- */
@@ -133,27 +111,29 @@ announce_service(struct trie_sub *node, void *cl)
 struct cluster *
 cluster_new(struct worker *w, struct err *e)
 {
+	const struct options *o = &w->settings->o;
 	struct cluster *cl = calloc(1, sizeof(*cl));
+	char name[GENERATED_LENGTH];
 
-	err_set(e, "no memory for routes");
-	if (cl == NULL || announced_init(&cl->announced, e) != 0) {
+	if (cl == NULL || permissions_load(o, &cl->imports, &cl->exports) != 0) {
+		err_set(e, "no memory for routes");
 		free(cl);
 		return (NULL);
 	}
 	cl->w = w;
-	cl->interfaces = BUF_INIT(ROUTE_URLS_MAX);
+	cl->links = w->shared->links;
+	cl->interest = (struct interest_observer){ .changed = announce_change, .ctx = cl,
+		.sources = INTEREST_BIT(INTEREST_LOCAL) | INTEREST_BIT(INTEREST_LEAF) };
+	interest_observe(cl->links, &cl->interest);
 	pthread_mutex_init(&cl->urls_lock, NULL);
-	cl->announce_event =
-	    event_new(w->base, cl->announced.bell.wait, EV_READ | EV_PERSIST, on_bell, cl);
-	if (cl->announce_event == NULL || event_add(cl->announce_event, NULL) != 0 ||
-	    index_accounts(cl) != 0 || (cl->dns = dns_new(w->base, e)) == NULL) {
-		cluster_free(cl);
-		return (NULL);
+	cluster_name_adopt(cluster_random_text(cl, name, sizeof(name)), true);
+	if (cluster_name_is_generated(o)) {
+		log_info("Cluster name is %s", cluster_name(o).p);
+		log_warn("Cluster name was dynamically generated, consider setting one");
 	}
-	trie_visit(w->shared->accounts.system->trie, announce_service, cl);
-	urls_find_interfaces(cl);
+	add_all_dedicated(cl);
 	urls_collect(cl);
-	dials_configure(cl);
+	targets_configure(cl);
 	return (cl);
 }
 
@@ -162,17 +142,23 @@ cluster_free(struct cluster *cl)
 {
 	if (cl == NULL)
 		return;
-	dns_free(cl->dns);
-	dials_free(cl);
-	if (cl->announce_event != NULL)
-		event_free(cl->announce_event);
-	announced_free(&cl->announced);
-	id_table_free(&cl->accounts);
-	buf_free(&cl->interfaces);
+	targets_free(cl);
+	permit_free(cl->imports);
+	permit_free(cl->exports);
+	id_table_free(&cl->dedicated);
 	for (unsigned i = 0; i < ROUTE_URL_KINDS; i++)
 		buf_free(&cl->urls[i]);
 	pthread_mutex_destroy(&cl->urls_lock);
 	free(cl);
+}
+
+void
+cluster_observe(struct cluster *cl, struct cluster_observer *o)
+{
+	if (cl == NULL)
+		return;
+	o->next = cl->observers;
+	cl->observers = o;
 }
 
 struct cluster *
@@ -181,28 +167,19 @@ cluster_of(const struct worker *w)
 	return (w->index == ROUTE_WORKER ? w->shared->cluster : NULL);
 }
 
-void
-cluster_accept(struct cluster *cl, const struct local_adopt *a)
+const struct cluster_server *
+cluster_servers(const struct cluster *cl)
 {
-	struct route *r;
-
-	if (cl == NULL) {
-		close(a->fd);
-	} else if ((r = route_new(cl, a)) != NULL) {
-		conn_log(r->conn, LOG_LVL_INFO, "Route connection created");
-		route_send_info(r);
-	}
+	return (cl != NULL ? cl->members : NULL);
 }
 
 void
-cluster_reload(struct cluster *cl)
+cluster_accept(struct cluster *cl, const struct local_adopt *a)
 {
 	if (cl == NULL)
-		return;
-	if (index_accounts(cl) != 0)
-		log_error("No memory to route new accounts");
-	dials_configure(cl);
-	urls_update(cl);
+		close(a->fd);
+	else
+		(void)route_new(cl, a, NULL);
 }
 
 void
@@ -211,17 +188,95 @@ cluster_lame_duck(struct cluster *cl)
 	if (cl == NULL)
 		return;
 	cl->lame = true;
-	for (struct route *r = cl->registered; r != NULL; r = r->next)
-		route_send_info(r);
+	for (const struct cluster_server *s = cl->members; s != NULL; s = s->next)
+		route_send_info((struct route *)cluster_route_to(s, NULL), false);
 }
 
 void
 cluster_stop(struct cluster *cl)
 {
+	if (cl != NULL)
+		close_all(cl, NULL, REASON_SHUTDOWN);
+}
+
+/* ---- reload ---- */
+
+static bool
+is_not_exported(const struct sub *s, void *exports)
+{
+	return (!permissions_export(exports, sub_subject(s)));
+}
+
+static void
+reload_permissions(struct cluster *cl)
+{
+	struct permit *imports = cl->imports, *exports = cl->exports;
+	struct route *r;
+
+	if (permissions_load(cluster_options(cl), &cl->imports, &cl->exports) != 0) {
+		log_error("No memory for the new cluster permissions; the old ones stay");
+		return;
+	}
+	LIST_FOREACH(r, &cl->routes, in_cluster) {
+		if (r->member == NULL) { /* it may have been sent the old ones */
+			conn_close(r->link.conn, REASON_ROUTE_REMOVED);
+			continue;
+		}
+		route_send_info(r, false);
+		announce_imports(r, imports);
+		link_drop_subs(&r->link, is_not_exported, cl->exports);
+	}
+	permit_free(imports);
+	permit_free(exports);
+}
+
+static void
+reload_route(struct route *r, const struct options *old)
+{
+	const struct options *o = cluster_options(r->cluster);
+	struct conn *c = r->link.conn;
+
+	route_set_timing(r);
+	if (strcmp(o->cluster_user, old->cluster_user) != 0 ||
+	    strcmp(o->cluster_password, old->cluster_password) != 0 ||
+	    !tls_options_equal(o->cluster_tls, old->cluster_tls))
+		route_check_login(r);
+	if (o->cluster_tls != NULL && o->cluster_tls->npins != 0 &&
+	    (c->flags & CONN_TLS_READY) != 0 && !tls_peer_pinned(c->tls->peer, o->cluster_tls))
+		conn_close(c, REASON_TLS_HANDSHAKE);
+	if (o->cluster_pool_size != old->cluster_pool_size && r->place.dedicated == NULL)
+		conn_close(c, REASON_ROUTE_REMOVED);
+	if (strcmp(o->cluster_compression, old->cluster_compression) == 0)
+		return;
+	if (r->member != NULL)
+		r->compression = compression_reload(&r->link, o->cluster_compression, r->compression);
+	else
+		conn_close(c, REASON_CLIENT_CLOSED);
+}
+
+void
+cluster_reload(struct cluster *cl, const struct settings *old)
+{
+	const struct options *o;
+	struct route *r;
+
 	if (cl == NULL)
 		return;
-	close_all(cl->opening, REASON_SHUTDOWN);
-	close_all(cl->registered, REASON_SHUTDOWN);
+	o = cluster_options(cl);
+	if (o->cluster_name[0] == '\0')
+		cluster_name_adopt(cluster_name(&old->o), cluster_name_is_generated(&old->o));
+	else if (!str_eq(cluster_name(&old->o), str_of(o->cluster_name)))
+		name_changed(cl, NULL);
+	LIST_FOREACH(r, &cl->routes, in_cluster)
+		reload_route(r, &old->o);
+	if (strcmp(o->cluster_permissions, old->o.cluster_permissions) != 0)
+		reload_permissions(cl);
+	for (struct str rest = str_of(old->o.cluster_accounts), name; rest.n > 0;)
+		if (!is_dedicated_in(o, name = str_cut(&rest, '\n')))
+			remove_dedicated(cl, links_account(cl->links, name));
+	add_all_dedicated(cl);
+	targets_configure(cl);
+	urls_update(cl);
 }
 
 /* ---- monitoring ---- */
@@ -229,33 +284,40 @@ cluster_stop(struct cluster *cl)
 static void
 report_one(struct route_report *to, const struct route *r)
 {
-	const struct conn *c = r->conn;
+	const struct conn *c = r->link.conn;
 
 	*to = (struct route_report){ .rid = c->cid, .port = c->port, .rtt_ns = c->rtt_ns,
 		.in_msgs = c->in_msgs, .in_bytes = c->in_bytes,
 		.out_msgs = c->out_msgs, .out_bytes = c->out_bytes,
 		.pending = c->out.pending, .subs = c->subs.used,
 		.start_wall_ns = c->start_wall_ns, .last_wall_ns = c->last_wall_ns,
-		.solicited = dials_reach(r->cluster, r, false),
-		.configured = dials_reach(r->cluster, r, true) };
+		.account = r->place.dedicated != NULL ? r->place.dedicated->name : NULL,
+		.compression = compression_name(compression_in_use(&r->link, r->compression)),
+		.first = r == LIST_FIRST(&r->member->routes),
+		.solicited = targets_reach(r->cluster, r->id, false),
+		.configured = targets_reach(r->cluster, r->id, true) };
 	memcpy(to->id, r->id, sizeof(to->id));
-	memcpy(to->name, r->name, sizeof(to->name));
+	memcpy(to->name, r->link.name, sizeof(to->name));
 	conn_ip(c, to->ip);
 }
 
 int
 cluster_report(const struct cluster *cl, struct route_report **out, uint32_t *n)
 {
-	const struct route *first = cl == NULL ? NULL : cl->registered;
-	size_t count = 0;
+	const struct route *r;
+	uint32_t count = 0;
 
 	*out = NULL;
 	*n = 0;
-	for (const struct route *r = first; r != NULL; r = r->next)
-		count++;
-	if (count != 0 && (*out = calloc(count, sizeof(**out))) == NULL)
+	if (cl == NULL)
+		return (0);
+	LIST_FOREACH(r, &cl->routes, in_cluster)
+		count += r->member != NULL;
+	if ((*out = calloc(count + 1, sizeof(**out))) == NULL)
 		return (-1);
-	for (const struct route *r = first; r != NULL; r = r->next)
-		report_one(&(*out)[(*n)++], r);
+	*n = count;
+	LIST_FOREACH(r, &cl->routes, in_cluster)
+		if (r->member != NULL)
+			report_one(&(*out)[--count], r); /* the oldest first */
 	return (0);
 }

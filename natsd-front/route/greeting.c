@@ -1,45 +1,14 @@
-/* CONNECT and INFO on a route: login, registration, and news of other servers. */
+/* CONNECT and INFO on a route: login, the cluster's name, compression, and news of other servers. */
 #include "config.h"
 
 #include <stdio.h>
 
-#include "common/json/json_record.h"
 #include "common/text/address.h"
-#include "natsd-front/auth/secret.h"
+#include "natsd-front/auth/permit.h"
+#include "natsd-front/base/cluster_name.h"
 #include "natsd-front/route/route.h"
 
-#define PROTOCOL_LEVEL 2 /* accounts, but no message traces across servers */
-#define JSON_MAX 65536
-
-struct greeting { /* what is used of either object */
-	struct str server_id, server_name, cluster, host, ip, route_account;
-	struct str user, pass, lang, gateway;
-	struct json_strs connect_urls, ws_connect_urls;
-	int64_t port;
-	bool headers, auth_required, ldm;
-};
-
-#define FIELD(key, kind) \
-	{ .name = #key, .type = JSON_TYPE_##kind, .at = offsetof(struct greeting, key) }
-static const struct json_field fields[] = {
-	FIELD(server_id, STR), FIELD(server_name, STR), FIELD(cluster, STR), FIELD(host, STR),
-	FIELD(ip, STR), FIELD(route_account, STR), FIELD(user, STR), FIELD(pass, STR),
-	FIELD(lang, STR), FIELD(gateway, STR), FIELD(connect_urls, STRS), FIELD(port, INT),
-	FIELD(headers, BOOL), FIELD(auth_required, BOOL), FIELD(ldm, BOOL),
-	FIELD(ws_connect_urls, STRS),
-};
-static const struct json_record record = JSON_RECORD("Info", fields);
-
-struct line {
-	struct buf text;
-	struct json_out j;
-};
-
-static const struct options *
-options_of(const struct route *r)
-{
-	return (&r->cluster->w->settings->o);
-}
+#define NONCE_LENGTH 15
 
 static struct str
 own_name(const struct options *o)
@@ -49,271 +18,370 @@ own_name(const struct options *o)
 
 /* ---- writing ---- */
 
-static struct json_out *
-line_begin(struct line *l)
-{
-	l->text = BUF_INIT(JSON_MAX);
-	json_begin(&l->j, &l->text, 0);
-	json_object_begin(&l->j);
-	return (&l->j);
-}
-
-static void
-line_send(struct line *l, struct route *to, const char *verb)
-{
-	json_kstr(&l->j, "cluster", str_of(options_of(to)->cluster_name));
-	json_object_end(&l->j);
-	if (json_end(&l->j) != 0)
-		conn_no_memory(to->conn, REASON_WRITE_ERROR, verb);
-	route_put(to, str_of(verb));
-	route_put(to, STR(" "));
-	route_put(to, buf_str(&l->text));
-	route_put(to, STR("\r\n"));
-	buf_free(&l->text);
-}
-
 static void
 write_ip(struct json_out *j, struct str host, int64_t port)
 {
-	char address[ROUTE_ADDRESS_MAX], url[ROUTE_ADDRESS_MAX + 16];
+	char address[LINK_ADDRESS_MAX], url[LINK_ADDRESS_MAX + 16];
 
-	snprintf(url, sizeof(url), "nats-route://%s/", route_address(address, host, port));
+	snprintf(url, sizeof(url), "nats-route://%s/", link_address(address, host, port));
 	json_kstr(j, "ip", str_of(url));
 }
 
-void
-route_send_connect(struct route *r, const struct server_url *url)
+/* What CONNECT and INFO have in common. */
+static void
+write_traits(struct json_out *j, const struct options *o)
 {
-	struct line l;
-	struct json_out *j = line_begin(&l);
+	json_kbool(j, "headers", !o->no_header_support);
+	json_kstr(j, "cluster", cluster_name(o));
+	json_kbool_oe(j, "cluster_dynamic", cluster_name_is_generated(o));
+	json_kbool(j, "lnoc", true);
+	json_kbool(j, "ln", true);
+}
+
+static void
+send_connect(struct route *r)
+{
+	const struct options *o = cluster_options(r->cluster);
+	struct link_line line;
+	struct json_out *j = link_line_begin(&line);
 
 	json_kbool(j, "echo", true);
 	json_kbool(j, "verbose", false);
 	json_kbool(j, "pedantic", false);
-	json_kstr_oe(j, "user", str_of(url->user));
-	json_kstr_oe(j, "pass", str_of(url->password));
-	json_kbool(j, "tls_required", false);
-	json_kbool(j, "headers", !options_of(r)->no_header_support);
-	json_kstr(j, "name", str_of(options_of(r)->server_id));
-	line_send(&l, r, "CONNECT");
-	r->conn->parser.connect_only = false;
+	json_kstr_oe(j, "user", str_of(r->target->url.user));
+	json_kstr_oe(j, "pass", str_of(r->target->url.password));
+	json_kbool(j, "tls_required", o->cluster_tls != NULL);
+	json_kstr(j, "name", str_of(o->server_id));
+	write_traits(j, o);
+	link_line_send(&line, &r->link, "CONNECT");
 }
 
-/* Without route_pool_size, a server that has pools uses one connection for this one. */
-void
-route_send_info(struct route *r)
+static void
+write_server(struct json_out *j, const struct options *o)
 {
-	const struct options *o = options_of(r);
 	struct str host = str_of(o->cluster_host), told = str_of(o->cluster_advertise);
 	int64_t port = o->cluster_port;
-	struct line l;
-	struct json_out *j = line_begin(&l);
 
 	json_kstr(j, "server_id", str_of(o->server_id));
 	json_kstr(j, "server_name", own_name(o));
 	json_kstr(j, "version", STR(NATS_VERSION));
-	json_ku64(j, "proto", PROTOCOL_LEVEL);
+	json_ku64(j, "proto", LINK_PROTOCOL_LEVEL);
 	if (told.n != 0 && address_told(told, port, &host, &port, NULL) == 0)
 		write_ip(j, host, port);
 	json_kstr(j, "host", host);
 	json_ki64(j, "port", port);
-	json_kbool(j, "headers", !o->no_header_support);
 	json_kbool_oe(j, "auth_required", o->cluster_user[0] != '\0');
+	json_kbool_oe(j, "tls_required", o->cluster_tls != NULL);
+	json_kbool_oe(j, "tls_verify", o->cluster_tls != NULL);
 	json_ki64(j, "max_payload", o->max_payload);
-	urls_write_own(r->cluster, j);
-	json_kbool_oe(j, "ldm", r->cluster->lame);
-	json_kstr(j, "compression", STR("off"));
-	line_send(&l, r, "INFO");
+	json_kbool_oe(j, "jetstream", o->jetstream);
+	json_kstr_oe(j, "domain", str_of(o->js_domain));
+	write_traits(j, o);
+	json_kbool(j, "lnocu", true);
+	if (o->cluster_pool_size > 0)
+		json_ki64(j, "route_pool_size", o->cluster_pool_size);
+	cluster_write_permissions(j, o);
 }
 
-/* The receiver dials the new server unless it has a route to it. */
+/* Nobody signs the nonce of a route. */
 static void
-introduce(struct route *to, const struct route *fresh, const struct greeting *g)
+write_handshake(struct json_out *j, const struct route *r)
 {
-	char ip[CONN_IP_MAX];
-	struct line l;
-	struct json_out *j = line_begin(&l);
+	enum compression own = compression_mode(cluster_options(r->cluster)->cluster_compression);
+	char nonce[NONCE_LENGTH];
 
-	json_kstr(j, "server_id", g->server_id);
-	json_kstr(j, "server_name", g->server_name);
-	json_kstr(j, "host", g->host);
-	json_ki64(j, "port", g->port);
-	json_kbool_oe(j, "auth_required", g->auth_required);
-	conn_ip(fresh->conn, ip);
-	if (g->ip.n != 0)
-		json_kstr(j, "ip", g->ip);
+	json_kstr(j, "nonce", cluster_random_text(r->cluster, nonce, sizeof(nonce)));
+	json_kstr(j, "compression", str_of(compression_name(r->negotiated ? r->compression : own)));
+	json_ku64_oe(j, "route_pool_idx", (uint64_t)r->place.slot);
+	if (r->place.dedicated != NULL)
+		json_kstr(j, "route_account", str_of(r->place.dedicated->name));
+	if (r->target != NULL)
+		json_ku64_oe(j, "gossip_mode", r->target->gossip);
+}
+
+void
+route_send_info(struct route *r, bool handshake)
+{
+	struct link_line line;
+	struct json_out *j = link_line_begin(&line);
+
+	write_server(j, cluster_options(r->cluster));
+	urls_write_own(r->cluster, j);
+	json_kbool_oe(j, "ldm", r->cluster->lame);
+	if (handshake)
+		write_handshake(j, r);
+	for (const struct cluster_observer *o = r->cluster->observers; o != NULL; o = o->next)
+		if (o->write_info != NULL)
+			o->write_info(o->ctx, j);
+	link_line_send(&line, &r->link, "INFO");
+}
+
+/* With a pool or compression, the INFO of the side that dials depends on that of the other. */
+void
+route_greet(struct conn *c)
+{
+	struct route *r = (struct route *)c->link;
+	const struct options *o = cluster_options(r->cluster);
+
+	if (r->target != NULL)
+		send_connect(r);
+	else if (o->cluster_user[0] != '\0')
+		link_deadline(&r->link, o->cluster_auth_timeout);
+	r->info_sent = r->target == NULL ||
+	    (o->cluster_pool_size < 0 && compression_mode(o->cluster_compression) <= COMPRESSION_OFF);
+	if (r->info_sent)
+		route_send_info(r, true);
+}
+
+/* Without the account, it confirms the request. */
+void
+route_send_dedication(struct route *r, struct str account, struct str request)
+{
+	struct link_line line;
+	struct json_out *j = link_line_begin(&line);
+
+	json_ki64(j, "route_pool_size", cluster_options(r->cluster)->cluster_pool_size);
+	json_kstr_oe(j, "route_account", account);
+	json_kstr(j, "route_acc_add_reqid", request);
+	link_line_send(&line, &r->link, "INFO");
+}
+
+static void
+introduce_to(const struct cluster_server *to, const struct route *fresh, const struct link_info *info)
+{
+	enum gossip gossip = fresh->target != NULL ? GOSSIP_DEFAULT : GOSSIP_DISABLED;
+	char ip[CONN_IP_MAX];
+	struct link_line line;
+	struct json_out *j = link_line_begin(&line);
+
+	if (fresh->target != NULL ? fresh->target->configured
+				  : targets_reach(fresh->cluster, to->id, true))
+		gossip = GOSSIP_OVERRIDE;
+	json_kstr(j, "server_id", info->server_id);
+	json_kstr(j, "server_name", info->server_name);
+	json_kstr(j, "host", info->host);
+	json_ki64(j, "port", info->port);
+	json_kbool_oe(j, "auth_required", info->auth_required);
+	json_ku64_oe(j, "gossip_mode", gossip);
+	if (fresh->place.dedicated != NULL)
+		json_kstr(j, "route_account", str_of(fresh->place.dedicated->name));
+	conn_ip(fresh->link.conn, ip);
+	if (info->ip.n != 0)
+		json_kstr(j, "ip", info->ip);
 	else
-		write_ip(j, str_of(ip), g->port);
-	line_send(&l, to, "INFO");
+		write_ip(j, str_of(ip), info->port);
+	link_line_send(&line, cluster_route_to(to, NULL), "INFO");
+}
+
+/* nats-server dials the pool and each dedicated route of a new server only when told of that one. */
+void
+route_introduce(const struct route *fresh, const struct link_info *info)
+{
+	const struct target *t = fresh->target;
+
+	if (info->gossip_mode == GOSSIP_DISABLED ||
+	    (t != NULL && !t->configured && t->gossip != GOSSIP_OVERRIDE))
+		return;
+	for (const struct cluster_server *s = fresh->cluster->members; s != NULL; s = s->next)
+		if (s != &fresh->member->server &&
+		    (fresh->place.dedicated == NULL || ((const struct member *)s)->pool_size != 0))
+			introduce_to(s, fresh, info);
 }
 
 /* ---- reading ---- */
 
-static bool
-may_log_in(const struct options *o, const struct greeting *g)
-{
-	bool user = secret_equal(g->user, str_of(o->cluster_user));
-	bool password = secret_equal(g->pass, str_of(o->cluster_password));
-
-	return (o->cluster_user[0] == '\0' || (user && password));
-}
-
 static void
-take_connect(struct route *r, const struct greeting *g)
+take_traits(struct route *r, const struct link_info *info)
 {
-	const struct options *o = options_of(r);
-	struct conn *c = r->conn;
+	struct conn *c = r->link.conn;
 
-	if (!may_log_in(o, g)) {
-		conn_err(c, "Authorization Violation");
-		conn_close(c, REASON_AUTH_FAILURE);
-	} else if (g->lang.n != 0) {
-		conn_err(c, "attempted to connect to route port");
-		conn_close(c, REASON_WRONG_PORT);
-	} else if (g->gateway.n != 0) {
-		conn_errf(c, "Rejecting connection from gateway \"" STR_FMT "\" on the Route port",
-		    STR_ARG(g->gateway));
-		conn_close(c, REASON_WRONG_GATEWAY);
-	} else if (!str_eq(g->cluster, str_of(o->cluster_name))) {
-		conn_errf(c, "Rejecting connection, cluster name \"" STR_FMT "\" does not match \"%s\"",
-		    STR_ARG(g->cluster), o->cluster_name);
-		conn_close(c, REASON_CLUSTER_NAME);
-	} else {
-		c->parser.connect_only = false;
-	}
-}
-
-static void
-take_urls(struct route *r, const struct greeting *g)
-{
-	const struct json_strs *told[ROUTE_URL_KINDS] = { &g->connect_urls, &g->ws_connect_urls };
-
-	for (unsigned k = 0; k < ROUTE_URL_KINDS; k++) {
-		r->urls[k].len = 0;
-		for (unsigned i = 0; !g->ldm && i < told[k]->n; i++)
-			(void)buf_addf(&r->urls[k], STR_FMT "\n", STR_ARG(told[k]->list[i]));
-	}
-	urls_update(r->cluster);
+	c->flags = info->headers ? c->flags | CONN_HEADERS : c->flags & ~(uint32_t)CONN_HEADERS;
+	r->reads_unnamed = info->ln;
+	r->reads_origins = info->ln || info->lnoc;
+	r->reads_origin_in_unsub = info->ln || info->lnocu;
+	r->link.traces = info->proto >= LINK_PROTOCOL_LEVEL;
 }
 
 static bool
-open_outlet(struct route *r)
+is_cluster_name(struct str name)
 {
-	struct worker *w = r->cluster->w;
-	struct sub *s = sub_new(SUB_CONN, STR_NONE, STR(""), STR_NONE);
+	for (size_t i = 0; i < name.n; i++)
+		if ((unsigned char)name.p[i] <= ' ')
+			return (false);
+	return (name.n < CLUSTER_NAME_MAX && !str_eq(name, STR("_")));
+}
 
-	if (s == NULL)
+/* A generated name gives way to a configured one, and to a greater generated one. */
+static bool
+agree_on_name(struct route *r, const struct link_info *info)
+{
+	const struct options *o = cluster_options(r->cluster);
+	int order = str_cmp(cluster_name(o), info->cluster);
+
+	if (order == 0)
+		return (true);
+	if (!cluster_name_is_generated(o) || (info->cluster_dynamic && order > 0) ||
+	    !is_cluster_name(info->cluster))
 		return (false);
-	s->account = r->conn->account;
-	s->conn = r->conn;
-	s->worker = (uint16_t)w->index;
-	s->handle = slots_add(&w->subs, s);
-	if (s->handle.life == 0)
-		sub_free(s);
-	else
-		r->outlet = s;
-	return (r->outlet != NULL);
+	if (info->cluster.n != 0 && (r->link.conn->paused & CONN_PAUSE_AUTH) == 0)
+		cluster_rename(r, info->cluster, info->cluster_dynamic);
+	return (true);
 }
 
 static void
-register_route(struct route *r, const struct greeting *g)
+log_in(struct server_link *l, const struct link_info *connect)
 {
-	struct cluster *cl = r->cluster;
-	struct conn *c = r->conn;
+	const struct options *o = &l->conn->worker->settings->o;
+	struct link_login login = { str_of(o->cluster_user), str_of(o->cluster_password),
+		str_of(o->cluster_routes) };
 
-	if (!open_outlet(r)) {
-		conn_no_memory(c, REASON_READ_ERROR, "a route");
+	(void)link_log_in(l, &login, connect);
+}
+
+void
+route_check_login(struct route *r)
+{
+	if (r->connect.len != 0 && r->link.conn->state == CONN_OPEN)
+		link_read_info(&r->link, buf_str(&r->connect), log_in);
+}
+
+static void
+take_connect(struct server_link *l, const struct link_info *connect)
+{
+	struct route *r = (struct route *)l;
+	const struct options *o = cluster_options(r->cluster);
+
+	log_in(l, connect);
+	if (l->conn->state == CONN_CLOSING)
 		return;
-	}
-	c->flags |= CONN_CONNECTED | (g->headers ? (uint32_t)CONN_HEADERS : 0u);
-	c->ping_at = mono_add_ns(cl->w->now, NS_PER_S);
-	conn_set_timer(c);
-	for (struct route *other = cl->registered; other != NULL; other = other->next)
-		introduce(other, r, g);
-	cluster_unlink(r);
-	cluster_link(&cl->registered, r);
-	cluster_announce(cl, r);
-	take_urls(r, g);
+	if (connect->lang.n != 0)
+		link_refuse(l, REASON_WRONG_PORT, "attempted to connect to route port");
+	else if (connect->gateway.n != 0)
+		link_refuse(l, REASON_WRONG_GATEWAY, "Rejecting connection from gateway \"" STR_FMT
+		    "\" on the Route port", STR_ARG(connect->gateway));
+	else if (str_eq(connect->cluster, STR("_")))
+		link_refuse(l, REASON_CLUSTER_NAME,
+		    "Rejecting connection, cluster name \"_\" is reserved");
+	else if (!agree_on_name(r, connect))
+		link_refuse(l, REASON_CLUSTER_NAME, "Rejecting connection, cluster name \"" STR_FMT
+		    "\" does not match \"%s\"", STR_ARG(connect->cluster), cluster_name(o).p);
+	if (!l->conn->parser.connect_only)
+		return;
+	if (buf_add_str(&r->connect, connect->json) != 0)
+		conn_no_memory(l->conn, REASON_READ_ERROR, "a route");
+	l->conn->parser.connect_only = false;
+	take_traits(r, connect);
+	link_deadline(l, 0);
+}
+
+void
+route_on_connect(struct server_link *l, struct str json)
+{
+	link_read_info(l, json, take_connect);
+}
+
+/* False: another INFO will follow, compressed. */
+static bool
+negotiate(struct route *r, struct str remote)
+{
+	const char *own = cluster_options(r->cluster)->cluster_compression;
+
+	if (r->negotiated)
+		return (true);
+	r->negotiated = true;
+	r->compression = compression_agree(&r->link, own, remote);
+	if (r->compression < COMPRESSION_UNCOMPRESSED)
+		return (true);
+	if (r->target != NULL)
+		route_send_info(r, true);
+	compression_apply(&r->link, own, r->compression);
+	if (r->target == NULL)
+		route_send_info(r, true);
+	return (false);
 }
 
 static void
-take_first_info(struct route *r, const struct greeting *g)
+take_exports(struct route *r, const struct link_info *info)
 {
-	const struct options *o = options_of(r);
-	struct conn *c = r->conn;
+	struct permit *old = r->exports;
 
-	str_terminate(r->id, sizeof(r->id), g->server_id);
-	str_terminate(r->name, sizeof(r->name), g->server_name);
-	if (g->server_id.n == 0 || !str_eq(str_of(r->id), g->server_id) ||
-	    g->server_name.n + g->host.n + g->ip.n > (size_t)3 * ROUTE_NAME_MAX) {
+	if (permissions_compile(info->export, false, &r->exports) != 0)
+		conn_close(r->link.conn, REASON_PROTOCOL);
+	else if (old != NULL)
+		announce_exports(r, old);
+	permit_free(old);
+}
+
+static void
+take_first_info(struct route *r, const struct link_info *info)
+{
+	const struct options *o = cluster_options(r->cluster);
+	struct conn *c = r->link.conn;
+
+	str_terminate(r->id, sizeof(r->id), info->server_id);
+	str_terminate(r->link.name, sizeof(r->link.name), info->server_name);
+	if (r->target != NULL)
+		memcpy(r->target->id, r->id, sizeof(r->id));
+	if (info->server_id.n == 0 || !str_eq(str_of(r->id), info->server_id) ||
+	    info->server_name.n + info->host.n + info->ip.n > (size_t)3 * LINK_NAME_MAX) {
 		conn_close(c, REASON_PROTOCOL);
-	} else if (g->cluster.n != 0 && !str_eq(g->cluster, str_of(o->cluster_name))) {
-		conn_close(c, REASON_CLUSTER_NAME);
-	} else if (g->route_account.n != 0) {
-		conn_errf(c, "Not possible to have a dedicated route for account \"" STR_FMT
-		    "\" between those servers", STR_ARG(g->route_account));
-		conn_close(c, REASON_PROTOCOL);
-	} else if (strcmp(r->id, o->server_id) == 0 || cluster_find(r->cluster, g->server_id) != NULL) {
+	} else if (strcmp(r->id, o->server_id) == 0) {
 		conn_close(c, REASON_DUPLICATE_ROUTE);
-	} else if (str_eq(g->server_name, own_name(o))) {
-		conn_log(c, LOG_LVL_ERROR, "Remote server has a duplicate name: \"%s\"", r->name);
+	} else if (info->cluster.n != 0 && !agree_on_name(r, info)) {
+		conn_close(c, REASON_CLUSTER_NAME);
+	} else if (r->target == NULL && str_eq(info->server_name, own_name(o))) {
+		conn_log(c, LOG_LVL_ERROR, "Remote server has a duplicate name: \"%s\"", r->link.name);
 		conn_close(c, REASON_DUPLICATE_NAME);
-	} else {
-		register_route(r, g);
+	} else if (negotiate(r, info->compression)) {
+		take_traits(r, info);
+		take_exports(r, info);
+		member_register(r, info);
 	}
 }
 
+/* A server whose reload dedicates an account asks the others to do so too. */
 static void
-take_introduction(struct route *r, const struct greeting *g)
+take_dedication(struct route *r, const struct link_info *info)
 {
-	const struct options *o = options_of(r);
-	struct server_url url;
+	struct str name = info->route_account;
 
-	if (g->route_account.n != 0 || server_url_parse(g->ip, &url, NULL) != 0)
-		return;
-	if (g->auth_required) {
-		str_terminate(url.user, sizeof(url.user), str_of(o->cluster_user));
-		str_terminate(url.password, sizeof(url.password), str_of(o->cluster_password));
-	}
-	dials_discover(r->cluster, g->server_id, &url);
+	if (name.n != 0 && cluster_dedicate(r->cluster, name) == NULL)
+		conn_log(r->link.conn, LOG_LVL_ERROR, "Error looking up account \"" STR_FMT "\"",
+		    STR_ARG(name));
+	else if (name.n != 0)
+		route_send_dedication(r, STR_NONE, info->route_acc_add_reqid);
+	targets_wake(r->cluster);
 }
 
 static void
-take_info(struct route *r, const struct greeting *g)
+take_gateway_news(const struct cluster *cl, const struct link_info *info)
 {
-	if (r->outlet == NULL)
-		take_first_info(r, g);
-	else if (str_eq(g->server_id, str_of(r->id)))
-		take_urls(r, g);
-	else
-		take_introduction(r, g);
-}
-
-static void
-read_object(struct route *r, struct str json, void (*take)(struct route *, const struct greeting *))
-{
-	struct greeting g = { .cluster = STR(""), .server_id = STR(""), .server_name = STR(""),
-		.user = STR(""), .pass = STR(""), .ip = STR("") };
-	struct arena arena = ARENA_INIT;
-	char why[JSON_RECORD_WHY_MAX];
-
-	if (json_record_take(json, &record, &g, &arena, false, why) == 0) {
-		take(r, &g);
-	} else {
-		conn_log(r->conn, LOG_LVL_ERROR, "%s", why);
-		conn_close(r->conn, REASON_PROTOCOL);
-	}
-	arena_free(&arena);
+	for (const struct cluster_observer *o = cl->observers; o != NULL; o = o->next)
+		if (o->gateway_info != NULL) {
+			o->gateway_info(o->ctx, info);
+			return;
+		}
+	log_error("Received information about gateway \"" STR_FMT "\" from " STR_FMT
+	    ", but gateway is not configured", STR_ARG(info->gateway), STR_ARG(info->server_id));
 }
 
 void
-route_on_connect(struct route *r, struct str json)
+route_on_info(struct server_link *l, const struct link_info *info)
 {
-	read_object(r, json, take_connect);
-}
+	struct route *r = (struct route *)l;
 
-void
-route_on_info(struct route *r, struct str json)
-{
-	read_object(r, json, take_info);
+	if (r->member == NULL) {
+		take_first_info(r, info);
+	} else if (str_eq(info->cluster, STR("_"))) {
+		conn_close(l->conn, REASON_CLUSTER_NAME);
+	} else if (info->gateway.n != 0) {
+		take_gateway_news(r->cluster, info);
+	} else if (info->route_acc_add_reqid.n != 0) {
+		take_dedication(r, info);
+	} else if (!str_eq(info->server_id, str_of(r->id))) {
+		targets_discover(r->cluster, info);
+	} else {
+		urls_take(r->member, info);
+		take_exports(r, info);
+	}
 }

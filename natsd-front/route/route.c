@@ -1,239 +1,184 @@
-/* A route as a connection: its operations, pings and end. */
+/* A route as a link: subscriptions and messages, its start and its end. */
 #include "config.h"
 
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "natsd-front/auth/permit.h"
+#include "natsd-front/conn/opening.h"
 #include "natsd-front/route/route.h"
 
-#define LINE_FACTOR 16u /* times max_control_line */
-#define GREETING_NS (10 * NS_PER_S)
-#define PING_INTERVAL_MAX_NS (30 * NS_PER_S)
-#define PUT_BYTES 4096u
-#define MESSAGE_MAX_LEAST (64u << 20)
-
-void
-route_put(struct route *r, struct str s)
+static unsigned
+words_of(const struct route *r)
 {
-	for (size_t at = 0; at < s.n; at += PUT_BYTES)
-		conn_put(r->conn, s.p + at, s.n - at < PUT_BYTES ? s.n - at : PUT_BYTES);
-}
-
-static enum parser_next
-next(const struct conn *c)
-{
-	if (c->state == CONN_CLOSING)
-		return (PARSER_CLOSE);
-	return (c->worker->subs_left == 0 || c->worker->receivers_left == 0 ? PARSER_PAUSE
-									    : PARSER_GO);
+	return ((parser_letter(&r->link.conn->parser) == 'l' ? LINK_ORIGIN : 0u) |
+	    (r->place.dedicated == NULL ? LINK_ACCOUNT : 0u));
 }
 
 static bool
-require_registered(struct conn *c)
+is_leaf_sub_with_key(const struct sub *s, void *key)
 {
-	if (c->route->outlet == NULL)
-		conn_close(c, REASON_PROTOCOL);
-	return (c->state != CONN_CLOSING);
-}
+	struct str sid = sub_sid(s);
 
-static enum parser_next
-op_connect(void *ctx, struct str json)
-{
-	struct conn *c = ctx;
-
-	route_on_connect(c->route, json);
-	return (next(c));
-}
-
-static enum parser_next
-op_info(void *ctx, struct str json)
-{
-	struct conn *c = ctx;
-
-	route_on_info(c->route, json);
-	return (next(c));
-}
-
-static enum parser_next
-op_interest(void *ctx, bool added, struct str line)
-{
-	struct conn *c = ctx;
-
-	if (c->worker->subs_left > 0)
-		c->worker->subs_left--;
-	if (require_registered(c))
-		route_on_interest(c->route, added, line);
-	return (next(c));
-}
-
-/* Servers may differ in max_payload, so the only limit is one on memory. */
-static enum parser_next
-op_pub_line(void *ctx, const struct parser_pub *p)
-{
-	struct conn *c = ctx;
-
-	if (p->size > MESSAGE_MAX_LEAST && p->size > c->worker->settings->max_pending)
-		conn_close(c, REASON_MAX_PAYLOAD);
-	return (require_registered(c) ? PARSER_GO : PARSER_CLOSE);
-}
-
-static enum parser_next
-op_pub(void *ctx, const struct parser_pub *p)
-{
-	struct conn *c = ctx;
-
-	route_on_msg(c->route, p);
-	return (next(c));
-}
-
-static enum parser_next
-op_ping(void *ctx)
-{
-	struct conn *c = ctx;
-
-	cluster_announce(c->route->cluster, NULL);
-	conn_put(c, "PONG\r\n", 6);
-	return (next(c));
-}
-
-static enum parser_next
-op_pong(void *ctx)
-{
-	struct conn *c = ctx;
-
-	if (c->pings_out != 0)
-		c->rtt_ns = mono_diff_ns(mono_now(), c->rtt_from);
-	c->pings_out = 0;
-	return (next(c));
-}
-
-static enum parser_next
-op_err(void *ctx, struct str text)
-{
-	conn_log(ctx, LOG_LVL_ERROR, "Route Error " STR_FMT, STR_ARG(text));
-	conn_close(ctx, REASON_PARSE_ERROR);
-	return (PARSER_CLOSE);
+	(void)str_cut(&sid, '\n');
+	return (str_eq(sid, *(struct str *)key));
 }
 
 static void
-op_fault(void *ctx, const struct parser_trouble *t)
+on_interest(struct server_link *l, bool added, struct str text)
 {
-	static const struct {
-		const char *text;
-		enum reason reason;
-	} faults[] = {
-		[PARSER_FAULT_PROTOCOL] = { "Unknown Protocol Operation", REASON_PROTOCOL },
-		[PARSER_FAULT_ARGS] = { NULL, REASON_PROTOCOL },
-		[PARSER_FAULT_LINE] = { "maximum control line exceeded", REASON_MAX_CONTROL_LINE },
-		[PARSER_FAULT_AUTH] = { "Authorization Violation", REASON_AUTH_FAILURE },
-	};
+	struct route *r = (struct route *)l;
+	struct account *a = r->place.dedicated;
+	unsigned words = words_of(r);
+	bool lacks_origin = (words & LINK_ORIGIN) != 0 && !added && !r->reads_origin_in_unsub;
+	struct link_sub line;
 
-	if (faults[t->fault].text != NULL)
-		conn_err(ctx, faults[t->fault].text);
-	conn_close(ctx, faults[t->fault].reason);
-}
-
-static const struct parser_ops route_ops = {
-	.op_connect = op_connect,
-	.op_pub_line = op_pub_line,
-	.op_pub = op_pub,
-	.op_interest = op_interest,
-	.op_ping = op_ping,
-	.op_pong = op_pong,
-	.op_info = op_info,
-	.op_err = op_err,
-	.op_fault = op_fault,
-};
-
-/* Until the route is registered, ping_at is the deadline for that. */
-static void
-ping_due(struct conn *c)
-{
-	const struct options *o = &c->worker->settings->o;
-	int64_t interval = conn_listener(c)->o.ping_interval_ns;
-
-	if (c->parser.connect_only && o->cluster_user[0] != '\0') {
-		conn_err(c, "Authentication Timeout");
-		conn_close(c, REASON_AUTH_TIMEOUT);
-	} else if (c->route->outlet == NULL ||
-	    c->pings_out >= (o->cluster_ping_max > 0 ? o->cluster_ping_max : o->ping_max)) {
-		c->worker->stats.stale_conns++;
-		c->worker->stats.routed.stale++;
-		conn_err(c, "Stale Connection");
-		conn_close(c, REASON_STALE);
-	} else {
-		conn_put(c, "PING\r\n", 6);
-		c->pings_out++;
-		c->rtt_from = c->worker->now;
-		c->ping_at = mono_add_ns(c->worker->now,
-		    interval < PING_INTERVAL_MAX_NS ? interval : PING_INTERVAL_MAX_NS);
-	}
+	if (parser_letter(&l->conn->parser) == 'a' ||
+	    !link_read_sub(l, added, text, lacks_origin ? words & LINK_ACCOUNT : words, &line))
+		return;
+	if (a == NULL && added)
+		a = links_account_for_interest(r->cluster->links, line.account_name);
+	if (lacks_origin)
+		link_drop_subs(l, is_leaf_sub_with_key, &line.key);
+	else if (permissions_export(r->cluster->exports, line.subject))
+		link_apply_sub(l, a, &line);
 }
 
 static void
-count_slow(struct conn *c)
+on_msg(struct server_link *l, const struct parser_pub *p)
 {
-	c->worker->stats.routed.slow++;
+	struct route *r = (struct route *)l;
+	struct account *a = r->place.dedicated;
+	struct link_msg m;
+
+	if (!link_read_msg(l, p, words_of(r), &m))
+		return;
+	if (a == NULL)
+		a = links_account(r->cluster->links, m.account_name);
+	link_deliver(l, a, &m);
+}
+
+static ssize_t
+write_msg(struct delivery *d, struct sub *outlet)
+{
+	struct route *r = (struct route *)outlet->conn->link;
+	const struct permit *exports = r->cluster->exports;
+	const struct msg_origin *from = d->msg->origin;
+	struct link_form form = { .verb = "RMSG" };
+
+	if (exports != NULL && !permit_deliver(exports, msg_to(d->msg), STR_NONE))
+		return (-1);
+	if (from != NULL && route_shows_origin(r, from->cluster))
+		form.origin = from->cluster;
+	if (r->place.dedicated == NULL)
+		form.account = str_of(d->account->name);
+	return (link_write_msg(&r->link, d, &form));
+}
+
+static void
+on_pong(struct server_link *l)
+{
+	struct route *r = (struct route *)l;
+
+	compression_apply(l, cluster_options(r->cluster)->cluster_compression, r->compression);
+	targets_route_works(r);
+}
+
+static const char *
+address_of(const struct target *t, char out[LINK_ADDRESS_MAX])
+{
+	return (t != NULL ? link_address(out, str_of(t->url.host), t->url.port) : NULL);
 }
 
 static void
 end(struct conn *c)
 {
-	struct route *r = c->route;
+	struct route *r = (struct route *)c->link;
+	char address[LINK_ADDRESS_MAX];
 
-	conn_log(c, LOG_LVL_INFO, "Router connection closed: %s%s%s", reason_text(c->reason),
-	    r->name[0] != '\0' ? " - Remote: " : "", r->name);
-	cluster_unlink(r);
-	if (r->outlet != NULL) {
-		route_drop_interest(r);
-		slots_remove(&c->worker->subs, r->outlet->handle);
-		sub_free(r->outlet);
-		urls_update(r->cluster);
-	}
-	dials_route_ended(r);
-	for (unsigned i = 0; i < ROUTE_URL_KINDS; i++)
-		buf_free(&r->urls[i]);
+	link_end(&r->link, address_of(r->target, address));
+	LIST_REMOVE(r, in_cluster);
+	if (r->member != NULL)
+		member_leave(r);
+	targets_route_ended(r);
+	permit_free(r->exports);
+	if (r->connect.len != 0)
+		explicit_bzero(r->connect.data, r->connect.len);
+	buf_free(&r->connect);
 	free(r);
-	c->route = NULL;
 }
 
-static const struct conn_kind route_kind = {
+static const struct link_kind link_kind = {
+	.name = "Route",
+	.ping_interval_max_ns = 30 * NS_PER_S,
+	.connect = route_on_connect,
+	.info = route_on_info,
+	.interest = on_interest,
+	.msg = on_msg,
+	.pong = on_pong,
+};
+
+static const struct conn_kind conn_kind = {
 	.name = "Router",
 	.source = MSG_FROM_ROUTE,
 	.verbs = PARSER_ROUTE,
-	.ops = &route_ops,
-	.write_msg = route_write_msg,
-	.ping_due = ping_due,
-	.slow = count_slow,
+	.ops = &link_ops,
+	.opened = route_greet,
+	.write_msg = write_msg,
+	.ping_due = link_ping_due,
+	.slow = link_count_slow,
 	.end = end,
 };
 
-struct route *
-route_new(struct cluster *cl, const struct local_adopt *socket)
+void
+route_set_timing(struct route *r)
 {
-	const struct settings *s = cl->w->settings;
-	struct route *r = calloc(1, sizeof(*r));
-	struct local_adopt a = *socket;
-	struct conn *c;
+	const struct options *o = cluster_options(r->cluster);
 
-	a.kind = &route_kind;
-	a.listener = LISTENER_ROUTE;
-	a.cid = ++cl->last_rid;
-	if (r == NULL || cl->w->stopping || (c = conn_adopt_server(cl->w, &a)) == NULL) {
+	r->link.timing = (struct link_timing){ o->cluster_ping_interval, o->cluster_ping_max,
+		o->cluster_write_deadline, o->cluster_write_timeout == POLICY_CLOSE };
+}
+
+static void
+begin(struct route *r)
+{
+	struct conn *c = r->link.conn;
+	const struct listener_settings *l = conn_listener(c);
+	char address[LINK_ADDRESS_MAX];
+
+	if (r->target != NULL)
+		conn_log(c, LOG_LVL_INFO, "Route connection created (%s)",
+		    address_of(r->target, address));
+	else
+		conn_log(c, LOG_LVL_INFO, "Route connection created");
+	if (l->tls == NULL)
+		route_greet(c);
+	else
+		opening_start_tls(c, l->tls, l->o.tls,
+		    r->target != NULL ? target_tls_name(r->target) : NULL);
+}
+
+struct route *
+route_new(struct cluster *cl, const struct local_adopt *socket, struct target *t)
+{
+	struct route *r = malloc(sizeof(*r));
+	struct local_adopt a = *socket;
+
+	if (r == NULL) {
 		close(a.fd);
+		return (NULL);
+	}
+	*r = (struct route){ .link.source = INTEREST_ROUTE, .cluster = cl, .target = t,
+		.connect = BUF_INIT(INT32_MAX) };
+	route_set_timing(r);
+	a.kind = &conn_kind;
+	a.listener = LISTENER_ROUTE;
+	if (!link_adopt(cl->links, &r->link, &link_kind, &a, t == NULL)) {
 		free(r);
 		return (NULL);
 	}
-	*r = (struct route){ .cluster = cl, .conn = c,
-		.urls = { BUF_INIT(ROUTE_URLS_MAX), BUF_INIT(ROUTE_URLS_MAX) } };
-	cluster_link(&cl->opening, r);
-	c->route = r;
-	c->parser.connect_only = true;
-	if (s->max_control_line < UINT32_MAX / LINE_FACTOR)
-		c->parser.line_max = c->parser.connect_max = s->max_control_line * LINE_FACTOR;
-	c->ping_at = mono_add_ns(cl->w->now, s->o.cluster_user[0] != '\0' &&
-	    s->o.cluster_auth_timeout > 0 ? s->o.cluster_auth_timeout : GREETING_NS);
-	conn_arm(c);
-	conn_set_timer(c);
+	LIST_INSERT_HEAD(&cl->routes, r, in_cluster);
+	if (link_open(&r->link))
+		begin(r);
 	return (r);
 }

@@ -15,6 +15,7 @@
 struct search {
 	const STACK_OF(X509) *shown, *anchors;
 	STACK_OF(X509) *path; /* the leaf first; borrowed certificates */
+	uint32_t usage;
 	int tried;
 	int error; /* why the last candidate failed */
 };
@@ -96,7 +97,7 @@ is_valid(struct search *s, X509 *cert, bool anchor)
 		return (fail(s, X509_V_ERR_CERT_NOT_YET_VALID));
 	if (X509_cmp_current_time(X509_get0_notAfter(cert)) <= 0)
 		return (fail(s, X509_V_ERR_CERT_HAS_EXPIRED));
-	if ((X509_get_extended_key_usage(cert) & (XKU_SSL_CLIENT | XKU_ANYEKU)) == 0)
+	if ((X509_get_extended_key_usage(cert) & (s->usage | XKU_ANYEKU)) == 0)
 		return (fail(s, X509_V_ERR_INVALID_PURPOSE));
 	if (!key_is_usable(X509_get0_pubkey(cert), anchor))
 		return (fail(s, X509_V_ERR_CERT_REJECTED));
@@ -242,9 +243,10 @@ time_left(const STACK_OF(X509) *path)
 
 int
 tls_chain_verify(X509 *leaf, const STACK_OF(X509) *shown, const STACK_OF(X509) *anchors,
-    int64_t *seconds_left, STACK_OF(X509) **path)
+    bool of_server, int64_t *seconds_left, STACK_OF(X509) **path)
 {
 	struct search s = { .shown = shown, .anchors = anchors, .path = sk_X509_new_null(),
+		.usage = of_server ? XKU_SSL_SERVER : XKU_SSL_CLIENT,
 		.error = X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT };
 
 	ERR_set_mark(); /* a candidate that fails is no error of the handshake */

@@ -15,14 +15,16 @@
 #define FRONT_TLS_CHAIN_H
 
 #include <openssl/x509.h>
+#include <stdbool.h>
 #include <stdint.h>
 
 /*
  * tls_chain_verify - `shown` is what the client sent.  X509_V_OK, and *seconds_left tells when the
  * first certificate of the path expires; else an X509_V_ERR_* code.  Any thread.
- * On success *path, from the leaf to the anchor, is the caller's.
+ * On success *path, from the leaf to the anchor, is the caller's.  A chain `of_server` must allow
+ * server authentication instead.
  */
 int tls_chain_verify(X509 *leaf, const STACK_OF(X509) *shown, const STACK_OF(X509) *anchors,
-    int64_t *seconds_left, STACK_OF(X509) **path);
+    bool of_server, int64_t *seconds_left, STACK_OF(X509) **path);
 
 #endif

@@ -46,6 +46,7 @@ static int make_one(struct tls_context *, enum tls_use, const struct tls_options
 static int offer(SSL_CTX *, const struct tls_options *, struct err *);
 static int read_all(struct tls_context *, const struct tls_options *, struct err *);
 static int present(struct tls_context *, SSL_CTX *, struct err *);
+static int check_servers(struct tls_context *, SSL_CTX *, const struct tls_options *, struct err *);
 static int demand(struct tls_context *, SSL_CTX *, const struct tls_options *, struct err *);
 
 struct tls_context *
@@ -61,7 +62,7 @@ tls_context_new(const struct tls_options *o, struct err *e)
 	t->no_resumption = o->ocsp_peer.verify;
 	pthread_mutex_init(&t->staples_lock, NULL);
 	if (read_all(t, o, e) != 0 || make_one(t, TLS_CLIENTS, o, e) != 0 ||
-	    make_one(t, TLS_MONITOR, o, e) != 0) {
+	    make_one(t, TLS_MONITOR, o, e) != 0 || make_one(t, TLS_DIAL, o, e) != 0) {
 		tls_context_release(t);
 		return (NULL);
 	}
@@ -107,7 +108,7 @@ tls_context_ssl(const struct tls_context *t, enum tls_use use)
 static int
 make_one(struct tls_context *t, enum tls_use use, const struct tls_options *o, struct err *e)
 {
-	SSL_CTX *ctx = t->ssl[use] = SSL_CTX_new(TLS_server_method());
+	SSL_CTX *ctx = t->ssl[use] = SSL_CTX_new(TLS_method());
 
 	if (ctx == NULL)
 		return (tls_library_error(e, "TLS"));
@@ -116,7 +117,7 @@ make_one(struct tls_context *t, enum tls_use use, const struct tls_options *o, s
 	    SSL_OP_CIPHER_SERVER_PREFERENCE | SSL_OP_PRIORITIZE_CHACHA);
 	SSL_CTX_set_mode(ctx, SSL_MODE_RELEASE_BUFFERS | SSL_MODE_ENABLE_PARTIAL_WRITE |
 	    SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER);
-	if ((t->tickets[use] = tls_tickets_new(ctx)) == NULL)
+	if (use != TLS_DIAL && (t->tickets[use] = tls_tickets_new(ctx)) == NULL)
 		return (err_set(e, "no memory"));
 	if (use == TLS_CLIENTS && o->ocsp_peer.verify)
 		tls_alert_prepare(ctx);
@@ -124,6 +125,8 @@ make_one(struct tls_context *t, enum tls_use use, const struct tls_options *o, s
 		return (-1);
 	if (use == TLS_CLIENTS && (o->verify || o->verify_optional))
 		return (demand(t, ctx, o, e));
+	if (use == TLS_DIAL && !o->insecure)
+		return (check_servers(t, ctx, o, e));
 	return (0);
 }
 
@@ -296,7 +299,8 @@ verify(X509_STORE_CTX *store, void *context)
 	int error;
 
 	error = tls_chain_verify(X509_STORE_CTX_get0_cert(store),
-	    X509_STORE_CTX_get0_untrusted(store), t->anchors, &seconds_left, &tls_of(ssl)->path);
+	    X509_STORE_CTX_get0_untrusted(store), t->anchors, false, &seconds_left,
+	    &tls_of(ssl)->path);
 	if (t->no_resumption)
 		seconds_left = INT32_MIN;
 	if (error == X509_V_OK && tls_ticket_limit(ssl, seconds_left) != 0)
@@ -344,4 +348,48 @@ demand(struct tls_context *t, SSL_CTX *ctx, const struct tls_options *o, struct 
 	}
 	SSL_CTX_set_client_CA_list(ctx, names);
 	return (0);
+}
+
+/* ---- the certificates of servers that we dial ---- */
+
+static bool
+bears_name(X509 *cert, const char *name)
+{
+	int address = X509_check_ip_asc(cert, name, 0); /* -2: the name is no address */
+
+	return (address == 1 || (address == -2 && X509_check_host(cert, name, 0,
+	    X509_CHECK_FLAG_NEVER_CHECK_SUBJECT | X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS, NULL) == 1));
+}
+
+static int
+verify_server(X509_STORE_CTX *store, void *context)
+{
+	SSL *ssl = X509_STORE_CTX_get_ex_data(store, SSL_get_ex_data_X509_STORE_CTX_idx());
+	X509 *cert = X509_STORE_CTX_get0_cert(store);
+	const struct tls_context *t = context;
+	int error = X509_V_ERR_HOSTNAME_MISMATCH;
+	int64_t seconds_left;
+
+	if (bears_name(cert, tls_of(ssl)->expected_name))
+		error = tls_chain_verify(cert, X509_STORE_CTX_get0_untrusted(store), t->anchors, true,
+		    &seconds_left, &tls_of(ssl)->path);
+	X509_STORE_CTX_set_error(store, error);
+	return (tls_why_unverified(error == X509_V_OK, store));
+}
+
+static int
+check_servers(struct tls_context *t, SSL_CTX *ctx, const struct tls_options *o, struct err *e)
+{
+	BIO *in;
+	int rc;
+
+	SSL_CTX_set_verify(ctx, SSL_VERIFY_PEER, NULL);
+	SSL_CTX_set_cert_verify_callback(ctx, verify_server, t);
+	if (t->anchors != NULL || o->ca_pem == NULL)
+		return (0);
+	t->anchors = sk_X509_new_null();
+	in = BIO_new_mem_buf(o->ca_pem, -1);
+	rc = t->anchors != NULL && in != NULL ? read_chain(t->anchors, in) : -1;
+	BIO_free(in);
+	return (rc == 0 ? 0 : tls_library_error(e, "certificate authorities"));
 }

@@ -16,6 +16,7 @@
 enum tls_use {
 	TLS_CLIENTS,
 	TLS_MONITOR, /* never asks for a certificate */
+	TLS_DIAL,    /* we are the client of another server */
 	TLS_USES
 };
 

@@ -33,11 +33,24 @@ tls_new(const struct tls_context *context, enum tls_use use)
 		return (NULL);
 	}
 	SSL_set_bio(t->ssl, bio, bio);
-	SSL_set_accept_state(t->ssl);
+	if (use == TLS_DIAL)
+		SSL_set_connect_state(t->ssl);
+	else
+		SSL_set_accept_state(t->ssl);
 	SSL_set_msg_callback(t->ssl, on_message);
 	SSL_set_msg_callback_arg(t->ssl, t);
 	SSL_set_app_data(t->ssl, t);
 	return (t);
+}
+
+int
+tls_expect_name(struct tls *t, const char *name)
+{
+	bool address = strchr(name, ':') != NULL || name[strspn(name, "0123456789.")] == '\0';
+
+	if ((t->expected_name = strdup(name)) == NULL)
+		return (-1);
+	return (address || SSL_set_tlsext_host_name(t->ssl, t->expected_name) == 1 ? 0 : -1);
 }
 
 struct tls *
@@ -54,6 +67,7 @@ tls_free(struct tls *t, struct blob_store *here)
 	if (t->unsent != NULL)
 		blob_drop(here, t->unsent);
 	tls_peer_free(t->peer);
+	free(t->expected_name);
 	free(t->unverified);
 	sk_X509_pop_free(t->path, X509_free);
 	SSL_free(t->ssl);

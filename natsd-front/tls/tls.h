@@ -46,6 +46,7 @@ struct tls {
 	SSL *ssl;
 	struct tls_io io;
 	char *unverified;      /* certificates that failed, for the log; NULL: none */
+	char *expected_name;   /* TLS_DIAL: of the server */
 	struct tls_peer *peer; /* NULL: the client showed no certificate */
 	struct stack_st_X509 *path; /* its verified chain; NULL: none, or a resumed session */
 	struct blob *unsent;   /* sealed, not yet written */
@@ -61,6 +62,9 @@ struct tls {
 
 struct tls *tls_new(const struct tls_context *, enum tls_use); /* NULL: no memory */
 void tls_free(struct tls *, struct blob_store *here); /* here: of blob_drop; NULL is fine */
+
+/* tls_expect_name - the host name or address that the server must prove.  0; -1. */
+int tls_expect_name(struct tls *, const char *name);
 
 /* tls_of - whose SSL object that is. */
 struct tls *tls_of(const SSL *);

@@ -19,7 +19,7 @@
 #include "natsd-front/tls/rate.h"
 
 #define SHARED_WORKERS_MAX 256u
-#define ROUTE_WORKER 0u /* owns the routes to other servers */
+#define ROUTE_WORKER 0u /* owns all links to other servers */
 
 struct closed_ring;
 struct cluster;
@@ -61,6 +61,8 @@ struct shared {
 	struct helpers *helpers;
 	struct press *press; /* pages; NULL: in tests, none */
 	struct closed_ring *closed;
+	struct sub_log *sub_log; /* NULL, like the next, without links to other servers */
+	struct links *links;
 	struct cluster *cluster; /* NULL: no routes */
 	struct replies *replies; /* [nworkers]: of requests between accounts */
 	struct interest *interest; /* of natsd-js and natsd-raft */

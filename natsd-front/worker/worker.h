@@ -50,9 +50,9 @@ struct worker_stats { /* written by the worker only */
 	uint64_t total_conns;
 	uint64_t slow_consumers, stalled, stale_conns;
 	uint64_t dropped; /* for lack of memory, or because a list was at its bound */
-	struct {
+	struct link_stats {
 		uint64_t in_msgs, in_bytes, out_msgs, out_bytes, slow, stale;
-	} routed; /* the share of routes in the figures above */
+	} linked[MSG_FROM_LEAF + 1]; /* the shares of other servers in these, by enum msg_source */
 };
 
 struct conn_list {
@@ -98,6 +98,7 @@ struct worker {
 	struct mqtt_broker *mqtt;	/* mqtt/mqtt.h; NULL: it has had no MQTT client */
 	struct early *early;		/* role/early.h */
 	struct slots conns, subs;
+	struct slots server_conns; /* of conn_adopt_server() */
 	uint32_t not_upgraded; /* of conns: see conn_awaits_upgrade() */
 	struct pool *conn_pool;
 	struct out_mem mem;
@@ -109,6 +110,7 @@ struct worker {
 	struct permit_cache *permits;	/* verdicts asked for lately */
 	struct own_msg *own_last;
 	struct buf crossings, request_info, headers; /* scratch of import/crossing.c */
+	struct buf s2_plain, s2_packed;	/* scratch of conn/conn_s2.c */
 	struct mono replies_due;	/* import/replies.c has timers to run; 0: none */
 	char *scratch;
 	size_t scratch_size;

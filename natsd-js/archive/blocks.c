@@ -6,7 +6,7 @@
 
 #include "common/base/num.h"
 #include "common/base/varint.h"
-#include "common/text/s2.h"
+#include "common/s2/s2.h"
 #include "natsd-js/archive/blocks.h"
 
 #define CHECK_BYTES 8u

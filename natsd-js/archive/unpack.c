@@ -2,7 +2,7 @@
 
 #include <stdlib.h>
 
-#include "common/text/s2.h"
+#include "common/s2/s2.h"
 #include "natsd-js/archive/natsarc.h"
 #include "natsd-js/archive/tar.h"
 #include "natsd-js/archive/unpack.h"

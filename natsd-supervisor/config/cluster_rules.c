@@ -7,6 +7,8 @@
 #include "common/text/server_url.h"
 #include "natsd-supervisor/config/cluster_rules.h"
 #include "natsd-supervisor/config/loader.h"
+#include "common/json/json_out.h"
+#include "common/subject/subject.h"
 
 static int
 set_text(struct options *o, const char *field, struct str text, struct err *e)
@@ -41,14 +43,119 @@ cluster_set_routes(struct loader *l, const struct option_row *r, const struct co
 	buf_free(&list);
 }
 
+static void
+store(struct loader *l, const struct option_row *r, struct str text)
+{
+	struct err e;
+
+	if (option_set_string(l->o, r, text, &e) != 0)
+		loader_error(l, "%s", e.text);
+}
+
+void
+cluster_set_accounts(struct loader *l, const struct option_row *r, const struct conf_value *v)
+{
+	if (v->kind == CONF_STRING)
+		store(l, r, v->string);
+	else
+		cluster_set_routes(l, r, v);
+}
+
+/* Zero leaves the default. */
+void
+cluster_set_pool_size(struct loader *l, const struct option_row *r, const struct conf_value *v)
+{
+	if (!loader_want(l, v, CONF_INT) || v->integer == 0)
+		return;
+	if (v->integer > r->max)
+		loader_error(l, "pool_size cannot be more than %lld", (long long)r->max);
+	else
+		l->o->cluster_pool_size = v->integer;
+}
+
 void
 cluster_set_compression(struct loader *l, const struct option_row *r, const struct conf_value *v)
 {
-	(void)r;
-	loader_look(l, v);
-	if (v->kind == CONF_BOOL ? v->boolean
-	    : v->kind != CONF_STRING || !loader_key(v->string, "off|disabled|false"))
-		loader_unbuilt(l, "compression", "compression of routes");
+	char mode[COMPRESSION_TEXT_MAX];
+
+	if (compression_read(l, v, "s2_fast", mode))
+		store(l, r, str_of(mode));
+}
+
+static void
+write_subjects(struct loader *l, struct json_out *j, const char *key, const struct conf_value *v)
+{
+	json_key(j, key);
+	json_array_begin(j);
+	for (size_t i = 0; i < (v->kind == CONF_ARRAY ? v->array.n : 1); i++) {
+		const struct conf_value *s = v->kind == CONF_ARRAY ? v->array.at[i] : v;
+
+		if (s->kind != CONF_STRING)
+			loader_error_at(l, s, "Expected subject permissions to be a subject, or array "
+			    "of subjects, got %s", conf_type_name(s));
+		else if (!subject_valid(s->string))
+			loader_error_at(l, s, "subject \"" STR_FMT "\" is not a valid subject",
+			    STR_ARG(s->string));
+		else
+			json_str(j, s->string);
+	}
+	json_array_end(j);
+}
+
+/* One direction as INFO shows it, or nothing for NULL. */
+static int
+write_direction(struct loader *l, struct buf *out, const struct conf_value *v)
+{
+	struct json_out j;
+
+	if (v == NULL)
+		return (0);
+	json_begin(&j, out, 0);
+	json_object_begin(&j);
+	if (v->kind != CONF_MAP)
+		write_subjects(l, &j, "allow", v);
+	for (size_t i = 0; v->kind == CONF_MAP && i < v->map.n; i++) {
+		const struct conf_item *item = &v->map.at[i];
+
+		loader_item(l, item);
+		if (loader_key(item->key, "allow"))
+			write_subjects(l, &j, "allow", item->value);
+		else if (loader_key(item->key, "deny"))
+			write_subjects(l, &j, "deny", item->value);
+		else
+			loader_unknown(l, item);
+	}
+	json_object_end(&j);
+	return (json_end(&j));
+}
+
+void
+cluster_set_permissions(struct loader *l, const struct option_row *r, const struct conf_value *v)
+{
+	const struct conf_value *imports = NULL, *exports = NULL;
+	struct buf text = BUF_INIT((size_t)r->max);
+
+	if (!loader_want(l, v, CONF_MAP))
+		return;
+	for (size_t i = 0; i < v->map.n; i++) {
+		const struct conf_item *item = &v->map.at[i];
+
+		loader_item(l, item);
+		if (loader_key(item->key, "import|publish|pub"))
+			imports = item->value;
+		else if (loader_key(item->key, "export|subscribe|sub"))
+			exports = item->value;
+		else if (loader_key(item->key, "allow_responses|publish_allow_responses"))
+			loader_error(l, "Cluster permissions do not support dynamic responses");
+		else
+			loader_unknown(l, item);
+	}
+	if (write_direction(l, &text, imports) != 0 || buf_add(&text, "\n", 1) != 0 ||
+	    write_direction(l, &text, exports) != 0)
+		loader_error(l, "too many cluster permissions");
+	else
+		store(l, r, buf_str(&text));
+	buf_free(&text);
 }
 
 static int
@@ -85,33 +192,6 @@ cluster_apply_flag(struct options *o, const char *flag, const char *value, struc
 	return (rc);
 }
 
-/* NULL: everything that the options ask of a cluster is built. */
-static const char *
-missing_feature(const struct options *o)
-{
-	if (o->cluster_name[0] == '\0')
-		return ("a generated name (set cluster.name)");
-	if (o->jetstream)
-		return ("JetStream");
-	if (options_operator_mode(o) || o->callout_issuer[0] != '\0')
-		return ("operators or an auth callout");
-	if (o->mqtt_port != 0)
-		return ("MQTT");
-	if (o->cluster_tls != NULL)
-		return ("TLS on routes");
-	if (o->cluster_pool_size > 0)
-		return ("a pool of routes (cluster.pool_size)");
-	if (strncmp(o->cluster_password, "$2", 2) == 0)
-		return ("a bcrypt password for routes");
-	for (size_t i = 0; i < o->access->naccounts; i++) {
-		if (o->access->accounts[i].nimports != 0)
-			return ("imports between accounts");
-		if (o->access->accounts[i].max_conns >= 0)
-			return ("max_connections of an account");
-	}
-	return (NULL);
-}
-
 static bool
 has_blank(struct str s)
 {
@@ -119,6 +199,17 @@ has_blank(struct str s)
 		if ((unsigned char)s.p[i] <= ' ')
 			return (true);
 	return (false);
+}
+
+static int
+check_dedicated(struct str names, struct err *e)
+{
+	while (names.n > 0)
+		for (struct str name = str_cut(&names, '\n'), rest = names; rest.n > 0;)
+			if (str_eq(str_cut(&rest, '\n'), name))
+				return (err_set(e, "found duplicate account name \"" STR_FMT
+				    "\" in pinned accounts list", STR_ARG(name)));
+	return (0);
 }
 
 int
@@ -146,8 +237,23 @@ cluster_check(const struct options *o, struct err *e)
 	if (o->cluster_advertise[0] != '\0' &&
 	    address_told(str_of(o->cluster_advertise), o->cluster_port, &host, &port, e) != 0)
 		return (err_wrap(e, "invalid Cluster.Advertise value of %s", o->cluster_advertise));
-	if (missing_feature(o) != NULL)
-		return (err_set(e, "this natsd does not have clustering with %s yet",
-		    missing_feature(o)));
+	if (o->cluster_pool_size < 0 && o->cluster_accounts[0] != '\0')
+		return (err_set(e, "pool_size cannot be negative if pinned accounts are specified"));
+	return (check_dedicated(str_of(o->cluster_accounts), e));
+}
+
+int
+cluster_check_reload(const struct options *old, const struct options *next, struct err *e)
+{
+	if (old->cluster_port != next->cluster_port)
+		return (err_set(e, "config reload not supported for cluster port: old=%lld, new=%lld",
+		    (long long)old->cluster_port, (long long)next->cluster_port));
+	if (next->cluster_port == 0)
+		return (0);
+	if (strcmp(old->cluster_host, next->cluster_host) != 0)
+		return (err_set(e, "config reload not supported for cluster host: old=%s, new=%s",
+		    old->cluster_host, next->cluster_host));
+	if ((old->cluster_pool_size < 0) != (next->cluster_pool_size < 0))
+		return (err_set(e, "config reload not supported for turning the route pool on or off"));
 	return (0);
 }

@@ -471,6 +471,9 @@ static const struct special specials[] = {
 	{ "js_duplicate_window", jetstream_set_duration },
 	{ "js_max_batch_timeout", jetstream_set_duration },
 	{ "cluster_routes", cluster_set_routes },
+	{ "cluster_accounts", cluster_set_accounts },
+	{ "cluster_permissions", cluster_set_permissions },
+	{ "cluster_pool_size", cluster_set_pool_size },
 	{ "cluster_compression", cluster_set_compression },
 	{ "cluster_auth_timeout", set_auth_timeout },
 	{ "ws_allowed_origins", websocket_set_origins },
@@ -631,18 +634,10 @@ static const struct unbuilt jetstream_unbuilts[] = {
 	{ NULL, NULL },
 };
 
-static const struct unbuilt cluster_unbuilts[] = {
-	{ "permissions", "permissions on routes" },
-	{ "accounts", "dedicated routes" },
-	{ "write_deadline", "write settings for routes alone" },
-	{ "write_timeout", "write settings for routes alone" },
-	{ NULL, NULL },
-};
-
 static const struct block cluster_auth_block = { .prefix = "cluster.authorization.",
-	.key = "authorization", .name = "authorization", .unbuilt = cluster_unbuilts };
+	.key = "authorization", .name = "authorization" };
 static const struct block cluster_block = { .prefix = "cluster.", .name = "cluster",
-	.inner = &cluster_auth_block, .unbuilt = cluster_unbuilts,
+	.inner = &cluster_auth_block,
 	.listen = { "listen", "cluster_host", "cluster_port" }, .listener = LISTENER_ROUTE };
 static const struct block natsd_block = { .prefix = "natsd." };
 static const struct block batch_block = { .prefix = "jetstream.limits.batch.", .key = "batch",
@@ -665,7 +660,8 @@ static const struct block mqtt_block = { .prefix = "mqtt.", .name = "mqtt",
 static void
 set_tls(struct loader *l, enum listener_id id, const struct conf_value *v)
 {
-	struct tls_options *t = tls_tree(l, v), **slot = options_tls_slot(l->o, id);
+	struct tls_options *t = id == LISTENER_ROUTE ? tls_tree_mutual(l, v) : tls_tree(l, v);
+	struct tls_options **slot = options_tls_slot(l->o, id);
 
 	if (t == NULL)
 		return;

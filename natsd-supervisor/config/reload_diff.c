@@ -16,6 +16,7 @@
 #include "natsd-supervisor/config/jetstream_rules.h"
 #include "natsd-supervisor/config/loader.h"
 #include "natsd-supervisor/config/operator.h"
+#include "natsd-supervisor/config/cluster_rules.h"
 
 #define VALUE_TEXT_MAX CLI_VALUE_MAX
 #define NS_PER_S 1000000000.0
@@ -384,8 +385,8 @@ check_row(const struct option_row *r, const struct options *old, const struct op
 			return (jetstream_check_reload(old, next, e));
 		if (strcmp(r->name, "Websocket") == 0)
 			return (check_listener(r, LISTENER_WEBSOCKET, old, next, e));
-		if (strcmp(r->name, "Cluster") == 0)
-			return (check_listener(r, LISTENER_ROUTE, old, next, e));
+		if (strcmp(r->field, "cluster_port") == 0) /* for the whole block */
+			return (cluster_check_reload(old, next, e));
 		if (strcmp(r->name, "MQTT") == 0)
 			return (check_listener(r, LISTENER_MQTT, old, next, e));
 		break;

@@ -116,7 +116,7 @@ tls_block_build(struct tls_block *b, struct err *e)
 		    "option"));
 	if (check_suites(b, e) != 0)
 		return (-1);
-	t->verify = t->verify || t->map;
+	t->verify = t->verify || t->map || b->mutual;
 	if (t->verify && t->verify_optional)
 		return (err_set(e, "error parsing tls config, cannot combine 'verify: optional' with "
 		    "options requiring client certificates"));

@@ -28,6 +28,7 @@ struct tls_block {
 	size_t npairs;
 	tls_name_set suites, groups; /* 0: not written */
 	struct buf insecure;	     /* names of suites, ", " between */
+	bool mutual; /* of servers that dial each other */
 	bool allow_insecure;
 };
 

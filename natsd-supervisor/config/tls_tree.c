@@ -97,9 +97,10 @@ set_known_urls(struct tls_block *b, const struct conf_item *item)
 
 	if (!take_bool(b, item, "verify_cert_and_check_known_urls", &on))
 		return (false);
-	if (on)
+	b->t->known_urls = on;
+	if (on && !b->mutual)
 		loader_error(b->l, "verify_cert_and_check_known_urls not supported in this context");
-	return (!on);
+	return (!on || b->mutual);
 }
 
 static bool
@@ -520,10 +521,11 @@ read_block(struct tls_block *b)
 	return (false);
 }
 
-struct tls_options *
-tls_tree(struct loader *l, const struct conf_value *v)
+static struct tls_options *
+read_tree(struct loader *l, const struct conf_value *v, bool mutual)
 {
-	struct tls_block b = { .l = l, .map = v, .insecure = BUF_INIT(ERR_TEXT_MAX) };
+	struct tls_block b = { .l = l, .map = v, .mutual = mutual,
+		.insecure = BUF_INIT(ERR_TEXT_MAX) };
 	struct err e;
 	bool good;
 
@@ -540,4 +542,16 @@ tls_tree(struct loader *l, const struct conf_value *v)
 		return (b.t);
 	tls_options_free(b.t);
 	return (NULL);
+}
+
+struct tls_options *
+tls_tree(struct loader *l, const struct conf_value *v)
+{
+	return (read_tree(l, v, false));
+}
+
+struct tls_options *
+tls_tree_mutual(struct loader *l, const struct conf_value *v)
+{
+	return (read_tree(l, v, true));
 }

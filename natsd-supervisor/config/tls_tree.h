@@ -12,6 +12,9 @@
 /* tls_tree - NULL: told; the first mistake ends it. */
 struct tls_options *tls_tree(struct loader *, const struct conf_value *);
 
+/* tls_tree_mutual - the same for routes and gateways, where both ends show a certificate. */
+struct tls_options *tls_tree_mutual(struct loader *, const struct conf_value *);
+
 enum tls_verify { TLS_VERIFY_OFF, TLS_VERIFY_ON, TLS_VERIFY_OPTIONAL };
 
 /*

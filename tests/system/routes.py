@@ -275,14 +275,14 @@ def clients_learn_of_servers(server):
 
 
 @test(server=False, natsd_only=True)
-def what_is_not_built_is_refused():
-	shared = "accounts { A { exports: [{stream: a}] }, B { imports: [{stream: {account: A, subject: a}}] } }"
-	for inside, outside, text in [('name: ""', "", "cluster.name"), ("pool_size: 3", "", "pool_size"),
-	                              ("compression: s2_fast", "", "compression"), ("accounts: [A]", "", "dedicated"),
-	                              ("permissions { import: a }", "", "permissions"), ("", shared, "imports"),
-	                              ("authorization { token: t }", "", "token"), ("", "jetstream: true", "JetStream"),
-	                              ('routes: ["nats://u:secret@h"]', "", "host:port")]:
-		server = Server(f"cluster {{ name: c, port: -1\n{inside}\n}}\n{outside}\n", start=False)
+def mistakes_are_refused():
+	for inside, text in [("name: _", "reserved"), ("pool_size: -1, accounts: [A]", "pool_size"),
+	                     ("compression: zip", "compression mode"), ("accounts: [A, A]", "duplicate"),
+	                     ('compression { mode: s2_auto, rtts: ["2s", "1s"] }', "ascending"),
+	                     ('permissions { import: "a..b" }', "valid subject"),
+	                     ("authorization { token: t }", "token"),
+	                     ('routes: ["nats://u:secret@h"]', "host:port")]:
+		server = Server(f"cluster {{ name: c, port: -1\n{inside}\n}}\n", start=False)
 		done = subprocess.run(server.command(), capture_output=True, text=True, timeout=seconds(10), check=False)
 		server.cleanup()
 		true(done.returncode != 0 and text in done.stderr and "secret" not in done.stderr, done.stderr)
@@ -388,8 +388,8 @@ def reload_adds_and_removes():
 		for server in (a, b):
 			reload(server, config([a, b], host="localhost"))
 		cluster.settle()
-		equal([page(server, "varz")["routes"] for server in (a, b)], [1, 1])
-		reload(a, config().replace("p@ss", "new"), "config reload not supported for Cluster")
+		equal([page(server, "varz")["remotes"] for server in (a, b)], [1, 1])
+		reload(a, config().replace(":-1", ":1"), "config reload not supported for cluster port")
 		for server in (a, b):
 			reload(server, config())
 		wait_until(lambda: not remotes(a) and not remotes(b), "no routes")

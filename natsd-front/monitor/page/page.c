@@ -213,3 +213,17 @@ page_range(int64_t *offset, int64_t *limit)
 	if (*limit <= 0)
 		*limit = PAGE_LIMIT;
 }
+
+void
+page_by_kind(struct json_out *j, const struct worker_stats *s, bool stale)
+{
+	static const char *const names[] = { [MSG_FROM_CLIENT] = "clients",
+		[MSG_FROM_ROUTE] = "routes", [MSG_FROM_GATEWAY] = "gateways", [MSG_FROM_LEAF] = "leafs" };
+
+	json_key(j, stale ? "stale_connection_stats" : "slow_consumer_stats");
+	json_object_begin(j);
+	for (unsigned i = 0; i <= MSG_FROM_LEAF; i++)
+		if (names[i] != NULL)
+			json_ku64(j, names[i], stale ? s->linked[i].stale : s->linked[i].slow);
+	json_object_end(j);
+}

@@ -146,4 +146,7 @@ void page_sublist_json(struct json_out *, const struct trie_stats *, const struc
 #define PAGE_LIMIT 1024
 void page_range(int64_t *offset, int64_t *limit);
 
+/* page_by_kind - slow_consumer_stats, or stale_connection_stats. */
+void page_by_kind(struct json_out *, const struct worker_stats *, bool stale);
+
 #endif

@@ -17,20 +17,6 @@ flow(struct json_out *j, const char *key, uint64_t msgs, uint64_t bytes)
 	json_object_end(j);
 }
 
-static void
-kinds_oe(struct json_out *j, const char *key, uint64_t all, uint64_t routes)
-{
-	if (all == 0)
-		return;
-	json_key(j, key);
-	json_object_begin(j);
-	json_ku64(j, "clients", all - routes);
-	json_ku64(j, "routes", routes);
-	json_ku64(j, "gateways", 0);
-	json_ku64(j, "leafs", 0);
-	json_object_end(j);
-}
-
 /* The system account is never without the server's own client. */
 static void
 accounts(struct json_out *j, const struct facts *f)
@@ -84,17 +70,20 @@ statsz_build(struct page_call *call, const struct facts *f, struct buf *out)
 	json_ku64(&j, "total_connections", c.total_conns);
 	accounts(&j, f);
 	flow(&j, "sent", c.out_msgs, c.out_bytes);
-	flow(&j, "sent_to_clients", c.out_msgs - c.routed.out_msgs, c.out_bytes - c.routed.out_bytes);
+	flow(&j, "sent_to_clients", c.linked[MSG_FROM_CLIENT].out_msgs,
+	    c.linked[MSG_FROM_CLIENT].out_bytes);
 	flow(&j, "received", c.in_msgs, c.in_bytes);
-	flow(&j, "received_from_clients", c.in_msgs - c.routed.in_msgs,
-	    c.in_bytes - c.routed.in_bytes);
+	flow(&j, "received_from_clients", c.linked[MSG_FROM_CLIENT].in_msgs,
+	    c.linked[MSG_FROM_CLIENT].in_bytes);
 	json_ku64(&j, "slow_consumers", c.slow_consumers);
-	kinds_oe(&j, "slow_consumer_stats", c.slow_consumers, c.routed.slow);
+	if (c.slow_consumers != 0)
+		page_by_kind(&j, &c, false);
 	json_ku64_oe(&j, "stale_connections", c.stale_conns);
-	kinds_oe(&j, "stale_connection_stats", c.stale_conns, c.routed.stale);
+	if (c.stale_conns != 0)
+		page_by_kind(&j, &c, true);
 	json_ku64_oe(&j, "stalled_clients", c.stalled);
 	route_stats(&j, f);
-	json_ku64(&j, "active_servers", 1 + facts_routes(f));
+	json_ku64(&j, "active_servers", 1 + facts_routed_servers(f));
 	if (f->o->jetstream)
 		js_write_summary(&j, f, false);
 	json_ku64(&j, "gomaxprocs", f->threads);

@@ -49,7 +49,8 @@ route_json(struct json_out *j, const struct route_report *r, struct wall now)
 	json_ku64(j, "in_bytes", r->in_bytes);
 	json_ku64(j, "out_bytes", r->out_bytes);
 	json_ku64(j, "subscriptions", r->subs);
-	json_kstr(j, "compression", STR("off"));
+	json_kstr_oe(j, "account", str_of(r->account));
+	json_kstr(j, "compression", str_of(r->compression));
 	json_object_end(j);
 }
 
@@ -64,6 +65,7 @@ routez_build(struct page_call *call, const struct facts *f, struct buf *out)
 	json_kstr(&j, "server_id", str_of(o->server_id));
 	json_kstr(&j, "server_name", str_of(o->server_name[0] != '\0' ? o->server_name : o->server_id));
 	json_ktime(&j, "now", f->now, false);
+	cluster_write_permissions(&j, o);
 	json_ku64(&j, "num_routes", facts_routes(f));
 	json_key(&j, "routes");
 	json_array_begin(&j);

@@ -13,6 +13,7 @@
 #include "natsd-front/base/server_info.h"
 #include "natsd-front/monitor/page/page_claims.h"
 #include "natsd-front/worker/shared.h"
+#include "natsd-front/base/cluster_name.h"
 
 #define TLS_TIMEOUT_NS (2LL * NS_PER_S) /* without TLS */
 
@@ -164,12 +165,12 @@ cluster(struct json_out *j, const struct options *o)
 {
 	json_key(j, "cluster");
 	json_object_begin(j);
-	json_kstr_oe(j, "name", str_of(o->cluster_name));
+	json_kstr_oe(j, "name", cluster_name(o));
 	if (o->cluster_port != 0) {
 		json_kstr(j, "addr", str_of(o->cluster_host));
 		json_ki64(j, "cluster_port", o->cluster_port);
 		json_knum(j, "auth_timeout", (double)o->cluster_auth_timeout / NS_PER_S);
-		json_ki64(j, "pool_size", -1);
+		json_ki64(j, "pool_size", o->cluster_pool_size);
 	}
 	json_object_end(j);
 }
@@ -224,16 +225,16 @@ traffic(struct json_out *j, const struct facts *f, const struct worker_stats *c)
 	json_ku64(j, "connections", facts_conns(f));
 	json_ku64(j, "total_connections", c->total_conns);
 	json_ku64(j, "routes", facts_routes(f));
-	json_ku64(j, "remotes", facts_routes(f));
+	json_ku64(j, "remotes", facts_routed_servers(f));
 	json_ku64(j, "leafnodes", 0);
 	json_ku64(j, "in_msgs", c->in_msgs);
 	json_ku64(j, "in_bytes", c->in_bytes);
-	json_ku64(j, "in_client_msgs", c->in_msgs - c->routed.in_msgs);
-	json_ku64(j, "in_client_bytes", c->in_bytes - c->routed.in_bytes);
+	json_ku64(j, "in_client_msgs", c->linked[MSG_FROM_CLIENT].in_msgs);
+	json_ku64(j, "in_client_bytes", c->linked[MSG_FROM_CLIENT].in_bytes);
 	json_ku64(j, "out_msgs", c->out_msgs);
 	json_ku64(j, "out_bytes", c->out_bytes);
-	json_ku64(j, "out_client_msgs", c->out_msgs - c->routed.out_msgs);
-	json_ku64(j, "out_client_bytes", c->out_bytes - c->routed.out_bytes);
+	json_ku64(j, "out_client_msgs", c->linked[MSG_FROM_CLIENT].out_msgs);
+	json_ku64(j, "out_client_bytes", c->linked[MSG_FROM_CLIENT].out_bytes);
 	json_ku64(j, "slow_consumers", c->slow_consumers);
 	json_ku64(j, "stale_connections", c->stale_conns);
 	json_ku64(j, "stalled_clients", c->stalled);
@@ -253,18 +254,6 @@ requests(struct json_out *j, const struct facts *f)
 	json_object_begin(j);
 	for (i = 0; i < FACTS_PAGES; i++)
 		json_ku64_oe(j, names[i], f->requests[i]);
-	json_object_end(j);
-}
-
-static void
-kinds(struct json_out *j, const char *key, uint64_t all, uint64_t routes)
-{
-	json_key(j, key);
-	json_object_begin(j);
-	json_ku64(j, "clients", all - routes);
-	json_ku64(j, "routes", routes);
-	json_ku64(j, "gateways", 0);
-	json_ku64(j, "leafs", 0);
 	json_object_end(j);
 }
 
@@ -351,8 +340,8 @@ varz_build(struct page_call *call, const struct facts *f, struct buf *out)
 	json_ku64(&j, "subscriptions", subscriptions(f));
 	requests(&j, f);
 	configuration(&j, f);
-	kinds(&j, "slow_consumer_stats", c.slow_consumers, c.routed.slow);
-	kinds(&j, "stale_connection_stats", c.stale_conns, c.routed.stale);
+	page_by_kind(&j, &c, false);
+	page_by_kind(&j, &c, true);
 	json_key(&j, "disk_io_wait_stats");
 	json_object_begin(&j);
 	json_ku64(&j, "waiters", 0);

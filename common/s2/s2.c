@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "common/base/varint.h"
-#include "common/text/s2.h"
+#include "common/s2/s2.h"
 #include "common/text/snappy.h"
 
 enum { CHUNK_COMPRESSED = 0x00, CHUNK_PLAIN = 0x01, CHUNK_SKIPPABLE = 0x80, CHUNK_STREAM = 0xff };
@@ -80,6 +80,25 @@ decode(struct rd *in, struct wr *out)
 		copy_back(out, offset, length);
 	}
 	return (in->short_ || out->full || out->at != out->end ? -1 : 0);
+}
+
+int
+s2_decode_block(struct buf *out, struct str block, struct err *err)
+{
+	struct rd in = rd_of(block.p, block.n);
+	uint64_t n = rd_uvarint(&in);
+	struct wr plain;
+	uint8_t *to;
+
+	if (in.short_ || n >= UINT32_MAX)
+		return (corrupt(err));
+	if ((to = buf_room(out, (size_t)n + 1)) == NULL)
+		return (err_set(err, "s2: decoded data is too large"));
+	plain = wr_of(to, (size_t)n);
+	if (decode(&in, &plain) != 0)
+		return (corrupt(err));
+	out->len += (size_t)n;
+	return (0);
 }
 
 static int

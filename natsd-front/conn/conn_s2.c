@@ -1,0 +1,145 @@
+#include "config.h"
+
+#include <assert.h>
+#include <errno.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "natsd-front/conn/conn.h"
+#include "natsd-front/conn/conn_s2.h"
+#include "natsd-front/conn/conn_tls.h"
+#include "natsd-front/tls/tls.h"
+
+#define BATCH_BYTES ((size_t)128 << 10) /* of plain output in one chunk */
+
+struct conn_s2 {
+	enum s2_level level;
+	size_t packed;	   /* bytes at the front of c->out that are compressed */
+	size_t stands_for; /* their size before */
+	struct s2_reader reader;
+	struct buf in, plain;
+	struct str undecoded, untaken; /* the ends of those two */
+};
+
+void
+conn_s2_start(struct conn *c, enum s2_level level)
+{
+	if (c->s2 != NULL) {
+		c->s2->level = level;
+		return;
+	}
+	conn_flush(c);
+	if (conn_unwritten(c))
+		conn_close(c, REASON_WRITE_ERROR);
+	else if ((c->s2 = malloc(sizeof(*c->s2))) == NULL)
+		conn_no_memory(c, REASON_WRITE_ERROR, "compression");
+	else
+		*c->s2 = (struct conn_s2){ .level = level,
+			.in = BUF_INIT(S2_CHUNK_MAX + WORKER_READ_BYTES),
+			.plain = BUF_INIT(S2_BLOCK_MAX + 1) };
+}
+
+enum s2_level
+conn_s2_level(const struct conn *c)
+{
+	return (c->s2->level);
+}
+
+void
+conn_s2_free(struct conn *c)
+{
+	if (c->s2 == NULL)
+		return;
+	buf_free(&c->s2->in);
+	buf_free(&c->s2->plain);
+	free(c->s2);
+}
+
+static_assert(TLS_READ_BYTES + TLS_RECORD_BYTES <= WORKER_READ_BYTES, "one TLS read must fit");
+
+ssize_t
+conn_s2_read(struct conn *c)
+{
+	struct conn_s2 *s = c->s2;
+	uint8_t *to = c->worker->read_buf;
+	ssize_t n = c->tls != NULL ? conn_tls_read(c) : read(c->fd, to, WORKER_READ_BYTES);
+
+	if (n <= 0)
+		return (n);
+	if (s->in.len > s->undecoded.n)
+		buf_drop_front(&s->in, s->in.len - s->undecoded.n);
+	if (buf_add(&s->in, to,
+		c->tls != NULL ? conn_tls_open(c, to, WORKER_READ_BYTES) : (size_t)n) != 0)
+		conn_no_memory(c, REASON_READ_ERROR, "its input");
+	s->undecoded = buf_str(&s->in);
+	return (n);
+}
+
+/* An idle link keeps no buffers. */
+bool
+conn_s2_holds(struct conn *c)
+{
+	struct conn_s2 *s = c->s2;
+	struct err e;
+	int rc = 1;
+
+	while (s->untaken.n == 0 && rc == 1) {
+		s->plain.len = 0;
+		rc = s2_read(&s->reader, &s->undecoded, &s->plain, &e);
+		s->untaken = buf_str(&s->plain);
+	}
+	if (rc == 1)
+		return (true);
+	buf_free(&s->plain);
+	if (s->undecoded.n == 0)
+		buf_free(&s->in);
+	if (rc < 0) {
+		conn_log(c, LOG_LVL_ERROR, "read error: %s", e.text);
+		conn_close(c, REASON_READ_ERROR);
+	}
+	return (false);
+}
+
+struct str
+conn_s2_take(struct conn *c, size_t n)
+{
+	struct str *rest = &c->s2->untaken, part = { rest->p, n < rest->n ? n : rest->n };
+
+	*rest = (struct str){ rest->p + part.n, rest->n - part.n };
+	return (part);
+}
+
+static int
+pack_front(struct conn *c, size_t n)
+{
+	struct worker *w = c->worker;
+	uint8_t *plain = buf_room(&w->s2_plain, n);
+
+	if (plain == NULL)
+		return (-1);
+	out_move(&c->out, &w->mem, plain, n);
+	w->s2_packed.len = 0;
+	if (s2_write(&w->s2_packed, (struct str){ (const char *)plain, n }, c->s2->level) != 0)
+		return (-1);
+	c->s2->packed = w->s2_packed.len;
+	c->s2->stands_for = n;
+	return (out_prepend(&c->out, &w->mem, w->s2_packed.data, w->s2_packed.len));
+}
+
+ssize_t
+conn_s2_write(struct conn *c, size_t max)
+{
+	struct conn_s2 *s = c->s2;
+	size_t batch = c->out.pending < max ? c->out.pending : max;
+	ssize_t n;
+
+	if (s->packed == 0 && batch != 0 &&
+	    pack_front(c, batch < BATCH_BYTES ? batch : BATCH_BYTES) != 0) {
+		errno = ENOMEM;
+		return (-1);
+	}
+	if ((n = conn_write_socket(c, s->packed)) <= 0)
+		return (n);
+	s->packed -= (size_t)n;
+	return (s->packed == 0 ? (ssize_t)s->stands_for : 0);
+}

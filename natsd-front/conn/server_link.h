@@ -1,0 +1,38 @@
+/*
+ * server_link - what a connection with another server has beyond a client's.
+ *
+ * A route, leaf or gateway has one as the first member of its own struct, and conn->link points at
+ * it.  All links belong to ROUTE_WORKER.  link/link.h has the functions; the struct stands here
+ * because conn/ and deliver/ read it.
+ */
+#ifndef FRONT_CONN_SERVER_LINK_H
+#define FRONT_CONN_SERVER_LINK_H
+
+#include "natsd-front/account/sub.h"
+
+#define LINK_NAME_MAX 256
+
+struct link_kind;
+
+struct link_timing { /* zero: as for clients */
+	int64_t ping_interval_ns, ping_max, write_deadline_ns;
+	bool close_when_late; /* write_timeout: close */
+};
+
+struct server_link {
+	const struct link_kind *kind;
+	struct conn *conn;
+	struct sub *outlet; /* receives the messages for the other server; NULL until link_open() */
+	bool pinging;	    /* until then, conn->ping_at is a deadline */
+
+	/* Set by the owner. */
+	struct link_timing timing;
+	enum interest_source source;  /* INTEREST_ROUTE, _LEAF, _HUB or _GATEWAY */
+	bool isolated;		      /* gets no messages of other leaf nodes */
+	bool traces;		      /* the other server has protocol level 3 */
+	const _Atomic int64_t *rank;  /* gateway: the lowest serves a queue group; never freed */
+	char name[LINK_NAME_MAX];     /* of the other server */
+	char cluster[LINK_NAME_MAX];  /* leaf: of the other server; may be empty */
+};
+
+#endif

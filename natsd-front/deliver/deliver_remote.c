@@ -1,0 +1,273 @@
+/*
+ * Which other servers get a message, and which member of a queue group.
+ *
+ *	from \ to	route	leaf node	hub	gateway
+ *	this server	yes	yes		yes	yes
+ *	route		-	yes		_R_.	-
+ *	leaf node	yes	others		others	yes
+ *	hub		-	others		others	yes
+ *	gateway		yes	yes		yes	-
+ *
+ * A queue group is served within the cluster if possible, else by a leaf node or hub, else through
+ * the nearest gateway.  A message crosses a link once, with the names of the groups chosen for it.
+ */
+#include "config.h"
+
+#include <stdlib.h>
+
+#include "natsd-front/conn/server_link.h"
+#include "natsd-front/deliver/fan.h"
+
+#define QUEUES_MAX 49152u /* bytes of names in one message; the receiver limits its lines */
+
+enum tier { TIER_CLUSTER, TIER_LEAF, TIER_ROUTED_LEAF, TIER_GATEWAY, TIER_NEVER };
+
+struct chosen { /* in fan->chosen */
+	const struct import *via;
+	struct handle outlet;
+	struct str queue;
+};
+
+/* ---- who may get it ---- */
+
+/* Imports on both sides could otherwise pass a message between a leaf node and its hub for ever. */
+static bool
+may_be_same_hub(const struct server_link *a, const struct server_link *b)
+{
+	return (a->source == INTEREST_HUB && b->source == INTEREST_HUB &&
+	    (a->cluster[0] == '\0' || b->cluster[0] == '\0' || strcmp(a->cluster, b->cluster) == 0));
+}
+
+static bool
+may_reach_leaf(const struct delivery *d, const struct server_link *to)
+{
+	const struct msg_origin *from = d->msg->origin;
+
+	if (to->isolated && from->cluster.n != 0)
+		return (false);
+	if (from->link->source == INTEREST_ROUTE && to->source == INTEREST_HUB)
+		return (from->relayed || str_starts(msg_to(d->msg), STR("_R_.")));
+	if (from->imported || d->via != NULL)
+		return (!may_be_same_hub(from->link, to));
+	return (to != from->link &&
+	    (from->cluster.n == 0 || !str_eq(from->cluster, str_of(to->cluster))));
+}
+
+/* Routes and gateways subscribe in the exporting account, so a stream import does not lead there. */
+static bool
+may_reach(const struct delivery *d, const struct sub *s)
+{
+	const struct msg_origin *from = d->msg->origin;
+
+	if (sub_is_of_leaf(s))
+		return (from == NULL || may_reach_leaf(d, s->conn->link));
+	if (d->via != NULL)
+		return (false);
+	if (from == NULL || from->relayed)
+		return (true);
+	if (from->link->source == INTEREST_ROUTE)
+		return (false);
+	if (s->source == INTEREST_GATEWAY)
+		return (from->link->source != INTEREST_GATEWAY);
+	if (s->source == INTEREST_ROUTED_LEAF && str_eq(sub_origin(s), from->cluster) &&
+	    !str_eq(from->cluster, STR("_")))
+		return (false);
+	return (from->link->source != INTEREST_HUB);
+}
+
+static bool
+choose(struct delivery *d, const struct sub *s)
+{
+	struct chosen c = { d->via, s->handle, sub_queue(s) };
+
+	if (buf_add(&d->w->fan->chosen, &c, sizeof(c)) == 0)
+		return (true);
+	delivery_lost(d->w, d->publisher);
+	return (false);
+}
+
+bool
+deliver_remote_take(struct delivery *d, struct sub *s)
+{
+	return (may_reach(d, s) && choose(d, s));
+}
+
+/* ---- sending ---- */
+
+static int
+by_outlet(const void *a, const void *b)
+{
+	return (memcmp(&((const struct chosen *)a)->outlet, &((const struct chosen *)b)->outlet,
+	    sizeof(struct handle)));
+}
+
+static void
+add_queue(struct worker *w, struct str queue)
+{
+	struct buf *names = &w->fan->chosen_queues;
+
+	if (names->len + queue.n > QUEUES_MAX || (names->len != 0 && buf_add(names, " ", 1) != 0) ||
+	    buf_add_str(names, queue) != 0)
+		w->stats.dropped++;
+}
+
+static void
+send_to(struct delivery *d, struct handle outlet)
+{
+	struct sub *s;
+
+	d->queues = buf_str(&d->w->fan->chosen_queues);
+	if (d->w->index != ROUTE_WORKER)
+		deliver_remote_away(d, outlet);
+	else if ((s = slots_find(&d->w->subs, outlet)) != NULL)
+		deliver_here(d, s);
+	d->w->fan->chosen_queues.len = 0;
+}
+
+void
+deliver_to_links(struct delivery *d, size_t from)
+{
+	const struct buf *list = &d->w->fan->chosen;
+	struct chosen *all = (struct chosen *)(void *)(list->data + from);
+	size_t n = (list->len - from) / sizeof(*all);
+	bool wanted = false;
+
+	if (n > 1)
+		qsort(all, n, sizeof(*all), by_outlet);
+	for (size_t i = 0; i < n; i++) {
+		wanted |= all[i].via == d->via;
+		if (all[i].via == d->via && all[i].queue.n != 0)
+			add_queue(d->w, all[i].queue);
+		if (wanted && (i + 1 == n || by_outlet(&all[i], &all[i + 1]) != 0)) {
+			send_to(d, all[i].outlet);
+			wanted = false;
+		}
+	}
+}
+
+/* ---- queue groups ---- */
+
+static struct sub *
+member(const struct trie_result *r, const struct trie_queue *q, uint32_t i)
+{
+	return ((struct sub *)r->subs[q->first + i]);
+}
+
+static enum tier
+tier_of(const struct delivery *d, const struct sub *s)
+{
+	if (s->kind != SUB_REMOTE)
+		return (TIER_CLUSTER);
+	if (!may_reach(d, s))
+		return (TIER_NEVER);
+	if (s->source == INTEREST_ROUTE)
+		return (TIER_CLUSTER);
+	if (s->source == INTEREST_GATEWAY)
+		return (TIER_GATEWAY);
+	return (sub_is_of_leaf(s) ? TIER_LEAF : TIER_ROUTED_LEAF);
+}
+
+static uint64_t
+weight_in(const struct delivery *d, const struct sub *s, enum tier tier)
+{
+	if (tier_of(d, s) != tier)
+		return (0);
+	return (s->kind == SUB_REMOTE ? atomic_load_explicit(&s->weight, memory_order_relaxed) : 1);
+}
+
+/* From a member drawn by weight, once round the group. */
+static enum offer
+offer_to_tier(struct delivery *d, const struct trie_result *r, const struct trie_queue *q,
+    enum tier tier)
+{
+	enum offer result = OFFER_REFUSED;
+	uint64_t sum = 0, drawn;
+	uint32_t start = 0;
+
+	for (uint32_t i = 0; i < q->n; i++)
+		sum += weight_in(d, member(r, q, i), tier);
+	if (sum == 0)
+		return (OFFER_REFUSED);
+	drawn = worker_random(d->w, sum < UINT32_MAX ? (uint32_t)sum : UINT32_MAX);
+	for (sum = 0; start + 1 < q->n; start++)
+		if ((sum += weight_in(d, member(r, q, start), tier)) > drawn)
+			break;
+	for (uint32_t i = 0; i < q->n && result == OFFER_REFUSED; i++) {
+		struct sub *s = member(r, q, (start + i) % q->n);
+
+		if (tier_of(d, s) == tier)
+			result = deliver_to_member(d, s);
+	}
+	return (result);
+}
+
+static bool
+to_nearest_gateway(struct delivery *d, const struct trie_result *r, const struct trie_queue *q)
+{
+	const struct sub *nearest = NULL;
+
+	for (uint32_t i = 0; i < q->n; i++) {
+		const struct sub *s = member(r, q, i);
+
+		if (tier_of(d, s) == TIER_GATEWAY && (nearest == NULL || *s->rank < *nearest->rank))
+			nearest = s;
+	}
+	return (nearest != NULL && choose(d, nearest));
+}
+
+bool
+deliver_serves_queue(const struct msg *m, struct str name)
+{
+	if (m->origin == NULL || m->origin->all_queues)
+		return (true);
+	for (struct str rest = m->origin->queues; rest.n > 0;)
+		if (str_eq(parser_word(&rest), name))
+			return (true);
+	return (false);
+}
+
+bool
+deliver_queue_by_tier(struct delivery *d, const struct trie_result *r, const struct trie_queue *q)
+{
+	if (!deliver_serves_queue(d->msg, q->name))
+		return (false);
+	for (enum tier tier = TIER_CLUSTER; tier < TIER_GATEWAY; tier++) {
+		enum offer result = offer_to_tier(d, r, q, tier);
+
+		if (result != OFFER_REFUSED)
+			return (result == OFFER_TAKEN);
+	}
+	return (to_nearest_gateway(d, r, q) ||
+	    (d->msg->source == MSG_FROM_ROUTE && !d->meets_import && d->via == NULL &&
+		deliver_reroute(d, r, q)));
+}
+
+static bool
+has_plain_interest(const struct trie_result *r, const struct conn *link)
+{
+	for (uint32_t i = 0; i < r->plain; i++)
+		if (((const struct sub *)r->subs[i])->conn == link)
+			return (true);
+	return (false);
+}
+
+/*
+ * A server with a plain subscriber is passed over, since that one would get the message twice.  A
+ * routed message stays here while the group has local members: if they refuse it on both servers, it
+ * would go back and forth for ever.
+ */
+bool
+deliver_reroute(struct delivery *d, const struct trie_result *r, const struct trie_queue *q)
+{
+	const struct sub *other = NULL;
+
+	for (uint32_t i = 0; i < q->n; i++) {
+		const struct sub *s = member(r, q, i);
+
+		if (s->kind != SUB_REMOTE && d->msg->source == MSG_FROM_ROUTE)
+			return (false);
+		if (s->source == INTEREST_ROUTE && !has_plain_interest(r, s->conn))
+			other = s;
+	}
+	return (other != NULL && choose(d, other));
+}

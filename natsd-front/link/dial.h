@@ -1,0 +1,38 @@
+/*
+ * dial - one attempt to connect: a delay, the name lookup, and connect(2).
+ *
+ * The owner embeds a zeroed struct dial, and decides in `done` whether and when to try again.
+ * Attempts take the addresses of a name in turn.
+ */
+#ifndef FRONT_LINK_DIAL_H
+#define FRONT_LINK_DIAL_H
+
+#include "natsd-front/link/links.h"
+
+struct dial {
+	/* Set by the owner.  `socket` is the owner's; NULL: `why` has the reason.  `done` is never
+	 * called from within dial_start(), and may start or free the dial. */
+	void (*done)(struct dial *, const struct local_adopt *socket, const char *why);
+	bool (*wanted)(struct dial *); /* optional, after the delay; false ends the attempt */
+	int64_t timeout_ms;	       /* 0: a second */
+
+	struct links *links;
+	struct event ev;
+	struct dial_lookup *lookup; /* NULL: none under way */
+	struct local_adopt socket;
+	bool connecting;
+	unsigned attempts, addresses;
+	uint16_t port;
+	char host[SERVER_URL_PART_MAX];
+};
+
+void dial_start(struct dial *, struct links *, const char *host, uint16_t port, int64_t delay_ms);
+void dial_cancel(struct dial *); /* also of one that is over or never began */
+void dial_free_lookups(struct links *); /* for links_free() */
+
+/* dial_retry_ms - after so many failures in a row: a second, with back-off doubled up to 30.
+ * dial_reports - whether this failure is to be logged as an error. */
+int64_t dial_retry_ms(int64_t failures, bool backoff);
+bool dial_reports(const struct options *, int64_t failures, bool reconnecting);
+
+#endif

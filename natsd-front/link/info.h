@@ -1,0 +1,47 @@
+/*
+ * info - the JSON of INFO on all links, and of CONNECT on routes and gateways.
+ */
+#ifndef FRONT_LINK_INFO_H
+#define FRONT_LINK_INFO_H
+
+#include "common/json/json_out.h"
+#include "common/json/json_record.h"
+#include "natsd-front/conn/server_link.h"
+
+#define LINK_PROTOCOL_LEVEL 3
+
+struct link_subjects {
+	struct json_strs allow, deny;
+};
+
+extern const struct json_record link_subjects_record;
+
+struct link_info { /* by key; absent texts are empty */
+	struct str json; /* all of it */
+	struct str server_id, server_name, version, host, ip, nonce, cluster, domain, compression;
+	struct str route_account, route_acc_add_reqid, remote_account;
+	struct str gateway, gateway_url, gateway_cmd_payload; /* the last in base64 */
+	struct str name, user, pass, lang;		      /* CONNECT */
+	struct json_strs connect_urls, ws_connect_urls, gateway_urls, leafnode_urls;
+	struct link_subjects *import, *export; /* NULL: absent */
+	int64_t proto, port, max_payload, api_lvl, route_pool_size, route_pool_idx, gossip_mode;
+	int64_t gateway_cmd;
+	uint64_t client_id;
+	bool headers, auth_required, tls_required, tls_verify, jetstream, cluster_dynamic, ldm;
+	bool lnoc, lnocu, ln, gateway_nrp, gateway_iom, connect_info, info_on_connect, acc_is_sys;
+};
+
+/* link_read_info - calls `take`, during which the result is valid, or closes the link. */
+void link_read_info(struct server_link *, struct str json,
+    void (*take)(struct server_link *, const struct link_info *));
+
+struct link_line {
+	struct buf text;
+	struct json_out j;
+};
+
+/* link_line_begin - an open object.  link_line_send - "<verb> {...}\r\n", and frees the line. */
+struct json_out *link_line_begin(struct link_line *);
+void link_line_send(struct link_line *, struct server_link *, const char *verb);
+
+#endif

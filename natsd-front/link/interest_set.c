@@ -1,0 +1,344 @@
+#include "config.h"
+
+#include <stdlib.h>
+
+#include "common/subject/subject.h"
+#include "natsd-front/account/sub_log.h"
+#include "natsd-front/import/import.h"
+#include "natsd-front/link/interest_set.h"
+
+#define DIRECT_SOURCES (INTEREST_HUB + 1u) /* whose subscriptions follow imports on this server */
+
+struct entry {
+	struct entry *next; /* with the same hash */
+	struct interest_counts counts;
+	uint64_t direct[DIRECT_SOURCES]; /* of those, the ones made in this very account */
+	uint32_t origin_n, subject_n, queue_n;
+	char text[]; /* those three */
+};
+
+struct derived { /* a change that follows from imports */
+	struct links *links;
+	struct interest_change change;
+};
+
+static struct interest_key
+key_of(struct account *a, const struct entry *e)
+{
+	const char *subject = e->text + e->origin_n;
+
+	return ((struct interest_key){ a, { e->text, e->origin_n }, { subject, e->subject_n },
+	    { subject + e->subject_n, e->queue_n } });
+}
+
+static bool
+same_key(const struct interest_key *a, const struct interest_key *b)
+{
+	return (a->account == b->account && str_eq(a->subject, b->subject) &&
+	    str_eq(a->queue, b->queue) && str_eq(a->origin, b->origin));
+}
+
+static uint64_t
+hash_of(const struct interest_key *k)
+{
+	return (subject_hash(k->subject) + 31 * subject_hash(k->queue) + 61 * subject_hash(k->origin));
+}
+
+/* The pointer to its entry, or the last one of the chain. */
+static struct entry **
+find(struct entry **at, const struct interest_key *k)
+{
+	for (; *at != NULL; at = &(*at)->next) {
+		struct interest_key here = key_of(k->account, *at);
+
+		if (same_key(&here, k))
+			break;
+	}
+	return (at);
+}
+
+static struct id_table *
+make_set(struct links *all, const struct account *a)
+{
+	struct id_table *set = id_table_get(&all->sets, a->id);
+
+	if (set != NULL || (set = calloc(1, sizeof(*set))) == NULL ||
+	    id_table_put(&all->sets, a->id, set) == 0)
+		return (set);
+	free(set);
+	return (NULL);
+}
+
+static struct entry *
+make_entry(struct id_table *set, const struct interest_key *k)
+{
+	uint64_t hash = hash_of(k);
+	size_t n = k->origin.n + k->subject.n + k->queue.n;
+	struct entry *first = id_table_get(set, hash), *e = *find(&first, k);
+	struct wr text;
+
+	if (e != NULL || (e = malloc(sizeof(*e) + n)) == NULL)
+		return (e);
+	*e = (struct entry){ .next = first, .origin_n = (uint32_t)k->origin.n,
+		.subject_n = (uint32_t)k->subject.n, .queue_n = (uint32_t)k->queue.n };
+	text = wr_of(e->text, n);
+	wr_bytes(&text, k->origin.p, k->origin.n);
+	wr_bytes(&text, k->subject.p, k->subject.n);
+	wr_bytes(&text, k->queue.p, k->queue.n);
+	if (id_table_put(set, hash, e) == 0)
+		return (e);
+	free(e);
+	return (NULL);
+}
+
+static void
+remove_entry(struct id_table *set, const struct interest_key *k, struct entry *e)
+{
+	uint64_t hash = hash_of(k);
+	struct entry *first = id_table_get(set, hash);
+
+	*find(&first, k) = e->next;
+	free(e);
+	id_table_remove(set, hash);
+	if (first != NULL)
+		(void)id_table_put(set, hash, first); /* into the room just made */
+	if (set->count == 0)
+		id_table_free(set);
+}
+
+/* Not below zero: an addition may have been lost for lack of memory. */
+static void
+adjust(uint64_t *count, int64_t delta)
+{
+	*count = delta < 0 && *count < (uint64_t)-delta ? 0 : *count + (uint64_t)delta;
+}
+
+static struct interest_counts
+count(struct links *all, const struct interest_key *k, const struct interest_change *c, bool direct)
+{
+	struct id_table *set = make_set(all, k->account);
+	struct entry *e = set != NULL ? make_entry(set, k) : NULL;
+	struct interest_counts after = { { 0 } };
+
+	if (e == NULL) {
+		log_error("No memory to announce a subscription in account %s", k->account->name);
+		return (after);
+	}
+	adjust(&e->counts.by[c->source], c->delta);
+	if (direct)
+		adjust(&e->direct[c->source], c->delta);
+	after = e->counts;
+	if (interest_sum(&after, ~0u) == 0)
+		remove_entry(set, k, e);
+	return (after);
+}
+
+static void
+apply(struct links *all, struct interest_change *c, bool direct)
+{
+	struct interest_key total = c->key;
+
+	total.origin = STR_NONE;
+	c->all = count(all, &total, c, direct);
+	if (c->key.origin.n != 0)
+		c->of_origin = count(all, &c->key, c, false);
+	for (const struct interest_observer *o = all->observers; o != NULL; o = o->next)
+		if ((o->sources & INTEREST_BIT(c->source)) != 0 && !all->w->stopping)
+			o->changed(o->ctx, c);
+}
+
+/* ---- imports ---- */
+
+static void
+apply_derived(void *arg, struct account *a, struct str subject)
+{
+	struct derived *d = arg;
+
+	d->change.key.account = a;
+	d->change.key.subject = subject;
+	apply(d->links, &d->change, false);
+}
+
+static void
+add_to_exporters(struct links *all, const struct imports *imports, const struct interest_change *c)
+{
+	struct derived d = { all, *c };
+
+	d.change.link = NULL;
+	d.change.key.origin = c->source == INTEREST_LOCAL ? STR_NONE : STR("_");
+	imports_each_exporter(all->w, imports, c->key.account, c->key.subject, apply_derived, &d);
+}
+
+static void
+count_streams(struct links *all, struct account *a, const struct imports *imports, int64_t sign)
+{
+	const struct id_table *set = a != NULL ? id_table_get(&all->sets, a->id) : NULL;
+	const struct entry *e;
+
+	if (set == NULL || !imports_have_streams(imports, a))
+		return;
+	for (size_t at = 0; (e = id_table_next(set, &at)) != NULL;)
+		for (; e != NULL; e = e->next)
+			for (enum interest_source s = 0; s < DIRECT_SOURCES; s++) {
+				struct interest_change c = { .key = key_of(a, e), .source = s,
+					.delta = sign * (int64_t)e->direct[s] };
+
+				if (c.delta != 0)
+					add_to_exporters(all, imports, &c);
+			}
+}
+
+static void
+count_imports(struct links *all, struct account *importer, const struct imports *imports,
+    int64_t sign)
+{
+	const struct accounts *accounts = &all->w->shared->accounts;
+	const struct import *im;
+
+	if (imports == NULL)
+		return;
+	for (size_t i = 0; (im = imports_at(imports, i)) != NULL; i++) {
+		struct derived d = { all, { .source = im->sub->source, .delta = sign } };
+
+		if (im->kind != IMPORT_STREAM)
+			apply_derived(&d, im->sub->account, sub_subject(im->sub));
+	}
+	count_streams(all, importer, imports, sign);
+	for (uint32_t id = 1; importer == NULL && id <= accounts->highest; id++)
+		count_streams(all, accounts_get(accounts, id), imports, sign);
+}
+
+/* Additions come first, so that interest that stays is never withdrawn. */
+void
+interest_swap_imports(struct worker *w, struct account *importer, const struct imports *from,
+    const struct imports *to)
+{
+	if (w->index != ROUTE_WORKER || w->shared->links == NULL)
+		return;
+	count_imports(w->shared->links, importer, to, 1);
+	count_imports(w->shared->links, importer, from, -1);
+}
+
+/* ---- changes and questions ---- */
+
+void
+interest_observe(struct links *all, struct interest_observer *o)
+{
+	o->next = all->observers;
+	all->observers = o;
+	all->observed |= o->sources;
+}
+
+void
+interest_add(struct links *all, struct interest_change *c)
+{
+	const struct imports *imports = imports_in_use(all->w, c->key.account->id);
+	bool direct = c->source < DIRECT_SOURCES;
+
+	if (c->delta == 0 ||
+	    (c->source >= INTEREST_ROUTE && (all->observed & INTEREST_BIT(c->source)) == 0))
+		return;
+	apply(all, c, direct);
+	if (direct && imports != NULL)
+		add_to_exporters(all, imports, c);
+}
+
+static struct interest_change
+read_record(struct rd *in)
+{
+	struct interest_change c;
+	struct sub_log_record r;
+
+	memcpy(&r, rd_bytes(in, sizeof(r)).p, sizeof(r));
+	c = (struct interest_change){ .key.account = r.account, .source = r.source, .delta = r.delta };
+	c.key.subject = rd_bytes(in, r.subject_n);
+	c.key.queue = rd_bytes(in, r.queue_n);
+	return (c);
+}
+
+/* A run of equal records is one change. */
+static void
+apply_records(struct links *all, struct rd in)
+{
+	struct interest_change run = read_record(&in);
+
+	while (rd_left(&in) > 0) {
+		struct interest_change c = read_record(&in);
+
+		if (same_key(&c.key, &run.key) && c.source == run.source && c.delta * run.delta > 0) {
+			run.delta += c.delta;
+		} else {
+			interest_add(all, &run);
+			run = c;
+		}
+	}
+	interest_add(all, &run);
+}
+
+void
+interest_update(struct links *all)
+{
+	struct sub_log *log = all->w->shared->sub_log;
+	struct buf records;
+
+	if (!atomic_load_explicit(&log->waiting, memory_order_acquire))
+		return;
+	records = sub_log_take(log);
+	if (records.len != 0)
+		apply_records(all, rd_of(records.data, records.len));
+	buf_free(&records);
+}
+
+void
+interest_walk(struct links *all, struct account *a,
+    void (*fn)(void *, const struct interest_key *, const struct interest_counts *), void *ctx)
+{
+	const struct id_table *set = id_table_get(&all->sets, a->id);
+	const struct entry *e;
+
+	for (size_t at = 0; set != NULL && (e = id_table_next(set, &at)) != NULL;)
+		for (; e != NULL; e = e->next) {
+			struct interest_key key = key_of(a, e);
+
+			fn(ctx, &key, &e->counts);
+		}
+}
+
+struct interest_counts
+interest_get(struct links *all, const struct interest_key *k)
+{
+	const struct id_table *set = id_table_get(&all->sets, k->account->id);
+	struct entry *first = set != NULL ? id_table_get(set, hash_of(k)) : NULL;
+	const struct entry *e = *find(&first, k);
+
+	return (e != NULL ? e->counts : (struct interest_counts){ { 0 } });
+}
+
+uint64_t
+interest_sum(const struct interest_counts *counts, unsigned sources)
+{
+	uint64_t sum = 0;
+
+	for (unsigned s = 0; s < INTEREST_SOURCES; s++)
+		if ((sources & INTEREST_BIT(s)) != 0)
+			sum += counts->by[s];
+	return (sum);
+}
+
+void
+interest_set_free(struct links *all)
+{
+	struct entry *e, *next;
+	struct id_table *set;
+
+	for (size_t i = 0; (set = id_table_next(&all->sets, &i)) != NULL;) {
+		for (size_t at = 0; (e = id_table_next(set, &at)) != NULL;)
+			for (; e != NULL; e = next) {
+				next = e->next;
+				free(e);
+			}
+		id_table_free(set);
+		free(set);
+	}
+	id_table_free(&all->sets);
+}

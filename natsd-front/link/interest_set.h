@@ -1,0 +1,66 @@
+/*
+ * interest_set - the subscriptions of each account as other servers are told of them: counted by
+ * subject, queue group and source (enum interest_source in account/sub.h).
+ *
+ * The entry without an origin counts all of them.  Those of leaf nodes (INTEREST_LEAF, _HUB and
+ * _ROUTED_LEAF) are counted once more, in an entry for their cluster, which is "_" if it has no name.
+ * A subscription to an imported stream also counts in the exporting account, that of a leaf node
+ * with the origin "_".
+ *
+ * The set belongs to ROUTE_WORKER.  Other threads report through account/sub_log.h.
+ */
+#ifndef FRONT_LINK_INTEREST_SET_H
+#define FRONT_LINK_INTEREST_SET_H
+
+#include "natsd-front/conn/server_link.h"
+#include "natsd-front/link/links.h"
+
+#define INTEREST_BIT(source) (1u << (source))
+
+struct interest_key {
+	struct account *account;
+	struct str origin, subject, queue;
+};
+
+struct interest_counts {
+	uint64_t by[INTEREST_SOURCES]; /* subscriptions; in a queue group, members */
+};
+
+struct interest_change {
+	struct interest_key key;
+	enum interest_source source;
+	int64_t delta;
+	const struct server_link *link;	       /* that reported it; NULL: none, or imported */
+	struct interest_counts all, of_origin; /* afterwards */
+};
+
+struct interest_observer {
+	struct interest_observer *next;
+	unsigned sources; /* INTEREST_BITs; routes and gateways count only if somebody asks */
+	void (*changed)(void *ctx, const struct interest_change *); /* must not change the set */
+	void *ctx;
+};
+
+/* interest_observe - before the threads start, and for good. */
+void interest_observe(struct links *, struct interest_observer *);
+
+/* interest_update - takes what other threads have reported.  Call it before a link starts to get
+ * changes, and then interest_walk, which visits all entries of an account, with origin or without. */
+void interest_update(struct links *);
+void interest_walk(struct links *, struct account *,
+    void (*fn)(void *ctx, const struct interest_key *, const struct interest_counts *), void *ctx);
+
+struct interest_counts interest_get(struct links *, const struct interest_key *);
+uint64_t interest_sum(const struct interest_counts *, unsigned sources);
+
+/* interest_add - applies key, source, delta and link of the change. */
+void interest_add(struct links *, struct interest_change *);
+
+/* interest_swap_imports - just before the worker goes from one set of imports to another; either
+ * may be NULL.  `importer` owns both; NULL: they are those of all accounts. */
+void interest_swap_imports(struct worker *, struct account *importer, const struct imports *from,
+    const struct imports *to);
+
+void interest_set_free(struct links *);
+
+#endif

@@ -1,0 +1,125 @@
+#include "config.h"
+
+#include <arpa/inet.h>
+#include <ifaddrs.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "common/subject/subject.h"
+#include "natsd-front/account/sub_log.h"
+#include "natsd-front/link/dial.h"
+#include "natsd-front/link/interest_set.h"
+#include "natsd-front/net/dns.h"
+
+#define INTERFACES_MAX 8192 /* bytes */
+
+bool
+links_wanted(const struct options *o)
+{
+	return (o->cluster_port != 0);
+}
+
+const char *
+link_address(char out[LINK_ADDRESS_MAX], struct str host, int64_t port)
+{
+	snprintf(out, LINK_ADDRESS_MAX,
+	    memchr(host.p, ':', host.n) != NULL ? "[" STR_FMT "]:%u" : STR_FMT ":%u", STR_ARG(host),
+	    (unsigned)port);
+	return (out);
+}
+
+/* False for loopback and link-local addresses, which are of no use on another machine. */
+static bool
+reachable_host(const struct sockaddr *sa, char out[CONN_IP_MAX])
+{
+	struct local_adopt a = { .family = 0 };
+
+	if (sa != NULL)
+		local_adopt_address(&a, sa);
+	return (inet_ntop(a.family, a.addr, out, CONN_IP_MAX) != NULL &&
+	    strncmp(out, "127.", 4) != 0 && strncmp(out, "169.254.", 8) != 0 &&
+	    strcmp(out, "::1") != 0 && strncmp(out, "fe80:", 5) != 0);
+}
+
+static void
+find_interfaces(struct buf *list)
+{
+	char host[CONN_IP_MAX];
+	struct ifaddrs *all;
+
+	*list = BUF_INIT(INTERFACES_MAX);
+	if (getifaddrs(&all) != 0)
+		return;
+	for (const struct ifaddrs *i = all; i != NULL; i = i->ifa_next)
+		if (reachable_host(i->ifa_addr, host))
+			(void)buf_addf(list, "%s\n", host);
+	freeifaddrs(all);
+}
+
+static void
+on_log(evutil_socket_t fd, short what, void *arg)
+{
+	struct links *all = arg;
+
+	(void)fd;
+	(void)what;
+	all->w->hooks->enter(all->w);
+	doorbell_clear(&all->w->shared->sub_log->bell);
+	interest_update(all);
+}
+
+struct links *
+links_new(struct worker *w, struct err *e)
+{
+	struct links *all = calloc(1, sizeof(*all));
+
+	err_set(e, "no memory for links to other servers");
+	if (all == NULL)
+		return (NULL);
+	all->w = w;
+	find_interfaces(&all->interfaces);
+	all->log_event =
+	    event_new(w->base, w->shared->sub_log->bell.wait, EV_READ | EV_PERSIST, on_log, all);
+	if (all->log_event == NULL || event_add(all->log_event, NULL) != 0 ||
+	    (all->dns = dns_new(w->base, e)) == NULL) {
+		links_free(all);
+		return (NULL);
+	}
+	return (all);
+}
+
+void
+links_free(struct links *all)
+{
+	if (all == NULL)
+		return;
+	dns_free(all->dns);
+	dial_free_lookups(all);
+	if (all->log_event != NULL)
+		event_free(all->log_event);
+	interest_set_free(all);
+	buf_free(&all->interfaces);
+	free(all);
+}
+
+struct account *
+links_account(struct links *all, struct str name)
+{
+	struct account **recent = &all->recent[subject_hash(name) % LINKS_RECENT_ACCOUNTS];
+
+	if (*recent == NULL || !str_eq(str_of((*recent)->name), name))
+		*recent = accounts_find(&all->w->shared->accounts, name);
+	return (*recent);
+}
+
+struct account *
+links_account_for_interest(struct links *all, struct str name)
+{
+	struct account *a = links_account(all, name);
+	struct err e;
+
+	if (a != NULL || !options_operator_mode(&all->w->settings->o) ||
+	    name.n != NKEY_PUBLIC_TEXT - 1 || name.p[0] != 'A' || memchr(name.p, 0, name.n) != NULL)
+		return (a);
+	return (accounts_named(&all->w->shared->accounts, name, &e));
+}

@@ -1,0 +1,46 @@
+/*
+ * links - what routes, leaf nodes and gateways share in one server: shared->links, which is NULL
+ * in a server that has none of them.  Only ROUTE_WORKER uses it.
+ */
+#ifndef FRONT_LINK_LINKS_H
+#define FRONT_LINK_LINKS_H
+
+#include <sys/queue.h>
+
+#include "common/base/id_table.h"
+#include "common/text/server_url.h"
+#include "natsd-front/conn/conn.h"
+
+#define LINK_ADDRESS_MAX (SERVER_URL_PART_MAX + 16)
+#define LINKS_RECENT_ACCOUNTS 1024u
+
+struct links {
+	struct worker *w;
+	struct evdns_base *dns;
+	struct buf interfaces; /* this machine's public addresses, each followed by a line feed */
+	uint64_t last_id;      /* of a link */
+	struct account *recent[LINKS_RECENT_ACCOUNTS]; /* by the hash of the name */
+	LIST_HEAD(, dial_lookup) lookups;
+
+	/* interest_set.c */
+	struct event *log_event;
+	struct interest_observer *observers;
+	struct id_table sets; /* by account number */
+	unsigned observed; /* the sources of all observers */
+};
+
+bool links_wanted(const struct options *);
+
+/* links_new - before the sandbox and the threads.  NULL: the reason.
+ * links_free - after routes, leaf nodes and gateways, and before the worker.  NULL is fine. */
+struct links *links_new(struct worker *, struct err *);
+void links_free(struct links *);
+
+/* links_account - by name; NULL: unknown.  links_account_for_interest - with operators, an account
+ * that is not loaded yet is made empty, so that it keeps the subscriptions of other servers. */
+struct account *links_account(struct links *, struct str name);
+struct account *links_account_for_interest(struct links *, struct str name);
+
+const char *link_address(char out[LINK_ADDRESS_MAX], struct str host, int64_t port); /* host:port */
+
+#endif

@@ -1,0 +1,316 @@
+/* Subscriptions and messages on an open link. */
+#include "config.h"
+
+#include "common/base/num.h"
+#include "common/subject/subject.h"
+#include "natsd-front/conn/tally.h"
+#include "natsd-front/deliver/msg_trace.h"
+#include "natsd-front/link/interest_set.h"
+#include "natsd-front/link/link.h"
+
+#define ACK_DOTS 8 /* at least, in a JetStream acknowledgement subject */
+#define WEIGHT_MAX 999999999u
+
+static char *
+put_word(char *p, struct str word)
+{
+	if (word.n == 0)
+		return (p);
+	*p++ = ' ';
+	return (mempcpy(p, word.p, word.n));
+}
+
+static struct str
+leaf_cluster(const struct server_link *l)
+{
+	if (l->source != INTEREST_LEAF && l->source != INTEREST_HUB)
+		return (STR_NONE);
+	return (l->cluster[0] != '\0' ? str_of(l->cluster) : STR("_"));
+}
+
+/* ---- subscriptions ---- */
+
+bool
+link_read_sub(struct server_link *l, bool added, struct str line, unsigned words, struct link_sub *s)
+{
+	struct str digits, last;
+	int32_t weight;
+
+	s->origin = (words & LINK_ORIGIN) != 0 ? parser_word(&line) : STR_NONE;
+	s->key.p = line.p;
+	s->account_name = (words & LINK_ACCOUNT) != 0 ? parser_word(&line) : STR_NONE;
+	s->subject = parser_word(&line);
+	s->queue = parser_word(&line);
+	digits = parser_word(&line);
+	last = s->queue.n != 0 ? s->queue : s->subject;
+	s->key.n = (size_t)(last.p + last.n - s->key.p);
+	weight = num_parse_size(digits);
+	s->weight = added ? (uint64_t)(weight > 0 ? weight : 1) : 0;
+	if (s->subject.n == 0 || line.n != 0 || (digits.n != 0) != (added && s->queue.n != 0))
+		conn_close(l->conn, REASON_PROTOCOL);
+	return (l->conn->state != CONN_CLOSING);
+}
+
+static void
+report(const struct server_link *l, const struct sub *s, int64_t delta)
+{
+	struct interest_change c = { .source = s->source, .delta = delta, .link = l,
+		.key = { s->account, leaf_cluster(l), sub_subject(s), sub_queue(s) } };
+
+	if (s->source == INTEREST_ROUTED_LEAF)
+		c.key.origin = sub_origin(s);
+	interest_add(l->conn->worker->shared->links, &c);
+}
+
+static bool
+subscribe(struct server_link *l, struct account *a, const struct link_sub *line, struct str sid)
+{
+	struct sub *s = sub_new(SUB_REMOTE, sid, line->subject, line->queue);
+	struct conn *c = l->conn;
+
+	if (s == NULL || sub_map_add(&c->subs, s) != 0) {
+		sub_free(s);
+		return (false);
+	}
+	s->account = a;
+	s->conn = c;
+	s->handle = l->outlet->handle;
+	s->source = (uint8_t)(line->origin.n != 0 ? INTEREST_ROUTED_LEAF : l->source);
+	if (l->source == INTEREST_GATEWAY)
+		s->rank = l->rank;
+	else
+		s->origin_n = line->origin.n;
+	atomic_init(&s->weight, line->weight);
+	if (trie_insert(a->trie, &s->node, sub_subject(s), sub_queue(s)) != 0) {
+		sub_map_remove(&c->subs, s);
+		sub_free(s);
+		return (false);
+	}
+	report(l, s, (int64_t)line->weight);
+	c->worker->hooks->interest_changed(c->worker, a, sub_subject(s), true);
+	return (true);
+}
+
+static void
+unsubscribe(struct server_link *l, struct sub *s)
+{
+	struct worker *w = l->conn->worker;
+
+	sub_map_remove(&l->conn->subs, s);
+	trie_remove(s->account->trie, &s->node);
+	report(l, s, -(int64_t)s->weight);
+	w->hooks->interest_changed(w, s->account, sub_subject(s), false);
+	sub_retire(w->shared->qsbr, s);
+}
+
+/* A line feed, which no key holds, separates an origin from the key.  Empty: no memory. */
+static struct str
+sid_of(struct worker *w, const struct link_sub *line)
+{
+	size_t n = line->origin.n + 1 + line->key.n;
+	char *sid;
+
+	if (line->origin.n == 0)
+		return (line->key);
+	if ((sid = worker_scratch(w, n)) == NULL)
+		return (STR_NONE);
+	memcpy(mempcpy(mempcpy(sid, line->origin.p, line->origin.n), "\n", 1), line->key.p,
+	    line->key.n);
+	return ((struct str){ sid, n });
+}
+
+void
+link_apply_sub(struct server_link *l, struct account *a, const struct link_sub *line)
+{
+	struct conn *c = l->conn;
+	struct str sid = sid_of(c->worker, line);
+	struct sub *s = sub_map_find(&c->subs, sid);
+
+	if (l->outlet == NULL)
+		conn_close(c, REASON_PROTOCOL);
+	else if (s != NULL && line->weight == 0)
+		unsubscribe(l, s);
+	else if (s != NULL)
+		report(l, s, (int64_t)(line->weight - atomic_exchange(&s->weight, line->weight)));
+	else if (line->weight != 0 && !subject_valid_sub(line->subject))
+		conn_err(c, "Invalid Subscription");
+	else if (sid.n == 0 || (line->weight != 0 && a != NULL && !subscribe(l, a, line, sid)))
+		conn_no_memory(c, REASON_READ_ERROR, "a subscription");
+}
+
+/* A removal may move another subscription into the same place. */
+void
+link_drop_subs(struct server_link *l, bool (*unwanted)(const struct sub *, void *), void *ctx)
+{
+	const struct sub_map *subs = &l->conn->subs;
+
+	for (uint32_t i = 0; i < subs->size;)
+		if (subs->at[i] != NULL && (unwanted == NULL || unwanted(subs->at[i], ctx)))
+			unsubscribe(l, subs->at[i]);
+		else
+			i++;
+}
+
+void
+link_write_sub(struct server_link *l, const char *verb, const struct link_sub *s)
+{
+	size_t most = sizeof("RS+     999999999\r\n") + s->origin.n + s->account_name.n +
+	    s->subject.n + s->queue.n;
+	char *start, *p;
+
+	if (l->conn->state == CONN_CLOSING || (start = (char *)conn_room(l->conn, most)) == NULL)
+		return;
+	p = mempcpy(start, verb, 2);
+	*p++ = s->weight != 0 ? '+' : '-';
+	p = put_word(put_word(p, s->origin), s->account_name);
+	p = put_word(put_word(p, s->subject), s->queue);
+	if (s->queue.n != 0 && s->weight != 0) {
+		*p++ = ' ';
+		p += num_put_u64(p, s->weight < WEIGHT_MAX ? s->weight : WEIGHT_MAX);
+	}
+	if (log_traces())
+		conn_log(l->conn, LOG_LVL_TRACE, "->> [%.*s]", (int)(p - start), start);
+	p = mempcpy(p, "\r\n", 2);
+	conn_wrote(l->conn, (size_t)(p - start));
+}
+
+/* ---- messages ---- */
+
+/* "subject", "subject reply", "subject + reply queue..." or "subject | queue...".  What is left of
+ * the words are the queue groups. */
+static bool
+read_subjects(struct msg *m, struct str *words)
+{
+	m->subject = parser_word(words);
+	m->reply = parser_word(words);
+	if (words->n == 0)
+		return (m->subject.n != 0);
+	if (str_eq(m->reply, STR("+")))
+		m->reply = parser_word(words);
+	else if (str_eq(m->reply, STR("|")))
+		m->reply.n = 0;
+	else
+		return (false);
+	return (true);
+}
+
+bool
+link_read_msg(struct server_link *l, const struct parser_pub *p, unsigned words, struct link_msg *m)
+{
+	struct conn *c = l->conn;
+	struct worker *w = c->worker;
+	struct str *rest = &m->origin.queues;
+
+	m->msg = (struct msg){ .source = c->kind->source, .body = p->body, .hdr = p->hdr,
+		.blob = w->feeding, .origin = &m->origin };
+	m->origin = (struct msg_origin){ .link = l, .queues = p->subject };
+	m->origin.cluster = (words & LINK_ORIGIN) != 0 ? parser_word(rest) : leaf_cluster(l);
+	m->account_name = (words & LINK_ACCOUNT) != 0 ? parser_word(rest) : STR_NONE;
+	if (!read_subjects(&m->msg, rest)) {
+		conn_close(c, REASON_PROTOCOL);
+		return (false);
+	}
+	if (log_traces())
+		conn_log(c, LOG_LVL_TRACE, "<<- [%cMSG " STR_FMT "%u]",
+		    parser_letter(&c->parser) - 'a' + 'A', STR_ARG(p->subject), p->size);
+	c->in_msgs++;
+	c->in_bytes += p->size;
+	c->last_wall_ns = w->wall_ns;
+	w->stats.in_msgs++;
+	w->stats.in_bytes += p->size;
+	w->stats.linked[c->kind->source].in_msgs++;
+	w->stats.linked[c->kind->source].in_bytes += p->size;
+	return (true);
+}
+
+/* A JetStream delivery carries the subject that its receiver sees behind the reply and an '@'. */
+static void
+restore_stream_subject(struct msg *m)
+{
+	size_t dots = 0;
+
+	for (size_t i = 0; i + 1 < m->reply.n; i++) {
+		dots += m->reply.p[i] == '.';
+		if (m->reply.p[i] == '@' && dots >= ACK_DOTS) {
+			m->to = m->subject;
+			m->subject = (struct str){ m->reply.p + i + 1, m->reply.n - i - 1 };
+			m->reply.n = i;
+		}
+	}
+}
+
+bool
+link_deliver(struct server_link *l, struct account *a, struct link_msg *arrived)
+{
+	struct worker *w = l->conn->worker;
+	struct msg *m = &arrived->msg;
+	char *line = worker_scratch(w, MSG_LINE_MAX(m->reply.n));
+
+	if (line == NULL)
+		delivery_lost(w, NULL);
+	if (line == NULL || a == NULL)
+		return (false);
+	if (str_starts(m->reply, STR("$JS.ACK.")))
+		restore_stream_subject(m);
+	m->line = (struct str){ line, msg_line_write(line, m->reply, m->hdr, m->body.n) };
+	return (deliver(w, a, m, NULL) == DELIVER_TAKEN);
+}
+
+static char *
+put_reply(char *p, const struct msg *m, struct str prefix)
+{
+	if (m->reply.n == 0)
+		return (p);
+	p = prefix.n == 0 ? put_word(p, m->reply)
+			  : mempcpy(put_word(p, prefix), m->reply.p, m->reply.n);
+	if (m->to.n == 0 || !str_starts(m->reply, STR("$JS.ACK.")))
+		return (p);
+	*p++ = '@';
+	return (mempcpy(p, m->subject.p, m->subject.n));
+}
+
+static char *
+put_line(char *p, const struct delivery *d, const struct link_form *f, size_t hdr, size_t size)
+{
+	const char *verb = hdr != 0 ? "HMSG" : f->verb;
+
+	p = mempcpy(p, f->origin.n != 0 ? "LMSG" : verb, 4);
+	p = put_word(put_word(put_word(p, f->origin), f->account), msg_to(d->msg));
+	if (d->queues.n != 0)
+		p = put_word(p, d->msg->reply.n != 0 ? STR("+") : STR("|"));
+	p = put_word(put_reply(p, d->msg, f->reply_prefix), d->queues);
+	if (f->origin.n != 0 && hdr == 0)
+		p = put_word(p, STR("0"));
+	return (p + msg_line_write(p, STR_NONE, hdr, size));
+}
+
+ssize_t
+link_write_msg(struct server_link *l, struct delivery *d, const struct link_form *f)
+{
+	const struct msg *m = d->msg;
+	struct conn *c = l->conn;
+	size_t skipped = (c->flags & CONN_HEADERS) != 0 ? 0 : m->hdr, size = m->body.n - skipped;
+	size_t line_max = sizeof("HMSG    + @") + f->origin.n + f->account.n + m->subject.n +
+	    m->to.n + f->reply_prefix.n + m->reply.n + MSG_LINE_MAX(d->queues.n);
+	bool shared = size >= MSG_SHARE_MIN && delivery_share(d);
+	char *start, *p;
+
+	if (line_max > c->parser.line_max) { /* the other server would close the link */
+		conn_log_seldom(c, LOG_LVL_WARN, "Dropped a message whose subject is too long");
+		return (-1);
+	}
+	interest_update(d->w->shared->links);
+	if ((start = (char *)conn_room(c, line_max + (shared ? 0 : size + 2))) == NULL)
+		return (-1);
+	p = put_line(start, d, f, m->hdr - skipped, size);
+	if (log_traces())
+		conn_log(c, LOG_LVL_TRACE, "->> [%.*s]", (int)(p - start) - 2, start);
+	if (!shared)
+		p = mempcpy(mempcpy(p, m->body.p + skipped, size), "\r\n", 2);
+	conn_wrote(c, (size_t)(p - start));
+	if (shared)
+		conn_refer(c, d->blob, d->blob_at + skipped, size + 2);
+	d->w->stats.linked[c->kind->source].out_msgs++;
+	d->w->stats.linked[c->kind->source].out_bytes += size;
+	return ((ssize_t)size);
+}

@@ -1,0 +1,154 @@
+/*
+ * Our interest on routes: RS+ for that of clients, LS+ with the origin for that of leaf nodes.  What
+ * the other server cannot tell apart is added to the RS+ line.
+ */
+#include "config.h"
+
+#include "natsd-front/route/route.h"
+
+struct pass { /* over the interest of the accounts that a route carries */
+	struct route *route;
+	/* 1: announce it; -1: withdraw it; 0: neither. */
+	int (*verdict)(const struct pass *, struct str subject);
+	const struct permit *old;
+};
+
+bool
+route_shows_origin(const struct route *r, struct str origin)
+{
+	return (origin.n != 0 && (str_eq(origin, STR("_")) ? r->reads_unnamed : r->reads_origins));
+}
+
+static uint64_t
+weight_without_origin(const struct route *r, struct interest_key key,
+    const struct interest_counts *all)
+{
+	uint64_t leaves = r->reads_unnamed ? 0 : all->by[INTEREST_LEAF];
+
+	key.origin = STR("_");
+	if (leaves != 0 && r->reads_origins)
+		leaves = interest_get(r->cluster->links, &key).by[INTEREST_LEAF];
+	return (all->by[INTEREST_LOCAL] + leaves);
+}
+
+static void
+write_line(struct route *r, const struct interest_key *k, uint64_t weight)
+{
+	struct link_sub line = { .subject = k->subject, .queue = k->queue, .weight = weight };
+	bool of_leaf = route_shows_origin(r, k->origin);
+
+	if (of_leaf && (weight != 0 || r->reads_origin_in_unsub))
+		line.origin = k->origin;
+	if (r->place.dedicated == NULL)
+		line.account_name = str_of(k->account->name);
+	link_write_sub(&r->link, of_leaf ? "LS" : "RS", &line);
+}
+
+void
+announce_change(void *cluster, const struct interest_change *c)
+{
+	struct cluster *cl = cluster;
+
+	if (!permissions_import(cl->imports, c->key.subject))
+		return;
+	for (const struct cluster_server *s = cl->members; s != NULL; s = s->next) {
+		struct route *r = member_route_for((const struct member *)s, c->key.account);
+		uint64_t weight;
+
+		if (r == NULL)
+			continue;
+		weight = route_shows_origin(r, c->key.origin) ? c->of_origin.by[INTEREST_LEAF]
+							: weight_without_origin(r, c->key, &c->all);
+		if (c->key.queue.n != 0 || weight == 0 || (int64_t)weight == c->delta)
+			write_line(r, &c->key, weight);
+	}
+}
+
+static void
+pass_entry(void *arg, const struct interest_key *k, const struct interest_counts *counts)
+{
+	const struct pass *p = arg;
+	uint64_t weight = 0;
+	int verdict;
+
+	if (k->origin.n == 0)
+		weight = weight_without_origin(p->route, *k, counts);
+	else if (route_shows_origin(p->route, k->origin))
+		weight = counts->by[INTEREST_LEAF];
+	if (weight != 0 && (verdict = p->verdict(p, k->subject)) != 0)
+		write_line(p->route, k, verdict > 0 ? weight : 0);
+}
+
+static void
+pass_account(struct account *a, void *arg)
+{
+	struct pass *p = arg;
+
+	if (member_route_for(p->route->member, a) == p->route)
+		interest_walk(p->route->cluster->links, a, pass_entry, p);
+}
+
+static void
+pass_all(struct pass p)
+{
+	accounts_each(&p.route->cluster->w->shared->accounts, pass_account, &p);
+}
+
+static int
+if_imported(const struct pass *p, struct str subject)
+{
+	return (permissions_import(p->route->cluster->imports, subject));
+}
+
+static int
+if_import_changed(const struct pass *p, struct str subject)
+{
+	return (if_imported(p, subject) - permissions_import(p->old, subject));
+}
+
+static int
+if_newly_exported(const struct pass *p, struct str subject)
+{
+	return (if_imported(p, subject) && permissions_export(p->route->exports, subject) &&
+	    !permissions_export(p->old, subject));
+}
+
+void
+announce_account(struct route *r, struct account *a)
+{
+	pass_account(a, &(struct pass){ r, if_imported, NULL });
+}
+
+void
+announce_all(struct route *r)
+{
+	pass_all((struct pass){ r, if_imported, NULL });
+}
+
+void
+announce_imports(struct route *r, const struct permit *old)
+{
+	pass_all((struct pass){ r, if_import_changed, old });
+}
+
+void
+announce_exports(struct route *r, const struct permit *old)
+{
+	pass_all((struct pass){ r, if_newly_exported, old });
+}
+
+static bool
+is_in_account(const struct sub *s, void *account)
+{
+	return (s->account == account);
+}
+
+void
+route_forget_pooled(struct member *m, struct account *a)
+{
+	struct route *r;
+
+	LIST_FOREACH(r, &m->routes, in_member)
+		if (r->place.dedicated == NULL)
+			link_drop_subs(&r->link, is_in_account, a);
+}

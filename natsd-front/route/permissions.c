@@ -1,0 +1,96 @@
+/* Imports limit the subscriptions that we announce, exports those that we accept. */
+#include "config.h"
+
+#include <stdlib.h>
+
+#include "natsd-front/auth/permit.h"
+#include "natsd-front/route/route.h"
+
+static bool
+make_list(struct access_list *to, const struct json_strs *from, bool given)
+{
+	*to = (struct access_list){ calloc(from->n + 1, sizeof(*to->at)), from->n, given };
+	for (unsigned i = 0; to->at != NULL && i < from->n; i++)
+		to->at[i].subject = from->list[i];
+	return (to->at != NULL);
+}
+
+int
+permissions_compile(const struct link_subjects *lists, bool imports, struct permit **out)
+{
+	struct access_permissions p = { .index = 0 };
+	struct access_list *allow = imports ? &p.pub_allow : &p.sub_allow;
+	struct access_list *deny = imports ? &p.pub_deny : &p.sub_deny;
+	struct err e;
+
+	*out = NULL;
+	if (lists == NULL || lists->allow.n + lists->deny.n == 0)
+		return (0);
+	if (make_list(allow, &lists->allow, lists->allow.n != 0) &&
+	    make_list(deny, &lists->deny, lists->deny.n != 0))
+		*out = permit_new(&p, &e);
+	free(allow->at);
+	free(deny->at);
+	return (*out != NULL ? 0 : -1);
+}
+
+static int
+load_one(struct str json, bool imports, struct permit **out)
+{
+	struct link_subjects lists = { .allow.n = 0 };
+	struct arena arena = ARENA_INIT;
+	char why[JSON_RECORD_WHY_MAX];
+	int rc = 0;
+
+	if (json.n != 0)
+		rc = json_record_take(json, &link_subjects_record, &lists, &arena, false, why);
+	if (rc == 0)
+		rc = permissions_compile(&lists, imports, out);
+	arena_free(&arena);
+	return (rc);
+}
+
+int
+permissions_load(const struct options *o, struct permit **imports, struct permit **exports)
+{
+	struct str text = str_of(o->cluster_permissions);
+	struct permit *in, *out;
+
+	if (load_one(str_cut(&text, '\n'), true, &in) != 0)
+		return (-1);
+	if (load_one(text, false, &out) != 0) {
+		permit_free(in);
+		return (-1);
+	}
+	*imports = in;
+	*exports = out;
+	return (0);
+}
+
+void
+cluster_write_permissions(struct json_out *j, const struct options *o)
+{
+	static const char *const keys[] = { "import", "export" };
+	struct str text = str_of(o->cluster_permissions);
+
+	for (unsigned i = 0; i < 2; i++) {
+		struct str json = str_cut(&text, '\n');
+
+		if (json.n != 0) {
+			json_key(j, keys[i]);
+			json_raw(j, json);
+		}
+	}
+}
+
+bool
+permissions_import(const struct permit *p, struct str subject)
+{
+	return (p == NULL || permit_publish(p, subject));
+}
+
+bool
+permissions_export(const struct permit *p, struct str subject)
+{
+	return (p == NULL || permit_subscribe(p, subject, STR_NONE));
+}
