@@ -90,6 +90,8 @@ NATSD_TRY_CFLAG([HARDEN_CFLAGS], [-fstack-protector-strong])
 NATSD_TRY_CFLAG([HARDEN_CFLAGS], [-fstack-clash-protection])
 NATSD_TRY_CFLAG([HARDEN_CFLAGS], [-fcf-protection=full])
 AS_IF([test $san = no], [HARDEN_CFLAGS="$HARDEN_CFLAGS -U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2"])
+# gcc clears small structs with `rep stos`, whose start-up is a tenth of the cost of a message.
+AS_IF([test $san = no], [NATSD_TRY_CFLAG([HARDEN_CFLAGS], [-mstringop-strategy=libcall])])
 NATSD_TRY_LDFLAG([HARDEN_LDFLAGS], [-pie])
 NATSD_TRY_LDFLAG([HARDEN_LDFLAGS], [-Wl,-z,relro])
 NATSD_TRY_LDFLAG([HARDEN_LDFLAGS], [-Wl,-z,now])

@@ -141,7 +141,19 @@ num_parse_size(struct str s)
 	return ((int32_t)v);
 }
 
-/* Two digits for each division: an acknowledgement subject has some forty. */
+static inline void
+put_pair(char *to, uint32_t below_100)
+{
+	static const char pairs[] =
+	    "00010203040506070809101112131415161718192021222324"
+	    "25262728293031323334353637383940414243444546474849"
+	    "50515253545556575859606162636465666768697071727374"
+	    "75767778798081828384858687888990919293949596979899";
+
+	memcpy(to, pairs + (size_t)2 * below_100, 2);
+}
+
+/* Four digits at a time, because each division waits for the one before. */
 unsigned
 num_put_u64(char *to, uint64_t v)
 {
@@ -149,13 +161,17 @@ num_put_u64(char *to, uint64_t v)
 
 	for (uint64_t limit = 10; n < 20 && v >= limit; limit *= 10)
 		n++;
-	for (at = n; at >= 2; at -= 2, v /= 100) {
-		uint8_t pair = (uint8_t)(v % 100);
+	for (at = n; at >= 4; at -= 4, v /= 10000) {
+		uint32_t four = (uint32_t)(v % 10000);
 
-		to[at - 2] = (char)('0' + pair / 10);
-		to[at - 1] = (char)('0' + pair % 10);
+		put_pair(to + at - 4, four / 100);
+		put_pair(to + at - 2, four % 100);
 	}
-	if (at == 1)
+	if (at >= 2) {
+		put_pair(to + at - 2, (uint32_t)v % 100);
+		v = (uint32_t)v / 100;
+	}
+	if (at % 2 == 1)
 		to[0] = (char)('0' + v);
 	return (n);
 }

@@ -184,7 +184,7 @@ ring_commit(struct ring *r, uint16_t type, uint16_t flags, uint32_t len)
 {
 	uint64_t at = r->reserved_at;
 	uint8_t *record = r->data + (at & r->mask);
-	struct ring_record_head head = { .len = len, .type = type, .flags = flags };
+	struct ring_record_head *head = (void *)record;
 	uint32_t bytes = record_bytes(len);
 
 	assert(r->reserved && len <= r->reserved_len && type != 0);
@@ -194,8 +194,8 @@ ring_commit(struct ring *r, uint16_t type, uint16_t flags, uint32_t len)
 		r->skip_to = r->base = at;
 		r->skip_told = false;
 	}
-	head.stamp = r->stamp;
-	memcpy(record, &head, sizeof(head));
+	*head = (struct ring_record_head){ .len = len, .type = type, .flags = flags,
+		.stamp = r->stamp };
 	memset(record + RING_RECORD_HEAD + len, 0, bytes - RING_RECORD_HEAD - len);
 	note_touched(r, at, bytes);
 	r->tail = at + bytes;

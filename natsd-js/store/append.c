@@ -322,10 +322,13 @@ read_live(struct block *b, uint64_t seq, struct record *r, struct err *err)
 enum store_result
 stream_load(struct stream *s, uint64_t seq, struct store_message *m, struct err *err)
 {
-	struct block *b = block_find(s, seq);
-	enum store_result result = b == NULL ? stream_ready(s, err) : block_know(b, err);
+	enum store_result result;
 	struct record r;
+	struct block *b;
 
+	s->block_hint = block_find_index(s, seq);
+	b = block_find(s, seq);
+	result = b == NULL ? stream_ready(s, err) : block_know(b, err);
 	if (result == STORE_OK && (b == NULL || block_dead(b, (uint32_t)(seq - b->first))))
 		result = STORE_NONE;
 	else if (result == STORE_OK)

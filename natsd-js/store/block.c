@@ -131,6 +131,9 @@ block_find_index(const struct stream *s, uint64_t seq)
 
 	if (high > 0 && s->blocks[high - 1]->first <= seq)
 		return (s->blocks[high - 1]->last >= seq ? high - 1 : high);
+	mid = s->block_hint;
+	if (mid < high && s->blocks[mid]->first <= seq && s->blocks[mid]->last >= seq)
+		return (mid);
 	/* Blocks are about as long as each other: it may be where it should be. */
 	if (high > 2 && seq > s->blocks[0]->first) {
 		mid = (uint32_t)((double)(seq - s->blocks[0]->first) * high /

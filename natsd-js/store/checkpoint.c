@@ -22,6 +22,10 @@
 #define WIPE_MS 20   /* between checkpoints while the journal waits to be wiped */
 #define FULL_MS 200  /* and while the disk is full */
 #define PROBES_SLOWER 16u /* what fails again and again after good probes is probed so much less often */
+#define CREATED_MAX 256u /* new streams for one checkpoint: each needs a folder and files */
+#define BURST_BYTES (1u << 20)
+#define BURST_STREAMS 16u
+#define QUIET_SHARE 20 /* of write_age_ns */
 #define SUMS_FETCHED_MAX 4096u
 
 /* ---- the cut ---- */
@@ -118,6 +122,7 @@ cut_begin(struct store *store, struct mono now)
 	store->sums_full = store->sums_over = store->cut_wanted = false;
 	store->loose_bytes = 0;
 	store->large_heads = 0;
+	store->created = 0;
 	store->cut_sent = store->cut_failed = store->cut_owes = false;
 	store->cut_at = now;
 	store->cut_ticket = journal_ticket(store->writer) - 1;
@@ -462,6 +467,15 @@ has_files_to_delete(const struct store *store)
 	return (store->dead != NULL);
 }
 
+/* What a burst has left is written in the pause behind it, not beside the next requests. */
+static bool
+burst_has_ended(const struct store *store, struct mono now)
+{
+	return ((keep_waits(store) + store->loose_bytes >= BURST_BYTES ||
+	    store->created >= BURST_STREAMS) && store->quiet_ticket == journal_ticket(store->writer) &&
+	    mono_diff_ns(now, store->quiet_since) >= store->options.write_age_ns / QUIET_SHARE);
+}
+
 static bool
 wants(const struct store *store, struct mono now)
 {
@@ -476,7 +490,7 @@ wants(const struct store *store, struct mono now)
 	if (keep_waits(store) + store->loose_bytes + store->large_heads >
 	    store->options.write_cache || store->sums_full || store->cut_wanted)
 		return (true);
-	if (journal_is_half_full(store))
+	if (journal_is_half_full(store) || store->created >= CREATED_MAX || burst_has_ended(store, now))
 		return (true);
 	/* Only a checkpoint frees the space of what was removed; any other one takes space. */
 	if (store_is_full(store) && mono_diff_ns(now, store->cut_at) >= FULL_MS * NS_PER_MS &&
@@ -501,6 +515,10 @@ store_wants_checkpoint(const struct store *store)
 void
 store_tend(struct store *store, struct mono now)
 {
+	if (store->quiet_ticket != journal_ticket(store->writer)) {
+		store->quiet_ticket = journal_ticket(store->writer);
+		store->quiet_since = now;
+	}
 	if (store->cutting)
 		cut_go_on(store, now);
 	if (store->sums_fetched > SUMS_FETCHED_MAX)

@@ -302,6 +302,7 @@ stream_create(struct store *store, const struct stream_identity *c, struct strea
 	wr_str16(&out, c->name);
 	store_end(s, STORE_J_CREATE, n);
 	store->catalogue_dirty = true;
+	store->created++;
 	*stream = s;
 	return (STORE_OK);
 }

@@ -164,6 +164,7 @@ struct stream {
 	uint64_t stuck_bytes; /* that waited for its files then */
 	struct block **blocks; /* by sequence */
 	uint32_t block_count, block_room;
+	uint32_t block_hint; /* where the last message was loaded; may be outdated */
 	uint32_t last_block; /* number; never used again */
 	struct gone_block *gone;
 	uint32_t gone_count, gone_room;
@@ -369,6 +370,9 @@ struct store {
 	uint64_t care_uid;   /* where it goes on */
 	uint64_t care_seq;
 	struct mono cut_at; /* when it began */
+	uint32_t created;   /* streams since then */
+	struct mono quiet_since; /* when store_tend first saw ... */
+	uint64_t quiet_ticket;	 /* ... this ticket open */
 	struct mono retry_at; /* not before, after one that failed */
 	struct err cut_err;
 	struct clock_guard clock, wall; /* what the owner says, and the machine */
