@@ -21,6 +21,7 @@ natsd_js_libjetstream_a_SOURCES = \
 	natsd-js/core/lane.c natsd-js/core/lane.h \
 	natsd-js/core/lane_output.c \
 	natsd-js/core/must.h \
+	natsd-js/core/notes.c natsd-js/core/notes.h \
 	natsd-js/core/outbox.c natsd-js/core/outbox.h \
 	natsd-js/core/timer.c natsd-js/core/timer.h \
 	natsd-js/jetstream/account.c natsd-js/jetstream/account.h \

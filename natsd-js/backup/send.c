@@ -15,6 +15,7 @@
 #include "natsd-js/store/snapshot.h"
 #include "natsd-js/stream/stream_info.h"
 
+#define KEY_PREFIX "backup/" /* and the transfer's subject: the epoch, and the deliver subject */
 #define SIZE_LEAST 1024
 #define CHUNK_DEFAULT (128 << 10)
 #define CHUNK_MOST (1 << 20)
@@ -131,6 +132,45 @@ write_head(struct sender *x, struct js_stream *s, const struct asked *asked)
 			write_consumer(x, c);
 }
 
+/* ---- across a crash: the snapshot is lost, but the client learns of it ---- */
+
+static void
+store_running(const struct sender *x, bool running)
+{
+	struct js_stream *s = js_stream_find(x->t.account, x->t.name);
+	char key[sizeof(KEY_PREFIX) + TRANSFER_SUBJECT_MAX];
+	struct buf value = BUF_UNBOUNDED;
+
+	snprintf(key, sizeof(key), KEY_PREFIX "%s", x->t.subject);
+	if (running) {
+		must(buf_add(&value, &x->t.lane->epoch, sizeof(x->t.lane->epoch)));
+		must(buf_add_str(&value, x->watch.subject));
+	}
+	if (s != NULL)
+		(void)js_stream_flush(s, str_of(key), buf_str(&value));
+	buf_free(&value);
+}
+
+static bool
+end_interrupted(void *stream, struct str key, struct str value)
+{
+	const struct js_stream *s = stream;
+	const struct str epoch = { (const char *)&s->lane->epoch, sizeof(s->lane->epoch) };
+
+	(void)key;
+	if (str_starts(value, epoch))
+		lane_publish(s->lane, &(struct frame_pub){ .account = s->account->id,
+		    .subject = { value.p + epoch.n, value.n - epoch.n },
+		    .headers = STR("NATS/1.0 500 JetStream was restarted\r\n\r\n") });
+	return (false);
+}
+
+void
+backups_end_interrupted(struct js_stream *s)
+{
+	js_stream_read_keys(s, STR(KEY_PREFIX), end_interrupted, s);
+}
+
 /* ---- chunks ---- */
 
 static size_t
@@ -191,6 +231,7 @@ finish(struct sender *x, const char *status, const char *error)
 	    STR_ARG(x->t.name), error == NULL ? "complete" : error);
 	transfer_advisory_begin(&a, &x->t, "advisory.v1.snapshot_complete", true);
 	transfer_advisory_send(&a, &x->t, "SNAPSHOT_COMPLETE", error);
+	store_running(x, false);
 	watch_end(x->t.account->js, &x->watch);
 	transfer_end(&x->t);
 	snapshot_end(x->snapshot);
@@ -304,6 +345,7 @@ start(struct api_call *c, const struct asked *asked, struct snapshot *snapshot)
 	transfer_begin(&x->t, c, "ACK", ".>", &acknowledgements);
 	watch_begin(c->account, &x->watch, must_copy(&x->t.memory, asked->deliver_subject),
 	    STR_NONE);
+	store_running(x, true);
 	write_head(x, c->rq->stream, asked);
 	transfer_wake(&x->t, 0);
 	transfer_advisory_begin(&a, &x->t, "advisory.v1.snapshot_create", false);

@@ -48,4 +48,7 @@ void transfer_advisory_send(struct advisory *, const struct transfer *, const ch
 
 void transfers_cancel(struct js_account *);
 
+/* backups_end_interrupted - when a stream is loaded: an error to the clients of its lost backups. */
+void backups_end_interrupted(struct js_stream *);
+
 #endif

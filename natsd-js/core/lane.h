@@ -23,6 +23,7 @@
 #include <sys/queue.h>
 
 #include "common/hub/hub.h"
+#include "natsd-js/core/notes.h"
 #include "natsd-js/core/outbox.h"
 #include "natsd-js/core/timer.h"
 #include "natsd-js/store/store.h"
@@ -68,6 +69,7 @@ struct lane {
 	uint64_t send_at;	/* position of the next entry to send */
 	uint64_t recovered_end; /* entries below it are of an earlier process */
 	struct buf failed;	/* large messages that were not written: struct lane_condition */
+	struct notes *notes;
 	int64_t trim_at;
 
 	uint64_t used_bytes, reserved_bytes; /* of all its streams; kept by them */
@@ -130,6 +132,11 @@ lane_backlog(const struct lane *l)
 void lane_publish(struct lane *, struct frame_pub *); /* sets its serial */
 void lane_subscribe(struct lane *, const struct frame_sub *);
 void lane_unsubscribe(struct lane *, const struct frame_unsub *);
+
+/* lane_note - it is added to the notes if the open commit becomes durable.
+ * lane_use_notes - says to which, and calls `read` for those that an earlier process left unsent. */
+void lane_note(struct lane *, struct str note);
+void lane_use_notes(struct lane *, struct notes *, note_reader *read, void *arg);
 
 /* lane_finish - the request at that place has had its whole effect. */
 void lane_finish(struct lane *, const struct hub_place *);

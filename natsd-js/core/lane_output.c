@@ -9,7 +9,7 @@
 #include "natsd-js/core/lane.h"
 #include "natsd-js/core/must.h"
 
-enum { ENTRY_FINISHED = 0x8000, ENTRY_CONDITION };
+enum { ENTRY_FINISHED = 0x8000, ENTRY_CONDITION, ENTRY_NOTE };
 
 #define HELD_KEPT_BYTES ((size_t)1 << 20)
 #define RESERVE_BYTES ((size_t)32 << 20) /* of the outbox, for entries that may not be dropped */
@@ -95,6 +95,12 @@ lane_finish(struct lane *l, const struct hub_place *place)
 }
 
 void
+lane_note(struct lane *l, struct str note)
+{
+	memcpy(reserve(l, ENTRY_NOTE, note.n), note.p, note.n);
+}
+
+void
 lane_only_if(struct lane *l, const struct lane_condition *c)
 {
 	memcpy(reserve(l, ENTRY_CONDITION, sizeof(*c)), c, sizeof(*c));
@@ -137,6 +143,19 @@ lane_recover_output(struct lane *l)
 	}
 }
 
+void
+lane_use_notes(struct lane *l, struct notes *notes, note_reader *read, void *arg)
+{
+	struct outbox_entry entry;
+
+	l->notes = notes;
+	for (uint64_t at = l->send_at; at < l->recovered_end;) {
+		at = outbox_read(&l->outbox, at, &entry);
+		if (entry.type == ENTRY_NOTE)
+			read(arg, entry.body);
+	}
+}
+
 static bool
 holds(const struct lane *l, const struct lane_condition *c)
 {
@@ -165,6 +184,9 @@ send_entry(struct lane *l)
 	if (entry.type == ENTRY_FINISHED) {
 		if (l->send_at >= l->recovered_end)
 			hub_finish(l->hub, (const void *)entry.body.p);
+	} else if (entry.type == ENTRY_NOTE) {
+		if (l->notes != NULL)
+			notes_add(l->notes, entry.body);
 	} else if (entry.type != ENTRY_CONDITION && wanted &&
 	    (link = hub_front(l->hub, 0)) != NULL) {
 		if (hub_is_held(link))

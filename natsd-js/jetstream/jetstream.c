@@ -104,6 +104,7 @@ jetstream_open(struct hub *hub, const struct jetstream_storage *storage, struct 
 		disk_free(storage->memory);
 	} else if (open_memory(js, storage, err) == 0) {
 		parallel_start(js);
+		repeats_load(js);
 		jetstream_configured(js);
 		return (js);
 	}
@@ -127,10 +128,13 @@ jetstream_close(struct jetstream *js, bool shutdown)
 	js_accounts_free(js);
 	requests_free(js);
 	repeats_expire(js, TIMER_NEVER);
+	/* The memory lane commits first, as in a turn, and closes last: the notes are on its disk. */
 	if (js->lanes[STORAGE_MEMORY] != NULL)
-		lane_close(js->lanes[STORAGE_MEMORY], false);
+		lane_commit(js->lanes[STORAGE_MEMORY], js->now);
 	if (js->lanes[STORAGE_FILE] != NULL)
 		lane_close(js->lanes[STORAGE_FILE], shutdown);
+	if (js->lanes[STORAGE_MEMORY] != NULL)
+		lane_close(js->lanes[STORAGE_MEMORY], false);
 	id_table_free(&js->endpoints);
 	id_table_free(&js->watches);
 	buf_free(&js->scratch);

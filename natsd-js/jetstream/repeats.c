@@ -26,8 +26,13 @@ struct kept_list {
 };
 
 struct repeats {
-	uint64_t seed; /* of the keys, so that clients cannot make them collide */
 	struct kept_list replies, awaited;
+};
+
+struct note_head { /* the texts follow */
+	int64_t until;
+	uint64_t key, request;
+	uint32_t account, header_bytes;
 };
 
 static size_t
@@ -64,24 +69,77 @@ list_add(struct kept_list *l, const struct kept *like)
 	l->bytes += bytes_of(k);
 }
 
+static void
+remember(struct jetstream *js, const struct kept *k)
+{
+	struct repeats *r = js->repeats;
+
+	if (r == NULL) {
+		r = js->repeats = must_alloc(sizeof(*r));
+		STAILQ_INIT(&r->replies.by_age);
+		STAILQ_INIT(&r->awaited.by_age);
+	}
+	list_add(k->request != 0 ? &r->awaited : &r->replies, k);
+}
+
+static void
+keep(const struct request *rq, const struct kept *k)
+{
+	struct note_head head = { k->until, k->key, k->request, k->account, (uint32_t)k->headers.n };
+	struct buf note = BUF_UNBOUNDED;
+
+	remember(rq->js, k);
+	if (rq->kind & REQUEST_READS)
+		return;
+	must(buf_add(&note, &head, sizeof(head)));
+	must(buf_add_str(&note, k->headers));
+	must(buf_add_str(&note, k->payload));
+	lane_note(rq->lane, buf_str(&note));
+	buf_free(&note);
+}
+
+static void
+read_note(void *arg, struct str note)
+{
+	struct jetstream *js = arg;
+	struct note_head head;
+	struct kept k;
+	struct rd in;
+
+	if (note.n < sizeof(head))
+		return;
+	memcpy(&head, note.p, sizeof(head));
+	in = rd_of(note.p + sizeof(head), note.n - sizeof(head));
+	k = (struct kept){ .key = head.key, .request = head.request, .account = head.account,
+		.until = head.until, .lane = js->lanes[STORAGE_MEMORY],
+		.headers = rd_bytes(&in, head.header_bytes) };
+	k.payload = rd_bytes(&in, rd_left(&in));
+	remember(js, &k);
+}
+
+void
+repeats_load(struct jetstream *js)
+{
+	js->notes.disk = js->lanes[STORAGE_MEMORY]->disk;
+	notes_load(&js->notes, read_note, js);
+	for (unsigned i = 0; i < STORAGES; i++)
+		if (js->lanes[i] != NULL)
+			lane_use_notes(js->lanes[i], &js->notes, read_note, js);
+}
+
 static uint64_t
 hash_on(uint64_t hash, struct str text)
 {
 	return (XXH3_64bits_withSeed(text.p, text.n, hash) | 1);
 }
 
+/* The epoch is random and secret, so clients cannot make keys collide. */
 static uint64_t
 key_of(const struct request *rq, struct str text)
 {
-	struct repeats *r = rq->js->repeats;
+	uint64_t seed = rq->js->lanes[STORAGE_MEMORY]->epoch + rq->msg.account;
 
-	if (r == NULL) {
-		r = rq->js->repeats = must_alloc(sizeof(*r));
-		r->seed = random_u64();
-		STAILQ_INIT(&r->replies.by_age);
-		STAILQ_INIT(&r->awaited.by_age);
-	}
-	return (hash_on(hash_on(r->seed + rq->msg.account, rq->msg.subject), text));
+	return (hash_on(hash_on(seed, rq->msg.subject), text));
 }
 
 /* 0: it has no id. */
@@ -96,7 +154,7 @@ request_key(const struct request *rq)
 bool
 repeats_answer(struct request *rq)
 {
-	uint64_t key = request_key(rq);
+	uint64_t key = rq->js->repeats == NULL ? 0 : request_key(rq);
 	const struct kept *k = key == 0 ? NULL : id_table_get(&rq->js->repeats->replies.by_key, key);
 
 	if (k == NULL || k->until <= rq->js->now || k->account != rq->msg.account)
@@ -113,7 +171,7 @@ repeats_await(const struct request *rq)
 	uint64_t key = request_key(rq);
 
 	if (key != 0)
-		list_add(&rq->js->repeats->awaited, &(struct kept){ .key = key_of(rq, rq->msg.reply),
+		keep(rq, &(struct kept){ .key = key_of(rq, rq->msg.reply),
 		    .request = key, .until = rq->js->now + AWAITED_NS });
 }
 
@@ -124,7 +182,7 @@ repeats_keep(const struct request *rq, struct str headers, struct str payload)
 	struct repeats *r = rq->js->repeats;
 	const struct kept *awaited;
 
-	if (r == NULL)
+	if (r == NULL && key == 0)
 		return;
 	awaited = key != 0 ? NULL : id_table_get(&r->awaited.by_key, key_of(rq, rq->msg.reply));
 	if (awaited != NULL) {
@@ -132,7 +190,7 @@ repeats_keep(const struct request *rq, struct str headers, struct str payload)
 		id_table_remove(&r->awaited.by_key, awaited->key);
 	}
 	if (key != 0)
-		list_add(&r->replies, &(struct kept){ .key = key, .account = rq->msg.account,
+		keep(rq, &(struct kept){ .key = key, .account = rq->msg.account,
 		    .until = rq->js->now + KEPT_NS, .lane = rq->lane, .headers = headers,
 		    .payload = payload });
 }

@@ -2,12 +2,15 @@
  * repeats - API requests with the header Nats-Request-Id: the same id, subject and body within five
  * seconds of the reply get that reply again, and do not run.
  *
- * The replies are kept in memory, so a restart of natsd-js forgets them.
+ * The reply to a change is committed with it as a note (core/notes.h), so it outlives natsd-js.
  */
 #ifndef NATSD_JS_JETSTREAM_REPEATS_H
 #define NATSD_JS_JETSTREAM_REPEATS_H
 
 #include "natsd-js/jetstream/request.h"
+
+/* repeats_load - what the last natsd-js kept. */
+void repeats_load(struct jetstream *);
 
 /* repeats_answer - true: the request is a repetition, and has been dealt with. */
 bool repeats_answer(struct request *);

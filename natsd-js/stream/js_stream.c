@@ -1,6 +1,7 @@
 #include "config.h"
 
 #include "natsd-js/api/api_level.h"
+#include "natsd-js/backup/transfer.h"
 #include "natsd-js/batch/batch.h"
 #include "natsd-js/jetstream/advisory.h"
 #include "natsd-js/jetstream/parallel.h"
@@ -229,6 +230,7 @@ js_stream_load(struct js_account *a, struct lane *lane, struct stream *stored)
 	configure_store(s, s->js->wall);
 	tasks_load(s);
 	batches_load(s);
+	backups_end_interrupted(s);
 	js_stream_changed(s);
 	return (s);
 }

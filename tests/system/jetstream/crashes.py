@@ -21,7 +21,7 @@ from harness import (
 	schedule,
 	settings,
 )
-from natsd import equal, gone, kill_quietly, main, proc_stat, tree, wait_until
+from natsd import Skip, equal, gone, kill_quietly, main, proc_stat, tree, wait_until
 
 SEED = int(os.environ.get("NATSD_SEED") or random.randrange(1 << 32))
 KILLS = 100 if LONG else 6
@@ -219,6 +219,34 @@ def queue_limit_without_acks(js):
 		for _ in range(5):
 			js.post("s.b", reply=published.subject)
 	equal((js.state()["messages"], published.rest()), (4, []))
+
+
+@scenario(settings(), natsd_only=True)
+def request_ids_outlive_natsd_js(js):
+	def delete_all():
+		return [js.request(f"$JS.API.STREAM.DELETE.{name}", "", {"Nats-Request-Id": "1"}).json for name in STORAGES]
+
+	for name in STORAGES:
+		js.stream(name, storage=name)
+	begin, first = time.monotonic(), delete_all()
+	js.kill_js()
+	again = delete_all()
+	if time.monotonic() - begin > 5:
+		raise Skip("the restart took longer than an id is kept")
+	equal(again, [js.checked(reply) for reply in first])
+
+
+@scenario(settings(), natsd_only=True)
+def interrupted_backup_ends_with_an_error(js):
+	js.stream()
+	js.store("s.a", body=os.urandom(8000).hex())
+	chunks = js.listen()
+	js.api("STREAM.SNAPSHOT.S", {"deliver_subject": chunks.subject, "chunk_size": 1024, "window_size": 1024})
+	chunks.next()
+	js.kill_js()
+	equal(chunks.next().status, "500 JetStream was restarted")
+	js.kill_js()
+	equal(chunks.rest(), [])
 
 
 main()

@@ -119,7 +119,8 @@ def a_configuration_of_a_later_release_is_offline(server):
 	with JetStream(server) as js:
 		folder = two_streams(server, js).parent
 		config = js.must("STREAM.INFO.BAD")["config"]
-	for change, reason in (({"novelty": 1}, '"novelty"'), ({"retention": "x"}, "x"), ({"metadata": {"_nats.req.level": "99"}}, "99")):
+	for change, reason in (({"novelty": 1}, '"novelty"'), ({"retention": "x"}, 'invalid value "x" for field "retention"'),
+	                       ({"metadata": {"_nats.req.level": "99"}}, "99")):
 		server.stop()
 		subprocess.run([f"{build_dir()}/tests/system/storage/set_config", store_of(server).parent, "BAD",
 		                json.dumps({**config, **change})], check=True)
