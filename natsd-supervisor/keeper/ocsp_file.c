@@ -5,7 +5,7 @@
 #include "common/base/log.h"
 #include "common/jwt/fields.h"
 #include "common/text/base64.h"
-#include "common/text/s2.h"
+#include "common/s2/s2.h"
 #include "common/text/snappy.h"
 #include "natsd-supervisor/keeper/files.h"
 #include "natsd-supervisor/keeper/ocsp_file.h"
