@@ -97,5 +97,6 @@ common_libcommon_a_SOURCES += \
 	common/subject/import_subject.c common/subject/import_subject.h \
 	common/crypto/xkey.c common/crypto/xkey.h \
 	common/crypto/ocsp_table.c common/crypto/ocsp_table.h \
+	common/options/staple.c common/options/staple.h \
 	common/message/key_op.c common/message/key_op.h \
 	common/message/keep.c common/message/keep.h

@@ -36,6 +36,7 @@ natsd_supervisor_natsd_supervisor_SOURCES = natsd-supervisor/main.c \
 	natsd-supervisor/keeper/files.h natsd-supervisor/keeper/files.c \
 	natsd-supervisor/keeper/keyring.h natsd-supervisor/keeper/keyring.c \
 	natsd-supervisor/keeper/ocsp_file.h natsd-supervisor/keeper/ocsp_file.c \
+	natsd-supervisor/keeper/staple_dir.h natsd-supervisor/keeper/staple_dir.c \
 	natsd-supervisor/keeper/signer.h natsd-supervisor/keeper/signer.c \
 	natsd-supervisor/children/supervise_keeper.c \
 	natsd-supervisor/keeper/keeper.h natsd-supervisor/keeper/keeper.c \

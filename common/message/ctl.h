@@ -96,7 +96,8 @@ enum ctl_store {
 	CTL_STORE_OUTBOX,	/* HUB_OUTBOX_BYTES of shared memory (shm.h), kept like the first */
 	CTL_STORE_UPDATES,	/* CTL_UPDATES_BYTES of shared memory that outlives the front */
 	CTL_STORE_KEY_CHANNEL,	/* a socket for private key operations (key_op.h) */
-	CTL_STORE_OCSP_DIR,	/* the keeper's directory of OCSP responses */
+	CTL_STORE_OCSP_DIR,	/* the keeper's directory of OCSP responses about peers */
+	CTL_STORE_STAPLE_DIR,	/* and that of staples */
 	CTL_STORE_OCSP_LINK,	/* like the next, for those responses */
 	CTL_STORE_KEEPER,	/* after GO: a socket between the front and the keeper (keep.h) */
 };

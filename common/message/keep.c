@@ -34,12 +34,12 @@ keep_write(struct evbuffer *to, const struct keep_msg *m)
 }
 
 int
-keep_write_table(struct evbuffer *to, const struct ocsp_table *table)
+keep_write_table(struct evbuffer *to, enum keep_type type, const struct ocsp_table *table)
 {
 	const struct ocsp_entry *e;
 
 	NAME_LIST_FOREACH(e, &table->entries) {
-		struct keep_msg m = { KEEP_OCSP, ocsp_key(e->fingerprint), e->der };
+		struct keep_msg m = { type, ocsp_key(e->fingerprint), e->der };
 
 		if (keep_write(to, &m) != 0)
 			return (-1);
@@ -58,7 +58,7 @@ keep_peek(struct evbuffer *from, struct keep_msg *m)
 	m->type = (enum keep_type)rd_u8(&in);
 	m->account.n = rd_u8(&in);
 	m->text.n = rd_u32(&in);
-	if (m->type < KEEP_SCAN || m->type > KEEP_OCSP || m->text.n > JWT_MAX)
+	if (m->type < KEEP_SCAN || m->type > KEEP_STAPLE || m->text.n > JWT_MAX)
 		return (-1);
 	if (evbuffer_get_length(from) < size_of(m))
 		return (0);
@@ -68,7 +68,7 @@ keep_peek(struct evbuffer *from, struct keep_msg *m)
 	m->text.p = m->account.p + m->account.n;
 	if (m->type == KEEP_SCAN || m->type == KEEP_DONE)
 		return (m->account.n == 0 ? 1 : -1);
-	if (m->type == KEEP_OCSP)
+	if (m->type == KEEP_OCSP || m->type == KEEP_STAPLE)
 		return (m->account.n == OCSP_FINGERPRINT_BYTES ? 1 : -1);
 	return (nkey_is(m->account, NKEY_ACCOUNT) ? 1 : -1);
 }

@@ -24,6 +24,7 @@ enum keep_type {
 	KEEP_DELETION, /* text: a stored delete request */
 	KEEP_DONE,     /* text: why the request failed; empty: it did not */
 	KEEP_OCSP,     /* account: a certificate's fingerprint; text: a response, or empty: none */
+	KEEP_STAPLE,   /* likewise, for a certificate of the server */
 };
 
 struct keep_msg {
@@ -38,8 +39,8 @@ struct ocsp_table;
 /* keep_write - appends the whole message or nothing.  0; -1: no memory. */
 int keep_write(struct evbuffer *, const struct keep_msg *);
 
-/* keep_write_table - appends an OCSP message for each entry.  0; -1: no memory. */
-int keep_write_table(struct evbuffer *, const struct ocsp_table *);
+/* keep_write_table - appends an OCSP or STAPLE message for each entry.  0; -1: no memory. */
+int keep_write_table(struct evbuffer *, enum keep_type, const struct ocsp_table *);
 
 /* keep_peek - the first message, valid until keep_drain.  1; 0: incomplete; -1: malformed. */
 int keep_peek(struct evbuffer *, struct keep_msg *);

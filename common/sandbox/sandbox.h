@@ -10,7 +10,7 @@
  *	front	    _natsd	empty		none		       accepts, talks	no
  *	js	    _natsjs	its store	below its store	       none		no
  *	raft	    _natsraft	its logs	below its logs	       none		no
- *	keeper	    its owner	JWTs or OCSP	below both directories none		no
+ *	keeper	    its owner	JWTs or OCSP	below its directories  none		no
  *
  * A keeper without directories is _natskeep, or else nobody, in an empty root.
  * As root: the user changes, the root directory too.  Not as root: both are left out, the

@@ -19,11 +19,11 @@ publish_counts(struct ocsp_cache *c)
 
 /* Without memory the change is not saved, which costs one more query after a restart. */
 static void
-tell_keeper(struct ocsp_cache *c, const uint8_t *fingerprint, struct str der)
+tell_keeper(struct ocsp_cache *c, enum keep_type type, const uint8_t *fingerprint, struct str der)
 {
 	if (c->keeper != NULL)
 		(void)keep_write(bufferevent_get_output(c->keeper),
-		    &(struct keep_msg){ KEEP_OCSP, ocsp_key(fingerprint), der });
+		    &(struct keep_msg){ type, ocsp_key(fingerprint), der });
 }
 
 static void
@@ -44,11 +44,13 @@ on_readable(struct bufferevent *keeper, void *arg)
 
 	while ((rc = keep_peek(in, &m)) == 1) {
 		const uint8_t *fingerprint = (const uint8_t *)m.account.p;
+		struct ocsp_table *table = m.type == KEEP_STAPLE ? &c->staples : &c->table;
 
-		if (m.type != KEEP_OCSP)
+		if (m.type != KEEP_OCSP && m.type != KEEP_STAPLE)
 			c->loaded(c->ctx);
-		else if (c->enabled && ocsp_table_find(&c->table, fingerprint) == NULL)
-			(void)ocsp_table_put(&c->table, fingerprint, m.text, NULL);
+		else if ((c->enabled || m.type == KEEP_STAPLE) &&
+		    ocsp_table_find(table, fingerprint) == NULL)
+			(void)ocsp_table_put(table, fingerprint, m.text, NULL);
 		publish_counts(c);
 		keep_drain(in, &m);
 	}
@@ -71,7 +73,8 @@ ocsp_cache_keeper(struct ocsp_cache *c, struct event_base *base, int fd)
 {
 	disconnect(c);
 	if ((c->keeper = bufferevent_socket_new(base, fd, BEV_OPT_CLOSE_ON_FREE)) == NULL ||
-	    keep_write_table(bufferevent_get_output(c->keeper), &c->table) != 0)
+	    keep_write_table(bufferevent_get_output(c->keeper), KEEP_OCSP, &c->table) != 0 ||
+	    keep_write_table(bufferevent_get_output(c->keeper), KEEP_STAPLE, &c->staples) != 0)
 		fatal("no memory for the link to natsd-keeper");
 	bufferevent_setcb(c->keeper, on_readable, NULL, on_closed, c);
 	bufferevent_enable(c->keeper, EV_READ);
@@ -83,7 +86,7 @@ static void
 forget(struct ocsp_cache *c, const uint8_t *fingerprint)
 {
 	ocsp_table_remove(&c->table, fingerprint);
-	tell_keeper(c, fingerprint, STR(""));
+	tell_keeper(c, KEEP_OCSP, fingerprint, STR(""));
 	publish_counts(c);
 }
 
@@ -125,8 +128,30 @@ void
 ocsp_cache_put(struct ocsp_cache *c, const uint8_t *fingerprint, const struct ocsp_result *r)
 {
 	if (c->enabled && ocsp_table_put(&c->table, fingerprint, r->der, &r->answer) != NULL)
-		tell_keeper(c, fingerprint, r->der);
+		tell_keeper(c, KEEP_OCSP, fingerprint, r->der);
 	publish_counts(c);
+}
+
+struct str
+ocsp_cache_get_staple(const struct ocsp_cache *c, const X509 *cert)
+{
+	uint8_t fingerprint[OCSP_FINGERPRINT_BYTES];
+	const struct ocsp_entry *e;
+
+	if (X509_digest(cert, EVP_sha256(), fingerprint, NULL) != 1 ||
+	    (e = ocsp_table_find(&c->staples, fingerprint)) == NULL)
+		return (STR_NONE);
+	return (e->der);
+}
+
+void
+ocsp_cache_put_staple(struct ocsp_cache *c, const X509 *cert, struct str der)
+{
+	uint8_t fingerprint[OCSP_FINGERPRINT_BYTES];
+
+	if (X509_digest(cert, EVP_sha256(), fingerprint, NULL) == 1 &&
+	    ocsp_table_put(&c->staples, fingerprint, der, NULL) != NULL)
+		tell_keeper(c, KEEP_STAPLE, fingerprint, der);
 }
 
 void
@@ -143,5 +168,6 @@ void
 ocsp_cache_free(struct ocsp_cache *c)
 {
 	disconnect(c);
+	ocsp_table_free(&c->staples);
 	ocsp_table_free(&c->table);
 }

@@ -1,6 +1,6 @@
 /*
- * cache - the OCSP responses about peers.  The keeper gets a copy of each change, saves them, and
- * hands them to the next front.  Lookups never wait for it.  Main thread.
+ * cache - the OCSP responses about peers, and the staples.  The keeper gets a copy of each change,
+ * saves them, and hands them to the next front.  Lookups never wait for it.  Main thread.
  */
 #ifndef FRONT_OCSP_CACHE_H
 #define FRONT_OCSP_CACHE_H
@@ -16,7 +16,7 @@ struct ocsp_cache {
 	void (*loaded)(void *ctx); /* a keeper has sent all that it has */
 	void *ctx;
 
-	struct ocsp_table table;
+	struct ocsp_table table, staples;
 	struct bufferevent *keeper; /* NULL: away */
 	bool enabled, preserve_revoked;
 };
@@ -32,5 +32,9 @@ void ocsp_cache_keeper(struct ocsp_cache *, struct event_base *, int fd);
 const struct ocsp_answer *ocsp_cache_get(struct ocsp_cache *, const uint8_t *fingerprint,
     const struct ocsp_question *, bool *was_revoked);
 void ocsp_cache_put(struct ocsp_cache *, const uint8_t *fingerprint, const struct ocsp_result *);
+
+/* ocsp_cache_get_staple - the latest response for a certificate of ours, unverified; or empty. */
+struct str ocsp_cache_get_staple(const struct ocsp_cache *, const X509 *);
+void ocsp_cache_put_staple(struct ocsp_cache *, const X509 *, struct str der);
 
 #endif

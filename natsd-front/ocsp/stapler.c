@@ -9,11 +9,11 @@
 #include "common/base/buf.h"
 #include "common/base/mono.h"
 #include "common/jwt/jwt.h"
+#include "common/options/staple.h"
 #include "common/text/duration.h"
 #include "natsd-front/ocsp/stapler.h"
 #include "natsd-front/tls/context.h"
 
-#define FEATURE_STATUS_REQUEST 5
 #define TIMEOUT_NS (5 * NS_PER_S) /* of one attempt; the supervisor waits for the start */
 #define RETRY_S 120
 #define RENEW_MIN_MS 500
@@ -44,36 +44,6 @@ struct stapler {
 
 /* ---- which certificates ---- */
 
-static bool
-must_staple(const X509 *cert)
-{
-	TLS_FEATURE *features = X509_get_ext_d2i(cert, NID_tlsfeature, NULL, NULL);
-	bool must = false;
-
-	for (int i = 0; i < sk_ASN1_INTEGER_num(features); i++)
-		must |= ASN1_INTEGER_get(sk_ASN1_INTEGER_value(features, i)) == FEATURE_STATUS_REQUEST;
-	TLS_FEATURE_free(features);
-	return (must);
-}
-
-static bool
-needs_staple(const struct options *o, const X509 *cert)
-{
-	return (o->ocsp == STAPLE_ALWAYS || (o->ocsp != STAPLE_NEVER && must_staple(cert)));
-}
-
-bool
-stapler_wanted(const struct settings *s)
-{
-	const X509 *cert;
-
-	for (enum listener_id id = 0; id < LISTENER_COUNT; id++)
-		for (size_t i = 0; (cert = tls_context_cert(s->listeners[id].tls, i)) != NULL; i++)
-			if (needs_staple(&s->o, cert))
-				return (true);
-	return (false);
-}
-
 void
 stapler_warn(const struct settings *s)
 {
@@ -81,7 +51,7 @@ stapler_warn(const struct settings *s)
 
 	for (enum listener_id id = 0; id < LISTENER_COUNT && s->o.ocsp == STAPLE_NEVER; id++)
 		for (size_t i = 0; (cert = tls_context_cert(s->listeners[id].tls, i)) != NULL; i++)
-			if (must_staple(cert))
+			if (staple_demanded(cert))
 				log_warn("Certificate at '%s' has MustStaple but OCSP is disabled",
 				    s->listeners[id].o.tls->cert_file);
 }
@@ -181,6 +151,7 @@ use(struct staple *s, const struct ocsp_answer *answer, struct str der)
 		return;
 	}
 	s->answer = *answer;
+	ocsp_cache_put_staple(s->stapler->setup.cache, s->cert, buf_str(&s->der));
 	duration_print(renew_later(s, WITHOUT_END_S), wait);
 	if (answer->status != V_OCSP_CERTSTATUS_GOOD)
 		not_good(s);
@@ -216,17 +187,19 @@ on_timer(evutil_socket_t fd, short what, void *arg)
 		fail(s, "no available ocsp servers");
 }
 
+/* A good response from before the start or the reload serves as long as it is current. */
 static void
-begin(struct staple *s, const struct stapler *previous)
+begin(struct staple *s)
 {
-	for (const struct staple *p = previous == NULL ? NULL : previous->staples; p != NULL; p = p->next) {
-		if (p->der.len > 0 && X509_cmp(p->cert, s->cert) == 0 &&
-		    p->answer.status == V_OCSP_CERTSTATUS_GOOD && ocsp_answer_current(&p->answer, 0, DAY_S)) {
-			use(s, &p->answer, buf_str(&p->der));
-			return;
-		}
-	}
-	event_active(s->timer, EV_TIMEOUT, 0);
+	struct str der = ocsp_cache_get_staple(s->stapler->setup.cache, s->cert);
+	struct ocsp_question q = { .cert = s->cert, .issuer = s->issuer };
+	struct ocsp_answer answer;
+
+	if (der.n > 0 && ocsp_response_verify(der, &q, &answer) == NULL &&
+	    answer.status == V_OCSP_CERTSTATUS_GOOD && ocsp_answer_current(&answer, 0, DAY_S))
+		use(s, &answer, der);
+	else
+		event_active(s->timer, EV_TIMEOUT, 0);
 }
 
 /* ---- all of them ---- */
@@ -239,7 +212,7 @@ add_listener(struct stapler *all, const struct listener_settings *l, struct err 
 	X509 *cert;
 
 	for (size_t i = 0; (cert = tls_context_cert(l->tls, i)) != NULL; i++) {
-		if (!needs_staple(all->o, cert))
+		if (!staple_needed(all->o, cert))
 			continue;
 		if ((s = malloc(sizeof(*s))) == NULL)
 			return (err_set(e, "out of memory"));
@@ -257,8 +230,7 @@ add_listener(struct stapler *all, const struct listener_settings *l, struct err 
 }
 
 struct stapler *
-stapler_new(const struct stapler_setup *setup, const struct settings *s,
-    const struct stapler *previous, struct err *e)
+stapler_new(const struct stapler_setup *setup, const struct settings *s, struct err *e)
 {
 	struct stapler *all = calloc(1, sizeof(*all));
 
@@ -276,7 +248,7 @@ stapler_new(const struct stapler_setup *setup, const struct settings *s,
 		}
 	}
 	for (struct staple *staple = all->staples; staple != NULL; staple = staple->next)
-		begin(staple, previous);
+		begin(staple);
 	return (all);
 }
 

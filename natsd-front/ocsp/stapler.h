@@ -6,12 +6,13 @@
 #define FRONT_OCSP_STAPLER_H
 
 #include "natsd-front/account/settings.h"
-#include "natsd-front/ocsp/query.h"
+#include "natsd-front/ocsp/cache.h"
 
 struct stapler;
 
 struct stapler_setup {
 	struct ocsp_network net;
+	struct ocsp_cache *cache;
 	/* Once, from the event loop: every certificate has its staple, or `failure` says why one has
 	 * not.  It may free the stapler, which otherwise keeps trying. */
 	void (*ready)(void *ctx, const char *failure);
@@ -19,13 +20,8 @@ struct stapler_setup {
 	void *ctx;
 };
 
-/* stapler_wanted - some certificate of these settings needs a staple. */
-bool stapler_wanted(const struct settings *);
-
-/* stapler_new - `previous` (may be NULL) lends the responses that are still current.  The settings
- * must outlive it.  NULL: the reason. */
-struct stapler *stapler_new(const struct stapler_setup *, const struct settings *,
-    const struct stapler *previous, struct err *);
+/* stapler_new - the settings must outlive it.  NULL: the reason. */
+struct stapler *stapler_new(const struct stapler_setup *, const struct settings *, struct err *);
 void stapler_free(struct stapler *); /* NULL is fine */
 
 /* stapler_warn - of must-staple certificates while stapling is turned off. */

@@ -498,7 +498,7 @@ supervise_new(const struct supervise_setup *setup, struct err *e)
 	}
 	s->setup = *setup;
 	s->setup.options = NULL; /* ours is the copy */
-	s->keeper.jwt_dir = s->keeper.ocsp_dir = s->keeper.updates = -1;
+	s->keeper.jwt_dir = s->keeper.peers.fd = s->keeper.staples.fd = s->keeper.updates = -1;
 	s->accounts = s->restart.spare.fd = -1;
 	s->usage_asked = mono_now();
 	for (unsigned i = 0; i < SUPERVISE_CHILDREN; i++) {

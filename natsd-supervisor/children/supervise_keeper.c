@@ -10,6 +10,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "common/options/staple.h"
 #include "common/ring/shm.h"
 #include "natsd-supervisor/children/supervise_priv.h"
 #include "natsd-supervisor/keeper/files.h"
@@ -57,20 +58,34 @@ make_channels(struct supervise *s, struct err *e)
 	return (0);
 }
 
-/* Returns whether the directory has changed.  Like nats-server, natsd runs without it. */
+/* Returns whether the directory has changed.  The server can run without it. */
 static bool
-open_ocsp_dir(struct keeper_parts *k, const struct options *o)
+open_cache(struct cache_dir *d, const char *path, int like)
 {
-	const char *path = options_cache_peers(o) ? o->ocsp_store : "";
 	struct err e;
 
-	if (strcmp(path, k->ocsp_path) == 0)
+	if (strcmp(path, d->path) == 0)
 		return (false);
-	snprintf(k->ocsp_path, sizeof(k->ocsp_path), "%s", path);
-	close_fd(&k->ocsp_dir);
-	if (path[0] != '\0' && (k->ocsp_dir = keeper_dir_open(path, "its", k->jwt_dir, &e)) == -1)
-		log_error("Unable to save OCSP peer cache: %s", e.text);
+	snprintf(d->path, sizeof(d->path), "%s", path);
+	close_fd(&d->fd);
+	if (path[0] != '\0' && (d->fd = keeper_dir_open(path, "their", like, &e)) == -1)
+		log_error("Unable to save OCSP responses: %s", e.text);
 	return (true);
+}
+
+/* Returns whether a running keeper has to be replaced. */
+static bool
+configure_ocsp(struct keeper_parts *k, const struct options *o)
+{
+	bool changed = k->keeps_ocsp != options_keep_ocsp(o);
+	char staples[PATH_MAX] = "";
+
+	k->keeps_ocsp ^= changed;
+	if (k->keeps_ocsp && o->store_dir[0] != '\0' && options_need_staples(o))
+		snprintf(staples, sizeof(staples), "%s/ocsp", o->store_dir);
+	changed |= open_cache(&k->peers, options_cache_peers(o) ? o->ocsp_store : "", k->jwt_dir);
+	changed |= open_cache(&k->staples, staples, k->jwt_dir != -1 ? k->jwt_dir : k->peers.fd);
+	return (changed);
 }
 
 bool
@@ -92,7 +107,7 @@ keeper_parts_make(struct supervise *s, struct err *e)
 		if ((k->updates = shm_make("natsd-jwt-updates", CTL_UPDATES_BYTES, e)) == -1)
 			return (-1);
 	}
-	(void)open_ocsp_dir(k, o);
+	(void)configure_ocsp(k, o);
 	return (o->tls_keys[0] == '\0' ? 0 : make_channels(s, e));
 }
 
@@ -100,7 +115,8 @@ void
 keeper_parts_free(struct keeper_parts *k)
 {
 	close_fd(&k->jwt_dir);
-	close_fd(&k->ocsp_dir);
+	close_fd(&k->peers.fd);
+	close_fd(&k->staples.fd);
 	close_fd(&k->updates);
 	for (unsigned i = 0; i < k->nchannels; i++) {
 		close(k->channels[i][0]);
@@ -137,7 +153,8 @@ keeper_handover(struct supervise *s, struct supervised *sd, struct err *e)
 			give(sd, CTL_STORE_KEY_CHANNEL, k->channels[i][0]);
 	} else {
 		give(sd, CTL_STORE_FILE, k->jwt_dir);
-		give(sd, CTL_STORE_OCSP_DIR, k->ocsp_dir);
+		give(sd, CTL_STORE_OCSP_DIR, k->peers.fd);
+		give(sd, CTL_STORE_STAPLE_DIR, k->staples.fd);
 	}
 	if (ctl_send_go(sd->child.ctl, &(struct ctl_go){ 0 }, e) != 0)
 		return (-1);
@@ -146,7 +163,7 @@ keeper_handover(struct supervise *s, struct supervised *sd, struct err *e)
 		give(sd, CTL_STORE_KEY_CHANNEL, k->channels[i][1]);
 	if (k->jwt_dir != -1 && link_both(s, CTL_STORE_KEEPER, e) != 0)
 		return (-1);
-	return (k->ocsp_path[0] == '\0' ? 0 : link_both(s, CTL_STORE_OCSP_LINK, e));
+	return (k->keeps_ocsp ? link_both(s, CTL_STORE_OCSP_LINK, e) : 0);
 }
 
 /* ---- a reload ---- */
@@ -168,7 +185,7 @@ keeper_follow(struct supervise *s)
 {
 	struct supervised *keeper = &s->children[SUPERVISE_KEEPER];
 
-	if (open_ocsp_dir(&s->keeper, &s->options))
+	if (configure_ocsp(&s->keeper, &s->options))
 		stop_ask(keeper, true);
 	if (!keeper->wanted && keeper_wanted(&s->options)) {
 		keeper->wanted = true;

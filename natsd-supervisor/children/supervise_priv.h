@@ -41,11 +41,15 @@ struct restart {
 
 /* What outlives the keeper and the front; a descriptor is -1 if the options do not need it. */
 struct keeper_parts {
-	int jwt_dir, ocsp_dir;
+	int jwt_dir;
 	int updates;			   /* pushed JWTs, if there is no directory for them */
 	int channels[KEY_CHANNELS_MAX][2]; /* the front's end, the keeper's end */
 	unsigned nchannels;
-	char ocsp_path[PATH_MAX]; /* "": no OCSP cache */
+	struct cache_dir {
+		int fd;
+		char path[PATH_MAX]; /* "": not needed */
+	} peers, staples;
+	bool keeps_ocsp;
 };
 
 struct supervise {

@@ -46,6 +46,20 @@ keeper_dir_open(const char *path, const char *what, int like, struct err *e)
 	return (fd);
 }
 
+DIR *
+keeper_dir_list(int dir, struct err *e)
+{
+	int fd = openat(dir, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	DIR *list = fd == -1 ? NULL : fdopendir(fd);
+
+	if (list != NULL)
+		return (list);
+	err_sys(e, "list the directory");
+	if (fd != -1)
+		close(fd);
+	return (NULL);
+}
+
 int
 keeper_file_read(int dir, const char *name, size_t max, struct str *text, struct arena *arena,
     struct err *e)

@@ -2,7 +2,7 @@
 #ifndef SUPERVISOR_KEEPER_FILES_H
 #define SUPERVISOR_KEEPER_FILES_H
 
-#include <sys/types.h>
+#include <dirent.h>
 
 #include "common/base/arena.h"
 #include "common/base/err.h"
@@ -13,6 +13,9 @@
  * what: its name in messages.  like: a directory whose owner a new one gets; -1: the keeper's user.
  */
 int keeper_dir_open(const char *path, const char *what, int like, struct err *);
+
+/* keeper_dir_list - for readdir(3); the descriptor stays the caller's.  NULL: the reason. */
+DIR *keeper_dir_list(int dir, struct err *);
 
 /* keeper_file_read - a missing file reads as empty.  0; -1. */
 int keeper_file_read(int dir, const char *name, size_t max, struct str *, struct arena *,

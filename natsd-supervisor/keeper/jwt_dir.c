@@ -145,16 +145,9 @@ static int
 scan_step(struct jwt_dir *d, struct evbuffer *out, struct err *e)
 {
 	const struct dirent *entry;
-	int fd;
 
-	if (d->scan == NULL) {
-		if ((fd = openat(d->fd, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC)) == -1)
-			return (err_sys(e, "list the directory"));
-		if ((d->scan = fdopendir(fd)) == NULL) {
-			close(fd);
-			return (err_set(e, "out of memory"));
-		}
-	}
+	if (d->scan == NULL && (d->scan = keeper_dir_list(d->fd, e)) == NULL)
+		return (-1);
 	for (int i = 0; i < SCAN_STEP && d->scan != NULL; i++) {
 		if ((entry = readdir(d->scan)) != NULL)
 			scan_file(d, entry->d_name, out);
@@ -183,6 +176,7 @@ execute(struct jwt_dir *d, const struct keep_msg *m, struct evbuffer *out, struc
 	case KEEP_DELETION:
 	case KEEP_DONE:
 	case KEEP_OCSP:
+	case KEEP_STAPLE:
 		break;
 	}
 	return (err_set(e, "not a request"));

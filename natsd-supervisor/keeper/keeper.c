@@ -28,6 +28,7 @@ struct keeper {
 	struct trust trust;
 	struct jwt_dir dir;
 	struct ocsp_file ocsp;
+	struct staple_dir staples;
 	struct event *save_timer;
 	struct keyring keys;
 	struct signer *signers[KEY_CHANNELS_MAX];
@@ -64,7 +65,7 @@ on_ocsp_link(struct bufferevent *front, void *arg)
 {
 	struct keeper *k = arg;
 
-	if (ocsp_file_serve(&k->ocsp, bufferevent_get_input(front)) != 0)
+	if (ocsp_file_serve(&k->ocsp, &k->staples, bufferevent_get_input(front)) != 0)
 		fatal("natsd-keeper: a malformed message about the OCSP cache");
 }
 
@@ -93,10 +94,14 @@ static int
 connect_ocsp(struct keeper *k, int fd, struct err *e)
 {
 	struct keep_msg done = { .type = KEEP_DONE };
+	struct evbuffer *out;
 
-	if (connect_front(k, &k->ocsp_link, on_ocsp_link, fd, e) != 0 ||
-	    keep_write_table(bufferevent_get_output(k->ocsp_link), &k->ocsp.table) != 0 ||
-	    keep_write(bufferevent_get_output(k->ocsp_link), &done) != 0)
+	if (connect_front(k, &k->ocsp_link, on_ocsp_link, fd, e) != 0)
+		return (-1);
+	out = bufferevent_get_output(k->ocsp_link);
+	if (keep_write_table(out, KEEP_OCSP, &k->ocsp.table) != 0 ||
+	    keep_write_table(out, KEEP_STAPLE, &k->staples.table) != 0 ||
+	    keep_write(out, &done) != 0)
 		return (err_set(e, "out of memory"));
 	return (0);
 }
@@ -180,6 +185,9 @@ on_store(struct keeper *k, struct ctl_msg *m, struct err *e)
 	case CTL_STORE_OCSP_DIR:
 		k->ocsp.dir = fd;
 		return (0);
+	case CTL_STORE_STAPLE_DIR:
+		k->staples.fd = fd;
+		return (0);
 	case CTL_STORE_KEEPER:
 		jwt_dir_end_scan(&k->dir);
 		return (connect_front(k, &k->jwt_link, on_jwt_link, fd, e));
@@ -195,17 +203,17 @@ on_store(struct keeper *k, struct ctl_msg *m, struct err *e)
 static int
 on_go(struct keeper *k, struct err *e)
 {
-	int dirs[2] = { -1, -1 };
+	int dirs[] = { k->dir.fd, k->ocsp.dir, k->staples.fd };
 	struct sandbox_request rq = { .role = ROLE_KEEPER, .dirs = dirs };
 
-	if (k->dir.fd != -1)
-		dirs[rq.ndirs++] = k->dir.fd;
-	if (k->ocsp.dir != -1)
-		dirs[rq.ndirs++] = k->ocsp.dir;
+	for (size_t i = 0; i < sizeof(dirs) / sizeof(dirs[0]); i++)
+		if (dirs[i] != -1)
+			dirs[rq.ndirs++] = dirs[i];
 	if (!killpoint_no_sandbox() && sandbox_enter(&rq, e) != 0)
 		return (-1);
 	k->confined = true;
 	ocsp_file_load(&k->ocsp);
+	staple_dir_load(&k->staples);
 	return (ctl_send_ready(k->ctl, &(struct ctl_ready){ 0 }, e));
 }
 
@@ -275,6 +283,7 @@ keeper_free(struct keeper *k)
 	disconnect(&k->ocsp_link);
 	jwt_dir_end_scan(&k->dir);
 	ocsp_table_free(&k->ocsp.table);
+	ocsp_table_free(&k->staples.table);
 	event_free(k->save_timer);
 	event_base_free(k->base);
 	trust_free(&k->trust);
@@ -287,7 +296,7 @@ int
 keeper_main(void)
 {
 	struct keeper k = { .dir = { .fd = -1, .trust = &k.trust }, .ocsp.dir = -1,
-		.keys = KEYRING_INIT };
+		.staples.fd = -1, .keys = KEYRING_INIT };
 	struct event *control;
 
 	log_to_supervisor(CTL_LOG_FD);

@@ -131,19 +131,21 @@ ocsp_file_save(struct ocsp_file *file)
 }
 
 int
-ocsp_file_serve(struct ocsp_file *file, struct evbuffer *in)
+ocsp_file_serve(struct ocsp_file *file, struct staple_dir *staples, struct evbuffer *in)
 {
 	struct keep_msg m;
 	int rc;
 
-	while ((rc = keep_peek(in, &m)) == 1 && m.type == KEEP_OCSP) {
+	while ((rc = keep_peek(in, &m)) == 1 && (m.type == KEEP_OCSP || m.type == KEEP_STAPLE)) {
 		const uint8_t *fingerprint = (const uint8_t *)m.account.p;
 
-		if (m.text.n == 0)
+		if (m.type == KEEP_STAPLE)
+			staple_dir_put(staples, fingerprint, m.text);
+		else if (m.text.n == 0)
 			ocsp_table_remove(&file->table, fingerprint);
 		else
 			(void)ocsp_table_put(&file->table, fingerprint, m.text, NULL);
-		file->changed = true;
+		file->changed |= m.type == KEEP_OCSP;
 		keep_drain(in, &m);
 	}
 	return (rc == 0 ? 0 : -1);

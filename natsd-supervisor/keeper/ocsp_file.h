@@ -8,8 +8,8 @@
 #define SUPERVISOR_KEEPER_OCSP_FILE_H
 
 #include "common/base/err.h"
-#include "common/crypto/ocsp_table.h"
 #include "common/message/keep.h"
+#include "natsd-supervisor/keeper/staple_dir.h"
 
 struct ocsp_file {
 	int dir; /* -1: responses outlive the front, but are not saved */
@@ -25,6 +25,6 @@ void ocsp_file_save(struct ocsp_file *); /* if it has changed */
 int ocsp_file_parse(struct ocsp_file *, struct str text, struct err *);
 
 /* ocsp_file_serve - takes all complete messages from `in`.  0; -1: a malformed one. */
-int ocsp_file_serve(struct ocsp_file *, struct evbuffer *in);
+int ocsp_file_serve(struct ocsp_file *, struct staple_dir *, struct evbuffer *in);
 
 #endif

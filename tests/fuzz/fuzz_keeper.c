@@ -46,16 +46,18 @@ static void
 ocsp_cache(const uint8_t *data, size_t size)
 {
 	struct ocsp_file file = { .dir = -1 };
+	struct staple_dir staples = { .fd = -1 };
 	struct evbuffer *in = evbuffer_new();
 	const uint32_t *counts = file.table.by_status;
 
 	if (size > 0 && evbuffer_add(in, data, size) != 0)
 		abort();
-	(void)ocsp_file_serve(&file, in);
+	(void)ocsp_file_serve(&file, &staples, in);
 	(void)ocsp_file_parse(&file, (struct str){ (const char *)data, size }, NULL);
 	if (counts[0] + counts[1] + counts[2] != file.table.entries.count)
 		abort();
 	ocsp_table_free(&file.table);
+	ocsp_table_free(&staples.table);
 	evbuffer_free(in);
 }
 

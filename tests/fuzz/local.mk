@@ -289,7 +289,8 @@ endif
 check_PROGRAMS += tests/fuzz/replay_keeper
 tests_fuzz_replay_keeper_SOURCES = tests/fuzz/fuzz_keeper.c tests/fuzz/fuzz.h tests/fuzz/replay.c \
 	natsd-supervisor/keeper/jwt_dir.c natsd-supervisor/keeper/files.c \
-	natsd-supervisor/keeper/keyring.c natsd-supervisor/keeper/ocsp_file.c
+	natsd-supervisor/keeper/keyring.c natsd-supervisor/keeper/ocsp_file.c \
+	natsd-supervisor/keeper/staple_dir.c
 tests_fuzz_replay_keeper_LDADD = $(COMMON_LIBS)
 TESTS += tests/fuzz/replay_keeper
 
@@ -297,7 +298,8 @@ if FUZZING
 noinst_PROGRAMS += tests/fuzz/fuzz_keeper
 tests_fuzz_fuzz_keeper_SOURCES = tests/fuzz/fuzz_keeper.c tests/fuzz/fuzz.h \
 	natsd-supervisor/keeper/jwt_dir.c natsd-supervisor/keeper/files.c \
-	natsd-supervisor/keeper/keyring.c natsd-supervisor/keeper/ocsp_file.c
+	natsd-supervisor/keeper/keyring.c natsd-supervisor/keeper/ocsp_file.c \
+	natsd-supervisor/keeper/staple_dir.c
 tests_fuzz_fuzz_keeper_CFLAGS = $(AM_CFLAGS) $(FUZZ_FLAGS)
 tests_fuzz_fuzz_keeper_LDFLAGS = $(AM_LDFLAGS) $(FUZZ_FLAGS)
 tests_fuzz_fuzz_keeper_LDADD = $(COMMON_LIBS)

@@ -131,7 +131,7 @@ def stapling_modes_and_reload():
 		                       (tls(must_staple("revoked")), "revoked"), (tls(ordinary) + "ocsp { mode: always }", "good")):
 			reload(server, text)
 			equal(staple(server), expected)
-		refused_reload(server, tls(first), "bad OCSP status update")
+		refused_reload(server, tls(must_staple("away")), "bad OCSP status update")
 		equal(staple(server), "good")
 	with Server(tls(ordinary)) as server:
 		refused_reload(server, tls(must_staple()), "not supported for turning on OCSP")
@@ -169,6 +169,18 @@ def later_revocation():
 		cert.status = "revoked"
 		equal(must.process.wait(seconds(20)), 0)
 		wait_until(lambda: staple(auto) == "revoked", "the renewed staple", every=0.2)
+
+
+@test(server=False, natsd_only=True)
+def staple_is_saved_and_verified():
+	cert, other = must_staple(), must_staple("revoked")
+	with tempfile.TemporaryDirectory() as top:
+		for _ in range(2):
+			with Server(tls(cert) + f'store_dir: "{top}"') as server:
+				equal((staple(server), cert.asked), ("good", 1))
+		os.rename(f"{top}/ocsp/{cert.sha256()}", f"{top}/ocsp/{other.sha256()}")
+		with Server(tls(other) + f'store_dir: "{top}"') as server:
+			equal(staple(server), "revoked")
 
 
 def peers(options=""):
