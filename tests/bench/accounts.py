@@ -95,6 +95,7 @@ def handshakes_once(kind):
 					raise BenchError(f"{kind.name} refused a handshake")
 	context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
 	context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+	context.set_ecdh_curve("X25519")  # the cheapest, so that the signature weighs most
 	with Server(kind, tls=True) as server, concurrent.futures.ThreadPoolExecutor(8) as pool:
 		before, start = server.cpu_ns(), time.monotonic()
 		list(pool.map(shake, range(HANDSHAKES)))
