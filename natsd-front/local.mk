@@ -150,6 +150,9 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/request/options.c natsd-front/request/order.c \
 	natsd-front/request/request.c natsd-front/request/request.h \
 	natsd-front/request/service.c natsd-front/request/service.h \
+	natsd-front/request/census.c natsd-front/request/census.h \
+	natsd-front/request/conns_event.c natsd-front/request/conns_event.h \
+	natsd-front/import/latency_remote.c \
 	natsd-front/request/user_info.c \
 	natsd-front/process/reload.c \
 	natsd-front/base/server_info.c natsd-front/base/server_info.h \

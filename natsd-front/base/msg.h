@@ -73,6 +73,15 @@ msg_is_routed(const struct msg *m)
 	return (m->source == MSG_FROM_ROUTE || m->source == MSG_FROM_GATEWAY);
 }
 
+/* msg_is_tracked_reply - it ends in "_R_.<6>.<6>.<8>.T": the latency of its request is sampled. */
+#define MSG_TRACKED_REPLY 28u
+static inline bool
+msg_is_tracked_reply(struct str s)
+{
+	return (s.n >= MSG_TRACKED_REPLY && str_ends(s, STR(".T")) &&
+	    memcmp(s.p + s.n - MSG_TRACKED_REPLY, "_R_.", 4) == 0);
+}
+
 /* msg_compose - sets reply, line and body to copies in a new m->blob, which the caller drops.
  * 0; -1: no memory. */
 int msg_compose(struct msg *, struct blob_store *, struct str reply, struct str headers,

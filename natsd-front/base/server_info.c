@@ -73,13 +73,22 @@ server_info_features(struct json_out *j, const struct options *o)
 	json_object_end(j);
 }
 
+static _Atomic uint64_t last_seq = 1;
+
+/* No earlier front can have sent more than one message a microsecond. */
+void
+server_info_resume(const struct options *o)
+{
+	int64_t ns = wall_now().ns - o->start_wall_ns;
+
+	last_seq += ns > 0 ? (uint64_t)ns / 1000 : 0;
+}
+
 /* Over all messages that carry it, from 2 on. */
 static uint64_t
 next_seq(void)
 {
-	static _Atomic uint64_t last = 1;
-
-	return (atomic_fetch_add_explicit(&last, 1, memory_order_relaxed) + 1);
+	return (atomic_fetch_add_explicit(&last_seq, 1, memory_order_relaxed) + 1);
 }
 
 void

@@ -20,4 +20,7 @@ void server_info_features(struct json_out *, const struct options *);
 /* server_info_list - the lines of a text as an array under that key; nothing when it is empty. */
 void server_info_list(struct json_out *, const char *key, const char *lines);
 
+/* server_info_resume - after a restart of the front, `seq` goes on above all earlier values. */
+void server_info_resume(const struct options *);
+
 #endif

@@ -19,6 +19,7 @@
 #include "natsd-front/base/text.h"
 #include "natsd-front/deliver/trace_request.h"
 #include "natsd-front/role/early.h"
+#include "natsd-front/import/latency.h"
 
 #define QUOTED_MAX (TEXT_ERR_MAX - 128)
 
@@ -155,6 +156,8 @@ publish(struct conn *c, const struct parser_pub *p, struct msg_trace *t)
 		return;
 	}
 	m.trace = t;
+	if (w->latencies != NULL && msg_is_tracked_reply(m.subject))
+		latency_note_response(c, m.subject);
 	if (w->early != NULL)
 		early_keep(c, &m);
 	if (deliver(w, c->account, &m, c) == DELIVER_NOBODY && p->reply.n != 0 &&
@@ -254,7 +257,8 @@ publish_asked(struct conn *c, const struct parser_pub *sent, const struct parser
 {
 	struct str headers = { sent->body.p, sent->hdr };
 	struct msg_trace *t;
-	enum msg_trace_start start = msg_trace_begin(c, headers, sent->subject, sent->size, &t);
+	enum msg_trace_start start =
+	    msg_trace_begin(c, c->account, headers, sent->subject, sent->size, &t);
 
 	if (start == MSG_TRACE_DROP)
 		return;

@@ -21,9 +21,11 @@ limits_of(const struct conn *c, const struct auth_user *u)
 void
 auth_unbind(struct conn *c)
 {
-	if ((c->flags & CONN_COUNTED) != 0)
-		atomic_fetch_sub_explicit(&c->account->conns, 1, memory_order_relaxed);
+	if ((c->flags & CONN_COUNTED) == 0)
+		return;
+	atomic_fetch_sub_explicit(&c->account->conns, 1, memory_order_relaxed);
 	c->flags &= ~(uint32_t)CONN_COUNTED;
+	c->worker->hooks->conns_changed(c->worker, c->account);
 }
 
 /* Other servers have no user either, but must be able to forward callout requests. */
@@ -101,6 +103,7 @@ auth_limit(struct conn *c)
 			return;
 	} while (!atomic_compare_exchange_weak(&c->account->conns, &n, n - 1));
 	c->flags &= ~(uint32_t)CONN_COUNTED;
+	c->worker->hooks->conns_changed(c->worker, c->account);
 	too_many(c);
 }
 
@@ -127,11 +130,13 @@ auth_bind_to(struct conn *c, const struct account_settings *to, const struct aut
 	point_at(c, to, u);
 	others = atomic_fetch_add_explicit(&to->account->conns, 1, memory_order_relaxed);
 	c->flags |= CONN_COUNTED;
-	if (to->max_conns >= 0 && others >= (uint64_t)to->max_conns && !c->worker->reloading) {
+	if (to->max_conns >= 0 && others + to->account->remote_conns >= to->max_conns &&
+	    !c->worker->reloading) {
 		auth_unbind(c);
 		too_many(c);
 		return (false);
 	}
+	c->worker->hooks->conns_changed(c->worker, c->account);
 	check_subs(c);
 	return (true);
 }

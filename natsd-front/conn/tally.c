@@ -57,6 +57,25 @@ tally_join(struct conn *c)
 }
 
 void
+tally_link(const struct conn *c, const struct account *a, bool out, uint64_t bytes)
+{
+	static const uint8_t kinds[] = { [MSG_FROM_ROUTE] = TALLY_ROUTES,
+		[MSG_FROM_GATEWAY] = TALLY_GATEWAYS, [MSG_FROM_LEAF] = TALLY_LEAFS };
+	struct tally *t = tally_of(c->worker, a);
+	struct tally_flow *share;
+
+	if (t == NULL)
+		return;
+	share = (out ? t->linked_out : t->linked_in) + kinds[c->kind->source];
+	share->msgs++;
+	share->bytes += bytes;
+	if ((c->flags & CONN_SERVER) == 0)
+		return; /* its own counters are part of the totals */
+	*(out ? &t->out_msgs : &t->in_msgs) += 1;
+	*(out ? &t->out_bytes : &t->in_bytes) += bytes;
+}
+
+void
 tally_slow(struct worker *w, const struct account *a)
 {
 	struct tally *t = tally_of(w, a);

@@ -11,21 +11,32 @@
 #ifndef FRONT_TALLY_H
 #define FRONT_TALLY_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 struct account;
 struct conn;
 struct worker;
 
+enum { TALLY_GATEWAYS, TALLY_ROUTES, TALLY_LEAFS, TALLY_LINKS };
+
+struct tally_flow {
+	uint64_t msgs, bytes;
+};
+
 struct tally {
 	uint64_t in_msgs, in_bytes, out_msgs, out_bytes;
 	uint64_t slow_consumers;
+	struct tally_flow linked_in[TALLY_LINKS], linked_out[TALLY_LINKS]; /* shares of the above */
 };
 
 /* tally_join - what it did until now was not for its account.  tally_leave - it is its account's no
  * longer, or is gone. */
 void tally_join(struct conn *);
 void tally_leave(struct conn *);
+
+/* tally_link - a message from or to another server, whose link may carry many accounts. */
+void tally_link(const struct conn *, const struct account *, bool out, uint64_t bytes);
 
 /* tally_slow - a slow consumer of that account. */
 void tally_slow(struct worker *, const struct account *);

@@ -93,11 +93,11 @@ is_at_limit(const struct delivery *d, struct sub *sub)
 	return (sub->delivered >= max || (!d->claimed && !sub_claim(sub)));
 }
 
-/* Hardly any message is traced. */
+/* Hardly any message is traced.  A link notes its own copies. */
 static void
 note_trace(const struct delivery *d, const struct conn *c, const struct sub *sub, const char *why)
 {
-	if (d->msg->trace != NULL)
+	if (d->msg->trace != NULL && (c->link == NULL || why != NULL))
 		msg_trace_egress(d->msg->trace, c, sub, why);
 }
 
@@ -134,7 +134,7 @@ refusal(const struct delivery *d, const struct conn *c, const struct sub *sub)
 static bool
 end_of_trace(struct delivery *d, struct conn *c, struct sub *sub)
 {
-	if (d->msg->trace == NULL || !msg_trace_only(d->msg->trace))
+	if (d->msg->trace == NULL || !msg_trace_only(d->msg->trace) || c->link != NULL)
 		return (false);
 	note_trace(d, c, sub, NULL);
 	if (d->claimed)
@@ -182,6 +182,8 @@ deliver_here(struct delivery *d, struct sub *sub)
 	note_trace(d, c, sub, NULL);
 	if (c->permit != NULL && d->msg->reply.n != 0)
 		note_reply(d, c);
+	if (msg_is_routed(d->msg) && msg_is_tracked_reply(d->msg->reply))
+		d->w->hooks->tracked_request(d->w, d->msg->reply);
 	count_out(d, c, sub, (size_t)bytes);
 	return (true);
 }

@@ -4,6 +4,7 @@
 
 #include <pthread.h>
 #include <stdatomic.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -19,8 +20,11 @@
 #include "natsd-front/base/server_info.h"
 #include "natsd-front/base/text.h"
 #include "natsd-front/deliver/trace_request.h"
+#include "natsd-front/conn/server_link.h"
+#include "natsd-front/account/claimed.h"
 
 #define EVENT_MAX ((size_t)64 << 20)
+#define DEST_MAX 1024
 #define QUOTED_MAX (TEXT_ERR_MAX - 128)
 
 struct msg_trace {
@@ -31,6 +35,8 @@ struct msg_trace {
 	enum encoding encoding;
 	bool only;
 	uint32_t size;
+	uint32_t hops; /* copies sent to other servers */
+	char hop[MSG_TRACE_HOP_MAX - 16]; /* the name of the copy that came here */
 	struct buf headers; /* JSON: the object `header` */
 	struct buf ingress; /* JSON: the members of the first event, up to the error */
 
@@ -100,12 +106,14 @@ event_begin(struct json_out *j, struct buf *to, const char *type)
 static const char *
 conn_name(const struct conn *c)
 {
+	if (c->link != NULL)
+		return (c->link->name);
 	return (c->labels == NULL ? NULL : c->labels->name);
 }
 
 /* Its object stays open: an error may follow. */
 static int
-ingress_print(struct buf *to, const struct conn *c, struct str subject)
+ingress_print(struct buf *to, const struct conn *c, const struct account *a, struct str subject)
 {
 	struct json_out j;
 
@@ -113,14 +121,14 @@ ingress_print(struct buf *to, const struct conn *c, struct str subject)
 	json_ku64(&j, "kind", c->kind->source);
 	json_ku64(&j, "cid", c->cid);
 	json_kstr_oe(&j, "name", str_of(conn_name(c)));
-	json_kstr(&j, "acc", str_of(c->account->name));
+	json_kstr(&j, "acc", str_of(a->name));
 	json_kstr(&j, "subj", subject);
 	return (j.failed ? -1 : 0);
 }
 
 static struct msg_trace *
-trace_new(const struct conn *c, struct trace_request *r, struct str dest, struct str subject,
-    uint32_t size)
+trace_new(const struct conn *c, struct account *a, struct trace_request *r, struct str dest,
+    struct str subject, uint32_t size)
 {
 	struct msg_trace *t = calloc(1, sizeof(*t));
 
@@ -128,12 +136,14 @@ trace_new(const struct conn *c, struct trace_request *r, struct str dest, struct
 		return (NULL);
 	pthread_mutex_init(&t->lock, NULL);
 	t->shares = 1;
-	t->account = c->account;
+	t->account = a;
+	if (c->link != NULL)
+		str_terminate(t->hop, sizeof(t->hop), trace_request_get(r, STR(TRACE_HOP)));
 	t->size = size;
 	t->encoding = encoding_asked(trace_request_get(r, STR("Accept-Encoding")));
 	t->headers = t->ingress = t->events = BUF_INIT(EVENT_MAX);
 	t->dest = strndup(dest.p, dest.n);
-	if (t->dest == NULL || ingress_print(&t->ingress, c, subject) != 0 ||
+	if (t->dest == NULL || ingress_print(&t->ingress, c, a, subject) != 0 ||
 	    headers_print(&t->headers, r) != 0) {
 		trace_free(t);
 		return (NULL);
@@ -143,21 +153,39 @@ trace_new(const struct conn *c, struct trace_request *r, struct str dest, struct
 
 /* By the lists alone: what may be answered is not meant for traces. */
 static bool
-may_trace_to(const struct conn *c, struct str dest)
+may_trace_to(const struct conn *c, const struct account *a, struct str dest)
 {
 	if (str_starts(dest, STR("_GR_.")) || str_starts(dest, STR("$GR.")))
 		return (false);
-	if (str_starts(dest, STR("$NRG.")) && c->account != c->worker->shared->accounts.system)
+	if (str_starts(dest, STR("$NRG.")) && a != c->worker->shared->accounts.system)
 		return (false);
 	return (c->permit == NULL || permit_cache_publish(c->worker->permits, c->permit, dest));
 }
 
+/* A link is not bound to the account.  The first server has done the sampling. */
+static struct str
+configured_dest(struct worker *w, struct account *a, char copy[DEST_MAX])
+{
+	const struct account_settings *s = settings_account(w->settings, str_of(a->name));
+	struct claimed *jwt = claimed_of(&w->shared->accounts, a);
+	struct str dest = s != NULL ? s->said->trace_dest : STR_NONE;
+
+	str_terminate(copy, DEST_MAX, jwt != NULL ? jwt->claims.account.trace_dest : dest);
+	claimed_release(jwt);
+	return (str_of(copy));
+}
+
 /* Where the account's configuration sends traces of messages that others began to trace. */
 static enum msg_trace_start
-external_dest(const struct conn *c, struct str *dest)
+external_dest(const struct conn *c, struct account *account, struct str *dest, char copy[DEST_MAX])
 {
-	const struct access_account *a = c->limits->said;
+	const struct access_account *a;
 
+	if (c->link != NULL) {
+		*dest = configured_dest(c->worker, account, copy);
+		return (dest->n != 0 ? MSG_TRACE_ON : MSG_TRACE_NOT);
+	}
+	a = c->limits->said;
 	if (a->trace_dest.n == 0)
 		return (MSG_TRACE_NOT);
 	if (a->trace_sampling < 100 && worker_random(c->worker, 100) > a->trace_sampling)
@@ -167,12 +195,12 @@ external_dest(const struct conn *c, struct str *dest)
 }
 
 static enum msg_trace_start
-begin(struct conn *c, struct trace_request *r, struct str subject, uint32_t size,
+begin(struct conn *c, struct account *a, struct trace_request *r, struct str subject, uint32_t size,
     struct msg_trace **t)
 {
 	struct str dest = r->dest;
 	enum msg_trace_start start;
-	char quoted[QUOTED_MAX];
+	char quoted[QUOTED_MAX], copy[DEST_MAX];
 
 	if (r->origin.n != 0) {
 		quote_into(quoted, sizeof(quoted), r->origin);
@@ -181,7 +209,7 @@ begin(struct conn *c, struct trace_request *r, struct str subject, uint32_t size
 		    "\" with value=%s", quoted);
 		return (r->only ? MSG_TRACE_DROP : MSG_TRACE_HIDE);
 	}
-	if (dest.n == 0 && (start = external_dest(c, &dest)) != MSG_TRACE_ON)
+	if (dest.n == 0 && (start = external_dest(c, a, &dest, copy)) != MSG_TRACE_ON)
 		return (start);
 	quote_into(quoted, sizeof(quoted), dest);
 	if (!subject_valid_publish(dest)) {
@@ -189,12 +217,13 @@ begin(struct conn *c, struct trace_request *r, struct str subject, uint32_t size
 		    "Destination %s is not valid, won't be able to trace events", quoted);
 		return (r->only ? MSG_TRACE_DROP : MSG_TRACE_NOT);
 	}
-	if (!may_trace_to(c, dest)) {
-		conn_errf(c, "Permissions Violation for Publish to %s", quoted);
+	if (!may_trace_to(c, a, dest)) {
+		if ((c->flags & CONN_SERVER) == 0)
+			conn_errf(c, "Permissions Violation for Publish to %s", quoted);
 		conn_log(c, LOG_LVL_ERROR, "Publish Violation - Subject %s", quoted);
 		return (MSG_TRACE_DROP);
 	}
-	if ((*t = trace_new(c, r, dest, subject, size)) == NULL) {
+	if ((*t = trace_new(c, a, r, dest, subject, size)) == NULL) {
 		conn_log(c, LOG_LVL_ERROR, "No memory to trace a message");
 		return (r->only ? MSG_TRACE_DROP : MSG_TRACE_NOT);
 	}
@@ -203,8 +232,8 @@ begin(struct conn *c, struct trace_request *r, struct str subject, uint32_t size
 }
 
 enum msg_trace_start
-msg_trace_begin(struct conn *c, struct str headers, struct str subject, uint32_t size,
-    struct msg_trace **t)
+msg_trace_begin(struct conn *c, struct account *a, struct str headers, struct str subject,
+    uint32_t size, struct msg_trace **t)
 {
 	struct trace_request r;
 	enum msg_trace_start start = MSG_TRACE_NOT;
@@ -212,7 +241,7 @@ msg_trace_begin(struct conn *c, struct str headers, struct str subject, uint32_t
 	*t = NULL;
 	switch (trace_request_read(&r, headers)) {
 	case 1:
-		start = begin(c, &r, subject, size, t);
+		start = begin(c, a, &r, subject, size, t);
 		break;
 	case -1:
 		conn_log(c, LOG_LVL_ERROR, "No memory to trace a message");
@@ -232,7 +261,7 @@ msg_trace_refused(struct conn *c, struct str headers, struct str subject, uint32
 
 	if (!trace_request_likely(headers))
 		return;
-	msg_trace_begin(c, headers, subject, size, &t);
+	msg_trace_begin(c, c->account, headers, subject, size, &t);
 	msg_trace_ingress_error(t, why);
 	msg_trace_done(c->worker, t);
 }
@@ -343,6 +372,38 @@ msg_trace_egress(struct msg_trace *t, const struct conn *c, const struct sub *s,
 	event_end(t, &j, &event);
 }
 
+struct str
+msg_trace_hop(struct msg_trace *t, const struct conn *c, const struct account *a, const char *error,
+    char out[MSG_TRACE_HOP_MAX])
+{
+	struct buf event = BUF_INIT(EVENT_MAX);
+	struct json_out j;
+
+	snprintf(out, MSG_TRACE_HOP_MAX, "%s%s%u", t->hop, t->hop[0] != '\0' ? "." : "", ++t->hops);
+	event_begin(&j, &event, "eg");
+	json_ku64(&j, "kind", c->kind->source);
+	json_ku64(&j, "cid", c->cid);
+	json_kstr_oe(&j, "name", str_of(conn_name(c)));
+	json_kstr(&j, "hop", str_of(out));
+	if (a != t->account && c->kind->source == MSG_FROM_LEAF)
+		json_kstr(&j, "acc", str_of(a->name));
+	json_kstr_oe(&j, "error", str_of(error));
+	event_end(t, &j, &event);
+	return (str_of(out));
+}
+
+struct account *
+msg_trace_account(const struct msg_trace *t)
+{
+	return (t->account);
+}
+
+struct str
+msg_trace_dest(const struct msg_trace *t)
+{
+	return (str_of(t->dest));
+}
+
 /* ---- its end ---- */
 
 void
@@ -402,6 +463,7 @@ event_print(struct buf *out, const struct msg_trace *t, const struct options *o)
 	json_raw(&j, buf_str(&t->headers));
 	json_ku64(&j, "msgsize", t->size);
 	json_object_end(&j);
+	json_ku64_oe(&j, "hops", t->hops);
 	json_key(&j, "events");
 	rc = events_print(&events, t);
 	json_raw(&j, buf_str(&events));

@@ -19,6 +19,9 @@
 
 #include "common/base/str.h"
 
+#define MSG_TRACE_HOP_MAX 256
+
+struct account;
 struct conn;
 struct frame_traced;
 struct msg_trace;
@@ -32,10 +35,10 @@ enum msg_trace_start {
 	MSG_TRACE_DROP, /* ends here */
 };
 
-/* msg_trace_begin - a message of a client with these headers; size: headers and payload.  Says to the
+/* msg_trace_begin - a message with these headers; size: headers and payload.  Says to the
  * client and the log what is to be said. */
-enum msg_trace_start msg_trace_begin(struct conn *, struct str headers, struct str subject,
-    uint32_t size, struct msg_trace **t);
+enum msg_trace_start msg_trace_begin(struct conn *, struct account *, struct str headers,
+    struct str subject, uint32_t size, struct msg_trace **t);
 
 /* msg_trace_refused - a message that is refused before it is whole; headers: what of them is there.
  * Its event says why. */
@@ -53,6 +56,14 @@ void msg_trace_jetstream(struct msg_trace *, const struct frame_traced *);
 void msg_trace_ingress_error(struct msg_trace *, const char *text);
 void msg_trace_egress(struct msg_trace *, const struct conn *, const struct sub *,
     const char *error);
+
+/* msg_trace_hop - notes a copy for another server, and names it.  ROUTE_WORKER only. */
+struct str msg_trace_hop(struct msg_trace *, const struct conn *, const struct account *,
+    const char *error, char out[MSG_TRACE_HOP_MAX]);
+
+/* Where its event goes. */
+struct account *msg_trace_account(const struct msg_trace *);
+struct str msg_trace_dest(const struct msg_trace *);
 
 /* msg_trace_hold - one more share.  msg_trace_done - one less; the last one hands it to the worker,
  * whose turn then sends it.  w NULL: nobody will.  t NULL is fine. */

@@ -14,6 +14,7 @@
 
 #define TRACE_DEST "Nats-Trace-Dest"
 #define TRACE_ONLY "Nats-Trace-Only"
+#define TRACE_HOP "Nats-Trace-Hop"
 #define TRACE_ORIGIN "Nats-Trace-Origin-Account"
 #define TRACE_PARENT "traceparent"
 #define TRACE_DISABLED "trace disabled"

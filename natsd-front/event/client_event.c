@@ -10,6 +10,7 @@
 #include "natsd-front/event/event.h"
 #include "natsd-front/deliver/own_msg.h"
 #include "natsd-front/conn/auth_jwt.h"
+#include "natsd-front/base/cluster_name.h"
 
 #define SUBJECT_MAX (ACCOUNT_NAME_MAX + 128) /* a server's id is shorter than that */
 #define CONNECTED "io.nats.server.advisory.v1.client_connect"
@@ -68,8 +69,10 @@ client_event_requester(const struct worker *w, const struct requester *r, struct
 		json_kstr_oe(&j, "svc", r->via);
 	}
 	json_ki64_oe(&j, "rtt", c != NULL ? c->rtt_ns : 0);
-	if (r->details || r->server)
+	if (r->details || r->server) {
 		json_kstr(&j, "server", str_of(server));
+		json_kstr_oe(&j, "cluster", cluster_name(o));
+	}
 	if (c != NULL && r->details) {
 		claims_json(&j, c, false,
 		    auth_jwt_login(c) == NULL ? STR_NONE : auth_jwt_login(c)->user.jwt.name);

@@ -1,5 +1,6 @@
 #include "config.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "common/text/header.h"
@@ -10,6 +11,8 @@
 #include "natsd-front/import/crossing.h"
 #include "natsd-front/import/import.h"
 #include "natsd-front/import/replies.h"
+#include "common/crypto/name_hash.h"
+#include "natsd-front/deliver/trace_request.h"
 
 /* A border that a request or a response has crossed. */
 struct hop {
@@ -292,6 +295,7 @@ arrive_mapped(struct leg *l, const struct hop *hop, struct reply *back, struct s
 {
 	struct str subject = { back->subject, REPLY_SUBJECT_MAX };
 	struct worker *w = l->d.w;
+	char tracked[MSG_TRACKED_REPLY + 1], hash[NAME_HASH_CHARS + 1];
 	struct reply *unused;
 
 	back->responder = l->d.account;
@@ -301,6 +305,11 @@ arrive_mapped(struct leg *l, const struct hop *hop, struct reply *back, struct s
 		free(back->sample);
 		w->stats.dropped++;
 		return (false);
+	}
+	if (back->sample != NULL && w->shared->links != NULL) {
+		name_hash(str_of(w->settings->o.server_id), hash);
+		snprintf(tracked, sizeof(tracked), "%.*s.%s.T", REPLY_SUBJECT_MAX, back->subject, hash);
+		subject = str_of(tracked);
 	}
 	if (leg_rewrite(l, subject, headers) && arrive(l, hop))
 		return (true);
@@ -356,19 +365,36 @@ describe_requester(struct hop *hop, const struct delivery *from, const struct im
 
 /* The headers of a request, in the worker's scratch.  Empty: no memory. */
 static struct str
-request_headers(struct worker *w, const struct msg *m, const struct hop *hop, bool trace_ended)
+request_headers(struct worker *w, const struct msg *m, const struct hop *hop, struct str trace_dest)
 {
 	struct str info = client_event_requester(w, &hop->requester, &w->request_info);
 	struct str sent = { m->body.p, m->hdr };
 
 	if (info.n == 0 || header_set(&w->headers, sent, STR("Nats-Request-Info"), info) != 0)
 		return (STR_NONE);
-	if (!trace_ended)
+	if (trace_dest.n == 0)
 		return (buf_str(&w->headers));
 	if (header_set(&w->request_info, buf_str(&w->headers), STR("Nats-Trace-Dest"),
-		STR("trace disabled")) != 0)
+		trace_dest) != 0)
 		return (STR_NONE);
 	return (buf_str(&w->request_info));
+}
+
+/* Other servers send their trace events in the exporter's account, so these need a way back.
+ * Empty: the header stays as it is. */
+static struct str
+trace_dest_beyond(const struct delivery *from, const struct leg *l, struct reply *back)
+{
+	const struct msg_trace *t = l->msg.trace;
+
+	if (t != from->msg->trace)
+		return (STR(TRACE_DISABLED));
+	if (t == NULL || from->w->shared->links == NULL)
+		return (STR_NONE);
+	*back = (struct reply){ .requester = msg_trace_account(t), .responder = l->d.account,
+		.original = msg_trace_dest(t), .threshold_ns = ACCESS_THRESHOLD_NS };
+	return (replies_add(from->w, back) == 0 ? (struct str){ back->subject, REPLY_SUBJECT_MAX }
+						: STR(TRACE_DISABLED));
 }
 
 static bool
@@ -376,10 +402,11 @@ send_request(struct delivery *from, const struct import *im, struct leg *l, cons
 {
 	struct reply back = { .requester = from->account, .threshold_ns = im->export->threshold_ns,
 		.singleton = im->export->response == ACCESS_SINGLETON };
+	struct reply events;
 	struct str headers;
 
 	back.sample = latency_sample(from, im);
-	headers = request_headers(from->w, &l->msg, hop, l->msg.trace != from->msg->trace);
+	headers = request_headers(from->w, &l->msg, hop, trace_dest_beyond(from, l, &events));
 	if (headers.n != 0 && needs_mapping(&l->msg))
 		return (arrive_mapped(l, hop, &back, headers));
 	if (back.sample != NULL && l->msg.reply.n == 0)
@@ -443,6 +470,9 @@ respond(struct delivery *from, const struct hop *before)
 		hop.response = true;
 		taken = send_response(from, r, &hop);
 	}
+	if (taken && r->sample != NULL && msg_is_routed(m) &&
+	    latency_await_remote(from->w, msg_to(m), r->sample))
+		r->sample = NULL;
 	replies_release(from->w, r, taken ? LATENCY_OK : LATENCY_ABANDONED, from->publisher);
 	return (taken);
 }

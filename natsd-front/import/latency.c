@@ -91,39 +91,56 @@ put_object(struct json_out *j, const char *key, struct str json)
 	json_raw(j, json);
 }
 
-void
-latency_report(struct worker *w, const struct latency_sample *s, enum latency_status status,
-    const struct conn *responder)
+int64_t
+latency_elapsed_ns(const struct latency_sample *s)
 {
-	struct requester who = { .conn = responder, .details = true };
-	int64_t service = 0, system = 0, total = 0;
-	struct buf body = BUF_INIT(EVENT_MAX), scratch = BUF_INIT(EVENT_MAX);
-	struct mono answered = mono_now();
+	return (mono_diff_ns(mono_now(), s->arrived));
+}
+
+void
+latency_publish(struct worker *w, const struct latency_sample *s, const struct latency_result *r)
+{
+	int64_t total = r->status == LATENCY_OK ? s->rtt_ns + r->elapsed_ns : 0;
+	struct buf body = BUF_INIT(EVENT_MAX);
 	struct json_out j;
 
-	event_begin_typed(&j, &body, w, "io.nats.server.metric.v1.service_latency");
-	json_ku64(&j, "status", status);
-	json_kstr_oe(&j, "description", description(status));
-	put_object(&j, "requestor", s->requester);
-	if (status == LATENCY_OK && responder != NULL)
-		put_object(&j, "responder", client_event_requester(w, &who, &scratch));
-	buf_free(&scratch);
-	put_object(&j, "header", s->headers);
-	if (status == LATENCY_OK) {
-		service = mono_diff_ns(answered, s->arrived);
-		system = mono_diff_ns(mono_now(), answered);
-		total = s->rtt_ns + service + system;
-		service -= responder == NULL ? 0 : responder->rtt_ns;
+	if (r->status == LATENCY_OK) {
 		pthread_mutex_lock(&s->figures->lock);
 		histogram_add(&s->figures->total, total);
 		pthread_mutex_unlock(&s->figures->lock);
 	}
+	event_begin_typed(&j, &body, w, "io.nats.server.metric.v1.service_latency");
+	json_ku64(&j, "status", r->status);
+	json_kstr_oe(&j, "description", description(r->status));
+	put_object(&j, "requestor", s->requester);
+	put_object(&j, "responder", r->responder);
+	put_object(&j, "header", s->headers);
 	json_ktime(&j, "start", s->sent, false);
-	json_ki64(&j, "service", service < 0 ? 0 : service);
-	json_ki64(&j, "system", system);
+	json_ki64(&j, "service", r->service_ns < 0 ? 0 : r->service_ns);
+	json_ki64(&j, "system", r->system_ns);
 	json_ki64(&j, "total", total);
 	if (event_end(&j) == 0)
 		own_msg_later(w, s->exporter, s->subject, &body);
 	else
 		buf_free(&body);
+}
+
+void
+latency_report(struct worker *w, const struct latency_sample *s, enum latency_status status,
+    const struct conn *responder)
+{
+	struct requester who = { .conn = responder, .details = true };
+	struct latency_result r = { .status = status };
+	struct buf scratch = BUF_INIT(EVENT_MAX);
+	int64_t answered = latency_elapsed_ns(s);
+
+	if (status == LATENCY_OK) {
+		if (responder != NULL)
+			r.responder = client_event_requester(w, &who, &scratch);
+		r.service_ns = answered - (responder != NULL ? responder->rtt_ns : 0);
+		r.elapsed_ns = latency_elapsed_ns(s);
+		r.system_ns = r.elapsed_ns - answered;
+	}
+	latency_publish(w, s, &r);
+	buf_free(&scratch);
 }

@@ -4,12 +4,17 @@
 #ifndef FRONT_LATENCY_H
 #define FRONT_LATENCY_H
 
-#include <stddef.h>
+#include <stdint.h>
+
+#include "common/base/str.h"
+
+#define LATENCY_SUBJECT "$SYS.LATENCY.M2."
 
 struct conn;
 struct delivery;
 struct import;
 struct latency_sample;
+struct latency_table;
 struct worker;
 
 enum latency_status {
@@ -28,5 +33,27 @@ size_t latency_bytes(const struct latency_sample *); /* 0 for NULL */
 /* latency_report - the event leaves at the end of the turn.  responder may be NULL. */
 void latency_report(struct worker *, const struct latency_sample *, enum latency_status,
     const struct conn *responder);
+
+struct latency_result {
+	enum latency_status status;
+	struct str responder; /* JSON; may be empty */
+	int64_t service_ns, system_ns, elapsed_ns;
+};
+
+int64_t latency_elapsed_ns(const struct latency_sample *);
+void latency_publish(struct worker *, const struct latency_sample *, const struct latency_result *);
+
+/* ---- latency_remote.c: `reply` is tracked (msg_is_tracked_reply) ---- */
+
+/* A client was sent such a request of another server; a client of a worker with a table responds. */
+void latency_note_request(struct worker *, struct str reply);
+void latency_note_response(const struct conn *, struct str reply);
+
+/* latency_await_remote - the response came from another server.  True: it takes the sample over.
+ * latency_take_remote - that server's measurement.  latency_expire - stops waiting for late ones. */
+bool latency_await_remote(struct worker *, struct str reply, struct latency_sample *);
+void latency_take_remote(struct worker *, struct str json);
+void latency_expire(struct worker *);
+void latency_table_free(struct latency_table *); /* NULL is fine */
 
 #endif

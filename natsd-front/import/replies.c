@@ -106,7 +106,7 @@ id_of(struct str subject)
 {
 	uint64_t id = 0;
 
-	for (size_t i = subject.n; subject.n == REPLY_SUBJECT_MAX && i > ID_AT; i--) {
+	for (size_t i = REPLY_SUBJECT_MAX; subject.n >= REPLY_SUBJECT_MAX && i > ID_AT; i--) {
 		unsigned c = (unsigned char)subject.p[i - 1];
 
 		id = id * BASE + (c >= 'a' ? c - 'a' + 36 : c >= 'A' ? c - 'A' + 10 : c - '0');
@@ -136,6 +136,8 @@ find(const struct replies *t, const struct account *a, uint64_t id, struct str s
 {
 	struct mapping *m = id_table_get(&t->by_id, id);
 
+	if (msg_is_tracked_reply(subject))
+		subject.n = REPLY_SUBJECT_MAX;
 	return (m != NULL && m->reply.responder == a && str_eq(subject_of(m), subject) ? m : NULL);
 }
 

@@ -5,8 +5,10 @@
 #define JSON_MAX ((size_t)1 << 20)
 
 static const struct json_field subjects_fields[] = {
-	{ .name = "allow", .type = JSON_TYPE_STRS, .at = offsetof(struct link_subjects, allow) },
-	{ .name = "deny", .type = JSON_TYPE_STRS, .at = offsetof(struct link_subjects, deny) },
+	{ .name = "allow", .type = JSON_TYPE_STRS, .at = offsetof(struct link_subjects, allow),
+	    .omit = true },
+	{ .name = "deny", .type = JSON_TYPE_STRS, .at = offsetof(struct link_subjects, deny),
+	    .omit = true },
 };
 const struct json_record link_subjects_record =
     JSON_RECORD_OF("SubjectPermission", subjects_fields, struct link_subjects);

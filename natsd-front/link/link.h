@@ -89,6 +89,7 @@ struct link_msg {
 	struct msg msg;
 	struct msg_origin origin; /* msg.origin points here */
 	struct str account_name;
+	struct str received_as; /* its subject on the wire */
 };
 
 /* link_read_msg - and counts it.  False: malformed; the link is closing.

@@ -7,6 +7,8 @@
 #include "natsd-front/deliver/msg_trace.h"
 #include "natsd-front/link/interest_set.h"
 #include "natsd-front/link/link.h"
+#include "natsd-front/deliver/trace_request.h"
+#include "common/text/header.h"
 
 #define ACK_DOTS 8 /* at least, in a JetStream acknowledgement subject */
 #define WEIGHT_MAX 999999999u
@@ -213,6 +215,7 @@ link_read_msg(struct server_link *l, const struct parser_pub *p, unsigned words,
 	if (log_traces())
 		conn_log(c, LOG_LVL_TRACE, "<<- [%cMSG " STR_FMT "%u]",
 		    parser_letter(&c->parser) - 'a' + 'A', STR_ARG(p->subject), p->size);
+	m->received_as = m->msg.subject;
 	c->in_msgs++;
 	c->in_bytes += p->size;
 	c->last_wall_ns = w->wall_ns;
@@ -239,6 +242,22 @@ restore_stream_subject(struct msg *m)
 	}
 }
 
+static bool
+deliver_traced(struct conn *c, struct account *a, struct msg *m, struct str received_as)
+{
+	bool taken;
+
+	if (msg_trace_begin(c, a, (struct str){ m->body.p, m->hdr }, received_as, (uint32_t)m->body.n,
+		&m->trace) == MSG_TRACE_DROP)
+		return (true);
+	if (c->kind->source == MSG_FROM_LEAF && !str_eq(received_as, msg_to(m)))
+		msg_trace_mapped(m->trace, msg_to(m));
+	taken = deliver(c->worker, a, m, NULL) == DELIVER_TAKEN;
+	msg_trace_done(c->worker, m->trace);
+	msg_trace_send(c->worker);
+	return (taken);
+}
+
 bool
 link_deliver(struct server_link *l, struct account *a, struct link_msg *arrived)
 {
@@ -253,6 +272,9 @@ link_deliver(struct server_link *l, struct account *a, struct link_msg *arrived)
 	if (str_starts(m->reply, STR("$JS.ACK.")))
 		restore_stream_subject(m);
 	m->line = (struct str){ line, msg_line_write(line, m->reply, m->hdr, m->body.n) };
+	tally_link(l->conn, a, false, m->body.n);
+	if (m->hdr != 0 && trace_request_likely((struct str){ m->body.p, m->hdr }))
+		return (deliver_traced(l->conn, a, m, arrived->received_as));
 	return (deliver(w, a, m, NULL) == DELIVER_TAKEN);
 }
 
@@ -284,8 +306,8 @@ put_line(char *p, const struct delivery *d, const struct link_form *f, size_t hd
 	return (p + msg_line_write(p, STR_NONE, hdr, size));
 }
 
-ssize_t
-link_write_msg(struct server_link *l, struct delivery *d, const struct link_form *f)
+static ssize_t
+write_msg(struct server_link *l, struct delivery *d, const struct link_form *f)
 {
 	const struct msg *m = d->msg;
 	struct conn *c = l->conn;
@@ -312,5 +334,46 @@ link_write_msg(struct server_link *l, struct delivery *d, const struct link_form
 		conn_refer(c, d->blob, d->blob_at + skipped, size + 2);
 	d->w->stats.linked[c->kind->source].out_msgs++;
 	d->w->stats.linked[c->kind->source].out_bytes += size;
+	tally_link(c, d->account, true, size);
 	return ((ssize_t)size);
+}
+
+static const char *
+trace_remark(const struct server_link *l, bool only)
+{
+	if (l->traces)
+		return (NULL);
+	if (only)
+		return ("Not delivered because remote does not support message tracing");
+	return ("Message delivered but remote does not support message tracing so no trace event "
+		"generated from there");
+}
+
+static ssize_t
+write_traced(struct server_link *l, const struct delivery *d, const struct link_form *f)
+{
+	struct msg m = *d->msg;
+	struct delivery copy = { .w = d->w, .account = d->account, .msg = &m, .queues = d->queues };
+	struct str sent = { m.body.p, m.hdr }, payload = { m.body.p + m.hdr, m.body.n - m.hdr };
+	struct buf headers = BUF_INIT(INT32_MAX);
+	bool only = msg_trace_only(m.trace);
+	char text[MSG_TRACE_HOP_MAX];
+	struct str hop = msg_trace_hop(m.trace, l->conn, d->account, trace_remark(l, only), text);
+	ssize_t size = -1;
+
+	if ((l->traces || !only) && header_set(&headers, sent, STR(TRACE_HOP), hop) == 0 &&
+	    msg_compose(&m, d->w->mem.blobs, m.reply, buf_str(&headers), payload) == 0) {
+		size = write_msg(l, &copy, f);
+		if (copy.blob != NULL)
+			blob_drop(d->w->mem.blobs, copy.blob);
+		blob_drop(d->w->mem.blobs, m.blob);
+	}
+	buf_free(&headers);
+	return (size);
+}
+
+ssize_t
+link_write_msg(struct server_link *l, struct delivery *d, const struct link_form *f)
+{
+	return (d->msg->trace == NULL ? write_msg(l, d, f) : write_traced(l, d, f));
 }

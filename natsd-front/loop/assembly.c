@@ -28,6 +28,7 @@
 #include "natsd-front/request/callout.h"
 #include "natsd-front/mqtt/mqtt.h"
 #include "natsd-front/account/sub_log.h"
+#include "natsd-front/request/conns_event.h"
 
 #define CONNS_PER_SLAB 16
 
@@ -45,12 +46,23 @@ record_closed(struct conn *c)
 	closed_ring_add(c->worker->shared->closed, c, wall_now().ns);
 }
 
+/* A server that joins subscribes to the figures of the others, and needs them at once. */
+static void
+interest_changed(struct worker *w, struct account *a, struct str subject, bool added)
+{
+	import_interest_changed(w, a, subject, added);
+	if (added && a->id == ACCOUNT_SYSTEM && str_eq(subject, STR("$SYS.SERVER.*.STATSZ")))
+		request_announce(w);
+}
+
 static const struct worker_hooks hooks = {
 	.enter = turn_enter,
 	.drain = order_input,
 	.cross = crossing_begin,
-	.interest_changed = import_interest_changed,
+	.interest_changed = interest_changed,
 	.callout = callout_start,
+	.conns_changed = conns_event_due,
+	.tracked_request = latency_note_request,
 	.conn_closed = record_closed,
 	.role_status = snapshot_status,
 	.mqtt_kind = &mqtt_kind,
@@ -195,6 +207,7 @@ assembly_worker_free(struct worker *w)
 	wheel_free(w->wheel);
 	fan_free(w->fan, w->shared->nworkers);
 	permit_cache_free(w->permits);
+	latency_table_free(w->latencies);
 	msg_trace_discard(w);
 	own_msg_discard(w);
 	slots_free(&w->conns);

@@ -17,6 +17,8 @@
 #include "natsd-front/tls/tls.h"
 #include "natsd-front/conn/auth_jwt.h"
 #include "natsd-front/link/interest_set.h"
+#include "natsd-front/request/census.h"
+#include "natsd-front/deliver/own_msg.h"
 
 #define STOP_LINGER_MS 100 /* for the output of connections that are closed at the end */
 
@@ -147,6 +149,10 @@ tell_lame(struct conn *c)
 static void
 on_stop(struct worker *w)
 {
+	if (w->index == ROUTE_WORKER && w->shared->links != NULL) {
+		event_of_server(w, "SHUTDOWN");
+		own_msg_send(w);
+	}
 	w->stopping = true;
 	w->stop_by = mono_add_ms(w->now, STOP_LINGER_MS);
 	conn_close_all(w, REASON_SHUTDOWN);
@@ -186,6 +192,7 @@ worker_from_main(struct worker *w, const struct ring_rec *rec)
 		worker_say_main(w, LOCAL_SETTINGS_USED, NULL, 0);
 		return;
 	case LOCAL_LAME:
+		w->lame = true;
 		if (w->index == 0)
 			event_of_server(w, "LAMEDUCK");
 		cluster_lame_duck(cluster_of(w));
@@ -193,6 +200,7 @@ worker_from_main(struct worker *w, const struct ring_rec *rec)
 		return;
 	case LOCAL_ANNOUNCE:
 		request_announce(w);
+		census_tick(w);
 		return;
 	case LOCAL_CLOSE_ANY:
 		conn_close_random(w, shut_down);
@@ -215,6 +223,7 @@ worker_from_main(struct worker *w, const struct ring_rec *rec)
 		return;
 	case LOCAL_CLAIMS:
 		peer_account_changed(w, m.account.id);
+		census_ask(w, accounts_get(&w->shared->accounts, m.account.id));
 		each_in_account(w, &m.account, review);
 		return;
 	case LOCAL_IMPORTS:

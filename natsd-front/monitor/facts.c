@@ -63,6 +63,12 @@ facts_tally(const struct facts *f, const struct facts_account *a)
 		sum.out_msgs += t->out_msgs;
 		sum.out_bytes += t->out_bytes;
 		sum.slow_consumers += t->slow_consumers;
+		for (unsigned k = 0; k < TALLY_LINKS; k++) {
+			sum.linked_in[k].msgs += t->linked_in[k].msgs;
+			sum.linked_in[k].bytes += t->linked_in[k].bytes;
+			sum.linked_out[k].msgs += t->linked_out[k].msgs;
+			sum.linked_out[k].bytes += t->linked_out[k].bytes;
+		}
 	}
 	return (sum);
 }

@@ -395,7 +395,9 @@ fill_counts(struct worker *w, const struct snapshot_ask *ask, struct snapshot_pa
 	part->stats = w->stats;
 	trie_cache_stats(w->cache, &part->cache);
 	part->conns_open = w->conns.used - w->not_upgraded;
-	if (cluster_report(cluster_of(w), &part->routes, &part->nroutes) != 0)
+	part->other_servers = w->shared->other_servers;
+	if (cluster_report(cluster_of(w), (ask->what & SNAPSHOT_ROUTE_SUBS) != 0, &part->routes,
+		&part->nroutes) != 0)
 		return (-1);
 	part->subs = w->subs.used - part->nroutes;
 	if ((ask->what & SNAPSHOT_LOAD) != 0)
@@ -680,7 +682,7 @@ snapshot_free(struct snapshot *s)
 		for (j = 0; j < s->parts[i].nconns; j++)
 			snapshot_conn_clear(&s->parts[i].conns[j]);
 		free(s->parts[i].conns);
-		free(s->parts[i].routes);
+		cluster_report_free(s->parts[i].routes, s->parts[i].nroutes);
 		free(s->parts[i].tallies);
 		free(s->parts[i].caches);
 	}

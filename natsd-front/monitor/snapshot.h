@@ -25,6 +25,7 @@
 #define SNAPSHOT_COUNTERS 1u
 #define SNAPSHOT_CONNS 2u
 #define SNAPSHOT_SUBS 4u  /* of each connection: subject, queue, sid */
+#define SNAPSHOT_ROUTE_SUBS 4096u
 #define SNAPSHOT_JS 8u /* only for snapshot_js */
 #define SNAPSHOT_TALLIES 16u /* of accounts */
 #define SNAPSHOT_LOAD 32u    /* rings, and connections that wait */
@@ -76,7 +77,7 @@ struct snapshot_part { /* of one worker */
 	struct worker_stats stats;
 	struct trie_cache_stats cache;
 	struct route_report *routes;
-	uint32_t nroutes;
+	uint32_t nroutes, other_servers;
 	uint32_t conns_open; /* as many as are in conns, if all were asked for */
 	uint32_t subs;
 	struct snapshot_conn *conns;

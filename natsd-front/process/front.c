@@ -26,6 +26,9 @@
 #include "natsd-front/resolver/resolver.h"
 #include "natsd-front/account/sub_log.h"
 #include "natsd-front/link/interest_set.h"
+#include "natsd-front/request/census.h"
+#include "natsd-front/request/conns_event.h"
+#include "natsd-front/base/server_info.h"
 
 #define SYNCED_WAIT_MS 250 /* clients are let in by then, whoever is not ready */
 #define STARTED_MS 200 /* then nothing of the start is needed any more */
@@ -194,6 +197,21 @@ make_links(struct front *f, struct err *e)
 }
 
 static int
+make_census(struct front *f, struct err *e)
+{
+	struct worker *w = f->threads[ROUTE_WORKER].worker;
+	bool restarted = f->hello.cid_base != 0;
+
+	if (f->settings->o.access->system_account == ACCESS_NO_ACCOUNT)
+		return (0);
+	if (restarted)
+		server_info_resume(&f->settings->o);
+	f->shared->census = census_new(w, restarted);
+	f->shared->conns_events = conns_events_new(w);
+	return (f->shared->census == NULL || f->shared->conns_events == NULL ? err_set(e, "no memory") : 0);
+}
+
+static int
 make_monitor(struct front *f, struct err *e)
 {
 	if (f->monitor_fd < 0)
@@ -333,7 +351,7 @@ front_make(struct front *f, struct err *e)
 	    (f->shared->cluster = cluster_new(f->threads[ROUTE_WORKER].worker, e)) == NULL)
 		return (-1);
 	front_tell_peers(f);
-	return (make_monitor(f, e));
+	return (make_census(f, e) != 0 ? -1 : make_monitor(f, e));
 }
 
 int
@@ -430,6 +448,8 @@ front_free(struct front *f)
 		event_base_free(f->base);
 	if (f->shared != NULL) {
 		cluster_free(f->shared->cluster);
+		census_free(f->shared->census);
+		conns_events_free(f->shared->conns_events);
 		links_free(f->shared->links);
 	}
 	if (f->threads != NULL && f->threads[0].worker != NULL)

@@ -181,6 +181,15 @@ fill_own_statz(struct page_call *call, const struct request *rq, const struct re
 /* ---- the others ---- */
 
 int
+fill_routez(struct page_call *call, const struct request *rq, const struct request_options *o)
+{
+	(void)rq;
+	call->connz.subs = o->subscriptions;
+	call->connz.detail = o->subscriptions_detail;
+	return (0);
+}
+
+int
 fill_jsz(struct page_call *call, const struct request *rq, const struct request_options *o)
 {
 	(void)rq;

@@ -16,7 +16,7 @@ struct request;
 struct request_options;
 
 typedef int request_fill(struct page_call *, const struct request *, const struct request_options *);
-request_fill fill_connz, fill_subsz, fill_accountz, fill_jsz, fill_healthz, fill_ipqueuesz,
+request_fill fill_connz, fill_subsz, fill_accountz, fill_routez, fill_jsz, fill_healthz, fill_ipqueuesz,
     fill_profilez, fill_subscribers;
 /* For the account that the subject names; for that of who asks. */
 request_fill fill_account, fill_account_connz, fill_account_subsz, fill_account_jsz,

@@ -18,6 +18,7 @@
 #include "natsd-front/account/settings.h"
 #include "natsd-front/request/callout.h"
 #include "natsd-front/request/claims.h"
+#include "natsd-front/request/census.h"
 
 #define SUBJECT_MAX 256 /* of the table, with an id in it */
 #define BODY_MAX 65536u	/* bytes, with headers: HELPER_PAGES_MAX of them may wait */
@@ -87,6 +88,9 @@ on_done(struct helper_job *job, struct worker *w)
 
 	if (rq->answer.len != 0)
 		own_msg_publish(w, rq->account, rq->reply, &rq->answer, rq->answer_hdr);
+	if (rq->service->where == SERVICE_OTHERS && rq->service->page != NULL)
+		census_relay(w, rq->account, strrchr(rq->service->subject, '.') + 1, rq->reply,
+		    rq->body);
 	request_free(rq);
 }
 
@@ -141,7 +145,7 @@ request_announce(struct worker *w)
 	struct str to = announced(w, subject);
 	struct request *rq;
 
-	if (!own_msg_wanted(w, w->shared->accounts.system, to))
+	if (w->lame || !own_msg_wanted(w, w->shared->accounts.system, to))
 		return;
 	rq = request_new(w, SERVICE_STATSZ, w->shared->accounts.system, NULL, to);
 	if (rq != NULL && !helpers_submit(w->shared->helpers, &rq->job))
@@ -162,6 +166,8 @@ request_take(struct delivery *d, struct sub *sub)
 
 	if (d->streamed || (remote && s != NULL && s->write != NULL))
 		return (false);
+	if (s == NULL && sub->role_sid < REQUEST_SID_CALLOUT)
+		return (census_take(d, sub));
 	if (s == NULL)
 		return (sub->role_sid == REQUEST_SID_CALLOUT ? callout_take(d, sub) : claims_take(d, sub));
 	if (msg_trace_only(m->trace) || (asker == NULL && !remote))

@@ -22,6 +22,7 @@
 #define REQUEST_ANSWER_MAX (512u << 20)
 
 /* The ids of own subscriptions above the rows of service.h. */
+#define REQUEST_SID_CENSUS 900u /* and up */
 #define REQUEST_SID_CALLOUT 1000u
 #define REQUEST_SID_CLAIMS 1001u /* and up */
 

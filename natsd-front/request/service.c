@@ -59,8 +59,8 @@ static const struct json_field jsz_fields[] = {
 	HERE("raft", BOOL, jsz.raft), CHECKED("stream_leader_only", BOOL), FILTERS,
 };
 static const struct json_field routez_fields[] = {
-	CHECKED("subscriptions", BOOL),
-	CHECKED("subscriptions_detail", BOOL), FILTERS,
+	HERE("subscriptions", BOOL, subscriptions),
+	HERE("subscriptions_detail", BOOL, subscriptions_detail), FILTERS,
 };
 static const struct json_field gatewayz_fields[] = {
 	CHECKED("name", TEXT), CHECKED("accounts", BOOL),
@@ -126,7 +126,7 @@ static const struct service services[] = {
 	SERVER("VARZ", .options = &varz, .page = &page_varz),
 	SERVER("SUBSZ", .options = &subsz, .page = &page_subsz, .fill = fill_subsz),
 	SERVER("CONNZ", .options = &connz, .page = &page_connz, .fill = fill_connz),
-	SERVER("ROUTEZ", .options = &routez, .page = &page_routez),
+	SERVER("ROUTEZ", .options = &routez, .page = &page_routez, .fill = fill_routez),
 	SERVER("GATEWAYZ", .options = &gatewayz, .page = &page_gatewayz),
 	SERVER("LEAFZ", .options = &leafz, .page = &page_leafz),
 	SERVER("ACCOUNTZ", .options = &accountz, .page = &page_accountz, .fill = fill_accountz),
@@ -146,6 +146,7 @@ static const struct service services[] = {
 	ACCOUNT("JSZ", .options = &jsz, .page = &page_account_jsz, .fill = fill_account_jsz),
 	ACCOUNT("INFO", .options = &info, .page = &page_account, .fill = fill_account),
 	ACCOUNT("STATZ", .options = &statz, .page = &page_accstatz, .fill = fill_account_statz),
+	ACCOUNT("CONNS", .page = &page_account_conns, .fill = fill_account_statz, .bare = true),
 	{ .subject = "$SYS.REQ.USER.INFO", .write = user_info },
 	{ .subject = "$SYS.DEBUG.SUBSCRIBERS", .page = &page_subscribers, .fill = fill_subscribers,
 	    .bare = true },

@@ -281,8 +281,21 @@ cluster_reload(struct cluster *cl, const struct settings *old)
 
 /* ---- monitoring ---- */
 
-static void
-report_one(struct route_report *to, const struct route *r)
+static int
+list_subs(struct buf *out, const struct sub_map *subs)
+{
+	for (uint32_t i = 0; i < subs->size; i++) {
+		const struct sub *s = subs->at[i];
+
+		if (s != NULL && buf_addf(out, "%s " STR_FMT " " STR_FMT "\n", s->account->name,
+		    STR_ARG(sub_subject(s)), STR_ARG(sub_queue(s))) != 0)
+			return (-1);
+	}
+	return (0);
+}
+
+static int
+report_one(struct route_report *to, const struct route *r, bool subs)
 {
 	const struct conn *c = r->link.conn;
 
@@ -299,10 +312,14 @@ report_one(struct route_report *to, const struct route *r)
 	memcpy(to->id, r->id, sizeof(to->id));
 	memcpy(to->name, r->link.name, sizeof(to->name));
 	conn_ip(c, to->ip);
+	to->permissions = to->subscriptions = BUF_INIT(INT32_MAX);
+	if (subs && list_subs(&to->subscriptions, &c->subs) != 0)
+		return (-1);
+	return (buf_add_str(&to->permissions, buf_str(&r->permissions)));
 }
 
 int
-cluster_report(const struct cluster *cl, struct route_report **out, uint32_t *n)
+cluster_report(const struct cluster *cl, bool subs, struct route_report **out, uint32_t *n)
 {
 	const struct route *r;
 	uint32_t count = 0;
@@ -317,7 +334,17 @@ cluster_report(const struct cluster *cl, struct route_report **out, uint32_t *n)
 		return (-1);
 	*n = count;
 	LIST_FOREACH(r, &cl->routes, in_cluster)
-		if (r->member != NULL)
-			report_one(&(*out)[--count], r); /* the oldest first */
+		if (r->member != NULL && report_one(&(*out)[--count], r, subs) != 0)
+			return (-1);
 	return (0);
+}
+
+void
+cluster_report_free(struct route_report *all, uint32_t n)
+{
+	for (uint32_t i = 0; i < n; i++) {
+		buf_free(&all[i].permissions);
+		buf_free(&all[i].subscriptions);
+	}
+	free(all);
 }

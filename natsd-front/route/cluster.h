@@ -22,6 +22,8 @@ struct route_report { /* a copy for monitoring */
 	int64_t start_wall_ns, last_wall_ns, rtt_ns;
 	uint16_t port;
 	bool solicited, configured;
+	struct buf permissions;	  /* of the other server: import and export, a line of JSON each */
+	struct buf subscriptions; /* if asked for: lines of "account subject queue" */
 	bool first; /* of the routes to its server */
 };
 
@@ -52,7 +54,7 @@ void cluster_observe(struct cluster *, struct cluster_observer *);
 void cluster_write_urls(struct cluster *, struct json_out *, const char *key, enum listener_id,
     bool with_own);
 
-void cluster_write_permissions(struct json_out *, const struct options *);
+void cluster_write_permissions(struct json_out *, struct str two_lines);
 
 /* cluster_of - NULL unless this worker owns the routes.  The functions below need the result. */
 struct cluster *cluster_of(const struct worker *);
@@ -65,7 +67,8 @@ void cluster_stop(struct cluster *);
 const struct cluster_server *cluster_servers(const struct cluster *);
 struct server_link *cluster_route_to(const struct cluster_server *, const struct account *);
 
-/* cluster_report - an array that the caller frees.  0; -1: no memory. */
-int cluster_report(const struct cluster *, struct route_report **, uint32_t *n);
+/* cluster_report - an array.  0; -1: no memory. */
+int cluster_report(const struct cluster *, bool subs, struct route_report **, uint32_t *n);
+void cluster_report_free(struct route_report *, uint32_t n);
 
 #endif

@@ -80,7 +80,7 @@ write_server(struct json_out *j, const struct options *o)
 	json_kbool(j, "lnocu", true);
 	if (o->cluster_pool_size > 0)
 		json_ki64(j, "route_pool_size", o->cluster_pool_size);
-	cluster_write_permissions(j, o);
+	cluster_write_permissions(j, str_of(o->cluster_permissions));
 }
 
 /* Nobody signs the nonce of a route. */
@@ -305,6 +305,7 @@ take_exports(struct route *r, const struct link_info *info)
 {
 	struct permit *old = r->exports;
 
+	permissions_print(&r->permissions, info);
 	if (permissions_compile(info->export, false, &r->exports) != 0)
 		conn_close(r->link.conn, REASON_PROTOCOL);
 	else if (old != NULL)

@@ -68,10 +68,9 @@ permissions_load(const struct options *o, struct permit **imports, struct permit
 }
 
 void
-cluster_write_permissions(struct json_out *j, const struct options *o)
+cluster_write_permissions(struct json_out *j, struct str text)
 {
 	static const char *const keys[] = { "import", "export" };
-	struct str text = str_of(o->cluster_permissions);
 
 	for (unsigned i = 0; i < 2; i++) {
 		struct str json = str_cut(&text, '\n');
@@ -79,6 +78,24 @@ cluster_write_permissions(struct json_out *j, const struct options *o)
 		if (json.n != 0) {
 			json_key(j, keys[i]);
 			json_raw(j, json);
+		}
+	}
+}
+
+void
+permissions_print(struct buf *out, const struct link_info *info)
+{
+	const struct link_subjects *lists[] = { info->import, info->export };
+	struct json_out j;
+
+	out->len = 0;
+	for (unsigned i = 0; i < 2; i++) {
+		json_begin(&j, out, 0);
+		if (lists[i] != NULL)
+			json_record_write(&j, &link_subjects_record, lists[i]);
+		if (j.failed || buf_add(out, "\n", 1) != 0) {
+			out->len = 0;
+			return;
 		}
 	}
 }

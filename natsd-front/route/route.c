@@ -105,6 +105,7 @@ end(struct conn *c)
 	if (r->connect.len != 0)
 		explicit_bzero(r->connect.data, r->connect.len);
 	buf_free(&r->connect);
+	buf_free(&r->permissions);
 	free(r);
 }
 
@@ -169,7 +170,7 @@ route_new(struct cluster *cl, const struct local_adopt *socket, struct target *t
 		return (NULL);
 	}
 	*r = (struct route){ .link.source = INTEREST_ROUTE, .cluster = cl, .target = t,
-		.connect = BUF_INIT(INT32_MAX) };
+		.connect = BUF_INIT(INT32_MAX), .permissions = BUF_INIT(INT32_MAX) };
 	route_set_timing(r);
 	a.kind = &conn_kind;
 	a.listener = LISTENER_ROUTE;

@@ -35,6 +35,7 @@ struct route {
 	bool renamed; /* we took the cluster name of the other server */
 	bool reads_origins, reads_origin_in_unsub, reads_unnamed; /* INFO lnoc, lnocu and ln */
 	struct permit *exports; /* of the other server; NULL: everything */
+	struct buf permissions; /* its imports and exports, for monitoring */
 	struct buf connect;	/* its JSON, to be checked again after a reload */
 	char id[ROUTE_ID_MAX];
 };
@@ -125,6 +126,7 @@ void route_forget_pooled(struct member *, struct account *);
 int permissions_compile(const struct link_subjects *, bool imports, struct permit **);
 int permissions_load(const struct options *, struct permit **imports, struct permit **exports);
 
+void permissions_print(struct buf *, const struct link_info *); /* as in struct route_report */
 bool permissions_import(const struct permit *, struct str subject);
 bool permissions_export(const struct permit *, struct str subject);
 

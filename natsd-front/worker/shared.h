@@ -64,6 +64,9 @@ struct shared {
 	struct sub_log *sub_log; /* NULL, like the next, without links to other servers */
 	struct links *links;
 	struct cluster *cluster; /* NULL: no routes */
+	struct census *census;	 /* NULL, like the next, without a system account */
+	struct conns_events *conns_events;
+	_Atomic uint32_t other_servers; /* that the census knows */
 	struct replies *replies; /* [nworkers]: of requests between accounts */
 	struct interest *interest; /* of natsd-js and natsd-raft */
 	struct watches *watches;   /* what natsd-js wants to know about subscriptions */

@@ -71,6 +71,8 @@ struct worker_hooks {
 	bool (*cross)(struct delivery *, const struct trie_result *); /* it matched an import */
 	void (*interest_changed)(struct worker *, struct account *, struct str subject, bool added);
 	void (*callout)(struct conn *, struct account *); /* request/callout.h */
+	void (*conns_changed)(struct worker *, struct account *);
+	void (*tracked_request)(struct worker *, struct str reply); /* import/latency.h */
 	void (*conn_closed)(struct conn *);
 	void (*role_status)(struct worker *, unsigned role, uint64_t token, struct str json);
 	const struct conn_kind *mqtt_kind; /* of a WebSocket that asks for /mqtt */
@@ -111,6 +113,7 @@ struct worker {
 	struct own_msg *own_last;
 	struct buf crossings, request_info, headers; /* scratch of import/crossing.c */
 	struct buf s2_plain, s2_packed;	/* scratch of conn/conn_s2.c */
+	struct latency_table *latencies; /* import/latency_remote.c; NULL until needed */
 	struct mono replies_due;	/* import/replies.c has timers to run; 0: none */
 	char *scratch;
 	size_t scratch_size;
@@ -157,7 +160,7 @@ struct worker {
 	bool congested;			/* a list to a ring is not empty: read no sockets */
 	bool worked;			/* something happened in this turn */
 	bool rings_spoke;		/* this turn began with records */
-	bool stopping, stopped;
+	bool lame, stopping, stopped;
 	bool reloading; /* its connections are looked at under new settings */
 	uint64_t dropped_told; /* of stats.dropped */
 	struct worker_stats stats;

@@ -70,6 +70,7 @@ struct page_call {
 	char *acc;   /* of accountz and jsz */
 	char **accounts; /* [naccounts], of accstatz; NULL: all */
 	size_t naccounts;
+	const bool *chosen; /* of page_account_conns, by account number; borrowed */
 	uint64_t count; /* of subscribers */
 	bool unused; /* of accstatz */
 	bool all;    /* of ipqueuesz */
@@ -97,6 +98,8 @@ struct page {
 extern const struct page page_root, page_varz, page_connz, page_subsz, page_accountz, page_accstatz,
     page_healthz, page_metrics, page_routez, page_gatewayz, page_leafz, page_jsz, page_raftz,
     page_ipqueuesz, page_debug_vars;
+/* The CONNS event of one account; or for each chosen one its name, a zero byte, and a line. */
+extern const struct page page_account_conns;
 /* For messages only: STATSZ, IDZ, an account alone, a number, what natsd has none of. */
 extern const struct page page_statsz, page_idz, page_account, page_subscribers, page_profilez,
     page_nothing, page_account_jsz;

@@ -83,7 +83,7 @@ statsz_build(struct page_call *call, const struct facts *f, struct buf *out)
 		page_by_kind(&j, &c, true);
 	json_ku64_oe(&j, "stalled_clients", c.stalled);
 	route_stats(&j, f);
-	json_ku64(&j, "active_servers", 1 + facts_routed_servers(f));
+	json_ku64(&j, "active_servers", 1 + f->workers->parts[ROUTE_WORKER].other_servers);
 	if (f->o->jetstream)
 		js_write_summary(&j, f, false);
 	json_ku64(&j, "gomaxprocs", f->threads);

@@ -14,6 +14,7 @@
 #include "natsd-front/monitor/page/page_claims.h"
 #include "natsd-front/worker/shared.h"
 #include "natsd-front/base/cluster_name.h"
+#include "natsd-front/link/links.h"
 
 #define TLS_TIMEOUT_NS (2LL * NS_PER_S) /* without TLS */
 
@@ -161,6 +162,22 @@ policy_text(int64_t policy)
 }
 
 static void
+route_urls(struct json_out *j, struct str urls)
+{
+	char address[LINK_ADDRESS_MAX];
+	struct server_url url;
+
+	if (urls.n == 0)
+		return;
+	json_key(j, "urls");
+	json_array_begin(j);
+	while (urls.n > 0)
+		if (server_url_parse(str_cut(&urls, '\n'), &url, NULL) == 0)
+			json_str(j, str_of(link_address(address, str_of(url.host), url.port)));
+	json_array_end(j);
+}
+
+static void
 cluster(struct json_out *j, const struct options *o)
 {
 	json_key(j, "cluster");
@@ -170,7 +187,16 @@ cluster(struct json_out *j, const struct options *o)
 		json_kstr(j, "addr", str_of(o->cluster_host));
 		json_ki64(j, "cluster_port", o->cluster_port);
 		json_knum(j, "auth_timeout", (double)o->cluster_auth_timeout / NS_PER_S);
+		route_urls(j, str_of(o->cluster_routes));
+		json_knum(j, "tls_timeout",
+		    o->cluster_tls != NULL ? (double)o->cluster_tls->timeout_ns / NS_PER_S : 2);
+		json_kbool_oe(j, "tls_required", o->cluster_tls != NULL);
+		json_kbool_oe(j, "tls_verify", o->cluster_tls != NULL);
 		json_ki64(j, "pool_size", o->cluster_pool_size);
+		json_ki64_oe(j, "write_deadline", o->cluster_write_deadline);
+		json_kstr_oe(j, "write_timeout", policy_text(o->cluster_write_timeout));
+		if (o->cluster_tls != NULL)
+			expiry(j, o->cluster_tls->not_after_s);
 	}
 	json_object_end(j);
 }
