@@ -44,6 +44,7 @@ usage(void)
 	      "       load put|get|pull|push|ordered -p port [options]	(stream S, consumer C)\n"
 	      "       load start [-r runs] -- server argument ...	(%p: the port)\n"
 	      "  -a address  of the server (127.0.0.1)\n"
+	      "  -q port     of subscribers and responders, on another server\n"
 	      "  -b bytes    payload (128)\n"
 	      "  -P count    publishers; pairs of requester and responder (1)\n"
 	      "  -S count    subjects (1)\n"
@@ -79,9 +80,10 @@ plan_parse(struct load_plan *plan, int argc, char *argv[])
 {
 	int ch;
 
-	while ((ch = getopt(argc, argv, "a:p:b:P:S:K:F:c:k:R:n:t:u:w:TW")) != -1)
+	while ((ch = getopt(argc, argv, "a:p:q:b:P:S:K:F:c:k:R:n:t:u:w:TW")) != -1)
 		switch (ch) {
 		case 'a': plan->host = optarg; break;
+		case 'q': plan->receiver_port = (uint16_t)count_or_usage(optarg, 1, 65535); break;
 		case 'p': plan->port = (uint16_t)count_or_usage(optarg, 1, 65535); break;
 		case 'b':
 			plan->payload = count_or_usage(optarg, PAYLOAD_MIN, LOAD_PAYLOAD_MAX);
@@ -126,6 +128,13 @@ load_cpu_ns(void)
 
 	clock_gettime(CLOCK_PROCESS_CPUTIME_ID, &t);
 	return (t.tv_sec * NS_PER_S + t.tv_nsec);
+}
+
+void
+load_await_routes(const struct load_plan *plan)
+{
+	if (plan->receiver_port != 0)
+		usleep(300000);
 }
 
 void

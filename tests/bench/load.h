@@ -19,6 +19,7 @@ struct load_plan {
 	const char *host;
 	const char *responder; /* the user of responders, in another account; NULL: none */
 	uint16_t port;
+	uint16_t receiver_port; /* of subscribers and responders, on another server; 0: the same */
 	unsigned payload;     /* bytes */
 	unsigned publishers;  /* or pairs of requester and responder */
 	unsigned subjects;
@@ -44,6 +45,9 @@ struct load_result {
 
 /* load_wait - says "ready" and waits for a line when the plan asks for it.  0; -1. */
 int load_wait(const struct load_plan *, struct err *);
+
+/* load_await_routes - gives subscriptions time to reach the other server, if there is one. */
+void load_await_routes(const struct load_plan *);
 
 /* load_report - prints the result; waits for the end of input when the plan asks for it. */
 void load_report(const struct load_plan *, const struct load_result *);

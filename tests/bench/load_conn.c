@@ -48,9 +48,9 @@ load_net_close(struct load_net *net)
 }
 
 static int
-connect_to(const struct load_net *net, struct err *e)
+connect_to(const struct load_net *net, uint16_t port, struct err *e)
 {
-	struct sockaddr_in to = { .sin_family = AF_INET, .sin_port = htons(net->port) };
+	struct sockaddr_in to = { .sin_family = AF_INET, .sin_port = htons(port) };
 	int fd, on = 1;
 
 	if (inet_pton(AF_INET, net->host, &to.sin_addr) != 1)
@@ -59,7 +59,7 @@ connect_to(const struct load_net *net, struct err *e)
 	if (fd == -1)
 		return (err_sys(e, "socket"));
 	if (connect(fd, (const struct sockaddr *)&to, sizeof(to)) != 0) {
-		err_sys(e, "connect to %s:%u", net->host, (unsigned)net->port);
+		err_sys(e, "connect to %s:%u", net->host, (unsigned)port);
 		close(fd);
 		return (-1);
 	}
@@ -137,7 +137,7 @@ load_conn_open(struct load_conn *c, struct load_net *net, size_t out_max, struct
 {
 	c->net = net;
 	c->out_max = out_max;
-	c->fd = connect_to(net, e);
+	c->fd = connect_to(net, c->port != 0 ? c->port : net->port, e);
 	if (c->fd == -1)
 		return (-1);
 	if (out_max != 0 && (c->out = malloc(out_max)) == NULL) {

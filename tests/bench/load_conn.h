@@ -50,6 +50,7 @@ struct load_conn {
 	struct load_tls *tls; /* NULL: plain */
 	struct load_net *net;
 	const char *user; /* set before load_conn_open(); NULL: none */
+	uint16_t port;	  /* likewise; 0: that of the net */
 	void *owner;	 /* of whoever gave `deliver` */
 	unsigned number; /* likewise */
 

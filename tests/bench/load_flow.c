@@ -93,6 +93,7 @@ subscriber_open(struct flow *f, unsigned number, struct err *e)
 	s->next = calloc(f->plan->publishers, sizeof(*s->next));
 	if (s->next == NULL)
 		return (err_sys(e, "subscriber"));
+	s->conn.port = f->plan->receiver_port;
 	if (load_conn_open(&s->conn, &f->net, 256, e) != 0) {
 		free(s->next);
 		return (err_wrap(e, "subscriber %u", number));
@@ -247,6 +248,7 @@ flow_measure(struct flow *f, struct load_result *r, struct err *e)
 	struct mono start;
 	int64_t cpu;
 
+	load_await_routes(plan);
 	if (plan->warm_ms > 0 && flow_phase(f, 0, plan->warm_ms, e) != 0)
 		return (err_wrap(e, "warming up"));
 	if (load_wait(plan, e) != 0)

@@ -201,6 +201,7 @@ responder_open(struct run *run, struct pair *p, unsigned number, struct err *e)
 	int n, head;
 
 	snprintf(subject, sizeof(subject), SUBJECT_FORMAT, number);
+	p->responder.port = run->plan->receiver_port;
 	p->responder.user = run->plan->responder;
 	if (load_conn_open(&p->responder, &run->net, p->reply_len * (run->plan->in_flight + 1),
 		e) != 0)
@@ -317,6 +318,7 @@ request_measure(struct run *run, struct load_result *r, struct err *e)
 	uint64_t before;
 	int64_t cpu;
 
+	load_await_routes(plan);
 	if (plan->warm_ms > 0 && request_phase(run, 0, plan->warm_ms, e) != 0)
 		return (err_wrap(e, "warming up"));
 	if (load_wait(plan, e) != 0)

@@ -232,6 +232,30 @@ tests_fuzz_fuzz_trace_request_LDFLAGS = $(AM_LDFLAGS) $(FUZZ_FLAGS)
 tests_fuzz_fuzz_trace_request_LDADD = $(FRONT_FUZZ_LIBS)
 endif
 
+check_PROGRAMS += tests/fuzz/replay_s2
+TESTS += tests/fuzz/replay_s2
+tests_fuzz_replay_s2_SOURCES = tests/fuzz/fuzz_s2.c tests/fuzz/fuzz.h tests/fuzz/replay.c
+tests_fuzz_replay_s2_LDADD = $(COMMON_LIBS)
+if FUZZING
+noinst_PROGRAMS += tests/fuzz/fuzz_s2
+tests_fuzz_fuzz_s2_SOURCES = tests/fuzz/fuzz_s2.c tests/fuzz/fuzz.h
+tests_fuzz_fuzz_s2_CFLAGS = $(AM_CFLAGS) $(FUZZ_FLAGS)
+tests_fuzz_fuzz_s2_LDFLAGS = $(AM_LDFLAGS) $(FUZZ_FLAGS)
+tests_fuzz_fuzz_s2_LDADD = $(COMMON_LIBS)
+endif
+
+check_PROGRAMS += tests/fuzz/replay_route
+TESTS += tests/fuzz/replay_route
+tests_fuzz_replay_route_SOURCES = tests/fuzz/fuzz_route.c tests/fuzz/fuzz.h tests/fuzz/replay.c
+tests_fuzz_replay_route_LDADD = $(FRONT_FUZZ_LIBS)
+if FUZZING
+noinst_PROGRAMS += tests/fuzz/fuzz_route
+tests_fuzz_fuzz_route_SOURCES = tests/fuzz/fuzz_route.c tests/fuzz/fuzz.h
+tests_fuzz_fuzz_route_CFLAGS = $(AM_CFLAGS) $(FUZZ_FLAGS)
+tests_fuzz_fuzz_route_LDFLAGS = $(AM_LDFLAGS) $(FUZZ_FLAGS)
+tests_fuzz_fuzz_route_LDADD = $(FRONT_FUZZ_LIBS)
+endif
+
 check_PROGRAMS += tests/fuzz/replay_request
 tests_fuzz_replay_request_SOURCES = tests/fuzz/fuzz_request.c tests/fuzz/fuzz.h tests/fuzz/replay.c
 tests_fuzz_replay_request_LDADD = $(FRONT_FUZZ_LIBS)

@@ -46,6 +46,7 @@ SYSTEM_TESTS = \
 	tests/system/edges.py \
 	tests/system/order.py \
 	tests/system/routes.py \
+	tests/system/clusters.py \
 	tests/system/core.py \
 	tests/system/process.py \
 	tests/system/slow.py \
@@ -67,7 +68,7 @@ dist_check_SCRIPTS += $(SYSTEM_TESTS) $(SYSTEM_KILL_TESTS) \
 EXTRA_DIST += tests/system/kills/model_driver.py \
 	tests/system/kills/model_requests.py tests/system/kills/model_state.py \
 	tests/system/kills/model_copies.py
-EXTRA_DIST += tests/system/wire_ws.py tests/system/browser.py
+EXTRA_DIST += tests/system/topology.py tests/system/wire_ws.py tests/system/browser.py
 EXTRA_DIST += tests/system/clients tests/system/unsnappy tests/system/log_texts.expected
 
 # Preloaded into natsd-front by per_message.py.

@@ -1,114 +1,34 @@
 #!/usr/bin/env python3
-"""Routes.  The mixed cases need a nats-server, named by $NATSD_PEER or found in $PATH."""
+"""Routes: the protocol, with the test as the other server, and random topologies."""
 
-import contextlib
-import itertools
 import json
 import os
-import pathlib
 import random
-import shutil
 import signal
 import subprocess
-import types
-import urllib.request
-from collections import Counter
 
-from natsd import Server, Skip, equal, main, seconds, test, true, wait_until
+from natsd import Server, equal, main, seconds, test, true, wait_until
+from topology import (
+	ALONE,
+	Cluster,
+	check_traffic,
+	config,
+	login,
+	nats_server,
+	numbers,
+	page,
+	peer,
+	reload,
+	remotes,
+	route_socket,
+)
 from wire import HEADERS, Client, parse_msgs
 from wire_ws import WsClient
 
 WORKERS = (1, 8)
-ACCOUNTS = """accounts { A { users: [{user: A, password: p}] }, B { users: [{user: B, password: p}] }
-	S { users: [{user: S, password: p}] } }
-system_account: S
-"""
-LOGIN = 'authorization { user: Route, password: "p@ss" }'
-ALONE = 'cluster { name: c, listen: "127.0.0.1:-1" }\n'
-numbers = itertools.count()
-
-
-def nats_server():
-	binary = os.environ.get("NATSD_PEER") or shutil.which("nats-server")
-	if not binary:
-		raise Skip("no nats-server")
-	return binary
-
-
-def route_port(server):
-	ports = json.loads(pathlib.Path(server.ports_path).read_text())
-	return int(ports["cluster"][0].rsplit(":", 1)[1])
-
-
-def page(server, path):
-	with urllib.request.urlopen(f"http://127.0.0.1:{server.http}/{path}", timeout=seconds(10)) as reply:
-		return json.load(reply)
-
-
-def remotes(server):
-	return {route["remote_id"] for route in page(server, "routez")["routes"]}
-
-
-def config(seeds=(), host="127.0.0.1"):
-	urls = json.dumps([f"nats://Route:p%40ss@{host}:{route_port(seed)}" for seed in seeds])
-	return ACCOUNTS + f'cluster {{ name: c, listen: "127.0.0.1:-1", routes: {urls}, {LOGIN} }}\n'
-
-
-def reload(server, text, outcome="Reloaded server configuration"):
-	count = server.log().count(outcome)
-	server.configure(text)
-	server.signal(signal.SIGHUP)
-	server.wait_log(outcome, count=count + 1)
-
-
-def login(server, user="A"):
-	return Client(server, {**HEADERS, "user": user, "pass": "p"})
-
-
-class Cluster(contextlib.ExitStack):
-	def __init__(self):
-		super().__init__()
-		self.servers = []
-
-	def add(self, seeds=(), workers=2, binary=None):
-		server = self.enter_context(Server(config(seeds), workers, http=True, binary=binary))
-		self.servers.append(server)
-		return server
-
-	def settle(self, users="A"):
-		"""Until all that was subscribed and published so far has crossed every route."""
-		wait_until(lambda: all(len(remotes(s)) == len(self.servers) - 1 for s in self.servers),
-		           "a full mesh", 20, every=0.02)
-		for user in users:
-			self.exchange_marks([login(server, user) for server in self.servers])
-
-	@staticmethod
-	def exchange_marks(clients):
-		subject, seen = f"mark.{next(numbers)}", set()
-		for c in clients:
-			c.sub(subject)
-
-		def complete():
-			for i, c in enumerate(clients):
-				c.pub(subject, b"%d" % i)
-				seen.update((i, msg.payload) for msg in parse_msgs(c.flush()))
-			return len(seen) == len(clients) ** 2
-		wait_until(complete, "marks from all servers", 20, every=0.01)
-		for c in clients:
-			c.close()
-
-
-def route_socket(server):
-	return Client(types.SimpleNamespace(port=route_port(server)))
-
-
-def peer(server, name="x", **info):
-	"""A registered route whose other end is the test."""
-	r = route_socket(server)
-	text = json.dumps({"server_id": name, "server_name": name, "headers": True, **info})
-	r.send('CONNECT {"cluster":"c"}\r\nINFO ' + text + "\r\n")
-	r.first = r.flush()
-	return r
+S2_STREAM = b"\xff\x06\0\0S2sTwO"
+S2_PING = S2_STREAM + b"\0\x0c\0\0\xab\x90\xcc\x24\x06\x14PING\r\n"
+S2_PONG = S2_STREAM + b"\x01\x0a\0\0\xf5\x6f\x1b\xe4PONG\r\n"
 
 
 def on_the_wire(**options):
@@ -131,6 +51,92 @@ def interest_is_counted(server):
 	r.expect("RS+ $G job q 1\r\n")
 	b.send("UNSUB 1\r\nUNSUB 2\r\n")
 	r.expect("RS- $G foo\r\nRS- $G job q\r\n")
+
+
+@on_the_wire(workers=(1,))
+def greeting(server):
+	r = route_socket(server)
+	wanted = {"proto": 3, "lnoc": True, "lnocu": True, "ln": True, "route_pool_size": 3,
+	          "compression": "accept", "cluster": "c"}
+	equal(({key: r.info[key] for key in wanted}, len(r.info["nonce"])), (wanted, 15))
+	r.send(f'CONNECT {{"cluster":"c"}}\r\nINFO {json.dumps(r.info)}\r\n')
+	r.expect_eof()
+	first, second = peer(server), peer(server, "y", port=1, nonce="n")
+	news = json.loads(first.line()[5:])
+	equal([news.get(key) for key in ("server_id", "ip", "gossip_mode", "nonce")],
+	      ["y", "nats-route://127.0.0.1:1/", 1, None])
+	second.send("RS+ $G " + "a" * 65000 + "\r\n")
+	equal((second.flush(), first.flush()), (b"", b""))
+
+
+@on_the_wire()
+def accounts_have_their_slots(server):
+	c = Client(server, HEADERS)
+	c.sub("foo")
+	c.flush()
+	pool = [peer(server, route_pool_size=3, route_pool_idx=i) for i in range(3)]
+	equal([r.first for r in pool], [b"", b"", b"RS+ $G foo\r\n"])
+	system = peer(server, route_pool_size=3, route_account="$SYS")
+	true(b"RS+ $SYS.REQ.SERVER.PING\r\n" in system.first, "no account name on a dedicated route")
+	system.send("RS+ in\r\nRMSG $SYS.REQ.SERVER.PING.IDZ in 0\r\n\r\n")
+	system.expect("RMSG in ")
+	pool[0].send("RMSG $G foo 0\r\n\r\nLMSG E $G foo 0 1\r\nx\r\n")
+	equal([m.payload for m in c.msgs(2)], [b"", b"x"])
+	(account,) = page(server, "accstatz")["account_statz"]
+	equal((account["received"]["msgs"], account["received"]["routes"]), (2, {"msgs": 2, "bytes": 1}))
+	pool[2].close()
+	wait_until(lambda: page(server, "routez")["num_routes"] == 3, "a free slot")
+	equal(peer(server, route_pool_size=3, route_pool_idx=2).first, b"RS+ $G foo\r\n")
+
+
+@on_the_wire()
+def leaf_members_come_last(server):
+	near, far, c = peer(server, ln=True), peer(server, "y", ln=True), Client(server, HEADERS)
+	near.send("RS+ $G job q x\r\n")
+	far.send("LS+ E $G job q 1000\r\n")
+	far.flush()
+	for r in (near, far):
+		near.flush()
+		c.send("PUB job 0\r\n\r\n" * 20)
+		r.expect("RMSG $G job | q 0\r\n\r\n" * 20)
+		near.send("RS- $G job q\r\n")
+	far.send("LS- E $G job q\r\nRS+ $G other\r\n")
+	far.flush()
+	equal([r.get("subscriptions_list") for r in page(server, "routez?subs=1")["routes"]], [None, ["other"]])
+
+
+@on_the_wire(config=ALONE.replace(" }", ', permissions { import: a, export { deny: "x.no" } } }'))
+def permissions(server):
+	c = Client(server, HEADERS)
+	c.send("SUB a 1\r\nSUB b 2\r\n")
+	c.flush()
+	r = peer(server, export={"deny": ["b"]})
+	equal((r.first, r.info["export"]), (b"RS+ $G a\r\n", {"deny": ["x.no"]}))
+	r.send("RS+ $G x.*\r\n")
+	r.flush()
+	c.send("PUB x.no 0\r\n\r\nPUB x.yes 0\r\n\r\n")
+	r.expect("RMSG $G x.yes 0\r\n\r\n")
+	reload(server, ALONE.replace(" }", ", permissions { import: b, export: y } }"))
+	equal(json.loads(r.line()[5:])["import"], {"allow": ["b"]})
+	equal({r.line(), r.line()}, {b"RS- $G a", b"RS+ $G b"})
+	(route,) = page(server, "routez")["routes"]
+	equal((route["subscriptions"], route["export"]), (0, {"deny": ["b"]}))
+	r.send('INFO {"server_id":"x"}\r\n')
+	r.expect("RS+ $G b\r\n")
+
+
+@on_the_wire(workers=(1,))
+def compressed_bytes(server):
+	r = route_socket(server)
+	r.send('CONNECT {"cluster":"c"}\r\nINFO {"server_id":"x","compression":"s2_uncompressed"}\r\n')
+	r.expect(S2_STREAM)
+	r.until(b"}\r\n")
+	for at in range(1, len(S2_PING)):
+		r.send_split(S2_PING + b"\xfe\1\0\0x", at)
+		r.expect(S2_PONG)
+	r.send(S2_PING.replace(b"PING", b"PONG"))
+	r.expect_eof()
+	server.wait_log("crc mismatch")
 
 
 @on_the_wire()
@@ -194,6 +200,11 @@ def refused_routes(server):
 	                    (good.replace('"p"', '"q"'), "Authorization Violation"),
 	                    (good.replace("{", '{"lang":"go",'), "attempted to connect to route port"),
 	                    (good.replace('"c"', '"d"'), 'Rejecting connection, cluster name "d" does not match "c"'),
+	                    (good.replace('"c"', '"_"'), 'Rejecting connection, cluster name "_" is reserved'),
+	                    (good + 'INFO {"server_id":"x","route_pool_size":2,"route_pool_idx":3}\r\n',
+	                     "Invalid route pool index: 3 - pool size is 2"),
+	                    (good + 'INFO {"server_id":"x","route_pool_size":3,"route_account":"$G"}\r\n',
+	                     'No route for account "$G"'),
 	                    (good + "PUB a 0\r\n\r\n", "Unknown Protocol Operation"),
 	                    ("", "Authentication Timeout")]:
 		r = route_socket(server)
@@ -207,7 +218,8 @@ def garbage_costs_one_route(server):
 	c = Client(server, HEADERS)
 	for line in ["RS+ $G", "RS+ $G a q", "RS- $G a q 1", "RS+ $G a q 1 2", "RS+ ", "RMSG ", "RMSG 0\r\n",
 	             "RMSG $G a", "RMSG $G a b c 0\r\n", "HMSG $G a 5 4", "HMSG 1", "RMSG $G a 999999999",
-	             "RMSG $G a 1\r\nxx", "INFO {", "RS+ $G " + "a" * 70000]:
+	             "RMSG $G a 1\r\nxx", "INFO {", "-ERR 'x'", "LS+ E $G", "LMSG E $G a 0\r\n",
+	             "RS+ $G " + "a" * 70000]:
 		r = peer(server)
 		r.send(f"RS+ $G svc\r\n{line}\r\n")
 		r.until_eof()
@@ -272,6 +284,7 @@ def clients_learn_of_servers(server):
 	server.signal(signal.SIGUSR2)
 	r.until(b'"ldm":true')
 	true("connect_urls" not in json.loads(c.line()[5:]), "a lame duck does not name itself")
+	server.signal(signal.SIGINT)
 
 
 @test(server=False, natsd_only=True)
@@ -290,46 +303,21 @@ def mistakes_are_refused():
 
 # ---- several servers ----
 
-def check_traffic(cluster, chance):
-	"""Random subscriptions and messages in two accounts, compared with what must arrive."""
-	filters = {"t.a": ["t.a"], "t.b": ["t.b"], "t.*": ["t.a", "t.b"], "t.>": ["t.a", "t.b", "t.b.c"]}
-	subs, wanted, got = [], Counter(), Counter()
-	for i in range(24):
-		user, text = chance.choice("AB"), chance.choice(list(filters))
-		queue, c = chance.choice([None, "q", "r"]), login(chance.choice(cluster.servers), user)
-		c.sub(text, queue)
-		c.flush()
-		subs.append((c, user, filters[text], queue or i))
-	cluster.settle("AB")
-	for sender, (server, user) in enumerate(itertools.product(cluster.servers, "AB")):
-		with login(server, user) as c:
-			for n in range(40):
-				subject = chance.choice(filters["t.>"])
-				c.pub(subject, b"%d %d" % (sender, n) + b" " * chance.choice([0] * 30 + [9000, 70000]))
-				wanted.update({(who, u, sender, n) for _, u, subjects, who in subs
-				               if u == user and subject in subjects})
-			c.flush()
-	cluster.settle("AB")
-	for c, user, _, who in subs:
-		heard = [tuple(map(int, msg.payload.split())) for msg in parse_msgs(c.flush())]
-		equal(sorted(heard, key=lambda m: m[0]), sorted(heard), "the order of each publisher")
-		got.update((who, user, *m) for m in heard)
-		c.close()
-	equal((got - wanted, wanted - got), ({}, {}), "too many, missing")
-	for server in cluster.servers:
-		with login(server) as c:
-			c.sub("in")
-			wait_until(lambda c=c: c.pub("t.a", reply="in") or b"503" in c.flush(), "no interest left")
-
-
 def check_topologies(binaries):
-	for seed in range(int(os.environ.get("NATSD_TOPOLOGIES", "2"))):
+	for seed in range(int(os.environ.get("NATSD_TOPOLOGIES", "1"))):
+		print(f"# seed {seed}")
 		chance = random.Random(seed)
-		with Cluster() as cluster:
-			for i in range(chance.randint(3, 5)):
+		with Cluster(relayed=True) as cluster:
+			for i in range(chance.randint(2, 7)):
+				mode = chance.choice(["off", "accept", "s2_fast", "s2_better", "s2_best", "s2_auto"])
 				cluster.add(chance.sample(cluster.servers, min(i, 1)), chance.choice([1, 2, 8]),
-				            binaries[(seed + i) % len(binaries)])
+				            binaries[(seed + i) % len(binaries)],
+				            f"compression: {mode}, pool_size: {chance.choice([-1, 1, 3, 3, 5])}")
 				cluster.settle()
+			check_traffic(cluster, chance)
+			for part in cluster.split(chance.sample(cluster.servers, len(cluster.servers) // 2)):
+				check_traffic(part, chance)
+			cluster.heal()
 			check_traffic(cluster, chance)
 
 

@@ -1,0 +1,241 @@
+#!/usr/bin/env python3
+"""What works across a route.  The mixed_ cases put a nats-server at either end."""
+
+import json
+import pathlib
+import tempfile
+
+import certs
+import claims
+from natsd import add, equal, main, true, wait_until
+from topology import (
+	ACCOUNTS,
+	Cluster,
+	config,
+	login,
+	nats_server,
+	page,
+	reload,
+	remotes,
+)
+from wire import Client, parse_msgs
+
+SHARING = """accounts {
+	A { users: [{user: A, password: p}]
+	    exports: [{stream: "news.*.*"}, {service: help, allow_trace: true}, {service: timed, latency: took}] }
+	B { users: [{user: B, password: p}]
+	    imports: [{stream: {account: A, subject: "news.*.*"}, to: "in.$2.$1"}
+	              {service: {account: A, subject: help}}, {service: {account: A, subject: timed}}] }
+}
+"""
+BCRYPT = "$2a$04$abcdefghijklmnopqrstuux1xldIMZ95v8jSLOpqCBZ5kZ5M/8v4G"  # of p@ss
+
+
+def pair_test(function):
+	"""The function gets a Cluster, and the programs of its first and second server."""
+	def run(*pairs):
+		for pair in pairs:
+			with Cluster() as cluster:
+				function(cluster, pair)
+	add(function.__name__, lambda: run((None, None)), server=False, natsd_only=True)
+	add("mixed_" + function.__name__, lambda: run((None, nats_server()), (nats_server(), None)),
+	    server=False, natsd_only=True)
+
+
+def join(cluster, binaries, **options):
+	a = cluster.add(binary=binaries[0], **options)
+	return a, cluster.add([a], binary=binaries[1], **options)
+
+
+def listen(server, user, subject, queue=None):
+	c = login(server, user)
+	c.sub(subject, queue)
+	c.flush()
+	return c
+
+
+def routes(server, key):
+	return sorted(r.get(key, "") for r in page(server, "routez")["routes"])
+
+
+def await_routes(cluster, key, wanted):
+	wait_until(lambda: all(routes(s, key) == wanted for s in cluster.servers), f"routes with {wanted}", every=0.02)
+	cluster.settle()
+
+
+@pair_test
+def pools_follow_reloads(cluster, binaries):
+	a, b = join(cluster, binaries)
+	await_routes(cluster, "account", ["", "", "", "S"])
+	equal([page(a, "varz")[key] for key in ("routes", "remotes")], [4, 1])
+	subscriber, publisher = listen(a, "A", "x"), login(b)
+	for inside, wanted in [("accounts: [A]", ["", "", "", "A", "S"]), ("", ["", "", "", "S"]),
+	                       ("pool_size: 5", [""] * 5 + ["S"])]:
+		reload(b, config([a], inside=inside))
+		if "pool_size" not in inside:
+			reload(a, config(inside=inside))
+		await_routes(cluster, "account", wanted)
+		publisher.pub("x")
+		publisher.flush()
+		cluster.settle()
+		equal(len(parse_msgs(subscriber.flush())), 1)
+
+
+@pair_test
+def compression_follows_reloads(cluster, binaries):
+	a, b = join(cluster, binaries, inside="pool_size: -1")
+	await_routes(cluster, "compression", ["off"])
+	reload(b, config([a], inside="pool_size: -1, compression: better"))
+	await_routes(cluster, "compression", ["s2_better"])
+	before = routes(b, "rid")
+	for mode, level in [("best", "s2_best"), ('{ mode: auto, rtts: ["1h", "2h"] }', "s2_uncompressed"),
+	                    ('{ mode: auto, rtts: ["1ns", "1h"] }', "s2_fast")]:
+		reload(b, config([a], inside=f"pool_size: -1, compression: {mode}"))
+		cluster.settle()
+		equal((routes(b, "compression"), routes(b, "rid")), ([level], before))
+
+
+@pair_test
+def generated_names_merge(cluster, binaries):
+	a, _ = join(cluster, binaries, inside='name: ""')
+	cluster.settle()
+	equal(len({Client(s).info["cluster"] for s in cluster.servers}), 1)
+	cluster.add([a])
+	cluster.settle()
+	equal({Client(s).info["cluster"] for s in cluster.servers}, {"c"})
+
+
+@pair_test
+def tls(cluster, binaries):
+	def block(cert):
+		return f"""compression: fast, tls {{ cert_file: "{cert.cert}", key_file: "{cert.key}"
+			ca_file: "{authority.cert}", verify_and_map: true, timeout: 20 }}
+			authorization {{ user: "CN=member", timeout: 20 }}"""
+	authority = certs.Authority()
+	member = authority.issue("member", "DNS:localhost")
+	a, b = join(cluster, binaries, inside=block(member), host="localhost")
+	subscriber, payload = listen(a, "A", "x"), repr(list(range(100000))).encode()
+	cluster.settle()
+	with login(b) as c:
+		c.pub("x", payload)
+		true(subscriber.msg().payload == payload, "a large message")
+	stranger = cluster.add([a], inside=block(member))
+	stranger.wait_log("TLS handshake error")  # the certificate does not name the address
+	reload(stranger, config([a], "localhost", block(authority.issue("other", "DNS:localhost"))))
+	stranger.wait_log("Authorization Violation")
+	equal(remotes(a), {b.id})
+
+
+@pair_test
+def passwords(cluster, binaries):
+	a, b = join(cluster, binaries, inside=f'authorization {{ user: Route, password: "{BCRYPT}" }}')
+	await_routes(cluster, "account", ["", "", "", "S"])
+	before, other = routes(b, "rid"), f'authorization {{ user: Route, password: "{BCRYPT[:-5]}....." }}'
+	reload(b, config([a], inside=other))
+	equal(routes(b, "rid"), before)
+	reload(a, config(inside=other))
+	wait_until(lambda: not remotes(a), "the end of the accepted routes")
+
+
+@pair_test
+def imported_streams(cluster, binaries):
+	a, b = join(cluster, binaries, outside=SHARING.replace("in.$2", "old.$2"))
+	plain, members = listen(b, "B", "*.y.>"), [listen(s, "B", "in.>", "q") for s in (a, b)]
+	reload(a, config(outside=SHARING))
+	reload(b, config([a], outside=SHARING))
+	cluster.settle("AB")
+	with login(a) as c:
+		c.send("PUB news.x.y 0\r\n\r\nPUB news.x.z 0\r\n\r\n" * 20)
+		c.flush()
+	cluster.settle("AB")
+	equal([m.subject for m in parse_msgs(plain.flush())], ["in.y.x"] * 20)
+	counts = [len(parse_msgs(c.flush())) for c in members]
+	true(sum(counts) == 40 and all(counts), f"each member has a share of {counts}")
+
+
+@pair_test
+def imported_services(cluster, binaries):
+	a, b = join(cluster, binaries, outside=SHARING)
+	service, latencies, c = listen(a, "A", "timed", "q"), listen(a, "A", "took"), listen(b, "B", "inbox")
+	bystander = listen(a, "B", "timed")
+	await_routes(cluster, "account", ["", "", "", "$SYS"])
+	cluster.settle("B")
+	c.pub("timed", reply="inbox")
+	bystander.msg()
+	service.pub(service.msg().reply, b"answer")
+	equal((c.msg().payload, service.flush()), (b"answer", b""))
+	event = json.loads(latencies.msg().payload)
+	equal((event["status"], event["requestor"]["acc"], event["responder"]["server"]), (200, "B", a.id))
+
+
+@pair_test
+def traces(cluster, binaries):
+	a, b = join(cluster, binaries, outside=SHARING)
+	service = listen(a, "A", "help")
+	for user in "AB":
+		c = listen(b, user, "events")
+		cluster.settle("AB")
+		c.hpub("help", b"NATS/1.0\r\nNats-Trace-Dest: events\r\nNats-Trace-Only: true\r\n\r\n")
+		by_server = {e["server"]["id"]: e for e in (json.loads(m.payload) for m in c.msgs(2))}
+		here, there = by_server[b.id], by_server[a.id]
+		equal((here["hops"], [e["hop"] for e in here["events"] if e["type"] == "eg"]), (1, ["1"]))
+		equal(there["request"]["header"]["Nats-Trace-Hop"], ["1"])
+		equal([(e["type"], e["kind"]) for e in there["events"]], [("in", 1), ("eg", 0)])
+		equal(service.flush(), b"")
+
+
+@pair_test
+def connection_limits(cluster, binaries):
+	def admitted():
+		with login(b, "B") as c:
+			c.send("PING\r\n")
+			return c.line() == b"PONG"
+	a, b = join(cluster, binaries, outside=ACCOUNTS.replace("B { ", "B { limits { max_conn: 1 }, "))
+	counts, ends = listen(b, "S", "$SYS.ACCOUNT.B.SERVER.CONNS"), listen(b, "S", "$SYS.SERVER.*.SHUTDOWN")
+	cluster.settle("S")
+	with listen(a, "B", "x"):
+		wait_until(lambda: json.loads(counts.msg().payload)["conns"] == 1, "the event")
+		cluster.settle("S")
+		true(not admitted(), "the other server's connection counts")
+		a.stop()
+		equal(json.loads(ends.msg().payload)["id"], a.id)
+		wait_until(admitted, "room after its shutdown")
+
+
+@pair_test
+def requests_reach_all_servers(cluster, binaries):
+	a, b = join(cluster, binaries)
+	system = login(a, "S")
+	wait_until(lambda: claims.ask(system, f"$SYS.REQ.SERVER.{a.id}.STATSZ")["statsz"]["active_servers"] == 2,
+	           "both servers", every=0.02)
+	with listen(b, "A", "x"), listen(a, "A", "inbox") as c:
+		cluster.settle("S")
+		c.pub("$SYS.REQ.ACCOUNT.PING.CONNZ", reply="inbox")
+		equal({(r["server"]["id"], r["data"]["total"]) for r in (json.loads(m.payload) for m in c.msgs(2))},
+		      {(a.id, 1), (b.id, 1)})
+
+
+@pair_test
+def resolvers_share_accounts(cluster, binaries):
+	def start(binary, kind):
+		folder = top / str(len(cluster.servers))
+		resolver = f'{{ {kind}, dir: "{folder}" }}'
+		return cluster.add(cluster.servers[:1], binary=binary, outside=claims.config(resolver=resolver))
+	top = pathlib.Path(cluster.enter_context(tempfile.TemporaryDirectory()))
+	a = start(binaries[0], "type: full")
+	claims.push(a, claims.account(claims.A))
+	subscriber = claims.login(a, claims.user(claims.A))
+	subscriber.sub("x")
+	subscriber.flush()
+	full = start(binaries[1], 'type: full, interval: "100ms"')
+	wait_until(lambda: any((top / "1").glob(claims.A.public + ".jwt")), "the synchronized account")
+	cache = start(binaries[1], "type: cache")
+	wait_until(lambda: len(routes(cache, "rid")) == 8, "all routes", every=0.02)
+	cluster.exchange_marks([claims.login(s, claims.user(claims.SYS)) for s in cluster.servers])
+	for server in (full, cache):
+		with claims.login(server, claims.user(claims.A)) as c:
+			c.pub("x")
+			equal(subscriber.msg().subject, "x")
+
+
+main()
