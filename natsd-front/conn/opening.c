@@ -16,6 +16,7 @@
 #include "natsd-front/conn/opening.h"
 #include "natsd-front/conn/proxy_header.h"
 #include "natsd-front/conn/handshake.h"
+#include "common/options/staple.h"
 
 #define FIRST_BYTES 4u /* after that many nobody waits for the end of the delay */
 #define SNIFF_BYTES 6u
@@ -648,6 +649,20 @@ handshake_done(struct conn *c)
 	try_upgrade(c, 0);
 }
 
+/* Servers that staple refuse each other's revoked certificates.  OpenSSL has no staples for the
+ * side that dials, so the responder is asked instead. */
+static const struct tls_ocsp_peer in_place_of_staple = { .verify = true,
+	.timeout_ns = 2 * NS_PER_S, .skew_ns = 30 * NS_PER_S, .ttl_ns = 3600 * NS_PER_S };
+
+static bool
+staples_for_servers(const struct conn *c)
+{
+	X509 *own = tls_context_cert(c->opening->hs->context, 0);
+
+	return ((c->kind->source == MSG_FROM_ROUTE || c->kind->source == MSG_FROM_GATEWAY) &&
+	    own != NULL && staple_needed(options_of(c), own));
+}
+
 /* True: the main thread checks the client's chain first, and our last flight waits for that. */
 static bool
 check_revocation(struct conn *c)
@@ -656,9 +671,10 @@ check_revocation(struct conn *c)
 	struct local_ocsp m = { .handshake = c->opening->hs };
 	struct tls_handshake *hs = m.handshake;
 
-	if (hs->result != TLS_OK || hs->ocsp.verify || o == NULL || !o->ocsp_peer.verify)
+	if (hs->result != TLS_OK || hs->ocsp.verify || o == NULL ||
+	    (!o->ocsp_peer.verify && !staples_for_servers(c)))
 		return (false);
-	hs->ocsp = o->ocsp_peer;
+	hs->ocsp = o->ocsp_peer.verify ? o->ocsp_peer : in_place_of_staple;
 	hs->busy = local_say(&c->worker->main, LOCAL_OCSP, &m, sizeof(m));
 	if (!hs->busy)
 		handshake_failed(c, LOG_LVL_ERROR, "too many OCSP checks wait");

@@ -101,6 +101,14 @@ by_outlet(const void *a, const void *b)
 	    sizeof(struct handle)));
 }
 
+static int
+by_outlet_and_queue(const void *a, const void *b)
+{
+	const struct chosen *x = a, *y = b;
+
+	return (by_outlet(x, y) != 0 ? by_outlet(x, y) : str_cmp(x->queue, y->queue));
+}
+
 static void
 add_queue(struct worker *w, struct str queue)
 {
@@ -133,7 +141,7 @@ deliver_to_links(struct delivery *d, size_t from)
 	bool wanted = false;
 
 	if (n > 1)
-		qsort(all, n, sizeof(*all), by_outlet);
+		qsort(all, n, sizeof(*all), by_outlet_and_queue);
 	for (size_t i = 0; i < n; i++) {
 		wanted |= all[i].via == d->via;
 		if (all[i].via == d->via && all[i].queue.n != 0)

@@ -30,10 +30,9 @@ close_all(struct cluster *cl, const struct route *except, enum reason why)
 }
 
 static void
-name_changed(struct cluster *cl, const struct route *by)
+name_changed(struct cluster *cl)
 {
 	log_info("Cluster name updated to %s", cluster_name(cluster_options(cl)).p);
-	close_all(cl, by, REASON_CLUSTER_NAME);
 	for (const struct cluster_observer *o = cl->observers; o != NULL; o = o->next)
 		if (o->renamed != NULL)
 			o->renamed(o->ctx);
@@ -44,7 +43,8 @@ cluster_rename(struct route *by, struct str name, bool generated)
 {
 	cluster_name_adopt(name, generated);
 	by->renamed = true;
-	name_changed(by->cluster, by);
+	close_all(by->cluster, by, REASON_CLUSTER_NAME);
+	name_changed(by->cluster);
 }
 
 /* ---- dedicated accounts ---- */
@@ -108,6 +108,14 @@ remove_dedicated(struct cluster *cl, struct account *a)
 
 /* ---- from start to stop ---- */
 
+static void
+warn_if_insecure(const struct options *o)
+{
+	if (o->cluster_tls != NULL && o->cluster_tls->insecure)
+		log_warn("TLS certificate chain and hostname of solicited routes will not be verified. "
+			 "DO NOT USE IN PRODUCTION!");
+}
+
 struct cluster *
 cluster_new(struct worker *w, struct err *e)
 {
@@ -131,6 +139,7 @@ cluster_new(struct worker *w, struct err *e)
 		log_info("Cluster name is %s", cluster_name(o).p);
 		log_warn("Cluster name was dynamically generated, consider setting one");
 	}
+	warn_if_insecure(o);
 	add_all_dedicated(cl);
 	urls_collect(cl);
 	targets_configure(cl);
@@ -266,7 +275,7 @@ cluster_reload(struct cluster *cl, const struct settings *old)
 	if (o->cluster_name[0] == '\0')
 		cluster_name_adopt(cluster_name(&old->o), cluster_name_is_generated(&old->o));
 	else if (!str_eq(cluster_name(&old->o), str_of(o->cluster_name)))
-		name_changed(cl, NULL);
+		name_changed(cl);
 	LIST_FOREACH(r, &cl->routes, in_cluster)
 		reload_route(r, &old->o);
 	if (strcmp(o->cluster_permissions, old->o.cluster_permissions) != 0)
@@ -274,6 +283,7 @@ cluster_reload(struct cluster *cl, const struct settings *old)
 	for (struct str rest = str_of(old->o.cluster_accounts), name; rest.n > 0;)
 		if (!is_dedicated_in(o, name = str_cut(&rest, '\n')))
 			remove_dedicated(cl, links_account(cl->links, name));
+	warn_if_insecure(o);
 	add_all_dedicated(cl);
 	targets_configure(cl);
 	urls_update(cl);

@@ -39,7 +39,7 @@ retry(struct target *t)
 	const struct options *o = cluster_options(t->cluster);
 
 	if (t->configured || t->routes != 0 || t->failures <= o->cluster_connect_retries)
-		dial_after(t, dial_retry_ms(t->failures, o->cluster_connect_backoff));
+		dial_after(t, dial_retry_ms(t->failures, o->cluster_connect_backoff) - JITTER_MS);
 	else
 		target_free(t);
 }

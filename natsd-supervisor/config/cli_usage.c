@@ -55,7 +55,7 @@ static const char usage[] =
     "\n"
     "Cluster Options:\n"
     "        --cluster <url>              Listen for routes, nats://host:port\n"
-    "        --cluster_name <name>        Name of the cluster (required)\n"
+    "        --cluster_name <name>        Name of the cluster\n"
     "        --routes <url,url>           Servers to dial\n"
     "        --cluster_advertise <addr>   Address told to other servers\n"
     "        --no_advertise               Tell clients of no other server\n"

@@ -35,7 +35,8 @@ make_settings(struct err *e)
 	must(options_init(&o, e) == 0);
 	o.cluster_port = 1;
 	o.cluster_no_advertise = true;
-	must(options_encode(&o, ROLE_FRONT, &p, &n, e) == 0 && (s = settings_new(p, n, e)) != NULL);
+	must(options_encode(&o, ROLE_FRONT, &p, &n, e) == 0);
+	must((s = settings_new(p, n, e)) != NULL);
 	free(p);
 	options_free(&o);
 	return (s);
@@ -86,7 +87,7 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	conn_end_turn(w);
 	close(fds[1]);
 	targets_free(w->shared->cluster);
-	qsbr_collect(w->shared->qsbr);
+	qsbr_reclaim(w->shared->qsbr);
 	trie_stats(w->shared->accounts.global->trie, &left);
 	must(left.subs == 0 && cluster_servers(w->shared->cluster) == NULL);
 	return (0);

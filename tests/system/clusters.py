@@ -91,8 +91,9 @@ def compression_follows_reloads(cluster, binaries):
 	for mode, level in [("best", "s2_best"), ('{ mode: auto, rtts: ["1h", "2h"] }', "s2_uncompressed"),
 	                    ('{ mode: auto, rtts: ["1ns", "1h"] }', "s2_fast")]:
 		reload(b, config([a], inside=f"pool_size: -1, compression: {mode}"))
+		wait_until(lambda level=level: routes(b, "compression") == [level], level, every=0.02)
 		cluster.settle()
-		equal((routes(b, "compression"), routes(b, "rid")), ([level], before))
+		equal(routes(b, "rid"), before)
 
 
 @pair_test
@@ -100,6 +101,8 @@ def generated_names_merge(cluster, binaries):
 	a, _ = join(cluster, binaries, inside='name: ""')
 	cluster.settle()
 	equal(len({Client(s).info["cluster"] for s in cluster.servers}), 1)
+	if binaries[0]:  # nats-server goes on announcing an adopted name as generated
+		return
 	cluster.add([a])
 	cluster.settle()
 	equal({Client(s).info["cluster"] for s in cluster.servers}, {"c"})
@@ -124,6 +127,8 @@ def tls(cluster, binaries):
 	reload(stranger, config([a], "localhost", block(authority.issue("other", "DNS:localhost"))))
 	stranger.wait_log("Authorization Violation")
 	equal(remotes(a), {b.id})
+	reload(a, config([b], "localhost", block(member).replace("verify_and_map", "verify_cert_and_check_known_urls")))
+	wait_until(lambda: stranger.id in remotes(a), "a server with the name of a configured one", every=0.02)
 
 
 @pair_test
@@ -162,7 +167,9 @@ def imported_services(cluster, binaries):
 	cluster.settle("B")
 	c.pub("timed", reply="inbox")
 	bystander.msg()
-	service.pub(service.msg().reply, b"answer")
+	reply = service.msg().reply
+	equal([len(token) for token in reply.split(".")], [3, 6, 6, 8, 1])
+	service.pub(reply, b"answer")
 	equal((c.msg().payload, service.flush()), (b"answer", b""))
 	event = json.loads(latencies.msg().payload)
 	equal((event["status"], event["requestor"]["acc"], event["responder"]["server"]), (200, "B", a.id))

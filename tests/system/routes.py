@@ -74,7 +74,8 @@ def accounts_have_their_slots(server):
 	c = Client(server, HEADERS)
 	c.sub("foo")
 	c.flush()
-	pool = [peer(server, route_pool_size=3, route_pool_idx=i) for i in range(3)]
+	pool = [peer(server, route_pool_size=2, route_pool_idx=i) for i in range(3)]
+	server.wait_log("Route pool sizes differ, using 3 connections")
 	equal([r.first for r in pool], [b"", b"", b"RS+ $G foo\r\n"])
 	system = peer(server, route_pool_size=3, route_account="$SYS")
 	true(b"RS+ $SYS.REQ.SERVER.PING\r\n" in system.first, "no account name on a dedicated route")
