@@ -85,7 +85,7 @@ def forms_of(cert):
 def found_in(pid, needles):
 	found = set()
 	with open(f"/proc/{pid}/maps") as maps, open(f"/proc/{pid}/mem", "rb", buffering=0) as memory:
-		for line in maps.readlines():
+		for line in list(maps):
 			start, end = (int(address, 16) for address in line.split()[0].split("-"))
 			if (" rw" in line or " r--s" in line) and end - start < SHADOW_BYTES:
 				data = os.pread(memory.fileno(), end - start, start)
