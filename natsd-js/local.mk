@@ -7,6 +7,28 @@ JETSTREAM_LIBS = natsd-js/libjetstream.a natsd-js/api/libapi.a natsd-js/store/li
 
 noinst_LIBRARIES += natsd-js/libjetstream.a
 natsd_js_libjetstream_a_SOURCES = \
+	natsd-js/cluster/admin_consumer.c natsd-js/cluster/admin_list.c \
+	natsd-js/cluster/admin_peer.c natsd-js/cluster/admin_stream.c \
+	natsd-js/cluster/adopt.c natsd-js/cluster/answer.c \
+	natsd-js/cluster/assignment.c natsd-js/cluster/assignment.h \
+	natsd-js/cluster/catalog.c natsd-js/cluster/cluster.c \
+	natsd-js/cluster/cluster.h natsd-js/cluster/desired.c \
+	natsd-js/cluster/host.c natsd-js/cluster/leader.c \
+	natsd-js/cluster/leader.h natsd-js/cluster/meta.c \
+	natsd-js/cluster/nodes.c natsd-js/cluster/placement.c \
+	natsd-js/cluster/report.c natsd-js/cluster/route.c \
+	natsd-js/cluster/usage.c natsd-js/replica/audit.c \
+	natsd-js/replica/catchup_receive.c natsd-js/replica/catchup_send.c \
+	natsd-js/replica/consumer_log.c natsd-js/replica/group.c \
+	natsd-js/replica/group.h natsd-js/replica/group_lead.c \
+	natsd-js/replica/ledger.c natsd-js/replica/ledger.h \
+	natsd-js/replica/migrate.c natsd-js/replica/op.c \
+	natsd-js/replica/op.h natsd-js/replica/peers.c \
+	natsd-js/replica/peers.h natsd-js/replica/replica.c \
+	natsd-js/replica/replica.h natsd-js/replica/replica_info.c \
+	natsd-js/replica/replica_keep.c natsd-js/replica/stream_apply.c \
+	natsd-js/replica/stream_log.c natsd-js/core/fifo.h \
+	natsd-js/archive/saved_state.c \
 	natsd-js/archive/blocks.c natsd-js/archive/blocks.h \
 	natsd-js/archive/decrypt.c natsd-js/archive/decrypt.h \
 	natsd-js/archive/highway.c natsd-js/archive/highway.h \

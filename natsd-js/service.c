@@ -11,6 +11,7 @@
 #include "common/ring/shm.h"
 #include "natsd-js/echo.h"
 #include "natsd-js/jetstream/jetstream.h"
+#include "natsd-js/jetstream/jetstream_priv.h"
 #include "natsd-js/jetstream/monitor.h"
 #include "natsd-js/schedule/zone.h"
 #include "natsd-js/service.h"
@@ -49,6 +50,8 @@ owner_count(const struct options *o)
 {
 	long quarter = sysconf(_SC_NPROCESSORS_ONLN) / 4;
 
+	if (o->js_cluster_size > 0)
+		return (1);
 	if (o->js_threads > 0)
 		return ((unsigned)o->js_threads);
 	return (quarter < 1 ? 1 : quarter > 4 ? 4 : (unsigned)quarter);
@@ -142,6 +145,15 @@ service_heard(void *ctx, struct hub *h, const struct frame_heard *f)
 		jetstream_heard(s->jetstream, f);
 }
 
+static void
+service_group(void *ctx, const struct frame_group *f)
+{
+	struct service *s = ctx;
+
+	if (s->jetstream != NULL && f != NULL)
+		jetstream_group(s->jetstream, f);
+}
+
 static int
 service_turn(void *ctx, struct hub *h)
 {
@@ -196,6 +208,7 @@ const struct hub_role service_role = {
 	.message = service_message,
 	.turn = service_turn,
 	.nobody = service_nobody,
+	.group = service_group,
 	.heard = service_heard,
 	.account = service_account,
 	.status = service_status,

@@ -103,10 +103,11 @@ positive_limit(struct fields *f, struct json_value limits, const char *name)
 	return (n > 0 ? n : ACCESS_NO_LIMIT);
 }
 
-static struct access_jetstream
-read_tier(struct fields *f, struct json_value v)
+static struct access_limits
+read_tier(struct fields *f, struct json_value v, bool *enabled)
 {
-	struct access_jetstream js = {
+	struct access_limits js = {
+		.exists = true,
 		.max_memory = field_int(f, v, "mem_storage", 0),
 		.max_store = field_int(f, v, "disk_storage", 0),
 		.max_streams = field_int(f, v, "streams", 0),
@@ -117,31 +118,29 @@ read_tier(struct fields *f, struct json_value v)
 		.max_bytes_required = field_bool(f, v, "max_bytes_required"),
 	};
 
-	js.enabled = js.max_memory != 0 || js.max_store != 0;
+	*enabled |= js.max_memory != 0 || js.max_store != 0;
 	return (js);
 }
 
-/* Tiers replace the flat limits.  Streams have one replica, so only tier R1 can apply. */
+/* Tiers replace the flat limits. */
 static struct access_jetstream
 read_jetstream(struct fields *f, struct json_value limits)
 {
 	struct json_value tiers = field_object(f, limits, "tiered_limits"), v;
-	struct access_jetstream chosen = { .tier = ACCESS_TIER_MISSING };
-	bool tiered = false, enabled = false;
+	struct access_jetstream js = { .tiered = false };
 	struct str name;
 
-	for (size_t at = 0; fields_next_member(f, tiers, &at, &name, &v); tiered = true) {
-		struct access_jetstream tier = read_tier(f, value_as(f, v, JSON_OBJECT, "tier"));
+	for (size_t at = 0; fields_next_member(f, tiers, &at, &name, &v); js.tiered = true) {
+		struct access_limits tier = read_tier(f, value_as(f, v, JSON_OBJECT, "tier"), &js.enabled);
 
 		if (name.n == 0)
 			fields_fail(f, "Tiered JetStream Limits can not contain a blank \"\" tier name");
-		enabled |= tier.enabled;
-		tier.tier = ACCESS_TIER_R1;
-		if (str_eq(name, STR("R1")))
-			chosen = tier;
+		if (name.n == 2 && name.p[0] == 'R' && (unsigned)(name.p[1] - '1') < ACCESS_TIERS)
+			js.tiers[name.p[1] - '1'] = tier;
 	}
-	chosen.enabled = enabled;
-	return (tiered ? chosen : read_tier(f, limits));
+	if (!js.tiered)
+		js.tiers[0] = read_tier(f, limits, &js.enabled);
+	return (js);
 }
 
 static bool
@@ -265,6 +264,7 @@ account_claims_read(struct account_claims *a, struct arena *arena, struct err *e
 	a->account.name = a->jwt.subject;
 	claims_read_sharing(&f, a);
 	read_limits(&f, a);
+	a->account.jetstream.owns_traffic = str_eq(traffic, STR("owner"));
 	claims_read_permissions(&f, field_object(&f, body, "default_permissions"),
 	    &a->default_permissions);
 	read_mappings(&f, body, &a->account);

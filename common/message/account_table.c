@@ -9,7 +9,7 @@
 #include "common/message/account_table.h"
 #include "common/ring/shm.h"
 
-#define TABLE_STAMP 0x6e61746163637402ULL
+#define TABLE_STAMP 0x6e61746163637403ULL
 #define ENTRY_NAME_BYTES 256u
 
 struct entry {
@@ -18,7 +18,8 @@ struct entry {
 	char name[ENTRY_NAME_BYTES];
 };
 
-#define LIMIT_VALUES 11
+#define TIER_VALUES 8
+#define LIMIT_VALUES (1 + (int)ACCESS_TIERS * TIER_VALUES) /* the first holds the flags */
 #define READ_TRIES 1000 /* so that a faulty writer cannot stall a reader */
 
 /* The writer fills the copy that is not current, so its death never leaves half an update. */
@@ -152,12 +153,19 @@ void
 account_table_set_limits(struct account_table *table, uint32_t account,
     const struct access_jetstream *js)
 {
-	const int64_t values[LIMIT_VALUES] = { js->tier, js->enabled, js->max_memory, js->max_store,
-		js->max_streams, js->max_consumers, js->max_ack_pending, js->memory_max_stream_bytes,
-		js->store_max_stream_bytes, js->max_bytes_required, js->api_imported };
+	int64_t values[LIMIT_VALUES] = { js->enabled | js->tiered << 1 | js->api_imported << 2 |
+	    js->owns_traffic << 3 };
 	struct limits *l = &table->shared->limits[account];
 	uint64_t next = l->version + 1;
 
+	for (size_t i = 0; i < ACCESS_TIERS; i++) {
+		const struct access_limits *t = &js->tiers[i];
+		const int64_t tier[TIER_VALUES] = { t->max_memory, t->max_store, t->max_streams,
+			t->max_consumers, t->max_ack_pending, t->memory_max_stream_bytes,
+			t->store_max_stream_bytes, t->max_bytes_required | t->exists << 1 };
+
+		memcpy(values + 1 + i * TIER_VALUES, tier, sizeof(tier));
+	}
 	for (int i = 0; i < LIMIT_VALUES; i++)
 		l->copies[next % 2][i] = values[i];
 	l->version = next;
@@ -178,11 +186,13 @@ account_table_limits(const struct account_table *table, uint32_t account,
 		for (int i = 0; i < LIMIT_VALUES; i++)
 			v[i] = l->copies[version % 2][i];
 	} while (l->version != version && ++tries < READ_TRIES);
-	*js = (struct access_jetstream){
-		.tier = (uint64_t)v[0] > ACCESS_TIER_R1 ? ACCESS_TIER_MISSING : (enum access_tier)v[0],
-		.enabled = v[1] != 0, .max_memory = v[2], .max_store = v[3], .max_streams = v[4],
-		.max_consumers = v[5], .max_ack_pending = v[6], .memory_max_stream_bytes = v[7],
-		.store_max_stream_bytes = v[8], .max_bytes_required = v[9] != 0,
-		.api_imported = v[10] != 0 };
+	*js = (struct access_jetstream){ .enabled = v[0] & 1, .tiered = v[0] & 2,
+		.api_imported = v[0] & 4, .owns_traffic = v[0] & 8 };
+	for (size_t i = 0; i < ACCESS_TIERS; i++) {
+		const int64_t *t = v + 1 + i * TIER_VALUES;
+
+		js->tiers[i] = (struct access_limits){ t[0], t[1], t[2], t[3], t[4], t[5], t[6],
+			t[7] & 1, t[7] & 2 };
+	}
 	return (true);
 }

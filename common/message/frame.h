@@ -124,6 +124,8 @@ enum frame_query_part {
 	QUERY_HEALTH = 1 << 7,	  /* "faults", "stream_found", "consumer_found" */
 	QUERY_PAST_LOSSES = 1 << 8, /* among the faults, losses before a stream's first message */
 	QUERY_LATENCY = 1 << 9,	    /* "delivery_latency" in consumers that sample */
+	QUERY_GROUPS = 1 << 14,	    /* the names of the groups, in streams */
+	QUERY_LED = 1 << 15,	    /* only the streams that this server leads */
 };
 
 #define QUERY_NAME_MAX 256u /* one more than any name has */

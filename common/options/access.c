@@ -167,7 +167,7 @@ access_add_account(struct access *a, struct str name, struct err *e)
 		.max_payload = ACCESS_NO_LIMIT,
 		.max_leafs = ACCESS_NO_LIMIT,
 		.trace_sampling = 100,
-		.jetstream = { .max_memory = ACCESS_NO_LIMIT,
+		.jetstream.tiers[0] = { .exists = true, .max_memory = ACCESS_NO_LIMIT,
 		    .max_store = ACCESS_NO_LIMIT,
 		    .max_streams = ACCESS_NO_LIMIT,
 		    .max_consumers = ACCESS_NO_LIMIT,
@@ -302,14 +302,15 @@ mapping_equal(const struct access_mapping *a, const struct access_mapping *b)
 static bool
 jetstream_equal(const struct access_jetstream *a, const struct access_jetstream *b)
 {
-	return (a->enabled == b->enabled && a->max_bytes_required == b->max_bytes_required &&
-	    a->max_memory == b->max_memory &&
-	    a->max_store == b->max_store &&
-	    a->max_streams == b->max_streams &&
-	    a->max_consumers == b->max_consumers &&
-	    a->max_ack_pending == b->max_ack_pending &&
-	    a->memory_max_stream_bytes == b->memory_max_stream_bytes &&
-	    a->store_max_stream_bytes == b->store_max_stream_bytes);
+	return (a->enabled == b->enabled && a->owns_traffic == b->owns_traffic &&
+	    a->tiers->max_bytes_required == b->tiers->max_bytes_required &&
+	    a->tiers->max_memory == b->tiers->max_memory &&
+	    a->tiers->max_store == b->tiers->max_store &&
+	    a->tiers->max_streams == b->tiers->max_streams &&
+	    a->tiers->max_consumers == b->tiers->max_consumers &&
+	    a->tiers->max_ack_pending == b->tiers->max_ack_pending &&
+	    a->tiers->memory_max_stream_bytes == b->tiers->memory_max_stream_bytes &&
+	    a->tiers->store_max_stream_bytes == b->tiers->store_max_stream_bytes);
 }
 
 static bool

@@ -106,15 +106,20 @@ struct access_import {
 	bool allow_trace;		/* of a stream */
 };
 
-/* Only account JWTs have tiers.  MISSING: there are some, but none for one replica. */
-enum access_tier { ACCESS_TIER_NONE, ACCESS_TIER_R1, ACCESS_TIER_MISSING };
+#define ACCESS_TIERS 5u
 
-struct access_jetstream {
-	enum access_tier tier;
-	bool enabled; /* false in every account while the server has no JetStream */
+struct access_limits {
 	int64_t max_memory, max_store, max_streams, max_consumers; /* ACCESS_NO_LIMIT */
 	int64_t max_ack_pending, memory_max_stream_bytes, store_max_stream_bytes; /* likewise */
 	bool max_bytes_required;
+	bool exists;
+};
+
+struct access_jetstream {
+	struct access_limits tiers[ACCESS_TIERS]; /* by replicas, from 1; or the first, for all */
+	bool tiered;				  /* only in account JWTs */
+	bool enabled;	   /* false in every account while the server has no JetStream */
+	bool owns_traffic; /* its replication runs in the account, not in the system account */
 	bool api_imported; /* a service import covers $JS.API.INFO: no "not enabled" replies */
 };
 

@@ -91,15 +91,16 @@ static void
 encode_jetstream(struct wr *out, const struct access_jetstream *js)
 {
 	wr_u8(out, js->enabled);
-	wr_u8(out, js->max_bytes_required);
+	wr_u8(out, js->tiers->max_bytes_required);
 	wr_u8(out, js->api_imported);
-	wr_u64(out, (uint64_t)js->max_memory);
-	wr_u64(out, (uint64_t)js->max_store);
-	wr_u64(out, (uint64_t)js->max_streams);
-	wr_u64(out, (uint64_t)js->max_consumers);
-	wr_u64(out, (uint64_t)js->max_ack_pending);
-	wr_u64(out, (uint64_t)js->memory_max_stream_bytes);
-	wr_u64(out, (uint64_t)js->store_max_stream_bytes);
+	wr_u8(out, js->owns_traffic);
+	wr_u64(out, (uint64_t)js->tiers->max_memory);
+	wr_u64(out, (uint64_t)js->tiers->max_store);
+	wr_u64(out, (uint64_t)js->tiers->max_streams);
+	wr_u64(out, (uint64_t)js->tiers->max_consumers);
+	wr_u64(out, (uint64_t)js->tiers->max_ack_pending);
+	wr_u64(out, (uint64_t)js->tiers->memory_max_stream_bytes);
+	wr_u64(out, (uint64_t)js->tiers->store_max_stream_bytes);
 }
 
 static void
@@ -321,18 +322,21 @@ static bool
 decode_jetstream(struct rd *in, struct access_jetstream *js)
 {
 	uint8_t enabled = rd_u8(in), required = rd_u8(in), imported = rd_u8(in);
+	uint8_t owns = rd_u8(in);
 
 	js->enabled = enabled != 0;
-	js->max_bytes_required = required != 0;
+	js->tiers->max_bytes_required = required != 0;
 	js->api_imported = imported != 0;
-	js->max_memory = (int64_t)rd_u64(in);
-	js->max_store = (int64_t)rd_u64(in);
-	js->max_streams = (int64_t)rd_u64(in);
-	js->max_consumers = (int64_t)rd_u64(in);
-	js->max_ack_pending = (int64_t)rd_u64(in);
-	js->memory_max_stream_bytes = (int64_t)rd_u64(in);
-	js->store_max_stream_bytes = (int64_t)rd_u64(in);
-	return (!in->short_ && enabled <= 1 && required <= 1 && imported <= 1);
+	js->owns_traffic = owns != 0;
+	js->tiers->exists = true;
+	js->tiers->max_memory = (int64_t)rd_u64(in);
+	js->tiers->max_store = (int64_t)rd_u64(in);
+	js->tiers->max_streams = (int64_t)rd_u64(in);
+	js->tiers->max_consumers = (int64_t)rd_u64(in);
+	js->tiers->max_ack_pending = (int64_t)rd_u64(in);
+	js->tiers->memory_max_stream_bytes = (int64_t)rd_u64(in);
+	js->tiers->store_max_stream_bytes = (int64_t)rd_u64(in);
+	return (!in->short_ && enabled <= 1 && required <= 1 && imported <= 1 && owns <= 1);
 }
 
 static int

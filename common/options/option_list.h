@@ -80,7 +80,14 @@
 	O(js_max_buffered_size,   SIZE,   "jetstream.max_buffered_size",            0,                 INT64_MIN,        INT64_MAX,  JS,                NO,   "StreamMaxBufferedSize", "their bytes") \
 	O(store_dir,              STR,    "store_dir|storedir|jetstream.store_dir|jetstream.storedir|jetstream.store", "",                0,                4000,       FRONT | JS,        RULE, "StoreDir", "directory of JetStream") \
 	O(js_sync_interval,       DUR,    "jetstream.sync_interval|jetstream.sync", 0,                 0,                INT64_MAX,  FRONT | JS,        NO,   "SyncInterval", "time between disk syncs; 0: before every acknowledgement") \
-	O(cluster_name,           STR,    "cluster.name",                           "",                0,                255,        FRONT,             RULE, "Routes", "name of the cluster") \
+	O(js_cluster_size,        INT,    "",                                       0,                 0,                1024,        FRONT | JS | RAFT, LIVE, "Routes", "servers expected in a new meta group; 0: JetStream is not clustered") \
+	O(js_extends,             BOOL,   "",                                       0,                 0,                1,           FRONT | JS, LIVE, "Routes", "it joins the meta group behind a leaf node link") \
+	O(js_extension_hint,      STR,    "jetstream.extension_hint",               "",                0,                255,         FRONT, NO, "JetStreamExtHint", "will_extend or no_extend") \
+	O(js_unique_tag,          STR,    "jetstream.unique_tag",                   "",                0,                255,         FRONT | JS, NO, "JetStreamUniqueTag", "prefix of a tag in which replicas must differ") \
+	O(js_max_catchup,         SIZE,   "jetstream.max_outstanding_catchup",      64 << 20,          1,                INT64_MAX,   JS, NO, "JetStreamMaxCatchup", "unacknowledged bytes of all catch-ups") \
+	O(js_meta_compact,        INT,    "jetstream.meta_compact",                 0,                 0,                INT64_MAX,   JS, LIVE, "JetStreamMetaCompact", "entries between snapshots of the meta log") \
+	O(js_meta_compact_size,   SIZE,   "jetstream.meta_compact_size",            0,                 0,                INT64_MAX,   JS, LIVE, "JetStreamMetaCompactSize", "likewise bytes") \
+	O(cluster_name,           STR,    "cluster.name",                           "",                0,                255,        FRONT | JS,        RULE, "Routes", "name of the cluster") \
 	O(cluster_host,           STR,    "cluster.host|cluster.net",               "0.0.0.0",         0,                255,        FRONT,             RULE, "Cluster", "listen address for routes") \
 	O(cluster_port,           INT,    "cluster.port",                           0,                 -1,               65535,      FRONT,             RULE, "Cluster", "port for routes") \
 	O(cluster_advertise,      STR,    "cluster.advertise|cluster.cluster_advertise", "",                0,                255,        FRONT,             RULE, "Routes", "host[:port] told to other servers") \

@@ -417,6 +417,14 @@ send_request(struct delivery *from, const struct import *im, struct leg *l, cons
 	return (headers.n != 0 && leg_rewrite(l, l->msg.reply, headers) && arrive(l, hop));
 }
 
+/* A stream or consumer subscribes to these by itself; without one there is no responder. */
+static bool
+is_for_an_asset(struct str subject)
+{
+	return (str_starts(subject, STR("$JS.API.CONSUMER.MSG.NEXT.")) ||
+	    str_starts(subject, STR("$JS.API.DIRECT.GET.")));
+}
+
 static bool
 request(struct delivery *from, const struct import *im, const struct hop *before)
 {
@@ -424,7 +432,8 @@ request(struct delivery *from, const struct import *im, const struct hop *before
 	struct leg l;
 	bool taken = false;
 
-	if (msg_is_routed(from->msg) || !hop_begin(&hop, before, from, im->export_id))
+	if (msg_is_routed(from->msg) || (im->api && is_for_an_asset(msg_to(from->msg))) ||
+	    !hop_begin(&hop, before, from, im->export_id))
 		return (false);
 	leg_through(&l, from, im);
 	if (!is_disguised_request(from, &hop, msg_to(&l.msg))) {

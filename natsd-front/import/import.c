@@ -10,11 +10,14 @@
 #include "natsd-front/role/peer.h"
 #include "natsd-front/role/watch.h"
 
+#define API { "$JS.API.>", sizeof("$JS.API.>") - 1 }
+
 struct imports {
 	struct shared *shared;
 	uint32_t serial;	    /* with an index, it is the role_sid of a subscription */
 	struct id_table streams;    /* the first stream import, by the importer's number */
 	struct id_table responding; /* accounts that have their IMPORT_RESPONSES */
+	struct account_settings system; /* the exporter of the JetStream API */
 	size_t n;
 	struct import at[];
 };
@@ -93,6 +96,29 @@ imports_add(struct imports *all, const struct account_settings *importer,
 	return (imports_respond(all, importer->account));
 }
 
+bool
+imports_forward_api(const struct options *o)
+{
+	return (o->js_cluster_size > 0);
+}
+
+bool
+imports_add_api(struct imports *all, const struct account_settings *importer,
+    const struct access_jetstream *js)
+{
+	static const struct access_import import = { .remote = API, .local = API, .share = true };
+	static const struct access_export export = { .subject = API, .service = true,
+		.response = ACCESS_SINGLETON, .threshold_ns = 120 * NS_PER_S };
+	struct import *im = &all->at[all->n];
+
+	if (importer->account->id == ACCOUNT_SYSTEM)
+		return (imports_respond(all, importer->account));
+	if (js->api_imported && !js->enabled)
+		return (true);
+	all->system.account = accounts_get(&all->shared->accounts, ACCOUNT_SYSTEM);
+	return (imports_add(all, importer, &all->system, &import, &export) && (im->api = true));
+}
+
 static bool
 open_one(struct settings *s, const struct account_settings *importer, const struct access_import *c)
 {
@@ -120,7 +146,8 @@ imports_open(struct settings *s, struct shared *sh, struct err *e)
 {
 	static uint32_t serials;
 	const struct access *a = s->o.access;
-	size_t n = 0;
+	bool api = imports_forward_api(&s->o) && !options_operator_mode(&s->o);
+	size_t n = api ? a->naccounts : 0;
 
 	for (size_t i = 0; i < a->naccounts; i++)
 		n += a->accounts[i].nimports;
@@ -131,6 +158,9 @@ imports_open(struct settings *s, struct shared *sh, struct err *e)
 		return (err_set(e, "no memory for imports"));
 	s->imports->shared = sh;
 	s->imports->serial = ++serials;
+	for (size_t i = 0; api && i < a->naccounts; i++)
+		if (!imports_add_api(s->imports, &s->accounts[i], &a->accounts[i].jetstream))
+			return (err_set(e, "no memory for imports"));
 	for (size_t i = 0; i < a->naccounts; i++)
 		for (size_t k = 0; k < a->accounts[i].nimports; k++)
 			if (!open_one(s, &s->accounts[i], &a->accounts[i].imports[k]))

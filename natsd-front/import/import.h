@@ -28,6 +28,7 @@ struct import {
 	uint64_t export_id;		/* the same in every generation */
 	struct transform *forth, *back; /* NULL unless wildcards are renamed */
 	struct export_latency *latency; /* NULL: not tracked */
+	bool api;			/* made by imports_add_api */
 	struct import *next_stream;	/* of the same importer */
 };
 
@@ -51,6 +52,10 @@ bool imports_add(struct imports *, const struct account_settings *importer,
     const struct account_settings *exporter, const struct access_import *,
     const struct access_export *);
 bool imports_respond(struct imports *, struct account *);
+/* imports_add_api - in a cluster, an account's JetStream requests are a service of the system account,
+ * on every server.  It takes the room of one import. */
+bool imports_forward_api(const struct options *);
+bool imports_add_api(struct imports *, const struct account_settings *, const struct access_jetstream *);
 void imports_free(struct imports *); /* NULL is fine */
 
 const struct imports *imports_in_use(const struct worker *, uint32_t importer); /* may be NULL */

@@ -220,6 +220,12 @@ link_all(struct entry *e, struct links *all, struct claimed *c)
 	}
 }
 
+static bool
+forwards_api(const struct entry *e)
+{
+	return (imports_forward_api(&e->resolver->settings->o));
+}
+
 /* NULL: no memory. */
 static struct links *
 links_new(struct entry *e, struct claimed *c)
@@ -227,7 +233,8 @@ links_new(struct entry *e, struct claimed *c)
 	size_t n = c->claims.nimports;
 	struct links *all = calloc(1, sizeof(*all) + n * sizeof(struct linked));
 	bool ok = all != NULL && (n == 0 || (all->memory = access_new_bare(NULL)) != NULL) &&
-	    (all->imports = imports_new(e->resolver->setup.shared, e->account, ++e->linkings, n)) != NULL;
+	    (all->imports = imports_new(e->resolver->setup.shared, e->account, ++e->linkings,
+	    n + 1)) != NULL;
 
 	if (ok) {
 		all->settings.account = e->account;
@@ -238,6 +245,8 @@ links_new(struct entry *e, struct claimed *c)
 		    all->at[i].export);
 	for (size_t i = 0; ok && i < c->claims.account.nexports; i++)
 		ok = !c->claims.account.exports[i].service || imports_respond(all->imports, e->account);
+	if (ok && forwards_api(e))
+		ok = imports_add_api(all->imports, &all->settings, &c->claims.account.jetstream);
 	if (ok)
 		return (all);
 	links_free(all);
@@ -255,7 +264,8 @@ link_step(struct entry *e)
 		return;
 	e->relink = false;
 	e->relink_at = 0;
-	if ((c = valid_claims(e, e)) != NULL && c->claims.nimports + c->claims.account.nexports > 0 &&
+	if ((c = valid_claims(e, e)) != NULL &&
+	    (c->claims.nimports + c->claims.account.nexports > 0 || forwards_api(e)) &&
 	    (next = links_new(e, c)) == NULL) {
 		log_error("Account [%s]: no memory for its imports", e->name);
 		relink_at(e, jwt_now() + 1);

@@ -87,13 +87,19 @@ peer_free(struct peer *p)
 
 /* ---- is it there ---- */
 
-static void
-peer_look(struct peer *p)
+static bool
+has_room(struct peer *p)
 {
 	uint32_t size = ring_size(ring_out_ring(p->to));
 
-	p->ready = p->state == CTL_PEER_UP && !p->faulty && ring_out_listed_bytes(p->to) == 0 &&
-	    !ring_used_above(ring_out_ring(p->to), size / 4 * 3);
+	return (!p->faulty && ring_out_listed_bytes(p->to) == 0 &&
+	    !ring_used_above(ring_out_ring(p->to), size / 4 * 3));
+}
+
+static void
+peer_look(struct peer *p)
+{
+	p->ready = p->state == CTL_PEER_UP && has_room(p);
 }
 
 void
@@ -258,7 +264,8 @@ peer_take_msg(struct delivery *d, struct sub *s)
 		.tail = { .has_cid = true },
 	};
 
-	if (p == NULL || !p->ready)
+	/* Another server cannot be paused during a restart, so its messages wait in the ring. */
+	if (p == NULL || (!p->ready && !(msg_is_routed(m) && has_room(p))))
 		return (false);
 	if (d->streamed && reserved_js_request(msg_to(m)).n != 0)
 		return (false);

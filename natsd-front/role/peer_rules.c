@@ -21,6 +21,10 @@ static const struct rule rules[] = {
 	{ PEER_JS, ANY_ACCOUNT, { "$SYS.REQ.DEV.ECHO.JS", 20 }, MAY_SUB },
 	{ PEER_JS, ANY_ACCOUNT, { "$JS.", 4 }, MAY_SUB | MAY_PUB },
 	{ PEER_JS, ANY_ACCOUNT, { "$SYS.ACCOUNT.", 13 }, MAY_SUB }, /* these, too, may be kept */
+	{ PEER_JS, ACCOUNT_SYSTEM, { "$SYS.JSC.", 9 }, MAY_SUB | MAY_PUB }, /* for clustering */
+	{ PEER_JS, ACCOUNT_SYSTEM, { "$SYS.SERVER.", 12 }, MAY_SUB },
+	{ PEER_JS, ACCOUNT_SYSTEM, { "$SYS.REQ.SERVER.PING", 20 }, MAY_PUB },
+	{ PEER_JS, ACCOUNT_SYSTEM, { "$SYS._INBOX.", 12 }, MAY_PUB },
 	{ PEER_JS, ANY_ACCOUNT, { NULL, 0 }, MAY_SUB }, /* a stream takes any subject */
 	{ PEER_RAFT, ANY_ACCOUNT, { "$SYS.REQ.DEV.ECHO.RAFT", 22 }, MAY_SUB },
 	{ PEER_RAFT, ACCOUNT_SYSTEM, { "$NRG.", 5 }, MAY_SUB | MAY_PUB },

@@ -78,4 +78,18 @@ consumer_is_push(const struct consumer_config *c)
 	return (c->deliver_subject.n > 0);
 }
 
+/* consumer_is_internal - a mirror or a source reads through it. */
+static inline bool
+consumer_is_internal(const struct consumer_config *c)
+{
+	return (c->direct || c->sourcing);
+}
+
+static inline bool
+consumer_exceeds(const struct consumer_config *c, const struct consumer_limits *limits)
+{
+	return ((limits->inactive_threshold > 0 && c->inactive_threshold > limits->inactive_threshold) ||
+	    (limits->max_ack_pending > 0 && c->max_ack_pending > limits->max_ack_pending));
+}
+
 #endif

@@ -99,24 +99,6 @@ loader_consumer(struct loader *l, struct str name, size_t bytes, struct err *err
 	return (c);
 }
 
-static void
-take_state(struct js_consumer *c, const struct saved_state *s)
-{
-	c->delivered = (struct position){ s->delivered.consumer_seq, s->delivered.stream_seq };
-	c->floor = (struct position){ s->ack_floor.consumer_seq, s->ack_floor.stream_seq };
-	for (size_t i = 0; i < s->count; i++) {
-		const struct saved_delivery *from = &s->list[i];
-		uint64_t number = from->consumer_seq != 0 ? from->consumer_seq : c->floor.number + 1;
-		struct delivery *d =
-		    must_have(deliveries_add(&c->open, from->stream_seq, number, from->time));
-
-		deliveries_count(&c->open, d,
-		    from->redeliveries < INT32_MAX ? (uint32_t)from->redeliveries : INT32_MAX);
-		if (!from->pending)
-			deliveries_give_up(&c->open, d);
-	}
-}
-
 static int
 check_consumer(const struct loader *l, const struct saved_consumer *c, struct err *err)
 {
@@ -143,7 +125,7 @@ loader_store_consumer(struct loader *l, const struct saved_consumer *from, struc
 	if (check_consumer(l, from, err) != 0)
 		return (-1);
 	if (from->has_state)
-		take_state(&c, &from->state);
+		saved_state_unpack(&from->state, &c.delivered, &c.floor, &c.open);
 	else if (c.config->deliver_policy == DELIVER_NEW)
 		c.delivered.seq = c.floor.seq = l->last_seq;
 	else if (c.config->opt_start_seq > 0)

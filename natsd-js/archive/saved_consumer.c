@@ -247,10 +247,9 @@ write_deliveries(struct json_out *out, const struct saved_state *s, bool pending
 }
 
 void
-saved_consumer_write_entry(struct json_out *out, const struct consumer_config *config,
+saved_consumer_write_members(struct json_out *out, const struct consumer_config *config,
     const struct saved_state *s)
 {
-	json_object_begin(out);
 	json_key(out, "config");
 	consumer_config_write(out, config, false);
 	json_key(out, "state");
@@ -261,7 +260,6 @@ saved_consumer_write_entry(struct json_out *out, const struct consumer_config *c
 		write_deliveries(out, s, true);
 		write_deliveries(out, s, false);
 	}
-	json_object_end(out);
 	json_object_end(out);
 }
 

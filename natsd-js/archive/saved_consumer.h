@@ -47,9 +47,18 @@ int saved_consumer_read_entry(struct saved_consumer *, struct str json, struct e
 int saved_consumer_read_meta(struct saved_consumer *, struct str json, struct err *);
 int saved_consumer_read_state(struct saved_consumer *, struct str bytes, struct err *);
 
-/* saved_consumer_write_entry - the reverse of saved_consumer_read_entry. */
-void saved_consumer_write_entry(struct json_out *, const struct consumer_config *,
+/* saved_consumer_write_members - the reverse of saved_consumer_read_entry, inside an object. */
+void saved_consumer_write_members(struct json_out *, const struct consumer_config *,
     const struct saved_state *);
+
+/* saved_state_of - a running consumer's; the caller frees its list.
+ * saved_state_unpack - into empty deliveries, whose times are then since the epoch. */
+struct js_consumer;
+struct position;
+struct deliveries;
+void saved_state_of(struct js_consumer *, struct saved_state *);
+void saved_state_unpack(const struct saved_state *, struct position *delivered, struct position *floor,
+    struct deliveries *);
 
 int saved_state_add(struct saved_state *, const struct saved_delivery *); /* -1: no memory */
 

@@ -139,13 +139,14 @@ fits_limits(struct receiver *x)
 	if (bytes > BYTES_MAX)
 		return (false);
 	count_bytes(x, bytes);
-	return (js_account_may_store(x->t.account, x->config->storage, 0, &why) == 0);
+	return (js_account_may_store(x->t.account, x->config, 0, &why) == 0);
 }
 
 static int
 complete(struct receiver *x, struct err *err)
 {
-	const int64_t limits[] = { x->config->max_consumers, x->t.account->limits.max_consumers };
+	const int64_t limits[] = { x->config->max_consumers,
+		js_account_limits(x->t.account, x->config->num_replicas)->max_consumers };
 
 	for (unsigned i = 0; i < 2; i++)
 		if (limits[i] > 0 && x->loader.consumers.count > limits[i])
@@ -298,9 +299,8 @@ read_request(struct api_call *c, struct str *resume)
 	return (stream_config_read(config, strict, &c->why));
 }
 
-/* As in nats-server, overlapping subjects are reported only at the end. */
 static int
-check_request(struct api_call *c, struct stream_config *config)
+check_name(struct api_call *c, struct stream_config *config)
 {
 	if (config->name.n == 0)
 		config->name = must_copy(&config->memory, c->stream);
@@ -309,7 +309,31 @@ check_request(struct api_call *c, struct stream_config *config)
 	if (memchr(c->stream.p, '/', c->stream.n) != NULL ||
 	    memchr(c->stream.p, '\\', c->stream.n) != NULL)
 		return (api_refuse(c, API_STREAM_NAME_CONTAINS_PATH_SEPARATORS));
-	if (api_stream_check(c, config) != 0 && c->why.error != API_STREAM_SUBJECT_OVERLAP)
+	return (0);
+}
+
+struct stream_config *
+api_stream_restore_config(struct api_call *c)
+{
+	struct stream_config *config = NULL;
+	struct str resume = STR_NONE;
+
+	if (api_is_empty(c->rq->msg.payload))
+		(void)api_refuse(c, API_BAD_REQUEST);
+	else if ((config = read_request(c, &resume)) != NULL && resume.n > 0)
+		(void)api_refuse(c, API_CLUSTER_UN_SUPPORT_FEATURE);
+	else if (config != NULL && check_name(c, config) == 0)
+		return (config);
+	stream_config_free(config);
+	return (NULL);
+}
+
+/* As in nats-server, overlapping subjects are reported only at the end. */
+static int
+check_request(struct api_call *c, struct stream_config *config)
+{
+	if (check_name(c, config) != 0 ||
+	    (api_stream_check(c, config) != 0 && c->why.error != API_STREAM_SUBJECT_OVERLAP))
 		return (-1);
 	if (c->rq->stream != NULL)
 		return (api_refuse(c, API_STREAM_NAME_EXIST_RESTORE_FAILED));
@@ -354,7 +378,9 @@ start(struct api_call *c, struct stream_config *config, struct str resume)
 	x->loader.max_payload = (uint64_t)o->max_payload;
 	x->loader.epoch = x->t.lane->epoch;
 	x->loader.around.max_ack_pending = o->js_max_ack_pending;
-	x->loader.around.account_max_ack_pending = c->account->limits.max_ack_pending;
+	x->loader.around.account_max_ack_pending =
+	    js_account_limits(c->account, config->num_replicas)->max_ack_pending;
+	x->loader.around.standalone = c->js->cluster == NULL;
 	x->loader.around.max_request_batch = o->js_max_request_batch;
 	transfer_advisory_begin(&a, &x->t, "advisory.v1.restore_create", false);
 	transfer_advisory_send(&a, &x->t, "RESTORE_CREATE", NULL);

@@ -89,25 +89,18 @@ write_entry(struct sender *x, struct str name, const struct json_out *j)
 static void
 write_consumer(struct sender *x, struct js_consumer *c)
 {
-	struct saved_state state = { .delivered = { c->delivered.number, c->delivered.seq },
-		.ack_floor = { c->floor.number, c->floor.seq } };
+	struct saved_state state;
 	char name[sizeof(NATSARC_CONSUMERS) + JS_NAME_MAX];
 	struct consumer_config named = *c->config;
 	struct buf text = BUF_UNBOUNDED;
 	struct json_out j;
 
-	for (struct delivery *d = deliveries_from(&c->open, 0); d != NULL;
-	     d = deliveries_after(&c->open, d)) {
-		int64_t time = later(d->at, c->js->wall - c->js->now);
-
-		/* One that is queued for redelivery has to be overdue after a restore. */
-		must(saved_state_add(&state, &(struct saved_delivery){ .stream_seq = d->seq,
-		    .pending = !d->given_up, .consumer_seq = d->number, .redeliveries = d->again,
-		    .time = d->queued != 0 || time < 1 ? 1 : time }));
-	}
+	saved_state_of(c, &state);
 	named.name = c->name;
 	json_begin(&j, &text, 0);
-	saved_consumer_write_entry(&j, &named, &state);
+	json_object_begin(&j);
+	saved_consumer_write_members(&j, &named, &state);
+	json_object_end(&j);
 	snprintf(name, sizeof(name), NATSARC_CONSUMERS "%s", c->name.p);
 	write_entry(x, str_of(name), &j);
 	free(state.list);

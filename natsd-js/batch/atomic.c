@@ -43,7 +43,7 @@ stage(struct batch *b, const struct publish *p)
 
 /* Begins all of them, whatever the result. */
 static int
-decide_all(const struct batch *b, struct publish *all, struct api_failure *why)
+decide_all(const struct batch *b, struct publish *all, struct str reply, struct api_failure *why)
 {
 	struct rd in = rd_of(b->staged.data, b->staged.len);
 	struct publish *end = all + b->progress.count, *p;
@@ -63,6 +63,10 @@ decide_all(const struct batch *b, struct publish *all, struct api_failure *why)
 		return (api_fail(why, API_ATOMIC_PUBLISH_INCOMPLETE_BATCH, NULL, NULL));
 	for (p = all; p < end; p++) {
 		p->before = &before;
+		p->proposed.batch = b->id;
+		p->proposed.batch_seq = before.count + 1;
+		if ((p->proposed.batch_ends = p + 1 == end))
+			p->proposed.reply = reply;
 		if (publish_decide(p) != 0) {
 			*why = p->why;
 			break;
@@ -121,10 +125,10 @@ commit(struct request *rq, struct batch *b)
 	struct publish *all = must_have(reallocarray(NULL, ack.count, sizeof(*all)));
 	struct api_failure why;
 
-	if (decide_all(b, all, &why) == 0 && propose_all(all, &ack, &why) == 0)
-		publish_ack(rq, &ack);
-	else
+	if (decide_all(b, all, rq->msg.reply, &why) != 0 || propose_all(all, &ack, &why) != 0)
 		publish_nak(rq, &why);
+	else if (b->stream->group == NULL)
+		publish_ack(rq, &ack);
 	for (uint64_t i = 0; i < ack.count; i++)
 		publish_end(&all[i]);
 	free(all);

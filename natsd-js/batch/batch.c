@@ -191,9 +191,9 @@ end_all(struct js_stream *s, enum batch_kind kind, void (*end)(struct batch *))
 void
 batches_configure(struct js_stream *s)
 {
-	if (!s->config->allow_atomic)
+	if (!s->config->allow_atomic || s->standby)
 		end_all(s, BATCH_ATOMIC, batch_close);
-	if (!s->config->allow_batched)
+	if (!s->config->allow_batched || s->standby)
 		end_all(s, BATCH_FAST, batch_close);
 }
 

@@ -1,6 +1,7 @@
 #include "config.h"
 
 #include "natsd-js/jetstream/advisory.h"
+#include "natsd-js/replica/replica.h"
 #include "natsd-js/stream/retention.h"
 
 static void
@@ -35,11 +36,42 @@ consumer_new(struct js_stream *s, struct str name, uint64_t id, int64_t created,
 	if (config->replay_policy == REPLAY_ORIGINAL)
 		c->replay.until = stream_last_seq(s->stored);
 	index_filters(c);
-	consumer_listen(c);
-	if (consumer_is_push(config))
-		consumer_push_begin(c);
-	consumer_due(c, c->js->now);
+	c->standby = true;
+	consumer_set_standby(c, s->js->cluster != NULL && !config->direct);
 	return (c);
+}
+
+/* The next leader tells the waiting requests. */
+void
+consumer_set_standby(struct js_consumer *c, bool standby)
+{
+	if (c->standby == standby)
+		return;
+	if (!(c->standby = standby)) {
+		c->active_at = c->js->now;
+		consumer_listen(c);
+		if (consumer_is_push(c->config))
+			consumer_push_begin(c);
+		consumer_due(c, c->js->now);
+		return;
+	}
+	while (c->waiting > 0) {
+		pull_forget(TAILQ_FIRST(&c->pulls));
+		pull_free(TAILQ_FIRST(&c->pulls));
+	}
+	watch_end(c->js, &c->push.watch);
+	endpoints_close(&c->endpoints);
+	c->push.bound = false;
+	c->pin = (struct pin){ .until = 0 };
+}
+
+void
+consumer_drop_deliveries(struct js_consumer *c)
+{
+	for (struct delivery *d = deliveries_from(&c->open, 0); d != NULL;
+	     d = deliveries_after(&c->open, d))
+		consumer_changed(c, d->seq);
+	deliveries_free(&c->open);
 }
 
 /* From here on the stream does not know it. */
@@ -48,6 +80,7 @@ detach(struct js_consumer *c)
 {
 	struct js_stream *s = c->stream;
 
+	replica_free(c->replica);
 	while (c->waiting > 0)
 		pull_free(TAILQ_FIRST(&c->pulls));
 	watch_end(c->js, &c->push.watch);
@@ -97,7 +130,8 @@ consumers_shut_down(struct js_stream *s)
 	struct js_consumer *c;
 
 	NAME_LIST_FOREACH(c, &s->consumers)
-		consumer_end_pulls(c, "409 Server Shutdown", true);
+		if (c->group == NULL)
+			consumer_end_pulls(c, "409 Server Shutdown", true);
 }
 
 /* ---- proposals ---- */
@@ -107,6 +141,8 @@ lowest_needed(struct js_consumer *c)
 {
 	const struct delivery *d = deliveries_from(&c->open, 0);
 
+	if (c->replica != NULL)
+		return (0); /* it may be ahead of its log, or behind */
 	return (d != NULL ? d->seq : c->next_seq);
 }
 
@@ -159,7 +195,7 @@ consumer_apply_update(struct proposal *p)
 	struct consumer_config *old = c->config;
 
 	c->config = p->definition.config;
-	if (consumer_is_push(old))
+	if (consumer_is_push(old) && !c->standby)
 		follow_deliver_subject(c, old);
 	if (!same_filters(old, c->config)) {
 		if (c->open.open > 0 && c->stream->refiltered_below < c->next_seq)
@@ -182,10 +218,7 @@ consumer_apply_reset(struct proposal *p)
 	struct js_consumer *c = p->consumer;
 	uint64_t needed = lowest_needed(c);
 
-	for (struct delivery *d = deliveries_from(&c->open, 0); d != NULL;
-	     d = deliveries_after(&c->open, d))
-		consumer_changed(c, d->seq);
-	deliveries_free(&c->open);
+	consumer_drop_deliveries(c);
 	consumer_seek(c, p->progress.seq);
 	c->push.flow[0] = '\0';
 	c->push.bytes = c->push.asked = 0;

@@ -91,6 +91,8 @@ struct js_consumer {
 	struct str name; /* terminated */
 	uint64_t id;	 /* random: tells it from an earlier consumer of its name */
 	int64_t created_wall;
+	struct replica *replica; /* NULL: no cluster has assigned it */
+	struct group *group;	 /* NULL: it is not replicated */
 	struct endpoint *endpoints;
 	struct filter_entry *filters; /* in the stream's tree */
 	uint64_t search;	      /* the last search of that tree that found it */
@@ -118,6 +120,7 @@ struct js_consumer {
 	struct timer timer;
 	int64_t active_at;
 	bool paused;  /* when its timer last looked */
+	bool standby; /* it does not lead: no subscriptions, no timer */
 	bool limited; /* delivery stopped at max_ack_pending */
 
 	struct dirty dirty;
@@ -137,6 +140,9 @@ js_consumer_find(const struct js_stream *s, struct str name)
 struct js_consumer *consumer_new(struct js_stream *, struct str name, uint64_t id, int64_t created,
     struct consumer_config *);
 void consumers_free(struct js_stream *); /* what is stored stays */
+
+void consumer_set_standby(struct js_consumer *, bool);
+void consumer_drop_deliveries(struct js_consumer *); /* all open ones, unacknowledged */
 
 /* Waiting clients are told: that it is deleted; that the server shuts down. */
 void consumer_announce_deletion(struct js_consumer *);
@@ -259,6 +265,7 @@ int consumer_propose_ack(struct js_consumer *, enum ack_kind, struct position);
 /* consumer_release - the delivery is settled, and the floor follows. */
 void consumer_release(struct js_consumer *, struct delivery *);
 
+void consumer_lose_delivery(struct js_consumer *, struct delivery *); /* its message is gone */
 int64_t consumer_deadline(const struct js_consumer *, const struct delivery *);
 void consumer_await(struct js_consumer *, struct delivery *, int64_t since_wall);
 void consumer_tend_deliveries(struct js_consumer *); /* queues those that are overdue */

@@ -6,6 +6,7 @@
 #include "common/text/duration.h"
 #include "natsd-js/api/api_fields.h"
 #include "natsd-js/jetstream/advisory.h"
+#include "natsd-js/replica/replica.h"
 #include "natsd-js/stream/retention.h"
 
 /* Between two searches for overdue deliveries, for each open one: about 2 % of a processor. */
@@ -44,13 +45,21 @@ consumer_release(struct js_consumer *c, struct delivery *d)
 	}
 }
 
+void
+consumer_lose_delivery(struct js_consumer *c, struct delivery *d)
+{
+	consumer_log_removal(c, d);
+	consumer_release(c, d);
+}
+
 static void
 acknowledge(struct js_consumer *c, struct delivery *d)
 {
 	uint64_t seq = d->seq;
 
 	consumer_release(c, d);
-	retention_release(c->stream, seq);
+	if (c->group == NULL)
+		retention_release(c->stream, seq);
 }
 
 static void

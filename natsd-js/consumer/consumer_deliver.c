@@ -8,6 +8,7 @@
 #include <stdio.h>
 
 #include "natsd-js/consumer/consumer.h"
+#include "natsd-js/replica/group.h"
 #include "natsd-js/stream/headers.h"
 #include "natsd-js/stream/retention.h"
 
@@ -26,7 +27,7 @@ consumer_status(const struct js_consumer *c, struct str to, struct str reply, co
 	va_end(args);
 	snprintf(text, sizeof(text), "NATS/1.0 %s\r\n\r\n", status);
 	pub.headers = str_of(text);
-	lane_publish(c->stream->lane, &pub);
+	group_or_lane_publish(c->group, c->stream->lane, &pub);
 }
 
 void
@@ -106,9 +107,9 @@ consumer_deliver(struct js_consumer *c, struct str to, const struct outgoing *ou
 		consumer_due(c, c->js->now + NS_PER_S);
 		return (false);
 	}
-	lane_publish(c->stream->lane, &pub);
+	group_or_lane_publish(c->group, c->stream->lane, &pub);
 	note_sent(c, next);
-	if (c->config->ack_policy == ACK_NONE)
+	if (c->config->ack_policy == ACK_NONE && c->group == NULL)
 		retention_release(c->stream, next->m.seq);
 	return (true);
 }
@@ -162,6 +163,8 @@ consumer_serve(struct js_consumer *c)
 	for (unsigned n = 0; push ? consumer_push_ready(c) : c->waiting > 0; n++) {
 		if (n == TURN_MESSAGES || !lane_has_room(c->stream->lane, 0))
 			return (postpone(c, c->js->now + 1));
+		if (c->group != NULL && !group_has_room(c->group))
+			return (postpone(c, c->js->now + BUSY_RETRY_NS));
 		if ((found = consumer_next(c, &out.next)) != NEXT_MESSAGE) {
 			c->limited = found == NEXT_LIMIT;
 			return (found);

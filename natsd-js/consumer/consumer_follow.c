@@ -54,7 +54,7 @@ lose_deliveries(struct js_consumer *c, uint64_t first, uint64_t last)
 			advise_terminated(c, &of, STR("Unacknowledged message was deleted"));
 		c->acked_wall = c->js->wall;
 		first = d->seq + 1;
-		consumer_release(c, d);
+		consumer_lose_delivery(c, d);
 	}
 }
 

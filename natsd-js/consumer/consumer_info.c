@@ -1,6 +1,7 @@
 #include "config.h"
 
 #include "natsd-js/consumer/consumer.h"
+#include "natsd-js/replica/replica.h"
 
 static void
 write_position(struct json_out *j, const char *key, const struct position *p, int64_t last_wall)
@@ -33,6 +34,7 @@ write_group(struct json_out *j, const struct js_consumer *c)
 void
 consumer_info_write(struct json_out *j, struct js_consumer *c, enum consumer_info_config config)
 {
+	const struct deliveries *open = consumer_show_ledger(c);
 	int64_t pause_left = consumer_pause_left(c);
 
 	json_kstr(j, "stream_name", c->stream->name);
@@ -44,10 +46,12 @@ consumer_info_write(struct json_out *j, struct js_consumer *c, enum consumer_inf
 	}
 	write_position(j, "delivered", &c->delivered, c->delivered_wall);
 	write_position(j, "ack_floor", &c->floor, c->acked_wall);
-	json_ku64(j, "num_ack_pending", c->open.open);
-	json_ku64(j, "num_redelivered", c->config->max_deliver == 1 ? 0 : c->open.repeated);
+	json_ku64(j, "num_ack_pending", open->open);
+	json_ku64(j, "num_redelivered", c->config->max_deliver == 1 ? 0 : open->repeated);
 	json_ku64(j, "num_waiting", c->waiting - c->abandoned);
 	json_ku64(j, "num_pending", consumer_left(c));
+	if (c->replica != NULL)
+		replica_write_cluster(j, c->replica);
 	json_kbool_oe(j, "push_bound", c->push.bound);
 	json_kbool_oe(j, "paused", pause_left > 0);
 	json_ki64_oe(j, "pause_remaining", pause_left);

@@ -355,10 +355,7 @@ pull_forget(const struct pull *p)
 void
 consumer_forget(struct js_consumer *c)
 {
-	for (struct delivery *d = deliveries_from(&c->open, 0); d != NULL;
-	     d = deliveries_after(&c->open, d))
-		consumer_changed(c, d->seq);
-	deliveries_free(&c->open);
+	consumer_drop_deliveries(c);
 	if (put(c, CURSOR_PREFIX, 0, STR_NONE))
 		(void)flush_chunks(c);
 }

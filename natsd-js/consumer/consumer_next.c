@@ -172,10 +172,12 @@ next_redelivery(struct js_consumer *c, struct next_message *next, struct err *er
 				return (STORE_BUSY);
 			continue;
 		}
+		if (c->replica != NULL && d->seq > stream_last_seq(c->stream->stored))
+			return (STORE_BUSY); /* this copy of the stream is behind */
 		next->attempt = d->again + (d->unseen ? 1 : 2);
 		if ((r = stream_load(c->stream->stored, d->seq, &next->m, err)) != STORE_NONE)
 			return (r);
-		consumer_release(c, d);
+		consumer_lose_delivery(c, d);
 	}
 	return (STORE_NONE);
 }

@@ -13,6 +13,7 @@
 #include "natsd-js/api/api_fields.h"
 #include "natsd-js/api/api_level.h"
 #include "natsd-js/consumer/consumer.h"
+#include "natsd-js/replica/replica.h"
 
 #define PRIORITY_LAST 10u /* of a request that is no JSON */
 #define HEARTBEAT_MIN NS_PER_MS
@@ -82,6 +83,8 @@ drop(struct pull *p)
 	struct js_consumer *c = p->consumer;
 	bool abandoned = p->abandoned;
 
+	if (p->watch.id != 0)
+		consumer_log_pull(p, false);
 	pull_forget(p);
 	pull_free(p);
 	if (!abandoned)
@@ -150,6 +153,7 @@ keep_waiting(struct js_consumer *c, struct pull *p)
 	if (p->watch.id == 0) {
 		p->watch = (struct watch){ .changed = on_interest, .matching = true };
 		watch_begin(c->stream->account, &p->watch, p->reply, STR_NONE);
+		consumer_log_pull(p, true);
 	}
 	consumer_heartbeat(c, p->reply, p->heartbeat, &p->heartbeat_at);
 	return (earlier_of(p->expires, p->heartbeat_at));

@@ -9,6 +9,7 @@
 
 #include "common/base/num.h"
 #include "natsd-js/consumer/consumer.h"
+#include "natsd-js/jetstream/api.h"
 
 static char *
 put_token(char *at, struct str token)
@@ -32,10 +33,27 @@ put_head(char *at, const struct js_consumer *c, struct str prefix, bool v2)
 	return (put_token(put_token(at, c->stream->name), c->name));
 }
 
+static struct endpoint_owner
+owner_of(struct js_consumer *c, const struct endpoint_ops *ops)
+{
+	return ((struct endpoint_owner){ .account = c->stream->account, .stream = c->stream,
+	    .consumer = c, .id = c->id, .ops = ops, .arg = c });
+}
+
+/* In a cluster these requests go to the leader alone. */
+static void
+listen_for(struct js_consumer *c, struct str verb)
+{
+	struct endpoint_owner owner = owner_of(c, &api_endpoint);
+	char text[CONSUMER_SUBJECT_MAX], *end = put_head(text, c, verb, false);
+
+	endpoint_open(&c->endpoints, &owner, (struct str){ text, (size_t)(end - text) - 1 });
+}
+
 static void
 listen_on(struct js_consumer *c, struct str prefix, char wildcard, const struct endpoint_ops *ops)
 {
-	struct endpoint_owner owner = { c->stream->account, c->stream, c->id, ops, c };
+	struct endpoint_owner owner = owner_of(c, ops);
 	char text[CONSUMER_SUBJECT_MAX];
 
 	for (int v2 = 0; v2 <= 1; v2++) {
@@ -62,6 +80,10 @@ consumer_listen(struct js_consumer *c)
 		listen_on(c, STR("$JS.ACK"), '>', &acks);
 	if (c->config->flow_control)
 		listen_on(c, STR("$JS.FC"), '*', &flow);
+	if (c->js->cluster != NULL) {
+		listen_for(c, STR("$JS.API.CONSUMER.MSG.NEXT"));
+		listen_for(c, STR("$JS.API.CONSUMER.RESET"));
+	}
 }
 
 struct str

@@ -6,7 +6,9 @@
 
 #include "common/json/json_when.h"
 #include "natsd-js/api/consumer_extension.h"
+#include "natsd-js/cluster/cluster.h"
 #include "natsd-js/jetstream/advisory.h"
+#include "natsd-js/replica/replica.h"
 
 #define EPHEMERAL_THRESHOLD (5 * NS_PER_S)
 #define INACTIVE_SLACK (100 * NS_PER_MS) /* a client that pulls just in time still finds it */
@@ -69,6 +71,8 @@ tend_inactivity(struct js_consumer *c)
 
 	if (at > c->js->now)
 		consumer_due(c, at);
+	else if (c->replica != NULL)
+		host_consumer_expired(c);
 	else if (!consumer_leaves_fork(c) && propose(&deletion, &why) != 0)
 		consumer_due(c, c->js->now + NS_PER_S);
 }
@@ -79,7 +83,9 @@ on_timer(struct timer *t)
 	struct js_consumer *c = OWNER_OF(t, struct js_consumer, timer);
 	enum next stopped;
 
-	if (js_stream_is_busy(c->stream)) {
+	if (c->standby)
+		return;
+	if (js_stream_is_busy(c->stream) || (c->replica != NULL && c->replica->parks)) {
 		consumer_due(c, c->js->now + BUSY_RETRY_NS);
 		return;
 	}

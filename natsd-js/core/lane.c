@@ -244,13 +244,21 @@ tend_stores(struct lane *first, int64_t now)
 	}
 }
 
+static bool
+may_wait(struct lane *l, int64_t now)
+{
+	return (l->lazy && now < l->submit_at && l->outbox.end == l->outbox.committed &&
+	    lane_has_room(l, STORE_SLACK_BYTES) && !store_wants_checkpoint(l->store));
+}
+
 void
 lane_commit(struct lane *l, int64_t now)
 {
 	if (l->in_flight.number != 0 && !l->threaded)
 		(void)store_run(l->store); /* it failed before */
 	note_durable(l);
-	if (l->in_flight.number == 0) {
+	if (l->in_flight.number == 0 && !may_wait(l, now)) {
+		l->submit_at = now + STORE_TURN_NS;
 		submit(l);
 		note_durable(l);
 	}
@@ -280,7 +288,7 @@ lane_due(struct lane *first, int64_t now)
 	struct lane *l;
 
 	if (first->outbox.released < first->outbox.committed ||
-	    (first->in_flight.number == 0 && !all_flushed(first)))
+	    (first->in_flight.number == 0 && !all_flushed(first) && !may_wait(first, now)))
 		at = now + NS_PER_MS;
 	LANE_FOREACH(l, first)
 		at = earlier_of(at, work_due(l, now));

@@ -71,6 +71,8 @@ struct lane {
 	struct buf failed;	/* large messages that were not written: struct lane_condition */
 	struct notes *notes;
 	int64_t trim_at;
+	bool lazy; /* changes without output are durable in a replicated log, and may wait ... */
+	int64_t submit_at; /* ... until then */
 
 	uint64_t used_bytes, reserved_bytes; /* of all its streams; kept by them */
 };
@@ -112,6 +114,13 @@ void lane_fire_timers(struct lane *, int64_t now);
  * those that are durable.  Never waits. */
 void lane_commit(struct lane *, int64_t now);
 
+/* lane_hurry - a lazy lane submits with this turn. */
+static inline void
+lane_hurry(struct lane *l)
+{
+	l->first->submit_at = 0;
+}
+
 /* lane_due - when it needs its next turn, unless the hub's bell rings before. */
 int64_t lane_due(struct lane *, int64_t now);
 
@@ -130,6 +139,7 @@ lane_backlog(const struct lane *l)
 /* ---- output, all on one ring and so in order (lane_output.c) ---- */
 
 void lane_publish(struct lane *, struct frame_pub *); /* sets its serial */
+void lane_tell_raft(struct lane *, struct frame_group *); /* likewise */
 void lane_subscribe(struct lane *, const struct frame_sub *);
 void lane_unsubscribe(struct lane *, const struct frame_unsub *);
 

@@ -6,6 +6,7 @@
 
 #include "common/base/killpoint.h"
 #include "common/base/log.h"
+#include "common/message/group_frame.h"
 #include "natsd-js/core/lane.h"
 #include "natsd-js/core/must.h"
 
@@ -70,6 +71,24 @@ lane_publish(struct lane *l, struct frame_pub *pub)
 		return;
 	out = append(l, FRAME_PUB, bytes);
 	frame_pub_encode(&out, pub);
+}
+
+void
+lane_tell_raft(struct lane *l, struct frame_group *f)
+{
+	struct wr out;
+	size_t bytes;
+
+	f->tail.serial = next_serial(l);
+	bytes = frame_group_size(f);
+	if (bytes > frame_max(FRAME_GROUP) || bytes > outbox_room(&l->first->outbox)) {
+		if (f->verb != GROUP_COMPACT) /* a gap among the proposals must not be committed */
+			fatal("JetStream cannot pass %zu bytes to natsd-raft", bytes);
+		log_error("JetStream cannot compact a log: its snapshot has %zu bytes", bytes);
+		return;
+	}
+	out = append(l, FRAME_GROUP, bytes);
+	frame_group_encode(&out, f);
 }
 
 void
@@ -188,7 +207,7 @@ send_entry(struct lane *l)
 		if (l->notes != NULL)
 			notes_add(l->notes, entry.body);
 	} else if (entry.type != ENTRY_CONDITION && wanted &&
-	    (link = hub_front(l->hub, 0)) != NULL) {
+	    (link = entry.type == FRAME_GROUP ? hub_sibling(l->hub) : hub_front(l->hub, 0)) != NULL) {
 		if (hub_is_held(link))
 			return (false);
 		if (hub_send(link, entry.type, entry.body) != 0)

@@ -2,10 +2,11 @@
 
 #include <stdio.h>
 
+#include "common/crypto/nkey.h"
 #include "natsd-js/backup/transfer.h"
+#include "natsd-js/cluster/cluster.h"
 #include "natsd-js/jetstream/api.h"
 #include "natsd-js/jetstream/proposal.h"
-#include "common/crypto/nkey.h"
 
 static struct js_account *
 account_new(struct jetstream *js, struct str name)
@@ -122,7 +123,11 @@ follow_limits(struct js_account *a)
 
 	if (a->loaded && !a->limits.enabled)
 		unload(a, true);
-	if (!a->configured || (!a->limits.enabled && a->limits.api_imported))
+	if (a->js->cluster != NULL)
+		host_account_changed(a);
+	/* In a cluster the front passes requests on to the system account. */
+	if (!a->configured || (!a->limits.enabled && a->limits.api_imported) ||
+	    (a->js->cluster != NULL && a != a->js->system))
 		endpoints_close(&a->api);
 	else if (a->api == NULL)
 		endpoint_open(&a->api, &owner, STR("$JS.API.>"));
@@ -164,19 +169,26 @@ js_account_update(struct jetstream *js, uint32_t id)
 		hub_subscribe(js->hub, id, a->api->sid, a->api->subject, STR_NONE);
 	for (size_t i = 0; has_streams && (e = id_table_next(&js->endpoints, &i)) != NULL;)
 		if (e->owner.account == a)
-			hub_subscribe(js->hub, id, e->sid, e->subject, STR_NONE);
+			hub_subscribe(js->hub, id, e->sid, e->subject, e->owner.queue);
 	hub_tell_account(js->hub, &(struct frame_account){ .account = id, .what = FRAME_ACCOUNT_SERVED });
 }
 
-static bool
-want_owner(void *arg, struct stream *stored)
+bool
+js_account_want(struct jetstream *js, struct str name)
 {
-	struct frame_account f = { .account = ACCOUNT_SYSTEM, .what = FRAME_ACCOUNT_WANTED,
-		.name = stream_account(stored) };
-	struct jetstream *js = arg;
+	const struct js_account *a = name_list_find(&js->accounts, name);
 
-	if (name_list_find(&js->accounts, f.name) == NULL && nkey_is(f.name, NKEY_ACCOUNT))
-		hub_tell_account(js->hub, &f);
+	if ((a != NULL && a->configured) || !nkey_is(name, NKEY_ACCOUNT) || hub_front(js->hub, 0) == NULL)
+		return (false);
+	hub_tell_account(js->hub, &(struct frame_account){ .account = ACCOUNT_SYSTEM,
+	    .what = FRAME_ACCOUNT_WANTED, .name = name });
+	return (true);
+}
+
+static bool
+want_owner(void *js, struct stream *stored)
+{
+	(void)js_account_want(js, stream_account(stored));
 	return (true);
 }
 
@@ -198,6 +210,7 @@ js_accounts_free(struct jetstream *js)
 		unload(a, false);
 	NAME_LIST_FOREACH(a, &js->accounts) {
 		endpoints_close(&a->api);
+		usage_forget(a, 0);
 		free(a);
 	}
 	name_list_free(&js->accounts);

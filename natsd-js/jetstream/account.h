@@ -12,6 +12,8 @@
 #include "natsd-js/jetstream/endpoint.h"
 #include "natsd-js/jetstream/names.h"
 
+#define JS_TIERS (1u + ACCESS_TIERS) /* 0: the account has none; else the number of replicas */
+
 struct js_account {
 	struct jetstream *js;
 	struct str name;       /* terminated */
@@ -29,7 +31,31 @@ struct js_account {
 	uint64_t consumers;
 	uint64_t used_bytes[STORAGES], reserved_bytes[STORAGES];
 	uint64_t api_total, api_errors;
+
+	/* In a cluster. */
+	struct id_table usage;			 /* by server (cluster/usage.c) */
+	int64_t tier_offset[JS_TIERS][STORAGES]; /* from used_bytes to a tier's bytes on all servers */
+	bool isolated; /* its leaf node link is down, so this server should lead nothing of it */
 };
+
+struct account_figures {
+	uint64_t used[STORAGES], reserved[STORAGES];
+	uint64_t streams, consumers, api_total, api_errors;
+};
+
+static inline unsigned
+js_account_tier(const struct js_account *a, int64_t replicas)
+{
+	if (!a->limits.tiered)
+		return (0);
+	return (replicas < 1 || replicas > ACCESS_TIERS ? 1 : (unsigned)replicas);
+}
+
+static inline const struct access_limits *
+js_account_limits(const struct js_account *a, int64_t replicas)
+{
+	return (&a->limits.tiers[a->limits.tiered ? js_account_tier(a, replicas) - 1 : 0]);
+}
 
 /* js_accounts_configure - follows the options and the account table. */
 void js_accounts_configure(struct jetstream *);
@@ -40,6 +66,7 @@ void js_account_update(struct jetstream *, uint32_t id);
 
 /* js_accounts_want - asks the front for the JWTs of unknown accounts that have stored streams. */
 void js_accounts_want(struct jetstream *);
+bool js_account_want(struct jetstream *, struct str name); /* of one; false: it has no JWT to ask for */
 
 /* js_account_purge - deletes all streams of that account, loaded or not.  0; -1: why. */
 int js_account_purge(struct jetstream *, struct str name, struct api_failure *);
@@ -47,11 +74,14 @@ int js_account_purge(struct jetstream *, struct str name, struct api_failure *);
 /*
  * The limits of the account and of the server (account_limits.c).  0; -1: why not.
  * js_account_may_reserve - for a new stream, or for the update of `old`.
- * js_account_may_store - `bytes` more of that storage.
+ * js_account_may_store - `bytes` more in a stream of that configuration.
+ * js_server_may_reserve - the server's part of js_account_may_reserve.
  */
 int js_account_may_reserve(const struct js_account *, const struct stream_config *,
     const struct stream_config *old, struct api_failure *);
-int js_account_may_store(const struct js_account *, enum storage, uint64_t bytes,
+int js_server_may_reserve(const struct jetstream *, const struct stream_config *,
+    const struct stream_config *old, struct api_failure *);
+int js_account_may_store(const struct js_account *, const struct stream_config *, uint64_t bytes,
     struct api_failure *);
 
 /* js_account_has_space - storing `bytes` more reaches neither limit. */
@@ -64,10 +94,7 @@ js_account_lane(const struct js_account *a, const struct stream_config *c)
 	return (lane_of_name(a->js->lanes[c->storage], a->name, c->name));
 }
 
-/* js_account_write_usage - the members from "memory" to "limits" of account info. */
-void js_account_write_usage(struct json_out *, const struct js_account *);
-
-/* js_account_write_tiers - the member "tiers", if its limits are those of a tier. */
-void js_account_write_tiers(struct json_out *, const struct js_account *);
+/* js_account_write_info - the members of account info. */
+void js_account_write_info(struct json_out *, struct js_account *);
 
 #endif

@@ -3,12 +3,14 @@
  */
 #include "config.h"
 
+#include "natsd-js/api/api_level.h"
+#include "natsd-js/cluster/cluster.h"
 #include "natsd-js/jetstream/account.h"
 
 static int64_t
-account_limit(const struct js_account *a, enum storage storage)
+account_limit(const struct access_limits *limits, enum storage storage)
 {
-	return (storage == STORAGE_MEMORY ? a->limits.max_memory : a->limits.max_store);
+	return (storage == STORAGE_MEMORY ? limits->max_memory : limits->max_store);
 }
 
 static int64_t
@@ -23,40 +25,72 @@ fits(uint64_t used, uint64_t more, int64_t limit)
 	return (limit < 0 || (more <= (uint64_t)limit && used <= (uint64_t)limit - more));
 }
 
-int
-js_account_may_reserve(const struct js_account *a, const struct stream_config *c,
+static uint64_t
+reservation_of(const struct stream_config *c)
+{
+	return (c != NULL && c->max_bytes > 0 ? (uint64_t)c->max_bytes : 0);
+}
+
+/* A stream without max_bytes still needs one byte. */
+static int
+reserve(uint64_t reserved, int64_t limit, const struct stream_config *c,
     const struct stream_config *old, struct api_failure *why)
 {
-	const struct lane *lane = a->js->lanes[c->storage];
-	uint64_t wanted = c->max_bytes > 0 ? (uint64_t)c->max_bytes : 1;
-	uint64_t held = old != NULL && old->max_bytes > 0 ? (uint64_t)old->max_bytes : 0;
-	bool grows = old == NULL || (c->max_bytes > 0 && wanted > held);
-
-	if (lane == NULL)
-		return (api_fail(why, API_STREAM_INVALID_CONFIG,
-		    "file storage needs a server started with --jetstream", NULL));
-	if (a->limits.tier == ACCESS_TIER_MISSING)
-		return (api_fail(why, API_NO_LIMITS, NULL, NULL));
-	if (old == NULL && a->limits.max_streams > 0 && a->streams.count >= a->limits.max_streams)
-		return (api_fail(why, API_MAXIMUM_STREAMS_LIMIT, NULL, NULL));
-	if (a->limits.max_consumers > 0 && c->max_consumers > a->limits.max_consumers)
-		return (api_fail(why, API_MAXIMUM_CONSUMERS_LIMIT, NULL, NULL));
-	if (fits(a->reserved_bytes[c->storage] - held, wanted, account_limit(a, c->storage)) &&
-	    (!grows || fits(lane->reserved_bytes - held, wanted, server_limit(a->js, c->storage))))
+	if (fits(reserved - reservation_of(old), c->max_bytes > 0 ? reservation_of(c) : 1, limit))
 		return (0);
 	return (api_fail(why, c->storage == STORAGE_MEMORY ? API_MEMORY_RESOURCES_EXCEEDED :
 	    API_STORAGE_RESOURCES_EXCEEDED, NULL, NULL));
 }
 
 int
-js_account_may_store(const struct js_account *a, enum storage storage, uint64_t bytes,
+js_server_may_reserve(const struct jetstream *js, const struct stream_config *c,
+    const struct stream_config *old, struct api_failure *why)
+{
+	if (old != NULL && reservation_of(c) <= reservation_of(old))
+		return (0);
+	return (reserve(js->lanes[c->storage]->reserved_bytes, server_limit(js, c->storage), c, old, why));
+}
+
+int
+js_account_may_reserve(const struct js_account *a, const struct stream_config *c,
+    const struct stream_config *old, struct api_failure *why)
+{
+	const struct access_limits *limits = js_account_limits(a, 1);
+
+	if (a->js->cluster != NULL) /* the meta leader has checked the account */
+		return (js_server_may_reserve(a->js, c, old, why));
+	if (a->js->lanes[c->storage] == NULL)
+		return (api_fail(why, API_STREAM_INVALID_CONFIG,
+		    "file storage needs a server started with --jetstream", NULL));
+	if (!limits->exists)
+		return (api_fail(why, API_NO_LIMITS, NULL, NULL));
+	if (old == NULL && limits->max_streams > 0 && a->streams.count >= limits->max_streams)
+		return (api_fail(why, API_MAXIMUM_STREAMS_LIMIT, NULL, NULL));
+	if (limits->max_consumers > 0 && c->max_consumers > limits->max_consumers)
+		return (api_fail(why, API_MAXIMUM_CONSUMERS_LIMIT, NULL, NULL));
+	if (reserve(a->reserved_bytes[c->storage], account_limit(limits, c->storage), c, old, why) != 0)
+		return (-1);
+	return (js_server_may_reserve(a->js, c, old, why));
+}
+
+/* A tier's limit is for one replica; without tiers, all replicas count. */
+int
+js_account_may_store(const struct js_account *a, const struct stream_config *c, uint64_t bytes,
     struct api_failure *why)
 {
-	if (!fits(a->js->lanes[storage]->used_bytes, 0, server_limit(a->js, storage)))
+	const struct access_limits *limits = js_account_limits(a, c->num_replicas);
+	unsigned tier = js_account_tier(a, c->num_replicas);
+	int64_t limit = account_limit(limits, c->storage), used;
+
+	if (!fits(a->js->lanes[c->storage]->used_bytes, 0, server_limit(a->js, c->storage)))
 		return (api_fail(why, API_INSUFFICIENT_RESOURCES, NULL, NULL));
-	if (a->limits.tier == ACCESS_TIER_MISSING)
+	if (!limits->exists)
 		return (api_fail(why, API_NO_LIMITS, NULL, NULL));
-	if (!fits(a->used_bytes[storage], bytes, account_limit(a, storage)))
+	if (limit < 0)
+		return (0);
+	used = (int64_t)a->used_bytes[c->storage] + a->tier_offset[tier][c->storage] +
+	    (int64_t)bytes * c->num_replicas;
+	if ((tier > 1 ? used / tier : used) > limit)
 		return (api_fail(why, API_ACCOUNT_RESOURCES_EXCEEDED, NULL, NULL));
 	return (0);
 }
@@ -65,18 +99,31 @@ bool
 js_account_has_space(const struct js_account *a, enum storage storage, uint64_t bytes)
 {
 	return (fits(a->js->lanes[storage]->used_bytes, bytes, server_limit(a->js, storage)) &&
-	    fits(a->used_bytes[storage], bytes, account_limit(a, storage)));
+	    fits(a->used_bytes[storage], bytes, account_limit(js_account_limits(a, 1), storage)));
+}
+
+static struct account_figures
+figures_of(struct js_account *a, unsigned tier)
+{
+	struct account_figures f = { .streams = a->streams.count, .consumers = a->consumers,
+		.api_total = a->api_total, .api_errors = a->api_errors };
+
+	if (a->js->cluster != NULL)
+		return (usage_figures(a, tier));
+	memcpy(f.used, a->used_bytes, sizeof(f.used));
+	memcpy(f.reserved, a->reserved_bytes, sizeof(f.reserved));
+	return (tier > 1 ? (struct account_figures){ .streams = 0 } : f);
 }
 
 static void
-write_usage(struct json_out *j, const struct js_account *a, const struct access_jetstream *limits)
+write_usage(struct json_out *j, struct account_figures f, const struct access_limits *limits)
 {
-	json_ku64(j, "memory", a->used_bytes[STORAGE_MEMORY]);
-	json_ku64(j, "storage", a->used_bytes[STORAGE_FILE]);
-	json_ku64(j, "reserved_memory", a->reserved_bytes[STORAGE_MEMORY]);
-	json_ku64(j, "reserved_storage", a->reserved_bytes[STORAGE_FILE]);
-	json_ku64(j, "streams", a->streams.count);
-	json_ku64(j, "consumers", a->consumers);
+	json_ku64(j, "memory", f.used[STORAGE_MEMORY]);
+	json_ku64(j, "storage", f.used[STORAGE_FILE]);
+	json_ku64(j, "reserved_memory", f.reserved[STORAGE_MEMORY]);
+	json_ku64(j, "reserved_storage", f.reserved[STORAGE_FILE]);
+	json_ku64(j, "streams", f.streams);
+	json_ku64(j, "consumers", f.consumers);
 	json_key(j, "limits");
 	json_object_begin(j);
 	json_ki64(j, "max_memory", limits->max_memory);
@@ -90,24 +137,36 @@ write_usage(struct json_out *j, const struct js_account *a, const struct access_
 	json_object_end(j);
 }
 
-void
-js_account_write_usage(struct json_out *j, const struct js_account *a)
+static void
+write_tiers(struct json_out *j, struct js_account *a)
 {
-	static const struct access_jetstream in_tiers = { .enabled = true };
-
-	write_usage(j, a, a->limits.tier == ACCESS_TIER_NONE ? &a->limits : &in_tiers);
+	json_key(j, "tiers");
+	json_object_begin(j);
+	for (unsigned tier = 1; tier < JS_TIERS; tier++) {
+		if (!js_account_limits(a, tier)->exists)
+			continue;
+		json_key(j, (const char[]){ 'R', (char)('0' + tier), '\0' });
+		json_object_begin(j);
+		write_usage(j, figures_of(a, tier), js_account_limits(a, tier));
+		json_object_end(j);
+	}
+	json_object_end(j);
 }
 
 void
-js_account_write_tiers(struct json_out *j, const struct js_account *a)
+js_account_write_info(struct json_out *j, struct js_account *a)
 {
-	if (a->limits.tier != ACCESS_TIER_R1)
-		return;
-	json_key(j, "tiers");
+	static const struct access_limits in_tiers;
+	struct account_figures all = figures_of(a, 0);
+
+	write_usage(j, all, a->limits.tiered ? &in_tiers : js_account_limits(a, 1));
+	json_kstr_oe(j, "domain", str_of(a->js->options->js_domain));
+	json_key(j, "api");
 	json_object_begin(j);
-	json_key(j, "R1");
-	json_object_begin(j);
-	write_usage(j, a, &a->limits);
+	json_ku64(j, "level", API_LEVEL);
+	json_ku64(j, "total", all.api_total);
+	json_ku64(j, "errors", all.api_errors);
 	json_object_end(j);
-	json_object_end(j);
+	if (a->limits.tiered)
+		write_tiers(j, a);
 }

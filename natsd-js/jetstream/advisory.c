@@ -56,7 +56,7 @@ send_in(struct advisory *a, const struct js_account *account, const char *what,
 
 	snprintf(subject, sizeof(subject), "$JS.EVENT.%s.%s%s%s", what, s->name.p,
 	    c == NULL ? "" : ".", c == NULL ? "" : c->name.p);
-	advisory_publish(a, s->lane, account, subject);
+	advisory_publish(a, s->lane, (c != NULL ? c->standby : s->standby) ? NULL : account, subject);
 }
 
 void
@@ -117,7 +117,7 @@ advise_out_of_storage(const struct js_stream *s)
 	json_kstr(&a.j, "server", js_server_name(js));
 	json_kstr(&a.j, "server_id", str_of(js->options->server_id));
 	json_kstr(&a.j, "stream", s->name);
-	json_kstr(&a.j, "cluster", STR(""));
+	json_kstr(&a.j, "cluster", str_of(js->options->cluster_name));
 	advisory_domain(&a);
 	advisory_publish(&a, lane_at(js->lanes[STORAGE_MEMORY], s->lane->owner), js->system,
 	    "$JS.EVENT.ADVISORY.SERVER.OUT_OF_STORAGE");

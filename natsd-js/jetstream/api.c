@@ -4,6 +4,7 @@
 #include "common/subject/subject.h"
 #include "common/text/header.h"
 #include "natsd-js/api/api_level.h"
+#include "natsd-js/cluster/cluster.h"
 #include "natsd-js/jetstream/advisory.h"
 #include "natsd-js/jetstream/api.h"
 #include "natsd-js/jetstream/repeats.h"
@@ -18,6 +19,7 @@ enum { /* beside enum request_kind */
 	QUIET = 0x100,	      /* neither counted nor audited */
 	QUIET_IF_GOOD = 0x200, /* only its errors are */
 	SYSTEM = 0x400,	      /* for the system account alone */
+	ADMIN = 0x800,	       /* for it, too */
 	CHANGE = REQUEST_API,
 	INFO = REQUEST_API | REQUEST_INFO | REQUEST_READS,
 	SURVEY = INFO | REQUEST_ACCOUNT,
@@ -84,12 +86,29 @@ static const struct row rows[] = {
 	CLUSTERED("STREAM.PEER.REMOVE.", STREAM, "stream_remove_peer"),
 	CLUSTERED("STREAM.PEER.EVACUATE.", STREAM, "stream_evacuate_peer"),
 	CLUSTERED("STREAM.CANCEL_MOVE.", STREAM, "stream_cancel_move"),
+	/* A single server does not answer these. */
+	ROW("META.LEADER.STEPDOWN", NONE, CHANGE | SYSTEM, NULL, "meta_leader_stepdown", NULL),
+	ROW("META.RESCUE", NONE, CHANGE | SYSTEM, NULL, "meta_rescue", NULL),
+	ROW("SERVER.REMOVE", NONE, CHANGE | SYSTEM, NULL, "meta_server_remove", NULL),
+	ROW("SERVER.EVACUATE", NONE, CHANGE | SYSTEM, NULL, "meta_server_evacuate", NULL),
+	ROW("ACCOUNT.STREAM.MOVE.", CONSUMER, CHANGE | ADMIN, NULL, "stream_update", NULL),
+	ROW("ACCOUNT.STREAM.CANCEL_MOVE.", CONSUMER, CHANGE | ADMIN, NULL, "stream_cancel_move", NULL),
 };
 
 /* What the system account gets for any request of an ordinary account. */
 static const struct row system_row = ROW("", OPEN, QUIET, NULL, "system", NULL);
 
+/* The account of a request from another server is not known here. */
+static const struct row unknown_row;
+
 /* ---- routing ---- */
+
+/* In a cluster, all but what a stream or consumer subscribes to by itself. */
+static bool
+is_forwarded(const struct request *rq)
+{
+	return (rq->js->cluster != NULL && rq->msg.account == ACCOUNT_SYSTEM);
+}
 
 /* The token behind the verb, and all that follows it. */
 static void
@@ -126,17 +145,22 @@ route(struct request *rq)
 	rq->route = NULL;
 	if (!str_starts(subject, STR(API_PREFIX)))
 		return;
+	if (is_forwarded(rq) && !cluster_identify(rq)) {
+		rq->route = &unknown_row;
+		return;
+	}
 	verb = (struct str){ subject.p + strlen(API_PREFIX), subject.n - strlen(API_PREFIX) };
 	for (const struct row *row = rows; row < rows + sizeof(rows) / sizeof(*rows); row++) {
 		if (!str_starts(verb, row->verb))
 			continue;
 		split_names(row, subject, &stream, &rest);
 		if (!names_fit(row, stream, rest) ||
+		    (is_forwarded(rq) ? row->type == NULL : row->handle == NULL) ||
 		    ((row->kind & SYSTEM) && rq->account != rq->js->system))
 			return;
 		rq->route = row;
 		rq->kind = row->kind;
-		rq->stream = js_stream_find(rq->account, stream);
+		rq->stream = (row->kind & ADMIN) ? NULL : js_stream_find(rq->account, stream);
 		if (row->handle == get_directly && (rq->stream == NULL || !rq->stream->config->allow_direct))
 			rq->stream = filter_tree_first(&rq->account->direct_mirrors, stream);
 		return;
@@ -194,6 +218,7 @@ static void
 respond(struct request *rq, int (*write)(struct api_call *, void *), void *arg)
 {
 	const struct row *row = rq->route;
+	struct str client = rq->msg.tail.client;
 	struct json_out j;
 	struct api_call c = { .js = rq->js, .account = rq->account, .rq = rq, .j = &j };
 	int result;
@@ -201,13 +226,28 @@ respond(struct request *rq, int (*write)(struct api_call *, void *), void *arg)
 	split_names(row, rq->msg.subject, &c.stream, &c.consumer);
 	if (row->type != NULL)
 		begin_reply(&c, row);
+	if (is_forwarded(rq))
+		rq->msg.tail.client = cluster_client(rq);
 	result = write(&c, arg);
-	if (row->type == NULL || rq->deferred)
-		return;
-	if (c.silent)
-		repeats_await(rq);
-	else
-		end_reply(&c, row, result);
+	if (row->type != NULL && !rq->deferred) {
+		if (c.silent)
+			repeats_await(rq);
+		else
+			end_reply(&c, row, result);
+	}
+	rq->msg.tail.client = client; /* a parked request keeps its size */
+}
+
+int
+api_check_call(struct api_call *c)
+{
+	const struct row *row = c->rq->route;
+
+	if (api_level_asked(header_get(c->rq->msg.headers, STR("Nats-Required-Api-Level"))))
+		return (api_refuse(c, API_REQUIRED_API_LEVEL));
+	if (row == &system_row || (!c->account->limits.enabled && !(row->kind & (SYSTEM | ADMIN))))
+		return (api_refuse(c, API_NOT_ENABLED_FOR_ACCOUNT));
+	return (0);
 }
 
 static int
@@ -216,12 +256,10 @@ handle(struct api_call *c, void *arg)
 	const struct row *row = c->rq->route;
 
 	(void)arg;
-	if (row->type == NULL || row->handle == no_cluster)
-		return (row->handle(c));
-	if (api_level_asked(header_get(c->rq->msg.headers, STR("Nats-Required-Api-Level"))))
-		return (api_refuse(c, API_REQUIRED_API_LEVEL));
-	if (row == &system_row || (!c->account->limits.enabled && !(row->kind & SYSTEM)))
-		return (api_refuse(c, API_NOT_ENABLED_FOR_ACCOUNT));
+	if (is_forwarded(c->rq) && row != &system_row)
+		return (cluster_api(c, row->verb, row->handle));
+	if (row->type != NULL && row->handle != no_cluster && api_check_call(c) != 0)
+		return (-1);
 	return (row->handle(c));
 }
 
@@ -233,9 +271,16 @@ take(struct request *rq, void *arg)
 
 	if (row == NULL)
 		return;
-	if (rq->account == rq->js->system && !(row->kind & SYSTEM) &&
-	    row->handle != api_account_info)
+	if (row == &unknown_row) {
+		cluster_take_unknown(rq);
+		return;
+	}
+	if (rq->account == rq->js->system && !(row->kind & (SYSTEM | ADMIN)) &&
+	    row->handle != api_account_info) {
+		if (is_forwarded(rq) && rq->msg.tail.client.n == 0)
+			return; /* the client's own server answers */
 		rq->route = &system_row;
+	}
 	if (row->type == NULL || !repeats_answer(rq))
 		respond(rq, handle, arg);
 }
@@ -254,6 +299,8 @@ refuse(struct request *rq, const struct api_failure *why)
 	const struct row *row = rq->route;
 	struct api_failure copy = *why;
 
+	if (is_forwarded(rq) && !rq->js->cluster->leading)
+		return;
 	if (row != NULL && row->type != NULL)
 		respond(rq, fail_with, &copy);
 	else if (row != NULL)
@@ -278,7 +325,7 @@ pull(struct api_call *c)
 	struct js_stream *s = c->rq->stream;
 	struct js_consumer *consumer = s == NULL ? NULL : js_consumer_find(s, c->consumer);
 
-	if (consumer == NULL)
+	if (consumer == NULL || consumer->standby)
 		request_no_responders(c->rq);
 	else
 		consumer_pull(consumer, c->rq, c->rq->msg.payload);
@@ -304,15 +351,7 @@ no_cluster(struct api_call *c)
 int
 api_account_info(struct api_call *c)
 {
-	js_account_write_usage(c->j, c->account);
-	json_kstr_oe(c->j, "domain", str_of(c->js->options->js_domain));
-	json_key(c->j, "api");
-	json_object_begin(c->j);
-	json_ku64(c->j, "level", API_LEVEL);
-	json_ku64(c->j, "total", c->account->api_total);
-	json_ku64(c->j, "errors", c->account->api_errors);
-	json_object_end(c->j);
-	js_account_write_tiers(c->j, c->account);
+	js_account_write_info(c->j, c->account);
 	return (0);
 }
 

@@ -50,6 +50,30 @@ void write_when(struct json_out *, const struct json_when *); /* the zero time i
  * exist, limits and overlap included.  0; -1: call->why. */
 int api_stream_check(struct api_call *, struct stream_config *);
 
+/* ---- the parts of the handlers that the meta leader shares; 0, or -1 with call->why ---- */
+
+struct consumer_config;
+struct js_consumer;
+
+int api_check_call(struct api_call *); /* its API level and its account */
+int api_stream_check_config(struct api_call *, struct stream_config *);
+struct stream_config *api_stream_restore_config(struct api_call *); /* NULL: call->why */
+
+/* api_consumer_adapt - before its name is looked up.  api_consumer_check - after; old may be NULL. */
+int api_consumer_adapt(struct api_call *, struct consumer_config *, const struct stream_config *,
+    int64_t stream_created);
+int api_consumer_check(struct api_call *, struct consumer_config *, const struct stream_config *,
+    const struct consumer_config *old);
+int api_consumer_check_name(struct api_call *, struct str);
+int64_t api_consumer_limit(const struct js_account *, const struct stream_config *); /* <= 0: none */
+
+/* api_consumer_created - the reply of its leader.
+ * api_consumer_paused - the reply, and the new configuration; NULL: call->why. */
+int api_consumer_created(struct api_call *, struct js_consumer *);
+struct consumer_config *api_consumer_paused(struct api_call *, const struct consumer_config *);
+
+/* ---- the handlers ---- */
+
 int api_account_info(struct api_call *);
 int api_account_purge(struct api_call *);
 int api_stream_create(struct api_call *);

@@ -69,26 +69,20 @@ api_consumer_info(struct api_call *c)
 
 /* ---- consumers of mirrors and sources ---- */
 
-static bool
-is_internal(const struct consumer_config *config)
-{
-	return (config->direct || config->sourcing);
-}
-
 static void
-reply_with_identity(struct api_call *c, char identity[NAME_SHORT])
+reply_with_identity(struct api_call *c, int64_t created, char identity[NAME_SHORT])
 {
-	js_stream_identity(c->rq->stream, identity);
+	js_stream_identity(created, identity);
 	snprintf(c->headers, sizeof(c->headers), "NATS/1.0\r\n" IDENTITY ": %s\r\n\r\n", identity);
 }
 
 static int
-check_identity(struct api_call *c)
+check_identity(struct api_call *c, int64_t created)
 {
 	struct str expected = header_get(c->rq->msg.headers, STR(IDENTITY));
 	char identity[NAME_SHORT];
 
-	reply_with_identity(c, identity);
+	reply_with_identity(c, created, identity);
 	if (expected.n > 0 && !str_eq(expected, str_of(identity)))
 		return (api_fail(&c->why, API_CONSUMER_STREAM_IDENTITY_MISMATCH, identity, NULL));
 	return (0);
@@ -96,11 +90,11 @@ check_identity(struct api_call *c)
 
 /* A stream that removes what was delivered must first know that the copy is stored. */
 static void
-adapt_sourcing(const struct js_stream *s, struct consumer_config *config)
+adapt_sourcing(const struct stream_config *stream, struct consumer_config *config)
 {
 	char suffix[NAME_SHORT], name[JS_NAME_MAX + 2 * NAME_SHORT];
 
-	if (s->config->retention == RETENTION_LIMITS) {
+	if (stream->retention == RETENTION_LIMITS) {
 		name_make(suffix);
 		snprintf(name, sizeof(name), STR_FMT "-%s", STR_ARG(config->name), suffix);
 		config->name = must_copy(&config->memory, str_of(name));
@@ -119,7 +113,7 @@ is_no_rival(void *self, void *item)
 {
 	const struct js_consumer *other = item;
 
-	return (other == self || is_internal(other->config));
+	return (other == self || consumer_is_internal(other->config));
 }
 
 /* A message of a work queue has one consumer. */
@@ -130,7 +124,7 @@ check_work_queue(struct api_call *c, const struct consumer_config *config, struc
 	unsigned n;
 	const struct str *filters = consumer_filters(config, &n);
 
-	if (s->config->retention != RETENTION_WORKQUEUE || is_internal(config))
+	if (s->config->retention != RETENTION_WORKQUEUE || consumer_is_internal(config))
 		return (0);
 	if (n == 0 && !filter_tree_overlap(&s->filters, STR(">"), is_no_rival, self))
 		return (api_refuse(c, API_CONSUMER_WQ_MULTIPLE_UNFILTERED));
@@ -140,16 +134,35 @@ check_work_queue(struct api_call *c, const struct consumer_config *config, struc
 	return (0);
 }
 
-static bool
-is_full(const struct js_stream *s)
+int64_t
+api_consumer_limit(const struct js_account *a, const struct stream_config *stream)
 {
-	int64_t most = s->config->max_consumers, of_account = s->account->limits.max_consumers;
+	int64_t of_account = js_account_limits(a, stream->num_replicas)->max_consumers;
+	int64_t most = stream->max_consumers;
 
 	if (of_account > 0 && (most <= 0 || of_account < most))
 		most = of_account;
-	if (most <= 0 && (most = s->js->options->js_default_max_consumers) == 0)
+	if (most <= 0 && (most = a->js->options->js_default_max_consumers) == 0)
 		most = CONSUMERS_DEFAULT;
+	return (most);
+}
+
+static bool
+is_full(const struct js_stream *s)
+{
+	int64_t most = api_consumer_limit(s->account, s->config);
+
 	return (most > 0 && s->consumers.count - s->exempt_consumers >= most);
+}
+
+int
+api_consumer_check_name(struct api_call *c, struct str name)
+{
+	if (name.n > JS_NAME_MAX)
+		return (api_failf(&c->why, API_CONSUMER_NAME_TOO_LONG, "%u", JS_NAME_MAX));
+	if (name.n > 0 && memchr(name.p, '\0', name.n) != NULL)
+		return (api_refuse(c, API_CONSUMER_BAD_DURABLE_NAME));
+	return (0);
 }
 
 static int
@@ -162,14 +175,10 @@ create(struct api_call *c, struct consumer_config *config, struct js_consumer **
 
 	if (config->action == CONSUMER_UPDATE)
 		return (api_refuse(c, API_CONSUMER_DOES_NOT_EXIST));
-	if (!is_internal(config) && is_full(p.stream))
+	if (!consumer_is_internal(config) && is_full(p.stream))
 		return (api_refuse(c, API_MAXIMUM_CONSUMERS_LIMIT));
-	if (check_work_queue(c, config, NULL) != 0)
+	if (check_work_queue(c, config, NULL) != 0 || api_consumer_check_name(c, config->name) != 0)
 		return (-1);
-	if (config->name.n > JS_NAME_MAX)
-		return (api_failf(&c->why, API_CONSUMER_NAME_TOO_LONG, "%u", JS_NAME_MAX));
-	if (config->name.n > 0 && memchr(config->name.p, '\0', config->name.n) != NULL)
-		return (api_refuse(c, API_CONSUMER_BAD_DURABLE_NAME));
 	while (p.definition.name.n == 0 || js_consumer_find(p.stream, p.definition.name) != NULL) {
 		name_make(name);
 		p.definition.name = str_of(name);
@@ -212,27 +221,61 @@ inherit(struct consumer_config *config, const struct consumer_config *old)
 	}
 }
 
+int
+api_consumer_adapt(struct api_call *c, struct consumer_config *config,
+    const struct stream_config *stream, int64_t stream_created)
+{
+	if (consumer_is_internal(config) && check_identity(c, stream_created) != 0)
+		return (-1);
+	if (config->direct && config->sourcing && config->name.n > 0)
+		adapt_sourcing(stream, config);
+	return (0);
+}
+
+int
+api_consumer_check(struct api_call *c, struct consumer_config *config,
+    const struct stream_config *stream, const struct consumer_config *old)
+{
+	const struct access_limits *limits = js_account_limits(c->account, stream->num_replicas);
+	const struct consumer_around around = { .stream = stream, .standalone = c->js->cluster == NULL,
+		.max_ack_pending = c->js->options->js_max_ack_pending,
+		.account_max_ack_pending = limits->max_ack_pending,
+		.max_request_batch = c->js->options->js_max_request_batch };
+
+	if (old != NULL)
+		inherit(config, old);
+	if (consumer_config_check(config, &around, &c->why) != 0)
+		return (-1);
+	return (consumer_extension_check(config, &c->why));
+}
+
 static int
 create_or_update(struct api_call *c, struct consumer_config *config, struct js_consumer **o)
 {
-	struct consumer_around around = { .standalone = true,
-		.max_ack_pending = c->js->options->js_max_ack_pending,
-		.account_max_ack_pending = c->account->limits.max_ack_pending,
-		.max_request_batch = c->js->options->js_max_request_batch };
 	struct js_stream *s;
 
 	if (consumer_config_placed(config, c->rq->msg.subject, &c->why) != 0 ||
-	    (s = api_stream(c)) == NULL || (is_internal(config) && check_identity(c) != 0))
+	    (s = api_stream(c)) == NULL ||
+	    api_consumer_adapt(c, config, s->config, js_stream_created(s)) != 0)
 		return (-1);
-	if (config->direct && config->sourcing && config->name.n > 0)
-		adapt_sourcing(s, config);
-	if ((*o = js_consumer_find(s, config->name)) != NULL)
-		inherit(config, (*o)->config);
-	around.stream = s->config;
-	if (consumer_config_check(config, &around, &c->why) != 0 ||
-	    consumer_extension_check(config, &c->why) != 0)
+	if ((*o = js_consumer_find(s, config->name)) != NULL && (*o)->replica != NULL)
+		return (api_refuse(c, API_CONSUMER_NAME_EXIST)); /* only the meta leader changes it */
+	if (api_consumer_check(c, config, s->config, *o == NULL ? NULL : (*o)->config) != 0)
 		return (-1);
 	return (*o == NULL ? create(c, config, o) : update(c, *o, config));
+}
+
+int
+api_consumer_created(struct api_call *c, struct js_consumer *o)
+{
+	char identity[NAME_SHORT];
+
+	if (o->config->sourcing && o->delivered.number > 0 && propose_reset(c, o, 0) != 0)
+		return (-1);
+	if (consumer_is_internal(o->config))
+		reply_with_identity(c, js_stream_created(o->stream), identity);
+	consumer_info_write(c->j, o, CONFIG_WITH_VERSIONS);
+	return (0);
 }
 
 int
@@ -276,39 +319,52 @@ struct pause {
 static const struct json_field pause_fields[] = { ALWAYS(pause, TIME, pause_until) };
 static const struct json_record pause_record = JSON_RECORD("JSApiConsumerPauseRequest", pause_fields);
 
-static struct consumer_config *
-paused_until(const struct js_consumer *o, struct json_when until, struct api_failure *why)
+static int
+read_pause(struct api_call *c, struct pause *pause)
 {
-	struct consumer_config changed = *o->config;
-	struct buf *text = &o->js->scratch;
-
-	changed.pause_until = until;
-	changed.pause_until.said = json_when_is_set(&until);
-	changed.pause_until.zone = 0;
-	text->len = 0;
-	must(consumer_config_encode(text, &changed));
-	return (consumer_config_read(buf_str(text), false, why));
+	*pause = (struct pause){ .pause_until = { .said = false } };
+	return (c->rq->msg.payload.n == 0 ? 0 : api_read(c, &pause_record, pause, NULL));
 }
 
+struct consumer_config *
+api_consumer_paused(struct api_call *c, const struct consumer_config *old)
+{
+	struct consumer_config changed = *old;
+	struct buf *text = &c->js->scratch;
+	struct pause pause;
+	int64_t end;
+
+	if (read_pause(c, &pause) != 0)
+		return (NULL);
+	changed.pause_until = pause.pause_until;
+	changed.pause_until.said = json_when_is_set(&pause.pause_until);
+	changed.pause_until.zone = 0;
+	end = json_when_ns(&changed.pause_until);
+	json_kbool(c->j, "paused", end > c->js->wall);
+	json_key(c->j, "pause_until");
+	write_when(c->j, &changed.pause_until);
+	json_ki64_oe(c->j, "pause_remaining", end > c->js->wall ? end - c->js->wall : 0);
+	text->len = 0;
+	must(consumer_config_encode(text, &changed));
+	return (consumer_config_read(buf_str(text), false, &c->why));
+}
+
+/* A malformed body is reported before a missing consumer. */
 int
 api_consumer_pause(struct api_call *c)
 {
-	struct pause pause = { .pause_until = { .said = false } };
 	struct consumer_config *config;
 	struct js_consumer *o;
+	struct pause pause;
 
-	if ((c->rq->msg.payload.n > 0 && api_read(c, &pause_record, &pause, NULL) != 0) ||
-	    (o = find(c)) == NULL || (config = paused_until(o, pause.pause_until, &c->why)) == NULL)
+	if (read_pause(c, &pause) != 0 || (o = find(c)) == NULL ||
+	    (config = api_consumer_paused(c, o->config)) == NULL)
 		return (-1);
 	if (propose_update(c, o, config) != 0) {
 		consumer_config_free(config);
 		return (-1);
 	}
 	advise_pause(o);
-	json_kbool(c->j, "paused", consumer_pause_left(o) > 0);
-	json_key(c->j, "pause_until");
-	write_when(c->j, &config->pause_until);
-	json_ki64_oe(c->j, "pause_remaining", consumer_pause_left(o));
 	return (0);
 }
 
@@ -398,7 +454,7 @@ api_consumer_reset(struct api_call *c)
 	if (propose_reset(c, o, reset.seq) != 0)
 		return (-1);
 	if (header_get(c->rq->msg.headers, STR(IDENTITY)).p != NULL)
-		reply_with_identity(c, identity);
+		reply_with_identity(c, js_stream_created(o->stream), identity);
 	consumer_info_write(c->j, o, CONFIG_WITH_VERSIONS);
 	json_ku64(c->j, "reset_seq", o->next_seq);
 	return (0);

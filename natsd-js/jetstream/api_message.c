@@ -122,7 +122,7 @@ decide_delete(struct api_call *c, const struct js_stream *s, uint64_t seq)
 int
 api_message_delete(struct api_call *c)
 {
-	struct proposal p = { .kind = PROPOSE_REMOVE, .time = c->js->wall };
+	struct proposal p = { .kind = PROPOSE_REMOVE, .time = c->js->wall, .request = &c->rq->msg };
 	struct removal_of d = { .seq = 0 };
 
 	if (read_body(c, &delete_record, &d, NULL) != 0 || (p.stream = api_stream(c)) == NULL ||
@@ -132,7 +132,7 @@ api_message_delete(struct api_call *c)
 	p.removal.erase = !d.no_erase;
 	if (propose(&p, &c->why) != 0)
 		return (-1);
-	if (!task_defers_reply(c))
+	if (!removal_defers_reply(c))
 		json_kbool(c->j, "success", true);
 	return (0);
 }

@@ -5,6 +5,7 @@
 
 #include "common/subject/subject.h"
 #include "natsd-js/api/api_fields.h"
+#include "natsd-js/cluster/cluster.h"
 #include "natsd-js/consumer/consumer.h"
 #include "natsd-js/jetstream/api.h"
 #include "natsd-js/stream/stream_info.h"
@@ -39,20 +40,25 @@ static const struct json_record purge_body = JSON_RECORD("JSApiStreamPurgeReques
 /* ---- create and update ---- */
 
 static const struct stream_config *
-find_config(void *arg, struct str name)
+find_config(void *account, struct str name)
 {
-	const struct js_stream *s = js_stream_find(arg, name);
+	const struct js_account *a = account;
+	const struct js_stream *s = js_stream_find(a, name);
+	const struct assignment *as;
 
-	return (s == NULL ? NULL : s->config);
+	if (a->js->cluster == NULL)
+		return (s == NULL ? NULL : s->config);
+	as = asset_latest(asset_find(a->js->cluster, a->name, name, STR_NONE));
+	return (as == NULL ? NULL : as->stream_config);
 }
 
-static int
-check_config(struct api_call *c, struct stream_config *config)
+int
+api_stream_check_config(struct api_call *c, struct stream_config *config)
 {
-	const struct access_jetstream *limits = &c->account->limits;
+	const struct access_limits *limits = js_account_limits(c->account, config->num_replicas);
 	int64_t most = config->storage == STORAGE_MEMORY ? limits->memory_max_stream_bytes :
 							   limits->store_max_stream_bytes;
-	const struct stream_around around = { .standalone = true,
+	const struct stream_around around = { .standalone = c->js->cluster == NULL,
 		.duplicate_window = c->js->options->js_duplicate_window,
 		.max_bytes_required = limits->max_bytes_required,
 		.max_stream_bytes = most > 0 ? most : 0, .find = find_config, .arg = c->account };
@@ -79,7 +85,7 @@ check_overlap(struct api_call *c, const struct stream_config *config, struct js_
 int
 api_stream_check(struct api_call *c, struct stream_config *config)
 {
-	if (check_config(c, config) != 0 ||
+	if (api_stream_check_config(c, config) != 0 ||
 	    js_account_may_reserve(c->account, config, NULL, &c->why) != 0)
 		return (-1);
 	return (check_overlap(c, config, NULL));
@@ -94,7 +100,7 @@ decide_create(struct api_call *c, struct stream_config *config)
 	if (stream_config_may_create(config, c->stream, &c->why) != 0)
 		return (-1);
 	if (s != NULL) {
-		if (api_stream(c) == NULL || check_config(c, config) != 0)
+		if (api_stream(c) == NULL || api_stream_check_config(c, config) != 0)
 			return (-1);
 		return (stream_config_same(config, s->config) ? 0 :
 		    api_refuse(c, API_STREAM_NAME_EXIST));
@@ -137,10 +143,7 @@ check_consumer_limits(struct api_call *c, const struct js_stream *s,
 		return (0);
 	names->len = 0;
 	NAME_LIST_FOREACH(o, &s->consumers)
-		if ((limits->inactive_threshold > 0 &&
-			o->config->inactive_threshold > limits->inactive_threshold) ||
-		    (limits->max_ack_pending > 0 &&
-			o->config->max_ack_pending > limits->max_ack_pending))
+		if (consumer_exceeds(o->config, limits))
 			must(buf_addf(names, "%s%s", names->len > 0 ? ", " : "", o->name.p));
 	return (names->len == 0 ? 0 : api_failf(&c->why, API_STREAM_UPDATE,
 	    "change to limits violates consumers: " STR_FMT, STR_ARG(buf_str(names))));
@@ -151,7 +154,7 @@ decide_update(struct api_call *c, struct stream_config *config)
 {
 	struct js_stream *s;
 
-	if (check_config(c, config) != 0)
+	if (api_stream_check_config(c, config) != 0)
 		return (-1);
 	if (!str_eq(config->name, c->stream))
 		return (api_refuse(c, API_STREAM_MISMATCH));
@@ -202,7 +205,7 @@ api_stream_delete(struct api_call *c)
 static int
 purge(struct api_call *c, const struct purge *asked)
 {
-	struct proposal p = { .kind = PROPOSE_PURGE, .time = c->js->wall,
+	struct proposal p = { .kind = PROPOSE_PURGE, .time = c->js->wall, .request = &c->rq->msg,
 		.purge.what = { .below = asked->seq, .keep = asked->keep,
 		    .filter = str_eq(asked->filter, STR(">")) ? STR_NONE : asked->filter } };
 
@@ -216,7 +219,7 @@ purge(struct api_call *c, const struct purge *asked)
 		return (api_fail(&c->why, API_STREAM_PURGE_FAILED, "stream purge not permitted", NULL));
 	if (asked->seq != 1 && propose(&p, &c->why) != 0)
 		return (-1);
-	if (!task_defers_reply(c)) {
+	if (asked->seq == 1 || !removal_defers_reply(c)) {
 		json_kbool(c->j, "success", true);
 		json_ku64(c->j, "purged", p.purge.purged);
 	}

@@ -23,7 +23,8 @@ void
 endpoint_open(struct endpoint **list, const struct endpoint_owner *owner, struct str subject)
 {
 	struct jetstream *js = owner->account->js;
-	struct frame_sub sub = { .account = owner->account->id, .subject = subject };
+	struct frame_sub sub = { .account = owner->account->id, .subject = subject,
+		.queue = owner->queue };
 	uint64_t seed = owner->id ^ (uint64_t)sub.account << 40;
 	struct endpoint *e;
 	char *text;
@@ -125,7 +126,7 @@ endpoints_announce(struct jetstream *js)
 	struct watch *w;
 
 	for (size_t i = 0; (e = id_table_next(&js->endpoints, &i)) != NULL;)
-		hub_subscribe(js->hub, e->owner.account->id, e->sid, e->subject, STR_NONE);
+		hub_subscribe(js->hub, e->owner.account->id, e->sid, e->subject, e->owner.queue);
 	for (size_t i = 0; (w = id_table_next(&js->watches, &i)) != NULL;)
 		watch_send(js, w);
 }

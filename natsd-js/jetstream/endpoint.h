@@ -25,6 +25,8 @@ struct endpoint_owner {
 	uint64_t id;		  /* unique in the account, and the same after a restart */
 	const struct endpoint_ops *ops;
 	void *arg;
+	struct js_consumer *consumer; /* of that stream, whose requests they are; may be NULL */
+	struct str queue;	      /* a constant; empty: none */
 };
 
 struct endpoint {

@@ -1,6 +1,7 @@
 #include "config.h"
 
 #include "common/message/ctl.h"
+#include "natsd-js/cluster/cluster.h"
 #include "natsd-js/consumer/consumer.h"
 #include "natsd-js/jetstream/parallel.h"
 #include "natsd-js/jetstream/repeats.h"
@@ -105,7 +106,12 @@ jetstream_open(struct hub *hub, const struct jetstream_storage *storage, struct 
 	} else if (open_memory(js, storage, err) == 0) {
 		parallel_start(js);
 		repeats_load(js);
+		read_clocks(js);
+		if (js->options->js_cluster_size > 0)
+			cluster_new(js);
 		jetstream_configured(js);
+		if (js->cluster != NULL)
+			cluster_start(js->cluster);
 		return (js);
 	}
 	jetstream_close(js, false);
@@ -125,7 +131,11 @@ jetstream_close(struct jetstream *js, bool shutdown)
 		NAME_LIST_FOREACH(a, &js->accounts)
 			NAME_LIST_FOREACH(s, &a->streams)
 				consumers_shut_down(s);
+	if (js->cluster != NULL)
+		cluster_stop(js->cluster);
 	js_accounts_free(js);
+	if (js->cluster != NULL)
+		cluster_free(js->cluster);
 	requests_free(js);
 	repeats_expire(js, TIMER_NEVER);
 	/* The memory lane commits first, as in a turn, and closes last: the notes are on its disk. */
@@ -150,6 +160,8 @@ jetstream_configured(struct jetstream *js)
 {
 	read_clocks(js);
 	js_accounts_configure(js);
+	if (js->cluster != NULL)
+		meta_configure(js->cluster);
 	if (js->announced)
 		lane_commit(js->lanes[STORAGE_MEMORY], js->now); /* new subscriptions, at once */
 }
@@ -187,6 +199,15 @@ jetstream_heard(struct jetstream *js, const struct frame_heard *f)
 		read_clocks(js);
 	parallel_settle(js);
 	watch_report(js, f);
+}
+
+void
+jetstream_group(struct jetstream *js, const struct frame_group *f)
+{
+	if (js->clocks_stale)
+		read_clocks(js);
+	if (js->cluster != NULL)
+		group_take_frame(js, f);
 }
 
 void

@@ -33,6 +33,7 @@ void jetstream_message(struct jetstream *, const struct hub_request *);
 void jetstream_nobody(struct jetstream *, const struct frame_nobody *);
 void jetstream_account(struct jetstream *, uint32_t account);
 void jetstream_heard(struct jetstream *, const struct frame_heard *);
+void jetstream_group(struct jetstream *, const struct frame_group *);
 int jetstream_turn(struct jetstream *);
 
 /* Every subscription id of JetStream has this bit. */

@@ -20,6 +20,7 @@ struct jetstream {
 	struct hub *hub;
 	const struct options *options; /* follows reloads */
 	struct lane *lanes[STORAGES];  /* the first of each storage; that of files may be NULL */
+	struct cluster *cluster;       /* NULL: a single server */
 	struct parallel *parallel;     /* NULL: one thread owns all streams */
 	uint64_t forks;		       /* how often the owners ran side by side */
 
@@ -51,6 +52,12 @@ struct jetstream {
 	struct buf scratch; /* for the hub's thread; streams use that of their lane */
 	struct buf reply;   /* body of an API reply */
 };
+
+static inline struct lane *
+js_memory_lane(const struct jetstream *js)
+{
+	return (js->lanes[STORAGE_MEMORY]);
+}
 
 /* js_server_name - as advisories and stream info show it. */
 struct str js_server_name(const struct jetstream *);

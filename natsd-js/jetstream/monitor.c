@@ -1,13 +1,14 @@
 #include "config.h"
 
-#include "natsd-js/jetstream/monitor.h"
-
 #include <stdio.h>
 
 #include "common/base/histogram.h"
 #include "natsd-js/api/api_level.h"
+#include "natsd-js/cluster/cluster.h"
 #include "natsd-js/consumer/consumer.h"
+#include "natsd-js/jetstream/monitor.h"
 #include "natsd-js/jetstream/parallel.h"
+#include "natsd-js/replica/replica.h"
 #include "natsd-js/source/source.h"
 #include "natsd-js/stream/stream_info.h"
 
@@ -50,7 +51,7 @@ named_account(const struct jetstream *js, const struct frame_query *q)
 
 struct stats {
 	uint64_t used[STORAGES], reserved[STORAGES];
-	uint64_t accounts, api_level, api_total, api_errors;
+	uint64_t accounts, ha_assets, api_level, api_total, api_errors;
 };
 
 static void
@@ -61,7 +62,7 @@ write_stats(struct json_out *j, const struct stats *st)
 	json_ku64(j, "reserved_memory", st->reserved[STORAGE_MEMORY]);
 	json_ku64(j, "reserved_storage", st->reserved[STORAGE_FILE]);
 	json_ku64(j, "accounts", st->accounts);
-	json_ku64(j, "ha_assets", 0);
+	json_ku64(j, "ha_assets", st->ha_assets);
 	json_key(j, "api");
 	json_object_begin(j);
 	json_ku64(j, "level", st->api_level);
@@ -74,7 +75,8 @@ static void
 write_server_stats(struct json_out *j, const struct jetstream *js)
 {
 	struct stats st = { .api_level = API_LEVEL, .api_total = js->api_total,
-		.api_errors = js->api_errors };
+		.api_errors = js->api_errors,
+		.ha_assets = js->cluster == NULL ? 0 : js->cluster->groups.count };
 	const struct js_account *a;
 
 	NAME_LIST_FOREACH(a, &js->accounts) {
@@ -94,6 +96,8 @@ static void
 write_totals(struct json_out *j, const struct jetstream *js)
 {
 	uint64_t streams = 0, consumers = 0, messages = 0, bytes = 0, cached = 0;
+	uint64_t led[2] = { 0, 0 }; /* streams, consumers */
+	const struct js_consumer *c;
 	const struct lane *l;
 	const struct js_account *a;
 	const struct js_stream *s;
@@ -103,12 +107,17 @@ write_totals(struct json_out *j, const struct jetstream *js)
 			if (s->offline != NULL)
 				continue;
 			streams++;
+			led[0] += !s->standby;
+			NAME_LIST_FOREACH(c, &s->consumers)
+				led[1] += !c->standby && !c->config->direct;
 			consumers += s->consumers.count - s->direct_consumers;
 			messages += stream_messages(s->stored);
 			bytes += s->used_bytes;
 		}
 	json_ku64(j, "streams", streams);
 	json_ku64(j, "consumers", consumers);
+	json_ku64_oe(j, "streams_leader", led[0]);
+	json_ku64_oe(j, "consumers_leader", led[1]);
 	json_ku64(j, "messages", messages);
 	json_ku64(j, "bytes", bytes);
 	json_ku64(j, "threads", js->lanes[STORAGE_MEMORY]->owners);
@@ -151,14 +160,29 @@ write_consumers(struct json_out *j, struct js_stream *s, uint32_t parts, bool di
 }
 
 static void
+write_groups(struct json_out *j, const struct js_stream *s)
+{
+	struct list list = { .j = j, .key = "consumer_raft_groups" };
+	const struct js_consumer *c;
+
+	json_kstr(j, "stream_raft_group", str_of(s->replica->name));
+	NAME_LIST_FOREACH(c, &s->consumers) {
+		if (c->replica == NULL)
+			continue;
+		list_begin_object(&list);
+		json_kstr(j, "name", c->name);
+		json_kstr(j, "raft_group", str_of(c->replica->name));
+		json_object_end(j);
+	}
+	list_end(&list);
+}
+
+static void
 write_stream(struct json_out *j, struct js_stream *s, uint32_t parts)
 {
 	json_kstr(j, "name", s->name);
-	json_ktime(j, "created", (struct wall){ .ns = stream_created(s->stored) }, false);
-	json_key(j, "cluster");
-	json_object_begin(j);
-	json_kstr(j, "leader", js_server_name(s->js));
-	json_object_end(j);
+	json_ktime(j, "created", (struct wall){ .ns = js_stream_created(s) }, false);
+	stream_info_write_cluster(j, s);
 	if (parts & QUERY_CONFIG) {
 		json_key(j, "config");
 		stream_config_write(j, s->config, false);
@@ -169,6 +193,8 @@ write_stream(struct json_out *j, struct js_stream *s, uint32_t parts)
 	if ((parts & QUERY_CONSUMERS) && (parts & QUERY_DIRECT))
 		write_consumers(j, s, parts, true);
 	sources_write(j, s);
+	if ((parts & QUERY_GROUPS) && s->replica != NULL)
+		write_groups(j, s);
 }
 
 static void
@@ -178,7 +204,7 @@ write_streams(struct json_out *j, const struct js_account *a, uint32_t parts)
 	struct js_stream *s;
 
 	NAME_LIST_FOREACH(s, &a->streams) {
-		if (s->offline != NULL || j->failed)
+		if (s->offline != NULL || j->failed || ((parts & QUERY_LED) && s->standby))
 			continue;
 		list_begin_object(&list);
 		write_stream(j, s, parts);
@@ -192,8 +218,8 @@ static void
 write_account(struct list *list, const struct js_account *a, uint32_t parts)
 {
 	struct stats st = { .api_total = a->api_total, .api_errors = a->api_errors,
-		.reserved[STORAGE_MEMORY] = (uint64_t)a->limits.max_memory,
-		.reserved[STORAGE_FILE] = (uint64_t)a->limits.max_store };
+		.reserved[STORAGE_MEMORY] = (uint64_t)js_account_limits(a, 1)->max_memory,
+		.reserved[STORAGE_FILE] = (uint64_t)js_account_limits(a, 1)->max_store };
 
 	memcpy(st.used, a->used_bytes, sizeof(st.used));
 	list_begin_object(list);
@@ -260,6 +286,50 @@ check_stream(struct list *faults, const struct js_stream *s, uint32_t parts)
 }
 
 static void
+check_asset(struct list *faults, const struct asset *a)
+{
+	const char *why = report_asset_fault(a);
+	char text[FAULT_TEXT_MAX + QUERY_NAME_MAX];
+
+	if (why == NULL)
+		return;
+	if (a->parent == NULL)
+		snprintf(text, sizeof(text), "JetStream stream '%s > %s' is not current: %s",
+		    a->catalog->name.p, a->name.p, why);
+	else
+		snprintf(text, sizeof(text), "JetStream consumer '%s > %s > %s' is not current: %s",
+		    a->catalog->name.p, a->parent->name.p, a->name.p, why);
+	list_begin_object(faults);
+	json_kstr(faults->j, "type", a->parent == NULL ? STR("STREAM") : STR("CONSUMER"));
+	write_asset_names(faults->j, a);
+	json_kstr(faults->j, "error", str_of(text));
+	json_object_end(faults->j);
+}
+
+static bool
+is_asked_for(struct str name, struct str asked)
+{
+	return (asked.n == 0 || str_eq(name, asked));
+}
+
+static void
+check_assets(struct list *faults, const struct cluster *cl, const struct frame_query *q)
+{
+	const struct asset *s, *c;
+	const struct catalog *a;
+
+	NAME_LIST_FOREACH(a, &cl->catalogs)
+		NAME_LIST_FOREACH(s, &a->streams) {
+			if (!is_asked_for(a->name, q->account) || !is_asked_for(s->name, q->stream))
+				continue;
+			check_asset(faults, s);
+			NAME_LIST_FOREACH(c, &s->consumers)
+				if (is_asked_for(c->name, q->consumer))
+					check_asset(faults, c);
+		}
+}
+
+static void
 write_health(struct json_out *j, const struct jetstream *js, const struct frame_query *q)
 {
 	const struct js_account *account = named_account(js, q), *a;
@@ -268,6 +338,8 @@ write_health(struct json_out *j, const struct jetstream *js, const struct frame_
 
 	if (account != NULL)
 		stream = js_stream_find(account, q->stream);
+	if (js->cluster != NULL)
+		json_kstr_oe(j, "meta_fault", str_of(report_meta_fault(js->cluster)));
 	json_kbool(j, "stream_found", stream != NULL);
 	json_kbool(j, "consumer_found",
 	    stream != NULL && js_consumer_find(stream, q->consumer) != NULL);
@@ -278,6 +350,8 @@ write_health(struct json_out *j, const struct jetstream *js, const struct frame_
 			if (q->stream.n == 0 || str_eq(s->name, q->stream))
 				check_stream(&faults, s, q->parts);
 	}
+	if (js->cluster != NULL)
+		check_assets(&faults, js->cluster, q);
 	list_end(&faults);
 }
 
@@ -288,6 +362,8 @@ jetstream_report(struct jetstream *js, const struct frame_query *q, struct json_
 	parallel_settle(js);
 	if (q->parts & QUERY_STATS)
 		write_server_stats(j, js);
+	if ((q->parts & QUERY_STATS) && js->cluster != NULL)
+		report_meta(j, js->cluster);
 	if (q->parts & QUERY_TOTALS)
 		write_totals(j, js);
 	if (q->parts & QUERY_HEALTH)

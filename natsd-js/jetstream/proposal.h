@@ -13,6 +13,9 @@
  * them from clients until they are durable.  Messages that are decided together before any of them
  * is proposed see each other through struct in_flight (stream/publish.h).
  *
+ * In a cluster the changes of a replicated stream go into its group's log instead, and come back as
+ * `committed` proposals on every member (replica/replica.h).
+ *
  * Removals by limits, age and retention follow from the applied state and are not proposed.
  */
 #ifndef NATSD_JS_JETSTREAM_PROPOSAL_H
@@ -48,6 +51,12 @@ struct proposed_message {
 	bool skipped;		/* no consumer has interest: it only uses up its sequence */
 	enum rollup rollup;
 	struct str ends_schedule; /* this subject is purged with it */
+	/* For a replicated log, which acknowledges it. */
+	struct str sent_subject; /* before the stream's transform; empty: that did not apply */
+	struct str reply, batch;
+	uint64_t batch_seq;
+	bool batch_ends;
+
 	uint64_t previous;	  /* of its subject, for republishing */
 };
 
@@ -68,6 +77,8 @@ enum ack_kind {
 
 struct proposal {
 	enum proposal_kind kind;
+	bool committed;			 /* by a replicated log */
+	const struct frame_msg *request; /* REMOVE, PURGE: such a log answers it; may be NULL */
 	int64_t time;		      /* ns since the epoch */
 	struct js_stream *stream;     /* set by STREAM_CREATE, freed by STREAM_DELETE */
 	struct js_consumer *consumer; /* likewise */

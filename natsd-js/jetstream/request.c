@@ -4,6 +4,7 @@
 
 #include "natsd-js/jetstream/advisory.h"
 #include "natsd-js/jetstream/parallel.h"
+#include "natsd-js/replica/group.h"
 #include "natsd-js/stream/markers.h"
 
 #define RESUMED_PER_TURN 1024u /* of one stream */
@@ -23,7 +24,11 @@ request_reply(const struct request *rq, struct str headers, struct str payload)
 		.headers = headers, .payload = payload };
 
 	/* A reply under $JS. would be a request with the server's rights. */
-	if (pub.subject.n > 0 && !str_starts(pub.subject, STR("$JS.")))
+	if (pub.subject.n == 0 || str_starts(pub.subject, STR("$JS.")))
+		return;
+	if (rq->gate != NULL)
+		group_publish(rq->gate, &pub);
+	else
 		lane_publish(rq->lane, &pub);
 }
 
@@ -73,6 +78,10 @@ lane_for(const struct request *rq)
 	struct lane *files = rq->js->lanes[STORAGE_FILE], *memory = rq->js->lanes[STORAGE_MEMORY];
 	const struct js_stream *s = rq->stream;
 
+	/* What a replicated log makes durable does not wait for the store either. */
+	if (rq->gate != NULL || (rq->kind & REQUEST_CLUSTER) ||
+	    (s != NULL && s->group != NULL && (rq->kind & REQUEST_READS)))
+		return (memory);
 	if (s != NULL)
 		return ((rq->kind & REQUEST_READS) && s->commit <= s->lane->sent ?
 		    lane_at(memory, s->lane->owner) : s->lane);
@@ -109,6 +118,8 @@ route(struct request *rq)
 	rq->account = e == NULL ? NULL : e->owner.account;
 	rq->stream = e == NULL ? NULL : e->owner.stream;
 	rq->endpoint = e;
+	rq->gate = rq->stream == NULL ? NULL :
+	    e->owner.consumer != NULL ? e->owner.consumer->group : rq->stream->group;
 	rq->kind = 0;
 	if (e != NULL && e->owner.ops->route != NULL)
 		e->owner.ops->route(rq);
@@ -133,7 +144,9 @@ may_start(struct request *rq)
 	rq->lane = lane_for(rq);
 	if (rq->poisoned || rq->lane->failure != NULL)
 		return (lane_has_room(rq->js->lanes[STORAGE_MEMORY], 0));
-	if (rq->stream != NULL && js_stream_is_busy(rq->stream))
+	if (rq->stream != NULL && (js_stream_is_busy(rq->stream) ||
+	    rq->stream->waits > 0 ||
+	    (rq->gate != NULL && !lane_has_room(rq->stream->lane, 0))))
 		return (false);
 	return (request_needs_room(rq, request_size(rq)));
 }
@@ -258,7 +271,8 @@ overflows(struct request *rq, const struct endpoint *e)
 bool
 request_try(struct request *rq)
 {
-	return (queue_of(rq)->count == 0 && run(rq, rq->endpoint));
+	return ((queue_of(rq)->count == 0 || (rq->kind & REQUEST_CLUSTER)) &&
+	    run(rq, rq->endpoint));
 }
 
 void
@@ -371,7 +385,8 @@ requests_due(struct jetstream *js)
 	struct js_stream *s;
 
 	TAILQ_FOREACH(s, &js->congested, congested)
-		if (may_start(&STAILQ_FIRST(&s->parked.list)->rq))
+		if (STAILQ_FIRST(&s->parked.list)->rq.waits_since == 0 &&
+		    may_start(&STAILQ_FIRST(&s->parked.list)->rq))
 			return (js->now);
 	return (js->parked.count > 0 || !TAILQ_EMPTY(&js->congested) ? js->now + NS_PER_MS :
 								       TIMER_NEVER);

@@ -18,12 +18,14 @@ enum request_kind {	  /* bits */
 	REQUEST_INFO = 8,	  /* ... or, with this, against info_queue_limit */
 	REQUEST_INGEST = 16, /* when parked, counts against max_buffered_msgs and _size */
 	REQUEST_LOCAL = 32,  /* touches only its stream, so it may run in a fork (parallel.h) */
+	REQUEST_CLUSTER = 64, /* from another server: it overtakes parked requests */
 };
 
 struct request {
 	struct jetstream *js;
 	struct hub_place place;
 	struct frame_msg msg; /* borrowed */
+	int64_t waits_since;  /* for something that may never come; 0: it does not */
 	bool poisoned;	      /* it has ended natsd-js before */
 
 	/* Set anew for each attempt. */
@@ -33,6 +35,7 @@ struct request {
 	unsigned kind;
 	const void *route; /* from its endpoint's route() to its take() */
 	struct lane *lane;
+	struct group *gate; /* its replies wait for the proposals of this group; may be NULL */
 	bool deferred;
 };
 

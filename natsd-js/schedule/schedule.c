@@ -7,9 +7,12 @@
  */
 #include "config.h"
 
+#include <stdio.h>
+
 #include "common/base/checksum.h"
 #include "common/subject/subject.h"
 #include "common/text/header.h"
+#include "natsd-js/replica/replica.h"
 #include "natsd-js/schedule/schedule.h"
 
 #define KEY_PREFIX STR("timer/")
@@ -99,6 +102,21 @@ cancel(struct schedule *e)
 	free(e);
 }
 
+/* A follower learns the next time of a schedule from the messages that the leader produced. */
+static void
+follow_leader(struct schedule *e, struct str next)
+{
+	char quoted[JSON_WHEN_MAX + 2], why[JSON_RECORD_WHY_MAX];
+	struct json_when when;
+
+	(void)snprintf(quoted, sizeof(quoted), "\"" STR_FMT "\"", STR_ARG(next));
+	if (e == NULL || next.n >= JSON_WHEN_MAX || json_when_read(str_of(quoted), &when, why) != 0)
+		return;
+	e->at = json_when_ns(&when);
+	store(e, true);
+	arm(e);
+}
+
 void
 schedules_see(struct js_stream *s, const struct store_message *m)
 {
@@ -110,6 +128,8 @@ schedules_see(struct js_stream *s, const struct store_message *m)
 	headers_read(&h, m->headers);
 	if (replaced != NULL)
 		cancel(replaced);
+	if (s->standby && h.scheduler.n > 0 && h.schedule_next.n > 0)
+		follow_leader(find(s, h.scheduler), h.schedule_next);
 	if (h.schedule.n > 0 && schedule_next(&h, m->time, m->time, &at, &repeats) == 0)
 		store(add(s, m->subject, m->seq, at), true);
 }
@@ -182,8 +202,8 @@ fire(struct schedule *e, struct store_message m, struct arena *memory)
 		return (STORE_BUSY);
 	if (publish_own(s, h.schedule_target, m.headers, m.payload) != 0)
 		return (STORE_ERROR);
-	if (!repeats)
-		return (STORE_NONE);
+	if (!repeats) /* a replicated one ends when its message is committed */
+		return (s->group != NULL ? STORE_BUSY : STORE_NONE);
 	e->at = next;
 	store(e, true);
 	return (STORE_OK);
@@ -199,7 +219,9 @@ on_timer(struct timer *t)
 	struct err err;
 	enum store_result r = js_stream_is_busy(s) ? STORE_BUSY : stream_load(s->stored, e->seq, &m, &err);
 
-	if (r == STORE_OK && e->at <= s->js->wall)
+	if (r == STORE_OK && e->at <= s->js->wall && (s->standby || stream_log_touches(s, e->subject)))
+		r = s->standby ? STORE_ERROR : STORE_BUSY;
+	else if (r == STORE_OK && e->at <= s->js->wall)
 		r = s->config->sealed ? STORE_NONE : fire(e, m, &memory);
 	if (r == STORE_OK)
 		arm(e);

@@ -10,6 +10,7 @@
 #include "common/base/num.h"
 #include "common/text/header.h"
 #include "natsd-js/api/ack_subject.h"
+#include "natsd-js/consumer/consumer.h"
 #include "natsd-js/source/source.h"
 
 #define KEY_BYTES (sizeof("source/") + NAME_SHORT)
@@ -32,7 +33,8 @@ static bool
 flush(struct dirty *d)
 {
 	struct source *src = OWNER_OF(d, struct source, dirty);
-	bool running = src->state == SOURCE_COPYING && src->endpoints != NULL;
+	bool running = src->state == SOURCE_COPYING && src->endpoints != NULL &&
+	    src->stream->js->cluster == NULL;
 	struct str subject = running ? src->endpoints->subject : STR_NONE;
 	struct buf *value = &src->stream->lane->scratch;
 	char key[KEY_BYTES];
@@ -40,7 +42,7 @@ flush(struct dirty *d)
 
 	value->len = 0;
 	out = wr_of(must_have(buf_room(value, STATE_BYTES + subject.n)), STATE_BYTES + subject.n);
-	wr_u64(&out, src->seq);
+	wr_u64(&out, src->committed_seq);
 	wr_str16(&out, str_of(src->identity));
 	wr_u64(&out, running ? src->stream->lane->epoch : 0);
 	wr_u64(&out, src->number);
@@ -54,6 +56,8 @@ flush(struct dirty *d)
 void
 source_changed(struct source *src)
 {
+	if (src->stream->group == NULL)
+		src->committed_seq = src->seq;
 	if (!src->dirty.listed)
 		lane_dirty(src->stream->lane, &src->dirty, STATE_BYTES + STORE_CHANGE_BYTES);
 }
@@ -75,7 +79,7 @@ load(struct source *src)
 		return;
 	}
 	in = rd_of(value.p, value.n);
-	src->seq = rd_u64(&in);
+	src->seq = src->committed_seq = rd_u64(&in);
 	str_terminate(src->identity, sizeof(src->identity), rd_str16(&in));
 	epoch = rd_u64(&in);
 	src->number = rd_u64(&in);
@@ -97,15 +101,48 @@ note_position(struct source *src, struct str rest)
 	struct ack_subject old;
 
 	if (ack_subject_read(origin, &old) && str_eq(old.stream, src->config->name))
-		src->seq = old.seq;
+		src->committed_seq = old.seq;
 	if (!str_eq(origin, src->origin))
 		return;
 	while (rest.n > 0 && mapping.n > 0)
 		if (!str_eq(str_cut(&rest, ' '), str_cut(&mapping, ' ')))
 			return;
 	(void)str_cut(&rest, ' ');
-	if (num_parse_u64(seq, 1, STORE_SEQ_MAX, &src->seq) == 0)
+	if (num_parse_u64(seq, 1, STORE_SEQ_MAX, &src->committed_seq) == 0)
 		str_terminate(src->identity, sizeof(src->identity), rest);
+}
+
+void
+sources_see(struct js_stream *s, struct str header)
+{
+	struct source *src;
+
+	NAME_LIST_FOREACH(src, &s->sources) {
+		uint64_t before = src->committed_seq;
+
+		if (!src->mirror)
+			note_position(src, header);
+		if (src->committed_seq == before)
+			continue;
+		if (s->standby || src->seq < src->committed_seq)
+			src->seq = src->committed_seq;
+		if (src->state == SOURCE_SEARCHING)
+			src->state = SOURCE_WAITING;
+		source_changed(src);
+	}
+}
+
+void
+sources_follow_standby(struct js_stream *s)
+{
+	struct source *src;
+
+	NAME_LIST_FOREACH(src, &s->sources) {
+		src->seq = src->committed_seq;
+		src->failures = 0;
+		if (src->state != SOURCE_SEARCHING)
+			source_restart(src);
+	}
 }
 
 /* The store reads forwards, so a slice is a span of sequences, widened across gaps. */
@@ -128,6 +165,7 @@ source_search(struct source *src)
 		empty = false;
 	}
 	stream_filter_free(all);
+	src->seq = src->committed_seq;
 	src->search_below = from;
 	src->search_span = empty && src->search_span <= from / 2 ? src->search_span * 2 : SEARCH_SPAN;
 	if (src->seq != 0 || from <= stream_first_seq(stored)) {

@@ -19,6 +19,11 @@
  * NULL: the stream is deleted, or unloaded if it still has its store. */
 void sources_configure(struct js_stream *, const struct stream_config *);
 
+/* In a cluster only the leader copies.  sources_see - a copy with this Nats-Stream-Source was
+ * committed. */
+void sources_follow_standby(struct js_stream *);
+void sources_see(struct js_stream *, struct str header);
+
 /* sources_write - the member "mirror" or "sources" of stream info, if it has one. */
 void sources_write(struct json_out *, const struct js_stream *);
 
@@ -43,6 +48,7 @@ struct source {
 	struct filter_entry *direct; /* in the account's direct_mirrors */
 
 	uint64_t seq;		   /* in the origin, of the last message taken; 0: none */
+	uint64_t committed_seq;	   /* the same, without those in flight to a replicated log */
 	char identity[NAME_SHORT]; /* of the origin; empty: unknown */
 	bool recreated;		   /* the origin was: it is copied from its start */
 	uint64_t search_below, search_span;

@@ -6,6 +6,7 @@
 #include "common/subject/subject.h"
 #include "common/text/header.h"
 #include "natsd-js/api/ack_subject.h"
+#include "natsd-js/replica/replica.h"
 #include "natsd-js/source/source.h"
 #include "natsd-js/stream/publish.h"
 
@@ -24,7 +25,8 @@ answer_flow(const struct source *src, struct str subject)
 	headers_begin(headers, STR_NONE);
 	headers_add_number(headers, "Nats-Last-Consumer", src->number);
 	headers_add_number(headers, "Nats-Last-Stream", src->seq);
-	lane_publish(s->lane, &(struct frame_pub){ .account = s->account->id, .subject = subject,
+	group_or_lane_publish(s->group, s->lane,
+	    &(struct frame_pub){ .account = s->account->id, .subject = subject,
 	    .headers = headers_end(headers) });
 }
 
@@ -84,8 +86,9 @@ copied_headers(const struct source *src, const struct frame_msg *from, uint64_t 
 }
 
 static int
-store_copy(struct source *src, const struct frame_msg *from, const struct ack_subject *of)
+store_copy(struct source *src, struct request *rq, const struct ack_subject *of)
 {
+	const struct frame_msg *from = &rq->msg;
 	struct store_message m = { .subject = from->subject, .payload = from->payload };
 	struct arena memory = ARENA_INIT;
 	struct publish p;
@@ -100,7 +103,9 @@ store_copy(struct source *src, const struct frame_msg *from, const struct ack_su
 		(void)num_parse_i64(of->time, 0, INT64_MAX, &m.time);
 	}
 	publish_begin(&p, src->stream, src->mirror ? FROM_MIRROR : FROM_SOURCE, &m);
-	if ((rc = publish_now(&p)) != 0 && src->refused_seq != of->seq) {
+	if ((rq->deferred = stream_log_defers(&p))) {
+		rc = -1;
+	} else if ((rc = publish_now(&p)) != 0 && src->refused_seq != of->seq) {
 		src->refused_seq = of->seq;
 		log_warn("stream " STREAM_FMT " refuses message %" PRIu64 " of \"" STR_FMT "\": %s",
 		    STREAM_ARG(src->stream), of->seq, STR_ARG(src->config->name), p.why.text);
@@ -112,19 +117,19 @@ store_copy(struct source *src, const struct frame_msg *from, const struct ack_su
 
 /* A gap in the deliveries, or a refused copy, starts a new consumer at the missing message. */
 static void
-take_message(struct source *src, const struct frame_msg *m)
+take_message(struct source *src, struct request *rq)
 {
 	struct ack_subject of;
 
-	if (!ack_subject_read(m->reply, &of) || of.delivery != 1 || of.seq > STORE_SEQ_MAX ||
+	if (!ack_subject_read(rq->msg.reply, &of) || of.delivery != 1 || of.seq > STORE_SEQ_MAX ||
 	    !str_eq(of.consumer, str_of(src->consumer)))
 		return;
 	if (of.seq <= src->seq) {
 		src->number += of.number == src->number + 1;
-	} else if (of.number == src->number + 1 && store_copy(src, m, &of) == 0) {
+	} else if (of.number == src->number + 1 && store_copy(src, rq, &of) == 0) {
 		src->number++;
 		src->seq = of.seq;
-	} else {
+	} else if (!rq->deferred) {
 		src->failures = 2; /* a full stream is not asked for in a tight loop */
 		source_restart(src);
 		return;
@@ -142,7 +147,7 @@ take(struct request *rq, void *arg)
 
 	src->heard_at = rq->js->now;
 	if (m->payload.n > 0 || !str_starts(m->headers, STR("NATS/1.0 100")))
-		take_message(src, m);
+		take_message(src, rq);
 	else if (m->reply.n > 0)
 		answer_flow(src, m->reply);
 	else

@@ -8,6 +8,7 @@
 #include "common/text/header.h"
 #include "natsd-js/api/api_fields.h"
 #include "natsd-js/api/consumer_config.h"
+#include "natsd-js/replica/replica.h"
 #include "natsd-js/source/source.h"
 #include "natsd-js/stream/headers.h"
 
@@ -62,8 +63,8 @@ void
 source_listen(struct source *src, struct str subject, const struct endpoint_ops *ops)
 {
 	struct js_stream *s = src->stream;
-	struct endpoint_owner owner = { s->account, s,
-		XXH3_64bits_withSeed(src->name.p, src->name.n, s->id), ops, src };
+	struct endpoint_owner owner = { .account = s->account, .stream = s, .ops = ops, .arg = src,
+		.id = XXH3_64bits_withSeed(src->name.p, src->name.n, s->id) };
 
 	endpoints_close(&src->endpoints);
 	endpoint_open(&src->endpoints, &owner, subject);
@@ -200,7 +201,7 @@ ask(struct source *src)
 	struct str name = given != NULL ? given->name : consumer_name(src, &memory);
 
 	if (src->mirror)
-		src->seq = stream_last_seq(s->stored);
+		src->seq = stream_log_last_seq(s);
 	if (given != NULL)
 		pub.subject = api_subject(src, &memory, "RESET", name);
 	else
@@ -225,7 +226,7 @@ source_delete_consumer(const struct source *src)
 	struct frame_pub pub = { .account = src->stream->account->id };
 	struct arena memory = ARENA_INIT;
 
-	if (src->config->consumer != NULL || src->consumer[0] == '\0')
+	if (src->config->consumer != NULL || src->consumer[0] == '\0' || src->stream->standby)
 		return;
 	pub.subject = api_subject(src, &memory, "DELETE", str_of(src->consumer));
 	pub.reply = reply_subject(src, str_of(src->consumer), &memory);
@@ -274,7 +275,9 @@ source_on_timer(struct timer *t)
 		break;
 	case SOURCE_WAITING:
 		src->api_level = src->mirror ? LEVEL_SOURCING : LEVEL_IDENTITY;
-		if (!s->config->sealed)
+		if (s->waits > 0)
+			timer_set(&s->lane->timers, t, s->js->now + BUSY_RETRY_NS);
+		else if (!s->config->sealed && !s->standby)
 			ask(src);
 		break;
 	case SOURCE_ASKING:
@@ -317,7 +320,7 @@ origin_recreated(struct source *src)
 {
 	log_warn("JetStream source stream \"" STR_FMT "\" for stream " STREAM_FMT
 	    " was recreated, resetting source state", STR_ARG(src->config->name), STREAM_ARG(src->stream));
-	src->seq = 0;
+	src->seq = src->committed_seq = 0;
 	src->identity[0] = '\0';
 	src->recreated = true;
 	src->failures = 0;

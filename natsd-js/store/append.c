@@ -342,3 +342,25 @@ stream_load(struct stream *s, uint64_t seq, struct store_message *m, struct err 
 			.expires = r.expires, .subject = r.subject, .headers = r.headers, .payload = r.payload };
 	return (result);
 }
+
+enum store_result
+stream_next_run(struct stream *s, uint64_t seq, uint64_t *first, uint64_t *last, struct err *err)
+{
+	enum store_result result = stream_ready(s, err);
+
+	for (uint32_t i = block_find_index(s, seq); result == STORE_OK && i < s->block_count; i++) {
+		struct block *b = s->blocks[i];
+		uint32_t number = seq > b->first ? (uint32_t)(seq - b->first) : 0;
+		bool whole = b->live == block_numbers(b);
+
+		if (b->live == 0 || (!whole && ((result = block_know(b, err)) != STORE_OK ||
+		    (number = block_live_next(b, number)) == INDEX_NONE)))
+			continue;
+		*first = b->first + number;
+		while (!whole && number + 1 < block_numbers(b) && !block_dead(b, number + 1))
+			number++;
+		*last = whole ? b->last : b->first + number;
+		return (STORE_OK);
+	}
+	return (result == STORE_OK ? STORE_NONE : result);
+}

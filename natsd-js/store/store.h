@@ -301,6 +301,11 @@ enum store_result stream_can_take(struct stream *, size_t bytes, size_t ids, str
 
 enum store_result stream_load(struct stream *, uint64_t seq, struct store_message *, struct err *);
 
+/* stream_next_run - the first sequences in a row, from seq on, that all hold a message.  The next run
+ * may follow without a gap. */
+enum store_result stream_next_run(struct stream *, uint64_t seq, uint64_t *first, uint64_t *last,
+    struct err *);
+
 /* ---- removal: durable with its ticket; a sequence is never used again ---- */
 
 enum store_result stream_remove(struct stream *, uint64_t seq, struct err *);

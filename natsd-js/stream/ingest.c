@@ -7,6 +7,7 @@
 
 #include "common/base/num.h"
 #include "natsd-js/batch/batch.h"
+#include "natsd-js/replica/replica.h"
 
 void
 publish_nak(struct request *rq, const struct api_failure *why)
@@ -66,7 +67,7 @@ publish_ack(const struct request *rq, const struct pub_ack *ack)
 
 	if (s->config->no_ack || rq->msg.reply.n == 0)
 		return;
-	if (ack->large_from != 0)
+	if (ack->large_from != 0 && s->group == NULL)
 		nak_unless_written(*rq, ack);
 	body->len = 0;
 	at = must_have(buf_room(body, s->ack_head.n + 20));
@@ -87,10 +88,13 @@ take_single(struct request *rq, struct publish *p)
 {
 	uint64_t seq;
 
+	p->proposed.reply = rq->msg.reply;
 	if (publish_now(p) != 0) {
 		publish_nak(rq, &p->why);
 		return;
 	}
+	if (p->duplicate == 0 && p->stream->group != NULL)
+		return; /* it is acknowledged when it is committed */
 	seq = p->duplicate != 0 ? p->duplicate : p->proposed.m.seq;
 	publish_ack(rq, &(struct pub_ack){ .seq = seq, .duplicate = p->duplicate != 0,
 	    .total = p->total, .large_from = publish_is_large(p) ? seq : 0 });
@@ -105,7 +109,9 @@ take(struct request *rq, void *arg)
 
 	(void)arg;
 	publish_begin(&p, rq->stream, FROM_CLIENT, &m);
-	if (batch_is_fast(rq, &p))
+	if (rq->stream->group != NULL && stream_log_defers(&p))
+		rq->deferred = true;
+	else if (batch_is_fast(rq, &p))
 		batch_take_fast(rq, &p);
 	else if (p.h->batch_id.n > 0)
 		batch_take_atomic(rq, &p);

@@ -6,6 +6,7 @@
 #include "natsd-js/batch/batch.h"
 #include "natsd-js/jetstream/advisory.h"
 #include "natsd-js/jetstream/parallel.h"
+#include "natsd-js/replica/replica.h"
 #include "natsd-js/schedule/schedule.h"
 #include "natsd-js/source/source.h"
 #include "natsd-js/stream/retention.h"
@@ -32,9 +33,21 @@ subscribe(struct js_stream *s, const struct json_strs *subjects)
 	filter_tree_remove(&s->account->subjects, &s->subjects);
 	for (unsigned i = 0; i < subjects->n; i++) {
 		must(filter_tree_add(&s->account->subjects, subjects->list[i], s, &s->subjects));
-		endpoint_open(&s->endpoints, &owner, subjects->list[i]);
+		if (!s->standby)
+			endpoint_open(&s->endpoints, &owner, subjects->list[i]);
 	}
 	endpoints_close(&before);
+}
+
+void
+js_stream_set_standby(struct js_stream *s, bool standby)
+{
+	if (s->standby == standby)
+		return;
+	s->standby = standby;
+	subscribe(s, &s->config->subjects);
+	sources_follow_standby(s);
+	batches_configure(s);
 }
 
 /* Replaces the configuration, and all that is derived from it; NULL: by nothing. */
@@ -127,6 +140,8 @@ on_removal(void *arg, uint64_t first, uint64_t last, struct str subject, enum re
 	struct js_stream *s = arg;
 
 	(void)why;
+	if (s->repairing)
+		return;
 	consumers_lose(s, first, last, subject);
 	if (s->schedules != NULL)
 		schedules_lose(s, first, subject);
@@ -150,7 +165,8 @@ js_stream_new(struct js_account *a, struct lane *lane, struct stream *stored)
 
 	s = must_alloc(sizeof(*s) + head->len + name.n + 1);
 	*s = (struct js_stream){ .js = a->js, .account = a, .lane = lane, .stored = stored,
-		.id = stream_uid(stored) * STORAGES + lane->index, .last.id = BUF_UNBOUNDED };
+		.id = stream_uid(stored) * STORAGES + lane->index, .last.id = BUF_UNBOUNDED,
+		.standby = a->js->cluster != NULL };
 	text = (char *)(s + 1);
 	s->ack_head = str_place(&text, buf_str(head));
 	s->name = str_place(&text, name);
@@ -169,6 +185,7 @@ js_stream_free(struct js_stream *s)
 	batches_free(s);
 	schedules_free(s);
 	consumers_free(s);
+	replica_free(s->replica);
 	set_config(s, NULL);
 	count_bytes(s, 0);
 	timer_stop(&s->lane->timers, &s->expiry);
@@ -254,14 +271,16 @@ js_stream_load(struct js_account *a, struct lane *lane, struct stream *stored)
 	if ((c = read_config(stored, &err)) == NULL || consumers_load(s, &err) != 0) {
 		stream_config_free(c);
 		set_offline(s, err.text);
-		return (s);
+	} else {
+		set_config(s, c);
+		configure_store(s, s->js->wall);
+		tasks_load(s);
+		batches_load(s);
+		backups_end_interrupted(s);
+		js_stream_changed(s);
 	}
-	set_config(s, c);
-	configure_store(s, s->js->wall);
-	tasks_load(s);
-	batches_load(s);
-	backups_end_interrupted(s);
-	js_stream_changed(s);
+	if (s->js->cluster != NULL)
+		replicas_load(s);
 	return (s);
 }
 
@@ -428,12 +447,18 @@ js_stream_read_keys(struct js_stream *s, struct str prefix, key_reader *read, vo
 	buf_free(&r.stale);
 }
 
+int64_t
+js_stream_created(const struct js_stream *s)
+{
+	return (s->replica != NULL ? s->replica->created : stream_created(s->stored));
+}
+
 void
-js_stream_identity(const struct js_stream *s, char out[NAME_SHORT])
+js_stream_identity(int64_t created, char out[NAME_SHORT])
 {
 	char text[JSON_WHEN_MAX];
 
-	name_hash(time_text(stream_created(s->stored), text), out);
+	name_hash(time_text(created, text), out);
 }
 
 static uint32_t

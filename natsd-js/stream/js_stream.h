@@ -43,6 +43,15 @@ struct js_stream {
 	struct last_message last;
 	struct timer expiry;
 
+	/* In a cluster (replica/replica.h). */
+	struct replica *replica;  /* NULL: it is not assigned */
+	struct group *group;	  /* NULL: it is not replicated */
+	uint32_t waits;		  /* replicas, its own or its consumers', that park requests */
+	bool standby;		  /* it does not lead: no publishers, no sources */
+	bool repairing;		  /* what the store removes now will come back */
+	bool consumers_elsewhere; /* it cannot tell which messages are needed ... */
+	bool retention_waited;	  /* ... and has therefore kept some */
+
 	struct request_queue parked;
 	TAILQ_ENTRY(js_stream) congested;
 
@@ -94,6 +103,7 @@ void js_stream_changed(struct js_stream *);
  */
 struct js_stream *js_stream_load(struct js_account *, struct lane *, struct stream *);
 void js_stream_unload(struct js_stream *);
+void js_stream_set_standby(struct js_stream *, bool);
 
 /* js_stream_restored - js_stream_load for a stream that appears with the open commit. */
 void js_stream_restored(struct js_account *, struct lane *, struct stream *);
@@ -111,7 +121,8 @@ typedef bool key_reader(void *arg, struct str key, struct str value);
 void js_stream_read_keys(struct js_stream *, struct str prefix, key_reader *read, void *arg);
 
 /* js_stream_identity - differs between two streams of one name. */
-void js_stream_identity(const struct js_stream *, char out[NAME_SHORT]);
+int64_t js_stream_created(const struct js_stream *);
+void js_stream_identity(int64_t created, char out[NAME_SHORT]);
 
 /* js_transform - replaces *subject by the result, in the arena.  false: it does not match. */
 bool js_transform(const struct transform *, struct str *subject, struct arena *);

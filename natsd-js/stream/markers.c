@@ -9,12 +9,15 @@
 
 #include "common/text/duration.h"
 #include "common/text/header.h"
+#include "natsd-js/replica/replica.h"
 #include "natsd-js/stream/markers.h"
 #include "natsd-js/stream/publish.h"
+#include "natsd-js/stream/retention.h"
 
 #define MARKERS_TURN 1000u
 
 struct markers {
+	struct js_stream *stream;
 	char *subjects[MARKERS_TURN];
 	unsigned n;
 };
@@ -33,8 +36,14 @@ may_go(void *arg, const struct store_message *m, enum removal why, bool last)
 	struct markers *all = arg;
 
 	(void)why;
-	if (!last || is_marker(m))
+	if (!last || is_marker(m)) {
+		/* With markers, a nats-server follower expires nothing by itself. */
+		if (all->stream->group != NULL)
+			(void)retention_remove(all->stream, m->seq);
 		return (true);
+	}
+	if (all->stream->standby || stream_log_touches(all->stream, m->subject))
+		return (false);
 	if (all->n < MARKERS_TURN && (all->subjects[all->n] = strndup(m->subject.p, m->subject.n)) != NULL)
 		all->n++;
 	return (false);
@@ -61,6 +70,7 @@ expire(struct timer *timer)
 	struct markers all;
 	struct err err;
 
+	all.stream = s;
 	all.n = 0;
 	if (js_stream_is_busy(s))
 		timer_set(&s->lane->timers, timer, s->js->now + BUSY_RETRY_NS);

@@ -7,6 +7,7 @@
 #include "common/text/header.h"
 #include "natsd-js/api/reserved.h"
 #include "natsd-js/jetstream/advisory.h"
+#include "natsd-js/replica/group.h"
 #include "natsd-js/schedule/schedule.h"
 #include "natsd-js/stream/task.h"
 
@@ -134,7 +135,7 @@ message_apply(struct proposal *p)
 		consumers_see(s, m->seq, m->subject);
 		if (s->schedules != NULL)
 			schedules_see(s, m);
-		if (s->republish != NULL)
+		if (s->republish != NULL && (s->group == NULL || group_is_elected(s->group)))
 			republish(s, pm);
 		task_enforce_limits(s, &m->subject);
 	}

@@ -5,6 +5,7 @@
 
 #include "common/base/num.h"
 #include "common/subject/subject.h"
+#include "natsd-js/replica/replica.h"
 #include "natsd-js/schedule/schedule.h"
 #include "natsd-js/stream/counter.h"
 #include "natsd-js/stream/message_get.h"
@@ -24,7 +25,7 @@ store_refuses(struct publish *p, const char *why)
 static bool
 is_copied(const struct publish *p)
 {
-	return (p->origin == FROM_SOURCE || p->origin == FROM_MIRROR);
+	return (p->origin >= FROM_SOURCE);
 }
 
 /* As nats-server counts it. */
@@ -86,7 +87,7 @@ check_storage(struct publish *p)
 
 	if (p->before != NULL)
 		bytes += p->before->bytes;
-	return (js_account_may_store(p->stream->account, p->stream->config->storage, bytes, &p->why));
+	return (js_account_may_store(p->stream->account, p->stream->config, bytes, &p->why));
 }
 
 int
@@ -167,7 +168,7 @@ check_duplicate(struct publish *p)
 	if (p->h->id.n == 0 || p->stream->config->duplicate_window <= 0)
 		return (0);
 	m->id = p->h->id;
-	if (p->origin == FROM_MIRROR)
+	if (p->origin >= FROM_MIRROR)
 		return (0);
 	r = stream_id(p->stream->stored, m->id, m->time, &p->duplicate, &err);
 	if (r != STORE_OK)
@@ -337,12 +338,14 @@ int
 publish_decide(struct publish *p)
 {
 	struct store_message *m = &p->proposed.m;
-	const struct js_stream *s = p->stream;
+	struct js_stream *s = p->stream;
 
 	if (p->origin != FROM_MIRROR)
-		m->seq = stream_last_seq(s->stored) + 1 + (p->before == NULL ? 0 : p->before->count);
-	if (s->transform != NULL && p->origin != FROM_SERVER)
+		m->seq = stream_log_last_seq(s) + 1 + (p->before == NULL ? 0 : p->before->count);
+	if (s->transform != NULL && p->origin != FROM_SERVER) {
+		p->proposed.sent_subject = m->subject;
 		(void)js_transform(s->transform, &m->subject, &p->memory);
+	}
 	if (check_size(p) != 0 || (m->headers.n > 0 && check_headers(p) != 0))
 		return (-1);
 	if (p->duplicate != 0)
@@ -359,11 +362,29 @@ publish_decide(struct publish *p)
 	return (0);
 }
 
+void
+publish_derive(struct publish *p, bool transform)
+{
+	const struct js_stream *s = p->stream;
+
+	if (transform && s->transform != NULL && p->proposed.m.subject.n > 0)
+		(void)js_transform(s->transform, &p->proposed.m.subject, &p->memory);
+	(void)check_duplicate(p);
+	(void)check_ttl(p);
+	if (p->origin != FROM_LOG)
+		return;
+	(void)check_rollup(p);
+	if (s->schedules != NULL && str_eq(p->h->schedule_next, STR("purge")) && p->h->source.n == 0)
+		p->proposed.ends_schedule = p->h->scheduler;
+	if (s->republish != NULL && group_is_elected(s->group))
+		(void)find_previous(p);
+}
+
 int
 publish_propose(struct publish *p)
 {
 	struct proposal proposal = { .kind = PROPOSE_MESSAGE, .time = p->proposed.m.time,
-		.stream = p->stream, .message = &p->proposed };
+		.stream = p->stream, .message = &p->proposed, .committed = p->origin >= FROM_LOG };
 
 	return (p->duplicate != 0 ? 0 : propose(&proposal, &p->why));
 }
@@ -391,7 +412,7 @@ publish_begin(struct publish *p, struct js_stream *s, enum origin origin,
 	p->proposed.m.journalled |= origin != FROM_CLIENT; /* no publisher would learn of a failure */
 	p->duplicate = p->on_subject = 0;
 	p->total = STR_NONE;
-	if (m->time == 0)
+	if (m->time == 0 && origin < FROM_LOG)
 		p->proposed.m.time = wall_now().ns;
 	if (m->headers.n == 0)
 		return;

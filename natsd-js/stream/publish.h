@@ -16,6 +16,8 @@ enum origin {
 	FROM_SERVER, /* a delete marker, a scheduled message, a dead letter */
 	FROM_SOURCE, /* another stream has checked its headers */
 	FROM_MIRROR, /* likewise, and it keeps its sequence and time */
+	FROM_LOG,    /* the leader of the stream has decided on it */
+	FROM_CATCH_UP, /* likewise, and what it displaced is gone already */
 };
 
 /* Messages of an atomic batch that are decided and not yet proposed.  Zeroed: none. */
@@ -55,6 +57,9 @@ void publish_end(struct publish *);
 int publish_decide(struct publish *);
 int publish_propose(struct publish *);
 int publish_now(struct publish *);
+
+/* publish_derive - in place of publish_decide, for what the leader has decided. */
+void publish_derive(struct publish *, bool transform);
 
 /* publish_refuse - with an error that has no text to fill in.  -1. */
 static inline int

@@ -1,16 +1,51 @@
 #include "config.h"
 
 #include "natsd-js/consumer/consumer.h"
+#include "natsd-js/replica/replica.h"
 #include "natsd-js/stream/retention.h"
 #include "natsd-js/stream/task.h"
 
 #define SWEEP_SLICE 4096u /* messages */
 
-bool
-retention_takes(const struct js_stream *s, struct str subject)
+static bool
+may_remove(struct js_stream *s)
 {
-	return (s->config->retention != RETENTION_INTEREST ||
-	    filter_tree_first(&s->filters, subject) != NULL);
+	if (s->config->retention == RETENTION_LIMITS || (s->group != NULL && !s->group->leading))
+		return (false);
+	s->retention_waited |= s->consumers_elsewhere;
+	return (!s->consumers_elsewhere);
+}
+
+bool
+retention_takes(struct js_stream *s, struct str subject)
+{
+	if (s->config->retention != RETENTION_INTEREST || filter_tree_first(&s->filters, subject) != NULL)
+		return (true);
+	s->retention_waited |= s->consumers_elsewhere;
+	return (s->consumers_elsewhere);
+}
+
+enum store_result
+retention_remove(struct js_stream *s, uint64_t seq)
+{
+	struct api_failure why;
+	struct err err;
+
+	if (s->group == NULL)
+		return (stream_remove(s->stored, seq, &err));
+	(void)propose(&(struct proposal){ .kind = PROPOSE_REMOVE, .stream = s, .removal.seq = seq }, &why);
+	return (STORE_OK);
+}
+
+static void
+remove_all(struct js_stream *s)
+{
+	struct api_failure why;
+
+	if (s->group == NULL)
+		task_purge(s, &(struct proposed_purge){ .filter = STR_NONE });
+	else if (stream_messages(s->stored) > 0)
+		(void)propose(&(struct proposal){ .kind = PROPOSE_PURGE, .stream = s }, &why);
 }
 
 /* A message that has used up its deliveries is still needed. */
@@ -19,6 +54,8 @@ has_finished(void *seq, void *consumer)
 {
 	struct js_consumer *c = consumer;
 
+	if (c->group != NULL)
+		return (ledger_has_finished(&c->replica->ledger, *(uint64_t *)seq));
 	return (*(uint64_t *)seq < c->next_seq && deliveries_find(&c->open, *(uint64_t *)seq) == NULL);
 }
 
@@ -34,12 +71,12 @@ retention_release(struct js_stream *s, uint64_t seq)
 	struct store_message m;
 	struct err err;
 
-	if (s->config->retention == RETENTION_LIMITS)
+	if (!may_remove(s))
 		return;
-	if (s->consumers.count > 1 &&
+	if ((s->consumers.count > 1 || s->replica != NULL) &&
 	    (stream_load(s->stored, seq, &m, &err) != STORE_OK || is_needed(s, &m)))
 		return;
-	if (!lane_has_room(s->lane, 0) || stream_remove(s->stored, seq, &err) == STORE_BUSY)
+	if (!lane_has_room(s->lane, 0) || retention_remove(s, seq) == STORE_BUSY)
 		task_sweep(s, STR_NONE, seq, false);
 	js_stream_changed(s);
 }
@@ -50,10 +87,10 @@ retention_withdrawn(struct js_stream *s, const struct consumer_config *config, u
 	unsigned n;
 	const struct str *filters = consumer_filters(config, &n);
 
-	if (s->config->retention != RETENTION_INTEREST)
+	if (s->config->retention != RETENTION_INTEREST || !may_remove(s))
 		return;
 	if (s->consumers.count == 0)
-		task_purge(s, &(struct proposed_purge){ .filter = STR_NONE });
+		remove_all(s);
 	else if (n == 0)
 		task_sweep(s, STR_NONE, from, true);
 	else
@@ -64,12 +101,34 @@ retention_withdrawn(struct js_stream *s, const struct consumer_config *config, u
 void
 retention_changed(struct js_stream *s)
 {
-	if (s->config->retention != RETENTION_INTEREST)
+	if (s->config->retention != RETENTION_INTEREST || !may_remove(s))
 		return;
 	if (s->consumers.count == 0)
-		task_purge(s, &(struct proposed_purge){ .filter = STR_NONE });
+		remove_all(s);
 	else
 		task_sweep(s, STR_NONE, 0, false);
+}
+
+void
+retention_arrived(struct js_stream *s, struct store_message *m)
+{
+	if (may_remove(s) && !is_needed(s, m) && (s->config->retention == RETENTION_INTEREST ||
+	    filter_tree_first(&s->filters, m->subject) != NULL))
+		(void)retention_remove(s, m->seq);
+}
+
+void
+retention_review(struct js_stream *s)
+{
+	bool interest = s->config->retention == RETENTION_INTEREST;
+
+	if (!may_remove(s))
+		return;
+	if (interest && s->consumers.count == 0)
+		remove_all(s);
+	else
+		task_sweep(s, STR_NONE, 0, interest && s->retention_waited);
+	s->retention_waited = false;
 }
 
 /* No consumer has finished with this sequence or a later one. */
@@ -79,9 +138,11 @@ frontier(const struct js_stream *s)
 	const struct js_consumer *c;
 	uint64_t seq = 0;
 
-	NAME_LIST_FOREACH(c, &s->consumers)
-		if (c->next_seq > seq)
-			seq = c->next_seq;
+	NAME_LIST_FOREACH(c, &s->consumers) {
+		uint64_t next = c->group != NULL ? c->replica->ledger.delivered.seq + 1 : c->next_seq;
+
+		seq = next > seq ? next : seq;
+	}
 	return (seq);
 }
 
@@ -89,7 +150,7 @@ enum store_result
 retention_sweep(struct js_stream *s, struct str filter, uint64_t *seq, bool unwanted, struct err *err)
 {
 	struct stream_filter *f = must_have(stream_filter_new(s->stored, &filter, filter.n > 0));
-	uint64_t end = unwanted ? UINT64_MAX : frontier(s);
+	uint64_t end = !may_remove(s) ? 0 : unwanted ? UINT64_MAX : frontier(s);
 	enum store_result r = STORE_OK;
 	struct store_message m;
 
@@ -100,7 +161,8 @@ retention_sweep(struct js_stream *s, struct str filter, uint64_t *seq, bool unwa
 			r = stream_next(f, *seq, &m, err);
 		if (r == STORE_OK && !is_needed(s, &m) &&
 		    (unwanted || filter_tree_first(&s->filters, m.subject) != NULL))
-			r = stream_remove(s->stored, m.seq, err);
+			r = s->group != NULL ? retention_remove(s, m.seq) :
+			    stream_remove(s->stored, m.seq, err);
 		if (r == STORE_OK)
 			*seq = m.seq + 1;
 	}

@@ -9,10 +9,20 @@
 #include "natsd-js/stream/js_stream.h"
 
 /* retention_takes - whether a message on this subject is stored at all. */
-bool retention_takes(const struct js_stream *, struct str subject);
+bool retention_takes(struct js_stream *, struct str subject);
 
 /* retention_release - a consumer has finished with the message; it goes if no other needs it. */
 void retention_release(struct js_stream *, uint64_t seq);
+
+/*
+ * Only the leader of a replicated stream removes, by what its consumers' logs have committed.
+ * retention_remove - proposes that, or removes the message of a stream without a log.
+ * retention_arrived - the leader has stored a message, with which consumers may have finished.
+ * retention_review - it may have missed removals.
+ */
+enum store_result retention_remove(struct js_stream *, uint64_t seq);
+void retention_arrived(struct js_stream *, struct store_message *);
+void retention_review(struct js_stream *);
 
 /* retention_withdrawn - a consumer with these filters, which needed nothing below `from`, was
  * deleted, updated or reset.  retention_changed - the stream's policy was updated. */

@@ -210,7 +210,7 @@ report(struct js_stream *s, const struct task *t, const char *failure)
 
 	if (failure != NULL)
 		log_error("stream " STREAM_FMT ": removing messages: %s", STREAM_ARG(s), failure);
-	rq.msg.account = s->account->id;
+	rq.msg.account = s->js->cluster != NULL ? ACCOUNT_SYSTEM : s->account->id;
 	if (rq.msg.subject.n > 0)
 		api_reply_later(&rq, write_outcome, &(struct outcome){ t, failure });
 }
@@ -349,6 +349,16 @@ task_defers_reply(struct api_call *c)
 		c->silent = true;
 	}
 	return (t != NULL);
+}
+
+bool
+removal_defers_reply(struct api_call *c)
+{
+	if (c->rq->stream->group == NULL)
+		return (task_defers_reply(c));
+	c->rq->lane = js_memory_lane(c->js); /* finished with its proposal */
+	c->silent = true;
+	return (true);
 }
 
 void

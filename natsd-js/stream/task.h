@@ -19,6 +19,9 @@ void task_sweep(struct js_stream *, struct str filter, uint64_t from, bool unwan
  * replies to the request when it ends. */
 bool task_defers_reply(struct api_call *);
 
+/* removal_defers_reply - the same, or the replicated log has taken the proposal, and replies. */
+bool removal_defers_reply(struct api_call *);
+
 /* tasks_store_cleanup - a stream from elsewhere applies its limits and retention when it is loaded. */
 enum store_result tasks_store_cleanup(struct stream *, const struct stream_config *, struct err *);
 

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/message/group_frame.h"
 #include "common/options/access.h"
 #include "common/subject/subject.h"
 #include "common/text/quote.h"
@@ -50,6 +51,19 @@ map_domain(struct access *a, struct access_account *to, const char *domain, stru
 	return (0);
 }
 
+/* A new meta group waits for this many servers; afterwards its log knows them. */
+static int64_t
+expected_servers(const struct options *o)
+{
+	int64_t urls = 0;
+
+	if (o->cluster_port == 0)
+		return (0);
+	for (struct str rest = str_of(o->cluster_routes); rest.n > 0; urls++)
+		(void)str_cut(&rest, '\n');
+	return (urls < 2 ? 2 : urls < GROUP_PEERS_MAX ? urls : GROUP_PEERS_MAX);
+}
+
 int
 jetstream_resolve(struct options *o, bool dev_roles, struct err *e)
 {
@@ -62,6 +76,7 @@ jetstream_resolve(struct options *o, bool dev_roles, struct err *e)
 			a->accounts[i].jetstream.enabled = i == 0 && dev_roles;
 		return (0);
 	}
+	o->js_cluster_size = expected_servers(o);
 	/* $G has JetStream when the system account is the only other one. */
 	a->accounts[0].jetstream.enabled = a->naccounts == 2 && a->system_account == 1 &&
 	    !options_operator_mode(o);
@@ -107,13 +122,27 @@ check_account_limits(const struct options *o, struct err *e)
 	for (size_t i = 0; i < o->access->naccounts; i++) {
 		const struct access_jetstream *js = &o->access->accounts[i].jetstream;
 
-		if (js->enabled && !reserve(&memory, js->max_memory))
+		if (js->enabled && !reserve(&memory, js->tiers->max_memory))
 			return (err_set(e, "insufficient memory resources available (10028): their "
 			    "limits add up to more than max_memory_store"));
-		if (js->enabled && !reserve(&store, js->max_store))
+		if (js->enabled && !reserve(&store, js->tiers->max_store))
 			return (err_set(e, "insufficient storage resources available (10047): their "
 			    "limits add up to more than max_file_store"));
 	}
+	return (0);
+}
+
+static int
+check_clustered(const struct options *o, struct err *e)
+{
+	if (o->server_name[0] == '\0')
+		return (err_set(e, "jetstream cluster requires `server_name` to be set"));
+	if (o->cluster_name[0] == '\0' && o->cluster_port != 0)
+		return (err_set(e, "jetstream cluster requires `cluster.name` to be set"));
+	if (o->access->system_account == ACCESS_NO_ACCOUNT)
+		return (err_set(e, "jetstream cluster requires a system account"));
+	if (o->js_threads > 1)
+		return (err_set(e, "natsd.js_threads must be 1 in a jetstream cluster"));
 	return (0);
 }
 
@@ -127,6 +156,8 @@ jetstream_check(const struct options *o, struct err *e)
 	if (o->jetstream && a->system_account != ACCESS_NO_ACCOUNT &&
 	    a->accounts[a->system_account].jetstream.enabled)
 		return (err_set(e, "Not allowed to enable JetStream on the system account"));
+	if (o->js_cluster_size > 0) /* an account's limits are for all servers together */
+		return (check_clustered(o, e));
 	if (check_account_limits(o, e) != 0)
 		return (err_wrap(e, "Error enabling jetstream on configured accounts"));
 	return (0);
@@ -144,6 +175,8 @@ cipher_name(const struct options *o)
 static int
 check_fixed(const struct options *old, const struct options *next, struct err *e)
 {
+	if ((old->js_cluster_size > 0) != (next->js_cluster_size > 0))
+		return (err_set(e, NOT_RELOADED "turning a clustered JetStream on or off"));
 	if (old->js_strict != next->js_strict)
 		return (err_set(e, NOT_RELOADED "NoJetStreamStrict: %s",
 		    old->js_strict ? "old=false, new=true" : "old=true, new=false"));

@@ -138,13 +138,13 @@ account_limit(struct access_jetstream *js, struct str key)
 		const char *keys;
 		int64_t *limit;
 	} limits[] = {
-		{ "max_memory|max_mem|mem|memory", &js->max_memory },
-		{ "max_store|max_file|max_disk|store|disk", &js->max_store },
-		{ "max_streams|streams", &js->max_streams },
-		{ "max_consumers|consumers", &js->max_consumers },
-		{ "max_ack_pending", &js->max_ack_pending },
-		{ "memory_max_stream_bytes|mem_max_stream_bytes", &js->memory_max_stream_bytes },
-		{ "store_max_stream_bytes|disk_max_stream_bytes", &js->store_max_stream_bytes },
+		{ "max_memory|max_mem|mem|memory", &js->tiers->max_memory },
+		{ "max_store|max_file|max_disk|store|disk", &js->tiers->max_store },
+		{ "max_streams|streams", &js->tiers->max_streams },
+		{ "max_consumers|consumers", &js->tiers->max_consumers },
+		{ "max_ack_pending", &js->tiers->max_ack_pending },
+		{ "memory_max_stream_bytes|mem_max_stream_bytes", &js->tiers->memory_max_stream_bytes },
+		{ "store_max_stream_bytes|disk_max_stream_bytes", &js->tiers->store_max_stream_bytes },
 	};
 
 	for (size_t i = 0; i < sizeof(limits) / sizeof(limits[0]); i++)
@@ -154,12 +154,12 @@ account_limit(struct access_jetstream *js, struct str key)
 }
 
 static void
-check_cluster_traffic(struct loader *l, const struct conf_value *v)
+set_cluster_traffic(struct loader *l, struct access_jetstream *js, const struct conf_value *v)
 {
 	if (v->kind != CONF_STRING)
 		expected(l, "either 'system' or 'owner' string value", v);
 	else if (str_eq(v->string, STR("owner")))
-		loader_unbuilt(l, "cluster_traffic", "clustering");
+		js->owns_traffic = true;
 	else if (v->string.n > 0 && !str_eq(v->string, STR("system")))
 		expected(l, "'system' or 'owner' string value", v);
 }
@@ -178,11 +178,11 @@ account_item(struct loader *l, struct access_jetstream *js, const struct conf_it
 			expected(l, "a parseable size", v);
 	} else if (loader_key(item->key, "max_bytes_required|max_stream_bytes|max_bytes")) {
 		if (v->kind == CONF_BOOL)
-			js->max_bytes_required = v->boolean;
+			js->tiers->max_bytes_required = v->boolean;
 		else
 			expected(l, "a parseable bool", v);
 	} else if (loader_key(item->key, "cluster_traffic")) {
-		check_cluster_traffic(l, v);
+		set_cluster_traffic(l, js, v);
 	} else {
 		loader_unknown(l, item);
 	}

@@ -623,12 +623,7 @@ struct block {
 };
 
 static const struct unbuilt jetstream_unbuilts[] = {
-	{ "extension_hint", "leaf nodes" },
-	{ "unique_tag", "clustering" },
-	{ "max_outstanding_catchup", "clustering" },
-	{ "meta_compact", "clustering" },
-	{ "meta_compact_size", "clustering" },
-	{ "meta_compact_sync", "clustering" },
+	{ "meta_compact_sync", "a choice of how meta snapshots are taken" },
 	{ "max_concurrent_io", "a pool of disk threads" },
 	{ "tpm", "TPM support" },
 	{ NULL, NULL },

@@ -37,7 +37,7 @@ ERRORS = (
 	("feature_flags { a: 1 }", 'error parsing feature flag "a": expected bool, got int64'),
 )
 OWN_ERRORS = (
-	("jetstream { unique_tag: az }", 'option "unique_tag" needs clustering'),
+	("jetstream: on, cluster { name: c, port: -1 }", "jetstream cluster requires `server_name` to be set"),
 	("jetstream { tpm { pcr: 1 } }", 'option "tpm" needs TPM support'),
 	("log_file: /nonexistent/log", "log_file: the directory of"),
 )

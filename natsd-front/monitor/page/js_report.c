@@ -157,6 +157,7 @@ js_write_summary(struct json_out *j, const struct facts *f, bool with_dir)
 	if (f->o->jetstream) {
 		js_write_config(j, f->o, with_dir);
 		js_copy(j, "stats", js_get(js_report(f), "stats"));
+		js_copy(j, "meta", js_get(js_report(f), "meta"));
 		js_write_limits(j, f->o);
 	}
 	json_object_end(j);

@@ -35,12 +35,13 @@ struct page_subsz { /* 8.1 */
 };
 
 struct page_healthz { /* 12.1 */
-	bool details, js_enabled_only, js_server_only, operators_valid;
+	bool details, js_enabled_only, js_server_only, js_meta_only, operators_valid;
 	char *account, *stream, *consumer;
 };
 
 struct page_jsz { /* the account is page_call.acc */
 	bool accounts, streams, consumers, direct_consumers, config, leader_only, raft;
+	bool stream_leader_only;
 	int64_t offset, limit;
 };
 

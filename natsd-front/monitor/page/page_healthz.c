@@ -37,7 +37,7 @@ healthz_parse(struct page_call *call)
 		log_warn("Healthcheck: js-enabled deprecated, use js-enabled-only instead");
 	if (params_bool(p, "js-enabled-only", &h->js_enabled_only) != 0 ||
 	    params_bool(p, "js-server-only", &h->js_server_only) != 0 ||
-	    params_bool(p, "js-meta-only", &moot) != 0 ||
+	    params_bool(p, "js-meta-only", &h->js_meta_only) != 0 ||
 	    params_bool(p, "leaf-remotes-connected", &moot) != 0 ||
 	    params_bool(p, "operators-valid", &h->operators_valid) != 0 ||
 	    params_bool(p, "details", &h->details) != 0)
@@ -139,6 +139,14 @@ judge_streams(const struct page_healthz *h, const struct facts *f)
 	size_t at = 0;
 	char *error;
 
+	if (js_get(js_report(f), "meta_fault").kind == JSON_STRING) {
+		error = js_text(js_get(js_report(f), "meta_fault"));
+		v = verdict(503, "JETSTREAM", error != NULL ? error : JS_UNAVAILABLE);
+		free(error);
+		return (v);
+	}
+	if (h->js_meta_only && f->o->js_cluster_size > 0)
+		return (verdict(200, NULL, ""));
 	if (!js_next(faults, &at, &first))
 		return (judge_names(h, f));
 	error = js_text(js_get(first, "error"));

@@ -10,13 +10,12 @@
 
 #define TOO_LARGE "the reply exceeds 64 MiB or natsd.ring_bytes; ask for fewer accounts or details"
 
-/* In the order in which nats-server finds fault.  A single server leads all its streams. */
+/* In the order in which nats-server finds fault. */
 static int
 jsz_parse(struct page_call *call)
 {
 	struct params *p = &call->params;
 	struct page_jsz *o = &call->jsz;
-	bool led_streams_only = false;
 
 	call->acc = params_text(p, "acc");
 	if (params_bool(p, "accounts", &o->accounts) != 0 ||
@@ -28,7 +27,7 @@ jsz_parse(struct page_call *call)
 	    params_bool(p, "leader-only", &o->leader_only) != 0 ||
 	    params_bool(p, "raft", &o->raft) != 0)
 		return (-1);
-	return (params_bool(p, "stream-leader-only", &led_streams_only));
+	return (params_bool(p, "stream-leader-only", &o->stream_leader_only));
 }
 
 static uint32_t
@@ -50,6 +49,10 @@ account_needs(const struct page_call *call, struct facts_needs *needs)
 		needs->js.parts |= QUERY_CONSUMERS;
 	if (o->direct_consumers)
 		needs->js.parts |= QUERY_DIRECT;
+	if (o->raft)
+		needs->js.parts |= QUERY_GROUPS;
+	if (o->stream_leader_only)
+		needs->js.parts |= QUERY_LED;
 	if (o->config)
 		needs->js.parts |= QUERY_CONFIG;
 	if (call->natsd)
@@ -136,13 +139,14 @@ build_enabled(struct page_call *call, const struct facts *f, struct buf *out)
 	js_write_config(&j, f->o, true);
 	js_write_limits(&j, f->o);
 	js_copy(&j, "streams", streams);
-	if (call->jsz.raft && !str_eq(streams.text, STR("0")))
-		js_copy(&j, "streams_leader", streams);
+	if (call->jsz.raft)
+		js_copy(&j, "streams_leader", js_get(report, "streams_leader"));
 	js_copy(&j, "consumers", consumers);
-	if (call->jsz.raft && !str_eq(consumers.text, STR("0")))
-		js_copy(&j, "consumers_leader", consumers);
+	if (call->jsz.raft)
+		js_copy(&j, "consumers_leader", js_get(report, "consumers_leader"));
 	js_copy(&j, "messages", js_get(report, "messages"));
 	js_copy(&j, "bytes", js_get(report, "bytes"));
+	js_copy(&j, "meta_cluster", js_get(report, "meta"));
 	js_copy(&j, "account_details", js_get(report, "account_details"));
 	js_copy(&j, "total", js_get(stats, "accounts"));
 	js_copy(&j, "faults", js_get(report, "faults"));
@@ -161,9 +165,11 @@ jsz_build(struct page_call *call, const struct facts *f, struct buf *out)
 {
 	if (f->js_too_large)
 		return (refuse(call, out, 400, TOO_LARGE));
-	if (f->js_report != NULL)
+	if (f->js_report != NULL && js_get(js_report(f), "removed").kind != JSON_BOOL &&
+	    (!call->jsz.leader_only || f->o->js_cluster_size == 0 ||
+	    js_get(js_report(f), "meta_leader").kind == JSON_BOOL))
 		return (build_enabled(call, f, out));
-	if (f->o->jetstream)
+	if (f->o->jetstream && f->js_report == NULL)
 		return (refuse(call, out, 503, JS_UNAVAILABLE));
 	if (!call->jsz.leader_only)
 		return (build_disabled(call, f, out));

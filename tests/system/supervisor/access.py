@@ -555,8 +555,6 @@ OWN = (
 	('accounts { A { nkey: 5 } }', ('F:1:15: Not a valid public nkey for an account: "5"',)),
 	('accounts { A { mappings { a: {weight: 5} } } }',
 	 ('F:1:26: Error adding mapping for "a" : invalid subject',)),
-	('accounts { A { jetstream { cluster_traffic: owner } } }',
-	 ('F:1:27: option "cluster_traffic" needs clustering, which this natsd does not have yet',)),
 	('tls { curve_preferences: [X25519MLKEM768] }',
 	 ('F:1:26: curve preference X25519MLKEM768 is not offered by this OpenSSL library',)),
 	('tls { ocsp_peer: {frob: 1} }',

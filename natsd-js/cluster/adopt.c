@@ -1,0 +1,151 @@
+/*
+ * Streams that the meta log did not create here: restored from a backup, left from a time without a
+ * cluster, or without an assignment.  None of them is ever deleted by inference.
+ */
+#include "config.h"
+
+#include "common/s2/s2.h"
+#include "natsd-js/cluster/cluster.h"
+#include "natsd-js/replica/replica.h"
+
+/* ---- restoring ---- */
+
+static int
+write_restore(struct api_call *c, void *arg)
+{
+	(void)arg;
+	return (api_stream_restore(c));
+}
+
+bool
+host_restore(struct asset *a, struct js_account *account)
+{
+	struct requester asked = a->applied->requester;
+	struct buf body = BUF_UNBOUNDED;
+	bool begun;
+
+	must(buf_addf(&body, "{\"config\":%s}", a->applied->config.p));
+	asked.body = buf_str(&body);
+	begun = answer_requester(account, js_memory_lane(account->js), &asked, write_restore, NULL);
+	buf_free(&body);
+	return (begun);
+}
+
+/* Every member starts from the state in the assignment, and keeps it by an early snapshot. */
+void
+host_restore_consumer(struct js_consumer *c, const struct assignment *as)
+{
+	struct saved_consumer *saved;
+	struct buf entry = BUF_UNBOUNDED;
+	struct replica *r = c->replica;
+	struct err err;
+
+	if (as->state.n == 0)
+		return;
+	saved = must_have(saved_consumer_new(c->name));
+	must(buf_addf(&entry, "{\"config\":%s,\"state\":%s}", as->config.p, as->state.p));
+	if (saved_consumer_read_entry(saved, buf_str(&entry), &err) == 0)
+		ledger_set(&r->ledger, &saved->state);
+	else
+		log_warn("JetStream " REPLICA_FMT " starts without its state: %s", REPLICA_ARG(r), err.text);
+	consumer_take_ledger(c, &r->ledger);
+	if (as->group.peers.n > 1)
+		r->group.compaction.entries = UINT32_MAX;
+	else
+		ledger_free(&r->ledger);
+	saved_consumer_free(saved);
+	buf_free(&entry);
+}
+
+/* ---- adopting ---- */
+
+bool
+host_adopt(struct asset *a, struct js_stream *s)
+{
+	const struct assignment *as = a->applied;
+
+	if (as == NULL || s->offline != NULL || membership_preferred(&as->group) != a->cluster->self ||
+	    (as->group.peers.n > 1 && as->state.n == 0))
+		return (false);
+	replica_set_duty(replica_new(s, NULL), DUTY_LEAD);
+	s->replica->assigned = a->index;
+	(void)replica_assign(s->replica, as, true);
+	host_register_strays(a->cluster);
+	return (true);
+}
+
+void
+host_stream_loaded(struct js_stream *s)
+{
+	struct asset *a = asset_find(s->js->cluster, s->account->name, s->name, STR_NONE);
+
+	s->js->cluster->has_strays = true;
+	if (s->replica == NULL && (a == NULL || !host_adopt(a, s)))
+		log_warn("JetStream stream " STREAM_FMT " is from outside the cluster, and is not served "
+		    "until it is created with one replica on this server", STREAM_ARG(s));
+}
+
+static void
+register_consumer(struct cluster *cl, struct js_consumer *c)
+{
+	struct buf packed = BUF_UNBOUNDED;
+	struct saved_state state;
+	struct json_out j;
+
+	saved_state_of(c, &state);
+	cluster_begin(cl, &j);
+	json_kstr(&j, "account", c->stream->account->name);
+	json_kstr(&j, "stream", c->stream->name);
+	json_kstr(&j, "consumer", c->name);
+	json_ktime(&j, "created", (struct wall){ c->created_wall }, false);
+	saved_consumer_write_members(&j, c->config, &state);
+	must(buf_add(&packed, "\1", 1) || s2_write(&packed, cluster_end(&j), S2_FAST));
+	cluster_publish(cl, STR(CONSUMER_ASSIGNMENT "CREATE"), STR_NONE, buf_str(&packed));
+	buf_free(&packed);
+	free(state.list);
+}
+
+void
+host_register_strays(struct cluster *cl)
+{
+	struct js_consumer *c;
+	struct js_account *a;
+	struct js_stream *s;
+
+	cl->has_strays = false;
+	NAME_LIST_FOREACH(a, &cl->js->accounts)
+		NAME_LIST_FOREACH(s, &a->streams)
+			NAME_LIST_FOREACH(c, &s->consumers)
+				if (s->replica != NULL && c->replica == NULL && !c->config->direct) {
+					register_consumer(cl, c);
+					cl->has_strays = true;
+				}
+}
+
+/* ---- orphans ---- */
+
+static void
+retire_if_orphaned(struct replica *r)
+{
+	if (r == NULL || (asset_of(r) != NULL && !r->cluster->removed))
+		return;
+	if (!r->cluster->removed)
+		log_warn("Detected orphaned " REPLICA_FMT ": it has no assignment, and its data is kept",
+		    REPLICA_ARG(r));
+	replica_retire(r);
+}
+
+void
+host_retire_orphans(struct cluster *cl)
+{
+	struct js_consumer *c;
+	struct js_account *a;
+	struct js_stream *s;
+
+	NAME_LIST_FOREACH(a, &cl->js->accounts)
+		NAME_LIST_FOREACH(s, &a->streams) {
+			retire_if_orphaned(s->replica);
+			NAME_LIST_FOREACH(c, &s->consumers)
+				retire_if_orphaned(c->replica);
+		}
+}

@@ -1,0 +1,223 @@
+/*
+ * The assets of the cluster, by account, stream and consumer.
+ */
+#include "config.h"
+
+#include <stdio.h>
+
+#include "natsd-js/cluster/cluster.h"
+#include "natsd-js/replica/replica.h"
+
+const struct name_list *
+catalog_streams(const struct cluster *cl, struct str account)
+{
+	static const struct name_list none;
+	const struct catalog *c = name_list_find(&cl->catalogs, account);
+
+	return (c == NULL ? &none : &c->streams);
+}
+
+struct asset *
+asset_find(const struct cluster *cl, struct str account, struct str stream, struct str consumer)
+{
+	struct asset *a = name_list_find(catalog_streams(cl, account), stream);
+
+	return (a == NULL || consumer.n == 0 ? a : name_list_find(&a->consumers, consumer));
+}
+
+struct asset *
+asset_of(const struct replica *r)
+{
+	return (asset_find(r->cluster, r->stream->account->name, r->stream->name,
+	    r->consumer == NULL ? STR_NONE : r->consumer->name));
+}
+
+static struct catalog *
+catalog_get(struct cluster *cl, struct str name)
+{
+	struct catalog *c = name_list_find(&cl->catalogs, name);
+	char *text;
+
+	if (c != NULL)
+		return (c);
+	c = must_alloc(sizeof(*c) + name.n + 1);
+	text = (char *)(c + 1);
+	c->name = str_place(&text, name);
+	must(name_list_add(&cl->catalogs, c->name, c));
+	return (c);
+}
+
+static struct asset *
+child_get(struct cluster *cl, struct catalog *catalog, struct asset *parent, struct str name)
+{
+	struct name_list *list = parent == NULL ? &catalog->streams : &parent->consumers;
+	struct asset *a = name_list_find(list, name);
+	char *text;
+
+	if (a != NULL)
+		return (a);
+	a = must_alloc(sizeof(*a) + name.n + 1);
+	text = (char *)(a + 1);
+	*a = (struct asset){ .cluster = cl, .catalog = catalog, .parent = parent,
+		.name = str_place(&text, name) };
+	STAILQ_INIT(&a->answers);
+	must(name_list_add(list, a->name, a));
+	return (a);
+}
+
+struct asset *
+asset_get(struct cluster *cl, const struct assignment *as)
+{
+	struct catalog *catalog = catalog_get(cl, as->account);
+	struct asset *stream = child_get(cl, catalog, NULL, as->stream);
+
+	return (as->consumer.n == 0 ? stream : child_get(cl, catalog, stream, as->consumer));
+}
+
+static void
+asset_free(struct asset *a)
+{
+	name_list_remove(a->parent == NULL ? &a->catalog->streams : &a->parent->consumers, a->name);
+	answers_drop(a);
+	assignment_free(a->applied);
+	assignment_free(a->proposed);
+	free(a);
+}
+
+void
+asset_release(struct asset *a)
+{
+	for (struct asset *parent; a != NULL; a = parent) {
+		if (a->applied != NULL || asset_is_in_flight(a) || a->unsettled || a->consumers.count > 0)
+			return;
+		parent = a->parent;
+		asset_free(a);
+	}
+}
+
+void
+catalogs_visit(struct cluster *cl, void (*visit)(struct asset *))
+{
+	struct asset *stream, *consumer;
+	struct catalog *c;
+
+	NAME_LIST_FOREACH(c, &cl->catalogs)
+		NAME_LIST_FOREACH(stream, &c->streams) {
+			visit(stream);
+			NAME_LIST_FOREACH(consumer, &stream->consumers)
+				visit(consumer);
+		}
+}
+
+void
+catalogs_free(struct cluster *cl)
+{
+	struct asset *stream, *consumer;
+	struct catalog *c;
+
+	NAME_LIST_FOREACH(c, &cl->catalogs) {
+		while ((stream = name_list_last(&c->streams)) != NULL) {
+			while ((consumer = name_list_last(&stream->consumers)) != NULL)
+				asset_free(consumer);
+			asset_free(stream);
+		}
+		free(c);
+	}
+	name_list_free(&cl->catalogs);
+}
+
+/* ---- questions ---- */
+
+bool
+asset_is_in_flight(const struct asset *a)
+{
+	return (a->proposal > a->cluster->meta.confirmed);
+}
+
+const struct assignment *
+asset_latest(const struct asset *a)
+{
+	if (a == NULL)
+		return (NULL);
+	return (asset_is_in_flight(a) ? a->proposed : a->applied);
+}
+
+unsigned
+consumer_replicas(const struct consumer_config *c, const struct stream_config *s)
+{
+	if (s->retention != RETENTION_LIMITS || c->num_replicas > s->num_replicas)
+		return ((unsigned)s->num_replicas);
+	if (c->num_replicas > 0)
+		return ((unsigned)c->num_replicas);
+	return (c->durable_name.n == 0 ? 1 : (unsigned)s->num_replicas);
+}
+
+unsigned
+asset_replicas(const struct asset *a, const struct assignment *as)
+{
+	const struct assignment *stream = asset_latest(a->parent);
+
+	if (as->stream_config != NULL)
+		return ((unsigned)as->stream_config->num_replicas);
+	if (as->consumer_config == NULL || stream == NULL || stream->stream_config == NULL)
+		return (as->group.peers.n);
+	return (consumer_replicas(as->consumer_config, stream->stream_config));
+}
+
+bool
+asset_is_here(const struct asset *a)
+{
+	return (a->applied != NULL && peers_has(&a->applied->group.peers, a->cluster->self));
+}
+
+bool
+asset_is_offline(const struct asset *a)
+{
+	if (a->applied == NULL)
+		return (false);
+	PEERS_FOREACH(id, &a->applied->group.peers)
+		if (node_is_online(a->cluster, id))
+			return (false);
+	return (true);
+}
+
+struct js_account *
+asset_account(const struct asset *a)
+{
+	return (name_list_find(&a->cluster->js->accounts, a->catalog->name));
+}
+
+struct replica *
+asset_replica(const struct asset *a)
+{
+	const struct js_account *account = asset_account(a);
+	const struct js_consumer *c;
+	const struct js_stream *s;
+
+	if (account == NULL ||
+	    (s = js_stream_find(account, (a->parent == NULL ? a : a->parent)->name)) == NULL)
+		return (NULL);
+	if (a->parent == NULL)
+		return (s->replica);
+	return ((c = js_consumer_find(s, a->name)) == NULL ? NULL : c->replica);
+}
+
+struct str
+asset_info_subject(const struct asset *a, char out[ASSET_SUBJECT_MAX])
+{
+	if (a->parent == NULL)
+		(void)snprintf(out, ASSET_SUBJECT_MAX, "$JSC.SI.%s.%s", a->catalog->name.p, a->name.p);
+	else
+		(void)snprintf(out, ASSET_SUBJECT_MAX, "$JSC.CI.%s.%s.%s", a->catalog->name.p,
+		    a->parent->name.p, a->name.p);
+	return (str_of(out));
+}
+
+void
+write_asset_names(struct json_out *j, const struct asset *a)
+{
+	json_kstr(j, "account", a->catalog->name);
+	json_kstr(j, "stream", (a->parent == NULL ? a : a->parent)->name);
+	if (a->parent != NULL)
+		json_kstr(j, "consumer", a->name);
+}

@@ -1,0 +1,371 @@
+/*
+ * Makes this server's streams and consumers match their assignments.  Only the difference counts, so a
+ * replayed log, a snapshot and a single entry are all followed in the same way.
+ */
+#include "config.h"
+
+#include "natsd-js/cluster/cluster.h"
+#include "natsd-js/jetstream/advisory.h"
+#include "natsd-js/replica/replica.h"
+#include "natsd-js/stream/retention.h"
+
+#define ASSETS_PER_TURN 256u
+#define ACCOUNT_WAIT_NS (2 * NS_PER_S)
+
+enum outcome { SETTLED, LATER };
+
+static void
+settle_at(struct cluster *cl, int64_t at)
+{
+	timer_advance(&js_memory_lane(cl->js)->timers, &cl->settle_timer, at);
+}
+
+/* Until a stream has all its consumers here, it cannot tell which messages are needed. */
+static void
+count_consumers(const struct asset *stream)
+{
+	struct replica *r = asset_replica(stream);
+	bool before;
+
+	if (r == NULL)
+		return;
+	before = r->stream->consumers_elsewhere;
+	r->stream->consumers_elsewhere = stream->applied_consumers > r->log.consumers;
+	if (before && !r->stream->consumers_elsewhere && r->stream->retention_waited)
+		retention_review(r->stream);
+}
+
+void
+host_mark(struct asset *a)
+{
+	if (!a->unsettled)
+		TAILQ_INSERT_TAIL(&a->cluster->unsettled, a, link);
+	a->unsettled = true;
+	settle_at(a->cluster, a->cluster->js->now);
+}
+
+static void
+mark_consumers(struct asset *stream)
+{
+	struct asset *c;
+
+	NAME_LIST_FOREACH(c, &stream->consumers)
+		host_mark(c);
+}
+
+void
+host_account_changed(struct js_account *account)
+{
+	struct asset *a;
+
+	NAME_LIST_FOREACH(a, catalog_streams(account->js->cluster, account->name)) {
+		host_mark(a);
+		mark_consumers(a);
+	}
+}
+
+/* ---- for both kinds ---- */
+
+static bool
+is_ready(struct js_stream *s, const struct assignment *as)
+{
+	return (!js_stream_is_busy(s) && lane_has_room(s->lane, as == NULL ? 0 : 2 * as->config.n));
+}
+
+/* It has followed entries that the replay has not reached yet. */
+static bool
+is_ahead(const struct replica *r, const struct asset *a)
+{
+	return (r != NULL && r->assigned > a->cluster->meta_index &&
+	    (a->applied == NULL || a->applied->created <= r->created));
+}
+
+/* A group that was founded without this server's copy may have gone another way. */
+static bool
+is_obsolete(const struct replica *r, const struct asset *a)
+{
+	const struct assignment *as = a->applied;
+
+	if (as == NULL)
+		return (a->removed);
+	return (!asset_is_here(a) || !assignment_is(as, r->created, r->name) ||
+	    (strcmp(as->group.name, r->name) != 0 &&
+	    membership_preferred(&as->group) != a->cluster->self));
+}
+
+static enum outcome
+fail(struct asset *a, const struct api_failure *why)
+{
+	log_warn("JetStream cannot host '%s > %s': %s", a->catalog->name.p, a->name.p, why->text);
+	answers_fail(a, why);
+	return (SETTLED);
+}
+
+static enum outcome
+follow(struct replica *r, struct asset *a)
+{
+	if (a->applied->unsupported != NULL || r->stream->offline != NULL) {
+		replica_retire(r);
+		return (SETTLED);
+	}
+	replica_fail(r, NULL);
+	r->assigned = a->index;
+	return (replica_assign(r, a->applied, a->created) ? SETTLED : LATER);
+}
+
+/* ---- streams ---- */
+
+/* Only the leader of a stream that ceases to exist tells of it. */
+static int
+delete_stream(struct js_stream *s, bool announce, struct api_failure *why)
+{
+	struct js_consumer *c;
+
+	NAME_LIST_FOREACH(c, &s->consumers)
+		if (c->replica != NULL) {
+			if (!announce)
+				replica_set_duty(c->replica, DUTY_FOLLOW);
+			replica_delete(c->replica);
+		}
+	if (!announce)
+		replica_set_duty(s->replica, DUTY_FOLLOW);
+	replica_delete(s->replica);
+	return (propose(&(struct proposal){ .kind = PROPOSE_STREAM_DELETE, .stream = s }, why));
+}
+
+/* Until its consumers have as many replicas, a stream keeps its messages. */
+static int
+configure_stream(struct js_stream **s, struct js_account *account, const struct asset *a,
+    struct api_failure *why)
+{
+	const struct assignment *as = a->applied;
+	struct stream_config *config = must_have(assignment_stream_config(as, why));
+	struct proposal p = { .kind = *s == NULL ? PROPOSE_STREAM_CREATE : PROPOSE_STREAM_UPDATE,
+		.time = *s == NULL ? as->created : account->js->wall, .stream = *s,
+		.setup = { .account = account, .config = config } };
+
+	if (as->group.desired.origin.retention.n > 0)
+		config->retention = RETENTION_LIMITS;
+	if (*s != NULL && (config->storage != (*s)->config->storage ||
+	    stream_config_same(config, (*s)->config))) {
+		stream_config_free(config);
+		return (0);
+	}
+	if ((!STAILQ_EMPTY(&a->answers) &&
+	    js_server_may_reserve(account->js, config, *s == NULL ? NULL : (*s)->config, why) != 0) ||
+	    propose(&p, why) != 0) {
+		stream_config_free(config);
+		return (-1);
+	}
+	*s = p.stream;
+	return (0);
+}
+
+static enum outcome
+create_stream(struct asset *a, struct js_account *account)
+{
+	const struct assignment *as = a->applied;
+	struct request claim = { .js = account->js, .msg.payload = as->config };
+	struct js_stream *s = NULL;
+	struct api_failure why;
+
+	if (as->unsupported != NULL)
+		return (SETTLED);
+	if (as->state.n > 0 && membership_preferred(&as->group) == a->cluster->self)
+		return (!a->created || host_restore(a, account) ? SETTLED : LATER);
+	if (!request_claims(&claim, js_account_lane(account, as->stream_config)))
+		return (LATER);
+	if (configure_stream(&s, account, a, &why) != 0)
+		return (fail(a, &why));
+	replica_new(s, NULL)->unannounced = a->created && as->state.n == 0;
+	mark_consumers(a);
+	return (follow(s->replica, a));
+}
+
+static enum outcome
+update_stream(struct asset *a, struct js_stream *s)
+{
+	struct api_failure why;
+
+	if (s->replica == NULL && !host_adopt(a, s)) {
+		api_fail(&why, API_STREAM_CREATE,
+		    "a server holds a stream of that name from outside the cluster", NULL);
+		return (fail(a, &why));
+	}
+	if (a->applied->unsupported == NULL && s->offline == NULL &&
+	    configure_stream(&s, s->account, a, &why) != 0)
+		(void)fail(a, &why);
+	return (follow(s->replica, a));
+}
+
+static enum outcome
+await_account(struct asset *a)
+{
+	struct api_failure why;
+
+	if (js_account_want(a->cluster->js, a->catalog->name) && a->created &&
+	    a->cluster->js->now < a->changed_at + ACCOUNT_WAIT_NS)
+		return (LATER);
+	api_fail(&why, API_NO_ACCOUNT, NULL, NULL);
+	return (a->created ? fail(a, &why) : SETTLED);
+}
+
+static enum outcome
+settle_stream(struct asset *a)
+{
+	struct js_account *account = asset_account(a);
+	struct api_failure why;
+	struct js_stream *s;
+
+	if (account == NULL || !account->loaded)
+		return (asset_is_here(a) ? await_account(a) : SETTLED);
+	s = js_stream_find(account, a->name);
+	if (s != NULL && (is_ahead(s->replica, a) || !is_ready(s, a->applied)))
+		return (LATER);
+	if (s != NULL && s->replica != NULL && is_obsolete(s->replica, a)) {
+		if (delete_stream(s, a->removed, &why) != 0)
+			return (fail(a, &why));
+		s = NULL;
+	}
+	if (!asset_is_here(a))
+		return (SETTLED);
+	return (s == NULL ? create_stream(a, account) : update_stream(a, s));
+}
+
+/* ---- consumers ---- */
+
+static int
+delete_consumer(struct js_consumer *c, const struct asset *a, struct api_failure *why)
+{
+	c->stream->consumers_elsewhere |= !a->removed;
+	if (c->replica != NULL) {
+		if (!a->removed)
+			replica_set_duty(c->replica, DUTY_FOLLOW);
+		replica_delete(c->replica);
+	}
+	return (propose(&(struct proposal){ .kind = PROPOSE_CONSUMER_DELETE, .time = c->js->wall,
+	    .stream = c->stream, .consumer = c, .committed = true }, why));
+}
+
+static int
+configure_consumer(struct js_consumer **c, struct js_stream *s, const struct assignment *as,
+    struct api_failure *why)
+{
+	struct consumer_config *config = must_have(assignment_consumer_config(as, why));
+	struct proposal p = { .kind = *c == NULL ? PROPOSE_CONSUMER_CREATE : PROPOSE_CONSUMER_UPDATE,
+		.time = s->js->wall, .stream = s, .consumer = *c, .committed = true,
+		.definition = { config, as->consumer, *c == NULL ? random_u64() : (*c)->id, as->created } };
+	bool same = *c != NULL && consumer_config_same(config, (*c)->config);
+	bool paused = *c != NULL && json_when_ns(&config->pause_until) != json_when_ns(&(*c)->config->pause_until);
+
+	if (same || propose(&p, why) != 0) {
+		consumer_config_free(config);
+		return (same ? 0 : -1);
+	}
+	*c = p.consumer;
+	if (paused)
+		advise_pause(*c);
+	return (0);
+}
+
+static enum outcome
+host_consumer(struct asset *a, struct js_stream *s, struct js_consumer *c)
+{
+	struct api_failure why;
+
+	if (a->applied->unsupported != NULL)
+		return (c == NULL || c->replica == NULL ? SETTLED : follow(c->replica, a));
+	if (configure_consumer(&c, s, a->applied, &why) != 0)
+		return (fail(a, &why));
+	if (c->replica == NULL) {
+		consumer_set_standby(c, true);
+		replica_new(s, c)->unannounced = a->created;
+		host_restore_consumer(c, a->applied);
+	}
+	return (follow(c->replica, a));
+}
+
+static enum outcome
+settle_consumer(struct asset *a)
+{
+	struct replica *of_stream = asset_replica(a->parent);
+	struct api_failure why;
+	struct js_consumer *c;
+
+	if (a->parent->unsettled)
+		return (LATER);
+	if (of_stream == NULL || of_stream->stream->offline != NULL)
+		return (SETTLED);
+	c = js_consumer_find(of_stream->stream, a->name);
+	if (!is_ready(of_stream->stream, a->applied) || (c != NULL && is_ahead(c->replica, a)))
+		return (LATER);
+	if (c != NULL && (c->replica != NULL ? is_obsolete(c->replica, a) :
+	    a->applied != NULL && !asset_is_here(a))) {
+		if (delete_consumer(c, a, &why) != 0)
+			return (fail(a, &why));
+		c = NULL;
+	}
+	return (asset_is_here(a) ? host_consumer(a, of_stream->stream, c) : SETTLED);
+}
+
+/* ---- the list ---- */
+
+static void
+finish(struct asset *a)
+{
+	struct replica *r = asset_replica(a);
+
+	a->unsettled = a->created = a->removed = false;
+	if (!asset_is_in_flight(a)) {
+		assignment_free(a->proposed);
+		a->proposed = NULL;
+	}
+	answers_send_deletions(a);
+	if (r != NULL)
+		answers_send(r);
+	else
+		answers_drop(a);
+	asset_release(a);
+}
+
+void
+host_settle(struct timer *t)
+{
+	struct cluster *cl = OWNER_OF(t, struct cluster, settle_timer);
+	struct asset *a, *first_later = NULL;
+	bool progress = false;
+
+	if (!cl->recovered || cl->removed)
+		return;
+	for (unsigned n = 0; n < ASSETS_PER_TURN && lane_has_room(js_memory_lane(cl->js), 0) &&
+	    (a = TAILQ_FIRST(&cl->unsettled)) != first_later; n++) {
+		enum outcome outcome = a->parent == NULL ? settle_stream(a) : settle_consumer(a);
+
+		count_consumers(a->parent == NULL ? a : a->parent);
+		TAILQ_REMOVE(&cl->unsettled, a, link);
+		if (outcome == SETTLED) {
+			finish(a);
+			progress = true;
+		} else {
+			TAILQ_INSERT_TAIL(&cl->unsettled, a, link);
+			first_later = first_later == NULL ? a : first_later;
+		}
+	}
+	if (!TAILQ_EMPTY(&cl->unsettled))
+		settle_at(cl, cl->js->now + (progress ? 1 : BUSY_RETRY_NS));
+}
+
+void
+host_consumer_expired(struct js_consumer *c)
+{
+	const struct asset *a = asset_of(c->replica);
+	struct json_out j;
+
+	consumer_due(c, c->js->now + NS_PER_S);
+	if (a == NULL)
+		return;
+	cluster_begin(a->cluster, &j);
+	write_asset_names(&j, a);
+	json_ktime(&j, "created", (struct wall){ c->replica->created }, false);
+	cluster_publish(a->cluster, STR(CONSUMER_ASSIGNMENT "DELETE"), STR_NONE, cluster_end(&j));
+}

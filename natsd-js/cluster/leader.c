@@ -1,0 +1,184 @@
+#include "config.h"
+
+#include "natsd-js/api/pick.h"
+#include "natsd-js/cluster/leader.h"
+#include "natsd-js/jetstream/advisory.h"
+
+#define NEW_ASSET_NS (5 * NS_PER_S) /* in which a failure of a host takes a creation back */
+
+static struct asset *
+asset_named_in(const struct cluster *cl, struct json_value body, bool consumer)
+{
+	struct arena memory = ARENA_INIT;
+	struct asset *a = asset_find(cl, pick_str(body, "account", &memory),
+	    pick_str(body, "stream", &memory), consumer ? pick_str(body, "consumer", &memory) : STR_NONE);
+
+	arena_free(&memory);
+	return (asset_latest(a) == NULL ? NULL : a);
+}
+
+void
+propose_removal_of(struct cluster *cl, const struct assignment *as)
+{
+	struct assignment copy = *as;
+
+	copy.requester.subject = copy.requester.reply = copy.state = STR_NONE;
+	meta_propose(cl, as->consumer.n == 0 ? OP_REMOVE_STREAM : OP_REMOVE_CONSUMER, &copy);
+}
+
+/* ---- requests of other servers ---- */
+
+static void
+take_report(struct request *rq, void *cluster)
+{
+	struct json_value body = pick_document(rq->msg.payload);
+	struct asset *a = asset_named_in(cluster, body, true);
+
+	if (a != NULL)
+		desired_take_report(a, body);
+}
+
+static void
+take_failure(struct request *rq, void *cluster)
+{
+	static const char *const keys[] = { "create_response", "restore_response", "response" };
+	struct json_value body = pick_document(rq->msg.payload);
+	const struct assignment *as = asset_latest(asset_named_in(cluster, body, true));
+	struct str response = STR_NONE;
+
+	for (size_t i = 0; i < sizeof(keys) / sizeof(*keys) && response.n == 0; i++)
+		response = pick_object(body, keys[i]);
+	if (as == NULL || response.n == 0)
+		return;
+	if (as->requester.reply.n > 0)
+		cluster_publish(cluster, as->requester.reply, STR_NONE, response);
+	if (as->consumer.n == 0 && !pick_bool(body, "is_update") && as->state.n == 0 &&
+	    rq->js->wall - as->created < NEW_ASSET_NS)
+		propose_removal_of(cluster, as);
+}
+
+static void
+take_expiry(struct request *rq, void *cluster)
+{
+	struct json_value body = pick_document(rq->msg.payload);
+	const struct assignment *as = asset_latest(asset_named_in(cluster, body, true));
+
+	if (as != NULL && as->consumer.n > 0 && as->created == pick_time(body, "created"))
+		propose_removal_of(cluster, as);
+}
+
+/* A consumer that came with a restored stream. */
+static void
+take_consumer(struct request *rq, void *cluster)
+{
+	struct str text = rq->msg.payload, packed = text;
+	struct json_value body = pick_document(op_cut(&packed) == 1 ? meta_unpack(cluster, packed) : text);
+	const struct assignment *stream = asset_latest(asset_named_in(cluster, body, false));
+	struct api_failure why;
+	struct assignment as;
+
+	if (stream == NULL || stream->unsupported != NULL || asset_named_in(cluster, body, true) != NULL)
+		return;
+	as = (struct assignment){ .account = stream->account, .stream = stream->stream,
+		.requester.client = stream->requester.client, .created = pick_time(body, "created"),
+		.config = pick_object(body, "config"), .state = pick_object(body, "state") };
+	as.consumer = pick_str(body, "consumer", &as.memory);
+	if (as.config.n > 0 && (as.consumer_config = assignment_consumer_config(&as, &why)) != NULL &&
+	    js_name_valid(as.consumer) && consumer_place(cluster, stream, &as))
+		meta_propose(cluster, OP_ASSIGN_CONSUMER, &as);
+	consumer_config_free(as.consumer_config);
+	arena_free(&as.memory);
+}
+
+/* ---- the office ---- */
+
+void
+leader_begin(struct cluster *cl)
+{
+	static const struct endpoint_ops reports = CLUSTER_ENDPOINT(take_report),
+					 failures = CLUSTER_ENDPOINT(take_failure),
+					 expiries = CLUSTER_ENDPOINT(take_expiry),
+					 consumers = CLUSTER_ENDPOINT(take_consumer);
+	struct endpoint **list = &cl->leader_endpoints;
+	struct advisory a;
+
+	cluster_listen(cl, list, &reports, cl, "$SYS.JSC.*.ASSIGNMENT.RECONCILE");
+	cluster_listen(cl, list, &failures, cl, "$SYS.JSC.*.ASSIGNMENT.RESULT");
+	cluster_listen(cl, list, &expiries, cl, CONSUMER_ASSIGNMENT "DELETE");
+	cluster_listen(cl, list, &consumers, cl, CONSUMER_ASSIGNMENT "CREATE");
+	cl->repair_due = true;
+	cl->unknown_since = 0;
+	nodes_survey(cl);
+	if (cl->meta.leader_changed_at - cl->started_at < NS_PER_S && hub_life(cl->js->hub) > 1)
+		return; /* natsd-js was restarted: there was no election */
+	advisory_begin(&a, cl->js, "advisory.v1.domain_leader_elected");
+	write_peer(&a.j, "leader", cl->self);
+	report_meta_replicas(&a.j, cl);
+	json_kstr(&a.j, "cluster", cluster_name(cl));
+	advisory_domain(&a);
+	advisory_publish(&a, js_memory_lane(cl->js), cl->js->system,
+	    "$JS.EVENT.ADVISORY.DOMAIN.LEADER_ELECTED");
+}
+
+static void
+forget_proposal(struct asset *a)
+{
+	if (a->proposed != NULL || a->applied == NULL)
+		host_mark(a);
+}
+
+void
+leader_end(struct cluster *cl)
+{
+	endpoints_close(&cl->leader_endpoints);
+	catalogs_visit(cl, forget_proposal);
+}
+
+/* ---- for the handlers ---- */
+
+struct asset *
+call_asset(const struct api_call *c, struct str consumer)
+{
+	return (asset_find(c->js->cluster, c->account->name, c->stream, consumer));
+}
+
+const struct assignment *
+call_assignment(struct api_call *c, struct str consumer, bool supported)
+{
+	const struct assignment *stream = asset_latest(call_asset(c, STR_NONE));
+	const struct assignment *as = asset_latest(call_asset(c, consumer));
+
+	if (stream == NULL || as == NULL)
+		(void)api_refuse(c, stream == NULL ? API_STREAM_NOT_FOUND : API_CONSUMER_NOT_FOUND);
+	else if (supported && stream->unsupported != NULL)
+		(void)api_fail(&c->why, API_STREAM_OFFLINE_REASON, stream->unsupported, NULL);
+	else if (supported && as->unsupported != NULL)
+		(void)api_fail(&c->why, API_CONSUMER_OFFLINE_REASON, as->unsupported, NULL);
+	else
+		return (as);
+	return (NULL);
+}
+
+int
+propose_for(struct api_call *c, enum op op, struct assignment *as)
+{
+	as->requester = requester_of(c->rq);
+	meta_propose(c->js->cluster, op, as);
+	c->silent = true;
+	return (0);
+}
+
+int
+admin_delete(struct api_call *c)
+{
+	const struct assignment *as;
+	struct assignment copy;
+
+	if (!api_is_empty(c->rq->msg.payload))
+		return (api_refuse(c, API_NOT_EMPTY_REQUEST));
+	if ((as = call_assignment(c, c->consumer, false)) == NULL)
+		return (-1);
+	copy = *as;
+	copy.state = STR_NONE;
+	return (propose_for(c, c->consumer.n == 0 ? OP_REMOVE_STREAM : OP_REMOVE_CONSUMER, &copy));
+}

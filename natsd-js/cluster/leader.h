@@ -1,0 +1,104 @@
+/*
+ * leader - the decisions of the meta leader.  It reads asset_latest(), so each sees those before it.
+ *
+ *	leader.c		the office; requests of other servers
+ *	placement.c		which servers host an asset
+ *	desired.c		scaling and moving, with the asset's leader (../replica/migrate.c)
+ *	admin_stream.c, admin_consumer.c, admin_list.c, admin_peer.c	the API
+ */
+#ifndef NATSD_JS_CLUSTER_LEADER_H
+#define NATSD_JS_CLUSTER_LEADER_H
+
+#include "natsd-js/cluster/cluster.h"
+
+/* ---- leader.c ---- */
+
+void leader_begin(struct cluster *);
+void leader_end(struct cluster *);
+
+/* Of the call's stream or, if one is named, of that consumer.
+ * call_assignment - the latest.  NULL: it is missing or, if that matters, unsupported: call->why. */
+struct asset *call_asset(const struct api_call *, struct str consumer);
+const struct assignment *call_assignment(struct api_call *, struct str consumer, bool supported);
+
+void propose_removal_of(struct cluster *, const struct assignment *); /* nobody is answered */
+
+/* propose_for - the asset's leader answers the call.  0. */
+int propose_for(struct api_call *, enum op, struct assignment *);
+
+/* ---- placement.c ---- */
+
+struct placing {
+	const struct stream_config *config;
+	const struct asset *asset;  /* NULL: it is new */
+	struct str cluster;
+	unsigned replicas;
+	struct peers peers;	    /* that stay; the chosen ones are added */
+	struct peers avoided;
+	struct json_strs more_tags; /* beside those of the configuration */
+	bool repair;		    /* max_ha_assets does not count */
+	unsigned reasons;	    /* why servers were passed over, in all attempts */
+	uint64_t failed_tags;
+};
+
+/* place_stream - in p->cluster.  place_anywhere - there or, unless the configuration names a
+ * cluster, in another one, which p->cluster becomes.  false: placement_refuse() says why. */
+bool place_stream(struct cluster *, struct placing *);
+bool place_anywhere(struct cluster *, struct placing *);
+int placement_refuse(const struct placing *, struct api_failure *); /* -1 */
+
+/* place_among - adds the best of the pool until there are n.  Returns how many of all are online. */
+unsigned place_among(const struct cluster *, const struct membership *stream, struct peers pool,
+    struct peers *chosen, unsigned n);
+
+/* consumer_place - the group of a new consumer.  false: it has no room. */
+bool consumer_place(struct cluster *, const struct assignment *stream, struct assignment *);
+
+/* placement_has_room - one more replicated asset keeps these servers within max_ha_assets. */
+bool placement_has_room(struct cluster *, const struct peers *);
+
+/* membership_begin - a new group on these servers.  membership_rename - it gets a new log. */
+void membership_begin(struct cluster *, struct assignment *, const struct peers *, struct str cluster);
+void membership_rename(struct assignment *, unsigned replicas);
+
+/* ---- desired.c ---- */
+
+/* desire - the asset is to move to these servers.  desire_remember - for a cancellation; `old` is the
+ * assignment before the change. */
+void desire(struct cluster *, struct assignment *, struct peers target, struct str cluster);
+void desire_remember(struct assignment *, const struct assignment *old);
+
+/* desire_without - after desire(): these servers are given up at once, with their data. */
+void desire_without(struct cluster *, struct assignment *, const struct peers *);
+
+void desired_take_report(struct asset *, struct json_value);
+void consumers_follow_stream(struct asset *);
+bool consumers_have_followed(const struct asset *, const struct stream_config *, const struct peers *);
+
+/* ---- admin_*.c: handlers as in jetstream/api.h ---- */
+
+int admin_stream_create(struct api_call *);
+int admin_stream_restore(struct api_call *);
+int admin_stream_update(struct api_call *);
+int admin_stream_move(struct api_call *);
+int admin_stream_cancel_move(struct api_call *);
+int admin_account_purge(struct api_call *);
+
+int admin_consumer_create(struct api_call *);
+int admin_consumer_pause(struct api_call *);
+
+/* For streams and consumers alike. */
+int admin_delete(struct api_call *);
+int admin_names(struct api_call *);
+int admin_list(struct api_call *);
+int admin_peer_replace(struct api_call *);
+
+int admin_step_down(struct api_call *); /* of any leader */
+int admin_server_remove(struct api_call *);
+int admin_server_evacuate(struct api_call *);
+int admin_rescue(struct api_call *); /* on every server */
+
+void admin_server_removed(struct cluster *, uint64_t peer);
+void admin_repair(struct cluster *); /* replaces removed servers, and fills up short streams */
+
+#endif

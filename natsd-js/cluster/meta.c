@@ -1,0 +1,367 @@
+/*
+ * The state machine of the meta group.  It changes only the catalogue; host.c follows that.
+ */
+#include "config.h"
+
+#include <stdio.h>
+
+#include "common/s2/s2.h"
+#include "natsd-js/api/pick.h"
+#include "natsd-js/cluster/leader.h"
+#include "natsd-js/jetstream/advisory.h"
+#include "natsd-js/replica/replica.h"
+
+#define META_GROUP	STR("_meta_")
+#define ELECTION_NS	(10 * NS_PER_S) /* after the start, before a missing leader is an error */
+#define COMPACT_ENTRIES 8192
+#define COMPACT_BYTES	(8 << 20)
+
+static bool
+is_consumer_op(unsigned op)
+{
+	return (op == OP_ASSIGN_CONSUMER || op == OP_ASSIGN_CONSUMER_PACKED || op == OP_REMOVE_CONSUMER);
+}
+
+static bool
+is_removal(unsigned op)
+{
+	return (op == OP_REMOVE_STREAM || op == OP_REMOVE_CONSUMER);
+}
+
+static struct assignment *
+read_op(unsigned op, struct str json)
+{
+	return (assignment_read(pick_document(json), is_consumer_op(op) ? &STR_NONE : NULL));
+}
+
+/* ---- proposing ---- */
+
+static void
+note_proposal(struct asset *a, struct assignment *as)
+{
+	assignment_free(a->proposed);
+	a->proposed = as;
+	a->proposal = a->cluster->meta.proposed;
+}
+
+void
+meta_propose(struct cluster *cl, enum op op, const struct assignment *as)
+{
+	struct asset *a = asset_get(cl, as), *consumer;
+	struct json_out j;
+	struct str json;
+	struct wr out;
+
+	cluster_begin(cl, &j);
+	assignment_write(&j, as, false);
+	json = cluster_end(&j);
+	out = group_propose(&cl->meta, ITEM_NORMAL, 1 + json.n + 1);
+	wr_u8(&out, (uint8_t)op);
+	wr_bytes(&out, json.p, json.n);
+	wr_u8(&out, '\n');
+	note_proposal(a, is_removal(op) ? NULL : read_op(op, json));
+	if (op == OP_REMOVE_STREAM)
+		NAME_LIST_FOREACH(consumer, &a->consumers)
+			note_proposal(consumer, NULL);
+}
+
+/* ---- applying ---- */
+
+static void
+replace(struct asset *a, struct assignment *as)
+{
+	if (a->parent != NULL)
+		a->parent->applied_consumers += (uint32_t)(as != NULL) - (a->applied != NULL);
+	a->removed |= as == NULL && a->applied != NULL;
+	assignment_free(a->applied);
+	a->applied = as;
+	a->index = a->cluster->meta_index;
+	a->changed_at = a->cluster->js->now;
+	host_mark(a);
+}
+
+static void
+remove_asset(struct asset *a)
+{
+	struct asset *consumer;
+
+	replace(a, NULL);
+	NAME_LIST_FOREACH(consumer, &a->consumers)
+		replace(consumer, NULL);
+}
+
+static bool
+answers_deletion(const struct asset *a)
+{
+	const struct replica *r = asset_replica(a);
+
+	if (a->applied->unsupported != NULL || asset_is_offline(a))
+		return (a->cluster->leading);
+	return (asset_is_here(a) && (r == NULL || r->group.status.leader == 0 ||
+	    group_is_elected(&r->group)));
+}
+
+/* A removal counts only for the consumer that it was proposed for. */
+static void
+apply_removal(struct asset *a, struct assignment *as)
+{
+	if (a->applied != NULL &&
+	    (a->parent == NULL || assignment_is(a->applied, as->created, as->group.name))) {
+		if (a->cluster->recovered && answers_deletion(a))
+			answers_add(a, &as->requester, true);
+		remove_asset(a);
+	}
+	assignment_free(as);
+}
+
+/* The steps of a migration repeat the reply subject of its request. */
+static void
+apply_assignment(struct asset *a, struct assignment *as, bool live)
+{
+	bool asked;
+
+	if (a->applied != NULL && !assignment_is(a->applied, as->created, as->group.name))
+		remove_asset(a);
+	if (as->unsupported != NULL && (a->applied == NULL || a->applied->unsupported == NULL))
+		log_warn("Detected unsupported asset '%s > %s%s%s': %s", as->account.p, as->stream.p,
+		    a->parent == NULL ? "" : " > ", as->consumer.p, as->unsupported);
+	asked = a->applied == NULL || !str_eq(a->applied->requester.reply, as->requester.reply);
+	if (a->applied == NULL)
+		a->created = live && (a->cluster->was_current || as->created > a->cluster->started_wall);
+	replace(a, as);
+	if (live && asked && asset_is_here(a) && (a->parent != NULL || as->state.n == 0))
+		answers_add(a, &as->requester, false);
+}
+
+struct str
+meta_unpack(struct cluster *cl, struct str packed)
+{
+	struct s2_reader reader = { .begun = false };
+	struct err err;
+
+	cl->unpacked.len = 0;
+	while (packed.n > 0)
+		if (s2_read(&reader, &packed, &cl->unpacked, &err) != 1)
+			return (STR_NONE);
+	return (buf_str(&cl->unpacked));
+}
+
+static int
+apply_op(struct cluster *cl, struct str body, struct err *err)
+{
+	unsigned op = op_cut(&body);
+	struct assignment *as;
+	struct asset *a;
+
+	if (!is_consumer_op(op) && !is_removal(op) && op != OP_ASSIGN_STREAM && op != OP_UPDATE_STREAM)
+		return (err_set(err, "unknown meta entry op type: %u", op));
+	if ((as = read_op(op, op == OP_ASSIGN_CONSUMER_PACKED ? meta_unpack(cl, body) : body)) == NULL) {
+		log_warn("JetStream cluster passes over a malformed assignment");
+		return (0);
+	}
+	host_mark(a = asset_get(cl, as));
+	if (is_removal(op))
+		apply_removal(a, as);
+	else if (a->parent != NULL ? a->parent->applied != NULL : op == OP_ASSIGN_STREAM || a->applied != NULL)
+		apply_assignment(a, as, cl->recovered);
+	else
+		assignment_free(as);
+	return (0);
+}
+
+static void
+remove_if_missing(struct asset *a)
+{
+	if (a->applied != NULL && a->index != a->cluster->meta_index)
+		remove_asset(a);
+}
+
+static void
+apply_listed(struct cluster *cl, struct json_value v)
+{
+	struct json_value consumers = pick(v, "consumers"), c;
+	struct assignment *stream = assignment_read(v, NULL), *as;
+
+	if (stream == NULL)
+		return;
+	apply_assignment(asset_get(cl, stream), stream, false);
+	for (size_t at = 0; pick_next(consumers, &at, &c);)
+		if ((as = assignment_read(c, &stream->stream)) != NULL) {
+			as->account = must_copy(&as->memory, stream->account);
+			as->stream = must_copy(&as->memory, stream->stream);
+			apply_assignment(asset_get(cl, as), as, false);
+		}
+}
+
+static int
+apply_snapshot(struct cluster *cl, struct str packed, struct err *err)
+{
+	struct json_value streams = { .kind = JSON_NULL }, v;
+
+	cl->unpacked.len = 0;
+	if (packed.n > 0 && (s2_decode_block(&cl->unpacked, packed, err) != 0 ||
+	    (streams = pick_document(buf_str(&cl->unpacked))).kind != JSON_ARRAY))
+		return (err_set(err, "its snapshot cannot be decoded"));
+	for (size_t at = 0; pick_next(streams, &at, &v);)
+		apply_listed(cl, v);
+	catalogs_visit(cl, remove_if_missing);
+	buf_free(&cl->unpacked);
+	return (0);
+}
+
+/* Its data stays on the disk.  After a restart it joins as a new server. */
+static void
+leave(struct cluster *cl)
+{
+	struct jetstream *js = cl->js;
+	struct advisory a;
+
+	log_error("JetStream being DISABLED, our server was removed from the cluster");
+	advisory_begin(&a, js, "advisory.v1.server_removed");
+	json_kstr(&a.j, "server", js_server_name(js));
+	json_kstr(&a.j, "server_id", str_of(js->options->server_id));
+	json_kstr(&a.j, "cluster", cluster_name(cl));
+	advisory_domain(&a);
+	advisory_publish(&a, js_memory_lane(js), js->system, "$JS.EVENT.ADVISORY.SERVER.REMOVED");
+	cl->removed = true;
+	host_retire_orphans(cl);
+	group_delete(js, META_GROUP);
+}
+
+static void
+apply_peer_removal(struct cluster *cl, uint64_t peer)
+{
+	struct js_account *a;
+
+	if (peer == 0 || !cl->was_current)
+		return; /* history */
+	NAME_LIST_FOREACH(a, &cl->js->accounts)
+		usage_forget(a, peer);
+	admin_server_removed(cl, peer);
+	if (peer == cl->self)
+		leave(cl);
+}
+
+static bool
+apply(struct group *g, const struct log_item *item)
+{
+	struct cluster *cl = OWNER_OF(g, struct cluster, meta);
+	struct err err;
+
+	if (cl->meta_failure != NULL)
+		return (false);
+	if (cl->removed)
+		return (true);
+	cl->meta_index = item->index;
+	cl->recovered |= item->index > cl->replay_end;
+	cl->repair_due |= item->type == ITEM_ADD_PEER || item->type == ITEM_REMOVE_PEER;
+	if (item->type == ITEM_REMOVE_PEER)
+		apply_peer_removal(cl, peer_of_text(item->bytes));
+	if ((item->type == ITEM_NORMAL && apply_op(cl, item->bytes, &err) != 0) ||
+	    (item->type == ITEM_SNAPSHOT && apply_snapshot(cl, item->bytes, &err) != 0)) {
+		log_error("JetStream cluster meta group critical write error: %s", err.text);
+		must(asprintf(&cl->meta_failure, "JetStream meta layer apply error: %s", err.text) < 0);
+		group_observe(g, true);
+	}
+	return (cl->meta_failure == NULL);
+}
+
+static void
+changed(struct group *g)
+{
+	struct cluster *cl = OWNER_OF(g, struct cluster, meta);
+	bool leading = g->leading && !cl->removed;
+
+	if (cl->replay_end == UINT64_MAX && g->known)
+		cl->replay_end = g->status.commit;
+	cl->recovered |= g->applied.index >= cl->replay_end;
+	if (g->status.leader != cl->logged_leader && node_of(cl, g->status.leader)->name.n > 0) {
+		log_info("JetStream cluster new metadata leader: %s", node_of(cl, g->status.leader)->name.p);
+		cl->logged_leader = g->status.leader;
+	}
+	if (leading != cl->leading)
+		((cl->leading = leading) ? leader_begin : leader_end)(cl);
+	if (!TAILQ_EMPTY(&cl->unsettled))
+		host_settle(&cl->settle_timer);
+	if (!cl->was_current && group_is_current(g) && g->applied.index >= g->status.last) {
+		cl->was_current = true;
+		host_retire_orphans(cl);
+	}
+}
+
+/* ---- snapshots ---- */
+
+static void
+write_stream(struct json_out *j, const struct asset *stream)
+{
+	const struct asset *c;
+
+	json_object_begin(j);
+	assignment_write(j, stream->applied, true);
+	json_key(j, "Consumers");
+	json_array_begin(j);
+	NAME_LIST_FOREACH(c, &stream->consumers)
+		if (c->applied != NULL) {
+			json_object_begin(j);
+			assignment_write(j, c->applied, true);
+			json_object_end(j);
+		}
+	json_array_end(j);
+	json_object_end(j);
+}
+
+/* A removal stays in the log until this server has carried it out. */
+static bool
+snapshot(struct group *g, struct buf *out)
+{
+	const struct cluster *cl = OWNER_OF(g, struct cluster, meta);
+	struct buf text = BUF_UNBOUNDED;
+	const struct catalog *c;
+	const struct asset *a;
+	struct json_out j;
+
+	TAILQ_FOREACH(a, &cl->unsettled, link)
+		if (a->removed)
+			return (false);
+	json_begin(&j, &text, 0);
+	json_array_begin(&j);
+	NAME_LIST_FOREACH(c, &cl->catalogs)
+		NAME_LIST_FOREACH(a, &c->streams)
+			if (a->applied != NULL)
+				write_stream(&j, a);
+	json_array_end(&j);
+	must(json_end(&j) | s2_encode_block(out, buf_str(&text), S2_FAST));
+	buf_free(&text);
+	return (true);
+}
+
+void
+meta_configure(struct cluster *cl)
+{
+	const struct options *o = cl->js->options;
+
+	cl->meta.compact_entries = (uint64_t)(o->js_meta_compact > 0 ? o->js_meta_compact : COMPACT_ENTRIES);
+	cl->meta.compact_bytes =
+	    (uint64_t)(o->js_meta_compact_size > 0 ? o->js_meta_compact_size : COMPACT_BYTES);
+}
+
+void
+meta_open(struct cluster *cl)
+{
+	static const struct group_ops ops = { apply, changed, snapshot };
+	const struct options *o = cl->js->options;
+	char self[PEER_ID_BYTES];
+
+	cl->meta.ops = &ops;
+	cl->meta.lane = cl->js->lanes[STORAGE_FILE];
+	group_open(&cl->meta, &(struct group_open){ .name = META_GROUP,
+	    .account = cl->js->system->name, .traffic_account = ACCOUNT_SYSTEM,
+	    .options = o->js_extends ? GROUP_OBSERVER : GROUP_PREFERRED,
+	    .size = (uint32_t)o->js_cluster_size, .peers = peer_text(cl->self, self) });
+}
+
+bool
+meta_is_leaderless(const struct cluster *cl)
+{
+	return (cl->meta.status.leader == 0 && cl->js->now - cl->started_at > ELECTION_NS);
+}

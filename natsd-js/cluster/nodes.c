@@ -1,0 +1,326 @@
+/*
+ * The servers of the domain, as their STATSZ events describe them.
+ */
+#include "config.h"
+
+#include <stdio.h>
+
+#include "natsd-js/api/pick.h"
+#include "natsd-js/cluster/cluster.h"
+
+#define SILENCE_NS (150 * NS_PER_S) /* after which a server is offline */
+#define SURVEY_NS  NS_PER_S
+#define NODES_MAX  65536u
+
+static struct node *
+node_get(struct cluster *cl, uint64_t id)
+{
+	struct node *n = id_table_get(&cl->nodes, id);
+
+	if (n == NULL && cl->nodes.count < NODES_MAX) {
+		n = must_alloc(sizeof(*n));
+		n->id = id;
+		must(id_table_put(&cl->nodes, id, n));
+	}
+	return (n);
+}
+
+const struct node *
+node_of(const struct cluster *cl, uint64_t id)
+{
+	static const struct node unknown;
+	const struct node *n = id_table_get(&cl->nodes, id);
+
+	return (n != NULL ? n : &unknown);
+}
+
+/* ---- events ---- */
+
+/* NULL: the event is malformed, or from another domain. */
+static struct node *
+sender_of(struct cluster *cl, struct json_value server, struct arena *memory)
+{
+	struct str name = pick_str(server, "name", memory), domain = pick_str(server, "domain", memory);
+	struct str ours = str_of(cl->js->options->js_domain);
+
+	if (name.n == 0 || (domain.n > 0 && ours.n > 0 && !str_eq(domain, ours)))
+		return (NULL);
+	return (node_get(cl, peer_of_name(name)));
+}
+
+static uint64_t
+available(struct json_value js, const char *limit, const char *used, const char *reserved)
+{
+	struct json_value stats = pick(js, "stats");
+	uint64_t most = pick_u64(pick(js, "config"), limit);
+	uint64_t a = pick_u64(stats, used), b = pick_u64(stats, reserved), taken = a > b ? a : b;
+
+	return (most > taken ? most - taken : 0);
+}
+
+/* A server in lame duck mode still answers requests; only its next start brings it back. */
+static void
+describe(struct node *n, struct json_value server, struct json_value js)
+{
+	struct arena before = n->memory;
+	struct str id;
+
+	n->memory = ARENA_INIT;
+	id = pick_str(server, "id", &n->memory);
+	n->left &= str_eq(id, n->server_id);
+	n->server_id = id;
+	n->name = pick_str(server, "name", &n->memory);
+	n->cluster = pick_str(server, "cluster", &n->memory);
+	n->tags = pick_document(must_copy(&n->memory, pick(server, "tags").text));
+	n->jetstream = pick_bool(server, "jetstream");
+	arena_free(&before);
+	if (pick(js, "stats").kind != JSON_OBJECT)
+		return;
+	n->described = true;
+	n->available[STORAGE_FILE] = available(js, "max_storage", "storage", "reserved_storage");
+	n->available[STORAGE_MEMORY] = available(js, "max_memory", "memory", "reserved_memory");
+}
+
+static void
+take_statsz(struct request *rq, void *cluster)
+{
+	struct json_value event = pick_document(rq->msg.payload), server = pick(event, "server");
+	struct arena memory = ARENA_INIT;
+	struct cluster *cl = cluster;
+	struct node *n = sender_of(cl, server, &memory);
+
+	arena_free(&memory);
+	if (n == NULL)
+		return;
+	cl->repair_due |= !n->described && pick_bool(server, "jetstream");
+	describe(n, server, pick(pick(event, "statsz"), "jetstream"));
+	n->heard_at = cl->js->now;
+}
+
+static void
+take_shutdown(struct request *rq, void *cluster)
+{
+	struct json_value server = pick_document(rq->msg.payload);
+	struct arena memory = ARENA_INIT;
+	struct node *n = sender_of(cluster, server, &memory);
+
+	if (n != NULL && str_eq(pick_str(server, "id", &memory), n->server_id))
+		n->left = true;
+	arena_free(&memory);
+}
+
+void
+nodes_take_contacts(struct cluster *cl, struct str list)
+{
+	for (struct rd in = rd_of(list.p, list.n); rd_left(&in) >= 8 + 8;) {
+		struct node *n = node_get(cl, rd_u64(&in));
+		int64_t at = (int64_t)rd_u64(&in);
+
+		if (n != NULL && at > 0)
+			n->contact_at = at;
+	}
+}
+
+/* ---- asking ---- */
+
+void
+nodes_start(struct cluster *cl)
+{
+	static const struct endpoint_ops statsz = CLUSTER_ENDPOINT(take_statsz),
+					 shutdown = CLUSTER_ENDPOINT(take_shutdown);
+	struct node *self = must_have(node_get(cl, cl->self));
+
+	self->name = must_copy(&self->memory, js_server_name(cl->js));
+	cluster_listen(cl, &cl->endpoints, &shutdown, cl, "$SYS.SERVER.*.SHUTDOWN");
+	cluster_listen(cl, &cl->endpoints, &shutdown, cl, "$SYS.SERVER.*.LAMEDUCK");
+	cluster_listen(cl, &cl->endpoints, &statsz, cl, "$SYS.SERVER.*.STATSZ");
+	cluster_listen(cl, &cl->endpoints, &statsz, cl, "%s", cluster_inbox("$JSC.R", cl->survey_inbox).p);
+}
+
+void
+nodes_survey(struct cluster *cl)
+{
+	cl->surveyed_at = cl->js->now;
+	cluster_publish(cl, STR("$SYS.REQ.SERVER.PING"), str_of(cl->survey_inbox), STR_NONE);
+}
+
+/* A member that answers in the meta group, and has not described itself since its start. */
+static bool
+has_strangers(const struct cluster *cl)
+{
+	for (unsigned i = 0; i < cl->meta.peer_count; i++) {
+		const struct group_peer *p = &cl->meta.peers[i];
+
+		if (((p->state & PEER_LIVE) || p->id == cl->self) && !node_of(cl, p->id)->described)
+			return (true);
+	}
+	return (false);
+}
+
+bool
+nodes_are_known(struct cluster *cl)
+{
+	unsigned members = 0, answering = 0;
+	const struct node *n;
+
+	for (unsigned i = 0; i < cl->meta.peer_count; i++)
+		members += (cl->meta.peers[i].state & PEER_MEMBER) != 0;
+	for (size_t i = 0; (n = id_table_next(&cl->nodes, &i)) != NULL;)
+		answering += n->jetstream && node_is_online(cl, n->id);
+	if (!has_strangers(cl) && members >= answering && members >= cl->meta.status.size) {
+		cl->unknown_since = 0;
+		return (true);
+	}
+	if (cl->unknown_since == 0) {
+		cl->unknown_since = cl->js->now;
+		nodes_survey(cl);
+	}
+	return (cl->js->now - cl->unknown_since > SURVEY_NS);
+}
+
+/* The first size of the meta group is a guess from the routes, some of which may lead to servers
+ * without JetStream. */
+static void
+correct_size(struct cluster *cl)
+{
+	unsigned servers = 0, capable = 0;
+	const struct node *n;
+
+	for (size_t i = 0; (n = id_table_next(&cl->nodes, &i)) != NULL;) {
+		servers += n->server_id.n > 0;
+		capable += n->jetstream;
+	}
+	if (capable < servers && servers >= cl->meta.status.size && capable != cl->meta.status.size)
+		group_command(&cl->meta, GROUP_RESIZE, capable > 2 ? capable : 2, STR_NONE);
+}
+
+void
+nodes_tick(struct cluster *cl)
+{
+	bool founding = cl->meta.known && cl->meta.peer_count < cl->meta.status.size;
+
+	if (founding)
+		correct_size(cl);
+	if (cl->surveyed_at == 0 ||
+	    ((founding || has_strangers(cl)) && cl->js->now - cl->surveyed_at >= SURVEY_NS))
+		nodes_survey(cl);
+}
+
+void
+nodes_free(struct cluster *cl)
+{
+	struct node *n;
+
+	for (size_t i = 0; (n = id_table_next(&cl->nodes, &i)) != NULL;) {
+		arena_free(&n->memory);
+		free(n);
+	}
+	id_table_free(&cl->nodes);
+}
+
+/* ---- questions ---- */
+
+bool
+node_is_online(const struct cluster *cl, uint64_t id)
+{
+	const struct node *n = node_of(cl, id);
+
+	return (!n->left && (id == cl->self ||
+	    (n->heard_at != 0 && cl->js->now - n->heard_at < SILENCE_NS)));
+}
+
+struct str
+cluster_name(const struct cluster *cl)
+{
+	return (str_of(cl->js->options->cluster_name));
+}
+
+struct str
+node_tag(const struct node *n, struct str text, bool prefix)
+{
+	struct json_value v;
+
+	for (size_t at = 0; pick_next(n->tags, &at, &v) && v.kind == JSON_STRING;) {
+		struct str tag = { v.text.p + 1, v.text.n - 2 };
+
+		if (str_eq_fold((struct str){ tag.p, prefix && tag.n > text.n ? text.n : tag.n }, text))
+			return (tag);
+	}
+	return (STR_NONE);
+}
+
+/* ---- as JSON ---- */
+
+void
+nodes_sort(const struct cluster *cl, uint64_t *ids, unsigned n)
+{
+	for (unsigned i = 1, k; i < n; i++) {
+		uint64_t id = ids[i];
+
+		for (k = i; k > 0 && str_cmp(node_of(cl, ids[k - 1])->name, node_of(cl, id)->name) > 0; k--)
+			ids[k] = ids[k - 1];
+		ids[k] = id;
+	}
+}
+
+static void
+write_name(struct json_out *j, const struct cluster *cl, uint64_t id)
+{
+	struct str name = node_of(cl, id)->name;
+	char text[64], peer[PEER_ID_BYTES];
+
+	if (name.n == 0) {
+		(void)snprintf(text, sizeof(text), "Server name unknown at this time (peerID: %.8s)",
+		    peer_text(id, peer).p);
+		name = str_of(text);
+	}
+	json_kstr(j, "name", name);
+}
+
+void
+nodes_write_names(struct json_out *j, const struct cluster *cl, struct peers set)
+{
+	nodes_sort(cl, set.id, set.n);
+	json_key(j, "replicas");
+	json_array_begin(j);
+	PEERS_FOREACH(id, &set) {
+		json_object_begin(j);
+		write_name(j, cl, id);
+		json_kbool_oe(j, "offline", !node_is_online(cl, id));
+		write_peer(j, "peer", id);
+		json_object_end(j);
+	}
+	json_array_end(j);
+}
+
+/* natsd-raft reports contacts once a second, which may not have happened yet. */
+static int64_t
+silence_of(const struct cluster *cl, const struct group_peer *p)
+{
+	int64_t at = node_of(cl, p->id)->contact_at;
+
+	if (at == 0 && (p->state & PEER_LIVE))
+		at = cl->started_at;
+	return (at == 0 ? 0 : mono_now().ns - at);
+}
+
+void
+node_write_replica(struct json_out *j, const struct group *g, uint64_t id, uint64_t catchup_lag)
+{
+	const struct cluster *cl = g->js->cluster;
+	const struct group_peer *p = group_peer(g, id);
+	bool leads = group_is_elected(g), online = node_is_online(cl, id);
+	uint64_t lag = leads && g->status.commit > p->match ? g->status.commit - p->match : 0;
+
+	lag = catchup_lag > 0 ? catchup_lag : lag;
+	json_object_begin(j);
+	write_name(j, cl, id);
+	json_kbool(j, "current", id == cl->self ||
+	    (online && lag == 0 && (p->state & (leads ? PEER_CURRENT : PEER_LIVE))));
+	json_kbool_oe(j, "offline", !online);
+	json_ki64(j, "active", silence_of(cl, p));
+	json_ku64_oe(j, "lag", lag);
+	write_peer(j, "peer", id);
+	json_kbool_oe(j, "pending", g->known && !(p->state & PEER_MEMBER));
+	json_object_end(j);
+}

@@ -1,0 +1,250 @@
+/*
+ * An API request reaches every server through the system account, with its client in a header.  Each
+ * server decides alone whether it is the one to answer.
+ */
+#include "config.h"
+
+#include "common/text/header.h"
+#include "natsd-js/api/pick.h"
+#include "natsd-js/cluster/leader.h"
+#include "natsd-js/replica/replica.h"
+
+#define RECOVERY_NS (2 * NS_PER_S) /* for which requests wait after a start */
+#define ACCOUNT_NS  NS_PER_S	   /* likewise for the JWT of their account */
+#define NEW_GROUP_NS (10 * NS_PER_S)
+
+enum responder {
+	META_LEADER,
+	PLACING_LEADER, /* the meta leader, once it knows the servers */
+	ASSET_LEADER,
+	ASSET_READER,	/* its leader, once a majority confirms that it still is */
+	ASSET_INFO,	/* its leader or, without one, a member */
+	EVERY_SERVER,
+};
+
+static const struct route {
+	const char *verb;
+	enum responder responder;
+	int (*handle)(struct api_call *); /* NULL: as on a single server */
+} routes[] = {
+	{ "CONSUMER.INFO.", ASSET_INFO, NULL },
+	{ "STREAM.INFO.", ASSET_INFO, NULL },
+	{ "STREAM.MSG.GET.", ASSET_READER, NULL },
+	{ "STREAM.MSG.DELETE.", ASSET_LEADER, NULL },
+	{ "STREAM.PURGE.", ASSET_LEADER, NULL },
+	{ "STREAM.SNAPSHOT.", ASSET_LEADER, NULL },
+	{ "STREAM.LEADER.STEPDOWN.", ASSET_LEADER, admin_step_down },
+	{ "CONSUMER.LEADER.STEPDOWN.", ASSET_LEADER, admin_step_down },
+	{ "CONSUMER.UNPIN.", ASSET_LEADER, NULL },
+	{ "INFO", META_LEADER, NULL },
+	{ "STREAM.CREATE.", PLACING_LEADER, admin_stream_create },
+	{ "STREAM.RESTORE.", PLACING_LEADER, admin_stream_restore },
+	{ "STREAM.UPDATE.", PLACING_LEADER, admin_stream_update },
+	{ "STREAM.DELETE.", META_LEADER, admin_delete },
+	{ "STREAM.NAMES", META_LEADER, admin_names },
+	{ "STREAM.LIST", PLACING_LEADER, admin_list },
+	{ "STREAM.CANCEL_MOVE.", META_LEADER, admin_stream_cancel_move },
+	{ "STREAM.PEER.REMOVE.", PLACING_LEADER, admin_peer_replace },
+	{ "STREAM.PEER.EVACUATE.", PLACING_LEADER, admin_peer_replace },
+	{ "CONSUMER.CREATE.", PLACING_LEADER, admin_consumer_create },
+	{ "CONSUMER.DURABLE.CREATE.", PLACING_LEADER, admin_consumer_create },
+	{ "CONSUMER.DELETE.", META_LEADER, admin_delete },
+	{ "CONSUMER.PAUSE.", META_LEADER, admin_consumer_pause },
+	{ "CONSUMER.NAMES.", META_LEADER, admin_names },
+	{ "CONSUMER.LIST.", PLACING_LEADER, admin_list },
+	{ "CONSUMER.PEER.REMOVE.", META_LEADER, admin_peer_replace },
+	{ "CONSUMER.PEER.EVACUATE.", META_LEADER, admin_peer_replace },
+	{ "ACCOUNT.PURGE.", META_LEADER, admin_account_purge },
+	{ "ACCOUNT.STREAM.MOVE.", PLACING_LEADER, admin_stream_move },
+	{ "ACCOUNT.STREAM.CANCEL_MOVE.", META_LEADER, admin_stream_cancel_move },
+	{ "META.LEADER.STEPDOWN", PLACING_LEADER, admin_step_down },
+	{ "META.RESCUE", EVERY_SERVER, admin_rescue },
+	{ "SERVER.REMOVE", PLACING_LEADER, admin_server_remove },
+	{ "SERVER.EVACUATE", PLACING_LEADER, admin_server_evacuate },
+};
+
+/* ---- whose request it is ---- */
+
+static struct json_value
+client_of(const struct request *rq)
+{
+	return (pick_document(header_get(rq->msg.headers, STR("Nats-Request-Info"))));
+}
+
+bool
+cluster_identify(struct request *rq)
+{
+	struct json_value client = client_of(rq);
+	struct arena memory = ARENA_INIT;
+	struct js_account *a;
+
+	if (client.kind != JSON_OBJECT)
+		return (true);
+	a = name_list_find(&rq->js->accounts, requester_account(client, &memory));
+	arena_free(&memory);
+	if (a == NULL || !a->configured)
+		return (false);
+	rq->account = a;
+	return (true);
+}
+
+struct str
+cluster_client(const struct request *rq)
+{
+	struct json_value client = client_of(rq);
+
+	return (client.kind == JSON_OBJECT ? client.text : rq->msg.tail.client);
+}
+
+/* In operator mode the meta leader may never have seen the account. */
+void
+cluster_take_unknown(struct request *rq)
+{
+	struct cluster *cl = rq->js->cluster;
+	struct arena memory = ARENA_INIT;
+
+	if (rq->waits_since == 0 && cl->leading &&
+	    js_account_want(rq->js, requester_account(client_of(rq), &memory)))
+		rq->waits_since = rq->js->now;
+	rq->deferred = rq->waits_since != 0 && rq->js->now - rq->waits_since < ACCOUNT_NS;
+	arena_free(&memory);
+}
+
+/* ---- who answers: these return 0 if this server does ---- */
+
+static int
+stay_silent(struct api_call *c)
+{
+	c->silent = true;
+	return (-1);
+}
+
+static int
+wait_a_moment(struct api_call *c)
+{
+	if (c->rq->waits_since == 0)
+		c->rq->waits_since = c->js->now;
+	c->rq->deferred = c->js->now - c->rq->waits_since < RECOVERY_NS;
+	return (stay_silent(c));
+}
+
+static int
+as_meta_leader(struct api_call *c, bool placing)
+{
+	struct cluster *cl = c->js->cluster;
+
+	if (meta_is_leaderless(cl))
+		return (api_refuse(c, API_CLUSTER_NOT_AVAIL));
+	if (!group_is_elected(&cl->meta))
+		return (stay_silent(c));
+	if (!cl->leading || !group_has_room(&cl->meta) || (placing && !nodes_are_known(cl)))
+		return (wait_a_moment(c));
+	c->rq->lane = js_memory_lane(c->js);
+	return (0);
+}
+
+/* An asset whose creation is in flight may already exist on its hosts. */
+static int
+refuse_missing(struct api_call *c, const struct asset *a)
+{
+	struct cluster *cl = c->js->cluster;
+	const struct asset *stream = asset_find(cl, c->account->name, c->stream, STR_NONE);
+	enum api_error error = stream == NULL || stream->applied == NULL ? API_STREAM_NOT_FOUND :
+	    API_CONSUMER_NOT_FOUND;
+
+	if (!cl->leading)
+		return (meta_is_leaderless(cl) ? refuse_later(c, API_CLUSTER_NOT_AVAIL, NULL) :
+		    stay_silent(c));
+	if (api_check_call(c) != 0)
+		return (-1);
+	return (asset_latest(a) != NULL ? refuse_later(c, error, NULL) : api_refuse(c, error));
+}
+
+static int
+as_follower(struct api_call *c, const struct asset *a, const struct replica *r, bool info)
+{
+	struct cluster *cl = c->js->cluster;
+
+	if (r != NULL && group_is_elected(&r->group) && r->failure == NULL)
+		return (wait_a_moment(c));
+	if (r != NULL && replica_is_leaderless(r))
+		return (info && a->parent == NULL ? 0 : api_refuse(c, API_CLUSTER_NOT_AVAIL));
+	if (r != NULL && info && r->group.leader_since == 0 &&
+	    membership_preferred(&a->applied->group) == cl->self && c->js->wall - r->created < NEW_GROUP_NS)
+		return (0);
+	if (cl->leading && asset_is_offline(a))
+		return (refuse_later(c, a->parent == NULL ? API_STREAM_OFFLINE : API_CONSUMER_OFFLINE, NULL));
+	return (meta_is_leaderless(cl) ? refuse_later(c, API_CLUSTER_NOT_AVAIL, NULL) : stay_silent(c));
+}
+
+static int
+as_asset_leader(struct api_call *c, struct str consumer, enum responder responder)
+{
+	const struct asset *a = asset_find(c->js->cluster, c->account->name, c->stream, consumer);
+	struct replica *r;
+
+	if (a == NULL || a->applied == NULL)
+		return (refuse_missing(c, a));
+	if (a->applied->unsupported != NULL && asset_is_here(a))
+		return (refuse_later(c, a->parent == NULL ? API_STREAM_OFFLINE_REASON :
+		    API_CONSUMER_OFFLINE_REASON, a->applied->unsupported));
+	if ((r = asset_replica(a)) != NULL && r->stream->offline != NULL)
+		return (refuse_later(c, API_STREAM_OFFLINE_REASON, r->stream->offline));
+	if (r == NULL || r->duty != DUTY_LEAD)
+		return (as_follower(c, a, r, responder == ASSET_INFO));
+	if (r->logged && responder == ASSET_READER) {
+		group_confirm_read(&r->group);
+		c->rq->gate = &r->group;
+	}
+	return (0);
+}
+
+/* Mirrors and sources read a stream with limits through a consumer that only its leader knows. */
+static bool
+is_direct_consumer(const struct api_call *c, const struct route *route)
+{
+	const struct assignment *as;
+
+	if (route->handle != admin_consumer_create ||
+	    !pick_bool(pick(pick_document(c->rq->msg.payload), "config"), "direct"))
+		return (false);
+	as = asset_latest(asset_find(c->js->cluster, c->account->name, c->stream, STR_NONE));
+	return (as != NULL && as->stream_config != NULL && as->stream_config->retention == RETENTION_LIMITS);
+}
+
+static int
+decide(struct api_call *c, const struct route *route)
+{
+	switch (route->responder) {
+	case META_LEADER:
+	case PLACING_LEADER:
+		return (as_meta_leader(c, route->responder == PLACING_LEADER));
+	case ASSET_LEADER:
+	case ASSET_READER:
+	case ASSET_INFO:
+		return (as_asset_leader(c, c->consumer, route->responder));
+	case EVERY_SERVER:
+		break;
+	}
+	return (0);
+}
+
+int
+cluster_api(struct api_call *c, struct str verb, int (*local)(struct api_call *))
+{
+	const struct route *route = routes, *end = routes + sizeof(routes) / sizeof(*routes);
+	const struct cluster *cl = c->js->cluster;
+	bool direct;
+
+	while (route < end && !str_eq(verb, str_of(route->verb)))
+		route++;
+	if (route == end || cl->removed)
+		return (stay_silent(c));
+	if (!cl->recovered && c->js->now - cl->started_at < RECOVERY_NS)
+		return (wait_a_moment(c));
+	direct = is_direct_consumer(c, route);
+	if ((direct ? as_asset_leader(c, STR_NONE, ASSET_LEADER) : decide(c, route)) != 0 ||
+	    api_check_call(c) != 0)
+		return (-1);
+	return (direct || route->handle == NULL ? local(c) : route->handle(c));
+}

@@ -1,0 +1,196 @@
+/*
+ * Finds a replica whose messages differ from its leader's, and repairs it.
+ *
+ * A follower walks its stream in slices and asks the leader for the digest of each; nats-server does
+ * not answer.  Removals reach two members at different times, so a difference counts only when both
+ * digests stay the same for three rounds.  The repair cuts the stream before that slice, and applies
+ * snapshot and log again.  Messages that the medium has lost are such a difference, and a leader that
+ * has lost some hands over.
+ */
+#include "config.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "natsd-js/api/pick.h"
+#include "natsd-js/cluster/cluster.h"
+#include "natsd-js/replica/replica.h"
+
+#define SLICE_BYTES	((uint64_t)1 << 20)
+#define SLICE_MAX	4096u /* sequences */
+#define STEP_NS		NS_PER_S
+#define FIRST_PASS_NS	(2 * NS_PER_S)
+#define PASS_NS		(3600 * NS_PER_S) /* between two passes */
+#define HAND_OVER_NS	(60 * NS_PER_S)
+#define CONFIRMATIONS	3u
+
+struct audit {
+	int64_t at;
+	uint64_t first, last; /* the slice in question; last 0: the next one from `first` */
+	uint64_t term;	      /* in which the leader was asked */
+	uint64_t difference;  /* of the two digests */
+	unsigned rounds;      /* in which it was seen */
+	struct endpoint *inbox;
+};
+
+static uint64_t
+digest_of(const struct replica *r, uint64_t first, uint64_t last)
+{
+	uint64_t digest;
+	struct err err;
+
+	return (stream_digest(r->stream->stored, first, last, &digest, &err) == STORE_OK ? digest : 0);
+}
+
+/* ---- the leader ---- */
+
+void
+audit_take_request(struct request *rq, void *replica)
+{
+	struct json_value body = pick_document(rq->msg.payload);
+	uint64_t first = pick_u64(body, "first"), last = pick_u64(body, "last"), digest;
+	struct replica *r = replica;
+	struct json_out j;
+
+	if (last - first >= SLICE_MAX || last > stream_last_seq(r->stream->stored))
+		return;
+	digest = digest_of(r, first, last);
+	if (stream_lost(r->stream->stored, false) > 0) {
+		replica_due(r, rq->js->now);
+		return;
+	}
+	cluster_begin(r->cluster, &j);
+	json_ku64(&j, "digest", digest);
+	json_ku64(&j, "first_seq", stream_first_seq(r->stream->stored));
+	json_ku64(&j, "applied", r->group.applied.index);
+	request_reply(rq, STR_NONE, cluster_end(&j));
+}
+
+/* ---- the follower ---- */
+
+static void
+take_digest(struct request *rq, void *replica)
+{
+	struct json_value body = pick_document(rq->msg.payload);
+	struct replica *r = replica;
+	struct audit *a = r->log.audit;
+	uint64_t difference = pick_u64(body, "digest") ^ digest_of(r, a->first, a->last);
+
+	endpoints_close(&a->inbox);
+	if (difference == 0 || pick_u64(body, "first_seq") > a->first ||
+	    stream_first_seq(r->stream->stored) > a->first) {
+		*a = (struct audit){ .first = a->last + 1 };
+	} else if (r->group.applied.index >= pick_u64(body, "applied")) {
+		a->rounds = difference == a->difference ? a->rounds + 1 : 1;
+		a->difference = difference;
+	}
+	a->at = rq->js->now + STEP_NS;
+	replica_due(r, a->at);
+}
+
+/* false: the pass is over. */
+static bool
+choose_slice(struct stream *stored, struct audit *a)
+{
+	uint64_t span = SLICE_BYTES / (stream_bytes(stored) / (stream_messages(stored) + 1) + 1);
+	uint64_t lost = stream_lost_after(stored, 0), last = stream_last_seq(stored);
+
+	if (lost >= stream_first_seq(stored) && lost > a->first)
+		a->first = lost;
+	if (a->first < stream_first_seq(stored))
+		a->first = stream_first_seq(stored);
+	if (a->first == 0 || a->first > last)
+		return (false);
+	span = span < SLICE_MAX ? span : SLICE_MAX - 1;
+	a->last = last - a->first > span ? a->first + span : last;
+	return (true);
+}
+
+static void
+ask(struct replica *r, struct audit *a)
+{
+	static const struct endpoint_ops ops = CLUSTER_ENDPOINT(take_digest);
+	char inbox[CLUSTER_INBOX_MAX], subject[GROUP_NAME_MAX + 16];
+	struct json_out j;
+
+	endpoints_close(&a->inbox);
+	cluster_listen(r->cluster, &a->inbox, &ops, r, "%s", cluster_inbox("$JSC.R", inbox).p);
+	(void)snprintf(subject, sizeof(subject), "$JSC.DIGEST.%s", r->name);
+	cluster_begin(r->cluster, &j);
+	json_ku64(&j, "first", a->first);
+	json_ku64(&j, "last", a->last);
+	cluster_publish(r->cluster, str_of(subject), str_of(inbox), cluster_end(&j));
+}
+
+/* The messages come back, so consumers keep their open deliveries. */
+static void
+repair(struct replica *r, uint64_t from)
+{
+	struct js_stream *s = r->stream;
+	enum store_result result;
+	struct err err;
+
+	s->repairing = true;
+	result = stream_truncate(s->stored, from - 1, &err);
+	s->repairing = false;
+	if (result != STORE_OK)
+		return;
+	log_warn("JetStream " REPLICA_FMT " differs from its leader, and is fetched again from "
+	    "sequence %" PRIu64, REPLICA_ARG(r), from);
+	consumers_drop_filters(s);
+	js_stream_changed(s);
+	replica_replay(r);
+	replica_listen(r);
+}
+
+static void
+step(struct replica *r, struct audit *a, int64_t now)
+{
+	a->term = r->group.status.term;
+	a->at = now + PASS_NS;
+	if (a->last != 0 || choose_slice(r->stream->stored, a))
+		ask(r, a);
+	else
+		a->first = 0;
+}
+
+void
+audit_tend(struct replica *r)
+{
+	struct audit *a = r->log.audit;
+	int64_t now = r->stream->js->now;
+
+	if (a == NULL) {
+		a = r->log.audit = must_alloc(sizeof(*a));
+		a->at = now + FIRST_PASS_NS;
+	}
+	if (stream_lost(r->stream->stored, false) > 0)
+		a->at = earlier_of(a->at, now + HAND_OVER_NS);
+	if (a->inbox != NULL && a->term != r->group.status.term)
+		a->at = earlier_of(a->at, now + STEP_NS);
+	if (now < a->at) {
+		replica_due(r, a->at);
+	} else if (r->duty == DUTY_LEAD) {
+		if (r->group.status.size > 1 && stream_lost(r->stream->stored, false) > 0) {
+			replica_step_down(r, 0);
+			a->at = now + HAND_OVER_NS;
+		}
+	} else if (group_is_current(&r->group) && r->log.catchup == NULL &&
+	    !js_stream_is_busy(r->stream)) {
+		if (a->rounds >= CONFIRMATIONS) {
+			repair(r, a->first);
+			return;
+		}
+		step(r, a, now);
+		replica_due(r, a->at);
+	}
+}
+
+void
+audit_free(struct replica *r)
+{
+	if (r->log.audit != NULL)
+		endpoints_close(&r->log.audit->inbox);
+	free(r->log.audit);
+	r->log.audit = NULL;
+}

@@ -1,0 +1,231 @@
+/*
+ * A snapshot describes a stream without its messages.  A replica that is behind one removes what the
+ * snapshot lacks, and asks the leader for the rest.  Meanwhile it applies nothing and does not lead.
+ */
+#include "config.h"
+
+#include <inttypes.h>
+
+#include "natsd-js/cluster/cluster.h"
+#include "natsd-js/replica/replica.h"
+#include "natsd-js/stream/task.h"
+
+#define STALL_NS	   (5 * NS_PER_S)
+#define RETRY_NS	   NS_PER_S
+#define REMOVALS_PER_SLICE 4096u
+
+struct catchup {
+	struct stream_summary goal;
+	size_t range;		  /* of goal.deleted: the next to remove */
+	struct endpoint *inbox;	  /* NULL: nothing is asked for */
+	uint64_t leader;	  /* that was asked */
+	int64_t ask_at;
+};
+
+/* ---- removing ---- */
+
+static bool
+remove_range(struct js_stream *s, struct seq_range *range, unsigned *budget)
+{
+	uint64_t end = range->first + range->count, seq, last;
+	struct err err;
+
+	while (stream_next_run(s->stored, range->first, &seq, &last, &err) == STORE_OK && seq < end) {
+		for (; seq <= last && seq < end; seq++, (*budget)--) {
+			*range = (struct seq_range){ seq, end - seq };
+			if (*budget == 0 || !lane_has_room(s->lane, 0) ||
+			    stream_remove(s->stored, seq, &err) == STORE_BUSY)
+				return (false);
+		}
+		*range = (struct seq_range){ seq, end - seq };
+	}
+	return (true);
+}
+
+static bool
+remove_deleted(struct js_stream *s, struct catchup *c)
+{
+	struct seq_range *ranges = (void *)c->goal.deleted.data;
+	size_t count = c->goal.deleted.len / sizeof(*ranges);
+	unsigned budget = REMOVALS_PER_SLICE;
+
+	if (js_stream_is_busy(s) || !lane_has_room(s->lane, 0))
+		return (false);
+	if (c->goal.first_seq > 1 && c->goal.first_seq > stream_first_seq(s->stored))
+		task_purge(s, &(struct proposed_purge){ .below = c->goal.first_seq });
+	while (!js_stream_is_busy(s) && c->range < count && remove_range(s, &ranges[c->range], &budget))
+		c->range++;
+	js_stream_changed(s);
+	return (c->range == count && !js_stream_is_busy(s));
+}
+
+/* ---- fetching ---- */
+
+static void
+ask_again(struct replica *r)
+{
+	endpoints_close(&r->log.catchup->inbox);
+	r->log.catchup->ask_at = r->stream->js->now + RETRY_NS;
+}
+
+/* The sequences that a message of the leader stands for. */
+static int
+decode(struct replica *r, struct str item, struct op_message *m, struct seq_range *range)
+{
+	struct str body = item;
+
+	*m = (struct op_message){ .time = 0 };
+	if (op_cut(&body) == OP_DELETE_RANGE)
+		return (op_range_decode(body, range) != 0 || range->count == 0 ? -1 : 0);
+	if (item.n == 0 || op_message_decode(item, m, &r->cluster->unpacked) != 0)
+		return (-1);
+	*range = (struct seq_range){ m->number, 1 };
+	return (0);
+}
+
+/* An empty message ends the leader's part; any text in the reply stops it. */
+static void
+take(struct request *rq, void *replica)
+{
+	struct replica *r = replica;
+	struct catchup *c = r->log.catchup;
+	struct seq_range range;
+	struct op_message m;
+	uint64_t last;
+
+	if (decode(r, rq->msg.payload, &m, &range) != 0 ||
+	    range.first != stream_last_seq(r->stream->stored) + 1 || range.first > c->goal.last_seq) {
+		request_reply(rq, STR_NONE, STR("bad catchup msg"));
+		ask_again(r);
+		return;
+	}
+	last = range.first + range.count - 1;
+	if (stream_store_copy(r, &m, last < c->goal.last_seq ? last : c->goal.last_seq, false)) {
+		request_reply(rq, STR_NONE, STR_NONE);
+		c->ask_at = rq->js->now + STALL_NS;
+	} else if (r->failure != NULL) {
+		request_reply(rq, STR_NONE, str_of(r->failure));
+		ask_again(r);
+	} else {
+		rq->deferred = true;
+	}
+}
+
+static void
+ask(struct replica *r, const struct assignment *as, uint64_t index)
+{
+	static const struct endpoint_ops ops = { .take = take };
+	struct endpoint_owner owner = { .account = r->stream->js->system, .stream = r->stream,
+		.ops = &ops, .arg = r };
+	struct catchup *c = r->log.catchup;
+	char inbox[CLUSTER_INBOX_MAX];
+	struct json_out j;
+
+	endpoints_close(&c->inbox);
+	endpoint_open(&c->inbox, &owner, cluster_inbox("$JSC.R", inbox));
+	cluster_begin(r->cluster, &j);
+	write_peer(&j, "peer", r->cluster->self);
+	json_ku64(&j, "first_seq", stream_last_seq(r->stream->stored) + 1);
+	json_ku64(&j, "last_seq", c->goal.last_seq);
+	json_kbool(&j, "delete_ranges", true);
+	json_ku64(&j, "min_applied", index);
+	lane_publish(r->stream->lane, &(struct frame_pub){ .account = ACCOUNT_SYSTEM,
+	    .subject = as->sync, .reply = str_of(inbox), .payload = cluster_end(&j) });
+	/* A new leader subscribes a moment after its election. */
+	c->ask_at = r->stream->js->now + (c->leader != r->group.status.leader ? RETRY_NS : STALL_NS);
+	c->leader = r->group.status.leader;
+}
+
+/* Without another member, the missing messages are lost for good. */
+static bool
+give_up(struct replica *r, uint64_t last)
+{
+	log_error("JetStream " REPLICA_FMT " has lost its messages %" PRIu64 " to %" PRIu64,
+	    REPLICA_ARG(r), stream_last_seq(r->stream->stored) + 1, last);
+	return (stream_store_copy(r, &(struct op_message){ .time = 0 }, last, false));
+}
+
+static bool
+fetch(struct replica *r, uint64_t index)
+{
+	const struct assignment *as = replica_assignment(r);
+	const struct group_status *st = &r->group.status;
+	struct catchup *c = r->log.catchup;
+
+	if (stream_last_seq(r->stream->stored) >= c->goal.last_seq)
+		return (true);
+	if (as == NULL)
+		return (false);
+	if (as->group.peers.n == 1 && st->size == 1)
+		return (give_up(r, c->goal.last_seq));
+	if (!r->group.observer) {
+		log_info("Catchup for " REPLICA_FMT " up to sequence %" PRIu64, REPLICA_ARG(r),
+		    c->goal.last_seq);
+		r->log.was_current = false;
+		replica_listen(r);
+		replica_update_observing(r);
+	}
+	if (st->leader != 0 && !group_is_elected(&r->group) &&
+	    (st->leader != c->leader || r->stream->js->now >= c->ask_at))
+		ask(r, as, index);
+	return (false);
+}
+
+/* ---- the whole ---- */
+
+static void
+begin(struct replica *r)
+{
+	r->log.catchup = must_alloc(sizeof(*r->log.catchup));
+	r->log.catchup->goal.deleted = BUF_UNBOUNDED;
+}
+
+void
+catchup_cancel(struct replica *r)
+{
+	struct catchup *c = r->log.catchup;
+
+	if (c == NULL)
+		return;
+	endpoints_close(&c->inbox);
+	buf_free(&c->goal.deleted);
+	free(c);
+	r->log.catchup = NULL;
+}
+
+static bool
+proceed(struct replica *r, uint64_t index)
+{
+	if (!remove_deleted(r->stream, r->log.catchup) || !fetch(r, index))
+		return (false);
+	r->log.failed = r->log.catchup->goal.failed;
+	r->log.replaying = stream_last_seq(r->stream->stored) > r->log.catchup->goal.last_seq;
+	catchup_cancel(r);
+	replica_update_observing(r);
+	return (true);
+}
+
+bool
+catchup_to_snapshot(struct replica *r, const struct log_item *item)
+{
+	if (r->log.catchup == NULL) {
+		begin(r);
+		if (stream_summary_decode(item->bytes, &r->log.catchup->goal) != 0) {
+			catchup_cancel(r);
+			replica_fail(r, "corrupt stream snapshot detected");
+			return (false);
+		}
+	}
+	return (proceed(r, item->index));
+}
+
+bool
+catchup_to_sequence(struct replica *r, uint64_t seq, uint64_t index)
+{
+	if (r->log.catchup == NULL) {
+		begin(r);
+		r->log.catchup->goal.last_seq = seq;
+		r->log.catchup->goal.failed = r->log.failed;
+	}
+	return (proceed(r, index));
+}

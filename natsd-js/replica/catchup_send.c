@@ -1,0 +1,190 @@
+/*
+ * The leader sends a range of its stream to a member that catches up.  The member acknowledges each
+ * message on a subject that ends in its size, which opens the window again.
+ */
+#include "config.h"
+
+#include <stdio.h>
+
+#include "common/base/num.h"
+#include "natsd-js/api/pick.h"
+#include "natsd-js/cluster/cluster.h"
+#include "natsd-js/replica/replica.h"
+
+#define WINDOW_BYTES	  ((uint64_t)2 << 20)
+#define MESSAGES_PER_TURN 1024u
+#define SILENCE_NS	  (10 * NS_PER_S)
+
+struct catchup_sender {
+	LIST_ENTRY(catchup_sender) link;
+	struct replica *replica;
+	uint64_t peer, next, last;
+	uint64_t outstanding; /* bytes */
+	int64_t heard_at;
+	struct timer timer;
+	struct endpoint *acks;
+	char ack_prefix[CLUSTER_INBOX_MAX];
+	struct str inbox;
+};
+
+static void
+sender_free(struct catchup_sender *x)
+{
+	LIST_REMOVE(x, link);
+	x->replica->cluster->catchup_bytes -= x->outstanding;
+	timer_stop(&js_memory_lane(x->replica->stream->js)->timers, &x->timer);
+	endpoints_close(&x->acks);
+	free(x);
+}
+
+static void
+wake(struct catchup_sender *x, int64_t ns)
+{
+	struct jetstream *js = x->replica->stream->js;
+
+	timer_advance(&js_memory_lane(js)->timers, &x->timer, js->now + ns);
+}
+
+static void
+send_message(struct catchup_sender *x, const struct store_message *stored)
+{
+	struct op_message m = { .number = stored->seq, .time = stored->time,
+		.subject = stored->subject, .headers = stored->headers, .payload = stored->payload };
+	struct cluster *cl = x->replica->cluster;
+	size_t bytes = op_message_size(&m);
+	char reply[CLUSTER_INBOX_MAX + 24];
+	struct wr out;
+
+	cl->text.len = 0;
+	out = wr_of(must_have(buf_room(&cl->text, bytes)), bytes);
+	op_message_encode(&out, &m);
+	cl->text.len = bytes;
+	(void)snprintf(reply, sizeof(reply), "%s.%zu", x->ack_prefix, bytes);
+	cluster_publish(cl, x->inbox, str_of(reply), buf_str(&cl->text));
+	x->outstanding += bytes;
+	cl->catchup_bytes += bytes;
+}
+
+/* The next message and the gap before it.  false: they cannot be read, or the medium lost some. */
+static bool
+send_next(struct catchup_sender *x, struct stream_filter *all)
+{
+	char item[OP_RANGE_MAX];
+	struct store_message m;
+	struct err err;
+	enum store_result found = stream_next(all, x->next, &m, &err);
+	uint64_t seq = found == STORE_OK && m.seq <= x->last ? m.seq : x->last + 1;
+
+	if (found != STORE_OK && found != STORE_NONE)
+		return (false);
+	if (seq > x->next)
+		cluster_publish(x->replica->cluster, x->inbox, STR_NONE,
+		    op_range_encode((struct seq_range){ x->next, seq - x->next }, item));
+	x->next = seq;
+	if (seq <= x->last) {
+		send_message(x, &m);
+		x->next++;
+	}
+	return (true);
+}
+
+static bool
+has_window(const struct catchup_sender *x)
+{
+	const struct cluster *cl = x->replica->cluster;
+
+	return (x->outstanding < WINDOW_BYTES && lane_has_room(js_memory_lane(cl->js), 0) &&
+	    cl->catchup_bytes < (uint64_t)cl->js->options->js_max_catchup);
+}
+
+static void
+on_timer(struct timer *t)
+{
+	struct catchup_sender *x = OWNER_OF(t, struct catchup_sender, timer);
+	struct js_stream *s = x->replica->stream;
+	struct stream_filter *all = must_have(stream_filter_new(s->stored, NULL, 0));
+	bool good = s->js->now - x->heard_at < SILENCE_NS;
+
+	for (unsigned n = 0; good && n < MESSAGES_PER_TURN && x->next <= x->last && has_window(x); n++)
+		good = send_next(x, all);
+	stream_filter_free(all);
+	if (good && x->next <= x->last) {
+		wake(x, has_window(x) ? 1 : 20 * NS_PER_MS);
+		return;
+	}
+	if (good)
+		cluster_publish(x->replica->cluster, x->inbox, STR_NONE, STR_NONE);
+	sender_free(x);
+}
+
+static void
+take_ack(struct request *rq, void *sender)
+{
+	struct catchup_sender *x = sender;
+	size_t skip = strlen(x->ack_prefix) + 1;
+	struct str subject = rq->msg.subject;
+	uint64_t bytes;
+
+	if (rq->msg.payload.n > 0) {
+		sender_free(x);
+	} else if (subject.n > skip && num_parse_u64((struct str){ subject.p + skip, subject.n - skip },
+	    0, x->outstanding, &bytes) == 0) {
+		x->outstanding -= bytes;
+		x->replica->cluster->catchup_bytes -= bytes;
+		x->heard_at = rq->js->now;
+		wake(x, 0);
+	}
+}
+
+static struct catchup_sender *
+sender_of(const struct replica *r, uint64_t peer)
+{
+	struct catchup_sender *x;
+
+	LIST_FOREACH(x, &r->log.senders, link)
+		if (x->peer == peer)
+			break;
+	return (x);
+}
+
+void
+catchup_take_request(struct request *rq, void *replica)
+{
+	static const struct endpoint_ops acks = CLUSTER_ENDPOINT(take_ack);
+	struct json_value body = pick_document(rq->msg.payload);
+	uint64_t peer = pick_peer(body, "peer"), last = pick_u64(body, "last_seq");
+	struct replica *r = replica;
+	struct catchup_sender *x;
+	char *text;
+
+	if ((x = sender_of(r, peer)) != NULL)
+		sender_free(x);
+	if (group_peer(&r->group, peer)->id == 0 || last > stream_last_seq(r->stream->stored) ||
+	    !str_starts(rq->msg.reply, STR("$JSC.R.")))
+		return; /* it asks again */
+	x = must_alloc(sizeof(*x) + rq->msg.reply.n);
+	text = (char *)(x + 1);
+	*x = (struct catchup_sender){ .replica = r, .peer = peer, .next = pick_u64(body, "first_seq"),
+		.last = last, .heard_at = rq->js->now, .timer.fire = on_timer,
+		.inbox = str_place(&text, rq->msg.reply) };
+	LIST_INSERT_HEAD(&r->log.senders, x, link);
+	cluster_listen(r->cluster, &x->acks, &acks, x, "%s.*", cluster_inbox("$JSC.ACK", x->ack_prefix).p);
+	wake(x, 0);
+}
+
+void
+catchup_stop_sending(struct replica *r)
+{
+	for (struct catchup_sender *x = LIST_FIRST(&r->log.senders), *next; x != NULL; x = next) {
+		next = LIST_NEXT(x, link);
+		sender_free(x);
+	}
+}
+
+uint64_t
+catchup_lag(const struct replica *r, uint64_t peer)
+{
+	const struct catchup_sender *x = r->consumer != NULL ? NULL : sender_of(r, peer);
+
+	return (x == NULL ? 0 : x->last + 1 - x->next);
+}

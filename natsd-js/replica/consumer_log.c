@@ -1,0 +1,279 @@
+/*
+ * A replicated consumer: the leader's changes go into the log, and the log into every member's ledger.
+ */
+#include "config.h"
+
+#include "common/base/varint.h"
+#include "natsd-js/replica/replica.h"
+#include "natsd-js/stream/retention.h"
+
+#define ITEM_MAX (1 + 4 * VARINT_MAX)
+
+static bool
+is_leading(const struct js_consumer *c)
+{
+	return (c->group != NULL && c->group->leading);
+}
+
+/* ---- into the log ---- */
+
+static void
+log_delivered(struct js_consumer *c, struct position at, uint64_t attempt, int64_t time)
+{
+	char item[ITEM_MAX];
+	struct wr out = wr_of(item, sizeof(item));
+
+	wr_u8(&out, OP_DELIVERED);
+	wr_uvarint(&out, at.number);
+	wr_uvarint(&out, at.seq);
+	wr_uvarint(&out, attempt);
+	wr_varint(&out, time);
+	group_propose_bytes(c->group, ITEM_NORMAL, (struct str){ item, wr_len(&out) });
+}
+
+/* alone: only this message, whatever the consumer's policy. */
+static void
+log_acked(struct js_consumer *c, struct position at, bool alone)
+{
+	char item[ITEM_MAX];
+	struct wr out = wr_of(item, sizeof(item));
+
+	wr_u8(&out, OP_ACKED);
+	wr_uvarint(&out, at.number);
+	wr_uvarint(&out, at.seq);
+	if (alone)
+		wr_u8(&out, 1);
+	group_propose_bytes(c->group, ITEM_NORMAL, (struct str){ item, wr_len(&out) });
+}
+
+static void
+log_start(struct js_consumer *c, enum op op, uint64_t seq)
+{
+	struct wr out = group_propose(c->group, ITEM_NORMAL, 1 + 8);
+
+	wr_u8(&out, (uint8_t)op);
+	wr_u64(&out, seq);
+}
+
+/* A request for redelivery is logged as a delivery that is overdue. */
+static void
+log_ack(struct js_consumer *c, const struct proposal *p, struct position at)
+{
+	const struct delivery *d = deliveries_find(&c->open, at.seq);
+
+	if (d != NULL)
+		at.number = d->number;
+	if (p->progress.ack == ACK_UP_TO)
+		log_acked(c, at, false);
+	else if (d == NULL)
+		return;
+	else if (p->progress.ack == ACK_ONE)
+		log_acked(c, at, c->config->ack_policy != ACK_EXPLICIT);
+	else if (p->progress.ack == ACK_EXHAUSTED)
+		log_delivered(c, at, (uint64_t)d->again + 2, p->time);
+	else
+		log_delivered(c, at, 1, p->progress.ack == ACK_POSTPONE ? p->time : NS_PER_S);
+}
+
+void
+consumer_log_proposal(const struct proposal *p)
+{
+	struct position at = { p->progress.number, p->progress.seq };
+	struct js_consumer *c = p->consumer;
+
+	if (!is_leading(c))
+		return;
+	if (p->kind == PROPOSE_ACK) {
+		log_ack(c, p, at);
+	} else if (p->kind == PROPOSE_CONSUMER_RESET) {
+		log_start(c, OP_RESET, at.seq);
+	} else if (p->kind == PROPOSE_DELIVERY) {
+		log_delivered(c, at, p->progress.attempt, p->time);
+		if (c->config->ack_policy == ACK_NONE &&
+		    c->stream->config->retention != RETENTION_LIMITS)
+			log_acked(c, at, false);
+	}
+}
+
+void
+consumer_log_removal(struct js_consumer *c, const struct delivery *d)
+{
+	if (is_leading(c))
+		log_acked(c, (struct position){ d->number, d->seq }, true);
+}
+
+static void
+log_pull(struct js_consumer *c, enum op op, struct str reply)
+{
+	struct wr out = group_propose(c->group, ITEM_NORMAL, 1 + reply.n);
+
+	wr_u8(&out, (uint8_t)op);
+	wr_bytes(&out, reply.p, reply.n);
+}
+
+void
+consumer_log_pull(const struct pull *p, bool waits)
+{
+	if (is_leading(p->consumer))
+		log_pull(p->consumer, waits ? OP_ADD_PULL : OP_REMOVE_PULL, p->reply);
+}
+
+/* ---- taking the lead ---- */
+
+static void
+take_positions(struct js_consumer *c, const struct ledger *l)
+{
+	if (c->next_seq != l->delivered.seq + 1)
+		consumer_drop_filter(c);
+	c->delivered = l->delivered;
+	c->floor = l->floor;
+	c->next_seq = l->delivered.seq + 1;
+}
+
+void
+consumer_take_ledger(struct js_consumer *c, struct ledger *l)
+{
+	struct delivery *d, *copy;
+
+	if (!l->started)
+		return;
+	consumer_drop_deliveries(c);
+	take_positions(c, l);
+	for (d = deliveries_from(&l->open, 0); d != NULL; d = deliveries_after(&l->open, d)) {
+		copy = must_have(deliveries_add(&c->open, d->seq, d->number,
+		    later(d->at, c->js->now - c->js->wall)));
+		deliveries_count(&c->open, copy, d->again);
+		if (d->given_up)
+			deliveries_give_up(&c->open, copy);
+		consumer_changed(c, d->seq);
+	}
+	c->overdue_at = 0;
+	consumer_changed(c, 0);
+}
+
+struct deliveries *
+consumer_show_ledger(struct js_consumer *c)
+{
+	if (c->group == NULL || !c->standby || !c->replica->ledger.started)
+		return (&c->open);
+	consumer_drop_deliveries(c);
+	take_positions(c, &c->replica->ledger);
+	return (&c->replica->ledger.open);
+}
+
+/* The first leader's position, or all that a consumer did before it had a log. */
+static void
+log_first_state(struct js_consumer *c)
+{
+	struct ledger state = { .started = false };
+	struct buf item = BUF_UNBOUNDED;
+	struct saved_state saved;
+
+	if (c->delivered.number == 0 && !c->replica->unlogged) {
+		log_start(c, OP_SKIP, c->next_seq);
+		return;
+	}
+	saved_state_of(c, &saved);
+	ledger_set(&state, &saved);
+	ledger_encode(&state, c->js->wall, &item);
+	group_propose_bytes(c->group, ITEM_SNAPSHOT, buf_str(&item));
+	buf_free(&item);
+	ledger_free(&state);
+	free(saved.list);
+}
+
+static bool
+still_waits(const struct js_consumer *c, struct str reply)
+{
+	const struct pull *p;
+
+	TAILQ_FOREACH(p, &c->pulls, link)
+		if (str_eq(p->reply, reply))
+			return (true);
+	return (false);
+}
+
+static void
+end_inherited_pulls(struct js_consumer *c, struct ledger *l)
+{
+	const char *reply;
+
+	NAME_LIST_FOREACH(reply, &l->pulls)
+		if (!still_waits(c, str_of(reply)) && !str_starts(str_of(reply), STR("$JS."))) {
+			log_pull(c, OP_REMOVE_PULL, str_of(reply));
+			consumer_status(c, str_of(reply), STR_NONE, "409 Leadership Change");
+		}
+	ledger_forget_pulls(l);
+}
+
+void
+consumer_log_lead(struct replica *r)
+{
+	struct js_consumer *c = r->consumer;
+	uint64_t first = stream_first_seq(r->stream->stored);
+	struct delivery *d;
+
+	if (r->ledger.started)
+		consumer_take_ledger(c, &r->ledger);
+	else
+		log_first_state(c);
+	while (first > 0 && (d = deliveries_within(&c->open, 0, first - 1)) != NULL)
+		consumer_lose_delivery(c, d);
+	end_inherited_pulls(c, &r->ledger);
+}
+
+/* ---- out of the log ---- */
+
+static void
+on_settled(void *replica, uint64_t seq)
+{
+	const struct replica *r = replica;
+
+	retention_release(r->stream, seq);
+}
+
+static bool
+apply(struct group *g, const struct log_item *item)
+{
+	struct replica *r = OWNER_OF(g, struct replica, group);
+	struct str body = item->bytes;
+	unsigned op = op_cut(&body);
+	struct err err;
+	int rc = 0;
+
+	if (item->type == ITEM_NORMAL)
+		rc = ledger_apply(&r->ledger, r->consumer->config, item->bytes, on_settled, r);
+	else if (item->type == ITEM_SNAPSHOT)
+		rc = ledger_decode(&r->ledger, item->bytes);
+	if (rc != 0) {
+		(void)err_set(&err, "unknown consumer entry op type: %u", op);
+		replica_fail(r, err.text);
+		return (false);
+	}
+	if (item->type == ITEM_SNAPSHOT && r->unlogged) {
+		r->unlogged = false;
+		replica_changed(r);
+		group_compact_soon(g);
+	}
+	if (item->type == ITEM_SNAPSHOT || (item->type == ITEM_NORMAL && op == OP_RESET))
+		retention_review(r->stream);
+	return (true);
+}
+
+static void
+changed(struct group *g)
+{
+	replica_group_changed(OWNER_OF(g, struct replica, group));
+}
+
+static bool
+snapshot(struct group *g, struct buf *out)
+{
+	struct replica *r = OWNER_OF(g, struct replica, group);
+
+	if (r->ledger.started)
+		ledger_encode(&r->ledger, g->js->wall, out);
+	return (r->ledger.started);
+}
+
+const struct group_ops consumer_group_ops = { apply, changed, snapshot };

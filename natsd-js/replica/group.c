@@ -1,0 +1,414 @@
+#include "config.h"
+
+#include <stdlib.h>
+
+#include "natsd-js/cluster/cluster.h"
+
+#define ITEMS_PER_TURN 8192u
+#define CREDIT_BYTES   (GROUP_WINDOW_BYTES / 8)
+#define COMPACT_AGE_NS (120 * NS_PER_S)
+#define COMPACT_POLL_NS (20 * NS_PER_MS)
+
+static void on_apply(struct timer *), on_compaction(struct timer *);
+
+/* ---- to natsd-raft ---- */
+
+static void
+send_frame(struct jetstream *js, struct frame_group f)
+{
+	if ((f.life = js->cluster->raft_life) != 0)
+		lane_tell_raft(js_memory_lane(js), &f);
+}
+
+void
+group_command(struct group *g, enum group_verb verb, uint64_t index, struct str data)
+{
+	send_frame(g->js, (struct frame_group){ .verb = verb, .id = g->id, .term = g->status.term,
+	    .index = index, .data = data });
+}
+
+void
+group_delete(struct jetstream *js, struct str name)
+{
+	send_frame(js, (struct frame_group){ .verb = GROUP_DELETE, .data = name });
+}
+
+struct group_open
+group_opening(const struct group *g)
+{
+	struct group_open o;
+
+	if (group_open_decode(buf_str(&g->opening), &o) != 0)
+		bug("a group was opened with an invalid name");
+	return (o);
+}
+
+static void
+set_opening(struct group *g, struct group_open o)
+{
+	size_t bytes = GROUP_OPEN_HEAD + o.name.n + o.account.n + o.peers.n;
+	struct buf encoded = BUF_INIT(bytes);
+	struct wr out = wr_of(must_have(buf_room(&encoded, bytes)), bytes);
+
+	o.options = (o.options & ~(uint32_t)GROUP_OBSERVER) | (g->observer ? GROUP_OBSERVER : 0);
+	group_open_encode(&out, &o);
+	encoded.len = bytes;
+	buf_free(&g->opening);
+	g->opening = encoded;
+}
+
+static void
+send_open(struct group *g)
+{
+	struct group_open again = group_opening(g);
+
+	g->known = g->sending = false;
+	g->credit = 0;
+	group_command(g, GROUP_OPEN, g->received, buf_str(&g->opening));
+	/* A log that is empty at a later opening has lost something. */
+	again.options &= ~(uint32_t)(GROUP_NEW | GROUP_PREFERRED);
+	set_opening(g, again);
+}
+
+/* Frames for the id before, or for that of an earlier process, may still be on their way. */
+static void
+take_new_id(struct group *g)
+{
+	struct cluster *cl = g->js->cluster;
+
+	id_table_remove(&cl->groups, g->id);
+	g->id = ((uint64_t)hub_life(g->js->hub) << 44) + ++cl->group_count;
+	must(id_table_put(&cl->groups, g->id, g));
+}
+
+void
+group_open(struct group *g, const struct group_open *o)
+{
+	g->received = g->applied.index;
+	g->opened_at = g->leader_changed_at = g->js->now;
+	g->observer = (o->options & GROUP_OBSERVER) != 0;
+	g->apply_timer.fire = on_apply;
+	g->compaction.timer.fire = on_compaction;
+	g->compaction.state = BUF_UNBOUNDED;
+	take_new_id(g);
+	set_opening(g, *o);
+	if (g->js->cluster->raft_life != 0)
+		send_open(g);
+}
+
+void
+group_close(struct group *g)
+{
+	if (g->id == 0)
+		return;
+	if (g->dirty.listed)
+		(void)g->dirty.flush(&g->dirty);
+	group_drop_proposals(g);
+	id_table_remove(&g->js->cluster->groups, g->id);
+	timer_stop(&g->lane->timers, &g->apply_timer);
+	timer_stop(&g->lane->timers, &g->compaction.timer);
+	fifo_free(&g->committed);
+	buf_free(&g->compaction.state);
+	buf_free(&g->opening);
+	free(g->peers);
+	*g = (struct group){ .js = g->js };
+}
+
+void
+group_observe(struct group *g, bool observer)
+{
+	if (g->id == 0 || g->observer == observer)
+		return;
+	g->observer = observer;
+	set_opening(g, group_opening(g));
+	group_command(g, GROUP_OBSERVE, observer, STR_NONE);
+}
+
+void
+group_move_traffic(struct group *g, uint32_t account)
+{
+	struct group_open o = group_opening(g);
+
+	if (o.traffic_account == account)
+		return;
+	o.traffic_account = account;
+	set_opening(g, o);
+	take_new_id(g);
+	send_open(g);
+}
+
+/* ---- compaction ---- */
+
+void
+group_compact_soon(struct group *g)
+{
+	if (g->compaction.index == 0)
+		timer_advance(&g->lane->timers, &g->compaction.timer, g->js->now);
+}
+
+/* Large states are written less often, so that the cost stays proportional to the log. */
+static void
+plan_compaction(struct group *g)
+{
+	if (g->compaction.entries == 0)
+		return;
+	if (g->compaction.entries >= g->compact_entries ||
+	    g->compaction.bytes >= g->compact_bytes + 2 * g->compaction.last_size)
+		group_compact_soon(g);
+	else
+		timer_advance(&g->lane->timers, &g->compaction.timer, g->js->now + COMPACT_AGE_NS);
+}
+
+static void
+take_snapshot(struct group *g)
+{
+	g->compaction.state.len = 0;
+	if (g->applied.index == 0 || g->applied.items != 0 ||
+	    !g->ops->snapshot(g, &g->compaction.state))
+		return;
+	g->compaction.entries = g->compaction.bytes = 0;
+	g->compaction.last_size = g->compaction.state.len;
+	g->compaction.index = g->applied.index;
+	g->compaction.commit = g->lane->open;
+}
+
+/* The log is cut only when the store holds durably what the snapshot describes. */
+static void
+on_compaction(struct timer *t)
+{
+	struct group *g = OWNER_OF(t, struct group, compaction.timer);
+
+	if (g->compaction.index == 0)
+		take_snapshot(g);
+	if (g->compaction.index == 0)
+		return; /* the next entry plans another */
+	if (g->lane->durable < g->compaction.commit || !lane_has_room(js_memory_lane(g->js), 0)) {
+		timer_set(&g->lane->timers, t, g->js->now + COMPACT_POLL_NS);
+		return;
+	}
+	group_command(g, GROUP_COMPACT, g->compaction.index, buf_str(&g->compaction.state));
+	buf_free(&g->compaction.state);
+	g->compaction.index = 0;
+	plan_compaction(g);
+}
+
+/* ---- applying ---- */
+
+void
+group_wake(struct group *g)
+{
+	if (g->id != 0)
+		timer_advance(&g->lane->timers, &g->apply_timer, g->js->now);
+}
+
+/* The items of an entry that are not applied yet. */
+static struct rd
+rest_of(struct group *g, uint64_t index, struct str items)
+{
+	struct rd in = rd_of(items.p + g->item_offset, items.n - g->item_offset);
+	struct log_item done;
+
+	if (g->item_offset != 0)
+		return (in);
+	if (index != g->applied.index + 1)
+		g->applied.items = 0;
+	for (uint32_t i = 0; i < g->applied.items; i++)
+		if (!group_item_next(&in, &done.type, &done.bytes) || done.type == ITEM_SNAPSHOT) {
+			g->applied.items = 0; /* a snapshot has taken the entry's place */
+			return (rd_of(items.p, items.n));
+		}
+	return (in);
+}
+
+static bool
+apply_entry(struct group *g, uint64_t index, struct str items, unsigned *count)
+{
+	struct log_item item = { .index = index };
+	struct rd in = rest_of(g, index, items);
+
+	for (; group_item_next(&in, &item.type, &item.bytes); (*count)++) {
+		item.own = group_is_next_own(g, &item);
+		if (!g->ops->apply(g, &item))
+			return (false);
+		if (item.own)
+			group_confirm_own(g);
+		g->applied.items++;
+		g->item_offset = items.n - rd_left(&in);
+	}
+	g->applied = (struct log_position){ .index = index };
+	g->item_offset = 0;
+	g->credit += items.n;
+	g->compaction.entries++;
+	g->compaction.bytes += items.n;
+	return (true);
+}
+
+/* Returns when to go on. */
+static int64_t
+apply_committed(struct group *g)
+{
+	for (unsigned count = 0; fifo_size(&g->committed) > 0;) {
+		struct rd in = fifo_peek(&g->committed);
+		uint64_t index = rd_u64(&in);
+
+		if (count >= ITEMS_PER_TURN)
+			return (g->js->now + 1);
+		if (!lane_has_room(js_memory_lane(g->js), 0) ||
+		    !apply_entry(g, index, rd_str32(&in), &count))
+			return (g->js->now + (count > 0 ? 1 : BUSY_RETRY_NS));
+		fifo_drop_to(&g->committed, &in);
+	}
+	return (TIMER_NEVER);
+}
+
+static void
+on_apply(struct timer *t)
+{
+	struct group *g = OWNER_OF(t, struct group, apply_timer);
+
+	timer_set(&g->lane->timers, t, apply_committed(g));
+	if (!group_release_output(g))
+		timer_advance(&g->lane->timers, t, g->js->now + NS_PER_MS);
+	if (g->credit >= CREDIT_BYTES) {
+		group_command(g, GROUP_CREDIT, g->credit, STR_NONE);
+		g->credit = 0;
+	}
+	if (!g->sending && g->known && group_is_elected(g) && g->applied.index >= g->ready) {
+		g->leading = true;
+		group_resume_sending(g);
+	}
+	plan_compaction(g);
+	g->ops->changed(g);
+}
+
+/* ---- from natsd-raft ---- */
+
+static void
+keep_peers(struct group *g, struct str encoded)
+{
+	struct rd in = rd_of(encoded.p, encoded.n);
+
+	g->peer_count = (unsigned)(encoded.n / GROUP_PEER_BYTES);
+	g->peers = must_have(reallocarray(g->peers, g->peer_count + 1, sizeof(*g->peers)));
+	for (unsigned i = 0; i < g->peer_count; i++)
+		(void)group_peer_next(&in, &g->peers[i]);
+}
+
+static void
+end_term(struct group *g, uint64_t next_leader)
+{
+	if (g->leading) {
+		(void)apply_committed(g);
+		(void)group_release_output(g);
+	}
+	group_drop_proposals(g);
+	if (next_leader != g->status.leader)
+		g->leader_changed_at = g->js->now;
+	if (next_leader != 0) {
+		g->leader_since = g->js->wall;
+		answer_election(g);
+	}
+}
+
+static void
+take_status(struct group *g, struct str data)
+{
+	struct group_status st;
+	bool new_term;
+
+	if (group_status_decode(data, &st) != 0)
+		fatal("natsd-raft sent a malformed status");
+	if ((new_term = st.leader != g->status.leader || st.term != g->status.term))
+		end_term(g, st.leader);
+	if (!g->known && st.last < g->received) { /* the log was lost, and comes from its start */
+		fifo_free(&g->committed);
+		g->applied = (struct log_position){ .index = 0 };
+		g->received = g->item_offset = 0;
+	}
+	if (new_term || !g->known || (g->status.state & GROUP_CATCHING_UP))
+		g->ready = st.leader == g->js->cluster->self ? st.last : st.commit;
+	keep_peers(g, st.peers);
+	g->status = st;
+	g->status.peers = STR_NONE;
+	g->known = true;
+	g->ops->changed(g);
+}
+
+static void
+take_committed(struct group *g, const struct frame_group *f)
+{
+	struct wr out = fifo_push(&g->committed, 8 + 4 + f->data.n);
+
+	wr_u64(&out, f->index);
+	wr_str32(&out, f->data);
+	g->received = f->index;
+}
+
+static void
+take_ready(struct cluster *cl, uint32_t life)
+{
+	struct group *g;
+
+	if (life == cl->raft_life)
+		return;
+	cl->raft_life = life;
+	for (size_t i = 0; (g = id_table_next(&cl->groups, &i)) != NULL;)
+		send_open(g);
+}
+
+void
+group_take_frame(struct jetstream *js, const struct frame_group *f)
+{
+	struct group *g = id_table_get(&js->cluster->groups, f->id);
+
+	if (f->verb == GROUP_READY)
+		take_ready(js->cluster, f->life);
+	else if (f->verb == GROUP_CONTACTS)
+		nodes_take_contacts(js->cluster, f->data);
+	if (g == NULL)
+		return;
+	if (f->verb == GROUP_COMMITTED)
+		take_committed(g, f);
+	else if (f->verb == GROUP_STATUS)
+		take_status(g, f->data);
+	else if (f->verb == GROUP_READ_OK && f->index > g->reads_confirmed)
+		g->reads_confirmed = f->index;
+	group_wake(g);
+}
+
+/* ---- questions ---- */
+
+bool
+group_is_elected(const struct group *g)
+{
+	return (g->status.leader == g->js->cluster->self);
+}
+
+bool
+group_is_current(const struct group *g)
+{
+	return (g->status.leader != 0 && !(g->status.state & (GROUP_CATCHING_UP | GROUP_FAILED)) &&
+	    g->applied.index >= g->ready && g->applied.index > 0);
+}
+
+const struct group_peer *
+group_peer(const struct group *g, uint64_t id)
+{
+	static const struct group_peer unknown;
+
+	for (unsigned i = 0; i < g->peer_count; i++)
+		if (g->peers[i].id == id)
+			return (&g->peers[i]);
+	return (&unknown);
+}
+
+struct peers
+group_peers(const struct group *g, unsigned state)
+{
+	struct peers set = { .n = 0 };
+
+	for (unsigned i = 0; i < g->peer_count; i++)
+		if ((g->peers[i].state & state) == state)
+			peers_add(&set, g->peers[i].id);
+	return (set);
+}

@@ -1,0 +1,148 @@
+/*
+ * group - natsd-js's end of a replicated log, which natsd-raft keeps.
+ *
+ * The leader proposes items, and every member applies the committed ones in order.  Frames to
+ * natsd-raft leave through the outbox of the memory lane, so a request that is finished in that lane
+ * is proposed exactly once, whenever natsd-js dies.  Proposals are kept until they are applied, and
+ * sent again if natsd-raft restarts and keeps its term.
+ *
+ *	group.c		opening, status, applying, compaction
+ *	group_lead.c	proposals, and output that waits for them
+ */
+#ifndef NATSD_JS_REPLICA_GROUP_H
+#define NATSD_JS_REPLICA_GROUP_H
+
+#include "natsd-js/core/fifo.h"
+#include "natsd-js/jetstream/jetstream_priv.h"
+#include "natsd-js/replica/peers.h"
+
+struct group;
+
+struct log_position {
+	uint64_t index; /* entries up to this one are applied ... */
+	uint32_t items; /* ... and so many items of the next */
+};
+
+struct log_item {
+	uint64_t index;
+	unsigned type; /* enum group_item_type */
+	struct str bytes;
+	bool own; /* this server proposed it in its present term */
+};
+
+/* None of these may close the group. */
+struct group_ops {
+	/* apply - false: not now.  The item comes again soon, or after group_wake. */
+	bool (*apply)(struct group *, const struct log_item *);
+	/* changed - after a status, and after a round of items. */
+	void (*changed)(struct group *);
+	/* snapshot - appends the state at `applied`.  false: not now. */
+	bool (*snapshot)(struct group *, struct buf *);
+};
+
+struct group {
+	/* The owner sets these before group_open. */
+	struct jetstream *js;
+	const struct group_ops *ops;
+	struct lane *lane; /* that stores what is applied */
+	struct log_position applied;
+	uint64_t compact_entries, compact_bytes; /* a snapshot is due after either */
+
+	uint64_t id;	    /* 0: closed */
+	struct buf opening; /* struct group_open */
+	bool observer;
+
+	bool known; /* the running natsd-raft has sent a status */
+	struct group_status status;
+	struct group_peer *peers;
+	unsigned peer_count;
+	int64_t opened_at, leader_changed_at; /* monotonic */
+	int64_t leader_since;		      /* ns since the epoch; 0: it never had one */
+
+	/* `ready` is the index at which this server has applied all that its leader had at the time
+	 * of the election or the opening.  A leader decides nothing before that. */
+	uint64_t ready;
+	bool leading;
+	bool sending; /* proposals go to natsd-raft */
+
+	struct fifo committed; /* index u64, items str32 */
+	size_t item_offset;    /* of the next item in the first entry; 0: not looked up */
+	uint64_t received, credit;
+	struct timer apply_timer;
+
+	uint64_t proposed, confirmed; /* counts of own items */
+	struct fifo pending;	      /* those in between */
+	size_t unsent;		      /* bytes at its end */
+	struct dirty dirty;
+	struct fifo held; /* output: proposed u64, reads_asked u64, PUB frame str32 */
+	uint64_t reads_asked, reads_confirmed;
+
+	struct {
+		uint64_t entries, bytes; /* applied since the last snapshot */
+		size_t last_size;
+		struct buf state; /* taken at `index`, and waiting for `commit` of the lane */
+		uint64_t index, commit;
+		struct timer timer;
+	} compaction;
+};
+
+/* ---- group.c ---- */
+
+void group_open(struct group *, const struct group_open *);
+void group_close(struct group *); /* the log goes on without natsd-js; a closed group is fine */
+void group_delete(struct jetstream *, struct str name);
+void group_wake(struct group *);
+void group_compact_soon(struct group *);
+void group_observe(struct group *, bool);
+void group_move_traffic(struct group *, uint32_t account);
+struct group_open group_opening(const struct group *);
+
+void group_command(struct group *, enum group_verb, uint64_t index, struct str data);
+void group_take_frame(struct jetstream *, const struct frame_group *);
+
+/* group_is_elected - this server is the leader, though perhaps not ready.
+ * group_is_current - it has a leader, and has caught up with it. */
+bool group_is_elected(const struct group *);
+bool group_is_current(const struct group *);
+
+const struct group_peer *group_peer(const struct group *, uint64_t id); /* never NULL */
+struct peers group_peers(const struct group *, unsigned state);		/* with all these bits */
+
+/* ---- group_lead.c ---- */
+
+/* group_propose - space for an item, to be filled at once.  The group is leading. */
+struct wr group_propose(struct group *, enum group_item_type, size_t bytes);
+void group_propose_bytes(struct group *, enum group_item_type, struct str);
+
+/* group_has_room - more may be proposed; it has again when ops->changed is called. */
+bool group_has_room(const struct group *);
+
+static inline bool
+group_is_drained(const struct group *g)
+{
+	return (g->confirmed == g->proposed);
+}
+
+/* group_publish - once everything proposed so far is applied; never if the leadership ends first.
+ * group_confirm_read - later output also waits until a majority has confirmed the leadership. */
+void group_publish(struct group *, struct frame_pub *);
+void group_confirm_read(struct group *);
+
+/* For a stream or consumer whose group may be NULL. */
+static inline void
+group_or_lane_publish(struct group *g, struct lane *lane, struct frame_pub *pub)
+{
+	if (g != NULL)
+		group_publish(g, pub);
+	else
+		lane_publish(lane, pub);
+}
+
+/* For group.c. */
+bool group_is_next_own(const struct group *, const struct log_item *);
+void group_confirm_own(struct group *);
+bool group_release_output(struct group *); /* false: the outbox is full */
+void group_resume_sending(struct group *);
+void group_drop_proposals(struct group *);
+
+#endif

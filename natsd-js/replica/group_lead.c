@@ -1,0 +1,156 @@
+/*
+ * The leader's proposals, and the output that must not leave before they are committed.
+ */
+#include "config.h"
+
+#include "natsd-js/replica/group.h"
+
+#define FRAME_BYTES   ((size_t)256 << 10) /* of proposals that are sent before the end of the turn */
+#define IN_FLIGHT_MAX ((size_t)8 << 20)	  /* proposals and held output together */
+
+/* ---- proposals ---- */
+
+static void
+send_unsent(struct group *g)
+{
+	const struct buf *all = &g->pending.bytes;
+
+	if (g->sending && g->unsent > 0)
+		group_command(g, GROUP_PROPOSE, 0,
+		    (struct str){ (const char *)all->data + all->len - g->unsent, g->unsent });
+	g->unsent = 0;
+}
+
+static bool
+flush(struct dirty *d)
+{
+	send_unsent(OWNER_OF(d, struct group, dirty));
+	return (true);
+}
+
+struct wr
+group_propose(struct group *g, enum group_item_type type, size_t bytes)
+{
+	struct wr out;
+
+	if (g->unsent >= FRAME_BYTES)
+		send_unsent(g);
+	out = fifo_push(&g->pending, GROUP_ITEM_HEAD + bytes);
+	wr_u32(&out, (uint32_t)bytes + 1);
+	wr_u8(&out, (uint8_t)type);
+	g->proposed++;
+	g->unsent += GROUP_ITEM_HEAD + bytes;
+	g->dirty.flush = flush;
+	lane_dirty(js_memory_lane(g->js), &g->dirty, bytes);
+	return (out);
+}
+
+void
+group_propose_bytes(struct group *g, enum group_item_type type, struct str bytes)
+{
+	struct wr out = group_propose(g, type, bytes.n);
+
+	wr_bytes(&out, bytes.p, bytes.n);
+}
+
+bool
+group_has_room(const struct group *g)
+{
+	return (fifo_size(&g->pending) + fifo_size(&g->held) < IN_FLIGHT_MAX);
+}
+
+/* Other members may put items between the leader's own. */
+bool
+group_is_next_own(const struct group *g, const struct log_item *item)
+{
+	struct log_item next;
+	struct rd in;
+
+	if (fifo_size(&g->pending) <= g->unsent)
+		return (false);
+	in = fifo_peek(&g->pending);
+	return (group_item_next(&in, &next.type, &next.bytes) && next.type == item->type &&
+	    str_eq(next.bytes, item->bytes));
+}
+
+void
+group_confirm_own(struct group *g)
+{
+	struct rd in = fifo_peek(&g->pending);
+
+	(void)rd_str32(&in);
+	fifo_drop_to(&g->pending, &in);
+	g->confirmed++;
+}
+
+/* The whole log is applied, so what is still pending never reached it. */
+void
+group_resume_sending(struct group *g)
+{
+	g->sending = true;
+	g->unsent = fifo_size(&g->pending);
+	send_unsent(g);
+	if (g->reads_confirmed < g->reads_asked)
+		group_command(g, GROUP_READ, g->reads_asked, STR_NONE);
+}
+
+void
+group_drop_proposals(struct group *g)
+{
+	lane_clean(js_memory_lane(g->js), &g->dirty);
+	fifo_free(&g->pending);
+	fifo_free(&g->held);
+	g->leading = g->sending = false;
+	g->unsent = 0;
+	g->confirmed = g->proposed;
+	g->reads_confirmed = g->reads_asked;
+}
+
+/* ---- output ---- */
+
+void
+group_confirm_read(struct group *g)
+{
+	group_command(g, GROUP_READ, ++g->reads_asked, STR_NONE);
+}
+
+void
+group_publish(struct group *g, struct frame_pub *pub)
+{
+	size_t bytes = frame_pub_size(pub);
+	struct wr out;
+
+	if (bytes > frame_max(FRAME_PUB) || (group_is_drained(g) && fifo_size(&g->held) == 0 &&
+	    g->reads_confirmed >= g->reads_asked)) {
+		lane_publish(js_memory_lane(g->js), pub);
+		return;
+	}
+	out = fifo_push(&g->held, 8 + 8 + 4 + bytes);
+	wr_u64(&out, g->proposed);
+	wr_u64(&out, g->reads_asked);
+	wr_u32(&out, (uint32_t)bytes);
+	frame_pub_encode(&out, pub);
+}
+
+bool
+group_release_output(struct group *g)
+{
+	struct lane *lane = js_memory_lane(g->js);
+
+	while (fifo_size(&g->held) > 0) {
+		struct rd in = fifo_peek(&g->held), frame;
+		struct frame_pub pub;
+		struct str bytes;
+
+		if (rd_u64(&in) > g->confirmed || rd_u64(&in) > g->reads_confirmed)
+			break;
+		if (!lane_has_room(lane, 0))
+			return (false);
+		bytes = rd_str32(&in);
+		frame = rd_of(bytes.p, bytes.n);
+		if (frame_pub_decode(&frame, &pub) == 0)
+			lane_publish(lane, &pub);
+		fifo_drop_to(&g->held, &in);
+	}
+	return (true);
+}

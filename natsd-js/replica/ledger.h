@@ -1,0 +1,38 @@
+/*
+ * ledger - the committed state of a replicated consumer: what its log says was delivered and
+ * acknowledged.
+ *
+ * Every member keeps one, in memory alone: it is rebuilt from snapshot and log.  The leader's
+ * struct js_consumer starts as a copy and runs ahead, so a lost proposal needs no undoing.
+ */
+#ifndef NATSD_JS_REPLICA_LEDGER_H
+#define NATSD_JS_REPLICA_LEDGER_H
+
+#include "natsd-js/archive/saved_consumer.h"
+#include "natsd-js/consumer/consumer.h"
+
+struct ledger { /* zeroed: no leader has chosen the first sequence yet */
+	bool started;
+	struct position delivered, floor;
+	struct deliveries open; /* times since the epoch */
+	struct name_list pulls; /* reply subjects of waiting requests; not in snapshots */
+};
+
+/* Called for each message that is acknowledged, after the ledger has changed. */
+typedef void ledger_settled(void *arg, uint64_t seq);
+
+/* ledger_apply - one item.  0; -1: it is malformed, or no consumer operation. */
+int ledger_apply(struct ledger *, const struct consumer_config *, struct str item, ledger_settled *,
+    void *arg);
+
+/* ledger_has_finished - the consumer needs this message no longer. */
+bool ledger_has_finished(struct ledger *, uint64_t seq);
+
+void ledger_set(struct ledger *, const struct saved_state *);
+int ledger_decode(struct ledger *, struct str snapshot); /* 0; -1: malformed */
+void ledger_encode(struct ledger *, int64_t now, struct buf *snapshot);
+
+void ledger_forget_pulls(struct ledger *);
+void ledger_free(struct ledger *); /* and zeroes it */
+
+#endif

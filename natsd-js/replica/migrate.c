@@ -1,0 +1,328 @@
+/*
+ * Scaling and moving.  The meta leader records where an asset should be; the asset's leader adds and
+ * removes one member at a time, and reports each step.  A server must be in the assignment before it
+ * can join, and holds all the data before another one leaves.
+ */
+#include "config.h"
+
+#include <xxhash.h>
+
+#include "natsd-js/api/pick.h"
+#include "natsd-js/cluster/cluster.h"
+#include "natsd-js/replica/replica.h"
+
+#define CHECK_NS     (200 * NS_PER_MS)
+#define REPEAT_NS    CHECK_NS	     /* of an unchanged report */
+#define IMPATIENT_NS (10 * NS_PER_S) /* after which a learner is added although it lags */
+
+struct migration {
+	const char *type, *description; /* of what it waits for */
+	int64_t began_at, reported_at, asked_at;
+	uint64_t report;	/* hash of the last one */
+	uint64_t goal_seq;	/* a member with this sequence holds the stream */
+	struct peers complete;	/* those that do */
+	struct endpoint *inbox; /* for their positions */
+};
+
+struct step {
+	struct replica *r;
+	struct migration *m;
+	const struct asset *asset;
+	const struct membership *assigned;
+	const struct desired *desired;
+	struct peers members, live;
+	struct peers ready; /* members that hold the data */
+};
+
+/* Like all steps below: true if it has acted, or has to wait. */
+static bool
+wait_for(const struct step *x, const char *type, const char *description)
+{
+	x->m->type = type;
+	x->m->description = description;
+	return (true);
+}
+
+/* ---- messages ---- */
+
+static bool
+report(const struct step *x, const char *key, const struct peers *peers, bool match,
+    const char *description)
+{
+	const struct replica *r = x->r;
+	struct json_out j;
+	struct str body;
+	uint64_t hash;
+
+	cluster_begin(r->cluster, &j);
+	write_asset_names(&j, x->asset);
+	json_kstr_oe(&j, "id", str_of(x->desired->id));
+	json_ku64(&j, "term", r->group.status.term);
+	if (key != NULL) {
+		write_peers(&j, key, peers);
+		write_peers(&j, "members", &x->ready);
+	}
+	json_kbool_oe(&j, "match", match);
+	body = cluster_end(&j);
+	hash = XXH3_64bits(body.p, body.n);
+	if (hash != x->m->report || r->stream->js->now >= x->m->reported_at + REPEAT_NS) {
+		cluster_publish(r->cluster, r->consumer == NULL ? STR(STREAM_ASSIGNMENT "RECONCILE") :
+		    STR(CONSUMER_ASSIGNMENT "RECONCILE"), STR_NONE, body);
+		x->m->report = hash;
+		x->m->reported_at = r->stream->js->now;
+	}
+	return (wait_for(x, "meta", description));
+}
+
+static void
+take_position(struct request *rq, void *replica)
+{
+	struct json_value body = pick_document(rq->msg.payload);
+	uint64_t peer = pick_peer(body, "peer");
+	struct replica *r = replica;
+
+	if (pick_u64(pick(body, "state"), "last_seq") < r->migration->goal_seq ||
+	    peers_has(&r->migration->complete, peer))
+		return;
+	peers_add(&r->migration->complete, peer);
+	replica_due(r, rq->js->now);
+}
+
+/* The log alone does not show whether a member has fetched the messages behind a snapshot. */
+static void
+ask_positions(struct replica *r, struct migration *m)
+{
+	static const struct endpoint_ops ops = CLUSTER_ENDPOINT(take_position);
+	char inbox[CLUSTER_INBOX_MAX], subject[ASSET_SUBJECT_MAX];
+
+	if (m->inbox == NULL)
+		cluster_listen(r->cluster, &m->inbox, &ops, r, "%s", cluster_inbox("$JSC.R", inbox).p);
+	if (r->stream->js->now < m->asked_at + CHECK_NS / 2)
+		return;
+	m->asked_at = r->stream->js->now;
+	m->goal_seq = m->goal_seq > 0 ? m->goal_seq : stream_last_seq(r->stream->stored);
+	cluster_publish(r->cluster, asset_info_subject(asset_of(r), subject), m->inbox->subject,
+	    STR("{\"state\":true}"));
+}
+
+static struct peers
+ready_members(const struct step *x)
+{
+	struct peers current = group_peers(&x->r->group, PEER_MEMBER | PEER_CURRENT);
+	struct peers ready = { 1, { x->r->cluster->self } };
+
+	x->m->complete = peers_common(&x->m->complete, &x->members);
+	PEERS_FOREACH(id, &current)
+		if (x->r->consumer != NULL ||
+		    (peers_has(&x->m->complete, id) && catchup_lag(x->r, id) == 0))
+			peers_add(&ready, id);
+	if (!peers_within(&current, &ready))
+		ask_positions(x->r, x->m);
+	return (ready);
+}
+
+/* ---- the steps ---- */
+
+static bool
+remove_member(const struct step *x, uint64_t id)
+{
+	struct peers successors = peers_common(&x->ready, &x->desired->peers);
+
+	if (id != x->r->cluster->self) {
+		group_command(&x->r->group, GROUP_REMOVE_PEER, id, STR_NONE);
+		return (wait_for(x, "membership", "waiting for membership change to commit"));
+	}
+	peers_remove(&successors, id);
+	if (successors.n == 0)
+		return (wait_for(x, "membership", "waiting for a desired peer to step down to"));
+	if (!x->r->stepping_down)
+		replica_step_down(x->r, successors.id[0]);
+	return (wait_for(x, "membership", "stepping down before removing ourselves"));
+}
+
+/* The most valuable first: this server, those with the data, those that answer. */
+static struct peers
+by_value(const struct step *x, const struct peers *set)
+{
+	struct peers order = peers_union(&x->ready, &x->live);
+
+	order = peers_union(&order, &x->members);
+	order = peers_union(&order, set);
+	return (peers_common(&order, set));
+}
+
+static bool
+remove_unassigned(const struct step *x)
+{
+	struct peers extra = peers_without(&x->members, &x->assigned->peers);
+
+	extra = by_value(x, &extra);
+	return (extra.n > 0 && remove_member(x, extra.id[extra.n - 1]));
+}
+
+static bool
+choose_survivors(const struct step *x)
+{
+	struct peers kept = by_value(x, &x->desired->peers);
+	unsigned replicas = asset_replicas(x->asset, x->asset->applied);
+
+	if (!x->desired->scale_down)
+		return (false);
+	kept.n = kept.n < replicas ? kept.n : replicas;
+	return (report(x, "scale_down_peers", &kept, false, "selecting peers to scale down to"));
+}
+
+static bool
+add_member(const struct step *x)
+{
+	struct peers wanted = peers_common(&x->assigned->peers, &x->desired->peers), able;
+	bool impatient = x->r->stream->js->now - x->m->began_at > IMPATIENT_NS;
+
+	if ((wanted = peers_without(&wanted, &x->members)).n == 0)
+		return (false);
+	able = group_peers(&x->r->group, impatient ? PEER_LIVE : PEER_CURRENT);
+	able = peers_common(&wanted, &able);
+	if (able.n == 0 && peers_common(&wanted, &x->live).n > 0)
+		return (wait_for(x, "catchup", "waiting for catchup to add peer"));
+	if (able.n == 0 && peers_common(&x->members, &x->live).n < majority_of(x->members.n + 1))
+		return (wait_for(x, "quorum", "waiting for quorum to add peer"));
+	group_command(&x->r->group, GROUP_ADD_PEER, able.n > 0 ? able.id[0] : wanted.id[0], STR_NONE);
+	return (wait_for(x, "membership", "waiting for membership change to commit"));
+}
+
+static bool
+expand_assignment(const struct step *x)
+{
+	struct peers missing = peers_without(&x->desired->peers, &x->assigned->peers), all;
+
+	if (missing.n == 0)
+		return (false);
+	if (x->asset->parent != NULL &&
+	    (missing = peers_common(&missing, &x->asset->parent->applied->group.peers)).n == 0)
+		return (wait_for(x, "blocked", "waiting for stream to migrate first"));
+	all = peers_union(&x->assigned->peers, &missing);
+	return (report(x, "meta_peers", &all, false, "expanding assignment with desired peers"));
+}
+
+static bool
+report_members(const struct step *x)
+{
+	return (!peers_within(&x->ready, &x->desired->members) &&
+	    report(x, "meta_peers", &x->assigned->peers, false, "reporting membership to meta leader"));
+}
+
+static bool
+wait_for_consumers(const struct step *x)
+{
+	const struct asset *c;
+
+	NAME_LIST_FOREACH(c, &x->asset->consumers)
+		if (c->applied != NULL && !peers_within(&c->applied->group.peers, &x->desired->peers)) {
+			(void)report(x, NULL, NULL, false, NULL);
+			return (wait_for(x, "blocked", "waiting for consumers to migrate"));
+		}
+	return (false);
+}
+
+static bool
+shrink(const struct step *x)
+{
+	struct peers extra = peers_without(&x->members, &x->desired->peers), rest = x->members;
+	struct peers answering = peers_common(&x->desired->peers, &x->live);
+
+	if (extra.n == 0 || !peers_equal(&x->members, &x->assigned->peers))
+		return (false);
+	if (wait_for_consumers(x))
+		return (true);
+	if (answering.n < majority_of(x->desired->peers.n) || !peers_within(&answering, &x->ready))
+		return (wait_for(x, "catchup", "waiting for desired peers to catch up"));
+	extra = by_value(x, &extra);
+	peers_remove(&rest, extra.id[extra.n - 1]);
+	if (peers_common(&rest, &x->live).n < majority_of(rest.n))
+		return (wait_for(x, "quorum", "waiting for quorum to remove peer"));
+	return (remove_member(x, extra.id[extra.n - 1]));
+}
+
+static void
+drive(struct step *x)
+{
+	const struct group *g = &x->r->group;
+
+	x->live = group_peers(g, PEER_LIVE);
+	peers_add(&x->live, x->r->cluster->self);
+	x->ready = ready_members(x);
+	if (!x->desired->set || x->desired->term != g->status.term) {
+		(void)report(x, NULL, NULL, false, "recording leadership term with meta leader");
+	} else if (x->r->unlogged || (g->status.snapshot == 0 &&
+	    !peers_within(&x->desired->peers, &x->members))) {
+		/* A new member learns from the snapshot that it is a learner. */
+		group_compact_soon(&x->r->group);
+		(void)wait_for(x, "snapshot", "waiting to install snapshot");
+	} else if (g->status.state & GROUP_CHANGING) {
+		(void)wait_for(x, "membership", "waiting for membership change to commit");
+	} else if (!remove_unassigned(x) && !choose_survivors(x) && !add_member(x) &&
+	    !expand_assignment(x) && !report_members(x) && !shrink(x)) {
+		(void)report(x, "meta_peers", &x->members,
+		    peers_equal(&x->members, &x->assigned->peers), "waiting for peer set to settle");
+	}
+}
+
+/* An operator has removed so many servers that the others cannot elect a leader. */
+static void
+evict(const struct step *x)
+{
+	struct peers gone = peers_without(&x->desired->removed, &x->assigned->peers);
+	char ids[PEERS_MAX * PEER_ID_BYTES];
+	struct wr out = wr_of(ids, sizeof(ids));
+
+	PEERS_FOREACH(id, &gone)
+		wr_u64(&out, id);
+	if (gone.n > 0 && x->r->cluster->meta.status.leader != 0)
+		group_command(&x->r->group, GROUP_EVICT, 0, (struct str){ ids, wr_len(&out) });
+}
+
+void
+migration_tend(struct replica *r)
+{
+	struct step x = { .r = r, .asset = asset_of(r), .members = group_peers(&r->group, PEER_MEMBER) };
+	int64_t now = r->stream->js->now;
+
+	if (x.asset == NULL || x.asset->applied == NULL || x.asset->unsettled)
+		return;
+	x.assigned = &x.asset->applied->group;
+	x.desired = &x.assigned->desired;
+	if (!x.desired->set && (r->duty != DUTY_LEAD || peers_equal(&x.members, &x.assigned->peers))) {
+		migration_free(r);
+		return;
+	}
+	replica_due(r, now + CHECK_NS);
+	if (r->group.status.leader == 0)
+		evict(&x);
+	if (r->duty != DUTY_LEAD)
+		return;
+	if (r->migration == NULL) {
+		r->migration = must_alloc(sizeof(*r->migration));
+		r->migration->began_at = now;
+	}
+	x.m = r->migration;
+	drive(&x);
+}
+
+void
+migration_write_status(struct json_out *j, const struct migration *m)
+{
+	json_key(j, "status");
+	json_object_begin(j);
+	json_kstr(j, "description", str_of(m->description));
+	json_kstr(j, "type", str_of(m->type));
+	json_object_end(j);
+}
+
+void
+migration_free(struct replica *r)
+{
+	if (r->migration != NULL)
+		endpoints_close(&r->migration->inbox);
+	free(r->migration);
+	r->migration = NULL;
+}

@@ -1,0 +1,107 @@
+#include "config.h"
+
+#include "natsd-js/jetstream/names.h"
+#include "natsd-js/replica/peers.h"
+
+uint64_t
+peer_of_name(struct str server_name)
+{
+	char hash[NAME_SHORT];
+
+	name_hash(server_name, hash);
+	return (peer_of_text(str_of(hash)));
+}
+
+uint64_t
+peer_of_text(struct str text)
+{
+	struct rd in;
+
+	if (text.n != PEER_ID_BYTES)
+		return (0);
+	in = rd_of(text.p, text.n);
+	return (rd_u64(&in));
+}
+
+struct str
+peer_text(uint64_t id, char text[PEER_ID_BYTES])
+{
+	struct wr out = wr_of(text, PEER_ID_BYTES);
+
+	wr_u64(&out, id);
+	return ((struct str){ text, id == 0 ? 0 : PEER_ID_BYTES });
+}
+
+bool
+peers_has(const struct peers *set, uint64_t wanted)
+{
+	PEERS_FOREACH(id, set)
+		if (id == wanted)
+			return (true);
+	return (false);
+}
+
+void
+peers_add(struct peers *set, uint64_t id)
+{
+	if (id != 0 && set->n < PEERS_MAX && !peers_has(set, id))
+		set->id[set->n++] = id;
+}
+
+void
+peers_remove(struct peers *set, uint64_t id)
+{
+	*set = peers_without(set, &(struct peers){ 1, { id } });
+}
+
+void
+peers_shuffle(struct peers *set)
+{
+	for (unsigned i = set->n; i > 1; i--) {
+		uint64_t *other = &set->id[random_u64() % i], id = *other;
+
+		*other = set->id[i - 1];
+		set->id[i - 1] = id;
+	}
+}
+
+struct peers
+peers_union(const struct peers *a, const struct peers *b)
+{
+	struct peers all = *a;
+
+	PEERS_FOREACH(id, b)
+		peers_add(&all, id);
+	return (all);
+}
+
+struct peers
+peers_without(const struct peers *a, const struct peers *b)
+{
+	struct peers rest = { .n = 0 };
+
+	PEERS_FOREACH(id, a)
+		if (!peers_has(b, id))
+			rest.id[rest.n++] = id;
+	return (rest);
+}
+
+struct peers
+peers_common(const struct peers *a, const struct peers *b)
+{
+	struct peers only = peers_without(a, b);
+
+	return (peers_without(a, &only));
+}
+
+bool
+peers_within(const struct peers *part, const struct peers *whole)
+{
+	return (peers_without(part, whole).n == 0);
+}
+
+bool
+peers_equal(const struct peers *a, const struct peers *b)
+{
+	return (a->n == b->n && peers_within(a, b));
+}

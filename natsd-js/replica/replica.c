@@ -1,0 +1,418 @@
+#include "config.h"
+
+#include "natsd-js/cluster/cluster.h"
+#include "natsd-js/replica/replica.h"
+
+#define RESUME_NS	 (5 * NS_PER_S)	 /* for which requests wait for a leadership to resume */
+#define ELECTION_NS	 (10 * NS_PER_S) /* that a group is given for its first election */
+#define QUORUM_LOST_NS	 (5 * NS_PER_S)
+#define QUORUM_ADVICE_NS (20 * NS_PER_S)
+
+static void on_timer(struct timer *);
+
+/* ---- its life ---- */
+
+struct replica *
+replica_new(struct js_stream *s, struct js_consumer *c)
+{
+	struct replica *r = must_alloc(sizeof(*r));
+
+	r->cluster = s->js->cluster;
+	r->stream = s;
+	r->consumer = c;
+	r->group.js = s->js;
+	r->timer.fire = on_timer;
+	if (c == NULL) {
+		s->replica = r;
+	} else {
+		c->replica = r;
+		s->replica->log.consumers++;
+	}
+	return (r);
+}
+
+static void
+close_group(struct replica *r)
+{
+	migration_free(r);
+	if (r->consumer == NULL)
+		stream_log_free(r);
+	else
+		ledger_free(&r->ledger);
+	group_close(&r->group);
+	r->awaits_log = r->leaving = r->stepping_down = false;
+	r->left_commit = 0;
+	replica_fail(r, NULL);
+}
+
+void
+replica_free(struct replica *r)
+{
+	if (r == NULL)
+		return;
+	if (r->stream->js->announced) /* else natsd-js is restarting, and will lead on */
+		group_observe(&r->group, true);
+	close_group(r);
+	r->stream->waits -= r->parks;
+	replica_set_logged(r, false);
+	if (r->consumer != NULL) {
+		r->stream->replica->log.consumers--;
+		r->consumer->replica = NULL;
+	} else {
+		r->stream->replica = NULL;
+	}
+	endpoints_close(&r->endpoints);
+	timer_stop(&r->stream->lane->timers, &r->timer);
+	lane_clean(r->stream->lane, &r->dirty);
+	free(r);
+}
+
+static void
+delete_group(struct replica *r)
+{
+	close_group(r);
+	if (r->logged)
+		group_delete(r->stream->js, str_of(r->name));
+	r->group.applied = (struct log_position){ .index = 0 };
+	if (r->consumer == NULL)
+		r->log.failed = 0;
+}
+
+void
+replica_delete(struct replica *r)
+{
+	delete_group(r);
+	replica_set_logged(r, false);
+	if (r->consumer != NULL)
+		replica_forget(r);
+}
+
+void
+replica_retire(struct replica *r)
+{
+	replica_set_duty(r, DUTY_FOLLOW);
+	replica_fail(r, "this server has stopped serving it");
+	replica_listen(r);
+}
+
+const struct assignment *
+replica_assignment(const struct replica *r)
+{
+	const struct asset *a = asset_of(r);
+
+	return (a == NULL ? NULL : a->applied);
+}
+
+/* ---- leading and following ---- */
+
+void
+replica_update_parking(struct replica *r)
+{
+	bool parks = r->duty == DUTY_RESUME || 
+	    (r->consumer == NULL && r->log.batch.complete && r->log.catchup == NULL) ||
+	    (r->duty == DUTY_LEAD && (r->awaits_log || r->leaving || r->stepping_down));
+
+	r->stream->waits += (uint32_t)parks - r->parks;
+	r->parks = parks;
+}
+
+void
+replica_update_observing(struct replica *r)
+{
+	group_observe(&r->group, r->failure != NULL || r->stream->account->isolated ||
+	    (r->consumer == NULL && r->log.catchup != NULL));
+}
+
+void
+replica_fail(struct replica *r, const char *why)
+{
+	if ((why == NULL) == (r->failure == NULL))
+		return;
+	if (why != NULL)
+		log_error("JetStream " REPLICA_FMT " is stopped: %s", REPLICA_ARG(r), why);
+	free(r->failure);
+	r->failure = why == NULL ? NULL : must_have(strdup(why));
+	replica_update_observing(r);
+}
+
+void
+replica_set_logged(struct replica *r, bool logged)
+{
+	r->logged = logged;
+	*(r->consumer != NULL ? &r->consumer->group : &r->stream->group) = logged ? &r->group : NULL;
+}
+
+static void
+begin_term(struct replica *r, enum duty before)
+{
+	if (r->consumer == NULL)
+		stream_log_lead(r);
+	else
+		consumer_log_lead(r);
+	if (before != DUTY_FOLLOW)
+		return;
+	log_info("JetStream cluster new leader for " REPLICA_FMT, REPLICA_ARG(r));
+	replica_advise(r, true);
+}
+
+void
+replica_set_duty(struct replica *r, enum duty duty)
+{
+	enum duty before = r->duty;
+
+	if (duty == before)
+		return;
+	r->duty = duty;
+	r->awaits_log = r->stepping_down = false;
+	r->resume_until = r->stream->js->now + RESUME_NS;
+	if (r->consumer != NULL) {
+		consumer_set_standby(r->consumer, duty == DUTY_FOLLOW);
+	} else {
+		catchup_stop_sending(r);
+		js_stream_set_standby(r->stream, duty == DUTY_FOLLOW);
+	}
+	replica_listen(r);
+	replica_update_parking(r);
+	migration_free(r);
+	if (!r->logged)
+		return;
+	replica_changed(r);
+	replica_due(r, r->stream->js->now);
+	if (duty == DUTY_LEAD)
+		begin_term(r, before);
+}
+
+void
+replica_step_down(struct replica *r, uint64_t successor)
+{
+	r->stepping_down = true;
+	r->successor = successor;
+	r->resume_until = r->stream->js->now + NS_PER_S;
+	replica_update_parking(r);
+	replica_due(r, r->stream->js->now);
+}
+
+bool
+replica_is_leaderless(const struct replica *r)
+{
+	const struct group *g = &r->group;
+
+	return (g->id != 0 && g->status.leader == 0 &&
+	    g->js->now - (g->leader_since != 0 ? r->cluster->started_at : g->opened_at) > ELECTION_NS);
+}
+
+static bool
+is_only_member(const struct replica *r)
+{
+	struct peers members = group_peers(&r->group, PEER_MEMBER);
+
+	return (members.n == 1 && members.id[0] == r->cluster->self);
+}
+
+/* Called for each round of items, so the rare work is left to the timer. */
+void
+replica_group_changed(struct replica *r)
+{
+	const struct group *g = &r->group;
+	bool expected = group_is_elected(g) ||
+	    (g->status.leader == 0 && (!g->known || r->unlogged || is_only_member(r)));
+
+	if (g->leading && r->failure == NULL)
+		replica_set_duty(r, DUTY_LEAD);
+	else if (r->duty == DUTY_LEAD || !expected)
+		replica_set_duty(r, DUTY_FOLLOW);
+	r->awaits_log = false;
+	replica_update_parking(r);
+	replica_due(r, g->js->now + (r->stepping_down ? 0 : 50 * NS_PER_MS));
+}
+
+/* ---- the timer ---- */
+
+void
+replica_due(struct replica *r, int64_t at)
+{
+	timer_advance(&r->stream->lane->timers, &r->timer, at);
+}
+
+/* What is in flight is answered first.  If the transfer fails, the leader serves again. */
+static void
+tend_step_down(struct replica *r, int64_t now)
+{
+	if (r->successor != r->cluster->self && (group_is_drained(&r->group) || now >= r->resume_until)) {
+		group_command(&r->group, GROUP_STEP_DOWN, r->successor, STR_NONE);
+		r->successor = r->cluster->self;
+		r->resume_until = now + NS_PER_S;
+	}
+	r->stepping_down = now < r->resume_until;
+	replica_update_parking(r);
+	replica_due(r, r->resume_until);
+}
+
+static void
+tend_quorum(struct replica *r, int64_t now)
+{
+	int64_t at = r->group.leader_changed_at + QUORUM_LOST_NS;
+
+	if (r->quorum_advised_at >= at)
+		at = r->quorum_advised_at + QUORUM_ADVICE_NS;
+	if (now >= at) {
+		log_warn("JetStream cluster " REPLICA_FMT " has NO quorum, stalled", REPLICA_ARG(r));
+		replica_advise(r, false);
+		r->quorum_advised_at = now;
+	}
+	replica_due(r, at);
+}
+
+static void
+on_timer(struct timer *t)
+{
+	struct replica *r = OWNER_OF(t, struct replica, timer);
+	int64_t now = r->stream->js->now;
+
+	if (r->duty == DUTY_RESUME && now >= r->resume_until)
+		replica_set_duty(r, DUTY_FOLLOW);
+	else if (r->duty == DUTY_RESUME)
+		replica_due(r, r->resume_until);
+	if (!r->group.known || r->cluster->removed)
+		return;
+	if (r->stepping_down)
+		tend_step_down(r, now);
+	if (r->group.status.leader == 0)
+		tend_quorum(r, now);
+	answers_send(r);
+	migration_tend(r);
+	if (r->consumer == NULL)
+		audit_tend(r);
+}
+
+/* ---- following the assignment ---- */
+
+static uint32_t
+traffic_account(const struct replica *r)
+{
+	const struct js_account *a = r->stream->account;
+
+	return (a->limits.owns_traffic ? a->id : ACCOUNT_SYSTEM);
+}
+
+static void
+open_group(struct replica *r, const struct peers *peers, uint32_t options)
+{
+	char ids[PEERS_MAX * PEER_ID_BYTES];
+	struct wr out = wr_of(ids, sizeof(ids));
+	struct group *g = &r->group;
+	bool memory = r->stream->config->storage == STORAGE_MEMORY ||
+	    (r->consumer != NULL && r->consumer->config->mem_storage);
+
+	PEERS_FOREACH(id, peers)
+		wr_u64(&out, id);
+	g->ops = r->consumer == NULL ? &stream_group_ops : &consumer_group_ops;
+	g->lane = r->stream->lane;
+	g->compact_entries = r->consumer == NULL ? 65536 : 8192;
+	g->compact_bytes = r->consumer == NULL ? 8u << 20 : 1u << 20;
+	group_open(g, &(struct group_open){ .name = str_of(r->name), .size = peers->n,
+	    .account = r->stream->account->name, .traffic_account = traffic_account(r),
+	    .options = options | GROUP_MANAGED | (memory ? GROUP_VOLATILE : 0),
+	    .peers = { ids, wr_len(&out) } });
+	replica_update_observing(r);
+}
+
+void
+replica_replay(struct replica *r)
+{
+	struct peers members = group_peers(&r->group, PEER_MEMBER);
+
+	peers_add(&members, r->cluster->self);
+	replica_set_duty(r, DUTY_FOLLOW);
+	close_group(r);
+	r->log.failed = 0;
+	replica_changed(r);
+	open_group(r, &members, 0);
+}
+
+/* The last member's log may hold acknowledged changes: they must be durable in the store first. */
+static bool
+has_drained(struct replica *r)
+{
+	struct lane *lane = r->stream->lane;
+
+	if (r->group.id == 0)
+		open_group(r, &(struct peers){ 1, { r->cluster->self } }, 0);
+	if (!r->group.known)
+		return (false);
+	r->leaving = true;
+	replica_update_parking(r);
+	if (r->group.applied.index < r->group.status.commit && !r->group.observer)
+		return (false);
+	if (is_only_member(r) && !r->group.observer &&
+	    (!r->group.leading || !group_is_drained(&r->group) || fifo_size(&r->group.held) > 0)) {
+		r->left_commit = 0;
+		return (false);
+	}
+	if (r->left_commit == 0) {
+		if (r->consumer != NULL && r->duty != DUTY_LEAD)
+			consumer_take_ledger(r->consumer, &r->ledger);
+		r->left_commit = lane->open;
+		lane_hurry(lane);
+	}
+	return (lane->durable >= r->left_commit);
+}
+
+static bool
+is_joining(const struct replica *r, const struct membership *m, bool created)
+{
+	if (m->desired.members.n > 0)
+		return (!peers_has(&m->desired.members, r->cluster->self));
+	return (m->scale_up && created && membership_preferred(m) != r->cluster->self);
+}
+
+static void
+join(struct replica *r, const struct membership *m, bool created)
+{
+	bool preferred = membership_preferred(m) == r->cluster->self;
+	uint32_t options = 0;
+
+	if (!r->logged) {
+		r->unlogged = r->duty != DUTY_FOLLOW;
+		replica_set_logged(r, true);
+		if (r->unlogged)
+			replica_set_duty(r, DUTY_RESUME);
+	}
+	if (is_joining(r, m, created))
+		options = GROUP_JOINING;
+	else if (created || r->unlogged)
+		options = GROUP_NEW | (preferred ? GROUP_PREFERRED : 0);
+	open_group(r, &m->peers, options);
+}
+
+bool
+replica_assign(struct replica *r, const struct assignment *as, bool created)
+{
+	const struct membership *m = &as->group;
+	bool logged = m->peers.n > 1 || m->desired.set;
+
+	if (r->logged && (!logged || strcmp(m->name, r->name) != 0)) {
+		if (!has_drained(r))
+			return (false);
+		delete_group(r);
+		replica_set_logged(r, false);
+	}
+	r->leaving = false;
+	r->created = as->created;
+	memcpy(r->name, m->name, sizeof(r->name));
+	if (!logged) {
+		replica_set_duty(r, DUTY_LEAD);
+	} else if (r->group.id == 0) {
+		join(r, m, created);
+	} else {
+		group_move_traffic(&r->group, traffic_account(r));
+		if (!is_joining(r, m, true))
+			group_command(&r->group, GROUP_JOINED, 0, STR_NONE);
+	}
+	replica_listen(r);
+	replica_update_parking(r);
+	replica_update_observing(r);
+	replica_changed(r);
+	replica_due(r, r->stream->js->now);
+	return (true);
+}

@@ -1,0 +1,199 @@
+/*
+ * replica - this server's copy of a stream or consumer that the cluster has assigned to it.
+ *
+ * A copy without peers works as on a single server.  With peers it has a group, only its leader
+ * serves clients, and propose() leads into the log:
+ *
+ *	stream		changes when an item is committed; the leader acknowledges then.
+ *	consumer	changes at once on the leader, whose output waits for the commit.
+ *
+ *	replica.c		leading and following; joining and leaving a group
+ *	replica_keep.c		its state in the store
+ *	replica_info.c		the member "cluster" of info; requests of other servers; health
+ *	stream_log.c		the leader's proposals; stream_apply.c: committed items
+ *	consumer_log.c		both, for a consumer; ledger.h: the committed state
+ *	catchup_receive.c	messages that the log no longer has; catchup_send.c: the leader's end
+ *	audit.c			compares digests with the leader, and repairs
+ *	migrate.c		walks the group to the members that the meta leader wants
+ */
+#ifndef NATSD_JS_REPLICA_REPLICA_H
+#define NATSD_JS_REPLICA_REPLICA_H
+
+#include "natsd-js/cluster/assignment.h"
+#include "natsd-js/jetstream/proposal.h"
+#include "natsd-js/replica/group.h"
+#include "natsd-js/replica/ledger.h"
+#include "natsd-js/replica/op.h"
+
+struct publish;
+
+enum duty {
+	DUTY_FOLLOW,
+	DUTY_RESUME, /* it is subscribed and expects to lead in a moment: requests are parked */
+	DUTY_LEAD,
+};
+
+struct stream_log {
+	uint64_t failed; /* message entries that got no sequence: those of broken batches */
+	bool replaying;	 /* the store is ahead of the log position */
+
+	/* Of the leader. */
+	uint64_t last_proposed;	 /* sequence, while the group is not drained */
+	uint64_t barrier;	 /* up to this proposal, any subject may change */
+	bool tracking;		 /* later ones are in `touched` */
+	struct id_table touched; /* hashes of subjects and message ids in flight */
+	struct fifo touches;	 /* proposal u64, hash u64 */
+	LIST_HEAD(, catchup_sender) senders;
+
+	struct {
+		struct fifo items; /* str32 */
+		struct log_position start;
+		uint64_t id, count;
+		bool complete; /* it is being stored */
+	} batch;
+	struct catchup *catchup; /* NULL: none is running */
+	struct audit *audit;
+	bool was_current;
+	uint32_t consumers; /* that have a replica here */
+};
+
+struct replica {
+	struct cluster *cluster;
+	struct js_stream *stream;
+	struct js_consumer *consumer; /* NULL: it is the stream's */
+
+	/* Stored. */
+	int64_t created;   /* of its assignment; with `name`, tells it from a namesake */
+	uint64_t assigned; /* index of the meta log that it has followed */
+	char name[GROUP_NAME_MAX + 1];
+	bool logged;   /* it has a group of that name, though perhaps not open yet */
+	bool unlogged; /* it holds state that the group's log does not describe yet */
+	struct dirty dirty;
+
+	struct group group;
+	enum duty duty;
+	int64_t resume_until;
+	bool parks;	    /* it is counted in its stream's `waits` */
+	bool awaits_log;    /* a request depends on proposals in flight */
+	bool leaving;	    /* it leaves its group when that is drained */
+	bool stepping_down; /* likewise the leadership, to `successor` */
+	bool unannounced;   /* its creation has had no advisory */
+	uint64_t successor, left_commit;
+	int64_t quorum_advised_at;
+	char *failure; /* why it applies nothing; NULL: it does */
+	struct timer timer;
+	struct endpoint *endpoints;
+	struct migration *migration; /* NULL: the members are as assigned */
+	union {
+		struct stream_log log;
+		struct ledger ledger;
+	};
+};
+
+/* For the log. */
+#define REPLICA_FMT "%s '%s > %s%s%s'"
+#define REPLICA_ARG(r)                                                                             \
+	(r)->consumer == NULL ? "stream" : "consumer", STREAM_ARG((r)->stream),                    \
+	    (r)->consumer == NULL ? "" : " > ", (r)->consumer == NULL ? "" : (r)->consumer->name.p
+
+/* ---- replica.c ---- */
+
+struct replica *replica_new(struct js_stream *, struct js_consumer *); /* it follows */
+void replica_free(struct replica *);   /* NULL is fine; its log and stored state stay */
+void replica_delete(struct replica *); /* removes those, before its stream or consumer is deleted */
+void replica_retire(struct replica *); /* it stops taking part; its messages stay */
+
+/* replica_assign - follows its assignment.  created: the asset is new.  false: call again. */
+bool replica_assign(struct replica *, const struct assignment *, bool created);
+const struct assignment *replica_assignment(const struct replica *); /* NULL: none is applied */
+
+void replica_set_duty(struct replica *, enum duty);
+void replica_set_logged(struct replica *, bool);
+void replica_step_down(struct replica *, uint64_t successor); /* 0: any */
+void replica_due(struct replica *, int64_t at);
+void replica_update_parking(struct replica *);
+void replica_update_observing(struct replica *);
+void replica_group_changed(struct replica *);
+void replica_replay(struct replica *); /* applies snapshot and log again */
+
+/* replica_fail - it cannot apply its next item, and must not lead; NULL: it can again. */
+void replica_fail(struct replica *, const char *why);
+
+/* replica_is_leaderless - its group has no leader, and has had time to elect one. */
+bool replica_is_leaderless(const struct replica *);
+
+/* ---- replica_keep.c ---- */
+
+void replicas_load(struct js_stream *); /* after its consumers */
+void replica_changed(struct replica *); /* it is written with the commit */
+void replica_forget(struct replica *);
+
+/* ---- replica_info.c ---- */
+
+void replica_listen(struct replica *); /* subscribes as its duty and configuration ask */
+void replica_write_cluster(struct json_out *, const struct replica *);
+void replica_advise(const struct replica *, bool elected); /* else: the quorum is lost */
+const char *replica_fault(const struct replica *);	   /* NULL: it is healthy */
+
+/* ---- stream_log.c ---- */
+
+/* stream_log_propose - a message, removal or purge.  0; -1: this server does not lead. */
+int stream_log_propose(struct proposal *, struct api_failure *);
+
+/* stream_log_last_seq - counts the messages in flight. */
+uint64_t stream_log_last_seq(const struct js_stream *);
+
+/* stream_log_touches - a proposal in flight may change what the stream holds of this subject.
+ * stream_log_defers - true: the decision on this message depends on proposals in flight, and the
+ *	request must be deferred.  It is parked until more of them are applied. */
+bool stream_log_touches(struct js_stream *, struct str subject);
+bool stream_log_defers(struct publish *);
+
+void stream_log_lead(struct replica *);
+void stream_log_forget_applied(struct replica *);
+
+/* ---- stream_apply.c ---- */
+
+extern const struct group_ops stream_group_ops;
+void stream_log_free(struct replica *);
+
+/* stream_store_copy - a message or a gap that the leader has decided.  false: not now. */
+bool stream_store_copy(struct replica *, const struct op_message *, uint64_t seq, bool from_log);
+
+/* ---- consumer_log.c: these do nothing for a consumer without a group ---- */
+
+extern const struct group_ops consumer_group_ops;
+void consumer_log_proposal(const struct proposal *); /* before it is applied */
+void consumer_log_removal(struct js_consumer *, const struct delivery *);
+void consumer_log_pull(const struct pull *, bool waits);
+void consumer_log_lead(struct replica *);
+
+/* consumer_take_ledger - the consumer continues from that state.
+ * consumer_show_ledger - a follower's positions, for its info; returns its open deliveries. */
+void consumer_take_ledger(struct js_consumer *, struct ledger *);
+struct deliveries *consumer_show_ledger(struct js_consumer *);
+
+/* ---- catchup_receive.c, catchup_send.c ---- */
+
+/* These are called again until they return true. */
+bool catchup_to_snapshot(struct replica *, const struct log_item *);
+bool catchup_to_sequence(struct replica *, uint64_t seq, uint64_t index);
+void catchup_cancel(struct replica *);
+
+void catchup_take_request(struct request *, void *replica);
+void catchup_stop_sending(struct replica *);
+uint64_t catchup_lag(const struct replica *, uint64_t peer); /* messages still to be sent */
+
+/* ---- audit.c ---- */
+
+void audit_tend(struct replica *);
+void audit_take_request(struct request *, void *replica);
+void audit_free(struct replica *);
+
+/* ---- migrate.c ---- */
+
+void migration_tend(struct replica *);
+void migration_write_status(struct json_out *, const struct migration *);
+void migration_free(struct replica *);
+
+#endif

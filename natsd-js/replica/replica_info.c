@@ -1,0 +1,218 @@
+/*
+ * What a replica tells clients, other servers and monitoring.
+ */
+#include "config.h"
+
+#include <stdio.h>
+
+#include "natsd-js/api/pick.h"
+#include "natsd-js/cluster/cluster.h"
+#include "natsd-js/jetstream/advisory.h"
+#include "natsd-js/replica/replica.h"
+#include "natsd-js/stream/stream_info.h"
+
+#define DIRECT_QUEUE	 STR("_sys_")
+#define NEW_GRACE_NS	 (5 * NS_PER_S)
+#define CHANGE_GRACE_NS	 (2 * NS_PER_S)
+#define LEADERLESS_NS	 (60 * NS_PER_S) /* then it must not keep others from being restarted */
+
+/* ---- the member "cluster" ---- */
+
+static void
+write_replicas(struct json_out *j, const struct replica *r, const struct assignment *as)
+{
+	struct peers shown = as == NULL ? group_peers(&r->group, PEER_MEMBER) : as->group.peers;
+
+	if (r->group.status.leader != 0)
+		peers_remove(&shown, r->cluster->self);
+	if (shown.n == 0)
+		return;
+	nodes_sort(r->cluster, shown.id, shown.n);
+	json_key(j, "replicas");
+	json_array_begin(j);
+	PEERS_FOREACH(id, &shown)
+		node_write_replica(j, &r->group, id, catchup_lag(r, id));
+	json_array_end(j);
+}
+
+static void
+write_desired(struct json_out *j, const struct replica *r, const struct desired *d)
+{
+	json_key(j, "desired");
+	json_object_begin(j);
+	json_ktime(j, "created", (struct wall){ d->created }, false);
+	json_kstr_oe(j, "name", d->cluster);
+	if (!d->scale_down)
+		nodes_write_names(j, r->cluster, d->peers);
+	if (d->origin.set) {
+		json_key(j, "origin");
+		json_object_begin(j);
+		json_ku64(j, "replicas", d->origin.replicas);
+		write_raw(j, "placement", d->origin.placement);
+		json_kstr_oe(j, "retention", d->origin.retention);
+		json_object_end(j);
+	}
+	if (r->migration != NULL)
+		migration_write_status(j, r->migration);
+	json_object_end(j);
+}
+
+static void
+write_group(struct json_out *j, const struct replica *r, const struct assignment *as)
+{
+	const struct js_account *owner = r->stream->account;
+	const struct group *g = &r->group;
+
+	json_kstr(j, "raft_group", str_of(r->name));
+	if (g->status.leader != 0) {
+		json_kstr_oe(j, "leader", node_of(r->cluster, g->status.leader)->name);
+		json_ktime(j, "leader_since", (struct wall){ g->leader_since }, false);
+	}
+	json_kbool_oe(j, "system_account", !owner->limits.owns_traffic);
+	json_kstr(j, "traffic_account", (owner->limits.owns_traffic ? owner : g->js->system)->name);
+	write_replicas(j, r, as);
+	if (as != NULL && as->group.desired.set)
+		write_desired(j, r, &as->group.desired);
+}
+
+void
+replica_write_cluster(struct json_out *j, const struct replica *r)
+{
+	json_key(j, "cluster");
+	json_object_begin(j);
+	json_kstr_oe(j, "name", cluster_name(r->cluster));
+	if (r->logged)
+		write_group(j, r, replica_assignment(r));
+	else
+		json_kstr(j, "leader", js_server_name(r->stream->js));
+	json_object_end(j);
+}
+
+/* ---- advisories and health ---- */
+
+static void
+advise_in(const struct replica *r, bool elected, const struct js_account *account)
+{
+	const struct js_consumer *c = r->consumer;
+	char type[64], subject[ASSET_SUBJECT_MAX];
+	struct jetstream *js = r->stream->js;
+	struct advisory a;
+
+	(void)snprintf(type, sizeof(type), "advisory.v1.%s_%s", c == NULL ? "stream" : "consumer",
+	    elected ? "leader_elected" : "quorum_lost");
+	(void)snprintf(subject, sizeof(subject), "$JS.EVENT.ADVISORY.%s.%s.%s%s%s",
+	    c == NULL ? "STREAM" : "CONSUMER", elected ? "LEADER_ELECTED" : "QUORUM_LOST",
+	    r->stream->name.p, c == NULL ? "" : ".", c == NULL ? "" : c->name.p);
+	advisory_begin(&a, js, type);
+	json_kstr_oe(&a.j, "account", account == js->system ? r->stream->account->name : STR_NONE);
+	json_kstr(&a.j, "stream", r->stream->name);
+	json_kstr_oe(&a.j, "consumer", c == NULL ? STR_NONE : c->name);
+	json_kstr_oe(&a.j, "leader", elected ? js_server_name(js) : STR_NONE);
+	write_replicas(&a.j, r, NULL);
+	advisory_domain(&a);
+	advisory_publish(&a, r->stream->lane, account, subject);
+}
+
+void
+replica_advise(const struct replica *r, bool elected)
+{
+	advise_in(r, elected, r->stream->account);
+	advise_in(r, elected, r->stream->js->system);
+}
+
+const char *
+replica_fault(const struct replica *r)
+{
+	const struct group *g = &r->group;
+	int64_t since = g->js->now - g->leader_changed_at;
+
+	if (!r->logged || (r->created > r->cluster->started_wall &&
+	    g->js->wall - r->created < NEW_GRACE_NS && r->failure == NULL))
+		return (NULL);
+	if (r->failure != NULL)
+		return (r->failure);
+	if (g->id == 0)
+		return ("group node missing");
+	if (g->status.state & GROUP_FAILED)
+		return ("node write error: its log cannot be written");
+	if (r->consumer == NULL && r->log.catchup != NULL)
+		return ("stream catching up");
+	if (g->status.leader == 0 ?
+	    (g->leader_since != 0 && since < CHANGE_GRACE_NS) || since > LEADERLESS_NS :
+	    group_is_current(g) || (g->status.state & GROUP_LEARNER))
+		return (NULL);
+	return ("group node unhealthy");
+}
+
+/* ---- subscriptions ---- */
+
+static void
+take_info_request(struct request *rq, void *replica)
+{
+	struct replica *r = replica;
+	struct json_out j;
+
+	cluster_begin(r->cluster, &j);
+	if (r->consumer != NULL) {
+		consumer_info_write(&j, r->consumer, CONFIG_WITH_VERSIONS);
+	} else if (pick_bool(pick_document(rq->msg.payload), "state")) {
+		write_peer(&j, "peer", r->cluster->self);
+		stream_info_write_state(&j, r->stream, 0, NULL);
+	} else if (r->duty != DUTY_FOLLOW || replica_is_leaderless(r)) {
+		stream_info_write(&j, r->stream, INFO_CLUSTER, NULL);
+	} else {
+		return;
+	}
+	request_reply(rq, STR_NONE, cluster_end(&j));
+}
+
+static const struct endpoint_ops info_requests = CLUSTER_ENDPOINT(take_info_request);
+
+static void
+listen_for_gets(struct replica *r, struct str name)
+{
+	struct endpoint_owner owner = { .account = r->stream->account, .id = r->stream->id,
+		.ops = &api_endpoint, .queue = DIRECT_QUEUE };
+	char subject[ASSET_SUBJECT_MAX];
+	struct str all;
+
+	(void)snprintf(subject, sizeof(subject), "$JS.API.DIRECT.GET." STR_FMT ".>", STR_ARG(name));
+	all = str_of(subject);
+	endpoint_open(&r->endpoints, &owner, all);
+	endpoint_open(&r->endpoints, &owner, (struct str){ all.p, all.n - strlen(".>") });
+}
+
+static void
+listen_as_stream(struct replica *r)
+{
+	static const struct endpoint_ops catchups = CLUSTER_ENDPOINT(catchup_take_request),
+					 digests = CLUSTER_ENDPOINT(audit_take_request);
+	const struct assignment *as = replica_assignment(r);
+	const struct stream_config *c = r->stream->config;
+	bool readable = r->duty != DUTY_FOLLOW || r->log.was_current;
+
+	cluster_listen(r->cluster, &r->endpoints, &info_requests, r, "$JSC.SI.%s.%s",
+	    STREAM_ARG(r->stream));
+	if (readable && c->allow_direct)
+		listen_for_gets(r, r->stream->name);
+	if (readable && c->mirror_direct && c->mirror != NULL)
+		listen_for_gets(r, c->mirror->name);
+	if (r->duty != DUTY_LEAD || !r->logged || as == NULL)
+		return;
+	cluster_listen(r->cluster, &r->endpoints, &catchups, r, "%s", as->sync.p);
+	cluster_listen(r->cluster, &r->endpoints, &digests, r, "$JSC.DIGEST.%s", r->name);
+}
+
+void
+replica_listen(struct replica *r)
+{
+	struct endpoint *before = r->endpoints;
+
+	r->endpoints = NULL;
+	if (r->consumer == NULL && r->stream->offline == NULL && !r->cluster->removed)
+		listen_as_stream(r);
+	else if (r->consumer != NULL && r->duty != DUTY_FOLLOW)
+		cluster_listen(r->cluster, &r->endpoints, &info_requests, r, "$JSC.CI.%s.%s.%s",
+		    STREAM_ARG(r->stream), r->consumer->name.p);
+	endpoints_close(&before);
+}

@@ -1,0 +1,106 @@
+/*
+ * A replica in the small state of its stream, under replica/<consumer, or nothing>;
+ * natsd-js/store/FORMAT has the bytes.  The position in the log is committed with what was applied.
+ */
+#include "config.h"
+
+#include "natsd-js/cluster/cluster.h"
+#include "natsd-js/replica/replica.h"
+
+#define KEY_PREFIX  STR("replica/")
+#define STATE_BYTES (5 * 8 + 4 + 1 + 2 + GROUP_NAME_MAX)
+
+enum { STATE_LOGGED = 1, STATE_UNLOGGED = 2 };
+
+static bool
+put(const struct replica *r, struct str value)
+{
+	char key[SMALL_KEY_MAX], *at = key;
+
+	(void)str_place(&at, KEY_PREFIX);
+	if (r->consumer != NULL)
+		(void)str_place(&at, r->consumer->name);
+	return (js_stream_flush(r->stream, (struct str){ key, (size_t)(at - key) }, value));
+}
+
+/* An open batch and a consumer's ledger are in memory, so they are applied again. */
+static struct log_position
+restart_position(const struct replica *r)
+{
+	if (r->consumer != NULL)
+		return ((struct log_position){ .index = 0 });
+	return (r->log.batch.count > 0 ? r->log.batch.start : r->group.applied);
+}
+
+static bool
+flush(struct dirty *d)
+{
+	const struct replica *r = OWNER_OF(d, struct replica, dirty);
+	struct log_position position = restart_position(r);
+	char bytes[STATE_BYTES];
+	struct wr out = wr_of(bytes, sizeof(bytes));
+
+	wr_u64(&out, (uint64_t)r->created);
+	wr_u64(&out, r->assigned);
+	wr_u64(&out, r->duty == DUTY_FOLLOW ? 0 : r->stream->lane->epoch);
+	wr_u64(&out, r->consumer == NULL ? r->log.failed : 0);
+	wr_u64(&out, position.index);
+	wr_u32(&out, position.items);
+	wr_u8(&out, (uint8_t)((r->logged ? STATE_LOGGED : 0) | (r->unlogged ? STATE_UNLOGGED : 0)));
+	wr_str16(&out, str_of(r->name));
+	return (put(r, (struct str){ bytes, wr_len(&out) }));
+}
+
+void
+replica_changed(struct replica *r)
+{
+	if (r->dirty.listed)
+		return;
+	r->dirty.flush = flush;
+	lane_dirty(r->stream->lane, &r->dirty, STATE_BYTES + STORE_CHANGE_BYTES);
+}
+
+void
+replica_forget(struct replica *r)
+{
+	lane_clean(r->stream->lane, &r->dirty);
+	(void)put(r, STR_NONE);
+}
+
+/* The stream's own key comes first. */
+static bool
+load(void *stream, struct str consumer, struct str value)
+{
+	struct js_stream *s = stream;
+	struct js_consumer *c = js_consumer_find(s, consumer);
+	struct rd in = rd_of(value.p, value.n);
+	uint64_t epoch, failed;
+	struct replica *r;
+	unsigned flags;
+
+	if (consumer.n > 0 && (c == NULL || s->replica == NULL))
+		return (s->offline != NULL);
+	r = replica_new(s, c);
+	r->created = (int64_t)rd_u64(&in);
+	r->assigned = rd_u64(&in);
+	epoch = rd_u64(&in);
+	failed = rd_u64(&in);
+	if (c == NULL)
+		r->log.failed = failed;
+	r->group.applied.index = rd_u64(&in);
+	r->group.applied.items = rd_u32(&in);
+	flags = rd_u8(&in);
+	str_terminate(r->name, sizeof(r->name), rd_str16(&in));
+	r->unlogged = (flags & STATE_UNLOGGED) != 0;
+	replica_set_logged(r, (flags & STATE_LOGGED) != 0 && r->name[0] != '\0');
+	if (s->offline == NULL && (!r->logged || epoch == s->lane->epoch))
+		replica_set_duty(r, r->logged ? DUTY_RESUME : DUTY_LEAD);
+	return (true);
+}
+
+void
+replicas_load(struct js_stream *s)
+{
+	js_stream_read_keys(s, KEY_PREFIX, load, s);
+	host_stream_loaded(s);
+}

@@ -1,0 +1,359 @@
+/*
+ * Committed items of a stream's log become the proposals that a single server applies.
+ *
+ * Messages carry their sequence, so one that is stored already is passed over.  An item that cannot be
+ * stored is never skipped: the replica waits at it, and gives up the leadership.
+ */
+#include "config.h"
+
+#include <xxhash.h>
+
+#include "natsd-js/api/pick.h"
+#include "natsd-js/cluster/cluster.h"
+#include "natsd-js/replica/replica.h"
+#include "natsd-js/source/source.h"
+#include "natsd-js/stream/publish.h"
+#include "natsd-js/stream/retention.h"
+#include "natsd-js/stream/task.h"
+
+static bool
+malformed(struct replica *r, unsigned op)
+{
+	struct err err;
+
+	(void)err_set(&err, "unknown stream entry op type: %u", op);
+	replica_fail(r, err.text);
+	return (false);
+}
+
+static bool
+is_ready(struct js_stream *s, size_t bytes)
+{
+	return (!js_stream_is_busy(s) && lane_has_room(s->lane, bytes));
+}
+
+/* ---- messages ---- */
+
+bool
+stream_store_copy(struct replica *r, const struct op_message *m, uint64_t seq, bool from_log)
+{
+	struct store_message copy = { .seq = seq, .time = m->time, .subject = m->subject,
+		.headers = m->headers, .payload = m->payload };
+	struct js_stream *s = r->stream;
+	struct publish p;
+	bool stored;
+
+	if (!is_ready(s, m->subject.n + m->headers.n + m->payload.n))
+		return (false);
+	publish_begin(&p, s, from_log ? FROM_LOG : FROM_CATCH_UP, &copy);
+	publish_derive(&p, from_log && !(m->flags & MESSAGE_VERBATIM));
+	p.proposed.skipped = m->subject.n == 0 || (m->flags & MESSAGE_UNWANTED) ||
+	    (from_log && !(m->flags & MESSAGE_WANTED) && !retention_takes(s, p.proposed.m.subject));
+	stored = publish_propose(&p) == 0;
+	replica_fail(r, stored || p.why.error == API_STREAM_TOO_MANY_REQUESTS ? NULL : p.why.text);
+	if (stored && p.h->source.n > 0)
+		sources_see(s, p.h->source);
+	if (stored && !p.proposed.skipped && r->group.leading)
+		retention_arrived(s, &p.proposed.m);
+	publish_end(&p);
+	return (stored);
+}
+
+/* The log has made the message durable, so the reply does not wait for the stream's lane. */
+static void
+acknowledge(struct replica *r, const struct op_message *m, uint64_t seq)
+{
+	struct js_stream *s = r->stream;
+	struct request rq = { .js = s->js, .stream = s, .lane = js_memory_lane(s->js),
+		.msg = { .account = s->account->id, .reply = m->reply } };
+	struct pub_ack ack = { .seq = seq, .batch = m->batch, .count = m->batch_seq };
+	struct arena memory = ARENA_INIT;
+
+	if (s->config->allow_msg_counter)
+		ack.total = pick_str(pick_document(m->payload), "val", &memory);
+	if (!str_ends(m->reply, STR(".$FI")))
+		publish_ack(&rq, &ack);
+	arena_free(&memory);
+}
+
+static bool
+apply_message(struct replica *r, const struct op_message *m, uint64_t index)
+{
+	const struct js_stream *s = r->stream;
+	uint64_t last = stream_last_seq(s->stored), seq = m->number + 1 - r->log.failed;
+
+	if (m->payload.n == 0 && m->reply.n > 0 && str_starts(m->headers, STR("NATS/1.0 100 ")))
+		return (true); /* flow control of a source, which ended with its leader */
+	r->log.replaying = m->number < r->log.failed || seq < last;
+	if (r->log.replaying || seq == last)
+		return (true);
+	if ((r->log.catchup != NULL || (seq > last + 1 && s->config->mirror == NULL)) &&
+	    !catchup_to_sequence(r, seq - 1, index))
+		return (false);
+	if (!stream_store_copy(r, m, seq, true))
+		return (false);
+	if (m->reply.n > 0 && group_is_elected(&r->group))
+		acknowledge(r, m, seq);
+	return (true);
+}
+
+/* ---- atomic batches: kept back until their last message is committed ---- */
+
+static void
+end_batch(struct replica *r)
+{
+	fifo_free(&r->log.batch.items);
+	r->log.batch.count = 0;
+	r->log.batch.complete = false;
+}
+
+static void
+reject_batch(struct replica *r)
+{
+	r->log.failed += r->log.batch.count;
+	r->log.last_proposed -= r->log.batch.count;
+	end_batch(r);
+}
+
+static void
+add_to_batch(struct replica *r, const struct op_message *m, struct str item)
+{
+	uint64_t id = XXH3_64bits(m->batch.p, m->batch.n);
+	struct stream_log *log = &r->log;
+	struct wr out;
+
+	if (log->batch.count > 0 && (id != log->batch.id || m->batch_seq == 1))
+		reject_batch(r);
+	if (log->batch.count == 0 && m->batch_seq > 1 &&
+	    m->number - log->failed < stream_last_seq(r->stream->stored))
+		return; /* the rest of a batch that a snapshot covers */
+	if (log->batch.count++ == 0)
+		log->batch.start = r->group.applied;
+	log->batch.id = id;
+	log->batch.complete = m->batch_ends;
+	out = fifo_push(&log->batch.items, 4 + item.n);
+	wr_str32(&out, item);
+	if (m->batch_seq != log->batch.count)
+		reject_batch(r);
+}
+
+/* If this takes several turns, requests are parked: readers see all of the batch or nothing. */
+static bool
+store_batch(struct replica *r, uint64_t index)
+{
+	struct fifo *items = &r->log.batch.items;
+	struct op_message m;
+
+	while (fifo_size(items) > 0) {
+		struct rd in = fifo_peek(items);
+
+		(void)op_message_decode(rd_str32(&in), &m, &r->cluster->unpacked);
+		if (!apply_message(r, &m, index))
+			return (false);
+		fifo_drop_to(items, &in);
+	}
+	end_batch(r);
+	return (true);
+}
+
+static bool
+take_message(struct replica *r, const struct log_item *item, unsigned op)
+{
+	struct op_message m;
+
+	if (op_message_decode(item->bytes, &m, &r->cluster->unpacked) != 0)
+		return (malformed(r, op));
+	if (m.batch.n == 0)
+		return (apply_message(r, &m, item->index));
+	if (!r->log.batch.complete)
+		add_to_batch(r, &m, item->bytes);
+	return (!r->log.batch.complete || store_batch(r, item->index));
+}
+
+/* ---- removals ---- */
+
+struct removed {
+	struct proposal p;
+	struct api_failure why;
+	int result;
+};
+
+static int
+write_removed(struct api_call *c, void *arg)
+{
+	const struct removed *done = arg;
+
+	if (done->result != 0) {
+		c->why = done->why;
+	} else if (c->rq->stream == NULL || !task_defers_reply(c)) {
+		json_kbool(c->j, "success", true);
+		if (done->p.kind == PROPOSE_PURGE)
+			json_ku64(c->j, "purged", done->p.purge.purged);
+	}
+	return (done->result);
+}
+
+/* false: it has nothing to remove. */
+static bool
+read_purge(const struct replica *r, struct json_value op, struct proposed_purge *what,
+    struct arena *memory)
+{
+	struct json_value request = pick(op, "request");
+
+	*what = (struct proposed_purge){ .filter = pick_str(request, "filter", memory),
+		.below = pick_u64(request, "seq"), .keep = pick_u64(request, "keep") };
+	if (str_eq(what->filter, STR(">")))
+		what->filter = STR_NONE;
+	if (what->below == 0 && what->keep > 0)
+		return (!r->log.replaying);
+	if (what->below == 0)
+		what->below = pick_u64(op, "last_seq") + 1;
+	return (what->below > 1);
+}
+
+static bool
+apply_removal(struct replica *r, unsigned op, struct json_value body, struct arena *memory)
+{
+	struct js_stream *s = r->stream;
+	struct removed done = { .p = { .kind = op == OP_PURGE ? PROPOSE_PURGE : PROPOSE_REMOVE,
+		.time = s->js->wall, .stream = s, .committed = true } };
+	struct requester asked = { .client = pick_object(body, "client") };
+
+	if (op == OP_DELETE_MESSAGE) {
+		done.p.removal.seq = pick_u64(body, "seq");
+		done.p.removal.erase = !pick_bool(body, "no_erase");
+	}
+	if (op == OP_DELETE_MESSAGE || read_purge(r, body, &done.p.purge.what, memory))
+		done.result = propose(&done.p, &done.why);
+	replica_fail(r, done.result == 0 ? NULL : stream_fenced(s->stored));
+	if (r->failure == NULL && asked.client.n > 0 && group_is_elected(&r->group)) {
+		asked.subject = pick_str(body, "subject", memory);
+		asked.reply = pick_str(body, "reply", memory);
+		(void)answer_requester(s->account, js_memory_lane(s->js), &asked, write_removed, &done);
+	}
+	return (r->failure == NULL);
+}
+
+static bool
+take_removal(struct replica *r, unsigned op, struct str body)
+{
+	struct json_value object = pick_document(body);
+	struct arena memory = ARENA_INIT;
+	bool done;
+
+	if (object.kind != JSON_OBJECT)
+		return (malformed(r, op));
+	done = is_ready(r->stream, 0) && apply_removal(r, op, object, &memory);
+	arena_free(&memory);
+	return (done);
+}
+
+static bool
+take_range(struct replica *r, struct str body)
+{
+	struct seq_range gap;
+
+	if (op_range_decode(body, &gap) != 0)
+		return (malformed(r, OP_DELETE_RANGE));
+	r->log.replaying &= gap.first + gap.count <= stream_last_seq(r->stream->stored);
+	return (gap.count == 0 || gap.first + gap.count - 1 <= stream_last_seq(r->stream->stored) ||
+	    stream_store_copy(r, &(struct op_message){ .time = 0 }, gap.first + gap.count - 1, false));
+}
+
+/* ---- the group ---- */
+
+static bool
+take_snapshot(struct replica *r, const struct log_item *item)
+{
+	if (!item->own && !catchup_to_snapshot(r, item))
+		return (false);
+	r->unlogged = false;
+	group_compact_soon(&r->group);
+	return (true);
+}
+
+static bool
+apply(struct group *g, const struct log_item *item)
+{
+	struct replica *r = OWNER_OF(g, struct replica, group);
+	struct str body = item->bytes;
+	unsigned op = item->type == ITEM_NORMAL ? op_cut(&body) : OP_NONE;
+
+	if (r->cluster->removed || r->stream->offline != NULL)
+		return (false);
+	replica_changed(r);
+	if (r->log.batch.count > 0 && op != OP_BATCH_MESSAGE && op != OP_BATCH_COMMIT)
+		reject_batch(r);
+	if (item->type != ITEM_NORMAL)
+		return (item->type != ITEM_SNAPSHOT || take_snapshot(r, item));
+	if (op == OP_PURGE || op == OP_DELETE_MESSAGE)
+		return (take_removal(r, op, body));
+	return (op == OP_DELETE_RANGE ? take_range(r, body) : take_message(r, item, op));
+}
+
+static void
+changed(struct group *g)
+{
+	struct replica *r = OWNER_OF(g, struct replica, group);
+
+	stream_log_forget_applied(r);
+	replica_group_changed(r);
+	if (!r->log.was_current && r->log.catchup == NULL && group_is_current(g)) {
+		r->log.was_current = true;
+		replica_listen(r);
+	}
+}
+
+static bool
+list_gaps(struct stream *stored, struct stream_summary *s)
+{
+	uint64_t first, last;
+	struct err err;
+
+	for (uint64_t seq = s->first_seq; s->messages > 0 && seq <= s->last_seq; seq = last + 1) {
+		enum store_result found = stream_next_run(stored, seq, &first, &last, &err);
+
+		if (found == STORE_NONE)
+			first = (last = s->last_seq) + 1;
+		else if (found != STORE_OK)
+			return (false);
+		if (first > seq)
+			must(buf_add(&s->deleted, &(struct seq_range){ seq, first - seq },
+			    sizeof(struct seq_range)));
+	}
+	return (true);
+}
+
+/* Messages that the medium has lost must not reach other members as deleted ones. */
+static bool
+snapshot(struct group *g, struct buf *out)
+{
+	const struct replica *r = OWNER_OF(g, struct replica, group);
+	struct stream *stored = r->stream->stored;
+	struct stream_summary s = { .messages = stream_messages(stored), .bytes = stream_bytes(stored),
+		.last_seq = stream_last_seq(stored), .failed = r->log.failed, .deleted = BUF_UNBOUNDED };
+	bool taken;
+
+	if (!r->unlogged && (r->log.batch.count > 0 || r->log.catchup != NULL || r->log.replaying ||
+	    js_stream_is_busy(r->stream) || (g->status.size > 1 && stream_lost(stored, false) > 0)))
+		return (false);
+	s.first_seq = s.last_seq == 0 ? 0 : stream_first_seq(stored);
+	taken = list_gaps(stored, &s) && stream_summary_encode(out, &s) == 0;
+	buf_free(&s.deleted);
+	return (taken);
+}
+
+const struct group_ops stream_group_ops = { apply, changed, snapshot };
+
+void
+stream_log_free(struct replica *r)
+{
+	catchup_cancel(r);
+	catchup_stop_sending(r);
+	audit_free(r);
+	end_batch(r);
+	id_table_free(&r->log.touched);
+	fifo_free(&r->log.touches);
+	r->log.barrier = 0;
+	r->log.was_current = r->log.replaying = false;
+}

@@ -1,0 +1,247 @@
+/*
+ * The leader of a replicated stream.  It decides on the applied state, so a message whose checks read
+ * something that proposals in flight may change waits for them.  All others are pipelined.
+ */
+#include "config.h"
+
+#include <xxhash.h>
+
+#include "natsd-js/cluster/cluster.h"
+#include "natsd-js/replica/replica.h"
+#include "natsd-js/stream/publish.h"
+#include "natsd-js/stream/retention.h"
+
+#define STORED_OVERHEAD 16u /* by which a stored message may exceed its item */
+
+enum { KEY_SUBJECT, KEY_ID };
+
+uint64_t
+stream_log_last_seq(const struct js_stream *s)
+{
+	if (s->group == NULL || group_is_drained(s->group))
+		return (stream_last_seq(s->stored));
+	return (s->replica->log.last_proposed);
+}
+
+/* ---- what is in flight ---- */
+
+static uint64_t
+key_of(unsigned kind, struct str text)
+{
+	return (XXH3_64bits_withSeed(text.p, text.n, kind));
+}
+
+/* The table holds the number of the last proposal with that key. */
+static void
+touch(struct replica *r, unsigned kind, struct str text)
+{
+	uint64_t key;
+	struct wr out;
+
+	if (!r->log.tracking || text.n == 0)
+		return;
+	key = key_of(kind, text);
+	/* NOLINTNEXTLINE(performance-no-int-to-ptr) */
+	must(id_table_put(&r->log.touched, key, (void *)(uintptr_t)(r->group.proposed * 2 + 1)));
+	out = fifo_push(&r->log.touches, 8 + 8);
+	wr_u64(&out, r->group.proposed);
+	wr_u64(&out, key);
+}
+
+void
+stream_log_forget_applied(struct replica *r)
+{
+	while (fifo_size(&r->log.touches) > 0) {
+		struct rd in = fifo_peek(&r->log.touches);
+		uint64_t number = rd_u64(&in), key = rd_u64(&in);
+
+		if (number > r->group.confirmed)
+			break;
+		if ((uintptr_t)id_table_get(&r->log.touched, key) == (uintptr_t)(number * 2 + 1))
+			id_table_remove(&r->log.touched, key);
+		fifo_drop_to(&r->log.touches, &in);
+	}
+}
+
+/* Most streams never ask, and do not pay for the table. */
+static bool
+is_touched(struct replica *r, unsigned kind, struct str text)
+{
+	if (!r->log.tracking)
+		r->log.barrier = r->group.proposed;
+	r->log.tracking = true;
+	return (r->log.barrier > r->group.confirmed ||
+	    id_table_get(&r->log.touched, key_of(kind, text)) != NULL);
+}
+
+bool
+stream_log_touches(struct js_stream *s, struct str subject)
+{
+	return (s->group != NULL && (!s->group->leading || s->replica->parks ||
+	    is_touched(s->replica, KEY_SUBJECT, subject)));
+}
+
+/* Near a limit that refuses messages, only the applied state tells whether one more fits. */
+static bool
+is_near_limit(const struct js_stream *s, const struct store_message *m)
+{
+	const struct stream_limits *l = &s->limits;
+	uint64_t count = s->group->proposed - s->group->confirmed + 1;
+	uint64_t bytes = fifo_size(&s->group->pending) + count * STORED_OVERHEAD;
+
+	return (l->discard_new &&
+	    ((l->max_msgs > 0 && stream_messages(s->stored) + count > l->max_msgs) ||
+	    (l->max_bytes > 0 &&
+	    stream_bytes(s->stored) + 2 * (bytes + store_message_bytes(m)) > l->max_bytes)));
+}
+
+static bool
+depends_on_flight(struct publish *p)
+{
+	const struct js_headers *h = p->h;
+	struct js_stream *s = p->stream;
+	struct str subject = p->proposed.m.subject;
+
+	if (h->batch_commit.p != NULL || h->expected_id.n > 0 || h->expected_subject.n > 0 ||
+	    h->scheduler.n > 0 || is_near_limit(s, &p->proposed.m) ||
+	    (h->id.n > 0 && is_touched(s->replica, KEY_ID, h->id)))
+		return (true);
+	if (h->expected_subject_seq.n == 0 && !s->config->allow_msg_counter &&
+	    !s->limits.discard_new_per_subject)
+		return (false);
+	if (s->transform != NULL)
+		(void)js_transform(s->transform, &subject, &p->memory);
+	return (is_touched(s->replica, KEY_SUBJECT, subject));
+}
+
+bool
+stream_log_defers(struct publish *p)
+{
+	const struct group *g = p->stream->group;
+
+	if (g == NULL || (group_has_room(g) && (group_is_drained(g) || !depends_on_flight(p))))
+		return (false);
+	p->stream->replica->awaits_log = true;
+	replica_update_parking(p->stream->replica);
+	return (true);
+}
+
+/* ---- proposals ---- */
+
+static void
+propose_item(struct replica *r, const struct op_message *m)
+{
+	struct wr out = group_propose(&r->group, ITEM_NORMAL, op_message_size(m));
+
+	op_message_encode(&out, m);
+}
+
+/* Uses up the sequences below `end`, as a mirror does. */
+static void
+propose_gap(struct replica *r, uint64_t end)
+{
+	uint64_t first = r->log.last_proposed + 1;
+	char item[OP_RANGE_MAX];
+
+	if (first < end)
+		group_propose_bytes(&r->group, ITEM_NORMAL,
+		    op_range_encode((struct seq_range){ first, end - first }, item));
+}
+
+static void
+propose_message(struct replica *r, const struct proposed_message *pm)
+{
+	const struct stream_config *c = r->stream->config;
+	struct op_message m = { .number = pm->m.seq - 1 + r->log.failed, .time = pm->m.time,
+		.subject = pm->sent_subject.n > 0 ? pm->sent_subject : pm->m.subject,
+		.reply = c->no_ack ? STR_NONE : pm->reply, .headers = pm->m.headers,
+		.payload = pm->m.payload, .flags = c->mirror != NULL ? MESSAGE_MIRRORED : 0,
+		.batch = pm->batch, .batch_seq = pm->batch_seq, .batch_ends = pm->batch_ends };
+
+	propose_gap(r, pm->m.seq + (m.subject.n == 0));
+	r->log.last_proposed = pm->m.seq;
+	if (m.subject.n == 0)
+		return;
+	if (c->retention == RETENTION_INTEREST)
+		m.flags |= pm->skipped ? MESSAGE_UNWANTED : MESSAGE_WANTED;
+	if (r->stream->transform != NULL && pm->sent_subject.n == 0)
+		m.flags |= MESSAGE_VERBATIM;
+	propose_item(r, &m);
+	touch(r, KEY_SUBJECT, pm->m.subject);
+	touch(r, KEY_SUBJECT, pm->ends_schedule);
+	touch(r, KEY_ID, pm->id);
+	if (pm->rollup == ROLLUP_ALL)
+		r->log.barrier = r->group.proposed;
+}
+
+static void
+write_purge(struct json_out *j, struct replica *r, const struct proposed_purge *what)
+{
+	json_ku64(j, "last_seq", r->log.last_proposed);
+	json_key(j, "request");
+	json_object_begin(j);
+	json_ku64_oe(j, "seq", what->below);
+	json_kstr_oe(j, "filter", what->filter);
+	json_ku64_oe(j, "keep", what->keep);
+	json_object_end(j);
+	if (what->filter.n == 0 && what->below > r->log.last_proposed + 1)
+		r->log.last_proposed = what->below - 1;
+}
+
+static void
+propose_removal(struct replica *r, const struct proposal *p)
+{
+	static const struct frame_msg nobody;
+	const struct frame_msg *asked = p->request != NULL ? p->request : &nobody;
+	uint8_t op = p->kind == PROPOSE_PURGE ? OP_PURGE : OP_DELETE_MESSAGE;
+	struct buf *item = &r->cluster->text;
+	struct json_out j;
+
+	item->len = 0;
+	must(buf_add(item, &op, 1));
+	json_begin(&j, item, 0);
+	json_object_begin(&j);
+	write_raw(&j, "client", asked->tail.client);
+	json_kstr(&j, "stream", r->stream->name);
+	if (op == OP_PURGE) {
+		write_purge(&j, r, &p->purge.what);
+	} else {
+		json_ku64(&j, "seq", p->removal.seq);
+		json_kbool_oe(&j, "no_erase", !p->removal.erase);
+	}
+	json_kstr(&j, "subject", asked->subject);
+	json_kstr(&j, "reply", asked->reply);
+	json_object_end(&j);
+	must(json_end(&j) | buf_add_str(item, STR("\n")));
+	group_propose_bytes(&r->group, ITEM_NORMAL, buf_str(item));
+	if (p->request != NULL)
+		r->log.barrier = r->group.proposed;
+}
+
+int
+stream_log_propose(struct proposal *p, struct api_failure *why)
+{
+	struct replica *r = p->stream->replica;
+
+	if (!r->group.leading)
+		return (api_fail(why, API_CLUSTER_NOT_LEADER, NULL, NULL));
+	r->log.last_proposed = stream_log_last_seq(p->stream);
+	if (p->kind == PROPOSE_MESSAGE)
+		propose_message(r, p->message);
+	else
+		propose_removal(r, p);
+	return (0);
+}
+
+/* What the stream held before it had a log reaches the other members by a snapshot in the log. */
+void
+stream_log_lead(struct replica *r)
+{
+	struct buf state = BUF_UNBOUNDED;
+
+	r->log.last_proposed = stream_last_seq(r->stream->stored);
+	if (r->unlogged && stream_group_ops.snapshot(&r->group, &state))
+		group_propose_bytes(&r->group, ITEM_SNAPSHOT, buf_str(&state));
+	buf_free(&state);
+	retention_review(r->stream);
+}
