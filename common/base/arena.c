@@ -8,6 +8,7 @@
 #include "common/base/arena.h"
 
 #define CHUNK_BYTES ((size_t)1024)
+#define SMALL_BYTES ((size_t)256) /* of the first chunk: many arenas hold only a few names */
 
 struct arena_chunk {
 	struct arena_chunk *next;
@@ -42,16 +43,18 @@ arena_get(struct arena *a, size_t n)
 	struct arena_chunk *c;
 	uint8_t *p;
 
-	if (want > a->left && want > CHUNK_BYTES / 4) {
+	if (want > a->left && want > SMALL_BYTES) {
 		c = chunk_new(a, want);
 		return (c == NULL ? NULL : c->bytes);
 	}
 	if (want > a->left) {
-		c = chunk_new(a, CHUNK_BYTES);
+		size_t bytes = a->at == NULL ? SMALL_BYTES : CHUNK_BYTES;
+
+		c = chunk_new(a, bytes);
 		if (c == NULL)
 			return (NULL);
 		a->at = c->bytes;
-		a->left = CHUNK_BYTES;
+		a->left = bytes;
 	}
 	p = a->at;
 	a->at += want;

@@ -84,12 +84,10 @@ tail_size(const struct frame_tail *tail)
 	return (n);
 }
 
-static void
+static inline void
 tail_field(struct wr *out, enum tail_tag tag, size_t len)
 {
-	wr_u8(out, (uint8_t)tag);
-	wr_u8(out, 0);
-	wr_u16(out, (uint16_t)len);
+	wr_u32(out, (uint32_t)tag | (uint32_t)len << 16); /* u8 tag, u8 zero, u16 length */
 }
 
 static void

@@ -328,6 +328,75 @@ START_TEST(threads)
 }
 END_TEST
 
+START_TEST(joint_writers_commit_together)
+{
+	struct journal_options o = journal_small;
+	struct disk *d = any_disk(1 << 24);
+	struct journal_writer *a, *b;
+	struct journal *j;
+	struct found f;
+	size_t room;
+
+	o.joint = true;
+	j = open_journal(d, &o, &f);
+	a = journal_writer_new(j, &DOORBELL_NONE);
+	b = journal_writer_new(j, &DOORBELL_NONE);
+	for (uint32_t n = 0; n < 4; n += 2) {
+		ck_assert_int_eq(put(a, n), 0);
+		ck_assert_uint_eq(room = journal_room(b), journal_room(a));
+		journal_divide(j, 1000);
+		ck_assert_uint_le(journal_room(a) + journal_room(b), room - 1000);
+		ck_assert_int_eq(put(b, n + 1), 0);
+		journal_unite(j);
+		journal_submit(a);
+		if (n == 0)
+			journal_barrier(b); /* it must not split the second submit */
+	}
+	for (uint64_t ticket = 1; ticket <= 2; ticket++) {
+		ck_assert_int_eq(journal_run(j), JOURNAL_RAN);
+		ck_assert_uint_eq(journal_done(a), ticket);
+		ck_assert_uint_eq(journal_done(b), ticket);
+	}
+	journal_free(j);
+	disk_free(d);
+}
+END_TEST
+
+/* _i: it is read by a journal without the option; or it is released, which frees its space. */
+START_TEST(a_commit_outgrows_a_segment)
+{
+	struct journal_options o = journal_small;
+	struct disk *d = any_disk(SEGMENT * 16);
+	struct journal_writer *w;
+	struct journal *j;
+	struct found f;
+	uint64_t space;
+	uint32_t n = 0;
+
+	o.commit_bytes = SEGMENT * 8;
+	j = open_journal(d, &o, &f);
+	w = journal_writer_new(j, &DOORBELL_NONE);
+	while (journal_staged(w) < (size_t)SEGMENT * 6)
+		ck_assert_int_eq(put(w, n++), 0);
+	journal_submit(w);
+	run_all(j);
+	if (_i == 1)
+		journal_release(w, journal_synced(j));
+	ck_assert_int_eq(put(w, n++), 0);
+	journal_submit(w);
+	run_all(j);
+	ck_assert_int_eq(disk_space(d, DISK_ROOT, &space), 0);
+	if (any_disk_cuts()) /* only a disk in memory has that capacity */
+		ck_assert_int_eq(space > (uint64_t)SEGMENT * 10, _i);
+	journal_free(j);
+	j = open_journal(d, &journal_small, &f);
+	ck_assert_uint_eq(f.damage, 0);
+	ck_assert_uint_eq(f.count, _i == 1 ? 1 : n);
+	journal_free(j);
+	disk_free(d);
+}
+END_TEST
+
 static void
 add_tests(TCase *tc)
 {
@@ -340,6 +409,8 @@ add_tests(TCase *tc)
 	tcase_add_test(tc, the_size_of_segments_changes);
 	tcase_add_test(tc, keeps_what_one_writer_needs);
 	tcase_add_test(tc, writers_take_turns);
+	tcase_add_test(tc, joint_writers_commit_together);
+	tcase_add_loop_test(tc, a_commit_outgrows_a_segment, 0, 2);
 	tcase_add_test(tc, refuses_what_never_fits);
 }
 
