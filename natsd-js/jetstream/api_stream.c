@@ -109,7 +109,9 @@ decide_create(struct api_call *c, struct stream_config *config)
 		return (-1);
 	if (lane->failure != NULL)
 		return (api_fail(&c->why, API_STREAM_CREATE, lane->failure, NULL));
-	return (request_claims(c->rq, js_account_lane(c->account, config)) ? 0 : -1);
+	lane = js_account_lane(c->account, config);
+	c->rq->deferred = store_creations_wait(lane->store);
+	return (!c->rq->deferred && request_claims(c->rq, lane) ? 0 : -1);
 }
 
 int

@@ -507,6 +507,12 @@ store_cuts(const struct store *store)
 }
 
 bool
+store_creations_wait(const struct store *store)
+{
+	return (store->cutting && store->created >= CREATED_MAX);
+}
+
+bool
 store_wants_checkpoint(const struct store *store)
 {
 	return (!store->cutting && wants(store, mono_now()));

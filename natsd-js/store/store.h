@@ -186,12 +186,15 @@ size_t store_commit_max(const struct store *);
  *	journal or the write cache fill up or are old, takes back what was written.  Never waits.
  * store_tend - the same without beginning a checkpoint, for when changes are not submitted yet.
  * store_wants_checkpoint - it would begin one now.
+ * store_creations_wait - the next one has its fill of new streams.  More would make it so long that
+ *	publishers run out of write cache meanwhile.
  * store_checkpoint - a whole one, waited for.  A stream whose files cannot be written is fenced,
  *	and keeps its records in memory and in the journal; the next checkpoint tries again.
  *	STORE_OK; STORE_FULL, STORE_ERROR: some are left.
  */
 void store_turn(struct store *, struct mono now);
 void store_tend(struct store *, struct mono now);
+bool store_creations_wait(const struct store *);
 bool store_wants_checkpoint(const struct store *);
 enum store_result store_checkpoint(struct store *, struct err *);
 
