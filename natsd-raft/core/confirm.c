@@ -1,0 +1,86 @@
+/*
+ * What a leader may only do after a quorum has confirmed, in a new round of heartbeats, that it
+ * still leads: give a read index, and declare the log of a member in doubt complete.
+ */
+#include "config.h"
+
+#include "natsd-raft/core/raft_priv.h"
+
+struct pending_read {
+	uint64_t asker, token, round, index;
+};
+
+static uint64_t
+new_round(struct raft *g)
+{
+	leader_wake(g);
+	return (++g->lead.round);
+}
+
+static enum raft_support
+answered(const struct raft *g, const struct raft_peer *p, uint64_t round)
+{
+	return (p == g->self || p->round >= round ? leader_weight(g, p) : SUPPORT_NONE);
+}
+
+void
+confirm_read(struct raft *g, uint64_t asker, uint64_t token)
+{
+	struct pending_read r = { asker, token, new_round(g), MAX(g->commit, g->term_start) };
+
+	(void)buf_add(&g->lead.reads, &r, sizeof(r)); /* at the limit the asker times out */
+}
+
+void
+raft_read(struct raft *g, uint64_t token)
+{
+	struct wire_signal ask = { .type = SIGNAL_READ, .value = token };
+
+	if (g->role == RAFT_LEADER)
+		confirm_read(g, g->host->id, token);
+	else
+		remote_signal(g, members_find(g, g->leader), ask);
+}
+
+static void
+answer_reads(struct raft *g)
+{
+	struct pending_read r;
+	size_t at;
+
+	for (at = 0; at < g->lead.reads.len; at += sizeof(r)) {
+		memcpy(&r, g->lead.reads.data + at, sizeof(r));
+		if (!members_agree(g, answered, r.round))
+			break;
+		if (r.asker == g->host->id)
+			g->host->env->read(g->host->ctx, g, r.token, r.index);
+		else
+			remote_signal(g, members_find(g, r.asker), (struct wire_signal){
+			    .type = SIGNAL_READ_INDEX, .index = r.index, .value = r.token });
+	}
+	buf_drop_front(&g->lead.reads, at);
+}
+
+/* If we still lead, whatever the peer acknowledged and others rely on is in our log now. */
+void
+confirm_doubt(struct raft *g, struct raft_peer *p)
+{
+	p->doubt = true;
+	p->match = 0;
+	p->goal = g->log.last.index;
+	p->vouch_round = new_round(g);
+}
+
+void
+confirm_flush(struct raft *g)
+{
+	if (g->lead.reads.len > 0 && g->commit >= g->term_start)
+		answer_reads(g);
+	FOR_PEERS(p, g) {
+		if (!p->doubt || p->match < p->goal || p->round < p->vouch_round ||
+		    !members_agree(g, answered, p->vouch_round))
+			continue;
+		remote_signal(g, p, (struct wire_signal){ .type = SIGNAL_VOUCH, .index = p->goal });
+		p->vouch_round = new_round(g); /* its reply shows whether the signal arrived */
+	}
+}

@@ -1,0 +1,305 @@
+/*
+ * Elections.  A pre-vote comes first, so that a member that cannot win raises no term.
+ *
+ * A pre-vote is a vote request for term 0.  natsd recognises it by its reply subject.  nats-server
+ * refuses it without side effects, which shows only that it can be reached; that counts as consent
+ * once the leader is known to be gone or has been silent for as long as nats-server would wait.
+ */
+#include "config.h"
+
+#include "natsd-raft/core/raft_priv.h"
+
+#define SOON_MS 100
+#define RETRY_MS 50	/* of a pre-vote; doubles with each attempt */
+#define VOTING_MS 300	/* added to that for the disk syncs of a real election */
+#define DOUBLINGS_MAX 5u
+#define DOUBLINGS_OPEN 3u /* an open group may not know whose pulse to watch for */
+
+void
+election_follow(struct raft *g, uint64_t term)
+{
+	if (g->role == RAFT_LEADER) {
+		remote_signal_all(g, (struct wire_signal){ .type = SIGNAL_RESIGN });
+		leader_end(g);
+	}
+	if (g->leader != 0)
+		host_arm(g, HEARTBEAT_MS, HEARTBEAT_MS);
+	follower_end_catchup(g);
+	g->role = RAFT_FOLLOWER;
+	g->leader = 0;
+	g->election.token = 0;
+	host_touch(g);
+	if (term > g->term) {
+		g->term = term;
+		g->vote = 0;
+		state_write(g);
+	}
+}
+
+void
+election_soon(struct raft *g)
+{
+	g->election.attempts = 0;
+	host_arm(g, 0, SOON_MS);
+}
+
+void
+election_leader_lost(struct raft *g)
+{
+	election_follow(g, g->term);
+	g->election.foreign_from = 0;
+	election_soon(g);
+}
+
+/* ---- asking ---- */
+
+/* Until its removal is committed, a server may be the only one whose log can win. */
+static bool
+may_campaign(const struct raft *g)
+{
+	struct wire_members committed;
+
+	if (g->mode.observer || g->diverged || g->log.last.index < g->floor)
+		return (false);
+	if (g->self->member || members_incomplete(g))
+		return (true);
+	(void)members_at(g, g->commit, &committed);
+	return (wire_members_has(&committed, g->host->id));
+}
+
+static int64_t
+retry_ms(const struct raft *g)
+{
+	unsigned most = members_incomplete(g) ? DOUBLINGS_OPEN : DOUBLINGS_MAX;
+
+	return ((int64_t)RETRY_MS << MIN(g->election.attempts, most));
+}
+
+static void
+ask(struct raft *g, enum wire_channel replies, uint64_t term)
+{
+	struct wire_ballot ballot = { term, g->log.last, g->host->id };
+	char subject[WIRE_SUBJECT_MAX], reply[WIRE_SUBJECT_MAX];
+	uint8_t bytes[WIRE_BALLOT_BYTES];
+
+	host_send_synced(g, host_subject(g, CHANNEL_BALLOT, 0, subject),
+	    host_subject(g, replies, g->election.token, reply), wire_ballot_encode(bytes, &ballot));
+}
+
+static enum raft_support
+own_support(const struct raft *g)
+{
+	return (g->doubt ? SUPPORT_DOUBTFUL : SUPPORT_FULL);
+}
+
+static enum raft_support
+pre_voted(const struct raft *g, const struct raft_peer *p, uint64_t unused)
+{
+	(void)unused;
+	return (p == g->self ? own_support(g) : p->pre_vote);
+}
+
+static enum raft_support
+voted(const struct raft *g, const struct raft_peer *p, uint64_t unused)
+{
+	(void)unused;
+	return (p == g->self ? own_support(g) : p->vote);
+}
+
+void
+election_start(struct raft *g)
+{
+	if (!may_campaign(g))
+		return;
+	election_follow(g, g->term);
+	g->role = RAFT_CANDIDATE;
+	g->term++;
+	g->vote = g->host->id;
+	state_write(g);
+	FOR_PEERS(p, g)
+		p->vote = SUPPORT_NONE;
+	host_arm(g, VOTING_MS + retry_ms(g), VOTING_MS + retry_ms(g));
+	ask(g, CHANNEL_VOTE, g->term);
+}
+
+/* A candidate stays one during the next pre-vote, so that late votes still elect it. */
+void
+election_timeout(struct raft *g)
+{
+	if (g->leader != 0)
+		election_follow(g, g->term);
+	if (!may_campaign(g)) {
+		g->election.token = 0;
+		host_arm(g, HEARTBEAT_MS, HEARTBEAT_MS);
+		remote_signal_all(g, (struct wire_signal){ .type = SIGNAL_WAKE });
+		return;
+	}
+	host_arm(g, retry_ms(g), retry_ms(g));
+	g->election.attempts++;
+	if (g->unsynced)
+		return;
+	if (g->election.token == 0) {
+		g->election.token = host_token(g->host);
+		FOR_PEERS(p, g)
+			p->pre_vote = SUPPORT_NONE;
+	}
+	if (members_agree(g, pre_voted, 0))
+		election_start(g);
+	else
+		ask(g, CHANNEL_PRE_VOTE, 0);
+}
+
+void
+raft_campaign(struct raft *g)
+{
+	if (g->leader != 0 || g->role != RAFT_FOLLOWER)
+		return;
+	host_touch(g);
+	g->election.foreign_from = 0;
+	g->election.attempts = 0;
+	election_timeout(g);
+}
+
+/* ---- counting ---- */
+
+static enum raft_support
+support_of(const struct wire_vote *v)
+{
+	if ((v->flags & VOTE_GRANTED) == 0)
+		return (SUPPORT_NONE);
+	return ((v->flags & VOTE_EMPTY) != 0 ? SUPPORT_DOUBTFUL : SUPPORT_FULL);
+}
+
+static enum raft_support
+presumed_support(const struct raft *g, const struct wire_vote *v)
+{
+	if (v->term == 0)
+		return (SUPPORT_FULL);
+	if (g->host->now < g->election.foreign_from ||
+	    (g->log.last.index == 0 && (v->flags & VOTE_EMPTY) == 0))
+		return (SUPPORT_NONE);
+	return (SUPPORT_FULL);
+}
+
+/* The sender, unless the reply is malformed or shows that we have missed a term. */
+static struct raft_peer *
+voter(struct raft *g, const struct raft_message *m, struct wire_vote *v)
+{
+	if (wire_vote_decode(m->payload, v) != 0)
+		return (NULL);
+	if (v->term <= g->term)
+		return (g->leader == 0 ? members_hear(g, v->from) : NULL);
+	election_follow(g, v->term);
+	g->election.foreign_from = g->host->now + ELECTION_MS;
+	return (NULL);
+}
+
+void
+election_pre_vote(struct raft *g, uint64_t token, const struct raft_message *m)
+{
+	struct raft_peer *p;
+	struct wire_vote v;
+
+	if (token == 0 || token != g->election.token || (p = voter(g, m, &v)) == NULL)
+		return;
+	p->pre_vote = (v.flags & VOTE_PRE) != 0 ? support_of(&v) : presumed_support(g, &v);
+	if (members_agree(g, pre_voted, 0))
+		election_start(g);
+}
+
+void
+election_count(struct raft *g)
+{
+	if (g->role == RAFT_CANDIDATE && !g->unsynced && members_agree(g, voted, 0))
+		leader_begin(g);
+}
+
+void
+election_vote(struct raft *g, const struct raft_message *m)
+{
+	struct wire_vote v;
+	struct raft_peer *p = voter(g, m, &v);
+
+	if (p == NULL || g->role != RAFT_CANDIDATE || v.term != g->term)
+		return;
+	p->vote = support_of(&v);
+	/* A nats-server that refuses has the better log and campaigns within a second. */
+	if (p->vote == SUPPORT_NONE && !remote_is_up(p))
+		g->election.foreign_from = g->host->now + HEARTBEAT_MS;
+	election_count(g);
+}
+
+/* ---- voting ---- */
+
+static bool
+is_up_to_date(const struct raft *g, struct wire_point last)
+{
+	if (last.term != g->log.last.term)
+		return (last.term > g->log.last.term);
+	return (last.index >= g->log.last.index);
+}
+
+static bool
+grant_pre_vote(struct raft *g, const struct wire_ballot *b)
+{
+	const struct raft_peer *leader;
+
+	if (g->role == RAFT_LEADER) {
+		leader_wake(g);
+		return (false);
+	}
+	if (b->candidate == g->leader)
+		election_leader_lost(g);
+	leader = members_find(g, g->leader);
+	if ((leader != NULL && is_within(g, raft_heard(g, leader), RECENT_MS)) ||
+	    !is_up_to_date(g, b->last))
+		return (false);
+	/* Of two that ask at the same moment one gives way, or they would split the vote. */
+	if (g->leader == 0 && g->election.attempts <= 2 &&
+	    (g->election.token == 0 || b->candidate < g->host->id)) {
+		g->election.token = 0;
+		g->election.attempts++;
+		host_arm(g, VOTING_MS, VOTING_MS);
+	}
+	return (true);
+}
+
+static bool
+grant_vote(struct raft *g, const struct wire_ballot *b)
+{
+	bool newer = b->term > g->term;
+
+	if (newer)
+		election_follow(g, b->term);
+	if (b->term < g->term || (g->vote != 0 && g->vote != b->candidate) || g->leader != 0)
+		return (false);
+	if (!is_up_to_date(g, b->last)) {
+		if (newer)
+			election_leader_lost(g);
+		return (false);
+	}
+	g->vote = b->candidate;
+	state_write(g);
+	g->election.token = 0;
+	host_arm(g, HEARTBEAT_MS, HEARTBEAT_MS);
+	return (true);
+}
+
+void
+election_ballot(struct raft *g, const struct raft_message *m)
+{
+	struct wire_vote v = { .from = g->host->id };
+	uint8_t bytes[WIRE_VOTE_BYTES];
+	struct wire_ballot b;
+
+	if (wire_ballot_decode(m->payload, &b) != 0 || b.candidate == g->host->id)
+		return;
+	if (wire_reply_is(m->reply, CHANNEL_PRE_VOTE))
+		v.flags = grant_pre_vote(g, &b) ? VOTE_PRE | VOTE_GRANTED : VOTE_PRE;
+	else if (grant_vote(g, &b))
+		v.flags = VOTE_GRANTED;
+	if (g->doubt)
+		v.flags |= VOTE_EMPTY;
+	v.term = g->term;
+	host_send_synced(g, m->reply, STR_NONE, wire_vote_encode(bytes, &v));
+}

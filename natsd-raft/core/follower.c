@@ -1,0 +1,277 @@
+/*
+ * Following.  The leader broadcasts each entry once.  A follower whose log it does not continue
+ * names an inbox and a place, and the leader sends everything after that place there.
+ */
+#include "config.h"
+
+#include "natsd-raft/core/raft_priv.h"
+
+#define ASK_AGAIN_MS 900 /* just under the period of the heartbeats that prompt it */
+
+static struct str
+encode_ack(const struct raft *g, struct str to, struct wire_ack ack, uint8_t bytes[WIRE_ACK_BYTES])
+{
+	ack.from = g->host->id;
+	if (g->doubt && wire_reply_is(to, CHANNEL_ACK))
+		ack.flags |= ACK_DOUBT;
+	return (wire_ack_encode(bytes, &ack));
+}
+
+static void
+acknowledge(struct raft *g, struct str to, struct wire_point at, uint8_t flags)
+{
+	struct wire_ack ack = { .at = at, .flags = flags };
+	uint8_t bytes[WIRE_ACK_BYTES];
+
+	host_send_synced(g, to, STR_NONE, encode_ack(g, to, ack, bytes));
+}
+
+static struct wire_point
+end_of(const struct wire_append *a)
+{
+	return (a->count == 0 ? a->previous : (struct wire_point){ a->term, a->previous.index + 1 });
+}
+
+static bool
+contradicts_commit(const struct raft *g, struct wire_point at)
+{
+	return (at.index <= g->commit && !entries_have(g, at));
+}
+
+/* Whether our log now equals the leader's up to the end of this append. */
+static bool
+store(struct raft *g, const struct wire_append *a)
+{
+	struct wire_point end = end_of(a);
+
+	if (contradicts_commit(g, a->previous) || contradicts_commit(g, end)) {
+		g->diverged = true;
+		election_follow(g, g->term);
+		return (false);
+	}
+	if (!entries_have(g, a->previous))
+		return (false);
+	if (!entries_have(g, end)) {
+		if (g->log.bytes > LOG_BYTES_MAX && !a->control)
+			return (false);
+		entries_truncate(g, a->previous.index);
+		entries_store(g, entries_copy(a));
+	}
+	g->commit = MAX(g->commit, MIN(a->commit, end.index));
+	return (true);
+}
+
+/* We may have voted in this term before the loss, so no vote is left to give. */
+static void
+end_doubt(struct raft *g)
+{
+	g->doubt = false;
+	g->floor = 0;
+	if (g->vote == 0)
+		g->vote = g->leader;
+	state_write(g);
+}
+
+/* ---- catching up ---- */
+
+void
+follower_end_catchup(struct raft *g)
+{
+	g->catchup.token = 0;
+	snapshot_end_download(g);
+}
+
+/* natsd sends until we are level; nats-server stops at what it had when we asked. */
+static bool
+catchup_is_running(struct raft *g, struct raft_peer *leader, bool native)
+{
+	if (g->catchup.token == 0)
+		return (false);
+	if (!native)
+		return (is_within(g, g->catchup.progress_at, STALL_MS) && g->catchup.target != 0);
+	return (is_within(g, g->catchup.progress_at, ASK_AGAIN_MS) || snapshot_ask_again(g, leader));
+}
+
+/* Entries of this term are the leader's; of older ones only the committed are sure to be. */
+static void
+ask_catchup(struct raft *g, const struct wire_append *a, struct str to)
+{
+	uint64_t after = g->log.last.term == g->term ? g->log.last.index : g->commit;
+	struct wire_ack request = { .at = { entries_term(g, after), after } };
+	uint8_t bytes[WIRE_ACK_BYTES];
+	char inbox[WIRE_SUBJECT_MAX];
+
+	/* An old part of the log may name so few members that we could elect ourselves. */
+	if (g->doubt && a->commit > g->floor) {
+		g->floor = a->commit;
+		state_write(g);
+	}
+	follower_end_catchup(g);
+	g->catchup.token = host_token(g->host);
+	g->catchup.target = end_of(a).index;
+	g->catchup.progress_at = g->host->now;
+	host_send(g, to, host_subject(g, CHANNEL_CATCHUP, g->catchup.token, inbox),
+	    encode_ack(g, to, request, bytes));
+}
+
+static bool
+decode_from_leader(const struct raft *g, const struct raft_message *m, struct wire_append *a)
+{
+	return (g->role == RAFT_FOLLOWER && g->leader != 0 &&
+	    wire_append_decode(m->payload, a) == 0 && a->sender_term == g->term);
+}
+
+void
+follower_catchup(struct raft *g, uint64_t token, const struct raft_message *m)
+{
+	struct wire_append a;
+	uint64_t reached;
+
+	if (!decode_from_leader(g, m, &a))
+		return;
+	if (snapshot_receive(g, &a)) {
+		reached = a.previous.index;
+	} else if (store(g, &a)) {
+		reached = end_of(&a).index;
+		if (str_starts(m->reply, STR("$NRG.CP.")))
+			acknowledge(g, m->reply, end_of(&a), ACK_STORED);
+	} else {
+		return;
+	}
+	host_arm(g, ELECTION_MS, ELECTION_JITTER_MS);
+	g->catchup.progress_at = g->host->now;
+	if (token == g->catchup.token && reached >= g->catchup.target)
+		g->catchup.target = 0;
+}
+
+/* Our owner is not applying entries, so only the leader's snapshot can shorten the log. */
+static void
+ask_snapshot(struct raft *g, struct str to)
+{
+	struct wire_ack request = { { g->term, g->snapshot->at.index }, g->host->id, ACK_SNAPSHOT };
+	uint8_t bytes[WIRE_ACK_BYTES];
+	char inbox[WIRE_SUBJECT_MAX];
+
+	if (to.n == 0 || is_within(g, g->catchup.snapshot_asked, STALL_MS))
+		return;
+	g->catchup.snapshot_asked = g->host->now;
+	host_send(g, to, host_subject(g, CHANNEL_SNAPSHOT, 0, inbox), wire_ack_encode(bytes, &request));
+}
+
+void
+follower_snapshot(struct raft *g, const struct raft_message *m)
+{
+	struct wire_append a;
+
+	if (decode_from_leader(g, m, &a))
+		(void)snapshot_receive(g, &a);
+}
+
+/* ---- broadcasts ---- */
+
+static void
+follow(struct raft *g, const struct wire_append *a)
+{
+	if (a->sender_term > g->term || a->leader != g->leader) {
+		election_follow(g, a->sender_term);
+		g->leader = a->leader;
+		g->had_leader = true;
+		g->leader_since = g->host->now;
+		g->term_start = end_of(a).index;
+		g->election.attempts = 0;
+		members_prune(g);
+	}
+	g->election.foreign_from = g->host->now + ELECTION_MS;
+	host_arm(g, ELECTION_MS, ELECTION_JITTER_MS);
+}
+
+void
+follower_append(struct raft *g, const struct raft_message *m)
+{
+	bool native = m->reply.n == 0 || wire_reply_is(m->reply, CHANNEL_ACK);
+	struct raft_peer *leader;
+	struct wire_append a;
+
+	if (wire_append_decode(m->payload, &a) != 0)
+		return;
+	if (a.sender_term < g->term) {
+		acknowledge(g, m->reply, (struct wire_point){ g->term, g->log.last.index }, 0);
+		return;
+	}
+	if ((leader = members_hear(g, a.leader)) == NULL)
+		return;
+	if (native)
+		remote_heard(g->host, leader->remote);
+	follow(g, &a);
+	if (g->log.bytes > LOG_BYTES_HIGH)
+		ask_snapshot(g, m->reply);
+	if (!store(g, &a)) {
+		if (!g->diverged && m->reply.n > 0 && !catchup_is_running(g, leader, native))
+			ask_catchup(g, &a, m->reply);
+		return;
+	}
+	follower_end_catchup(g);
+	if (g->doubt && !native) /* nats-server does not vouch */
+		end_doubt(g);
+	acknowledge(g, m->reply, end_of(&a), ACK_STORED);
+	if (a.control)
+		transfer_received(g, &a);
+}
+
+/* ---- signals of the leader ---- */
+
+void
+follower_wake(struct raft *g)
+{
+	struct raft_peer *leader = members_find(g, g->leader);
+
+	if (!g->asleep || leader == NULL)
+		return;
+	leader->heard = raft_heard(g, leader);
+	host_arm(g, ELECTION_MS, ELECTION_JITTER_MS);
+	remote_signal(g, leader, (struct wire_signal){ .type = SIGNAL_WAKE });
+}
+
+static void
+fall_asleep(struct raft *g, uint64_t last)
+{
+	if (g->log.last.term != g->term || g->log.last.index != last || g->doubt)
+		return;
+	g->commit = last;
+	state_write_commit(g);
+	wheel_stop(g->host->timers, &g->timer);
+	g->asleep = true;
+}
+
+void
+follower_signal(struct raft *g, struct raft_peer *leader, const struct wire_signal *s)
+{
+	bool held = entries_have(g, (struct wire_point){ s->term, s->index });
+
+	switch (s->type) {
+	case SIGNAL_SLEEP:
+		fall_asleep(g, s->index);
+		break;
+	case SIGNAL_RESIGN:
+		election_leader_lost(g);
+		break;
+	case SIGNAL_DOUBT:
+		if (!held && !g->doubt) {
+			raft_distrust(g);
+			state_write(g);
+		}
+		break;
+	case SIGNAL_VOUCH:
+		if (held && g->doubt)
+			end_doubt(g);
+		break;
+	case SIGNAL_CHUNK:
+		snapshot_chunk(g, leader, s);
+		break;
+	case SIGNAL_READ_INDEX:
+		g->host->env->read(g->host->ctx, g, s->value, s->index);
+		break;
+	default:
+		break;
+	}
+}

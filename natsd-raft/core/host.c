@@ -1,0 +1,316 @@
+/* The inputs and outputs of the core: time, randomness, messages and the disk. */
+#include "config.h"
+
+#include "common/base/log.h"
+#include "natsd-raft/core/raft_priv.h"
+
+#define HELD_MAX ((size_t)16 << 20) /* further messages are lost, as on a network */
+#define SCRATCH_KEEP ((size_t)1 << 20)
+
+void *
+host_resize(void *p, size_t n)
+{
+	if ((p = realloc(p, n)) == NULL)
+		fatal("raft: out of memory");
+	return (p);
+}
+
+void *
+host_alloc(size_t n)
+{
+	return (memset(host_resize(NULL, n), 0, n));
+}
+
+struct wr
+host_scratch(struct raft_host *h, size_t n)
+{
+	uint8_t *p = buf_room(&h->scratch, n);
+
+	if (p == NULL)
+		fatal("raft: out of memory");
+	return (wr_of(p, n));
+}
+
+/* SplitMix64. */
+uint64_t
+host_token(struct raft_host *h)
+{
+	uint64_t z = h->random += UINT64_C(0x9e3779b97f4a7c15);
+
+	z = (z ^ z >> 30) * UINT64_C(0xbf58476d1ce4e5b9);
+	z = (z ^ z >> 27) * UINT64_C(0x94d049bb133111eb);
+	return (((z ^ z >> 31) >> 17) + 1);
+}
+
+static struct mono
+mono_of(int64_t ms)
+{
+	return ((struct mono){ ms * NS_PER_MS });
+}
+
+struct raft_host *
+raft_host_new(const struct raft_env *env, void *ctx, uint64_t id, uint64_t seed, int64_t now)
+{
+	struct raft_host *h = host_alloc(sizeof(*h));
+
+	*h = (struct raft_host){ .env = env, .ctx = ctx, .id = id, .random = seed, .now = now,
+		.held = BUF_INIT(HELD_MAX), .scratch = BUF_INIT(2 * RAFT_SNAPSHOT_MAX) };
+	TAILQ_INIT(&h->touched);
+	TAILQ_INIT(&h->unsynced);
+	if ((h->timers = wheel_new(mono_of(now))) == NULL)
+		fatal("raft: out of memory");
+	return (h);
+}
+
+void
+raft_host_free(struct raft_host *h)
+{
+	wheel_free(h->timers);
+	id_table_free(&h->groups);
+	id_table_free(&h->remotes);
+	buf_free(&h->held);
+	buf_free(&h->scratch);
+	free(h);
+}
+
+/* ---- time ---- */
+
+void
+host_arm(struct raft *g, int64_t after, int64_t jitter)
+{
+	struct raft_host *h = g->host;
+
+	if (jitter > 0)
+		after += (int64_t)host_token(h) % jitter;
+	g->asleep = false;
+	wheel_set(h->timers, &g->timer, mono_of(h->now + after));
+}
+
+static void
+on_timer(struct wheel_timer *timer, void *unused)
+{
+	struct raft *g = (struct raft *)timer;
+
+	(void)unused;
+	host_touch(g);
+	members_prune(g);
+	if (g->role == RAFT_LEADER)
+		leader_timeout(g);
+	else
+		election_timeout(g);
+}
+
+void
+raft_tick(struct raft_host *h, int64_t now)
+{
+	h->now = now;
+	if (now >= h->pulse_at)
+		remote_pulse(h);
+	wheel_run(h->timers, mono_of(now), on_timer, NULL);
+}
+
+void
+host_touch(struct raft *g)
+{
+	if (g->touched || !g->started)
+		return;
+	g->touched = true;
+	TAILQ_INSERT_TAIL(&g->host->touched, g, touched_link);
+}
+
+int64_t
+raft_flush(struct raft_host *h)
+{
+	struct mono next;
+	struct raft *g;
+
+	while ((g = TAILQ_FIRST(&h->touched)) != NULL) {
+		if (g->role == RAFT_LEADER)
+			leader_flush(g);
+		if (g->mode.open) /* a server that restarts alone still knows all assignments */
+			state_write_commit(g);
+		TAILQ_REMOVE(&h->touched, g, touched_link);
+		g->touched = false;
+		h->env->changed(h->ctx, g);
+	}
+	if (h->scratch.size > SCRATCH_KEEP)
+		buf_free(&h->scratch);
+	return (wheel_next(h->timers, &next) ? MIN(h->pulse_at, next.ns / NS_PER_MS) : h->pulse_at);
+}
+
+/* ---- sending ---- */
+
+struct str
+host_subject(const struct raft *g, enum wire_channel channel, uint64_t token,
+    char to[WIRE_SUBJECT_MAX])
+{
+	struct wire_subject s = { channel, str_of(g->name), g->host->id, token };
+
+	return (wire_subject_encode(to, &s));
+}
+
+void
+host_send(struct raft *g, struct str subject, struct str reply, struct str payload)
+{
+	if (subject.n > 0)
+		g->host->env->send(g->host->ctx, &(struct raft_message){ subject, reply, payload });
+}
+
+void
+host_send_synced(struct raft *g, struct str subject, struct str reply, struct str payload)
+{
+	size_t n = sizeof(uint64_t) + 3 * sizeof(uint32_t) + subject.n + reply.n + payload.n;
+	struct raft_host *h = g->host;
+	struct wr out;
+	uint8_t *p;
+
+	if (g->written <= h->synced) {
+		host_send(g, subject, reply, payload);
+		return;
+	}
+	if (subject.n == 0 || (p = buf_room(&h->held, n)) == NULL)
+		return;
+	out = wr_of(p, n);
+	wr_u64(&out, g->written);
+	wr_str32(&out, subject);
+	wr_str32(&out, reply);
+	wr_str32(&out, payload);
+	h->held.len += n;
+}
+
+static void
+release_held(struct raft_host *h)
+{
+	struct rd in = rd_of(h->held.data, h->held.len);
+	struct raft_message m;
+	size_t left;
+
+	while ((left = rd_left(&in)) > 0 && rd_u64(&in) <= h->synced) {
+		m.subject = rd_str32(&in);
+		m.reply = rd_str32(&in);
+		m.payload = rd_str32(&in);
+		h->env->send(h->ctx, &m);
+	}
+	buf_drop_front(&h->held, h->held.len - left);
+}
+
+/* ---- the disk ---- */
+
+uint64_t
+host_write(struct raft *g, uint16_t type, struct str record)
+{
+	struct raft_host *h = g->host;
+
+	if (!g->unsynced) {
+		g->unsynced = true;
+		g->lead.synced_at = h->now;
+		TAILQ_INSERT_TAIL(&h->unsynced, g, unsynced_link);
+	}
+	g->written = h->env->write(h->ctx, g, type, record);
+	return (g->written);
+}
+
+void
+raft_synced(struct raft_host *h, uint64_t position)
+{
+	struct raft *next;
+
+	if (position <= h->synced)
+		return;
+	h->synced = position;
+	if (h->held.len > 0)
+		release_held(h);
+	for (struct raft *g = TAILQ_FIRST(&h->unsynced); g != NULL; g = next) {
+		next = TAILQ_NEXT(g, unsynced_link);
+		g->lead.synced_at = h->now;
+		entries_synced(g);
+		host_touch(g);
+		if (g->written > position)
+			continue;
+		TAILQ_REMOVE(&h->unsynced, g, unsynced_link);
+		g->unsynced = false;
+		election_count(g);
+	}
+}
+
+/* ---- receiving ---- */
+
+static void
+receive_signal(struct raft *g, const struct wire_signal *s)
+{
+	struct raft_peer *from = members_find(g, s->from);
+
+	if (s->type == SIGNAL_WAKE && g->role == RAFT_LEADER)
+		leader_wake(g);
+	else if (s->type == SIGNAL_WAKE && g->election.token != 0)
+		election_timeout(g); /* the sender has just started and missed our pre-vote */
+	if (from == NULL || from == g->self || s->term != g->term)
+		return;
+	if (g->role == RAFT_LEADER && s->type == SIGNAL_READ)
+		confirm_read(g, s->from, s->value);
+	else if (g->role == RAFT_LEADER && s->type == SIGNAL_CHUNK_ASK)
+		snapshot_chunks_asked(g, from, s);
+	else if (s->from == g->leader)
+		follower_signal(g, from, s);
+}
+
+static void
+dispatch(struct raft *g, const struct wire_subject *to, const struct raft_message *m,
+    const struct wire_signal *signal)
+{
+	switch (to->channel) {
+	case CHANNEL_APPEND:
+		follower_append(g, m);
+		break;
+	case CHANNEL_BALLOT:
+		election_ballot(g, m);
+		break;
+	case CHANNEL_PROPOSE:
+	case CHANNEL_REMOVE:
+		leader_forwarded(g, to->channel, m);
+		break;
+	case CHANNEL_ACK:
+		leader_ack(g, to->token, m);
+		break;
+	case CHANNEL_VOTE:
+		election_vote(g, m);
+		break;
+	case CHANNEL_PRE_VOTE:
+		election_pre_vote(g, to->token, m);
+		break;
+	case CHANNEL_CATCHUP:
+		follower_catchup(g, to->token, m);
+		break;
+	case CHANNEL_PROGRESS:
+		feed_progress(g, to->token, m);
+		break;
+	case CHANNEL_SNAPSHOT:
+		follower_snapshot(g, m);
+		break;
+	case CHANNEL_SIGNAL:
+		receive_signal(g, signal);
+		break;
+	}
+}
+
+void
+raft_receive(struct raft_host *h, const struct raft_message *m)
+{
+	struct wire_signal signal = { 0 };
+	struct wire_subject to;
+	struct raft *g;
+
+	if (wire_subject_decode(m->subject, &to) != 0 || m->reply.n >= WIRE_SUBJECT_MAX ||
+	    m->payload.n == 0)
+		return;
+	if (to.channel == CHANNEL_SIGNAL) {
+		if (wire_signal_decode(m->payload, &signal) != 0)
+			return;
+		remote_receive(h, &signal);
+	}
+	g = id_table_get(&h->groups, raft_key(to.group));
+	if (g == NULL || g->diverged || !str_eq(to.group, str_of(g->name)))
+		return;
+	host_touch(g);
+	dispatch(g, &to, m, &signal);
+}

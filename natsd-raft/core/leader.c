@@ -1,0 +1,360 @@
+/*
+ * Leading: batches proposals into entries, broadcasts them while our own disk syncs, and commits
+ * what a quorum holds durably.
+ */
+#include "config.h"
+
+#include "natsd-raft/core/raft_priv.h"
+
+#define BATCH_BYTES (256u << 10)
+#define BATCH_ITEMS 4096u
+
+void
+leader_begin(struct raft *g)
+{
+	struct wire_members members;
+
+	g->role = RAFT_LEADER;
+	g->leader = g->host->id;
+	g->had_leader = true;
+	g->leader_since = g->host->now;
+	g->term_start = g->log.last.index + 1;
+	g->election.token = 0;
+	g->election.attempts = 0;
+	g->lead.first_round = g->lead.round = host_token(g->host);
+	if (g->doubt) {
+		g->doubt = false;
+		g->floor = 0;
+		state_write(g);
+	}
+	members_now(g, &members);
+	FOR_PEERS(p, g) {
+		p->goal = g->term_start;
+		if (members_incomplete(g) && (p == g->self || p->vote != SUPPORT_NONE))
+			wire_members_add(&members, p->id);
+	}
+	members.size = MAX(members.size, members.count);
+	host_arm(g, HEARTBEAT_MS, 0);
+	members_announce(g, &members);
+}
+
+void
+leader_end(struct raft *g)
+{
+	FOR_PEERS(p, g) {
+		feed_end(p);
+		p->match = p->round = p->vouch_round = 0;
+		p->doubt = false;
+	}
+	free(g->lead.batch);
+	g->lead.batch = NULL;
+	g->lead.successor = 0;
+	buf_free(&g->lead.reads);
+}
+
+/* ---- sending ---- */
+
+static void
+end_sleep(struct raft *g)
+{
+	host_touch(g);
+	if (!g->asleep)
+		return;
+	FOR_PEERS(p, g)
+		p->heard = raft_heard(g, p);
+	host_arm(g, HEARTBEAT_MS, 0);
+}
+
+void
+leader_wake(struct raft *g)
+{
+	end_sleep(g);
+	g->lead.heartbeat_due = g->lead.busy = true;
+}
+
+static void
+write_head(const struct raft *g, uint8_t *to, uint16_t count)
+{
+	struct wr out = wr_of(to, WIRE_APPEND_HEAD);
+
+	wire_append_head(&out, &(struct wire_append){ .leader = g->host->id, .term = g->term,
+	    .commit = g->commit, .previous = g->log.last, .count = count });
+}
+
+static void
+broadcast(struct raft *g, struct str append, bool want_acks)
+{
+	char subject[WIRE_SUBJECT_MAX], reply[WIRE_SUBJECT_MAX];
+
+	host_send(g, host_subject(g, CHANNEL_APPEND, 0, subject),
+	    want_acks ? host_subject(g, CHANNEL_ACK, g->lead.round, reply) : STR_NONE, append);
+	g->lead.told_commit = g->commit;
+	g->lead.heartbeat_due = false;
+}
+
+/* Whether everyone who may be listening is a running natsd. */
+static bool
+is_all_native(const struct raft *g)
+{
+	FOR_PEERS(p, g)
+		if (p != g->self && !remote_is_up(p))
+			return (false);
+	return (!g->mode.open && !g->mode.sleepless);
+}
+
+/* One that only announces a commit needs no reply, but nats-server always sends one. */
+static void
+send_heartbeat(struct raft *g)
+{
+	uint8_t bytes[WIRE_APPEND_HEAD + 1] = { 0 };
+
+	write_head(g, bytes, 0);
+	broadcast(g, bytes_of(bytes, sizeof(bytes)), g->lead.heartbeat_due || !is_all_native(g));
+}
+
+static void
+batch_seal(struct raft *g)
+{
+	struct raft_entry *e = g->lead.batch;
+
+	if (e == NULL)
+		return;
+	g->lead.batch = NULL;
+	g->lead.busy = true;
+	e = host_resize(e, sizeof(*e) + e->size + 1);
+	write_head(g, e->bytes, g->lead.batch_count);
+	e->bytes[e->size++] = 0;
+	broadcast(g, bytes_of(e->bytes, e->size), true);
+	entries_store(g, e);
+}
+
+static void
+batch_add(struct raft *g, const struct wire_item *item)
+{
+	size_t n = WIRE_ITEM_HEAD + item->data.n;
+	struct raft_entry *e = g->lead.batch;
+	struct wr out;
+
+	if (e == NULL) {
+		end_sleep(g);
+		g->lead.batch_count = 0;
+		g->lead.batch_room = WIRE_APPEND_HEAD + n + 1;
+		e = host_resize(NULL, sizeof(*e) + g->lead.batch_room);
+		*e = (struct raft_entry){ .term = g->term, .size = WIRE_APPEND_HEAD };
+	} else if (e->size + n > g->lead.batch_room) {
+		g->lead.batch_room = 2 * (size_t)e->size + n;
+		e = host_resize(e, sizeof(*e) + g->lead.batch_room);
+	}
+	out = wr_of(e->bytes + e->size, n);
+	wire_item_encode(&out, item);
+	e->size += (uint32_t)n;
+	e->control |= item->type >= ITEM_MEMBERS && item->type <= ITEM_TRANSFER;
+	g->lead.batch = e;
+	g->lead.batch_count++;
+}
+
+void
+leader_append(struct raft *g, const struct wire_item *item)
+{
+	batch_seal(g);
+	batch_add(g, item);
+	batch_seal(g);
+}
+
+uint64_t
+raft_propose(struct raft *g, const struct wire_item *item)
+{
+	if (g->role != RAFT_LEADER || g->lead.successor != 0)
+		return (0);
+	if (g->log.bytes > LOG_BYTES_LEAD) {
+		transfer_now(g);
+		return (0);
+	}
+	if (item->type != ITEM_NORMAL) {
+		leader_append(g, item);
+		return (g->log.last.index);
+	}
+	if (g->lead.batch != NULL &&
+	    (g->lead.batch->size + item->data.n > BATCH_BYTES || g->lead.batch_count == BATCH_ITEMS))
+		batch_seal(g);
+	batch_add(g, item);
+	return (g->log.last.index + 1);
+}
+
+void
+raft_forward(struct raft *g, struct str data)
+{
+	char subject[WIRE_SUBJECT_MAX];
+
+	if (g->role == RAFT_LEADER)
+		(void)raft_propose(g, &(struct wire_item){ ITEM_NORMAL, data });
+	else
+		host_send(g, host_subject(g, CHANNEL_PROPOSE, 0, subject), STR_NONE, data);
+}
+
+void
+leader_forwarded(struct raft *g, enum wire_channel channel, const struct raft_message *m)
+{
+	bool accepted;
+
+	if (g->role != RAFT_LEADER || g->commit < g->term_start)
+		return;
+	if (channel == CHANNEL_REMOVE)
+		accepted = raft_remove(g, wire_id(m->payload)) == NULL;
+	else
+		accepted = raft_propose(g, &(struct wire_item){ ITEM_NORMAL, m->payload }) != 0;
+	if (accepted)
+		host_send(g, m->reply, STR_NONE, STR_NONE);
+}
+
+/* ---- committing ---- */
+
+enum raft_support
+leader_weight(const struct raft *g, const struct raft_peer *p)
+{
+	return (p != g->self && p->doubt ? SUPPORT_DOUBTFUL : SUPPORT_FULL);
+}
+
+static enum raft_support
+holds(const struct raft *g, const struct raft_peer *p, uint64_t index)
+{
+	return (p->match >= index ? leader_weight(g, p) : SUPPORT_NONE);
+}
+
+/* Entries of earlier terms commit only through one of ours. */
+static void
+advance_commit(struct raft *g)
+{
+	g->self->match = g->log.durable;
+	FOR_PEERS(p, g)
+		if (p->match > g->commit && entries_term(g, p->match) == g->term &&
+		    members_agree(g, holds, p->match))
+			g->commit = p->match;
+}
+
+static void
+admit_newcomers(struct raft *g)
+{
+	FOR_PEERS(p, g)
+		if (!p->member && p != g->self && raft_is_current(g, p) &&
+		    !is_within(g, p->removed, QUARANTINE_MS))
+			(void)raft_add(g, p->id);
+}
+
+void
+leader_flush(struct raft *g)
+{
+	advance_commit(g);
+	confirm_flush(g);
+	batch_seal(g);
+	if (g->mode.open)
+		admit_newcomers(g);
+	if (g->lead.heartbeat_due || g->commit > g->lead.told_commit)
+		send_heartbeat(g);
+	if (!g->self->member && raft_applicable(g) >= g->change_index)
+		transfer_now(g);
+	else if (g->lead.successor != 0)
+		transfer_continue(g);
+}
+
+/* ---- replies ---- */
+
+static void
+catchup_asked(struct raft *g, struct raft_peer *p, const struct wire_ack *ack, struct str inbox)
+{
+	if (ack->at.index < p->match) {
+		remote_signal(g, p, (struct wire_signal){ .type = SIGNAL_DOUBT, .index = p->match });
+		p->match = 0;
+	}
+	p->goal = g->log.last.index;
+	end_sleep(g);
+	feed_begin(g, p, ack->at.index, inbox);
+}
+
+static void
+peer_replied(struct raft *g, struct raft_peer *p, const struct wire_ack *ack, struct str inbox)
+{
+	bool stored = (ack->flags & ACK_STORED) != 0;
+
+	if ((ack->flags & ACK_DOUBT) == 0)
+		p->doubt = false;
+	else if (!p->doubt || !stored)
+		confirm_doubt(g, p);
+	if (!stored)
+		catchup_asked(g, p, ack, inbox);
+	else if (ack->at.term == g->term)
+		p->match = MAX(p->match, ack->at.index);
+}
+
+void
+leader_ack(struct raft *g, uint64_t round, const struct raft_message *m)
+{
+	struct wire_ack ack;
+	struct raft_peer *p;
+
+	if (g->role != RAFT_LEADER || wire_ack_decode(m->payload, &ack) != 0)
+		return;
+	if ((ack.flags & ACK_STORED) == 0 && m->reply.n == 0) {
+		if (ack.at.term > g->term)
+			election_follow(g, ack.at.term);
+		return;
+	}
+	if (round < g->lead.first_round || round > g->lead.round ||
+	    ack.at.index > g->log.last.index || (p = members_hear(g, ack.from)) == NULL)
+		return;
+	if (ack.flags != ACK_SNAPSHOT) {
+		p->round = MAX(p->round, round);
+		peer_replied(g, p, &ack, m->reply);
+	} else if (ack.at.term == g->term && ack.at.index < g->snapshot->at.index) {
+		snapshot_send(g, m->reply);
+	}
+}
+
+/* ---- once a second ---- */
+
+static enum raft_support
+is_reachable(const struct raft *g, const struct raft_peer *p, uint64_t unused)
+{
+	int64_t heard = MAX(raft_heard(g, p), g->leader_since);
+
+	(void)unused;
+	return (is_within(g, heard, QUORUM_MS) ? SUPPORT_FULL : SUPPORT_NONE);
+}
+
+/* Every peer must have answered the last heartbeat, which began a round. */
+static bool
+may_sleep(const struct raft *g)
+{
+	if (g->lead.busy || g->commit != g->log.last.index || g->lead.successor != 0)
+		return (false);
+	FOR_PEERS(p, g)
+		if (p != g->self && (!p->member || p->match != g->commit ||
+		    p->round != g->lead.round || !raft_is_current(g, p)))
+			return (false);
+	return (!g->unsynced && is_all_native(g));
+}
+
+void
+leader_timeout(struct raft *g)
+{
+	if (!members_agree(g, is_reachable, 0) ||
+	    (g->unsynced && !is_within(g, g->lead.synced_at, QUORUM_MS))) {
+		election_follow(g, g->term);
+		return;
+	}
+	FOR_PEERS(p, g)
+		if (p->feed != NULL && !is_within(g, p->feed->active, RECENT_MS))
+			feed_end(p);
+	entries_trim(g);
+	if (g->lead.batch == NULL && may_sleep(g)) {
+		remote_signal_all(g, (struct wire_signal){ .type = SIGNAL_SLEEP, .index = g->commit });
+		state_write_commit(g);
+		g->asleep = true;
+		return;
+	}
+	g->lead.busy = false;
+	g->lead.heartbeat_due = true;
+	if (is_all_native(g))
+		g->lead.round++;
+	host_arm(g, HEARTBEAT_MS, 0);
+}

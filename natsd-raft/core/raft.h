@@ -1,0 +1,263 @@
+/*
+ * raft - the consensus protocol of all groups of one server, as a deterministic state machine.
+ *
+ * It reads no clock and does no I/O.  Inputs are function calls; outputs go to struct raft_env:
+ *
+ *	raft_tick(host, now);
+ *	raft_receive(host, &message);  raft_propose(group, &item);  raft_synced(host, position); ...
+ *	raft_flush(host);
+ *
+ * A message that depends on a record is held back until raft_synced() covers the record.  Logs are
+ * kept in memory from the last snapshot on.  The structures may be read but not written by callers.
+ * Running out of memory is fatal.  One thread.  docs/raft.md explains the protocol.
+ */
+#ifndef RAFT_CORE_RAFT_H
+#define RAFT_CORE_RAFT_H
+
+#include <sys/queue.h>
+
+#include "common/base/buf.h"
+#include "common/base/id_table.h"
+#include "common/base/wheel.h"
+#include "natsd-raft/core/wire.h"
+
+#define RAFT_SNAPSHOT_MAX ((size_t)1 << 30)
+
+struct raft;
+
+struct raft_message {
+	struct str subject, reply, payload;
+};
+
+enum { RAFT_RECORD_STATE = 1, RAFT_RECORD_ENTRY = 2, RAFT_RECORD_SNAPSHOT = 3 };
+
+/* Only changed() may call back into the core. */
+struct raft_env {
+	void (*send)(void *ctx, const struct raft_message *);
+	/* write - queues a record; returns its position.  Records become durable in order. */
+	uint64_t (*write)(void *ctx, struct raft *, uint16_t type, struct str record);
+	/* changed - from raft_flush(), for each group that had an input. */
+	void (*changed)(void *ctx, struct raft *);
+	/* read - the result of raft_read(). */
+	void (*read)(void *ctx, struct raft *, uint64_t token, uint64_t index);
+};
+
+struct raft_host {
+	const struct raft_env *env;
+	void *ctx;
+	uint64_t id;
+	uint64_t random;
+	int64_t now; /* all times are milliseconds above 0 */
+	int64_t pulse_at;
+	struct wheel *timers;
+	struct id_table groups;	 /* the started ones, by raft_key() */
+	struct id_table remotes; /* by server id */
+	TAILQ_HEAD(, raft) touched, unsynced;
+	uint64_t synced;
+	struct buf held; /* messages that wait for the disk */
+	struct buf scratch;
+	size_t log_bytes; /* of all groups */
+};
+
+struct raft_remote { /* another server, shared by all groups that know it */
+	uint64_t id;
+	uint64_t sent, received; /* serial numbers of signals */
+	int64_t heard;
+	unsigned patience; /* pulse periods left; 0: it is down, or not natsd */
+	unsigned references;
+};
+
+enum raft_support { SUPPORT_NONE, SUPPORT_DOUBTFUL, SUPPORT_FULL };
+
+struct raft_peer { /* a member, this server, or another server that takes part without a vote */
+	struct raft_peer *next;
+	uint64_t id;
+	struct raft_remote *remote; /* NULL for this server */
+	int64_t heard, removed;	    /* when; 0: never */
+	enum raft_support pre_vote, vote;
+	bool member;
+
+	/* Kept by the leader, for its term. */
+	bool doubt;
+	uint64_t match; /* its log durably equals ours up to here */
+	uint64_t goal;	/* it has caught up once match is here */
+	uint64_t round; /* the latest that it answered */
+	uint64_t vouch_round;
+	struct raft_feed *feed; /* its catch-up; NULL: none */
+};
+
+struct raft_entry {
+	uint64_t term;
+	uint64_t position; /* of its record */
+	uint32_t size;
+	bool control;
+	uint8_t bytes[]; /* as broadcast: head, items, one zero */
+};
+
+struct raft_snapshot {
+	struct wire_point at;
+	uint64_t position;
+	unsigned references;
+	struct str members, data; /* within bytes */
+	size_t size;
+	uint8_t bytes[]; /* as stored, and as sent in chunks */
+};
+
+struct raft_log {
+	struct raft_entry **entries; /* base.index + 1 to last.index */
+	size_t room, bytes;
+	struct wire_point base, last; /* base is before the snapshot while a catch-up needs it */
+	uint64_t durable;
+};
+
+enum raft_role { RAFT_FOLLOWER, RAFT_CANDIDATE, RAFT_LEADER };
+
+struct raft_mode {
+	bool open;	/* any server that answers is made a member: the meta group */
+	bool observer;	/* votes and stores, but does not campaign */
+	bool sleepless; /* keeps sending heartbeats, by which new servers are found */
+};
+
+struct raft {
+	struct wheel_timer timer;
+	struct raft_host *host;
+	void *owner;
+	TAILQ_ENTRY(raft) touched_link, unsynced_link;
+	bool started, touched, unsynced;
+	struct raft_mode mode;
+
+	/* Persistent. */
+	uint64_t term, vote;
+	uint64_t commit; /* saved lazily */
+	bool doubt;	 /* we may have lost something that we acknowledged */
+	uint64_t floor;	 /* in doubt: an index known to be committed */
+	bool suspended;	 /* we were leading at an orderly stop */
+	struct raft_snapshot *snapshot; /* a new group's has index 0 and the first members */
+	struct raft_log log;
+	uint64_t written, saved_commit;
+
+	/* Membership as of the last entry. */
+	struct raft_peer *peers, *self;
+	uint32_t size, members;
+	uint64_t change_index; /* of the last entry that set it */
+	uint32_t rescue_quorum;
+	int64_t rescue_until;
+
+	enum raft_role role;
+	uint64_t leader;
+	bool had_leader;
+	bool asleep;
+	bool diverged; /* a leader contradicts what is committed here; we no longer follow */
+	int64_t leader_since;
+	uint64_t term_start; /* the leader's first index, or its last when we first heard it */
+
+	struct {
+		uint64_t token; /* of the running pre-vote; 0: none */
+		unsigned attempts;
+		int64_t foreign_from; /* from then on any reply of a nats-server is a pre-vote */
+	} election;
+
+	struct {
+		uint64_t token; /* of the running catch-up; 0: none */
+		uint64_t target;
+		int64_t progress_at, snapshot_asked;
+		struct raft_download *download;
+	} catchup;
+
+	struct {
+		struct raft_entry *batch; /* being filled */
+		size_t batch_room;
+		uint16_t batch_count;
+		bool heartbeat_due, busy;
+		uint64_t first_round, round; /* appends carry the round in their reply subject */
+		uint64_t told_commit;
+		int64_t synced_at;
+		uint64_t successor;
+		int64_t transfer_until;
+		struct buf reads;
+	} lead;
+
+	char name[];
+};
+
+/* ---- the server ---- */
+
+struct raft_host *raft_host_new(const struct raft_env *, void *ctx, uint64_t id, uint64_t seed,
+    int64_t now);
+void raft_host_free(struct raft_host *); /* after its groups */
+
+void raft_tick(struct raft_host *, int64_t now);
+void raft_receive(struct raft_host *, const struct raft_message *);
+void raft_synced(struct raft_host *, uint64_t position);
+
+/* raft_flush - sends what was proposed and reports changes.  Returns when raft_tick() is due. */
+int64_t raft_flush(struct raft_host *);
+
+/* raft_host_leave - tells the other servers that we are back in seconds, or that we are gone. */
+void raft_host_leave(struct raft_host *, bool returning);
+
+/* ---- a group: raft_new, then raft_create or raft_restore, then raft_start ---- */
+
+uint64_t raft_key(struct str name);
+struct raft *raft_new(struct raft_host *, struct str name, void *owner);
+void raft_free(struct raft *); /* sends and writes nothing; NULL is fine */
+
+/* raft_create - an empty log.  doubt: the group may have existed on this server before. */
+void raft_create(struct raft *, const struct wire_members *, bool doubt);
+
+/*
+ * raft_restore - replays a record.  -1: it is malformed or does not fit; nothing changed.
+ * raft_distrust - records were lost: the member is in doubt.
+ * raft_save - writes records that replace all earlier ones.
+ */
+int raft_restore(struct raft *, uint16_t type, struct str record);
+void raft_distrust(struct raft *);
+void raft_save(struct raft *);
+
+/*
+ * raft_suspend - the last call before an orderly restart.
+ * raft_start - resume: all records up to raft_suspend() are durable and this is the first start
+ *	since, so a leader may keep its term.
+ * raft_stop - hands leadership over and stops taking part.
+ */
+void raft_suspend(struct raft *);
+void raft_start(struct raft *, struct raft_mode, bool resume);
+void raft_stop(struct raft *);
+void raft_set_mode(struct raft *, struct raft_mode);
+
+/* ---- requests; those that return text return NULL, or why they were refused ---- */
+
+/* raft_propose - returns the index that the item will have, or 0.  After one refusal every later
+ * proposal of that term is refused too. */
+uint64_t raft_propose(struct raft *, const struct wire_item *);
+void raft_forward(struct raft *, struct str data); /* to the leader, unreliably */
+
+/* raft_read - asks for an index from which on the applied state is linearizable.  There is no
+ * result unless a natsd leader has a quorum.  Tokens must not repeat. */
+void raft_read(struct raft *, uint64_t token);
+
+const char *raft_add(struct raft *, uint64_t id);
+const char *raft_remove(struct raft *, uint64_t id);
+void raft_campaign(struct raft *);
+void raft_transfer(struct raft *, uint64_t preferred); /* 0: to any member */
+
+/* raft_compact - data is the durable state at a committed index; the log up to it is dropped. */
+void raft_compact(struct raft *, uint64_t index, struct str data);
+
+/* raft_resize - corrects the guessed size of an open group. */
+void raft_resize(struct raft *, uint32_t size);
+
+/* An operator's ways out when a majority is gone for good.  Both can lose committed entries. */
+const char *raft_rescue(struct raft *, uint32_t quorum);
+const char *raft_evict(struct raft *, const struct wire_members *gone);
+
+/* ---- state ---- */
+
+uint64_t raft_applicable(const struct raft *); /* entries up to here may be applied */
+const struct raft_entry *raft_entry(const struct raft *, uint64_t index); /* NULL: not held */
+struct str raft_entry_items(const struct raft_entry *);
+uint32_t raft_quorum(const struct raft *);
+int64_t raft_heard(const struct raft *, const struct raft_peer *); /* when; 0: never */
+bool raft_is_current(const struct raft *, const struct raft_peer *);
+
+#endif

@@ -1,0 +1,159 @@
+/* raft_priv - shared by the files of the core. */
+#ifndef RAFT_CORE_RAFT_PRIV_H
+#define RAFT_CORE_RAFT_PRIV_H
+
+#include <sys/param.h>
+
+#include <stdlib.h>
+
+#include "natsd-raft/core/raft.h"
+
+#define HEARTBEAT_MS 1000
+#define ELECTION_MS 4000 /* without a heartbeat, plus up to ELECTION_JITTER_MS */
+#define ELECTION_JITTER_MS 5000
+#define RECENT_MS 3000 /* a peer heard within this time is taken to be running */
+#define QUORUM_MS 8000
+#define STALL_MS 2000 /* of a catch-up */
+#define QUARANTINE_MS 300000 /* before a removed server may join an open group again */
+
+/* Bytes of one log.  Normally its owner compacts it long before. */
+#define LOG_BYTES_HIGH ((size_t)128 << 20) /* a follower asks for the leader's snapshot */
+#define LOG_BYTES_LEAD ((size_t)512 << 20) /* a leader steps down */
+#define LOG_BYTES_MAX ((size_t)1 << 30)	   /* a follower stops storing */
+
+#define FOR_PEERS(p, g) for (struct raft_peer *p = (g)->peers; (p) != NULL; (p) = (p)->next)
+
+struct raft_feed {
+	char inbox[WIRE_SUBJECT_MAX];
+	uint64_t token;
+	uint64_t acked, sent;
+	size_t in_flight; /* bytes */
+	int64_t active;
+	struct raft_snapshot *snapshot; /* being sent in chunks; NULL: entries are being sent */
+};
+
+/* host.c */
+void *host_alloc(size_t);	       /* zeroed */
+void *host_resize(void *, size_t);     /* as realloc */
+uint64_t host_token(struct raft_host *); /* random, below 2^48 and not 0 */
+struct wr host_scratch(struct raft_host *, size_t);
+void host_touch(struct raft *);
+void host_arm(struct raft *, int64_t after, int64_t jitter);
+uint64_t host_write(struct raft *, uint16_t type, struct str record);
+void host_send(struct raft *, struct str subject, struct str reply, struct str payload);
+/* host_send_synced - once all that the group has written so far is durable. */
+void host_send_synced(struct raft *, struct str subject, struct str reply, struct str payload);
+struct str host_subject(const struct raft *, enum wire_channel, uint64_t token,
+    char to[WIRE_SUBJECT_MAX]);
+
+/* remote.c */
+struct raft_remote *remote_hold(struct raft_host *, uint64_t id);
+void remote_release(struct raft_host *, struct raft_remote *);
+bool remote_is_up(const struct raft_peer *); /* it is natsd, and its pulse arrives */
+void remote_heard(struct raft_host *, struct raft_remote *);
+void remote_pulse(struct raft_host *);
+void remote_receive(struct raft_host *, const struct wire_signal *);
+void remote_signal(struct raft *, const struct raft_peer *, struct wire_signal);
+void remote_signal_all(struct raft *, struct wire_signal);
+
+/* entries.c */
+uint64_t entries_term(const struct raft *, uint64_t index); /* from base to last */
+bool entries_have(const struct raft *, struct wire_point);
+struct raft_entry *entries_copy(const struct wire_append *);
+void entries_append(struct raft *, struct raft_entry *); /* takes it over; writes nothing */
+void entries_store(struct raft *, struct raft_entry *);	 /* the same, and writes it */
+void entries_truncate(struct raft *, uint64_t last);
+void entries_trim(struct raft *); /* drops what neither the snapshot nor a catch-up needs */
+void entries_reset(struct raft *, struct wire_point);
+void entries_synced(struct raft *);
+
+/* state.c */
+void state_write(struct raft *);
+void state_write_commit(struct raft *); /* nothing waits for it */
+
+/* members.c */
+typedef enum raft_support support_fn(const struct raft *, const struct raft_peer *, uint64_t);
+bool members_agree(const struct raft *, support_fn *, uint64_t argument);
+struct raft_peer *members_find(const struct raft *, uint64_t id);
+struct raft_peer *members_hear(struct raft *, uint64_t id); /* NULL: us, or too many strangers */
+bool members_incomplete(const struct raft *);
+void members_now(const struct raft *, struct wire_members *);
+uint64_t members_at(const struct raft *, uint64_t index, struct wire_members *);
+void members_appended(struct raft *, const struct raft_entry *);
+void members_rebuild(struct raft *);
+void members_announce(struct raft *, const struct wire_members *);
+void members_prune(struct raft *);
+void members_free(struct raft *);
+
+/* election.c */
+void election_follow(struct raft *, uint64_t term); /* as a follower without a leader */
+void election_leader_lost(struct raft *);
+void election_soon(struct raft *);
+void election_timeout(struct raft *);
+void election_start(struct raft *); /* without a pre-vote */
+void election_count(struct raft *);
+void election_ballot(struct raft *, const struct raft_message *);
+void election_vote(struct raft *, const struct raft_message *);
+void election_pre_vote(struct raft *, uint64_t token, const struct raft_message *);
+
+/* follower.c */
+void follower_append(struct raft *, const struct raft_message *);
+void follower_catchup(struct raft *, uint64_t token, const struct raft_message *);
+void follower_snapshot(struct raft *, const struct raft_message *);
+void follower_signal(struct raft *, struct raft_peer *leader, const struct wire_signal *);
+void follower_end_catchup(struct raft *);
+void follower_wake(struct raft *);
+
+/* leader.c */
+void leader_begin(struct raft *);
+void leader_end(struct raft *);
+void leader_append(struct raft *, const struct wire_item *); /* as an entry of its own */
+void leader_wake(struct raft *);			     /* a heartbeat follows */
+void leader_timeout(struct raft *);
+void leader_flush(struct raft *);
+void leader_ack(struct raft *, uint64_t round, const struct raft_message *);
+void leader_forwarded(struct raft *, enum wire_channel, const struct raft_message *);
+enum raft_support leader_weight(const struct raft *, const struct raft_peer *);
+
+/* transfer.c */
+void transfer_continue(struct raft *);
+void transfer_now(struct raft *);
+void transfer_received(struct raft *, const struct wire_append *);
+
+/* confirm.c */
+void confirm_read(struct raft *, uint64_t asker, uint64_t token);
+void confirm_doubt(struct raft *, struct raft_peer *);
+void confirm_flush(struct raft *);
+
+/* feed.c */
+void feed_begin(struct raft *, struct raft_peer *, uint64_t after, struct str inbox);
+void feed_continue(struct raft *, struct raft_peer *);
+void feed_progress(struct raft *, uint64_t token, const struct raft_message *);
+void feed_end(struct raft_peer *);
+
+/* snapshot.c */
+struct raft_snapshot *snapshot_new(struct wire_point, struct str members, struct str data);
+struct raft_snapshot *snapshot_decode(struct str); /* NULL: malformed */
+void snapshot_release(struct raft_snapshot *);	   /* NULL is fine */
+void snapshot_adopt(struct raft *, struct raft_snapshot *); /* takes it over; writes nothing */
+void snapshot_send(struct raft *, struct str inbox);
+bool snapshot_receive(struct raft *, const struct wire_append *); /* false: it holds none */
+void snapshot_upload(struct raft *, struct raft_peer *);
+void snapshot_chunks_asked(struct raft *, struct raft_peer *, const struct wire_signal *);
+void snapshot_chunk(struct raft *, struct raft_peer *leader, const struct wire_signal *);
+bool snapshot_ask_again(struct raft *, struct raft_peer *leader); /* false: already tried */
+void snapshot_end_download(struct raft *);
+
+static inline struct str
+bytes_of(const uint8_t *p, size_t n)
+{
+	return ((struct str){ (const char *)p, n });
+}
+
+static inline bool
+is_within(const struct raft *g, int64_t then, int64_t ms)
+{
+	return (then != 0 && g->host->now - then < ms);
+}
+
+#endif

@@ -1,0 +1,150 @@
+/*
+ * The pulse between two natsd servers, which stands in for the heartbeats of all their idle groups
+ * and detects a dead leader quickly.
+ *
+ * Every signal carries a serial number.  As long as none is missing, the other server has neither
+ * restarted nor resigned from a group unnoticed.  A gap wakes all groups shared with it.
+ */
+#include "config.h"
+
+#include "common/base/log.h"
+#include "natsd-raft/core/raft_priv.h"
+
+#define PULSE_MS 200
+/* Counted in our own pulses, so that a pause of this process makes no other server look dead. */
+#define PATIENCE 5u
+#define PATIENCE_RESTART 25u
+
+struct raft_remote *
+remote_hold(struct raft_host *h, uint64_t id)
+{
+	struct raft_remote *r = id_table_get(&h->remotes, id);
+
+	if (r == NULL) {
+		r = host_alloc(sizeof(*r));
+		r->id = id;
+		r->sent = host_token(h);
+		if (id_table_put(&h->remotes, id, r) != 0)
+			fatal("raft: out of memory");
+	}
+	r->references++;
+	return (r);
+}
+
+void
+remote_release(struct raft_host *h, struct raft_remote *r)
+{
+	if (r == NULL || --r->references > 0)
+		return;
+	id_table_remove(&h->remotes, r->id);
+	free(r);
+}
+
+bool
+remote_is_up(const struct raft_peer *p)
+{
+	return (p->remote != NULL && p->remote->patience > 0);
+}
+
+static void
+send_signal(struct raft_host *h, struct raft_remote *r, struct str group, struct wire_signal *s)
+{
+	struct wire_subject to = { .channel = CHANNEL_SIGNAL, .group = group, .server = r->id };
+	struct wr out = host_scratch(h, WIRE_SIGNAL_HEAD + s->data.n);
+	char subject[WIRE_SUBJECT_MAX];
+
+	s->from = h->id;
+	s->serial = ++r->sent;
+	wire_signal_encode(&out, s);
+	h->env->send(h->ctx, &(struct raft_message){ .subject = wire_subject_encode(subject, &to),
+	    .payload = bytes_of(out.start, wr_len(&out)) });
+}
+
+void
+remote_signal(struct raft *g, const struct raft_peer *p, struct wire_signal s)
+{
+	s.term = g->term;
+	if (p != NULL && p->remote != NULL)
+		send_signal(g->host, p->remote, str_of(g->name), &s);
+}
+
+void
+remote_signal_all(struct raft *g, struct wire_signal s)
+{
+	FOR_PEERS(p, g)
+		remote_signal(g, p, s);
+}
+
+static void
+send_pulse(struct raft_host *h, struct raft_remote *r, unsigned patience)
+{
+	send_signal(h, r, STR("~"), &(struct wire_signal){ .type = SIGNAL_PULSE, .value = patience });
+}
+
+/* The server went down, came up, or some of its signals were lost. */
+static void
+alert_groups(struct raft_host *h, const struct raft_remote *r)
+{
+	struct raft *g;
+
+	for (size_t at = 0; (g = id_table_next(&h->groups, &at)) != NULL;) {
+		if (members_find(g, r->id) == NULL)
+			continue;
+		host_touch(g);
+		if (g->role == RAFT_LEADER)
+			leader_wake(g);
+		else if (g->leader == r->id && r->patience == 0)
+			election_leader_lost(g);
+		else if (g->leader == r->id)
+			follower_wake(g);
+		else if (g->election.token != 0 && r->patience > 0)
+			election_soon(g);
+	}
+}
+
+void
+remote_pulse(struct raft_host *h)
+{
+	struct raft_remote *r;
+
+	h->pulse_at = h->now + PULSE_MS;
+	for (size_t at = 0; (r = id_table_next(&h->remotes, &at)) != NULL;) {
+		send_pulse(h, r, PATIENCE);
+		if (r->patience > 0 && --r->patience == 0)
+			alert_groups(h, r);
+	}
+}
+
+void
+raft_host_leave(struct raft_host *h, bool returning)
+{
+	struct raft_remote *r;
+
+	for (size_t at = 0; (r = id_table_next(&h->remotes, &at)) != NULL;)
+		send_pulse(h, r, returning ? PATIENCE_RESTART : 0);
+}
+
+/* On a congested route the pulse queues behind entries, which show just as well that it runs. */
+void
+remote_heard(struct raft_host *h, struct raft_remote *r)
+{
+	r->heard = h->now;
+	r->patience = MAX(r->patience, PATIENCE);
+}
+
+void
+remote_receive(struct raft_host *h, const struct wire_signal *s)
+{
+	struct raft_remote *r = id_table_get(&h->remotes, s->from);
+	bool steady;
+
+	if (r == NULL)
+		return;
+	steady = r->patience > 0 && s->serial == r->received + 1;
+	r->received = s->serial;
+	remote_heard(h, r);
+	if (s->type == SIGNAL_PULSE)
+		r->patience = (unsigned)MIN(s->value, PATIENCE_RESTART);
+	if (!steady || r->patience == 0)
+		alert_groups(h, r);
+}

@@ -1,0 +1,253 @@
+/* Creating, saving, restoring, starting and stopping a group.  ../log/FORMAT draws the records. */
+#include "config.h"
+
+#include "common/base/checksum.h"
+#include "common/base/log.h"
+#include "natsd-raft/core/raft_priv.h"
+
+#define STATE_BYTES 33u
+#define READS_MAX ((size_t)4 << 20)
+#define FIRST_ELECTION_MS 1500 /* leaves a new group to its preferred leader */
+
+enum { STATE_DOUBT = 1, STATE_SUSPENDED = 2 };
+
+uint64_t
+raft_key(struct str name)
+{
+	return (XXH3_64bits(name.p, name.n));
+}
+
+struct raft *
+raft_new(struct raft_host *h, struct str name, void *owner)
+{
+	struct raft *g = host_alloc(sizeof(*g) + name.n + 1);
+
+	g->host = h;
+	g->owner = owner;
+	g->lead.reads = BUF_INIT(READS_MAX);
+	g->peers = g->self = host_alloc(sizeof(*g->self));
+	g->self->id = h->id;
+	memcpy(g->name, name.p, name.n);
+	return (g);
+}
+
+static void
+detach(struct raft *g)
+{
+	if (g->started)
+		id_table_remove(&g->host->groups, raft_key(str_of(g->name)));
+	if (g->touched)
+		TAILQ_REMOVE(&g->host->touched, g, touched_link);
+	g->started = g->touched = false;
+	wheel_stop(g->host->timers, &g->timer);
+}
+
+void
+raft_free(struct raft *g)
+{
+	if (g == NULL)
+		return;
+	detach(g);
+	if (g->unsynced)
+		TAILQ_REMOVE(&g->host->unsynced, g, unsynced_link);
+	leader_end(g);
+	follower_end_catchup(g);
+	entries_reset(g, g->log.last);
+	snapshot_release(g->snapshot);
+	members_free(g);
+	free(g);
+}
+
+void
+raft_create(struct raft *g, const struct wire_members *members, bool doubt)
+{
+	uint8_t bytes[WIRE_MEMBERS_BYTES];
+	struct wire_point start = { 0, 0 };
+
+	g->doubt = doubt;
+	snapshot_adopt(g, snapshot_new(start, wire_members_encode(bytes, members), STR_NONE));
+}
+
+/* ---- writing ---- */
+
+static struct str
+encode_state(struct raft *g, uint8_t to[STATE_BYTES])
+{
+	struct wr out = wr_of(to, STATE_BYTES);
+
+	g->saved_commit = g->commit;
+	wr_u64(&out, g->term);
+	wr_u64(&out, g->vote);
+	wr_u64(&out, g->commit);
+	wr_u64(&out, g->floor);
+	wr_u8(&out, (uint8_t)((g->doubt ? STATE_DOUBT : 0) | (g->suspended ? STATE_SUSPENDED : 0)));
+	return (bytes_of(to, STATE_BYTES));
+}
+
+static void
+write_unawaited(struct raft *g, uint16_t type, struct str record)
+{
+	(void)g->host->env->write(g->host->ctx, g, type, record);
+}
+
+void
+state_write(struct raft *g)
+{
+	uint8_t bytes[STATE_BYTES];
+
+	(void)host_write(g, RAFT_RECORD_STATE, encode_state(g, bytes));
+}
+
+void
+state_write_commit(struct raft *g)
+{
+	uint8_t bytes[STATE_BYTES];
+
+	if (g->commit > g->saved_commit)
+		write_unawaited(g, RAFT_RECORD_STATE, encode_state(g, bytes));
+}
+
+void
+raft_save(struct raft *g)
+{
+	const struct raft_entry *e;
+	uint8_t bytes[STATE_BYTES];
+
+	write_unawaited(g, RAFT_RECORD_SNAPSHOT, bytes_of(g->snapshot->bytes, g->snapshot->size));
+	for (uint64_t i = g->snapshot->at.index + 1; (e = raft_entry(g, i)) != NULL; i++)
+		write_unawaited(g, RAFT_RECORD_ENTRY, bytes_of(e->bytes, e->size));
+	write_unawaited(g, RAFT_RECORD_STATE, encode_state(g, bytes));
+}
+
+/* ---- restoring ---- */
+
+static int
+restore_state(struct raft *g, struct str record)
+{
+	struct rd in = rd_of(record.p, record.n);
+	uint64_t term = rd_u64(&in), vote = rd_u64(&in), commit = rd_u64(&in), least = rd_u64(&in);
+	uint8_t flags = rd_u8(&in);
+
+	if (in.short_ || commit > g->log.last.index)
+		return (-1);
+	g->term = term;
+	g->vote = vote;
+	g->saved_commit = g->commit = MAX(g->commit, commit);
+	g->floor = least;
+	g->doubt = (flags & STATE_DOUBT) != 0;
+	g->suspended = (flags & STATE_SUSPENDED) != 0;
+	return (0);
+}
+
+static int
+restore_entry(struct raft *g, struct str record)
+{
+	struct wire_append a;
+
+	if (wire_append_decode(record, &a) != 0 || a.previous.index < g->commit ||
+	    !entries_have(g, a.previous))
+		return (-1);
+	entries_truncate(g, a.previous.index);
+	entries_append(g, entries_copy(&a));
+	g->commit = MAX(g->commit, MIN(a.commit, a.previous.index));
+	return (0);
+}
+
+static int
+restore_snapshot(struct raft *g, struct str record)
+{
+	struct raft_snapshot *s = snapshot_decode(record);
+
+	if (s == NULL || (g->snapshot != NULL && (s->at.index < g->snapshot->at.index ||
+	    (s->at.index <= g->commit && !entries_have(g, s->at))))) {
+		snapshot_release(s);
+		return (-1);
+	}
+	snapshot_adopt(g, s);
+	return (0);
+}
+
+int
+raft_restore(struct raft *g, uint16_t type, struct str record)
+{
+	if (type == RAFT_RECORD_SNAPSHOT)
+		return (restore_snapshot(g, record));
+	if (g->snapshot == NULL)
+		return (-1);
+	if (type == RAFT_RECORD_ENTRY)
+		return (restore_entry(g, record));
+	return (type == RAFT_RECORD_STATE ? restore_state(g, record) : -1);
+}
+
+void
+raft_distrust(struct raft *g)
+{
+	g->doubt = true;
+	g->suspended = false;
+}
+
+/* ---- starting and stopping ---- */
+
+void
+raft_suspend(struct raft *g)
+{
+	if (g->role == RAFT_LEADER)
+		leader_flush(g);
+	if (g->role == RAFT_LEADER && g->lead.successor != 0)
+		transfer_now(g);
+	g->suspended = g->role == RAFT_LEADER;
+	state_write(g);
+}
+
+void
+raft_start(struct raft *g, struct raft_mode mode, bool resume)
+{
+	bool leading = g->suspended && resume;
+
+	if (id_table_put(&g->host->groups, raft_key(str_of(g->name)), g) != 0)
+		fatal("raft: out of memory");
+	g->started = true;
+	g->suspended = false;
+	g->mode = mode;
+	g->election.foreign_from = g->host->now + ELECTION_MS;
+	entries_synced(g);
+	host_touch(g);
+	if (leading) {
+		leader_begin(g);
+		return;
+	}
+	remote_signal_all(g, (struct wire_signal){ .type = SIGNAL_WAKE });
+	host_arm(g, FIRST_ELECTION_MS, FIRST_ELECTION_MS);
+	if (g->vote == g->host->id || g->size == 1)
+		raft_campaign(g);
+	else if (g->term > 0 || mode.open)
+		election_soon(g);
+}
+
+void
+raft_stop(struct raft *g)
+{
+	if (!g->started)
+		return;
+	if (g->role == RAFT_LEADER)
+		transfer_now(g);
+	follower_wake(g);
+	election_follow(g, g->term);
+	state_write_commit(g);
+	detach(g);
+}
+
+void
+raft_set_mode(struct raft *g, struct raft_mode mode)
+{
+	bool promoted = g->mode.observer && !mode.observer;
+
+	g->mode = mode;
+	host_touch(g);
+	if (g->role == RAFT_LEADER && mode.sleepless)
+		leader_wake(g);
+	else if (g->role == RAFT_CANDIDATE && mode.observer)
+		election_follow(g, g->term);
+	else if (promoted && g->leader == 0)
+		election_soon(g);
+}

@@ -1,0 +1,98 @@
+/*
+ * Leadership transfer.  The leader refuses proposals until those that it has accepted are committed
+ * and the successor holds them.  Then it appends an entry that tells the successor to campaign at
+ * once, and steps down.
+ */
+#include "config.h"
+
+#include "natsd-raft/core/raft_priv.h"
+
+#define LEVEL_MS 1000 /* for the successor to become level; then the best member is taken */
+
+static bool
+is_eligible(const struct raft *g, const struct raft_peer *p)
+{
+	return (p != NULL && p != g->self && p->member && !p->doubt &&
+	    is_within(g, raft_heard(g, p), RECENT_MS));
+}
+
+static bool
+is_better(const struct raft_peer *p, const struct raft_peer *than)
+{
+	if (p->round != than->round)
+		return (p->round > than->round);
+	if (p->match != than->match)
+		return (p->match > than->match);
+	return (remote_is_up(p) && !remote_is_up(than));
+}
+
+static const struct raft_peer *
+best_member(const struct raft *g)
+{
+	const struct raft_peer *best = NULL;
+
+	FOR_PEERS(p, g)
+		if (is_eligible(g, p) && (best == NULL || is_better(p, best)))
+			best = p;
+	return (best);
+}
+
+static void
+hand_over(struct raft *g, const struct raft_peer *to)
+{
+	if (to != NULL) {
+		struct wire_id_text id = wire_id_text(to->id);
+
+		leader_append(g, &(struct wire_item){ ITEM_TRANSFER, str_of(id.text) });
+	}
+	election_follow(g, g->term);
+}
+
+void
+transfer_now(struct raft *g)
+{
+	hand_over(g, best_member(g));
+}
+
+/* The new round shows who is running right now. */
+void
+raft_transfer(struct raft *g, uint64_t preferred)
+{
+	const struct raft_peer *p = members_find(g, preferred);
+
+	if (g->role != RAFT_LEADER || g->lead.successor != 0)
+		return;
+	g->lead.successor = p != NULL && p->member ? preferred : g->host->id;
+	g->lead.transfer_until = g->host->now + LEVEL_MS;
+	g->lead.round++;
+	leader_wake(g);
+	host_arm(g, LEVEL_MS, 0);
+}
+
+void
+transfer_continue(struct raft *g)
+{
+	const struct raft_peer *p = members_find(g, g->lead.successor);
+
+	if (p == g->self) /* no preference */
+		p = best_member(g);
+	if (is_eligible(g, p) && p->round == g->lead.round && p->match == g->log.last.index &&
+	    raft_applicable(g) == g->log.last.index)
+		hand_over(g, p);
+	else if (g->host->now >= g->lead.transfer_until || g->members == 1)
+		transfer_now(g);
+}
+
+void
+transfer_received(struct raft *g, const struct wire_append *a)
+{
+	struct rd in = rd_of(a->items.p, a->items.n);
+	struct wire_item item;
+
+	if (!wire_item_next(&in, &item) || item.type != ITEM_TRANSFER)
+		return;
+	election_follow(g, g->term);
+	g->election.foreign_from = 0;
+	if (wire_id(item.data) == g->host->id)
+		election_start(g);
+}

@@ -1,0 +1,186 @@
+/*
+ * wire - the messages between the members of a group: nats-server's, and the signals that only
+ * natsd servers exchange.  docs/raft.md lists the subjects.
+ *
+ * Integers are little endian.  A server id is the 8 characters of name_hash(), held as the integer
+ * of those bytes; 0 is no server.  Decoders return 0 or -1, borrow from their input and accept only
+ * ids that are safe in a subject, and terms and indexes that cannot overflow.
+ */
+#ifndef RAFT_CORE_WIRE_H
+#define RAFT_CORE_WIRE_H
+
+#include "common/base/cursor.h"
+
+#define WIRE_ID_BYTES 8u
+#define WIRE_GROUP_MAX 64u    /* bytes of a group's name */
+#define WIRE_SUBJECT_MAX 160u /* with the terminator */
+#define WIRE_MEMBERS_MAX 512u
+
+struct wire_id_text {
+	char text[WIRE_ID_BYTES + 1];
+};
+
+uint64_t wire_id(struct str); /* 0: not an id */
+struct wire_id_text wire_id_text(uint64_t);
+bool wire_group_valid(struct str name);
+
+/* A place in a log.  Two logs that share one are equal up to it. */
+struct wire_point {
+	uint64_t term, index;
+};
+
+/* ---- append: one log entry, which holds any number of items; with none, a heartbeat ---- */
+
+#define WIRE_APPEND_HEAD 42u
+#define WIRE_ITEM_HEAD 5u
+
+enum {
+	ITEM_NORMAL = 0,
+	ITEM_OLD_SNAPSHOT = 1,
+	ITEM_MEMBERS = 2,
+	ITEM_ADD = 3,
+	ITEM_REMOVE = 4,
+	ITEM_TRANSFER = 5,
+	ITEM_SNAPSHOT = 6,
+};
+
+struct wire_item {
+	uint8_t type;
+	struct str data;
+};
+
+struct wire_append {
+	uint64_t leader, term, commit; /* when the entry was made */
+	struct wire_point previous;
+	uint16_t count;
+	struct str items;
+	uint64_t sender_term; /* a varint behind the items, where 0 stands for `term` */
+	bool control;	      /* an item concerns membership or leadership */
+};
+
+int wire_append_decode(struct str, struct wire_append *);
+void wire_append_head(struct wr *, const struct wire_append *); /* up to and including count */
+bool wire_item_next(struct rd *items, struct wire_item *);	/* false: the end, or malformed */
+void wire_item_encode(struct wr *, const struct wire_item *);
+
+/* ---- the reply to an append ---- */
+
+#define WIRE_ACK_BYTES 25u
+
+enum {
+	ACK_STORED = 1,
+	ACK_DOUBT = 2,	  /* only sent to natsd: the sender may have lost earlier entries */
+	ACK_SNAPSHOT = 4, /* a request for a newer snapshot, encoded by omitting the flags */
+};
+
+struct wire_ack {
+	struct wire_point at;
+	uint64_t from;
+	uint8_t flags;
+};
+
+int wire_ack_decode(struct str, struct wire_ack *);
+struct str wire_ack_encode(uint8_t to[WIRE_ACK_BYTES], const struct wire_ack *);
+
+/* ---- elections ---- */
+
+#define WIRE_BALLOT_BYTES 32u
+#define WIRE_VOTE_BYTES 17u
+
+struct wire_ballot { /* a vote request; with term 0, a pre-vote */
+	uint64_t term;
+	struct wire_point last;
+	uint64_t candidate;
+};
+
+enum {
+	VOTE_GRANTED = 1,
+	VOTE_EMPTY = 2, /* counts only if every member grants its vote */
+	VOTE_PRE = 4,	/* the sender understood the request as a pre-vote */
+};
+
+struct wire_vote {
+	uint64_t term, from;
+	uint8_t flags;
+};
+
+int wire_ballot_decode(struct str, struct wire_ballot *);
+struct str wire_ballot_encode(uint8_t to[WIRE_BALLOT_BYTES], const struct wire_ballot *);
+int wire_vote_decode(struct str, struct wire_vote *);
+struct str wire_vote_encode(uint8_t to[WIRE_VOTE_BYTES], const struct wire_vote *);
+
+/* ---- membership: nats-server's "peer state" ---- */
+
+#define WIRE_MEMBERS_BYTES (10u + WIRE_MEMBERS_MAX * WIRE_ID_BYTES)
+
+struct wire_members {
+	uint32_t size; /* above count while the meta group has not met all its servers */
+	uint32_t count;
+	uint64_t ids[WIRE_MEMBERS_MAX];
+};
+
+int wire_members_decode(struct str, struct wire_members *);
+struct str wire_members_encode(uint8_t to[WIRE_MEMBERS_BYTES], const struct wire_members *);
+bool wire_members_has(const struct wire_members *, uint64_t id);
+void wire_members_add(struct wire_members *, uint64_t id);    /* leaves size alone */
+void wire_members_remove(struct wire_members *, uint64_t id); /* likewise */
+
+/* ---- signals; unknown types are ignored ---- */
+
+#define WIRE_SIGNAL_HEAD 41u
+
+enum {
+	SIGNAL_PULSE = 1,     /* about no group; value: pulse periods until the sender is dead */
+	SIGNAL_SLEEP = 2,     /* leader: index is last and committed, heartbeats stop */
+	SIGNAL_WAKE = 3,      /* member: asks for heartbeats */
+	SIGNAL_RESIGN = 4,    /* the sender no longer leads */
+	SIGNAL_DOUBT = 5,     /* leader: the receiver once acknowledged index */
+	SIGNAL_VOUCH = 6,     /* leader: a log that reaches index lacks nothing */
+	SIGNAL_CHUNK = 7,     /* leader: data is part of snapshot index, at offset value */
+	SIGNAL_CHUNK_ASK = 8, /* follower: continue snapshot index at offset value */
+	SIGNAL_READ = 9,      /* follower: asks for a read index; value is a token */
+	SIGNAL_READ_INDEX = 10,
+};
+
+struct wire_signal {
+	uint8_t type;
+	uint64_t from;
+	uint64_t serial; /* counts all signals from one server to another */
+	uint64_t term, index, value;
+	struct str data;
+};
+
+int wire_signal_decode(struct str, struct wire_signal *);
+void wire_signal_encode(struct wr *, const struct wire_signal *);
+
+/* ---- subjects ---- */
+
+enum wire_channel {
+	/* $NRG.<class>.<group> */
+	CHANNEL_APPEND,
+	CHANNEL_BALLOT,
+	CHANNEL_PROPOSE,
+	CHANNEL_REMOVE,
+	/* $NRG.<class>.<server>.<group>.<token>; nats-server uses them only to reply to */
+	CHANNEL_ACK,
+	CHANNEL_VOTE,
+	CHANNEL_PRE_VOTE,
+	CHANNEL_CATCHUP,
+	CHANNEL_PROGRESS,
+	CHANNEL_SNAPSHOT,
+	CHANNEL_SIGNAL,
+};
+
+struct wire_subject {
+	enum wire_channel channel;
+	struct str group;
+	uint64_t server, token;
+};
+
+int wire_subject_decode(struct str, struct wire_subject *);
+struct str wire_subject_encode(char to[WIRE_SUBJECT_MAX], const struct wire_subject *);
+
+/* wire_reply_is - whether this reply subject is that channel of a natsd server. */
+bool wire_reply_is(struct str reply, enum wire_channel);
+
+#endif
