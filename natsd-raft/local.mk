@@ -1,4 +1,19 @@
+noinst_LIBRARIES += natsd-raft/libraft.a
+natsd_raft_libraft_a_SOURCES = \
+	natsd-raft/core/wire.h natsd-raft/core/wire.c \
+	natsd-raft/core/raft.h natsd-raft/core/raft_priv.h \
+	natsd-raft/core/host.c natsd-raft/core/remote.c natsd-raft/core/state.c \
+	natsd-raft/core/entries.c natsd-raft/core/members.c natsd-raft/core/election.c \
+	natsd-raft/core/follower.c natsd-raft/core/leader.c natsd-raft/core/transfer.c \
+	natsd-raft/core/confirm.c natsd-raft/core/feed.c natsd-raft/core/snapshot.c \
+	natsd-raft/log/store.h natsd-raft/log/store_priv.h \
+	natsd-raft/log/store.c natsd-raft/log/spool.c natsd-raft/log/replay.c
+RAFT_LIBS = natsd-raft/libraft.a $(COMMON_LIBS)
+
 natsdexec_PROGRAMS += natsd-raft/natsd-raft
-natsd_raft_natsd_raft_SOURCES = natsd-raft/main.c natsd-raft/echo.h natsd-raft/echo.c
-natsd_raft_natsd_raft_LDADD = $(COMMON_LIBS)
+natsd_raft_natsd_raft_SOURCES = natsd-raft/main.c natsd-raft/echo.h natsd-raft/echo.c \
+	natsd-raft/group/groups.h natsd-raft/group/groups_priv.h natsd-raft/group/groups.c \
+	natsd-raft/group/command.c natsd-raft/group/report.c natsd-raft/group/raftz.c
+natsd_raft_natsd_raft_LDADD = $(RAFT_LIBS)
 dist_man_MANS += natsd-raft/natsd-raft.8
+EXTRA_DIST += natsd-raft/log/FORMAT

@@ -1,17 +1,123 @@
 /*
- * natsd-raft - replicated logs.  Until they are there, its rings and its sandbox serve the
- * development echo (natsd-supervisor --dev-roles), which keeps nothing.
+ * natsd-raft - the replicated logs of clustered JetStream.  With natsd-supervisor --dev-roles it
+ * also serves the development echo, and runs even without a cluster.
  */
 #include "config.h"
 
-#include "common/hub/hub.h"
 #include "natsd-raft/echo.h"
+#include "natsd-raft/group/groups.h"
+
+struct service {
+	struct hub *hub;
+	struct echo echo;
+	struct groups *groups; /* NULL: JetStream is not clustered */
+};
+
+static int
+service_open(void *ctx, struct hub *h, int store, struct err *e)
+{
+	struct service *s = ctx;
+
+	s->hub = h;
+	return (echo_role.open(&s->echo, h, store, e));
+}
+
+static int
+service_recover(void *ctx, struct err *e)
+{
+	struct service *s = ctx;
+
+	if (hub_file_store(s->hub) == -1)
+		return (0);
+	s->groups = groups_open(s->hub, e);
+	return (s->groups == NULL ? -1 : 0);
+}
+
+static void
+service_catalogue(void *ctx, struct hub *h)
+{
+	struct service *s = ctx;
+
+	echo_role.catalogue(&s->echo, h);
+	if (s->groups != NULL)
+		groups_subscribe(s->groups);
+}
+
+static void
+service_message(void *ctx, struct hub *h, const struct hub_request *rq)
+{
+	struct service *s = ctx;
+
+	if (s->groups == NULL || str_eq(rq->msg.subject, STR(ECHO_SUBJECT)))
+		echo_role.message(&s->echo, h, rq);
+	else
+		groups_message(s->groups, rq);
+}
+
+static void
+service_group(void *ctx, const struct frame_group *f)
+{
+	struct service *s = ctx;
+
+	if (s->groups != NULL)
+		groups_command(s->groups, f);
+}
+
+static int
+service_turn(void *ctx, struct hub *h)
+{
+	struct service *s = ctx;
+
+	(void)h;
+	return (s->groups == NULL ? -1 : groups_turn(s->groups));
+}
+
+static void
+service_status(void *ctx, struct json_out *j)
+{
+	struct service *s = ctx;
+
+	echo_role.status(&s->echo, j);
+}
+
+static void
+service_report(void *ctx, const struct frame_query *query, struct json_out *j)
+{
+	struct service *s = ctx;
+
+	if (s->groups != NULL && query->parts == QUERY_RAFTZ)
+		groups_raftz(s->groups, query, j);
+}
+
+static void
+service_stop(void *ctx, struct hub *h)
+{
+	struct service *s = ctx;
+
+	(void)h;
+	if (s->groups != NULL)
+		groups_close(s->groups);
+	s->groups = NULL;
+}
+
+static const struct hub_role service_role = {
+	.role = ROLE_RAFT,
+	.open = service_open,
+	.recover = service_recover,
+	.catalogue = service_catalogue,
+	.message = service_message,
+	.group = service_group,
+	.turn = service_turn,
+	.status = service_status,
+	.report = service_report,
+	.stop = service_stop,
+};
 
 int
 main(void)
 {
-	struct echo echo = { 0 };
-	struct hub *hub = hub_new(&echo_role, &echo);
+	struct service service = { 0 };
+	struct hub *hub = hub_new(&service_role, &service);
 
 	hub_confine(hub);
 	return (hub_run(hub));

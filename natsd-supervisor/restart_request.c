@@ -23,15 +23,17 @@ struct restart_listener {
 	struct supervise *supervise;
 	struct event *readable; /* not pending while a restart is under way */
 	int signals;
+	enum role role;
 	int requester; /* -1: none */
 };
 
 static struct sockaddr_un
-address_of(int token)
+address_of(enum role role, int token)
 {
 	struct sockaddr_un a = { .sun_family = AF_UNIX };
 
-	snprintf(a.sun_path + 1, sizeof(a.sun_path) - 1, "natsd-restart-js.%08x", (unsigned)token);
+	snprintf(a.sun_path + 1, sizeof(a.sun_path) - 1, "natsd-restart-%s.%08x", role_name(role),
+	    (unsigned)token);
 	return (a);
 }
 
@@ -55,7 +57,7 @@ accept_from(int listener, pid_t server)
 }
 
 static int
-reach_server(int listener, pid_t server, struct err *e)
+reach_server(int listener, pid_t server, enum role role, struct err *e)
 {
 	union sigval token = { .sival_ptr = NULL };
 	struct sockaddr_un address;
@@ -63,7 +65,7 @@ reach_server(int listener, pid_t server, struct err *e)
 
 	if (getrandom(&token.sival_int, sizeof(token.sival_int), 0) == -1)
 		return (err_sys(e, "random number"));
-	address = address_of(token.sival_int);
+	address = address_of(role, token.sival_int);
 	if (bind(listener, (struct sockaddr *)&address, sizeof(address)) != 0 ||
 	    listen(listener, 1) != 0)
 		return (err_sys(e, "listen for the outcome"));
@@ -74,11 +76,11 @@ reach_server(int listener, pid_t server, struct err *e)
 			return (fd);
 	}
 	return (err_set(e, "no answer: the process is busy, in another network namespace, or not a "
-	    "natsd-supervisor that knows restart-js"));
+	    "natsd-supervisor that knows restart-%s", role_name(role)));
 }
 
 int
-restart_request(pid_t server, struct err *e)
+restart_request(pid_t server, enum role role, struct err *e)
 {
 	int listener = socket(AF_UNIX, SOCK_SEQPACKET, 0), fd;
 	char outcome[ERR_TEXT_MAX];
@@ -86,7 +88,7 @@ restart_request(pid_t server, struct err *e)
 
 	if (listener == -1)
 		return (err_sys(e, "socket"));
-	fd = reach_server(listener, server, e);
+	fd = reach_server(listener, server, role, e);
 	close(listener);
 	if (fd == -1)
 		return (-1);
@@ -106,9 +108,9 @@ on_done(void *ctx, const char *why)
 	char outcome[ERR_TEXT_MAX + 1];
 
 	if (why[0] == '\0')
-		log_info("Restarted natsd-js");
+		log_info("Restarted %s", role_program(l->role));
 	else
-		log_error("Failed to restart natsd-js: %s", why);
+		log_error("Failed to restart %s: %s", role_program(l->role), why);
 	snprintf(outcome, sizeof(outcome), "%c%s", why[0] == '\0' ? '+' : '-', why);
 	(void)send(l->requester, outcome, strlen(outcome), MSG_NOSIGNAL); /* it may have left */
 	close(l->requester);
@@ -117,15 +119,23 @@ on_done(void *ctx, const char *why)
 }
 
 static int
-connect_back(int token)
+connect_back(enum role role, int token)
 {
 	int fd = socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-	struct sockaddr_un address = address_of(token);
+	struct sockaddr_un address = address_of(role, token);
 
 	if (fd == -1 || connect(fd, (struct sockaddr *)&address, sizeof(address)) == 0)
 		return (fd);
 	close(fd);
 	return (-1);
+}
+
+static bool
+find_requester(struct restart_listener *l, enum role role, int token)
+{
+	l->role = role;
+	l->requester = connect_back(role, token);
+	return (l->requester != -1);
 }
 
 /* A signal whose sender no longer listens is a repetition or was given up. */
@@ -138,11 +148,11 @@ on_signal(evutil_socket_t fd, short what, void *arg)
 
 	(void)what;
 	if (read(fd, &info, sizeof(info)) != (ssize_t)sizeof(info) || info.ssi_code != SI_QUEUE ||
-	    (l->requester = connect_back(info.ssi_int)) == -1)
+	    !(find_requester(l, ROLE_JS, info.ssi_int) || find_requester(l, ROLE_RAFT, info.ssi_int)))
 		return;
 	event_del(l->readable);
-	log_info("Restarting natsd-js");
-	if (supervise_restart_js(l->supervise, on_done, l, &e) != 0)
+	log_info("Restarting %s", role_program(l->role));
+	if (supervise_restart(l->supervise, l->role, on_done, l, &e) != 0)
 		on_done(l, e.text);
 }
 

@@ -1,8 +1,10 @@
 /*
- * restart_request - carries "--signal restart-js" to the server and its outcome back.
+ * restart_request - carries "--signal restart-js" and "restart-raft" to the server and the
+ * outcome back.
  *
- * The command listens on an abstract socket named after a random number and queues SIGURG with that
- * number.  The server connects at once and later sends one packet: "+" or "-" and the reason.
+ * The command listens on an abstract socket named after the role and a random number, and queues
+ * SIGURG with that number.  The server connects at once and later sends one packet: "+" or "-" and
+ * the reason.
  * So whoever may signal the server may ask, the server has no control socket to protect, and a
  * process that does not know the request ignores it.
  */
@@ -14,6 +16,7 @@
 #include <signal.h>
 
 #include "common/base/err.h"
+#include "common/base/role.h"
 
 #define RESTART_SIGNAL SIGURG
 
@@ -21,8 +24,8 @@ struct event_base;
 struct restart_listener;
 struct supervise;
 
-/* restart_request - the command's side; waits.  0: the new natsd-js serves; -1: the reason. */
-int restart_request(pid_t server, struct err *);
+/* restart_request - the command's side; waits.  0: the new process serves; -1: the reason. */
+int restart_request(pid_t server, enum role, struct err *);
 
 /* restart_listener_new - the server's side; serves one request at a time.  NULL: the reason. */
 struct restart_listener *restart_listener_new(struct event_base *, struct supervise *,

@@ -32,6 +32,7 @@ static const struct command commands[] = {
 	{ "ldm", SIGUSR2 },
 	{ "reload", SIGHUP },
 	{ "restart-js", RESTART_SIGNAL },
+	{ "restart-raft", RESTART_SIGNAL },
 };
 
 struct pids {
@@ -111,7 +112,8 @@ static int
 send_one(const struct command *c, pid_t pid, struct err *e)
 {
 	if (c->signal == RESTART_SIGNAL)
-		return (restart_request(pid, e));
+		return (restart_request(pid, strcmp(c->name, "restart-js") == 0 ? ROLE_JS : ROLE_RAFT,
+		    e));
 	if (kill(pid, c->signal) == 0)
 		return (0);
 	err_set(e, "%s", strerror(errno));

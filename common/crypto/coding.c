@@ -95,6 +95,20 @@ coding_keys_find(const struct coding_keys *keys, uint64_t id)
 	return (NULL);
 }
 
+int
+coding_keys_configure(struct coding_keys *keys, const char *cipher, const char *key,
+    const char *previous, struct err *err)
+{
+	if (key[0] != '\0') {
+		keys->cipher = strcmp(cipher, "aes") == 0 ? CIPHER_AES : CIPHER_CHACHA;
+		if (coding_keys_add(keys, str_of(key), err) != 0)
+			return (-1);
+	}
+	if (previous[0] == '\0' || strcmp(key, previous) == 0)
+		return (0);
+	return (coding_keys_add(keys, str_of(previous), err));
+}
+
 void
 coding_keys_wipe(struct coding_keys *keys)
 {

@@ -56,6 +56,10 @@ int coding_keys_add(struct coding_keys *, struct str key, struct err *);
 const struct coding_key *coding_keys_find(const struct coding_keys *, uint64_t id);
 void coding_keys_wipe(struct coding_keys *);
 
+/* coding_keys_configure - from the JetStream options; either key may be "".  0; -1 with a reason. */
+int coding_keys_configure(struct coding_keys *, const char *cipher, const char *key,
+    const char *previous, struct err *);
+
 /* coding_derive - HKDF-SHA256 (RFC 5869): n bytes to `out`.  0; -1: the library failed. */
 int coding_derive(struct str secret, struct str salt, struct str info, uint8_t *out, size_t n);
 

@@ -89,16 +89,19 @@ const struct account_table *hub_accounts(const struct hub *);
 uint32_t hub_life(const struct hub *);
 bool hub_dev(const struct hub *); /* --dev-roles */
 uint64_t hub_server_life(const struct hub *); /* random; new at each start of the supervisor */
-bool hub_restarting(const struct hub *);      /* stopping for restart-js, not for a shutdown */
+bool hub_restarting(const struct hub *);      /* stopping for a restart of this process alone */
+bool hub_lame_duck(const struct hub *);	      /* known to natsd-raft only, as is the next */
+bool hub_js_is_up(const struct hub *);
 
 /* Descriptors that stay the hub's; -1: none.  See enum ctl_store. */
 int hub_file_store(const struct hub *);
 int hub_outbox_memory(const struct hub *);
 
 /* hub_subscribe - interest in a subject of an account; sid is the role's and the same in every
- * life.  Only from catalogue(). */
+ * life.  From catalogue(), or while hub_front() has a link. */
 void hub_subscribe(struct hub *, uint32_t account, uint64_t sid, struct str subject,
     struct str queue);
+void hub_unsubscribe(struct hub *, uint32_t account, uint64_t sid);
 
 /* hub_bell - for threads of the role: a turn follows. */
 const struct doorbell *hub_bell(const struct hub *);

@@ -219,6 +219,8 @@ on_peer(struct hub *h, struct ctl_msg *m)
 
 	if (ctl_get_peer(m, &c) != 0)
 		broken(m);
+	if (c.role == ROLE_JS)
+		h->js_up = c.state == CTL_PEER_UP;
 	/* Only the front's rings change with its life; the sibling's outlive it. */
 	if (c.role == ROLE_FRONT && c.state != CTL_PEER_GONE && c.state != CTL_PEER_WAITING)
 		hub_link_peer_gone(h, ROLE_FRONT, c.life);
@@ -282,6 +284,9 @@ handle(struct hub *h, struct ctl_msg *m)
 	case CTL_STOP:
 		on_stop(h, m);
 		break;
+	case CTL_LAME_DUCK:
+		h->lame_duck = true;
+		break;
 	case CTL_GO:
 		break;
 	case CTL_LISTENER:
@@ -289,7 +294,6 @@ handle(struct hub *h, struct ctl_msg *m)
 	case CTL_PONG:
 	case CTL_CONFIG_VALID:
 	case CTL_PEER_FAULT:
-	case CTL_LAME_DUCK:
 	case CTL_LAME_DONE:
 	case CTL_STOPPED:
 	case CTL_USAGE_ASK:
@@ -373,6 +377,18 @@ uint64_t
 hub_server_life(const struct hub *h)
 {
 	return (h->natsd_life);
+}
+
+bool
+hub_lame_duck(const struct hub *h)
+{
+	return (h->lame_duck);
+}
+
+bool
+hub_js_is_up(const struct hub *h)
+{
+	return (h->js_up);
 }
 
 bool

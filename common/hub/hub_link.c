@@ -186,6 +186,16 @@ hub_subscribe(struct hub *h, uint32_t account, uint64_t sid, struct str subject,
 		fatal("interest: %s", ring_why(ring_out_ring(l->out)));
 }
 
+void
+hub_unsubscribe(struct hub *h, uint32_t account, uint64_t sid)
+{
+	struct frame_unsub unsub = { .account = account, .sid = sid };
+	struct hub_link *l = hub_link_main(h);
+
+	if (frame_send_unsub(l->out, &unsub, NULL) != 0)
+		fatal("interest: %s", ring_why(ring_out_ring(l->out)));
+}
+
 int
 hub_publish(struct hub_link *l, const struct frame_pub *pub)
 {
@@ -504,11 +514,17 @@ link_join(struct hub *h, struct hub_link *l, const struct ring_rec *rec, struct 
 	return (rc);
 }
 
-/* Nothing is read until there is room either. */
 bool
 hub_is_held(const struct hub_link *l)
 {
 	return (!l->peer_gone && ring_out_listed_bytes(l->out) > HUB_LISTED_HIGH);
+}
+
+/* Siblings always read each other: if both waited for room, neither would make any. */
+static bool
+stops_reading(const struct hub_link *l)
+{
+	return (l->peer == ROLE_FRONT && hub_is_held(l));
 }
 
 /* The end of a dead front's rings, when nothing of them is in work any more. */
@@ -532,7 +548,7 @@ hub_link_take(struct hub *h, struct hub_link *l, uint64_t stamp, unsigned most)
 	unsigned n;
 	int rc = 0;
 
-	for (n = 0; n < most && !hub_is_held(l); n++) {
+	for (n = 0; n < most && !stops_reading(l); n++) {
 		if (n > 0 && (ring_front(ring, &next) != RING_HAS_RECORD || next != stamp))
 			break;
 		if ((rc = inbox_take(l->in, &l->scratch, &rec)) != 1)
@@ -567,7 +583,7 @@ bool
 hub_link_sleep(struct hub_link *l)
 {
 	/* A held link is woken by its peer's release, which ring_out_flush has asked for. */
-	return (!link_is_whole(l) || hub_is_held(l) || ring_sleep(inbox_ring(l->in)));
+	return (!link_is_whole(l) || stops_reading(l) || ring_sleep(inbox_ring(l->in)));
 }
 
 void

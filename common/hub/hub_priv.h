@@ -55,7 +55,7 @@ struct hub {
 	bool next_valid;
 	struct account_table *accounts;
 	int store, file_store, outbox_memory;
-	bool restarting;
+	bool restarting, lame_duck, js_up;
 	uint64_t natsd_life;
 	bool dev;
 	bool has_options, running, stopping;

@@ -126,6 +126,7 @@ enum frame_query_part {
 	QUERY_LATENCY = 1 << 9,	    /* "delivery_latency" in consumers that sample */
 	QUERY_GROUPS = 1 << 14,	    /* the names of the groups, in streams */
 	QUERY_LED = 1 << 15,	    /* only the streams that this server leads */
+	QUERY_RAFTZ = 1 << 20, /* alone, and to natsd-raft: "raftz", with `stream` naming a group */
 };
 
 #define QUERY_NAME_MAX 256u /* one more than any name has */

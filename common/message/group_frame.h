@@ -99,7 +99,7 @@ bool group_item_next(struct rd *, unsigned *type, struct str *bytes);
 
 enum group_option {
 	GROUP_MANAGED = 1,   /* members are added only by ADD_PEER: all but the meta group */
-	GROUP_VOLATILE = 2,  /* log and snapshot end with the server, not with natsd-raft; no syncs */
+	GROUP_VOLATILE = 2,  /* log and snapshot are in memory, and survive only restart-raft */
 	GROUP_NEW = 4,	     /* the asset is being created: an empty log has lost nothing */
 	GROUP_PREFERRED = 8, /* it campaigns at once if the group never had a term */
 	GROUP_JOINING = 16,  /* not a member yet: a learner until the leader adds it */

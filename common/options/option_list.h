@@ -62,9 +62,9 @@
 	O(js_max_memory,          SIZE,   "jetstream.max_memory_store|jetstream.max_mem_store|jetstream.max_mem", -1,                INT64_MIN,        INT64_MAX,  FRONT | JS,        RULE, "JetStreamMaxMemory", "bytes of all memory streams") \
 	O(js_max_store,           SIZE,   "jetstream.max_file_store|jetstream.max_file", -1,                INT64_MIN,        INT64_MAX,  FRONT | JS,        RULE, "JetStreamMaxStore", "bytes of all file streams") \
 	O(js_domain,              STR,    "jetstream.domain",                       "",                0,                255,        FRONT | JS,        NO,   "JetStreamDomain", "JetStream domain") \
-	O(js_key,                 STR,    "jetstream.key|jetstream.ek|jetstream.encryption_key", "",                0,                65535,      JS,                RULE, "JetStreamKey", "key of file streams") \
-	O(js_prev_key,            STR,    "jetstream.prev_key|jetstream.prev_ek|jetstream.prev_encryption_key", "",                0,                65535,      JS,                RULE, "JetStreamOldKey", "the key before it") \
-	O(js_cipher,              STR,    "jetstream.cipher",                       "chacha",          0,                255,        JS,                RULE, "JetStreamCipher", "chacha or aes") \
+	O(js_key,                 STR,    "jetstream.key|jetstream.ek|jetstream.encryption_key", "",                0,                65535,      JS | RAFT,         RULE, "JetStreamKey", "key of file streams") \
+	O(js_prev_key,            STR,    "jetstream.prev_key|jetstream.prev_ek|jetstream.prev_encryption_key", "",                0,                65535,      JS | RAFT,         RULE, "JetStreamOldKey", "the key before it") \
+	O(js_cipher,              STR,    "jetstream.cipher",                       "chacha",          0,                255,        JS | RAFT,         RULE, "JetStreamCipher", "chacha or aes") \
 	O(js_max_ack_pending,     INT,    "jetstream.limits.max_ack_pending",       0,                 INT64_MIN,        INT64_MAX,  FRONT | JS,        RULE, "JetStreamLimits", "unacknowledged messages a consumer") \
 	O(js_max_request_batch,   INT,    "jetstream.limits.max_request_batch",     0,                 INT64_MIN,        INT64_MAX,  FRONT | JS,        RULE, "JetStreamLimits", "messages of a pull request") \
 	O(js_max_ha_assets,       INT,    "jetstream.limits.max_ha_assets",         0,                 INT64_MIN,        INT64_MAX,  FRONT | JS,        RULE, "JetStreamLimits", "replicated streams and consumers") \

@@ -418,13 +418,19 @@ role_done(struct snapshot_ask *ask)
 		doorbell_ring(&ask->done);
 }
 
-/* Worker 0 asks natsd-js and keeps the ask for the reply. */
+static unsigned
+role_asked(const struct snapshot_ask *ask)
+{
+	return (ask->query.parts == QUERY_RAFTZ ? PEER_RAFT : PEER_JS);
+}
+
+/* Worker 0 asks the role and keeps the ask for the reply. */
 static void
 ask_roles(struct worker *w, struct snapshot_ask *ask)
 {
 	struct frame_status_ask frame = { .token = ask->token, .query = ask->query };
 
-	if (peer_ask_status(w, PEER_JS, &frame))
+	if (peer_ask_status(w, role_asked(ask), &frame))
 		worker_publish(w);
 	else
 		role_done(ask);
@@ -501,7 +507,7 @@ snapshot_status(struct worker *w, unsigned role, uint64_t token, struct str json
 {
 	struct snapshot_ask *ask = w->roles_ask;
 
-	if (ask == NULL || ask->token != token || role != PEER_JS)
+	if (ask == NULL || ask->token != token || role != role_asked(ask))
 		return;
 	atomic_store(&ask->report, copy_str(json));
 	role_done(ask);

@@ -115,6 +115,12 @@ fill_accountz(struct page_call *call, const struct request *rq, const struct req
 }
 
 int
+fill_raftz(struct page_call *call, const struct request *rq, const struct request_options *o)
+{
+	return (fill_accountz(call, rq, o) != 0 ? -1 : take_text(call, &call->group, &o->name));
+}
+
+int
 fill_account(struct page_call *call, const struct request *rq, const struct request_options *o)
 {
 	(void)o;

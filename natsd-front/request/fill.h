@@ -16,6 +16,7 @@ struct request;
 struct request_options;
 
 typedef int request_fill(struct page_call *, const struct request *, const struct request_options *);
+request_fill fill_raftz;
 request_fill fill_connz, fill_subsz, fill_accountz, fill_routez, fill_jsz, fill_healthz, fill_ipqueuesz,
     fill_profilez, fill_subscribers;
 /* For the account that the subject names; for that of who asks. */

@@ -76,7 +76,7 @@ static const struct json_field ipqueuesz_fields[] = {
 	HERE("filter", TEXT, filter),
 };
 static const struct json_field raftz_fields[] = {
-	FILTERS, CHECKED("account", TEXT), CHECKED("group", TEXT),
+	FILTERS, HERE("account", TEXT, account), HERE("group", TEXT, name),
 };
 static const struct json_field profilez_fields[] = {
 	HERE("name", TEXT, name), CHECKED("debug", INT),
@@ -135,7 +135,7 @@ static const struct service services[] = {
 	SERVER("PROFILEZ", .options = &profilez, .page = &page_profilez, .fill = fill_profilez),
 	SERVER("EXPVARZ", .options = &expvarz, .page = &page_debug_vars),
 	SERVER("IPQUEUESZ", .options = &ipqueuesz, .page = &page_ipqueuesz, .fill = fill_ipqueuesz),
-	SERVER("RAFTZ", .options = &raftz, .page = &page_nothing),
+	SERVER("RAFTZ", .options = &raftz, .page = &page_raftz, .fill = fill_raftz),
 	{ .subject = "$SYS.REQ.SERVER.@.RELOAD", .options = &info, .act = order_reload },
 	ORDER("KICK", order_kick),
 	ORDER("LDM", order_lame),

@@ -267,6 +267,8 @@ peer_take_msg(struct delivery *d, struct sub *s)
 	/* Another server cannot be paused during a restart, so its messages wait in the ring. */
 	if (p == NULL || (!p->ready && !(msg_is_routed(m) && has_room(p))))
 		return (false);
+	if (s->role == PEER_RAFT && m->source == MSG_FROM_SYSTEM) /* its own broadcast */
+		return (false);
 	if (d->streamed && reserved_js_request(msg_to(m)).n != 0)
 		return (false);
 	if (m->trace != NULL && !send_trace(w, p, &f, m->trace))

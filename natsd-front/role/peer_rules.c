@@ -27,7 +27,7 @@ static const struct rule rules[] = {
 	{ PEER_JS, ACCOUNT_SYSTEM, { "$SYS._INBOX.", 12 }, MAY_PUB },
 	{ PEER_JS, ANY_ACCOUNT, { NULL, 0 }, MAY_SUB }, /* a stream takes any subject */
 	{ PEER_RAFT, ANY_ACCOUNT, { "$SYS.REQ.DEV.ECHO.RAFT", 22 }, MAY_SUB },
-	{ PEER_RAFT, ACCOUNT_SYSTEM, { "$NRG.", 5 }, MAY_SUB | MAY_PUB },
+	{ PEER_RAFT, ANY_ACCOUNT, { "$NRG.", 5 }, MAY_SUB | MAY_PUB }, /* see cluster_traffic */
 };
 
 /* No answer and no delivery goes here: these names are asked, they do not ask. */

@@ -51,23 +51,12 @@ open_memory(struct jetstream *js, const struct jetstream_storage *storage, struc
 }
 
 static int
-read_keys(const struct options *options, struct coding_keys *keys, struct err *err)
-{
-	struct str key = str_of(options->js_key), previous = str_of(options->js_prev_key);
-
-	if (key.n > 0)
-		keys->cipher = strcmp(options->js_cipher, "aes") == 0 ? CIPHER_AES : CIPHER_CHACHA;
-	if (key.n > 0 && coding_keys_add(keys, key, err) != 0)
-		return (-1);
-	return (previous.n > 0 && !str_eq(key, previous) ? coding_keys_add(keys, previous, err) : 0);
-}
-
-static int
 open_files(struct jetstream *js, const struct jetstream_storage *storage, struct err *err)
 {
 	struct store_options o = store_options_default();
 	struct coding_keys keys = { .cipher = CIPHER_NONE };
-	int rc = read_keys(js->options, &keys, err);
+	int rc = coding_keys_configure(&keys, js->options->js_cipher, js->options->js_key,
+	    js->options->js_prev_key, err);
 
 	if (js->options->js_sync_interval > 0) {
 		o.journal.policy = JOURNAL_INTERVAL;

@@ -7,7 +7,7 @@
 #include "natsd-raft/core/raft_priv.h"
 
 struct pending_read {
-	uint64_t asker, token, round, index;
+	uint64_t token, round, index;
 };
 
 static uint64_t
@@ -24,22 +24,14 @@ answered(const struct raft *g, const struct raft_peer *p, uint64_t round)
 }
 
 void
-confirm_read(struct raft *g, uint64_t asker, uint64_t token)
-{
-	struct pending_read r = { asker, token, new_round(g), MAX(g->commit, g->term_start) };
-
-	(void)buf_add(&g->lead.reads, &r, sizeof(r)); /* at the limit the asker times out */
-}
-
-void
 raft_read(struct raft *g, uint64_t token)
 {
-	struct wire_signal ask = { .type = SIGNAL_READ, .value = token };
+	struct pending_read r = { .token = token, .index = MAX(g->commit, g->term_start) };
 
-	if (g->role == RAFT_LEADER)
-		confirm_read(g, g->host->id, token);
-	else
-		remote_signal(g, members_find(g, g->leader), ask);
+	if (g->role != RAFT_LEADER)
+		return;
+	r.round = new_round(g);
+	(void)buf_add(&g->lead.reads, &r, sizeof(r)); /* at the limit the caller times out */
 }
 
 static void
@@ -52,11 +44,7 @@ answer_reads(struct raft *g)
 		memcpy(&r, g->lead.reads.data + at, sizeof(r));
 		if (!members_agree(g, answered, r.round))
 			break;
-		if (r.asker == g->host->id)
-			g->host->env->read(g->host->ctx, g, r.token, r.index);
-		else
-			remote_signal(g, members_find(g, r.asker), (struct wire_signal){
-			    .type = SIGNAL_READ_INDEX, .index = r.index, .value = r.token });
+		g->host->env->read(g->host->ctx, g, r.token, r.index);
 	}
 	buf_drop_front(&g->lead.reads, at);
 }

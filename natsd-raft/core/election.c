@@ -28,7 +28,7 @@ election_follow(struct raft *g, uint64_t term)
 	g->role = RAFT_FOLLOWER;
 	g->leader = 0;
 	g->election.token = 0;
-	host_touch(g);
+	raft_touch(g);
 	if (term > g->term) {
 		g->term = term;
 		g->vote = 0;
@@ -154,7 +154,7 @@ raft_campaign(struct raft *g)
 {
 	if (g->leader != 0 || g->role != RAFT_FOLLOWER)
 		return;
-	host_touch(g);
+	raft_touch(g);
 	g->election.foreign_from = 0;
 	g->election.attempts = 0;
 	election_timeout(g);
@@ -251,8 +251,7 @@ grant_pre_vote(struct raft *g, const struct wire_ballot *b)
 	if (b->candidate == g->leader)
 		election_leader_lost(g);
 	leader = members_find(g, g->leader);
-	if ((leader != NULL && is_within(g, raft_heard(g, leader), RECENT_MS)) ||
-	    !is_up_to_date(g, b->last))
+	if ((leader != NULL && raft_is_live(g, leader)) || !is_up_to_date(g, b->last))
 		return (false);
 	/* Of two that ask at the same moment one gives way, or they would split the vote. */
 	if (g->leader == 0 && g->election.attempts <= 2 &&

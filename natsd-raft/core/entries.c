@@ -160,7 +160,7 @@ entries_synced(struct raft *g)
 uint64_t
 raft_applicable(const struct raft *g)
 {
-	if (!g->self->member && !g->mode.open && g->role != RAFT_LEADER)
+	if (!g->self->member && g->self->removed == 0 && !g->mode.open)
 		return (0);
 	return (MIN(g->commit, g->log.durable));
 }

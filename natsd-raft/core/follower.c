@@ -179,8 +179,8 @@ follow(struct raft *g, const struct wire_append *a)
 		g->leader_since = g->host->now;
 		g->term_start = end_of(a).index;
 		g->election.attempts = 0;
-		members_prune(g);
 	}
+	members_prune(g);
 	g->election.foreign_from = g->host->now + ELECTION_MS;
 	host_arm(g, ELECTION_MS, ELECTION_JITTER_MS);
 }
@@ -267,9 +267,6 @@ follower_signal(struct raft *g, struct raft_peer *leader, const struct wire_sign
 		break;
 	case SIGNAL_CHUNK:
 		snapshot_chunk(g, leader, s);
-		break;
-	case SIGNAL_READ_INDEX:
-		g->host->env->read(g->host->ctx, g, s->value, s->index);
 		break;
 	default:
 		break;

@@ -2,6 +2,7 @@
 #include "config.h"
 
 #include "common/base/log.h"
+#include "common/crypto/name_hash.h"
 #include "natsd-raft/core/raft_priv.h"
 
 #define HELD_MAX ((size_t)16 << 20) /* further messages are lost, as on a network */
@@ -49,12 +50,14 @@ mono_of(int64_t ms)
 }
 
 struct raft_host *
-raft_host_new(const struct raft_env *env, void *ctx, uint64_t id, uint64_t seed, int64_t now)
+raft_host_new(const struct raft_env *env, void *ctx, struct str name, uint64_t seed, int64_t now)
 {
 	struct raft_host *h = host_alloc(sizeof(*h));
+	char id[NAME_HASH_CHARS + 1];
 
-	*h = (struct raft_host){ .env = env, .ctx = ctx, .id = id, .random = seed, .now = now,
+	*h = (struct raft_host){ .env = env, .ctx = ctx, .name = name, .random = seed, .now = now,
 		.held = BUF_INIT(HELD_MAX), .scratch = BUF_INIT(2 * RAFT_SNAPSHOT_MAX) };
+	h->id = wire_id(name_hash(name, id));
 	TAILQ_INIT(&h->touched);
 	TAILQ_INIT(&h->unsynced);
 	if ((h->timers = wheel_new(mono_of(now))) == NULL)
@@ -92,7 +95,7 @@ on_timer(struct wheel_timer *timer, void *unused)
 	struct raft *g = (struct raft *)timer;
 
 	(void)unused;
-	host_touch(g);
+	raft_touch(g);
 	members_prune(g);
 	if (g->role == RAFT_LEADER)
 		leader_timeout(g);
@@ -101,16 +104,13 @@ on_timer(struct wheel_timer *timer, void *unused)
 }
 
 void
-raft_tick(struct raft_host *h, int64_t now)
+raft_clock(struct raft_host *h, int64_t now)
 {
 	h->now = now;
-	if (now >= h->pulse_at)
-		remote_pulse(h);
-	wheel_run(h->timers, mono_of(now), on_timer, NULL);
 }
 
 void
-host_touch(struct raft *g)
+raft_touch(struct raft *g)
 {
 	if (g->touched || !g->started)
 		return;
@@ -124,7 +124,11 @@ raft_flush(struct raft_host *h)
 	struct mono next;
 	struct raft *g;
 
+	if (h->now >= h->pulse_at)
+		remote_pulse(h);
+	wheel_run(h->timers, mono_of(h->now), on_timer, NULL);
 	while ((g = TAILQ_FIRST(&h->touched)) != NULL) {
+		entries_synced(g);
 		if (g->role == RAFT_LEADER)
 			leader_flush(g);
 		if (g->mode.open) /* a server that restarts alone still knows all assignments */
@@ -152,14 +156,16 @@ host_subject(const struct raft *g, enum wire_channel channel, uint64_t token,
 void
 host_send(struct raft *g, struct str subject, struct str reply, struct str payload)
 {
+	struct raft_message m = { subject, reply, payload, g->mode.account };
+
 	if (subject.n > 0)
-		g->host->env->send(g->host->ctx, &(struct raft_message){ subject, reply, payload });
+		g->host->env->send(g->host->ctx, &m);
 }
 
 void
 host_send_synced(struct raft *g, struct str subject, struct str reply, struct str payload)
 {
-	size_t n = sizeof(uint64_t) + 3 * sizeof(uint32_t) + subject.n + reply.n + payload.n;
+	size_t n = sizeof(uint64_t) + 4 * sizeof(uint32_t) + subject.n + reply.n + payload.n;
 	struct raft_host *h = g->host;
 	struct wr out;
 	uint8_t *p;
@@ -172,6 +178,7 @@ host_send_synced(struct raft *g, struct str subject, struct str reply, struct st
 		return;
 	out = wr_of(p, n);
 	wr_u64(&out, g->written);
+	wr_u32(&out, g->mode.account);
 	wr_str32(&out, subject);
 	wr_str32(&out, reply);
 	wr_str32(&out, payload);
@@ -186,6 +193,7 @@ release_held(struct raft_host *h)
 	size_t left;
 
 	while ((left = rd_left(&in)) > 0 && rd_u64(&in) <= h->synced) {
+		m.account = rd_u32(&in);
 		m.subject = rd_str32(&in);
 		m.reply = rd_str32(&in);
 		m.payload = rd_str32(&in);
@@ -200,13 +208,14 @@ uint64_t
 host_write(struct raft *g, uint16_t type, struct str record)
 {
 	struct raft_host *h = g->host;
+	uint64_t position = h->env->write(h->ctx, g, type, record);
 
-	if (!g->unsynced) {
+	g->written = MAX(g->written, position);
+	if (!g->unsynced && g->written > h->synced) {
 		g->unsynced = true;
 		g->lead.synced_at = h->now;
 		TAILQ_INSERT_TAIL(&h->unsynced, g, unsynced_link);
 	}
-	g->written = h->env->write(h->ctx, g, type, record);
 	return (g->written);
 }
 
@@ -223,8 +232,7 @@ raft_synced(struct raft_host *h, uint64_t position)
 	for (struct raft *g = TAILQ_FIRST(&h->unsynced); g != NULL; g = next) {
 		next = TAILQ_NEXT(g, unsynced_link);
 		g->lead.synced_at = h->now;
-		entries_synced(g);
-		host_touch(g);
+		raft_touch(g);
 		if (g->written > position)
 			continue;
 		TAILQ_REMOVE(&h->unsynced, g, unsynced_link);
@@ -246,9 +254,7 @@ receive_signal(struct raft *g, const struct wire_signal *s)
 		election_timeout(g); /* the sender has just started and missed our pre-vote */
 	if (from == NULL || from == g->self || s->term != g->term)
 		return;
-	if (g->role == RAFT_LEADER && s->type == SIGNAL_READ)
-		confirm_read(g, s->from, s->value);
-	else if (g->role == RAFT_LEADER && s->type == SIGNAL_CHUNK_ASK)
+	if (g->role == RAFT_LEADER && s->type == SIGNAL_CHUNK_ASK)
 		snapshot_chunks_asked(g, from, s);
 	else if (s->from == g->leader)
 		follower_signal(g, from, s);
@@ -304,13 +310,14 @@ raft_receive(struct raft_host *h, const struct raft_message *m)
 	    m->payload.n == 0)
 		return;
 	if (to.channel == CHANNEL_SIGNAL) {
-		if (wire_signal_decode(m->payload, &signal) != 0)
+		if (m->account != h->account || wire_signal_decode(m->payload, &signal) != 0)
 			return;
 		remote_receive(h, &signal);
 	}
 	g = id_table_get(&h->groups, raft_key(to.group));
-	if (g == NULL || g->diverged || !str_eq(to.group, str_of(g->name)))
+	if (g == NULL || g->diverged || !str_eq(to.group, str_of(g->name)) ||
+	    (to.channel != CHANNEL_SIGNAL && m->account != g->mode.account))
 		return;
-	host_touch(g);
+	raft_touch(g);
 	dispatch(g, &to, m, &signal);
 }

@@ -57,7 +57,7 @@ leader_end(struct raft *g)
 static void
 end_sleep(struct raft *g)
 {
-	host_touch(g);
+	raft_touch(g);
 	if (!g->asleep)
 		return;
 	FOR_PEERS(p, g)
@@ -99,7 +99,7 @@ is_all_native(const struct raft *g)
 	FOR_PEERS(p, g)
 		if (p != g->self && !remote_is_up(p))
 			return (false);
-	return (!g->mode.open && !g->mode.sleepless);
+	return (!g->mode.open && !g->host->mixed);
 }
 
 /* One that only announces a commit needs no reply, but nats-server always sends one. */
@@ -131,7 +131,7 @@ batch_seal(struct raft *g)
 static void
 batch_add(struct raft *g, const struct wire_item *item)
 {
-	size_t n = WIRE_ITEM_HEAD + item->data.n;
+	size_t n = GROUP_ITEM_HEAD + item->data.n;
 	struct raft_entry *e = g->lead.batch;
 	struct wr out;
 
@@ -182,17 +182,6 @@ raft_propose(struct raft *g, const struct wire_item *item)
 }
 
 void
-raft_forward(struct raft *g, struct str data)
-{
-	char subject[WIRE_SUBJECT_MAX];
-
-	if (g->role == RAFT_LEADER)
-		(void)raft_propose(g, &(struct wire_item){ ITEM_NORMAL, data });
-	else
-		host_send(g, host_subject(g, CHANNEL_PROPOSE, 0, subject), STR_NONE, data);
-}
-
-void
 leader_forwarded(struct raft *g, enum wire_channel channel, const struct raft_message *m)
 {
 	bool accepted;
@@ -225,6 +214,7 @@ holds(const struct raft *g, const struct raft_peer *p, uint64_t index)
 static void
 advance_commit(struct raft *g)
 {
+	entries_synced(g);
 	g->self->match = g->log.durable;
 	FOR_PEERS(p, g)
 		if (p->match > g->commit && entries_term(g, p->match) == g->term &&
@@ -249,6 +239,8 @@ leader_flush(struct raft *g)
 	batch_seal(g);
 	if (g->mode.open)
 		admit_newcomers(g);
+	if (raft_quorum(g) == 1) /* no reply or sync may follow */
+		advance_commit(g);
 	if (g->lead.heartbeat_due || g->commit > g->lead.told_commit)
 		send_heartbeat(g);
 	if (!g->self->member && raft_applicable(g) >= g->change_index)

@@ -52,11 +52,11 @@ members_hear(struct raft *g, uint64_t id)
 	if (peer == NULL) {
 		FOR_PEERS(p, g)
 			strangers += !p->member;
-		if (strangers >= WIRE_MEMBERS_MAX)
+		if (strangers >= GROUP_PEERS_MAX)
 			return (NULL);
 		peer = peer_new(g, id);
 	}
-	peer->heard = g->host->now;
+	peer->heard = peer->remote->heard = g->host->now;
 	return (peer);
 }
 
@@ -93,11 +93,17 @@ raft_heard(const struct raft *g, const struct raft_peer *p)
 }
 
 bool
+raft_is_live(const struct raft *g, const struct raft_peer *p)
+{
+	return (is_within(g, raft_heard(g, p), RECENT_MS));
+}
+
+bool
 raft_is_current(const struct raft *g, const struct raft_peer *p)
 {
 	if (p == g->self)
 		return (g->catchup.token == 0 && !g->doubt && !g->diverged);
-	if (!is_within(g, raft_heard(g, p), RECENT_MS))
+	if (!raft_is_live(g, p))
 		return (false);
 	if (g->role != RAFT_LEADER)
 		return (p->id == g->leader);
@@ -173,10 +179,10 @@ apply_item(struct wire_members *m, const struct wire_item *item)
 
 	if (item->type == ITEM_MEMBERS && wire_members_decode(item->data, &listed) == 0) {
 		*m = listed;
-	} else if (item->type == ITEM_ADD) {
+	} else if (item->type == ITEM_ADD_PEER) {
 		wire_members_add(m, wire_id(item->data));
 		m->size = m->count;
-	} else if (item->type == ITEM_REMOVE) {
+	} else if (item->type == ITEM_REMOVE_PEER) {
 		wire_members_remove(m, wire_id(item->data));
 		m->size = m->count;
 	}
@@ -220,7 +226,7 @@ members_appended(struct raft *g, const struct raft_entry *e)
 	members_now(g, &m);
 	for (struct rd in = items_of(e); wire_item_next(&in, &item);) {
 		apply_item(&m, &item);
-		if (item.type == ITEM_REMOVE && (p = members_find(g, wire_id(item.data))) != NULL)
+		if (item.type == ITEM_REMOVE_PEER && (p = members_find(g, wire_id(item.data))) != NULL)
 			p->removed = g->host->now;
 	}
 	members_set(g, &m);
@@ -258,7 +264,7 @@ change_refusal(const struct raft *g)
 }
 
 static const char *
-change(struct raft *g, uint8_t type, uint64_t id)
+change(struct raft *g, unsigned type, uint64_t id)
 {
 	struct wire_id_text t = wire_id_text(id);
 	const char *refusal = change_refusal(g);
@@ -273,11 +279,11 @@ raft_add(struct raft *g, uint64_t id)
 {
 	const struct raft_peer *p = members_find(g, id);
 
-	if (id == 0 || g->members == WIRE_MEMBERS_MAX || (p != NULL && p->member))
+	if (id == 0 || g->members == GROUP_PEERS_MAX || (p != NULL && p->member))
 		return ("raft: peer cannot be added");
 	if (p != NULL && p->doubt)
 		return ("raft: peer has not caught up");
-	return (change(g, ITEM_ADD, id));
+	return (change(g, ITEM_ADD_PEER, id));
 }
 
 const char *
@@ -289,7 +295,20 @@ raft_remove(struct raft *g, uint64_t id)
 		return ("raft: peer not found");
 	if (g->members == 1)
 		return ("raft: cannot remove the last peer");
-	return (change(g, ITEM_REMOVE, id));
+	return (change(g, ITEM_REMOVE_PEER, id));
+}
+
+void
+raft_join(struct raft *g)
+{
+	struct wire_members m;
+
+	if (g->log.last.index > 0)
+		return;
+	members_now(g, &m);
+	wire_members_add(&m, g->host->id);
+	members_set(g, &m);
+	raft_touch(g);
 }
 
 void
@@ -301,7 +320,7 @@ raft_resize(struct raft *g, uint32_t size)
 	m.size = MAX(size, m.count);
 	if (!g->mode.open || m.size == g->size)
 		return;
-	host_touch(g);
+	raft_touch(g);
 	if (g->log.last.index == 0)
 		members_set(g, &m);
 	else if (m.size < g->size && change_refusal(g) == NULL)
@@ -321,7 +340,7 @@ raft_rescue(struct raft *g, uint32_t quorum)
 		return ("raft: log is empty");
 	g->rescue_quorum = quorum;
 	g->rescue_until = g->host->now + RESCUE_MS;
-	host_touch(g);
+	raft_touch(g);
 	election_leader_lost(g);
 	return (NULL);
 }
@@ -346,7 +365,7 @@ raft_evict(struct raft *g, const struct wire_members *gone)
 		return ("raft: peer not found");
 	m.size = m.count;
 	members_set(g, &m);
-	host_touch(g);
+	raft_touch(g);
 	election_leader_lost(g);
 	return (NULL);
 }

@@ -3,7 +3,7 @@
  *
  * It reads no clock and does no I/O.  Inputs are function calls; outputs go to struct raft_env:
  *
- *	raft_tick(host, now);
+ *	raft_clock(host, now);
  *	raft_receive(host, &message);  raft_propose(group, &item);  raft_synced(host, position); ...
  *	raft_flush(host);
  *
@@ -27,6 +27,7 @@ struct raft;
 
 struct raft_message {
 	struct str subject, reply, payload;
+	uint32_t account;
 };
 
 enum { RAFT_RECORD_STATE = 1, RAFT_RECORD_ENTRY = 2, RAFT_RECORD_SNAPSHOT = 3 };
@@ -34,7 +35,8 @@ enum { RAFT_RECORD_STATE = 1, RAFT_RECORD_ENTRY = 2, RAFT_RECORD_SNAPSHOT = 3 };
 /* Only changed() may call back into the core. */
 struct raft_env {
 	void (*send)(void *ctx, const struct raft_message *);
-	/* write - queues a record; returns its position.  Records become durable in order. */
+	/* write - queues a record; returns its position.  Records become durable in order.
+	 * 0: the record need not be waited for. */
 	uint64_t (*write)(void *ctx, struct raft *, uint16_t type, struct str record);
 	/* changed - from raft_flush(), for each group that had an input. */
 	void (*changed)(void *ctx, struct raft *);
@@ -46,6 +48,9 @@ struct raft_host {
 	const struct raft_env *env;
 	void *ctx;
 	uint64_t id;
+	struct str name;
+	uint32_t account; /* of signals: that of the open group */
+	bool mixed;	  /* some server is down or not natsd */
 	uint64_t random;
 	int64_t now; /* all times are milliseconds above 0 */
 	int64_t pulse_at;
@@ -65,6 +70,7 @@ struct raft_remote { /* another server, shared by all groups that know it */
 	int64_t heard;
 	unsigned patience; /* pulse periods left; 0: it is down, or not natsd */
 	unsigned references;
+	char name[256]; /* from its pulse */
 };
 
 enum raft_support { SUPPORT_NONE, SUPPORT_DOUBTFUL, SUPPORT_FULL };
@@ -115,7 +121,7 @@ enum raft_role { RAFT_FOLLOWER, RAFT_CANDIDATE, RAFT_LEADER };
 struct raft_mode {
 	bool open;	/* any server that answers is made a member: the meta group */
 	bool observer;	/* votes and stores, but does not campaign */
-	bool sleepless; /* keeps sending heartbeats, by which new servers are found */
+	uint32_t account; /* of its messages */
 };
 
 struct raft {
@@ -182,15 +188,16 @@ struct raft {
 
 /* ---- the server ---- */
 
-struct raft_host *raft_host_new(const struct raft_env *, void *ctx, uint64_t id, uint64_t seed,
+/* raft_host_new - the server's name stays the caller's. */
+struct raft_host *raft_host_new(const struct raft_env *, void *ctx, struct str name, uint64_t seed,
     int64_t now);
 void raft_host_free(struct raft_host *); /* after its groups */
 
-void raft_tick(struct raft_host *, int64_t now);
+void raft_clock(struct raft_host *, int64_t now);
 void raft_receive(struct raft_host *, const struct raft_message *);
 void raft_synced(struct raft_host *, uint64_t position);
 
-/* raft_flush - sends what was proposed and reports changes.  Returns when raft_tick() is due. */
+/* raft_flush - runs timers, sends proposals, reports changes.  Returns when it is next due. */
 int64_t raft_flush(struct raft_host *);
 
 /* raft_host_leave - tells the other servers that we are back in seconds, or that we are gone. */
@@ -207,37 +214,43 @@ void raft_create(struct raft *, const struct wire_members *, bool doubt);
 
 /*
  * raft_restore - replays a record.  -1: it is malformed or does not fit; nothing changed.
+ * raft_restore_vote - takes only term and vote from a state record, for a log that has a gap.
  * raft_distrust - records were lost: the member is in doubt.
+ * raft_forget - drops all but term and vote; raft_create() has to follow.
  * raft_save - writes records that replace all earlier ones.
  */
 int raft_restore(struct raft *, uint16_t type, struct str record);
+void raft_restore_vote(struct raft *, struct str record);
 void raft_distrust(struct raft *);
+void raft_forget(struct raft *);
 void raft_save(struct raft *);
 
 /*
- * raft_suspend - the last call before an orderly restart.
- * raft_start - resume: all records up to raft_suspend() are durable and this is the first start
- *	since, so a leader may keep its term.
+ * raft_suspend - the last call before an orderly restart, after which a leader keeps its term.
+ * raft_interrupted - after restoring, unless nothing has run since raft_suspend().  A leader may
+ *	then have sent entries that it did not store, and needs a new term.
  * raft_stop - hands leadership over and stops taking part.
  */
 void raft_suspend(struct raft *);
-void raft_start(struct raft *, struct raft_mode, bool resume);
+void raft_interrupted(struct raft *);
+void raft_start(struct raft *, struct raft_mode);
 void raft_stop(struct raft *);
 void raft_set_mode(struct raft *, struct raft_mode);
+void raft_touch(struct raft *); /* changed() follows */
 
 /* ---- requests; those that return text return NULL, or why they were refused ---- */
 
 /* raft_propose - returns the index that the item will have, or 0.  After one refusal every later
  * proposal of that term is refused too. */
 uint64_t raft_propose(struct raft *, const struct wire_item *);
-void raft_forward(struct raft *, struct str data); /* to the leader, unreliably */
 
 /* raft_read - asks for an index from which on the applied state is linearizable.  There is no
- * result unless a natsd leader has a quorum.  Tokens must not repeat. */
+ * result unless we lead and a quorum confirms it. */
 void raft_read(struct raft *, uint64_t token);
 
 const char *raft_add(struct raft *, uint64_t id);
 const char *raft_remove(struct raft *, uint64_t id);
+void raft_join(struct raft *); /* a learner whose log is still empty becomes a member */
 void raft_campaign(struct raft *);
 void raft_transfer(struct raft *, uint64_t preferred); /* 0: to any member */
 
@@ -258,6 +271,7 @@ const struct raft_entry *raft_entry(const struct raft *, uint64_t index); /* NUL
 struct str raft_entry_items(const struct raft_entry *);
 uint32_t raft_quorum(const struct raft *);
 int64_t raft_heard(const struct raft *, const struct raft_peer *); /* when; 0: never */
+bool raft_is_live(const struct raft *, const struct raft_peer *);
 bool raft_is_current(const struct raft *, const struct raft_peer *);
 
 #endif

@@ -37,7 +37,6 @@ void *host_alloc(size_t);	       /* zeroed */
 void *host_resize(void *, size_t);     /* as realloc */
 uint64_t host_token(struct raft_host *); /* random, below 2^48 and not 0 */
 struct wr host_scratch(struct raft_host *, size_t);
-void host_touch(struct raft *);
 void host_arm(struct raft *, int64_t after, int64_t jitter);
 uint64_t host_write(struct raft *, uint16_t type, struct str record);
 void host_send(struct raft *, struct str subject, struct str reply, struct str payload);
@@ -121,7 +120,6 @@ void transfer_now(struct raft *);
 void transfer_received(struct raft *, const struct wire_append *);
 
 /* confirm.c */
-void confirm_read(struct raft *, uint64_t asker, uint64_t token);
 void confirm_doubt(struct raft *, struct raft_peer *);
 void confirm_flush(struct raft *);
 

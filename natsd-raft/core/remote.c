@@ -57,7 +57,7 @@ send_signal(struct raft_host *h, struct raft_remote *r, struct str group, struct
 	s->serial = ++r->sent;
 	wire_signal_encode(&out, s);
 	h->env->send(h->ctx, &(struct raft_message){ .subject = wire_subject_encode(subject, &to),
-	    .payload = bytes_of(out.start, wr_len(&out)) });
+	    .payload = bytes_of(out.start, wr_len(&out)), .account = h->account });
 }
 
 void
@@ -78,7 +78,9 @@ remote_signal_all(struct raft *g, struct wire_signal s)
 static void
 send_pulse(struct raft_host *h, struct raft_remote *r, unsigned patience)
 {
-	send_signal(h, r, STR("~"), &(struct wire_signal){ .type = SIGNAL_PULSE, .value = patience });
+	struct wire_signal pulse = { .type = SIGNAL_PULSE, .value = patience, .data = h->name };
+
+	send_signal(h, r, STR("~"), &pulse); /* no group has this name */
 }
 
 /* The server went down, came up, or some of its signals were lost. */
@@ -90,7 +92,7 @@ alert_groups(struct raft_host *h, const struct raft_remote *r)
 	for (size_t at = 0; (g = id_table_next(&h->groups, &at)) != NULL;) {
 		if (members_find(g, r->id) == NULL)
 			continue;
-		host_touch(g);
+		raft_touch(g);
 		if (g->role == RAFT_LEADER)
 			leader_wake(g);
 		else if (g->leader == r->id && r->patience == 0)
@@ -102,17 +104,33 @@ alert_groups(struct raft_host *h, const struct raft_remote *r)
 	}
 }
 
+/* A nats-server that is placed into a group stays silent until it receives a heartbeat. */
+static void
+wake_leaders(struct raft_host *h)
+{
+	struct raft *g;
+
+	for (size_t at = 0; (g = id_table_next(&h->groups, &at)) != NULL;)
+		if (g->role == RAFT_LEADER && g->asleep)
+			leader_wake(g);
+}
+
 void
 remote_pulse(struct raft_host *h)
 {
 	struct raft_remote *r;
+	bool mixed = false;
 
 	h->pulse_at = h->now + PULSE_MS;
 	for (size_t at = 0; (r = id_table_next(&h->remotes, &at)) != NULL;) {
 		send_pulse(h, r, PATIENCE);
 		if (r->patience > 0 && --r->patience == 0)
 			alert_groups(h, r);
+		mixed |= r->patience == 0;
 	}
+	if (mixed && !h->mixed)
+		wake_leaders(h);
+	h->mixed = mixed;
 }
 
 void
@@ -143,8 +161,10 @@ remote_receive(struct raft_host *h, const struct wire_signal *s)
 	steady = r->patience > 0 && s->serial == r->received + 1;
 	r->received = s->serial;
 	remote_heard(h, r);
-	if (s->type == SIGNAL_PULSE)
+	if (s->type == SIGNAL_PULSE) {
 		r->patience = (unsigned)MIN(s->value, PATIENCE_RESTART);
+		str_terminate(r->name, sizeof(r->name), s->data);
+	}
 	if (!steady || r->patience == 0)
 		alert_groups(h, r);
 }

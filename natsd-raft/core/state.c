@@ -52,8 +52,7 @@ raft_free(struct raft *g)
 		TAILQ_REMOVE(&g->host->unsynced, g, unsynced_link);
 	leader_end(g);
 	follower_end_catchup(g);
-	entries_reset(g, g->log.last);
-	snapshot_release(g->snapshot);
+	raft_forget(g);
 	members_free(g);
 	free(g);
 }
@@ -64,7 +63,7 @@ raft_create(struct raft *g, const struct wire_members *members, bool doubt)
 	uint8_t bytes[WIRE_MEMBERS_BYTES];
 	struct wire_point start = { 0, 0 };
 
-	g->doubt = doubt;
+	g->doubt = doubt || g->term > 0;
 	snapshot_adopt(g, snapshot_new(start, wire_members_encode(bytes, members), STR_NONE));
 }
 
@@ -110,12 +109,15 @@ state_write_commit(struct raft *g)
 void
 raft_save(struct raft *g)
 {
+	const struct raft_snapshot *s = g->snapshot;
 	const struct raft_entry *e;
 	uint8_t bytes[STATE_BYTES];
 
-	write_unawaited(g, RAFT_RECORD_SNAPSHOT, bytes_of(g->snapshot->bytes, g->snapshot->size));
-	for (uint64_t i = g->snapshot->at.index + 1; (e = raft_entry(g, i)) != NULL; i++)
-		write_unawaited(g, RAFT_RECORD_ENTRY, bytes_of(e->bytes, e->size));
+	if (s != NULL) {
+		write_unawaited(g, RAFT_RECORD_SNAPSHOT, bytes_of(s->bytes, s->size));
+		for (uint64_t i = s->at.index + 1; (e = raft_entry(g, i)) != NULL; i++)
+			write_unawaited(g, RAFT_RECORD_ENTRY, bytes_of(e->bytes, e->size));
+	}
 	write_unawaited(g, RAFT_RECORD_STATE, encode_state(g, bytes));
 }
 
@@ -180,6 +182,28 @@ raft_restore(struct raft *g, uint16_t type, struct str record)
 }
 
 void
+raft_restore_vote(struct raft *g, struct str record)
+{
+	struct rd in = rd_of(record.p, record.n);
+	uint64_t term = rd_u64(&in), vote = rd_u64(&in);
+
+	if (!in.short_ && term >= g->term) {
+		g->term = term;
+		g->vote = vote;
+	}
+}
+
+void
+raft_forget(struct raft *g)
+{
+	g->commit = g->saved_commit = 0;
+	entries_reset(g, (struct wire_point){ 0, 0 });
+	snapshot_release(g->snapshot);
+	g->snapshot = NULL;
+	raft_distrust(g);
+}
+
+void
 raft_distrust(struct raft *g)
 {
 	g->doubt = true;
@@ -200,18 +224,26 @@ raft_suspend(struct raft *g)
 }
 
 void
-raft_start(struct raft *g, struct raft_mode mode, bool resume)
+raft_interrupted(struct raft *g)
 {
-	bool leading = g->suspended && resume;
+	g->suspended = false;
+}
+
+void
+raft_start(struct raft *g, struct raft_mode mode)
+{
+	bool leading = g->suspended && !mode.observer;
 
 	if (id_table_put(&g->host->groups, raft_key(str_of(g->name)), g) != 0)
 		fatal("raft: out of memory");
 	g->started = true;
 	g->suspended = false;
 	g->mode = mode;
+	if (mode.open)
+		g->host->account = mode.account;
 	g->election.foreign_from = g->host->now + ELECTION_MS;
 	entries_synced(g);
-	host_touch(g);
+	raft_touch(g);
 	if (leading) {
 		leader_begin(g);
 		return;
@@ -243,9 +275,9 @@ raft_set_mode(struct raft *g, struct raft_mode mode)
 	bool promoted = g->mode.observer && !mode.observer;
 
 	g->mode = mode;
-	host_touch(g);
-	if (g->role == RAFT_LEADER && mode.sleepless)
-		leader_wake(g);
+	raft_touch(g);
+	if (g->role == RAFT_LEADER && mode.observer)
+		raft_transfer(g, 0);
 	else if (g->role == RAFT_CANDIDATE && mode.observer)
 		election_follow(g, g->term);
 	else if (promoted && g->leader == 0)

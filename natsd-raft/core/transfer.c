@@ -12,8 +12,7 @@
 static bool
 is_eligible(const struct raft *g, const struct raft_peer *p)
 {
-	return (p != NULL && p != g->self && p->member && !p->doubt &&
-	    is_within(g, raft_heard(g, p), RECENT_MS));
+	return (p != NULL && p != g->self && p->member && !p->doubt && raft_is_live(g, p));
 }
 
 static bool

@@ -33,7 +33,7 @@ wire_id(struct str text)
 {
 	uint64_t id;
 
-	if (text.n != WIRE_ID_BYTES)
+	if (text.n != PEER_ID_BYTES)
 		return (0);
 	for (size_t i = 0; i < text.n; i++)
 		if (!is_base62(text.p[i]))
@@ -58,13 +58,13 @@ wire_group_valid(struct str name)
 	for (size_t i = 0; i < name.n; i++)
 		if (!is_base62(name.p[i]) && name.p[i] != '-' && name.p[i] != '_')
 			return (false);
-	return (name.n > 0 && name.n <= WIRE_GROUP_MAX);
+	return (name.n > 0 && name.n <= GROUP_NAME_MAX);
 }
 
 static uint64_t
 rd_id(struct rd *in)
 {
-	uint64_t id = wire_id(rd_bytes(in, WIRE_ID_BYTES));
+	uint64_t id = wire_id(rd_bytes(in, PEER_ID_BYTES));
 
 	in->short_ |= id == 0;
 	return (id);
@@ -105,19 +105,14 @@ written(const struct wr *out)
 bool
 wire_item_next(struct rd *items, struct wire_item *item)
 {
-	struct str bytes = rd_str32(items);
-
-	if (bytes.n == 0)
-		return (false);
-	*item = (struct wire_item){ (uint8_t)bytes.p[0], { bytes.p + 1, bytes.n - 1 } };
-	return (true);
+	return (group_item_next(items, &item->type, &item->data));
 }
 
 void
 wire_item_encode(struct wr *out, const struct wire_item *item)
 {
 	wr_u32(out, (uint32_t)item->data.n + 1);
-	wr_u8(out, item->type);
+	wr_u8(out, (uint8_t)item->type);
 	wr_bytes(out, item->data.p, item->data.n);
 }
 
@@ -127,7 +122,7 @@ wire_append_decode(struct str bytes, struct wire_append *a)
 	struct rd in = rd_of(bytes.p, bytes.n);
 	struct wire_item item;
 
-	a->leader = wire_id(rd_bytes(&in, WIRE_ID_BYTES));
+	a->leader = wire_id(rd_bytes(&in, PEER_ID_BYTES));
 	a->term = rd_number(&in);
 	a->commit = rd_number(&in);
 	a->previous = rd_point(&in);
@@ -243,7 +238,7 @@ wire_members_has(const struct wire_members *m, uint64_t id)
 void
 wire_members_add(struct wire_members *m, uint64_t id)
 {
-	if (id != 0 && m->count < WIRE_MEMBERS_MAX && !wire_members_has(m, id))
+	if (id != 0 && m->count < GROUP_PEERS_MAX && !wire_members_has(m, id))
 		m->ids[m->count++] = id;
 }
 
@@ -263,7 +258,7 @@ wire_members_decode(struct str bytes, struct wire_members *m)
 
 	m->count = 0;
 	m->size = rd_u32(&in);
-	if ((count = rd_u32(&in)) > WIRE_MEMBERS_MAX)
+	if ((count = rd_u32(&in)) > GROUP_PEERS_MAX)
 		return (-1);
 	for (uint32_t i = 0; i < count; i++)
 		wire_members_add(m, rd_id(&in));

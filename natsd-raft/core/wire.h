@@ -9,15 +9,12 @@
 #ifndef RAFT_CORE_WIRE_H
 #define RAFT_CORE_WIRE_H
 
-#include "common/base/cursor.h"
+#include "common/message/group_frame.h"
 
-#define WIRE_ID_BYTES 8u
-#define WIRE_GROUP_MAX 64u    /* bytes of a group's name */
 #define WIRE_SUBJECT_MAX 160u /* with the terminator */
-#define WIRE_MEMBERS_MAX 512u
 
 struct wire_id_text {
-	char text[WIRE_ID_BYTES + 1];
+	char text[PEER_ID_BYTES + 1];
 };
 
 uint64_t wire_id(struct str); /* 0: not an id */
@@ -32,20 +29,13 @@ struct wire_point {
 /* ---- append: one log entry, which holds any number of items; with none, a heartbeat ---- */
 
 #define WIRE_APPEND_HEAD 42u
-#define WIRE_ITEM_HEAD 5u
 
-enum {
-	ITEM_NORMAL = 0,
-	ITEM_OLD_SNAPSHOT = 1,
-	ITEM_MEMBERS = 2,
-	ITEM_ADD = 3,
-	ITEM_REMOVE = 4,
-	ITEM_TRANSFER = 5,
-	ITEM_SNAPSHOT = 6,
-};
+/* Beside those of enum group_item_type. */
+#define ITEM_MEMBERS 2
+#define ITEM_TRANSFER 5
 
 struct wire_item {
-	uint8_t type;
+	unsigned type;
 	struct str data;
 };
 
@@ -111,12 +101,12 @@ struct str wire_vote_encode(uint8_t to[WIRE_VOTE_BYTES], const struct wire_vote 
 
 /* ---- membership: nats-server's "peer state" ---- */
 
-#define WIRE_MEMBERS_BYTES (10u + WIRE_MEMBERS_MAX * WIRE_ID_BYTES)
+#define WIRE_MEMBERS_BYTES (10u + GROUP_PEERS_MAX * PEER_ID_BYTES)
 
 struct wire_members {
 	uint32_t size; /* above count while the meta group has not met all its servers */
 	uint32_t count;
-	uint64_t ids[WIRE_MEMBERS_MAX];
+	uint64_t ids[GROUP_PEERS_MAX];
 };
 
 int wire_members_decode(struct str, struct wire_members *);
@@ -130,7 +120,7 @@ void wire_members_remove(struct wire_members *, uint64_t id); /* likewise */
 #define WIRE_SIGNAL_HEAD 41u
 
 enum {
-	SIGNAL_PULSE = 1,     /* about no group; value: pulse periods until the sender is dead */
+	SIGNAL_PULSE = 1,     /* value: periods until the sender counts as down; data: its name */
 	SIGNAL_SLEEP = 2,     /* leader: index is last and committed, heartbeats stop */
 	SIGNAL_WAKE = 3,      /* member: asks for heartbeats */
 	SIGNAL_RESIGN = 4,    /* the sender no longer leads */
@@ -138,8 +128,6 @@ enum {
 	SIGNAL_VOUCH = 6,     /* leader: a log that reaches index lacks nothing */
 	SIGNAL_CHUNK = 7,     /* leader: data is part of snapshot index, at offset value */
 	SIGNAL_CHUNK_ASK = 8, /* follower: continue snapshot index at offset value */
-	SIGNAL_READ = 9,      /* follower: asks for a read index; value is a token */
-	SIGNAL_READ_INDEX = 10,
 };
 
 struct wire_signal {

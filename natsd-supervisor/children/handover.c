@@ -134,6 +134,20 @@ handover_rings(struct supervise *s, struct supervised *to, enum role peer)
 	supervise_flush(to);
 }
 
+static int
+give_logs(struct supervise *s, struct supervised *raft, struct err *e)
+{
+	struct ctl_store_msg m = { .kind = CTL_STORE_FILE };
+	int logs = s->setup.storage->logs;
+
+	if (logs == -1)
+		return (0);
+	handover_peer(raft, &s->children[SUPERVISE_JS]);
+	if (s->lame && ctl_send_lame_duck(raft->child.ctl, &(struct ctl_lame_duck){ 0 }, e) != 0)
+		return (-1);
+	return (ctl_send_store(raft->child.ctl, &m, logs, e));
+}
+
 int
 handover(struct supervise *s, struct supervised *sd, struct err *e)
 {
@@ -152,6 +166,8 @@ handover(struct supervise *s, struct supervised *sd, struct err *e)
 	    ctl_send_accounts(ctl, &accounts, s->accounts, e) != 0)
 		return (-1);
 	if (sd->child.role == ROLE_JS && give_store(s, sd, e) != 0)
+		return (-1);
+	if (sd->child.role == ROLE_RAFT && give_logs(s, sd, e) != 0)
 		return (-1);
 	if (sd->child.role == ROLE_FRONT)
 		return (keeper_handover(s, sd, e));

@@ -7,7 +7,7 @@
 #include "common/ring/ring.h"
 #include "natsd-supervisor/children/rings.h"
 
-#define SIBLING_BYTES (4u << 20) /* between js and raft */
+#define SIBLING_BYTES_MIN (4u << 20) /* between js and raft */
 
 struct link {
 	enum role from, to;
@@ -50,8 +50,8 @@ is_front(enum role role)
 static int
 make_memory(struct rings *rs, struct link *l, struct err *e)
 {
-	uint32_t bytes = is_front(l->from) || is_front(l->to) ? rs->bytes : SIBLING_BYTES;
-	int fd = ring_make(bytes, rs->serial + 1, e);
+	uint32_t least = is_front(l->from) || is_front(l->to) ? 0 : SIBLING_BYTES_MIN;
+	int fd = ring_make(rs->bytes > least ? rs->bytes : least, rs->serial + 1, e);
 
 	if (fd == -1)
 		return (err_wrap(e, "ring %s to %s", role_name(l->from), role_name(l->to)));

@@ -38,7 +38,9 @@ open_files(struct storage *st, const struct options *o, struct err *e)
 	}
 	for (size_t n = strlen(st->store_dir); n > 1 && st->store_dir[n - 1] == '/'; n--)
 		st->store_dir[n - 1] = '\0';
-	if ((st->files = store_dir_open(st->store_dir, e)) == -1)
+	if ((st->files = store_dir_open(st->store_dir, ROLE_JS, e)) == -1)
+		return (-1);
+	if (o->js_cluster_size > 0 && (st->logs = store_dir_open(st->store_dir, ROLE_RAFT, e)) == -1)
 		return (-1);
 	if (o->js_max_store < 0)
 		st->default_max_store = share(store_dir_capacity(st->files));
@@ -81,6 +83,8 @@ storage_close(struct storage *st)
 		close(st->outbox);
 	if (st->files != -1)
 		close(st->files);
+	if (st->logs != -1)
+		close(st->logs);
 	*st = STORAGE_CLOSED;
 }
 

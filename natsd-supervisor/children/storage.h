@@ -14,11 +14,12 @@ struct storage {
 	struct volatile_store memory; /* memory streams */
 	int outbox;		      /* shared memory; -1: the storage is closed */
 	int files;		      /* <store_dir>/natsd; -1: --dev-roles without JetStream */
+	int logs;		      /* <store_dir>/natsd-raft; -1: not clustered */
 	char store_dir[PATH_MAX];
 	int64_t default_max_memory, default_max_store; /* measured when it was opened */
 };
 
-#define STORAGE_CLOSED ((struct storage){ .memory.fd = -1, .outbox = -1, .files = -1 })
+#define STORAGE_CLOSED ((struct storage){ .memory.fd = -1, .outbox = -1, .files = -1, .logs = -1 })
 
 /* storage_open - for the configured options.  0; -1: the reason, and it is closed. */
 int storage_open(struct storage *, const struct options *, struct err *);

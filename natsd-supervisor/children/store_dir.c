@@ -185,9 +185,9 @@ is_writable(int dir, const struct stat *st)
 
 /* Only an empty directory changes its owner, and never one that a symbolic link leads to. */
 static int
-give_to_js(int dir, const char *path, struct err *e)
+give_to(enum role owner, int dir, const char *path, struct err *e)
 {
-	unsigned uid = sandbox_user_id(ROLE_JS), gid = sandbox_group_id(ROLE_JS);
+	unsigned uid = sandbox_user_id(owner), gid = sandbox_group_id(owner);
 	struct stat st, name;
 
 	if (fstat(dir, &st) != 0 || lstat(path, &name) != 0)
@@ -198,10 +198,11 @@ give_to_js(int dir, const char *path, struct err *e)
 	if (!sandbox_separates_users() || st.st_uid == uid)
 		return (0);
 	if (has_entries(dir, ".") || name.st_dev != st.st_dev || name.st_ino != st.st_ino)
-		return (err_set(e, "storage directory does not belong to the user of natsd-js; "
-		    "run: chown -R %u:%u \"%s/\"", uid, gid, path));
+		return (err_set(e, "storage directory does not belong to the user of %s; "
+		    "run: chown -R %u:%u \"%s/\"", role_program(owner), uid, gid, path));
 	if (fchmod(dir, 0700) != 0 || fchown(dir, uid, gid) != 0)
-		return (err_sys(e, "give storage directory \"%s\" to the user of natsd-js", path));
+		return (err_sys(e, "give storage directory \"%s\" to the user of %s", path,
+		    role_program(owner)));
 	return (0);
 }
 
@@ -215,12 +216,13 @@ unusable(const char *verb, const char *path, struct err *e)
 }
 
 int
-store_dir_open(const char *store_dir, struct err *e)
+store_dir_open(const char *store_dir, enum role owner, struct err *e)
 {
+	const char *name = owner == ROLE_JS ? OPTIONS_STORE_NAME : role_program(owner);
 	char path[PATH_MAX];
 	int dir;
 
-	if (snprintf(path, sizeof(path), "%s/" OPTIONS_STORE_NAME, store_dir) >= (int)sizeof(path))
+	if (snprintf(path, sizeof(path), "%s/%s", store_dir, name) >= (int)sizeof(path))
 		return (err_set(e, "the path of the storage directory is too long"));
 	if (check_foreign(store_dir, e) != 0)
 		return (-1);
@@ -231,7 +233,7 @@ store_dir_open(const char *store_dir, struct err *e)
 		    "store_dir", path));
 	if (dir == -1)
 		return (unusable("open", path, e));
-	if (lock(dir, path, e) != 0 || give_to_js(dir, path, e) != 0) {
+	if (lock(dir, path, e) != 0 || give_to(owner, dir, path, e) != 0) {
 		close(dir);
 		return (-1);
 	}

@@ -1,17 +1,18 @@
-/* store_dir - the directory of file streams, <store_dir>/natsd: checked, created and locked. */
+/* store_dir - <store_dir>/natsd and <store_dir>/natsd-raft: checked, created and locked. */
 #ifndef SUPERVISOR_STORE_DIR_H
 #define SUPERVISOR_STORE_DIR_H
 
 #include <stdint.h>
 
 #include "common/base/err.h"
+#include "common/base/role.h"
 
 /*
- * store_dir_open - a descriptor of the directory, which natsd-js can write to and which stays
+ * store_dir_open - a descriptor of the owner's directory, which it can write to and which stays
  * locked until the last copy of the descriptor is closed.  -1: the reason and what to do about it;
  * nothing that existed has been changed.
  */
-int store_dir_open(const char *store_dir, struct err *);
+int store_dir_open(const char *store_dir, enum role owner, struct err *);
 
 /* store_dir_capacity - bytes that the store could have: its present size plus the free space. */
 uint64_t store_dir_capacity(int dir);

@@ -30,6 +30,8 @@ supervise_tell_front(struct supervise *s, const struct supervised *about)
 {
 	if (about->child.role != ROLE_KEEPER)
 		handover_peer(&s->children[SUPERVISE_FRONT], about);
+	if (about->child.role == ROLE_JS) /* natsd-raft does not lead for long without it */
+		handover_peer(&s->children[SUPERVISE_RAFT], about);
 }
 
 /* js and raft need to know of the front's lives: its rings belong to them. */
@@ -183,8 +185,7 @@ tell_lost(struct supervise *s, struct supervised *sd)
 	reload_lost(s, sd);
 	if (sd->child.role == ROLE_KEEPER && sd->child.state == CHILD_GONE)
 		supervise_start_soon(s, sd); /* see keeper_follow(); not during a shutdown */
-	if (sd->child.role == ROLE_JS)
-		restart_lost(s);
+	restart_lost(s, sd);
 }
 
 static void
@@ -201,8 +202,8 @@ start_child(struct supervise *s, struct supervised *sd)
 			give_renewed_rings_of_front(s);
 			supervise_tell_hubs(s);
 		}
-		/* During restart-js the front goes on filling the rings as if nothing happened. */
-		if (sd->child.role != ROLE_JS || s->restart.step != RESTART_START)
+		/* During a restart the front goes on filling the rings as if nothing happened. */
+		if (sd != s->restart.target || s->restart.step != RESTART_START)
 			supervise_tell_front(s, sd);
 		return;
 	}
@@ -507,7 +508,8 @@ supervise_new(const struct supervise_setup *setup, struct err *e)
 		s->children[i].child.role = roles[i];
 		s->children[i].child.state = CHILD_WAITING;
 		s->children[i].wanted = roles[i] == ROLE_FRONT || setup->dev_roles ||
-		    (roles[i] == ROLE_JS && s->options.jetstream);
+		    (roles[i] == ROLE_JS && s->options.jetstream) ||
+		    (roles[i] == ROLE_RAFT && s->options.js_cluster_size > 0);
 	}
 	s->children[SUPERVISE_KEEPER].wanted = keeper_wanted(&s->options);
 	if (make_shared(s, e) != 0 || make_timers(s, e) != 0) {

@@ -67,12 +67,12 @@ int supervise_reload(struct supervise *, const struct options *next,
 void supervise_reloaded(struct supervise *, uint64_t token, const char *why);
 
 /*
- * supervise_restart_js - replaces natsd-js with the executable now on disk; if that does not work,
+ * supervise_restart - replaces natsd-js or natsd-raft with the executable on disk; if that fails,
  * the previous one goes on.  One at a time.  0: done will be called once, with an empty why on
  * success, unless the server stops first.  -1: the reason; nothing has changed.
  */
-int supervise_restart_js(struct supervise *, void (*done)(void *ctx, const char *why), void *ctx,
-    struct err *);
+int supervise_restart(struct supervise *, enum role, void (*done)(void *ctx, const char *why),
+    void *ctx, struct err *);
 
 void supervise_lame_duck(struct supervise *);
 void supervise_stop(struct supervise *); /* the front last; who is slow is killed */

@@ -30,6 +30,7 @@ enum restart_step { RESTART_IDLE, RESTART_TRIAL, RESTART_STOP, RESTART_START, RE
 
 struct restart {
 	enum restart_step step;
+	struct supervised *target;
 	struct child trial;
 	struct event *trial_readable;
 	bool trial_passed;
@@ -103,10 +104,10 @@ void reload_spawned(struct supervise *, struct supervised *);
 void reload_ready(struct supervise *, struct supervised *);
 void reload_lost(struct supervise *, struct supervised *); /* it exited or could not be started */
 
-/* supervise_restart.c; restart_ready and restart_lost concern natsd-js, as those above. */
+/* supervise_restart.c */
 void restart_trial_exited(struct supervise *, int status);
-void restart_ready(struct supervise *);
-void restart_lost(struct supervise *);
+void restart_ready(struct supervise *, const struct supervised *);
+void restart_lost(struct supervise *, const struct supervised *);
 void restart_free(struct supervise *);
 
 /* supervise_stop.c */

@@ -90,7 +90,7 @@ disable_js(struct supervise *s, struct supervised *js)
 	js->child.state = CHILD_GONE;
 	rings_remove(s->rings, ROLE_JS);
 	supervise_tell_front(s, js);
-	restart_lost(s);
+	restart_lost(s, js);
 }
 
 /* ---- the steps ---- */

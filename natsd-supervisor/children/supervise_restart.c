@@ -1,9 +1,9 @@
 /*
- * supervise_restart - replaces natsd-js with the executable on disk.
+ * supervise_restart - replaces natsd-js or natsd-raft with the executable on disk.
  *
  *	TRIAL		a process of the new executable gets HELLO, CONFIG and PING but neither rings
  *			nor stores; its PONG shows that it runs and that the versions match
- *	STOP		the running natsd-js finishes its work and exits
+ *	STOP		the running process finishes its work and exits
  *	START		the new executable opens the stores; READY ends the restart
  *	FALLBACK	it did not: the previous executable, still open, is started again
  */
@@ -41,13 +41,13 @@ finish(struct restart *r, const char *why)
 static void
 start_spare(struct supervise *s, enum restart_step step)
 {
-	struct supervised *js = &s->children[SUPERVISE_JS];
-	struct program previous = js->program;
+	struct supervised *target = s->restart.target;
+	struct program previous = target->program;
 
-	js->program = s->restart.spare;
+	target->program = s->restart.spare;
 	s->restart.spare = previous;
 	s->restart.step = step;
-	supervise_start_soon(s, js);
+	supervise_start_soon(s, target);
 }
 
 /* ---- the trial ---- */
@@ -90,20 +90,23 @@ check_possible(const struct supervise *s, struct err *e)
 		return (err_set(e, "the server is shutting down"));
 	if (!s->options.jetstream && !s->setup.dev_roles)
 		return (err_set(e, "JetStream is not enabled"));
+	if (!s->restart.target->wanted)
+		return (err_set(e, "JetStream is not clustered"));
 	return (0);
 }
 
 int
-supervise_restart_js(struct supervise *s, void (*done)(void *ctx, const char *why), void *ctx,
-    struct err *e)
+supervise_restart(struct supervise *s, enum role role, void (*done)(void *ctx, const char *why),
+    void *ctx, struct err *e)
 {
 	struct restart *r = &s->restart;
 	struct err why;
 
 	if (r->step != RESTART_IDLE)
 		return (err_set(e, "another restart is under way"));
-	*r = (struct restart){ .trial.role = ROLE_JS, .spare.fd = -1, .done = done, .ctx = ctx };
-	if (check_possible(s, e) != 0 || child_program(ROLE_JS, &r->spare, e) != 0 ||
+	*r = (struct restart){ .trial.role = role, .spare.fd = -1, .done = done, .ctx = ctx,
+		.target = &s->children[role == ROLE_JS ? SUPERVISE_JS : SUPERVISE_RAFT] };
+	if (check_possible(s, e) != 0 || child_program(role, &r->spare, e) != 0 ||
 	    supervise_spawn(s, &r->trial, &r->spare, e) != 0) {
 		close_spare(r);
 		return (-1);
@@ -117,43 +120,43 @@ supervise_restart_js(struct supervise *s, void (*done)(void *ctx, const char *wh
 void
 restart_trial_exited(struct supervise *s, int status)
 {
-	struct supervised *js = &s->children[SUPERVISE_JS];
+	struct supervised *target = s->restart.target;
 	struct restart *r = &s->restart;
 
 	drop_trial_event(r);
 	logserver_bury(s->setup.log, &r->trial.words);
 	child_buried(&r->trial, status, false);
 	if (!r->trial_passed) {
-		err_set(&r->why, "the running natsd-js stays, since %s cannot be used: %s",
-		    r->spare.path, r->trial.why);
+		err_set(&r->why, "the running %s stays, since %s cannot be used: %s",
+		    role_program(r->trial.role), r->spare.path, r->trial.why);
 		finish(r, r->why.text);
 	} else if (check_possible(s, &r->why) != 0) {
 		finish(r, r->why.text);
-	} else if (js->child.pid == 0) {
+	} else if (target->child.pid == 0) {
 		start_spare(s, RESTART_START);
 	} else {
 		r->step = RESTART_STOP;
-		stop_ask(js, true); /* the watchdog kills one that hangs */
+		stop_ask(target, true); /* the watchdog kills one that hangs */
 	}
 }
 
 /* ---- the change ---- */
 
 void
-restart_ready(struct supervise *s)
+restart_ready(struct supervise *s, const struct supervised *sd)
 {
 	struct restart *r = &s->restart;
 
-	if (r->step == RESTART_START || r->step == RESTART_FALLBACK)
+	if (sd == r->target && (r->step == RESTART_START || r->step == RESTART_FALLBACK))
 		finish(r, r->why.text);
 }
 
 void
-restart_lost(struct supervise *s)
+restart_lost(struct supervise *s, const struct supervised *sd)
 {
 	struct restart *r = &s->restart;
 
-	if (r->step == RESTART_IDLE || r->step == RESTART_TRIAL)
+	if (sd != r->target || r->step == RESTART_IDLE || r->step == RESTART_TRIAL)
 		return;
 	if (r->step == RESTART_FALLBACK || check_possible(s, &r->why) != 0) {
 		finish(r, r->why.text);
@@ -161,7 +164,7 @@ restart_lost(struct supervise *s)
 		start_spare(s, RESTART_START);
 	} else {
 		err_set(&r->why, "back to the previous executable, since the new one did not "
-		    "start: %s", s->children[SUPERVISE_JS].child.why);
+		    "start: %s", sd->child.why);
 		start_spare(s, RESTART_FALLBACK);
 	}
 }

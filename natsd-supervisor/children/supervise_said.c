@@ -52,8 +52,7 @@ on_ready(struct supervise *s, struct supervised *sd, struct ctl_msg *msg)
 	if (sd->child.role == ROLE_FRONT)
 		supervise_tell_hubs(s);
 	reload_ready(s, sd);
-	if (sd->child.role == ROLE_JS)
-		restart_ready(s);
+	restart_ready(s, sd);
 	if (s->setup.probe && sd->child.role != ROLE_KEEPER)
 		probe_next(sd);
 	if (!s->ready && all_up(s)) {

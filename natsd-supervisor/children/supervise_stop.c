@@ -86,10 +86,13 @@ void
 supervise_lame_duck(struct supervise *s)
 {
 	struct supervised *front = &s->children[SUPERVISE_FRONT];
+	struct supervised *raft = &s->children[SUPERVISE_RAFT];
 	struct ctl_lame_duck m = { 0 };
 	struct err e;
 
 	s->lame = true;
+	if (raft->child.ctl != NULL && ctl_send_lame_duck(raft->child.ctl, &m, &e) == 0)
+		supervise_flush(raft);
 	if (front->child.ctl == NULL || ctl_send_lame_duck(front->child.ctl, &m, &e) != 0)
 		s->setup.on_lame_done(s->setup.ctx);
 	else

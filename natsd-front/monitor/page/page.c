@@ -60,6 +60,7 @@ page_end(struct page_call *call)
 	free(call->accounts);
 	params_free(&call->params);
 	free(call->acc);
+	free(call->group);
 	free(call->connz.user);
 	free(call->connz.acc);
 	free(call->connz.mqtt_client);

@@ -68,7 +68,8 @@ struct page_call {
 	struct page_healthz healthz;
 	struct page_jsz jsz;
 	struct page_metrics metrics;
-	char *acc;   /* of accountz and jsz */
+	char *acc;   /* of accountz, jsz and raftz */
+	char *group; /* of raftz */
 	char **accounts; /* [naccounts], of accstatz; NULL: all */
 	size_t naccounts;
 	const bool *chosen; /* of page_account_conns, by account number; borrowed */
@@ -101,9 +102,9 @@ extern const struct page page_root, page_varz, page_connz, page_subsz, page_acco
     page_ipqueuesz, page_debug_vars;
 /* The CONNS event of one account; or for each chosen one its name, a zero byte, and a line. */
 extern const struct page page_account_conns;
-/* For messages only: STATSZ, IDZ, an account alone, a number, what natsd has none of. */
+/* For messages only: STATSZ, IDZ, an account alone, a number. */
 extern const struct page page_statsz, page_idz, page_account, page_subscribers, page_profilez,
-    page_nothing, page_account_jsz;
+    page_account_jsz;
 
 /* page_find - by path below the base path; NULL: there is none. */
 const struct page *page_find(struct str path);

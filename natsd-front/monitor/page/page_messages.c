@@ -137,14 +137,6 @@ profilez_build(struct page_call *call, const struct facts *f, struct buf *out)
 	return (rc != 0 ? -1 : json_end(&j));
 }
 
-static int
-nothing_build(struct page_call *call, const struct facts *f, struct buf *out)
-{
-	(void)call;
-	(void)f;
-	return (buf_add_str(out, STR("{}")));
-}
-
 static void
 statsz_needs(const struct page_call *call, struct facts_needs *needs)
 {
@@ -162,4 +154,3 @@ PAGE(statsz, .needs = statsz_needs);
 PAGE(idz, .needs = NULL);
 PAGE(subscribers, .needs = NULL);
 PAGE(profilez, .needs = NULL);
-PAGE(nothing, .needs = NULL);

@@ -292,14 +292,14 @@ START_TEST(test_peer_rules)
 	ck_assert(!peer_rules_sub(PEER_JS, ACCOUNT_GLOBAL, STR("$SYS.REQ.x")));
 	ck_assert(peer_rules_sub(PEER_JS, ACCOUNT_GLOBAL, STR("$SYS.ACCOUNT.A.x")));
 	ck_assert(!peer_rules_sub(PEER_RAFT, ACCOUNT_GLOBAL, STR(">")));
-	ck_assert(!peer_rules_sub(PEER_RAFT, ACCOUNT_GLOBAL, STR("$NRG.x")));
+	ck_assert(peer_rules_sub(PEER_RAFT, ACCOUNT_GLOBAL, STR("$NRG.x")));
 	ck_assert(peer_rules_sub(PEER_RAFT, ACCOUNT_SYSTEM, STR("$NRG.x")));
 	ck_assert_msg(peer_rules_pub(PEER_JS, ACCOUNT_GLOBAL, STR("orders"), false), "a consumer delivers there");
 	ck_assert(!peer_rules_pub(PEER_JS, ACCOUNT_GLOBAL, STR("$SYS.x"), false));
 	ck_assert(!peer_rules_pub(PEER_RAFT, ACCOUNT_GLOBAL, STR("orders"), false));
 	ck_assert(peer_rules_pub(PEER_JS, ACCOUNT_GLOBAL, STR("_INBOX.x"), true));
 	ck_assert(!peer_rules_pub(PEER_JS, ACCOUNT_GLOBAL, STR("$SYS.x"), true));
-	ck_assert(!peer_rules_pub(PEER_RAFT, ACCOUNT_GLOBAL, STR("$NRG.x"), true));
+	ck_assert(!peer_rules_pub(PEER_RAFT, ACCOUNT_GLOBAL, STR("$SYS.x"), true));
 }
 END_TEST
 

@@ -1,0 +1,214 @@
+/* The frames from natsd-js. */
+#include "config.h"
+
+#include <stdlib.h>
+
+#include "common/base/log.h"
+#include "natsd-raft/group/groups_priv.h"
+
+static void
+read_ids(struct str ids, struct wire_members *m)
+{
+	m->count = 0;
+	for (size_t at = 0; at + PEER_ID_BYTES <= ids.n; at += PEER_ID_BYTES)
+		wire_members_add(m, wire_id((struct str){ ids.p + at, PEER_ID_BYTES }));
+	m->size = m->count;
+}
+
+static struct stored_group *
+find_or_create(struct groups *gs, const struct group_open *o)
+{
+	bool joining = (o->options & GROUP_JOINING) != 0;
+	struct wire_members members;
+
+	read_ids(o->peers, &members);
+	if (joining)
+		wire_members_remove(&members, gs->host->id);
+	members.size = joining ? members.count : o->size;
+	return (raft_store_create(gs->store, o->name, &members,
+	    joining || (o->options & GROUP_NEW) == 0, (o->options & GROUP_VOLATILE) != 0));
+}
+
+static struct group *
+group_new(struct groups *gs, struct stored_group *stored, struct str account)
+{
+	struct group *g = calloc(1, sizeof(*g));
+
+	if (g == NULL || (g->account = strndup(account.p, account.n)) == NULL)
+		fatal("raft: out of memory");
+	g->raft = stored->raft;
+	stored->user = g;
+	TAILQ_INSERT_TAIL(&gs->all, g, link);
+	return (g);
+}
+
+static void
+release_id(struct groups *gs, const struct group *g)
+{
+	if (id_table_get(&gs->by_id, g->id) == g)
+		id_table_remove(&gs->by_id, g->id);
+}
+
+static void
+run(struct groups *gs, struct group *g, const struct group_open *o)
+{
+	struct raft_mode mode = { .open = (o->options & GROUP_MANAGED) == 0,
+		.observer = g->observer || gs->standing_by, .account = o->traffic_account };
+
+	if (g->raft->started && g->raft->mode.account != mode.account)
+		groups_unlisten(gs, g);
+	if (g->raft->mode.account != mode.account)
+		groups_listen(gs, g, mode.account);
+	if (g->raft->started) {
+		raft_set_mode(g->raft, mode);
+		return;
+	}
+	raft_start(g->raft, mode);
+	if (g->raft->log.last.index == 0)
+		raft_resize(g->raft, o->size);
+	if ((o->options & GROUP_PREFERRED) != 0 && g->raft->term == 0)
+		raft_campaign(g->raft);
+}
+
+static void
+open_group(struct groups *gs, const struct frame_group *f)
+{
+	struct stored_group *stored;
+	struct group_open o;
+	struct group *g;
+
+	if (group_open_decode(f->data, &o) != 0 || !wire_group_valid(o.name) ||
+	    o.traffic_account == 0 || o.traffic_account > account_table_count(hub_accounts(gs->hub)) ||
+	    (stored = find_or_create(gs, &o)) == NULL) {
+		log_error("Raft group \"" STR_FMT "\" has an unusable name or account", STR_ARG(o.name));
+		return;
+	}
+	g = stored->user != NULL ? stored->user : group_new(gs, stored, o.account);
+	release_id(gs, g);
+	if (id_table_put(&gs->by_id, f->id, g) != 0)
+		fatal("raft: out of memory");
+	g->id = f->id;
+	g->observer = (o.options & GROUP_OBSERVER) != 0;
+	g->unconsumed = g->read_term = 0;
+	g->failed = false;
+	memset(&g->reported, 0, sizeof(g->reported));
+	run(gs, g, &o);
+	g->delivered = f->index <= g->raft->log.last.index ? f->index : 0;
+	report_group(gs, g); /* before the log grows: natsd-js makes the same comparison */
+}
+
+static void
+delete_group(struct groups *gs, struct str name)
+{
+	struct stored_group *stored = raft_store_find(gs->store, name);
+	struct group *g;
+
+	if (stored == NULL)
+		return;
+	if ((g = stored->user) != NULL) {
+		raft_stop(g->raft);
+		groups_unlisten(gs, g);
+		report_forget(gs, g);
+		release_id(gs, g);
+		TAILQ_REMOVE(&gs->all, g, link);
+		free(g->account);
+		free(g);
+	}
+	raft_store_delete(gs->store, stored);
+}
+
+static void
+propose(struct raft *raft, struct str items)
+{
+	struct wire_item item;
+
+	for (struct rd in = rd_of(items.p, items.n); wire_item_next(&in, &item);)
+		if (item.type == ITEM_NORMAL || item.type == ITEM_SNAPSHOT)
+			(void)raft_propose(raft, &item);
+}
+
+/* Returns why it was refused, or NULL. */
+static const char *
+change_members(struct raft *raft, const struct frame_group *f)
+{
+	uint32_t number = f->index <= GROUP_PEERS_MAX ? (uint32_t)f->index : GROUP_PEERS_MAX;
+	struct wire_id_text id = wire_id_text(f->index);
+	struct wire_members gone;
+
+	switch (f->verb) {
+	case GROUP_ADD_PEER:
+		return (raft_add(raft, wire_id(str_of(id.text))));
+	case GROUP_REMOVE_PEER:
+		return (raft_remove(raft, f->index));
+	case GROUP_EVICT:
+		read_ids(f->data, &gone);
+		return (raft_evict(raft, &gone));
+	case GROUP_RESCUE:
+		return (raft_rescue(raft, number));
+	case GROUP_JOINED:
+		raft_join(raft);
+		return (NULL);
+	case GROUP_RESIZE:
+		raft_resize(raft, number);
+		return (NULL);
+	default:
+		return ("unknown request");
+	}
+}
+
+static void
+command(struct groups *gs, struct group *g, const struct frame_group *f)
+{
+	const char *refusal;
+
+	switch (f->verb) {
+	case GROUP_PROPOSE:
+		if (f->term == g->raft->term)
+			propose(g->raft, f->data);
+		break;
+	case GROUP_CREDIT:
+		g->unconsumed -= f->index < g->unconsumed ? f->index : g->unconsumed;
+		raft_touch(g->raft);
+		break;
+	case GROUP_COMPACT:
+		raft_compact(g->raft, f->index, f->data);
+		break;
+	case GROUP_OBSERVE:
+		g->observer = f->index != 0;
+		groups_apply_mode(gs, g);
+		break;
+	case GROUP_READ:
+		if (f->term == g->raft->term)
+			raft_read(g->raft, f->index);
+		break;
+	case GROUP_STEP_DOWN:
+		raft_transfer(g->raft, f->index);
+		break;
+	default:
+		if ((refusal = change_members(g->raft, f)) != NULL)
+			log_debug("Raft group %s: %s", g->raft->name, refusal);
+		break;
+	}
+}
+
+void
+groups_command(struct groups *gs, const struct frame_group *f)
+{
+	struct group *g;
+
+	if (f == NULL) {
+		report_ready(gs);
+		return;
+	}
+	if (f->life != hub_life(gs->hub) || (f->tail.serial != 0 && f->tail.serial <= gs->serial))
+		return;
+	if (f->tail.serial != 0)
+		gs->serial = f->tail.serial;
+	groups_read_clock(gs);
+	if (f->verb == GROUP_OPEN)
+		open_group(gs, f);
+	else if (f->verb == GROUP_DELETE)
+		delete_group(gs, f->data);
+	else if ((g = id_table_get(&gs->by_id, f->id)) != NULL)
+		command(gs, g, f);
+}

@@ -1,0 +1,260 @@
+#include "config.h"
+
+#include <sys/param.h>
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "common/base/log.h"
+#include "natsd-raft/group/groups_priv.h"
+
+#define SEGMENT_BYTES (8u << 20)
+#define GENERATION_BYTES ((uint64_t)64 << 20)
+#define JS_AWAY_MS 5000
+#define SID_INBOX (UINT64_C(1) << 32) /* plus the account */
+#define SID_GROUP (UINT64_C(1) << 63) /* or'ed to the key */
+
+static int64_t
+now_ms(void)
+{
+	return (mono_now().ns / NS_PER_MS);
+}
+
+void
+groups_read_clock(struct groups *gs)
+{
+	if (!gs->clock_read)
+		raft_clock(gs->host, now_ms());
+	gs->clock_read = true;
+}
+
+/* ---- subscriptions ---- */
+
+static uint64_t
+sid_of(const struct group *g)
+{
+	return (SID_GROUP | raft_key(str_of(g->raft->name)));
+}
+
+void
+groups_listen(struct groups *gs, const struct group *g, uint32_t account)
+{
+	uint8_t *inboxes = &gs->inboxes[account / 8], bit = (uint8_t)(1u << account % 8);
+	char subject[WIRE_SUBJECT_MAX];
+
+	if (hub_front(gs->hub, 0) == NULL)
+		return;
+	if ((*inboxes & bit) == 0) {
+		*inboxes |= bit;
+		snprintf(subject, sizeof(subject), "$NRG.*.%s.>", wire_id_text(gs->host->id).text);
+		hub_subscribe(gs->hub, account, SID_INBOX + account, str_of(subject), STR_NONE);
+	}
+	snprintf(subject, sizeof(subject), "$NRG.*.%s", g->raft->name);
+	hub_subscribe(gs->hub, account, sid_of(g), str_of(subject), STR_NONE);
+}
+
+void
+groups_unlisten(struct groups *gs, const struct group *g)
+{
+	if (hub_front(gs->hub, 0) != NULL)
+		hub_unsubscribe(gs->hub, g->raft->mode.account, sid_of(g));
+}
+
+void
+groups_subscribe(struct groups *gs)
+{
+	const struct group *g;
+
+	memset(gs->inboxes, 0, sizeof(gs->inboxes));
+	TAILQ_FOREACH(g, &gs->all, link)
+		groups_listen(gs, g, g->raft->mode.account);
+}
+
+/* ---- the core's outputs ---- */
+
+/* All take one ring, to stay in order.  Outside $NRG the front accepts only replies to requests. */
+static void
+on_send(void *ctx, const struct raft_message *m)
+{
+	struct frame_pub pub = { .account = m->account, .subject = m->subject, .reply = m->reply,
+		.payload = m->payload };
+	struct groups *gs = ctx;
+	struct hub_link *link = hub_front(gs->hub, 0);
+
+	if (gs->request != NULL && !str_starts(m->subject, STR("$NRG."))) {
+		link = gs->request->link;
+		pub.tail = (struct frame_tail){ .has_ingress = true, .ingress = gs->request->ingress };
+	}
+	if (link != NULL && m->account != 0)
+		(void)hub_publish(link, &pub); /* the protocol recovers from a loss */
+}
+
+static uint64_t
+on_write(void *ctx, struct raft *raft, uint16_t type, struct str record)
+{
+	(void)ctx;
+	return (raft_store_write(raft, type, record));
+}
+
+static void
+on_changed(void *ctx, struct raft *raft)
+{
+	report_group(ctx, group_of(raft));
+}
+
+static void
+on_read(void *ctx, struct raft *raft, uint64_t token, uint64_t index)
+{
+	(void)ctx;
+	(void)index;
+	group_of(raft)->read_token = token;
+	group_of(raft)->read_term = raft->term;
+}
+
+static const struct raft_env env = { on_send, on_write, on_changed, on_read };
+
+/* ---- the hub's calls ---- */
+
+void
+groups_message(struct groups *gs, const struct hub_request *rq)
+{
+	const struct frame_msg *m = &rq->msg;
+	struct raft_message message = { m->subject, m->reply, m->payload, m->account };
+
+	groups_read_clock(gs);
+	gs->request = rq;
+	if (!rq->poisoned)
+		raft_receive(gs->host, &message);
+	gs->request = NULL;
+	hub_done(rq->link, rq->at, rq->end);
+}
+
+void
+groups_apply_mode(const struct groups *gs, struct group *g)
+{
+	struct raft_mode mode = g->raft->mode;
+
+	mode.observer = g->observer || g->failed || gs->standing_by;
+	raft_set_mode(g->raft, mode);
+}
+
+/* A server that is leaving, or cannot apply or store entries, leaves the leading to others. */
+static void
+check_fitness(struct groups *gs)
+{
+	struct err e;
+	bool failed = raft_store_error(gs->store, &e), stand_by;
+	struct group *g;
+
+	if (hub_js_is_up(gs->hub))
+		gs->js_seen = gs->host->now;
+	stand_by = failed || hub_lame_duck(gs->hub) || gs->host->now - gs->js_seen > JS_AWAY_MS;
+	if (failed == gs->disk_failed && stand_by == gs->standing_by)
+		return;
+	if (failed && !gs->disk_failed)
+		log_error("Raft log cannot be written: %s", e.text);
+	else if (!failed && gs->disk_failed)
+		log_info("Raft log can be written again");
+	gs->disk_failed = failed;
+	gs->standing_by = stand_by;
+	TAILQ_FOREACH(g, &gs->all, link)
+		groups_apply_mode(gs, g);
+}
+
+int
+groups_turn(struct groups *gs)
+{
+	int64_t core_due, report_due;
+
+	groups_read_clock(gs);
+	if (!gs->announced)
+		report_ready(gs);
+	check_fitness(gs);
+	raft_synced(gs->host, raft_store_synced(gs->store));
+	core_due = raft_flush(gs->host);
+	report_due = report_turn(gs);
+	(void)hub_flush(gs->hub); /* the followers' way to their disks is longer than ours */
+	raft_store_submit(gs->store);
+	gs->clock_read = false;
+	if (gs->blocked && hub_sibling(gs->hub) != NULL && !hub_is_held(hub_sibling(gs->hub)))
+		return (0);
+	return ((int)MAX(1, MIN(core_due, report_due) - gs->host->now));
+}
+
+/* ---- opening and closing ---- */
+
+static int
+open_store(struct groups *gs, struct err *e)
+{
+	const struct options *o = hub_options(gs->hub);
+	struct coding_keys keys = { .cipher = CIPHER_NONE };
+	struct raft_store_options options = { .keys = &keys, .bell = hub_bell(gs->hub),
+		.server_run = hub_server_life(gs->hub), .segment_bytes = SEGMENT_BYTES,
+		.generation_bytes = GENERATION_BYTES };
+
+	if (coding_keys_configure(&keys, o->js_cipher, o->js_key, o->js_prev_key, e) == 0)
+		gs->store = raft_store_open(gs->disk, gs->host, &options, e);
+	coding_keys_wipe(&keys);
+	return (gs->store == NULL ? -1 : 0);
+}
+
+static void
+groups_free(struct groups *gs)
+{
+	struct group *next;
+
+	for (struct group *g = TAILQ_FIRST(&gs->all); g != NULL; g = next) {
+		next = TAILQ_NEXT(g, link);
+		free(g->account);
+		free(g);
+	}
+	if (gs->store != NULL)
+		raft_store_free(gs->store);
+	raft_host_free(gs->host);
+	id_table_free(&gs->by_id);
+	disk_free(gs->disk);
+	free(gs->server_name);
+	free(gs);
+}
+
+struct groups *
+groups_open(struct hub *hub, struct err *e)
+{
+	struct groups *gs = calloc(1, sizeof(*gs));
+	uint64_t seed;
+
+	if (gs == NULL || (gs->server_name = strdup(hub_options(hub)->server_name)) == NULL ||
+	    (gs->disk = disk_posix(hub_file_store(hub))) == NULL)
+		fatal("raft: out of memory");
+	if (coding_chance(&seed, sizeof(seed)) != 0)
+		fatal("raft: no random numbers");
+	gs->hub = hub;
+	TAILQ_INIT(&gs->all);
+	TAILQ_INIT(&gs->deferred);
+	gs->host = raft_host_new(&env, gs, str_of(gs->server_name), seed, now_ms());
+	if (open_store(gs, e) != 0) {
+		groups_free(gs);
+		return (NULL);
+	}
+	gs->js_seen = now_ms();
+	return (gs);
+}
+
+void
+groups_close(struct groups *gs)
+{
+	bool restart = hub_restarting(gs->hub);
+	struct group *g;
+
+	groups_read_clock(gs);
+	TAILQ_FOREACH(g, &gs->all, link) {
+		if (restart)
+			raft_suspend(g->raft);
+		else
+			raft_stop(g->raft);
+	}
+	raft_host_leave(gs->host, restart);
+	(void)hub_flush(gs->hub);
+	raft_store_stop(gs->store, restart);
+	groups_free(gs);
+}

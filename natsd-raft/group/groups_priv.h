@@ -1,0 +1,62 @@
+/* groups_priv - shared by the files of this folder. */
+#ifndef RAFT_GROUP_GROUPS_PRIV_H
+#define RAFT_GROUP_GROUPS_PRIV_H
+
+#include "natsd-raft/group/groups.h"
+#include "natsd-raft/log/store.h"
+
+struct group {
+	TAILQ_ENTRY(group) link, deferred_link;
+	struct raft *raft;
+	uint64_t id;
+	char *account;
+	bool observer; /* by the wish of natsd-js */
+	bool deferred; /* natsd-js has not been told everything */
+	bool failed;
+
+	uint64_t delivered, unconsumed;
+	uint64_t read_token, read_term; /* confirmed but not reported; term 0: none */
+	struct {
+		uint64_t term;
+		uint64_t urgent, all; /* digests; 0: none since OPEN */
+	} reported;
+};
+
+struct groups {
+	struct hub *hub;
+	struct disk *disk;
+	struct raft_host *host;
+	struct raft_store *store;
+	char *server_name;
+	TAILQ_HEAD(, group) all, deferred;
+	struct id_table by_id;
+	uint8_t inboxes[ACCOUNTS_MAX / 8 + 1]; /* accounts in which we listen for replies, as bits */
+	const struct hub_request *request; /* being handled */
+	uint64_t serial;		   /* the highest of natsd-js */
+	int64_t js_seen, statuses_at, contacts_at;
+	bool clock_read; /* in this turn */
+	bool announced;	 /* READY was sent */
+	bool blocked;	 /* the ring to natsd-js was full */
+	bool standing_by; /* no group may lead */
+	bool disk_failed;
+};
+
+static inline struct group *
+group_of(const struct raft *raft)
+{
+	return (((const struct stored_group *)raft->owner)->user);
+}
+
+/* groups.c */
+void groups_read_clock(struct groups *);
+void groups_listen(struct groups *, const struct group *, uint32_t account);
+void groups_unlisten(struct groups *, const struct group *);
+void groups_apply_mode(const struct groups *, struct group *);
+
+/* report.c */
+void report_ready(struct groups *);
+void report_group(struct groups *, struct group *);
+void report_forget(struct groups *, struct group *);
+int64_t report_turn(struct groups *); /* returns when it is next due */
+
+#endif

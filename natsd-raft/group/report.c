@@ -1,0 +1,251 @@
+/* The frames to natsd-js.  What cannot or need not be sent at once is deferred. */
+#include "config.h"
+
+#include <stdlib.h>
+
+#include "common/base/checksum.h"
+#include "common/base/log.h"
+#include "natsd-raft/group/groups_priv.h"
+
+#define STATUS_MS 100
+#define CONTACTS_MS 1000
+#define CONTACT_BYTES 16u
+
+static int
+send_frame(struct groups *gs, struct frame_group f)
+{
+	f.life = hub_life(gs->hub);
+	return (hub_send_group(gs->hub, &f));
+}
+
+static bool
+has_room(struct groups *gs)
+{
+	const struct hub_link *link = hub_sibling(gs->hub);
+
+	if (link == NULL || hub_is_held(link))
+		gs->blocked = true;
+	return (!gs->blocked);
+}
+
+static void
+defer(struct groups *gs, struct group *g)
+{
+	if (!g->deferred)
+		TAILQ_INSERT_TAIL(&gs->deferred, g, deferred_link);
+	g->deferred = true;
+}
+
+void
+report_forget(struct groups *gs, struct group *g)
+{
+	if (g->deferred)
+		TAILQ_REMOVE(&gs->deferred, g, deferred_link);
+	g->deferred = false;
+}
+
+void
+report_ready(struct groups *gs)
+{
+	gs->announced = send_frame(gs, (struct frame_group){ .verb = GROUP_READY }) == 0;
+}
+
+static void
+fail(struct groups *gs, struct group *g, const char *why)
+{
+	log_error("Raft group %s has stopped on this server: %s", g->raft->name, why);
+	g->failed = true;
+	groups_apply_mode(gs, g);
+}
+
+/* ---- STATUS ---- */
+
+static uint32_t
+state_of(const struct groups *gs, const struct group *g)
+{
+	const struct raft *r = g->raft;
+	uint32_t state = 0;
+
+	if (r->change_index > r->commit)
+		state |= GROUP_CHANGING;
+	if (r->leader != 0 && !raft_is_current(r, r->self))
+		state |= GROUP_CATCHING_UP;
+	if (!r->self->member)
+		state |= GROUP_LEARNER;
+	if (r->host->now < r->rescue_until)
+		state |= GROUP_RESCUED;
+	if (g->failed || gs->disk_failed)
+		state |= GROUP_FAILED;
+	return (state);
+}
+
+static struct group_peer
+describe_peer(const struct raft *r, const struct raft_peer *p, bool progress)
+{
+	struct group_peer peer = { .id = p->id, .state = p->member ? PEER_MEMBER : 0 };
+
+	if ((r->role == RAFT_LEADER || p == r->self || p->id == r->leader) && raft_is_live(r, p))
+		peer.state |= PEER_LIVE;
+	if (progress && raft_is_current(r, p))
+		peer.state |= PEER_CURRENT;
+	if (progress)
+		peer.match = p == r->self ? r->log.last.index : p->match;
+	return (peer);
+}
+
+/* Without progress, the fields that change with each entry are 0.  Returns a digest, never 0. */
+static uint64_t
+encode_status(struct wr *out, const struct groups *gs, const struct group *g, bool progress)
+{
+	const struct raft *r = g->raft;
+	uint64_t last = r->log.last.index + (r->lead.batch != NULL);
+	struct group_peer peer;
+
+	out->at = out->start;
+	group_status_encode(out, &(struct group_status){ .term = r->term, .leader = r->leader,
+	    .commit = progress ? r->commit : 0, .last = progress ? last : 0,
+	    .snapshot = r->snapshot->at.index, .size = r->size, .quorum = raft_quorum(r),
+	    .state = state_of(gs, g) });
+	for (const struct raft_peer *p = r->peers; p != NULL && out->at < out->end; p = p->next) {
+		peer = describe_peer(r, p, progress);
+		if (peer.state != 0)
+			group_peer_encode(out, &peer);
+	}
+	return (XXH3_64bits(out->start, wr_len(out)) | 1);
+}
+
+static void
+send_status(struct groups *gs, struct group *g, bool due)
+{
+	char bytes[GROUP_STATUS_HEAD + GROUP_PEERS_MAX * GROUP_PEER_BYTES];
+	struct wr out = wr_of(bytes, sizeof(bytes));
+	uint64_t urgent = encode_status(&out, gs, g, false), all;
+
+	due |= urgent != g->reported.urgent;
+	if ((!due && g->deferred) || (all = encode_status(&out, gs, g, true)) == g->reported.all)
+		return;
+	if (!due) {
+		defer(gs, g);
+		return;
+	}
+	g->reported.term = g->raft->term;
+	g->reported.urgent = urgent;
+	g->reported.all = all;
+	(void)send_frame(gs, (struct frame_group){ .verb = GROUP_STATUS, .id = g->id,
+	    .term = g->raft->term, .data = { bytes, wr_len(&out) } });
+}
+
+/* ---- COMMITTED ---- */
+
+static void
+send_committed(struct groups *gs, struct group *g, struct wire_point at, struct str items)
+{
+	struct frame_group f = { .verb = GROUP_COMMITTED, .id = g->id, .term = at.term,
+		.index = at.index, .data = items };
+
+	if (send_frame(gs, f) != 0) {
+		fail(gs, g, "an entry does not fit the ring to natsd-js; raise natsd.ring_bytes");
+		return;
+	}
+	g->delivered = at.index;
+	g->unconsumed += items.n;
+}
+
+static void
+send_snapshot(struct groups *gs, struct group *g, const struct raft_snapshot *s)
+{
+	size_t size = GROUP_ITEM_HEAD + s->data.n;
+	char *item = malloc(size);
+	struct wr out;
+
+	if (item == NULL)
+		fatal("raft: out of memory");
+	out = wr_of(item, size);
+	wire_item_encode(&out, &(struct wire_item){ ITEM_SNAPSHOT, s->data });
+	send_committed(gs, g, s->at, (struct str){ item, size });
+	free(item);
+}
+
+static void
+deliver(struct groups *gs, struct group *g)
+{
+	uint64_t last = raft_applicable(g->raft);
+
+	while (g->delivered < last && g->unconsumed < GROUP_WINDOW_BYTES && !g->failed &&
+	    has_room(gs)) {
+		const struct raft_entry *e = raft_entry(g->raft, g->delivered + 1);
+
+		if (e != NULL)
+			send_committed(gs, g, (struct wire_point){ e->term, g->delivered + 1 },
+			    raft_entry_items(e));
+		else if (g->raft->snapshot->at.index <= last)
+			send_snapshot(gs, g, g->raft->snapshot);
+		else
+			break;
+	}
+}
+
+/* A new term is reported before its entries; a leader's resignation after those it committed. */
+static void
+report(struct groups *gs, struct group *g, bool status_due)
+{
+	if (g->raft->diverged && !g->failed)
+		fail(gs, g, "the leader's log contradicts committed entries; remove this replica");
+	if (has_room(gs)) {
+		if (g->reported.all == 0 || g->reported.term != g->raft->term)
+			send_status(gs, g, true);
+		deliver(gs, g);
+		send_status(gs, g, status_due);
+	}
+	if (gs->blocked) {
+		defer(gs, g);
+	} else if (g->read_term != 0) {
+		(void)send_frame(gs, (struct frame_group){ .verb = GROUP_READ_OK, .id = g->id,
+		    .term = g->read_term, .index = g->read_token });
+		g->read_term = 0;
+	}
+}
+
+void
+report_group(struct groups *gs, struct group *g)
+{
+	report(gs, g, false);
+}
+
+static void
+send_contacts(struct groups *gs)
+{
+	char bytes[GROUP_PEERS_MAX * CONTACT_BYTES];
+	struct wr out = wr_of(bytes, sizeof(bytes));
+	const struct raft_remote *r;
+
+	for (size_t at = 0; (r = id_table_next(&gs->host->remotes, &at)) != NULL;) {
+		if (r->heard == 0)
+			continue;
+		wr_u64(&out, r->id);
+		wr_u64(&out, (uint64_t)(r->heard * NS_PER_MS));
+	}
+	(void)send_frame(gs, (struct frame_group){ .verb = GROUP_CONTACTS,
+	    .data = { bytes, wr_len(&out) } });
+}
+
+int64_t
+report_turn(struct groups *gs)
+{
+	int64_t now = gs->host->now;
+	struct group *g;
+
+	if (gs->blocked || now >= gs->statuses_at) {
+		gs->blocked = false;
+		gs->statuses_at = now + STATUS_MS;
+		while ((g = TAILQ_FIRST(&gs->deferred)) != NULL && has_room(gs)) {
+			report_forget(gs, g);
+			report(gs, g, true);
+		}
+	}
+	if (now >= gs->contacts_at && has_room(gs)) {
+		gs->contacts_at = now + CONTACTS_MS;
+		send_contacts(gs);
+	}
+	return (TAILQ_EMPTY(&gs->deferred) ? now + CONTACTS_MS : gs->statuses_at);
+}

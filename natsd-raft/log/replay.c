@@ -1,0 +1,136 @@
+/*
+ * Reading the journal.  A complete image replaces its group; records of a group without one are
+ * left over from a released generation.  After a gap in a group's records only its term and vote
+ * are taken.  Damage does not tell whose records it hit, so it puts every group in doubt.
+ */
+#include "config.h"
+
+#include <sys/param.h>
+
+#include "common/base/log.h"
+#include "natsd-raft/log/store_priv.h"
+
+#define FIRST_SEGMENT_BYTES (256u << 10)
+
+struct replay {
+	struct raft_store *store;
+	struct stored_group *image; /* being read */
+	struct buf record;	    /* the pieces so far */
+	bool damaged, suspended;
+};
+
+static void
+drop_image(struct replay *r)
+{
+	store_group_free(r->image);
+	r->image = NULL;
+}
+
+static void
+begin_image(struct replay *r, uint32_t serial, struct rd *in)
+{
+	uint8_t flags = rd_u8(in);
+	struct str name = rd_str16(in);
+
+	drop_image(r);
+	if (!wire_group_valid(name))
+		return;
+	r->image = store_group_new(r->store, name);
+	r->image->serial = serial;
+	r->image->in_memory = (flags & IMAGE_IN_MEMORY) != 0;
+}
+
+static void
+end_image(struct replay *r)
+{
+	store_drop(id_table_get(&r->store->by_key, r->image->key));
+	store_list(r->image);
+	r->image = NULL;
+}
+
+static void
+restore(struct stored_group *g, uint16_t type, struct str record)
+{
+	if (!g->has_gap && raft_restore(g->raft, type, record) != 0)
+		g->has_gap = true;
+	if (g->has_gap && type == RAFT_RECORD_STATE)
+		raft_restore_vote(g->raft, record);
+}
+
+static int
+add_piece(struct replay *r, struct stored_group *g, uint16_t type, uint8_t flags, struct str piece)
+{
+	if (flags == (PIECE_FIRST | PIECE_LAST)) {
+		restore(g, type, piece);
+		return (0);
+	}
+	if ((flags & PIECE_FIRST) != 0)
+		r->record.len = 0;
+	if (buf_add_str(&r->record, piece) != 0)
+		return (-1);
+	if ((flags & PIECE_LAST) != 0)
+		restore(g, type, buf_str(&r->record));
+	return (0);
+}
+
+static int
+on_record(void *arg, const struct journal_entry *record, struct err *e)
+{
+	struct rd in = rd_of(record->payload.p, record->payload.n);
+	uint32_t serial = rd_u32(&in);
+	uint8_t flags = rd_u8(&in);
+	struct replay *r = arg;
+	struct stored_group *g;
+
+	r->suspended = record->type == RECORD_SUSPENDED && rd_u64(&in) == r->store->options.server_run;
+	if (record->type == RECORD_STARTED && rd_u64(&in) > STORE_VERSION)
+		return (err_set(e, "it was written by a newer natsd; install that version again"));
+	if (record->type == RECORD_IMAGE) {
+		begin_image(r, serial, &in);
+		return (0);
+	}
+	if (r->image != NULL && r->image->key != record->owner)
+		drop_image(r);
+	if ((g = r->image != NULL ? r->image : id_table_get(&r->store->by_key, record->owner)) == NULL)
+		return (0);
+	g->has_gap |= serial != ++g->serial;
+	if (record->type == RECORD_IMAGE_END && g == r->image)
+		end_image(r);
+	else if (record->type == RECORD_DELETE && g != r->image)
+		store_drop(g);
+	else if (add_piece(r, g, record->type, flags, rd_bytes(&in, rd_left(&in))) != 0)
+		return (err_set(e, "out of memory"));
+	return (0);
+}
+
+static void
+on_report(void *arg, bool damage, const char *text)
+{
+	struct replay *r = arg;
+
+	r->damaged |= damage;
+	if (damage)
+		log_error("Raft log is damaged, groups will catch up from their peers: %s", text);
+	else
+		log_info("Raft log: %s", text);
+}
+
+struct journal *
+store_replay(struct raft_store *s, struct disk *disk, bool *suspended, struct err *e)
+{
+	struct journal_options options = { .segment_bytes = s->options.segment_bytes,
+		.first_bytes = MIN(FIRST_SEGMENT_BYTES, s->options.segment_bytes),
+		.segments = JOURNAL_SEGMENTS_MAX, .policy = JOURNAL_DURABLE, .keys = s->options.keys };
+	struct replay r = { .store = s, .record = BUF_INIT(2 * RAFT_SNAPSHOT_MAX) };
+	struct journal_replay replay = { .apply = on_record, .report = on_report, .arg = &r };
+	struct journal *j = journal_open(disk, DISK_ROOT, &options, &replay, e);
+	struct stored_group *g;
+
+	drop_image(&r);
+	buf_free(&r.record);
+	TAILQ_FOREACH(g, &s->groups, link)
+		if (r.damaged || g->has_gap)
+			raft_distrust(g->raft);
+	*suspended = r.suspended && !r.damaged;
+	return (j);
+}

@@ -1,0 +1,132 @@
+/* The way of a record into the journal, which never makes the writer wait. */
+#include "config.h"
+
+#include <sys/param.h>
+
+#include <stdlib.h>
+
+#include "common/base/log.h"
+#include "natsd-raft/log/store_priv.h"
+
+#define STAGE_BYTES ((size_t)1 << 20) /* stages keep their largest size */
+
+struct piece {
+	STAILQ_ENTRY(piece) link;
+	uint64_t owner;
+	size_t size;
+	uint16_t type;
+	uint8_t bytes[];
+};
+
+void
+spool_init(struct spool *s, struct journal *journal, struct journal_writer *writer)
+{
+	*s = (struct spool){ .journal = journal, .writer = writer };
+	STAILQ_INIT(&s->waiting);
+}
+
+static void
+drop_first(struct spool *s)
+{
+	struct piece *p = STAILQ_FIRST(&s->waiting);
+
+	STAILQ_REMOVE_HEAD(&s->waiting, link);
+	free(p);
+}
+
+void
+spool_free(struct spool *s)
+{
+	while (!STAILQ_EMPTY(&s->waiting))
+		drop_first(s);
+	journal_free(s->journal);
+}
+
+uint64_t
+spool_synced(struct spool *s)
+{
+	s->synced = s->submitted[journal_done(s->writer) % JOURNAL_STAGES];
+	return (s->synced);
+}
+
+/* One stage is never submitted, so that there is always one to fill. */
+static void
+submit_stage(struct spool *s)
+{
+	uint64_t ticket = journal_ticket(s->writer);
+
+	if (journal_staged(s->writer) == 0 || ticket - journal_done(s->writer) >= JOURNAL_STAGES)
+		return;
+	s->submitted[ticket % JOURNAL_STAGES] = s->staged;
+	(void)journal_submit(s->writer);
+}
+
+static bool
+stage_has_room(struct spool *s, size_t size)
+{
+	return (journal_staged(s->writer) + JOURNAL_RECORD_HEAD + size <= STAGE_BYTES &&
+	    journal_room(s->writer) >= size);
+}
+
+static uint8_t *
+stage_begin(struct spool *s, size_t size)
+{
+	if (!stage_has_room(s, size))
+		submit_stage(s);
+	return (stage_has_room(s, size) ? journal_begin(s->writer, size) : NULL);
+}
+
+static void
+stage_end(struct spool *s, uint16_t type, uint64_t owner, size_t size)
+{
+	journal_end(s->writer, type, owner, size);
+	s->staged += size;
+}
+
+static uint8_t *
+enqueue(struct spool *s, uint16_t type, uint64_t owner, size_t size)
+{
+	struct piece *p = malloc(sizeof(*p) + size);
+
+	if (p == NULL)
+		fatal("raft log: out of memory");
+	*p = (struct piece){ .owner = owner, .size = size, .type = type };
+	STAILQ_INSERT_TAIL(&s->waiting, p, link);
+	return (p->bytes);
+}
+
+uint64_t
+spool_write(struct spool *s, uint16_t type, uint64_t owner, uint32_t *serial, struct str record)
+{
+	size_t most = MIN(STAGE_BYTES, journal_room_max(s->journal)) / 3, at = 0;
+
+	do {
+		size_t n = MIN(most, record.n - at), size = PIECE_HEAD + n;
+		uint8_t *staged = STAILQ_EMPTY(&s->waiting) ? stage_begin(s, size) : NULL;
+		struct wr out = wr_of(staged != NULL ? staged : enqueue(s, type, owner, size), size);
+
+		wr_u32(&out, ++*serial);
+		wr_u8(&out, (uint8_t)((at == 0 ? PIECE_FIRST : 0) |
+		    (at + n == record.n ? PIECE_LAST : 0)));
+		wr_bytes(&out, record.p + at, n);
+		if (staged != NULL)
+			stage_end(s, type, owner, size);
+		s->written += size;
+		at += n;
+	} while (at < record.n);
+	return (s->written);
+}
+
+void
+spool_submit(struct spool *s)
+{
+	const struct piece *p;
+	uint8_t *to;
+
+	while ((p = STAILQ_FIRST(&s->waiting)) != NULL && (to = stage_begin(s, p->size)) != NULL) {
+		memcpy(to, p->bytes, p->size);
+		stage_end(s, p->type, p->owner, p->size);
+		drop_first(s);
+	}
+	submit_stage(s);
+}

@@ -1,0 +1,315 @@
+#include "config.h"
+
+#include <sys/param.h>
+
+#include <poll.h>
+#include <stdlib.h>
+
+#include "common/base/log.h"
+#include "natsd-raft/log/store_priv.h"
+
+#define WAIT_MS 2000
+#define IMAGES_AHEAD ((uint64_t)2 << 20) /* unsynced bytes of images that delay other records */
+
+/* ---- groups ---- */
+
+struct stored_group *
+store_group_new(struct raft_store *s, struct str name)
+{
+	struct stored_group *g = malloc(sizeof(*g));
+
+	if (g == NULL)
+		fatal("raft log: out of memory");
+	*g = (struct stored_group){ .store = s, .key = raft_key(name),
+		.generation = s->generation.number };
+	g->raft = raft_new(s->host, name, g);
+	return (g);
+}
+
+void
+store_group_free(struct stored_group *g)
+{
+	if (g != NULL)
+		raft_free(g->raft);
+	free(g);
+}
+
+void
+store_list(struct stored_group *g)
+{
+	if (id_table_put(&g->store->by_key, g->key, g) != 0)
+		fatal("raft log: out of memory");
+	TAILQ_INSERT_TAIL(&g->store->groups, g, link);
+}
+
+void
+store_drop(struct stored_group *g)
+{
+	if (g == NULL)
+		return;
+	id_table_remove(&g->store->by_key, g->key);
+	TAILQ_REMOVE(&g->store->groups, g, link);
+	store_group_free(g);
+}
+
+struct stored_group *
+raft_store_find(const struct raft_store *s, struct str name)
+{
+	struct stored_group *g = id_table_get(&s->by_key, raft_key(name));
+
+	return (g != NULL && str_eq(name, str_of(g->raft->name)) ? g : NULL);
+}
+
+/* ---- writing ---- */
+
+static uint64_t
+write_record(struct stored_group *g, uint16_t type, struct str record)
+{
+	return (spool_write(&g->store->spool, type, g->key, &g->serial, record));
+}
+
+static void
+write_mark(struct raft_store *s, uint16_t type, uint64_t value)
+{
+	uint64_t bytes = htole64(value);
+	uint32_t serial = 0;
+
+	(void)spool_write(&s->spool, type, 0, &serial, (struct str){ (char *)&bytes, sizeof(bytes) });
+}
+
+uint64_t
+raft_store_write(struct raft *raft, uint16_t type, struct str record)
+{
+	struct stored_group *g = raft->owner;
+
+	if (g->in_memory && type != RAFT_RECORD_STATE && !g->store->suspending)
+		return (0);
+	return (write_record(g, type, record));
+}
+
+static void
+write_image(struct stored_group *g)
+{
+	struct raft_store *s = g->store;
+	uint64_t before = s->spool.written;
+	char head[3 + GROUP_NAME_MAX];
+	struct wr out = wr_of(head, sizeof(head));
+
+	wr_u8(&out, g->in_memory ? IMAGE_IN_MEMORY : 0);
+	wr_str16(&out, str_of(g->raft->name));
+	(void)write_record(g, RECORD_IMAGE, (struct str){ head, wr_len(&out) });
+	raft_save(g->raft);
+	(void)write_record(g, RECORD_IMAGE_END, STR(""));
+	if (g->generation == s->generation.number)
+		return;
+	g->generation = s->generation.number;
+	s->generation.image_bytes += s->spool.written - before;
+	s->generation.end = s->spool.written;
+	TAILQ_REMOVE(&s->groups, g, link);
+	TAILQ_INSERT_TAIL(&s->groups, g, link);
+}
+
+struct stored_group *
+raft_store_create(struct raft_store *s, struct str name, const struct wire_members *members,
+    bool doubt, bool in_memory)
+{
+	struct stored_group *g = raft_store_find(s, name);
+
+	if (g == NULL && id_table_get(&s->by_key, raft_key(name)) != NULL)
+		return (NULL);
+	if (g == NULL) {
+		g = store_group_new(s, name);
+		store_list(g);
+	}
+	if (g->raft->snapshot == NULL) {
+		g->in_memory = in_memory;
+		raft_create(g->raft, members, doubt);
+		write_image(g);
+	}
+	return (g);
+}
+
+void
+raft_store_delete(struct raft_store *s, struct stored_group *g)
+{
+	(void)write_record(g, RECORD_DELETE, STR(""));
+	store_drop(g);
+}
+
+/* ---- generations ---- */
+
+static void
+begin_generation(struct raft_store *s)
+{
+	s->generation.number++;
+	s->generation.start = s->spool.written;
+	s->generation.image_bytes = 0;
+	s->generation.releases = journal_synced(s->spool.journal);
+	s->generation.complete = false;
+	write_mark(s, RECORD_STARTED, STORE_VERSION);
+	s->generation.end = s->spool.written;
+}
+
+static bool
+lacks_images(const struct raft_store *s)
+{
+	const struct stored_group *oldest = TAILQ_FIRST(&s->groups);
+
+	return (oldest != NULL && oldest->generation != s->generation.number);
+}
+
+/* Images are at most a third of what is written.  Each commit is padded to whole sectors. */
+static bool
+generation_is_due(const struct raft_store *s)
+{
+	uint64_t commits = journal_synced(s->spool.journal) - s->generation.releases;
+	uint64_t bytes = s->spool.written - s->generation.start + commits * DISK_SECTOR;
+
+	return (bytes >= MAX(s->options.generation_bytes, 3 * s->generation.image_bytes));
+}
+
+static void
+continue_generation(struct raft_store *s)
+{
+	uint64_t synced = spool_synced(&s->spool);
+
+	while (lacks_images(s) && s->generation.end < synced + IMAGES_AHEAD)
+		write_image(TAILQ_FIRST(&s->groups));
+	if (!lacks_images(s) && s->generation.end <= synced) {
+		journal_release(s->spool.writer, s->generation.releases);
+		s->generation.complete = true;
+	}
+}
+
+/* ---- syncing ---- */
+
+static void
+submit(struct raft_store *s)
+{
+	spool_submit(&s->spool);
+	while (s->options.bell == NULL && journal_run(s->spool.journal) == JOURNAL_RAN)
+		spool_submit(&s->spool);
+}
+
+void
+raft_store_submit(struct raft_store *s)
+{
+	if (s->generation.complete && generation_is_due(s))
+		begin_generation(s);
+	if (!s->generation.complete)
+		continue_generation(s);
+	submit(s);
+}
+
+uint64_t
+raft_store_synced(struct raft_store *s)
+{
+	return (spool_synced(&s->spool));
+}
+
+bool
+raft_store_error(struct raft_store *s, struct err *e)
+{
+	return (journal_error(s->spool.journal, e));
+}
+
+static bool
+wait_for_disk(struct raft_store *s)
+{
+	for (int waited = 0; waited < WAIT_MS && !raft_store_error(s, NULL); waited++) {
+		submit(s);
+		if (spool_synced(&s->spool) == s->spool.written)
+			return (true);
+		(void)poll(NULL, 0, 1);
+	}
+	return (false);
+}
+
+/* ---- opening and closing ---- */
+
+/*
+ * A suspension counts once, so its mark must be durably superseded before a leader resumes.  Images
+ * of all groups precede any other record, because the replay may have dropped or changed some.
+ */
+static void
+begin_writing(struct raft_store *s, bool suspended)
+{
+	struct stored_group *g;
+
+	begin_generation(s);
+	if (!suspended || !wait_for_disk(s)) {
+		TAILQ_FOREACH(g, &s->groups, link) {
+			raft_interrupted(g->raft);
+			if (g->in_memory)
+				raft_forget(g->raft);
+		}
+	}
+	while (lacks_images(s))
+		write_image(TAILQ_FIRST(&s->groups));
+	submit(s);
+}
+
+static int
+open_journal(struct raft_store *s, struct disk *disk, bool *suspended, struct err *e)
+{
+	const struct doorbell *bell = s->options.bell;
+	struct journal *j = store_replay(s, disk, suspended, e);
+
+	if (j == NULL)
+		return (-1);
+	spool_init(&s->spool, j, journal_writer_new(j, bell != NULL ? bell : &DOORBELL_NONE));
+	if (s->spool.writer == NULL)
+		return (err_set(e, "out of memory"));
+	return (bell != NULL ? journal_start(j, e) : 0);
+}
+
+struct raft_store *
+raft_store_open(struct disk *disk, struct raft_host *host, const struct raft_store_options *options,
+    struct err *e)
+{
+	struct raft_store *s = malloc(sizeof(*s));
+	bool suspended;
+
+	if (s == NULL) {
+		err_set(e, "raft log: out of memory");
+		return (NULL);
+	}
+	*s = (struct raft_store){ .host = host, .options = *options };
+	TAILQ_INIT(&s->groups);
+	if (open_journal(s, disk, &suspended, e) != 0) {
+		err_wrap(e, "raft log");
+		raft_store_free(s);
+		return (NULL);
+	}
+	s->options.keys = NULL;
+	begin_writing(s, suspended);
+	return (s);
+}
+
+void
+raft_store_stop(struct raft_store *s, bool restart)
+{
+	struct stored_group *g;
+
+	if (restart) {
+		s->suspending = true;
+		for (size_t at = 0; (g = id_table_next(&s->by_key, &at)) != NULL;)
+			if (g->in_memory)
+				write_image(g);
+		write_mark(s, RECORD_SUSPENDED, s->options.server_run);
+	}
+	if (wait_for_disk(s))
+		journal_settle(s->spool.journal);
+}
+
+void
+raft_store_free(struct raft_store *s)
+{
+	struct stored_group *g;
+
+	for (size_t at = 0; (g = id_table_next(&s->by_key, &at)) != NULL;)
+		store_group_free(g);
+	id_table_free(&s->by_key);
+	spool_free(&s->spool);
+	free(s);
+}

@@ -1,0 +1,63 @@
+/*
+ * store - the records of all groups in one journal, so that one sync serves them all.
+ *
+ * The journal is read only at the start.  Once it has grown by more than the groups hold, each group
+ * writes an image of itself and everything before is released; so an idle group pins no old
+ * segment.  FORMAT draws the bytes.  One thread, beside the journal's own.
+ */
+#ifndef RAFT_LOG_STORE_H
+#define RAFT_LOG_STORE_H
+
+#include "common/journal/journal.h"
+#include "natsd-raft/core/raft.h"
+
+struct raft_store;
+
+struct stored_group { /* the owner of its struct raft */
+	TAILQ_ENTRY(stored_group) link;
+	struct raft *raft; /* without a snapshot, only term and vote were stored */
+	struct raft_store *store;
+	void *user;
+	uint64_t key;
+	uint64_t generation; /* of its last image */
+	uint32_t serial;     /* of its last journal record */
+	bool in_memory;	     /* entries and snapshots are written only for a restart */
+	bool has_gap;	     /* while replaying */
+};
+
+struct raft_store_options {
+	const struct coding_keys *keys; /* NULL: none */
+	const struct doorbell *bell;	/* rung after a sync; NULL: no thread, syncs block */
+	uint64_t server_run;		/* differs after each start of the server */
+	uint32_t segment_bytes;
+	uint64_t generation_bytes; /* written at least between two images of a group */
+};
+
+/*
+ * raft_store_open - restores all groups, without starting them.  The host's write() must lead to
+ *	raft_store_write().  The disk stays the caller's.  NULL: the reason.
+ * raft_store_stop - waits for the disk, at most two seconds.  restart: the groups are suspended.
+ * raft_store_free - frees the groups too; what is not durable may be lost.
+ */
+struct raft_store *raft_store_open(struct disk *, struct raft_host *,
+    const struct raft_store_options *, struct err *);
+void raft_store_stop(struct raft_store *, bool restart);
+void raft_store_free(struct raft_store *);
+
+/* raft_store_create - a group without a log gets an empty one.  NULL: another name has its key. */
+struct stored_group *raft_store_create(struct raft_store *, struct str name,
+    const struct wire_members *, bool doubt, bool in_memory);
+struct stored_group *raft_store_find(const struct raft_store *, struct str name); /* NULL */
+void raft_store_delete(struct raft_store *, struct stored_group *);
+
+uint64_t raft_store_write(struct raft *, uint16_t type, struct str record);
+
+/* raft_store_submit - starts a sync of what was written; also call it after the bell.
+ * raft_store_synced - the position for raft_synced(). */
+void raft_store_submit(struct raft_store *);
+uint64_t raft_store_synced(struct raft_store *);
+
+/* raft_store_error - true, with the reason, while syncs fail; they are retried. */
+bool raft_store_error(struct raft_store *, struct err *);
+
+#endif

@@ -1,0 +1,55 @@
+/* store_priv - shared by the files of the store. */
+#ifndef RAFT_LOG_STORE_PRIV_H
+#define RAFT_LOG_STORE_PRIV_H
+
+#include "natsd-raft/log/store.h"
+
+#define STORE_VERSION 1u
+#define PIECE_HEAD 5u
+
+enum { RECORD_IMAGE = 16, RECORD_IMAGE_END, RECORD_DELETE, RECORD_STARTED, RECORD_SUSPENDED };
+enum { PIECE_FIRST = 1, PIECE_LAST = 2 };
+enum { IMAGE_IN_MEMORY = 1 };
+
+/* Cuts records into pieces that fit the journal, and queues those for which it has no room yet. */
+struct spool {
+	struct journal *journal;
+	struct journal_writer *writer;
+	STAILQ_HEAD(, piece) waiting;
+	uint64_t written, staged, synced; /* positions: bytes since the start */
+	uint64_t submitted[JOURNAL_STAGES]; /* the position behind each ticket */
+};
+
+void spool_init(struct spool *, struct journal *, struct journal_writer *);
+void spool_free(struct spool *);
+uint64_t spool_write(struct spool *, uint16_t type, uint64_t owner, uint32_t *serial, struct str);
+void spool_submit(struct spool *);
+uint64_t spool_synced(struct spool *);
+
+struct raft_store {
+	struct raft_host *host;
+	struct raft_store_options options;
+	struct spool spool;
+	struct id_table by_key;
+	TAILQ_HEAD(, stored_group) groups; /* the oldest image first */
+	bool suspending;
+
+	struct {
+		uint64_t number;
+		uint64_t start, end;  /* positions of its images */
+		uint64_t image_bytes;
+		uint64_t releases; /* the last commit before it */
+		bool complete;
+	} generation;
+};
+
+/* store.c */
+struct stored_group *store_group_new(struct raft_store *, struct str name);
+void store_group_free(struct stored_group *); /* one that is not listed; NULL is fine */
+void store_list(struct stored_group *);
+void store_drop(struct stored_group *); /* a listed one; NULL is fine */
+
+/* replay.c: opens the journal.  *suspended: its last record is that of an orderly restart. */
+struct journal *store_replay(struct raft_store *, struct disk *, bool *suspended, struct err *);
+
+#endif
