@@ -12,6 +12,7 @@ include tests/unit/store.mk
 include tests/unit/monitor.mk
 include tests/unit/oom.mk
 include tests/fuzz/local.mk
+include tests/sim/local.mk
 include tests/attack/local.mk
 include tests/diff/local.mk
 include tests/system/local.mk

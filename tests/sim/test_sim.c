@@ -1,0 +1,343 @@
+/*
+ * The Raft core in the simulator: random histories, and one scripted history for each promise.
+ * NATSD_SEED=<hex> is the first seed of the random ones, NATSD_SIM_SEEDS their number.
+ */
+#include "config.h"
+
+#include "tests/sim/sim.h"
+#include "tests/unit/unit.h"
+
+#define VARIANTS 10 /* seeds of each scripted history */
+
+static struct sim *sim;
+static struct sim_server *leader, *second, *third;
+
+static uint64_t
+setting(const char *name, int base, uint64_t otherwise)
+{
+	const char *text = getenv(name);
+
+	return (text == NULL ? otherwise : strtoull(text, NULL, base));
+}
+
+START_TEST(random_histories)
+{
+	uint64_t first = setting("NATSD_SEED", 16, 0);
+	uint64_t count = setting("NATSD_SIM_SEEDS", 10, 1000 / unit_step(5));
+
+	printf("random_histories: %" PRIu64 " from NATSD_SEED=%" PRIx64 "\n", count, first);
+	for (uint64_t i = 0; i < count; i++)
+		chaos_run(first + i);
+}
+END_TEST
+
+static void
+find_roles(void)
+{
+	leader = sim_leader(sim);
+	ck_assert_ptr_nonnull(leader);
+	second = &sim->servers[(leader->number + 1) % 3];
+	third = &sim->servers[(leader->number + 2) % 3];
+}
+
+static void
+commit_one(void)
+{
+	uint64_t index = sim_propose(leader);
+
+	sim_run(sim, 50);
+	ck_assert_uint_gt(index, 0);
+	ck_assert_uint_ge(raft_applicable(leader->raft), index);
+}
+
+static void
+start_all(void)
+{
+	FOR_SERVERS(s, sim)
+		sim_start(s);
+	sim_run(sim, 10000 + sim_below(sim, 1000));
+	find_roles();
+}
+
+static void
+start_three(int seed)
+{
+	sim = sim_new((uint64_t)seed, 3);
+	start_all();
+}
+
+static void
+finish(void)
+{
+	if (sim != NULL)
+		sim_free(sim);
+	sim = NULL;
+}
+
+START_TEST(an_idle_group_sends_nothing)
+{
+	start_three(_i);
+	sim->group_messages = 0;
+	sim_run(sim, 60000);
+	ck_assert_uint_eq(sim->group_messages, 0);
+	commit_one();
+	ck_assert_uint_eq(raft_applicable(third->raft), sim->commit);
+	ck_assert_uint_eq(sim->group_messages, 4); /* the entry, two replies, the commit */
+}
+END_TEST
+
+START_TEST(a_dead_leader_is_replaced_in_about_a_second)
+{
+	start_three(_i);
+	sim_crash(leader);
+	sim_run(sim, 1200);
+	find_roles();
+	commit_one();
+}
+END_TEST
+
+START_TEST(a_silent_nats_server_is_replaced_after_4_to_9_seconds)
+{
+	sim = sim_new((uint64_t)_i, 3);
+	FOR_SERVERS(s, sim)
+		s->foreign = true;
+	start_all();
+	commit_one();
+	sim_crash(leader);
+	sim_run(sim, 3900);
+	ck_assert_ptr_null(sim_leader(sim));
+	sim_run(sim, 5200);
+	find_roles();
+}
+END_TEST
+
+START_TEST(only_an_orderly_restart_keeps_the_term)
+{
+	uint64_t term;
+
+	start_three(_i);
+	term = leader->raft->term;
+	sim_suspend(leader);
+	sim_run(sim, 2000);
+	sim_start(leader);
+	commit_one();
+	ck_assert_uint_eq(leader->raft->term, term);
+	sim_crash(leader);
+	sim_start(leader);
+	sim_run(sim, 100);
+	commit_one();
+	ck_assert_uint_eq(leader->raft->term, term + 1);
+}
+END_TEST
+
+START_TEST(an_isolated_follower_causes_no_election)
+{
+	uint64_t term;
+
+	start_three(_i);
+	term = leader->raft->term;
+	network_isolate(third);
+	sim_run(sim, 30000);
+	network_heal(sim);
+	sim_run(sim, 5000);
+	commit_one();
+	ck_assert_uint_eq(third->raft->term, term);
+}
+END_TEST
+
+START_TEST(a_lost_resignation_is_noticed)
+{
+	start_three(_i);
+	network_isolate(leader);
+	raft_stop(sim_enter(leader));
+	network_heal(sim);
+	sim_run(sim, 10000);
+	find_roles();
+}
+END_TEST
+
+START_TEST(a_leader_without_quorum_neither_reads_nor_proposes)
+{
+	uint64_t last;
+
+	start_three(_i);
+	last = leader->raft->log.last.index;
+	sim_read(leader);
+	sim_run(sim, 20);
+	ck_assert_uint_eq(sim->reads, 1);
+	ck_assert_uint_eq(leader->raft->log.last.index, last);
+	network_isolate(leader);
+	sim_read(leader);
+	sim_run(sim, 9100);
+	ck_assert_uint_eq(sim->reads, 1);
+	ck_assert_uint_eq(sim_propose(leader), 0);
+}
+END_TEST
+
+START_TEST(transfers_reach_the_preferred_member)
+{
+	start_three(_i);
+	for (int i = 0; i < 100; i++) {
+		uint64_t index = sim_propose(leader), term = leader->raft->term;
+
+		raft_transfer(sim_enter(leader), third->id);
+		sim_run(sim, 80);
+		ck_assert_ptr_eq(sim_leader(sim), third);
+		ck_assert_uint_eq(sim->committed[index].term, term);
+		find_roles();
+	}
+	network_isolate(third);
+	raft_transfer(sim_enter(leader), third->id);
+	sim_run(sim, 1200);
+	ck_assert_ptr_eq(sim_leader(sim), second);
+}
+END_TEST
+
+START_TEST(a_snapshot_travels_in_checked_chunks)
+{
+	start_three(_i);
+	sim->snapshot_bytes = 2500000;
+	sim_wipe(third);
+	commit_one();
+	sim_compact(leader);
+	sim->weather.corrupt = 1000;
+	sim_start(third);
+	sim_run(sim, 500);
+	ck_assert_uint_eq(third->raft->commit, 0);
+	sim->weather.corrupt = 0;
+	sim->weather.loss = 20;
+	sim_run(sim, 15000);
+	ck_assert_uint_eq(third->raft->snapshot->data.n, sim->snapshot_bytes);
+	ck_assert_uint_le(sim->largest_payload, 65536 + WIRE_SIGNAL_HEAD);
+}
+END_TEST
+
+START_TEST(a_wiped_member_elects_no_stale_one)
+{
+	start_three(_i);
+	sim_crash(third);
+	commit_one();
+	sim_crash(leader);
+	sim_wipe(second);
+	sim_start(second);
+	sim_start(third);
+	sim_run(sim, 30000);
+	ck_assert_ptr_null(sim_leader(sim));
+	start_all();
+	commit_one();
+}
+END_TEST
+
+START_TEST(a_wiped_member_does_not_help_a_deposed_leader)
+{
+	struct sim_server *deposed, *helper;
+	uint64_t index;
+
+	start_three(_i);
+	deposed = leader;
+	network_isolate(deposed);
+	sim_run(sim, 1500);
+	find_roles();
+	commit_one();
+	helper = second == deposed ? third : second;
+	sim_crash(leader);
+	sim_wipe(helper);
+	network_heal(sim);
+	sim_start(helper);
+	index = sim_propose(deposed);
+	sim_run(sim, 3000);
+	ck_assert_uint_eq(helper->raft->log.last.index, index);
+	ck_assert_uint_lt(deposed->raft->commit, index);
+}
+END_TEST
+
+START_TEST(a_new_meta_group_waits_for_all_and_then_grows)
+{
+	struct sim_server *late;
+
+	sim = sim_new((uint64_t)_i, 4);
+	sim->open = true;
+	sim->founders = 3;
+	late = &sim->servers[3];
+	sim_start(&sim->servers[0]);
+	sim_start(&sim->servers[1]);
+	sim_run(sim, 20000);
+	ck_assert_ptr_null(sim_leader(sim));
+	sim_start(&sim->servers[2]);
+	sim_run(sim, 1500);
+	find_roles();
+	start_all();
+	ck_assert_uint_eq(leader->raft->size, 4);
+	ck_assert_ptr_null(raft_remove(sim_enter(leader), late->id));
+	sim_run(sim, 290000);
+	ck_assert_uint_eq(leader->raft->size, 3);
+	sim_run(sim, 20000);
+	ck_assert_uint_eq(leader->raft->size, 4);
+}
+END_TEST
+
+START_TEST(a_learner_stores_but_applies_only_as_a_member)
+{
+	sim = sim_new((uint64_t)_i, 3);
+	sim->founders = 1;
+	start_all();
+	commit_one();
+	ck_assert_uint_eq(second->raft->log.last.index, sim->commit);
+	ck_assert_uint_eq(raft_applicable(second->raft), 0);
+	ck_assert_ptr_null(raft_add(sim_enter(leader), second->id));
+	ck_assert_str_eq(raft_add(leader->raft, third->id), "raft: membership change in progress");
+	commit_one();
+	ck_assert_uint_eq(raft_applicable(second->raft), sim->commit);
+	ck_assert_ptr_null(raft_remove(sim_enter(leader), leader->id));
+	sim_run(sim, 100);
+	ck_assert_ptr_eq(sim_leader(sim), second);
+	sim_crash(second);
+	sim_run(sim, 20000);
+	ck_assert_ptr_null(sim_leader(sim));
+}
+END_TEST
+
+START_TEST(the_last_survivor_can_be_rescued)
+{
+	struct wire_members gone = { 0 };
+
+	start_three(_i);
+	ck_assert_str_eq(raft_rescue(sim_enter(third), 1), "raft: leader is known");
+	wire_members_add(&gone, leader->id);
+	wire_members_add(&gone, second->id);
+	sim_crash(leader);
+	sim_crash(second);
+	sim_run(sim, 10000);
+	if (_i % 2 == 0)
+		ck_assert_ptr_null(raft_rescue(sim_enter(third), 1));
+	else
+		ck_assert_ptr_null(raft_evict(sim_enter(third), &gone));
+	sim_run(sim, 500);
+	find_roles();
+	commit_one();
+}
+END_TEST
+
+#define SCRIPT(test) tcase_add_loop_test(tc, test, 0, VARIANTS / (int)unit_step(5))
+
+UNIT_MAIN("sim",
+	tcase_add_checked_fixture(tc, NULL, finish);
+	SCRIPT(an_idle_group_sends_nothing);
+	SCRIPT(a_dead_leader_is_replaced_in_about_a_second);
+	SCRIPT(a_silent_nats_server_is_replaced_after_4_to_9_seconds);
+	SCRIPT(only_an_orderly_restart_keeps_the_term);
+	SCRIPT(an_isolated_follower_causes_no_election);
+	SCRIPT(a_lost_resignation_is_noticed);
+	SCRIPT(a_leader_without_quorum_neither_reads_nor_proposes);
+	SCRIPT(transfers_reach_the_preferred_member);
+	SCRIPT(a_snapshot_travels_in_checked_chunks);
+	SCRIPT(a_wiped_member_elects_no_stale_one);
+	SCRIPT(a_wiped_member_does_not_help_a_deposed_leader);
+	SCRIPT(a_new_meta_group_waits_for_all_and_then_grows);
+	SCRIPT(a_learner_stores_but_applies_only_as_a_member);
+	SCRIPT(the_last_survivor_can_be_rescued);
+	suite_add_tcase(suite, tc);
+	tc = tcase_create("random");
+	tcase_set_timeout(tc, UNIT_SECONDS);
+	tcase_add_test(tc, random_histories);
+)

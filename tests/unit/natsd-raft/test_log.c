@@ -1,0 +1,374 @@
+/* The Raft store on a disk in memory, written by groups of one member. */
+#include "config.h"
+
+#include <fcntl.h>
+#include <limits.h>
+
+#include "common/base/log.h"
+#include "common/disk/disk_faulty.h"
+#include "common/disk/disk_memory.h"
+#include "natsd-raft/log/store.h"
+#include "tests/unit/seed.h"
+#include "tests/unit/unit.h"
+
+#define DISK_BYTES (1u << 20)
+
+struct server {
+	struct raft_host *host;
+	struct raft_store *store;
+};
+
+static struct disk *disk;
+static struct coding_keys keys;
+static struct server server;
+static uint64_t server_run = 1;
+static char filler[40000];
+
+static void
+on_send(void *ctx, const struct raft_message *m)
+{
+	(void)ctx;
+	(void)m;
+}
+
+static uint64_t
+on_write(void *ctx, struct raft *g, uint16_t type, struct str record)
+{
+	(void)ctx;
+	return (raft_store_write(g, type, record));
+}
+
+static void
+on_changed(void *ctx, struct raft *g)
+{
+	(void)ctx;
+	(void)g;
+}
+
+static struct server
+open_on(struct disk *d)
+{
+	static const struct raft_env env = { on_send, on_write, on_changed, NULL };
+	struct raft_store_options options = { .keys = &keys, .server_run = server_run,
+		.segment_bytes = JOURNAL_SEGMENT_MIN, .generation_bytes = 32768 };
+	struct server s = { .host = raft_host_new(&env, NULL, STR("n1"), 1, 1) };
+
+	s.store = raft_store_open(d, s.host, &options, NULL);
+	return (s);
+}
+
+static void
+close_server(struct server s)
+{
+	if (s.store != NULL)
+		raft_store_free(s.store);
+	raft_host_free(s.host);
+}
+
+static void
+reopen(void)
+{
+	close_server(server);
+	server = open_on(disk);
+}
+
+static void
+settle(void)
+{
+	for (int i = 0; i < 3; i++) {
+		raft_synced(server.host, raft_store_synced(server.store));
+		(void)raft_flush(server.host);
+		raft_store_submit(server.store);
+	}
+}
+
+static struct raft *
+found(struct server s, const char *name)
+{
+	struct stored_group *g;
+
+	ck_assert_ptr_nonnull(s.store);
+	g = raft_store_find(s.store, str_of(name));
+	ck_assert_ptr_nonnull(g);
+	return (g->raft);
+}
+
+static struct raft *
+start(const char *name, bool in_memory)
+{
+	struct wire_members members = { 1, 1, { server.host->id } };
+	struct raft *g = raft_store_create(server.store, str_of(name), &members, false, in_memory)->raft;
+
+	raft_start(g, (struct raft_mode){ .open = false });
+	settle();
+	return (g);
+}
+
+static uint64_t
+append(struct raft *g, struct str data)
+{
+	uint64_t index = raft_propose(g, &(struct wire_item){ ITEM_NORMAL, data });
+
+	settle();
+	return (index);
+}
+
+static void
+expect_entry(const struct raft *g, uint64_t index, struct str data)
+{
+	ck_assert_ptr_nonnull(raft_entry(g, index));
+	ck_assert(str_ends(raft_entry_items(raft_entry(g, index)), data));
+}
+
+static void
+setup(void)
+{
+	for (size_t i = 0; i < sizeof(filler); i++)
+		filler[i] = (char)(i % 251);
+	log_set_levels(LOG_LVL_ERROR, false, false);
+	disk = disk_memory(DISK_BYTES);
+	server = open_on(disk);
+}
+
+static void
+teardown(void)
+{
+	close_server(server);
+	disk_free(disk);
+}
+
+START_TEST(an_idle_group_pins_no_space)
+{
+	struct raft *busy = start("busy", false);
+
+	append(start("idle", false), STR("kept"));
+	for (size_t written = 0; written < (size_t)10 * DISK_BYTES; written += sizeof(filler)) {
+		uint64_t index = append(busy, STR(filler));
+
+		ck_assert_uint_eq(raft_applicable(busy), index);
+		raft_compact(busy, index, STR("state"));
+	}
+	ck_assert_uint_eq(busy->log.bytes, 0);
+	reopen();
+	expect_entry(found(server, "idle"), 2, STR("kept"));
+}
+END_TEST
+
+static void
+cut_power(void *seed, struct disk *d)
+{
+	struct choice choice = choice_seed(seed_next(seed));
+	struct disk *image = disk_memory_image(d, &choice);
+	struct server after = open_on(image);
+	const struct raft *was = found(server, "busy"), *is = found(after, "busy");
+
+	ck_assert(!is->doubt);
+	ck_assert_uint_eq(is->term, was->term);
+	ck_assert_uint_ge(is->log.last.index, raft_applicable(was));
+	for (uint64_t i = was->snapshot->at.index + 1; i <= is->log.last.index; i++)
+		expect_entry(is, i, raft_entry_items(raft_entry(was, i)));
+	expect_entry(found(after, "idle"), 2, STR("kept"));
+	close_server(after);
+	disk_free(image);
+}
+
+START_TEST(power_cuts_keep_what_was_committed)
+{
+	struct seed seed = seed_start("power_cuts");
+	struct raft *busy = start("busy", false);
+
+	append(start("idle", false), STR("kept"));
+	disk_memory_on_change(disk, cut_power, &seed);
+	for (unsigned i = 0; i < 120 / unit_step(4); i++) {
+		uint64_t index = append(busy, (struct str){ filler, seed_below(&seed, 20000) });
+
+		if (i % 3 == 0)
+			raft_compact(busy, index - 1, (struct str){ filler, 7000 });
+	}
+	disk_memory_on_change(disk, NULL, NULL);
+}
+END_TEST
+
+START_TEST(groups_share_a_sync_and_wait_for_a_full_disk)
+{
+	struct disk *faulty = disk_faulty(disk);
+	struct raft *groups[50];
+	char name[16];
+
+	close_server(server);
+	server = open_on(faulty);
+	for (unsigned i = 0; i < 50; i++) {
+		snprintf(name, sizeof(name), "G%u", i);
+		groups[i] = start(name, false);
+	}
+	disk_faulty_plan(faulty, &(struct fault_plan){ .kinds = 1u << DISK_CALL_SYNC });
+	for (unsigned i = 0; i < 50; i++)
+		(void)raft_propose(groups[i], &(struct wire_item){ ITEM_NORMAL, STR("x") });
+	settle();
+	ck_assert_uint_le(disk_faulty_calls(faulty), 5); /* a new segment takes some too */
+	ck_assert_uint_eq(raft_applicable(groups[49]), 2);
+
+	disk_faulty_plan(faulty, &(struct fault_plan){ FAULT_ERROR, ENOSPC, FAULT_CHANGES, 1, true });
+	for (unsigned i = 0; i < 5; i++)
+		append(groups[0], STR(filler));
+	ck_assert(raft_store_error(server.store, NULL));
+	ck_assert_uint_eq(raft_applicable(groups[0]), 2);
+	disk_faulty_plan(faulty, &(struct fault_plan){ .what = FAULT_NONE });
+	settle();
+	ck_assert_uint_eq(raft_applicable(groups[0]), 7);
+	reopen();
+	expect_entry(found(server, "G0"), 7, STR(filler));
+	disk_free(faulty);
+}
+END_TEST
+
+static void
+damage_secret(void *hits, const char *path, uint8_t *data, size_t n)
+{
+	uint8_t *at = n == 0 ? NULL : memmem(data, n, "secret", 6);
+
+	(void)path;
+	if (at != NULL) {
+		*at ^= 1;
+		++*(unsigned *)hits;
+	}
+}
+
+static unsigned
+damage_secrets(void)
+{
+	unsigned hits = 0;
+
+	disk_memory_each(disk, damage_secret, &hits);
+	return (hits);
+}
+
+START_TEST(damage_leaves_a_prefix_in_doubt)
+{
+	struct raft *g = start("G", false);
+
+	append(g, STR("first"));
+	append(g, STR("secret"));
+	append(g, STR("last"));
+	ck_assert_uint_eq(damage_secrets(), 1);
+	for (int i = 0; i < 3; i++) {
+		reopen();
+		settle();
+		ck_assert(found(server, "G")->doubt);
+		ck_assert_uint_eq(found(server, "G")->log.last.index, 2);
+	}
+}
+END_TEST
+
+START_TEST(the_log_is_encrypted)
+{
+	ck_assert_int_eq(coding_keys_configure(&keys, "aes", "key", "", NULL), 0);
+	reopen();
+	append(start("G", false), STR("secret"));
+	ck_assert_uint_eq(damage_secrets(), 0);
+	coding_keys_wipe(&keys);
+	ck_assert_int_eq(coding_keys_configure(&keys, "aes", "other", "", NULL), 0);
+	reopen();
+	ck_assert_ptr_null(server.store);
+	ck_assert_int_eq(coding_keys_add(&keys, STR("key"), NULL), 0);
+	reopen();
+	expect_entry(found(server, "G"), 2, STR("secret"));
+}
+END_TEST
+
+START_TEST(a_suspension_counts_once_and_in_one_run)
+{
+	struct raft *file = start("file", false), *memory = start("memory", true);
+
+	append(memory, STR("secret"));
+	ck_assert_uint_eq(raft_applicable(memory), 2);
+	ck_assert_uint_eq(damage_secrets(), 0);
+	raft_suspend(file);
+	raft_suspend(memory);
+	raft_store_stop(server.store, true);
+	if (_i == 0) {
+		reopen();
+		ck_assert_uint_eq(start("file", false)->term, 1);
+		expect_entry(start("memory", true), 2, STR("secret"));
+	} else {
+		server_run++;
+	}
+	reopen();
+	ck_assert_uint_eq(start("file", false)->term, 2);
+	ck_assert_uint_eq(found(server, "memory")->log.last.index, 0);
+	ck_assert_uint_eq(start("memory", true)->term, 2);
+}
+END_TEST
+
+static void
+write_sample(void)
+{
+	struct raft *g = start("S-R3F-sample", false);
+
+	raft_compact(g, append(g, STR("compacted")), STR("state"));
+	append(g, (struct str){ filler, 6000 });
+	append(start("memory", true), STR("lost"));
+	raft_store_delete(server.store, start("deleted", false)->owner);
+	raft_suspend(g);
+	raft_store_stop(server.store, true);
+}
+
+static bool
+copy_file(void *from, const char *name, bool is_dir)
+{
+	size_t n;
+	uint8_t *bytes = disk_load(from, DISK_ROOT, name, DISK_BYTES, &n);
+
+	ck_assert(bytes != NULL && !is_dir);
+	ck_assert_int_eq(disk_replace(disk, DISK_ROOT, name, bytes, n, NULL), 0);
+	free(bytes);
+	return (true);
+}
+
+/* The files are what write_sample() gave in that version.  They never change. */
+static void
+load_sample(void)
+{
+	const char *top = getenv("srcdir");
+	char path[PATH_MAX];
+	struct disk *files;
+
+	snprintf(path, sizeof(path), "%s/tests/unit/natsd-raft/log-v1", top != NULL ? top : ".");
+	files = disk_posix(open(path, O_RDONLY | O_DIRECTORY));
+	teardown();
+	disk = disk_memory(DISK_BYTES);
+	ck_assert_int_eq(disk_list(files, DISK_ROOT, copy_file, files), 0);
+	disk_free(files);
+	server = open_on(disk);
+}
+
+START_TEST(version_1_opens)
+{
+	const struct raft *g;
+
+	if (_i == 0)
+		write_sample();
+	else
+		load_sample();
+	server_run++;
+	reopen();
+	g = found(server, "S-R3F-sample");
+	ck_assert(g->term == 1 && g->vote == server.host->id && g->self->member && !g->doubt);
+	ck_assert_uint_eq(g->commit, 3);
+	ck_assert(g->snapshot->at.index == 2 && str_eq(g->snapshot->data, STR("state")));
+	expect_entry(g, 3, (struct str){ filler, 6000 });
+	ck_assert_uint_eq(found(server, "memory")->term, 1);
+	ck_assert_ptr_null(raft_store_find(server.store, STR("deleted")));
+}
+END_TEST
+
+UNIT_MAIN("log",
+	tcase_add_checked_fixture(tc, setup, teardown);
+	tcase_add_test(tc, an_idle_group_pins_no_space);
+	tcase_add_test(tc, power_cuts_keep_what_was_committed);
+	tcase_add_test(tc, groups_share_a_sync_and_wait_for_a_full_disk);
+	tcase_add_test(tc, damage_leaves_a_prefix_in_doubt);
+	tcase_add_test(tc, the_log_is_encrypted);
+	tcase_add_loop_test(tc, a_suspension_counts_once_and_in_one_run, 0, 2);
+	tcase_add_loop_test(tc, version_1_opens, 0, 2);
+)

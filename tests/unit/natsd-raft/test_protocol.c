@@ -1,0 +1,258 @@
+/* The bytes that server n1 exchanges with the nats-servers n2 and n3, written out by hand. */
+#include "config.h"
+
+#include "natsd-raft/core/raft.h"
+#include "tests/unit/unit.h"
+
+#define N1 "fjFyEjc1"
+#define N2 "44jzkV9D"
+#define N3 "BXScrY9i"
+#define U64(byte) byte "\0\0\0\0\0\0\0"
+#define MEMBERS "\x23\0\0\0\2\3\0\0\0\3\0\0\0" N3 N2 N1 "\0\0"
+#define ITEM_X "\2\0\0\0\0x"
+#define SNAPSHOT "\2\0\0\0\6s"
+#define APPEND(from, term, commit, pterm, pindex, count) \
+	from U64(term) U64(commit) U64(pterm) U64(pindex) count "\0"
+#define ACK(term, index, from, flags) U64(term) U64(index) from flags
+#define INBOX "$NRG.R.abcdefgh"
+
+static struct raft *group;
+static uint64_t position;
+static struct {
+	char subject[WIRE_SUBJECT_MAX], reply[WIRE_SUBJECT_MAX], payload[256];
+	size_t size;
+} sent[64];
+static unsigned sent_count, sent_seen;
+
+static void
+on_send(void *ctx, const struct raft_message *m)
+{
+	(void)ctx;
+	if (str_starts(m->subject, STR("$NRG.N.")))
+		return;
+	ck_assert_uint_lt(sent_count, 64);
+	str_terminate(sent[sent_count].subject, WIRE_SUBJECT_MAX, m->subject);
+	str_terminate(sent[sent_count].reply, WIRE_SUBJECT_MAX, m->reply);
+	str_terminate(sent[sent_count].payload, sizeof(sent[0].payload), m->payload);
+	sent[sent_count++].size = m->payload.n;
+}
+
+static uint64_t
+on_write(void *ctx, struct raft *g, uint16_t type, struct str record)
+{
+	(void)ctx;
+	(void)g;
+	(void)type;
+	return (position += record.n);
+}
+
+static void
+on_changed(void *ctx, struct raft *g)
+{
+	(void)ctx;
+	(void)g;
+}
+
+static void
+pass(int64_t ms)
+{
+	raft_clock(group->host, group->host->now + ms);
+	(void)raft_flush(group->host);
+	raft_synced(group->host, position);
+	(void)raft_flush(group->host);
+}
+
+static void
+receive(const char *subject, const char *reply, struct str payload)
+{
+	raft_receive(group->host, &(struct raft_message){ str_of(subject), str_of(reply), payload, 0 });
+	pass(0);
+}
+
+/* Returns the reply subject of the next message. */
+static const char *
+expect(const char *subject, struct str payload)
+{
+	ck_assert_uint_lt(sent_seen, sent_count);
+	ck_assert_str_eq(sent[sent_seen].subject, subject);
+	ck_assert_uint_eq(sent[sent_seen].size, payload.n);
+	ck_assert_mem_eq(sent[sent_seen].payload, payload.p, payload.n);
+	return (sent[sent_seen++].reply);
+}
+
+static void
+setup(void)
+{
+	static const struct raft_env env = { on_send, on_write, on_changed, NULL };
+	struct wire_members members = { 3, 3, { wire_id(STR(N1)), wire_id(STR(N2)), wire_id(STR(N3)) } };
+
+	group = raft_new(raft_host_new(&env, NULL, STR("n1"), 1, 1000), STR("G"), NULL);
+	raft_create(group, &members, false);
+	raft_start(group, (struct raft_mode){ .open = false });
+}
+
+static void
+teardown(void)
+{
+	struct raft_host *host = group->host;
+
+	ck_assert_uint_eq(sent_seen, sent_count);
+	raft_free(group);
+	raft_host_free(host);
+}
+
+/* Returns the subject for replies to appends. */
+static const char *
+lead(void)
+{
+	const char *acks;
+
+	raft_campaign(group);
+	receive(expect("$NRG.V.G", STR(U64("\0") U64("\0") U64("\0") N1)), "", STR(U64("\0") N2 "\1"));
+	receive(expect("$NRG.V.G", STR(U64("\1") U64("\0") U64("\0") N1)), "", STR(U64("\1") N2 "\1"));
+	acks = expect("$NRG.AE.G", STR(APPEND(N1, "\1", "\0", "\0", "\0", "\1") MEMBERS "\0"));
+	receive(acks, "", STR(ACK("\1", "\1", N2, "\1")));
+	expect("$NRG.AE.G", STR(APPEND(N1, "\1", "\1", "\1", "\1", "\0") "\0"));
+	return (acks);
+}
+
+static void
+follow(void)
+{
+	receive("$NRG.AE.G", INBOX, STR(APPEND(N2, "\5", "\0", "\0", "\0", "\1") MEMBERS "\0"));
+	expect(INBOX, STR(ACK("\5", "\1", N1, "\1")));
+}
+
+START_TEST(election_heartbeats_and_transfer)
+{
+	(void)lead();
+	for (int i = 0; i < 2; i++) {
+		pass(1000);
+		expect("$NRG.AE.G", STR(APPEND(N1, "\1", "\1", "\1", "\1", "\0") "\0"));
+	}
+	raft_stop(group);
+	expect("$NRG.AE.G", STR(APPEND(N1, "\1", "\1", "\1", "\1", "\1") "\x09\0\0\0\5" N2 "\0"));
+}
+END_TEST
+
+START_TEST(a_transfer_starts_an_election_at_once)
+{
+	follow();
+	receive("$NRG.AE.G", INBOX, STR(APPEND(N2, "\5", "\1", "\5", "\1", "\1") "\x09\0\0\0\5" N1));
+	expect(INBOX, STR(ACK("\5", "\2", N1, "\1")));
+	expect("$NRG.V.G", STR(U64("\6") U64("\5") U64("\2") N1));
+}
+END_TEST
+
+START_TEST(proposals_are_batched)
+{
+	static const char large[100000];
+
+	(void)lead();
+	for (unsigned i = 0; i < 4097; i++)
+		ck_assert_uint_eq(raft_propose(group, &(struct wire_item){ ITEM_NORMAL, STR("x") }),
+		    2 + i / 4096);
+	for (unsigned i = 0; i < 3; i++)
+		ck_assert_uint_eq(raft_propose(group, &(struct wire_item){ ITEM_NORMAL, STR(large) }),
+		    3 + i / 2);
+	pass(0);
+	sent_seen += 3;
+}
+END_TEST
+
+START_TEST(only_a_leader_takes_forwarded_proposals)
+{
+	receive("$NRG.P.G", "reply", STR("x"));
+	(void)lead();
+	receive("$NRG.P.G", "reply", STR("x"));
+	expect("reply", STR(""));
+	expect("$NRG.AE.G", STR(APPEND(N1, "\1", "\1", "\1", "\1", "\1") ITEM_X "\0"));
+}
+END_TEST
+
+START_TEST(stale_candidates_and_leaders_are_refused)
+{
+	follow();
+	receive("$NRG.AE.G", INBOX, STR(APPEND(N3, "\0", "\0", "\0", "\0", "\0")));
+	ck_assert_str_eq(expect(INBOX, STR(ACK("\5", "\1", N1, "\0"))), "");
+	receive("$NRG.V.G", INBOX, STR(U64("\77") U64("\0") U64("\0") N3));
+	expect(INBOX, STR(U64("\77") N1 "\0"));
+	pass(800);
+	receive(expect("$NRG.V.G", STR(U64("\0") U64("\5") U64("\1") N1)), "", STR(U64("\77") N2 "\0"));
+	expect("$NRG.V.G", STR(U64("\100") U64("\5") U64("\1") N1));
+}
+END_TEST
+
+START_TEST(another_account_is_not_heard)
+{
+	raft_receive(group->host, &(struct raft_message){ STR("$NRG.V.G"), STR(INBOX),
+	    STR(U64("\77") U64("\0") U64("\0") N3), 7 });
+	pass(0);
+	ck_assert_uint_eq(group->term, 0);
+}
+END_TEST
+
+START_TEST(a_follower_catches_up)
+{
+	const char *inbox;
+
+	follow();
+	receive("$NRG.AE.G", INBOX, STR(APPEND(N2, "\6", "\7", "\5", "\7", "\0") "\0"));
+	inbox = expect(INBOX, STR(ACK("\0", "\0", N1, "\0")));
+	ck_assert(str_starts(str_of(inbox), STR("$NRG.CR.")));
+	receive(inbox, INBOX, STR(APPEND(N2, "\6", "\7", "\5", "\5", "\2") SNAPSHOT MEMBERS "\0"));
+	receive(inbox, "$NRG.CP.a", STR(APPEND(N3, "\5", "\5", "\5", "\5", "\1") ITEM_X "\6"));
+	expect("$NRG.CP.a", STR(ACK("\5", "\6", N1, "\1")));
+	receive(inbox, INBOX, STR(APPEND(N3, "\5", "\6", "\5", "\6", "\1") ITEM_X "\6"));
+	ck_assert_uint_eq(group->log.last.index, 7);
+	ck_assert_uint_eq(raft_applicable(group), 6);
+	ck_assert(str_eq(group->snapshot->data, STR("s")));
+}
+END_TEST
+
+START_TEST(a_leader_serves_catch_ups_and_snapshots)
+{
+	struct str snapshot = STR(APPEND(N1, "\1", "\1", "\1", "\1", "\2") SNAPSHOT MEMBERS "\0");
+	const char *acks = lead(), *progress;
+
+	raft_compact(group, 1, STR("s"));
+	receive("$NRG.P.G", "", STR("x"));
+	sent_seen++;
+	receive(acks, "$NRG.CR.a", STR(ACK("\0", "\0", N3, "\0")));
+	expect("$NRG.CR.a", snapshot);
+	progress = expect("$NRG.CR.a", STR(APPEND(N1, "\1", "\1", "\1", "\1", "\1") ITEM_X "\1"));
+	expect("$NRG.AE.G", STR(APPEND(N1, "\1", "\1", "\1", "\2", "\0") "\0"));
+	ck_assert(str_starts(str_of(progress), STR("$NRG.CP.")));
+	receive(progress, "", STR(ACK("\1", "\2", N3, "\1")));
+	ck_assert_uint_eq(group->commit, 1);
+
+	receive(acks, INBOX, STR(ACK("\1", "\1", N3, "")));
+	receive(acks, INBOX, STR(ACK("\2", "\0", N3, "")));
+	receive(acks, INBOX, STR(ACK("\1", "\0", N3, "")));
+	ck_assert_str_eq(expect(INBOX, snapshot), "");
+}
+END_TEST
+
+START_TEST(committed_entries_are_never_cut)
+{
+	follow();
+	receive("$NRG.AE.G", INBOX, STR(APPEND(N2, "\5", "\1", "\5", "\1", "\0")));
+	sent_seen++;
+	receive("$NRG.AE.G", INBOX, STR(APPEND(N3, "\6", "\0", "\0", "\0", "\1") ITEM_X));
+	ck_assert(group->diverged);
+	ck_assert_uint_eq(group->log.last.term, 5);
+}
+END_TEST
+
+UNIT_MAIN("protocol",
+	tcase_add_checked_fixture(tc, setup, teardown);
+	tcase_add_test(tc, election_heartbeats_and_transfer);
+	tcase_add_test(tc, a_transfer_starts_an_election_at_once);
+	tcase_add_test(tc, proposals_are_batched);
+	tcase_add_test(tc, only_a_leader_takes_forwarded_proposals);
+	tcase_add_test(tc, stale_candidates_and_leaders_are_refused);
+	tcase_add_test(tc, another_account_is_not_heard);
+	tcase_add_test(tc, a_follower_catches_up);
+	tcase_add_test(tc, a_leader_serves_catch_ups_and_snapshots);
+	tcase_add_test(tc, committed_entries_are_never_cut);
+)
