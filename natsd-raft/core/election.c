@@ -297,7 +297,7 @@ election_ballot(struct raft *g, const struct raft_message *m)
 		v.flags = grant_pre_vote(g, &b) ? VOTE_PRE | VOTE_GRANTED : VOTE_PRE;
 	else if (grant_vote(g, &b))
 		v.flags = VOTE_GRANTED;
-	if (g->doubt)
+	if (g->doubt || (v.flags == 0 && g->log.last.index == 0))
 		v.flags |= VOTE_EMPTY;
 	v.term = g->term;
 	host_send_synced(g, m->reply, STR_NONE, wire_vote_encode(bytes, &v));

@@ -114,7 +114,7 @@ delete_group(struct groups *gs, struct str name)
 		free(g->account);
 		free(g);
 	}
-	raft_store_delete(gs->store, stored);
+	raft_store_delete(stored);
 }
 
 static void

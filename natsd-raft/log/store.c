@@ -130,7 +130,7 @@ raft_store_create(struct raft_store *s, struct str name, const struct wire_membe
 }
 
 void
-raft_store_delete(struct raft_store *s, struct stored_group *g)
+raft_store_delete(struct stored_group *g)
 {
 	(void)write_record(g, RECORD_DELETE, STR(""));
 	store_drop(g);

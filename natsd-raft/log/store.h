@@ -48,7 +48,7 @@ void raft_store_free(struct raft_store *);
 struct stored_group *raft_store_create(struct raft_store *, struct str name,
     const struct wire_members *, bool doubt, bool in_memory);
 struct stored_group *raft_store_find(const struct raft_store *, struct str name); /* NULL */
-void raft_store_delete(struct raft_store *, struct stored_group *);
+void raft_store_delete(struct stored_group *);
 
 uint64_t raft_store_write(struct raft *, uint16_t type, struct str record);
 

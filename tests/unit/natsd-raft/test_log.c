@@ -308,7 +308,7 @@ write_sample(void)
 	raft_compact(g, append(g, STR("compacted")), STR("state"));
 	append(g, (struct str){ filler, 6000 });
 	append(start("memory", true), STR("lost"));
-	raft_store_delete(server.store, start("deleted", false)->owner);
+	raft_store_delete(start("deleted", false)->owner);
 	raft_suspend(g);
 	raft_store_stop(server.store, true);
 }
