@@ -298,7 +298,7 @@ imports_each_exporter(struct worker *w, const struct imports *all, const struct 
 		if (im->sub->account == importer || !subject_collide(filter, local))
 			continue;
 		if ((im->back != NULL || str_eq(local, remote)) &&
-		    (text = malloc(filter.n + local.n)) != NULL)
+		    (text = malloc(filter.n + local.n + 1)) != NULL)
 			remote = rename_subject(w, im->back, NULL, intersect(filter, local, text), &memory);
 		fn(ctx, im->sub->account, remote.n != 0 ? remote : im->config->remote);
 		if (memory != NULL)

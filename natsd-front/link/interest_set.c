@@ -249,7 +249,8 @@ read_record(struct rd *in)
 	struct interest_change c;
 	struct sub_log_record r;
 
-	memcpy(&r, rd_bytes(in, sizeof(r)).p, sizeof(r));
+	memcpy(&r, in->at, sizeof(r));
+	in->at += sizeof(r);
 	c = (struct interest_change){ .key.account = r.account, .source = r.source, .delta = r.delta };
 	c.key.subject = rd_bytes(in, r.subject_n);
 	c.key.queue = rd_bytes(in, r.queue_n);

@@ -33,6 +33,7 @@ make_settings(struct err *e)
 	size_t n;
 
 	must(options_init(&o, e) == 0);
+	must(option_set_string(&o, options_row("server_name"), STR("own"), e) == 0);
 	o.cluster_port = 1;
 	o.cluster_no_advertise = true;
 	must(options_encode(&o, ROLE_FRONT, &p, &n, e) == 0);
