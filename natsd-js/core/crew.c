@@ -1,9 +1,11 @@
 #include "config.h"
 
 #include <assert.h>
+#include <errno.h>
 #include <pthread.h>
 #include <semaphore.h>
 
+#include "common/base/err.h"
 #include "natsd-js/core/crew.h"
 #include "natsd-js/core/must.h"
 
@@ -44,15 +46,17 @@ struct crew *
 crew_new(unsigned count, void (*work)(void *, unsigned), void *arg)
 {
 	struct crew *c = must_alloc(sizeof(*c));
-	int error;
+	struct err err;
 
 	assert(count <= CREW_MAX);
 	*c = (struct crew){ .work = work, .arg = arg, .count = count };
 	for (struct member *m = c->members + 1; m < c->members + count; m++) {
 		m->crew = c;
 		must(sem_init(&m->start, 0, 0) | sem_init(&m->done, 0, 0));
-		if ((error = pthread_create(&m->thread, NULL, serve, m)) != 0)
-			fatal("JetStream cannot start a thread: %s", strerror(error));
+		if ((errno = pthread_create(&m->thread, NULL, serve, m)) != 0) {
+			err_sys(&err, "JetStream cannot start a thread");
+			fatal("%s", err.text);
+		}
 	}
 	return (c);
 }

@@ -1,7 +1,5 @@
 #include "config.h"
 
-#include <errno.h>
-
 #include "common/base/cursor.h"
 #include "common/base/mono.h"
 #include "natsd-js/core/must.h"
@@ -56,6 +54,7 @@ notes_add(struct notes *all, struct str note)
 {
 	int file = disk_open(all->disk, DISK_ROOT, NOTES_FILE, DISK_WRITE);
 	struct buf record = BUF_UNBOUNDED;
+	struct err err;
 
 	if (file < 0)
 		file = disk_open(all->disk, DISK_ROOT, NOTES_FILE, DISK_CREATE);
@@ -63,7 +62,8 @@ notes_add(struct notes *all, struct str note)
 	if (file >= 0 && disk_write_all(all->disk, file, record.data, record.len, all->bytes) == 0) {
 		all->bytes += record.len;
 	} else {
-		log_warn("JetStream cannot write to its volatile store: %s", strerror(errno));
+		err_sys(&err, "JetStream cannot write to its volatile store");
+		log_warn("%s", err.text);
 		if (file >= 0)
 			(void)disk_truncate(all->disk, file, all->bytes);
 	}

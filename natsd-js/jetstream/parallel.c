@@ -209,8 +209,9 @@ parallel_turn(struct jetstream *js)
 
 	if (p == NULL)
 		return;
+	/* Parked requests get the room of this turn before deliveries do. */
 	if (p->spread)
-		fork_and_join(js, true);
+		fork_and_join(js, TAILQ_EMPTY(&js->congested) && js->parked.count == 0);
 	run_the_rest(p);
 	total = take_load(js, &most);
 	if (!is_replaying(p, js->now, total == 0) && total > 0)

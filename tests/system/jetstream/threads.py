@@ -92,4 +92,13 @@ def a_shared_limit_is_exact(js):
 	true(abs(used - 10000) <= 26, f"{used} bytes in messages of 26")
 
 
+@scenario(settings(other="natsd { js_threads: 4 }"), natsd_only=True)
+def only_spread_load_wakes_the_threads(js):
+	for name in NAMES:
+		js.stream(name, storage="memory")
+	js.fill(2000, "s0.a")
+	has(jsz(js), parallel_runs=0)
+	becomes(lambda: burst(js, range(300), "nobody") or jsz(js)["parallel_runs"] > 0, True)
+
+
 main()

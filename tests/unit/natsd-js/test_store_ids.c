@@ -365,11 +365,13 @@ START_TEST(memory_is_bounded)
 	struct store *store;
 	struct stream *s;
 	struct err err;
-	uint64_t n = 0;
+	uint64_t n = 0, promised = 0;
 
 	id_cache = 64u << 10;
 	store = open_store(d);
 	s = make(store);
+	while (stream_can_take(s, 0, promised + 1, &err) == STORE_OK)
+		promised++;
 	for (result = STORE_OK; result == STORE_OK; n += result == STORE_OK) {
 		m = (struct store_message){ .subject = STR("s"), .time = 1, .id = id_of(n) };
 		result = stream_append(s, &m, &err);
@@ -379,6 +381,7 @@ START_TEST(memory_is_bounded)
 	ck_assert(result == STORE_FULL);
 	ck_assert_str_eq(err.text, "too many message ids within the duplicate window");
 	ck_assert_uint_gt(n, id_cache / 128);
+	ck_assert_uint_eq(n, promised);
 	ck_assert_uint_eq(known(s, n - 1, 1), n);
 	ck_assert_uint_eq(known(s, n, 1), 0);
 	m.id = STR_NONE;
