@@ -46,6 +46,7 @@ SYSTEM_TESTS = \
 	tests/system/edges.py \
 	tests/system/order.py \
 	tests/system/routes.py \
+	tests/system/raft.py \
 	tests/system/clusters.py \
 	tests/system/core.py \
 	tests/system/process.py \
