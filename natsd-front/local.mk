@@ -64,6 +64,20 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/link/links.h \
 	natsd-front/link/login.c \
 	natsd-front/link/traffic.c \
+	natsd-front/leaf/accept.c \
+	natsd-front/leaf/binding.c \
+	natsd-front/leaf/interest.c \
+	natsd-front/leaf/leaf.c \
+	natsd-front/leaf/leaf.h \
+	natsd-front/leaf/leaves.c \
+	natsd-front/leaf/leaves.h \
+	natsd-front/leaf/permissions.c \
+	natsd-front/leaf/remote.c \
+	natsd-front/leaf/solicit.c \
+	natsd-front/leaf/traffic.c \
+	natsd-front/leaf/transport.c \
+	natsd-front/leaf/wire.c \
+	natsd-front/leaf/wire.h \
 	natsd-front/route/announce.c \
 	natsd-front/route/cluster.c \
 	natsd-front/route/cluster.h \
@@ -121,7 +135,7 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/monitor/page/js_report.h natsd-front/monitor/page/js_report.c \
 	natsd-front/monitor/page/page_metrics_jsz.c \
 	natsd-front/monitor/page/page_jsz.c \
-	natsd-front/monitor/page/page_leafz.c \
+	natsd-front/monitor/page/page_leafz.c natsd-front/monitor/page/page_leafz.h \
 	natsd-front/monitor/page/page_messages.c \
 	natsd-front/monitor/page/page_metrics.h natsd-front/monitor/page/page_metrics.c \
 	natsd-front/monitor/page/page_metrics_connz.c \
@@ -141,6 +155,7 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/role/peer.c natsd-front/role/peer.h \
 	natsd-front/role/early.c natsd-front/role/early.h \
 	natsd-front/role/peer_rules.c natsd-front/role/peer_rules.h \
+	natsd-front/auth/link_filter.c natsd-front/auth/link_filter.h \
 	natsd-front/auth/permit.c natsd-front/auth/permit.h natsd-front/auth/permit_cache.c natsd-front/auth/permit_cache.h \
 	natsd-front/process/probe.c natsd-front/process/probe.h \
 	natsd-front/conn/proxy_header.c natsd-front/conn/proxy_header.h \
@@ -161,6 +176,7 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/base/reserve.c natsd-front/base/reserve.h \
 	natsd-front/base/seldom.h \
 	natsd-front/base/slots.c natsd-front/base/slots.h \
+	natsd-front/event/peer_event.c natsd-front/event/peer_event.h \
 	natsd-front/event/slow_event.c natsd-front/event/slow_event.h \
 	natsd-front/monitor/snapshot.c natsd-front/monitor/snapshot.h \
 	natsd-front/monitor/status.c natsd-front/monitor/status.h \

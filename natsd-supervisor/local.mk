@@ -4,6 +4,10 @@ SUPERVISOR_OPTIONS = \
 	natsd-supervisor/config/access_tree.h natsd-supervisor/config/access_tree.c \
 	natsd-supervisor/config/access_tree_users.c natsd-supervisor/config/access_tree_permissions.c \
 	natsd-supervisor/config/cluster_rules.h natsd-supervisor/config/cluster_rules.c \
+	natsd-supervisor/config/leaf.h natsd-supervisor/config/leaf_credentials.c \
+	natsd-supervisor/config/leaf_reload.c natsd-supervisor/config/leaf_rules.c \
+	natsd-supervisor/config/leaf_tree.c \
+	natsd-supervisor/config/option_value.h natsd-supervisor/config/option_value.c \
 	natsd-supervisor/config/compression_tree.c \
 	natsd-supervisor/config/sharing.h natsd-supervisor/config/sharing_tree.c \
 	natsd-supervisor/config/sharing_resolve.c \

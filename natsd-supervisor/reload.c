@@ -12,6 +12,7 @@
 #include "common/base/log.h"
 #include "common/base/mono.h"
 #include "natsd-supervisor/config/jetstream_rules.h"
+#include "natsd-supervisor/config/leaf.h"
 #include "natsd-supervisor/log/syslog_sink.h"
 #include "natsd-supervisor/notify.h"
 #include "natsd-supervisor/config/options_load.h"
@@ -94,6 +95,8 @@ check_next(struct server *s, struct options *next, struct err *e)
 		return (-1);
 	if (check_log_file(&s->options, next, e) != 0 || check_syslog(&s->options, next, e) != 0)
 		return (-1);
+	next->leaf.given = s->options.leaf.given;
+	leaf_read_credentials(next);
 	return (prepare_storage(s, next, e));
 }
 

@@ -23,6 +23,7 @@
 #include "common/sandbox/sandbox.h"
 #include "natsd-supervisor/config/features.h"
 #include "natsd-supervisor/config/jetstream_rules.h"
+#include "natsd-supervisor/config/leaf.h"
 #include "natsd-supervisor/config/options_load.h"
 #include "natsd-supervisor/notify.h"
 #include "natsd-supervisor/pidfile.h"
@@ -270,6 +271,24 @@ start_mqtt(struct server *s)
 }
 
 static void
+start_leafnodes(struct server *s)
+{
+	struct listener *l = &s->listeners[LISTENER_LEAF];
+	struct options *o = &s->options;
+	struct err e;
+
+	leaf_read_credentials(o);
+	leaf_log_warnings(o);
+	if (o->leaf_port == 0)
+		return;
+	if (listen_open(l, o->leaf_host, o->leaf_port, &e) != 0)
+		fatal("Error listening on leafnode port: %lld - %s", (long long)o->leaf_port, e.text);
+	o->leaf_port = l->port;
+	l->scheme = o->leaf_tls != NULL ? "tls" : "nats";
+	log_info("Listening for leafnode connections on %s", l->address);
+}
+
+static void
 close_listeners(struct server *s)
 {
 	for (size_t i = 0; i < LISTENER_COUNT; i++)
@@ -291,6 +310,7 @@ start_listeners(struct server *s)
 		    o->client_advertise, e.text);
 	start_monitor(s);
 	start_websocket(s);
+	start_leafnodes(s);
 	start_mqtt(s);
 	if (listen_open(client, o->host, o->port, &e) != 0)
 		fatal("Error listening on port: %s, \"%s\"", client->address, e.text);

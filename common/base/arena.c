@@ -12,6 +12,7 @@
 
 struct arena_chunk {
 	struct arena_chunk *next;
+	size_t size;
 	alignas(max_align_t) uint8_t bytes[];
 };
 
@@ -31,6 +32,7 @@ chunk_new(struct arena *a, size_t n)
 		a->failed = true;
 		return (NULL);
 	}
+	c->size = n;
 	c->next = a->chunks;
 	a->chunks = c;
 	return (c);
@@ -83,4 +85,12 @@ arena_free(struct arena *a)
 		free(a->chunks);
 	}
 	*a = ARENA_INIT;
+}
+
+void
+arena_wipe(struct arena *a)
+{
+	for (struct arena_chunk *c = a->chunks; c != NULL; c = c->next)
+		explicit_bzero(c->bytes, c->size);
+	arena_free(a);
 }

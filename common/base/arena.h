@@ -28,5 +28,6 @@ void *arena_get(struct arena *, size_t n);
 struct str arena_str(struct arena *, struct str);
 
 void arena_free(struct arena *); /* and all that came from it */
+void arena_wipe(struct arena *); /* the same for one that held secrets */
 
 #endif

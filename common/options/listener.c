@@ -26,9 +26,18 @@ options_listener(const struct options *o, enum listener_id id)
 		[LISTENER_ROUTE] = { .name = "cluster", .host = o->cluster_host,
 		    .port = o->cluster_port, .tls = o->cluster_tls,
 		    .ping_interval_ns = o->cluster_ping_interval },
+		[LISTENER_LEAF] = { .name = "leafnodes", .host = o->leaf_host, .port = o->leaf_port,
+		    .tls = o->leaf_tls, .access_type = ACCESS_LEAFNODE,
+		    .auth_timeout_ns = o->leaf_auth_timeout },
 	};
 
 	return (all[id]);
+}
+
+bool
+options_have_leaf_users(const struct options *o)
+{
+	return (o->leaf_user[0] != '\0' || o->leaf_nkey[0] != '\0' || o->leaf.nusers > 0);
 }
 
 unsigned
@@ -47,6 +56,10 @@ options_mapped_types(const struct options *o)
 	}
 	if ((types & ACCESS_MQTT) != 0 && ws_has_certs)
 		types |= ACCESS_MQTT_WS;
+	if (options_have_leaf_users(o))
+		types &= ~(unsigned)ACCESS_LEAFNODE;
+	if ((types & ACCESS_LEAFNODE) != 0 && ws_has_certs)
+		types |= ACCESS_LEAFNODE_WS;
 	return (types);
 }
 
@@ -54,7 +67,7 @@ int64_t *
 options_port_slot(struct options *o, enum listener_id id)
 {
 	int64_t *const all[LISTENER_COUNT] = { &o->port, &o->ws_port, &o->mqtt_port,
-		&o->cluster_port };
+		&o->cluster_port, &o->leaf_port };
 
 	return (all[id]);
 }
@@ -63,7 +76,7 @@ struct tls_options **
 options_tls_slot(struct options *o, enum listener_id id)
 {
 	struct tls_options **const all[LISTENER_COUNT] = { &o->tls, &o->ws_tls, &o->mqtt_tls,
-		&o->cluster_tls };
+		&o->cluster_tls, &o->leaf_tls };
 
 	return (all[id]);
 }

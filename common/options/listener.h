@@ -17,6 +17,7 @@ enum listener_id {
 	LISTENER_WEBSOCKET,
 	LISTENER_MQTT,
 	LISTENER_ROUTE,
+	LISTENER_LEAF,
 	LISTENER_COUNT,
 };
 
@@ -34,6 +35,9 @@ struct listener_options {
 };
 
 struct listener_options options_listener(const struct options *, enum listener_id);
+
+/* Whether the leaf port has users of its own in place of those of clients. */
+bool options_have_leaf_users(const struct options *);
 
 /* The connection types (enum access_type bits) whose user comes from their certificate. */
 unsigned options_mapped_types(const struct options *);

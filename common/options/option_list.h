@@ -57,6 +57,26 @@
 	O(max_payload,            SIZE,   "max_payload",                            1048576,           INT64_MIN,        INT32_MAX,  FRONT | JS,        LIVE, "MaxPayload", "bytes of a message")                             \
 	O(max_pending,            SIZE,   "max_pending",                            67108864,          INT64_MIN,        INT64_MAX,  FRONT | JS,        NO,   "MaxPending", "bytes waiting for a client")                     \
 	O(no_fast_producer_stall, BOOL,   "no_fast_producer_stall",                 0,                 0,                1,          FRONT,             LIVE, "NoFastProducerStall", "drop for slow clients, stall nobody")   \
+	O(leaf_host,              STR,    "leafnodes.host|leafnodes.net",           "0.0.0.0",         0,                255,        FRONT,             RULE, "LeafNode.Host", "listen address for leaf nodes") \
+	O(leaf_port,              INT,    "leafnodes.port",                         0,                 -1,               65535,      FRONT,             RULE, "LeafNode.Port", "port for leaf nodes") \
+	O(leaf_user,              STR,    "leafnodes.authorization.user|leafnodes.authorization.username", "",                0,                255,        FRONT,             RULE, "LeafNode.Username", "the one user of that port") \
+	O(leaf_password,          STR,    "leafnodes.authorization.pass|leafnodes.authorization.password", "",                0,                255,        FRONT,             RULE, "LeafNode.Password", "its password") \
+	O(leaf_proxy_required,    BOOL,   "leafnodes.authorization.proxy_required", 0,                 0,                1,          FRONT,             RULE, "LeafNode.ProxyRequired", "it must come through a trusted proxy") \
+	O(leaf_nkey,              STR,    "leafnodes.authorization.nkey",           "",                0,                255,        FRONT,             RULE, "LeafNode.Nkey", "the one nkey of that port") \
+	O(leaf_account,           STR,    "leafnodes.authorization.account",        "",                0,                255,        FRONT,             RULE, "LeafNode.Account", "account of that user or nkey") \
+	O(leaf_auth_timeout,      DUR,    "leafnodes.authorization.timeout",        0,                 INT64_MIN,        INT64_MAX,  FRONT,             RULE, "LeafNode.AuthTimeout", "time for a leaf node to log in") \
+	O(leaf_advertise,         STR,    "leafnodes.advertise|leafnodes.leafnode_advertise", "",                0,                255,        FRONT,             RULE, "LeafNode.Advertise", "host[:port] told to leaf nodes") \
+	O(leaf_no_advertise,      BOOL,   "leafnodes.no_advertise",                 0,                 0,                1,          FRONT,             RULE, "LeafNode.NoAdvertise", "tell them no address") \
+	O(leaf_reconnect,         DUR,    "leafnodes.reconnect|leafnodes.reconnect_delay|leafnodes.reconnect_interval", OPTION_NS_S,       INT64_MIN,        INT64_MAX,  FRONT,             RULE, "LeafNode.ReconnectInterval", "pause before a remote is dialled again") \
+	O(leaf_write_deadline,    DUR,    "leafnodes.write_deadline",               0,                 INT64_MIN,        INT64_MAX,  FRONT,             RULE, "LeafNode.WriteDeadline", "time for a write to a leaf connection") \
+	O(leaf_write_timeout,     POLICY, "leafnodes.write_timeout",                POLICY_DEFAULT,    POLICY_DEFAULT,   POLICY_RETRY, FRONT,             RULE, "LeafNode.WriteTimeout", "what happens after it") \
+	O(leaf_min_version,       STR,    "leafnodes.min_version|leafnodes.minimum_version", "",                0,                255,        FRONT,             RULE, "LeafNode.MinVersion", "oldest version of a leaf node") \
+	O(leaf_isolate,           BOOL,   "leafnodes.isolate_leafnode_interest|leafnodes.isolate", 0,                 0,                1,          FRONT,             RULE, "LeafNode.IsolateLeafnodeInterest", "keep leaf nodes apart") \
+	O(leaf_dial_timeout,      DUR,    "leafnodes.dial_timeout",                 OPTION_NS_S,       INT64_MIN,        INT64_MAX,  FRONT,             RULE, "LeafNode.DialTimeout", "time to reach a remote") \
+	O(leaf_ping_interval,     DUR,    "leafnodes.ping_interval",                0,                 INT64_MIN,        INT64_MAX,  FRONT,             RULE, "LeafNode.PingInterval", "time between pings on a leaf connection") \
+	O(leaf_ping_max,          INT,    "leafnodes.ping_max",                     0,                 INT64_MIN,        INT64_MAX,  FRONT,             RULE, "LeafNode.MaxPingsOut", "unanswered pings there") \
+	O(leaf_compression,       STR,    "leafnodes.compression",                  "s2_auto 10000000 50000000 100000000", 0,                255,        FRONT,             RULE, "LeafNode", "compression of accepted leaf connections") \
+	O(default_js_domain,      MAP,    "default_js_domain",                      "",                0,                1048576,    FRONT,             NO,   "JsAccDefaultDomain", "JetStream domain of accounts without their own") \
 	O(jetstream,              BOOL,   "jetstream|jetstream.enabled|jetstream.enable", 0,                 0,                1,          FRONT | JS,        RULE, "JetStream", "JetStream is on") \
 	O(js_strict,              BOOL,   "jetstream.strict",                       1,                 0,                1,          FRONT | JS,        RULE, "NoJetStreamStrict", "refuse unknown fields in requests") \
 	O(js_max_memory,          SIZE,   "jetstream.max_memory_store|jetstream.max_mem_store|jetstream.max_mem", -1,                INT64_MIN,        INT64_MAX,  FRONT | JS,        RULE, "JetStreamMaxMemory", "bytes of all memory streams") \
@@ -205,8 +225,9 @@
 	O(subject_cache,          SIZE,   "natsd.subject_cache",                    268435456,         1048576,          INT64_MAX,  JS,                NO,   "natsd.subject_cache", "bytes of subjects kept in memory") \
 	O(write_cache,            SIZE,   "natsd.write_cache",                      67108864,          0,                INT64_MAX,  JS,                NO,   "natsd.write_cache", "bytes of recent writes kept in memory") \
 	O(write_cache_age,        DUR,    "natsd.write_cache_age",                  2 * OPTION_NS_S,   0,                INT64_MAX,  JS,                NO,   "natsd.write_cache_age", "for how long") \
+	O(leaf_reauth,            BOOL,   "natsd.leaf_reauth",                      0,                 0,                1,          FRONT,             LIVE, "natsd.leaf_reauth", "a reload closes leaf nodes whose user has changed") \
 	O(mqtt5,                  BOOL,   "natsd.mqtt5",                            1,                 0,                1,          FRONT,             LIVE, "natsd.mqtt5", "accept MQTT 5.0 clients") \
-	O(events,                 BOOL,   "natsd.events",                           0,                 0,                1,          JS,                LIVE, "natsd.events", "publish advisories that nats-server lacks") \
+	O(events,                 BOOL,   "natsd.events",                           0,                 0,                1,          FRONT | JS,        LIVE, "natsd.events", "publish advisories that nats-server lacks") \
 	O(slow_consumer_event,    INT,    "natsd.slow_consumer_event",              0,                 0,                1000000000, FRONT,             LIVE, "natsd.slow_consumer_event", "slow consumers of an account a minute that make an event")
 
 #define OPTION_LISTEN_LIST(L) \
@@ -237,6 +258,8 @@
 	B("websocket", "listen|tls|authorization|authentication") \
 	B("ws", "") \
 	B("mqtt", "listen|tls|authorization|authentication") \
+	B("leafnodes", "listen|tls|remotes|authorization.users") \
+	B("leaf", "") \
 	B("maps", "") \
 	B("tls", "cert_file|key_file|ca_file|certs|certificates|verify|verify_and_map|insecure|timeout|" \
 	    "cipher_suites|allow_insecure_cipher_suites|curve_preferences|min_version|pinned_certs|" \
@@ -245,10 +268,7 @@
 #define OPTION_UNBUILT_LIST(U) \
 	U("prof_port", "profiling")                         \
 	U("prof_block_rate", "profiling")                   \
-	U("gateway", "gateways")                            \
-	U("leafnodes", "leaf nodes")                        \
-	U("leaf", "leaf nodes")                             \
-	U("default_js_domain", "leaf nodes")
+	U("gateway", "gateways")
 /* clang-format on */
 
 #endif

@@ -185,6 +185,9 @@ options_check_peers(const struct options *o)
 		if (tls != NULL && tls->ocsp_peer.verify)
 			return (true);
 	}
+	for (uint32_t i = 0; i < o->leaf.nremotes; i++)
+		if (o->leaf.remotes[i].tls != NULL && o->leaf.remotes[i].tls->ocsp_peer.verify)
+			return (true);
 	return (false);
 }
 
@@ -192,6 +195,18 @@ bool
 options_cache_peers(const struct options *o)
 {
 	return (o->ocsp_cache && options_check_peers(o));
+}
+
+struct str
+options_default_domain(const struct options *o, struct str account)
+{
+	for (struct str rest = str_of(o->default_js_domain); rest.n > 0;) {
+		struct str line = str_cut(&rest, '\n');
+
+		if (str_eq(str_cut(&line, '\t'), account))
+			return (line);
+	}
+	return (STR_NONE);
 }
 
 /* ---- operator mode ---- */
@@ -258,6 +273,7 @@ options_free(struct options *o)
 	for (unsigned i = 0; made_string(o, i) != NULL; i++)
 		free(*made_string(o, i));
 	access_free(o->access);
+	leaf_options_free(&o->leaf);
 	for (enum listener_id id = 0; id < LISTENER_COUNT; id++)
 		tls_options_free(*options_tls_slot(o, id));
 	memset(o, 0, sizeof(*o));
@@ -309,7 +325,9 @@ options_copy(struct options *o, const struct options *from, struct err *e)
 	for (unsigned i = 0; made_string(o, i) != NULL; i++)
 		*made_string(o, i) = NULL;
 	o->access = access_copy(from->access, e);
-	if (own_tls(o, e) != 0 || o->access == NULL)
+	o->leaf = (struct leaf_options){ .given = false };
+	if (own_tls(o, e) != 0 || o->access == NULL ||
+	    leaf_options_copy(&o->leaf, &from->leaf, e) != 0)
 		goto fail;
 	for (size_t i = 0; i < NROWS; i++)
 		if (option_is_string(&rows[i]) &&
@@ -351,7 +369,7 @@ encode_tls(struct wr *out, const struct tls_options *tls)
 /*
  *	| stamp u32 | role u32 | values of the rows that the role is told, in their order |
  *	| generation u32 | start i64 | load i64 | made strings | port i64 | http port i64 |
- *	| access | for each listener: has tls u8, tls |
+ *	| access | for the front: leaf options | for each listener: has tls u8, tls |
  *
  * A number is 8 bytes, a string its length in 4 and its bytes; little endian.
  */
@@ -376,6 +394,8 @@ encode(struct wr *out, const struct options *o, enum role role)
 	wr_u64(out, (uint64_t)o->bound_port);
 	wr_u64(out, (uint64_t)o->bound_http_port);
 	access_encode(o->access, role, out);
+	if (role == ROLE_FRONT)
+		leaf_options_encode(&o->leaf, out);
 	for (enum listener_id id = 0; id < LISTENER_COUNT; id++)
 		encode_tls(out, role == ROLE_FRONT ? options_listener(o, id).tls : NULL);
 }
@@ -461,6 +481,9 @@ decode_parts(struct rd *in, struct options *o, enum role role, struct err *e)
 		return (-1);
 	access_free(o->access);
 	o->access = access;
+	leaf_options_free(&o->leaf);
+	if (role == ROLE_FRONT && leaf_options_decode(&o->leaf, in, e) != 0)
+		return (-1);
 	for (enum listener_id id = 0; id < LISTENER_COUNT; id++)
 		if (decode_tls(in, options_tls_slot(o, id), role, e) != 0)
 			return (-1);

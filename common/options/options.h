@@ -14,6 +14,7 @@
 
 #include "common/base/err.h"
 #include "common/base/log.h"
+#include "common/options/leaf_options.h"
 #include "common/options/listener.h"
 #include "common/options/option_list.h"
 #include "common/base/role.h"
@@ -59,6 +60,8 @@ struct options {
 	struct access *access;	  /* accounts, users, permissions (access.h); never NULL */
 	struct tls_options *tls;  /* of clients and of monitoring; NULL: none */
 	struct tls_options *ws_tls, *mqtt_tls, *cluster_tls;
+	struct tls_options *leaf_tls;
+	struct leaf_options leaf;
 };
 
 /* 0; -1: no memory, and nothing to free.  options_free leaves it empty. */
@@ -82,12 +85,15 @@ void options_set_log(const struct options *);
 /* options_list_has - whether an option of type TAGS has this entry. */
 bool options_list_has(const char *lines, struct str);
 
-bool options_check_peers(const struct options *);    /* some listener has ocsp_peer */
+bool options_check_peers(const struct options *);    /* a listener or remote has ocsp_peer */
 bool options_cache_peers(const struct options *);    /* and the answers are cached */
 bool options_operator_mode(const struct options *);  /* users and accounts are JWTs */
 bool options_have_jwt_dir(const struct options *);   /* the resolver has a directory */
 bool options_keep_deletions(const struct options *); /* in that directory */
 bool options_account_pinned(const struct options *, struct str account); /* or none is */
+
+/* options_default_domain - the account's entry in default_js_domain; STR_NONE: it has none. */
+struct str options_default_domain(const struct options *, struct str account);
 
 /* ---- the table, for those that treat all options alike ---- */
 

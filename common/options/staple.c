@@ -44,7 +44,7 @@ options_need_staples(const struct options *o)
 	for (enum listener_id id = 0; id < LISTENER_COUNT; id++) {
 		const struct tls_options *tls = options_listener(o, id).tls;
 
-		for (size_t i = 0; tls != NULL && i <= tls->nmore; i++)
+		for (size_t i = 0; tls != NULL && id != LISTENER_LEAF && i <= tls->nmore; i++)
 			if (leaf_needs_staple(o, i == 0 ? tls->cert_pem : tls->more[i - 1].cert_pem))
 				return (true);
 	}

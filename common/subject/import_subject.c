@@ -41,8 +41,7 @@ without_blanks(struct str token, char out[FUNCTION_MAX])
 }
 
 static int
-expand_token(struct buf *out, struct str token, struct str account, struct str exporter,
-    struct err *e)
+expand_token(struct buf *out, struct str token, const struct hashed_accounts *names, struct err *e)
 {
 	char text[FUNCTION_MAX], hash[NAME_HASH_CHARS + 1];
 	struct str call = without_blanks(token, text), function = call, name = STR_NONE;
@@ -51,10 +50,12 @@ expand_token(struct buf *out, struct str token, struct str account, struct str e
 	for (function.n = 0; function.n < call.n && call.p[function.n] != '(';)
 		function.n++;
 	if (str_eq_any_case(function, "{{account-hash"))
-		name = account;
+		name = names->own;
 	else if (str_eq_any_case(function, "{{account-hash-import"))
-		name = exporter;
-	else if (!str_eq_any_case(function, "{{account-hash-leaf-remote"))
+		name = names->exporter;
+	else if (str_eq_any_case(function, "{{account-hash-leaf-remote"))
+		name = names->leaf_remote;
+	else
 		return (add_token(out, token, e));
 	if (!str_eq((struct str){ call.p + function.n, call.n - function.n }, STR("()}}")))
 		why = "too many arguments passed to the function";
@@ -64,20 +65,31 @@ expand_token(struct buf *out, struct str token, struct str account, struct str e
 }
 
 int
+sharing_expand_into(struct buf *out, struct str subject, const struct hashed_accounts *names,
+    struct err *e)
+{
+	struct subject_iter it = subject_iter(subject);
+	struct str token;
+
+	for (out->len = 0; subject_next(&it, &token);)
+		if (expand_token(out, token, names, e) != 0)
+			return (-1);
+	out->len--; /* the last dot */
+	return (0);
+}
+
+int
 sharing_expand(struct access *a, struct str *subject, struct str account, struct str exporter,
     struct err *e)
 {
+	struct hashed_accounts names = { .own = account, .exporter = exporter };
 	struct buf out = BUF_INIT(ACCESS_STRING_MAX);
-	struct subject_iter it = subject_iter(*subject);
-	struct str token;
-	int rc = 0;
+	int rc;
 
 	if (subject->n == 0 || memchr(subject->p, '{', subject->n) == NULL)
 		return (0);
-	while (rc == 0 && subject_next(&it, &token))
-		rc = expand_token(&out, token, account, exporter, e);
-	if (rc == 0)
-		rc = keep_tokens(a, subject, &out, e);
+	if ((rc = sharing_expand_into(&out, *subject, &names, e)) == 0)
+		rc = access_str(a, subject, buf_str(&out), e);
 	buf_free(&out);
 	return (rc);
 }

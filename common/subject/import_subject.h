@@ -6,6 +6,7 @@
 #ifndef COMMON_SUBJECT_IMPORT_SUBJECT_H
 #define COMMON_SUBJECT_IMPORT_SUBJECT_H
 
+#include "common/base/buf.h"
 #include "common/options/access.h"
 
 struct written_import {
@@ -17,6 +18,14 @@ struct written_import {
 /* sharing_expand - replaces {{account-hash()}} and {{account-hash-import()}} in a subject by the
  * hashes of these names; exporter is empty outside of imports.  0; -1. */
 int sharing_expand(struct access *, struct str *subject, struct str account, struct str exporter,
+    struct err *);
+
+struct hashed_accounts { /* empty: that function is not available */
+	struct str own, exporter, leaf_remote;
+};
+
+/* sharing_expand_into - the same, also for {{account-hash-leaf-remote()}}, over the buffer. */
+int sharing_expand_into(struct buf *, struct str subject, const struct hashed_accounts *,
     struct err *);
 
 /* sharing_rename - fills in the import's filters and transforms.  0; -1. */

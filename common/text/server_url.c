@@ -27,25 +27,52 @@ decode(char out[SERVER_URL_PART_MAX], struct str s)
 	return (0);
 }
 
+struct server_url_parts
+server_url_split(struct str url)
+{
+	const char *end = url.n == 0 ? NULL : url.p + url.n;
+	const char *mark = url.n == 0 ? NULL : memmem(url.p, url.n, "://", 3);
+	struct server_url_parts u = { STR(""), STR(""), STR(""), STR("") };
+	struct str rest;
+
+	if (mark == NULL)
+		return (u);
+	u.scheme = (struct str){ url.p, (size_t)(mark - url.p) };
+	rest = (struct str){ mark + 3, (size_t)(end - mark) - 3 };
+	u.address = str_cut(&rest, '/');
+	u.path.p = u.address.p + u.address.n;
+	u.path.n = (size_t)(end - u.path.p);
+	if ((mark = memrchr(u.address.p, '@', u.address.n)) != NULL) {
+		u.login = (struct str){ u.address.p, (size_t)(mark - u.address.p) };
+		u.address = (struct str){ mark + 1, u.address.n - u.login.n - 1 };
+	}
+	return (u);
+}
+
+int
+server_url_complete(struct buf *out, struct str url, unsigned default_port)
+{
+	struct server_url_parts u = server_url_split(url);
+
+	if (memchr(u.address.p, ':', u.address.n) != NULL && !str_ends(u.address, STR("]")))
+		return (buf_add_str(out, url));
+	return (buf_addf(out, "%.*s:%u" STR_FMT, (int)(url.n - u.path.n), url.p, default_port,
+	    STR_ARG(u.path)));
+}
+
 int
 server_url_parse(struct str text, struct server_url *u, struct err *e)
 {
-	struct str login = STR(""), host, port;
-	const char *at;
+	struct server_url_parts parts = server_url_split(text);
+	struct str login = parts.login, host, port;
 	uint64_t number = 0;
 
 	memset(u, 0, sizeof(*u));
-	if (str_cut(&text, ':').n == 0 || !str_starts(text, STR("//")))
+	if (parts.scheme.n == 0)
 		return (err_set(e, "it does not begin with a scheme such as nats://"));
-	text = (struct str){ text.p + 2, text.n - 2 };
-	text = str_cut(&text, '/');
-	if ((at = memrchr(text.p, '@', text.n)) != NULL) {
-		login = (struct str){ text.p, (size_t)(at - text.p) };
-		text = (struct str){ at + 1, text.n - login.n - 1 };
-	}
 	if (decode(u->user, str_cut(&login, ':')) != 0 || decode(u->password, login) != 0)
 		return (err_set(e, "its user or password is too long or badly escaped"));
-	if (address_split(text, &host, &port, NULL) != 0 || host.n == 0 ||
+	if (address_split(parts.address, &host, &port, NULL) != 0 || host.n == 0 ||
 	    decode(u->host, host) != 0 ||
 	    (!str_eq(port, STR("-1")) && num_parse_u64(port, 1, UINT16_MAX, &number) != 0))
 		return (err_set(e, "it has no valid host:port"));

@@ -6,6 +6,7 @@
 
 #include <stdint.h>
 
+#include "common/base/buf.h"
 #include "common/base/err.h"
 #include "common/base/str.h"
 
@@ -19,5 +20,14 @@ struct server_url { /* unused bytes are zero, so that memcmp() compares two of t
 
 /* server_url_parse - 0; -1: a reason that quotes nothing, since the text may hold a password. */
 int server_url_parse(struct str, struct server_url *, struct err *);
+
+struct server_url_parts { /* as written; each may be empty */
+	struct str scheme, login, address, path;
+};
+
+struct server_url_parts server_url_split(struct str);
+
+/* server_url_complete - appends the URL, with this port if it has none.  0; -1: no room. */
+int server_url_complete(struct buf *, struct str url, unsigned default_port);
 
 #endif

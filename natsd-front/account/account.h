@@ -35,6 +35,7 @@ struct account {
 	_Atomic uint32_t conns; /* bound to it, of all workers */
 	_Atomic int64_t subs_logged_ns; /* rate of "maximum subscriptions exceeded" in the log */
 	_Atomic uint64_t slow_minute; /* slow_event.c: second in which it began, slow consumers since */
+	_Atomic uint32_t leafs; /* the established leaf connections among those */
 	_Atomic int64_t remote_conns, remote_leafs; /* on other servers */
 	atomic_bool conns_event_due;
 	_Atomic uint32_t responses; /* that it owes to other accounts */

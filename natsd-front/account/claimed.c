@@ -113,7 +113,7 @@ prepare_export(struct claimed *c, struct access_export *x)
 
 /* They stand behind the account's own mappings, which therefore win. */
 static int
-map_domain(struct claimed *c, const char *domain)
+map_domain(struct claimed *c, const char *domain, bool outward)
 {
 	struct access_account *a = &c->claims.account;
 	struct access_mapping *all =
@@ -127,12 +127,28 @@ map_domain(struct claimed *c, const char *domain)
 		all[i] = a->mappings[i];
 	a->mappings = all;
 	for (size_t i = 0; i < ACCESS_DOMAIN_SUBJECTS; i++) {
-		to[i].subject = access_domain_mapping(domain, i, source);
+		struct str plain = access_domain_mapping(domain, i, source);
+		struct str named = arena_str(&c->arena, str_of(source));
+
+		to[i].subject = outward ? named : plain;
 		to[i].weight = 100;
-		all[a->nmappings++] =
-		    (struct access_mapping){ arena_str(&c->arena, str_of(source)), &to[i], 1 };
+		all[a->nmappings++] = (struct access_mapping){ outward ? plain : named, &to[i], 1 };
 	}
 	return (0);
+}
+
+static int
+map_default_domain(struct claimed *c, const struct options *o)
+{
+	struct access_account *a = &c->claims.account;
+	struct str domain = options_default_domain(o, a->name);
+	char name[UINT8_MAX + 1];
+
+	if (domain.p == NULL || (o->jetstream && a->jetstream.enabled))
+		return (0);
+	a->jetstream.api_imported = true;
+	str_terminate(name, sizeof(name), domain);
+	return (domain.n == 0 ? 0 : map_domain(c, name, true));
 }
 
 /* Every account may import its own figures.  The system account's own exports come first. */
@@ -175,7 +191,8 @@ claimed_compile(struct claimed *c, const struct options *o, struct err *e)
 		else
 			rc = -1;
 	}
-	if ((o->js_domain[0] != '\0' && map_domain(c, o->js_domain) != 0) ||
+	if ((o->js_domain[0] != '\0' && map_domain(c, o->js_domain, false) != 0) ||
+	    map_default_domain(c, o) != 0 ||
 	    (str_eq(a->name, str_of(o->system_account)) && export_monitoring(c) != 0))
 		return (err_set(e, "out of memory"));
 	if (a->nmappings > 0 &&

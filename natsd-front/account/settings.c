@@ -78,6 +78,34 @@ info_fill_tail(struct json_out *j, const struct settings *s, const struct listen
 	json_kstr_oe(j, "xkey", str_of(s->o.xkey));
 }
 
+/* Leaf nodes log in as the users of clients, unless their port has its own. */
+static int
+settings_leaf_login(struct settings *s, struct auth_table *view, struct err *e)
+{
+	const struct options *o = &s->o;
+	struct access *a = &s->leaf_access;
+
+	view->nonce = true;
+	if (!options_have_leaf_users(o))
+		return (0);
+	*a = (struct access){ .naccounts = 1, .nusers = o->leaf.nusers > 0 ? o->leaf.nusers : 1,
+		.has_users = true, .proxies = o->access->proxies, .nproxies = o->access->nproxies };
+	if ((a->users = calloc(a->nusers, sizeof(*a->users))) == NULL)
+		return (err_set(e, "no memory for users"));
+	a->users[0] = (struct access_user){ .name = str_of(o->leaf_user),
+		.password = str_of(o->leaf_password), .proxy_required = o->leaf_proxy_required,
+		.nkey = str_of(o->leaf_user[0] == '\0' ? o->leaf_nkey : "") };
+	for (uint32_t i = 0; i < o->leaf.nusers; i++)
+		a->users[i] = (struct access_user){ .name = o->leaf.users[i].name,
+			.password = o->leaf.users[i].password,
+			.proxy_required = o->leaf_proxy_required || o->leaf.users[i].proxy_required };
+	if ((s->leaf_users = auth_table_new(a, o->leaf_tls != NULL && o->leaf_tls->map, e)) == NULL)
+		return (-1);
+	s->leaf_users->nonce = true;
+	*view = *s->leaf_users;
+	return (0);
+}
+
 static int
 settings_listener(struct settings *s, enum listener_id id, struct err *e)
 {
@@ -89,6 +117,8 @@ settings_listener(struct settings *s, enum listener_id id, struct err *e)
 	if (l->o.ping_interval_ns <= 0)
 		l->o.ping_interval_ns = s->o.ping_interval;
 	l->auth = auth_table_view(s->auth, &l->o);
+	if (id == LISTENER_LEAF && settings_leaf_login(s, &l->auth, e) != 0)
+		return (-1);
 	if (settings_advertise(s, id, e) != 0)
 		return (-1);
 	if (l->o.tls != NULL && (l->tls = tls_context_new(l->o.tls, e)) == NULL)
@@ -226,6 +256,8 @@ settings_free(struct settings *s)
 		free(s->listeners[i].info_head);
 	}
 	auth_table_free(s->auth);
+	auth_table_free(s->leaf_users);
+	free(s->leaf_access.users);
 	for (i = 0; s->accounts != NULL && i < s->o.access->naccounts; i++)
 		mappings_free(s->accounts[i].mappings);
 	free(s->accounts);

@@ -52,6 +52,8 @@ struct settings {
 	struct options o;
 	struct trust *trust;
 	struct auth_table *auth;
+	struct auth_table *leaf_users; /* the leaf port's own, all in $G until bound; NULL: none */
+	struct access leaf_access;     /* what that table borrows from */
 	struct account_settings *accounts; /* [o.access->naccounts]; [0] is $G */
 	struct imports *imports; /* NULL: none.  For workers only: see imports_open() */
 	struct listener_settings listeners[LISTENER_COUNT];

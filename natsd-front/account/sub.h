@@ -53,6 +53,7 @@ struct sub {
 		void *owner;	   /* SUB_CONN of MQTT: what it belongs to */
 		size_t origin_n;   /* INTEREST_ROUTED_LEAF: its sid begins with the leaf's cluster */
 		const _Atomic int64_t *rank; /* INTEREST_GATEWAY: that of its link */
+		const struct link_filter *filter; /* INTEREST_LEAF and _HUB: likewise */
 	};
 	uint64_t delivered;   /* owner only */
 	_Atomic uint64_t max; /* written by the owner; 0: none */

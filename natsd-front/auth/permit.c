@@ -131,6 +131,13 @@ is_denied(const struct subject_set *deny, struct str subject, struct str queue)
 }
 
 bool
+permit_publish_some(const struct permit *p, struct str filter)
+{
+	return ((p->pub_allow == NULL || subject_set_collides(p->pub_allow, filter)) &&
+	    (p->pub_deny == NULL || !is_denied(p->pub_deny, filter, STR_NONE)));
+}
+
+bool
 permit_subscribe(const struct permit *p, struct str subject, struct str queue)
 {
 	if (p->sub_allow != NULL && !is_allowed(p->sub_allow, subject, queue))

@@ -28,6 +28,9 @@ uint64_t permit_serial(const struct permit *);
 /* permit_publish - by the lists alone, without allow_responses (11.2). */
 bool permit_publish(const struct permit *, struct str subject);
 
+/* permit_publish_some - whether that may hold for some subject that the filter matches. */
+bool permit_publish_some(const struct permit *, struct str filter);
+
 /* permit_subscribe - queue empty: a plain subscription (11.3). */
 bool permit_subscribe(const struct permit *, struct str subject, struct str queue);
 

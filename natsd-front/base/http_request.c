@@ -358,3 +358,11 @@ http_header_lists(struct str head, const char *name, const char *word)
 			return (true);
 	return (false);
 }
+
+struct str
+http_response_status(struct str head)
+{
+	struct str line = str_trim(str_cut(&head, '\n'));
+
+	return (str_starts(str_cut(&line, ' '), STR("HTTP/1.")) && line.n != 0 ? line : STR(""));
+}

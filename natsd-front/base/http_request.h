@@ -50,4 +50,7 @@ struct str http_header_next(struct str *lines, const char *name);
 bool http_header_lists(struct str head, const char *name, const char *word);
 struct str http_trim(struct str); /* of spaces and tabs */
 
+/* http_response_status - "200 OK" from the head of a response; empty: it is none. */
+struct str http_response_status(struct str head);
+
 #endif

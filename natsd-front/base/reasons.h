@@ -31,6 +31,9 @@
 	R(ROUTE_REMOVED, "Route Removed", 1)						\
 	R(CLUSTER_NAME, "Cluster Name Conflict", 1)					\
 	R(DUPLICATE_NAME, "Duplicate Server Name", 1)					\
+	R(DUPLICATE_LEAF, "Duplicate Remote LeafNode Connection", 1)			\
+	R(MIN_VERSION, "Minimum Version Required", 1)					\
+	R(SAME_CLUSTER, "Cluster Names Identical", 1)					\
 	R(SHUTDOWN, "Server Shutdown", 1)						\
 	R(NO_RESPONDERS, "No Responders Requires Headers", 1)				\
 	R(AUTH_EXPIRED, "Authentication Expired", 1)					\

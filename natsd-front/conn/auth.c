@@ -266,6 +266,21 @@ auth_refuse(struct conn *c)
 }
 
 static void
+decide_leaf(const struct settings *s, const struct auth_creds *creds, struct auth_facts *facts,
+    struct auth_decision *d)
+{
+	struct auth_table t = s->listeners[LISTENER_LEAF].auth;
+
+	if (s->leaf_users != NULL) {
+		facts->maps &= s->o.leaf.nusers > 0;
+		facts->mapped_types = 0;
+	} else if (facts->type == ACCESS_LEAFNODE_WS && s->o.ws_no_auth_user[0] != '\0') {
+		t.no_auth = s->listeners[LISTENER_WEBSOCKET].auth.no_auth;
+	}
+	auth_decide(&t, creds, facts, d);
+}
+
+static void
 decide(const struct conn *c, const struct settings *s, struct auth_decision *d)
 {
 	struct auth_creds creds = creds_of(c);
@@ -277,7 +292,10 @@ decide(const struct conn *c, const struct settings *s, struct auth_decision *d)
 		    ? NULL : &c->tls->peer->identity,
 		.proxy = str_of(auth_proxy(c)) };
 
-	auth_decide(&l->auth, &creds, &facts, d);
+	if (c->listener == LISTENER_LEAF)
+		decide_leaf(s, &creds, &facts, d);
+	else
+		auth_decide(&l->auth, &creds, &facts, d);
 }
 
 static int
@@ -333,11 +351,14 @@ is_delegated(const struct conn *c, const struct auth_user *u, bool passed)
 
 	if (o->callout_issuer[0] == '\0' || (single && options_list_has(o->callout_users, t->user)))
 		return (false);
+	if (c->listener == LISTENER_LEAF && c->worker->settings->leaf_users != NULL)
+		return (false);
 	if (u == NULL)
 		return (true);
 	if (options_list_has(o->callout_users, u->name))
 		return (false);
 	return (!passed || u->said->account == 0 || o->callout_allowed[0] == '\0' ||
+	    c->listener == LISTENER_LEAF ||
 	    options_list_has(o->callout_allowed, o->access->accounts[u->said->account].name));
 }
 
@@ -496,7 +517,8 @@ take_cookies(struct conn *c)
 		[WS_COOKIE_TOKEN] = &o->auth_token };
 
 	for (enum ws_cookie i = 0; i < WS_COOKIES; i++)
-		if (c->mqtt == NULL && fields[i]->n == 0 && conn_ws_cookie(c, i) != NULL &&
+		if (c->listener == LISTENER_WEBSOCKET && fields[i]->n == 0 &&
+		    conn_ws_cookie(c, i) != NULL &&
 		    say(fields[i], str_of(conn_ws_cookie(c, i))) != 0)
 			return (-1);
 	return (0);
@@ -621,6 +643,16 @@ reload_waiting(struct conn *c)
 	c->due_at = (struct mono){ 0 };
 }
 
+/* Only with natsd.leaf_reauth is a leaf node checked again, if it logged in as a client's user. */
+static bool
+leaf_keeps_login(const struct conn *c, bool changed)
+{
+	const struct settings *s = c->worker->settings;
+
+	return (!changed || !s->o.leaf_reauth || s->leaf_users != NULL || !s->auth->required ||
+	    c->auth == NULL || (c->flags & CONN_CONNECTED) == 0);
+}
+
 void
 auth_reload(struct conn *c, const struct settings *old, bool changed)
 {
@@ -628,6 +660,8 @@ auth_reload(struct conn *c, const struct settings *old, bool changed)
 
 	if (c->jwt != NULL && (c->state == CONN_CLOSING || !lost_proxy(c))) {
 		auth_jwt_reload(c, old, changed);
+	} else if (c->listener == LISTENER_LEAF && !lost_proxy(c) && leaf_keeps_login(c, changed)) {
+		auth_repoint(c, NULL);
 	} else if (!changed) {
 		auth_repoint_same(c, old);
 	} else if (c->state == CONN_CLOSING || conn_awaits_upgrade(c)) {

@@ -95,7 +95,8 @@ auth_limit(struct conn *c)
 	int64_t max = c->limits == NULL ? -1 : c->limits->max_conns;
 	uint32_t n;
 
-	if (max < 0 || c->state == CONN_CLOSING || (c->flags & CONN_COUNTED) == 0)
+	if (max < 0 || c->state == CONN_CLOSING || (c->flags & CONN_COUNTED) == 0 ||
+	    c->listener == LISTENER_LEAF)
 		return;
 	n = atomic_load_explicit(&c->account->conns, memory_order_relaxed);
 	do {
@@ -131,7 +132,7 @@ auth_bind_to(struct conn *c, const struct account_settings *to, const struct aut
 	others = atomic_fetch_add_explicit(&to->account->conns, 1, memory_order_relaxed);
 	c->flags |= CONN_COUNTED;
 	if (to->max_conns >= 0 && others + to->account->remote_conns >= to->max_conns &&
-	    !c->worker->reloading) {
+	    !c->worker->reloading && c->listener != LISTENER_LEAF) {
 		auth_unbind(c);
 		too_many(c);
 		return (false);

@@ -86,7 +86,7 @@ has_line(const struct conn *c, enum log_level level)
 void
 conn_log_bytes(const struct conn *c, enum log_level level, struct str text)
 {
-	static const char *const id_names[LISTENER_COUNT] = { "cid", "wid", "mid", "rid" };
+	static const char *const id_names[LISTENER_COUNT] = { "cid", "wid", "mid", "rid", "lid" };
 	const char *label = c->labels != NULL && c->labels->text != NULL ? c->labels->text : "";
 	const char *forwarded = conn_ws_forwarded_for(c);
 	char via[CONN_IP_MAX] = "", ip[CONN_IP_MAX], line[LOG_TEXT_MAX];
@@ -99,8 +99,9 @@ conn_log_bytes(const struct conn *c, enum log_level level, struct str text)
 	if (forwarded != NULL)
 		snprintf(via, sizeof(via), strchr(forwarded, ':') != NULL ? "[%s]/" : "%s/", forwarded);
 	head = snprintf(line, sizeof(line),
-	    c->family == AF_INET6 ? "%s[%s]:%u - %s:%llu%s - " : "%s%s:%u - %s:%llu%s - ", via, ip,
-	    c->port, c->mqtt != NULL && c->ws != NULL ? "mid_ws" : id_names[c->listener],
+	    c->family == AF_INET6 ? "%s[%s]:%u - %s%s:%llu%s - " : "%s%s:%u - %s%s:%llu%s - ", via, ip,
+	    c->port, id_names[c->listener],
+	    c->ws != NULL && c->listener != LISTENER_WEBSOCKET ? "_ws" : "",
 	    (unsigned long long)c->cid, label);
 	if (head < 0)
 		return;
@@ -270,6 +271,24 @@ conn_adopt(struct worker *w, const struct local_adopt *a)
 	conn_set_timer(c);
 }
 
+struct conn *
+conn_adopt_dialled(struct worker *w, const struct local_adopt *a)
+{
+	struct conn *c = conn_new(w, a);
+	int one = 1;
+
+	if (c == NULL) {
+		close(a->fd);
+		return (NULL);
+	}
+	atomic_fetch_add(&w->shared->pub[w->index].conns, 1);
+	setsockopt(c->fd, IPPROTO_TCP, TCP_NODELAY, &one, sizeof(one));
+	auth_free(c);
+	c->parser.connect_only = false;
+	conn_arm(c);
+	return (c);
+}
+
 /* ---- end ---- */
 
 void
@@ -341,6 +360,7 @@ conn_destroy(struct conn *c)
 	conn_ws_free(c);
 	conn_s2_free(c);
 	tls_free(c->tls, w->mem.blobs);
+	tls_free(c->tunnel, w->mem.blobs);
 	free(c->proxied);
 	if (c->held != NULL)
 		blob_drop(w->mem.blobs, c->held);
@@ -413,7 +433,9 @@ conn_end_turn(struct worker *w)
 			continue;
 		}
 		conn_unregister(c);
-		if (w->dirty.head != NULL) { /* other servers are told of its end */
+		/* Other servers are told once of all that end together. */
+		if (w->dirty.head != NULL && (w->closing.head == NULL || (c->flags & CONN_DIRTY) != 0 ||
+		    (w->closing.head->flags & CONN_LINGER) != 0)) {
 			worker_publish(w);
 			conn_flush_dirty(w);
 		}
@@ -435,7 +457,8 @@ conn_close_random(struct worker *w, void (*end)(struct conn *))
 		if (c == NULL || c->state == CONN_CLOSING)
 			continue;
 		end(c);
-		return (true);
+		if (c->state == CONN_CLOSING)
+			return (true);
 	}
 	return (false);
 }

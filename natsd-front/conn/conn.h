@@ -114,6 +114,7 @@ struct conn {
 	uint8_t addr[16];
 
 	struct tls *tls;	 /* NULL: plain.  A helper has it during the handshake */
+	struct tls *tunnel;	 /* NULL, or the TLS to a proxy that carries the one above */
 	struct conn_ws *ws;	 /* NULL: no WebSocket, or not upgraded yet */
 	struct mqtt_device *mqtt; /* NULL: another protocol */
 	struct opening *opening; /* NULL: it is open */
@@ -169,6 +170,8 @@ conn_access_type(const struct conn *c)
 {
 	if (c->listener == LISTENER_MQTT && c->ws != NULL)
 		return (ACCESS_MQTT_WS);
+	if (c->listener == LISTENER_LEAF && c->ws != NULL)
+		return (ACCESS_LEAFNODE_WS);
 	return (conn_listener(c)->o.access_type);
 }
 
@@ -176,6 +179,8 @@ conn_access_type(const struct conn *c)
 static inline const char *
 conn_type_name(const struct conn *c)
 {
+	if (c->listener == LISTENER_LEAF)
+		return ("");
 	return (c->listener == LISTENER_MQTT ? "mqtt" : c->ws != NULL ? "websocket" : "nats");
 }
 
@@ -193,6 +198,9 @@ void conn_adopt(struct worker *, const struct local_adopt *);
  * reloads, lame duck and /connz leave it alone.  NULL: no memory; the socket is still open. */
 struct conn *conn_adopt_server(struct worker *, const struct local_adopt *);
 
+/* conn_adopt_dialled - among worker->conns, without opening or login.  NULL: the socket is closed. */
+struct conn *conn_adopt_dialled(struct worker *, const struct local_adopt *);
+
 /* conn_close - this is the end, for that reason; the first one wins.  Nothing more is parsed. */
 void conn_close(struct conn *, enum reason);
 
@@ -202,7 +210,7 @@ void conn_free(struct conn *);
 /* conn_end_turn - really closes what conn_close marked. */
 void conn_end_turn(struct worker *);
 
-/* conn_close_random - a connection chosen at random, which `end` closes; false: there is none. */
+/* conn_close_random - a connection chosen at random, which `end` closes or spares; false: there is none. */
 bool conn_close_random(struct worker *, void (*end)(struct conn *));
 void conn_close_all(struct worker *, enum reason);
 

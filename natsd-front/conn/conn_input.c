@@ -322,7 +322,8 @@ input_read_tls(struct conn *c)
 		return;
 	}
 	conn_input_in_order(c);
-	while (c->state != CONN_CLOSING && tls_holds(c->tls) && (c->flags & CONN_TLS_OVER) == 0) {
+	while (c->state != CONN_CLOSING && c->state != CONN_OPENING && tls_holds(c->tls) &&
+	    (c->flags & CONN_TLS_OVER) == 0) {
 		if (c->s2 != NULL) /* plain bytes behind the INFO that began compression */
 			conn_close(c, REASON_PROTOCOL);
 		else if (c->paused != 0 || c->at != NULL)

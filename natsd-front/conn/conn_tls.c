@@ -15,7 +15,7 @@
 #define SEALED_MAX (TLS_BATCH_SEALED * 2)
 
 struct conn_tls_room {
-	struct buf sealed;
+	struct buf sealed, tunnelled;
 	uint8_t in[TLS_READ_BYTES];
 	uint8_t record[TLS_RECORD_BYTES]; /* where small pieces come together */
 };
@@ -28,7 +28,7 @@ room_of(struct worker *w)
 		w->tls_room = malloc(sizeof(*w->tls_room));
 		if (w->tls_room == NULL)
 			return (NULL);
-		w->tls_room->sealed = BUF_INIT(SEALED_MAX);
+		w->tls_room->sealed = w->tls_room->tunnelled = BUF_INIT(SEALED_MAX);
 	}
 	w->tls_room->sealed.len = 0;
 	return (w->tls_room);
@@ -40,7 +40,66 @@ conn_tls_room_free(struct conn_tls_room *room)
 	if (room == NULL)
 		return;
 	buf_free(&room->sealed);
+	buf_free(&room->tunnelled);
 	free(room);
+}
+
+/* ---- TLS within TLS ---- */
+
+static void send_sealed(struct conn *, const uint8_t *, size_t);
+
+bool
+conn_tls_nest(struct conn *c)
+{
+	if (c->tls == NULL)
+		return (true);
+	if (c->tunnel != NULL || conn_unwritten(c) || tls_holds(c->tls)) {
+		conn_close(c, REASON_TLS_HANDSHAKE);
+		return (false);
+	}
+	c->tunnel = c->tls;
+	c->tls = NULL;
+	c->flags &= ~(uint32_t)CONN_TLS_READY;
+	return (true);
+}
+
+/* So little is read that all of it fits, with the rest of an earlier record. */
+ssize_t
+conn_tls_read_below(struct conn *c, uint8_t *to, size_t n)
+{
+	struct conn_tls_room *room;
+	enum tls_result result;
+	size_t most = n - TLS_RECORD_BYTES, got = 0;
+	ssize_t sealed;
+
+	if (c->tunnel == NULL)
+		return (read(c->fd, to, n));
+	if ((room = room_of(c->worker)) == NULL)
+		return (-1);
+	sealed = read(c->fd, room->record, most < sizeof(room->record) ? most : sizeof(room->record));
+	if (sealed <= 0)
+		return (sealed);
+	c->tunnel->io.in = room->record;
+	c->tunnel->io.in_n = (size_t)sealed;
+	result = tls_open(c->tunnel, to, n, &got, &room->sealed);
+	if (room->sealed.len != 0)
+		send_sealed(c, room->sealed.data, room->sealed.len);
+	errno = result == TLS_FAILED ? EPROTO : EAGAIN;
+	return (result == TLS_FAILED || (got == 0 && result != TLS_OVER) ? -1 : (ssize_t)got);
+}
+
+/* The bytes as the socket gets them, in the worker's room; NULL: no memory. */
+static const struct buf *
+seal_for_tunnel(struct conn *c, const uint8_t *p, size_t n)
+{
+	struct buf *out = &c->worker->tls_room->tunnelled;
+
+	out->len = 0;
+	for (size_t at = 0; at < n; at += TLS_RECORD_BYTES)
+		if (tls_seal(c->tunnel, p + at, n - at < TLS_RECORD_BYTES ? n - at : TLS_RECORD_BYTES,
+			out) != 0)
+			return (NULL);
+	return (out);
 }
 
 /* ---- reading ---- */
@@ -55,7 +114,7 @@ conn_tls_read(struct conn *c)
 		errno = ENOMEM;
 		return (-1);
 	}
-	n = read(c->fd, room->in, sizeof(room->in));
+	n = conn_tls_read_below(c, room->in, sizeof(room->in));
 	if (n > 0) {
 		c->tls->io.in = room->in;
 		c->tls->io.in_n = (size_t)n;
@@ -232,6 +291,7 @@ static ssize_t
 write_batch(struct conn *c, size_t max)
 {
 	struct conn_tls_room *room = room_of(c->worker);
+	const struct buf *wire;
 	ssize_t sealed, n;
 
 	if (room == NULL) {
@@ -240,15 +300,16 @@ write_batch(struct conn *c, size_t max)
 	}
 	if ((sealed = seal_batch(c, room, max < TLS_BATCH_BYTES ? max : TLS_BATCH_BYTES)) < 0)
 		return (-1);
-	n = write_some(c->fd, room->sealed.data, room->sealed.len);
-	if (n < 0)
+	wire = c->tunnel == NULL ? &room->sealed
+				 : seal_for_tunnel(c, room->sealed.data, room->sealed.len);
+	if (wire == NULL || (n = write_some(c->fd, wire->data, wire->len)) < 0)
 		return (-1);
 	c->tls->sealed = (size_t)sealed;
-	if (keep_unsent(c, room->sealed.data + n, room->sealed.len - (size_t)n) != 0) {
+	if (keep_unsent(c, wire->data + n, wire->len - (size_t)n) != 0) {
 		errno = ENOMEM;
 		return (-1);
 	}
-	return ((ssize_t)account(c, (size_t)n, room->sealed.len));
+	return ((ssize_t)account(c, (size_t)n, wire->len));
 }
 
 ssize_t
@@ -276,8 +337,8 @@ conn_tls_write(struct conn *c, size_t max)
 	return (sum);
 }
 
-void
-conn_tls_send(struct conn *c, const uint8_t *p, size_t n)
+static void
+send_sealed(struct conn *c, const uint8_t *p, size_t n)
 {
 	ssize_t done = n == 0 || c->tls->unsent != NULL ? 0 : write_some(c->fd, p, n);
 
@@ -292,6 +353,19 @@ conn_tls_send(struct conn *c, const uint8_t *p, size_t n)
 }
 
 void
+conn_tls_send(struct conn *c, const uint8_t *p, size_t n)
+{
+	const struct buf *wire;
+
+	if (c->tunnel == NULL || n == 0)
+		send_sealed(c, p, n);
+	else if ((wire = seal_for_tunnel(c, p, n)) != NULL)
+		send_sealed(c, wire->data, wire->len);
+	else
+		conn_close(c, REASON_WRITE_ERROR);
+}
+
+void
 conn_tls_hang_up(struct conn *c)
 {
 	struct conn_tls_room *room;
@@ -299,7 +373,7 @@ conn_tls_hang_up(struct conn *c)
 	if (c->tls == NULL || (c->flags & CONN_TLS_READY) == 0 || c->tls->unsent != NULL ||
 	    (room = room_of(c->worker)) == NULL)
 		return;
-	tls_say_end(c->tls, &room->sealed);
+	tls_say_end(c->tunnel != NULL ? c->tunnel : c->tls, &room->sealed);
 	/* It may not get out: the end of the connection says the same. */
 	write_some(c->fd, room->sealed.data, room->sealed.len);
 }

@@ -40,4 +40,10 @@ void conn_tls_send(struct conn *, const uint8_t *, size_t n);
 void conn_tls_forget(struct conn *);
 void conn_tls_hang_up(struct conn *);
 
+/* conn_tls_nest - before a handshake: the TLS that it has, if any, becomes a tunnel for the next.
+ * False: it is closing.  conn_tls_read_below - like read(2), through the tunnel if there is one;
+ * n is then more than TLS_RECORD_BYTES. */
+bool conn_tls_nest(struct conn *);
+ssize_t conn_tls_read_below(struct conn *, uint8_t *to, size_t n);
+
 #endif

@@ -21,7 +21,7 @@
 
 struct conn_ws_room {
 	struct ws_codec codec;
-	struct buf plain, deflated, frames;
+	struct buf plain, deflated, frames, masked;
 	uint8_t in[READ_BYTES];
 };
 
@@ -34,6 +34,7 @@ struct conn_ws {
 	enum ws_event end; /* WS_EVENT_NONE while frames may follow */
 
 	size_t framed; /* bytes at the front of c->out that are ready for the wire */
+	bool masks;    /* we are the client */
 	struct buf pongs;
 	enum close_frame close; /* its payload is reader.control */
 
@@ -44,7 +45,7 @@ static struct conn_ws_room *
 room_of(struct worker *w)
 {
 	if (w->ws_room == NULL && (w->ws_room = calloc(1, sizeof(*w->ws_room))) != NULL)
-		w->ws_room->plain = w->ws_room->deflated = w->ws_room->frames =
+		w->ws_room->plain = w->ws_room->deflated = w->ws_room->frames = w->ws_room->masked =
 		    BUF_INIT(2 * BATCH_BYTES);
 	return (w->ws_room);
 }
@@ -58,6 +59,7 @@ conn_ws_room_free(struct conn_ws_room *room)
 	buf_free(&room->plain);
 	buf_free(&room->deflated);
 	buf_free(&room->frames);
+	buf_free(&room->masked);
 	free(room);
 }
 
@@ -113,7 +115,7 @@ begin_framing(struct conn *c, const struct ws_upgrade *u)
 
 	if (room == NULL || (c->ws = malloc(sizeof(*c->ws))) == NULL)
 		return (false);
-	c->worker->not_upgraded--;
+	c->worker->not_upgraded -= c->listener == LISTENER_WEBSOCKET;
 	*c->ws = (struct conn_ws){ .reader = { .codec = &room->codec, .mode = u->mode },
 		.framed = c->out.pending, .pongs = BUF_INIT(PONGS_MAX) };
 	for (size_t i = 0; i < WS_COOKIES; i++)
@@ -139,7 +141,7 @@ answer(struct conn *c, struct str held, size_t end, struct ws_upgrade *u)
 	else if (response.len > 0)
 		conn_put(c, response.data, response.len);
 	buf_free(&response);
-	if (why == NULL && u->path == WS_PATH_LEAF)
+	if (why == NULL && u->path == WS_PATH_LEAF && c->worker->settings->o.leaf_port == 0)
 		why = "Not configured to accept leaf node connections";
 	return (why);
 }
@@ -165,9 +167,34 @@ conn_ws_upgrade(struct conn *c, size_t seen)
 	} else if (u.path == WS_PATH_MQTT) {
 		c->kind = c->worker->hooks->mqtt_kind;
 		c->listener = LISTENER_MQTT;
+	} else if (u.path == WS_PATH_LEAF) {
+		c->kind = c->worker->hooks->leaf_kind;
+		c->listener = LISTENER_LEAF;
+		parser_init(&c->parser, c->kind->verbs, c->parser.line_max);
+		c->parser.connect_max = c->worker->settings->max_connect_line;
 	}
 	conn_held_skip(c, held.n);
 	return (c->state != CONN_CLOSING);
+}
+
+void
+conn_ws_begin_client(struct conn *c, struct ws_mode mode, struct str frames)
+{
+	struct ws_upgrade reading = { .mode = { .deflate = mode.deflate, .unmasked = true } };
+
+	if (!begin_framing(c, &reading)) {
+		conn_no_memory(c, REASON_READ_ERROR, "its WebSocket");
+		return;
+	}
+	c->ws->masks = !mode.unmasked;
+	c->ws->input = frames;
+	conn_ws_keep(c);
+}
+
+bool
+conn_ws_deflates(const struct conn *c)
+{
+	return (c->ws != NULL && c->ws->reader.mode.deflate);
 }
 
 const char *
@@ -223,6 +250,8 @@ conn_ws_open(struct conn *c, uint8_t *to, size_t n)
 
 	out.p = to;
 	ws->reader.inflated_max = c->max_payload > 0 ? (uint64_t)c->max_payload : INT32_MAX;
+	if (c->link != NULL && !c->parser.connect_only) /* it sends its backlog as one message */
+		ws->reader.inflated_max = INT32_MAX;
 	while ((ws->end = ws_read(&ws->reader, &ws->input, &out)) == WS_EVENT_PING)
 		queue_pong(c);
 	return (n - out.room);
@@ -301,7 +330,7 @@ frame_data(struct conn *c, struct conn_ws_room *room)
 	size_t n = next_bytes(c);
 	bool compress = mode.deflate && n > COMPRESS_ABOVE;
 
-	if (compress || (mode.small_frames && n > WS_SMALL_FRAME))
+	if (compress || c->ws->masks || (mode.small_frames && n > WS_SMALL_FRAME))
 		return (frame_copy(c, room, compress));
 	c->ws->framed = n;
 	return (ws_add_head(&room->frames, WS_FIN | WS_BINARY, n));
@@ -313,6 +342,7 @@ frame_next(struct conn *c)
 {
 	struct conn_ws_room *room = c->worker->ws_room;
 	struct conn_ws *ws = c->ws;
+	const struct buf *ready = ws->masks ? &room->masked : &room->frames;
 	int rc = 0;
 
 	room->frames.len = 0;
@@ -326,10 +356,13 @@ frame_next(struct conn *c)
 		ws->close = CLOSE_SENT;
 		rc |= ws_add_control(&room->frames, WS_CLOSE, &ws->reader.control);
 	}
-	if (rc != 0 || room->frames.len == 0)
+	room->masked.len = 0;
+	if (rc == 0 && ws->masks)
+		rc = ws_add_masked(&room->masked, buf_str(&room->frames));
+	if (rc != 0 || ready->len == 0)
 		return (rc);
-	ws->framed += room->frames.len;
-	return (out_prepend(&c->out, &c->worker->mem, room->frames.data, room->frames.len));
+	ws->framed += ready->len;
+	return (out_prepend(&c->out, &c->worker->mem, ready->data, ready->len));
 }
 
 ssize_t

@@ -26,6 +26,10 @@ void conn_ws_receive(struct conn *);
  * incomplete, or the connection is closing. */
 bool conn_ws_upgrade(struct conn *, size_t seen_bytes);
 
+/* conn_ws_begin_client - our own upgrade request was granted; these frames followed the response. */
+void conn_ws_begin_client(struct conn *, struct ws_mode, struct str frames);
+bool conn_ws_deflates(const struct conn *); /* false on other connections */
+
 /* conn_ws_read - like read(2), into a buffer of the worker.  Call conn_ws_open while
  * conn_ws_holds, and conn_ws_keep before another connection reads. */
 ssize_t conn_ws_read(struct conn *);

@@ -27,6 +27,7 @@ struct tls_handshake {
 	enum tls_result result;
 	struct err why;
 	struct tls_ocsp_peer ocsp; /* zero until it is sent to ocsp/peer_check.h */
+	const char *kind;	   /* of the connection, for the events of that check */
 	bool busy;
 	bool begun; /* the first bytes were looked at */
 };

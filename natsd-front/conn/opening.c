@@ -74,6 +74,12 @@ tls_block(const struct conn *c)
 }
 
 static bool
+allows_plain(const struct conn *c)
+{
+	return (c->listener != LISTENER_LEAF && options_of(c)->allow_non_tls);
+}
+
+static bool
 expects_proxy(const struct conn *c)
 {
 	return (c->listener == LISTENER_CLIENT && options_of(c)->proxy_protocol);
@@ -93,6 +99,8 @@ say_info(struct conn *c)
 static void
 count_created(struct conn *c)
 {
+	if (c->listener == LISTENER_LEAF)
+		return;
 	c->worker->stats.total_conns++;
 	conn_log(c, LOG_LVL_DEBUG, "%s connection created", c->kind->name);
 }
@@ -137,7 +145,6 @@ try_upgrade(struct conn *c, size_t seen)
 void
 opening_begin(struct conn *c, bool refuse)
 {
-	const struct options *o = options_of(c);
 	struct opening *p;
 
 	if (c->listener == LISTENER_WEBSOCKET) {
@@ -157,8 +164,8 @@ opening_begin(struct conn *c, bool refuse)
 		conn_no_memory(c, REASON_READ_ERROR, "its opening");
 		return;
 	}
-	p->first = c->listener == LISTENER_CLIENT && tls_block(c) != NULL && tls_block(c)->first;
-	p->wants_tls = p->first || (tls_block(c) != NULL && !o->allow_non_tls);
+	p->first = c->listener != LISTENER_MQTT && tls_block(c) != NULL && tls_block(c)->first;
+	p->wants_tls = p->first || (tls_block(c) != NULL && !allows_plain(c));
 	c->state = CONN_OPENING;
 	if (!p->first)
 		say_info(c);
@@ -338,7 +345,7 @@ first_late(struct conn *c)
 
 	if (conn_held(c).n == 0) {
 		p->first = false;
-		p->wants_tls = !options_of(c)->allow_non_tls;
+		p->wants_tls = !allows_plain(c);
 		say_info(c);
 	}
 	if (c->state == CONN_OPENING)
@@ -399,10 +406,9 @@ opening_late(struct conn *c)
 static void
 begin_sniff(struct conn *c)
 {
-	const struct options *o = options_of(c);
 	struct opening *p = c->opening;
 
-	p->sniffs = !p->first && tls_block(c) != NULL && o->allow_non_tls;
+	p->sniffs = !p->first && tls_block(c) != NULL && allows_plain(c);
 	if (!p->sniffs) {
 		begin_proxy(c);
 		return;
@@ -475,7 +481,8 @@ opening_over(struct conn *c)
 static void
 handshake_failed(struct conn *c, enum log_level level, const char *why)
 {
-	conn_log(c, level, "TLS handshake error: %s", why);
+	conn_log(c, level, "TLS %shandshake error: %s",
+	    c->listener == LISTENER_LEAF ? "leafnode " : "", why);
 	conn_close(c, REASON_TLS_HANDSHAKE);
 }
 
@@ -578,8 +585,9 @@ static void
 handshake_input(struct conn *c)
 {
 	struct tls_handshake *hs = c->opening->hs;
-	uint8_t *to = buf_room(&hs->in, READ_BYTES);
-	ssize_t n = to == NULL ? -1 : read(c->fd, to, READ_BYTES);
+	size_t room = READ_BYTES + (c->tunnel != NULL ? TLS_RECORD_BYTES : 0);
+	uint8_t *to = buf_room(&hs->in, room);
+	ssize_t n = to == NULL ? -1 : conn_tls_read_below(c, to, room);
 
 	if (n > 0) {
 		hs->in.len += (size_t)n;
@@ -675,6 +683,7 @@ check_revocation(struct conn *c)
 	    (!o->ocsp_peer.verify && !staples_for_servers(c)))
 		return (false);
 	hs->ocsp = o->ocsp_peer.verify ? o->ocsp_peer : in_place_of_staple;
+	hs->kind = c->kind->name;
 	hs->busy = local_say(&c->worker->main, LOCAL_OCSP, &m, sizeof(m));
 	if (!hs->busy)
 		handshake_failed(c, LOG_LVL_ERROR, "too many OCSP checks wait");

@@ -31,6 +31,7 @@ struct server_link {
 	bool isolated;		      /* gets no messages of other leaf nodes */
 	bool traces;		      /* the other server has protocol level 3 */
 	const _Atomic int64_t *rank;  /* gateway: the lowest serves a queue group; never freed */
+	struct link_filter *filter;   /* leaf: what may be sent */
 	char name[LINK_NAME_MAX];     /* of the other server */
 	char cluster[LINK_NAME_MAX];  /* leaf: of the other server; may be empty */
 };

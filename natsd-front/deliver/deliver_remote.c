@@ -15,6 +15,7 @@
 
 #include <stdlib.h>
 
+#include "natsd-front/auth/link_filter.h"
 #include "natsd-front/conn/server_link.h"
 #include "natsd-front/deliver/fan.h"
 
@@ -27,6 +28,14 @@ struct chosen { /* in fan->chosen */
 	struct handle outlet;
 	struct str queue;
 };
+
+const struct conn *
+delivery_sender(const struct delivery *d)
+{
+	if (d->msg->source == MSG_FROM_LEAF && d->msg->origin != NULL)
+		return (d->msg->origin->link->conn);
+	return (d->publisher);
+}
 
 /* ---- who may get it ---- */
 
@@ -60,7 +69,8 @@ may_reach(const struct delivery *d, const struct sub *s)
 	const struct msg_origin *from = d->msg->origin;
 
 	if (sub_is_of_leaf(s))
-		return (from == NULL || may_reach_leaf(d, s->conn->link));
+		return ((from == NULL || may_reach_leaf(d, s->conn->link)) &&
+		    link_filter_passes(s->filter, d->w->permits, msg_to(d->msg), sub_queue(s)));
 	if (d->via != NULL)
 		return (false);
 	if (from == NULL || from->relayed)

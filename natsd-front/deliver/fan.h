@@ -117,4 +117,7 @@ bool deliver_serves_queue(const struct msg *, struct str name);
 bool deliver_queue_by_tier(struct delivery *, const struct trie_result *, const struct trie_queue *);
 bool deliver_reroute(struct delivery *, const struct trie_result *, const struct trie_queue *);
 
+/* delivery_sender - the publisher, or else the leaf connection that it came in on; NULL: neither. */
+const struct conn *delivery_sender(const struct delivery *);
+
 #endif

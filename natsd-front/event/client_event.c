@@ -7,6 +7,7 @@
 #include "common/message/account_table.h"
 #include "natsd-front/conn/auth.h"
 #include "natsd-front/conn/conn.h"
+#include "natsd-front/conn/server_link.h"
 #include "natsd-front/event/event.h"
 #include "natsd-front/deliver/own_msg.h"
 #include "natsd-front/conn/auth_jwt.h"
@@ -70,14 +71,14 @@ client_event_requester(const struct worker *w, const struct requester *r, struct
 	}
 	json_ki64_oe(&j, "rtt", c != NULL ? c->rtt_ns : 0);
 	if (r->details || r->server) {
-		json_kstr(&j, "server", str_of(server));
+		json_kstr(&j, "server", str_of(c != NULL && c->link != NULL ? c->link->name : server));
 		json_kstr_oe(&j, "cluster", cluster_name(o));
 	}
 	if (c != NULL && r->details) {
 		claims_json(&j, c, false,
 		    auth_jwt_login(c) == NULL ? STR_NONE : auth_jwt_login(c)->user.jwt.name);
-		json_kstr(&j, "kind", STR("Client"));
-		json_kstr(&j, "client_type", str_of(conn_type_name(c)));
+		json_kstr(&j, "kind", str_of(c->kind->name));
+		json_kstr_oe(&j, "client_type", str_of(conn_type_name(c)));
 	}
 	json_kstr_oe(&j, "reply", r->reply);
 	json_object_end(&j);
@@ -95,8 +96,8 @@ client_json(struct json_out *j, const struct conn *c, bool over, bool to_system)
 		json_ktime(j, "stop", wall_now(), true);
 	}
 	claims_json(j, c, to_system, auth_jwt_account_tag(c));
-	json_kstr(j, "kind", STR("Client"));
-	json_kstr(j, "client_type", str_of(conn_type_name(c)));
+	json_kstr(j, "kind", str_of(c->kind->name));
+	json_kstr_oe(j, "client_type", str_of(conn_type_name(c)));
 	json_kstr_oe(j, "client_id", str_of(c->labels == NULL ? NULL : c->labels->client_id));
 	json_object_end(j);
 }

@@ -356,7 +356,7 @@ describe_requester(struct hop *hop, const struct delivery *from, const struct im
 		*r = hop->before->requester;
 		r->via = str_of(from->account->name);
 	} else {
-		*r = (struct requester){ .conn = from->publisher, .account = hop->origin->account,
+		*r = (struct requester){ .conn = delivery_sender(from), .account = hop->origin->account,
 			.details = im->config->share && hop->before == NULL,
 			.reply = shows_reply(m) ? m->reply : STR_NONE };
 	}

@@ -33,13 +33,13 @@ keep(char **at, struct str s)
 struct latency_sample *
 latency_sample(const struct delivery *d, const struct import *im)
 {
-	struct requester who = { .conn = d->publisher, .details = im->config->share };
+	struct requester who = { .conn = delivery_sender(d), .details = im->config->share };
 	struct str subject = im->export->latency_subject, requester;
 	struct worker *w = d->w;
 	struct latency_sample *s;
 	char *at;
 
-	if (im->latency == NULL || d->publisher == NULL)
+	if (im->latency == NULL || who.conn == NULL)
 		return (NULL);
 	w->headers.len = 0;
 	if (worker_random(w, 100) >= im->export->latency_sampling &&
@@ -49,8 +49,8 @@ latency_sample(const struct delivery *d, const struct import *im)
 	if ((s = malloc(sizeof(*s) + subject.n + requester.n + w->headers.len)) == NULL)
 		return (NULL);
 	*s = (struct latency_sample){ .exporter = im->to->account, .figures = im->latency,
-		.arrived = mono_now(), .sent = { .ns = wall_now().ns - d->publisher->rtt_ns },
-		.rtt_ns = d->publisher->rtt_ns };
+		.arrived = mono_now(), .sent = { .ns = wall_now().ns - who.conn->rtt_ns },
+		.rtt_ns = who.conn->rtt_ns };
 	at = s->text;
 	s->subject = keep(&at, subject);
 	s->requester = keep(&at, requester);

@@ -80,6 +80,8 @@ subscribe(struct server_link *l, struct account *a, const struct link_sub *line,
 	s->source = (uint8_t)(line->origin.n != 0 ? INTEREST_ROUTED_LEAF : l->source);
 	if (l->source == INTEREST_GATEWAY)
 		s->rank = l->rank;
+	else if (sub_is_of_leaf(s))
+		s->filter = l->filter;
 	else
 		s->origin_n = line->origin.n;
 	atomic_init(&s->weight, line->weight);

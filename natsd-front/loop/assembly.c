@@ -15,6 +15,7 @@
 #include "natsd-front/import/crossing.h"
 #include "natsd-front/import/import.h"
 #include "natsd-front/import/replies.h"
+#include "natsd-front/leaf/leaves.h"
 #include "natsd-front/loop/assembly.h"
 #include "natsd-front/loop/order.h"
 #include "natsd-front/loop/turn.h"
@@ -66,6 +67,7 @@ static const struct worker_hooks hooks = {
 	.conn_closed = record_closed,
 	.role_status = snapshot_status,
 	.mqtt_kind = &mqtt_kind,
+	.leaf_kind = &leaf_kind,
 };
 
 struct shared *

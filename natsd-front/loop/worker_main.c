@@ -8,6 +8,7 @@
 #include "natsd-front/conn/auth_bind.h"
 #include "natsd-front/conn/conn.h"
 #include "natsd-front/event/event.h"
+#include "natsd-front/leaf/leaves.h"
 #include "natsd-front/loop/turn.h"
 #include "natsd-front/role/early.h"
 #include "natsd-front/role/peer.h"
@@ -84,10 +85,11 @@ on_settings(struct worker *w, const struct local_settings *m)
 			continue;
 		auth_reload(c, old, m->access_changed);
 		c->kind->reloaded(c);
-		if (pins[tls_listener(c)])
+		if (pins[tls_listener(c)] && c->link == NULL)
 			check_pins(c);
 	}
 	w->reloading = false;
+	leaves_reload(leaves_of(w), old);
 	cluster_reload(cluster_of(w), old);
 	for (i = 0; i < m->close_random; i++)
 		conn_close_random(w, refuse);
@@ -99,7 +101,10 @@ review(struct conn *c)
 {
 	struct local_account m = { .id = c->account->id, .cid = c->cid };
 
-	auth_jwt_review(c);
+	if (auth_jwt_login(c) != NULL)
+		auth_jwt_review(c);
+	if (c->listener == LISTENER_LEAF)
+		c->kind->reloaded(c);
 	if (c->state != CONN_CLOSING && c->limits->max_conns >= 0 &&
 	    c->account->conns > c->limits->max_conns)
 		worker_say_main(c->worker, LOCAL_CONNECTED, &m, sizeof(m));
@@ -155,6 +160,7 @@ on_stop(struct worker *w)
 	}
 	w->stopping = true;
 	w->stop_by = mono_add_ms(w->now, STOP_LINGER_MS);
+	leaves_stop(leaves_of(w));
 	conn_close_all(w, REASON_SHUTDOWN);
 	cluster_stop(cluster_of(w));
 }
@@ -196,6 +202,7 @@ worker_from_main(struct worker *w, const struct ring_rec *rec)
 		if (w->index == 0)
 			event_of_server(w, "LAMEDUCK");
 		cluster_lame_duck(cluster_of(w));
+		leaves_stop(leaves_of(w));
 		each_conn(w, tell_lame);
 		return;
 	case LOCAL_ANNOUNCE:

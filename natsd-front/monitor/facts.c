@@ -168,3 +168,11 @@ facts_routed_servers(const struct facts *f)
 		n += f->workers->parts[ROUTE_WORKER].routes[i].first;
 	return (n);
 }
+
+uint64_t
+facts_clients(const struct facts *f)
+{
+	uint64_t all = facts_conns(f), leafs = f->workers->parts[ROUTE_WORKER].leafs;
+
+	return (all > leafs ? all - leafs : 0);
+}

@@ -43,7 +43,7 @@ struct facts_account {
 	struct claimed *claimed;	   /* held; NULL: it has no JWT */
 	const struct account *live;
 	uint32_t id;
-	uint32_t conns; /* clients bound to it */
+	uint32_t conns, leafs; /* clients and leaf connections bound to it */
 	struct trie_stats stats;
 };
 
@@ -110,6 +110,7 @@ struct trie_cache_stats facts_cache(const struct facts *, const struct facts_acc
 struct worker_stats facts_worker_stats(const struct facts *);
 uint32_t facts_routes(const struct facts *);
 uint64_t facts_conns(const struct facts *);
+uint64_t facts_clients(const struct facts *); /* of those, all but leaf connections */
 
 uint32_t facts_routed_servers(const struct facts *);
 

@@ -145,6 +145,8 @@ fill_account(struct facts_account *f, const struct account *a, const struct acce
 	f->live = a;
 	f->id = a->id;
 	f->conns = atomic_load_explicit(&a->conns, memory_order_relaxed);
+	f->leafs = a->leafs;
+	f->conns = f->conns > f->leafs ? f->conns - f->leafs : 0;
 	trie_stats(a->trie, &f->stats);
 }
 

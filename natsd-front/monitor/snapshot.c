@@ -9,6 +9,7 @@
 #include "common/message/ctl.h"
 #include "natsd-front/conn/auth.h"
 #include "natsd-front/conn/conn.h"
+#include "natsd-front/leaf/leaves.h"
 #include "natsd-front/role/peer.h"
 #include "natsd-front/monitor/snapshot.h"
 #include "natsd-front/route/cluster.h"
@@ -193,6 +194,7 @@ snapshot_conn_copy(struct snapshot_conn *to, const struct snapshot_conn *from, b
 {
 	*to = *from;
 	to->subs = NULL;
+	to->leaf = NULL;
 	to->tls_certs = NULL;
 	to->ntls_certs = 0;
 	to->user = copy_text(from->user);
@@ -236,7 +238,7 @@ snapshot_conn_of(struct snapshot_conn *to, const struct conn *c, bool with_subs)
 {
 	*to = (struct snapshot_conn){
 		.cid = c->cid,
-		.kind = "Client",
+		.kind = c->kind->name,
 		.type = conn_type_name(c),
 		.port = conn_client_port(c),
 		.start_wall_ns = c->start_wall_ns,
@@ -261,6 +263,8 @@ snapshot_conn_of(struct snapshot_conn *to, const struct conn *c, bool with_subs)
 	to->version = copy_word(c->labels == NULL ? NULL : c->labels->version,
 	    auth_unread_version(c));
 	to->mqtt_client = copy_text(c->labels == NULL ? NULL : c->labels->client_id);
+	if (c->state != CONN_CLOSING && leaf_is_established(c) && (to->leaf = leaf_report(c)) == NULL)
+		return (-1);
 	if (copy_tls(to, c) != 0)
 		return (-1);
 	return (with_subs ? copy_subs(to, c) : 0);
@@ -276,6 +280,7 @@ snapshot_conn_clear(struct snapshot_conn *c)
 	free(c->tls_certs);
 	free(c->subs);
 	free(c->user);
+	free(c->leaf);
 	free(c->claims);
 	free(c->name);
 	free(c->mqtt_client);
@@ -322,6 +327,9 @@ fill_conns(struct worker *w, const struct snapshot_ask *ask, struct snapshot_par
 			return (1);
 		c = slots_at(&w->conns, w->copied);
 		if (c == NULL || conn_awaits_upgrade(c) || (ask->cid != 0 && c->cid != ask->cid))
+			continue;
+		if (c->listener == LISTENER_LEAF ? !leaf_is_established(c)
+						 : (ask->what & SNAPSHOT_CONNS) == 0)
 			continue;
 		if (copy_conn(part, c, subs) != 0)
 			return (-1);
@@ -395,11 +403,15 @@ fill_counts(struct worker *w, const struct snapshot_ask *ask, struct snapshot_pa
 	part->stats = w->stats;
 	trie_cache_stats(w->cache, &part->cache);
 	part->conns_open = w->conns.used - w->not_upgraded;
+	if (w->index == ROUTE_WORKER) {
+		part->leafs = w->shared->leafs;
+		part->conns_open -= w->shared->leaf_conns - part->leafs;
+	}
 	part->other_servers = w->shared->other_servers;
 	if (cluster_report(cluster_of(w), (ask->what & SNAPSHOT_ROUTE_SUBS) != 0, &part->routes,
 		&part->nroutes) != 0)
 		return (-1);
-	part->subs = w->subs.used - part->nroutes;
+	part->subs = w->subs.used - part->nroutes - part->leafs;
 	if ((ask->what & SNAPSHOT_LOAD) != 0)
 		fill_load(w, part);
 	if ((ask->what & SNAPSHOT_TALLIES) != 0 && fill_tallies(w, part) != 0)
@@ -495,7 +507,7 @@ snapshot_answer(struct worker *w)
 			ask_roles(w, ask);
 	}
 	part = &ask->to->parts[w->index];
-	if (rc == 0 && (ask->what & SNAPSHOT_CONNS) != 0)
+	if (rc == 0 && (ask->what & (SNAPSHOT_CONNS | SNAPSHOT_LEAFS)) != 0)
 		rc = fill_conns(w, ask, part);
 	w->copying = rc == 1 ? ask : NULL;
 	if (rc != 1)

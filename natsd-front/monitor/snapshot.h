@@ -26,6 +26,7 @@
 #define SNAPSHOT_CONNS 2u
 #define SNAPSHOT_SUBS 4u  /* of each connection: subject, queue, sid */
 #define SNAPSHOT_ROUTE_SUBS 4096u
+#define SNAPSHOT_LEAFS 8192u /* of the connections, at least the leaf nodes */
 #define SNAPSHOT_JS 8u /* only for snapshot_js */
 #define SNAPSHOT_TALLIES 16u /* of accounts */
 #define SNAPSHOT_LOAD 32u    /* rings, and connections that wait */
@@ -61,6 +62,7 @@ struct snapshot_conn {
 	uint32_t nsubs;
 	char *name, *lang, *version, *mqtt_client; /* NULL: unknown */
 	const char *account;	     /* "$G", ... */
+	struct leaf_report *leaf; /* NULL: no open leaf connection */
 	char *claims; /* a JSON object with its jwt, issuer_key and tags; NULL: none of them */
 	char proxy[NKEY_PUBLIC_TEXT]; /* key of the trusted proxy that it came through; "": none */
 	char *user; /* as shown, "[REDACTED]" for a token; NULL: none */
@@ -79,6 +81,7 @@ struct snapshot_part { /* of one worker */
 	struct route_report *routes;
 	uint32_t nroutes, other_servers;
 	uint32_t conns_open; /* as many as are in conns, if all were asked for */
+	uint32_t leafs;	     /* among them */
 	uint32_t subs;
 	struct snapshot_conn *conns;
 	uint32_t nconns, conns_size;

@@ -1,6 +1,7 @@
 #include "config.h"
 
 #include <stdio.h>
+#include <openssl/ssl.h>
 #include <stdlib.h>
 #include <sys/queue.h>
 
@@ -12,8 +13,6 @@
 #include "natsd-front/ocsp/peer_check.h"
 #include "natsd-front/tls/alert.h"
 #include "natsd-front/worker/worker.h"
-
-#define REJECTED "client not OCSP valid"
 
 struct check {
 	struct helper_job job; /* first */
@@ -57,6 +56,12 @@ name_json(struct json_out *j, const char *key, const X509_NAME *name)
 	buf_free(&text);
 }
 
+static const char *
+rejection(const struct tls_handshake *hs)
+{
+	return (SSL_is_server(hs->tls->ssl) ? "client not OCSP valid" : "server not OCSP valid");
+}
+
 static void
 certificate_json(struct json_out *j, const char *key, const X509 *cert)
 {
@@ -92,10 +97,10 @@ send_event(struct worker *w, const struct check *k, bool about_link)
 	if (about_link)
 		certificate_json(&j, "link", sk_X509_value(k->hs->tls->path, k->depth));
 	else
-		json_kstr(&j, "kind", STR("Client"));
+		json_kstr(&j, "kind", str_of(k->hs->kind));
 	certificate_json(&j, "peer", sk_X509_value(k->hs->tls->path, 0));
 	server_info(&j, &w->settings->o);
-	json_kstr(&j, "reason", str_of(about_link ? k->reason : REJECTED));
+	json_kstr(&j, "reason", str_of(about_link ? k->reason : rejection(k->hs)));
 	if (event_end(&j) == 0)
 		own_msg_publish(w, system, str_of(subject), &body, 0);
 	buf_free(&body);
@@ -106,7 +111,7 @@ reject(struct tls_handshake *hs)
 {
 	hs->result = TLS_FAILED;
 	tls_alert_bad_certificate(hs->tls, &hs->out);
-	err_set(&hs->why, REJECTED);
+	err_set(&hs->why, "%s", rejection(hs));
 }
 
 static void

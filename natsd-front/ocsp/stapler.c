@@ -242,7 +242,7 @@ stapler_new(const struct stapler_setup *setup, const struct settings *s, struct 
 	all->setup = *setup;
 	all->o = &s->o;
 	for (enum listener_id id = 0; id < LISTENER_COUNT; id++) {
-		if (add_listener(all, &s->listeners[id], e) != 0) {
+		if (id != LISTENER_LEAF && add_listener(all, &s->listeners[id], e) != 0) {
 			stapler_free(all);
 			return (NULL);
 		}

@@ -13,6 +13,7 @@
 #include "common/base/log.h"
 #include "natsd-front/base/reserve.h"
 #include "natsd-front/client/client.h"
+#include "natsd-front/leaf/leaves.h"
 #include "natsd-front/process/front.h"
 #include "natsd-front/mqtt/mqtt.h"
 
@@ -25,14 +26,15 @@
 static uint64_t
 next_cid(struct front *f)
 {
+	uint64_t cid = ++f->shared->last_cid;
 	struct ctl_cid told;
 
-	if (++f->cid > f->cid_told) {
-		f->cid_told = f->cid + CID_BLOCK;
+	if (cid > f->cid_told) {
+		f->cid_told = cid + CID_BLOCK;
 		told.highest = f->cid_told;
 		ctl_send_cid(f->ctl, &told, NULL);
 	}
-	return (f->cid);
+	return (cid);
 }
 
 static unsigned
@@ -56,7 +58,7 @@ is_one_too_many(const struct front *f)
 {
 	int64_t max = f->settings->max_conns;
 
-	return (max < 0 || (max > 0 && front_conns(f) >= (uint64_t)max));
+	return (max < 0 || (max > 0 && front_conns(f) >= (uint64_t)max + f->shared->leaf_conns));
 }
 
 static void
@@ -71,6 +73,12 @@ hand_over(struct front *f, enum listener_id id, int fd, const struct sockaddr_st
 	/* A WebSocket may turn out to carry MQTT, and connections do not move between workers. */
 	if (id == LISTENER_MQTT || (id == LISTENER_WEBSOCKET && f->settings->o.mqtt_port != 0))
 		to = MQTT_WORKER;
+	if (id == LISTENER_LEAF) {
+		a.kind = &leaf_kind;
+		a.refuse = false;
+	}
+	if (id == LISTENER_LEAF || (id == LISTENER_WEBSOCKET && f->settings->o.leaf_port != 0))
+		to = ROUTE_WORKER;
 	local_adopt_address(&a, (const struct sockaddr *)ss);
 	if (id == LISTENER_ROUTE) { /* not counted among the connections */
 		if (!local_say(&f->threads[ROUTE_WORKER].link, LOCAL_ADOPT, &a, sizeof(a)))

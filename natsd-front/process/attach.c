@@ -47,7 +47,7 @@ on_hello(struct front *f, struct ctl_msg *m, struct err *e)
 	if (f->hello.front_threads < 1 || f->hello.front_threads > SHARED_WORKERS_MAX)
 		return (err_set(e, "%u worker threads", f->hello.front_threads));
 	arm_kill(f->hello.kill_spec);
-	f->cid = f->cid_told = f->hello.cid_base;
+	f->cid_told = f->hello.cid_base;
 	f->bells = calloc(f->hello.front_threads, sizeof(*f->bells));
 	f->threads = calloc(f->hello.front_threads, sizeof(*f->threads));
 	f->status = status_new();

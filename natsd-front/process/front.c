@@ -11,6 +11,7 @@
 #include "common/base/resident.h"
 #include "common/options/tls_options.h"
 #include "natsd-front/import/import.h"
+#include "natsd-front/leaf/leaves.h"
 #include "natsd-front/loop/assembly.h"
 #include "natsd-front/loop/turn.h"
 #include "natsd-front/process/front.h"
@@ -318,6 +319,7 @@ front_make(struct front *f, struct err *e)
 	f->shared = assembly_shared_new(n, f->hello.natsd_life, closed);
 	if (f->shared == NULL)
 		return (err_set(e, "no memory"));
+	f->shared->last_cid = f->hello.cid_base;
 	if (links_wanted(o) && (f->shared->sub_log = sub_log_new(e)) == NULL)
 		return (-1);
 	if (o->tls != NULL)
@@ -349,6 +351,9 @@ front_make(struct front *f, struct err *e)
 	interest_swap_imports(f->threads[ROUTE_WORKER].worker, NULL, NULL, f->settings->imports);
 	if (o->cluster_port != 0 &&
 	    (f->shared->cluster = cluster_new(f->threads[ROUTE_WORKER].worker, e)) == NULL)
+		return (-1);
+	if (o->leaf.given &&
+	    (f->shared->leaves = leaves_new(f->threads[ROUTE_WORKER].worker, e)) == NULL)
 		return (-1);
 	front_tell_peers(f);
 	return (make_census(f, e) != 0 ? -1 : make_monitor(f, e));
@@ -447,6 +452,7 @@ front_free(struct front *f)
 	if (f->base != NULL)
 		event_base_free(f->base);
 	if (f->shared != NULL) {
+		leaves_free(f->shared->leaves);
 		cluster_free(f->shared->cluster);
 		census_free(f->shared->census);
 		conns_events_free(f->shared->conns_events);

@@ -72,7 +72,7 @@ struct front {
 	struct event *accept_events[LISTENER_COUNT], *retry_event;
 	int64_t retry_ms;     /* pause after a failed accept */
 	struct seldom accept_failed;
-	uint64_t cid, cid_told; /* last one given; up to where the supervisor knows */
+	uint64_t cid_told; /* the supervisor knows of connection ids up to this */
 	bool accepting;
 
 	struct local_peer_state peers[PEER_COUNT]; /* as said last; role 0: nothing yet */

@@ -49,7 +49,7 @@ client_json(struct json_out *j, const struct conn *c, const struct connect_optio
 		json_kstr_oe(j, "name_tag", sentinel->user.jwt.name);
 	}
 	json_kstr(j, "kind", str_of(c->kind->name));
-	json_kstr(j, "type", str_of(conn_type_name(c)));
+	json_kstr_oe(j, "type", str_of(conn_type_name(c)));
 	json_kstr_oe(j, "mqtt_id", str_of(c->labels == NULL ? NULL : c->labels->client_id));
 	if (o->sig.n > 0)
 		json_kstr_oe(j, "nonce", auth_nonce(c));

@@ -121,6 +121,20 @@ fill_raftz(struct page_call *call, const struct request *rq, const struct reques
 }
 
 int
+fill_leafz(struct page_call *call, const struct request *rq, const struct request_options *o)
+{
+	call->connz.subs = o->subscriptions;
+	return (fill_accountz(call, rq, o));
+}
+
+int
+fill_account_leafz(struct page_call *call, const struct request *rq, const struct request_options *o)
+{
+	call->connz.subs = o->subscriptions;
+	return (fill_account(call, rq, o));
+}
+
+int
 fill_account(struct page_call *call, const struct request *rq, const struct request_options *o)
 {
 	(void)o;
@@ -219,6 +233,7 @@ fill_healthz(struct page_call *call, const struct request *rq, const struct requ
 	to->details = o->details;
 	to->js_enabled_only = o->js_enabled || o->js_enabled_only;
 	to->operators_valid = o->operators_valid;
+	to->leaf_remotes = o->leaf_remotes;
 	to->js_server_only = o->js_server_only;
 	return (take_text(call, &to->account, &o->account) != 0 ||
 		    take_text(call, &to->stream, &o->stream) != 0
@@ -251,10 +266,13 @@ count_sub(struct trie_sub *node, void *arg)
 	const struct sub *s = (const struct sub *)node;
 	struct counting *c = arg;
 
-	if (s->kind != SUB_CONN || (c->queue.n != 0 && !str_eq(c->queue, sub_queue(s))))
+	if ((s->kind != SUB_CONN && s->source != INTEREST_LEAF) ||
+	    (c->queue.n != 0 && !str_eq(c->queue, sub_queue(s))))
 		return;
-	c->n += subject_has_wildcard(c->subject) ? subject_subset(sub_subject(s), c->subject)
-						 : subject_matches(c->subject, sub_subject(s));
+	if (subject_has_wildcard(c->subject))
+		c->n += subject_subset(sub_subject(s), c->subject);
+	else if (subject_matches(c->subject, sub_subject(s)))
+		c->n += s->kind == SUB_REMOTE ? s->weight : 1;
 }
 
 int

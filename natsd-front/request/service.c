@@ -46,7 +46,8 @@ static const struct json_field healthz_fields[] = {
 	HERE("js-enabled", BOOL, js_enabled),
 	HERE("js-enabled-only", BOOL, js_enabled_only),
 	HERE("js-server-only", BOOL, js_server_only), CHECKED("js-meta-only", BOOL),
-	CHECKED("leaf-remotes-connected", BOOL), HERE("operators-valid", BOOL, operators_valid),
+	HERE("leaf-remotes-connected", BOOL, leaf_remotes),
+	HERE("operators-valid", BOOL, operators_valid),
 	HERE("account", TEXT, account), HERE("stream", TEXT, stream),
 	HERE("consumer", TEXT, consumer), HERE("details", BOOL, details), FILTERS,
 };
@@ -68,7 +69,7 @@ static const struct json_field gatewayz_fields[] = {
 	CHECKED("subscriptions", BOOL), CHECKED("subscriptions_detail", BOOL), FILTERS,
 };
 static const struct json_field leafz_fields[] = {
-	CHECKED("subscriptions", BOOL), CHECKED("account", TEXT),
+	HERE("subscriptions", BOOL, subscriptions), HERE("account", TEXT, account),
 	FILTERS,
 };
 static const struct json_field ipqueuesz_fields[] = {
@@ -128,7 +129,7 @@ static const struct service services[] = {
 	SERVER("CONNZ", .options = &connz, .page = &page_connz, .fill = fill_connz),
 	SERVER("ROUTEZ", .options = &routez, .page = &page_routez, .fill = fill_routez),
 	SERVER("GATEWAYZ", .options = &gatewayz, .page = &page_gatewayz),
-	SERVER("LEAFZ", .options = &leafz, .page = &page_leafz),
+	SERVER("LEAFZ", .options = &leafz, .page = &page_leafz, .fill = fill_leafz),
 	SERVER("ACCOUNTZ", .options = &accountz, .page = &page_accountz, .fill = fill_accountz),
 	SERVER("JSZ", .options = &jsz, .page = &page_jsz, .fill = fill_jsz),
 	SERVER("HEALTHZ", .options = &healthz, .page = &page_healthz, .fill = fill_healthz),
@@ -142,7 +143,7 @@ static const struct service services[] = {
 	ORDER("NATSD.TRACE", order_trace),
 	ACCOUNT("CONNZ", .options = &connz, .page = &page_connz, .fill = fill_account_connz),
 	ACCOUNT("SUBSZ", .options = &subsz, .page = &page_subsz, .fill = fill_account_subsz),
-	ACCOUNT("LEAFZ", .options = &leafz, .page = &page_leafz),
+	ACCOUNT("LEAFZ", .options = &leafz, .page = &page_leafz, .fill = fill_account_leafz),
 	ACCOUNT("JSZ", .options = &jsz, .page = &page_account_jsz, .fill = fill_account_jsz),
 	ACCOUNT("INFO", .options = &info, .page = &page_account, .fill = fill_account),
 	ACCOUNT("STATZ", .options = &statz, .page = &page_accstatz, .fill = fill_account_statz),

@@ -24,7 +24,7 @@ struct request_options {
 	struct json_text sort, mqtt_client, user, acc, account, filter_subject, test, stream,
 	    consumer, filter, name;
 	struct json_value accounts; /* JSON_NULL: not said */
-	bool trace, js_enabled, js_enabled_only, js_server_only, operators_valid;
+	bool trace, js_enabled, js_enabled_only, js_server_only, operators_valid, leaf_remotes;
 	struct page_jsz jsz;
 
 	/* Whom it is for (20.2). */

@@ -252,7 +252,7 @@ peer_take_msg(struct delivery *d, struct sub *s)
 {
 	struct worker *w = d->w;
 	const struct msg *m = d->msg;
-	const struct conn *publisher = d->publisher;
+	const struct conn *publisher = delivery_sender(d);
 	struct peer *p = w->peers[s->role];
 	struct frame_msg f = {
 		.account = s->account->id,

@@ -6,6 +6,7 @@
 #include "common/text/address.h"
 #include "natsd-front/auth/permit.h"
 #include "natsd-front/base/cluster_name.h"
+#include "natsd-front/event/peer_event.h"
 #include "natsd-front/route/route.h"
 
 #define NONCE_LENGTH 15
@@ -382,6 +383,7 @@ route_on_info(struct server_link *l, const struct link_info *info)
 	} else if (!str_eq(info->server_id, str_of(r->id))) {
 		targets_discover(r->cluster, info);
 	} else {
+		peer_event(l, "UPDATE");
 		urls_take(r->member, info);
 		take_exports(r, info);
 	}

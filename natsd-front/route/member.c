@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "natsd-front/event/peer_event.h"
 #include "natsd-front/route/route.h"
 
 #define POOL_MAX 1024
@@ -221,6 +222,7 @@ member_leave(struct route *r)
 	while (*at != &m->server)
 		at = &(*at)->next;
 	*at = m->server.next;
+	peer_event(&r->link, "SHUTDOWN");
 	tell_observers(m, false);
 	urls_update(m->cluster);
 	for (unsigned i = 0; i < ROUTE_URL_KINDS; i++)

@@ -2,6 +2,8 @@
 
 #include "natsd-front/websocket/frame.h"
 
+#include <sys/random.h>
+
 int
 ws_add_head(struct buf *out, unsigned first, size_t n)
 {
@@ -39,6 +41,38 @@ ws_add_data(struct buf *out, struct str data, bool compressed, size_t most)
 			first = (at == 0 ? WS_COMPRESSED | WS_BINARY : WS_CONTINUATION) |
 			    (at + n == data.n ? WS_FIN : 0);
 		if (add_frame(out, first, data.p + at, n) != 0)
+			return (-1);
+	}
+	return (0);
+}
+
+static int
+add_masked(struct buf *out, const uint8_t *frame, size_t head, size_t n)
+{
+	uint8_t *to = buf_room(out, WS_HEAD_MAX + n), key[4];
+
+	if (to == NULL || getrandom(key, sizeof(key), 0) != sizeof(key))
+		return (-1);
+	memcpy(to, frame, head);
+	to[1] |= WS_MASKED;
+	to = mempcpy(to + head, key, sizeof(key));
+	for (size_t i = 0; i < n; i++)
+		to[i] = frame[head + i] ^ key[i % sizeof(key)];
+	out->len += head + sizeof(key) + n;
+	return (0);
+}
+
+int
+ws_add_masked(struct buf *out, struct str frames)
+{
+	for (size_t at = 0, head, n; at < frames.n; at += head + n) {
+		const uint8_t *frame = (const uint8_t *)frames.p + at;
+
+		head = frame[1] == WS_LENGTH_64 ? 10 : frame[1] == WS_LENGTH_16 ? 4 : 2;
+		n = head == 2 ? frame[1] : 0;
+		for (size_t i = 2; i < head; i++)
+			n = n << 8 | frame[i];
+		if (add_masked(out, frame, head, n) != 0)
 			return (-1);
 	}
 	return (0);

@@ -1,5 +1,5 @@
 /*
- * frame - the layout of WebSocket frames (RFC 6455, section 5), and the frames that a server sends.
+ * frame - the layout of WebSocket frames (RFC 6455, section 5), and the frames that we send.
  *
  *	| FIN RSV1 RSV2 RSV3 opcode | MASK length | 0, 2 or 8 bytes of length | mask | payload |
  */
@@ -55,6 +55,9 @@ int ws_add_control(struct buf *out, enum ws_opcode, const struct ws_control *);
 /* ws_add_data - binary frames of at most `most` bytes.  Compressed data is one message, and
  * otherwise each frame is. */
 int ws_add_data(struct buf *out, struct str data, bool compressed, size_t most);
+
+/* ws_add_masked - whole frames of the functions above, as a client has to send them. */
+int ws_add_masked(struct buf *out, struct str frames);
 
 /* The payload of a close frame. */
 void ws_close_with(struct ws_control *, enum ws_status, const char *text);

@@ -2,6 +2,7 @@
 
 #include "natsd-front/websocket/upgrade.h"
 
+#include <sys/random.h>
 #include <sys/socket.h>
 
 #include <arpa/inet.h>
@@ -13,6 +14,7 @@
 
 #define KEY_BYTES 16
 #define KEY_TEXT ((size_t)BASE64_STD_TEXT(KEY_BYTES))
+#define ACCEPT_TEXT (BASE64_STD_TEXT(SHA_DIGEST_LENGTH) + 1)
 #define KEY_SUFFIX "258EAFA5-E914-47DA-95CA-C5AB0DC85B11"
 
 static struct str
@@ -177,16 +179,25 @@ refuse(struct buf *out, const char *status, const char *why)
 }
 
 static int
-add_accept(struct buf *out, struct str key)
+accept_for(const char *key, char accept[ACCEPT_TEXT])
 {
 	uint8_t text[KEY_TEXT + sizeof(KEY_SUFFIX)], hash[SHA_DIGEST_LENGTH];
-	char accept[BASE64_STD_TEXT(SHA_DIGEST_LENGTH) + 1] = "";
 
-	memcpy(text, key.p, KEY_TEXT);
+	memcpy(text, key, KEY_TEXT);
 	memcpy(text + KEY_TEXT, KEY_SUFFIX, sizeof(KEY_SUFFIX));
 	if (SHA1(text, sizeof(text) - 1, hash) == NULL)
 		return (-1);
-	(void)base64_encode_std(accept, (struct str){ (const char *)hash, sizeof(hash) });
+	accept[base64_encode_std(accept, (struct str){ (const char *)hash, sizeof(hash) })] = '\0';
+	return (0);
+}
+
+static int
+add_accept(struct buf *out, struct str key)
+{
+	char accept[ACCEPT_TEXT];
+
+	if (accept_for(key.p, accept) != 0)
+		return (-1);
 	return (buf_addf(out, "HTTP/1.1 101 Switching Protocols\r\nUpgrade: websocket\r\n"
 	    "Connection: Upgrade\r\nSec-WebSocket-Accept: %s\r\n", accept));
 }
@@ -235,5 +246,52 @@ ws_upgrade(struct str head, const struct options *o, struct ws_upgrade *u, struc
 	if (add_accept(out, first_header(head, "Sec-WebSocket-Key")) != 0 ||
 	    add_options(out, u, str_of(o->ws_headers)) != 0)
 		return (refuse(out, "500 Internal Server Error", "out of memory"));
+	return (NULL);
+}
+
+/* ---- as the client ---- */
+
+int
+ws_leaf_request(struct ws_offer *offer, const char *host, struct str path, struct buf *out)
+{
+	char raw[KEY_BYTES];
+
+	if (getrandom(raw, sizeof(raw), 0) != sizeof(raw))
+		return (-1);
+	offer->key[base64_encode_std(offer->key, (struct str){ raw, sizeof(raw) })] = '\0';
+	path.n -= str_ends(path, STR("/"));
+	if (buf_addf(out, "GET " STR_FMT "/leafnode HTTP/1.1\r\nHost: %s\r\nUser-Agent: natsd\r\n"
+	    "Upgrade: websocket\r\nConnection: Upgrade\r\nSec-WebSocket-Key: %s\r\n"
+	    "Sec-WebSocket-Version: 13\r\n", STR_ARG(path), host, offer->key) != 0)
+		return (-1);
+	return (add_options(out, &(struct ws_upgrade){ .mode = offer->mode }, STR_NONE));
+}
+
+static bool
+has_extension_parameter(struct str head, struct str name)
+{
+	for (struct str list = first_header(head, "Sec-WebSocket-Extensions"); list.n > 0;)
+		if (str_eq_fold(http_trim(str_cut(&list, ';')), name))
+			return (true);
+	return (false);
+}
+
+const char *
+ws_check_response(struct ws_offer *offer, struct str head)
+{
+	struct str status = http_response_status(head);
+	char accept[ACCEPT_TEXT];
+
+	if (!str_eq(str_cut(&status, ' '), STR("101")) || accept_for(offer->key, accept) != 0 ||
+	    !http_header_lists(head, "Upgrade", "websocket") ||
+	    !http_header_lists(head, "Connection", "Upgrade") ||
+	    !str_eq(first_header(head, "Sec-WebSocket-Accept"), str_of(accept)))
+		return ("invalid websocket connection");
+	offer->mode.unmasked &= str_eq(first_header(head, "Nats-No-Masking"), STR("true"));
+	offer->mode.deflate &= offers_deflate(head);
+	if (offer->mode.deflate &&
+	    (!has_extension_parameter(head, STR("server_no_context_takeover")) ||
+		!has_extension_parameter(head, STR("client_no_context_takeover"))))
+		return ("compression negotiation error");
 	return (NULL);
 }

@@ -35,4 +35,16 @@ const char *ws_upgrade(struct str head, const struct options *, struct ws_upgrad
 /* ws_refusal - appends an error response.  status: "400 Bad Request". */
 void ws_refusal(struct buf *response, const char *status);
 
+/* ---- as a leaf node, which is the client ---- */
+
+struct ws_offer {
+	struct ws_mode mode; /* wanted; after ws_check_response, granted */
+	char key[sizeof("dGhlIHNhbXBsZSBub25jZQ==")];
+};
+
+/* ws_leaf_request - draws a key and appends the request for <path>/leafnode.  0; -1.
+ * ws_check_response - of a whole head.  NULL, or a static reason. */
+int ws_leaf_request(struct ws_offer *, const char *host, struct str path, struct buf *request);
+const char *ws_check_response(struct ws_offer *, struct str head);
+
 #endif

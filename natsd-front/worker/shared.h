@@ -67,6 +67,9 @@ struct shared {
 	struct census *census;	 /* NULL, like the next, without a system account */
 	struct conns_events *conns_events;
 	_Atomic uint32_t other_servers; /* that the census knows */
+	struct leaves *leaves;	 /* NULL: no leafnodes block */
+	_Atomic uint32_t leaf_conns, leafs; /* among all connections; the established ones */
+	_Atomic uint64_t last_cid;
 	struct replies *replies; /* [nworkers]: of requests between accounts */
 	struct interest *interest; /* of natsd-js and natsd-raft */
 	struct watches *watches;   /* what natsd-js wants to know about subscriptions */

@@ -76,6 +76,7 @@ struct worker_hooks {
 	void (*conn_closed)(struct conn *);
 	void (*role_status)(struct worker *, unsigned role, uint64_t token, struct str json);
 	const struct conn_kind *mqtt_kind; /* of a WebSocket that asks for /mqtt */
+	const struct conn_kind *leaf_kind; /* or for /leafnode */
 };
 
 struct worker {

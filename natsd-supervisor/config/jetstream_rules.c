@@ -25,14 +25,18 @@ add_mapping(struct access *a, struct access_account *to, struct str source, stru
 			return (0);
 	if ((m->at = access_alloc(a, sizeof(*m->at))) == NULL)
 		return (err_set(e, "out of memory"));
-	*m->at = (struct access_destination){ .subject = subject, .weight = 100 };
+	*m->at = (struct access_destination){ .weight = 100 };
 	m->n = 1;
 	to->nmappings++;
+	if (access_str(a, &m->at->subject, subject, e) != 0)
+		return (-1);
 	return (access_str(a, &m->source, source, e));
 }
 
+/* From the domain's subjects to the plain ones, or `outward` the other way. */
 static int
-map_domain(struct access *a, struct access_account *to, const char *domain, struct err *e)
+map_domain(struct access *a, struct access_account *to, const char *domain, bool outward,
+    struct err *e)
 {
 	char source[ACCESS_DOMAIN_SOURCE_MAX];
 	struct access_mapping *all;
@@ -45,7 +49,26 @@ map_domain(struct access *a, struct access_account *to, const char *domain, stru
 	for (size_t i = 0; i < ACCESS_DOMAIN_SUBJECTS; i++) {
 		struct str subject = access_domain_mapping(domain, i, source);
 
-		if (add_mapping(a, to, str_of(source), subject, e) != 0)
+		if (add_mapping(a, to, outward ? subject : str_of(source),
+			outward ? str_of(source) : subject, e) != 0)
+			return (-1);
+	}
+	return (0);
+}
+
+static int
+map_default_domains(struct options *o, struct err *e)
+{
+	for (size_t i = 0; i < o->access->naccounts; i++) {
+		struct access_account *a = &o->access->accounts[i];
+		struct str domain = options_default_domain(o, a->name);
+		char name[UINT8_MAX + 1];
+
+		if (domain.p == NULL || a->jetstream.enabled)
+			continue;
+		a->jetstream.api_imported = true;
+		str_terminate(name, sizeof(name), domain);
+		if (domain.n != 0 && map_domain(o->access, a, name, true, e) != 0)
 			return (-1);
 	}
 	return (0);
@@ -74,16 +97,16 @@ jetstream_resolve(struct options *o, bool dev_roles, struct err *e)
 	if (!o->jetstream) {
 		for (size_t i = 0; i < a->naccounts; i++)
 			a->accounts[i].jetstream.enabled = i == 0 && dev_roles;
-		return (0);
+		return (map_default_domains(o, e));
 	}
 	o->js_cluster_size = expected_servers(o);
 	/* $G has JetStream when the system account is the only other one. */
 	a->accounts[0].jetstream.enabled = a->naccounts == 2 && a->system_account == 1 &&
 	    !options_operator_mode(o);
 	for (size_t i = 0; i < a->naccounts && o->js_domain[0] != '\0'; i++)
-		if (map_domain(a, &a->accounts[i], o->js_domain, e) != 0)
+		if (map_domain(a, &a->accounts[i], o->js_domain, false, e) != 0)
 			return (-1);
-	return (0);
+	return (map_default_domains(o, e));
 }
 
 static int

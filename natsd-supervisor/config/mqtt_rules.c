@@ -35,7 +35,7 @@ mqtt_check(const struct options *o, struct err *e)
 		return (err_set(e, "ack wait must be a positive value"));
 	if (o->mqtt_js_api_timeout < 0)
 		return (err_set(e, "JS API timeout must be a positive value"));
-	if (!o->jetstream)
+	if (!o->jetstream && o->leaf_port == 0 && o->leaf.nremotes == 0)
 		return (err_set(e, "mqtt requires JetStream to be enabled if running in standalone mode"));
 	return (0);
 }

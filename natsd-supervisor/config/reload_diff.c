@@ -14,6 +14,7 @@
 #include "common/options/tls_options.h"
 #include "natsd-supervisor/config/features.h"
 #include "natsd-supervisor/config/jetstream_rules.h"
+#include "natsd-supervisor/config/leaf.h"
 #include "natsd-supervisor/config/loader.h"
 #include "natsd-supervisor/config/operator.h"
 #include "natsd-supervisor/config/cluster_rules.h"
@@ -331,6 +332,7 @@ static const struct part parts[] = {
 	{ "ping_interval", NULL, log_token },
 	{ "max_control_line", NULL, log_auth_timeout },
 	{ "allowed_algorithms", NULL, log_algorithms },
+	{ "leaf_host", NULL, leaf_log_reload },
 	{ "jetstream", NULL, jetstream_log_reload },
 	{ "allow_non_tls", check_tls, log_tls },
 	{ "operators", NULL, operator_log_reload },
@@ -383,6 +385,8 @@ check_row(const struct option_row *r, const struct options *old, const struct op
 			return (operator_check_reload(old, next, e));
 		if (strcmp(r->field, "jetstream") == 0) /* for all its options */
 			return (jetstream_check_reload(old, next, e));
+		if (strcmp(r->field, "leaf_host") == 0) /* for the whole block */
+			return (leaf_check_reload(old, next, e));
 		if (strcmp(r->name, "Websocket") == 0)
 			return (check_listener(r, LISTENER_WEBSOCKET, old, next, e));
 		if (strcmp(r->field, "cluster_port") == 0) /* for the whole block */

@@ -6,6 +6,7 @@ import statistics
 import time
 import urllib.request
 
+from leaves import join_once
 from server import START_S, BenchError, Load, Server
 
 SUBSCRIPTIONS = 1000000
@@ -75,4 +76,11 @@ def interest(bench):
 	row(bench, found, "mib", "memory of both servers then, MiB", 1)
 
 
-ROWS = {"hop": hop, "request": request, "interest": interest}
+def leaves(bench):
+	found = bench.in_turns(bench.samples, join_once)
+	row(bench, found, "ms", "1,000 leaf nodes join at once, ms", 1)
+	row(bench, found, "cpu_ms", "CPU of their hub, ms", 1)
+	row(bench, found, "mib", "memory of their hub, MiB", 1)
+
+
+ROWS = {"hop": hop, "request": request, "interest": interest, "leaves": leaves}

@@ -297,6 +297,20 @@ tests_fuzz_fuzz_websocket_LDFLAGS = $(AM_LDFLAGS) $(FUZZ_FLAGS)
 tests_fuzz_fuzz_websocket_LDADD = $(FRONT_FUZZ_LIBS)
 endif
 
+check_PROGRAMS += tests/fuzz/replay_leaf
+tests_fuzz_replay_leaf_SOURCES = tests/fuzz/fuzz_leaf.c tests/fuzz/fuzz.h \
+	tests/fuzz/replay.c
+tests_fuzz_replay_leaf_LDADD = $(FRONT_FUZZ_LIBS)
+TESTS += tests/fuzz/replay_leaf
+
+if FUZZING
+noinst_PROGRAMS += tests/fuzz/fuzz_leaf
+tests_fuzz_fuzz_leaf_SOURCES = tests/fuzz/fuzz_leaf.c tests/fuzz/fuzz.h
+tests_fuzz_fuzz_leaf_CFLAGS = $(AM_CFLAGS) $(FUZZ_FLAGS)
+tests_fuzz_fuzz_leaf_LDFLAGS = $(AM_LDFLAGS) $(FUZZ_FLAGS)
+tests_fuzz_fuzz_leaf_LDADD = $(FRONT_FUZZ_LIBS)
+endif
+
 check_PROGRAMS += tests/fuzz/replay_jwt
 tests_fuzz_replay_jwt_SOURCES = tests/fuzz/fuzz_jwt.c tests/fuzz/fuzz.h tests/fuzz/replay.c
 tests_fuzz_replay_jwt_LDADD = $(COMMON_LIBS)

@@ -312,5 +312,23 @@ def mqtt_listener_checks_on_its_own(server):
 		equal(outcome, expected)
 
 
+@test(server=False, natsd_only=True)
+def leaf_connections():
+	"""Each end checks the other.  The dialling end needs no `verify` for that."""
+	ours, theirs = Checked("revoked", "subjectAltName=IP:127.0.0.1"), Checked("revoked")
+	check = f"timeout: 20, ocsp_peer {{ verify: true, ca_timeout: {seconds(9)} }}"
+	true("requires TLS verify" in rejection(f"leafnodes {{ port: -1, {tls(ours, check)} }}"), "a listener does")
+	with Server(f'ocsp_cache: false\nleafnodes {{ listen: "127.0.0.1:-1", {tls(ours, check + ", verify: true")} }}',
+	            http=True) as hub:
+		remote = f'url: "tls://127.0.0.1:{page(hub, "varz")["leaf"]["port"]}", {tls(theirs, check)}'
+		with Server(f'ocsp_cache: false\nleafnodes {{ reconnect: "50ms", remotes: [{{ {remote} }}] }}') as spoke:
+			spoke.wait_log("server not OCSP valid")
+			ours.status = "good"
+			hub.wait_log("client not OCSP valid")
+			equal(page(hub, "leafz")["leafnodes"], 0)
+			theirs.status = "good"
+			wait_until(lambda: page(hub, "leafz")["leafnodes"], "a leaf connection", every=0.02)
+
+
 if __name__ == "__main__":
 	main()

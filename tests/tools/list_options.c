@@ -36,6 +36,9 @@ main(void)
 	r = options_rows(&n);
 	for (size_t i = 0; i < n; i++)
 		print_names("", r[i].keys);
+	for (size_t i = 0; leaf_field(i) != NULL; i++)
+		if (leaf_field(i)->keys != NULL)
+			print_names("remotes", leaf_field(i)->keys);
 	#define BLOCK(NAME, NAMES) print_block(NAME, NAMES);
 	OPTION_BLOCK_LIST(BLOCK)
 #undef BLOCK

@@ -116,15 +116,15 @@ role_json(struct json_out *j, const char *name, const struct status_role *r)
 	json_object_end(j);
 }
 
-void
-page_natsd(struct json_out *j, const struct page_call *call, const struct facts *f)
+bool
+page_natsd_begin(struct json_out *j, const struct page_call *call, const struct facts *f)
 {
 	static const char *const names[STATUS_ROLES] = { [STATUS_FRONT] = "front", [PEER_JS] = "js",
 		[PEER_RAFT] = "raft" };
 	unsigned i;
 
 	if (!call->natsd)
-		return;
+		return (false);
 	json_key(j, "natsd");
 	json_object_begin(j);
 	json_kstr(j, "version", STR(PACKAGE_VERSION));
@@ -138,7 +138,14 @@ page_natsd(struct json_out *j, const struct page_call *call, const struct facts 
 			role_json(j, names[i], &f->roles[i]);
 	}
 	json_object_end(j);
-	json_object_end(j);
+	return (true);
+}
+
+void
+page_natsd(struct json_out *j, const struct page_call *call, const struct facts *f)
+{
+	if (page_natsd_begin(j, call, f))
+		json_object_end(j);
 }
 
 void

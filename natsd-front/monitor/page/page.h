@@ -35,7 +35,7 @@ struct page_subsz { /* 8.1 */
 };
 
 struct page_healthz { /* 12.1 */
-	bool details, js_enabled_only, js_server_only, js_meta_only, operators_valid;
+	bool details, js_enabled_only, js_server_only, js_meta_only, operators_valid, leaf_remotes;
 	char *account, *stream, *consumer;
 };
 
@@ -133,7 +133,8 @@ page_indent(const struct page_call *call, unsigned blanks)
 /* page_health_status - the status that /healthz would give: "ok", "error" or "unavailable". */
 const char *page_health_status(const struct page_healthz *, const struct facts *);
 
-/* page_natsd - natsd's own key, when it is asked for. */
+/* page_natsd - natsd's own key, when it is asked for.  page_natsd_begin - true: it is left open. */
+bool page_natsd_begin(struct json_out *, const struct page_call *, const struct facts *);
 void page_natsd(struct json_out *, const struct page_call *, const struct facts *);
 
 /* page_uptime - "1d2h3m4s" (1.1) of a time in ns.  page_rtt - Go's text of a round trip (1.2). */

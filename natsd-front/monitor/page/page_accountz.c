@@ -208,7 +208,7 @@ detail(struct json_out *j, const struct facts *f, const struct facts_account *a,
 	json_kbool_oe(j, "is_system", facts_is_system(f, a));
 	page_claims_state(j, a);
 	json_kbool(j, "jetstream_enabled", a->said->jetstream.enabled);
-	json_ku64(j, "leafnode_connections", 0);
+	json_ku64(j, "leafnode_connections", a->leafs);
 	json_ku64(j, "client_connections", a->conns);
 	json_ku64(j, "subscriptions", a->stats.subs);
 	rc = mappings_json(j, a->said);

@@ -55,8 +55,8 @@ account(struct json_out *j, const struct facts *f, const struct facts_account *a
 	json_kstr(j, "acc", str_of(a->name));
 	json_kstr(j, "name", facts_account_tag(a));
 	json_ku64(j, "conns", a->conns);
-	json_ku64(j, "leafnodes", 0);
-	json_ku64(j, "total_conns", a->conns);
+	json_ku64(j, "leafnodes", a->leafs);
+	json_ku64(j, "total_conns", a->conns + a->leafs);
 	json_ku64(j, "num_subscriptions", a->stats.subs);
 	flows(j, "sent", t.out_msgs, t.out_bytes, t.linked_out);
 	flows(j, "received", t.in_msgs, t.in_bytes, t.linked_in);
@@ -68,7 +68,7 @@ static void
 list_one(struct json_out *j, struct page_call *call, const struct facts *f,
     const struct facts_account *a)
 {
-	if (a == NULL || (!call->unused && a->conns == 0))
+	if (a == NULL || (!call->unused && a->conns + a->leafs == 0))
 		return;
 	json_object_begin(j);
 	account(j, f, a);
@@ -136,7 +136,7 @@ conns_build(struct page_call *call, const struct facts *f, struct buf *out)
 
 	if (call->chosen == NULL) {
 		a = call->naccounts == 1 ? facts_account_named(f, str_of(call->accounts[0])) : NULL;
-		call->silent = a == NULL || a->conns == 0;
+		call->silent = a == NULL || a->conns + a->leafs == 0;
 		return (call->silent ? 0 : write_conns_event(f, a, out));
 	}
 	for (a = f->accounts; a < f->accounts + f->naccounts; a++)

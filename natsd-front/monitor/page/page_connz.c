@@ -419,7 +419,7 @@ conn_json(struct json_out *j, const struct page_connz *o, const struct facts *f,
 	json_object_begin(j);
 	json_ku64(j, "cid", c->cid);
 	json_kstr(j, "kind", str_of(c->kind));
-	json_kstr(j, "type", str_of(c->type));
+	json_kstr_oe(j, "type", str_of(c->type));
 	json_kstr(j, "ip", c->port == 0 ? STR_NONE : str_of(c->ip));
 	json_ku64(j, "port", c->port);
 	times_json(j, f, c);

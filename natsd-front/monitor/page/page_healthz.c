@@ -12,6 +12,7 @@
 #include "natsd-front/monitor/page/js_report.h"
 #include "natsd-front/monitor/page/page.h"
 #include "natsd-front/account/claimed.h"
+#include "natsd-front/monitor/page/page_leafz.h"
 
 #define QUOTED_MAX 256
 
@@ -28,7 +29,6 @@ healthz_parse(struct page_call *call)
 {
 	struct page_healthz *h = &call->healthz;
 	struct params *p = &call->params;
-	bool moot = false; /* options about clusters and leaf nodes: there are none */
 	bool old_word = false;
 
 	if (params_bool(p, "js-enabled", &old_word) != 0)
@@ -38,7 +38,7 @@ healthz_parse(struct page_call *call)
 	if (params_bool(p, "js-enabled-only", &h->js_enabled_only) != 0 ||
 	    params_bool(p, "js-server-only", &h->js_server_only) != 0 ||
 	    params_bool(p, "js-meta-only", &h->js_meta_only) != 0 ||
-	    params_bool(p, "leaf-remotes-connected", &moot) != 0 ||
+	    params_bool(p, "leaf-remotes-connected", &h->leaf_remotes) != 0 ||
 	    params_bool(p, "operators-valid", &h->operators_valid) != 0 ||
 	    params_bool(p, "details", &h->details) != 0)
 		return (-1);
@@ -55,6 +55,8 @@ healthz_needs(const struct page_call *call, struct facts_needs *needs)
 	const struct page_healthz *h = &call->healthz;
 
 	needs->accounts = h->account != NULL;
+	needs->workers = h->leaf_remotes;
+	needs->what = SNAPSHOT_LEAFS;
 	if (!h->js_enabled_only && !h->js_server_only)
 		needs->js = (struct frame_query){ .parts = QUERY_HEALTH,
 			.account = str_of(h->account),
@@ -171,6 +173,8 @@ judge(const struct page_healthz *h, const struct facts *f)
 	if (!f->listening)
 		return (verdict(500, "CONNECTION",
 		    "failed to be ready for connections after 1ms: server"));
+	if (h->leaf_remotes && page_leaf_check_remotes(f, &why) != 0)
+		return (verdict(503, "CONNECTION", why.text));
 	if (h->operators_valid && check_operators(f->settings->trust, &why) != 0)
 		return (verdict(503, "CONNECTION", why.text));
 	if (h->js_server_only || !f->o->jetstream ||

@@ -66,7 +66,7 @@ statsz_build(struct page_call *call, const struct facts *f, struct buf *out)
 	json_ku64(&j, "mem", f->usage.rss_bytes);
 	json_ku64(&j, "cores", f->cores);
 	json_knum(&j, "cpu", (double)f->usage.cpu_permille / 10);
-	json_ku64(&j, "connections", facts_conns(f));
+	json_ku64(&j, "connections", facts_clients(f));
 	json_ku64(&j, "total_connections", c.total_conns);
 	accounts(&j, f);
 	flow(&j, "sent", c.out_msgs, c.out_bytes);

@@ -13,6 +13,7 @@
 
 #include "natsd-front/monitor/page/metrics.h"
 #include "natsd-front/monitor/page/page.h"
+#include "natsd-front/monitor/page/page_leafz.h"
 #include "natsd-front/monitor/page/page_metrics.h"
 #include "natsd-front/conn/tally.h"
 
@@ -201,7 +202,8 @@ struct account_figures {
 
 static uint64_t conns_of(const struct account_figures *a) { return (a->a->conns); }
 static uint64_t subs_of(const struct account_figures *a) { return (a->a->stats.subs); }
-static uint64_t nothing_of(const struct account_figures *a) { (void)a; return (0); }
+static uint64_t leafs_of(const struct account_figures *a) { return (a->a->leafs); }
+static uint64_t total_of(const struct account_figures *a) { return (conns_of(a) + leafs_of(a)); }
 static uint64_t sent_msgs_of(const struct account_figures *a) { return (a->t.out_msgs); }
 static uint64_t sent_bytes_of(const struct account_figures *a) { return (a->t.out_bytes); }
 static uint64_t received_msgs_of(const struct account_figures *a) { return (a->t.in_msgs); }
@@ -213,9 +215,9 @@ static const struct {
 	uint64_t (*value)(const struct account_figures *);
 } account_metrics[] = {
 	{ "current_connections", conns_of },
-	{ "total_connections", conns_of },
+	{ "total_connections", total_of },
 	{ "subscriptions", subs_of },
-	{ "leaf_nodes", nothing_of },
+	{ "leaf_nodes", leafs_of },
 	{ "sent_messages", sent_msgs_of },
 	{ "sent_bytes", sent_bytes_of },
 	{ "received_messages", received_msgs_of },
@@ -298,6 +300,7 @@ metrics_build(struct page_call *call, const struct facts *f, struct buf *out)
 		    (struct page_healthz){ .js_server_only = true });
 		page_metrics_jsz(&m, f);
 	}
+	page_leaf_metrics(&m, f);
 	page_metrics_natsd(&m, f);
 	return (metrics_end(&m));
 }

@@ -124,7 +124,8 @@ list(struct json_out *j, const struct page_subsz *s, const struct facts *f)
 
 	for (unsigned i = 0; s->subs && i < f->workers->nparts; i++)
 		for (uint32_t k = 0; k < f->workers->parts[i].nconns && rc == 0; k++)
-			rc = collect(&subs, s, &f->workers->parts[i].conns[k]);
+			if (f->workers->parts[i].conns[k].leaf == NULL)
+				rc = collect(&subs, s, &f->workers->parts[i].conns[k]);
 	if (rc == 0)
 		write_list(j, s, (void *)subs.data, subs.len / sizeof(struct snapshot_sub));
 	buf_free(&subs);

@@ -12,6 +12,7 @@
 #include "natsd-front/monitor/page/page.h"
 #include "natsd-front/base/server_info.h"
 #include "natsd-front/monitor/page/page_claims.h"
+#include "natsd-front/monitor/page/page_leafz.h"
 #include "natsd-front/worker/shared.h"
 #include "natsd-front/base/cluster_name.h"
 #include "natsd-front/link/links.h"
@@ -151,6 +152,17 @@ mqtt(struct json_out *j, const struct options *o)
 	json_object_end(j);
 }
 
+static void
+leafnodes(struct json_out *j, const struct options *o)
+{
+	json_key(j, "leaf");
+	json_object_begin(j);
+	page_leaf_varz(j, o);
+	if (o->leaf_tls != NULL)
+		expiry(j, o->leaf_tls->not_after_s);
+	json_object_end(j);
+}
+
 static struct str
 policy_text(int64_t policy)
 {
@@ -221,7 +233,7 @@ limits(struct json_out *j, const struct facts *f)
 	json_ki64(j, "max_pending", o->max_pending);
 	cluster(j, o);
 	empty(j, "gateway");
-	empty(j, "leaf");
+	leafnodes(j, o);
 	mqtt(j, o);
 	websocket(j, o);
 	js_write_summary(j, f, true);
@@ -248,11 +260,11 @@ process(struct json_out *j, const struct facts *f)
 static void
 traffic(struct json_out *j, const struct facts *f, const struct worker_stats *c)
 {
-	json_ku64(j, "connections", facts_conns(f));
+	json_ku64(j, "connections", facts_clients(f));
 	json_ku64(j, "total_connections", c->total_conns);
 	json_ku64(j, "routes", facts_routes(f));
 	json_ku64(j, "remotes", facts_routed_servers(f));
-	json_ku64(j, "leafnodes", 0);
+	json_ku64(j, "leafnodes", f->workers->parts[ROUTE_WORKER].leafs);
 	json_ku64(j, "in_msgs", c->in_msgs);
 	json_ku64(j, "in_bytes", c->in_bytes);
 	json_ku64(j, "in_client_msgs", c->linked[MSG_FROM_CLIENT].in_msgs);

@@ -190,9 +190,7 @@ CASES = (
 
 # Known to nats-server, and not built yet: refused with their place, not accepted and ignored.
 UNBUILT = (
-    ("default_js_domain { A: hub }", "leaf nodes"),
     ("gateway { name: a, port: -1 }", "gateways"),
-    ("leafnodes { port: -1 }", "leaf nodes"),
     ("prof_port: 6060", "profiling"),
 )
 

@@ -1,0 +1,69 @@
+#include "config.h"
+
+#include "natsd-front/auth/link_filter.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#define GATEWAY_PREFIX_BYTES (sizeof("_GR_.123456.123456.") - 1)
+
+struct link_filter *
+link_filter_new(enum js_fence fence, const char *own_domain)
+{
+	size_t n = sizeof("$JS..API.") + strlen(own_domain);
+	struct link_filter *f = calloc(1, sizeof(*f) + n);
+
+	if (f == NULL)
+		return (NULL);
+	f->fence = fence;
+	if (own_domain[0] != '\0')
+		(void)snprintf(f->own_api, n, "$JS.%s.API.", own_domain);
+	return (f);
+}
+
+static void
+reclaim(struct qsbr_head *head)
+{
+	permit_free(((struct link_filter *)head)->permit);
+	free(head);
+}
+
+void
+link_filter_retire(struct qsbr *q, struct link_filter *f)
+{
+	if (f != NULL)
+		qsbr_retire(q, &f->retire, reclaim);
+}
+
+struct str
+link_filter_subject(struct str s)
+{
+	if (s.n <= GATEWAY_PREFIX_BYTES || !str_starts(s, STR("_GR_.")))
+		return (s);
+	return ((struct str){ s.p + GATEWAY_PREFIX_BYTES, s.n - GATEWAY_PREFIX_BYTES });
+}
+
+bool
+link_filter_fences(const struct link_filter *f, struct str s)
+{
+	if (!str_starts(s, STR("$")) || f->fence == JS_FENCE_NONE)
+		return (false);
+	if (f->fence == JS_FENCE_SERVERS_TOO &&
+	    (str_starts(s, STR("$JSC.")) || str_starts(s, STR("$NRG."))))
+		return (true);
+	return (str_starts(s, STR("$JS.API.")) || str_starts(s, STR("$KV.")) ||
+	    str_starts(s, STR("$OBJ.")));
+}
+
+bool
+link_filter_passes(const struct link_filter *f, struct permit_cache *cache, struct str subject,
+    struct str queue)
+{
+	subject = link_filter_subject(subject);
+	if (link_filter_fences(f, subject) ||
+	    (f->own_api[0] != '\0' && str_starts(subject, str_of(f->own_api))))
+		return (false);
+	return (f->permit == NULL ||
+	    (permit_cache_publish(cache, f->permit, subject) &&
+		(queue.n == 0 || permit_cache_deliver(cache, f->permit, subject, queue))));
+}

@@ -1,0 +1,219 @@
+/* The greeting of a connection to our leaf port, or to /leafnode on the WebSocket port. */
+#include "config.h"
+
+#include "common/text/quote.h"
+#include "natsd-front/auth/connect_json.h"
+#include "natsd-front/base/cluster_name.h"
+#include "natsd-front/conn/auth.h"
+#include "natsd-front/conn/conn_ws.h"
+#include "natsd-front/event/client_event.h"
+#include "natsd-front/leaf/leaf.h"
+
+/* ---- INFO ---- */
+
+static struct json_out *
+begin_info(struct leaf *l, struct link_line *line)
+{
+	const struct options *o = leaf_options(l);
+	struct json_out *j = link_line_begin(line);
+	const struct tls_options *tls = l->link.conn->ws == NULL ? o->leaf_tls : NULL;
+
+	json_kstr(j, "server_id", str_of(o->server_id));
+	json_kstr(j, "server_name", str_of(o->server_name[0] != '\0' ? o->server_name : o->server_id));
+	json_kstr(j, "version", STR(NATS_VERSION));
+	json_ku64(j, "proto", LINK_PROTOCOL_LEVEL);
+	json_kstr(j, "go", STR(""));
+	json_kstr(j, "host", str_of(l->all->host));
+	json_ki64(j, "port", l->all->port);
+	json_kbool(j, "headers", !o->no_header_support);
+	json_kbool(j, "auth_required", true);
+	json_kbool_oe(j, "tls_required", tls != NULL);
+	json_kbool_oe(j, "tls_verify", tls != NULL && tls->verify);
+	json_ki64(j, "max_payload", o->max_payload);
+	json_kbool_oe(j, "jetstream", o->jetstream);
+	json_kstr(j, "ip", str_of(l->all->address));
+	json_ku64(j, "client_id", l->link.conn->cid);
+	if (o->cluster_port == 0 || !cluster_name_is_generated(o))
+		json_kstr_oe(j, "cluster", leaves_cluster_name(o));
+	json_kstr_oe(j, "domain", str_of(o->js_domain));
+	json_ku64(j, "api_lvl", OPTIONS_API_LEVEL);
+	json_kbool(j, "info_on_connect", true);
+	leaves_write_urls(l->all, j);
+	return (j);
+}
+
+static void
+send_challenge(struct leaf *l, enum compression offer)
+{
+	struct link_line line;
+	struct json_out *j = begin_info(l, &line);
+
+	json_kstr(j, "nonce", auth_nonce(l->link.conn));
+	if (offer != COMPRESSION_UNSUPPORTED && !conn_ws_deflates(l->link.conn))
+		json_kstr(j, "compression", str_of(compression_name(offer)));
+	link_line_send(&line, &l->link, "INFO");
+}
+
+static void
+send_admission(struct leaf *l)
+{
+	const struct account *a = l->link.conn->account;
+	struct link_line line;
+	struct json_out *j = begin_info(l, &line);
+
+	json_kbool(j, "connect_info", true);
+	json_kstr(j, "remote_account", str_of(a->name));
+	json_kbool_oe(j, "acc_is_sys", a->id == ACCOUNT_SYSTEM);
+	leaf_write_permissions(l, j);
+	link_line_send(&line, &l->link, "INFO");
+}
+
+void
+leaf_send_urls(struct leaf *l)
+{
+	struct link_line line;
+
+	if (l->remote != NULL)
+		return;
+	(void)begin_info(l, &line);
+	link_line_send(&line, &l->link, "INFO");
+}
+
+void
+leaf_greet(struct conn *c)
+{
+	struct leaf *l = leaf_new(c);
+	enum compression offer;
+
+	if (l == NULL)
+		return;
+	conn_log(c, LOG_LVL_INFO, "Leafnode connection created");
+	offer = compression_mode(leaf_own_compression(l));
+	c->parser.connect_only = true;
+	c->parser.info_too = offer > COMPRESSION_OFF;
+	send_challenge(l, offer);
+}
+
+/* One INFO may precede CONNECT, and only its compression counts. */
+void
+leaf_on_peer_info(struct leaf *l, const struct link_info *info)
+{
+	const char *own = leaf_own_compression(l);
+
+	l->link.conn->parser.info_too = false;
+	l->compression = compression_agree(&l->link, own, info->compression);
+	if (l->compression < COMPRESSION_UNCOMPRESSED || leaf_is_closing(l))
+		return;
+	compression_apply(&l->link, own, l->compression);
+	send_challenge(l, l->compression);
+}
+
+/* ---- CONNECT ---- */
+
+void
+leaf_on_connect(struct server_link *link, struct str json)
+{
+	struct leaf *l = (struct leaf *)link;
+	struct connect_options login = { .verbose = false };
+	char why[CONNECT_WHY_MAX] = "unexpected CONNECT";
+	struct conn *c = link->conn;
+
+	if (l->phase != LEAF_CONNECT || connect_json_read(json, &login, why) != 0 ||
+	    leaf_connect_read(json, &l->greeting->connect, &l->greeting->arena, why) != 0) {
+		conn_log(c, LOG_LVL_ERROR, "%s", why);
+		conn_close(c, REASON_PROTOCOL);
+	} else if (auth_keep(c, &login) != 0) {
+		conn_no_memory(c, REASON_READ_ERROR, "its credentials");
+	} else {
+		l->phase = LEAF_LOGIN;
+		c->parser.connect_only = false;
+		link_deadline(link, 0);
+		if (auth_connect(c) == AUTH_DONE)
+			leaf_logged_in(c);
+	}
+	connect_options_free(&login);
+}
+
+/* Only a client's login has bound the connection already. */
+static bool
+bind_account(struct leaf *l)
+{
+	const struct settings *s = l->all->w->settings;
+	const struct conn *c = l->link.conn;
+	struct str account = str_of(s->o.leaf_account);
+
+	if (s->leaf_users == NULL && conn_listener(c)->auth.required)
+		return (true);
+	if (s->leaf_users != NULL && s->o.leaf.nusers > 0)
+		account = s->o.leaf.users[c->user - s->leaf_users->users].account;
+	return (leaf_bind(l, account.n != 0 ? account : STR("$G")));
+}
+
+static bool
+check_peer(struct leaf *l, const struct leaf_connect *peer)
+{
+	const struct options *o = leaf_options(l);
+	char quoted[QUOTE_TEXT_MAX];
+
+	if (peer->lang.n != 0) {
+		link_refuse(&l->link, REASON_WRONG_PORT, "attempted to connect to leaf node port");
+	} else if (peer->cluster.n != 0 && str_eq(peer->cluster, leaves_cluster_name(o))) {
+		link_refuse(&l->link, REASON_SAME_CLUSTER, LEAF_SAME_CLUSTER);
+	} else if (peer->gateway.n != 0) {
+		link_refuse(&l->link, REASON_WRONG_GATEWAY,
+		    "Rejecting connection from gateway %s on the leafnode port",
+		    quote(peer->gateway, quoted));
+	} else if (leaf_version(peer->version) < leaf_version(str_of(o->leaf_min_version))) {
+		send_admission(l);
+		link_refuse(&l->link, REASON_MIN_VERSION, LEAF_TOO_OLD " %s",
+		    quote(str_of(o->leaf_min_version), quoted));
+	} else if (l->all->stopped) {
+		conn_close(l->link.conn, REASON_SHUTDOWN);
+	}
+	return (!leaf_is_closing(l));
+}
+
+/* The former connection's interest goes at once, or the new one would see it as a loop. */
+static void
+replace_former(struct leaf *l)
+{
+	struct leaf_account *home = leaf_account_of(l);
+	struct leaf *old;
+
+	if (home == NULL || l->link.name[0] == '\0' || l->remote_account == NULL)
+		return;
+	LIST_FOREACH(old, &home->leaves, in_account) {
+		if (old->remote != NULL || strcmp(old->link.name, l->link.name) != 0 ||
+		    strcmp(old->link.cluster, l->link.cluster) != 0 ||
+		    !str_eq(str_of(old->remote_account), str_of(l->remote_account)))
+			continue;
+		link_refuse(&old->link, REASON_DUPLICATE_LEAF, "%s", reason_text(REASON_DUPLICATE_LEAF));
+		link_drop_subs(&old->link, NULL, NULL);
+		conn_log(l->link.conn, LOG_LVL_WARN, "Replacing connection from same server");
+	}
+}
+
+void
+leaf_logged_in(struct conn *c)
+{
+	struct leaf *l = leaf_of(c);
+	const struct leaf_connect *peer = &l->greeting->connect;
+
+	auth_settle(c);
+	if (!bind_account(l) || !leaf_take_names(l, peer->name, peer->cluster) ||
+	    !leaf_take_remote_account(l, peer->remote_account) || !check_peer(l, peer))
+		return;
+	leaf_take_abilities(l, peer->headers, peer->protocol);
+	l->link.source = peer->is_hub ? INTEREST_HUB : INTEREST_LEAF;
+	l->link.isolated = peer->isolate || leaf_options(l)->leaf_isolate;
+	l->greeting->domain = peer->domain;
+	if (l->compression == COMPRESSION_UNSUPPORTED && str_eq(peer->compress_mode, STR("off")))
+		l->compression = COMPRESSION_OFF;
+	replace_former(l);
+	if (!leaf_within_limit(l) || !leaf_permit_accepted(l))
+		return;
+	if (c->worker->settings->leaf_users == NULL)
+		client_event_connect(c);
+	send_admission(l);
+	leaf_establish(l);
+}

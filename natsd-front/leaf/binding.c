@@ -1,0 +1,132 @@
+/* The account of a connection that the configuration, rather than a client's login, gives it. */
+#include "config.h"
+
+#include <stdlib.h>
+
+#include "natsd-front/account/claimed.h"
+#include "natsd-front/conn/auth_bind.h"
+#include "natsd-front/leaf/leaf.h"
+#include "natsd-front/worker/errand.h"
+
+struct load {
+	struct errand errand; /* first */
+	char name[ACCOUNT_NAME_MAX + 1];
+};
+
+static bool
+needs_claims(const struct settings *s, struct str name)
+{
+	return (options_operator_mode(&s->o) && !str_eq(name, STR("$G")));
+}
+
+/* A reference; NULL: the account has no valid JWT. */
+static struct claimed *
+valid_claims(struct worker *w, struct str name)
+{
+	const struct account *a = accounts_find(&w->shared->accounts, name);
+	struct claimed *c = a == NULL ? NULL : claimed_of(&w->shared->accounts, a);
+
+	/* The system account's JWT may be one that only the hub has. */
+	if (c == NULL || a->id == ACCOUNT_SYSTEM ||
+	    (!claimed_expired(c) && claimed_operator(c, w->settings) != NULL))
+		return (c);
+	claimed_release(c);
+	return (NULL);
+}
+
+bool
+leaf_account_is_ready(struct leaves *all, struct str name)
+{
+	struct claimed *c;
+	bool ready;
+
+	if (!needs_claims(all->w->settings, name))
+		return (true);
+	c = valid_claims(all->w, name);
+	ready = c != NULL && (c->account->in_service || c->account->id == ACCOUNT_SYSTEM);
+	claimed_release(c);
+	return (ready);
+}
+
+static void
+load_drop(struct helper_job *job)
+{
+	free(job);
+}
+
+static void
+load_done(struct helper_job *job, struct worker *w)
+{
+	remotes_account_loaded(leaves_of(w), ((struct load *)job)->errand.account);
+	load_drop(job);
+}
+
+bool
+leaf_account_load(struct leaves *all, struct str name)
+{
+	struct load *load = malloc(sizeof(*load));
+
+	if (load == NULL)
+		return (false);
+	str_terminate(load->name, sizeof(load->name), name);
+	load->errand = (struct errand){ .kind = ERRAND_LOAD, .account = str_of(load->name),
+		.job = { .worker = ROUTE_WORKER, .done = load_done, .drop = load_drop } };
+	if (worker_send_errand(all->w, &load->errand))
+		return (true);
+	free(load);
+	return (false);
+}
+
+/* NULL: there is no such account.  It is looked for, so that the next attempt may find it. */
+static const struct account_settings *
+claimed_limits(struct leaf *l, struct str name)
+{
+	struct claimed *c = valid_claims(l->all->w, name);
+
+	if (c == NULL) {
+		(void)leaf_account_load(l->all, name);
+		return (NULL);
+	}
+	claimed_release(l->claimed);
+	l->claimed = c;
+	l->claimed_limits = (struct account_settings){ .account = c->account, .mappings = c->mappings };
+	account_settings_limit(&l->claimed_limits, &c->claims.account, l->all->w->settings);
+	return (&l->claimed_limits);
+}
+
+bool
+leaf_bind(struct leaf *l, struct str name)
+{
+	const struct settings *s = l->all->w->settings;
+	const struct account_settings *limits =
+	    needs_claims(s, name) ? claimed_limits(l, name) : settings_account(s, name);
+
+	if (limits == NULL)
+		conn_close(l->link.conn, REASON_MISSING_ACCOUNT);
+	else if (l->home != NULL)
+		auth_rebind(l->link.conn, limits, NULL);
+	else
+		(void)auth_bind_to(l->link.conn, limits, NULL);
+	return (!leaf_is_closing(l));
+}
+
+/* Older connections come first: the list begins with the newest. */
+bool
+leaf_within_limit(struct leaf *l)
+{
+	const struct leaf_account *home = leaf_account_of(l);
+	int64_t room = l->link.conn->limits->said->max_leafs;
+	const struct leaf *older;
+
+	if (home == NULL || room < 0)
+		return (home != NULL);
+	if (l->home == NULL)
+		room -= home->account->remote_leafs;
+	older = l->home != NULL ? LIST_NEXT(l, in_account) : LIST_FIRST(&home->leaves);
+	for (; older != NULL; older = LIST_NEXT(older, in_account))
+		room -= !leaf_is_closing(older);
+	if (room <= 0)
+		link_refuse(&l->link, REASON_MAX_ACCOUNT_CONNECTIONS,
+		    "maximum account active connections exceeded");
+	return (room > 0);
+}

@@ -1,0 +1,185 @@
+/*
+ * The LS+ and LS- lines that we send.  A connection keeps no list of what it was told: that is the
+ * account's interest, less the sources it may not see, less the share of its own cluster.
+ */
+#include "config.h"
+
+#include <sys/random.h>
+
+#include <stdlib.h>
+
+#include "common/crypto/name_hash.h"
+#include "common/subject/subject.h"
+#include "natsd-front/leaf/leaf.h"
+
+#define ALL_SOURCES (INTEREST_BIT(INTEREST_SOURCES) - 1)
+#define LEAF_SOURCES \
+	(INTEREST_BIT(INTEREST_LEAF) | INTEREST_BIT(INTEREST_HUB) | INTEREST_BIT(INTEREST_ROUTED_LEAF))
+#define SPOKE_SOURCES \
+	(INTEREST_BIT(INTEREST_LOCAL) | INTEREST_BIT(INTEREST_LEAF) | INTEREST_BIT(INTEREST_SERVICE))
+#define MAPPED_BYTES_MAX ACCESS_ENCODED_MAX
+
+struct leaf_account *
+leaf_account_of(struct leaf *l)
+{
+	struct account *a = l->link.conn->account;
+	struct leaf_account *home = id_table_get(&l->all->accounts, a->id);
+	uint8_t chance[LEAF_LOOP_CHARS];
+
+	if (home != NULL)
+		return (home);
+	if (getrandom(chance, sizeof(chance), 0) != sizeof(chance) ||
+	    (home = malloc(sizeof(*home))) == NULL || id_table_put(&l->all->accounts, a->id, home) != 0) {
+		free(home);
+		conn_no_memory(l->link.conn, REASON_READ_ERROR, "its account");
+		return (NULL);
+	}
+	*home = (struct leaf_account){ .account = a, .mapped = BUF_INIT(MAPPED_BYTES_MAX),
+		.loop_subject = LEAF_LOOP_PREFIX };
+	for (size_t i = 0; i < sizeof(chance); i++)
+		home->loop_subject[strlen(LEAF_LOOP_PREFIX) + i] =
+		    NAME_HASH_DIGITS[chance[i] % strlen(NAME_HASH_DIGITS)];
+	return (home);
+}
+
+/* Each server of a leaf cluster has its own connection, so a spoke speaks only for itself. */
+static unsigned
+visible_sources(const struct leaf *l, struct str subject)
+{
+	bool narrow = leaf_is_spoke(l) && !str_starts(subject, STR(LEAF_LOOP_PREFIX));
+
+	return ((narrow ? SPOKE_SOURCES : ALL_SOURCES) & ~(l->link.isolated ? LEAF_SOURCES : 0));
+}
+
+static uint64_t
+connection_share(struct leaf *l, const struct interest_key *key)
+{
+	struct buf *sid = &l->all->sid;
+	const struct sub *s;
+
+	if (key->queue.n == 0)
+		return (sub_map_find(&l->link.conn->subs, key->subject) != NULL);
+	sid->len = 0;
+	if (buf_addf(sid, STR_FMT " " STR_FMT, STR_ARG(key->subject), STR_ARG(key->queue)) != 0)
+		conn_no_memory(l->link.conn, REASON_WRITE_ERROR, "a subscription");
+	s = sub_map_find(&l->link.conn->subs, buf_str(sid));
+	return (s == NULL ? 0 : atomic_load_explicit(&s->weight, memory_order_relaxed));
+}
+
+static uint64_t
+own_share(struct leaf *l, struct interest_key key, unsigned sources)
+{
+	struct interest_counts counts;
+
+	if (l->link.cluster[0] == '\0')
+		return ((sources & INTEREST_BIT(l->link.source)) != 0 ? connection_share(l, &key) : 0);
+	key.origin = str_of(l->link.cluster);
+	counts = interest_get(l->all->w->shared->links, &key);
+	return (interest_sum(&counts, sources));
+}
+
+static void
+announce(struct leaf *l, struct str subject, struct str queue, uint64_t weight)
+{
+	if (leaf_may_announce(l, subject, queue))
+		link_write_sub(&l->link, "LS",
+		    &(struct link_sub){ .subject = subject, .queue = queue, .weight = weight });
+}
+
+/* ---- changes ---- */
+
+static bool
+is_own_change(const struct leaf *l, const struct interest_change *change)
+{
+	return (change->link == &l->link ||
+	    (change->key.origin.n != 0 && str_eq(change->key.origin, str_of(l->link.cluster))));
+}
+
+/* shared: other leaf nodes than the one that changed may hold some of the interest. */
+static void
+announce_change(struct leaf *l, const struct interest_change *change, bool shared)
+{
+	unsigned sources = visible_sources(l, change->key.subject);
+	uint64_t weight;
+
+	if ((sources & INTEREST_BIT(change->source)) == 0 || leaf_is_closing(l) ||
+	    is_own_change(l, change))
+		return;
+	weight = interest_sum(&change->all, sources) - (shared ? own_share(l, change->key, sources) : 0);
+	if (change->key.queue.n != 0 || weight == 0 || (int64_t)weight == change->delta)
+		announce(l, change->key.subject, change->key.queue, weight);
+}
+
+void
+leaf_interest_changed(void *ctx, const struct interest_change *change)
+{
+	struct leaves *all = ctx;
+	struct leaf_account *home = id_table_get(&all->accounts, change->key.account->id);
+	uint64_t of_leaves = interest_sum(&change->all, LEAF_SOURCES);
+	struct leaf *l;
+
+	if (home == NULL)
+		return;
+	if ((INTEREST_BIT(change->source) & LEAF_SOURCES) != 0 && change->delta > 0)
+		of_leaves -= (uint64_t)change->delta;
+	LIST_FOREACH(l, &home->leaves, in_account)
+		announce_change(l, change, of_leaves != 0);
+}
+
+/* ---- a new connection ---- */
+
+static void
+announce_entry(void *ctx, const struct interest_key *key, const struct interest_counts *counts)
+{
+	struct leaf *l = ctx;
+	unsigned sources;
+	uint64_t weight;
+
+	if (key->origin.n != 0)
+		return;
+	sources = visible_sources(l, key->subject);
+	weight = interest_sum(counts, sources);
+	if (interest_sum(counts, sources & LEAF_SOURCES) != 0)
+		weight -= own_share(l, *key, sources);
+	if (weight != 0)
+		announce(l, key->subject, key->queue, weight);
+}
+
+void
+leaf_announce_all(struct leaf *l)
+{
+	announce(l, str_of(l->home->loop_subject), STR_NONE, 1);
+	interest_walk(l->all->w->shared->links, l->home->account, announce_entry, l);
+}
+
+/* ---- mappings: like imported services, their sources take messages without a subscriber ---- */
+
+static void
+count_sources(struct links *links, struct account *a, struct str sources, int delta)
+{
+	while (sources.n > 0) {
+		struct interest_change change = { .source = INTEREST_SERVICE, .delta = delta,
+			.key = { .account = a, .subject = str_cut(&sources, '\n') } };
+
+		interest_add(links, &change);
+	}
+}
+
+void
+leaf_announce_mappings(struct leaf *l, struct leaf_account *home)
+{
+	const struct access_account *config = l->link.conn->limits->said;
+	struct links *links = l->all->w->shared->links;
+	struct buf sources = BUF_INIT(MAPPED_BYTES_MAX);
+
+	for (size_t i = 0; i < config->nmappings; i++)
+		if (subject_valid(config->mappings[i].source) &&
+		    buf_addf(&sources, STR_FMT "\n", STR_ARG(config->mappings[i].source)) != 0)
+			conn_no_memory(l->link.conn, REASON_WRITE_ERROR, "its account's mappings");
+	if (!str_eq(buf_str(&sources), buf_str(&home->mapped))) {
+		count_sources(links, home->account, buf_str(&sources), 1);
+		count_sources(links, home->account, buf_str(&home->mapped), -1);
+	}
+	buf_free(&home->mapped);
+	home->mapped = sources;
+}

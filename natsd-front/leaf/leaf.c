@@ -1,0 +1,314 @@
+/* One leaf connection, accepted or dialled: its tables, and its way from start to end. */
+#include "config.h"
+
+#include <stdlib.h>
+
+#include "common/text/quote.h"
+#include "natsd-front/account/claimed.h"
+#include "natsd-front/conn/auth_jwt.h"
+#include "natsd-front/conn/conn_ws.h"
+#include "natsd-front/event/client_event.h"
+#include "natsd-front/event/peer_event.h"
+#include "natsd-front/event/slow_event.h"
+#include "natsd-front/leaf/leaf.h"
+
+#define VERSION_PENALTY_S 5
+
+/* ---- what the other server says of itself ---- */
+
+static bool
+keep_text(struct leaf *l, char **to, struct str text)
+{
+	if (text.n != 0 && (*to = strndup(text.p, text.n)) == NULL)
+		conn_no_memory(l->link.conn, REASON_READ_ERROR, "its names");
+	return (!leaf_is_closing(l));
+}
+
+bool
+leaf_take_names(struct leaf *l, struct str server, struct str cluster)
+{
+	const char *fault = leaf_cluster_fault(cluster);
+
+	if (fault != NULL) {
+		link_refuse(&l->link, REASON_PROTOCOL, "%s", fault);
+		return (false);
+	}
+	str_terminate(l->link.name, sizeof(l->link.name), server);
+	str_terminate(l->link.cluster, sizeof(l->link.cluster), cluster);
+	return (keep_text(l, &l->link.conn->labels->name, server) &&
+	    keep_text(l, &l->link.conn->labels->version, l->greeting->connect.version));
+}
+
+bool
+leaf_take_remote_account(struct leaf *l, struct str name)
+{
+	return (keep_text(l, &l->remote_account, name));
+}
+
+void
+leaf_take_abilities(struct leaf *l, bool headers, int64_t protocol)
+{
+	if (headers && l->all->w->settings->headers)
+		l->link.conn->flags |= CONN_HEADERS;
+	l->link.traces = protocol >= LINK_PROTOCOL_LEVEL;
+}
+
+const char *
+leaf_own_compression(const struct leaf *l)
+{
+	if (conn_ws_deflates(l->link.conn))
+		return ("off");
+	return (l->remote != NULL ? l->remote->config->compression.p
+				  : leaf_options(l)->leaf_compression);
+}
+
+/* ---- operations ---- */
+
+static void
+on_info(struct server_link *link, const struct link_info *info)
+{
+	struct leaf *l = (struct leaf *)link;
+
+	if (l->remote != NULL)
+		leaf_on_hub_info(l, info);
+	else if (l->phase == LEAF_CONNECT)
+		leaf_on_peer_info(l, info);
+}
+
+static void
+on_pong(struct server_link *link)
+{
+	struct leaf *l = (struct leaf *)link;
+
+	if (l->phase == LEAF_ESTABLISHED)
+		compression_apply(link, leaf_own_compression(l), l->compression);
+}
+
+void
+leaf_loop_detected(struct leaf *l)
+{
+	char quoted[QUOTE_TEXT_MAX];
+
+	if (l->remote != NULL)
+		l->remote->penalty_s = LEAF_PENALTY_S;
+	link_refuse(&l->link, REASON_PROTOCOL,
+	    "Loop detected for leafnode account=%s. Delaying attempt to reconnect for %ds",
+	    quote(str_of(l->link.conn->account->name), quoted), LEAF_PENALTY_S);
+}
+
+static void
+penalize(struct leaf *l, const char *cause, int seconds)
+{
+	l->remote->penalty_s = seconds;
+	conn_log(l->link.conn, LOG_LVL_ERROR,
+	    "Leafnode connection dropped %s. Delaying attempt to reconnect for %ds", cause, seconds);
+}
+
+static bool
+mentions(struct str text, const char *words)
+{
+	return (text.n != 0 && memmem(text.p, text.n, words, strlen(words)) != NULL);
+}
+
+static void
+on_error(struct server_link *link, struct str text)
+{
+	struct leaf *l = (struct leaf *)link;
+
+	if (mentions(text, "Loop detected"))
+		leaf_loop_detected(l);
+	else if (l->remote != NULL && mentions(text, LEAF_SAME_CLUSTER))
+		penalize(l, "with same cluster name error", LEAF_PENALTY_S);
+	else if (l->remote != NULL && mentions(text, LEAF_TOO_OLD))
+		penalize(l, "due to minimum version requirement", VERSION_PENALTY_S);
+}
+
+static const struct link_kind link_kind = {
+	.name = "Leafnode",
+	.connect = leaf_on_connect,
+	.info = on_info,
+	.interest = leaf_on_interest,
+	.msg_line = leaf_on_msg_line,
+	.msg = leaf_on_msg,
+	.error = on_error,
+	.pong = on_pong,
+};
+
+/* ---- start and end ---- */
+
+struct leaf *
+leaf_new(struct conn *c)
+{
+	const struct options *o = &c->worker->settings->o;
+	struct leaf *l = calloc(1, sizeof(*l));
+
+	if (l == NULL || (c->labels = calloc(1, sizeof(*c->labels))) == NULL ||
+	    (l->greeting = calloc(1, sizeof(*l->greeting))) == NULL) {
+		free(l);
+		conn_no_memory(c, REASON_READ_ERROR, "a leaf node");
+		return (NULL);
+	}
+	l->all = leaves_of(c->worker);
+	link_attach(&l->link, &link_kind, c);
+	l->link.timing = (struct link_timing){ .ping_interval_ns = o->leaf_ping_interval,
+		.ping_max = o->leaf_ping_max, .write_deadline_ns = o->leaf_write_deadline,
+		.close_when_late = o->leaf_write_timeout == POLICY_CLOSE };
+	if (c->ws != NULL && o->ws_ping_interval > 0)
+		l->link.timing.ping_interval_ns = o->ws_ping_interval;
+	c->worker->shared->leaf_conns++;
+	return (l);
+}
+
+static void
+forget_greeting(struct leaf *l)
+{
+	if (l->greeting == NULL)
+		return;
+	arena_free(&l->greeting->arena);
+	free(l->greeting);
+	l->greeting = NULL;
+}
+
+/* Permissions stay those of the greeting, whatever happens to the user. */
+static void
+restore_permit(struct conn *c, const struct permit *from)
+{
+	(void)from;
+	c->permit = c->link == NULL || leaf_is_spoke(leaf_of(c)) ? NULL : leaf_of(c)->receive;
+}
+
+void
+leaf_establish(struct leaf *l)
+{
+	struct leaf_account *home = leaf_account_of(l);
+	struct conn *c = l->link.conn;
+
+	if (home == NULL || leaf_is_closing(l) || !link_open(&l->link))
+		return;
+	forget_greeting(l);
+	restore_permit(c, NULL);
+	leaf_announce_mappings(l, home);
+	interest_update(c->worker->shared->links);
+	LIST_INSERT_HEAD(&home->leaves, l, in_account);
+	l->home = home;
+	l->phase = LEAF_ESTABLISHED;
+	c->account->leafs++;
+	c->worker->shared->leafs++;
+	c->worker->hooks->conns_changed(c->worker, c->account);
+	leaf_announce_all(l);
+	link_start_pings(&l->link);
+	peer_event(&l->link, "LEAF");
+}
+
+static void
+end(struct conn *c)
+{
+	struct leaf *l = leaf_of(c);
+
+	if (l == NULL) /* its TLS handshake was to come first */
+		return;
+	client_event_end(c);
+	if (l->phase == LEAF_PROXY_TLS && c->reason == REASON_TLS_HANDSHAKE)
+		conn_log(c, LOG_LVL_ERROR, "proxy TLS handshake failed");
+	if (l->home != NULL) {
+		LIST_REMOVE(l, in_account);
+		l->home->account->leafs--;
+		c->worker->shared->leafs--;
+	}
+	c->worker->shared->leaf_conns--;
+	link_end(&l->link, l->remote != NULL ? l->remote->address : NULL);
+	if (l->remote != NULL)
+		remote_lost(l->remote);
+	link_filter_retire(c->worker->shared->qsbr, l->link.filter);
+	forget_greeting(l);
+	permit_free(l->receive);
+	claimed_release(l->claimed);
+	free(l->remote_account);
+	free(l);
+	c->permit = NULL;
+}
+
+/* ---- as one of the worker's connections ---- */
+
+static void
+opened(struct conn *c)
+{
+	if (c->state == CONN_CLOSING)
+		return;
+	if (leaf_of(c)->remote != NULL)
+		leaf_tls_done(leaf_of(c));
+	else
+		link_deadline(c->link, conn_listener(c)->o.auth_timeout_ns);
+}
+
+/* The leaf node learns its new permissions by connecting again. */
+static void
+check_user(struct conn *c)
+{
+	if (!leaf_is_established(c) || !c->worker->settings->o.leaf_reauth ||
+	    leaf_user_digest(leaf_of(c)) == leaf_of(c)->user_digest)
+		return;
+	conn_log(c, LOG_LVL_INFO, "The permissions of the leaf node's user have changed");
+	conn_close(c, REASON_CLIENT_CLOSED);
+}
+
+/* The settings or the account's JWT are new. */
+static void
+reloaded(struct conn *c)
+{
+	struct leaf *l = leaf_of(c);
+
+	if (c->state == CONN_CLOSING || !leaf_is_established(c))
+		return;
+	if (auth_jwt_login(c) != NULL)
+		check_user(c);
+	else if (!leaf_bind(l, str_of(c->account->name)))
+		return;
+	if (leaf_within_limit(l))
+		leaf_announce_mappings(l, l->home);
+}
+
+static void
+lame_duck(struct conn *c)
+{
+	if (!leaf_is_established(c))
+		conn_close(c, REASON_SHUTDOWN);
+}
+
+/* max_connections is for clients. */
+static void
+never_refuse(struct conn *c)
+{
+	(void)c;
+}
+
+static void
+ping_due(struct conn *c)
+{
+	enum leaf_phase phase = leaf_of(c)->phase;
+
+	if (phase < LEAF_PROXY_TLS || phase > LEAF_FIRST_INFO) {
+		link_ping_due(c);
+		return;
+	}
+	conn_log(c, LOG_LVL_ERROR, "No answer from the %s in time",
+	    phase == LEAF_PROXY_RESPONSE ? "proxy" : "remote server");
+	conn_close(c, REASON_READ_ERROR);
+}
+
+static void
+slow(struct conn *c)
+{
+	link_count_slow(c);
+	slow_event_count(c->worker, c->account);
+}
+
+#define KIND                                                                                       \
+	.name = "Leafnode", .source = MSG_FROM_LEAF, .verbs = PARSER_LEAF, .ops = &link_ops,       \
+	.greet = leaf_greet, .refuse = never_refuse, .opened = opened,                             \
+	.authenticated = check_user, .connected = leaf_logged_in, .write_msg = leaf_write_msg,     \
+	.ping_due = ping_due, .slow = slow, .permit_moved = restore_permit, .reloaded = reloaded,  \
+	.lame_duck = lame_duck, .end = end
+
+const struct conn_kind leaf_kind = { KIND };
+const struct conn_kind leaf_http_kind = { KIND, .feed = leaf_feed_http };

@@ -1,0 +1,214 @@
+/*
+ * leaf - what the files of this folder share.  All of it runs on ROUTE_WORKER.
+ *
+ *	accepted (accept.c)   INFO, [TLS], [S2], CONNECT, login ------------------------.
+ *	dialled (transport.c) [proxy], [TLS], [WebSocket]				 >-- established
+ *		(solicit.c)   INFO, [TLS], [S2], CONNECT, INFO with the permissions ----'
+ *
+ * The end that accepted is the hub and the other the spoke, unless the remote says `hub: true`.
+ * Only an established connection carries interest and messages.
+ */
+#ifndef FRONT_LEAF_LEAF_H
+#define FRONT_LEAF_LEAF_H
+
+#include <sys/queue.h>
+
+#include "natsd-front/auth/link_filter.h"
+#include "natsd-front/leaf/leaves.h"
+#include "natsd-front/leaf/wire.h"
+#include "natsd-front/link/compression.h"
+#include "natsd-front/link/dial.h"
+#include "natsd-front/link/interest_set.h"
+#include "natsd-front/link/link.h"
+#include "natsd-front/route/cluster.h"
+#include "natsd-front/websocket/upgrade.h"
+
+#define LEAF_LOOP_PREFIX "$LDS."
+#define LEAF_LOOP_CHARS 22
+#define LEAF_PENALTY_S 30 /* before a remote is dialled after a configuration error */
+#define LEAF_SAME_CLUSTER "remote leafnode has same cluster name"
+#define LEAF_TOO_OLD "connection rejected since minimum version required is"
+
+/* What a connection waits for. */
+enum leaf_phase {
+	LEAF_CONNECT, /* accepted */
+	LEAF_LOGIN,
+	LEAF_PROXY_TLS, /* dialled */
+	LEAF_PROXY_RESPONSE,
+	LEAF_FIRST_TLS,
+	LEAF_UPGRADE_RESPONSE,
+	LEAF_FIRST_INFO,
+	LEAF_LATE_TLS,
+	LEAF_COMPRESSED_INFO,
+	LEAF_ADMISSION,
+	LEAF_ESTABLISHED,
+};
+
+/* What is needed only until the connection is established. */
+struct leaf_greeting {
+	struct arena arena;
+	struct leaf_connect connect; /* accepted */
+	struct str nonce, compression, domain;
+	bool info_on_connect, encrypted; /* as far as the hub */
+	size_t head_seen, head_end; /* bytes of an HTTP response */
+	struct ws_offer offer;
+};
+
+struct leaf {
+	struct server_link link; /* first */
+	struct leaves *all;
+	LIST_ENTRY(leaf) in_account;
+	struct leaf_account *home;	/* NULL unless it is established */
+	struct leaf_greeting *greeting; /* NULL once it is */
+	struct remote *remote;		/* NULL: it was accepted, or is closing */
+	enum leaf_phase phase;
+	enum compression compression;
+	char *remote_account; /* NULL: not named */
+
+	struct claimed *claimed; /* held if the account has a JWT and the user has none */
+	struct account_settings claimed_limits;
+
+	struct permit *receive;	  /* NULL: everything */
+	uint64_t user_digest;	  /* of the permissions that an accepted one was told */
+};
+
+/* An account that has had a leaf connection. */
+struct leaf_account {
+	struct account *account;
+	LIST_HEAD(, leaf) leaves;
+	struct buf mapped; /* the mapping sources in the interest set, one per line */
+	char loop_subject[sizeof(LEAF_LOOP_PREFIX) + LEAF_LOOP_CHARS];
+};
+
+/* A configured remote that is not disabled. */
+struct remote {
+	struct dial dial; /* first */
+	struct leaves *all;
+	const struct leaf_remote *config; /* in the worker's settings */
+	struct leaf *leaf;		  /* NULL: it is being dialled */
+	struct tls_context *tls, *proxy_tls; /* made when first needed */
+	struct buf discovered;		     /* host:port, one per line */
+	uint32_t turn;			     /* counts through configured and discovered URLs */
+	int64_t failures, penalty_s;
+	bool was_connected, awaits_account, tls_required;
+
+	/* Of the present attempt. */
+	struct server_url url;
+	uint32_t url_index; /* of the configured URL that gives scheme and path */
+	char address[LINK_ADDRESS_MAX], tls_name[SERVER_URL_PART_MAX];
+};
+
+struct leaves {
+	struct worker *w;
+	struct id_table accounts; /* struct leaf_account, by account number */
+	struct id_table remotes;  /* by their index in the configuration, plus one */
+	struct tls_context *default_tls;
+	struct interest_observer interest;
+	struct cluster_observer cluster;
+	char host[SERVER_URL_PART_MAX], address[LINK_ADDRESS_MAX]; /* advertised */
+	int64_t port;
+	struct buf sid; /* scratch */
+	bool stopped;
+};
+
+static inline struct leaf *
+leaf_of(const struct conn *c)
+{
+	return ((struct leaf *)c->link);
+}
+
+static inline bool
+leaf_is_spoke(const struct leaf *l)
+{
+	return (l->link.source == INTEREST_HUB);
+}
+
+static inline bool
+leaf_is_closing(const struct leaf *l)
+{
+	return (l->link.conn->state == CONN_CLOSING);
+}
+
+static inline const struct options *
+leaf_options(const struct leaf *l)
+{
+	return (&l->all->w->settings->o);
+}
+
+/* Where a function below returns false or NULL for a connection, that is closing. */
+
+/* ---- leaves.c ---- */
+
+struct str leaves_cluster_name(const struct options *);
+void leaves_write_urls(struct leaves *, struct json_out *);
+
+/* ---- leaf.c ---- */
+
+extern const struct conn_kind leaf_http_kind; /* while an HTTP response is awaited */
+
+struct leaf *leaf_new(struct conn *);
+bool leaf_take_names(struct leaf *, struct str server, struct str cluster);
+bool leaf_take_remote_account(struct leaf *, struct str);
+void leaf_take_abilities(struct leaf *, bool headers, int64_t protocol);
+const char *leaf_own_compression(const struct leaf *);
+void leaf_establish(struct leaf *);
+void leaf_loop_detected(struct leaf *);
+
+/* ---- accept.c ---- */
+
+void leaf_greet(struct conn *);
+void leaf_on_peer_info(struct leaf *, const struct link_info *);
+void leaf_on_connect(struct server_link *, struct str json);
+void leaf_logged_in(struct conn *);
+void leaf_send_urls(struct leaf *);
+
+/* ---- binding.c ---- */
+
+bool leaf_account_is_ready(struct leaves *, struct str name);
+bool leaf_account_load(struct leaves *, struct str name); /* then remotes_account_loaded() */
+bool leaf_bind(struct leaf *, struct str account);
+bool leaf_within_limit(struct leaf *);
+
+/* ---- remote.c ---- */
+
+void remotes_configure(struct leaves *); /* while the settings they knew are still valid */
+void remotes_account_loaded(struct leaves *, struct str name);
+void remotes_free(struct leaves *);
+void remote_discover(struct remote *, const struct link_info *);
+void remote_lost(struct remote *);
+struct server_url_parts remote_url_parts(const struct remote *);
+
+/* ---- transport.c, solicit.c ---- */
+
+void leaf_transport_begin(struct leaf *);
+void leaf_start_tls(struct leaf *, enum leaf_phase);
+void leaf_tls_done(struct leaf *);
+size_t leaf_feed_http(struct conn *, const uint8_t *, size_t n, enum parser_end *);
+void leaf_on_hub_info(struct leaf *, const struct link_info *);
+void leaf_answer_first_info(struct leaf *);
+
+/* ---- permissions.c ---- */
+
+bool leaf_permit_accepted(struct leaf *);
+bool leaf_permit_dialled(struct leaf *, const struct link_info *);
+void leaf_write_permissions(const struct leaf *, struct json_out *);
+uint64_t leaf_user_digest(const struct leaf *);
+bool leaf_may_announce(const struct leaf *, struct str subject, struct str queue);
+bool leaf_may_receive(struct leaf *, struct str subject);
+bool leaf_is_control_subject(struct str);
+
+/* ---- interest.c ---- */
+
+struct leaf_account *leaf_account_of(struct leaf *);
+void leaf_interest_changed(void *leaves, const struct interest_change *);
+void leaf_announce_all(struct leaf *);
+void leaf_announce_mappings(struct leaf *, struct leaf_account *);
+
+/* ---- traffic.c ---- */
+
+void leaf_on_interest(struct server_link *, bool added, struct str line);
+void leaf_on_msg_line(struct server_link *, const struct parser_pub *);
+void leaf_on_msg(struct server_link *, const struct parser_pub *);
+ssize_t leaf_write_msg(struct delivery *, struct sub *outlet);
+
+#endif

@@ -1,0 +1,39 @@
+/*
+ * leaves - leaf connections: links that join one account of this server to one of another.
+ *
+ * They belong to ROUTE_WORKER.  Unlike routes they stand in worker->conns, so logins, limits,
+ * /connz, KICK and lame duck mode treat them like clients.
+ *
+ * Functions that take a struct leaves accept NULL, which is a server without a leafnodes block.
+ */
+#ifndef FRONT_LEAF_LEAVES_H
+#define FRONT_LEAF_LEAVES_H
+
+#include "natsd-front/conn/conn.h"
+
+struct leaves;
+
+extern const struct conn_kind leaf_kind;
+
+/* leaves_new - after links and cluster, before the threads.  NULL: the reason.
+ * leaves_free - after the threads have ended, and before links and cluster. */
+struct leaves *leaves_new(struct worker *, struct err *);
+void leaves_free(struct leaves *);
+
+/* leaves_of - NULL unless this worker owns the links.  leaves_stop - remotes are dialled no more. */
+struct leaves *leaves_of(const struct worker *);
+void leaves_reload(struct leaves *, const struct settings *old);
+void leaves_stop(struct leaves *);
+
+struct leaf_report {
+	const char *compression;
+	uint32_t remote; /* index among the configured remotes; UINT32_MAX: it was accepted */
+	bool spoke, isolated, websocket;
+	char cluster[];
+};
+
+/* leaf_is_established - of any connection.  leaf_report - of such a one; the caller frees it. */
+bool leaf_is_established(const struct conn *);
+struct leaf_report *leaf_report(const struct conn *); /* NULL: no memory */
+
+#endif

@@ -1,0 +1,289 @@
+/*
+ * What may cross a leaf connection.  The accepting side tells the other the permissions of its
+ * user, and both enforce them, together with the remote's deny lists and the JetStream fence.
+ *
+ *			sends					receives
+ *	accepted	subscribe list, less deny_imports	publish list
+ *	dialled		publish list, less deny_exports		subscribe list, less deny_imports
+ */
+#include "config.h"
+
+#include "common/subject/import_subject.h"
+#include "common/subject/subject.h"
+#include "common/text/quote.h"
+#include "natsd-front/auth/grants.h"
+#include "natsd-front/leaf/leaf.h"
+
+/* The lists of one direction while they are collected: arrays of struct access_subject. */
+struct direction {
+	struct leaf *leaf;
+	struct buf allow, deny, queue_deny;
+	struct access_permissions lists;
+	bool failed;
+	struct err why;
+};
+
+static struct direction
+direction_begin(struct leaf *l)
+{
+	const struct buf empty = BUF_INIT(ACCESS_LIST_MAX * sizeof(struct access_subject));
+
+	return ((struct direction){ .leaf = l, .allow = empty, .deny = empty, .queue_deny = empty,
+	    .why.text = "no memory" });
+}
+
+static void
+allow(struct direction *d, struct access_subject s)
+{
+	d->lists.pub_allow.given = true;
+	d->failed |= buf_add(&d->allow, &s, sizeof(s)) != 0;
+}
+
+static void
+deny(struct direction *d, struct access_subject s)
+{
+	d->failed |= buf_add(s.queue.n == 0 ? &d->deny : &d->queue_deny, &s, sizeof(s)) != 0;
+}
+
+static struct access_subject
+entry_of(struct str text)
+{
+	struct str subject = parser_word(&text);
+
+	return ((struct access_subject){ subject, parser_word(&text) });
+}
+
+static void
+add_user_lists(struct direction *d, const struct access_list *allowed,
+    const struct access_list *denied)
+{
+	d->lists.pub_allow.given = allowed->given;
+	for (size_t i = 0; i < allowed->n; i++)
+		allow(d, allowed->at[i]);
+	for (size_t i = 0; i < denied->n; i++)
+		deny(d, denied->at[i]);
+}
+
+static void
+add_hub_lists(struct direction *d, const struct link_subjects *told)
+{
+	for (unsigned i = 0; told != NULL && i < told->allow.n; i++)
+		allow(d, entry_of(told->allow.list[i]));
+	for (unsigned i = 0; told != NULL && i < told->deny.n; i++)
+		deny(d, entry_of(told->deny.list[i]));
+}
+
+/* Account functions are read as the dialling side means them. */
+static void
+add_remote_denial(struct direction *d, struct str entry)
+{
+	struct leaf *l = d->leaf;
+	struct str here = str_of(l->link.conn->account->name), there = str_of(l->remote_account);
+	struct hashed_accounts names = { .own = l->remote != NULL ? here : there,
+		.leaf_remote = l->remote != NULL ? there : here };
+	struct buf text = BUF_INIT(ACCESS_STRING_MAX);
+
+	d->failed |= sharing_expand_into(&text, entry, &names, &d->why) != 0;
+	deny(d, entry_of(arena_str(&l->greeting->arena, buf_str(&text))));
+	buf_free(&text);
+}
+
+static void
+take_list(struct access_list *to, const struct buf *entries)
+{
+	to->at = (struct access_subject *)(void *)entries->data;
+	to->n = entries->len / sizeof(*to->at);
+	to->given |= to->n != 0;
+}
+
+/* NULL: everything is allowed, or the connection is closing. */
+static struct permit *
+direction_end(struct direction *d)
+{
+	struct access_permissions *p = &d->lists;
+	struct permit *permit = NULL;
+
+	take_list(&p->pub_allow, &d->allow);
+	take_list(&p->pub_deny, &d->deny);
+	take_list(&p->sub_deny, &d->queue_deny);
+	if (d->failed || ((p->pub_allow.given || p->pub_deny.given || p->sub_deny.given) &&
+			     (permit = permit_new(p, &d->why)) == NULL))
+		link_refuse(&d->leaf->link, REASON_PROTOCOL, "%s", d->why.text);
+	buf_free(&d->allow);
+	buf_free(&d->deny);
+	buf_free(&d->queue_deny);
+	return (permit);
+}
+
+/* An empty default_js_domain lets an account use the JetStream of the other side as its own. */
+static bool
+make_filter(struct leaf *l)
+{
+	const struct options *o = leaf_options(l);
+	struct conn *c = l->link.conn;
+	struct str fallback = options_default_domain(o, str_of(c->account->name));
+	bool differ = !str_eq(str_of(o->js_domain), l->greeting->domain);
+	char ours[QUOTE_TEXT_MAX], theirs[QUOTE_TEXT_MAX];
+	enum js_fence fence = JS_FENCE_CLIENTS;
+
+	if (c->account->id == ACCOUNT_SYSTEM) {
+		fence = JS_FENCE_SERVERS_TOO;
+		conn_log(c, LOG_LVL_INFO, "System account connected from %s", l->link.name);
+		conn_log(c, LOG_LVL_INFO, "JetStream not extended%s", differ ? ", domains differ" : "");
+	} else if (fallback.p != NULL && fallback.n == 0) {
+		fence = JS_FENCE_NONE;
+	} else if (differ) {
+		conn_log(c, LOG_LVL_INFO, "JetStream using domains: local %s, remote %s",
+		    quote(str_of(o->js_domain), ours), quote(l->greeting->domain, theirs));
+	}
+	l->link.filter = link_filter_new(fence,
+	    o->jetstream && differ && fence != JS_FENCE_NONE ? o->js_domain : "");
+	if (l->link.filter == NULL)
+		conn_no_memory(c, REASON_READ_ERROR, "its permissions");
+	return (l->link.filter != NULL);
+}
+
+static const struct access_permissions *
+user_permissions(const struct leaf *l)
+{
+	static const struct access_permissions everything;
+	const struct auth_user *u = l->link.conn->user;
+
+	return (u == NULL || u->said->permissions == NULL ? &everything : u->said->permissions);
+}
+
+bool
+leaf_permit_accepted(struct leaf *l)
+{
+	const struct access_permissions *user = user_permissions(l);
+	const struct json_strs *unwanted = &l->greeting->connect.deny_pub;
+	struct direction out = direction_begin(l), in = direction_begin(l);
+
+	if (!make_filter(l))
+		return (false);
+	add_user_lists(&out, &user->sub_allow, &user->sub_deny);
+	for (unsigned i = 0; i < unwanted->n; i++)
+		add_remote_denial(&out, unwanted->list[i]);
+	add_user_lists(&in, &user->pub_allow, &user->pub_deny);
+	in.lists.responses = user->responses;
+	in.lists.responses_max = user->responses_max;
+	in.lists.responses_ttl_ns = user->responses_ttl_ns;
+	l->link.filter->permit = direction_end(&out);
+	l->receive = direction_end(&in);
+	l->user_digest = leaf_user_digest(l);
+	return (!leaf_is_closing(l));
+}
+
+static struct permit *
+dialled_direction(struct leaf *l, const struct link_subjects *told, struct str denied)
+{
+	struct direction d = direction_begin(l);
+
+	add_hub_lists(&d, told);
+	while (denied.n > 0)
+		add_remote_denial(&d, str_cut(&denied, '\n'));
+	return (direction_end(&d));
+}
+
+bool
+leaf_permit_dialled(struct leaf *l, const struct link_info *info)
+{
+	if (!make_filter(l))
+		return (false);
+	l->link.filter->permit = dialled_direction(l, info->export, l->remote->config->deny_exports);
+	l->receive = dialled_direction(l, info->import, l->remote->config->deny_imports);
+	return (!leaf_is_closing(l));
+}
+
+/* ---- the user's permissions in INFO ---- */
+
+static void
+write_list(struct json_out *j, const char *key, const struct access_list *list)
+{
+	struct buf text = BUF_INIT(ACCESS_STRING_MAX);
+
+	if (list->n == 0)
+		return;
+	json_key(j, key);
+	json_array_begin(j);
+	for (const struct access_subject *s = list->at; s < list->at + list->n; s++) {
+		text.len = 0;
+		j->failed |= s->queue.n != 0 &&
+		    buf_addf(&text, STR_FMT " " STR_FMT, STR_ARG(s->subject), STR_ARG(s->queue)) != 0;
+		json_str(j, s->queue.n != 0 ? buf_str(&text) : s->subject);
+	}
+	json_array_end(j);
+	buf_free(&text);
+}
+
+static void
+write_lists(struct json_out *j, const char *key, const struct access_list *allowed,
+    const struct access_list *denied)
+{
+	if (!allowed->given && denied->n == 0)
+		return;
+	json_key(j, key);
+	json_object_begin(j);
+	write_list(j, "allow", allowed);
+	write_list(j, "deny", denied);
+	json_object_end(j);
+}
+
+void
+leaf_write_permissions(const struct leaf *l, struct json_out *j)
+{
+	const struct access_permissions *p = user_permissions(l);
+
+	write_lists(j, "import", &p->sub_allow, &p->sub_deny);
+	write_lists(j, "export", &p->pub_allow, &p->pub_deny);
+}
+
+uint64_t
+leaf_user_digest(const struct leaf *l)
+{
+	const struct access_permissions *p = user_permissions(l);
+	struct link_line line;
+	struct json_out *j = link_line_begin(&line);
+	uint64_t digest;
+
+	leaf_write_permissions(l, j);
+	json_ki64(j, "max", p->responses ? p->responses_max : 0);
+	json_ki64(j, "ttl", p->responses ? p->responses_ttl_ns : 0);
+	digest = subject_hash(buf_str(&line.text));
+	buf_free(&line.text);
+	return (digest);
+}
+
+/* ---- decisions ---- */
+
+bool
+leaf_is_control_subject(struct str s)
+{
+	return (str_starts(s, STR(LEAF_LOOP_PREFIX)) || str_starts(s, STR("_GR_.")) ||
+	    str_starts(s, STR("$GR.")) || (str_starts(s, STR("_R_.")) && subject_has_wildcard(s)));
+}
+
+bool
+leaf_may_announce(const struct leaf *l, struct str subject, struct str queue)
+{
+	if (link_filter_fences(l->link.filter, subject))
+		return (false);
+	return (l->receive == NULL || leaf_is_control_subject(subject) ||
+	    (permit_publish_some(l->receive, subject) && permit_subscribe(l->receive, subject, queue)));
+}
+
+/* A hub takes JetStream requests from a leaf node that chooses to send them. */
+bool
+leaf_may_receive(struct leaf *l, struct str on_wire)
+{
+	struct str subject = link_filter_subject(on_wire);
+	struct conn *c = l->link.conn;
+	struct worker *w = c->worker;
+
+	if (leaf_is_spoke(l) && link_filter_fences(l->link.filter, subject))
+		return (false);
+	if (l->receive == NULL || str_starts(subject, STR("_R_.")) ||
+	    (leaf_is_spoke(l) && subject.n != on_wire.n))
+		return (true);
+	return (grants_publish(c->grants, l->receive, w->permits, subject, w->now));
+}

@@ -1,0 +1,314 @@
+/* The configured remotes: which address is dialled, and when. */
+#include "config.h"
+
+#include <arpa/inet.h>
+#include <stdlib.h>
+
+#include "common/text/address.h"
+#include "natsd-front/leaf/leaf.h"
+#include "natsd-front/tls/context.h"
+
+#define DISCOVERED_BYTES_MAX 65536u
+
+static uint32_t
+count_lines(struct str lines)
+{
+	uint32_t n = 0;
+
+	for (; lines.n > 0; n++)
+		(void)str_cut(&lines, '\n');
+	return (n);
+}
+
+static struct str
+nth_line(struct str lines, uint32_t n)
+{
+	while (n-- > 0)
+		(void)str_cut(&lines, '\n');
+	return (str_cut(&lines, '\n'));
+}
+
+/* ---- addresses ---- */
+
+struct server_url_parts
+remote_url_parts(const struct remote *r)
+{
+	return (server_url_split(nth_line(r->config->urls, r->url_index)));
+}
+
+static bool
+is_ip(const char *host)
+{
+	struct in6_addr address;
+
+	return (inet_pton(AF_INET, host, &address) == 1 || inet_pton(AF_INET6, host, &address) == 1);
+}
+
+/* The host goes into HTTP requests. */
+static bool
+read_address(struct str text, struct server_url *to)
+{
+	struct str host, digits;
+	int64_t port;
+
+	if (leaf_cluster_fault(text) != NULL || address_split(text, &host, &digits, NULL) != 0 ||
+	    address_number(digits, &port, NULL) != 0 || host.n == 0 || port < 1 || port > UINT16_MAX)
+		return (false);
+	str_terminate(to->host, sizeof(to->host), host);
+	to->port = (uint16_t)port;
+	return (true);
+}
+
+static bool
+is_configured(const struct remote *r, struct str address)
+{
+	for (struct str rest = r->config->urls; rest.n > 0;)
+		if (str_eq(server_url_split(str_cut(&rest, '\n')).address, address))
+			return (true);
+	return (false);
+}
+
+void
+remote_discover(struct remote *r, const struct link_info *info)
+{
+	struct json_strs urls =
+	    leaf_url_is_websocket(r->config->urls) ? info->ws_connect_urls : info->leafnode_urls;
+	struct server_url unused;
+
+	if (urls.n == 0 || r->config->ignore_discovered)
+		return;
+	r->discovered.len = 0;
+	for (unsigned i = 0; i < urls.n; i++)
+		if (read_address(urls.list[i], &unused) && !is_configured(r, urls.list[i]))
+			(void)buf_addf(&r->discovered, STR_FMT "\n", STR_ARG(urls.list[i]));
+}
+
+/* An address without a login, or without a name to verify, borrows the first configured one. */
+static void
+borrow_missing(struct remote *r, bool name_too)
+{
+	struct server_url other;
+
+	memcpy(r->tls_name, r->url.host, sizeof(r->tls_name));
+	for (struct str rest = r->config->urls; rest.n > 0;) {
+		(void)server_url_parse(str_cut(&rest, '\n'), &other, NULL);
+		if (r->url.user[0] == '\0') {
+			memcpy(r->url.user, other.user, sizeof(other.user));
+			memcpy(r->url.password, other.password, sizeof(other.password));
+		}
+		if (name_too && is_ip(r->tls_name) && !is_ip(other.host))
+			memcpy(r->tls_name, other.host, sizeof(r->tls_name));
+	}
+	explicit_bzero(&other, sizeof(other));
+}
+
+/* A certificate may name the host or only its IP address, so the rounds try one and the other. */
+static void
+choose_url(struct remote *r)
+{
+	uint32_t configured = count_lines(r->config->urls);
+	uint32_t known = configured + count_lines(buf_str(&r->discovered));
+	uint32_t i;
+
+	if (known == 0)
+		bug("a leaf remote has no URL");
+	i = r->turn % known;
+	r->url_index = i < configured ? i : 0;
+	(void)server_url_parse(nth_line(r->config->urls, r->url_index), &r->url, NULL);
+	if (i >= configured)
+		(void)read_address(nth_line(buf_str(&r->discovered), i - configured), &r->url);
+	borrow_missing(r, r->turn++ / known % 2 == 0);
+	link_address(r->address, str_of(r->url.host), r->url.port);
+}
+
+/* ---- attempts ---- */
+
+static void
+attempt(struct remote *r, int64_t delay_ms)
+{
+	const struct server_url *first_hop = &r->url;
+	struct server_url proxy;
+
+	if (r->all->stopped)
+		return;
+	choose_url(r);
+	if (r->config->proxy_url.n != 0 && server_url_parse(r->config->proxy_url, &proxy, NULL) == 0)
+		first_hop = &proxy;
+	r->dial.timeout_ms = r->config->proxy_timeout / NS_PER_MS + 1; /* or else dial_timeout */
+	dial_start(&r->dial, r->all->w->shared->links, first_hop->host, first_hop->port, delay_ms);
+}
+
+static int64_t
+reconnect_ms(const struct remote *r)
+{
+	return (r->all->w->settings->o.leaf_reconnect / NS_PER_MS + 1);
+}
+
+static void
+failed(struct remote *r, const char *why)
+{
+	struct worker *w = r->all->w;
+	bool report = dial_reports(&w->settings->o, ++r->failures, r->was_connected);
+
+	(report ? log_error : log_debug)(
+	    "Error trying to connect as leafnode to remote server \"%s\" (attempt %lld): %s%s",
+	    r->address, (long long)r->failures,
+	    r->config->proxy_url.n != 0 ? "failed to connect to proxy: " : "", why);
+	attempt(r, reconnect_ms(r) + worker_random(w, (uint32_t)reconnect_ms(r)));
+}
+
+void
+remote_lost(struct remote *r)
+{
+	r->leaf = NULL;
+	attempt(r, reconnect_ms(r) + r->penalty_s * (NS_PER_S / NS_PER_MS));
+	r->penalty_s = 0;
+}
+
+static bool
+has_account(struct dial *d)
+{
+	struct remote *r = (struct remote *)d;
+
+	r->awaits_account = !leaf_account_is_ready(r->all, r->config->account) &&
+	    leaf_account_load(r->all, r->config->account);
+	r->turn -= r->awaits_account;
+	return (!r->awaits_account);
+}
+
+void
+remotes_account_loaded(struct leaves *all, struct str name)
+{
+	struct remote *r;
+
+	for (size_t at = 0; (r = id_table_next(&all->remotes, &at)) != NULL;) {
+		if (!r->awaits_account || !str_eq(r->config->account, name))
+			continue;
+		r->awaits_account = false;
+		if (leaf_account_is_ready(all, name))
+			attempt(r, 0);
+		else
+			failed(r, "its local account is missing or has expired");
+	}
+}
+
+static void
+dialled(struct dial *d, const struct local_adopt *socket, const char *why)
+{
+	struct remote *r = (struct remote *)d;
+	struct local_adopt a;
+	struct conn *c;
+
+	if (socket == NULL) {
+		failed(r, why);
+		return;
+	}
+	a = *socket;
+	a.kind = &leaf_kind;
+	a.listener = LISTENER_LEAF;
+	a.cid = ++r->all->w->shared->last_cid;
+	if ((c = conn_adopt_dialled(r->all->w, &a)) == NULL || (r->leaf = leaf_new(c)) == NULL) {
+		failed(r, "no memory");
+		return;
+	}
+	r->failures = 0;
+	r->was_connected = true;
+	r->leaf->remote = r;
+	conn_log(c, LOG_LVL_INFO, "Leafnode connection created for account: %s (%s)",
+	    r->config->account.p, r->address);
+	leaf_transport_begin(r->leaf);
+}
+
+/* ---- following the configuration ---- */
+
+static bool
+is_usable(const struct leaf_remote *config)
+{
+	return (!config->disabled && (config->credentials.n == 0 || config->seed.n != 0));
+}
+
+static void
+forget_tls(struct tls_context **context)
+{
+	tls_context_release(*context);
+	*context = NULL;
+}
+
+static void
+remote_free(struct remote *r)
+{
+	if (r->leaf != NULL) {
+		r->leaf->remote = NULL;
+		conn_close(r->leaf->link.conn, REASON_CLIENT_CLOSED);
+	}
+	dial_cancel(&r->dial);
+	forget_tls(&r->tls);
+	forget_tls(&r->proxy_tls);
+	buf_free(&r->discovered);
+	explicit_bzero(&r->url, sizeof(r->url));
+	free(r);
+}
+
+static void
+add(struct leaves *all, uint64_t id, const struct leaf_remote *config)
+{
+	struct remote *r = malloc(sizeof(*r));
+
+	if (r == NULL || id_table_put(&all->remotes, id, r) != 0) {
+		log_error("no memory for a leaf node remote");
+		free(r);
+		return;
+	}
+	*r = (struct remote){ .dial = { .done = dialled, .wanted = has_account }, .all = all,
+		.config = config, .discovered = BUF_INIT(DISCOVERED_BYTES_MAX) };
+	if (!config->no_randomize)
+		r->turn = worker_random(all->w, count_lines(config->urls));
+	attempt(r, 0);
+}
+
+/* A credentials file that has become unreadable does not end a connection. */
+static void
+keep_or_free(struct remote *r, const struct leaf_options *o)
+{
+	const struct leaf_remote *old = r->config, *config = leaf_options_find(o, old);
+	struct leaf *l = r->leaf;
+
+	if (config == NULL || config->disabled ||
+	    id_table_put(&r->all->remotes, (uint64_t)(config - o->remotes) + 1, r) != 0) {
+		remote_free(r);
+		return;
+	}
+	r->config = config;
+	forget_tls(&r->tls);
+	forget_tls(&r->proxy_tls);
+	if (l != NULL && l->home != NULL && !str_eq(old->compression, config->compression))
+		l->compression = compression_reload(&l->link, leaf_own_compression(l), l->compression);
+}
+
+void
+remotes_configure(struct leaves *all)
+{
+	const struct leaf_options *o = &all->w->settings->o.leaf;
+	struct id_table former = all->remotes;
+	struct remote *r;
+
+	forget_tls(&all->default_tls);
+	all->remotes = (struct id_table){ .count = 0 };
+	for (size_t at = 0; (r = id_table_next(&former, &at)) != NULL;)
+		keep_or_free(r, o);
+	id_table_free(&former);
+	for (uint32_t i = 0; i < o->nremotes; i++)
+		if (is_usable(&o->remotes[i]) && id_table_get(&all->remotes, i + 1) == NULL)
+			add(all, i + 1, &o->remotes[i]);
+}
+
+void
+remotes_free(struct leaves *all)
+{
+	struct remote *r;
+
+	for (size_t at = 0; (r = id_table_next(&all->remotes, &at)) != NULL;)
+		remote_free(r);
+	id_table_free(&all->remotes);
+	forget_tls(&all->default_tls);
+}

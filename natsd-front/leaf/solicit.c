@@ -1,0 +1,193 @@
+/* The greeting of a dialled connection, from the hub's first INFO on. */
+#include "config.h"
+
+#include "common/crypto/nkey.h"
+#include "common/text/base64.h"
+#include "natsd-front/base/server_info.h"
+#include "natsd-front/conn/conn_ws.h"
+#include "natsd-front/event/client_event.h"
+#include "natsd-front/leaf/leaf.h"
+
+#define ADMISSION_NS (10 * NS_PER_S) /* the hub may have to ask a resolver or an auth callout */
+
+/* ---- the end of it ---- */
+
+/* A cluster cannot be both above and below us in one account. */
+static bool
+closes_a_loop(struct leaf *l)
+{
+	const struct leaf_account *home = leaf_account_of(l);
+	const struct leaf *other;
+
+	if (home == NULL || l->link.cluster[0] == '\0' || !leaf_is_spoke(l))
+		return (false);
+	LIST_FOREACH(other, &home->leaves, in_account)
+		if (!leaf_is_spoke(other) && strcmp(other->link.cluster, l->link.cluster) == 0)
+			return (true);
+	return (false);
+}
+
+static void
+on_admission(struct leaf *l, const struct link_info *info)
+{
+	const struct leaf_remote *config = l->remote->config;
+
+	l->link.source = config->hub ? INTEREST_LEAF : INTEREST_HUB;
+	l->link.isolated = config->isolate || leaf_options(l)->leaf_isolate;
+	if (!leaf_bind(l, config->account) || !leaf_take_remote_account(l, info->remote_account) ||
+	    !leaf_within_limit(l) || !leaf_permit_dialled(l, info))
+		return;
+	if (closes_a_loop(l)) {
+		leaf_loop_detected(l);
+		return;
+	}
+	client_event_connect(l->link.conn);
+	leaf_establish(l);
+}
+
+/* ---- CONNECT ---- */
+
+static void
+write_signature(struct json_out *j, const struct leaf_remote *config, struct str nonce)
+{
+	uint8_t seed[NKEY_KEY_BYTES], key[NKEY_KEY_BYTES], sig[NKEY_SIG_BYTES];
+	char public[NKEY_PUBLIC_TEXT], text[BASE64_URL_TEXT(NKEY_SIG_BYTES)];
+	enum nkey_kind kind;
+
+	if (nkey_decode_seed(config->seed, &kind, seed) == 0 && nkey_public(seed, key) == 0 &&
+	    nkey_sign(seed, nonce, sig) == 0) {
+		nkey_encode(public, kind, key);
+		base64_encode_url(sig, sizeof(sig), text);
+		if (config->jwt.n != 0)
+			json_kstr(j, "jwt", config->jwt);
+		else
+			json_kstr(j, "nkey", str_of(public));
+		json_kstr(j, "sig", str_of(text));
+	}
+	explicit_bzero(seed, sizeof(seed));
+}
+
+static void
+send_connect(struct leaf *l)
+{
+	const struct options *o = leaf_options(l);
+	const struct remote *r = l->remote;
+	struct link_line line;
+	struct json_out *j = link_line_begin(&line);
+
+	json_kstr(j, "version", STR(NATS_VERSION));
+	write_signature(j, r->config, l->greeting->nonce);
+	json_kstr_oe(j, "user", str_of(r->url.user));
+	json_kstr_oe(j, "pass", str_of(r->url.password));
+	if (r->url.password[0] == '\0')
+		json_kstr_oe(j, "auth_token", str_of(r->url.user));
+	json_kstr(j, "server_id", str_of(o->server_id));
+	json_kstr_oe(j, "domain", str_of(o->js_domain));
+	json_kstr(j, "name", str_of(o->server_name[0] != '\0' ? o->server_name : o->server_id));
+	json_kbool_oe(j, "is_hub", r->config->hub);
+	json_kstr_oe(j, "cluster", leaves_cluster_name(o));
+	json_kbool_oe(j, "headers", !o->no_header_support);
+	json_kbool_oe(j, "jetstream", l->link.conn->limits->said->jetstream.enabled);
+	server_info_list(j, "deny_pub", r->config->deny_imports.p);
+	json_kbool_oe(j, "isolate", r->config->request_isolation);
+	json_kstr(j, "compress_mode",
+	    str_of(compression_name(compression_in_use(&l->link, l->compression))));
+	json_kstr(j, "remote_account", r->config->account);
+	json_ku64(j, "protocol", LINK_PROTOCOL_LEVEL);
+	link_line_send(&line, &l->link, "CONNECT");
+}
+
+static void
+log_in(struct leaf *l)
+{
+	if (!leaf_bind(l, l->remote->config->account))
+		return;
+	send_connect(l);
+	l->phase = LEAF_ADMISSION;
+	if (!l->greeting->info_on_connect)
+		on_admission(l, &(struct link_info){ .connect_info = true });
+}
+
+/* ---- INFO ---- */
+
+void
+leaf_answer_first_info(struct leaf *l)
+{
+	const char *own = leaf_own_compression(l);
+	struct link_line line;
+	struct json_out *j;
+
+	link_deadline(&l->link, ADMISSION_NS);
+	l->compression = conn_ws_deflates(l->link.conn)
+	    ? COMPRESSION_OFF : compression_agree(&l->link, own, l->greeting->compression);
+	if (l->compression < COMPRESSION_UNCOMPRESSED) {
+		log_in(l);
+		return;
+	}
+	j = link_line_begin(&line);
+	json_ku64(j, "client_id", l->link.conn->cid);
+	json_kstr(j, "compression", str_of(compression_name(l->compression)));
+	link_line_send(&line, &l->link, "INFO");
+	compression_apply(&l->link, own, l->compression);
+	l->phase = LEAF_COMPRESSED_INFO;
+}
+
+/* A hub that has asked for TLS once never gets a login without it. */
+static bool
+needs_tls(struct leaf *l, const struct link_info *info)
+{
+	struct remote *r = l->remote;
+
+	if (l->greeting->encrypted || l->link.conn->ws != NULL)
+		return (false);
+	r->tls_required |= info->tls_required;
+	return (r->tls_required || r->config->tls != NULL ||
+	    str_eq(remote_url_parts(r).scheme, STR("tls")));
+}
+
+static void
+on_first_info(struct leaf *l, const struct link_info *info)
+{
+	const struct leaf_remote *config = l->remote->config;
+	struct leaf_greeting *g = l->greeting;
+	struct conn *c = l->link.conn;
+
+	if (info->client_id == 0 || (!info->info_on_connect && info->leafnode_urls.n == 0)) {
+		conn_log(c, LOG_LVL_ERROR, "attempted to connect to wrong port");
+		conn_close(c, REASON_WRONG_PORT);
+		return;
+	}
+	if (!leaf_take_names(l, info->server_name.n != 0 ? info->server_name : info->server_id,
+		info->cluster))
+		return;
+	leaf_take_abilities(l, info->headers, info->proto);
+	g->nonce = arena_str(&g->arena, info->nonce);
+	g->compression = arena_str(&g->arena, info->compression);
+	g->domain = arena_str(&g->arena, info->domain);
+	g->info_on_connect = info->info_on_connect;
+	if (!needs_tls(l, info)) {
+		remote_discover(l->remote, info);
+		leaf_answer_first_info(l);
+	} else if (config->proxy_url.n != 0 && config->tls == NULL) {
+		conn_log(c, LOG_LVL_ERROR, "TLS configuration mismatch: Hub requires TLS, and a remote "
+					   "behind a proxy needs a tls block for that");
+		conn_close(c, REASON_TLS_HANDSHAKE);
+	} else {
+		leaf_start_tls(l, LEAF_LATE_TLS);
+	}
+}
+
+/* Addresses from an INFO that precedes TLS are not believed. */
+void
+leaf_on_hub_info(struct leaf *l, const struct link_info *info)
+{
+	if (l->phase == LEAF_FIRST_INFO) {
+		on_first_info(l, info);
+		return;
+	}
+	remote_discover(l->remote, info);
+	if (l->phase == LEAF_COMPRESSED_INFO)
+		log_in(l);
+	else if (l->phase == LEAF_ADMISSION && (info->connect_info || info->remote_account.n != 0))
+		on_admission(l, info);
+}

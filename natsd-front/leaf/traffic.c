@@ -1,0 +1,172 @@
+/* Subscriptions and messages from the other server, and messages to it. */
+#include "config.h"
+
+#include "common/subject/mapping.h"
+#include "common/subject/subject.h"
+#include "common/text/header.h"
+#include "common/text/quote.h"
+#include "natsd-front/auth/grants.h"
+#include "natsd-front/leaf/leaf.h"
+
+static bool
+require_established(struct leaf *l)
+{
+	if (l->home == NULL)
+		link_refuse(&l->link, REASON_PROTOCOL, "Authorization Violation");
+	return (l->home != NULL);
+}
+
+/* A spoke was told the rules, but a hub does not know a spoke's. */
+static void
+violation(struct leaf *l, const char *action, struct str subject)
+{
+	char quoted[QUOTE_TEXT_MAX];
+
+	if (leaf_is_spoke(l))
+		return;
+	if (l->remote != NULL)
+		l->remote->penalty_s = LEAF_PENALTY_S;
+	conn_errf(l->link.conn, "Permissions Violation for %s to %s", action, quote(subject, quoted));
+	conn_log(l->link.conn, LOG_LVL_ERROR, "%s Violation on %s - Check other side configuration",
+	    action, quoted);
+	conn_close(l->link.conn, REASON_PROTOCOL);
+}
+
+/* ---- LS+ and LS- ---- */
+
+static bool
+may_subscribe(struct leaf *l, const struct link_sub *s)
+{
+	const struct permit *permit = l->link.filter->permit;
+	struct conn *c = l->link.conn;
+
+	if (str_eq(s->subject, str_of(l->home->loop_subject))) {
+		leaf_loop_detected(l);
+	} else if (permit != NULL && !subject_has_wildcard(s->subject) &&
+	    !leaf_is_control_subject(s->subject) && !permit_publish(permit, s->subject)) {
+		violation(l, "Subscription", s->subject);
+	} else if (c->subs.used >= c->limits->max_subs && sub_map_find(&c->subs, s->key) == NULL) {
+		conn_log_seldom(c, LOG_LVL_ERROR, "maximum subscriptions exceeded");
+		conn_err(c, "maximum subscriptions exceeded");
+	} else {
+		return (!link_filter_fences(l->link.filter, s->subject));
+	}
+	return (false);
+}
+
+void
+leaf_on_interest(struct server_link *link, bool added, struct str line)
+{
+	struct leaf *l = (struct leaf *)link;
+	struct link_sub s;
+
+	if (require_established(l) && parser_letter(&link->conn->parser) != 'a' &&
+	    link_read_sub(link, added, line, 0, &s) && (!added || may_subscribe(l, &s)))
+		link_apply_sub(link, link->conn->account, &s);
+}
+
+/* ---- LMSG and HMSG ---- */
+
+void
+leaf_on_msg_line(struct server_link *link, const struct parser_pub *p)
+{
+	struct conn *c = link->conn;
+
+	if (!require_established((struct leaf *)link) || c->max_payload < 0 ||
+	    p->size <= (uint32_t)c->max_payload)
+		return;
+	conn_log(c, LOG_LVL_ERROR, "maximum payload exceeded: %u vs %d", p->size, c->max_payload);
+	conn_err(c, "Maximum Payload Violation");
+	conn_close(c, REASON_MAX_PAYLOAD);
+}
+
+static uint32_t
+draw(void *w, uint32_t n)
+{
+	return (worker_random(w, n));
+}
+
+/* The other server could not choose queue groups for a subject that it has never seen.
+ * False: the message is lost. */
+static bool
+map_subject(struct conn *c, struct link_msg *m)
+{
+	const struct mappings *mappings = c->limits->mappings;
+	struct chance chance = { .below = draw, .ctx = c->worker };
+	size_t room = mappings_room(mappings, m->msg.subject.n);
+	char *text = worker_mapped(c->worker, room);
+	struct wr out = wr_of(text, text == NULL ? 0 : room);
+	enum mapped result;
+
+	if (text == NULL) {
+		delivery_lost(c->worker, c);
+		return (false);
+	}
+	if ((result = mappings_apply(mappings, m->msg.subject, &chance, &out)) == MAPPED_TO) {
+		m->msg.subject = (struct str){ text, wr_len(&out) };
+		m->origin.all_queues = m->origin.queues.n == 0;
+	}
+	return (result != MAPPED_LOST);
+}
+
+/* Only a leaf node in the system account may say that a request is another account's. */
+static bool
+names_a_requester(const struct conn *c, const struct msg *m)
+{
+	return (m->hdr != 0 && m->reply.n != 0 && c->account->id != ACCOUNT_SYSTEM &&
+	    header_get((struct str){ m->body.p, m->hdr }, LEAF_REQUEST_INFO).p != NULL);
+}
+
+static void
+deliver_as_own_account(struct leaf *l, struct link_msg *arrived)
+{
+	struct conn *c = l->link.conn;
+	struct msg *m = &arrived->msg;
+	struct str payload = { m->body.p + m->hdr, m->body.n - m->hdr };
+	struct buf body = BUF_INIT(INT32_MAX);
+
+	if (leaf_bind_request_info(&body, (struct str){ m->body.p, m->hdr },
+		str_of(c->account->name)) != 0 ||
+	    buf_add_str(&body, payload) != 0 || buf_add_str(&body, STR("\r\n")) != 0) {
+		delivery_lost(c->worker, c);
+	} else {
+		m->body = (struct str){ (const char *)body.data, body.len - 2 };
+		m->hdr = (uint32_t)(m->body.n - payload.n);
+		m->blob = NULL;
+		(void)link_deliver(&l->link, c->account, arrived);
+	}
+	buf_free(&body);
+}
+
+void
+leaf_on_msg(struct server_link *link, const struct parser_pub *p)
+{
+	struct leaf *l = (struct leaf *)link;
+	struct conn *c = link->conn;
+	struct link_msg m;
+
+	if (!link_read_msg(link, p, 0, &m))
+		return;
+	if (!leaf_may_receive(l, m.msg.subject)) {
+		violation(l, "Publish", m.msg.subject);
+		return;
+	}
+	if (c->limits->mappings != NULL && !map_subject(c, &m))
+		return;
+	if (names_a_requester(c, &m.msg))
+		deliver_as_own_account(l, &m);
+	else
+		(void)link_deliver(link, c->account, &m);
+}
+
+/* deliver/ notes reply subjects for allow_responses, but with a gateway's prefix. */
+ssize_t
+leaf_write_msg(struct delivery *d, struct sub *outlet)
+{
+	struct conn *c = outlet->conn;
+	struct str reply = link_filter_subject(d->msg->reply);
+
+	if (c->permit != NULL && reply.n != d->msg->reply.n)
+		(void)grants_delivered(&c->grants, c->permit, d->w->permits, reply, d->w->now);
+	return (link_write_msg(c->link, d, &(struct link_form){ .verb = "LMSG" }));
+}

@@ -1,0 +1,213 @@
+/* What a dialled connection passes before the hub's INFO: an HTTP proxy, TLS, a WebSocket upgrade. */
+#include "config.h"
+
+#include "common/text/base64.h"
+#include "natsd-front/base/http_request.h"
+#include "natsd-front/conn/conn_tls.h"
+#include "natsd-front/conn/conn_ws.h"
+#include "natsd-front/conn/opening.h"
+#include "natsd-front/leaf/leaf.h"
+#include "natsd-front/tls/tls.h"
+
+#define REQUEST_MAX 16384u
+
+static void
+fail(struct leaf *l, enum reason reason, const char *what, struct str why)
+{
+	conn_log(l->link.conn, LOG_LVL_ERROR, "%s: " STR_FMT, what, STR_ARG(why));
+	conn_close(l->link.conn, reason);
+}
+
+static void
+wait_for(struct leaf *l, enum leaf_phase phase, int64_t ns)
+{
+	l->phase = phase;
+	l->link.conn->kind = phase == LEAF_FIRST_INFO ? &leaf_kind : &leaf_http_kind;
+	l->greeting->head_seen = l->greeting->head_end = 0;
+	link_deadline(&l->link, ns);
+}
+
+/* made: 0 if the request is whole. */
+static void
+send_request(struct leaf *l, struct buf *request, int made)
+{
+	if (made == 0)
+		link_put(&l->link, buf_str(request));
+	else
+		conn_no_memory(l->link.conn, REASON_WRITE_ERROR, "an HTTP request");
+	buf_free(request);
+}
+
+/* ---- the steps, last one first ---- */
+
+static void
+after_tls(struct leaf *l)
+{
+	const struct leaf_remote *config = l->remote->config;
+	struct ws_offer *offer = &l->greeting->offer;
+	struct buf request = BUF_INIT(REQUEST_MAX);
+
+	if (!leaf_url_is_websocket(config->urls)) {
+		wait_for(l, LEAF_FIRST_INFO, config->first_info_timeout);
+		return;
+	}
+	offer->mode = (struct ws_mode){ .deflate = config->ws_compression,
+		.unmasked = config->ws_no_masking };
+	send_request(l, &request,
+	    ws_leaf_request(offer, l->remote->address, remote_url_parts(l->remote).path, &request));
+	wait_for(l, LEAF_UPGRADE_RESPONSE, config->first_info_timeout);
+}
+
+static void
+after_proxy(struct leaf *l)
+{
+	const struct leaf_remote *config = l->remote->config;
+
+	if (str_eq(remote_url_parts(l->remote).scheme, STR("wss")) ||
+	    (config->tls != NULL && (config->tls->first || leaf_url_is_websocket(config->urls))))
+		leaf_start_tls(l, LEAF_FIRST_TLS);
+	else
+		after_tls(l);
+}
+
+static int
+add_proxy_login(struct buf *request, const struct leaf_remote *config)
+{
+	struct buf login = BUF_INIT(REQUEST_MAX);
+	uint8_t *to = NULL;
+
+	if (config->proxy_user.n == 0)
+		return (0);
+	if (buf_addf(&login, "%s:%s", config->proxy_user.p, config->proxy_password.p) == 0 &&
+	    buf_add_str(request, STR("Proxy-Authorization: Basic ")) == 0 &&
+	    (to = buf_room(request, BASE64_STD_TEXT(login.len))) != NULL)
+		request->len += base64_encode_std((char *)to, buf_str(&login));
+	buf_free(&login);
+	return (to == NULL ? -1 : buf_add_str(request, STR("\r\n")));
+}
+
+static void
+ask_proxy(struct leaf *l)
+{
+	const struct remote *r = l->remote;
+	struct buf request = BUF_INIT(REQUEST_MAX);
+	int rc = buf_addf(&request, "CONNECT %s HTTP/1.1\r\nHost: %s\r\nUser-Agent: natsd\r\n",
+	    r->address, r->address);
+
+	rc |= add_proxy_login(&request, r->config);
+	send_request(l, &request, rc | buf_add_str(&request, STR("\r\n")));
+	wait_for(l, LEAF_PROXY_RESPONSE, r->config->proxy_timeout);
+}
+
+void
+leaf_transport_begin(struct leaf *l)
+{
+	struct str proxy = l->remote->config->proxy_url;
+
+	if (str_starts(proxy, STR("https:")))
+		leaf_start_tls(l, LEAF_PROXY_TLS);
+	else if (proxy.n != 0)
+		ask_proxy(l);
+	else
+		after_proxy(l);
+}
+
+/* ---- TLS ---- */
+
+void
+leaf_start_tls(struct leaf *l, enum leaf_phase phase)
+{
+	struct remote *r = l->remote;
+	bool to_proxy = phase == LEAF_PROXY_TLS;
+	const struct tls_options *options = to_proxy ? r->config->proxy_tls : r->config->tls;
+	struct tls_context **context = to_proxy ? &r->proxy_tls : &r->tls;
+	struct server_url proxy;
+	struct err e;
+
+	l->phase = phase;
+	if (options == NULL) {
+		options = leaf_options(l)->leaf.default_tls;
+		context = &l->all->default_tls;
+	}
+	if ((*context == NULL && (*context = tls_context_new(options, &e)) == NULL) ||
+	    (to_proxy && server_url_parse(r->config->proxy_url, &proxy, &e) != 0)) {
+		fail(l, REASON_TLS_HANDSHAKE, "TLS leafnode handshake error", str_of(e.text));
+		return;
+	}
+	if (conn_tls_nest(l->link.conn))
+		opening_start_tls(l->link.conn, *context, options, to_proxy ? proxy.host : r->tls_name);
+}
+
+/* The pinned certificates of the leaf port hold for hubs too. */
+void
+leaf_tls_done(struct leaf *l)
+{
+	const struct tls_options *port = leaf_options(l)->leaf_tls;
+
+	if (l->phase == LEAF_PROXY_TLS) {
+		ask_proxy(l);
+		return;
+	}
+	l->greeting->encrypted = true;
+	if (port != NULL && port->npins != 0 && !tls_peer_pinned(l->link.conn->tls->peer, port))
+		fail(l, REASON_TLS_HANDSHAKE, "TLS leafnode handshake error",
+		    STR("certificate not pinned"));
+	else if (l->phase == LEAF_FIRST_TLS)
+		after_tls(l);
+	else
+		leaf_answer_first_info(l);
+}
+
+/* ---- HTTP responses; each returns the bytes it has used ---- */
+
+static size_t
+on_proxy_response(struct leaf *l, struct str head)
+{
+	struct str status = http_response_status(head), rest = status;
+
+	if (str_eq(str_cut(&rest, ' '), STR("200")))
+		after_proxy(l);
+	else
+		fail(l, REASON_READ_ERROR, "proxy CONNECT failed", status);
+	return (head.n);
+}
+
+static size_t
+on_upgrade_response(struct leaf *l, struct str head, struct str frames)
+{
+	struct ws_offer *offer = &l->greeting->offer;
+	const char *why = ws_check_response(offer, head);
+
+	if (why != NULL) {
+		fail(l, REASON_READ_ERROR, "Error soliciting websocket connection", str_of(why));
+	} else {
+		conn_ws_begin_client(l->link.conn, offer->mode, frames);
+		wait_for(l, LEAF_FIRST_INFO, l->remote->config->first_info_timeout);
+	}
+	return (head.n + frames.n);
+}
+
+/*
+ * A response changes how the bytes behind it are read.  So the parser first pauses at a whole one,
+ * which moves the rest of that read out of the layers below, and takes it at the next call.
+ */
+size_t
+leaf_feed_http(struct conn *c, const uint8_t *p, size_t n, enum parser_end *end)
+{
+	struct leaf *l = leaf_of(c);
+	struct leaf_greeting *g = l->greeting;
+	struct str head = { (const char *)p, g->head_end };
+
+	*end = PARSER_PAUSED;
+	if (head.n != 0 && l->phase == LEAF_PROXY_RESPONSE)
+		return (on_proxy_response(l, head));
+	if (head.n != 0)
+		return (on_upgrade_response(l, head, (struct str){ head.p + head.n, n - head.n }));
+	g->head_end = http_head_end((struct str){ head.p, n }, g->head_seen);
+	g->head_seen = n;
+	if (g->head_end == 0)
+		*end = PARSER_MORE;
+	if (g->head_end == 0 && n > WS_RESPONSE_MAX)
+		fail(l, REASON_READ_ERROR, "HTTP response", STR("too large"));
+	return (0);
+}

@@ -1,0 +1,172 @@
+#!/usr/bin/env python3
+"""Remotes: their configuration, and the dialling end of a leaf connection with the test as the hub."""
+
+import re
+import tempfile
+import urllib.error
+
+from leaves import RawHub, accounts, block, client, leafs, refused_reload, relevant, remote, start
+
+# isort: split
+import claims
+from claims import page, rejection, reload
+from natsd import equal, main, test, true
+from wire import parse_msgs
+
+URL = 'url: "nats://u:secret@127.0.0.1:1"'
+PROXY = 'url: "http://127.0.0.1:1"'
+
+
+@test(server=False)
+def refused_configurations():
+	def one(options):
+		return block(f"{{ {URL}, {options} }}")
+	for text, error in (
+		(block(*[f"{{ {URL}, nkey: {claims.USER.seed} }}"] * 2),
+		 'duplicate remote urls=["nats://u:xxxxx@127.0.0.1:1"], account="$G", nkey="[REDACTED]"'),
+		(one("account: X"), 'cannot find local account "X" specified in leafnode remote'),
+		(one(f"creds: f, nkey: {claims.USER.seed}"), "can not have both creds and nkey"),
+		(one('deny_imports: "a.{{account-hash(1)}}"'), "too many arguments"),
+		(one("colour: red"), 'unknown field "colour"'),
+		(one("proxy { username: u }"), "proxy URL must be specified when other proxy options are set"),
+		(one(f"proxy {{ {PROXY}, tls {{}} }}"), "proxy TLS configuration requires an https proxy URL, got: http"),
+		(one(f"proxy {{ {PROXY}, tls {{ verify: true }} }}"), '"verify" is not supported for proxy TLS'),
+		(one("hub: true") + 'server_name: "_"', "cluster name is reserved"),
+		(block('{ urls: ["ws://127.0.0.1", "nats://127.0.0.1"] }'), "mix of websocket and non-websocket urls"),
+		(block(listen=True, options='min_version: "2.7.9"'), "the minimum version should be at least 2.8.0"),
+		(block(options="authorization { user: a, users: [{user: b}] }"), "single user/pass and a users array"),
+		(block(options="authorization { users: [{user: b}, {user: b}] }"), 'duplicate user "b"'),
+		("default_js_domain { X: hub }", 'references non existing account "X"'),
+	):
+		true(error in rejection(text), error)
+
+
+@test(server=False)
+def login_and_permissions():
+	hub = RawHub()
+	denied = ["_INBOX.>", "h.{{account-hash-leaf-remote()}}"]
+	options = f"nkey: {claims.USER.seed}, request_isolation: true, deny_exports: up.private, deny_imports: {denied}"
+	with start(block(remote(hub, options, "token@")) + "server_name: edge") as spoke:
+		c = client(spoke)
+		c.send("SUB > 1\r\nSUB _INBOX.a 2\r\nSUB no 3\r\nSUB h.NUmM6cRx 4\r\n")
+		c.flush()
+		link = hub.accept().greet()
+		for key, value in {"name": "edge", "cluster": "edge", "user": "token", "auth_token": "token", "isolate": True,
+		                   "nkey": claims.USER.public, "sig": claims.USER.signature("abc"), "deny_pub": denied,
+		                   "remote_account": "$G", "protocol": 3, "compress_mode": "not supported"}.items():
+			equal(link.login[key], value, key)
+		link.admit(**{"remote_account": "A", "import": {"deny": ["no"]}, "export": {"allow": ["up.>", "_INBOX.>"]}})
+		equal(relevant(link.first), ["LS+ >"])
+		equal(link.tell("LS+ >", "LS+ other", "LMSG no 0", "", "LMSG _INBOX.a 0", "", "LMSG yes 0", ""), [])
+		equal([m.subject for m in parse_msgs(c.flush())], ["yes"])
+		for subject in ("other", "up.private", "up.a", "_INBOX.hub"):
+			c.pub(subject)
+		c.flush()
+		equal(link.tell(), ["LMSG up.a 0", "LMSG _INBOX.hub 0"])
+		equal([(entry["name"], entry["is_spoke"]) for entry in leafs(spoke, 1)], [("hub", True)])
+		equal(page(spoke, "varz")["leaf"]["remotes"][0]["urls"], [f"127.0.0.1:{hub.port}"])
+
+
+@test(server=False)
+def credentials_file_in_operator_mode():
+	hub, jwt = RawHub(), claims.user(claims.B)
+	with tempfile.NamedTemporaryFile("w") as file:
+		file.write(f"-----BEGIN NATS USER JWT-----\r\n{jwt}\r\n------END NATS USER JWT------\n\nKeep it secret.\n"
+		           f"-----BEGIN USER NKEY SEED-----\n{claims.USER.seed}\n------END USER NKEY SEED------")
+		file.flush()
+		local = claims.account(claims.A, mappings={"from": [{"subject": "to"}]})
+		with start(claims.config(local) + block(remote(hub, f'creds: "{file.name}", account: {claims.A.public}'))) as spoke:
+			link = hub.accept().greet().admit()
+			equal((link.login["jwt"], link.login["sig"]), (jwt, claims.USER.signature("abc")))
+			equal(relevant(link.first), ["LS+ from"])
+			claims.push(spoke, claims.account(claims.A, mappings={"new": [{"subject": "to"}]}, iat=claims.ISSUED + 1))
+			c = claims.login(spoke, claims.user(claims.A))
+			c.sub("to")
+			c.flush()
+			link.tell("LMSG new 0", "")
+			equal(c.msg().subject, "to")
+
+
+@test(server=False)
+def failures_and_delays():
+	hubs = [RawHub() for _ in range(4)]
+	with start(block(*map(remote, hubs))) as spoke:
+		link = hubs[0].accept()
+		link.send('INFO {"server_id":"client port","client_id":1}\r\n')
+		link.until_eof()
+		spoke.wait_log("attempted to connect to wrong port")
+		link = hubs[0].accept()
+		link.send_info(cluster="_")
+		link.ends("cluster name is reserved")
+		link = hubs[0].accept()
+		link.send_info(compression="s2_auto")
+		equal(link.read_info()["compression"], "s2_auto")
+		link.close()
+		link = hubs[0].accept().greet().admit()
+		link.send(re.search(rb"LS\+ \$LDS.*\n", link.first)[0])
+		link.ends('Loop detected for leafnode account="$G". Delaying attempt to reconnect for 30s')
+		for hub, error in zip(hubs[1:], ("Loop detected", "remote leafnode has same cluster name",
+		                                 "connection rejected since minimum version required is")):
+			link = hub.accept().greet()
+			link.send(f"-ERR '{error}'\r\n")
+			link.close()
+		spoke.wait_log("Delaying attempt to reconnect for 30s", count=3)
+		spoke.wait_log("Delaying attempt to reconnect for 5s")
+		equal([hub.is_dialled() for hub in reversed(hubs)], [False] * 4)
+
+
+@test(server=False)
+def discovered_servers():
+	first, ignoring, discovered, ignored = (RawHub() for _ in range(4))
+	with start(block(remote(first, login="u:p@"), remote(ignoring, "ignore_discovered_servers: true"))):
+		for hub, other in ((first, discovered), (ignoring, ignored)):
+			link = hub.accept().greet().admit(leafnode_urls=[f"127.0.0.1:{other.port}"])
+			hub.socket.close()
+			link.close()
+		equal(discovered.accept().greet().login["pass"], "p")
+		true(not ignored.is_dialled(), "a discovered server is ignored")
+
+
+def is_healthy(spoke):
+	try:
+		return page(spoke, "healthz?leaf-remotes-connected=1")["status"] == "ok"
+	except urllib.error.HTTPError as error:
+		equal((error.code, b"secret" in error.read()), (503, False))
+		return False
+
+
+@test(server=False)
+def reloads():
+	a, b = RawHub(), RawHub()
+
+	def config(*remotes, **options):
+		return accounts("A", "B") + block(*remotes, **options)
+	kept = remote(a, login="u:secret@")
+	with start(config(kept)) as spoke:
+		true(not is_healthy(spoke), "a remote is not connected")
+		link = a.accept().greet().admit()
+		true(is_healthy(spoke), "all remotes are connected")
+		reload(spoke, config(remote(b, "account: A"), kept))
+		overtaken = b.accept().greet()
+		reload(spoke, config(kept, remote(b, "account: B")))
+		overtaken.send_info(connect_info=True)
+		true(b"LS+" not in overtaken.until_eof(), "the former account's interest stays here")
+		second = b.accept().greet().admit()
+		equal(second.login["remote_account"], "B")
+		reload(spoke, config(kept, remote(b, "account: B, disabled: true")))
+		second.until_eof()
+		true(not b.is_dialled() and is_healthy(spoke), "a disabled remote is left alone")
+		reload(spoke, config(kept, remote(b, "account: B")))
+		second = b.accept().greet().admit()
+		refused_reload(spoke, config(remote(a, "hub: true", "u:secret@")),
+		               f'xxxxx@127.0.0.1:{a.port}"], account="$G": field "Hub": old=false, new=true')
+		refused_reload(spoke, config(kept, options='ping_interval: "5s"'), 'LeafNode: field "PingInterval"')
+		link.tell()
+		reload(spoke, config('{ url: "ws://127.0.0.1", disabled: true }'))
+		link.until_eof()
+		second.until_eof()
+		equal(page(spoke, "varz")["leaf"]["remotes"][0]["urls"], ["127.0.0.1:7422"])
+		true("secret" not in spoke.log(), "no password in the log")
+
+
+main()

@@ -1,0 +1,174 @@
+#!/usr/bin/env python3
+"""Leaf connections between real servers: compression, TLS, WebSocket and HTTP proxies.
+
+The mixed cases need a nats-server, named by $NATSD_PEER or found in $PATH.
+"""
+
+import contextlib
+import random
+import select
+import socket
+import socketserver
+import ssl
+import threading
+
+from leaves import accounts, block, client, leafs, listener, nats_server, port, refused_reload, remote, settle, start
+
+# isort: split
+import claims
+from certs import Authority
+from claims import VIOLATION, reload
+from natsd import add, equal, main, test, true
+from wire_ws import BINARY, CONTINUATION, FIN, WsClient, frame, ws_config
+
+CA = Authority()
+CERT = CA.issue("a", san="IP:127.0.0.1")
+PAYLOADS = [b"", b"short", b"repeated" * 40000, random.Random(1).randbytes(100000)]
+
+
+def tls(options="", cert=CERT, ca=CA):
+	return f'tls {{ cert_file: "{cert.cert}", key_file: "{cert.key}", ca_file: "{ca.cert}", timeout: 20\n{options}\n}}\n'
+
+
+class Tunnel(socketserver.BaseRequestHandler):
+	def handle(self):
+		with contextlib.suppress(OSError):
+			near = self.server.wrap(self.request)
+			head = near.recv(4096).decode()
+			if "Proxy-Authorization: Basic dTpw\r\n" not in head:
+				near.sendall(b"HTTP/1.1 407 Proxy Authentication Required\r\n\r\n")
+				return
+			target = int(head.split()[1].split(":")[1])
+			self.server.tunnels += 1
+			with near, socket.create_connection(("127.0.0.1", target)) as far:
+				near.sendall(b"HTTP/1.1 200 OK\r\n\r\n" + (far.recv(4096) if target == self.server.speaks_first else b""))
+				while data := (source := select.select([near, far], [], [])[0][0]).recv(1 << 16):
+					(far if source is near else near).sendall(data)
+
+
+class Proxy(socketserver.ThreadingTCPServer):
+	"""Sends the INFO of the hub's leaf port in one piece with its own response."""
+
+	daemon_threads = True
+
+	def __init__(self, hub, scheme):
+		super().__init__(("127.0.0.1", 0), Tunnel)
+		self.scheme, self.speaks_first, self.tunnels = scheme, port(hub), 0
+		threading.Thread(target=self.serve_forever, daemon=True).start()
+
+	def wrap(self, accepted):
+		context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+		context.load_cert_chain(CERT.cert, CERT.key)
+		return context.wrap_socket(accepted, server_side=True) if self.scheme == "https" else accepted
+
+	def option(self, password="p", ca=CA, timeout="20s"):
+		return (f'proxy {{ url: "{self.scheme}://127.0.0.1:{self.server_address[1]}", timeout: "{timeout}"\n'
+		        f'username: u, password: {password}\n{tls(ca=ca) if self.scheme == "https" else ""} }}\n')
+
+
+NAMES = "ABCDEFGH"
+
+
+def connect_all(hub, binary, *variants):
+	"""One account for each (scheme, options).  Sends PAYLOADS both ways and returns the hub's /leafz by account."""
+	names = NAMES[:len(variants)]
+	remotes = [remote(hub, f"account: {name}\n{options}", f"{name}:p@", scheme, "/sub" if scheme == "ws" else "")
+	           for name, (scheme, options) in zip(names, variants)]
+	with start(accounts(*names) + block(*remotes), binary) as spoke:
+		for name in names:
+			ends = client(hub, name), client(spoke, name)
+			for i, c in enumerate(ends):
+				c.sub(f"to.{i}")
+			settle(*ends)
+			for i, c in enumerate(ends):
+				for payload in PAYLOADS:
+					ends[1 - i].pub(f"to.{i}", payload)
+				true([m.payload for m in c.msgs(len(PAYLOADS))] == PAYLOADS, f"the payloads of account {name}")
+		return sorted(leafs(hub, len(names)), key=lambda entry: entry["account"])
+
+
+def plain(hub_binary=None, spoke_binary=None):
+	with start(accounts(*NAMES) + listener("compression: s2_fast") + ws_config("compression: true"), hub_binary) as hub:
+		proxy = Proxy(hub, "http")
+		entries = connect_all(hub, spoke_binary, ("nats", ""), ("nats", "compression: off"), ("ws", ""),
+		                      ("ws", "ws_compression: true"), ("ws", "ws_no_masking: true, compression: off"),
+		                      ("ws", "ws_no_masking: true, ws_compression: true"),
+		                      ("nats", proxy.option() + "compression: s2_best"), ("ws", proxy.option()))
+		equal([(e["compression"], "websocket" in e) for e in entries[:5]],
+		      [("s2_fast", False), ("off", False), ("s2_fast", True), ("off", True), ("off", True)])
+		true(proxy.tunnels >= 2, "the proxy was used")
+
+
+def encrypted(hub_binary=None, spoke_binary=None):
+	config = listener(tls('verify: true, handshake_first: "200ms"')) + ws_config(tls=tls())
+	with start(accounts(*NAMES) + config, hub_binary) as hub:
+		proxy = Proxy(hub, "https")
+		connect_all(hub, spoke_binary, ("nats", tls()), ("tls", tls("handshake_first: true")), ("wss", tls()),
+		            ("nats", tls() + proxy.option()), ("wss", tls() + proxy.option()))
+		true(proxy.tunnels >= 2, "the proxy was used")
+
+
+for case in (plain, encrypted):
+	test(server=False)(case)
+	add(f"mixed_hub_{case.__name__}", lambda run=case: run(hub_binary=nats_server()), server=False)
+	add(f"mixed_spoke_{case.__name__}", lambda run=case: run(spoke_binary=nats_server()), server=False)
+
+
+@test(server=False)
+def certificates_are_verified_and_reloaded():
+	other = Authority("other")
+
+	def hub_config(cert):
+		return accounts("A") + listener(tls("verify_and_map: true", cert) +
+		                                'authorization { users: [{user: "CN=a", account: A}] }')
+	with start(hub_config(CERT)) as hub:
+		proxy = Proxy(hub, "https")
+
+		def config(options):
+			return accounts("B") + block(remote(hub, tls()), remote(hub, "account: B\n" + options))
+		with start(config(tls(ca=other) + proxy.option(ca=other))) as spoke:
+			spoke.wait_log("proxy TLS handshake failed")
+			reload(spoke, config(tls(ca=other) + proxy.option()))
+			spoke.wait_log("TLS leafnode handshake error")
+			(first,) = leafs(hub, 1)
+			equal(first["account"], "A")
+			reload(hub, hub_config(other.issue("renewed", san="IP:127.0.0.1")))
+			true(first["id"] in [entry["id"] for entry in leafs(hub, 2)], "the open connection stays")
+			refused_reload(spoke, config(tls() + proxy.option(timeout="9s")), "only the proxy TLS configuration")
+			reload(spoke, accounts("B") + block(remote(hub, proxy.option("wrong"), "x@")))
+			spoke.wait_log("proxy CONNECT failed: 407 Proxy Authentication Required")
+
+
+@test(config=listener() + ws_config() + """authorization { users: [{user: c, password: p}
+	{user: tcp, allowed_connection_types: [LEAFNODE, WEBSOCKET]}, {user: ws, allowed_connection_types: [LEAFNODE_WS]}] }""")
+def websocket_types_and_fragments(hub):
+	def dial(user):
+		leaf = WsClient(hub, upgrade=False)
+		leaf.upgrade(path="/leafnode")
+		leaf.connect(user=user)
+		return leaf
+	dial("tcp").expect_err(VIOLATION)
+	WsClient(hub, {"user": "ws"}).expect_err(VIOLATION)
+	leaf, c = dial("ws"), client(hub, "c")
+	c.sub("a")
+	c.flush()
+	data = b"".join(b"LMSG a 1\r\n%d\r\n" % i for i in range(10))
+	for i in range(len(data)):
+		leaf.raw.send(frame(data[i:i + 1], (CONTINUATION if i else BINARY) | (FIN if i == len(data) - 1 else 0)))
+	equal([int(m.payload) for m in c.msgs(10)], list(range(10)))
+
+
+@test(server=False)
+def callout_sees_the_tls_of_a_websocket():
+	callout = f"authorization {{ auth_callout {{ issuer: {claims.A.public}, account: A, auth_users: [A] }} }}\n"
+	with start(accounts("A") + callout + listener() + ws_config(tls=tls("verify: true"))) as hub:
+		service = client(hub, "A")
+		service.sub("$SYS.REQ.USER.AUTH")
+		service.flush()
+		with start(block(remote(hub, tls(), "token@", "wss"))):
+			request = claims.payload_of(service.msg().payload.decode())["nats"]
+		equal((request["client_info"]["kind"], request["connect_opts"]["auth_token"]), ("Leafnode", "token"))
+		equal(len(request["client_tls"]["verified_chains"][0]), 2)
+
+
+main()
