@@ -65,7 +65,9 @@ def batch_larger_than_a_segment(js):
 		has(js.state(), messages=count, last_seq=count)
 		js.api("STREAM.DELETE.S")
 	js.stream(allow_atomic=True, storage="memory")
-	equal(code(batch_of(js, *["s.a"] * 68, body="x" * 1000000)), 10199)
+	for seq in range(1, 68):  # one by one: together they would fill the ring
+		equal(js.request("s.a", "x" * 1000000, in_batch("b", seq)).text, "")
+	equal(code(js.publish("s.a", "x" * 1000000, in_batch("b", 68, 1))), 10199)
 	has(js.state(), messages=0)
 
 
