@@ -64,7 +64,7 @@ write_group(struct json_out *j, const struct replica *r, const struct assignment
 	const struct group *g = &r->group;
 
 	json_kstr(j, "raft_group", str_of(r->name));
-	if (g->status.leader != 0) {
+	if (g->status.leader != 0 && (!group_is_elected(g) || r->duty != DUTY_FOLLOW)) {
 		json_kstr_oe(j, "leader", node_of(r->cluster, g->status.leader)->name);
 		json_ktime(j, "leader_since", (struct wall){ g->leader_since }, false);
 	}
