@@ -96,10 +96,16 @@ imports_add(struct imports *all, const struct account_settings *importer,
 	return (imports_respond(all, importer->account));
 }
 
+/* A server without JetStream forwards too, unless it has no account that could have it elsewhere. */
 bool
 imports_forward_api(const struct options *o)
 {
-	return (o->js_cluster_size > 0);
+	const struct access *a = o->access;
+
+	if (o->jetstream)
+		return (o->js_cluster_size > 0);
+	return (o->cluster_port != 0 && a->system_account != ACCESS_NO_ACCOUNT &&
+	    (o->js_elsewhere || options_operator_mode(o)));
 }
 
 bool

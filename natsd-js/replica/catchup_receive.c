@@ -8,6 +8,7 @@
 
 #include "natsd-js/cluster/cluster.h"
 #include "natsd-js/replica/replica.h"
+#include "natsd-js/source/source.h"
 #include "natsd-js/stream/task.h"
 
 #define STALL_NS	   (5 * NS_PER_S)
@@ -215,6 +216,7 @@ catchup_to_snapshot(struct replica *r, const struct log_item *item)
 			replica_fail(r, "corrupt stream snapshot detected");
 			return (false);
 		}
+		sources_take_summary(r->stream, &r->log.catchup->goal);
 	}
 	return (proceed(r, item->index));
 }

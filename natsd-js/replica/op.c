@@ -114,11 +114,40 @@ op_range_decode(struct str body, struct seq_range *range)
 /* ---- snapshots ---- */
 
 int
+source_position_encode(struct buf *to, const struct source_position *p)
+{
+	size_t most = 3 * VARINT_MAX + p->name.n + p->identity.n;
+	uint8_t *room = buf_room(to, most);
+	struct wr out;
+
+	if (room == NULL)
+		return (-1);
+	out = wr_of(room, most);
+	wr_uvarint(&out, p->name.n);
+	wr_bytes(&out, p->name.p, p->name.n);
+	wr_uvarint(&out, p->seq);
+	wr_uvarint(&out, p->identity.n);
+	wr_bytes(&out, p->identity.p, p->identity.n);
+	to->len += wr_len(&out);
+	return (0);
+}
+
+struct source_position
+source_position_decode(struct rd *in)
+{
+	struct source_position p = { .name = rd_bytes(in, rd_uvarint(in)) };
+
+	p.seq = rd_uvarint(in);
+	p.identity = rd_bytes(in, rd_uvarint(in));
+	return (p);
+}
+
+int
 stream_summary_encode(struct buf *to, const struct stream_summary *s)
 {
 	const struct seq_range *ranges = (const void *)s->deleted.data;
 	size_t count = s->deleted.len / sizeof(*ranges);
-	size_t most = 2 + 6 * VARINT_MAX + count * (1 + 2 * VARINT_MAX);
+	size_t most = 2 + 7 * VARINT_MAX + s->sources.n + count * (1 + 2 * VARINT_MAX);
 	uint8_t *room = buf_room(to, most);
 	uint64_t deleted = 0;
 	struct wr out;
@@ -129,12 +158,15 @@ stream_summary_encode(struct buf *to, const struct stream_summary *s)
 		deleted += ranges[i].count;
 	out = wr_of(room, most);
 	wr_u8(&out, SUMMARY_MAGIC);
-	wr_u8(&out, 1);
+	wr_u8(&out, s->source_count > 0 ? 2 : 1);
 	wr_uvarint(&out, s->messages);
 	wr_uvarint(&out, s->bytes);
 	wr_uvarint(&out, s->first_seq);
 	wr_uvarint(&out, s->last_seq);
 	wr_uvarint(&out, s->failed);
+	if (s->source_count > 0)
+		wr_uvarint(&out, s->source_count);
+	wr_bytes(&out, s->sources.p, s->sources.n);
 	wr_uvarint(&out, deleted);
 	for (size_t i = 0; i < count; i++) {
 		wr_u8(&out, RUN_MAGIC);
@@ -193,15 +225,16 @@ decode_deleted(struct rd *in, struct buf *list)
 	return (0);
 }
 
-/* Their positions also follow from the messages of the catch-up. */
 static void
-skip_sources(struct rd *in)
+find_sources(struct rd *in, struct stream_summary *s)
 {
-	for (uint64_t n = rd_uvarint(in); n > 0 && !in->short_; n--) {
-		(void)rd_bytes(in, rd_uvarint(in));
-		(void)rd_uvarint(in);
-		(void)rd_bytes(in, rd_uvarint(in));
-	}
+	struct rd start;
+
+	s->source_count = rd_uvarint(in);
+	start = *in;
+	for (uint64_t n = s->source_count; n > 0 && !in->short_; n--)
+		(void)source_position_decode(in);
+	s->sources = rd_bytes(&start, rd_left(&start) - rd_left(in));
 }
 
 int
@@ -219,7 +252,7 @@ stream_summary_decode(struct str bytes, struct stream_summary *s)
 	    s->first_seq > s->last_seq + 1)
 		return (-1);
 	if (version == 2)
-		skip_sources(&in);
+		find_sources(&in, s);
 	if (rd_uvarint(&in) > 0 && decode_deleted(&in, &s->deleted) != 0)
 		return (-1);
 	return (in.short_ ? -1 : 0);

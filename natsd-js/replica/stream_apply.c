@@ -338,6 +338,8 @@ snapshot(struct group *g, struct buf *out)
 	    js_stream_is_busy(r->stream) || (g->status.size > 1 && stream_lost(stored, false) > 0)))
 		return (false);
 	s.first_seq = s.last_seq == 0 ? 0 : stream_first_seq(stored);
+	if (g->js->options->js_snapshot_sources)
+		sources_summarize(r->stream, &s, &r->cluster->text);
 	taken = list_gaps(stored, &s) && stream_summary_encode(out, &s) == 0;
 	buf_free(&s.deleted);
 	return (taken);

@@ -12,6 +12,7 @@
 #include "natsd-js/stream/retention.h"
 
 #define STORED_OVERHEAD 16u /* by which a stored message may exceed its item */
+#define SINGLE_SKIPS_MAX 100000u /* a longer gap is a range, whatever the feature flag says */
 
 enum { KEY_SUBJECT, KEY_ID };
 
@@ -143,7 +144,12 @@ propose_gap(struct replica *r, uint64_t end)
 	uint64_t first = r->log.last_proposed + 1;
 	char item[OP_RANGE_MAX];
 
-	if (first < end)
+	if (first >= end)
+		return;
+	if (!r->stream->js->options->js_raft_delete_range && end - first <= SINGLE_SKIPS_MAX)
+		for (; first < end; first++)
+			propose_item(r, &(struct op_message){ .number = first - 1 + r->log.failed });
+	else
 		group_propose_bytes(&r->group, ITEM_NORMAL,
 		    op_range_encode((struct seq_range){ first, end - first }, item));
 }

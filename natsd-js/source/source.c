@@ -11,6 +11,7 @@
 #include "common/text/header.h"
 #include "natsd-js/api/ack_subject.h"
 #include "natsd-js/consumer/consumer.h"
+#include "natsd-js/replica/op.h"
 #include "natsd-js/source/source.h"
 
 #define KEY_BYTES (sizeof("source/") + NAME_SHORT)
@@ -112,23 +113,65 @@ note_position(struct source *src, struct str rest)
 		str_terminate(src->identity, sizeof(src->identity), rest);
 }
 
+static void
+follow_committed(struct source *src)
+{
+	if (src->stream->standby || src->seq < src->committed_seq)
+		src->seq = src->committed_seq;
+	if (src->state == SOURCE_SEARCHING)
+		src->state = SOURCE_WAITING;
+	source_changed(src);
+}
+
+/* The position goes back only with a new origin. */
 void
 sources_see(struct js_stream *s, struct str header)
 {
+	char identity[NAME_SHORT];
 	struct source *src;
 
 	NAME_LIST_FOREACH(src, &s->sources) {
 		uint64_t before = src->committed_seq;
 
+		memcpy(identity, src->identity, sizeof(identity));
 		if (!src->mirror)
 			note_position(src, header);
-		if (src->committed_seq == before)
+		if (src->committed_seq > before || strcmp(identity, src->identity) != 0)
+			follow_committed(src);
+		else
+			src->committed_seq = before;
+	}
+}
+
+void
+sources_summarize(const struct js_stream *s, struct stream_summary *to, struct buf *memory)
+{
+	const struct source *src;
+
+	memory->len = 0;
+	NAME_LIST_FOREACH(src, &s->sources)
+		if (!src->mirror && src->committed_seq > 0) {
+			must(source_position_encode(memory, &(struct source_position){ src->name,
+			    str_of(src->identity), src->committed_seq }));
+			to->source_count++;
+		}
+	to->sources = buf_str(memory);
+}
+
+void
+sources_take_summary(struct js_stream *s, const struct stream_summary *from)
+{
+	if (from->source_count == 0 || from->last_seq < stream_last_seq(s->stored))
+		return;
+	for (struct rd in = rd_of(from->sources.p, from->sources.n); rd_left(&in) > 0;) {
+		struct source_position p = source_position_decode(&in);
+		struct source *src = name_list_find(&s->sources, p.name);
+
+		if (src == NULL || p.seq > STORE_SEQ_MAX)
 			continue;
-		if (s->standby || src->seq < src->committed_seq)
-			src->seq = src->committed_seq;
-		if (src->state == SOURCE_SEARCHING)
-			src->state = SOURCE_WAITING;
-		source_changed(src);
+		src->committed_seq = p.seq;
+		str_terminate(src->identity, sizeof(src->identity), p.identity);
+		follow_committed(src);
 	}
 }
 

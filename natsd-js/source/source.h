@@ -24,6 +24,11 @@ void sources_configure(struct js_stream *, const struct stream_config *);
 void sources_follow_standby(struct js_stream *);
 void sources_see(struct js_stream *, struct str header);
 
+/* Their positions in a snapshot, which outlast the copies.  The summary borrows from `memory`. */
+struct stream_summary;
+void sources_summarize(const struct js_stream *, struct stream_summary *, struct buf *memory);
+void sources_take_summary(struct js_stream *, const struct stream_summary *);
+
 /* sources_write - the member "mirror" or "sources" of stream info, if it has one. */
 void sources_write(struct json_out *, const struct js_stream *);
 

@@ -95,8 +95,11 @@ jetstream_resolve(struct options *o, bool dev_roles, struct err *e)
 	if (o->js_info_queue_limit == 0)
 		o->js_info_queue_limit = o->js_request_queue_limit;
 	if (!o->jetstream) {
-		for (size_t i = 0; i < a->naccounts; i++)
+		o->js_elsewhere = a->naccounts == 2 && o->server_name[0] != '\0' && !dev_roles;
+		for (size_t i = 0; i < a->naccounts; i++) {
+			o->js_elsewhere |= a->accounts[i].jetstream.enabled;
 			a->accounts[i].jetstream.enabled = i == 0 && dev_roles;
+		}
 		return (map_default_domains(o, e));
 	}
 	o->js_cluster_size = expected_servers(o);
