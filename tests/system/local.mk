@@ -95,6 +95,7 @@ include tests/system/supervisor.mk
 include tests/system/monitor.mk
 include tests/system/jetstream.mk
 include tests/system/leaf.mk
+include tests/system/replicated.mk
 include tests/system/mqtt.mk
 
 # It looks at the outcome of the tests that the tables name.

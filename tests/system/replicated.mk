@@ -1,0 +1,12 @@
+# A natsd-js and a natsd-raft whose disk a test can fill, or whose power it can cut.
+VOLATILE_DISK_FLAGS = $(AM_LDFLAGS) -Wl,--wrap=pwritev,--wrap=fdatasync
+check_PROGRAMS += tests/system/replicated/natsd-js tests/system/replicated/natsd-raft
+tests_system_replicated_natsd_js_SOURCES = $(natsd_js_natsd_js_SOURCES) \
+	tests/system/replicated/volatile_disk.c
+tests_system_replicated_natsd_js_LDADD = $(natsd_js_natsd_js_LDADD)
+tests_system_replicated_natsd_js_LDFLAGS = $(VOLATILE_DISK_FLAGS)
+tests_system_replicated_natsd_raft_SOURCES = $(natsd_raft_natsd_raft_SOURCES) \
+	tests/system/replicated/volatile_disk.c
+tests_system_replicated_natsd_raft_LDADD = $(natsd_raft_natsd_raft_LDADD)
+tests_system_replicated_natsd_raft_LDFLAGS = $(VOLATILE_DISK_FLAGS)
+EXTRA_DIST += tests/system/replicated/volatile_disk.py

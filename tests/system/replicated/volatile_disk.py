@@ -1,0 +1,61 @@
+"""The test's end of volatile_disk.c."""
+
+import os
+import shutil
+import struct
+from pathlib import Path
+
+HEAD, RECORD = struct.Struct("QQ"), struct.Struct("IIQQ512s")
+OVERWRITTEN, EXTENDED, SYNCED = 1, 2, 3
+LOG_BYTES = 1 << 31  # sparse
+
+
+def install(build, top):
+	"""Copies the programs to where the supervisor looks for them, and returns its path."""
+	for name in ("natsd-supervisor", "natsd-front", "natsd-raft", "natsd-js"):
+		Path(top, name).mkdir()
+		folder = "tests/system/replicated" if name in ("natsd-raft", "natsd-js") else name
+		shutil.copy(Path(build, folder, name), Path(top, name))
+	return f"{top}/natsd-supervisor/natsd-supervisor"
+
+
+class VolatileDisk:
+	def __init__(self, folder):
+		self.log = Path(folder, "undo")
+		self.reset()
+
+	def reset(self):
+		self.log.write_bytes(b"")
+		os.truncate(self.log, LOG_BYTES)
+
+	def set_full(self, full):
+		with self.log.open("r+b") as log:
+			log.write(bytes([full]))
+
+	def unsynced(self):
+		"""The newest first."""
+		with self.log.open("rb") as log:
+			records = log.read(HEAD.unpack(log.read(HEAD.size))[1] * RECORD.size)
+		covered = {}
+		for number in reversed(range(len(records) // RECORD.size)):
+			kind, length, inode, at, old = RECORD.unpack_from(records, number * RECORD.size)
+			if kind == SYNCED:
+				covered[inode] = max(at, covered.get(inode, 0))
+			elif kind and number >= covered.get(inode, 0):
+				yield kind, inode, at, old[:length]
+
+	def lose_unsynced(self, chance):
+		"""All of them, or a random half.  The server is dead.  Returns how many were lost."""
+		paths = {path.stat().st_ino: path for path in self.log.parent.glob("data/**/*") if path.is_file()}
+		share, lost = chance.choice((0.5, 1)), 0
+		for kind, inode, at, old in self.unsynced():
+			if inode not in paths or at >= paths[inode].stat().st_size or chance.random() >= share:
+				continue
+			with paths[inode].open("r+b") as file:
+				file.seek(at)
+				file.write(old)
+				if kind == EXTENDED:
+					file.truncate()
+			lost += 1
+		self.reset()
+		return lost
