@@ -9,6 +9,7 @@
 #include "common/disk/disk.h"
 #include "common/message/ctl.h"
 #include "common/ring/shm.h"
+#include "natsd-js/cluster/cluster.h"
 #include "natsd-js/echo.h"
 #include "natsd-js/jetstream/jetstream.h"
 #include "natsd-js/jetstream/jetstream_priv.h"
@@ -190,6 +191,14 @@ service_configured(void *ctx, struct hub *h)
 		jetstream_configured(s->jetstream);
 }
 
+static bool
+service_awaits_raft(void *ctx)
+{
+	const struct jetstream *js = ((struct service *)ctx)->jetstream;
+
+	return (js != NULL && js->cluster != NULL && cluster_owes_output(js->cluster));
+}
+
 static void
 service_stop(void *ctx, struct hub *h)
 {
@@ -214,5 +223,6 @@ const struct hub_role service_role = {
 	.status = service_status,
 	.report = service_report,
 	.configured = service_configured,
+	.awaits_sibling = service_awaits_raft,
 	.stop = service_stop,
 };

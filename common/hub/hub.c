@@ -1,6 +1,7 @@
 #include "config.h"
 
 #include <event2/event.h>
+#include <poll.h>
 #include <pthread.h>
 #include <stdlib.h>
 
@@ -11,6 +12,7 @@
 #include "common/sandbox/sandbox.h"
 
 #define FINISH_MS 500 /* at a shutdown, for requests that have arrived */
+#define SIBLING_MS 2000 /* at a restart, for work in flight */
 
 static const struct timeval one_second = { .tv_sec = 1 };
 
@@ -159,7 +161,19 @@ turn(struct hub *h)
 		hub_link_wake(l);
 }
 
-/* At a restart the next process takes what is left in the inboxes. */
+static void
+await_sibling(struct hub *h)
+{
+	struct mono until = mono_add_ms(mono_now(), SIBLING_MS);
+
+	while (h->role->awaits_sibling(h->ctx) && mono_before(mono_now(), until)) {
+		(void)poll(NULL, 0, 1);
+		(void)hub_drain(h);
+		role_turn(h);
+	}
+}
+
+/* At a restart the next process takes what is left in the front's inboxes. */
 static void
 finish(struct hub *h)
 {
@@ -170,6 +184,8 @@ finish(struct hub *h)
 		more = hub_drain(h);
 		role_turn(h);
 	}
+	if (h->restarting && h->role->awaits_sibling != NULL)
+		await_sibling(h);
 	if (h->role->stop != NULL)
 		h->role->stop(h->ctx, h);
 	TAILQ_FOREACH(l, &h->links, entry)

@@ -67,6 +67,8 @@ struct hub_role {
 	void (*status)(void *ctx, struct json_out *);
 	/* report - add the keys that the query of a monitoring page asks for.  May be NULL. */
 	void (*report)(void *ctx, const struct frame_query *, struct json_out *);
+	/* awaits_sibling - work is in flight that a restart would lose.  May be NULL. */
+	bool (*awaits_sibling)(void *ctx);
 	/* stop - after the last turn.  May be NULL. */
 	void (*stop)(void *ctx, struct hub *);
 	/* configured - a reload has changed hub_options(); the account table holds every account

@@ -64,7 +64,7 @@ bool
 hub_drain(struct hub *h)
 {
 	struct hub_link *l, *next;
-	bool more = drain_fronts(h);
+	bool more = !h->restarting && drain_fronts(h);
 
 	TAILQ_FOREACH_SAFE(l, &h->links, entry, next) {
 		if (l->peer != ROLE_FRONT && l->in != NULL && l->out != NULL)

@@ -71,6 +71,17 @@ cluster_free(struct cluster *cl)
 	free(cl);
 }
 
+bool
+cluster_owes_output(const struct cluster *cl)
+{
+	const struct group *g;
+
+	for (size_t i = 0; (g = id_table_next(&cl->groups, &i)) != NULL;)
+		if (!group_is_drained(g) || fifo_size(&g->held) > 0)
+			return (true);
+	return (false);
+}
+
 /* ---- messages between servers ---- */
 
 void

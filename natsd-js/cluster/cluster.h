@@ -114,6 +114,9 @@ void cluster_start(struct cluster *);	/* after that */
 void cluster_stop(struct cluster *);	/* before they are unloaded */
 void cluster_free(struct cluster *);
 
+/* cluster_owes_output - replies or deliveries wait for a commit, and only this process knows them. */
+bool cluster_owes_output(const struct cluster *);
+
 /* Messages between servers are in the system account, and never wait behind a client's request. */
 void cluster_route_message(struct request *);
 #define CLUSTER_ENDPOINT(function) { .route = cluster_route_message, .take = (function) }

@@ -56,7 +56,8 @@ group_propose_bytes(struct group *g, enum group_item_type type, struct str bytes
 bool
 group_has_room(const struct group *g)
 {
-	return (fifo_size(&g->pending) + fifo_size(&g->held) < IN_FLIGHT_MAX);
+	return (fifo_size(&g->pending) + fifo_size(&g->held) < IN_FLIGHT_MAX &&
+	    !hub_restarting(g->js->hub));
 }
 
 /* Other members may put items between the leader's own. */
