@@ -245,12 +245,17 @@ check_ttl(struct publish *p)
 static int
 check_headers(struct publish *p)
 {
-	if (!is_copied(p) &&
+	/* As in nats-server, only a replicated stream looks for a duplicate first. */
+	bool replicated = p->stream->group != NULL;
+
+	if (replicated && check_duplicate(p) != 0)
+		return (-1);
+	if (p->duplicate == 0 && !is_copied(p) &&
 	    (counter_check(p) != 0 || check_expectations(p) != 0 || schedule_check(p) != 0))
 		return (-1);
 	if (p->origin == FROM_CLIENT && p->h->source.n > 0)
 		return (publish_refuse(p, API_MESSAGE_SOURCE_HDR_NOT_ALLOWED));
-	if (check_duplicate(p) != 0)
+	if (!replicated && check_duplicate(p) != 0)
 		return (-1);
 	if (p->duplicate != 0)
 		return (0);
