@@ -90,6 +90,10 @@ take_single(struct request *rq, struct publish *p)
 
 	p->proposed.reply = rq->msg.reply;
 	if (publish_now(p) != 0) {
+		/* The message may also have reached a newer leader, which stores it. */
+		if (p->stream->group != NULL && (p->why.error == API_STREAM_WRONG_LAST_SEQUENCE ||
+		    p->why.error == API_STREAM_WRONG_LAST_MSG_ID))
+			group_confirm_read(p->stream->group);
 		publish_nak(rq, &p->why);
 		return;
 	}
