@@ -1,5 +1,6 @@
 #include "config.h"
 
+#include <stdio.h>
 #include "natsd-js/cluster/cluster.h"
 #include "natsd-js/replica/replica.h"
 
@@ -131,7 +132,10 @@ replica_fail(struct replica *r, const char *why)
 	if (why != NULL)
 		log_error("JetStream " REPLICA_FMT " is stopped: %s", REPLICA_ARG(r), why);
 	free(r->failure);
-	r->failure = why == NULL ? NULL : must_have(strdup(why));
+	r->failure = NULL;
+	if (why != NULL)
+		must(asprintf(&r->failure, "%s write error: %s",
+		    r->consumer == NULL ? "stream" : "consumer", why) < 0);
 	replica_update_observing(r);
 }
 
