@@ -5,6 +5,7 @@
 
 #include "common/json/json_when.h"
 #include "natsd-js/consumer/consumer.h"
+#include "natsd-js/replica/replica.h"
 
 #define READ_RETRY_NS (250 * NS_PER_MS)
 
@@ -209,6 +210,8 @@ next_new(struct js_consumer *c, struct store_message *m, struct err *err)
 	if (r == STORE_NONE && c->skip_to != UINT64_MAX)
 		r = stream_next(filter_of(c), c->skip_to > c->next_seq ? c->skip_to : c->next_seq, m,
 		    err);
+	if (c->stream->group != NULL && audit_awaits_repair(c->stream->replica, c->next_seq))
+		return (STORE_ERROR);
 	if (r != STORE_NONE)
 		return (r);
 	last = stream_last_seq(c->stream->stored);

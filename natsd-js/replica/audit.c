@@ -22,6 +22,7 @@
 #define FIRST_PASS_NS	(2 * NS_PER_S)
 #define PASS_NS		(3600 * NS_PER_S) /* between two passes */
 #define HAND_OVER_NS	(60 * NS_PER_S)
+#define WITHHOLD_NS	(30 * NS_PER_S) /* for which consumers wait for lost messages */
 #define CONFIRMATIONS	3u
 
 struct audit {
@@ -31,6 +32,8 @@ struct audit {
 	uint64_t difference;  /* of the two digests */
 	unsigned rounds;      /* in which it was seen */
 	struct endpoint *inbox;
+	uint64_t losses;      /* of the medium, that were noticed ... */
+	int64_t lost_at;      /* ... last at this time */
 };
 
 static uint64_t
@@ -69,22 +72,33 @@ audit_take_request(struct request *rq, void *replica)
 /* ---- the follower ---- */
 
 static void
+continue_from(struct audit *a, uint64_t seq)
+{
+	endpoints_close(&a->inbox);
+	*a = (struct audit){ .first = seq, .losses = a->losses, .lost_at = a->lost_at };
+}
+
+static void
 take_digest(struct request *rq, void *replica)
 {
 	struct json_value body = pick_document(rq->msg.payload);
 	struct replica *r = replica;
 	struct audit *a = r->log.audit;
 	uint64_t difference = pick_u64(body, "digest") ^ digest_of(r, a->first, a->last);
+	uint64_t leader_first = pick_u64(body, "first_seq");
+	bool lost = stream_lost_after(r->stream->stored, a->first - 1) == a->first;
 
 	endpoints_close(&a->inbox);
-	if (difference == 0 || pick_u64(body, "first_seq") > a->first ||
-	    stream_first_seq(r->stream->stored) > a->first) {
-		*a = (struct audit){ .first = a->last + 1 };
+	if (lost && leader_first > a->first) {
+		continue_from(a, leader_first);
+	} else if (!lost && (difference == 0 || leader_first > a->first ||
+	    stream_first_seq(r->stream->stored) > a->first)) {
+		continue_from(a, a->last + 1);
 	} else if (r->group.applied.index >= pick_u64(body, "applied")) {
-		a->rounds = difference == a->difference ? a->rounds + 1 : 1;
+		a->rounds = lost || difference == a->difference ? a->rounds + 1 : 1;
 		a->difference = difference;
 	}
-	a->at = rq->js->now + STEP_NS;
+	a->at = rq->js->now + (lost && a->rounds > 0 ? 0 : STEP_NS);
 	replica_due(r, a->at);
 }
 
@@ -93,11 +107,12 @@ static bool
 choose_slice(struct stream *stored, struct audit *a)
 {
 	uint64_t span = SLICE_BYTES / (stream_bytes(stored) / (stream_messages(stored) + 1) + 1);
-	uint64_t lost = stream_lost_after(stored, 0), last = stream_last_seq(stored);
+	uint64_t lost = stream_lost_after(stored, a->first - (a->first > 0));
+	uint64_t last = stream_last_seq(stored);
 
-	if (lost >= stream_first_seq(stored) && lost > a->first)
+	if (lost != 0)
 		a->first = lost;
-	if (a->first < stream_first_seq(stored))
+	else if (a->first < stream_first_seq(stored))
 		a->first = stream_first_seq(stored);
 	if (a->first == 0 || a->first > last)
 		return (false);
@@ -154,6 +169,47 @@ step(struct replica *r, struct audit *a, int64_t now)
 		a->first = 0;
 }
 
+/* A loss at the start of the stream looks like a removal, so each new one begins a pass. */
+static void
+notice_losses(struct replica *r, struct audit *a, int64_t now)
+{
+	uint64_t losses = stream_lost(r->stream->stored, true);
+
+	if (losses <= a->losses)
+		return;
+	continue_from(a, 0);
+	a->losses = losses;
+	a->lost_at = now;
+}
+
+/* If all members have lost messages, each leads for a while. */
+static void
+hand_over_if_damaged(struct replica *r, const struct audit *a, int64_t now)
+{
+	bool recent = a->losses > 0 && now < a->lost_at + WITHHOLD_NS;
+	int64_t at = r->group.leader_changed_at + (recent ? STEP_NS : HAND_OVER_NS);
+
+	if (r->group.status.size < 2 || (!recent && stream_lost(r->stream->stored, false) == 0))
+		return;
+	if (now < at)
+		replica_due(r, at);
+	else if (!r->stepping_down)
+		replica_step_down(r, 0);
+}
+
+bool
+audit_awaits_repair(struct replica *r, uint64_t seq)
+{
+	const struct audit *a = r->log.audit;
+	struct js_stream *s = r->stream;
+
+	if (r->group.status.size < 2 || stream_lost_after(s->stored, seq - 1) == 0)
+		return (false);
+	replica_due(r, s->js->now);
+	return (a == NULL || a->losses < stream_lost(s->stored, true) ||
+	    s->js->now < a->lost_at + WITHHOLD_NS);
+}
+
 void
 audit_tend(struct replica *r)
 {
@@ -164,17 +220,15 @@ audit_tend(struct replica *r)
 		a = r->log.audit = must_alloc(sizeof(*a));
 		a->at = now + FIRST_PASS_NS;
 	}
+	notice_losses(r, a, now);
 	if (stream_lost(r->stream->stored, false) > 0)
 		a->at = earlier_of(a->at, now + HAND_OVER_NS);
 	if (a->inbox != NULL && a->term != r->group.status.term)
 		a->at = earlier_of(a->at, now + STEP_NS);
-	if (now < a->at) {
+	if (r->duty == DUTY_LEAD) {
+		hand_over_if_damaged(r, a, now);
+	} else if (now < a->at) {
 		replica_due(r, a->at);
-	} else if (r->duty == DUTY_LEAD) {
-		if (r->group.status.size > 1 && stream_lost(r->stream->stored, false) > 0) {
-			replica_step_down(r, 0);
-			a->at = now + HAND_OVER_NS;
-		}
 	} else if (group_is_current(&r->group) && r->log.catchup == NULL &&
 	    !js_stream_is_busy(r->stream)) {
 		if (a->rounds >= CONFIRMATIONS) {

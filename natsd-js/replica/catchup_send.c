@@ -75,7 +75,7 @@ send_next(struct catchup_sender *x, struct stream_filter *all)
 	enum store_result found = stream_next(all, x->next, &m, &err);
 	uint64_t seq = found == STORE_OK && m.seq <= x->last ? m.seq : x->last + 1;
 
-	if (found != STORE_OK && found != STORE_NONE)
+	if ((found != STORE_OK && found != STORE_NONE) || audit_awaits_repair(x->replica, x->next))
 		return (false);
 	if (seq > x->next)
 		cluster_publish(x->replica->cluster, x->inbox, STR_NONE,

@@ -190,6 +190,9 @@ void audit_tend(struct replica *);
 void audit_take_request(struct request *, void *replica);
 void audit_free(struct replica *);
 
+/* audit_awaits_repair - the medium has just lost messages from `seq` on, which may still return. */
+bool audit_awaits_repair(struct replica *, uint64_t seq);
+
 /* ---- migrate.c ---- */
 
 void migration_tend(struct replica *);
