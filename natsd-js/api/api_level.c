@@ -6,6 +6,8 @@
 #include "common/json/json_out.h"
 #include "common/base/num.h"
 #include "natsd-js/api/api_level.h"
+#include "natsd-js/api/consumer_config.h"
+#include "natsd-js/api/pick.h"
 
 #define TEXT_MAX ((size_t)64 << 20)
 #define KEY_NEEDED STR("_nats.req.level")
@@ -93,4 +95,42 @@ api_level_check(struct str json, struct err *err)
 		    ", current API level: %u", STR_ARG(level), API_LEVEL);
 	arena_free(&memory);
 	return (result);
+}
+
+static bool
+is_unreadable(struct str key, struct str value, bool consumer)
+{
+	struct buf alone = BUF_INIT(TEXT_MAX);
+	struct consumer_config *c = NULL;
+	struct stream_config *s = NULL;
+	struct api_failure why;
+	bool unreadable = false;
+
+	if (buf_addf(&alone, "%s{" STR_FMT ":" STR_FMT "}%s", consumer ? "{\"config\":" : "",
+	    STR_ARG(key), STR_ARG(value), consumer ? "}" : "") == 0)
+		unreadable = consumer ?
+		    (c = consumer_config_read(buf_str(&alone), false, &why)) == NULL :
+		    (s = stream_config_read(buf_str(&alone), false, &why)) == NULL;
+	consumer_config_free(c);
+	stream_config_free(s);
+	buf_free(&alone);
+	return (unreadable);
+}
+
+void
+api_level_blame(struct str json, bool consumer, struct err *err)
+{
+	struct json_value object = pick_document(json), value;
+	struct str key;
+	size_t at = 0;
+
+	while (object.kind == JSON_OBJECT && json_in_next_member(&object, &at, &key, &value)) {
+		bool plain = value.kind != JSON_OBJECT && value.kind != JSON_ARRAY;
+
+		if (!is_unreadable(key, value.text, consumer))
+			continue;
+		(void)err_set(err, "unsupported - config error: invalid value %.*s%sfor field " STR_FMT,
+		    plain ? (int)value.text.n : 0, value.text.p, plain ? " " : "", STR_ARG(key));
+		return;
+	}
 }

@@ -28,4 +28,8 @@ bool api_level_asked(struct str value);
 /* api_level_check - -1: the metadata of this stored configuration needs more than there is. */
 int api_level_check(struct str json, struct err *);
 
+/* api_level_blame - replaces the reason if a known member of a stream's or consumer's configuration
+ * has a value that this release cannot read. */
+void api_level_blame(struct str json, bool consumer, struct err *);
+
 #endif

@@ -134,6 +134,7 @@ read_config(struct assignment *as)
 			reason = str_trim(reason);
 		}
 		(void)err_set(&err, "unsupported - config error: %s", reason.p);
+		api_level_blame(as->config, as->consumer.n > 0, &err);
 	}
 	as->unsupported = must_copy(&as->memory, str_of(err.text)).p;
 }

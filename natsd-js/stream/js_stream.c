@@ -196,38 +196,12 @@ js_stream_free(struct js_stream *s)
 	free(s);
 }
 
-/* Replaces the reason if a known member has a value that this release cannot read. */
-static void
-blame_member(struct str text, struct err *err)
-{
-	struct json_value object = json_in_value(text), value;
-	struct buf alone = BUF_UNBOUNDED;
-	struct stream_config *c;
-	struct api_failure why;
-	struct str key;
-
-	for (size_t at = 0; object.kind == JSON_OBJECT &&
-	     json_in_next_member(&object, &at, &key, &value); stream_config_free(c)) {
-		bool plain = value.kind != JSON_OBJECT && value.kind != JSON_ARRAY;
-
-		alone.len = 0;
-		must(buf_addf(&alone, "{" STR_FMT ":" STR_FMT "}", STR_ARG(key), STR_ARG(value.text)));
-		if ((c = stream_config_read(buf_str(&alone), false, &why)) != NULL)
-			continue;
-		(void)err_set(err, "unsupported - config error: invalid value %.*s%sfor field " STR_FMT,
-		    plain ? (int)value.text.n : 0, value.text.p, plain ? " " : "", STR_ARG(key));
-		break;
-	}
-	buf_free(&alone);
-}
-
 /* Strict, so that a stream that a later release configured is not served wrongly. */
 static struct stream_config *
 read_config(struct stream *stored, struct err *err)
 {
 	struct stream_config *c;
 	struct api_failure why;
-	char syntax[JSON_IN_WHY];
 	struct str text;
 
 	if (stream_get(stored, CONFIG_KEY, &text) != STORE_OK) {
@@ -241,8 +215,7 @@ read_config(struct stream *stored, struct err *err)
 	if ((c = stream_config_read(text, true, &why)) != NULL)
 		return (c);
 	(void)err_set(err, "unsupported - config error: %s", why.text);
-	if (json_in_check(text, syntax) == 0)
-		blame_member(text, err);
+	api_level_blame(text, false, err);
 	return (NULL);
 }
 
