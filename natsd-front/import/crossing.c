@@ -432,6 +432,9 @@ request(struct delivery *from, const struct import *im, const struct hop *before
 	struct leg l;
 	bool taken = false;
 
+	/* The requester chose the subject of a response, which would run in the responder's account. */
+	if (im->api && before != NULL && before->response)
+		return (false);
 	if (msg_is_routed(from->msg) || (im->api && is_for_an_asset(msg_to(from->msg))) ||
 	    !hop_begin(&hop, before, from, im->export_id))
 		return (false);
