@@ -78,8 +78,8 @@ cluster_identify(struct request *rq)
 	struct arena memory = ARENA_INIT;
 	struct js_account *a;
 
-	if (client.kind != JSON_OBJECT)
-		return (true);
+	if (client.kind != JSON_OBJECT) /* only the system account's own requests have no header */
+		return (header_get(rq->msg.headers, STR("Nats-Request-Info")).n == 0);
 	a = name_list_find(&rq->js->accounts, requester_account(client, &memory));
 	arena_free(&memory);
 	if (a == NULL || !a->configured)
