@@ -52,7 +52,7 @@ log_start(struct js_consumer *c, enum op op, uint64_t seq)
 	struct wr out = group_propose(c->group, ITEM_NORMAL, 1 + 8);
 
 	wr_u8(&out, (uint8_t)op);
-	wr_u64(&out, seq);
+	wr_u64(&out, seq < INT64_MAX ? seq : INT64_MAX); /* a snapshot holds no higher one */
 }
 
 /* A request for redelivery is logged as a delivery that is overdue. */
@@ -61,8 +61,15 @@ log_ack(struct js_consumer *c, const struct proposal *p, struct position at)
 {
 	const struct delivery *d = deliveries_find(&c->open, at.seq);
 
+	if (p->progress.ack == ACK_UP_TO && (at.number <= c->floor.number || at.seq <= c->floor.seq))
+		return; /* the consumer ignores it, too */
+	/* The client chose both numbers. */
+	if (at.seq > c->delivered.seq)
+		at.seq = c->delivered.seq;
+	if (at.number > c->delivered.number)
+		at.number = c->delivered.number;
 	if (d != NULL)
-		at.number = d->number;
+		at = (struct position){ d->number, d->seq };
 	if (p->progress.ack == ACK_UP_TO)
 		log_acked(c, at, false);
 	else if (d == NULL)

@@ -158,11 +158,23 @@ ledger_has_finished(struct ledger *l, uint64_t seq)
 
 /* ---- snapshots ---- */
 
+static void
+limit_position(struct position *at, struct position most)
+{
+	if (at->number > most.number)
+		at->number = most.number;
+	if (at->seq > most.seq)
+		at->seq = most.seq;
+}
+
 void
 ledger_set(struct ledger *l, const struct saved_state *s)
 {
 	deliveries_free(&l->open);
 	saved_state_unpack(s, &l->delivered, &l->floor, &l->open);
+	/* Clients can make a consumer without a log exceed what a snapshot may hold. */
+	limit_position(&l->delivered, (struct position){ INT64_MAX, INT64_MAX });
+	limit_position(&l->floor, l->delivered);
 	l->started = true;
 }
 
