@@ -80,6 +80,17 @@ check_size(struct publish *p)
 	return (m->headers.n > HEADERS_MAX ? publish_refuse(p, API_STREAM_HEADER_EXCEEDS_MAXIMUM) : 0);
 }
 
+/* A replicated log has 16 bits for each of these lengths, and the checks may have added headers. */
+static int
+check_log_fields(struct publish *p)
+{
+	if (p->proposed.m.headers.n > HEADERS_MAX)
+		return (publish_refuse(p, API_STREAM_HEADER_EXCEEDS_MAXIMUM));
+	if (p->proposed.sent_subject.n > UINT16_MAX || p->proposed.reply.n > UINT16_MAX)
+		return (store_refuses(p, "subject too long"));
+	return (0);
+}
+
 static int
 check_storage(struct publish *p)
 {
@@ -357,6 +368,8 @@ publish_decide(struct publish *p)
 		return (0);
 	if (s->config->allow_msg_counter &&
 	    (counter_add(p, in_flight_on(p, m->subject)) != 0 || check_size(p) != 0))
+		return (-1);
+	if (s->replica != NULL && check_log_fields(p) != 0)
 		return (-1);
 	p->proposed.skipped = !retention_takes(s, m->subject);
 	if (check_storage(p) != 0 || check_discard(p) != 0 ||
