@@ -152,9 +152,12 @@ repair(struct replica *r, uint64_t from)
 		return;
 	log_warn("JetStream " REPLICA_FMT " differs from its leader, and is fetched again from "
 	    "sequence %" PRIu64, REPLICA_ARG(r), from);
+	stream_forget_time(s->stored);
 	consumers_drop_filters(s);
 	js_stream_changed(s);
 	replica_replay(r);
+	/* If the log itself leads to the difference, the next repair must start behind it. */
+	r->group.compaction.entries = r->group.compact_entries;
 	replica_listen(r);
 }
 

@@ -531,6 +531,12 @@ stream_truncate(struct stream *s, uint64_t last, struct err *err)
 	    put_sequence(s, STORE_J_CUT, last, err));
 }
 
+void
+stream_forget_time(struct stream *s)
+{
+	s->last_time = 0;
+}
+
 enum store_result
 stream_purge_all(struct stream *s, uint64_t *purged, struct err *err)
 {

@@ -326,6 +326,9 @@ uint64_t store_cut_soon(struct store *);
  * replicated log. */
 enum store_result stream_truncate(struct stream *, uint64_t last, struct err *);
 
+/* stream_forget_time - after that: the next message may be older than those that went. */
+void stream_forget_time(struct stream *);
+
 /*
  * stream_purge_all - everything; first becomes last + 1.
  * stream_purge_below - everything below seq (compact); beyond the last one the stream jumps: first
