@@ -54,11 +54,12 @@ audit_take_request(struct request *rq, void *replica)
 	uint64_t first = pick_u64(body, "first"), last = pick_u64(body, "last"), digest;
 	struct replica *r = replica;
 	struct json_out j;
+	struct err err;
 
 	if (last - first >= SLICE_MAX || last > stream_last_seq(r->stream->stored))
 		return;
-	digest = digest_of(r, first, last);
-	if (stream_lost(r->stream->stored, false) > 0) {
+	if (stream_digest(r->stream->stored, first, last, &digest, &err) != STORE_OK ||
+	    stream_lost(r->stream->stored, false) > 0) {
 		replica_due(r, rq->js->now);
 		return;
 	}
