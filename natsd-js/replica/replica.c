@@ -370,23 +370,33 @@ is_joining(const struct replica *r, const struct membership *m, bool created)
 	return (m->scale_up && created && membership_preferred(m) != r->cluster->self);
 }
 
-static void
+/* A copy that has served alone first stores that it has a group.  After a crash it would otherwise
+ * serve alone again, and give out sequences that the log has used.  false: call again. */
+static bool
 join(struct replica *r, const struct membership *m, bool created)
 {
 	bool preferred = membership_preferred(m) == r->cluster->self;
+	struct lane *lane = r->stream->lane;
 	uint32_t options = 0;
 
 	if (!r->logged) {
 		r->unlogged = r->duty != DUTY_FOLLOW;
 		replica_set_logged(r, true);
-		if (r->unlogged)
+		if (r->unlogged) {
 			replica_set_duty(r, DUTY_RESUME);
+			replica_changed(r);
+			r->joined_commit = lane->open;
+			lane_hurry(lane);
+		}
 	}
+	if (lane->durable < r->joined_commit)
+		return (false);
 	if (is_joining(r, m, created))
 		options = GROUP_JOINING;
 	else if (created || r->unlogged)
 		options = GROUP_NEW | (preferred ? GROUP_PREFERRED : 0);
 	open_group(r, &m->peers, options);
+	return (true);
 }
 
 bool
@@ -407,7 +417,8 @@ replica_assign(struct replica *r, const struct assignment *as, bool created)
 	if (!logged) {
 		replica_set_duty(r, DUTY_LEAD);
 	} else if (r->group.id == 0) {
-		join(r, m, created);
+		if (!join(r, m, created))
+			return (false);
 	} else {
 		group_move_traffic(&r->group, traffic_account(r));
 		if (!is_joining(r, m, true))

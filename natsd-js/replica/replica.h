@@ -78,7 +78,7 @@ struct replica {
 	bool leaving;	    /* it leaves its group when that is drained */
 	bool stepping_down; /* likewise the leadership, to `successor` */
 	bool unannounced;   /* its creation has had no advisory */
-	uint64_t successor, left_commit;
+	uint64_t successor, joined_commit, left_commit;
 	int64_t quorum_advised_at;
 	char *failure; /* why it applies nothing; NULL: it does */
 	struct timer timer;
