@@ -150,12 +150,14 @@ static void
 take_info_request(struct request *rq, void *replica)
 {
 	struct replica *r = replica;
+	struct request asked = *rq;
 	struct json_out j;
 
 	cluster_begin(r->cluster, &j);
 	if (r->consumer != NULL) {
 		consumer_info_write(&j, r->consumer, CONFIG_WITH_VERSIONS);
 	} else if (pick_bool(pick_document(rq->msg.payload), "state")) {
+		asked.lane = r->stream->lane; /* durable first: the old copy may be deleted next */
 		write_peer(&j, "peer", r->cluster->self);
 		stream_info_write_state(&j, r->stream, 0, NULL);
 	} else if (r->duty != DUTY_FOLLOW || replica_is_leaderless(r)) {
@@ -163,7 +165,7 @@ take_info_request(struct request *rq, void *replica)
 	} else {
 		return;
 	}
-	request_reply(rq, STR_NONE, cluster_end(&j));
+	request_reply(&asked, STR_NONE, cluster_end(&j));
 }
 
 static const struct endpoint_ops info_requests = CLUSTER_ENDPOINT(take_info_request);
