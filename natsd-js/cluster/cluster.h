@@ -85,7 +85,7 @@ struct cluster {
 	uint64_t meta_index; /* of the item that was applied last */
 	uint64_t replay_end; /* the commit index at the start; UINT64_MAX: not known yet */
 	bool recovered;	     /* the log is applied up to there */
-	bool was_current, leading;
+	bool current, was_current, leading;
 	uint64_t logged_leader;
 	char *meta_failure;
 	struct name_list catalogs;
@@ -169,6 +169,7 @@ void write_asset_names(struct json_out *, const struct asset *);
 
 void host_mark(struct asset *); /* it has changed */
 void host_settle(struct timer *);
+void host_count_consumers(struct asset *); /* of a stream, for its retention */
 void host_account_changed(struct js_account *);
 void host_stream_loaded(struct js_stream *);
 void host_retire_orphans(struct cluster *);

@@ -20,17 +20,20 @@ settle_at(struct cluster *cl, int64_t at)
 	timer_advance(&js_memory_lane(cl->js)->timers, &cl->settle_timer, at);
 }
 
-/* Until a stream has all its consumers here, it cannot tell which messages are needed. */
-static void
-count_consumers(const struct asset *stream)
+/* Until a stream has all its consumers here, it cannot tell which messages are needed.  Behind the meta
+ * log, this server may not know those that the other members serve. */
+void
+host_count_consumers(struct asset *stream)
 {
 	struct replica *r = asset_replica(stream);
 	bool before;
 
-	if (r == NULL)
+	if (r == NULL || r->consumer != NULL || r->stream->offline != NULL)
 		return;
 	before = r->stream->consumers_elsewhere;
-	r->stream->consumers_elsewhere = stream->applied_consumers > r->log.consumers;
+	r->stream->consumers_elsewhere = stream->applied_consumers > r->log.consumers ||
+	    (r->logged && !stream->cluster->current &&
+	    r->stream->config->retention == RETENTION_INTEREST);
 	if (before && !r->stream->consumers_elsewhere && r->stream->retention_waited)
 		retention_review(r->stream);
 }
@@ -237,7 +240,8 @@ settle_stream(struct asset *a)
 static int
 delete_consumer(struct js_consumer *c, const struct asset *a, struct api_failure *why)
 {
-	c->stream->consumers_elsewhere |= !a->removed;
+	c->stream->consumers_elsewhere |= !a->removed ||
+	    a->parent->applied_consumers >= c->stream->replica->log.consumers;
 	if (c->replica != NULL) {
 		if (!a->removed)
 			replica_set_duty(c->replica, DUTY_FOLLOW);
@@ -341,7 +345,7 @@ host_settle(struct timer *t)
 	    (a = TAILQ_FIRST(&cl->unsettled)) != first_later; n++) {
 		enum outcome outcome = a->parent == NULL ? settle_stream(a) : settle_consumer(a);
 
-		count_consumers(a->parent == NULL ? a : a->parent);
+		host_count_consumers(a->parent == NULL ? a : a->parent);
 		TAILQ_REMOVE(&cl->unsettled, a, link);
 		if (outcome == SETTLED) {
 			finish(a);

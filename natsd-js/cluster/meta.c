@@ -283,6 +283,10 @@ changed(struct group *g)
 		((cl->leading = leading) ? leader_begin : leader_end)(cl);
 	if (!TAILQ_EMPTY(&cl->unsettled))
 		host_settle(&cl->settle_timer);
+	if (cl->current != group_is_current(g)) {
+		cl->current = !cl->current;
+		catalogs_visit(cl, host_count_consumers);
+	}
 	if (!cl->was_current && group_is_current(g) && g->applied.index >= g->status.last) {
 		cl->was_current = true;
 		host_retire_orphans(cl);
