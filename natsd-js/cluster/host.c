@@ -177,7 +177,8 @@ create_stream(struct asset *a, struct js_account *account)
 	/* An assignment that the meta log has overtaken must not take publishes meanwhile. */
 	if (!a->created && (a->cluster->meta.status.state & GROUP_CATCHING_UP))
 		return (LATER);
-	if (as->state.n > 0 && membership_preferred(&as->group) == a->cluster->self)
+	if (as->state.n > 0 && membership_preferred(&as->group) == a->cluster->self &&
+	    (a->created || as->created > a->cluster->started_wall))
 		return (!a->created || host_restore(a, account) ? SETTLED : LATER);
 	if (!request_claims(&claim, js_account_lane(account, as->stream_config)))
 		return (LATER);
