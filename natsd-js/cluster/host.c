@@ -308,7 +308,7 @@ settle_consumer(struct asset *a)
 	if (!is_ready(of_stream->stream, a->applied) || (c != NULL && is_ahead(c->replica, a)))
 		return (LATER);
 	if (c != NULL && (c->replica != NULL ? is_obsolete(c->replica, a) :
-	    a->applied != NULL && !asset_is_here(a))) {
+	    a->applied != NULL && (!asset_is_here(a) || c->config->direct))) {
 		if (delete_consumer(c, a, &why) != 0)
 			return (fail(a, &why));
 		c = NULL;
