@@ -206,7 +206,9 @@ read_purge(const struct replica *r, struct json_value op, struct proposed_purge 
 		what->filter = STR_NONE;
 	if (what->below == 0 && what->keep > 0)
 		return (!r->log.replaying);
-	if (what->below == 0)
+	/* A replay must spare the later messages. */
+	if (what->below == 0 ||
+	    (r->log.replaying && what->filter.n > 0 && what->below > pick_u64(op, "last_seq")))
 		what->below = pick_u64(op, "last_seq") + 1;
 	return (what->below > 1);
 }
@@ -282,6 +284,10 @@ apply(struct group *g, const struct log_item *item)
 	if (r->cluster->removed || r->stream->offline != NULL)
 		return (false);
 	replica_changed(r);
+	if (g->applied.index == 0 && g->applied.items == 0) { /* also after the log was lost */
+		r->log.failed = 0;
+		end_batch(r);
+	}
 	if (r->log.batch.count > 0 && op != OP_BATCH_MESSAGE && op != OP_BATCH_COMMIT)
 		reject_batch(r);
 	if (item->type != ITEM_NORMAL)
