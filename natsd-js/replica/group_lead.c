@@ -84,13 +84,28 @@ group_confirm_own(struct group *g)
 	g->confirmed++;
 }
 
+/* All in one frame might not fit the ring. */
+static void
+send_in_frames(struct group *g, struct rd items)
+{
+	for (struct rd end = items; rd_left(&end) > 0;) {
+		size_t bytes;
+
+		(void)rd_str32(&end);
+		bytes = rd_left(&items) - rd_left(&end);
+		if (bytes >= FRAME_BYTES || rd_left(&end) == 0)
+			group_command(g, GROUP_PROPOSE, 0, rd_bytes(&items, bytes));
+	}
+}
+
 /* The whole log is applied, so what is still pending never reached it. */
 void
 group_resume_sending(struct group *g)
 {
 	g->sending = true;
-	g->unsent = fifo_size(&g->pending);
-	send_unsent(g);
+	g->unsent = 0;
+	if (fifo_size(&g->pending) > 0)
+		send_in_frames(g, fifo_peek(&g->pending));
 	if (g->reads_confirmed < g->reads_asked)
 		group_command(g, GROUP_READ, g->reads_asked, STR_NONE);
 }
