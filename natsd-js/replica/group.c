@@ -170,6 +170,7 @@ take_snapshot(struct group *g)
 	g->compaction.last_size = g->compaction.state.len;
 	g->compaction.index = g->applied.index;
 	g->compaction.commit = g->lane->open;
+	g->compaction.cut = g->unsynced ? store_cut_soon(g->lane->store) : 0;
 }
 
 /* The log is cut only when the store holds durably what the snapshot describes. */
@@ -182,7 +183,8 @@ on_compaction(struct timer *t)
 		take_snapshot(g);
 	if (g->compaction.index == 0)
 		return; /* the next entry plans another */
-	if (g->lane->durable < g->compaction.commit || !lane_has_room(js_memory_lane(g->js), 0)) {
+	if (g->lane->durable < g->compaction.commit || store_cuts(g->lane->store) < g->compaction.cut ||
+	    !lane_has_room(js_memory_lane(g->js), 0)) {
 		timer_set(&g->lane->timers, t, g->js->now + COMPACT_POLL_NS);
 		return;
 	}

@@ -47,6 +47,7 @@ struct group {
 	struct lane *lane; /* that stores what is applied */
 	struct log_position applied;
 	uint64_t compact_entries, compact_bytes; /* a snapshot is due after either */
+	bool unsynced;				 /* its data is durable only with a checkpoint */
 
 	uint64_t id;	    /* 0: closed */
 	struct buf opening; /* struct group_open */
@@ -82,6 +83,7 @@ struct group {
 		size_t last_size;
 		struct buf state; /* taken at `index`, and waiting for `commit` of the lane */
 		uint64_t index, commit;
+		uint64_t cut; /* of the store, likewise */
 		struct timer timer;
 	} compaction;
 };

@@ -312,6 +312,7 @@ open_group(struct replica *r, const struct peers *peers, uint32_t options)
 		wr_u64(&out, id);
 	g->ops = r->consumer == NULL ? &stream_group_ops : &consumer_group_ops;
 	g->lane = r->stream->lane;
+	g->unsynced = r->consumer == NULL && !memory && g->js->options->js_sync_interval > 0;
 	g->compact_entries = r->consumer == NULL ? 65536 : 8192;
 	g->compact_bytes = r->consumer == NULL ? 8u << 20 : 1u << 20;
 	group_open(g, &(struct group_open){ .name = str_of(r->name), .size = peers->n,
