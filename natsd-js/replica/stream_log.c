@@ -89,7 +89,10 @@ is_near_limit(const struct js_stream *s, const struct store_message *m)
 	const struct stream_limits *l = &s->limits;
 	uint64_t count = s->group->proposed - s->group->confirmed + 1;
 	uint64_t bytes = fifo_size(&s->group->pending) + count * STORED_OVERHEAD;
+	struct api_failure why;
 
+	if (js_account_may_store(s->account, s->config, bytes + store_message_bytes(m), &why) != 0)
+		return (true);
 	return (l->discard_new &&
 	    ((l->max_msgs > 0 && stream_messages(s->stored) + count > l->max_msgs) ||
 	    (l->max_bytes > 0 &&
