@@ -293,7 +293,7 @@ decode_redelivered(struct saved_state *s, struct rd *in)
 		struct saved_delivery d = { .stream_seq = s->ack_floor.stream_seq + distance,
 			.redeliveries = rd_uvarint(in) };
 
-		if (in->short_ || (distance > 0 && d.redeliveries > 0 && saved_state_add(s, &d) != 0))
+		if (in->short_ || (d.redeliveries > 0 && saved_state_add(s, &d) != 0))
 			return (-1);
 	}
 	return (0);
