@@ -61,7 +61,7 @@ struct raft_host {
 	uint64_t synced;
 	struct buf held; /* messages that wait for the disk */
 	struct buf scratch;
-	size_t log_bytes; /* of all groups */
+	size_t log_bytes, snapshot_bytes; /* of all groups */
 };
 
 struct raft_remote { /* another server, shared by all groups that know it */

@@ -133,6 +133,7 @@ void feed_end(struct raft_peer *);
 struct raft_snapshot *snapshot_new(struct wire_point, struct str members, struct str data);
 struct raft_snapshot *snapshot_decode(struct str); /* NULL: malformed */
 void snapshot_release(struct raft_snapshot *);	   /* NULL is fine */
+void snapshot_drop(struct raft *);
 void snapshot_adopt(struct raft *, struct raft_snapshot *); /* takes it over; writes nothing */
 void snapshot_send(struct raft *, struct str inbox);
 bool snapshot_receive(struct raft *, const struct wire_append *); /* false: it holds none */

@@ -56,14 +56,24 @@ snapshot_release(struct raft_snapshot *s)
 		free(s);
 }
 
+void
+snapshot_drop(struct raft *g)
+{
+	if (g->snapshot != NULL)
+		g->host->snapshot_bytes -= g->snapshot->size;
+	snapshot_release(g->snapshot);
+	g->snapshot = NULL;
+}
+
 /* Entries that follow it stay: they may have been acknowledged. */
 void
 snapshot_adopt(struct raft *g, struct raft_snapshot *s)
 {
 	bool continues = g->snapshot != NULL && entries_have(g, s->at);
 
-	snapshot_release(g->snapshot);
+	snapshot_drop(g);
 	g->snapshot = s;
+	g->host->snapshot_bytes += s->size;
 	if (continues) {
 		entries_trim(g);
 	} else {

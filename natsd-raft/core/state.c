@@ -198,8 +198,7 @@ raft_forget(struct raft *g)
 {
 	g->commit = g->saved_commit = 0;
 	entries_reset(g, (struct wire_point){ 0, 0 });
-	snapshot_release(g->snapshot);
-	g->snapshot = NULL;
+	snapshot_drop(g);
 	raft_distrust(g);
 }
 

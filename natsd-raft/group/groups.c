@@ -8,7 +8,7 @@
 #include "common/base/log.h"
 #include "natsd-raft/group/groups_priv.h"
 
-#define SEGMENT_BYTES (8u << 20)
+#define SEGMENT_BYTES (4u << 20)
 #define GENERATION_BYTES ((uint64_t)64 << 20)
 #define JS_AWAY_MS 5000
 #define SID_INBOX (UINT64_C(1) << 32) /* plus the account */

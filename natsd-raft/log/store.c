@@ -9,6 +9,7 @@
 #include "natsd-raft/log/store_priv.h"
 
 #define WAIT_MS 2000
+#define IMAGE_FRAME 256u /* bytes beside snapshot and entries, roughly */
 #define IMAGES_AHEAD ((uint64_t)2 << 20) /* unsynced bytes of images that delay other records */
 
 /* ---- groups ---- */
@@ -158,14 +159,19 @@ lacks_images(const struct raft_store *s)
 	return (oldest != NULL && oldest->generation != s->generation.number);
 }
 
-/* Images are at most a third of what is written.  Each commit is padded to whole sectors. */
+/*
+ * Images are at most a third of what is written.  Just after a compaction they may be nearly free,
+ * and an early generation keeps the journal short.  Each commit is padded to whole sectors.
+ */
 static bool
 generation_is_due(const struct raft_store *s)
 {
 	uint64_t commits = journal_synced(s->spool.journal) - s->generation.releases;
 	uint64_t bytes = s->spool.written - s->generation.start + commits * DISK_SECTOR;
+	uint64_t held = s->host->log_bytes + s->host->snapshot_bytes + s->by_key.count * IMAGE_FRAME;
 
-	return (bytes >= MAX(s->options.generation_bytes, 3 * s->generation.image_bytes));
+	return (bytes >= MAX(s->options.generation_bytes, 3 * s->generation.image_bytes) ||
+	    bytes >= MAX(s->options.generation_bytes / 16, 10 * held));
 }
 
 static void

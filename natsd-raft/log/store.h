@@ -30,7 +30,7 @@ struct raft_store_options {
 	const struct doorbell *bell;	/* rung after a sync; NULL: no thread, syncs block */
 	uint64_t server_run;		/* differs after each start of the server */
 	uint32_t segment_bytes;
-	uint64_t generation_bytes; /* written at least between two images of a group */
+	uint64_t generation_bytes; /* see FORMAT, section 3 */
 };
 
 /*
