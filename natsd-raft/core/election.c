@@ -59,7 +59,8 @@ may_campaign(const struct raft *g)
 {
 	struct wire_members committed;
 
-	if (g->mode.observer || g->diverged || g->log.last.index < g->floor)
+	if (g->mode.observer || g->diverged || g->log.last.index < g->floor ||
+	    g->term >= WIRE_NUMBER_MAX)
 		return (false);
 	if (g->self->member || members_incomplete(g))
 		return (true);

@@ -7,6 +7,7 @@
 #include "natsd-raft/core/raft_priv.h"
 
 #define ASK_AGAIN_MS 900 /* just under the period of the heartbeats that prompt it */
+#define UNSYNCED_MAX ((uint64_t)64 << 20)
 
 static struct str
 encode_ack(const struct raft *g, struct str to, struct wire_ack ack, uint8_t bytes[WIRE_ACK_BYTES])
@@ -29,7 +30,9 @@ acknowledge(struct raft *g, struct str to, struct wire_point at, uint8_t flags)
 static struct wire_point
 end_of(const struct wire_append *a)
 {
-	return (a->count == 0 ? a->previous : (struct wire_point){ a->term, a->previous.index + 1 });
+	if (a->count == 0)
+		return (a->previous);
+	return ((struct wire_point){ a->term, a->previous.index + 1 });
 }
 
 static bool
@@ -89,7 +92,8 @@ catchup_is_running(struct raft *g, struct raft_peer *leader, bool native)
 		return (false);
 	if (!native)
 		return (is_within(g, g->catchup.progress_at, STALL_MS) && g->catchup.target != 0);
-	return (is_within(g, g->catchup.progress_at, ASK_AGAIN_MS) || snapshot_ask_again(g, leader));
+	return (is_within(g, g->catchup.progress_at, ASK_AGAIN_MS) ||
+	    snapshot_ask_again(g, leader));
 }
 
 /* Entries of this term are the leader's; of older ones only the committed are sure to be. */
@@ -155,7 +159,8 @@ ask_snapshot(struct raft *g, struct str to)
 	if (to.n == 0 || is_within(g, g->catchup.snapshot_asked, STALL_MS))
 		return;
 	g->catchup.snapshot_asked = g->host->now;
-	host_send(g, to, host_subject(g, CHANNEL_SNAPSHOT, 0, inbox), wire_ack_encode(bytes, &request));
+	host_send(g, to, host_subject(g, CHANNEL_SNAPSHOT, 0, inbox),
+	    wire_ack_encode(bytes, &request));
 }
 
 void
@@ -203,6 +208,8 @@ follower_append(struct raft *g, const struct raft_message *m)
 	if (native)
 		remote_heard(g->host, leader->remote);
 	follow(g, &a);
+	if (g->host->written > g->host->synced + UNSYNCED_MAX)
+		return; /* the majority is faster than our disk; a catch-up has flow control */
 	if (g->log.bytes > LOG_BYTES_HIGH)
 		ask_snapshot(g, m->reply);
 	if (!store(g, &a)) {

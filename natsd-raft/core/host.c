@@ -210,6 +210,7 @@ host_write(struct raft *g, uint16_t type, struct str record)
 	struct raft_host *h = g->host;
 	uint64_t position = h->env->write(h->ctx, g, type, record);
 
+	h->written = MAX(h->written, position);
 	g->written = MAX(g->written, position);
 	if (!g->unsynced && g->written > h->synced) {
 		g->unsynced = true;

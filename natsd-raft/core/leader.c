@@ -174,8 +174,8 @@ raft_propose(struct raft *g, const struct wire_item *item)
 		leader_append(g, item);
 		return (g->log.last.index);
 	}
-	if (g->lead.batch != NULL &&
-	    (g->lead.batch->size + item->data.n > BATCH_BYTES || g->lead.batch_count == BATCH_ITEMS))
+	if (g->lead.batch != NULL && (g->lead.batch->size + item->data.n > BATCH_BYTES ||
+	    g->lead.batch_count == BATCH_ITEMS))
 		batch_seal(g);
 	batch_add(g, item);
 	return (g->log.last.index + 1);
@@ -255,7 +255,8 @@ static void
 catchup_asked(struct raft *g, struct raft_peer *p, const struct wire_ack *ack, struct str inbox)
 {
 	if (ack->at.index < p->match) {
-		remote_signal(g, p, (struct wire_signal){ .type = SIGNAL_DOUBT, .index = p->match });
+		remote_signal(g, p,
+		    (struct wire_signal){ .type = SIGNAL_DOUBT, .index = p->match });
 		p->match = 0;
 	}
 	p->goal = g->log.last.index;
@@ -339,7 +340,8 @@ leader_timeout(struct raft *g)
 			feed_end(p);
 	entries_trim(g);
 	if (g->lead.batch == NULL && may_sleep(g)) {
-		remote_signal_all(g, (struct wire_signal){ .type = SIGNAL_SLEEP, .index = g->commit });
+		remote_signal_all(g,
+		    (struct wire_signal){ .type = SIGNAL_SLEEP, .index = g->commit });
 		state_write_commit(g);
 		g->asleep = true;
 		return;

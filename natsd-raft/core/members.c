@@ -138,7 +138,8 @@ members_agree(const struct raft *g, support_fn *support, uint64_t argument)
 	uint32_t full = 0, any = 0, quorum = raft_quorum(g);
 
 	FOR_PEERS(p, g) {
-		enum raft_support s = p->member || strangers ? support(g, p, argument) : SUPPORT_NONE;
+		enum raft_support s =
+		    p->member || strangers ? support(g, p, argument) : SUPPORT_NONE;
 
 		full += s == SUPPORT_FULL;
 		any += s != SUPPORT_NONE;
@@ -226,7 +227,8 @@ members_appended(struct raft *g, const struct raft_entry *e)
 	members_now(g, &m);
 	for (struct rd in = items_of(e); wire_item_next(&in, &item);) {
 		apply_item(&m, &item);
-		if (item.type == ITEM_REMOVE_PEER && (p = members_find(g, wire_id(item.data))) != NULL)
+		if (item.type == ITEM_REMOVE_PEER &&
+		    (p = members_find(g, wire_id(item.data))) != NULL)
 			p->removed = g->host->now;
 	}
 	members_set(g, &m);

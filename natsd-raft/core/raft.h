@@ -35,8 +35,8 @@ enum { RAFT_RECORD_STATE = 1, RAFT_RECORD_ENTRY = 2, RAFT_RECORD_SNAPSHOT = 3 };
 /* Only changed() may call back into the core. */
 struct raft_env {
 	void (*send)(void *ctx, const struct raft_message *);
-	/* write - queues a record; returns its position.  Records become durable in order.
-	 * 0: the record need not be waited for. */
+	/* write - queues a record; returns its position, in bytes.  Records become durable in
+	 * order.  0: the record need not be waited for. */
 	uint64_t (*write)(void *ctx, struct raft *, uint16_t type, struct str record);
 	/* changed - from raft_flush(), for each group that had an input. */
 	void (*changed)(void *ctx, struct raft *);
@@ -58,7 +58,7 @@ struct raft_host {
 	struct id_table groups;	 /* the started ones, by raft_key() */
 	struct id_table remotes; /* by server id */
 	TAILQ_HEAD(, raft) touched, unsynced;
-	uint64_t synced;
+	uint64_t written, synced; /* positions */
 	struct buf held; /* messages that wait for the disk */
 	struct buf scratch;
 	size_t log_bytes, snapshot_bytes; /* of all groups */

@@ -36,17 +36,29 @@ snapshot_new(struct wire_point at, struct str members, struct str data)
 	return (s);
 }
 
+/* The index leaves the log room to grow. */
+static bool
+is_valid(struct wire_point at, struct str members)
+{
+	struct wire_members decoded;
+
+	return (at.term <= WIRE_NUMBER_MAX && at.index <= WIRE_NUMBER_MAX / 2 &&
+	    wire_members_decode(members, &decoded) == 0);
+}
+
 struct raft_snapshot *
 snapshot_decode(struct str bytes)
 {
 	struct rd in = rd_of(bytes.p, bytes.n);
-	uint64_t term = rd_u64(&in), index = rd_u64(&in);
-	struct str members = rd_str32(&in);
-	struct wire_members checked;
+	struct wire_point at;
+	struct str members;
 
-	if (in.short_ || index > INT64_MAX || wire_members_decode(members, &checked) != 0)
+	at.term = rd_u64(&in);
+	at.index = rd_u64(&in);
+	members = rd_str32(&in);
+	if (in.short_ || !is_valid(at, members))
 		return (NULL);
-	return (snapshot_new((struct wire_point){ term, index }, members, rd_bytes(&in, rd_left(&in))));
+	return (snapshot_new(at, members, rd_bytes(&in, rd_left(&in))));
 }
 
 void
@@ -131,12 +143,11 @@ snapshot_receive(struct raft *g, const struct wire_append *a)
 {
 	struct rd in = rd_of(a->items.p, a->items.n);
 	struct wire_item data, members;
-	struct wire_members checked;
 
 	if (a->count != 2 || !wire_item_next(&in, &data) || data.type != ITEM_SNAPSHOT ||
 	    !wire_item_next(&in, &members) || members.type != ITEM_MEMBERS)
 		return (false);
-	if (wire_members_decode(members.data, &checked) == 0)
+	if (is_valid(a->previous, members.data))
 		install(g, snapshot_new(a->previous, members.data, data.data));
 	return (true);
 }
@@ -158,7 +169,8 @@ send_window(struct raft *g, struct raft_peer *p, size_t offset)
 
 	p->heard = p->feed->active = g->host->now;
 	for (; offset < end; offset += CHUNK_BYTES)
-		send_chunk(g, p, offset, bytes_of(s->bytes + offset, MIN(CHUNK_BYTES, end - offset)));
+		send_chunk(g, p, offset,
+		    bytes_of(s->bytes + offset, MIN(CHUNK_BYTES, end - offset)));
 }
 
 void

@@ -130,7 +130,7 @@ restore_state(struct raft *g, struct str record)
 	uint64_t term = rd_u64(&in), vote = rd_u64(&in), commit = rd_u64(&in), least = rd_u64(&in);
 	uint8_t flags = rd_u8(&in);
 
-	if (in.short_ || commit > g->log.last.index)
+	if (in.short_ || term > WIRE_NUMBER_MAX || commit > g->log.last.index)
 		return (-1);
 	g->term = term;
 	g->vote = vote;

@@ -5,7 +5,6 @@
 #include "common/base/num.h"
 #include "common/base/varint.h"
 
-#define NUMBER_MAX (UINT64_C(1) << 62)
 #define PREFIX "$NRG."
 
 static const char *const classes[] = {
@@ -75,7 +74,7 @@ rd_number(struct rd *in)
 {
 	uint64_t n = rd_u64(in);
 
-	in->short_ |= n > NUMBER_MAX;
+	in->short_ |= n > WIRE_NUMBER_MAX;
 	return (n);
 }
 
@@ -140,7 +139,7 @@ wire_append_decode(struct str bytes, struct wire_append *a)
 	a->sender_term = rd_uvarint(&in);
 	if (a->sender_term == 0 || in.short_)
 		a->sender_term = a->term;
-	return (a->sender_term > NUMBER_MAX || a->sender_term < a->term ? -1 : 0);
+	return (a->sender_term > WIRE_NUMBER_MAX || a->sender_term < a->term ? -1 : 0);
 }
 
 void

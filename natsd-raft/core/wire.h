@@ -12,6 +12,7 @@
 #include "common/message/group_frame.h"
 
 #define WIRE_SUBJECT_MAX 160u /* with the terminator */
+#define WIRE_NUMBER_MAX (UINT64_C(1) << 62) /* of a term or an index */
 
 struct wire_id_text {
 	char text[PEER_ID_BYTES + 1];

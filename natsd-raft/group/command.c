@@ -78,9 +78,11 @@ open_group(struct groups *gs, const struct frame_group *f)
 	struct group *g;
 
 	if (group_open_decode(f->data, &o) != 0 || !wire_group_valid(o.name) ||
-	    o.traffic_account == 0 || o.traffic_account > account_table_count(hub_accounts(gs->hub)) ||
+	    o.traffic_account == 0 ||
+	    o.traffic_account > account_table_count(hub_accounts(gs->hub)) ||
 	    (stored = find_or_create(gs, &o)) == NULL) {
-		log_error("Raft group \"" STR_FMT "\" has an unusable name or account", STR_ARG(o.name));
+		log_error("Raft group \"" STR_FMT "\" has an unusable name or account",
+		    STR_ARG(o.name));
 		return;
 	}
 	g = stored->user != NULL ? stored->user : group_new(gs, stored, o.account);

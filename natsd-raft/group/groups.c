@@ -83,7 +83,8 @@ on_send(void *ctx, const struct raft_message *m)
 
 	if (gs->request != NULL && !str_starts(m->subject, STR("$NRG."))) {
 		link = gs->request->link;
-		pub.tail = (struct frame_tail){ .has_ingress = true, .ingress = gs->request->ingress };
+		pub.tail.has_ingress = true;
+		pub.tail.ingress = gs->request->ingress;
 	}
 	if (link != NULL && m->account != 0)
 		(void)hub_publish(link, &pub); /* the protocol recovers from a loss */

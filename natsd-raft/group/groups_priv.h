@@ -30,7 +30,7 @@ struct groups {
 	char *server_name;
 	TAILQ_HEAD(, group) all, deferred;
 	struct id_table by_id;
-	uint8_t inboxes[ACCOUNTS_MAX / 8 + 1]; /* accounts in which we listen for replies, as bits */
+	uint8_t inboxes[ACCOUNTS_MAX / 8 + 1]; /* bits: accounts with our reply subscription */
 	const struct hub_request *request; /* being handled */
 	uint64_t serial;		   /* the highest of natsd-js */
 	int64_t js_seen, statuses_at, contacts_at;

@@ -56,15 +56,22 @@ put_election(struct json_out *j, const struct raft *r)
 	put_id(j, "voted_for", r->vote);
 }
 
+static const char *
+system_account(const struct groups *gs)
+{
+	const struct raft *meta = id_table_get(&gs->host->groups, raft_key(STR("_meta_")));
+
+	return (meta != NULL ? group_of(meta)->account : "");
+}
+
 static void
 put_group(struct json_out *j, struct groups *gs, const struct group *g)
 {
 	static const char *const roles[] = { "FOLLOWER", "CANDIDATE", "LEADER" };
-	char account[ACCOUNT_NAME_MAX + 1] = "";
 	const struct raft *r = g->raft;
+	bool in_system = r->mode.account == r->host->account;
 	struct err e;
 
-	(void)account_table_name(hub_accounts(gs->hub), r->mode.account, account);
 	json_key(j, r->name);
 	json_object_begin(j);
 	put_id(j, "id", r->host->id);
@@ -79,8 +86,8 @@ put_group(struct json_out *j, struct groups *gs, const struct group *g)
 	put_election(j, r);
 	json_ku64(j, "pterm", r->log.last.term);
 	json_ku64(j, "pindex", r->log.last.index);
-	json_kbool(j, "system_account", r->mode.account == r->host->account);
-	json_kstr(j, "traffic_account", str_of(account));
+	json_kbool(j, "system_account", in_system);
+	json_kstr(j, "traffic_account", str_of(in_system ? system_account(gs) : g->account));
 	json_ku64(j, "ipq_proposal_len", r->lead.batch != NULL ? r->lead.batch_count : 0);
 	json_ku64(j, "ipq_entry_len", r->log.last.index - r->log.durable);
 	json_ku64(j, "ipq_resp_len", 0); /* replies are not queued */

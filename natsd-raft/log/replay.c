@@ -82,7 +82,8 @@ on_record(void *arg, const struct journal_entry *record, struct err *e)
 	struct replay *r = arg;
 	struct stored_group *g;
 
-	r->suspended = record->type == RECORD_SUSPENDED && rd_u64(&in) == r->store->options.server_run;
+	r->suspended =
+	    record->type == RECORD_SUSPENDED && rd_u64(&in) == r->store->options.server_run;
 	if (record->type == RECORD_STARTED && rd_u64(&in) > STORE_VERSION)
 		return (err_set(e, "it was written by a newer natsd; install that version again"));
 	if (record->type == RECORD_IMAGE) {
@@ -91,7 +92,8 @@ on_record(void *arg, const struct journal_entry *record, struct err *e)
 	}
 	if (r->image != NULL && r->image->key != record->owner)
 		drop_image(r);
-	if ((g = r->image != NULL ? r->image : id_table_get(&r->store->by_key, record->owner)) == NULL)
+	g = r->image != NULL ? r->image : id_table_get(&r->store->by_key, record->owner);
+	if (g == NULL)
 		return (0);
 	g->has_gap |= serial != ++g->serial;
 	if (record->type == RECORD_IMAGE_END && g == r->image)
@@ -120,7 +122,9 @@ store_replay(struct raft_store *s, struct disk *disk, bool *suspended, struct er
 {
 	struct journal_options options = { .segment_bytes = s->options.segment_bytes,
 		.first_bytes = MIN(FIRST_SEGMENT_BYTES, s->options.segment_bytes),
-		.segments = JOURNAL_SEGMENTS_MAX, .policy = JOURNAL_DURABLE, .keys = s->options.keys };
+		.segments = JOURNAL_SEGMENTS_MAX,
+		.policy = JOURNAL_DURABLE,
+		.keys = s->options.keys };
 	struct replay r = { .store = s, .record = BUF_INIT(2 * RAFT_SNAPSHOT_MAX) };
 	struct journal_replay replay = { .apply = on_record, .report = on_report, .arg = &r };
 	struct journal *j = journal_open(disk, DISK_ROOT, &options, &replay, e);

@@ -103,7 +103,8 @@ spool_write(struct spool *s, uint16_t type, uint64_t owner, uint32_t *serial, st
 	do {
 		size_t n = MIN(most, record.n - at), size = PIECE_HEAD + n;
 		uint8_t *staged = STAILQ_EMPTY(&s->waiting) ? stage_begin(s, size) : NULL;
-		struct wr out = wr_of(staged != NULL ? staged : enqueue(s, type, owner, size), size);
+		struct wr out =
+		    wr_of(staged != NULL ? staged : enqueue(s, type, owner, size), size);
 
 		wr_u32(&out, ++*serial);
 		wr_u8(&out, (uint8_t)((at == 0 ? PIECE_FIRST : 0) |

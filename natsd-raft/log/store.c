@@ -75,7 +75,8 @@ write_mark(struct raft_store *s, uint16_t type, uint64_t value)
 	uint64_t bytes = htole64(value);
 	uint32_t serial = 0;
 
-	(void)spool_write(&s->spool, type, 0, &serial, (struct str){ (char *)&bytes, sizeof(bytes) });
+	(void)spool_write(&s->spool, type, 0, &serial,
+	    (struct str){ (char *)&bytes, sizeof(bytes) });
 }
 
 uint64_t
@@ -168,7 +169,8 @@ generation_is_due(const struct raft_store *s)
 {
 	uint64_t commits = journal_synced(s->spool.journal) - s->generation.releases;
 	uint64_t bytes = s->spool.written - s->generation.start + commits * DISK_SECTOR;
-	uint64_t held = s->host->log_bytes + s->host->snapshot_bytes + s->by_key.count * IMAGE_FRAME;
+	uint64_t held =
+	    s->host->log_bytes + s->host->snapshot_bytes + s->by_key.count * IMAGE_FRAME;
 
 	return (bytes >= MAX(s->options.generation_bytes, 3 * s->generation.image_bytes) ||
 	    bytes >= MAX(s->options.generation_bytes / 16, 10 * held));

@@ -1,8 +1,8 @@
 /*
  * store - the records of all groups in one journal, so that one sync serves them all.
  *
- * The journal is read only at the start.  Once it has grown by more than the groups hold, each group
- * writes an image of itself and everything before is released; so an idle group pins no old
+ * The journal is read only at the start.  Once it has grown by more than the groups hold, each
+ * group writes an image of itself and everything before is released; so an idle group pins no old
  * segment.  FORMAT draws the bytes.  One thread, beside the journal's own.
  */
 #ifndef RAFT_LOG_STORE_H

@@ -16,7 +16,8 @@ static void
 on_send(void *ctx, const struct raft_message *m)
 {
 	(void)ctx;
-	if (!str_starts(m->subject, STR("$NRG.")) || memchr(m->subject.p, ' ', m->subject.n) != NULL)
+	if (!str_starts(m->subject, STR("$NRG.")) ||
+	    memchr(m->subject.p, ' ', m->subject.n) != NULL)
 		abort();
 }
 
@@ -63,7 +64,7 @@ receive(struct raft *g, unsigned step, struct str payload)
 	enum wire_channel channel = (enum wire_channel)(step & STEP_MASK);
 	struct wire_subject to = { channel, STR("G"), g->host->id, expected_token(g, channel) };
 	char subject[WIRE_SUBJECT_MAX], reply[WIRE_SUBJECT_MAX];
-	struct raft_message m = { .subject = wire_subject_encode(subject, &to), .payload = payload };
+	struct raft_message m = {.subject = wire_subject_encode(subject, &to), .payload = payload};
 
 	to.channel = (enum wire_channel)(CHANNEL_ACK + (step >> 6));
 	if ((step & REPLY_NATIVE) != 0)

@@ -55,7 +55,8 @@ schedule(struct sim *sim, struct sim_packet *p)
 static void
 post(struct sim_server *from, struct sim_server *to, const struct raft_message *m, bool corrupt)
 {
-	struct str suffix = (from->foreign || to->foreign) && m->reply.n > 0 ? STR(DISGUISE) : STR("");
+	struct str suffix =
+	    (from->foreign || to->foreign) && m->reply.n > 0 ? STR(DISGUISE) : STR("");
 	size_t n = m->subject.n + m->reply.n + suffix.n + m->payload.n;
 	struct sim_packet *p = malloc(sizeof(*p) + n);
 	struct wr out;

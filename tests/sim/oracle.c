@@ -67,8 +67,9 @@ check_durable(struct sim *sim, uint64_t term, uint64_t index)
 	unsigned holders = 0;
 
 	FOR_SERVERS(s, sim)
-		holders += s->raft == NULL || s->wiped || ((e = raft_entry(s->raft, index)) != NULL &&
-		    e->term == term && e->position <= s->synced);
+	holders += s->raft == NULL || s->wiped ||
+		   ((e = raft_entry(s->raft, index)) != NULL && e->term == term &&
+		       e->position <= s->synced);
 	if (holders <= sim->founders / 2 && !sim->quorum_varies)
 		sim_fail(sim, "an entry is committed but not durable on a majority");
 }
@@ -101,7 +102,8 @@ check_leader(struct sim *sim, const struct raft *g)
 	if (sim->leaders[g->term] != 0 && sim->leaders[g->term] != g->host->id)
 		sim_fail(sim, "a term has two leaders");
 	sim->leaders[g->term] = g->host->id;
-	if (g->term >= sim->committed[sim->commit].known_in && sim->commit > g->snapshot->at.index &&
+	if (g->term >= sim->committed[sim->commit].known_in &&
+	    sim->commit > g->snapshot->at.index &&
 	    (e == NULL || e->term != sim->committed[sim->commit].term))
 		sim_fail(sim, "a leader lacks a committed entry");
 }

@@ -17,10 +17,12 @@ sim_fail(const struct sim *sim, const char *why)
 		const struct raft *g = sim->servers[i].raft;
 
 		if (g != NULL)
-			fprintf(stderr, "  n%u role %u term %" PRIu64 " last %" PRIu64 ":%" PRIu64
-			    " commit %" PRIu64 " member %d of %u doubt %d asleep %d foreign %d\n", i,
-			    (unsigned)g->role, g->term, g->log.last.term, g->log.last.index, g->commit,
-			    g->self->member, g->size, g->doubt, g->asleep, sim->servers[i].foreign);
+			fprintf(stderr,
+			    "  n%u role %u term %" PRIu64 " last %" PRIu64 ":%" PRIu64
+			    " commit %" PRIu64 " member %d of %u doubt %d asleep %d foreign %d\n",
+			    i, (unsigned)g->role, g->term, g->log.last.term, g->log.last.index,
+			    g->commit, g->self->member, g->size, g->doubt, g->asleep,
+			    sim->servers[i].foreign);
 	}
 	abort();
 }

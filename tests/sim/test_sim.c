@@ -251,6 +251,24 @@ START_TEST(a_wiped_member_does_not_help_a_deposed_leader)
 }
 END_TEST
 
+START_TEST(a_member_restored_from_an_older_copy_is_doubted)
+{
+	size_t copy;
+
+	start_three(_i);
+	copy = second->synced;
+	sim_crash(third);
+	commit_one();
+	sim_crash(second);
+	second->disk.len = copy;
+	sim_start(second);
+	sim_run(sim, 2000);
+	ck_assert(second->raft->doubt);
+	start_all();
+	ck_assert(!second->raft->doubt);
+}
+END_TEST
+
 START_TEST(a_new_meta_group_waits_for_all_and_then_grows)
 {
 	struct sim_server *late;
@@ -333,6 +351,7 @@ UNIT_MAIN("sim",
 	SCRIPT(a_snapshot_travels_in_checked_chunks);
 	SCRIPT(a_wiped_member_elects_no_stale_one);
 	SCRIPT(a_wiped_member_does_not_help_a_deposed_leader);
+	SCRIPT(a_member_restored_from_an_older_copy_is_doubted);
 	SCRIPT(a_new_meta_group_waits_for_all_and_then_grows);
 	SCRIPT(a_learner_stores_but_applies_only_as_a_member);
 	SCRIPT(the_last_survivor_can_be_rescued);

@@ -74,6 +74,7 @@ def restarts_and_handovers():
 		leader = leader_of(servers)
 		equal([(g["id"], g["size"], g["quorum_needed"]) for g in (group(server, "S") for server in servers)],
 		      [("fjFyEjc1", 3, 2), ("44jzkV9D", 3, 2), ("BXScrY9i", 3, 2)])
+		equal(group(leader)["traffic_account"], "S")
 		equal(publish(leader), 1)
 		term, process = group(leader)["term"], leader.role("raft")
 		equal(run(leader, "--signal", f"restart-raft={leader.pid}"), (0, ""))

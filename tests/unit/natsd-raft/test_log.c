@@ -97,7 +97,8 @@ static struct raft *
 start(const char *name, bool in_memory)
 {
 	struct wire_members members = { 1, 1, { server.host->id } };
-	struct raft *g = raft_store_create(server.store, str_of(name), &members, false, in_memory)->raft;
+	struct raft *g =
+	    raft_store_create(server.store, str_of(name), &members, false, in_memory)->raft;
 
 	raft_start(g, (struct raft_mode){ .open = false });
 	settle();
@@ -208,7 +209,7 @@ START_TEST(groups_share_a_sync_and_wait_for_a_full_disk)
 	ck_assert_uint_le(disk_faulty_calls(faulty), 5); /* a new segment takes some too */
 	ck_assert_uint_eq(raft_applicable(groups[49]), 2);
 
-	disk_faulty_plan(faulty, &(struct fault_plan){ FAULT_ERROR, ENOSPC, FAULT_CHANGES, 1, true });
+	disk_faulty_plan(faulty, &(struct fault_plan){FAULT_ERROR, ENOSPC, FAULT_CHANGES, 1, true});
 	for (unsigned i = 0; i < 5; i++)
 		append(groups[0], STR(filler));
 	ck_assert(raft_store_error(server.store, NULL));

@@ -65,7 +65,8 @@ pass(int64_t ms)
 static void
 receive(const char *subject, const char *reply, struct str payload)
 {
-	raft_receive(group->host, &(struct raft_message){ str_of(subject), str_of(reply), payload, 0 });
+	raft_receive(
+	    group->host, &(struct raft_message){str_of(subject), str_of(reply), payload, 0});
 	pass(0);
 }
 
@@ -84,7 +85,8 @@ static void
 setup(void)
 {
 	static const struct raft_env env = { on_send, on_write, on_changed, NULL };
-	struct wire_members members = { 3, 3, { wire_id(STR(N1)), wire_id(STR(N2)), wire_id(STR(N3)) } };
+	struct wire_members members = {
+	    3, 3, {wire_id(STR(N1)), wire_id(STR(N2)), wire_id(STR(N3))}};
 
 	group = raft_new(raft_host_new(&env, NULL, STR("n1"), 1, 1000), STR("G"), NULL);
 	raft_create(group, &members, false);
@@ -108,8 +110,10 @@ lead(void)
 	const char *acks;
 
 	raft_campaign(group);
-	receive(expect("$NRG.V.G", STR(U64("\0") U64("\0") U64("\0") N1)), "", STR(U64("\0") N2 "\1"));
-	receive(expect("$NRG.V.G", STR(U64("\1") U64("\0") U64("\0") N1)), "", STR(U64("\1") N2 "\1"));
+	receive(
+	    expect("$NRG.V.G", STR(U64("\0") U64("\0") U64("\0") N1)), "", STR(U64("\0") N2 "\1"));
+	receive(
+	    expect("$NRG.V.G", STR(U64("\1") U64("\0") U64("\0") N1)), "", STR(U64("\1") N2 "\1"));
 	acks = expect("$NRG.AE.G", STR(APPEND(N1, "\1", "\0", "\0", "\0", "\1") MEMBERS "\0"));
 	receive(acks, "", STR(ACK("\1", "\1", N2, "\1")));
 	expect("$NRG.AE.G", STR(APPEND(N1, "\1", "\1", "\1", "\1", "\0") "\0"));
@@ -138,7 +142,8 @@ END_TEST
 START_TEST(a_transfer_starts_an_election_at_once)
 {
 	follow();
-	receive("$NRG.AE.G", INBOX, STR(APPEND(N2, "\5", "\1", "\5", "\1", "\1") "\x09\0\0\0\5" N1));
+	receive(
+	    "$NRG.AE.G", INBOX, STR(APPEND(N2, "\5", "\1", "\5", "\1", "\1") "\x09\0\0\0\5" N1));
 	expect(INBOX, STR(ACK("\5", "\2", N1, "\1")));
 	expect("$NRG.V.G", STR(U64("\6") U64("\5") U64("\2") N1));
 }
@@ -153,8 +158,8 @@ START_TEST(proposals_are_batched)
 		ck_assert_uint_eq(raft_propose(group, &(struct wire_item){ ITEM_NORMAL, STR("x") }),
 		    2 + i / 4096);
 	for (unsigned i = 0; i < 3; i++)
-		ck_assert_uint_eq(raft_propose(group, &(struct wire_item){ ITEM_NORMAL, STR(large) }),
-		    3 + i / 2);
+		ck_assert_uint_eq(
+		    raft_propose(group, &(struct wire_item){ITEM_NORMAL, STR(large)}), 3 + i / 2);
 	pass(0);
 	sent_seen += 3;
 }
@@ -178,7 +183,8 @@ START_TEST(stale_candidates_and_leaders_are_refused)
 	receive("$NRG.V.G", INBOX, STR(U64("\77") U64("\0") U64("\0") N3));
 	expect(INBOX, STR(U64("\77") N1 "\0"));
 	pass(800);
-	receive(expect("$NRG.V.G", STR(U64("\0") U64("\5") U64("\1") N1)), "", STR(U64("\77") N2 "\0"));
+	receive(
+	    expect("$NRG.V.G", STR(U64("\0") U64("\5") U64("\1") N1)), "", STR(U64("\77") N2 "\0"));
 	expect("$NRG.V.G", STR(U64("\100") U64("\5") U64("\1") N1));
 }
 END_TEST
@@ -233,6 +239,22 @@ START_TEST(a_leader_serves_catch_ups_and_snapshots)
 }
 END_TEST
 
+START_TEST(a_slow_disk_bounds_what_a_follower_takes)
+{
+	struct raft_message m = { STR("$NRG.AE.G"), STR(INBOX),
+		STR(APPEND(N2, "\5", "\1", "\5", "\1", "\1") ITEM_X), 0 };
+
+	follow();
+	position += 64u << 20; /* by other groups */
+	raft_receive(group->host, &m);
+	m.payload = STR(APPEND(N2, "\5", "\1", "\5", "\2", "\1") ITEM_X);
+	raft_receive(group->host, &m);
+	pass(0);
+	expect(INBOX, STR(ACK("\5", "\2", N1, "\1")));
+	ck_assert_uint_eq(group->log.last.index, 2);
+}
+END_TEST
+
 START_TEST(committed_entries_are_never_cut)
 {
 	follow();
@@ -254,5 +276,6 @@ UNIT_MAIN("protocol",
 	tcase_add_test(tc, another_account_is_not_heard);
 	tcase_add_test(tc, a_follower_catches_up);
 	tcase_add_test(tc, a_leader_serves_catch_ups_and_snapshots);
+	tcase_add_test(tc, a_slow_disk_bounds_what_a_follower_takes);
 	tcase_add_test(tc, committed_entries_are_never_cut);
 )
