@@ -1,0 +1,104 @@
+#!/usr/bin/env python3
+"""The gateway block: its errors, reloads, logins, TLS and OCSP."""
+
+import signal
+
+from rig import SuperCluster, config, gateway_port, inbound, outbound
+
+# isort: split
+from certs import Authority
+from claims import rejection, reload
+from natsd import Server, equal, main, seconds, test, true, wait_until
+from ocsp import CA, Checked
+from wire import Client
+from wire_tls import TlsClient
+
+LOOPBACK = "DNS:localhost,IP:127.0.0.1"
+ONE, TWO = CA.issue("one", LOOPBACK), CA.issue("two", "IP:127.0.0.1")
+
+
+def tls(cert, more="", ca=CA):
+	return f'tls {{ cert_file: "{cert.cert}", key_file: "{cert.key}", ca_file: "{ca.cert}", timeout: {seconds(10)}\n{more} }}\n'
+
+
+@test(server=False)
+def errors():
+	for block, error in (
+			("port: -1", "gateway has no name"),
+			('name: "a b", port: -1', "gateway name cannot contain spaces"),
+			('name: "_", port: -1', "cluster name is reserved"),
+			("name: A", 'gateway "A" has no port specified (select -1 for random port)'),
+			('name: A, port: -1, gateways: [{url: "nats://127.0.0.1:1"}]', "gateway in the list 0 has no name"),
+			("name: A, port: -1, gateways: [{name: B}]", 'gateway "B" has no URL'),
+			("gateways: 1", "Expected gateways field to be an array, got int64"),
+			("gateways: [1]", "Expected gateway entry to be a map/struct"),
+			("gateways: [{nome: B}]", 'unknown field "nome"'),
+			('gateways: [{url: "nats://127.0.0.1:x"}]', "error parsing gateway url"),
+			("authorization { token: t }", "Gateway authorization does not support tokens"),
+			("authorization { users: [{user: u, password: p}] }", "Gateway authorization does not allow multiple users"),
+			('name: A, port: -1, ping_interval: "20s"', "'ping_interval' will reset to 15s which is the max for gateways"),
+			("name: A, port: -1 }\ncluster { name: B, port: -1", "cluster name conflicts between cluster and gateway")):
+		said = rejection(f"gateway {{ {block} }}")
+		true(error in said, f"{block}: {said}")
+
+
+@test(config=config(more='advertise: "localhost"', A=1), http=True, workers=(1,))
+def a_reload_changes_only_certificates(server):
+	port = gateway_port(server)
+	changes = (config(A=1), config(more='advertise: "localhost"', A=2), config(more='advertise: "localhost"'))
+	for count, text in enumerate(changes, 1):
+		server.configure(text)
+		server.signal(signal.SIGHUP)
+		server.wait_log("config reload not supported for Gateway", count=count)
+	reload(server, config(more='advertise: "localhost"', A=1) + "debug: true")
+	equal(Client(port).info["gateway_urls"], [f"localhost:{port}"])
+
+
+@test(server=False)
+def tls_passwords_and_pins():
+	with SuperCluster() as net:
+		password = "authorization { user: u, password: p }\n"
+		a = net.add("A", more=password + tls(ONE, f'pinned_certs: ["{TWO.pin()}"]'))
+		b = net.add("B", more=password + tls(TWO))
+		net.settle()
+		equal(outbound(b)["A"]["connection"]["tls_version"], "1.3")
+		reload(a, a.text.replace(TWO.pin(), ONE.pin()))
+		wait_until(lambda: not outbound(a) and not inbound(a), "connections without a pin to end")
+		reload(b, b.text.replace(tls(TWO), tls(ONE)))
+		net.settle()
+
+
+@test(server=False)
+def a_remote_has_its_own_tls():
+	other = Authority("other")
+	with Server(config("A", tls(ONE)), 1, http=True) as a:
+		remote = f'gateways: [{{ name: A, url: "nats://localhost:{gateway_port(a)}", {tls(TWO)} }}]'
+		own = tls(other.issue("b", LOOPBACK), ca=other)
+		with Server(f'gateway {{ name: B, listen: "127.0.0.1:-1", {own} {remote} }}', 1):
+			wait_until(lambda: inbound(a), "B's connection")
+			a.wait_log("TLS gateway handshake error")
+			equal(outbound(a), {})
+
+
+@test(server=False)
+def the_certificate_is_the_login():
+	for rule, more in (("verify_and_map", 'authorization { user: "CN=one" }'), ("verify_cert_and_check_known_urls", "")):
+		with Server(config("A", tls(ONE, rule + ": true") + more, A="nats://localhost:1"), 1, http=True) as server:
+			connect = {"verbose": False, "gateway": "B"}
+			TlsClient(gateway_port(server), connect, first=True, cert=ONE).silent()
+			TlsClient(gateway_port(server), connect, first=True, cert=TWO).expect_err("Authorization Violation")
+
+
+@test(server=False)
+def peers_need_a_staple():
+	block = tls(Checked(extensions="subjectAltName=" + LOOPBACK))
+	with SuperCluster() as net:
+		a = net.add("A", more=block, rest="ocsp { mode: always }")
+		net.add("B", more=block, rest="ocsp { mode: always }")
+		net.settle()
+		net.add("C", more=block)
+		a.wait_log("Gateway peer missing OCSP Staple")
+		equal((list(inbound(a)), list(outbound(a))), (["B"], ["B"]))
+
+
+main()
