@@ -38,6 +38,7 @@ common_libcommon_a_SOURCES = \
 	common/text/duration.h common/text/duration.c common/text/quote.h common/text/quote.c common/text/quote_runes.c \
 	common/crypto/name_hash.h common/crypto/name_hash.c \
 	common/options/access.h common/options/access.c common/options/access_codec.c \
+	common/options/gateway_options.h common/options/gateway_options.c \
 	common/options/leaf_options.h common/options/leaf_options.c \
 	common/options/listener.h common/options/listener.c \
 	common/text/server_url.h common/text/server_url.c \

@@ -78,6 +78,16 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/leaf/transport.c \
 	natsd-front/leaf/wire.c \
 	natsd-front/leaf/wire.h \
+	natsd-front/gateway/announce.c \
+	natsd-front/gateway/gateway.c \
+	natsd-front/gateway/gateway.h \
+	natsd-front/gateway/gateways.c \
+	natsd-front/gateway/gateways.h \
+	natsd-front/gateway/greeting.c \
+	natsd-front/gateway/lines.c \
+	natsd-front/gateway/remote.c \
+	natsd-front/gateway/reply.c \
+	natsd-front/gateway/wanted.c \
 	natsd-front/route/announce.c \
 	natsd-front/route/cluster.c \
 	natsd-front/route/cluster.h \
@@ -130,6 +140,7 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/monitor/page/page_connz.c \
 	natsd-front/monitor/page/page_debug_vars.c \
 	natsd-front/monitor/page/page_gatewayz.c \
+	natsd-front/monitor/page/page_gatewayz.h \
 	natsd-front/monitor/page/page_healthz.c \
 	natsd-front/monitor/page/page_ipqueuesz.c \
 	natsd-front/monitor/page/js_report.h natsd-front/monitor/page/js_report.c \
@@ -148,6 +159,8 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/monitor/page/params.h natsd-front/monitor/page/params.c \
 	natsd-front/monitor/press.h natsd-front/monitor/press.c \
 	natsd-front/base/msg.c natsd-front/base/msg.h natsd-front/deliver/msg_trace.c natsd-front/deliver/msg_trace.h \
+	natsd-front/deliver/reply_paths.c \
+	natsd-front/deliver/reply_paths.h \
 	natsd-front/deliver/trace_request.c natsd-front/deliver/trace_request.h \
 	natsd-front/conn/opening.c natsd-front/conn/opening.h \
 	natsd-front/base/out.c natsd-front/base/out.h \
@@ -173,12 +186,15 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/base/server_info.c natsd-front/base/server_info.h \
 	natsd-front/account/settings.c natsd-front/account/settings.h \
 	natsd-front/worker/shared.c natsd-front/worker/shared.h \
+	natsd-front/base/reply_path.h \
 	natsd-front/base/reserve.c natsd-front/base/reserve.h \
 	natsd-front/base/seldom.h \
 	natsd-front/base/slots.c natsd-front/base/slots.h \
 	natsd-front/event/peer_event.c natsd-front/event/peer_event.h \
 	natsd-front/event/slow_event.c natsd-front/event/slow_event.h \
 	natsd-front/monitor/snapshot.c natsd-front/monitor/snapshot.h \
+	natsd-front/monitor/snapshot_gateways.c \
+	natsd-front/monitor/snapshot_gateways.h \
 	natsd-front/monitor/status.c natsd-front/monitor/status.h \
 	natsd-front/account/account.c natsd-front/account/account.h \
 	natsd-front/import/crossing.c natsd-front/import/crossing.h \

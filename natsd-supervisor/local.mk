@@ -3,6 +3,7 @@ SUPERVISOR_OPTIONS = \
 	natsd-supervisor/config/access_resolve.h natsd-supervisor/config/access_resolve.c \
 	natsd-supervisor/config/access_tree.h natsd-supervisor/config/access_tree.c \
 	natsd-supervisor/config/access_tree_users.c natsd-supervisor/config/access_tree_permissions.c \
+	natsd-supervisor/config/gateway_rules.h natsd-supervisor/config/gateway_rules.c \
 	natsd-supervisor/config/cluster_rules.h natsd-supervisor/config/cluster_rules.c \
 	natsd-supervisor/config/leaf.h natsd-supervisor/config/leaf_credentials.c \
 	natsd-supervisor/config/leaf_reload.c natsd-supervisor/config/leaf_rules.c \

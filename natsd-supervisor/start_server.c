@@ -22,6 +22,7 @@
 #include "common/options/tls_options.h"
 #include "common/sandbox/sandbox.h"
 #include "natsd-supervisor/config/features.h"
+#include "natsd-supervisor/config/gateway_rules.h"
 #include "natsd-supervisor/config/jetstream_rules.h"
 #include "natsd-supervisor/config/leaf.h"
 #include "natsd-supervisor/config/options_load.h"
@@ -232,6 +233,25 @@ start_cluster(struct server *s)
 }
 
 static void
+start_gateway(struct server *s)
+{
+	struct listener *l = &s->listeners[LISTENER_GATEWAY];
+	struct options *o = &s->options;
+	struct err e;
+
+	if (o->gateway_port == 0)
+		return;
+	if (listen_open(l, o->gateway_host, o->gateway_port, &e) != 0)
+		fatal("Error listening on gateway port: %lld - %s", (long long)o->gateway_port, e.text);
+	o->gateway_port = l->port;
+	log_info("Gateway name is %s", o->gateway_name);
+	log_info("Listening for gateways connections on %s", l->address);
+	if (gateway_is_insecure(o))
+		log_warn("TLS certificate chain and hostname of solicited gateways will not be "
+			 "verified. DO NOT USE IN PRODUCTION!");
+}
+
+static void
 start_websocket(struct server *s)
 {
 	struct listener *l = &s->listeners[LISTENER_WEBSOCKET];
@@ -309,6 +329,7 @@ start_listeners(struct server *s)
 		fatal("Error setting server INFO with ClientAdvertise value of %s, err=%s",
 		    o->client_advertise, e.text);
 	start_monitor(s);
+	start_gateway(s);
 	start_websocket(s);
 	start_leafnodes(s);
 	start_mqtt(s);

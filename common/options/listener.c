@@ -29,6 +29,9 @@ options_listener(const struct options *o, enum listener_id id)
 		[LISTENER_LEAF] = { .name = "leafnodes", .host = o->leaf_host, .port = o->leaf_port,
 		    .tls = o->leaf_tls, .access_type = ACCESS_LEAFNODE,
 		    .auth_timeout_ns = o->leaf_auth_timeout },
+		[LISTENER_GATEWAY] = { .name = "gateway", .host = o->gateway_host,
+		    .port = o->gateway_port, .tls = o->gateway_tls,
+		    .auth_timeout_ns = o->gateway_auth_timeout },
 	};
 
 	return (all[id]);
@@ -67,7 +70,7 @@ int64_t *
 options_port_slot(struct options *o, enum listener_id id)
 {
 	int64_t *const all[LISTENER_COUNT] = { &o->port, &o->ws_port, &o->mqtt_port,
-		&o->cluster_port, &o->leaf_port };
+		&o->cluster_port, &o->leaf_port, &o->gateway_port };
 
 	return (all[id]);
 }
@@ -76,7 +79,7 @@ struct tls_options **
 options_tls_slot(struct options *o, enum listener_id id)
 {
 	struct tls_options **const all[LISTENER_COUNT] = { &o->tls, &o->ws_tls, &o->mqtt_tls,
-		&o->cluster_tls, &o->leaf_tls };
+		&o->cluster_tls, &o->leaf_tls, &o->gateway_tls };
 
 	return (all[id]);
 }

@@ -57,6 +57,20 @@
 	O(max_payload,            SIZE,   "max_payload",                            1048576,           INT64_MIN,        INT32_MAX,  FRONT | JS,        LIVE, "MaxPayload", "bytes of a message")                             \
 	O(max_pending,            SIZE,   "max_pending",                            67108864,          INT64_MIN,        INT64_MAX,  FRONT | JS,        NO,   "MaxPending", "bytes waiting for a client")                     \
 	O(no_fast_producer_stall, BOOL,   "no_fast_producer_stall",                 0,                 0,                1,          FRONT,             LIVE, "NoFastProducerStall", "drop for slow clients, stall nobody")   \
+	O(gateway_name,           STR,    "gateway.name",                           "",                0,                255,        FRONT,             RULE, "Gateway", "name of this cluster among others") \
+	O(gateway_host,           STR,    "gateway.host|gateway.net",               "0.0.0.0",         0,                255,        FRONT,             RULE, "Gateway", "listen address for gateways") \
+	O(gateway_port,           INT,    "gateway.port",                           0,                 -1,               65535,      FRONT,             RULE, "Gateway", "port for gateways") \
+	O(gateway_advertise,      STR,    "gateway.advertise",                      "",                0,                255,        FRONT,             RULE, "Gateway", "host[:port] told to other clusters") \
+	O(gateway_user,           STR,    "gateway.authorization.user|gateway.authorization.username", "",                0,                255,        FRONT,             RULE, "Gateway", "user of gateways") \
+	O(gateway_password,       STR,    "gateway.authorization.pass|gateway.authorization.password", "",                0,                255,        FRONT,             RULE, "Gateway", "its password") \
+	O(gateway_auth_timeout,   DUR,    "gateway.authorization.timeout",          0,                 INT64_MIN,        INT64_MAX,  FRONT,             RULE, "Gateway", "time for a gateway to log in") \
+	O(gateway_connect_retries, INT,    "gateway.connect_retries",                0,                 INT64_MIN,        INT64_MAX,  FRONT,             RULE, "Gateway", "further attempts to reach a discovered cluster") \
+	O(gateway_connect_backoff, BOOL,   "gateway.connect_backoff",                0,                 0,                1,          FRONT,             RULE, "Gateway", "double the pause between attempts") \
+	O(gateway_reject_unknown, BOOL,   "gateway.reject_unknown_cluster|gateway.reject_unknown", 0,                 0,                1,          FRONT,             RULE, "Gateway", "refuse clusters that are not listed") \
+	O(gateway_write_deadline, DUR,    "gateway.write_deadline",                 0,                 INT64_MIN,        INT64_MAX,  FRONT,             RULE, "Gateway", "time for one write to a gateway") \
+	O(gateway_write_timeout,  POLICY, "gateway.write_timeout",                  0,                 0,                2,          FRONT,             RULE, "Gateway", "what a missed deadline does to a gateway") \
+	O(gateway_ping_interval,  DUR,    "gateway.ping_interval",                  0,                 INT64_MIN,        INT64_MAX,  FRONT,             RULE, "Gateway", "time between pings on gateways") \
+	O(gateway_ping_max,       INT,    "gateway.ping_max",                       0,                 INT64_MIN,        INT64_MAX,  FRONT,             RULE, "Gateway", "unanswered pings on a gateway") \
 	O(leaf_host,              STR,    "leafnodes.host|leafnodes.net",           "0.0.0.0",         0,                255,        FRONT,             RULE, "LeafNode.Host", "listen address for leaf nodes") \
 	O(leaf_port,              INT,    "leafnodes.port",                         0,                 -1,               65535,      FRONT,             RULE, "LeafNode.Port", "port for leaf nodes") \
 	O(leaf_user,              STR,    "leafnodes.authorization.user|leafnodes.authorization.username", "",                0,                255,        FRONT,             RULE, "LeafNode.Username", "the one user of that port") \
@@ -227,6 +241,10 @@
 	O(write_cache,            SIZE,   "natsd.write_cache",                      67108864,          0,                INT64_MAX,  JS,                NO,   "natsd.write_cache", "bytes of recent writes kept in memory") \
 	O(write_cache_age,        DUR,    "natsd.write_cache_age",                  2 * OPTION_NS_S,   0,                INT64_MAX,  JS,                NO,   "natsd.write_cache_age", "for how long") \
 	O(leaf_reauth,            BOOL,   "natsd.leaf_reauth",                      0,                 0,                1,          FRONT,             LIVE, "natsd.leaf_reauth", "a reload closes leaf nodes whose user has changed") \
+	O(gateway_backoff,        BOOL,   "natsd.gateway_backoff",                  0,                 0,                1,          FRONT,             LIVE, "natsd.gateway_backoff", "dial lost gateways after growing delays") \
+	O(gateway_backoff_initial, DUR,    "",                                       OPTION_NS_S,       1000000,          86400 * OPTION_NS_S, FRONT,             LIVE, "natsd.gateway_backoff", "the first delay") \
+	O(gateway_backoff_max,    DUR,    "",                                       60 * OPTION_NS_S,  1000000,          86400 * OPTION_NS_S, FRONT,             LIVE, "natsd.gateway_backoff", "the longest delay") \
+	O(gateway_backoff_jitter, INT,    "",                                       25,                0,                100,        FRONT,             LIVE, "natsd.gateway_backoff", "percent by which a delay varies") \
 	O(mqtt5,                  BOOL,   "natsd.mqtt5",                            1,                 0,                1,          FRONT,             LIVE, "natsd.mqtt5", "accept MQTT 5.0 clients") \
 	O(events,                 BOOL,   "natsd.events",                           0,                 0,                1,          FRONT | JS,        LIVE, "natsd.events", "publish advisories that nats-server lacks") \
 	O(slow_consumer_event,    INT,    "natsd.slow_consumer_event",              0,                 0,                1000000000, FRONT,             LIVE, "natsd.slow_consumer_event", "slow consumers of an account a minute that make an event")
@@ -259,6 +277,7 @@
 	B("websocket", "listen|tls|authorization|authentication") \
 	B("ws", "") \
 	B("mqtt", "listen|tls|authorization|authentication") \
+	B("gateway", "listen|tls|gateways") \
 	B("leafnodes", "listen|tls|remotes|authorization.users") \
 	B("leaf", "") \
 	B("maps", "") \
@@ -268,8 +287,7 @@
 
 #define OPTION_UNBUILT_LIST(U) \
 	U("prof_port", "profiling")                         \
-	U("prof_block_rate", "profiling")                   \
-	U("gateway", "gateways")
+	U("prof_block_rate", "profiling")
 /* clang-format on */
 
 #endif

@@ -274,6 +274,7 @@ options_free(struct options *o)
 		free(*made_string(o, i));
 	access_free(o->access);
 	leaf_options_free(&o->leaf);
+	gateway_remotes_free(&o->gateways);
 	for (enum listener_id id = 0; id < LISTENER_COUNT; id++)
 		tls_options_free(*options_tls_slot(o, id));
 	memset(o, 0, sizeof(*o));
@@ -326,8 +327,10 @@ options_copy(struct options *o, const struct options *from, struct err *e)
 		*made_string(o, i) = NULL;
 	o->access = access_copy(from->access, e);
 	o->leaf = (struct leaf_options){ .given = false };
+	o->gateways = (struct gateway_remotes){ .n = 0 };
 	if (own_tls(o, e) != 0 || o->access == NULL ||
-	    leaf_options_copy(&o->leaf, &from->leaf, e) != 0)
+	    leaf_options_copy(&o->leaf, &from->leaf, e) != 0 ||
+	    gateway_remotes_copy(&o->gateways, &from->gateways, e) != 0)
 		goto fail;
 	for (size_t i = 0; i < NROWS; i++)
 		if (option_is_string(&rows[i]) &&
@@ -369,7 +372,7 @@ encode_tls(struct wr *out, const struct tls_options *tls)
 /*
  *	| stamp u32 | role u32 | values of the rows that the role is told, in their order |
  *	| generation u32 | start i64 | load i64 | made strings | port i64 | http port i64 |
- *	| access | for the front: leaf options | for each listener: has tls u8, tls |
+ *	| access | for the front: leaf options, gateways | for each listener: has tls u8, tls |
  *
  * A number is 8 bytes, a string its length in 4 and its bytes; little endian.
  */
@@ -394,8 +397,10 @@ encode(struct wr *out, const struct options *o, enum role role)
 	wr_u64(out, (uint64_t)o->bound_port);
 	wr_u64(out, (uint64_t)o->bound_http_port);
 	access_encode(o->access, role, out);
-	if (role == ROLE_FRONT)
+	if (role == ROLE_FRONT) {
 		leaf_options_encode(&o->leaf, out);
+		gateway_remotes_encode(&o->gateways, out);
+	}
 	for (enum listener_id id = 0; id < LISTENER_COUNT; id++)
 		encode_tls(out, role == ROLE_FRONT ? options_listener(o, id).tls : NULL);
 }
@@ -482,7 +487,9 @@ decode_parts(struct rd *in, struct options *o, enum role role, struct err *e)
 	access_free(o->access);
 	o->access = access;
 	leaf_options_free(&o->leaf);
-	if (role == ROLE_FRONT && leaf_options_decode(&o->leaf, in, e) != 0)
+	gateway_remotes_free(&o->gateways);
+	if (role == ROLE_FRONT && (leaf_options_decode(&o->leaf, in, e) != 0 ||
+	    gateway_remotes_decode(&o->gateways, in, e) != 0))
 		return (-1);
 	for (enum listener_id id = 0; id < LISTENER_COUNT; id++)
 		if (decode_tls(in, options_tls_slot(o, id), role, e) != 0)

@@ -14,6 +14,7 @@
 
 #include "common/base/err.h"
 #include "common/base/log.h"
+#include "common/options/gateway_options.h"
 #include "common/options/leaf_options.h"
 #include "common/options/listener.h"
 #include "common/options/option_list.h"
@@ -60,7 +61,8 @@ struct options {
 	struct access *access;	  /* accounts, users, permissions (access.h); never NULL */
 	struct tls_options *tls;  /* of clients and of monitoring; NULL: none */
 	struct tls_options *ws_tls, *mqtt_tls, *cluster_tls;
-	struct tls_options *leaf_tls;
+	struct tls_options *leaf_tls, *gateway_tls;
+	struct gateway_remotes gateways;
 	struct leaf_options leaf;
 };
 

@@ -127,6 +127,20 @@ settings_listener(struct settings *s, enum listener_id id, struct err *e)
 	return (l->info_head == NULL ? err_set(e, "no memory") : 0);
 }
 
+static int
+settings_gateways(struct settings *s, struct err *e)
+{
+	const struct gateway_remotes *all = &s->o.gateways;
+
+	if (all->n != 0 && (s->gateway_tls = calloc(all->n, sizeof(struct tls_context *))) == NULL)
+		return (err_set(e, "no memory"));
+	for (size_t i = 0; i < all->n; i++)
+		if (all->at[i].tls != NULL &&
+		    (s->gateway_tls[i] = tls_context_new(all->at[i].tls, e)) == NULL)
+			return (err_wrap(e, "tls of gateway %s", all->at[i].name));
+	return (0);
+}
+
 static uint32_t
 subs_limit(int64_t n)
 {
@@ -255,6 +269,9 @@ settings_free(struct settings *s)
 		free(s->listeners[i].info_host);
 		free(s->listeners[i].info_head);
 	}
+	for (i = 0; s->gateway_tls != NULL && i < s->o.gateways.n; i++)
+		tls_context_release(s->gateway_tls[i]);
+	free(s->gateway_tls);
 	auth_table_free(s->auth);
 	auth_table_free(s->leaf_users);
 	free(s->leaf_access.users);
@@ -298,6 +315,8 @@ settings_new(const uint8_t *p, size_t n, struct err *e)
 	for (enum listener_id id = 0; id < LISTENER_COUNT; id++)
 		if (settings_listener(s, id, e) != 0)
 			goto fail;
+	if (settings_gateways(s, e) != 0)
+		goto fail;
 	if ((s->info_tail = info_part(s, NULL, info_fill_tail)) == NULL) {
 		err_set(e, "no memory");
 		goto fail;

@@ -57,6 +57,7 @@ struct settings {
 	struct account_settings *accounts; /* [o.access->naccounts]; [0] is $G */
 	struct imports *imports; /* NULL: none.  For workers only: see imports_open() */
 	struct listener_settings listeners[LISTENER_COUNT];
+	struct tls_context **gateway_tls; /* [o.gateways.n]; NULL for a remote without its own */
 	int32_t max_payload;	  /* -1: no limit */
 	uint32_t max_control_line, max_connect_line;
 	uint32_t max_subs;	  /* of a connection; SETTINGS_NO_SUBS_LIMIT */

@@ -6,7 +6,7 @@
 #include "natsd-front/base/cluster_name.h"
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
-static char adopted[CLUSTER_NAME_MAX];
+static char adopted[CLUSTER_NAME_MAX], neighbours[CLUSTER_NEIGHBOURS_MAX + 1];
 static atomic_bool adopted_is_generated;
 
 struct str
@@ -34,5 +34,27 @@ cluster_name_adopt(struct str name, bool generated)
 	pthread_mutex_lock(&lock);
 	str_terminate(adopted, sizeof(adopted), name);
 	adopted_is_generated = generated;
+	pthread_mutex_unlock(&lock);
+}
+
+void
+cluster_neighbours_set(struct str names)
+{
+	pthread_mutex_lock(&lock);
+	str_terminate(neighbours, sizeof(neighbours), names);
+	pthread_mutex_unlock(&lock);
+}
+
+void
+cluster_neighbours_write(struct json_out *j, const char *key)
+{
+	pthread_mutex_lock(&lock);
+	if (neighbours[0] != '\0') {
+		json_key(j, key);
+		json_array_begin(j);
+		for (struct str rest = str_of(neighbours); rest.n > 0;)
+			json_str(j, str_cut(&rest, '\n'));
+		json_array_end(j);
+	}
 	pthread_mutex_unlock(&lock);
 }

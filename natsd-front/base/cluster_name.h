@@ -4,6 +4,7 @@
 #ifndef FRONT_BASE_CLUSTER_NAME_H
 #define FRONT_BASE_CLUSTER_NAME_H
 
+#include "common/json/json_out.h"
 #include "common/options/options.h"
 
 #define CLUSTER_NAME_MAX 256
@@ -13,5 +14,10 @@ struct str cluster_name(const struct options *);
 bool cluster_name_is_generated(const struct options *);
 
 void cluster_name_adopt(struct str, bool generated);
+
+/* The clusters to which we have a gateway, nearest first; one per line.  Any thread. */
+#define CLUSTER_NEIGHBOURS_MAX 4096 /* bytes */
+void cluster_neighbours_set(struct str names);
+void cluster_neighbours_write(struct json_out *, const char *key); /* nothing without any */
 
 #endif

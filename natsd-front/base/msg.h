@@ -17,6 +17,7 @@
 
 #include "common/base/str.h"
 #include "natsd-front/base/blob.h"
+#include "natsd-front/base/reply_path.h"
 
 struct msg_trace;
 
@@ -55,9 +56,11 @@ struct msg {
 	struct str body;  /* CR LF stands behind it */
 	uint32_t hdr;	  /* bytes of headers at the front of body */
 	bool joined;	  /* line, body and CR LF are one run */
+	bool far;	  /* queue groups are served in a random other cluster, if there is one */
 	struct blob *blob;
 	struct msg_trace *trace; /* NULL: it is not traced */
 	const struct msg_origin *origin; /* NULL: published on this server */
+	const struct reply_path *reply_path; /* NULL: the reply subject came without a prefix */
 };
 
 static inline struct str
@@ -80,6 +83,12 @@ msg_is_tracked_reply(struct str s)
 {
 	return (s.n >= MSG_TRACKED_REPLY && str_ends(s, STR(".T")) &&
 	    memcmp(s.p + s.n - MSG_TRACKED_REPLY, "_R_.", 4) == 0);
+}
+
+static inline void
+msg_set_to(struct msg *m, struct str subject)
+{
+	*(m->to.n > 0 ? &m->to : &m->subject) = subject;
 }
 
 /* msg_compose - sets reply, line and body to copies in a new m->blob, which the caller drops.

@@ -86,7 +86,8 @@ has_line(const struct conn *c, enum log_level level)
 void
 conn_log_bytes(const struct conn *c, enum log_level level, struct str text)
 {
-	static const char *const id_names[LISTENER_COUNT] = { "cid", "wid", "mid", "rid", "lid" };
+	static const char *const id_names[LISTENER_COUNT] = { "cid", "wid", "mid", "rid", "lid",
+		"gid" };
 	const char *label = c->labels != NULL && c->labels->text != NULL ? c->labels->text : "";
 	const char *forwarded = conn_ws_forwarded_for(c);
 	char via[CONN_IP_MAX] = "", ip[CONN_IP_MAX], line[LOG_TEXT_MAX];

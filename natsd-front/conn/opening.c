@@ -481,8 +481,10 @@ opening_over(struct conn *c)
 static void
 handshake_failed(struct conn *c, enum log_level level, const char *why)
 {
-	conn_log(c, level, "TLS %shandshake error: %s",
-	    c->listener == LISTENER_LEAF ? "leafnode " : "", why);
+	static const char kinds[LISTENER_COUNT][sizeof("leafnode ")] = { [LISTENER_ROUTE] = "route ",
+		[LISTENER_LEAF] = "leafnode ", [LISTENER_GATEWAY] = "gateway " };
+
+	conn_log(c, level, "TLS %shandshake error: %s", kinds[c->listener], why);
 	conn_close(c, REASON_TLS_HANDSHAKE);
 }
 

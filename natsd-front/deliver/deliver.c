@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "natsd-front/deliver/fan.h"
+#include "natsd-front/deliver/reply_paths.h"
 
 static bool
 is_here(const struct worker *w, const struct sub *s)
@@ -50,7 +51,7 @@ deliver_has_interest(struct worker *w, struct account *a, const struct interest_
 		if (ops->has_interest != NULL)
 			found = ops->has_interest(w, s, q);
 		else
-			found = !q->exact ||
+			found = !q->exact || s->source == INTEREST_GATEWAY ||
 			    (str_eq(sub_subject(s), q->subject) && str_eq(sub_queue(s), q->queue));
 	}
 	trie_result_free(&r);
@@ -63,6 +64,8 @@ send_inside(struct delivery *d, struct sub *s)
 {
 	if (s->source == INTEREST_SERVICE && msg_is_routed(d->msg))
 		return (false);
+	if (d->msg->reply_path != NULL && (s->kind == SUB_ROLE || s->kind == SUB_OWN))
+		reply_paths_add(d, NULL);
 	return (d->w->shared->sub_ops[s->kind].take(d, s));
 }
 
@@ -185,11 +188,13 @@ deliver_to_queue(struct delivery *d, const struct trie_result *r, const struct t
 enum deliver_result
 deliver(struct worker *w, struct account *a, const struct msg *m, struct conn *publisher)
 {
-	const struct trie_result *r = trie_cache_match(w->cache, a->id, a->trie, msg_to(m));
+	const struct trie_result *r;
 	struct delivery d;
 	bool taken;
 
-	if (r == NULL) {
+	if (w->reply_paths != NULL && reply_paths_send(w, a, m, publisher))
+		return (DELIVER_TAKEN);
+	if ((r = trie_cache_match(w->cache, a->id, a->trie, msg_to(m))) == NULL) {
 		delivery_lost(w, publisher);
 		return (DELIVER_TAKEN);
 	}

@@ -56,6 +56,10 @@ enum deliver_result deliver(struct worker *, struct account *, const struct msg 
 /* deliver_remote_take - the struct sub_ops of SUB_REMOTE. */
 bool deliver_remote_take(struct delivery *, struct sub *);
 
+/* deliver_to_outlet - to the server behind one link, whatever it subscribes to. */
+void deliver_to_outlet(struct worker *, struct account *, const struct msg *,
+    struct conn *publisher, struct handle outlet);
+
 /* deliver_must_wait - among those who would hear this subject is a role that is away or full. */
 bool deliver_must_wait(struct worker *, struct account *, struct str subject);
 

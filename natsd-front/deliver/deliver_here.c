@@ -7,6 +7,7 @@
 #include "natsd-front/deliver/fan.h"
 #include "natsd-front/auth/grants.h"
 #include "natsd-front/deliver/msg_trace.h"
+#include "natsd-front/deliver/reply_paths.h"
 
 #define STALL_US 2000	   /* a publisher waits for a receiver above its gate */
 #define STALL_FULL_US 5000 /* at max_pending */
@@ -184,6 +185,8 @@ deliver_here(struct delivery *d, struct sub *sub)
 		note_reply(d, c);
 	if (msg_is_routed(d->msg) && msg_is_tracked_reply(d->msg->reply))
 		d->w->hooks->tracked_request(d->w, d->msg->reply);
+	if (d->msg->reply_path != NULL && c->link == NULL)
+		reply_paths_add(d, c);
 	count_out(d, c, sub, (size_t)bytes);
 	return (true);
 }

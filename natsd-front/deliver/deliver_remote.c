@@ -163,6 +163,17 @@ deliver_to_links(struct delivery *d, size_t from)
 	}
 }
 
+void
+deliver_to_outlet(struct worker *w, struct account *a, const struct msg *m, struct conn *publisher,
+    struct handle outlet)
+{
+	struct delivery d;
+
+	delivery_begin(&d, w, a, m, publisher);
+	send_to(&d, outlet);
+	delivery_end(&d);
+}
+
 /* ---- queue groups ---- */
 
 static struct sub *
@@ -249,6 +260,8 @@ deliver_queue_by_tier(struct delivery *d, const struct trie_result *r, const str
 {
 	if (!deliver_serves_queue(d->msg, q->name))
 		return (false);
+	if (d->msg->far && offer_to_tier(d, r, q, TIER_GATEWAY) == OFFER_TAKEN)
+		return (true);
 	for (enum tier tier = TIER_CLUSTER; tier < TIER_GATEWAY; tier++) {
 		enum offer result = offer_to_tier(d, r, q, tier);
 

@@ -17,6 +17,8 @@ record_len(const struct local_msg *head, bool inline_body)
 	size_t n = sizeof(*head) + (size_t)head->nhandles * sizeof(struct handle);
 
 	n += (size_t)head->subject_n + head->to_n + head->queue_n + head->line_n;
+	if ((head->flags & LOCAL_REPLY_PATH) != 0)
+		n += sizeof(struct reply_path);
 	if (inline_body)
 		n += (size_t)head->body_n + 2;
 	assert(n <= UINT32_MAX);
@@ -32,6 +34,8 @@ record_fill(uint8_t *p, const struct delivery *d, const struct local_msg *head,
 #define PUT(from, len) (memcpy(p, from, len), p += (len))
 	PUT(head, sizeof(*head));
 	PUT(handles, head->nhandles * sizeof(*handles));
+	if (m->reply_path != NULL)
+		PUT(m->reply_path, sizeof(*m->reply_path));
 	PUT(m->subject.p, m->subject.n);
 	if (m->to.n != 0)
 		PUT(m->to.p, m->to.n);
@@ -74,7 +78,7 @@ send_record(struct delivery *d, unsigned to, enum local_type type, const struct 
 		.cid = d->cid,
 		.subs_made = d->subs_made,
 		.source = d->source,
-		.flags = (uint8_t)flags,
+		.flags = (uint8_t)(flags | (m->reply_path != NULL ? LOCAL_REPLY_PATH : 0)),
 		.source_kind = (uint8_t)m->source,
 		.hops = hops,
 		.account = d->account->id,
@@ -169,6 +173,9 @@ record_msg(const struct ring_rec *rec, struct local_msg *head, struct msg *m, st
 	p += sizeof(*head);
 	handles = (const struct handle *)(const void *)p;
 	p += head->nhandles * sizeof(struct handle);
+	m->far = false;
+	m->reply_path = (head->flags & LOCAL_REPLY_PATH) != 0 ? (const void *)p : NULL;
+	p += m->reply_path != NULL ? sizeof(*m->reply_path) : 0;
 	m->subject = (struct str){ p, head->subject_n };
 	p += head->subject_n;
 	m->to = (struct str){ p, head->to_n };

@@ -25,19 +25,33 @@ own_msg_publish(struct worker *w, struct account *a, struct str subject, const s
 	(void)own_msg_request(w, a, subject, STR_NONE, body, hdr);
 }
 
+static bool
+send_with_body(struct worker *w, struct account *a, struct msg m, const struct buf *body)
+{
+	char line[MSG_LINE_MAX(OWN_MSG_REPLY_MAX)];
+
+	m.source = a->id == ACCOUNT_SYSTEM ? MSG_FROM_SYSTEM : MSG_FROM_ACCOUNT;
+	m.body = (struct str){ (const char *)body->data, body->len - 2 };
+	m.line = (struct str){ line, msg_line_write(line, m.reply, m.hdr, m.body.n) };
+	return (deliver(w, a, &m, NULL) == DELIVER_TAKEN);
+}
+
 bool
 own_msg_request(struct worker *w, struct account *a, struct str subject, struct str reply,
     const struct buf *body, size_t hdr)
 {
-	char line[MSG_LINE_MAX(OWN_MSG_REPLY_MAX)];
-	struct msg m = { .subject = subject, .body = buf_str(body), .hdr = (uint32_t)hdr };
-	size_t n = body->len - 2;
+	struct msg m = { .subject = subject, .reply = reply, .hdr = (uint32_t)hdr };
 
-	m.source = a->id == ACCOUNT_SYSTEM ? MSG_FROM_SYSTEM : MSG_FROM_ACCOUNT;
-	m.body.n = n;
-	m.reply = reply;
-	m.line = (struct str){ line, msg_line_write(line, reply, hdr, n) };
-	return (deliver(w, a, &m, NULL) == DELIVER_TAKEN);
+	return (send_with_body(w, a, m, body));
+}
+
+bool
+own_msg_request_far(struct worker *w, struct account *a, struct str subject, struct str reply,
+    const struct buf *body)
+{
+	struct msg m = { .subject = subject, .reply = reply, .far = true };
+
+	return (send_with_body(w, a, m, body));
 }
 
 /* ---- at the end of a turn ---- */

@@ -23,6 +23,10 @@ void own_msg_publish(struct worker *, struct account *, struct str subject, cons
 bool own_msg_request(struct worker *, struct account *, struct str subject, struct str reply,
     const struct buf *body, size_t hdr);
 
+/* own_msg_request_far - the same, for a queue member in another cluster if there is one. */
+bool own_msg_request_far(struct worker *, struct account *, struct str subject, struct str reply,
+    const struct buf *body);
+
 /*
  * own_msg_later - the same, from wherever in a turn it is found out, even in deliver(): it goes when the
  * turn ends, or the next one.  The bytes of body change hands, also when that fails for lack of memory:

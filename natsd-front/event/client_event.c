@@ -73,6 +73,8 @@ client_event_requester(const struct worker *w, const struct requester *r, struct
 	if (r->details || r->server) {
 		json_kstr(&j, "server", str_of(c != NULL && c->link != NULL ? c->link->name : server));
 		json_kstr_oe(&j, "cluster", cluster_name(o));
+		if (o->gateway_port != 0)
+			cluster_neighbours_write(&j, "alts");
 	}
 	if (c != NULL && r->details) {
 		claims_json(&j, c, false,

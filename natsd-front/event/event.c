@@ -67,3 +67,23 @@ event_of_server(struct worker *w, const char *what)
 	else
 		buf_free(&body);
 }
+
+void
+event_leaf_connect(struct worker *w, const char *account)
+{
+	struct buf body = BUF_INIT(EVENT_MAX);
+	char subject[SUBJECT_MAX + ACCOUNT_NAME_MAX];
+	struct json_out j;
+
+	snprintf(subject, sizeof(subject), "$SYS.ACCOUNT.%s.LEAFNODE.CONNECT", account);
+	if (!own_msg_wanted(w, w->shared->accounts.system, str_of(subject)))
+		return;
+	json_begin(&j, &body, 0);
+	json_object_begin(&j);
+	server_info(&j, &w->settings->o);
+	json_kstr(&j, "acc", str_of(account));
+	if (event_end(&j) == 0)
+		own_msg_later(w, w->shared->accounts.system, str_of(subject), &body);
+	else
+		buf_free(&body);
+}

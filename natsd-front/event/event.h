@@ -23,4 +23,7 @@ void event_begin_typed(struct json_out *, struct buf *out, struct worker *, cons
 /* event_of_server - "$SYS.SERVER.<id>.<what>", to who listens: nothing but who the server is. */
 void event_of_server(struct worker *, const char *what);
 
+/* event_leaf_connect - makes older servers behind gateways announce the account's interest. */
+void event_leaf_connect(struct worker *, const char *account);
+
 #endif

@@ -300,6 +300,7 @@ arrive_mapped(struct leg *l, const struct hop *hop, struct reply *back, struct s
 
 	back->responder = l->d.account;
 	back->original = l->msg.reply;
+	l->msg.reply_path = NULL;
 	back->export_id = hop->export_id;
 	if (replies_add(w, back) != 0) {
 		free(back->sample);

@@ -149,6 +149,8 @@ void
 leaf_announce_all(struct leaf *l)
 {
 	announce(l, str_of(l->home->loop_subject), STR_NONE, 1);
+	if (l->all->w->shared->gateways != NULL)
+		announce(l, STR("_GR_.>"), STR_NONE, 1);
 	interest_walk(l->all->w->shared->links, l->home->account, announce_entry, l);
 }
 

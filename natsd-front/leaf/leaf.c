@@ -8,6 +8,7 @@
 #include "natsd-front/conn/auth_jwt.h"
 #include "natsd-front/conn/conn_ws.h"
 #include "natsd-front/event/client_event.h"
+#include "natsd-front/event/event.h"
 #include "natsd-front/event/peer_event.h"
 #include "natsd-front/event/slow_event.h"
 #include "natsd-front/leaf/leaf.h"
@@ -195,6 +196,8 @@ leaf_establish(struct leaf *l)
 	c->account->leafs++;
 	c->worker->shared->leafs++;
 	c->worker->hooks->conns_changed(c->worker, c->account);
+	if (c->worker->shared->gateways != NULL && !leaf_is_spoke(l))
+		event_leaf_connect(c->worker, c->account->name);
 	leaf_announce_all(l);
 	link_start_pings(&l->link);
 	peer_event(&l->link, "LEAF");

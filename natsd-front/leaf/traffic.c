@@ -159,14 +159,8 @@ leaf_on_msg(struct server_link *link, const struct parser_pub *p)
 		(void)link_deliver(link, c->account, &m);
 }
 
-/* deliver/ notes reply subjects for allow_responses, but with a gateway's prefix. */
 ssize_t
 leaf_write_msg(struct delivery *d, struct sub *outlet)
 {
-	struct conn *c = outlet->conn;
-	struct str reply = link_filter_subject(d->msg->reply);
-
-	if (c->permit != NULL && reply.n != d->msg->reply.n)
-		(void)grants_delivered(&c->grants, c->permit, d->w->permits, reply, d->w->now);
-	return (link_write_msg(c->link, d, &(struct link_form){ .verb = "LMSG" }));
+	return (link_write_msg(outlet->conn->link, d, &(struct link_form){ .verb = "LMSG" }));
 }

@@ -88,6 +88,7 @@ void link_write_sub(struct server_link *, const char *verb, const struct link_su
 struct link_msg {
 	struct msg msg;
 	struct msg_origin origin; /* msg.origin points here */
+	struct reply_path reply_path;
 	struct str account_name;
 	struct str received_as; /* its subject on the wire */
 };

@@ -16,7 +16,7 @@
 bool
 links_wanted(const struct options *o)
 {
-	return (o->leaf.given || o->cluster_port != 0);
+	return (o->leaf.given || o->cluster_port != 0 || o->gateway_port != 0);
 }
 
 const char *

@@ -14,8 +14,17 @@
 #define LINK_ADDRESS_MAX (SERVER_URL_PART_MAX + 16)
 #define LINKS_RECENT_ACCOUNTS 1024u
 
+struct link_msg;
+
+/* For subjects with a reply prefix (base/reply_path.h). */
+struct gateway_hooks {
+	struct handle (*outlet)(struct gateways *, const char *prefix); /* to its cluster, or none */
+	bool (*deliver)(struct gateways *, struct account *, struct link_msg *);
+};
+
 struct links {
 	struct worker *w;
+	const struct gateway_hooks *gateway_hooks; /* NULL: no gateways */
 	struct evdns_base *dns;
 	struct buf interfaces; /* this machine's public addresses, each followed by a line feed */
 	uint64_t last_id;      /* of a link */

@@ -244,9 +244,39 @@ restore_stream_subject(struct msg *m)
 	}
 }
 
-static bool
-deliver_traced(struct conn *c, struct account *a, struct msg *m, struct str received_as)
+/* Behind a leaf connection, the way to the gateway is the way that the request came. */
+static void
+take_reply_prefix(const struct server_link *l, struct link_msg *arrived)
 {
+	const struct shared *sh = l->conn->worker->shared;
+	struct reply_path *path = &arrived->reply_path;
+	struct msg *m = &arrived->msg;
+
+	*path = (struct reply_path){ .outlet = HANDLE_NONE };
+	memcpy(path->prefix, m->reply.p, REPLY_PREFIX_BYTES);
+	if (m->source == MSG_FROM_LEAF && l->outlet != NULL)
+		path->outlet = l->outlet->handle;
+	else if (sh->gateways != NULL)
+		path->outlet = sh->links->gateway_hooks->outlet(sh->gateways, path->prefix);
+	m->reply = reply_without_prefix(m->reply);
+	m->reply_path = path;
+}
+
+static bool
+deliver_arrived(struct worker *w, struct account *a, struct link_msg *arrived)
+{
+	const struct shared *sh = w->shared;
+
+	if (sh->gateways != NULL && reply_has_prefix(msg_to(&arrived->msg)))
+		return (sh->links->gateway_hooks->deliver(sh->gateways, a, arrived));
+	return (deliver(w, a, &arrived->msg, NULL) == DELIVER_TAKEN);
+}
+
+static bool
+deliver_traced(struct conn *c, struct account *a, struct link_msg *arrived)
+{
+	struct str received_as = arrived->received_as;
+	struct msg *m = &arrived->msg;
 	bool taken;
 
 	if (msg_trace_begin(c, a, (struct str){ m->body.p, m->hdr }, received_as, (uint32_t)m->body.n,
@@ -254,7 +284,7 @@ deliver_traced(struct conn *c, struct account *a, struct msg *m, struct str rece
 		return (true);
 	if (c->kind->source == MSG_FROM_LEAF && !str_eq(received_as, msg_to(m)))
 		msg_trace_mapped(m->trace, msg_to(m));
-	taken = deliver(c->worker, a, m, NULL) == DELIVER_TAKEN;
+	taken = deliver_arrived(c->worker, a, arrived);
 	msg_trace_done(c->worker, m->trace);
 	msg_trace_send(c->worker);
 	return (taken);
@@ -271,13 +301,15 @@ link_deliver(struct server_link *l, struct account *a, struct link_msg *arrived)
 		delivery_lost(w, NULL);
 	if (line == NULL || a == NULL)
 		return (false);
+	if (reply_has_prefix(m->reply))
+		take_reply_prefix(l, arrived);
 	if (str_starts(m->reply, STR("$JS.ACK.")))
 		restore_stream_subject(m);
 	m->line = (struct str){ line, msg_line_write(line, m->reply, m->hdr, m->body.n) };
 	tally_link(l->conn, a, false, m->body.n);
 	if (m->hdr != 0 && trace_request_likely((struct str){ m->body.p, m->hdr }))
-		return (deliver_traced(l->conn, a, m, arrived->received_as));
-	return (deliver(w, a, m, NULL) == DELIVER_TAKEN);
+		return (deliver_traced(l->conn, a, arrived));
+	return (deliver_arrived(w, a, arrived));
 }
 
 static char *
@@ -285,6 +317,8 @@ put_reply(char *p, const struct msg *m, struct str prefix)
 {
 	if (m->reply.n == 0)
 		return (p);
+	if (m->reply_path != NULL)
+		prefix = (struct str){ m->reply_path->prefix, REPLY_PREFIX_BYTES };
 	p = prefix.n == 0 ? put_word(p, m->reply)
 			  : mempcpy(put_word(p, prefix), m->reply.p, m->reply.n);
 	if (m->to.n == 0 || !str_starts(m->reply, STR("$JS.ACK.")))
@@ -315,7 +349,7 @@ write_msg(struct server_link *l, struct delivery *d, const struct link_form *f)
 	struct conn *c = l->conn;
 	size_t skipped = (c->flags & CONN_HEADERS) != 0 ? 0 : m->hdr, size = m->body.n - skipped;
 	size_t line_max = sizeof("HMSG    + @") + f->origin.n + f->account.n + m->subject.n +
-	    m->to.n + f->reply_prefix.n + m->reply.n + MSG_LINE_MAX(d->queues.n);
+	    m->to.n + REPLY_PREFIX_BYTES + m->reply.n + MSG_LINE_MAX(d->queues.n);
 	bool shared = size >= MSG_SHARE_MIN && delivery_share(d);
 	char *start, *p;
 

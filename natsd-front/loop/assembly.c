@@ -12,6 +12,7 @@
 #include "natsd-front/deliver/deliver.h"
 #include "natsd-front/deliver/msg_trace.h"
 #include "natsd-front/deliver/own_msg.h"
+#include "natsd-front/deliver/reply_paths.h"
 #include "natsd-front/import/crossing.h"
 #include "natsd-front/import/import.h"
 #include "natsd-front/import/replies.h"
@@ -212,6 +213,7 @@ assembly_worker_free(struct worker *w)
 	latency_table_free(w->latencies);
 	msg_trace_discard(w);
 	own_msg_discard(w);
+	reply_paths_free(w);
 	slots_free(&w->conns);
 	slots_free(&w->server_conns);
 	slots_free(&w->subs);

@@ -3,6 +3,7 @@
 #include <event2/event.h>
 #include <stdlib.h>
 
+#include "natsd-front/deliver/reply_paths.h"
 #include "natsd-front/import/replies.h"
 #include "natsd-front/loop/base_fd.h"
 #include "natsd-front/conn/conn.h"
@@ -138,6 +139,7 @@ second_work(struct worker *w)
 		    (unsigned long long)(w->stats.dropped - w->dropped_told));
 	w->dropped_told = w->stats.dropped;
 	report_blocked(w);
+	reply_paths_expire(w);
 	blob_store_trim(w->mem.blobs);
 	pool_trim(w->mem.segs);
 	pool_trim(w->conn_pool);
@@ -222,7 +224,7 @@ turn_next_wake(const struct worker *w)
 		earlier(&when, c->wait_until);
 	if (w->role_wait.head != NULL)
 		earlier(&when, mono_add_ms(w->now, ROLE_POLL_MS));
-	if (w->rest_due > 0)
+	if (w->rest_due > 0 || w->reply_paths != NULL)
 		earlier(&when, mono_add_ns(w->second, NS_PER_S));
 	if (w->stopping)
 		earlier(&when, w->stop_by);

@@ -8,6 +8,7 @@
 #include "natsd-front/conn/auth_bind.h"
 #include "natsd-front/conn/conn.h"
 #include "natsd-front/event/event.h"
+#include "natsd-front/gateway/gateways.h"
 #include "natsd-front/leaf/leaves.h"
 #include "natsd-front/loop/turn.h"
 #include "natsd-front/role/early.h"
@@ -90,6 +91,7 @@ on_settings(struct worker *w, const struct local_settings *m)
 	}
 	w->reloading = false;
 	leaves_reload(leaves_of(w), old);
+	gateways_reload(gateways_of(w));
 	cluster_reload(cluster_of(w), old);
 	for (i = 0; i < m->close_random; i++)
 		conn_close_random(w, refuse);
@@ -163,6 +165,7 @@ on_stop(struct worker *w)
 	leaves_stop(leaves_of(w));
 	conn_close_all(w, REASON_SHUTDOWN);
 	cluster_stop(cluster_of(w));
+	gateways_stop(gateways_of(w));
 }
 
 void
@@ -182,6 +185,8 @@ worker_from_main(struct worker *w, const struct ring_rec *rec)
 	case LOCAL_ADOPT:
 		if (m.adopt.listener == LISTENER_ROUTE)
 			cluster_accept(cluster_of(w), &m.adopt);
+		else if (m.adopt.listener == LISTENER_GATEWAY)
+			gateways_accept(gateways_of(w), &m.adopt);
 		else
 			conn_adopt(w, &m.adopt);
 		return;
@@ -230,6 +235,7 @@ worker_from_main(struct worker *w, const struct ring_rec *rec)
 		return;
 	case LOCAL_CLAIMS:
 		peer_account_changed(w, m.account.id);
+		gateways_add_account(gateways_of(w), accounts_get(&w->shared->accounts, m.account.id));
 		census_ask(w, accounts_get(&w->shared->accounts, m.account.id));
 		each_in_account(w, &m.account, review);
 		return;

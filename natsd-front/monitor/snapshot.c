@@ -9,7 +9,9 @@
 #include "common/message/ctl.h"
 #include "natsd-front/conn/auth.h"
 #include "natsd-front/conn/conn.h"
+#include "natsd-front/gateway/gateways.h"
 #include "natsd-front/leaf/leaves.h"
+#include "natsd-front/monitor/snapshot_gateways.h"
 #include "natsd-front/role/peer.h"
 #include "natsd-front/monitor/snapshot.h"
 #include "natsd-front/route/cluster.h"
@@ -396,6 +398,18 @@ fill_load(struct worker *w, struct snapshot_part *part)
 	part->waiting[WAIT_AUTH] = list_length(&w->auth_wait);
 }
 
+static int
+fill_gateways(struct worker *w, const struct snapshot_ask *ask, struct snapshot_part *part)
+{
+	part->gateways =
+	    snapshot_gateways_take(gateways_of(w), (ask->what & SNAPSHOT_GATEWAY_INTEREST) != 0);
+	if (part->gateways == NULL)
+		return (-1);
+	for (uint32_t i = 0; i < part->gateways->nconns; i++)
+		part->subs -= part->gateways->conns[i].outbound; /* its outlet */
+	return (0);
+}
+
 /* All but the connections; room for those.  0; -1: no memory. */
 static int
 fill_counts(struct worker *w, const struct snapshot_ask *ask, struct snapshot_part *part)
@@ -412,6 +426,8 @@ fill_counts(struct worker *w, const struct snapshot_ask *ask, struct snapshot_pa
 		&part->nroutes) != 0)
 		return (-1);
 	part->subs = w->subs.used - part->nroutes - part->leafs;
+	if (gateways_of(w) != NULL && fill_gateways(w, ask, part) != 0)
+		return (-1);
 	if ((ask->what & SNAPSHOT_LOAD) != 0)
 		fill_load(w, part);
 	if ((ask->what & SNAPSHOT_TALLIES) != 0 && fill_tallies(w, part) != 0)
@@ -701,6 +717,7 @@ snapshot_free(struct snapshot *s)
 			snapshot_conn_clear(&s->parts[i].conns[j]);
 		free(s->parts[i].conns);
 		cluster_report_free(s->parts[i].routes, s->parts[i].nroutes);
+		snapshot_gateways_free(s->parts[i].gateways);
 		free(s->parts[i].tallies);
 		free(s->parts[i].caches);
 	}

@@ -31,6 +31,7 @@
 #define SNAPSHOT_TALLIES 16u /* of accounts */
 #define SNAPSHOT_LOAD 32u    /* rings, and connections that wait */
 #define SNAPSHOT_CACHES 64u  /* of matches, by account */
+#define SNAPSHOT_GATEWAY_INTEREST 1024u
 
 struct snapshot_sub {
 	struct account *account;
@@ -78,6 +79,7 @@ struct snapshot_part { /* of one worker */
 	bool done;
 	struct worker_stats stats;
 	struct trie_cache_stats cache;
+	struct snapshot_gateways *gateways; /* NULL: it has none */
 	struct route_report *routes;
 	uint32_t nroutes, other_servers;
 	uint32_t conns_open; /* as many as are in conns, if all were asked for */

@@ -10,6 +10,7 @@
 #include "common/base/log.h"
 #include "common/base/resident.h"
 #include "common/options/tls_options.h"
+#include "natsd-front/gateway/gateways.h"
 #include "natsd-front/import/import.h"
 #include "natsd-front/leaf/leaves.h"
 #include "natsd-front/loop/assembly.h"
@@ -352,6 +353,8 @@ front_make(struct front *f, struct err *e)
 	if (o->cluster_port != 0 &&
 	    (f->shared->cluster = cluster_new(f->threads[ROUTE_WORKER].worker, e)) == NULL)
 		return (-1);
+	if (o->gateway_port != 0 && (f->shared->gateways = gateways_new(f->shared->links, e)) == NULL)
+		return (-1);
 	if (o->leaf.given &&
 	    (f->shared->leaves = leaves_new(f->threads[ROUTE_WORKER].worker, e)) == NULL)
 		return (-1);
@@ -453,6 +456,7 @@ front_free(struct front *f)
 		event_base_free(f->base);
 	if (f->shared != NULL) {
 		leaves_free(f->shared->leaves);
+		gateways_free(f->shared->gateways);
 		cluster_free(f->shared->cluster);
 		census_free(f->shared->census);
 		conns_events_free(f->shared->conns_events);

@@ -71,12 +71,16 @@ on_drop(struct helper_job *job)
 	free(m);
 }
 
+/* Half of the requests go to another cluster, so that the directories of all clusters converge. */
 static bool
 publish(struct worker *w, struct str subject, struct str reply, struct str payload)
 {
 	struct buf body = BUF_INIT(REQUEST_ANSWER_MAX);
+	struct account *a = w->shared->accounts.system;
+	bool far = reply.n != 0 && worker_random(w, 2) == 0;
 	bool taken = buf_add_str(&body, payload) == 0 && buf_add(&body, "\r\n", 2) == 0 &&
-	    own_msg_request(w, w->shared->accounts.system, subject, reply, &body, 0);
+	    (far ? own_msg_request_far(w, a, subject, reply, &body)
+		 : own_msg_request(w, a, subject, reply, &body, 0));
 
 	buf_free(&body);
 	return (taken);

@@ -105,6 +105,17 @@ fill_account_subsz(struct page_call *call, const struct request *rq, const struc
 	return (take(call, &call->subsz.acc, account_named(rq)));
 }
 
+int
+fill_gatewayz(struct page_call *call, const struct request *rq, const struct request_options *o)
+{
+	(void)rq;
+	call->gatewayz = (struct page_gatewayz){ .accounts = o->all,
+		.subs = o->subscriptions || o->subscriptions_detail, .detail = !o->subscriptions };
+	if (take_text(call, &call->gatewayz.name, &o->name) != 0)
+		return (-1);
+	return (take_text(call, &call->acc, &o->account));
+}
+
 /* ---- accounts ---- */
 
 int

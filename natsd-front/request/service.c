@@ -64,9 +64,9 @@ static const struct json_field routez_fields[] = {
 	HERE("subscriptions_detail", BOOL, subscriptions_detail), FILTERS,
 };
 static const struct json_field gatewayz_fields[] = {
-	CHECKED("name", TEXT), CHECKED("accounts", BOOL),
-	CHECKED("account_name", TEXT),
-	CHECKED("subscriptions", BOOL), CHECKED("subscriptions_detail", BOOL), FILTERS,
+	HERE("name", TEXT, name), HERE("accounts", BOOL, all), HERE("account_name", TEXT, account),
+	HERE("subscriptions", BOOL, subscriptions),
+	HERE("subscriptions_detail", BOOL, subscriptions_detail), FILTERS,
 };
 static const struct json_field leafz_fields[] = {
 	HERE("subscriptions", BOOL, subscriptions), HERE("account", TEXT, account),
@@ -128,7 +128,7 @@ static const struct service services[] = {
 	SERVER("SUBSZ", .options = &subsz, .page = &page_subsz, .fill = fill_subsz),
 	SERVER("CONNZ", .options = &connz, .page = &page_connz, .fill = fill_connz),
 	SERVER("ROUTEZ", .options = &routez, .page = &page_routez, .fill = fill_routez),
-	SERVER("GATEWAYZ", .options = &gatewayz, .page = &page_gatewayz),
+	SERVER("GATEWAYZ", .options = &gatewayz, .page = &page_gatewayz, .fill = fill_gatewayz),
 	SERVER("LEAFZ", .options = &leafz, .page = &page_leafz, .fill = fill_leafz),
 	SERVER("ACCOUNTZ", .options = &accountz, .page = &page_accountz, .fill = fill_accountz),
 	SERVER("JSZ", .options = &jsz, .page = &page_jsz, .fill = fill_jsz),

@@ -9,6 +9,7 @@
 #include "common/base/id_table.h"
 #include "common/subject/filter_tree.h"
 #include "natsd-front/deliver/deliver.h"
+#include "natsd-front/deliver/reply_paths.h"
 #include "natsd-front/role/peer.h"
 #include "natsd-front/account/sub.h"
 #include "natsd-front/role/watch.h"
@@ -92,6 +93,13 @@ look(struct worker *w, const struct watch *x)
 		.queue = { x->text + x->subject_n, x->queue_n }, .exact = !x->matching };
 
 	return (deliver_has_interest(w, x->account, &query));
+}
+
+/* A request can come through a gateway before the subscription to its reply subject. */
+static bool
+is_on_its_way(struct worker *w, const struct watch *x)
+{
+	return (x->matching && reply_paths_find(w, x->account, NULL, watch_subject(x)) != NULL);
 }
 
 static void
@@ -180,7 +188,7 @@ watch_begin(struct worker *w, uint64_t life, struct account *a, const struct fra
 	    filter_tree_add(&all->by_subject, f->subject, x, &x->entry) != 0) {
 		watch_drop(all, x);
 		rc = -1;
-	} else if (!(x->heard = look(w, x)) || !x->matching) {
+	} else if (!(x->heard = look(w, x) || is_on_its_way(w, x)) || !x->matching) {
 		tell(w, x);
 	}
 	pthread_mutex_unlock(&all->lock);

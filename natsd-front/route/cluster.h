@@ -9,6 +9,7 @@
 #ifndef FRONT_ROUTE_CLUSTER_H
 #define FRONT_ROUTE_CLUSTER_H
 
+#include "common/crypto/name_hash.h"
 #include "natsd-front/link/link.h"
 
 #define ROUTE_ID_MAX 128
@@ -31,6 +32,7 @@ struct route_report { /* a copy for monitoring */
 struct cluster_server {
 	struct cluster_server *next;
 	char id[ROUTE_ID_MAX], name[LINK_NAME_MAX];
+	char id_hash[NAME_HASH_CHARS + 1];
 	char gateway_url[LINK_ADDRESS_MAX], leaf_url[LINK_ADDRESS_MAX]; /* may be empty */
 };
 

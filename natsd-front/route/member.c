@@ -116,6 +116,7 @@ member_new(struct cluster *cl, const struct link_info *info)
 	*m = (struct member){ .server.next = cl->members, .cluster = cl,
 		.urls = { BUF_INIT(ROUTE_URLS_MAX), BUF_INIT(ROUTE_URLS_MAX) } };
 	str_terminate(s->id, sizeof(s->id), info->server_id);
+	name_hash(info->server_id, s->id_hash);
 	str_terminate(s->name, sizeof(s->name), info->server_name);
 	str_terminate(s->gateway_url, sizeof(s->gateway_url), info->gateway_url);
 	if (info->leafnode_urls.n != 0)

@@ -69,6 +69,7 @@ struct local_source {
 };
 
 #define LOCAL_SOLE 1u	/* nobody else took it: when this one does not either, say NOBODY */
+#define LOCAL_REPLY_PATH 2u /* a struct reply_path follows the handles */
 
 /*
  * DELIVER: a message for subscriptions of the receiving worker.  QUEUE: for one member of a queue

@@ -64,6 +64,7 @@ struct shared {
 	struct sub_log *sub_log; /* NULL, like the next, without links to other servers */
 	struct links *links;
 	struct cluster *cluster; /* NULL: no routes */
+	struct gateways *gateways; /* NULL: none */
 	struct census *census;	 /* NULL, like the next, without a system account */
 	struct conns_events *conns_events;
 	_Atomic uint32_t other_servers; /* that the census knows */

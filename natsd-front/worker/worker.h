@@ -100,6 +100,7 @@ struct worker {
 
 	struct mqtt_broker *mqtt;	/* mqtt/mqtt.h; NULL: it has had no MQTT client */
 	struct early *early;		/* role/early.h */
+	struct reply_paths *reply_paths; /* deliver/reply_paths.h; NULL: none */
 	struct slots conns, subs;
 	struct slots server_conns; /* of conn_adopt_server() */
 	uint32_t not_upgraded; /* of conns: see conn_awaits_upgrade() */

@@ -12,6 +12,7 @@
 #include "common/base/num.h"
 #include "common/text/quote.h"
 #include "natsd-supervisor/config/cluster_rules.h"
+#include "natsd-supervisor/config/gateway_rules.h"
 #include "natsd-supervisor/config/jetstream_tree.h"
 #include "natsd-supervisor/config/loader.h"
 #include "natsd-supervisor/config/mqtt_rules.h"
@@ -68,7 +69,7 @@ set_string(struct loader *l, const struct option_row *r, const struct conf_value
 static void
 set_duration(struct loader *l, const struct option_row *r, const struct conf_value *v)
 {
-	bool prefixed = loader_key(str_of(r->name), "Websocket|MQTT") ||
+	bool prefixed = loader_key(str_of(r->name), "Websocket|MQTT|Gateway") ||
 	    str_starts(str_of(r->name), STR("LeafNode"));
 	const char *name = prefixed ? strchr(r->field, '_') + 1 : r->field;
 	struct err e;
@@ -436,6 +437,15 @@ set_headers(struct loader *l, const struct option_row *r, const struct conf_valu
 		set_map(l, r, v);
 }
 
+static void
+set_gateway_ping_interval(struct loader *l, const struct option_row *r, const struct conf_value *v)
+{
+	set_duration(l, r, v);
+	if (l->o->gateway_ping_interval > GATEWAY_PING_INTERVAL_MAX_NS)
+		loader_warning(l,
+		    "Gateway 'ping_interval' will reset to 15s which is the max for gateways");
+}
+
 typedef void option_setter(struct loader *, const struct option_row *, const struct conf_value *);
 
 struct special {
@@ -473,6 +483,9 @@ static const struct special specials[] = {
 	{ "cluster_pool_size", cluster_set_pool_size },
 	{ "cluster_compression", cluster_set_compression },
 	{ "cluster_auth_timeout", set_auth_timeout },
+	{ "gateway_auth_timeout", set_auth_timeout },
+	{ "gateway_ping_interval", set_gateway_ping_interval },
+	{ "gateway_backoff", gateway_set_backoff },
 	{ "ws_allowed_origins", websocket_set_origins },
 	{ "ws_handshake_timeout", websocket_set_timeout },
 	{ "ws_auth_timeout", set_auth_timeout },

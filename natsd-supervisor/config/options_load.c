@@ -10,6 +10,7 @@
 #include "natsd-supervisor/config/access_resolve.h"
 #include "natsd-supervisor/config/cluster_rules.h"
 #include "natsd-supervisor/config/features.h"
+#include "natsd-supervisor/config/gateway_rules.h"
 #include "natsd-supervisor/config/jetstream_rules.h"
 #include "natsd-supervisor/config/leaf.h"
 #include "natsd-supervisor/config/options_tree.h"
@@ -126,6 +127,8 @@ options_load(struct options *o, const struct cli *cli, const char *guest, bool r
 	apply_defaults(o);
 	if (default_hosts(o, &e) != 0 || access_resolve(o, authorization, guest, &e) != 0)
 		goto fail;
+	if (gateway_resolve(o, &e) != 0)
+		goto fail;
 	if (jetstream_resolve(o, cli->dev_roles, &e) != 0 || leaf_resolve(o, &e) != 0)
 		goto fail;
 	features_resolve(o);
@@ -171,7 +174,7 @@ options_check(const struct options *o, struct err *e)
 	if (operator_check(o, e) != 0 || ocsp_check(o, e) != 0)
 		return (-1);
 	if (access_check(o, e) != 0 || jetstream_check(o, e) != 0 || websocket_check(o, e) != 0 ||
-	    mqtt_check(o, e) != 0 || leaf_check(o, e) != 0)
+	    mqtt_check(o, e) != 0 || leaf_check(o, e) != 0 || gateway_check(o, e) != 0)
 		return (-1);
 	if ((o->ring_bytes & (o->ring_bytes - 1)) != 0)
 		return (err_set(e, "natsd.ring_bytes (%lld) is not a power of two",

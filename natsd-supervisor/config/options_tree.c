@@ -6,6 +6,7 @@
 #include <strings.h>
 
 #include "natsd-supervisor/config/access_tree.h"
+#include "natsd-supervisor/config/gateway_rules.h"
 #include "natsd-supervisor/config/jetstream_tree.h"
 #include "natsd-supervisor/config/leaf.h"
 #include "natsd-supervisor/config/ocsp_tree.h"
@@ -110,6 +111,11 @@ static const struct block cluster_auth_block = { .prefix = "cluster.authorizatio
 static const struct block cluster_block = { .prefix = "cluster.", .name = "cluster",
 	.inner = &cluster_auth_block,
 	.listen = { "listen", "cluster_host", "cluster_port" }, .listener = LISTENER_ROUTE };
+static const struct block gateway_auth_block = { .prefix = "gateway.authorization.",
+	.key = "authorization", .name = "authorization", .own_item = gateway_auth_item };
+static const struct block gateway_block = { .prefix = "gateway.", .name = "gateway",
+	.inner = &gateway_auth_block, .listen = { "listen", "gateway_host", "gateway_port" },
+	.listener = LISTENER_GATEWAY, .own_item = gateway_item };
 static const struct block natsd_block = { .prefix = "natsd." };
 static const struct block batch_block = { .prefix = "jetstream.limits.batch.", .key = "batch",
 	.name = "batch limits" };
@@ -136,7 +142,8 @@ static const struct block leaf_block = { .prefix = "leafnodes.", .name = "leafno
 static void
 set_tls(struct loader *l, enum listener_id id, const struct conf_value *v)
 {
-	struct tls_options *t = id == LISTENER_ROUTE ? tls_tree_mutual(l, v) : tls_tree(l, v);
+	bool mutual = id == LISTENER_ROUTE || id == LISTENER_GATEWAY;
+	struct tls_options *t = mutual ? tls_tree_mutual(l, v) : tls_tree(l, v);
 	struct tls_options **slot = options_tls_slot(l->o, id);
 
 	if (t == NULL)
@@ -241,6 +248,8 @@ root_item(struct loader *l, struct access_tree *access, const struct conf_item *
 		set_tls(l, LISTENER_CLIENT, item->value);
 	else if (loader_key(item->key, "cluster"))
 		set_listener_block(l, &cluster_block, item->value);
+	else if (loader_key(item->key, "gateway"))
+		set_listener_block(l, &gateway_block, item->value);
 	else if (loader_key(item->key, "websocket|ws"))
 		set_listener_block(l, &websocket_block, item->value);
 	else if (loader_key(item->key, "mqtt"))

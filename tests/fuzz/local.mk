@@ -244,16 +244,29 @@ tests_fuzz_fuzz_s2_LDFLAGS = $(AM_LDFLAGS) $(FUZZ_FLAGS)
 tests_fuzz_fuzz_s2_LDADD = $(COMMON_LIBS)
 endif
 
+LINK_FUZZ_RIG = tests/fuzz/link_rig.c tests/fuzz/link_rig.h
 check_PROGRAMS += tests/fuzz/replay_route
 TESTS += tests/fuzz/replay_route
-tests_fuzz_replay_route_SOURCES = tests/fuzz/fuzz_route.c tests/fuzz/fuzz.h tests/fuzz/replay.c
+tests_fuzz_replay_route_SOURCES = tests/fuzz/fuzz_route.c tests/fuzz/fuzz.h $(LINK_FUZZ_RIG) tests/fuzz/replay.c
 tests_fuzz_replay_route_LDADD = $(FRONT_FUZZ_LIBS)
 if FUZZING
 noinst_PROGRAMS += tests/fuzz/fuzz_route
-tests_fuzz_fuzz_route_SOURCES = tests/fuzz/fuzz_route.c tests/fuzz/fuzz.h
+tests_fuzz_fuzz_route_SOURCES = tests/fuzz/fuzz_route.c tests/fuzz/fuzz.h $(LINK_FUZZ_RIG)
 tests_fuzz_fuzz_route_CFLAGS = $(AM_CFLAGS) $(FUZZ_FLAGS)
 tests_fuzz_fuzz_route_LDFLAGS = $(AM_LDFLAGS) $(FUZZ_FLAGS)
 tests_fuzz_fuzz_route_LDADD = $(FRONT_FUZZ_LIBS)
+endif
+
+check_PROGRAMS += tests/fuzz/replay_gateway
+TESTS += tests/fuzz/replay_gateway
+tests_fuzz_replay_gateway_SOURCES = tests/fuzz/fuzz_gateway.c tests/fuzz/fuzz.h $(LINK_FUZZ_RIG) tests/fuzz/replay.c
+tests_fuzz_replay_gateway_LDADD = $(FRONT_FUZZ_LIBS)
+if FUZZING
+noinst_PROGRAMS += tests/fuzz/fuzz_gateway
+tests_fuzz_fuzz_gateway_SOURCES = tests/fuzz/fuzz_gateway.c tests/fuzz/fuzz.h $(LINK_FUZZ_RIG)
+tests_fuzz_fuzz_gateway_CFLAGS = $(AM_CFLAGS) $(FUZZ_FLAGS)
+tests_fuzz_fuzz_gateway_LDFLAGS = $(AM_LDFLAGS) $(FUZZ_FLAGS)
+tests_fuzz_fuzz_gateway_LDADD = $(FRONT_FUZZ_LIBS)
 endif
 
 check_PROGRAMS += tests/fuzz/replay_request

@@ -272,8 +272,7 @@ def port_in_use(server):
 
 @test(server=False, natsd_only=True)
 def not_built_yet_is_refused():
-	for text in ("gateway { port: -1 }\n",
-	             "gateway { name: a, port: -1 }\n"):
+	for text in ("prof_port: 1\n", "prof_block_rate: 1\n"):
 		path = written("port: -1\n" + text)
 		try:
 			out = run("-a", "127.0.0.1", "-c", path)

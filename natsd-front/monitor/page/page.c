@@ -6,6 +6,7 @@
 
 #include "natsd-front/monitor/page/page.h"
 #include "natsd-front/base/text.h"
+#include "natsd-front/monitor/page/page_gatewayz.h"
 
 static const struct {
 	const char *path;
@@ -70,6 +71,7 @@ page_end(struct page_call *call)
 	free(call->healthz.account);
 	free(call->healthz.stream);
 	free(call->healthz.consumer);
+	free(call->gatewayz.name);
 	free(call->queues);
 	free(call->metrics.prefix);
 	*call = (struct page_call){ .page = NULL };
@@ -131,6 +133,8 @@ page_natsd_begin(struct json_out *j, const struct page_call *call, const struct 
 	json_ku64(j, "front_threads", f->threads);
 	if (f->usage.token != 0) /* a page that asked the supervisor */
 		json_ku64(j, "log_lines_dropped", f->usage.log_dropped);
+	if (call->page == &page_gatewayz)
+		page_gateways_states(j, f);
 	json_key(j, "roles");
 	json_object_begin(j);
 	for (i = 0; i < STATUS_ROLES; i++) {

@@ -45,6 +45,11 @@ struct page_jsz { /* the account is page_call.acc */
 	int64_t offset, limit;
 };
 
+struct page_gatewayz { /* the account is page_call.acc */
+	char *name; /* NULL: all */
+	bool accounts, subs, detail;
+};
+
 struct page_metrics {
 	char *prefix;	   /* in place of "gnatsd" and "jetstream"; NULL: those */
 	uint32_t js_parts; /* enum frame_query_part */
@@ -67,6 +72,7 @@ struct page_call {
 	struct page_subsz subsz;
 	struct page_healthz healthz;
 	struct page_jsz jsz;
+	struct page_gatewayz gatewayz;
 	struct page_metrics metrics;
 	char *acc;   /* of accountz, jsz and raftz */
 	char *group; /* of raftz */
@@ -141,6 +147,11 @@ void page_natsd(struct json_out *, const struct page_call *, const struct facts 
 #define PAGE_TIME_MAX 64
 void page_uptime(char out[PAGE_TIME_MAX], int64_t ns);
 void page_rtt(char out[PAGE_TIME_MAX], int64_t ns);
+
+/* page_conn_json - a connection as /connz shows it.  page_flow - a key with msgs and bytes. */
+void page_conn_json(struct json_out *, const struct page_connz *, const struct facts *,
+    const struct snapshot_conn *);
+void page_flow(struct json_out *, const char *key, uint64_t msgs, uint64_t bytes);
 
 /* page_sub_json - a subscription (8.3); with_account: its account keys too. */
 void page_sub_json(struct json_out *, const struct snapshot_sub *, bool with_account);

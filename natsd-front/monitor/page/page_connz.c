@@ -409,8 +409,8 @@ tls_json(struct json_out *j, const struct page_connz *o, const struct snapshot_c
 	json_kbool_oe(j, "tls_first", c->tls_first);
 }
 
-static void
-conn_json(struct json_out *j, const struct page_connz *o, const struct facts *f,
+void
+page_conn_json(struct json_out *j, const struct page_connz *o, const struct facts *f,
     const struct snapshot_conn *c)
 {
 	bool is_closed = c->stop_wall_ns != 0;
@@ -460,7 +460,7 @@ conns_json(struct json_out *j, const struct page_connz *o, const struct facts *f
 
 	json_array_begin(j);
 	for (i = 0; i < s->shown; i++)
-		conn_json(j, o, f, s->list[s->first + i]);
+		page_conn_json(j, o, f, s->list[s->first + i]);
 	json_array_end(j);
 }
 

@@ -5,10 +5,11 @@
 
 #include "natsd-front/monitor/page/js_report.h"
 #include "natsd-front/monitor/page/page.h"
+#include "natsd-front/monitor/page/page_gatewayz.h"
 #include "natsd-front/route/cluster.h"
 
-static void
-flow(struct json_out *j, const char *key, uint64_t msgs, uint64_t bytes)
+void
+page_flow(struct json_out *j, const char *key, uint64_t msgs, uint64_t bytes)
 {
 	json_key(j, key);
 	json_object_begin(j);
@@ -45,8 +46,8 @@ route_stats(struct json_out *j, const struct facts *f)
 		json_object_begin(j);
 		json_ku64(j, "rid", r->rid);
 		json_kstr_oe(j, "name", str_of(r->name));
-		flow(j, "sent", r->out_msgs, r->out_bytes);
-		flow(j, "received", r->in_msgs, r->in_bytes);
+		page_flow(j, "sent", r->out_msgs, r->out_bytes);
+		page_flow(j, "received", r->in_msgs, r->in_bytes);
 		json_ku64(j, "pending", r->pending);
 		json_object_end(j);
 	}
@@ -69,11 +70,11 @@ statsz_build(struct page_call *call, const struct facts *f, struct buf *out)
 	json_ku64(&j, "connections", facts_clients(f));
 	json_ku64(&j, "total_connections", c.total_conns);
 	accounts(&j, f);
-	flow(&j, "sent", c.out_msgs, c.out_bytes);
-	flow(&j, "sent_to_clients", c.linked[MSG_FROM_CLIENT].out_msgs,
+	page_flow(&j, "sent", c.out_msgs, c.out_bytes);
+	page_flow(&j, "sent_to_clients", c.linked[MSG_FROM_CLIENT].out_msgs,
 	    c.linked[MSG_FROM_CLIENT].out_bytes);
-	flow(&j, "received", c.in_msgs, c.in_bytes);
-	flow(&j, "received_from_clients", c.linked[MSG_FROM_CLIENT].in_msgs,
+	page_flow(&j, "received", c.in_msgs, c.in_bytes);
+	page_flow(&j, "received_from_clients", c.linked[MSG_FROM_CLIENT].in_msgs,
 	    c.linked[MSG_FROM_CLIENT].in_bytes);
 	json_ku64(&j, "slow_consumers", c.slow_consumers);
 	if (c.slow_consumers != 0)
@@ -83,6 +84,7 @@ statsz_build(struct page_call *call, const struct facts *f, struct buf *out)
 		page_by_kind(&j, &c, true);
 	json_ku64_oe(&j, "stalled_clients", c.stalled);
 	route_stats(&j, f);
+	page_gateways_statsz(&j, f);
 	json_ku64(&j, "active_servers", 1 + f->workers->parts[ROUTE_WORKER].other_servers);
 	if (f->o->jetstream)
 		js_write_summary(&j, f, false);

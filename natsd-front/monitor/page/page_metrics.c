@@ -13,6 +13,7 @@
 
 #include "natsd-front/monitor/page/metrics.h"
 #include "natsd-front/monitor/page/page.h"
+#include "natsd-front/monitor/page/page_gatewayz.h"
 #include "natsd-front/monitor/page/page_leafz.h"
 #include "natsd-front/monitor/page/page_metrics.h"
 #include "natsd-front/conn/tally.h"
@@ -301,6 +302,7 @@ metrics_build(struct page_call *call, const struct facts *f, struct buf *out)
 		page_metrics_jsz(&m, f);
 	}
 	page_leaf_metrics(&m, f);
+	page_gateways_metrics(&m, f);
 	page_metrics_natsd(&m, f);
 	return (metrics_end(&m));
 }

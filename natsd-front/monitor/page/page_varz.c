@@ -12,6 +12,7 @@
 #include "natsd-front/monitor/page/page.h"
 #include "natsd-front/base/server_info.h"
 #include "natsd-front/monitor/page/page_claims.h"
+#include "natsd-front/monitor/page/page_gatewayz.h"
 #include "natsd-front/monitor/page/page_leafz.h"
 #include "natsd-front/worker/shared.h"
 #include "natsd-front/base/cluster_name.h"
@@ -26,14 +27,6 @@ varz_needs(const struct page_call *call, struct facts_needs *needs)
 	needs->workers = needs->usage = needs->accounts = true;
 	needs->what = SNAPSHOT_COUNTERS;
 	needs->js.parts = QUERY_STATS;
-}
-
-static void
-empty(struct json_out *j, const char *key)
-{
-	json_key(j, key);
-	json_object_begin(j);
-	json_object_end(j);
 }
 
 static void
@@ -232,7 +225,7 @@ limits(struct json_out *j, const struct facts *f)
 	json_ki64(j, "max_payload", o->max_payload);
 	json_ki64(j, "max_pending", o->max_pending);
 	cluster(j, o);
-	empty(j, "gateway");
+	page_gateways_varz(j, f);
 	leafnodes(j, o);
 	mqtt(j, o);
 	websocket(j, o);

@@ -402,4 +402,42 @@ def gatewayz(server):
 	equal((page(server, "connz")["total"], c.info["cluster"]), (1, "A"))
 
 
+@test(config=config() + 'leafnodes { listen: "127.0.0.1:-1" }\naccounts { S { users: [{user: s, password: p}] } }\n'
+                        "system_account: S", http=True, workers=(2,))
+def leaf_nodes_behind_a_gateway(server):
+	into, out = both_ways(server, interest=["far", "both"])
+	c, events = login(server), login(server, "s")
+	for client, subject in ((c, "both"), (events, "$SYS.ACCOUNT.*.LEAFNODE.CONNECT")):
+		client.sub(subject)
+		client.flush()
+	leaf = Client(page(server, "varz")["leaf"]["port"], {})
+	leaf.send("LS+ edge\r\n")
+	true({b"LS+ far", b"LS+ both", b"LS+ _GR_.>"} <= set(leaf.flush().splitlines()), "the first interest")
+	equal(json.loads(events.msg().payload)["acc"], "$G")
+	into.until(b"RS+ $G edge\r\n")
+	into.send(f"RMSG $G edge {FROM_B}r 0\r\n\r\n")
+	leaf.expect(f"LMSG edge {FROM_B}r 0\r\n\r\n")
+	leaf.send(f"LMSG {FROM_B}r 0\r\n\r\n")
+	out.expect(f"RMSG $G {FROM_B}r 0\r\n\r\n")
+	out.close()
+	leaf.expect("LS- far\r\n")
+	leaf.silent()
+
+
+@alone(natsd_only=True)
+def matches_are_cached(server):
+	into, c = dial(server), login(server)
+
+	def figures_after(subjects):
+		into.send("".join(f"RMSG $G s.{i} 0\r\n\r\n" for i in subjects))
+		into.flush()
+		return page(server, "subsz")
+	true(figures_after(list(range(4000)) * 25)["cache_hit_rate"] > 0.95, "4,000 subjects fit")
+	true(4000 <= figures_after(range(10000))["num_cache"] <= 8192, "the bound")
+	c.sub("s.*")
+	c.flush()
+	figures_after([9999])
+	equal(c.msg().subject, "s.9999")
+
+
 main()

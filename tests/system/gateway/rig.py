@@ -7,7 +7,6 @@ import itertools
 import json
 import os
 import pathlib
-import shutil
 import socket
 import string
 import sys
@@ -15,7 +14,7 @@ import sys
 sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 
 from claims import page
-from natsd import Server, Skip, seconds, wait_until
+from natsd import Server, seconds, wait_until
 from wire import HEADERS, Client, parse_msgs
 
 GOSSIP, START, COMPLETE = 1, 2, 3
@@ -30,7 +29,7 @@ def config(name="A", more="", **remotes):
 
 
 def gateway_port(server):
-	return page(server, "gatewayz")["port"]
+	return page(server, "varz")["gateway"]["port"]
 
 
 def outbound(server, query=""):
@@ -114,13 +113,6 @@ def both_ways(server, name="B", interest=(), **fields):
 		out.tell(command(START, name=name) + "".join(f"RS+ $G {line}\r\n" for line in interest) +
 		         command(COMPLETE, name=name))
 	return into, out
-
-
-def nats_server():
-	binary = os.environ.get("NATSD_PEER") or shutil.which("nats-server")
-	if not binary:
-		raise Skip("no nats-server")
-	return binary
 
 
 class SuperCluster(contextlib.ExitStack):

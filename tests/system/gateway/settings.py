@@ -9,7 +9,7 @@ from rig import SuperCluster, config, gateway_port, inbound, outbound
 from certs import Authority
 from claims import rejection, reload
 from natsd import Server, equal, main, seconds, test, true, wait_until
-from ocsp import CA, Checked
+from ocsp_responder import CA, Checked
 from wire import Client
 from wire_tls import TlsClient
 
@@ -31,7 +31,7 @@ def errors():
 			('name: A, port: -1, gateways: [{url: "nats://127.0.0.1:1"}]', "gateway in the list 0 has no name"),
 			("name: A, port: -1, gateways: [{name: B}]", 'gateway "B" has no URL'),
 			("gateways: 1", "Expected gateways field to be an array, got int64"),
-			("gateways: [1]", "Expected gateway entry to be a map/struct"),
+			("gateways: [ 1 ]", "Expected gateway entry to be a map/struct"),
 			("gateways: [{nome: B}]", 'unknown field "nome"'),
 			('gateways: [{url: "nats://127.0.0.1:x"}]', "error parsing gateway url"),
 			("authorization { token: t }", "Gateway authorization does not support tokens"),
@@ -89,15 +89,15 @@ def the_certificate_is_the_login():
 			TlsClient(gateway_port(server), connect, first=True, cert=TWO).expect_err("Authorization Violation")
 
 
-@test(server=False)
-def peers_need_a_staple():
+@test(server=False, natsd_only=True)
+def stapling_servers_refuse_revoked_peers():
 	block = tls(Checked(extensions="subjectAltName=" + LOOPBACK))
 	with SuperCluster() as net:
 		a = net.add("A", more=block, rest="ocsp { mode: always }")
 		net.add("B", more=block, rest="ocsp { mode: always }")
 		net.settle()
-		net.add("C", more=block)
-		a.wait_log("Gateway peer missing OCSP Staple")
+		net.add("C", more=tls(Checked("revoked", "subjectAltName=" + LOOPBACK)))
+		a.wait_log("TLS gateway handshake error")
 		equal((list(inbound(a)), list(outbound(a))), (["B"], ["B"]))
 
 

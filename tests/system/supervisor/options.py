@@ -190,7 +190,6 @@ CASES = (
 
 # Known to nats-server, and not built yet: refused with their place, not accepted and ignored.
 UNBUILT = (
-    ("gateway { name: a, port: -1 }", "gateways"),
     ("prof_port: 6060", "profiling"),
 )
 

@@ -1,15 +1,16 @@
 #!/usr/bin/env python3
-"""Clusters joined by gateways.  The mixed cases need a nats-server, named by $NATSD_PEER or found in $PATH."""
+"""Clusters joined by gateways.  The mixed cases need a nats-server."""
 
 import json
 import os
 import signal
 import urllib.request
 
-from rig import SuperCluster, dial, gateway_port, inbound, login, nats_server, outbound, reply_prefix
+from rig import SuperCluster, dial, gateway_port, inbound, login, outbound, reply_prefix
 
 # isort: split
 from natsd import add, equal, main, test, true, wait_until
+from topology import nats_server
 from wire import parse_msgs
 
 ACCOUNTS = """

@@ -1,0 +1,29 @@
+/*
+ * reply_paths - the paths (base/reply_path.h) of the requests that a worker has delivered lately.
+ *
+ * A path serves only the connection that got the request; NULL stands for the server itself and
+ * natsd-js.  A reply whose path is forgotten follows the subscriptions, like any message.
+ */
+#ifndef FRONT_DELIVER_REPLY_PATHS_H
+#define FRONT_DELIVER_REPLY_PATHS_H
+
+#include "natsd-front/deliver/fan.h"
+
+#define REPLY_PATHS_MAX 4096u /* a worker; the oldest makes room */
+
+/* reply_paths_add - of a message that has one. */
+void reply_paths_add(const struct delivery *, const struct conn *receiver);
+
+/* reply_paths_find - NULL: none.  Valid until the next call of any of these functions. */
+const struct reply_path *reply_paths_find(struct worker *, const struct account *,
+    const struct conn *, struct str subject);
+
+/* reply_paths_send - sends a reply on its path and to nobody else: the server at its end delivers
+ * it, also to this cluster.  False: it has no path. */
+bool reply_paths_send(struct worker *, struct account *, const struct msg *,
+    struct conn *publisher);
+
+void reply_paths_expire(struct worker *); /* frees them once all have expired */
+void reply_paths_free(struct worker *);
+
+#endif

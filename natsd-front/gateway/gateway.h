@@ -1,0 +1,180 @@
+/*
+ * gateway - what the files of this folder share, and what monitoring reads.  ROUTE_WORKER only.
+ *
+ *	outbound			inbound
+ *			<-- INFO
+ *	CONNECT, INFO -->				both ends are registered now
+ *			<-- RS+ of queue groups
+ *			<-- INFO, GOSSIP		for each other cluster
+ *			<-- INFO, SUBS_START		these three for each account
+ *			<-- RS+
+ *			<-- INFO, SUBS_COMPLETE
+ *	RMSG, HMSG -->	<-- RS+, RS-
+ */
+#ifndef FRONT_GATEWAY_GATEWAY_H
+#define FRONT_GATEWAY_GATEWAY_H
+
+#include <sys/queue.h>
+
+#include "common/base/name_list.h"
+#include "common/crypto/name_hash.h"
+#include "common/subject/filter_tree.h"
+#include "natsd-front/gateway/gateways.h"
+#include "natsd-front/link/dial.h"
+#include "natsd-front/link/interest_set.h"
+#include "natsd-front/route/cluster.h"
+
+#define GATEWAY_URLS_MAX 32768u	 /* bytes of the addresses of one cluster */
+#define GATEWAY_RECENT_MAX 4096u /* new subscriptions that are told apart from old ones */
+
+enum gateway_command { GATEWAY_GOSSIP = 1, GATEWAY_SUBS_START, GATEWAY_SUBS_COMPLETE };
+
+/* Servers before 2.9 begin optimistic: they get every message until they turn its subject down. */
+enum gateway_mode { MODE_OPTIMISTIC, MODE_TRANSITIONING, MODE_INTEREST_ONLY };
+
+/* An account on one connection.  This server need not know it. */
+struct gateway_account {
+	enum gateway_mode mode;
+	bool declined;		 /* by A- */
+	struct sub_map unwanted; /* outbound and optimistic: the subjects turned down by RS- */
+	struct sub_map waiting;	 /* outbound: subscriptions, while the account is unknown here */
+	char name[];
+};
+
+/* Another cluster.  It stays until the end, because other workers read its round-trip time. */
+struct remote_cluster {
+	struct dial dial; /* first */
+	struct gateways *all;
+	struct gateway *outbound; /* NULL: none, not even in its handshake */
+	struct buf discovered;	  /* URLs, each followed by a line feed */
+	struct server_url url;	  /* dialled last */
+	_Atomic int64_t rtt_ns;
+	int64_t failures, delay_ms; /* rounds through its URLs in vain; the last pause */
+	unsigned next_url, tried;   /* the latter in this round */
+	unsigned brief_links;	    /* in a row that ended before their first PONG */
+	bool configured, forgotten, was_connected;
+	char hash[NAME_HASH_CHARS + 1], name[LINK_NAME_MAX];
+};
+
+struct gateway {
+	struct server_link link; /* first */
+	LIST_ENTRY(gateway) entry;
+	struct gateways *all;
+	struct remote_cluster *remote; /* NULL: inbound */
+	struct name_list accounts;     /* struct gateway_account */
+	bool registered;
+	bool optimistic;			    /* the mode in which accounts begin */
+	char name[LINK_NAME_MAX], id[ROUTE_ID_MAX]; /* of the other cluster and server */
+};
+
+struct recent_subs { /* of the last REPLY_PATH_MS */
+	struct filter_tree tree;
+	struct recent_sub {
+		struct filter_entry *filter;
+		const struct account *account;
+		struct mono until;
+	} ring[GATEWAY_RECENT_MAX];
+	uint64_t oldest, next;
+	struct mono overflow_until; /* all subscriptions count as new until then */
+};
+
+struct gateways {
+	struct links *links;
+	LIST_HEAD(, gateway) conns;
+	struct name_list remotes; /* struct remote_cluster */
+	struct interest_observer interest;
+	struct cluster_observer routes;
+	struct recent_subs recent;
+	int64_t port;					       /* as advertised */
+	char host[SERVER_URL_PART_MAX], url[LINK_ADDRESS_MAX]; /* likewise */
+	char reply_prefix[REPLY_PREFIX_BYTES + 1];
+};
+
+static inline const struct options *
+gateways_options(const struct gateways *all)
+{
+	return (&all->links->w->settings->o);
+}
+
+static inline const struct cluster_server *
+gateways_routed_servers(const struct gateways *all)
+{
+	return (cluster_servers(cluster_of(all->links->w)));
+}
+
+static inline bool
+gateway_is_up(const struct gateway *g)
+{
+	return (g != NULL && g->registered && g->link.conn->state != CONN_CLOSING);
+}
+
+static inline bool
+gateway_is_inbound(const struct gateway *g)
+{
+	return (gateway_is_up(g) && g->remote == NULL);
+}
+
+/* ---- gateways.c ---- */
+
+void gateways_rank(struct gateways *); /* an outbound connection came, went or was measured */
+
+/* ---- gateway.c ---- */
+
+bool gateway_new(struct gateways *, const struct local_adopt *, struct remote_cluster *);
+
+/* gateway_account - finds or adds it.  NULL: the connection is closing. */
+struct gateway_account *gateway_account(struct gateway *, struct str name);
+
+/* gateway_each_account - all that this server has. */
+void gateway_each_account(struct gateway *, void (*)(struct gateway *, struct account *));
+
+/* ---- greeting.c ---- */
+
+void gateway_greet(struct conn *);
+bool gateway_check_pins(struct gateway *); /* false: it is closed for its certificate */
+void gateway_on_connect(struct server_link *, struct str json);
+void gateway_on_info(struct server_link *, const struct link_info *);
+
+/* ---- lines.c ---- */
+
+void gateway_send_connect(struct gateway *);
+void gateway_send_info(struct gateway *);
+void gateway_send_command(struct gateway *, enum gateway_command, struct str account);
+void gateway_send_gossip(struct server_link *to, const struct remote_cluster *); /* NULL is fine */
+
+/* ---- announce.c: our subscriptions, on inbound connections ---- */
+
+void announce_begin(struct gateways *);
+void announce_queues(struct gateway *, struct account *);
+void announce_account(struct gateway *, struct account *); /* its other subscriptions, once */
+void announce_unknown_account(struct gateway *, struct str name);
+
+/* ---- wanted.c: their subscriptions, on outbound connections ---- */
+
+void wanted_on_interest(struct server_link *, bool added, struct str line);
+void wanted_on_command(struct gateway *, const struct link_info *);
+void wanted_add_account(struct gateway *, struct account *);
+bool wanted_despite_refusals(const struct gateway *, const struct delivery *);
+void wanted_free(struct gateway_account *);
+
+/* ---- remote.c ---- */
+
+bool remotes_configure(struct gateways *); /* false: no memory */
+void remotes_free(struct gateways *);
+struct remote_cluster *remotes_find(const struct gateways *, struct str name); /* NULL: unknown */
+void remotes_discover(struct gateways *, struct str name, const struct json_strs *urls);
+void remote_replace_urls(struct remote_cluster *, const struct json_strs *urls);
+void remote_link_ended(struct remote_cluster *, bool registered);
+void remote_start_tls(struct remote_cluster *, struct conn *); /* or greets, without TLS */
+
+/* remote_write_urls - an array of "host:port", configured ones first. */
+void remote_write_urls(const struct remote_cluster *, struct json_out *);
+
+/* ---- reply.c: see base/reply_path.h ---- */
+
+void reply_begin(struct gateways *);
+void reply_end(struct gateways *);
+void reply_note_subscription(struct gateways *, const struct interest_key *);
+struct str reply_prefix_for(struct gateways *, const struct delivery *); /* may be empty */
+
+#endif

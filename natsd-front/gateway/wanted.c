@@ -1,0 +1,196 @@
+/*
+ * What another cluster wants, as it says on our outbound connection.
+ *
+ * Its subscriptions stand in the accounts' tries.  An optimistic account has one for ">" there, and
+ * the subjects that were turned down are held back when the message is written.
+ */
+#include "config.h"
+
+#include "common/subject/subject.h"
+#include "common/text/base64.h"
+#include "natsd-front/gateway/gateway.h"
+
+#define UNWANTED_MAX 2000u /* of an account; nats-server stops being optimistic at 1,000 */
+
+/* ---- sets of lines that stand in no trie ---- */
+
+static void
+set_add(struct gateway *g, struct sub_map *set, struct str key, const struct link_sub *line)
+{
+	struct sub *s;
+
+	if (sub_map_find(set, key) != NULL)
+		return;
+	s = sub_new(SUB_REMOTE, key, line->subject, line->queue);
+	if (s == NULL || sub_map_add(set, s) != 0) {
+		sub_free(s);
+		conn_no_memory(g->link.conn, REASON_READ_ERROR, "a subscription");
+	}
+}
+
+static void
+set_remove(struct sub_map *set, struct sub *s)
+{
+	if (s != NULL)
+		sub_map_remove(set, s);
+	sub_free(s);
+}
+
+static void
+set_clear(struct sub_map *set)
+{
+	for (uint32_t i = 0; i < set->size; i++)
+		sub_free(set->at[i]);
+	sub_map_free(set);
+}
+
+void
+wanted_free(struct gateway_account *ga)
+{
+	set_clear(&ga->unwanted);
+	set_clear(&ga->waiting);
+}
+
+/* ---- optimistic accounts ---- */
+
+/* Its key is the account's name alone, which no RS+ has. */
+static void
+update_catch_all(struct gateway *g, struct str name)
+{
+	const struct gateway_account *ga = name_list_find(&g->accounts, name);
+	struct link_sub line = { .subject = STR(">"), .key = name,
+		.weight = ga == NULL || (ga->mode != MODE_INTEREST_ONLY && !ga->declined) };
+
+	if (g->optimistic)
+		link_apply_sub(&g->link, links_account(g->all->links, name), &line);
+}
+
+static void
+take_refusal(struct gateway *g, struct gateway_account *ga, const struct link_sub *line)
+{
+	struct sub_map *set = &ga->unwanted;
+
+	if (line->weight == 0 && set->used < UNWANTED_MAX)
+		set_add(g, set, line->subject, line);
+	for (uint32_t i = 0; line->weight != 0 && i < set->size;)
+		if (set->at[i] != NULL && subject_subset(sub_subject(set->at[i]), line->subject))
+			set_remove(set, set->at[i]); /* which may move another one here */
+		else
+			i++;
+}
+
+/* An A- that nats-server 2.15.2 sends for an interest-only account changes nothing. */
+static void
+take_account_line(struct gateway *g, bool added, struct str name)
+{
+	struct gateway_account *ga = gateway_account(g, name);
+
+	if (ga == NULL || ga->mode != MODE_OPTIMISTIC)
+		return;
+	ga->declined = !added;
+	set_clear(&ga->unwanted);
+	update_catch_all(g, name);
+}
+
+bool
+wanted_despite_refusals(const struct gateway *g, const struct delivery *d)
+{
+	const struct gateway_account *ga = name_list_find(&g->accounts, str_of(d->account->name));
+
+	return (ga == NULL || d->queues.n != 0 ||
+	    sub_map_find(&ga->unwanted, msg_to(d->msg)) == NULL);
+}
+
+/* ---- subscriptions ---- */
+
+static void
+apply_waiting(struct gateway *g, struct gateway_account *ga, struct account *a)
+{
+	for (uint32_t i = 0; i < ga->waiting.size; i++) {
+		const struct sub *s = ga->waiting.at[i];
+
+		if (s != NULL)
+			link_apply_sub(&g->link, a, &(struct link_sub){ .subject = sub_subject(s),
+			    .queue = sub_queue(s), .weight = 1, .key = sub_sid(s) });
+	}
+	set_clear(&ga->waiting);
+}
+
+void
+wanted_add_account(struct gateway *g, struct account *a)
+{
+	struct gateway_account *ga = name_list_find(&g->accounts, str_of(a->name));
+
+	if (ga != NULL)
+		apply_waiting(g, ga, a);
+	update_catch_all(g, str_of(a->name));
+}
+
+static void
+take_subscription(struct gateway *g, struct gateway_account *ga, const struct link_sub *line)
+{
+	struct account *a = links_account_for_interest(g->all->links, line->account_name);
+
+	if (a != NULL) {
+		apply_waiting(g, ga, a);
+		link_apply_sub(&g->link, a, line);
+	} else if (line->weight != 0) {
+		set_add(g, &ga->waiting, line->key, line);
+	} else {
+		set_remove(&ga->waiting, sub_map_find(&ga->waiting, line->key));
+	}
+}
+
+static void
+take_subject_line(struct gateway *g, const struct link_sub *line)
+{
+	struct gateway_account *ga = gateway_account(g, line->account_name);
+
+	if (ga == NULL || !subject_valid_sub(line->subject))
+		return;
+	if (ga->declined && line->weight != 0) /* no A+ follows a queue subscription */
+		take_account_line(g, true, line->account_name);
+	if (g->optimistic && ga->mode == MODE_OPTIMISTIC && line->queue.n == 0)
+		take_refusal(g, ga, line);
+	else
+		take_subscription(g, ga, line);
+}
+
+void
+wanted_on_interest(struct server_link *l, bool added, struct str text)
+{
+	struct gateway *g = (struct gateway *)l;
+	bool of_account = parser_letter(&l->conn->parser) == 'a';
+	struct link_sub line;
+
+	if (g->remote == NULL)
+		conn_log(l->conn, LOG_LVL_ERROR, "Received %s%c from gateway on inbound connection",
+		    of_account ? "A" : "RS", added ? '+' : '-');
+	if (g->remote == NULL || !g->registered || text.n == 0)
+		conn_close(l->conn, REASON_PROTOCOL);
+	else if (of_account)
+		take_account_line(g, added, parser_word(&text));
+	else if (link_read_sub(l, added, text, LINK_ACCOUNT, &line))
+		take_subject_line(g, &line);
+}
+
+void
+wanted_on_command(struct gateway *g, const struct link_info *info)
+{
+	bool start = info->gateway_cmd == GATEWAY_SUBS_START;
+	uint8_t text[ACCOUNT_NAME_MAX];
+	size_t n = base64_decode_std(info->gateway_cmd_payload, text, sizeof(text));
+	struct str name = { (const char *)text, n };
+	struct gateway_account *ga;
+
+	if (n == 0 || n == SIZE_MAX) {
+		link_refuse(&g->link, REASON_PROTOCOL,
+		    "Account absent from receive-all-subscriptions-%s command",
+		    start ? "start" : "complete");
+	} else if ((ga = gateway_account(g, name)) != NULL) {
+		ga->mode = start ? MODE_TRANSITIONING : MODE_INTEREST_ONLY;
+		ga->declined = false;
+		set_clear(&ga->unwanted);
+		update_catch_all(g, name);
+	}
+}
