@@ -181,6 +181,8 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/request/census.c natsd-front/request/census.h \
 	natsd-front/request/conns_event.c natsd-front/request/conns_event.h \
 	natsd-front/import/latency_remote.c \
+	natsd-front/request/subscribers.c \
+	natsd-front/request/subscribers.h \
 	natsd-front/request/user_info.c \
 	natsd-front/process/reload.c \
 	natsd-front/base/server_info.c natsd-front/base/server_info.h \

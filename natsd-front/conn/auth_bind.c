@@ -100,7 +100,7 @@ auth_limit(struct conn *c)
 		return;
 	n = atomic_load_explicit(&c->account->conns, memory_order_relaxed);
 	do {
-		if (n <= (uint64_t)max)
+		if (n + c->account->remote_conns <= max)
 			return;
 	} while (!atomic_compare_exchange_weak(&c->account->conns, &n, n - 1));
 	c->flags &= ~(uint32_t)CONN_COUNTED;

@@ -108,7 +108,7 @@ review(struct conn *c)
 	if (c->listener == LISTENER_LEAF)
 		c->kind->reloaded(c);
 	if (c->state != CONN_CLOSING && c->limits->max_conns >= 0 &&
-	    c->account->conns > c->limits->max_conns)
+	    c->account->conns + c->account->remote_conns > c->limits->max_conns)
 		worker_say_main(c->worker, LOCAL_CONNECTED, &m, sizeof(m));
 }
 

@@ -14,6 +14,7 @@
 #include "natsd-front/request/census.h"
 #include "natsd-front/request/conns_event.h"
 #include "natsd-front/request/request.h"
+#include "natsd-front/request/subscribers.h"
 #include "natsd-front/role/interest.h"
 
 #define SILENCE_NS (150 * NS_PER_S)
@@ -22,7 +23,7 @@
 #define SUBJECT_MAX (ACCOUNT_NAME_MAX + 64)
 #define RELAY_INBOX "$SYS._INBOX_.%.12s."
 
-enum topic { STATSZ, CONNS, SHUTDOWN, LAMEDUCK, CONNS_REPLY, RELAYED_REPLY, LATENCY, TOPICS };
+enum topic { STATSZ, CONNS, SHUTDOWN, LAMEDUCK, CONNS_REPLY, RELAYED_REPLY, LATENCY, NSUBS, TOPICS };
 
 struct share { /* of one server in one account */
 	struct account *account;
@@ -41,6 +42,7 @@ struct census {
 	LIST_HEAD(, server) servers;
 	struct id_table by_key; /* the hash of the server id */
 	struct event *welcome;
+	struct subscriber_counts counts;
 	struct mono repeated;
 	bool restarted;
 	uint8_t secret[crypto_shorthash_KEYBYTES];
@@ -220,6 +222,26 @@ census_tick(struct worker *w)
 	latency_expire(w);
 }
 
+uint32_t
+census_servers_using(const struct worker *w, const struct account *a)
+{
+	const struct server *s;
+	uint32_t n = 0;
+
+	LIST_FOREACH(s, &w->shared->census->servers, entry) {
+		const struct share *share = id_table_get(&s->shares, a->id);
+
+		n += share != NULL && share->conns + share->leafs != 0;
+	}
+	return (n);
+}
+
+struct subscriber_counts *
+census_counts(const struct worker *w)
+{
+	return (&w->shared->census->counts);
+}
+
 /* ---- relayed requests ---- */
 
 /* The reply subject holds the way back, sealed so that nobody can publish into an account at will. */
@@ -268,6 +290,8 @@ census_take(struct delivery *d, struct sub *sub)
 		return (false);
 	if (topic == RELAYED_REPLY)
 		take_relayed(c, m->subject, payload);
+	else if (topic == NSUBS)
+		subscribers_take_reply(&c->counts, m->subject, payload);
 	else if (topic == LATENCY)
 		latency_take_remote(d->w, payload);
 	else
@@ -283,6 +307,7 @@ subscribe(struct shared *sh, const struct options *o)
 
 	snprintf(subjects[CONNS_REPLY], SUBJECT_MAX, "$SYS._INBOX_.%s", o->server_id);
 	snprintf(subjects[RELAYED_REPLY], SUBJECT_MAX, RELAY_INBOX ">", o->server_id);
+	snprintf(subjects[NSUBS], SUBJECT_MAX, SUBSCRIBERS_INBOX "*", o->server_id);
 	snprintf(subjects[LATENCY], SUBJECT_MAX, LATENCY_SUBJECT "%s",
 	    name_hash(str_of(o->server_id), hash).p);
 	for (unsigned i = 0; i < TOPICS; i++)
@@ -319,6 +344,7 @@ census_free(struct census *c)
 		forget(c, s);
 	}
 	id_table_free(&c->by_key);
+	subscribers_free(&c->counts);
 	event_free(c->welcome);
 	free(c);
 }

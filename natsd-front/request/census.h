@@ -18,6 +18,9 @@ void census_free(struct census *); /* NULL is fine */
 bool census_take(struct delivery *, struct sub *); /* of its own subscriptions */
 void census_tick(struct worker *);		   /* at least every ten seconds */
 
+uint32_t census_servers_using(const struct worker *, const struct account *);
+struct subscriber_counts *census_counts(const struct worker *);
+
 /* census_ask - for the connections of an account that was just loaded.  Outside of deliver(). */
 void census_ask(struct worker *, struct account *);
 

@@ -18,7 +18,7 @@ struct request_options;
 typedef int request_fill(struct page_call *, const struct request *, const struct request_options *);
 request_fill fill_raftz;
 request_fill fill_connz, fill_subsz, fill_accountz, fill_routez, fill_jsz, fill_healthz, fill_ipqueuesz,
-    fill_gatewayz, fill_leafz, fill_profilez, fill_subscribers;
+    fill_gatewayz, fill_leafz, fill_profilez, fill_subscribers, fill_nsubs;
 /* For the account that the subject names; for that of who asks. */
 request_fill fill_account, fill_account_connz, fill_account_subsz, fill_account_jsz,
     fill_account_leafz, fill_account_statz, fill_own_connz, fill_own_statz;

@@ -10,6 +10,7 @@
 #include "common/message/account_table.h"
 #include "natsd-front/conn/conn.h"
 #include "natsd-front/deliver/fan.h"
+#include "natsd-front/request/subscribers.h"
 #include "natsd-front/role/interest.h"
 #include "natsd-front/deliver/msg_trace.h"
 #include "natsd-front/deliver/own_msg.h"
@@ -86,7 +87,8 @@ on_done(struct helper_job *job, struct worker *w)
 {
 	struct request *rq = (struct request *)job;
 
-	if (rq->answer.len != 0)
+	if (rq->answer.len != 0 &&
+	    !(rq->service->sums && w->shared->other_servers != 0 && subscribers_ask_others(w, rq)))
 		own_msg_publish(w, rq->account, rq->reply, &rq->answer, rq->answer_hdr);
 	if (rq->service->where == SERVICE_OTHERS && rq->service->page != NULL)
 		census_relay(w, rq->account, strrchr(rq->service->subject, '.') + 1, rq->reply,
@@ -122,6 +124,9 @@ request_new(struct worker *w, unsigned service, struct account *a, const struct 
 		.account = a, .answer = BUF_INIT(REQUEST_ANSWER_MAX) };
 	rq->job = (struct helper_job){ .class = HELPER_PAGES, .worker = (uint16_t)w->index,
 		.work = on_work, .done = on_done, .drop = on_drop };
+	/* One worker publishes STATSZ and CONNS events, whose `seq` other servers check. */
+	if (rq->service->sums || m->reply.n == 0)
+		rq->job.worker = ROUTE_WORKER;
 	at = rq->text;
 	rq->subject = keep(&at, m->subject);
 	rq->reply = keep(&at, reply);
@@ -164,7 +169,7 @@ request_take(struct delivery *d, struct sub *sub)
 	struct str reply = m->reply;
 	struct request *rq;
 
-	if (d->streamed || (remote && s != NULL && s->write != NULL))
+	if (d->streamed || (remote && s != NULL && (s->write != NULL || s->sums)))
 		return (false);
 	if (s == NULL && sub->role_sid < REQUEST_SID_CALLOUT)
 		return (census_take(d, sub));

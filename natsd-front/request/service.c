@@ -63,6 +63,9 @@ static const struct json_field routez_fields[] = {
 	HERE("subscriptions", BOOL, subscriptions),
 	HERE("subscriptions_detail", BOOL, subscriptions_detail), FILTERS,
 };
+static const struct json_field nsubs_fields[] = {
+	HERE("acc", TEXT, acc), HERE("subject", TEXT, test), HERE("queue", TEXT, name),
+};
 static const struct json_field gatewayz_fields[] = {
 	HERE("name", TEXT, name), HERE("accounts", BOOL, all), HERE("account_name", TEXT, account),
 	HERE("subscriptions", BOOL, subscriptions),
@@ -96,6 +99,7 @@ static const struct json_record connz = JSON_RECORD("ConnzEventOptions", connz_f
     healthz = JSON_RECORD("HealthzEventOptions", healthz_fields),
     jsz = JSON_RECORD("JszEventOptions", jsz_fields),
     routez = JSON_RECORD("RoutezEventOptions", routez_fields),
+    nsubs = JSON_RECORD("accNumSubsReq", nsubs_fields),
     gatewayz = JSON_RECORD("GatewayzEventOptions", gatewayz_fields),
     leafz = JSON_RECORD("LeafzEventOptions", leafz_fields),
     ipqueuesz = JSON_RECORD("IpqueueszEventOptions", ipqueuesz_fields),
@@ -150,7 +154,9 @@ static const struct service services[] = {
 	ACCOUNT("CONNS", .page = &page_account_conns, .fill = fill_account_statz, .bare = true),
 	{ .subject = "$SYS.REQ.USER.INFO", .write = user_info },
 	{ .subject = "$SYS.DEBUG.SUBSCRIBERS", .page = &page_subscribers, .fill = fill_subscribers,
-	    .bare = true },
+	    .bare = true, .sums = true },
+	{ .subject = "$SYS.REQ.ACCOUNT.NSUBS", .options = &nsubs, .page = &page_subscribers,
+	    .fill = fill_nsubs, .bare = true, .mute = true },
 	OTHERS("ACCOUNT.PING.CONNZ", .options = &connz, .page = &page_connz, .fill = fill_own_connz),
 	OTHERS("SERVER.PING.CONNZ", .options = &connz, .page = &page_connz, .fill = fill_own_connz),
 	OTHERS("ACCOUNT.PING.STATZ", .options = &statz, .page = &page_accstatz, .fill = fill_own_statz),

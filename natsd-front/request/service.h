@@ -55,6 +55,7 @@ struct service {
 	int (*fill)(struct page_call *, const struct request *, const struct request_options *);
 
 	bool bare;	/* the page is the whole answer */
+	bool sums;	/* the counts of other servers are added (subscribers.h) */
 	bool announces; /* without a reply subject it goes to whom it may concern */
 };
 

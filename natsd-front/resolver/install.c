@@ -116,9 +116,12 @@ trim_connections(struct entry *e)
 {
 	const struct claimed *c = entry_claimed(e);
 	int64_t room = c == NULL ? ACCESS_NO_LIMIT : c->claims.account.max_conns;
+	int64_t elsewhere = c == NULL ? 0 : c->account->remote_conns;
 	uint64_t *cids = (void *)e->cids.data;
 	size_t n = e->cids.len / sizeof(*cids);
 
+	if (room >= 0)
+		room = room > elsewhere ? room - elsewhere : 0;
 	qsort(cids, n, sizeof(*cids), by_cid);
 	for (size_t i = 0; i < n && room >= 0; i++)
 		if ((i == 0 || cids[i] != cids[i - 1]) && room-- == 0)

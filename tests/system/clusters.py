@@ -3,6 +3,7 @@
 
 import json
 import pathlib
+import signal
 import tempfile
 
 import certs
@@ -220,6 +221,57 @@ def requests_reach_all_servers(cluster, binaries):
 		c.pub("$SYS.REQ.ACCOUNT.PING.CONNZ", reply="inbox")
 		equal({(r["server"]["id"], r["data"]["total"]) for r in (json.loads(m.payload) for m in c.msgs(2))},
 		      {(a.id, 1), (b.id, 1)})
+
+
+@pair_test
+def subscribers_are_counted_everywhere(cluster, binaries):
+	exported = ACCOUNTS.replace("S { ", 'S { exports: [{service: "$SYS.DEBUG.SUBSCRIBERS"}], ')
+	a, b = join(cluster, binaries, outside=exported.replace(
+		"A { ", 'A { imports: [{service: {account: S, subject: "$SYS.DEBUG.SUBSCRIBERS"}}], '))
+	cluster.settle("S")
+	_held = [listen(server, "A", "x", queue) for server, queue in ((a, None), (b, None), (b, "q"))]
+	c = listen(a, "A", "count")
+
+	def count(question):
+		c.pub("$SYS.DEBUG.SUBSCRIBERS", question, "count")
+		return int(c.msg().payload)
+	wait_until(lambda: count("x") == 3, "the count of both servers", every=0.02)
+	equal((count("x q"), count("y")), (1, 0))
+
+
+@pair_test
+def server_updates_are_in_sequence(cluster, binaries):
+	a, b = join(cluster, binaries, workers=4)
+	updates = listen(b, "S", f"$SYS.SERVER.{a.id}.STATSZ")
+	updates.sub("$SYS.SERVER.ACCOUNT.A.CONNS")
+	updates.flush()
+	cluster.settle("S")
+	askers, held, seen = [login(a, "S") for _ in range(4)], [], []
+	for c in askers * 5:
+		c.pub("$SYS.REQ.SERVER.PING")
+		held.append(login(a))
+	while len(seen) < 20 or not any(event.get("conns") == 20 for event in seen):
+		seen.append(json.loads(updates.msg().payload))
+	numbers = [event["server"]["seq"] for event in seen]
+	equal(numbers, sorted(set(numbers)))
+	true("out of order" not in b.log(), "nats-server agrees")
+
+
+@pair_test
+def no_echo_and_lame_duck(cluster, binaries):
+	a, b = join(cluster, binaries)
+	quiet, other = Client(a, {"verbose": False, "echo": False, "user": "A", "pass": "p"}), listen(b, "A", "x")
+	quiet.sub("x")
+	quiet.flush()
+	cluster.settle("AS")
+	quiet.pub("x")
+	other.msg()
+	cluster.settle()
+	quiet.silent()
+	a.signal(signal.SIGUSR2)
+	a.wait_log("lame duck mode")
+	equal(claims.ask(login(b, "S"), f"$SYS.REQ.SERVER.{a.id}.CONNZ")["server"]["id"], a.id)
+	a.kill()
 
 
 @pair_test

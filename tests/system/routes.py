@@ -1,11 +1,17 @@
 #!/usr/bin/env python3
 """Routes: the protocol, with the test as the other server, and random topologies."""
 
+import contextlib
 import json
 import os
 import random
+import select
 import signal
+import socket
+import struct
 import subprocess
+import threading
+import time
 
 from natsd import Server, equal, main, seconds, test, true, wait_until
 from topology import (
@@ -22,13 +28,23 @@ from topology import (
 	remotes,
 	route_socket,
 )
-from wire import HEADERS, Client, parse_msgs
+from wire import HEADERS, Accepted, Client, parse_msgs
 from wire_ws import WsClient
 
 WORKERS = (1, 8)
 S2_STREAM = b"\xff\x06\0\0S2sTwO"
 S2_PING = S2_STREAM + b"\0\x0c\0\0\xab\x90\xcc\x24\x06\x14PING\r\n"
 S2_PONG = S2_STREAM + b"\x01\x0a\0\0\xf5\x6f\x1b\xe4PONG\r\n"
+
+
+def s2_literal(data):
+	crc = 0xffffffff
+	for byte in data:
+		crc ^= byte
+		for _ in range(8):
+			crc = crc >> 1 ^ 0x82f63b78 * (crc & 1)
+	crc ^= 0xffffffff
+	return S2_STREAM + struct.pack("<II", 1 | len(data) + 4 << 8, (crc >> 15 | crc << 17) + 0xa282ead8 & 0xffffffff) + data
 
 
 def on_the_wire(**options):
@@ -302,6 +318,78 @@ def mistakes_are_refused():
 		true(done.returncode != 0 and text in done.stderr and "secret" not in done.stderr, done.stderr)
 
 
+def dialled(listener):
+	"""The next route that the server dials, after its CONNECT."""
+	r = Accepted(listener.accept()[0])
+	r.until(b"}\r\n")
+	return r
+
+
+@contextlib.contextmanager
+def dialling(inside):
+	with socket.create_server(("127.0.0.1", 0)) as listener:
+		listener.settimeout(seconds(10))
+		block = ALONE.replace(" }", f', routes: ["nats://127.0.0.1:{listener.getsockname()[1]}"], {inside} }}')
+		with Server(block + "no_sys_acc: true", 1):
+			yield listener
+
+
+@test(server=False)
+def the_pool_grows_after_a_pong():
+	with dialling("pool_size: 2") as listener:
+		refused = dialled(listener)
+		began = time.monotonic()
+		refused.send("-ERR 'Authorization Violation'\r\n")
+		first = dialled(listener)
+		true(time.monotonic() - began > 0.85, "a pause after the refusal")
+		first.send('INFO {"server_id":"x","cluster":"c","route_pool_size":2}\r\n')
+		first.read_info()
+		first.expect("PING\r\n")
+		equal(select.select([listener], [], [], 0.15)[0], [])
+		first.send("PONG\r\n")
+		dialled(listener)
+
+
+@test(server=False)
+def unfinished_compression():
+	with dialling('pool_size: -1, compression: s2_fast, ping_interval: "100ms"') as listener:
+		r = dialled(listener)
+		r.send('INFO {"server_id":"x","cluster":"c","compression":"accept"}\r\n')
+		r.socket.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+		r.close()
+		equal(dialled(listener).until_eof(), b"-ERR 'Stale Connection'\r\n")
+
+
+@test(config=ALONE, http=True, workers=(1,))
+def compression_modes(server):
+	modes = ("off", "accept", "s2_fast", "s2_better", "s2_best")
+	for own in modes:
+		reload(server, ALONE.replace(" }", f', compression: "{own}" }}'))
+		for theirs in modes:
+			level = own if own != "accept" else theirs
+			level = "off" if "off" in (own, theirs) or level == "accept" else level
+			line = f'INFO {{"server_id":"{own}{theirs}","compression":"{theirs}"}}\r\n'.encode()
+			with route_socket(server) as r:
+				r.send(b'CONNECT {"cluster":"c"}\r\n' + line)
+				if level != "off":
+					r.expect(S2_STREAM)
+					r.send(s2_literal(line))
+				wait_until(lambda name=own + theirs: remotes(server) == {name}, "the route")
+				equal(page(server, "routez")["routes"][0]["compression"], level)
+
+
+@on_the_wire(workers=(8,))
+def a_group_stays_while_another_changes(server):
+	r, c = peer(server), Client(server, HEADERS)
+	r.send("RS+ $G a stays 1\r\n")
+	r.flush()
+	for i in range(200):
+		c.send("PUB a 0\r\n\r\n" * 20)
+		r.send("RS- $G a changes\r\n" if i % 2 else "RS+ $G a changes 1\r\n")
+	c.flush()
+	equal(r.flush().count(b" stays"), 4000)
+
+
 # ---- several servers ----
 
 def check_topologies(binaries):
@@ -332,15 +420,44 @@ def mixed_topologies():
 	check_topologies([None, nats_server()])
 
 
+@contextlib.contextmanager
+def steady_traffic(cluster):
+	"""The two newest servers exchange numbered messages meanwhile, and none may be lost or repeated."""
+	clients, over, sent = [login(server) for server in cluster.servers[-2:]], threading.Event(), []
+	subject = f"steady.{next(numbers)}."
+	for i, c in enumerate(clients):
+		c.sub(f"{subject}{i}")
+		c.flush()
+	cluster.settle()
+
+	def publish():
+		while not over.wait(0.001):
+			sent.append(b"%d" % len(sent))
+			for i, c in enumerate(clients):
+				c.pub(f"{subject}{1 - i}", sent[-1])
+	publisher = threading.Thread(target=publish)
+	publisher.start()
+	try:
+		yield
+	finally:
+		over.set()
+		publisher.join()
+	for c in clients:
+		equal([msg.payload for msg in c.msgs(len(sent))], sent)
+
+
 @test(server=False, natsd_only=True)
 def mixed_replacement():
 	"""Three nats-servers are replaced one by one, and back."""
 	with Cluster() as cluster:
-		for binary in [nats_server()] * 3 + [None] * 3 + [nats_server()] * 3:
-			if len(cluster.servers) == 3:
+		for _ in range(3):
+			cluster.add(cluster.servers[:1], binary=nats_server())
+			cluster.settle()
+		for binary in [None] * 3 + [nats_server()] * 3:
+			with steady_traffic(cluster):
 				cluster.servers.pop(0).stop()
-			cluster.add(cluster.servers[:1], binary=binary)
-			cluster.settle("S")
+				cluster.add(cluster.servers[:1], binary=binary)
+				cluster.settle("S")
 			check_traffic(cluster, random.Random(next(numbers)))
 			check_ping(cluster)
 

@@ -282,6 +282,18 @@ class Client:
 		return [self.msg(timeout) for _ in range(n)]
 
 
+class Accepted(Client):
+	"""A connection that the server made to a port of the test."""
+
+	def __init__(self, sock):
+		self.socket, self.timeout, self.auto_pong, self.buffer, self.eof = sock, 10, True, b"", False
+		sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+
+	def tell(self, text):
+		self.send(text)
+		self.silent()
+
+
 def parse_msgs(data):
 	"""All messages in what flush() returned; Failure on anything else but a PING of a server that had to wait."""
 	found = []

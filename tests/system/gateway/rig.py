@@ -15,7 +15,7 @@ sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 
 from claims import page
 from natsd import Server, seconds, wait_until
-from wire import HEADERS, Client, parse_msgs
+from wire import HEADERS, Accepted, Client, parse_msgs
 
 GOSSIP, START, COMPLETE = 1, 2, 3
 numbers = itertools.count()
@@ -67,16 +67,6 @@ def dial(server, name="B", accounts=1, **fields):
 	while sum(b'"gateway_cmd":3' in line for line in link.first) < accounts:
 		link.first.append(link.line())
 	return link
-
-
-class Accepted(Client):
-	def __init__(self, sock):
-		self.socket, self.timeout, self.auto_pong, self.buffer, self.eof = sock, 10, True, b"", False
-		sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-
-	def tell(self, text):
-		self.send(text)
-		self.silent()
 
 
 class Remote:
