@@ -78,7 +78,7 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/leaf/transport.c \
 	natsd-front/leaf/wire.c \
 	natsd-front/leaf/wire.h \
-	natsd-front/gateway/announce.c \
+	natsd-front/gateway/offer.c \
 	natsd-front/gateway/gateway.c \
 	natsd-front/gateway/gateway.h \
 	natsd-front/gateway/gateways.c \

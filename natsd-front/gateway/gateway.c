@@ -66,7 +66,7 @@ on_msg(struct server_link *l, const struct parser_pub *p)
 	if ((a = links_account(g->all->links, m.account_name)) != NULL)
 		link_deliver(l, a, &m);
 	else
-		announce_unknown_account(g, m.account_name);
+		offer_unknown_account(g, m.account_name);
 }
 
 static ssize_t

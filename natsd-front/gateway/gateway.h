@@ -142,12 +142,12 @@ void gateway_send_info(struct gateway *);
 void gateway_send_command(struct gateway *, enum gateway_command, struct str account);
 void gateway_send_gossip(struct server_link *to, const struct remote_cluster *); /* NULL is fine */
 
-/* ---- announce.c: our subscriptions, on inbound connections ---- */
+/* ---- offer.c: our subscriptions, on inbound connections ---- */
 
-void announce_begin(struct gateways *);
-void announce_queues(struct gateway *, struct account *);
-void announce_account(struct gateway *, struct account *); /* its other subscriptions, once */
-void announce_unknown_account(struct gateway *, struct str name);
+void offer_begin(struct gateways *);
+void offer_queues(struct gateway *, struct account *);
+void offer_account(struct gateway *, struct account *); /* its other subscriptions, once */
+void offer_unknown_account(struct gateway *, struct str name);
 
 /* ---- wanted.c: their subscriptions, on outbound connections ---- */
 
@@ -159,10 +159,10 @@ void wanted_free(struct gateway_account *);
 
 /* ---- remote.c ---- */
 
-bool remotes_configure(struct gateways *); /* false: no memory */
-void remotes_free(struct gateways *);
-struct remote_cluster *remotes_find(const struct gateways *, struct str name); /* NULL: unknown */
-void remotes_discover(struct gateways *, struct str name, const struct json_strs *urls);
+bool remote_clusters_configure(struct gateways *); /* false: no memory */
+void remote_clusters_free(struct gateways *);
+struct remote_cluster *remote_clusters_find(const struct gateways *, struct str name); /* NULL: unknown */
+void remote_clusters_discover(struct gateways *, struct str name, const struct json_strs *urls);
 void remote_replace_urls(struct remote_cluster *, const struct json_strs *urls);
 void remote_link_ended(struct remote_cluster *, bool registered);
 void remote_start_tls(struct remote_cluster *, struct conn *); /* or greets, without TLS */

@@ -34,7 +34,7 @@ static void
 on_route_info(void *ctx, const struct link_info *info)
 {
 	if (info->gateway_cmd == GATEWAY_GOSSIP)
-		remotes_discover(ctx, info->gateway, &info->gateway_urls);
+		remote_clusters_discover(ctx, info->gateway, &info->gateway_urls);
 	else
 		log_error("Unknown command %lld from server " STR_FMT, (long long)info->gateway_cmd,
 		    STR_ARG(info->server_id));
@@ -103,13 +103,13 @@ gateways_new(struct links *links, struct err *e)
 
 	if (all != NULL)
 		all->links = links;
-	if (all == NULL || !remotes_configure(all)) {
+	if (all == NULL || !remote_clusters_configure(all)) {
 		gateways_free(all);
 		err_set(e, "no memory for gateways");
 		return (NULL);
 	}
 	find_own_address(all);
-	announce_begin(all);
+	offer_begin(all);
 	reply_begin(all);
 	all->routes = (struct cluster_observer){ .write_info = write_route_info,
 		.server_changed = on_server_changed, .gateway_info = on_route_info, .ctx = all };
@@ -122,7 +122,7 @@ gateways_free(struct gateways *all)
 {
 	if (all == NULL)
 		return;
-	remotes_free(all);
+	remote_clusters_free(all);
 	reply_end(all);
 	free(all);
 }
@@ -143,7 +143,7 @@ static void
 add_account(struct gateway *g, struct account *a)
 {
 	if (gateway_is_inbound(g))
-		announce_account(g, a);
+		offer_account(g, a);
 	else if (gateway_is_up(g))
 		wanted_add_account(g, a);
 }

@@ -61,7 +61,7 @@ take_connect(struct server_link *l, const struct link_info *connect)
 	if (connect->gateway.n == 0) {
 		link_refuse(l, REASON_WRONG_PORT, "attempted to connect to gateway port");
 	} else if (!gateway_name_valid(connect->gateway) ||
-	    (o->gateway_reject_unknown && remotes_find(g->all, connect->gateway) == NULL)) {
+	    (o->gateway_reject_unknown && remote_clusters_find(g->all, connect->gateway) == NULL)) {
 		conn_log(l->conn, LOG_LVL_ERROR, "Rejecting connection from gateway %s",
 		    quote(connect->gateway, quoted));
 		conn_errf(l->conn, "Connection to gateway \"%s\" rejected", o->gateway_name);
@@ -123,12 +123,12 @@ open_inbound(struct gateway *g, const struct link_info *info)
 {
 	const struct remote_cluster *r;
 
-	gateway_each_account(g, announce_queues);
-	remotes_discover(g->all, str_of(g->name), &info->gateway_urls);
+	gateway_each_account(g, offer_queues);
+	remote_clusters_discover(g->all, str_of(g->name), &info->gateway_urls);
 	NAME_LIST_FOREACH(r, &g->all->remotes)
 		if (!r->forgotten && strcmp(r->name, g->name) != 0)
 			gateway_send_gossip(&g->link, r);
-	gateway_each_account(g, announce_account);
+	gateway_each_account(g, offer_account);
 }
 
 /* Until the first PONG, the wait for INFO stands for the round-trip time. */
@@ -178,7 +178,7 @@ take_outbound_info(struct gateway *g, const struct link_info *info)
 		link_refuse(&g->link, REASON_WRONG_PORT,
 		    "Attempt to connect to gateway \"%s\" using wrong port", g->name);
 	else if (command == GATEWAY_GOSSIP)
-		remotes_discover(g->all, info->gateway, &info->gateway_urls);
+		remote_clusters_discover(g->all, info->gateway, &info->gateway_urls);
 	else if (!str_eq(info->gateway, str_of(g->name)))
 		refuse_other_cluster(g, info->gateway);
 	else if (command == 0)

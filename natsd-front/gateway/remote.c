@@ -280,7 +280,7 @@ remote_new(struct gateways *all, struct str name)
 }
 
 struct remote_cluster *
-remotes_find(const struct gateways *all, struct str name)
+remote_clusters_find(const struct gateways *all, struct str name)
 {
 	struct remote_cluster *r = name_list_find(&all->remotes, name);
 
@@ -288,7 +288,7 @@ remotes_find(const struct gateways *all, struct str name)
 }
 
 void
-remotes_discover(struct gateways *all, struct str name, const struct json_strs *urls)
+remote_clusters_discover(struct gateways *all, struct str name, const struct json_strs *urls)
 {
 	const struct options *o = gateways_options(all);
 	struct remote_cluster *r = name_list_find(&all->remotes, name);
@@ -307,7 +307,7 @@ remotes_discover(struct gateways *all, struct str name, const struct json_strs *
 
 /* Routes get a head start, so that the queue members of our own cluster are known first. */
 bool
-remotes_configure(struct gateways *all)
+remote_clusters_configure(struct gateways *all)
 {
 	const struct options *o = gateways_options(all);
 
@@ -315,7 +315,7 @@ remotes_configure(struct gateways *all)
 		struct str name = str_of(o->gateways.at[i].name);
 		struct remote_cluster *r;
 
-		if (str_eq(name, str_of(o->gateway_name)) || remotes_find(all, name) != NULL)
+		if (str_eq(name, str_of(o->gateway_name)) || remote_clusters_find(all, name) != NULL)
 			continue;
 		if ((r = remote_new(all, name)) == NULL)
 			return (false);
@@ -326,7 +326,7 @@ remotes_configure(struct gateways *all)
 }
 
 void
-remotes_free(struct gateways *all)
+remote_clusters_free(struct gateways *all)
 {
 	struct remote_cluster *r;
 

@@ -30,15 +30,15 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
 	if (sh->gateways == NULL)
 		must((sh->gateways = gateways_new(sh->links, &e)) != NULL);
-	remotes_discover(sh->gateways, STR("B"), &(struct json_strs){ &url, 1 });
-	sides[0] = open_gateway(sh->gateways, remotes_find(sh->gateways, STR("B")), &far_ends[0]);
+	remote_clusters_discover(sh->gateways, STR("B"), &(struct json_strs){ &url, 1 });
+	sides[0] = open_gateway(sh->gateways, remote_clusters_find(sh->gateways, STR("B")), &far_ends[0]);
 	sides[1] = open_gateway(sh->gateways, NULL, &far_ends[1]);
 	for (unsigned side = 0; input.n > 0; side ^= 1)
 		rig_feed(sides[side], far_ends[side], str_cut(&input, '\xfe'));
 	conn_close(sides[0], REASON_READ_ERROR);
 	rig_close(sides[1], far_ends[1]);
 	close(far_ends[0]);
-	remotes_free(sh->gateways);
+	remote_clusters_free(sh->gateways);
 	must(rig_subscriptions() == 0 && LIST_EMPTY(&sh->gateways->conns));
 	return (0);
 }

@@ -34,7 +34,7 @@ write_if_plain(void *g, const struct interest_key *k, const struct interest_coun
 }
 
 void
-announce_queues(struct gateway *g, struct account *a)
+offer_queues(struct gateway *g, struct account *a)
 {
 	interest_walk(g->all->links, a, write_if_queue, g);
 }
@@ -57,13 +57,13 @@ switch_account(struct gateway *g, struct account *a)
 }
 
 void
-announce_account(struct gateway *g, struct account *a)
+offer_account(struct gateway *g, struct account *a)
 {
 	(void)switch_account(g, a);
 }
 
 void
-announce_unknown_account(struct gateway *g, struct str name)
+offer_unknown_account(struct gateway *g, struct str name)
 {
 	struct gateway_account *ga = gateway_account(g, name);
 
@@ -93,7 +93,7 @@ on_change(void *ctx, const struct interest_change *c)
 }
 
 void
-announce_begin(struct gateways *all)
+offer_begin(struct gateways *all)
 {
 	all->interest =
 	    (struct interest_observer){ .sources = ANNOUNCED, .changed = on_change, .ctx = all };
