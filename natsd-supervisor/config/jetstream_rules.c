@@ -80,8 +80,12 @@ expected_servers(const struct options *o)
 {
 	int64_t urls = 0;
 
-	if (o->cluster_port == 0)
+	if (o->cluster_port == 0 && o->gateway_port == 0)
 		return (0);
+	for (size_t i = 0; i < o->gateways.n; i++)
+		if (strcmp(o->gateways.at[i].name, o->gateway_name) != 0)
+			for (struct str rest = str_of(o->gateways.at[i].urls); rest.n > 0; urls++)
+				(void)str_cut(&rest, '\n');
 	for (struct str rest = str_of(o->cluster_routes); rest.n > 0; urls++)
 		(void)str_cut(&rest, '\n');
 	return (urls < 2 ? 2 : urls < GROUP_PEERS_MAX ? urls : GROUP_PEERS_MAX);

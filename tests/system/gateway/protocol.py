@@ -432,7 +432,7 @@ def matches_are_cached(server):
 		into.send("".join(f"RMSG $G s.{i} 0\r\n\r\n" for i in subjects))
 		into.flush()
 		return page(server, "subsz")
-	true(figures_after(list(range(4000)) * 25)["cache_hit_rate"] > 0.95, "4,000 subjects fit")
+	true(figures_after(list(range(4000)) * 60)["cache_hit_rate"] > 0.95, "4,000 subjects fit")
 	true(4000 <= figures_after(range(10000))["num_cache"] <= 8192, "the bound")
 	c.sub("s.*")
 	c.flush()

@@ -10,7 +10,7 @@ from rig import SuperCluster, dial, gateway_port, inbound, login, outbound, repl
 
 # isort: split
 from natsd import add, equal, main, test, true, wait_until
-from topology import nats_server
+from topology import nats_server, page
 from wire import parse_msgs
 
 ACCOUNTS = """
@@ -168,7 +168,9 @@ def a_cluster_shares_its_gateways():
 def jetstream_metrics_and_a_killed_front():
 	with SuperCluster(ACCOUNTS) as net:
 		a, b = net.add("A", rest="jetstream { store_dir: js }"), net.add("B")
+		net.add("C", rest="jetstream { store_dir: js }")
 		net.settle("e")
+		net.settle("s")
 		c = subscriber(b, "e", "r")
 
 		def ask(subject, body=""):
@@ -177,8 +179,10 @@ def jetstream_metrics_and_a_killed_front():
 
 		def bound():
 			return ask("$JS.API.CONSUMER.INFO.T.push").get("push_bound")
-		wait_until(lambda: ask("$JS.API.INFO"), "JetStream")
-		equal(ask("$JS.API.STREAM.CREATE.T", {"name": "T", "subjects": ["t.>"], "storage": "memory"}).get("error"), None)
+		wait_until(lambda: any(len(page(s, "jsz").get("meta_cluster", {}).get("replicas", ())) == 1 and
+		                       page(s, "jsz")["meta_cluster"].get("leader") for s in net.servers), "a meta leader", 30, 0.05)
+		stream = {"name": "T", "subjects": ["t.>"], "storage": "memory", "placement": {"cluster": "A"}}
+		wait_until(lambda: "error" not in ask("$JS.API.STREAM.CREATE.T", stream), "the stream", every=0.05)
 		for name, more in (("pull", {}), ("push", {"deliver_subject": "pushed"})):
 			consumer = {"stream_name": "T", "config": {"durable_name": name, "ack_policy": "explicit", **more}}
 			equal(ask("$JS.API.CONSUMER.CREATE.T." + name, consumer).get("error"), None)
@@ -195,7 +199,7 @@ def jetstream_metrics_and_a_killed_front():
 		with urllib.request.urlopen(f"http://127.0.0.1:{b.http}/metrics") as reply:
 			samples = [line for line in reply.read().decode().splitlines()
 			           if line.startswith("gnatsd_gatewayz_outbound_gateway_conn_out_msgs{")]
-		true(len(samples) == 1 and 'remote_gateway_name="A"' in samples[0] and int(samples[0].split()[-1]) > 5, samples)
+		true(len(samples) == 2 and 'remote_gateway_name="A"' in samples[0] and int(samples[0].split()[-1]) > 5, samples)
 
 		for server in (b, a):
 			server.tolerant = True
@@ -203,7 +207,7 @@ def jetstream_metrics_and_a_killed_front():
 			os.kill(front, signal.SIGKILL)
 			server.role("front", other_than=front)
 			net.settle("e")
-			equal([len(links) for links in inbound(server).values()], [1])
+			equal([len(links) for links in inbound(server).values()], [1, 1])
 
 
 main()
