@@ -274,7 +274,7 @@ peer_take_msg(struct delivery *d, struct sub *s)
 	if (m->trace != NULL && !send_trace(w, p, &f, m->trace))
 		return (true);
 	if (m->reply.n != 0 && str_starts(m->subject, STR("$JS.")) &&
-	    trie_has(s->account->trie, m->reply))
+	    (m->reply_path != NULL || trie_has(s->account->trie, m->reply)))
 		f.flags |= FRAME_MSG_REPLY_HEARD;
 	if (publisher != NULL) {
 		f.tail.cid = publisher->cid;
