@@ -137,7 +137,7 @@ hash_on(uint64_t hash, struct str text)
 static uint64_t
 key_of(const struct request *rq, struct str text)
 {
-	uint64_t seed = rq->js->lanes[STORAGE_MEMORY]->epoch + rq->msg.account;
+	uint64_t seed = rq->js->lanes[STORAGE_MEMORY]->epoch + rq->account->id;
 
 	return (hash_on(hash_on(seed, rq->msg.subject), text));
 }
@@ -157,7 +157,7 @@ repeats_answer(struct request *rq)
 	uint64_t key = rq->js->repeats == NULL ? 0 : request_key(rq);
 	const struct kept *k = key == 0 ? NULL : id_table_get(&rq->js->repeats->replies.by_key, key);
 
-	if (k == NULL || k->until <= rq->js->now || k->account != rq->msg.account)
+	if (k == NULL || k->until <= rq->js->now || k->account != rq->account->id)
 		return (false);
 	rq->lane = k->lane; /* it must not overtake the commit of the first reply */
 	if (request_needs_room(rq, 0))
@@ -190,7 +190,7 @@ repeats_keep(const struct request *rq, struct str headers, struct str payload)
 		id_table_remove(&r->awaited.by_key, awaited->key);
 	}
 	if (key != 0)
-		keep(rq, &(struct kept){ .key = key, .account = rq->msg.account,
+		keep(rq, &(struct kept){ .key = key, .account = rq->account->id,
 		    .until = rq->js->now + KEPT_NS, .lane = rq->lane, .headers = headers,
 		    .payload = payload });
 }
