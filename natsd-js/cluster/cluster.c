@@ -8,6 +8,20 @@
 #define TICK_NS		 (250 * NS_PER_MS)
 #define TICKS_PER_SECOND 4u
 
+/* A failed store that is full applies nothing, while natsd-raft may still be able to lead. */
+static void
+resign_if_stuck(struct cluster *cl)
+{
+	struct lane *files = cl->js->lanes[STORAGE_FILE];
+	struct group *g;
+
+	if (files->failure == NULL || lane_has_room(files, 0))
+		return;
+	for (size_t i = 0; (g = id_table_next(&cl->groups, &i)) != NULL;)
+		if (g->lane == files && group_is_elected(g) && g->status.size > 1)
+			group_command(g, GROUP_STEP_DOWN, 0, STR_NONE);
+}
+
 static void
 on_tick(struct timer *t)
 {
@@ -18,6 +32,8 @@ on_tick(struct timer *t)
 		return;
 	usage_tick(cl, ++cl->ticks % (uint64_t)(10 * TICKS_PER_SECOND) == 0);
 	nodes_tick(cl);
+	if (cl->ticks % TICKS_PER_SECOND == 0)
+		resign_if_stuck(cl);
 	if (cl->has_strays && cl->ticks % TICKS_PER_SECOND == 0)
 		host_register_strays(cl);
 	if (cl->repair_due && cl->leading && nodes_are_known(cl))
