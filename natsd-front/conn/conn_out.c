@@ -293,17 +293,32 @@ conn_flush(struct conn *c)
 	}
 }
 
+static void
+flush_dirty(struct conn *c)
+{
+	c->flags &= ~(uint32_t)CONN_DIRTY;
+	if (!c->waits_write && (c->state != CONN_CLOSING || reason_flushes(c->reason)))
+		conn_flush(c);
+}
+
 void
 conn_flush_dirty(struct worker *w)
 {
-	struct conn *c, *next = w->dirty.head;
+	struct conn *c, *next = w->dirty.head, *last = NULL;
 
 	w->dirty.head = NULL;
 	while ((c = next) != NULL) {
 		next = c->dirty_next;
-		c->flags &= ~(uint32_t)CONN_DIRTY;
-		if (!c->waits_write && (c->state != CONN_CLOSING || reason_flushes(c->reason)))
-			conn_flush(c);
+		if ((c->flags & CONN_FLUSH_LAST) == 0) {
+			flush_dirty(c);
+		} else {
+			c->dirty_next = last;
+			last = c;
+		}
+	}
+	while ((c = last) != NULL) {
+		last = c->dirty_next;
+		flush_dirty(c);
 	}
 }
 

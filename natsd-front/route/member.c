@@ -207,6 +207,9 @@ member_register(struct route *r, const struct link_info *info)
 	m->pool_size = pool_size;
 	m->grown = cl->w->now;
 	r->member = m;
+	/* The reply that a stream exists must not overtake its subscriptions on the other routes. */
+	if (r->place.dedicated != NULL && r->place.dedicated->id == ACCOUNT_SYSTEM)
+		r->link.conn->flags |= CONN_FLUSH_LAST;
 	LIST_INSERT_HEAD(&m->routes, r, in_member);
 	start_traffic(r, info, first);
 }
