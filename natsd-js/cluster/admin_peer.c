@@ -8,7 +8,8 @@
 #include "natsd-js/jetstream/advisory.h"
 #include "natsd-js/replica/replica.h"
 
-#define REMOVAL_NS (10 * NS_PER_S)
+#define REMOVAL_NS  (10 * NS_PER_S)
+#define REASSIGN_NS (100 * NS_PER_MS) /* so that the reply usually finds the streams reassigned */
 
 struct asked { /* the bodies of all these requests */
 	struct str peer, peer_id;
@@ -282,8 +283,10 @@ admin_server_removed(struct cluster *cl, uint64_t id)
 
 	if (w != NULL && *(uint64_t *)w->state == id) {
 		*(uint64_t *)w->state = 0;
-		awaited_answer(w);
+		timer_set(&js_memory_lane(cl->js)->timers, &w->timeout, cl->js->now + REASSIGN_NS);
 	}
+	if (cl->leading && id != cl->self)
+		catalogs_visit(cl, repair);
 }
 
 static int

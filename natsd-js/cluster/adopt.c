@@ -125,10 +125,28 @@ host_register_strays(struct cluster *cl)
 
 /* ---- orphans ---- */
 
+/* Its stream shows that the meta log is the one that created it, so a compacted entry removed it. */
+static bool
+remove_consumer(const struct replica *r)
+{
+	const struct replica *owner = r->stream->replica;
+	const struct assignment *stream = replica_assignment(owner);
+	struct asset *a;
+
+	if (r->consumer == NULL || stream == NULL || r->assigned > r->cluster->meta_index ||
+	    !assignment_is(stream, owner->created, owner->name))
+		return (false);
+	a = asset_get(r->cluster, &(struct assignment){ .account = stream->account,
+	    .stream = stream->stream, .consumer = r->consumer->name });
+	a->removed = true;
+	host_mark(a);
+	return (true);
+}
+
 static void
 retire_if_orphaned(struct replica *r)
 {
-	if (r == NULL || (asset_of(r) != NULL && !r->cluster->removed))
+	if (r == NULL || (!r->cluster->removed && (asset_of(r) != NULL || remove_consumer(r))))
 		return;
 	if (!r->cluster->removed)
 		log_warn("Detected orphaned " REPLICA_FMT ": it has no assignment, and its data is kept",

@@ -66,7 +66,7 @@ struct node {
 	bool jetstream;
 	bool described; /* its limits and usage are known */
 	bool left;	/* it has announced its shutdown */
-	uint64_t available[STORAGES];
+	uint64_t capacity[STORAGES], used[STORAGES];
 	int64_t heard_at, contact_at; /* its last event; its last message to natsd-raft */
 };
 

@@ -109,6 +109,7 @@ leader_begin(struct cluster *cl)
 	cl->repair_due = true;
 	cl->unknown_since = 0;
 	nodes_survey(cl);
+	timer_advance(&js_memory_lane(cl->js)->timers, &cl->tick, cl->js->now);
 	if (cl->meta.leader_changed_at - cl->started_at < NS_PER_S && hub_life(cl->js->hub) > 1)
 		return; /* natsd-js was restarted: there was no election */
 	advisory_begin(&a, cl->js, "advisory.v1.domain_leader_elected");

@@ -48,16 +48,6 @@ sender_of(struct cluster *cl, struct json_value server, struct arena *memory)
 	return (node_get(cl, peer_of_name(name)));
 }
 
-static uint64_t
-available(struct json_value js, const char *limit, const char *used, const char *reserved)
-{
-	struct json_value stats = pick(js, "stats");
-	uint64_t most = pick_u64(pick(js, "config"), limit);
-	uint64_t a = pick_u64(stats, used), b = pick_u64(stats, reserved), taken = a > b ? a : b;
-
-	return (most > taken ? most - taken : 0);
-}
-
 /* A server in lame duck mode still answers requests; only its next start brings it back. */
 static void
 describe(struct node *n, struct json_value server, struct json_value js)
@@ -77,8 +67,10 @@ describe(struct node *n, struct json_value server, struct json_value js)
 	if (pick(js, "stats").kind != JSON_OBJECT)
 		return;
 	n->described = true;
-	n->available[STORAGE_FILE] = available(js, "max_storage", "storage", "reserved_storage");
-	n->available[STORAGE_MEMORY] = available(js, "max_memory", "memory", "reserved_memory");
+	n->capacity[STORAGE_FILE] = pick_u64(pick(js, "config"), "max_storage");
+	n->capacity[STORAGE_MEMORY] = pick_u64(pick(js, "config"), "max_memory");
+	n->used[STORAGE_FILE] = pick_u64(pick(js, "stats"), "storage");
+	n->used[STORAGE_MEMORY] = pick_u64(pick(js, "stats"), "memory");
 }
 
 static void

@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "common/base/num.h"
 #include "natsd-js/cluster/leader.h"
 
 #define TAGS_REPORTED 64u
@@ -19,6 +20,7 @@ struct candidate {
 	const struct node *node;
 	unsigned rank; /* 0: current; 1: online; 2: offline */
 	unsigned streams, replicated;
+	int64_t reserved[STORAGES];
 	uint64_t load, available, chance;
 };
 
@@ -31,6 +33,12 @@ count_asset(const struct asset *a, struct candidate *c)
 
 	if (as == NULL || !peers_has(membership_target(&as->group), c->node->id))
 		return;
+	if (as->stream_config != NULL && as->stream_config->max_bytes > 0) {
+		int64_t *sum = &c->reserved[as->stream_config->storage];
+
+		if (!num_add_i64(*sum, as->stream_config->max_bytes, sum))
+			*sum = INT64_MAX;
+	}
 	c->streams += a->parent == NULL;
 	c->replicated += asset_replicas(a, as) > 1;
 }
@@ -152,14 +160,24 @@ rank_of(const struct cluster *cl, uint64_t id)
 	return (id == cl->self || (group_peer(&cl->meta, id)->state & PEER_CURRENT) ? 0 : 1);
 }
 
+/* Reservations come from the assignments, since a server reports them only now and then. */
+static uint64_t
+free_space(const struct candidate *c, enum storage storage)
+{
+	uint64_t taken = c->node->used[storage], capacity = c->node->capacity[storage];
+
+	if (taken < (uint64_t)c->reserved[storage])
+		taken = (uint64_t)c->reserved[storage];
+	return (capacity > taken ? capacity - taken : 0);
+}
+
 static bool
 qualifies(const struct cluster *cl, struct placing *p, uint64_t id, struct candidate *c)
 {
 	int64_t most = cl->js->options->js_max_ha_assets;
 	const struct node *n = node_of(cl, id);
 
-	*c = (struct candidate){ .node = n, .rank = rank_of(cl, id), .chance = random_u64(),
-		.available = n->available[p->config->storage] };
+	*c = (struct candidate){ .node = n, .rank = rank_of(cl, id), .chance = random_u64() };
 	if (peers_has(&p->peers, id) || peers_has(&p->avoided, id) ||
 	    (n->name.n > 0 && !str_eq(n->cluster, p->cluster)))
 		return (false);
@@ -170,6 +188,7 @@ qualifies(const struct cluster *cl, struct placing *p, uint64_t id, struct candi
 	if (!has_tags(p, n))
 		return (false);
 	count_load(cl, p->asset, c);
+	c->available = free_space(c, p->config->storage);
 	if (p->config->max_bytes > 0 && (uint64_t)p->config->max_bytes > c->available)
 		return (pass_over(p, NO_STORAGE));
 	if (most > 0 && cost_of(p) > 0 && c->replicated + cost_of(p) > most)

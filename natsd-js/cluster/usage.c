@@ -206,11 +206,12 @@ usage_start(struct cluster *cl)
 static void
 reserve(struct account_figures *f, const struct stream_config *c, int64_t copies)
 {
-	uint64_t *sum = &f->reserved[c->storage], bytes;
+	uint64_t *sum = &f->reserved[c->storage];
+	int64_t bytes = INT64_MAX;
 
 	f->streams++;
-	if (c->max_bytes > 0 && (!num_mul_u64((uint64_t)c->max_bytes, (uint64_t)copies, &bytes) ||
-	    !num_add_u64(*sum, bytes, sum)))
+	(void)num_mul_i64(c->max_bytes > 0 ? c->max_bytes : 0, copies, &bytes);
+	if (!num_add_u64(*sum, (uint64_t)bytes, sum))
 		*sum = UINT64_MAX;
 }
 

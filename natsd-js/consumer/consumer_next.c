@@ -217,6 +217,7 @@ next_new(struct js_consumer *c, struct store_message *m, struct err *err)
 	last = stream_last_seq(c->stream->stored);
 	if (c->next_seq <= last) {
 		c->next_seq = last + 1;
+		consumer_log_skip(c);
 		consumer_changed(c, 0);
 	}
 	c->skip_to = UINT64_MAX;

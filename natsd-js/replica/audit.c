@@ -5,7 +5,7 @@
  * not answer.  Removals reach two members at different times, so a difference counts only when both
  * digests stay the same for three rounds.  The repair cuts the stream before that slice, and applies
  * snapshot and log again.  Messages that the medium has lost are such a difference, and a leader that
- * has lost some hands over.
+ * has lost some hands over.  So does a leader that differs from a majority.
  */
 #include "config.h"
 
@@ -31,6 +31,7 @@ struct audit {
 	uint64_t term;	      /* in which the leader was asked */
 	uint64_t difference;  /* of the two digests */
 	unsigned rounds;      /* in which it was seen */
+	unsigned agreeing;    /* followers with this digest, itself included, in the last round */
 	struct endpoint *inbox;
 	uint64_t losses;      /* of the medium, that were noticed ... */
 	int64_t lost_at;      /* ... last at this time */
@@ -45,19 +46,27 @@ digest_of(const struct replica *r, uint64_t first, uint64_t last)
 	return (stream_digest(r->stream->stored, first, last, &digest, &err) == STORE_OK ? digest : 0);
 }
 
-/* ---- the leader ---- */
+/* ---- the other members ---- */
 
 void
 audit_take_request(struct request *rq, void *replica)
 {
 	struct json_value body = pick_document(rq->msg.payload);
 	uint64_t first = pick_u64(body, "first"), last = pick_u64(body, "last"), digest;
+	uint64_t asker = pick_u64(body, "digest"); /* once it has seen a difference */
 	struct replica *r = replica;
 	struct json_out j;
 	struct err err;
 
 	if (last - first >= SLICE_MAX || last > stream_last_seq(r->stream->stored))
 		return;
+	if (r->duty != DUTY_LEAD) {
+		if (asker != 0 && asker == digest_of(r, first, last))
+			request_reply(rq, STR_NONE, STR("{\"agrees\":true}"));
+		return;
+	}
+	if (pick_bool(body, "outvoted") && !r->stepping_down)
+		replica_step_down(r, 0);
 	if (stream_digest(r->stream->stored, first, last, &digest, &err) != STORE_OK ||
 	    stream_lost(r->stream->stored, false) > 0) {
 		replica_due(r, rq->js->now);
@@ -89,7 +98,10 @@ take_digest(struct request *rq, void *replica)
 	uint64_t leader_first = pick_u64(body, "first_seq");
 	bool lost = stream_lost_after(r->stream->stored, a->first - 1) == a->first;
 
-	endpoints_close(&a->inbox);
+	if (pick_bool(body, "agrees")) {
+		a->agreeing++;
+		return;
+	}
 	if (lost && leader_first > a->first) {
 		continue_from(a, leader_first);
 	} else if (!lost && (difference == 0 || leader_first > a->first ||
@@ -135,6 +147,10 @@ ask(struct replica *r, struct audit *a)
 	cluster_begin(r->cluster, &j);
 	json_ku64(&j, "first", a->first);
 	json_ku64(&j, "last", a->last);
+	json_ku64_oe(&j, "digest", a->rounds > 0 ? digest_of(r, a->first, a->last) : 0);
+	json_kbool_oe(&j, "outvoted", a->rounds >= CONFIRMATIONS);
+	a->rounds %= CONFIRMATIONS;
+	a->agreeing = 0;
 	cluster_publish(r->cluster, str_of(subject), str_of(inbox), cluster_end(&j));
 }
 
@@ -235,7 +251,7 @@ audit_tend(struct replica *r)
 		replica_due(r, a->at);
 	} else if (group_is_current(&r->group) && r->log.catchup == NULL &&
 	    !js_stream_is_busy(r->stream)) {
-		if (a->rounds >= CONFIRMATIONS) {
+		if (a->rounds >= CONFIRMATIONS && a->agreeing < r->group.status.quorum) {
 			repair(r, a->first);
 			return;
 		}

@@ -109,6 +109,15 @@ consumer_log_removal(struct js_consumer *c, const struct delivery *d)
 		log_acked(c, (struct position){ d->number, d->seq }, true);
 }
 
+void
+consumer_log_skip(struct js_consumer *c)
+{
+	if (!is_leading(c))
+		return;
+	c->delivered.seq = c->next_seq - 1;
+	log_start(c, OP_SKIP, c->next_seq);
+}
+
 static void
 log_pull(struct js_consumer *c, enum op op, struct str reply)
 {
@@ -236,7 +245,8 @@ on_settled(void *replica, uint64_t seq)
 {
 	const struct replica *r = replica;
 
-	retention_release(r->stream, seq);
+	if (!r->ledger.replaying)
+		retention_release(r->stream, seq);
 }
 
 static bool
@@ -262,15 +272,26 @@ apply(struct group *g, const struct log_item *item)
 		replica_changed(r);
 		group_compact_soon(g);
 	}
+	if (r->ledger.replaying)
+		return (true);
 	if (item->type == ITEM_SNAPSHOT || (item->type == ITEM_NORMAL && op == OP_RESET))
 		retention_review(r->stream);
+	else if (!item->own && (op == OP_DELIVERED || op == OP_ACKED))
+		*(op == OP_ACKED ? &r->consumer->acked_wall : &r->consumer->delivered_wall) = g->js->wall;
 	return (true);
 }
 
 static void
 changed(struct group *g)
 {
-	replica_group_changed(OWNER_OF(g, struct replica, group));
+	struct replica *r = OWNER_OF(g, struct replica, group);
+
+	if (r->ledger.replaying && group_is_current(g)) {
+		r->ledger.replaying = false;
+		if (r->ledger.delivered.number > 0)
+			retention_review(r->stream);
+	}
+	replica_group_changed(r);
 }
 
 static bool

@@ -108,7 +108,7 @@ apply_start(struct ledger *l, uint64_t next, bool reset)
 	} else if (seq > l->delivered.seq) {
 		l->delivered.seq = seq;
 	}
-	if (l->open.open == 0)
+	if (l->delivered.number == 0)
 		l->floor = l->delivered;
 }
 
@@ -153,7 +153,7 @@ ledger_apply(struct ledger *l, const struct consumer_config *config, struct str 
 bool
 ledger_has_finished(struct ledger *l, uint64_t seq)
 {
-	return (seq <= l->delivered.seq && deliveries_find(&l->open, seq) == NULL);
+	return (!l->replaying && seq <= l->delivered.seq && deliveries_find(&l->open, seq) == NULL);
 }
 
 /* ---- snapshots ---- */

@@ -13,6 +13,7 @@
 
 struct ledger { /* zeroed: no leader has chosen the first sequence yet */
 	bool started;
+	bool replaying; /* a later item may reset it, so it has finished with no message */
 	struct position delivered, floor;
 	struct deliveries open; /* times since the epoch */
 	struct name_list pulls; /* reply subjects of waiting requests; not in snapshots */

@@ -1,6 +1,7 @@
 #include "config.h"
 
 #include <stdio.h>
+
 #include "natsd-js/cluster/cluster.h"
 #include "natsd-js/replica/replica.h"
 
@@ -153,7 +154,7 @@ begin_term(struct replica *r, enum duty before)
 		stream_log_lead(r);
 	else
 		consumer_log_lead(r);
-	if (before != DUTY_FOLLOW)
+	if (before != DUTY_FOLLOW && !r->unlogged)
 		return;
 	log_info("JetStream cluster new leader for " REPLICA_FMT, REPLICA_ARG(r));
 	replica_advise(r, true);
@@ -312,6 +313,8 @@ open_group(struct replica *r, const struct peers *peers, uint32_t options)
 		wr_u64(&out, id);
 	g->ops = r->consumer == NULL ? &stream_group_ops : &consumer_group_ops;
 	g->lane = r->stream->lane;
+	if (r->consumer != NULL)
+		r->ledger.replaying = true;
 	g->unsynced = r->consumer == NULL && !memory && g->js->options->js_sync_interval > 0;
 	g->compact_entries = r->consumer == NULL ? 65536 : 8192;
 	g->compact_bytes = r->consumer == NULL ? 8u << 20 : 1u << 20;

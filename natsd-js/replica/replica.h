@@ -165,6 +165,7 @@ bool stream_store_copy(struct replica *, const struct op_message *, uint64_t seq
 extern const struct group_ops consumer_group_ops;
 void consumer_log_proposal(const struct proposal *); /* before it is applied */
 void consumer_log_removal(struct js_consumer *, const struct delivery *);
+void consumer_log_skip(struct js_consumer *); /* nothing below next_seq is left for it */
 void consumer_log_pull(const struct pull *, bool waits);
 void consumer_log_lead(struct replica *);
 

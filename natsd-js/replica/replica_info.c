@@ -199,10 +199,10 @@ listen_as_stream(struct replica *r)
 		listen_for_gets(r, r->stream->name);
 	if (readable && c->mirror_direct && c->mirror != NULL)
 		listen_for_gets(r, c->mirror->name);
-	if (r->duty != DUTY_LEAD || !r->logged || as == NULL)
-		return;
-	cluster_listen(r->cluster, &r->endpoints, &catchups, r, "%s", as->sync.p);
-	cluster_listen(r->cluster, &r->endpoints, &digests, r, "$JSC.DIGEST.%s", r->name);
+	if (r->logged && r->duty == DUTY_LEAD && as != NULL)
+		cluster_listen(r->cluster, &r->endpoints, &catchups, r, "%s", as->sync.p);
+	if (r->logged)
+		cluster_listen(r->cluster, &r->endpoints, &digests, r, "$JSC.DIGEST.%s", r->name);
 }
 
 void

@@ -21,6 +21,9 @@ add_route(struct buf *list, struct str url, struct err *e)
 {
 	while (url.n > 0 && url.p[0] == ' ')
 		url = (struct str){ url.p + 1, url.n - 1 };
+	for (struct str rest = buf_str(list); rest.n > 0;)
+		if (str_eq(str_cut(&rest, '\n'), url))
+			return (0);
 	if (buf_addf(list, STR_FMT "\n", STR_ARG(url)) != 0)
 		return (err_set(e, "too many routes"));
 	return (0);
