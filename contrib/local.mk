@@ -1,12 +1,26 @@
-EXTRA_DIST += contrib/debian contrib/natsd.service.in contrib/natsd.sysusers contrib/natsd.tmpfiles \
-	contrib/natsd.rc contrib/container.md .ci/run .clang-format
+EXTRA_DIST += contrib/debian contrib/deb contrib/natsd.service.in contrib/natsd.rc \
+	contrib/container.md Containerfile .dockerignore .ci/run .clang-format
 
-# What an init system and its helpers read, to be put in place by the packager.
+bashcompletiondir = $(datadir)/bash-completion/completions
+dist_bashcompletion_DATA = contrib/completion/natsd-supervisor contrib/completion/nats-server \
+	contrib/completion/natsd-store
+zshcompletiondir = $(datadir)/zsh/site-functions
+dist_zshcompletion_DATA = contrib/completion/_natsd-supervisor contrib/completion/_natsd-store
+
+if LINUX
+unitdir = $(prefix)/lib/systemd/system
+nodist_unit_DATA = contrib/natsd.service
+# The natsd.service in this folder has the drop-in built in.
 contribdir = $(datadir)/natsd
-dist_contrib_DATA = contrib/natsd.sysusers contrib/natsd.tmpfiles
-nodist_contrib_DATA = contrib/natsd.service
-CLEANFILES += contrib/natsd.service
+dist_contrib_DATA = contrib/natsd.sysusers contrib/natsd.tmpfiles contrib/separate-users.conf
+nodist_contrib_DATA = contrib/separate-users/natsd.service
+endif
+
+CLEANFILES += contrib/natsd.service contrib/separate-users/natsd.service
 contrib/natsd.service: $(srcdir)/contrib/natsd.service.in
 	$(MKDIR_P) contrib
 	sed -e 's|[@]sbindir@|$(sbindir)|g' -e 's|[@]sysconfdir@|$(sysconfdir)|g' \
 	    $(srcdir)/contrib/natsd.service.in > $@
+contrib/separate-users/natsd.service: contrib/natsd.service $(srcdir)/contrib/separate-users.conf
+	$(MKDIR_P) contrib/separate-users
+	cat contrib/natsd.service $(srcdir)/contrib/separate-users.conf > $@

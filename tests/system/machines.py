@@ -17,7 +17,7 @@ from natsd import Server, Skip, equal, main, seconds, test, true
 from operate import JS, Session, contains, refuses_to_start, reload, restart_js, under
 from wire import Client
 
-UNIT = Path(__file__).resolve().parents[2] / "contrib/natsd.service.in"
+UNIT = Path(__file__).resolve().parents[2] / "contrib/separate-users.conf"
 
 
 def receive_until(receiver, mark):

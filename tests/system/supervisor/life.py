@@ -280,6 +280,8 @@ def systemd_takes_its_files():
 			f.write(read_text(os.path.join(CONTRIB, "natsd.service.in")).replace("@sbindir@/natsd-supervisor", "/bin/true"))
 		said = systemd("systemd-analyze", "verify", "--man=no", unit)
 		true("natsd.service:" not in said, said)
+		said = systemd("systemd-analyze", "security", "--offline=true", unit)
+		true(float(re.search(r"natsd.service: (\d+\.\d)", said).group(1)) <= 1.5, said)
 
 
 @test(start=False, natsd_only=True, dev_roles=True)
@@ -287,7 +289,7 @@ def with_the_rights_of_its_unit(server):
 	"""The service file takes capabilities away: what it leaves is enough for every program."""
 	if os.geteuid() != 0 or shutil.which("setpriv") is None:
 		raise Skip("needs root and setpriv")
-	unit = read_text(os.path.join(CONTRIB, "natsd.service.in"))
+	unit = read_text(os.path.join(CONTRIB, "separate-users.conf"))
 	rights = re.search(r"^CapabilityBoundingSet=(.+)$", unit, re.M).group(1).split()
 	left = ",".join(["-all"] + ["+" + r.removeprefix("CAP_").lower() for r in rights])
 	wrapped(server, "setpriv", "--no-new-privs", "--inh-caps=-all", "--bounding-set=" + left)
