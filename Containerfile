@@ -11,6 +11,7 @@ RUN useradd --uid 4222 --user-group --home-dir / --shell /usr/sbin/nologin _nats
     apt-get install -y --no-install-recommends /tmp/natsd_*.deb ca-certificates && \
     rm -r /tmp/natsd_*.deb /var/lib/apt/lists/*
 USER 4222:4222
+WORKDIR /var/lib/natsd
 VOLUME /var/lib/natsd
 EXPOSE 4222 6222 8222
 ENTRYPOINT ["natsd-supervisor"]

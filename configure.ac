@@ -127,16 +127,22 @@ AC_SUBST([CRYPT_LIBS])
 case $host_os in
 linux*)
 	platform=linux
+	coherent_mmap=1
 	PKG_CHECK_MODULES([SECCOMP], [libseccomp])
 	;;
 openbsd*)
 	platform=openbsd
+	coherent_mmap=0
 	;;
 *)
-	platform=none
-	AC_MSG_WARN([no system-call filter on $host_os: only chroot and the change of user])
+	AC_MSG_ERROR([natsd has no sandbox for $host_os; it supports Linux and OpenBSD])
 	;;
 esac
+AC_DEFINE_UNQUOTED([COHERENT_MMAP], [$coherent_mmap],
+  [1 if a mapping of a file shows what write(2) puts there later])
+AH_BOTTOM([#ifdef __OpenBSD__
+#include "common/compat/openbsd.h"
+#endif])
 AM_CONDITIONAL([LINUX], [test $platform = linux])
 AM_CONDITIONAL([OPENBSD], [test $platform = openbsd])
 AC_CHECK_HEADERS([sys/eventfd.h linux/landlock.h])

@@ -63,8 +63,9 @@ common_libcommon_a_SOURCES = \
 	common/base/wheel.h common/base/wheel.c \
 	common/hub/echo_answer.h common/hub/echo_answer.c \
 	common/hub/hub.h common/hub/hub_priv.h common/hub/hub.c common/hub/hub_link.c common/hub/hub_order.c common/hub/hub_ctl.c \
-	common/sandbox/sandbox.h common/sandbox/sandbox_table.h common/sandbox/sandbox.c common/sandbox/sandbox_probe.c
+	common/sandbox/sandbox.h common/sandbox/sandbox_table.h common/sandbox/sandbox.c common/base/cores.h
 if LINUX
+common_libcommon_a_SOURCES += common/base/cores_linux.c common/sandbox/sandbox_probe.c
 common_libcommon_a_SOURCES += common/sandbox/sandbox_linux.c common/sandbox/sandbox_calls.h common/sandbox/sandbox_calls.c
 if SANITIZED
 common_libcommon_a_SOURCES += common/sandbox/sandbox_build_sanitized.c
@@ -72,11 +73,10 @@ else
 common_libcommon_a_SOURCES += common/sandbox/sandbox_build_plain.c
 endif
 else
-if OPENBSD
-common_libcommon_a_SOURCES += common/sandbox/sandbox_openbsd.c
-else
-common_libcommon_a_SOURCES += common/sandbox/sandbox_none.c
-endif
+AM_CPPFLAGS += -I$(top_srcdir)/common/compat
+common_libcommon_a_SOURCES += common/base/cores_openbsd.c \
+	common/compat/openbsd.h common/compat/sys/random.h common/compat/libc_openbsd.c \
+	common/sandbox/sandbox_openbsd.c common/sandbox/sandbox_probe_openbsd.c
 endif
 common_libcommon_a_SOURCES += common/base/leaks.h
 if SANITIZED
@@ -85,7 +85,7 @@ else
 common_libcommon_a_SOURCES += common/base/leaks_none.c
 endif
 EXTRA_DIST += common/base/leaks_sanitized.c common/base/leaks_none.c
-EXTRA_DIST += common/sandbox/sandbox_linux.c common/sandbox/sandbox_build_sanitized.c common/sandbox/sandbox_build_plain.c common/sandbox/sandbox_openbsd.c common/sandbox/sandbox_none.c
+EXTRA_DIST += common/sandbox/sandbox_linux.c common/sandbox/sandbox_build_sanitized.c common/sandbox/sandbox_build_plain.c common/sandbox/sandbox_openbsd.c
 common_libcommon_a_SOURCES += \
 	common/jwt/claims.h \
 	common/jwt/claims_account.c \

@@ -10,7 +10,7 @@ dist_zshcompletion_DATA = contrib/completion/_natsd-supervisor contrib/completio
 if LINUX
 unitdir = $(prefix)/lib/systemd/system
 nodist_unit_DATA = contrib/natsd.service
-# The natsd.service in this folder has the drop-in built in.
+# The natsd.service in this folder has the drop-in built in, and resolves relative paths from /.
 contribdir = $(datadir)/natsd
 dist_contrib_DATA = contrib/natsd.sysusers contrib/natsd.tmpfiles contrib/separate-users.conf
 nodist_contrib_DATA = contrib/separate-users/natsd.service
@@ -23,4 +23,5 @@ contrib/natsd.service: $(srcdir)/contrib/natsd.service.in
 	    $(srcdir)/contrib/natsd.service.in > $@
 contrib/separate-users/natsd.service: contrib/natsd.service $(srcdir)/contrib/separate-users.conf
 	$(MKDIR_P) contrib/separate-users
-	cat contrib/natsd.service $(srcdir)/contrib/separate-users.conf > $@
+	cat contrib/natsd.service $(srcdir)/contrib/separate-users.conf | \
+	    grep -v ^WorkingDirectory= > $@

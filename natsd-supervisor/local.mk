@@ -49,7 +49,7 @@ natsd_supervisor_natsd_supervisor_SOURCES = natsd-supervisor/main.c \
 	natsd-supervisor/log/logfile.h natsd-supervisor/log/logfile.c \
 	natsd-supervisor/log/logserver.h natsd-supervisor/log/logserver.c \
 	natsd-supervisor/log/syslog_sink.h natsd-supervisor/log/syslog_sink.c \
-	natsd-supervisor/restart_request.h natsd-supervisor/restart_request.c \
+	natsd-supervisor/requests.h natsd-supervisor/requests.c \
 	natsd-supervisor/notify.h natsd-supervisor/notify.c \
 	natsd-supervisor/pidfile.h natsd-supervisor/pidfile.c \
 	natsd-supervisor/portsfile.h natsd-supervisor/portsfile.c \
@@ -66,11 +66,25 @@ natsd_supervisor_natsd_supervisor_SOURCES = natsd-supervisor/main.c \
 	natsd-supervisor/children/memory_limit.h natsd-supervisor/children/memory_limit.c \
 	natsd-supervisor/children/storage.h natsd-supervisor/children/storage.c \
 	natsd-supervisor/children/store_dir.h natsd-supervisor/children/store_dir.c \
-	natsd-supervisor/children/usage.h natsd-supervisor/children/usage.c \
 	natsd-supervisor/children/volatile.h natsd-supervisor/children/volatile.c \
 	natsd-supervisor/children/wrapper.h natsd-supervisor/children/wrapper.c
+natsd_supervisor_natsd_supervisor_SOURCES += \
+	natsd-supervisor/platform/callback.h natsd-supervisor/platform/memory_fs.h \
+	natsd-supervisor/platform/process.h natsd-supervisor/platform/usage.h
+if LINUX
+natsd_supervisor_natsd_supervisor_SOURCES += \
+	natsd-supervisor/platform/callback_linux.c natsd-supervisor/platform/memory_fs_linux.c \
+	natsd-supervisor/platform/process_linux.c natsd-supervisor/platform/usage_linux.c
+else
+natsd_supervisor_natsd_supervisor_SOURCES += \
+	natsd-supervisor/platform/callback_openbsd.c natsd-supervisor/platform/memory_fs_openbsd.c \
+	natsd-supervisor/platform/process_openbsd.c natsd-supervisor/platform/usage_openbsd.c
+natsd_supervisor_natsd_supervisor_SOURCES += \
+	natsd-supervisor/platform/kinfo_openbsd.h natsd-supervisor/platform/kinfo_openbsd.c
+endif
 # Only here, so that a build with another prefix has all other objects in common with this one.
-natsd_supervisor_natsd_supervisor_CPPFLAGS = $(AM_CPPFLAGS) -DLIBEXECDIR='"$(libexecdir)/natsd"'
+natsd_supervisor_natsd_supervisor_CPPFLAGS = $(AM_CPPFLAGS) -DLIBEXECDIR='"$(libexecdir)/natsd"' \
+	-DSBINDIR='"$(sbindir)"'
 natsd_supervisor_natsd_supervisor_LDADD = $(COMMON_LIBS)
 dist_man_MANS += natsd-supervisor/natsd-supervisor.8 natsd-supervisor/natsd.conf.5 \
 	natsd-supervisor/nats-server.8

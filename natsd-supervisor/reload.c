@@ -18,6 +18,7 @@
 #include "natsd-supervisor/config/options_load.h"
 #include "natsd-supervisor/pidfile.h"
 #include "natsd-supervisor/config/reload_diff.h"
+#include "natsd-supervisor/requests.h"
 #include "natsd-supervisor/server.h"
 
 /* ---- may it be taken? ---- */
@@ -158,8 +159,10 @@ finish(struct server *s)
 		notify_send("READY=1");
 	if (s->reload_token != 0)
 		supervise_reloaded(s->supervise, s->reload_token, s->reload_why);
-	if (!s->reload_again)
+	if (!s->reload_again) {
+		requests_reloaded(s->requests, s->reload_why);
 		return;
+	}
 	s->reload_again = false;
 	reload_begin(s);
 }

@@ -22,7 +22,7 @@
 
 struct event;
 struct event_base;
-struct restart_listener;
+struct requests;
 struct signals;
 
 struct server {
@@ -46,7 +46,7 @@ struct server {
 	struct logfile *logfile;
 	struct logserver *log;
 	struct signals *signals;
-	struct restart_listener *restarts;
+	struct requests *requests;
 	struct event *child_event, *watchdog_event;
 	struct supervise *supervise;
 

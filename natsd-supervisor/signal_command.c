@@ -3,7 +3,6 @@
 #include "natsd-supervisor/signal_command.h"
 
 #include <ctype.h>
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
@@ -14,7 +13,9 @@
 
 #include "common/base/num.h"
 #include "common/text/quote.h"
-#include "natsd-supervisor/restart_request.h"
+#include "natsd-supervisor/platform/callback.h"
+#include "natsd-supervisor/platform/process.h"
+#include "natsd-supervisor/requests.h"
 
 #define PIDS_MAX 1024
 #define PID_TEXT_MAX 64
@@ -31,8 +32,9 @@ static const struct command commands[] = {
 	{ "reopen", SIGUSR1 },
 	{ "ldm", SIGUSR2 },
 	{ "reload", SIGHUP },
-	{ "restart-js", RESTART_SIGNAL },
-	{ "restart-raft", RESTART_SIGNAL },
+	{ REQUEST_RELOAD, CALLBACK_SIGNAL },
+	{ REQUEST_RESTART_JS, CALLBACK_SIGNAL },
+	{ REQUEST_RESTART_RAFT, CALLBACK_SIGNAL },
 };
 
 struct pids {
@@ -55,21 +57,15 @@ read_pid_file(const char *text, char out[PID_TEXT_MAX])
 		snprintf(out, PID_TEXT_MAX, "%s", text);
 }
 
-/* Whether a process is a server: its name, as pgrep would look for it. */
-static bool
-is_server(const char *pid)
+/* A server is known by its name, as pgrep would look for it. */
+static void
+add_if_server(void *ctx, pid_t pid, const char *name)
 {
-	char path[300], name[64];
-	FILE *f;
-	bool yes;
+	struct pids *found = ctx;
 
-	snprintf(path, sizeof(path), "/proc/%s/comm", pid);
-	if ((f = fopen(path, "re")) == NULL)
-		return (false);
-	yes = fgets(name, sizeof(name), f) != NULL &&
-	    (strstr(name, "nats-server") != NULL || strstr(name, "natsd-supervis") != NULL);
-	fclose(f);
-	return (yes);
+	if (pid != getpid() && found->n < PIDS_MAX &&
+	    (strstr(name, "nats-server") != NULL || strstr(name, "natsd-supervis") != NULL))
+		found->at[found->n++] = pid;
 }
 
 static int
@@ -81,18 +77,9 @@ pid_compare(const void *a, const void *b)
 static int
 find_servers(struct pids *found, struct err *e)
 {
-	struct dirent *entry;
-	uint64_t pid;
-	DIR *dir;
-
 	found->n = 0;
-	if ((dir = opendir("/proc")) == NULL)
+	if (process_each(add_if_server, found) != 0)
 		return (err_set(e, "unable to resolve pid, try providing one"));
-	while ((entry = readdir(dir)) != NULL && found->n < PIDS_MAX)
-		if (num_parse_u64(str_of(entry->d_name), 1, INT32_MAX, &pid) == 0 &&
-		    (pid_t)pid != getpid() && is_server(entry->d_name))
-			found->at[found->n++] = (pid_t)pid;
-	closedir(dir);
 	qsort(found->at, found->n, sizeof(found->at[0]), pid_compare);
 	return (0);
 }
@@ -111,9 +98,8 @@ several(const struct pids *pids, struct err *e)
 static int
 send_one(const struct command *c, pid_t pid, struct err *e)
 {
-	if (c->signal == RESTART_SIGNAL)
-		return (restart_request(pid, strcmp(c->name, "restart-js") == 0 ? ROLE_JS : ROLE_RAFT,
-		    e));
+	if (c->signal == CALLBACK_SIGNAL)
+		return (requests_send(pid, c->name, e));
 	if (kill(pid, c->signal) == 0)
 		return (0);
 	err_set(e, "%s", strerror(errno));

@@ -29,7 +29,7 @@
 #include "natsd-supervisor/notify.h"
 #include "natsd-supervisor/pidfile.h"
 #include "natsd-supervisor/reload.h"
-#include "natsd-supervisor/restart_request.h"
+#include "natsd-supervisor/requests.h"
 #include "natsd-supervisor/server.h"
 #include "natsd-supervisor/signals.h"
 #include "natsd-supervisor/start.h"
@@ -559,7 +559,7 @@ start_signals(struct server *s)
 	s->child_event = evsignal_new(s->base, SIGCHLD, on_child, s);
 	if (s->child_event == NULL || event_add(s->child_event, NULL) != 0)
 		fatal("signals: out of memory");
-	if ((s->restarts = restart_listener_new(s->base, s->supervise, &e)) == NULL)
+	if ((s->requests = requests_new(s, &e)) == NULL)
 		fatal("%s", e.text);
 	start_watchdog(s);
 	supervise_reap(s->supervise); /* who died before we listened */
@@ -577,7 +577,7 @@ start_end(struct server *s)
 	storage_close(&s->storage);
 	logserver_drain(s->log);
 	log_info("Server Exiting..");
-	restart_listener_free(s->restarts);
+	requests_free(s->requests);
 	signals_free(s->signals);
 	event_free(s->child_event);
 	if (s->watchdog_event != NULL)

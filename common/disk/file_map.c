@@ -45,7 +45,7 @@ file_map_open(struct file_map *m, int fd, size_t n)
 
 	*m = (struct file_map){ .at = NULL };
 	(void)pthread_once(&once, install);
-	if (!is_installed || n == 0) {
+	if (!COHERENT_MMAP || !is_installed || n == 0) {
 		errno = EINVAL;
 		return (-1);
 	}

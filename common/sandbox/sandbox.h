@@ -3,7 +3,7 @@
  *
  * One table row a role (sandbox_table in sandbox.c), one file a platform for the means:
  * sandbox_linux.c (chroot, ids, no_new_privs, landlock, seccomp-bpf), sandbox_openbsd.c (pledge,
- * unveil), sandbox_none.c (chroot and ids only; says so in the log).
+ * unveil).
  *
  *	role	    user	root directory	files		       network		exec
  *	supervisor  caller	-		all		       binds at start	its own children

@@ -3,6 +3,8 @@
  */
 #include "config.h"
 
+#include <sys/stat.h>
+
 #include <grp.h>
 #include <pwd.h>
 #include <stdio.h>
@@ -18,46 +20,55 @@ sandbox_separates_users(void)
 }
 
 static int
-drop_root(const struct sandbox_row *row, const char *root, struct err *e)
+become(uid_t uid, gid_t gid, const char *root, struct err *e)
 {
-	struct passwd *pw;
-
-	if ((pw = getpwnam(row->user)) == NULL)
-		return (err_set(e, "no user %s", row->user));
-	if (root == NULL)
-		root = EMPTYDIR;
 	if (chroot(root) != 0 || chdir("/") != 0)
 		return (err_sys(e, "confine to %s", root));
-	if (setgroups(1, &pw->pw_gid) != 0 ||
-	    setresgid(pw->pw_gid, pw->pw_gid, pw->pw_gid) != 0 ||
-	    setresuid(pw->pw_uid, pw->pw_uid, pw->pw_uid) != 0)
-		return (err_sys(e, "change user to %s", pw->pw_name));
+	if (setgroups(1, &gid) != 0 || setresgid(gid, gid, gid) != 0 ||
+	    setresuid(uid, uid, uid) != 0)
+		return (err_sys(e, "change to user %u", (unsigned)uid));
 	return (0);
 }
 
+static int
+drop_root(const struct sandbox_row *row, const struct sandbox_request *rq, struct err *e)
+{
+	const char *root = sandbox_root(rq) != NULL ? sandbox_root(rq) : "/var/empty";
+	const struct passwd *pw = getpwnam(row->user);
+	struct stat st;
+
+	if (row->role == ROLE_KEEPER && rq->ndirs > 0 && fstat(rq->dirs[0], &st) == 0)
+		return (become(st.st_uid, st.st_gid, root, e));
+	if (pw == NULL && (row->role != ROLE_KEEPER || (pw = getpwnam("nobody")) == NULL))
+		return (err_set(e, "no user %s", row->user));
+	return (become(pw->pw_uid, pw->pw_gid, root, e));
+}
+
 /*
- * sendfd and recvfd: rings come with the control socket.  inet without dns, rpath or unix: accepted
- * sockets only, since neither bind nor connect is reached by what the front runs.
+ * recvfd: rings arrive on the control socket.  error: a library that looks for a file gets an error,
+ * as on Linux, instead of ending the process.
  */
 static const char *
 promises(const struct sandbox_row *row)
 {
 	if (row->net == SANDBOX_NET_ACCEPTED)
-		return ("stdio inet recvfd");
-	return ("stdio rpath wpath cpath flock recvfd");
+		return ("stdio inet recvfd error");
+	return ("stdio rpath wpath cpath fattr flock recvfd error");
 }
 
+/*
+ * unveil hides nothing until it has been given a path.  The directories have no names here, so each
+ * is entered; dirs[0] comes last and stays the working directory.
+ */
 static int
-see_only(const struct sandbox_row *row, struct err *e)
+unveil_directories(const struct sandbox_request *rq, struct err *e)
 {
-	/* Confined to the store by chroot as root; not as root the whole tree stays visible only
-	 * through descriptors that were handed over, so nothing is unveiled by name. */
-	if (row->files == SANDBOX_FILES_BELOW && sandbox_separates_users() &&
-	    unveil("/", "rwc") != 0)
-		return (err_sys(e, "unveil /"));
-	if (unveil(NULL, NULL) != 0)
-		return (err_sys(e, "unveil nothing more"));
-	return (0);
+	if (rq->ndirs == 0 && unveil("/", "") != 0)
+		return (err_sys(e, "hide all files"));
+	for (unsigned i = rq->ndirs; i > 0; i--)
+		if (fchdir(rq->dirs[i - 1]) != 0 || unveil(".", "rwc") != 0)
+			return (err_sys(e, "unveil a directory"));
+	return (unveil(NULL, NULL) != 0 ? err_sys(e, "lock unveil") : 0);
 }
 
 int
@@ -69,9 +80,9 @@ sandbox_enter(const struct sandbox_request *rq, struct err *e)
 		return (err_set(e, "no sandbox for the %s", role_name(rq->role)));
 	if (sandbox_has_directory(rq) && fchdir(rq->dirs[0]) != 0)
 		return (err_sys(e, "sandbox: enter the store"));
-	if (sandbox_separates_users() && drop_root(row, sandbox_root(rq), e) != 0)
+	if (sandbox_separates_users() && drop_root(row, rq, e) != 0)
 		return (err_wrap(e, "sandbox"));
-	if (see_only(row, e) != 0)
+	if (unveil_directories(rq, e) != 0)
 		return (err_wrap(e, "sandbox"));
 	if (pledge(promises(row), NULL) != 0)
 		return (err_sys(e, "sandbox: pledge"));

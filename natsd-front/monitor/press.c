@@ -1,9 +1,9 @@
 #include "config.h"
 
 #include <pthread.h>
-#include <sched.h>
 #include <stdlib.h>
 
+#include "common/base/cores.h"
 #include "natsd-front/monitor/press.h"
 #include "natsd-front/worker/shared.h"
 
@@ -12,17 +12,6 @@ struct press {
 	struct facts_source source;
 	struct facts facts;
 };
-
-static unsigned
-count_cores(void)
-{
-	cpu_set_t set;
-
-	CPU_ZERO(&set);
-	if (sched_getaffinity(0, sizeof(set), &set) != 0)
-		return (1);
-	return ((unsigned)CPU_COUNT(&set));
-}
 
 struct press *
 press_new(struct shared *shared, struct status *status)
@@ -33,7 +22,7 @@ press_new(struct shared *shared, struct status *status)
 		return (NULL);
 	pthread_mutex_init(&p->lock, NULL);
 	p->source = (struct facts_source){ .shared = shared, .status = status };
-	p->facts.cores = count_cores();
+	p->facts.cores = cores_usable();
 	p->facts.threads = shared->nworkers;
 	return (p);
 }

@@ -7,13 +7,13 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/prctl.h>
 #include <sys/socket.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "common/base/log.h"
 #include "natsd-supervisor/children/child.h"
+#include "natsd-supervisor/platform/process.h"
 
 #define WRAPPER_WORDS_MAX 16
 #define PROGRAM_FD (CTL_LOG_FD + 1) /* until it runs */
@@ -53,7 +53,7 @@ child_state_name(enum child_state state)
 static int
 open_program(struct program *p, struct err *e)
 {
-	if (access(p->path, X_OK) != 0 || (p->fd = open(p->path, O_PATH | O_CLOEXEC)) == -1)
+	if (access(p->path, X_OK) != 0 || (p->fd = process_open_executable(p->path)) == -1)
 		return (err_sys(e, "execute %s", p->path));
 	return (0);
 }
@@ -63,11 +63,11 @@ child_program(enum role role, struct program *p, struct err *e)
 {
 	const char *name = role_program(role);
 	char self[PATH_MAX], *end;
-	ssize_t n = readlink("/proc/self/exe", self, sizeof(self) - 1);
+	ssize_t n = readlink(process_own_executable, self, sizeof(self) - 1);
 
 	if (role == ROLE_KEEPER) { /* our own executable under another name */
 		snprintf(p->path, sizeof(p->path), "%s", name);
-		p->fd = open("/proc/self/exe", O_PATH | O_CLOEXEC);
+		p->fd = process_open_executable(process_own_executable);
 		return (p->fd == -1 ? err_sys(e, "execute %s", name) : 0);
 	}
 	self[n < 0 ? 0 : n] = '\0';
@@ -106,7 +106,7 @@ place_descriptors(int ctl, int log, const struct program *p)
 	    (program = fcntl(p->fd, F_DUPFD, PROGRAM_FD + 1)) == -1 || dup2(ctl, CTL_FD) == -1 ||
 	    dup2(log, CTL_LOG_FD) == -1 || dup3(program, PROGRAM_FD, O_CLOEXEC) == -1)
 		give_up(log, "place the descriptors of", p->path);
-	close_range(PROGRAM_FD + 1, ~0U, 0);
+	closefrom(PROGRAM_FD + 1);
 }
 
 static void
@@ -158,7 +158,7 @@ become(const struct program *p, char *const *wrapper, pid_t parent, int ctl, int
 	const char *path = p->path;
 	unsigned n = 0;
 
-	if (prctl(PR_SET_PDEATHSIG, SIGKILL) != 0)
+	if (process_end_with_parent() != 0)
 		give_up(log, "tie to our life", path);
 	if (getppid() != parent)
 		_exit(127);
@@ -169,7 +169,7 @@ become(const struct program *p, char *const *wrapper, pid_t parent, int ctl, int
 		argv[n] = wrapper[n];
 	memcpy(&argv[n], &path, sizeof(path));
 	if (n == 0)
-		fexecve(PROGRAM_FD, argv, envp);
+		process_execute(PROGRAM_FD, argv, envp);
 	else
 		execve(argv[0], argv, envp);
 	give_up(CTL_LOG_FD, "execute", argv[0]);

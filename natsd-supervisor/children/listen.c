@@ -48,8 +48,10 @@ open_socket(const struct sockaddr *sa, socklen_t len, const char **call)
 	*call = "setsockopt";
 	if (setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on)) != 0)
 		goto fail;
+	/* OpenBSD refuses this; a wildcard then falls back to IPv4. */
 	if (sa->sa_family == AF_INET6 &&
-	    setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &off, sizeof(off)) != 0)
+	    setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &off, sizeof(off)) != 0 &&
+	    IN6_IS_ADDR_UNSPECIFIED(&((const struct sockaddr_in6 *)sa)->sin6_addr))
 		goto fail;
 	*call = "bind";
 	if (bind(fd, sa, len) != 0)

@@ -12,7 +12,7 @@
 #include "common/base/log.h"
 #include "common/options/access.h"
 #include "natsd-supervisor/children/supervise_priv.h"
-#include "natsd-supervisor/children/usage.h"
+#include "natsd-supervisor/platform/usage.h"
 
 #ifdef NATSD_SANITIZED
 #define REPORTS_TO_STDERR true /* the sanitizers' reports are looked for there */

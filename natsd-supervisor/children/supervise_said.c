@@ -6,7 +6,7 @@
 #include "common/base/log.h"
 #include "common/sandbox/sandbox.h"
 #include "natsd-supervisor/children/supervise_priv.h"
-#include "natsd-supervisor/children/usage.h"
+#include "natsd-supervisor/platform/usage.h"
 
 static bool
 all_up(const struct supervise *s)

@@ -3,56 +3,16 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <linux/magic.h>
-#include <linux/mount.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/file.h>
 #include <sys/stat.h>
-#include <sys/statfs.h>
-#include <sys/syscall.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include "natsd-supervisor/children/volatile.h"
-
-/* ---- a tmpfs of our own, attached to no place ---- */
-
-static int
-configure_mount(int fs, uint64_t bytes)
-{
-	char size[32];
-
-	snprintf(size, sizeof(size), "%llu", (unsigned long long)bytes);
-	if (syscall(SYS_fsconfig, fs, FSCONFIG_SET_STRING, "size", size, 0) != 0 ||
-	    syscall(SYS_fsconfig, fs, FSCONFIG_SET_STRING, "mode", "0700", 0) != 0)
-		return (-1);
-	return ((int)syscall(SYS_fsconfig, fs, FSCONFIG_CMD_CREATE, NULL, NULL, 0));
-}
-
-/* What fsmount gives only names the place (O_PATH): owners and landlock want it opened. */
-static int
-open_root(int mount)
-{
-	int fd = openat(mount, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-
-	close(mount);
-	return (fd);
-}
-
-static int
-make_mount(uint64_t bytes)
-{
-	int fs = (int)syscall(SYS_fsopen, "tmpfs", FSOPEN_CLOEXEC), mount = -1;
-
-	if (fs == -1)
-		return (-1);
-	if (configure_mount(fs, bytes) == 0)
-		mount = (int)syscall(SYS_fsmount, fs, FSMOUNT_CLOEXEC,
-		    MOUNT_ATTR_NODEV | MOUNT_ATTR_NOSUID | MOUNT_ATTR_NOEXEC);
-	close(fs);
-	return (mount == -1 ? -1 : open_root(mount));
-}
+#include "natsd-supervisor/platform/memory_fs.h"
 
 /* ---- a private directory in somebody's tmpfs ---- */
 
@@ -142,15 +102,15 @@ make_locked(struct volatile_store *v, const char *place)
 static uint64_t
 room_in(const char *place, unsigned uid)
 {
-	struct statfs fs;
+	struct statvfs fs;
 
 	if (place == NULL || strlen(place) > PLACE_MAX || access(place, W_OK | X_OK) != 0 ||
-	    statfs(place, &fs) != 0 || fs.f_type != TMPFS_MAGIC)
+	    !memory_fs_suits(place))
 		return (0);
 	wipe_abandoned(place, uid);
-	if (statfs(place, &fs) != 0)
+	if (statvfs(place, &fs) != 0)
 		return (0);
-	return (fs.f_blocks == 0 ? UINT64_MAX : (uint64_t)fs.f_bavail * (uint64_t)fs.f_bsize);
+	return (fs.f_blocks == 0 ? UINT64_MAX : (uint64_t)fs.f_bavail * (uint64_t)fs.f_frsize);
 }
 
 static int
@@ -179,7 +139,7 @@ volatile_make(struct volatile_store *v, uint64_t bytes, unsigned uid, unsigned g
 {
 	*v = (struct volatile_store){ .kind = VOLATILE_MOUNT, .room = bytes };
 	/* Others cannot mount, and a service manager's filter may kill them for trying. */
-	v->fd = geteuid() == 0 ? make_mount(bytes) : -1;
+	v->fd = geteuid() == 0 ? memory_fs_make(bytes) : -1;
 	if (v->fd == -1 && make_dir(v, uid, e) != 0)
 		return (-1);
 	if (geteuid() == 0 && fchown(v->fd, uid, gid) != 0)

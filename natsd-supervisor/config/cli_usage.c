@@ -19,7 +19,7 @@ static const char usage[] =
     "    -t                               Check the configuration file and exit\n"
     "        --test_reload <file>         With -t: also check a reload to this file\n"
     "    -sl,--signal <signal>[=<pid>]    Send a signal to a running server: ldm, stop, quit, term,\n"
-    "                                     reopen, reload, restart-js, restart-raft;\n"
+    "                                     reopen, reload, reload-wait, restart-js, restart-raft;\n"
     "                                     <pid> is a number or a pid file\n"
     "        --client_advertise <string>  Address told to clients\n"
     "        --ports_file_dir <dir>       Write <program>_<pid>.ports into this directory\n"

@@ -14,7 +14,7 @@ from pathlib import Path
 
 from monitor.web import Web, page
 from natsd import Server, Skip, equal, main, seconds, test, true
-from operate import JS, Session, contains, refuses_to_start, reload, restart_js, under
+from operate import JS, Session, contains, refuses_to_start, reload, restart_js, run, under
 from wire import Client
 
 UNIT = Path(__file__).resolve().parents[2] / "contrib/separate-users.conf"
@@ -133,6 +133,18 @@ def bad_first_line_is_refused_at_once(server):
 		web.socket.settimeout(4)  # an incomplete head is refused after five seconds
 		web.send("CONNECT {}\r\nPING\r\n")
 		equal(web.answer().status, 400)
+
+
+@test(http=True, natsd_only=True)
+def reload_wait_reports_the_outcome(server):
+	for config, status, reason, max_payload in (("max_payload: 1000", 0, "", 1000),
+	                                            ("no_such_option: 1", 1, "no_such_option", 1000),
+	                                            ("server_name: other", 1, "not supported", 1000),
+	                                            ("max_payload: 2000", 0, "", 2000)):
+		server.configure(config)
+		code, output = run(server, "--signal", f"reload-wait={server.pid}")
+		equal((code, page(server, "/varz")["max_payload"]), (status, max_payload), output)
+		contains(output, reason)
 
 
 @test(config='lame_duck_duration: "10m"', start=False, natsd_only=True)

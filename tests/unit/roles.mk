@@ -8,7 +8,8 @@ TESTS += tests/unit/common/test_sandbox
 
 check_PROGRAMS += tests/unit/natsd-supervisor/test_volatile
 tests_unit_natsd_supervisor_test_volatile_SOURCES = tests/unit/natsd-supervisor/test_volatile.c \
-	natsd-supervisor/children/volatile.h natsd-supervisor/children/volatile.c
+	natsd-supervisor/children/volatile.h natsd-supervisor/children/volatile.c \
+	natsd-supervisor/platform/memory_fs_linux.c
 tests_unit_natsd_supervisor_test_volatile_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
 tests_unit_natsd_supervisor_test_volatile_LDADD = $(TEST_LIBS)
 TESTS += tests/unit/natsd-supervisor/test_volatile
@@ -19,14 +20,4 @@ tests_unit_natsd_supervisor_test_memory_limit_SOURCES = tests/unit/natsd-supervi
 tests_unit_natsd_supervisor_test_memory_limit_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
 tests_unit_natsd_supervisor_test_memory_limit_LDADD = $(TEST_LIBS)
 TESTS += tests/unit/natsd-supervisor/test_memory_limit
-
-# The files of other systems, compiled against declarations of our own: they must not rot.
-check_LIBRARIES += tests/unit/libsandbox_openbsd.a tests/unit/libsandbox_none.a
-tests_unit_libsandbox_openbsd_a_SOURCES = common/sandbox/sandbox_openbsd.c natsd-front/auth/bcrypt_openbsd.c \
-	natsd-front/loop/base_fd_kqueue.c natsd-front/base/heap_none.c common/ring/doorbell.c common/ring/shm.c \
-	tests/unit/openbsd_decls.h tests/unit/openbsd/config.h tests/unit/openbsd/sys/event.h
-tests_unit_libsandbox_openbsd_a_CPPFLAGS = -iquote $(top_srcdir)/tests/unit/openbsd $(AM_CPPFLAGS) \
-	-include $(top_srcdir)/tests/unit/openbsd_decls.h -I$(top_srcdir)/tests/unit/openbsd
-tests_unit_libsandbox_none_a_SOURCES = common/sandbox/sandbox_none.c
-tests_unit_libsandbox_none_a_CPPFLAGS = $(AM_CPPFLAGS)
 endif

@@ -210,7 +210,7 @@ try_open(struct sums *s, const char *folder, const struct coding_keys *keys, boo
 	if (error == 0)
 		error = mdb_env_set_maxdbs(s->env, 1);
 	if (error == 0)
-		error = mdb_env_open(s->env, folder, MDB_NOTLS | MDB_NORDAHEAD, 0600);
+		error = mdb_env_open(s->env, folder, SUMS_WRITER_FLAGS, 0600);
 	if (error != 0)
 		return (failed(err, "open", error));
 	snprintf(path, sizeof(path), "%s/data.mdb", folder);

@@ -360,7 +360,7 @@ run_begin(struct run_build *b, const char *folder, uint64_t serial, size_t memor
 		error = mdb_env_set_maxdbs(b->env, 2);
 	if (error == 0)
 		error = mdb_env_open(b->env, path,
-		    MDB_NOSUBDIR | MDB_NOLOCK | MDB_NOTLS | MDB_NOSYNC | MDB_NORDAHEAD, 0600);
+		    SUMS_WRITER_FLAGS | MDB_NOSUBDIR | MDB_NOLOCK | MDB_NOSYNC, 0600);
 	if (error == 0)
 		error = tables_open(b->env, MDB_CREATE, &b->table, &b->own);
 	return (error != 0 ? error : txn_next(b));

@@ -17,6 +17,9 @@
 
 #include "natsd-js/store/index/sums_places.h"
 
+/* LMDB reads through a mapping, so it must also write there if the mapping misses write(2). */
+#define SUMS_WRITER_FLAGS (MDB_NOTLS | MDB_NORDAHEAD | (COHERENT_MMAP ? 0 : MDB_WRITEMAP))
+
 #define RUN_PATH 512u
 
 struct sums_run {

@@ -1,5 +1,5 @@
 /*
- * usage - what the processes of this natsd use, from /proc; a jailed front cannot look itself.
+ * usage - what the processes of this natsd use; a jailed front cannot look itself.
  */
 #ifndef SUPERVISOR_USAGE_H
 #define SUPERVISOR_USAGE_H

@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 #include "common/base/mono.h"
-#include "natsd-supervisor/children/usage.h"
+#include "natsd-supervisor/platform/usage.h"
 
 static ssize_t
 read_proc(pid_t pid, const char *what, char *out, size_t size)

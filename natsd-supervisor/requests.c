@@ -1,0 +1,216 @@
+#include "config.h"
+
+#include "natsd-supervisor/requests.h"
+
+#include <sys/socket.h>
+
+#include <event2/event.h>
+#include <poll.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "natsd-supervisor/platform/callback.h"
+#include "natsd-supervisor/reload.h"
+#include "natsd-supervisor/server.h"
+
+#define SIGNAL_TRIES 30
+#define SIGNAL_WAIT_MS 500
+
+struct requests {
+	struct server *server;
+	struct event *readable; /* not pending while a request is under way */
+	int signals;
+	int requester; /* -1: none */
+	enum role restarting;
+	bool awaits_reload;
+};
+
+/* ---- the command ---- */
+
+static int
+accept_server(const struct callback *c, int listener)
+{
+	struct pollfd p = { .fd = listener, .events = POLLIN };
+	int fd;
+
+	if (poll(&p, 1, SIGNAL_WAIT_MS) != 1 || (fd = accept(listener, NULL, NULL)) == -1)
+		return (-1);
+	if (callback_is_server(c, fd))
+		return (fd);
+	close(fd);
+	return (-1);
+}
+
+static int
+signal_until_connected(const struct callback *c, int listener, struct err *e)
+{
+	int fd;
+
+	if (listen(listener, 1) != 0)
+		return (err_sys(e, "listen for the outcome"));
+	for (unsigned i = 0; i < SIGNAL_TRIES; i++) {
+		if (callback_signal(c) != 0)
+			return (err_sys(e, "send"));
+		if ((fd = accept_server(c, listener)) != -1)
+			return (fd);
+	}
+	return (err_set(e, "no answer: the process is busy, in another network namespace, or not a "
+	    "natsd-supervisor that knows %s", c->request));
+}
+
+static int
+reach_server(struct callback *c, struct err *e)
+{
+	int listener = socket(AF_UNIX, SOCK_SEQPACKET, 0), fd;
+
+	if (listener == -1)
+		return (err_sys(e, "socket"));
+	if (callback_bind(c, listener) == 0) {
+		fd = signal_until_connected(c, listener, e);
+		callback_unbind(c);
+	} else {
+		fd = err_sys(e, "bind a socket for the outcome");
+	}
+	close(listener);
+	return (fd);
+}
+
+int
+requests_send(pid_t server, const char *request, struct err *e)
+{
+	int fd = reach_server(&(struct callback){ .request = request, .server = server }, e);
+	char outcome[ERR_TEXT_MAX];
+	ssize_t n;
+
+	if (fd == -1)
+		return (-1);
+	n = recv(fd, outcome, sizeof(outcome), 0);
+	close(fd);
+	if (n <= 0)
+		return (err_set(e, "the server exited before it was done"));
+	return (outcome[0] == '+' ? 0 : err_set(e, "%.*s", (int)n - 1, outcome + 1));
+}
+
+/* ---- the server ---- */
+
+static void
+reply(struct requests *r, const char *why)
+{
+	char outcome[ERR_TEXT_MAX + 1];
+
+	snprintf(outcome, sizeof(outcome), "%c%s", why[0] == '\0' ? '+' : '-', why);
+	(void)send(r->requester, outcome, strlen(outcome), MSG_NOSIGNAL); /* it may have left */
+	close(r->requester);
+	r->requester = -1;
+	r->awaits_reload = false;
+	event_add(r->readable, NULL);
+}
+
+static void
+on_restarted(void *ctx, const char *why)
+{
+	struct requests *r = ctx;
+
+	if (why[0] == '\0')
+		log_info("Restarted %s", role_program(r->restarting));
+	else
+		log_error("Failed to restart %s: %s", role_program(r->restarting), why);
+	reply(r, why);
+}
+
+static void
+begin_restart(struct requests *r, enum role role)
+{
+	struct err e;
+
+	r->restarting = role;
+	log_info("Restarting %s", role_program(role));
+	if (supervise_restart(r->server->supervise, role, on_restarted, r, &e) != 0)
+		on_restarted(r, e.text);
+}
+
+static void
+begin_reload(struct requests *r)
+{
+	r->awaits_reload = true;
+	if (r->server->stopping || r->server->lame_duck)
+		reply(r, "the server is shutting down");
+	else
+		reload_begin(r->server);
+}
+
+void
+requests_reloaded(struct requests *r, const char *why)
+{
+	if (r->awaits_reload)
+		reply(r, why);
+}
+
+/* False: no command waits with this request. */
+static bool
+connect_requester(struct requests *r, const char *request, int token)
+{
+	int fd = socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+
+	if (fd == -1)
+		return (false);
+	if (callback_connect(fd, request, token) != 0) {
+		close(fd);
+		return (false);
+	}
+	r->requester = fd;
+	event_del(r->readable);
+	return (true);
+}
+
+/* A signal whose sender no longer listens is a repetition or was given up. */
+static void
+on_signal(evutil_socket_t fd, short what, void *arg)
+{
+	struct requests *r = arg;
+	int token;
+
+	(void)what;
+	if (!callback_take(fd, &token))
+		return;
+	if (connect_requester(r, REQUEST_RESTART_JS, token))
+		begin_restart(r, ROLE_JS);
+	else if (connect_requester(r, REQUEST_RESTART_RAFT, token))
+		begin_restart(r, ROLE_RAFT);
+	else if (connect_requester(r, REQUEST_RELOAD, token))
+		begin_reload(r);
+}
+
+struct requests *
+requests_new(struct server *s, struct err *e)
+{
+	struct requests *r = malloc(sizeof(*r));
+
+	if (r == NULL) {
+		err_set(e, "signals: out of memory");
+		return (NULL);
+	}
+	*r = (struct requests){ .server = s, .requester = -1, .signals = callback_watch() };
+	if (r->signals != -1)
+		r->readable = event_new(s->base, r->signals, EV_READ | EV_PERSIST, on_signal, r);
+	if (r->readable == NULL || event_add(r->readable, NULL) != 0) {
+		err_sys(e, "signals: wait for requests");
+		requests_free(r);
+		return (NULL);
+	}
+	return (r);
+}
+
+void
+requests_free(struct requests *r)
+{
+	if (r->readable != NULL)
+		event_free(r->readable);
+	if (r->signals != -1)
+		close(r->signals);
+	if (r->requester != -1)
+		close(r->requester);
+	free(r);
+}
