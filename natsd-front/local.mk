@@ -234,6 +234,14 @@ natsd_front_libfront_a_SOURCES += natsd-front/auth/bcrypt_openbsd.c
 else
 natsd_front_libfront_a_SOURCES += natsd-front/auth/bcrypt_crypt.c
 endif
+# The status page is compiled in, since natsd-front opens no file.
+nodist_natsd_front_libfront_a_SOURCES = natsd-front/monitor/page/status_html.c
+EXTRA_DIST += natsd-front/monitor/page/status.html
+CLEANFILES += natsd-front/monitor/page/status_html.c
+natsd-front/monitor/page/status_html.c: $(srcdir)/natsd-front/monitor/page/status.html
+	$(AM_V_GEN)$(MKDIR_P) $(@D) && { echo 'const char status_html[] = {'; \
+	    od -An -v -tu1 $(srcdir)/natsd-front/monitor/page/status.html | sed 's/[0-9][0-9]*/&,/g'; \
+	    echo '0 };'; } > $@
 if GLIBC_HEAP
 natsd_front_libfront_a_SOURCES += natsd-front/base/heap_glibc.c
 else

@@ -17,12 +17,11 @@ import subprocess
 import threading
 
 from certs import Authority
+from chromium import chromium_command
 from natsd import HERE, Failure, Server, Skip, build_dir, equal, main, read_text, seconds, test, wait_until
 from wire_ws import ws_config, ws_url
 
 CLIENT = pathlib.Path(os.environ.get("NATSD_CLIENTS_DIR") or f"{build_dir()}/clients").resolve() / "browser"
-LOOPBACK_ONLY = ("--disable-background-networking", "--disable-component-update", "--disable-sync", "--no-first-run",
-                 "--no-proxy-server", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1")
 
 
 class Page(http.server.BaseHTTPRequestHandler):
@@ -65,10 +64,8 @@ def web_site(cert):
 
 def visit(site, url, folder, trusted):
 	"""What the page reports, or Chromium's output if it ends before that."""
-	command = ["chromium", "--headless", "--disable-gpu", f"--user-data-dir={folder}/profile", *LOOPBACK_ONLY,
+	command = [*chromium_command(folder),
 	           "--ignore-certificate-errors-spki-list=" + base64.b64encode(bytes.fromhex(trusted.pin())).decode()]
-	if os.geteuid() == 0:
-		command.append("--no-sandbox")  # its sandbox refuses to run as root
 	with open(f"{folder}/chromium.log", "wb") as log, subprocess.Popen(
 			[*command, url], stdout=log, stderr=log, start_new_session=True,
 			env=dict(os.environ, HOME=folder, TMPDIR=folder)) as browser:

@@ -24,6 +24,13 @@ system_account: SYS
 """
 STATS = {"memory": 22, "storage": 72, "reserved_memory": 0, "reserved_storage": 4096, "accounts": 2, "ha_assets": 0,
          "api": {"level": 5, "total": 3, "errors": 0}}
+# What the Grafana dashboards of prometheus-nats-exporter query.
+DASHBOARD_VARZ = ("connections", "cpu", "in_bytes", "in_msgs", "mem", "out_bytes", "out_msgs", "slow_consumers",
+                  "subscriptions", "jetstream_config_max_memory", "jetstream_config_max_storage",
+                  "jetstream_stats_memory", "jetstream_stats_storage")
+DASHBOARD_JETSTREAM = ("consumer_delivered_consumer_seq", "consumer_num_ack_pending", "consumer_num_pending",
+                       "server_total_consumers", "server_total_streams", "stream_last_seq", "stream_total_bytes",
+                       "stream_total_messages")
 
 
 def fill(server):
@@ -168,9 +175,12 @@ def metrics(server):
 			(f"{js}_server_total_messages", 'domain="hub"', 3),
 			(f"{js}_account_max_memory", 'account="B"', 1 << 20),
 			(f"{js}_stream_limit_bytes", 'stream_name="S"', 4096),
+			(f"{js}_stream_last_seq", 'is_stream_leader="true"', 2),
 			(f"{js}_consumer_num_pending", r'consumer_desc="a \"b\""', 2),
 		):
 			true(re.search(f"(?m)^{name}{{.*{re.escape(label)}.*}} {value}$", text), f"{name} in:\n{text}")
+		wanted = {f"{core}_varz_{name}" for name in DASHBOARD_VARZ} | {f"{js}_{name}" for name in DASHBOARD_JETSTREAM}
+		equal(wanted - set(re.findall(r"(?m)^\w+", text)), set(), "missing for the dashboards")
 	true("consumer_name" not in get(server, "/metrics?jsz=streams").body, "consumers were not asked for")
 	equal([get(server, "/metrics?" + query).status for query in ("jsz=x", "prefix=a%0Ab")], [400, 400])
 

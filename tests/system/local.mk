@@ -70,6 +70,7 @@ EXTRA_DIST += tests/system/kills/model_driver.py \
 	tests/system/kills/model_requests.py tests/system/kills/model_state.py \
 	tests/system/kills/model_copies.py
 EXTRA_DIST += tests/system/topology.py tests/system/wire_ws.py tests/system/browser.py
+EXTRA_DIST += tests/system/chromium.py tests/system/status_page.py
 EXTRA_DIST += tests/system/clients tests/system/unsnappy tests/system/log_texts.expected
 
 # Preloaded into natsd-front by per_message.py.
@@ -89,6 +90,7 @@ clean-local-clients:
 check-browser: all
 	$(srcdir)/tests/system/clients/install "$${NATSD_CLIENTS_DIR:-clients}" browser
 	$(AM_TESTS_ENVIRONMENT) NATSD_CLIENTS=browser python3 $(srcdir)/tests/system/browser.py
+	$(AM_TESTS_ENVIRONMENT) python3 $(srcdir)/tests/system/status_page.py
 .PHONY: check-browser clients clean-local-clients
 
 include tests/system/supervisor.mk

@@ -8,6 +8,7 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "common/json/json_when.h"
 #include "natsd-front/monitor/page/js_report.h"
@@ -39,12 +40,16 @@ static const struct {
 	const char *name, *path;
 	enum level level;
 } labels[] = {
+	{ "cluster", "meta_cluster.name", SERVER },
+	{ "meta_leader", "meta_cluster.leader", SERVER },
 	{ "account", "name", ACCOUNT },
 	{ "account_name", "name", ACCOUNT },
 	{ "account_id", "id", ACCOUNT },
 	{ "stream_name", "name", STREAM },
 	{ "stream_leader", "cluster.leader", STREAM },
+	{ "stream_raft_group", "cluster.raft_group", STREAM },
 	{ "consumer_name", "name", CONSUMER },
+	{ "consumer_leader", "cluster.leader", CONSUMER },
 	{ "consumer_desc", "config.description", CONSUMER },
 	{ "source_name", "name", SOURCE },
 	{ "source_api", "external.api", SOURCE },
@@ -103,9 +108,16 @@ static const struct family {
 struct walk {
 	const struct facts *facts;
 	char *values[LABELS]; /* of the present object and its parents; NULL: none */
+	bool follower[LEVELS]; /* this server does not lead the object's Raft group */
 	struct metrics out[FAMILIES];
 	struct buf text[FAMILIES];
 };
+
+static struct str
+is_leader(const struct walk *w, enum level level)
+{
+	return (w->follower[level] ? STR("false") : STR("true"));
+}
 
 static void
 begin_sample(struct metrics *m, const struct walk *w, enum level level)
@@ -116,14 +128,14 @@ begin_sample(struct metrics *m, const struct walk *w, enum level level)
 	metrics_label(m, "server_id", str_of(o->server_id));
 	metrics_label(m, "server_name", str_of(o->server_name));
 	metrics_label(m, "domain", str_of(o->js_domain));
-	metrics_label(m, "is_meta_leader", STR("true"));
+	metrics_label(m, "is_meta_leader", is_leader(w, SERVER));
 	for (size_t i = 0; i < LABELS; i++)
 		if (w->values[i] != NULL)
 			metrics_label(m, labels[i].name, str_of(w->values[i]));
 	if (level >= STREAM)
-		metrics_label(m, "is_stream_leader", STR("true"));
+		metrics_label(m, "is_stream_leader", is_leader(w, STREAM));
 	if (level == CONSUMER)
-		metrics_label(m, "is_consumer_leader", STR("true"));
+		metrics_label(m, "is_consumer_leader", is_leader(w, CONSUMER));
 }
 
 static void
@@ -144,6 +156,12 @@ sample(struct metrics *m, const struct walk *w, const struct family *family, str
 static void
 set_labels(struct walk *w, enum level level, struct json_value object)
 {
+	struct json_value group = js_get(object, level == SERVER ? "meta_cluster" : "cluster");
+	char *leader = js_text(js_get(group, "leader"));
+
+	w->follower[level] = group.kind == JSON_OBJECT &&
+	    (leader == NULL || strcmp(leader, w->facts->o->server_name) != 0);
+	free(leader);
 	for (size_t i = 0; i < LABELS; i++)
 		if (labels[i].level == level) {
 			free(w->values[i]);
@@ -185,6 +203,8 @@ page_metrics_jsz(struct metrics *m, const struct facts *f)
 {
 	struct walk w = { .facts = f };
 
+	if (f->js_report != NULL)
+		set_labels(&w, SERVER, js_report(f));
 	setting(m, &w, "jetstream_disabled", f->js_report == NULL);
 	setting(m, &w, "max_memory", f->o->js_max_memory);
 	setting(m, &w, "max_storage", f->o->js_max_store);

@@ -1,13 +1,18 @@
 /*
- * The root page: a plain list of links, in ASCII.
+ * The root page: status.html, which is ASCII, with the links to the other pages filled in.
  */
 #include "config.h"
+
+#include <string.h>
 
 #include "natsd-front/monitor/http/http_url.h"
 #include "natsd-front/monitor/page/page.h"
 
 #define SOURCE "https://github.com/nats-io/nats-server/tree/v" NATS_VERSION
 #define HELP "https://docs.nats.io/running-a-nats-service/nats_admin/monitoring"
+#define LINKS_MARK "<!-- links -->\n"
+
+extern const char status_html[]; /* the build makes it from status.html */
 
 static const struct {
 	const char *path, *label;
@@ -24,23 +29,19 @@ static const struct {
 	{ "/raftz", "Raft Groups" },
 	{ "/healthz", "Health Probe" },
 	{ "/debug/vars", "Expvar" },
+	{ "/metrics", "Metrics" },
 };
 
 static int
-root_build(struct page_call *call, const struct facts *f, struct buf *out)
+write_links(const struct facts *f, struct buf *out)
 {
 	struct buf base = BUF_INIT(4096), shown = BUF_INIT(65536);
 	unsigned i;
 	int rc = -1;
 
-	(void)call;
 	if (http_base_clean(str_of(f->o->http_base_path), &base) != 0)
 		goto out;
 	if (base.len > 1 && http_path_encode(buf_str(&base), &shown) != 0)
-		goto out;
-	if (buf_add_str(out, STR("<html lang=\"en\">\n<head>\n<title>natsd</title>\n"
-		"<style>a { display: block }</style>\n</head>\n<body>\n"
-		"<a href=\"" SOURCE "\">v" NATS_VERSION "</a>\n")) != 0)
 		goto out;
 	for (i = 0; i < sizeof(links) / sizeof(links[0]); i++) {
 		if (buf_addf(out, "<a href=." STR_FMT "%s>%s</a>\n", (int)shown.len,
@@ -48,11 +49,23 @@ root_build(struct page_call *call, const struct facts *f, struct buf *out)
 			links[i].label) != 0)
 			goto out;
 	}
-	rc = buf_add_str(out, STR("<a href=\"" HELP "\">Help</a>\n</body>\n</html>\n"));
+	rc = buf_add_str(out, STR("<a href=\"" HELP "\">Help</a>\n"
+	    "<a href=\"" SOURCE "\">v" NATS_VERSION "</a>\n"));
 out:
 	buf_free(&base);
 	buf_free(&shown);
 	return (rc);
+}
+
+static int
+root_build(struct page_call *call, const struct facts *f, struct buf *out)
+{
+	const char *mark = strstr(status_html, LINKS_MARK);
+
+	(void)call;
+	if (buf_add(out, status_html, (size_t)(mark - status_html)) != 0 || write_links(f, out) != 0)
+		return (-1);
+	return (buf_add_str(out, str_of(mark + strlen(LINKS_MARK))));
 }
 
 const struct page page_root = {
