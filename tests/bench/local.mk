@@ -10,6 +10,9 @@ tests_bench_load_SOURCES = \
 	tests/bench/load_stream.c tests/bench/load_consumer.c \
 	tests/bench/load_flow.c tests/bench/load_request.c tests/bench/load_idle.c
 tests_bench_load_LDADD = common/libcommon.a $(LIBSSL_LIBS) $(LIBCRYPTO_LIBS)
+noinst_PROGRAMS += tests/bench/relay
+tests_bench_relay_SOURCES = tests/bench/relay.c
+tests_bench_relay_LDADD = common/libcommon.a
 endif
 dist_check_SCRIPTS += tests/bench/run tests/bench/callgrind tests/bench/server.py \
 	tests/bench/store.py tests/bench/jetstream.py tests/bench/js_client.py \

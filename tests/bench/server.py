@@ -9,6 +9,7 @@ import json
 import os
 import shutil
 import signal
+import socket
 import subprocess
 import sys
 import tempfile
@@ -222,6 +223,25 @@ class Server:
 			self.process.kill()
 			self.process.wait()
 		shutil.rmtree(self.folder, ignore_errors=True)
+
+
+class Relay:
+	"""with Relay(program) as r: tests/bench/relay, in the place of a Server."""
+
+	def __init__(self, program):
+		with socket.create_server(("127.0.0.1", 0)) as listener:
+			self.port = listener.getsockname()[1]
+			self.process = subprocess.Popen([program], stdin=listener)
+		self.pids = [self.process.pid]
+
+	cpu_ns = Server.cpu_ns
+
+	def __enter__(self):
+		return self
+
+	def __exit__(self, *_):
+		self.process.kill()
+		self.process.wait()
 
 
 class Load:
