@@ -11,6 +11,12 @@
 #include <stdbool.h>
 #include <stdlib.h>
 
+/*
+ * check writes the place of every assertion that holds to a file, which costs more than most of the
+ * code under test.  A failed assertion still names its line, and a crash its test.
+ */
+#define _mark_point(file, line) ((void)0)
+
 /* unit_rows - one test for each row of a table; the test finds its row at _i. */
 #define unit_rows(tc, test, table) \
 	tcase_add_loop_test(tc, test, 0, (int)(sizeof(table) / sizeof((table)[0])))

@@ -1,11 +1,11 @@
 #include "config.h"
 
-#include <check.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "common/subject/subject.h"
 #include "tests/unit/natsd-js/store_model.h"
+#include "tests/unit/unit.h"
 
 static const char *const subjects[MODEL_SUBJECTS] = { "a.1", "a.2", "a.3.x", "b.1", "b.2", "b.3.y",
 	"c", "c.1" };
