@@ -24,9 +24,10 @@ struct status_role {
 	int64_t since_mono_ns;	  /* of this state */
 };
 
-/* Whom status_role() can be asked about: PEER_JS, PEER_RAFT, and this program's own lives. */
+/* Whom status_role() can be asked about: PEER_JS, PEER_RAFT, this program and the keeper. */
 #define STATUS_FRONT PEER_COUNT
-#define STATUS_ROLES (PEER_COUNT + 1)
+#define STATUS_KEEPER (PEER_COUNT + 1)
+#define STATUS_ROLES (PEER_COUNT + 2)
 
 struct settings;
 struct status;

@@ -54,6 +54,8 @@ front_peer(struct front *f, struct ctl_msg *m)
 		fatal("broken PEER");
 	if (p.role == ROLE_FRONT)
 		status_set_role(f->status, STATUS_FRONT, &p);
+	if (p.role == ROLE_KEEPER)
+		status_set_role(f->status, STATUS_KEEPER, &p);
 	if ((role = peer_index(p.role)) < 0)
 		return;
 	status_set_role(f->status, (unsigned)role, &p);

@@ -28,8 +28,7 @@ static void start_child(struct supervise *, struct supervised *);
 void
 supervise_tell_front(struct supervise *s, const struct supervised *about)
 {
-	if (about->child.role != ROLE_KEEPER)
-		handover_peer(&s->children[SUPERVISE_FRONT], about);
+	handover_peer(&s->children[SUPERVISE_FRONT], about);
 	if (about->child.role == ROLE_JS) /* natsd-raft does not lead for long without it */
 		handover_peer(&s->children[SUPERVISE_RAFT], about);
 }

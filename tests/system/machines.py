@@ -12,8 +12,9 @@ import subprocess
 import time
 from pathlib import Path
 
+from certs import Authority
 from monitor.web import Web, page
-from natsd import Server, Skip, equal, main, seconds, test, true
+from natsd import Server, Skip, equal, main, seconds, test, true, wait_until
 from operate import JS, Session, contains, refuses_to_start, reload, restart_js, run, under
 from wire import Client
 
@@ -145,6 +146,20 @@ def reload_wait_reports_the_outcome(server):
 		code, output = run(server, "--signal", f"reload-wait={server.pid}")
 		equal((code, page(server, "/varz")["max_payload"]), (status, max_payload), output)
 		contains(output, reason)
+
+
+@test(server=False, natsd_only=True)
+def restarts_of_the_keeper_are_shown():
+	def keeper():
+		role = page(server, "/varz?natsd=1")["natsd"]["roles"].get("keeper", {})
+		return role.get("state"), role.get("restarts")
+
+	cert = Authority().issue("server")
+	with Server(f"tls {{ cert_file: '{cert.cert}', key_file: '{cert.key}' }}", http=True) as server:
+		server.tolerant = True
+		wait_until(lambda: keeper() == ("up", 0), "the first keeper")
+		os.kill(server.role("keeper"), signal.SIGKILL)
+		wait_until(lambda: keeper() == ("up", 1), "the second keeper")
 
 
 @test(config='lame_duck_duration: "10m"', start=False, natsd_only=True)
