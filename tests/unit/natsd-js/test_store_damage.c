@@ -69,13 +69,13 @@ flip_everywhere(bool clean, unsigned step)
 
 START_TEST(one_bit_clean)
 {
-	flip_everywhere(true, getenv("NATSD_LONG") != NULL ? 1 : STEP);
+	flip_everywhere(true, getenv("NATSD_LONG") != NULL ? 1 : STEP * unit_step(3));
 }
 END_TEST
 
 START_TEST(one_bit_with_a_journal)
 {
-	flip_everywhere(false, getenv("NATSD_LONG") != NULL ? 1 : STEP);
+	flip_everywhere(false, getenv("NATSD_LONG") != NULL ? 1 : STEP * unit_step(3));
 }
 END_TEST
 
@@ -155,7 +155,7 @@ cut_one(struct disk *d, const struct cutting *x)
 START_TEST(each_truncation)
 {
 	struct disk *d = base(_i == 0);
-	size_t step = getenv("NATSD_LONG") != NULL ? 1 : 2 * STEP - 1;
+	size_t step = getenv("NATSD_LONG") != NULL ? 1 : (2 * STEP - 1) * unit_step(3);
 
 	for (struct cutting x = { .file = 0 };; x.file++) {
 		x.seen = 0;

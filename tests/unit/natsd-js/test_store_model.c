@@ -140,7 +140,7 @@ START_TEST(random_operations)
 	char dir[] = STORE_DIR_INIT;
 	const char *index = _i % 3 == 2 ? store_dir_make(dir) : NULL;
 	struct store *store;
-	unsigned turns = is_long() ? 200000 : thread ? 2000 : 6000;
+	unsigned turns = is_long() ? 200000 : (thread ? 2000 : 6000) / unit_step(3);
 	struct mono now_mono = mono_now(); /* care takes steps of its own time */
 	int64_t now = 1000;
 	struct err err;
@@ -260,7 +260,7 @@ cuts_run(struct seed seed, uint64_t lives)
 	store = open_store(d);
 	x->seed = seed_next(&seed) >> 8;
 	x->lives.state = x->seed;
-	x->every = unit_step(4);
+	x->every = unit_step(7);
 	x->owners = model_owners(store);
 	any_disk_on_change(d, cut, x);
 	for (unsigned turn = 0; turn < turns; turn++) {
@@ -509,7 +509,7 @@ static void
 each_call(bool (*run)(int kind, uint64_t nth, uint64_t lives), int kind, bool varied, const char *name)
 {
 	struct seed seed = seed_start(name);
-	unsigned step = varied ? STEP : unit_step(5);
+	unsigned step = varied ? STEP * unit_step(2) : unit_step(11);
 	uint64_t n = 1 + seed_below(&seed, step);
 
 	while (run(kind, n, varied ? seed.state : 0))

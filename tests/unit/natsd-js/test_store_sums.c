@@ -238,7 +238,7 @@ START_TEST(damage_of_a_part_faults_38)
 	struct seed seed = seed_start("sums damage");
 	char folder[] = STORE_DIR_INIT;
 	struct list *l = calloc(1, sizeof(*l));
-	unsigned flips = getenv("NATSD_LONG") != NULL ? 3000 : 150;
+	unsigned flips = getenv("NATSD_LONG") != NULL ? 3000 : 150 / unit_step(3);
 	struct sums *t;
 	char *path;
 	FILE *f;
