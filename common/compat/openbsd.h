@@ -17,9 +17,14 @@
 #include <errno.h>
 #include <pthread.h>
 #include <stdint.h>
+#include <stdlib.h>
+#include <string.h>
 
 #define ENODATA ENOMSG
 #define ElfW(type) Elf_##type
+#define program_invocation_short_name getprogname()
+/* glibc's variant returns the text. */
+#define strerror_r(error, text, size) ((void)strerror_r(error, text, size), (text))
 
 extern char **environ;
 

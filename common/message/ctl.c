@@ -261,10 +261,10 @@ packet_send(const struct ctl *ctl, const void *bytes, size_t n, const int *fds, 
 		struct cmsghdr *c = &control.align;
 
 		hdr.msg_control = control.bytes;
-		hdr.msg_controllen = CMSG_SPACE((size_t)nfds * sizeof(int));
+		hdr.msg_controllen = (socklen_t)CMSG_SPACE((size_t)nfds * sizeof(int));
 		c->cmsg_level = SOL_SOCKET;
 		c->cmsg_type = SCM_RIGHTS;
-		c->cmsg_len = CMSG_LEN((size_t)nfds * sizeof(int));
+		c->cmsg_len = (socklen_t)CMSG_LEN((size_t)nfds * sizeof(int));
 		memcpy(CMSG_DATA(c), fds, (size_t)nfds * sizeof(int));
 	}
 	do

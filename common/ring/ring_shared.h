@@ -66,7 +66,7 @@ struct ring_record_head {
 };
 
 static_assert(sizeof(struct ring_record_head) == RING_RECORD_HEAD, "no padding");
-static_assert(__BYTE_ORDER == __LITTLE_ENDIAN,
+static_assert(BYTE_ORDER == LITTLE_ENDIAN,
     "ring heads are in host order; both ends of a ring run on one machine");
 
 /* Cuts the first eight bytes of a head, loaded at once, into its fields. */

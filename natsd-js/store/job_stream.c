@@ -19,7 +19,7 @@
 #define STATE "state"
 #define STATE_FRESH "state.new"
 #define PUSHED_AT_ONCE (512u << 10) /* bytes */
-#define OPEN_MAX 192u /* files that are written, and wait for their sync */
+#define UNSYNCED_MAX 192u /* files that are written, and wait for their sync */
 
 static void
 fail(struct job *j, const struct err *err)
@@ -243,7 +243,7 @@ blocks_write(struct disk *disk, struct job *j, unsigned *open)
 
 		if (block_write_file(disk, j, b, &err) != 0)
 			fail(j, &err);
-		else if (*open >= OPEN_MAX)
+		else if (*open >= UNSYNCED_MAX)
 			block_sync(disk, j, b);
 		else
 			++*open;
