@@ -43,6 +43,7 @@ THREAD_TESTS = tests/unit/natsd-js/test_store_journal tests/unit/natsd-js/test_s
 	tests/unit/common/test_trie_cache tests/unit/common/test_err_log tests/unit/natsd-front/test_worker tests/unit/natsd-front/test_order tests/unit/natsd-front/test_gather tests/unit/natsd-front/test_tls \
 	tests/system/jetstream/threads.py \
 	tests/system/core.py tests/system/deliver.py tests/system/limits.py \
+	tests/system/gateway/topologies.py \
 	tests/system/tls.py tests/system/kills/random_kills.py
 check-kills: all $(ATTACKERS) $(check_DATA)
 	$(MAKE) $(AM_MAKEFLAGS) check-TESTS TESTS="$(KILL_TESTS)"

@@ -37,6 +37,7 @@ struct account {
 	_Atomic uint64_t slow_minute; /* slow_event.c: second in which it began, slow consumers since */
 	_Atomic uint32_t leafs; /* the established leaf connections among those */
 	_Atomic int64_t remote_conns, remote_leafs; /* on other servers */
+	_Atomic uint64_t gateway_subs; /* in the trie, but not in monitoring's count */
 	atomic_bool conns_event_due;
 	_Atomic uint32_t responses; /* that it owes to other accounts */
 	struct export_latency *_Atomic latencies;

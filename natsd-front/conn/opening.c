@@ -4,6 +4,8 @@
 
 #include <assert.h>
 #include <errno.h>
+#include <openssl/ssl.h>
+#include <openssl/x509v3.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -673,6 +675,18 @@ staples_for_servers(const struct conn *c)
 	    own != NULL && staple_needed(options_of(c), own));
 }
 
+/* Without a responder to ask, a certificate passes only if its own server has to watch it. */
+static bool
+is_unwatched(const struct conn *c)
+{
+	X509 *cert = SSL_get0_peer_certificate(c->opening->hs->tls->ssl);
+	STACK_OF(OPENSSL_STRING) *urls = cert != NULL ? X509_get1_ocsp(cert) : NULL;
+	bool has_responder = urls != NULL;
+
+	X509_email_free(urls);
+	return (cert == NULL || (!has_responder && !staple_needed(options_of(c), cert)));
+}
+
 /* True: the main thread checks the client's chain first, and our last flight waits for that. */
 static bool
 check_revocation(struct conn *c)
@@ -684,6 +698,10 @@ check_revocation(struct conn *c)
 	if (hs->result != TLS_OK || hs->ocsp.verify || o == NULL ||
 	    (!o->ocsp_peer.verify && !staples_for_servers(c)))
 		return (false);
+	if (staples_for_servers(c) && is_unwatched(c)) {
+		handshake_failed(c, LOG_LVL_ERROR, "peer missing OCSP Staple");
+		return (true);
+	}
 	hs->ocsp = o->ocsp_peer.verify ? o->ocsp_peer : in_place_of_staple;
 	hs->kind = c->kind->name;
 	hs->busy = local_say(&c->worker->main, LOCAL_OCSP, &m, sizeof(m));

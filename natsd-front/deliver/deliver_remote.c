@@ -282,6 +282,13 @@ has_plain_interest(const struct trie_result *r, const struct conn *link)
 	return (false);
 }
 
+/* A closed connection keeps its subscriptions until the end of the turn. */
+static bool
+is_leaving(const struct delivery *d, const struct sub *s)
+{
+	return (s->kind == SUB_CONN && s->worker == d->w->index && s->conn->state == CONN_CLOSING);
+}
+
 /*
  * A server with a plain subscriber is passed over, since that one would get the message twice.  A
  * routed message stays here while the group has local members: if they refuse it on both servers, it
@@ -295,7 +302,7 @@ deliver_reroute(struct delivery *d, const struct trie_result *r, const struct tr
 	for (uint32_t i = 0; i < q->n; i++) {
 		const struct sub *s = member(r, q, i);
 
-		if (s->kind != SUB_REMOTE && d->msg->source == MSG_FROM_ROUTE)
+		if (s->kind != SUB_REMOTE && d->msg->source == MSG_FROM_ROUTE && !is_leaving(d, s))
 			return (false);
 		if (s->source == INTEREST_ROUTE && !has_plain_interest(r, s->conn))
 			other = s;

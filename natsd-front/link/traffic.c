@@ -90,6 +90,8 @@ subscribe(struct server_link *l, struct account *a, const struct link_sub *line,
 		sub_free(s);
 		return (false);
 	}
+	if (s->source == INTEREST_GATEWAY)
+		a->gateway_subs++;
 	report(l, s, (int64_t)line->weight);
 	c->worker->hooks->interest_changed(c->worker, a, sub_subject(s), true);
 	return (true);
@@ -101,6 +103,8 @@ unsubscribe(struct server_link *l, struct sub *s)
 	struct worker *w = l->conn->worker;
 
 	sub_map_remove(&l->conn->subs, s);
+	if (s->source == INTEREST_GATEWAY)
+		s->account->gateway_subs--;
 	trie_remove(s->account->trie, &s->node);
 	report(l, s, -(int64_t)s->weight);
 	w->hooks->interest_changed(w, s->account, sub_subject(s), false);

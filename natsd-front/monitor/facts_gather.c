@@ -140,6 +140,8 @@ find_account(const struct account_list *l, struct str name)
 static void
 fill_account(struct facts_account *f, const struct account *a, const struct access_account *said)
 {
+	uint64_t far = a->gateway_subs;
+
 	f->name = a->name;
 	f->said = said;
 	f->live = a;
@@ -148,6 +150,7 @@ fill_account(struct facts_account *f, const struct account *a, const struct acce
 	f->leafs = a->leafs;
 	f->conns = f->conns > f->leafs ? f->conns - f->leafs : 0;
 	trie_stats(a->trie, &f->stats);
+	f->stats.subs -= far < f->stats.subs ? far : f->stats.subs;
 }
 
 /* The system account is among the configured ones already. */

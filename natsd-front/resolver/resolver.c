@@ -150,7 +150,7 @@ resolver_errand(struct resolver *r, struct errand *errand)
 	r->held_end = &errand->job.next;
 }
 
-/* ---- once a second ---- */
+/* ---- at least once a second ---- */
 
 static void
 warn_of_operators(struct resolver *r)
@@ -251,12 +251,15 @@ on_start(evutil_socket_t fd, short what, void *arg)
 struct resolver *
 resolver_new(const struct resolver_setup *setup, const struct settings *s, struct err *e)
 {
-	static const struct timeval second = { .tv_sec = 1 };
+	int64_t ms = s->o.resolver_interval / NS_PER_MS;
+	struct timeval tick = { .tv_sec = 1 };
 	struct resolver *r = calloc(1, sizeof(*r));
 
 	err_set(e, "no memory for the account resolver");
 	if (r == NULL)
 		return (NULL);
+	if (ms > 0 && ms < 1000) /* twice an interval, since a tick may come early */
+		tick = (struct timeval){ .tv_usec = ms * 505 };
 	r->setup = *setup;
 	r->held_end = &r->held;
 	r->synced = mono_now();
@@ -264,7 +267,7 @@ resolver_new(const struct resolver_setup *setup, const struct settings *s, struc
 	STAILQ_INIT(&r->requests);
 	r->turn = evtimer_new(setup->base, on_turn, r);
 	r->tick = event_new(setup->base, -1, EV_PERSIST, on_tick, r);
-	if (r->turn != NULL && r->tick != NULL && event_add(r->tick, &second) == 0 &&
+	if (r->turn != NULL && r->tick != NULL && event_add(r->tick, &tick) == 0 &&
 	    use_settings(r, s, e) == 0 && claims_open(setup->shared, r->o, e) == 0 &&
 	    updates_restore(r, e) == 0 &&
 	    event_base_once(setup->base, -1, EV_TIMEOUT, on_start, r, NULL) == 0)

@@ -85,8 +85,12 @@ check_overlap(struct api_call *c, const struct stream_config *config, struct js_
 int
 api_stream_check(struct api_call *c, struct stream_config *config)
 {
-	if (api_stream_check_config(c, config) != 0 ||
-	    js_account_may_reserve(c->account, config, NULL, &c->why) != 0)
+	int rc = api_stream_check_config(c, config);
+
+	/* A stream that is too large for the whole account too is refused for that. */
+	if (rc != 0 && c->why.error != API_STREAM_MAX_STREAM_BYTES_EXCEEDED)
+		return (-1);
+	if (js_account_may_reserve(c->account, config, NULL, &c->why) != 0 || rc != 0)
 		return (-1);
 	return (check_overlap(c, config, NULL));
 }

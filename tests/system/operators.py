@@ -8,6 +8,7 @@ import zoneinfo
 import nkeys
 from claims import (
 	ISSUED,
+	JETSTREAM,
 	OPERATOR_SIGNER,
 	OTHER_USER,
 	SIGNER,
@@ -173,6 +174,17 @@ def connection_limits(server):
 		ends(c, TOO_MANY)
 	for c in clients[:2]:
 		c.silent()
+
+
+@test(config=config(account(A, name="shop", limits={**JETSTREAM, "mem_storage": 1024, "mem_max_stream_bytes": 512})) +
+      "jetstream { store_dir: js }", http=True)
+def jetstream_of_a_named_account(server):
+	c = login(server, user(A))
+	for size, code in ((2048, 10028), (1000, 10122)):
+		reply = ask(c, "$JS.API.STREAM.CREATE.S", {"name": "S", "storage": "memory", "max_bytes": size})
+		equal(reply["error"]["err_code"], code)
+	equal([(a["id"], a["name"]) for a in page(server, "jsz?accounts=1")["account_details"]], [(A.public, "shop")])
+	equal(ask(login(server, user(SYS)), f"$SYS.REQ.ACCOUNT.{A.public}.JSZ")["data"]["id"], A.public)
 
 
 @test(config=config(account(A, limits={"subs": 2, "payload": 8})))

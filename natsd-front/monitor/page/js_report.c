@@ -84,12 +84,20 @@ copy_value(struct json_out *j, struct json_value v)
 void
 js_copy_members(struct json_out *j, struct json_value object)
 {
+	js_copy_members_but(j, object, NULL);
+}
+
+void
+js_copy_members_but(struct json_out *j, struct json_value object, const char *left_out)
+{
 	struct json_value v;
 	struct str quoted;
 	size_t at = 0;
 	char *key;
 
 	while (object.kind == JSON_OBJECT && json_in_next_member(&object, &at, &quoted, &v)) {
+		if (left_out != NULL && json_in_key_is(quoted, left_out))
+			continue;
 		if ((key = malloc(JSON_IN_TEXT_MAX(quoted.n))) == NULL) {
 			j->failed = true;
 			return;

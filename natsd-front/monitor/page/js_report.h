@@ -27,6 +27,7 @@ char *js_text(struct json_value);
  */
 void js_copy(struct json_out *, const char *key, struct json_value);
 void js_copy_members(struct json_out *, struct json_value object);
+void js_copy_members_but(struct json_out *, struct json_value object, const char *left_out);
 
 /* The keys "config", "limits", and "jetstream" with both and the statistics (QUERY_STATS). */
 void js_write_config(struct json_out *, const struct options *, bool with_dir);

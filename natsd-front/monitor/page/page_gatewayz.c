@@ -309,7 +309,7 @@ page_gateways_varz(struct json_out *j, const struct facts *f)
 {
 	json_key(j, "gateway");
 	json_object_begin(j);
-	if (f->o->gateway_port != 0)
+	if (f->o->gateway_port != 0 || f->o->gateway_tls != NULL)
 		block_json(j, f);
 	json_object_end(j);
 }

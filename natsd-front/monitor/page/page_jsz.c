@@ -3,6 +3,8 @@
  */
 #include "config.h"
 
+#include <stdlib.h>
+
 #include "common/options/access.h"
 #include "common/text/quote.h"
 #include "natsd-front/monitor/page/js_report.h"
@@ -41,6 +43,7 @@ account_needs(const struct page_call *call, struct facts_needs *needs)
 {
 	const struct page_jsz *o = &call->jsz;
 
+	needs->accounts = true;
 	needs->js.account = str_of(call->acc);
 	needs->js.parts = QUERY_ACCOUNTS;
 	if (o->streams)
@@ -123,6 +126,37 @@ build_disabled(struct page_call *call, const struct facts *f, struct buf *out)
 	return (json_end(&j));
 }
 
+/* Only the front knows the name in an account's JWT. */
+static void
+write_account(struct json_out *j, const struct facts *f, struct json_value detail)
+{
+	char *id = js_text(js_get(detail, "id"));
+	const struct facts_account *a = facts_account_named(f, str_of(id));
+
+	json_object_begin(j);
+	json_kstr(j, "name", a != NULL ? facts_account_tag(a) : str_of(id));
+	js_copy_members_but(j, detail, "name");
+	json_object_end(j);
+	j->failed |= id == NULL;
+	free(id);
+}
+
+static void
+write_accounts(struct json_out *j, const struct facts *f, struct json_value details)
+{
+	struct json_value detail;
+
+	if (details.kind != JSON_ARRAY || !options_operator_mode(f->o)) {
+		js_copy(j, "account_details", details);
+		return;
+	}
+	json_key(j, "account_details");
+	json_array_begin(j);
+	for (size_t at = 0; js_next(details, &at, &detail);)
+		write_account(j, f, detail);
+	json_array_end(j);
+}
+
 static int
 build_enabled(struct page_call *call, const struct facts *f, struct buf *out)
 {
@@ -147,7 +181,7 @@ build_enabled(struct page_call *call, const struct facts *f, struct buf *out)
 	js_copy(&j, "messages", js_get(report, "messages"));
 	js_copy(&j, "bytes", js_get(report, "bytes"));
 	js_copy(&j, "meta_cluster", js_get(report, "meta"));
-	js_copy(&j, "account_details", js_get(report, "account_details"));
+	write_accounts(&j, f, js_get(report, "account_details"));
 	js_copy(&j, "total", js_get(stats, "accounts"));
 	js_copy(&j, "faults", js_get(report, "faults"));
 	if (call->natsd) {
@@ -180,18 +214,17 @@ jsz_build(struct page_call *call, const struct facts *f, struct buf *out)
 static int
 account_build(struct page_call *call, const struct facts *f, struct buf *out)
 {
-	const struct access *a = f->o->access;
-	uint32_t account = access_find_account(a, str_of(call->acc));
+	const struct facts_account *account = facts_account_named(f, str_of(call->acc));
 	char quoted[QUOTE_TEXT_MAX];
 	struct json_value detail;
 	size_t at = 0;
 
 	if (!f->o->jetstream)
 		return (refuse(call, out, 400, "jetstream not enabled"));
-	if (account == ACCESS_NO_ACCOUNT || !a->accounts[account].jetstream.enabled) {
+	if (account == NULL || !account->said->jetstream.enabled) {
 		call->text = true;
 		return (buf_addf(out, "account %s not %s", quote(str_of(call->acc), quoted),
-		    account == ACCESS_NO_ACCOUNT ? "found" : "jetstream enabled"));
+		    account == NULL ? "found" : "jetstream enabled"));
 	}
 	if (f->js_too_large)
 		return (refuse(call, out, 400, TOO_LARGE));

@@ -235,7 +235,7 @@ page_leaf_varz(struct json_out *j, const struct options *o)
 {
 	const struct tls_options *tls = o->leaf_tls;
 
-	if (o->leaf_port != 0) {
+	if (o->leaf_port != 0 || tls != NULL) {
 		json_kstr(j, "host", str_of(o->leaf_host));
 		json_ki64(j, "port", o->leaf_port);
 		json_knum(j, "auth_timeout", (double)o->leaf_auth_timeout / NS_PER_S);

@@ -188,7 +188,7 @@ cluster(struct json_out *j, const struct options *o)
 	json_key(j, "cluster");
 	json_object_begin(j);
 	json_kstr_oe(j, "name", cluster_name(o));
-	if (o->cluster_port != 0) {
+	if (o->cluster_port != 0 || o->cluster_tls != NULL) {
 		json_kstr(j, "addr", str_of(o->cluster_host));
 		json_ki64(j, "cluster_port", o->cluster_port);
 		json_knum(j, "auth_timeout", (double)o->cluster_auth_timeout / NS_PER_S);

@@ -399,6 +399,7 @@ def gatewayz(server):
 	equal((other["name"], other["outbound_gateways"], other["inbound_gateways"]), ("A", None, {}))
 	account, = page(server, "accstatz")["account_statz"]
 	equal((account["sent"]["gateways"], account["received"]["gateways"]), ({"msgs": 1, "bytes": 3}, {"msgs": 1, "bytes": 2}))
+	equal(page(server, "varz")["subscriptions"], 1, "those of other clusters are not counted")
 	equal((page(server, "connz")["total"], c.info["cluster"]), (1, "A"))
 
 

@@ -91,13 +91,15 @@ def the_certificate_is_the_login():
 
 @test(server=False, natsd_only=True)
 def stapling_servers_refuse_revoked_peers():
-	block = tls(Checked(extensions="subjectAltName=" + LOOPBACK))
+	block = tls(Checked(extensions="tlsfeature=status_request\nsubjectAltName=" + LOOPBACK))
 	with SuperCluster() as net:
-		a = net.add("A", more=block, rest="ocsp { mode: always }")
-		net.add("B", more=block, rest="ocsp { mode: always }")
+		a = net.add("A", more=block)
+		net.add("B", more=block)
 		net.settle()
 		net.add("C", more=tls(Checked("revoked", "subjectAltName=" + LOOPBACK)))
 		a.wait_log("TLS gateway handshake error")
+		net.add("D", more=tls(ONE))
+		a.wait_log("peer missing OCSP Staple")
 		equal((list(inbound(a)), list(outbound(a))), (["B"], ["B"]))
 
 

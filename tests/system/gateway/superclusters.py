@@ -9,6 +9,7 @@ import urllib.request
 from rig import SuperCluster, dial, gateway_port, inbound, login, outbound, reply_prefix
 
 # isort: split
+import claims
 from natsd import add, equal, main, test, true, wait_until
 from topology import nats_server, page
 from wire import parse_msgs
@@ -208,6 +209,31 @@ def jetstream_metrics_and_a_killed_front():
 			server.role("front", other_than=front)
 			net.settle("e")
 			equal([len(links) for links in inbound(server).values()], [1, 1])
+
+
+@test(server=False, natsd_only=True)
+def operators_share_accounts_and_limits():
+	"""The directory of B has a responder in its own cluster, and still learns what only A has."""
+	def directory(*accounts):
+		return claims.config(*accounts, resolver='{ type: full, dir: jwt, interval: "50ms" }')
+
+	def stored(server):
+		return os.path.exists(f"{server.dir}/jwt/{claims.A.public}.jwt")
+	with SuperCluster() as net:
+		b, mate = net.add("B", routed=True, rest=directory()), net.add("B", rest=directory())
+		wait_until(lambda: page(b, "routez")["num_routes"] == 4, "the routes")
+		a = net.add("A", rest=directory(claims.account(claims.A)))
+		wait_until(lambda: stored(b) and stored(mate), "the account in the other cluster")
+		counts, near = claims.login(b, claims.user(claims.SYS)), claims.login(b, claims.user(claims.A))
+		for c, subject in ((counts, f"$SYS.SERVER.ACCOUNT.{claims.A.public}.CONNS"), (near, "x")):
+			c.sub(subject)
+			c.flush()
+		far, newest = claims.login(a, claims.user(claims.A)), claims.login(b, claims.user(claims.A))
+		wait_until(lambda: far.pub("x") or near.flush(), "a message in an account that was loaded late")
+		wait_until(lambda: json.loads(counts.msg().payload)["server"]["cluster"] == "A", "A's count")
+		claims.push(b, claims.account(claims.A, limits={"conn": 2}, iat=claims.ISSUED + 1))
+		claims.ends(newest, "maximum account active connections exceeded")
+		near.flush()
 
 
 main()

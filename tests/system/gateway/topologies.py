@@ -16,6 +16,7 @@ from natsd import Server, is_peer, main, test
 from topology import ACCOUNTS, Relay, check_traffic, nats_server, page, route_port
 
 LISTEN = 'listen: "127.0.0.1:-1"'
+WORKERS = (8,) if os.environ.get("NATSD_THREADS_ONLY") else (1, 2, 8)  # eight have a thread each
 
 
 class Network(SuperCluster):
@@ -35,7 +36,7 @@ class Network(SuperCluster):
 		         f"remotes: {json.dumps(remotes)} }}\n")
 		if not is_peer(binary):
 			text += 'natsd { gateway_backoff { initial: "50ms" } }\n'
-		server = self.enter_context(Server(ACCOUNTS + text, self.chance.choice((1, 2, 8)), http=True, binary=binary))
+		server = self.enter_context(Server(ACCOUNTS + text, self.chance.choice(WORKERS), http=True, binary=binary))
 		print(f"# {name}: {'nats-server' if server.peer else 'natsd'}, {place}")
 		server.name, server.place = name, place
 		self.servers.append(server)
