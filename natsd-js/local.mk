@@ -13,7 +13,7 @@ natsd_js_libjetstream_a_SOURCES = \
 	natsd-js/cluster/assignment.c natsd-js/cluster/assignment.h \
 	natsd-js/cluster/catalog.c natsd-js/cluster/cluster.c \
 	natsd-js/cluster/cluster.h natsd-js/cluster/desired.c \
-	natsd-js/cluster/host.c natsd-js/cluster/leader.c \
+	natsd-js/cluster/host.c natsd-js/cluster/leaf_link.c natsd-js/cluster/leader.c \
 	natsd-js/cluster/leader.h natsd-js/cluster/meta.c \
 	natsd-js/cluster/nodes.c natsd-js/cluster/placement.c \
 	natsd-js/cluster/report.c natsd-js/cluster/route.c \

@@ -128,7 +128,7 @@ service_nobody(void *ctx, struct hub *h, const struct frame_nobody *f)
 }
 
 static void
-service_account(void *ctx, uint32_t account)
+service_account(void *ctx, const struct frame_account *account)
 {
 	struct service *s = ctx;
 

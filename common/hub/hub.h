@@ -59,8 +59,8 @@ struct hub_role {
 	void (*nobody)(void *ctx, struct hub *, const struct frame_nobody *);
 	/* heard - what hub_watch() asked, now or since.  NULL: it asks nothing. */
 	void (*heard)(void *ctx, struct hub *, const struct frame_heard *);
-	/* account - the account table has new limits for this account.  May be NULL. */
-	void (*account)(void *ctx, uint32_t account);
+	/* account - news of an account from the front.  May be NULL. */
+	void (*account)(void *ctx, const struct frame_account *);
 	/* group - a frame of the sibling, borrowed; NULL: the sibling has started.  May be NULL. */
 	void (*group)(void *ctx, const struct frame_group *);
 	/* status - add keys to the role's share of a monitoring page. */

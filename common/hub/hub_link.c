@@ -462,7 +462,7 @@ link_frame(struct hub *h, struct hub_link *l, const struct ring_rec *rec)
 	case FRAME_ACCOUNT:
 		good = frame_account_decode(&in, &account) == 0;
 		if (good && h->role->account != NULL && !l->peer_gone)
-			h->role->account(h->ctx, account.account);
+			h->role->account(h->ctx, &account);
 		break;
 	case FRAME_NOBODY:
 		good = frame_nobody_decode(&in, &nobody) == 0;

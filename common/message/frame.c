@@ -406,7 +406,7 @@ frame_account_decode(struct rd *in, struct frame_account *f)
 	f->what = rd_u32(in);
 	f->name = f->what == FRAME_ACCOUNT_WANTED ? rd_str32(in) : STR_NONE;
 	if (!account_is_possible(f->account) ||
-	    f->what < FRAME_ACCOUNT_CHANGED || f->what > FRAME_ACCOUNT_WANTED)
+	    f->what < FRAME_ACCOUNT_CHANGED || f->what > FRAME_ACCOUNT_OWN_DOMAIN)
 		return (-1);
 	return (tail_decode(in, &f->tail));
 }

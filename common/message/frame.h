@@ -103,6 +103,10 @@ enum {
 	FRAME_ACCOUNT_CHANGED = 1, /* from the front: the account table has new limits for it */
 	FRAME_ACCOUNT_SERVED,	   /* the answer, behind the account's subscriptions */
 	FRAME_ACCOUNT_WANTED,	   /* from natsd-js: it has streams of an unknown account */
+	/* From the front, about leaf connections: */
+	FRAME_ACCOUNT_CUT_OFF,	  /* a remote with jetstream_cluster_migrate cannot be reached */
+	FRAME_ACCOUNT_LINKED,	  /* that is over */
+	FRAME_ACCOUNT_OWN_DOMAIN, /* the system account's hub is in another JetStream domain */
 };
 
 struct frame_account {

@@ -41,6 +41,8 @@
 	F(proxy_user,         TEXT,        "proxy.username",                    "Proxy") \
 	F(proxy_password,     TEXT,        "proxy.password",                    "Proxy") \
 	F(proxy_timeout,      DURATION,    "proxy.timeout",                     "Proxy") \
+	F(migrate,            BOOL,        NULL,                   "JetStreamClusterMigrate") \
+	F(migrate_delay,      DURATION,    NULL,                   "JetStreamClusterMigrateDelay") \
 	F(shown_urls,         TEXT,        NULL, NULL) /* quoted, without passwords */ \
 	F(jwt,                TEXT,        NULL, NULL) /* from the credentials file */ \
 	F(seed,               TEXT,        NULL, NULL) /* from that file, or else nkey */

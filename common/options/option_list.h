@@ -279,6 +279,7 @@
 	B("mqtt", "listen|tls|authorization|authentication") \
 	B("gateway", "listen|tls|gateways") \
 	B("leafnodes", "listen|tls|remotes|authorization.users") \
+	B("remotes", "tls|proxy.tls|jetstream_cluster_migrate|js_cluster_migrate") \
 	B("leaf", "") \
 	B("maps", "") \
 	B("tls", "cert_file|key_file|ca_file|certs|certificates|verify|verify_and_map|insecure|timeout|" \

@@ -36,6 +36,7 @@ struct account {
 	_Atomic int64_t subs_logged_ns; /* rate of "maximum subscriptions exceeded" in the log */
 	_Atomic uint64_t slow_minute; /* slow_event.c: second in which it began, slow consumers since */
 	_Atomic uint32_t leafs; /* the established leaf connections among those */
+	uint32_t leaf_news; /* the last of peer_leaf_news(); ROUTE_WORKER only */
 	_Atomic int64_t remote_conns, remote_leafs; /* on other servers */
 	_Atomic uint64_t gateway_subs; /* in the trie, but not in monitoring's count */
 	atomic_bool conns_event_due;

@@ -104,6 +104,8 @@ imports_forward_api(const struct options *o)
 
 	if (o->jetstream)
 		return (o->js_cluster_size > 0);
+	if (o->js_extends)
+		return (true);
 	return ((o->cluster_port != 0 || o->gateway_port != 0) &&
 	    a->system_account != ACCESS_NO_ACCOUNT &&
 	    (o->js_elsewhere || options_operator_mode(o)));

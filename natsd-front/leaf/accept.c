@@ -34,7 +34,7 @@ begin_info(struct leaf *l, struct link_line *line)
 	json_kstr(j, "ip", str_of(l->all->address));
 	json_ku64(j, "client_id", l->link.conn->cid);
 	if (o->cluster_port == 0 || !cluster_name_is_generated(o))
-		json_kstr_oe(j, "cluster", leaves_cluster_name(o));
+		json_kstr_oe(j, "cluster", cluster_name(o));
 	json_kstr_oe(j, "domain", str_of(o->js_domain));
 	json_ku64(j, "api_lvl", OPTIONS_API_LEVEL);
 	json_kbool(j, "info_on_connect", true);
@@ -157,7 +157,7 @@ check_peer(struct leaf *l, const struct leaf_connect *peer)
 
 	if (peer->lang.n != 0) {
 		link_refuse(&l->link, REASON_WRONG_PORT, "attempted to connect to leaf node port");
-	} else if (peer->cluster.n != 0 && str_eq(peer->cluster, leaves_cluster_name(o))) {
+	} else if (peer->cluster.n != 0 && str_eq(peer->cluster, cluster_name(o))) {
 		link_refuse(&l->link, REASON_SAME_CLUSTER, LEAF_SAME_CLUSTER);
 	} else if (peer->gateway.n != 0) {
 		link_refuse(&l->link, REASON_WRONG_GATEWAY,

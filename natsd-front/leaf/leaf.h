@@ -90,6 +90,7 @@ struct remote {
 	struct buf discovered;		     /* host:port, one per line */
 	uint32_t turn;			     /* counts through configured and discovered URLs */
 	int64_t failures, penalty_s;
+	struct mono failing_since;
 	bool was_connected, awaits_account, tls_required;
 
 	/* Of the present attempt. */
@@ -139,7 +140,6 @@ leaf_options(const struct leaf *l)
 
 /* ---- leaves.c ---- */
 
-struct str leaves_cluster_name(const struct options *);
 void leaves_write_urls(struct leaves *, struct json_out *);
 
 /* ---- leaf.c ---- */

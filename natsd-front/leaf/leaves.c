@@ -4,7 +4,6 @@
 #include <stdlib.h>
 
 #include "common/text/address.h"
-#include "natsd-front/base/cluster_name.h"
 #include "natsd-front/leaf/leaf.h"
 
 static void
@@ -16,16 +15,6 @@ each_established(struct leaves *all, void (*fn)(struct leaf *))
 	for (size_t at = 0; (home = id_table_next(&all->accounts, &at)) != NULL;)
 		LIST_FOREACH(l, &home->leaves, in_account)
 			fn(l);
-}
-
-/* A leaf node without a cluster stands for one of its own name. */
-struct str
-leaves_cluster_name(const struct options *o)
-{
-	if (o->cluster_port != 0)
-		return (cluster_name(o));
-	return (str_of(o->cluster_name[0] == '\0' && o->leaf.nremotes > 0 ? o->server_name
-									  : o->cluster_name));
 }
 
 /* ---- addresses ---- */

@@ -13,6 +13,7 @@
 #include "common/text/quote.h"
 #include "natsd-front/auth/grants.h"
 #include "natsd-front/leaf/leaf.h"
+#include "natsd-front/role/peer.h"
 
 /* The lists of one direction while they are collected: arrays of struct access_subject. */
 struct direction {
@@ -115,6 +116,28 @@ direction_end(struct direction *d)
 	return (permit);
 }
 
+/* Within one domain, API requests and Raft cross in the system account, as they do on routes. */
+static enum js_fence
+system_fence(struct leaf *l, bool domains_differ)
+{
+	const struct options *o = leaf_options(l);
+	bool has_empty_default = strstr(o->default_js_domain, "\t\n") != NULL;
+	bool takes_part = o->jetstream ? o->js_cluster_size > 0
+	    : o->js_domain[0] != '\0' || str_eq_any_case(str_of(o->js_extension_hint), "will_extend");
+	struct conn *c = l->link.conn;
+
+	if (takes_part && !domains_differ && !has_empty_default) {
+		log_info("Extending JetStream domain \"%s\" as System Account connected from server %s",
+		    o->js_domain, l->link.name);
+		return (JS_FENCE_NONE);
+	}
+	conn_log(c, LOG_LVL_INFO, "System account connected from %s", l->link.name);
+	conn_log(c, LOG_LVL_INFO, "JetStream not extended%s", domains_differ ? ", domains differ" : "");
+	if (l->remote != NULL)
+		peer_leaf_news(c->worker, c->account, FRAME_ACCOUNT_OWN_DOMAIN);
+	return (JS_FENCE_SERVERS_TOO);
+}
+
 /* An empty default_js_domain lets an account use the JetStream of the other side as its own. */
 static bool
 make_filter(struct leaf *l)
@@ -127,9 +150,7 @@ make_filter(struct leaf *l)
 	enum js_fence fence = JS_FENCE_CLIENTS;
 
 	if (c->account->id == ACCOUNT_SYSTEM) {
-		fence = JS_FENCE_SERVERS_TOO;
-		conn_log(c, LOG_LVL_INFO, "System account connected from %s", l->link.name);
-		conn_log(c, LOG_LVL_INFO, "JetStream not extended%s", differ ? ", domains differ" : "");
+		fence = system_fence(l, differ);
 	} else if (fallback.p != NULL && fallback.n == 0) {
 		fence = JS_FENCE_NONE;
 	} else if (differ) {

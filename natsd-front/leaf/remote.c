@@ -6,6 +6,7 @@
 
 #include "common/text/address.h"
 #include "natsd-front/leaf/leaf.h"
+#include "natsd-front/role/peer.h"
 #include "natsd-front/tls/context.h"
 
 #define DISCOVERED_BYTES_MAX 65536u
@@ -144,6 +145,17 @@ reconnect_ms(const struct remote *r)
 	return (r->all->w->settings->o.leaf_reconnect / NS_PER_MS + 1);
 }
 
+/* With jetstream_cluster_migrate, a server that is cut off leaves leading to the others. */
+static void
+tell_jetstream(const struct remote *r, uint32_t what)
+{
+	struct worker *w = r->all->w;
+	struct account *a = accounts_find(&w->shared->accounts, r->config->account);
+
+	if (r->config->migrate && a != NULL && a->id != ACCOUNT_SYSTEM)
+		peer_leaf_news(w, a, what);
+}
+
 static void
 failed(struct remote *r, const char *why)
 {
@@ -154,6 +166,10 @@ failed(struct remote *r, const char *why)
 	    "Error trying to connect as leafnode to remote server \"%s\" (attempt %lld): %s%s",
 	    r->address, (long long)r->failures,
 	    r->config->proxy_url.n != 0 ? "failed to connect to proxy: " : "", why);
+	if (r->failures == 1)
+		r->failing_since = w->now;
+	if (mono_diff_ns(w->now, r->failing_since) >= r->config->migrate_delay)
+		tell_jetstream(r, FRAME_ACCOUNT_CUT_OFF);
 	attempt(r, reconnect_ms(r) + worker_random(w, (uint32_t)reconnect_ms(r)));
 }
 
@@ -211,6 +227,7 @@ dialled(struct dial *d, const struct local_adopt *socket, const char *why)
 		failed(r, "no memory");
 		return;
 	}
+	tell_jetstream(r, FRAME_ACCOUNT_LINKED);
 	r->failures = 0;
 	r->was_connected = true;
 	r->leaf->remote = r;
@@ -275,6 +292,7 @@ keep_or_free(struct remote *r, const struct leaf_options *o)
 
 	if (config == NULL || config->disabled ||
 	    id_table_put(&r->all->remotes, (uint64_t)(config - o->remotes) + 1, r) != 0) {
+		tell_jetstream(r, FRAME_ACCOUNT_LINKED);
 		remote_free(r);
 		return;
 	}

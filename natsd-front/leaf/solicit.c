@@ -3,6 +3,7 @@
 
 #include "common/crypto/nkey.h"
 #include "common/text/base64.h"
+#include "natsd-front/base/cluster_name.h"
 #include "natsd-front/base/server_info.h"
 #include "natsd-front/conn/conn_ws.h"
 #include "natsd-front/event/client_event.h"
@@ -85,7 +86,7 @@ send_connect(struct leaf *l)
 	json_kstr_oe(j, "domain", str_of(o->js_domain));
 	json_kstr(j, "name", str_of(o->server_name[0] != '\0' ? o->server_name : o->server_id));
 	json_kbool_oe(j, "is_hub", r->config->hub);
-	json_kstr_oe(j, "cluster", leaves_cluster_name(o));
+	json_kstr_oe(j, "cluster", cluster_name(o));
 	json_kbool_oe(j, "headers", !o->no_header_support);
 	json_kbool_oe(j, "jetstream", l->link.conn->limits->said->jetstream.enabled);
 	server_info_list(j, "deny_pub", r->config->deny_imports.p);

@@ -297,14 +297,35 @@ peer_send_heard(struct worker *w, const struct frame_heard *f)
 		peer_sent(w, p);
 }
 
-void
-peer_account_changed(struct worker *w, uint32_t account)
+static void
+tell_account(struct worker *w, uint32_t account, uint32_t what)
 {
-	struct frame_account f = { .account = account, .what = FRAME_ACCOUNT_CHANGED };
+	struct frame_account f = { .account = account, .what = what };
 	struct peer *p = w->peers[PEER_JS];
 
 	if (p != NULL && !p->faulty && frame_send_account(p->to, &f, NULL) == 0)
 		peer_sent(w, p);
+}
+
+void
+peer_account_changed(struct worker *w, uint32_t account)
+{
+	tell_account(w, account, FRAME_ACCOUNT_CHANGED);
+}
+
+void
+peer_leaf_news(struct worker *w, struct account *a, uint32_t what)
+{
+	if (a->leaf_news != what)
+		tell_account(w, a->id, what);
+	a->leaf_news = what;
+}
+
+static void
+repeat_leaf_news(struct account *a, void *w)
+{
+	if (a->leaf_news != 0)
+		tell_account(w, a->id, a->leaf_news);
 }
 
 bool
@@ -352,7 +373,8 @@ on_account(struct worker *w, struct rd *in, struct err *e)
 	struct local_account m = { .id = 0 };
 	struct frame_account f;
 
-	if (frame_account_decode(in, &f) != 0 || f.what == FRAME_ACCOUNT_CHANGED)
+	if (frame_account_decode(in, &f) != 0 ||
+	    (f.what != FRAME_ACCOUNT_SERVED && f.what != FRAME_ACCOUNT_WANTED))
 		return (err_set(e, "broken ACCOUNT"));
 	m.id = f.account;
 	str_terminate(m.name, sizeof(m.name), f.name);
@@ -446,6 +468,8 @@ on_synced(struct worker *w, struct peer *p, struct rd *in, struct err *e)
 	interest_synced(w->shared->interest, w->shared, p->index, w->index, f.life);
 	if (p->index == PEER_JS)
 		watches_synced(w, f.life);
+	if (p->index == PEER_JS && w->index == ROUTE_WORKER)
+		accounts_each(&w->shared->accounts, repeat_leaf_news, w);
 	worker_say_main(w, LOCAL_SYNCED, &st, sizeof(st));
 	return (0);
 }

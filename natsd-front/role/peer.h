@@ -89,4 +89,7 @@ bool peer_ask_status(struct worker *, unsigned index, const struct frame_status_
 /* peer_account_changed - tells natsd-js to read its limits from the account table. */
 void peer_account_changed(struct worker *, uint32_t account);
 
+/* peer_leaf_news - FRAME_ACCOUNT_CUT_OFF or a later one to natsd-js, again after its restarts. */
+void peer_leaf_news(struct worker *, struct account *, uint32_t what);
+
 #endif

@@ -270,4 +270,12 @@ void report_meta_replicas(struct json_out *, struct cluster *);
 const char *report_meta_fault(const struct cluster *); /* NULL: healthy */
 const char *report_asset_fault(const struct asset *);
 
+/* ---- leaf_link.c ---- */
+
+void leaf_link_changed(struct jetstream *, const struct frame_account *);
+
+/* leaf_link_each_immovable - the unreplicated streams here, and such consumers of the others. */
+typedef void immovable_fn(void *ctx, const struct js_stream *, struct str consumer);
+void leaf_link_each_immovable(const struct js_account *, immovable_fn *, void *ctx);
+
 #endif

@@ -166,11 +166,14 @@ jetstream_catalogue(struct jetstream *js)
 }
 
 void
-jetstream_account(struct jetstream *js, uint32_t account)
+jetstream_account(struct jetstream *js, const struct frame_account *f)
 {
 	read_clocks(js);
 	parallel_settle(js);
-	js_account_update(js, account);
+	if (f->what == FRAME_ACCOUNT_CHANGED)
+		js_account_update(js, f->account);
+	else
+		leaf_link_changed(js, f);
 }
 
 void

@@ -31,7 +31,7 @@ void jetstream_configured(struct jetstream *);
 void jetstream_catalogue(struct jetstream *);
 void jetstream_message(struct jetstream *, const struct hub_request *);
 void jetstream_nobody(struct jetstream *, const struct frame_nobody *);
-void jetstream_account(struct jetstream *, uint32_t account);
+void jetstream_account(struct jetstream *, const struct frame_account *);
 void jetstream_heard(struct jetstream *, const struct frame_heard *);
 void jetstream_group(struct jetstream *, const struct frame_group *);
 int jetstream_turn(struct jetstream *);

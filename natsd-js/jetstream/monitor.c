@@ -355,6 +355,30 @@ write_health(struct json_out *j, const struct jetstream *js, const struct frame_
 	list_end(&faults);
 }
 
+static void
+add_immovable(void *ctx, const struct js_stream *s, struct str consumer)
+{
+	struct list *l = ctx;
+
+	list_begin_object(l);
+	json_kstr(l->j, "account", s->account->name);
+	json_kstr(l->j, "stream", s->name);
+	json_kstr_oe(l->j, "consumer", consumer);
+	json_object_end(l->j);
+}
+
+static void
+write_immovable(struct json_out *j, const struct jetstream *js)
+{
+	struct list list = { .j = j, .key = "immovable" };
+	const struct js_account *a;
+
+	NAME_LIST_FOREACH(a, &js->accounts)
+		if (a->isolated)
+			leaf_link_each_immovable(a, add_immovable, &list);
+	list_end(&list);
+}
+
 /* The details come last, so that the front finds the rest without passing over them. */
 void
 jetstream_report(struct jetstream *js, const struct frame_query *q, struct json_out *j)
@@ -366,6 +390,8 @@ jetstream_report(struct jetstream *js, const struct frame_query *q, struct json_
 		report_meta(j, js->cluster);
 	if (q->parts & QUERY_TOTALS)
 		write_totals(j, js);
+	if ((q->parts & QUERY_TOTALS) && js->cluster != NULL)
+		write_immovable(j, js);
 	if (q->parts & QUERY_HEALTH)
 		write_health(j, js, q);
 	if (q->parts & QUERY_ACCOUNTS)

@@ -66,7 +66,7 @@ make_default_tls(struct leaf_options *o, struct err *e)
 {
 	struct tls_options *t = o->default_tls = tls_options_new(e);
 
-	if (t == NULL || (t->ca_pem = tls_files_system(e)) == NULL)
+	if (t == NULL || (t->ca_pem = tls_files_system_unchecked(e)) == NULL)
 		return (-1);
 	return (tls_names_set(t, tls_suites_default(), tls_groups_default(), e));
 }
@@ -96,6 +96,42 @@ resolve_remote(struct options *o, struct leaf_remote *r, struct err *e)
 	return (default_authorities(&o->leaf, r->proxy_tls, e));
 }
 
+static bool
+can_carry_raft(const struct options *o, const struct leaf_remote *r)
+{
+	const struct access *a = o->access;
+
+	for (struct str rest = r->deny_imports; rest.n > 0;)
+		if (subject_collide(str_cut(&rest, '\n'), STR("$NRG.>")))
+			return (false);
+	return (a->system_account != ACCESS_NO_ACCOUNT &&
+	    str_eq(r->account, a->accounts[a->system_account].name));
+}
+
+/* A remote in the system account may lead to the rest of this server's JetStream domain. */
+static void
+resolve_extension(struct options *o)
+{
+	struct str hint = str_of(o->js_extension_hint);
+	bool will = str_eq_any_case(hint, "will_extend"), can = false;
+
+	for (uint32_t i = 0; i < o->leaf.nremotes; i++)
+		can |= can_carry_raft(o, &o->leaf.remotes[i]);
+	if (can && will && o->jetstream && o->js_cluster_size == 0)
+		o->js_cluster_size = 2;
+	o->js_extends = can && !str_eq_any_case(hint, "no_extend") &&
+	    (o->jetstream ? o->js_cluster_size > 0 : will || o->js_domain[0] != '\0');
+}
+
+/* A leaf node without a cluster stands for one of its own name. */
+static int
+default_cluster_name(struct options *o, struct err *e)
+{
+	if (o->leaf.nremotes == 0 || o->cluster_port != 0 || o->cluster_name[0] != '\0')
+		return (0);
+	return (option_set_string(o, options_row("cluster_name"), str_of(o->server_name), e));
+}
+
 int
 leaf_resolve(struct options *o, struct err *e)
 {
@@ -113,7 +149,8 @@ leaf_resolve(struct options *o, struct err *e)
 	for (uint32_t i = 0; i < o->leaf.nremotes; i++)
 		if (resolve_remote(o, &o->leaf.remotes[i], e) != 0)
 			return (-1);
-	return (o->leaf.arena.failed ? err_set(e, "out of memory") : 0);
+	resolve_extension(o);
+	return (o->leaf.arena.failed ? err_set(e, "out of memory") : default_cluster_name(o, e));
 }
 
 /* ---- checks ---- */
@@ -297,8 +334,7 @@ leaf_check(const struct options *o, struct err *e)
 	for (uint32_t i = 0; i < o->leaf.nremotes; i++)
 		if (check_remote(o, &o->leaf.remotes[i], e) != 0)
 			return (-1);
-	if (o->leaf.nremotes > 0 && o->cluster_port == 0 &&
-	    strcmp(o->cluster_name[0] != '\0' ? o->cluster_name : o->server_name, "_") == 0)
+	if (o->leaf.nremotes > 0 && strcmp(o->cluster_name, "_") == 0)
 		return (err_set(e, "cluster name is reserved"));
 	for (struct str rest = str_of(o->default_js_domain); rest.n > 0;) {
 		struct str domain = str_cut(&rest, '\n'), account = str_cut(&domain, '\t');

@@ -177,13 +177,19 @@ read_proxy(struct loader *l, struct leaf_remote *r, const struct conf_value *v)
 }
 
 static void
-read_migration(struct loader *l, const struct conf_value *v)
+read_migration(struct loader *l, struct leaf_remote *r, const struct conf_value *v)
 {
-	if (v->kind == CONF_MAP || (v->kind == CONF_BOOL && v->boolean))
-		loader_unbuilt(l, "jetstream_cluster_migrate", "migration of stream leaders");
-	else if (v->kind != CONF_BOOL)
+	r->migrate = v->kind == CONF_MAP || (v->kind == CONF_BOOL && v->boolean);
+	if (v->kind != CONF_MAP && v->kind != CONF_BOOL)
 		loader_error(l, "Expected boolean or map for jetstream_cluster_migrate, got %s",
 		    conf_type_name(v));
+	for (size_t i = 0; v->kind == CONF_MAP && i < v->map.n; i++) {
+		loader_item(l, &v->map.at[i]);
+		if (loader_key(l->key, "leader_migrate_delay"))
+			r->migrate_delay = read_duration(l, v->map.at[i].value);
+		else
+			loader_unknown(l, &v->map.at[i]);
+	}
 }
 
 static void
@@ -221,7 +227,7 @@ read_remote(struct loader *l, struct leaf_remote *r, const struct conf_value *v)
 		else if (loader_key(item->key, "proxy"))
 			proxy = item->value;
 		else if (loader_key(item->key, "jetstream_cluster_migrate|js_cluster_migrate"))
-			read_migration(l, item->value);
+			read_migration(l, r, item->value);
 		else
 			read_item(l, r, "", item);
 	}

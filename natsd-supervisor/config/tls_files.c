@@ -388,8 +388,27 @@ tls_files_authorities(const char *file, char **pem, struct err *e)
 	return (rc);
 }
 
-char *
-tls_files_system(struct err *e)
+static int
+read_unchecked(const char *file, char **pem, struct err *e)
+{
+	char *data;
+	size_t n;
+	BIO *in = open_pem(file, &data, &n, e), *out = BIO_new(BIO_s_mem());
+	int rc = in != NULL && out != NULL ? 0 : -1;
+
+	for (struct pem p; rc == 0 && pem_next(in, &p); pem_free(&p))
+		if (pem_is_cert(&p))
+			rc = write_block(out, "CERTIFICATE", &p, e);
+	if (rc == 0 && (*pem = text_of(out, e)) == NULL)
+		rc = -1;
+	BIO_free(out);
+	if (in != NULL)
+		close_pem(in, data, n);
+	return (rc);
+}
+
+static char *
+read_system(int (*read_file)(const char *, char **, struct err *), struct err *e)
 {
 	static const char *const places[] = { "/etc/ssl/certs/ca-certificates.crt",
 		"/etc/pki/tls/certs/ca-bundle.crt", "/etc/ssl/ca-bundle.pem", "/etc/pki/tls/cacert.pem",
@@ -397,12 +416,24 @@ tls_files_system(struct err *e)
 	const char *named = getenv("SSL_CERT_FILE");
 	char *pem;
 
-	if (named != NULL && named[0] != '\0' && tls_files_authorities(named, &pem, NULL) == 0)
+	if (named != NULL && named[0] != '\0' && read_file(named, &pem, NULL) == 0)
 		return (pem);
 	for (size_t i = 0; i < sizeof(places) / sizeof(places[0]); i++)
-		if (tls_files_authorities(places[i], &pem, NULL) == 0)
+		if (read_file(places[i], &pem, NULL) == 0)
 			return (pem);
 	if ((pem = strdup("")) == NULL)
 		err_set(e, "out of memory");
 	return (pem);
+}
+
+char *
+tls_files_system(struct err *e)
+{
+	return (read_system(tls_files_authorities, e));
+}
+
+char *
+tls_files_system_unchecked(struct err *e)
+{
+	return (read_system(read_unchecked, e));
 }

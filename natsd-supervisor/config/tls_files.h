@@ -27,4 +27,8 @@ int tls_files_authorities(const char *file, char **pem, struct err *);
  * memory. */
 char *tls_files_system(struct err *);
 
+/* tls_files_system_unchecked - the same without parsing them, which is slow, for a server that may
+ * never need them. */
+char *tls_files_system_unchecked(struct err *);
+
 #endif

@@ -2,7 +2,8 @@ LEAF_SYSTEM_TESTS = \
 	tests/system/leaf/hub.py \
 	tests/system/leaf/spoke.py \
 	tests/system/leaf/transports.py \
-	tests/system/leaf/networks.py
+	tests/system/leaf/networks.py \
+	tests/system/leaf/replication.py
 TESTS += $(LEAF_SYSTEM_TESTS)
 dist_check_SCRIPTS += $(LEAF_SYSTEM_TESTS)
 EXTRA_DIST += tests/system/leaf/leaves.py

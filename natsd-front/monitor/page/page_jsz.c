@@ -186,6 +186,7 @@ build_enabled(struct page_call *call, const struct facts *f, struct buf *out)
 	js_copy(&j, "faults", js_get(report, "faults"));
 	if (call->natsd) {
 		js_copy(&j, "write_cache_bytes", js_get(report, "write_cache_bytes"));
+		js_copy(&j, "immovable", js_get(report, "immovable"));
 		js_copy(&j, "threads", js_get(report, "threads"));
 		js_copy(&j, "parallel_runs", js_get(report, "parallel_runs"));
 	}

@@ -187,7 +187,8 @@ cluster(struct json_out *j, const struct options *o)
 {
 	json_key(j, "cluster");
 	json_object_begin(j);
-	json_kstr_oe(j, "name", cluster_name(o));
+	if (o->cluster_port != 0 || strcmp(o->cluster_name, o->server_name) != 0)
+		json_kstr_oe(j, "name", cluster_name(o));
 	if (o->cluster_port != 0 || o->cluster_tls != NULL) {
 		json_kstr(j, "addr", str_of(o->cluster_host));
 		json_ki64(j, "cluster_port", o->cluster_port);

@@ -251,7 +251,7 @@ START_TEST(fields_out_of_range)
 	REFUSED(heard, .account = 1, .heard = 2);
 	REFUSED(pub, .account = UINT32_MAX);
 	REFUSED(account, .account = 1, .what = 0);
-	REFUSED(account, .account = 1, .what = 4);
+	REFUSED(account, .account = 1, .what = FRAME_ACCOUNT_OWN_DOMAIN + 1);
 #undef REFUSED
 }
 END_TEST

@@ -1,0 +1,60 @@
+/* What the state of this server's leaf connections means for the groups that it may lead. */
+#include "config.h"
+
+#include "natsd-js/cluster/cluster.h"
+#include "natsd-js/consumer/consumer.h"
+
+void
+leaf_link_each_immovable(const struct js_account *a, immovable_fn *fn, void *ctx)
+{
+	const struct js_consumer *c;
+	const struct js_stream *s;
+
+	NAME_LIST_FOREACH(s, &a->streams) {
+		if (s->config->num_replicas <= 1)
+			fn(ctx, s, STR_NONE);
+		NAME_LIST_FOREACH(c, &s->consumers)
+			if (s->config->num_replicas > 1 &&
+			    (c->replica == NULL || c->replica->group.id == 0))
+				fn(ctx, s, c->name);
+	}
+}
+
+static void
+add_name(void *names, const struct js_stream *s, struct str consumer)
+{
+	(void)buf_addf(names, " " STR_FMT, STR_ARG(s->name));
+	if (consumer.n != 0)
+		(void)buf_addf(names, ">" STR_FMT, STR_ARG(consumer));
+}
+
+static void
+log_migration(const struct js_account *a)
+{
+	struct buf names = BUF_INIT(LOG_TEXT_MAX);
+	struct str list;
+
+	leaf_link_each_immovable(a, add_name, &names);
+	list = names.len != 0 ? buf_str(&names) : STR(" none");
+	log_warn("Moving the leaders of account %s away, since its leaf remote is down. "
+	    "Without a replica to move to:" STR_FMT, a->name.p, STR_ARG(list));
+	buf_free(&names);
+}
+
+void
+leaf_link_changed(struct jetstream *js, const struct frame_account *f)
+{
+	struct js_account *a = id_table_get(&js->account_by_id, f->account);
+	bool cut_off = f->what == FRAME_ACCOUNT_CUT_OFF;
+
+	if (js->cluster == NULL || a == NULL)
+		return;
+	if (f->what == FRAME_ACCOUNT_OWN_DOMAIN) {
+		group_observe(&js->cluster->meta, false);
+	} else if (a->isolated != cut_off) {
+		if (cut_off)
+			log_migration(a);
+		a->isolated = cut_off;
+		host_account_changed(a);
+	}
+}

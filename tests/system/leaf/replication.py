@@ -1,0 +1,86 @@
+#!/usr/bin/env python3
+"""Clustered JetStream and leaf nodes: one domain across a leaf connection, and leaders that follow the link."""
+
+import contextlib
+import json
+import socket
+
+from leaves import RawHub, accounts, block, client, listener, nats_server, port, remote, start
+
+# isort: split
+from claims import page, reload
+from natsd import Failure, add, equal, main, test, wait_until
+
+ACCOUNTS = accounts(A="jetstream: enabled")
+
+
+def member(name, seed=None, domain="d"):
+	"""A server of a JetStream cluster of two.  The first one has a route that leads nowhere."""
+	with socket.create_server(("127.0.0.1", 0)) as unused:
+		route = port(seed, "route") if seed else unused.getsockname()[1]
+	return ACCOUNTS + f"""server_name: {name}
+	jetstream {{ domain: {domain}, store_dir: "js" }}
+	cluster {{ name: c, listen: "127.0.0.1:-1", pool_size: -1, routes: ["nats://127.0.0.1:{route}"] }}
+	"""
+
+
+def api(server, subject, body=""):
+	"""Repeats a request until it succeeds."""
+	def once():
+		with client(server, "A") as c, contextlib.suppress(Failure):
+			inbox = f"inbox.{server.port}.{c.info['client_id']}"
+			c.sub(inbox)
+			c.pub(subject, body and json.dumps(body), inbox)
+			reply = json.loads(c.msg(1).payload or '{"error": 503}')
+			return None if "error" in reply else reply
+	return wait_until(once, subject, 30, every=0.05)
+
+
+def create(server, name, **config):
+	return api(server, f"$JS.API.STREAM.CREATE.{name}", {"name": name, "storage": "memory", **config})
+
+
+def extension(hub_binary=None, spoke_binary=None):
+	with start(member("h1") + listener(), hub_binary) as h1, start(member("h2", h1), hub_binary) as h2:
+		links = ACCOUNTS + block(*(remote(h1, f"account: {name}", f"{name}:p@") for name in "SA"))
+		with (start(links + 'server_name: edge\njetstream { domain: d, store_dir: "js", extension_hint: will_extend }',
+		            spoke_binary) as edge,
+		      start(links + "jetstream { domain: d, enabled: false }", spoke_binary) as bare):
+			equal(create(h2, "EDGE", placement={"cluster": "edge"})["cluster"]["leader"], "edge")
+			create(edge, "HUB", placement={"cluster": "c"}, num_replicas=2)
+			equal(api(bare, "$JS.API.STREAM.NAMES")["streams"], ["EDGE", "HUB"])
+			equal([api(bare, name)["stream"] for name in ("EDGE", "HUB")], ["EDGE", "HUB"])
+
+
+test(server=False)(extension)
+add("mixed_hub_extension", lambda: extension(hub_binary=nats_server()), server=False)
+add("mixed_spoke_extension", lambda: extension(spoke_binary=nats_server()), server=False)
+
+
+@test(server=False)
+def own_domain_and_migration():
+	"""The cluster elects its meta leader once it knows that the hub is in another domain."""
+	system, hubs, configs, servers = RawHub(), {"a": RawHub(), "b": RawHub()}, {}, {}
+	with contextlib.ExitStack() as stack:
+		for name, hub in hubs.items():
+			configs[name] = member(name, servers.get("a")) + f"server_tags: {name}\n" + block(
+				remote(system, "account: S"), remote(hub, "account: A, jetstream_cluster_migrate: true"))
+			servers[name] = stack.enter_context(start(configs[name]))
+			stack.enter_context(system.accept().greet(domain="other").admit())
+		name = create(servers["a"], "MOVES", num_replicas=2)["cluster"]["leader"]
+		server = servers[name]
+		create(server, "STAYS", placement={"tags": [name]})
+
+		def leader():
+			return api(server, "$JS.API.STREAM.INFO.MOVES")["cluster"].get("leader")
+		hubs[name].socket.close()
+		wait_until(lambda: leader() not in (name, None), "another leader", 30, every=0.05)
+		equal(api(server, "STAYS")["stream"], "STAYS")
+		if not server.peer:
+			server.wait_log("Without a replica to move to: STAYS")
+			equal(page(server, "jsz?natsd=1")["immovable"], [{"account": "A", "stream": "STAYS"}])
+		reload(server, configs[name].replace("account: A,", "account: A, disabled: true,"))
+		wait_until(lambda: api(server, "$JS.API.STREAM.LEADER.STEPDOWN.MOVES") and leader() == name, "its return", 30)
+
+
+main()
