@@ -328,7 +328,7 @@ frame_msg_decode(struct rd *in, struct frame_msg *f)
 	f->headers = rd_str32(in);
 	f->payload = rd_str32(in);
 	if (!account_is_possible(f->account) ||
-	    (f->flags & ~(FRAME_MSG_REPLY_HEARD | FRAME_MSG_DRY_RUN)) != 0)
+	    (f->flags & ~(FRAME_MSG_REPLY_HEARD | FRAME_MSG_DRY_RUN | FRAME_MSG_SHARED)) != 0)
 		return (-1);
 	return (tail_decode(in, &f->tail));
 }

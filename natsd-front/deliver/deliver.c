@@ -77,6 +77,7 @@ deliver_plain(struct delivery *d, const struct trie_result *r)
 	struct sub *s;
 	uint32_t i;
 
+	d->several = r->total > 1;
 	w->receivers_left -= r->total < w->receivers_left ? r->total : w->receivers_left;
 	for (i = 0; i < r->plain; i++) {
 		s = result_sub(r, i);

@@ -49,6 +49,7 @@ struct delivery {
 	struct local_source source;
 	uint64_t cid, subs_made; /* of the publisher, when it published */
 	bool meets_import; /* set by a SUB_IMPORT among its receivers */
+	bool several; /* more than one subscription matched */
 	bool streamed; /* came through a stream import: the server takes no request from it */
 	const struct import *via; /* that import */
 	size_t chosen_from; /* its part of fan->chosen */

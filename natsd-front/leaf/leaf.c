@@ -74,6 +74,8 @@ on_info(struct server_link *link, const struct link_info *info)
 		leaf_on_hub_info(l, info);
 	else if (l->phase == LEAF_CONNECT)
 		leaf_on_peer_info(l, info);
+	else if (leaf_cluster_fault(info->cluster) != NULL)
+		link_refuse(link, REASON_PROTOCOL, "%s", leaf_cluster_fault(info->cluster));
 }
 
 static void

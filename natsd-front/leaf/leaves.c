@@ -83,8 +83,12 @@ write_route_info(void *all, struct json_out *j)
 static void
 server_changed(void *all, const struct cluster_server *s, bool joined)
 {
+	const struct cluster_server *other = cluster_servers(cluster_of(((struct leaves *)all)->w));
+
 	(void)joined;
-	if (s->leaf_url[0] != '\0')
+	while (other != NULL && (other == s || strcmp(other->leaf_url, s->leaf_url) != 0))
+		other = other->next;
+	if (s->leaf_url[0] != '\0' && other == NULL)
 		each_established(all, leaf_send_urls);
 }
 

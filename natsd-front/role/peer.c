@@ -276,6 +276,8 @@ peer_take_msg(struct delivery *d, struct sub *s)
 	if (m->reply.n != 0 && str_starts(m->subject, STR("$JS.")) &&
 	    (m->reply_path != NULL || trie_has(s->account->trie, m->reply)))
 		f.flags |= FRAME_MSG_REPLY_HEARD;
+	if (d->several && str_starts(m->subject, STR("$JS.")))
+		f.flags |= FRAME_MSG_SHARED;
 	if (publisher != NULL) {
 		f.tail.cid = publisher->cid;
 		if (is_audited(m->subject))

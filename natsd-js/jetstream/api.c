@@ -317,6 +317,14 @@ api_reply_later(struct request *rq, int (*write)(struct api_call *, void *), voi
 		respond(rq, write, arg);
 }
 
+/* An import or a leaf node may lead to the stream or consumer that this account lacks. */
+static void
+not_here(const struct request *rq)
+{
+	if (rq->js->cluster != NULL || (rq->msg.flags & FRAME_MSG_SHARED) == 0)
+		request_no_responders(rq);
+}
+
 /* ---- the small handlers ---- */
 
 static int
@@ -326,7 +334,7 @@ pull(struct api_call *c)
 	struct js_consumer *consumer = s == NULL ? NULL : js_consumer_find(s, c->consumer);
 
 	if (consumer == NULL || consumer->standby)
-		request_no_responders(c->rq);
+		not_here(c->rq);
 	else
 		consumer_pull(consumer, c->rq, c->rq->msg.payload);
 	return (0);
@@ -336,7 +344,7 @@ static int
 get_directly(struct api_call *c)
 {
 	if (c->rq->stream == NULL)
-		request_no_responders(c->rq);
+		not_here(c->rq);
 	else
 		direct_get(c->rq, c->consumer);
 	return (0);

@@ -12,6 +12,8 @@ import time
 from server import START_S, BenchError, Server
 
 LEAVES = 1000
+# The leaves read nothing, and answer no PING, while they join.
+HUB = 'leafnodes { listen: "127.0.0.1:-1", authorization { timeout: 60 } }\nwrite_deadline: "60s"\n'
 
 
 def await_interest(selector, kind):
@@ -29,7 +31,7 @@ def await_interest(selector, kind):
 def join_once(kind):
 	most = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
 	resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
-	with Server(kind, more='leafnodes { listen: "127.0.0.1:-1" }\n') as hub, contextlib.ExitStack() as stack:
+	with Server(kind, more=HUB) as hub, contextlib.ExitStack() as stack:
 		port = int(re.search(r"leafnode connections on .*:(\d+)", hub.log_text())[1])
 		selector = stack.enter_context(selectors.DefaultSelector())
 		start, cpu = time.monotonic(), hub.cpu_ns()

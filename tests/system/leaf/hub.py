@@ -50,6 +50,9 @@ def greeting_and_refusals(hub):
 	others = raw_leaf(hub, name="n", remote_account="M"), raw_leaf(hub, name="n", remote_account="L")
 	leaf.ends("Duplicate Remote LeafNode Connection")
 	leafs(hub, len(others))
+	renamed = raw_leaf(hub)
+	renamed.send(b'INFO {"cluster":"a b"}\r\n')
+	renamed.ends("cluster name cannot contain spaces")
 	for connect, error in (({"lang": "go"}, "attempted to connect to leaf node port"),
 	                       ({"cluster": "a\r\nb"}, "cluster name cannot contain spaces"),
 	                       ({"cluster": "_"}, "cluster name is reserved"),

@@ -228,4 +228,21 @@ def peer_events(server):
 	system.silent()
 
 
+@test(config=listener() + 'jetstream { domain: hub, store_dir: "js" }\n' + accounts(
+	A='jetstream: enabled, exports: [{service: "$JS.API.CONSUMER.MSG.NEXT.>", response: stream}]',
+	B='imports: [{service: {subject: "$JS.API.CONSUMER.MSG.NEXT.S.*", account: A}}]'))
+def imported_pull_has_one_answer(hub):
+	owner = client(hub, "A")
+	ask(owner, "$JS.API.STREAM.CREATE.S", {"name": "S", "storage": "memory"})
+	ask(owner, "$JS.API.CONSUMER.CREATE.S.C", {"stream_name": "S", "config": {"name": "C", "ack_policy": "explicit"}})
+	ask(owner, "S", "one")
+	with start(block(remote(hub, login="B:p@"))) as edge:
+		puller = client(edge)
+		puller.sub("pull")
+		settle(puller, client(hub, "B"))
+		puller.pub("$JS.hub.API.CONSUMER.MSG.NEXT.S.C", "1", "pull")
+		equal(puller.msg().payload, b"one")
+		puller.silent()
+
+
 main()
