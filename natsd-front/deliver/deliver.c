@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "natsd-front/base/reserved.h"
 #include "natsd-front/deliver/fan.h"
 #include "natsd-front/deliver/reply_paths.h"
 
@@ -58,11 +59,24 @@ deliver_has_interest(struct worker *w, struct account *a, const struct interest_
 	return (found);
 }
 
+/* Permissions and imports apply to msg->to, but the server's services act on msg->subject, which a
+ * leaf node chooses freely in what it passes off as a consumer's delivery. */
+static bool
+is_relabelled_request(const struct msg *m, const struct sub *s)
+{
+	if (m->to.n == 0 || m->origin == NULL)
+		return (false);
+	return (s->kind == SUB_OWN ||
+	    (s->kind == SUB_ROLE && (s->role == PEER_RAFT || reserved_js(m->to))));
+}
+
 /* To a subscription without a connection. */
 static bool
 send_inside(struct delivery *d, struct sub *s)
 {
 	if (s->source == INTEREST_SERVICE && msg_is_routed(d->msg))
+		return (false);
+	if (is_relabelled_request(d->msg, s))
 		return (false);
 	if (d->msg->reply_path != NULL && (s->kind == SUB_ROLE || s->kind == SUB_OWN))
 		reply_paths_add(d, NULL);

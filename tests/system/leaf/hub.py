@@ -1,9 +1,11 @@
 #!/usr/bin/env python3
 """The accepting end of a leaf connection, with the test as the leaf node."""
 
+import contextlib
 import json
 import re
 import signal
+import tempfile
 import urllib.request
 
 from leaves import (
@@ -27,6 +29,9 @@ import claims
 from claims import VIOLATION, ask, page, reload
 from natsd import equal, main, seconds, test, true, wait_until
 from wire import parse_msgs
+
+ACK = "$JS.ACK.s.c.1.1.1.1.0"
+PREFIX = "_GR_.aaaaaa.bbbbbb."
 
 
 def received(c):
@@ -302,6 +307,31 @@ def long_interest_follows_the_info(hub):
 	c.flush()
 	leaf = raw_leaf(hub)
 	equal((leaf.answer["connect_info"], len(relevant(leaf.first))), (True, 20000))
+
+
+@contextlib.contextmanager
+def stream_and_leaf(publish):
+	with tempfile.TemporaryDirectory() as store, start(limited(publish, f'jetstream {{ store_dir: "{store}" }}')) as hub:
+		c = client(hub, "c")
+		ask(c, "$JS.API.STREAM.CREATE.S", {"name": "S", "subjects": ["up.>"], "storage": "memory"})
+		yield c, raw_leaf(hub, "l")
+
+
+@test(server=False, natsd_only=True)
+def delivery_is_no_api_request():
+	with stream_and_leaf("$JS.API.INFO") as (c, leaf):
+		leaf.send(f"LS+ down.r\r\nLMSG $JS.API.INFO {ACK}@$JS.API.STREAM.DELETE.S 0\r\n\r\n"
+		          "LMSG $JS.API.INFO down.r 0\r\n\r\n")
+		leaf.until(b"LMSG down.r ")
+		equal(ask(c, "$JS.API.STREAM.NAMES")["streams"], ["S"])
+
+
+@test(config=listener() + accounts("A"), natsd_only=True)
+def delivery_is_no_system_request(hub):
+	leaf = raw_leaf(hub, "A")
+	leaf.send(f"LS+ >\r\nLMSG $SYS.REQ.ACCOUNT.PING.CONNZ {ACK}@$SYS.REQ.ACCOUNT.S.CONNZ 0\r\n\r\n"
+	          "LMSG $SYS.REQ.ACCOUNT.PING.CONNZ r 0\r\n\r\n")
+	equal(re.findall(rb"MSG \$JS.ACK.*\n.*", leaf.until(b"LMSG r ") + leaf.flush()), [])
 
 
 main()
