@@ -241,8 +241,11 @@ restore_stream_subject(struct msg *m)
 	for (size_t i = 0; i + 1 < m->reply.n; i++) {
 		dots += m->reply.p[i] == '.';
 		if (m->reply.p[i] == '@' && dots >= ACK_DOTS) {
+			struct str shown = { m->reply.p + i + 1, m->reply.n - i - 1 };
+
 			m->to = m->subject;
-			m->subject = (struct str){ m->reply.p + i + 1, m->reply.n - i - 1 };
+			if (subject_valid(shown))
+				m->subject = shown;
 			m->reply.n = i;
 		}
 	}

@@ -334,4 +334,13 @@ def delivery_is_no_system_request(hub):
 	equal(re.findall(rb"MSG \$JS.ACK.*\n.*", leaf.until(b"LMSG r ") + leaf.flush()), [])
 
 
+@test(config=listener(), natsd_only=True)
+def delivery_shows_a_valid_subject(hub):
+	c = client(hub)
+	c.sub("a")
+	c.flush()
+	raw_leaf(hub).tell(f"LMSG a {ACK}@b.c 0", "", f"LMSG a {ACK}@b..c 0", "")
+	equal([m.subject for m in c.msgs(2)], ["b.c", "a"])
+
+
 main()
