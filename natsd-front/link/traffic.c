@@ -3,6 +3,7 @@
 
 #include "common/base/num.h"
 #include "common/subject/subject.h"
+#include "natsd-front/auth/link_filter.h"
 #include "natsd-front/conn/tally.h"
 #include "natsd-front/deliver/msg_trace.h"
 #include "natsd-front/link/interest_set.h"
@@ -261,9 +262,10 @@ take_reply_prefix(const struct server_link *l, struct link_msg *arrived)
 
 	*path = (struct reply_path){ .outlet = HANDLE_NONE };
 	memcpy(path->prefix, m->reply.p, REPLY_PREFIX_BYTES);
-	if (m->source == MSG_FROM_LEAF && l->outlet != NULL)
+	if (m->source == MSG_FROM_LEAF && l->outlet != NULL &&
+	    link_filter_passes(l->filter, l->conn->worker->permits, m->reply, STR_NONE))
 		path->outlet = l->outlet->handle;
-	else if (sh->gateways != NULL)
+	else if (m->source != MSG_FROM_LEAF && sh->gateways != NULL)
 		path->outlet = sh->links->gateway_hooks->outlet(sh->gateways, path->prefix);
 	m->reply = reply_without_prefix(m->reply);
 	m->reply_path = path;

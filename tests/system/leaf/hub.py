@@ -343,4 +343,16 @@ def delivery_shows_a_valid_subject(hub):
 	equal([m.subject for m in c.msgs(2)], ["b.c", "a"])
 
 
+@test(config=limited(), natsd_only=True)
+def reply_prefix_grants_no_subscription(hub):
+	c, leaf = client(hub, "c"), raw_leaf(hub, "l")
+	c.sub("up.a")
+	c.flush()
+	leaf.tell(f"LMSG up.a {PREFIX}down.secret 0", "", f"LMSG up.a {PREFIX}down.a 0", "")
+	for request in c.msgs(2):
+		c.pub(request.reply)
+	c.flush()
+	equal(leaf.tell(), [f"LMSG {PREFIX}down.a 0"])
+
+
 main()
