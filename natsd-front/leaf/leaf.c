@@ -177,7 +177,7 @@ static void
 restore_permit(struct conn *c, const struct permit *from)
 {
 	(void)from;
-	c->permit = c->link == NULL || leaf_is_spoke(leaf_of(c)) ? NULL : leaf_of(c)->receive;
+	c->permit = c->link == NULL || leaf_trusts_hub(leaf_of(c)) ? NULL : leaf_of(c)->receive;
 }
 
 void

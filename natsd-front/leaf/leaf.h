@@ -124,6 +124,13 @@ leaf_is_spoke(const struct leaf *l)
 	return (l->link.source == INTEREST_HUB);
 }
 
+/* An accepted leaf node may call itself a hub, but stays bound by the permissions of its user. */
+static inline bool
+leaf_trusts_hub(const struct leaf *l)
+{
+	return (leaf_is_spoke(l) && l->remote != NULL);
+}
+
 static inline bool
 leaf_is_closing(const struct leaf *l)
 {

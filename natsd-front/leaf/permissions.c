@@ -304,7 +304,7 @@ leaf_may_receive(struct leaf *l, struct str on_wire)
 	if (leaf_is_spoke(l) && link_filter_fences(l->link.filter, subject))
 		return (false);
 	if (l->receive == NULL || str_starts(subject, STR("_R_.")) ||
-	    (leaf_is_spoke(l) && subject.n != on_wire.n))
+	    (leaf_trusts_hub(l) && subject.n != on_wire.n))
 		return (true);
 	return (grants_publish(c->grants, l->receive, w->permits, subject, w->now));
 }

@@ -355,4 +355,13 @@ def reply_prefix_grants_no_subscription(hub):
 	equal(leaf.tell(), [f"LMSG {PREFIX}down.a 0"])
 
 
+@test(config=limited(), natsd_only=True)
+def is_hub_grants_no_publishing(hub):
+	c, leaf = client(hub, "c"), raw_leaf(hub, "l", is_hub=True)
+	c.send("SUB other 1\r\nSUB _GR_.> 2\r\nSUB up.a 3\r\n")
+	c.flush()
+	leaf.tell(hmsg("up.b", "Nats-Trace-Dest: other"), f"LMSG {PREFIX}other 0", "", "LMSG up.a 0", "")
+	equal(received(c), [("up.a", "3")])
+
+
 main()
