@@ -35,12 +35,13 @@ link_filter_retire(struct qsbr *q, struct link_filter *f)
 		qsbr_retire(q, &f->retire, reclaim);
 }
 
+/* Each server on the way may take off one prefix. */
 struct str
 link_filter_subject(struct str s)
 {
-	if (s.n <= GATEWAY_PREFIX_BYTES || !str_starts(s, STR("_GR_.")))
-		return (s);
-	return ((struct str){ s.p + GATEWAY_PREFIX_BYTES, s.n - GATEWAY_PREFIX_BYTES });
+	while (s.n > GATEWAY_PREFIX_BYTES && str_starts(s, STR("_GR_.")))
+		s = (struct str){ s.p + GATEWAY_PREFIX_BYTES, s.n - GATEWAY_PREFIX_BYTES };
+	return (s);
 }
 
 bool

@@ -364,4 +364,12 @@ def is_hub_grants_no_publishing(hub):
 	equal(received(c), [("up.a", "3")])
 
 
+@test(config=listener() + "authorization { users: [{user: l, password: p, permissions: {publish: {deny: x}}}] }",
+      natsd_only=True)
+def two_prefixes_hide_no_subject(hub):
+	leaf = raw_leaf(hub, "l")
+	leaf.send(f"LMSG {PREFIX * 2}x 0\r\n\r\nPING\r\n")
+	equal(leaf.line().strip().decode(), f"""-ERR 'Permissions Violation for Publish to "{PREFIX * 2}x"'""")
+
+
 main()
