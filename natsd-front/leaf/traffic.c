@@ -6,6 +6,7 @@
 #include "common/text/header.h"
 #include "common/text/quote.h"
 #include "natsd-front/auth/grants.h"
+#include "natsd-front/base/reserved.h"
 #include "natsd-front/leaf/leaf.h"
 
 static bool
@@ -149,6 +150,11 @@ leaf_on_msg(struct server_link *link, const struct parser_pub *p)
 		return;
 	if (!leaf_may_receive(l, m.msg.subject)) {
 		violation(l, "Publish", m.msg.subject);
+		return;
+	}
+	/* The response would be a JetStream request with the responder's permissions. */
+	if (reserved_js_request(link_filter_subject(m.msg.reply)).n != 0) {
+		conn_log_seldom(c, LOG_LVL_WARN, "Dropped a message with a reserved reply subject");
 		return;
 	}
 	if (c->limits->mappings != NULL && !map_subject(c, &m))

@@ -372,4 +372,14 @@ def two_prefixes_hide_no_subject(hub):
 	equal(leaf.line().strip().decode(), f"""-ERR 'Permissions Violation for Publish to "{PREFIX * 2}x"'""")
 
 
+@test(config=listener(), natsd_only=True)
+def reply_is_no_api_request(hub):
+	c, leaf = client(hub), raw_leaf(hub)
+	c.sub("a")
+	c.flush()
+	for reply in ("$JS.API.STREAM.DELETE.S", PREFIX + "$JS.hub.API.STREAM.DELETE.S", ACK):
+		leaf.tell(f"LMSG a {reply} 0", "")
+	equal(c.msg().reply, ACK)
+
+
 main()
