@@ -167,6 +167,10 @@ link_write_sub(struct server_link *l, const char *verb, const struct link_sub *s
 	    s->subject.n + s->queue.n;
 	char *start, *p;
 
+	if (most > l->conn->parser.line_max) { /* the other server would close the link */
+		conn_log_seldom(l->conn, LOG_LVL_WARN, "A subscription is too long to be announced");
+		return;
+	}
 	if (l->conn->state == CONN_CLOSING || (start = (char *)conn_room(l->conn, most)) == NULL)
 		return;
 	p = mempcpy(start, verb, 2);

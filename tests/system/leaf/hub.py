@@ -28,6 +28,7 @@ from leaves import (
 import claims
 from claims import VIOLATION, ask, page, reload
 from natsd import equal, main, seconds, test, true, wait_until
+from topology import ALONE, peer
 from wire import parse_msgs
 
 ACK = "$JS.ACK.s.c.1.1.1.1.0"
@@ -380,6 +381,13 @@ def reply_is_no_api_request(hub):
 	for reply in ("$JS.API.STREAM.DELETE.S", PREFIX + "$JS.hub.API.STREAM.DELETE.S", ACK):
 		leaf.tell(f"LMSG a {reply} 0", "")
 	equal(c.msg().reply, ACK)
+
+
+@test(config=listener() + ALONE, http=True, natsd_only=True)
+def long_subscription_stays_off_routes(hub):
+	route, leaf = peer(hub), raw_leaf(hub)
+	leaf.tell("LS+ " + "x" * 65536, "LS+ short")
+	true(b"x" * 100 not in route.until(b" short\r\n"), "no line above the limit")
 
 
 main()
