@@ -33,6 +33,16 @@ violation(struct leaf *l, const char *action, struct str subject)
 	conn_close(l->link.conn, REASON_PROTOCOL);
 }
 
+/* nats-server and clients read a carriage return as a blank, so they would see other words. */
+static bool
+can_be_passed_on(struct conn *c, struct str words)
+{
+	if (memchr(words.p, '\r', words.n) == NULL)
+		return (true);
+	conn_log_seldom(c, LOG_LVL_WARN, "Ignored a protocol line that contains a carriage return");
+	return (false);
+}
+
 /* ---- LS+ and LS- ---- */
 
 static bool
@@ -62,7 +72,8 @@ leaf_on_interest(struct server_link *link, bool added, struct str line)
 	struct link_sub s;
 
 	if (require_established(l) && parser_letter(&link->conn->parser) != 'a' &&
-	    link_read_sub(link, added, line, 0, &s) && (!added || may_subscribe(l, &s)))
+	    link_read_sub(link, added, line, 0, &s) && can_be_passed_on(link->conn, line) &&
+	    (!added || may_subscribe(l, &s)))
 		link_apply_sub(link, link->conn->account, &s);
 }
 
@@ -146,7 +157,7 @@ leaf_on_msg(struct server_link *link, const struct parser_pub *p)
 	struct conn *c = link->conn;
 	struct link_msg m;
 
-	if (!link_read_msg(link, p, 0, &m))
+	if (!link_read_msg(link, p, 0, &m) || !can_be_passed_on(c, p->subject))
 		return;
 	if (!leaf_may_receive(l, m.msg.subject)) {
 		violation(l, "Publish", m.msg.subject);

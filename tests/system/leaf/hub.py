@@ -390,4 +390,12 @@ def long_subscription_stays_off_routes(hub):
 	true(b"x" * 100 not in route.until(b" short\r\n"), "no line above the limit")
 
 
+@test(config=listener(), natsd_only=True)
+def carriage_return_is_not_passed_on(hub):
+	leaf, other = raw_leaf(hub), raw_leaf(hub)
+	other.tell("LS+ *")
+	leaf.tell("LS+ a\rb", "LMSG a\rb 0", "", "LMSG a r\rs 0", "", "LMSG a 0", "")
+	equal(other.tell(), ["LMSG a 0"])
+
+
 main()
