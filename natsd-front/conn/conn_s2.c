@@ -75,6 +75,21 @@ conn_s2_read(struct conn *c)
 	return (n);
 }
 
+/* A peer that has not logged in needs room for CONNECT only. */
+static int
+decode_chunk(struct conn *c, struct err *e)
+{
+	struct conn_s2 *s = c->s2;
+	size_t login_max = (size_t)c->parser.connect_max + BATCH_BYTES;
+	int rc;
+
+	s->plain.max = c->parser.connect_only ? login_max : S2_BLOCK_MAX + 1;
+	rc = s2_read(&s->reader, &s->undecoded, &s->plain, e);
+	if (rc == 0 && c->parser.connect_only && s->undecoded.n > login_max)
+		return (err_set(e, "s2: the chunk with CONNECT is too large"));
+	return (rc);
+}
+
 /* An idle link keeps no buffers. */
 bool
 conn_s2_holds(struct conn *c)
@@ -85,7 +100,7 @@ conn_s2_holds(struct conn *c)
 
 	while (s->untaken.n == 0 && rc == 1) {
 		s->plain.len = 0;
-		rc = s2_read(&s->reader, &s->undecoded, &s->plain, &e);
+		rc = decode_chunk(c, &e);
 		s->untaken = buf_str(&s->plain);
 	}
 	if (rc == 1)

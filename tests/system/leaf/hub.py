@@ -398,4 +398,16 @@ def carriage_return_is_not_passed_on(hub):
 	equal(other.tell(), ["LMSG a 0"])
 
 
+@test(config=listener("authorization { timeout: 60 }"), natsd_only=True)
+def large_chunk_before_login(hub):
+	for chunk, error in ((b"\0\7\0\0crc.\xff\xff\x7f", "decoded data is too large"),
+	                     (b"\1\xff\xff\xff" + bytes(2 << 20), "the chunk with CONNECT is too large")):
+		leaf = RawLink(port(hub))
+		leaf.send('INFO {"compression":"s2_fast"}\r\n')
+		leaf.until(b"\xff\6\0\0")
+		with contextlib.suppress(ConnectionError):
+			leaf.socket.sendall(b"\xff\6\0\0S2sTwO" + chunk)
+		hub.wait_log(error)
+
+
 main()
