@@ -370,6 +370,12 @@ write_msg(struct server_link *l, struct delivery *d, const struct link_form *f)
 		conn_log_seldom(c, LOG_LVL_WARN, "Dropped a message whose subject is too long");
 		return (-1);
 	}
+	/* Without Nats-Request-Info it would pass for a request of the system account itself. */
+	if (skipped != 0 && d->account->id == ACCOUNT_SYSTEM &&
+	    str_starts(msg_to(m), STR("$JS.API."))) {
+		conn_log_seldom(c, LOG_LVL_WARN, "Dropped a JetStream request: no header support");
+		return (-1);
+	}
 	interest_update(d->w->shared->links);
 	if ((start = (char *)conn_room(c, line_max + (shared ? 0 : size + 2))) == NULL)
 		return (-1);

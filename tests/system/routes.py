@@ -502,4 +502,14 @@ def reload_adds_and_removes():
 		true("ss@" not in a.log() and "p@ss" not in a.log(), "no password in the log")
 
 
+@on_the_wire(workers=(1,), config=ALONE + "\naccounts { S { users: [{user: S, password: p}] } }\nsystem_account: S")
+def api_request_keeps_its_requester(server):
+	r, c = peer(server, headers=False), Client(server, HEADERS | {"user": "S", "pass": "p"})
+	r.send("RS+ S $JS.API.>\r\nRS+ S end\r\n")
+	r.flush()
+	for subject in ("$JS.API.ACCOUNT.PURGE.B", "end"):
+		c.hpub(subject, b'NATS/1.0\r\nNats-Request-Info: {"acc":"A"}\r\n\r\n', b"", "r")
+	true(b"PURGE" not in r.until(b"RMSG S end "), "the request is not sent without its header")
+
+
 main()
