@@ -99,6 +99,8 @@ op_pub(void *ctx, const struct parser_pub *p)
 	struct conn *c = ctx;
 
 	c->link->kind->msg(c->link, p);
+	if (c->worker->congested)
+		conn_pause(c, CONN_PAUSE_RING, (struct mono){ 0 });
 	return (next(c));
 }
 
