@@ -265,7 +265,7 @@ peer_take_msg(struct delivery *d, struct sub *s)
 	};
 
 	/* Another server cannot be paused during a restart, so its messages wait in the ring. */
-	if (p == NULL || (!p->ready && !(msg_is_routed(m) && has_room(p))))
+	if (p == NULL || (!p->ready && !(m->origin != NULL && has_room(p))))
 		return (false);
 	if (s->role == PEER_RAFT && m->source == MSG_FROM_SYSTEM) /* its own broadcast */
 		return (false);
