@@ -137,7 +137,8 @@ announce_entry(void *ctx, const struct interest_key *key, const struct interest_
 
 	if (key->origin.n != 0)
 		return;
-	sources = visible_sources(l, key->subject);
+	/* Another hub's loop subject would close an older link of a loop instead of this one. */
+	sources = visible_sources(l, STR_NONE);
 	weight = interest_sum(counts, sources);
 	if (interest_sum(counts, sources & LEAF_SOURCES) != 0)
 		weight -= own_share(l, *key, sources);

@@ -3,6 +3,7 @@
 
 #include "natsd-js/cluster/cluster.h"
 #include "natsd-js/consumer/consumer.h"
+#include "natsd-js/replica/replica.h"
 
 void
 leaf_link_each_immovable(const struct js_account *a, immovable_fn *fn, void *ctx)
