@@ -675,16 +675,17 @@ staples_for_servers(const struct conn *c)
 	    own != NULL && staple_needed(options_of(c), own));
 }
 
-/* Without a responder to ask, a certificate passes only if its own server has to watch it. */
+/* A certificate that names no responder passes only if its own server watches it at ocsp.url. */
 static bool
 is_unwatched(const struct conn *c)
 {
+	const struct options *o = options_of(c);
 	X509 *cert = SSL_get0_peer_certificate(c->opening->hs->tls->ssl);
 	STACK_OF(OPENSSL_STRING) *urls = cert != NULL ? X509_get1_ocsp(cert) : NULL;
 	bool has_responder = urls != NULL;
 
 	X509_email_free(urls);
-	return (cert == NULL || (!has_responder && !staple_needed(options_of(c), cert)));
+	return (cert == NULL || (!has_responder && (o->ocsp_url[0] == '\0' || !staple_needed(o, cert))));
 }
 
 /* True: the main thread checks the client's chain first, and our last flight waits for that. */

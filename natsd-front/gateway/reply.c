@@ -69,11 +69,10 @@ outlet_to_cluster(struct gateways *all, const char *prefix)
 static struct handle
 outlet_to_server(const struct gateways *all, const char *prefix, const struct account *a)
 {
-	const struct server_link *route = NULL;
+	const struct cluster_server *s =
+	    cluster_server_by_hash(cluster_of(all->links->w), prefix + REPLY_SERVER_AT);
+	const struct server_link *route = s != NULL ? cluster_route_to(s, a) : NULL;
 
-	for (const struct cluster_server *s = gateways_routed_servers(all); s != NULL; s = s->next)
-		if (memcmp(s->id_hash, prefix + REPLY_SERVER_AT, REPLY_HASH_BYTES) == 0)
-			route = cluster_route_to(s, a);
 	return (route != NULL ? route->outlet->handle : HANDLE_NONE);
 }
 

@@ -154,6 +154,7 @@ cluster_free(struct cluster *cl)
 	targets_free(cl);
 	permit_free(cl->imports);
 	permit_free(cl->exports);
+	id_table_free(&cl->by_hash);
 	id_table_free(&cl->dedicated);
 	for (unsigned i = 0; i < ROUTE_URL_KINDS; i++)
 		buf_free(&cl->urls[i]);

@@ -9,7 +9,6 @@
 #ifndef FRONT_ROUTE_CLUSTER_H
 #define FRONT_ROUTE_CLUSTER_H
 
-#include "common/crypto/name_hash.h"
 #include "natsd-front/link/link.h"
 
 #define ROUTE_ID_MAX 128
@@ -32,7 +31,6 @@ struct route_report { /* a copy for monitoring */
 struct cluster_server {
 	struct cluster_server *next;
 	char id[ROUTE_ID_MAX], name[LINK_NAME_MAX];
-	char id_hash[NAME_HASH_CHARS + 1];
 	char gateway_url[LINK_ADDRESS_MAX], leaf_url[LINK_ADDRESS_MAX]; /* may be empty */
 };
 
@@ -68,6 +66,9 @@ void cluster_stop(struct cluster *);
 /* cluster_route_to - the route that carries the account; with NULL, any.  NULL: it is down. */
 const struct cluster_server *cluster_servers(const struct cluster *);
 struct server_link *cluster_route_to(const struct cluster_server *, const struct account *);
+
+/* cluster_server_by_hash - as a reply prefix names it (base/reply_path.h); NULL: none. */
+const struct cluster_server *cluster_server_by_hash(const struct cluster *, const char *hash);
 
 /* cluster_report - an array.  0; -1: no memory. */
 int cluster_report(const struct cluster *, bool subs, struct route_report **, uint32_t *n);

@@ -3,10 +3,34 @@
 
 #include <stdlib.h>
 
+#include "common/crypto/name_hash.h"
 #include "natsd-front/event/peer_event.h"
 #include "natsd-front/route/route.h"
 
 #define POOL_MAX 1024
+
+static uint64_t
+key_of_hash(const char *hash)
+{
+	uint64_t key = 0;
+
+	memcpy(&key, hash, REPLY_HASH_BYTES);
+	return (key);
+}
+
+static uint64_t
+key_of_server(const struct cluster_server *s)
+{
+	char hash[NAME_HASH_CHARS + 1];
+
+	return (key_of_hash(name_hash(str_of(s->id), hash).p));
+}
+
+const struct cluster_server *
+cluster_server_by_hash(const struct cluster *cl, const char *hash)
+{
+	return (cl != NULL ? id_table_get(&cl->by_hash, key_of_hash(hash)) : NULL);
+}
 
 struct member *
 member_find(const struct cluster *cl, struct str id)
@@ -116,11 +140,14 @@ member_new(struct cluster *cl, const struct link_info *info)
 	*m = (struct member){ .server.next = cl->members, .cluster = cl,
 		.urls = { BUF_INIT(ROUTE_URLS_MAX), BUF_INIT(ROUTE_URLS_MAX) } };
 	str_terminate(s->id, sizeof(s->id), info->server_id);
-	name_hash(info->server_id, s->id_hash);
 	str_terminate(s->name, sizeof(s->name), info->server_name);
 	str_terminate(s->gateway_url, sizeof(s->gateway_url), info->gateway_url);
 	if (info->leafnode_urls.n != 0)
 		str_terminate(s->leaf_url, sizeof(s->leaf_url), info->leafnode_urls.list[0]);
+	if (id_table_put(&cl->by_hash, key_of_server(s), s) != 0) {
+		free(m);
+		return (NULL);
+	}
 	cl->members = s;
 	return (m);
 }
@@ -226,6 +253,7 @@ member_leave(struct route *r)
 	while (*at != &m->server)
 		at = &(*at)->next;
 	*at = m->server.next;
+	id_table_remove(&r->cluster->by_hash, key_of_server(&m->server));
 	peer_event(&r->link, "SHUTDOWN");
 	tell_observers(m, false);
 	urls_update(m->cluster);

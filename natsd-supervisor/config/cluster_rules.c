@@ -17,11 +17,11 @@ set_text(struct options *o, const char *field, struct str text, struct err *e)
 }
 
 static int
-add_route(struct buf *list, struct str url, struct err *e)
+add_route(struct buf *list, struct str url, bool once, struct err *e)
 {
 	while (url.n > 0 && url.p[0] == ' ')
 		url = (struct str){ url.p + 1, url.n - 1 };
-	for (struct str rest = buf_str(list); rest.n > 0;)
+	for (struct str rest = buf_str(list); once && rest.n > 0;)
 		if (str_eq(str_cut(&rest, '\n'), url))
 			return (0);
 	if (buf_addf(list, STR_FMT "\n", STR_ARG(url)) != 0)
@@ -33,6 +33,7 @@ void
 cluster_set_routes(struct loader *l, const struct option_row *r, const struct conf_value *v)
 {
 	struct buf list = BUF_INIT((size_t)r->max);
+	bool once = r == options_row("cluster_routes"); /* a repeated account is an error later */
 	struct err e;
 	int rc = 0;
 
@@ -40,7 +41,7 @@ cluster_set_routes(struct loader *l, const struct option_row *r, const struct co
 		return;
 	for (size_t i = 0; i < v->array.n && rc == 0; i++)
 		if (loader_want(l, v->array.at[i], CONF_STRING))
-			rc = add_route(&list, v->array.at[i]->string, &e);
+			rc = add_route(&list, v->array.at[i]->string, once, &e);
 	if (rc != 0 || option_set_string(l->o, r, buf_str(&list), &e) != 0)
 		loader_error(l, "%s", e.text);
 	buf_free(&list);
@@ -188,7 +189,7 @@ cluster_apply_flag(struct options *o, const char *flag, const char *value, struc
 	if (strcmp(flag, "cluster") == 0)
 		return (rest.n == 0 ? 0 : apply_listen_url(o, rest, e));
 	while (rest.n > 0 && rc == 0)
-		rc = add_route(&list, str_cut(&rest, ','), e);
+		rc = add_route(&list, str_cut(&rest, ','), true, e);
 	if (rc == 0)
 		rc = set_text(o, "cluster_routes", buf_str(&list), e);
 	buf_free(&list);

@@ -26,6 +26,7 @@ from rig import (
 # isort: split
 from claims import page, reload
 from natsd import Server, equal, main, test, true, wait_until
+from topology import peer
 from wire import Client, parse_msgs
 
 PLAIN = "no_sys_acc: true\nserver_name: a1\n"
@@ -272,6 +273,17 @@ def a_mapped_reply_goes_on_to_other_clusters(server):
 	into.send(f"RMSG $G {reply_prefix('A', 'a server that has left')}inbox 0\r\n\r\n")
 	equal(c.msg().subject, "inbox")
 	out.expect("RMSG $G inbox 0\r\n\r\n")
+
+
+@test(config=PLAIN + config("c") + 'cluster { listen: "127.0.0.1:-1" }', http=True, workers=(1,), natsd_only=True)
+def a_mapped_reply_takes_the_route_of_its_account(server):
+	pools = [[peer(server, f"s{n}", route_pool_size=3, route_pool_idx=i) for i in range(3)] for n in range(16)]
+	into = dial(server)
+	lines = [f"RMSG $G {reply_prefix('c', f's{n}')}inbox 0".encode() for n in range(len(pools))]
+	into.send(b"".join(line + b"\r\n\r\n" for line in lines))
+	into.flush()
+	for pool, line in zip(pools, lines):
+		equal([[text for text in r.flush().splitlines() if text.startswith(b"RMSG")] for r in pool], [[], [], [line]])
 
 
 @alone()

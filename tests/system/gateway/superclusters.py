@@ -4,19 +4,21 @@
 import json
 import os
 import signal
+import subprocess
 import urllib.request
 
 from rig import SuperCluster, dial, gateway_port, inbound, login, outbound, reply_prefix
 
 # isort: split
 import claims
-from natsd import add, equal, main, test, true, wait_until
+from natsd import add, equal, main, seconds, test, true, wait_until
 from topology import nats_server, page
 from wire import parse_msgs
 
 ACCOUNTS = """
 accounts {
 	E { users: [{user: e, password: p}], jetstream: enabled
+	    mappings { where: [{dest: "at.b", weight: 100, cluster: B}, {dest: "at.other", weight: 100}] }
 	    exports: [{stream: "news.>"}, {service: work, latency: {sampling: 100, subject: took}}] }
 	I { users: [{user: i, password: p}]
 	    imports: [{stream: {account: E, subject: "news.>"}, prefix: e}, {service: {account: E, subject: work}, to: do}] }
@@ -126,6 +128,25 @@ def traces(net):
 		equal((first["hops"], first["events"][1]["name"]), (1, there.cluster + "0"))
 
 
+def command_line(net):
+	"""With the official `nats` program in $NATSD_CLIENTS_DIR."""
+	program = os.path.join(os.environ.get("NATSD_CLIENTS_DIR", "/nonexistent"), "nats")
+	commands = ("list 4", "ping 4", "report gateways 4") if os.path.exists(program) else ()
+	for command in commands:
+		said = subprocess.run([program, "--no-context", "-s", net.servers[1].url, "--user", "s", "--password", "p", "server",
+		                       *command.split()], capture_output=True, text=True, timeout=seconds(30), check=True).stdout
+		true(all(name in said for name in ("A0", "A1", "B0", "C0")), said)
+
+
+def mappings_follow_the_cluster(net):
+	c = subscriber(net.servers[0], "e", "at.*")
+	net.settle("e")
+	for server in net.servers:
+		with login(server, "e") as publisher:
+			publisher.pub("where")
+			equal(c.msg().subject, "at.b" if server.cluster == "B" else "at.other")
+
+
 def three_clusters(foreign=()):
 	"""foreign: the places of the servers that are nats-server."""
 	peer = nats_server() if foreign else None
@@ -137,6 +158,10 @@ def three_clusters(foreign=()):
 		for check in (each_message_arrives_once, a_group_lasts_until_its_last_member_leaves, replies_find_new_inboxes,
 		              imports_and_latency, system_requests, traces):
 			check(net)
+		if foreign:
+			command_line(net)
+		elif not net.servers[0].peer:
+			mappings_follow_the_cluster(net)
 
 
 test(server=False)(three_clusters)
@@ -230,9 +255,11 @@ def operators_share_accounts_and_limits():
 			c.flush()
 		far, newest = claims.login(a, claims.user(claims.A)), claims.login(b, claims.user(claims.A))
 		wait_until(lambda: far.pub("x") or near.flush(), "a message in an account that was loaded late")
-		wait_until(lambda: json.loads(counts.msg().payload)["server"]["cluster"] == "A", "A's count")
+		reports = iter(lambda: json.loads(counts.msg().payload), None)
+		next(r for r in reports if (r["server"]["cluster"], r["conns"]) == ("A", 1))
 		claims.push(b, claims.account(claims.A, limits={"conn": 2}, iat=claims.ISSUED + 1))
-		claims.ends(newest, "maximum account active connections exceeded")
+		closed = wait_until(lambda: [c for c in (newest, far) if c.over()], "either server to close its newest client")
+		true(b"maximum account active connections exceeded" in closed[0].until_eof(), "the reason")
 		near.flush()
 
 
