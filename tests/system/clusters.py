@@ -124,7 +124,7 @@ def tls(cluster, binaries):
 		c.pub("x", payload)
 		true(subscriber.msg().payload == payload, "a large message")
 	stranger = cluster.add([a], inside=block(member))
-	stranger.wait_log("TLS handshake error")  # the certificate does not name the address
+	stranger.wait_log("TLS route handshake error")  # the certificate does not name the address
 	reload(stranger, config([a], "localhost", block(authority.issue("other", "DNS:localhost"))))
 	stranger.wait_log("Authorization Violation")
 	equal(remotes(a), {b.id})
