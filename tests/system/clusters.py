@@ -126,7 +126,7 @@ def tls(cluster, binaries):
 	stranger = cluster.add([a], inside=block(member))
 	stranger.wait_log("TLS route handshake error")  # the certificate does not name the address
 	reload(stranger, config([a], "localhost", block(authority.issue("other", "DNS:localhost"))))
-	stranger.wait_log("Authorization Violation")
+	a.wait_log("Authentication Failure")  # its plain -ERR may reach the stranger after S2 has begun
 	equal(remotes(a), {b.id})
 	reload(a, config([b], "localhost", block(member).replace("verify_and_map", "verify_cert_and_check_known_urls")))
 	wait_until(lambda: stranger.id in remotes(a), "a server with the name of a configured one", every=0.02)
