@@ -40,8 +40,8 @@ static const struct {
 	const char *name, *path;
 	enum level level;
 } labels[] = {
-	{ "cluster", "meta_cluster.name", SERVER },
-	{ "meta_leader", "meta_cluster.leader", SERVER },
+	{ "cluster", "meta.name", SERVER },
+	{ "meta_leader", "meta.leader", SERVER },
 	{ "account", "name", ACCOUNT },
 	{ "account_name", "name", ACCOUNT },
 	{ "account_id", "id", ACCOUNT },
@@ -156,7 +156,7 @@ sample(struct metrics *m, const struct walk *w, const struct family *family, str
 static void
 set_labels(struct walk *w, enum level level, struct json_value object)
 {
-	struct json_value group = js_get(object, level == SERVER ? "meta_cluster" : "cluster");
+	struct json_value group = js_get(object, level == SERVER ? "meta" : "cluster");
 	char *leader = js_text(js_get(group, "leader"));
 
 	w->follower[level] = group.kind == JSON_OBJECT &&
