@@ -1,3 +1,14 @@
+# JetStream on several servers.
+REPLICATED_TESTS = \
+	tests/system/replicated/jepsen.py \
+	tests/system/replicated/recovery.py \
+	tests/system/replicated/outages.py \
+	tests/system/replicated/moves.py \
+	tests/system/replicated/features.py
+TESTS += $(REPLICATED_TESTS)
+dist_check_SCRIPTS += $(REPLICATED_TESTS) tests/system/replicated/capture.py
+EXTRA_DIST += tests/system/replicated/rig.py tests/system/replicated/workload.py
+
 # A natsd-js and a natsd-raft whose disk a test can fill, or whose power it can cut.
 VOLATILE_DISK_FLAGS = $(AM_LDFLAGS) -Wl,--wrap=pwritev,--wrap=fdatasync
 check_PROGRAMS += tests/system/replicated/natsd-js tests/system/replicated/natsd-raft

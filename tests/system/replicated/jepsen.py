@@ -1,0 +1,128 @@
+#!/usr/bin/env python3
+"""The ways in which Jepsen made nats-server lose acknowledged messages, and two related faults.
+
+The numbers are issues of nats-server.
+"""
+
+import signal
+
+from rig import META, Shared, chance
+from workload import Workload
+
+# isort: split
+from harness import becomes, code
+from natsd import equal, true
+
+shared = Shared(size=5, relayed=True, volatile=True, jetstream="meta_compact: 2")
+case = shared.case(natsd_only=True)
+
+
+@case
+def power_failure_of_all_servers_7564(c):
+	with Workload(c, nodes=c.servers[:2], pause=0.005) as load:
+		c.cut_power(*c.servers)
+		c.recover()
+	load.check()
+
+
+@case
+def power_failure_of_one_server_beside_a_pause_7567(c):
+	"""Of the two servers that hold the newest messages, one loses its power and the other is paused."""
+	with Workload(c, pause=0.1) as load:
+		leader, follower, behind = c.hosts()
+		behind.crash()
+		load.advance()
+		leader.signal_all(signal.SIGSTOP)
+		c.cut_power(follower)
+		c.start(follower, behind)
+		load.advance()
+		leader.signal_all(signal.SIGCONT)
+		c.recover()
+	load.check()
+
+
+@case
+def bit_flips_in_the_blocks_of_a_minority_7549(c):
+	c.js.stream(num_replicas=5)
+	c.js.consumer()
+	texts = {seq: f"message {seq}." for seq in range(1, 21)}
+	for text in texts.values():
+		c.js.store("s.a", body=text)
+	c.agreed_state("S", 5)
+	victims = c.hosts("S", 5)[:2]
+	for node, seq in zip(victims, (1, chance.randint(2, 20))):
+		node.finish()
+		true(node.damage("natsd/streams/*/*.blk", texts[seq].encode()), "the message is in a block")
+	c.start(*victims)
+	c.elect(victims[1], "S.C")
+	equal([m.text for m in c.js.fetch(20)], list(texts.values()))
+	for node in victims:
+		node.wait_log("differs from its leader", timeout=40)
+	c.recover()
+	equal(c.agreed_messages("S", 5), texts)
+
+
+@case
+def damaged_meta_snapshots_of_a_minority_7556(c):
+	c.js.stream(num_replicas=5, description="Zq8Xw3Vj")
+	c.js.consumer()
+	c.js.fill(5)
+	c.agreed_state("S", 5)
+	victims = c.hosts(META, 5)[:2]
+	for node in c.servers:
+		node.finish()
+	for node in victims:
+		true(node.damage("natsd-raft/*", b"Zq8Xw3Vj"), "the assignment is in the log")
+	c.start(*victims)
+	c.recover()
+	c.elect(victims[0], META)
+	equal(c.agreed_messages("S", 5), dict(enumerate("01234", 1)))
+
+
+@case
+def kills_do_not_make_the_cluster_forget_a_stream_6888(c):
+	with Workload(c, nodes=c.servers[:1], pause=0.1) as load:
+		for victims in c.hosts(), chance.sample(c.servers, 3):
+			for node in victims:
+				node.crash()
+			c.start(*victims)
+		c.recover()
+	load.check()
+
+
+@case
+def peer_removal_during_a_partition_and_a_kill_7545(c):
+	with Workload(c, pause=0.1) as load:
+		leader, follower, _ = c.hosts()
+		outsider = c.others(*c.hosts())[0]
+		c.elect(outsider, META)
+		c.split([leader])
+		c.connect(outsider).api("STREAM.PEER.REMOVE.S", {"peer": leader.name})
+		follower.crash()
+		c.start(follower)
+		c.split([leader])
+		load.advance()
+		c.recover()
+		becomes(leader.copy_of, None)
+	load.check()
+
+
+@case
+def an_isolated_leader_neither_reads_nor_refuses(c):
+	c.js.stream()
+	c.js.store("s.a", body="old")
+	leader, follower, _ = c.hosts()
+	js = c.connect(leader)
+	replies = js.listen()
+	c.split([leader])
+	js.post("s.a", "", {"Nats-Expected-Last-Subject-Sequence": 2}, replies.subject)
+	js.post("$JS.API.STREAM.MSG.GET.S", {"last_by_subj": "s.a"}, reply=replies.subject)
+	js.post("s.a", "lost", reply=replies.subject)
+	becomes(lambda: c.connect(follower).group().get("leader") in (None, leader.name), False)
+	c.connect(follower).store("s.a", body="new")
+	c.recover()
+	equal(c.agreed_messages(), {1: "old", 2: "new"})
+	equal([m.text for m in replies.rest() if not m.status and code(m.json) != 10008], [])
+
+
+shared.main()

@@ -1,0 +1,152 @@
+#!/usr/bin/env python3
+"""Processes and servers of a cluster end, and come back."""
+
+import subprocess
+
+from rig import LOAD_STORAGES, META, Shared
+from workload import Workload
+
+# isort: split
+from harness import has, seqs
+from natsd import equal
+
+shared = Shared(jetstream="meta_compact: 4")
+case = shared.case
+
+
+def restart_under_load(c, role):
+	node = c.servers[0]
+	for storage in LOAD_STORAGES:
+		load = Workload(c, nodes=c.servers[:2], strict=True, pause=0.005, storage=storage)
+		c.elect(node, META, "S", "S.C")
+		with load:
+			terms = node.terms()
+			for _ in range(2):
+				node.restart_role(role)
+				load.advance()
+			equal(node.terms(), terms)
+		load.check()
+		c.js.api("STREAM.DELETE.S")
+
+
+@case(natsd_only=True)
+def restart_js_loses_no_request_and_causes_no_election(c):
+	restart_under_load(c, "js")
+
+
+@case(natsd_only=True)
+def restart_raft_loses_no_request_and_causes_no_election(c):
+	restart_under_load(c, "raft")
+
+
+@case(natsd_only=True)
+def a_killed_js_stores_nothing_twice(c):
+	for storage in LOAD_STORAGES:
+		with Workload(c, pause=0.005, storage=storage) as load:
+			for node in c.leader(), *c.servers:
+				node.kill_role("js")
+				load.advance()
+		load.check()
+		c.js.api("STREAM.DELETE.S")
+
+
+@case()
+def a_returning_server_catches_up_from_snapshots(c):
+	js, absent = c.js, c.servers[2]
+	for name in "S", "GONE", "AGAIN":
+		js.stream(name)
+		js.fill(10, name.lower() + ".{}")
+		c.agreed_state(name)
+	js.consumer()
+	c.elect(c.servers[0], META, "S", "S.C", "GONE", "AGAIN")
+	absent.finish()
+	js.api("STREAM.PURGE.S", {"seq": 3})
+	js.api("STREAM.DELETE.GONE")
+	js.api("STREAM.DELETE.AGAIN")
+	js.stream("AGAIN")
+	js.store("again.a", body="new")
+	js.fill(5)
+	js.remove(5, 12, 13)
+	js.ack(js.fetch(2)[0])
+	c.compact("S")
+	requests = c.watch("$JSC.SYNC.*", "SYS")
+	c.recover()
+	has(requests.next().json, first_seq=11)
+	equal(list(c.agreed_messages()), [3, 4, 6, 7, 8, 9, 10, 11, 14, 15])
+	equal(c.agreed_messages("AGAIN"), {1: "new"})
+	equal(c.agreed_state("S.C"), {"delivered": 4, "pending": 1})
+	equal(absent.copy_of("GONE"), None)
+
+
+@case()
+def each_server_is_emptied_in_turn(c):
+	with Workload(c, pause=0.1) as load:
+		for node in c.servers:
+			node.finish()
+			node.wipe()
+			c.recover()
+			c.hosts("S")
+			c.hosts("S.C")
+	load.check()
+
+
+@case(long=True)
+def a_server_returns_with_an_older_copy_of_its_store(c):
+	node = c.servers[2]
+	with Workload(c, nodes=c.servers[:1], pause=0.1) as load:
+		node.crash()
+		subprocess.run(["cp", "-a", node.data, copy := node.data.with_name("copy")], check=True)  # with its owners
+		c.recover()
+		c.elect(node, "S", "S.C")
+		load.advance()
+		node.crash()
+		node.wipe()
+		copy.rename(node.data)
+		c.recover()
+	load.check()
+
+
+@case()
+def a_dead_leader_s_pull_requests_are_ended(c):
+	js, leader = c.js, c.servers[2]
+	js.stream(storage="memory")
+	js.consumer()
+	js.fill(1)
+	c.elect(leader, "S", "S.C")
+	first = js.fetch()[0]
+	pulls = [js.pull(), js.pull()]
+	js.settles(num_waiting=2)
+	js.ack(first)
+	leader.crash()
+	equal([pull.next().status for pull in pulls], ["409 Leadership Change"] * 2)
+	js.fill(1, first=1)
+	equal(seqs(js.fetch()), [2])
+	c.recover()
+	equal(c.agreed_messages(), {1: "0", 2: "1"})
+
+
+@case()
+def answered_changes_survive_the_death_of_all(c):
+	js = c.js
+	for name in "S", "GONE", "ONE":
+		js.stream(name, max_msgs=2)
+	js.stream(verb="UPDATE", max_msgs=10)
+	js.fill(5)
+	js.consumer()
+	js.fetch(4)
+	js.api("CONSUMER.DELETE.S.C")
+	js.consumer()
+	js.ack(js.fetch()[0])
+	js.api("STREAM.DELETE.GONE")
+	js.stream("ONE", "UPDATE", num_replicas=1)
+	js.fill(5, "one.a")
+	for node in c.servers:
+		node.crash()
+	c.recover()
+	has(c.js.api("STREAM.NAMES"), streams=["ONE", "S"])
+	has(c.agreed_state(), messages=5)
+	has(c.agreed_state("ONE", 1), messages=5)
+	equal(c.agreed_state("S.C"), {"delivered": 1, "pending": 0})
+
+
+shared.main()
