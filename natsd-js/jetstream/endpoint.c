@@ -13,10 +13,13 @@ is_sendable(struct str subject)
 	return (subject.n <= SUBJECT_MAX && subject_valid(subject) && subject_valid_sub(subject));
 }
 
+/* In a cluster, subscriptions follow the leadership, also while the disk takes no commit. */
 static struct lane *
 lane_of(const struct endpoint_owner *o)
 {
-	return (o->stream != NULL ? o->stream->lane : o->account->js->lanes[STORAGE_MEMORY]);
+	const struct jetstream *js = o->account->js;
+
+	return (o->stream != NULL && js->cluster == NULL ? o->stream->lane : js->lanes[STORAGE_MEMORY]);
 }
 
 void
