@@ -294,6 +294,8 @@ request_arrived(struct jetstream *js, const struct hub_request *from)
 		return;
 	}
 	e = route(&rq);
+	if (e == NULL && js->cluster != NULL)
+		rq.msg.reply = STR_NONE; /* no 503: it may have reached a new leader as well */
 	if (parallel_queue(&rq))
 		return;
 	parallel_settle(js);
