@@ -140,12 +140,27 @@ remove_member(const struct step *x, uint64_t id)
 	return (wait_for(x, "membership", "stepping down before removing ourselves"));
 }
 
+/* A server counts as live for seconds after its end; its farewell or its lag shows that sooner. */
+static struct peers
+level_members(const struct step *x)
+{
+	const struct group *g = &x->r->group;
+	struct peers level = { 1, { x->r->cluster->self } };
+
+	PEERS_FOREACH(id, &x->ready)
+		if (node_is_online(x->r->cluster, id) && group_peer(g, id)->match >= g->status.commit)
+			peers_add(&level, id);
+	return (level);
+}
+
 /* The most valuable first: this server, those with the data, those that answer. */
 static struct peers
 by_value(const struct step *x, const struct peers *set)
 {
-	struct peers order = peers_union(&x->ready, &x->live);
+	struct peers order = level_members(x);
 
+	order = peers_union(&order, &x->ready);
+	order = peers_union(&order, &x->live);
 	order = peers_union(&order, &x->members);
 	order = peers_union(&order, set);
 	return (peers_common(&order, set));
