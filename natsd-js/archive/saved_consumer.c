@@ -68,7 +68,7 @@ state_finish(struct saved_consumer *c, struct err *err)
 	struct saved_state *s = &c->state;
 	size_t kept = 0;
 
-	if (s->delivered.stream_seq > SEQ_MAX || s->delivered.consumer_seq > SEQ_MAX ||
+	if (s->delivered.stream_seq == UINT64_MAX || s->delivered.consumer_seq > SEQ_MAX ||
 	    s->ack_floor.stream_seq > s->delivered.stream_seq ||
 	    s->ack_floor.consumer_seq > s->delivered.consumer_seq)
 		return (err_set(err, "bad ack floor or delivered sequence"));

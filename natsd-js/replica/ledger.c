@@ -37,7 +37,7 @@ raise_floor(struct ledger *l)
 		d = deliveries_after(&l->open, d);
 	if (d == NULL)
 		l->floor = l->delivered;
-	else if (d->number > l->floor.number + 1)
+	else if (d->number > l->floor.number + 1 && d->number <= l->delivered.number)
 		l->floor = (struct position){ d->number - 1, d->seq - 1 };
 }
 
