@@ -369,3 +369,42 @@ tests_fuzz_fuzz_mqtt_CFLAGS = $(AM_CFLAGS) $(FUZZ_FLAGS)
 tests_fuzz_fuzz_mqtt_LDFLAGS = $(AM_LDFLAGS) $(FUZZ_FLAGS)
 tests_fuzz_fuzz_mqtt_LDADD = $(FRONT_FUZZ_LIBS)
 endif
+
+check_PROGRAMS += tests/fuzz/replay_assignment
+tests_fuzz_replay_assignment_SOURCES = tests/fuzz/fuzz_assignment.c tests/fuzz/fuzz.h tests/fuzz/replay.c
+tests_fuzz_replay_assignment_LDADD = $(JETSTREAM_LIBS) $(COMMON_LIBS)
+TESTS += tests/fuzz/replay_assignment
+
+if FUZZING
+noinst_PROGRAMS += tests/fuzz/fuzz_assignment
+tests_fuzz_fuzz_assignment_SOURCES = tests/fuzz/fuzz_assignment.c tests/fuzz/fuzz.h
+tests_fuzz_fuzz_assignment_CFLAGS = $(AM_CFLAGS) $(FUZZ_FLAGS)
+tests_fuzz_fuzz_assignment_LDFLAGS = $(AM_LDFLAGS) $(FUZZ_FLAGS)
+tests_fuzz_fuzz_assignment_LDADD = $(JETSTREAM_LIBS) $(COMMON_LIBS)
+endif
+
+check_PROGRAMS += tests/fuzz/replay_stream_op
+tests_fuzz_replay_stream_op_SOURCES = tests/fuzz/fuzz_stream_op.c tests/fuzz/fuzz.h tests/fuzz/replay.c
+tests_fuzz_replay_stream_op_LDADD = $(JETSTREAM_LIBS) $(COMMON_LIBS)
+TESTS += tests/fuzz/replay_stream_op
+
+if FUZZING
+noinst_PROGRAMS += tests/fuzz/fuzz_stream_op
+tests_fuzz_fuzz_stream_op_SOURCES = tests/fuzz/fuzz_stream_op.c tests/fuzz/fuzz.h
+tests_fuzz_fuzz_stream_op_CFLAGS = $(AM_CFLAGS) $(FUZZ_FLAGS)
+tests_fuzz_fuzz_stream_op_LDFLAGS = $(AM_LDFLAGS) $(FUZZ_FLAGS)
+tests_fuzz_fuzz_stream_op_LDADD = $(JETSTREAM_LIBS) $(COMMON_LIBS)
+endif
+
+check_PROGRAMS += tests/fuzz/replay_ledger
+tests_fuzz_replay_ledger_SOURCES = tests/fuzz/fuzz_ledger.c tests/fuzz/fuzz.h tests/fuzz/replay.c
+tests_fuzz_replay_ledger_LDADD = $(JETSTREAM_LIBS) $(COMMON_LIBS)
+TESTS += tests/fuzz/replay_ledger
+
+if FUZZING
+noinst_PROGRAMS += tests/fuzz/fuzz_ledger
+tests_fuzz_fuzz_ledger_SOURCES = tests/fuzz/fuzz_ledger.c tests/fuzz/fuzz.h
+tests_fuzz_fuzz_ledger_CFLAGS = $(AM_CFLAGS) $(FUZZ_FLAGS)
+tests_fuzz_fuzz_ledger_LDFLAGS = $(AM_LDFLAGS) $(FUZZ_FLAGS)
+tests_fuzz_fuzz_ledger_LDADD = $(JETSTREAM_LIBS) $(COMMON_LIBS)
+endif

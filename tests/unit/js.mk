@@ -26,3 +26,9 @@ tests_unit_common_test_collections_LDADD = $(JETSTREAM_LIBS) $(TEST_LIBS)
 tests_unit_natsd_js_test_js_parts_SOURCES = tests/unit/natsd-js/test_js_parts.c natsd-js/consumer/deliveries.c natsd-js/jetstream/names.c
 tests_unit_natsd_js_test_js_parts_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
 tests_unit_natsd_js_test_js_parts_LDADD = natsd-js/api/libapi.a $(TEST_LIBS)
+
+check_PROGRAMS += tests/unit/natsd-js/test_replication
+TESTS += tests/unit/natsd-js/test_replication
+tests_unit_natsd_js_test_replication_SOURCES = tests/unit/natsd-js/test_replication.c
+tests_unit_natsd_js_test_replication_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
+tests_unit_natsd_js_test_replication_LDADD = $(JETSTREAM_LIBS) $(TEST_LIBS)

@@ -1,0 +1,235 @@
+/*
+ * Assignments, stream operations and ledgers, against the logs and snapshots that
+ * tests/system/replicated/capture.py recorded from nats-server 2.15.4.
+ */
+#include "config.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "common/s2/s2.h"
+#include "natsd-js/api/pick.h"
+#include "natsd-js/cluster/assignment.h"
+#include "natsd-js/replica/ledger.h"
+#include "natsd-js/replica/op.h"
+#include "tests/unit/unit.h"
+
+#define assert_same(a, b)                                                                          \
+	ck_assert_msg(str_eq(a, b), STR_FMT "\n" STR_FMT, STR_ARG(a), STR_ARG(b))
+
+/* Valid until the next call. */
+static struct rd
+recorded(const char *name)
+{
+	static char bytes[1 << 16];
+	const char *top = getenv("srcdir");
+	size_t size;
+	FILE *f;
+
+	(void)snprintf(bytes, sizeof(bytes), "%s/tests/fuzz/corpus/%s", top ? top : ".", name);
+	ck_assert_ptr_nonnull(f = fopen(bytes, "rb"));
+	size = fread(bytes, 1, sizeof(bytes), f);
+	(void)fclose(f);
+	ck_assert(size > 0 && size < sizeof(bytes));
+	return (rd_of(bytes, size));
+}
+
+static struct str
+next_item(struct rd *in)
+{
+	struct str item;
+	unsigned type;
+
+	ck_assert(group_item_next(in, &type, &item));
+	return (item);
+}
+
+static struct str
+recorded_item(const char *name)
+{
+	struct rd in = recorded(name);
+
+	return (next_item(&in));
+}
+
+/* ---- the meta log ---- */
+
+/* The configuration is written from its struct, as for a new asset. */
+static void
+assert_rewritten(struct json_value v, const struct str *stream, bool brief)
+{
+	struct assignment *as = assignment_read(v, stream);
+	struct buf text = BUF_INIT(SIZE_MAX);
+	struct json_out j;
+
+	ck_assert(as != NULL && as->unsupported == NULL);
+	assert_same(as->account, STR("A"));
+	as->config = STR_NONE;
+	json_begin(&j, &text, 0);
+	json_object_begin(&j);
+	assignment_write(&j, as, brief);
+	write_raw(&j, "Consumers", pick(v, "consumers").text);
+	json_object_end(&j);
+	ck_assert_int_eq(json_end(&j), 0);
+	assert_same(buf_str(&text), v.text);
+	assignment_free(as);
+	buf_free(&text);
+}
+
+START_TEST(assignments_are_written_byte_for_byte)
+{
+	for (struct rd in = recorded("assignment/log"); rd_left(&in) > 0;) {
+		struct str item = next_item(&in);
+		unsigned op = op_cut(&item);
+		bool consumer = op == OP_ASSIGN_CONSUMER || op == OP_REMOVE_CONSUMER;
+
+		assert_rewritten(pick_document(item), consumer ? &STR_NONE : NULL, false);
+	}
+}
+END_TEST
+
+START_TEST(the_meta_snapshot_lists_assignments)
+{
+	struct buf text = BUF_INIT(SIZE_MAX);
+	struct json_value stream, consumer;
+	unsigned count = 0;
+	struct err err;
+
+	ck_assert_int_eq(s2_decode_block(&text, recorded_item("assignment/snapshot"), &err), 0);
+	for (size_t s = 0; pick_next(pick_document(buf_str(&text)), &s, &stream); count++) {
+		assert_rewritten(stream, NULL, true);
+		for (size_t c = 0; pick_next(pick(stream, "consumers"), &c, &consumer); count++)
+			assert_rewritten(consumer, &STR("S"), true);
+	}
+	ck_assert_uint_eq(count, 3);
+	buf_free(&text);
+}
+END_TEST
+
+/* ---- streams ---- */
+
+static struct op_message
+rewritten_message(struct str item)
+{
+	struct buf unpacked = BUF_INIT(0);
+	char bytes[512];
+	struct wr out = wr_of(bytes, sizeof(bytes));
+	struct op_message m;
+
+	for (size_t n = 0; n < item.n - 1; n++)
+		ck_assert_int_eq(op_message_decode((struct str){ item.p, n }, &m, &unpacked), -1);
+	ck_assert_int_eq(op_message_decode(item, &m, &unpacked), 0);
+	op_message_encode(&out, &m);
+	ck_assert_uint_eq(op_message_size(&m), item.n);
+	ck_assert_mem_eq(bytes, item.p, item.n);
+	return (m);
+}
+
+START_TEST(plain_packed_and_batched_messages)
+{
+	struct rd in = recorded("stream_op/log");
+	struct op_message m = rewritten_message(next_item(&in));
+	struct buf unpacked = BUF_INIT(SIZE_MAX);
+
+	assert_same(m.subject, STR("s.a"));
+	assert_same(m.headers, STR("NATS/1.0\r\nNats-Msg-Id: one\r\n\r\n"));
+	assert_same(m.payload, STR("hello"));
+	ck_assert_int_eq(op_message_decode(next_item(&in), &m, &unpacked), 0);
+	ck_assert(m.number == 1 && m.payload.n == 20000 && unpacked.len > m.payload.n);
+	for (uint64_t seq = 1; seq <= 2; seq++) {
+		m = rewritten_message(next_item(&in));
+		assert_same(m.batch, STR("B"));
+		ck_assert(m.number == 1 + seq && m.batch_seq == seq && m.batch_ends == (seq == 2));
+	}
+	buf_free(&unpacked);
+}
+END_TEST
+
+START_TEST(a_gap_of_a_mirror_is_a_range)
+{
+	struct rd in = recorded("stream_op/mirror");
+	char bytes[OP_RANGE_MAX];
+	struct seq_range range;
+	struct str item, body;
+
+	for (unsigned i = 0; i < 5; i++)
+		ck_assert_uint_eq(rewritten_message(next_item(&in)).flags, MESSAGE_MIRRORED);
+	body = item = next_item(&in);
+	ck_assert(op_cut(&body) == OP_DELETE_RANGE && op_range_decode(body, &range) == 0);
+	ck_assert(range.first == 6 && range.count == 2);
+	assert_same(op_range_encode(range, bytes), item);
+}
+END_TEST
+
+static void
+assert_summary(struct str bytes, struct buf *rewritten)
+{
+	static const struct seq_range deleted[] = { { 6, 2 }, { 9, 1 } };
+	struct stream_summary s = { .deleted = BUF_INIT(SIZE_MAX) };
+
+	ck_assert_int_eq(stream_summary_decode(bytes, &s), 0);
+	ck_assert(s.messages == 7 && s.first_seq == 1 && s.last_seq == 10 && s.failed == 0);
+	ck_assert_uint_eq(s.deleted.len, sizeof(deleted));
+	ck_assert_mem_eq(s.deleted.data, deleted, sizeof(deleted));
+	ck_assert_int_eq(stream_summary_encode(rewritten, &s), 0);
+	buf_free(&s.deleted);
+}
+
+/* Version 2, with one source, is written by hand. */
+START_TEST(stream_snapshots_of_both_versions)
+{
+	struct buf own = BUF_INIT(SIZE_MAX);
+
+	assert_summary(recorded_item("stream_op/snapshot"), &own);
+	assert_summary(buf_str(&own), &own);
+	assert_summary(STR("*\2\7\100\1\12\0\1\1S\5\1i\3!\6\2!\11\1"), &own);
+	buf_free(&own);
+}
+END_TEST
+
+/* ---- consumers ---- */
+
+static void
+note_settled(void *bits, uint64_t seq)
+{
+	*(unsigned *)bits |= 1u << seq;
+}
+
+/* Of four messages, 1 and 3 are acknowledged and 2 was delivered twice. */
+static void
+assert_ledger(struct ledger *l)
+{
+	ck_assert(l->delivered.number == 5 && l->delivered.seq == 4);
+	ck_assert(l->floor.number == 1 && l->floor.seq == 1);
+	for (uint64_t seq = 1; seq <= 5; seq++)
+		ck_assert(ledger_has_finished(l, seq) == (seq == 1 || seq == 3));
+	ck_assert_uint_eq(deliveries_find(&l->open, 2)->again, 1);
+	ledger_free(l);
+}
+
+START_TEST(a_consumer_log_leads_to_its_snapshot)
+{
+	const struct consumer_config config = { .ack_policy = ACK_EXPLICIT };
+	struct ledger l = { .started = false };
+	struct buf own = BUF_INIT(SIZE_MAX);
+	unsigned settled = 0;
+
+	for (struct rd in = recorded("ledger/log"); rd_left(&in) > 0;)
+		ck_assert(ledger_apply(&l, &config, next_item(&in), note_settled, &settled) == 0);
+	ck_assert_uint_eq(settled, 1u << 1 | 1u << 3);
+	ledger_encode(&l, deliveries_find(&l.open, 4)->at, &own);
+	assert_ledger(&l);
+	ck_assert_int_eq(ledger_decode(&l, recorded_item("ledger/snapshot")), 0);
+	assert_ledger(&l);
+	ck_assert_int_eq(ledger_decode(&l, buf_str(&own)), 0);
+	assert_ledger(&l);
+	buf_free(&own);
+}
+END_TEST
+
+UNIT_MAIN("replication", tcase_add_test(tc, assignments_are_written_byte_for_byte);
+    tcase_add_test(tc, the_meta_snapshot_lists_assignments);
+    tcase_add_test(tc, plain_packed_and_batched_messages);
+    tcase_add_test(tc, a_gap_of_a_mirror_is_a_range);
+    tcase_add_test(tc, stream_snapshots_of_both_versions);
+    tcase_add_test(tc, a_consumer_log_leads_to_its_snapshot);)
