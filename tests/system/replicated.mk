@@ -1,10 +1,12 @@
 # JetStream on several servers.
 REPLICATED_TESTS = \
+	tests/system/replicated/faults.py \
 	tests/system/replicated/jepsen.py \
 	tests/system/replicated/recovery.py \
 	tests/system/replicated/outages.py \
 	tests/system/replicated/moves.py \
-	tests/system/replicated/features.py
+	tests/system/replicated/features.py \
+	tests/system/replicated/mixed.py
 TESTS += $(REPLICATED_TESTS)
 dist_check_SCRIPTS += $(REPLICATED_TESTS) tests/system/replicated/capture.py
 EXTRA_DIST += tests/system/replicated/rig.py tests/system/replicated/workload.py

@@ -6,7 +6,7 @@ The numbers are issues of nats-server.
 
 import signal
 
-from rig import META, Shared, chance
+from rig import META, PATIENCE, Shared, chance
 from workload import Workload
 
 # isort: split
@@ -105,6 +105,21 @@ def peer_removal_during_a_partition_and_a_kill_7545(c):
 		c.recover()
 		becomes(leader.copy_of, None)
 	load.check()
+
+
+@case
+def a_leader_with_a_full_disk_gives_way_7654(c):
+	c.js.stream()
+	c.js.store("s.a")
+	leader = c.hosts()[0]
+	js = c.connect(leader)
+	leader.disk.set_full(True)
+	becomes(lambda: bool((m := js.attempt("s.a")) and '"seq"' in m.text and not code(m.json)), True)
+	equal([js.attempt("s.a", timeout=PATIENCE).status for _ in range(10)], [""] * 10)
+	true("write error" in leader.health(), "the fault shows")
+	leader.disk.set_full(False)
+	c.recover()
+	true(len(c.agreed_messages()) >= 12, "all replicas have the messages")
 
 
 @case
