@@ -362,6 +362,8 @@ class Cluster(topology.Cluster):
 
 	def start(self, *nodes):
 		for node in nodes:
+			for stale in Path(node.dir).glob("*.ports"):  # of a killed server, whose pid may come again
+				stale.unlink()
 			node.start(wait=False)
 		for node in nodes:
 			node.wait_ready()
