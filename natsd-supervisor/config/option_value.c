@@ -243,13 +243,13 @@ set_pairs(struct loader *l, const struct option_row *r, const struct conf_value 
 		loader_error(l, "error parsing metadata: unsupported type %s", conf_type_name(v));
 		return;
 	}
-	if ((sorted = reallocarray(NULL, v->map.n + 1, sizeof(*sorted))) == NULL) {
+	if ((sorted = reallocarray(NULL, v->map.n + 1, sizeof(void *))) == NULL) {
 		loader_error(l, "error parsing metadata: out of memory");
 		return;
 	}
 	for (size_t i = 0; i < v->map.n; i++)
 		sorted[i] = &v->map.at[i];
-	qsort(sorted, v->map.n, sizeof(*sorted), item_compare);
+	qsort(sorted, v->map.n, sizeof(void *), item_compare);
 	for (size_t i = 0; i < v->map.n; i++)
 		add_pair(l, &pairs, sorted[i], kind);
 	free(sorted);
