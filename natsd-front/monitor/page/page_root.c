@@ -29,7 +29,6 @@ static const struct {
 	{ "/raftz", "Raft Groups" },
 	{ "/healthz", "Health Probe" },
 	{ "/debug/vars", "Expvar" },
-	{ "/metrics", "Metrics" },
 };
 
 static int
