@@ -171,6 +171,8 @@ check_clustered(const struct options *o, struct err *e)
 		return (err_set(e, "jetstream cluster requires `cluster.name` to be set"));
 	if (o->access->system_account == ACCESS_NO_ACCOUNT)
 		return (err_set(e, "jetstream cluster requires a system account"));
+	if (o->no_header_support) /* a header names the account of a forwarded request */
+		return (err_set(e, "jetstream cluster requires header support"));
 	if (o->js_threads > 1)
 		return (err_set(e, "natsd.js_threads must be 1 in a jetstream cluster"));
 	return (0);

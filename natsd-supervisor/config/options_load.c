@@ -174,7 +174,7 @@ options_check(const struct options *o, struct err *e)
 	if (operator_check(o, e) != 0 || ocsp_check(o, e) != 0)
 		return (-1);
 	if (access_check(o, e) != 0 || jetstream_check(o, e) != 0 || websocket_check(o, e) != 0 ||
-	    mqtt_check(o, e) != 0 || leaf_check(o, e) != 0 || gateway_check(o, e) != 0)
+	    leaf_check(o, e) != 0 || mqtt_check(o, e) != 0 || gateway_check(o, e) != 0)
 		return (-1);
 	if ((o->ring_bytes & (o->ring_bytes - 1)) != 0)
 		return (err_set(e, "natsd.ring_bytes (%lld) is not a power of two",

@@ -36,8 +36,11 @@ ERRORS = (
 	("feature_flags: 1", "error parsing feature flags: unsupported type int64"),
 	("feature_flags { a: 1 }", 'error parsing feature flag "a": expected bool, got int64'),
 )
+CLUSTERED = 'jetstream: on, server_name: n, cluster { name: c, port: -1, routes: ["nats://127.0.0.1:1"] }\n'
 OWN_ERRORS = (
 	("jetstream: on, cluster { name: c, port: -1 }", "jetstream cluster requires `server_name` to be set"),
+	(CLUSTERED + "no_header_support: true", "jetstream cluster requires header support"),
+	(CLUSTERED + "mqtt { port: -1 }", "mqtt is not supported with clustered JetStream"),
 	("jetstream { tpm { pcr: 1 } }", 'option "tpm" needs TPM support'),
 	("log_file: /nonexistent/log", "log_file: the directory of"),
 )
