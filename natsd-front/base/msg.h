@@ -45,6 +45,7 @@ struct msg_origin {
 	bool all_queues;    /* or else all of them */
 	bool imported;	    /* it has passed a service import */
 	bool relayed;	    /* it may go on to any route and gateway */
+	bool shows_denied;  /* a consumer's delivery whose stream subject the link may not publish to */
 };
 
 struct msg {

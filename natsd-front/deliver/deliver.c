@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/subject/subject.h"
 #include "natsd-front/base/reserved.h"
 #include "natsd-front/deliver/fan.h"
 #include "natsd-front/deliver/reply_paths.h"
@@ -59,6 +60,19 @@ deliver_has_interest(struct worker *w, struct account *a, const struct interest_
 	return (found);
 }
 
+/* Mirrors and sources subscribe to "<prefix>.M.<random token>" and "<prefix>.S.<random token>". */
+static bool
+is_source_inbox(const struct sub *s)
+{
+	struct str subject = sub_subject(s);
+
+	if (subject_has_wildcard(subject))
+		return (false);
+	while (subject.n > 0 && subject.p[subject.n - 1] != '.')
+		subject.n--;
+	return (str_ends(subject, STR(".M.")) || str_ends(subject, STR(".S.")));
+}
+
 /* Permissions and imports apply to msg->to, but the server's services act on msg->subject, which a
  * leaf node chooses freely in what it passes off as a consumer's delivery. */
 static bool
@@ -66,8 +80,10 @@ is_relabelled_request(const struct msg *m, const struct sub *s)
 {
 	if (m->to.n == 0 || m->origin == NULL)
 		return (false);
-	return (s->kind == SUB_OWN ||
-	    (s->kind == SUB_ROLE && (s->role == PEER_RAFT || reserved_js(m->to))));
+	if (s->kind != SUB_ROLE)
+		return (s->kind == SUB_OWN);
+	return (s->role == PEER_RAFT || reserved_js(m->to) ||
+	    (m->origin->shows_denied && !is_source_inbox(s)));
 }
 
 /* To a subscription without a connection. */

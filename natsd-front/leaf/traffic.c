@@ -150,6 +150,16 @@ deliver_as_own_account(struct leaf *l, struct link_msg *arrived)
 	buf_free(&body);
 }
 
+/* A consumer's delivery carries its stream subject behind an '@' in the reply subject. */
+static bool
+shows_denied_subject(struct leaf *l, struct str reply)
+{
+	for ((void)str_cut(&reply, '@'); reply.n > 0; (void)str_cut(&reply, '@'))
+		if (!subject_valid(reply) || !leaf_may_receive(l, reply))
+			return (true);
+	return (false);
+}
+
 void
 leaf_on_msg(struct server_link *link, const struct parser_pub *p)
 {
@@ -168,6 +178,7 @@ leaf_on_msg(struct server_link *link, const struct parser_pub *p)
 		conn_log_seldom(c, LOG_LVL_WARN, "Dropped a message with a reserved reply subject");
 		return;
 	}
+	m.origin.shows_denied = l->receive != NULL && shows_denied_subject(l, m.msg.reply);
 	if (c->limits->mappings != NULL && !map_subject(c, &m))
 		return;
 	if (names_a_requester(c, &m.msg))
