@@ -379,7 +379,8 @@ def nothing_runs_in_a_browser_advisory_monitoring(server):
 		true("set-cookie" not in answer.headers, answer.text)
 	for target in ("/<script>", "/?<script>", "//<script>", "/a%0d%0aSet-Cookie:x", "//x%0d%0aSet-Cookie:%20a"):
 		answer = get(server, target)
-		true("set-cookie" not in answer.headers and "<script>" not in answer.body, "%s: %s" % (target, answer.body))
+		inert = "<script>" not in answer.body or answer.body == get(server, "/").body  # the status page has its own
+		true("set-cookie" not in answer.headers and inert, "%s: %s" % (target, answer.body))
 
 
 @test(http=True, natsd_only=True)

@@ -65,7 +65,7 @@ def stopped(server, role):
 	server.tolerant = True
 	pid = server.role(role)
 	os.kill(pid, signal.SIGSTOP)
-	newer = server.role(role, other_than=pid, timeout=30)
+	newer = server.role(role, other_than=pid, timeout=45)  # a program that is still starting is given 30 s
 	true(gone(pid), "the old one is reaped before the new one lives")
 	return newer
 
