@@ -150,10 +150,15 @@ START_TEST(a_gap_of_a_mirror_is_a_range)
 	struct rd in = recorded("stream_op/mirror");
 	char bytes[OP_RANGE_MAX];
 	struct seq_range range;
+	struct buf unpacked = BUF_INIT(SIZE_MAX); /* the second message is compressed */
+	struct op_message m;
 	struct str item, body;
 
-	for (unsigned i = 0; i < 5; i++)
-		ck_assert_uint_eq(rewritten_message(next_item(&in)).flags, MESSAGE_MIRRORED);
+	for (unsigned i = 0; i < 5; i++) {
+		ck_assert_int_eq(op_message_decode(next_item(&in), &m, &unpacked), 0);
+		ck_assert_uint_eq(m.flags, MESSAGE_MIRRORED);
+	}
+	buf_free(&unpacked);
 	body = item = next_item(&in);
 	ck_assert(op_cut(&body) == OP_DELETE_RANGE && op_range_decode(body, &range) == 0);
 	ck_assert(range.first == 6 && range.count == 2);
