@@ -44,7 +44,7 @@ static int
 expand_token(struct buf *out, struct str token, const struct hashed_accounts *names, struct err *e)
 {
 	char text[FUNCTION_MAX], hash[NAME_HASH_CHARS + 1];
-	struct str call = without_blanks(token, text), function = call, name = STR_NONE;
+	struct str call = without_blanks(token, text), function = call, name;
 	const char *why = "function is not available in this context";
 
 	for (function.n = 0; function.n < call.n && call.p[function.n] != '(';)
