@@ -1,6 +1,7 @@
 # JetStream on several servers.
 REPLICATED_TESTS = \
 	tests/system/replicated/faults.py \
+	tests/system/replicated/formats.py \
 	tests/system/replicated/jepsen.py \
 	tests/system/replicated/recovery.py \
 	tests/system/replicated/outages.py \
@@ -10,6 +11,7 @@ REPLICATED_TESTS = \
 TESTS += $(REPLICATED_TESTS)
 dist_check_SCRIPTS += $(REPLICATED_TESTS) tests/system/replicated/capture.py
 EXTRA_DIST += tests/system/replicated/rig.py tests/system/replicated/workload.py
+EXTRA_DIST += tests/system/replicated/data
 
 # A natsd-js and a natsd-raft whose disk a test can fill, or whose power it can cut.
 VOLATILE_DISK_FLAGS = $(AM_LDFLAGS) -Wl,--wrap=pwritev,--wrap=fdatasync
