@@ -163,7 +163,8 @@ def as_user(server, name, hears=False):
 @test(workers=ALL, config=ACCOUNTS)
 def each_account_its_own(server):
 	for name, want in (("a", "out"), ("b", "elsewhere"), ("g", "global"), ("s", "in")):
-		equal(mapped(as_user(server, name), as_user(server, name, True), "in"), [want], name)
+		subjects = mapped(as_user(server, name), as_user(server, name, True), "in")
+		equal([s for s in subjects if not s.startswith("$SYS.")], [want], name)  # connect events come at any time
 
 
 @test(workers=ALL, config=ACCOUNTS)

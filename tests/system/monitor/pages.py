@@ -477,7 +477,7 @@ def closed_reasons_54(server):
 		equal(closed_reasons(server, len(want)), want)
 
 
-@test(http=True, config='ping_interval: "0.2s", ping_max: 1, write_deadline: "0.3s"')
+@test(http=True, config='ping_interval: "1s", ping_max: 1, write_deadline: "0.3s"')
 def closed_reasons_in_time_54(server):
 	silent = Client(server, auto_pong=False)
 	silent.until_eof()
