@@ -147,7 +147,7 @@ level_members(const struct step *x)
 	const struct group *g = &x->r->group;
 	struct peers level = { 1, { x->r->cluster->self } };
 
-	PEERS_FOREACH(id, &x->ready)
+	PEERS_FOREACH(id, &x->members)
 		if (node_is_online(x->r->cluster, id) && group_peer(g, id)->match >= g->status.commit)
 			peers_add(&level, id);
 	return (level);
@@ -157,8 +157,9 @@ level_members(const struct step *x)
 static struct peers
 by_value(const struct step *x, const struct peers *set)
 {
-	struct peers order = level_members(x);
+	struct peers level = level_members(x), order = peers_common(&level, &x->ready);
 
+	order = peers_union(&order, &level); /* their positions may still be on the way */
 	order = peers_union(&order, &x->ready);
 	order = peers_union(&order, &x->live);
 	order = peers_union(&order, &x->members);
