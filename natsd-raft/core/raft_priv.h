@@ -21,7 +21,7 @@
 #define LOG_BYTES_LEAD ((size_t)512 << 20) /* a leader steps down */
 #define LOG_BYTES_MAX ((size_t)1 << 30)	   /* a follower stops storing */
 
-#define FOR_PEERS(p, g) for (struct raft_peer *p = (g)->peers; (p) != NULL; (p) = (p)->next)
+#define FOR_PEERS(p, g) for (struct raft_peer *(p) = (g)->peers; (p) != NULL; (p) = (p)->next)
 
 struct raft_feed {
 	char inbox[WIRE_SUBJECT_MAX];
