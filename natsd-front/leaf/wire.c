@@ -44,7 +44,8 @@ add_other_members(struct buf *out, struct str json)
 	struct str key;
 	int rc = 0;
 
-	if (json_in_check(json, why) != 0 || (object = json_in_value(json)).kind != JSON_OBJECT)
+	if (json.n == 0 || json_in_check(json, why) != 0 ||
+	    (object = json_in_value(json)).kind != JSON_OBJECT)
 		return (0);
 	for (size_t at = 0; json_in_next_member(&object, &at, &key, &value);)
 		if (!json_in_key_is(key, "acc"))

@@ -173,7 +173,7 @@ ledger_set(struct ledger *l, const struct saved_state *s)
 	deliveries_free(&l->open);
 	saved_state_unpack(s, &l->delivered, &l->floor, &l->open);
 	/* Clients can make a consumer without a log exceed what a snapshot may hold. */
-	limit_position(&l->delivered, (struct position){ INT64_MAX, INT64_MAX });
+	limit_position(&l->delivered, (struct position){ INT64_MAX, UINT64_MAX - 1 });
 	limit_position(&l->floor, l->delivered);
 	l->started = true;
 }
