@@ -69,7 +69,7 @@ struct sim {
 };
 
 #define FOR_SERVERS(s, sim) \
-	for (struct sim_server *s = (sim)->servers; (s) < (sim)->servers + (sim)->count; (s)++)
+	for (struct sim_server *(s) = (sim)->servers; (s) < (sim)->servers + (sim)->count; (s)++)
 
 /* sim.c */
 struct sim *sim_new(uint64_t seed, unsigned count); /* all servers are down */
