@@ -108,8 +108,11 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/mqtt/broker.c natsd-front/mqtt/broker.h \
 	natsd-front/mqtt/device.c natsd-front/mqtt/device.h \
 	natsd-front/mqtt/filter.c natsd-front/mqtt/filter.h \
+	natsd-front/mqtt/flapper.c natsd-front/mqtt/flapper.h \
 	natsd-front/mqtt/flight.c natsd-front/mqtt/flight.h \
 	natsd-front/mqtt/headers.c natsd-front/mqtt/headers.h \
+	natsd-front/mqtt/ledger.c natsd-front/mqtt/ledger.h \
+	natsd-front/mqtt/legacy.c natsd-front/mqtt/legacy.h \
 	natsd-front/mqtt/message.c natsd-front/mqtt/message.h \
 	natsd-front/mqtt/packet.c natsd-front/mqtt/packet.h \
 	natsd-front/mqtt/property.c natsd-front/mqtt/property.h \
@@ -118,10 +121,13 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/mqtt/request.c natsd-front/mqtt/request.h \
 	natsd-front/mqtt/retained.c natsd-front/mqtt/retained.h \
 	natsd-front/mqtt/session.c natsd-front/mqtt/session.h \
+	natsd-front/mqtt/share.c natsd-front/mqtt/share.h \
 	natsd-front/mqtt/sparkplug.c natsd-front/mqtt/sparkplug.h \
 	natsd-front/mqtt/streams.c natsd-front/mqtt/streams.h \
 	natsd-front/mqtt/subscribe.c natsd-front/mqtt/subscribe.h \
+	natsd-front/mqtt/terms.c natsd-front/mqtt/terms.h \
 	natsd-front/mqtt/topic.c natsd-front/mqtt/topic.h \
+	natsd-front/mqtt/will.c natsd-front/mqtt/will.h \
 	natsd-front/mqtt/wire.c natsd-front/mqtt/wire.h \
 	natsd-front/mqtt/mqtt.h \
 	natsd-front/process/lame.c \

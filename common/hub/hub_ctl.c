@@ -295,6 +295,8 @@ handle(struct hub *h, struct ctl_msg *m)
 	case CTL_CONFIG_VALID:
 	case CTL_PEER_FAULT:
 	case CTL_LAME_DONE:
+	case CTL_MQTT_STOP:
+	case CTL_MQTT_STOPPED:
 	case CTL_STOPPED:
 	case CTL_USAGE_ASK:
 	case CTL_USAGE:

@@ -131,6 +131,8 @@ struct ctl_peer {
 struct ctl_peer_fault { uint32_t role; struct str why; };
 struct ctl_lame_duck { uint32_t unused; };
 struct ctl_lame_done { uint32_t unused; };
+struct ctl_mqtt_stop { uint32_t unused; }; /* close MQTT clients while JetStream can store their Wills */
+struct ctl_mqtt_stopped { uint32_t unused; };
 struct ctl_stop { uint32_t restart; /* 1: a new process takes over; 0: shutdown */ };
 struct ctl_stopped { uint32_t unused; };
 struct ctl_usage_ask { uint64_t token; };
@@ -215,6 +217,8 @@ CTL_SEND_PLAIN(peer);
 CTL_SEND_PLAIN(peer_fault);
 CTL_SEND_PLAIN(lame_duck);
 CTL_SEND_PLAIN(lame_done);
+CTL_SEND_PLAIN(mqtt_stop);
+CTL_SEND_PLAIN(mqtt_stopped);
 CTL_SEND_PLAIN(stop);
 CTL_SEND_PLAIN(stopped);
 CTL_SEND_PLAIN(usage_ask);
@@ -249,6 +253,8 @@ CTL_GET(peer);
 CTL_GET(peer_fault);
 CTL_GET(lame_duck);
 CTL_GET(lame_done);
+CTL_GET(mqtt_stop);
+CTL_GET(mqtt_stopped);
 CTL_GET(stop);
 CTL_GET(stopped);
 CTL_GET(usage_ask);

@@ -43,7 +43,9 @@
 	C(DRAINED,	drained,       26,   JS | RAFT,		 16,		      0)	\
 	C(CONFIG_USED,	config_used,   27,   CTL_CHILDREN,		 16,		      0)	\
 	C(RELOAD_ASK,	reload_ask,    28,   FRONT,		 16,		      0)	\
-	C(RELOADED,	reloaded,      29,   SUPERVISOR,	 16 + CTL_TEXT_MAX,   0)
+	C(RELOADED,	reloaded,      29,   SUPERVISOR,	 16 + CTL_TEXT_MAX,   0)	\
+	C(MQTT_STOP,	mqtt_stop,     30,   SUPERVISOR,	 8,		      0)	\
+	C(MQTT_STOPPED,	mqtt_stopped,  31,   FRONT,		 8,		      0)
 /* clang-format on */
 
 #endif

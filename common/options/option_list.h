@@ -246,6 +246,8 @@
 	O(gateway_backoff_max,    DUR,    "",                                       60 * OPTION_NS_S,  1000000,          86400 * OPTION_NS_S, FRONT,             LIVE, "natsd.gateway_backoff", "the longest delay") \
 	O(gateway_backoff_jitter, INT,    "",                                       25,                0,                100,        FRONT,             LIVE, "natsd.gateway_backoff", "percent by which a delay varies") \
 	O(mqtt5,                  BOOL,   "natsd.mqtt5",                            1,                 0,                1,          FRONT,             LIVE, "natsd.mqtt5", "accept MQTT 5.0 clients") \
+	O(mqtt_isolation,         BOOL,   "natsd.mqtt_isolation",                   1,                 0,                1,          FRONT,             LIVE, "natsd.mqtt_isolation", "keep MQTT sessions from other users") \
+	O(mqtt_flapper,           BOOL,   "natsd.mqtt_flapper",                     0,                 0,                1,          FRONT,             LIVE, "natsd.mqtt_flapper", "delay MQTT clients that keep reconnecting") \
 	O(events,                 BOOL,   "natsd.events",                           0,                 0,                1,          FRONT | JS,        LIVE, "natsd.events", "publish advisories that nats-server lacks") \
 	O(slow_consumer_event,    INT,    "natsd.slow_consumer_event",              0,                 0,                1000000000, FRONT,             LIVE, "natsd.slow_consumer_event", "slow consumers of an account a minute that make an event")
 

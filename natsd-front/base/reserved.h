@@ -33,4 +33,11 @@ reserved_js(struct str subject)
 	    str_starts(subject, STR("$JS.EVENT.")));
 }
 
+/* reserved_mqtt - the sessions and stored messages of MQTT travel on this subject. */
+static inline bool
+reserved_mqtt(struct str subject)
+{
+	return (str_starts(subject, STR("$MQTT.")));
+}
+
 #endif

@@ -93,11 +93,12 @@ violation(struct conn *c, struct msg_trace *t, const char *what, const char *log
 static inline bool
 publish_allowed(struct conn *c, const struct parser_pub *p, struct msg_trace *t)
 {
-	if (!may_publish_to(c, p->subject) || !permitted(c, p->subject)) {
+	if (!may_publish_to(c, p->subject) || conn_is_barred(c, p->subject) ||
+	    !permitted(c, p->subject)) {
 		violation(c, t, "to", "Subject", p->subject);
 		return (false);
 	}
-	if (!may_reply_to(p->reply)) {
+	if (!may_reply_to(p->reply) || conn_is_barred(c, p->reply)) {
 		violation(c, t, "with Reply of", "Reply", p->reply);
 		return (false);
 	}

@@ -25,6 +25,7 @@
 #include "natsd-front/worker/local.h"
 #include "natsd-front/base/out.h"
 #include "natsd-front/base/reasons.h"
+#include "natsd-front/base/reserved.h"
 #include "natsd-front/account/sub.h"
 #include "natsd-front/worker/worker.h"
 
@@ -174,6 +175,14 @@ conn_access_type(const struct conn *c)
 	if (c->listener == LISTENER_LEAF && c->ws != NULL)
 		return (ACCESS_LEAFNODE_WS);
 	return (conn_listener(c)->o.access_type);
+}
+
+/* conn_is_barred - from this subject, which would expose the MQTT sessions of other users. */
+static inline bool
+conn_is_barred(const struct conn *c, struct str subject)
+{
+	return (c->user != NULL && reserved_mqtt(subject) && c->kind->source == MSG_FROM_CLIENT &&
+	    c->worker->settings->o.mqtt_isolation);
 }
 
 /* conn_type_name - as monitoring and events show it. */

@@ -124,7 +124,7 @@ refusal(const struct delivery *d, const struct conn *c, const struct sub *sub)
 {
 	if (c == d->publisher && (c->flags & CONN_ECHO) == 0)
 		return ("Not delivered because of no echo");
-	if (is_denied(d, c, sub))
+	if (is_denied(d, c, sub) || conn_is_barred(c, d->msg->subject))
 		return ("Not delivered because subscription denies this subject");
 	if (c->state == CONN_CLOSING)
 		return ("Not delivered because client is closed");

@@ -443,6 +443,8 @@ request(struct delivery *from, const struct import *im, const struct hop *before
 	if (!is_disguised_request(from, &hop, msg_to(&l.msg))) {
 		msg_trace_service(l.msg.trace, l.d.account->name, msg_to(from->msg), msg_to(&l.msg));
 		describe_requester(&hop, from, im, &l.msg);
+		if (from->w->mqtt != NULL)
+			from->w->hooks->mqtt_imported(hop.origin, &l.d);
 		taken = leg_pass_trace(&l, im->export->allow_trace) &&
 		    send_request(from, im, &l, &hop);
 	}

@@ -67,6 +67,7 @@ static const struct worker_hooks hooks = {
 	.tracked_request = latency_note_request,
 	.conn_closed = record_closed,
 	.role_status = snapshot_status,
+	.mqtt_imported = mqtt_imported,
 	.mqtt_kind = &mqtt_kind,
 	.leaf_kind = &leaf_kind,
 };

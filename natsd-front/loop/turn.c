@@ -411,7 +411,7 @@ turn_loop(void *arg)
 	struct worker *w = arg;
 
 	w->qsbr = qsbr_register(w->shared->qsbr);
-	if (w->qsbr == NULL)
+	if (w->qsbr == NULL || mqtt_start(w) != 0)
 		fatal("no memory for worker %u", w->index);
 	tls_library_thread_begin();
 	turn_take(w);

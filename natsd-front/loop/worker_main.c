@@ -11,6 +11,7 @@
 #include "natsd-front/gateway/gateways.h"
 #include "natsd-front/leaf/leaves.h"
 #include "natsd-front/loop/turn.h"
+#include "natsd-front/mqtt/mqtt.h"
 #include "natsd-front/role/early.h"
 #include "natsd-front/role/peer.h"
 #include "natsd-front/request/request.h"
@@ -230,6 +231,10 @@ worker_from_main(struct worker *w, const struct ring_rec *rec)
 	case LOCAL_PEER_RINGS:
 		peer_fresh_rings(w, &m.rings);
 		return;
+	case LOCAL_MQTT_STOP:
+		if (w->mqtt != NULL)
+			mqtt_stop(w->mqtt);
+		return;
 	case LOCAL_STOP:
 		on_stop(w);
 		return;
@@ -260,6 +265,7 @@ worker_from_main(struct worker *w, const struct ring_rec *rec)
 	case LOCAL_TURNED:
 	case LOCAL_SETTINGS_USED:
 	case LOCAL_PEER_FAULT:
+	case LOCAL_MQTT_STOPPED:
 	case LOCAL_STOPPED:
 		break;
 	}

@@ -6,10 +6,18 @@
 #include <stdlib.h>
 
 #include "common/base/num.h"
+#include "natsd-front/auth/permit.h"
 #include "natsd-front/client/client.h"
 #include "natsd-front/deliver/fan.h"
+#include "natsd-front/mqtt/flapper.h"
+#include "natsd-front/mqtt/record.h"
 #include "natsd-front/mqtt/request.h"
 #include "natsd-front/mqtt/session.h"
+#include "natsd-front/mqtt/terms.h"
+
+/* The search for sessions is repeated at doubling intervals, since streams appear one by one. */
+#define DISCOVER_FIRST_MS 200
+#define DISCOVER_NS (300 * NS_PER_S)
 
 const char *
 mqtt_unique(char out[MQTT_UNIQUE_CHARS + 1])
@@ -84,6 +92,8 @@ tenant_free(struct mqtt_tenant *t)
 	mqtt_sessions_free(t);
 	client_drop_subs(&t->agent);
 	id_table_free(&t->shares);
+	mqtt_flappers_free(t);
+	mqtt_tenant_release_mappings(t);
 	free(t);
 }
 
@@ -99,44 +109,101 @@ tenant_new(struct mqtt_broker *b, struct account *account)
 		return (NULL);
 	*t = (struct mqtt_tenant){ .broker = b, .agent = { .kind = &agent_kind, .worker = b->worker,
 	    .account = account, .fd = -1, .state = CONN_OPEN, .listener = LISTENER_MQTT } };
+	t->agent.limits = &t->limits;
+	t->saves = (struct mqtt_inbox){ .take = mqtt_record_saved_elsewhere, .ctx = t };
+	TAILQ_INIT(&t->flappers_by_age);
 	(void)snprintf(replies, sizeof(replies), MQTT_REPLIES "%s.>", b->node);
 	if (agent_subscribe(t, str_of(replies), STR_NONE, NULL) != NULL &&
+	    mqtt_inbox_open(t, &t->saves, STR(MQTT_REPLIES "*.SP.*.*"), STR_NONE) == 0 &&
 	    id_table_put(&b->tenants, account->id, t) == 0)
 		return (t);
 	tenant_free(t);
 	return (NULL);
 }
 
-static struct mqtt_broker *
-broker_new(struct worker *w)
+static struct mqtt_tenant *
+tenant_for(struct mqtt_broker *b, struct account *account)
 {
-	struct mqtt_broker *b = calloc(1, sizeof(*b));
+	struct mqtt_tenant *t = id_table_get(&b->tenants, account->id);
 
-	if (b == NULL)
-		return (NULL);
-	if ((b->timers = wheel_new(w->now)) == NULL) {
-		free(b);
-		return (NULL);
-	}
-	b->worker = w;
-	b->outbox = b->inbox = b->lines = b->headers = MQTT_BUF;
-	b->packet = b->properties = b->stamped = MQTT_BUF;
-	b->last_call = (uint64_t)w->wall_ns; /* above those of an earlier front */
-	TAILQ_INIT(&b->calls_by_age);
-	(void)name_hash(str_of(w->settings->o.server_name), b->node);
-	return (b);
+	return (t != NULL ? t : tenant_new(b, account));
 }
 
 struct mqtt_tenant *
 mqtt_tenant_of(struct conn *c)
 {
-	struct worker *w = c->worker;
+	return (tenant_for(c->worker->mqtt, c->account));
+}
+
+bool
+mqtt_user_is_denied(const struct mqtt_tenant *t, struct str user, struct str subject)
+{
+	const struct settings *s = t->agent.worker->settings;
+	const struct auth_user *u = auth_table_user(s->auth, user);
+
+	return (u != NULL && u->permit != NULL &&
+	    s->accounts[u->said->account].account == t->agent.account &&
+	    !permit_publish(u->permit, subject));
+}
+
+/* ---- the broker ---- */
+
+static void
+discover_in(struct account *account, void *broker)
+{
+	struct mqtt_broker *b = broker;
 	struct mqtt_tenant *t;
 
-	if (w->mqtt == NULL && (w->mqtt = broker_new(w)) == NULL)
-		return (NULL);
-	t = id_table_get(&w->mqtt->tenants, c->account->id);
-	return (t != NULL ? t : tenant_new(w->mqtt, c->account));
+	if (mqtt_streams_exist(b->worker, account) && (t = tenant_for(b, account)) != NULL)
+		mqtt_records_sweep(t);
+}
+
+void
+mqtt_discover(struct mqtt_broker *b)
+{
+	struct mono now = b->worker->now;
+	int64_t age_ns = mono_diff_ns(now, b->started);
+
+	if (b->discover_at.ns == 0 || mono_before(now, b->discover_at))
+		return;
+	accounts_each(&b->worker->shared->accounts, discover_in, b);
+	b->discover_at = age_ns < DISCOVER_NS ? mono_add_ns(now, age_ns) : (struct mono){ 0 };
+}
+
+int
+mqtt_start(struct worker *w)
+{
+	struct mqtt_broker *b;
+
+	if (w->index != MQTT_WORKER || w->settings->o.mqtt_port == 0)
+		return (0);
+	if ((b = calloc(1, sizeof(*b))) == NULL || (b->timers = wheel_new(mono_now())) == NULL) {
+		free(b);
+		return (-1);
+	}
+	b->worker = w;
+	b->started = b->retry_at = mono_now();
+	b->discover_at = mono_add_ms(b->started, DISCOVER_FIRST_MS);
+	b->outbox = b->inbox = b->lines = b->headers = MQTT_BUF;
+	b->packet = b->properties = b->stamped = MQTT_BUF;
+	b->last_call = (uint64_t)wall_now().ns; /* above those of an earlier front */
+	TAILQ_INIT(&b->calls_by_age);
+	(void)name_hash(str_of(w->settings->o.server_name), b->node);
+	w->mqtt = b;
+	return (0);
+}
+
+void
+mqtt_stop(struct mqtt_broker *b)
+{
+	b->state = MQTT_STOPPING;
+	b->discover_at = (struct mono){ 0 };
+	for (uint32_t i = 0; i < b->worker->conns.size; i++) {
+		struct conn *c = slots_at(&b->worker->conns, i);
+
+		if (c != NULL && c->mqtt != NULL)
+			conn_close(c, REASON_SHUTDOWN);
+	}
 }
 
 void
@@ -147,10 +214,10 @@ mqtt_free(struct mqtt_broker *b)
 	struct mqtt_tenant *t;
 	struct mqtt_call *call;
 
+	for (size_t at = 0; (call = id_table_next(&b->calls, &at)) != NULL;)
+		mqtt_call_free(call);
 	for (size_t at = 0; (t = id_table_next(&b->tenants, &at)) != NULL;)
 		tenant_free(t);
-	for (size_t at = 0; (call = id_table_next(&b->calls, &at)) != NULL;)
-		free(call);
 	for (size_t i = 0; i < sizeof(bufs) / sizeof(bufs[0]); i++)
 		buf_free(bufs[i]);
 	id_table_free(&b->tenants);

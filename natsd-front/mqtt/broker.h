@@ -26,6 +26,8 @@ struct mqtt_broker {
 	struct id_table tenants; /* by account number */
 	struct wheel *timers;	 /* of sessions */
 	char node[NAME_HASH_CHARS + 1];
+	struct mono started, discover_at; /* discover_at 0: no further search for stored sessions */
+	enum { MQTT_SERVING, MQTT_STOPPING, MQTT_STOPPED } state;
 
 	/* request.c */
 	struct buf outbox, inbox;
@@ -33,19 +35,12 @@ struct mqtt_broker {
 	TAILQ_HEAD(, mqtt_call) calls_by_age;
 	uint64_t last_call;
 	bool blocked; /* the first request waits for natsd-js */
+	size_t kept_bytes; /* of the requests that may be sent again */
+	struct mono retry_at;
 
 	/* Scratch: of the message that comes in, and of the packet that goes out. */
 	struct buf lines, headers, packet, properties, stamped;
 	char subject[MQTT_SUBJECT_MAX], reply[MQTT_SUBJECT_MAX];
-};
-
-struct mqtt_tenant {
-	struct conn agent; /* holds the server's own subscriptions; it has no socket */
-	struct mqtt_broker *broker;
-	struct id_table sessions; /* by the hash of the client ID */
-	struct id_table shares;	  /* filter.c: members of shared subscriptions */
-	bool has_streams, swept;
-	bool keeps_retain_flag; /* some subscription asked for Retain As Published */
 };
 
 /* What a subscription of the agent calls.  This happens inside a delivery, so `take` may write to
@@ -56,8 +51,37 @@ struct mqtt_inbox {
 	struct sub *sub; /* NULL: closed */
 };
 
+struct mqtt_tenant {
+	struct conn agent; /* holds the server's own subscriptions; it has no socket */
+	struct mqtt_broker *broker;
+	struct id_table sessions; /* by the hash of the client ID */
+	struct id_table shares;	  /* share.c: members on this server */
+	struct mqtt_inbox saves;  /* JetStream's replies to every server that saves a session */
+
+	/* flapper.c */
+	struct id_table flappers;
+	TAILQ_HEAD(, mqtt_flapper) flappers_by_age;
+
+	/* The account's mappings, valid during the turn `mapped_at`. */
+	struct account_settings limits;
+	struct claimed *claimed;
+	struct mono mapped_at;
+
+	size_t held; /* request.c: stores that wait for a stream leader */
+	bool has_streams, swept;
+	bool has_legacy_sessions; /* possibly */
+	bool keeps_retain_flag; /* some subscription asked for Retain As Published */
+};
+
 /* mqtt_tenant_of - made on first use.  NULL: no memory. */
 struct mqtt_tenant *mqtt_tenant_of(struct conn *);
+
+/* mqtt_discover - after a start, finds the accounts with stored sessions, whose Wills and expiry
+ * must not wait for a device to connect. */
+void mqtt_discover(struct mqtt_broker *);
+
+/* mqtt_user_is_denied - this is a configured user of the account who may not publish there. */
+bool mqtt_user_is_denied(const struct mqtt_tenant *, struct str user, struct str subject);
 
 /* Both do nothing the second time.  0; -1: no memory. */
 int mqtt_inbox_open(struct mqtt_tenant *, struct mqtt_inbox *, struct str subject, struct str queue);
@@ -73,6 +97,13 @@ static inline const struct options *
 mqtt_options(const struct mqtt_tenant *t)
 {
 	return (&t->agent.worker->settings->o);
+}
+
+/* mqtt_has_peers - other servers may hold the streams, or use them too. */
+static inline bool
+mqtt_has_peers(const struct mqtt_tenant *t)
+{
+	return (t->agent.worker->shared->links != NULL);
 }
 
 static inline int64_t

@@ -11,9 +11,12 @@
 #include "natsd-front/event/client_event.h"
 #include "natsd-front/event/slow_event.h"
 #include "natsd-front/mqtt/filter.h"
+#include "natsd-front/mqtt/flapper.h"
 #include "natsd-front/mqtt/flight.h"
 #include "natsd-front/mqtt/publish.h"
 #include "natsd-front/mqtt/subscribe.h"
+#include "natsd-front/mqtt/terms.h"
+#include "natsd-front/mqtt/will.h"
 
 #define HEADERS_ROOM 64 /* of max_payload, for the NATS headers that a plain message gets */
 #define PACKET_OVERHEAD (MQTT_HEAD_MAX + 2 + UINT16_MAX + 2) /* header, topic, identifier */
@@ -98,7 +101,6 @@ mqtt_accept(struct mqtt_device *d, bool session_present)
 	write_head(d, MQTT_CONNACK, (struct str){ fields, d->v5 ? 3 + wr_len(&properties) : 2 }, 0);
 	conn_log(d->conn, LOG_LVL_DEBUG, "Client connected");
 	d->accepted = true;
-	mqtt_will_review(d);
 	mqtt_resume(d);
 	watch_keep_alive(d);
 	conn_set_timer(d->conn);
@@ -165,7 +167,9 @@ write_last_packet(const struct mqtt_device *d)
 	const uint8_t disconnect[] = { MQTT_DISCONNECT << 4, 2, code, 0 };
 	const uint8_t *packet = d->accepted ? disconnect : connack;
 
-	if (code != 0 && d->conn->reason != REASON_CLIENT_CLOSED && (d->v5 || !d->accepted))
+	if (d->conn->reason == REASON_CLIENT_CLOSED && d->refusal == 0)
+		return;
+	if (code != 0 && (d->v5 || !d->accepted))
 		(void)out_copy(&d->conn->out, &d->conn->worker->mem, packet, 2u + packet[1]);
 }
 
@@ -180,6 +184,7 @@ on_end(struct conn *c)
 	write_last_packet(d);
 	mqtt_session_leave(d);
 	mqtt_publisher_end(d);
+	mqtt_will_free(d->will);
 	buf_free(&d->deferred);
 	free(d);
 	c->mqtt = NULL;
@@ -194,6 +199,12 @@ on_timer(struct conn *c)
 		return;
 	if (d->flapping) {
 		conn_close(c, REASON_DUPLICATE_CLIENT_ID);
+		return;
+	}
+	if (d->delayed) {
+		d->delayed = false;
+		c->ping_at = (struct mono){ 0 };
+		mqtt_session_join(d);
 		return;
 	}
 	if (c->paused != 0)
@@ -263,12 +274,32 @@ keep_credentials(struct conn *c, const struct mqtt_connect *from)
 	return (rc);
 }
 
+struct str
+mqtt_user_name(const struct mqtt_device *d)
+{
+	const struct connect_options *o = auth_said(d->conn);
+
+	return (o == NULL || o->user.n == 0 ? STR("") : (struct str){ o->user.p, o->user.n });
+}
+
 static void
 on_authenticated(struct conn *c)
 {
+	struct mqtt_tenant *t = mqtt_tenant_of(c);
+	struct mqtt_device *d = c->mqtt;
+	unsigned delay_s;
+
 	auth_settle(c);
-	mqtt_pause(c->mqtt);
-	mqtt_session_join(c->mqtt);
+	mqtt_pause(d);
+	d->user = mqtt_identify(d);
+	if (t == NULL || (delay_s = mqtt_flapper_delay(t, d)) == 0) {
+		mqtt_session_join(d);
+		return;
+	}
+	conn_log_seldom(c, LOG_LVL_WARN, "Client keeps reconnecting, delaying it by %us", delay_s);
+	d->delayed = true;
+	c->ping_at = mono_add_ms(c->worker->now, (int64_t)delay_s * 1000);
+	conn_set_timer(c);
 }
 
 static void
@@ -426,8 +457,13 @@ on_slow(struct conn *c)
 static void
 on_reloaded(struct conn *c)
 {
-	if (c->state == CONN_CLOSING || c->mqtt == NULL || !c->mqtt->accepted)
+	if (c->mqtt == NULL || !c->mqtt->accepted)
 		return;
+	if (c->state == CONN_CLOSING) {
+		if (c->reason == REASON_CLIENT_CLOSED) /* its user has left the account */
+			c->mqtt->refusal = MQTT_NOT_AUTHORIZED;
+		return;
+	}
 	mqtt_will_review(c->mqtt);
 	mqtt_flights_launch(c->mqtt->session);
 }

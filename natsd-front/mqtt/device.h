@@ -15,10 +15,12 @@ struct mqtt_device {
 	struct conn *conn;
 	struct mqtt_session *session; /* that it has or waits for; NULL: none */
 	struct mqtt_will *will;	      /* NULL: none */
+	uint64_t user;		      /* mqtt_hash_key() of its name; 0: the server has no users */
 	bool v5, clean_start, assigned_id;
 	bool accepted;	 /* CONNACK was sent */
 	bool left;	 /* by a DISCONNECT that discards the Will */
 	bool flapping;	 /* it is closed when its timer fires */
+	bool delayed;	 /* it joins its session when its timer fires */
 	uint8_t refusal; /* enum mqtt_code for its last packet; 0: follows from conn->reason */
 	uint16_t keep_alive_s, receive_max;
 	uint32_t expiry_s, packet_max;
@@ -32,6 +34,9 @@ struct mqtt_device {
 	bool deferring;
 	struct buf deferred;
 };
+
+/* mqtt_user_name - as it stands in CONNECT. */
+struct str mqtt_user_name(const struct mqtt_device *);
 
 /* mqtt_accept - sends CONNACK and reads on. */
 void mqtt_accept(struct mqtt_device *, bool session_present);

@@ -9,6 +9,7 @@
 #include "natsd-front/auth/grants.h"
 #include "natsd-front/client/client.h"
 #include "natsd-front/mqtt/flight.h"
+#include "natsd-front/mqtt/share.h"
 
 #define FOREACH_PART(p, f) for ((p) = (f)->parts; (p) < (f)->parts + (f)->nparts; (p)++)
 
@@ -47,39 +48,9 @@ mqtt_releases_name(struct mqtt_session *s)
 	(void)stpcpy(stpcpy(s->releases.deliver_subject, "$MQTT.deliver.pubrel."), s->hash);
 	s->releases.inbox.take = mqtt_take_release;
 	s->releases.inbox.ctx = s;
-}
-
-static int
-join_share(struct mqtt_session *s, const struct mqtt_part *p)
-{
-	uint64_t key = mqtt_hash_key(str_of(p->key));
-	size_t *members = id_table_get(&s->tenant->shares, key);
-
-	if (members == NULL) {
-		members = calloc(1, sizeof(*members));
-		if (members == NULL || id_table_put(&s->tenant->shares, key, members) != 0) {
-			free(members);
-			return (-1);
-		}
-	}
-	++*members;
-	s->shared++;
-	return (0);
-}
-
-/* True: it was the last member. */
-static bool
-leave_share(struct mqtt_session *s, const struct mqtt_part *p)
-{
-	uint64_t key = mqtt_hash_key(str_of(p->key));
-	size_t *members = id_table_get(&s->tenant->shares, key);
-
-	s->shared--;
-	if (--*members > 0)
-		return (false);
-	id_table_remove(&s->tenant->shares, key);
-	free(members);
-	return (true);
+	mqtt_consumer_init(s->tenant, &s->releases);
+	if (s->ledger.token == 0)
+		s->ledger.token = arc4random() | 1u;
 }
 
 static int
@@ -90,14 +61,17 @@ add_consumer(struct mqtt_part *p)
 
 	if (!is_shared(p))
 		(void)mqtt_unique(unique);
-	else if (join_share(s, p) == 0)
-		(void)name_hash(str_of(p->key), unique);
 	else
-		return (-1);
+		(void)name_hash(str_of(p->key), unique);
 	(void)snprintf(p->consumer.name, MQTT_NAME_MAX, "%.11s_%s",
 	    is_shared(p) ? "$MQTT_SHARE" : s->hash, unique);
 	(void)snprintf(p->consumer.deliver_subject, MQTT_NAME_MAX, MQTT_DELIVER_PREFIX "%s", unique);
 	p->consumer.inbox = (struct mqtt_inbox){ .take = mqtt_take_stored, .ctx = p };
+	mqtt_consumer_init(s->tenant, &p->consumer);
+	if (is_shared(p) && mqtt_share_join(p) != 0) {
+		p->consumer.name[0] = '\0';
+		return (-1);
+	}
 	s->consumers++;
 	return (0);
 }
@@ -110,12 +84,12 @@ drop_consumer(struct mqtt_part *p, bool erase)
 
 	if (!exists(&p->consumer))
 		return;
-	last = !is_shared(p) || leave_share(s, p);
+	last = !is_shared(p) || !mqtt_share_leave(p, erase);
 	mqtt_inbox_close(&p->consumer.inbox);
 	mqtt_flights_disown(p, erase && !last);
 	if (erase && last)
-		mqtt_api(s->tenant, "CONSUMER.DELETE." MQTT_MESSAGES ".", p->consumer.name,
-		    json_object(), &(struct mqtt_call){ .session = s });
+		mqtt_consumer_delete(s->tenant, MQTT_MESSAGES, p->consumer.name,
+		    &(struct mqtt_call){ .session = s });
 	p->consumer.name[0] = '\0';
 	s->consumers--;
 }
@@ -149,12 +123,13 @@ mqtt_filter_create(struct mqtt_filter *f, const struct mqtt_call *call)
 	struct mqtt_part *p;
 
 	if (MQTT_MAX_QOS(f->options) == 2)
-		mqtt_consumer_create(s->tenant, MQTT_RELEASES, &s->releases, mqtt_releases_config(s),
-		    call);
-	FOREACH_PART(p, f)
+		mqtt_consumer_create(s->tenant, MQTT_RELEASES, mqtt_releases_config(s), call);
+	FOREACH_PART(p, f) {
+		if (is_shared(p))
+			mqtt_share_announce(p, call);
 		if (exists(&p->consumer))
-			mqtt_consumer_create(s->tenant, MQTT_MESSAGES, &p->consumer,
-			    mqtt_part_config(p), call);
+			mqtt_consumer_create(s->tenant, MQTT_MESSAGES, mqtt_part_config(p), call);
+	}
 }
 
 /* ---- subscriptions ---- */
@@ -294,17 +269,74 @@ on_repaired(const struct mqtt_call *call, const struct mqtt_reply *r)
 {
 	if (r->error != NULL && r->code != MQTT_JS_CONSUMER_EXISTS)
 		mqtt_session_fail(call->session, "restoring a consumer", r->error);
-	else if (r->error == NULL && mqtt_json_number(r->json, "num_ack_pending") == 0)
-		mqtt_flights_forget(call->session, mqtt_json_text(r->json, "name"));
+}
+
+static const char *
+stream_of(const struct mqtt_session *s, struct str consumer)
+{
+	return (str_eq(consumer, str_of(s->releases.name)) ? MQTT_RELEASES : MQTT_MESSAGES);
+}
+
+static void
+on_inspected(const struct mqtt_call *call, const struct mqtt_reply *r)
+{
+	struct str name = mqtt_json_text(call->context, "durable_name");
+	struct mqtt_session *s = call->session;
+	uint64_t done = UINT64_MAX;
+
+	if (r->code == MQTT_JS_NO_CONSUMER)
+		mqtt_consumer_create(s->tenant, stream_of(s, name), json_incref(call->context),
+		    &(struct mqtt_call){ .done = on_repaired, .session = s });
+	else
+		on_repaired(call, r);
+	if (mqtt_json_number(r->json, "num_ack_pending") > 0)
+		done = mqtt_json_number(json_object_get(r->json, "ack_floor"), "stream_seq");
+	if (!s->failed)
+		mqtt_flights_forget(s, name, done);
+}
+
+/* Takes over config. */
+static void
+inspect(struct mqtt_session *s, const struct mqtt_consumer *c, json_t *config)
+{
+	mqtt_consumer_info(s->tenant, stream_of(s, str_of(c->name)), c->name,
+	    &(struct mqtt_call){ .done = on_inspected, .session = s, .context = config });
+	json_decref(config);
+}
+
+static void
+repair(struct mqtt_session *s, const struct mqtt_part *p)
+{
+	if (is_shared(p))
+		mqtt_share_announce(p, &(struct mqtt_call){ .done = on_repaired, .session = s });
+	if (exists(&p->consumer))
+		inspect(s, &p->consumer, mqtt_part_config(p));
 }
 
 void
 mqtt_filters_repair(struct mqtt_session *s)
 {
 	struct mqtt_filter *f;
+	struct mqtt_part *p;
+
+	if (exists(&s->releases))
+		inspect(s, &s->releases, mqtt_releases_config(s));
+	NAME_LIST_FOREACH(f, &s->filters)
+		FOREACH_PART(p, f)
+			repair(s, p);
+}
+
+struct mqtt_part *
+mqtt_part_of(const struct mqtt_session *s, struct str consumer)
+{
+	struct mqtt_filter *f;
+	struct mqtt_part *p;
 
 	NAME_LIST_FOREACH(f, &s->filters)
-		mqtt_filter_create(f, &(struct mqtt_call){ .done = on_repaired, .session = s });
+		FOREACH_PART(p, f)
+			if (exists(&p->consumer) && str_eq(consumer, str_of(p->consumer.name)))
+				return (p);
+	return (NULL);
 }
 
 /* A filter that this user may not have stays in the session, silent. */
@@ -362,7 +394,7 @@ mqtt_filters_clear(struct mqtt_session *s, bool erase)
 		mqtt_filter_remove(f, erase);
 	mqtt_inbox_close(&s->releases.inbox);
 	if (erase && exists(&s->releases))
-		mqtt_api(s->tenant, "CONSUMER.DELETE." MQTT_RELEASES ".", s->releases.name,
-		    json_object(), &(struct mqtt_call){ .session = s });
+		mqtt_consumer_delete(s->tenant, MQTT_RELEASES, s->releases.name,
+		    &(struct mqtt_call){ .session = s });
 	s->releases.name[0] = '\0';
 }

@@ -56,6 +56,9 @@ void mqtt_filters_suspend(struct mqtt_session *);
 void mqtt_filters_clear(struct mqtt_session *, bool erase);
 void mqtt_filters_review(struct conn *, const struct permit *from); /* after a reload */
 
+/* mqtt_part_of - by the name of its consumer; NULL: there is none. */
+struct mqtt_part *mqtt_part_of(const struct mqtt_session *, struct str consumer);
+
 /* For the record.  The consumer of PUBRELs exists from the first QoS 2 filter on. */
 json_t *mqtt_part_config(const struct mqtt_part *);
 json_t *mqtt_releases_config(const struct mqtt_session *);

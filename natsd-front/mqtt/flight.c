@@ -10,24 +10,16 @@
 #include "common/text/header.h"
 #include "natsd-front/deliver/fan.h"
 #include "natsd-front/mqtt/headers.h"
+#include "natsd-front/mqtt/ledger.h"
 
 #define ACK STR_NONE
 #define NAK STR("-NAK")
 #define REFETCH_NS (5 * NS_PER_S)
 #define SHORT_ACK_TOKENS 9u /* $JS.ACK.<stream>.<consumer>.<count>.<seq>.<3 more> */
 
-struct mqtt_flight {
-	TAILQ_ENTRY(mqtt_flight) link;
-	struct mqtt_part *part; /* NULL: no consumer repeats the message */
-	uint64_t seq;
-	char *ack_subject;	    /* of the message, or once released of the PUBREL; may be NULL */
-	struct mqtt_encoded packet; /* a copy while it waits, if memory allows */
-	struct mono refetched;	    /* when it was requested again for lack of a copy; 0: not yet */
-	int64_t expires_ms;
-	uint16_t id;		    /* 0: it waits */
-	uint8_t qos;
-	bool released;
-	bool current; /* it was sent on this connection */
+struct ack_fields {
+	struct str consumer;
+	uint64_t attempt, seq;
 };
 
 static void
@@ -46,25 +38,58 @@ drop_packet(struct mqtt_session *s, struct mqtt_flight *f)
 	f->packet = (struct mqtt_encoded){ .data = NULL };
 }
 
+/* To the end of that queue; NULL: out of its queue. */
+static void
+move(struct mqtt_session *s, struct mqtt_flight *f, struct mqtt_flights *to)
+{
+	if (f->queue != NULL)
+		TAILQ_REMOVE(f->queue, f, link);
+	if (f->queue == &s->sent)
+		s->in_flight--;
+	if (to != NULL)
+		TAILQ_INSERT_TAIL(to, f, link);
+	if (to == &s->sent)
+		s->in_flight++;
+	f->queue = to;
+	f->refetched = (struct mono){ 0 };
+}
+
+static void
+leave_part(struct mqtt_flight *f)
+{
+	if (f->part != NULL)
+		id_table_remove(&f->part->flights, f->seq);
+	f->part = NULL;
+}
+
+static void
+forget_ack_subject(struct mqtt_flight *f)
+{
+	free(f->ack_subject);
+	f->ack_subject = NULL;
+}
+
 static void
 flight_free(struct mqtt_session *s, struct mqtt_flight *f)
 {
-	TAILQ_REMOVE(f->id != 0 ? &s->sent : &s->waiting, f, link);
+	move(s, f, NULL);
+	mqtt_ledger_remove(s, f);
 	id_table_remove(&s->flights, f->id);
-	if (f->part != NULL)
-		id_table_remove(&f->part->flights, f->seq);
+	leave_part(f);
 	drop_packet(s, f);
 	free(f->ack_subject);
+	free(f->release_subject);
 	free(f);
 }
 
 static void
 starve(struct mqtt_session *s)
 {
-	conn_no_memory(s->device->conn, REASON_WRITE_ERROR, "a delivery");
+	if (s->device != NULL)
+		conn_no_memory(s->device->conn, REASON_WRITE_ERROR, "a delivery");
 }
 
-/* It waits at first.  NULL: no memory, and the device is being closed. */
+/* It is dormant at first.  NULL: no memory, and the device is being closed. */
 static struct mqtt_flight *
 flight_new(struct mqtt_session *s, struct mqtt_part *p, uint64_t seq, struct str ack_subject)
 {
@@ -72,15 +97,17 @@ flight_new(struct mqtt_session *s, struct mqtt_part *p, uint64_t seq, struct str
 
 	if (f != NULL) {
 		*f = (struct mqtt_flight){ .part = p, .seq = seq, .expires_ms = INT64_MAX,
-			.ack_subject = strndup(ack_subject.p, ack_subject.n) };
-		TAILQ_INSERT_TAIL(&s->waiting, f, link);
-		if (f->ack_subject != NULL && (p == NULL || id_table_put(&p->flights, seq, f) == 0))
+			.ack_subject = p != NULL ? strndup(ack_subject.p, ack_subject.n) : NULL };
+		move(s, f, &s->dormant);
+		if (p == NULL || (f->ack_subject != NULL && id_table_put(&p->flights, seq, f) == 0))
 			return (f);
 		flight_free(s, f);
 	}
 	starve(s);
 	return (NULL);
 }
+
+/* ---- packet identifiers ---- */
 
 /* False: no memory, and the device is being closed. */
 static bool
@@ -91,9 +118,118 @@ set_id(struct mqtt_session *s, struct mqtt_flight *f, uint16_t id)
 		return (false);
 	}
 	f->id = id;
-	TAILQ_REMOVE(&s->waiting, f, link);
-	TAILQ_INSERT_TAIL(&s->sent, f, link);
 	return (true);
+}
+
+static bool
+ensure_id(struct mqtt_session *s, struct mqtt_flight *f)
+{
+	if (f->id != 0 || s->flights.count == UINT16_MAX)
+		return (f->id != 0);
+	do
+		s->last_id++;
+	while (s->last_id == 0 || id_table_get(&s->flights, s->last_id) != NULL);
+	return (set_id(s, f, s->last_id));
+}
+
+static bool
+needs_ledger(const struct mqtt_session *s, const struct mqtt_flight *f)
+{
+	return (f->qos == 2 && f->part != NULL && s->expiry_s != 0);
+}
+
+/* Many at once, so that they share a write.  Dormant flights alone must not block the first. */
+static void
+list_waiting(struct mqtt_session *s)
+{
+	struct mqtt_flight *f = TAILQ_FIRST(&s->waiting);
+
+	for (size_t i = 0; f != NULL && i < MQTT_LEDGER_MAX; i++, f = TAILQ_NEXT(f, link)) {
+		if (s->ledger.count >= MQTT_LEDGER_MAX && (i > 0 || s->in_flight > 0))
+			break;
+		if (needs_ledger(s, f) && f->listed == 0 && ensure_id(s, f))
+			mqtt_ledger_add(s, f);
+	}
+}
+
+/* For the first waiting flight.  True: it has an identifier, which is stored if it has to be. */
+static bool
+prepare(struct mqtt_session *s, struct mqtt_flight *f)
+{
+	if (!needs_ledger(s, f))
+		return (ensure_id(s, f));
+	if (f->listed == 0)
+		list_waiting(s);
+	return (f->listed != 0 && f->listed <= s->ledger.stored);
+}
+
+/* ---- PUBREL ---- */
+
+static void
+mark_released(struct mqtt_session *s, struct mqtt_flight *f)
+{
+	f->released = true;
+	drop_packet(s, f);
+	if (f->queue != &s->sent)
+		move(s, f, &s->sent);
+}
+
+/* MQTT 5.0 repeats a packet only after a reconnect. */
+static void
+send_release(struct mqtt_session *s, struct mqtt_flight *f)
+{
+	if (!f->release_sent || !s->device->v5)
+		mqtt_write_ack(s->device, MQTT_PUBREL, f->id, MQTT_OK);
+	f->release_sent = true;
+}
+
+static void
+on_acknowledged(const struct mqtt_call *call, const struct mqtt_reply *r)
+{
+	struct mqtt_device *d = mqtt_call_device(call);
+	struct mqtt_flight *f = d != NULL ? id_table_get(&d->session->flights, call->tag) : NULL;
+
+	if (f == NULL || !f->released || f->release_sent || f->seq != call->seq)
+		return;
+	if (r->error != NULL && f->part != NULL) {
+		mqtt_refuse(d, MQTT_FAILED, "unable to acknowledge a QoS 2 delivery");
+		return;
+	}
+	forget_ack_subject(f);
+	send_release(d->session, f);
+}
+
+/* After the PUBREL a repetition would count as a new message, so JetStream has to confirm the
+ * acknowledgement first. */
+static void
+release(struct mqtt_session *s, struct mqtt_flight *f)
+{
+	mark_released(s, f);
+	if (f->ack_subject == NULL || f->part == NULL)
+		send_release(s, f);
+	else
+		mqtt_send(s->tenant, &(struct mqtt_request){ .subject = str_of(f->ack_subject) },
+		    &(struct mqtt_call){ .done = on_acknowledged, .conn = s->device->conn->handle,
+		    .tag = f->id, .seq = f->seq, .confirms = true, .repeatable = true });
+}
+
+/* The subscriber may hold its identifier, and would drop the next message that has it. */
+static bool
+needs_release(const struct mqtt_flight *f)
+{
+	return (f->released || (f->qos == 2 && f->id != 0));
+}
+
+/* The message has expired, or is no longer wanted. */
+static void
+abandon(struct mqtt_session *s, struct mqtt_flight *f)
+{
+	if (needs_release(f)) {
+		release(s, f);
+		return;
+	}
+	answer(s, str_of(f->ack_subject), ACK);
+	flight_free(s, f);
 }
 
 /* ---- sending ---- */
@@ -115,8 +251,6 @@ transmit(struct mqtt_session *s, struct mqtt_flight *f, const struct mqtt_encode
 {
 	e->data[e->id_at] = (uint8_t)(f->id >> 8);
 	e->data[e->id_at + 1] = (uint8_t)f->id;
-	f->qos = (uint8_t)MQTT_QOS(e->data[0]);
-	f->current = true;
 	write_packet(s->device, e, f->part == NULL);
 }
 
@@ -126,20 +260,27 @@ has_room(const struct mqtt_session *s)
 {
 	const struct conn *c = s->device->conn;
 
-	return (s->flights.count < s->device->receive_max &&
-	    s->flights.count < mqtt_max_ack_pending(s->tenant) && c->state != CONN_CLOSING &&
-	    ((c->flags & CONN_GATED) == 0 || s->flights.count == 0));
+	return (s->in_flight < s->device->receive_max &&
+	    s->in_flight < mqtt_max_ack_pending(s->tenant) && c->state != CONN_CLOSING &&
+	    ((c->flags & CONN_GATED) == 0 || s->in_flight == 0));
 }
 
 static void
 launch(struct mqtt_session *s, struct mqtt_flight *f, const struct mqtt_encoded *e)
 {
-	do
-		s->last_id++;
-	while (s->last_id == 0 || id_table_get(&s->flights, s->last_id) != NULL);
-	if (set_id(s, f, s->last_id))
-		transmit(s, f, e);
+	move(s, f, &s->sent);
+	transmit(s, f, e);
 	drop_packet(s, f);
+}
+
+static void
+launch_copy(struct mqtt_session *s, struct mqtt_flight *f)
+{
+	int64_t left_s = (f->expires_ms - mqtt_now_ms(s->tenant) + 999) / 1000;
+
+	if (s->device->v5 && left_s <= UINT32_MAX)
+		mqtt_set_expiry(&f->packet, (uint32_t)left_s);
+	launch(s, f, &f->packet);
 }
 
 /* False: the message is on its way.  True: it has not come, so it was deleted from the stream;
@@ -157,7 +298,9 @@ refetch(struct mqtt_session *s, struct mqtt_flight *f)
 		return (false);
 	for (struct mqtt_flight *next; f != NULL; f = next) {
 		next = TAILQ_NEXT(f, link);
-		if (f->packet.data == NULL)
+		if (f->packet.data == NULL && f->id != 0)
+			move(s, f, &s->dormant);
+		else if (f->packet.data == NULL)
 			flight_free(s, f);
 	}
 	return (true);
@@ -169,15 +312,14 @@ mqtt_flights_launch(struct mqtt_session *s)
 	struct mqtt_flight *f;
 
 	while ((f = TAILQ_FIRST(&s->waiting)) != NULL && has_room(s)) {
-		if (f->expires_ms < mqtt_now_ms(s->tenant)) {
-			answer(s, str_of(f->ack_subject), ACK);
-			flight_free(s, f);
-		} else if (f->packet.data != NULL) {
-			launch(s, f, &f->packet);
-		} else if (!refetch(s, f)) {
+		if (f->expires_ms < mqtt_now_ms(s->tenant))
+			abandon(s, f);
+		else if (f->packet.data != NULL && prepare(s, f))
+			launch_copy(s, f);
+		else if (f->packet.data != NULL || !refetch(s, f))
 			break;
-		}
 	}
+	mqtt_ledger_flush(s);
 }
 
 /* Beyond max_pending bytes a stored message keeps only its place in the queue.  That of a shared
@@ -187,7 +329,10 @@ launch_or_keep(struct mqtt_session *s, struct mqtt_flight *f, const struct mqtt_
 {
 	uint8_t *copy = NULL;
 
-	if (TAILQ_FIRST(&s->waiting) == f && has_room(s)) {
+	f->qos = (uint8_t)MQTT_QOS(e->data[0]);
+	if (f->queue != &s->waiting)
+		move(s, f, &s->waiting);
+	if (TAILQ_FIRST(&s->waiting) == f && has_room(s) && prepare(s, f)) {
 		launch(s, f, e);
 		return;
 	}
@@ -254,22 +399,25 @@ mqtt_take_retained(const struct mqtt_part *p, struct mqtt_message *m)
 	if ((MQTT_QOS(m->flags) == 2 && mqtt_options(s->tenant)->mqtt_reject_qos2) ||
 	    !mqtt_part_wants(p, m) || !mqtt_encode(p->filter, m, &e))
 		return;
-	if (MQTT_QOS(m->flags) == 0)
+	if (MQTT_QOS(m->flags) == 0) {
 		write_packet(s->device, &e, true);
-	else if ((f = flight_new(s, NULL, 0, STR(""))) != NULL)
+	} else if ((f = flight_new(s, NULL, 0, STR_NONE)) != NULL) {
+		f->expires_ms = mqtt_headers_expiry(m->headers);
 		launch_or_keep(s, f, &e);
+	}
 }
 
 /* The longer form has a domain and an account before the stream. */
 static bool
-parse_ack_subject(struct str subject, uint64_t *attempt, uint64_t *seq)
+parse_ack_subject(struct str subject, struct ack_fields *out)
 {
 	if (!str_starts(subject, STR("$JS.ACK.")))
 		return (false);
-	for (int skip = subject_tokens(subject) > SHORT_ACK_TOKENS ? 6 : 4; skip > 0; skip--)
+	for (int skip = subject_tokens(subject) > SHORT_ACK_TOKENS ? 5 : 3; skip > 0; skip--)
 		(void)str_cut(&subject, '.');
-	return (num_parse_u64(str_cut(&subject, '.'), 1, UINT64_MAX, attempt) == 0 &&
-	    num_parse_u64(str_cut(&subject, '.'), 1, UINT64_MAX, seq) == 0);
+	out->consumer = str_cut(&subject, '.');
+	return (num_parse_u64(str_cut(&subject, '.'), 1, UINT64_MAX, &out->attempt) == 0 &&
+	    num_parse_u64(str_cut(&subject, '.'), 1, UINT64_MAX, &out->seq) == 0);
 }
 
 /* f: of an earlier attempt, or NULL.  False: the message needs no flight. */
@@ -290,7 +438,8 @@ send_stored(struct mqtt_part *p, struct mqtt_flight *f, const struct mqtt_messag
 		write_packet(s->device, &e, false);
 		return (false);
 	}
-	if (f != NULL && f->id != 0) {
+	if (f != NULL && f->queue == &s->sent) {
+		f->qos = (uint8_t)MQTT_QOS(m->flags);
 		transmit(s, f, &e);
 	} else if (f != NULL || (f = flight_new(s, p, seq, ack_subject)) != NULL) {
 		f->expires_ms = mqtt_headers_expiry(m->headers);
@@ -299,11 +448,10 @@ send_stored(struct mqtt_part *p, struct mqtt_flight *f, const struct mqtt_messag
 	return (true);
 }
 
-/* MQTT 5.0 repeats a packet only after a reconnect. */
 static bool
 may_repeat(const struct mqtt_session *s, const struct mqtt_flight *f)
 {
-	return (f->id == 0 ? f->packet.data == NULL : !(f->current && s->device->v5));
+	return (f->queue == &s->sent ? !f->released && !s->device->v5 : f->packet.data == NULL);
 }
 
 void
@@ -314,37 +462,53 @@ mqtt_take_stored(void *part, const struct msg *stored)
 	struct mqtt_session *s = p->filter->session;
 	struct mqtt_message m = message_of(stored);
 	struct mqtt_flight *f;
-	uint64_t attempt, seq;
+	struct ack_fields ack;
 
-	if (!str_starts(m.subject, prefix) || !parse_ack_subject(stored->reply, &attempt, &seq))
+	if (!str_starts(m.subject, prefix) || !parse_ack_subject(stored->reply, &ack))
 		return;
-	f = id_table_get(&p->flights, seq);
-	if (f != NULL && f->released)
+	f = id_table_get(&p->flights, ack.seq);
+	if (f != NULL && f->release_sent)
 		answer(s, stored->reply, ACK);
-	if (f != NULL && (f->released || !may_repeat(s, f))) {
+	if (f != NULL && !may_repeat(s, f)) {
 		mqtt_flights_launch(s);
 		return;
 	}
 	m.subject = (struct str){ m.subject.p + prefix.n, m.subject.n - prefix.n };
 	m.flags = flags_for(p->filter, m.flags);
-	if (attempt > 1 && MQTT_QOS(m.flags) > 0)
+	if (ack.attempt > 1 && MQTT_QOS(m.flags) > 0)
 		m.flags |= MQTT_DUP;
-	if (!send_stored(p, f, &m, seq, stored->reply)) {
-		answer(s, stored->reply, ACK);
+	if (!send_stored(p, f, &m, ack.seq, stored->reply)) {
 		if (f != NULL)
-			flight_free(s, f);
+			abandon(s, f);
+		else
+			answer(s, stored->reply, ACK);
 	}
 	mqtt_flights_launch(s);
 }
 
-/* ---- acknowledgements ---- */
-
-static void
-send_release(struct mqtt_session *s, struct mqtt_flight *f)
+int
+mqtt_flight_restore(struct mqtt_session *s, uint16_t id, struct str ack_subject)
 {
-	f->released = f->current = true;
-	mqtt_write_ack(s->device, MQTT_PUBREL, f->id, MQTT_OK);
+	struct ack_fields ack = { .seq = 0 };
+	struct mqtt_part *p = NULL;
+	struct mqtt_flight *f;
+
+	if (parse_ack_subject(ack_subject, &ack) && subject_is_plain(ack_subject))
+		p = mqtt_part_of(s, ack.consumer);
+	if (id_table_get(&s->flights, id) != NULL ||
+	    (p != NULL && id_table_get(&p->flights, ack.seq) != NULL))
+		return (0);
+	if ((f = flight_new(s, p, ack.seq, ack_subject)) == NULL || !set_id(s, f, id))
+		return (-1);
+	f->qos = 2;
+	f->restored = true;
+	f->released = p == NULL;
+	s->last_id = id;
+	mqtt_ledger_add(s, f);
+	return (0);
 }
+
+/* ---- acknowledgements ---- */
 
 void
 mqtt_take_release(void *session, const struct msg *m)
@@ -357,28 +521,28 @@ mqtt_take_release(void *session, const struct msg *m)
 	if (!str_starts(m->reply, STR("$JS.ACK.")) || num_parse_u64(text, 1, UINT16_MAX, &id) != 0)
 		return;
 	if ((f = id_table_get(&s->flights, id)) == NULL) {
-		if ((f = flight_new(s, NULL, 0, m->reply)) != NULL && set_id(s, f, (uint16_t)id))
-			send_release(s, f);
-	} else if (f->released) {
-		free(f->ack_subject);
-		f->ack_subject = strndup(m->reply.p, m->reply.n);
-		if (may_repeat(s, f))
-			send_release(s, f);
+		if ((f = flight_new(s, NULL, 0, STR_NONE)) == NULL || !set_id(s, f, (uint16_t)id))
+			return;
+	} else if (!f->released && !f->restored) {
+		return;
 	}
+	free(f->release_subject);
+	f->release_subject = strndup(m->reply.p, m->reply.n);
+	release(s, f);
 }
 
 static void
 on_release_stored(const struct mqtt_call *call, const struct mqtt_reply *r)
 {
-	struct conn *c = slots_find(&call->tenant->agent.worker->conns, call->conn);
+	struct mqtt_device *d = mqtt_call_device(call);
 
-	if (c != NULL && r->error != NULL)
-		mqtt_refuse(c->mqtt, MQTT_FAILED, "unable to store a PUBREL");
+	if (d != NULL && r->error != NULL)
+		mqtt_refuse(d, MQTT_FAILED, "unable to store a PUBREL");
 }
 
-/* The PUBREL goes through a stream, so that it is repeated even after a restart. */
+/* The PUBREL goes through a stream, so that any server repeats it. */
 static void
-release(struct mqtt_session *s, struct mqtt_flight *f)
+store_release(struct mqtt_session *s, struct mqtt_flight *f)
 {
 	char headers[48];
 
@@ -386,11 +550,7 @@ release(struct mqtt_session *s, struct mqtt_flight *f)
 	mqtt_send(s->tenant, &(struct mqtt_request){ STR(MQTT_RELEASES_PREFIX), str_of(s->hash),
 	    .headers = str_of(headers) }, &(struct mqtt_call){ .done = on_release_stored,
 	    .conn = s->device->conn->handle, .unparsed = true });
-	answer(s, str_of(f->ack_subject), ACK);
-	free(f->ack_subject);
-	f->ack_subject = NULL;
-	f->released = true;
-	f->current = false;
+	mark_released(s, f);
 }
 
 void
@@ -399,74 +559,72 @@ mqtt_on_ack(struct mqtt_session *s, const struct mqtt_packet *p)
 	struct mqtt_flight *f = id_table_get(&s->flights, p->id);
 
 	if (p->type == MQTT_PUBREC && p->reason < MQTT_FAILED) {
-		if (f != NULL && f->qos == 2 && !f->released)
-			release(s, f);
-		else
+		if (f == NULL || f->qos != 2 || f->release_sent)
 			mqtt_write_ack(s->device, MQTT_PUBREL, p->id, f != NULL ? MQTT_OK : MQTT_UNKNOWN_ID);
+		else if (!f->released)
+			store_release(s, f);
 	} else if (f != NULL && f->released == (p->type == MQTT_PUBCOMP)) {
 		answer(s, str_of(f->ack_subject), ACK);
+		answer(s, str_of(f->release_subject), ACK);
 		flight_free(s, f);
-		mqtt_flights_launch(s);
 	}
+	mqtt_flights_launch(s);
 }
 
 /* ---- all flights of a session ---- */
 
-/* Oldest first; fn may free the flight. */
-static void
-for_each(struct mqtt_session *s, void (*fn)(struct mqtt_session *, struct mqtt_flight *))
-{
-	struct mqtt_flight *const firsts[] = { TAILQ_FIRST(&s->sent), TAILQ_FIRST(&s->waiting) };
+/* The body may move or free f. */
+#define FOREACH_FLIGHT(f, queue) \
+	for (struct mqtt_flight *f = TAILQ_FIRST(queue), *next_ = NULL; \
+	    f != NULL && (next_ = TAILQ_NEXT(f, link), true); f = next_)
 
-	for (size_t i = 0; i < 2; i++) {
-		for (struct mqtt_flight *f = firsts[i], *next; f != NULL; f = next) {
-			next = TAILQ_NEXT(f, link);
-			fn(s, f);
+/* Into `sent`, oldest first. */
+static void
+gather(struct mqtt_session *s)
+{
+	FOREACH_FLIGHT(f, &s->waiting)
+		move(s, f, &s->sent);
+	FOREACH_FLIGHT(f, &s->dormant)
+		move(s, f, &s->sent);
+}
+
+/* What a shared subscription has not got acknowledged goes to another member. */
+void
+mqtt_flights_suspend(struct mqtt_session *s)
+{
+	gather(s);
+	FOREACH_FLIGHT(f, &s->sent) {
+		drop_packet(s, f);
+		f->release_sent = false;
+		f->released |= f->part == NULL && needs_release(f);
+		if (f->released || (f->part != NULL && !f->part->filter->shared)) {
+			move(s, f, &s->dormant);
+		} else {
+			answer(s, str_of(f->ack_subject), NAK);
+			flight_free(s, f);
 		}
 	}
 }
 
-/* What a shared subscription has not got acknowledged goes to another member. */
-static void
-suspend(struct mqtt_session *s, struct mqtt_flight *f)
-{
-	drop_packet(s, f);
-	f->current = false;
-	if (f->released || (f->part != NULL && !f->part->filter->shared))
-		return;
-	answer(s, str_of(f->ack_subject), NAK);
-	flight_free(s, f);
-}
-
 void
-mqtt_flights_suspend(struct mqtt_session *s)
+mqtt_flights_recall(struct mqtt_session *s, bool listed_too)
 {
-	for_each(s, suspend);
-}
-
-static void
-recall(struct mqtt_session *s, struct mqtt_flight *f)
-{
-	if (!f->released)
-		answer(s, str_of(f->ack_subject), NAK);
-	if (f->id == 0)
-		flight_free(s, f);
-}
-
-void
-mqtt_flights_recall(struct mqtt_session *s)
-{
-	for_each(s, recall);
+	FOREACH_FLIGHT(f, &s->dormant) {
+		if (f->released)
+			answer(s, str_of(f->ack_subject), ACK);
+		else if (listed_too || f->listed == 0)
+			answer(s, str_of(f->ack_subject), NAK);
+		if (f->id == 0)
+			flight_free(s, f);
+	}
 }
 
 void
 mqtt_flights_resume(struct mqtt_session *s)
 {
-	struct mqtt_flight *f;
-
-	TAILQ_FOREACH(f, &s->sent, link)
+	FOREACH_FLIGHT(f, &s->dormant)
 		if (f->released)
-			send_release(s, f);
+			release(s, f);
 }
 
 /* A member of a shared subscription may still acknowledge what it was sent. */
@@ -478,7 +636,7 @@ mqtt_flights_disown(struct mqtt_part *p, bool pass_on)
 
 	for (size_t at = 0; (f = id_table_next(&p->flights, &at)) != NULL;) {
 		f->part = NULL;
-		if (f->released || (pass_on && f->id != 0))
+		if (f->released || (pass_on && f->queue == &s->sent))
 			continue;
 		if (pass_on)
 			answer(s, str_of(f->ack_subject), NAK);
@@ -488,22 +646,25 @@ mqtt_flights_disown(struct mqtt_part *p, bool pass_on)
 }
 
 void
-mqtt_flights_forget(struct mqtt_session *s, struct str consumer)
+mqtt_flights_forget(struct mqtt_session *s, struct str consumer, uint64_t seq)
 {
-	struct mqtt_flight *f;
-
-	TAILQ_FOREACH(f, &s->sent, link) {
-		if (f->part != NULL && str_eq(consumer, str_of(f->part->consumer.name))) {
-			mqtt_flights_disown(f->part, false);
-			return;
-		}
+	FOREACH_FLIGHT(f, &s->dormant) {
+		if (f->part == NULL || f->seq > seq || !str_eq(consumer, str_of(f->part->consumer.name)))
+			continue;
+		leave_part(f);
+		forget_ack_subject(f);
+		f->released = needs_release(f);
+		if (!f->released)
+			flight_free(s, f);
 	}
 }
 
 void
 mqtt_flights_clear(struct mqtt_session *s)
 {
-	for_each(s, flight_free);
+	gather(s);
+	FOREACH_FLIGHT(f, &s->sent)
+		flight_free(s, f);
 	id_table_free(&s->flights);
 	s->last_id = 0;
 }

@@ -178,7 +178,8 @@ mqtt_headers_expired(struct str headers, int64_t now_ms)
 unsigned
 mqtt_headers_flags(struct str headers)
 {
-	struct str value = header_get(headers, STR("Nmqtt-Pub"));
+	struct str value = str_eq(MQTT_PLAIN_HEADERS, headers) ? STR_NONE :
+	    header_get(headers, STR("Nmqtt-Pub"));
 	int flags = value.n > 1 ? num_hex_digit(value.p[1]) : 0;
 
 	if (value.n == 0 || value.p[0] < '0' || value.p[0] > '2')

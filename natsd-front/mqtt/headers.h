@@ -17,6 +17,9 @@
 #include "common/base/buf.h"
 #include "natsd-front/mqtt/property.h"
 
+/* Of a QoS 0 message without properties. */
+#define MQTT_PLAIN_HEADERS STR("NATS/1.0\r\nNmqtt-Pub:0\r\n\r\n")
+
 /* Bytes of output and of scratch that mqtt_headers_to_properties needs at most. */
 #define MQTT_PROPERTIES_ROOM(headers_n, reply_n) (2 * (headers_n) + (reply_n) + 16)
 

@@ -7,7 +7,6 @@
 #include "natsd-front/mqtt/headers.h"
 #include "natsd-front/mqtt/sparkplug.h"
 
-#define PLAIN_HEADERS (sizeof("NATS/1.0\r\nNmqtt-Pub:0\r\n\r\n") - 1)
 #define FIELDS_MAX 8u /* length of the topic, identifier, length of the properties */
 
 bool
@@ -21,7 +20,7 @@ mqtt_part_wants(const struct mqtt_part *p, const struct mqtt_message *m)
 		return (false);
 	if (c->permit != NULL && !permit_cache_deliver(c->worker->permits, c->permit, m->subject, STR_NONE))
 		return (false);
-	if (m->headers.n <= PLAIN_HEADERS)
+	if (m->headers.n <= MQTT_PLAIN_HEADERS.n)
 		return (true);
 	if ((p->filter->options & MQTT_NO_LOCAL) != 0 &&
 	    str_eq(header_get(m->headers, STR("Nmqtt-Client")), str_of(s->hash)))
@@ -93,4 +92,17 @@ mqtt_encode(const struct mqtt_filter *f, const struct mqtt_message *m, struct mq
 	return (mqtt_topic_fault(topic, false) == NULL &&
 	    add_head(&body, m->flags | (sparkplug == SPARKPLUG_CERTIFICATE), e) &&
 	    e->size <= d->packet_max);
+}
+
+void
+mqtt_set_expiry(const struct mqtt_encoded *e, uint32_t seconds)
+{
+	struct rd in = rd_of(e->data + e->id_at + 2, e->size - e->id_at - 2);
+	struct mqtt_property old;
+	struct wr out;
+
+	if (!mqtt_property_find(rd_bytes(&in, mqtt_rd_varint(&in)), MQTT_MESSAGE_EXPIRY, &old))
+		return;
+	out = wr_of(e->data + (old.raw.p - (const char *)e->data), old.raw.n);
+	mqtt_property_write_number(&out, MQTT_MESSAGE_EXPIRY, seconds);
 }

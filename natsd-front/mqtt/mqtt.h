@@ -12,11 +12,22 @@
 #define MQTT_WORKER 0u /* natsd-js answers on this worker's ring */
 
 struct mqtt_broker;
+struct worker;
 
 extern const struct conn_kind mqtt_kind;
 
+/* mqtt_start - before a worker's first turn; makes worker->mqtt if it serves MQTT.  0; -1. */
+int mqtt_start(struct worker *);
+
+/* mqtt_stop - closes all devices, and sends LOCAL_MQTT_STOPPED once their Wills and sessions are
+ * stored. */
+void mqtt_stop(struct mqtt_broker *);
+
+/* mqtt_imported - a message enters an account through a service import.  If a device published it
+ * with QoS 1 or 2, it is stored for the sessions of that account too. */
+void mqtt_imported(const struct delivery *origin, const struct delivery *arrival);
+
 /*
- * For worker->mqtt, which exists from the first MQTT connection on.
  * mqtt_take_replies - acts on JetStream's replies and on timers; outside of any delivery.
  * mqtt_send_requests - publishes what is queued for JetStream; likewise.
  * mqtt_next_turn - when these two have work; 0: not before something else happens.

@@ -9,10 +9,8 @@
 #include "common/subject/subject.h"
 #include "common/text/header.h"
 #include "common/text/quote.h"
-#include "natsd-front/auth/connect_json.h"
-#include "natsd-front/auth/permit.h"
+#include "natsd-front/base/reserved.h"
 #include "natsd-front/client/client.h"
-#include "natsd-front/conn/auth.h"
 #include "natsd-front/deliver/fan.h"
 #include "natsd-front/mqtt/headers.h"
 #include "natsd-front/mqtt/retained.h"
@@ -20,26 +18,22 @@
 
 #define OUTBOX_BYTES ((size_t)4 << 20) /* above this a device has one packet in work at a time */
 #define HEADERS_BEGIN "NATS/1.0\r\nNmqtt-Pub:"
-#define INTERNAL STR("$MQTT.")
 #define STAGED_SUBJECT STR("Nmqtt-Subject")
 
 struct mqtt_ack {
 	uint64_t staged_seq; /* to delete once the message is stored; 0: none */
+	json_t *loaded;	     /* the reply with the staged message, until earlier ones are released */
 	uint16_t id;
 	uint8_t type; /* 0: none is sent, for a retained message of QoS 0 */
 	uint8_t code;
 	uint8_t calls; /* that it waits for */
-};
-
-struct mqtt_will {
-	struct mqtt_publish publish; /* in text */
-	char *subject;		     /* mapped; NULL: not permitted */
-	char *user;
-	char text[];
+	bool loading;
+	bool overtaken; /* a PUBREC whose PUBREL is here already */
+	bool repeats;	/* the PUBLISH has the DUP flag */
 };
 
 /* One message on its way. */
-struct route {
+struct passage {
 	struct mqtt_tenant *tenant;
 	struct mqtt_device *device; /* NULL: a Will */
 	uint32_t ack;		    /* its place in the device's ring */
@@ -47,7 +41,7 @@ struct route {
 	struct mqtt_message m;
 };
 
-static void unstage(const struct route *);
+static void unstage(const struct passage *);
 
 /* ---- acknowledgements ---- */
 
@@ -58,14 +52,15 @@ ack_at(const struct mqtt_device *d, uint64_t place)
 }
 
 static bool
-add_ack(struct route *r, unsigned type, uint16_t id)
+add_ack(struct passage *r, unsigned type, uint16_t id)
 {
 	struct mqtt_device *d = r->device;
 
 	if (d->acks == NULL && (d->acks = reallocarray(NULL, MQTT_WINDOW, sizeof(*d->acks))) == NULL)
 		return (false);
 	r->ack = d->end_ack++;
-	*ack_at(d, r->ack) = (struct mqtt_ack){ .id = id, .type = (uint8_t)type };
+	*ack_at(d, r->ack) = (struct mqtt_ack){ .id = id, .type = (uint8_t)type,
+		.repeats = (r->m.flags & MQTT_DUP) != 0 };
 	return (true);
 }
 
@@ -86,29 +81,40 @@ send_acks(struct mqtt_device *d)
 	d->acks = NULL;
 }
 
-/* id 0: any. */
-static bool
-is_releasing(const struct mqtt_device *d, uint16_t id)
+/* The oldest that is not sent yet; id 0: any.  NULL: there is none. */
+static struct mqtt_ack *
+find_ack(const struct mqtt_device *d, unsigned type, uint16_t id)
 {
 	for (uint32_t i = d->first_ack; i != d->end_ack; i++)
-		if (ack_at(d, i)->type == MQTT_PUBCOMP && (id == 0 || ack_at(d, i)->id == id))
-			return (true);
-	return (false);
+		if (ack_at(d, i)->type == type && (id == 0 || ack_at(d, i)->id == id))
+			return (ack_at(d, i));
+	return (NULL);
+}
+
+static bool
+depends_on_earlier(struct mqtt_device *d, const struct mqtt_packet *p)
+{
+	struct mqtt_ack *staging = p->type == MQTT_PUBREL ? find_ack(d, MQTT_PUBREC, p->id) : NULL;
+
+	if (staging != NULL) {
+		staging->overtaken = true;
+		return (true);
+	}
+	if (p->type == MQTT_PUBREL || p->type == MQTT_DISCONNECT || MQTT_QOS(p->publish.flags) == 2)
+		return (find_ack(d, MQTT_PUBCOMP, p->id) != NULL);
+	/* Their replies are the only sign that a retained message of QoS 0 is stored. */
+	return ((p->type == MQTT_PINGREQ || p->type == MQTT_SUBSCRIBE) && find_ack(d, 0, 0) != NULL);
 }
 
 bool
 mqtt_publisher_must_wait(struct mqtt_device *d, const struct mqtt_packet *p)
 {
+	const struct mqtt_broker *b = d->conn->worker->mqtt;
 	bool publishes = p->type == MQTT_PUBLISH || p->type == MQTT_PUBREL;
-	bool follows_release = p->type == MQTT_PUBREL || p->type == MQTT_DISCONNECT ||
-	    MQTT_QOS(p->publish.flags) == 2;
-	bool full;
+	bool full = d->end_ack - d->first_ack == MQTT_WINDOW ||
+	    b->outbox.len + b->kept_bytes > OUTBOX_BYTES;
 
-	if (d->acks == NULL)
-		return (false);
-	full = d->end_ack - d->first_ack == MQTT_WINDOW ||
-	    d->session->tenant->broker->outbox.len > OUTBOX_BYTES;
-	if (!(publishes && full) && !(follows_release && is_releasing(d, p->id)))
+	if (d->acks == NULL || (!(publishes && full) && !depends_on_earlier(d, p)))
 		return (false);
 	mqtt_pause(d);
 	return (true);
@@ -116,7 +122,7 @@ mqtt_publisher_must_wait(struct mqtt_device *d, const struct mqtt_packet *p)
 
 /* A call that the route's acknowledgement waits for. */
 static struct mqtt_call
-call_for(const struct route *r, void (*done)(const struct mqtt_call *, const struct mqtt_reply *))
+call_for(const struct passage *r, void (*done)(const struct mqtt_call *, const struct mqtt_reply *))
 {
 	struct mqtt_call call = { .done = done, .tag = r->ack, .unparsed = true };
 
@@ -127,20 +133,11 @@ call_for(const struct route *r, void (*done)(const struct mqtt_call *, const str
 	return (call);
 }
 
-/* NULL: it is gone or closing. */
-static struct mqtt_device *
-device_of(const struct mqtt_call *call)
-{
-	struct conn *c = slots_find(&call->tenant->agent.worker->conns, call->conn);
-
-	return (c == NULL || c->state == CONN_CLOSING ? NULL : c->mqtt);
-}
-
 /* error NULL: the call succeeded.  Otherwise the device has to send the packet again. */
 static void
 settle(const struct mqtt_call *call, const char *error)
 {
-	struct mqtt_device *d = device_of(call);
+	struct mqtt_device *d = mqtt_call_device(call);
 	char quoted[QUOTE_TEXT_MAX];
 	struct err e;
 
@@ -157,7 +154,7 @@ settle(const struct mqtt_call *call, const char *error)
 	if (d == NULL || d->conn->state == CONN_CLOSING || --ack_at(d, call->tag)->calls > 0)
 		return;
 	if (ack_at(d, call->tag)->staged_seq != 0)
-		unstage(&(struct route){ .tenant = call->tenant, .device = d, .ack = (uint32_t)call->tag });
+		unstage(&(struct passage){ .tenant = call->tenant, .device = d, .ack = (uint32_t)call->tag });
 	send_acks(d);
 }
 
@@ -165,23 +162,32 @@ settle(const struct mqtt_call *call, const char *error)
 static void
 on_stored(const struct mqtt_call *call, const struct mqtt_reply *r)
 {
-	if (call->seq != 0 && r->error == NULL && device_of(call) == NULL)
+	if (call->seq != 0 && r->error == NULL && mqtt_call_device(call) == NULL)
 		mqtt_delete(call->tenant, MQTT_STAGED, call->seq, NULL);
 	settle(call, r->error);
 }
 
 /* ---- routing ---- */
 
+/* Whether some subscription, here or on a peer, may want Retain As Published. */
+static bool
+keeps_retain_flag(const struct mqtt_tenant *t)
+{
+	return (t->keeps_retain_flag || (mqtt_has_peers(t) && mqtt_options(t)->mqtt5));
+}
+
 /* The block, in the broker's scratch; STR_NONE: no memory.  name: of one more line, or empty. */
 static struct str
-headers_of(const struct route *r, struct str name, struct str value)
+headers_of(const struct passage *r, struct str name, struct str value)
 {
 	const char flags[] = { (char)('0' + MQTT_QOS(r->m.flags)), "0123456789abcdef"[r->m.flags] };
 	bool all_flags = str_eq(name, STAGED_SUBJECT) || ((r->m.flags & MQTT_RETAIN) != 0 &&
-	    r->tenant->keeps_retain_flag);
+	    keeps_retain_flag(r->tenant));
 	struct buf *out = &r->tenant->broker->headers;
 	int rc;
 
+	if (r->m.flags == 0 && r->m.headers.n == 0 && name.n == 0)
+		return (MQTT_PLAIN_HEADERS);
 	out->len = 0;
 	rc = buf_add_str(out, STR(HEADERS_BEGIN));
 	rc |= buf_add(out, flags, all_flags ? 2 : 1);
@@ -198,7 +204,7 @@ static void
 on_cleared(const struct mqtt_call *call, const struct mqtt_reply *r)
 {
 	if (r->error == NULL)
-		mqtt_delete(call->tenant, MQTT_RETAINED, mqtt_json_number(r->json, "seq"), NULL);
+		mqtt_retained_delete(call->tenant, mqtt_json_number(r->json, "seq"));
 	settle(call, r->error);
 }
 
@@ -209,7 +215,7 @@ is_retained(const struct mqtt_message *m)
 }
 
 static int
-retain(const struct route *r)
+retain(const struct passage *r)
 {
 	struct mqtt_call call = call_for(r, r->m.payload.n > 0 ? on_stored : on_cleared);
 	struct mqtt_message m = r->m;
@@ -241,7 +247,7 @@ deliver_now(struct conn *c, const struct mqtt_message *from, struct str headers)
 
 /* The message ID makes the store of a repeated PUBREL a duplicate. */
 static int
-store(const struct route *r, struct str headers)
+store(const struct passage *r, struct str headers)
 {
 	struct mqtt_call call = call_for(r, on_stored);
 	char id[24];
@@ -260,7 +266,7 @@ store(const struct route *r, struct str headers)
 
 /* 0; -1: no memory. */
 static int
-route(const struct route *r)
+route(const struct passage *r)
 {
 	struct str headers;
 
@@ -276,14 +282,6 @@ route(const struct route *r)
 }
 
 static struct str
-user_of(struct conn *c)
-{
-	const struct connect_options *o = auth_said(c);
-
-	return (o == NULL ? STR_NONE : (struct str){ o->user.p, o->user.n });
-}
-
-static struct str
 reply_of(struct mqtt_broker *b, struct str topic)
 {
 	return (mqtt_topic_fault(topic, false) == NULL ? mqtt_to_subject(topic, b->reply) : STR_NONE);
@@ -291,7 +289,7 @@ reply_of(struct mqtt_broker *b, struct str topic)
 
 /* All of r->m but its subject and user.  0; -1: no memory. */
 static int
-translate(struct route *r, const struct mqtt_session *s, const struct mqtt_publish *p)
+translate(struct passage *r, const struct mqtt_session *s, const struct mqtt_publish *p)
 {
 	struct mqtt_broker *b = r->tenant->broker;
 	struct mqtt_property response;
@@ -310,13 +308,13 @@ translate(struct route *r, const struct mqtt_session *s, const struct mqtt_publi
 
 /* An empty subject is a message that a mapping drops. */
 static bool
-is_permitted(const struct route *r, struct conn *c)
+is_permitted(const struct passage *r, struct conn *c)
 {
 	char subject[QUOTE_TEXT_MAX];
 
 	if (r->m.subject.n == 0 || !client_may_publish(c, r->m.subject, r->m.reply))
 		return (false);
-	if (!str_starts(r->m.subject, INTERNAL) && !str_starts(r->m.reply, INTERNAL))
+	if (!reserved_mqtt(r->m.subject) && !reserved_mqtt(r->m.reply))
 		return (true);
 	conn_log_seldom(c, LOG_LVL_ERROR, "Publish Violation - Subject %s: $MQTT is reserved",
 	    quote(r->m.subject, subject));
@@ -340,12 +338,19 @@ static void
 on_staged(const struct mqtt_call *call, const struct mqtt_reply *r)
 {
 	bool repeated = r->error != NULL && strstr(r->error, "maximum messages per subject") != NULL;
+	struct mqtt_device *d = mqtt_call_device(call);
+	const struct mqtt_ack *a = d != NULL ? ack_at(d, call->tag) : NULL;
+	struct err e;
 
+	if (a != NULL && a->overtaken && !a->repeats && r->error == NULL) {
+		(void)err_set(&e, "QoS2 PUBREL (pi=%u) received before its PUBREC was sent", a->id);
+		mqtt_refuse(d, MQTT_PROTOCOL_ERROR, e.text);
+	}
 	settle(call, repeated ? NULL : r->error);
 }
 
 static int
-stage(const struct route *r, uint16_t id)
+stage(const struct passage *r, uint16_t id)
 {
 	struct str headers = headers_of(r, STAGED_SUBJECT, r->m.subject);
 	struct mqtt_call call = call_for(r, on_staged);
@@ -366,7 +371,7 @@ on_unstaged(const struct mqtt_call *call, const struct mqtt_reply *r)
 }
 
 static void
-unstage(const struct route *r)
+unstage(const struct passage *r)
 {
 	struct mqtt_call call = call_for(r, on_unstaged);
 
@@ -376,7 +381,7 @@ unstage(const struct route *r)
 
 /* Only the lines that properties can produce are carried over.  0; -1: no memory. */
 static int
-restore(struct route *r, const struct mqtt_stored *staged)
+restore(struct passage *r, const struct mqtt_stored *staged)
 {
 	struct mqtt_broker *b = r->tenant->broker;
 	struct str name, value;
@@ -394,44 +399,86 @@ restore(struct route *r, const struct mqtt_stored *staged)
 	r->m.reply = reply_of(b, header_get(staged->headers, STR("Nmqtt-Response")));
 	r->m.headers = buf_str(&b->lines);
 	r->m.payload = staged->payload;
-	r->m.user = user_of(r->device->conn);
+	r->m.user = mqtt_user_name(r->device);
 	return (0);
 }
 
-static void
-on_loaded(const struct mqtt_call *call, const struct mqtt_reply *reply)
+/* Returns NULL, or the reason why the device has to go. */
+static const char *
+release(struct passage *r, json_t *reply)
 {
-	struct route r = { .tenant = call->tenant, .device = device_of(call),
-		.ack = (uint32_t)call->tag };
+	struct mqtt_ack *a = ack_at(r->device, r->ack);
 	const char *error = NULL;
 	struct mqtt_stored staged;
 
-	if (r.device == NULL)
-		return;
-	if (reply->code == MQTT_JS_NO_MESSAGE) {
-		ack_at(r.device, r.ack)->code = MQTT_UNKNOWN_ID;
-	} else if (mqtt_stored_of(reply, &staged) != 0) {
-		error = reply->error != NULL ? reply->error : "invalid staged message";
-	} else {
-		ack_at(r.device, r.ack)->staged_seq = staged.seq;
-		if (restore(&r, &staged) != 0 || (is_permitted(&r, r.device->conn) && route(&r) != 0))
-			error = "out of memory";
-		free(staged.memory);
+	if (a->code == MQTT_UNKNOWN_ID)
+		return (NULL);
+	if (mqtt_stored_of(&(struct mqtt_reply){ .json = reply }, &staged) != 0)
+		return ("invalid JetStream response");
+	a->staged_seq = staged.seq;
+	if (MQTT_QOS(mqtt_headers_flags(staged.headers)) != 2 ||
+	    header_get(staged.headers, STAGED_SUBJECT).p == NULL) {
+		mqtt_delete(r->tenant, MQTT_STAGED, staged.seq, NULL);
+		error = "invalid message in QoS2 PUBREL stream";
+	} else if (restore(r, &staged) != 0 || (is_permitted(r, r->device->conn) && route(r) != 0)) {
+		error = "out of memory";
 	}
-	settle(call, error);
+	free(staged.memory);
+	return (error);
+}
+
+/* In the order of the PUBRELs, which the replies of a cluster need not keep. */
+static void
+release_loaded(struct mqtt_device *d, struct mqtt_call call)
+{
+	for (uint32_t i = d->first_ack;
+	    i != d->end_ack && d->acks != NULL && d->conn->state != CONN_CLOSING; i++) {
+		struct passage r = { .tenant = call.tenant, .device = d, .ack = i };
+		json_t *reply = ack_at(d, i)->loaded;
+
+		if (ack_at(d, i)->loading)
+			return;
+		if (reply == NULL)
+			continue;
+		ack_at(d, i)->loaded = NULL;
+		call.tag = i;
+		settle(&call, release(&r, reply));
+		json_decref(reply);
+	}
+}
+
+static void
+on_loaded(const struct mqtt_call *call, const struct mqtt_reply *r)
+{
+	struct mqtt_device *d = mqtt_call_device(call);
+	struct mqtt_ack *a;
+
+	if (d == NULL)
+		return;
+	if (r->error != NULL && r->code != MQTT_JS_NO_MESSAGE) {
+		settle(call, r->error);
+		return;
+	}
+	a = ack_at(d, call->tag);
+	a->code = r->error != NULL ? MQTT_UNKNOWN_ID : MQTT_OK;
+	a->loading = false;
+	a->loaded = json_incref(r->json);
+	release_loaded(d, *call);
 }
 
 void
 mqtt_on_pubrel(struct mqtt_device *d, uint16_t id)
 {
-	struct route r = { .tenant = d->session->tenant, .device = d };
+	struct passage r = { .tenant = d->session->tenant, .device = d };
 	struct mqtt_call call;
 
 	if (!add_ack(&r, MQTT_PUBCOMP, id)) {
 		conn_no_memory(d->conn, REASON_READ_ERROR, "a message of it");
 		return;
 	}
+	ack_at(d, r.ack)->loading = true;
 	call = call_for(&r, on_loaded);
+	call.unparsed = false;
 	mqtt_get_last(r.tenant, MQTT_STAGED, STR(MQTT_STAGED_PREFIX), staged_name(d->session, id), &call);
 }
 
@@ -482,10 +529,10 @@ count_in(struct conn *c, size_t bytes)
 
 /* 0; -1: no memory.  QoS 2 is judged at PUBREL, except that 5.0 can refuse only in PUBREC. */
 static int
-publish(struct route *r, uint16_t id)
+publish(struct passage *r, uint16_t id)
 {
 	static const unsigned ack_types[] = { 0, MQTT_PUBACK, MQTT_PUBREC, 0 };
-	size_t size = strlen(HEADERS_BEGIN "0\r\n\r\n") + r->m.headers.n + r->m.payload.n;
+	size_t size = MQTT_PLAIN_HEADERS.n + r->m.headers.n + r->m.payload.n;
 	unsigned qos = MQTT_QOS(r->m.flags);
 	struct mqtt_device *d = r->device;
 
@@ -510,7 +557,7 @@ subject_of(const struct mqtt_device *d, struct str topic)
 bool
 mqtt_on_publish(struct mqtt_device *d, struct mqtt_packet *p)
 {
-	struct route r = { .tenant = d->session->tenant, .device = d, .m.user = user_of(d->conn) };
+	struct passage r = { .tenant = d->session->tenant, .device = d, .m.user = mqtt_user_name(d) };
 	enum mqtt_code code = resolve_alias(d, &p->publish);
 
 	if (code != MQTT_OK) {
@@ -527,101 +574,71 @@ mqtt_on_publish(struct mqtt_device *d, struct mqtt_packet *p)
 	return (true);
 }
 
-/* ---- Wills ---- */
-
-static struct str
-append(struct wr *text, struct str s)
-{
-	wr_bytes(text, s.p, s.n);
-	return ((struct str){ (const char *)text->at - s.n, s.n });
-}
-
-int
-mqtt_will_keep(struct mqtt_device *d, const struct mqtt_publish *p)
-{
-	size_t size = p->topic.n + p->properties.n + p->payload.n;
-	struct wr text;
-
-	if (p->topic.n == 0)
-		return (0);
-	if ((d->will = calloc(1, sizeof(*d->will) + size)) == NULL)
-		return (-1);
-	text = wr_of(d->will->text, size);
-	d->will->publish.flags = p->flags;
-	d->will->publish.topic = append(&text, p->topic);
-	d->will->publish.properties = append(&text, p->properties);
-	d->will->publish.payload = append(&text, p->payload);
-	return (0);
-}
-
-static void
-will_free(struct mqtt_will *will)
-{
-	if (will == NULL)
-		return;
-	free(will->subject);
-	free(will->user);
-	free(will);
-}
-
-uint32_t
-mqtt_will_delay(const struct mqtt_will *will)
-{
-	return (mqtt_property_number(will->publish.properties, MQTT_WILL_DELAY, 0));
-}
-
-void
-mqtt_will_review(struct mqtt_device *d)
-{
-	struct route r = { .tenant = d->session->tenant };
-	struct mqtt_will *will = d->will;
-
-	if (will == NULL || d->conn->state == CONN_CLOSING)
-		return;
-	free(will->subject);
-	will->subject = NULL;
-	r.m.subject = subject_of(d, will->publish.topic);
-	if (translate(&r, d->session, &will->publish) == 0 && is_permitted(&r, d->conn))
-		will->subject = strndup(r.m.subject.p, r.m.subject.n);
-}
-
-/* As in nats-server, a 3.1.1 device that is replaced leaves no Will. */
-void
-mqtt_will_hand_over(struct mqtt_device *d)
-{
-	struct str user = user_of(d->conn);
-
-	if (d->will == NULL || d->will->subject == NULL || d->left ||
-	    (d->conn->permit != NULL && !permit_publish(d->conn->permit, str_of(d->will->subject))) ||
-	    (!d->v5 && d->conn->reason == REASON_DUPLICATE_CLIENT_ID))
-		return;
-	if (user.n > 0)
-		d->will->user = strndup(user.p, user.n);
-	d->session->will = d->will;
-	d->will = NULL;
-}
-
-void
-mqtt_will_end(struct mqtt_session *s, bool publishes)
-{
-	struct route r = { .tenant = s->tenant };
-
-	if (s->will != NULL && publishes) {
-		r.m.subject = str_of(s->will->subject);
-		r.m.user = str_of(s->will->user);
-		if (translate(&r, s, &s->will->publish) != 0 || route(&r) != 0)
-			delivery_lost(s->tenant->agent.worker, NULL);
-	}
-	will_free(s->will);
-	s->will = NULL;
-}
-
 void
 mqtt_publisher_end(struct mqtt_device *d)
 {
 	for (size_t i = 0; d->aliases != NULL && i < MQTT_ALIASES; i++)
 		free(d->aliases[i]);
+	for (uint32_t i = d->first_ack; i != d->end_ack; i++)
+		json_decref(ack_at(d, i)->loaded);
 	free(d->aliases);
 	free(d->acks);
-	will_free(d->will);
+}
+
+/* ---- Wills ---- */
+
+struct str
+mqtt_permitted_subject(struct mqtt_device *d, const struct mqtt_publish *p)
+{
+	struct passage r = { .tenant = d->session->tenant, .m.subject = subject_of(d, p->topic) };
+
+	if (translate(&r, d->session, p) != 0 || !is_permitted(&r, d->conn))
+		return (STR_NONE);
+	return (r.m.subject);
+}
+
+void
+mqtt_publish_unchecked(struct mqtt_session *s, const struct mqtt_publish *p, struct str subject,
+    struct str user)
+{
+	struct passage r = { .tenant = s->tenant, .m = { .subject = subject, .user = user } };
+
+	if (translate(&r, s, p) != 0 || route(&r) != 0)
+		delivery_lost(s->tenant->agent.worker, NULL);
+}
+
+/* ---- imports ---- */
+
+/* A response topic and a client ID mean nothing in another account.  0; -1: no memory. */
+static int
+export_headers(struct str headers, struct buf *out)
+{
+	int rc = buf_add_str(out, STR("NATS/1.0\r\n"));
+	struct str name, value;
+
+	for (size_t at = 0; header_next(headers, &at, &name, &value);)
+		if (!str_eq(name, STR("Nmqtt-Response")) && !str_eq(name, STR("Nmqtt-Client")))
+			rc |= mqtt_header_add(out, name, value);
+	return (rc | buf_add_str(out, STR("\r\n")));
+}
+
+void
+mqtt_imported(const struct delivery *origin, const struct delivery *arrival)
+{
+	const struct msg *m = origin->msg;
+	struct str headers = { m->body.p, m->hdr };
+	struct buf exported = MQTT_BUF;
+	bool by_device = m->source == MSG_FROM_ACCOUNT ||
+	    (origin->publisher != NULL && origin->publisher->mqtt != NULL);
+
+	if (!by_device || MQTT_QOS(mqtt_headers_flags(headers)) == 0 || reserved_mqtt(m->subject) ||
+	    arrival->msg->subject.n == 0 || !mqtt_streams_exist(arrival->w, arrival->account))
+		return;
+	if (export_headers(headers, &exported) != 0)
+		delivery_lost(origin->w, origin->publisher);
+	else
+		mqtt_post(origin->w->mqtt, arrival->account, &(struct mqtt_request){
+		    STR(MQTT_MESSAGES_PREFIX), arrival->msg->subject, .headers = buf_str(&exported),
+		    .payload = { m->body.p + m->hdr, m->body.n - m->hdr } });
+	buf_free(&exported);
 }

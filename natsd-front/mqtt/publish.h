@@ -23,16 +23,10 @@ void mqtt_publisher_end(struct mqtt_device *);
 /* mqtt_fits - false, and the device is refused, if size exceeds max_payload plus the allowance. */
 bool mqtt_fits(struct mqtt_device *, size_t size, size_t allowance);
 
-/*
- * mqtt_will_keep - copies the Will of a CONNECT, if it has one.  0; -1: no memory.
- * mqtt_will_review - applies mappings and permissions now, since a closing connection has none.
- * mqtt_will_hand_over - the device is closing: a Will that is due and permitted goes to the session.
- * mqtt_will_end - publishes or discards the session's Will, if it has one.
- */
-int mqtt_will_keep(struct mqtt_device *, const struct mqtt_publish *);
-void mqtt_will_review(struct mqtt_device *);
-void mqtt_will_hand_over(struct mqtt_device *);
-void mqtt_will_end(struct mqtt_session *, bool publishes);
-uint32_t mqtt_will_delay(const struct mqtt_will *); /* seconds */
+/* For Wills.  mqtt_permitted_subject - mapped, in scratch; empty if the device may not publish it.
+ * mqtt_publish_unchecked - for a device that is gone. */
+struct str mqtt_permitted_subject(struct mqtt_device *, const struct mqtt_publish *);
+void mqtt_publish_unchecked(struct mqtt_session *, const struct mqtt_publish *, struct str subject,
+    struct str user);
 
 #endif

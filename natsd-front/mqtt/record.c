@@ -8,6 +8,8 @@
 
 #include "common/subject/subject.h"
 #include "natsd-front/mqtt/filter.h"
+#include "natsd-front/mqtt/ledger.h"
+#include "natsd-front/mqtt/will.h"
 
 /* ---- saving ---- */
 
@@ -36,19 +38,24 @@ add_filter(json_t *record, const struct mqtt_filter *f)
 
 /* NULL: no memory. */
 static char *
-encode(const struct mqtt_session *s)
+encode(struct mqtt_session *s)
 {
 	json_t *record = json_pack("{s:s, s:s}", "origin", s->tenant->broker->node, "id", s->id);
 	const struct mqtt_filter *f;
 	char *text;
-	int rc = 0;
+	int rc = mqtt_will_save(s, record);
 
-	if (s->expiry_s == 0) {
+	if (s->expiry_s == 0)
 		rc |= json_object_set_new(record, "clean", json_true());
-	} else if (s->expiry_s != MQTT_NEVER) {
+	else if (s->expiry_s != MQTT_NEVER)
 		rc |= json_object_set_new(record, "expiry", json_integer(s->expiry_s));
+	if (s->left_ms != 0)
 		rc |= json_object_set_new(record, "left", json_integer(s->left_ms));
-	}
+	if (s->owner != 0)
+		rc |= json_object_set_new(record, "owner",
+		    json_stringn((const char *)&s->owner, sizeof(s->owner)));
+	if (s->ledger.token != 0)
+		rc |= json_object_set_new(record, "ledger", json_integer(s->ledger.token));
 	NAME_LIST_FOREACH(f, &s->filters)
 		rc |= add_filter(record, f);
 	if (s->releases.name[0] != '\0')
@@ -61,7 +68,9 @@ encode(const struct mqtt_session *s)
 static void
 on_saved(const struct mqtt_call *call, const struct mqtt_reply *r)
 {
-	if (r->error != NULL)
+	if (r->code == MQTT_JS_WRONG_SEQUENCE || r->code == MQTT_JS_SEQUENCE_IN_USE)
+		mqtt_session_conflict(call->session, r->error);
+	else if (r->error != NULL)
 		mqtt_session_fail(call->session, "unable to persist session", r->error);
 	else
 		call->session->seq = mqtt_json_number(r->json, "seq");
@@ -80,18 +89,62 @@ mqtt_record_save(struct mqtt_session *s)
 	else
 		mqtt_send(s->tenant, &(struct mqtt_request){ mqtt_sessions_prefix(s->tenant, prefix),
 		    str_of(s->hash), .headers = str_of(headers), .payload = str_of(text) },
-		    &(struct mqtt_call){ .done = on_saved, .session = s });
+		    &(struct mqtt_call){ .done = on_saved, .session = s, .saves = true });
 	s->dirty = false;
 	free(text);
 }
 
-/* ---- loading: any client of the account may have written the record ---- */
+/* 0: the text is no hash. */
+static uint64_t
+key_of(struct str hash)
+{
+	uint64_t key = 0;
+
+	if (hash.n == sizeof(key))
+		memcpy(&key, hash.p, sizeof(key));
+	return (key);
+}
+
+static struct str
+token_at(struct str subject, unsigned index)
+{
+	for (; index > 0; index--)
+		(void)str_cut(&subject, '.');
+	return (str_cut(&subject, '.'));
+}
+
+void
+mqtt_record_saved_elsewhere(void *tenant, const struct msg *m)
+{
+	struct mqtt_tenant *t = tenant;
+	struct mqtt_session *s = id_table_get(&t->sessions, key_of(token_at(m->subject, 4)));
+	json_t *ack;
+
+	if (s == NULL || !mqtt_has_peers(t) || str_eq(token_at(m->subject, 2), str_of(t->broker->node)))
+		return;
+	ack = json_loadb(m->body.p + m->hdr, m->body.n - m->hdr, 0, NULL);
+	if (json_object_get(ack, "error") == NULL && mqtt_json_number(ack, "seq") > s->peer_seq &&
+	    str_eq(mqtt_json_text(ack, "domain"), mqtt_sessions_domain(t))) {
+		s->peer_seq = mqtt_json_number(ack, "seq");
+		mqtt_wake(s);
+	}
+	json_decref(ack);
+}
+
+/* ---- loading: the record is not trusted ---- */
+
+/* A server without peers may have had another name before its restart. */
+static bool
+is_foreign(const struct mqtt_tenant *t, const json_t *record)
+{
+	return (mqtt_has_peers(t) && !str_eq(mqtt_json_text(record, "origin"), str_of(t->broker->node)));
+}
 
 static bool
 is_name(struct str name, const char *prefix, unsigned tokens)
 {
-	return (name.n < MQTT_NAME_MAX && str_starts(name, str_of(prefix)) && subject_is_plain(name) &&
-	    subject_tokens(name) == tokens);
+	return (name.n > 0 && name.n < MQTT_NAME_MAX && str_starts(name, str_of(prefix)) &&
+	    subject_is_plain(name) && subject_tokens(name) == tokens);
 }
 
 static void
@@ -99,11 +152,14 @@ load_consumer(struct mqtt_part *p, const json_t *config)
 {
 	struct str name = mqtt_json_text(config, "durable_name");
 	struct str subject = mqtt_json_text(config, "deliver_subject");
+	uint64_t pending = mqtt_json_number(config, "max_ack_pending");
 
-	if (!p->filter->shared && is_name(name, p->filter->session->hash, 1) &&
-	    is_name(subject, MQTT_DELIVER_PREFIX, 3)) {
+	if (!p->filter->shared && is_name(name, "", 1) && is_name(subject, MQTT_DELIVER_PREFIX, 3)) {
 		str_terminate(p->consumer.name, MQTT_NAME_MAX, name);
 		str_terminate(p->consumer.deliver_subject, MQTT_NAME_MAX, subject);
+		p->consumer.ack_wait_ns = (int64_t)mqtt_json_number(config, "ack_wait");
+		if (pending <= UINT16_MAX)
+			p->consumer.max_ack_pending = (uint16_t)pending;
 	}
 }
 
@@ -146,42 +202,35 @@ load(struct mqtt_session *s, json_t *record)
 		mqtt_releases_name(s);
 		/* The client would drop a message whose identifier still awaits a PUBREL. */
 		s->last_id = (uint16_t)worker_random(s->tenant->agent.worker, UINT16_MAX);
+		mqtt_ledger_load(s, mqtt_json_number(record, "ledger"));
 	}
-	s->dirty = expiry != 0 && left == 0;
-}
-
-/* NULL: the reply holds none.  *seq is set if it holds a message. */
-static json_t *
-record_of(const struct mqtt_reply *r, uint64_t *seq)
-{
-	struct mqtt_stored m;
-	json_t *record;
-
-	if (mqtt_stored_of(r, &m) != 0)
-		return (NULL);
-	*seq = m.seq;
-	record = json_loadb(m.payload.p, m.payload.n, 0, NULL);
-	free(m.memory);
-	return (record);
+	if (mqtt_will_load(s, record) != 0)
+		mqtt_session_fail(s, "loading session record", "out of memory");
+	s->owner = key_of(mqtt_json_text(record, "owner"));
+	s->foreign = is_foreign(s->tenant, record);
+	s->dirty = (expiry != 0 || s->will_stored) && left == 0;
 }
 
 static void
 on_loaded(const struct mqtt_call *call, const struct mqtt_reply *r)
 {
 	struct mqtt_session *s = call->session;
-	json_t *record = record_of(r, &s->seq);
+	uint64_t seq = 0;
+	json_t *record = mqtt_stored_json(r, &seq);
 
-	s->loaded = true;
-	if (record == NULL) {
-		if (r->code != MQTT_JS_NO_MESSAGE)
-			mqtt_session_fail(s, "loading session record",
-			    r->error != NULL ? r->error : "invalid JSON");
-	} else if (str_eq(mqtt_json_text(record, "id"), str_of(s->id))) {
-		load(s, record);
-	} else {
+	if (record == NULL && r->code != MQTT_JS_NO_MESSAGE) {
+		mqtt_session_fail(s, "loading session record",
+		    r->error != NULL ? r->error : "invalid JSON");
+	} else if (record != NULL && !str_eq(mqtt_json_text(record, "id"), str_of(s->id))) {
 		if (s->device != NULL)
 			mqtt_refuse(s->device, MQTT_BAD_CLIENT_ID, MQTT_ID_COLLIDES);
 		s->failed = true;
+	} else if (!s->loaded || seq != s->seq) {
+		mqtt_session_unload(s);
+		s->loaded = true;
+		s->seq = seq;
+		if (record != NULL)
+			load(s, record);
 	}
 	json_decref(record);
 }
@@ -189,25 +238,29 @@ on_loaded(const struct mqtt_call *call, const struct mqtt_reply *r)
 void
 mqtt_record_load(struct mqtt_session *s)
 {
-	char prefix[MQTT_SESSIONS_PREFIX_MAX];
-
-	mqtt_get_last(s->tenant, MQTT_SESSIONS, mqtt_sessions_prefix(s->tenant, prefix),
-	    str_of(s->hash), &(struct mqtt_call){ .done = on_loaded, .session = s });
+	mqtt_sessions_get(s->tenant, s->hash, "", &(struct mqtt_call){ .done = on_loaded, .session = s });
 }
 
 /* ---- the sweep ---- */
 
 static void sweep_from(struct mqtt_tenant *, uint64_t seq);
 
+static bool
+needs_review(const struct mqtt_tenant *t, const json_t *record)
+{
+	return (!is_foreign(t, record) &&
+	    (json_object_get(record, "clean") != NULL || json_object_get(record, "expiry") != NULL ||
+	    json_object_get(record, "will") != NULL || json_object_get(record, "options") != NULL));
+}
+
 static void
 on_swept(const struct mqtt_call *call, const struct mqtt_reply *r)
 {
 	uint64_t seq = 0;
-	json_t *record = record_of(r, &seq);
+	json_t *record = mqtt_stored_json(r, &seq);
 	struct str id = mqtt_json_text(record, "id");
 
-	if (id.n > 0 && mqtt_is_client_id(id) && (json_object_get(record, "clean") != NULL ||
-	    json_object_get(record, "expiry") != NULL || json_object_get(record, "options") != NULL))
+	if (id.n > 0 && mqtt_is_client_id(id) && needs_review(call->tenant, record))
 		mqtt_session_review(call->tenant, id.p);
 	json_decref(record);
 	if (seq >= call->tag)
@@ -219,9 +272,9 @@ on_swept(const struct mqtt_call *call, const struct mqtt_reply *r)
 static void
 sweep_from(struct mqtt_tenant *t, uint64_t seq)
 {
-	mqtt_api(t, "STREAM.MSG.GET.", MQTT_SESSIONS,
-	    json_pack("{s:I, s:s}", "seq", (json_int_t)seq, "next_by_subj", ">"),
-	    &(struct mqtt_call){ .done = on_swept, .tag = seq });
+	if (t->broker->state == MQTT_SERVING)
+		mqtt_get_next(t, MQTT_SESSIONS, ">", seq,
+		    &(struct mqtt_call){ .done = on_swept, .tag = seq, .background = true });
 }
 
 void

@@ -9,8 +9,13 @@
 #include "common/text/base64.h"
 #include "natsd-front/deliver/deliver.h"
 #include "natsd-front/mqtt/session.h"
+#include "natsd-front/mqtt/terms.h"
 
 #define TIMEOUT_NS (5 * NS_PER_S)
+#define RETRY_MS 50	/* after a request reached nobody */
+#define SILENCE_MS 1000 /* before a repeatable call is repeated */
+#define DELAY_MS 250
+#define PURGE "STREAM.PURGE."
 #define REPLY_MAX 64
 #define KEPT_BYTES (1u << 20) /* of an empty queue */
 
@@ -20,6 +25,17 @@ struct queued { /* in the outbox; then subject, line, body and CR LF */
 	struct mono deadline;
 	size_t subject_n, reply_n, line_n, headers_n, body_n;
 };
+
+enum outcome { MUST_WAIT, REACHED_NOBODY, SENT };
+
+static size_t
+record_size(const uint8_t *record)
+{
+	struct queued q;
+
+	memcpy(&q, record, sizeof(q));
+	return (sizeof(q) + q.subject_n + q.line_n + q.body_n + 2);
+}
 
 static struct mono
 deadline(const struct worker *w)
@@ -36,6 +52,34 @@ consume(struct buf *queue, size_t n)
 		buf_drop_front(queue, n);
 	if (queue->len == 0 && queue->size > KEPT_BYTES)
 		buf_free(queue);
+}
+
+static void
+drop_kept(struct mqtt_call *call)
+{
+	if (call->kept == NULL)
+		return;
+	call->tenant->broker->kept_bytes -= record_size(call->kept);
+	if (!call->repeatable)
+		call->tenant->held--;
+	free(call->kept);
+	call->kept = NULL;
+}
+
+void
+mqtt_call_free(struct mqtt_call *call)
+{
+	drop_kept(call);
+	json_decref(call->context);
+	free(call);
+}
+
+struct mqtt_device *
+mqtt_call_device(const struct mqtt_call *call)
+{
+	struct conn *c = slots_find(&call->tenant->agent.worker->conns, call->conn);
+
+	return (c == NULL || c->state == CONN_CLOSING ? NULL : c->mqtt);
 }
 
 /* ---- replies ---- */
@@ -78,6 +122,20 @@ mqtt_stored_of(const struct mqtt_reply *r, struct mqtt_stored *m)
 	return (-1);
 }
 
+json_t *
+mqtt_stored_json(const struct mqtt_reply *r, uint64_t *seq)
+{
+	struct mqtt_stored m;
+	json_t *json;
+
+	if (mqtt_stored_of(r, &m) != 0)
+		return (NULL);
+	*seq = m.seq;
+	json = json_loadb(m.payload.p, m.payload.n, 0, NULL);
+	free(m.memory);
+	return (json);
+}
+
 /* Without memory for the reply its call times out. */
 static void
 queue_reply(struct mqtt_broker *b, uint64_t id, struct str text)
@@ -106,17 +164,19 @@ mqtt_reply_arrived(struct mqtt_tenant *t, const struct msg *m)
 	if (num_parse_u64(last, 1, UINT64_MAX, &id) != 0)
 		return;
 	call = id_table_get(&t->broker->calls, id);
-	if (call != NULL && call->tenant == t)
+	/* A bare status says that the request was not executed. */
+	if (call != NULL && call->tenant == t && (m->hdr == 0 || m->body.n > m->hdr))
 		queue_reply(t->broker, id, (struct str){ m->body.p + m->hdr, m->body.n - m->hdr });
 }
 
 static struct mqtt_reply
-parse_reply(const struct mqtt_call *call, struct str text)
+parse_reply(const struct mqtt_call *call, struct str text, struct err *why)
 {
 	struct mqtt_reply r = { .error = NULL };
 	const json_t *error;
 
-	if (call->unparsed && str_starts(text, STR("{\"stream\":")))
+	if ((call->unparsed && str_starts(text, STR("{\"stream\":"))) ||
+	    (call->confirms && text.n == 0))
 		return (r);
 	r.json = json_loadb(text.p, text.n, 0, NULL);
 	error = json_object_get(r.json, "error");
@@ -124,6 +184,10 @@ parse_reply(const struct mqtt_call *call, struct str text)
 	r.error = mqtt_json_text(error, "description").p;
 	if (r.error == NULL && (error != NULL || json_object_size(r.json) == 0))
 		r.error = "invalid JetStream response";
+	if (r.error != NULL && r.code != 0) {
+		(void)err_set(why, "(%lld) %s", (long long)r.code, r.error);
+		r.error = why->text;
+	}
 	return (r);
 }
 
@@ -132,18 +196,23 @@ finish(struct mqtt_broker *b, uint64_t id, struct str text)
 {
 	struct mqtt_call *call = id_table_get(&b->calls, id);
 	struct mqtt_reply r;
+	struct err why;
 
 	if (call == NULL)
 		return;
+	r = parse_reply(call, text, &why);
+	if (r.code == MQTT_JS_NO_LEADER && call->kept != NULL) {
+		json_decref(r.json);
+		return;
+	}
 	id_table_remove(&b->calls, id);
 	TAILQ_REMOVE(&b->calls_by_age, call, link);
-	r = parse_reply(call, text);
 	if (call->done != NULL)
 		call->done(call, &r);
 	json_decref(r.json);
 	if (call->session != NULL && --call->session->calls == 0)
 		mqtt_session_proceed(call->session);
-	free(call);
+	mqtt_call_free(call);
 }
 
 #define FAILURE(text) STR("{\"error\":{\"description\":\"" text "\"}}")
@@ -168,6 +237,7 @@ mqtt_take_replies(struct mqtt_broker *b)
 		consume(&b->inbox, b->inbox.len);
 	}
 	wheel_run(b->timers, b->worker->now, mqtt_session_timer, NULL);
+	mqtt_discover(b);
 }
 
 /* ---- requests ---- */
@@ -189,6 +259,7 @@ begin_call(struct mqtt_tenant *t, const struct mqtt_call *wanted)
 		return (0);
 	}
 	*call = *wanted;
+	call->context = json_incref(wanted->context);
 	call->tenant = t;
 	call->id = b->last_call;
 	call->deadline = deadline(b->worker);
@@ -198,23 +269,31 @@ begin_call(struct mqtt_tenant *t, const struct mqtt_call *wanted)
 	return (call->id);
 }
 
-static struct str
-reply_subject(const struct mqtt_broker *b, uint64_t call, char out[REPLY_MAX])
+void
+mqtt_wake(struct mqtt_session *s)
 {
-	char *end = stpcpy(stpcpy(stpcpy(out, MQTT_REPLIES), b->node), ".R.");
-
-	return ((struct str){ out, (size_t)(end - out) + num_put_u64(end, call) });
+	queue_reply(s->tenant->broker,
+	    begin_call(s->tenant, &(struct mqtt_call){ .session = s, .confirms = true }), STR(""));
 }
 
-void
-mqtt_send(struct mqtt_tenant *t, const struct mqtt_request *r, const struct mqtt_call *call)
+static struct str
+reply_subject(const struct mqtt_broker *b, const struct mqtt_call *call, uint64_t id,
+    char out[REPLY_MAX])
 {
-	struct mqtt_broker *b = t->broker;
-	struct queued q = { .account = t->agent.account, .deadline = deadline(b->worker),
-		.call = call == NULL ? 0 : begin_call(t, call), .subject_n = r->prefix.n + r->subject.n,
-		.headers_n = r->headers.n, .body_n = r->headers.n + r->payload.n };
-	char text[REPLY_MAX];
-	struct str reply = q.call != 0 ? reply_subject(b, q.call, text) : r->reply;
+	char *end = stpcpy(stpcpy(out, MQTT_REPLIES), b->node);
+
+	end = call->saves ? stpcpy(stpcpy(end, ".SP."), call->session->hash) : stpcpy(end, ".R");
+	*end++ = '.';
+	return ((struct str){ out, (size_t)(end - out) + num_put_u64(end, id) });
+}
+
+static void
+enqueue(struct mqtt_broker *b, struct account *account, const struct mqtt_request *r,
+    struct str reply, uint64_t call)
+{
+	struct queued q = { .account = account, .deadline = deadline(b->worker), .call = call,
+		.subject_n = r->prefix.n + r->subject.n, .headers_n = r->headers.n,
+		.body_n = r->headers.n + r->payload.n };
 	size_t most = q.subject_n + MSG_LINE_MAX(reply.n) + q.body_n + 2;
 	uint8_t *room = buf_room(&b->outbox, sizeof(q) + most);
 	struct wr out;
@@ -237,20 +316,38 @@ mqtt_send(struct mqtt_tenant *t, const struct mqtt_request *r, const struct mqtt
 }
 
 void
-mqtt_api(struct mqtt_tenant *t, const char *operation, const char *name, json_t *body,
-    const struct mqtt_call *call)
+mqtt_send(struct mqtt_tenant *t, const struct mqtt_request *r, const struct mqtt_call *call)
 {
-	const char *domain = mqtt_options(t)->mqtt_js_domain;
+	uint64_t id = call == NULL ? 0 : begin_call(t, call);
+	char text[REPLY_MAX];
+
+	enqueue(t->broker, t->agent.account, r,
+	    id != 0 ? reply_subject(t->broker, call, id, text) : r->reply, id);
+}
+
+void
+mqtt_post(struct mqtt_broker *b, struct account *account, const struct mqtt_request *r)
+{
+	enqueue(b, account, r, STR_NONE, 0);
+}
+
+void
+mqtt_api(struct mqtt_tenant *t, const char *operation, const char *name, json_t *body,
+    const struct mqtt_call *wanted)
+{
+	struct mqtt_call call = wanted != NULL ? *wanted : (struct mqtt_call){ .done = NULL };
+	struct str domain = mqtt_api_domain(t);
 	char prefix[512], *text = json_dumps(body, JSON_COMPACT);
 
-	(void)snprintf(prefix, sizeof(prefix), "$JS.%s%sAPI.%s", domain, domain[0] != '\0' ? "." : "",
-	    operation);
+	call.repeatable = strcmp(operation, PURGE) != 0;
+	(void)snprintf(prefix, sizeof(prefix), "$JS." STR_FMT "%sAPI.%s", STR_ARG(domain),
+	    domain.n > 0 ? "." : "", operation);
 	/* An empty body must not stand in: a purge without its filter removes everything. */
 	if (text != NULL)
 		mqtt_send(t, &(struct mqtt_request){ .prefix = str_of(prefix), .subject = str_of(name),
-		    .payload = str_of(text) }, call);
-	else if (call != NULL)
-		(void)begin_call(t, call);
+		    .payload = str_of(text) }, &call);
+	else
+		(void)begin_call(t, &call);
 	free(text);
 	json_decref(body);
 }
@@ -264,15 +361,31 @@ mqtt_get_last(struct mqtt_tenant *t, const char *stream, struct str prefix, stru
 }
 
 void
+mqtt_get_next(struct mqtt_tenant *t, const char *stream, const char *filter, uint64_t from_seq,
+    const struct mqtt_call *call)
+{
+	mqtt_api(t, "STREAM.MSG.GET.", stream,
+	    json_pack("{s:I, s:s}", "seq", (json_int_t)from_seq, "next_by_subj", filter), call);
+}
+
+void
+mqtt_purge(struct mqtt_tenant *t, const char *stream, json_t *filter, const struct mqtt_call *call)
+{
+	mqtt_api(t, PURGE, stream, json_pack("{s:o}", "filter", filter), call);
+}
+
+void
 mqtt_delete(struct mqtt_tenant *t, const char *stream, uint64_t seq, const struct mqtt_call *call)
 {
 	mqtt_api(t, "STREAM.MSG.DELETE.", stream,
 	    json_pack("{s:I,s:b}", "seq", (json_int_t)seq, "no_erase", 1), call);
 }
 
-/* Returns the size of the record, or 0 if it has to wait. */
-static size_t
-send_one(struct mqtt_broker *b, const uint8_t *record)
+/* ---- sending ---- */
+
+/* mapper: the tenant whose mappings apply, which can lead to another domain; or NULL. */
+static enum outcome
+attempt(struct mqtt_broker *b, const uint8_t *record, struct mqtt_tenant *mapper)
 {
 	struct msg m = { .source = MSG_FROM_ACCOUNT, .joined = true };
 	struct worker *w = b->worker;
@@ -284,24 +397,101 @@ send_one(struct mqtt_broker *b, const uint8_t *record)
 	m.reply = (struct str){ m.line.p + 1, q.reply_n };
 	m.body = (struct str){ m.line.p + m.line.n, q.body_n };
 	m.hdr = (uint32_t)q.headers_n;
+	if (mapper != NULL && (m.subject = mqtt_tenant_map(mapper, m.subject)).n == 0)
+		return (REACHED_NOBODY);
 	if (mono_before(w->now, q.deadline) && (w->congested || w->early != NULL ||
 	    (w->roles_unready && deliver_must_wait(w, q.account, m.subject))))
-		return (0);
-	if (deliver(w, q.account, &m, NULL) == DELIVER_NOBODY && q.call != 0)
+		return (MUST_WAIT);
+	return (deliver(w, q.account, &m, NULL) == DELIVER_NOBODY ? REACHED_NOBODY : SENT);
+}
+
+/* Without memory the call times out. */
+static void
+keep(struct mqtt_call *call, const uint8_t *record, int64_t wait_ms)
+{
+	struct mqtt_broker *b = call->tenant->broker;
+	size_t size = record_size(record);
+
+	call->retry_at = mono_add_ms(b->worker->now, wait_ms);
+	if (call->kept != NULL || (call->kept = malloc(size)) == NULL)
+		return;
+	memcpy(call->kept, record, size);
+	b->kept_bytes += size;
+	if (!call->repeatable)
+		call->tenant->held++;
+}
+
+/* This and the next two return false if the request has to wait. */
+static bool
+send_and_keep(struct mqtt_call *call, const uint8_t *record)
+{
+	enum outcome outcome = attempt(call->tenant->broker, record, call->tenant);
+
+	if (outcome == REACHED_NOBODY)
+		keep(call, record, 0);
+	else if (outcome == SENT && call->repeatable)
+		keep(call, record, SILENCE_MS);
+	else if (outcome == SENT)
+		drop_kept(call);
+	return (outcome != MUST_WAIT);
+}
+
+static bool
+send_among_peers(struct mqtt_call *call, const uint8_t *record)
+{
+	if (call->delayed)
+		keep(call, record, DELAY_MS);
+	else if (!call->repeatable && call->tenant->held > 0)
+		keep(call, record, 0);
+	else
+		return (send_and_keep(call, record));
+	return (true);
+}
+
+static bool
+send_one(struct mqtt_broker *b, const uint8_t *record)
+{
+	struct mqtt_call *call;
+	enum outcome outcome;
+	struct queued q;
+
+	memcpy(&q, record, sizeof(q));
+	call = id_table_get(&b->calls, q.call);
+	if (call != NULL && mqtt_has_peers(call->tenant))
+		return (send_among_peers(call, record));
+	/* The name of the local domain is a mapping too. */
+	outcome = attempt(b, record, call != NULL && call->repeatable &&
+	    mqtt_api_domain(call->tenant).n > 0 ? call->tenant : NULL);
+	if (outcome == REACHED_NOBODY && call != NULL)
 		queue_reply(b, q.call, FAILURE("JetStream is not available"));
-	return (sizeof(q) + q.subject_n + q.line_n + q.body_n + 2);
+	return (outcome != MUST_WAIT);
+}
+
+static void
+retry(struct mqtt_broker *b)
+{
+	struct mono now = b->worker->now;
+	struct mqtt_call *call;
+
+	if (mono_before(now, b->retry_at))
+		return;
+	b->retry_at = mono_add_ms(now, RETRY_MS);
+	TAILQ_FOREACH(call, &b->calls_by_age, link)
+		if (call->kept != NULL && !mono_before(now, call->retry_at) &&
+		    !send_and_keep(call, call->kept))
+			break;
 }
 
 /* A delivery may queue further requests, which must not move the one in work. */
-void
-mqtt_send_requests(struct mqtt_broker *b)
+static void
+send_outbox(struct mqtt_broker *b)
 {
 	struct buf queue = b->outbox;
-	size_t at = 0, n;
+	size_t at = 0;
 
 	b->outbox = MQTT_BUF;
-	while (at < queue.len && (n = send_one(b, queue.data + at)) > 0)
-		at += n;
+	while (at < queue.len && send_one(b, queue.data + at))
+		at += record_size(queue.data + at);
 	b->blocked = at < queue.len;
 	consume(&queue, at);
 	if (b->outbox.len > 0 && buf_add_str(&queue, buf_str(&b->outbox)) != 0)
@@ -310,17 +500,50 @@ mqtt_send_requests(struct mqtt_broker *b)
 	b->outbox = queue;
 }
 
+static bool
+is_drained(const struct mqtt_broker *b)
+{
+	const struct mqtt_call *call;
+
+	TAILQ_FOREACH(call, &b->calls_by_age, link)
+		if (!call->background)
+			return (false);
+	return (b->outbox.len == 0 && b->worker->closing.head == NULL);
+}
+
+void
+mqtt_send_requests(struct mqtt_broker *b)
+{
+	if (b->kept_bytes > 0)
+		retry(b);
+	if (b->outbox.len > 0)
+		send_outbox(b);
+	if (b->state == MQTT_STOPPING && is_drained(b)) {
+		b->state = MQTT_STOPPED;
+		worker_say_main(b->worker, LOCAL_MQTT_STOPPED, NULL, 0);
+	}
+}
+
+/* a may be 0, for never. */
+static struct mono
+earlier(struct mono a, struct mono b)
+{
+	return (a.ns == 0 || mono_before(b, a) ? b : a);
+}
+
 struct mono
 mqtt_next_turn(const struct mqtt_broker *b)
 {
 	const struct mqtt_call *oldest = TAILQ_FIRST(&b->calls_by_age);
-	struct mono when = { 0 };
+	struct mono when = b->discover_at, timer;
 
 	if (b->inbox.len > 0 || (b->outbox.len > 0 && !b->blocked))
 		return (b->worker->now);
-	if (b->blocked)
+	if (b->blocked || b->state == MQTT_STOPPING)
 		return (mono_add_ms(b->worker->now, 1));
-	if (!wheel_next(b->timers, &when) || (oldest != NULL && mono_before(oldest->deadline, when)))
-		when = oldest != NULL ? oldest->deadline : (struct mono){ 0 };
-	return (when);
+	if (wheel_next(b->timers, &timer))
+		when = earlier(when, timer);
+	if (b->kept_bytes > 0)
+		when = earlier(when, b->retry_at);
+	return (oldest != NULL ? earlier(when, oldest->deadline) : when);
 }

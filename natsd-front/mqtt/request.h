@@ -3,6 +3,9 @@
  *
  * All of it goes through one queue, in order, and waits there while natsd-js restarts.  Replies are
  * queued too, so a callback never runs inside a delivery or inside the function that made the call.
+ *
+ * On a server with peers, JetStream may be without a leader.  Until js_api_timeout, a store that
+ * reached nobody is then sent again, in order, and so is a repeatable call that got no reply.
  */
 #ifndef FRONT_MQTT_REQUEST_H
 #define FRONT_MQTT_REQUEST_H
@@ -14,12 +17,16 @@
 #define MQTT_REPLIES "$MQTT.JSA."
 
 enum mqtt_js_error {
+	MQTT_JS_NO_LEADER = 10008,
+	MQTT_JS_NO_CONSUMER = 10014,
 	MQTT_JS_NO_MESSAGE = 10037,
 	MQTT_JS_NO_SEQUENCE = 10043,
 	MQTT_JS_NOT_DELETED = 10057,
 	MQTT_JS_STREAM_EXISTS = 10058,
 	MQTT_JS_NO_STREAM = 10059,
+	MQTT_JS_WRONG_SEQUENCE = 10071,
 	MQTT_JS_CONSUMER_EXISTS = 10148,
+	MQTT_JS_SEQUENCE_IN_USE = 10164,
 };
 
 struct mqtt_reply {
@@ -34,11 +41,18 @@ struct mqtt_call {
 	struct mqtt_session *session; /* its next step waits for this call; may be NULL */
 	struct handle conn;	      /* closed if the call cannot be made */
 	uint64_t tag, seq;	      /* for `done` */
-	bool unparsed; /* `done` does not look into a successful reply */
+	json_t *context;	      /* likewise; the call holds a reference.  May be NULL */
+	bool unparsed;	 /* `done` does not look into a successful reply */
+	bool confirms;	 /* an empty reply means success */
+	bool saves;	 /* it saves `session`, which other servers learn from the reply */
+	bool repeatable; /* it does no harm if executed twice; mqtt_api sets this */
+	bool delayed;	 /* with peers, it is sent a moment later */
+	bool background; /* a shutdown does not wait for it */
 
 	struct mqtt_tenant *tenant;
 	uint64_t id;
-	struct mono deadline;
+	struct mono deadline, retry_at;
+	uint8_t *kept; /* the request, if it may be sent again */
 	TAILQ_ENTRY(mqtt_call) link;
 };
 
@@ -51,11 +65,25 @@ struct mqtt_request {
 /* mqtt_send - call NULL: no reply is wanted. */
 void mqtt_send(struct mqtt_tenant *, const struct mqtt_request *, const struct mqtt_call *);
 
+/* mqtt_post - the same without a reply, in any account. */
+void mqtt_post(struct mqtt_broker *, struct account *, const struct mqtt_request *);
+
+/* mqtt_wake - from inside a delivery: the session proceeds after it. */
+void mqtt_wake(struct mqtt_session *);
+
+/* mqtt_call_device - of call->conn.  NULL: it is gone or closing. */
+struct mqtt_device *mqtt_call_device(const struct mqtt_call *);
+void mqtt_call_free(struct mqtt_call *);
+
 /* mqtt_api - to "$JS.API.<operation><name>".  Takes over body, which is NULL if making it failed. */
 void mqtt_api(struct mqtt_tenant *, const char *operation, const char *name, json_t *body,
     const struct mqtt_call *);
 
 void mqtt_get_last(struct mqtt_tenant *, const char *stream, struct str prefix, struct str subject,
+    const struct mqtt_call *);
+void mqtt_get_next(struct mqtt_tenant *, const char *stream, const char *filter, uint64_t from_seq,
+    const struct mqtt_call *);
+void mqtt_purge(struct mqtt_tenant *, const char *stream, json_t *filter /* taken over */,
     const struct mqtt_call *);
 void mqtt_delete(struct mqtt_tenant *, const char *stream, uint64_t seq, const struct mqtt_call *);
 
@@ -67,6 +95,9 @@ struct mqtt_stored { /* the message in a reply to STREAM.MSG.GET */
 
 /* mqtt_stored_of - 0, and the caller frees ->memory; -1: the reply holds no message. */
 int mqtt_stored_of(const struct mqtt_reply *, struct mqtt_stored *);
+
+/* mqtt_stored_json - its payload, parsed; NULL: there is none.  *seq is set if there is a message. */
+json_t *mqtt_stored_json(const struct mqtt_reply *, uint64_t *seq);
 
 /* Members of a JSON object; empty or 0 when missing, negative or of another type. */
 struct str mqtt_json_text(const json_t *, const char *key);

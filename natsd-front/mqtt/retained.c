@@ -6,8 +6,8 @@
 
 #include "common/base/num.h"
 #include "common/subject/subject.h"
+#include "common/text/base64.h"
 #include "common/text/header.h"
-#include "natsd-front/auth/permit.h"
 #include "natsd-front/mqtt/flight.h"
 #include "natsd-front/mqtt/headers.h"
 
@@ -42,44 +42,60 @@ mqtt_retain(struct mqtt_tenant *t, const char *prefix, const struct mqtt_message
 	return (0);
 }
 
-/* Its publisher is a configured user who has lost the permission since. */
-static bool
-is_revoked(const struct mqtt_tenant *t, const struct mqtt_message *m)
-{
-	const struct settings *s = t->agent.worker->settings;
-	const struct auth_user *u = auth_table_user(s->auth, m->user);
-
-	return (u != NULL && u->permit != NULL &&
-	    s->accounts[u->said->account].account == t->agent.account &&
-	    !permit_publish(u->permit, m->subject));
-}
-
+/* An empty message is a deletion, which is still there if it came from a source stream. */
 static void
-deliver_stored(const struct mqtt_part *p, const struct mqtt_stored *stored)
+deliver_or_delete(const struct mqtt_part *p, const struct mqtt_stored *stored, struct mqtt_message m)
 {
 	const struct str prefix = STR(MQTT_RETAINED_PREFIX);
 	struct mqtt_tenant *t = p->filter->session->tenant;
-	struct str flags = header_get(stored->headers, STR("Nmqtt-RFlags"));
-	struct mqtt_message m = { .headers = stored->headers, .payload = stored->payload,
-		.user = header_get(stored->headers, STR("Nmqtt-RSource")) };
 
-	if (!str_starts(stored->subject, prefix) || flags.n != 1 || num_hex_digit(flags.p[0]) < 0)
+	if (!str_starts(stored->subject, prefix))
 		return;
-	m.flags = (unsigned)num_hex_digit(flags.p[0]);
 	m.subject = (struct str){ stored->subject.p + prefix.n, stored->subject.n - prefix.n };
-	if (is_revoked(t, &m) || mqtt_headers_expired(m.headers, mqtt_now_ms(t)))
-		mqtt_delete(t, MQTT_RETAINED, stored->seq, NULL);
-	else if (MQTT_QOS(m.flags) != 3 && m.payload.n > 0 && subject_matches(m.subject, p->subject))
+	if (m.payload.n == 0 || mqtt_user_is_denied(t, m.user, m.subject) ||
+	    mqtt_headers_expired(m.headers, mqtt_now_ms(t)))
+		mqtt_retained_delete(t, stored->seq);
+	else if (m.flags <= 0x0f && MQTT_QOS(m.flags) != 3 && subject_matches(m.subject, p->subject))
 		mqtt_take_retained(p, &m);
+}
+
+/* The format of old releases of nats-server.  The payload is decoded over the longer JSON text. */
+static void
+deliver_json(const struct mqtt_part *p, const struct mqtt_stored *stored)
+{
+	json_t *record = json_loadb(stored->payload.p, stored->payload.n, 0, NULL);
+	struct str text = mqtt_json_text(record, "msg");
+	uint64_t flags = mqtt_json_number(record, "flags");
+	size_t n = text.n == 0 ? SIZE_MAX : base64_decode_std(text, (uint8_t *)stored->memory, text.n);
+
+	if (n != SIZE_MAX && flags <= UINT8_MAX)
+		deliver_or_delete(p, stored, (struct mqtt_message){ .flags = (unsigned)flags,
+		    .headers = STR(""), .payload = { stored->memory, n },
+		    .user = mqtt_json_text(record, "source") });
+	json_decref(record);
 }
 
 void
 mqtt_retained_deliver(const struct mqtt_part *p, const struct mqtt_reply *r)
 {
 	struct mqtt_stored stored;
+	struct str flags;
 
 	if (mqtt_stored_of(r, &stored) != 0)
 		return;
-	deliver_stored(p, &stored);
+	flags = header_get(stored.headers, STR("Nmqtt-RFlags"));
+	if (flags.n == 0)
+		deliver_json(p, &stored);
+	else if (flags.n == 1 || stored.payload.n == 0)
+		deliver_or_delete(p, &stored, (struct mqtt_message){
+		    .flags = (unsigned)num_hex_digit(flags.p[0]), .headers = stored.headers,
+		    .payload = stored.payload, .user = header_get(stored.headers, STR("Nmqtt-RSource")) });
 	free(stored.memory);
+}
+
+/* A nats-server among the peers has to see an empty record before it goes, to update its cache. */
+void
+mqtt_retained_delete(struct mqtt_tenant *t, uint64_t seq)
+{
+	mqtt_delete(t, MQTT_RETAINED, seq, &(struct mqtt_call){ .delayed = true, .background = true });
 }

@@ -16,4 +16,6 @@ int mqtt_retain(struct mqtt_tenant *, const char *prefix, const struct mqtt_mess
 /* mqtt_retained_deliver - the message in a reply to mqtt_get_last, if it holds a valid one. */
 void mqtt_retained_deliver(const struct mqtt_part *, const struct mqtt_reply *);
 
+void mqtt_retained_delete(struct mqtt_tenant *, uint64_t seq);
+
 #endif

@@ -6,12 +6,15 @@
 
 #include "common/text/quote.h"
 #include "natsd-front/mqtt/filter.h"
+#include "natsd-front/mqtt/flapper.h"
 #include "natsd-front/mqtt/flight.h"
-#include "natsd-front/mqtt/publish.h"
+#include "natsd-front/mqtt/ledger.h"
+#include "natsd-front/mqtt/legacy.h"
 #include "natsd-front/mqtt/record.h"
 #include "natsd-front/mqtt/subscribe.h"
+#include "natsd-front/mqtt/will.h"
 
-#define FLAPPING_NS NS_PER_S /* a second takeover within this time is held as long, then refused */
+#define CONFLICTS_MAX 3
 
 /* NULL: no memory.  The session of another ID with the same hash is found too. */
 static struct mqtt_session *
@@ -28,6 +31,8 @@ find_or_make(struct mqtt_tenant *t, const char *id)
 	memcpy(s->hash, &key, sizeof(key));
 	TAILQ_INIT(&s->sent);
 	TAILQ_INIT(&s->waiting);
+	TAILQ_INIT(&s->dormant);
+	TAILQ_INIT(&s->ledger.flights);
 	if (id_table_put(&t->sessions, key, s) == 0)
 		return (s);
 	free(s);
@@ -41,18 +46,27 @@ clear(struct mqtt_session *s, bool erase)
 	mqtt_change_end(s);
 	mqtt_filters_clear(s, erase);
 	mqtt_flights_clear(s);
+	mqtt_ledger_clear(s, erase);
 	if (erase)
-		mqtt_api(s->tenant, "STREAM.PURGE.", MQTT_STAGED,
-		    json_pack("{s:s++}", "filter", MQTT_STAGED_PREFIX, s->id, ".*"),
+		mqtt_purge(s->tenant, MQTT_STAGED, json_pack("s++", MQTT_STAGED_PREFIX, s->id, ".*"),
 		    &(struct mqtt_call){ .session = s });
+}
+
+void
+mqtt_session_unload(struct mqtt_session *s)
+{
+	clear(s, false);
+	wheel_stop(s->tenant->broker->timers, &s->timer);
+	mqtt_will_end(s, false);
+	s->loaded = s->dirty = s->foreign = s->will_stored = false;
+	s->seq = s->owner = 0;
+	s->expiry_s = 0;
 }
 
 static void
 session_free(struct mqtt_session *s)
 {
-	clear(s, false);
-	wheel_stop(s->tenant->broker->timers, &s->timer);
-	mqtt_will_end(s, false);
+	mqtt_session_unload(s);
 	free(s);
 }
 
@@ -80,6 +94,13 @@ is_expired(const struct mqtt_session *s)
 	return (s->expiry_s == 0 || after_leaving(s, s->expiry_s) <= mqtt_now_ms(s->tenant));
 }
 
+static bool
+is_will_due(const struct mqtt_session *s)
+{
+	return (s->will != NULL && (is_expired(s) ||
+	    after_leaving(s, mqtt_will_delay(s->will)) <= mqtt_now_ms(s->tenant)));
+}
+
 static void
 detach(struct mqtt_session *s)
 {
@@ -87,11 +108,12 @@ detach(struct mqtt_session *s)
 
 	if (d->accepted) {
 		mqtt_will_hand_over(d);
-		s->dirty |= d->expiry_s != MQTT_NEVER || s->expiry_s != MQTT_NEVER;
+		s->dirty |= d->expiry_s != MQTT_NEVER || s->expiry_s != MQTT_NEVER || s->will_stored;
 		s->expiry_s = d->expiry_s;
 	}
 	mqtt_filters_suspend(s);
 	mqtt_flights_suspend(s);
+	mqtt_ledger_suspend(s);
 	if (s->left_ms == 0)
 		s->left_ms = mqtt_now_ms(s->tenant);
 	s->due = true;
@@ -116,9 +138,11 @@ static void
 step_idle(struct mqtt_session *s)
 {
 	s->due = false;
-	if (s->will != NULL && (is_expired(s) ||
-	    after_leaving(s, mqtt_will_delay(s->will)) <= mqtt_now_ms(s->tenant)))
+	if (s->foreign)
+		mqtt_session_unload(s);
+	if (is_will_due(s))
 		mqtt_will_end(s, true);
+	s->dirty |= s->will_stored && s->will == NULL;
 	if (!is_expired(s)) {
 		set_timer(s);
 		if (s->dirty && s->loaded)
@@ -130,6 +154,29 @@ step_idle(struct mqtt_session *s)
 	}
 }
 
+/* Another server has the session now, and with it a delayed Will. */
+static void
+step_displaced(struct mqtt_session *s)
+{
+	struct mqtt_device *d = s->device;
+	char id[QUOTE_TEXT_MAX];
+
+	s->foreign = true;
+	s->peer_seq = 0;
+	if (d != NULL && d->conn->state != CONN_CLOSING) {
+		conn_log(d->conn, LOG_LVL_WARN,
+		    "Closing because a remote connection has started with the same client ID: %s",
+		    quote(str_of(s->id), id));
+		mqtt_flapper_ban(s->tenant, d);
+		conn_close(d->conn, REASON_DUPLICATE_CLIENT_ID);
+	}
+	if (d != NULL)
+		detach(s);
+	mqtt_flights_recall(s, d != NULL);
+	mqtt_will_end(s, !s->will_stored);
+	mqtt_session_unload(s);
+}
+
 static void
 step_failed(struct mqtt_session *s)
 {
@@ -137,7 +184,7 @@ step_failed(struct mqtt_session *s)
 		detach(s);
 	clear(s, false);
 	s->failed = s->loaded = s->dirty = false;
-	s->seq = 0;
+	s->seq = s->peer_seq = 0;
 	s->tenant->has_streams = false; /* one may have been deleted */
 }
 
@@ -153,6 +200,8 @@ mqtt_session_fail(struct mqtt_session *s, const char *what, const char *why)
 		mqtt_refuse(s->device, s->device->accepted ? MQTT_FAILED : MQTT_UNAVAILABLE, e.text);
 	else if (!s->failed)
 		log_error("%s", e.text);
+	if (s->device == NULL)
+		s->tenant->swept = false; /* its timer is lost */
 	s->failed = true;
 }
 
@@ -168,20 +217,41 @@ step_accept(struct mqtt_session *s)
 	mqtt_flights_resume(s);
 }
 
+/* True: the session is another user's, and the device is being closed. */
+static bool
+refuse_stranger(const struct mqtt_session *s, struct mqtt_device *d)
+{
+	if (!mqtt_options(s->tenant)->mqtt_isolation || s->owner == 0 || d->user == 0 ||
+	    s->owner == d->user)
+		return (false);
+	mqtt_refuse(d, MQTT_NOT_AUTHORIZED, "the session of this client ID belongs to another user");
+	return (true);
+}
+
+/* A clean session lasts while its device is connected, which may be to another server. */
+static bool
+is_alive(const struct mqtt_session *s)
+{
+	return (s->seq != 0 && (!is_expired(s) || (s->foreign && s->expiry_s == 0)));
+}
+
 static void
 step_open(struct mqtt_session *s)
 {
-	if (s->device == NULL)
+	if (s->device == NULL || (is_alive(s) && refuse_stranger(s, s->device)))
 		return;
 	s->resumed = s->seq != 0 && !s->device->clean_start && !is_expired(s);
-	mqtt_will_end(s, !s->resumed);
+	mqtt_will_end(s, !s->resumed || is_will_due(s));
+	mqtt_will_review(s->device);
 	if (s->resumed) {
 		mqtt_filters_repair(s);
-		mqtt_flights_recall(s);
+		mqtt_flights_recall(s, true);
 	} else if (s->seq != 0) {
 		clear(s, true);
 	}
 	s->expiry_s = s->device->expiry_s;
+	s->owner = s->device->user;
+	s->foreign = false;
 	s->left_ms = 0;
 	mqtt_record_save(s);
 	s->next = step_accept;
@@ -192,9 +262,29 @@ step_load(struct mqtt_session *s)
 {
 	s->tenant->has_streams = true;
 	mqtt_records_sweep(s->tenant);
-	if (!s->loaded)
-		mqtt_record_load(s);
+	mqtt_record_load(s);
 	s->next = step_open;
+}
+
+void
+mqtt_session_conflict(struct mqtt_session *s, const char *why)
+{
+	if (s->device == NULL) {
+		s->peer_seq = s->seq + 1;
+	} else if (!s->device->accepted && s->conflicts++ < CONFLICTS_MAX) {
+		s->loaded = false;
+		s->next = step_load;
+	} else {
+		mqtt_session_fail(s, "unable to persist session", why);
+	}
+}
+
+static void
+step_convert(struct mqtt_session *s)
+{
+	if (s->tenant->has_legacy_sessions)
+		mqtt_legacy_move_sessions(s);
+	s->next = step_load;
 }
 
 static void
@@ -205,7 +295,8 @@ step_attach(struct mqtt_session *s)
 	wheel_stop(s->tenant->broker->timers, &s->timer);
 	if (!s->tenant->has_streams)
 		mqtt_streams_ensure(s);
-	s->next = step_load;
+	s->conflicts = 0;
+	s->next = step_convert;
 }
 
 static void
@@ -213,6 +304,11 @@ step_take_over(struct mqtt_session *s)
 {
 	struct conn *old = s->device->conn;
 
+	if (old->state != CONN_CLOSING && refuse_stranger(s, s->waiter)) {
+		s->waiter->session = NULL;
+		s->waiter = NULL;
+		return;
+	}
 	if (old->state != CONN_CLOSING) {
 		conn_log(s->waiter->conn, LOG_LVL_WARN,
 		    "Replacing old client mid:%llu since both have the same client ID",
@@ -231,6 +327,8 @@ mqtt_session_proceed(struct mqtt_session *s)
 	while (s->calls == 0) {
 		void (*step)(struct mqtt_session *) = s->failed ? step_failed : s->next;
 
+		if (step == NULL && s->peer_seq > s->seq)
+			step = step_displaced;
 		if (step == NULL && s->due)
 			step = step_idle;
 		if (step == NULL && s->waiter != NULL)
@@ -241,7 +339,7 @@ mqtt_session_proceed(struct mqtt_session *s)
 		step(s);
 	}
 	if (s->calls == 0 && s->device == NULL && !wheel_is_set(&s->timer) && s->shared == 0 &&
-	    TAILQ_EMPTY(&s->sent) && TAILQ_EMPTY(&s->waiting)) {
+	    TAILQ_EMPTY(&s->dormant)) {
 		id_table_remove(&s->tenant->sessions, mqtt_hash_key(str_of(s->id)));
 		session_free(s);
 	}
@@ -251,7 +349,7 @@ static bool
 is_flapping(const struct mqtt_session *s, struct mono now)
 {
 	return (s->waiter != NULL || (s->device != NULL && s->device->conn->state != CONN_CLOSING &&
-	    s->taken_over.ns != 0 && mono_diff_ns(now, s->taken_over) < FLAPPING_NS));
+	    s->taken_over.ns != 0 && mono_diff_ns(now, s->taken_over) < MQTT_BAN_NS));
 }
 
 void
@@ -259,21 +357,24 @@ mqtt_session_join(struct mqtt_device *d)
 {
 	struct conn *c = d->conn;
 	struct mqtt_tenant *t = mqtt_tenant_of(c);
-	struct mqtt_session *s = t == NULL ? NULL : find_or_make(t, c->labels->client_id);
+	struct mqtt_session *s = NULL;
 
-	if (s == NULL) {
+	if (c->worker->mqtt->state != MQTT_SERVING) {
+		conn_close(c, REASON_SHUTDOWN);
+	} else if (t == NULL || (s = find_or_make(t, c->labels->client_id)) == NULL) {
 		conn_no_memory(c, REASON_READ_ERROR, "its session");
 	} else if (strcmp(s->id, c->labels->client_id) != 0) {
 		mqtt_refuse(d, MQTT_BAD_CLIENT_ID, MQTT_ID_COLLIDES);
-	} else if (is_flapping(s, c->worker->now)) {
+	} else if (is_flapping(s, c->worker->now) || mqtt_flapper_is_banned(t, d)) {
 		d->flapping = true;
-		c->ping_at = mono_add_ns(c->worker->now, FLAPPING_NS);
+		c->ping_at = mono_add_ns(c->worker->now, MQTT_BAN_NS);
 		conn_set_timer(c);
 	} else {
 		s->waiter = d;
 		d->session = s;
-		mqtt_session_proceed(s);
 	}
+	if (s != NULL)
+		mqtt_session_proceed(s);
 }
 
 void
@@ -310,6 +411,8 @@ mqtt_session_timer(struct wheel_timer *timer, void *unused)
 	struct mqtt_session *s = (struct mqtt_session *)timer;
 
 	(void)unused;
+	if (s->calls == 0)
+		s->next = mqtt_record_load;
 	s->due = true;
 	mqtt_session_proceed(s);
 }

@@ -23,11 +23,25 @@
 struct mqtt_consumer {
 	char name[MQTT_NAME_MAX]; /* "": there is none */
 	char deliver_subject[MQTT_NAME_MAX];
+	int64_t ack_wait_ns; /* these two as at its creation */
+	uint16_t max_ack_pending;
 	struct mqtt_inbox inbox;
 };
 
+/* mqtt_api_domain - where requests go; empty: to the nearest JetStream.
+ * mqtt_sessions_domain - the domain that holds the sessions, if it has a name. */
+struct str mqtt_api_domain(const struct mqtt_tenant *);
+struct str mqtt_sessions_domain(const struct mqtt_tenant *);
+
 /* mqtt_sessions_prefix - "$MQTT.sess.[<domain>.]", terminated. */
 struct str mqtt_sessions_prefix(const struct mqtt_tenant *, char out[MQTT_SESSIONS_PREFIX_MAX]);
+
+/* mqtt_sessions_get - the message that was sent to that prefix + hash + suffix. */
+void mqtt_sessions_get(struct mqtt_tenant *, const char *hash, const char *suffix,
+    const struct mqtt_call *);
+
+/* mqtt_streams_exist - as far as subscriptions tell. */
+bool mqtt_streams_exist(struct worker *, struct account *);
 
 /* mqtt_streams_ensure - creates the missing ones.  The session waits for that and fails with it. */
 void mqtt_streams_ensure(struct mqtt_session *);
@@ -35,10 +49,17 @@ void mqtt_streams_ensure(struct mqtt_session *);
 /* mqtt_max_ack_pending - of each consumer and of each session. */
 size_t mqtt_max_ack_pending(const struct mqtt_tenant *);
 
+/* mqtt_consumer_init - gives it the configured limits. */
+void mqtt_consumer_init(const struct mqtt_tenant *, struct mqtt_consumer *);
+
 /* mqtt_consumer_config - NULL: no memory.  mqtt_consumer_create takes it over. */
 json_t *mqtt_consumer_config(const struct mqtt_tenant *, const struct mqtt_consumer *,
     const char *prefix, struct str subject, bool shared);
-void mqtt_consumer_create(struct mqtt_tenant *, const char *stream, const struct mqtt_consumer *,
-    json_t *config, const struct mqtt_call *);
+void mqtt_consumer_create(struct mqtt_tenant *, const char *stream, json_t *config,
+    const struct mqtt_call *);
+void mqtt_consumer_info(struct mqtt_tenant *, const char *stream, const char *name,
+    const struct mqtt_call *);
+void mqtt_consumer_delete(struct mqtt_tenant *, const char *stream, const char *name,
+    const struct mqtt_call *);
 
 #endif

@@ -10,11 +10,23 @@ is_wildcard(char c)
 	return (c == '+' || c == '#');
 }
 
+/* Most topics consist of letters, digits and slashes, which need no closer look. */
+static bool
+is_ordinary(struct str topic)
+{
+	for (size_t i = 0; i < topic.n; i++)
+		if ((uint8_t)topic.p[i] <= '+' || (uint8_t)topic.p[i] > '~')
+			return (false);
+	return (topic.n <= UINT16_MAX);
+}
+
 const char *
 mqtt_topic_fault(struct str topic, bool filter)
 {
 	if (topic.n == 0)
 		return ("topic cannot be empty");
+	if (is_ordinary(topic))
+		return (NULL);
 	if (!mqtt_is_text(topic))
 		return ("invalid utf8 or null character in topic");
 	for (size_t i = 0; i < topic.n; i++) {

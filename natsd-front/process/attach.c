@@ -211,6 +211,8 @@ attach_one(struct front *f, struct ctl_msg *m, struct err *e)
 	case CTL_PEER_FAULT:
 	case CTL_LAME_DUCK:
 	case CTL_LAME_DONE:
+	case CTL_MQTT_STOP:
+	case CTL_MQTT_STOPPED:
 	case CTL_STOP:
 	case CTL_STOPPED:
 	case CTL_USAGE_ASK:

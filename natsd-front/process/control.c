@@ -171,6 +171,9 @@ control_one(struct front *f, struct ctl_msg *m)
 	case CTL_LAME_DUCK:
 		lame_begin(f);
 		return;
+	case CTL_MQTT_STOP:
+		front_tell_all(f, LOCAL_MQTT_STOP, NULL, 0);
+		return;
 	case CTL_STOP:
 		on_stop(f);
 		return;
@@ -198,6 +201,7 @@ control_one(struct front *f, struct ctl_msg *m)
 	case CTL_CONFIG_VALID:
 	case CTL_PEER_FAULT:
 	case CTL_LAME_DONE:
+	case CTL_MQTT_STOPPED:
 	case CTL_STOPPED:
 	case CTL_USAGE_ASK:
 	case CTL_PROBED:
@@ -323,6 +327,9 @@ said(struct front *f, unsigned worker, const struct ring_rec *rec)
 	case LOCAL_JS_WANTS:
 		memcpy(&account, rec->data, sizeof(account));
 		resolver_report(f->resolver, (enum local_type)rec->type, &account);
+		return;
+	case LOCAL_MQTT_STOPPED:
+		ctl_send_mqtt_stopped(f->ctl, &(struct ctl_mqtt_stopped){ 0 }, NULL);
 		return;
 	case LOCAL_STOPPED:
 		on_stopped(f, worker);

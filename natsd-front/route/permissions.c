@@ -6,6 +6,7 @@
 #include "natsd-front/auth/permit.h"
 #include "natsd-front/route/route.h"
 
+/* With room for one more entry. */
 static bool
 make_list(struct access_list *to, const struct json_strs *from, bool given)
 {
@@ -27,8 +28,10 @@ permissions_compile(const struct link_subjects *lists, bool imports, struct perm
 	if (lists == NULL || lists->allow.n + lists->deny.n == 0)
 		return (0);
 	if (make_list(allow, &lists->allow, lists->allow.n != 0) &&
-	    make_list(deny, &lists->deny, lists->deny.n != 0))
+	    make_list(deny, &lists->deny, lists->deny.n != 0)) {
+		allow->at[allow->n++].subject = STR("$MQTT.>"); /* only a deny list stops these */
 		*out = permit_new(&p, &e);
+	}
 	free(allow->at);
 	free(deny->at);
 	return (*out != NULL ? 0 : -1);

@@ -44,6 +44,8 @@ enum local_type {
 	LOCAL_PEER_STATE,
 	LOCAL_PEER_RINGS,
 	LOCAL_STOP,
+	LOCAL_MQTT_STOP,
+	LOCAL_MQTT_STOPPED,
 	LOCAL_TURNED,
 	LOCAL_SETTINGS_USED,
 	LOCAL_URLS, /* to main, and from there to every worker: connect_urls has changed */

@@ -75,6 +75,7 @@ struct worker_hooks {
 	void (*tracked_request)(struct worker *, struct str reply); /* import/latency.h */
 	void (*conn_closed)(struct conn *);
 	void (*role_status)(struct worker *, unsigned role, uint64_t token, struct str json);
+	void (*mqtt_imported)(const struct delivery *origin, const struct delivery *arrival);
 	const struct conn_kind *mqtt_kind; /* of a WebSocket that asks for /mqtt */
 	const struct conn_kind *leaf_kind; /* or for /leafnode */
 };
@@ -98,7 +99,7 @@ struct worker {
 	uint64_t stamp;			/* of the records it writes (loop/order.h) */
 	struct ring *awaited;		/* input waits for a promised record there; NULL: none */
 
-	struct mqtt_broker *mqtt;	/* mqtt/mqtt.h; NULL: it has had no MQTT client */
+	struct mqtt_broker *mqtt;	/* mqtt/mqtt.h; NULL: it does not serve MQTT */
 	struct early *early;		/* role/early.h */
 	struct reply_paths *reply_paths; /* deliver/reply_paths.h; NULL: none */
 	struct slots conns, subs;

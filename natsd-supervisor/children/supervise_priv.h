@@ -65,6 +65,7 @@ struct supervise {
 	uint64_t usage_cpu_ns;	/* at the front's last question */
 	struct mono usage_asked;
 	bool ready, stopping, lame;
+	bool awaits_mqtt; /* the shutdown waits for MQTT_STOPPED */
 	uint64_t usage_permille;
 	uint64_t stop_ping; /* the front is stopped when it has answered this one; 0: not sent */
 
@@ -112,6 +113,7 @@ void restart_free(struct supervise *);
 
 /* supervise_stop.c */
 void stop_ask(struct supervised *, bool restart); /* sends STOP */
+void stop_hubs(struct supervise *);
 void stop_next(struct supervise *); /* during a shutdown: after an exit or the front's PONG */
 void stop_overdue(evutil_socket_t, short, void *supervise);
 

@@ -164,6 +164,19 @@ on_lame_done(struct supervise *s, struct supervised *sd, struct ctl_msg *msg)
 }
 
 static int
+on_mqtt_stopped(struct supervise *s, struct supervised *sd, struct ctl_msg *msg)
+{
+	struct ctl_mqtt_stopped m;
+
+	(void)sd;
+	if (ctl_get_mqtt_stopped(msg, &m) != 0)
+		return (-1);
+	if (s->awaits_mqtt)
+		stop_hubs(s);
+	return (0);
+}
+
+static int
 on_stopped(struct supervise *s, struct supervised *sd, struct ctl_msg *msg)
 {
 	struct ctl_stopped m;
@@ -244,6 +257,7 @@ supervise_said(struct supervise *s, struct supervised *sd, struct ctl_msg *m)
 		[CTL_CONFIG_VALID] = on_config_valid,
 		[CTL_PEER_FAULT] = on_peer_fault,
 		[CTL_LAME_DONE] = on_lame_done,
+		[CTL_MQTT_STOPPED] = on_mqtt_stopped,
 		[CTL_STOPPED] = on_stopped,
 		[CTL_USAGE_ASK] = on_usage_ask,
 		[CTL_PROBED] = on_probed,

@@ -2,13 +2,15 @@
  * supervise_stop - the shutdown.  natsd-js and natsd-raft go first, so that the front can deliver
  * their last replies; its answer to a ping shows that every worker has read them.  The keeper
  * goes last, since the front needs it to the end.
+ *
+ * Before all that, the front closes its MQTT clients, whose Wills need JetStream.
  */
 #include "config.h"
 
 #include "common/base/log.h"
 #include "natsd-supervisor/children/supervise_priv.h"
 
-static const struct timeval stop_time = { .tv_sec = 3 }; /* for each of the three steps */
+static const struct timeval stop_time = { .tv_sec = 3 }; /* for each stage */
 
 static bool
 hubs_run(const struct supervise *s)
@@ -24,6 +26,11 @@ stop_overdue(evutil_socket_t fd, short what, void *arg)
 
 	(void)fd;
 	(void)what;
+	if (s->awaits_mqtt) {
+		log_warn("Timed out waiting for MQTT clients to close");
+		stop_hubs(s);
+		return;
+	}
 	for (unsigned i = 0; i < SUPERVISE_CHILDREN; i++)
 		if (s->children[i].child.state == CHILD_STOPPING ||
 		    (i == SUPERVISE_FRONT && !hubs_run(s)))
@@ -51,6 +58,10 @@ stop_next(struct supervise *s)
 {
 	struct supervised *front = &s->children[SUPERVISE_FRONT], *js = &s->children[SUPERVISE_JS];
 
+	if (s->awaits_mqtt) { /* a program that this stage needs has died */
+		stop_hubs(s);
+		return;
+	}
 	if (!s->stopping || hubs_run(s))
 		return;
 	if (front->child.pid == 0 && s->children[SUPERVISE_KEEPER].child.pid == 0) {
@@ -71,15 +82,33 @@ stop_next(struct supervise *s)
 }
 
 void
-supervise_stop(struct supervise *s)
+stop_hubs(struct supervise *s)
 {
-	if (s->stopping)
-		return;
-	s->stopping = true;
+	s->awaits_mqtt = false;
 	event_add(s->deadline, &stop_time);
 	stop_ask(&s->children[SUPERVISE_JS], false);
 	stop_ask(&s->children[SUPERVISE_RAFT], false);
 	stop_next(s);
+}
+
+void
+supervise_stop(struct supervise *s)
+{
+	struct supervised *front = &s->children[SUPERVISE_FRONT];
+	struct err e;
+
+	if (s->stopping)
+		return;
+	s->stopping = true;
+	s->awaits_mqtt = s->options.mqtt_port != 0 && front->child.state == CHILD_UP &&
+	    front->child.ctl != NULL &&
+	    ctl_send_mqtt_stop(front->child.ctl, &(struct ctl_mqtt_stop){ 0 }, &e) == 0;
+	if (!s->awaits_mqtt) {
+		stop_hubs(s);
+		return;
+	}
+	event_add(s->deadline, &stop_time);
+	supervise_flush(front);
 }
 
 void

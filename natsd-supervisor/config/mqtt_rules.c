@@ -27,15 +27,19 @@ mqtt_set_obsolete(struct loader *l, const struct option_row *r, const struct con
 int
 mqtt_check(const struct options *o, struct err *e)
 {
+	bool clustered = o->cluster_port != 0 || o->gateway_port != 0;
+
 	if (o->mqtt_port == 0)
 		return (0);
+	if (clustered && o->server_name[0] == '\0')
+		return (err_set(e, "mqtt requires server name to be explicitly set"));
 	if (access_check_listener(o, LISTENER_MQTT, e) != 0)
 		return (-1);
 	if (o->mqtt_ack_wait < 0)
 		return (err_set(e, "ack wait must be a positive value"));
 	if (o->mqtt_js_api_timeout < 0)
 		return (err_set(e, "JS API timeout must be a positive value"));
-	if (!o->jetstream && o->leaf_port == 0 && o->leaf.nremotes == 0)
+	if (!o->jetstream && !clustered && o->leaf_port == 0 && o->leaf.nremotes == 0)
 		return (err_set(e, "mqtt requires JetStream to be enabled if running in standalone mode"));
 	/* Each server would treat the sessions in the shared streams as its own. */
 	if (o->js_cluster_size > 0)

@@ -2,16 +2,33 @@
 """The MQTT listener: logins, permissions, TLS, WebSocket, reload and monitoring."""
 
 import json
+import os
+import re
+import select
 import signal
 import ssl
+import time
 
-from device import PUBACK, PUBREC, RESPONSE_TOPIC, Device, Message, config, consumers, dial, nats, port, wait_empty
+from device import (
+	CONNACK,
+	PUBACK,
+	PUBREC,
+	RESPONSE_TOPIC,
+	Device,
+	Message,
+	config,
+	consumers,
+	dial,
+	nats,
+	port,
+	wait_empty,
+)
 
 # isort: split
 import claims
 from certs import Authority
 from claims import page, reload
-from natsd import Server, equal, main, test, true
+from natsd import Server, equal, main, seconds, test, true
 from wire_ws import WsClient, request, ws_config
 
 
@@ -54,7 +71,7 @@ def accounts_are_separate(server):
 def reload_removes_an_account(server):
 	a, b = (Device(server, v5=True, user=user, will=Message("t", qos=1)).subscribe("t", 2) for user in "ab")
 	reload(server, config(rest=accounts("b")))
-	a.closed()
+	a.closed(0x87)
 	reload(server, config(rest=accounts("a", "b")))
 	for user, d in (("a", Device(server, user="a").subscribe("t", 2)), ("b", b)):
 		Device(server, user=user).publish("t", "x", 2)
@@ -203,6 +220,68 @@ def monitoring(server):
 	for kind in (".CONNECT", ".DISCONNECT"):
 		client = json.loads(next(m for m in iter(events.msg, None) if m.subject.endswith(kind)).payload)["client"]
 		equal((client["client_id"], client["client_type"]), ('q"', "mqtt"))
+
+
+@test(config=limited(), natsd_only=True)
+def sessions_belong_to_their_user(server):
+	def intrude():
+		for clean in (False, True):
+			Device(server, "d", clean=clean, code=5)
+
+	d = Device(server, "d", clean=False, user="u").subscribe("t", 1)
+	intrude()
+	d.silent()
+	d.leave()
+	Device(server).publish("t", "x", 1)
+	intrude()
+	d = Device(server, "d", clean=False, user="u")
+	d.expect("t", "x")
+	d.leave()
+	Device(server, "d", user="u").leave()
+	Device(server, "d", clean=False).leave()
+	reload(server, limited() + "natsd { mqtt_isolation: false }")
+	equal(Device(server, "d", clean=False, user="u").present, 1)
+
+
+@test(config=limited(), workers=(2,), natsd_only=True)
+def internal_subjects_are_closed_to_users(server):
+	clients = [nats(server, "$MQTT.>") for _ in range(2)]
+	d = Device(server).subscribe("t", 2)
+	Device(server).publish("t", "x", 2, True)
+	d.expect("t", "x")
+	for c in clients:
+		c.silent()
+	for line in (b"PUB $MQTT.msgs.t 0", b"PUB t $MQTT.sess.x 0"):
+		clients[0].send(line + b"\r\n\r\n")
+		true(b"Permissions Violation" in clients[0].line(), line)
+	d.silent()
+
+
+@test(config=config(rest="""accounts {
+	A { jetstream: enabled, users: [{user: a, password: p}], exports: [{service: in}], mappings: {in: t} }
+	B { jetstream: enabled, users: [{user: b, password: p}], imports: [{service: {account: A, subject: in}}] }
+}"""))
+def service_import(server):
+	Device(server, "d", clean=False, user="a").subscribe("t", 2).leave()
+	for qos in (1, 2):
+		Device(server, user="b").publish("in", "x", qos)
+	d = Device(server, "d", clean=False, user="a")
+	for qos in (1, 2):
+		d.expect("t", "x", qos)
+	d.silent()
+
+
+@test(config=config(rest="natsd { mqtt_flapper: true }"), natsd_only=True)
+def back_off(server):
+	delays = [0, 0, 0, 1, 2] + ([4, 8, 16, 30, 30] if os.environ.get("NATSD_LONG") else [])
+	for delay in delays:
+		begin = time.monotonic()
+		d = Device(server, "d", code=None)
+		true(select.select([d.link.socket], [], [], seconds(60))[0], "CONNACK")
+		true(time.monotonic() - begin >= delay, f"a delay of {delay} s")
+		equal(d.take(CONNACK).rest, b"\0\0")
+		d.leave()
+	equal(re.findall(r"delaying it by (\d+)s", server.log()), [str(delay) for delay in delays if delay])
 
 
 main()

@@ -15,11 +15,13 @@ from device import (
 	SESSION_EXPIRY,
 	SUBSCRIBE,
 	UNSUBSCRIBE,
+	WILL_DELAY,
 	Device,
 	Message,
 	api,
 	config,
 	consumers,
+	dial,
 	nats,
 	packet,
 	state,
@@ -49,6 +51,12 @@ def receive(d, count, got, unreleased):
 			got.append(int(m.payload))
 		d.ack(PUBACK if m.qos == 1 else PUBREC, m.id)
 	return got
+
+
+def start_again(server):
+	server.finish()
+	os.unlink(server.log_path)
+	server.start()
 
 
 def send_all(d, count, qos):
@@ -141,9 +149,7 @@ def restart(server):
 	d.publish("t", "missed", 1, True)
 	d.offer("t", "staged", 2)
 	d.acked(PUBREC)
-	server.finish()
-	os.unlink(server.log_path)
-	server.start()
+	start_again(server)
 	d = Device(server, "sub", clean=False)
 	equal(d.present, 1)
 	d.expect("t", "missed", 1, False)
@@ -185,6 +191,84 @@ def devices_vanish_at_any_step(server):
 	for stream in ("sess", "qos2in", "msgs", "out"):
 		wait_empty(server, stream)
 		wait_empty(server, stream, "consumer_count")
+
+
+@test(config=PLAIN, natsd_only=True)
+def packet_identifiers_survive_the_front(server):
+	server.tolerant = True
+	d, publisher = Device(server, "d", clean=False).subscribe("t", 2), Device(server)
+	for payload in "abc":
+		publisher.publish("t", payload, 2)
+	released, *unanswered = [d.message() for _ in "abc"]
+	d.ack(PUBREC, released.id)
+	d.acked(PUBREL, released.id)
+	os.kill(server.role("front"), signal.SIGKILL)
+	d.closed()
+	d = Device(server, "d", clean=False)
+	d.acked(PUBREL, released.id)
+	equal([d.message() for _ in unanswered], [m._replace(dup=True) for m in unanswered])
+	Device(server, "d").leave()
+	wait_empty(server, "sess")
+
+
+@test(config=config('ack_wait: "1s"'), natsd_only=True)
+def front_is_killed_under_traffic(server):
+	server.tolerant, got, unreleased = True, [], set()
+	Device(server, "d", clean=False).subscribe("t2", 2).leave()
+	send_all(Device(server), 200, 2)
+	for count in (50, 120, 200):
+		d = Device(server, "d", clean=False)
+		receive(d, count, got, unreleased)
+		os.kill(pid := server.role("front"), signal.SIGKILL)
+		server.role("front", other_than=pid)
+	equal(sorted(got), list(range(200)))
+
+
+@test(config=PLAIN)
+def will_at_shutdown(server):
+	Device(server, "sub", clean=False).subscribe("w", 1).leave()
+	d = Device(server, will=Message("w", "down", 1))
+	start_again(server)
+	d.closed()
+	Device(server, "sub", clean=False).expect("w", "down", 1)
+
+
+@test(config=config(rest='lame_duck_grace_period: "1s", lame_duck_duration: "30s"'))
+def will_in_lame_duck_mode(server):
+	def is_refused():
+		try:
+			dial(server).close()
+		except ConnectionError:
+			return True
+		return False
+
+	Device(server, "sub", clean=False).subscribe("w", 1).leave()
+	d = Device(server, will=Message("w", "down", 1))
+	server.signal(signal.SIGUSR2)
+	wait_until(is_refused, "a closed listener", every=0.02)
+	d.publish("t", "x", 1)
+	d.closed()
+	wait_until(lambda: server.process.poll() is not None, "the shutdown")
+	start_again(server)
+	Device(server, "sub", clean=False).expect("w", "down", 1)
+
+
+@test(config=PLAIN, natsd_only=True)
+def delayed_wills_survive_a_restart(server):
+	def connect(name):
+		will = Message(name, "\0\xff", 0, True, [(WILL_DELAY, 1)])
+		return Device(server, name, True, properties=[(SESSION_EXPIRY, 0xffffffff)], will=will)
+
+	server.tolerant = True
+	connect("left").leave()
+	d = connect("crash")
+	os.kill(server.role("front"), signal.SIGKILL)
+	d.closed()
+	d = connect("shutdown")
+	start_again(server)
+	wait_until(lambda: state(server, "rmsgs")["messages"] >= 2, "the Wills", every=0.05)
+	equal(sorted(m[:2] for m in Device(server).subscribe("+").drain()), [("crash", "\0\xff"), ("shutdown", "\0\xff")])
+	equal(state(server, "rmsgs")["last_seq"], 2)
 
 
 main()

@@ -316,16 +316,53 @@ def refused_store(server):
 
 @test(config=PLAIN, natsd_only=True)
 def malformed_records(server):
-	d, c = Device(server, "pub"), nats(server)
-	ask(c, "$MQTT.qos2.in.pub.5", "x")
-	d.release(5)
-	wait_empty(server, "qos2in")
+	d, c = Device(server), nats(server)
 	ask(c, "$MQTT.rmsgs.t", "null")
 	d.subscribe("t").silent()
 	ask(c, "$MQTT.sess.ZCesaM56", {"id": "sub", "subs": {"t": 1, "a\r\nb": 0, "u": 9}, "cons": {"t": None}})
 	resumed = Device(server, "sub", clean=False)
 	Device(server).publish("t", "x", 1)
 	resumed.expect("t", "x", 1)
+
+
+@test(config=PLAIN)
+def malformed_staged_message(server):
+	d = Device(server, "pub", clean=False)
+	ask(nats(server), "$MQTT.qos2.in.pub.5", "x")
+	d.ack(PUBREL, 5)
+	d.closed()
+	wait_empty(server, "qos2in")
+	Device(server, "pub", clean=False).release(5)
+
+
+@test(config=PLAIN)
+def pubrel_before_pubrec(server):
+	d, c = Device(server, "pub", clean=False), nats(server, "t")
+	d.send(packet(PUBLISH | 4, string("t") + b"\0\1x") + packet(PUBREL, b"\0\1"))
+	d.closed()
+	server.wait_log("received before its PUBREC was sent")
+	c.silent()
+	Device(server, "pub", clean=False).release()
+	equal(c.msg().payload, b"x")
+
+
+@test(config=PLAIN)
+def legacy_formats(server):
+	c = nats(server)
+	for name, record in (("$MQTT_sess_ZCesaM56", {"id": "sub", "subs": {"live": 0}}), ("$MQTT_sess_other", "text")):
+		api(server, "STREAM.CREATE." + name, {"name": name})
+		ask(c, name, record)
+	api(server, "STREAM.CREATE.$MQTT_rmsgs", {"name": "$MQTT_rmsgs", "subjects": ["$MQTT.rmsgs"]})
+	for topic, text in (("a", "b2xk"), ("b", "eA=="), ("a", "bmV3")):
+		ask(c, "$MQTT.rmsgs", {"subject": topic, "topic": topic, "msg": text, "flags": 3})
+	d = Device(server, "sub", clean=False)
+	equal(d.present, 1)
+	d.publish("live")
+	d.expect("live")
+	equal([name for name in api(server, "STREAM.NAMES")["streams"] if "sess_" in name], ["$MQTT_sess_other"])
+	equal(state(server, "rmsgs")["messages"], 2)
+	d.subscribe("a", 2).expect("a", "new", 1, True)
+	d.subscribe("b").expect("b", "x", 0, True)
 
 
 main()

@@ -150,9 +150,10 @@ def redelivery_after_a_reconnect(server):
 	sent = [d.message() for _ in "abc"]
 	d.leave()
 	publisher.publish("t", "d", 1)
-	d = lasting(server, "d", window=3)
+	d = lasting(server, "d", window=1)
 	for m in sent:
 		equal(d.message(), m._replace(dup=True))
+		d.silent()
 		d.finish(m)
 	d.expect("t", "d")
 
@@ -232,7 +233,7 @@ def session_and_message_expiry(server):
 	true(time.monotonic() - begin > 0.9, "the session lasted a second")
 	equal(lasting(server, "short").present, 0)
 	slow.expect("t/first")
-	slow.expect("t/long")
+	true(dict(slow.expect("t/long").properties)[MESSAGE_EXPIRY] < 1000, "the time in the queue counts")
 	offline = lasting(server, "offline")
 	true(900 < dict(offline.expect("t/first").properties)[MESSAGE_EXPIRY] < 1000, "the expiry counts down")
 	offline.expect("t/long")

@@ -75,6 +75,8 @@ static const struct ctl_peer full_peer = { .role = ROLE_RAFT, .life = 4, .state 
 static const struct ctl_peer_fault full_peer_fault = { .role = ROLE_JS, .why = STR("it lies") };
 static const struct ctl_lame_duck full_lame_duck;
 static const struct ctl_lame_done full_lame_done;
+static const struct ctl_mqtt_stop full_mqtt_stop;
+static const struct ctl_mqtt_stopped full_mqtt_stopped;
 static const struct ctl_stop full_stop;
 static const struct ctl_stopped full_stopped;
 static const struct ctl_usage_ask full_usage_ask = { .token = 5 };
@@ -121,6 +123,8 @@ send_example(struct ctl *ctl, uint16_t type, int fd, struct err *err)
 	SEND_PLAIN(PEER_FAULT, peer_fault)
 	SEND_PLAIN(LAME_DUCK, lame_duck)
 	SEND_PLAIN(LAME_DONE, lame_done)
+	SEND_PLAIN(MQTT_STOP, mqtt_stop)
+	SEND_PLAIN(MQTT_STOPPED, mqtt_stopped)
 	SEND_PLAIN(STOP, stop)
 	SEND_PLAIN(STOPPED, stopped)
 	SEND_PLAIN(USAGE_ASK, usage_ask)
@@ -156,6 +160,8 @@ union any_msg {
 	struct ctl_peer_fault peer_fault;
 	struct ctl_lame_duck lame_duck;
 	struct ctl_lame_done lame_done;
+	struct ctl_mqtt_stop mqtt_stop;
+	struct ctl_mqtt_stopped mqtt_stopped;
 	struct ctl_stop stop;
 	struct ctl_stopped stopped;
 	struct ctl_usage_ask usage_ask;

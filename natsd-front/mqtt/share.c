@@ -1,0 +1,133 @@
+#include "config.h"
+
+#include "natsd-front/mqtt/share.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#define MEMBER_MAX (MQTT_SESSIONS_PREFIX_MAX + MQTT_NAME_MAX + NAME_HASH_CHARS + 1)
+
+static const char *
+member_subject(const struct mqtt_tenant *t, const char *consumer, const char *member,
+    char out[MEMBER_MAX])
+{
+	size_t n = mqtt_sessions_prefix(t, out).n;
+
+	(void)snprintf(out + n, MEMBER_MAX - n, "%s.%s", consumer, member);
+	return (out);
+}
+
+static size_t *
+members_of(const struct mqtt_tenant *t, const char *consumer)
+{
+	return (id_table_get(&t->shares, mqtt_hash_key(str_of(consumer))));
+}
+
+int
+mqtt_share_join(const struct mqtt_part *p)
+{
+	struct mqtt_session *s = p->filter->session;
+	size_t *members = members_of(s->tenant, p->consumer.name);
+
+	if (members == NULL) {
+		members = calloc(1, sizeof(*members));
+		if (members == NULL || id_table_put(&s->tenant->shares,
+		    mqtt_hash_key(str_of(p->consumer.name)), members) != 0) {
+			free(members);
+			return (-1);
+		}
+	}
+	++*members;
+	s->shared++;
+	return (0);
+}
+
+void
+mqtt_share_announce(const struct mqtt_part *p, const struct mqtt_call *call)
+{
+	const struct mqtt_session *s = p->filter->session;
+	char subject[MEMBER_MAX];
+
+	if (mqtt_has_peers(s->tenant))
+		mqtt_send(s->tenant, &(struct mqtt_request){ .subject =
+		    str_of(member_subject(s->tenant, p->consumer.name, s->hash, subject)) }, call);
+}
+
+/* ---- leaving, from the last step to the first; the context is the consumer's configuration ---- */
+
+static const char *
+consumer_of(const struct mqtt_call *call)
+{
+	return (mqtt_json_text(call->context, "durable_name").p);
+}
+
+static void
+find_member(const struct mqtt_call *call,
+    void (*done)(const struct mqtt_call *, const struct mqtt_reply *))
+{
+	char filter[MEMBER_MAX];
+
+	mqtt_get_next(call->tenant, MQTT_SESSIONS,
+	    member_subject(call->tenant, consumer_of(call), "*", filter), 1,
+	    &(struct mqtt_call){ .done = done, .session = call->session, .context = call->context });
+}
+
+/* A member may have joined on another server just before the deletion. */
+static void
+on_second_search(const struct mqtt_call *call, const struct mqtt_reply *r)
+{
+	if (r->error == NULL)
+		mqtt_consumer_create(call->tenant, MQTT_MESSAGES, json_incref(call->context), NULL);
+}
+
+static void
+on_deleted(const struct mqtt_call *call, const struct mqtt_reply *r)
+{
+	(void)r;
+	find_member(call, on_second_search);
+}
+
+static void
+on_first_search(const struct mqtt_call *call, const struct mqtt_reply *r)
+{
+	if (r->code == MQTT_JS_NO_MESSAGE && members_of(call->tenant, consumer_of(call)) == NULL)
+		mqtt_consumer_delete(call->tenant, MQTT_MESSAGES, consumer_of(call),
+		    &(struct mqtt_call){ .done = on_deleted, .session = call->session,
+		    .context = call->context });
+}
+
+static void
+on_withdrawn(const struct mqtt_call *call, const struct mqtt_reply *r)
+{
+	if (r->error == NULL && call->context != NULL)
+		find_member(call, on_first_search);
+}
+
+static void
+withdraw(const struct mqtt_part *p)
+{
+	struct mqtt_session *s = p->filter->session;
+	json_t *config = mqtt_part_config(p);
+	char subject[MEMBER_MAX];
+
+	mqtt_purge(s->tenant, MQTT_SESSIONS,
+	    json_string(member_subject(s->tenant, p->consumer.name, s->hash, subject)),
+	    &(struct mqtt_call){ .done = on_withdrawn, .session = s, .context = config });
+	json_decref(config);
+}
+
+bool
+mqtt_share_leave(const struct mqtt_part *p, bool erase)
+{
+	struct mqtt_session *s = p->filter->session;
+	size_t *members = members_of(s->tenant, p->consumer.name);
+
+	if (erase && mqtt_has_peers(s->tenant))
+		withdraw(p);
+	s->shared--;
+	if (--*members > 0)
+		return (true);
+	id_table_remove(&s->tenant->shares, mqtt_hash_key(str_of(p->consumer.name)));
+	free(members);
+	return (mqtt_has_peers(s->tenant));
+}

@@ -1,0 +1,50 @@
+#include "config.h"
+
+#include "natsd-front/mqtt/terms.h"
+
+#include "natsd-front/account/claimed.h"
+#include "natsd-front/client/client.h"
+#include "natsd-front/conn/auth_jwt.h"
+
+/* An auth callout issues a new key for each connection, so the name counts there. */
+uint64_t
+mqtt_identify(const struct mqtt_device *d)
+{
+	const struct login *l = auth_jwt_login(d->conn);
+
+	if (l == NULL || !l->by_callout)
+		return (d->conn->user == NULL ? 0 : mqtt_hash_key(d->conn->user->name));
+	if (l->name[0] != '\0' && strcmp(l->name, l->key) != 0)
+		return (mqtt_hash_key(str_of(l->name)));
+	return (mqtt_hash_key(mqtt_user_name(d)));
+}
+
+static void
+look_up_mappings(struct mqtt_tenant *t)
+{
+	struct worker *w = t->agent.worker;
+	const struct account_settings *configured =
+	    settings_account(w->settings, str_of(t->agent.account->name));
+
+	claimed_release(t->claimed);
+	t->claimed = claimed_of(&w->shared->accounts, t->agent.account);
+	if (t->claimed != NULL)
+		t->limits.mappings = t->claimed->mappings;
+	else
+		t->limits.mappings = configured != NULL ? configured->mappings : NULL;
+	t->mapped_at = w->now;
+}
+
+struct str
+mqtt_tenant_map(struct mqtt_tenant *t, struct str subject)
+{
+	if (t->mapped_at.ns != t->agent.worker->now.ns)
+		look_up_mappings(t);
+	return (client_map_subject(&t->agent, subject));
+}
+
+void
+mqtt_tenant_release_mappings(struct mqtt_tenant *t)
+{
+	claimed_release(t->claimed);
+}

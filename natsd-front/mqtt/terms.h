@@ -1,0 +1,18 @@
+/*
+ * terms - what the configuration or a JWT says about a device's user and account.
+ *
+ * The headers for JWTs cannot be included together with jansson.h, which the other files need.
+ */
+#ifndef FRONT_MQTT_TERMS_H
+#define FRONT_MQTT_TERMS_H
+
+#include "natsd-front/mqtt/device.h"
+
+/* mqtt_identify - the value for d->user. */
+uint64_t mqtt_identify(const struct mqtt_device *);
+
+/* mqtt_tenant_map - applies the account's mappings; the result is valid until the next call. */
+struct str mqtt_tenant_map(struct mqtt_tenant *, struct str subject);
+void mqtt_tenant_release_mappings(struct mqtt_tenant *);
+
+#endif

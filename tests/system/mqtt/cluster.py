@@ -1,0 +1,234 @@
+#!/usr/bin/env python3
+"""MQTT on several servers.  The mixed cases need a nats-server, named by $NATSD_PEER or found in $PATH."""
+
+import contextlib
+import json
+import os
+import re
+import shutil
+import socket
+import time
+
+from device import CONNACK, PUBACK, PUBREC, Device, Message, api, config, consumers, nats, state, wait_empty
+
+# isort: split
+from claims import page
+from natsd import Server, Skip, equal, main, read_text, test, true, wait_until
+
+PATIENT = 'js_api_timeout: "30s"'
+LEAF_PORT = 'leafnodes { listen: "127.0.0.1:-1" }\n'
+
+
+def nats_server():
+	binary = os.environ.get("NATSD_PEER") or shutil.which("nats-server")
+	if not binary:
+		raise Skip("no nats-server")
+	return binary
+
+
+@contextlib.contextmanager
+def cluster(*binaries):
+	with contextlib.ExitStack() as stack:
+		ports = [stack.enter_context(socket.create_server(("127.0.0.1", 0))).getsockname()[1] for _ in binaries]
+	routes = json.dumps([f"nats://127.0.0.1:{port}" for port in ports])
+	with contextlib.ExitStack() as stack:
+		servers = [stack.enter_context(Server(config(PATIENT, (
+			f'server_name: s{port}, cluster {{ name: c, listen: "127.0.0.1:{port}", routes: {routes} }}')),
+			binary=binary, http=True)) for port, binary in zip(ports, binaries)]
+		wait_until(lambda: all(page(s, "jsz").get("meta_cluster", {}).get("leader") for s in servers), "a leader", 30, 0.05)
+		wait_until(lambda: "error" not in api(servers[0], "STREAM.CREATE.S", {"name": "S", "num_replicas": len(ports)}),
+		           "all peers", 30, 0.1)
+		yield servers
+
+
+def hub_server(binary=None, rest=""):
+	text = config(PATIENT, "server_name: hub\n" + LEAF_PORT + rest)
+	return Server(text.replace("store_dir", "domain: hub, store_dir"), binary=binary, http=True)
+
+
+@contextlib.contextmanager
+def leaf_of(hub, options="js_domain: hub", rest="", login=""):
+	"""A server without JetStream."""
+	port = re.search(r"leafnode connections on \S+:(\d+)", hub.log()).group(1)
+	with Server(f"""server_name: leaf, mqtt {{ listen: "127.0.0.1:-1", {PATIENT}, {options} }}
+	    leafnodes {{ reconnect: 1, remotes: [{{ url: "nats://{login}127.0.0.1:{port}" }}] }}\n{rest}""", http=True) as leaf:
+		wait_until(lambda: page(hub, "leafz")["leafs"] and page(leaf, "leafz")["leafs"], "the leaf node", every=0.02)
+		yield leaf
+
+
+def check_takeover(a, b):
+	old = Device(a, "twin", clean=False).subscribe("twin", 1)
+	new = Device(b, "twin", clean=False)
+	equal(new.present, 1)
+	old.closed()
+	begin = time.monotonic()
+	Device(a, "twin", code=None).closed()
+	true(time.monotonic() - begin > 0.9, "a second takeover is held")
+	Device(a).publish("twin", "x", 1)
+	new.expect("twin", "x", 1)
+	new.unsubscribe("twin")
+
+
+def check_retained(a, b):
+	def retained():
+		return [m.payload for m in Device(b).subscribe("kept/+").drain() if m.retain]
+
+	for payloads in (["x"], ["y"], []):
+		Device(a).publish("kept/t", "".join(payloads), 1, True)
+		wait_until(lambda wanted=payloads: retained() == wanted, f"retained {payloads}", every=0.02)
+
+
+def leave(d, server):
+	"""Returns when JetStream has noticed, so that it sends nothing more to this server."""
+	d.leave()
+	wait_until(lambda: not any(c.get("push_bound") for c in consumers(server)), "idle consumers", every=0.02)
+
+
+def check_moving_session(a, b):
+	leave(Device(a, "sub", clean=False).subscribe("moved/#", 2), a)
+	for here, there in ((a, b), (b, a)):
+		publisher = Device(here, "pub", clean=False)
+		publisher.publish("moved", "missed", 1)
+		publisher.offer("moved/t", "staged", 2)
+		publisher.acked(PUBREC)
+		publisher.leave()
+		d, publisher = (Device(there, name, clean=False) for name in ("sub", "pub"))
+		d.expect("moved", "missed", 1)
+		for _ in range(2):
+			publisher.release()
+		d.expect("moved/t", "staged", 2)
+		wait_empty(a, "msgs")
+		wait_empty(a, "out")
+		d.silent()
+		publisher.leave()
+		leave(d, a)
+	Device(b, "sub").leave()
+	wait_empty(a, "msgs", "consumer_count")
+
+
+def check_packet_identifier(a, b):
+	d = Device(a, "qos2", clean=False).subscribe("once", 2)
+	Device(b).publish("once", "x", 2)
+	m = d.message()
+	leave(d, a)
+	d = Device(b, "qos2", clean=False)
+	equal(d.expect(), m._replace(dup=True))
+	d.unsubscribe("once")
+
+
+def check_shared_subscription(a, b):
+	first, second = (Device(s, v5=True).subscribe("$share/g/job", 1) for s in (a, b))
+	first.unsubscribe("$share/g/job")
+	first.publish("job", "x", 1)
+	second.expect("job", "x", 1)
+	second.leave()
+	wait_empty(a, "msgs", "consumer_count")
+
+
+def check_will_at_shutdown(stays, stops):
+	watcher = Device(stays).subscribe("will")
+	d = Device(stops, will=Message("will", "down", 1, True))
+	wait_until(lambda: d.publish("will", "probe") or watcher.drain(), "interest", every=0.02)
+	stops.finish()
+	wait_until(lambda: watcher.message().payload == "down", "the Will")
+	if not stays.peer:  # nats-server does not wait for new leaders
+		watcher.subscribe("will").expect("will", "down", 0, True)
+
+
+def check_all(a, b):
+	check_moving_session(a, b)
+	check_takeover(a, b)
+	check_retained(a, b)
+	check_retained(b, a)
+	if not a.peer and not b.peer:
+		check_packet_identifier(a, b)
+		check_shared_subscription(a, b)
+	check_will_at_shutdown(a, b)
+
+
+@test(server=False)
+def three_servers():
+	with cluster(None, None, None) as (a, b, c):
+		bystander = Device(c)
+		equal(api(a, "STREAM.INFO.$MQTT_msgs")["config"]["num_replicas"], 3)
+		check_all(a, b)
+		bystander.silent()
+
+
+@test(server=False, natsd_only=True)
+def mixed_cluster():
+	with cluster(nats_server(), None, nats_server()) as (a, b, _):
+		check_all(a, b)
+
+
+@test(server=False)
+def allow_lists_of_routes_include_mqtt():
+	text = 'cluster { name: c, listen: "127.0.0.1:-1", permissions { import: open, export: open }, routes: [%s] }'
+	with Server(text % "") as a:
+		seed = json.loads(read_text(a.ports_path))["cluster"][0]
+		with Server(text % f'"{seed}"', http=True) as b:
+			c = nats(a, "$MQTT.sub.x")
+			wait_until(lambda: "$MQTT.sub.x" in str(page(b, "routez?subs=1")), "interest", every=0.02)
+			nats(b).pub("$MQTT.sub.x", "x")
+			equal(c.msg().payload, b"x")
+
+
+@test(server=False)
+def leaf_node():
+	with hub_server() as hub, leaf_of(hub) as leaf:
+		check_all(hub, leaf)
+
+
+@test(server=False, natsd_only=True)
+def mixed_leaf_node():
+	with hub_server(nats_server()) as hub, leaf_of(hub) as leaf:
+		check_all(hub, leaf)
+
+
+@test(config=config("js_domain: here").replace("store_dir", "domain: here, store_dir"))
+def own_domain(server):
+	d = Device(server).subscribe("t", 1)
+	Device(server).publish("t", "x", 1)
+	d.expect("t", "x", 1)
+
+
+@test(server=False)
+def default_domain():
+	with hub_server() as hub, leaf_of(hub, "", 'default_js_domain { "$G": hub }') as leaf:
+		Device(hub, "d", clean=False).leave()
+		equal(Device(leaf, "d", clean=False).present, 1)
+
+
+@test(server=False, natsd_only=True)
+def requests_wait_for_jetstream():
+	with hub_server() as hub, leaf_of(hub) as leaf:
+		Device(hub, "sub", clean=False).subscribe("t", 1).leave()
+		d, port = Device(leaf), page(hub, "varz")["leaf"]["port"]
+		hub.finish()
+		wait_until(lambda: not page(leaf, "leafz")["leafs"], "the loss of the hub", every=0.02)
+		sent = [d.offer("t", str(n), 1, id=n) for n in range(1, 20)]
+		late = Device(leaf, "sub", clean=False, code=None)
+		hub.configure(read_text(hub.conf_path).replace(LEAF_PORT, LEAF_PORT.replace("-1", str(port))))
+		hub.start()
+		equal(late.take(CONNACK).rest, b"\1\0")
+		for m in sent:
+			d.acked(PUBACK, m.id)
+			late.expect("t", m.payload)
+
+
+@test(server=False)
+def leaf_without_permission():
+	users = """no_auth_user: all, authorization { users: [{user: all, password: p},
+		{user: leaf, password: p, permissions: {publish: open, subscribe: open}}] }"""
+	with hub_server(rest=users) as hub, leaf_of(hub, login="leaf:p@") as leaf:
+		c, d = nats(leaf, "$MQTT.>", echo=False), Device(hub).subscribe("open")
+		wait_until(lambda: c.pub("open", "probe") or d.drain(), "interest", every=0.02)
+		c.pub("$MQTT.rmsgs.t", "forged")
+		c.pub("open", "last")
+		wait_until(lambda: d.message().payload == "last", "the last message")
+		d.publish("secret", "x", 1, True)
+		equal(state(hub, "rmsgs")["last_seq"], 1)
+		c.silent()
+
+
+main()
