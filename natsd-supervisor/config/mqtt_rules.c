@@ -41,8 +41,5 @@ mqtt_check(const struct options *o, struct err *e)
 		return (err_set(e, "JS API timeout must be a positive value"));
 	if (!o->jetstream && !clustered && o->leaf_port == 0 && o->leaf.nremotes == 0)
 		return (err_set(e, "mqtt requires JetStream to be enabled if running in standalone mode"));
-	/* Each server would treat the sessions in the shared streams as its own. */
-	if (o->js_cluster_size > 0)
-		return (err_set(e, "mqtt is not supported with clustered JetStream"));
 	return (0);
 }

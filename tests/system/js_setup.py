@@ -40,7 +40,6 @@ CLUSTERED = 'jetstream: on, server_name: n, cluster { name: c, port: -1, routes:
 OWN_ERRORS = (
 	("jetstream: on, cluster { name: c, port: -1 }", "jetstream cluster requires `server_name` to be set"),
 	(CLUSTERED + "no_header_support: true", "jetstream cluster requires header support"),
-	(CLUSTERED + "mqtt { port: -1 }", "mqtt is not supported with clustered JetStream"),
 	("jetstream { tpm { pcr: 1 } }", 'option "tpm" needs TPM support'),
 	("log_file: /nonexistent/log", "log_file: the directory of"),
 )
