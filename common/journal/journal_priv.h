@@ -111,8 +111,8 @@ struct journal {
 	struct journal_options options;
 	struct journal_coding coding; /* of whoever runs journal_run(), and of opening */
 	uint64_t id;
-	struct segment *segments; /* a table of fixed size */
-	unsigned segment_count;
+	struct segment *segments; /* with room for at least options.segments */
+	unsigned segment_count;	  /* entries that are or were in use */
 	uint32_t size; /* of new segments: from first_bytes up to segment_bytes */
 	struct segment *active;
 	uint64_t at;	      /* where the next commit goes in it */

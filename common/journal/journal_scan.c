@@ -200,8 +200,6 @@ segments_find(struct scan *s)
 		j->segment_count++;
 		result = segment_identify(s, g);
 	}
-	if (result == 0)
-		j->segment_count += j->options.segments;
 	free(slots.list);
 	return (result);
 }

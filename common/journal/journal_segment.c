@@ -183,11 +183,13 @@ segment_grow(struct journal *j, struct err *err)
 		else
 			files++;
 	}
-	if (none == NULL || files >= j->options.segments) {
+	if (files >= j->options.segments) {
 		errno = ENOSPC;
 		err_sys(err, "all %u journal segments are in use", files);
 		return (NULL);
 	}
+	if (none == NULL)
+		none = &j->segments[j->segment_count++];
 	j->no_room = segment_make(j, none, &j->no_room_why) != 0;
 	if (j->no_room && err != NULL)
 		*err = j->no_room_why;
