@@ -4,6 +4,11 @@
  */
 #include "config.h"
 
+#include <stdlib.h>
+#ifdef __GLIBC__
+#include <malloc.h>
+#endif
+
 #include "natsd-raft/echo.h"
 #include "natsd-raft/group/groups.h"
 
@@ -113,12 +118,23 @@ static const struct hub_role service_role = {
 	.stop = service_stop,
 };
 
+/* A compaction frees megabytes of entries, and a busy group needs their pages again at once. */
+static void
+keep_freed_pages(void)
+{
+#ifdef __GLIBC__
+	(void)mallopt(M_MMAP_THRESHOLD, 2 << 20);
+	(void)mallopt(M_TRIM_THRESHOLD, 32 << 20);
+#endif
+}
+
 int
 main(void)
 {
 	struct service service = { 0 };
 	struct hub *hub = hub_new(&service_role, &service);
 
+	keep_freed_pages();
 	hub_confine(hub);
 	return (hub_run(hub));
 }

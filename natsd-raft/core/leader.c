@@ -112,8 +112,8 @@ send_heartbeat(struct raft *g)
 	broadcast(g, bytes_of(bytes, sizeof(bytes)), g->lead.heartbeat_due || !is_all_native(g));
 }
 
-static void
-batch_seal(struct raft *g)
+void
+leader_seal(struct raft *g)
 {
 	struct raft_entry *e = g->lead.batch;
 
@@ -156,9 +156,9 @@ batch_add(struct raft *g, const struct wire_item *item)
 void
 leader_append(struct raft *g, const struct wire_item *item)
 {
-	batch_seal(g);
+	leader_seal(g);
 	batch_add(g, item);
-	batch_seal(g);
+	leader_seal(g);
 }
 
 uint64_t
@@ -176,7 +176,7 @@ raft_propose(struct raft *g, const struct wire_item *item)
 	}
 	if (g->lead.batch != NULL && (g->lead.batch->size + item->data.n > BATCH_BYTES ||
 	    g->lead.batch_count == BATCH_ITEMS))
-		batch_seal(g);
+		leader_seal(g);
 	batch_add(g, item);
 	return (g->log.last.index + 1);
 }
@@ -236,7 +236,9 @@ leader_flush(struct raft *g)
 {
 	advance_commit(g);
 	confirm_flush(g);
-	batch_seal(g);
+	/* A new entry would wait for the sync in progress, so it may as well grow until then. */
+	if (g->log.durable == g->log.last.index || g->lead.successor != 0)
+		leader_seal(g);
 	if (g->mode.open)
 		admit_newcomers(g);
 	if (raft_quorum(g) == 1) /* no reply or sync may follow */

@@ -109,6 +109,7 @@ void leader_end(struct raft *);
 void leader_append(struct raft *, const struct wire_item *); /* as an entry of its own */
 void leader_wake(struct raft *);			     /* a heartbeat follows */
 void leader_timeout(struct raft *);
+void leader_seal(struct raft *); /* the waiting proposals become an entry */
 void leader_flush(struct raft *);
 void leader_ack(struct raft *, uint64_t round, const struct raft_message *);
 void leader_forwarded(struct raft *, enum wire_channel, const struct raft_message *);

@@ -214,8 +214,10 @@ raft_distrust(struct raft *g)
 void
 raft_suspend(struct raft *g)
 {
-	if (g->role == RAFT_LEADER)
+	if (g->role == RAFT_LEADER) {
+		leader_seal(g);
 		leader_flush(g);
+	}
 	if (g->role == RAFT_LEADER && g->lead.successor != 0)
 		transfer_now(g);
 	g->suspended = g->role == RAFT_LEADER;

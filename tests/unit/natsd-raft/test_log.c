@@ -216,9 +216,12 @@ START_TEST(groups_share_a_sync_and_wait_for_a_full_disk)
 	ck_assert_uint_eq(raft_applicable(groups[0]), 2);
 	disk_faulty_plan(faulty, &(struct fault_plan){ .what = FAULT_NONE });
 	settle();
-	ck_assert_uint_eq(raft_applicable(groups[0]), 7);
+	ck_assert_uint_eq(raft_applicable(groups[0]), 4);
 	reopen();
-	expect_entry(found(server, "G0"), 7, STR(filler));
+	expect_entry(found(server, "G0"), 3, STR(filler));
+	/* The proposals that waited for its sync share the next entry. */
+	ck_assert_uint_eq(raft_entry_items(raft_entry(found(server, "G0"), 4)).n,
+	    4 * (GROUP_ITEM_HEAD + STR(filler).n));
 	disk_free(faulty);
 }
 END_TEST
