@@ -237,6 +237,9 @@
 	O(ring_bytes,             SIZE,   "natsd.ring_bytes",                       67108864,          65536,            1073741824, FRONT | JS | RAFT, NO,   "natsd.ring_bytes", "bytes of a ring between two programs")                \
 	O(js_threads,             INT,    "natsd.js_threads",                       0,                 0,                8,          JS,                NO,   "natsd.js_threads", "threads that own streams") \
 	O(js_parallel_work,       INT,    "natsd.js_parallel_work",                 128,               0,                INT32_MAX,  JS,                NO,   "natsd.js_parallel_work", "least work for which they are woken") \
+	O(raft_compact_count,     INT,    "natsd.raft_compact.count",               0,                 0,                INT64_MAX,  JS,                LIVE, "natsd.raft_compact", "entries that a replicated log may hold") \
+	O(raft_compact_size,      SIZE,   "natsd.raft_compact.size",                0,                 0,                INT64_MAX,  JS,                LIVE, "natsd.raft_compact", "bytes that it may hold") \
+	O(raft_compact_age,       DUR,    "natsd.raft_compact.age",                 0,                 0,                INT64_MAX,  JS,                LIVE, "natsd.raft_compact", "for how long") \
 	O(subject_cache,          SIZE,   "natsd.subject_cache",                    268435456,         1048576,          INT64_MAX,  JS,                NO,   "natsd.subject_cache", "bytes of subjects kept in memory") \
 	O(write_cache,            SIZE,   "natsd.write_cache",                      67108864,          0,                INT64_MAX,  JS,                NO,   "natsd.write_cache", "bytes of recent writes kept in memory") \
 	O(write_cache_age,        DUR,    "natsd.write_cache_age",                  2 * OPTION_NS_S,   0,                INT64_MAX,  JS,                NO,   "natsd.write_cache_age", "for how long") \

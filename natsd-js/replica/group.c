@@ -6,6 +6,7 @@
 
 #define ITEMS_PER_TURN 8192u
 #define CREDIT_BYTES   (GROUP_WINDOW_BYTES / 8)
+#define ENTRY_OVERHEAD 43u /* bytes of a log entry beside its items */
 #define COMPACT_AGE_NS (120 * NS_PER_S)
 #define COMPACT_POLL_NS (20 * NS_PER_MS)
 
@@ -146,17 +147,28 @@ group_compact_soon(struct group *g)
 		timer_advance(&g->lane->timers, &g->compaction.timer, g->js->now);
 }
 
+/* The other half of a configured limit is for what arrives until the snapshot is durable. */
+static uint64_t
+threshold(uint64_t usual, int64_t limit)
+{
+	return (limit > 0 && (uint64_t)limit / 2 < usual ? (uint64_t)limit / 2 : usual);
+}
+
 /* Large states are written less often, so that the cost stays proportional to the log. */
 static void
 plan_compaction(struct group *g)
 {
+	const struct options *o = g->js->options;
+	uint64_t bytes = g->compact_bytes + 2 * g->compaction.last_size;
+
 	if (g->compaction.entries == 0)
 		return;
-	if (g->compaction.entries >= g->compact_entries ||
-	    g->compaction.bytes >= g->compact_bytes + 2 * g->compaction.last_size)
+	if (g->compaction.entries >= threshold(g->compact_entries, o->raft_compact_count) ||
+	    g->compaction.bytes >= threshold(bytes, o->raft_compact_size))
 		group_compact_soon(g);
 	else
-		timer_advance(&g->lane->timers, &g->compaction.timer, g->js->now + COMPACT_AGE_NS);
+		timer_advance(&g->lane->timers, &g->compaction.timer,
+		    g->js->now + (int64_t)threshold(COMPACT_AGE_NS, o->raft_compact_age));
 }
 
 static void
@@ -170,6 +182,7 @@ take_snapshot(struct group *g)
 	g->compaction.last_size = g->compaction.state.len;
 	g->compaction.index = g->applied.index;
 	g->compaction.commit = g->lane->open;
+	lane_hurry(g->lane);
 	g->compaction.cut = g->unsynced ? store_cut_soon(g->lane->store) : 0;
 }
 
@@ -241,7 +254,7 @@ apply_entry(struct group *g, uint64_t index, struct str items, unsigned *count)
 	g->item_offset = 0;
 	g->credit += items.n;
 	g->compaction.entries++;
-	g->compaction.bytes += items.n;
+	g->compaction.bytes += ENTRY_OVERHEAD + items.n;
 	return (true);
 }
 

@@ -116,7 +116,9 @@ static const struct block gateway_auth_block = { .prefix = "gateway.authorizatio
 static const struct block gateway_block = { .prefix = "gateway.", .name = "gateway",
 	.inner = &gateway_auth_block, .listen = { "listen", "gateway_host", "gateway_port" },
 	.listener = LISTENER_GATEWAY, .own_item = gateway_item };
-static const struct block natsd_block = { .prefix = "natsd." };
+static const struct block compact_block = { .prefix = "natsd.raft_compact.", .key = "raft_compact",
+	.name = "raft_compact" };
+static const struct block natsd_block = { .prefix = "natsd.", .inner = &compact_block };
 static const struct block batch_block = { .prefix = "jetstream.limits.batch.", .key = "batch",
 	.name = "batch limits" };
 static const struct block limits_block = { .prefix = "jetstream.limits.", .key = "limits",

@@ -1,0 +1,120 @@
+#!/usr/bin/env python3
+"""What the replicated log of a stream holds, and when it is compacted."""
+
+import json
+import struct
+
+from rig import PATIENCE, Cluster, Shared, entry_items, eventually
+
+# isort: split
+from natsd import equal, test, true
+from topology import page, reload
+
+ITEM_NORMAL, OP_MESSAGE, OP_DELETE_RANGE = 0, 4, 15
+shared = Shared(volatile=True)
+case = shared.case
+
+
+def next_append(log):
+	return log.js.poll(log, PATIENCE).payload
+
+
+def positions(append):
+	"""The commit index, and the index of the entry before."""
+	commit, _, previous = struct.unpack_from("<QQQ", append, 16)
+	return commit, previous
+
+
+def operations(append):
+	return [data for kind, data in entry_items(append) if kind == ITEM_NORMAL]
+
+
+def wal(node):
+	(group,) = page(node, "raftz?acc=A")["A"].values()
+	return group["wal"]
+
+
+def set_policy(c, policy):
+	for node in c.servers:
+		reload(node, f"{node.text}natsd {{ raft_compact {{ {policy} }} }}\n")
+
+
+@case()
+def a_publish_is_one_entry_and_a_heartbeat(c):
+	c.js.stream()
+	c.hosts()
+	log = c.watch("$NRG.AE." + c.group("S")["raft_group"], "SYS")
+	c.js.store("s.a", body="hello")
+	while not operations(entry := next_append(log)):
+		pass
+	equal([(op[0], b"hello" in op) for op in operations(entry)], [(OP_MESSAGE, True)])
+	index = positions(entry)[1] + 1
+	while positions(heartbeat := next_append(log))[0] < index:
+		pass
+	equal((positions(heartbeat), list(entry_items(heartbeat))), ((index, index), []))
+
+
+def logged_for_a_gap(c):
+	"""The operations between the first and the fifth message, which are all that a mirror takes."""
+	c.js.stream()
+	c.js.stream("M", subjects=None, mirror={"name": "S", "filter_subject": "s.a"})
+	c.js.store("s.a", body="first")
+	eventually(lambda: c.js.state("M")["messages"] == 1, "the first message")
+	log, logged = c.watch("$NRG.AE." + c.group("M")["raft_group"], "SYS"), []
+	c.js.fill(3, "s.b")
+	c.js.store("s.a", body="fifth")
+	while not (logged and b"fifth" in logged[-1]):
+		logged += operations(next_append(log))
+	eventually(lambda: c.js.state("M")["messages"] == 2, "the fifth message")
+	equal(c.agreed_messages("M"), {1: "first", 5: "fifth"})
+	return logged[:-1]
+
+
+@case()
+def a_gap_in_a_mirror_is_a_range(c):
+	equal([(op[0], json.loads(op[1:])) for op in logged_for_a_gap(c)], [(OP_DELETE_RANGE, {"First": 2, "Num": 3})])
+
+
+class WithoutRanges(Cluster):
+	def create(self):
+		super().create()
+		for node in self.servers:
+			node.configure(node.text + "feature_flags { js_raft_delete_range: false }\n")
+
+
+@test(server=False)
+def a_gap_is_skips_without_the_feature_flag():
+	with WithoutRanges() as c:
+		equal([op[0] for op in logged_for_a_gap(c)], [OP_MESSAGE] * 3)
+
+
+@case(natsd_only=True)
+def each_compaction_policy_bounds_the_log(c):
+	c.js.stream()
+	c.hosts()
+	for policy, measure, limit in ("count: 10", "messages", 10), ("size: 2KB", "bytes", 2048), ("age: 200ms", "bytes", 1):
+		set_policy(c, "")
+		for _ in range(15):
+			c.js.store("s.a", body="x" * 200)
+		true(wal(c.leader())[measure] > limit, "the log is short without a policy")
+		set_policy(c, policy)
+		c.js.store("s.a")
+		eventually(lambda measure=measure, limit=limit: all(wal(node)[measure] < limit for node in c.servers), policy)
+	set_policy(c, "")
+
+
+@case(natsd_only=True)
+def a_power_cut_after_a_compaction_loses_nothing(c):
+	set_policy(c, "count: 2")
+	c.js.stream()
+	for count in range(20, 61, 20):
+		c.hosts()
+		c.js.fill(20, first=count - 20)
+		eventually(lambda: all(wal(node)["messages"] == 0 for node in c.servers), "empty logs")
+		c.cut_power(*c.servers)
+		c.recover()
+		equal(c.agreed_state()["messages"], count)
+	set_policy(c, "")
+
+
+shared.main()
