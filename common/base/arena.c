@@ -8,7 +8,7 @@
 #include "common/base/arena.h"
 
 #define CHUNK_BYTES ((size_t)1024)
-#define SMALL_BYTES ((size_t)256) /* of the first chunk: many arenas hold only a few names */
+#define SMALL_BYTES ((size_t)256) /* of the first two chunks: many arenas hold only a few names */
 
 struct arena_chunk {
 	struct arena_chunk *next;
@@ -50,7 +50,7 @@ arena_get(struct arena *a, size_t n)
 		return (c == NULL ? NULL : c->bytes);
 	}
 	if (want > a->left) {
-		size_t bytes = a->at == NULL ? SMALL_BYTES : CHUNK_BYTES;
+		size_t bytes = a->at == NULL || a->chunks->next == NULL ? SMALL_BYTES : CHUNK_BYTES;
 
 		c = chunk_new(a, bytes);
 		if (c == NULL)

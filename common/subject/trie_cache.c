@@ -65,7 +65,7 @@ struct trie_cache {
 static struct share *share_of(struct trie_cache *, uint32_t account);
 static bool fits(const struct trie_result *, struct str subject);
 static size_t block_bytes(const struct trie_result *, struct str subject);
-static bool is_stranger(struct trie_cache *, const struct set *, uint64_t hash);
+static bool is_stranger(struct trie_cache *, const struct set *, uint64_t hash, struct str subject);
 static struct entry *place(struct trie_cache *, struct set *, uint64_t hash, size_t bytes);
 static void fill(struct entry *, const struct trie_result *, struct str subject);
 static void drop(struct trie_cache *, struct entry **);
@@ -189,7 +189,7 @@ match_and_keep(struct trie_cache *c, uint64_t hash, uint32_t account, struct tri
 	const struct trie_result *result;
 	struct entry *e;
 
-	if (is_stranger(c, set, hash))
+	if (is_stranger(c, set, hash, subject))
 		return (match_anew(c, account, t, subject));
 	first_hash = subject_first_hash(subject);
 	generation = trie_generation(t, first_hash);
@@ -335,18 +335,20 @@ block_bytes(const struct trie_result *r, struct str subject)
 /*
  * A subject that would drive another one out, and was not asked for lately.  Each reply of a request
  * goes to an inbox of its own: kept, they cost a cold block each (a tenth of a request's time), and
- * what is asked for again and again had to go for them.
+ * what is asked for again and again had to go for them.  Subjects under "$" are mostly such
+ * replies and acknowledgements, so they do not even get a free place at first.
  */
 static bool
-is_stranger(struct trie_cache *c, const struct set *set, uint64_t hash)
+is_stranger(struct trie_cache *c, const struct set *set, uint64_t hash, struct str subject)
 {
 	uint32_t *at = &c->strangers[(hash >> 20) & (STRANGERS - 1)], tag = (uint32_t)(hash >> 32);
+	bool takes_free_place = !str_starts(subject, STR("$"));
 	unsigned way;
 
 	if (*at == tag)
 		return (false);
 	for (way = 0; way < WAYS; way++)
-		if (set->entries[way] == NULL || set->tags[way] == tag)
+		if (set->entries[way] == NULL ? takes_free_place : set->tags[way] == tag)
 			return (false);
 	*at = tag;
 	return (true);
