@@ -155,7 +155,8 @@ trace_new(const struct conn *c, struct account *a, struct trace_request *r, stru
 static bool
 may_trace_to(const struct conn *c, const struct account *a, struct str dest)
 {
-	if (str_starts(dest, STR("_GR_.")) || str_starts(dest, STR("$GR.")))
+	if (str_starts(dest, STR("_GR_.")) || str_starts(dest, STR("$GR.")) ||
+	    conn_is_barred(c, dest))
 		return (false);
 	if (str_starts(dest, STR("$NRG.")) && a != c->worker->shared->accounts.system)
 		return (false);

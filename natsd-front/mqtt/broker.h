@@ -62,10 +62,11 @@ struct mqtt_tenant {
 	struct id_table flappers;
 	TAILQ_HEAD(, mqtt_flapper) flappers_by_age;
 
-	/* The account's mappings, valid during the turn `mapped_at`. */
+	/* The account's mappings, valid for that turn and those settings. */
 	struct account_settings limits;
 	struct claimed *claimed;
 	struct mono mapped_at;
+	const struct settings *mapped_with;
 
 	size_t held; /* request.c: stores that wait for a stream leader */
 	bool has_streams, swept;

@@ -15,7 +15,7 @@ struct mqtt_device {
 	struct conn *conn;
 	struct mqtt_session *session; /* that it has or waits for; NULL: none */
 	struct mqtt_will *will;	      /* NULL: none */
-	uint64_t user;		      /* mqtt_hash_key() of its name; 0: the server has no users */
+	uint64_t user;		      /* mqtt_hash_key() of its name; 0: anonymous */
 	bool v5, clean_start, assigned_id;
 	bool accepted;	 /* CONNACK was sent */
 	bool left;	 /* by a DISCONNECT that discards the Will */

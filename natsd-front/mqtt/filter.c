@@ -383,6 +383,7 @@ mqtt_filters_review(struct conn *c, const struct permit *from)
 			if (!permit_subscribe(c->permit, p->subject, STR_NONE))
 				stop(f);
 	}
+	mqtt_flights_review(s);
 }
 
 void

@@ -8,6 +8,7 @@
 #include "common/base/num.h"
 #include "common/subject/subject.h"
 #include "common/text/header.h"
+#include "natsd-front/auth/permit.h"
 #include "natsd-front/deliver/fan.h"
 #include "natsd-front/mqtt/headers.h"
 #include "natsd-front/mqtt/ledger.h"
@@ -281,6 +282,18 @@ launch_copy(struct mqtt_session *s, struct mqtt_flight *f)
 	if (s->device->v5 && left_s <= UINT32_MAX)
 		mqtt_set_expiry(&f->packet, (uint32_t)left_s);
 	launch(s, f, &f->packet);
+}
+
+/* The copy was made under earlier permissions. */
+static bool
+is_revoked(const struct mqtt_session *s, const struct mqtt_flight *f)
+{
+	const struct permit *permit = s->device->conn->permit;
+
+	if (permit == NULL || f->packet.data == NULL)
+		return (false);
+	return ((f->part != NULL && f->part->live == NULL) || !permit_deliver(permit,
+	    mqtt_to_subject(mqtt_encoded_topic(&f->packet), s->tenant->broker->subject), STR_NONE));
 }
 
 /* False: the message is on its way.  True: it has not come, so it was deleted from the stream;
@@ -625,6 +638,14 @@ mqtt_flights_resume(struct mqtt_session *s)
 	FOREACH_FLIGHT(f, &s->dormant)
 		if (f->released)
 			release(s, f);
+}
+
+void
+mqtt_flights_review(struct mqtt_session *s)
+{
+	FOREACH_FLIGHT(f, &s->waiting)
+		if (is_revoked(s, f))
+			abandon(s, f);
 }
 
 /* A member of a shared subscription may still acknowledge what it was sent. */

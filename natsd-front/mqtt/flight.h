@@ -46,6 +46,9 @@ void mqtt_on_ack(struct mqtt_session *, const struct mqtt_packet *);
 /* mqtt_flights_launch - sends waiting ones as far as there is room. */
 void mqtt_flights_launch(struct mqtt_session *);
 
+/* mqtt_flights_review - drops the waiting ones that the device may no longer receive. */
+void mqtt_flights_review(struct mqtt_session *);
+
 /* Around a reconnect: _suspend when the device leaves; _recall before CONNACK, so that JetStream
  * repeats unacknowledged messages ahead of new ones; _resume after CONNACK.
  * listed_too false: another server recalls those in the ledger. */

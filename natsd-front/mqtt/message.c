@@ -94,6 +94,15 @@ mqtt_encode(const struct mqtt_filter *f, const struct mqtt_message *m, struct mq
 	    e->size <= d->packet_max);
 }
 
+struct str
+mqtt_encoded_topic(const struct mqtt_encoded *e)
+{
+	struct rd in = rd_of(e->data + 1, e->size - 1);
+
+	(void)mqtt_rd_varint(&in);
+	return (mqtt_rd_string(&in));
+}
+
 void
 mqtt_set_expiry(const struct mqtt_encoded *e, uint32_t seconds)
 {

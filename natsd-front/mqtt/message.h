@@ -26,6 +26,8 @@ bool mqtt_part_wants(const struct mqtt_part *, const struct mqtt_message *);
  * closed for lack of memory. */
 bool mqtt_encode(const struct mqtt_filter *, const struct mqtt_message *, struct mqtt_encoded *);
 
+struct str mqtt_encoded_topic(const struct mqtt_encoded *);
+
 /* mqtt_set_expiry - updates the Message Expiry Interval in a 5.0 packet of QoS 1 or 2. */
 void mqtt_set_expiry(const struct mqtt_encoded *, uint32_t seconds);
 

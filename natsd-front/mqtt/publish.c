@@ -199,11 +199,13 @@ headers_of(const struct passage *r, struct str name, struct str value)
 	return (rc == 0 ? buf_str(out) : STR_NONE);
 }
 
-/* The empty record has replaced the retained message, and now goes too. */
+/* The empty record has replaced the retained message, and now goes too.  Across a leaf node
+ * the stream of another domain may answer first, with a sequence of its own. */
 static void
 on_cleared(const struct mqtt_call *call, const struct mqtt_reply *r)
 {
-	if (r->error == NULL)
+	if (r->error == NULL &&
+	    str_eq(mqtt_json_text(r->json, "domain"), mqtt_sessions_domain(call->tenant)))
 		mqtt_retained_delete(call->tenant, mqtt_json_number(r->json, "seq"));
 	settle(call, r->error);
 }
@@ -245,17 +247,27 @@ deliver_now(struct conn *c, const struct mqtt_message *from, struct str headers)
 	return (0);
 }
 
-/* The message ID makes the store of a repeated PUBREL a duplicate. */
+/* The message ID makes the store of a repeated PUBREL a duplicate.  It names the domain, since the
+ * message also reaches the streams of other domains, whose sequences overlap with ours. */
+static struct str
+headers_with_id(const struct passage *r)
+{
+	struct str domain = mqtt_sessions_domain(r->tenant);
+	char id[48], hash[NAME_HASH_CHARS + 1];
+
+	(void)snprintf(id, sizeof(id), "q2-%" PRIu64 "%s%s", r->staged_seq, domain.n > 0 ? "-" : "",
+	    domain.n > 0 ? name_hash(domain, hash).p : "");
+	return (headers_of(r, STR("Nats-Msg-Id"), str_of(id)));
+}
+
 static int
 store(const struct passage *r, struct str headers)
 {
 	struct mqtt_call call = call_for(r, on_stored);
-	char id[24];
 
 	if (r->staged_seq != 0) {
 		call.seq = r->staged_seq;
-		(void)snprintf(id, sizeof(id), "q2-%" PRIu64, r->staged_seq);
-		headers = headers_of(r, STR("Nats-Msg-Id"), str_of(id));
+		headers = headers_with_id(r);
 	}
 	if (headers.p == NULL)
 		return (-1);
@@ -306,6 +318,14 @@ translate(struct passage *r, const struct mqtt_session *s, const struct mqtt_pub
 	return (0);
 }
 
+/* With a response topic, the JetStream API would show a device the streams of all the others. */
+static bool
+is_reserved(const struct passage *r)
+{
+	return (reserved_mqtt(r->m.subject) || reserved_mqtt(r->m.reply) ||
+	    (reserved_js(r->m.subject) && mqtt_options(r->tenant)->mqtt_isolation));
+}
+
 /* An empty subject is a message that a mapping drops. */
 static bool
 is_permitted(const struct passage *r, struct conn *c)
@@ -314,9 +334,9 @@ is_permitted(const struct passage *r, struct conn *c)
 
 	if (r->m.subject.n == 0 || !client_may_publish(c, r->m.subject, r->m.reply))
 		return (false);
-	if (!reserved_mqtt(r->m.subject) && !reserved_mqtt(r->m.reply))
+	if (!is_reserved(r))
 		return (true);
-	conn_log_seldom(c, LOG_LVL_ERROR, "Publish Violation - Subject %s: $MQTT is reserved",
+	conn_log_seldom(c, LOG_LVL_ERROR, "Publish Violation - Subject %s: reserved for the server",
 	    quote(r->m.subject, subject));
 	return (false);
 }

@@ -459,9 +459,7 @@ send_one(struct mqtt_broker *b, const uint8_t *record)
 	call = id_table_get(&b->calls, q.call);
 	if (call != NULL && mqtt_has_peers(call->tenant))
 		return (send_among_peers(call, record));
-	/* The name of the local domain is a mapping too. */
-	outcome = attempt(b, record, call != NULL && call->repeatable &&
-	    mqtt_api_domain(call->tenant).n > 0 ? call->tenant : NULL);
+	outcome = attempt(b, record, call != NULL ? call->tenant : NULL);
 	if (outcome == REACHED_NOBODY && call != NULL)
 		queue_reply(b, q.call, FAILURE("JetStream is not available"));
 	return (outcome != MUST_WAIT);

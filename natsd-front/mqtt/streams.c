@@ -64,8 +64,7 @@ mqtt_sessions_get(struct mqtt_tenant *t, const char *hash, const char *suffix,
 	char subject[MQTT_SESSIONS_PREFIX_MAX + MQTT_NAME_MAX];
 
 	(void)snprintf(subject + mqtt_sessions_prefix(t, subject).n, MQTT_NAME_MAX, "%s%s", hash, suffix);
-	mqtt_get_last(t, MQTT_SESSIONS, STR(""),
-	    mqtt_has_peers(t) ? mqtt_tenant_map(t, str_of(subject)) : str_of(subject), call);
+	mqtt_get_last(t, MQTT_SESSIONS, STR(""), mqtt_tenant_map(t, str_of(subject)), call);
 }
 
 static void

@@ -6,6 +6,15 @@
 #include "natsd-front/client/client.h"
 #include "natsd-front/conn/auth_jwt.h"
 
+/* With users in the system account only, the others share a name that is made up at each start. */
+static bool
+is_anonymous(const struct conn *c)
+{
+	const struct access *a = c->worker->settings->o.access;
+
+	return (c->user == NULL || (a->guest && str_eq(c->user->name, a->no_auth_user)));
+}
+
 /* An auth callout issues a new key for each connection, so the name counts there. */
 uint64_t
 mqtt_identify(const struct mqtt_device *d)
@@ -13,7 +22,7 @@ mqtt_identify(const struct mqtt_device *d)
 	const struct login *l = auth_jwt_login(d->conn);
 
 	if (l == NULL || !l->by_callout)
-		return (d->conn->user == NULL ? 0 : mqtt_hash_key(d->conn->user->name));
+		return (is_anonymous(d->conn) ? 0 : mqtt_hash_key(d->conn->user->name));
 	if (l->name[0] != '\0' && strcmp(l->name, l->key) != 0)
 		return (mqtt_hash_key(str_of(l->name)));
 	return (mqtt_hash_key(mqtt_user_name(d)));
@@ -33,12 +42,15 @@ look_up_mappings(struct mqtt_tenant *t)
 	else
 		t->limits.mappings = configured != NULL ? configured->mappings : NULL;
 	t->mapped_at = w->now;
+	t->mapped_with = w->settings;
 }
 
 struct str
 mqtt_tenant_map(struct mqtt_tenant *t, struct str subject)
 {
-	if (t->mapped_at.ns != t->agent.worker->now.ns)
+	const struct worker *w = t->agent.worker;
+
+	if (t->mapped_at.ns != w->now.ns || t->mapped_with != w->settings)
 		look_up_mappings(t);
 	return (client_map_subject(&t->agent, subject));
 }

@@ -13,6 +13,7 @@ from device import (
 	CONNACK,
 	PUBACK,
 	PUBREC,
+	RECEIVE_MAXIMUM,
 	RESPONSE_TOPIC,
 	Device,
 	Message,
@@ -28,7 +29,7 @@ from device import (
 import claims
 from certs import Authority
 from claims import page, reload
-from natsd import Server, equal, main, seconds, test, true
+from natsd import Server, equal, main, seconds, test, true, wait_until
 from wire_ws import WsClient, request, ws_config
 
 
@@ -109,7 +110,8 @@ def denials_and_internal_topics(server):
 	Device(server, v5=True, user="u", password="wrong", code=0x87)
 	d = Device(server, v5=True, user="u")
 	equal(d.request({"secret": 0, "$share/g/secret": 1}), [0x87] * 2)
-	for topic, response in (("secret", "r"), ("$MQTT/msgs/secret", "r"), ("$MQTT/sess/x", "r"), ("t", "$MQTT/sess/x")):
+	for topic, response in (("secret", "r"), ("$MQTT/msgs/secret", "r"), ("$MQTT/sess/x", "r"), ("t", "$MQTT/sess/x"),
+	                        ("$JS/API/STREAM/MSG/GET/$MQTT_rmsgs", "r"), ("$JS/ACK/$MQTT_msgs/c/1/1/1/1/0", "r")):
 		for qos, kind in ((1, PUBACK), (2, PUBREC)):
 			d.offer(topic, "x", qos, properties=[(RESPONSE_TOPIC, response)])
 			d.acked(kind, code=0x87)
@@ -129,6 +131,39 @@ def denied_delivery(server):
 	publisher.publish("t/secret", "x", 1)
 	publisher.publish("t/open", "x", 1)
 	Device(server, "d", clean=False, user="u").expect("t/open")
+
+
+@test(config=limited("subscribe: {deny: t.secret}"), natsd_only=True)
+def denied_delivery_to_a_shared_subscription(server):
+	d, publisher = Device(server, v5=True, user="u").subscribe("$share/g/t/+", 1), Device(server)
+	for qos in (0, 1):
+		publisher.publish("t/secret", "x", qos)
+		publisher.publish("t/open", "x", qos)
+		d.expect("t/open")
+
+
+@test(config=limited(), natsd_only=True)
+def reload_denies_waiting_deliveries(server):
+	d = Device(server, v5=True, user="u", properties=[(RECEIVE_MAXIMUM, 1)]).subscribe("t/+", 1)
+	for topic in ("t/first", "t/secret", "t/open"):
+		Device(server).publish(topic, "x", 1)
+	first = d.message()
+	wait_until(lambda: consumers(server)[0]["num_ack_pending"] == 3, "deliveries", every=0.02)
+	reload(server, limited("subscribe: {deny: t.secret}"))
+	d.finish(first)
+	d.expect("t/open")
+
+
+@test(config=limited("publish: {deny: t.secret}"), natsd_only=True)
+def nats_wildcards_in_topics_are_literal(server):
+	owner, d = Device(server), Device(server, user="u")
+	owner.publish("t/secret", "kept", 1, True)
+	owner.subscribe("t/secret", 1).expect("t/secret", "kept")
+	for topic in ("t/*", "t/>", ">"):
+		for payload in ("forged", ""):
+			d.publish(topic, payload, 1, True)
+	owner.subscribe("t/secret", 1).expect("t/secret", "kept")
+	owner.silent()
 
 
 @test(config=limited('subscribe: {deny: "$MQTT.sub.>"}'))
@@ -251,7 +286,8 @@ def internal_subjects_are_closed_to_users(server):
 	d.expect("t", "x")
 	for c in clients:
 		c.silent()
-	for line in (b"PUB $MQTT.msgs.t 0", b"PUB t $MQTT.sess.x 0"):
+	traced = b"HPUB t 42 42\r\nNATS/1.0\r\nNats-Trace-Dest:$MQTT.sess.x\r\n"
+	for line in (b"PUB $MQTT.msgs.t 0", b"PUB t $MQTT.sess.x 0", traced):
 		clients[0].send(line + b"\r\n\r\n")
 		true(b"Permissions Violation" in clients[0].line(), line)
 	d.silent()

@@ -6,10 +6,28 @@ import json
 import os
 import re
 import shutil
+import signal
 import socket
 import time
+from concurrent.futures import ThreadPoolExecutor
 
-from device import CONNACK, PUBACK, PUBREC, Device, Message, api, config, consumers, nats, state, wait_empty
+from device import (
+	CONNACK,
+	PUBACK,
+	PUBREC,
+	PUBREL,
+	Device,
+	Message,
+	api,
+	config,
+	consumers,
+	nats,
+	receive,
+	send_all,
+	state,
+	u16,
+	wait_empty,
+)
 
 # isort: split
 from claims import page
@@ -27,12 +45,17 @@ def nats_server():
 
 
 @contextlib.contextmanager
-def cluster(*binaries):
+def cluster(*binaries, options=""):
+	def reserve_port():
+		reservation = stack.enter_context(socket.socket())
+		reservation.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+		reservation.bind(("127.0.0.1", 0))
+		return reservation.getsockname()[1]
+
 	with contextlib.ExitStack() as stack:
-		ports = [stack.enter_context(socket.create_server(("127.0.0.1", 0))).getsockname()[1] for _ in binaries]
-	routes = json.dumps([f"nats://127.0.0.1:{port}" for port in ports])
-	with contextlib.ExitStack() as stack:
-		servers = [stack.enter_context(Server(config(PATIENT, (
+		ports = [reserve_port() for _ in binaries]
+		routes = json.dumps([f"nats://127.0.0.1:{port}" for port in ports])
+		servers = [stack.enter_context(Server(config(f"{PATIENT}\n{options}", (
 			f'server_name: s{port}, cluster {{ name: c, listen: "127.0.0.1:{port}", routes: {routes} }}')),
 			binary=binary, http=True)) for port, binary in zip(ports, binaries)]
 		wait_until(lambda: all(page(s, "jsz").get("meta_cluster", {}).get("leader") for s in servers), "a leader", 30, 0.05)
@@ -47,11 +70,11 @@ def hub_server(binary=None, rest=""):
 
 
 @contextlib.contextmanager
-def leaf_of(hub, options="js_domain: hub", rest="", login=""):
-	"""A server without JetStream."""
+def leaf_of(hub, options="js_domain: hub", rest="", login="", remote=""):
 	port = re.search(r"leafnode connections on \S+:(\d+)", hub.log()).group(1)
 	with Server(f"""server_name: leaf, mqtt {{ listen: "127.0.0.1:-1", {PATIENT}, {options} }}
-	    leafnodes {{ reconnect: 1, remotes: [{{ url: "nats://{login}127.0.0.1:{port}" }}] }}\n{rest}""", http=True) as leaf:
+	    leafnodes {{ reconnect: 1, remotes: [{{ url: "nats://{login}127.0.0.1:{port}", {remote} }}] }}
+	    {rest}""", http=True) as leaf:
 		wait_until(lambda: page(hub, "leafz")["leafs"] and page(leaf, "leafz")["leafs"], "the leaf node", every=0.02)
 		yield leaf
 
@@ -161,6 +184,53 @@ def mixed_cluster():
 		check_all(a, b)
 
 
+def check_unfinished_deliveries(a, b, name):
+	"""A takeover while one message lacks its PUBACK, one its PUBREC and one its PUBCOMP."""
+	old, publisher = Device(a, name, clean=False).subscribe(name, 2), Device(b)
+	publisher.publish(name, "0", 2)
+	released = old.message().id
+	old.ack(PUBREC, released)
+	wait_until(lambda: old.read()[0] == PUBREL, "PUBREL")
+	wait_empty(a, "msgs")
+	for qos in (1, 2):
+		publisher.publish(name, str(qos), qos)
+	wait_until(lambda: (p := old.read())[0] != PUBREL and old.parse(*p).qos == 2, "both messages")
+	new = Device(b, name, clean=False)
+	old.link.until_eof()
+	got, unreleased = [], {u16(released)}
+	receive(new, 2, got, unreleased, to_the_end=True)
+	equal(sorted(got), [1, 2])
+	wait_empty(a, "msgs")
+	wait_empty(a, "out")
+	new.leave()
+
+
+@test(server=False, natsd_only=True)
+def mixed_takeover_with_unfinished_deliveries():
+	with cluster(nats_server(), None, None, options='ack_wait: "2s"') as (a, b, _):
+		check_unfinished_deliveries(a, b, "forth")
+		check_unfinished_deliveries(b, a, "back")
+
+
+@test(server=False, natsd_only=True)
+def js_is_killed_in_a_cluster():
+	count, got = 600, {1: [], 2: []}
+	with cluster(None, None, None, options='ack_wait: "2s"') as servers, ThreadPoolExecutor(4) as pool:
+		subscribers = {qos: Device(servers[qos], f"d{qos}", clean=False).subscribe(f"t{qos}", qos) for qos in got}
+		c = nats(servers[0], "t2")
+		jobs = [pool.submit(receive, subscribers[qos], count, got[qos], set()) for qos in got]
+		jobs += [pool.submit(send_all, Device(servers[0]), count, qos) for qos in got]
+		for mark, server in zip((0, 150, 300), servers):
+			wait_until(lambda mark=mark: len(got[2]) > mark, "traffic", 30)
+			server.tolerant = True
+			os.kill(server.role("js"), signal.SIGKILL)
+		for job in jobs:
+			job.result()
+		for numbers in (*got.values(), [int(m.payload) for m in c.msgs(count)]):
+			equal(sorted(numbers), list(range(count)))
+		wait_empty(servers[0], "qos2in")
+
+
 @test(server=False)
 def allow_lists_of_routes_include_mqtt():
 	text = 'cluster { name: c, listen: "127.0.0.1:-1", permissions { import: open, export: open }, routes: [%s] }'
@@ -197,6 +267,45 @@ def default_domain():
 	with hub_server() as hub, leaf_of(hub, "", 'default_js_domain { "$G": hub }') as leaf:
 		Device(hub, "d", clean=False).leave()
 		equal(Device(leaf, "d", clean=False).present, 1)
+
+
+@test(server=False)
+def mappings_lead_to_the_hub():
+	mappings = 'mappings { "$JS.API.>": "$JS.hub.API.>", "$MQTT.sess.*": "$MQTT.sess.hub.$1" }'
+	with hub_server() as hub, leaf_of(hub, "", mappings) as leaf:
+		leave(Device(hub, "d", clean=False).subscribe("t", 1), hub)
+		Device(leaf).publish("t", "x", 1)
+		Device(leaf, "d", clean=False).expect("t", "x", 1)
+
+
+@test(server=False, natsd_only=True)
+def separate_domains():
+	"""Each side has its own sessions, and stores the messages of both."""
+	private = '["$MQTT.qos2.>", "$MQTT.out.>", "$MQTT.deliver.>"]'
+	with hub_server() as hub, leaf_of(hub, "", "jetstream { domain: leaf, store_dir: data }",
+	                                  remote=f"deny_imports: {private}, deny_exports: {private}") as leaf:
+		devices = [Device(s, "d", clean=False).subscribe("t", 2) for s in (hub, leaf)]
+		equal([d.present for d in devices], [0, 0])
+		wait_until(lambda: all("'t'" in str(page(s, "leafz?subs=1")) for s in (hub, leaf)), "interest", every=0.02)
+		for n, server in enumerate((hub, leaf) * 2):
+			publisher = Device(server, "publisher")
+			publisher.publish("t", str(n), 2)
+			publisher.leave()
+			for d in devices:
+				d.expect("t", str(n), 2)
+
+
+@test(server=False, natsd_only=True)
+def subscriber_moves_after_a_crash():
+	got, unreleased = [], set()
+	with cluster(None, None, None, options='ack_wait: "2s", max_ack_pending: 20') as (a, b, c):
+		leave(Device(a, "d", clean=False).subscribe("t2", 2), a)
+		send_all(Device(c), 100, 2)
+		receive(d := Device(a, "d", clean=False), 50, got, unreleased)
+		a.kill()
+		d.link.until_eof()
+		receive(Device(b, "d", clean=False), 100, got, unreleased, to_the_end=True)
+		equal(sorted(got), list(range(100)))
 
 
 @test(server=False, natsd_only=True)

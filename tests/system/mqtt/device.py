@@ -19,6 +19,7 @@ SESSION_EXPIRY, ASSIGNED_ID, AUTH_METHOD, WILL_DELAY = 0x11, 0x12, 0x15, 0x18
 RECEIVE_MAXIMUM, ALIAS_MAXIMUM, ALIAS, MAXIMUM_QOS, USER, MAXIMUM_PACKET = 0x21, 0x22, 0x23, 0x24, 0x26, 0x27
 NUMBER_BYTES = {FORMAT: 1, MESSAGE_EXPIRY: 4, SESSION_EXPIRY: 4, WILL_DELAY: 4, RECEIVE_MAXIMUM: 2,
                 ALIAS_MAXIMUM: 2, ALIAS: 2, MAXIMUM_QOS: 1, MAXIMUM_PACKET: 4}
+BATCH = 50
 
 Message = collections.namedtuple("Message", "topic payload qos retain properties id dup",
                                  defaults=("", 0, False, (), 1, False))
@@ -218,6 +219,35 @@ class Device:
 	def leave(self, code=0, properties=()):
 		self.send(packet(DISCONNECT, bytes([code]) + self.block(properties) if self.v5 else b""))
 		self.link.until_eof()
+
+
+def receive(d, count, got, unreleased, to_the_end=False):
+	"""Acts as a subscriber until `got` has count payloads.  unreleased: its QoS 2 state."""
+	while len(got) < count or (to_the_end and unreleased):
+		first, body = d.read()
+		if first == PUBREL:
+			unreleased.discard(body[:2])
+			d.send(packet(PUBCOMP, body[:2]))
+			continue
+		m = d.parse(first, body)
+		if m.qos == 2 and u16(m.id) not in unreleased:
+			unreleased.add(u16(m.id))
+			got.append(int(m.payload))
+		elif m.qos == 1 and not (m.dup and int(m.payload) in got):
+			got.append(int(m.payload))
+		d.ack(PUBACK if m.qos == 1 else PUBREC, m.id)
+	return got
+
+
+def send_all(d, count, qos):
+	for start in range(0, count, BATCH):
+		batch = [d.offer(f"t{qos}", str(n), qos, id=1 + n % BATCH) for n in range(start, start + BATCH)]
+		for m in batch:
+			d.acked(PUBACK if qos == 1 else PUBREC, m.id)
+			if qos == 2:
+				d.ack(PUBREL, m.id)
+		for m in batch if qos == 2 else ():
+			d.acked(PUBCOMP, m.id)
 
 
 def nats(server, subject=None, **login):

@@ -1,9 +1,11 @@
 #!/usr/bin/env python3
 """MQTT across reconnects, kills of natsd-js and restarts."""
 
+import contextlib
 import os
 import random
 import signal
+import threading
 from concurrent.futures import ThreadPoolExecutor
 
 from device import (
@@ -24,6 +26,8 @@ from device import (
 	dial,
 	nats,
 	packet,
+	receive,
+	send_all,
 	state,
 	string,
 	u16,
@@ -32,42 +36,12 @@ from device import (
 from natsd import equal, main, test, wait_until
 
 PLAIN = config()
-BATCH = 50
-
-
-def receive(d, count, got, unreleased):
-	"""Acts as a subscriber until `got` has count payloads.  unreleased: its QoS 2 state."""
-	while len(got) < count:
-		first, body = d.read()
-		if first == PUBREL:
-			unreleased.discard(body[:2])
-			d.send(packet(PUBCOMP, body[:2]))
-			continue
-		m = d.parse(first, body)
-		if m.qos == 2 and u16(m.id) not in unreleased:
-			unreleased.add(u16(m.id))
-			got.append(int(m.payload))
-		elif m.qos == 1 and not (m.dup and int(m.payload) in got):
-			got.append(int(m.payload))
-		d.ack(PUBACK if m.qos == 1 else PUBREC, m.id)
-	return got
 
 
 def start_again(server):
 	server.finish()
 	os.unlink(server.log_path)
 	server.start()
-
-
-def send_all(d, count, qos):
-	for start in range(0, count, BATCH):
-		batch = [d.offer(f"t{qos}", str(n), qos, id=1 + n % BATCH) for n in range(start, start + BATCH)]
-		for m in batch:
-			d.acked(PUBACK if qos == 1 else PUBREC, m.id)
-			if qos == 2:
-				d.ack(PUBREL, m.id)
-		for m in batch if qos == 2 else ():
-			d.acked(PUBCOMP, m.id)
 
 
 @test(config=config('js_api_timeout: "60s"'), workers=(1, 2), natsd_only=True)
@@ -90,6 +64,36 @@ def js_is_killed_under_traffic(server):
 	c.silent()
 	wait_empty(server, "msgs")
 	wait_empty(server, "qos2in")
+
+
+@test(config=config('js_api_timeout: "60s", ack_wait: "1s"'), natsd_only=True)
+def js_is_killed_while_sessions_change(server):
+	def cycle(name):
+		publisher = Device(server)
+		while not done.is_set():
+			Device(server, name, clean=False).subscribe(name + "/#", 2).leave()
+			publisher.publish(name, "7", 2, True)
+			d = Device(server, name, clean=False)
+			equal(receive(d, 1, [], set(), to_the_end=True), [7])
+			d.leave()
+			d = Device(server, name).subscribe(name)
+			d.expect(name, "7", 0, True)
+			d.leave()
+			publisher.publish(name, "", 1, True)
+			cycles.append(name)
+
+	server.tolerant, cycles, done = True, [], threading.Event()
+	with ThreadPoolExecutor(8) as pool, contextlib.ExitStack() as stack:
+		stack.callback(done.set)
+		jobs = [pool.submit(cycle, name) for name in "abcdefgh"]
+		for _ in range(3):
+			cycles.clear()
+			wait_until(lambda: len(cycles) > 8, "traffic", 30)
+			os.kill(pid := server.role("js"), signal.SIGKILL)
+			server.role("js", other_than=pid)
+	for job in jobs:
+		job.result()
+	wait_empty(server, "msgs", "consumer_count")
 
 
 @test(config=config("max_ack_pending: 20"), natsd_only=True)
@@ -142,8 +146,9 @@ def backlog_above_max_pending(server):
 	equal([int(d.expect().payload) for _ in range(200)], list(range(200)))
 
 
-@test(config=PLAIN)
+@test(config=config(rest="accounts { $SYS { users: [{user: s, password: p}] } }"))
 def restart(server):
+	"""With these accounts, anonymous devices have another user name after each start."""
 	Device(server, "sub", clean=False).subscribe("t", 2).leave()
 	d = Device(server, "pub", clean=False)
 	d.publish("t", "missed", 1, True)

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """MQTT 3.1.1; the cases that are not marked natsd_only also pass on nats-server."""
 
+import base64
 import json
 import re
 import time
@@ -132,6 +133,22 @@ def qos2_is_released_once(server):
 	equal(stored(server, "msgs", "t"), (b"NATS/1.0\r\nNmqtt-Pub:2\r\nNats-Msg-Id:q2-1\r\n\r\n", b"a"))
 	d.publish("t", "d", 1)
 	equal(stored(server, "msgs", "t"), (b"NATS/1.0\r\nNmqtt-Pub:1\r\n\r\n", b"d"))
+
+
+@test(config=PLAIN)
+def staged_format(server):
+	"""nats-server 2.14 and 2.15 write and read these very bytes."""
+	headers = b"NATS/1.0\r\nNmqtt-Pub:24\r\nNmqtt-Subject:t\r\n\r\n"
+	d, c = Device(server, "d", clean=False), nats(server, "t")
+	d.offer("t", "ours", 2)
+	d.acked(PUBREC)
+	m = api(server, "STREAM.MSG.GET.$MQTT_qos2in", {"seq": 1})["message"]
+	equal((m["subject"], base64.b64decode(m["hdrs"])), ("$MQTT.qos2.in.d.1", headers))
+	c.send(b"HPUB $MQTT.qos2.in.d.2 %d %d\r\n%stheirs\r\n" % (len(headers), len(headers) + 6, headers))
+	wait_until(lambda: state(server, "qos2in")["messages"] == 2, "the staged message", every=0.02)
+	for number in (2, 2, 1):
+		d.release(number)
+	equal([m.payload for m in c.msgs(2)], [b"theirs", b"ours"])
 
 
 @test(config=PLAIN)
