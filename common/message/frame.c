@@ -328,7 +328,8 @@ frame_msg_decode(struct rd *in, struct frame_msg *f)
 	f->headers = rd_str32(in);
 	f->payload = rd_str32(in);
 	if (!account_is_possible(f->account) ||
-	    (f->flags & ~(FRAME_MSG_REPLY_HEARD | FRAME_MSG_DRY_RUN | FRAME_MSG_SHARED)) != 0)
+	    (f->flags & ~(FRAME_MSG_REPLY_HEARD | FRAME_MSG_DRY_RUN | FRAME_MSG_SHARED |
+	    FRAME_MSG_LEAVES)) != 0)
 		return (-1);
 	return (tail_decode(in, &f->tail));
 }

@@ -82,6 +82,7 @@ struct frame_synced { /* all interest of this life has been said */
 #define FRAME_MSG_REPLY_HEARD 1u /* subjects under $JS.: the reply subject has a subscriber */
 #define FRAME_MSG_DRY_RUN 2u	 /* change nothing; TRACED is to say what would happen */
 #define FRAME_MSG_SHARED 4u	 /* subjects under $JS.: other subscriptions matched too */
+#define FRAME_MSG_LEAVES 8u	 /* API requests: the client's account has leaf connections */
 
 struct frame_msg { /* a message that matched a subscription of the receiver */
 	uint32_t account;

@@ -5,6 +5,7 @@
 #include "common/subject/subject.h"
 #include "common/text/header.h"
 #include "common/text/quote.h"
+#include "natsd-front/account/request_info.h"
 #include "natsd-front/auth/grants.h"
 #include "natsd-front/base/reserved.h"
 #include "natsd-front/leaf/leaf.h"
@@ -187,8 +188,57 @@ leaf_on_msg(struct server_link *link, const struct parser_pub *p)
 		(void)link_deliver(link, c->account, &m);
 }
 
+/* The hub's name for the account of the request's client.  NULL: it has no other. */
+static const char *
+requester_at_hub(const struct leaf *l, const struct msg *m)
+{
+	const struct account *a = request_info_account(&l->all->w->shared->accounts,
+	    (struct str){ m->body.p, m->hdr }, false);
+	const struct leaf_account *home = a == NULL ? NULL : id_table_get(&l->all->accounts, a->id);
+	const struct leaf *other;
+
+	if (home == NULL)
+		return (NULL);
+	/* The account's own connection must lead to the hub that is told the name. */
+	LIST_FOREACH(other, &home->leaves, in_account)
+		if (other->remote != NULL && other->remote_account != NULL &&
+		    strcmp(other->link.cluster, l->link.cluster) == 0 &&
+		    (l->link.cluster[0] != '\0' || strcmp(other->link.name, l->link.name) == 0))
+			return (strcmp(other->remote_account, a->name) != 0 ? other->remote_account : NULL);
+	return (NULL);
+}
+
+static ssize_t
+write_as_account(struct leaf *l, const struct delivery *d, const struct link_form *form,
+    const char *account)
+{
+	struct msg m = *d->msg;
+	struct delivery copy = { .w = d->w, .account = d->account, .msg = &m, .queues = d->queues };
+	struct str sent = { m.body.p, m.hdr }, payload = { m.body.p + m.hdr, m.body.n - m.hdr };
+	struct buf headers = BUF_INIT(INT32_MAX);
+	ssize_t size = -1;
+
+	if (leaf_bind_request_info(&headers, sent, str_of(account)) == 0 &&
+	    msg_compose(&m, d->w->mem.blobs, m.reply, buf_str(&headers), payload) == 0) {
+		size = link_write_msg(&l->link, &copy, form);
+		if (copy.blob != NULL)
+			blob_drop(d->w->mem.blobs, copy.blob);
+		blob_drop(d->w->mem.blobs, m.blob);
+	}
+	buf_free(&headers);
+	return (size);
+}
+
+/* Outside the system account, the hub itself puts its name for the account into a request. */
 ssize_t
 leaf_write_msg(struct delivery *d, struct sub *outlet)
 {
-	return (link_write_msg(outlet->conn->link, d, &(struct link_form){ .verb = "LMSG" }));
+	static const struct link_form form = { .verb = "LMSG" };
+	struct leaf *l = leaf_of(outlet->conn);
+	const char *account;
+
+	if (d->account->id == ACCOUNT_SYSTEM && l->remote != NULL && d->msg->hdr != 0 &&
+	    (account = requester_at_hub(l, d->msg)) != NULL)
+		return (write_as_account(l, d, &form, account));
+	return (link_write_msg(&l->link, d, &form));
 }

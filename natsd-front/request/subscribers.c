@@ -7,6 +7,7 @@
 #include "common/subject/subject.h"
 #include "common/text/base64.h"
 #include "common/text/header.h"
+#include "natsd-front/account/request_info.h"
 #include "natsd-front/deliver/own_msg.h"
 #include "natsd-front/event/event.h"
 #include "natsd-front/monitor/page/page.h"
@@ -60,23 +61,9 @@ account_named(const struct request *rq, struct str name)
 static struct account *
 account_of(const struct request *rq)
 {
-	static const struct json_field fields[] = {
-		{ .name = "acc", .type = JSON_TYPE_STR, .at = 0 },
-		{ .name = "svc", .type = JSON_TYPE_STR, .at = sizeof(struct str) },
-	};
-	static const struct json_record record = JSON_RECORD("ClientInfo", fields);
-	struct str info = header_get(rq->headers, STR("Nats-Request-Info"));
-	struct str names[2] = { STR_NONE, STR_NONE };
-	struct arena arena = ARENA_INIT;
-	char why[JSON_RECORD_WHY_MAX];
-	struct account *a = NULL;
-
-	if (info.n == 0)
+	if (header_get(rq->headers, STR("Nats-Request-Info")).n == 0)
 		return (rq->account);
-	if (json_record_take(info, &record, names, &arena, false, why) == 0)
-		a = account_named(rq, names[names[1].n != 0]);
-	arena_free(&arena);
-	return (a);
+	return (request_info_account(&press_source(rq->press)->shared->accounts, rq->headers, true));
 }
 
 static int

@@ -8,6 +8,7 @@
 #include "common/message/ctl.h"
 #include "common/subject/subject.h"
 #include "common/text/header.h"
+#include "natsd-front/account/request_info.h"
 #include "natsd-front/base/reserved.h"
 #include "natsd-front/conn/conn.h"
 #include "natsd-front/deliver/deliver.h"
@@ -247,6 +248,14 @@ send_trace(struct worker *w, struct peer *p, struct frame_msg *f, struct msg_tra
 	return (!msg_trace_only(t));
 }
 
+static bool
+requester_has_leaves(struct worker *w, const struct account *a, const struct msg *m)
+{
+	if (a->id == ACCOUNT_SYSTEM)
+		a = request_info_account(&w->shared->accounts, (struct str){ m->body.p, m->hdr }, true);
+	return (a != NULL && (a->leafs > 0 || a->remote_leafs > 0));
+}
+
 bool
 peer_take_msg(struct delivery *d, struct sub *s)
 {
@@ -278,6 +287,8 @@ peer_take_msg(struct delivery *d, struct sub *s)
 		f.flags |= FRAME_MSG_REPLY_HEARD;
 	if (d->several && str_starts(m->subject, STR("$JS.")))
 		f.flags |= FRAME_MSG_SHARED;
+	if (str_starts(m->subject, STR("$JS.API.")) && requester_has_leaves(w, s->account, m))
+		f.flags |= FRAME_MSG_LEAVES;
 	if (publisher != NULL) {
 		f.tail.cid = publisher->cid;
 		if (is_audited(m->subject))

@@ -245,8 +245,11 @@ api_check_call(struct api_call *c)
 
 	if (api_level_asked(header_get(c->rq->msg.headers, STR("Nats-Required-Api-Level"))))
 		return (api_refuse(c, API_REQUIRED_API_LEVEL));
-	if (row == &system_row || (!c->account->limits.enabled && !(row->kind & (SYSTEM | ADMIN))))
+	if (row == &system_row || (!c->account->limits.enabled && !(row->kind & (SYSTEM | ADMIN)))) {
+		/* The JetStream of a leaf node may answer. */
+		c->silent = (c->rq->msg.flags & FRAME_MSG_LEAVES) != 0;
 		return (api_refuse(c, API_NOT_ENABLED_FOR_ACCOUNT));
+	}
 	return (0);
 }
 

@@ -5,7 +5,7 @@ import contextlib
 import json
 import socket
 
-from leaves import RawHub, accounts, block, client, listener, nats_server, port, remote, start
+from leaves import RawHub, accounts, block, client, listener, nats_server, port, raw_leaf, remote, start
 
 # isort: split
 from claims import page, reload
@@ -55,6 +55,32 @@ def extension(hub_binary=None, spoke_binary=None):
 test(server=False)(extension)
 add("mixed_hub_extension", lambda: extension(hub_binary=nats_server()), server=False)
 add("mixed_spoke_extension", lambda: extension(spoke_binary=nats_server()), server=False)
+
+
+@test(server=False)
+def account_has_another_name_at_the_hub():
+	with start(member("h1") + listener()) as h1, start(member("h2", h1)):
+		links = block(remote(h1, "account: S", "S:p@"), remote(h1, "account: EDGE", "A:p@"))
+		with start(accounts("A").replace("A {", "EDGE {") + links + "jetstream { domain: d, enabled: false }") as edge:
+			create(edge, "S")
+			equal(api(h1, "$JS.API.STREAM.NAMES")["streams"], ["S"])
+
+
+@test(server=False)
+def hub_leaves_the_answer_to_a_leaf_node():
+	"""B has no JetStream at the hub.  Each request waits for one of A, which is answered in order."""
+	def replies(c):
+		c.pub("$JS.API.INFO", "", "inbox")
+		early = c.flush()
+		api(hub, "$JS.API.INFO")
+		return early + c.flush()
+	with start(accounts("B", A="jetstream: on") + "jetstream { store_dir: js }\n" + listener()) as hub:
+		with client(hub, "B") as c, raw_leaf(hub, "B"):
+			c.sub("inbox")
+			equal(replies(c) + replies(c), b"")
+		with client(hub, "B") as c:
+			c.sub("inbox")
+			wait_until(lambda: b"10039" in replies(c), "the refusal")
 
 
 @test(server=False)
