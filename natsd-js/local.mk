@@ -17,6 +17,8 @@ natsd_js_libjetstream_a_SOURCES = \
 	natsd-js/cluster/leader.h natsd-js/cluster/meta.c \
 	natsd-js/cluster/nodes.c natsd-js/cluster/placement.c \
 	natsd-js/cluster/report.c natsd-js/cluster/route.c \
+	natsd-js/cluster/alternates.c natsd-js/cluster/tally.c \
+	natsd-js/cluster/tally.h natsd-js/replica/roll_call.c \
 	natsd-js/cluster/usage.c natsd-js/replica/audit.c \
 	natsd-js/replica/catchup_receive.c natsd-js/replica/catchup_send.c \
 	natsd-js/replica/consumer_log.c natsd-js/replica/group.c \

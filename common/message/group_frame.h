@@ -85,6 +85,13 @@ enum group_verb {
 	/* About once a second, without an id.  data: for each server, its peer id u64 and when anything
 	 * last came from it, i64 of the monotonic clock. */
 	GROUP_CONTACTS,
+
+	/* ---- more from natsd-js ---- */
+	/* Deletes each group that has no id from `index` up and is not named in data (str16 each).
+	 * It is sent after either process has started, since a DELETE may have been lost. */
+	GROUP_PRUNE,
+	/* data: the bytes of one NORMAL item, for the leader on another server.  It may get lost. */
+	GROUP_FORWARD,
 };
 
 /* ---- items, as in an entry of nats-server: | 1 + length u32 | type u8 | bytes | ---- */

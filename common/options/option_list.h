@@ -243,6 +243,7 @@
 	O(subject_cache,          SIZE,   "natsd.subject_cache",                    268435456,         1048576,          INT64_MAX,  JS,                NO,   "natsd.subject_cache", "bytes of subjects kept in memory") \
 	O(write_cache,            SIZE,   "natsd.write_cache",                      67108864,          0,                INT64_MAX,  JS,                NO,   "natsd.write_cache", "bytes of recent writes kept in memory") \
 	O(write_cache_age,        DUR,    "natsd.write_cache_age",                  2 * OPTION_NS_S,   0,                INT64_MAX,  JS,                NO,   "natsd.write_cache_age", "for how long") \
+	O(api_forward_timeout,    DUR,    "natsd.api_forward_timeout",              0,                 0,                3600 * OPTION_NS_S, FRONT,    LIVE, "natsd.api_forward_timeout", "after which an unanswered JetStream request fails") \
 	O(leaf_reauth,            BOOL,   "natsd.leaf_reauth",                      0,                 0,                1,          FRONT,             LIVE, "natsd.leaf_reauth", "a reload closes leaf nodes whose user has changed") \
 	O(gateway_backoff,        BOOL,   "natsd.gateway_backoff",                  0,                 0,                1,          FRONT,             LIVE, "natsd.gateway_backoff", "dial lost gateways after growing delays") \
 	O(gateway_backoff_initial, DUR,    "",                                       OPTION_NS_S,       1000000,          86400 * OPTION_NS_S, FRONT,             LIVE, "natsd.gateway_backoff", "the first delay") \

@@ -406,6 +406,12 @@ send_request(struct delivery *from, const struct import *im, struct leg *l, cons
 	struct reply events;
 	struct str headers;
 
+	/* A consumer answers a reset in its own account. */
+	if (im->api && from->w->settings->o.api_forward_timeout > 0 &&
+	    !str_starts(msg_to(&l->msg), STR("$JS.API.CONSUMER.RESET."))) {
+		back.threshold_ns = from->w->settings->o.api_forward_timeout;
+		back.api_timeout = true;
+	}
 	back.sample = latency_sample(from, im);
 	headers = request_headers(from->w, &l->msg, hop, trace_dest_beyond(from, l, &events));
 	if (headers.n != 0 && needs_mapping(&l->msg))

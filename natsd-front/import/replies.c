@@ -6,6 +6,7 @@
 #include "common/crypto/name_hash.h"
 #include "common/subject/filter_tree.h"
 #include "common/subject/subject.h"
+#include "natsd-front/deliver/own_msg.h"
 #include "natsd-front/import/replies.h"
 
 #define PREFIX "_R_."
@@ -324,6 +325,21 @@ replies_interest_lost(struct worker *w, const struct account *a, struct str filt
 	}
 }
 
+/* The error is an ordinary response, which leaves at the end of the turn and ends the mapping. */
+static void
+respond_unavailable(struct worker *w, struct mapping *m)
+{
+	static const char text[] = "{\"type\":\"io.nats.jetstream.api.v1.system_response\","
+	    "\"error\":{\"code\":503,\"err_code\":10008,"
+	    "\"description\":\"JetStream system temporarily unavailable\"}}\r\n";
+	struct buf body = BUF_INIT(sizeof(text));
+
+	m->reply.api_timeout = false;
+	m->deadline = mono_add_ns(w->now, ACCESS_THRESHOLD_NS);
+	if (buf_add_str(&body, str_of(text)) == 0)
+		own_msg_later(w, m->reply.responder, subject_of(m), &body);
+}
+
 /* A mapping that cannot be indexed stays until its deadline. */
 static void
 on_timer(struct wheel_timer *timer, void *sweep)
@@ -332,6 +348,8 @@ on_timer(struct wheel_timer *timer, void *sweep)
 	struct sweep *s = sweep;
 	struct replies *t = s->table;
 
+	if (m->reply.api_timeout && !mono_before(s->w->now, m->deadline))
+		respond_unavailable(s->w, m);
 	if (!mono_before(s->w->now, m->deadline)) {
 		push(&s->late, m);
 		return;

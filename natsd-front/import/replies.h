@@ -24,6 +24,7 @@ struct reply {
 	uint64_t export_id;
 	int64_t threshold_ns;
 	bool singleton;
+	bool api_timeout; /* at the threshold, the server responds that JetStream is unavailable */
 	struct latency_sample *sample; /* NULL: its latency is not reported */
 	char subject[REPLY_SUBJECT_MAX]; /* filled in by replies_add() */
 };

@@ -414,15 +414,6 @@ stream_config_check(struct stream_config *c, const struct stream_around *around,
 	return (0);
 }
 
-bool
-stream_config_meets(const struct stream_config *a, const struct stream_config *b)
-{
-	for (unsigned i = 0; i < a->subjects.n; i++)
-		if (stream_takes_any(b, a->subjects.list[i]))
-			return (true);
-	return (false);
-}
-
 /* ---- an update ---- */
 
 int

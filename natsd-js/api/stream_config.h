@@ -121,9 +121,6 @@ int stream_config_may_replace(const struct stream_config *old, struct stream_con
     struct api_failure *);
 bool stream_config_same(const struct stream_config *, const struct stream_config *);
 
-/* stream_config_meets - some subject would be stored by both. */
-bool stream_config_meets(const struct stream_config *, const struct stream_config *);
-
 /* stream_mirror_same - what both mirror, and how. */
 bool stream_mirror_same(const struct stream_config *, const struct stream_config *);
 

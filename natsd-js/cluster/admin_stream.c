@@ -9,15 +9,20 @@
 
 static const char *const retention_names[] = { "limits", "interest", "workqueue" };
 
+static bool
+is_same_asset(void *self, void *other)
+{
+	return (self == other);
+}
+
 static int
 check_overlap(struct api_call *c, const struct stream_config *config)
 {
-	const struct assignment *as;
-	const struct asset *a;
+	const struct catalog *catalog = name_list_find(&c->js->cluster->catalogs, c->account->name);
+	struct asset *self = call_asset(c, STR_NONE);
 
-	NAME_LIST_FOREACH(a, catalog_streams(c->js->cluster, c->account->name))
-		if ((as = asset_latest(a)) != NULL && as->stream_config != NULL &&
-		    !str_eq(a->name, config->name) && stream_config_meets(config, as->stream_config))
+	for (unsigned i = 0; catalog != NULL && i < config->subjects.n; i++)
+		if (!filter_tree_overlap(&catalog->subjects, config->subjects.list[i], is_same_asset, self))
 			return (api_refuse(c, API_STREAM_SUBJECT_OVERLAP));
 	return (0);
 }
@@ -192,6 +197,26 @@ plan(struct api_call *c, struct assignment *as, const struct assignment *old)
 	return (0);
 }
 
+/* A host would refuse it too, but the assignment would stay and reserve the bytes. */
+static int
+check_growth(struct api_call *c, const struct assignment *as, int64_t before)
+{
+	const struct stream_config *config = as->stream_config;
+
+	if (config->max_bytes <= 0 || config->max_bytes <= before)
+		return (0);
+	PEERS_FOREACH(id, membership_target(&as->group)) {
+		struct tally others = tally_of_server(c->js->cluster, id, call_asset(c, STR_NONE));
+		const struct node *n = node_of(c->js->cluster, id);
+
+		if (n->described && (uint64_t)tally_reserved(&others, config->storage) +
+		    (uint64_t)config->max_bytes > n->capacity[config->storage])
+			return (api_refuse(c, config->storage == STORAGE_MEMORY ?
+			    API_MEMORY_RESOURCES_EXCEEDED : API_STORAGE_RESOURCES_EXCEEDED));
+	}
+	return (0);
+}
+
 static int
 update(struct api_call *c, struct stream_config *config)
 {
@@ -211,7 +236,8 @@ update(struct api_call *c, struct stream_config *config)
 	as.config = as.state = STR_NONE;
 	if (stream_config_may_replace(old->stream_config, config, &c->why) != 0 ||
 	    usage_may_reserve(c->account, config, &c->why) != 0 || check_overlap(c, config) != 0 ||
-	    check_consumer_limits(c, &config->consumer_limits) != 0 || plan(c, &as, old) != 0)
+	    check_consumer_limits(c, &config->consumer_limits) != 0 || plan(c, &as, old) != 0 ||
+	    check_growth(c, &as, old->stream_config->max_bytes) != 0)
 		return (-1);
 	return (propose_for(c, OP_UPDATE_STREAM, &as));
 }

@@ -146,7 +146,7 @@ remove_consumer(const struct replica *r)
 static void
 retire_if_orphaned(struct replica *r)
 {
-	if (r == NULL || (!r->cluster->removed && (asset_of(r) != NULL || remove_consumer(r))))
+	if (!r->cluster->removed && (asset_of(r) != NULL || remove_consumer(r)))
 		return;
 	if (!r->cluster->removed)
 		log_warn("Detected orphaned " REPLICA_FMT ": it has no assignment, and its data is kept",
@@ -154,8 +154,8 @@ retire_if_orphaned(struct replica *r)
 	replica_retire(r);
 }
 
-void
-host_retire_orphans(struct cluster *cl)
+static void
+visit_replicas(struct cluster *cl, void (*visit)(struct replica *))
 {
 	struct js_consumer *c;
 	struct js_account *a;
@@ -163,8 +163,53 @@ host_retire_orphans(struct cluster *cl)
 
 	NAME_LIST_FOREACH(a, &cl->js->accounts)
 		NAME_LIST_FOREACH(s, &a->streams) {
-			retire_if_orphaned(s->replica);
+			if (s->replica != NULL)
+				visit(s->replica);
 			NAME_LIST_FOREACH(c, &s->consumers)
-				retire_if_orphaned(c->replica);
+				if (c->replica != NULL)
+					visit(c->replica);
 		}
+}
+
+void
+host_retire_orphans(struct cluster *cl)
+{
+	visit_replicas(cl, retire_if_orphaned);
+}
+
+/* ---- logs without an owner ---- */
+
+static void
+keep_log(struct cluster *cl, const char *name)
+{
+	char bytes[2 + GROUP_NAME_MAX];
+	struct wr out = wr_of(bytes, sizeof(bytes));
+
+	wr_str16(&out, str_of(name));
+	must(buf_add(&cl->text, bytes, wr_len(&out)));
+}
+
+static void
+keep_log_of_replica(struct replica *r)
+{
+	if (r->logged && !r->group.known)
+		keep_log(r->cluster, r->name);
+}
+
+/* Its account may not be loaded, or its stream unreadable. */
+static void
+keep_log_of_asset(struct asset *a)
+{
+	if (asset_is_here(a) && asset_replica(a) == NULL)
+		keep_log(a->cluster, a->applied->group.name);
+}
+
+void
+host_prune_groups(struct cluster *cl)
+{
+	cl->prune_due = false;
+	cl->text.len = 0;
+	visit_replicas(cl, keep_log_of_replica);
+	catalogs_visit(cl, keep_log_of_asset);
+	group_prune(cl->js, buf_str(&cl->text));
 }

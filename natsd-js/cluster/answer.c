@@ -10,6 +10,7 @@
 
 #define DELAY_NS  (500 * NS_PER_MS)
 #define TAKE_OVER_NS (50 * NS_PER_MS) /* for a new leader to subscribe */
+#define CUT_OFF_NS (1500 * NS_PER_MS) /* for a server to notice that it has lost the meta leader */
 #define ANSWER_NS (30 * NS_PER_S) /* after which no client waits any more */
 
 struct answer {
@@ -125,6 +126,28 @@ announce(const struct replica *r)
 		advise_pause(r->consumer);
 }
 
+/*
+ * The leader of an interest stream drops what no consumer that it knows wants, so it must know this one
+ * before a client does.  So must the members that could lead next, unless they know that they are behind.
+ */
+static bool
+awaits_stream(struct replica *r, const struct answer *oldest)
+{
+	const struct group *g = r->stream->group;
+	struct peers present, members;
+
+	if (oldest == NULL || r->consumer == NULL || g == NULL ||
+	    r->stream->config->retention != RETENTION_INTEREST || g->js->now - oldest->at > ANSWER_NS)
+		return (false);
+	present = roll_call_poll(&r->roll_call, r);
+	members = group_peers(g, PEER_MEMBER);
+	PEERS_FOREACH(id, &members)
+		if (!peers_has(&present, id) && (id == g->status.leader ||
+		    (node_is_in_contact(r->cluster, id) && g->js->now - oldest->at < CUT_OFF_NS)))
+			return (true);
+	return (false);
+}
+
 void
 answers_send(struct replica *r)
 {
@@ -135,6 +158,9 @@ answers_send(struct replica *r)
 	if (a == NULL || a->unsettled ||
 	    (!leads && (r->group.status.leader == 0 || group_is_elected(&r->group))))
 		return;
+	if (leads && awaits_stream(r, STAILQ_FIRST(&a->answers)))
+		return;
+	roll_call_end(&r->roll_call);
 	if (leads && r->unannounced)
 		announce(r);
 	r->unannounced = false;

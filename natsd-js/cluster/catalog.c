@@ -78,6 +78,7 @@ static void
 asset_free(struct asset *a)
 {
 	name_list_remove(a->parent == NULL ? &a->catalog->streams : &a->parent->consumers, a->name);
+	tally_remove(a);
 	answers_drop(a);
 	assignment_free(a->applied);
 	assignment_free(a->proposed);
@@ -124,6 +125,7 @@ catalogs_free(struct cluster *cl)
 		free(c);
 	}
 	name_list_free(&cl->catalogs);
+	tallies_free(cl);
 }
 
 /* ---- questions ---- */

@@ -18,6 +18,7 @@
 #define NATSD_JS_CLUSTER_CLUSTER_H
 
 #include "natsd-js/cluster/assignment.h"
+#include "natsd-js/cluster/tally.h"
 #include "natsd-js/jetstream/account.h"
 #include "natsd-js/jetstream/api.h"
 #include "natsd-js/jetstream/endpoint.h"
@@ -35,6 +36,10 @@ struct replica;
 struct catalog { /* the assets of one account */
 	struct str name;
 	struct name_list streams;
+	/* Kept by tally.h. */
+	struct tally tallies[1 + JS_REPLICAS_MAX];
+	struct filter_tree subjects;
+	struct filter_tree mirrors; /* by the name of their origin */
 };
 
 struct asset {
@@ -50,6 +55,8 @@ struct asset {
 	struct assignment *applied;  /* NULL: it does not exist */
 	uint64_t index;		     /* in the meta log, of its last change */
 	int64_t changed_at;
+	struct share share;
+	unsigned expiries; /* requests for its deletion that this server has sent */
 
 	bool unsettled; /* this server has yet to follow the change */
 	bool created;	/* by an entry that was committed while this process ran */
@@ -79,6 +86,7 @@ struct cluster {
 	uint32_t raft_life; /* 0: natsd-raft has not reported yet */
 	struct id_table groups;
 	uint64_t group_count;
+	bool prune_due; /* natsd-raft may have missed the deletion of a group */
 	uint64_t catchup_bytes; /* unacknowledged, of all streams */
 
 	struct group meta;
@@ -89,6 +97,7 @@ struct cluster {
 	uint64_t logged_leader;
 	char *meta_failure;
 	struct name_list catalogs;
+	struct id_table tallies; /* by server */
 	TAILQ_HEAD(, asset) unsettled;
 	struct timer settle_timer;
 	bool has_strays; /* consumers that came with a restored stream have no assignment yet */
@@ -137,6 +146,7 @@ void meta_open(struct cluster *);
 void meta_configure(struct cluster *);
 struct str meta_unpack(struct cluster *, struct str s2_stream); /* empty: malformed */
 void meta_propose(struct cluster *, enum op, const struct assignment *); /* config empty: the struct */
+void meta_forward(struct cluster *, enum op, const struct assignment *); /* by a follower; unchecked */
 bool meta_is_leaderless(const struct cluster *);
 
 /* asset_find - consumer empty: the stream.  NULL: it is neither applied nor proposed.
@@ -173,6 +183,7 @@ void host_count_consumers(struct asset *); /* of a stream, for its retention */
 void host_account_changed(struct js_account *);
 void host_stream_loaded(struct js_stream *);
 void host_retire_orphans(struct cluster *);
+void host_prune_groups(struct cluster *); /* deletes the logs that nothing here refers to */
 void host_register_strays(struct cluster *);
 
 /* host_restore - begins to receive the stream's backup.  false: call again. */
@@ -231,6 +242,7 @@ void nodes_free(struct cluster *);
 
 const struct node *node_of(const struct cluster *, uint64_t id); /* never NULL; unknown: no name */
 bool node_is_online(const struct cluster *, uint64_t id);
+bool node_is_in_contact(const struct cluster *, uint64_t id); /* and was heard in the last seconds */
 struct str cluster_name(const struct cluster *);
 
 /* node_tag - its first tag that equals `text` or, with prefix, begins with it; empty: none. */
@@ -263,8 +275,9 @@ void usage_forget(struct js_account *, uint64_t node); /* 0: all */
 int usage_may_reserve(const struct js_account *, const struct stream_config *, struct api_failure *);
 struct account_figures usage_figures(struct js_account *, unsigned tier); /* 0: all */
 
-/* ---- report.c ---- */
+/* ---- report.c, alternates.c ---- */
 
+void alternates_write(const struct api_call *); /* that member of stream info, if there are mirrors */
 void report_meta(struct json_out *, struct cluster *);
 void report_meta_replicas(struct json_out *, struct cluster *);
 const char *report_meta_fault(const struct cluster *); /* NULL: healthy */

@@ -10,6 +10,7 @@
 #include "natsd-js/stream/retention.h"
 
 #define ASSETS_PER_TURN 256u
+#define EXPIRY_ATTEMPTS 3u
 #define ACCOUNT_WAIT_NS (2 * NS_PER_S)
 
 enum outcome { SETTLED, LATER };
@@ -324,9 +325,10 @@ finish(struct asset *a)
 	struct replica *r = asset_replica(a);
 
 	a->unsettled = a->created = a->removed = false;
-	if (!asset_is_in_flight(a)) {
+	if (a->proposal != 0 && !asset_is_in_flight(a)) {
 		assignment_free(a->proposed);
 		a->proposed = NULL;
+		tally_update(a);
 	}
 	answers_send_deletions(a);
 	if (r != NULL)
@@ -366,12 +368,15 @@ host_settle(struct timer *t)
 void
 host_consumer_expired(struct js_consumer *c)
 {
-	const struct asset *a = asset_of(c->replica);
+	struct asset *a = asset_of(c->replica);
 	struct json_out j;
 
 	consumer_due(c, c->js->now + NS_PER_S);
 	if (a == NULL)
 		return;
+	/* A meta leader of nats-server 2.14 ignores the request, and takes only a proposal. */
+	if (++a->expiries % EXPIRY_ATTEMPTS == 0 && a->applied != NULL && !a->unsettled)
+		meta_forward(a->cluster, OP_REMOVE_CONSUMER, a->applied);
 	cluster_begin(a->cluster, &j);
 	write_asset_names(&j, a);
 	json_ktime(&j, "created", (struct wall){ c->replica->created }, false);

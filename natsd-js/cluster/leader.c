@@ -28,13 +28,31 @@ propose_removal_of(struct cluster *cl, const struct assignment *as)
 
 /* ---- requests of other servers ---- */
 
+/* An unknown member may change the meaning of the others. */
+static bool
+is_understood(struct json_value report)
+{
+	static const char *const keys[] = { "account", "stream", "consumer", "id", "term",
+		"scale_down_peers", "meta_peers", "members", "match" };
+	struct json_value value;
+	struct str key;
+	bool known = true;
+
+	for (size_t at = 0; known && json_in_next_member(&report, &at, &key, &value);) {
+		known = false;
+		for (size_t i = 0; i < sizeof(keys) / sizeof(*keys); i++)
+			known |= json_in_key_is(key, keys[i]);
+	}
+	return (known);
+}
+
 static void
 take_report(struct request *rq, void *cluster)
 {
 	struct json_value body = pick_document(rq->msg.payload);
 	struct asset *a = asset_named_in(cluster, body, true);
 
-	if (a != NULL)
+	if (a != NULL && is_understood(body))
 		desired_take_report(a, body);
 }
 
@@ -124,6 +142,7 @@ leader_begin(struct cluster *cl)
 static void
 forget_proposal(struct asset *a)
 {
+	tally_update(a);
 	if (a->proposed != NULL || a->applied == NULL)
 		host_mark(a);
 }

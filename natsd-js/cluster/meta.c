@@ -42,6 +42,7 @@ note_proposal(struct asset *a, struct assignment *as)
 	assignment_free(a->proposed);
 	a->proposed = as;
 	a->proposal = a->cluster->meta.proposed;
+	tally_update(a);
 }
 
 void
@@ -65,6 +66,19 @@ meta_propose(struct cluster *cl, enum op op, const struct assignment *as)
 			note_proposal(consumer, NULL);
 }
 
+void
+meta_forward(struct cluster *cl, enum op op, const struct assignment *as)
+{
+	struct buf item = BUF_UNBOUNDED;
+	struct json_out j;
+
+	cluster_begin(cl, &j);
+	assignment_write(&j, as, true);
+	must(buf_add(&item, &(uint8_t){ (uint8_t)op }, 1) || buf_add_str(&item, cluster_end(&j)));
+	group_command(&cl->meta, GROUP_FORWARD, 0, buf_str(&item));
+	buf_free(&item);
+}
+
 /* ---- applying ---- */
 
 static void
@@ -77,6 +91,7 @@ replace(struct asset *a, struct assignment *as)
 	a->applied = as;
 	a->index = a->cluster->meta_index;
 	a->changed_at = a->cluster->js->now;
+	tally_update(a);
 	host_mark(a);
 }
 

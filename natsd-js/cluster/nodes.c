@@ -9,6 +9,7 @@
 #include "natsd-js/cluster/cluster.h"
 
 #define SILENCE_NS (150 * NS_PER_S) /* after which a server is offline */
+#define CONTACT_NS (3 * NS_PER_S)
 #define SURVEY_NS  NS_PER_S
 #define NODES_MAX  65536u
 
@@ -219,6 +220,12 @@ node_is_online(const struct cluster *cl, uint64_t id)
 
 	return (!n->left && (id == cl->self ||
 	    (n->heard_at != 0 && cl->js->now - n->heard_at < SILENCE_NS)));
+}
+
+bool
+node_is_in_contact(const struct cluster *cl, uint64_t id)
+{
+	return (node_is_online(cl, id) && cl->js->now - node_of(cl, id)->contact_at < CONTACT_NS);
 }
 
 struct str

@@ -19,60 +19,20 @@ static const char *const reason_texts[REASONS] = { "peer offline", "exclude tag 
 struct candidate {
 	const struct node *node;
 	unsigned rank; /* 0: current; 1: online; 2: offline */
-	unsigned streams, replicated;
-	int64_t reserved[STORAGES];
+	struct tally hosted;
 	uint64_t load, available, chance;
 };
 
 /* ---- load ---- */
-
-static void
-count_asset(const struct asset *a, struct candidate *c)
-{
-	const struct assignment *as = asset_latest(a);
-
-	if (as == NULL || !peers_has(membership_target(&as->group), c->node->id))
-		return;
-	if (as->stream_config != NULL && as->stream_config->max_bytes > 0) {
-		int64_t *sum = &c->reserved[as->stream_config->storage];
-
-		if (!num_add_i64(*sum, as->stream_config->max_bytes, sum))
-			*sum = INT64_MAX;
-	}
-	c->streams += a->parent == NULL;
-	c->replicated += asset_replicas(a, as) > 1;
-}
-
-static void
-count_load(const struct cluster *cl, const struct asset *except, struct candidate *c)
-{
-	const struct asset *stream, *consumer;
-	const struct catalog *catalog;
-
-	NAME_LIST_FOREACH(catalog, &cl->catalogs)
-		NAME_LIST_FOREACH(stream, &catalog->streams) {
-			if (stream == except)
-				continue;
-			count_asset(stream, c);
-			NAME_LIST_FOREACH(consumer, &stream->consumers)
-				count_asset(consumer, c);
-		}
-}
 
 bool
 placement_has_room(struct cluster *cl, const struct peers *peers)
 {
 	int64_t most = cl->js->options->js_max_ha_assets;
 
-	if (most <= 0)
-		return (true);
-	PEERS_FOREACH(id, peers) {
-		struct candidate c = { .node = node_of(cl, id) };
-
-		count_load(cl, NULL, &c);
-		if (c.replicated >= most)
+	PEERS_FOREACH(id, peers)
+		if (most > 0 && tally_of_server(cl, id, NULL).replicated >= most)
 			return (false);
-	}
 	return (true);
 }
 
@@ -166,8 +126,8 @@ free_space(const struct candidate *c, enum storage storage)
 {
 	uint64_t taken = c->node->used[storage], capacity = c->node->capacity[storage];
 
-	if (taken < (uint64_t)c->reserved[storage])
-		taken = (uint64_t)c->reserved[storage];
+	if (taken < (uint64_t)tally_reserved(&c->hosted, storage))
+		taken = (uint64_t)tally_reserved(&c->hosted, storage);
 	return (capacity > taken ? capacity - taken : 0);
 }
 
@@ -187,13 +147,13 @@ qualifies(const struct cluster *cl, struct placing *p, uint64_t id, struct candi
 		return (pass_over(p, EXCLUDED));
 	if (!has_tags(p, n))
 		return (false);
-	count_load(cl, p->asset, c);
+	c->hosted = tally_of_server(cl, id, p->asset);
 	c->available = free_space(c, p->config->storage);
 	if (p->config->max_bytes > 0 && (uint64_t)p->config->max_bytes > c->available)
 		return (pass_over(p, NO_STORAGE));
-	if (most > 0 && cost_of(p) > 0 && c->replicated + cost_of(p) > most)
+	if (most > 0 && cost_of(p) > 0 && c->hosted.replicated + cost_of(p) > most)
 		return (pass_over(p, MISCELLANEOUS));
-	c->load = p->config->num_replicas > 1 ? c->replicated : 0;
+	c->load = p->config->num_replicas > 1 ? (uint64_t)c->hosted.replicated : 0;
 	return (true);
 }
 
@@ -211,7 +171,8 @@ best_first(const void *a, const void *b)
 {
 	const struct candidate *x = a, *y = b;
 	const uint64_t keys[][2] = { { x->rank, y->rank }, { x->load, y->load },
-		{ roughly(y->available), roughly(x->available) }, { x->streams, y->streams },
+		{ roughly(y->available), roughly(x->available) },
+		{ (uint64_t)x->hosted.streams, (uint64_t)y->hosted.streams },
 		{ x->chance, y->chance } };
 
 	for (size_t i = 0; i < sizeof(keys) / sizeof(*keys); i++)

@@ -15,7 +15,8 @@ report_meta_replicas(struct json_out *j, struct cluster *cl)
 	unsigned n = 0;
 
 	for (unsigned i = 0; i < cl->meta.peer_count; i++)
-		if (cl->meta.peers[i].id != cl->self && (cl->meta.peers[i].state & PEER_MEMBER))
+		if ((cl->meta.peers[i].id != cl->self || cl->meta.status.leader == 0) &&
+		    (cl->meta.peers[i].state & PEER_MEMBER))
 			ids[n++] = cl->meta.peers[i].id;
 	if (n == 0)
 		return;

@@ -22,13 +22,22 @@ enum responder {
 	EVERY_SERVER,
 };
 
+static int
+stream_info(struct api_call *c)
+{
+	if (api_stream_info(c) != 0)
+		return (-1);
+	alternates_write(c);
+	return (0);
+}
+
 static const struct route {
 	const char *verb;
 	enum responder responder;
 	int (*handle)(struct api_call *); /* NULL: as on a single server */
 } routes[] = {
 	{ "CONSUMER.INFO.", ASSET_INFO, NULL },
-	{ "STREAM.INFO.", ASSET_INFO, NULL },
+	{ "STREAM.INFO.", ASSET_INFO, stream_info },
 	{ "STREAM.MSG.GET.", ASSET_READER, NULL },
 	{ "STREAM.MSG.DELETE.", ASSET_LEADER, NULL },
 	{ "STREAM.PURGE.", ASSET_LEADER, NULL },

@@ -204,48 +204,49 @@ usage_start(struct cluster *cl)
 /* ---- reservations ---- */
 
 static void
-reserve(struct account_figures *f, const struct stream_config *c, int64_t copies)
+reserve(uint64_t *sum, int64_t each, int64_t copies)
 {
-	uint64_t *sum = &f->reserved[c->storage];
 	int64_t bytes = INT64_MAX;
 
-	f->streams++;
-	(void)num_mul_i64(c->max_bytes > 0 ? c->max_bytes : 0, copies, &bytes);
+	(void)num_mul_i64(each > 0 ? each : 0, copies, &bytes);
 	if (!num_add_u64(*sum, (uint64_t)bytes, sum))
 		*sum = UINT64_MAX;
 }
 
 /* Of one tier, or with 0 of all.  per_replica: each replica reserves its bytes. */
 static struct account_figures
-figures_of(const struct js_account *a, unsigned tier, struct str except, bool per_replica)
+figures_of(const struct js_account *a, unsigned tier, const struct asset *except, bool per_replica)
 {
 	struct account_figures f = { .streams = 0 };
-	const struct stream_config *c;
-	const struct asset *s;
 
-	NAME_LIST_FOREACH(s, catalog_streams(a->js->cluster, a->name))
-		if (asset_latest(s) != NULL && (c = asset_latest(s)->stream_config) != NULL &&
-		    !str_eq(s->name, except) && (tier == 0 || c->num_replicas == tier)) {
-			reserve(&f, c, per_replica ? c->num_replicas : 1);
-			f.consumers += s->applied_consumers;
-		}
+	for (unsigned replicas = 1; replicas <= JS_REPLICAS_MAX; replicas++) {
+		struct tally t = tally_of_account(a->js->cluster, a->name, replicas, except);
+
+		if (tier != 0 && tier != replicas)
+			continue;
+		f.streams += (uint64_t)t.streams;
+		f.consumers += (uint64_t)t.consumers;
+		for (unsigned s = 0; s < STORAGES; s++)
+			reserve(&f.reserved[s], tally_reserved(&t, s), per_replica ? replicas : 1);
+	}
 	return (f);
 }
 
 int
 usage_may_reserve(const struct js_account *a, const struct stream_config *c, struct api_failure *why)
 {
-	const struct assignment *old = asset_latest(asset_find(a->js->cluster, a->name, c->name, STR_NONE));
+	const struct asset *self = asset_find(a->js->cluster, a->name, c->name, STR_NONE);
+	const struct assignment *old = asset_latest(self);
 	const struct access_limits *limits = js_account_limits(a, c->num_replicas);
 	unsigned tier = js_account_tier(a, c->num_replicas);
-	struct account_figures f = figures_of(a, tier, c->name, tier == 0);
+	struct account_figures f = figures_of(a, tier, self, tier == 0);
 	bool memory = c->storage == STORAGE_MEMORY;
 	int64_t most;
 
 	if (!limits->exists)
 		return (api_fail(why, API_NO_LIMITS, NULL, NULL));
-	reserve(&f, c, tier == 0 ? c->num_replicas : 1);
-	if (limits->max_streams > 0 && f.streams > (uint64_t)limits->max_streams &&
+	reserve(&f.reserved[c->storage], c->max_bytes, tier == 0 ? c->num_replicas : 1);
+	if (limits->max_streams > 0 && f.streams >= (uint64_t)limits->max_streams &&
 	    (old == NULL || js_account_tier(a, old->stream_config->num_replicas) != tier))
 		return (api_fail(why, API_MAXIMUM_STREAMS_LIMIT, NULL, NULL));
 	if (limits->max_consumers > 0 && c->max_consumers > limits->max_consumers)
@@ -260,7 +261,7 @@ usage_may_reserve(const struct js_account *a, const struct stream_config *c, str
 struct account_figures
 usage_figures(struct js_account *a, unsigned tier)
 {
-	struct account_figures f = figures_of(a, tier, STR_NONE, false);
+	struct account_figures f = figures_of(a, tier, NULL, false);
 	struct usage sum;
 
 	update_own(a->js->cluster, a, false);

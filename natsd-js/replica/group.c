@@ -34,6 +34,18 @@ group_delete(struct jetstream *js, struct str name)
 	send_frame(js, (struct frame_group){ .verb = GROUP_DELETE, .data = name });
 }
 
+static uint64_t
+lowest_id(const struct jetstream *js)
+{
+	return ((uint64_t)hub_life(js->hub) << 44);
+}
+
+void
+group_prune(struct jetstream *js, struct str kept)
+{
+	send_frame(js, (struct frame_group){ .verb = GROUP_PRUNE, .index = lowest_id(js), .data = kept });
+}
+
 struct group_open
 group_opening(const struct group *g)
 {
@@ -78,7 +90,7 @@ take_new_id(struct group *g)
 	struct cluster *cl = g->js->cluster;
 
 	id_table_remove(&cl->groups, g->id);
-	g->id = ((uint64_t)hub_life(g->js->hub) << 44) + ++cl->group_count;
+	g->id = lowest_id(g->js) + ++cl->group_count;
 	must(id_table_put(&cl->groups, g->id, g));
 }
 
@@ -367,6 +379,7 @@ take_ready(struct cluster *cl, uint32_t life)
 	if (life == cl->raft_life)
 		return;
 	cl->raft_life = life;
+	cl->prune_due = true;
 	for (size_t i = 0; (g = id_table_next(&cl->groups, &i)) != NULL;)
 		send_open(g);
 }

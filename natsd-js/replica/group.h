@@ -93,6 +93,7 @@ struct group {
 void group_open(struct group *, const struct group_open *);
 void group_close(struct group *); /* the log goes on without natsd-js; a closed group is fine */
 void group_delete(struct jetstream *, struct str name);
+void group_prune(struct jetstream *, struct str kept); /* all others that this process never opened */
 void group_wake(struct group *);
 void group_compact_soon(struct group *);
 void group_observe(struct group *, bool);

@@ -13,11 +13,13 @@
 
 #define CHECK_NS     (200 * NS_PER_MS)
 #define REPEAT_NS    CHECK_NS	     /* of an unchanged report */
+#define ROLL_CALL_NS NS_PER_S
 #define IMPATIENT_NS (10 * NS_PER_S) /* after which a learner is added although it lags */
 
 struct migration {
 	const char *type, *description; /* of what it waits for */
-	int64_t began_at, reported_at, asked_at;
+	int64_t began_at, reported_at, asked_at, called_at;
+	struct roll_call *roll_call;
 	uint64_t report;	/* hash of the last one */
 	uint64_t goal_seq;	/* a member with this sequence holds the stream */
 	struct peers complete;	/* those that do */
@@ -176,16 +178,28 @@ remove_unassigned(const struct step *x)
 	return (extra.n > 0 && remove_member(x, extra.id[extra.n - 1]));
 }
 
+/* In an idle group nothing shows for seconds that a member has crashed, so the members are asked. */
 static bool
 choose_survivors(const struct step *x)
 {
-	struct peers kept = by_value(x, &x->desired->peers);
+	static const char description[] = "selecting peers to scale down to";
+	struct peers order = by_value(x, &x->desired->peers), kept, present;
 	unsigned replicas = asset_replicas(x->asset, x->asset->applied);
+	int64_t now = x->r->stream->js->now;
 
-	if (!x->desired->scale_down)
+	if (!x->desired->scale_down) {
+		roll_call_end(&x->m->roll_call);
 		return (false);
-	kept.n = kept.n < replicas ? kept.n : replicas;
-	return (report(x, "scale_down_peers", &kept, false, "selecting peers to scale down to"));
+	}
+	if (x->m->roll_call == NULL)
+		x->m->called_at = now;
+	present = roll_call_poll(&x->m->roll_call, x->r);
+	kept = peers_common(&order, &present);
+	kept = peers_union(&kept, &order);
+	order.n = kept.n = kept.n < replicas ? kept.n : replicas;
+	if (!peers_within(&order, &present) && now - x->m->called_at < ROLL_CALL_NS)
+		return (wait_for(x, "meta", description));
+	return (report(x, "scale_down_peers", &kept, false, description));
 }
 
 static bool
@@ -297,6 +311,14 @@ evict(const struct step *x)
 		group_command(&x->r->group, GROUP_EVICT, 0, (struct str){ ids, wr_len(&out) });
 }
 
+/* A meta leader of nats-server 2.14 moves a stream by giving it more peers than replicas. */
+static bool
+is_at_rest(const struct step *x)
+{
+	return (peers_equal(&x->members, &x->assigned->peers) && (x->r->consumer != NULL ||
+	    x->members.n <= asset_replicas(x->asset, x->asset->applied)));
+}
+
 void
 migration_tend(struct replica *r)
 {
@@ -307,7 +329,7 @@ migration_tend(struct replica *r)
 		return;
 	x.assigned = &x.asset->applied->group;
 	x.desired = &x.assigned->desired;
-	if (!x.desired->set && (r->duty != DUTY_LEAD || peers_equal(&x.members, &x.assigned->peers))) {
+	if (!x.desired->set && (r->duty != DUTY_LEAD || is_at_rest(&x))) {
 		migration_free(r);
 		return;
 	}
@@ -337,8 +359,10 @@ migration_write_status(struct json_out *j, const struct migration *m)
 void
 migration_free(struct replica *r)
 {
-	if (r->migration != NULL)
-		endpoints_close(&r->migration->inbox);
+	if (r->migration == NULL)
+		return;
+	roll_call_end(&r->migration->roll_call);
+	endpoints_close(&r->migration->inbox);
 	free(r->migration);
 	r->migration = NULL;
 }

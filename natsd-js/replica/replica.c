@@ -4,6 +4,7 @@
 
 #include "natsd-js/cluster/cluster.h"
 #include "natsd-js/replica/replica.h"
+#include "natsd-js/stream/retention.h"
 
 #define RESUME_NS	 (5 * NS_PER_S)	 /* for which requests wait for a leadership to resume */
 #define ELECTION_NS	 (10 * NS_PER_S) /* that a group is given for its first election */
@@ -63,6 +64,7 @@ replica_free(struct replica *r)
 	} else {
 		r->stream->replica = NULL;
 	}
+	roll_call_end(&r->roll_call);
 	endpoints_close(&r->endpoints);
 	timer_stop(&r->stream->lane->timers, &r->timer);
 	lane_clean(r->stream->lane, &r->dirty);
@@ -228,6 +230,8 @@ replica_group_changed(struct replica *r)
 		replica_set_duty(r, DUTY_FOLLOW);
 	r->awaits_log = false;
 	replica_update_parking(r);
+	if (r->consumer == NULL)
+		retention_resume(r->stream);
 	replica_due(r, g->js->now + (r->stepping_down ? 0 : 50 * NS_PER_MS));
 }
 
@@ -278,13 +282,13 @@ on_timer(struct timer *t)
 		replica_set_duty(r, DUTY_FOLLOW);
 	else if (r->duty == DUTY_RESUME)
 		replica_due(r, r->resume_until);
+	answers_send(r);
 	if (!r->group.known || r->cluster->removed)
 		return;
 	if (r->stepping_down)
 		tend_step_down(r, now);
 	if (r->group.status.leader == 0)
 		tend_quorum(r, now);
-	answers_send(r);
 	migration_tend(r);
 	if (r->consumer == NULL)
 		audit_tend(r);
@@ -420,6 +424,7 @@ replica_assign(struct replica *r, const struct assignment *as, bool created)
 	memcpy(r->name, m->name, sizeof(r->name));
 	if (!logged) {
 		replica_set_duty(r, DUTY_LEAD);
+		retention_resume(r->stream);
 	} else if (r->group.id == 0) {
 		if (!join(r, m, created))
 			return (false);

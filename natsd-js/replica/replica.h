@@ -14,6 +14,7 @@
  *	consumer_log.c		both, for a consumer; ledger.h: the committed state
  *	catchup_receive.c	messages that the log no longer has; catchup_send.c: the leader's end
  *	audit.c			compares digests with the leader, and repairs
+ *	roll_call.c		which members answer now
  *	migrate.c		walks the group to the members that the meta leader wants
  */
 #ifndef NATSD_JS_REPLICA_REPLICA_H
@@ -83,6 +84,7 @@ struct replica {
 	char *failure; /* why it applies nothing; NULL: it does */
 	struct timer timer;
 	struct endpoint *endpoints;
+	struct roll_call *roll_call; /* before a consumer is announced; NULL: none is running */
 	struct migration *migration; /* NULL: the members are as assigned */
 	union {
 		struct stream_log log;
@@ -193,6 +195,14 @@ void audit_free(struct replica *);
 
 /* audit_awaits_repair - the medium has just lost messages from `seq` on, which may still return. */
 bool audit_awaits_repair(struct replica *, uint64_t seq);
+
+/* ---- roll_call.c ---- */
+
+/* roll_call_poll - the servers of the stream that have confirmed the replica's present assignment, which
+ * is applied.  The replica's timer fires for each answer, and when it is time to poll again. */
+struct peers roll_call_poll(struct roll_call **, struct replica *);
+void roll_call_end(struct roll_call **); /* also of none */
+bool roll_call_may_answer(const struct replica *stream, struct json_value question);
 
 /* ---- migrate.c ---- */
 

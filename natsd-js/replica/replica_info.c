@@ -150,13 +150,18 @@ static void
 take_info_request(struct request *rq, void *replica)
 {
 	struct replica *r = replica;
+	struct json_value question = pick_document(rq->msg.payload);
 	struct request asked = *rq;
 	struct json_out j;
 
 	cluster_begin(r->cluster, &j);
 	if (r->consumer != NULL) {
 		consumer_info_write(&j, r->consumer, CONFIG_WITH_VERSIONS);
-	} else if (pick_bool(pick_document(rq->msg.payload), "state")) {
+	} else if (pick_u64(question, "meta_index") != 0) {
+		if (!roll_call_may_answer(r, question))
+			return;
+		write_peer(&j, "peer", r->cluster->self);
+	} else if (pick_bool(question, "state")) {
 		asked.lane = r->stream->lane; /* durable first: the old copy may be deleted next */
 		write_peer(&j, "peer", r->cluster->self);
 		stream_info_write_state(&j, r->stream, 0, NULL);

@@ -51,6 +51,10 @@ struct js_stream {
 	bool repairing;		  /* what the store removes now will come back */
 	bool consumers_elsewhere; /* it cannot tell which messages are needed ... */
 	bool retention_waited;	  /* ... and has therefore kept some */
+	struct {		  /* the rest of a sweep, which waits for the log */
+		bool due, unwanted;
+		uint64_t from, after_proposal;
+	} sweep;
 
 	struct request_queue parked;
 	TAILQ_ENTRY(js_stream) congested;

@@ -37,6 +37,8 @@ may_go(void *arg, const struct store_message *m, enum removal why, bool last)
 
 	(void)why;
 	if (!last || is_marker(m)) {
+		if (all->stream->group != NULL && !group_has_room(all->stream->group))
+			return (false);
 		/* With markers, a nats-server follower expires nothing by itself. */
 		if (all->stream->group != NULL)
 			(void)retention_remove(all->stream, m->seq);

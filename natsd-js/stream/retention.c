@@ -65,6 +65,30 @@ is_needed(const struct js_stream *s, struct store_message *m)
 	return (!filter_tree_match(&s->filters, m->subject, has_finished, &m->seq));
 }
 
+/* A stream applies nothing while it has a task, so a task must not wait for the log. */
+static void
+postpone_sweep(struct js_stream *s, uint64_t from, bool unwanted)
+{
+	if (!s->sweep.due || from < s->sweep.from)
+		s->sweep.from = from;
+	if (!s->sweep.due)
+		s->sweep.after_proposal = s->group->proposed;
+	s->sweep.unwanted = unwanted || (s->sweep.due && s->sweep.unwanted);
+	s->sweep.due = true;
+}
+
+void
+retention_resume(struct js_stream *s)
+{
+	const struct group *g = s->group;
+
+	if (!s->sweep.due || !may_remove(s) ||
+	    (g != NULL && g->confirmed < s->sweep.after_proposal && !group_is_drained(g)))
+		return;
+	s->sweep.due = false;
+	task_sweep(s, STR_NONE, s->sweep.from, s->sweep.unwanted);
+}
+
 void
 retention_release(struct js_stream *s, uint64_t seq)
 {
@@ -76,7 +100,9 @@ retention_release(struct js_stream *s, uint64_t seq)
 	if ((s->consumers.count > 1 || s->replica != NULL) &&
 	    (stream_load(s->stored, seq, &m, &err) != STORE_OK || is_needed(s, &m)))
 		return;
-	if (!lane_has_room(s->lane, 0) || retention_remove(s, seq) == STORE_BUSY)
+	if (s->group != NULL && !group_has_room(s->group))
+		postpone_sweep(s, seq, false);
+	else if (!lane_has_room(s->lane, 0) || retention_remove(s, seq) == STORE_BUSY)
 		task_sweep(s, STR_NONE, seq, false);
 	js_stream_changed(s);
 }
@@ -87,6 +113,8 @@ retention_withdrawn(struct js_stream *s, const struct consumer_config *config, u
 	unsigned n;
 	const struct str *filters = consumer_filters(config, &n);
 
+	/* The leader may not live to finish the sweep. */
+	s->retention_waited |= s->group != NULL && s->config->retention == RETENTION_INTEREST;
 	if (s->config->retention != RETENTION_INTEREST || !may_remove(s))
 		return;
 	if (s->consumers.count == 0)
@@ -129,6 +157,7 @@ retention_review(struct js_stream *s)
 	else
 		task_sweep(s, STR_NONE, 0, interest && s->retention_waited);
 	s->retention_waited = false;
+	retention_resume(s);
 }
 
 /* No consumer has finished with this sequence or a later one. */
@@ -152,8 +181,13 @@ retention_sweep(struct js_stream *s, struct str filter, uint64_t *seq, bool unwa
 	struct stream_filter *f = must_have(stream_filter_new(s->stored, &filter, filter.n > 0));
 	uint64_t end = !may_remove(s) ? 0 : unwanted ? UINT64_MAX : frontier(s);
 	enum store_result r = STORE_OK;
+	uint64_t proposed = s->group != NULL ? s->group->proposed : 0;
 	struct store_message m;
 
+	if (s->group != NULL && *seq < end && (s->sweep.due || !group_has_room(s->group))) {
+		postpone_sweep(s, *seq, unwanted);
+		end = 0;
+	}
 	for (unsigned n = 0; r == STORE_OK && *seq < end; n++) {
 		if (n == SWEEP_SLICE || !lane_has_room(s->lane, 0))
 			r = STORE_BUSY;
@@ -167,5 +201,9 @@ retention_sweep(struct js_stream *s, struct str filter, uint64_t *seq, bool unwa
 			*seq = m.seq + 1;
 	}
 	stream_filter_free(f);
+	if (r == STORE_BUSY && s->group != NULL && s->group->proposed > proposed) {
+		postpone_sweep(s, *seq, unwanted);
+		return (STORE_OK);
+	}
 	return (r == STORE_NONE ? STORE_OK : r);
 }

@@ -19,10 +19,12 @@ void retention_release(struct js_stream *, uint64_t seq);
  * retention_remove - proposes that, or removes the message of a stream without a log.
  * retention_arrived - the leader has stored a message, with which consumers may have finished.
  * retention_review - it may have missed removals.
+ * retention_resume - the log has applied proposals, for which a sweep may have waited.
  */
 enum store_result retention_remove(struct js_stream *, uint64_t seq);
 void retention_arrived(struct js_stream *, struct store_message *);
 void retention_review(struct js_stream *);
+void retention_resume(struct js_stream *);
 
 /* retention_withdrawn - a consumer with these filters, which needed nothing below `from`, was
  * deleted, updated or reset.  retention_changed - the stream's policy was updated. */

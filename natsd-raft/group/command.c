@@ -120,6 +120,29 @@ delete_group(struct groups *gs, struct str name)
 }
 
 static void
+prune(struct groups *gs, const struct frame_group *f)
+{
+	struct id_table named = { .count = 0 };
+	struct stored_group *stored, *next;
+	struct rd in = rd_of(f->data.p, f->data.n);
+
+	while (rd_left(&in) > 0 && !in.short_)
+		if (id_table_put(&named, raft_key(rd_str16(&in)), gs) != 0)
+			fatal("raft: out of memory");
+	for (stored = raft_store_first(gs->store); stored != NULL && !in.short_; stored = next) {
+		const struct group *g = stored->user;
+
+		next = TAILQ_NEXT(stored, link);
+		if ((g != NULL && g->id >= f->index) || id_table_get(&named, stored->key) != NULL)
+			continue;
+		log_info("Deleting the Raft group %s, which is no longer assigned here",
+		    stored->raft->name);
+		delete_group(gs, str_of(stored->raft->name));
+	}
+	id_table_free(&named);
+}
+
+static void
 propose(struct raft *raft, struct str items)
 {
 	struct wire_item item;
@@ -168,6 +191,9 @@ command(struct groups *gs, struct group *g, const struct frame_group *f)
 		if (f->term == g->raft->term)
 			propose(g->raft, f->data);
 		break;
+	case GROUP_FORWARD:
+		groups_forward(gs, g, f->data);
+		break;
 	case GROUP_CREDIT:
 		g->unconsumed -= f->index < g->unconsumed ? f->index : g->unconsumed;
 		raft_touch(g->raft);
@@ -211,6 +237,8 @@ groups_command(struct groups *gs, const struct frame_group *f)
 		open_group(gs, f);
 	else if (f->verb == GROUP_DELETE)
 		delete_group(gs, f->data);
+	else if (f->verb == GROUP_PRUNE)
+		prune(gs, f);
 	else if ((g = id_table_get(&gs->by_id, f->id)) != NULL)
 		command(gs, g, f);
 }

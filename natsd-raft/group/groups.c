@@ -131,6 +131,16 @@ groups_message(struct groups *gs, const struct hub_request *rq)
 }
 
 void
+groups_forward(struct groups *gs, const struct group *g, struct str proposal)
+{
+	char subject[WIRE_SUBJECT_MAX];
+
+	snprintf(subject, sizeof(subject), "$NRG.P.%s", g->raft->name);
+	on_send(gs, &(struct raft_message){ .subject = str_of(subject), .payload = proposal,
+	    .account = g->raft->mode.account });
+}
+
+void
 groups_apply_mode(const struct groups *gs, struct group *g)
 {
 	struct raft_mode mode = g->raft->mode;

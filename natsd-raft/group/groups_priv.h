@@ -50,6 +50,7 @@ group_of(const struct raft *raft)
 /* groups.c */
 void groups_read_clock(struct groups *);
 void groups_listen(struct groups *, const struct group *, uint32_t account);
+void groups_forward(struct groups *, const struct group *, struct str proposal);
 void groups_unlisten(struct groups *, const struct group *);
 void groups_apply_mode(const struct groups *, struct group *);
 

@@ -131,6 +131,12 @@ raft_store_create(struct raft_store *s, struct str name, const struct wire_membe
 	return (g);
 }
 
+struct stored_group *
+raft_store_first(const struct raft_store *s)
+{
+	return (TAILQ_FIRST(&s->groups));
+}
+
 void
 raft_store_delete(struct stored_group *g)
 {

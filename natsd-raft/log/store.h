@@ -48,6 +48,7 @@ void raft_store_free(struct raft_store *);
 struct stored_group *raft_store_create(struct raft_store *, struct str name,
     const struct wire_members *, bool doubt, bool in_memory);
 struct stored_group *raft_store_find(const struct raft_store *, struct str name); /* NULL */
+struct stored_group *raft_store_first(const struct raft_store *); /* NULL; the others by `link` */
 void raft_store_delete(struct stored_group *);
 
 uint64_t raft_store_write(struct raft *, uint16_t type, struct str record);

@@ -6,6 +6,9 @@ REPLICATED_TESTS = \
 	tests/system/replicated/logs.py \
 	tests/system/replicated/recovery.py \
 	tests/system/replicated/outages.py \
+	tests/system/replicated/groups.py \
+	tests/system/replicated/lagging.py \
+	tests/system/replicated/superclusters.py \
 	tests/system/replicated/moves.py \
 	tests/system/replicated/features.py \
 	tests/system/replicated/mixed.py

@@ -157,15 +157,31 @@ js_write_limits(struct json_out *j, const struct options *o)
 	json_object_end(j);
 }
 
+/* In events only the leader lists the other servers, or the traffic would grow with their cube. */
+static void
+write_meta(struct json_out *j, struct json_value report, bool for_page)
+{
+	struct json_value meta = js_get(report, "meta");
+
+	if (for_page || meta.kind != JSON_OBJECT || js_get(report, "meta_leader").kind == JSON_BOOL) {
+		js_copy(j, "meta", meta);
+		return;
+	}
+	json_key(j, "meta");
+	json_object_begin(j);
+	js_copy_members_but(j, meta, "replicas");
+	json_object_end(j);
+}
+
 void
-js_write_summary(struct json_out *j, const struct facts *f, bool with_dir)
+js_write_summary(struct json_out *j, const struct facts *f, bool for_page)
 {
 	json_key(j, "jetstream");
 	json_object_begin(j);
 	if (f->o->jetstream) {
-		js_write_config(j, f->o, with_dir);
+		js_write_config(j, f->o, for_page);
 		js_copy(j, "stats", js_get(js_report(f), "stats"));
-		js_copy(j, "meta", js_get(js_report(f), "meta"));
+		write_meta(j, js_report(f), for_page);
 		js_write_limits(j, f->o);
 	}
 	json_object_end(j);

@@ -32,6 +32,6 @@ void js_copy_members_but(struct json_out *, struct json_value object, const char
 /* The keys "config", "limits", and "jetstream" with both and the statistics (QUERY_STATS). */
 void js_write_config(struct json_out *, const struct options *, bool with_dir);
 void js_write_limits(struct json_out *, const struct options *);
-void js_write_summary(struct json_out *, const struct facts *, bool with_dir);
+void js_write_summary(struct json_out *, const struct facts *, bool for_page);
 
 #endif

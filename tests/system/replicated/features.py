@@ -4,7 +4,7 @@
 import json
 import struct
 
-from rig import META, Shared, entry_items, eventually
+from rig import META, Shared, eventually, next_item
 
 # isort: split
 from harness import MS, SECOND, STORAGES, becomes, code, from_now, has, in_batch, schedule, seqs
@@ -24,17 +24,6 @@ def all_replies(js, subject, headers=None):
 def holds(c, messages, stream="S"):
 	for node in c.servers:
 		becomes(lambda node=node: (node.copy_of(stream) or {}).get("messages"), messages)
-
-
-def next_item(inbox, op):
-	"""The body of the next item with that operation that is appended to a log."""
-	def find():
-		for m in iter(lambda: inbox.js.poll(inbox, 1), None):
-			for kind, item in entry_items(m.payload):
-				if kind == 0 and item[0] == op:
-					return item[1:]
-		return None
-	return eventually(find, f"an item with operation {op}")
 
 
 # ---- the API ----

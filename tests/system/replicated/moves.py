@@ -7,6 +7,7 @@ from workload import Workload
 # isort: split
 from harness import becomes, code, has
 from natsd import equal, true
+from topology import page
 
 shared = Shared(size=5, jetstream="limits { max_ha_assets: 4 }")
 case = shared.case
@@ -116,6 +117,9 @@ def a_move_that_cannot_end_is_cancelled(c):
 	js.stream(verb="UPDATE", num_replicas=1, placement={"tags": ["n4"]})
 	becomes(lambda: c.group("S").get("desired", {}).get("status", {}).get("type"), "quorum")
 	group = c.group("S")
+	(shown,) = page(c.servers[0], "jsz?acc=A&streams=1&config=1")["account_details"][0]["stream_detail"]
+	has(shown["config"], placement={"tags": ["n4"]})
+	has(shown["cluster"], desired=group["desired"])
 	has(group["replicas"][0], name="n4", pending=True)
 	has(group["desired"]["replicas"][0], name="n4")
 	has(group["desired"]["origin"], replicas=1, placement=origin)

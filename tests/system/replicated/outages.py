@@ -31,6 +31,8 @@ def the_survivor_of_a_lost_majority_is_rescued():
 		js.post("s.a", "2", reply=replies.subject)
 		has(advisories.next().json, stream="S")
 		becomes(survivor.health, NO_META_LEADER)
+		has(meta := survivor.meta(), leader=None, peer=None, quorum_needed=2)
+		equal([r["name"] for r in meta["replicas"]], ["n0", "n1", "n2"])
 		becomes(lambda: (m := js.attempt("$JS.API.STREAM.CREATE.T", {"name": "T"})) and code(m.json), 10008)
 		equal([m.text for m in replies.queue if not m.status and "error" not in m.text], [], "without a majority")
 		has(js.group(), leader=None, name="c")
@@ -92,6 +94,40 @@ def servers_leave_a_cluster_with_unique_zones():
 		has(js.api("STREAM.LIST"), missing=["ONE"])
 		equal(code(js.ask("STREAM.INFO.ONE")), 10118)
 		equal(code(js.try_stream("ONE", "UPDATE", num_replicas=1)), 10118)
+
+
+@test(server=False)
+def a_server_removed_during_a_partition_stays_out():
+	with Cluster(relayed=True) as c:
+		*rest, removed = c.servers
+		c.elect(removed, META)
+		c.split([removed])
+		eventually(lambda: rest[0].meta().get("leader") in ("n0", "n1"), "another meta leader")
+		c.system.api("SERVER.REMOVE", {"peer": removed.name})
+		c.heal()
+		eventually(lambda: c.is_linked(removed) and removed.meta().get("leader") != removed.name, "its return")
+		for node in rest:
+			c.elect(node, META)
+			c.js.stream(node.name, num_replicas=2)
+			equal(set(c.hosts(node.name, 2)), set(rest))
+			has(node.meta(), cluster_size=2)
+		equal(code(c.js.try_stream()), 10005)
+
+
+@test(server=False, natsd_only=True)
+def natsd_raft_starts_on_a_full_disk_once_there_is_room():
+	with Cluster(volatile=True) as c:
+		node = c.servers[2]
+		c.elect(c.servers[0], META)
+		node.disk.set_full(True)
+		node.kill_role("raft")
+		node.wait_log("no space left")
+		becomes(node.health, "JetStream meta layer write error: its log cannot be written")
+		node.disk.set_full(False)
+		becomes(node.health, "ok")
+		c.js.stream()
+		c.js.store("s.a")
+		has(c.agreed_state(), messages=1)
 
 
 main()

@@ -177,6 +177,26 @@ def entry_items(entry):
 		at += 4 + length
 
 
+def next_item(inbox, op):
+	"""The body of the next item with that operation that is appended to a log."""
+	def find():
+		for m in iter(lambda: inbox.js.poll(inbox, 1), None):
+			for kind, item in entry_items(m.payload):
+				if kind == 0 and item[0] == op:
+					return item[1:]
+		return None
+	return eventually(find, f"an item with operation {op}")
+
+
+@contextlib.contextmanager
+def frozen(node, role):
+	"""One program stands still.  Yields a function that ends this early."""
+	os.kill(pid := node.role(role), signal.SIGSTOP)
+	with contextlib.ExitStack() as stack:
+		stack.callback(kill_quietly, pid, signal.SIGCONT)
+		yield stack.close
+
+
 class Node(Server):
 	def __init__(self, name, config, port, binary, relay):
 		self.name, self.text, self.relay, self.id, self.disk = name, config, relay, None, None
@@ -368,13 +388,15 @@ class Cluster(topology.Cluster):
 		for node in nodes:
 			node.wait_ready()
 
+	def is_linked(self, node):
+		return page(node, "routez")["num_routes"] == 2 * (len(self.servers) - 1)
+
 	def recover(self):
 		"""Until all servers run, and are connected and healthy."""
 		self.start(*[node for node in self.servers if not node.up])
 		if self.relayed:
 			self.heal()
-		eventually(lambda: all(page(node, "routez")["num_routes"] == 2 * (len(self.servers) - 1)
-		                       for node in self.servers), "all routes")
+		eventually(lambda: all(map(self.is_linked, self.servers)), "all routes")
 		for node in self.servers:
 			becomes(node.health, "ok", PATIENCE)
 		self.hosts(META, len(self.servers))
@@ -465,13 +487,13 @@ class Cluster(topology.Cluster):
 class Shared(contextlib.ExitStack):
 	"""The cases of a file run on one cluster, which is replaced only after a failure."""
 
-	def __init__(self, **options):
+	def __init__(self, kind=Cluster, **options):
 		super().__init__()
-		self.options, self.cluster = options, None
+		self.kind, self.options, self.cluster = kind, options, None
 
 	def play(self, function):
 		with self:
-			cluster, self.cluster = self.cluster or self.enter_context(Cluster(**self.options)), None
+			cluster, self.cluster = self.cluster or self.enter_context(self.kind(**self.options)), None
 			function(cluster)
 			cluster.recover()
 			for js in map(cluster.admin, ("A", "LIMITED")):

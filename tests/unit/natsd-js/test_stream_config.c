@@ -3,7 +3,7 @@
  */
 #include "config.h"
 
-#include "natsd-js/api/stream_config.h"
+#include "natsd-js/api/stream_check_priv.h"
 #include "tests/unit/natsd-js/js_replay.h"
 #include "tests/unit/unit.h"
 
@@ -29,8 +29,9 @@ static int
 meets_none(const struct streams *s, const struct stream_config *c, struct api_failure *why)
 {
 	for (unsigned i = 0; i < s->n; i++)
-		if (stream_config_meets(s->list[i], c))
-			return (api_fail(why, API_STREAM_SUBJECT_OVERLAP, NULL, NULL));
+		for (unsigned k = 0; k < c->subjects.n; k++)
+			if (stream_takes_any(s->list[i], c->subjects.list[k]))
+				return (api_fail(why, API_STREAM_SUBJECT_OVERLAP, NULL, NULL));
 	return (0);
 }
 

@@ -1,0 +1,146 @@
+#include "config.h"
+
+#include "common/base/num.h"
+#include "natsd-js/cluster/cluster.h"
+
+#define HALF (INT64_C(1) << 32)
+
+static void
+add(struct tally *sum, const struct tally *part, int sign)
+{
+	sum->streams += sign * part->streams;
+	sum->consumers += sign * part->consumers;
+	sum->replicated += sign * part->replicated;
+	for (unsigned s = 0; s < STORAGES; s++) {
+		sum->reserved[s].high += sign * part->reserved[s].high;
+		sum->reserved[s].low += sign * part->reserved[s].low;
+	}
+}
+
+/* ---- keeping them ---- */
+
+static void
+book(const struct asset *a, int sign)
+{
+	struct id_table *servers = &a->cluster->tallies;
+
+	add(&a->catalog->tallies[a->share.replicas], &a->share.tally, sign);
+	PEERS_FOREACH(id, &a->share.hosts) {
+		struct tally *sum = id_table_get(servers, id);
+
+		if (sum == NULL)
+			must(id_table_put(servers, id, sum = must_alloc(sizeof(*sum))));
+		add(sum, &a->share.tally, sign);
+	}
+}
+
+void
+tally_remove(struct asset *a)
+{
+	book(a, -1);
+	filter_tree_remove(&a->catalog->subjects, &a->share.subjects);
+	filter_tree_remove(&a->catalog->mirrors, &a->share.origin);
+	a->share = (struct share){ .replicas = 0 };
+}
+
+static void
+enter_stream(struct asset *a, const struct stream_config *c)
+{
+	struct share *share = &a->share;
+
+	share->replicas = (unsigned)c->num_replicas;
+	share->keeps_by_limits = c->retention == RETENTION_LIMITS;
+	if (c->max_bytes > 0) {
+		share->tally.reserved[c->storage].high = c->max_bytes / HALF;
+		share->tally.reserved[c->storage].low = c->max_bytes % HALF;
+	}
+	for (unsigned i = 0; i < c->subjects.n; i++)
+		must(filter_tree_add(&a->catalog->subjects, c->subjects.list[i], a, &share->subjects));
+	if (c->mirror != NULL && js_name_valid(c->mirror->name) && !str_eq(c->mirror->name, a->name))
+		must(filter_tree_add(&a->catalog->mirrors, c->mirror->name, a, &share->origin));
+}
+
+static void
+recount(struct asset *a)
+{
+	const struct assignment *as = asset_latest(a);
+
+	tally_remove(a);
+	if (as == NULL)
+		return;
+	a->share.tally = (struct tally){ .streams = a->parent == NULL,
+		.consumers = a->parent != NULL, .replicated = asset_replicas(a, as) > 1 };
+	a->share.hosts = *membership_target(&as->group);
+	if (a->parent != NULL)
+		a->share.replicas = a->parent->share.replicas;
+	else if (as->stream_config != NULL)
+		enter_stream(a, as->stream_config);
+	book(a, 1);
+}
+
+/* A consumer's number of replicas depends on that of its stream, and on its retention. */
+void
+tally_update(struct asset *a)
+{
+	struct share before = a->share;
+	struct asset *consumer;
+
+	recount(a);
+	if (a->share.replicas != before.replicas || a->share.keeps_by_limits != before.keeps_by_limits)
+		NAME_LIST_FOREACH(consumer, &a->consumers)
+			recount(consumer);
+}
+
+void
+tallies_free(struct cluster *cl)
+{
+	struct tally *sum;
+
+	for (size_t i = 0; (sum = id_table_next(&cl->tallies, &i)) != NULL;)
+		free(sum);
+	id_table_free(&cl->tallies);
+}
+
+/* ---- reading them ---- */
+
+struct tally
+tally_of_server(const struct cluster *cl, uint64_t id, const struct asset *except)
+{
+	const struct tally *all = id_table_get(&cl->tallies, id);
+	struct tally sum = all != NULL ? *all : (struct tally){ .streams = 0 };
+	const struct asset *consumer;
+
+	if (except == NULL)
+		return (sum);
+	if (peers_has(&except->share.hosts, id))
+		add(&sum, &except->share.tally, -1);
+	NAME_LIST_FOREACH(consumer, &except->consumers)
+		if (peers_has(&consumer->share.hosts, id))
+			add(&sum, &consumer->share.tally, -1);
+	return (sum);
+}
+
+struct tally
+tally_of_account(const struct cluster *cl, struct str account, unsigned replicas,
+    const struct asset *except)
+{
+	const struct catalog *c = name_list_find(&cl->catalogs, account);
+	struct tally sum = c != NULL ? c->tallies[replicas] : (struct tally){ .streams = 0 };
+	const struct asset *consumer;
+
+	if (except == NULL || except->share.replicas != replicas)
+		return (sum);
+	add(&sum, &except->share.tally, -1);
+	NAME_LIST_FOREACH(consumer, &except->consumers)
+		add(&sum, &consumer->share.tally, -1);
+	return (sum);
+}
+
+int64_t
+tally_reserved(const struct tally *t, unsigned storage)
+{
+	int64_t bytes;
+
+	return (num_mul_i64(t->reserved[storage].high, HALF, &bytes) &&
+	    num_add_i64(bytes, t->reserved[storage].low, &bytes) ? bytes : INT64_MAX);
+}

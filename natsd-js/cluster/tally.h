@@ -1,0 +1,40 @@
+/*
+ * tally - running totals and indexes over the latest assignments, so that checking and placing one
+ * asset costs the same however many there are.
+ */
+#ifndef NATSD_JS_CLUSTER_TALLY_H
+#define NATSD_JS_CLUSTER_TALLY_H
+
+#include "natsd-js/cluster/assignment.h"
+#include "natsd-js/jetstream/account.h"
+
+struct asset;
+struct cluster;
+
+struct tally { /* of one server, or of an account's streams with one number of replicas */
+	int64_t streams, consumers;
+	int64_t replicated; /* of both kinds */
+	struct {
+		int64_t high, low; /* sums of the 32-bit halves, which cannot overflow */
+	} reserved[STORAGES];
+};
+
+struct share { /* what one asset has added; zeroed: nothing */
+	struct tally tally;
+	struct peers hosts;
+	unsigned replicas;     /* of its stream; 0: that is unsupported or removed */
+	bool keeps_by_limits;  /* likewise */
+	struct filter_entry *subjects, *origin; /* in the trees of its catalogue */
+};
+
+void tally_update(struct asset *); /* asset_latest() may have changed */
+void tally_remove(struct asset *);
+void tallies_free(struct cluster *);
+
+/* except: a stream that does not count, with its consumers; may be NULL. */
+struct tally tally_of_server(const struct cluster *, uint64_t id, const struct asset *except);
+struct tally tally_of_account(const struct cluster *, struct str account, unsigned replicas,
+    const struct asset *except);
+int64_t tally_reserved(const struct tally *, unsigned storage); /* bytes, at most INT64_MAX */
+
+#endif

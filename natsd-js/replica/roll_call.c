@@ -1,0 +1,101 @@
+/*
+ * Finds out which servers of a stream answer now, and whether they have followed an assignment.  The
+ * question is the one for a member's state, so nats-server answers too; it never reports being behind.
+ */
+#include "config.h"
+
+#include "natsd-js/api/pick.h"
+#include "natsd-js/cluster/cluster.h"
+#include "natsd-js/replica/replica.h"
+
+#define REPEAT_MIN_NS (2 * NS_PER_MS)
+#define REPEAT_MAX_NS (200 * NS_PER_MS)
+
+struct roll_call {
+	struct replica *replica;
+	uint64_t meta_index;
+	int64_t ask_at, interval;
+	struct peers present;
+	struct endpoint *inbox;
+};
+
+/* Of nats-server 2.14 only the leader answers, and without its id. */
+static void
+take_answer(struct request *rq, void *roll_call)
+{
+	struct json_value body = pick_document(rq->msg.payload);
+	uint64_t peer = pick_peer(body, "peer");
+	struct roll_call *call = roll_call;
+	struct replica *r = call->replica;
+
+	if (body.kind != JSON_OBJECT)
+		return;
+	peers_add(&call->present, peer != 0 ? peer : r->stream->replica->group.status.leader);
+	replica_due(r, rq->js->now);
+}
+
+static struct roll_call *
+begin(struct replica *r, uint64_t meta_index)
+{
+	static const struct endpoint_ops ops = CLUSTER_ENDPOINT(take_answer);
+	struct roll_call *call = must_alloc(sizeof(*call));
+	char inbox[CLUSTER_INBOX_MAX];
+
+	*call = (struct roll_call){ .replica = r, .meta_index = meta_index,
+		.interval = REPEAT_MIN_NS, .present = { 1, { r->cluster->self } } };
+	cluster_listen(r->cluster, &call->inbox, &ops, call, "%s", cluster_inbox("$JSC.R", inbox).p);
+	return (call);
+}
+
+static void
+ask(struct roll_call *call)
+{
+	const struct replica *r = call->replica;
+	char subject[ASSET_SUBJECT_MAX];
+	struct json_out j;
+
+	cluster_begin(r->cluster, &j);
+	json_kbool(&j, "state", true);
+	json_ku64(&j, "meta_index", call->meta_index);
+	json_kstr_oe(&j, "consumer", r->consumer == NULL ? STR_NONE : r->consumer->name);
+	cluster_publish(r->cluster, asset_info_subject(asset_of(r->stream->replica), subject),
+	    call->inbox->subject, cluster_end(&j));
+	call->ask_at = r->stream->js->now + call->interval;
+	call->interval = earlier_of(2 * call->interval, REPEAT_MAX_NS);
+}
+
+struct peers
+roll_call_poll(struct roll_call **call, struct replica *r)
+{
+	uint64_t meta_index = asset_of(r)->index;
+
+	if (*call != NULL && (*call)->meta_index != meta_index)
+		roll_call_end(call);
+	if (*call == NULL)
+		*call = begin(r, meta_index);
+	if (r->stream->js->now >= (*call)->ask_at)
+		ask(*call);
+	replica_due(r, (*call)->ask_at);
+	return ((*call)->present);
+}
+
+void
+roll_call_end(struct roll_call **call)
+{
+	if (*call != NULL)
+		endpoints_close(&(*call)->inbox);
+	free(*call);
+	*call = NULL;
+}
+
+bool
+roll_call_may_answer(const struct replica *r, struct json_value question)
+{
+	struct arena memory = ARENA_INIT;
+	const struct asset *a = asset_find(r->cluster, r->stream->account->name, r->stream->name,
+	    pick_str(question, "consumer", &memory));
+
+	arena_free(&memory);
+	return (r->cluster->meta_index >= pick_u64(question, "meta_index") &&
+	    (a == NULL || !a->unsettled));
+}

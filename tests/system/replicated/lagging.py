@@ -1,0 +1,231 @@
+#!/usr/bin/env python3
+"""Servers, or single programs of them, that stand still or miss messages while the others go on."""
+
+import contextlib
+import json
+import time
+
+from rig import META, Shared, eventually, frozen, next_item
+
+# isort: split
+from harness import MS, becomes, code, has, seqs
+from natsd import equal, seconds, true
+from topology import page, reload
+
+shared = Shared(relayed=True)
+case = shared.case
+
+
+def log_of(node, group, account="A"):
+	return page(node, f"raftz?acc={account}")[account][group]
+
+
+def withholding(node, subject):
+	"""A configuration in which these messages do not leave the server."""
+	return node.text.replace("pool_size: 1", f'pool_size: 1, permissions {{ export {{ deny: "{subject}" }} }}')
+
+
+def sever(a, b):
+	"""Only the routes between these two."""
+	a.relay.block([b.id])
+	b.relay.block([a.id])
+
+
+@case(natsd_only=True)
+def an_interest_stream_keeps_what_follows_the_creation_of_a_consumer(c):
+	between, meta_leader, stream_leader = c.servers
+	js, inbox = c.connect(between), c.connect(between).listen()
+	js.stream(retention="interest")
+	c.elect(meta_leader, META)
+	c.elect(stream_leader)
+	sever(meta_leader, stream_leader)
+	for name in "CDEFGH":  # some of them are first led by a server that hears of them
+		config = {"durable_name": name, "ack_policy": "explicit", "filter_subject": "s." + name}
+		inbox.js.post("$JS.API.CONSUMER.CREATE.S." + name, {"stream_name": "S", "config": config}, reply=inbox.subject)
+	if not (created := inbox.js.poll(inbox, 0.5)):
+		c.heal()
+		created = inbox.next()
+	js.store("s." + created.json["name"])
+	c.recover()
+	has(js.state(), messages=1)
+	equal(seqs(js.fetch(name=created.json["name"])), [1])
+
+
+@case(natsd_only=True)
+def a_long_sweep_waits_for_the_log_and_outlives_its_leader(c):
+	js, (other, leader, follower), count = c.js, c.servers, 10000
+	js.stream(num_replicas=2, retention="interest", placement={"tags": ["!n0"]})
+	js.consumer("C", filter_subject="s.a")
+	js.consumer("D", filter_subject="s.b")
+	for _ in range(count // 5000):
+		js.fill(5000)
+	js.store("s.b")
+	c.elect(other, META)
+	c.elect(leader, "S", "S.C")
+	appends = c.watch("$NRG.AE." + c.group("S")["raft_group"], "SYS")
+	with frozen(follower, "raft"):
+		js.api("CONSUMER.DELETE.S.C")
+		next_item(appends, 6)
+		end = time.monotonic() + 0.5
+		removals = sum(m.payload.count(b'"no_erase"') for m in
+		               iter(lambda: appends.js.poll(appends, end - time.monotonic()), None))
+		true(removals < 4096, f"{removals} removals are in flight")
+		js.post("$JS.API.STREAM.LEADER.STEPDOWN.S", reply="unused")
+	js.reaches("S", 1)
+	has(c.agreed_state("S", 2), first_seq=count + 1)
+
+
+@case(natsd_only=True)
+def a_deletion_that_natsd_raft_missed_is_made_up_for(c):
+	js, node = c.js, c.servers[2]
+	for name in "ST":
+		js.stream(name)
+		js.store(name.lower() + ".a")
+		c.agreed_state(name)
+	c.elect(c.servers[0], META, "S")
+	group, before = c.group("S")["raft_group"], node.log().count("Deleting the Raft group")
+	with frozen(node, "js") as thaw_js:
+		js.api("STREAM.DELETE.S")
+		index = log_of(c.servers[0], META, "SYS")["committed"]
+		eventually(lambda: log_of(node, META, "SYS")["applied"] >= index, "the removal in natsd-js's ring")
+		with frozen(node, "raft"):
+			thaw_js()
+			becomes(node.copy_of, None)
+			node.kill_role("raft")
+	node.wait_log("Deleting the Raft group " + group)
+	equal(len(c.agreed_messages("T")), 1)
+	equal(node.log().count("Deleting the Raft group"), before + 1)
+
+
+@case(natsd_only=True)
+def scaling_down_right_after_a_crash_keeps_the_living(c):
+	js, (*living, dead), assets = c.js, c.servers, ["S.C", "S.D", "S.E", "T", "U", "V"]
+
+	def configure(verb, replicas):
+		for name in "CDE":
+			js.consumer(name, num_replicas=replicas)
+		for name in "TUV":
+			js.stream(name, verb, num_replicas=replicas)
+	js.stream()
+	configure("CREATE", 3)
+	c.elect(living[0], META, *assets)
+	for asset in assets:
+		c.hosts(asset)
+	dead.crash()
+	configure("UPDATE", 2)
+	for asset in assets:
+		equal(set(c.hosts(asset, 2)), set(living), asset)
+
+
+@case(natsd_only=True)
+def api_forward_timeout_answers_for_a_silent_leader(c):
+	impatient, patient, host = c.servers
+	c.elect(impatient, META)
+	c.js.stream(num_replicas=1, placement={"tags": [host.name]})
+	reload(impatient, impatient.text + 'natsd { api_forward_timeout: "1s" }')
+	inboxes = [c.connect(node).listen() for node in (impatient, patient)]
+	with frozen(host, "js"):
+		began = time.monotonic()
+		for inbox in inboxes:
+			inbox.js.post("$JS.API.STREAM.INFO.S", reply=inbox.subject)
+		has(inboxes[0].next().json["error"], code=503, err_code=10008)
+		true(0.95 < time.monotonic() - began < 4, "after the timeout")
+	equal(code(inboxes[1].next().json), None)
+	has(inboxes[0].js.state(), messages=0)
+	equal(inboxes[0].rest(), [], "a second reply")
+	reload(impatient, impatient.text)
+
+
+@case(natsd_only=True)
+def assets_created_without_a_quorum_work_when_it_returns(c):
+	js, (leader, *others), inbox = c.js, c.servers, c.js.listen()
+	js.stream()
+	c.elect(leader, META)
+	with frozen(others[0], "raft"), frozen(others[1], "raft"):
+		js.post("$JS.API.STREAM.CREATE.T", {"name": "T", "num_replicas": 3}, reply=inbox.subject)
+		js.post("$JS.API.CONSUMER.CREATE.S.C", {"stream_name": "S", "config": {"durable_name": "C"}}, reply=inbox.subject)
+		equal([code(js.ask(verb)) for verb in ("STREAM.INFO.T", "CONSUMER.INFO.S.C")], [10059, 10014])
+		equal(list(inbox.queue), [])
+	js.store("T", "s.a")
+	equal(seqs(js.fetch()), [1])
+
+
+@contextlib.contextmanager
+def stalled_catch_up(c):
+	"""Yields a server that lacks the three messages of S, and whose requests for them stay on it."""
+	late = c.servers[2]
+	c.js.stream()
+	c.js.consumer(filter_subject="s.a")
+	c.elect(c.servers[0], META, "S", "S.C")
+	late.finish()
+	c.js.fill(3)
+	c.compact("S")
+	late.configure(withholding(late, "$JSC.SYNC.*"))
+	c.start(late)
+	becomes(late.health, "JetStream stream 'A > S' is not current: stream catching up")
+	yield late
+	reload(late, late.text)
+
+
+@case(natsd_only=True)
+def a_pull_request_waits_for_the_catch_up_of_its_server(c):
+	with stalled_catch_up(c) as late:
+		c.elect(late, "S.C")
+		waiting = c.connect(late).pull(3)
+		c.js.settles(num_waiting=1)
+	began = time.monotonic()
+	equal(seqs(waiting.take(3)), [1, 2, 3])
+	true(time.monotonic() - began < seconds(10), "a stalled catch-up begins anew")
+
+
+@case(natsd_only=True, long=True)
+def the_log_stays_bounded_during_a_long_catch_up(c):
+	with stalled_catch_up(c) as late:
+		group = c.group("S")["raft_group"]
+		for _ in range(30):
+			c.js.fill(20, "s.ballast", size=500000)
+			c.js.api("STREAM.PURGE.S", {"filter": "s.ballast"})
+			true((size := log_of(late, group)["wal"]["bytes"]) < 200 << 20, f"{size} bytes")
+	equal(list(c.agreed_messages()), [1, 2, 3])
+
+
+@case(natsd_only=True)
+def an_inactive_consumer_is_deleted_as_in_version_2_14(c):
+	"""Its meta leader ignores the request for that, and its members send a proposal."""
+	host = c.servers[1]
+	c.elect(c.servers[0], META)
+	c.js.stream(num_replicas=1, placement={"tags": [host.name]})
+	reload(host, withholding(host, "$SYS.JSC.CONSUMER.ASSIGNMENT.DELETE"))
+	proposals = c.watch("$NRG.P._meta_", "SYS")
+	c.js.api("CONSUMER.CREATE.S.C", {"stream_name": "S", "config": {"name": "C", "inactive_threshold": 100 * MS}})
+	equal(proposals.next().text[0], "\x03")
+	becomes(lambda: c.js.api("CONSUMER.NAMES.S")["consumers"], [])
+	reload(host, host.text)
+
+
+@case()
+def a_stale_or_unknown_report_changes_nothing(c):
+	js, (host, _, dead) = c.js, c.servers
+	c.elect(host, META)
+	js.stream(num_replicas=1, placement={"tags": [host.name]})
+	log = c.watch("$NRG.AE._meta_", "SYS")
+	dead.crash()
+	js.stream(verb="UPDATE", num_replicas=1, placement={"tags": [dead.name]})
+
+	def next_group():
+		return json.loads(next_item(log, 11))["group"]
+
+	def report(desired, **members):
+		c.system.post("$SYS.JSC.STREAM.ASSIGNMENT.RECONCILE", {"account": "A", "stream": "S", "id": desired["id"]} | members)
+	group = eventually(lambda: len((g := next_group())["peers"]) == 2 and g, "a move that waits for its server")
+	report(group["desired"], term=5, id="stale")
+	report(group["desired"], term=6, colour=1)
+	report(group["desired"], term=7)
+	has(desired := next_group()["desired"], term=7)
+	report(desired, term=6, meta_peers=desired["peers"], match=True)
+	report(desired, term=8)
+	has(last := next_group(), peers=group["peers"])
+	has(last["desired"], term=8)
+
+
+shared.main()
