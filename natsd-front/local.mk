@@ -25,6 +25,8 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/event/client_event.c natsd-front/event/client_event.h \
 	natsd-front/client/client_priv.h natsd-front/client/publish.c \
 	natsd-front/conn/parser.c natsd-front/conn/parser.h \
+	natsd-front/base/keyed_hash.c natsd-front/base/keyed_hash.h \
+	natsd-front/conn/pending_links.c natsd-front/conn/pending_links.h \
 	natsd-front/client/ping.c \
 	natsd-front/conn/redact.c natsd-front/conn/redact.h \
 	natsd-front/conn/trace.c natsd-front/conn/trace.h \
@@ -171,6 +173,7 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/conn/opening.c natsd-front/conn/opening.h \
 	natsd-front/base/out.c natsd-front/base/out.h \
 	natsd-front/deliver/own_msg.c natsd-front/deliver/own_msg.h \
+	natsd-front/deliver/sequencer.c natsd-front/deliver/sequencer.h \
 	natsd-front/role/peer.c natsd-front/role/peer.h \
 	natsd-front/role/early.c natsd-front/role/early.h \
 	natsd-front/role/peer_rules.c natsd-front/role/peer_rules.h \
@@ -185,6 +188,7 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/request/request.c natsd-front/request/request.h \
 	natsd-front/request/service.c natsd-front/request/service.h \
 	natsd-front/request/census.c natsd-front/request/census.h \
+	natsd-front/request/surplus.c natsd-front/request/surplus.h \
 	natsd-front/request/conns_event.c natsd-front/request/conns_event.h \
 	natsd-front/import/latency_remote.c \
 	natsd-front/request/subscribers.c \

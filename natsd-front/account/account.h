@@ -40,6 +40,7 @@ struct account {
 	_Atomic int64_t remote_conns, remote_leafs; /* on other servers */
 	_Atomic uint64_t gateway_subs; /* in the trie, but not in monitoring's count */
 	atomic_bool conns_event_due;
+	_Atomic uint32_t sweeps_wanted; /* request/surplus.c; 0: none is running */
 	_Atomic uint32_t responses; /* that it owes to other accounts */
 	struct export_latency *_Atomic latencies;
 	struct claimed *claimed; /* its JWT (claimed.h); NULL: none */

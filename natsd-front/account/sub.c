@@ -5,13 +5,13 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/subject/subject.h"
 #include "natsd-front/account/sub.h"
+#include "natsd-front/base/keyed_hash.h"
 
-struct sub *
-sub_new(enum sub_kind kind, struct str sid, struct str subject, struct str queue)
+static struct sub *
+sub_alloc(enum sub_kind kind, struct str sid, struct str subject, struct str queue, size_t extra)
 {
-	struct sub *s = calloc(1, sizeof(*s) + sid.n + subject.n + queue.n);
+	struct sub *s = calloc(1, sizeof(*s) + sid.n + subject.n + queue.n + extra);
 
 	if (s == NULL)
 		return (NULL);
@@ -19,13 +19,31 @@ sub_new(enum sub_kind kind, struct str sid, struct str subject, struct str queue
 	s->sid_n = (uint32_t)sid.n;
 	s->subject_n = (uint32_t)subject.n;
 	s->queue_n = (uint32_t)queue.n;
-	s->sid_hash = (uint32_t)subject_hash(sid);
+	s->sid_hash = (uint32_t)keyed_hash(sid);
 	if (sid.n != 0)
 		memcpy(s->text, sid.p, sid.n);
 	if (subject.n != 0)
 		memcpy(s->text + sid.n, subject.p, subject.n);
 	if (queue.n != 0)
 		memcpy(s->text + sid.n + subject.n, queue.p, queue.n);
+	return (s);
+}
+
+struct sub *
+sub_new(enum sub_kind kind, struct str sid, struct str subject, struct str queue)
+{
+	return (sub_alloc(kind, sid, subject, queue, 0));
+}
+
+struct sub *
+sub_new_remote(struct str sid, struct str subject, struct str queue, struct str origin)
+{
+	struct sub *s = sub_alloc(SUB_REMOTE, sid, subject, queue, origin.n);
+
+	if (s != NULL && origin.n != 0) {
+		memcpy(s->text + sid.n + subject.n + queue.n, origin.p, origin.n);
+		s->origin_n = origin.n;
+	}
 	return (s);
 }
 
@@ -58,7 +76,7 @@ sub_map_home(const struct sub_map *m, const struct sub *s)
 struct sub *
 sub_map_find(const struct sub_map *m, struct str sid)
 {
-	uint32_t hash = (uint32_t)subject_hash(sid), i;
+	uint32_t hash = (uint32_t)keyed_hash(sid), i;
 
 	if (m->size == 0)
 		return (NULL);

@@ -51,7 +51,7 @@ struct sub {
 		uint64_t role_sid; /* SUB_ROLE: the role's own id of it; else: which service or import */
 		uint64_t number;   /* SUB_CONN: among all that its connection ever made */
 		void *owner;	   /* SUB_CONN of MQTT: what it belongs to */
-		size_t origin_n;   /* INTEREST_ROUTED_LEAF: its sid begins with the leaf's cluster */
+		size_t origin_n;   /* INTEREST_ROUTED_LEAF: bytes of the leaf's cluster name */
 		const _Atomic int64_t *rank; /* INTEREST_GATEWAY: that of its link */
 		const struct link_filter *filter; /* INTEREST_LEAF and _HUB: likewise */
 	};
@@ -74,7 +74,7 @@ struct sub {
 	uint8_t source; /* enum interest_source */
 	uint8_t role; /* SUB_ROLE: index of the role (peer.h) */
 	uint32_t sid_n, subject_n, queue_n;
-	char text[]; /* sid, subject, queue */
+	char text[]; /* sid, subject, queue, origin */
 };
 
 /* sub_claim - one delivery; false: it is at its limit.  Any worker. */
@@ -111,6 +111,7 @@ sub_max(const struct sub *s)
 
 /* sub_new - memory and texts; the caller fills the rest.  NULL: no memory. */
 struct sub *sub_new(enum sub_kind, struct str sid, struct str subject, struct str queue);
+struct sub *sub_new_remote(struct str sid, struct str subject, struct str queue, struct str origin);
 void sub_free(struct sub *); /* never stood in a trie */
 
 /* sub_retire - was removed from its trie: freed once nobody can hold it. */
@@ -137,7 +138,7 @@ sub_queue(const struct sub *s)
 static inline struct str
 sub_origin(const struct sub *s)
 {
-	return ((struct str){ s->text, s->origin_n });
+	return ((struct str){ s->text + s->sid_n + s->subject_n + s->queue_n, s->origin_n });
 }
 
 /* sub_is_of_leaf - of either end of a leaf connection of this server. */

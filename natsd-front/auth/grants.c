@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "common/subject/subject.h"
+#include "natsd-front/base/keyed_hash.h"
 #include "natsd-front/base/reserved.h"
 
 #define PRUNE_EVERY_NS (1000 * NS_PER_MS)
@@ -53,7 +54,7 @@ reply_text(const struct reply *r)
 static uint32_t
 reply_hash(struct str s)
 {
-	uint64_t h = subject_hash(s);
+	uint64_t h = keyed_hash(s);
 
 	return ((uint32_t)(h ^ (h >> 32)));
 }

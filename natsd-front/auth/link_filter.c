@@ -2,6 +2,7 @@
 
 #include "natsd-front/auth/link_filter.h"
 
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -35,6 +36,20 @@ link_filter_retire(struct qsbr *q, struct link_filter *f)
 		qsbr_retire(q, &f->retire, reclaim);
 }
 
+int
+link_filter_replace(struct qsbr *q, struct link_filter *f, struct permit *permit)
+{
+	struct link_filter *former = link_filter_new(JS_FENCE_NONE, "");
+
+	if (former == NULL) {
+		permit_free(permit);
+		return (-1);
+	}
+	former->permit = atomic_exchange(&f->permit, permit);
+	link_filter_retire(q, former);
+	return (0);
+}
+
 /* Each server on the way may take off one prefix. */
 struct str
 link_filter_subject(struct str s)
@@ -49,8 +64,11 @@ link_filter_fences(const struct link_filter *f, struct str s)
 {
 	if (!str_starts(s, STR("$")) || f->fence == JS_FENCE_NONE)
 		return (false);
-	if (f->fence == JS_FENCE_SERVERS_TOO &&
-	    (str_starts(s, STR("$JSC.")) || str_starts(s, STR("$NRG."))))
+	if (str_starts(s, STR("$NRG.")))
+		return (true);
+	if (f->fence == JS_FENCE_RAFT)
+		return (false);
+	if (f->fence == JS_FENCE_SERVERS_TOO && str_starts(s, STR("$JSC.")))
 		return (true);
 	return (str_starts(s, STR("$JS.API.")) || str_starts(s, STR("$KV.")) ||
 	    str_starts(s, STR("$OBJ.")));
@@ -60,11 +78,13 @@ bool
 link_filter_passes(const struct link_filter *f, struct permit_cache *cache, struct str subject,
     struct str queue)
 {
+	const struct permit *permit = f->permit;
+
 	subject = link_filter_subject(subject);
 	if (link_filter_fences(f, subject) ||
 	    (f->own_api[0] != '\0' && str_starts(subject, str_of(f->own_api))))
 		return (false);
-	return (f->permit == NULL ||
-	    (permit_cache_publish(cache, f->permit, subject) &&
-		(queue.n == 0 || permit_cache_deliver(cache, f->permit, subject, queue))));
+	return (permit == NULL ||
+	    (permit_cache_publish(cache, permit, subject) &&
+		(queue.n == 0 || permit_cache_deliver(cache, permit, subject, queue))));
 }

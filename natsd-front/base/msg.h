@@ -41,11 +41,12 @@ enum msg_source {
 struct msg_origin {
 	const struct server_link *link;
 	struct str cluster; /* of the leaf node it came from, "_" if unnamed; empty: from no leaf */
-	struct str queues;  /* the groups to be served, with blanks between */
+	const struct str *queues; /* the groups to be served, sorted by msg_compare_queues() */
+	size_t nqueues;
 	bool all_queues;    /* or else all of them */
 	bool imported;	    /* it has passed a service import */
 	bool relayed;	    /* it may go on to any route and gateway */
-	bool shows_denied;  /* a consumer's delivery whose stream subject the link may not publish to */
+	bool shows_denied;  /* a consumer's delivery whose stream subject its leaf may not publish to */
 };
 
 struct msg {
@@ -91,6 +92,8 @@ msg_set_to(struct msg *m, struct str subject)
 {
 	*(m->to.n > 0 ? &m->to : &m->subject) = subject;
 }
+
+int msg_compare_queues(const void *, const void *); /* two struct str, for qsort and bsearch */
 
 /* msg_compose - sets reply, line and body to copies in a new m->blob, which the caller drops.
  * 0; -1: no memory. */

@@ -2,7 +2,6 @@
 
 #include "natsd-front/base/server_info.h"
 
-#include <stdatomic.h>
 #include <string.h>
 #include "natsd-front/base/cluster_name.h"
 
@@ -73,24 +72,6 @@ server_info_features(struct json_out *j, const struct options *o)
 	json_object_end(j);
 }
 
-static _Atomic uint64_t last_seq = 1;
-
-/* No earlier front can have sent more than one message a microsecond. */
-void
-server_info_resume(const struct options *o)
-{
-	int64_t ns = wall_now().ns - o->start_wall_ns;
-
-	last_seq += ns > 0 ? (uint64_t)ns / 1000 : 0;
-}
-
-/* Over all messages that carry it, from 2 on. */
-static uint64_t
-next_seq(void)
-{
-	return (atomic_fetch_add_explicit(&last_seq, 1, memory_order_relaxed) + 1);
-}
-
 void
 server_info(struct json_out *j, const struct options *o)
 {
@@ -113,7 +94,23 @@ server_info_value(struct json_out *j, const struct options *o)
 	server_info_features(j, o);
 	json_kbool(j, "jetstream", o->jetstream);
 	json_ku64(j, "flags", o->jetstream ? JETSTREAM_FLAGS : 0);
-	json_ku64(j, "seq", next_seq());
+	json_ku64(j, "seq", 0);
 	json_ktime(j, "time", wall_now(), false);
 	json_object_end(j);
+}
+
+/* No text from outside can imitate the pattern, since quotes in JSON strings are escaped. */
+int
+server_info_number(struct buf *out, struct str json, uint64_t seq)
+{
+	static const char open[] = ",\"seq\":0,\"time\":";
+	const char *at = memmem(json.p, json.n, open, strlen(open));
+
+	if (at == NULL)
+		return (buf_add_str(out, json));
+	if (buf_add(out, json.p, (size_t)(at - json.p)) != 0 ||
+	    buf_addf(out, ",\"seq\":%llu,\"time\":", (unsigned long long)seq) != 0)
+		return (-1);
+	at += strlen(open);
+	return (buf_add(out, at, (size_t)(json.p + json.n - at)));
 }

@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "natsd-front/conn/auth.h"
+#include "natsd-front/conn/pending_links.h"
 #include "natsd-front/conn/trace.h"
 #include "natsd-front/conn/conn.h"
 #include "natsd-front/conn/conn_input.h"
@@ -268,6 +269,8 @@ conn_adopt(struct worker *w, const struct local_adopt *a)
 	}
 	setsockopt(c->fd, IPPROTO_TCP, TCP_NODELAY, &one, sizeof(one));
 	opening_begin(c, a->refuse);
+	if (a->listener == LISTENER_LEAF)
+		pending_links_add(c);
 	conn_arm(c);
 	conn_set_timer(c);
 }
@@ -356,6 +359,7 @@ conn_destroy(struct conn *c)
 	conn_list_remove(c);
 	wheel_stop(w->wheel, &c->timer);
 	event_del(&c->ev);
+	pending_links_remove(c);
 	opening_end(c);
 	conn_hang_up(c);
 	conn_ws_free(c);

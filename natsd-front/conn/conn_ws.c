@@ -10,6 +10,7 @@
 #include "natsd-front/conn/conn.h"
 #include "natsd-front/conn/conn_input.h"
 #include "natsd-front/conn/conn_tls.h"
+#include "natsd-front/conn/pending_links.h"
 #include "natsd-front/tls/tls.h"
 #include "natsd-front/websocket/reader.h"
 
@@ -172,6 +173,7 @@ conn_ws_upgrade(struct conn *c, size_t seen)
 		c->listener = LISTENER_LEAF;
 		parser_init(&c->parser, c->kind->verbs, c->parser.line_max);
 		c->parser.connect_max = c->worker->settings->max_connect_line;
+		pending_links_add(c);
 	}
 	conn_held_skip(c, held.n);
 	return (c->state != CONN_CLOSING);

@@ -86,13 +86,22 @@ is_relabelled_request(const struct msg *m, const struct sub *s)
 	    (m->origin->shows_denied && !is_source_inbox(s)));
 }
 
+/* With cluster_traffic: owner, Raft shares an account with its users.  They must not reach it by way
+ * of a mapping, an import, a reply or a trace either. */
+static bool
+is_forged_raft(const struct delivery *d)
+{
+	return (str_starts(msg_to(d->msg), STR("$NRG.")) && d->account->id != ACCOUNT_SYSTEM &&
+	    d->msg->source != MSG_FROM_SYSTEM && !msg_is_routed(d->msg));
+}
+
 /* To a subscription without a connection. */
 static bool
 send_inside(struct delivery *d, struct sub *s)
 {
 	if (s->source == INTEREST_SERVICE && msg_is_routed(d->msg))
 		return (false);
-	if (is_relabelled_request(d->msg, s))
+	if (is_relabelled_request(d->msg, s) || is_forged_raft(d))
 		return (false);
 	if (d->msg->reply_path != NULL && (s->kind == SUB_ROLE || s->kind == SUB_OWN))
 		reply_paths_add(d, NULL);

@@ -247,12 +247,12 @@ to_nearest_gateway(struct delivery *d, const struct trie_result *r, const struct
 bool
 deliver_serves_queue(const struct msg *m, struct str name)
 {
-	if (m->origin == NULL || m->origin->all_queues)
+	const struct msg_origin *from = m->origin;
+
+	if (from == NULL || from->all_queues)
 		return (true);
-	for (struct str rest = m->origin->queues; rest.n > 0;)
-		if (str_eq(parser_word(&rest), name))
-			return (true);
-	return (false);
+	return (from->nqueues != 0 &&
+	    bsearch(&name, from->queues, from->nqueues, sizeof(name), msg_compare_queues) != NULL);
 }
 
 bool

@@ -14,11 +14,11 @@
 #include "common/text/quote.h"
 #include "common/subject/subject.h"
 #include "natsd-front/conn/conn.h"
-#include "natsd-front/deliver/own_msg.h"
 #include "natsd-front/auth/permit.h"
 #include "natsd-front/auth/permit_cache.h"
 #include "natsd-front/base/server_info.h"
 #include "natsd-front/base/text.h"
+#include "natsd-front/deliver/sequencer.h"
 #include "natsd-front/deliver/trace_request.h"
 #include "natsd-front/conn/server_link.h"
 #include "natsd-front/account/claimed.h"
@@ -476,14 +476,13 @@ event_print(struct buf *out, const struct msg_trace *t, const struct options *o)
 static void
 send_one(struct worker *w, const struct msg_trace *t)
 {
-	struct buf json = BUF_INIT(EVENT_MAX * 2), body = BUF_INIT(EVENT_MAX * 2);
-	size_t hdr;
+	struct buf json = BUF_INIT(EVENT_MAX * 2);
 
-	if (event_print(&json, t, &w->settings->o) == 0 &&
-	    encoding_message(t->encoding, &body, buf_str(&json), &hdr) == 0)
-		own_msg_publish(w, t->account, str_of(t->dest), &body, hdr);
+	worker_publish(w); /* or the event could overtake its message */
+	if (event_print(&json, t, &w->settings->o) == 0)
+		sequencer_submit(w->shared->sequencer, t->account, str_of(t->dest), buf_str(&json),
+		    t->encoding);
 	buf_free(&json);
-	buf_free(&body);
 }
 
 void

@@ -143,10 +143,7 @@ tell(struct conn *c, struct account *to, const char *head, const char *name, con
 		flow_json(&j, "received", c->out_msgs, c->out_bytes);
 		json_kstr(&j, "reason", str_of(reason_for(c, to)));
 	}
-	if (event_end(&j) == 0)
-		own_msg_later(w, to, str_of(subject), &body);
-	else
-		buf_free(&body);
+	event_send(&j, w, to, subject);
 }
 
 void

@@ -6,6 +6,7 @@
 
 #include "natsd-front/deliver/own_msg.h"
 #include "natsd-front/base/server_info.h"
+#include "natsd-front/deliver/sequencer.h"
 #include "natsd-front/worker/worker.h"
 
 #define ID_CHARS 22
@@ -50,6 +51,22 @@ event_end(struct json_out *j)
 	return (json_end(j) != 0 ? -1 : buf_add(j->to, "\r\n", 2));
 }
 
+static void
+submit(struct json_out *j, struct worker *w, struct account *a, const char *subject)
+{
+	if (json_end(j) == 0)
+		sequencer_submit(w->shared->sequencer, a, str_of(subject), buf_str(j->to),
+		    ENCODING_NONE);
+	buf_free(j->to);
+}
+
+void
+event_send(struct json_out *j, struct worker *w, struct account *a, const char *subject)
+{
+	json_object_end(j);
+	submit(j, w, a, subject);
+}
+
 void
 event_of_server(struct worker *w, const char *what)
 {
@@ -62,10 +79,7 @@ event_of_server(struct worker *w, const char *what)
 		return;
 	json_begin(&j, &body, 0);
 	server_info_value(&j, &w->settings->o);
-	if (json_end(&j) == 0 && buf_add(&body, "\r\n", 2) == 0)
-		own_msg_later(w, w->shared->accounts.system, str_of(subject), &body);
-	else
-		buf_free(&body);
+	submit(&j, w, w->shared->accounts.system, subject);
 }
 
 void
@@ -82,8 +96,5 @@ event_leaf_connect(struct worker *w, const char *account)
 	json_object_begin(&j);
 	server_info(&j, &w->settings->o);
 	json_kstr(&j, "acc", str_of(account));
-	if (event_end(&j) == 0)
-		own_msg_later(w, w->shared->accounts.system, str_of(subject), &body);
-	else
-		buf_free(&body);
+	event_send(&j, w, w->shared->accounts.system, subject);
 }

@@ -10,15 +10,18 @@
 
 #define EVENT_MAX ((size_t)1 << 20) /* the server's tags and metadata have bounds of their own */
 
+struct account;
 struct worker;
 
-/* event_begin - the object is open behind `server`.  event_end - closes it; as a message's body.  0; -1: no
- * memory. */
+/* event_begin - the object is open behind `server`.
+ * event_send - closes it, has it published in sequence, and frees `out`.  Also inside deliver(). */
 void event_begin(struct json_out *, struct buf *out, struct worker *, const char *type);
-int event_end(struct json_out *);
+void event_send(struct json_out *, struct worker *, struct account *, const char *subject);
 
-/* event_begin_typed - as event_begin(), without `server`. */
+/* event_begin_typed - as event_begin(), without `server`.
+ * event_end - closes such an event, as the body of a message.  0; -1: no memory. */
 void event_begin_typed(struct json_out *, struct buf *out, struct worker *, const char *type);
+int event_end(struct json_out *);
 
 /* event_of_server - "$SYS.SERVER.<id>.<what>", to who listens: nothing but who the server is. */
 void event_of_server(struct worker *, const char *what);

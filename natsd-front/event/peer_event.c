@@ -30,8 +30,5 @@ peer_event(const struct server_link *l, const char *what)
 		json_kstr_oe(&j, "cluster", str_of(l->cluster));
 		json_kstr(&j, "acc", str_of(l->conn->account->name));
 	}
-	if (event_end(&j) == 0)
-		own_msg_later(w, system, str_of(subject), &body);
-	else
-		buf_free(&body);
+	event_send(&j, w, system, subject);
 }

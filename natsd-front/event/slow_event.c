@@ -47,10 +47,7 @@ tell(struct worker *w, const struct account *a, uint32_t count)
 	json_kstr(&j, "acc", str_of(a->name));
 	json_ku64(&j, "slow_consumers", count);
 	snprintf(subject, sizeof(subject), "$SYS.SERVER.%s.NATSD.SLOW", w->settings->o.server_id);
-	if (event_end(&j) == 0)
-		own_msg_later(w, w->shared->accounts.system, str_of(subject), &body);
-	else
-		buf_free(&body);
+	event_send(&j, w, w->shared->accounts.system, subject);
 }
 
 void

@@ -270,7 +270,8 @@ arrive(struct leg *l, const struct hop *hop)
 
 	if (l->msg.origin != NULL) { /* no other server has seen it in this account */
 		l->origin = (struct msg_origin){ .link = l->msg.origin->link, .all_queues = true,
-			.imported = true, .relayed = msg_is_routed(&l->msg) };
+			.imported = true, .relayed = msg_is_routed(&l->msg),
+			.shows_denied = l->msg.origin->shows_denied };
 		l->msg.origin = &l->origin;
 	}
 	taken = deliver_to_plain(&l->d, r);

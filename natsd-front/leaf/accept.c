@@ -6,6 +6,7 @@
 #include "natsd-front/base/cluster_name.h"
 #include "natsd-front/conn/auth.h"
 #include "natsd-front/conn/conn_ws.h"
+#include "natsd-front/conn/pending_links.h"
 #include "natsd-front/event/client_event.h"
 #include "natsd-front/leaf/leaf.h"
 
@@ -199,6 +200,7 @@ leaf_logged_in(struct conn *c)
 	struct leaf *l = leaf_of(c);
 	const struct leaf_connect *peer = &l->greeting->connect;
 
+	pending_links_remove(c);
 	auth_settle(c);
 	if (!bind_account(l) || !leaf_take_names(l, peer->name, peer->cluster) ||
 	    !leaf_take_remote_account(l, peer->remote_account) || !check_peer(l, peer))

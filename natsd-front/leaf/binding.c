@@ -110,6 +110,13 @@ leaf_bind(struct leaf *l, struct str name)
 	return (!leaf_is_closing(l));
 }
 
+static void
+refuse_surplus(struct leaf *l)
+{
+	link_refuse(&l->link, REASON_MAX_ACCOUNT_CONNECTIONS,
+	    "maximum account active connections exceeded");
+}
+
 /* Older connections come first: the list begins with the newest. */
 bool
 leaf_within_limit(struct leaf *l)
@@ -126,7 +133,23 @@ leaf_within_limit(struct leaf *l)
 	for (; older != NULL; older = LIST_NEXT(older, in_account))
 		room -= !leaf_is_closing(older);
 	if (room <= 0)
-		link_refuse(&l->link, REASON_MAX_ACCOUNT_CONNECTIONS,
-		    "maximum account active connections exceeded");
+		refuse_surplus(l);
 	return (room > 0);
+}
+
+void
+leaves_close_surplus(struct leaves *all, const struct account *a)
+{
+	const struct leaf_account *home = all != NULL ? id_table_get(&all->accounts, a->id) : NULL;
+	struct leaf *l = home != NULL ? LIST_FIRST(&home->leaves) : NULL;
+	int64_t limit = l != NULL ? l->link.conn->limits->said->max_leafs : -1;
+	int64_t total = a->leafs + a->remote_leafs;
+
+	if (limit < 0 || total <= limit)
+		return;
+	LIST_FOREACH(l, &home->leaves, in_account)
+		total -= leaf_is_closing(l);
+	LIST_FOREACH(l, &home->leaves, in_account)
+		if (!leaf_is_closing(l) && total-- > limit)
+			refuse_surplus(l);
 }

@@ -81,7 +81,7 @@ own_share(struct leaf *l, struct interest_key key, unsigned sources)
 static void
 announce(struct leaf *l, struct str subject, struct str queue, uint64_t weight)
 {
-	if (leaf_may_announce(l, subject, queue))
+	if (leaf_may_announce(l, l->receive, subject, queue))
 		link_write_sub(&l->link, "LS",
 		    &(struct link_sub){ .subject = subject, .queue = queue, .weight = weight });
 }
@@ -128,20 +128,24 @@ leaf_interest_changed(void *ctx, const struct interest_change *change)
 
 /* ---- a new connection ---- */
 
-static void
-announce_entry(void *ctx, const struct interest_key *key, const struct interest_counts *counts)
+static uint64_t
+visible_weight(struct leaf *l, const struct interest_key *key, const struct interest_counts *counts)
 {
-	struct leaf *l = ctx;
-	unsigned sources;
-	uint64_t weight;
+	/* Another hub's loop subject would close an older link of a loop instead of this one. */
+	unsigned sources = visible_sources(l, STR_NONE);
 
 	if (key->origin.n != 0)
-		return;
-	/* Another hub's loop subject would close an older link of a loop instead of this one. */
-	sources = visible_sources(l, STR_NONE);
-	weight = interest_sum(counts, sources);
-	if (interest_sum(counts, sources & LEAF_SOURCES) != 0)
-		weight -= own_share(l, *key, sources);
+		return (0);
+	if (interest_sum(counts, sources & LEAF_SOURCES) == 0)
+		return (interest_sum(counts, sources));
+	return (interest_sum(counts, sources) - own_share(l, *key, sources));
+}
+
+static void
+announce_entry(void *l, const struct interest_key *key, const struct interest_counts *counts)
+{
+	uint64_t weight = visible_weight(l, key, counts);
+
 	if (weight != 0)
 		announce(l, key->subject, key->queue, weight);
 }
@@ -153,6 +157,33 @@ leaf_announce_all(struct leaf *l)
 	if (l->all->w->shared->gateways != NULL)
 		announce(l, STR("_GR_.>"), STR_NONE, 1);
 	interest_walk(l->all->w->shared->links, l->home->account, announce_entry, l);
+}
+
+/* ---- new permissions ---- */
+
+struct review {
+	struct leaf *leaf;
+	const struct permit *former;
+};
+
+static void
+review_entry(void *ctx, const struct interest_key *key, const struct interest_counts *counts)
+{
+	const struct review *r = ctx;
+	struct leaf *l = r->leaf;
+	bool allowed = leaf_may_announce(l, l->receive, key->subject, key->queue);
+	uint64_t weight = visible_weight(l, key, counts);
+
+	if (weight != 0 && allowed != leaf_may_announce(l, r->former, key->subject, key->queue))
+		link_write_sub(&l->link, "LS", &(struct link_sub){ .subject = key->subject,
+		    .queue = key->queue, .weight = allowed ? weight : 0 });
+}
+
+void
+leaf_announce_difference(struct leaf *l, const struct permit *former_receive)
+{
+	interest_walk(l->all->w->shared->links, l->home->account, review_entry,
+	    &(struct review){ l, former_receive });
 }
 
 /* ---- mappings: like imported services, their sources take messages without a subscriber ---- */

@@ -198,9 +198,11 @@ void leaf_answer_first_info(struct leaf *);
 
 bool leaf_permit_accepted(struct leaf *);
 bool leaf_permit_dialled(struct leaf *, const struct link_info *);
+void leaf_permit_again(struct leaf *, const struct link_info *); /* a later INFO of the hub */
 void leaf_write_permissions(const struct leaf *, struct json_out *);
 uint64_t leaf_user_digest(const struct leaf *);
-bool leaf_may_announce(const struct leaf *, struct str subject, struct str queue);
+bool leaf_may_announce(const struct leaf *, const struct permit *receive, struct str subject,
+    struct str queue);
 bool leaf_may_receive(struct leaf *, struct str subject);
 bool leaf_is_control_subject(struct str);
 
@@ -209,6 +211,7 @@ bool leaf_is_control_subject(struct str);
 struct leaf_account *leaf_account_of(struct leaf *);
 void leaf_interest_changed(void *leaves, const struct interest_change *);
 void leaf_announce_all(struct leaf *);
+void leaf_announce_difference(struct leaf *, const struct permit *former_receive);
 void leaf_announce_mappings(struct leaf *, struct leaf_account *);
 
 /* ---- traffic.c ---- */

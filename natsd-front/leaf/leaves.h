@@ -25,6 +25,9 @@ struct leaves *leaves_of(const struct worker *);
 void leaves_reload(struct leaves *, const struct settings *old);
 void leaves_stop(struct leaves *);
 
+/* leaves_close_surplus - the newest, if all servers together exceed the account's limit. */
+void leaves_close_surplus(struct leaves *, const struct account *);
+
 struct leaf_report {
 	const char *compression;
 	uint32_t remote; /* index among the configured remotes; UINT32_MAX: it was accepted */

@@ -19,6 +19,7 @@
 struct direction {
 	struct leaf *leaf;
 	struct buf allow, deny, queue_deny;
+	struct arena texts;
 	struct access_permissions lists;
 	bool failed;
 	struct err why;
@@ -85,7 +86,7 @@ add_remote_denial(struct direction *d, struct str entry)
 	struct buf text = BUF_INIT(ACCESS_STRING_MAX);
 
 	d->failed |= sharing_expand_into(&text, entry, &names, &d->why) != 0;
-	deny(d, entry_of(arena_str(&l->greeting->arena, buf_str(&text))));
+	deny(d, entry_of(arena_str(&d->texts, buf_str(&text))));
 	buf_free(&text);
 }
 
@@ -113,6 +114,7 @@ direction_end(struct direction *d)
 	buf_free(&d->allow);
 	buf_free(&d->deny);
 	buf_free(&d->queue_deny);
+	arena_free(&d->texts);
 	return (permit);
 }
 
@@ -152,13 +154,13 @@ make_filter(struct leaf *l)
 	if (c->account->id == ACCOUNT_SYSTEM) {
 		fence = system_fence(l, differ);
 	} else if (fallback.p != NULL && fallback.n == 0) {
-		fence = JS_FENCE_NONE;
+		fence = JS_FENCE_RAFT;
 	} else if (differ) {
 		conn_log(c, LOG_LVL_INFO, "JetStream using domains: local %s, remote %s",
 		    quote(str_of(o->js_domain), ours), quote(l->greeting->domain, theirs));
 	}
 	l->link.filter = link_filter_new(fence,
-	    o->jetstream && differ && fence != JS_FENCE_NONE ? o->js_domain : "");
+	    o->jetstream && differ && fence >= JS_FENCE_CLIENTS ? o->js_domain : "");
 	if (l->link.filter == NULL)
 		conn_no_memory(c, REASON_READ_ERROR, "its permissions");
 	return (l->link.filter != NULL);
@@ -214,6 +216,22 @@ leaf_permit_dialled(struct leaf *l, const struct link_info *info)
 	l->link.filter->permit = dialled_direction(l, info->export, l->remote->config->deny_exports);
 	l->receive = dialled_direction(l, info->import, l->remote->config->deny_imports);
 	return (!leaf_is_closing(l));
+}
+
+void
+leaf_permit_again(struct leaf *l, const struct link_info *info)
+{
+	const struct leaf_remote *config = l->remote->config;
+	struct permit *former = l->receive;
+	struct conn *c = l->link.conn;
+
+	if (link_filter_replace(c->worker->shared->qsbr, l->link.filter,
+		dialled_direction(l, info->export, config->deny_exports)) != 0)
+		conn_no_memory(c, REASON_READ_ERROR, "its permissions");
+	l->receive = dialled_direction(l, info->import, config->deny_imports);
+	c->kind->permit_moved(c, former);
+	leaf_announce_difference(l, former);
+	permit_free(former);
 }
 
 /* ---- the user's permissions in INFO ---- */
@@ -285,12 +303,13 @@ leaf_is_control_subject(struct str s)
 }
 
 bool
-leaf_may_announce(const struct leaf *l, struct str subject, struct str queue)
+leaf_may_announce(const struct leaf *l, const struct permit *receive, struct str subject,
+    struct str queue)
 {
 	if (link_filter_fences(l->link.filter, subject))
 		return (false);
-	return (l->receive == NULL || leaf_is_control_subject(subject) ||
-	    (permit_publish_some(l->receive, subject) && permit_subscribe(l->receive, subject, queue)));
+	return (receive == NULL || leaf_is_control_subject(subject) ||
+	    (permit_publish_some(receive, subject) && permit_subscribe(receive, subject, queue)));
 }
 
 /* A hub takes JetStream requests from a leaf node that chooses to send them. */

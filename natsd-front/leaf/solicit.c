@@ -191,4 +191,6 @@ leaf_on_hub_info(struct leaf *l, const struct link_info *info)
 		log_in(l);
 	else if (l->phase == LEAF_ADMISSION && (info->connect_info || info->remote_account.n != 0))
 		on_admission(l, info);
+	else if (l->phase == LEAF_ESTABLISHED && (info->import != NULL || info->export != NULL))
+		leaf_permit_again(l, info);
 }

@@ -10,6 +10,8 @@
 #include "natsd-front/base/reserved.h"
 #include "natsd-front/leaf/leaf.h"
 
+#define NEW_LINK_NS (10 * NS_PER_S)
+
 static bool
 require_established(struct leaf *l)
 {
@@ -46,12 +48,52 @@ can_be_passed_on(struct conn *c, struct str words)
 
 /* ---- LS+ and LS- ---- */
 
+/* Another connection that has announced this subject, and to which we would pass it on. */
+static struct leaf *
+other_announcer(const struct leaf *l, struct str subject)
+{
+	struct interest_key key = { .account = l->home->account, .subject = subject };
+	struct interest_counts counts = interest_get(l->all->w->shared->links, &key);
+	struct leaf *other;
+
+	if (counts.by[INTEREST_LEAF] + counts.by[INTEREST_HUB] == 0 || l->link.isolated)
+		return (NULL);
+	LIST_FOREACH(other, &l->home->leaves, in_account)
+		if (other != l && !other->link.isolated && !leaf_is_closing(other) &&
+		    (l->link.cluster[0] == '\0' || strcmp(l->link.cluster, other->link.cluster) != 0) &&
+		    sub_map_find(&other->link.conn->subs, subject) != NULL)
+			return (other);
+	return (NULL);
+}
+
+/*
+ * A loop subject that arrives on two connections shows a loop.  Passed on, it would make its owner
+ * close whichever link it returns on, so the connection that has just closed the loop goes instead.
+ */
+static void
+break_loop(struct leaf *l, struct str subject)
+{
+	struct leaf *other = other_announcer(l, subject), *newer;
+
+	if (other == NULL)
+		return;
+	newer = other->link.conn->cid > l->link.conn->cid ? other : l;
+	if (mono_diff_ns(l->all->w->now, newer->link.conn->started) > NEW_LINK_NS)
+		return;
+	leaf_loop_detected(newer);
+	link_drop_subs(&newer->link, NULL, NULL);
+}
+
 static bool
 may_subscribe(struct leaf *l, const struct link_sub *s)
 {
 	const struct permit *permit = l->link.filter->permit;
 	struct conn *c = l->link.conn;
 
+	if (str_starts(s->subject, STR(LEAF_LOOP_PREFIX)))
+		break_loop(l, s->subject);
+	if (leaf_is_closing(l))
+		return (false);
 	if (str_eq(s->subject, str_of(l->home->loop_subject))) {
 		leaf_loop_detected(l);
 	} else if (permit != NULL && !subject_has_wildcard(s->subject) &&
@@ -117,7 +159,7 @@ map_subject(struct conn *c, struct link_msg *m)
 	}
 	if ((result = mappings_apply(mappings, m->msg.subject, &chance, &out)) == MAPPED_TO) {
 		m->msg.subject = (struct str){ text, wr_len(&out) };
-		m->origin.all_queues = m->origin.queues.n == 0;
+		m->origin.all_queues = m->origin.nqueues == 0;
 	}
 	return (result != MAPPED_LOST);
 }
@@ -130,24 +172,31 @@ names_a_requester(const struct conn *c, const struct msg *m)
 	    header_get((struct str){ m->body.p, m->hdr }, LEAF_REQUEST_INFO).p != NULL);
 }
 
+/* Makes the message a request of that account, with its new body in `body`.  0; -1. */
+static int
+set_requester(struct msg *m, const char *account, struct buf *body)
+{
+	struct str payload = { m->body.p + m->hdr, m->body.n - m->hdr };
+
+	if (leaf_bind_request_info(body, (struct str){ m->body.p, m->hdr }, str_of(account)) != 0 ||
+	    buf_add_str(body, payload) != 0 || buf_add_str(body, STR("\r\n")) != 0)
+		return (-1);
+	m->body = (struct str){ (const char *)body->data, body->len - 2 };
+	m->hdr = (uint32_t)(m->body.n - payload.n);
+	m->blob = NULL;
+	return (0);
+}
+
 static void
 deliver_as_own_account(struct leaf *l, struct link_msg *arrived)
 {
-	struct conn *c = l->link.conn;
-	struct msg *m = &arrived->msg;
-	struct str payload = { m->body.p + m->hdr, m->body.n - m->hdr };
 	struct buf body = BUF_INIT(INT32_MAX);
+	struct conn *c = l->link.conn;
 
-	if (leaf_bind_request_info(&body, (struct str){ m->body.p, m->hdr },
-		str_of(c->account->name)) != 0 ||
-	    buf_add_str(&body, payload) != 0 || buf_add_str(&body, STR("\r\n")) != 0) {
+	if (set_requester(&arrived->msg, c->account->name, &body) != 0)
 		delivery_lost(c->worker, c);
-	} else {
-		m->body = (struct str){ (const char *)body.data, body.len - 2 };
-		m->hdr = (uint32_t)(m->body.n - payload.n);
-		m->blob = NULL;
+	else
 		(void)link_deliver(&l->link, c->account, arrived);
-	}
 	buf_free(&body);
 }
 
@@ -170,8 +219,14 @@ leaf_on_msg(struct server_link *link, const struct parser_pub *p)
 
 	if (!link_read_msg(link, p, 0, &m) || !can_be_passed_on(c, p->subject))
 		return;
-	if (!leaf_may_receive(l, m.msg.subject)) {
+	/* A second check would use up another of the responses that it may send. */
+	if (!link->repeats && !leaf_may_receive(l, m.msg.subject)) {
 		violation(l, "Publish", m.msg.subject);
+		return;
+	}
+	if (c->account->id != ACCOUNT_SYSTEM &&
+	    str_starts(link_filter_subject(m.msg.subject), STR("$NRG."))) {
+		conn_log_seldom(c, LOG_LVL_WARN, "Dropped a Raft message outside the system account");
 		return;
 	}
 	/* The response would be a JetStream request with the responder's permissions. */
@@ -179,7 +234,7 @@ leaf_on_msg(struct server_link *link, const struct parser_pub *p)
 		conn_log_seldom(c, LOG_LVL_WARN, "Dropped a message with a reserved reply subject");
 		return;
 	}
-	m.origin.shows_denied = l->receive != NULL && shows_denied_subject(l, m.msg.reply);
+	m.origin.shows_denied |= l->receive != NULL && shows_denied_subject(l, m.msg.reply);
 	if (c->limits->mappings != NULL && !map_subject(c, &m))
 		return;
 	if (names_a_requester(c, &m.msg))
@@ -187,6 +242,10 @@ leaf_on_msg(struct server_link *link, const struct parser_pub *p)
 	else
 		(void)link_deliver(link, c->account, &m);
 }
+
+/* ---- to the other server ---- */
+
+static const struct link_form form = { .verb = "LMSG" };
 
 /* The hub's name for the account of the request's client.  NULL: it has no other. */
 static const char *
@@ -209,36 +268,32 @@ requester_at_hub(const struct leaf *l, const struct msg *m)
 }
 
 static ssize_t
-write_as_account(struct leaf *l, const struct delivery *d, const struct link_form *form,
-    const char *account)
+write_as_account(struct leaf *l, const struct delivery *d, const char *account)
 {
 	struct msg m = *d->msg;
 	struct delivery copy = { .w = d->w, .account = d->account, .msg = &m, .queues = d->queues };
-	struct str sent = { m.body.p, m.hdr }, payload = { m.body.p + m.hdr, m.body.n - m.hdr };
-	struct buf headers = BUF_INIT(INT32_MAX);
+	struct buf body = BUF_INIT(INT32_MAX);
 	ssize_t size = -1;
 
-	if (leaf_bind_request_info(&headers, sent, str_of(account)) == 0 &&
-	    msg_compose(&m, d->w->mem.blobs, m.reply, buf_str(&headers), payload) == 0) {
-		size = link_write_msg(&l->link, &copy, form);
-		if (copy.blob != NULL)
-			blob_drop(d->w->mem.blobs, copy.blob);
-		blob_drop(d->w->mem.blobs, m.blob);
-	}
-	buf_free(&headers);
+	if (set_requester(&m, account, &body) != 0)
+		delivery_lost(d->w, d->publisher);
+	else
+		size = link_write_msg(&l->link, &copy, &form);
+	if (copy.blob != NULL)
+		blob_drop(d->w->mem.blobs, copy.blob);
+	buf_free(&body);
 	return (size);
 }
 
-/* Outside the system account, the hub itself puts its name for the account into a request. */
 ssize_t
 leaf_write_msg(struct delivery *d, struct sub *outlet)
 {
-	static const struct link_form form = { .verb = "LMSG" };
 	struct leaf *l = leaf_of(outlet->conn);
 	const char *account;
 
-	if (d->account->id == ACCOUNT_SYSTEM && l->remote != NULL && d->msg->hdr != 0 &&
+	if (l->remote != NULL && d->msg->hdr != 0 &&
+	    (d->msg->reply.n != 0 || d->account->id == ACCOUNT_SYSTEM) &&
 	    (account = requester_at_hub(l, d->msg)) != NULL)
-		return (write_as_account(l, d, &form, account));
+		return (write_as_account(l, d, account));
 	return (link_write_msg(&l->link, d, &form));
 }

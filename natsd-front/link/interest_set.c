@@ -4,6 +4,7 @@
 
 #include "common/subject/subject.h"
 #include "natsd-front/account/sub_log.h"
+#include "natsd-front/base/keyed_hash.h"
 #include "natsd-front/import/import.h"
 #include "natsd-front/link/interest_set.h"
 
@@ -41,7 +42,7 @@ same_key(const struct interest_key *a, const struct interest_key *b)
 static uint64_t
 hash_of(const struct interest_key *k)
 {
-	return (subject_hash(k->subject) + 31 * subject_hash(k->queue) + 61 * subject_hash(k->origin));
+	return (keyed_hash(k->subject) + 31 * keyed_hash(k->queue) + 61 * keyed_hash(k->origin));
 }
 
 /* The pointer to its entry, or the last one of the chain. */

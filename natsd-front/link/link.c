@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "natsd-front/base/text.h"
+#include "natsd-front/conn/pending_links.h"
 #include "natsd-front/link/interest_set.h"
 #include "natsd-front/link/link.h"
 
@@ -99,6 +100,9 @@ op_pub(void *ctx, const struct parser_pub *p)
 	struct conn *c = ctx;
 
 	c->link->kind->msg(c->link, p);
+	c->link->repeats = (c->paused & CONN_PAUSE_ROLE) != 0;
+	if (c->link->repeats)
+		return (PARSER_HOLD);
 	if (c->worker->congested)
 		conn_pause(c, CONN_PAUSE_RING, (struct mono){ 0 });
 	return (next(c));
@@ -279,6 +283,8 @@ link_adopt(struct links *all, struct server_link *l, const struct link_kind *kin
 	link_attach(l, kind, c);
 	link_deadline(l, 0);
 	conn_arm(c);
+	if (accepted)
+		pending_links_add(c);
 	return (true);
 }
 

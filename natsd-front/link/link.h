@@ -68,6 +68,7 @@ struct link_sub {
 	struct str subject, queue;
 	uint64_t weight; /* 0: withdrawn */
 	struct str key;	 /* account, subject and queue: without an origin, its sid */
+	bool any_origin; /* of a leaf node, and the other server withdraws it without the origin */
 };
 
 enum link_words { LINK_ORIGIN = 1, LINK_ACCOUNT = 2 }; /* that stand before the subject */
@@ -94,7 +95,8 @@ struct link_msg {
 };
 
 /* link_read_msg - and counts it.  False: malformed; the link is closing.
- * link_deliver - subject, reply and origin may have been changed since.  False: nobody took it. */
+ * link_deliver - subject, reply and origin may have been changed since.  False: nobody took it.
+ *	When it has to wait for natsd-js, the link is paused, and link_kind.msg gets it again. */
 bool link_read_msg(struct server_link *, const struct parser_pub *, unsigned words,
     struct link_msg *);
 bool link_deliver(struct server_link *, struct account *, struct link_msg *);

@@ -77,6 +77,7 @@ links_new(struct worker *w, struct err *e)
 	if (all == NULL)
 		return (NULL);
 	all->w = w;
+	all->queues = BUF_INIT(INT32_MAX);
 	find_interfaces(&all->interfaces);
 	all->log_event =
 	    event_new(w->base, w->shared->sub_log->bell.wait, EV_READ | EV_PERSIST, on_log, all);
@@ -99,6 +100,7 @@ links_free(struct links *all)
 		event_free(all->log_event);
 	interest_set_free(all);
 	buf_free(&all->interfaces);
+	buf_free(&all->queues);
 	free(all);
 }
 

@@ -27,6 +27,7 @@ struct links {
 	const struct gateway_hooks *gateway_hooks; /* NULL: no gateways */
 	struct evdns_base *dns;
 	struct buf interfaces; /* this machine's public addresses, each followed by a line feed */
+	struct buf queues;     /* of the message being delivered: an array of struct str */
 	uint64_t last_id;      /* of a link */
 	struct account *recent[LINKS_RECENT_ACCOUNTS]; /* by the hash of the name */
 	LIST_HEAD(, dial_lookup) lookups;

@@ -3,7 +3,9 @@
 #include <stdlib.h>
 
 #include "natsd-front/auth/bcrypt.h"
+#include "natsd-front/auth/bcrypt_fits.h"
 #include "natsd-front/auth/secret.h"
+#include "natsd-front/conn/pending_links.h"
 #include "natsd-front/link/link.h"
 #include "natsd-front/tls/tls.h"
 #include "natsd-front/worker/helpers.h"
@@ -48,6 +50,7 @@ check_done(struct helper_job *job, struct worker *w)
 
 	w->worked = true;
 	if (c != NULL && c->state != CONN_CLOSING) {
+		pending_links_remove(c);
 		if (((struct hash_check *)job)->fits)
 			conn_resume(c, CONN_PAUSE_AUTH);
 		else
@@ -59,9 +62,11 @@ check_done(struct helper_job *job, struct worker *w)
 static bool
 check_hash(struct conn *c, struct str hash, struct str password)
 {
-	struct hash_check *h = malloc(sizeof(*h) + hash.n + password.n);
+	struct hash_check *h;
 
-	if (h == NULL)
+	if (password.n > BCRYPT_PASSWORD_USED)
+		password.n = BCRYPT_PASSWORD_USED;
+	if ((h = malloc(sizeof(*h) + hash.n + password.n)) == NULL)
 		return (false);
 	*h = (struct hash_check){ .hash_n = hash.n, .password_n = password.n };
 	h->job = (struct helper_job){ .class = HELPER_SLOW, .conn = c->handle,
@@ -143,8 +148,11 @@ may_log_in(struct conn *c, const struct link_login *login, const struct link_inf
 bool
 link_log_in(struct server_link *l, const struct link_login *login, const struct link_info *connect)
 {
-	if (may_log_in(l->conn, login, connect))
-		return (true);
-	refuse(l->conn);
-	return (false);
+	if (!may_log_in(l->conn, login, connect)) {
+		refuse(l->conn);
+		return (false);
+	}
+	if ((l->conn->paused & CONN_PAUSE_AUTH) == 0)
+		pending_links_remove(l->conn);
+	return (true);
 }

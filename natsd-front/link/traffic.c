@@ -1,6 +1,8 @@
 /* Subscriptions and messages on an open link. */
 #include "config.h"
 
+#include <stdlib.h>
+
 #include "common/base/num.h"
 #include "common/subject/subject.h"
 #include "natsd-front/auth/link_filter.h"
@@ -10,9 +12,14 @@
 #include "natsd-front/link/link.h"
 #include "natsd-front/deliver/trace_request.h"
 #include "common/text/header.h"
+#include "natsd-front/role/peer.h"
 
 #define ACK_DOTS 8 /* at least, in a JetStream acknowledgement subject */
 #define WEIGHT_MAX 999999999u
+
+/* Carries msg_origin.shows_denied to the next server, in the form of a queue group that does not
+ * exist: nats-server skips such a name. */
+#define DENIED_MARK "$NATSD.DENIED"
 
 static char *
 put_word(char *p, struct str word)
@@ -40,6 +47,7 @@ link_read_sub(struct server_link *l, bool added, struct str line, unsigned words
 	int32_t weight;
 
 	s->origin = (words & LINK_ORIGIN) != 0 ? parser_word(&line) : STR_NONE;
+	s->any_origin = false;
 	s->key.p = line.p;
 	s->account_name = (words & LINK_ACCOUNT) != 0 ? parser_word(&line) : STR_NONE;
 	s->subject = parser_word(&line);
@@ -68,7 +76,7 @@ report(const struct server_link *l, const struct sub *s, int64_t delta)
 static bool
 subscribe(struct server_link *l, struct account *a, const struct link_sub *line, struct str sid)
 {
-	struct sub *s = sub_new(SUB_REMOTE, sid, line->subject, line->queue);
+	struct sub *s = sub_new_remote(sid, line->subject, line->queue, line->origin);
 	struct conn *c = l->conn;
 
 	if (s == NULL || sub_map_add(&c->subs, s) != 0) {
@@ -83,8 +91,6 @@ subscribe(struct server_link *l, struct account *a, const struct link_sub *line,
 		s->rank = l->rank;
 	else if (sub_is_of_leaf(s))
 		s->filter = l->filter;
-	else
-		s->origin_n = line->origin.n;
 	atomic_init(&s->weight, line->weight);
 	if (trie_insert(a->trie, &s->node, sub_subject(s), sub_queue(s)) != 0) {
 		sub_map_remove(&c->subs, s);
@@ -116,15 +122,15 @@ unsubscribe(struct server_link *l, struct sub *s)
 static struct str
 sid_of(struct worker *w, const struct link_sub *line)
 {
-	size_t n = line->origin.n + 1 + line->key.n;
+	struct str origin = line->any_origin ? STR("") : line->origin;
+	size_t n = origin.n + 1 + line->key.n;
 	char *sid;
 
-	if (line->origin.n == 0)
+	if (origin.n == 0 && !line->any_origin)
 		return (line->key);
 	if ((sid = worker_scratch(w, n)) == NULL)
 		return (STR_NONE);
-	memcpy(mempcpy(mempcpy(sid, line->origin.p, line->origin.n), "\n", 1), line->key.p,
-	    line->key.n);
+	memcpy(mempcpy(mempcpy(sid, origin.p, origin.n), "\n", 1), line->key.p, line->key.n);
 	return ((struct str){ sid, n });
 }
 
@@ -207,26 +213,34 @@ read_subjects(struct msg *m, struct str *words)
 	return (true);
 }
 
-bool
-link_read_msg(struct server_link *l, const struct parser_pub *p, unsigned words, struct link_msg *m)
+static bool
+read_queues(struct conn *c, struct str words, struct msg_origin *to)
 {
-	struct conn *c = l->conn;
-	struct worker *w = c->worker;
-	struct str *rest = &m->origin.queues;
+	struct buf *list = &c->worker->shared->links->queues;
 
-	m->msg = (struct msg){ .source = c->kind->source, .body = p->body, .hdr = p->hdr,
-		.blob = w->feeding, .origin = &m->origin };
-	m->origin = (struct msg_origin){ .link = l, .queues = p->subject };
-	m->origin.cluster = (words & LINK_ORIGIN) != 0 ? parser_word(rest) : leaf_cluster(l);
-	m->account_name = (words & LINK_ACCOUNT) != 0 ? parser_word(rest) : STR_NONE;
-	if (!read_subjects(&m->msg, rest)) {
-		conn_close(c, REASON_PROTOCOL);
-		return (false);
+	for (list->len = 0; words.n > 0;) {
+		struct str name = parser_word(&words);
+
+		if (str_eq(name, STR(DENIED_MARK)))
+			to->shows_denied = true;
+		else if (buf_add(list, &name, sizeof(name)) != 0)
+			conn_no_memory(c, REASON_READ_ERROR, "the queue groups of a message");
 	}
+	to->queues = (const void *)list->data;
+	to->nqueues = list->len / sizeof(*to->queues);
+	if (to->nqueues > 1)
+		qsort(list->data, to->nqueues, sizeof(*to->queues), msg_compare_queues);
+	return (c->state != CONN_CLOSING);
+}
+
+static void
+count_received(struct conn *c, const struct parser_pub *p)
+{
+	struct worker *w = c->worker;
+
 	if (log_traces())
 		conn_log(c, LOG_LVL_TRACE, "<<- [%cMSG " STR_FMT "%u]",
 		    parser_letter(&c->parser) - 'a' + 'A', STR_ARG(p->subject), p->size);
-	m->received_as = m->msg.subject;
 	c->in_msgs++;
 	c->in_bytes += p->size;
 	c->last_wall_ns = w->wall_ns;
@@ -234,7 +248,27 @@ link_read_msg(struct server_link *l, const struct parser_pub *p, unsigned words,
 	w->stats.in_bytes += p->size;
 	w->stats.linked[c->kind->source].in_msgs++;
 	w->stats.linked[c->kind->source].in_bytes += p->size;
-	return (true);
+}
+
+bool
+link_read_msg(struct server_link *l, const struct parser_pub *p, unsigned words, struct link_msg *m)
+{
+	struct str rest = p->subject;
+	struct conn *c = l->conn;
+
+	m->msg = (struct msg){ .source = c->kind->source, .body = p->body, .hdr = p->hdr,
+		.blob = c->worker->feeding, .origin = &m->origin };
+	m->origin = (struct msg_origin){ .link = l };
+	m->origin.cluster = (words & LINK_ORIGIN) != 0 ? parser_word(&rest) : leaf_cluster(l);
+	m->account_name = (words & LINK_ACCOUNT) != 0 ? parser_word(&rest) : STR_NONE;
+	if (!read_subjects(&m->msg, &rest)) {
+		conn_close(c, REASON_PROTOCOL);
+		return (false);
+	}
+	m->received_as = m->msg.subject;
+	if (!l->repeats)
+		count_received(c, p);
+	return (rest.n == 0 || read_queues(c, rest, &m->origin));
 }
 
 /* A JetStream delivery carries the subject that its receiver sees behind the reply and an '@'. */
@@ -303,6 +337,19 @@ deliver_traced(struct conn *c, struct account *a, struct link_msg *arrived)
 	return (taken);
 }
 
+/* The system account never waits: its link also carries Raft, on which natsd-js may depend. */
+static bool
+waits_for_jetstream(struct conn *c, struct account *a, struct str subject)
+{
+	struct mono until;
+
+	if (a->id == ACCOUNT_SYSTEM || !peer_js_is_behind(c->worker, &until) ||
+	    !deliver_must_wait(c->worker, a, subject))
+		return (false);
+	conn_pause(c, CONN_PAUSE_ROLE, until);
+	return (true);
+}
+
 bool
 link_deliver(struct server_link *l, struct account *a, struct link_msg *arrived)
 {
@@ -312,7 +359,8 @@ link_deliver(struct server_link *l, struct account *a, struct link_msg *arrived)
 
 	if (line == NULL)
 		delivery_lost(w, NULL);
-	if (line == NULL || a == NULL)
+	if (line == NULL || a == NULL ||
+	    (w->roles_unready && waits_for_jetstream(l->conn, a, m->subject)))
 		return (false);
 	if (reply_has_prefix(m->reply))
 		take_reply_prefix(l, arrived);
@@ -344,12 +392,15 @@ static char *
 put_line(char *p, const struct delivery *d, const struct link_form *f, size_t hdr, size_t size)
 {
 	const char *verb = hdr != 0 ? "HMSG" : f->verb;
+	bool marked = d->msg->to.n != 0 && d->msg->origin != NULL && d->msg->origin->shows_denied;
 
 	p = mempcpy(p, f->origin.n != 0 ? "LMSG" : verb, 4);
 	p = put_word(put_word(put_word(p, f->origin), f->account), msg_to(d->msg));
-	if (d->queues.n != 0)
+	if (d->queues.n != 0 || marked)
 		p = put_word(p, d->msg->reply.n != 0 ? STR("+") : STR("|"));
 	p = put_word(put_reply(p, d->msg, f->reply_prefix), d->queues);
+	if (marked)
+		p = put_word(p, STR(DENIED_MARK));
 	if (f->origin.n != 0 && hdr == 0)
 		p = put_word(p, STR("0"));
 	return (p + msg_line_write(p, STR_NONE, hdr, size));
@@ -361,8 +412,8 @@ write_msg(struct server_link *l, struct delivery *d, const struct link_form *f)
 	const struct msg *m = d->msg;
 	struct conn *c = l->conn;
 	size_t skipped = (c->flags & CONN_HEADERS) != 0 ? 0 : m->hdr, size = m->body.n - skipped;
-	size_t line_max = sizeof("HMSG    + @") + f->origin.n + f->account.n + m->subject.n +
-	    m->to.n + REPLY_PREFIX_BYTES + m->reply.n + MSG_LINE_MAX(d->queues.n);
+	size_t line_max = sizeof("HMSG    + @ " DENIED_MARK) + f->origin.n + f->account.n +
+	    m->subject.n + m->to.n + REPLY_PREFIX_BYTES + m->reply.n + MSG_LINE_MAX(d->queues.n);
 	bool shared = size >= MSG_SHARE_MIN && delivery_share(d);
 	char *start, *p;
 

@@ -13,6 +13,7 @@
 #include "natsd-front/deliver/msg_trace.h"
 #include "natsd-front/deliver/own_msg.h"
 #include "natsd-front/deliver/reply_paths.h"
+#include "natsd-front/deliver/sequencer.h"
 #include "natsd-front/import/crossing.h"
 #include "natsd-front/import/import.h"
 #include "natsd-front/import/replies.h"
@@ -83,9 +84,10 @@ assembly_shared_new(unsigned nworkers, uint64_t natsd_life, uint32_t max_closed)
 	sh->closed = closed_ring_new(max_closed);
 	sh->interest = interest_new();
 	sh->watches = watches_new();
+	sh->sequencer = sequencer_new(&sh->pub[ROUTE_WORKER].bell);
 	sh->replies = replies_new(nworkers);
 	if (sh->closed == NULL || sh->interest == NULL || sh->watches == NULL ||
-	    sh->replies == NULL) {
+	    sh->sequencer == NULL || sh->replies == NULL) {
 		assembly_shared_free(sh);
 		return (NULL);
 	}
@@ -101,6 +103,7 @@ assembly_shared_free(struct shared *sh)
 		interest_free(sh->interest, sh);
 	sub_log_free(sh->sub_log);
 	replies_free(sh->replies, sh->nworkers);
+	sequencer_free(sh->sequencer);
 	watches_free(sh->watches);
 	closed_ring_free(sh->closed);
 	shared_free(sh);

@@ -3,6 +3,7 @@
 #include "common/ring/ring_merge.h"
 #include "natsd-front/conn/conn.h"
 #include "natsd-front/deliver/deliver.h"
+#include "natsd-front/deliver/sequencer.h"
 #include "natsd-front/loop/order.h"
 #include "natsd-front/role/peer.h"
 
@@ -57,8 +58,12 @@ order_turn(struct worker *w)
 		catch_up(w);
 	} else {
 		peers_note_input(w);
+		sequencer_note_input(w);
 		order_input(w);
 	}
-	if (w->awaited == NULL && peers_drain(w))
+	if (w->awaited != NULL)
+		return;
+	sequencer_publish(w);
+	if (peers_drain(w))
 		w->worked = true;
 }

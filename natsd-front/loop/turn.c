@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "natsd-front/deliver/reply_paths.h"
+#include "natsd-front/deliver/sequencer.h"
 #include "natsd-front/import/replies.h"
 #include "natsd-front/loop/base_fd.h"
 #include "natsd-front/conn/conn.h"
@@ -124,6 +125,19 @@ report_blocked(struct worker *w)
 }
 
 static void
+report_dropped(struct worker *w)
+{
+	if (w->stats.dropped != w->dropped_told)
+		log_error("worker %u: no memory for %llu messages, which were dropped", w->index,
+		    (unsigned long long)(w->stats.dropped - w->dropped_told));
+	if (w->stats.overrun != w->overrun_told)
+		log_warn("JetStream is not keeping up: dropped %llu messages from other servers",
+		    (unsigned long long)(w->stats.overrun - w->overrun_told));
+	w->dropped_told = w->stats.dropped;
+	w->overrun_told = w->stats.overrun;
+}
+
+static void
 second_work(struct worker *w)
 {
 	unsigned i;
@@ -134,10 +148,7 @@ second_work(struct worker *w)
 	w->wall_offset_ns = wall_now().ns - w->now.ns;
 	if (w->rest_due > 0)
 		w->rest_due--;
-	if (w->stats.dropped != w->dropped_told)
-		log_error("worker %u: no memory for %llu messages, which were dropped", w->index,
-		    (unsigned long long)(w->stats.dropped - w->dropped_told));
-	w->dropped_told = w->stats.dropped;
+	report_dropped(w);
 	report_blocked(w);
 	reply_paths_expire(w);
 	blob_store_trim(w->mem.blobs);
@@ -329,6 +340,7 @@ has_duty(const struct worker *w)
 {
 	/* The ring they wait for got room after this turn had looked at them. */
 	return (w->resume.head != NULL || w->copying != NULL || w->own != NULL || w->stopped ||
+	    (w->awaited == NULL && sequencer_has_input(w)) ||
 	    (!w->congested && w->ring_wait.head != NULL) ||
 	    (!w->roles_unready && w->role_wait.head != NULL));
 }

@@ -7,6 +7,7 @@
 #include "natsd-front/conn/auth.h"
 #include "natsd-front/conn/auth_bind.h"
 #include "natsd-front/conn/conn.h"
+#include "natsd-front/deliver/sequencer.h"
 #include "natsd-front/event/event.h"
 #include "natsd-front/gateway/gateways.h"
 #include "natsd-front/leaf/leaves.h"
@@ -21,7 +22,6 @@
 #include "natsd-front/conn/auth_jwt.h"
 #include "natsd-front/link/interest_set.h"
 #include "natsd-front/request/census.h"
-#include "natsd-front/deliver/own_msg.h"
 
 #define STOP_LINGER_MS 100 /* for the output of connections that are closed at the end */
 
@@ -157,10 +157,9 @@ tell_lame(struct conn *c)
 static void
 on_stop(struct worker *w)
 {
-	if (w->index == ROUTE_WORKER && w->shared->links != NULL) {
+	if (w->index == ROUTE_WORKER && w->shared->links != NULL)
 		event_of_server(w, "SHUTDOWN");
-		own_msg_send(w);
-	}
+	sequencer_flush(w);
 	w->stopping = true;
 	w->stop_by = mono_add_ms(w->now, STOP_LINGER_MS);
 	leaves_stop(leaves_of(w));

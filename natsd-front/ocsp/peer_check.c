@@ -101,9 +101,7 @@ send_event(struct worker *w, const struct check *k, bool about_link)
 	certificate_json(&j, "peer", sk_X509_value(k->hs->tls->path, 0));
 	server_info(&j, &w->settings->o);
 	json_kstr(&j, "reason", str_of(about_link ? k->reason : rejection(k->hs)));
-	if (event_end(&j) == 0)
-		own_msg_publish(w, system, str_of(subject), &body, 0);
-	buf_free(&body);
+	event_send(&j, w, system, subject);
 }
 
 static void

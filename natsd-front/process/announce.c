@@ -8,6 +8,7 @@
 #include "natsd-front/process/front.h"
 
 #define FIRST_MS 250
+#define SECOND_MS 1000
 #define MOST_MS 10000
 
 static void
@@ -28,7 +29,10 @@ on_time(evutil_socket_t fd, short what, void *arg)
 	(void)what;
 	local_say(&f->threads[0].link, LOCAL_ANNOUNCE, NULL, 0);
 	front_flush(f);
-	f->announce_ms = f->announce_ms * 2 < MOST_MS ? f->announce_ms * 2 : MOST_MS;
+	if (f->announce_ms == FIRST_MS)
+		f->announce_ms = SECOND_MS;
+	else
+		f->announce_ms = f->announce_ms * 2 < MOST_MS ? f->announce_ms * 2 : MOST_MS;
 	announce_wait(f);
 }
 

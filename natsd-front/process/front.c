@@ -10,6 +10,7 @@
 #include "common/base/log.h"
 #include "common/base/resident.h"
 #include "common/options/tls_options.h"
+#include "natsd-front/deliver/sequencer.h"
 #include "natsd-front/gateway/gateways.h"
 #include "natsd-front/import/import.h"
 #include "natsd-front/leaf/leaves.h"
@@ -30,7 +31,6 @@
 #include "natsd-front/link/interest_set.h"
 #include "natsd-front/request/census.h"
 #include "natsd-front/request/conns_event.h"
-#include "natsd-front/base/server_info.h"
 
 #define SYNCED_WAIT_MS 250 /* clients are let in by then, whoever is not ready */
 #define STARTED_MS 200 /* then nothing of the start is needed any more */
@@ -207,7 +207,7 @@ make_census(struct front *f, struct err *e)
 	if (f->settings->o.access->system_account == ACCESS_NO_ACCOUNT)
 		return (0);
 	if (restarted)
-		server_info_resume(&f->settings->o);
+		sequencer_resume(f->shared->sequencer, f->settings->o.start_wall_ns);
 	f->shared->census = census_new(w, restarted);
 	f->shared->conns_events = conns_events_new(w);
 	return (f->shared->census == NULL || f->shared->conns_events == NULL ? err_set(e, "no memory") : 0);

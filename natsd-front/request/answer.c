@@ -6,6 +6,7 @@
 #include "common/text/header.h"
 #include "common/json/json_out.h"
 #include "common/base/log.h"
+#include "natsd-front/deliver/sequencer.h"
 #include "natsd-front/monitor/press.h"
 #include "natsd-front/request/request.h"
 #include "natsd-front/request/service.h"
@@ -164,7 +165,10 @@ answer_make(struct request *rq)
 		.encoding = encoding_asked(header_get(rq->headers, STR("Accept-Encoding"))) };
 	int rc = rq->service->write != NULL ? answer_written(&a) : answer_by_kind(&a);
 
-	if (rc == 0 && a.text.len != 0)
+	if (rc == 0 && a.text.len != 0 && !rq->service->sums)
+		sequencer_submit(press_source(rq->press)->shared->sequencer, rq->account, rq->reply,
+		    buf_str(&a.text), a.encoding);
+	else if (rc == 0 && a.text.len != 0)
 		rc = encoding_message(a.encoding, &rq->answer, buf_str(&a.text), &rq->answer_hdr);
 	if (rc != 0) {
 		log_error("request " STR_FMT ": no memory for the answer", STR_ARG(rq->subject));

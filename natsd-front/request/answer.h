@@ -7,7 +7,8 @@
 
 struct request;
 
-/* answer_make - fills request->answer; it stays empty when there is nothing to say. */
+/* answer_make - submits the reply, if any, to the sequencer.  A count to which other servers add
+ * is left in request->answer instead. */
 void answer_make(struct request *);
 
 #endif

@@ -15,6 +15,7 @@
 #include "natsd-front/request/conns_event.h"
 #include "natsd-front/request/request.h"
 #include "natsd-front/request/subscribers.h"
+#include "natsd-front/request/surplus.h"
 #include "natsd-front/role/interest.h"
 
 #define SILENCE_NS (150 * NS_PER_S)
@@ -66,7 +67,7 @@ static const struct json_field report_fields[] = {
 static const struct json_record report_record = JSON_RECORD("AccountNumConns", report_fields);
 
 static uint64_t
-keyed_hash(const struct census *c, struct str text)
+sealed_hash(const struct census *c, struct str text)
 {
 	uint64_t hash;
 
@@ -131,12 +132,13 @@ count_conns(struct census *c, struct server *s, const struct report *r)
 	}
 	share->account = a;
 	set_share(share, r->conns, r->leafnodes);
+	surplus_close(c->w, a);
 }
 
 static void
 apply_report(struct census *c, const struct report *r, bool leaving)
 {
-	uint64_t key = keyed_hash(c, r->id);
+	uint64_t key = sealed_hash(c, r->id);
 	struct server *s = id_table_get(&c->by_key, key);
 
 	if (leaving && s != NULL)
@@ -255,7 +257,7 @@ census_relay(struct worker *w, const struct account *a, const char *what, struct
 		return;
 	snprintf(back, sizeof(back), "%u." STR_FMT, a->id, STR_ARG(reply));
 	if (snprintf(inbox, sizeof(inbox), RELAY_INBOX "%llu.%s", w->settings->o.server_id,
-		(unsigned long long)keyed_hash(w->shared->census, str_of(back)), back) < (int)sizeof(inbox))
+		(unsigned long long)sealed_hash(w->shared->census, str_of(back)), back) < (int)sizeof(inbox))
 		ask_about(w, a, what, inbox, body);
 }
 
@@ -268,7 +270,7 @@ take_relayed(struct census *c, struct str subject, struct str payload)
 	for (unsigned i = 0; i < 3; i++)
 		(void)str_cut(&subject, '.');
 	if (num_parse_u64(str_cut(&subject, '.'), 0, UINT64_MAX, &seal) == 0 &&
-	    seal == keyed_hash(c, subject) &&
+	    seal == sealed_hash(c, subject) &&
 	    num_parse_u64(str_cut(&subject, '.'), 1, ACCOUNTS_MAX - 1, &id) == 0 &&
 	    buf_add_str(&body, payload) == 0 && buf_add(&body, "\r\n", 2) == 0)
 		own_msg_later(c->w, accounts_get(&c->w->shared->accounts, (uint32_t)id), subject, &body);

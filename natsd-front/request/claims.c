@@ -8,6 +8,7 @@
 #include "natsd-front/deliver/fan.h"
 #include "natsd-front/deliver/msg_trace.h"
 #include "natsd-front/deliver/own_msg.h"
+#include "natsd-front/deliver/sequencer.h"
 #include "natsd-front/request/claims.h"
 #include "natsd-front/request/request.h"
 #include "natsd-front/role/interest.h"
@@ -91,8 +92,15 @@ on_done(struct helper_job *job, struct worker *w)
 {
 	struct message *m = (struct message *)job;
 
-	for (struct str rest = buf_str(&m->errand.replies); rest.n > 0 && m->reply.n > 0;)
-		(void)publish(w, m->reply, STR_NONE, str_cut(&rest, '\n'));
+	for (struct str rest = buf_str(&m->errand.replies); rest.n > 0 && m->reply.n > 0;) {
+		struct str payload = str_cut(&rest, '\n');
+
+		if (str_starts(payload, STR("{"))) /* a status rather than a JWT */
+			sequencer_submit(w->shared->sequencer, w->shared->accounts.system, m->reply,
+			    payload, ENCODING_NONE);
+		else
+			(void)publish(w, m->reply, STR_NONE, payload);
+	}
 	on_drop(job);
 }
 

@@ -6,6 +6,7 @@
 
 #include "common/base/log.h"
 #include "natsd-front/deliver/own_msg.h"
+#include "natsd-front/deliver/sequencer.h"
 #include "natsd-front/event/event.h"
 #include "natsd-front/monitor/page/page.h"
 #include "natsd-front/monitor/press.h"
@@ -67,14 +68,11 @@ static void
 publish(struct worker *w, struct str account, struct str json)
 {
 	struct account *system = w->shared->accounts.system;
-	struct buf body = BUF_INIT(EVENT_MAX);
+	struct sequencer *s = w->shared->sequencer;
 	char subject[SUBJECT_MAX];
 
-	if (buf_addf(&body, STR_FMT "\r\n", STR_ARG(json)) == 0) {
-		own_msg_publish(w, system, subject_of(subject, account, true), &body, 0);
-		own_msg_publish(w, system, subject_of(subject, account, false), &body, 0);
-	}
-	buf_free(&body);
+	sequencer_submit(s, system, subject_of(subject, account, true), json, ENCODING_NONE);
+	sequencer_submit(s, system, subject_of(subject, account, false), json, ENCODING_NONE);
 }
 
 static void

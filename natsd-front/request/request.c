@@ -87,8 +87,7 @@ on_done(struct helper_job *job, struct worker *w)
 {
 	struct request *rq = (struct request *)job;
 
-	if (rq->answer.len != 0 &&
-	    !(rq->service->sums && w->shared->other_servers != 0 && subscribers_ask_others(w, rq)))
+	if (rq->answer.len != 0 && !(w->shared->other_servers != 0 && subscribers_ask_others(w, rq)))
 		own_msg_publish(w, rq->account, rq->reply, &rq->answer, rq->answer_hdr);
 	if (rq->service->where == SERVICE_OTHERS && rq->service->page != NULL)
 		census_relay(w, rq->account, strrchr(rq->service->subject, '.') + 1, rq->reply,
@@ -124,8 +123,7 @@ request_new(struct worker *w, unsigned service, struct account *a, const struct 
 		.account = a, .answer = BUF_INIT(REQUEST_ANSWER_MAX) };
 	rq->job = (struct helper_job){ .class = HELPER_PAGES, .worker = (uint16_t)w->index,
 		.work = on_work, .done = on_done, .drop = on_drop };
-	/* One worker publishes STATSZ and CONNS events, whose `seq` other servers check. */
-	if (rq->service->sums || m->reply.n == 0)
+	if (rq->service->sums)
 		rq->job.worker = ROUTE_WORKER;
 	at = rq->text;
 	rq->subject = keep(&at, m->subject);

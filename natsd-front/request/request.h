@@ -6,7 +6,7 @@
  *
  *	worker of who asks			helper of HELPER_PAGES
  *	deliver -> request_take -- struct request -->	answer_make
- *	own_msg_answer  <-- done --------------------------+
+ *	sequencer_publish  <-- the reply ------------------+
  */
 #ifndef FRONT_REQUEST_H
 #define FRONT_REQUEST_H

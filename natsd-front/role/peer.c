@@ -233,6 +233,33 @@ peer_must_wait(struct worker *w, const struct sub *s, struct str subject)
 	return (!peer_ready(w, s->role));
 }
 
+bool
+peer_js_is_behind(struct worker *w, struct mono *until)
+{
+	struct peer *p = w->peers[PEER_JS];
+	uint64_t released;
+
+	if (p == NULL || p->faulty || has_room(p))
+		return (false);
+	released = ring_released(ring_out_ring(p->to));
+	if (released != p->released || p->stuck_at.ns == 0) {
+		p->released = released;
+		p->stuck_at = mono_add_ms(w->now, CONN_ROLE_WAIT_MS);
+	}
+	*until = p->stuck_at;
+	return (mono_before(w->now, p->stuck_at));
+}
+
+/* Other servers get no 503, so their messages use the whole ring, even during a restart. */
+static bool
+has_room_for_link(struct worker *w, struct peer *p)
+{
+	bool fits = !p->faulty && ring_out_listed_bytes(p->to) == 0;
+
+	w->stats.overrun += !fits;
+	return (fits);
+}
+
 /* False: only the trace was to go.  A stored message does not ask for a trace again. */
 static bool
 send_trace(struct worker *w, struct peer *p, struct frame_msg *f, struct msg_trace *t)
@@ -273,8 +300,7 @@ peer_take_msg(struct delivery *d, struct sub *s)
 		.tail = { .has_cid = true },
 	};
 
-	/* Another server cannot be paused during a restart, so its messages wait in the ring. */
-	if (p == NULL || (!p->ready && !(m->origin != NULL && has_room(p))))
+	if (p == NULL || (!p->ready && !(m->origin != NULL && has_room_for_link(w, p))))
 		return (false);
 	if (s->role == PEER_RAFT && m->source == MSG_FROM_SYSTEM) /* its own broadcast */
 		return (false);

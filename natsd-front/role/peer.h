@@ -38,6 +38,8 @@ struct peer {
 	uint64_t input_end;  /* peers_drain() reads the ring back up to here */
 	uint64_t sent_at;    /* position of the last request; UINT64_MAX: it is still listed */
 	uint64_t barrier;    /* the position that peer_caught_up waits for; 0: none */
+	uint64_t released;   /* of the ring there, when peer_js_is_behind() last looked */
+	struct mono stuck_at; /* unless it releases more by then; 0: never looked */
 	uint32_t life, state; /* as the supervisor says: enum ctl_peer_state */
 	bool ready;	     /* up, and its ring has room */
 	bool faulty;	     /* broke a rule: waits for fresh rings */
@@ -60,6 +62,10 @@ peer_ready(const struct worker *w, unsigned index)
 /* The struct sub_ops of SUB_ROLE: a MSG frame; publishers wait while the role is away or full. */
 bool peer_take_msg(struct delivery *, struct sub *);
 bool peer_must_wait(struct worker *, const struct sub *, struct str subject);
+
+/* peer_js_is_behind - its ring is nearly full, but it is making progress, so a link should wait.
+ * `until`: when to ask again, if it has not caught up. */
+bool peer_js_is_behind(struct worker *, struct mono *until);
 
 /* peers_note_input - notes how far the roles have written: the counterpart of reading a socket.
  * peers_drain - handles the frames up to there.  True when there were some. */

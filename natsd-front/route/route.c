@@ -15,32 +15,22 @@ words_of(const struct route *r)
 	    (r->place.dedicated == NULL ? LINK_ACCOUNT : 0u));
 }
 
-static bool
-is_leaf_sub_with_key(const struct sub *s, void *key)
-{
-	struct str sid = sub_sid(s);
-
-	(void)str_cut(&sid, '\n');
-	return (str_eq(sid, *(struct str *)key));
-}
-
 static void
 on_interest(struct server_link *l, bool added, struct str text)
 {
 	struct route *r = (struct route *)l;
 	struct account *a = r->place.dedicated;
 	unsigned words = words_of(r);
-	bool lacks_origin = (words & LINK_ORIGIN) != 0 && !added && !r->reads_origin_in_unsub;
+	bool any_origin = (words & LINK_ORIGIN) != 0 && !r->reads_origin_in_unsub;
 	struct link_sub line;
 
 	if (parser_letter(&l->conn->parser) == 'a' ||
-	    !link_read_sub(l, added, text, lacks_origin ? words & LINK_ACCOUNT : words, &line))
+	    !link_read_sub(l, added, text, any_origin && !added ? words & LINK_ACCOUNT : words, &line))
 		return;
 	if (a == NULL && added)
 		a = links_account_for_interest(r->cluster->links, line.account_name);
-	if (lacks_origin)
-		link_drop_subs(l, is_leaf_sub_with_key, &line.key);
-	else if (permissions_export(r->cluster->exports, line.subject))
+	line.any_origin = any_origin;
+	if (permissions_export(r->cluster->exports, line.subject))
 		link_apply_sub(l, a, &line);
 }
 

@@ -61,6 +61,7 @@ struct shared {
 	struct helpers *helpers;
 	struct press *press; /* pages; NULL: in tests, none */
 	struct closed_ring *closed;
+	struct sequencer *sequencer;
 	struct sub_log *sub_log; /* NULL, like the next, without links to other servers */
 	struct links *links;
 	struct cluster *cluster; /* NULL: no routes */

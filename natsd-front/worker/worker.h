@@ -50,6 +50,7 @@ struct worker_stats { /* written by the worker only */
 	uint64_t total_conns;
 	uint64_t slow_consumers, stalled, stale_conns;
 	uint64_t dropped; /* for lack of memory, or because a list was at its bound */
+	uint64_t overrun; /* messages of other servers for which a role had no room */
 	struct link_stats {
 		uint64_t in_msgs, in_bytes, out_msgs, out_bytes, slow, stale;
 	} linked[MSG_FROM_LEAF + 1]; /* the shares of other servers in these, by enum msg_source */
@@ -104,6 +105,7 @@ struct worker {
 	struct reply_paths *reply_paths; /* deliver/reply_paths.h; NULL: none */
 	struct slots conns, subs;
 	struct slots server_conns; /* of conn_adopt_server() */
+	struct pending_links *pending_links; /* conn/pending_links.h; NULL: none */
 	uint32_t not_upgraded; /* of conns: see conn_awaits_upgrade() */
 	struct pool *conn_pool;
 	struct out_mem mem;
@@ -165,7 +167,7 @@ struct worker {
 	bool rings_spoke;		/* this turn began with records */
 	bool lame, stopping, stopped;
 	bool reloading; /* its connections are looked at under new settings */
-	uint64_t dropped_told; /* of stats.dropped */
+	uint64_t dropped_told, overrun_told; /* how much of these stats the log has reported */
 	struct worker_stats stats;
 	struct tallies tallies;
 };

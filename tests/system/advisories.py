@@ -257,7 +257,7 @@ def traces_go_only_where_one_may_publish_advisory_60(server):
 				joe.hpub("open", b"NATS/1.0\r\n%s: %s\r\n%s\r\n" % (name.encode(), destination.encode(), more.encode()), b"x")
 				said = joe.flush()
 				true(b"Permissions Violation" in said, "%s %s %s: %r" % (name, destination, more, said))
-	true(all(m.subject not in SEALED for m in parse_msgs(root.flush())), "a trace where none may go")
+	true(all(m.subject not in SEALED for m in root.flush_events()), "a trace where none may go")
 
 
 # ---- lines and names ----

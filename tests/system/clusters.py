@@ -1,21 +1,29 @@
 #!/usr/bin/env python3
 """What works across a route.  The mixed_ cases put a nats-server at either end."""
 
+import datetime
+import gzip
+import itertools
 import json
+import os
 import pathlib
 import signal
 import tempfile
+import time
 
 import certs
 import claims
-from natsd import add, equal, main, true, wait_until
+import ocsp_responder
+from natsd import Skip, add, equal, main, test, true, wait_until
 from topology import (
 	ACCOUNTS,
+	ALONE,
 	Cluster,
 	config,
 	login,
 	nats_server,
 	page,
+	peer,
 	reload,
 	remotes,
 )
@@ -70,6 +78,7 @@ def pools_follow_reloads(cluster, binaries):
 	await_routes(cluster, "account", ["", "", "", "S"])
 	equal([page(a, "varz")[key] for key in ("routes", "remotes")], [4, 1])
 	subscriber, publisher = listen(a, "A", "x"), login(b)
+	dedicated = [r["rid"] for r in page(a, "routez")["routes"] if r.get("account") == "S"]
 	for inside, wanted in [("accounts: [A]", ["", "", "", "A", "S"]), ("", ["", "", "", "S"]),
 	                       ("pool_size: 5", [""] * 5 + ["S"])]:
 		reload(b, config([a], inside=inside))
@@ -80,6 +89,7 @@ def pools_follow_reloads(cluster, binaries):
 		publisher.flush()
 		cluster.settle()
 		equal(len(parse_msgs(subscriber.flush())), 1)
+	true(dedicated[0] in routes(a, "rid"), "the system account has kept its route")
 
 
 @pair_test
@@ -174,6 +184,14 @@ def imported_services(cluster, binaries):
 	equal((c.msg().payload, service.flush()), (b"answer", b""))
 	event = json.loads(latencies.msg().payload)
 	equal((event["status"], event["requestor"]["acc"], event["responder"]["server"]), (200, "B", a.id))
+	round_trips = event["requestor"]["rtt"] + event["responder"]["rtt"]
+	c.pub("timed", reply="inbox")
+	reply = service.msg().reply
+	time.sleep(0.01 + round_trips / 1e9)  # a shorter service time could be reported as 0
+	service.pub(reply)
+	event = json.loads(latencies.msg().payload)
+	if event["service"] > 0:  # unless a slow PONG has lengthened the round trip meanwhile
+		equal(event["total"], event["service"] + event["system"] + event["requestor"]["rtt"] + event["responder"]["rtt"])
 
 
 @pair_test
@@ -295,6 +313,134 @@ def resolvers_share_accounts(cluster, binaries):
 		with claims.login(server, claims.user(claims.A)) as c:
 			c.pub("x")
 			equal(subscriber.msg().subject, "x")
+
+
+@pair_test
+def all_messages_are_in_sequence(cluster, binaries):
+	"""Replies, compressed ones, traces and events, caused on eight threads at once."""
+	a, b = cluster.add(binary=binaries[0], workers=8), cluster.add(cluster.servers, binary=binaries[1])
+	watchers = [listen(server, "S", "out") for server in (a, b)]
+	for c in watchers:
+		c.send("SUB $SYS.ACCOUNT.A.> a\r\nSUB $SYS.SERVER.> s\r\n")
+		c.flush()
+	cluster.settle("S")
+	askers = [login(a, "S") for _ in range(8)]
+	for c in askers * 10:
+		c.pub(f"$SYS.REQ.SERVER.{a.id}.VARZ", reply="out")
+		c.hpub(f"$SYS.REQ.SERVER.{a.id}.CONNZ", b"NATS/1.0\r\nAccept-Encoding: gzip\r\n\r\n", reply="out")
+		c.hpub("x", b"NATS/1.0\r\nNats-Trace-Dest: out\r\n\r\n")
+		login(a).close()
+	for c in watchers:
+		numbers, replies = [], 0
+		while replies < 240:
+			m = c.msg()
+			server = json.loads(m.payload if m.payload[:1] == b"{" else gzip.decompress(m.payload))["server"]
+			numbers += [server["seq"]] if server["id"] == a.id else []
+			replies += m.subject == "out"
+		true(len(numbers) > replies, "events too")
+		equal(numbers, sorted(set(numbers)))
+
+
+@test(config=ALONE + ACCOUNTS.replace("B { ", "B { limits { max_conn: 6 }, "), workers=(1, 8))
+def a_report_closes_the_newest_clients(server):
+	route, clients = peer(server), [listen(server, "B", "x") for _ in range(6)] + [listen(server, "A", "x")]
+	report = json.dumps({"server": {"id": "x", "seq": 2}, "acc": "B", "conns": 2})
+	route.send(f"RMSG S $SYS.SERVER.ACCOUNT.B.CONNS {len(report)}\r\n{report}\r\n")
+	for c in clients[4:6]:
+		claims.ends(c, "maximum account active connections exceeded")
+	for c in clients[:4] + clients[6:]:
+		c.silent()
+
+
+def sent_at(message):
+	return datetime.datetime.fromisoformat(json.loads(message.payload)["server"]["time"]).timestamp()
+
+
+@test(config=ALONE + ACCOUNTS + "no_auth_user: g\nauthorization { users: [{user: g}] }", http=True)
+def periodic_events(server):
+	"""$NATSD_LONG also waits for the longer intervals."""
+	long = bool(os.environ.get("NATSD_LONG"))
+	started = datetime.datetime.fromisoformat(page(server, "varz")["start"]).timestamp()
+	figures = listen(server, "S", f"$SYS.SERVER.{Client(server).info['server_id']}.STATSZ")
+	counts = [listen(server, "S", subject) for subject in ("$SYS.SERVER.ACCOUNT.A.CONNS", "$SYS.ACCOUNT.A.SERVER.CONNS")]
+	never = listen(server, "S", "$SYS.ACCOUNT.$G.SERVER.CONNS")
+
+	def reported():
+		return [json.loads(c.msg(45).payload)["conns"] for c in counts]
+	with listen(server, "A", "x"), Client(server, {}):
+		equal(reported(), [1, 1])
+		times = [sent_at(figures.msg(15))]
+		while len(times) < 3 or (long and times[-1] < started + 30):
+			times.append(sent_at(figures.msg(15)))
+		gaps = " ".join(str(round(b - a)) for a, b in itertools.pairwise(times))
+		true(gaps in "1 2 4 8 10 10 10", f"intervals of {gaps} s")
+		if long:
+			equal(reported(), [1, 1])
+	equal(reported(), [0, 0])
+	never.silent()
+
+
+@pair_test
+def a_killed_server_is_forgotten(cluster, binaries):
+	def active():
+		return claims.ask(login(b, "S"), f"$SYS.REQ.SERVER.{b.id}.STATSZ")["statsz"]["active_servers"]
+	if not os.environ.get("NATSD_LONG"):
+		raise Skip("takes minutes; set NATSD_LONG")
+	a, b = join(cluster, binaries)
+	wait_until(lambda: active() == 2, "both servers", every=0.1)
+	a.cleanup()
+	killed = time.monotonic()
+	wait_until(lambda: active() == 1, "one server", 245, every=1)
+	true(time.monotonic() - killed > 145, "not before its reports are overdue")
+
+
+@pair_test
+def a_lame_duck_is_seen_leaving(cluster, binaries):
+	a, b = join(cluster, binaries, outside=ACCOUNTS + 'lame_duck_grace_period: "100ms"\n')
+	_held = [listen(a, "A", "x") for _ in range(3)]
+	watcher, seen = listen(b, "S", f"$SYS.SERVER.{a.id}.*"), []
+	watcher.sub("$SYS.ACCOUNT.A.>")
+	watcher.flush()
+	cluster.settle("S")
+	a.signal(signal.SIGUSR2)
+	while "SHUTDOWN" not in seen:
+		seen.append(watcher.msg().subject.split(".")[-1])
+	equal(set(seen[seen.index("LAMEDUCK") + 1:-1]), {"DISCONNECT", "CONNS"})
+	a.process.wait()
+
+
+@test(config=ALONE + 'leafnodes { listen: "127.0.0.1:-1" }', http=True)
+def links_have_no_round_trip_time_at_first(server):
+	def times():
+		return [page(server, path)[key][0]["rtt"] for path, key in (("routez", "routes"), ("leafz", "leafs"))]
+	varz, c = page(server, "varz"), Client(server, {"verbose": False})
+	c.flush()
+	true(page(server, "connz")["connections"][0]["rtt"] != "0s", "a client has one")
+	links = [Client(port, {"cluster": name}, auto_pong=False)
+	         for port, name in ((varz["cluster"]["cluster_port"], "c"), (varz["leaf"]["port"], "edge"))]
+	links[0].send('INFO {"server_id":"x"}\r\n')
+	for link in links:
+		link.until(b"PING\r\n")
+	equal(times(), ["0s", "0s"])
+	for link in links:
+		link.send("PONG\r\n")
+	wait_until(lambda: "0s" not in times(), "the measurements", every=0.02)
+
+
+def stapling(dialler):
+	def block(cert):
+		return f'tls {{ cert_file: "{cert.cert}", key_file: "{cert.key}", ca_file: "{ocsp_responder.CA.cert}", timeout: 20 }}'
+	good = block(ocsp_responder.Checked(extensions="tlsfeature=status_request\nsubjectAltName=IP:127.0.0.1"))
+	with Cluster() as cluster:
+		a, b = join(cluster, (None, dialler), inside=good)
+		cluster.settle()
+		cluster.add([a], inside=block(ocsp_responder.CA.issue("unchecked", "IP:127.0.0.1")))
+		a.wait_log("peer missing OCSP Staple")
+		equal(remotes(a), {b.id})
+
+
+add("stapling", lambda: stapling(None), server=False)
+add("mixed_stapling", lambda: stapling(nats_server()), server=False, natsd_only=True)
 
 
 main()

@@ -48,6 +48,7 @@ SYSTEM_TESTS = \
 	tests/system/routes.py \
 	tests/system/raft.py \
 	tests/system/clusters.py \
+	tests/system/link_faults.py \
 	tests/system/core.py \
 	tests/system/process.py \
 	tests/system/slow.py \

@@ -77,7 +77,7 @@ class Hearer:
 		return self.event()["events"]
 
 	def none(self):
-		equal(self.c.flush(), b"", "no event")
+		equal(self.c.flush_events(), [], "no event")
 
 
 def ingress(c, subject, **more):
@@ -365,10 +365,10 @@ def sampling(server):
 	for _ in range(n):
 		c.hpub("foo", block("traceparent: 00-a-b-01"))
 	c.flush()
-	traced = len(parse_msgs(t.c.flush()))
+	heads = [m.header for m in parse_msgs(s.flush())]
+	traced = len(t.c.flush_events())
 	p = 0.21
 	true(abs(traced - n * p) < 8 * (n * p * (1 - p)) ** 0.5, "%d of %d" % (traced, n))
-	heads = [m.header for m in parse_msgs(s.flush())]
 	equal(len(heads), n)
 	hidden = block("traceparent: 00-a-b-01", "Nats-Trace-Dest: trace disabled")
 	equal(set(heads), {block("traceparent: 00-a-b-01"), hidden})

@@ -418,7 +418,7 @@ def check_publish(r, rules, c, hears):
 		else:
 			errors.append(pub_error(subject))
 	equal(c.flush(), b"".join(errors), "errors under %r" % rules)
-	got = [m.subject for m in parse_msgs(hears.flush()) if not m.payload.startswith(b"{")]
+	got = [m.subject for m in hears.flush_events() if not m.payload.startswith(b"{")]
 	equal(got, want, "published under %r" % rules)
 
 

@@ -123,12 +123,14 @@ class Relay:
 
 
 class Cluster(contextlib.ExitStack):
+	make_relay = Relay
+
 	def __init__(self, servers=(), relayed=False):
 		super().__init__()
 		self.servers, self.relayed = list(servers), relayed
 
 	def add(self, seeds=(), workers=2, binary=None, inside="", **rest):
-		relay = self.enter_context(contextlib.closing(Relay())) if self.relayed else None
+		relay = self.enter_context(contextlib.closing(self.make_relay())) if self.relayed else None
 		if relay:
 			inside += f'\nadvertise: "127.0.0.1:{relay.port}", connect_retries: 1000'
 		server = self.enter_context(Server(config(seeds, inside=inside, **rest), workers, http=True, binary=binary))

@@ -225,6 +225,15 @@ class Client:
 			self._more(end, "end of connection")
 		return self.buffer
 
+	def flush_events(self):
+		"""Like flush(), and behind the events and traces so far, which the server publishes in order with its replies.
+		The messages that arrived."""
+		sid = self.sub("events-flushed")
+		self.pub("$SYS.REQ.USER.INFO", reply="events-flushed")
+		data = self.until(b"MSG events-flushed ") + b"MSG events-flushed "
+		self.unsub(sid)
+		return [m for m in parse_msgs(data + self.flush()) if "events-flushed" not in (m.subject, m.reply)]
+
 	def silent(self):
 		"""Everything sent so far is done, and nothing of it was told to us."""
 		equal(self.flush(), b"", "expected nothing")

@@ -22,6 +22,7 @@ struct verdict {
 	char error[4 * QUOTED_MAX];
 	const char *account, *stream, *consumer; /* that were not found */
 	struct json_value faults;		 /* of streams: all, of which error is the first */
+	size_t missing_remotes;			 /* likewise */
 };
 
 static int
@@ -158,10 +159,23 @@ judge_streams(const struct page_healthz *h, const struct facts *f)
 	return (v);
 }
 
+static struct verdict
+judge_remotes(const struct facts *f)
+{
+	struct verdict v = verdict(200, NULL, "");
+	struct err why;
+
+	for (uint32_t at = 0; page_leaf_next_missing(f, &at, &why); v.missing_remotes++)
+		if (v.missing_remotes == 0)
+			v = verdict(503, "CONNECTION", why.text);
+	return (v);
+}
+
 /* js-enabled-only serves liveness probes, so a natsd-js that is busy or starting passes it. */
 static struct verdict
 judge(const struct page_healthz *h, const struct facts *f)
 {
+	struct verdict remotes;
 	struct err why;
 
 	if (h->stream != NULL && h->account == NULL)
@@ -173,8 +187,8 @@ judge(const struct page_healthz *h, const struct facts *f)
 	if (!f->listening)
 		return (verdict(500, "CONNECTION",
 		    "failed to be ready for connections after 1ms: server"));
-	if (h->leaf_remotes && page_leaf_check_remotes(f, &why) != 0)
-		return (verdict(503, "CONNECTION", why.text));
+	if (h->leaf_remotes && (remotes = judge_remotes(f)).type != NULL)
+		return (remotes);
 	if (h->operators_valid && check_operators(f->settings->trust, &why) != 0)
 		return (verdict(503, "CONNECTION", why.text));
 	if (h->js_server_only || !f->o->jetstream ||
@@ -190,6 +204,8 @@ status_of(const struct verdict *v, bool details)
 {
 	if (v->type == NULL)
 		return ("ok");
+	if (v->code == 503 && strcmp(v->type, "CONNECTION") == 0)
+		return ("unavailable");
 	return (details || v->code == 400 || v->code == 500 ? "error" : "unavailable");
 }
 
@@ -208,7 +224,7 @@ tell(const struct verdict *v, bool details)
 {
 	char quoted[sizeof(v->error)];
 	struct json_value fault;
-	size_t n = 0;
+	size_t n = v->missing_remotes;
 
 	for (size_t at = 0; js_next(v->faults, &at, &fault);)
 		n++;
@@ -220,21 +236,33 @@ tell(const struct verdict *v, bool details)
 }
 
 static void
-write_errors(struct json_out *j, const struct verdict *v)
+write_error(struct json_out *j, const struct verdict *v, const char *error)
 {
+	json_object_begin(j);
+	json_kstr(j, "type", str_of(v->type));
+	json_kstr_oe(j, "account", str_of(v->account));
+	json_kstr_oe(j, "stream", str_of(v->stream));
+	json_kstr_oe(j, "consumer", str_of(v->consumer));
+	json_kstr(j, "error", str_of(error));
+	json_object_end(j);
+}
+
+static void
+write_errors(struct json_out *j, const struct verdict *v, const struct facts *f)
+{
+	struct err why;
+
 	if (v->faults.kind == JSON_ARRAY) {
 		js_copy(j, "errors", v->faults);
 		return;
 	}
 	json_key(j, "errors");
 	json_array_begin(j);
-	json_object_begin(j);
-	json_kstr(j, "type", str_of(v->type));
-	json_kstr_oe(j, "account", str_of(v->account));
-	json_kstr_oe(j, "stream", str_of(v->stream));
-	json_kstr_oe(j, "consumer", str_of(v->consumer));
-	json_kstr(j, "error", str_of(v->error));
-	json_object_end(j);
+	if (v->missing_remotes == 0)
+		write_error(j, v, v->error);
+	else
+		for (uint32_t at = 0; page_leaf_next_missing(f, &at, &why);)
+			write_error(j, v, why.text);
 	json_array_end(j);
 }
 
@@ -255,7 +283,7 @@ healthz_build(struct page_call *call, const struct facts *f, struct buf *out)
 	if (!call->healthz.details)
 		json_kstr_oe(&j, "error", str_of(v.error));
 	else if (v.type != NULL)
-		write_errors(&j, &v);
+		write_errors(&j, &v, f);
 	page_natsd(&j, call, f);
 	json_object_end(&j);
 	return (json_end(&j));

@@ -254,19 +254,21 @@ page_leaf_varz(struct json_out *j, const struct options *o)
 	json_ki64_oe(j, "write_deadline", o->leaf_write_deadline);
 }
 
-int
-page_leaf_check_remotes(const struct facts *f, struct err *e)
+bool
+page_leaf_next_missing(const struct facts *f, uint32_t *cursor, struct err *e)
 {
-	for (uint32_t i = 0; i < f->o->leaf.nremotes; i++) {
+	while (*cursor < f->o->leaf.nremotes) {
+		uint32_t i = (*cursor)++, at = 0;
 		const struct leaf_remote *r = &f->o->leaf.remotes[i];
 		const struct snapshot_conn *c;
-		uint32_t at = 0;
 
 		while ((c = next_leaf(f, NULL, &at)) != NULL && c->leaf->remote != i)
 			continue;
-		if (c == NULL && !r->disabled)
-			return (err_set(e, "leafnode remote for account \"%s\" (urls=[%s]) is not "
-			    "connected", r->account.p, r->shown_urls.p));
+		if (c == NULL && !r->disabled) {
+			err_set(e, "leafnode remote for account \"%s\" (urls=[%s]) is not connected",
+			    r->account.p, r->shown_urls.p);
+			return (true);
+		}
 	}
-	return (0);
+	return (false);
 }

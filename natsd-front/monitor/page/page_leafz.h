@@ -10,7 +10,8 @@
 void page_leaf_metrics(struct metrics *, const struct facts *);
 void page_leaf_varz(struct json_out *, const struct options *); /* members of "leaf" */
 
-/* page_leaf_check_remotes - 0; -1: an enabled one is not connected. */
-int page_leaf_check_remotes(const struct facts *, struct err *);
+/* page_leaf_next_missing - describes the next enabled remote that is not connected.  The cursor
+ * starts at 0.  False: there is no further one. */
+bool page_leaf_next_missing(const struct facts *, uint32_t *cursor, struct err *);
 
 #endif

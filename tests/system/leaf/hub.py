@@ -418,4 +418,43 @@ def large_chunk_before_login(hub):
 		hub.wait_log(error)
 
 
+@test(config=listener() + ALONE + accounts(A='mappings { in: "$NRG.AE.g" }'), natsd_only=True)
+def raft_stays_inside_the_cluster(hub):
+	route, leaf = peer(hub), raw_leaf(hub, "A")
+	equal(leaf.tell("LS+ >", "LS+ $NRG.>"), [])
+	route.send("RS+ A $NRG.AE.g\r\nRS+ A >\r\nRMSG A $NRG.AE.g 0\r\n\r\nRMSG A plain 0\r\n\r\n")
+	route.flush()
+	equal(leaf.tell(*(f"LMSG {subject} 0\r\n" for subject in ("$NRG.AE.g", PREFIX + "$NRG.AE.g", "in", "plain"))),
+	      ["LS+ >", "LMSG plain 0"])
+	equal(re.findall(rb"MSG A (\S+)", route.flush()), [b"plain"])
+
+
+@test(server=False)
+def other_servers_count_against_the_limit():
+	with start(listener() + ALONE + accounts(A="limits { max_leafnodes: 3 }")) as hub:
+		route, links = peer(hub), [raw_leaf(hub, "A") for _ in range(3)]
+		report = json.dumps({"server": {"id": "x", "seq": 2}, "acc": "A", "leafnodes": 1})
+		route.send(f"RMSG S $SYS.SERVER.ACCOUNT.A.CONNS {len(report)}\r\n{report}\r\n")
+		links.pop().ends("maximum account active connections exceeded")
+		for link in links:
+			link.tell()
+
+
+@test(config=listener(), natsd_only=True)
+def a_loop_costs_the_newer_link(hub):
+	old = raw_leaf(hub, cluster="old")
+	old.tell("LS+ $LDS.old")
+	new = raw_leaf(hub, cluster="new")
+	new.send("LS+ $LDS.old\r\n")
+	true(b"Loop detected" in new.until_eof(), "it announces what an older link has announced")
+	true(b"$LDS.old" not in old.flush(), "the older link does not see the loop")
+	new = raw_leaf(hub, cluster="new")
+	new.tell("LS+ $LDS.new")
+	old.tell("LS+ $LDS.new")
+	true(b"Loop detected" in new.until_eof(), "an older link announces what it has announced")
+	sibling = raw_leaf(hub, cluster="old")
+	sibling.tell("LS+ $LDS.old")
+	old.tell()
+
+
 main()

@@ -245,4 +245,37 @@ def imported_pull_has_one_answer(hub):
 		puller.silent()
 
 
+def denied_subject_across_servers(binary=None):
+	"""A leaf node's delivery passes a route and another leaf connection.  Subscribers get it, but no stream."""
+	users = "authorization { users: [{user: c, password: p}, {user: l, password: p, permissions: { publish: [up.mine, ok] }}] }\n"
+	with (start(users + cluster("c") + listener()) as first,
+	      start(users + cluster("c", first) + listener(), binary) as second,
+	      start(jetstream("edge") + block(remote(second, "account: A", "c:p@"))) as edge):
+		owner, reader, leaf = client(edge, "A"), client(second, "c"), raw_leaf(first, "l")
+		ask(owner, "$JS.API.STREAM.CREATE.S", {"name": "S", "subjects": ["up.>"], "storage": "memory"})
+		reader.sub("up.mine")
+		reader.sub("up.mine", "q")
+		clients = reader, owner, client(first, "c")
+		settle(*clients)
+		leaf.tell(*(f"LMSG up.mine + $JS.ACK.s.c.1.1.1.1.0@{shown} q 0\r\n" for shown in ("up.other", "ok")))
+		equal([m.subject for m in settle(*clients)[0]], ["up.other", "up.other", "ok", "ok"])
+		if not second.peer:
+			equal(ask(owner, "$JS.API.STREAM.INFO.S", {"subjects_filter": ">"})["state"]["subjects"], {"ok": 1})
+
+
+test(server=False, natsd_only=True)(denied_subject_across_servers)
+add("mixed_denied_subject", lambda: denied_subject_across_servers(nats_server()), server=False, natsd_only=True)
+
+
+@test(server=False, natsd_only=True)
+def a_loop_spares_the_older_link():
+	with start(listener()) as a, start(block(remote(a), listen=True)) as b:
+		settle(client(a), client(b))
+		before = leafs(a, 1)[0]["id"]
+		with start(block(remote(a), remote(b))) as c:
+			c.wait_log("Loop detected")
+		settle(client(a), client(b))
+		equal(leafs(a, 1)[0]["id"], before)
+
+
 main()

@@ -169,4 +169,47 @@ def reloads():
 		true("secret" not in spoke.log(), "no password in the log")
 
 
+@test(server=False, natsd_only=True)
+def permissions_in_a_later_info():
+	hub = RawHub()
+	with start(block(remote(hub, "deny_exports: up.private"))) as spoke:
+		c = client(spoke)
+		c.send("SUB a 1\r\nSUB b 2\r\n")
+		c.flush()
+		link = hub.accept().greet().admit(**{"import": {"allow": ["a"]}, "export": {"allow": ["up.a"]}})
+		link.tell("LS+ up.*")
+		link.send_info(**{"import": {"allow": ["b"]}, "export": {"deny": ["up.a"]}})
+		link.send_info()
+		equal(sorted(link.tell("LMSG a 0", "", "LMSG b 0", "")), ["LS+ b", "LS- a"])
+		for subject in ("up.a", "up.b", "up.private"):
+			c.pub(subject)
+		equal([m.subject for m in parse_msgs(c.flush())], ["b"])
+		equal(link.tell(), ["LMSG up.b 0"])
+
+
+@test(server=False)
+def requests_name_the_account_as_the_hub_does():
+	hubs = {name: RawHub() for name in "AB"}
+	sharing = accounts(A="imports: [{service: {account: B, subject: help}}]", B="exports: [{service: help}]")
+	with start(sharing + block(*(remote(hub, f"account: {name}") for name, hub in hubs.items()))) as spoke:
+		links = {name: hub.accept().greet().admit(remote_account="HUB_" + name) for name, hub in hubs.items()}
+		links["B"].tell("LS+ help")
+		c = client(spoke, "A")
+		for payload in (b"small", b"large" * 5000):
+			c.pub("help", payload, "inbox")
+			true(b'Nats-Request-Info: {"acc":"HUB_A"' in links["B"].until(b"\r\n\r\n" + payload + b"\r\n"), "renamed")
+
+
+@test(server=False)
+def health_details_list_every_missing_remote():
+	hubs = {name: RawHub() for name in "ABC"}
+	with start(accounts(*hubs) + block(*(remote(hub, f"account: {name}") for name, hub in hubs.items()))) as spoke:
+		_link = hubs["B"].accept().greet().admit()
+		health = claims.ask(client(spoke, "S"), "$SYS.REQ.SERVER.PING.HEALTHZ",
+		                    {"leaf-remotes-connected": True, "details": True})["data"]
+		equal((health["status"], health["status_code"]), ("unavailable", 503))
+		equal(health["errors"], [{"type": "CONNECTION", "error": f'leafnode remote for account "{name}" '
+		                          f'(urls=["nats://127.0.0.1:{hubs[name].port}"]) is not connected'} for name in "AC"])
+
+
 main()
