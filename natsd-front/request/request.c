@@ -173,7 +173,8 @@ request_take(struct delivery *d, struct sub *sub)
 		return (census_take(d, sub));
 	if (s == NULL)
 		return (sub->role_sid == REQUEST_SID_CALLOUT ? callout_take(d, sub) : claims_take(d, sub));
-	if (msg_trace_only(m->trace) || (asker == NULL && !remote))
+	/* Of the server's own requests only natsd-js's survey for placement is answered. */
+	if (msg_trace_only(m->trace) || (asker == NULL && !remote && !s->announces))
 		return (true);
 	if (reply.n == 0 && s->announces)
 		reply = announced(w, subject);

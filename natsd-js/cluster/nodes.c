@@ -168,7 +168,8 @@ nodes_are_known(struct cluster *cl)
 		cl->unknown_since = cl->js->now;
 		nodes_survey(cl);
 	}
-	return (cl->js->now - cl->unknown_since > SURVEY_NS);
+	/* After a natsd-js that hung, our own front leaves JetStream out of its reports for a while. */
+	return (node_of(cl, cl->self)->described && cl->js->now - cl->unknown_since > SURVEY_NS);
 }
 
 /* The first size of the meta group is a guess from the routes, some of which may lead to servers

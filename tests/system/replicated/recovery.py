@@ -1,6 +1,8 @@
 #!/usr/bin/env python3
 """Processes and servers of a cluster end, and come back."""
 
+import os
+import signal
 import subprocess
 
 from rig import LOAD_STORAGES, META, Shared
@@ -147,6 +149,16 @@ def answered_changes_survive_the_death_of_all(c):
 	has(c.agreed_state(), messages=5)
 	has(c.agreed_state("ONE", 1), messages=5)
 	equal(c.agreed_state("S.C"), {"delivered": 1, "pending": 0})
+
+
+@case(natsd_only=True)
+def a_meta_leader_places_streams_after_its_js_hung(c):
+	node = c.leader(META)
+	os.kill(node.role("js"), signal.SIGSTOP)
+	equal(node.health(), "JetStream system temporarily unavailable")
+	node.kill_role("js")
+	c.js.stream()
+	equal(len(c.hosts()), 3)
 
 
 shared.main()
