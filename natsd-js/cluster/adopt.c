@@ -8,6 +8,8 @@
 #include "natsd-js/cluster/cluster.h"
 #include "natsd-js/replica/replica.h"
 
+#define PRUNE_RETRY_NS (60 * NS_PER_S)
+
 /* ---- restoring ---- */
 
 static int
@@ -196,20 +198,26 @@ keep_log_of_replica(struct replica *r)
 		keep_log(r->cluster, r->name);
 }
 
-/* Its account may not be loaded, or its stream unreadable. */
+/* A copy that is not loaded may still need the log that it had before its last assignment. */
 static void
 keep_log_of_asset(struct asset *a)
 {
-	if (asset_is_here(a) && asset_replica(a) == NULL)
-		keep_log(a->cluster, a->applied->group.name);
+	const struct js_account *account = asset_account(a);
+
+	if (!asset_is_here(a) || asset_replica(a) != NULL)
+		return;
+	if (account == NULL || !account->loaded)
+		a->cluster->prune_at = a->cluster->js->now + PRUNE_RETRY_NS;
+	keep_log(a->cluster, a->applied->group.name);
 }
 
 void
 host_prune_groups(struct cluster *cl)
 {
-	cl->prune_due = false;
+	cl->prune_at = TIMER_NEVER;
 	cl->text.len = 0;
 	visit_replicas(cl, keep_log_of_replica);
 	catalogs_visit(cl, keep_log_of_asset);
-	group_prune(cl->js, buf_str(&cl->text));
+	if (cl->prune_at == TIMER_NEVER)
+		group_prune(cl->js, buf_str(&cl->text));
 }

@@ -36,7 +36,7 @@ on_tick(struct timer *t)
 		resign_if_stuck(cl);
 	if (cl->has_strays && cl->ticks % TICKS_PER_SECOND == 0)
 		host_register_strays(cl);
-	if (cl->prune_due && cl->meta.known && cl->was_current && cl->current &&
+	if (cl->js->now >= cl->prune_at && cl->meta.known && cl->was_current && cl->current &&
 	    TAILQ_EMPTY(&cl->unsettled))
 		host_prune_groups(cl);
 	if (cl->repair_due && cl->leading && nodes_are_known(cl))

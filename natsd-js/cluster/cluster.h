@@ -86,7 +86,7 @@ struct cluster {
 	uint32_t raft_life; /* 0: natsd-raft has not reported yet */
 	struct id_table groups;
 	uint64_t group_count;
-	bool prune_due; /* natsd-raft may have missed the deletion of a group */
+	int64_t prune_at; /* natsd-raft may have missed the deletion of a group; else TIMER_NEVER */
 	uint64_t catchup_bytes; /* unacknowledged, of all streams */
 
 	struct group meta;

@@ -379,7 +379,7 @@ take_ready(struct cluster *cl, uint32_t life)
 	if (life == cl->raft_life)
 		return;
 	cl->raft_life = life;
-	cl->prune_due = true;
+	cl->prune_at = cl->js->now;
 	for (size_t i = 0; (g = id_table_next(&cl->groups, &i)) != NULL;)
 		send_open(g);
 }

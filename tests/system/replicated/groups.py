@@ -8,11 +8,11 @@ import time
 import urllib.request
 from concurrent.futures import ThreadPoolExecutor
 
-from rig import META, Node, Shared, entry_items, eventually, next_item
+from rig import META, Cluster, Node, Shared, entry_items, eventually, frozen, next_item
 
 # isort: split
 from harness import becomes, code, has
-from natsd import equal, true
+from natsd import equal, test, true
 from topology import page, reload
 
 shared = Shared()
@@ -162,8 +162,10 @@ def a_consumer_s_peer_is_replaced(c):
 		(spare,) = c.others(leader, follower)
 		equal(code(js.ask(f"CONSUMER.PEER.{verb}.S.C", {"peer": spare.name})), 10040)
 		equal(code(js.ask(f"CONSUMER.PEER.{verb}.S.ALL", {"peer": spare.name})), 10075)
-		js.api(f"CONSUMER.PEER.{verb}.S.C", {"peer": follower.name})
-		desired = eventually(lambda: c.group("S.C").get("desired"), "the desired state")
+		c.elect(leader, META)
+		with frozen(spare, "js"):
+			js.api(f"CONSUMER.PEER.{verb}.S.C", {"peer": follower.name})
+			desired = eventually(lambda: c.group("S.C").get("desired"), "the desired state")
 		equal({r["name"] for r in desired["replicas"]}, {leader.name, spare.name})
 		equal(set(c.hosts("S.C", 2)), {leader, spare})
 
@@ -244,17 +246,18 @@ def servers_stay_healthy_while_assets_are_created(c):
 			eventually(lambda: equal({node.health() for node in c.servers}, {"ok"}) or c.js.poll(inbox, 0), "the reply")
 
 
-@case()
-def a_second_server_of_one_name_is_no_other_member(c):
-	original = c.servers[2]
-	address = original.text.split('listen: "')[1].split('"')[0]
-	text = original.text.replace(f'"{address}"', f'"127.0.0.1:{c.reserve_port()}"')
-	c.elect(c.servers[0], META)
-	with Node(original.name, text, c.reserve_port(), None, None) as twin:
-		twin.start()
-		eventually(lambda: 'duplicate name: "n2"' in original.log() + twin.log(), "the refusal")
-		eventually(lambda: twin.meta().get("leader"), "its contact with the meta leader")
-		has(c.leader(META).meta(), cluster_size=3)
+@test(server=False)
+def a_second_server_of_one_name_is_no_other_member():
+	with Cluster() as c:
+		original = c.servers[2]
+		address = original.text.split('listen: "')[1].split('"')[0]
+		text = original.text.replace(f'"{address}"', f'"127.0.0.1:{c.reserve_port()}"')
+		c.elect(c.servers[0], META)
+		with Node(original.name, text, c.reserve_port(), None, None) as twin:
+			twin.start()
+			eventually(lambda: 'duplicate name: "n2"' in original.log() + twin.log(), "the refusal")
+			eventually(lambda: twin.meta().get("leader"), "its contact with the meta leader")
+			has(c.leader(META).meta(), cluster_size=3)
 
 
 shared.main()

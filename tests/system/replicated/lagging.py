@@ -98,6 +98,25 @@ def a_deletion_that_natsd_raft_missed_is_made_up_for(c):
 
 
 @case(natsd_only=True)
+def the_logs_of_a_disabled_account_are_kept(c):
+	node = c.servers[2]
+	c.js.stream()
+	c.js.store("s.a")
+	c.agreed_state()
+	group = c.group("S")["raft_group"]
+	node.finish()
+	node.configure(node.text.replace("jetstream: on", "jetstream: off"))
+	c.start(node)
+	eventually(lambda: node.meta().get("leader"), "the meta leader")
+	usage = c.watch("$JSC.ARU.LIMITED." + log_of(node, META, "SYS")["id"], "SYS")
+	c.admin("LIMITED").stream(num_replicas=1, placement={"tags": [node.name]})
+	usage.next()  # of the timer that also looks for unused logs
+	reload(node, node.text)
+	has(c.agreed_state(), messages=1)
+	true("Deleting the Raft group " + group not in node.log(), "the log is kept")
+
+
+@case(natsd_only=True)
 def scaling_down_right_after_a_crash_keeps_the_living(c):
 	js, (*living, dead), assets = c.js, c.servers, ["S.C", "S.D", "S.E", "T", "U", "V"]
 
@@ -208,7 +227,7 @@ def a_stale_or_unknown_report_changes_nothing(c):
 	js, (host, _, dead) = c.js, c.servers
 	c.elect(host, META)
 	js.stream(num_replicas=1, placement={"tags": [host.name]})
-	log = c.watch("$NRG.AE._meta_", "SYS")
+	log = c.watch("$NRG.AE._meta_", "SYS", on=host)
 	dead.crash()
 	js.stream(verb="UPDATE", num_replicas=1, placement={"tags": [dead.name]})
 

@@ -370,9 +370,9 @@ class Cluster(topology.Cluster):
 	def system(self):
 		return self.admin("SYS")
 
-	def watch(self, subject, user="A"):
+	def watch(self, subject, user="A", on=None):
 		"""An inbox whose interest has reached all servers."""
-		inbox = self.connect(user=user).listen(subject)
+		inbox = self.connect(on, user).listen(subject)
 		mark = inbox.js.listen()
 		for node in self.others():
 			with Session(node, user) as js:

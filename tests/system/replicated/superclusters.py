@@ -78,7 +78,7 @@ def deliveries_keep_their_subjects_across_links(c):
 @case()
 def a_stream_moves_between_clusters_under_load(c):
 	with Workload(c, nodes=[c.east[0], c.west[0]], pause=0.1) as load:
-		for name, servers in ("west", c.west), ("east", c.east):
+		for name, servers in [("west", c.west)] + [("east", c.east)] * LONG:
 			c.js.stream(verb="UPDATE", placement={"cluster": name})
 			for asset in "S", "S.C":
 				becomes(lambda asset=asset: set(c.hosts(asset)), set(servers))
