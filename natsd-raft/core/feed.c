@@ -45,9 +45,24 @@ feed_continue(struct raft *g, struct raft_peer *p)
 	leader_wake(g);
 }
 
-void
-feed_begin(struct raft *g, struct raft_peer *p, uint64_t after, struct str inbox)
+/*
+ * A deposed nats-server names the end of its log, though that was never committed, and would drop
+ * only one entry for each attempt.  It cannot have those of our entries that have a later term.
+ */
+static uint64_t
+last_shared(const struct raft *g, struct wire_point theirs)
 {
+	uint64_t index = theirs.index;
+
+	while (index > g->log.base.index && entries_term(g, index) > theirs.term)
+		index--;
+	return (index);
+}
+
+void
+feed_begin(struct raft *g, struct raft_peer *p, struct wire_point theirs, struct str inbox)
+{
+	uint64_t after = last_shared(g, theirs);
 	bool compacted = after < g->log.base.index;
 
 	feed_end(p);

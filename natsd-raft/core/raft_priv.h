@@ -125,7 +125,7 @@ void confirm_doubt(struct raft *, struct raft_peer *);
 void confirm_flush(struct raft *);
 
 /* feed.c */
-void feed_begin(struct raft *, struct raft_peer *, uint64_t after, struct str inbox);
+void feed_begin(struct raft *, struct raft_peer *, struct wire_point theirs, struct str inbox);
 void feed_continue(struct raft *, struct raft_peer *);
 void feed_progress(struct raft *, uint64_t token, const struct raft_message *);
 void feed_end(struct raft_peer *);

@@ -149,6 +149,24 @@ START_TEST(a_transfer_starts_an_election_at_once)
 }
 END_TEST
 
+START_TEST(a_deposed_leader_catches_up_from_where_the_logs_part)
+{
+	const char *acks;
+
+	follow();
+	receive(
+	    "$NRG.AE.G", INBOX, STR(APPEND(N2, "\5", "\1", "\5", "\1", "\1") "\x09\0\0\0\5" N1));
+	sent_seen++;
+	receive(
+	    expect("$NRG.V.G", STR(U64("\6") U64("\5") U64("\2") N1)), "", STR(U64("\6") N3 "\1"));
+	acks = sent[sent_seen].reply;
+	sent_seen = sent_count;
+	receive(acks, INBOX, STR(ACK("\5", "\3", N2, "\0")));
+	expect(INBOX, STR(APPEND(N1, "\6", "\1", "\5", "\2", "\1") MEMBERS "\6"));
+	sent_seen = sent_count;
+}
+END_TEST
+
 START_TEST(proposals_are_batched)
 {
 	static const char large[100000];
@@ -270,6 +288,7 @@ UNIT_MAIN("protocol",
 	tcase_add_checked_fixture(tc, setup, teardown);
 	tcase_add_test(tc, election_heartbeats_and_transfer);
 	tcase_add_test(tc, a_transfer_starts_an_election_at_once);
+	tcase_add_test(tc, a_deposed_leader_catches_up_from_where_the_logs_part);
 	tcase_add_test(tc, proposals_are_batched);
 	tcase_add_test(tc, only_a_leader_takes_forwarded_proposals);
 	tcase_add_test(tc, stale_candidates_and_leaders_are_refused);
