@@ -174,7 +174,7 @@ request_take(struct delivery *d, struct sub *sub)
 	if (s == NULL)
 		return (sub->role_sid == REQUEST_SID_CALLOUT ? callout_take(d, sub) : claims_take(d, sub));
 	/* Of the server's own requests only natsd-js's survey for placement is answered. */
-	if (msg_trace_only(m->trace) || (asker == NULL && !remote && !s->announces))
+	if (msg_trace_only(m->trace) || (asker == NULL && !remote && !(s->announces && reply.n > 0)))
 		return (true);
 	if (reply.n == 0 && s->announces)
 		reply = announced(w, subject);
