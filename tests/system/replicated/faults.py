@@ -2,6 +2,7 @@
 """Random faults under a light load, whose history Porcupine checks.
 
 Each kind of fault happens once.  With NATSD_FAULT_MINUTES they are repeated for so long, and overlap.
+NATSD_FAULT_SERVERS is the number of servers and of replicas.
 """
 
 import collections
@@ -17,6 +18,7 @@ from workload import Workload, porcupine
 from natsd import equal, main, test, true
 
 MINUTES = float(os.environ.get("NATSD_FAULT_MINUTES", "0"))
+SERVERS = int(os.environ.get("NATSD_FAULT_SERVERS", "3"))
 ROUND_SECONDS = 150  # of one history; longer than a log waits for its snapshot
 tally = collections.Counter()
 
@@ -91,7 +93,7 @@ def random_faults(seconds):
 
 
 def play_round(c, faults):
-	with Workload(c, keys=2, pause=0.1) as load:
+	with Workload(c, SERVERS, keys=2, pause=0.1) as load:
 		for fault in faults:
 			node = c.leader(chance.choice(("S", "S.C", "KV")))
 			with inflict(fault, c, node):
@@ -101,7 +103,7 @@ def play_round(c, faults):
 				else:
 					load.advance()
 			c.recover()
-	load.check()
+	load.check(SERVERS)
 	tally["operations"] += len(load.history)
 	equal([line for node in c.servers for line in node.complaints()], [])
 	for name in "S", "KV":
@@ -123,7 +125,7 @@ def the_checker_objects_to_wrong_histories():
 def histories_are_linearizable():
 	print(f"# seed {SEED}")
 	end = time.monotonic() + 60 * MINUTES
-	with Cluster(relayed=True, volatile=True) as c:
+	with Cluster(SERVERS, relayed=True, volatile=True) as c:
 		play_round(c, chance.sample(FAULTS, len(FAULTS)))
 		while (left := end - time.monotonic()) > 0:
 			play_round(c, random_faults(min(left, ROUND_SECONDS)))
