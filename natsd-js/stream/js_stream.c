@@ -81,9 +81,10 @@ set_config(struct js_stream *s, struct stream_config *c)
 
 /* The store keeps these only while it is open. */
 static void
-configure_store(struct js_stream *s, int64_t now)
+configure_store(struct js_stream *s)
 {
 	const struct stream_config *c = s->config;
+	int64_t now = wall_now().ns; /* after an earlier time, the store would see its clock jump */
 	struct err err;
 
 	stream_ignore_ttl(s->stored, !c->allow_msg_ttl);
@@ -246,7 +247,7 @@ js_stream_load(struct js_account *a, struct lane *lane, struct stream *stored)
 		set_offline(s, err.text);
 	} else {
 		set_config(s, c);
-		configure_store(s, s->js->wall);
+		configure_store(s);
 		tasks_load(s);
 		batches_load(s);
 		backups_end_interrupted(s);
@@ -311,7 +312,7 @@ js_stream_apply_create(struct proposal *p)
 
 	p->stream = js_stream_new(a, js_account_lane(a, p->setup.config), p->setup.stored);
 	set_config(p->stream, p->setup.config);
-	configure_store(p->stream, p->time);
+	configure_store(p->stream);
 	note_catalogue(p->stream);
 	advise_stream(p->stream, ACTION_CREATE);
 }
@@ -333,7 +334,7 @@ js_stream_apply_update(struct proposal *p)
 	bool new_retention = s->config->retention != p->setup.config->retention;
 
 	set_config(s, p->setup.config);
-	configure_store(s, p->time);
+	configure_store(s);
 	note_catalogue(s);
 	task_enforce_limits(s, NULL);
 	if (new_retention)

@@ -163,6 +163,19 @@ def unsupported_assignments_are_kept_offline(c):
 
 
 @case()
+def messages_expire_on_a_new_replica_of_an_old_stream(c):
+	log = c.watch("$NRG.AE._meta_", "SYS")
+	c.js.stream(max_age=2 * 10**8)
+	old = json.loads(next_item(log, 0)) | {"created": "2020-01-01T00:00:00Z", "reply": ""}
+	old["stream"] |= {"name": "OLD", "subjects": ["old"]}
+	old["group"]["name"] += "old"
+	c.system.request("$NRG.P._meta_", b"\0" + json.dumps(old).encode())
+	c.hosts("OLD")
+	c.js.store("old")
+	becomes(lambda: c.js.state("OLD")["messages"], 0)
+
+
+@case()
 def an_unknown_operation_stops_only_its_asset(c):
 	for name in "ST":
 		c.js.stream(name)
