@@ -169,7 +169,8 @@ begin_round(struct remote_cluster *r, int64_t delay_ms)
 {
 	r->forgotten = false;
 	r->tried = 0;
-	r->next_url = worker_random(r->all->links->w, INT32_MAX);
+	if (r->failures == 0) /* or else the URL that has just failed could come first again */
+		r->next_url = worker_random(r->all->links->w, INT32_MAX);
 	r->delay_ms = delay_ms;
 	dial_next(r, delay_ms);
 }

@@ -15,7 +15,8 @@
 
 #define SUBJECT_MAX (ACCOUNT_NAME_MAX + 32)
 #define PAUSE_FACTOR 10 /* times as long as a batch took */
-#define PAUSE_MAX_US 500000
+#define PAUSE_MAX_NS (500 * NS_PER_MS)
+#define CREDIT_NS (2 * NS_PER_S) /* of pauses skipped after a quiet time: limits need prompt counts */
 
 struct conns_events {
 	struct helper_job job; /* first */
@@ -23,6 +24,7 @@ struct conns_events {
 	struct event *pause;
 	atomic_bool due, busy;
 	int64_t took_ns;
+	struct mono rested_at; /* when the pauses so far are over */
 	struct buf text; /* for each account: its name, a zero byte, the event, a line feed */
 };
 
@@ -75,12 +77,22 @@ publish(struct worker *w, struct str account, struct str json)
 	sequencer_submit(s, system, subject_of(subject, account, false), json, ENCODING_NONE);
 }
 
+static int64_t
+next_pause_ns(struct conns_events *events, struct mono now)
+{
+	int64_t ns = mono_diff_ns(events->rested_at, now);
+
+	ns = (ns > -CREDIT_NS ? ns : -CREDIT_NS) + events->took_ns * PAUSE_FACTOR;
+	ns = ns < PAUSE_MAX_NS ? ns : PAUSE_MAX_NS;
+	events->rested_at = mono_add_ns(now, ns);
+	return (ns > 0 ? ns : 0);
+}
+
 static void
 publish_batch(struct helper_job *job, struct worker *w)
 {
 	struct conns_events *events = (struct conns_events *)job;
-	int64_t us = events->took_ns / 1000 * PAUSE_FACTOR;
-	struct timeval pause = { .tv_usec = us < PAUSE_MAX_US ? us : PAUSE_MAX_US };
+	struct timeval pause = { .tv_usec = next_pause_ns(events, w->now) / NS_PER_US };
 
 	for (struct str rest = buf_str(&events->text); rest.n > 0;) {
 		struct str account = str_cut(&rest, '\0');

@@ -20,6 +20,7 @@ int operator_check_start(const struct options *, struct err *);
 int operator_check_reload(const struct options *old, const struct options *next, struct err *);
 
 void operator_log_start(const struct options *);
+void operator_log_algorithms(const struct options *); /* what allowed_algorithms implies */
 void operator_log_reload(const struct options *old, const struct options *next);
 
 #endif

@@ -362,11 +362,19 @@ log_operator(const struct jwt *jwt)
 }
 
 void
+operator_log_algorithms(const struct options *o)
+{
+	if (strstr(o->allowed_algorithms, "ed25519\n") != NULL)
+		log_info("Expanded allowed_algorithms \"ed25519\" to also include \"ed25519-nkey\"");
+}
+
+void
 operator_log_start(const struct options *o)
 {
 	char quoted[QUOTE_TEXT_MAX];
 	struct trust t;
 
+	operator_log_algorithms(o);
 	if (access_find_account(o->access, str_of(o->callout_account)) == ACCESS_NO_ACCOUNT)
 		log_error("Authorization callout account %s not valid",
 		    quote(str_of(o->callout_account), quoted));

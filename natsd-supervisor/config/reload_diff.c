@@ -207,6 +207,7 @@ log_algorithms(const struct options *old, const struct options *next)
 	snprintf(names, sizeof(names), "%s", next->allowed_algorithms);
 	for (char *end = names; (end = strchr(end, '\n')) != NULL;)
 		*end = end[1] == '\0' ? '\0' : ' ';
+	operator_log_algorithms(next);
 	log_info("Reloaded: allowed_algorithms = [%s]", names);
 }
 

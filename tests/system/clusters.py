@@ -443,4 +443,23 @@ add("stapling", lambda: stapling(None), server=False)
 add("mixed_stapling", lambda: stapling(nats_server()), server=False, natsd_only=True)
 
 
+@pair_test
+def a_deletion_reaches_a_server_that_was_away(cluster, binaries):
+	def start(i):
+		resolver = f'{{ type: full, dir: "{top / str(i)}", allow_delete: true, interval: "100ms" }}'
+		return cluster.add(cluster.servers[:1], binary=binaries[i], outside=claims.config(resolver=resolver))
+	top = pathlib.Path(cluster.enter_context(tempfile.TemporaryDirectory()))
+	a, b, stored = start(0), start(1), top / "1" / (claims.A.public + ".jwt")
+	claims.push(a, claims.account(claims.A))
+	wait_until(stored.exists, "the synchronized account")
+	b.stop()
+	request = claims.token("generic", claims.OPERATOR, claims.OPERATOR, {"accounts": [claims.A.public]})
+	equal(claims.manage(a, "$SYS.REQ.CLAIMS.DELETE", request), "deleted 1 accounts")
+	b = start(1)
+	wait_until(lambda: not stored.exists(), "the deletion")
+	claims.push(b, claims.account(claims.A), "jwt update resulted in error - jwt was deleted, it must be re-issued")
+	claims.push(b, claims.account(claims.A, iat=claims.ISSUED + 1))
+	wait_until(stored.exists, "the later JWT")
+
+
 main()

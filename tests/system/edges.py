@@ -3,12 +3,14 @@
 
 import base64
 import json
+import os
 import pathlib
 import signal
 import subprocess
 import tempfile
 import urllib.request
 
+import claims
 from natsd import Server, equal, main, seconds, server_binary, test, true, wait_until
 from wire import HEADERS, QUIET, Client
 
@@ -75,6 +77,7 @@ def varz_shows_connect_line_and_algorithms(server):
 	server.signal(signal.SIGHUP)
 	server.wait_log("Reloaded server configuration")
 	equal(page(server, "/varz")["allowed_algorithms"], ["ed25519", "ed25519-nkey"])
+	server.wait_log('Expanded allowed_algorithms "ed25519" to also include "ed25519-nkey"')
 
 
 @test(workers=(2,), config=USERS, http=True)
@@ -167,6 +170,45 @@ def reload_is_tested():
 			done = subprocess.run([server_binary(), *flags, "-c", old, "--test_reload", new],
 			                      capture_output=True, text=True, timeout=seconds(20), check=False)
 			equal((done.returncode, words in done.stderr), (status, True), done.stderr)
+
+
+@test(server=False)
+def case_of_keys():
+	for text in ("PORT: 4333", "OCSP { mode: never }"):
+		equal(claims.rejection(text), "")
+	for text, why in (("ocsp { MODE: never }", "unsupported field"),
+	                  (claims.config(resolver='{ type: full, DIR: "jwt" }'), "dir has no value")):
+		true(why in claims.rejection(text), text)
+	for key, account in (("system_account", "S"), ("SYSTEM_ACCOUNT", "$SYS")):
+		with Server(f"accounts {{ S {{}} }}\n{key}: S\n", http=True) as server:
+			equal(page(server, "/varz")["system_account"], account)
+
+
+@test(server=False, natsd_only=True)
+def reload_during_a_long_start():
+	with tempfile.TemporaryDirectory() as store, Server(args=("-js", "-sd", store), start=False) as server:
+		server.start(wait=False)
+		js = server.role("js")
+		os.kill(js, signal.SIGSTOP)
+		server.configure("max_payload: 1234")
+		server.signal(signal.SIGHUP)
+		os.kill(js, signal.SIGCONT)
+		server.wait_ready()
+		server.wait_log("Reloaded server configuration")
+		true("Server is ready" in server.log().split("Reloaded")[0], "ready first")
+		equal(Client(server).info["max_payload"], 1234)
+
+
+@test(server=False)
+def reload_of_jetstream_tuning():
+	def config(more=""):
+		return f'jetstream {{ store_dir: "{store}"\n{more}\n}}'
+	with tempfile.TemporaryDirectory() as store, Server(config()) as server:
+		claims.reload(server, config("meta_compact: 100, limits { max_ack_pending: 5 }"))
+		server.wait_log("Reloaded: JetStream limits")
+		server.configure(config("max_concurrent_io: 8"))
+		server.signal(signal.SIGHUP)
+		server.wait_log("Failed to reload")
 
 
 main()

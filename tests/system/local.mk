@@ -48,7 +48,9 @@ SYSTEM_TESTS = \
 	tests/system/routes.py \
 	tests/system/raft.py \
 	tests/system/clusters.py \
+	tests/system/event_fields.py \
 	tests/system/link_faults.py \
+	tests/system/observers.py \
 	tests/system/core.py \
 	tests/system/process.py \
 	tests/system/slow.py \
@@ -72,7 +74,7 @@ EXTRA_DIST += tests/system/kills/model_driver.py \
 	tests/system/kills/model_copies.py
 EXTRA_DIST += tests/system/topology.py tests/system/wire_ws.py tests/system/browser.py
 EXTRA_DIST += tests/system/chromium.py tests/system/status_page.py
-EXTRA_DIST += tests/system/clients tests/system/unsnappy tests/system/log_texts.expected
+EXTRA_DIST += tests/system/clients tests/system/unsnappy tests/system/event_fields.expected tests/system/log_texts.expected
 
 # Preloaded into natsd-front by per_message.py.
 check_DATA = tests/system/count_calls.so

@@ -25,7 +25,7 @@ from rig import (
 
 # isort: split
 from claims import page, reload
-from natsd import Server, equal, main, test, true, wait_until
+from natsd import Server, equal, main, seconds, test, true, wait_until
 from topology import peer
 from wire import Client, parse_msgs
 
@@ -452,6 +452,16 @@ def matches_are_cached(server):
 	c.flush()
 	figures_after([9999])
 	equal(c.msg().subject, "s.9999")
+
+
+@test(server=False, natsd_only=True)
+def failing_urls_take_turns():
+	remotes = Remote(), Remote()
+	urls = json.dumps([f"nats://127.0.0.1:{r.port}" for r in remotes])
+	with Server(config(more=f"gateways: [{{name: B, urls: {urls}}}]") + 'natsd { gateway_backoff { initial: "1ms", max: "2ms" } }'):
+		(first,), _, _ = select.select([r.socket for r in remotes], [], [], seconds(10))
+		for r in (remotes if first is remotes[0].socket else remotes[::-1]) * 8:
+			r.accept().close()
 
 
 main()
