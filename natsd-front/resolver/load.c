@@ -190,6 +190,8 @@ load_step(struct entry *e)
 	bool wanted = e->wanted;
 
 	e->wanted = false;
+	if (e->fetching && e->http == NULL && is_usable(e)) /* it was pushed meanwhile */
+		finish(e, NULL);
 	if (e->fetching && e->http == NULL && age > r->o->resolver_timeout)
 		finish(e, "fetching jwt timed out");
 	if (!wanted || e->fetching || is_usable(e))

@@ -56,7 +56,7 @@ set_token(struct entry *e, struct str token)
 	r->stored++;
 	e->expires = jwt_parse(&jwt, token, JWT_ACCOUNT, &arena, NULL) == 0 ? jwt.expires : 0;
 	arena_free(&arena);
-	if (e->account != NULL || e->imported)
+	if (e->account != NULL || e->imported || e->fetching)
 		install_stored(e);
 }
 

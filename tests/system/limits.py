@@ -17,6 +17,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "mon
 
 from natsd import (Failure, Skip, build_dir, equal, main, read_text, seconds, test, true,
                    wait_until)
+from topology import ALONE, peer
 from web import page
 from wire import HEADERS, QUIET, Client, parse_msgs
 
@@ -364,19 +365,39 @@ def beside_it_and_beside_one_that_reads(server):
 		yield p99[True] / p99[False]
 
 
+def beside_a_route_and_beside_one_that_reads(server):
+	slow, reads = peer(server, "slow"), peer(server, "reads")
+	feeder, a, b = (Client(server, QUIET) for _ in range(3))
+	b.sub("rtt")
+	b.silent()
+	slow.send("RS+ $G data\r\n")
+	slow.flush()
+	for _ in range(128):
+		feeder.pub("data", bytes(131072))
+	feeder.silent()
+	for turn in itertools.count():
+		p99 = {}
+		for route in (slow, reads) if turn % 2 else (reads, slow):
+			for r in (slow, reads):
+				r.send("RS%s $G data\r\nPONG\r\n" % ("+" if r is route else "-"))
+			reads.flush()
+			p99[route] = p99_of_round(feeder, a, b)
+			equal(reads.flush().count(b"RMSG $G data"), TRIPS // 5 if route is reads else 0)
+		yield p99[slow] / p99[reads]
+
+
 def by_chance(k, n):
 	"""How likely a coin shows heads k times of n, or more often."""
 	return sum(math.comb(n, i) for i in range(k, n + 1)) / 2 ** n
 
 
-@test(workers=(1, 2, 8), config='max_pending: 1073741824\nwrite_deadline: "600s"', natsd_only=True)
-def p99_beside_a_reader_that_never_reads_faults_84(server):
+def check_p99(ratios):
 	"""Beside it the p99 is higher by a tenth in fewer than half of the rounds.  What else the machine does falls on
 	both sides alike, so that it takes more rounds then, until chance is out of the question."""
 	if "define NATSD_SANITIZED 1" in read_text(os.path.join(build_dir(), "config.h")):
 		raise Skip("a sanitizer's time is measured there")
 	moved = []
-	for ratio in beside_it_and_beside_one_that_reads(server):
+	for ratio in ratios:
 		moved.append(ratio)
 		n, higher = len(moved), sum(r > MOVED for r in moved)
 		settled = by_chance(n - higher, n) < 0.01
@@ -387,6 +408,19 @@ def p99_beside_a_reader_that_never_reads_faults_84(server):
 	true(settled or by_chance(higher, n) >= 0.0001, "the p99 moved by %.1f %%" % ((statistics.median(moved) - 1) * 100))
 	if higher > n / 2:
 		raise Skip("nothing can be measured on this machine: rounds are too different")
+
+
+PATIENT = 'max_pending: 1073741824\nwrite_deadline: "600s"\n'
+
+
+@test(workers=(1, 2, 8), config=PATIENT, natsd_only=True)
+def p99_beside_a_reader_that_never_reads_faults_84(server):
+	check_p99(beside_it_and_beside_one_that_reads(server))
+
+
+@test(workers=(2,), config=PATIENT + ALONE, natsd_only=True)
+def p99_beside_a_route_that_never_reads(server):
+	check_p99(beside_a_route_and_beside_one_that_reads(server))
 
 
 @test(workers=(1, 2))

@@ -167,6 +167,18 @@ def cache_looks_up_and_evicts():
 
 
 @test(server=False, natsd_only=True)
+def a_push_ends_the_lookup():
+	with directory('type: full, timeout: "600s"') as (text, _), Server(text + "\nauthorization { timeout: 600 }") as server:
+		silent = login(server, user(SYS))
+		silent.sub("$SYS.REQ.ACCOUNT.*.CLAIMS.LOOKUP")
+		silent.flush()
+		c = attempt(server, user(A))
+		silent.msg()
+		push(server, account(A))
+		c.expect("PONG\r\n")
+
+
+@test(server=False, natsd_only=True)
 def packs_of_other_servers_are_merged():
 	with directory('type: full, interval: "100ms"', account(A)) as (text, path), Server(text) as server:
 		peer = login(server, user(SYS))
