@@ -588,8 +588,8 @@ mqtt_on_ack(struct mqtt_session *s, const struct mqtt_packet *p)
 
 /* The body may move or free f. */
 #define FOREACH_FLIGHT(f, queue) \
-	for (struct mqtt_flight *f = TAILQ_FIRST(queue), *next_ = NULL; \
-	    f != NULL && (next_ = TAILQ_NEXT(f, link), true); f = next_)
+	for (struct mqtt_flight *(f) = TAILQ_FIRST(queue), *next_ = NULL; \
+	    (f) != NULL && (next_ = TAILQ_NEXT(f, link), true); (f) = next_)
 
 /* Into `sent`, oldest first. */
 static void

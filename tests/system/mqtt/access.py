@@ -17,6 +17,7 @@ from device import (
 	RESPONSE_TOPIC,
 	Device,
 	Message,
+	api,
 	config,
 	consumers,
 	dial,
@@ -305,6 +306,23 @@ def service_import(server):
 	for qos in (1, 2):
 		d.expect("t", "x", qos)
 	d.silent()
+
+
+@test(config=config(rest="""no_auth_user: b, accounts {
+	A { jetstream: enabled, users: [{user: a, password: p}],
+	    exports: [{service: "$JS.API.>", response_type: stream}, {stream: "copy.>"}] }
+	B { jetstream: enabled, users: [{user: b, password: p}], imports: [
+	    {service: {account: A, subject: "$JS.API.>"}, to: "A.API.>"}, {stream: {account: A, subject: "copy.>"}}] }
+}"""))
+def retained_from_a_source_stream(server):
+	publisher, d = Device(server, user="a"), Device(server)
+	source = {"name": "$MQTT_rmsgs", "external": {"api": "A.API", "deliver": "copy"}}
+	api(server, "STREAM.UPDATE.$MQTT_rmsgs", api(server, "STREAM.INFO.$MQTT_rmsgs")["config"] | {"sources": [source]})
+	for payloads in (["x"], []) * 5:
+		publisher.publish("t", "".join(payloads), 1, True)
+		wait_until(lambda wanted=payloads: [m.payload for m in d.subscribe("t").drain()] == wanted,
+		           f"retained {payloads}", every=0.02)
+	wait_empty(server, "rmsgs")
 
 
 @test(config=config(rest="natsd { mqtt_flapper: true }"), natsd_only=True)

@@ -238,7 +238,7 @@ def will_at_shutdown(server):
 	Device(server, "sub", clean=False).expect("w", "down", 1)
 
 
-@test(config=config(rest='lame_duck_grace_period: "1s", lame_duck_duration: "30s"'))
+@test(config=config(rest='lame_duck_grace_period: "3s", lame_duck_duration: "30s"'))
 def will_in_lame_duck_mode(server):
 	def is_refused():
 		try:
