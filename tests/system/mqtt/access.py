@@ -294,6 +294,13 @@ def internal_subjects_are_closed_to_users(server):
 	d.silent()
 
 
+@test(config="no_auth_user: u, authorization { users: [{user: u, password: p}] }")
+def internal_subjects_are_open_without_mqtt(server):
+	c = nats(server, "$MQTT.>")
+	c.pub("$MQTT.t", "x", "$MQTT.reply")
+	equal(c.msg().payload, b"x")
+
+
 @test(config=config(rest="""accounts {
 	A { jetstream: enabled, users: [{user: a, password: p}], exports: [{service: in}], mappings: {in: t} }
 	B { jetstream: enabled, users: [{user: b, password: p}], imports: [{service: {account: A, subject: in}}] }
