@@ -220,7 +220,7 @@ node_is_online(const struct cluster *cl, uint64_t id)
 	const struct node *n = node_of(cl, id);
 
 	return (!n->left && (id == cl->self ||
-	    (n->heard_at != 0 && cl->js->now - n->heard_at < SILENCE_NS)));
+	    (n->jetstream && cl->js->now - n->heard_at < SILENCE_NS)));
 }
 
 bool

@@ -74,23 +74,33 @@ enable_js(struct supervise *s, struct supervised *js)
 	supervise_start_soon(s, js);
 }
 
-/* Stops natsd-js if the committed options have no use for it; called again after its exit. */
+static void
+disable_hub(struct supervise *s, struct supervised *hub)
+{
+	if (!hub->wanted)
+		return;
+	hub->offered = false;
+	if (hub->child.ctl != NULL) {
+		hub->awaited = true;
+		stop_ask(hub, false);
+		return;
+	}
+	hub->wanted = false;
+	hub->child.state = CHILD_GONE;
+	rings_remove(s->rings, hub->child.role);
+	supervise_tell_front(s, hub);
+	restart_lost(s, hub);
+}
+
+/* Stops natsd-js and natsd-raft if the committed options have no use for them; called again after
+ * their exit. */
 static void
 disable_js(struct supervise *s, struct supervised *js)
 {
-	if (!js->wanted || s->options.jetstream || s->setup.dev_roles)
+	if (s->options.jetstream || s->setup.dev_roles)
 		return;
-	js->offered = false;
-	if (js->child.ctl != NULL) {
-		js->awaited = true;
-		stop_ask(js, false);
-		return;
-	}
-	js->wanted = false;
-	js->child.state = CHILD_GONE;
-	rings_remove(s->rings, ROLE_JS);
-	supervise_tell_front(s, js);
-	restart_lost(s, js);
+	disable_hub(s, js);
+	disable_hub(s, &s->children[SUPERVISE_RAFT]);
 }
 
 /* ---- the steps ---- */

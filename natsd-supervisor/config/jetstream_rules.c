@@ -207,8 +207,8 @@ cipher_name(const struct options *o)
 static int
 check_fixed(const struct options *old, const struct options *next, struct err *e)
 {
-	if ((old->js_cluster_size > 0) != (next->js_cluster_size > 0))
-		return (err_set(e, NOT_RELOADED "turning a clustered JetStream on or off"));
+	if (next->jetstream && (old->js_cluster_size > 0) != (next->js_cluster_size > 0))
+		return (err_set(e, NOT_RELOADED "turning the clustering of JetStream on or off"));
 	if (old->js_strict != next->js_strict)
 		return (err_set(e, NOT_RELOADED "NoJetStreamStrict: %s",
 		    old->js_strict ? "old=false, new=true" : "old=true, new=false"));

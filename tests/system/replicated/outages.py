@@ -8,6 +8,7 @@ from rig import META, Cluster, eventually
 # isort: split
 from harness import becomes, code, has
 from natsd import equal, main, test, true
+from topology import reload
 
 NO_META_LEADER = "JetStream has not established contact with a meta leader"
 
@@ -112,6 +113,25 @@ def a_server_removed_during_a_partition_stays_out():
 			equal(set(c.hosts(node.name, 2)), set(rest))
 			has(node.meta(), cluster_size=2)
 		equal(code(c.js.try_stream()), 10005)
+
+
+@test(server=False, natsd_only=True)
+def a_reload_turns_jetstream_off_on_a_leader():
+	with Cluster() as c:
+		node = c.servers[2]
+		js = c.connect(node)
+		js.stream()
+		js.store("s.a")
+		c.elect(node, META, "S")
+		reload(node, node.text.replace("store_dir: data,", "store_dir: data, enabled: false,"))
+		equal(set(node.roles()), {"front"})
+		becomes(lambda: [r["name"] for r in js.group().get("replicas", []) if r.get("offline")], [node.name])
+		js.store("s.a")
+		equal(code(js.try_stream("T", num_replicas=1, placement={"tags": [node.name]})), 10005)
+		reload(node, node.text, "turning the clustering of JetStream on or off")
+		node.finish()
+		c.recover()
+		has(c.agreed_state(), messages=2)
 
 
 @test(server=False, natsd_only=True)
