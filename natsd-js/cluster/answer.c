@@ -6,6 +6,7 @@
 #include "natsd-js/cluster/cluster.h"
 #include "natsd-js/jetstream/advisory.h"
 #include "natsd-js/replica/replica.h"
+#include "natsd-js/stream/retention.h"
 #include "natsd-js/stream/stream_info.h"
 
 #define DELAY_NS  (500 * NS_PER_MS)
@@ -145,7 +146,7 @@ awaits_stream(struct replica *r, const struct answer *oldest)
 		if (!peers_has(&present, id) && (id == g->status.leader ||
 		    (node_is_in_contact(r->cluster, id) && g->js->now - oldest->at < CUT_OFF_NS)))
 			return (true);
-	return (false);
+	return (retention_is_withdrawing(r->stream));
 }
 
 void

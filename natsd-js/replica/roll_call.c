@@ -7,6 +7,7 @@
 #include "natsd-js/api/pick.h"
 #include "natsd-js/cluster/cluster.h"
 #include "natsd-js/replica/replica.h"
+#include "natsd-js/stream/retention.h"
 
 #define REPEAT_MIN_NS (2 * NS_PER_MS)
 #define REPEAT_MAX_NS (200 * NS_PER_MS)
@@ -97,5 +98,5 @@ roll_call_may_answer(const struct replica *r, struct json_value question)
 
 	arena_free(&memory);
 	return (r->cluster->meta_index >= pick_u64(question, "meta_index") &&
-	    (a == NULL || !a->unsettled));
+	    (a == NULL || !a->unsettled) && !retention_is_withdrawing(r->stream));
 }

@@ -55,6 +55,7 @@ struct js_stream {
 		bool due, unwanted;
 		uint64_t from, after_proposal;
 	} sweep;
+	uint64_t withdrawal; /* the last proposal for a consumer's loss of interest */
 
 	struct request_queue parked;
 	TAILQ_ENTRY(js_stream) congested;

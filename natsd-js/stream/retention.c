@@ -77,13 +77,17 @@ postpone_sweep(struct js_stream *s, uint64_t from, bool unwanted)
 	s->sweep.due = true;
 }
 
+/* A group that is opened again numbers its proposals anew. */
+static bool
+is_in_flight(const struct js_stream *s, uint64_t proposal)
+{
+	return (s->group != NULL && proposal > s->group->confirmed && proposal <= s->group->proposed);
+}
+
 void
 retention_resume(struct js_stream *s)
 {
-	const struct group *g = s->group;
-
-	if (!s->sweep.due || !may_remove(s) ||
-	    (g != NULL && g->confirmed < s->sweep.after_proposal && !group_is_drained(g)))
+	if (!s->sweep.due || !may_remove(s) || is_in_flight(s, s->sweep.after_proposal))
 		return;
 	s->sweep.due = false;
 	task_sweep(s, STR_NONE, s->sweep.from, s->sweep.unwanted);
@@ -124,6 +128,13 @@ retention_withdrawn(struct js_stream *s, const struct consumer_config *config, u
 	else
 		for (unsigned i = 0; i < n; i++)
 			task_sweep(s, filters[i], from, true);
+	s->withdrawal = s->group != NULL ? s->group->proposed : 0;
+}
+
+bool
+retention_is_withdrawing(const struct js_stream *s)
+{
+	return (is_in_flight(s, s->withdrawal));
 }
 
 void

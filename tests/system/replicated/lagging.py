@@ -52,6 +52,21 @@ def an_interest_stream_keeps_what_follows_the_creation_of_a_consumer(c):
 
 
 @case(natsd_only=True)
+def a_filter_update_is_answered_after_its_removals(c):
+	js, (other, leader, follower), inbox = c.js, c.servers, c.js.listen()
+	js.stream(num_replicas=2, retention="interest", placement={"tags": ["!n0"]})
+	config = js.consumer()["config"] | {"filter_subject": "s.b"}
+	js.store("s.a", "s.b")
+	c.elect(other, META)
+	c.elect(leader, "S", "S.C")
+	with frozen(follower, "raft"):
+		js.post("$JS.API.CONSUMER.CREATE.S.C", {"stream_name": "S", "config": config}, reply=inbox.subject)
+		equal(js.poll(inbox, 1.8), None, "a reply, once the follower is no longer waited for")
+	js.checked(inbox.next().json)
+	has(js.state(), messages=1)
+
+
+@case(natsd_only=True)
 def a_long_sweep_waits_for_the_log_and_outlives_its_leader(c):
 	js, (other, leader, follower), count = c.js, c.servers, 10000
 	js.stream(num_replicas=2, retention="interest", placement={"tags": ["!n0"]})
