@@ -137,6 +137,25 @@ group_observe(struct group *g, bool observer)
 	group_command(g, GROUP_OBSERVE, observer, STR_NONE);
 }
 
+/* With the peers of the first opening, a group that grew from this server would elect it alone. */
+void
+group_reassign(struct group *g, const struct peers *peers, bool joined)
+{
+	char ids[PEERS_MAX * PEER_ID_BYTES];
+	struct wr out = wr_of(ids, sizeof(ids));
+	struct group_open o = group_opening(g);
+
+	PEERS_FOREACH(id, peers)
+		wr_u64(&out, id);
+	o.peers = (struct str){ ids, wr_len(&out) };
+	o.size = peers->n;
+	if (joined) {
+		o.options &= ~(uint32_t)GROUP_JOINING;
+		group_command(g, GROUP_JOINED, 0, STR_NONE);
+	}
+	set_opening(g, o);
+}
+
 void
 group_move_traffic(struct group *g, uint32_t account)
 {

@@ -100,6 +100,9 @@ void group_observe(struct group *, bool);
 void group_move_traffic(struct group *, uint32_t account);
 struct group_open group_opening(const struct group *);
 
+/* group_reassign - the members that natsd-raft is to assume if it loses the log. */
+void group_reassign(struct group *, const struct peers *, bool joined);
+
 void group_command(struct group *, enum group_verb, uint64_t index, struct str data);
 void group_take_frame(struct jetstream *, const struct frame_group *);
 

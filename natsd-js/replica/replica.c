@@ -430,8 +430,7 @@ replica_assign(struct replica *r, const struct assignment *as, bool created)
 			return (false);
 	} else {
 		group_move_traffic(&r->group, traffic_account(r));
-		if (!is_joining(r, m, true))
-			group_command(&r->group, GROUP_JOINED, 0, STR_NONE);
+		group_reassign(&r->group, &m->peers, !is_joining(r, m, true));
 	}
 	replica_listen(r);
 	replica_update_parking(r);

@@ -3,6 +3,7 @@ REPLICATED_TESTS = \
 	tests/system/replicated/faults.py \
 	tests/system/replicated/formats.py \
 	tests/system/replicated/jepsen.py \
+	tests/system/replicated/kinds.py \
 	tests/system/replicated/logs.py \
 	tests/system/replicated/recovery.py \
 	tests/system/replicated/outages.py \

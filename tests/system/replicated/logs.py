@@ -57,7 +57,7 @@ def a_publish_is_one_entry_and_a_heartbeat(c):
 def logged_for_a_gap(c):
 	"""The operations between the first and the fifth message, which are all that a mirror takes."""
 	c.js.stream()
-	c.js.stream("M", subjects=None, mirror={"name": "S", "filter_subject": "s.a"})
+	c.js.stream("M", mirror={"name": "S", "filter_subject": "s.a"})
 	c.js.store("s.a", body="first")
 	eventually(lambda: c.js.state("M")["messages"] == 1, "the first message")
 	log, logged = c.watch("$NRG.AE." + c.group("M")["raft_group"], "SYS"), []
@@ -115,6 +115,21 @@ def a_power_cut_after_a_compaction_loses_nothing(c):
 		c.recover()
 		equal(c.agreed_state()["messages"], count)
 	set_policy(c, "")
+
+
+@case(natsd_only=True)
+def the_first_host_of_a_memory_stream_does_not_lead_alone_after_losing_its_log(c):
+	c.js.stream(storage="memory", num_replicas=1)
+	c.js.fill(3)
+	first = c.leader()
+	c.js.stream(verb="UPDATE", storage="memory")
+	c.hosts()
+	elected = first.log().count("new leader for stream")
+	first.kill_role("raft")
+	eventually(lambda: c.leader() is not first, "a leader that has the log")
+	equal(first.log().count("new leader for stream"), elected, "elections that it has won")
+	c.js.fill(3, first=3)
+	equal(len(c.agreed_messages()), 6)
 
 
 shared.main()
