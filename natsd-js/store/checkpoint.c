@@ -81,7 +81,8 @@ cut_error(struct store *store, const struct err *err)
 void
 checkpoint_note(struct store *store)
 {
-	if (!store->cutting || store->cut_known || store_done(store) < store->cut_ticket)
+	if (!store->cutting || store->cut_aside || store->cut_known ||
+	    store_done(store) < store->cut_ticket)
 		return;
 	store->cut_commit = journal_done_commit(store->writer, store->cut_ticket);
 	store->cut_known = true;

@@ -37,7 +37,9 @@ import traceback
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 WORKERS = (1, 2, 8)
-AGAIN = 4  # times that a case is repeated because of the machine
+# Times that a case is repeated because of the machine.  A long run always meets some pause.
+AGAIN = 0 if os.environ.get("NATSD_FAULT_MINUTES") else 4
+DEFECT = re.compile(r"Assertion|Sanitizer|runtime error|Segmentation|acknowledged and lost|Illegal")  # never repeated
 SANITIZER = re.compile(r"(AddressSanitizer|ThreadSanitizer|LeakSanitizer|runtime error:|"
                        r"SUMMARY: \w*Sanitizer|Assertion .* failed)")
 
@@ -450,7 +452,7 @@ def _run_case(case, workers):
 			except Skip:
 				raise
 			except Exception as e:
-				if machine.late < Bystander.LONG or turn == AGAIN:
+				if machine.late < Bystander.LONG or turn == AGAIN or DEFECT.search(str(e)):
 					raise
 				print("# again, for the machine stood still for %.1f s: %s" % (machine.late, str(e).split("\n")[0]))
 

@@ -262,6 +262,31 @@ START_TEST(the_reserve_cannot_be_compressed)
 }
 END_TEST
 
+START_TEST(commits_go_on_while_the_reserve_changes_before_the_first_checkpoint)
+{
+	struct store_options o = rig_options();
+	unsigned count = 0;
+
+	o.thread = true;
+	o.reserve = 4u << 20;
+	o.journal.segment_bytes = 2u << 20;
+	ck_assert_ptr_nonnull(store_dir_make(memcpy(dir, STORE_DIR_INIT, sizeof(dir))));
+	disk = store_dir_open(dir);
+	ck_assert_ptr_nonnull(store = store_open(disk, &o, NULL));
+	rig_make(store, "S");
+	for (; !store->cut_aside; count++) {
+		store->space.wanted = true;
+		if (count > JOURNAL_STAGES)
+			store_tend(store, mono_add_ns(mono_now(), count * NS_PER_S));
+		add_keys(count, count + 1);
+		ck_assert(store_wait(store, NULL) == STORE_OK);
+	}
+	rig_checkpoint(store);
+	ck_assert_uint_eq(stream_messages(rig_find(store, "S")), count);
+	end();
+}
+END_TEST
+
 static void
 raise_version(void *arg, const char *path, uint8_t *data, size_t n)
 {
@@ -296,4 +321,5 @@ UNIT_MAIN("store_upkeep",
     tcase_add_test(tc, the_index_is_written_again_after_its_meta_page_failed);
     tcase_add_test(tc, quarantine_needs_no_rename_between_folders);
     tcase_add_test(tc, the_reserve_cannot_be_compressed);
+    tcase_add_test(tc, commits_go_on_while_the_reserve_changes_before_the_first_checkpoint);
     tcase_add_test(tc, a_later_format_is_refused);)
