@@ -11,6 +11,7 @@ REPLICATED_TESTS = \
 	tests/system/replicated/lagging.py \
 	tests/system/replicated/superclusters.py \
 	tests/system/replicated/moves.py \
+	tests/system/replicated/bursts.py \
 	tests/system/replicated/features.py \
 	tests/system/replicated/mixed.py
 TESTS += $(REPLICATED_TESTS)

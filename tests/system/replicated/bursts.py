@@ -1,0 +1,48 @@
+#!/usr/bin/env python3
+"""Publishes without a reply subject that reach a stream's leader over a route, faster than it stores them."""
+
+from rig import Cluster, Shared, eventually
+
+# isort: split
+from harness import LONG
+from natsd import equal
+
+COUNT = 200000 if LONG else 10000
+
+
+class SmallRings(Cluster):
+	"""Account A also carries its own Raft traffic."""
+
+	def create(self):
+		super().create()
+		for node in self.servers:
+			node.text = node.text.replace("jetstream: on", "jetstream: {cluster_traffic: owner}")
+			node.text += "natsd { ring_bytes: 2097152 }\n"
+			node.configure(node.text)
+
+
+shared = Shared(SmallRings)
+
+
+@shared.case(natsd_only=True)
+def raft_runs_in_the_account(c):
+	raft = c.watch("$NRG.AE.>")
+	c.js.stream()
+	c.js.store("s.a")
+	raft.next()
+
+
+@shared.case(natsd_only=True)
+def nothing_is_lost(c):
+	"""With one replica, since an election may lose messages that nobody has acknowledged."""
+	c.js.stream(num_replicas=1)
+	publisher = c.connect(c.others(c.leader())[0])
+	publisher.store("s.a")
+	for _ in range(COUNT // 1000):
+		publisher.send(f"PUB s.a 1000\r\n{'x' * 1000}\r\n" * 1000)
+	publisher.pub("s.last")
+	eventually(lambda: "message" in c.js.ask("STREAM.MSG.GET.S", {"last_by_subj": "s.last"}), "the last message")
+	equal(c.js.state()["messages"], COUNT + 2)
+
+
+shared.main()
