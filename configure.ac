@@ -26,6 +26,7 @@ AC_ARG_ENABLE([tsan], [AS_HELP_STRING([--enable-tsan], [ThreadSanitizer])])
 AC_ARG_ENABLE([fuzzing], [AS_HELP_STRING([--enable-fuzzing], [libFuzzer targets; needs CC=clang])])
 AC_ARG_ENABLE([killpoints], [AS_HELP_STRING([--enable-killpoints],
     [test build: named places where a role stops dead, see common/base/killpoint.h])])
+AC_ARG_ENABLE([lto], [AS_HELP_STRING([--disable-lto], [no link-time optimisation: links faster])])
 AC_ARG_ENABLE([werror], [AS_HELP_STRING([--disable-werror], [warnings are not errors])])
 
 # Each flag is tried by itself, so that gcc and clang both get all they know.
@@ -33,6 +34,7 @@ WARN_CFLAGS=
 HARDEN_CFLAGS=
 HARDEN_LDFLAGS=
 SAN_FLAGS=
+LTO_CFLAGS=
 AC_DEFUN([NATSD_TRY_CFLAG], [
   save_CFLAGS=$CFLAGS
   CFLAGS="$CFLAGS -Werror $2"
@@ -101,6 +103,13 @@ AS_CASE([$host_cpu], [x86_64], [
   NATSD_TRY_LDFLAG([HARDEN_LDFLAGS], [-Wl,-z,ibt])
   NATSD_TRY_LDFLAG([HARDEN_LDFLAGS], [-Wl,-z,shstk])])
 
+# A message passes many small functions, and inlining across files saves a fifth of their time.
+# The objects also hold ordinary code, which gives the warnings and which the tests link.
+# Only gcc accepts these flags.
+AS_IF([test $san = no && test "x$enable_lto" != xno], [
+  NATSD_TRY_LDFLAG([LTO_CFLAGS], [-flto=auto -ffat-lto-objects -flto-partition=balanced])])
+AS_IF([test -n "$LTO_CFLAGS"], [NO_LTO_LDFLAGS=-fno-lto LTO_LDFLAGS=-w])
+
 PKG_CHECK_MODULES([LIBEVENT], [libevent_core >= 2.1])
 PKG_CHECK_MODULES([LIBCRYPTO], [libcrypto >= 3.0])
 PKG_CHECK_MODULES([LIBSSL], [libssl >= 3.0 libevent_extra libevent_openssl])
@@ -159,6 +168,9 @@ AC_SUBST([WARN_CFLAGS])
 AC_SUBST([HARDEN_CFLAGS])
 AC_SUBST([HARDEN_LDFLAGS])
 AC_SUBST([SAN_FLAGS])
+AC_SUBST([LTO_CFLAGS])
+AC_SUBST([LTO_LDFLAGS])
+AC_SUBST([NO_LTO_LDFLAGS])
 
 AC_CONFIG_FILES([Makefile])
 AC_OUTPUT
