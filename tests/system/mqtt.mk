@@ -2,6 +2,7 @@ MQTT_SYSTEM_TESTS = \
 	tests/system/mqtt/v311.py \
 	tests/system/mqtt/v5.py \
 	tests/system/mqtt/recovery.py \
+	tests/system/mqtt/churn.py \
 	tests/system/mqtt/access.py \
 	tests/system/mqtt/cluster.py \
 	tests/system/mqtt/libraries.py
