@@ -70,6 +70,9 @@ link_filter_fences(const struct link_filter *f, struct str s)
 		return (false);
 	if (f->fence == JS_FENCE_SERVERS_TOO && str_starts(s, STR("$JSC.")))
 		return (true);
+	if (f->fences_mqtt && (str_starts(s, STR("$MQTT.qos2.")) || str_starts(s, STR("$MQTT.out.")) ||
+	    str_starts(s, STR("$MQTT.deliver."))))
+		return (true);
 	return (str_starts(s, STR("$JS.API.")) || str_starts(s, STR("$KV.")) ||
 	    str_starts(s, STR("$OBJ.")));
 }

@@ -22,6 +22,7 @@ struct link_filter {
 	struct qsbr_head retire; /* first */
 	struct permit *_Atomic permit; /* as for publishing, and its queue denials; NULL: all */
 	enum js_fence fence;
+	bool fences_mqtt; /* the QoS 2 state of MQTT stays on its own side too */
 	char own_api[]; /* "$JS.<domain>.API.", which is not sent either; may be empty */
 };
 

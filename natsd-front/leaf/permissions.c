@@ -140,6 +140,25 @@ system_fence(struct leaf *l, bool domains_differ)
 	return (JS_FENCE_SERVERS_TOO);
 }
 
+static bool
+maps_js_api(const struct access_account *account)
+{
+	for (size_t i = 0; i < account->nmappings; i++)
+		if (str_starts(account->mappings[i].source, STR("$JS.API.")))
+			return (true);
+	return (false);
+}
+
+/* Only a spoke can tell: a hub does not know whether its leaf nodes use its MQTT streams. */
+static bool
+has_own_mqtt_state(const struct leaf *l)
+{
+	const struct options *o = leaf_options(l);
+
+	return (leaf_is_spoke(l) && l->greeting->domain.n > 0 && o->jetstream && o->mqtt_port != 0 &&
+	    o->mqtt_js_domain[0] == '\0' && !maps_js_api(l->link.conn->limits->said));
+}
+
 /* An empty default_js_domain lets an account use the JetStream of the other side as its own. */
 static bool
 make_filter(struct leaf *l)
@@ -163,6 +182,8 @@ make_filter(struct leaf *l)
 	    o->jetstream && differ && fence >= JS_FENCE_CLIENTS ? o->js_domain : "");
 	if (l->link.filter == NULL)
 		conn_no_memory(c, REASON_READ_ERROR, "its permissions");
+	else
+		l->link.filter->fences_mqtt = differ && fallback.p == NULL && has_own_mqtt_state(l);
 	return (l->link.filter != NULL);
 }
 

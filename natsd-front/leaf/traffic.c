@@ -122,13 +122,14 @@ leaf_on_interest(struct server_link *link, bool added, struct str line)
 
 /* ---- LMSG and HMSG ---- */
 
+/* MQTT stores a message with further headers, and reads it back in base64. */
 void
 leaf_on_msg_line(struct server_link *link, const struct parser_pub *p)
 {
 	struct conn *c = link->conn;
 
 	if (!require_established((struct leaf *)link) || c->max_payload < 0 ||
-	    p->size <= (uint32_t)c->max_payload)
+	    p->size <= (uint32_t)c->max_payload * (reserved_mqtt(p->subject) ? 2u : 1u))
 		return;
 	conn_log(c, LOG_LVL_ERROR, "maximum payload exceeded: %u vs %d", p->size, c->max_payload);
 	conn_err(c, "Maximum Payload Violation");

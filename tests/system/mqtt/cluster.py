@@ -70,10 +70,10 @@ def hub_server(binary=None, rest=""):
 
 
 @contextlib.contextmanager
-def leaf_of(hub, options="js_domain: hub", rest="", login="", remote=""):
+def leaf_of(hub, options="js_domain: hub", rest="", login=""):
 	port = re.search(r"leafnode connections on \S+:(\d+)", hub.log()).group(1)
 	with Server(f"""server_name: leaf, mqtt {{ listen: "127.0.0.1:-1", {PATIENT}, {options} }}
-	    leafnodes {{ reconnect: 1, remotes: [{{ url: "nats://{login}127.0.0.1:{port}", {remote} }}] }}
+	    leafnodes {{ reconnect: 1, remotes: [{{ url: "nats://{login}127.0.0.1:{port}" }}] }}
 	    {rest}""", http=True) as leaf:
 		wait_until(lambda: page(hub, "leafz")["leafs"] and page(leaf, "leafz")["leafs"], "the leaf node", every=0.02)
 		yield leaf
@@ -279,11 +279,19 @@ def mappings_lead_to_the_hub():
 
 
 @test(server=False, natsd_only=True)
+def leaf_with_jetstream_uses_the_hub():
+	mappings = 'mappings { "$JS.API.>": "$JS.hub.API.>", "$MQTT.sess.leaf.*": "$MQTT.sess.hub.$1" }'
+	for options, rest in (("js_domain: hub", ""), ("", mappings)):
+		with hub_server() as hub, leaf_of(hub, options, "jetstream { domain: leaf, store_dir: data }\n" + rest) as leaf:
+			d = Device(hub).subscribe("t", 2)
+			Device(leaf).publish("t", "x", 2)
+			d.expect("t", "x", 2)
+
+
+@test(server=False, natsd_only=True)
 def separate_domains():
 	"""Each side has its own sessions, and stores the messages of both."""
-	private = '["$MQTT.qos2.>", "$MQTT.out.>", "$MQTT.deliver.>"]'
-	with hub_server() as hub, leaf_of(hub, "", "jetstream { domain: leaf, store_dir: data }",
-	                                  remote=f"deny_imports: {private}, deny_exports: {private}") as leaf:
+	with hub_server() as hub, leaf_of(hub, "", "jetstream { domain: leaf, store_dir: data }") as leaf:
 		devices = [Device(s, "d", clean=False).subscribe("t", 2) for s in (hub, leaf)]
 		equal([d.present for d in devices], [0, 0])
 		wait_until(lambda: all("'t'" in str(page(s, "leafz?subs=1")) for s in (hub, leaf)), "interest", every=0.02)
@@ -293,6 +301,16 @@ def separate_domains():
 			publisher.leave()
 			for d in devices:
 				d.expect("t", str(n), 2)
+		for server in (hub, leaf):
+			equal([state(server, stream)["last_seq"] for stream in ("qos2in", "out")], [2, 4])
+
+
+@test(server=False, natsd_only=True)
+def large_messages_keep_the_leaf_connection():
+	limit, payload = "\nmax_payload: 20000", "x" * 19_940
+	with hub_server(rest=limit) as hub, leaf_of(hub, rest=limit) as leaf:
+		Device(leaf).publish("t", payload, 2, True)
+		Device(leaf).subscribe("t").expect("t", payload)
 
 
 @test(server=False, natsd_only=True)
