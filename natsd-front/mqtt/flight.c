@@ -488,6 +488,8 @@ mqtt_take_stored(void *part, const struct msg *stored)
 	}
 	m.subject = (struct str){ m.subject.p + prefix.n, m.subject.n - prefix.n };
 	m.flags = flags_for(p->filter, m.flags);
+	if (f != NULL && needs_release(f)) /* even if the subscription has a lower QoS by now */
+		m.flags = (m.flags & MQTT_RETAIN) | 2u << 1;
 	if (ack.attempt > 1 && MQTT_QOS(m.flags) > 0)
 		m.flags |= MQTT_DUP;
 	if (!send_stored(p, f, &m, ack.seq, stored->reply)) {
@@ -648,7 +650,7 @@ mqtt_flights_review(struct mqtt_session *s)
 			abandon(s, f);
 }
 
-/* A member of a shared subscription may still acknowledge what it was sent. */
+/* What was sent is completed if a shared subscription, QoS 2 or a Receive Maximum depends on it. */
 void
 mqtt_flights_disown(struct mqtt_part *p, bool pass_on)
 {
@@ -657,8 +659,15 @@ mqtt_flights_disown(struct mqtt_part *p, bool pass_on)
 
 	for (size_t at = 0; (f = id_table_next(&p->flights, &at)) != NULL;) {
 		f->part = NULL;
-		if (f->released || (pass_on && f->queue == &s->sent))
+		if (f->released || (f->queue == &s->sent && (pass_on || f->qos == 2 || s->device->v5)))
 			continue;
+		if (needs_release(f)) {
+			drop_packet(s, f);
+			forget_ack_subject(f);
+			f->released = true;
+			move(s, f, &s->dormant);
+			continue;
+		}
 		if (pass_on)
 			answer(s, str_of(f->ack_subject), NAK);
 		flight_free(s, f);

@@ -50,7 +50,7 @@ void mqtt_flights_launch(struct mqtt_session *);
 void mqtt_flights_review(struct mqtt_session *);
 
 /* Around a reconnect: _suspend when the device leaves; _recall before CONNACK, so that JetStream
- * repeats unacknowledged messages ahead of new ones; _resume after CONNACK.
+ * repeats unacknowledged messages ahead of new ones; _resume after CONNACK and after _disown.
  * listed_too false: another server recalls those in the ledger. */
 void mqtt_flights_suspend(struct mqtt_session *);
 void mqtt_flights_recall(struct mqtt_session *, bool listed_too);

@@ -538,6 +538,12 @@ resolve_alias(struct mqtt_device *d, struct mqtt_publish *p)
 	return (p->topic.n > 0 ? MQTT_OK : MQTT_PROTOCOL_ERROR);
 }
 
+static size_t
+size_of(const struct mqtt_message *m)
+{
+	return (MQTT_PLAIN_HEADERS.n + m->headers.n + m->payload.n);
+}
+
 static void
 count_in(struct conn *c, size_t bytes)
 {
@@ -552,7 +558,7 @@ static int
 publish(struct passage *r, uint16_t id)
 {
 	static const unsigned ack_types[] = { 0, MQTT_PUBACK, MQTT_PUBREC, 0 };
-	size_t size = MQTT_PLAIN_HEADERS.n + r->m.headers.n + r->m.payload.n;
+	size_t size = size_of(&r->m);
 	unsigned qos = MQTT_QOS(r->m.flags);
 	struct mqtt_device *d = r->device;
 
@@ -612,7 +618,8 @@ mqtt_permitted_subject(struct mqtt_device *d, const struct mqtt_publish *p)
 {
 	struct passage r = { .tenant = d->session->tenant, .m.subject = subject_of(d, p->topic) };
 
-	if (translate(&r, d->session, p) != 0 || !is_permitted(&r, d->conn))
+	if (translate(&r, d->session, p) != 0 || !is_permitted(&r, d->conn) ||
+	    (!d->accepted && !mqtt_fits(d, size_of(&r.m), 0)))
 		return (STR_NONE);
 	return (r.m.subject);
 }

@@ -24,6 +24,7 @@ void mqtt_publisher_end(struct mqtt_device *);
 bool mqtt_fits(struct mqtt_device *, size_t size, size_t allowance);
 
 /* For Wills.  mqtt_permitted_subject - mapped, in scratch; empty if the device may not publish it.
+ * A device that connects with a Will above max_payload is refused.
  * mqtt_publish_unchecked - for a device that is gone. */
 struct str mqtt_permitted_subject(struct mqtt_device *, const struct mqtt_publish *);
 void mqtt_publish_unchecked(struct mqtt_session *, const struct mqtt_publish *, struct str subject,

@@ -15,6 +15,7 @@
 #include "natsd-front/mqtt/will.h"
 
 #define CONFLICTS_MAX 3
+#define REVIEW_MS 1000 /* after a failure, until a record that has to expire is read again */
 
 /* NULL: no memory.  The session of another ID with the same hash is found too. */
 static struct mqtt_session *
@@ -180,8 +181,12 @@ step_displaced(struct mqtt_session *s)
 static void
 step_failed(struct mqtt_session *s)
 {
+	struct mqtt_broker *b = s->tenant->broker;
+
 	if (s->device != NULL)
 		detach(s);
+	if (s->due && s->seq != 0 && s->expiry_s != MQTT_NEVER)
+		wheel_set(b->timers, &s->timer, mono_add_ms(b->worker->now, REVIEW_MS));
 	clear(s, false);
 	s->failed = s->loaded = s->dirty = false;
 	s->seq = s->peer_seq = 0;
@@ -240,9 +245,11 @@ step_open(struct mqtt_session *s)
 {
 	if (s->device == NULL || (is_alive(s) && refuse_stranger(s, s->device)))
 		return;
+	mqtt_will_review(s->device);
+	if (s->device->refusal != 0)
+		return;
 	s->resumed = s->seq != 0 && !s->device->clean_start && !is_expired(s);
 	mqtt_will_end(s, !s->resumed || is_will_due(s));
-	mqtt_will_review(s->device);
 	if (s->resumed) {
 		mqtt_filters_repair(s);
 		mqtt_flights_recall(s, true);

@@ -12,6 +12,7 @@
 #include "natsd-front/mqtt/retained.h"
 
 #define FETCH_BATCH 64 /* retained messages that are requested at a time */
+#define FILTERS_MAX 4096 /* of one SUBSCRIBE, whose requests all other devices wait behind */
 
 struct mqtt_change {
 	enum mqtt_type type;
@@ -62,6 +63,7 @@ step_finish(struct mqtt_session *s)
 		conn_put(d->conn, d->deferred.data, d->deferred.len);
 	buf_free(&d->deferred);
 	d->deferring = false;
+	mqtt_flights_resume(s);
 	mqtt_flights_launch(s);
 	mqtt_resume(d);
 }
@@ -274,7 +276,9 @@ mqtt_on_filters(struct mqtt_device *d, struct mqtt_packet *p)
 	d->deferring = p->type == MQTT_SUBSCRIBE;
 	mqtt_pause(d);
 	for (size_t i = 0; mqtt_next_filter(p, &filter, &options); i++) {
-		if ((ch->items[i].key = key_of(filter, d->v5)) == NULL)
+		if (p->type == MQTT_SUBSCRIBE && ch->count > FILTERS_MAX)
+			ch->codes[i] = MQTT_QUOTA_EXCEEDED;
+		else if ((ch->items[i].key = key_of(filter, d->v5)) == NULL)
 			ch->codes[i] = MQTT_BAD_FILTER;
 		else if (p->type == MQTT_SUBSCRIBE)
 			ch->codes[i] = (uint8_t)subscribe(s, i, options, identifier);

@@ -112,7 +112,8 @@ def denials_and_internal_topics(server):
 	d = Device(server, v5=True, user="u")
 	equal(d.request({"secret": 0, "$share/g/secret": 1}), [0x87] * 2)
 	for topic, response in (("secret", "r"), ("$MQTT/msgs/secret", "r"), ("$MQTT/sess/x", "r"), ("t", "$MQTT/sess/x"),
-	                        ("$JS/API/STREAM/MSG/GET/$MQTT_rmsgs", "r"), ("$JS/ACK/$MQTT_msgs/c/1/1/1/1/0", "r")):
+	                        ("$JS/API/STREAM/MSG/GET/$MQTT_rmsgs", "r"), ("$JS/ACK/$MQTT_msgs/c/1/1/1/1/0", "r"),
+	                        ("t", "$JS/API/STREAM/PURGE/$MQTT_sess")):
 		for qos, kind in ((1, PUBACK), (2, PUBREC)):
 			d.offer(topic, "x", qos, properties=[(RESPONSE_TOPIC, response)])
 			d.acked(kind, code=0x87)

@@ -276,4 +276,13 @@ def delayed_wills_survive_a_restart(server):
 	equal(state(server, "rmsgs")["last_seq"], 2)
 
 
+@test(config=PLAIN, natsd_only=True)
+def clean_session_ends_after_a_failed_request(server):
+	d = Device(server)
+	api(server, "STREAM.DELETE.$MQTT_rmsgs")
+	d.subscribe("t", 1).closed()
+	wait_empty(server, "msgs", "consumer_count")
+	wait_empty(server, "sess")
+
+
 main()

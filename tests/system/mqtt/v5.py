@@ -259,4 +259,52 @@ def will_delay_and_keep_alive(server):
 	quiet[1].closed(0x8d)
 
 
+@case()
+def unsubscribe_keeps_the_receive_maximum(server):
+	d, publisher = lasting(server, "d", window=1).subscribe("a", 1).subscribe("b", 1), Device(server)
+	publisher.publish("a", "x", 1)
+	first = d.message()
+	d.unsubscribe("a")
+	publisher.publish("b", "y", 1)
+	wait_until(lambda: consumers(server)[0]["num_ack_pending"] == 1, "the delivery", every=0.02)
+	d.silent()
+	d.finish(first)
+	d.expect("b", "y")
+
+
+@case()
+def unsubscribe_completes_qos2(server):
+	"""Without a PUBREL the subscriber would drop the next message that has this identifier."""
+	d = lasting(server, "d").subscribe("t", 2)
+	Device(server).publish("t", "x", 2)
+	m = d.message()
+	d.unsubscribe("t")
+	d.leave()
+	lasting(server, "d").acked(PUBREL, m.id)
+
+
+@case()
+def repetition_keeps_qos2(server):
+	d = lasting(server, "d").subscribe("t", 2)
+	Device(server).publish("t", "x", 2)
+	m = d.message()
+	d.subscribe("t", 1).leave()
+	equal(lasting(server, "d").message(), m._replace(dup=True))
+
+
+@case(config=config(rest="max_payload: 2000"))
+def will_above_max_payload(server):
+	"""These properties are five times as large as headers."""
+	lasting(server, "d").leave()
+	Device(server, "d", will=Message("t", properties=[(USER, ("", ""))] * 200), code=0x95)
+	equal(lasting(server, "d").present, 1)
+
+
+@case()
+def too_many_filters_in_a_packet(server):
+	d = Device(server)
+	for count, code in ((4097, 0x97), (4096, 0)):
+		equal(set(d.request({str(n): RETAINED_NEVER for n in range(count)})), {code})
+
+
 main()
