@@ -162,7 +162,7 @@ def qos0(bench, fan_out):
 
 def qos1(bench):
 	natsd, peer = medians(bench, bench.samples, functools.partial(rate_once, bench, True))
-	bench.table.row(f"durable QoS 1, {IN_FLIGHT} in flight, msgs/s", "%.0f", natsd, peer, "ratio>=3",
+	bench.table.row(f"durable QoS 1, {IN_FLIGHT} in flight, per second", "%.0f", natsd, peer, "ratio>=3",
 	                peer and natsd >= 3 * peer)
 	if peer:
 		bench.table.note(f"nats-server without syncs, its default: {rate_once(bench, False, bench.kinds[1]):.0f}/s")
