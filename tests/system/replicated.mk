@@ -1,5 +1,6 @@
 # JetStream on several servers.
 REPLICATED_TESTS = \
+	tests/system/replicated/churn.py \
 	tests/system/replicated/faults.py \
 	tests/system/replicated/formats.py \
 	tests/system/replicated/jepsen.py \
