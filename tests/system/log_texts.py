@@ -131,7 +131,7 @@ class Session:
 		return told(self.server, self.only)
 
 
-def session(config="", only=None, **options):
+def session(config="", only=None, level="-DV", **options):
 	def wrap(function):
 		def case(server):
 			s = Session(server, only)
@@ -142,7 +142,7 @@ def session(config="", only=None, **options):
 				record(function.__name__, lines)
 			else:
 				equal("\n".join(lines), "\n".join(want))
-		args = ["-DV"] + options.pop("args", [])
+		args = [level] + options.pop("args", [])
 		add(function.__name__, case, config=config, args=args, workers=(2,), **options)
 		return function
 	return wrap
@@ -412,12 +412,12 @@ def flood(s, until):
 	s.server.wait_log(until)
 
 
-@session(config="max_payload: 8000, max_pending: 200000, max_traced_msg_len: 1", only=NOT_TRACED)
+@session(config="max_payload: 8000, max_pending: 200000", only=NOT_TRACED, level="-D")
 def pending_exceeded(s):
 	flood(s, "MaxPending of")
 
 
-@session(config='write_deadline: "0.3s", max_traced_msg_len: 1', only=NOT_TRACED)
+@session(config='write_deadline: "0.3s"', only=NOT_TRACED, level="-D")
 def deadline_exceeded(s):
 	flood(s, "WriteDeadline of")
 
@@ -440,7 +440,8 @@ def deadline_retried(s):
 	slow.until(b"\r\nend\r\n")
 
 
-@session(config="max_pending: 20000000, max_traced_msg_len: 1", only="stalled for a total")
+# Not traced: in a flood of lines the server drops some.
+@session(config="max_pending: 20000000", only="stalled for a total", level="-D")
 def stalled(s):
 	flood(s, "stalled for a total")
 
