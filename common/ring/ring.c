@@ -17,8 +17,8 @@
  * A producer that finds the ring empty starts over once it has gone this far, not before: below it
  * the next bytes are as warm as the first ones.
  */
-#define RESTART_BYTES (256u << 10)
-#define RESTART_LOOKS 16u /* for a chance to start over, in the way of RESTART_BYTES */
+#define RESTART_BYTES (64u << 10)
+#define RESTART_LOOKS 4u /* for a chance to start over, in the way of RESTART_BYTES */
 
 /* Starting over spends positions; from here on none are spent, so that they never come to an end. */
 #define RESTART_LAST (1ULL << 62)

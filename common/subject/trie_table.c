@@ -6,7 +6,7 @@
 
 #include "common/subject/trie_table.h"
 
-#define SLOTS_MIN 4u
+#define SLOTS_MIN 2u /* most nodes have one child */
 
 struct trie_slots {
 	struct qsbr_head retired;

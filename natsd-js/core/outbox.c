@@ -9,8 +9,8 @@
 
 #define OUTBOX_STAMP UINT64_C(0x3130786f6274756f) /* "outbox01" */
 #define PAGE_MAX ((size_t)64 << 10)
-#define SWITCH_BYTES ((size_t)128 << 10) /* a half is used at least this far */
-#define KEEP_BYTES (2 * SWITCH_BYTES)
+#define SWITCH_BYTES ((size_t)32 << 10) /* a half is used at least this far */
+#define KEEP_BYTES ((size_t)256 << 10)
 
 /* Atomic, so that the compiler keeps the order of the stores: any of them may be the last. */
 struct outbox_shared {
