@@ -45,14 +45,15 @@ THREAD_TESTS = tests/unit/natsd-js/test_store_journal tests/unit/natsd-js/test_s
 	tests/system/core.py tests/system/deliver.py tests/system/limits.py \
 	tests/system/gateway/topologies.py \
 	tests/system/tls.py tests/system/kills/random_kills.py
-check-kills: all $(ATTACKERS) $(check_DATA)
+check-kills: all-am $(ATTACKERS) $(check_DATA)
 	$(MAKE) $(AM_MAKEFLAGS) check-TESTS TESTS="$(KILL_TESTS)"
 # What has threads, for a build with --enable-tsan.
 check-threads: thread-programs
 	NATSD_THREADS_ONLY=1 $(MAKE) $(AM_MAKEFLAGS) check-TESTS TESTS="$(THREAD_TESTS)"
 # These two build what `check` and `check-threads` need, and run nothing.
-check-programs: all $(check_PROGRAMS) $(check_LIBRARIES) $(check_DATA)
-thread-programs: all $(filter $(check_PROGRAMS),$(THREAD_TESTS))
+# `all` would start a second make, which races with this one for the same objects.
+check-programs: all-am $(check_PROGRAMS) $(check_LIBRARIES) $(check_DATA)
+thread-programs: all-am $(filter $(check_PROGRAMS),$(THREAD_TESTS))
 # Everything, with the long form of what has one, and deliberate faults that must be noticed.
 check-long:
 	NATSD_LONG=1 NATSD_WORKERS=1,2,8 $(MAKE) $(AM_MAKEFLAGS) check
