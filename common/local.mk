@@ -22,6 +22,7 @@ common_libcommon_a_SOURCES = \
 	common/base/pool.h common/base/pool.c common/base/arena.h common/base/arena.c \
 	common/base/log.h common/base/log.c \
 	common/base/killpoint.h common/base/killpoint.c \
+	common/base/steps.h common/base/steps.c \
 	common/ring/shm.h common/ring/shm.c \
 	common/ring/doorbell.h common/ring/doorbell.c \
 	common/ring/ring.h common/ring/ring_shared.h common/ring/ring.c common/ring/ring_death.c \

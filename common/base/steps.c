@@ -1,0 +1,39 @@
+#include "config.h"
+
+#include "common/base/log.h"
+#include "common/base/steps.h"
+
+_Thread_local struct steps steps_of_thread;
+
+void
+steps_begin_turn(uint64_t slice)
+{
+	steps_of_thread.slice = slice > STEPS_SLICE_MIN ? slice : STEPS_SLICE_MIN;
+	steps_of_thread.checked = 0;
+	steps_begin_slice();
+}
+
+void
+steps_begin_slice(void)
+{
+	steps_of_thread.slice_end = steps_of_thread.taken + steps_of_thread.slice;
+}
+
+void
+steps_end_turn(void)
+{
+	steps_of_thread.slice = 0;
+}
+
+#ifdef NATSD_KILLPOINTS
+void
+steps_take_checked(uint64_t n, const char *place)
+{
+	struct steps *s = &steps_of_thread;
+
+	s->taken += n;
+	s->checked += n < s->slice ? n : s->slice;
+	if (s->slice != 0 && s->checked > s->slice * STEPS_TURN_SLICES)
+		bug("a turn exceeded its step budget in %s", place);
+}
+#endif

@@ -1,0 +1,67 @@
+/*
+ * steps - measures a thread's work without a clock, so that long work can run in slices.
+ *
+ * A step is about 100 ns: one message, subject, filter node, key or list member visited, or
+ * STEPS_BYTES read, copied or hashed.  Primitives count their steps; every loop whose length depends
+ * on stored data or on a request asks steps_spent() and goes on in a later turn.
+ *
+ *	steps_begin_turn();		the event loop
+ *	steps_begin_slice();		each of the fixed number of phases of a turn
+ *	while (more && !steps_spent())
+ *		steps_take(1);
+ *	steps_end_turn();
+ *
+ * Builds with kill points abort when a turn takes more than STEPS_TURN_SLICES slices, and name the
+ * function that took the step.  One steps_take() counts as at most one slice towards that limit:
+ * indivisible work of a fixed size (one block, one request) is allowed, a loop over it is not.
+ *
+ * All state belongs to the calling thread.  Outside a turn steps are counted, and nothing is limited.
+ */
+#ifndef NATSD_COMMON_BASE_STEPS_H
+#define NATSD_COMMON_BASE_STEPS_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#define STEPS_SLICE 10000u /* about a millisecond */
+#define STEPS_SLICE_MIN 100u
+#define STEPS_TURN_SLICES 32u
+#define STEPS_BYTES 256u
+
+struct steps { /* private */
+	uint64_t taken;
+	uint64_t slice_end;
+	uint64_t slice;	  /* 0: outside a turn */
+	uint64_t checked; /* in this turn, towards its limit */
+};
+extern _Thread_local struct steps steps_of_thread;
+
+/* steps_begin_turn - also begins its first slice.  Slices have `slice` steps, at least STEPS_SLICE_MIN. */
+void steps_begin_turn(uint64_t slice);
+void steps_begin_slice(void);
+void steps_end_turn(void);
+
+/* steps_spent - the slice is used up.  Never true outside a turn. */
+static inline bool
+steps_spent(void)
+{
+	return (steps_of_thread.slice != 0 && steps_of_thread.taken >= steps_of_thread.slice_end);
+}
+
+/* steps_taken - by this thread since its start; tests compare costs with it. */
+static inline uint64_t
+steps_taken(void)
+{
+	return (steps_of_thread.taken);
+}
+
+#ifdef NATSD_KILLPOINTS
+void steps_take_checked(uint64_t n, const char *place);
+#define steps_take(n) steps_take_checked((n), __func__)
+#else
+#define steps_take(n) ((void)(steps_of_thread.taken += (n)))
+#endif
+#define steps_take_bytes(bytes) steps_take(1 + (bytes) / STEPS_BYTES)
+
+#endif
