@@ -8,85 +8,42 @@ JETSTREAM_LIBS = natsd-js/libjetstream.a natsd-js/api/libapi.a natsd-js/store/li
 
 noinst_LIBRARIES += natsd-js/libjetstream.a
 natsd_js_libjetstream_a_SOURCES = \
-	natsd-js/cluster/admin_consumer.c natsd-js/cluster/admin_list.c \
-	natsd-js/cluster/admin_peer.c natsd-js/cluster/admin_stream.c \
-	natsd-js/cluster/adopt.c natsd-js/cluster/answer.c \
-	natsd-js/cluster/assignment.c natsd-js/cluster/assignment.h \
-	natsd-js/cluster/catalog.c natsd-js/cluster/cluster.c \
-	natsd-js/cluster/cluster.h natsd-js/cluster/desired.c \
-	natsd-js/cluster/host.c natsd-js/cluster/leaf_link.c natsd-js/cluster/leader.c \
-	natsd-js/cluster/leader.h natsd-js/cluster/meta.c \
-	natsd-js/cluster/nodes.c natsd-js/cluster/placement.c \
-	natsd-js/cluster/report.c natsd-js/cluster/route.c \
-	natsd-js/cluster/alternates.c natsd-js/cluster/tally.c \
-	natsd-js/cluster/tally.h natsd-js/replica/roll_call.c \
-	natsd-js/cluster/usage.c natsd-js/replica/audit.c \
-	natsd-js/replica/catchup_receive.c natsd-js/replica/catchup_send.c \
-	natsd-js/replica/consumer_log.c natsd-js/replica/group.c \
-	natsd-js/replica/group.h natsd-js/replica/group_lead.c \
-	natsd-js/replica/ledger.c natsd-js/replica/ledger.h \
-	natsd-js/replica/migrate.c natsd-js/replica/op.c \
-	natsd-js/replica/op.h natsd-js/replica/peers.c \
-	natsd-js/replica/peers.h natsd-js/replica/replica.c \
-	natsd-js/replica/replica.h natsd-js/replica/replica_info.c \
-	natsd-js/replica/replica_keep.c natsd-js/replica/stream_apply.c \
-	natsd-js/replica/stream_log.c natsd-js/core/fifo.h \
-	natsd-js/archive/saved_state.c \
 	natsd-js/archive/blocks.c natsd-js/archive/blocks.h \
 	natsd-js/archive/decrypt.c natsd-js/archive/decrypt.h \
 	natsd-js/archive/highway.c natsd-js/archive/highway.h \
 	natsd-js/archive/loader.c natsd-js/archive/loader.h \
 	natsd-js/archive/natsarc.c natsd-js/archive/natsarc.h \
 	natsd-js/archive/saved_consumer.c natsd-js/archive/saved_consumer.h \
+	natsd-js/archive/saved_state.c \
 	natsd-js/archive/tar.c natsd-js/archive/tar.h \
 	natsd-js/archive/unpack.c natsd-js/archive/unpack.h \
+	natsd-js/backup/receive.c \
+	natsd-js/backup/send.c \
 	natsd-js/backup/transfer.c natsd-js/backup/transfer.h \
-	natsd-js/backup/receive.c natsd-js/backup/send.c \
-	natsd-js/core/crew.c natsd-js/core/crew.h \
-	natsd-js/core/lane.c natsd-js/core/lane.h \
-	natsd-js/core/lane_output.c \
-	natsd-js/core/must.h \
-	natsd-js/core/notes.c natsd-js/core/notes.h \
-	natsd-js/core/outbox.c natsd-js/core/outbox.h \
-	natsd-js/core/timer.c natsd-js/core/timer.h \
-	natsd-js/jetstream/account.c natsd-js/jetstream/account.h \
-	natsd-js/jetstream/account_limits.c \
-	natsd-js/jetstream/advisory.c natsd-js/jetstream/advisory.h \
-	natsd-js/jetstream/api.c natsd-js/jetstream/api.h \
-	natsd-js/jetstream/api_consumer.c \
-	natsd-js/jetstream/api_message.c \
-	natsd-js/jetstream/api_stream.c \
-	natsd-js/jetstream/endpoint.c natsd-js/jetstream/endpoint.h \
-	natsd-js/jetstream/jetstream.c natsd-js/jetstream/jetstream.h \
-	natsd-js/jetstream/jetstream_priv.h \
-	natsd-js/jetstream/monitor.c natsd-js/jetstream/monitor.h \
-	natsd-js/jetstream/names.c natsd-js/jetstream/names.h \
-	natsd-js/jetstream/parallel.c natsd-js/jetstream/parallel.h \
-	natsd-js/jetstream/proposal.c natsd-js/jetstream/proposal.h \
-	natsd-js/jetstream/repeats.c natsd-js/jetstream/repeats.h \
-	natsd-js/jetstream/request.c natsd-js/jetstream/request.h \
-	natsd-js/stream/counter.c natsd-js/stream/counter.h \
-	natsd-js/stream/direct.c \
-	natsd-js/stream/headers.c natsd-js/stream/headers.h \
-	natsd-js/stream/ingest.c \
-	natsd-js/stream/js_stream.c natsd-js/stream/js_stream.h \
-	natsd-js/stream/markers.c natsd-js/stream/markers.h \
-	natsd-js/stream/message.c \
-	natsd-js/stream/message_get.c natsd-js/stream/message_get.h \
-	natsd-js/stream/publish.c natsd-js/stream/publish.h \
-	natsd-js/stream/retention.c natsd-js/stream/retention.h \
-	natsd-js/stream/stream_info.c natsd-js/stream/stream_info.h \
-	natsd-js/stream/task.c natsd-js/stream/task.h \
 	natsd-js/batch/atomic.c \
 	natsd-js/batch/batch.c natsd-js/batch/batch.h \
 	natsd-js/batch/fast.c \
-	natsd-js/schedule/pattern.c natsd-js/schedule/pattern.h \
-	natsd-js/schedule/schedule.c natsd-js/schedule/schedule.h \
-	natsd-js/schedule/schedule_check.c \
-	natsd-js/schedule/zone.c natsd-js/schedule/zone.h \
-	natsd-js/source/source.c natsd-js/source/source.h \
-	natsd-js/source/source_copy.c \
-	natsd-js/source/source_setup.c \
+	natsd-js/cluster/admin_consumer.c \
+	natsd-js/cluster/admin_list.c \
+	natsd-js/cluster/admin_peer.c \
+	natsd-js/cluster/admin_stream.c \
+	natsd-js/cluster/adopt.c \
+	natsd-js/cluster/alternates.c \
+	natsd-js/cluster/answer.c \
+	natsd-js/cluster/assignment.c natsd-js/cluster/assignment.h \
+	natsd-js/cluster/catalog.c \
+	natsd-js/cluster/cluster.c natsd-js/cluster/cluster.h \
+	natsd-js/cluster/desired.c \
+	natsd-js/cluster/host.c \
+	natsd-js/cluster/leader.c natsd-js/cluster/leader.h \
+	natsd-js/cluster/leaf_link.c \
+	natsd-js/cluster/meta.c \
+	natsd-js/cluster/nodes.c \
+	natsd-js/cluster/placement.c \
+	natsd-js/cluster/report.c \
+	natsd-js/cluster/route.c \
+	natsd-js/cluster/tally.c natsd-js/cluster/tally.h \
+	natsd-js/cluster/usage.c \
 	natsd-js/consumer/consumer.c natsd-js/consumer/consumer.h \
 	natsd-js/consumer/consumer_ack.c \
 	natsd-js/consumer/consumer_deliver.c \
@@ -100,7 +57,66 @@ natsd_js_libjetstream_a_SOURCES = \
 	natsd-js/consumer/consumer_push.c \
 	natsd-js/consumer/consumer_subject.c \
 	natsd-js/consumer/consumer_timer.c \
-	natsd-js/consumer/deliveries.c natsd-js/consumer/deliveries.h
+	natsd-js/consumer/deliveries.c natsd-js/consumer/deliveries.h \
+	natsd-js/core/crew.c natsd-js/core/crew.h \
+	natsd-js/core/fifo.h \
+	natsd-js/core/lane.c natsd-js/core/lane.h \
+	natsd-js/core/lane_output.c \
+	natsd-js/core/must.h \
+	natsd-js/core/notes.c natsd-js/core/notes.h \
+	natsd-js/core/outbox.c natsd-js/core/outbox.h \
+	natsd-js/core/timer.c natsd-js/core/timer.h \
+	natsd-js/jetstream/account.c natsd-js/jetstream/account.h \
+	natsd-js/jetstream/account_limits.c \
+	natsd-js/jetstream/advisory.c natsd-js/jetstream/advisory.h \
+	natsd-js/jetstream/api.c natsd-js/jetstream/api.h \
+	natsd-js/jetstream/api_consumer.c \
+	natsd-js/jetstream/api_message.c \
+	natsd-js/jetstream/api_stream.c \
+	natsd-js/jetstream/jetstream.c natsd-js/jetstream/jetstream.h \
+	natsd-js/jetstream/monitor.c natsd-js/jetstream/monitor.h \
+	natsd-js/jetstream/parallel.c natsd-js/jetstream/parallel.h \
+	natsd-js/jetstream/proposal.c natsd-js/jetstream/proposal.h \
+	natsd-js/replica/audit.c \
+	natsd-js/replica/catchup_receive.c \
+	natsd-js/replica/catchup_send.c \
+	natsd-js/replica/consumer_log.c \
+	natsd-js/replica/group.c natsd-js/replica/group.h \
+	natsd-js/replica/group_lead.c \
+	natsd-js/replica/ledger.c natsd-js/replica/ledger.h \
+	natsd-js/replica/migrate.c \
+	natsd-js/replica/op.c natsd-js/replica/op.h \
+	natsd-js/replica/peers.c natsd-js/replica/peers.h \
+	natsd-js/replica/replica.c natsd-js/replica/replica.h \
+	natsd-js/replica/replica_info.c \
+	natsd-js/replica/replica_keep.c \
+	natsd-js/replica/roll_call.c \
+	natsd-js/replica/stream_apply.c \
+	natsd-js/replica/stream_log.c \
+	natsd-js/schedule/pattern.c natsd-js/schedule/pattern.h \
+	natsd-js/schedule/schedule.c natsd-js/schedule/schedule.h \
+	natsd-js/schedule/schedule_check.c \
+	natsd-js/schedule/zone.c natsd-js/schedule/zone.h \
+	natsd-js/serve/endpoint.c natsd-js/serve/endpoint.h \
+	natsd-js/serve/names.c natsd-js/serve/names.h \
+	natsd-js/serve/repeats.c natsd-js/serve/repeats.h \
+	natsd-js/serve/request.c natsd-js/serve/request.h \
+	natsd-js/serve/state.h \
+	natsd-js/source/source.c natsd-js/source/source.h \
+	natsd-js/source/source_copy.c \
+	natsd-js/source/source_setup.c \
+	natsd-js/stream/counter.c natsd-js/stream/counter.h \
+	natsd-js/stream/direct.c \
+	natsd-js/stream/headers.c natsd-js/stream/headers.h \
+	natsd-js/stream/ingest.c \
+	natsd-js/stream/js_stream.c natsd-js/stream/js_stream.h \
+	natsd-js/stream/markers.c natsd-js/stream/markers.h \
+	natsd-js/stream/message.c \
+	natsd-js/stream/message_get.c natsd-js/stream/message_get.h \
+	natsd-js/stream/publish.c natsd-js/stream/publish.h \
+	natsd-js/stream/retention.c natsd-js/stream/retention.h \
+	natsd-js/stream/stream_info.c natsd-js/stream/stream_info.h \
+	natsd-js/stream/task.c natsd-js/stream/task.h
 
 dist_man_MANS += natsd-js/natsd-js.8
 include natsd-js/api/local.mk

@@ -12,9 +12,9 @@
 #include "natsd-js/cluster/cluster.h"
 #include "natsd-js/echo.h"
 #include "natsd-js/jetstream/jetstream.h"
-#include "natsd-js/jetstream/jetstream_priv.h"
 #include "natsd-js/jetstream/monitor.h"
 #include "natsd-js/schedule/zone.h"
+#include "natsd-js/serve/state.h"
 #include "natsd-js/service.h"
 
 struct service {

@@ -10,8 +10,8 @@
 #include "common/json/json_in.h"
 #include "common/json/json_out.h"
 #include "natsd-js/api/consumer_config.h"
-#include "natsd-js/jetstream/names.h"
 #include "natsd-js/replica/peers.h"
+#include "natsd-js/serve/names.h"
 
 /* Where an asset is to be, while it is scaled or moved. */
 struct desired {

@@ -21,9 +21,9 @@
 #include "natsd-js/cluster/tally.h"
 #include "natsd-js/jetstream/account.h"
 #include "natsd-js/jetstream/api.h"
-#include "natsd-js/jetstream/endpoint.h"
 #include "natsd-js/replica/group.h"
 #include "natsd-js/replica/op.h"
+#include "natsd-js/serve/endpoint.h"
 
 #define STREAM_ASSIGNMENT   "$SYS.JSC.STREAM.ASSIGNMENT."
 #define CONSUMER_ASSIGNMENT "$SYS.JSC.CONSUMER.ASSIGNMENT."

@@ -9,8 +9,8 @@
 
 #include "common/options/access.h"
 #include "common/subject/filter_tree.h"
-#include "natsd-js/jetstream/endpoint.h"
-#include "natsd-js/jetstream/names.h"
+#include "natsd-js/serve/endpoint.h"
+#include "natsd-js/serve/names.h"
 
 #define JS_TIERS (1u + ACCESS_TIERS) /* 0: the account has none; else the number of replicas */
 

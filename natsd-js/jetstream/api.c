@@ -7,7 +7,7 @@
 #include "natsd-js/cluster/cluster.h"
 #include "natsd-js/jetstream/advisory.h"
 #include "natsd-js/jetstream/api.h"
-#include "natsd-js/jetstream/repeats.h"
+#include "natsd-js/serve/repeats.h"
 #include "natsd-js/stream/message_get.h"
 
 #define API_PREFIX "$JS.API."

@@ -4,7 +4,7 @@
 #include "natsd-js/cluster/cluster.h"
 #include "natsd-js/consumer/consumer.h"
 #include "natsd-js/jetstream/parallel.h"
-#include "natsd-js/jetstream/repeats.h"
+#include "natsd-js/serve/repeats.h"
 #include "natsd-js/stream/markers.h"
 
 /* ---- opening and closing ---- */

@@ -13,8 +13,8 @@
 #define NATSD_JS_REPLICA_GROUP_H
 
 #include "natsd-js/core/fifo.h"
-#include "natsd-js/jetstream/jetstream_priv.h"
 #include "natsd-js/replica/peers.h"
+#include "natsd-js/serve/state.h"
 
 struct group;
 

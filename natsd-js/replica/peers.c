@@ -1,7 +1,7 @@
 #include "config.h"
 
-#include "natsd-js/jetstream/names.h"
 #include "natsd-js/replica/peers.h"
+#include "natsd-js/serve/names.h"
 
 uint64_t
 peer_of_name(struct str server_name)

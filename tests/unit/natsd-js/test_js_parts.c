@@ -7,7 +7,7 @@
 
 #include "natsd-js/api/ack_subject.h"
 #include "natsd-js/consumer/deliveries.h"
-#include "natsd-js/jetstream/names.h"
+#include "natsd-js/serve/names.h"
 #include "tests/unit/unit.h"
 
 static struct delivery *

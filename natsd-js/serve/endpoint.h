@@ -2,10 +2,10 @@
  * endpoint - JetStream's standing orders to the front: subscriptions, and watches on the interest
  * in a subject.  A new front gets all of them again.
  */
-#ifndef NATSD_JS_JETSTREAM_ENDPOINT_H
-#define NATSD_JS_JETSTREAM_ENDPOINT_H
+#ifndef NATSD_JS_SERVE_ENDPOINT_H
+#define NATSD_JS_SERVE_ENDPOINT_H
 
-#include "natsd-js/jetstream/jetstream_priv.h"
+#include "natsd-js/serve/state.h"
 
 struct endpoint_ops {
 	/* route - sets the request's stream and kind where the subscription does not decide them.

@@ -3,7 +3,7 @@
 #include <stdint.h>
 #include <stdlib.h>
 
-#include "natsd-js/jetstream/names.h"
+#include "natsd-js/serve/names.h"
 
 static void
 name_of(const uint8_t *bytes, char *out, unsigned n)

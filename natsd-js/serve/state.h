@@ -1,8 +1,8 @@
 /*
  * jetstream_priv - the state of the whole of JetStream, shared by its parts.
  */
-#ifndef NATSD_JS_JETSTREAM_PRIV_H
-#define NATSD_JS_JETSTREAM_PRIV_H
+#ifndef NATSD_JS_SERVE_STATE_H
+#define NATSD_JS_SERVE_STATE_H
 
 #include <pthread.h>
 
@@ -12,7 +12,7 @@
 #include "natsd-js/core/lane.h"
 #include "natsd-js/core/must.h"
 #include "natsd-js/jetstream/jetstream.h"
-#include "natsd-js/jetstream/request.h"
+#include "natsd-js/serve/request.h"
 
 #define STORAGES 2u /* values of enum storage */
 

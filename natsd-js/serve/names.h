@@ -1,6 +1,6 @@
 /* names - short texts that stand for something: as nats-server makes them (jetstream-consumers.md 6 and 10). */
-#ifndef NATSD_JS_JETSTREAM_NAMES_H
-#define NATSD_JS_JETSTREAM_NAMES_H
+#ifndef NATSD_JS_SERVE_NAMES_H
+#define NATSD_JS_SERVE_NAMES_H
 
 #include <stdint.h>
 

@@ -4,10 +4,10 @@
  *
  * The reply to a change is committed with it as a note (core/notes.h), so it outlives natsd-js.
  */
-#ifndef NATSD_JS_JETSTREAM_REPEATS_H
-#define NATSD_JS_JETSTREAM_REPEATS_H
+#ifndef NATSD_JS_SERVE_REPEATS_H
+#define NATSD_JS_SERVE_REPEATS_H
 
-#include "natsd-js/jetstream/request.h"
+#include "natsd-js/serve/request.h"
 
 /* repeats_load - what the last natsd-js kept. */
 void repeats_load(struct jetstream *);

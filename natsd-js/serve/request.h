@@ -6,8 +6,8 @@
  * is parked behind the stream's earlier ones.  It stays in the inbox meanwhile, and other streams go
  * on.
  */
-#ifndef NATSD_JS_JETSTREAM_REQUEST_H
-#define NATSD_JS_JETSTREAM_REQUEST_H
+#ifndef NATSD_JS_SERVE_REQUEST_H
+#define NATSD_JS_SERVE_REQUEST_H
 
 #include "natsd-js/core/lane.h"
 
