@@ -67,16 +67,12 @@ natsd_js_libjetstream_a_SOURCES = \
 	natsd-js/core/outbox.c natsd-js/core/outbox.h \
 	natsd-js/core/timer.c natsd-js/core/timer.h \
 	natsd-js/jetstream/account.c natsd-js/jetstream/account.h \
-	natsd-js/jetstream/account_limits.c \
-	natsd-js/jetstream/advisory.c natsd-js/jetstream/advisory.h \
 	natsd-js/jetstream/api.c natsd-js/jetstream/api.h \
 	natsd-js/jetstream/api_consumer.c \
 	natsd-js/jetstream/api_message.c \
 	natsd-js/jetstream/api_stream.c \
 	natsd-js/jetstream/jetstream.c natsd-js/jetstream/jetstream.h \
 	natsd-js/jetstream/monitor.c natsd-js/jetstream/monitor.h \
-	natsd-js/jetstream/parallel.c natsd-js/jetstream/parallel.h \
-	natsd-js/jetstream/proposal.c natsd-js/jetstream/proposal.h \
 	natsd-js/replica/audit.c \
 	natsd-js/replica/catchup_receive.c \
 	natsd-js/replica/catchup_send.c \
@@ -105,6 +101,8 @@ natsd_js_libjetstream_a_SOURCES = \
 	natsd-js/source/source.c natsd-js/source/source.h \
 	natsd-js/source/source_copy.c \
 	natsd-js/source/source_setup.c \
+	natsd-js/stream/account_limits.c \
+	natsd-js/stream/advisory.c natsd-js/stream/advisory.h \
 	natsd-js/stream/counter.c natsd-js/stream/counter.h \
 	natsd-js/stream/direct.c \
 	natsd-js/stream/headers.c natsd-js/stream/headers.h \
@@ -113,6 +111,8 @@ natsd_js_libjetstream_a_SOURCES = \
 	natsd-js/stream/markers.c natsd-js/stream/markers.h \
 	natsd-js/stream/message.c \
 	natsd-js/stream/message_get.c natsd-js/stream/message_get.h \
+	natsd-js/stream/parallel.c natsd-js/stream/parallel.h \
+	natsd-js/stream/proposal.c natsd-js/stream/proposal.h \
 	natsd-js/stream/publish.c natsd-js/stream/publish.h \
 	natsd-js/stream/retention.c natsd-js/stream/retention.h \
 	natsd-js/stream/stream_info.c natsd-js/stream/stream_info.h \

@@ -7,8 +7,8 @@
 #ifndef NATSD_JS_BACKUP_TRANSFER_H
 #define NATSD_JS_BACKUP_TRANSFER_H
 
-#include "natsd-js/jetstream/advisory.h"
 #include "natsd-js/jetstream/api.h"
+#include "natsd-js/stream/advisory.h"
 
 #define TRANSFER_STALL_NS (5 * NS_PER_S) /* without a word from the client */
 #define TRANSFER_SUBJECT_MAX (JS_NAME_MAX + 128)

@@ -7,7 +7,7 @@
 
 #include "common/base/num.h"
 #include "natsd-js/batch/batch.h"
-#include "natsd-js/jetstream/advisory.h"
+#include "natsd-js/stream/advisory.h"
 
 #define MESSAGES_DEFAULT 1000
 #define STAGED_MAX ((size_t)64 << 20)

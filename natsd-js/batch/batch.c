@@ -8,7 +8,7 @@
 
 #include "natsd-js/api/api_level.h"
 #include "natsd-js/batch/batch.h"
-#include "natsd-js/jetstream/advisory.h"
+#include "natsd-js/stream/advisory.h"
 
 #define KEY_PREFIX STR("staged/")
 #define PIECE_MAX ((size_t)512 << 10)

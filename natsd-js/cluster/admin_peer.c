@@ -5,8 +5,8 @@
 
 #include "natsd-js/api/api_fields.h"
 #include "natsd-js/cluster/leader.h"
-#include "natsd-js/jetstream/advisory.h"
 #include "natsd-js/replica/replica.h"
+#include "natsd-js/stream/advisory.h"
 
 #define REMOVAL_NS  (10 * NS_PER_S)
 #define REASSIGN_NS (100 * NS_PER_MS) /* so that the reply usually finds the streams reassigned */

@@ -4,8 +4,8 @@
 #include "config.h"
 
 #include "natsd-js/cluster/cluster.h"
-#include "natsd-js/jetstream/advisory.h"
 #include "natsd-js/replica/replica.h"
+#include "natsd-js/stream/advisory.h"
 #include "natsd-js/stream/retention.h"
 #include "natsd-js/stream/stream_info.h"
 

@@ -5,8 +5,8 @@
 #include "config.h"
 
 #include "natsd-js/cluster/cluster.h"
-#include "natsd-js/jetstream/advisory.h"
 #include "natsd-js/replica/replica.h"
+#include "natsd-js/stream/advisory.h"
 #include "natsd-js/stream/retention.h"
 
 #define ASSETS_PER_TURN 256u

@@ -2,7 +2,7 @@
 
 #include "natsd-js/api/pick.h"
 #include "natsd-js/cluster/leader.h"
-#include "natsd-js/jetstream/advisory.h"
+#include "natsd-js/stream/advisory.h"
 
 #define NEW_ASSET_NS (5 * NS_PER_S) /* in which a failure of a host takes a creation back */
 

@@ -8,8 +8,8 @@
 #include "common/s2/s2.h"
 #include "natsd-js/api/pick.h"
 #include "natsd-js/cluster/leader.h"
-#include "natsd-js/jetstream/advisory.h"
 #include "natsd-js/replica/replica.h"
+#include "natsd-js/stream/advisory.h"
 
 #define META_GROUP	STR("_meta_")
 #define ELECTION_NS	(10 * NS_PER_S) /* after the start, before a missing leader is an error */

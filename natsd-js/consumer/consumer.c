@@ -1,7 +1,7 @@
 #include "config.h"
 
-#include "natsd-js/jetstream/advisory.h"
 #include "natsd-js/replica/replica.h"
+#include "natsd-js/stream/advisory.h"
 #include "natsd-js/stream/retention.h"
 
 static void

@@ -22,7 +22,7 @@
 #include "common/base/histogram.h"
 #include "natsd-js/api/ack_subject.h"
 #include "natsd-js/consumer/deliveries.h"
-#include "natsd-js/jetstream/proposal.h"
+#include "natsd-js/stream/proposal.h"
 
 struct position { /* of one delivery: in the consumer's order, and in the stream's */
 	uint64_t number, seq;

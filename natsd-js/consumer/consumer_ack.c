@@ -5,8 +5,8 @@
 
 #include "common/text/duration.h"
 #include "natsd-js/api/api_fields.h"
-#include "natsd-js/jetstream/advisory.h"
 #include "natsd-js/replica/replica.h"
+#include "natsd-js/stream/advisory.h"
 #include "natsd-js/stream/retention.h"
 
 /* Between two searches for overdue deliveries, for each open one: about 2 % of a processor. */

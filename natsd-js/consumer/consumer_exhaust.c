@@ -5,7 +5,7 @@
 #include "config.h"
 
 #include "natsd-js/api/consumer_extension.h"
-#include "natsd-js/jetstream/advisory.h"
+#include "natsd-js/stream/advisory.h"
 #include "natsd-js/stream/publish.h"
 
 enum copied { COPY_STORED, COPY_REFUSED, COPY_LATER };

@@ -5,7 +5,7 @@
 #include "config.h"
 
 #include "common/subject/subject.h"
-#include "natsd-js/jetstream/advisory.h"
+#include "natsd-js/stream/advisory.h"
 
 /* Several filters of one consumer may match. */
 static bool

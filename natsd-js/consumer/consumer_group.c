@@ -10,7 +10,7 @@
 #include <string.h>
 
 #include "common/text/header.h"
-#include "natsd-js/jetstream/advisory.h"
+#include "natsd-js/stream/advisory.h"
 
 /* ---- the pin ---- */
 

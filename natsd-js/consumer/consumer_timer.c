@@ -7,8 +7,8 @@
 #include "common/json/json_when.h"
 #include "natsd-js/api/consumer_extension.h"
 #include "natsd-js/cluster/cluster.h"
-#include "natsd-js/jetstream/advisory.h"
 #include "natsd-js/replica/replica.h"
+#include "natsd-js/stream/advisory.h"
 
 #define EPHEMERAL_THRESHOLD (5 * NS_PER_S)
 #define INACTIVE_SLACK (100 * NS_PER_MS) /* a client that pulls just in time still finds it */

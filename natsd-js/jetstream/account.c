@@ -6,7 +6,7 @@
 #include "natsd-js/backup/transfer.h"
 #include "natsd-js/cluster/cluster.h"
 #include "natsd-js/jetstream/api.h"
-#include "natsd-js/jetstream/proposal.h"
+#include "natsd-js/stream/proposal.h"
 
 static struct js_account *
 account_new(struct jetstream *js, struct str name)

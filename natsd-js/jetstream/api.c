@@ -5,9 +5,9 @@
 #include "common/text/header.h"
 #include "natsd-js/api/api_level.h"
 #include "natsd-js/cluster/cluster.h"
-#include "natsd-js/jetstream/advisory.h"
 #include "natsd-js/jetstream/api.h"
 #include "natsd-js/serve/repeats.h"
+#include "natsd-js/stream/advisory.h"
 #include "natsd-js/stream/message_get.h"
 
 #define API_PREFIX "$JS.API."

@@ -8,8 +8,8 @@
 #include "common/text/header.h"
 #include "natsd-js/api/api_fields.h"
 #include "natsd-js/api/consumer_extension.h"
-#include "natsd-js/jetstream/advisory.h"
 #include "natsd-js/jetstream/api.h"
+#include "natsd-js/stream/advisory.h"
 
 #define NAMES_PAGE 1024u
 #define LIST_PAGE 256u

@@ -3,9 +3,9 @@
 #include "common/message/ctl.h"
 #include "natsd-js/cluster/cluster.h"
 #include "natsd-js/consumer/consumer.h"
-#include "natsd-js/jetstream/parallel.h"
 #include "natsd-js/serve/repeats.h"
 #include "natsd-js/stream/markers.h"
+#include "natsd-js/stream/parallel.h"
 
 /* ---- opening and closing ---- */
 

@@ -7,9 +7,9 @@
 #include "natsd-js/cluster/cluster.h"
 #include "natsd-js/consumer/consumer.h"
 #include "natsd-js/jetstream/monitor.h"
-#include "natsd-js/jetstream/parallel.h"
 #include "natsd-js/replica/replica.h"
 #include "natsd-js/source/source.h"
+#include "natsd-js/stream/parallel.h"
 #include "natsd-js/stream/stream_info.h"
 
 #define FAULT_TEXT_MAX (2 * QUERY_NAME_MAX + ERR_TEXT_MAX + 64)

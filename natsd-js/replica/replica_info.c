@@ -7,8 +7,8 @@
 
 #include "natsd-js/api/pick.h"
 #include "natsd-js/cluster/cluster.h"
-#include "natsd-js/jetstream/advisory.h"
 #include "natsd-js/replica/replica.h"
+#include "natsd-js/stream/advisory.h"
 #include "natsd-js/stream/stream_info.h"
 
 #define DIRECT_QUEUE	 STR("_sys_")

@@ -2,10 +2,10 @@
 
 #include <stdio.h>
 
-#include "natsd-js/jetstream/advisory.h"
-#include "natsd-js/jetstream/parallel.h"
 #include "natsd-js/replica/group.h"
+#include "natsd-js/stream/advisory.h"
 #include "natsd-js/stream/markers.h"
+#include "natsd-js/stream/parallel.h"
 
 #define RESUMED_PER_TURN 1024u /* of one stream */
 #define STATUS_MAX 600u

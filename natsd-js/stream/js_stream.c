@@ -4,11 +4,11 @@
 #include "natsd-js/api/api_level.h"
 #include "natsd-js/backup/transfer.h"
 #include "natsd-js/batch/batch.h"
-#include "natsd-js/jetstream/advisory.h"
-#include "natsd-js/jetstream/parallel.h"
 #include "natsd-js/replica/replica.h"
 #include "natsd-js/schedule/schedule.h"
 #include "natsd-js/source/source.h"
+#include "natsd-js/stream/advisory.h"
+#include "natsd-js/stream/parallel.h"
 #include "natsd-js/stream/retention.h"
 #include "natsd-js/stream/task.h"
 

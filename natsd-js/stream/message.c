@@ -6,9 +6,9 @@
 #include "common/subject/subject.h"
 #include "common/text/header.h"
 #include "natsd-js/api/reserved.h"
-#include "natsd-js/jetstream/advisory.h"
 #include "natsd-js/replica/group.h"
 #include "natsd-js/schedule/schedule.h"
+#include "natsd-js/stream/advisory.h"
 #include "natsd-js/stream/task.h"
 
 #define LAST_KEY STR("last") /* sequence u64, time i64, message id */

@@ -8,8 +8,8 @@
 #ifndef NATSD_JS_STREAM_PUBLISH_H
 #define NATSD_JS_STREAM_PUBLISH_H
 
-#include "natsd-js/jetstream/proposal.h"
 #include "natsd-js/stream/headers.h"
+#include "natsd-js/stream/proposal.h"
 
 enum origin {
 	FROM_CLIENT,

@@ -9,7 +9,7 @@
 #define NATSD_JS_STREAM_TASK_H
 
 #include "natsd-js/jetstream/api.h"
-#include "natsd-js/jetstream/proposal.h"
+#include "natsd-js/stream/proposal.h"
 
 void task_purge(struct js_stream *, const struct proposed_purge *);
 void task_enforce_limits(struct js_stream *, const struct str *subject); /* NULL: of all subjects */

@@ -1,7 +1,7 @@
 #include "config.h"
 
 #include "natsd-js/core/crew.h"
-#include "natsd-js/jetstream/parallel.h"
+#include "natsd-js/stream/parallel.h"
 
 #define QUEUE_BYTES ((size_t)512 << 10)
 #define REQUEST_BYTES_MAX ((size_t)16 << 10) /* copying a larger one costs more than it gains */

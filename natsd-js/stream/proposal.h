@@ -18,8 +18,8 @@
  *
  * Removals by limits, age and retention follow from the applied state and are not proposed.
  */
-#ifndef NATSD_JS_JETSTREAM_PROPOSAL_H
-#define NATSD_JS_JETSTREAM_PROPOSAL_H
+#ifndef NATSD_JS_STREAM_PROPOSAL_H
+#define NATSD_JS_STREAM_PROPOSAL_H
 
 #include "natsd-js/api/consumer_config.h"
 #include "natsd-js/stream/js_stream.h"

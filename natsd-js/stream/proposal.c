@@ -1,8 +1,8 @@
 #include "config.h"
 
 #include "common/base/killpoint.h"
-#include "natsd-js/jetstream/proposal.h"
 #include "natsd-js/replica/replica.h"
+#include "natsd-js/stream/proposal.h"
 
 static const struct {
 	int (*record)(struct proposal *, struct api_failure *);

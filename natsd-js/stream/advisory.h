@@ -1,8 +1,8 @@
 /*
  * advisory - events under $JS.EVENT.  Each leaves with the commit of the change that it reports.
  */
-#ifndef NATSD_JS_JETSTREAM_ADVISORY_H
-#define NATSD_JS_JETSTREAM_ADVISORY_H
+#ifndef NATSD_JS_STREAM_ADVISORY_H
+#define NATSD_JS_STREAM_ADVISORY_H
 
 #include "natsd-js/consumer/consumer.h"
 

@@ -3,8 +3,8 @@
 #include <stdio.h>
 
 #include "common/base/num.h"
-#include "natsd-js/jetstream/advisory.h"
 #include "natsd-js/jetstream/api.h"
+#include "natsd-js/stream/advisory.h"
 
 #define SUBJECT_MAX (2 * JS_NAME_MAX + 80)
 

@@ -12,8 +12,8 @@
  *
  * With one owner js->parallel is NULL, and these functions do nothing.
  */
-#ifndef NATSD_JS_JETSTREAM_PARALLEL_H
-#define NATSD_JS_JETSTREAM_PARALLEL_H
+#ifndef NATSD_JS_STREAM_PARALLEL_H
+#define NATSD_JS_STREAM_PARALLEL_H
 
 #include "natsd-js/stream/js_stream.h"
 
