@@ -66,6 +66,10 @@ natsd_js_libjetstream_a_SOURCES = \
 	natsd-js/core/notes.c natsd-js/core/notes.h \
 	natsd-js/core/outbox.c natsd-js/core/outbox.h \
 	natsd-js/core/timer.c natsd-js/core/timer.h \
+	natsd-js/group/group.c natsd-js/group/group.h \
+	natsd-js/group/group_lead.c \
+	natsd-js/group/op.c natsd-js/group/op.h \
+	natsd-js/group/peers.c natsd-js/group/peers.h \
 	natsd-js/jetstream/account.c natsd-js/jetstream/account.h \
 	natsd-js/jetstream/api.c natsd-js/jetstream/api.h \
 	natsd-js/jetstream/api_consumer.c \
@@ -77,12 +81,8 @@ natsd_js_libjetstream_a_SOURCES = \
 	natsd-js/replica/catchup_receive.c \
 	natsd-js/replica/catchup_send.c \
 	natsd-js/replica/consumer_log.c \
-	natsd-js/replica/group.c natsd-js/replica/group.h \
-	natsd-js/replica/group_lead.c \
 	natsd-js/replica/ledger.c natsd-js/replica/ledger.h \
 	natsd-js/replica/migrate.c \
-	natsd-js/replica/op.c natsd-js/replica/op.h \
-	natsd-js/replica/peers.c natsd-js/replica/peers.h \
 	natsd-js/replica/replica.c natsd-js/replica/replica.h \
 	natsd-js/replica/replica_info.c \
 	natsd-js/replica/replica_keep.c \

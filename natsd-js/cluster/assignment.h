@@ -10,7 +10,7 @@
 #include "common/json/json_in.h"
 #include "common/json/json_out.h"
 #include "natsd-js/api/consumer_config.h"
-#include "natsd-js/replica/peers.h"
+#include "natsd-js/group/peers.h"
 #include "natsd-js/serve/names.h"
 
 /* Where an asset is to be, while it is scaled or moved. */

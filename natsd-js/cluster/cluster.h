@@ -19,10 +19,10 @@
 
 #include "natsd-js/cluster/assignment.h"
 #include "natsd-js/cluster/tally.h"
+#include "natsd-js/group/group.h"
+#include "natsd-js/group/op.h"
 #include "natsd-js/jetstream/account.h"
 #include "natsd-js/jetstream/api.h"
-#include "natsd-js/replica/group.h"
-#include "natsd-js/replica/op.h"
 #include "natsd-js/serve/endpoint.h"
 
 #define STREAM_ASSIGNMENT   "$SYS.JSC.STREAM.ASSIGNMENT."

@@ -8,7 +8,7 @@
 #include <stdio.h>
 
 #include "natsd-js/consumer/consumer.h"
-#include "natsd-js/replica/group.h"
+#include "natsd-js/group/group.h"
 #include "natsd-js/stream/headers.h"
 #include "natsd-js/stream/retention.h"
 

@@ -1,8 +1,8 @@
 #include "config.h"
 
 #include "common/base/varint.h"
+#include "natsd-js/group/op.h"
 #include "natsd-js/replica/ledger.h"
-#include "natsd-js/replica/op.h"
 
 #define STATE_MAGIC   0x16
 #define STATE_VERSION 2

@@ -21,9 +21,9 @@
 #define NATSD_JS_REPLICA_REPLICA_H
 
 #include "natsd-js/cluster/assignment.h"
-#include "natsd-js/replica/group.h"
+#include "natsd-js/group/group.h"
+#include "natsd-js/group/op.h"
 #include "natsd-js/replica/ledger.h"
-#include "natsd-js/replica/op.h"
 #include "natsd-js/stream/proposal.h"
 
 struct publish;

@@ -2,7 +2,7 @@
 
 #include <stdio.h>
 
-#include "natsd-js/replica/group.h"
+#include "natsd-js/group/group.h"
 #include "natsd-js/stream/advisory.h"
 #include "natsd-js/stream/markers.h"
 #include "natsd-js/stream/parallel.h"

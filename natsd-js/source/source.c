@@ -11,7 +11,7 @@
 #include "common/text/header.h"
 #include "natsd-js/api/ack_subject.h"
 #include "natsd-js/consumer/consumer.h"
-#include "natsd-js/replica/op.h"
+#include "natsd-js/group/op.h"
 #include "natsd-js/source/source.h"
 
 #define KEY_BYTES (sizeof("source/") + NAME_SHORT)

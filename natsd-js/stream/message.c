@@ -6,7 +6,7 @@
 #include "common/subject/subject.h"
 #include "common/text/header.h"
 #include "natsd-js/api/reserved.h"
-#include "natsd-js/replica/group.h"
+#include "natsd-js/group/group.h"
 #include "natsd-js/schedule/schedule.h"
 #include "natsd-js/stream/advisory.h"
 #include "natsd-js/stream/task.h"

@@ -6,7 +6,7 @@
 #include "common/s2/s2.h"
 #include "natsd-js/api/pick.h"
 #include "natsd-js/cluster/assignment.h"
-#include "natsd-js/replica/op.h"
+#include "natsd-js/group/op.h"
 #include "tests/fuzz/fuzz.h"
 
 static void

@@ -4,7 +4,7 @@
 #include <assert.h>
 
 #include "common/message/group_frame.h"
-#include "natsd-js/replica/op.h"
+#include "natsd-js/group/op.h"
 #include "tests/fuzz/fuzz.h"
 
 static void

@@ -10,8 +10,8 @@
 #include "common/s2/s2.h"
 #include "natsd-js/api/pick.h"
 #include "natsd-js/cluster/assignment.h"
+#include "natsd-js/group/op.h"
 #include "natsd-js/replica/ledger.h"
-#include "natsd-js/replica/op.h"
 #include "tests/unit/unit.h"
 
 #define assert_same(a, b)                                                                          \

@@ -6,7 +6,7 @@
 #include "common/base/varint.h"
 #include "common/s2/s2.h"
 #include "natsd-js/api/pick.h"
-#include "natsd-js/replica/op.h"
+#include "natsd-js/group/op.h"
 
 #define MESSAGE_HEAD	(1 + 8 + 8 + 2 + 2 + 2 + 4 + 1)
 #define SUMMARY_MAGIC	0x2a

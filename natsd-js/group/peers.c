@@ -1,6 +1,6 @@
 #include "config.h"
 
-#include "natsd-js/replica/peers.h"
+#include "natsd-js/group/peers.h"
 #include "natsd-js/serve/names.h"
 
 uint64_t

@@ -3,8 +3,8 @@
  *
  * An operation that nats-server does not know stops its replica, so none may be added.
  */
-#ifndef NATSD_JS_REPLICA_OP_H
-#define NATSD_JS_REPLICA_OP_H
+#ifndef NATSD_JS_GROUP_OP_H
+#define NATSD_JS_GROUP_OP_H
 
 #include "common/base/buf.h"
 #include "common/base/cursor.h"

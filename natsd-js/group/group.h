@@ -9,11 +9,11 @@
  *	group.c		opening, status, applying, compaction
  *	group_lead.c	proposals, and output that waits for them
  */
-#ifndef NATSD_JS_REPLICA_GROUP_H
-#define NATSD_JS_REPLICA_GROUP_H
+#ifndef NATSD_JS_GROUP_GROUP_H
+#define NATSD_JS_GROUP_GROUP_H
 
 #include "natsd-js/core/fifo.h"
-#include "natsd-js/replica/peers.h"
+#include "natsd-js/group/peers.h"
 #include "natsd-js/serve/state.h"
 
 struct group;

@@ -3,7 +3,7 @@
  */
 #include "config.h"
 
-#include "natsd-js/replica/group.h"
+#include "natsd-js/group/group.h"
 
 #define FRAME_BYTES   ((size_t)256 << 10) /* of proposals that are sent before the end of the turn */
 #define IN_FLIGHT_MAX ((size_t)8 << 20)	  /* proposals and held output together */

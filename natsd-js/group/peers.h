@@ -1,8 +1,8 @@
 /*
  * peers - a small ordered set of servers, by their peer ids (common/message/group_frame.h).
  */
-#ifndef NATSD_JS_REPLICA_PEERS_H
-#define NATSD_JS_REPLICA_PEERS_H
+#ifndef NATSD_JS_GROUP_PEERS_H
+#define NATSD_JS_GROUP_PEERS_H
 
 #include "common/message/group_frame.h"
 
