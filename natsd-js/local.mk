@@ -23,26 +23,26 @@ natsd_js_libjetstream_a_SOURCES = \
 	natsd-js/batch/atomic.c \
 	natsd-js/batch/batch.c natsd-js/batch/batch.h \
 	natsd-js/batch/fast.c \
+	natsd-js/catalog/answer.c \
+	natsd-js/catalog/assignment.c natsd-js/catalog/assignment.h \
+	natsd-js/catalog/catalog.c \
+	natsd-js/catalog/nodes.c \
+	natsd-js/catalog/tally.c natsd-js/catalog/tally.h \
 	natsd-js/cluster/admin_consumer.c \
 	natsd-js/cluster/admin_list.c \
 	natsd-js/cluster/admin_peer.c \
 	natsd-js/cluster/admin_stream.c \
 	natsd-js/cluster/adopt.c \
 	natsd-js/cluster/alternates.c \
-	natsd-js/cluster/answer.c \
-	natsd-js/cluster/assignment.c natsd-js/cluster/assignment.h \
-	natsd-js/cluster/catalog.c \
 	natsd-js/cluster/cluster.c natsd-js/cluster/cluster.h \
 	natsd-js/cluster/desired.c \
 	natsd-js/cluster/host.c \
 	natsd-js/cluster/leader.c natsd-js/cluster/leader.h \
 	natsd-js/cluster/leaf_link.c \
 	natsd-js/cluster/meta.c \
-	natsd-js/cluster/nodes.c \
 	natsd-js/cluster/placement.c \
 	natsd-js/cluster/report.c \
 	natsd-js/cluster/route.c \
-	natsd-js/cluster/tally.c natsd-js/cluster/tally.h \
 	natsd-js/cluster/usage.c \
 	natsd-js/consumer/consumer.c natsd-js/consumer/consumer.h \
 	natsd-js/consumer/consumer_ack.c \

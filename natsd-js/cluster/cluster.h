@@ -17,8 +17,8 @@
 #ifndef NATSD_JS_CLUSTER_CLUSTER_H
 #define NATSD_JS_CLUSTER_CLUSTER_H
 
-#include "natsd-js/cluster/assignment.h"
-#include "natsd-js/cluster/tally.h"
+#include "natsd-js/catalog/assignment.h"
+#include "natsd-js/catalog/tally.h"
 #include "natsd-js/group/group.h"
 #include "natsd-js/group/op.h"
 #include "natsd-js/jetstream/account.h"

@@ -20,7 +20,7 @@
 #ifndef NATSD_JS_REPLICA_REPLICA_H
 #define NATSD_JS_REPLICA_REPLICA_H
 
-#include "natsd-js/cluster/assignment.h"
+#include "natsd-js/catalog/assignment.h"
 #include "natsd-js/group/group.h"
 #include "natsd-js/group/op.h"
 #include "natsd-js/replica/ledger.h"

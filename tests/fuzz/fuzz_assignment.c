@@ -5,7 +5,7 @@
 
 #include "common/s2/s2.h"
 #include "natsd-js/api/pick.h"
-#include "natsd-js/cluster/assignment.h"
+#include "natsd-js/catalog/assignment.h"
 #include "natsd-js/group/op.h"
 #include "tests/fuzz/fuzz.h"
 

@@ -9,7 +9,7 @@
 
 #include "common/s2/s2.h"
 #include "natsd-js/api/pick.h"
-#include "natsd-js/cluster/assignment.h"
+#include "natsd-js/catalog/assignment.h"
 #include "natsd-js/group/op.h"
 #include "natsd-js/replica/ledger.h"
 #include "tests/unit/unit.h"

@@ -4,8 +4,8 @@
  *
  * An assignment never changes.  The meta leader edits a shallow copy and proposes that.
  */
-#ifndef NATSD_JS_CLUSTER_ASSIGNMENT_H
-#define NATSD_JS_CLUSTER_ASSIGNMENT_H
+#ifndef NATSD_JS_CATALOG_ASSIGNMENT_H
+#define NATSD_JS_CATALOG_ASSIGNMENT_H
 
 #include "common/json/json_in.h"
 #include "common/json/json_out.h"

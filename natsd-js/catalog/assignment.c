@@ -3,7 +3,7 @@
 #include "common/message/account_table.h"
 #include "natsd-js/api/api_level.h"
 #include "natsd-js/api/pick.h"
-#include "natsd-js/cluster/assignment.h"
+#include "natsd-js/catalog/assignment.h"
 #include "natsd-js/core/must.h"
 
 #define EPHEMERAL_THRESHOLD (5 * NS_PER_S)

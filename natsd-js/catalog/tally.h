@@ -2,10 +2,10 @@
  * tally - running totals and indexes over the latest assignments, so that checking and placing one
  * asset costs the same however many there are.
  */
-#ifndef NATSD_JS_CLUSTER_TALLY_H
-#define NATSD_JS_CLUSTER_TALLY_H
+#ifndef NATSD_JS_CATALOG_TALLY_H
+#define NATSD_JS_CATALOG_TALLY_H
 
-#include "natsd-js/cluster/assignment.h"
+#include "natsd-js/catalog/assignment.h"
 #include "natsd-js/jetstream/account.h"
 
 struct asset;
