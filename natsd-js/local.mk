@@ -8,6 +8,16 @@ JETSTREAM_LIBS = natsd-js/libjetstream.a natsd-js/api/libapi.a natsd-js/store/li
 
 noinst_LIBRARIES += natsd-js/libjetstream.a
 natsd_js_libjetstream_a_SOURCES = \
+	natsd-js/admin/admin_consumer.c \
+	natsd-js/admin/admin_list.c \
+	natsd-js/admin/admin_peer.c \
+	natsd-js/admin/admin_stream.c \
+	natsd-js/admin/alternates.c \
+	natsd-js/admin/api.c natsd-js/admin/api.h \
+	natsd-js/admin/api_consumer.c \
+	natsd-js/admin/api_message.c \
+	natsd-js/admin/api_stream.c \
+	natsd-js/admin/route.c \
 	natsd-js/archive/blocks.c natsd-js/archive/blocks.h \
 	natsd-js/archive/decrypt.c natsd-js/archive/decrypt.h \
 	natsd-js/archive/highway.c natsd-js/archive/highway.h \
@@ -28,12 +38,7 @@ natsd_js_libjetstream_a_SOURCES = \
 	natsd-js/catalog/catalog.c \
 	natsd-js/catalog/nodes.c \
 	natsd-js/catalog/tally.c natsd-js/catalog/tally.h \
-	natsd-js/cluster/admin_consumer.c \
-	natsd-js/cluster/admin_list.c \
-	natsd-js/cluster/admin_peer.c \
-	natsd-js/cluster/admin_stream.c \
 	natsd-js/cluster/adopt.c \
-	natsd-js/cluster/alternates.c \
 	natsd-js/cluster/cluster.c natsd-js/cluster/cluster.h \
 	natsd-js/cluster/desired.c \
 	natsd-js/cluster/host.c \
@@ -42,7 +47,6 @@ natsd_js_libjetstream_a_SOURCES = \
 	natsd-js/cluster/meta.c \
 	natsd-js/cluster/placement.c \
 	natsd-js/cluster/report.c \
-	natsd-js/cluster/route.c \
 	natsd-js/cluster/usage.c \
 	natsd-js/consumer/consumer.c natsd-js/consumer/consumer.h \
 	natsd-js/consumer/consumer_ack.c \
@@ -71,10 +75,6 @@ natsd_js_libjetstream_a_SOURCES = \
 	natsd-js/group/op.c natsd-js/group/op.h \
 	natsd-js/group/peers.c natsd-js/group/peers.h \
 	natsd-js/jetstream/account.c natsd-js/jetstream/account.h \
-	natsd-js/jetstream/api.c natsd-js/jetstream/api.h \
-	natsd-js/jetstream/api_consumer.c \
-	natsd-js/jetstream/api_message.c \
-	natsd-js/jetstream/api_stream.c \
 	natsd-js/jetstream/jetstream.c natsd-js/jetstream/jetstream.h \
 	natsd-js/jetstream/monitor.c natsd-js/jetstream/monitor.h \
 	natsd-js/replica/audit.c \

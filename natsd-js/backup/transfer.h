@@ -7,7 +7,7 @@
 #ifndef NATSD_JS_BACKUP_TRANSFER_H
 #define NATSD_JS_BACKUP_TRANSFER_H
 
-#include "natsd-js/jetstream/api.h"
+#include "natsd-js/admin/api.h"
 #include "natsd-js/stream/advisory.h"
 
 #define TRANSFER_STALL_NS (5 * NS_PER_S) /* without a word from the client */

@@ -17,12 +17,12 @@
 #ifndef NATSD_JS_CLUSTER_CLUSTER_H
 #define NATSD_JS_CLUSTER_CLUSTER_H
 
+#include "natsd-js/admin/api.h"
 #include "natsd-js/catalog/assignment.h"
 #include "natsd-js/catalog/tally.h"
 #include "natsd-js/group/group.h"
 #include "natsd-js/group/op.h"
 #include "natsd-js/jetstream/account.h"
-#include "natsd-js/jetstream/api.h"
 #include "natsd-js/serve/endpoint.h"
 
 #define STREAM_ASSIGNMENT   "$SYS.JSC.STREAM.ASSIGNMENT."

@@ -75,7 +75,7 @@ void desired_take_report(struct asset *, struct json_value);
 void consumers_follow_stream(struct asset *);
 bool consumers_have_followed(const struct asset *, const struct stream_config *, const struct peers *);
 
-/* ---- admin_*.c: handlers as in jetstream/api.h ---- */
+/* ---- admin_*.c: handlers as in admin/api.h ---- */
 
 int admin_stream_create(struct api_call *);
 int admin_stream_restore(struct api_call *);

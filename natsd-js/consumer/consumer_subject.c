@@ -8,8 +8,8 @@
 #include "config.h"
 
 #include "common/base/num.h"
+#include "natsd-js/admin/api.h"
 #include "natsd-js/consumer/consumer.h"
-#include "natsd-js/jetstream/api.h"
 
 static char *
 put_token(char *at, struct str token)

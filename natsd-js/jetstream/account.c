@@ -3,9 +3,9 @@
 #include <stdio.h>
 
 #include "common/crypto/nkey.h"
+#include "natsd-js/admin/api.h"
 #include "natsd-js/backup/transfer.h"
 #include "natsd-js/cluster/cluster.h"
-#include "natsd-js/jetstream/api.h"
 #include "natsd-js/stream/proposal.h"
 
 static struct js_account *

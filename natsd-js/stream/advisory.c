@@ -3,7 +3,7 @@
 #include <stdio.h>
 
 #include "common/base/num.h"
-#include "natsd-js/jetstream/api.h"
+#include "natsd-js/admin/api.h"
 #include "natsd-js/stream/advisory.h"
 
 #define SUBJECT_MAX (2 * JS_NAME_MAX + 80)

@@ -6,9 +6,9 @@
 #include <stdio.h>
 
 #include "common/text/header.h"
+#include "natsd-js/admin/api.h"
 #include "natsd-js/api/api_fields.h"
 #include "natsd-js/api/consumer_extension.h"
-#include "natsd-js/jetstream/api.h"
 #include "natsd-js/stream/advisory.h"
 
 #define NAMES_PAGE 1024u

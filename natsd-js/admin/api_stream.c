@@ -4,10 +4,10 @@
 #include "config.h"
 
 #include "common/subject/subject.h"
+#include "natsd-js/admin/api.h"
 #include "natsd-js/api/api_fields.h"
 #include "natsd-js/cluster/cluster.h"
 #include "natsd-js/consumer/consumer.h"
-#include "natsd-js/jetstream/api.h"
 #include "natsd-js/stream/stream_info.h"
 #include "natsd-js/stream/task.h"
 

@@ -4,8 +4,8 @@
  * A handler adds its members to call->j and returns 0, or fills call->why and returns -1.  api.c
  * does the checks, the counting and the audit event that all requests have.
  */
-#ifndef NATSD_JS_JETSTREAM_API_H
-#define NATSD_JS_JETSTREAM_API_H
+#ifndef NATSD_JS_ADMIN_API_H
+#define NATSD_JS_ADMIN_API_H
 
 #include "common/json/json_when.h"
 #include "natsd-js/stream/js_stream.h"
