@@ -8,6 +8,7 @@ JETSTREAM_LIBS = natsd-js/libjetstream.a natsd-js/api/libapi.a natsd-js/store/li
 
 noinst_LIBRARIES += natsd-js/libjetstream.a
 natsd_js_libjetstream_a_SOURCES = \
+	natsd-js/accounts.c \
 	natsd-js/admin/admin_consumer.c \
 	natsd-js/admin/admin_list.c \
 	natsd-js/admin/admin_peer.c \
@@ -74,9 +75,8 @@ natsd_js_libjetstream_a_SOURCES = \
 	natsd-js/group/group_lead.c \
 	natsd-js/group/op.c natsd-js/group/op.h \
 	natsd-js/group/peers.c natsd-js/group/peers.h \
-	natsd-js/jetstream/account.c natsd-js/jetstream/account.h \
-	natsd-js/jetstream/jetstream.c natsd-js/jetstream/jetstream.h \
-	natsd-js/jetstream/monitor.c natsd-js/jetstream/monitor.h \
+	natsd-js/jetstream.c natsd-js/jetstream.h \
+	natsd-js/monitor.c natsd-js/monitor.h \
 	natsd-js/replica/audit.c \
 	natsd-js/replica/catchup_receive.c \
 	natsd-js/replica/catchup_send.c \
@@ -101,6 +101,7 @@ natsd_js_libjetstream_a_SOURCES = \
 	natsd-js/source/source.c natsd-js/source/source.h \
 	natsd-js/source/source_copy.c \
 	natsd-js/source/source_setup.c \
+	natsd-js/stream/account.h \
 	natsd-js/stream/account_limits.c \
 	natsd-js/stream/advisory.c natsd-js/stream/advisory.h \
 	natsd-js/stream/counter.c natsd-js/stream/counter.h \

@@ -6,7 +6,7 @@
 #define NATSD_JS_CATALOG_TALLY_H
 
 #include "natsd-js/catalog/assignment.h"
-#include "natsd-js/jetstream/account.h"
+#include "natsd-js/stream/account.h"
 
 struct asset;
 struct cluster;

@@ -22,8 +22,8 @@
 #include "natsd-js/catalog/tally.h"
 #include "natsd-js/group/group.h"
 #include "natsd-js/group/op.h"
-#include "natsd-js/jetstream/account.h"
 #include "natsd-js/serve/endpoint.h"
+#include "natsd-js/stream/account.h"
 
 #define STREAM_ASSIGNMENT   "$SYS.JSC.STREAM.ASSIGNMENT."
 #define CONSUMER_ASSIGNMENT "$SYS.JSC.CONSUMER.ASSIGNMENT."

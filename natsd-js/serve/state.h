@@ -11,7 +11,7 @@
 #include "natsd-js/api/stream_config.h"
 #include "natsd-js/core/lane.h"
 #include "natsd-js/core/must.h"
-#include "natsd-js/jetstream/jetstream.h"
+#include "natsd-js/jetstream.h"
 #include "natsd-js/serve/request.h"
 
 #define STORAGES 2u /* values of enum storage */

@@ -5,7 +5,7 @@
 
 #include "natsd-js/api/api_level.h"
 #include "natsd-js/cluster/cluster.h"
-#include "natsd-js/jetstream/account.h"
+#include "natsd-js/stream/account.h"
 
 static int64_t
 account_limit(const struct access_limits *limits, enum storage storage)

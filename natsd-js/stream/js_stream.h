@@ -6,7 +6,7 @@
 #define NATSD_JS_STREAM_JS_STREAM_H
 
 #include "common/subject/transform.h"
-#include "natsd-js/jetstream/account.h"
+#include "natsd-js/stream/account.h"
 
 /* For the log. */
 #define STREAM_FMT "'%s > %s'"

@@ -4,8 +4,8 @@
  * The functions are those of struct hub_role, on the hub's thread.  docs/js.md follows a request
  * through the files.
  */
-#ifndef NATSD_JS_JETSTREAM_JETSTREAM_H
-#define NATSD_JS_JETSTREAM_JETSTREAM_H
+#ifndef NATSD_JS_JETSTREAM_H
+#define NATSD_JS_JETSTREAM_H
 
 #include "common/hub/hub.h"
 

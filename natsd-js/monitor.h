@@ -1,6 +1,6 @@
 /* monitor - JetStream's part of the monitoring pages, which natsd-front asks for. */
-#ifndef NATSD_JS_JETSTREAM_MONITOR_H
-#define NATSD_JS_JETSTREAM_MONITOR_H
+#ifndef NATSD_JS_MONITOR_H
+#define NATSD_JS_MONITOR_H
 
 #include "common/json/json_out.h"
 #include "common/message/frame.h"

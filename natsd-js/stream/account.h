@@ -4,8 +4,8 @@
  * Every configured account answers $JS.API, if only to say that JetStream is not enabled.  Streams
  * are loaded while their account is enabled; the files of the others stay untouched.
  */
-#ifndef NATSD_JS_JETSTREAM_ACCOUNT_H
-#define NATSD_JS_JETSTREAM_ACCOUNT_H
+#ifndef NATSD_JS_STREAM_ACCOUNT_H
+#define NATSD_JS_STREAM_ACCOUNT_H
 
 #include "common/options/access.h"
 #include "common/subject/filter_tree.h"

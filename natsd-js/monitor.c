@@ -6,7 +6,7 @@
 #include "natsd-js/api/api_level.h"
 #include "natsd-js/cluster/cluster.h"
 #include "natsd-js/consumer/consumer.h"
-#include "natsd-js/jetstream/monitor.h"
+#include "natsd-js/monitor.h"
 #include "natsd-js/replica/replica.h"
 #include "natsd-js/source/source.h"
 #include "natsd-js/stream/parallel.h"
