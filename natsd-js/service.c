@@ -10,7 +10,7 @@
 #include "common/message/ctl.h"
 #include "common/ring/shm.h"
 #include "natsd-js/cluster/cluster.h"
-#include "natsd-js/echo.h"
+#include "natsd-js/echo/echo.h"
 #include "natsd-js/jetstream.h"
 #include "natsd-js/monitor.h"
 #include "natsd-js/schedule/zone.h"

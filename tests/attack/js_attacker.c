@@ -1,6 +1,6 @@
 #include "config.h"
 
-#include "natsd-js/echo.h"
+#include "natsd-js/echo/echo.h"
 #include "tests/attack/role_attacker.h"
 
 int

@@ -12,7 +12,7 @@
 
 #include "common/base/cursor.h"
 #include "common/base/log.h"
-#include "natsd-js/echo_file.h"
+#include "natsd-js/echo/echo_file.h"
 
 #define MAGIC 0x4f484345u /* "ECHO" */
 #define HEAD_BYTES 40u

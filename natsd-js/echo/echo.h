@@ -4,8 +4,8 @@
  *
  * It is the smallest thing that needs all of the shape: inbox, mark, verdict, answer, release.
  */
-#ifndef JS_ECHO_H
-#define JS_ECHO_H
+#ifndef NATSD_JS_ECHO_ECHO_H
+#define NATSD_JS_ECHO_ECHO_H
 
 #include "common/hub/hub.h"
 

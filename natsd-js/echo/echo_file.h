@@ -14,8 +14,8 @@
  * position of a ring is that ring's mark.  It is written by one write; a torn tail was never
  * answered and is cut off at open.
  */
-#ifndef JS_ECHO_FILE_H
-#define JS_ECHO_FILE_H
+#ifndef NATSD_JS_ECHO_ECHO_FILE_H
+#define NATSD_JS_ECHO_ECHO_FILE_H
 
 #include <stdbool.h>
 #include <stdint.h>

@@ -5,8 +5,8 @@
 #include "common/hub/echo_answer.h"
 #include "common/base/killpoint.h"
 #include "common/base/log.h"
-#include "natsd-js/echo.h"
-#include "natsd-js/echo_file.h"
+#include "natsd-js/echo/echo.h"
+#include "natsd-js/echo/echo_file.h"
 
 struct echo {
 	int store; /* until it is recovered */
