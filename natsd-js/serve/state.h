@@ -1,5 +1,5 @@
 /*
- * jetstream_priv - the state of the whole of JetStream, shared by its parts.
+ * state - the state of the whole of JetStream, shared by its parts.
  */
 #ifndef NATSD_JS_SERVE_STATE_H
 #define NATSD_JS_SERVE_STATE_H
