@@ -3,3 +3,4 @@ EXTRA_DIST += docs/store.md docs/mqtt.md docs/performance.md docs/performance.sv
 EXTRA_DIST += docs/accounts.md
 EXTRA_DIST += docs/gateways.md docs/leafnodes.md
 EXTRA_DIST += docs/manual.md docs/openbsd.md docs/status.png
+EXTRA_DIST += docs/monitoring.md docs/routes.md docs/troubleshooting.md

@@ -87,7 +87,7 @@ natsd_supervisor_natsd_supervisor_CPPFLAGS = $(AM_CPPFLAGS) -DLIBEXECDIR='"$(lib
 	-DSBINDIR='"$(sbindir)"'
 natsd_supervisor_natsd_supervisor_LDADD = $(COMMON_LIBS)
 dist_man_MANS += natsd-supervisor/natsd-supervisor.8 natsd-supervisor/natsd.conf.5 \
-	natsd-supervisor/nats-server.8
+	natsd-supervisor/nats-server.8 natsd-supervisor/natsd-keeper.8
 
 # Tools, scripts and client test suites look for nats-server.
 install-exec-hook:
