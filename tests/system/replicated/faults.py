@@ -15,7 +15,7 @@ from rig import SEED, Cluster, chance
 from workload import Workload, porcupine
 
 # isort: split
-from natsd import equal, main, test, true
+from natsd import equal, kill_quietly, main, test, true
 
 MINUTES = float(os.environ.get("NATSD_FAULT_MINUTES", "0"))
 SERVERS = int(os.environ.get("NATSD_FAULT_SERVERS", "3"))
@@ -64,7 +64,7 @@ def kill(role):
 
 
 def pause_child(_, node):
-	os.kill(node.role(chance.choice(("front", "js", "raft"))), signal.SIGSTOP)
+	kill_quietly(node.role(chance.choice(("front", "js", "raft"))), signal.SIGSTOP)
 	node.kills += 1  # the supervisor's watchdog may end it
 	yield
 	node.signal_all(signal.SIGCONT)
