@@ -29,6 +29,7 @@ struct block {
 struct conf {
 	struct block *blocks;
 	unsigned includes; /* files read besides the first */
+	size_t bytes;	   /* of all files */
 	struct conf_value *root;
 	struct err warning; /* the first; its text is empty without one */
 };
@@ -495,7 +496,11 @@ parse_file(struct parser *p, const char *path)
 	}
 	if (p->reader->read(p->reader->ctx, path, &data, &n, p->err) != 0)
 		return (NULL);
-	if (conf_is_utf16((struct str){ data, n }))
+	p->conf->bytes += n;
+	if (p->conf->bytes > CONF_BYTES_MAX)
+		err_set(p->err, "with %s, the configuration is larger than %u bytes", path,
+		    CONF_BYTES_MAX);
+	else if (conf_is_utf16((struct str){ data, n }))
 		err_set(p->err, "%s is in UTF-16; save it as UTF-8", path);
 	else
 		root = parse_text(p, conf_skip_bom((struct str){ data, n }));

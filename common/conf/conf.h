@@ -14,7 +14,7 @@
 #include "common/base/err.h"
 #include "common/base/str.h"
 
-#define CONF_BYTES_MAX (64u << 20)
+#define CONF_BYTES_MAX (64u << 20) /* of a file together with all that it includes */
 #define CONF_DEPTH_MAX 200u	   /* maps, arrays and includes inside one another */
 #define CONF_INCLUDES_MAX 1000u	   /* files that one file leads to */
 #define CONF_VALUES_MAX (1u << 24) /* values, those that variables repeat counted each time */

@@ -35,11 +35,11 @@ read_all(int fd, const char *path, char **data, size_t *n, struct err *e)
 
 	for (;;) {
 		if (len == size) {
-			size = size == 0 ? 16384 : size * 2;
-			if (size > 2 * CONF_BYTES_MAX) {
+			if (len > CONF_BYTES_MAX) {
 				free(p);
 				return (err_set(e, "read %s: larger than %u bytes", path, CONF_BYTES_MAX));
 			}
+			size = size == 0 ? 16384 : size < CONF_BYTES_MAX ? size * 2 : size + 1;
 			if ((q = realloc(p, size)) == NULL) {
 				free(p);
 				return (err_set(e, "out of memory"));
