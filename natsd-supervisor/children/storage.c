@@ -4,6 +4,7 @@
 
 #include <sys/param.h>
 
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -16,6 +17,7 @@
 #include "natsd-supervisor/children/store_dir.h"
 
 #define STORE_OVERHEAD ((uint64_t)16 << 20) /* of any store: journal and reserve */
+#define DEFAULT_DIRS_MAX 1000u
 
 /* The part of a disk or of memory that streams may fill; indexes and framing need the rest. */
 static int64_t
@@ -24,23 +26,62 @@ share(uint64_t bytes)
 	return ((int64_t)(MIN(bytes, (uint64_t)INT64_MAX) / 4 * 3));
 }
 
-static int
-open_files(struct storage *st, const struct options *o, struct err *e)
+static void
+close_dirs(struct storage *st)
 {
-	const char *tmp = getenv("TMPDIR");
+	int *const dirs[] = { &st->files, &st->logs, &st->claim };
 
-	if (o->store_dir[0] != '\0') {
-		snprintf(st->store_dir, sizeof(st->store_dir), "%s", o->store_dir);
-	} else {
-		snprintf(st->store_dir, sizeof(st->store_dir), "%s/nats",
-		    tmp == NULL || tmp[0] == '\0' ? "/tmp" : tmp);
-		log_warn("Temporary storage directory used, data could be lost on system reboot");
+	for (size_t i = 0; i < sizeof(dirs) / sizeof(dirs[0]); i++) {
+		if (*dirs[i] != -1)
+			close(*dirs[i]);
+		*dirs[i] = -1;
 	}
-	for (size_t n = strlen(st->store_dir); n > 1 && st->store_dir[n - 1] == '/'; n--)
-		st->store_dir[n - 1] = '\0';
+}
+
+static int
+open_dirs(struct storage *st, const struct options *o, struct err *e)
+{
 	if ((st->files = store_dir_open(st->store_dir, ROLE_JS, e)) == -1)
 		return (-1);
 	if (o->js_cluster_size > 0 && (st->logs = store_dir_open(st->store_dir, ROLE_RAFT, e)) == -1)
+		return (-1);
+	return (0);
+}
+
+static int
+open_named(struct storage *st, const struct options *o, struct err *e)
+{
+	snprintf(st->store_dir, sizeof(st->store_dir), "%s", o->store_dir);
+	for (size_t n = strlen(st->store_dir); n > 1 && st->store_dir[n - 1] == '/'; n--)
+		st->store_dir[n - 1] = '\0';
+	return (open_dirs(st, o, e));
+}
+
+/* The first free one of nats, nats-2, nats-3...: tests of applications start servers side by side. */
+static int
+open_default(struct storage *st, const struct options *o, struct err *e)
+{
+	const char *env = getenv("TMPDIR"), *tmp = env == NULL || env[0] == '\0' ? "/tmp" : env;
+	unsigned number = 1;
+
+	log_warn("Temporary storage directory used, data could be lost on system reboot");
+	snprintf(st->store_dir, sizeof(st->store_dir), "%s/nats", tmp);
+	while ((st->claim = store_dir_claim(st->store_dir, e)) == -1 || open_dirs(st, o, e) != 0) {
+		if (e->sys != EWOULDBLOCK || ++number > DEFAULT_DIRS_MAX)
+			return (-1);
+		close_dirs(st);
+		snprintf(st->store_dir, sizeof(st->store_dir), "%s/nats-%u", tmp, number);
+	}
+	if (number > 1)
+		log_warn("The default storage directory \"%s/nats\" is in use; using \"%s\"", tmp,
+		    st->store_dir);
+	return (0);
+}
+
+static int
+open_files(struct storage *st, const struct options *o, struct err *e)
+{
+	if ((o->store_dir[0] != '\0' ? open_named : open_default)(st, o, e) != 0)
 		return (-1);
 	if (o->js_max_store < 0)
 		st->default_max_store = share(store_dir_capacity(st->files));
@@ -81,10 +122,7 @@ storage_close(struct storage *st)
 	volatile_remove(&st->memory);
 	if (st->outbox != -1)
 		close(st->outbox);
-	if (st->files != -1)
-		close(st->files);
-	if (st->logs != -1)
-		close(st->logs);
+	close_dirs(st);
 	*st = STORAGE_CLOSED;
 }
 

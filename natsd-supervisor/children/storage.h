@@ -15,11 +15,13 @@ struct storage {
 	int outbox;		      /* shared memory; -1: the storage is closed */
 	int files;		      /* <store_dir>/natsd; -1: --dev-roles without JetStream */
 	int logs;		      /* <store_dir>/natsd-raft; -1: not clustered */
+	int claim;		      /* the lock on a default store_dir; -1: it was named */
 	char store_dir[PATH_MAX];
 	int64_t default_max_memory, default_max_store; /* measured when it was opened */
 };
 
-#define STORAGE_CLOSED ((struct storage){ .memory.fd = -1, .outbox = -1, .files = -1, .logs = -1 })
+#define STORAGE_CLOSED \
+	((struct storage){ .memory.fd = -1, .outbox = -1, .files = -1, .logs = -1, .claim = -1 })
 
 /* storage_open - for the configured options.  0; -1: the reason, and it is closed. */
 int storage_open(struct storage *, const struct options *, struct err *);

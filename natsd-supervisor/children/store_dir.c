@@ -162,14 +162,22 @@ check_foreign(const char *store_dir, struct err *e)
 }
 
 static int
+in_use(const char *path, struct err *e)
+{
+	err_set(e, "storage directory \"%s\" is in use by another process; stop it or choose "
+	    "another store_dir", path);
+	e->sys = EWOULDBLOCK;
+	return (-1);
+}
+
+static int
 lock(int dir, const char *path, struct err *e)
 {
 	for (int waited = 0; flock(dir, LOCK_EX | LOCK_NB) != 0; waited += LOCK_STEP_MS) {
 		if (errno != EWOULDBLOCK)
 			return (err_sys(e, "lock storage directory \"%s\"", path));
 		if (waited >= LOCK_WAIT_MS)
-			return (err_set(e, "storage directory \"%s\" is in use by another process; "
-			    "stop it or choose another store_dir", path));
+			return (in_use(path, e));
 		poll(NULL, 0, LOCK_STEP_MS);
 	}
 	return (0);
@@ -238,4 +246,25 @@ store_dir_open(const char *store_dir, enum role owner, struct err *e)
 		return (-1);
 	}
 	return (dir);
+}
+
+int
+store_dir_claim(const char *store_dir, struct err *e)
+{
+	char path[PATH_MAX];
+	int dir;
+
+	snprintf(path, sizeof(path), "%s", store_dir);
+	if (make_all(path) != 0)
+		return (unusable("create", store_dir, e));
+	if ((dir = open(store_dir, OPEN_DIR)) == -1)
+		return (unusable("open", store_dir, e));
+	if (flock(dir, LOCK_EX | LOCK_NB) == 0)
+		return (dir);
+	if (errno == EWOULDBLOCK)
+		in_use(store_dir, e);
+	else
+		err_sys(e, "lock storage directory \"%s\"", store_dir);
+	close(dir);
+	return (-1);
 }
