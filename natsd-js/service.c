@@ -49,7 +49,7 @@ disk_of(int dir)
 static unsigned
 owner_count(const struct options *o)
 {
-	long quarter = sysconf(_SC_NPROCESSORS_ONLN) / 4;
+	int64_t quarter = o->processors / 4;
 
 	if (o->js_cluster_size > 0)
 		return (1);

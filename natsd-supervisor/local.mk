@@ -14,6 +14,7 @@ SUPERVISOR_OPTIONS = \
 	natsd-supervisor/config/sharing_resolve.c \
 	natsd-supervisor/config/access_tree_accounts.c natsd-supervisor/config/access_tree_mappings.c \
 	natsd-supervisor/config/access_tree_proxies.c \
+	natsd-supervisor/config/cautions.h natsd-supervisor/config/cautions.c \
 	natsd-supervisor/config/cli.h natsd-supervisor/config/cli.c natsd-supervisor/config/cli_usage.c \
 	natsd-supervisor/config/websocket_rules.h natsd-supervisor/config/websocket_rules.c \
 	natsd-supervisor/config/mqtt_rules.h natsd-supervisor/config/mqtt_rules.c \
@@ -63,6 +64,7 @@ natsd_supervisor_natsd_supervisor_SOURCES = natsd-supervisor/main.c \
 	natsd-supervisor/children/supervise.h natsd-supervisor/children/supervise_priv.h natsd-supervisor/children/supervise.c \
 	natsd-supervisor/children/supervise_reload.c natsd-supervisor/children/supervise_said.c natsd-supervisor/children/handover.c \
 	natsd-supervisor/children/supervise_restart.c natsd-supervisor/children/supervise_stop.c \
+	natsd-supervisor/children/cgroup.h natsd-supervisor/children/cgroup.c \
 	natsd-supervisor/children/memory_limit.h natsd-supervisor/children/memory_limit.c \
 	natsd-supervisor/children/storage.h natsd-supervisor/children/storage.c \
 	natsd-supervisor/children/store_dir.h natsd-supervisor/children/store_dir.c \

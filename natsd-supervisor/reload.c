@@ -11,6 +11,7 @@
 #include "common/base/buf.h"
 #include "common/base/log.h"
 #include "common/base/mono.h"
+#include "natsd-supervisor/config/cautions.h"
 #include "natsd-supervisor/config/jetstream_rules.h"
 #include "natsd-supervisor/config/leaf.h"
 #include "natsd-supervisor/log/syslog_sink.h"
@@ -76,6 +77,7 @@ reload_check(const struct server *s, struct options *next, struct err *e)
 	for (enum listener_id id = 0; id < LISTENER_COUNT; id++)
 		if (*options_port_slot(next, id) == -1 && s->listeners[id].fd != -1)
 			*options_port_slot(next, id) = s->listeners[id].port;
+	next->processors = s->options.processors;
 	if (next->front_threads == 0)
 		next->front_threads = s->options.front_threads;
 	if (options_check(next, e) != 0 || reload_diff_check(&s->options, next, &s->cli, e) != 0)
@@ -184,6 +186,7 @@ on_done(void *ctx, const char *why)
 	memset(&s->next, 0, sizeof(s->next));
 	options_set_log(&s->options);
 	reload_diff_log(&old, &s->options); /* into the log as it was, as nats-server tells it */
+	cautions_inert(&s->options, cautions_log);
 	if (s->options.jetstream && !old.jetstream)
 		jetstream_log_banner(supervise_options(s->supervise));
 	apply_log(s, &old, &s->options);

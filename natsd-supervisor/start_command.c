@@ -1,8 +1,6 @@
 /* start_command - the phases before there is a log: flags and configuration. */
 #include "config.h"
 
-#include <errno.h>
-#include <libgen.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -11,6 +9,7 @@
 
 #include "common/text/quote.h"
 #include "common/sandbox/sandbox.h"
+#include "natsd-supervisor/config/cautions.h"
 #include "natsd-supervisor/config/options_load.h"
 #include "natsd-supervisor/reload.h"
 #include "natsd-supervisor/server.h"
@@ -89,8 +88,6 @@ start_command_line(struct server *s, int argc, char *argv[])
 		do_command(s->cli.command);
 	if (s->cli.signal != NULL)
 		do_signal(s->cli.signal);
-	if (cli_check(&s->cli, &e) != 0)
-		die(e.text);
 }
 
 /* ---- configuration ---- */
@@ -114,27 +111,20 @@ die_of(const struct report *r)
 	exit(1);
 }
 
-/* Only that it exists: the user who tests a file need not be the one who runs the server. */
-static int
-check_directory_of(const char *option, const char *path, struct err *e)
+static void
+print_caution(const char *text)
 {
-	char copy[PATH_MAX];
-
-	snprintf(copy, sizeof(copy), "%s", path);
-	if (access(dirname(copy), F_OK) != 0 && errno != EACCES)
-		return (err_sys(e, "%s: the directory of \"%s\"", option, path));
-	return (0);
+	fprintf(stderr, "%s: warning: %s\n", CLI_NAME, text);
 }
 
-/* Everything that would stop a start and can be seen without changing the machine. */
+/* Everything that would stop a start on any machine. */
 static int
 check_start(const struct options *o, struct err *e)
 {
 	if (options_check(o, e) != 0 || operator_check_start(o, e) != 0 ||
-	    access_check_system(o, e) != 0 ||
-	    options_check_monitor(o, e) != 0 || check_directory_of("log_file", o->log_file, e) != 0)
+	    access_check_system(o, e) != 0)
 		return (-1);
-	return (check_directory_of("pid_file", o->pid_file, e));
+	return (options_check_monitor(o, e));
 }
 
 static void
@@ -165,6 +155,8 @@ end_test(struct server *s, const struct report *r)
 		die_of(r);
 	if (check_start(&s->options, &e) != 0)
 		die(e.text);
+	cautions_inert(&s->options, print_caution);
+	cautions_files(&s->options, print_caution);
 	if (s->cli.test_reload != NULL)
 		test_reload(s);
 	fprintf(stderr, "%s: configuration file %s is valid (%s)\n", CLI_NAME, s->cli.config,

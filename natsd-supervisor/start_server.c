@@ -16,11 +16,14 @@
 #include "common/options/access.h"
 #include "common/text/address.h"
 #include "common/text/duration.h"
+#include "common/base/cores.h"
 #include "common/base/killpoint.h"
 #include "common/base/log.h"
 #include "common/base/mono.h"
 #include "common/options/tls_options.h"
 #include "common/sandbox/sandbox.h"
+#include "natsd-supervisor/children/cgroup.h"
+#include "natsd-supervisor/config/cautions.h"
 #include "natsd-supervisor/config/features.h"
 #include "natsd-supervisor/config/gateway_rules.h"
 #include "natsd-supervisor/config/jetstream_rules.h"
@@ -63,13 +66,20 @@ raise_descriptors(void)
 	(void)setrlimit(RLIMIT_NOFILE, &limit); /* the soft one stays, then: fewer connections */
 }
 
-/* Half of the machine, unless the file says how many. */
+/* All programs size their threads by this number: only the supervisor can read the quota. */
 static int64_t
-default_threads(void)
+usable_processors(void)
 {
-	long cores = sysconf(_SC_NPROCESSORS_ONLN);
+	uint64_t quota = cgroup_processors(CGROUP_MEMBERSHIP, CGROUP_ROOT), cores = cores_usable();
 
-	return (cores < 4 ? 1 : cores > 256 ? 128 : cores / 2);
+	return ((int64_t)(quota < cores ? quota : cores));
+}
+
+/* Half of the processors, unless the file says how many. */
+static int64_t
+default_threads(int64_t processors)
+{
+	return (processors < 4 ? 1 : processors > 256 ? 128 : processors / 2);
 }
 
 /* While there is nobody to act on them, signals wait: they neither end us half started nor half
@@ -102,8 +112,9 @@ start_process(struct server *s)
 	s->monitor = LISTENER_NONE;
 	s->ports = PORTSFILE_NONE;
 	s->storage = STORAGE_CLOSED;
+	s->options.processors = usable_processors();
 	if (s->options.front_threads == 0)
-		s->options.front_threads = default_threads();
+		s->options.front_threads = default_threads(s->options.processors);
 	if ((s->base = event_base_new()) == NULL)
 		fatal("event loop: out of memory");
 }
@@ -138,6 +149,21 @@ start_log(struct server *s)
 
 /* ---- who and where ---- */
 
+static void
+log_missing_protections(void)
+{
+	const char *missing = sandbox_missing();
+
+	if (geteuid() == 0 && !sandbox_separates_users())
+		log_warn("All programs stay root: users of their own need CAP_SETUID, CAP_SETGID, "
+		    "CAP_SYS_CHROOT and more than one uid");
+	else if (!sandbox_separates_users())
+		log_info("All programs run as uid %u without a chroot: users of their own need a "
+		    "start as root", (unsigned)geteuid());
+	if (missing != NULL)
+		log_warn("The sandbox is incomplete: %s", missing);
+}
+
 /* The lines that tools and people look for, in nats-server's order (client.md 18.6). */
 static void
 log_banner(const struct server *s)
@@ -155,9 +181,9 @@ log_banner(const struct server *s)
 	operator_log_start(o);
 	if (!access_required(o->access) && !options_operator_mode(o) && o->callout_issuer[0] == '\0')
 		log_info("Authentication is off: every client is let in");
-	if (geteuid() == 0 && !sandbox_separates_users())
-		log_warn("All programs stay root: users of their own need CAP_SETUID, CAP_SETGID, "
-		    "CAP_SYS_CHROOT and more than one uid");
+	log_missing_protections();
+	cautions_inert(o, cautions_log);
+	log_debug("Usable processors: %lld", (long long)o->processors);
 	if (access_warns(o))
 		log_warn("Plaintext passwords detected, use nkeys or bcrypt");
 	if (s->cli.config != NULL)

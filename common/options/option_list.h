@@ -17,7 +17,6 @@
  *
  * L(key, host, port, text): one key that says two options, as port or "host:port".
  * B(block, keys): a block and the names in it.
- * U(key, feature): known to nats-server, and refused until the feature is built.
  */
 #ifndef COMMON_OPTION_LIST_H
 #define COMMON_OPTION_LIST_H
@@ -122,6 +121,8 @@
 	O(js_max_catchup,         SIZE,   "jetstream.max_outstanding_catchup",      64 << 20,          1,                INT64_MAX,   JS, NO, "JetStreamMaxCatchup", "unacknowledged bytes of all catch-ups") \
 	O(js_meta_compact,        INT,    "jetstream.meta_compact",                 0,                 0,                INT64_MAX,   JS, LIVE, "JetStreamMetaCompact", "entries between snapshots of the meta log") \
 	O(js_meta_compact_size,   SIZE,   "jetstream.meta_compact_size",            0,                 0,                INT64_MAX,   JS, LIVE, "JetStreamMetaCompactSize", "likewise bytes") \
+	O(js_meta_compact_sync,   BOOL,   "jetstream.meta_compact_sync",            0,                 0,                1,          0,                 LIVE, "JetStreamMetaCompactSync", "no effect: meta snapshots without a goroutine") \
+	O(js_max_concurrent_io,   INT,    "jetstream.max_concurrent_io",            0,                 4,                8192,       0,                 NO,   "JetStreamConcurrentIOs", "no effect: goroutines that may wait for the disk") \
 	O(cluster_name,           STR,    "cluster.name",                           "",                0,                255,        FRONT | JS,        RULE, "Routes", "name of the cluster") \
 	O(cluster_host,           STR,    "cluster.host|cluster.net",               "0.0.0.0",         0,                255,        FRONT,             RULE, "Cluster", "listen address for routes") \
 	O(cluster_port,           INT,    "cluster.port",                           0,                 -1,               65535,      FRONT,             RULE, "Cluster", "port for routes") \
@@ -181,6 +182,8 @@
 	O(mqtt_consumer_inactive_threshold, DUR,    "mqtt.consumer_inactive_threshold|mqtt.consumer_auto_cleanup", 0,                 INT64_MIN,        INT64_MAX,  FRONT,             LIVE, "MQTT", "time until an unused consumer is deleted") \
 	O(pid_file,               STR,    "pid_file|pidfile",                       "",                0,                4095,       0,                 LIVE, "PidFile", "file for the process id")                           \
 	O(ports_file_dir,         STR,    "ports_file_dir",                         "",                0,                4095,       0,                 LIVE, "PortsFileDir", "directory for the ports file")                 \
+	O(prof_port,              INT,    "prof_port",                              0,                 INT64_MIN,        INT64_MAX,  0,                 NO,   "ProfPort", "no effect: port of Go's profiler") \
+	O(prof_block_rate,        INT,    "prof_block_rate",                        0,                 INT64_MIN,        INT64_MAX,  0,                 LIVE, "ProfBlockRate", "no effect: rate of Go's block profile") \
 	O(log_file,               STR,    "log_file|logfile",                       "",                0,                4095,       0,                 LIVE, "LogFile", "log to this file")                                  \
 	O(log_size_limit,         INT,    "log_size_limit|logfile_size_limit",      0,                 INT64_MIN,        INT64_MAX,  0,                 NO,   "LogSizeLimit", "bytes before the log is rotated")              \
 	O(log_max_num,            INT,    "log_max_num|logfile_max_num",            0,                 INT64_MIN,        INT64_MAX,  0,                 NO,   "LogMaxFiles", "log files kept")                                \
@@ -232,6 +235,7 @@
 	O(ocsp_save_interval,     DUR,    "",                                       300 * OPTION_NS_S, OPTION_NS_S,      INT64_MAX,  KEEPER,            LIVE, "OCSPCacheConfig", "time between saves of them") \
 	O(ocsp_preserve_revoked,  BOOL,   "",                                       0,                 0,                1,          FRONT,             LIVE, "OCSPCacheConfig", "keep revocations beyond their time") \
 	O(front_threads,          INT,    "natsd.front_threads",                    0,                 0,                128,        FRONT,             NO,   "natsd.front_threads", "worker threads of natsd-front")         \
+	O(processors,             INT,    "",                                       1,                 1,                INT32_MAX,  FRONT | JS,        NO,   "natsd.processors", "usable at the start, by affinity and quota") \
 	O(gather,                 BOOL,   "natsd.gather",                           1,                 0,                1,          FRONT,             NO,   "natsd.gather", "workers share a thread while one is enough")      \
 	O(log_min,                LEVEL,  "natsd.log_min",                          LOG_LVL_INFO,      LOG_LVL_INFO,     LOG_LVL_ERROR, FRONT | JS | RAFT, LIVE, "natsd.log_min", "least level that is logged")                   \
 	O(ring_bytes,             SIZE,   "natsd.ring_bytes",                       67108864,          65536,            1073741824, FRONT | JS | RAFT, NO,   "natsd.ring_bytes", "bytes of a ring between two programs")                \
@@ -291,10 +295,6 @@
 	B("tls", "cert_file|key_file|ca_file|certs|certificates|verify|verify_and_map|insecure|timeout|" \
 	    "cipher_suites|allow_insecure_cipher_suites|curve_preferences|min_version|pinned_certs|" \
 	    "handshake_first|first|immediate|connection_rate_limit|ocsp_peer")
-
-#define OPTION_UNBUILT_LIST(U) \
-	U("prof_port", "profiling")                         \
-	U("prof_block_rate", "profiling")
 /* clang-format on */
 
 #endif

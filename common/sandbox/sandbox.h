@@ -50,8 +50,8 @@ int sandbox_enter(const struct sandbox_request *, struct err *);
 unsigned sandbox_user_id(enum role);
 unsigned sandbox_group_id(enum role);
 
-/* sandbox_describe - what is in force on this machine, e.g. "seccomp, landlock 7, user _natsd". */
-void sandbox_describe(char *out, unsigned size);
+/* sandbox_missing - the protection that this kernel cannot give, as a sentence; NULL: none. */
+const char *sandbox_missing(void);
 
 /*
  * sandbox_probe - tries one forbidden act and says how it ended: "EPERM", "EACCES", "ENOENT",

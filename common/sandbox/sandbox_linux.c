@@ -233,7 +233,7 @@ landlock_enter(const struct sandbox_row *row, const struct sandbox_request *rq, 
 	size_t size;
 
 	if (version < 1)
-		return (0); /* a kernel without it; sandbox_describe says so */
+		return (0); /* a kernel without it; sandbox_missing says so */
 	a = landlock_handled(version);
 	if (rq->connects)
 		a.net &= ~LANDLOCK_NET_CONNECT;
@@ -415,13 +415,13 @@ sandbox_enter(const struct sandbox_request *rq, struct err *e)
 	return (0);
 }
 
-void
-sandbox_describe(char *out, unsigned size)
+const char *
+sandbox_missing(void)
 {
-	int version = landlock_version();
-
-	if (version >= 1)
-		snprintf(out, size, "system-call filter, landlock %d", version);
-	else
-		snprintf(out, size, "system-call filter, no landlock in this kernel");
+	if (landlock_version() >= 1)
+		return (NULL);
+	if (sandbox_separates_users())
+		return ("this kernel offers no Landlock; chroot and separate users still confine files");
+	return ("this kernel offers no Landlock, so a program that uses files can reach all files "
+	    "of its user");
 }

@@ -89,8 +89,8 @@ sandbox_enter(const struct sandbox_request *rq, struct err *e)
 	return (0);
 }
 
-void
-sandbox_describe(char *out, unsigned size)
+const char *
+sandbox_missing(void)
 {
-	snprintf(out, size, "pledge, unveil");
+	return (NULL);
 }

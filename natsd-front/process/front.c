@@ -253,8 +253,8 @@ make_press(struct front *f, struct err *e)
 static int
 make_helpers(struct front *f, struct err *e)
 {
-	long cpus = sysconf(_SC_NPROCESSORS_ONLN);
-	unsigned n = cpus < 1 ? 1 : cpus > HELPERS_MOST ? HELPERS_MOST : (unsigned)cpus;
+	int64_t cpus = f->settings->o.processors;
+	unsigned n = cpus > HELPERS_MOST ? HELPERS_MOST : (unsigned)cpus;
 
 	f->shared->helpers = helpers_new(f->shared, n, n / 2 == 0 ? 1 : n / 2, e);
 	return (f->shared->helpers == NULL ? -1 : 0);
@@ -315,7 +315,6 @@ front_make(struct front *f, struct err *e)
 	    : o->max_closed_clients > UINT32_MAX    ? UINT32_MAX
 						    : (uint32_t)o->max_closed_clients;
 	unsigned i, n = f->hello.front_threads;
-	long cpus;
 
 	f->shared = assembly_shared_new(n, f->hello.natsd_life, closed);
 	if (f->shared == NULL)
@@ -331,8 +330,7 @@ front_make(struct front *f, struct err *e)
 	 * Polling must not take the time of who is waited for: with two processors the other one is
 	 * the client's, and each worker may need one.
 	 */
-	cpus = sysconf(_SC_NPROCESSORS_ONLN);
-	f->shared->may_spin = cpus > 2 && cpus > (long)n;
+	f->shared->may_spin = o->processors > 2 && o->processors > (int64_t)n;
 	if (doorbell_make(&f->bell, e) != 0 || main_events(f, e) != 0)
 		return (-1);
 	status_main_bell(f->status, &f->bell);

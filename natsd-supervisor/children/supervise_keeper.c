@@ -47,7 +47,7 @@ connect_both(struct supervise *s, enum ctl_store kind, int type, int pair[2], st
 static int
 make_channels(struct supervise *s, struct err *e)
 {
-	long cpus = sysconf(_SC_NPROCESSORS_ONLN);
+	int64_t cpus = s->options.processors;
 	struct keeper_parts *k = &s->keeper;
 
 	for (; k->nchannels < KEY_CHANNELS_MAX && (k->nchannels < 2 || k->nchannels < cpus);

@@ -21,7 +21,6 @@ enum flag_use {
 	FLAG_TRACING, /* sets the options whose letters are in `what` */
 	FLAG_AUTH,    /* a single user's name, password, or token */
 	FLAG_TLS,     /* some of them together make a block tls */
-	FLAG_FEATURE, /* needs the feature `what`, which is not built, unless it asks for nothing */
 	FLAG_CONFIG,
 	FLAG_TEST,
 	FLAG_TEST_RELOAD,
@@ -86,7 +85,7 @@ static const struct flag flags[] = {
 	{ "routes", FLAG_STR, FLAG_CLUSTER, "routes", false },
 	{ "no_advertise", FLAG_BOOL, FLAG_OPTION, "cluster_no_advertise", false },
 	{ "connect_retries", FLAG_INT, FLAG_OPTION, "cluster_connect_retries", false },
-	{ "profile", FLAG_INT, FLAG_FEATURE, "profiling", false },
+	{ "profile", FLAG_INT, FLAG_OPTION, "prof_port", false },
 };
 
 #define NFLAGS (sizeof(flags) / sizeof(flags[0]))
@@ -223,7 +222,6 @@ take_switches(struct cli *c)
 		case FLAG_AUTH:
 		case FLAG_CLUSTER:
 		case FLAG_TLS:
-		case FLAG_FEATURE:
 			break;
 		}
 	}
@@ -369,17 +367,4 @@ cli_apply(const struct cli *c, struct options *o, bool reload, struct err *e)
 			return (-1);
 	}
 	return (reload ? 0 : apply_tls(c, o, e));
-}
-
-int
-cli_check(const struct cli *c, struct err *e)
-{
-	for (size_t i = 0; i < NFLAGS; i++) {
-		const struct flag *f = &flags[i];
-
-		if (f->use == FLAG_FEATURE && !asks_for_nothing(f, &c->values[i]))
-			return (err_set(e, "flag -%.*s needs %s, which this natsd does not have yet",
-			    (int)strcspn(f->names, "|"), f->names, f->what));
-	}
-	return (0);
 }

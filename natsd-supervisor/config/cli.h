@@ -34,11 +34,9 @@ int cli_parse(struct cli *c, int argc, char *argv[], struct err *);
 
 /*
  * cli_apply - the flags over what the file said.  reload: only those that nats-server keeps across
- * one (config.md 7.1).
- * cli_check - refuses flags whose feature is not built.  0; -1.
+ * one (config.md 7.1).  0; -1.
  */
 int cli_apply(const struct cli *, struct options *, bool reload, struct err *);
-int cli_check(const struct cli *, struct err *);
 
 /* cli_tls_flag - nats-server's name of the first flag about TLS that was given, and its value as a
  * reload prints it; NULL: none was. */

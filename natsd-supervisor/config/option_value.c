@@ -376,14 +376,26 @@ set_trace_kind(struct loader *l, const struct option_row *r, const struct conf_v
 }
 
 static void
-set_server_name(struct loader *l, const struct option_row *r, const struct conf_value *v)
+set_name(struct loader *l, const struct option_row *r, const struct conf_value *v, const char *of)
 {
 	if (!loader_want(l, v, CONF_STRING))
 		return;
 	if (v->string.n > 0 && memchr(v->string.p, ' ', v->string.n) != NULL)
-		loader_error(l, "server name cannot contain spaces");
+		loader_error(l, "%s name cannot contain spaces", of);
 	else
 		store_string(l, r, v->string);
+}
+
+static void
+set_server_name(struct loader *l, const struct option_row *r, const struct conf_value *v)
+{
+	set_name(l, r, v, "server");
+}
+
+static void
+set_cluster_name(struct loader *l, const struct option_row *r, const struct conf_value *v)
+{
+	set_name(l, r, v, "cluster");
 }
 
 /* Only these two spellings count, and the longer one wins; others are accepted and mean nothing. */
@@ -477,6 +489,7 @@ static const struct special specials[] = {
 	{ "js_info_queue_limit", jetstream_set_count },
 	{ "js_duplicate_window", jetstream_set_duration },
 	{ "js_max_batch_timeout", jetstream_set_duration },
+	{ "cluster_name", set_cluster_name },
 	{ "cluster_routes", cluster_set_routes },
 	{ "cluster_accounts", cluster_set_accounts },
 	{ "cluster_permissions", cluster_set_permissions },

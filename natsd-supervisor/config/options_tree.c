@@ -23,9 +23,6 @@ struct unbuilt {
 	const char *key, *feature;
 };
 
-#define UNBUILT_ROW(KEY, FEATURE) { KEY, FEATURE },
-static const struct unbuilt unbuilts[] = { OPTION_UNBUILT_LIST(UNBUILT_ROW) };
-
 /* Values that leave a feature off. */
 static bool
 asks_for_nothing(const struct conf_value *v)
@@ -100,8 +97,6 @@ struct block {
 };
 
 static const struct unbuilt jetstream_unbuilts[] = {
-	{ "meta_compact_sync", "a choice of how meta snapshots are taken" },
-	{ "max_concurrent_io", "a pool of disk threads" },
 	{ "tpm", "TPM support" },
 	{ NULL, NULL },
 };
@@ -237,11 +232,6 @@ root_item(struct loader *l, struct access_tree *access, const struct conf_item *
 	for (size_t i = 0; i < sizeof(listens) / sizeof(listens[0]); i++)
 		if (loader_key(item->key, listens[i].key)) {
 			option_value_listen(l, &listens[i], item->value);
-			return;
-		}
-	for (size_t i = 0; i < sizeof(unbuilts) / sizeof(unbuilts[0]); i++)
-		if (loader_key(item->key, unbuilts[i].key)) {
-			refuse_unbuilt(l, &unbuilts[i], item->value);
 			return;
 		}
 	if (access_tree_item(access, item))

@@ -6,6 +6,7 @@ import os
 import re
 import shutil
 import signal
+import tempfile
 from pathlib import Path
 
 from monitor.web import page
@@ -41,7 +42,6 @@ OWN_ERRORS = (
 	("jetstream: on, cluster { name: c, port: -1 }", "jetstream cluster requires `server_name` to be set"),
 	(CLUSTERED + "no_header_support: true", "jetstream cluster requires header support"),
 	("jetstream { tpm { pcr: 1 } }", 'option "tpm" needs TPM support'),
-	("log_file: /nonexistent/log", "log_file: the directory of"),
 )
 
 
@@ -91,6 +91,19 @@ def default_directory(server):
 	uid = re.search(r"Uid:\s+(\d+)", Path(f"/proc/{server.role('js')}/status").read_text())[1]
 	equal((made.st_mode & 0o777, made.st_uid), (0o700, int(uid)))
 	equal(sorted(server.roles()), ["front", "js"])
+
+
+@test(server=False, natsd_only=True)
+def servers_side_by_side_get_numbered_directories():
+	with tempfile.TemporaryDirectory() as tmp:
+		options = {"args": ("-js",), "env": {"TMPDIR": tmp}}
+		with Server(**options) as first, Server(**options) as second, Server(**options) as third:
+			contains(second.log(), f'"{tmp}/nats" is in use; using "{tmp}/nats-2"')
+			contains(third.log(), f'using "{tmp}/nats-3"')
+			equal([store_one(server) for server in (first, second, third)], [1, 1, 1])
+			second.kill()
+			second.start()
+			equal(store_one(second), 2, "the sequence after a restart")
 
 
 @test(config=JS + accounts(S="on") + "system_account: S", start=False)

@@ -270,19 +270,15 @@ def port_in_use(server):
 	true("Error listening on port: 127.0.0.1:%d" % server.port in out.stderr, out.stderr)
 
 
+@test(config="prof_block_rate: 1\n", args=("--profile", "6060"), natsd_only=True)
+def profiling_has_no_effect(server):
+	for option in ("prof_port", "prof_block_rate"):
+		true(f'[WRN] option "{option}" has no effect' in server.log(), server.log())
+
+
 @test(server=False, natsd_only=True)
-def not_built_yet_is_refused():
-	for text in ("prof_port: 1\n", "prof_block_rate: 1\n"):
-		path = written("port: -1\n" + text)
-		try:
-			out = run("-a", "127.0.0.1", "-c", path)
-		finally:
-			os.unlink(path)
-		equal(out.returncode, 1, text)
-		true(text.split()[0].strip(":") in out.stderr, out.stderr)
-	for flags in (("--profile", "6060"), ("--tls",)):
-		out = run("-a", "127.0.0.1", "-p", "-1", *flags)
-		equal(out.returncode, 1, flags)
+def tls_without_a_certificate_is_refused():
+	equal(run("-a", "127.0.0.1", "-p", "-1", "--tls").returncode, 1)
 
 
 @test(server=False)

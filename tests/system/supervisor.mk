@@ -18,3 +18,9 @@ EXTRA_DIST += tests/system/certs.py tests/system/operate.py
 check_PROGRAMS += tests/tools/failing_js
 tests_tools_failing_js_SOURCES = tests/tools/failing_js.c
 tests_tools_failing_js_LDADD = $(COMMON_LIBS)
+
+if LINUX
+check_PROGRAMS += tests/tools/without_landlock
+tests_tools_without_landlock_SOURCES = tests/tools/without_landlock.c
+tests_tools_without_landlock_LDADD = $(SECCOMP_LIBS)
+endif

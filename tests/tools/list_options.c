@@ -44,7 +44,6 @@ main(void)
 #undef BLOCK
 #define PRINT(KEY, ...) puts(KEY);
 	OPTION_LISTEN_LIST(PRINT)
-	OPTION_UNBUILT_LIST(PRINT)
 #undef PRINT
 	return (0);
 }

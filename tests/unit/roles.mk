@@ -14,10 +14,10 @@ tests_unit_natsd_supervisor_test_volatile_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
 tests_unit_natsd_supervisor_test_volatile_LDADD = $(TEST_LIBS)
 TESTS += tests/unit/natsd-supervisor/test_volatile
 
-check_PROGRAMS += tests/unit/natsd-supervisor/test_memory_limit
-tests_unit_natsd_supervisor_test_memory_limit_SOURCES = tests/unit/natsd-supervisor/test_memory_limit.c \
-	natsd-supervisor/children/memory_limit.h natsd-supervisor/children/memory_limit.c
-tests_unit_natsd_supervisor_test_memory_limit_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
-tests_unit_natsd_supervisor_test_memory_limit_LDADD = $(TEST_LIBS)
-TESTS += tests/unit/natsd-supervisor/test_memory_limit
+check_PROGRAMS += tests/unit/natsd-supervisor/test_cgroup
+tests_unit_natsd_supervisor_test_cgroup_SOURCES = tests/unit/natsd-supervisor/test_cgroup.c \
+	natsd-supervisor/children/cgroup.h natsd-supervisor/children/cgroup.c
+tests_unit_natsd_supervisor_test_cgroup_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
+tests_unit_natsd_supervisor_test_cgroup_LDADD = $(TEST_LIBS)
+TESTS += tests/unit/natsd-supervisor/test_cgroup
 endif

@@ -39,7 +39,6 @@ WRONG = (
 	 "nats-server: server name cannot contain spaces\n"),
 )
 
-UNBUILT = (["--profile", "6060"],)
 
 
 def run(args, **kw):
@@ -110,11 +109,7 @@ def helped_63():
 
 
 @test(server=False, natsd_only=True)
-def unbuilt_flags_are_refused():
-	for args in UNBUILT:
-		out = run(args)
-		equal(out.returncode, 1, args)
-		true("which this natsd does not have yet" in out.stderr, out.stderr)
+def flags_that_ask_for_nothing():
 	for args in (["-js=false", "-t"], ["--routes", "", "-t"]):
 		true("must specify" in run(args).stderr, args)
 

@@ -112,7 +112,7 @@ def signals_to_everybody(server):
 	with Client(server, QUIET) as c:
 		c.silent()
 	equal(server.roles(), roles, "nobody died")
-	for pid in (server.pid, *roles.values()):
+	for pid in (*roles.values(), server.pid):  # the supervisor last: it ends the others
 		os.kill(pid, signal.SIGINT)
 	equal(server.process.wait(seconds(10)), 0)
 	true(": killed by" not in server.log(), "no death")
@@ -179,6 +179,20 @@ def wait_listening(server):
 	server.wait_log("Server is ready", timeout=20)
 	line = [x for x in server.log().splitlines() if "client connections on" in x][-1]
 	return int(line.rsplit(":", 1)[1])
+
+
+@test(start=False, natsd_only=True, args=("-D",))
+def threads_follow_the_affinity(server):
+	wrapped(server, "taskset", "-c", str(min(os.sched_getaffinity(0))))
+	server.wait_log("Usable processors: 1\n")
+	wait_listening(server)
+
+
+@test(start=False, natsd_only=True)
+def missing_landlock_is_logged(server):
+	wrapped(server, os.path.join(build_dir(), "tests/tools/without_landlock"))
+	wait_listening(server)
+	server.wait_log("[WRN] The sandbox is incomplete: this kernel offers no Landlock")
 
 
 @test(start=False, natsd_only=True)

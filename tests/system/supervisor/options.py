@@ -190,7 +190,7 @@ CASES = (
 
 # Known to nats-server, and not built yet: refused with their place, not accepted and ignored.
 UNBUILT = (
-    ("prof_port: 6060", "profiling"),
+    ("jetstream { tpm { pcr: 1 } }", 'F:1:12: option "tpm" needs TPM support'),
 )
 
 # natsd's own block.
@@ -244,9 +244,40 @@ def values():
 
 @test(server=False, natsd_only=True)
 def unbuilt_is_refused():
-	for text, feature in UNBUILT:
-		check(text, ('F:1:0: option "%s" needs %s, which this natsd does not have yet' %
-		             (text.replace(":", " ").split()[0], feature),))
+	for text, start in UNBUILT:
+		check(text, (start + ", which this natsd does not have yet",))
+
+
+@test(server=False, natsd_only=True)
+def warnings_that_do_not_fail_the_check():
+	for text, warning in (
+		("pid_file: /nonexistent/nats.pid", "pid_file: a server started here by this user could not write"),
+		("log_file: /nonexistent/log", "log_file: a server started here by this user could not write"),
+		("prof_port: 6060", 'option "prof_port" has no effect'),
+		("prof_block_rate: 1", 'option "prof_block_rate" has no effect'),
+		("jetstream { max_concurrent_io: 8 }", 'option "jetstream.max_concurrent_io" has no effect'),
+		("jetstream { meta_compact_sync: true }", 'option "jetstream.meta_compact_sync" has no effect'),
+	):
+		code, said = check_file(text)
+		equal(code, 0, said)
+		true(said.startswith("warning: " + warning) and "configuration file F is valid" in said, said)
+
+
+@test(server=False)
+def cluster_name_is_refused_with_its_place():
+	check('cluster { name: "a b", port: -1 }', ("F:1:10: cluster name cannot contain spaces",))
+
+
+@test(server=False, natsd_only=True)
+def size_is_limited():
+	"""A sparse file has the size without the cost; its zeros are never parsed."""
+	limit = 64 << 20
+	with tempfile.NamedTemporaryFile() as large:
+		for size, error in ((limit + 1, f"read {large.name}: larger than {limit} bytes"),
+		                    (limit, f"the configuration is larger than {limit} bytes")):
+			large.truncate(size)
+			code, said = check_file(f'include "{os.path.basename(large.name)}"')
+			true(code == 1 and error in said, said)
 
 
 @test(server=False, natsd_only=True)

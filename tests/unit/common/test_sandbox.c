@@ -203,9 +203,9 @@ START_TEST(test_forbidden_acts)
 
 	if (!can_run(&j))
 		return;
-	sandbox_describe(out, sizeof(out));
-	if (strstr(out, "no landlock") != NULL && j.role != ROLE_FRONT && !j.root) {
-		printf("%s: files of %s are not fenced\n", out, jail_name(&j));
+	if (sandbox_missing() != NULL && strstr(sandbox_missing(), "no Landlock") != NULL &&
+	    j.role != ROLE_FRONT && !j.root) {
+		printf("no Landlock: files of %s are not fenced\n", jail_name(&j));
 		return;
 	}
 	j.probes = true;
