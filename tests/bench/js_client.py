@@ -10,7 +10,7 @@ API = "$JS.API"
 HOUR_NS = 3600 * 10**9
 TIMEOUT_S = 120
 
-Reply = namedtuple("Reply", "reply header payload")
+Reply = namedtuple("Reply", "subject reply header payload")
 
 
 def stream(name, storage, **config):
@@ -32,13 +32,14 @@ def key(number, last_token="v"):
 class Client:
 	"""A request is a pair of a subject and a body, which is text or a dictionary."""
 
-	def __init__(self, port):
+	def __init__(self, port, user=None):
+		"""A user's password is its name."""
 		self.socket = socket.create_connection(("127.0.0.1", port), TIMEOUT_S)
 		self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
 		self.input = self.socket.makefile("rb")
 		self.inbox = f"_INBOX.{self.socket.getsockname()[1]}"
-		self.socket.sendall(b'CONNECT {"verbose":false,"headers":true,"no_responders":true}\r\n'
-		                    + f"SUB {self.inbox} 1\r\n".encode())
+		options = {"verbose": False, "headers": True, "no_responders": True} | ({"user": user, "pass": user} if user else {})
+		self.socket.sendall(f"CONNECT {json.dumps(options)}\r\nSUB {self.inbox} 1\r\n".encode())
 
 	def __enter__(self):
 		return self
@@ -52,6 +53,10 @@ class Client:
 		bodies = ((subject, body if isinstance(body, str) else json.dumps(body)) for subject, body in requests)
 		self.socket.sendall("".join(f"PUB {subject} {reply} {len(body)}\r\n{body}\r\n" for subject, body in bodies).encode())
 
+	def send_with_header(self, subject, header, body, reply):
+		head = f"NATS/1.0\r\n{header}\r\n\r\n"
+		self.socket.sendall(f"HPUB {subject} {reply} {len(head)} {len(head) + len(body)}\r\n{head}{body}\r\n".encode())
+
 	def receive(self):
 		while True:
 			line = self.input.readline().decode()
@@ -63,7 +68,7 @@ class Client:
 			elif verb in ("MSG", "HMSG"):
 				body = self.input.read(int(words.pop()) + 2)[:-2]
 				header = int(words.pop()) if verb == "HMSG" else 0
-				return Reply(words[2] if len(words) > 2 else None, body[:header], body[header:])
+				return Reply(words[0], words[2] if len(words) > 2 else None, body[:header], body[header:])
 
 	def result(self):
 		"""The payload of the next reply, which must not be an error."""

@@ -1,9 +1,6 @@
 """A server with JetStream under measurement."""
 
 import json
-import os
-import signal
-import subprocess
 import time
 from pathlib import Path
 
@@ -88,16 +85,10 @@ class JetStreamServer(Server):
 		"""Starts the server again; ms until core NATS answers, and until the stream reports its messages."""
 		self.client.__exit__()
 		if crash:
-			os.killpg(self.process.pid, signal.SIGKILL)
-			self.process.wait()
-			time.sleep(0.5)  # the kernel is still freeing the children
+			self.kill()
 		else:
 			self.stop()
-		command = self.kind.command(self.folder, str(self.port), more=self.more)
-		with open(self.log, "a") as log:
-			begin = time.monotonic()
-			self.process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log,
-			                                cwd=self.folder, env=self.kind.env, start_new_session=True)
+		begin = self.start_again()
 		self._connect()
 		core = time.monotonic()
 		found = self._await(f"{API}.STREAM.INFO.{stream}")["state"]["messages"]

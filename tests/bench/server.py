@@ -215,6 +215,21 @@ class Server:
 		self.process.send_signal(signal.SIGTERM)
 		return self.process.wait(timeout=60)
 
+	def kill(self):
+		if self.process.poll() is None:
+			os.killpg(self.process.pid, signal.SIGKILL)
+			self.process.wait()
+		time.sleep(0.5)  # the kernel is still freeing the children
+
+	def start_again(self):
+		"""On the same port and store, without waiting for it; returns the time of the start."""
+		command = self.kind.command(self.folder, str(self.port), more=self.more)
+		with open(self.log, "a") as log:
+			begin = time.monotonic()
+			self.process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log,
+			                                cwd=self.folder, env=self.kind.env, start_new_session=True)
+		return begin
+
 	def __exit__(self, *_):
 		try:
 			if self.process is not None and self.process.poll() is None:
