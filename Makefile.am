@@ -29,6 +29,7 @@ include natsd-supervisor/local.mk
 include natsd-front/local.mk
 include natsd-js/local.mk
 include natsd-raft/local.mk
+include natsd-lookup/local.mk
 include tests/local.mk
 include etc/local.mk
 include contrib/local.mk

@@ -112,7 +112,8 @@ AS_IF([test -n "$LTO_CFLAGS"], [NO_LTO_LDFLAGS=-fno-lto LTO_LDFLAGS=-w])
 
 PKG_CHECK_MODULES([LIBEVENT], [libevent_core >= 2.1])
 PKG_CHECK_MODULES([LIBCRYPTO], [libcrypto >= 3.0])
-PKG_CHECK_MODULES([LIBSSL], [libssl >= 3.0 libevent_extra libevent_openssl])
+PKG_CHECK_MODULES([LIBSSL], [libssl >= 3.0])
+PKG_CHECK_MODULES([LIBCURL], [libcurl >= 7.62])
 PKG_CHECK_MODULES([SODIUM], [libsodium])
 PKG_CHECK_MODULES([XXHASH], [libxxhash])
 AC_CHECK_HEADER([xxh_x86dispatch.h],

@@ -225,13 +225,10 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/conn/tally.c natsd-front/conn/tally.h \
 	natsd-front/base/text.c natsd-front/base/text.h \
 	natsd-front/tls/bio.c natsd-front/tls/bio.h \
-	natsd-front/tls/chain.c natsd-front/tls/chain.h \
 	natsd-front/tls/ticket.c natsd-front/tls/ticket.h \
 	natsd-front/tls/context.c natsd-front/tls/context.h \
 	natsd-front/conn/handshake.c natsd-front/conn/handshake.h \
 	natsd-front/tls/alert.c natsd-front/tls/alert.h \
-	natsd-front/tls/key_channel.c natsd-front/tls/key_channel.h \
-	natsd-front/tls/key_provider.c natsd-front/tls/key_provider.h \
 	natsd-front/tls/key.c natsd-front/tls/key.h \
 	natsd-front/tls/library.c natsd-front/tls/library.h \
 	natsd-front/tls/peer.c natsd-front/tls/peer.h \
@@ -278,8 +275,7 @@ endif
 dist_man_MANS += natsd-front/natsd-front.8
 natsd_front_libfront_a_SOURCES += \
 	natsd-front/base/zones.c natsd-front/base/zones.h \
-	natsd-front/net/dns.c natsd-front/net/dns.h \
-	natsd-front/net/fetch.c natsd-front/net/fetch.h \
+	natsd-front/net/lookup_link.c natsd-front/net/lookup_link.h \
 	natsd-front/account/claimed.c natsd-front/account/claimed.h \
 	natsd-front/account/login.c natsd-front/account/login.h \
 	natsd-front/account/request_info.c natsd-front/account/request_info.h \

@@ -51,7 +51,7 @@ static int
 enter_sandbox(const struct front *f, struct err *e)
 {
 	struct sandbox_request rq = { .role = ROLE_FRONT,
-		.connects = f->dns != NULL || f->shared->links != NULL,
+		.connects = f->shared->links != NULL,
 		.allow_probe = probe_allowed() };
 
 	/* Under an instrument of a test build the filter would stop the instrument. */

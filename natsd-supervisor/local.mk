@@ -44,7 +44,7 @@ natsd_supervisor_natsd_supervisor_SOURCES = natsd-supervisor/main.c \
 	natsd-supervisor/keeper/ocsp_file.h natsd-supervisor/keeper/ocsp_file.c \
 	natsd-supervisor/keeper/staple_dir.h natsd-supervisor/keeper/staple_dir.c \
 	natsd-supervisor/keeper/signer.h natsd-supervisor/keeper/signer.c \
-	natsd-supervisor/children/supervise_keeper.c \
+	natsd-supervisor/children/supervise_keeper.c natsd-supervisor/children/supervise_lookup.c \
 	natsd-supervisor/keeper/keeper.h natsd-supervisor/keeper/keeper.c \
 	natsd-supervisor/children/listen.h natsd-supervisor/children/listen.c \
 	natsd-supervisor/log/logfile.h natsd-supervisor/log/logfile.c \

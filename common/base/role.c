@@ -16,6 +16,8 @@ role_name(enum role role)
 		return ("raft");
 	case ROLE_KEEPER:
 		return ("keeper");
+	case ROLE_LOOKUP:
+		return ("lookup");
 	}
 	return ("?");
 }
@@ -34,6 +36,8 @@ role_program(enum role role)
 		return ("natsd-raft");
 	case ROLE_KEEPER:
 		return ("natsd-keeper");
+	case ROLE_LOOKUP:
+		return ("natsd-lookup");
 	}
 	return ("?");
 }

@@ -13,6 +13,7 @@ enum role {
 	ROLE_JS = 4,
 	ROLE_RAFT = 8,
 	ROLE_KEEPER = 16,
+	ROLE_LOOKUP = 32,
 };
 
 /* role_name - "supervisor", "front", "js" and so on; "?" for anything else.  Static storage. */

@@ -297,6 +297,7 @@ handle(struct hub *h, struct ctl_msg *m)
 	case CTL_LAME_DONE:
 	case CTL_MQTT_STOP:
 	case CTL_MQTT_STOPPED:
+	case CTL_LOOKUP_ASK:
 	case CTL_STOPPED:
 	case CTL_USAGE_ASK:
 	case CTL_USAGE:

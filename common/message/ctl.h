@@ -44,9 +44,10 @@
 
 /*
  * Programs work together only if their stamps are equal.  CTL_VERSION grows with every change of
- * the control messages and of what natsd-js keeps in the memory that STORE hands over.
+ * the control messages, of keep.h, key_op.h and lookup.h, and of what natsd-js keeps in the memory
+ * that STORE hands over.
  */
-#define CTL_VERSION 9u
+#define CTL_VERSION 10u
 #define CTL_STAMP (0x6e000000u | CTL_VERSION << 16 | FRAME_VERSION << 8 | RING_VERSION)
 
 #define CTL_FDS_MAX 2
@@ -100,6 +101,10 @@ enum ctl_store {
 	CTL_STORE_STAPLE_DIR,	/* and that of staples */
 	CTL_STORE_OCSP_LINK,	/* like the next, for those responses */
 	CTL_STORE_KEEPER,	/* after GO: a socket between the front and the keeper (keep.h) */
+	CTL_STORE_LOOKUP_HOSTS, /* after GO: a socket between the front and natsd-lookup (lookup.h) */
+	CTL_STORE_LOOKUP_HTTP,	/* likewise; each belongs to one thread of the front */
+	CTL_STORE_LOOKUP_KEY,	/* after GO: natsd-lookup's channel to the key of resolver_tls */
+	CTL_STORE_ROOTS,	/* after GO: sealed memory with the system's authorities in PEM */
 };
 
 struct ctl_store_msg { uint32_t kind; }; /* fd: see enum ctl_store */
@@ -133,6 +138,7 @@ struct ctl_lame_duck { uint32_t unused; };
 struct ctl_lame_done { uint32_t unused; };
 struct ctl_mqtt_stop { uint32_t unused; }; /* close MQTT clients while JetStream can store their Wills */
 struct ctl_mqtt_stopped { uint32_t unused; };
+struct ctl_lookup_ask { uint32_t unused; }; /* a host name is to be resolved: start natsd-lookup */
 struct ctl_stop { uint32_t restart; /* 1: a new process takes over; 0: shutdown */ };
 struct ctl_stopped { uint32_t unused; };
 struct ctl_usage_ask { uint64_t token; };
@@ -219,6 +225,7 @@ CTL_SEND_PLAIN(lame_duck);
 CTL_SEND_PLAIN(lame_done);
 CTL_SEND_PLAIN(mqtt_stop);
 CTL_SEND_PLAIN(mqtt_stopped);
+CTL_SEND_PLAIN(lookup_ask);
 CTL_SEND_PLAIN(stop);
 CTL_SEND_PLAIN(stopped);
 CTL_SEND_PLAIN(usage_ask);
@@ -255,6 +262,7 @@ CTL_GET(lame_duck);
 CTL_GET(lame_done);
 CTL_GET(mqtt_stop);
 CTL_GET(mqtt_stopped);
+CTL_GET(lookup_ask);
 CTL_GET(stop);
 CTL_GET(stopped);
 CTL_GET(usage_ask);

@@ -52,7 +52,8 @@ put_text(struct wr *out, struct str text)
 static bool
 is_child(uint32_t role)
 {
-	return (role == ROLE_FRONT || role == ROLE_JS || role == ROLE_RAFT || role == ROLE_KEEPER);
+	return (role == ROLE_FRONT || role == ROLE_JS || role == ROLE_RAFT || role == ROLE_KEEPER ||
+	    role == ROLE_LOOKUP);
 }
 
 /* Messages of one number that says nothing yet. */
@@ -76,6 +77,7 @@ UNUSED(LAME_DUCK, lame_duck)
 UNUSED(LAME_DONE, lame_done)
 UNUSED(MQTT_STOP, mqtt_stop)
 UNUSED(MQTT_STOPPED, mqtt_stopped)
+UNUSED(LOOKUP_ASK, lookup_ask)
 UNUSED(STOPPED, stopped)
 #undef UNUSED
 PLAIN(GO, go)
@@ -84,6 +86,7 @@ PLAIN(LAME_DUCK, lame_duck)
 PLAIN(LAME_DONE, lame_done)
 PLAIN(MQTT_STOP, mqtt_stop)
 PLAIN(MQTT_STOPPED, mqtt_stopped)
+PLAIN(LOOKUP_ASK, lookup_ask)
 PLAIN(STOPPED, stopped)
 GETTER(accounts, ctl_accounts)
 
@@ -302,7 +305,7 @@ static bool
 get_store(struct rd *in, struct ctl_store_msg *m)
 {
 	m->kind = rd_u32(in);
-	return (m->kind >= CTL_STORE_VOLATILE && m->kind <= CTL_STORE_KEEPER);
+	return (m->kind >= CTL_STORE_VOLATILE && m->kind <= CTL_STORE_ROOTS);
 }
 
 int

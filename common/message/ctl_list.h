@@ -10,7 +10,7 @@
 
 #define CTL_TEXT_MAX 4096u /* bytes of a reason or name in a control message */
 
-#define CTL_CHILDREN (ROLE_FRONT | ROLE_JS | ROLE_RAFT | ROLE_KEEPER)
+#define CTL_CHILDREN (ROLE_FRONT | ROLE_JS | ROLE_RAFT | ROLE_KEEPER | ROLE_LOOKUP)
 
 /* clang-format off */
 #define CTL_LIST(C)									\
@@ -45,7 +45,8 @@
 	C(RELOAD_ASK,	reload_ask,    28,   FRONT,		 16,		      0)	\
 	C(RELOADED,	reloaded,      29,   SUPERVISOR,	 16 + CTL_TEXT_MAX,   0)	\
 	C(MQTT_STOP,	mqtt_stop,     30,   SUPERVISOR,	 8,		      0)	\
-	C(MQTT_STOPPED,	mqtt_stopped,  31,   FRONT,		 8,		      0)
+	C(MQTT_STOPPED,	mqtt_stopped,  31,   FRONT,		 8,		      0)	\
+	C(LOOKUP_ASK,	lookup_ask,    32,   FRONT,		 8,		      0)
 /* clang-format on */
 
 #endif

@@ -201,8 +201,8 @@
 	O(operators,              TAGS,   "operator|operators|root|roots|root_operator|root_operators", "",                0,                1048576,    FRONT | KEEPER,    RULE, "TrustedOperators", "operator JWTs") \
 	O(resolver,               INT,    "resolver|account_resolver|accounts_resolver", 0,                 0,                4,          FRONT | KEEPER,    RULE, "AccountResolver", "source of account JWTs: enum options_resolver") \
 	O(resolver_url,           STR,    "",                                       "",                0,                OPTIONS_URL_MAX, FRONT,             RULE, "AccountResolver", "of the URL resolver") \
-	O(resolver_ca,            STR,    "resolver_tls",                           "",                0,                33554432,   FRONT,             RULE, "AccountResolver", "its authorities, in PEM") \
-	O(resolver_cert,          STR,    "",                                       "",                0,                33554432,   FRONT,             RULE, "AccountResolver", "its client certificate, in PEM") \
+	O(resolver_ca,            STR,    "resolver_tls",                           "",                0,                33554432,   LOOKUP,            RULE, "AccountResolver", "its authorities, in PEM") \
+	O(resolver_cert,          STR,    "",                                       "",                0,                33554432,   KEEPER | LOOKUP,   RULE, "AccountResolver", "its client certificate, in PEM") \
 	O(resolver_dir,           STR,    "",                                       "",                0,                4000,       0,                 RULE, "AccountResolver", "directory of account JWTs") \
 	O(resolver_limit,         INT,    "",                                       0,                 0,                INT64_MAX,  FRONT,             RULE, "AccountResolver", "JWTs in it") \
 	O(resolver_ttl,           DUR,    "",                                       0,                 INT64_MIN,        INT64_MAX,  FRONT,             RULE, "AccountResolver", "time that a cache keeps an unused JWT") \

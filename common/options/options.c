@@ -10,9 +10,11 @@
 #include "common/base/cursor.h"
 #include "common/base/log.h"
 #include "common/options/tls_options.h"
+#include "common/ring/shm.h"
 
 /* Names of the table's column of roles. */
-enum { FRONT = ROLE_FRONT, JS = ROLE_JS, RAFT = ROLE_RAFT, KEEPER = ROLE_KEEPER };
+enum { FRONT = ROLE_FRONT, JS = ROLE_JS, RAFT = ROLE_RAFT, KEEPER = ROLE_KEEPER,
+	LOOKUP = ROLE_LOOKUP };
 
 #define DEFAULT_BOOL(v) .number = (v)
 #define DEFAULT_INT(v) .number = (v)
@@ -174,6 +176,12 @@ options_list_has(const char *lines, struct str entry)
 		if (str_eq(str_cut(&rest, '\n'), entry))
 			return (true);
 	return (false);
+}
+
+bool
+options_have_links(const struct options *o)
+{
+	return (o->leaf.given || o->cluster_port != 0 || o->gateway_port != 0);
 }
 
 bool
@@ -507,7 +515,8 @@ options_decode(struct options *o, const uint8_t *p, size_t n, struct err *e)
 	if (rd_u32(&in) != stamp())
 		return (err_set(e, "options of another build"));
 	role = rd_u32(&in);
-	if (role != ROLE_FRONT && role != ROLE_JS && role != ROLE_RAFT && role != ROLE_KEEPER)
+	if (role != ROLE_FRONT && role != ROLE_JS && role != ROLE_RAFT && role != ROLE_KEEPER &&
+	    role != ROLE_LOOKUP)
 		return (err_set(e, "options for nobody"));
 	for (size_t i = 0; i < NROWS; i++)
 		if ((rows[i].roles & role) != 0 && decode_row(&in, o, &rows[i], e) != 0)
@@ -530,4 +539,18 @@ options_decode(struct options *o, const uint8_t *p, size_t n, struct err *e)
 	    o->bound_http_port > UINT16_MAX)
 		return (err_set(e, "options: a port is out of bounds"));
 	return (0);
+}
+
+int
+options_read(struct options *o, int fd, struct err *e)
+{
+	uint8_t *bytes;
+	size_t n;
+	int rc;
+
+	if (options_init(o, e) != 0 || shm_read_all(fd, OPTIONS_ENCODED_MAX, &bytes, &n, e) != 0)
+		return (-1);
+	rc = options_decode(o, bytes, n, e);
+	options_encoded_free(bytes, n);
+	return (rc);
 }

@@ -81,12 +81,16 @@ int options_encode(const struct options *, enum role, uint8_t **p, size_t *n, st
 void options_encoded_free(uint8_t *, size_t);
 int options_decode(struct options *, const uint8_t *, size_t, struct err *);
 
+/* options_read - options_init, then options_decode of the sealed memory of a CONFIG.  0; -1. */
+int options_read(struct options *, int fd, struct err *);
+
 /* options_set_log - from now on this process logs the levels that they ask for. */
 void options_set_log(const struct options *);
 
 /* options_list_has - whether an option of type TAGS has this entry. */
 bool options_list_has(const char *lines, struct str);
 
+bool options_have_links(const struct options *);     /* routes, gateways or leaf nodes */
 bool options_check_peers(const struct options *);    /* a listener or remote has ocsp_peer */
 bool options_cache_peers(const struct options *);    /* and the answers are cached */
 bool options_operator_mode(const struct options *);  /* users and accounts are JWTs */

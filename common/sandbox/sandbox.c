@@ -11,11 +11,12 @@
 
 /* The rights of every process on one screen; a test tries one forbidden act a cell. */
 static const struct sandbox_row rows[] = {
-	/* role	       user	    files	  network     */
-	{ ROLE_FRONT, "_natsd",	  SANDBOX_FILES_NONE,  SANDBOX_NET_ACCEPTED },
-	{ ROLE_JS,    "_natsjs",   SANDBOX_FILES_BELOW, SANDBOX_NET_NONE },
-	{ ROLE_RAFT,  "_natsraft", SANDBOX_FILES_BELOW, SANDBOX_NET_NONE },
-	{ ROLE_KEEPER, "_natskeep", SANDBOX_FILES_BELOW, SANDBOX_NET_NONE },
+	/* role	       user	      or else	files		      network */
+	{ ROLE_FRONT,  "_natsd",      NULL,	SANDBOX_FILES_NONE,   SANDBOX_NET_ACCEPTED },
+	{ ROLE_JS,     "_natsjs",     NULL,	SANDBOX_FILES_BELOW,  SANDBOX_NET_NONE },
+	{ ROLE_RAFT,   "_natsraft",   NULL,	SANDBOX_FILES_BELOW,  SANDBOX_NET_NONE },
+	{ ROLE_KEEPER, "_natskeep",   "nobody", SANDBOX_FILES_BELOW,  SANDBOX_NET_NONE },
+	{ ROLE_LOOKUP, "_natslookup", "nobody", SANDBOX_FILES_LISTED, SANDBOX_NET_CLIENT },
 };
 
 const struct sandbox_row *
@@ -25,6 +26,14 @@ sandbox_row(enum role role)
 		if (rows[i].role == role)
 			return (&rows[i]);
 	return (NULL);
+}
+
+const struct passwd *
+sandbox_row_user(const struct sandbox_row *row)
+{
+	const struct passwd *pw = getpwnam(row->user);
+
+	return (pw == NULL && row->fallback != NULL ? getpwnam(row->fallback) : pw);
 }
 
 bool
@@ -48,7 +57,7 @@ sandbox_users_exist(struct err *e)
 		return (0);
 	for (unsigned i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
 		errno = 0;
-		if (rows[i].role != ROLE_KEEPER && getpwnam(rows[i].user) == NULL)
+		if (rows[i].fallback == NULL && getpwnam(rows[i].user) == NULL)
 			return (err_set(e,
 			    "no user %s for %s; this makes all of them: "
 			    "for u in _natsd _natsjs _natsraft; do useradd --system "

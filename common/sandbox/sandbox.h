@@ -11,8 +11,10 @@
  *	js	    _natsjs	its store	below its store	       none		no
  *	raft	    _natsraft	its logs	below its logs	       none		no
  *	keeper	    its owner	JWTs or OCSP	below its directories  none		no
+ *	lookup	    _natslookup	unchanged	reads the resolver's   connects		no
  *
- * A keeper without directories is _natskeep, or else nobody, in an empty root.
+ * A keeper without directories is _natskeep in an empty root.  Where _natskeep or _natslookup does
+ * not exist, nobody takes its place.
  * As root: the user changes, the root directory too.  Not as root: both are left out, the
  * system-call filter and landlock still apply.  A forbidden call gets EPERM, or kills the process with
  * SIGSYS where continuing would be wrong; the supervisor reports the number of the call
@@ -31,6 +33,7 @@ struct sandbox_request {
 	const char *root;     /* root directory as root; NULL: dirs[0], or else an empty one */
 	const int *dirs;      /* files may be used below these; the first is the working directory */
 	unsigned ndirs;
+	const char *const *readable; /* natsd-lookup: files that it may read, if they exist; ends with NULL */
 	bool connects;	      /* it may open IP sockets and connect them, but not listen */
 	bool allow_probe;     /* test builds: fatal calls are refused instead, so that a probe goes on */
 };

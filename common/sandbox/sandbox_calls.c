@@ -41,6 +41,11 @@ const int sandbox_calls_front[] = {
 	-1
 };
 
+const int sandbox_calls_client[] = {
+	CALL(getsockname), CALL(getpeername), CALL(setsockopt), CALL(shutdown), CALL(sendmmsg),
+	-1
+};
+
 const int sandbox_calls_files[] = {
 	CALL(openat), CALL(openat2), CALL(unlinkat), CALL(renameat), CALL(renameat2),
 	CALL(mkdirat), CALL(linkat), CALL(readlinkat), CALL(faccessat), CALL(faccessat2),

@@ -10,6 +10,7 @@
 
 extern const int sandbox_calls_all[];	/* every role */
 extern const int sandbox_calls_front[]; /* accept and talk */
+extern const int sandbox_calls_client[]; /* getaddrinfo(3) and libcurl */
 extern const int sandbox_calls_files[]; /* below the directories of the role */
 extern const int sandbox_calls_fatal[]; /* whoever tries one of these is not ours any more */
 extern const int sandbox_calls_build[];

@@ -8,6 +8,7 @@
 #include <fcntl.h>
 #include <grp.h>
 #include <linux/capability.h>
+#include <netinet/in.h>
 #include <pthread.h>
 #include <pwd.h>
 #include <sched.h>
@@ -16,6 +17,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
@@ -56,6 +58,7 @@ struct landlock_beneath {
 #define LANDLOCK_FS_IOCTL (1ULL << 15)	    /* 5 */
 #define LANDLOCK_SCOPE_ALL 3ULL		    /* 6: abstract sockets, signals */
 #define LANDLOCK_FS_EXECUTE 1ULL
+#define LANDLOCK_FS_READ_FILE 4ULL
 
 /* Containers often run as root without these. */
 static bool
@@ -170,15 +173,15 @@ static int
 drop_root(const struct sandbox_row *row, const struct sandbox_request *rq, struct err *e)
 {
 	pid_t parent = getppid();
-	struct passwd *pw;
+	const struct passwd *pw;
 
 	if (row->role == ROLE_KEEPER && rq->ndirs > 0)
 		return (become_owner(rq, e) != 0 ? -1 : renew_death_signal(parent, e));
-	errno = 0;
-	if ((pw = getpwnam(row->user)) == NULL &&
-	    (row->role != ROLE_KEEPER || (pw = getpwnam("nobody")) == NULL))
+	if ((pw = sandbox_row_user(row)) == NULL)
 		return (err_set(e, "no user %s", row->user));
-	if (change_root(sandbox_root(rq), e) != 0 || change_user(pw, e) != 0)
+	if (row->files != SANDBOX_FILES_LISTED && change_root(sandbox_root(rq), e) != 0)
+		return (-1);
+	if (change_user(pw, e) != 0)
 		return (-1);
 	return (renew_death_signal(parent, e));
 }
@@ -226,6 +229,27 @@ landlock_allow_dirs(int set, uint64_t fs, const struct sandbox_request *rq, stru
 }
 
 static int
+landlock_allow_reading(int set, const char *const *paths, struct err *e)
+{
+	for (; paths != NULL && *paths != NULL; paths++) {
+		struct landlock_beneath b = { .allowed = LANDLOCK_FS_READ_FILE,
+			.parent = open(*paths, O_PATH | O_CLOEXEC) };
+		struct stat st;
+		int rc = 0;
+
+		if (b.parent == -1)
+			continue;
+		if (fstat(b.parent, &st) == 0 && S_ISREG(st.st_mode) &&
+		    syscall(LANDLOCK_ADD_RULE, set, LANDLOCK_PATH_BENEATH, &b, 0) != 0)
+			rc = err_sys(e, "landlock: allow %s", *paths);
+		close(b.parent);
+		if (rc != 0)
+			return (-1);
+	}
+	return (0);
+}
+
+static int
 landlock_enter(const struct sandbox_row *row, const struct sandbox_request *rq, struct err *e)
 {
 	int version = landlock_version(), set, rc = -1;
@@ -241,6 +265,8 @@ landlock_enter(const struct sandbox_row *row, const struct sandbox_request *rq, 
 	if ((set = (int)syscall(LANDLOCK_CREATE_RULESET, &a, size, 0)) == -1)
 		return (err_sys(e, "landlock: rules"));
 	if (row->files == SANDBOX_FILES_BELOW && landlock_allow_dirs(set, a.fs, rq, e) != 0)
+		goto out;
+	if (row->files == SANDBOX_FILES_LISTED && landlock_allow_reading(set, rq->readable, e) != 0)
 		goto out;
 	if (syscall(LANDLOCK_RESTRICT_SELF, set, 0) != 0) {
 		err_sys(e, "landlock: enter");
@@ -335,15 +361,46 @@ allow_narrow(scmp_filter_ctx f)
 }
 
 static int
-allow_connecting(scmp_filter_ctx f)
+allow_ip_sockets(scmp_filter_ctx f, scmp_datum_t protocol)
 {
 	static const scmp_datum_t families[] = { AF_INET, AF_INET6 };
-	int rc = seccomp_rule_add(f, SCMP_ACT_ALLOW, SCMP_SYS(connect), 0);
+	int rc = 0;
 
 	for (unsigned i = 0; i < 2 && rc == 0; i++)
 		rc = seccomp_rule_add(f, SCMP_ACT_ALLOW, SCMP_SYS(socket), 2,
-		    SCMP_A0(SCMP_CMP_EQ, families[i], 0), SCMP_A2(SCMP_CMP_EQ, 0, 0));
+		    SCMP_A0(SCMP_CMP_EQ, families[i], 0), SCMP_A2(SCMP_CMP_EQ, protocol, 0));
 	return (rc);
+}
+
+static int
+allow_connecting(scmp_filter_ctx f)
+{
+	int rc = seccomp_rule_add(f, SCMP_ACT_ALLOW, SCMP_SYS(connect), 0);
+
+	return (rc != 0 ? rc : allow_ip_sockets(f, IPPROTO_IP));
+}
+
+/* libcurl wakes itself through a socket pair.  A pair for datagrams could reach other sockets. */
+static int
+allow_client(scmp_filter_ctx f)
+{
+	const scmp_datum_t type = ~(scmp_datum_t)(SOCK_CLOEXEC | SOCK_NONBLOCK);
+	int rc;
+
+	if ((rc = allow_list(f, sandbox_calls_client, SCMP_ACT_ALLOW)) != 0 ||
+	    (rc = allow_ip_sockets(f, IPPROTO_TCP)) != 0 ||
+	    (rc = seccomp_rule_add(f, SCMP_ACT_ALLOW, SCMP_SYS(ioctl), 1,
+		SCMP_A1(SCMP_CMP_EQ, FIONREAD, 0))) != 0)
+		return (rc);
+	return (seccomp_rule_add(f, SCMP_ACT_ALLOW, SCMP_SYS(socketpair), 2,
+	    SCMP_A0(SCMP_CMP_EQ, AF_UNIX, 0), SCMP_A1(SCMP_CMP_MASKED_EQ, type, SOCK_STREAM)));
+}
+
+static int
+allow_reading(scmp_filter_ctx f)
+{
+	return (seccomp_rule_add(f, SCMP_ACT_ALLOW, SCMP_SYS(openat), 1,
+	    SCMP_A2(SCMP_CMP_MASKED_EQ, O_ACCMODE | O_CREAT | O_TRUNC, O_RDONLY)));
 }
 
 static int
@@ -360,6 +417,10 @@ filter_fill(scmp_filter_ctx f, const struct sandbox_row *row, bool probes)
 		return (rc);
 	if (row->files == SANDBOX_FILES_BELOW &&
 	    (rc = allow_list(f, sandbox_calls_files, SCMP_ACT_ALLOW)) != 0)
+		return (rc);
+	if (row->net == SANDBOX_NET_CLIENT && (rc = allow_client(f)) != 0)
+		return (rc);
+	if (row->files == SANDBOX_FILES_LISTED && (rc = allow_reading(f)) != 0)
 		return (rc);
 	/* A probe wants an answer, not a death: what is fatal is then refused like the rest. */
 	return (allow_list(f, sandbox_calls_fatal, probes ? SCMP_ACT_ERRNO(EACCES) : SCMP_ACT_TRAP));

@@ -34,14 +34,14 @@ static int
 drop_root(const struct sandbox_row *row, const struct sandbox_request *rq, struct err *e)
 {
 	const char *root = sandbox_root(rq) != NULL ? sandbox_root(rq) : "/var/empty";
-	const struct passwd *pw = getpwnam(row->user);
+	const struct passwd *pw = sandbox_row_user(row);
 	struct stat st;
 
 	if (row->role == ROLE_KEEPER && rq->ndirs > 0 && fstat(rq->dirs[0], &st) == 0)
 		return (become(st.st_uid, st.st_gid, root, e));
-	if (pw == NULL && (row->role != ROLE_KEEPER || (pw = getpwnam("nobody")) == NULL))
+	if (pw == NULL)
 		return (err_set(e, "no user %s", row->user));
-	return (become(pw->pw_uid, pw->pw_gid, root, e));
+	return (become(pw->pw_uid, pw->pw_gid, row->files == SANDBOX_FILES_LISTED ? "/" : root, e));
 }
 
 /*
@@ -53,6 +53,8 @@ promises(const struct sandbox_row *row)
 {
 	if (row->net == SANDBOX_NET_ACCEPTED)
 		return ("stdio inet recvfd error");
+	if (row->net == SANDBOX_NET_CLIENT)
+		return ("stdio rpath inet dns recvfd error");
 	return ("stdio rpath wpath cpath fattr flock recvfd error");
 }
 
@@ -65,6 +67,9 @@ unveil_directories(const struct sandbox_request *rq, struct err *e)
 {
 	if (rq->ndirs == 0 && unveil("/", "") != 0)
 		return (err_sys(e, "hide all files"));
+	for (const char *const *path = rq->readable; path != NULL && *path != NULL; path++)
+		if (unveil(*path, "r") != 0)
+			return (err_sys(e, "unveil %s", *path));
 	for (unsigned i = rq->ndirs; i > 0; i--)
 		if (fchdir(rq->dirs[i - 1]) != 0 || unveil(".", "rwc") != 0)
 			return (err_sys(e, "unveil a directory"));

@@ -1,10 +1,9 @@
 #include "config.h"
 
 #include <sys/socket.h>
+
+#include <arpa/inet.h>
 #include <errno.h>
-#include <event2/dns.h>
-#include <stdio.h>
-#include <stdlib.h>
 #include <unistd.h>
 
 #include "natsd-front/link/dial.h"
@@ -12,12 +11,9 @@
 #define CONNECT_MS 1000
 #define RETRY_MS 1000
 #define BACKOFF_MAX_MS 30000
+#define LOOKUP_NS (120 * NS_PER_S) /* the resolver has shorter timeouts of its own */
 
-/* The resolver calls back even for a cancelled request, so this may outlive its dial. */
-struct dial_lookup {
-	LIST_ENTRY(dial_lookup) entry;
-	struct dial *dial; /* NULL: cancelled */
-};
+static void try_next(struct dial *, int error);
 
 static void
 await(struct dial *d, int fd, event_callback_fn fn, int64_t ms)
@@ -30,16 +26,13 @@ await(struct dial *d, int fd, event_callback_fn fn, int64_t ms)
 }
 
 static void
-fail(struct dial *d, int fd, int error)
+finish(struct dial *d, const struct local_adopt *socket, const char *why)
 {
-	struct err e;
-
-	if (fd >= 0)
-		close(fd);
-	errno = error;
-	err_sys(&e, "connect");
-	d->done(d, NULL, e.text);
+	buf_free(&d->untried);
+	d->done(d, socket, why);
 }
+
+/* ---- the addresses, one after another ---- */
 
 static void
 on_connected(evutil_socket_t fd, short what, void *arg)
@@ -53,79 +46,120 @@ on_connected(evutil_socket_t fd, short what, void *arg)
 	d->connecting = false;
 	if ((what & EV_WRITE) != 0 && getsockopt(fd, SOL_SOCKET, SO_ERROR, &error, &n) != 0)
 		error = errno;
-	if (error != 0)
-		fail(d, fd, error);
-	else
-		d->done(d, &socket, NULL);
+	if (error == 0) {
+		finish(d, &socket, NULL);
+		return;
+	}
+	close(fd);
+	try_next(d, error);
 }
 
-static void
-connect_to(struct dial *d, const struct evutil_addrinfo *to)
+/* Returns 0 if the connection is under way, or else the error number. */
+static int
+connect_to(struct dial *d, const uint8_t *address)
 {
-	int fd = socket(to->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+	union lookup_address to;
+	socklen_t n = lookup_address_decode(&to, address, d->port);
+	int fd = socket(to.any.sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0), error;
 
-	if (fd < 0 || (connect(fd, to->ai_addr, to->ai_addrlen) != 0 && errno != EINPROGRESS)) {
-		fail(d, fd, errno);
-		return;
+	if (fd < 0)
+		return (errno);
+	if (connect(fd, &to.any, n) != 0 && (error = errno) != EINPROGRESS) {
+		close(fd);
+		return (error);
 	}
 	d->connecting = true;
 	d->socket = (struct local_adopt){ .fd = fd };
-	local_adopt_address(&d->socket, to->ai_addr);
+	local_adopt_address(&d->socket, &to.any);
 	await(d, fd, on_connected, d->timeout_ms > 0 ? d->timeout_ms : CONNECT_MS);
+	return (0);
 }
 
-static const struct evutil_addrinfo *
-next_address(struct dial *d, const struct evutil_addrinfo *to)
+/* Any fixed order could run in step with the rotation of URLs, or with that of a name server. */
+static void
+take_random(struct dial *d, uint8_t out[LOOKUP_ADDRESS_BYTES])
 {
-	d->addresses = 1;
-	for (const struct evutil_addrinfo *a = to->ai_next; a != NULL; a = a->ai_next)
-		d->addresses++;
-	for (unsigned i = d->attempts++ % d->addresses; i > 0 && to->ai_next != NULL; i--)
-		to = to->ai_next;
-	return (to);
+	size_t i = worker_random(d->links->w, (uint32_t)(d->untried.len / LOOKUP_ADDRESS_BYTES));
+	uint8_t *chosen = d->untried.data + i * LOOKUP_ADDRESS_BYTES;
+
+	memcpy(out, chosen, LOOKUP_ADDRESS_BYTES);
+	d->untried.len -= LOOKUP_ADDRESS_BYTES;
+	memmove(chosen, d->untried.data + d->untried.len, LOOKUP_ADDRESS_BYTES);
+}
+
+/* `error` is the reason if no address is left. */
+static void
+try_next(struct dial *d, int error)
+{
+	uint8_t address[LOOKUP_ADDRESS_BYTES];
+	struct err e;
+
+	while (d->untried.len > 0) {
+		take_random(d, address);
+		if ((error = connect_to(d, address)) == 0)
+			return;
+	}
+	errno = error;
+	err_sys(&e, "connect");
+	finish(d, NULL, e.text);
 }
 
 static void
-on_resolved(int error, struct evutil_addrinfo *found, void *arg)
+try_all(struct dial *d, struct str addresses)
 {
-	struct dial_lookup *lookup = arg;
-	struct dial *d = lookup->dial;
+	d->addresses = (unsigned)(addresses.n / LOOKUP_ADDRESS_BYTES);
+	d->untried = BUF_INIT(addresses.n);
+	(void)buf_add_str(&d->untried, addresses);
+	try_next(d, ENOMEM);
+}
 
-	LIST_REMOVE(lookup, entry);
-	free(lookup);
-	if (d != NULL) {
-		d->links->w->hooks->enter(d->links->w);
-		d->lookup = NULL;
-		if (error != 0 || found == NULL)
-			d->done(d, NULL, evutil_gai_strerror(error));
-		else
-			connect_to(d, next_address(d, found));
-	}
-	if (found != NULL)
-		evutil_freeaddrinfo(found);
+/* ---- the name ---- */
+
+static void
+on_resolved(void *arg, const struct lookup_result *r)
+{
+	struct dial *d = arg;
+
+	d->links->w->hooks->enter(d->links->w);
+	d->lookup = NULL;
+	if (r->failure != NULL)
+		finish(d, NULL, r->failure);
+	else
+		try_all(d, r->data);
+}
+
+static bool
+parse_address(const char *host, uint8_t out[LOOKUP_ADDRESS_BYTES])
+{
+	union lookup_address a = { .v6 = { .sin6_family = AF_INET6 } };
+
+	if (inet_pton(AF_INET6, host, &a.v6.sin6_addr) == 1)
+		return (lookup_address_encode(out, &a.any));
+	a.v4 = (struct sockaddr_in){ .sin_family = AF_INET };
+	return (inet_pton(AF_INET, host, &a.v4.sin_addr) == 1 && lookup_address_encode(out, &a.any));
 }
 
 static void
 on_due(evutil_socket_t fd, short what, void *arg)
 {
-	const struct evutil_addrinfo hints = { .ai_socktype = SOCK_STREAM };
 	struct dial *d = arg;
-	char port[8];
+	const struct lookup_request rq = { .type = LOOKUP_HOST, .text = str_of(d->host),
+		.timeout_ns = LOOKUP_NS, .done = on_resolved, .arg = d };
+	uint8_t address[LOOKUP_ADDRESS_BYTES];
+	struct err e;
 
 	(void)fd;
 	(void)what;
 	d->links->w->hooks->enter(d->links->w);
 	if (d->links->w->stopping || (d->wanted != NULL && !d->wanted(d)))
 		return;
-	if ((d->lookup = malloc(sizeof(*d->lookup))) == NULL) {
-		d->done(d, NULL, "no memory");
-		return;
-	}
-	d->lookup->dial = d;
-	LIST_INSERT_HEAD(&d->links->lookups, d->lookup, entry);
-	snprintf(port, sizeof(port), "%u", d->port);
-	evdns_getaddrinfo(d->links->dns, d->host, port, &hints, on_resolved, d->lookup);
+	if (parse_address(d->host, address))
+		try_all(d, (struct str){ (const char *)address, sizeof(address) });
+	else if ((d->lookup = lookup_start(d->links->hosts, &rq, &e)) == NULL)
+		finish(d, NULL, e.text);
 }
+
+/* ---- attempts ---- */
 
 void
 dial_start(struct dial *d, struct links *all, const char *host, uint16_t port, int64_t delay_ms)
@@ -142,21 +176,12 @@ dial_cancel(struct dial *d)
 {
 	if (d->links != NULL)
 		event_del(&d->ev);
-	if (d->lookup != NULL)
-		d->lookup->dial = NULL;
+	lookup_cancel(d->lookup);
+	buf_free(&d->untried);
 	if (d->connecting)
 		close(d->socket.fd);
 	d->lookup = NULL;
 	d->connecting = false;
-}
-
-void
-dial_free_lookups(struct links *all)
-{
-	for (struct dial_lookup *l = LIST_FIRST(&all->lookups), *next; l != NULL; l = next) {
-		next = LIST_NEXT(l, entry);
-		free(l);
-	}
 }
 
 int64_t

@@ -2,7 +2,7 @@
  * dial - one attempt to connect: a delay, the name lookup, and connect(2).
  *
  * The owner embeds a zeroed struct dial, and decides in `done` whether and when to try again.
- * Attempts take the addresses of a name in turn.
+ * An attempt tries the addresses of a name in random order, until one of them accepts.
  */
 #ifndef FRONT_LINK_DIAL_H
 #define FRONT_LINK_DIAL_H
@@ -14,21 +14,21 @@ struct dial {
 	 * called from within dial_start(), and may start or free the dial. */
 	void (*done)(struct dial *, const struct local_adopt *socket, const char *why);
 	bool (*wanted)(struct dial *); /* optional, after the delay; false ends the attempt */
-	int64_t timeout_ms;	       /* 0: a second */
+	int64_t timeout_ms;	       /* for each address; 0: a second */
 
 	struct links *links;
 	struct event ev;
-	struct dial_lookup *lookup; /* NULL: none under way */
+	struct lookup *lookup; /* NULL: none under way */
+	struct buf untried;    /* encoded addresses */
 	struct local_adopt socket;
 	bool connecting;
-	unsigned attempts, addresses;
+	unsigned addresses; /* that the name had last */
 	uint16_t port;
 	char host[SERVER_URL_PART_MAX];
 };
 
 void dial_start(struct dial *, struct links *, const char *host, uint16_t port, int64_t delay_ms);
 void dial_cancel(struct dial *); /* also of one that is over or never began */
-void dial_free_lookups(struct links *); /* for links_free() */
 
 /* dial_retry_ms - after so many failures in a row: a second, with back-off doubled up to 30.
  * dial_reports - whether this failure is to be logged as an error. */

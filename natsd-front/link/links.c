@@ -7,17 +7,10 @@
 
 #include "common/subject/subject.h"
 #include "natsd-front/account/sub_log.h"
-#include "natsd-front/link/dial.h"
 #include "natsd-front/link/interest_set.h"
-#include "natsd-front/net/dns.h"
+#include "natsd-front/link/links.h"
 
 #define INTERFACES_MAX 8192 /* bytes */
-
-bool
-links_wanted(const struct options *o)
-{
-	return (o->leaf.given || o->cluster_port != 0 || o->gateway_port != 0);
-}
 
 const char *
 link_address(char out[LINK_ADDRESS_MAX], struct str host, int64_t port)
@@ -68,6 +61,12 @@ on_log(evutil_socket_t fd, short what, void *arg)
 	interest_update(all);
 }
 
+static void
+ask_for_lookup(void *w)
+{
+	worker_say_main(w, LOCAL_LOOKUP_ASK, NULL, 0);
+}
+
 struct links *
 links_new(struct worker *w, struct err *e)
 {
@@ -82,7 +81,7 @@ links_new(struct worker *w, struct err *e)
 	all->log_event =
 	    event_new(w->base, w->shared->sub_log->bell.wait, EV_READ | EV_PERSIST, on_log, all);
 	if (all->log_event == NULL || event_add(all->log_event, NULL) != 0 ||
-	    (all->dns = dns_new(w->base, e)) == NULL) {
+	    (all->hosts = lookup_link_new(w->base, ask_for_lookup, w)) == NULL) {
 		links_free(all);
 		return (NULL);
 	}
@@ -94,8 +93,7 @@ links_free(struct links *all)
 {
 	if (all == NULL)
 		return;
-	dns_free(all->dns);
-	dial_free_lookups(all);
+	lookup_link_free(all->hosts);
 	if (all->log_event != NULL)
 		event_free(all->log_event);
 	interest_set_free(all);

@@ -10,6 +10,7 @@
 #include "common/base/id_table.h"
 #include "common/text/server_url.h"
 #include "natsd-front/conn/conn.h"
+#include "natsd-front/net/lookup_link.h"
 
 #define LINK_ADDRESS_MAX (SERVER_URL_PART_MAX + 16)
 #define LINKS_RECENT_ACCOUNTS 1024u
@@ -25,12 +26,11 @@ struct gateway_hooks {
 struct links {
 	struct worker *w;
 	const struct gateway_hooks *gateway_hooks; /* NULL: no gateways */
-	struct evdns_base *dns;
+	struct lookup_link *hosts;
 	struct buf interfaces; /* this machine's public addresses, each followed by a line feed */
 	struct buf queues;     /* of the message being delivered: an array of struct str */
 	uint64_t last_id;      /* of a link */
 	struct account *recent[LINKS_RECENT_ACCOUNTS]; /* by the hash of the name */
-	LIST_HEAD(, dial_lookup) lookups;
 
 	/* interest_set.c */
 	struct event *log_event;
@@ -38,8 +38,6 @@ struct links {
 	struct id_table sets; /* by account number */
 	unsigned observed; /* the sources of all observers */
 };
-
-bool links_wanted(const struct options *);
 
 /* links_new - before the sandbox and the threads.  NULL: the reason.
  * links_free - after routes, leaf nodes and gateways, and before the worker.  NULL is fine. */

@@ -178,6 +178,7 @@ worker_from_main(struct worker *w, const struct ring_rec *rec)
 		struct local_account account;
 		struct local_peer_state state;
 		struct local_peer_rings rings;
+		int fd;
 	} m;
 
 	memcpy(&m, rec->data, rec->len < sizeof(m) ? rec->len : sizeof(m));
@@ -230,6 +231,9 @@ worker_from_main(struct worker *w, const struct ring_rec *rec)
 	case LOCAL_PEER_RINGS:
 		peer_fresh_rings(w, &m.rings);
 		return;
+	case LOCAL_LOOKUP_SOCKET:
+		lookup_link_connect(w->shared->links->hosts, m.fd);
+		return;
 	case LOCAL_MQTT_STOP:
 		if (w->mqtt != NULL)
 			mqtt_stop(w->mqtt);
@@ -251,6 +255,7 @@ worker_from_main(struct worker *w, const struct ring_rec *rec)
 		return;
 	case LOCAL_ERRAND:
 	case LOCAL_OCSP:
+	case LOCAL_LOOKUP_ASK:
 	case LOCAL_CONNECTED:
 	case LOCAL_REVIEWED:
 	case LOCAL_JS_SERVES:

@@ -27,7 +27,8 @@ struct status_role {
 /* Whom status_role() can be asked about: PEER_JS, PEER_RAFT, this program and the keeper. */
 #define STATUS_FRONT PEER_COUNT
 #define STATUS_KEEPER (PEER_COUNT + 1)
-#define STATUS_ROLES (PEER_COUNT + 2)
+#define STATUS_LOOKUP (PEER_COUNT + 2)
+#define STATUS_ROLES (PEER_COUNT + 3)
 
 struct settings;
 struct status;

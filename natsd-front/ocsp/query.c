@@ -1,17 +1,16 @@
 #include "config.h"
 
-#include <event2/http.h>
 #include <openssl/err.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <time.h>
 
+#include "common/base/buf.h"
+#include "common/base/log.h"
 #include "common/text/base64.h"
-#include "natsd-front/net/fetch.h"
 #include "natsd-front/ocsp/query.h"
 
 #define REQUEST_MAX 256u
-#define URL_MAX 8192
 #define UNPARSABLE "Failed OCSP response parse"
 
 struct ocsp_query {
@@ -19,7 +18,7 @@ struct ocsp_query {
 	struct ocsp_question q;
 	STACK_OF(OPENSSL_STRING) *urls;
 	int attempts;
-	struct fetch *fetch;
+	struct lookup *fetch;
 	bool reached;
 	size_t request_len;
 	uint8_t request[REQUEST_MAX];
@@ -116,29 +115,41 @@ encode_request(struct ocsp_query *query)
 	return (n > 0);
 }
 
-static void on_fetched(void *, struct str body, const char *failure);
+/* A GET has the request in its path, as percent-encoded base64.  0; -1: too long. */
+static int
+add_get_url(struct buf *url, struct str responder, struct str der)
+{
+	char text[BASE64_STD_TEXT(REQUEST_MAX)];
+	size_t n = base64_encode_std(text, der);
+	int rc;
 
-static struct fetch *
+	responder.n -= responder.n > 0 && responder.p[responder.n - 1] == '/';
+	rc = buf_addf(url, STR_FMT "/", STR_ARG(responder));
+	for (size_t i = 0; i < n && rc == 0; i++)
+		rc = buf_addf(url, strchr("+/=", text[i]) != NULL ? "%%%02X" : "%c", text[i]);
+	return (rc);
+}
+
+static void on_fetched(void *, const struct lookup_result *);
+
+static struct lookup *
 ask(struct ocsp_query *query, struct str responder, bool post)
 {
-	struct str der = { (const char *)query->request, query->request_len };
-	char url[URL_MAX], text[BASE64_STD_TEXT(REQUEST_MAX)], *escaped;
-	struct fetch_request rq = { .base = query->net.base, .dns = query->net.dns, .url = url,
-		.timeout_ns = query->q.timeout_ns, .body_max = OCSP_RESPONSE_MAX,
-		.done = on_fetched, .arg = query };
+	struct lookup_request rq = { .type = LOOKUP_OCSP, .text = responder,
+		.data = { (const char *)query->request, query->request_len },
+		.timeout_ns = query->q.timeout_ns, .done = on_fetched, .arg = query };
+	struct buf url = BUF_INIT(LOOKUP_URL_MAX);
+	struct lookup *started = NULL;
 
-	if (post) {
-		str_terminate(url, sizeof(url), responder);
-		rq.content_type = "application/ocsp-request";
-		rq.content = der;
-		return (fetch_start(&rq, NULL));
+	if (post)
+		return (lookup_start(query->net.http, &rq, NULL));
+	if (add_get_url(&url, responder, rq.data) == 0) {
+		rq.text = buf_str(&url);
+		rq.data = STR_NONE;
+		started = lookup_start(query->net.http, &rq, NULL);
 	}
-	if ((escaped = evhttp_uriencode(text, (ev_ssize_t)base64_encode_std(text, der), 0)) == NULL)
-		return (NULL);
-	responder.n -= responder.n > 0 && responder.p[responder.n - 1] == '/';
-	snprintf(url, sizeof(url), STR_FMT "/%s", STR_ARG(responder), escaped);
-	free(escaped);
-	return (fetch_start(&rq, NULL));
+	buf_free(&url);
+	return (started);
 }
 
 /* False: all responders and methods have been tried. */
@@ -158,15 +169,17 @@ try_next(struct ocsp_query *query)
 }
 
 static void
-on_fetched(void *arg, struct str body, const char *failure)
+on_fetched(void *arg, const struct lookup_result *fetched)
 {
-	struct ocsp_result r = { .failure = "Failed OCSP response fetch", .der = body };
+	struct ocsp_result r = { .failure = "Failed OCSP response fetch", .der = fetched->data };
 	struct ocsp_query *query = arg;
 
 	query->fetch = NULL;
-	query->reached |= failure == NULL;
-	if (failure == NULL)
-		r.failure = ocsp_response_verify(body, &query->q, &r.answer);
+	query->reached |= fetched->failure == NULL || fetched->untried;
+	if (fetched->failure == NULL)
+		r.failure = ocsp_response_verify(r.der, &query->q, &r.answer);
+	else
+		log_debug("OCSP request failed: %s", fetched->failure);
 	if (r.failure == NULL && !ocsp_answer_current(&r.answer, query->q.skew_s, query->q.ttl_s))
 		r.failure = "OCSP response not in effectivity window";
 	if (r.failure != NULL && try_next(query))
@@ -195,7 +208,7 @@ ocsp_query_cancel(struct ocsp_query *query)
 {
 	if (query == NULL)
 		return;
-	fetch_cancel(query->fetch);
+	lookup_cancel(query->fetch);
 	X509_email_free(query->urls);
 	free(query);
 }

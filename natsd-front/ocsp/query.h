@@ -13,19 +13,19 @@
 #include "common/base/err.h"
 #include "common/base/str.h"
 #include "common/crypto/ocsp_table.h"
+#include "natsd-front/net/lookup_link.h"
 
-struct evdns_base;
 struct event_base;
 struct ocsp_query;
 
 struct ocsp_network {
 	struct event_base *base;
-	struct evdns_base *dns;
+	struct lookup_link *http;
 };
 
 struct ocsp_result {
 	const char *failure; /* of the last responder; NULL: there is an answer */
-	bool reached;	     /* some responder replied, if only with an invalid answer */
+	bool reached;	     /* some responder replied, if only wrongly, or natsd could not try one */
 	struct ocsp_answer answer;
 	struct str der;
 };

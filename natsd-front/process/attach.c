@@ -12,9 +12,9 @@
 #include "common/base/log.h"
 #include "common/sandbox/sandbox.h"
 #include "common/ring/shm.h"
+#include "common/tls/key_channel.h"
 #include "natsd-front/process/front.h"
 #include "natsd-front/resolver/resolver.h"
-#include "natsd-front/tls/key_channel.h"
 #include "natsd-front/role/peer.h"
 
 static int
@@ -155,6 +155,13 @@ on_accounts(struct front *f, struct ctl_msg *m, struct err *e)
 	return (f->accounts == NULL ? -1 : 0);
 }
 
+static void
+pass_lookup_socket(struct front *f, int fd)
+{
+	local_say(&f->threads[ROUTE_WORKER].link, LOCAL_LOOKUP_SOCKET, &fd, sizeof(fd));
+	front_flush(f);
+}
+
 int
 front_attach_store(struct front *f, struct ctl_msg *m, struct err *e)
 {
@@ -173,6 +180,10 @@ front_attach_store(struct front *f, struct ctl_msg *m, struct err *e)
 		resolver_keeper(f->resolver, take_fd(m, 0));
 	else if (store.kind == CTL_STORE_OCSP_LINK && f->base != NULL)
 		ocsp_cache_keeper(&f->ocsp_cache, f->base, take_fd(m, 0));
+	else if (store.kind == CTL_STORE_LOOKUP_HTTP && f->http != NULL)
+		lookup_link_connect(f->http, take_fd(m, 0));
+	else if (store.kind == CTL_STORE_LOOKUP_HOSTS && f->shared != NULL && f->shared->links != NULL)
+		pass_lookup_socket(f, take_fd(m, 0));
 	else
 		return (-1);
 	return (0);
@@ -213,6 +224,7 @@ attach_one(struct front *f, struct ctl_msg *m, struct err *e)
 	case CTL_LAME_DONE:
 	case CTL_MQTT_STOP:
 	case CTL_MQTT_STOPPED:
+	case CTL_LOOKUP_ASK:
 	case CTL_STOP:
 	case CTL_STOPPED:
 	case CTL_USAGE_ASK:

@@ -56,6 +56,8 @@ front_peer(struct front *f, struct ctl_msg *m)
 		status_set_role(f->status, STATUS_FRONT, &p);
 	if (p.role == ROLE_KEEPER)
 		status_set_role(f->status, STATUS_KEEPER, &p);
+	if (p.role == ROLE_LOOKUP)
+		status_set_role(f->status, STATUS_LOOKUP, &p);
 	if ((role = peer_index(p.role)) < 0)
 		return;
 	status_set_role(f->status, (unsigned)role, &p);
@@ -202,6 +204,7 @@ control_one(struct front *f, struct ctl_msg *m)
 	case CTL_PEER_FAULT:
 	case CTL_LAME_DONE:
 	case CTL_MQTT_STOPPED:
+	case CTL_LOOKUP_ASK:
 	case CTL_STOPPED:
 	case CTL_USAGE_ASK:
 	case CTL_PROBED:
@@ -327,6 +330,9 @@ said(struct front *f, unsigned worker, const struct ring_rec *rec)
 	case LOCAL_JS_WANTS:
 		memcpy(&account, rec->data, sizeof(account));
 		resolver_report(f->resolver, (enum local_type)rec->type, &account);
+		return;
+	case LOCAL_LOOKUP_ASK:
+		ctl_send_lookup_ask(f->ctl, &(struct ctl_lookup_ask){ 0 }, NULL);
 		return;
 	case LOCAL_MQTT_STOPPED:
 		ctl_send_mqtt_stopped(f->ctl, &(struct ctl_mqtt_stopped){ 0 }, NULL);

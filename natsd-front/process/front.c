@@ -25,7 +25,6 @@
 #include "natsd-front/role/peer.h"
 #include "natsd-front/request/request.h"
 #include "natsd-front/base/zones.h"
-#include "natsd-front/net/dns.h"
 #include "natsd-front/resolver/resolver.h"
 #include "natsd-front/account/sub_log.h"
 #include "natsd-front/link/interest_set.h"
@@ -163,7 +162,8 @@ on_synced_late(evutil_socket_t fd, short what, void *arg)
 static int
 main_events(struct front *f, struct err *e)
 {
-	if ((f->base = event_base_new()) == NULL)
+	if ((f->base = event_base_new()) == NULL ||
+	    (f->http = lookup_link_new(f->base, NULL, NULL)) == NULL)
 		return (err_set(e, "no event loop"));
 	f->ctl_event = event_new(f->base, ctl_fd(f->ctl), EV_READ | EV_PERSIST, on_ctl, f);
 	f->ctl_write_event = event_new(f->base, ctl_fd(f->ctl), EV_WRITE, on_ctl, f);
@@ -279,7 +279,7 @@ resolver_ready(void *arg)
 static int
 make_resolver(struct front *f, struct err *e)
 {
-	struct resolver_setup setup = { .base = f->base, .shared = f->shared, .ctx = f,
+	struct resolver_setup setup = { .base = f->base, .http = f->http, .shared = f->shared, .ctx = f,
 		.restarted = f->hello.cid_base > 0, .updates = f->updates,
 		.tell_workers = resolver_tells, .ready = resolver_ready };
 	const struct options *o = &f->settings->o;
@@ -287,11 +287,8 @@ make_resolver(struct front *f, struct err *e)
 	if ((options_operator_mode(o) || o->callout_issuer[0] != '\0') &&
 	    (f->shared->zones = zones_load()) == NULL)
 		return (err_set(e, "no memory for time zones"));
-	if (o->resolver == RESOLVER_URL && (f->dns = dns_new(f->base, e)) == NULL)
-		return (-1);
 	if (!options_operator_mode(o))
 		return (0);
-	setup.dns = f->dns;
 	f->waits_resolver = true;
 	return ((f->resolver = resolver_new(&setup, f->settings, e)) == NULL ? -1 : 0);
 }
@@ -320,7 +317,7 @@ front_make(struct front *f, struct err *e)
 	if (f->shared == NULL)
 		return (err_set(e, "no memory"));
 	f->shared->last_cid = f->hello.cid_base;
-	if (links_wanted(o) && (f->shared->sub_log = sub_log_new(e)) == NULL)
+	if (options_have_links(o) && (f->shared->sub_log = sub_log_new(e)) == NULL)
 		return (-1);
 	if (o->tls != NULL)
 		f->shared->tls_rate.most = o->tls->rate_limit;
@@ -344,7 +341,7 @@ front_make(struct front *f, struct err *e)
 		return (-1);
 	if (n > 1 && o->gather)
 		make_gather(f);
-	if (links_wanted(o) &&
+	if (options_have_links(o) &&
 	    (f->shared->links = links_new(f->threads[ROUTE_WORKER].worker, e)) == NULL)
 		return (-1);
 	interest_swap_imports(f->threads[ROUTE_WORKER].worker, NULL, NULL, f->settings->imports);
@@ -442,7 +439,7 @@ front_free(struct front *f)
 	announce_end(f);
 	resolver_free(f->resolver);
 	front_ocsp_free(f);
-	dns_free(f->dns);
+	lookup_link_free(f->http);
 	if (f->shared != NULL)
 		zones_free(f->shared->zones);
 	free_event(f->lame_event);

@@ -52,11 +52,11 @@ struct front {
 	struct shared *shared;
 	struct resolver *resolver; /* NULL: no operator mode */
 	struct stapler *stapler, *next_stapler; /* of settings and next; NULL: no staples */
-	struct peer_checks *peer_checks;	/* NULL: started without OCSP */
+	struct peer_checks *peer_checks;
 	struct ocsp_cache ocsp_cache;
 	struct update_log *updates; /* for the resolver; NULL: none */
 	bool waits_staples, waits_ocsp_cache, waits_resolver; /* before clients are let in */
-	struct evdns_base *dns;	   /* NULL: it opens no connections, and its sandbox forbids them */
+	struct lookup_link *http;     /* for the URL resolver and OCSP */
 	struct front_thread *threads; /* [shared->nworkers] */
 	struct doorbell *bells;	      /* [front_threads], of the workers, as they came */
 

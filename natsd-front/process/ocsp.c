@@ -2,7 +2,6 @@
 #include "config.h"
 
 #include "common/options/staple.h"
-#include "natsd-front/net/dns.h"
 #include "natsd-front/ocsp/peer_check.h"
 #include "natsd-front/ocsp/stapler.h"
 #include "natsd-front/process/front.h"
@@ -31,7 +30,7 @@ static void
 on_cache(void *arg)
 {
 	struct front *f = arg;
-	struct stapler_setup setup = { .net = { f->base, f->dns }, .ready = on_first_staples,
+	struct stapler_setup setup = { .net = { f->base, f->http }, .ready = on_first_staples,
 		.cache = &f->ocsp_cache, .revoked = on_revoked, .ctx = f };
 	struct err e;
 
@@ -58,26 +57,19 @@ front_ocsp_make(struct front *f, struct err *e)
 	ocsp_cache_configure(&f->ocsp_cache, o);
 	f->waits_ocsp_cache = options_keep_ocsp(o);
 	f->waits_staples = options_need_staples(o);
-	if (!f->waits_staples && o->ocsp == STAPLE_UNSET && !options_check_peers(o))
-		return (0);
-	if (f->dns == NULL && (f->dns = dns_new(f->base, e)) == NULL)
-		return (-1);
-	f->peer_checks = peer_checks_new(&(struct ocsp_network){ f->base, f->dns }, &f->ocsp_cache);
+	f->peer_checks = peer_checks_new(&(struct ocsp_network){ f->base, f->http }, &f->ocsp_cache);
 	return (f->peer_checks == NULL ? err_set(e, "no memory") : 0);
 }
 
 int
 front_ocsp_offer(struct front *f, struct err *e)
 {
-	struct stapler_setup setup = { .net = { f->base, f->dns }, .ready = on_offered_staples,
+	struct stapler_setup setup = { .net = { f->base, f->http }, .ready = on_offered_staples,
 		.cache = &f->ocsp_cache, .revoked = on_revoked, .ctx = f };
 	bool staples = options_need_staples(&f->next->o);
 
 	if (f->waits_staples)
 		return (err_set(e, "the first OCSP staples are still being fetched; try again"));
-	if (f->peer_checks == NULL && (staples || options_check_peers(&f->next->o)))
-		return (err_set(e, "config reload not supported for turning on OCSP, unless the server "
-		    "was started with the option ocsp"));
 	if (staples && (f->next_stapler = stapler_new(&setup, f->next, e)) == NULL)
 		return (-1);
 	return (0);

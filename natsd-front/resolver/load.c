@@ -5,7 +5,6 @@
 
 #include "natsd-front/request/claims.h"
 #include "natsd-front/resolver/resolver_priv.h"
-#include "natsd-front/tls/key.h"
 
 #define FETCHES_MAX 1024u	     /* at once; clients choose which accounts are looked for */
 #define REFETCH_NS (NS_PER_S * 9 / 10) /* at the earliest, for an account that is known */
@@ -92,44 +91,43 @@ on_read(struct entry *e, struct errand *errand, const char *failure)
 
 /* ---- the URL ---- */
 
-static struct fetch *
-get(struct resolver *r, const char *account, void (*done)(void *, struct str, const char *),
+static struct lookup *
+get(struct resolver *r, const char *account, void (*done)(void *, const struct lookup_result *),
     void *arg, struct err *e)
 {
 	char url[OPTIONS_URL_MAX + 1 + NKEY_PUBLIC_TEXT];
-	struct fetch_request rq = { .base = r->setup.base, .dns = r->setup.dns, .tls = r->tls,
-		.url = url, .timeout_ns = r->o->resolver_timeout, .body_max = JWT_MAX, .done = done,
-		.arg = arg };
+	struct lookup_request rq = { .type = LOOKUP_ACCOUNT, .timeout_ns = r->o->resolver_timeout,
+		.done = done, .arg = arg };
 	struct str base = str_of(r->o->resolver_url);
 
 	base.n -= base.n > 0 && base.p[base.n - 1] == '/';
 	snprintf(url, sizeof(url), STR_FMT "/%s", STR_ARG(base), account);
-	return (fetch_start(&rq, e));
+	rq.text = str_of(url);
+	return (lookup_start(r->setup.http, &rq, e));
 }
 
 static void
-on_http(void *arg, struct str body, const char *failure)
+on_http(void *arg, const struct lookup_result *got)
 {
 	struct entry *e = arg;
 	struct err why;
 
 	e->http = NULL;
-	if (failure == NULL && install_token(e, str_trim(body), &why) != 0)
+	if (got->failure == NULL && install_token(e, str_trim(got->data), &why) != 0)
 		log_warn("Account [%s] validation failed: %s", e->name, why.text);
-	finish(e, failure);
+	finish(e, got->failure);
 }
 
 static void
-on_probe(void *arg, struct str body, const char *failure)
+on_probe(void *arg, const struct lookup_result *got)
 {
 	struct resolver *r = arg;
 	const char *url = r->o->resolver_url, *credentials_end = strrchr(url, '@');
 
-	(void)body;
 	r->probe = NULL;
-	if (failure != NULL)
+	if (got->failure != NULL)
 		fatal("could not fetch <\"%s\">: %s", credentials_end == NULL ? url : credentials_end + 1,
-		    failure);
+		    got->failure);
 	resolver_scanned(r);
 }
 
@@ -137,33 +135,6 @@ int
 load_probe(struct resolver *r, struct err *e)
 {
 	return ((r->probe = get(r, "", on_probe, r, e)) == NULL ? err_wrap(e, "resolver") : 0);
-}
-
-static int
-add_key(SSL_CTX *tls, struct err *e)
-{
-	struct tls_key *key = tls_key_of(SSL_CTX_get0_certificate(tls), e);
-	int rc = key == NULL ? -1 : tls_key_install(key, tls, e);
-
-	tls_key_free(key);
-	return (rc);
-}
-
-int
-load_configure(struct resolver *r, struct err *e)
-{
-	SSL_CTX *tls;
-
-	if (r->o->resolver != RESOLVER_URL)
-		return (0);
-	if ((tls = fetch_tls_new(r->o->resolver_ca, r->o->resolver_cert, e)) == NULL ||
-	    (r->o->resolver_cert[0] != '\0' && add_key(tls, e) != 0)) {
-		SSL_CTX_free(tls);
-		return (err_wrap(e, "resolver_tls"));
-	}
-	SSL_CTX_free(r->tls);
-	r->tls = tls;
-	return (0);
 }
 
 /* ---- all sources ---- */

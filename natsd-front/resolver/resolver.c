@@ -50,7 +50,7 @@ static void
 entry_free(struct entry *e)
 {
 	drop_all(e->waiting);
-	fetch_cancel(e->http);
+	lookup_cancel(e->http);
 	link_free_all(e);
 	buf_free(&e->cids);
 	free(e->token);
@@ -224,14 +224,13 @@ resolver_scanned(struct resolver *r)
 	r->setup.ready(r->setup.ctx);
 }
 
-static int
-use_settings(struct resolver *r, const struct settings *s, struct err *e)
+static void
+use_settings(struct resolver *r, const struct settings *s)
 {
 	settings_release(r->settings);
 	r->settings = settings_hold(s);
 	r->o = &s->o;
 	r->scans++;
-	return (load_configure(r, e));
 }
 
 static void
@@ -265,11 +264,11 @@ resolver_new(const struct resolver_setup *setup, const struct settings *s, struc
 	r->synced = mono_now();
 	TAILQ_INIT(&r->busy);
 	STAILQ_INIT(&r->requests);
+	use_settings(r, s);
 	r->turn = evtimer_new(setup->base, on_turn, r);
 	r->tick = event_new(setup->base, -1, EV_PERSIST, on_tick, r);
 	if (r->turn != NULL && r->tick != NULL && event_add(r->tick, &tick) == 0 &&
-	    use_settings(r, s, e) == 0 && claims_open(setup->shared, r->o, e) == 0 &&
-	    updates_restore(r, e) == 0 &&
+	    claims_open(setup->shared, r->o, e) == 0 && updates_restore(r, e) == 0 &&
 	    event_base_once(setup->base, -1, EV_TIMEOUT, on_start, r, NULL) == 0)
 		return (r);
 	resolver_free(r);
@@ -279,10 +278,7 @@ resolver_new(const struct resolver_setup *setup, const struct settings *s, struc
 void
 resolver_reload(struct resolver *r, const struct settings *s)
 {
-	struct err e;
-
-	if (use_settings(r, s, &e) != 0)
-		log_error("Reloaded: failed to configure account resolver: %s", e.text);
+	use_settings(r, s);
 	store_scan(r);
 }
 
@@ -301,8 +297,7 @@ resolver_free(struct resolver *r)
 		entry_free(e);
 	}
 	name_list_free(&r->entries);
-	fetch_cancel(r->probe);
-	SSL_CTX_free(r->tls);
+	lookup_cancel(r->probe);
 	if (r->turn != NULL)
 		event_free(r->turn);
 	if (r->tick != NULL)

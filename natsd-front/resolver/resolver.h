@@ -11,14 +11,14 @@
 #include "natsd-front/worker/errand.h"
 #include "natsd-front/worker/local.h"
 
-struct evdns_base;
 struct event_base;
+struct lookup_link;
 struct resolver;
 struct update_log;
 
 struct resolver_setup {
 	struct event_base *base;
-	struct evdns_base *dns; /* for the URL resolver */
+	struct lookup_link *http; /* for the URL resolver */
 	struct shared *shared;
 	struct update_log *updates; /* CTL_STORE_UPDATES, mapped; NULL with a directory */
 	bool restarted; /* an earlier front has served clients: an unreachable URL is not fatal */

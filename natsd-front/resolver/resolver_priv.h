@@ -19,7 +19,7 @@
 #include "common/base/name_list.h"
 #include "common/message/keep.h"
 #include "natsd-front/account/claimed.h"
-#include "natsd-front/net/fetch.h"
+#include "natsd-front/net/lookup_link.h"
 #include "natsd-front/resolver/resolver.h"
 #include "natsd-front/worker/shared.h"
 
@@ -40,7 +40,7 @@ struct entry {
 
 	bool wanted, fetching;
 	struct mono fetched; /* when the last fetch began */
-	struct fetch *http;
+	struct lookup *http;
 
 	struct account *account; /* NULL: never in service */
 	unsigned reviews;	 /* that workers have not finished */
@@ -78,8 +78,7 @@ struct resolver {
 	struct bufferevent *keeper; /* NULL: away */
 	STAILQ_HEAD(, keeper_request) requests;
 
-	SSL_CTX *tls;
-	struct fetch *probe;
+	struct lookup *probe;
 	unsigned fetches;
 	uint64_t searches;
 };
@@ -106,7 +105,6 @@ entry_claimed(const struct entry *e)
 struct entry *load_want(struct resolver *, struct str name); /* NULL as for entry_get */
 void load_step(struct entry *);
 void load_found(struct entry *, struct str token); /* by another server; empty: by none */
-int load_configure(struct resolver *, struct err *);
 int load_probe(struct resolver *, struct err *); /* calls resolver_scanned() later */
 
 /* install.c.  0; -1: the account keeps the claims it has. */

@@ -8,20 +8,14 @@
 #include <stdatomic.h>
 #include <stdlib.h>
 
+#include "common/tls/chain.h"
 #include "natsd-front/tls/alert.h"
-#include "natsd-front/tls/chain.h"
 #include "natsd-front/tls/context.h"
 #include "natsd-front/tls/key.h"
 #include "natsd-front/tls/library.h"
 #include "natsd-front/tls/ticket.h"
 #include "natsd-front/tls/why.h"
 #include "natsd-front/tls/tls.h"
-
-/*
- * What nats-server's library takes and ours would refuse at its usual level: 1024-bit RSA keys of
- * certificates, and the ciphers that the file names on its own responsibility.
- */
-#define SECURITY_LEVEL 1
 
 struct own { /* a certificate that we show */
 	X509 *leaf;
@@ -112,7 +106,7 @@ make_one(struct tls_context *t, enum tls_use use, const struct tls_options *o, s
 
 	if (ctx == NULL)
 		return (tls_library_error(e, "TLS"));
-	SSL_CTX_set_security_level(ctx, SECURITY_LEVEL);
+	SSL_CTX_set_security_level(ctx, TLS_SECURITY_LEVEL);
 	SSL_CTX_set_options(ctx, SSL_OP_NO_COMPRESSION | SSL_OP_NO_RENEGOTIATION |
 	    SSL_OP_CIPHER_SERVER_PREFERENCE | SSL_OP_PRIORITIZE_CHACHA);
 	SSL_CTX_set_mode(ctx, SSL_MODE_RELEASE_BUFFERS | SSL_MODE_ENABLE_PARTIAL_WRITE |
@@ -352,27 +346,14 @@ demand(struct tls_context *t, SSL_CTX *ctx, const struct tls_options *o, struct 
 
 /* ---- the certificates of servers that we dial ---- */
 
-static bool
-bears_name(X509 *cert, const char *name)
-{
-	int address = X509_check_ip_asc(cert, name, 0); /* -2: the name is no address */
-
-	return (address == 1 || (address == -2 && X509_check_host(cert, name, 0,
-	    X509_CHECK_FLAG_NEVER_CHECK_SUBJECT | X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS, NULL) == 1));
-}
-
 static int
 verify_server(X509_STORE_CTX *store, void *context)
 {
 	SSL *ssl = X509_STORE_CTX_get_ex_data(store, SSL_get_ex_data_X509_STORE_CTX_idx());
-	X509 *cert = X509_STORE_CTX_get0_cert(store);
 	const struct tls_context *t = context;
-	int error = X509_V_ERR_HOSTNAME_MISMATCH;
-	int64_t seconds_left;
+	int error = tls_chain_verify_server(store, t->anchors, tls_of(ssl)->expected_name,
+	    &tls_of(ssl)->path);
 
-	if (bears_name(cert, tls_of(ssl)->expected_name))
-		error = tls_chain_verify(cert, X509_STORE_CTX_get0_untrusted(store), t->anchors, true,
-		    &seconds_left, &tls_of(ssl)->path);
 	X509_STORE_CTX_set_error(store, error);
 	return (tls_why_unverified(error == X509_V_OK, store));
 }

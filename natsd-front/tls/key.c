@@ -3,8 +3,8 @@
 #include <openssl/ssl.h>
 #include <stdlib.h>
 
+#include "common/tls/key_provider.h"
 #include "natsd-front/tls/key.h"
-#include "natsd-front/tls/key_provider.h"
 #include "natsd-front/tls/library.h"
 
 struct tls_key {

@@ -53,6 +53,8 @@ enum local_type {
 	LOCAL_SYNCED, /* main passes that of natsd-js on to every worker */
 	LOCAL_STOPPED,
 	LOCAL_OCSP, /* to main */
+	LOCAL_LOOKUP_ASK,    /* to main: natsd-lookup is needed */
+	LOCAL_LOOKUP_SOCKET, /* to ROUTE_WORKER: an int, the socket to a new natsd-lookup */
 	/* Operator mode; all but the first carry a struct local_account. */
 	LOCAL_ERRAND,	 /* to main */
 	LOCAL_CLAIMS,	 /* to workers: the account has other claims */

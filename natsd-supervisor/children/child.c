@@ -59,23 +59,35 @@ open_program(struct program *p, struct err *e)
 }
 
 int
-child_program(enum role role, struct program *p, struct err *e)
+child_own_program(struct program *p, struct err *e)
+{
+	ssize_t n = readlink(process_own_executable, p->path, sizeof(p->path) - 1);
+
+	if (n > 0)
+		p->path[n] = '\0';
+	else
+		snprintf(p->path, sizeof(p->path), "%s", process_own_executable);
+	p->fd = process_open_executable(process_own_executable);
+	return (p->fd == -1 ? err_sys(e, "open %s", process_own_executable) : 0);
+}
+
+int
+child_program(enum role role, const char *own, struct program *p, struct err *e)
 {
 	const char *name = role_program(role);
-	char self[PATH_MAX], *end;
-	ssize_t n = readlink(process_own_executable, self, sizeof(self) - 1);
+	char top[PATH_MAX], *end;
 
 	if (role == ROLE_KEEPER) { /* our own executable under another name */
 		snprintf(p->path, sizeof(p->path), "%s", name);
-		p->fd = process_open_executable(process_own_executable);
-		return (p->fd == -1 ? err_sys(e, "execute %s", name) : 0);
+		p->fd = process_open_executable(own);
+		return (p->fd == -1 ? err_sys(e, "execute %s as %s", own, name) : 0);
 	}
-	self[n < 0 ? 0 : n] = '\0';
+	snprintf(top, sizeof(top), "%s", own);
 	for (int up = 0; up < 2; up++)
-		if ((end = strrchr(self, '/')) != NULL)
+		if ((end = strrchr(top, '/')) != NULL)
 			*end = '\0';
 	/* In a build tree every program stands in a folder of its own name. */
-	snprintf(p->path, sizeof(p->path), "%.*s/%s/%s", PATH_MAX - 64, self, name, name);
+	snprintf(p->path, sizeof(p->path), "%.*s/%s/%s", PATH_MAX - 64, top, name, name);
 	if (access(p->path, F_OK) != 0)
 		snprintf(p->path, sizeof(p->path), "%s/%s", LIBEXECDIR, name);
 	return (open_program(p, e));
@@ -138,23 +150,54 @@ leave_signals_to_us(void)
 	sigprocmask(SIG_SETMASK, &none, NULL);
 }
 
-/* "TZ=..." of our own environment: pages show local times.  NULL: it is not there. */
+/* "NAME=value" of our own environment; NULL: it is not set. */
 static char *
-time_zone(void)
+variable(const char *name)
 {
-	char **at = environ;
+	size_t n = strlen(name);
 
-	while (at != NULL && *at != NULL && strncmp(*at, "TZ=", 3) != 0)
-		at++;
-	return (at == NULL ? NULL : *at);
+	for (char **at = environ; at != NULL && *at != NULL; at++)
+		if (strncmp(*at, name, n) == 0 && (*at)[n] == '=')
+			return (*at);
+	return (NULL);
+}
+
+/* Our environment may hold passwords, so each role gets only what it uses. */
+static const struct inherited {
+	const char *name;
+	unsigned roles;
+} inherited[] = {
+	{ "TZ", CTL_CHILDREN }, /* pages show local times */
+	{ "HTTP_PROXY", ROLE_LOOKUP },
+	{ "HTTPS_PROXY", ROLE_LOOKUP },
+	{ "NO_PROXY", ROLE_LOOKUP },
+	{ "http_proxy", ROLE_LOOKUP },
+	{ "https_proxy", ROLE_LOOKUP },
+	{ "no_proxy", ROLE_LOOKUP },
+	{ "RES_OPTIONS", ROLE_LOOKUP },
+	{ "LOCALDOMAIN", ROLE_LOOKUP },
+};
+
+#define INHERITED_COUNT (sizeof(inherited) / sizeof(inherited[0]))
+
+static void
+make_environment(enum role role, char *envp[INHERITED_COUNT + 2])
+{
+	static char malloc_arenas[] = "MALLOC_ARENA_MAX=2";
+	size_t n = 0;
+
+	envp[n++] = malloc_arenas;
+	for (size_t i = 0; i < INHERITED_COUNT; i++)
+		if ((inherited[i].roles & role) != 0 && (envp[n] = variable(inherited[i].name)) != NULL)
+			n++;
+	envp[n] = NULL;
 }
 
 static void __attribute__((noreturn))
-become(const struct program *p, char *const *wrapper, pid_t parent, int ctl, int log, int err)
+become(enum role role, const struct program *p, char *const *wrapper, pid_t parent, int ctl, int log,
+    int err)
 {
-	static char malloc_arenas[] = "MALLOC_ARENA_MAX=2";
-	char *argv[WRAPPER_WORDS_MAX + 2] = { 0 };
-	char *envp[] = { malloc_arenas, time_zone(), NULL };
+	char *argv[WRAPPER_WORDS_MAX + 2] = { 0 }, *envp[INHERITED_COUNT + 2];
 	const char *path = p->path;
 	unsigned n = 0;
 
@@ -165,6 +208,7 @@ become(const struct program *p, char *const *wrapper, pid_t parent, int ctl, int
 	standard_descriptors(err);
 	place_descriptors(ctl, log, p);
 	leave_signals_to_us();
+	make_environment(role, envp);
 	for (; wrapper != NULL && wrapper[n] != NULL && n < WRAPPER_WORDS_MAX; n++)
 		argv[n] = wrapper[n];
 	memcpy(&argv[n], &path, sizeof(path));
@@ -201,7 +245,7 @@ child_spawn(struct child *c, const struct program *p, int log_fd, int err_fd, ch
 		goto close_ends;
 	}
 	if ((pid = fork()) == 0)
-		become(p, wrapper, parent, pair[1], log_fd, err_fd);
+		become(c->role, p, wrapper, parent, pair[1], log_fd, err_fd);
 	if (pid == -1) {
 		err_sys(e, "start %s", p->path);
 		goto free_ctl;

@@ -83,9 +83,12 @@ void child_kill(struct child *, const char *why); /* SIGKILL; "": its own death 
 /* child_not_started - there was no process to begin with: waits as after a useless life. */
 void child_not_started(struct child *, const char *why);
 
-/* child_program - finds a role's executable: beside our own in a build tree, else in LIBEXECDIR.
- * 0; -1: it cannot be executed. */
-int child_program(enum role, struct program *, struct err *);
+/* child_own_program - our own executable, and the path where it was installed.  0; -1. */
+int child_own_program(struct program *, struct err *);
+
+/* child_program - opens the executable that is installed for a role now: beside `own`, our own path,
+ * in a build tree, else in LIBEXECDIR.  0; -1: it cannot be executed. */
+int child_program(enum role, const char *own, struct program *, struct err *);
 
 const char *child_state_name(enum child_state);
 

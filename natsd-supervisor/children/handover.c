@@ -1,5 +1,7 @@
 #include "config.h"
 
+#include <sys/socket.h>
+
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -60,6 +62,33 @@ handover_config(struct child *c, const struct options *o, struct err *e)
 	rc = ctl_send_config(c->ctl, &m, fd, e);
 	close(fd);
 	return (rc);
+}
+
+/* A failed send means that the child is dead; its successor gets everything again. */
+void
+handover_store(struct supervised *to, enum ctl_store kind, int fd)
+{
+	if (fd == -1 || to->child.ctl == NULL)
+		return;
+	(void)ctl_send_store(to->child.ctl, &(struct ctl_store_msg){ kind }, fd, NULL);
+	supervise_flush(to);
+}
+
+int
+handover_link(struct supervise *s, struct supervised *other, enum ctl_store kind, struct err *e)
+{
+	struct supervised *front = &s->children[SUPERVISE_FRONT];
+	int pair[2];
+
+	if (front->child.ctl == NULL || other->child.ctl == NULL)
+		return (0);
+	if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0, pair) != 0)
+		return (err_sys(e, "socket to %s", role_program(other->child.role)));
+	handover_store(front, kind, pair[0]);
+	handover_store(other, kind, pair[1]);
+	close(pair[0]);
+	close(pair[1]);
+	return (0);
 }
 
 static int
@@ -159,6 +188,8 @@ handover(struct supervise *s, struct supervised *sd, struct err *e)
 		return (-1);
 	if (sd->child.role == ROLE_KEEPER)
 		return (keeper_handover(s, sd, e));
+	if (sd->child.role == ROLE_LOOKUP)
+		return (lookup_handover(s, sd, e));
 	if (sd->child.role == ROLE_FRONT && give_listeners(s, sd, e) != 0)
 		return (-1);
 	if (rings_hand(s->rings, ctl, sd->child.role, 0, 1, s->children[SUPERVISE_FRONT].child.life,
@@ -170,6 +201,6 @@ handover(struct supervise *s, struct supervised *sd, struct err *e)
 	if (sd->child.role == ROLE_RAFT && give_logs(s, sd, e) != 0)
 		return (-1);
 	if (sd->child.role == ROLE_FRONT)
-		return (keeper_handover(s, sd, e));
+		return (keeper_handover(s, sd, e) != 0 ? -1 : lookup_connect(s, e));
 	return (ctl_send_go(ctl, &go, e));
 }

@@ -182,8 +182,10 @@ static void
 tell_lost(struct supervise *s, struct supervised *sd)
 {
 	reload_lost(s, sd);
-	if (sd->child.role == ROLE_KEEPER && sd->child.state == CHILD_GONE)
-		supervise_start_soon(s, sd); /* see keeper_follow(); not during a shutdown */
+	if (!has_rings(sd) && sd->child.state == CHILD_GONE) { /* it needs another sandbox */
+		supervise_start_soon(s, sd);		       /* not during a shutdown */
+		sd->child.wait_until = mono_add_ms(sd->child.started, child_policy.step_ms);
+	}
 	restart_lost(s, sd);
 }
 
@@ -291,7 +293,7 @@ renew_rings_of(struct supervise *s, struct supervised *sd)
 	for (unsigned i = 0; i < SUPERVISE_CHILDREN; i++) {
 		struct supervised *peer = &s->children[i];
 
-		if (peer == sd || !peer->wanted || i == SUPERVISE_KEEPER)
+		if (peer == sd || !peer->wanted || !has_rings(peer))
 			continue;
 		if (rings_renew(s->rings, sd->child.role, peer->child.role, &e) != 0)
 			fatal("%s", e.text);
@@ -318,12 +320,13 @@ last_words(struct supervise *s, struct supervised *sd)
 static void
 bury(struct supervise *s, struct supervised *sd, int status)
 {
-	bool asked = sd->child.state == CHILD_STOPPING || s->stopping;
+	bool asked = sd->child.state == CHILD_STOPPING || s->stopping ||
+	    (sd->child.role == ROLE_LOOKUP && status == 0); /* it makes way for a new process */
 
 	drop_events(sd);
 	last_words(s, sd);
 	logserver_bury(s->setup.log, &sd->child.words);
-	if (sd->child.role != ROLE_KEEPER && rings_answered(s->rings, sd->child.role))
+	if (has_rings(sd) && rings_answered(s->rings, sd->child.role))
 		sd->child.useful++;
 	child_buried(&sd->child, status, asked);
 	tell_lost(s, sd);
@@ -347,7 +350,7 @@ bury(struct supervise *s, struct supervised *sd, int status)
 	}
 	if (sd->child.replaced_rings)
 		renew_rings_of(s, sd);
-	else if (sd->child.role != ROLE_KEEPER)
+	else if (has_rings(sd))
 		rings_death(s->rings, sd->child.role, died_by_fault(sd, status));
 	supervise_tell_front(s, sd);
 	start_waiting(s);
@@ -461,7 +464,7 @@ make_shared(struct supervise *s, struct err *e)
 	unsigned roles = ROLE_FRONT;
 
 	for (unsigned i = 0; i < SUPERVISE_CHILDREN; i++)
-		if (s->children[i].wanted && i != SUPERVISE_KEEPER)
+		if (s->children[i].wanted && has_rings(&s->children[i]))
 			roles |= (unsigned)s->children[i].child.role;
 	s->rings = rings_new(s->setup.front_threads, roles, ring_bytes(&s->options), e);
 	if (s->rings == NULL || (s->accounts = account_table_make(e)) == -1)
@@ -489,7 +492,7 @@ struct supervise *
 supervise_new(const struct supervise_setup *setup, struct err *e)
 {
 	static const enum role roles[SUPERVISE_CHILDREN] = { ROLE_FRONT, ROLE_JS, ROLE_RAFT,
-		ROLE_KEEPER };
+		ROLE_KEEPER, ROLE_LOOKUP };
 	struct supervise *s = calloc(1, sizeof(*s));
 
 	if (s == NULL || options_copy(&s->options, setup->options, e) != 0) {
@@ -499,14 +502,16 @@ supervise_new(const struct supervise_setup *setup, struct err *e)
 	s->setup = *setup;
 	s->setup.options = NULL; /* ours is the copy */
 	s->keeper.jwt_dir = s->keeper.peers.fd = s->keeper.staples.fd = s->keeper.updates = -1;
-	s->accounts = s->restart.spare.fd = -1;
+	s->lookup = (struct lookup_parts){ .roots = -1, .key_channel = { -1, -1 } };
+	s->accounts = s->own.fd = s->restart.spare.fd = -1;
 	s->usage_asked = mono_now();
 	for (unsigned i = 0; i < SUPERVISE_CHILDREN; i++) {
 		s->children[i].owner = s;
 		s->children[i].program.fd = -1;
 		s->children[i].child.role = roles[i];
 		s->children[i].child.state = CHILD_WAITING;
-		s->children[i].wanted = roles[i] == ROLE_FRONT || setup->dev_roles ||
+		s->children[i].wanted = roles[i] == ROLE_FRONT ||
+		    (setup->dev_roles && has_rings(&s->children[i])) ||
 		    (roles[i] == ROLE_JS && s->options.jetstream) ||
 		    (roles[i] == ROLE_RAFT && s->options.js_cluster_size > 0);
 	}
@@ -540,21 +545,29 @@ supervise_free(struct supervise *s)
 	rings_free(s->rings);
 	if (s->accounts != -1)
 		close(s->accounts);
+	if (s->own.fd != -1)
+		close(s->own.fd);
 	keeper_parts_free(&s->keeper);
+	lookup_parts_free(&s->lookup);
 	options_free(&s->options);
 	options_free(&s->next);
 	free(s);
 }
 
+/* Programs that a reload may start later are opened too, while they are of our release. */
 int
 supervise_start(struct supervise *s, struct err *e)
 {
+	if (child_own_program(&s->own, e) != 0)
+		return (-1);
 	for (unsigned i = 0; i < SUPERVISE_CHILDREN; i++) {
 		struct supervised *sd = &s->children[i];
 
-		if (sd->wanted && child_program(sd->child.role, &sd->program, e) != 0)
+		if (child_program(sd->child.role, s->own.path, &sd->program, e) != 0 && sd->wanted)
 			return (-1);
 	}
+	if (lookup_prepare(s, &s->options, e) != 0)
+		return (-1);
 	start_waiting(s);
 	return (0);
 }

@@ -23,23 +23,13 @@ close_fd(int *fd)
 	*fd = -1;
 }
 
-/* A failed send means that the child is dead; its successor gets everything again. */
-static void
-give(struct supervised *to, enum ctl_store kind, int fd)
-{
-	if (fd == -1 || to->child.ctl == NULL)
-		return;
-	(void)ctl_send_store(to->child.ctl, &(struct ctl_store_msg){ kind }, fd, NULL);
-	supervise_flush(to);
-}
-
 static int
-connect_both(struct supervise *s, enum ctl_store kind, int type, int pair[2], struct err *e)
+make_channel(struct supervise *s, int pair[2], struct err *e)
 {
-	if (socketpair(AF_UNIX, type | SOCK_NONBLOCK | SOCK_CLOEXEC, 0, pair) != 0)
+	if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_NONBLOCK | SOCK_CLOEXEC, 0, pair) != 0)
 		return (err_sys(e, "socket to natsd-keeper"));
-	give(&s->children[SUPERVISE_FRONT], kind, pair[0]);
-	give(&s->children[SUPERVISE_KEEPER], kind, pair[1]);
+	handover_store(&s->children[SUPERVISE_FRONT], CTL_STORE_KEY_CHANNEL, pair[0]);
+	handover_store(&s->children[SUPERVISE_KEEPER], CTL_STORE_KEY_CHANNEL, pair[1]);
 	return (0);
 }
 
@@ -52,8 +42,7 @@ make_channels(struct supervise *s, struct err *e)
 
 	for (; k->nchannels < KEY_CHANNELS_MAX && (k->nchannels < 2 || k->nchannels < cpus);
 	    k->nchannels++)
-		if (connect_both(s, CTL_STORE_KEY_CHANNEL, SOCK_SEQPACKET,
-		    k->channels[k->nchannels], e) != 0)
+		if (make_channel(s, k->channels[k->nchannels], e) != 0)
 			return (-1);
 	return (0);
 }
@@ -126,44 +115,32 @@ keeper_parts_free(struct keeper_parts *k)
 
 /* ---- a new process ---- */
 
-static int
-link_both(struct supervise *s, enum ctl_store kind, struct err *e)
-{
-	int pair[2];
-
-	if (s->children[SUPERVISE_FRONT].child.ctl == NULL ||
-	    s->children[SUPERVISE_KEEPER].child.ctl == NULL)
-		return (0);
-	if (connect_both(s, kind, SOCK_STREAM, pair, e) != 0)
-		return (-1);
-	close(pair[0]);
-	close(pair[1]);
-	return (0);
-}
-
 int
 keeper_handover(struct supervise *s, struct supervised *sd, struct err *e)
 {
 	const struct keeper_parts *k = &s->keeper;
+	struct supervised *keeper = &s->children[SUPERVISE_KEEPER];
 	bool front = sd->child.role == ROLE_FRONT;
 
 	if (front) {
-		give(sd, CTL_STORE_UPDATES, k->updates);
+		handover_store(sd, CTL_STORE_UPDATES, k->updates);
 		for (unsigned i = 0; i < k->nchannels; i++)
-			give(sd, CTL_STORE_KEY_CHANNEL, k->channels[i][0]);
+			handover_store(sd, CTL_STORE_KEY_CHANNEL, k->channels[i][0]);
 	} else {
-		give(sd, CTL_STORE_FILE, k->jwt_dir);
-		give(sd, CTL_STORE_OCSP_DIR, k->peers.fd);
-		give(sd, CTL_STORE_STAPLE_DIR, k->staples.fd);
+		handover_store(sd, CTL_STORE_FILE, k->jwt_dir);
+		handover_store(sd, CTL_STORE_OCSP_DIR, k->peers.fd);
+		handover_store(sd, CTL_STORE_STAPLE_DIR, k->staples.fd);
 	}
 	if (ctl_send_go(sd->child.ctl, &(struct ctl_go){ 0 }, e) != 0)
 		return (-1);
 	/* The keeper starts a thread for each, which must happen inside the sandbox. */
 	for (unsigned i = 0; !front && i < k->nchannels; i++)
-		give(sd, CTL_STORE_KEY_CHANNEL, k->channels[i][1]);
-	if (k->jwt_dir != -1 && link_both(s, CTL_STORE_KEEPER, e) != 0)
+		handover_store(sd, CTL_STORE_KEY_CHANNEL, k->channels[i][1]);
+	if (!front)
+		handover_store(sd, CTL_STORE_LOOKUP_KEY, s->lookup.key_channel[1]);
+	if (k->jwt_dir != -1 && handover_link(s, keeper, CTL_STORE_KEEPER, e) != 0)
 		return (-1);
-	return (k->keeps_ocsp ? link_both(s, CTL_STORE_OCSP_LINK, e) : 0);
+	return (k->keeps_ocsp ? handover_link(s, keeper, CTL_STORE_OCSP_LINK, e) : 0);
 }
 
 /* ---- a reload ---- */
@@ -177,7 +154,7 @@ keeper_prepare(struct supervise *s, const struct options *next, struct err *e)
 		return (-1);
 	if (!keeper_wanted(next) || keeper->program.fd != -1)
 		return (0);
-	return (child_program(ROLE_KEEPER, &keeper->program, e));
+	return (child_program(ROLE_KEEPER, s->own.path, &keeper->program, e));
 }
 
 void

@@ -10,7 +10,14 @@
 #include "natsd-supervisor/children/rings.h"
 #include "natsd-supervisor/children/supervise.h"
 
-enum { SUPERVISE_FRONT, SUPERVISE_JS, SUPERVISE_RAFT, SUPERVISE_KEEPER, SUPERVISE_CHILDREN };
+enum {
+	SUPERVISE_FRONT,
+	SUPERVISE_JS,
+	SUPERVISE_RAFT,
+	SUPERVISE_KEEPER,
+	SUPERVISE_LOOKUP,
+	SUPERVISE_CHILDREN
+};
 
 struct supervised {
 	struct child child;
@@ -24,6 +31,13 @@ struct supervised {
 	bool awaited;	   /* the present step of the reload waits for it */
 	unsigned probe;	   /* act that is being tried */
 };
+
+/* The keeper and natsd-lookup have sockets to the front instead. */
+static inline bool
+has_rings(const struct supervised *sd)
+{
+	return (sd->child.role != ROLE_KEEPER && sd->child.role != ROLE_LOOKUP);
+}
 
 enum reload_step { RELOAD_IDLE, RELOAD_OFFER, RELOAD_ENABLE, RELOAD_HUBS, RELOAD_FRONT };
 enum restart_step { RESTART_IDLE, RESTART_TRIAL, RESTART_STOP, RESTART_START, RESTART_FALLBACK };
@@ -53,13 +67,21 @@ struct keeper_parts {
 	bool keeps_ocsp;
 };
 
+/* What outlives natsd-lookup; a descriptor is -1 until options need it. */
+struct lookup_parts {
+	int roots;	    /* the system's authorities, in sealed memory */
+	int key_channel[2]; /* its end, the keeper's end */
+};
+
 struct supervise {
 	struct supervise_setup setup;
 	struct options options; /* committed */
 	struct supervised children[SUPERVISE_CHILDREN];
 	struct rings *rings;
 	int accounts;
+	struct program own; /* the executable that we run */
 	struct keeper_parts keeper;
+	struct lookup_parts lookup;
 	struct event *tick, *wake, *deadline;
 	uint64_t pings, highest_cid;
 	uint64_t usage_cpu_ns;	/* at the front's last question */
@@ -88,6 +110,17 @@ int handover_hello(struct supervise *, struct child *, struct err *);
 void handover_rings(struct supervise *, struct supervised *to, enum role peer);
 /* handover_peer - how `about` is doing, told to `to`. */
 void handover_peer(struct supervised *to, const struct supervised *about);
+/* handover_store - a descriptor, unless it is -1 or the child has no process. */
+void handover_store(struct supervised *to, enum ctl_store, int fd);
+/* handover_link - a new stream socket between the front and `other`, if both run.  0; -1. */
+int handover_link(struct supervise *, struct supervised *other, enum ctl_store, struct err *);
+
+/* supervise_lookup.c */
+int lookup_prepare(struct supervise *, const struct options *, struct err *); /* first or offered */
+void lookup_asked(struct supervise *); /* by the front */
+int lookup_handover(struct supervise *, struct supervised *, struct err *); /* GO included */
+int lookup_connect(struct supervise *, struct err *); /* after GO to the front or natsd-lookup */
+void lookup_parts_free(struct lookup_parts *);
 
 /* supervise_keeper.c */
 bool keeper_wanted(const struct options *);

@@ -63,7 +63,7 @@ enable_js(struct supervise *s, struct supervised *js)
 {
 	struct err e;
 
-	if ((js->program.fd == -1 && child_program(ROLE_JS, &js->program, &e) != 0) ||
+	if ((js->program.fd == -1 && child_program(ROLE_JS, s->own.path, &js->program, &e) != 0) ||
 	    rings_add(s->rings, ROLE_JS, s->setup.front_threads, &e) != 0) {
 		rings_remove(s->rings, ROLE_JS);
 		refuse(s, "Can't start JetStream: ", str_of(e.text));
@@ -140,6 +140,7 @@ next_step(struct supervise *s)
 		tell_verdict(js, s->options.generation, true);
 		tell_verdict(&s->children[SUPERVISE_RAFT], s->options.generation, true);
 		tell_verdict(&s->children[SUPERVISE_KEEPER], s->options.generation, true);
+		tell_verdict(&s->children[SUPERVISE_LOOKUP], s->options.generation, true);
 		keeper_follow(s);
 		break;
 	case RELOAD_HUBS:
@@ -232,7 +233,8 @@ supervise_reload(struct supervise *s, const struct options *next,
 {
 	if (s->reload != RELOAD_IDLE)
 		return (err_set(e, "another reload is under way"));
-	if (keeper_prepare(s, next, e) != 0 || options_copy(&s->next, next, e) != 0)
+	if (keeper_prepare(s, next, e) != 0 || lookup_prepare(s, next, e) != 0 ||
+	    options_copy(&s->next, next, e) != 0)
 		return (-1);
 	s->reload = RELOAD_OFFER;
 	s->refused[0] = '\0';

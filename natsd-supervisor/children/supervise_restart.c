@@ -106,7 +106,7 @@ supervise_restart(struct supervise *s, enum role role, void (*done)(void *ctx, c
 		return (err_set(e, "another restart is under way"));
 	*r = (struct restart){ .trial.role = role, .spare.fd = -1, .done = done, .ctx = ctx,
 		.target = &s->children[role == ROLE_JS ? SUPERVISE_JS : SUPERVISE_RAFT] };
-	if (check_possible(s, e) != 0 || child_program(role, &r->spare, e) != 0 ||
+	if (check_possible(s, e) != 0 || child_program(role, s->own.path, &r->spare, e) != 0 ||
 	    supervise_spawn(s, &r->trial, &r->spare, e) != 0) {
 		close_spare(r);
 		return (-1);

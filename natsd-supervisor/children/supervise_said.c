@@ -53,7 +53,7 @@ on_ready(struct supervise *s, struct supervised *sd, struct ctl_msg *msg)
 		supervise_tell_hubs(s);
 	reload_ready(s, sd);
 	restart_ready(s, sd);
-	if (s->setup.probe && sd->child.role != ROLE_KEEPER)
+	if (s->setup.probe && has_rings(sd))
 		probe_next(sd);
 	if (!s->ready && all_up(s)) {
 		s->ready = true;
@@ -105,7 +105,7 @@ on_peer_fault(struct supervise *s, struct supervised *sd, struct ctl_msg *msg)
 	if (ctl_get_peer_fault(msg, &m) != 0)
 		return (-1);
 	for (unsigned i = 0; i < SUPERVISE_CHILDREN; i++)
-		if (sd->child.role == ROLE_FRONT && i != SUPERVISE_FRONT && i != SUPERVISE_KEEPER &&
+		if (sd->child.role == ROLE_FRONT && i != SUPERVISE_FRONT && has_rings(&s->children[i]) &&
 		    (uint32_t)s->children[i].child.role == m.role)
 			to_replace = &s->children[i];
 	log_error("%s says of its rings with %s: " STR_FMT "; %s is started again on fresh ones",
@@ -173,6 +173,18 @@ on_mqtt_stopped(struct supervise *s, struct supervised *sd, struct ctl_msg *msg)
 		return (-1);
 	if (s->awaits_mqtt)
 		stop_hubs(s);
+	return (0);
+}
+
+static int
+on_lookup_ask(struct supervise *s, struct supervised *sd, struct ctl_msg *msg)
+{
+	struct ctl_lookup_ask m;
+
+	(void)sd;
+	if (ctl_get_lookup_ask(msg, &m) != 0)
+		return (-1);
+	lookup_asked(s);
 	return (0);
 }
 
@@ -258,6 +270,7 @@ supervise_said(struct supervise *s, struct supervised *sd, struct ctl_msg *m)
 		[CTL_PEER_FAULT] = on_peer_fault,
 		[CTL_LAME_DONE] = on_lame_done,
 		[CTL_MQTT_STOPPED] = on_mqtt_stopped,
+		[CTL_LOOKUP_ASK] = on_lookup_ask,
 		[CTL_STOPPED] = on_stopped,
 		[CTL_USAGE_ASK] = on_usage_ask,
 		[CTL_PROBED] = on_probed,

@@ -1,7 +1,7 @@
 /*
  * supervise_stop - the shutdown.  natsd-js and natsd-raft go first, so that the front can deliver
  * their last replies; its answer to a ping shows that every worker has read them.  The keeper
- * goes last, since the front needs it to the end.
+ * and natsd-lookup go last, since the front needs them to the end.
  *
  * Before all that, the front closes its MQTT clients, whose Wills need JetStream.
  */
@@ -64,13 +64,15 @@ stop_next(struct supervise *s)
 	}
 	if (!s->stopping || hubs_run(s))
 		return;
-	if (front->child.pid == 0 && s->children[SUPERVISE_KEEPER].child.pid == 0) {
+	if (front->child.pid == 0 && s->children[SUPERVISE_KEEPER].child.pid == 0 &&
+	    s->children[SUPERVISE_LOOKUP].child.pid == 0) {
 		s->setup.on_stopped(s->setup.ctx);
 		return;
 	}
 	event_add(s->deadline, &stop_time);
 	if (front->child.pid == 0) {
 		stop_ask(&s->children[SUPERVISE_KEEPER], false);
+		stop_ask(&s->children[SUPERVISE_LOOKUP], false);
 	} else if (js->child.state == CHILD_GONE && js->wanted && s->stop_ping == 0) {
 		log_info("JetStream Shutdown");
 		supervise_tell_front(s, js);

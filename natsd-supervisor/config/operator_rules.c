@@ -8,7 +8,6 @@
 #include "common/jwt/trust.h"
 #include "common/text/quote.h"
 #include "natsd-supervisor/config/operator.h"
-#include "natsd-supervisor/config/tls_files.h"
 
 #define JWT_CONNECT_LINE 65536 /* default of max_connect_line where CONNECT carries tokens */
 #define NOT_RELOADED "config reload not supported for "
@@ -34,20 +33,6 @@ take_from_operators(struct options *o, const struct trust *t, struct err *e)
 	return (option_set_string(o, options_row("resolver_url"), str_of(url), e));
 }
 
-static int
-default_authorities(struct options *o, struct err *e)
-{
-	char *pem;
-
-	if (o->resolver_ca[0] != '\0' || !str_starts(str_of(o->resolver_url), STR("https:")))
-		return (0);
-	if ((pem = tls_files_system(e)) == NULL)
-		return (-1);
-	free(o->resolver_ca);
-	o->resolver_ca = pem;
-	return (0);
-}
-
 int
 operator_resolve(struct options *o, struct err *e)
 {
@@ -62,7 +47,7 @@ operator_resolve(struct options *o, struct err *e)
 		return (-1);
 	rc = take_from_operators(o, &t, e);
 	trust_free(&t);
-	return (rc != 0 ? rc : default_authorities(o, e));
+	return (rc);
 }
 
 /* ---- checks ---- */

@@ -2,6 +2,10 @@
 
 #include "natsd-supervisor/config/tls_files.h"
 
+#include <sys/stat.h>
+
+#include <dirent.h>
+#include <limits.h>
 #include <openssl/bio.h>
 #include <openssl/evp.h>
 #include <openssl/pem.h>
@@ -9,8 +13,11 @@
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
+#include <unistd.h>
+#include <xxhash.h>
 
 #include "common/base/buf.h"
+#include "common/base/id_table.h"
 #include "common/conf/conf.h"
 
 /* ---- PEM ---- */
@@ -388,52 +395,105 @@ tls_files_authorities(const char *file, char **pem, struct err *e)
 	return (rc);
 }
 
-static int
-read_unchecked(const char *file, char **pem, struct err *e)
+/* ---- the system's authorities ---- */
+
+struct roots {
+	BIO *out;
+	struct id_table seen; /* by the hash of a certificate: a folder repeats most of the bundle */
+	bool failed;
+};
+
+/* False: the file cannot be read, or has no certificate. */
+static bool
+add_root_file(struct roots *r, const char *file)
 {
+	bool any = false;
 	char *data;
 	size_t n;
-	BIO *in = open_pem(file, &data, &n, e), *out = BIO_new(BIO_s_mem());
-	int rc = in != NULL && out != NULL ? 0 : -1;
+	BIO *in = open_pem(file, &data, &n, NULL);
 
-	for (struct pem p; rc == 0 && pem_next(in, &p); pem_free(&p))
-		if (pem_is_cert(&p))
-			rc = write_block(out, "CERTIFICATE", &p, e);
-	if (rc == 0 && (*pem = text_of(out, e)) == NULL)
-		rc = -1;
-	BIO_free(out);
-	if (in != NULL)
-		close_pem(in, data, n);
-	return (rc);
+	if (in == NULL)
+		return (false);
+	for (struct pem p; pem_next(in, &p); pem_free(&p)) {
+		uint64_t hash = XXH3_64bits(p.data, (size_t)p.n);
+
+		any |= pem_is_cert(&p);
+		if (pem_is_cert(&p) && id_table_get(&r->seen, hash) == NULL)
+			r->failed |= id_table_put(&r->seen, hash, r) != 0 ||
+			    write_block(r->out, "CERTIFICATE", &p, NULL) != 0;
+	}
+	close_pem(in, data, n);
+	return (any);
 }
 
-static char *
-read_system(int (*read_file)(const char *, char **, struct err *), struct err *e)
+/* c_rehash links to each file of a folder under a second name. */
+static bool
+is_second_name(const char *path)
 {
-	static const char *const places[] = { "/etc/ssl/certs/ca-certificates.crt",
+	char target[PATH_MAX];
+	ssize_t n = readlink(path, target, sizeof(target));
+
+	return (n > 0 && memchr(target, '/', (size_t)n) == NULL);
+}
+
+static void
+add_root_folder(struct roots *r, struct str folder)
+{
+	const struct dirent *entry;
+	char path[PATH_MAX];
+	struct stat st;
+	DIR *dir;
+
+	str_terminate(path, sizeof(path), folder);
+	if ((dir = opendir(path)) == NULL)
+		return;
+	while ((entry = readdir(dir)) != NULL) {
+		snprintf(path, sizeof(path), STR_FMT "/%s", STR_ARG(folder), entry->d_name);
+		if (!is_second_name(path) && stat(path, &st) == 0 && S_ISREG(st.st_mode))
+			(void)add_root_file(r, path);
+	}
+	closedir(dir);
+}
+
+/* As in Go: the first bundle that exists, and every file in the folders. */
+char *
+tls_files_system_unchecked(struct err *e)
+{
+	static const char *const bundles[] = { "/etc/ssl/certs/ca-certificates.crt",
 		"/etc/pki/tls/certs/ca-bundle.crt", "/etc/ssl/ca-bundle.pem", "/etc/pki/tls/cacert.pem",
 		"/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem", "/etc/ssl/cert.pem" };
+	struct str folders = str_of(getenv("SSL_CERT_DIR"));
+	struct roots r = { .out = BIO_new(BIO_s_mem()) };
 	const char *named = getenv("SSL_CERT_FILE");
+	bool found = named != NULL && add_root_file(&r, named);
 	char *pem;
 
-	if (named != NULL && named[0] != '\0' && read_file(named, &pem, NULL) == 0)
-		return (pem);
-	for (size_t i = 0; i < sizeof(places) / sizeof(places[0]); i++)
-		if (read_file(places[i], &pem, NULL) == 0)
-			return (pem);
-	if ((pem = strdup("")) == NULL)
-		err_set(e, "out of memory");
+	for (size_t i = 0; i < sizeof(bundles) / sizeof(bundles[0]) && !found; i++)
+		found = add_root_file(&r, bundles[i]);
+	if (folders.n == 0)
+		folders = STR("/etc/ssl/certs:/etc/pki/tls/certs");
+	while (folders.n > 0)
+		add_root_folder(&r, str_cut(&folders, ':'));
+	err_set(e, "out of memory");
+	pem = r.failed || r.out == NULL ? NULL : text_of(r.out, e);
+	id_table_free(&r.seen);
+	BIO_free(r.out);
 	return (pem);
 }
 
 char *
 tls_files_system(struct err *e)
 {
-	return (read_system(tls_files_authorities, e));
-}
+	char *all = tls_files_system_unchecked(e), *pem = NULL;
+	BIO *in = all == NULL ? NULL : BIO_new_mem_buf(all, -1), *out = BIO_new(BIO_s_mem());
+	unsigned taken;
 
-char *
-tls_files_system_unchecked(struct err *e)
-{
-	return (read_system(read_unchecked, e));
+	if (in == NULL || out == NULL)
+		err_set(e, "out of memory");
+	else if (take_authorities(in, out, &taken, e) == 0)
+		pem = text_of(out, e);
+	BIO_free(out);
+	BIO_free(in);
+	free(all);
+	return (pem);
 }

@@ -13,7 +13,6 @@
 #include "common/base/log.h"
 #include "common/base/mono.h"
 #include "common/message/ctl.h"
-#include "common/ring/shm.h"
 #include "common/sandbox/sandbox.h"
 #include "natsd-supervisor/keeper/jwt_dir.h"
 #include "natsd-supervisor/keeper/keeper.h"
@@ -31,7 +30,7 @@ struct keeper {
 	struct staple_dir staples;
 	struct event *save_timer;
 	struct keyring keys;
-	struct signer *signers[KEY_CHANNELS_MAX];
+	struct signer *signers[KEY_CHANNELS_MAX + 1]; /* the front's and natsd-lookup's */
 	unsigned nsigners;
 	bool confined;
 };
@@ -107,10 +106,10 @@ connect_ocsp(struct keeper *k, int fd, struct err *e)
 }
 
 static int
-add_signer(struct keeper *k, int fd, struct err *e)
+add_signer(struct keeper *k, enum role asker, int fd, struct err *e)
 {
-	if (!k->confined || k->nsigners == KEY_CHANNELS_MAX ||
-	    (k->signers[k->nsigners] = signer_start(&k->keys, fd, e)) == NULL)
+	if (!k->confined || k->nsigners > KEY_CHANNELS_MAX ||
+	    (k->signers[k->nsigners] = signer_start(&k->keys, asker, fd, e)) == NULL)
 		return (-1);
 	k->nsigners++;
 	return (0);
@@ -119,13 +118,15 @@ add_signer(struct keeper *k, int fd, struct err *e)
 /* ---- the supervisor ---- */
 
 static int
-on_hello(struct ctl_msg *m)
+on_hello(struct ctl_msg *m, struct err *e)
 {
 	char spec[CTL_TEXT_MAX + 1];
 	struct ctl_hello hello;
 
 	if (ctl_get_hello(m, &hello) != 0 || hello.role != ROLE_KEEPER)
 		return (-1);
+	if (hello.stamp != CTL_STAMP)
+		return (err_set(e, "the supervisor is of another build"));
 	str_terminate(spec, sizeof(spec), hello.kill_spec);
 	killpoint_arm(spec);
 	return (0);
@@ -146,6 +147,7 @@ use_offered(struct keeper *k, struct err *e)
 	if (trust_init(&k->trust, &k->options, e) != 0 ||
 	    keyring_load(&k->keys, k->options.tls_keys, e) != 0)
 		return (-1);
+	keyring_lend(&k->keys, k->options.resolver_cert);
 	return (k->confined ? ctl_send_config_used(k->ctl, &used, e) : 0);
 }
 
@@ -153,17 +155,9 @@ static int
 on_config(struct keeper *k, const struct ctl_msg *m, struct err *e)
 {
 	struct ctl_config_valid valid = { .why = STR("") };
-	uint8_t *bytes;
-	size_t n;
-	int rc;
 
 	options_free(&k->offered);
-	if (options_init(&k->offered, e) != 0 ||
-	    shm_read_all(m->fds[0], OPTIONS_ENCODED_MAX, &bytes, &n, e) != 0)
-		return (-1);
-	rc = options_decode(&k->offered, bytes, n, e);
-	options_encoded_free(bytes, n);
-	if (rc != 0)
+	if (options_read(&k->offered, m->fds[0], e) != 0)
 		return (-1);
 	valid.generation = k->offered.generation;
 	return (k->confined ? ctl_send_config_valid(k->ctl, &valid, e) : use_offered(k, e));
@@ -194,7 +188,9 @@ on_store(struct keeper *k, struct ctl_msg *m, struct err *e)
 	case CTL_STORE_OCSP_LINK:
 		return (connect_ocsp(k, fd, e));
 	case CTL_STORE_KEY_CHANNEL:
-		return (add_signer(k, fd, e));
+		return (add_signer(k, ROLE_FRONT, fd, e));
+	case CTL_STORE_LOOKUP_KEY:
+		return (add_signer(k, ROLE_LOOKUP, fd, e));
 	default:
 		return (-1);
 	}
@@ -225,7 +221,7 @@ obey(struct keeper *k, struct ctl_msg *m, struct err *e)
 	err_set(e, "unexpected %s", ctl_name(m->type));
 	switch (m->type) {
 	case CTL_HELLO:
-		return (on_hello(m));
+		return (on_hello(m, e));
 	case CTL_CONFIG:
 		return (on_config(k, m, e));
 	case CTL_CONFIG_USE:

@@ -15,6 +15,7 @@ struct key {
 	struct key_id id;
 	EVP_PKEY *pkey;
 	struct mono expires;
+	struct mono lent_until; /* 0: it never was lent */
 };
 
 /* ---- the keys ---- */
@@ -76,15 +77,36 @@ keyring_load(struct keyring *ring, const char *pem, struct err *e)
 	struct key *key;
 
 	pthread_mutex_lock(&ring->lock);
-	NAME_LIST_FOREACH(key, &ring->keys)
+	NAME_LIST_FOREACH(key, &ring->keys) {
 		if (mono_before(grace, key->expires))
 			key->expires = grace;
+		if (mono_before(grace, key->lent_until))
+			key->lent_until = grace;
+	}
 	while (rc == 0 && !BIO_eof(in))
 		rc = read_key(ring, in);
 	pthread_mutex_unlock(&ring->lock);
 	BIO_free(in);
 	ERR_clear_error();
 	return (rc == 0 ? 0 : err_set(e, "an unsupported TLS private key, or out of memory"));
+}
+
+void
+keyring_lend(struct keyring *ring, const char *cert_pem)
+{
+	BIO *in = BIO_new_mem_buf(cert_pem, -1);
+	X509 *cert = in == NULL ? NULL : PEM_read_bio_X509(in, NULL, NULL, NULL);
+	struct key_id id;
+	struct key *key;
+
+	pthread_mutex_lock(&ring->lock);
+	if (cert != NULL && key_id_of(X509_get0_pubkey(cert), &id) == 0 &&
+	    (key = name_list_find(&ring->keys, name_of(&id))) != NULL)
+		key->lent_until = NEVER;
+	pthread_mutex_unlock(&ring->lock);
+	X509_free(cert);
+	BIO_free(in);
+	ERR_clear_error();
 }
 
 static void
@@ -115,16 +137,23 @@ keyring_free(struct keyring *ring)
 	expire_until(ring, NEVER);
 }
 
+static bool
+may_use(const struct key *key, enum role asker, enum key_operation operation)
+{
+	return (asker == ROLE_FRONT ||
+	    (operation != KEY_DECRYPT && mono_before(mono_now(), key->lent_until)));
+}
+
 /* Returns a new reference, or NULL. */
 static EVP_PKEY *
-hold_key(struct keyring *ring, const struct key_id *id)
+hold_key(struct keyring *ring, enum role asker, const struct key_op *op)
 {
 	const struct key *key;
 	EVP_PKEY *pkey = NULL;
 
 	pthread_mutex_lock(&ring->lock);
-	key = name_list_find(&ring->keys, name_of(id));
-	if (key != NULL && EVP_PKEY_up_ref(key->pkey) == 1)
+	key = name_list_find(&ring->keys, name_of(&op->key));
+	if (key != NULL && may_use(key, asker, op->operation) && EVP_PKEY_up_ref(key->pkey) == 1)
 		pkey = key->pkey;
 	pthread_mutex_unlock(&ring->lock);
 	return (pkey);
@@ -188,9 +217,10 @@ decrypt(EVP_PKEY *pkey, const struct key_op *op, uint8_t *output)
 }
 
 size_t
-keyring_execute(struct keyring *ring, const struct key_op *op, uint8_t output[KEY_OUTPUT_MAX])
+keyring_execute(struct keyring *ring, enum role asker, const struct key_op *op,
+    uint8_t output[KEY_OUTPUT_MAX])
 {
-	EVP_PKEY *pkey = hold_key(ring, &op->key);
+	EVP_PKEY *pkey = hold_key(ring, asker, op);
 	size_t n;
 
 	if (pkey == NULL)

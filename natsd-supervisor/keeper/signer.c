@@ -12,6 +12,7 @@
 
 struct signer {
 	struct keyring *keys;
+	enum role asker;
 	int channel;
 	struct doorbell stop;
 	pthread_t thread;
@@ -23,7 +24,7 @@ static void
 answer(struct signer *s, const struct key_op *op)
 {
 	struct key_reply reply = { .number = op->number };
-	size_t n = sizeof(reply.number) + keyring_execute(s->keys, op, reply.output);
+	size_t n = sizeof(reply.number) + keyring_execute(s->keys, s->asker, op, reply.output);
 
 	(void)send(s->channel, &reply, n, MSG_NOSIGNAL);
 	explicit_bzero(&reply, n);
@@ -59,13 +60,14 @@ run(void *arg)
 }
 
 struct signer *
-signer_start(struct keyring *keys, int channel, struct err *e)
+signer_start(struct keyring *keys, enum role asker, int channel, struct err *e)
 {
 	struct signer *s = calloc(1, sizeof(*s));
 
 	err_set(e, "no memory for a signing thread");
 	if (s != NULL && doorbell_make(&s->stop, e) == 0) {
 		s->keys = keys;
+		s->asker = asker;
 		s->channel = channel;
 		if (pthread_create(&s->thread, NULL, run, s) == 0)
 			return (s);

@@ -7,7 +7,7 @@
 struct signer;
 
 /* signer_start - takes over the non-blocking socket, unless it fails.  NULL: the reason. */
-struct signer *signer_start(struct keyring *, int channel, struct err *);
+struct signer *signer_start(struct keyring *, enum role asker, int channel, struct err *);
 void signer_stop(struct signer *); /* waits for the thread, and frees it */
 
 #endif

@@ -91,7 +91,8 @@ key_request(const uint8_t *data, size_t size)
 	}
 	for (size_t i = 0; i < 3 && key_op_read(&op, data, size) == 0; i++) {
 		op.key = ids[i];
-		if (keyring_execute(&ring, &op, output) > sizeof(output))
+		if (keyring_execute(&ring, ROLE_FRONT, &op, output) > sizeof(output) ||
+		    keyring_execute(&ring, ROLE_LOOKUP, &op, output) != 0) /* none is lent */
 			abort();
 	}
 }

@@ -25,6 +25,7 @@ SYSTEM_TESTS = \
 	tests/system/operators.py \
 	tests/system/resolvers.py \
 	tests/system/ocsp.py \
+	tests/system/lookup.py \
 	tests/system/tls_keys.py \
 	tests/system/callout.py \
 	tests/system/limits.py \

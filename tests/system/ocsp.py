@@ -75,7 +75,8 @@ def stapling_modes_and_reload():
 		refused_reload(server, tls(must_staple("away")), "bad OCSP status update")
 		equal(staple(server), "good")
 	with Server(tls(ordinary)) as server:
-		refused_reload(server, tls(must_staple()), "not supported for turning on OCSP")
+		reload(server, tls(must_staple()))
+		equal(staple(server), "good")
 
 
 @test(server=False)

@@ -42,10 +42,11 @@ threading.Thread(target=HTTPD.serve_forever, daemon=True).start()
 
 
 class Checked(certs.Cert):
-	"""status: good, revoked, unknown or away.  about: the responder answers for that certificate instead."""
+	"""status: good, revoked, unknown or away.  about: the responder answers for that certificate instead.
+	responder: the start of the URL that it names."""
 
-	def __init__(self, status="good", extensions="", signer=CA, about=None):
-		url = f"http://127.0.0.1:{HTTPD.server_port}/{len(KNOWN)}"
+	def __init__(self, status="good", extensions="", signer=CA, about=None, responder=f"http://127.0.0.1:{HTTPD.server_port}"):
+		url = f"{responder}/{len(KNOWN)}"
 		made = certs.make(f"c{len(KNOWN)}", CA, f"authorityInfoAccess=OCSP;URI:{url}\n{extensions}")
 		super().__init__(made.cert, made.key)
 		self.status, self.signer, self.about, self.asked = status, signer, about, 0

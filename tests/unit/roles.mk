@@ -6,6 +6,12 @@ tests_unit_common_test_sandbox_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
 tests_unit_common_test_sandbox_LDADD = $(TEST_LIBS)
 TESTS += tests/unit/common/test_sandbox
 
+check_PROGRAMS += tests/unit/common/test_sandbox_lookup
+tests_unit_common_test_sandbox_lookup_SOURCES = tests/unit/common/test_sandbox_lookup.c
+tests_unit_common_test_sandbox_lookup_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
+tests_unit_common_test_sandbox_lookup_LDADD = $(TEST_LIBS)
+TESTS += tests/unit/common/test_sandbox_lookup
+
 check_PROGRAMS += tests/unit/natsd-supervisor/test_volatile
 tests_unit_natsd_supervisor_test_volatile_SOURCES = tests/unit/natsd-supervisor/test_volatile.c \
 	natsd-supervisor/children/volatile.h natsd-supervisor/children/volatile.c \

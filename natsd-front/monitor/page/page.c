@@ -122,7 +122,7 @@ bool
 page_natsd_begin(struct json_out *j, const struct page_call *call, const struct facts *f)
 {
 	static const char *const names[STATUS_ROLES] = { [STATUS_FRONT] = "front", [PEER_JS] = "js",
-		[PEER_RAFT] = "raft", [STATUS_KEEPER] = "keeper" };
+		[PEER_RAFT] = "raft", [STATUS_KEEPER] = "keeper", [STATUS_LOOKUP] = "lookup" };
 	unsigned i;
 
 	if (!call->natsd)

@@ -6,7 +6,7 @@
 #include "natsd-front/monitor/page/page_metrics.h"
 
 static const char *const role_names[STATUS_ROLES] = { [STATUS_FRONT] = "front", [PEER_JS] = "js",
-	[PEER_RAFT] = "raft", [STATUS_KEEPER] = "keeper" };
+	[PEER_RAFT] = "raft", [STATUS_KEEPER] = "keeper", [STATUS_LOOKUP] = "lookup" };
 
 static uint64_t is_up(const struct status_role *r) { return (r->state == CTL_PEER_UP); }
 static uint64_t restarts(const struct status_role *r) { return (r->restarts); }

@@ -285,7 +285,7 @@ def systemd_takes_its_files():
 		equal([x for x in systemd("systemd-sysusers", "--root=" + root, os.path.join(CONTRIB, "natsd.sysusers"))
 		       .splitlines() if "Creating" not in x], [], "complaints")
 		users = {x.split(":")[0] for x in read_text(os.path.join(root, "etc", "passwd")).splitlines()}
-		equal(users, {"_natsd", "_natsjs", "_natskeep", "_natsraft"}, "users")
+		equal(users, {"_natsd", "_natsjs", "_natskeep", "_natslookup", "_natsraft"}, "users")
 		equal(systemd("systemd-tmpfiles", "--root=" + root, "--create", os.path.join(CONTRIB, "natsd.tmpfiles")), "")
 		for path in ("var/empty/natsd", "var/lib/natsd", "var/log/natsd", "run/natsd"):
 			true(os.path.isdir(os.path.join(root, path)), path)

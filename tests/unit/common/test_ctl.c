@@ -77,6 +77,7 @@ static const struct ctl_lame_duck full_lame_duck;
 static const struct ctl_lame_done full_lame_done;
 static const struct ctl_mqtt_stop full_mqtt_stop;
 static const struct ctl_mqtt_stopped full_mqtt_stopped;
+static const struct ctl_lookup_ask full_lookup_ask;
 static const struct ctl_stop full_stop;
 static const struct ctl_stopped full_stopped;
 static const struct ctl_usage_ask full_usage_ask = { .token = 5 };
@@ -125,6 +126,7 @@ send_example(struct ctl *ctl, uint16_t type, int fd, struct err *err)
 	SEND_PLAIN(LAME_DONE, lame_done)
 	SEND_PLAIN(MQTT_STOP, mqtt_stop)
 	SEND_PLAIN(MQTT_STOPPED, mqtt_stopped)
+	SEND_PLAIN(LOOKUP_ASK, lookup_ask)
 	SEND_PLAIN(STOP, stop)
 	SEND_PLAIN(STOPPED, stopped)
 	SEND_PLAIN(USAGE_ASK, usage_ask)
@@ -171,6 +173,7 @@ union any_msg {
 	struct ctl_probe probe;
 	struct ctl_probed probed;
 	struct ctl_cid cid;
+	struct ctl_lookup_ask lookup_ask;
 	struct ctl_drained drained;
 };
 

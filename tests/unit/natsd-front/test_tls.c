@@ -15,7 +15,7 @@
 #include "common/options/tls_options.h"
 #include "natsd-front/client/client.h"
 #include "natsd-front/conn/conn.h"
-#include "natsd-front/tls/key_channel.h"
+#include "common/tls/key_channel.h"
 #include "natsd-front/tls/library.h"
 #include "natsd-front/tls/rate.h"
 #include "natsd-front/tls/tls.h"
@@ -49,7 +49,7 @@ start_keeper(void)
 		ck_assert_int_eq(socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_NONBLOCK, 0, channel), 0);
 		ck_assert_int_eq(key_channel_add(channel[0]), 0);
 	}
-	ck_assert_ptr_nonnull(signer = signer_start(&keys, dup(channel[1]), NULL));
+	ck_assert_ptr_nonnull(signer = signer_start(&keys, ROLE_FRONT, dup(channel[1]), NULL));
 }
 
 static void

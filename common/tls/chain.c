@@ -5,7 +5,7 @@
 #include <stdbool.h>
 #include <string.h>
 
-#include "natsd-front/tls/chain.h"
+#include "common/tls/chain.h"
 
 #define ISSUERS_TRIED_MAX 100 /* bounds the work and the depth of the search */
 #define RSA_BITS_MIN 1024
@@ -260,4 +260,26 @@ tls_chain_verify(X509 *leaf, const STACK_OF(X509) *shown, const STACK_OF(X509) *
 	ERR_pop_to_mark();
 	sk_X509_free(s.path);
 	return (s.error);
+}
+
+static bool
+bears_name(X509 *cert, const char *name)
+{
+	int address = X509_check_ip_asc(cert, name, 0); /* -2: the name is no address */
+
+	return (address == 1 || (address == -2 && X509_check_host(cert, name, 0,
+	    X509_CHECK_FLAG_NEVER_CHECK_SUBJECT | X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS, NULL) == 1));
+}
+
+int
+tls_chain_verify_server(X509_STORE_CTX *store, const STACK_OF(X509) *anchors, const char *name,
+    STACK_OF(X509) **path)
+{
+	X509 *cert = X509_STORE_CTX_get0_cert(store);
+	int64_t seconds_left;
+
+	if (!bears_name(cert, name))
+		return (X509_V_ERR_HOSTNAME_MISMATCH);
+	return (tls_chain_verify(cert, X509_STORE_CTX_get0_untrusted(store), anchors, true,
+	    &seconds_left, path));
 }

@@ -11,8 +11,8 @@
 #include <openssl/rsa.h>
 #include <pthread.h>
 
-#include "natsd-front/tls/key_channel.h"
-#include "natsd-front/tls/key_provider.h"
+#include "common/tls/key_channel.h"
+#include "common/tls/key_provider.h"
 
 #define NAME "keeper"
 #define PARAM_PUBLIC "public-evp-pkey"

@@ -2,8 +2,8 @@
  * key_provider - an OpenSSL provider whose keys know only their public half, and have the keeper
  * sign and decrypt.  libssl uses them like any other private key, as a server or as a client.
  */
-#ifndef FRONT_TLS_KEY_PROVIDER_H
-#define FRONT_TLS_KEY_PROVIDER_H
+#ifndef COMMON_TLS_KEY_PROVIDER_H
+#define COMMON_TLS_KEY_PROVIDER_H
 
 #include <openssl/types.h>
 

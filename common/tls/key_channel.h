@@ -2,8 +2,8 @@
  * key_channel - this process's channels to the keeper (key_op.h).  Any thread but a worker, since
  * a call blocks.  As many calls are in flight as there are channels.
  */
-#ifndef FRONT_TLS_KEY_CHANNEL_H
-#define FRONT_TLS_KEY_CHANNEL_H
+#ifndef COMMON_TLS_KEY_CHANNEL_H
+#define COMMON_TLS_KEY_CHANNEL_H
 
 #include "common/message/key_op.h"
 

@@ -11,12 +11,18 @@
  *    if it lists extended key usages, and has no critical extension that is not understood.
  *  - Issuers are authorities.  Signatures use SHA-256, SHA-384, SHA-512 or Ed25519.
  */
-#ifndef FRONT_TLS_CHAIN_H
-#define FRONT_TLS_CHAIN_H
+#ifndef COMMON_TLS_CHAIN_H
+#define COMMON_TLS_CHAIN_H
 
 #include <openssl/x509.h>
 #include <stdbool.h>
 #include <stdint.h>
+
+/*
+ * What nats-server's library takes and ours would refuse at its usual level: 1024-bit RSA keys of
+ * certificates, and the ciphers that the file names on its own responsibility.
+ */
+#define TLS_SECURITY_LEVEL 1
 
 /*
  * tls_chain_verify - `shown` is what the client sent.  X509_V_OK, and *seconds_left tells when the
@@ -26,5 +32,12 @@
  */
 int tls_chain_verify(X509 *leaf, const STACK_OF(X509) *shown, const STACK_OF(X509) *anchors,
     bool of_server, int64_t *seconds_left, STACK_OF(X509) **path);
+
+/*
+ * tls_chain_verify_server - for a handshake's verify callback: the server's certificate bears `name`,
+ * a host name or an address, and its chain is valid.  Results as above.  Every TLS client uses this.
+ */
+int tls_chain_verify_server(X509_STORE_CTX *, const STACK_OF(X509) *anchors, const char *name,
+    STACK_OF(X509) **path);
 
 #endif

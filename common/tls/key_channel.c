@@ -8,7 +8,7 @@
 
 #include "common/base/log.h"
 #include "common/base/mono.h"
-#include "natsd-front/tls/key_channel.h"
+#include "common/tls/key_channel.h"
 
 /* Below the supervisor's watchdog: the main thread and the monitoring thread call too. */
 #ifdef NATSD_SANITIZED
