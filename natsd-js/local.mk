@@ -25,6 +25,7 @@ natsd_js_libjetstream_a_SOURCES = \
 	natsd-js/archive/loader.c natsd-js/archive/loader.h \
 	natsd-js/archive/natsarc.c natsd-js/archive/natsarc.h \
 	natsd-js/archive/saved_consumer.c natsd-js/archive/saved_consumer.h \
+	natsd-js/archive/saved_progress.c natsd-js/archive/saved_progress.h \
 	natsd-js/archive/saved_state.c \
 	natsd-js/archive/tar.c natsd-js/archive/tar.h \
 	natsd-js/archive/unpack.c natsd-js/archive/unpack.h \

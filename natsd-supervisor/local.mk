@@ -64,6 +64,7 @@ natsd_supervisor_natsd_supervisor_SOURCES = natsd-supervisor/main.c \
 	natsd-supervisor/children/supervise.h natsd-supervisor/children/supervise_priv.h natsd-supervisor/children/supervise.c \
 	natsd-supervisor/children/supervise_reload.c natsd-supervisor/children/supervise_said.c natsd-supervisor/children/handover.c \
 	natsd-supervisor/children/supervise_restart.c natsd-supervisor/children/supervise_stop.c \
+	natsd-supervisor/children/switching.h natsd-supervisor/children/switching.c \
 	natsd-supervisor/children/cgroup.h natsd-supervisor/children/cgroup.c \
 	natsd-supervisor/children/memory_limit.h natsd-supervisor/children/memory_limit.c \
 	natsd-supervisor/children/storage.h natsd-supervisor/children/storage.c \

@@ -17,11 +17,11 @@
 #define INDEX_MAGIC 11u
 #define INDEX_VERSION 4u
 #define SET_MAGIC 22u
+#define IDX_MAGIC 22u
 
 uint32_t
-blocks_number(struct str name)
+blocks_number(struct str name, struct str suffix)
 {
-	const struct str suffix = STR(".blk");
 	uint64_t number;
 
 	if (name.n <= suffix.n)
@@ -38,6 +38,7 @@ blocks_free(struct blocks *b)
 {
 	buf_free(&b->unpacked);
 	seqset_free(&b->deleted);
+	seqset_free(&b->idx_deleted);
 }
 
 /* ---- records ---- */
@@ -122,6 +123,8 @@ record_load(struct blocks *b, const struct store_message *m, struct err *err)
 	if ((m->seq & TOMBSTONE) != 0)
 		return (restore_remove(b->loader->restore, seq, seq, err));
 	if ((m->seq & ERASED) != 0 || seq <= b->loader->stored_seq || seqset_has(&b->deleted, seq))
+		return (0);
+	if (b->idx_number == b->number && seqset_has(&b->idx_deleted, seq))
 		return (0);
 	return (loader_message(b->loader, m, err));
 }
@@ -288,5 +291,75 @@ blocks_read_index(struct blocks *b, struct str body, struct err *err)
 	}
 	b->index_late = b->number > 0;
 	loader_reach(b->loader, last_seq, last_time);
+	return (0);
+}
+
+bool
+blocks_index_is_newer(struct str body)
+{
+	return (body.n >= 2 && (uint8_t)body.p[0] == INDEX_MAGIC && (uint8_t)body.p[1] > INDEX_VERSION);
+}
+
+/* ---- <number>.idx ---- */
+
+static int
+by_value(const void *a, const void *b)
+{
+	uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
+
+	return ((x > y) - (x < y));
+}
+
+/* Distances from the block's first sequence, in no order. */
+static int
+read_distances(struct seqset *set, struct rd *in, uint64_t first, uint64_t count)
+{
+	uint64_t *seqs;
+	int result = 0;
+
+	if (count > rd_left(in) || (seqs = calloc(count, sizeof(*seqs))) == NULL)
+		return (-1);
+	for (size_t i = 0; i < count; i++)
+		seqs[i] = first + rd_uvarint(in);
+	qsort(seqs, count, sizeof(*seqs), by_value);
+	for (size_t i = 0; i < count && result == 0; i++)
+		result = in->short_ ? -1 : deleted_add(set, seqs[i], seqs[i]);
+	free(seqs);
+	return (result);
+}
+
+/*
+ * Magic, version, messages, bytes, first sequence and time, last sequence and time, the number of
+ * deleted messages, the block's last checksum, and the deleted sequences.  The file may be older than
+ * its block; what it calls deleted is so in any case.
+ */
+int
+blocks_read_idx(struct blocks *b, uint32_t number, struct str body, struct err *err)
+{
+	struct rd in = rd_of(body.n == 0 ? "" : body.p, body.n);
+	unsigned magic = rd_u8(&in), version = rd_u8(&in);
+	uint64_t messages = rd_uvarint(&in), first, last, deleted;
+	struct seqset *set = &b->idx_deleted;
+	int64_t last_time;
+
+	skip_numbers(&in, 1);
+	first = rd_uvarint(&in) & ~ERASED;
+	skip_numbers(&in, 1);
+	last = rd_uvarint(&in) & ~ERASED;
+	last_time = rd_varint(&in);
+	deleted = rd_uvarint(&in);
+	(void)rd_bytes(&in, CHECK_BYTES);
+	b->idx_number = number;
+	seqset_clear(set);
+	if (body.n == 0 || (!in.short_ && first == 0 && messages == 0))
+		return (0); /* nothing was written to the block yet */
+	if (in.short_ || magic != IDX_MAGIC || version == 0 || version > 2 || first == 0 ||
+	    last >= TOMBSTONE || first > last + 1 || deleted_add(set, 1, first - 1) != 0 ||
+	    messages != last + 1 - first - deleted)
+		return (err_set(err, "%" PRIu32 ".idx is damaged", number));
+	loader_reach(b->loader, last, last_time);
+	if (deleted > 0 &&
+	    (version == 1 ? read_distances(set, &in, first, deleted) : read_set(set, &in)) != 0)
+		return (err_set(err, "%" PRIu32 ".idx is damaged", number));
 	return (0);
 }

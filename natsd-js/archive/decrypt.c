@@ -112,6 +112,19 @@ decrypt_sealed(const struct decrypt_key *key, struct buf *b)
 }
 
 int
+decrypt_idx(const struct decrypt_key *key, struct buf *b)
+{
+	struct setup s;
+
+	if (key->cipher == CIPHER_NONE || b->len == 0)
+		return (0);
+	if (b->len < TAG_BYTES || set_up(&s, key, key->nonce) != 0)
+		return (-1);
+	b->len -= TAG_BYTES;
+	return (open_text(key->cipher == CIPHER_AES, &s, b->data, b->len));
+}
+
+int
 decrypt_key(struct decrypt_key *key, struct str server_key, struct str owner, struct str file)
 {
 	uint8_t bytes[sizeof(key->nonce) + KEY_BYTES + TAG_BYTES];

@@ -24,4 +24,7 @@ int decrypt_key(struct decrypt_key *, struct str server_key, struct str owner, s
 int decrypt_sealed(const struct decrypt_key *, struct buf *);
 int decrypt_block(const struct decrypt_key *, struct buf *);
 
+/* decrypt_idx - as decrypt_sealed, for a block's .idx file, which has the nonce of the key file. */
+int decrypt_idx(const struct decrypt_key *, struct buf *);
+
 #endif

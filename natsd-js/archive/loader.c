@@ -33,6 +33,7 @@ loader_free(struct loader *l)
 	NAME_LIST_FOREACH(c, &l->consumers)
 		saved_consumer_free(c);
 	name_list_free(&l->consumers);
+	saved_progress_free(l->progress);
 	restore_abandon(l->restore);
 	*l = (struct loader){ .restore = NULL };
 }
@@ -70,11 +71,13 @@ loader_message(struct loader *l, const struct store_message *from, struct err *e
 	l->stored_seq = m.seq;
 	loader_reach(l, m.seq, m.time);
 	headers_read(&h, m.headers);
+	if (l->progress != NULL)
+		saved_progress_see(l->progress, &m, &h);
 	if (window > 0 && later(m.time, window) > l->began)
 		m.id = h.id;
 	if (l->config->allow_msg_ttl && h.ttl.n > 0 && ttl_parse(h.ttl, &ttl) == 0) {
 		m.expires = later(m.time, ttl);
-		if (m.expires <= l->began)
+		if (m.expires <= l->began && !l->keep_expired)
 			return (0);
 	}
 	return (restore_message(l->restore, &m, err));
@@ -154,6 +157,8 @@ loader_complete(struct loader *l, struct err *err)
 		if (loader_store_consumer(l, c, err) != 0)
 			return (err_wrap(err, "failed to add consumer \"" STR_FMT "\"",
 			    STR_ARG(c->name)));
+	if (l->progress != NULL && saved_progress_store(l->progress, stored, err) != 0)
+		return (-1);
 	if (js_stream_store_config(stored, l->config, err) != STORE_OK ||
 	    tasks_store_cleanup(stored, l->config, err) != STORE_OK)
 		return (-1);

@@ -15,6 +15,7 @@
 
 #include "common/base/name_list.h"
 #include "natsd-js/archive/saved_consumer.h"
+#include "natsd-js/archive/saved_progress.h"
 #include "natsd-js/store/restore.h"
 
 enum step { STEP_AGAIN, STEP_HUNGRY /* for more input */, STEP_DONE, STEP_FAILED };
@@ -27,6 +28,8 @@ struct loader {
 	/* The caller may change these after loader_begin. */
 	uint64_t max_payload;
 	struct consumer_around around;
+	bool keep_expired; /* the server expires them, and so writes their delete markers */
+	struct saved_progress *progress; /* sees the messages; then the loader's.  May be NULL */
 	uint64_t epoch; /* of the outbox: consumers in memory end with it */
 
 	int64_t created;	  /* of the stream; 0: now */

@@ -124,7 +124,9 @@ load_file(struct tar *t, const char *path, struct str body, struct err *err)
 	/* nats-server does without an index that is damaged, too. */
 	if (strcmp(path + 5, "index.db") == 0)
 		(void)blocks_read_index(&t->blocks, blocks_index_body(l->config->name, body), NULL);
-	number = blocks_number(str_of(path + 5));
+	if ((number = blocks_number(str_of(path + 5), STR(".idx"))) != 0)
+		(void)blocks_read_idx(&t->blocks, number, body, NULL);
+	number = blocks_number(str_of(path + 5), STR(".blk"));
 	return (number == 0 ? 0 : blocks_open(&t->blocks, number, body, err));
 }
 

@@ -51,21 +51,54 @@ find(const struct js_stream *s, struct str subject)
 	return (id_table_get(&s->schedules->by_subject, hash_of(s, subject)));
 }
 
+static struct str
+key_of(uint64_t seq, char key[SMALL_KEY_MAX])
+{
+	struct wr out = wr_of(key, SMALL_KEY_MAX);
+
+	wr_bytes(&out, KEY_PREFIX.p, KEY_PREFIX.n);
+	wr_u64(&out, __builtin_bswap64(seq));
+	return ((struct str){ key, wr_len(&out) });
+}
+
+static struct str
+encode(struct str subject, int64_t at, struct buf *value)
+{
+	char bytes[8];
+	struct wr out = wr_of(bytes, sizeof(bytes));
+
+	wr_u64(&out, (uint64_t)at);
+	value->len = 0;
+	must(buf_add(value, bytes, sizeof(bytes)) || buf_add_str(value, subject));
+	return (buf_str(value));
+}
+
 static void
 store(const struct schedule *e, bool live)
 {
-	struct buf *value = &e->stream->lane->scratch;
-	char key[SMALL_KEY_MAX], at[8];
-	struct wr out = wr_of(at, sizeof(at));
+	char key[SMALL_KEY_MAX];
 
-	wr_u64(&out, (uint64_t)e->at);
-	value->len = 0;
-	if (live)
-		must(buf_add(value, at, sizeof(at)) || buf_add_str(value, e->subject));
-	out = wr_of(key, sizeof(key));
-	wr_bytes(&out, KEY_PREFIX.p, KEY_PREFIX.n);
-	wr_u64(&out, __builtin_bswap64(e->seq));
-	(void)js_stream_flush(e->stream, (struct str){ key, wr_len(&out) }, buf_str(value));
+	(void)js_stream_flush(e->stream, key_of(e->seq, key),
+	    live ? encode(e->subject, e->at, &e->stream->lane->scratch) : STR_NONE);
+}
+
+enum store_result
+schedule_store_detached(struct stream *stored, struct str subject, uint64_t seq, int64_t at,
+    struct err *err)
+{
+	struct buf value = BUF_UNBOUNDED;
+	enum store_result result;
+	char key[SMALL_KEY_MAX];
+
+	result = stream_put(stored, key_of(seq, key), encode(subject, at, &value), err);
+	buf_free(&value);
+	return (result);
+}
+
+enum store_result
+schedules_complete_detached(struct stream *stored, struct err *err)
+{
+	return (stream_put(stored, SEARCHED_KEY, STR("1"), err));
 }
 
 /* Times are put on a grid, where the sequence orders those that are equal. */
@@ -102,17 +135,27 @@ cancel(struct schedule *e)
 	free(e);
 }
 
-/* A follower learns the next time of a schedule from the messages that the leader produced. */
-static void
-follow_leader(struct schedule *e, struct str next)
+int
+schedule_announced(struct str next, int64_t *at)
 {
 	char quoted[JSON_WHEN_MAX + 2], why[JSON_RECORD_WHY_MAX];
 	struct json_when when;
 
+	if (next.n == 0 || next.n >= JSON_WHEN_MAX)
+		return (-1);
 	(void)snprintf(quoted, sizeof(quoted), "\"" STR_FMT "\"", STR_ARG(next));
-	if (e == NULL || next.n >= JSON_WHEN_MAX || json_when_read(str_of(quoted), &when, why) != 0)
+	if (json_when_read(str_of(quoted), &when, why) != 0)
+		return (-1);
+	*at = json_when_ns(&when);
+	return (0);
+}
+
+/* A follower learns the next time of a schedule from the messages that the leader produced. */
+static void
+follow_leader(struct schedule *e, struct str next)
+{
+	if (e == NULL || schedule_announced(next, &e->at) != 0)
 		return;
-	e->at = json_when_ns(&when);
 	store(e, true);
 	arm(e);
 }

@@ -30,28 +30,51 @@ key_of(const struct source *src, char key[KEY_BYTES])
 	return (str_of(key));
 }
 
-static bool
-flush(struct dirty *d)
+/* subject: the deliver subject of its running consumer; epoch: 0 if none is running. */
+static struct str
+encode(const struct source *src, uint64_t epoch, struct str subject, struct buf *value)
 {
-	struct source *src = OWNER_OF(d, struct source, dirty);
-	bool running = src->state == SOURCE_COPYING && src->endpoints != NULL &&
-	    src->stream->js->cluster == NULL;
-	struct str subject = running ? src->endpoints->subject : STR_NONE;
-	struct buf *value = &src->stream->lane->scratch;
-	char key[KEY_BYTES];
 	struct wr out;
 
 	value->len = 0;
 	out = wr_of(must_have(buf_room(value, STATE_BYTES + subject.n)), STATE_BYTES + subject.n);
 	wr_u64(&out, src->committed_seq);
 	wr_str16(&out, str_of(src->identity));
-	wr_u64(&out, running ? src->stream->lane->epoch : 0);
+	wr_u64(&out, epoch);
 	wr_u64(&out, src->number);
 	wr_u64(&out, (uint64_t)src->heartbeat);
 	wr_str16(&out, str_of(src->consumer));
 	wr_str16(&out, subject);
 	value->len = wr_len(&out);
-	return (js_stream_flush(src->stream, key_of(src, key), buf_str(value)));
+	return (buf_str(value));
+}
+
+static bool
+flush(struct dirty *d)
+{
+	struct source *src = OWNER_OF(d, struct source, dirty);
+	bool running = src->state == SOURCE_COPYING && src->endpoints != NULL &&
+	    src->stream->js->cluster == NULL;
+	struct lane *lane = src->stream->lane;
+	char key[KEY_BYTES];
+
+	return (js_stream_flush(src->stream, key_of(src, key), encode(src, running ? lane->epoch : 0,
+	    running ? src->endpoints->subject : STR_NONE, &lane->scratch)));
+}
+
+enum store_result
+source_store_detached(struct stream *stored, struct str name, uint64_t seq, const char *identity,
+    struct err *err)
+{
+	struct source src = { .name = name, .committed_seq = seq };
+	struct buf value = BUF_UNBOUNDED;
+	enum store_result result;
+	char key[KEY_BYTES];
+
+	str_terminate(src.identity, sizeof(src.identity), str_of(identity));
+	result = stream_put(stored, key_of(&src, key), encode(&src, 0, STR_NONE, &value), err);
+	buf_free(&value);
+	return (result);
 }
 
 void
@@ -111,6 +134,20 @@ note_position(struct source *src, struct str rest)
 	(void)str_cut(&rest, ' ');
 	if (num_parse_u64(seq, 1, STORE_SEQ_MAX, &src->committed_seq) == 0)
 		str_terminate(src->identity, sizeof(src->identity), rest);
+}
+
+void
+source_read_position(const struct stream_source *c, struct str name, struct str header, uint64_t *seq,
+    char identity[NAME_SHORT])
+{
+	struct source src = { .config = c, .mapping = name };
+
+	src.origin = str_cut(&src.mapping, ' ');
+	note_position(&src, header);
+	if (src.committed_seq == 0)
+		return;
+	*seq = src.committed_seq;
+	memcpy(identity, src.identity, NAME_SHORT);
 }
 
 static void
@@ -243,8 +280,8 @@ add_subjects(struct buf *name, const struct stream_source *c, bool destinations)
 	}
 }
 
-static struct str
-name_of(const struct stream_source *c, struct buf *name)
+struct str
+source_name(const struct stream_source *c, struct buf *name)
 {
 	name->len = 0;
 	must(buf_add_str(name, c->name));
@@ -299,7 +336,7 @@ source_free(struct source *src)
 static struct source *
 start(struct js_stream *s, struct name_list *before, const struct stream_source *c, bool mirror)
 {
-	struct str name = name_of(c, &s->lane->scratch);
+	struct str name = source_name(c, &s->lane->scratch);
 	struct source *src = name_list_find(&s->sources, name);
 
 	if (src != NULL)

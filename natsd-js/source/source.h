@@ -29,6 +29,18 @@ struct stream_summary;
 void sources_summarize(const struct js_stream *, struct stream_summary *, struct buf *memory);
 void sources_take_summary(struct js_stream *, const struct stream_summary *);
 
+/*
+ * For a stream that is not loaded.
+ * source_name - that of struct source; it borrows from the buffer.
+ * source_read_position - from a Nats-Stream-Source header; changes nothing if it is another source's.
+ * source_store_detached - results as of stream_put.
+ */
+struct str source_name(const struct stream_source *, struct buf *);
+void source_read_position(const struct stream_source *, struct str name, struct str header,
+    uint64_t *seq, char identity[NAME_SHORT]);
+enum store_result source_store_detached(struct stream *, struct str name, uint64_t seq,
+    const char *identity, struct err *);
+
 /* sources_write - the member "mirror" or "sources" of stream info, if it has one. */
 void sources_write(struct json_out *, const struct js_stream *);
 

@@ -9,14 +9,25 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/disk/foreign_store.h"
 #include "common/sandbox/sandbox.h"
 #include "natsd-js/tool/import.h"
 
 #define UNFINISHED "natsd.import"
+#define UNFINISHED_ORIGIN UNFINISHED ".origin"
 #define FINISHED "natsd"
 #define WRITE_CACHE (32u << 20)
 
 /* Clients chose the names, so control characters do not reach the terminal. */
+static void
+print_line(char *line)
+{
+	for (char *p = line; *p != '\0'; p++)
+		if ((unsigned char)*p < ' ' || *p == 0x7f)
+			*p = '?';
+	fprintf(stderr, "%s\n", line);
+}
+
 void
 import_report(const struct import *im, const char *fmt, ...)
 {
@@ -27,10 +38,7 @@ import_report(const struct import *im, const char *fmt, ...)
 	va_start(ap, fmt);
 	vsnprintf(line + n, sizeof(line) - n, fmt, ap);
 	va_end(ap);
-	for (char *p = line; *p != '\0'; p++)
-		if ((unsigned char)*p < ' ' || *p == 0x7f)
-			*p = '?';
-	fprintf(stderr, "%s\n", line);
+	print_line(line);
 }
 
 const char *
@@ -88,6 +96,19 @@ visit_stream(void *arg, const char *folder, const char *name, struct err *err)
 }
 
 static int
+visit_template(void *arg, const char *folder, const char *name, struct err *err)
+{
+	struct import *im = arg;
+
+	(void)folder;
+	(void)err;
+	im->name = name;
+	import_report(im, "LEFT OUT: a stream template, which nats-server 2.15 has dropped too");
+	im->losses++;
+	return (0);
+}
+
+static int
 visit_account(void *arg, const char *folder, const char *name, struct err *err)
 {
 	char account[PATH_MAX], path[PATH_MAX];
@@ -96,10 +117,9 @@ visit_account(void *arg, const char *folder, const char *name, struct err *err)
 	if (strcmp(name, "lost+found") == 0)
 		return (0);
 	im->account = name;
-	im->name = "_js_";
-	import_path(account, folder, name);
-	if (access(import_path(path, account, im->name), F_OK) == 0)
-		import_report(im, "the logs of the cluster are not imported");
+	if (import_check_account(import_path(account, folder, name), err) != 0 ||
+	    import_each(import_path(path, account, "templates"), visit_template, im, err) != 0)
+		return (-1);
 	return (import_each(import_path(path, account, "streams"), visit_stream, im, err));
 }
 
@@ -138,8 +158,24 @@ prepare(const char *into, struct err *err)
 	if (rmdir(FINISHED) != 0 && errno != ENOENT)
 		return (err_set(err, "%s/" FINISHED " exists already; move it away, or name another "
 		    "directory with --into", into));
-	if (mkdir(UNFINISHED, 0700) != 0 && errno != EEXIST)
-		return (err_sys(err, "make %s/" UNFINISHED, into));
+	return (0);
+}
+
+/* The streams of an earlier run are kept only if it read the same source in the same way. */
+static int
+begin_or_continue(const char *into, const struct foreign_origin *origin, struct err *err)
+{
+	struct foreign_origin earlier;
+
+	if (access(UNFINISHED, F_OK) != 0) {
+		if (foreign_origin_write(UNFINISHED_ORIGIN, origin, err) != 0)
+			return (-1);
+		return (mkdir(UNFINISHED, 0700) == 0 ? 0 : err_sys(err, "make %s/" UNFINISHED, into));
+	}
+	if (foreign_origin_read(UNFINISHED_ORIGIN, &earlier, NULL) != 1 ||
+	    earlier.fingerprint != origin->fingerprint || earlier.from_peers != origin->from_peers)
+		return (err_set(err, "the source or --replicated has changed since an earlier run; "
+		    "remove %s/" UNFINISHED " and run the command again", into));
 	return (0);
 }
 
@@ -153,48 +189,91 @@ give_to_server(const char *path, const struct stat *st, int type, struct FTW *wh
 }
 
 static int
-publish(struct err *err)
+publish(const struct foreign_origin *origin, struct err *err)
 {
 	int dir, result = 0;
 
 	if (sandbox_separates_users() &&
 	    nftw(UNFINISHED, give_to_server, 8, FTW_DEPTH | FTW_PHYS) != 0)
 		return (err_sys(err, "give the store to the user of natsd-js"));
+	if (foreign_origin_write(FOREIGN_ORIGIN_NAME, origin, err) != 0)
+		return (-1);
 	dir = open(".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	if (dir < 0 || rename(UNFINISHED, FINISHED) != 0 || fsync(dir) != 0)
 		result = err_sys(err, "rename " UNFINISHED);
+	else
+		(void)unlink(UNFINISHED_ORIGIN);
 	if (dir >= 0)
 		close(dir);
 	return (result);
 }
 
+/* ---- the whole ---- */
+
 static int
-import_all(struct import *im, const char *from, const char *into, struct err *err)
+check_unchanged(const char *source, const struct foreign_store *before, struct err *err)
+{
+	struct foreign_store after;
+
+	if (foreign_store_survey(source, &after, err) != 0)
+		return (-1);
+	if (after.fingerprint != before->fingerprint)
+		return (err_set(err, "%s changed during the import; stop the server that uses it",
+		    source));
+	return (0);
+}
+
+/* In place the name is relative, so that the volume can be mounted elsewhere. */
+static void
+name_source(struct foreign_origin *origin, const char *source)
+{
+	char beside[PATH_MAX];
+	bool in_place = realpath(FOREIGN_STORE_NAME, beside) != NULL && strcmp(beside, source) == 0;
+
+	snprintf(origin->path, sizeof(origin->path), "%s", in_place ? FOREIGN_STORE_NAME : source);
+}
+
+static int
+import_all(struct import *im, const struct import_request *rq, struct err *err)
 {
 	char path[PATH_MAX], source[PATH_MAX];
+	struct foreign_origin origin;
+	struct foreign_store old;
 
-	if (realpath(import_path(path, from, "jetstream"), source) == NULL)
-		return (err_sys(err, "%s is not the store_dir of a nats-server: %s", from, path));
-	if (prepare(into, err) != 0 || fill_store(im, source, err) != 0)
+	if (realpath(import_path(path, rq->from, FOREIGN_STORE_NAME), source) == NULL)
+		return (err_sys(err, "%s is not the store_dir of a nats-server: %s", rq->from, path));
+	if (import_check_unused(source, err) != 0 || foreign_store_survey(source, &old, err) != 0 ||
+	    prepare(rq->into, err) != 0)
+		return (-1);
+	im->has_peers = old.clustered && !rq->replicated;
+	origin = (struct foreign_origin){ .fingerprint = old.fingerprint, .from_peers = im->has_peers };
+	name_source(&origin, source);
+	if (begin_or_continue(rq->into, &origin, err) != 0 || fill_store(im, source, err) != 0 ||
+	    check_unchanged(source, &old, err) != 0)
 		return (-1);
 	if (im->failed > 0)
 		return (err_set(err, "%u of %u streams were not imported; remove the cause and run "
 		    "the command again, or do without them by renaming %s/" UNFINISHED " to "
-		    FINISHED, im->failed, im->streams, into));
-	return (publish(err));
+		    FINISHED, im->failed, im->streams, rq->into));
+	origin.from_peers = im->left_to_peers > 0;
+	return (publish(&origin, err));
 }
 
 int
-import_run(const char *from, const char *into, const struct tool_keys *keys)
+import_run(const struct import_request *rq)
 {
-	struct import im = { .keys = keys };
+	struct import im = { .keys = rq->keys };
 	struct err err;
 
-	if (import_all(&im, from, into, &err) != 0) {
-		fprintf(stderr, "natsd-store: %s\n", err.text);
+	if (import_all(&im, rq, &err) != 0) {
+		err_wrap(&err, "natsd-store");
+		print_line(err.text);
 		return (EXIT_FAILURE);
 	}
-	printf("%u streams imported into %s/" FINISHED "%s\n", im.streams, into,
+	printf("%u streams imported into %s/" FINISHED "%s\n", im.streams - im.left_to_peers, rq->into,
 	    im.losses > 0 ? ", without the parts marked LEFT OUT" : "");
+	if (im.left_to_peers > 0)
+		printf("%u replicated streams will come from the other servers of the cluster\n",
+		    im.left_to_peers);
 	return (im.losses > 0 ? EXIT_DAMAGE : EXIT_SUCCESS);
 }

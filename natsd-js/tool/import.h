@@ -3,7 +3,8 @@
  *
  * The new store grows as <store_dir>/natsd.import, one whole stream after the other, and is renamed
  * to `natsd` when all are there.  So a server never starts on half an import, and a second run
- * continues with the stream that was interrupted.
+ * continues with the stream that was interrupted.  <store_dir>/natsd.origin records the state of the
+ * source, so that a server notices when nats-server has used it again.
  */
 #ifndef NATSD_JS_TOOL_IMPORT_H
 #define NATSD_JS_TOOL_IMPORT_H
@@ -22,16 +23,23 @@ struct tool_keys { /* as the user gave them; the first also encrypts the new sto
 	struct coding_keys coding;
 };
 
-/* import_run - returns the exit status. */
-int import_run(const char *from, const char *into, const struct tool_keys *);
+struct import_request {
+	const char *from, *into; /* store_dirs */
+	const struct tool_keys *keys;
+	bool replicated; /* of a cluster member, also take the streams that its peers have */
+};
 
-/* ---- between import.c and import_stream.c ---- */
+/* import_run - returns the exit status. */
+int import_run(const struct import_request *);
+
+/* ---- between the files import*.c ---- */
 
 struct import {
 	struct store *store;
 	const struct tool_keys *keys;
 	const char *account, *name; /* of the stream in work */
-	unsigned streams, failed;
+	bool has_peers;		    /* replicated streams are left to them */
+	unsigned streams, failed, left_to_peers;
 	unsigned losses; /* parts of imported streams that were left out */
 };
 
@@ -48,5 +56,15 @@ const char *import_path(char out[PATH_MAX], const char *folder, const char *name
  * fn fails.  A missing folder is empty.  0, -1. */
 typedef int import_visit(void *arg, const char *folder, const char *name, struct err *);
 int import_each(const char *folder, import_visit *, void *arg, struct err *);
+
+/*
+ * Each file of the source must be one that the import reads or knows to be unimportant.  These check
+ * the directory of an account, and all that is below that of a stream.  0; -1: names the first other.
+ */
+int import_check_account(const char *folder, struct err *);
+int import_check_stream(const char *folder, struct err *);
+
+/* import_check_unused - -1: a process that can be seen from here uses this "jetstream" directory. */
+int import_check_unused(const char *source, struct err *);
 
 #endif

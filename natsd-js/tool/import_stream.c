@@ -1,5 +1,5 @@
 /*
- * The directory of one nats-server stream: meta.inf, msgs/<n>.blk, msgs/index.db, obs/<consumer>/.
+ * The directory of one nats-server stream: import_files.c lists its files.
  * One file is in memory at a time.
  */
 #include "config.h"
@@ -23,6 +23,7 @@ struct source {
 	struct buf file; /* the one read last */
 	struct decrypt_key key;
 	struct stream_config *config;
+	bool replicated; /* before the import */
 	struct loader loader;
 	struct blocks blocks;
 	struct mono reported;
@@ -133,15 +134,37 @@ read_meta(struct source *s, const char *folder, const char *consumer, struct dec
 /* ---- messages ---- */
 
 /* The index is optional: nats-server leaves a torn one behind when it is killed. */
-static void
-load_index(struct source *s, const char *folder)
+static int
+load_index(struct source *s, const char *folder, struct err *err)
 {
-	if (read_file(s, folder, "index.db", NULL) != 0)
-		return;
+	bool readable;
+
+	if (read_file(s, folder, "index.db", err) != 0)
+		return (err->sys == ENOENT ? 0 : -1);
 	s->file.len = blocks_index_body(s->config->name, buf_str(&s->file)).n;
-	if (decrypt_sealed(&s->key, &s->file) != 0 ||
-	    blocks_read_index(&s->blocks, buf_str(&s->file), NULL) != 0)
+	readable = decrypt_sealed(&s->key, &s->file) == 0;
+	if (readable && blocks_index_is_newer(buf_str(&s->file)))
+		return (err_set(err, "index.db was written by a nats-server after 2.15"));
+	if (!readable || blocks_read_index(&s->blocks, buf_str(&s->file), NULL) != 0)
 		import_report(s->im, "index.db is damaged; going by the blocks alone");
+	return (0);
+}
+
+static int
+load_idx(struct source *s, const char *folder, uint32_t number, const struct decrypt_key *key,
+    struct err *err)
+{
+	char name[32];
+
+	snprintf(name, sizeof(name), "%" PRIu32 ".idx", number);
+	if (read_file(s, folder, name, err) != 0)
+		return (err->sys == ENOENT ? 0 : -1);
+	if (decrypt_idx(key, &s->file) != 0 ||
+	    blocks_read_idx(&s->blocks, number, buf_str(&s->file), NULL) != 0) {
+		err_set(err, "%s is damaged, so messages that were deleted may be back", name);
+		left_out(s, err);
+	}
+	return (0);
 }
 
 static int
@@ -165,7 +188,7 @@ report_size(struct source *s, const struct stream *stream, const char *end)
 static int
 visit_block(void *arg, const char *folder, const char *name, struct err *err)
 {
-	uint32_t number = blocks_number(str_of(name));
+	uint32_t number = blocks_number(str_of(name), STR(".blk"));
 	char key_name[32], suffix[16];
 	enum step step = STEP_FAILED;
 	struct decrypt_key key;
@@ -178,7 +201,7 @@ visit_block(void *arg, const char *folder, const char *name, struct err *err)
 	snprintf(key_name, sizeof(key_name), "%" PRIu32 ".key", number);
 	snprintf(suffix, sizeof(suffix), ":%" PRIu32, number);
 	if (make_room(s, err) != 0 || read_key(s, folder, key_name, suffix, &key, err) != 0 ||
-	    read_file(s, folder, name, err) != 0)
+	    load_idx(s, folder, number, &key, err) != 0 || read_file(s, folder, name, err) != 0)
 		return (-1);
 	if (decrypt_block(&key, &s->file) != 0)
 		return (err_set(err, "%s cannot be decrypted", name));
@@ -195,7 +218,19 @@ note_block(void *arg, const char *folder, const char *name, struct err *err)
 {
 	(void)folder;
 	(void)err;
-	*(bool *)arg |= blocks_number(str_of(name)) != 0;
+	*(bool *)arg |= blocks_number(str_of(name), STR(".blk")) != 0;
+	return (0);
+}
+
+/* nats-server does without a file that a kill has left empty, too. */
+static int
+load_progress(struct source *s, const char *folder, const char *name,
+    int (*take)(struct saved_progress *, struct str file, struct err *), struct err *err)
+{
+	if (read_file(s, folder, name, err) != 0)
+		return (err->sys == ENOENT ? 0 : -1);
+	if (s->file.len > 0 && take(s->loader.progress, buf_str(&s->file), err) != 0)
+		return (err_wrap(err, "%s", name));
 	return (0);
 }
 
@@ -210,7 +245,10 @@ load_messages(struct source *s, const char *folder, struct err *err)
 		return (-1);
 	if (!purged)
 		import_path(path, folder, "msgs");
-	load_index(s, path);
+	if (load_progress(s, folder, "sources.db", saved_progress_read_sources, err) != 0 ||
+	    load_progress(s, path, "sched.db", saved_progress_read_schedules, err) != 0 ||
+	    load_index(s, path, err) != 0)
+		return (-1);
 	return (import_each(path, visit_block, s, err));
 }
 
@@ -252,6 +290,27 @@ visit_consumer(void *arg, const char *folder, const char *name, struct err *err)
 	return (0);
 }
 
+/* Of a stream that is left to the peers: they do not have the state of a consumer with one replica. */
+static int
+visit_replicated_consumer(void *arg, const char *folder, const char *name, struct err *err)
+{
+	struct saved_consumer *c = saved_consumer_new(str_of(name));
+	struct source *s = arg;
+	struct decrypt_key key;
+	char path[PATH_MAX];
+
+	if (c == NULL)
+		return (err_set(err, "out of memory"));
+	if (read_meta(s, import_path(path, folder, name), name, &key, err) == 0 &&
+	    saved_consumer_read_meta(c, buf_str(&s->file), err) == 0 &&
+	    c->config->num_replicas == 1 && c->config->durable_name.n > 0) {
+		err_set(err, "the position of consumer %s, which has one replica", name);
+		left_out(s, err);
+	}
+	saved_consumer_free(c);
+	return (0);
+}
+
 static int
 visit_batch(void *arg, const char *folder, const char *name, struct err *err)
 {
@@ -281,11 +340,16 @@ load_config(struct source *s, const char *folder, struct err *err)
 	    api_level_check(buf_str(&s->file), err) != 0)
 		return (-1);
 	s->config = stream_config_read(buf_str(&s->file), false, &why);
-	if (s->config != NULL && s->config->num_replicas > 1) {
-		import_report(s->im, "num_replicas is set to 1");
-		s->config->num_replicas = 1;
+	if (s->config == NULL)
+		return (err_set(err, "meta.inf: %s", why.text));
+	s->replicated = s->config->num_replicas > 1;
+	s->config->num_replicas = 1;
+	/* Old releases stored these for a mirror; later ones drop them at their start. */
+	if (s->config->mirror != NULL) {
+		s->config->duplicate_window = 0;
+		s->config->subjects.n = 0;
 	}
-	if (s->config == NULL || stream_config_check(s->config, &around, &why) != 0)
+	if (stream_config_check(s->config, &around, &why) != 0)
 		return (err_set(err, "meta.inf: %s", why.text));
 	if (!str_eq(s->config->name, str_of(s->im->name)))
 		return (err_set(err, "meta.inf names another stream"));
@@ -300,9 +364,13 @@ load(struct source *s, const char *folder, struct err *err)
 	struct stream *stream;
 	char path[PATH_MAX];
 
-	if (load_config(s, folder, err) != 0 ||
+	if (s->replicated)
+		import_report(s->im, "num_replicas is set to 1");
+	if (import_check_stream(folder, err) != 0 ||
 	    loader_begin(&s->loader, store, str_of(s->im->account), s->config, err) != 0)
 		return (-1);
+	s->loader.keep_expired = true;
+	s->loader.progress = saved_progress_new(s->config);
 	s->loader.created = saved_created(buf_str(&s->file));
 	if (load_messages(s, folder, err) != 0 ||
 	    import_each(import_path(path, folder, "obs"), visit_consumer, s, err) != 0 ||
@@ -318,6 +386,16 @@ load(struct source *s, const char *folder, struct err *err)
 	return (0);
 }
 
+static int
+leave_to_peers(struct source *s, const char *folder, struct err *err)
+{
+	char path[PATH_MAX];
+
+	import_report(s->im, "replicated, and left to the other servers of the cluster");
+	s->im->left_to_peers++;
+	return (import_each(import_path(path, folder, "obs"), visit_replicated_consumer, s, err));
+}
+
 int
 import_stream(struct import *im, const char *folder, struct err *err)
 {
@@ -325,7 +403,8 @@ import_stream(struct import *im, const char *folder, struct err *err)
 	int result;
 
 	s.blocks.loader = &s.loader;
-	result = load(&s, folder, err);
+	if ((result = load_config(&s, folder, err)) == 0)
+		result = (s.replicated && im->has_peers ? leave_to_peers : load)(&s, folder, err);
 	blocks_free(&s.blocks);
 	loader_free(&s.loader);
 	stream_config_free(s.config);

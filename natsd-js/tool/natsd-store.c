@@ -5,7 +5,7 @@
  *	natsd-store stat <dir>			the state of each stream
  *	natsd-store verify <dir>		reads everything; exit 2: something is damaged
  *	natsd-store dump <dir> <account> <stream>	every message, a line of head and then its bytes
- *	natsd-store import <dir> [--into <dir>] [--cipher aes|chacha]
+ *	natsd-store import <dir> [--into <dir>] [--cipher aes|chacha] [--replicated]
  *
  * -k file: a key that its files may be sealed with; once for each key there is.
  *
@@ -191,14 +191,27 @@ dump(struct tool *tool, char *account, char *name)
 	return (EXIT_SUCCESS);
 }
 
+static void
+print_usage(FILE *to)
+{
+	fprintf(to, "usage: natsd-store [-k key_file]... ls|stat|verify <store_dir>\n"
+	    "       natsd-store [-k key_file]... dump <store_dir> <account> <stream>\n"
+	    "       natsd-store [-k key_file]... import <store_dir> [--into <store_dir>]\n"
+	    "                   [--cipher aes|chacha] [--replicated]\n");
+}
+
 static int
 usage(void)
 {
-	fprintf(stderr, "usage: natsd-store [-k key_file]... ls|stat|verify <store_dir>\n"
-	    "       natsd-store [-k key_file]... dump <store_dir> <account> <stream>\n"
-	    "       natsd-store [-k key_file]... import <store_dir> [--into <store_dir>]\n"
-	    "                   [--cipher aes|chacha]\n");
+	print_usage(stderr);
 	return (EXIT_FAILURE);
+}
+
+static int
+help(void)
+{
+	print_usage(stdout);
+	return (EXIT_SUCCESS);
 }
 
 static int
@@ -287,7 +300,7 @@ inspect(char *argv[], const struct coding_keys *keys)
 }
 
 static int
-import(const char *from, const char *into, const char *cipher, struct tool_keys *keys)
+import(const char *from, struct import_request *rq, const char *cipher, struct tool_keys *keys)
 {
 	bool aes = cipher != NULL && strcmp(cipher, "aes") == 0;
 
@@ -295,21 +308,30 @@ import(const char *from, const char *into, const char *cipher, struct tool_keys 
 		return (usage());
 	if (keys->coding.count > 0)
 		keys->coding.cipher = aes ? CIPHER_AES : CIPHER_CHACHA;
-	return (import_run(from, into == NULL ? from : into, keys));
+	rq->from = from;
+	if (rq->into == NULL)
+		rq->into = from;
+	return (import_run(rq));
 }
 
 int
 main(int argc, char *argv[])
 {
 	static const struct option flags[] = { { "into", required_argument, NULL, 'i' },
-		{ "cipher", required_argument, NULL, 'c' }, { NULL, 0, NULL, 0 } };
+		{ "cipher", required_argument, NULL, 'c' }, { "replicated", no_argument, NULL, 'r' },
+		{ "help", no_argument, NULL, 'h' }, { NULL, 0, NULL, 0 } };
 	static struct tool_keys keys;
-	const char *into = NULL, *cipher = NULL;
+	struct import_request rq = { .keys = &keys };
+	const char *cipher = NULL;
 	int flag;
 
-	while ((flag = getopt_long(argc, argv, "k:", flags, NULL)) != -1)
-		if (flag == 'i')
-			into = optarg;
+	while ((flag = getopt_long(argc, argv, "hk:", flags, NULL)) != -1)
+		if (flag == 'h')
+			return (help());
+		else if (flag == 'i')
+			rq.into = optarg;
+		else if (flag == 'r')
+			rq.replicated = true;
 		else if (flag == 'c')
 			cipher = optarg;
 		else if (flag != 'k' || keys.coding.count == CODING_KEYS_MAX)
@@ -320,8 +342,8 @@ main(int argc, char *argv[])
 	argc -= optind - 1;
 	argv += optind - 1;
 	if (argc == 3 && strcmp(argv[1], "import") == 0)
-		return (import(argv[2], into, cipher, &keys));
-	if (!is_use(argc, argv) || into != NULL || cipher != NULL)
+		return (import(argv[2], &rq, cipher, &keys));
+	if (!is_use(argc, argv) || rq.into != NULL || rq.replicated || cipher != NULL)
 		return (usage());
 	return (inspect(argv, &keys.coding));
 }

@@ -15,6 +15,7 @@
 #include "common/sandbox/sandbox.h"
 #include "natsd-supervisor/children/memory_limit.h"
 #include "natsd-supervisor/children/store_dir.h"
+#include "natsd-supervisor/children/switching.h"
 
 #define STORE_OVERHEAD ((uint64_t)16 << 20) /* of any store: journal and reserve */
 #define DEFAULT_DIRS_MAX 1000u
@@ -41,7 +42,8 @@ close_dirs(struct storage *st)
 static int
 open_dirs(struct storage *st, const struct options *o, struct err *e)
 {
-	if ((st->files = store_dir_open(st->store_dir, ROLE_JS, e)) == -1)
+	if (switching_check(st->store_dir, o->js_cluster_size > 0, &st->replaces, e) != 0 ||
+	    (st->files = store_dir_open(st->store_dir, ROLE_JS, e)) == -1)
 		return (-1);
 	if (o->js_cluster_size > 0 && (st->logs = store_dir_open(st->store_dir, ROLE_RAFT, e)) == -1)
 		return (-1);
@@ -139,5 +141,6 @@ storage_resolve(const struct storage *st, struct options *o, struct err *e)
 		o->js_max_memory = st->default_max_memory;
 	if (o->js_max_store < 0 || st->files == -1)
 		o->js_max_store = st->default_max_store;
+	o->js_replaces = st->replaces;
 	return (option_set_string(o, options_row("store_dir"), str_of(st->store_dir), e));
 }

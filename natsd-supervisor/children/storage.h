@@ -16,6 +16,7 @@ struct storage {
 	int files;		      /* <store_dir>/natsd; -1: --dev-roles without JetStream */
 	int logs;		      /* <store_dir>/natsd-raft; -1: not clustered */
 	int claim;		      /* the lock on a default store_dir; -1: it was named */
+	bool replaces;		      /* as of switching_check */
 	char store_dir[PATH_MAX];
 	int64_t default_max_memory, default_max_store; /* measured when it was opened */
 };

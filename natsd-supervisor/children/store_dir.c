@@ -62,23 +62,13 @@ has_entries(int at, const char *name)
 	return (any);
 }
 
-/* nats-server keeps jetstream/<account>/streams/<stream>.  What we may not read counts as data. */
-static bool
-has_nats_server_streams(int parent)
+bool
+store_dir_is_used(const char *store_dir)
 {
-	DIR *accounts = list_open(parent, "jetstream");
-	char streams[NAME_MAX + sizeof("/streams")];
-	const char *account;
-	bool any = false;
+	char path[PATH_MAX];
 
-	if (accounts == NULL)
-		return (errno == EACCES);
-	while (!any && (account = list_next(accounts)) != NULL) {
-		snprintf(streams, sizeof(streams), "%s/streams", account);
-		any = has_entries(dirfd(accounts), streams);
-	}
-	closedir(accounts);
-	return (any);
+	return (snprintf(path, sizeof(path), "%s/" OPTIONS_STORE_NAME, store_dir) < (int)sizeof(path) &&
+	    (has_entries(AT_FDCWD, path) || (access(path, R_OK) != 0 && errno == EACCES)));
 }
 
 static uint64_t
@@ -142,23 +132,6 @@ make_all(char *path)
 		*at = '/';
 	}
 	return (rc == 0 ? make_one(path) : rc);
-}
-
-/* Starting empty beside another server's streams would look like the loss of all data. */
-static int
-check_foreign(const char *store_dir, struct err *e)
-{
-	int parent = open(store_dir, OPEN_DIR);
-	bool foreign;
-
-	if (parent == -1)
-		return (0);
-	foreign = !has_entries(parent, OPTIONS_STORE_NAME) && has_nats_server_streams(parent);
-	close(parent);
-	if (!foreign)
-		return (0);
-	return (err_set(e, "\"%s/jetstream\" holds the streams of a nats-server; convert them with "
-	    "\"natsd-store import\" or choose another store_dir", store_dir));
 }
 
 static int
@@ -232,8 +205,6 @@ store_dir_open(const char *store_dir, enum role owner, struct err *e)
 
 	if (snprintf(path, sizeof(path), "%s/%s", store_dir, name) >= (int)sizeof(path))
 		return (err_set(e, "the path of the storage directory is too long"));
-	if (check_foreign(store_dir, e) != 0)
-		return (-1);
 	if (make_all(path) != 0 && errno != ENOTDIR)
 		return (unusable("create", path, e));
 	if ((dir = open(path, OPEN_DIR)) == -1 && errno == ENOTDIR)

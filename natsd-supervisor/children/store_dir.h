@@ -2,6 +2,7 @@
 #ifndef SUPERVISOR_STORE_DIR_H
 #define SUPERVISOR_STORE_DIR_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 #include "common/base/err.h"
@@ -19,6 +20,9 @@ int store_dir_open(const char *store_dir, enum role owner, struct err *);
  * lock, so unlike store_dir_open it need not wait for the children of a server that was killed.
  */
 int store_dir_claim(const char *store_dir, struct err *);
+
+/* store_dir_is_used - whether natsd has a store there.  One that cannot be read counts. */
+bool store_dir_is_used(const char *store_dir);
 
 /* store_dir_capacity - bytes that the store could have: its present size plus the free space. */
 uint64_t store_dir_capacity(int dir);

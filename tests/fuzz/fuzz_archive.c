@@ -93,7 +93,8 @@ sum_records(uint8_t *p, size_t left)
 	}
 }
 
-/* The length of the index, the index, a block. */
+/* The length of the index, the index, a block.  The index is tried as each file that stands
+ * beside blocks. */
 static bool
 read_block(struct loader *l, struct buf *bytes)
 {
@@ -103,6 +104,10 @@ read_block(struct loader *l, struct buf *bytes)
 	struct err err;
 
 	sum_records(bytes->data + bytes->len - block.n, block.n);
+	l->progress = saved_progress_new(l->config);
+	(void)saved_progress_read_sources(l->progress, index, &err);
+	(void)saved_progress_read_schedules(l->progress, index, &err);
+	(void)blocks_read_idx(&b, 1, index, &err);
 	if (blocks_open(&b, 1, block, &err) == 0)
 		while (blocks_step(&b, &err) == STEP_AGAIN)
 			;
@@ -148,8 +153,10 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	static bool (*const readers[])(struct loader *, struct buf *) = { read_backup, read_archive,
 		read_block, read_encrypted };
+	struct stream_source origin = { .name = STR("O") };
 	const struct stream_config config = { .name = STR("S"), .num_replicas = 1,
-		.allow_msg_ttl = true, .duplicate_window = INT64_MAX };
+		.sources = { (void *[]){ &origin }, 1 },
+		.allow_msg_ttl = true, .allow_msg_schedules = true, .duplicate_window = INT64_MAX };
 	struct store_options o = store_options_default();
 	struct buf in = BUF_INIT(BLOCKS_FILE_MAX);
 	struct loader loader;

@@ -14,6 +14,7 @@ REPLICATED_TESTS = \
 	tests/system/replicated/moves.py \
 	tests/system/replicated/bursts.py \
 	tests/system/replicated/features.py \
+	tests/system/replicated/switching.py \
 	tests/system/replicated/mixed.py
 TESTS += $(REPLICATED_TESTS)
 dist_check_SCRIPTS += $(REPLICATED_TESTS) tests/system/replicated/capture.py

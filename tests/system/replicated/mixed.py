@@ -37,6 +37,19 @@ def nats_server_is_replaced_node_by_node_and_back():
 
 
 @case
+def nats_server_is_replaced_on_its_old_volumes():
+	with cluster("sss") as c:
+		with Workload(c, keys=2, pause=0.1) as load:
+			for node in c.servers:
+				node.replace(server_binary(), wipe=False)
+				c.recover()
+				for asset in ASSETS:
+					c.hosts(asset)
+				load.advance()
+		load.check(linearizable=False)
+
+
+@case
 def each_kind_catches_up_from_the_other_s_snapshots():
 	for kinds in "ssd", "dds":
 		with cluster(kinds, jetstream="meta_compact: 2") as c:

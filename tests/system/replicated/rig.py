@@ -248,10 +248,11 @@ class Node(Server):
 		if self.disk:
 			self.disk.reset()
 
-	def replace(self, binary):
-		"""By a server of another kind with the same name and an empty store."""
+	def replace(self, binary, wipe=True):
+		"""By a server of another kind with the same name."""
 		self.finish()
-		self.wipe()
+		if wipe:
+			self.wipe()
 		self.binary, self.peer = binary, is_peer(binary)
 		self.workers = None if self.peer else 1
 		self.configure(self.text)

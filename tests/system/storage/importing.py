@@ -3,13 +3,19 @@
 
 import os
 import shutil
+import struct
+import subprocess
 import sys
+import tarfile
 from pathlib import Path
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 
-from natsd import add, equal, main, test, true
-from storage_client import JetStream, check_sample, check_sample_goes_on, contents, file_server, store_of, tool, unpack
+import history
+from natsd import Failure, add, equal, main, test, true, wait_until
+from operate import contains, refuses_to_start
+from storage_client import (DATA, JetStream, check_sample, check_sample_goes_on, contents, file_server, store_of, tool,
+                            unpack)
 
 
 def key_flag(server, key):
@@ -79,6 +85,168 @@ def damage_is_named_and_the_rest_is_taken():
 		with JetStream(server) as js:
 			state = js.state("S")
 			equal((state["messages"], state["consumer_count"]), (expected["state"]["messages"] - 1, 2))
+
+
+# ---- stores of each release ----
+
+
+def serves_as_nats_server(server, expected):
+	def served():
+		return history.describe(js, expected["stored"])
+
+	server.start()
+	with JetStream(server) as js:
+		# A source without a position starts at a time, so the new message must not come before it asks.
+		wait_until(lambda: js.must("STREAM.INFO.BEHIND")["sources"][0]["active"] >= 0, "the source", 30)
+		history.go_on(js)
+		try:
+			wait_until(lambda: served() == expected["served"], "the same streams", 30, every=0.05)
+		except Failure:
+			for name, found in served().items():
+				equal(found, expected["served"][name], name)
+			raise
+
+
+def history_of(name):
+	def case():
+		cipher = name.rsplit("-", 1)[1] in ("aes", "chacha")
+		with file_server("key: secret" if cipher else "", start=False) as server:
+			expected = unpack(name, server.dir)
+			run_import(0, store_of(server).parent, *(key_flag(server, "secret") if cipher else []))
+			serves_as_nats_server(server, expected)
+	return case
+
+
+for archive in sorted(DATA.glob("history-*.tar.xz")):
+	stem = archive.name.removesuffix(".tar.xz")
+	add(stem.replace("-", "_"), history_of(stem), server=False, natsd_only=True)
+
+
+def varint(number):
+	return bytes([number]) if number < 128 else bytes([number & 127 | 128]) + varint(number >> 7)
+
+
+@test(server=False, natsd_only=True)
+def a_schedule_keeps_its_next_time():
+	"""By its message, PLANS.soon is overdue; sched.db says that it is not, and that PLANS.far is."""
+	with file_server(start=False) as server:
+		stored, top = unpack("history-2.15-plain", server.dir)["stored"]["PLANS"], store_of(server).parent
+		plans = top / "jetstream/$G/streams/PLANS/msgs"
+		block, schedules = (plans / "1.blk").read_bytes(), struct.pack("<BQQ", 1, 2, stored + 1)
+		for subject, at in ((b"PLANS.soon", 2 * history.CENTURY), (b"PLANS.far", 1)):
+			(seq,) = struct.unpack_from("<Q", block, block.index(subject) - 18)
+			schedules += struct.pack("<H", len(subject)) + subject + varint(2 * at) + varint(seq)
+		(plans / "sched.db").write_bytes(schedules)
+		run_import(0, top)
+		server.start()
+		with JetStream(server) as js:
+			wait_until(lambda: js.state("PLANS")["last_seq"] > stored, "a scheduled message")
+			equal(sorted(js.state("PLANS", subjects_filter="PLANS.run.>")["subjects"]), ["PLANS.run.far", "PLANS.run.past"])
+
+
+@test(server=False, natsd_only=True)
+def a_backup_of_2_9_keeps_its_deletions():
+	with file_server() as server, JetStream(server) as js:
+		expected = unpack("history-2.9-plain", Path(server.dir) / "old")["served"]["LAST"]
+		stream = Path(server.dir) / "old/store/jetstream/$G/streams/LAST"
+		with tarfile.open(Path(server.dir) / "backup.tar", "w", format=tarfile.USTAR_FORMAT) as backup:
+			for name in ("meta.inf", "msgs/1.idx", "msgs/1.blk"):
+				backup.add(stream / name, name)
+		reply = js.restore({"config": {"name": "LAST", "subjects": ["LAST.>"]}, "state": {}},
+		                   s2_frames((Path(server.dir) / "backup.tar").read_bytes()))
+		equal([reply["state"][key] for key in ("messages", "first_seq", "last_seq")], expected["state"])
+
+
+def s2_frames(data):
+	"""One uncompressed chunk, with its masked CRC-32C."""
+	crc = 0xffffffff
+	for byte in data:
+		crc ^= byte
+		for _ in range(8):
+			crc = crc >> 1 ^ (0x82f63b78 if crc & 1 else 0)
+	crc ^= 0xffffffff
+	masked = ((crc >> 15 | crc << 17) + 0xa282ead8) & 0xffffffff
+	return b"\xff\x06\x00\x00S2sTwO\x01" + (len(data) + 4).to_bytes(3, "little") + struct.pack("<I", masked) + data
+
+
+# ---- what is refused ----
+
+
+@test(server=False, natsd_only=True)
+def what_is_not_understood_is_named():
+	for name, data, text in (
+		("streams/PLANS/msgs/future.db", b"", "PLANS: NOT IMPORTED: msgs/future.db is no file of nats-server"),
+		("streams/QUEUE/obs/worker/o.more", b"", "QUEUE: NOT IMPORTED: obs/worker/o.more is no file"),
+		("future", b"", "$G/future is no file"),
+		("streams/COPY/sources.db", b"\x02" + bytes(16), "COPY: NOT IMPORTED: sources.db: its version 2 is not known"),
+		("streams/PLANS/msgs/sched.db", b"\x01\x01", "PLANS: NOT IMPORTED: sched.db: it is damaged"),
+	):
+		with file_server(start=False) as server:
+			unpack("history-2.15-plain", server.dir)
+			(store_of(server).parent / "jetstream/$G" / name).write_bytes(data)
+			contains(run_import(1, store_of(server).parent), text)
+			true(not store_of(server).exists(), "a server could start on half an import")
+
+
+@test(server=False, natsd_only=True)
+def a_damaged_idx_is_reported():
+	with file_server(start=False) as server:
+		unpack("history-2.9-plain", server.dir)
+		(store_of(server).parent / "jetstream/$G/streams/QUEUE/msgs/1.idx").write_bytes(b"rubbish")
+		contains(run_import(2, store_of(server).parent), "QUEUE: LEFT OUT: 1.idx is damaged")
+
+
+@test(server=False, natsd_only=True)
+def a_store_in_use_is_refused():
+	with file_server(start=False) as server:
+		unpack("nats-2.15-plain", server.dir)
+		top = store_of(server).parent
+		with open(top / "jetstream/$G/streams/S/msgs/1.blk", "ab"):
+			contains(run_import(1, top), f"is in use by process {os.getpid()}")
+		# An idle nats-server has no file open.  A shell under its name stands in for it.
+		stand_in = shutil.copy("/bin/sh", Path(server.dir) / "nats-server")
+		for flags in (["-js", "-sd", "store"], [f"--config={server.conf_path}"]):
+			with subprocess.Popen([stand_in, "-c", "read line", "sh", *flags], stdin=subprocess.PIPE, cwd=server.dir) as idle:
+				contains(run_import(1, top), f"is in use by process {idle.pid}")
+		run_import(0, top)
+
+
+def append_to_block(top):
+	with open(top / "jetstream/$G/streams/S/msgs/1.blk", "ab") as block:
+		block.write(b"a newer message")
+
+
+@test(server=False, natsd_only=True)
+def a_source_that_changed_after_its_import_is_noticed():
+	for source in ("store", "old/store"):
+		with file_server(start=False) as server:
+			source, top = Path(server.dir) / source, store_of(server).parent
+			unpack("nats-2.15-plain", source.parent)
+			run_import(0, source, "--into", top)
+			shutil.move(source / "jetstream", source / "moved")
+			shutil.copytree(source / "moved", source / "jetstream", copy_function=shutil.copyfile)
+			server.start()  # a copy is no change
+			equal(server.stop(), 0)
+			append_to_block(source)
+			refuses_to_start(server, "has changed since natsd took over from it")
+			(top / "natsd.origin").unlink()
+			server.start()
+
+
+@test(server=False, natsd_only=True)
+def an_import_is_not_continued_from_a_changed_source():
+	with file_server(start=False) as server:
+		unpack("nats-2.15-aes", server.dir)
+		top = store_of(server).parent
+		run_import(1, top)
+		append_to_block(top)
+		contains(run_import(1, top, *key_flag(server, "secret")), "has changed since an earlier run")
+
+
+@test(server=False, natsd_only=True)
+def help_is_no_error():
+	done = tool("--help")
+	equal((done.returncode, done.stdout.startswith("usage: ")), (0, True))
 
 
 main()

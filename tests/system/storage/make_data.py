@@ -2,10 +2,14 @@
 """Makes the archives in data/ that are missing.  Those of a released format are never replaced.
 
 usage: make_data.py format1 NATSD_SUPERVISOR | make_data.py nats-VERSION NATS_SERVER
+       make_data.py history-VERSION NATS_SERVER CURRENT_NATS_SERVER
+
+A history holds a store that one release wrote, and what the current release serves from it.
 """
 
 import json
 import os
+import shutil
 import sys
 import tarfile
 import time
@@ -13,6 +17,7 @@ from pathlib import Path
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 
+import history
 from storage_client import DATA, JetStream, crash, describe, file_server, fill_sample
 
 VARIANTS = {
@@ -22,6 +27,7 @@ VARIANTS = {
 	"chacha": ("key: secret, cipher: chacha", {"compression": "s2"}),
 	"killed": ("", {}),
 }
+HISTORIES = {(2, 9): ("plain", "killed", "aes", "chacha"), (2, 10): ("plain", "killed"), (2, 15): ("plain", "killed")}
 
 
 def tidy(member):
@@ -58,7 +64,41 @@ def make(path, binary, variant):
 				archive.add(member, member.name, filter=tidy)
 
 
+def make_history(path, version, binary, current, variant):
+	with file_server(VARIANTS[variant][0], binary=binary) as server:
+		folder = Path(server.dir)
+		with JetStream(server) as js:
+			stored = history.fill(js, version, variant in ("aes", "chacha"))
+		if variant == "killed":
+			crash(server)
+		server.stop()
+		shutil.copytree(folder / "store", folder / "kept")
+		time.sleep(4)  # until its timers are due
+		server.binary = current
+		server.start()
+		with JetStream(server) as js:
+			time.sleep(3)
+			history.go_on(js)
+			time.sleep(3)
+			expected = {"stored": stored, "served": history.describe(js, stored)}
+		(folder / "expected.json").write_text(json.dumps(expected))
+		with tarfile.open(path, "w:xz") as archive:
+			archive.add(folder / "kept", "store", filter=tidy)
+			archive.add(folder / "expected.json", "expected.json", filter=tidy)
+
+
+def make_histories(prefix, binary, current):
+	version = tuple(int(part) for part in prefix.split("-")[1].split("."))
+	for variant in HISTORIES.get(version, ("plain",)):
+		path = DATA / f"{prefix}-{variant}.tar.xz"
+		if not path.exists():
+			make_history(path, version, os.path.abspath(binary), os.path.abspath(current), variant)
+
+
 def main():
+	if sys.argv[1].startswith("history-"):
+		make_histories(*sys.argv[1:])
+		return
 	prefix, binary = sys.argv[1:]
 	for variant in VARIANTS:
 		path = DATA / f"{prefix}-{variant}.tar.xz"

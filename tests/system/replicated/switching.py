@@ -1,0 +1,115 @@
+#!/usr/bin/env python3
+"""A member of a cluster starts on the volume that a nats-server has left.
+
+usage: switching.py --capture NATS_SERVER	makes data/member.tar.xz
+"""
+
+import shutil
+import subprocess
+import sys
+import tarfile
+import time
+from pathlib import Path
+
+from rig import META, Cluster
+
+# isort: split
+from harness import becomes
+from natsd import build_dir, equal, main, seconds, test, true
+from operate import contains, refuses_to_start
+from topology import page
+
+VOLUME = Path(__file__).parent / "data/member.tar.xz"
+case = test(server=False, natsd_only=True)
+
+
+def create_streams(c):
+	"""S has three replicas, and ONE is on the last server only."""
+	c.js.stream()
+	c.js.stream("ONE", num_replicas=1, placement={"tags": ["n2"]})
+	c.js.fill(5)
+	c.agreed_state()
+
+
+def capture(binary):
+	with Cluster(binaries=[binary] * 3) as c:
+		create_streams(c)
+		c.js.fill(3, "one.a")
+		c.js.consumer("C", "ONE")
+		for n in range(100):  # until one is placed on the last server
+			if c.js.consumer(f"single{n}", num_replicas=1)["cluster"]["leader"] == "n2":
+				break
+		time.sleep(1)
+		c.servers[2].stop()
+		with tarfile.open(VOLUME, "w:xz") as archive:
+			archive.add(c.servers[2].data / "jetstream", "jetstream")
+
+
+def put_old_volume(node, without=None):
+	node.finish()
+	node.wipe()
+	with tarfile.open(VOLUME) as archive:
+		archive.extractall(node.data)
+	if without:
+		shutil.rmtree(node.data / "jetstream/A/streams" / without)
+
+
+def run_import(node, *flags):
+	return subprocess.run([Path(build_dir(), "natsd-js/store/natsd-store"), "import", node.data, *flags],
+	                      capture_output=True, text=True, timeout=seconds(60), check=False)
+
+
+@case
+def replicated_streams_come_from_the_peers_and_the_others_from_the_import():
+	with Cluster() as c:
+		create_streams(c)
+		member = c.servers[2]
+		put_old_volume(member)
+		refuses_to_start(member, 'have one replica or are encrypted ("A > ONE"); run "natsd-store import"')
+		done = run_import(member)
+		equal(done.returncode, 2, done.stderr)
+		for text in ("A > S: replicated, and left to", "A > S: LEFT OUT: the position of consumer single", "A > ONE: 3 mess"):
+			contains(done.stderr, text)
+		c.recover()
+		equal((c.agreed_state()["messages"], c.js.state("ONE")["messages"]), (5, 3))
+		c.hosts("ONE.C", 1)
+
+		c.js.api("STREAM.DELETE.ONE")
+		put_old_volume(member, without="ONE")
+		c.recover()
+		contains(member.log(), 'Consumers with one replica lose their positions in the switch: "A > S > single')
+		equal(c.agreed_state()["messages"], 5)
+		c.elect(member, META)
+
+
+@case
+def members_that_switch_together_do_not_found_an_empty_cluster():
+	with Cluster() as c:
+		for node in c.servers:
+			put_old_volume(node, without="ONE")
+		c.start(*c.servers)
+		for node in c.servers:
+			becomes(lambda node=node: c.is_linked(node), True)
+			becomes(lambda node=node: page(node, "raftz")["SYS"][META].get("observer"), True)
+			true(node.health() != "ok", "it is healthy without its streams")
+
+
+@case
+def a_member_s_store_needs_a_flag_to_stand_alone():
+	with Cluster() as c:
+		node = c.servers[2]
+		put_old_volume(node)
+		run_import(node)
+		node.configure(node.text.split("cluster {")[0])
+		refuses_to_start(node, "this server has no cluster to fetch them from")
+		shutil.rmtree(node.data / "natsd")
+		refuses_to_start(node, "natsd-store import --replicated")
+		equal(run_import(node, "--replicated").returncode, 0)
+		c.start(node)
+		equal(c.connect(node).state("S")["messages"], 5)
+
+
+if sys.argv[1:2] == ["--capture"]:
+	capture(sys.argv[2])
+else:
+	main()
