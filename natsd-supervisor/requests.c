@@ -17,6 +17,7 @@
 
 #define SIGNAL_TRIES 30
 #define SIGNAL_WAIT_MS 500
+#define UPGRADE_REASON_MAX 300 /* leaves room for the names of the programs */
 
 struct requests {
 	struct server *server;
@@ -90,22 +91,65 @@ requests_send(pid_t server, const char *request, struct err *e)
 	close(fd);
 	if (n <= 0)
 		return (err_set(e, "the server exited before it was done"));
-	return (outcome[0] == '+' ? 0 : err_set(e, "%.*s", (int)n - 1, outcome + 1));
+	if (outcome[0] != '+')
+		return (err_set(e, "%.*s", (int)n - 1, outcome + 1));
+	if (n > 1)
+		printf("%.*s\n", (int)n - 1, outcome + 1);
+	return (0);
 }
 
 /* ---- the server ---- */
 
 static void
-reply(struct requests *r, const char *why)
+send_outcome(struct requests *r, bool success, const char *text)
 {
 	char outcome[ERR_TEXT_MAX + 1];
 
-	snprintf(outcome, sizeof(outcome), "%c%s", why[0] == '\0' ? '+' : '-', why);
+	snprintf(outcome, sizeof(outcome), "%c%s", success ? '+' : '-', text);
 	(void)send(r->requester, outcome, strlen(outcome), MSG_NOSIGNAL); /* it may have left */
 	close(r->requester);
 	r->requester = -1;
 	r->awaits_reload = false;
 	event_add(r->readable, NULL);
+}
+
+static void
+reply(struct requests *r, const char *why)
+{
+	send_outcome(r, why[0] == '\0', why);
+}
+
+static void
+on_upgraded(void *ctx, const char *why)
+{
+	struct buf names = BUF_INIT(ERR_TEXT_MAX);
+	struct requests *r = ctx;
+	bool success = why[0] == '\0';
+	char text[ERR_TEXT_MAX];
+
+	supervise_outdated(r->server->supervise, &names);
+	if (names.len == 0)
+		snprintf(text, sizeof(text), "%s", success ? "all programs are the installed ones" : why);
+	else
+		snprintf(text, sizeof(text), "%.*s%sthese run the previous release until the server is "
+		    "restarted: " STR_FMT, UPGRADE_REASON_MAX, why, success ? "" : "; ",
+		    STR_ARG(buf_str(&names)));
+	buf_free(&names);
+	if (success)
+		log_info("Upgraded; %s", text);
+	else
+		log_error("Failed to upgrade: %s", text);
+	send_outcome(r, success, text);
+}
+
+static void
+begin_upgrade(struct requests *r)
+{
+	struct err e;
+
+	log_info("Upgrading to the installed programs");
+	if (supervise_upgrade(r->server->supervise, on_upgraded, r, &e) != 0)
+		on_upgraded(r, e.text);
 }
 
 static void
@@ -179,6 +223,8 @@ on_signal(evutil_socket_t fd, short what, void *arg)
 		begin_restart(r, ROLE_JS);
 	else if (connect_requester(r, REQUEST_RESTART_RAFT, token))
 		begin_restart(r, ROLE_RAFT);
+	else if (connect_requester(r, REQUEST_UPGRADE, token))
+		begin_upgrade(r);
 	else if (connect_requester(r, REQUEST_RELOAD, token))
 		begin_reload(r);
 }

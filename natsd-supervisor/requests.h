@@ -1,8 +1,8 @@
 /*
  * requests - the --signal commands that wait for their outcome.
  *
- * The server connects to the command at once (platform/callback.h), and later sends one packet: "+",
- * or "-" and the reason.
+ * The server connects to the command at once (platform/callback.h), and later sends one packet: "+"
+ * and a remark that may be empty, or "-" and the reason.
  */
 #ifndef SUPERVISOR_REQUESTS_H
 #define SUPERVISOR_REQUESTS_H
@@ -13,12 +13,13 @@
 
 #define REQUEST_RESTART_JS "restart-js"
 #define REQUEST_RESTART_RAFT "restart-raft"
+#define REQUEST_UPGRADE "upgrade"
 #define REQUEST_RELOAD "reload-wait"
 
 struct requests;
 struct server;
 
-/* requests_send - the command's side; waits.  0: it is done; -1: the reason. */
+/* requests_send - the command's side; waits, and prints the remark.  0: it is done; -1: the reason. */
 int requests_send(pid_t server, const char *request, struct err *);
 
 /* requests_new - the server's side; serves one request at a time.  NULL: the reason. */

@@ -35,6 +35,7 @@ static const struct command commands[] = {
 	{ REQUEST_RELOAD, CALLBACK_SIGNAL },
 	{ REQUEST_RESTART_JS, CALLBACK_SIGNAL },
 	{ REQUEST_RESTART_RAFT, CALLBACK_SIGNAL },
+	{ REQUEST_UPGRADE, CALLBACK_SIGNAL },
 };
 
 struct pids {

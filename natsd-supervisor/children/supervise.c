@@ -503,11 +503,11 @@ supervise_new(const struct supervise_setup *setup, struct err *e)
 	s->setup.options = NULL; /* ours is the copy */
 	s->keeper.jwt_dir = s->keeper.peers.fd = s->keeper.staples.fd = s->keeper.updates = -1;
 	s->lookup = (struct lookup_parts){ .roots = -1, .key_channel = { -1, -1 } };
-	s->accounts = s->own.fd = s->restart.spare.fd = -1;
+	s->accounts = s->own.fd = -1;
 	s->usage_asked = mono_now();
 	for (unsigned i = 0; i < SUPERVISE_CHILDREN; i++) {
 		s->children[i].owner = s;
-		s->children[i].program.fd = -1;
+		s->children[i].program.fd = s->children[i].spare.fd = -1;
 		s->children[i].child.role = roles[i];
 		s->children[i].child.state = CHILD_WAITING;
 		s->children[i].wanted = roles[i] == ROLE_FRONT ||

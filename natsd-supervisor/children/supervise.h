@@ -10,6 +10,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "common/base/buf.h"
 #include "common/base/err.h"
 #include "common/options/options.h"
 #include "natsd-supervisor/children/listen.h"
@@ -69,10 +70,18 @@ void supervise_reloaded(struct supervise *, uint64_t token, const char *why);
 /*
  * supervise_restart - replaces natsd-js or natsd-raft with the executable on disk; if that fails,
  * the previous one goes on.  One at a time.  0: done will be called once, with an empty why on
- * success, unless the server stops first.  -1: the reason; nothing has changed.
+ * success, later or at once, unless the server stops first.  -1: the reason; nothing has changed.
  */
 int supervise_restart(struct supervise *, enum role, void (*done)(void *ctx, const char *why),
     void *ctx, struct err *);
+
+/* supervise_upgrade - the same for every program but the front.  If one of the executables does not
+ * fit this server, none is replaced. */
+int supervise_upgrade(struct supervise *, void (*done)(void *ctx, const char *why), void *ctx,
+    struct err *);
+
+/* supervise_outdated - lists the running programs whose executable is no longer the installed one. */
+void supervise_outdated(const struct supervise *, struct buf *names);
 
 void supervise_lame_duck(struct supervise *);
 void supervise_stop(struct supervise *); /* the front last; who is slow is killed */

@@ -24,6 +24,7 @@ struct supervised {
 	struct supervise *owner;
 	struct event *readable, *writable;
 	struct program program;
+	struct program spare; /* in a restart: the new executable until it runs, then the previous one */
 	bool wanted;	   /* runs in this natsd at all */
 	bool was_up;	   /* in any of its lives */
 	bool crashed;	   /* since it was last up */
@@ -44,12 +45,13 @@ enum restart_step { RESTART_IDLE, RESTART_TRIAL, RESTART_STOP, RESTART_START, RE
 
 struct restart {
 	enum restart_step step;
+	bool upgrade;
+	unsigned untried, unchanged; /* sets of roles that still wait for these steps */
 	struct supervised *target;
 	struct child trial;
 	struct event *trial_readable;
 	bool trial_passed;
-	struct program spare; /* the new executable until it is started, then the previous one */
-	struct err why;	      /* of the failure */
+	struct err why; /* of the failure */
 	void (*done)(void *ctx, const char *why);
 	void *ctx;
 };

@@ -1,17 +1,24 @@
 /*
- * supervise_restart - replaces natsd-js or natsd-raft with the executable on disk.
+ * supervise_restart - replaces running programs with the installed executables: one of them for a
+ * restart, all but the front for an upgrade.  Nothing is replaced until all have passed their trial.
+ * Then each in turn takes the other steps:
  *
  *	TRIAL		a process of the new executable gets HELLO, CONFIG and PING but neither rings
  *			nor stores; its PONG shows that it runs and that the versions match
  *	STOP		the running process finishes its work and exits
- *	START		the new executable opens the stores; READY ends the restart
- *	FALLBACK	it did not: the previous executable, still open, is started again
+ *	START		the new executable opens the stores; READY ends its restart
+ *	FALLBACK	it did not: the previous executable, still open, is started again, and the
+ *			remaining programs are left alone
  */
 #include "config.h"
+
+#include <sys/stat.h>
 
 #include <unistd.h>
 
 #include "natsd-supervisor/children/supervise_priv.h"
+
+static void proceed(struct supervise *);
 
 static void
 drop_trial_event(struct restart *r)
@@ -22,32 +29,50 @@ drop_trial_event(struct restart *r)
 }
 
 static void
-close_spare(struct restart *r)
+close_spares(struct supervise *s)
 {
-	if (r->spare.fd != -1)
-		close(r->spare.fd);
-	r->spare.fd = -1;
+	for (unsigned i = 0; i < SUPERVISE_CHILDREN; i++) {
+		if (s->children[i].spare.fd != -1)
+			close(s->children[i].spare.fd);
+		s->children[i].spare.fd = -1;
+	}
 }
 
 static void
-finish(struct restart *r, const char *why)
+finish(struct supervise *s, const char *why)
 {
-	close_spare(r);
-	r->step = RESTART_IDLE;
-	r->done(r->ctx, why);
+	close_spares(s);
+	s->restart.step = RESTART_IDLE;
+	s->restart.done(s->restart.ctx, why);
 }
 
-/* The spare executable and the one in use change places. */
+static void
+swap_executables(struct supervised *sd)
+{
+	struct program previous = sd->program;
+
+	sd->program = sd->spare;
+	sd->spare = previous;
+}
+
 static void
 start_spare(struct supervise *s, enum restart_step step)
 {
-	struct supervised *target = s->restart.target;
-	struct program previous = target->program;
-
-	target->program = s->restart.spare;
-	s->restart.spare = previous;
+	swap_executables(s->restart.target);
 	s->restart.step = step;
-	supervise_start_soon(s, target);
+	supervise_start_soon(s, s->restart.target);
+}
+
+static int
+check_running(const struct supervise *s, const struct supervised *sd, struct err *e)
+{
+	if (s->stopping)
+		return (err_set(e, "the server is shutting down"));
+	if (has_rings(sd) && !s->options.jetstream && !s->setup.dev_roles)
+		return (err_set(e, "JetStream is not enabled"));
+	if (!sd->wanted)
+		return (err_set(e, "JetStream is not clustered"));
+	return (0);
 }
 
 /* ---- the trial ---- */
@@ -83,72 +108,64 @@ question_trial(struct supervise *s, struct err *e)
 	return (ctl_send_ping(r->trial.ctl, &ping, e));
 }
 
-static int
-check_possible(const struct supervise *s, struct err *e)
-{
-	if (s->stopping)
-		return (err_set(e, "the server is shutting down"));
-	if (!s->options.jetstream && !s->setup.dev_roles)
-		return (err_set(e, "JetStream is not enabled"));
-	if (!s->restart.target->wanted)
-		return (err_set(e, "JetStream is not clustered"));
-	return (0);
-}
-
-int
-supervise_restart(struct supervise *s, enum role role, void (*done)(void *ctx, const char *why),
-    void *ctx, struct err *e)
+static void
+begin_trial(struct supervise *s)
 {
 	struct restart *r = &s->restart;
-	struct err why;
+	struct err e;
 
-	if (r->step != RESTART_IDLE)
-		return (err_set(e, "another restart is under way"));
-	*r = (struct restart){ .trial.role = role, .spare.fd = -1, .done = done, .ctx = ctx,
-		.target = &s->children[role == ROLE_JS ? SUPERVISE_JS : SUPERVISE_RAFT] };
-	if (check_possible(s, e) != 0 || child_program(role, s->own.path, &r->spare, e) != 0 ||
-	    supervise_spawn(s, &r->trial, &r->spare, e) != 0) {
-		close_spare(r);
-		return (-1);
-	}
+	r->trial = (struct child){ .role = r->target->child.role };
+	r->trial_passed = false;
 	r->step = RESTART_TRIAL;
-	if (question_trial(s, &why) != 0)
-		child_kill(&r->trial, why.text);
-	return (0);
+	if (supervise_spawn(s, &r->trial, &r->target->spare, &e) != 0)
+		finish(s, e.text);
+	else if (question_trial(s, &e) != 0)
+		child_kill(&r->trial, e.text);
 }
 
 void
 restart_trial_exited(struct supervise *s, int status)
 {
-	struct supervised *target = s->restart.target;
 	struct restart *r = &s->restart;
 
 	drop_trial_event(r);
 	logserver_bury(s->setup.log, &r->trial.words);
 	child_buried(&r->trial, status, false);
-	if (!r->trial_passed) {
-		err_set(&r->why, "the running %s stays, since %s cannot be used: %s",
-		    role_program(r->trial.role), r->spare.path, r->trial.why);
-		finish(r, r->why.text);
-	} else if (check_possible(s, &r->why) != 0) {
-		finish(r, r->why.text);
-	} else if (target->child.pid == 0) {
-		start_spare(s, RESTART_START);
-	} else {
-		r->step = RESTART_STOP;
-		stop_ask(target, true); /* the watchdog kills one that hangs */
+	if (r->trial_passed) {
+		proceed(s);
+		return;
 	}
+	err_set(&r->why, "nothing was replaced, since %s cannot be used: %s", r->target->spare.path,
+	    r->trial.why);
+	finish(s, r->why.text);
 }
 
 /* ---- the change ---- */
+
+static void
+begin_change(struct supervise *s)
+{
+	struct restart *r = &s->restart;
+
+	if (check_running(s, r->target, &r->why) != 0) {
+		finish(s, r->why.text);
+	} else if (r->target->child.pid == 0) {
+		start_spare(s, RESTART_START);
+	} else {
+		r->step = RESTART_STOP;
+		stop_ask(r->target, true); /* the watchdog kills one that hangs */
+	}
+}
 
 void
 restart_ready(struct supervise *s, const struct supervised *sd)
 {
 	struct restart *r = &s->restart;
 
-	if (sd == r->target && (r->step == RESTART_START || r->step == RESTART_FALLBACK))
-		finish(r, r->why.text);
+	if (sd == r->target && r->step == RESTART_START)
+		proceed(s);
+	else if (sd == r->target && r->step == RESTART_FALLBACK)
+		finish(s, r->why.text);
 }
 
 void
@@ -158,14 +175,114 @@ restart_lost(struct supervise *s, const struct supervised *sd)
 
 	if (sd != r->target || r->step == RESTART_IDLE || r->step == RESTART_TRIAL)
 		return;
-	if (r->step == RESTART_FALLBACK || check_possible(s, &r->why) != 0) {
-		finish(r, r->why.text);
+	if (r->step == RESTART_FALLBACK || check_running(s, sd, &r->why) != 0) {
+		finish(s, r->why.text);
 	} else if (r->step == RESTART_STOP) {
 		start_spare(s, RESTART_START);
 	} else {
-		err_set(&r->why, "back to the previous executable, since the new one did not "
-		    "start: %s", sd->child.why);
+		err_set(&r->why, "back to the previous executable of %s, since the new one did not "
+		    "start: %s", role_program(sd->child.role), sd->child.why);
 		start_spare(s, RESTART_FALLBACK);
+	}
+}
+
+/* ---- one program after another ---- */
+
+/* Removes the first program from a set of roles.  NULL: the set is empty. */
+static struct supervised *
+take_first(struct supervise *s, unsigned *roles)
+{
+	for (unsigned i = 0; i < SUPERVISE_CHILDREN; i++) {
+		unsigned role = s->children[i].child.role;
+
+		if ((*roles & role) != 0) {
+			*roles &= ~role;
+			return (&s->children[i]);
+		}
+	}
+	return (NULL);
+}
+
+static void
+proceed(struct supervise *s)
+{
+	struct restart *r = &s->restart;
+
+	if ((r->target = take_first(s, &r->untried)) != NULL) {
+		begin_trial(s);
+		return;
+	}
+	/* A program that does not run only gets its executable, for a later reload. */
+	while ((r->target = take_first(s, &r->unchanged)) != NULL && r->upgrade && !r->target->wanted)
+		swap_executables(r->target);
+	if (r->target != NULL)
+		begin_change(s);
+	else
+		finish(s, "");
+}
+
+static int
+begin(struct supervise *s, const struct restart *wanted, struct err *e)
+{
+	unsigned roles = wanted->untried;
+	struct supervised *sd;
+
+	if (s->restart.step != RESTART_IDLE)
+		return (err_set(e, "another restart is under way"));
+	while ((sd = take_first(s, &roles)) != NULL) {
+		if (child_program(sd->child.role, s->own.path, &sd->spare, e) != 0) {
+			close_spares(s);
+			return (-1);
+		}
+	}
+	s->restart = *wanted;
+	s->restart.unchanged = wanted->untried;
+	proceed(s);
+	return (0);
+}
+
+int
+supervise_restart(struct supervise *s, enum role role, void (*done)(void *ctx, const char *why),
+    void *ctx, struct err *e)
+{
+	if (check_running(s, &s->children[role == ROLE_JS ? SUPERVISE_JS : SUPERVISE_RAFT], e) != 0)
+		return (-1);
+	return (begin(s, &(struct restart){ .untried = role, .done = done, .ctx = ctx }, e));
+}
+
+int
+supervise_upgrade(struct supervise *s, void (*done)(void *ctx, const char *why), void *ctx,
+    struct err *e)
+{
+	if (s->stopping || s->lame)
+		return (err_set(e, "the server is shutting down"));
+	return (begin(s, &(struct restart){ .untried = CTL_CHILDREN & ~ROLE_FRONT, .upgrade = true,
+		.done = done, .ctx = ctx }, e));
+}
+
+/* ---- what is left ---- */
+
+static bool
+is_installed(const struct program *p, const char *path)
+{
+	struct stat held, installed;
+
+	return (fstat(p->fd, &held) == 0 && stat(path, &installed) == 0 &&
+	    held.st_dev == installed.st_dev && held.st_ino == installed.st_ino);
+}
+
+void
+supervise_outdated(const struct supervise *s, struct buf *names)
+{
+	if (!is_installed(&s->own, s->own.path))
+		(void)buf_addf(names, "%s", role_program(ROLE_SUPERVISOR));
+	for (unsigned i = 0; i < SUPERVISE_CHILDREN; i++) {
+		const struct supervised *sd = &s->children[i];
+
+		if (sd->wanted &&
+		    !is_installed(&sd->program, i == SUPERVISE_KEEPER ? s->own.path : sd->program.path))
+			(void)buf_addf(names, "%s%s", names->len > 0 ? ", " : "",
+			    role_program(sd->child.role));
 	}
 }
 
@@ -178,5 +295,5 @@ restart_free(struct supervise *s)
 	child_kill(&r->trial, "");
 	logserver_bury(s->setup.log, &r->trial.words);
 	ctl_free(r->trial.ctl);
-	close_spare(r);
+	close_spares(s);
 }

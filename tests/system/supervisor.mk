@@ -8,6 +8,7 @@ SUPERVISOR_TESTS = \
 	tests/system/supervisor/reload_access.py \
 	tests/system/js_setup.py \
 	tests/system/js_restart.py \
+	tests/system/upgrade.py \
 	tests/system/js_monitor.py \
 	tests/system/machines.py \
 	tests/system/supervisor/life.py
