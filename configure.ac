@@ -156,7 +156,7 @@ AH_BOTTOM([#ifdef __OpenBSD__
 AM_CONDITIONAL([LINUX], [test $platform = linux])
 AM_CONDITIONAL([OPENBSD], [test $platform = openbsd])
 AC_CHECK_HEADERS([sys/eventfd.h linux/landlock.h])
-AC_CHECK_FUNCS([memfd_create shm_mkstemp explicit_bzero])
+AC_CHECK_FUNCS([explicit_bzero])
 AC_CHECK_FUNC([malloc_trim], [glibc_heap=yes], [glibc_heap=no])
 AM_CONDITIONAL([GLIBC_HEAP], [test $glibc_heap = yes])
 

@@ -23,7 +23,7 @@ common_libcommon_a_SOURCES = \
 	common/base/log.h common/base/log.c \
 	common/base/killpoint.h common/base/killpoint.c \
 	common/base/steps.h common/base/steps.c \
-	common/ring/shm.h common/ring/shm.c \
+	common/ring/shm.h common/ring/shm_object.h common/ring/shm.c \
 	common/ring/doorbell.h common/ring/doorbell.c \
 	common/ring/ring.h common/ring/ring_shared.h common/ring/ring.c common/ring/ring_death.c \
 	common/ring/ring_out.h common/ring/ring_out.c \
@@ -67,7 +67,7 @@ common_libcommon_a_SOURCES = \
 	common/hub/hub.h common/hub/hub_priv.h common/hub/hub.c common/hub/hub_link.c common/hub/hub_order.c common/hub/hub_ctl.c \
 	common/sandbox/sandbox.h common/sandbox/sandbox_table.h common/sandbox/sandbox.c common/base/cores.h
 if LINUX
-common_libcommon_a_SOURCES += common/base/cores_linux.c common/sandbox/sandbox_probe.c
+common_libcommon_a_SOURCES += common/base/cores_linux.c common/ring/shm_linux.c common/sandbox/sandbox_probe.c
 common_libcommon_a_SOURCES += common/sandbox/sandbox_linux.c common/sandbox/sandbox_calls.h common/sandbox/sandbox_calls.c
 if SANITIZED
 common_libcommon_a_SOURCES += common/sandbox/sandbox_build_sanitized.c
@@ -76,7 +76,7 @@ common_libcommon_a_SOURCES += common/sandbox/sandbox_build_plain.c
 endif
 else
 AM_CPPFLAGS += -I$(top_srcdir)/common/compat
-common_libcommon_a_SOURCES += common/base/cores_openbsd.c \
+common_libcommon_a_SOURCES += common/base/cores_openbsd.c common/ring/shm_openbsd.c \
 	common/compat/openbsd.h common/compat/sys/random.h common/compat/libc_openbsd.c \
 	common/sandbox/sandbox_openbsd.c common/sandbox/sandbox_probe_openbsd.c
 endif

@@ -257,10 +257,10 @@ endif
 if LINUX
 natsd_front_libfront_a_SOURCES += natsd-front/loop/base_fd_epoll.c
 else
-natsd_front_libfront_a_SOURCES += natsd-front/loop/base_fd_kqueue.c
+natsd_front_libfront_a_SOURCES += natsd-front/loop/base_fd_none.c
 endif
 EXTRA_DIST += natsd-front/auth/bcrypt_openbsd.c natsd-front/auth/bcrypt_crypt.c \
-	natsd-front/loop/base_fd_epoll.c natsd-front/loop/base_fd_kqueue.c natsd-front/base/heap_glibc.c natsd-front/base/heap_none.c
+	natsd-front/loop/base_fd_epoll.c natsd-front/loop/base_fd_none.c natsd-front/base/heap_glibc.c natsd-front/base/heap_none.c
 natsd_front_natsd_front_SOURCES = natsd-front/main.c natsd-front/process/tsan.c
 natsd_front_natsd_front_LDADD = natsd-front/libfront.a $(COMMON_LIBS) $(JANSSON_LIBS) $(CRYPT_LIBS) \
 	$(LIBSSL_LIBS)

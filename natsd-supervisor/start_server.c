@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "common/options/access.h"
+#include "common/ring/shm.h"
 #include "common/text/address.h"
 #include "common/text/duration.h"
 #include "common/base/cores.h"
@@ -162,6 +163,9 @@ log_missing_protections(void)
 		    "start as root", (unsigned)geteuid());
 	if (missing != NULL)
 		log_warn("The sandbox is incomplete: %s", missing);
+	if (shm_disk() != NULL)
+		log_warn("Messages, passwords and keys pass through unlinked files on the disk of %s; "
+		    "mount an mfs there to keep them in memory", shm_disk());
 }
 
 /* The lines that tools and people look for, in nats-server's order (client.md 18.6). */

@@ -9,19 +9,14 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "common/ring/shm.h"
-
-/* One interface for both kinds of memory objects; the bodies are at the end of the file. */
-static int object_make(const char *name, struct err *);
-static int object_seal(int fd, bool contents, struct err *);
-static int object_sealed(int fd, bool contents, struct err *);
+#include "common/ring/shm_object.h"
 
 static int
 make(const char *name, size_t bytes, struct err *err)
 {
 	int fd;
 
-	if ((fd = object_make(name, err)) == -1)
+	if ((fd = shm_object_make(name, err)) == -1)
 		return (-1);
 	if (ftruncate(fd, (off_t)bytes) != 0) {
 		err_sys(err, "resize %s to %zu bytes", name, bytes);
@@ -38,7 +33,7 @@ shm_make(const char *name, size_t bytes, struct err *err)
 
 	if ((fd = make(name, bytes, err)) == -1)
 		return (-1);
-	if (object_seal(fd, false, err) != 0) {
+	if (shm_object_seal(fd, false, err) != 0) {
 		close(fd);
 		return (-1);
 	}
@@ -70,7 +65,7 @@ shm_make_sealed_copy(const char *name, const void *p, size_t n, struct err *err)
 
 	if ((fd = make(name, n, err)) == -1)
 		return (-1);
-	if (write_all(fd, p, n, err) != 0 || object_seal(fd, true, err) != 0) {
+	if (write_all(fd, p, n, err) != 0 || shm_object_seal(fd, true, err) != 0) {
 		err_wrap(err, "%s", name);
 		close(fd);
 		return (-1);
@@ -103,7 +98,7 @@ shm_read_all(int fd, size_t max, uint8_t **p, size_t *n, struct err *err)
 	struct stat st;
 	uint8_t *to;
 
-	if (object_sealed(fd, true, err) != 0)
+	if (shm_object_sealed(fd, true, err) != 0)
 		return (-1);
 	if (fstat(fd, &st) != 0)
 		return (err_sys(err, "fstat"));
@@ -138,7 +133,7 @@ shm_map(int fd, size_t bytes, bool writable, struct err *err)
 {
 	void *p;
 
-	if (object_sealed(fd, false, err) != 0 || check_length(fd, bytes, err) != 0)
+	if (shm_object_sealed(fd, false, err) != 0 || check_length(fd, bytes, err) != 0)
 		return (NULL);
 	p = mmap(NULL, bytes, writable ? PROT_READ | PROT_WRITE : PROT_READ, MAP_SHARED, fd, 0);
 	if (p == MAP_FAILED) {
@@ -163,7 +158,7 @@ shm_map_ring(int fd, size_t head, size_t size, struct err *err)
 	uint8_t *all;
 
 	assert(head > 0 && size > 0);
-	if (object_sealed(fd, false, err) != 0 || check_length(fd, head + size, err) != 0)
+	if (shm_object_sealed(fd, false, err) != 0 || check_length(fd, head + size, err) != 0)
 		return (NULL);
 	/* One reservation for all three, so that nothing else can come to lie between them. */
 	all = mmap(NULL, head + 2 * size, PROT_NONE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
@@ -186,86 +181,3 @@ shm_unmap_ring(void *all, size_t head, size_t size)
 	if (all != NULL)
 		munmap(all, head + 2 * size);
 }
-
-#ifdef HAVE_MEMFD_CREATE
-#ifndef MFD_NOEXEC_SEAL
-#define MFD_NOEXEC_SEAL 8u /* vm.memfd_noexec=2 demands it */
-#endif
-#define SEALS_SIZE (F_SEAL_SHRINK | F_SEAL_GROW | F_SEAL_SEAL)
-
-static int
-object_make(const char *name, struct err *err)
-{
-	int fd = memfd_create(name, MFD_CLOEXEC | MFD_ALLOW_SEALING | MFD_NOEXEC_SEAL);
-
-	if (fd == -1 && errno == EINVAL) /* before Linux 6.3 */
-		fd = memfd_create(name, MFD_CLOEXEC | MFD_ALLOW_SEALING);
-	return (fd == -1 ? err_sys(err, "memfd %s", name) : fd);
-}
-
-static int
-object_seal(int fd, bool contents, struct err *err)
-{
-	int seals = SEALS_SIZE | (contents ? F_SEAL_WRITE : 0);
-
-	return (fcntl(fd, F_ADD_SEALS, seals) == -1 ? err_sys(err, "seal") : 0);
-}
-
-static int
-object_sealed(int fd, bool contents, struct err *err)
-{
-	int want = contents ? F_SEAL_SHRINK | F_SEAL_WRITE : SEALS_SIZE;
-	int seals = fcntl(fd, F_GET_SEALS);
-
-	if (seals == -1)
-		return (err_sys(err, "seals of the memory"));
-	if ((seals & want) != want)
-		return (err_set(err, "the memory lacks seals (has %#x, needs %#x)",
-		    (unsigned)seals, (unsigned)want));
-	return (0);
-}
-
-int
-shm_punch(void *from, size_t n)
-{
-	return (madvise(from, n, MADV_REMOVE));
-}
-#else
-/* No seals: a peer that shrinks the object is our SIGBUS, and both sides are replaced (rule 20). */
-static int
-object_make(const char *name, struct err *err)
-{
-	char path[] = "/tmp/natsd.XXXXXXXXXX";
-	int fd = shm_mkstemp(path);
-
-	if (fd == -1)
-		return (err_sys(err, "shared memory %s", name));
-	shm_unlink(path);
-	return (fd);
-}
-
-static int
-object_seal(int fd, bool contents, struct err *err)
-{
-	(void)fd;
-	(void)contents;
-	(void)err;
-	return (0);
-}
-
-static int
-object_sealed(int fd, bool contents, struct err *err)
-{
-	(void)fd;
-	(void)contents;
-	(void)err;
-	return (0);
-}
-
-int
-shm_punch(void *from, size_t n)
-{
-	memset(from, 0, n);
-	return (0);
-}
-#endif

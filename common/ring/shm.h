@@ -41,7 +41,11 @@ void shm_unmap_ring(void *, size_t head, size_t size);
 void *shm_map(int fd, size_t bytes, bool writable, struct err *);
 void shm_unmap(void *, size_t bytes);
 
-/* shm_punch - gives the pages of [from, from + n) of the mapping back; they read as zeros then. */
+/* shm_punch - gives the pages of [from, from + n) of the mapping back, where the system can.  Their
+ * contents are undefined then. */
 int shm_punch(void *from, size_t n);
+
+/* shm_disk - the folder through whose disk shared memory passes; NULL: it stays in memory. */
+const char *shm_disk(void);
 
 #endif

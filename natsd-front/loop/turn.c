@@ -462,7 +462,7 @@ turn_make_events(struct worker *w)
 	    EVENT_BASE_FLAG_NO_CACHE_TIME);
 	next = base_fd_next();
 	w->base = event_base_new_with_config(cfg);
-	w->base_fd = base_fd_check(next);
+	w->base_fd = base_fd_check(w->base, next);
 	event_config_free(cfg);
 	if (w->base == NULL)
 		return (-1);

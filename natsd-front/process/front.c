@@ -300,8 +300,8 @@ make_gather(struct front *f)
 
 	host->gather = gather_new(host, seating_next, SEATING_WINDOW_NS);
 	if (host->gather == NULL)
-		log_warn("natsd.gather: every worker keeps a thread of its own: no memory, or it is not known what "
-		    "an event loop waits on");
+		log_info("natsd.gather has no effect with %s: every worker keeps a thread of its own",
+		    event_base_get_method(host->base));
 }
 
 int

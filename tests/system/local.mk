@@ -63,6 +63,7 @@ SYSTEM_KILL_TESTS = \
 	tests/system/kills/points.py \
 	tests/system/attacks.py \
 	tests/system/per_message.py \
+	tests/system/change_list.py \
 	tests/system/kills/front.py \
 	tests/system/leaks.py \
 	tests/system/probe.py
@@ -84,6 +85,14 @@ CLEANFILES += tests/system/count_calls.so
 tests/system/count_calls.so: tests/system/count_calls.c
 	$(AM_V_GEN)$(MKDIR_P) tests/system && \
 	    $(CC) -shared -fPIC -O2 -Wall -o $@ $(srcdir)/tests/system/count_calls.c -ldl
+
+# Preloaded by change_list.py.
+check_DATA += tests/system/change_list.so
+EXTRA_DIST += tests/system/change_list.c
+CLEANFILES += tests/system/change_list.so
+tests/system/change_list.so: tests/system/change_list.c
+	$(AM_V_GEN)$(MKDIR_P) tests/system && $(CC) -D_GNU_SOURCE $(LIBEVENT_CFLAGS) -shared -fPIC -Wall \
+	    -o $@ $(srcdir)/tests/system/change_list.c -ldl
 
 # Fetches the official clients from their registries into ./clients; without it their tests skip.
 clients:

@@ -37,6 +37,16 @@ tests_unit_common_test_shm_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
 tests_unit_common_test_shm_LDADD = $(TEST_LIBS)
 TESTS += tests/unit/common/test_shm
 
+if LINUX
+check_PROGRAMS += tests/unit/common/test_shm_openbsd
+tests_unit_common_test_shm_openbsd_SOURCES = tests/unit/common/test_shm_openbsd.c \
+	tests/unit/common/openbsd_stand_in.h common/ring/shm_openbsd.c
+tests_unit_common_test_shm_openbsd_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS) \
+	-include $(srcdir)/tests/unit/common/openbsd_stand_in.h
+tests_unit_common_test_shm_openbsd_LDADD = $(TEST_LIBS)
+TESTS += tests/unit/common/test_shm_openbsd
+endif
+
 check_PROGRAMS += tests/unit/common/test_cursor
 tests_unit_common_test_cursor_SOURCES = tests/unit/common/test_cursor.c
 tests_unit_common_test_cursor_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
