@@ -157,6 +157,7 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/monitor/page/page_leafz.c natsd-front/monitor/page/page_leafz.h \
 	natsd-front/monitor/page/page_messages.c \
 	natsd-front/monitor/page/page_metrics.h natsd-front/monitor/page/page_metrics.c \
+	natsd-front/monitor/page/page_metrics_accountz.c \
 	natsd-front/monitor/page/page_metrics_connz.c \
 	natsd-front/monitor/page/page_metrics_natsd.c \
 	natsd-front/monitor/page/page_raftz.c \

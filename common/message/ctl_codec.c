@@ -453,6 +453,8 @@ put_usage(struct wr *out, const struct ctl_usage *m)
 	wr_u64(out, m->rss_bytes);
 	wr_u64(out, m->cpu_ns);
 	wr_u64(out, m->log_dropped);
+	wr_u64(out, m->disk_bytes);
+	wr_u64(out, m->disk_free_bytes);
 }
 
 static bool
@@ -463,6 +465,8 @@ get_usage(struct rd *in, struct ctl_usage *m)
 	m->rss_bytes = rd_u64(in);
 	m->cpu_ns = rd_u64(in);
 	m->log_dropped = rd_u64(in);
+	m->disk_bytes = rd_u64(in);
+	m->disk_free_bytes = rd_u64(in);
 	return (true);
 }
 

@@ -92,6 +92,18 @@ bytes_below(int at, const char *name, unsigned depth)
 	return (bytes);
 }
 
+void
+store_dir_space(int dir, uint64_t *bytes, uint64_t *free_bytes)
+{
+	struct statvfs fs;
+
+	*bytes = *free_bytes = 0;
+	if (fstatvfs(dir, &fs) != 0)
+		return;
+	*free_bytes = (uint64_t)fs.f_bavail * fs.f_frsize;
+	*bytes = (uint64_t)(fs.f_blocks - fs.f_bfree) * fs.f_frsize + *free_bytes;
+}
+
 uint64_t
 store_dir_capacity(int dir)
 {

@@ -5,6 +5,7 @@
 
 #include "common/base/log.h"
 #include "common/sandbox/sandbox.h"
+#include "natsd-supervisor/children/store_dir.h"
 #include "natsd-supervisor/children/supervise_priv.h"
 #include "natsd-supervisor/platform/usage.h"
 
@@ -138,6 +139,8 @@ on_usage_ask(struct supervise *s, struct supervised *sd, struct ctl_msg *msg)
 	u = usage_of(pids, n);
 	m.cpu_ns = u.cpu_ns;
 	m.rss_bytes = u.rss_bytes;
+	if (s->setup.storage != NULL && s->setup.storage->files != -1)
+		store_dir_space(s->setup.storage->files, &m.disk_bytes, &m.disk_free_bytes);
 	m.log_dropped = logserver_dropped(s->setup.log);
 	if (passed >= NS_PER_S) { /* the kernel counts in ticks, too coarse for a shorter time */
 		s->usage_permille = u.cpu_ns > s->usage_cpu_ns ?

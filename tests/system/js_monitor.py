@@ -172,6 +172,12 @@ def metrics(server):
 		for name, label, value in (
 			(f"{core}_varz_jetstream_stats_storage", "", 72),
 			(f"{core}_healthz_status_value", 'value="ok"', 1),
+			(f"{core}_routez_num_routes", "", 0),
+			(f"{core}_routez_server_name", "value=", 1),
+			(f"{core}_leafz_conn_nodes_total", "", 0),
+			(f"{core}_accountz_jetstream_enabled", 'account_id="A"', 1),
+			(f"{core}_accountz_limit_conn", 'account_id="A"', 0),
+			(f"{js}_consumer_num_pending", 'stream_raft_group=""', 2),
 			(f"{js}_server_total_messages", 'domain="hub"', 3),
 			(f"{js}_account_max_memory", 'account="B"', 1 << 20),
 			(f"{js}_stream_limit_bytes", 'stream_name="S"', 4096),
@@ -181,6 +187,8 @@ def metrics(server):
 			true(re.search(f"(?m)^{name}{{.*{re.escape(label)}.*}} {value}$", text), f"{name} in:\n{text}")
 		wanted = {f"{core}_varz_{name}" for name in DASHBOARD_VARZ} | {f"{js}_{name}" for name in DASHBOARD_JETSTREAM}
 		equal(wanted - set(re.findall(r"(?m)^\w+", text)), set(), "missing for the dashboards")
+	true(re.search(r"(?m)^natsd_disk_free_bytes [1-9]", text), "the free space is missing")
+	true("_accountz_" not in get(server, "/metrics?no-accountz=1").body, "accounts were not asked for")
 	true("consumer_name" not in get(server, "/metrics?jsz=streams").body, "consumers were not asked for")
 	equal([get(server, "/metrics?" + query).status for query in ("jsz=x", "prefix=a%0Ab")], [400, 400])
 

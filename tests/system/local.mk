@@ -100,7 +100,7 @@ clients:
 clean-local-clients:
 	rm -rf clients
 # Apart from `make check`, since it needs Chromium.
-check-browser: all
+check-browser: all tests/system/storage/set_config
 	$(srcdir)/tests/system/clients/install "$${NATSD_CLIENTS_DIR:-clients}" browser
 	$(AM_TESTS_ENVIRONMENT) NATSD_CLIENTS=browser python3 $(srcdir)/tests/system/browser.py
 	$(AM_TESTS_ENVIRONMENT) python3 $(srcdir)/tests/system/status_page.py

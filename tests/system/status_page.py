@@ -7,11 +7,16 @@ import os
 import re
 import signal
 import subprocess
+import sys
+from pathlib import Path
+
+sys.path.append(str(Path(__file__).parent / "replicated"))
 
 from chromium import chromium_command
 from monitor.web import page
-from natsd import Server, equal, main, read_text, seconds, test, true, wait_until
-from operate import JS, Session, contains
+from natsd import Server, Skip, build_dir, equal, main, read_text, seconds, test, true, wait_until
+from operate import JS, Session, contains, under
+from rig import META, Cluster, eventually
 from wire import Client
 
 MARKUP = "</td></script><img src=x onerror=\"document.body.remove()\">&amp;"
@@ -34,6 +39,21 @@ def table(document, name):
 	        for row in section.split("<tr>")[2:]]
 
 
+def problems(document):
+	section = document.split('<section id="problems"')[1].split("</section>")[0]
+	return [html.unescape(text) for text in re.findall(r"<li>([^<]*)</li>", section)]
+
+
+def shows(server, *texts):
+	"""The page comes to list a problem with each of the texts, and is not green."""
+	def all_listed():
+		document = render(server)
+		return all(any(text in line for line in problems(document)) for text in texts) and document
+	document = eventually(all_listed, f"the problems {texts}")
+	true('class="good"' not in document, document)
+	return document
+
+
 @test(config=JS, http=True, natsd_only=True)
 def figures_and_hostile_names(server):
 	server.tolerant = True
@@ -45,6 +65,7 @@ def figures_and_hostile_names(server):
 			s.request("s")
 		document = render(server)
 	contains(document, 'class="good">ok<')
+	true(re.search(r'id="age"[^>]*>updated \d s ago<', document), "the age of the data is not shown")
 	true(["natsd-js", "up", "1", "killed by signal 9 (Killed)"] in table(document, "processes"), document)
 	equal(table(document, "streams"), [["<img", "$G", "3", "93 B", "1", "3"]])
 	equal(table(document, "consumers"), [["&lt;", "<img", "$G", "3", "0", "0"]])
@@ -63,6 +84,63 @@ def peers_below_a_base_path():
 	equal([row[:2] for row in table(document, "peers")], [["far", "cluster"]])
 	equal(table(document, "streams"), [])
 	true('class="stale"' not in document, document)
+
+
+@test(server=False, natsd_only=True)
+def dead_peers_and_missing_leaders():
+	with Cluster() as c:
+		first, second, third = c.servers
+		c.js.stream()
+		c.elect(first, META, "S")
+		equal(problems(render(first)), [])
+		third.crash()
+		for viewer in (first, second):
+			document = shows(viewer, "The JetStream cluster: replica n2 is offline", "Stream A > S: replica n2 is offline")
+			contains(document, ">degraded<")
+		second.crash()
+		contains(shows(first, "Stream A > S has no leader"), 'class="bad">none<')
+
+
+@test(server=False, natsd_only=True)
+def a_replica_that_lags():
+	with Cluster() as c:
+		c.js.stream()
+		c.elect(c.servers[0], META, "S")
+		c.servers[2].signal_all(signal.SIGSTOP)
+		js = c.connect(c.servers[0])
+		for n in range(1100):
+			js.store("s.a", body=str(n))
+		shows(c.servers[0], "Stream A > S: replica n2 is 1,1")
+		c.servers[2].signal_all(signal.SIGCONT)
+
+
+@test(config="leafnodes { remotes: [{url: 'nats://127.0.0.1:1'}] }", http=True, natsd_only=True)
+def a_leaf_remote_that_is_not_connected(server):
+	shows(server, "is not connected")
+
+
+@test(config=JS, http=True, natsd_only=True, start=False)
+def a_nearly_full_disk(server):
+	if os.geteuid() != 0:
+		raise Skip("needs root to mount a small disk")
+	under(server, "unshare", "-m", "sh", "-c",
+	      'mkdir data && mount -t tmpfs -o size=200m tmpfs data && fallocate -l 181m data/ballast && exec "$0" "$@"')
+	server.start()
+	shows(server, "The disk is 9")
+
+
+@test(config=JS, http=True, natsd_only=True)
+def an_offline_stream(server):
+	with Session(server) as s:
+		s.add_stream("S")
+	server.stop()
+	store = Path(server.dir, "data/natsd")
+	subprocess.run([Path(build_dir(), "tests/system/storage/set_config"), store.parent, "S", '{"novelty": 1}'],
+	               check=True, timeout=seconds(30))
+	for path in store.rglob("*"):
+		os.chown(path, store.stat().st_uid, store.stat().st_gid)
+	server.start()
+	shows(server, "JetStream stream '$G > S' could not be recovered")
 
 
 main()

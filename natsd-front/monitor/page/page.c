@@ -133,6 +133,10 @@ page_natsd_begin(struct json_out *j, const struct page_call *call, const struct 
 	json_ku64(j, "front_threads", f->threads);
 	if (f->usage.token != 0) /* a page that asked the supervisor */
 		json_ku64(j, "log_lines_dropped", f->usage.log_dropped);
+	if (f->usage.token != 0 && f->usage.disk_bytes > 0) {
+		json_ku64(j, "disk_bytes", f->usage.disk_bytes);
+		json_ku64(j, "disk_free_bytes", f->usage.disk_free_bytes);
+	}
 	if (call->page == &page_gatewayz)
 		page_gateways_states(j, f);
 	json_key(j, "roles");

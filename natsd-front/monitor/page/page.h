@@ -51,6 +51,7 @@ struct page_gatewayz { /* the account is page_call.acc */
 };
 
 struct page_metrics {
+	bool no_accountz;
 	char *prefix;	   /* in place of "gnatsd" and "jetstream"; NULL: those */
 	uint32_t js_parts; /* enum frame_query_part */
 	bool detailed; /* a line for each connection too */

@@ -38,15 +38,20 @@ page_claims_operators(struct json_out *j, const struct facts *f)
 	json_array_end(j);
 }
 
+bool
+page_claims_complete(const struct facts_account *a)
+{
+	for (size_t i = 0; a->claimed != NULL && i < a->claimed->claims.nimports; i++)
+		if (!a->claimed->claims.imports[i].linked)
+			return (false);
+	return (true);
+}
+
 void
 page_claims_state(struct json_out *j, const struct facts_account *a)
 {
-	bool complete = true;
-
-	for (size_t i = 0; a->claimed != NULL && i < a->claimed->claims.nimports; i++)
-		complete &= a->claimed->claims.imports[i].linked;
 	json_kbool(j, "expired", a->claimed != NULL && claimed_expired(a->claimed));
-	json_kbool(j, "complete", complete);
+	json_kbool(j, "complete", page_claims_complete(a));
 }
 
 static void

@@ -14,4 +14,7 @@ void page_claims_operators(struct json_out *, const struct facts *); /* for /var
 void page_claims_state(struct json_out *, const struct facts_account *);
 void page_claims_account(struct json_out *, const struct facts_account *);
 
+/* page_claims_complete - all imports of its JWT have found their exports. */
+bool page_claims_complete(const struct facts_account *);
+
 #endif

@@ -132,6 +132,22 @@ clusters_json(struct json_out *j, const struct facts *f, const char *account)
 	free(all);
 }
 
+static void
+missing_json(struct json_out *j, const struct facts *f)
+{
+	struct err why;
+	uint32_t at = 0;
+
+	if (!page_leaf_next_missing(f, &at, &why))
+		return;
+	json_key(j, "missing_remotes");
+	json_array_begin(j);
+	do
+		json_str(j, str_of(why.text));
+	while (page_leaf_next_missing(f, &at, &why));
+	json_array_end(j);
+}
+
 static int
 leafz_build(struct page_call *call, const struct facts *f, struct buf *out)
 {
@@ -150,6 +166,7 @@ leafz_build(struct page_call *call, const struct facts *f, struct buf *out)
 	json_array_end(&j);
 	if (page_natsd_begin(&j, call, f)) {
 		clusters_json(&j, f, call->acc);
+		missing_json(&j, f);
 		json_object_end(&j);
 	}
 	json_object_end(&j);
@@ -192,8 +209,6 @@ page_leaf_metrics(struct metrics *m, const struct facts *f)
 	uint32_t n = count_leafs(f, NULL);
 	const struct snapshot_conn *c;
 
-	if (!f->o->leaf.given)
-		return;
 	metrics_family(m, "gnatsd_leafz", STR("conn_nodes_total"), METRICS_GAUGE, NULL);
 	metrics_sample(m);
 	metrics_label(m, "server_id", str_of(f->o->server_id));

@@ -1,6 +1,6 @@
 /*
- * /metrics: what prometheus-nats-exporter makes of the pages /varz, /connz, /subsz, /accstatz and
- * /healthz, under the same names, without it; and natsd's own.
+ * /metrics: what prometheus-nats-exporter makes of the pages /varz, /connz, /subsz, /routez,
+ * /accstatz and /healthz, under the same names, without it; and natsd's own.
  *
  * Like the exporter, it makes a metric of every number of a page, named by its path; so a number
  * that a page gains is a metric at once.
@@ -72,6 +72,7 @@ metrics_parse(struct page_call *call)
 	o->detailed = connz != NULL && strcmp(connz, "detailed") == 0;
 	free(connz);
 	if (params_int(&call->params, "limit", &o->limit) != 0 ||
+	    params_bool(&call->params, "no-accountz", &o->no_accountz) != 0 ||
 	    parse_prefix(&call->params, o) != 0 || parse_jsz(&call->params, o) != 0)
 		return (-1);
 	page_range(&offset, &o->limit);
@@ -291,8 +292,11 @@ metrics_build(struct page_call *call, const struct facts *f, struct buf *out)
 		return (-1);
 	times(&m, f);
 	if (flatten_page(&m, "gnatsd_subsz", &page_subsz, f) != 0 ||
+	    flatten_page(&m, "gnatsd_routez", &page_routez, f) != 0 ||
 	    page_metrics_connz(&m, &call->metrics, f) != 0 || accounts(&m, f) != 0)
 		return (-1);
+	if (!call->metrics.no_accountz)
+		page_metrics_accountz(&m, f);
 	health(&m, f, "gnatsd_healthz", (struct page_healthz){ .details = false });
 	if (f->o->jetstream) {
 		health(&m, f, "gnatsd_healthz_js_enabled_only",

@@ -10,6 +10,9 @@
 /* page_metrics_connz - of all open connections together and, when asked, of each.  0; -1: no memory. */
 int page_metrics_connz(struct metrics *, const struct page_metrics *, const struct facts *);
 
+/* page_metrics_accountz - the state and the limits of each account. */
+void page_metrics_accountz(struct metrics *, const struct facts *);
+
 /* page_metrics_jsz - of JetStream, as far as natsd-js was asked. */
 void page_metrics_jsz(struct metrics *, const struct facts *);
 

@@ -119,6 +119,14 @@ is_leader(const struct walk *w, enum level level)
 	return (w->follower[level] ? STR("false") : STR("true"));
 }
 
+static bool
+is_within(enum level level, enum level outer)
+{
+	while (level != outer && level != LEVELS)
+		level = levels[level].parent;
+	return (level == outer);
+}
+
 static void
 begin_sample(struct metrics *m, const struct walk *w, enum level level)
 {
@@ -130,8 +138,8 @@ begin_sample(struct metrics *m, const struct walk *w, enum level level)
 	metrics_label(m, "domain", str_of(o->js_domain));
 	metrics_label(m, "is_meta_leader", is_leader(w, SERVER));
 	for (size_t i = 0; i < LABELS; i++)
-		if (w->values[i] != NULL)
-			metrics_label(m, labels[i].name, str_of(w->values[i]));
+		if (is_within(level, labels[i].level))
+			metrics_label(m, labels[i].name, str_of(w->values[i] != NULL ? w->values[i] : ""));
 	if (level >= STREAM)
 		metrics_label(m, "is_stream_leader", is_leader(w, STREAM));
 	if (level == CONSUMER)

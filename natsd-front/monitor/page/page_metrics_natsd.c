@@ -116,6 +116,19 @@ workers(struct metrics *m, const struct facts *f)
 	metrics_u64(m, f->workers->nparts > 0 ? f->workers->parts[ROUTE_WORKER].stats.overrun : 0);
 }
 
+static void
+disk(struct metrics *m, const struct facts *f)
+{
+	if (f->usage.disk_bytes == 0)
+		return;
+	family(m, "disk_size_bytes", METRICS_GAUGE, "of the file system that holds the file streams");
+	metrics_sample(m);
+	metrics_u64(m, f->usage.disk_bytes);
+	family(m, "disk_free_bytes", METRICS_GAUGE, "on that file system");
+	metrics_sample(m);
+	metrics_u64(m, f->usage.disk_free_bytes);
+}
+
 void
 page_metrics_natsd(struct metrics *m, const struct facts *f)
 {
@@ -124,6 +137,7 @@ page_metrics_natsd(struct metrics *m, const struct facts *f)
 	metrics_label(m, "version", STR(PACKAGE_VERSION));
 	metrics_u64(m, 1);
 	roles(m, f);
+	disk(m, f);
 	rings(m, f);
 	waiting(m, f);
 	workers(m, f);

@@ -82,7 +82,7 @@ static const struct ctl_stop full_stop;
 static const struct ctl_stopped full_stopped;
 static const struct ctl_usage_ask full_usage_ask = { .token = 5 };
 static const struct ctl_usage full_usage = { .token = 5, .cpu_permille = 1500, .rss_bytes = 1 << 20,
-	.cpu_ns = 99, .log_dropped = 7 };
+	.cpu_ns = 99, .log_dropped = 7, .disk_bytes = 20, .disk_free_bytes = 3 };
 static const struct ctl_reload_ask full_reload_ask = { .token = 6 };
 static const struct ctl_reloaded full_reloaded = { .token = 6, .why = STR("line 3") };
 static const struct ctl_probe full_probe = { .what = STR("open /etc/passwd") };
