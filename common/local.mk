@@ -24,6 +24,7 @@ common_libcommon_a_SOURCES = \
 	common/base/killpoint.h common/base/killpoint.c \
 	common/base/steps.h common/base/steps.c \
 	common/ring/shm.h common/ring/shm_object.h common/ring/shm.c \
+	common/base/keyed_hash.h common/base/keyed_hash.c common/base/tree.h common/base/tree.c \
 	common/ring/doorbell.h common/ring/doorbell.c \
 	common/ring/ring.h common/ring/ring_shared.h common/ring/ring.c common/ring/ring_death.c \
 	common/ring/ring_out.h common/ring/ring_out.c \

@@ -25,7 +25,6 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/event/client_event.c natsd-front/event/client_event.h \
 	natsd-front/client/client_priv.h natsd-front/client/publish.c \
 	natsd-front/conn/parser.c natsd-front/conn/parser.h \
-	natsd-front/base/keyed_hash.c natsd-front/base/keyed_hash.h \
 	natsd-front/conn/pending_links.c natsd-front/conn/pending_links.h \
 	natsd-front/client/ping.c \
 	natsd-front/conn/redact.c natsd-front/conn/redact.h \

@@ -49,6 +49,13 @@ steps_spent(void)
 	return (steps_of_thread.slice != 0 && steps_of_thread.taken >= steps_of_thread.slice_end);
 }
 
+/* steps_slice - the steps of a slice, to size work by; 0 outside a turn. */
+static inline uint64_t
+steps_slice(void)
+{
+	return (steps_of_thread.slice);
+}
+
 /* steps_taken - by this thread since its start; tests compare costs with it. */
 static inline uint64_t
 steps_taken(void)
@@ -63,5 +70,38 @@ void steps_take_checked(uint64_t n, const char *place);
 #define steps_take(n) ((void)(steps_of_thread.taken += (n)))
 #endif
 #define steps_take_bytes(bytes) steps_take(1 + (bytes) / STEPS_BYTES)
+
+/*
+ * steps_hold, steps_release - the steps between them count like one steps_take(), and steps_spent()
+ * is false meanwhile: for indivisible work that is made of several primitives.  Pairs may nest.
+ */
+struct steps_held {
+	uint64_t taken, slice;
+};
+
+static inline struct steps_held
+steps_hold(void)
+{
+	struct steps_held held = { steps_of_thread.taken, steps_of_thread.slice };
+
+	steps_of_thread.slice = 0;
+	return (held);
+}
+
+static inline uint64_t
+steps_unhold(struct steps_held held) /* private */
+{
+	uint64_t n = steps_of_thread.taken - held.taken;
+
+	steps_of_thread.taken = held.taken;
+	steps_of_thread.slice = held.slice;
+	return (n);
+}
+
+#define steps_release(held)                                                                        \
+	do {                                                                                       \
+		uint64_t steps_meanwhile = steps_unhold(held);                                     \
+		steps_take(steps_meanwhile);                                                       \
+	} while (0)
 
 #endif

@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "natsd-front/account/sub.h"
-#include "natsd-front/base/keyed_hash.h"
+#include "common/base/keyed_hash.h"
 
 static struct sub *
 sub_alloc(enum sub_kind kind, struct str sid, struct str subject, struct str queue, size_t extra)

@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "common/subject/subject.h"
-#include "natsd-front/base/keyed_hash.h"
+#include "common/base/keyed_hash.h"
 #include "natsd-front/base/reserved.h"
 
 #define PRUNE_EVERY_NS (1000 * NS_PER_MS)

@@ -7,7 +7,7 @@
 #include <sys/socket.h>
 
 #include "common/base/id_table.h"
-#include "natsd-front/base/keyed_hash.h"
+#include "common/base/keyed_hash.h"
 
 struct pending {
 	TAILQ_ENTRY(pending) by_age;

@@ -4,7 +4,7 @@
 
 #include "common/subject/subject.h"
 #include "natsd-front/account/sub_log.h"
-#include "natsd-front/base/keyed_hash.h"
+#include "common/base/keyed_hash.h"
 #include "natsd-front/import/import.h"
 #include "natsd-front/link/interest_set.h"
 

@@ -53,18 +53,15 @@ static bool
 list_lasts(struct js_consumer *c)
 {
 	struct lasts *l = &c->lasts;
-	unsigned room = 64, n;
+	struct stream_lasts found;
 	struct err err;
 
-	do {
-		room *= 16;
-		set_lasts(c, l->resume);
-		l->seqs = must_have(reallocarray(NULL, room, sizeof(*l->seqs)));
-		if (stream_lasts(filter_of(c), l->resume, l->seqs, room, &n, &err) != STORE_OK)
-			return (false);
-	} while (n > room);
-	l->count = n;
-	while (l->at < n && l->seqs[l->at] < c->next_seq)
+	set_lasts(c, l->resume);
+	if (stream_lasts(filter_of(c), l->resume, SIZE_MAX, &found, &err) != STORE_OK)
+		return (false);
+	l->seqs = found.seqs;
+	l->count = (unsigned)found.count;
+	while (l->at < l->count && l->seqs[l->at] < c->next_seq)
 		l->at++;
 	return (true);
 }

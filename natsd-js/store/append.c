@@ -9,10 +9,10 @@
 #include <string.h>
 
 #include "common/base/cursor.h"
-#include "common/subject/subject.h"
 #include "natsd-js/store/store_priv.h"
 
 #define PLACE_BYTES 8u /* block and offset, in front of the record */
+#define APPEND_STEPS 2u
 
 /* nats-server's record: 22 bytes of head, 8 of checksum, 4 for the length of headers. */
 uint64_t
@@ -95,6 +95,15 @@ block_for(struct stream *s, uint64_t seq, size_t n, bool large)
 	return (block_new(s, seq));
 }
 
+/* The pattern of a stream that is empty begins anew. */
+static void
+see_subject(struct stream *s, struct str subject)
+{
+	if (s->messages == 0)
+		s->pattern.len = 0;
+	pattern_add(&s->pattern, subject);
+}
+
 /* Everything but the journal and the bytes, which are at that offset of the block. */
 static void
 take(struct stream *s, struct block *b, struct subject_sum *sum, const struct record *r,
@@ -103,7 +112,7 @@ take(struct stream *s, struct block *b, struct subject_sum *sum, const struct re
 	uint32_t number = (uint32_t)(r->seq - b->first);
 	uint64_t bytes = stream_counts_record(s, r);
 
-	block_put(b, number, offset, sum != NULL ? sum->hash : (uint32_t)subject_hash(r->subject));
+	block_put(b, number, offset, sum != NULL ? sum->tag : subject_tag(r->subject));
 	b->bytes += bytes;
 	b->last_time = r->time;
 	if (r->expires != 0)
@@ -115,8 +124,11 @@ take(struct stream *s, struct block *b, struct subject_sum *sum, const struct re
 		block_index_drop(b);
 	if (sum != NULL)
 		subjects_count_in(&s->subjects, sum, r->seq);
-	if (sum != NULL && sum->count == 1 && s->filters != NULL)
-		stream_filters_see(s, r->subject);
+	if (sum == NULL || sum->count == 1)
+		see_subject(s, r->subject);
+	if (sum != NULL && s->listing.root != NULL && (sum->count == 1 || s->append_watchers > 0))
+		filters_see_append(s, sum, r->seq);
+	steps_take(APPEND_STEPS + bytes / STEPS_BYTES);
 	s->messages++;
 	s->bytes += bytes;
 	s->last_seq = r->seq;
@@ -135,9 +147,9 @@ prepare(struct stream *s, const struct record *r, size_t n, bool large, struct b
 		return (store_no_memory(err));
 	if (s->sums_skip)
 		return (STORE_OK);
-	/* No append waits for the index; sums that are not right are made again first. */
-	*sum = s->store->replaying || !s->sums_doubtful ? stream_sum_later(s, r->subject) :
-	    stream_sum_get(s, r->subject);
+	/* No append waits for the index, unless a reader needs its sum or the sums are not right. */
+	*sum = s->store->replaying || (!s->sums_doubtful && s->append_watchers == 0) ?
+	    stream_sum_later(s, r->subject) : stream_sum_get(s, r->subject);
 	return (*sum == NULL ? store_no_memory(err) : STORE_OK);
 }
 
@@ -359,6 +371,7 @@ stream_next_run(struct stream *s, uint64_t seq, uint64_t *first, uint64_t *last,
 		*first = b->first + number;
 		while (!whole && number + 1 < block_numbers(b) && !block_dead(b, number + 1))
 			number++;
+		steps_take(1 + (b->first + number - *first) / 64);
 		*last = whole ? b->last : b->first + number;
 		return (STORE_OK);
 	}

@@ -264,7 +264,7 @@ block_reserve(struct block *b, uint32_t number)
 }
 
 void
-block_put(struct block *b, uint32_t number, uint32_t offset, uint32_t hash)
+block_put(struct block *b, uint32_t number, uint32_t offset, uint64_t hash)
 {
 	uint32_t *step = &b->steps[number / BLOCK_STEP];
 

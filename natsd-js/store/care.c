@@ -2,14 +2,11 @@
  * What is done for blocks nobody asks for, at a bounded rate: they are read, so that damage is found
  * while there is something to repair it from, and those with much that is dead, or with an old key, are
  * written anew.
- * And what replicas compare.
  */
 #include "config.h"
 
 #include <inttypes.h>
-#include <xxhash.h>
 
-#include "common/base/cursor.h"
 #include "common/disk/disk_coded.h"
 #include "natsd-js/store/store_priv.h"
 
@@ -162,6 +159,7 @@ sums_care(struct store *store)
 	store->verify_uid = s == NULL ? 0 : s->uid;
 	if (s == NULL)
 		return;
+	steps_take(4 * VERIFY_AT_ONCE);
 	result = sums_verify(store->sums, s->uid, VERIFY_AT_ONCE);
 	s->sums_unseen = result == SUMS_OK;
 	if (result != SUMS_ERROR)
@@ -175,6 +173,7 @@ void
 store_care(struct store *store, struct mono now)
 {
 	int64_t since = mono_diff_ns(now, store->care_at);
+	struct steps_held held;
 	struct stream *s;
 	uint64_t bytes;
 	uint32_t i;
@@ -190,39 +189,8 @@ store_care(struct store *store, struct mono now)
 	if (s == NULL)
 		return;
 	/* The next step waits until this one fits into the rate. */
+	held = steps_hold();
 	bytes = care_for(s, i);
+	steps_release(held);
 	store->care_at.ns += (int64_t)((double)bytes / (double)store->options.care_rate * 1e9);
-}
-
-enum store_result
-stream_digest(struct stream *s, uint64_t first, uint64_t last, uint64_t *digest, struct err *err)
-{
-	enum store_result result;
-	struct store_message m;
-	uint64_t seq = stream_first_seq(s); /* what was lost below it is no difference any more */
-	uint8_t head[24];
-	struct wr out;
-
-	*digest = 0;
-	if (seq < first)
-		seq = first;
-	if (seqset_count(&s->lost, seq, last) > 0) {
-		err_set(err, "the medium lost some of them");
-		return (STORE_DAMAGED);
-	}
-	while ((result = stream_live_next(s, seq, &seq, err)) == STORE_OK && seq != 0 && seq <= last) {
-		result = stream_load(s, seq++, &m, err);
-		if (result != STORE_OK)
-			return (result);
-		out = wr_of(head, sizeof(head));
-		wr_u64(&out, m.seq);
-		wr_u64(&out, (uint64_t)m.time);
-		wr_u32(&out, (uint32_t)m.subject.n);
-		wr_u32(&out, (uint32_t)m.headers.n);
-		*digest = XXH3_64bits_withSeed(head, sizeof(head), *digest);
-		*digest = XXH3_64bits_withSeed(m.subject.p, m.subject.n, *digest);
-		*digest = XXH3_64bits_withSeed(m.headers.p, m.headers.n, *digest);
-		*digest = XXH3_64bits_withSeed(m.payload.p, m.payload.n, *digest);
-	}
-	return (result);
 }

@@ -28,7 +28,7 @@ uid_bucket(struct store *store, uint64_t uid)
 static struct stream **
 name_bucket(struct store *store, struct str account, struct str name)
 {
-	return (&store->by_name[store_name_hash(account, name) % STORE_BUCKETS]);
+	return (&store->by_name[(keyed_hash(account) * 31 + keyed_hash(name)) % STORE_BUCKETS]);
 }
 
 struct stream *
@@ -129,7 +129,7 @@ stream_free(struct stream *s)
 	snapshots_end(s);
 	purge_forget(s);
 	over_forget(s);
-	page_forget(s);
+	pages_forget(s);
 	if (dead != NULL && dead->uid == s->uid)
 		dead->kept = keep_bury(s);
 	keep_done(s);
@@ -150,7 +150,10 @@ stream_free(struct stream *s)
 	seqset_free(&s->lost);
 	for (unsigned i = 0; i < EXPIRE_WHILES; i++)
 		seqset_free(&s->refused[i]);
-	subjects_free(&s->subjects);
+	subjects_clear(&s->subjects, &s->store->discarded);
+	buf_free(&s->staged);
+	free(s->digests);
+	expiry_forget(s);
 	stream_ids_free(s);
 	small_free(s);
 	memcpy(&text, &s->account.p, sizeof(text));

@@ -114,6 +114,7 @@ cut_begin(struct store *store, struct mono now)
 	struct stream *list = store->dirty, *s;
 	struct job *first = NULL, **end = &first;
 	struct err err = { .sys = 0 };
+	struct steps_held held = steps_hold();
 	bool owes; /* the journal has something of stuck streams that is not kept */
 
 	store_submit(store);
@@ -154,6 +155,7 @@ cut_begin(struct store *store, struct mono now)
 		store->keep_ticket = store->cut_ticket;
 	*end = cut_store(store);
 	store->cut_list = first;
+	steps_release(held);
 }
 
 /* ---- its end ---- */
@@ -166,6 +168,7 @@ contents_landed(struct block *b, const struct job_block *jb)
 	b->len += jb->contents_bytes;
 	b->cut = b->synced = b->len;
 	b->link = jb->link;
+	block_hash_drop(b);
 	b->changed = true;
 	stream_touch(b->stream);
 }
@@ -530,6 +533,8 @@ store_tend(struct store *store, struct mono now)
 		cut_go_on(store, now);
 	if (store->sums_fetched > SUMS_FETCHED_MAX)
 		store_sums_trim(store);
+	store_sums_tend(store);
+	pages_tend(store, now);
 	store_known_trim(store);
 	store_spares_trim(store, now);
 	store_sums_catch_up(store);
@@ -546,7 +551,8 @@ void
 store_turn(struct store *store, struct mono now)
 {
 	store_tend(store, now);
-	if (!store->cutting && wants(store, now) && !journal_error(store->journal, NULL)) {
+	if (!store->cutting && wants(store, now) && !journal_error(store->journal, NULL) &&
+	    store_sums_stage(store)) {
 		cut_begin(store, now);
 		cut_go_on(store, now);
 	}
@@ -597,8 +603,8 @@ is_left(const struct store *store, struct err *err)
 	return (why.sys == ENOSPC || why.sys == EDQUOT ? STORE_FULL : STORE_ERROR);
 }
 
-enum store_result
-store_checkpoint(struct store *store, struct err *err)
+static enum store_result
+checkpoint(struct store *store, struct err *err)
 {
 	enum store_result result = cut_wait(store, err);
 
@@ -618,6 +624,16 @@ store_checkpoint(struct store *store, struct err *err)
 			return (result);
 	}
 	return (result != STORE_OK ? result : is_left(store, err));
+}
+
+enum store_result
+store_checkpoint(struct store *store, struct err *err)
+{
+	struct steps_held held = steps_hold();
+	enum store_result result = checkpoint(store, err);
+
+	steps_release(held);
+	return (result);
 }
 
 void

@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "common/base/cursor.h"
-#include "common/subject/subject.h"
 #include "natsd-js/store/contents.h"
 
 #define HEAD_BYTES CONTENTS_HEAD
@@ -22,7 +21,7 @@ struct making {
 	uint64_t first;
 	uint32_t numbers, count;
 	uint8_t *is;	  /* of each number */
-	uint32_t *hashes; /* of each that is there */
+	uint64_t *hashes; /* of each that is there */
 	uint32_t *steps;
 	struct posting *list; /* by hash, then by number */
 };
@@ -52,7 +51,7 @@ add_message(struct making *m, const struct record *r, size_t at)
 
 	if (m->steps[number / CONTENTS_STEP] == 0)
 		m->steps[number / CONTENTS_STEP] = (uint32_t)at;
-	m->hashes[number] = (uint32_t)subject_hash(r->subject);
+	m->hashes[number] = subject_tag(r->subject);
 	m->is[number] |= IS_THERE;
 }
 
@@ -104,7 +103,7 @@ sort(struct making *m)
 	}
 	for (uint32_t i = 0, n = 0; i < m->numbers; i++)
 		if (m->is[i] == IS_THERE)
-			other[n++] = (struct posting){ .hash = m->hashes[i], .number = i };
+			other[n++] = (struct posting){ .hash = (uint32_t)m->hashes[i], .number = i };
 	sort_by(other, m->list, m->count, 0);
 	sort_by(m->list, other, m->count, 11);
 	sort_by(other, m->list, m->count, 22);
@@ -136,6 +135,19 @@ count_subjects(const struct making *m)
 	for (uint32_t i = 0; i < m->count; i++)
 		n += i == 0 || m->list[i].hash != m->list[i - 1].hash;
 	return (n);
+}
+
+static bool
+is_distinct(const struct making *m)
+{
+	for (uint32_t first = 0, end; first < m->count; first = end) {
+		for (end = first + 1; end < m->count && m->list[end].hash == m->list[first].hash; end++)
+			;
+		for (uint32_t i = first + 1; end - first > CONTENTS_FEW && i < end; i++)
+			if (m->hashes[m->list[i].number] != m->hashes[m->list[first].number])
+				return (false);
+	}
+	return (true);
 }
 
 static int
@@ -171,7 +183,7 @@ emit(const struct making *m, struct buf *payload)
 	if (wr_end(&out) != 0)
 		return (-1);
 	payload->len += n;
-	return (0);
+	return (is_distinct(m) ? (int)CONTENTS_DISTINCT : 0);
 }
 
 int

@@ -14,11 +14,23 @@
 #include <stdint.h>
 
 #include "common/base/buf.h"
+#include "common/base/keyed_hash.h"
+#include "common/subject/subject.h"
 #include "natsd-js/store/record.h"
 
 #define CONTENTS_STEP 16u /* messages between two places */
 #define CONTENTS_HEAD 16u /* bytes of the payload: how many of each */
 #define CONTENTS_PAGE 4096u
+#define CONTENTS_FEW 4u	     /* messages with one hash */
+#define CONTENTS_DISTINCT 4u /* a flag of the record: where a hash has more, they have one subject */
+
+/* subject_tag - the hash that is stored, and above it a keyed one that tells subjects apart when they
+ * share the former. */
+static inline uint64_t
+subject_tag(struct str subject)
+{
+	return (keyed_hash(subject) << 32 | (uint32_t)subject_hash(subject));
+}
 
 struct block;
 
@@ -26,6 +38,7 @@ struct contents {
 	struct block *block;
 	uint32_t at, end;			    /* the payload, in the file */
 	uint32_t steps, pairs, subjects, messages; /* how many */
+	bool distinct;	   /* CONTENTS_DISTINCT */
 	bool bad;	   /* some of it could not be read again, or is not what it was; sticky */
 	uint32_t checks[]; /* of its part of each page of the file */
 };
@@ -39,7 +52,7 @@ struct contents_page { /* read last */
 /* What is known of the messages of a block, by their numbers; a message that is not dead is there. */
 struct contents_known {
 	uint32_t numbers;
-	uint32_t *hashes; /* of their subjects, 32 bits */
+	uint64_t *hashes; /* subject_tag() of each */
 	uint32_t *steps;  /* the place of the first message of each CONTENTS_STEP; 0: none */
 	uint64_t *dead;	  /* a bit a number; behind dead_words none is */
 	uint32_t dead_words;
@@ -47,7 +60,7 @@ struct contents_known {
 void contents_known_free(struct contents_known *); /* with its arrays */
 
 /* contents_make - of what is known, to payload.  contents_collect - of the records of a file, with sequences
- * in first..last.  -1: no memory, or nothing to be said. */
+ * in first..last.  The flags of the record; -1: no memory, or nothing to be said. */
 int contents_make(const struct contents_known *, struct buf *payload);
 int contents_collect(const struct record_bytes *, uint64_t first, uint64_t last, struct buf *payload);
 
@@ -60,11 +73,12 @@ size_t contents_bytes(const struct contents *); /* of memory */
  * What could not be read is 0, and said once, in `bad`.
  *
  * contents_find - where the numbers of the messages with this hash begin, and how many there are.
- * contents_number - one of them; they rise.
+ * contents_number - one of them; they rise.  contents_from - the first of them that is not below `from`.
  * contents_step - a place; 0: none.  contents_pair - what was dead when it was written.
  */
 uint32_t contents_find(struct contents *, uint32_t hash, uint32_t *count);
 uint32_t contents_number(struct contents *, uint32_t at);
+uint32_t contents_from(struct contents *, uint32_t at, uint32_t count, uint32_t from);
 uint32_t contents_step(struct contents *, uint32_t i);
 void contents_pair(struct contents *, uint32_t i, uint32_t *first, uint32_t *count);
 

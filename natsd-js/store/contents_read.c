@@ -50,6 +50,7 @@ page_of(struct contents *c, uint32_t offset, bool messages)
 	    p->len == len)
 		return (p);
 	p->uid = 0;
+	steps_take_bytes(len / 2);
 	if (block_file_read(c->block, p->data, len, from) != 0 ||
 	    check_of(p->data, len) != *check_at(c, offset)) {
 		c->bad = true;
@@ -128,6 +129,7 @@ begin(struct block *b, const uint8_t head[RECORD_HEAD], uint32_t *next, uint64_t
 	if (c == NULL)
 		return (NULL);
 	c->block = b;
+	c->distinct = (r.flags & CONTENTS_DISTINCT) != 0;
 	c->at = at + RECORD_HEAD;
 	c->end = at + r.bytes;
 	return (c);
@@ -223,6 +225,7 @@ contents_find(struct contents *c, uint32_t hash, uint32_t *count)
 {
 	uint32_t i = subject_from(c, hash), begin, end;
 
+	steps_take(2);
 	*count = 0;
 	if (i >= c->subjects || subject_word(c, i, 0) != hash)
 		return (0);
@@ -238,4 +241,19 @@ uint32_t
 contents_number(struct contents *c, uint32_t at)
 {
 	return (word(c, CONTENTS_HEAD / 4 + c->steps + 2 * ((uint64_t)c->pairs + c->subjects) + at));
+}
+
+uint32_t
+contents_from(struct contents *c, uint32_t at, uint32_t count, uint32_t from)
+{
+	uint32_t low = at, high = at + count, mid;
+
+	while (low < high && from > 0) {
+		mid = low + (high - low) / 2;
+		if (contents_number(c, mid) < from)
+			low = mid + 1;
+		else
+			high = mid;
+	}
+	return (low);
 }

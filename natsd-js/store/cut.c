@@ -154,9 +154,7 @@ cut_done(struct stream *s)
 
 	for (uint32_t i = 0; i < s->block_count; i++)
 		s->blocks[i]->changed = false;
-	small_forget_gone(s);
-	for (uint32_t i = 0; i < s->small_count; i++)
-		s->smalls[i].changed = false;
+	small_written(s);
 	seqset_clear(&s->removed_fresh);
 	s->state_whole = false;
 	s->erasure_count = 0;

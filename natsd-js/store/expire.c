@@ -103,7 +103,32 @@ stream_told_arg(const struct stream *s)
 
 /* ---- what is due ---- */
 
+struct expiry { /* where an unfinished stream_expire goes on */
+	uint64_t aged;	   /* below it, what is too old is gone or was refused */
+	bool refused;	   /* some of that was */
+	uint64_t ttl_from; /* the blocks below it are done */
+	uint64_t *list;	   /* what was found due in the last of them */
+	size_t at, count, room;
+	int64_t next; /* when the rest of that block is due; 0: never */
+	uint32_t block; /* its number ... */
+	uint64_t block_last; /* ... and last sequence then */
+};
+
+void
+expiry_forget(struct stream *s)
+{
+	const struct expiry *e = s->expiry;
+
+	if (e == NULL)
+		return;
+	free(e->list);
+	free(s->expiry);
+	s->expiry = NULL;
+}
+
 struct expiring {
+	struct expiry *progress;
+	uint64_t began;
 	struct stream *stream;
 	int64_t now;
 	bool (*may)(void *, const struct store_message *, enum removal, bool);
@@ -169,12 +194,13 @@ static enum store_result
 expire_by_age(struct expiring *x)
 {
 	struct stream *s = x->stream;
-	uint64_t seq = s->ageless;
+	uint64_t seq = s->ageless > x->progress->aged ? s->ageless : x->progress->aged;
 	enum store_result result;
 	struct store_message m;
-	bool ageless = true;
 
 	while ((result = stream_live_next(s, seq, &seq, x->err)) == STORE_OK && seq != 0) {
+		unsigned removals = x->steps; /* they end a slice by themselves */
+
 		result = stream_load(s, seq++, &m, x->err);
 		/* One that cannot be read has no known age. */
 		if (result == STORE_DAMAGED)
@@ -185,24 +211,34 @@ expire_by_age(struct expiring *x)
 			result = expire_one(x, &m, REMOVAL_MAX_AGE);
 		if (result != STORE_OK)
 			return (result);
-		ageless &= !x->refused;
-		if (ageless)
+		x->progress->aged = seq;
+		x->progress->refused |= x->refused;
+		if (!x->progress->refused)
 			s->ageless = seq;
+		if (slice_is_over(x->began) && x->steps == removals)
+			return (store_unfinished(x->err));
 	}
 	return (result);
 }
 
 struct due {
 	struct block *b;
-	int64_t now, next; /* the first that is not due; 0: none */
-	uint64_t *list;
-	size_t count, room;
+	int64_t now;
+	struct expiry *found;
 };
+
+static void
+due_next(struct expiry *e, int64_t when)
+{
+	if (e->next == 0 || when < e->next)
+		e->next = when;
+}
 
 static int
 due_record(void *arg, const struct record *r, uint32_t offset)
 {
 	struct due *d = arg;
+	struct expiry *e = d->found;
 	struct block *b = d->b;
 	uint64_t *list;
 
@@ -212,67 +248,85 @@ due_record(void *arg, const struct record *r, uint32_t offset)
 	    block_dead(b, (uint32_t)(r->seq - b->first)))
 		return (0);
 	if (r->expires > d->now) {
-		if (d->next == 0 || r->expires < d->next)
-			d->next = r->expires;
+		due_next(e, r->expires);
 		return (0);
 	}
-	if (d->count == d->room) {
-		list = reallocarray(d->list, d->room * 2 + 16, sizeof(*list));
+	if (e->count == e->room) {
+		list = reallocarray(e->list, e->room * 2 + 16, sizeof(*list));
 		if (list == NULL)
 			return (-1);
-		d->list = list;
-		d->room = d->room * 2 + 16;
+		e->list = list;
+		e->room = e->room * 2 + 16;
 	}
-	d->list[d->count++] = r->seq;
+	e->list[e->count++] = r->seq;
 	return (0);
 }
 
 static enum store_result
-expire_block(struct expiring *x, struct due *d)
+due_find(struct expiring *x, struct block *b)
 {
-	enum store_result result = block_know(d->b, x->err);
-	struct store_message m;
+	struct expiry *e = x->progress;
+	enum store_result result = block_know(b, x->err);
 
+	e->at = e->count = 0;
+	e->next = 0;
+	e->block = b->number;
+	e->block_last = b->last;
 	if (result == STORE_OK)
-		result = block_scan(d->b, due_record, d, NULL, x->err);
-	if (result != STORE_OK)
-		return (result);
-	d->b->expires = d->next;
-	d->b->changed = true;
-	/* From here on the block may go with its last message. */
-	for (size_t i = 0; i < d->count && result == STORE_OK; i++) {
+		result = block_scan(b, due_record, &(struct due){ b, x->now, e }, NULL, x->err);
+	return (result);
+}
+
+/* The block stays due until all that was found is gone, and if more was appended meanwhile. */
+static enum store_result
+due_expire(struct expiring *x)
+{
+	struct expiry *e = x->progress;
+	struct store_message m;
+	struct block *b;
+
+	while (e->at < e->count) {
+		unsigned removals = x->steps;
+		enum store_result result = stream_load(x->stream, e->list[e->at], &m, x->err);
+
 		x->refused = false;
-		result = stream_load(x->stream, d->list[i], &m, x->err);
 		if (result == STORE_OK)
 			result = expire_one(x, &m, REMOVAL_TTL);
-		if (result == STORE_NONE || result == STORE_DAMAGED)
-			result = STORE_OK;
-		if (x->refused || result != STORE_OK) {
-			struct block *b = block_find(x->stream, d->list[i]);
-
-			if (b != NULL)
-				block_expires(b, x->now);
-		}
+		if (result != STORE_OK && result != STORE_NONE && result != STORE_DAMAGED)
+			return (result);
+		if (x->refused)
+			due_next(e, x->now);
+		if (++e->at < e->count && slice_is_over(x->began) && x->steps == removals)
+			return (store_unfinished(x->err));
 	}
-	return (result);
+	b = e->block == 0 ? NULL : block_find(x->stream, e->block_last);
+	if (b != NULL && b->number == e->block && b->last == e->block_last) {
+		b->expires = e->next;
+		b->changed = true;
+	}
+	e->block = 0;
+	return (STORE_OK);
 }
 
 static enum store_result
 expire_by_ttl(struct expiring *x)
 {
 	struct stream *s = x->stream;
-	enum store_result result = STORE_OK;
-	uint64_t from = 0;
+	struct expiry *e = x->progress;
+	enum store_result result = due_expire(x);
+	bool scanned = false;
+	uint32_t i;
 
-	for (uint32_t i = 0; i < s->block_count && result == STORE_OK;) {
-		struct due d = { .b = s->blocks[i], .now = x->now };
+	while (result == STORE_OK && (i = block_find_index(s, e->ttl_from)) < s->block_count) {
+		struct block *b = s->blocks[i];
+		bool due = b->expires != 0 && b->expires <= x->now;
 
-		from = d.b->last + 1;
-		if (d.b->expires != 0 && d.b->expires <= x->now) {
-			result = expire_block(x, &d);
-			free(d.list);
-		}
-		i = block_find_index(s, from);
+		if (due && scanned && steps_spent())
+			return (store_unfinished(x->err));
+		scanned |= due;
+		e->ttl_from = i + 1 < s->block_count ? b->last + 1 : UINT64_MAX;
+		if (due && (result = due_find(x, b)) == STORE_OK)
+			result = due_expire(x);
 	}
 	return (result);
 }
@@ -282,16 +336,21 @@ stream_expire(struct stream *s, int64_t now,
     bool (*may)(void *, const struct store_message *, enum removal, bool), void *arg,
     struct err *err)
 {
-	struct expiring x = { .stream = s, .may = may, .arg = arg, .err = err };
+	struct expiring x = { .stream = s, .may = may, .arg = arg, .err = err, .began = steps_taken() };
 	enum store_result result;
 
 	if (s->expires == 0 || s->offline)
 		return (STORE_OK);
+	if (s->expiry == NULL && (s->expiry = calloc(1, sizeof(*s->expiry))) == NULL)
+		return (store_no_memory(err));
+	x.progress = s->expiry;
 	x.now = now = clock_guard_now(&s->store->clock, now);
 	refused_forget(s, now);
 	result = s->max_age > 0 ? expire_by_age(&x) : STORE_OK;
 	if (result == STORE_OK && !s->ttl_ignored)
 		result = expire_by_ttl(&x);
+	if (result != STORE_BUSY)
+		expiry_forget(s);
 	expires_again(s, result == STORE_BUSY ? now : now + SPACING_NS);
 	return (result);
 }
@@ -318,10 +377,13 @@ store_due(struct store *store, struct mono now, void (*fn)(void *, struct stream
 	struct due_streams d = { .fn = fn, .arg = arg };
 
 	if (store->wheel == NULL) {
+		struct steps_held held = steps_hold();
+
 		store->wheel = wheel_new(now);
 		for (struct stream *s = store->all; store->wheel != NULL && s != NULL;
 		     s = s->next_all)
 			expires_again(s, 0);
+		steps_release(held);
 	}
 	if (store->wheel != NULL)
 		wheel_run(store->wheel, now, fired, &d);

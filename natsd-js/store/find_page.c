@@ -1,248 +1,192 @@
 /*
- * A sorted page of the subjects that match a filter, in slices.
+ * A sorted page of the subjects that match a filter.
  *
- * Subjects arrive in no order.  A heap with the largest on top keeps those that belong to the page
- * or to one before it; at the end, the page's part of the heap is sorted in place.
+ * The store keeps the sorted listing, with a filter of its own, so that the caller need not keep one
+ * between slices, and so that the next page costs only by its size.
  */
 #include "config.h"
 
 #include <stdlib.h>
-#include <string.h>
-#include <xxhash.h>
 
 #include "natsd-js/store/find_priv.h"
 
-#define SLICE_SUBJECTS 8192u
-#define ABANDONED_NS NS_PER_S
+#define ABANDONED_NS (5 * NS_PER_S)
+#define CALL_STEPS (UINT64_C(8) * STEPS_SLICE) /* also outside a turn */
+#define INSERT_STEPS 8u
+#define RESTARTS_MAX 3u /* in one call, because the sums were made again */
 
 struct row {
-	struct filter_state state;
-	size_t len;
-	char text[];
+	struct tree_node node; /* must be first; in the tree while it has messages */
+	uint64_t messages;
+};
+
+struct sorted {
+	struct census census; /* must be first */
+	struct tree rows;
 };
 
 struct page {
-	uint64_t question;		      /* a hash of the arguments */
-	uint64_t last_seq, messages, changes; /* of the stream and its sums, after the last slice */
-	struct mono sliced_at;
-	struct sums_walk walk;
-	struct row **rows;
-	size_t count, room, heap; /* rows from `heap` on are sorted */
-	uint64_t wanted, total;
-	/* during a slice: */
+	struct page *next;
 	struct stream_filter *filter;
-	uint64_t budget;
-	enum store_result result;
-	struct err *err;
+	struct mono asked_at;
 };
 
-/* ---- the heap ---- */
-
-static struct str
-row_text(const struct row *row)
-{
-	return ((struct str){ .p = row->text, .n = row->len });
-}
-
-static bool
-is_before(const struct row *a, const struct row *b)
-{
-	return (str_cmp(row_text(a), row_text(b)) < 0);
-}
-
-static void
-heap_replace_top(struct page *p, struct row *row)
-{
-	size_t at = 0, child;
-
-	for (; (child = 2 * at + 1) < p->heap; at = child) {
-		child += child + 1 < p->heap && is_before(p->rows[child], p->rows[child + 1]);
-		if (!is_before(row, p->rows[child]))
-			break;
-		p->rows[at] = p->rows[child];
-	}
-	p->rows[at] = row;
-}
+/* ---- the listing ---- */
 
 static int
-heap_add(struct page *p, struct row *row)
+by_subject(const void *subject, const struct tree_node *row)
 {
-	size_t at = p->count;
-	struct row **rows;
-
-	if (p->count == p->wanted) {
-		free(p->rows[0]);
-		heap_replace_top(p, row);
-		return (0);
-	}
-	if (p->count == p->room) {
-		rows = reallocarray(p->rows, p->room * 2 + 16, sizeof(struct row *));
-		if (rows == NULL)
-			return (-1);
-		p->rows = rows;
-		p->room = p->room * 2 + 16;
-	}
-	for (; at > 0 && is_before(p->rows[(at - 1) / 2], row); at = (at - 1) / 2)
-		p->rows[at] = p->rows[(at - 1) / 2];
-	p->rows[at] = row;
-	p->heap = ++p->count;
-	return (0);
+	return (str_cmp(*(const struct str *)subject, census_text(row, sizeof(struct row))));
 }
 
 static void
-heap_sort(struct page *p, uint64_t offset)
+row_set(struct sorted *x, struct row *row, uint64_t messages)
 {
-	for (; p->heap > offset && p->budget > 0; p->budget--) {
-		struct row *top = p->rows[0];
+	struct str subject = census_text(row, sizeof(*row));
 
-		heap_replace_top(p, p->rows[--p->heap]);
-		p->rows[p->heap] = top;
-	}
-}
-
-static void
-heap_clear(struct page *p)
-{
-	while (p->count > 0)
-		free(p->rows[--p->count]);
-	p->total = p->heap = 0;
-}
-
-/* ---- collecting ---- */
-
-static enum store_result
-collect(struct page *p, struct str subject, struct sum *sum)
-{
-	enum store_result result;
-	struct row *row;
-
-	p->total++;
-	if (p->count == p->wanted && (p->count == 0 || str_cmp(subject, row_text(p->rows[0])) > 0))
-		return (STORE_OK);
-	row = malloc(sizeof(*row) + subject.n);
-	if (row == NULL)
-		return (store_no_memory(p->err));
-	row->len = subject.n;
-	memcpy(row->text, subject.p, subject.n);
-	result = sum_settle(p->filter->stream, row_text(row), sum, p->err);
-	row->state = (struct filter_state){ sum->count, sum->first, sum->last };
-	if (heap_add(p, row) == 0)
-		return (result);
-	free(row);
-	return (store_no_memory(p->err));
+	if (row->messages == 0)
+		tree_add(&x->rows, &row->node, &subject, by_subject);
+	else if (messages == 0)
+		tree_remove(&x->rows, &subject, by_subject);
+	steps_take(row->messages == 0 || messages == 0 ? INSERT_STEPS : 0);
+	row->messages = messages;
 }
 
 static bool
-visit(void *arg, struct str subject, struct sum *sum)
+row_add(void *sorted, void *row, struct str subject, const struct sum *sum)
 {
-	struct page *p = arg;
-
-	if (filter_matches(p->filter, subject))
-		p->result = collect(p, subject, sum);
-	return (--p->budget > 0 && p->result == STORE_OK);
+	(void)subject;
+	row_set(sorted, row, sum->count);
+	return (true);
 }
 
-/* Most listings are short, and then the groups of prefixes lead straight to their subjects. */
+static void
+row_update(void *sorted, void *row, const struct change *c)
+{
+	row_set(sorted, row, c->sum->count);
+}
+
+static const struct census_kind sorted_kind = { sizeof(struct row), row_add, row_update };
+
 static enum store_result
-collect_at_once(struct page *p)
+sort(struct stream_filter *f, struct err *err)
 {
-	struct stream_filter *f = p->filter;
-	enum store_result result = f->count == 1 && !f->literal ?
-	    stream_sums_each(f->stream, filter_prefix(f), visit, p, p->err) :
-	    filter_each(f, visit, p, p->err);
+	for (unsigned i = 0; i < RESTARTS_MAX; i++) {
+		enum store_result result = stream_sums_ready(f->stream, err);
 
-	p->walk.done = p->budget > 0;
-	if (!p->walk.done)
-		heap_clear(p);
-	return (result);
+		if (result != STORE_OK)
+			return (result);
+		(void)filter_begin(f);
+		if (f->rows == NULL && filter_rows(f, &sorted_kind, sizeof(struct sorted)) == NULL)
+			return (store_no_memory(err));
+		result = census_run(f->rows, steps_taken() + CALL_STEPS, err);
+		if (result != STORE_NONE)
+			return (result);
+	}
+	err_set(err, "the index of the stream has to be made again");
+	return (STORE_ERROR);
 }
 
-/* ---- the slices ---- */
+/* ---- those that are kept ---- */
+
+static void
+page_free(struct page **at)
+{
+	struct page *p = *at;
+
+	*at = p->next;
+	stream_filter_free(p->filter);
+	free(p);
+}
 
 void
-page_forget(struct stream *s)
+pages_forget(struct stream *s)
 {
-	if (s->page == NULL)
-		return;
-	heap_clear(s->page);
-	free(s->page->rows);
-	free(s->page);
-	s->page = NULL;
+	for (struct page **at = &s->store->listings; *at != NULL;) {
+		if ((*at)->filter->stream == s)
+			page_free(at);
+		else
+			at = &(*at)->next;
+	}
 }
 
-bool
-page_is_running(struct stream *s)
+void
+pages_tend(struct store *store, struct mono now)
 {
-	if (s->page != NULL && mono_diff_ns(mono_now(), s->page->sliced_at) > ABANDONED_NS)
-		page_forget(s);
-	return (s->page != NULL);
-}
-
-static uint64_t
-question_of(const struct stream_filter *f, uint64_t offset, uint64_t limit)
-{
-	uint64_t hash = XXH3_64bits_withSeed(&offset, sizeof(offset), limit);
-
-	for (unsigned i = 0; i < f->count; i++)
-		hash = XXH3_64bits_withSeed(f->subjects[i].p, f->subjects[i].n, hash);
-	return (hash);
+	for (struct page **at = &store->listings; *at != NULL; at = &(*at)->next)
+		if (mono_diff_ns(now, (*at)->asked_at) > ABANDONED_NS) {
+			page_free(at);
+			return;
+		}
 }
 
 static bool
-is_outdated(const struct page *p, const struct stream *s)
+is_same(const struct stream_filter *a, const struct stream_filter *b)
 {
-	return (p->last_seq != s->last_seq || p->messages != s->messages ||
-	    p->changes != s->subjects.changes || s->sums_doubtful);
+	bool same = a->stream == b->stream && a->count == b->count;
+
+	for (unsigned i = 0; same && i < a->count; i++)
+		same = str_eq(a->subjects[i], b->subjects[i]);
+	return (same);
 }
 
-/* A listing that was disturbed starts again without a budget, so that it is sure to end. */
-static enum store_result
-slice(struct stream_filter *f, uint64_t offset, uint64_t limit, struct err *err)
+/* Its place in the store's list; NULL: no memory. */
+static struct page **
+page_get(const struct stream_filter *f)
 {
-	uint64_t question = question_of(f, offset, limit);
-	struct stream *s = f->stream;
-	struct page *p = s->page;
-	bool disturbed = p != NULL && (p->question != question || is_outdated(p, s));
-	bool first = p == NULL || disturbed;
-	enum store_result result;
+	struct page **at = &f->stream->store->listings;
 
-	if (first) {
-		page_forget(s);
-		if ((p = s->page = calloc(1, sizeof(*p))) == NULL)
-			return (store_no_memory(err));
-		p->question = question;
-		p->wanted = limit > UINT64_MAX - offset ? UINT64_MAX : offset + limit;
-	}
-	p->filter = f;
-	p->err = err;
-	p->budget = disturbed ? UINT64_MAX : SLICE_SUBJECTS;
-	result = first ? collect_at_once(p) :
-			 stream_sums_walk(s, filter_prefix(f), &p->walk, visit, p, err);
-	if (p->walk.done)
-		heap_sort(p, offset);
-	p->last_seq = s->last_seq;
-	p->messages = s->messages;
-	p->changes = s->subjects.changes;
-	p->sliced_at = mono_now();
-	if (result != STORE_OK || p->result != STORE_OK)
-		return (result != STORE_OK ? result : p->result);
-	return (p->walk.done && p->heap <= offset ? STORE_OK : STORE_BUSY);
+	while (*at != NULL && !is_same((*at)->filter, f))
+		at = &(*at)->next;
+	if (*at == NULL && (*at = calloc(1, sizeof(**at))) != NULL &&
+	    ((*at)->filter = stream_filter_new(f->stream, f->subjects, f->count)) == NULL)
+		page_free(at);
+	return (*at == NULL ? NULL : at);
+}
+
+/* ---- one page ---- */
+
+struct output {
+	void (*fn)(void *, struct str, uint64_t);
+	void *arg;
+	uint64_t left;
+};
+
+static bool
+put_row(void *arg, struct tree_node *node)
+{
+	struct output *out = arg;
+
+	out->fn(out->arg, census_text(node, sizeof(struct row)), ((struct row *)node)->messages);
+	steps_take(1);
+	return (--out->left > 0);
 }
 
 enum store_result
 stream_subjects_page(struct stream_filter *f, uint64_t offset, uint64_t limit,
-    void (*fn)(void *, struct str, const struct filter_state *), void *arg, uint64_t *total,
-    struct err *err)
+    void (*fn)(void *, struct str, uint64_t), void *arg, uint64_t *total, struct err *err)
 {
-	struct stream *s = f->stream;
-	enum store_result result = stream_ready(s, err);
+	struct page **at = page_get(f);
+	enum store_result result;
+	struct steps_held held;
+	const struct tree *rows;
 
-	if (result == STORE_OK)
-		result = slice(f, offset, limit, err);
-	*total = result == STORE_OK ? s->page->total : 0;
-	for (uint64_t i = offset; result == STORE_OK && i < s->page->count; i++)
-		fn(arg, row_text(s->page->rows[i]), &s->page->rows[i]->state);
-	if (result != STORE_BUSY)
-		page_forget(s);
+	*total = 0;
+	if (at == NULL)
+		return (store_no_memory(err));
+	f = (*at)->filter;
+	(*at)->asked_at = mono_now();
+	result = sort(f, err);
+	if (result == STORE_OK) {
+		rows = &((struct sorted *)f->rows)->rows;
+		*total = tree_count(rows);
+		held = steps_hold();
+		if (limit > 0 && offset < *total)
+			(void)tree_each(rows, (size_t)offset, put_row, &(struct output){ fn, arg, limit });
+		steps_release(held);
+	}
+	if (result == STORE_BUSY || (offset < *total && limit < *total - offset))
+		return (filter_end(f, result, err));
+	page_free(at);
 	return (result);
 }

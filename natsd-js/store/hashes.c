@@ -10,7 +10,7 @@
 #include "natsd-js/store/store_priv.h"
 
 /* Of the write cache: those of its messages, if they are not very small. */
-#define SHARE 16u
+#define SHARE 8u
 
 void
 block_hash_drop(struct block *b)
@@ -26,7 +26,8 @@ static int
 grow(struct block *b, uint32_t number)
 {
 	struct store *store = b->stream->store;
-	uint32_t room = b->hashes_room == 0 ? 16 : b->hashes_room, *hashes;
+	uint32_t room = b->hashes_room == 0 ? 16 : b->hashes_room;
+	uint64_t *hashes;
 	size_t more;
 
 	while (room <= number)
@@ -45,12 +46,37 @@ grow(struct block *b, uint32_t number)
 }
 
 void
-block_hash_put(struct block *b, uint32_t number, uint32_t hash)
+block_hash_put(struct block *b, uint32_t number, uint64_t hash)
 {
 	if (number >= b->hashes_room && grow(b, number) != 0)
 		block_hash_drop(b);
 	else
 		b->hashes[number] = hash;
+}
+
+static int
+note_record(void *arg, const struct record *r, uint32_t offset)
+{
+	struct block *b = arg;
+
+	(void)offset;
+	if (r->type == RECORD_MESSAGE && r->seq >= b->first && r->seq <= b->last)
+		b->hashes[r->seq - b->first] = subject_tag(r->subject);
+	return (0);
+}
+
+void
+block_hashes_load(struct block *b)
+{
+	unsigned gaps;
+
+	if (b->hashed || b->sealed || b->looked)
+		return;
+	b->looked = true;
+	b->hashed = grow(b, block_numbers(b)) == 0 &&
+	    block_scan(b, note_record, b, &gaps, NULL) == STORE_OK && gaps == 0;
+	if (!b->hashed)
+		block_hash_drop(b);
 }
 
 static void *

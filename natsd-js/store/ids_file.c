@@ -9,9 +9,9 @@
 #include "natsd-js/store/store_priv.h"
 
 void
-ids_file_name(char name[BLOCK_NAME_BYTES], uint32_t number)
+ids_file_name(char name[IDS_NAME_BYTES], uint32_t number)
 {
-	snprintf(name, BLOCK_NAME_BYTES, "%08x.ids", number);
+	snprintf(name, IDS_NAME_BYTES, "%08x.ids", number);
 }
 
 int

@@ -125,7 +125,8 @@ contents_do(struct disk *disk, int handle, uint64_t uid, struct job_block *b, st
 	    contents_read_back(disk, handle, uid, b, &payload), result = 0;
 	uint8_t *to;
 
-	if (made == 0) {
+	if (made >= 0) {
+		r.flags = (uint8_t)made;
 		r.payload = buf_str(&payload);
 		to = record_length(&r) == 0 ? NULL : buf_room(&record, record_length(&r));
 		if (to != NULL) {

@@ -185,7 +185,7 @@ say_load(struct saying *x)
 
 /* Where its messages are, of a block of which the rest is known. */
 static void
-steps_take(struct block *b, struct block *fresh)
+places_take(struct block *b, struct block *fresh)
 {
 	free(b->steps);
 	b->steps = fresh->steps;
@@ -194,13 +194,11 @@ steps_take(struct block *b, struct block *fresh)
 	b->stream->store->knowings++;
 }
 
-struct contents *
-block_contents(struct block *b)
+static struct contents *
+contents_load(struct block *b)
 {
 	struct saying x = { .b = b };
 
-	if (b->contents != NULL && !b->contents->bad)
-		return (b->contents);
 	if (b->contents == NULL && (b->contents_at == 0 || b->contents_at >= b->synced ||
 	    block_numbers(b) == 0))
 		return (NULL);
@@ -221,9 +219,23 @@ block_contents(struct block *b)
 
 		know_take(&k, 0, false);
 	} else if (!b->placed) {
-		steps_take(b, &x.fresh);
+		places_take(b, &x.fresh);
 	}
 	return (b->contents);
+}
+
+struct contents *
+block_contents(struct block *b)
+{
+	struct steps_held held;
+	struct contents *c = b->contents;
+
+	if (c != NULL ? !c->bad : b->contents_at == 0)
+		return (c);
+	held = steps_hold();
+	c = contents_load(b);
+	steps_release(held);
+	return (c);
 }
 
 /* What the state file says of the dead is all of them: they are no more than it has room for. */
@@ -294,7 +306,7 @@ block_steps(struct block *b, struct err *err)
 		return (store_no_memory(err));
 	result = block_scan(b, step_record, &fresh, NULL, err);
 	if (result == STORE_OK)
-		steps_take(b, &fresh);
+		places_take(b, &fresh);
 	else
 		free(fresh.steps);
 	return (result);
@@ -340,6 +352,7 @@ block_index(struct block *b, struct err *err)
 		index_free(x.index);
 		return (result);
 	}
+	steps_take(b->live);
 	b->index = x.index;
 	block_index_use(b);
 	store_index_trim(b->stream->store, b);

@@ -14,6 +14,7 @@
 #include "natsd-js/store/store_priv.h"
 
 #define READ_NS (5 * NS_PER_MS) /* of a turn */
+#define READ_STEPS 500u		/* to open a stream's files */
 
 static int
 by_use(const void *a, const void *b)
@@ -66,8 +67,8 @@ later_begin(struct store *store)
 	return (0);
 }
 
-void
-stream_read(struct stream *s)
+static void
+read_files(struct stream *s)
 {
 	const struct store_options *o = &s->store->options;
 	bool replaying = s->store->replaying;
@@ -88,6 +89,16 @@ stream_read(struct stream *s)
 }
 
 void
+stream_read(struct stream *s)
+{
+	struct steps_held held = steps_hold();
+
+	read_files(s);
+	steps_take(READ_STEPS + s->state_bytes / STEPS_BYTES);
+	steps_release(held);
+}
+
+void
 later_turn(struct store *store)
 {
 	struct mono began = mono_now();
@@ -97,6 +108,8 @@ later_turn(struct store *store)
 		s = store_by_uid(store, store->later[--store->later_count].uid);
 		if (s != NULL && s->unread)
 			stream_read(s);
+		if (steps_spent())
+			break;
 	}
 	if (store->later_count > 0 || store->later == NULL)
 		return;

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "natsd-js/store/store_priv.h"
+#include "natsd-js/store/walk.h"
 
 static bool
 subject_is_full(const struct subject_sum *sum, const struct stream_limits *l)
@@ -57,6 +58,7 @@ struct enforcing {
 	struct stream *stream;
 	struct err *err;
 	unsigned steps;
+	uint64_t began;
 };
 
 static enum store_result
@@ -89,26 +91,30 @@ enforce_subject(struct enforcing *e, struct str subject, uint64_t max)
 	return (result);
 }
 
-#define OVER_BYTES (4u << 20)
-
-struct over { /* subjects that have too many messages; kept from one slice to the next */
+struct over { /* the search for subjects with too many messages; kept from one slice to the next */
 	uint64_t max;
-	struct buf texts; /* a length and the text of each */
+	struct walk *walk;
+	bool ended;
+	struct buf texts; /* a length and the text of each that was found */
 	size_t at;	  /* the first one that is not done */
-	bool more;	  /* not all of them fitted */
+	bool failed;
 };
+
+#define OVER_BYTES (64u << 10) /* of subjects that are collected before their messages are removed */
 
 void
 over_forget(struct stream *s)
 {
-	if (s->over != NULL)
-		buf_free(&s->over->texts);
+	if (s->over == NULL)
+		return;
+	walk_free(s->over->walk);
+	buf_free(&s->over->texts);
 	free(s->over);
 	s->over = NULL;
 }
 
 static bool
-over_collect(void *arg, struct str subject, struct sum *sum)
+over_collect(void *arg, struct str subject, const struct sum *sum)
 {
 	struct over *o = arg;
 	struct wr out;
@@ -117,55 +123,69 @@ over_collect(void *arg, struct str subject, struct sum *sum)
 	if (sum->count <= o->max)
 		return (true);
 	p = buf_room(&o->texts, 2 + subject.n);
-	o->more = p == NULL;
-	if (o->more)
+	o->failed = p == NULL;
+	if (o->failed)
 		return (false);
 	out = wr_of(p, 2 + subject.n);
 	wr_str16(&out, subject);
 	o->texts.len += 2 + subject.n;
-	return (true);
+	return (o->texts.len < OVER_BYTES);
 }
 
-static enum store_result
-over_find(struct stream *s, uint64_t max, struct err *err)
+static struct over *
+over_begin(struct stream *s, uint64_t max)
 {
-	enum store_result result;
-
 	over_forget(s);
 	s->over = malloc(sizeof(*s->over));
 	if (s->over == NULL)
-		return (store_no_memory(err));
-	*s->over = (struct over){ .max = max, .texts = BUF_INIT(OVER_BYTES) };
-	result = stream_sums_each(s, STR_NONE, over_collect, s->over, err);
-	if (result == STORE_OK && s->over->more && s->over->texts.len == 0)
-		result = store_no_memory(err);
-	if (result != STORE_OK)
+		return (NULL);
+	*s->over = (struct over){ .max = max, .texts = BUF_INIT(4 * (size_t)OVER_BYTES),
+		.walk = walk_new(s, NULL, over_collect, s->over) };
+	if (s->over->walk == NULL)
 		over_forget(s);
-	return (result);
+	return (s->over);
 }
 
-/* The subjects are listed first, because a removal would disturb the walk over them. */
+static enum store_result
+enforce_collected(struct enforcing *e, struct over *o)
+{
+	while (o->at < o->texts.len) {
+		struct rd in = rd_of(o->texts.data + o->at, o->texts.len - o->at);
+		struct str subject = rd_str16(&in);
+		enum store_result result = enforce_subject(e, subject, o->max);
+
+		if (result != STORE_OK)
+			return (result);
+		o->at += 2 + subject.n;
+		steps_take(1);
+		if (o->at < o->texts.len && slice_is_over(e->began))
+			return (store_unfinished(e->err));
+	}
+	o->at = o->texts.len = 0;
+	return (STORE_OK);
+}
+
+/* A visitor may not remove, so the walk and the removals take turns. */
 static enum store_result
 enforce_all(struct enforcing *e, uint64_t max)
 {
 	struct stream *s = e->stream;
-	enum store_result result;
-	struct over *o;
+	struct over *o = s->over != NULL && s->over->max == max ? s->over : over_begin(s, max);
+	enum store_result result = o == NULL ? store_no_memory(e->err) : enforce_collected(e, o);
 
-	if ((s->over == NULL || s->over->max != max) &&
-	    (result = over_find(s, max, e->err)) != STORE_OK)
-		return (result);
-	for (o = s->over; o->at < o->texts.len;) {
-		struct rd in = rd_of(o->texts.data + o->at, o->texts.len - o->at);
-		struct str subject = rd_str16(&in);
-
-		result = enforce_subject(e, subject, max);
-		if (result != STORE_OK)
-			return (result);
-		o->at += 2 + subject.n;
+	while (result == STORE_OK && !o->ended) {
+		result = walk_run(o->walk, UINT64_MAX, e->err);
+		o->ended = result == STORE_OK;
+		if (o->failed)
+			result = store_no_memory(e->err);
+		if (result == STORE_ERROR || result == STORE_NONE) {
+			over_forget(s);
+			return (result == STORE_NONE ? store_unfinished(e->err) : result);
+		}
+		result = enforce_collected(e, o);
+		if (result == STORE_OK && !o->ended && steps_spent())
+			result = store_unfinished(e->err);
 	}
-	result = o->more ? STORE_BUSY : STORE_OK;
-	over_forget(s);
 	return (result);
 }
 
@@ -186,11 +206,10 @@ remove_oldest(struct enforcing *e, enum removal why)
 	return (result != STORE_OK || seq == 0 ? result : remove_one(e, seq, why));
 }
 
-enum store_result
-stream_enforce(struct stream *s, const struct stream_limits *l, const struct str *subject,
-    struct err *err)
+static enum store_result
+enforce(struct stream *s, const struct stream_limits *l, const struct str *subject, struct err *err)
 {
-	struct enforcing e = { .stream = s, .err = err };
+	struct enforcing e = { .stream = s, .err = err, .began = steps_taken() };
 	enum store_result result = enforce_subjects(&e, subject, l->max_per_subject);
 
 	/* Who wants the new ones refused keeps what was there before the limit. */
@@ -201,5 +220,17 @@ stream_enforce(struct stream *s, const struct stream_limits *l, const struct str
 	while (result == STORE_OK && l->max_bytes > 0 && s->bytes > l->max_bytes &&
 	    s->messages > 0)
 		result = remove_oldest(&e, REMOVAL_MAX_BYTES);
+	return (result);
+}
+
+enum store_result
+stream_enforce(struct stream *s, const struct stream_limits *l, const struct str *subject,
+    struct err *err)
+{
+	enum store_result result = enforce(s, l, subject, err);
+
+	/* Until now it remembered that the subjects were done. */
+	if (subject == NULL && result != STORE_BUSY)
+		over_forget(s);
 	return (result);
 }

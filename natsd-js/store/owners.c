@@ -184,6 +184,8 @@ owner_free(struct store *store)
 	sums_close(store->sums);
 	while (store->all != NULL)
 		stream_free(store->all);
+	while (store->discarded != NULL)
+		subjects_sweep(&store->discarded);
 	list_free(store->dead);
 	list_free(store->twins);
 	free(store->later);

@@ -46,6 +46,7 @@ folder_of_blocks(struct stream *s, struct err *err)
 /* ---- files open for reading ---- */
 
 #define MAPPED_MOST 4096u /* bytes; more are copied by the system as fast */
+#define READ_STEPS 4u	  /* of one, beside its bytes */
 #define MAP_AFTER 32u	  /* small reads */
 
 void
@@ -336,12 +337,15 @@ block_scan(struct block *b, int (*fn)(void *, const struct record *, uint32_t), 
 {
 	struct scan x = { .fn = fn, .arg = arg };
 	enum store_result result = STORE_OK;
+	struct steps_held held = steps_hold();
 	int bad = 0;
 
+	steps_take(block_numbers(b) / 2 + b->len / STEPS_BYTES);
 	if (b->synced > 0)
 		result = scan_file(b, &x, &bad, err);
 	if (result == STORE_OK && bad == 0)
 		result = scan_rest(b, &x, &bad, err);
+	steps_release(held);
 	if (gaps != NULL)
 		*gaps = x.gaps;
 	if (bad != 0)
@@ -424,6 +428,7 @@ block_bytes(struct block *b, uint32_t offset, size_t n, size_t want, size_t *hav
 		return (not_there(b, end, err));
 	if (window_room(w, want, err) != 0)
 		return (NULL);
+	steps_take(READ_STEPS + want / (4 * STEPS_BYTES));
 	handle = handle_get(b->stream, b->number, err);
 	got = handle < 0 ? -1 : file_read(b, handle, w->data, want, offset);
 	if (got < 0) {
@@ -679,6 +684,7 @@ block_read(struct block *b, uint64_t seq, struct record *r, struct err *err)
 		store_handles_drop(store, b->stream->uid, b->number);
 		result = read_slowly(b, seq, r, &why);
 	}
+	steps_take_bytes(result == STORE_OK ? r->bytes : 0);
 	if (result == STORE_OK) {
 		if (store->window.uid == 0 || store->window.uid != b->stream->uid ||
 		    store->window.number != b->number) {

@@ -33,7 +33,8 @@ forget_what_was_read(struct stream *s)
 	for (uint32_t i = 0; i < s->block_count; i++)
 		block_free(s->store, s->blocks[i]);
 	s->block_count = s->gone_count = 0;
-	subjects_clear(&s->subjects);
+	subjects_clear(&s->subjects, &s->store->discarded);
+	s->epoch++;
 	seqset_clear(&s->removed);
 	s->messages = s->bytes = 0;
 }

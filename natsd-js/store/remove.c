@@ -15,6 +15,7 @@
 
 #define RANGE_BYTES 16u
 #define ALL_AT_ONCE 1000u
+#define PART_MESSAGES 32u /* of a bulk removal, between two looks at the steps */
 
 /* ---- the first one ---- */
 
@@ -148,6 +149,7 @@ drop_message(struct block *b, uint32_t number, const struct record *r)
 	if (sum != NULL)
 		stream_sum_out(s, sum, b->first + number);
 	s->sums_doubtful |= r == NULL;
+	s->epoch += sum == NULL;
 	s->messages--;
 	s->bytes -= bytes < s->bytes ? bytes : s->bytes;
 	b->live--;
@@ -225,11 +227,11 @@ drop_all(struct stream *s)
 	if (s->told != NULL && !s->store->replaying)
 		s->told(s->told_arg, stream_first_seq(s), s->last_seq, STR_NONE, s->why);
 	if (!s->sums_skip) {
-		subjects_clear(&s->subjects);
-		s->sums_clear = true;
+		stream_sums_clear(s);
 		s->sums_doubtful = false;
 	}
 	s->messages = s->bytes = 0;
+	steps_take(s->block_count);
 	for (uint32_t i = 0; i < s->block_count; i++)
 		block_gone(s, s->blocks[i]);
 	s->block_count = 0;
@@ -316,6 +318,8 @@ stream_apply_cut(struct stream *s, uint64_t last, uint64_t *done, struct err *er
 	if (s->ids != NULL && ids_reserve(s->ids) != 0)
 		return (err_set(err, "out of memory"));
 	purge_forget(s);
+	expiry_forget(s);
+	s->epoch++;
 	if (s->last_seq > s->cut_seq)
 		s->cut_seq = s->last_seq;
 	if (stream_apply_remove(s, last + 1, s->last_seq, done, err) != 0 ||
@@ -524,11 +528,53 @@ store_cut_soon(struct store *store)
 	return (store->cuts_begun + 1); /* one on its way does not have it */
 }
 
+uint64_t
+removal_part(void)
+{
+	uint64_t slice = steps_slice();
+
+	return (slice == 0 ? UINT32_MAX : PART_MESSAGES + slice / 32);
+}
+
+static enum store_result
+part_begin(struct stream *s, unsigned *parts, struct err *err)
+{
+	if (*parts > 0 && steps_spent())
+		return (store_unfinished(err));
+	return (store_slice_step(s->store, parts, err));
+}
+
+/* Where the next part of a truncation to `last` ends. */
+static uint64_t
+cut_part(struct stream *s, uint64_t last)
+{
+	uint64_t left = removal_part();
+
+	if (is_all(s, last + 1, s->last_seq))
+		return (last);
+	for (uint32_t i = s->block_count; i > 0 && s->blocks[i - 1]->last > last; i--) {
+		const struct block *b = s->blocks[i - 1];
+
+		if (b->live > left)
+			return (b->last - left > last ? b->last - left : last);
+		left -= b->live;
+	}
+	return (last);
+}
+
 enum store_result
 stream_truncate(struct stream *s, uint64_t last, struct err *err)
 {
-	return (last >= s->last_seq ? stream_ready(s, err) :
-	    put_sequence(s, STORE_J_CUT, last, err));
+	enum store_result result = stream_ready(s, err);
+	unsigned parts = 0;
+
+	/* From the end, so that what is left after a crash is a stream without a hole. */
+	while (result == STORE_OK && last < s->last_seq) {
+		result = part_begin(s, &parts, err);
+		if (result == STORE_OK)
+			result = put_sequence(s, STORE_J_CUT, cut_part(s, last), err);
+	}
+	return (result);
 }
 
 void
@@ -551,6 +597,25 @@ stream_purge_all(struct stream *s, uint64_t *purged, struct err *err)
 	return (result);
 }
 
+/* Where the next part of a removal of first..last ends; first is the oldest message. */
+static uint64_t
+oldest_part(const struct stream *s, uint64_t first, uint64_t last)
+{
+	uint64_t left = removal_part();
+
+	for (uint32_t i = block_find_index(s, first); i < s->block_count; i++) {
+		const struct block *b = s->blocks[i];
+		uint64_t from = b->first > first ? b->first : first;
+
+		if (from > last)
+			break;
+		if (b->live > left)
+			return (last - from > left ? from + left : last);
+		left -= b->live;
+	}
+	return (last);
+}
+
 enum store_result
 stream_purge_below(struct stream *s, uint64_t seq, uint64_t *purged, struct err *err)
 {
@@ -564,8 +629,13 @@ stream_purge_below(struct stream *s, uint64_t seq, uint64_t *purged, struct err 
 		result = stream_purge_all(s, purged, err);
 		return (result != STORE_OK ? result : stream_advance(s, seq - 1, err));
 	}
-	if (first < seq)
-		result = stream_remove_range(s, first, seq - 1, err);
+	for (unsigned parts = 0; result == STORE_OK && first < seq; first = stream_first_seq(s)) {
+		uint64_t last = is_all(s, first, seq - 1) ? seq - 1 : oldest_part(s, first, seq - 1);
+
+		result = part_begin(s, &parts, err);
+		if (result == STORE_OK)
+			result = stream_remove_range(s, first, last, err);
+	}
 	*purged = had - s->messages;
 	return (result);
 }
@@ -574,12 +644,13 @@ enum store_result
 stream_purge_keep(struct stream *s, uint64_t keep, uint64_t *purged, struct err *err)
 {
 	enum store_result result = stream_ready(s, err);
-	uint64_t last = 0;
+	uint64_t last = 0, most = 8 * removal_part();
 
 	*purged = 0;
 	if (keep == 0)
 		return (stream_purge_all(s, purged, err));
-	for (unsigned n = 0; result == STORE_OK && n < SLICE_STEPS && s->messages - n > keep; n++)
+	most = most < SLICE_STEPS ? most : SLICE_STEPS;
+	for (unsigned n = 0; result == STORE_OK && n < most && s->messages - n > keep; n++)
 		result = stream_live_next(s, last + 1, &last, err);
 	if (result == STORE_OK)
 		result = stream_purge_below(s, last + 1, purged, err);

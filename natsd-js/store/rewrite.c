@@ -7,7 +7,6 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "common/subject/subject.h"
 #include "natsd-js/store/store_priv.h"
 
 struct moving {
@@ -60,7 +59,7 @@ move_record(void *arg, const struct record *found, uint32_t offset)
 	to->len += (uint32_t)n;
 	to->link = (uint32_t)r.check;
 	to->stream->store->tail_bytes += n;
-	block_put(to, number, offset, (uint32_t)subject_hash(r.subject));
+	block_put(to, number, offset, subject_tag(r.subject));
 	to->bytes += stream_counts_record(to->stream, &r);
 	to->last_time = r.time;
 	if (r.expires != 0)

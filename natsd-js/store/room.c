@@ -13,7 +13,8 @@
 #define SUM_BYTES 128u		/* memory of one subject's sum, roughly */
 #define SUMS_BEHIND_LEAST 512u
 #define SUMS_BEHIND_MOST 131072u /* setting more apart would hold up the owner */
-#define SLICE_STEPS_LEAST 64u
+#define SLICE_REMOVALS_ROOM 64u /* for which the slack has room */
+#define SLICE_REMOVALS_LEAST 8u /* however few steps are left */
 
 /* Twice the write cache is unwritten, and a checkpoint can be expected to succeed. */
 static bool
@@ -30,15 +31,16 @@ bool
 stream_sums_wait(struct stream *s)
 {
 	size_t most = s->store->options.subject_cache / 4 / SUM_BYTES;
+	size_t unwritten = s->subjects.dirty + s->staged_count;
 
 	if (most < SUMS_BEHIND_LEAST)
 		most = SUMS_BEHIND_LEAST;
 	if (most > SUMS_BEHIND_MOST)
 		most = SUMS_BEHIND_MOST;
-	if (s->store->sums == NULL || s->subjects.dirty < most / 2)
+	if (s->store->sums == NULL || unwritten < most / 2)
 		return (false);
 	s->store->sums_full = true;
-	return (!s->store->cut_failed && !s->store->sums_failing && s->subjects.dirty >= most);
+	return (!s->store->cut_failed && !s->store->sums_failing && unwritten >= most);
 }
 
 bool
@@ -153,7 +155,10 @@ stream_can_take(struct stream *s, size_t bytes, size_t ids, struct err *err)
 enum store_result
 store_slice_step(struct store *store, unsigned *steps, struct err *err)
 {
-	if (++*steps <= SLICE_STEPS_LEAST || (*steps <= SLICE_STEPS && has_room(store, 0)))
+	if (++*steps <= SLICE_REMOVALS_LEAST)
+		return (STORE_OK);
+	if (!steps_spent() &&
+	    (*steps <= SLICE_REMOVALS_ROOM || (*steps <= SLICE_STEPS && has_room(store, 0))))
 		return (STORE_OK);
 	err_set(err, "more is left to remove");
 	return (STORE_BUSY);

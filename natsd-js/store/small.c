@@ -11,57 +11,25 @@
 #include "common/base/cursor.h"
 #include "natsd-js/store/store_priv.h"
 
-/* Where the key is, or would go. */
-static uint32_t
-small_at(const struct stream *s, struct str key, bool *there)
-{
-	uint32_t low = 0, high = s->small_count, mid;
-	int c;
+#define KEY_STEPS 2u /* to find one */
 
-	*there = false;
-	while (low < high) {
-		mid = low + (high - low) / 2;
-		c = str_cmp(s->smalls[mid].key, key);
-		if (c == 0) {
-			*there = true;
-			return (mid);
-		}
-		if (c < 0)
-			low = mid + 1;
-		else
-			high = mid;
-	}
-	return (low);
+static int
+by_key(const void *key, const struct tree_node *node)
+{
+	return (str_cmp(*(const struct str *)key, ((const struct small *)node)->key));
 }
 
-struct small_text { /* a key and its value, as long as anybody needs them */
-	uint32_t holders;
-	char text[];
-};
-
-static struct small_text *
-text_of(const struct small *m)
+static struct small *
+find(const struct tree *t, struct str key)
 {
-	char *p;
-
-	memcpy(&p, &m->key.p, sizeof(p));
-	return ((struct small_text *)(void *)(p - offsetof(struct small_text, text)));
-}
-
-struct small
-small_hold(const struct small *m)
-{
-	text_of(m)->holders++;
-	return (*m);
+	return ((struct small *)tree_find(t, &key, by_key));
 }
 
 void
 small_drop(struct small *m)
 {
-	struct small_text *t = text_of(m);
-
-	if (--t->holders == 0)
-		free(t);
+	if (--m->holders == 0)
+		free(m);
 }
 
 bool
@@ -70,92 +38,92 @@ small_is_listed(struct str key)
 	return (str_eq(key, STORE_SUBJECTS));
 }
 
-/* Room for n elements in a growing array of the stream. */
-static int
-room_for(void *list, uint32_t *room, uint32_t n, size_t element)
+static void
+mark_changed(struct stream *s, struct small *m)
 {
-	void *old, *more;
-	uint32_t to = *room == 0 ? 4 : *room;
-
-	if (n <= *room)
-		return (0);
-	while (to < n)
-		to *= 2;
-	memcpy(&old, list, sizeof(old));
-	more = reallocarray(old, to, element);
-	if (more == NULL)
-		return (-1);
-	memcpy(list, &more, sizeof(more));
-	*room = to;
-	return (0);
+	if (!m->changed)
+		LIST_INSERT_HEAD(&s->smalls_changed, m, change);
+	m->changed = true;
 }
 
+static void
+discard(struct stream *s, struct small *m)
+{
+	tree_remove(m->gone ? &s->smalls_gone : &s->smalls, &m->key, by_key);
+	if (m->changed)
+		LIST_REMOVE(m, change);
+	small_drop(m);
+}
+
+/* A value of the same size is overwritten, unless a snapshot holds it. */
 int
 small_set(struct stream *s, struct str key, struct str value)
 {
-	bool there;
-	uint32_t at = small_at(s, key, &there);
-	struct small *m;
-	struct small_text *t = malloc(sizeof(*t) + key.n + value.n);
-	char *p;
+	struct small *old = find(&s->smalls, key), *m = old;
 
-	if (t == NULL || (!there && room_for(&s->smalls, &s->small_room, s->small_count + 1,
-		sizeof(*s->smalls)) != 0)) {
-		free(t);
-		return (-1);
+	steps_take(KEY_STEPS);
+	if (old == NULL || old->value.n != value.n || old->holders > 1) {
+		m = malloc(sizeof(*m) + key.n + value.n);
+		if (m == NULL)
+			return (-1);
+		*m = (struct small){ .key = { m->text, key.n }, .value = { m->text + key.n, value.n },
+			.holders = 1 };
+		memcpy(m->text, key.p, key.n);
 	}
-	t->holders = 1;
-	p = t->text;
-	memcpy(p, key.p, key.n);
 	if (value.n > 0)
-		memcpy(p + key.n, value.p, value.n);
-	m = &s->smalls[at];
-	if (there) {
-		small_drop(m);
-	} else {
-		memmove(m + 1, m, (s->small_count - at) * sizeof(*m));
-		s->small_count++;
-	}
-	*m = (struct small){ .key = { .p = p, .n = key.n },
-		.value = { .p = p + key.n, .n = value.n }, .changed = true };
-	s->smalls_changed = true;
+		memmove(m->text + key.n, value.p, value.n);
+	mark_changed(s, m);
+	if (m == old)
+		return (0);
+	if (old != NULL || (old = find(&s->smalls_gone, m->key)) != NULL)
+		discard(s, old);
+	tree_add(&s->smalls, &m->node, &m->key, by_key);
 	return (0);
 }
 
-/* It is there until the state file knows that it is gone. */
 void
 small_unset(struct stream *s, struct str key)
 {
-	bool there;
-	uint32_t at = small_at(s, key, &there);
+	struct small *m = find(&s->smalls, key);
 
-	if (!there)
+	steps_take(KEY_STEPS);
+	if (m == NULL)
 		return;
-	s->smalls[at].gone = s->smalls[at].changed = true;
-	s->smalls_changed = true;
+	tree_remove(&s->smalls, &key, by_key);
+	tree_add(&s->smalls_gone, &m->node, &key, by_key);
+	m->gone = true;
+	mark_changed(s, m);
 }
 
 void
-small_forget_gone(struct stream *s)
+small_written(struct stream *s)
 {
-	uint32_t kept = 0;
+	struct small *next;
 
-	for (uint32_t i = 0; i < s->small_count; i++) {
-		if (s->smalls[i].gone)
-			small_drop(&s->smalls[i]);
-		else
-			s->smalls[kept++] = s->smalls[i];
+	for (struct small *m = LIST_FIRST(&s->smalls_changed); m != NULL; m = next) {
+		next = LIST_NEXT(m, change);
+		m->changed = false;
+		if (m->gone)
+			small_drop(m);
 	}
-	s->small_count = kept;
-	s->smalls_changed = false;
+	LIST_INIT(&s->smalls_changed);
+	s->smalls_gone.root = NULL;
+}
+
+static bool
+drop_node(void *arg, struct tree_node *node)
+{
+	(void)arg;
+	small_drop((struct small *)node);
+	return (true);
 }
 
 void
 small_free(struct stream *s)
 {
-	for (uint32_t i = 0; i < s->small_count; i++)
-		small_drop(&s->smalls[i]);
-	free(s->smalls);
+	steps_take(tree_count(&s->smalls));
+	small_written(s);
+	(void)tree_each(&s->smalls, 0, drop_node, NULL);
 }
 
 /* ---- the API ---- */
@@ -225,21 +193,61 @@ stream_unset(struct stream *s, struct str key, struct err *err)
 enum store_result
 stream_get(struct stream *s, struct str key, struct str *value)
 {
-	bool there;
-	uint32_t at = small_at(s, key, &there);
+	const struct small *m = find(&s->smalls, key);
 
+	steps_take(KEY_STEPS);
 	if (s->offline) /* what the journal has on top of it was not applied */
 		return (STORE_ERROR);
-	if (!there || s->smalls[at].gone)
+	if (m == NULL)
 		return (STORE_NONE);
-	*value = s->smalls[at].value;
+	*value = m->value;
 	return (STORE_OK);
+}
+
+struct listing {
+	struct str prefix;
+	struct stream_keys_cursor *cursor;
+	bool (*fn)(void *, struct str, struct str);
+	void *arg;
+	uint64_t began;
+	enum store_result result;
+};
+
+static bool
+list_key(void *arg, struct tree_node *node)
+{
+	const struct small *m = (const struct small *)node;
+	struct listing *x = arg;
+
+	if (m->key.n < x->prefix.n || !str_eq((struct str){ m->key.p, x->prefix.n }, x->prefix))
+		return (false);
+	if (x->cursor != NULL && slice_is_over(x->began)) {
+		x->result = STORE_BUSY;
+		return (false);
+	}
+	if (x->cursor != NULL && m->key.n <= SMALL_KEY_MAX) {
+		memcpy(x->cursor->key, m->key.p, m->key.n);
+		x->cursor->n = m->key.n;
+	}
+	steps_take(1);
+	return (x->fn(x->arg, m->key, m->value));
+}
+
+enum store_result
+stream_keys_from(struct stream *s, struct str prefix, struct stream_keys_cursor *cursor,
+    bool (*fn)(void *, struct str, struct str), void *arg)
+{
+	struct listing x = { prefix, cursor, fn, arg, steps_taken(), STORE_OK };
+	bool resumed = cursor != NULL && cursor->n > 0;
+	struct str from = resumed ? (struct str){ cursor->key, cursor->n } : prefix;
+
+	steps_take(KEY_STEPS);
+	(void)tree_each(&s->smalls, tree_rank(&s->smalls, &from, by_key, resumed), list_key, &x);
+	return (x.result);
 }
 
 void
 stream_keys(struct stream *s, bool (*fn)(void *, struct str, struct str), void *arg)
 {
-	for (uint32_t i = 0; i < s->small_count; i++)
-		if (!s->smalls[i].gone && !fn(arg, s->smalls[i].key, s->smalls[i].value))
-			return;
+	(void)stream_keys_from(s, STR_NONE, NULL, fn, arg);
 }

@@ -32,7 +32,7 @@ struct snapshot {
 	enum step step;
 	struct pinned *blocks;
 	uint32_t block_count, block_at;
-	struct small *smalls;
+	struct small **smalls;
 	uint32_t small_count, small_at;
 	struct id_list ids;
 	uint32_t id_at;
@@ -210,15 +210,25 @@ pin_blocks(struct snapshot *x, struct stream *s)
 	return (0);
 }
 
+static bool
+hold_small(void *arg, struct tree_node *node)
+{
+	struct small *m = (struct small *)node;
+	struct snapshot *x = arg;
+
+	m->holders++;
+	x->smalls[x->small_count++] = m;
+	return (true);
+}
+
 static int
 hold_state(struct snapshot *x, struct stream *s)
 {
-	x->smalls = calloc((size_t)s->small_count + 1, sizeof(*x->smalls));
+	x->smalls = calloc(tree_count(&s->smalls) + 1, sizeof(struct small *));
 	if (x->smalls == NULL)
 		return (-1);
-	for (uint32_t i = 0; i < s->small_count; i++)
-		if (!s->smalls[i].gone)
-			x->smalls[x->small_count++] = small_hold(&s->smalls[i]);
+	(void)tree_each(&s->smalls, 0, hold_small, x);
+	steps_take(x->small_count / 2);
 	return (0);
 }
 
@@ -280,7 +290,7 @@ snapshot_end(struct snapshot *x)
 		*at = x->next;
 	}
 	for (; x->small_at < x->small_count; x->small_at++)
-		small_drop(&x->smalls[x->small_at]);
+		small_drop(x->smalls[x->small_at]);
 	free(x->blocks);
 	free(x->smalls);
 	free(x->ids.list);
@@ -339,7 +349,7 @@ put_head(struct snapshot *x, struct err *err)
 static enum store_result
 put_small(struct snapshot *x, struct err *err)
 {
-	struct small *m = &x->smalls[x->small_at];
+	struct small *m = x->smalls[x->small_at];
 	struct record r = { .type = RECORD_SMALL, .subject = m->key, .payload = m->value };
 	enum store_result result = put(x, &r, err);
 

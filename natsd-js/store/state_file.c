@@ -46,6 +46,7 @@ put(struct state_out *o, struct record *r)
 	record_encode(p, record_place(o->stream->uid, RECORD_IN_STATE, 0, o->base + o->buf->len),
 	    r);
 	o->buf->len += n;
+	steps_take_bytes(n);
 	o->link = (uint32_t)r->check;
 	o->records++;
 }
@@ -58,19 +59,26 @@ put_ranges(struct state_out *o, const struct seqset *set)
 			.time = (int64_t)set->ranges[i].last });
 }
 
+static bool
+put_small(void *out, struct tree_node *node)
+{
+	const struct small *m = (const struct small *)node;
+
+	put(out, &(struct record){ .type = RECORD_SMALL, .subject = m->key,
+		.payload = m->gone ? STR_NONE : m->value });
+	return (true);
+}
+
 static void
 put_smalls(struct state_out *o)
 {
-	struct stream *s = o->stream;
+	struct small *m;
 
-	for (uint32_t i = 0; i < s->small_count; i++) {
-		const struct small *m = &s->smalls[i];
-
-		if (o->whole ? m->gone : !m->changed)
-			continue;
-		put(o, &(struct record){ .type = RECORD_SMALL, .subject = m->key,
-			.payload = m->gone ? STR_NONE : m->value });
-	}
+	if (o->whole)
+		(void)tree_each(&o->stream->smalls, 0, put_small, o);
+	else
+		LIST_FOREACH(m, &o->stream->smalls_changed, change)
+			(void)put_small(o, &m->node);
 }
 
 /* What is dead in the block, if that is not much: for the case that its file is gone. */
@@ -136,7 +144,7 @@ put_point(struct state_out *o, uint64_t commit)
 	wr_u64(&out, commit);
 	wr_u64(&out, s->lost.size);
 	put(o, &(struct record){ .type = RECORD_POINT, .flags = s->state_serial,
-		.seq = s->last_seq, .time = s->last_time,
+		.seq = s->last_seq, .time = s->last_time, .subject = pattern_text(&s->pattern),
 		.payload = { .p = (const char *)payload, .n = sizeof(payload) } });
 }
 
@@ -204,6 +212,7 @@ state_seal(struct job *j, uint64_t commit)
 
 	for (unsigned i = 0; i < JOB_POINTS; i++) {
 		uint8_t payload[POINT_BYTES], *p = j->state.data + j->points[i];
+		char pattern[PATTERN_MAX];
 		uint64_t place = record_place(j->uid, RECORD_IN_STATE, 0,
 		    j->state_at + j->points[i]);
 
@@ -213,6 +222,7 @@ state_seal(struct job *j, uint64_t commit)
 		out = wr_of(payload + 8, 8);
 		wr_u64(&out, commit);
 		r.payload.p = (const char *)payload;
+		r.subject.p = memcpy(pattern, r.subject.p, r.subject.n);
 		record_encode(p, place, &r);
 	}
 }
@@ -334,6 +344,7 @@ apply_point(struct entries *e, const struct record *r)
 	(void)rd_u32(&in);
 	s->point_commit = rd_u64(&in);
 	s->state_serial = r->flags;
+	pattern_set(&s->pattern, r->subject);
 	e->point = true;
 }
 
@@ -485,9 +496,7 @@ state_load(struct stream *s, int folder, struct err *err)
 	if (result == 0 && !e.point)
 		return (err_set(err, "state: no point of it stands"));
 	s->state_bytes = s->state_live = points.end;
-	small_forget_gone(s);
-	for (uint32_t i = 0; i < s->small_count; i++)
-		s->smalls[i].changed = false;
+	small_written(s);
 	blocks_order(s);
 	if (points.damaged > 0 || points.whole != COPIES) {
 		stream_touch(s); /* the next checkpoint makes it whole again */

@@ -219,6 +219,7 @@ store_begin(struct stream *s, size_t n, bool data, enum store_result *result, st
 void
 store_end(struct stream *s, enum store_journal type, size_t n)
 {
+	steps_take_bytes(n);
 	journal_end(s->store->writer, (uint16_t)type, s->uid, n);
 	s->store->loose_bytes += LOOSE_BYTES + n;
 	stream_touch(s);
@@ -252,6 +253,13 @@ store_no_memory(struct err *err)
 {
 	err_set(err, "out of memory");
 	return (STORE_ERROR);
+}
+
+enum store_result
+store_unfinished(struct err *err)
+{
+	err_set(err, "more is left to do");
+	return (STORE_BUSY);
 }
 
 /* ---- streams ---- */

@@ -13,6 +13,14 @@
  * the journal's segments are used again.  A stream is known by its uid, which is never used twice;
  * its name is nowhere a path.
  *
+ * Slices.  Every call counts its steps (common/base/steps.h).  Within a turn, a call that is marked
+ * "sliced" returns STORE_BUSY once the slice is used up: call it again with the same arguments in a
+ * later turn.  It keeps its progress, in the filter where it has one and else in the stream, and each
+ * call makes some; work of a few dozen steps is always finished.  The answer is exact as of the call
+ * that returns STORE_OK, whatever was appended or removed in between, and writes do not keep it from
+ * coming.  Outside a turn nothing is sliced for want of steps.  No other call returns STORE_BUSY because
+ * of steps: those for one sequence, time or literal subject cost at most by the blocks they pass.
+ *
  * Files: natsd-js/store/FORMAT.  Owner: one thread, for all streams of a store; or several, see below.  Strings that
  * go in are copied, those that come out are borrowed until the next call on the same store.
  */
@@ -83,7 +91,7 @@ struct store_options store_options_default(void);
 enum store_result {
 	STORE_OK,
 	STORE_NONE,    /* there is no such stream, message, key */
-	STORE_BUSY,    /* submit, wait for what is on its way, or checkpoint; then again */
+	STORE_BUSY,    /* submit, wait for what is on its way, or checkpoint, or a slice is over; then again */
 	STORE_FULL,    /* no space: of the disk */
 	STORE_DAMAGED, /* it is there, but its bytes do not verify; never the wrong bytes */
 	STORE_ERROR,   /* the reason is in *err */
@@ -172,9 +180,9 @@ uint64_t store_marked(const struct store *, uint64_t life);
  *
  * With journal segments below 4 MiB the slack is a quarter of a segment.
  *
- * Bulk removals (stream_purge_filter, stream_purge_keep, stream_enforce, stream_expire) work in
- * slices: STORE_BUSY means "call again with the same arguments".  After store_has_room a slice
- * removes at least 64 messages, and goes beyond those only while the slack stays free.
+ * Bulk removals (stream_purge_*, stream_truncate, stream_enforce, stream_expire) are sliced, by
+ * steps and by room.  After store_has_room a slice removes up to 64 messages (8 when its steps are
+ * used up), and goes beyond those only while the slack stays free.
  */
 #define STORE_SLACK_BYTES (1u << 20)
 #define STORE_CHANGE_BYTES 176u
@@ -309,6 +317,10 @@ enum store_result stream_load(struct stream *, uint64_t seq, struct store_messag
 enum store_result stream_next_run(struct stream *, uint64_t seq, uint64_t *first, uint64_t *last,
     struct err *);
 
+/* stream_count_range - how many messages there are in first..last; costs by its blocks. */
+enum store_result stream_count_range(struct stream *, uint64_t first, uint64_t last, uint64_t *n,
+    struct err *);
+
 /* ---- removal: durable with its ticket; a sequence is never used again ---- */
 
 enum store_result stream_remove(struct stream *, uint64_t seq, struct err *);
@@ -323,7 +335,7 @@ uint64_t store_cuts(const struct store *);
 uint64_t store_cut_soon(struct store *);
 
 /* stream_truncate - everything above `last` goes, and those sequences will be used again: for a
- * replicated log. */
+ * replicated log.  Sliced, from the end. */
 enum store_result stream_truncate(struct stream *, uint64_t last, struct err *);
 
 /* stream_forget_time - after that: the next message may be older than those that went. */
@@ -420,13 +432,16 @@ enum store_result stream_id_put(struct stream *, struct str id, uint64_t seq, in
 
 /*
  * A filter: any number of subjects, with wildcards; none matches all.  It remembers which subjects
- * of its stream match, so that asking again costs nothing.
+ * of its stream match, and its last count.  A search, a count, and one of stream_lasts and
+ * stream_subjects may be unfinished at the same time, and be continued in any order.  A filter that
+ * covers all subjects of its stream costs like none.  While a call is unfinished, changes of
+ * matching subjects cost a little more: finish it, or free the filter.
  */
 struct stream_filter;
 struct stream_filter *stream_filter_new(struct stream *, const struct str *, unsigned n);
 void stream_filter_free(struct stream_filter *); /* before its stream goes */
 
-/* stream_next - the first message at or after seq that matches.
+/* stream_next - the first message at or after seq that matches.  Sliced, unless the filter is empty.
  * stream_last - the last message of a literal subject, at or below `upto` (UINT64_MAX: any). */
 enum store_result stream_next(struct stream_filter *, uint64_t seq, struct store_message *,
     struct err *);
@@ -435,33 +450,45 @@ enum store_result stream_last(struct stream *, struct str subject, uint64_t upto
 
 /*
  * stream_lasts - the sequence of the last message at or below `upto` of each subject that matches, in
- *	rising order, in seqs[0..*n).  With more than `max` of them *n is max + 1 and nothing is said.
+ *	rising order.  With more than `max` (SIZE_MAX: any number), count is max + 1 and seqs NULL.  Sliced.
  * stream_at_time - the first sequence of a message that is not older than `time`; last + 1: none.
  */
-enum store_result stream_lasts(struct stream_filter *, uint64_t upto, uint64_t *seqs, unsigned max,
-    unsigned *n, struct err *);
+struct stream_lasts {
+	uint64_t *seqs; /* the caller's to free(); NULL: none */
+	size_t count;
+};
+enum store_result stream_lasts(struct stream_filter *, uint64_t upto, size_t max,
+    struct stream_lasts *, struct err *);
 enum store_result stream_at_time(struct stream *, int64_t time, uint64_t *seq, struct err *);
 
 struct filter_state {
 	uint64_t messages, first_seq, last_seq; /* 0, 0, 0: none */
 };
-/* stream_filtered - what matches at or after seq. */
+/*
+ * stream_filtered - what matches at or after seq.  Sliced, unless the filter is empty, or is one literal
+ *	subject and seq is 0.  It costs by the matching subjects and by the blocks between seq and the
+ *	nearest of: the first message, the last one, and the seq of the filter's previous count.  seq may
+ *	also rise while the count is unfinished.
+ */
 enum store_result stream_filtered(struct stream_filter *, uint64_t seq, struct filter_state *,
     struct err *);
 
-/* stream_subjects - each subject that matches, with its sums; in no order. */
-enum store_result stream_subjects(struct stream_filter *,
-    void (*fn)(void *, struct str subject, const struct filter_state *), void *arg, struct err *);
+/* stream_subjects - each subject that matches, once, with its sums at that moment; in no order.  Sliced;
+ * fn is called in the last slices, and subjects that appear during those are left out. */
+typedef void stream_subject_fn(void *arg, struct str subject, const struct filter_state *);
+enum store_result stream_subjects(struct stream_filter *, stream_subject_fn *, void *arg,
+    struct err *);
 
-/* stream_subjects_page - the same, sorted by their bytes: at most `limit`, after the first `offset`.
- * *total, how many match, is set before fn is called.  STORE_BUSY: a slice of a long listing is done
- * and fn was not called; call again with the same arguments, if possible before the stream changes. */
+/* stream_subjects_page - the subjects that match, sorted by their bytes: at most `limit`, after the first
+ * `offset`.  *total, how many match, is set before fn is called.  Sliced, also outside a turn; fn is
+ * called only by the call that returns STORE_OK.  The store keeps the listing for five seconds, for any
+ * filter of the same subjects, unless the last page was asked for. */
 enum store_result stream_subjects_page(struct stream_filter *, uint64_t offset, uint64_t limit,
-    void (*fn)(void *, struct str subject, const struct filter_state *), void *arg,
-    uint64_t *total, struct err *);
+    void (*fn)(void *, struct str subject, uint64_t messages), void *arg, uint64_t *total,
+    struct err *);
 
 /* stream_digest - of the messages in first..last: the same on each store that has the same ones.
- * STORE_DAMAGED: some cannot be read. */
+ * STORE_DAMAGED: some cannot be read.  Sliced; eight ranges of a stream may be unfinished at once. */
 enum store_result stream_digest(struct stream *, uint64_t first, uint64_t last, uint64_t *digest,
     struct err *);
 
@@ -475,6 +502,18 @@ enum store_result stream_digest(struct stream *, uint64_t first, uint64_t last, 
 enum store_result stream_put(struct stream *, struct str key, struct str value, struct err *);
 enum store_result stream_unset(struct stream *, struct str key, struct err *);
 enum store_result stream_get(struct stream *, struct str key, struct str *value);
+
+/*
+ * stream_keys_from - the keys that begin with the prefix, in byte order, until fn returns false; fn may
+ *	not put or unset.  With a cursor it begins behind the last key that fn was given, and is sliced.
+ * stream_keys - all of them, not sliced.
+ */
+struct stream_keys_cursor { /* zeroed: at the beginning */
+	size_t n;
+	char key[SMALL_KEY_MAX];
+};
+enum store_result stream_keys_from(struct stream *, struct str prefix, struct stream_keys_cursor *,
+    bool (*fn)(void *, struct str key, struct str value), void *arg);
 void stream_keys(struct stream *, bool (*fn)(void *, struct str key, struct str value), void *arg);
 
 /*

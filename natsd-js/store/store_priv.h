@@ -14,6 +14,8 @@
 #include "common/base/clock_guard.h"
 #include "common/base/cursor.h"
 #include "common/base/mono.h"
+#include "common/base/steps.h"
+#include "common/base/tree.h"
 #include "common/base/wheel.h"
 #include "common/subject/filter_tree.h"
 #include "natsd-js/store/contents.h"
@@ -22,10 +24,12 @@
 #include "natsd-js/store/job.h"
 #include "natsd-js/store/keep.h"
 #include "natsd-js/store/large.h"
+#include "natsd-js/store/pattern.h"
 #include "natsd-js/store/record.h"
 #include "natsd-js/store/seqset.h"
 #include "natsd-js/store/space.h"
 #include "natsd-js/store/store.h"
+#include "natsd-js/store/stream_ids.h"
 #include "natsd-js/store/stream_sums.h"
 #include "natsd-js/store/index/sums.h"
 
@@ -80,7 +84,7 @@ struct block {
 	bool known;	  /* dead is */
 	bool placed;	  /* steps are; else only those of messages that came in this life */
 	bool used;	  /* they were, since it was last looked at */
-	bool looked;	  /* a filter looked through all of it */
+	bool looked;	  /* block_hashes_load() has tried */
 	bool changed;	  /* the state file says something else of it */
 	bool broken;	  /* its file could not be written: never again */
 	uint64_t first, last; /* span; first - 1: empty */
@@ -103,7 +107,7 @@ struct block {
 	uint32_t *steps; /* offset of the first message of each BLOCK_STEP numbers; 0: none */
 	uint32_t steps_room;
 	bool hashed;	  /* hashes has all that live */
-	uint32_t *hashes; /* of each message its subject's (hashes.c) */
+	uint64_t *hashes; /* of each message its subject's tag (hashes.c) */
 	uint32_t hashes_room;
 	uint32_t sought; /* messages that were found without them */
 	struct seqset fresh; /* numbers whose death is not in the file yet */
@@ -122,8 +126,12 @@ struct erasure { /* a record whose place in its file is overwritten by the next 
 };
 
 struct small {
-	struct str key, value; /* one allocation, in front of key.p (small.c) */
-	bool changed, gone;
+	struct tree_node node; /* must be first */
+	LIST_ENTRY(small) change; /* among those that the state file lacks */
+	struct str key, value;	  /* in text */
+	uint32_t holders;	  /* the stream, and snapshots */
+	bool changed, gone;	  /* gone: in smalls_gone */
+	char text[];
 };
 
 struct gone_block { /* its file goes with the next job */
@@ -150,7 +158,6 @@ struct stream {
 	bool resync;	 /* what its files hold may be in the page cache only */
 	bool offline;	 /* its files could not be read: nothing of it is touched */
 	bool hidden;	 /* it is being restored: nobody finds it, the next life removes it */
-	bool smalls_changed;
 	bool state_whole; /* the state file is to be written anew */
 	bool packed;	  /* its blocks are compressed, if those of all are not */
 	unsigned failures; /* jobs in a row that failed */
@@ -185,17 +192,23 @@ struct stream {
 	enum { SUMS_MADE, SUMS_MAKING, SUMS_MADE_WRONG } sums_made; /* again; wrong: not with the index */
 	uint64_t sums_commit;  /* the index counts up to here; 0: not to be trusted */
 	uint32_t sums_cut, sums_landed;
-	struct small *smalls; /* by key */
-	uint32_t small_count, small_room;
+	struct buf staged; /* sums that are encoded for the next cut */
+	size_t staged_count;
+	struct pattern pattern;
+	struct tree smalls, smalls_gone; /* by key; the latter until the state file knows */
+	LIST_HEAD(, small) smalls_changed;
 	struct ids *ids; /* NULL: it never had any */
 	uint64_t point_commit; /* the files hold all up to this one */
 	uint8_t state_serial; /* of its last batch */
 	uint64_t state_bytes, state_live; /* of the state file; and what it was when written anew */
 	struct job *job; /* on its way; NULL */
-	struct stream_filter *filters; /* of its readers */
-	struct filter_tree listing;    /* those that keep a list of the subjects they match */
+	uint64_t epoch;		       /* changes when all that filters remember becomes void */
+	struct filter_tree listing;    /* filters that are told of changes (find_priv.h) */
+	uint64_t changes;	       /* that they were told of */
+	uint32_t append_watchers, removal_watchers; /* those that need every such change */
+	struct digest *digests;	       /* unfinished ones; NULL: there never were any */
+	struct expiry *expiry;	       /* an unfinished stream_expire */
 	struct purge *purge;	       /* an unfinished purge by subject */
-	struct page *page;	       /* an unfinished listing of subjects */
 	struct over *over;	       /* subjects that are still above their limit */
 	struct snapshot *snapshots; /* that are being read */
 	struct block *ghosts;
@@ -338,6 +351,9 @@ struct store {
 	struct sums *sums;  /* NULL: all of them are in memory */
 	uint64_t ids_bytes; /* that the tables of ids take */
 	unsigned sums_fetched;
+	struct discarded *discarded; /* sums that are still to be freed */
+	struct page *listings;	     /* of subjects, that will be asked for again */
+	bool sums_trimming;	     /* some stream is still giving up sums */
 	bool sums_behind; /* some know only what came since the index was asked */
 	bool sums_failing; /* the last batch could not be written */
 	bool sums_damaged; /* the index, as this life has found */
@@ -410,13 +426,24 @@ bool stream_sums_wait(struct stream *);
 bool stream_must_wait(struct stream *);
 enum store_result store_slice_step(struct store *, unsigned *steps, struct err *);
 
+/* slice_is_over - for a call that began when steps_taken() was `began`; each gets a few dozen steps.
+ * store_unfinished - STORE_BUSY, with that reason. */
+#define SLICE_LEAST 64u
+static inline bool
+slice_is_over(uint64_t began)
+{
+	return (steps_spent() && steps_taken() - began >= SLICE_LEAST);
+}
+
+enum store_result store_unfinished(struct err *);
+
 /* purge.c, limits.c: drop what an unfinished bulk removal remembers */
 void purge_forget(struct stream *);
 void over_forget(struct stream *);
 
-/* find_page.c: while a listing runs, the sums of its stream stay in memory */
-bool page_is_running(struct stream *);
-void page_forget(struct stream *);
+/* find_page.c: drop the listings of a stream; those that nobody has asked for lately */
+void pages_forget(struct stream *);
+void pages_tend(struct store *, struct mono now);
 
 /* mark.c */
 /* mark_put - into the journal, if it has changed.  mark_write - the file, on the thread of the jobs.
@@ -495,7 +522,7 @@ bool block_has_file(const struct block *); /* or will have one, with the job on 
 /* block_reserve - number and all below may be put or killed without memory.  -1: none. */
 int block_reserve(struct block *, uint32_t number);
 /* block_put - a message at offset, the last one, with this hash of its subject; block_reserve was asked. */
-void block_put(struct block *, uint32_t number, uint32_t offset, uint32_t hash);
+void block_put(struct block *, uint32_t number, uint32_t offset, uint64_t hash);
 /* block_clip - forgets the dead behind its end: what damaged files say of a longer block. */
 void block_clip(struct block *);
 /* block_kill - number is dead; `fresh`: the file has to be told.  block_kill_reserve was asked, for
@@ -547,8 +574,9 @@ int block_write_held(struct block *); /* that what it holds is durable; -1: no m
 /* hashes.c */
 /* block_hash_put - of the message that is its last one.  block_hash_drop - there are none any more.
  * block_hashes_take - all that its contents say, the caller's; NULL: it has to be read. */
-void block_hash_put(struct block *, uint32_t number, uint32_t hash);
+void block_hash_put(struct block *, uint32_t number, uint64_t hash);
 void block_hash_drop(struct block *);
+void block_hashes_load(struct block *); /* of one that is being filled, if there is room for them */
 struct contents_known *block_hashes_take(struct block *);
 
 /* read.c: its bytes */
@@ -614,6 +642,8 @@ void stream_forget_empty(struct stream *); /* blocks in which nothing lives */
 int stream_gone_add(struct stream *, uint32_t number, bool keep);
 /* stream_remove_range - first <= last <= last_seq; journal and memory. */
 enum store_result stream_remove_range(struct stream *, uint64_t first, uint64_t last, struct err *);
+/* removal_part - messages that a bulk removal takes between two looks at the steps; outside a turn, all. */
+uint64_t removal_part(void);
 int stream_apply_erase(struct stream *, uint64_t seq, struct err *);
 /* block_lost - a live message cannot be read any more: dead, and reported.
  * block_void - it was never stored.  block_kill_reserve was asked. */
@@ -650,11 +680,9 @@ uint8_t *large_load(struct store *, uint64_t uid, const struct large_head *, str
 bool large_is_absent(const struct err *);
 bool large_holds(struct store *, const struct journal_entry *);
 
-/* find_list.c */
-/* stream_filters_see - a subject has its first message.  stream_filters_renew - which there are is
- * not known any more. */
-void stream_filters_see(struct stream *, struct str subject);
-void stream_filters_renew(struct stream *);
+/* filter.c: a message was appended or removed, and its sum is up to date */
+void filters_see_append(struct stream *, const struct subject_sum *, uint64_t seq);
+void filters_see_removal(struct stream *, const struct subject_sum *, uint64_t seq);
 
 /* find.c: first and last of a subject made exact again */
 enum store_result subject_settle(struct stream *, struct subject_sum *, struct err *);
@@ -672,6 +700,7 @@ stream_too_old(const struct stream *s, int64_t time)
 }
 
 void stream_expires(struct stream *, int64_t when);
+void expiry_forget(struct stream *); /* an unfinished stream_expire begins anew */
 void block_expires(struct block *, int64_t expires); /* a message that says so is in it */
 
 /* care.c */
@@ -701,10 +730,9 @@ bool small_is_listed(struct str key);
 int small_set(struct stream *, struct str key, struct str value);
 void small_unset(struct stream *, struct str key);
 void small_free(struct stream *);
-/* small_hold - the same key and value, whatever becomes of them; small_drop - no longer. */
-struct small small_hold(const struct small *);
+/* small_drop - one holder less.  small_written - the state file has all changes. */
 void small_drop(struct small *);
-void small_forget_gone(struct stream *);
+void small_written(struct stream *);
 
 /* state_file.c */
 /* state_encode - the batch of this checkpoint, behind what the job's state holds; -1: no memory.
@@ -725,41 +753,11 @@ struct job *cut_stream(struct stream *, struct err *);
 void checkpoint_note(struct store *);
 void checkpoint_free(struct store *); /* what is on its way is waited for, and forgotten */
 
-/* stream_ids.c */
-#define IDS_STATE_MAX (8u + 28u * (IDS_FILES + 1))
-/* stream_ids_apply - recovery: one entry.  stream_ids_truncate - ids of what goes are void.  -1: no
- * memory.
- * stream_ids_prepare, stream_ids_put - with a message, whose place in the journal was begun with
- *	STREAM_IDS_ROOM more.
- * stream_ids_failed - the message with this sequence was not stored after all.
- * stream_ids_know - all of them are in memory.
- * stream_ids_cut, stream_ids_landed - as those of the sums.
- * stream_ids_state, stream_ids_load - what the state file says of their files. */
-#define STREAM_IDS_ROOM (JOURNAL_RECORD_HEAD + IDS_ENTRY_BYTES + 8u)
-int stream_ids_apply(struct stream *, const struct id_entry *);
-int stream_ids_truncate(struct stream *, uint64_t last);
-enum store_result stream_ids_admit(struct stream *, size_t count, struct err *); /* within id_cache */
-enum store_result stream_ids_prepare(struct stream *, struct err *);
-void stream_ids_put(struct stream *, struct str id, uint64_t seq, int64_t time);
-void stream_ids_failed(struct stream *, uint64_t seq);
-enum store_result stream_ids_know(struct stream *, struct err *);
-int stream_ids_cut(struct stream *, struct job *);
-void stream_ids_landed(struct stream *, const struct job *);
-size_t stream_ids_state(const struct stream *, uint8_t *to, uint32_t *first);
-int stream_ids_load(struct stream *, struct str payload);
-void stream_ids_free(struct stream *);
-
 static inline bool
 stream_ids_wanted(const struct stream *s, struct str id)
 {
 	return (id.n > 0 && (s->ids == NULL || s->ids->window != 0));
 }
-
-/* ids_file.c: of the thread of the jobs */
-void ids_file_name(char name[BLOCK_NAME_BYTES], uint32_t number);
-int job_ids_write(struct disk *, struct job *, struct err *);
-int job_ids_sync(struct disk *, struct job *, struct err *);
-int job_ids_unlink(struct disk *, struct job *, struct err *);
 
 /* restore.c */
 /* restore_replay - what the journal says of it: it began, or (s) it is all there.

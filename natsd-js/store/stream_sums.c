@@ -8,7 +8,23 @@
 
 #include "natsd-js/store/store_priv.h"
 
-#define CATCH_UP_NS NS_PER_MS /* of a turn */
+#define BEHIND_MAX 2048u /* sums of a stream; beyond them an append asks the index itself */
+
+static void
+staged_drop(struct stream *s)
+{
+	buf_free(&s->staged);
+	s->staged_count = 0;
+}
+
+void
+stream_sums_clear(struct stream *s)
+{
+	subjects_clear(&s->subjects, &s->store->discarded);
+	staged_drop(s);
+	s->sums_clear = true;
+	s->epoch++;
+}
 
 /* ---- made again ---- */
 
@@ -46,10 +62,12 @@ make_room(struct stream *s)
 		}
 		job_free(j);
 	}
-	if (failed)
+	if (failed) {
 		s->sums_made = SUMS_MADE_WRONG;
-	else
-		subjects_trim(t, store->options.subject_cache / 2, s->sums_landed);
+		return;
+	}
+	subjects_trim_begin(t, store->options.subject_cache / 2);
+	(void)subjects_trim(t, s->sums_landed);
 }
 
 struct counting {
@@ -79,6 +97,8 @@ count_record(void *arg, const struct record *r, uint32_t offset)
 	if (sum == NULL)
 		return (-1);
 	subjects_count_in(t, sum, r->seq);
+	if (sum->count == 1)
+		pattern_add(&b->stream->pattern, r->subject);
 	b->bytes += stream_counts_record(b->stream, r);
 	make_room(b->stream);
 	return (0);
@@ -89,9 +109,8 @@ make(struct stream *s, struct err *err)
 {
 	uint64_t bytes = 0;
 
-	stream_filters_renew(s);
-	subjects_clear(&s->subjects);
-	s->sums_clear = true;
+	stream_sums_clear(s);
+	s->pattern.len = 0;
 	for (uint32_t i = 0; i < s->block_count; i++) {
 		struct counting c = { .b = s->blocks[i] };
 
@@ -112,6 +131,7 @@ make(struct stream *s, struct err *err)
 int
 stream_sums_make(struct stream *s, struct err *err)
 {
+	struct steps_held held = steps_hold();
 	int result;
 
 	s->sums_doubtful = false;
@@ -121,6 +141,9 @@ stream_sums_make(struct stream *s, struct err *err)
 	if (result == 0 && s->sums_made == SUMS_MADE_WRONG)
 		result = make(s, err);
 	s->sums_made = SUMS_MADE;
+	if (result != 0)
+		pattern_set(&s->pattern, STR_NONE);
+	steps_release(held);
 	s->sums_doubtful = result != 0; /* what was found lost is not counted */
 	if (s->store->sums != NULL)
 		stream_touch(s);
@@ -151,13 +174,6 @@ stream_sums_open(struct stream *s, struct err *err)
 }
 
 /* ---- looking up ---- */
-
-static struct sum
-sum_of(const struct subject_sum *at)
-{
-	return ((struct sum){ .first = at->first, .last = at->last, .count = at->count,
-	    .first_old = at->first_old, .last_old = at->last_old });
-}
 
 /* What the index says; SUMS_ERROR: it was made again, what there is is in memory. */
 static enum sums_result
@@ -227,39 +243,41 @@ catch_up(struct stream *s, struct subject_sum *sum)
 		sum->count += found.count;
 		break;
 	}
-	sum->behind = false;
-	t->behind--;
+	subjects_behind(t, sum, false);
 	return (sum);
 }
 
-/* Some more of the stream; false: there are none, or no more time. */
+/* false: the slice of steps is used up. */
 static bool
-catch_up_some(struct stream *s, const struct mono *until)
+catch_up_some(struct stream *s)
 {
-	struct subjects *t = &s->subjects;
-
-	for (unsigned n = 0; t->behind > 0; n++) {
-		while (t->slots[t->behind_at] == NULL || !t->slots[t->behind_at]->behind)
-			t->behind_at = (t->behind_at + 1) % t->size;
-		(void)catch_up(s, t->slots[t->behind_at]);
-		if (until != NULL && n % 8 == 0 && mono_diff_ns(mono_now(), *until) > 0)
+	while (s->subjects.behind > 0) {
+		(void)catch_up(s, LIST_FIRST(&s->subjects.behind_list));
+		if (steps_spent())
 			return (false);
 	}
 	return (true);
 }
 
+/* There are at most BEHIND_MAX, but while the sums are replayed or made again. */
+static void
+catch_up_all(struct stream *s)
+{
+	struct steps_held held = steps_hold();
+
+	(void)catch_up_some(s);
+	steps_release(held);
+}
+
 void
 store_sums_catch_up(struct store *store)
 {
-	struct mono until = mono_now();
-
-	until.ns += CATCH_UP_NS;
 	if (!store->sums_behind)
 		return;
 	store->sums_behind = false;
 	/* Who has some waits for a checkpoint, too. */
 	for (struct stream *s = store->dirty; s != NULL; s = s->next_dirty)
-		if (s->subjects.behind > 0 && !catch_up_some(s, &until)) {
+		if (s->subjects.behind > 0 && !catch_up_some(s)) {
 			store->sums_behind = true;
 			return;
 		}
@@ -268,8 +286,17 @@ store_sums_catch_up(struct store *store)
 uint64_t
 stream_sums_count(struct stream *s)
 {
-	(void)catch_up_some(s, NULL);
+	catch_up_all(s);
 	return (s->subjects.count);
+}
+
+enum store_result
+stream_sums_ready(struct stream *s, struct err *err)
+{
+	if (s->offline)
+		return (stream_ready(s, err));
+	catch_up_all(s);
+	return (s->sums_doubtful && stream_sums_make(s, err) != 0 ? STORE_ERROR : STORE_OK);
 }
 
 struct subject_sum *
@@ -279,11 +306,13 @@ stream_sum_later(struct stream *s, struct str subject)
 
 	if (sum != NULL || !s->subjects.partial)
 		return (sum != NULL ? sum : subjects_add(&s->subjects, subject));
+	if (s->subjects.behind >= BEHIND_MAX && !s->store->replaying && s->sums_made == SUMS_MADE)
+		return (stream_sum_get(s, subject));
 	sum = subjects_add(&s->subjects, subject);
 	if (sum == NULL)
 		return (NULL);
-	sum->behind = s->store->sums_behind = true;
-	s->subjects.behind++;
+	subjects_behind(&s->subjects, sum, true);
+	s->store->sums_behind = true;
 	return (sum);
 }
 
@@ -350,97 +379,17 @@ void
 stream_sum_out(struct stream *s, struct subject_sum *sum, uint64_t seq)
 {
 	subjects_count_out(&s->subjects, sum, seq);
+	if (s->removal_watchers > 0)
+		filters_see_removal(s, sum, seq);
 	if (sum->count == 0 && s->store->sums == NULL)
 		subjects_forget(&s->subjects, sum);
-}
-
-/* ---- all of them ---- */
-
-struct each {
-	struct stream *stream;
-	bool (*fn)(void *, struct str, struct sum *);
-	void *arg;
-	bool stopped;
-};
-
-static bool
-each_found(void *arg, struct str text, bool whole, const struct sum *found)
-{
-	struct each *e = arg;
-	struct store_message m;
-	struct sum sum = *found;
-
-	/* A long subject is said by its messages only. */
-	if (!whole) {
-		if (stream_load(e->stream, sum.last, &m, NULL) != STORE_OK)
-			return (true);
-		text = m.subject;
-	}
-	if (subjects_find(&e->stream->subjects, text) == NULL)
-		e->stopped = !e->fn(e->arg, text, &sum);
-	return (!e->stopped);
-}
-
-static int
-each_in_index(struct each *e, struct str prefix, struct sums_cursor *cursor, struct err *err)
-{
-	struct stream *s = e->stream;
-
-	if (!s->subjects.partial ||
-	    sums_each_from(s->store->sums, s->uid, prefix, cursor, each_found, e) == SUMS_OK)
-		return (0);
-	s->sums_doubtful = s->store->sums_damaged = true;
-	return (err_set(err, "the index of the stream has to be made again"));
-}
-
-static bool
-each_in_memory(void *arg, struct prefix_link *link)
-{
-	const struct subject_sum *at = (const struct subject_sum *)link;
-	struct sum sum = sum_of(at);
-	struct each *e = arg;
-
-	return (at->count == 0 || e->fn(e->arg, subject_text(at), &sum));
-}
-
-enum store_result
-stream_sums_each(struct stream *s, struct str prefix, bool (*fn)(void *, struct str, struct sum *),
-    void *arg, struct err *err)
-{
-	struct each e = { .stream = s, .fn = fn, .arg = arg };
-
-	if (s->sums_doubtful && stream_sums_make(s, err) != 0)
-		return (STORE_ERROR);
-	(void)catch_up_some(s, NULL);
-	if (each_in_index(&e, prefix, &(struct sums_cursor){ .n = 0 }, err) != 0)
-		return (STORE_BUSY);
-	if (!e.stopped)
-		(void)prefixes_each(&s->subjects.prefixes, prefix, each_in_memory, &e);
-	return (STORE_OK);
-}
-
-enum store_result
-stream_sums_walk(struct stream *s, struct str prefix, struct sums_walk *w,
-    bool (*fn)(void *, struct str, struct sum *), void *arg, struct err *err)
-{
-	struct each e = { .stream = s, .fn = fn, .arg = arg };
-
-	while (!w->done && w->slot < s->subjects.size) {
-		struct subject_sum *at = s->subjects.slots[w->slot++];
-
-		subjects_prefetch(&s->subjects, w->slot);
-		if (at != NULL && !each_in_memory(&e, &at->link))
-			return (STORE_OK);
-	}
-	if (!w->done && each_in_index(&e, prefix, &w->cursor, err) != 0)
-		return (STORE_BUSY);
-	w->done = !e.stopped;
-	return (STORE_OK);
 }
 
 /* ---- to the disk ---- */
 
 #define SUMS_AT_ONCE 65536u
+#define UNSTAGED_MAX 4096u /* sums that a cut encodes itself */
+#define STAGED_BYTES_MAX ((size_t)1 << 30)
 
 /* Of one stream in one checkpoint: their copies take about a tenth of the cache. */
 static size_t
@@ -451,24 +400,66 @@ sums_at_once(const struct store *store)
 	return (share > SUMS_AT_ONCE ? share : SUMS_AT_ONCE);
 }
 
+/* Dirty sums are encoded for the next cut.  1: the slice of steps is used up; -1: no memory. */
+static int
+stage(struct stream *s)
+{
+	struct subjects *t = &s->subjects;
+
+	if (!catch_up_some(s))
+		return (1);
+	while (t->dirty > 0 && s->staged_count < sums_at_once(s->store)) {
+		struct subject_sum *at = LIST_FIRST(&t->dirty_list);
+		struct sum sum = sum_of(at);
+
+		s->staged.max = STAGED_BYTES_MAX;
+		if (sums_put(s->store->sums, &s->staged, s->uid, subject_text(at), &sum) != 0)
+			return (-1);
+		subjects_clean(t, at);
+		at->cut = s->sums_cut + 1;
+		s->staged_count++;
+		if (steps_spent())
+			return (1);
+	}
+	return (0);
+}
+
+/* Under continuous writes it ends when a stream has staged all that one cut takes. */
+bool
+store_sums_stage(struct store *store)
+{
+	size_t left = 0;
+
+	if (store->sums == NULL)
+		return (true);
+	for (struct stream *s = store->dirty; s != NULL; s = s->next_dirty) {
+		if (s->stuck || s->staged_count >= sums_at_once(store))
+			continue;
+		if (left + s->subjects.dirty > UNSTAGED_MAX && stage(s) > 0)
+			return (false);
+		left += s->subjects.dirty;
+	}
+	return (true);
+}
+
 int
 stream_sums_cut(struct stream *s, struct job *j)
 {
 	struct subjects *t = &s->subjects;
+	struct steps_held held;
+	int result;
 
 	if (s->store->sums == NULL)
 		return (0);
-	(void)catch_up_some(s, NULL);
+	held = steps_hold();
+	result = stage(s);
+	steps_release(held);
+	if (result != 0)
+		return (-1);
+	j->sums = s->staged;
+	s->staged = BUF_INIT(STAGED_BYTES_MAX);
+	s->staged_count = 0;
 	s->sums_cut++;
-	for (size_t left = sums_at_once(s->store); t->dirty > 0 && left > 0; left--) {
-		struct subject_sum *at = LIST_FIRST(&t->dirty_list);
-		struct sum sum = sum_of(at);
-
-		if (sums_put(s->store->sums, &j->sums, s->uid, subject_text(at), &sum) != 0)
-			return (-1);
-		subjects_clean(t, at);
-		at->cut = s->sums_cut;
-	}
 	j->with_sums = true;
 	j->sums_clear = s->sums_clear;
 	j->sums_cut = s->sums_cut;
@@ -477,6 +468,19 @@ stream_sums_cut(struct stream *s, struct job *j)
 	j->sums_point = (struct sums_point){ .subjects = t->count, .life = s->store->id };
 	s->sums_clear = false;
 	return (0);
+}
+
+/* All that were set apart in this cut or a later one. */
+static void
+dirty_again(struct subjects *t, uint32_t cut)
+{
+	struct table_cursor cursor = { .part = 0 };
+	struct subject_sum *sum;
+
+	steps_take(t->sums.count);
+	for (; (sum = table_at(&t->sums, &cursor)) != NULL; cursor.slot++)
+		if (sum->cut >= cut)
+			subjects_changed(t, sum);
 }
 
 void
@@ -496,9 +500,7 @@ stream_sums_landed(struct stream *s, const struct job *j, bool failed)
 		return;
 	}
 	s->sums_clear |= j->sums_clear;
-	for (size_t i = 0; i < t->size; i++)
-		if (t->slots[i] != NULL && t->slots[i]->cut > s->sums_landed)
-			subjects_changed(t, t->slots[i]);
+	dirty_again(t, s->sums_landed + 1);
 }
 
 /* What was only in the old index is counted again when it is next needed. */
@@ -509,9 +511,8 @@ index_lost(struct stream *s)
 
 	s->sums_unseen = false;
 	s->sums_doubtful |= t->partial;
-	for (size_t i = 0; i < t->size; i++)
-		if (t->slots[i] != NULL)
-			subjects_changed(t, t->slots[i]);
+	staged_drop(s);
+	dirty_again(t, 0);
 }
 
 void
@@ -528,22 +529,39 @@ store_sums_renew(struct store *store)
 		index_lost(s);
 }
 
-/* Memory for sums is shared by all streams, to each by what it has. */
+/* Streams that take more than an equal share of the cache give up the excess, each by what it has. */
 void
 store_sums_trim(struct store *store)
 {
-	size_t total = 0, most = store->options.subject_cache;
+	size_t total = 0, large = 0, most = store->options.subject_cache, share;
+	double part;
 
-	if (store->sums == NULL)
+	if (store->sums == NULL || store->all == NULL)
 		return;
 	store->sums_fetched = 0;
-	for (struct stream *s = store->all; s != NULL; s = s->next_all)
+	share = most / store->stream_count;
+	for (struct stream *s = store->all; s != NULL; s = s->next_all) {
 		total += s->subjects.bytes;
+		large += s->subjects.bytes > share ? s->subjects.bytes : 0;
+	}
 	if (total <= most)
 		return;
+	part = (double)(most - (total - large)) / (double)large;
 	for (struct stream *s = store->all; s != NULL; s = s->next_all)
-		if (!page_is_running(s))
-			subjects_trim(&s->subjects,
-			    (size_t)((double)s->subjects.bytes * (double)most / (double)total),
-			    s->sums_landed);
+		if (s->subjects.bytes > share)
+			subjects_trim_begin(&s->subjects, (size_t)((double)s->subjects.bytes * part));
+	store->sums_trimming = true;
+	store_sums_tend(store);
+}
+
+void
+store_sums_tend(struct store *store)
+{
+	subjects_sweep(&store->discarded);
+	if (!store->sums_trimming)
+		return;
+	for (struct stream *s = store->all; s != NULL; s = s->next_all)
+		if (s->subjects.trim_left > 0 && !subjects_trim(&s->subjects, s->sums_landed))
+			return;
+	store->sums_trimming = false;
 }

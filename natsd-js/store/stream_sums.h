@@ -22,25 +22,25 @@ uint64_t stream_sums_count(struct stream *);
  * pushes out nothing that is written.  false: it has no messages. */
 bool stream_sum_look(struct stream *, struct str subject, struct sum *);
 void stream_sum_out(struct stream *, struct subject_sum *, uint64_t seq);
-/* stream_sums_each - of the subjects that begin with prefix and perhaps others, in no order, until fn
- * says false; fn may not look up sums.  STORE_BUSY: again. */
-enum store_result stream_sums_each(struct stream *, struct str prefix,
-    bool (*fn)(void *, struct str subject, struct sum *), void *arg, struct err *);
+/* stream_sums_ready - they are right, and none is behind; else they could not be made again. */
+enum store_result stream_sums_ready(struct stream *, struct err *);
 int stream_sums_open(struct stream *, struct err *); /* after its state */
 int stream_sums_make(struct stream *, struct err *); /* from its blocks */
 int stream_sums_cut(struct stream *, struct job *);  /* -1: no memory */
 void stream_sums_landed(struct stream *, const struct job *, bool failed);
-void store_sums_trim(struct store *);
+void store_sums_trim(struct store *); /* begins to give up what exceeds the cache */
+void store_sums_tend(struct store *); /* in each turn: a slice of that, and of freeing */
 void store_sums_renew(struct store *); /* replaces a worn index; between two checkpoints */
+/* store_sums_stage - before a checkpoint: encodes dirty sums for it.  false: the slice of steps is used
+ * up, and too many are left. */
+bool store_sums_stage(struct store *);
+void stream_sums_clear(struct stream *); /* none are in memory, and the index's are void */
 
-/* stream_sums_walk - after stream_sums_each: the same, but it goes on where fn has stopped it, as
- * long as subjects.changes stays the same. */
-struct sums_walk {
-	size_t slot;
-	struct sums_cursor cursor;
-	bool done;
-};
-enum store_result stream_sums_walk(struct stream *, struct str prefix, struct sums_walk *,
-    bool (*fn)(void *, struct str, struct sum *), void *arg, struct err *);
+static inline struct sum
+sum_of(const struct subject_sum *at)
+{
+	return ((struct sum){ .first = at->first, .last = at->last, .count = at->count,
+	    .first_old = at->first_old, .last_old = at->last_old });
+}
 
 #endif

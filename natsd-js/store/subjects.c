@@ -1,123 +1,99 @@
 #include "config.h"
 
 #include <assert.h>
+#include <stddef.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/subject/subject.h"
+#include "common/base/keyed_hash.h"
+#include "common/base/steps.h"
 #include "natsd-js/store/subjects.h"
 
-#define SIZE_FIRST 8u
+#define FORGET_STEPS 3u
 
-static struct subject_sum *
-find_hashed(const struct subjects *t, struct str subject, uint32_t hash)
+struct discarded { /* a table whose items are freed in slices */
+	struct discarded *next;
+	struct table table;
+	struct table_cursor cursor;
+};
+
+static inline struct str
+text_of(const void *sum)
 {
-	size_t i;
+	return (subject_text(sum));
+}
 
-	if (t->size == 0)
-		return (NULL);
-	for (i = hash & (t->size - 1); t->slots[i] != NULL; i = (i + 1) & (t->size - 1))
-		if (t->hashes[i] == hash && str_eq(subject_text(t->slots[i]), subject))
-			return (t->slots[i]);
-	return (NULL);
+static uint32_t
+hash_of(const struct subject_sum *s)
+{
+	return ((uint32_t)(s->tag >> 32));
 }
 
 struct subject_sum *
 subjects_find(const struct subjects *t, struct str subject)
 {
-	return (find_hashed(t, subject, (uint32_t)subject_hash(subject)));
-}
-
-static void
-place(struct subjects *t, struct subject_sum *s, uint32_t hash)
-{
-	size_t i = hash & (t->size - 1);
-
-	while (t->slots[i] != NULL)
-		i = (i + 1) & (t->size - 1);
-	t->slots[i] = s;
-	t->hashes[i] = hash;
-}
-
-static int
-grow(struct subjects *t)
-{
-	struct subject_sum **old = t->slots, **slots;
-	const uint32_t *old_hashes = t->hashes;
-	size_t old_size = t->size, size = old_size == 0 ? SIZE_FIRST : old_size * 2;
-
-	if ((t->used + 1) * 4 <= t->size * 3)
-		return (0);
-	slots = calloc(size, sizeof(struct subject_sum *) + sizeof(uint32_t));
-	if (slots == NULL)
-		return (-1);
-	t->slots = slots;
-	t->hashes = (uint32_t *)(slots + size);
-	t->size = size;
-	for (size_t i = 0; i < old_size; i++)
-		if (old[i] != NULL)
-			place(t, old[i], old_hashes[i]);
-	free(old);
-	t->behind_at = 0;
-	return (0);
+	return (table_find(&t->sums, (uint32_t)keyed_hash(subject), subject, text_of));
 }
 
 static size_t
 bytes_of(const struct subject_sum *s)
 {
-	return (sizeof(*s) + s->len + 24); /* with what malloc and the table take */
+	return (offsetof(struct subject_sum, text) + s->len + 24); /* with malloc and the table */
 }
 
 struct subject_sum *
 subjects_add(struct subjects *t, struct str subject)
 {
-	size_t grouped = t->prefixes.bytes;
+	size_t grouped = t->prefixes.bytes, size = offsetof(struct subject_sum, text) + subject.n;
 	struct subject_sum *s;
 
-	if (subject.n > UINT16_MAX || grow(t) != 0)
+	if (subject.n > UINT16_MAX || (s = calloc(1, size < sizeof(*s) ? sizeof(*s) : size)) == NULL)
 		return (NULL);
-	s = calloc(1, sizeof(*s) + subject.n);
-	if (s == NULL || prefixes_add(&t->prefixes, subject, &s->link) != 0) {
+	s->len = (uint16_t)subject.n;
+	s->tag = subject_tag(subject);
+	if (subject.n > 0)
+		memcpy(s->text, subject.p, subject.n);
+	if (table_add(&t->sums, hash_of(s), s) != 0) {
 		free(s);
 		return (NULL);
 	}
-	s->len = (uint16_t)subject.n;
-	s->hash = (uint32_t)subject_hash(subject);
-	if (subject.n > 0)
-		memcpy(s->text, subject.p, subject.n);
-	place(t, s, s->hash);
-	t->used++;
-	t->changes++;
+	if (prefixes_add(&t->prefixes, subject, &s->link) != 0) {
+		table_remove(&t->sums, hash_of(s), s);
+		free(s);
+		return (NULL);
+	}
 	t->bytes += bytes_of(s) + t->prefixes.bytes - grouped;
 	return (s);
 }
 
-/* Closes the gap that a removal leaves in a run of slots. */
 void
 subjects_forget(struct subjects *t, struct subject_sum *s)
 {
-	size_t mask = t->size - 1, gap = s->hash & mask, grouped = t->prefixes.bytes, i;
+	size_t grouped = t->prefixes.bytes;
 
-	while (t->slots[gap] != s)
-		gap = (gap + 1) & mask;
-	t->slots[gap] = NULL;
-	for (i = (gap + 1) & mask; t->slots[i] != NULL; i = (i + 1) & mask) {
-		size_t want = t->hashes[i] & mask;
-
-		if (((i - want) & mask) < ((i - gap) & mask))
-			continue;
-		t->slots[gap] = t->slots[i];
-		t->hashes[gap] = t->hashes[i];
-		t->slots[i] = NULL;
-		gap = i;
-	}
-	t->used--;
-	t->changes++;
+	table_remove(&t->sums, hash_of(s), s);
 	prefixes_remove(&t->prefixes, subject_text(s), &s->link);
 	t->bytes -= bytes_of(s) + grouped - t->prefixes.bytes;
 	subjects_clean(t, s);
 	t->behind -= s->behind;
 	free(s);
+}
+
+void
+subjects_behind(struct subjects *t, struct subject_sum *s, bool behind)
+{
+	assert(s->behind != behind);
+	subjects_clean(t, s);
+	s->behind = behind;
+	if (!behind) {
+		t->behind--;
+		subjects_changed(t, s);
+		return;
+	}
+	LIST_INSERT_HEAD(&t->behind_list, s, dirty_link);
+	s->dirty = true;
+	t->dirty++;
+	t->behind++;
 }
 
 void
@@ -174,39 +150,75 @@ subjects_count_out(struct subjects *t, struct subject_sum *s, uint64_t seq)
 }
 
 void
-subjects_trim(struct subjects *t, size_t bytes, uint32_t landed)
+subjects_trim_begin(struct subjects *t, size_t bytes)
 {
-	struct subject_sum *s;
+	t->trim_to = bytes;
+	t->trim_left = t->sums.count + 1; /* one round, and the step over the end */
+}
 
-	for (size_t n = 0; t->bytes > bytes && n < t->size; n++) {
-		t->hand = (t->hand + 1) & (t->size - 1);
-		subjects_prefetch(t, t->hand);
-		while ((s = t->slots[t->hand]) != NULL && !s->dirty && s->cut <= landed) {
+bool
+subjects_trim(struct subjects *t, uint32_t landed)
+{
+	while (t->trim_left > 0 && t->bytes > t->trim_to) {
+		struct subject_sum *s = table_at(&t->sums, &t->hand);
+
+		t->trim_left--;
+		if (s != NULL && !s->dirty && s->cut <= landed) {
 			t->partial |= s->count > 0;
 			subjects_forget(t, s);
+			steps_take(FORGET_STEPS);
+		} else if (s != NULL) {
+			t->hand.slot++;
+			steps_take(1);
 		}
+		if (steps_spent())
+			return (false);
 	}
+	t->trim_left = 0;
+	return (true);
+}
+
+static void
+discard(struct table table, struct discarded **list)
+{
+	struct table_cursor cursor = { .part = 0 };
+	struct steps_held held;
+	struct discarded *d;
+
+	if (table_drain(&table, &cursor))
+		return;
+	if (list != NULL && (d = malloc(sizeof(*d))) != NULL) {
+		*d = (struct discarded){ .next = *list, .table = table, .cursor = cursor };
+		*list = d;
+		return;
+	}
+	held = steps_hold();
+	(void)table_drain(&table, &cursor);
+	steps_release(held);
 }
 
 void
-subjects_clear(struct subjects *t)
+subjects_clear(struct subjects *t, struct discarded **list)
 {
-	for (size_t i = 0; i < t->size; i++) {
-		free(t->slots[i]);
-		t->slots[i] = NULL;
-	}
+	discard(prefixes_take(&t->prefixes), list);
+	discard(t->sums, list);
+	t->sums = (struct table){ .parts = NULL };
 	LIST_INIT(&t->dirty_list);
-	prefixes_clear(&t->prefixes);
-	t->used = t->bytes = t->dirty = t->behind = 0;
+	LIST_INIT(&t->behind_list);
+	t->bytes = t->dirty = t->behind = t->trim_left = 0;
 	t->count = 0;
-	t->changes++;
 	t->partial = false;
 }
 
 void
-subjects_free(struct subjects *t)
+subjects_sweep(struct discarded **list)
 {
-	subjects_clear(t);
-	free(t->slots);
-	*t = (struct subjects){ .slots = NULL };
+	struct discarded *d;
+
+	while ((d = *list) != NULL && table_drain(&d->table, &d->cursor)) {
+		*list = d->next;
+		free(d);
+		if (steps_spent())
+			return;
+	}
 }

@@ -14,13 +14,14 @@
 #include <sys/queue.h>
 
 #include "common/base/str.h"
+#include "natsd-js/store/contents.h"
 #include "natsd-js/store/prefixes.h"
 
 struct subject_sum {
 	struct prefix_link link; /* must be first */
 	LIST_ENTRY(subject_sum) dirty_link;
 	uint64_t first, last, count;
-	uint32_t hash;
+	uint64_t tag; /* subject_tag() */
 	uint32_t cut; /* in which it was last set apart; 0: never */
 	uint16_t len;
 	bool first_old, last_old; /* first, last were removed: a bound, to be looked up again */
@@ -30,17 +31,13 @@ struct subject_sum {
 };
 
 struct subjects {
-	struct subject_sum **slots; /* by hash; a power of two; NULL: free */
-	uint32_t *hashes;	    /* of each slot, behind them: probing reads no sum */
-	size_t size, used;
+	struct table sums; /* by the keyed half of their tags */
 	struct prefixes prefixes;
 	size_t bytes; /* of all sums and prefixes */
-	LIST_HEAD(, subject_sum) dirty_list;
-	size_t dirty; /* how many */
-	size_t behind; /* the same */
-	size_t behind_at; /* none before this slot */
-	size_t hand;  /* where the next one to give up is looked for */
-	uint64_t changes; /* of the slots, ever */
+	LIST_HEAD(, subject_sum) dirty_list, behind_list; /* a sum that is behind is dirty, too */
+	size_t dirty, behind;				  /* how many */
+	struct table_cursor hand; /* where the next one to give up is looked for */
+	size_t trim_to, trim_left; /* bytes that may stay; sums that are still to be looked at */
 	uint64_t count; /* subjects with messages, in memory or not */
 	bool partial;	/* some are not in memory */
 };
@@ -49,13 +46,6 @@ static inline struct str
 subject_text(const struct subject_sum *s)
 {
 	return ((struct str){ .p = s->text, .n = s->len });
-}
-
-/* subjects_prefetch - for loops over the slots, whose sums lie all over the heap. */
-static inline void
-subjects_prefetch(const struct subjects *t, size_t slot)
-{
-	__builtin_prefetch(t->slots[(slot + 16) & (t->size - 1)]);
 }
 
 /* subjects_find - one that is in memory, gone or not. */
@@ -72,11 +62,24 @@ void subjects_count_out(struct subjects *, struct subject_sum *, uint64_t seq);
 void subjects_changed(struct subjects *, struct subject_sum *); /* it is dirty */
 void subjects_clean(struct subjects *, struct subject_sum *);	/* not any more */
 
-/* subjects_trim - gives up sums of which the disk knows everything up to cut `landed`, until they
- * take at most `bytes`. */
-void subjects_trim(struct subjects *, size_t bytes, uint32_t landed);
+/* subjects_behind - it lacks what the index has, or no longer does.  Either way it is dirty. */
+void subjects_behind(struct subjects *, struct subject_sum *, bool behind);
 
-void subjects_clear(struct subjects *); /* empty, memory of the table kept */
-void subjects_free(struct subjects *);
+/*
+ * subjects_trim_begin - sums are to be given up until they take at most `bytes`.
+ * subjects_trim - gives up those of which the disk knows everything up to cut `landed`.  false: the
+ *	slice of steps is used up, call again.
+ */
+void subjects_trim_begin(struct subjects *, size_t bytes);
+bool subjects_trim(struct subjects *, uint32_t landed);
+
+/*
+ * subjects_clear - leaves it empty.  What cannot be freed within the slice of steps is put on the
+ *	list; without one all is freed at once.
+ * subjects_sweep - frees more of the list.
+ */
+struct discarded;
+void subjects_clear(struct subjects *, struct discarded **list);
+void subjects_sweep(struct discarded **list);
 
 #endif

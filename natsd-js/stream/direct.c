@@ -3,6 +3,8 @@
  */
 #include "config.h"
 
+#include <stdlib.h>
+
 #include "common/text/header.h"
 #include "common/json/json_in.h"
 #include "common/base/log.h"
@@ -151,20 +153,21 @@ static void
 read_lasts(struct reading *r)
 {
 	struct stream_filter *f = stream_filter_new(r->s->stored, r->get.multi_last.list, r->get.multi_last.n);
-	uint64_t seqs[SUBJECTS_MAX], most;
+	struct stream_lasts found = { .count = 0 };
+	uint64_t most;
 	struct err err;
-	unsigned n = 0;
 
 	if (f == NULL || !up_to(r, &most))
 		status(r, "404 No Results");
-	else if (stream_lasts(f, most, seqs, SUBJECTS_MAX, &n, &err) != STORE_OK)
+	else if (stream_lasts(f, most, SUBJECTS_MAX, &found, &err) != STORE_OK)
 		status(r, "500 it cannot be read");
-	else if (n > SUBJECTS_MAX)
+	else if (found.count > SUBJECTS_MAX)
 		status(r, "413 Too Many Results");
-	else if (n == 0)
+	else if (found.count == 0)
 		status(r, "404 No Results");
 	else
-		say_lasts(r, seqs, n, most);
+		say_lasts(r, found.seqs, (unsigned)found.count, most);
+	free(found.seqs);
 	stream_filter_free(f);
 }
 

@@ -9,10 +9,10 @@
 #define LOST_SHOWN 10000u
 
 static void
-write_subject(void *arg, struct str subject, const struct filter_state *st)
+write_subject(void *arg, struct str subject, uint64_t messages)
 {
 	json_key_str(arg, subject);
-	json_u64(arg, st->messages);
+	json_u64(arg, messages);
 }
 
 void

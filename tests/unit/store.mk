@@ -18,6 +18,7 @@ STORE_TESTS = tests/unit/natsd-js/test_store_model tests/unit/natsd-js/test_stor
 	tests/unit/natsd-js/test_store_ids tests/unit/natsd-js/test_store_find tests/unit/natsd-js/test_store_read tests/unit/natsd-js/test_store_memory \
 	tests/unit/natsd-js/test_store_owners tests/unit/natsd-js/test_store_stuck tests/unit/natsd-js/test_store_full \
 	tests/unit/natsd-js/test_store_kill tests/unit/natsd-js/test_store_limits tests/unit/natsd-js/test_store_later tests/unit/natsd-js/test_store_sums \
+	tests/unit/natsd-js/test_store_slices tests/unit/natsd-js/test_store_costs \
 	tests/unit/natsd-js/test_store_room tests/unit/natsd-js/test_store_upkeep \
 	tests/unit/natsd-js/test_store_coding tests/unit/natsd-js/test_store_coded tests/unit/natsd-js/test_store_sealed
 check_PROGRAMS += $(STORE_TESTS)
@@ -204,3 +205,11 @@ tests_system_storage_natsd_js_LDFLAGS = $(AM_LDFLAGS) -Wl,--wrap=store_open
 check_PROGRAMS += tests/system/storage/set_config
 tests_system_storage_set_config_SOURCES = tests/system/storage/set_config.c
 tests_system_storage_set_config_LDADD = natsd-js/store/libstore.a $(STORE_LIBS) $(COMMON_LIBS)
+tests_unit_natsd_js_test_store_slices_SOURCES = tests/unit/natsd-js/test_store_slices.c \
+	tests/unit/natsd-js/slice_rig.h tests/unit/natsd-js/slice_rig.c
+tests_unit_natsd_js_test_store_slices_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
+tests_unit_natsd_js_test_store_slices_LDADD = $(STORE_TEST_LIBS)
+tests_unit_natsd_js_test_store_costs_SOURCES = tests/unit/natsd-js/test_store_costs.c \
+	tests/unit/natsd-js/slice_rig.h tests/unit/natsd-js/slice_rig.c
+tests_unit_natsd_js_test_store_costs_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
+tests_unit_natsd_js_test_store_costs_LDADD = $(STORE_TEST_LIBS)

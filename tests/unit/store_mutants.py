@@ -93,10 +93,11 @@ MUTANTS = [
     ("a file of ids that failed is written again", "natsd-js/store/stream_ids.c", "ids->renew |= j->with_ids;", "", ["test_store_ids"]),
     ("files of ids are not read", "natsd-js/store/stream_ids.c", "\tids->known = count == 0;", "\tids->known = true;", [MODEL]),
     ("a snapshot without ids", "natsd-js/store/snapshot.c", "return (x->id_at == x->ids.count);", "return (true);", [SNAPSHOT]),
-    ("new subjects are not seen", "natsd-js/store/append.c", "sum->count == 1 && s->filters != NULL", "false", ["test_store_find"]),
-    ("a block is looked through that says what it has", "natsd-js/store/find_list.c", "c = f->found_in == b->number ? NULL : block_contents(b);", "c = NULL;", ["test_store_find"]),
-    ("the list forgets what it found where", "natsd-js/store/find_list.c", "if (f->found_in != b->number || f->found_upto < b->last) {", "if (f->found_in == 0 || f->found_upto < b->last) {", ["test_store_find"]),
-    ("what was appended since is not looked at", "natsd-js/store/find_list.c", "for (n = block_live_next(b, (uint32_t)(x.next - b->first)); n", "for (n = INDEX_NONE; n", ["test_store_find"]),
+    ("new subjects are not seen", "natsd-js/store/append.c", "(sum->count == 1 || s->append_watchers > 0)", "s->append_watchers > 0", ["test_store_find"]),
+    ("an unfinished call misses appends", "natsd-js/store/append.c", "(sum->count == 1 || s->append_watchers > 0)", "sum->count == 1", ["test_store_slices"]),
+    ("a count misses removals", "natsd-js/store/find_count.c", "\tt->n -= c->seq >= t->from;\n", "", ["test_store_slices"]),
+    ("candidates of another block are used", "natsd-js/store/find_next.c", "k->block == b->number && ", "k->block != 0 && ", ["test_store_find"]),
+    ("subjects that share a hash are counted as one", "natsd-js/store/find_count.c", " || !c->distinct)", ")", ["test_store_costs"]),
     ("place not in the check", "natsd-js/store/record.c", "\treturn (mix(uid", "\treturn (7); return (mix(uid", [DAMAGE, "test_store_parts"]),
     ("journal released before the files are written", "natsd-js/store/checkpoint.c",
      "\tstore->cut_sent = true;", "\tstore->cut_sent = true;\n\tjournal_release(store->journal, store->cut_commit);",
@@ -143,16 +144,17 @@ MUTANTS = [
 ]
 MEMORY, READ, FIND = "test_store_memory", "test_store_read", "test_store_find"
 MUTANTS += [
-    ("sums wait without end", "natsd-js/store/room.c", "s->subjects.dirty >= most);", "false && s->subjects.dirty >= most);", [MEMORY]),
+    ("sums wait without end", "natsd-js/store/room.c", "unwritten >= most);", "false && unwritten >= most);", [MEMORY]),
     ("bytes wait without end", "natsd-js/store/room.c", "waits / 2 > store->options.write_cache);", "waits / 2000 > store->options.write_cache);", [MEMORY]),
     ("sums are never given up", "natsd-js/store/stream_sums.c", "\tif (total <= most)\n\t\treturn;", "\treturn;", [MEMORY]),
     ("indexes of blocks are never given up", "natsd-js/store/block.c", "if (sum > store->options.read_cache && b != keep)", "if (false && b != keep)", [MEMORY]),
     ("what is known goes before it is in the file", "natsd-js/store/block.c", "\t    b->synced == b->len && b->flight == NULL && b->kept.len", "\t    b->kept.len", [READ]),
 ]
 MUTANTS += [
-    ("a block is looked through that says what it has", "natsd-js/store/find_list.c", "NULL : block_contents(b);", "NULL : NULL;", [FIND]),
-    ("the list is not looked through again for what came", "natsd-js/store/find_list.c", "if (f->found_in != b->number || f->found_upto < b->last)",
-     "if (f->found_in != b->number)", [FIND, MODEL]),
+    ("a block is looked through that says what it has", "natsd-js/store/find_next.c", "struct contents *c = block_contents(b);", "struct contents *c = NULL;", [FIND]),
+    ("a search skips what is appended after it", "natsd-js/store/find_next.c", "\t\tx->quiet_to = c->seq;", "\t\tx->quiet_to = c->seq + 1;", ["test_store_slices"]),
+    ("the pattern of subjects does not grow", "natsd-js/store/pattern.c", "if (matches(p, subject))",
+     "if (p->len > 0)", [FIND, MODEL]),
     ("a part that does not arrive is ignored", "natsd-js/store/job_stream.c", "(n > part && disk_push(disk, handle) != 0)",
      "(n > part && disk_push(disk, handle) > 0)", [FAULTS]),
     ("a large part that does not arrive is ignored", "natsd-js/store/large_write.c", "disk_push(w->disk, handle) != 0", "disk_push(w->disk, handle) > 0", [LARGE]),
@@ -171,7 +173,7 @@ MUTANTS += [
 ]
 STUCK, FULL = "test_store_stuck", "test_store_full"
 MUTANTS += [
-    ("an append asks the index", "natsd-js/store/append.c", "s->store->replaying || !s->sums_doubtful ?", "s->store->replaying ?", ["test_store_index"]),
+    ("an append asks the index", "natsd-js/store/append.c", "s->store->replaying || (!s->sums_doubtful && s->append_watchers == 0) ?", "s->store->replaying ?", ["test_store_index"]),
     ("runs of the index are not listed", "natsd-js/store/index/sums_write.c", "error = runs_list(s, txn, &next);", "error = 0;", ["test_store_index", "test_store_sums"]),
     ("what is gone comes back from an older run", "natsd-js/store/index/sums_write.c", "(p->value.mv_size > 0 || !g->oldest)", "p->value.mv_size > 0", ["test_store_sums"]),
     ("what is void in a run counts again", "natsd-js/store/index/sums_write.c", "return (p->serial >= g->since &&", "return (", ["test_store_sums"]),
@@ -203,7 +205,7 @@ MUTANTS += [
     ("the first writer before all others", "common/journal/journal.c", "j->first = w == j->first ? writer_behind(j, w) : w;", "", [*JOURNAL]),
     ("erased, but another owner's journal has it", "natsd-js/store/checkpoint.c", "journal_wiped(store->journal) >= store->wipe ? store->cuts : store->cuts_wiped", "store->cuts", [OWNERS]),
 ]
-HELPERS = ["store_model", "store_rig", "snapshot_rig", "journal_rig"]
+HELPERS = ["store_model", "store_rig", "snapshot_rig", "journal_rig", "slice_rig"]
 # What the items of spec/faults.md ask for, where nothing above takes it away: their numbers come first.
 OOM, REFUSED = "test_store_oom", "test_store_refused"
 MUTANTS += [
@@ -227,7 +229,8 @@ MUTANTS += [
 ]
 COMMON = ["coding", "disk_coded", "coded_format", "coded_view", "coded_write", "coded_erase", "journal_coded",
           "disk", "disk_posix", "disk_memory", "disk_memory_image", "disk_faulty", "journal", "journal_format", "journal_scan",
-          "journal_segment", "journal_thread", "err", "buf", "mono", "doorbell", "clock_guard", "subject", "utf8", "log", "wheel", "file_map", "filter_tree", "name_list"]
+          "journal_segment", "journal_thread", "err", "buf", "mono", "doorbell", "clock_guard", "subject", "utf8", "log", "wheel", "file_map", "filter_tree",
+          "tree", "keyed_hash", "steps", "arena"]
 
 
 def flags(*packages):
@@ -251,7 +254,7 @@ class Tree:
     def __init__(self, build, top):
         self.top = top
         self.flags = ["-std=gnu17", "-O1", "-w", "-I" + build, "-I."]
-        self.libs = [*flags("check", "libxxhash", "libzstd", "libcrypto"), "-llmdb", "-lpthread"]
+        self.libs = [*flags("check", "libxxhash", "libzstd", "libcrypto", "libsodium"), "-llmdb", "-lpthread"]
         self.good = set()
         for folder in ("common", "natsd-js", "tests/unit"):
             shutil.copytree(os.path.join(TOP, folder), os.path.join(top, folder))

@@ -11,10 +11,13 @@
 #include <xxhash.h>
 
 #include "common/base/cursor.h"
+#include "common/base/steps.h"
 #include "natsd-js/store/index/sums_priv.h"
 
 #define MAP_BYTES ((size_t)64 << 30) /* of address space; nothing is written through it */
 #define VALUE_BYTES 32u
+#define SEEK_STEPS 10u
+#define SEAL_STEPS 15u /* to seal or open a value */
 #define CODING_BYTES 32u /* how the table is sealed: cipher, key and salt; of stream 0 */
 
 static int
@@ -117,6 +120,7 @@ sums_put(struct sums *s, struct buf *b, uint64_t uid, struct str subject, const 
 	MDB_val key = { .mv_size = key_make(s, bytes, uid, subject), .mv_data = bytes };
 	struct sums_pair pair = { .key = bytes, .n = key.mv_size, .value = value };
 
+	steps_take(s->seal == NULL ? 2 : 2 * SEAL_STEPS);
 	if (sum->count > 0) {
 		pair.value_n = value_make(s, value, &key, subject, sum);
 		if (pair.value_n == 0)
@@ -460,6 +464,7 @@ sums_find(struct sums *s, uint64_t uid, struct str subject, struct sum *sum)
 	MDB_val value = { .mv_size = 0 };
 	int error = mdb_txn_renew(s->reader);
 
+	steps_take(SEEK_STEPS + (s->seal == NULL ? 0 : SEAL_STEPS));
 	if (error == 0)
 		error = mdb_get(s->reader, s->fresh, &key, &value);
 	if (error == MDB_NOTFOUND)
@@ -481,12 +486,15 @@ each(struct sums *s, struct sums_merge *m, struct sums_cursor *cursor,
 	struct str text;
 
 	while ((p = merge_next(m)) != NULL) {
-		if (p->value.mv_size == 0)
-			continue;
-		if (p->key.mv_size > KEY_MAX || sums_value_read(s, &p->key, &p->value, &sum, &text) != 0)
+		bool removed = p->value.mv_size == 0;
+
+		steps_take(removed || s->seal == NULL ? 1 : SEAL_STEPS);
+		if (p->key.mv_size > KEY_MAX ||
+		    (!removed && sums_value_read(s, &p->key, &p->value, &sum, &text) != 0))
 			return (SUMS_ERROR);
-		if (fn(arg, text, text.n > 0 && text.n <= KEY_TEXT_MAX, &sum))
+		if (removed ? !steps_spent() : fn(arg, text, text.n > 0 && text.n <= KEY_TEXT_MAX, &sum))
 			continue;
+		cursor->ended = false;
 		memcpy(cursor->key, p->key.mv_data, p->key.mv_size);
 		cursor->key[p->key.mv_size] = 0; /* the lowest key above it */
 		cursor->n = p->key.mv_size + 1;
@@ -502,21 +510,39 @@ sums_each(struct sums *s, uint64_t uid, struct str prefix,
 	return (sums_each_from(s, uid, prefix, &(struct sums_cursor){ .n = 0 }, fn, arg));
 }
 
+/* What the keys of all subjects with the prefix begin with. */
+static size_t
+prefix_key(struct sums *s, uint8_t *key, uint64_t uid, struct str prefix)
+{
+	if (s->seal != NULL)
+		return (sums_key_begin(key, uid, TAG_WHOLE) + sums_seal_prefix(s->seal, prefix, key + 9));
+	prefix.n = prefix.n < KEY_TEXT_MAX ? prefix.n : KEY_TEXT_MAX;
+	return (key_make(s, key, uid, prefix));
+}
+
+void
+sums_skip(struct sums *s, uint64_t uid, struct str prefix, struct sums_cursor *cursor)
+{
+	cursor->n = prefix_key(s, cursor->key, uid, prefix);
+	while (cursor->key[cursor->n - 1] == UINT8_MAX) /* the tag is not */
+		cursor->n--;
+	cursor->key[cursor->n - 1]++;
+}
+
 enum sums_result
 sums_each_from(struct sums *s, uint64_t uid, struct str prefix, struct sums_cursor *cursor,
     bool (*fn)(void *, struct str, bool, const struct sum *), void *arg)
 {
 	uint8_t bytes[KEY_MAX];
-	struct str begin = { .p = prefix.p,
-		.n = prefix.n < KEY_TEXT_MAX ? prefix.n : KEY_TEXT_MAX };
-	size_t n = s->seal == NULL ? key_make(s, bytes, uid, begin) :
-	    sums_key_begin(bytes, uid, TAG_WHOLE) + sums_seal_prefix(s->seal, prefix, bytes + 9);
+	size_t n = prefix_key(s, bytes, uid, prefix);
 	const struct sums_set *runs;
 	struct sums_merge m;
 	struct sums_point p;
 	enum sums_result result = SUMS_ERROR;
 	uint64_t since;
 
+	cursor->ended = true;
+	steps_take(2 * SEEK_STEPS);
 	if (mdb_txn_renew(s->reader) == 0)
 		result = point_get(s, uid, &p, &since);
 	if (result == SUMS_OK) {

@@ -74,11 +74,18 @@ enum sums_result sums_find(struct sums *, uint64_t uid, struct str subject, stru
 enum sums_result sums_each(struct sums *, uint64_t uid, struct str prefix,
     bool (*fn)(void *, struct str text, bool whole, const struct sum *), void *arg);
 
-/* sums_each_from - the same, behind the subject at which fn last returned false. */
+/*
+ * sums_each_from - the same, behind the subject at which fn last returned false.  It also stops in a long
+ *	run of removed subjects when the slice of steps is used up.
+ * sums_skip - moves the cursor behind all subjects with this prefix, which ends with a dot and is no
+ *	longer than a key holds.
+ */
 struct sums_cursor { /* zeroed: at the beginning */
 	uint8_t key[511];
 	size_t n;
+	bool ended; /* out: there are no more */
 };
+void sums_skip(struct sums *, uint64_t uid, struct str prefix, struct sums_cursor *);
 enum sums_result sums_each_from(struct sums *, uint64_t uid, struct str prefix, struct sums_cursor *,
     bool (*fn)(void *, struct str text, bool whole, const struct sum *), void *arg);
 

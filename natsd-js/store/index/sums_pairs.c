@@ -71,6 +71,21 @@ pairs_take(const struct buf *b, struct sums_pair *to)
 	return (to);
 }
 
+/* Of the pairs with one key, which are of one batch, the last one counts. */
+static size_t
+pairs_unique(struct sums_pair *list, size_t count)
+{
+	size_t kept = 0;
+
+	for (size_t i = 0; i < count; i++) {
+		if (kept == 0 || by_key(&list[kept - 1], &list[i]) != 0)
+			list[kept++] = list[i];
+		else if (list[i].key > list[kept - 1].key)
+			list[kept - 1] = list[i];
+	}
+	return (kept);
+}
+
 struct sums_pair *
 sums_pairs_sort(const struct sums_batch *batches, unsigned n, size_t *count)
 {
@@ -85,5 +100,6 @@ sums_pairs_sort(const struct sums_batch *batches, unsigned n, size_t *count)
 	for (unsigned i = 0; i < n; i++)
 		end = pairs_take(batches[i].sums, end);
 	qsort(list, *count, sizeof(*list), by_key);
+	*count = pairs_unique(list, *count);
 	return (list);
 }

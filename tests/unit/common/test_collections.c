@@ -1,10 +1,11 @@
 /*
- * The filter tree, the id table and the histogram, against linear searches.
+ * The filter tree, the tree, the id table and the histogram, against linear searches.
  */
 #include "config.h"
 
 #include "common/base/histogram.h"
 #include "common/base/id_table.h"
+#include "common/base/tree.h"
 #include "common/subject/filter_tree.h"
 #include "common/subject/subject.h"
 #include "tests/unit/seed.h"
@@ -108,7 +109,49 @@ START_TEST(percentiles_are_close)
 }
 END_TEST
 
+static struct tree_node nodes[1000]; /* the key of each is its index */
+
+static int
+by_index(const void *key, const struct tree_node *node)
+{
+	return ((int)(*(const ptrdiff_t *)key - (node - nodes)));
+}
+
+static size_t
+height(const struct tree_node *n)
+{
+	size_t low = n == NULL ? 0 : height(n->child[0]), high = n == NULL ? 0 : height(n->child[1]);
+
+	return (n == NULL ? 0 : 1 + (low > high ? low : high));
+}
+
+START_TEST(a_tree_stays_ordered_and_shallow)
+{
+	struct seed seed = seed_start("tree");
+	struct tree t = { .root = NULL };
+	bool there[1000] = { false };
+
+	for (unsigned round = 0; round < ROUNDS; round++) {
+		ptrdiff_t key = round < 1000 ? round : seed_below(&seed, 1000);
+		size_t below = 0;
+
+		if (there[key])
+			tree_remove(&t, &key, by_index);
+		else
+			tree_add(&t, &nodes[key], &key, by_index);
+		there[key] = !there[key];
+		for (ptrdiff_t i = 0; i < key; i++)
+			below += there[i];
+		ck_assert_ptr_eq(tree_find(&t, &key, by_index), there[key] ? &nodes[key] : NULL);
+		ck_assert_uint_eq(tree_rank(&t, &key, by_index, true), below + there[key]);
+		ck_assert((tree_at(&t, below) == &nodes[key]) == there[key]);
+		ck_assert_uint_le(height(t.root), 24);
+	}
+}
+END_TEST
+
 UNIT_MAIN("collections",
+    tcase_add_test(tc, a_tree_stays_ordered_and_shallow);
     tcase_add_test(tc, filters_are_found_once);
     tcase_add_test(tc, ids_survive_the_removal_of_others);
     tcase_add_test(tc, percentiles_are_close);)

@@ -1,6 +1,7 @@
 #include "config.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "common/subject/subject.h"
@@ -500,13 +501,14 @@ look_more(const struct model_stream *ms, struct stream *s, struct seed *seed)
 {
 	struct str filter = str_of(filters[seed_below(seed, FILTERS)]);
 	struct stream_filter *f = stream_filter_new(s, &filter, 1);
-	uint64_t upto = seed_below(seed, (unsigned)ms->last + 2), seqs[MODEL_SUBJECTS], at;
+	uint64_t upto = seed_below(seed, (unsigned)ms->last + 2), at;
 	uint64_t first = ms->last + 1;
 	int64_t time = ms->last_time - (int64_t)seed_below(seed, 300);
-	unsigned n, expect = 0;
+	struct stream_lasts found;
+	unsigned expect = 0;
 	bool seen[MODEL_SUBJECTS] = { false };
 
-	ck_assert(stream_lasts(f, upto, seqs, MODEL_SUBJECTS, &n, NULL) == STORE_OK);
+	ck_assert(stream_lasts(f, upto, MODEL_SUBJECTS, &found, NULL) == STORE_OK);
 	for (uint64_t seq = upto < ms->last ? upto : ms->last; seq > 0; seq--) {
 		const struct model_message *m = &ms->messages[seq];
 
@@ -514,10 +516,11 @@ look_more(const struct model_stream *ms, struct stream *s, struct seed *seed)
 			continue;
 		seen[m->subject] = true;
 		expect++;
-		ck_assert_uint_le(expect, n);
-		ck_assert_uint_eq(seqs[n - expect], seq);
+		ck_assert_uint_le(expect, found.count);
+		ck_assert_uint_eq(found.seqs[found.count - expect], seq);
 	}
-	ck_assert_uint_eq(n, expect);
+	ck_assert_uint_eq(found.count, expect);
+	free(found.seqs);
 	stream_filter_free(f);
 	for (uint64_t seq = ms->last; seq > 0; seq--)
 		if (ms->messages[seq].here && ms->messages[seq].time >= time)

@@ -290,15 +290,15 @@ lasts(struct stream *s)
 {
 	const struct str subjects[] = { STR("rare.1"), STR("rare.3"), STR("w.x.made"), STR("none") };
 	struct stream_filter *f = stream_filter_new(s, subjects, 4);
-	uint64_t seqs[8];
-	unsigned n;
+	struct stream_lasts found;
 	struct err err;
 
-	must(stream_lasts(f, UINT64_MAX, seqs, 8, &n, &err), &err);
-	ck_assert_uint_eq(n, 3);
-	ck_assert_uint_eq(seqs[0], 30500);
-	ck_assert_uint_eq(seqs[1], 37000);
-	ck_assert_uint_eq(seqs[2], 39000);
+	must(stream_lasts(f, UINT64_MAX, 8, &found, &err), &err);
+	ck_assert_uint_eq(found.count, 3);
+	ck_assert_uint_eq(found.seqs[0], 30500);
+	ck_assert_uint_eq(found.seqs[1], 37000);
+	ck_assert_uint_eq(found.seqs[2], 39000);
+	free(found.seqs);
 	stream_filter_free(f);
 }
 

@@ -220,7 +220,7 @@ START_TEST(subjects_come_and_go)
 		}
 		ck_assert_uint_eq(t.count, live);
 	}
-	subjects_free(&t);
+	subjects_clear(&t, NULL);
 }
 END_TEST
 
@@ -301,7 +301,7 @@ block_make(struct seed *seed, struct buf *file, struct contents_known *k)
 		struct record r = { .type = RECORD_MESSAGE, .seq = 100 + i, .time = 1,
 			.subject = name(seed_below(seed, 400), text) };
 
-		k->hashes[i] = (uint32_t)subject_hash(r.subject);
+		k->hashes[i] = subject_tag(r.subject);
 		if (k->steps[i / CONTENTS_STEP] == 0)
 			k->steps[i / CONTENTS_STEP] = (uint32_t)file->len;
 		put_record(file, &r);
@@ -341,7 +341,7 @@ contents_hold(const struct buf *b, const struct contents_known *k)
 		for (size_t at = from; at < end; at++) {
 			number = word(b, message + at);
 			ck_assert(at == from || number > last);
-			ck_assert_uint_eq(k->hashes[number], word(b, subject + 2 * i));
+			ck_assert_uint_eq((uint32_t)k->hashes[number], word(b, subject + 2 * i));
 			ck_assert((k->dead[number / 64] >> number % 64 & 1) == 0);
 			last = number;
 		}
@@ -354,7 +354,8 @@ contents_hold(const struct buf *b, const struct contents_known *k)
 START_TEST(contents_from_memory_as_from_the_file)
 {
 	struct seed seed = seed_start("contents");
-	uint32_t hashes[IN_BLOCK], steps[IN_BLOCK / CONTENTS_STEP + 1] = { 0 };
+	uint64_t hashes[IN_BLOCK];
+	uint32_t steps[IN_BLOCK / CONTENTS_STEP + 1] = { 0 };
 	uint64_t dead[IN_BLOCK / 64 + 1] = { 0 };
 	struct contents_known k = { .numbers = IN_BLOCK, .hashes = hashes, .steps = steps, .dead = dead,
 		.dead_words = IN_BLOCK / 64 + 1 };
@@ -362,9 +363,10 @@ START_TEST(contents_from_memory_as_from_the_file)
 
 	put_record(&file, &(struct record){ .type = RECORD_BLOCK, .seq = 100 });
 	block_make(&seed, &file, &k);
-	ck_assert_int_eq(contents_make(&k, &a), 0);
+	ck_assert_int_eq(contents_make(&k, &a), CONTENTS_DISTINCT);
 	ck_assert_int_eq(contents_collect(&(struct record_bytes){ .data = file.data, .n = file.len,
-		.uid = 7, .file = RECORD_IN_BLOCK, .number = 3 }, 100, 99 + IN_BLOCK, &b), 0);
+		.uid = 7, .file = RECORD_IN_BLOCK, .number = 3 }, 100, 99 + IN_BLOCK, &b),
+	    CONTENTS_DISTINCT);
 	ck_assert_uint_eq(a.len, b.len);
 	ck_assert_mem_eq(a.data, b.data, a.len);
 	contents_hold(&a, &k);

@@ -9,6 +9,7 @@
 
 #include "natsd-js/store/index/sums_priv.h"
 #include "natsd-js/store/store_priv.h"
+#include "natsd-js/store/walk.h"
 #include "tests/unit/natsd-js/store_dir.h"
 #include "tests/unit/natsd-js/store_rig.h"
 #include "tests/unit/unit.h"
@@ -67,14 +68,14 @@ end(void)
 }
 
 static void
-is_next_key(void *arg, struct str subject, const struct filter_state *state)
+is_next_key(void *arg, struct str subject, uint64_t messages)
 {
 	unsigned *next = arg;
 	char expected[32];
 
 	snprintf(expected, sizeof(expected), "k.%05u.v", (*next)++);
 	ck_assert(str_eq(subject, str_of(expected)));
-	ck_assert_uint_eq(state->messages, 1);
+	ck_assert_uint_eq(messages, 1);
 }
 
 /* Through a filter whose parts overlap, in pages of seven. */
@@ -96,12 +97,27 @@ expect_keys(unsigned count)
 }
 
 static bool
-count_visit(void *arg, struct str subject, struct sum *sum)
+count_visit(void *arg, struct str subject, const struct sum *sum)
 {
 	(void)subject;
 	(void)sum;
 	++*(unsigned *)arg;
 	return (true);
+}
+
+static void
+walk_filter(struct str filter, unsigned *visits)
+{
+	struct filter_tree tree = { .root = NULL };
+	struct filter_entry *entries = NULL;
+	struct walk *w;
+
+	ck_assert_int_eq(filter_tree_add(&tree, filter, visits, &entries), 0);
+	ck_assert(stream_sums_ready(rig_find(store, "S"), NULL) == STORE_OK);
+	w = walk_new(rig_find(store, "S"), &tree, count_visit, visits);
+	ck_assert(walk_run(w, steps_taken() + 300, NULL) == STORE_OK);
+	walk_free(w);
+	filter_tree_remove(&tree, &entries);
 }
 
 START_TEST(a_prefix_visits_only_its_subjects)
@@ -110,8 +126,8 @@ START_TEST(a_prefix_visits_only_its_subjects)
 
 	begin();
 	add_keys(50, 100); /* these are in memory only */
-	stream_sums_each(rig_find(store, "S"), STR("k.00007."), count_visit, &visits, NULL);
-	stream_sums_each(rig_find(store, "S"), STR("k.00077."), count_visit, &visits, NULL);
+	walk_filter(STR("k.00007.>"), &visits);
+	walk_filter(STR("k.00077.>"), &visits);
 	ck_assert_uint_eq(visits, 2);
 	expect_keys(100);
 	end();
@@ -131,7 +147,9 @@ START_TEST(a_long_listing_works_in_slices)
 	ck_assert(store_has_room(store, 0));
 	add_keys(11000, count);
 	f = stream_filter_new(rig_find(store, "S"), &STR("k.>"), 1);
+	steps_begin_turn(STEPS_SLICE);
 	while (stream_subjects_page(f, 5000, 10000, is_next_key, &next, &total, NULL) == STORE_BUSY) {
+		steps_begin_turn(STEPS_SLICE);
 		if (++slices == 2)
 			rig_checkpoint(store);
 		if (slices == 3 && _i == 1) { /* a change in between */
@@ -139,6 +157,7 @@ START_TEST(a_long_listing_works_in_slices)
 			count++;
 		}
 	}
+	steps_end_turn();
 	ck_assert_uint_ge(slices, 3);
 	ck_assert_uint_eq(total, count);
 	ck_assert_uint_eq(next, 15000);

@@ -1,0 +1,41 @@
+/*
+ * stream_ids - the message ids of a stream, for the other parts of the store.
+ */
+#ifndef NATSD_JS_STORE_STREAM_IDS_H
+#define NATSD_JS_STORE_STREAM_IDS_H
+
+#include "natsd-js/store/ids.h"
+#include "natsd-js/store/job.h"
+#include "natsd-js/store/store.h"
+
+#define IDS_NAME_BYTES 16
+#define IDS_STATE_MAX (8u + 28u * (IDS_FILES + 1))
+/* stream_ids_apply - recovery: one entry.  stream_ids_truncate - ids of what goes are void.  -1: no
+ * memory.
+ * stream_ids_prepare, stream_ids_put - with a message, whose place in the journal was begun with
+ *	STREAM_IDS_ROOM more.
+ * stream_ids_failed - the message with this sequence was not stored after all.
+ * stream_ids_know - all of them are in memory.
+ * stream_ids_cut, stream_ids_landed - as those of the sums.
+ * stream_ids_state, stream_ids_load - what the state file says of their files. */
+#define STREAM_IDS_ROOM (JOURNAL_RECORD_HEAD + IDS_ENTRY_BYTES + 8u)
+int stream_ids_apply(struct stream *, const struct id_entry *);
+int stream_ids_truncate(struct stream *, uint64_t last);
+enum store_result stream_ids_admit(struct stream *, size_t count, struct err *); /* within id_cache */
+enum store_result stream_ids_prepare(struct stream *, struct err *);
+void stream_ids_put(struct stream *, struct str id, uint64_t seq, int64_t time);
+void stream_ids_failed(struct stream *, uint64_t seq);
+enum store_result stream_ids_know(struct stream *, struct err *);
+int stream_ids_cut(struct stream *, struct job *);
+void stream_ids_landed(struct stream *, const struct job *);
+size_t stream_ids_state(const struct stream *, uint8_t *to, uint32_t *first);
+int stream_ids_load(struct stream *, struct str payload);
+void stream_ids_free(struct stream *);
+
+/* ids_file.c: of the thread of the jobs */
+void ids_file_name(char name[IDS_NAME_BYTES], uint32_t number);
+int job_ids_write(struct disk *, struct job *, struct err *);
+int job_ids_sync(struct disk *, struct job *, struct err *);
+int job_ids_unlink(struct disk *, struct job *, struct err *);
+
+#endif

@@ -1,0 +1,520 @@
+/*
+ * Sliced calls, each in turns of the smallest size, while the stream changes between the turns.  Their
+ * answers are compared with a model as it is when they come.
+ */
+#include "config.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/subject/subject.h"
+#include "tests/unit/natsd-js/slice_rig.h"
+#include "tests/unit/seed.h"
+#include "tests/unit/unit.h"
+
+#define SUBJECTS 900u
+#define SEQS 60000u
+#define GONE UINT16_MAX
+#define PARTS_MAX 40u
+#define TURNS_MAX 20000u
+
+static struct slice_rig rig;
+static struct seed seed;
+static char names[SUBJECTS][48];
+static uint16_t model[SEQS]; /* the subject of each sequence */
+static uint64_t last;
+
+struct question {
+	struct stream_filter *filter;
+	char parts[PARTS_MAX][48];
+	bool matches[SUBJECTS];
+};
+
+/* ---- the stream and its model ---- */
+
+static void
+note_removal(void *arg, uint64_t first, uint64_t upto, struct str subject, enum removal why)
+{
+	(void)arg;
+	(void)subject;
+	(void)why;
+	for (uint64_t seq = first; seq <= upto; seq++)
+		model[seq] = GONE;
+}
+
+static void
+append(unsigned subject)
+{
+	last = slice_rig_append(&rig, (struct store_message){ .subject = str_of(names[subject]) });
+	model[last] = (uint16_t)subject;
+}
+
+static void
+append_any(void)
+{
+	append(seed_below(&seed, seed_below(&seed, 2) == 0 ? 5 : SUBJECTS));
+}
+
+static void
+begin(int place, unsigned messages)
+{
+	static const char *const forms[] = { "s.%u.%u", "s.%u.%u", "s.%u.%u", "s.%u-%u", "t.%u.%u.x",
+		"s.%u.a.b.c.d.e.f.g.h.i.j.k.l.%u" };
+
+	seed = seed_start("slices");
+	for (unsigned i = 0; i < SUBJECTS; i++) {
+		const char *form = forms[i / 150];
+		const char *second = strrchr(form, '%');
+
+		(void)snprintf(names[i], sizeof(names[i]), "%.2s%u%.*s%u%s", form, i % 7,
+		    (int)(second - form - 4), form + 4, i / 7, second + 2);
+	}
+	slice_rig_begin(&rig, (enum sums_place)place, 16u << 10);
+	stream_tell(rig.stream, note_removal, NULL);
+	for (last = 0; last < messages;)
+		append_any();
+	slice_rig_settle(&rig);
+}
+
+static void
+remove_near(uint64_t seq)
+{
+	while (seq > 0 && seq <= last && stream_remove(rig.stream, seq, NULL) == STORE_BUSY)
+		slice_rig_settle(&rig);
+}
+
+/* What other clients do between two turns; `rare` changes make unfinished calls begin again. */
+static void
+disturb(bool rare)
+{
+	unsigned chance = seed_below(&seed, 2000);
+	uint64_t purged;
+
+	if (chance < 500 && last + 1 < SEQS)
+		append_any();
+	else if (chance < 600)
+		remove_near(seed_below(&seed, (unsigned)last + 1));
+	else if (chance < 700)
+		remove_near(stream_first_seq(rig.stream));
+	else if (chance < 800)
+		remove_near(last - seed_below(&seed, 3));
+	else if (chance < 820)
+		(void)stream_purge_filter(rig.stream, str_of(names[seed_below(&seed, SUBJECTS - 5) + 5]),
+		    0, 0, &purged, NULL);
+	else if (chance < 830)
+		slice_rig_settle(&rig);
+	else if (chance == 830 && rare && stream_truncate(rig.stream, last - 5, NULL) == STORE_OK)
+		last -= 5;
+}
+
+/* true: the call has to be repeated. */
+static bool
+again(enum store_result result, unsigned *turns)
+{
+	if (result != STORE_BUSY)
+		return (false);
+	if (++*turns == TURNS_MAX)
+		ck_abort_msg("it does not end");
+	disturb(true);
+	return (true);
+}
+
+static void
+random_part(char *text, size_t room)
+{
+	struct subject_iter tokens = subject_iter(str_of(names[seed_below(&seed, SUBJECTS)]));
+	unsigned wild = seed_below(&seed, 4);
+	struct str token;
+	size_t n = 0;
+
+	while (subject_next(&tokens, &token)) {
+		unsigned chance = seed_below(&seed, 12);
+
+		if (chance < 2 * wild)
+			token = chance == 0 ? STR(">") : STR("*");
+		n += (size_t)snprintf(text + n, room - n, "%s" STR_FMT, n > 0 ? "." : "", STR_ARG(token));
+		if (str_eq(token, STR(">")))
+			break;
+	}
+}
+
+static void
+ask(struct question *q)
+{
+	unsigned n = seed_below(&seed, 3) > 0 ? 1 : 1 + seed_below(&seed, PARTS_MAX) / (1 + seed_below(&seed, 8));
+	struct str parts[PARTS_MAX];
+
+	memset(q->matches, 0, sizeof(q->matches));
+	for (unsigned i = 0; i < n; i++) {
+		random_part(q->parts[i], sizeof(q->parts[i]));
+		parts[i] = str_of(seed_below(&seed, 8) == 0 ? names[seed_below(&seed, 5)] : q->parts[i]);
+		for (unsigned k = 0; k < SUBJECTS; k++)
+			q->matches[k] |= subject_matches(str_of(names[k]), parts[i]);
+	}
+	q->filter = stream_filter_new(rig.stream, parts, n);
+	ck_assert_ptr_nonnull(q->filter);
+}
+
+static bool
+is_match(const struct question *q, uint64_t seq)
+{
+	return (seq > 0 && model[seq] != GONE && q->matches[model[seq]]);
+}
+
+static struct filter_state
+expected(const struct question *q, uint64_t from)
+{
+	struct filter_state st = { .messages = 0 };
+
+	for (uint64_t seq = from; seq <= last; seq++) {
+		if (!is_match(q, seq))
+			continue;
+		st.first_seq = st.messages++ == 0 ? seq : st.first_seq;
+		st.last_seq = seq;
+	}
+	return (st);
+}
+
+/* ---- looking up ---- */
+
+/* true: it is unfinished. */
+static bool
+next_slice(const struct question *q, uint64_t from)
+{
+	struct store_message m = { .seq = 0 };
+	enum store_result result;
+
+	IN_TURN(result, stream_next(q->filter, from, &m, NULL));
+	if (result == STORE_BUSY)
+		return (true);
+	ck_assert(result == STORE_OK || result == STORE_NONE);
+	ck_assert_uint_eq(m.seq, expected(q, from).first_seq);
+	return (false);
+}
+
+/* With a search on the same filter between its slices, and a start that may move. */
+static uint64_t
+check_count(const struct question *q, uint64_t from)
+{
+	uint64_t search = seed_below(&seed, (unsigned)last);
+	struct filter_state st, want;
+	enum store_result result;
+	unsigned turns = 0;
+
+	do {
+		if (seed_below(&seed, 20) == 0)
+			from += seed_below(&seed, 3);
+		if (seed_below(&seed, 4) == 0 && !next_slice(q, search))
+			search = seed_below(&seed, (unsigned)last);
+		IN_TURN(result, stream_filtered(q->filter, from, &st, NULL));
+	} while (again(result, &turns));
+	want = expected(q, from);
+	ck_assert(result == STORE_OK);
+	ck_assert_uint_eq(st.messages, want.messages);
+	ck_assert_uint_eq(st.first_seq, want.first_seq);
+	ck_assert_uint_eq(st.last_seq, want.last_seq);
+	return (from);
+}
+
+START_TEST(counts_and_searches_are_exact)
+{
+	struct question q;
+
+	begin(_i, 4000);
+	for (unsigned round = 0; round < 60; round++) {
+		uint64_t from = round % 4 == 0 ? 0 : seed_below(&seed, (unsigned)last + 2);
+		unsigned turns = 0;
+
+		ask(&q);
+		for (unsigned i = 0; i < 5; i++) {
+			from = check_count(&q, from);
+			while (again(next_slice(&q, from) ? STORE_BUSY : STORE_OK, &turns))
+				;
+			for (unsigned k = seed_below(&seed, 40); k > 0; k--)
+				disturb(true);
+			from = i == 3 ? from / 2 : from + seed_below(&seed, 200);
+		}
+		stream_filter_free(q.filter);
+	}
+	slice_rig_end(&rig);
+}
+END_TEST
+
+static void
+check_lasts(const struct question *q, uint64_t upto)
+{
+	bool seen[SUBJECTS] = { false };
+	struct stream_lasts found;
+	enum store_result result;
+	unsigned turns = 0;
+
+	do
+		IN_TURN(result, stream_lasts(q->filter, upto, SIZE_MAX, &found, NULL));
+	while (again(result, &turns));
+	ck_assert(result == STORE_OK);
+	for (uint64_t seq = upto < last ? upto : last; seq > 0; seq--) {
+		if (!is_match(q, seq) || seen[model[seq]])
+			continue;
+		seen[model[seq]] = true;
+		if (found.count == 0 || found.seqs[--found.count] != seq)
+			ck_abort_msg("%" PRIu64 " is missing", seq);
+	}
+	ck_assert_uint_eq(found.count, 0);
+	free(found.seqs);
+}
+
+struct page_seen {
+	char previous[48];
+	uint64_t messages[SUBJECTS], count;
+};
+
+static void
+see_row(void *arg, struct str subject, uint64_t messages)
+{
+	struct page_seen *p = arg;
+	unsigned i = 0;
+
+	while (!str_eq(subject, str_of(names[i])))
+		i++;
+	if (str_cmp(str_of(p->previous), subject) >= 0 || messages != p->messages[i])
+		ck_abort_msg("%s is out of order, or its count is wrong", names[i]);
+	memcpy(p->previous, names[i], sizeof(p->previous));
+	p->count++;
+}
+
+static void
+check_page(const struct question *q, uint64_t offset)
+{
+	enum store_result result;
+	uint64_t total, subjects;
+	struct page_seen p;
+	unsigned turns = 0;
+
+	do {
+		p = (struct page_seen){ .count = 0 };
+		subjects = 0;
+		for (uint64_t seq = 1; seq <= last; seq++)
+			if (is_match(q, seq))
+				subjects += p.messages[model[seq]]++ == 0;
+		IN_TURN(result, stream_subjects_page(q->filter, offset, 50, see_row, &p, &total, NULL));
+	} while (again(result, &turns));
+	ck_assert(result == STORE_OK);
+	ck_assert_uint_eq(total, subjects);
+	subjects = subjects > offset ? subjects - offset : 0;
+	ck_assert_uint_eq(p.count, subjects < 50 ? subjects : 50);
+}
+
+START_TEST(lasts_and_pages_are_exact)
+{
+	struct question q;
+
+	begin(_i, 3000);
+	for (unsigned round = 0; round < 25; round++) {
+		ask(&q);
+		check_lasts(&q, round % 2 == 0 ? UINT64_MAX : seed_below(&seed, (unsigned)last));
+		check_page(&q, 0);
+		disturb(true);
+		check_page(&q, 50);
+		stream_filter_free(q.filter);
+	}
+	slice_rig_end(&rig);
+}
+END_TEST
+
+/* More is appended between two turns than one turn can read. */
+START_TEST(writers_do_not_keep_an_answer_away)
+{
+	struct stream_filter *f;
+	struct filter_state st;
+	struct store_message m;
+	enum store_result result;
+	unsigned turns;
+
+	begin(SUMS_IN_MEMORY, 3000);
+	f = stream_filter_new(rig.stream, &STR("*.*.*.none"), 1);
+	for (int count = 0; count < 2; count++) {
+		for (turns = 0, result = STORE_BUSY; result == STORE_BUSY; turns++) {
+			for (unsigned i = 0; i < 150; i++)
+				(void)slice_rig_append(&rig, (struct store_message){ .subject = STR("s.0.0") });
+			IN_TURN(result, count ? stream_filtered(f, 9, &st, NULL) : stream_next(f, 1, &m, NULL));
+			ck_assert_uint_lt(turns, 500);
+		}
+		ck_assert_uint_gt(turns, 1);
+		ck_assert(result == (count ? STORE_OK : STORE_NONE));
+	}
+	stream_filter_free(f);
+	slice_rig_end(&rig);
+}
+END_TEST
+
+START_TEST(a_digest_is_that_of_its_end)
+{
+	enum store_result result;
+	uint64_t sliced, whole;
+	unsigned turns = 0;
+
+	begin(SUMS_IN_MEMORY, 3000);
+	do {
+		if (turns % 8 == 7 && turns < 40)
+			remove_near(100 + turns);
+		IN_TURN(result, stream_digest(rig.stream, 5, 900, &sliced, NULL));
+		if (result == STORE_BUSY)
+			IN_TURN(whole, stream_digest(rig.stream, 7, 2000, &whole, NULL));
+	} while (result == STORE_BUSY && ++turns < TURNS_MAX);
+	ck_assert_uint_gt(turns, 3);
+	ck_assert(stream_digest(rig.stream, 5, 900, &whole, NULL) == STORE_OK);
+	ck_assert_uint_eq(sliced, whole);
+	slice_rig_end(&rig);
+}
+END_TEST
+
+/* ---- removing ---- */
+
+enum bulk { BY_FILTER, KEEP_OF_FILTER, BELOW, KEEP, TRUNCATE, PER_SUBJECT, BY_AGE, BULKS };
+
+static enum store_result
+bulk_slice(enum bulk what)
+{
+	uint64_t purged;
+
+	switch (what) {
+	case BY_FILTER:
+	case KEEP_OF_FILTER:
+		return (stream_purge_filter(rig.stream, STR("s.*.*"), 0, what == BY_FILTER ? 0 : 10,
+		    &purged, NULL));
+	case BELOW:
+		return (stream_purge_below(rig.stream, 7991, &purged, NULL));
+	case KEEP:
+		return (stream_purge_keep(rig.stream, 10, &purged, NULL));
+	case TRUNCATE:
+		return (stream_truncate(rig.stream, 10, NULL));
+	case PER_SUBJECT:
+		return (stream_enforce(rig.stream, &(struct stream_limits){ .max_per_subject = 1 }, NULL,
+		    NULL));
+	case BY_AGE:
+	case BULKS:
+		break;
+	}
+	return (stream_expire(rig.stream, NS_PER_S, NULL, NULL, NULL));
+}
+
+START_TEST(bulk_removals_take_turns)
+{
+	enum bulk what = (enum bulk)_i;
+	struct stream_state before, after;
+	uint64_t of_filter = 0, left[BULKS];
+	enum store_result result;
+	unsigned turns = 0;
+
+	begin(SUMS_IN_INDEX, 8000);
+	stream_state(rig.stream, &before);
+	for (uint64_t seq = 1; seq <= last; seq++)
+		of_filter += subject_matches(str_of(names[model[seq]]), STR("s.*.*"));
+	left[BY_FILTER] = 8000 - of_filter;
+	left[KEEP_OF_FILTER] = left[BY_FILTER] + 10;
+	left[BELOW] = left[KEEP] = left[TRUNCATE] = 10;
+	left[PER_SUBJECT] = before.subjects;
+	left[BY_AGE] = 0;
+	stream_max_age(rig.stream, what == BY_AGE, NS_PER_S);
+	do {
+		if (!store_has_room(rig.store, 0))
+			slice_rig_settle(&rig);
+		IN_TURN(result, bulk_slice(what));
+		(void)store_wait(rig.store, NULL);
+	} while (result == STORE_BUSY && ++turns < TURNS_MAX);
+	ck_assert(result == STORE_OK);
+	ck_assert_uint_gt(turns, 20);
+	slice_rig_reopen(&rig);
+	stream_state(rig.stream, &after);
+	ck_assert_uint_eq(after.messages, left[what]);
+	slice_rig_end(&rig);
+}
+END_TEST
+
+/* Checkpoints, giving up sums and freeing them, all inside turns. */
+START_TEST(upkeep_takes_turns)
+{
+	struct stream_state st;
+	uint64_t purged;
+	char subject[32];
+
+	slice_rig_begin(&rig, SUMS_IN_INDEX, 1u << 20);
+	rig.options.subject_cache = 8u << 20;
+	rig.options.write_age_ns = 0;
+	slice_rig_reopen(&rig);
+	for (unsigned round = 0; round < 2; round++) {
+		for (unsigned i = 0; i < 12000; i++) {
+			(void)snprintf(subject, sizeof(subject), "k.%u.v", i);
+			(void)slice_rig_append(&rig, (struct store_message){ .subject = str_of(subject) });
+		}
+		for (unsigned turn = 0; turn < 400; turn++) {
+			(void)slice_rig_append(&rig, (struct store_message){ .subject = STR("k.11999.v") });
+			(void)store_wait(rig.store, NULL);
+			steps_begin_turn(STEPS_SLICE_MIN);
+			if (round == 0 && turn == 30)
+				ck_assert(stream_purge_all(rig.stream, &purged, NULL) == STORE_OK);
+			store_turn(rig.store, mono_now());
+			steps_end_turn();
+		}
+	}
+	ck_assert_uint_lt(store_cached_bytes(rig.store), 4096);
+	slice_rig_reopen(&rig);
+	stream_state(rig.stream, &st);
+	ck_assert_uint_eq(st.subjects, 12000);
+	ck_assert(stream_last(rig.stream, STR("k.11999.v"), UINT64_MAX, &(struct store_message){ 0 },
+	    NULL) == STORE_OK);
+	slice_rig_end(&rig);
+}
+END_TEST
+
+/* ---- small state ---- */
+
+static bool
+see_key(void *arg, struct str key, struct str value)
+{
+	unsigned *next = arg;
+	char want[32];
+
+	(void)value;
+	(void)snprintf(want, sizeof(want), "b/%05u", *next);
+	if (!str_eq(key, str_of(want)))
+		ck_abort_msg("%s is missing", want);
+	*next += 2;
+	return (true);
+}
+
+START_TEST(keys_are_listed_in_order)
+{
+	struct stream_keys_cursor cursor = { .n = 0 };
+	unsigned next = 0, turns = 0;
+	enum store_result result;
+	char key[32];
+
+	slice_rig_begin(&rig, SUMS_IN_MEMORY, 4096);
+	for (unsigned i = 0; i < 6000; i++) {
+		(void)snprintf(key, sizeof(key), "%c/%05u", "abc"[i % 3], i / 3 * 7 % 2000);
+		ck_assert(stream_put(rig.stream, str_of(key), STR("v"), NULL) == STORE_OK);
+	}
+	for (unsigned i = 1; i < 2000; i += 2) {
+		(void)snprintf(key, sizeof(key), "b/%05u", i);
+		if (stream_unset(rig.stream, str_of(key), NULL) != STORE_OK)
+			ck_abort();
+	}
+	do
+		IN_TURN(result, stream_keys_from(rig.stream, STR("b/"), &cursor, see_key, &next));
+	while (result == STORE_BUSY && ++turns < TURNS_MAX);
+	ck_assert_uint_gt(turns, 5);
+	ck_assert_uint_eq(next, 2000);
+	slice_rig_end(&rig);
+}
+END_TEST
+
+UNIT_MAIN("store_slices",
+    tcase_add_loop_test(tc, counts_and_searches_are_exact, 0, SUMS_PLACES);
+    tcase_add_loop_test(tc, lasts_and_pages_are_exact, 0, SUMS_PLACES);
+    tcase_add_test(tc, writers_do_not_keep_an_answer_away);
+    tcase_add_test(tc, a_digest_is_that_of_its_end);
+    tcase_add_loop_test(tc, bulk_removals_take_turns, 0, BULKS);
+    tcase_add_test(tc, upkeep_takes_turns);
+    tcase_add_test(tc, keys_are_listed_in_order);)
