@@ -4,15 +4,15 @@ COPY . /src
 RUN /src/contrib/debian package
 
 FROM debian:12-slim
-COPY --from=build /src/build/package/natsd_*.deb /tmp/
-# The user has a fixed number, so that a volume fits every later image.
-RUN useradd --uid 4222 --user-group --home-dir / --shell /usr/sbin/nologin _natsjs && \
+COPY --from=build /src/build/package/natsd_*.deb /src/contrib/image/ /tmp/
+# The users come first, with fixed numbers, so that a volume fits every later image.
+# wget is for the health checks that are written for the official image.
+RUN sh /tmp/layout && \
     apt-get update && \
-    apt-get install -y --no-install-recommends /tmp/natsd_*.deb ca-certificates && \
-    rm -r /tmp/natsd_*.deb /var/lib/apt/lists/*
-USER 4222:4222
+    apt-get install -y --no-install-recommends /tmp/natsd_*.deb ca-certificates wget && \
+    rm -r /tmp/* /var/lib/apt/lists/*
 WORKDIR /var/lib/natsd
 VOLUME /var/lib/natsd
 EXPOSE 4222 6222 8222
-ENTRYPOINT ["natsd-supervisor"]
-CMD ["--jetstream", "--store_dir", "/var/lib/natsd", "--http_port", "8222"]
+ENTRYPOINT ["docker-entrypoint.sh"]
+CMD ["nats-server", "--config", "/etc/nats/nats-server.conf"]

@@ -1,5 +1,5 @@
 EXTRA_DIST += contrib/debian contrib/deb contrib/natsd.service.in contrib/natsd.rc \
-	contrib/container.md Containerfile .dockerignore .ci/run .clang-format
+	contrib/container.md contrib/image Containerfile .dockerignore .ci/run .clang-format
 
 bashcompletiondir = $(datadir)/bash-completion/completions
 dist_bashcompletion_DATA = contrib/completion/natsd-supervisor contrib/completion/nats-server \

@@ -3,6 +3,7 @@ SUPERVISOR_TESTS = \
 	tests/system/supervisor/options.py \
 	tests/system/supervisor/files.py \
 	tests/system/supervisor/access.py \
+	tests/system/supervisor/container.py \
 	tests/system/supervisor/flags.py \
 	tests/system/supervisor/reload.py \
 	tests/system/supervisor/reload_access.py \
