@@ -17,6 +17,21 @@ AM_PROG_AR
 AC_CANONICAL_HOST
 PKG_PROG_PKG_CONFIG
 
+# natsd could compile elsewhere, but would not run: the store maps more than 32 bits can address, and
+# the system-call filter lists the calls that glibc makes on two architectures.
+AC_DEFUN([NATSD_REQUIRE], [
+  AC_MSG_CHECKING([for $1])
+  AC_PREPROC_IFELSE([AC_LANG_SOURCE([[
+#include <stdint.h>
+#if !($2)
+#error
+#endif]])], [AC_MSG_RESULT([yes])], [AC_MSG_RESULT([no]); AC_MSG_ERROR([natsd needs $1])])
+])
+NATSD_REQUIRE([a 64-bit system], [UINTPTR_MAX == UINT64_MAX])
+AS_CASE([$host_os], [linux*], [
+  NATSD_REQUIRE([x86-64 or AArch64], [defined(__x86_64__) || defined(__AARCH64EL__)])
+  NATSD_REQUIRE([glibc 2.34 or later], [__GLIBC__ * 100 + __GLIBC_MINOR__ >= 234])])
+
 # nats-server's version that this server shows to clients and tools.
 AC_DEFINE([NATS_VERSION], ["2.15.4"], [the nats-server release whose wire, API and tools we speak])
 
@@ -27,7 +42,8 @@ AC_ARG_ENABLE([fuzzing], [AS_HELP_STRING([--enable-fuzzing], [libFuzzer targets;
 AC_ARG_ENABLE([killpoints], [AS_HELP_STRING([--enable-killpoints],
     [test build: named places where a role stops dead, see common/base/killpoint.h])])
 AC_ARG_ENABLE([lto], [AS_HELP_STRING([--disable-lto], [no link-time optimisation: links faster])])
-AC_ARG_ENABLE([werror], [AS_HELP_STRING([--disable-werror], [warnings are not errors])])
+AC_ARG_ENABLE([werror], [AS_HELP_STRING([--enable-werror],
+    [warnings are errors; the default with a sanitizer, fuzzing or kill points])])
 
 # Each flag is tried by itself, so that gcc and clang both get all they know.
 WARN_CFLAGS=
@@ -68,7 +84,6 @@ NATSD_TRY_CFLAG([WARN_CFLAGS], [-Wswitch-enum])
 NATSD_TRY_CFLAG([WARN_CFLAGS], [-Wundef])
 NATSD_TRY_CFLAG([WARN_CFLAGS], [-Wvla])
 NATSD_TRY_CFLAG([WARN_CFLAGS], [-Wimplicit-fallthrough])
-AS_IF([test "x$enable_werror" != xno], [WARN_CFLAGS="$WARN_CFLAGS -Werror"])
 
 san=no
 AS_IF([test "x$enable_asan" = xyes], [san=yes; SAN_FLAGS="$SAN_FLAGS -fsanitize=address"
@@ -87,11 +102,17 @@ AM_CONDITIONAL([SANITIZED], [test $san = yes])
 AS_IF([test $san = yes], [SAN_FLAGS="$SAN_FLAGS -fno-omit-frame-pointer"
   AC_DEFINE([NATSD_SANITIZED], [1], [a sanitizer is linked in: it opens files of its own])])
 
+# Other compilers and libraries give other warnings, which must not stop a user's build.
+AS_IF([test $san = yes || test "x$enable_killpoints" = xyes], [: ${enable_werror=yes}])
+AS_IF([test "x$enable_werror" = xyes], [WARN_CFLAGS="$WARN_CFLAGS -Werror"])
+
 NATSD_TRY_CFLAG([HARDEN_CFLAGS], [-fPIE])
 NATSD_TRY_CFLAG([HARDEN_CFLAGS], [-fstack-protector-strong])
 NATSD_TRY_CFLAG([HARDEN_CFLAGS], [-fstack-clash-protection])
 NATSD_TRY_CFLAG([HARDEN_CFLAGS], [-fcf-protection=full])
-AS_IF([test $san = no], [HARDEN_CFLAGS="$HARDEN_CFLAGS -U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2"])
+# Without optimisation it has no effect, and glibc warns.
+AS_IF([test $san = no], [AC_COMPILE_IFELSE([AC_LANG_SOURCE([[int optimises = __OPTIMIZE__;]])],
+  [HARDEN_CFLAGS="$HARDEN_CFLAGS -U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2"])])
 # gcc clears small structs with `rep stos`, whose start-up is a tenth of the cost of a message.
 AS_IF([test $san = no], [NATSD_TRY_CFLAG([HARDEN_CFLAGS], [-mstringop-strategy=libcall])])
 NATSD_TRY_LDFLAG([HARDEN_LDFLAGS], [-pie])

@@ -70,7 +70,7 @@ int
 coding_keys_add(struct coding_keys *keys, struct str key, struct err *err)
 {
 	struct coding_key *k = &keys->list[keys->count];
-	uint8_t id[sizeof(k->id)];
+	uint8_t id[sizeof(k->id)] = { 0 };
 	struct rd in = rd_of(id, sizeof(id));
 
 	if (key.n == 0)

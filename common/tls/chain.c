@@ -4,6 +4,7 @@
 #include <openssl/x509v3.h>
 #include <stdbool.h>
 #include <string.h>
+#include <time.h>
 
 #include "common/tls/chain.h"
 
@@ -39,9 +40,9 @@ contains(const STACK_OF(X509) *certs, const X509 *cert)
 /* ---- one certificate ---- */
 
 static bool
-is_understood(X509_EXTENSION *extension)
+is_understood(const ASN1_OBJECT *extension)
 {
-	switch (OBJ_obj2nid(X509_EXTENSION_get_object(extension))) {
+	switch (OBJ_obj2nid(extension)) {
 	case NID_basic_constraints:
 	case NID_certificate_policies:
 	case NID_crl_distribution_points:
@@ -84,18 +85,19 @@ key_is_usable(const EVP_PKEY *key, bool anchor)
 static bool
 is_valid(struct search *s, X509 *cert, bool anchor)
 {
+	time_t now = time(NULL);
+	int begins = ASN1_TIME_cmp_time_t(X509_get0_notBefore(cert), now);
+
 	if ((X509_get_extension_flags(cert) & EXFLAG_INVALID) != 0 ||
 	    ASN1_STRING_type(X509_get0_serialNumber(cert)) == V_ASN1_NEG_INTEGER)
 		return (fail(s, X509_V_ERR_CERT_REJECTED));
-	for (int i = 0; i < X509_get_ext_count(cert); i++) {
-		X509_EXTENSION *extension = X509_get_ext(cert, i);
-
-		if (X509_EXTENSION_get_critical(extension) && !is_understood(extension))
+	for (int i = 0; i < X509_get_ext_count(cert); i++)
+		if (X509_EXTENSION_get_critical(X509_get_ext(cert, i)) &&
+		    !is_understood(X509_EXTENSION_get_object(X509_get_ext(cert, i))))
 			return (fail(s, X509_V_ERR_UNHANDLED_CRITICAL_EXTENSION));
-	}
-	if (X509_cmp_current_time(X509_get0_notBefore(cert)) >= 0)
+	if (begins != -1 && begins != 0) /* -2: the time is malformed */
 		return (fail(s, X509_V_ERR_CERT_NOT_YET_VALID));
-	if (X509_cmp_current_time(X509_get0_notAfter(cert)) <= 0)
+	if (ASN1_TIME_cmp_time_t(X509_get0_notAfter(cert), now) <= 0)
 		return (fail(s, X509_V_ERR_CERT_HAS_EXPIRED));
 	if ((X509_get_extended_key_usage(cert) & (s->usage | XKU_ANYEKU)) == 0)
 		return (fail(s, X509_V_ERR_INVALID_PURPOSE));

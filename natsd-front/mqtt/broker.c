@@ -2,6 +2,7 @@
 
 #include "natsd-front/mqtt/broker.h"
 
+#include <sodium.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -24,7 +25,7 @@ mqtt_unique(char out[MQTT_UNIQUE_CHARS + 1])
 {
 	static const char digits[] = "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
 
-	arc4random_buf(out, MQTT_UNIQUE_CHARS);
+	randombytes_buf(out, MQTT_UNIQUE_CHARS);
 	for (size_t i = 0; i < MQTT_UNIQUE_CHARS; i++)
 		out[i] = digits[(uint8_t)out[i] % (sizeof(digits) - 1)];
 	out[MQTT_UNIQUE_CHARS] = '\0';

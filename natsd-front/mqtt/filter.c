@@ -2,6 +2,7 @@
 
 #include "natsd-front/mqtt/filter.h"
 
+#include <sodium.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -50,7 +51,7 @@ mqtt_releases_name(struct mqtt_session *s)
 	s->releases.inbox.ctx = s;
 	mqtt_consumer_init(s->tenant, &s->releases);
 	if (s->ledger.token == 0)
-		s->ledger.token = arc4random() | 1u;
+		s->ledger.token = randombytes_random() | 1u;
 }
 
 static int

@@ -1,5 +1,6 @@
 #include "config.h"
 
+#include <sodium.h>
 #include <stdint.h>
 #include <stdlib.h>
 
@@ -20,7 +21,7 @@ name_make(char out[NAME_SHORT])
 {
 	uint8_t chance[NAME_SHORT - 1];
 
-	arc4random_buf(chance, sizeof(chance));
+	randombytes_buf(chance, sizeof(chance));
 	name_of(chance, out, NAME_SHORT - 1);
 }
 
@@ -29,7 +30,7 @@ name_unique(char out[NAME_LONG])
 {
 	uint8_t chance[NAME_LONG - 1];
 
-	arc4random_buf(chance, sizeof(chance));
+	randombytes_buf(chance, sizeof(chance));
 	name_of(chance, out, NAME_LONG - 1);
 }
 
@@ -38,6 +39,6 @@ random_u64(void)
 {
 	uint64_t value;
 
-	arc4random_buf(&value, sizeof(value));
+	randombytes_buf(&value, sizeof(value));
 	return (value);
 }
