@@ -43,7 +43,7 @@ tls_handshake_step(struct tls_handshake *hs)
 {
 	struct tls *t = hs->tls;
 
-	t->io.in = hs->in.data + hs->in_at;
+	t->io.in = hs->in.data == NULL ? NULL : hs->in.data + hs->in_at; /* a client speaks first */
 	t->io.in_n = hs->in.len - hs->in_at;
 	hs->result = tls_handshake(t, &hs->out, &hs->why);
 	hs->in_at = hs->in.len - t->io.in_n;
