@@ -234,12 +234,17 @@ def authorities_in_folders():
 # ---- HTTP ----
 
 
-def web(handler, cert=None, port=0):
-	server = http.server.ThreadingHTTPServer(("127.0.0.1", port), handler)
+def tls_context(cert):
+	context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+	context.set_ciphers("DEFAULT:@SECLEVEL=0")  # it also shows weak certificates
+	context.load_cert_chain(cert.cert, cert.key)
+	return context
+
+
+def web(handler, cert=None):
+	server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), handler)
 	if cert:
-		context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-		context.load_cert_chain(cert.cert, cert.key)
-		server.socket = context.wrap_socket(server.socket, server_side=True)
+		server.socket = tls_context(cert).wrap_socket(server.socket, server_side=True)
 	return serving(server)
 
 
@@ -273,20 +278,15 @@ def resolver_follows_redirects_and_uses_no_proxy():
 
 @test(server=False, natsd_only=True)
 def resolver_verifies_like_other_clients():
-	"""libcurl alone would accept a name in the subject, and a signature with SHA-1."""
+	"""Neither a name in the subject nor a signature with SHA-1 will do."""
 	etc("127.0.0.1 accounts.test\n")
 	names = "subjectAltName=DNS:accounts.test"
 	for cert, valid in ((certs.make("web", CA, names), True), (certs.make("web", CA, names, digest="sha1"), False),
 	                    (certs.make("accounts.test", CA, "basicConstraints=CA:FALSE"), False)):
-		with web(Accounts) as httpd:
-			context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-			context.set_ciphers("DEFAULT:@SECLEVEL=0")
-			context.load_cert_chain(cert.cert, cert.key)
-			httpd.get_request = lambda c=context, s=httpd.socket: (c.wrap_socket(s.accept()[0], server_side=True), ("", 0))
-			with Server(by_url(f"https://accounts.test:{httpd.server_port}/jwt", CA), start=False) as server:
-				server.start(wait=False)
-				server.wait_log("Server is ready" if valid else "SSL certificate problem")
-				true(valid or server.process.wait(seconds(20)) == 1, "it started")
+		with web(Accounts, cert) as httpd, Server(by_url(f"https://accounts.test:{httpd.server_port}/jwt", CA), start=False) as server:
+			server.start(wait=False)
+			server.wait_log("Server is ready" if valid else "SSL certificate problem")
+			true(valid or server.process.wait(seconds(20)) == 1, "it started")
 
 
 def checks_peers(ocsp="ocsp_peer { verify: true, allow_when_ca_unreachable: true, ca_timeout: 60 }"):
@@ -321,11 +321,19 @@ def ocsp_uses_the_proxy():
 			self.path = "/" + path
 			super().do_GET()
 
+		def do_CONNECT(self):
+			proxied.append(self.path)
+			self.wfile.write(b"HTTP/1.0 200 OK\r\n\r\n")
+			with tls_context(CA.issue("responder", san="DNS:outer.test")).wrap_socket(self.connection.dup(), server_side=True) as tunnel:
+				Responder(tunnel, self.client_address, self.server)
+
 	with web(Proxy) as proxy, Server(checks_peers(), env={
-	    "HTTP_PROXY": f"http://127.0.0.1:{proxy.server_port}", "NO_PROXY": "other.test, *.inner.test"}) as server:
+	    "HTTP_PROXY": (url := f"http://127.0.0.1:{proxy.server_port}"), "HTTPS_PROXY": url,
+	    "NO_PROXY": "other.test, *.inner.test", "SSL_CERT_FILE": CA.cert}) as server:
 		for host in ("outer.test", f"ocsp.inner.test:{HTTPD.server_port}", f"127.0.0.1:{HTTPD.server_port}"):
 			refuses_revoked(server, f"http://{host}")
-	equal(proxied, ["outer.test"])
+		refuses_revoked(server, "https://outer.test")
+	equal(proxied, ["outer.test", "outer.test:443"])
 
 
 @test(server=False)
@@ -344,6 +352,9 @@ def only_the_responder_can_be_unreachable():
 	with Server(checks_peers()) as server:
 		true(admitted(server, Checked("revoked", responder="http://127.0.0.1:1")), "a responder that is down is excused")
 		true(not admitted(server, Checked("revoked", responder="http://127.0.0.1:x")), "a URL that was never tried is not")
+		reload(server, checks_peers("ocsp_peer { verify: true, allow_when_ca_unreachable: true, ca_timeout: 0.2 }"))
+		with socket.create_server(("127.0.0.1", 0)) as silent:
+			true(admitted(server, Checked("revoked", responder=f"http://127.0.0.1:{silent.getsockname()[1]}")), "a silent one is excused")
 
 
 @test(server=False, natsd_only=True)

@@ -12,6 +12,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "common/base/leaks.h"
 #include "common/sandbox/sandbox.h"
 
 #define LANDLOCK_CREATE_RULESET 444
@@ -27,6 +28,7 @@ confine(void)
 
 	ck_assert_msg(sandbox_enter(&(struct sandbox_request){ .role = ROLE_LOOKUP, .connects = true,
 	    .readable = readable }, &e) == 0, "%s", e.text);
+	leaks_search(NULL); /* links the hook that spares a confined process the search at its exit */
 }
 
 static void
