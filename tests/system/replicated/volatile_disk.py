@@ -12,7 +12,7 @@ LOG_BYTES = 1 << 31  # sparse
 
 def install(build, top):
 	"""Copies the programs to where the supervisor looks for them, and returns its path."""
-	for name in ("natsd-supervisor", "natsd-front", "natsd-raft", "natsd-js"):
+	for name in ("natsd-supervisor", "natsd-front", "natsd-lookup", "natsd-raft", "natsd-js"):
 		Path(top, name).mkdir()
 		folder = "tests/system/replicated" if name in ("natsd-raft", "natsd-js") else name
 		shutil.copy(Path(build, folder, name), Path(top, name))
