@@ -362,7 +362,7 @@ take_request(struct api_call *c, struct arena *memory)
 	if (asked.deliver_subject.n > FRAME_SUBJECT_MAX / 2 ||
 	    !subject_valid_publish(asked.deliver_subject) || js_is_reserved(asked.deliver_subject))
 		return (api_refuse(c, API_SNAPSHOT_DELIVER_SUBJECT_INVALID));
-	if (snapshot_begin(s->stored, &snapshot, &err) != STORE_OK)
+	if (snapshot_begin_messages(s->stored, &snapshot, &err) != STORE_OK)
 		return (api_fail(&c->why, API_STREAM_SNAPSHOT, err.text, NULL));
 	start(c, &asked, snapshot);
 	json_key(c->j, "config");

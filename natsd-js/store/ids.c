@@ -5,9 +5,14 @@
 #include <string.h>
 #include <xxhash.h>
 
+#include "common/base/keyed_hash.h"
+#include "common/base/steps.h"
 #include "natsd-js/store/ids.h"
 
 #define SLOTS_LEAST 64u
+#define SLOTS_SMALL 4096u /* of a part that is gone through at once */
+#define SLOTS_QUICK 65536u /* below it parts grow faster, so that there are few of them */
+#define FILTER_BITS 6u
 
 struct id_entry
 ids_entry(struct str id, uint64_t seq, int64_t time)
@@ -21,74 +26,115 @@ ids_entry(struct str id, uint64_t seq, int64_t time)
 }
 
 static bool
-is_void(const struct id_entry *e)
+is_over(const struct ids *ids, int64_t time)
 {
-	return (e->hash[0] == 0 && e->hash[1] == 0);
+	return (ids->window != IDS_NOT_SAID && time <= ids->now - ids->window);
 }
 
-static bool
-is_over(const struct ids *ids, const struct id_entry *e)
+bool
+ids_counts(const struct ids *ids, const struct id_part *p, const struct id_entry *e)
 {
-	return (ids->window != IDS_NOT_SAID && e->time <= ids->now - ids->window);
+	return (e->seq <= p->last_seq && e->time != IDS_UNKNOWN && !is_over(ids, e->time));
 }
 
-/* Where it is, or would go. */
-static struct id_entry *
-slot_of(struct id_entry *slots, size_t size, const struct id_entry *e)
+struct id_key
+ids_key(const struct id_entry *e)
 {
-	size_t at = (size_t)e->hash[0] & (size - 1);
+	struct id_key key = { .place = keyed_hash((struct str){ (const char *)e->hash,
+	    sizeof(e->hash) }) };
+	uint64_t more = key.place * UINT64_C(0x9e3779b97f4a7c15);
 
-	while (!is_void(&slots[at]) &&
-	    (slots[at].hash[0] != e->hash[0] || slots[at].hash[1] != e->hash[1]))
-		at = (at + 1) & (size - 1);
-	return (&slots[at]);
+	for (unsigned i = 0; i < FILTER_BITS; i++, more <<= 6)
+		key.bits |= UINT64_C(1) << (more >> 58);
+	return (key);
 }
 
-/* A table of the size for what is not over, and not above `last`.  -1: no memory. */
-static int
-rebuild(struct ids *ids, uint64_t last, size_t more)
+struct id_entry *
+ids_slot(struct id_entry *at, const struct id_entry *end, const struct id_entry *e)
 {
-	size_t live = more, size = SLOTS_LEAST;
-	struct id_entry *slots;
+	while (at < end && !ids_is_free(at) && (at->hash[0] != e->hash[0] || at->hash[1] != e->hash[1]))
+		at++;
+	return (at < end ? at : NULL);
+}
 
-	for (size_t i = 0; i < ids->size; i++)
-		live += !is_void(&ids->slots[i]) && !is_over(ids, &ids->slots[i]) &&
-		    ids->slots[i].seq <= last;
-	while (size < live * 2)
-		size *= 2;
-	slots = calloc(size, sizeof(*slots));
-	if (slots == NULL)
-		return (-1);
-	ids->used = 0;
-	for (size_t i = 0; i < ids->size; i++) {
-		const struct id_entry *e = &ids->slots[i];
+/* ---- parts ---- */
 
-		if (is_void(e) || is_over(ids, e) || e->seq > last)
-			continue;
-		*slot_of(slots, size, e) = *e;
-		ids->used++;
+/* About how many ids are not over, if those of a part came evenly. */
+static double
+live_ids(const struct ids *ids)
+{
+	double live = 0, edge = (double)ids->now - (double)ids->window;
+
+	for (const struct id_part *p = ids->parts; p < ids->parts + ids->part_count; p++) {
+		if (!is_over(ids, p->first_time))
+			live += p->used;
+		else if (!is_over(ids, p->last_time))
+			live += p->used * ((double)p->last_time - edge) /
+			    ((double)p->last_time - (double)p->first_time + 1);
 	}
-	free(ids->slots);
-	ids->slots = slots;
-	ids->size = size;
-	return (0);
+	return (live);
 }
 
-size_t
-ids_growth(const struct ids *ids, size_t count)
+static int
+part_add(struct ids *ids)
 {
-	size_t size = ids->size;
+	struct id_part p = { .size = SLOTS_LEAST, .last_seq = UINT64_MAX }, *parts = ids->parts;
+	double live = ids->part_count == 0 ? 0 : live_ids(ids);
 
-	while ((ids->used + count) * 4 > size * 3)
-		size = size == 0 ? SLOTS_LEAST : size * 2;
-	return ((size - ids->size) * sizeof(*ids->slots));
+	while (2 * p.size <= ids->part_slots_max && p.size < (p.size < SLOTS_QUICK ? 3 * live : live))
+		p.size *= 2;
+	if (ids->part_count == ids->part_room) {
+		parts = reallocarray(parts, 2 * (size_t)ids->part_room + 2, sizeof(*parts));
+		if (parts == NULL)
+			return (-1);
+		ids->parts = parts;
+		ids->part_room = 2 * ids->part_room + 2;
+	}
+	p.slots = calloc(p.size, sizeof(*p.slots));
+	p.filter = calloc(p.size / IDS_FILTER_SLOTS, sizeof(*p.filter));
+	if (p.slots == NULL || p.filter == NULL) {
+		free(p.slots);
+		free(p.filter);
+		return (-1);
+	}
+	p.first_time = p.last_time = ids->now;
+	parts[ids->part_count++] = p;
+	ids->bytes += p.size * sizeof(*p.slots);
+	return (0);
 }
 
 static int
 table_reserve(struct ids *ids)
 {
-	return (ids_growth(ids, 1) == 0 ? 0 : rebuild(ids, UINT64_MAX, 1));
+	return (ids->part_count > 0 && !ids->parts[ids->part_count - 1].closed ? 0 : part_add(ids));
 }
+
+uint32_t
+ids_over(const struct ids *ids)
+{
+	uint32_t n = 0;
+
+	while (n < ids->part_count && is_over(ids, ids->parts[n].last_time))
+		n++;
+	return (n);
+}
+
+void
+ids_drop(struct ids *ids, uint32_t parts)
+{
+	if (parts == 0)
+		return;
+	for (struct id_part *p = ids->parts; p < ids->parts + parts; p++) {
+		ids->bytes -= p->slots == NULL ? 0 : p->size * sizeof(*p->slots);
+		free(p->slots);
+		free(p->filter);
+		free(p->checks);
+	}
+	ids->part_count -= parts;
+	memmove(ids->parts, ids->parts + parts, ids->part_count * sizeof(*ids->parts));
+}
+
+/* ---- entries ---- */
 
 static int
 list_reserve(struct id_list *l)
@@ -109,34 +155,58 @@ list_reserve(struct id_list *l)
 int
 ids_reserve(struct ids *ids)
 {
-	return (table_reserve(ids) != 0 || list_reserve(&ids->fresh) != 0 ? -1 : 0);
+	return ((ids->known && table_reserve(ids) != 0) || list_reserve(&ids->fresh) != 0 ? -1 : 0);
 }
 
-/* Without memory for a smaller table they go one by one, and their places with them. */
+/* Only a part that stays open has to mark them, since it will hold higher sequences again. */
 static void
 forget_above(struct ids *ids, uint64_t last)
 {
-	if (ids->used == 0 || rebuild(ids, last, 0) == 0)
-		return;
-	for (size_t i = 0; i < ids->size; i++)
-		if (!is_void(&ids->slots[i]) && ids->slots[i].seq > last)
-			ids->slots[i].time = IDS_UNKNOWN;
+	for (uint32_t i = 0; i < ids->part_count; i++) {
+		struct id_part *p = &ids->parts[i];
+
+		p->closed |= p->used > 0 && p->size > SLOTS_SMALL;
+		if (p->closed && last < p->last_seq)
+			p->last_seq = last;
+		for (uint32_t k = 0; !p->closed && p->used > 0 && k < p->size; k++)
+			if (p->slots[k].seq > last)
+				p->slots[k].time = IDS_UNKNOWN;
+	}
 }
 
 static void
 take(struct ids *ids, const struct id_entry *e)
 {
 	struct id_entry *slot;
+	struct id_part *p;
+	struct id_key key;
 
-	if (is_void(e)) {
+	steps_take(2);
+	if (ids_is_free(e)) {
 		forget_above(ids, e->seq);
 		return;
 	}
-	if (e->time > ids->now)
-		ids->now = e->time;
-	slot = slot_of(ids->slots, ids->size, e);
-	ids->used += is_void(slot);
+	key = ids_key(e);
+	p = &ids->parts[ids->part_count - 1];
+	slot = ids_slot(p->slots + (key.place & (p->size - 1)), p->slots + p->size, e);
+	if (slot == NULL)
+		slot = ids_slot(p->slots, p->slots + p->size, e);
+	assert(slot != NULL);
+	if (p->used == 0 && e->time != IDS_UNKNOWN)
+		p->first_time = p->last_time = e->time;
+	if (e->time > p->last_time)
+		p->last_time = e->time;
+	p->used += ids_is_free(slot);
+	p->closed = p->used >= p->size / 4 * 3;
 	*slot = *e;
+	*ids_filter_word(p, key) |= key.bits;
+}
+
+static void
+see_time(struct ids *ids, const struct id_entry *e)
+{
+	if (!ids_is_free(e) && e->time > ids->now)
+		ids->now = e->time;
 }
 
 void
@@ -144,86 +214,28 @@ ids_add(struct ids *ids, const struct id_entry *e)
 {
 	assert(ids->fresh.count < ids->fresh.room);
 	ids->fresh.list[ids->fresh.count++] = *e;
-	take(ids, e);
+	see_time(ids, e);
+	if (ids->known)
+		take(ids, e);
 }
 
 int
 ids_apply(struct ids *ids, const struct id_entry *e)
 {
-	if (!is_void(e) && is_over(ids, e) && e->time != IDS_UNKNOWN)
+	if (!ids_is_free(e) && is_over(ids, e->time) && e->time != IDS_UNKNOWN)
 		return (0);
 	if (table_reserve(ids) != 0)
 		return (-1);
+	see_time(ids, e);
 	take(ids, e);
 	return (0);
-}
-
-bool
-ids_fail(const struct ids *ids, uint64_t seq, struct id_entry *e)
-{
-	for (size_t i = 0; i < ids->size; i++)
-		if (!is_void(&ids->slots[i]) && ids->slots[i].seq == seq &&
-		    ids->slots[i].time != IDS_UNKNOWN) {
-			*e = ids->slots[i];
-			e->time = IDS_UNKNOWN;
-			return (true);
-		}
-	return (false);
-}
-
-const struct id_entry *
-ids_find(const struct ids *ids, const struct id_entry *e)
-{
-	const struct id_entry *slot;
-
-	if (ids->size == 0)
-		return (NULL);
-	slot = slot_of(ids->slots, ids->size, e);
-	return (is_void(slot) || is_over(ids, slot) || slot->time == IDS_UNKNOWN ? NULL : slot);
-}
-
-int
-ids_list(const struct ids *ids, struct id_list *l)
-{
-	l->list = calloc(ids->used + 1, sizeof(*l->list));
-	if (l->list == NULL)
-		return (-1);
-	for (size_t i = 0; i < ids->size; i++) {
-		const struct id_entry *e = &ids->slots[i];
-
-		if (!is_void(e) && !is_over(ids, e) && e->time != IDS_UNKNOWN)
-			l->list[l->count++] = *e;
-	}
-	return (0);
-}
-
-void
-ids_trim(struct ids *ids)
-{
-	size_t over = 0;
-
-	for (size_t i = 0; i < ids->size; i++)
-		over += !is_void(&ids->slots[i]) && is_over(ids, &ids->slots[i]);
-	if (over * 2 < ids->used || ids->used == 0)
-		return;
-	if (over == ids->used)
-		ids_forget(ids);
-	else
-		(void)rebuild(ids, UINT64_MAX, 0);
-}
-
-void
-ids_forget(struct ids *ids)
-{
-	free(ids->slots);
-	ids->slots = NULL;
-	ids->size = ids->used = 0;
 }
 
 void
 ids_free(struct ids *ids)
 {
-	ids_forget(ids);
+	ids_drop(ids, ids->part_count);
+	free(ids->parts);
 	free(ids->fresh.list);
 	free(ids->flight.list);
 	ids->fresh = ids->flight = (struct id_list){ .count = 0 };

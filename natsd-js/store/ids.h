@@ -3,9 +3,12 @@
  * found out (FORMAT, section 8).
  *
  * An id is known from its message on for the window, whatever becomes of the message: 128 bits of
- * its hash, with sequence and time.  In memory that is one table; on the disk a log, whose files go
- * when all they say is over.  The log is read when somebody asks for the first time after the store
- * was opened.
+ * its hash, with sequence and time.  On the disk that is a log, whose files go when all they say is
+ * over.  The log is read when somebody asks for the first time after the store was opened.
+ *
+ * Ids are looked up in parts: hash tables of a fixed size, filled one after the other and dropped
+ * whole, so that nothing is ever rehashed.  A Bloom filter of each part answers most lookups, also
+ * when its table has been moved to a file (ids_spill.c).
  *
  * Owner: that of the stream.
  */
@@ -22,7 +25,7 @@
 
 #define IDS_ENTRY_BYTES 32u
 #define IDS_FILES 16u
-#define IDS_RECORD_MAX 32768u /* entries of one record */
+#define IDS_RECORD_MAX 4096u /* entries of a record that is written; those that are read may have 32,768 */
 #define IDS_NOT_SAID (-1)
 #define IDS_UNKNOWN INT64_MIN /* a time: the id is not known, whatever was said before */
 
@@ -43,13 +46,39 @@ struct id_list {
 	uint32_t count, room;
 };
 
+struct id_part {
+	struct id_entry *slots; /* hash 0: free; NULL: they are in its file */
+	uint64_t *filter;
+	uint32_t size, used; /* a power of two */
+	bool closed;	     /* its slots do not change any more */
+	uint64_t last_seq;   /* ids of higher sequences are void */
+	int64_t first_time, last_time;
+	uint32_t file, written; /* its number, 0: none; slots that are in it */
+	uint32_t *checks;	/* of each page of the file */
+};
+
+struct id_key { /* where an id is looked for; keyed, since clients can choose the stored hash */
+	uint64_t place, bits;
+};
+
+struct ids_reading { /* how far the log has been read */
+	uint32_t file; /* those with lower numbers are done */
+	uint64_t offset;
+	size_t lost;	 /* bytes of that file */
+	uint32_t listed; /* entries that are in no file */
+};
+
 struct ids {
 	size_t counted; /* bytes of the table that the store knows of */
 	int64_t window; /* ns; 0: none are kept; IDS_NOT_SAID */
 	int64_t now;	/* the latest time that was heard of */
-	struct id_entry *slots; /* by hash; a power of two; hash 0: free */
-	size_t size, used;
-	bool known; /* what the files say is in the table */
+	struct id_part *parts; /* the oldest first */
+	uint32_t part_count, part_room;
+	uint32_t part_slots_max;
+	size_t bytes;	     /* of the slots in memory */
+	uint32_t last_spill; /* number of a part's file; never used again */
+	bool known;	     /* the whole log is in the parts */
+	struct ids_reading reading;
 	struct id_list fresh, flight; /* the end of the log: not in a file yet; on its way there */
 	struct id_file files[IDS_FILES];
 	uint32_t file_count;
@@ -64,30 +93,37 @@ struct ids {
 
 struct id_entry ids_entry(struct str id, uint64_t seq, int64_t time);
 
-/* ids_growth - bytes that the table takes more when so many are added; 0: none. */
-size_t ids_growth(const struct ids *, size_t count);
-
 /* ids_reserve - the next ids_add needs no memory.  -1: none.
  * ids_add - the next entry of the log, and its effect. */
 int ids_reserve(struct ids *);
 void ids_add(struct ids *, const struct id_entry *);
 
-/* ids_fail - the entry of that sequence becomes one that says that its id is not known; false: there
- * is none. */
-bool ids_fail(const struct ids *, uint64_t seq, struct id_entry *);
-
-/* ids_find - known must be true; NULL: there is none, or it is over. */
-const struct id_entry *ids_find(const struct ids *, const struct id_entry *);
-
 /* ids_apply - the effect alone: of what is read back.  -1: no memory. */
 int ids_apply(struct ids *, const struct id_entry *);
 
-/* ids_list - all that are not over, to a list with nothing in it, to be freed.  -1: no memory. */
-int ids_list(const struct ids *, struct id_list *);
+/* ids_slot - where the id is among the slots, or would go, probing from `at` up to `end`; NULL: beyond.
+ * ids_counts - an entry of the part is neither void nor over. */
+struct id_key ids_key(const struct id_entry *);
+struct id_entry *ids_slot(struct id_entry *at, const struct id_entry *end, const struct id_entry *);
+bool ids_counts(const struct ids *, const struct id_part *, const struct id_entry *);
 
-/* ids_trim - what is over is forgotten, and memory for it given back. */
-void ids_trim(struct ids *);
-void ids_forget(struct ids *); /* all of it */
+static inline bool
+ids_is_free(const struct id_entry *e)
+{
+	return (e->hash[0] == 0 && e->hash[1] == 0);
+}
+
+#define IDS_FILTER_SLOTS 4u /* for each word of a filter: 21 bits an id */
+
+static inline uint64_t *
+ids_filter_word(const struct id_part *p, struct id_key key)
+{
+	return (&p->filter[key.place >> 32 & (p->size / IDS_FILTER_SLOTS - 1)]);
+}
+
+/* ids_over - how many of the oldest parts hold only ids that are over.  ids_drop - frees so many. */
+uint32_t ids_over(const struct ids *);
+void ids_drop(struct ids *, uint32_t parts);
 void ids_free(struct ids *);
 
 void ids_entry_put(struct wr *, const struct id_entry *);

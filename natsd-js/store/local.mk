@@ -6,7 +6,7 @@ natsd_js_store_libstore_a_SOURCES = \
 	natsd-js/store/append.c natsd-js/store/block.c natsd-js/store/care.c natsd-js/store/catalogue.c natsd-js/store/coding.c \
 	natsd-js/store/checkpoint.c natsd-js/store/expire.c natsd-js/store/find_priv.h natsd-js/store/find.c natsd-js/store/find_list.c natsd-js/store/limits.c \
 	natsd-js/store/contents.h natsd-js/store/contents.c natsd-js/store/contents_read.c natsd-js/store/hashes.c \
-	natsd-js/store/ids.h natsd-js/store/ids.c natsd-js/store/ids_file.c natsd-js/store/stream_ids.h natsd-js/store/stream_ids.c \
+	natsd-js/store/ids.h natsd-js/store/ids.c natsd-js/store/ids_file.c natsd-js/store/ids_spill.c natsd-js/store/stream_ids.h natsd-js/store/stream_ids.c \
 	natsd-js/store/index.h natsd-js/store/index.c natsd-js/store/job.h natsd-js/store/job.c natsd-js/store/job_stream.c \
 	natsd-js/store/keep.h natsd-js/store/keep.c natsd-js/store/keep_file.c \
 	natsd-js/store/large.h natsd-js/store/large.c natsd-js/store/large_write.c \

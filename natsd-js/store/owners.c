@@ -97,6 +97,7 @@ options_divide(struct store *store, unsigned i, unsigned count)
 	o->write_cache /= count;
 	o->read_cache /= count;
 	o->subject_cache /= count;
+	o->id_cache /= count;
 	o->care_rate /= count;
 	if (i == 0)
 		return (0);

@@ -106,6 +106,7 @@ struct extras {
 	} *list;
 	uint32_t count, room;
 	bool no_memory;
+	struct buf spills; /* names of files of ids that an earlier process left */
 };
 
 static bool
@@ -141,6 +142,8 @@ file_found(void *arg, const char *name, bool is_dir)
 	struct extra *list;
 	uint32_t number;
 
+	if (!is_dir && ids_spill_is_named(name))
+		(void)buf_add(&x->spills, name, strlen(name) + 1);
 	if (is_dir || strlen(name) != 12 || !number_parse(name, &number) ||
 	    is_known(x->stream, number))
 		return (true);
@@ -284,6 +287,20 @@ ends_settle(struct stream *s, int folder)
 	}
 }
 
+static void
+spills_remove(struct extras *x, int folder)
+{
+	const struct store *store = x->stream->store;
+
+	for (size_t at = 0; at < x->spills.len && !store->options.read_only;) {
+		const char *name = (const char *)x->spills.data + at;
+
+		(void)disk_unlink(store->disk, folder, name);
+		at += strlen(name) + 1;
+	}
+	buf_free(&x->spills);
+}
+
 /* It had some, or the journal would say how it began. */
 static void
 files_are_gone(struct stream *s)
@@ -299,7 +316,7 @@ files_are_gone(struct stream *s)
 void
 stream_settle(struct stream *s)
 {
-	struct extras x = { .stream = s };
+	struct extras x = { .stream = s, .spills = BUF_INIT(1u << 20) };
 	int folder;
 
 	s->sums_skip = false;
@@ -321,6 +338,7 @@ stream_settle(struct stream *s)
 	ends_settle(s, folder);
 	for (uint32_t i = 0; i < x.count; i++)
 		extra_settle(s, &x.list[i], true);
+	spills_remove(&x, folder);
 	disk_close(s->store->disk, folder);
 	free(x.list);
 }

@@ -149,7 +149,7 @@ stream_can_take(struct stream *s, size_t bytes, size_t ids, struct err *err)
 		err_set(err, "the disk is full");
 		return (STORE_FULL);
 	}
-	return (ids == 0 ? STORE_OK : stream_ids_admit(s, ids, err));
+	return (ids == 0 ? STORE_OK : stream_ids_admit(s, err));
 }
 
 enum store_result

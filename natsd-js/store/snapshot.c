@@ -232,8 +232,8 @@ hold_state(struct snapshot *x, struct stream *s)
 	return (0);
 }
 
-enum store_result
-snapshot_begin(struct stream *s, struct snapshot **snapshot, struct err *err)
+static enum store_result
+begin(struct stream *s, bool whole, struct snapshot **snapshot, struct err *err)
 {
 	enum store_result result;
 	struct snapshot *x;
@@ -252,13 +252,12 @@ snapshot_begin(struct stream *s, struct snapshot **snapshot, struct err *err)
 	while (x->id == 0)
 		if (getrandom(&x->id, sizeof(x->id), 0) != sizeof(x->id))
 			x->id = 0;
-	result = s->ids == NULL ? STORE_OK : stream_ids_know(s, err);
+	result = s->ids == NULL || !whole ? STORE_OK : stream_ids_list(s, &x->ids, err);
 	if (result != STORE_OK) {
 		snapshot_end(x);
 		return (result);
 	}
-	if ((s->ids != NULL && ids_list(s->ids, &x->ids) != 0) || hold_state(x, s) != 0 ||
-	    pin_blocks(x, s) != 0) {
+	if ((whole && hold_state(x, s) != 0) || pin_blocks(x, s) != 0) {
 		snapshot_end(x);
 		return (store_no_memory(err));
 	}
@@ -267,6 +266,18 @@ snapshot_begin(struct stream *s, struct snapshot **snapshot, struct err *err)
 	s->snapshots = x;
 	*snapshot = x;
 	return (STORE_OK);
+}
+
+enum store_result
+snapshot_begin(struct stream *s, struct snapshot **snapshot, struct err *err)
+{
+	return (begin(s, true, snapshot, err));
+}
+
+enum store_result
+snapshot_begin_messages(struct stream *s, struct snapshot **snapshot, struct err *err)
+{
+	return (begin(s, false, snapshot, err));
 }
 
 void
@@ -599,6 +610,8 @@ snapshot_read(struct snapshot *x, void *buf, size_t room, size_t *n, struct err 
 		if (x->step == STEP_DONE)
 			break;
 		result = step_put(x, err);
+		if (steps_spent() && x->room < room)
+			break;
 	}
 	*n = room - x->room;
 	/* What went wrong behind what is given out is said the next time. */

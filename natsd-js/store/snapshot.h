@@ -35,12 +35,16 @@ struct snapshot_info {
 
 /*
  * snapshot_begin - STORE_ERROR: the stream is offline, its ids cannot be read, or no memory.
- * snapshot_read - up to `room` bytes (at least 1); *n is 0 behind the end only.  STORE_NONE: the
+ *	It copies all ids and holds all keys at once.
+ * snapshot_begin_messages - without ids and small state; costs by the blocks.
+ * snapshot_read - up to `room` bytes (at least 1), fewer when the slice of steps is over;
+ *	*n is 0 behind the end only.  STORE_NONE: the
  *	stream was deleted meanwhile, or its store closed; STORE_ERROR: a block could not be read,
  *	which can be tried again.  In both cases nothing was put into buf.
  * snapshot_end - also after its store was closed; NULL is fine.
  */
 enum store_result snapshot_begin(struct stream *, struct snapshot **, struct err *);
+enum store_result snapshot_begin_messages(struct stream *, struct snapshot **, struct err *);
 void snapshot_info(const struct snapshot *, struct snapshot_info *);
 enum store_result snapshot_read(struct snapshot *, void *buf, size_t room, size_t *n, struct err *);
 void snapshot_end(struct snapshot *);

@@ -55,7 +55,7 @@ struct store_options {
 				  * blocks with much that is dead; 0: neither */
 	int64_t scrub_ns;	 /* a block is not scrubbed sooner after its last scrub or message */
 	uint64_t subject_cache;	 /* bytes for sums by subject; the others are in the index */
-	uint64_t id_cache;	 /* bytes for ids of messages within their windows, of all streams */
+	uint64_t id_cache;	 /* bytes for ids of messages, of all streams; the others are in files */
 	const char *index;	 /* path of its folder; NULL: none, all of them are in memory */
 	unsigned owners;	 /* threads that have streams; 0 as 1, at most STORE_OWNERS_MAX */
 	bool thread;		 /* a sync thread; else the owner calls store_run() */
@@ -410,10 +410,10 @@ bool stream_expiry_is_due(struct stream *, int64_t now);
 
 /*
  * An id is known for the window, from the time of its message on, whatever becomes of the message;
- * with the message of stream_append it is durable with the same ticket.  Memory: 43 to 85 bytes an
- * id; beyond id_cache messages with a new one are refused (STORE_FULL) until others are over.  When ids
- * were stored in an earlier life the first call of stream_id reads what is left of the window from their
- * files.
+ * with the message of stream_append it is durable with the same ticket.  Memory: about 45 bytes an
+ * id; beyond id_cache those of the stream that has the most move to files, and 3 bytes of each stay.
+ * When ids were stored in an earlier life, stream_id first reads what is left of the window from their
+ * log; that is sliced, and nothing else of it is.
  *
  * stream_ids - the window in ns; 0: none are kept, and those that were are forgotten.  For this life
  *	of the store: said again after it is opened; until then everything is known.  Said again

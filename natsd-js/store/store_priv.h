@@ -350,6 +350,8 @@ struct store {
 	struct buf scratch; /* what stream_load gives out */
 	struct sums *sums;  /* NULL: all of them are in memory */
 	uint64_t ids_bytes; /* that the tables of ids take */
+	struct mono spill_at; /* none is moved to a file before, since that has failed */
+	bool spill_failing;
 	unsigned sums_fetched;
 	struct discarded *discarded; /* sums that are still to be freed */
 	struct page *listings;	     /* of subjects, that will be asked for again */

@@ -18,13 +18,20 @@
 #define FILES_OF_WINDOW 8
 #define STATE_FILE 28u
 #define UNLINK_MAX 4096u
-#define PIECE (4u << 20) /* of a file, at once; some records at least */
+#define PIECE ((2u << 20) + 128u) /* of a file, at once: two of the largest records */
+#define PIECE_SMALL (256u << 10)  /* the same, while its records are small and verify */
+#define PART_SLOTS_MAX (1u << 19)
+#define PARTS_OF_CACHE 8u	  /* at least so many fit into id_cache */
+#define FRESH_MAX 100000u	  /* ids that ask for a checkpoint: it encodes them at once */
+#define LOG_BYTES_MAX (3u << 30)  /* of the last file there can be */
 
 /* ---- there are some ---- */
 
 static struct ids *
 ids_of(struct stream *s)
 {
+	uint64_t slots = s->store->options.id_cache / PARTS_OF_CACHE / sizeof(struct id_entry);
+
 	if (s->ids == NULL) {
 		s->ids = calloc(1, sizeof(*s->ids));
 		if (s->ids == NULL)
@@ -32,24 +39,37 @@ ids_of(struct stream *s)
 		s->ids->window = IDS_NOT_SAID;
 		s->ids->known = true; /* there is nothing to be read */
 		s->ids->unlink_from = 1;
+		s->ids->part_slots_max = (uint32_t)(slots < PART_SLOTS_MAX ? slots : PART_SLOTS_MAX);
 	}
 	return (s->ids);
 }
 
-/* The store knows how much the table takes. */
+/* Turns move parts to files in slices.  Where that does not keep up, it is done here. */
 static void
-count_bytes(struct stream *s)
+account(struct stream *s)
 {
-	size_t now = s->ids->size * sizeof(*s->ids->slots);
+	struct steps_held held;
 
-	s->store->ids_bytes += now - s->ids->counted;
-	s->ids->counted = now;
+	if (s->ids->counted == s->ids->bytes)
+		return;
+	stream_ids_count(s);
+	held = steps_hold();
+	store_ids_spill(s->store, s->store->options.id_cache / 2 * 3);
+	steps_release(held);
+}
+
+static int
+reserve(struct stream *s)
+{
+	account(s);
+	return (ids_reserve(s->ids));
 }
 
 static void
 add(struct stream *s, const struct id_entry *e)
 {
 	ids_add(s->ids, e);
+	s->store->cut_wanted |= s->ids->fresh.count == FRESH_MAX;
 	s->store->tail_bytes += IDS_ENTRY_BYTES;
 }
 
@@ -58,7 +78,7 @@ stream_ids_apply(struct stream *s, const struct id_entry *e)
 {
 	struct ids *ids = ids_of(s);
 
-	if (ids == NULL || ids_reserve(ids) != 0)
+	if (ids == NULL || reserve(s) != 0)
 		return (-1);
 	add(s, e);
 	stream_touch(s);
@@ -81,7 +101,7 @@ stream_ids_free(struct stream *s)
 	s->store->tail_bytes -= IDS_ENTRY_BYTES * ((uint64_t)s->ids->fresh.count +
 	    s->ids->flight.count);
 	ids_free(s->ids);
-	count_bytes(s);
+	stream_ids_count(s);
 	free(s->ids);
 	s->ids = NULL;
 }
@@ -94,7 +114,6 @@ struct reading { /* of one file */
 	const struct id_file *file;
 	struct record_bytes piece;
 	uint8_t *data;
-	size_t lost;
 };
 
 /* The record that begins at the end of a piece that is not the last goes on in the next one. */
@@ -116,76 +135,82 @@ static enum store_result
 record_take(struct stream *s, const struct record *r, struct err *err)
 {
 	struct rd in = rd_of(r->payload.p, r->payload.n);
+	struct steps_held held = steps_hold();
+	int result = 0;
 
-	while (r->type == RECORD_IDS && rd_left(&in) >= IDS_ENTRY_BYTES) {
+	while (result == 0 && r->type == RECORD_IDS && rd_left(&in) >= IDS_ENTRY_BYTES) {
 		struct id_entry e = ids_entry_get(&in);
 
-		if (ids_apply(s->ids, &e) != 0)
-			return (store_no_memory(err));
+		result = ids_apply(s->ids, &e);
 	}
-	return (STORE_OK);
+	steps_take_bytes(r->bytes);
+	steps_release(held);
+	account(s);
+	return (result == 0 ? STORE_OK : store_no_memory(err));
 }
 
-/* *used: how much of it was read. */
+/* Reads one piece and takes its records; a small one only up to what does not verify. */
 static enum store_result
-piece_take(struct reading *x, size_t *used, struct err *err)
+piece_take(struct reading *x, size_t most, struct err *err)
 {
+	struct ids_reading *at = &x->stream->ids->reading;
 	struct record_bytes *p = &x->piece;
+	uint64_t left = x->file->bytes - at->offset;
+	ssize_t got = disk_read(x->stream->store->disk, x->handle, x->data,
+	    left < most ? (size_t)left : most, at->offset);
 	enum store_result result = STORE_OK;
-	size_t at = 0, next = 0;
+	size_t next = 0, found;
 	struct record r;
 
-	while (result == STORE_OK && next < p->n && !goes_on(x, next)) {
-		at = record_find(p, next, &r);
-		x->lost += at - next;
-		next = at;
-		if (at < p->n) {
-			result = record_take(x->stream, &r, err);
-			next += record_padded(r.bytes);
-		}
+	if (got < 0) {
+		err_sys(err, "read %08x.ids", x->file->number);
+		return (STORE_ERROR);
 	}
-	*used = next < p->n ? next : p->n;
+	p->base = at->offset;
+	p->n = (size_t)got;
+	while (result == STORE_OK && next < p->n && !goes_on(x, next) && (next == 0 || !steps_spent())) {
+		found = record_find(p, next, &r);
+		if (found != next && most < PIECE)
+			break;
+		at->lost += found - next;
+		next = found < p->n ? found + record_padded(r.bytes) : found;
+		if (found < p->n)
+			result = record_take(x->stream, &r, err);
+	}
+	if (next == 0 && most == PIECE) { /* it is cut */
+		at->lost += (size_t)left;
+		next = (size_t)left;
+	}
+	at->offset += next;
 	return (result);
 }
 
 static enum store_result
 pieces_take(struct reading *x, struct err *err)
 {
-	const struct id_file *f = x->file;
+	const struct ids_reading *at = &x->stream->ids->reading;
 	enum store_result result = STORE_OK;
-	uint64_t from = 0;
-	size_t used;
-	ssize_t got;
 
-	while (from < f->bytes && result == STORE_OK) {
-		got = disk_read(x->stream->store->disk, x->handle, x->data,
-		    f->bytes - from < PIECE ? f->bytes - (size_t)from : PIECE, from);
-		if (got < 0) {
-			err_sys(err, "read %08x.ids", f->number);
-			return (STORE_ERROR);
-		}
-		if (got == 0) { /* it is cut */
-			x->lost += f->bytes - from;
-			break;
-		}
-		x->piece.base = from;
-		x->piece.n = (size_t)got;
-		result = piece_take(x, &used, err);
-		if (used == 0) { /* it begins a record that is not all there */
-			x->lost += (size_t)got;
-			used = (size_t)got;
-		}
-		from += used;
+	while (result == STORE_OK && at->offset < x->file->bytes) {
+		uint64_t before = at->offset;
+
+		result = piece_take(x, PIECE_SMALL, err);
+		if (result == STORE_OK && at->offset == before)
+			result = piece_take(x, PIECE, err);
+		if (result == STORE_OK && at->offset < x->file->bytes && steps_spent())
+			return (store_unfinished(err));
 	}
 	return (result);
 }
 
+/* From where the last slice has left it. */
 static enum store_result
 file_read(struct stream *s, int folder, const struct id_file *f, struct err *err)
 {
 	struct reading x = { .stream = s, .file = f, .data = malloc(PIECE) };
-	enum store_result result;
-	char name[BLOCK_NAME_BYTES];
+	struct ids_reading *at = &s->ids->reading;
+	enum store_result result = STORE_OK;
+	char name[IDS_NAME_BYTES];
 
 	if (x.data == NULL)
 		return (store_no_memory(err));
@@ -193,18 +218,21 @@ file_read(struct stream *s, int folder, const struct id_file *f, struct err *err
 	x.piece = (struct record_bytes){ .data = x.data, .uid = s->uid, .file = RECORD_IN_IDS,
 		.number = f->number };
 	x.handle = disk_open(s->store->disk, folder, name, DISK_READ);
-	if (x.handle < 0 && errno != ENOENT) {
+	if (x.handle >= 0) {
+		result = pieces_take(&x, err);
+	} else if (errno == ENOENT) {
+		at->lost = f->bytes;
+		at->offset = f->bytes;
+	} else {
 		err_sys(err, "open %s", name);
-		free(x.data);
-		return (STORE_ERROR);
+		result = STORE_ERROR;
 	}
-	if (x.handle < 0)
-		x.lost = f->bytes;
-	result = x.handle < 0 ? STORE_OK : pieces_take(&x, err);
-	if (result == STORE_OK && x.lost > 0)
+	if (result == STORE_OK && at->lost > 0) {
 		store_report(s->store, true, "stream %016" PRIx64 ": %s has %zu bytes that do not "
-		    "verify: up to %zu messages may be stored again", s->uid, name, x.lost,
-		    x.lost / IDS_ENTRY_BYTES);
+		    "verify: up to %zu messages may be stored again", s->uid, name, at->lost,
+		    at->lost / IDS_ENTRY_BYTES);
+		at->lost = 0;
+	}
 	disk_close(s->store->disk, x.handle);
 	free(x.data);
 	return (result);
@@ -216,40 +244,94 @@ file_is_over(const struct ids *ids, const struct id_file *f)
 	return (ids->window != IDS_NOT_SAID && f->last_time <= ids->now - ids->window);
 }
 
+/* Between two slices files may go, grow and be added. */
 static enum store_result
-list_take(struct ids *ids, const struct id_list *l, struct err *err)
-{
-	for (uint32_t i = 0; i < l->count; i++)
-		if (ids_apply(ids, &l->list[i]) != 0)
-			return (store_no_memory(err));
-	return (STORE_OK);
-}
-
-/* All of the log that is not over, from its beginning. */
-enum store_result
-stream_ids_know(struct stream *s, struct err *err)
+files_read(struct stream *s, struct err *err)
 {
 	struct ids *ids = s->ids;
 	enum store_result result = STORE_OK;
-	int folder;
+	int folder = stream_folder(s, err);
 
-	if (ids == NULL || ids->known)
-		return (STORE_OK);
-	folder = stream_folder(s, err);
 	if (folder < 0)
 		return (STORE_ERROR);
-	ids_forget(ids);
-	for (uint32_t i = 0; i < ids->file_count && result == STORE_OK; i++)
-		if (!file_is_over(ids, &ids->files[i]))
-			result = file_read(s, folder, &ids->files[i], err);
+	for (uint32_t i = 0; i < ids->file_count && result == STORE_OK; i++) {
+		const struct id_file *f = &ids->files[i];
+
+		if (f->number < ids->reading.file || file_is_over(ids, f))
+			continue;
+		if (f->number > ids->reading.file)
+			ids->reading = (struct ids_reading){ .file = f->number };
+		if (ids->reading.offset < f->bytes)
+			result = file_read(s, folder, f, err);
+	}
 	disk_close(s->store->disk, folder);
-	if (result == STORE_OK)
-		result = list_take(ids, &ids->flight, err);
-	if (result == STORE_OK)
-		result = list_take(ids, &ids->fresh, err);
-	ids->known = result == STORE_OK;
-	count_bytes(s);
 	return (result);
+}
+
+/* What is in no file yet; a slice takes more than a turn can add. */
+static enum store_result
+lists_take(struct stream *s, struct err *err)
+{
+	struct ids *ids = s->ids;
+	uint32_t *at = &ids->reading.listed, count = ids->flight.count + ids->fresh.count;
+	uint32_t most = steps_slice() == 0 ? count : IDS_RECORD_MAX + (uint32_t)steps_slice();
+	struct steps_held held = steps_hold();
+	int result = 0;
+
+	for (; result == 0 && *at < count && most > 0; ++*at, most--)
+		result = ids_apply(ids, *at < ids->flight.count ? &ids->flight.list[*at] :
+		    &ids->fresh.list[*at - ids->flight.count]);
+	steps_release(held);
+	if (result != 0)
+		return (store_no_memory(err));
+	return (*at < count ? store_unfinished(err) : STORE_OK);
+}
+
+/* The log will be read again. */
+static void
+forget(struct stream *s)
+{
+	stream_ids_drop(s, s->ids->part_count);
+	s->ids->known = false;
+	s->ids->reading = (struct ids_reading){ .file = 0 };
+}
+
+/* All of the log that is not over is in the parts. */
+static enum store_result
+know(struct stream *s, struct err *err)
+{
+	enum store_result result;
+
+	if (s->ids->known)
+		return (STORE_OK);
+	result = files_read(s, err);
+	if (result == STORE_OK)
+		result = lists_take(s, err);
+	if (result == STORE_ERROR)
+		forget(s);
+	s->ids->known = result == STORE_OK;
+	account(s);
+	return (result);
+}
+
+enum store_result
+stream_ids_list(struct stream *s, struct id_list *l, struct err *err)
+{
+	struct steps_held held = steps_hold();
+	enum store_result result = STORE_DAMAGED;
+
+	*l = (struct id_list){ .count = 0 };
+	for (unsigned i = 0; i < 2 && result == STORE_DAMAGED; i++) {
+		free(l->list);
+		l->list = NULL;
+		result = know(s, err);
+		if (result == STORE_OK)
+			result = stream_ids_copy(s, l, err);
+		if (result == STORE_DAMAGED)
+			forget(s);
+	}
+	steps_release(held);
+	return (result == STORE_OK ? STORE_OK : STORE_ERROR);
 }
 
 /* ---- to the files ---- */
@@ -292,6 +374,11 @@ gather(struct ids *ids)
 
 	if (from->count == 0)
 		return (0);
+	if (to->list == NULL) {
+		*to = *from;
+		*from = (struct id_list){ .count = 0 };
+		return (0);
+	}
 	if (to->count + from->count > to->room) {
 		list = reallocarray(to->list, to->count + from->count, sizeof(*list));
 		if (list == NULL)
@@ -330,6 +417,7 @@ put_record(struct stream *s, struct job *j, struct id_file *f, const struct id_e
 	if (p != NULL) {
 		record_encode(p, record_place(s->uid, RECORD_IN_IDS, f->number, f->bytes), &r);
 		j->ids.len += n;
+		steps_take_bytes(3 * n);
 		f->bytes += (uint32_t)n;
 		f->link = (uint32_t)r.check;
 	}
@@ -351,21 +439,6 @@ put_records(struct stream *s, struct job *j, const struct id_list *l)
 	return (0);
 }
 
-/* A file failed: all that is known goes to a new one, which is the only one then. */
-static int
-put_all(struct stream *s, struct job *j)
-{
-	struct id_list all = { .count = 0 };
-	int result = ids_list(s->ids, &all);
-
-	if (result == 0)
-		result = put_records(s, j, &all);
-	free(all.list);
-	j->ids_unlink_to = s->ids->writing.number;
-	s->ids->alone = true;
-	return (result);
-}
-
 /* How many numbers are looked at: those of files that failed are skipped. */
 static void
 cut_unlink(const struct ids *ids, struct job *j)
@@ -380,7 +453,9 @@ int
 stream_ids_cut(struct stream *s, struct job *j)
 {
 	struct ids *ids = s->ids;
-	bool all;
+	struct id_list all = { .count = 0 };
+	bool whole;
+	int result;
 
 	if (ids == NULL)
 		return (0);
@@ -392,7 +467,7 @@ stream_ids_cut(struct stream *s, struct job *j)
 	if (gather(ids) != 0)
 		return (-1);
 	/* One that cannot be read is left as it is. */
-	all = ids->renew && stream_ids_know(s, NULL) == STORE_OK;
+	whole = ids->renew && stream_ids_list(s, &all, NULL) == STORE_OK;
 	j->ids_new = ids->renew || wants_new_file(ids);
 	if (j->ids_new)
 		ids->writing = (struct id_file){ .number = ++ids->last_file,
@@ -401,7 +476,13 @@ stream_ids_cut(struct stream *s, struct job *j)
 		ids->writing = ids->files[ids->file_count - 1];
 	j->ids_number = ids->writing.number;
 	j->ids_at = ids->writing.bytes;
-	if ((all ? put_all(s, j) : put_records(s, j, &ids->flight)) != 0)
+	/* A file failed: all that is known goes to a new one, which is the only one then. */
+	if (whole)
+		j->ids_unlink_to = ids->writing.number;
+	ids->alone = whole;
+	result = put_records(s, j, whole ? &all : &ids->flight);
+	free(all.list);
+	if (result != 0)
 		return (-1);
 	j->with_ids = ids->is_writing = ids->changed = true;
 	return (0);
@@ -434,7 +515,8 @@ stream_ids_landed(struct stream *s, const struct job *j)
 	s->store->tail_bytes -= IDS_ENTRY_BYTES * (uint64_t)ids->flight.count;
 	free(ids->flight.list);
 	ids->flight = (struct id_list){ .count = 0 };
-	ids_trim(ids);
+	ids->reading.listed = 0; /* they are read from the file instead */
+	stream_ids_drop(s, ids_over(ids));
 	if (ids->window == 0)
 		stream_touch(s); /* and they go again */
 }
@@ -490,7 +572,7 @@ stream_ids_load(struct stream *s, struct str payload)
 		f->link = rd_u32(&in);
 		f->first_time = (int64_t)rd_u64(&in);
 		f->last_time = (int64_t)rd_u64(&in);
-		if (f->number > last || f->bytes > 2 * FILE_BYTES_MAX)
+		if (f->number > last)
 			ids->file_count = i < ids->file_count ? i : ids->file_count;
 	}
 	count = ids->file_count;
@@ -512,11 +594,7 @@ stream_ids(struct stream *s, int64_t window, int64_t now)
 	ids->window = window > 0 ? window : 0;
 	if (now > ids->now)
 		ids->now = now;
-	if (window > 0)
-		ids_trim(ids);
-	else
-		ids_forget(ids);
-	count_bytes(s);
+	stream_ids_drop(s, window > 0 ? ids_over(ids) : ids->part_count);
 	if (window > 0)
 		return;
 	s->store->tail_bytes -= IDS_ENTRY_BYTES * (uint64_t)ids->fresh.count;
@@ -532,7 +610,6 @@ stream_id(struct stream *s, struct str id, int64_t now, uint64_t *seq, struct er
 {
 	struct id_entry e = ids_entry(id, 0, 0);
 	enum store_result result;
-	const struct id_entry *found;
 
 	if (s->offline)
 		return (stream_ready(s, err));
@@ -541,14 +618,15 @@ stream_id(struct stream *s, struct str id, int64_t now, uint64_t *seq, struct er
 	now = clock_guard_now(&s->store->clock, now);
 	if (now > s->ids->now)
 		s->ids->now = now;
-	result = stream_ids_know(s, err);
-	if (result != STORE_OK)
-		return (result);
-	found = ids_find(s->ids, &e);
-	if (found == NULL)
-		return (STORE_NONE);
-	*seq = found->seq;
-	return (STORE_OK);
+	for (unsigned i = 0; i < 2; i++) {
+		result = know(s, err);
+		if (result == STORE_OK)
+			result = stream_ids_find(s, &e, seq, err);
+		if (result != STORE_DAMAGED)
+			return (result);
+		forget(s);
+	}
+	return (STORE_ERROR);
 }
 
 /* With room for it in the journal, and memory. */
@@ -563,34 +641,25 @@ put(struct stream *s, uint8_t *p, const struct id_entry *e)
 }
 
 enum store_result
-stream_ids_admit(struct stream *s, size_t count, struct err *err)
+stream_ids_admit(struct stream *s, struct err *err)
 {
-	struct ids *ids = ids_of(s);
+	const struct ids *ids = ids_of(s);
 
 	if (ids == NULL)
 		return (store_no_memory(err));
-	if (ids_growth(ids, count) > 0) {
-		ids_trim(ids); /* rather than more memory */
-		count_bytes(s);
-	}
-	if (s->store->ids_bytes + ids_growth(ids, count) > s->store->options.id_cache) {
-		err_set(err, "too many message ids within the duplicate window");
-		return (STORE_FULL);
-	}
-	return (STORE_OK);
+	if (ids->file_count < IDS_FILES || ids->files[IDS_FILES - 1].bytes < LOG_BYTES_MAX)
+		return (STORE_OK);
+	stream_touch(s); /* a checkpoint drops the files that are over */
+	err_set(err, "the stream's log of message ids is full");
+	return (STORE_FULL);
 }
 
 enum store_result
 stream_ids_prepare(struct stream *s, struct err *err)
 {
-	enum store_result result = stream_ids_admit(s, 1, err);
+	enum store_result result = stream_ids_admit(s, err);
 
-	if (result != STORE_OK)
-		return (result);
-	if (ids_reserve(s->ids) != 0)
-		return (store_no_memory(err));
-	count_bytes(s);
-	return (STORE_OK);
+	return (result == STORE_OK && reserve(s) != 0 ? store_no_memory(err) : result);
 }
 
 void
@@ -603,6 +672,27 @@ stream_ids_put(struct stream *s, struct str id, uint64_t seq, int64_t time)
 	put(s, p, &e);
 }
 
+/* The entry of the sequence, which is in no file yet, unless its id was put again since. */
+static bool
+unwritten_find(const struct ids *ids, uint64_t seq, struct id_entry *found)
+{
+	uint32_t count = ids->flight.count + ids->fresh.count;
+	bool there = false;
+
+	for (uint32_t i = 0; i < count; i++) {
+		const struct id_entry *e = i < ids->flight.count ? &ids->flight.list[i] :
+		    &ids->fresh.list[i - ids->flight.count];
+
+		if (!ids_is_free(e) && e->seq == seq && e->time != IDS_UNKNOWN) {
+			*found = *e;
+			there = true;
+		} else if (there && memcmp(e->hash, found->hash, sizeof(e->hash)) == 0) {
+			there = false;
+		}
+	}
+	return (there);
+}
+
 /* Also when the journal cannot take it: the next checkpoint says it. */
 void
 stream_ids_failed(struct stream *s, uint64_t seq)
@@ -611,14 +701,15 @@ stream_ids_failed(struct stream *s, uint64_t seq)
 	struct id_entry e;
 	uint8_t *p;
 
-	while (s->ids != NULL && ids_fail(s->ids, seq, &e) && ids_reserve(s->ids) == 0) {
-		p = store_begin(s, IDS_ENTRY_BYTES, false, &result, NULL);
-		if (p != NULL) {
-			put(s, p, &e);
-		} else {
-			add(s, &e);
-			stream_touch(s);
-		}
+	if (s->ids == NULL || !unwritten_find(s->ids, seq, &e) || reserve(s) != 0)
+		return;
+	e.time = IDS_UNKNOWN;
+	p = store_begin(s, IDS_ENTRY_BYTES, false, &result, NULL);
+	if (p != NULL) {
+		put(s, p, &e);
+	} else {
+		add(s, &e);
+		stream_touch(s);
 	}
 }
 

@@ -15,22 +15,38 @@
  * stream_ids_prepare, stream_ids_put - with a message, whose place in the journal was begun with
  *	STREAM_IDS_ROOM more.
  * stream_ids_failed - the message with this sequence was not stored after all.
- * stream_ids_know - all of them are in memory.
+ * stream_ids_list - all that count, in the order of a log, to be freed in any case.  Not sliced.
  * stream_ids_cut, stream_ids_landed - as those of the sums.
  * stream_ids_state, stream_ids_load - what the state file says of their files. */
 #define STREAM_IDS_ROOM (JOURNAL_RECORD_HEAD + IDS_ENTRY_BYTES + 8u)
 int stream_ids_apply(struct stream *, const struct id_entry *);
 int stream_ids_truncate(struct stream *, uint64_t last);
-enum store_result stream_ids_admit(struct stream *, size_t count, struct err *); /* within id_cache */
+enum store_result stream_ids_admit(struct stream *, struct err *); /* its log has room */
 enum store_result stream_ids_prepare(struct stream *, struct err *);
 void stream_ids_put(struct stream *, struct str id, uint64_t seq, int64_t time);
 void stream_ids_failed(struct stream *, uint64_t seq);
-enum store_result stream_ids_know(struct stream *, struct err *);
+enum store_result stream_ids_list(struct stream *, struct id_list *, struct err *);
 int stream_ids_cut(struct stream *, struct job *);
 void stream_ids_landed(struct stream *, const struct job *);
 size_t stream_ids_state(const struct stream *, uint8_t *to, uint32_t *first);
 int stream_ids_load(struct stream *, struct str payload);
 void stream_ids_free(struct stream *);
+
+/* ids_spill.c */
+/*
+ * stream_ids_find - in the parts.  stream_ids_copy - all of them, to be freed in any case.  Both return
+ *	STORE_DAMAGED when a part's file is of no use.
+ * stream_ids_drop - so many of the oldest parts, with their files.
+ * stream_ids_count - the store learns how much memory they take.
+ * store_ids_spill - a slice of moving parts to files, until at most so many bytes are in memory.
+ */
+enum store_result stream_ids_find(struct stream *, const struct id_entry *, uint64_t *seq,
+    struct err *);
+enum store_result stream_ids_copy(struct stream *, struct id_list *, struct err *);
+void stream_ids_drop(struct stream *, uint32_t parts);
+void stream_ids_count(struct stream *);
+void store_ids_spill(struct store *, uint64_t bytes);
+bool ids_spill_is_named(const char *name);
 
 /* ids_file.c: of the thread of the jobs */
 void ids_file_name(char name[IDS_NAME_BYTES], uint32_t number);

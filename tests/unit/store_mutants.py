@@ -89,7 +89,7 @@ MUTANTS = [
     ("name of a file of ids not synced", "natsd-js/store/ids_file.c", "\tj->sync_folder |= j->ids_new;\n", "", [MODEL]),
     ("ids survive what is cut", "natsd-js/store/stream_ids.c", "return (s->ids == NULL ? 0 : stream_ids_apply(s, &e));",
      "return (s->ids == NULL ? 0 : 0 * (int)e.seq);", [MODEL]),
-    ("ids are known too long", "natsd-js/store/ids.c", "e->time <= ids->now - ids->window)", "e->time < ids->now - ids->window - 30)", [MODEL]),
+    ("ids are known too long", "natsd-js/store/ids.c", " time <= ids->now - ids->window)", " time < ids->now - ids->window - 30)", [MODEL]),
     ("a file of ids that failed is written again", "natsd-js/store/stream_ids.c", "ids->renew |= j->with_ids;", "", ["test_store_ids"]),
     ("files of ids are not read", "natsd-js/store/stream_ids.c", "\tids->known = count == 0;", "\tids->known = true;", [MODEL]),
     ("a snapshot without ids", "natsd-js/store/snapshot.c", "return (x->id_at == x->ids.count);", "return (true);", [SNAPSHOT]),

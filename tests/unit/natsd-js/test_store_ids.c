@@ -10,7 +10,8 @@
 #include <string.h>
 
 #include "common/disk/disk_faulty.h"
-#include "natsd-js/store/store.h"
+#include "common/base/steps.h"
+#include "natsd-js/store/store_priv.h"
 #include "tests/unit/natsd-js/any_disk.h"
 #include "tests/unit/natsd-js/store_coding.h"
 #include "tests/unit/unit.h"
@@ -356,46 +357,127 @@ START_TEST(damage_is_said_and_costs_little)
 }
 END_TEST
 
-/* A new id is refused, with all of its message, until others are over; known ones stay known. */
+static void
+count_spills(void *arg, const char *path, uint8_t *data, size_t n)
+{
+	(void)data;
+	(void)n;
+	*(unsigned *)arg += strstr(path, ".spill") != NULL;
+}
+
+static unsigned
+spills(struct disk *d)
+{
+	unsigned n = 0;
+
+	any_disk_each(d, count_spills, &n);
+	return (n);
+}
+
+static void
+spoil_spills(void *arg, const char *path, uint8_t *data, size_t n)
+{
+	(void)arg;
+	if (strstr(path, ".spill") != NULL)
+		memset(data + n / 2, 0, n - n / 2);
+}
+
+static void
+small_turn(struct store *store)
+{
+	(void)store_wait(store, NULL);
+	steps_begin_turn(STEPS_SLICE_MIN);
+	store_turn(store, mono_now());
+	steps_end_turn();
+}
+
+static void
+expect_known(struct stream *s, uint64_t count, uint64_t upto)
+{
+	for (uint64_t k = 0; k < count; k += 7)
+		if (known(s, k, 1) != (k < upto ? k + 1 : 0))
+			ck_abort_msg("id %u", (unsigned)k);
+}
+
+/* Ids beyond the budget go to files.  None is refused or forgotten, and a small stream's stay in memory. */
 START_TEST(memory_is_bounded)
 {
+	enum { COUNT = 20000 };
+	struct stream_identity other = { .account = STR("B"), .name = STR("S"), .created = 1 };
 	struct disk *d = any_disk(64u << 20);
-	struct store_message m;
-	enum store_result result;
+	struct stream *s, *small;
 	struct store *store;
-	struct stream *s;
 	struct err err;
-	uint64_t n = 0, promised = 0;
 
-	id_cache = 64u << 10;
+	id_cache = 256u << 10;
 	store = open_store(d);
 	s = make(store);
-	while (stream_can_take(s, 0, promised + 1, &err) == STORE_OK)
-		promised++;
-	for (result = STORE_OK; result == STORE_OK; n += result == STORE_OK) {
-		m = (struct store_message){ .subject = STR("s"), .time = 1, .id = id_of(n) };
-		result = stream_append(s, &m, &err);
-		(void)store_wait(store, NULL);
-		ck_assert_uint_lt(n, id_cache / 32);
+	must(stream_create(store, &other, &small, &err), &err);
+	stream_ids(small, WINDOW, 0);
+	put(store, small, 0, 1);
+	for (uint64_t k = 0; k < COUNT; k++) {
+		put(store, s, k, 1);
+		if (k % 100 == 99)
+			small_turn(store);
 	}
-	ck_assert(result == STORE_FULL);
-	ck_assert_str_eq(err.text, "too many message ids within the duplicate window");
-	ck_assert_uint_gt(n, id_cache / 128);
-	ck_assert_uint_eq(n, promised);
-	ck_assert_uint_eq(known(s, n - 1, 1), n);
-	ck_assert_uint_eq(known(s, n, 1), 0);
-	m.id = STR_NONE;
-	must(stream_append(s, &m, &err), &err);
+	ck_assert_uint_le(store->ids_bytes, id_cache);
+	ck_assert_ptr_nonnull(small->ids->parts[0].slots);
+	put(store, small, 1, 1);
+	expect_known(s, COUNT + 1000, COUNT);
+	must(stream_truncate(s, COUNT / 2, &err), &err);
+	any_disk_each(d, spoil_spills, NULL);
+	expect_known(s, COUNT, COUNT / 2);
+	ck_assert_uint_gt(spills(d), 0);
+	ck_assert_int_eq(store_close(store, &err), 0);
+	store = open_store(d);
+	ck_assert_uint_eq(spills(d), 0);
+	s = find(store, 1);
+	expect_known(s, COUNT, COUNT / 2);
+	ck_assert_uint_le(store->ids_bytes, 2 * id_cache);
 	stream_ids(s, WINDOW, 2 * WINDOW);
-	put(store, s, n, 2 * WINDOW);
+	ck_assert_uint_eq(spills(d), 0);
+	ck_assert_uint_eq(damage_reports, 0);
 	store_abandon(store);
 	disk_free(d);
 	id_cache = 0;
 }
 END_TEST
 
+/* Meanwhile more ids come, and go to the log. */
+START_TEST(the_log_is_read_in_slices)
+{
+	struct disk *d = any_disk(64u << 20);
+	struct store *store = open_store(d);
+	struct stream *s = make(store);
+	enum store_result result;
+	uint64_t count = 0, seq;
+	unsigned turns = 0;
+
+	while (count < 40000)
+		put(store, s, count++, 1);
+	ck_assert_int_eq(store_close(store, NULL), 0);
+	store = open_store(d);
+	s = find(store, 1);
+	do {
+		for (unsigned i = 0; i < 1500; i++)
+			put(store, s, count++, 1);
+		if (turns % 8 == 7)
+			ck_assert(store_checkpoint(store, NULL) == STORE_OK);
+		steps_begin_turn(STEPS_SLICE_MIN);
+		result = stream_id(s, id_of(count - 1), 1, &seq, NULL);
+		steps_end_turn();
+	} while (result == STORE_BUSY && ++turns < 100);
+	ck_assert_uint_gt(turns, 5);
+	ck_assert(result == STORE_OK && seq == count);
+	expect_known(s, count + 100, count);
+	store_abandon(store);
+	disk_free(d);
+}
+END_TEST
+
 UNIT_MAIN("store_ids",
     tcase_add_test(tc, memory_is_bounded);
+    tcase_add_test(tc, the_log_is_read_in_slices);
     tcase_add_loop_test(tc, an_id_outlives_its_message, 0, 3);
     tcase_add_test(tc, files_go_when_they_are_over);
     tcase_add_test(tc, they_are_read_when_somebody_asks);
