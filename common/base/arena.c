@@ -1,6 +1,7 @@
 #include "config.h"
 
 #include <assert.h>
+#include <limits.h>
 #include <stdalign.h>
 #include <stdlib.h>
 #include <string.h>
@@ -78,13 +79,8 @@ arena_str(struct arena *a, struct str s)
 void
 arena_free(struct arena *a)
 {
-	struct arena_chunk *next;
-
-	for (; a->chunks != NULL; a->chunks = next) {
-		next = a->chunks->next;
-		free(a->chunks);
-	}
-	*a = ARENA_INIT;
+	while (!arena_free_some(a, UINT_MAX))
+		;
 }
 
 void
@@ -93,4 +89,17 @@ arena_wipe(struct arena *a)
 	for (struct arena_chunk *c = a->chunks; c != NULL; c = c->next)
 		explicit_bzero(c->bytes, c->size);
 	arena_free(a);
+}
+
+bool
+arena_free_some(struct arena *a, unsigned chunks)
+{
+	for (; chunks > 0 && a->chunks != NULL; chunks--) {
+		struct arena_chunk *c = a->chunks;
+
+		a->chunks = c->next;
+		free(c);
+	}
+	*a = (struct arena){ .chunks = a->chunks };
+	return (a->chunks == NULL);
 }

@@ -28,6 +28,7 @@ void *arena_get(struct arena *, size_t n);
 struct str arena_str(struct arena *, struct str);
 
 void arena_free(struct arena *); /* and all that came from it */
+bool arena_free_some(struct arena *, unsigned chunks); /* the same in steps; true: it is empty */
 void arena_wipe(struct arena *); /* the same for one that held secrets */
 
 #endif

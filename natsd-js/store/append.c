@@ -13,6 +13,7 @@
 
 #define PLACE_BYTES 8u /* block and offset, in front of the record */
 #define APPEND_STEPS 2u
+#define LIVE_MAX 65536u /* messages of a block: indexing or rewriting one is not sliced */
 
 /* nats-server's record: 22 bytes of head, 8 of checksum, 4 for the length of headers. */
 uint64_t
@@ -88,7 +89,7 @@ block_for(struct stream *s, uint64_t seq, size_t n, bool large)
 	if (b != NULL && large && !takes_large(b))
 		return (block_new(s, seq));
 	if (b != NULL && !b->sealed && !b->broken && block_know(b, NULL) == STORE_OK &&
-	    (b->live == 0 || b->len + n <= s->store->options.block_bytes) &&
+	    (b->live == 0 || b->len + n <= s->store->options.block_bytes) && b->live < LIVE_MAX &&
 	    b->len + (uint64_t)n + 4096 <= UINT32_MAX && seq - b->last - 1 <= BLOCK_GAP_MAX &&
 	    seq - b->first < BLOCK_NUMBERS_MAX / 2)
 		return (b);

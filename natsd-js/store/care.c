@@ -11,13 +11,14 @@
 #include "natsd-js/store/store_priv.h"
 
 #define STEP_NS (100 * NS_PER_MS)
+#define SCRUB_STEPS (UINT64_C(3) * STEPS_SLICE)
 #define SPARSE_LEAST (64u << 10) /* smaller blocks are not written anew by themselves */
 #define MERGED_NUMBERS_MAX (1u << 22) /* sequences of neighbours that become one */
 #define MERGED_PART 4u /* of a block's size: what has more in it stays */
 
 /* The block behind the last one, blocks[*i]; NULL: a round is over, or the stream has no more. */
 static struct stream *
-care_next(struct store *store, uint32_t *i)
+care_next(struct store *store, uint32_t *i, uint64_t *from)
 {
 	struct stream *s = store_by_uid(store, store->care_uid);
 
@@ -31,6 +32,7 @@ care_next(struct store *store, uint32_t *i)
 	if (s == NULL)
 		return (NULL);
 	*i = s->offline || s->stuck ? s->block_count : block_find_index(s, store->care_seq);
+	*from = store->care_seq;
 	store->care_seq = *i < s->block_count ? s->blocks[*i]->last + 1 : UINT64_MAX;
 	return (*i < s->block_count ? s : NULL);
 }
@@ -119,9 +121,32 @@ scrub_is_due(const struct block *b, int64_t now)
 	return (now < last || now - last >= b->stream->store->options.scrub_ns);
 }
 
+/* Within a turn the messages are read some at a time, from `from` on.  How many bytes it took. */
+static uint64_t
+scrub(struct block *b, uint64_t from)
+{
+	uint64_t until = steps_taken() + SCRUB_STEPS, bytes = 0;
+	enum store_result result = block_know(b, NULL);
+	uint32_t n = from > b->first ? (uint32_t)(from - b->first) : 0;
+	struct record r;
+
+	for (; result == STORE_OK && (n = block_live_next(b, n)) != INDEX_NONE; n++) {
+		if (steps_taken() >= until) {
+			b->stream->store->care_seq = b->first + n;
+			return (bytes);
+		}
+		result = block_read(b, b->first + n, &r, NULL);
+		bytes += result == STORE_OK ? r.bytes : 0;
+	}
+	b->scrubbed = wall_now().ns;
+	if (result == STORE_DAMAGED)
+		(void)block_verify(b, NULL);
+	return (bytes);
+}
+
 /* How many bytes it took. */
 static uint64_t
-care_for(struct stream *s, uint32_t at)
+care_for(struct stream *s, uint32_t at, uint64_t from, bool in_turn)
 {
 	struct block *b = s->blocks[at];
 	uint64_t bytes, len = b->len;
@@ -137,6 +162,8 @@ care_for(struct stream *s, uint32_t at)
 	}
 	if (!scrub_is_due(b, wall_now().ns))
 		return (0);
+	if (in_turn)
+		return (scrub(b, from));
 	b->scrubbed = wall_now().ns;
 	(void)block_verify(b, NULL);
 	return (len);
@@ -175,7 +202,8 @@ store_care(struct store *store, struct mono now)
 	int64_t since = mono_diff_ns(now, store->care_at);
 	struct steps_held held;
 	struct stream *s;
-	uint64_t bytes;
+	uint64_t bytes, from;
+	bool in_turn = steps_slice() != 0;
 	uint32_t i;
 
 	if (store->verify_uid != 0)
@@ -184,13 +212,13 @@ store_care(struct store *store, struct mono now)
 		sums_settled(store->sums);
 	if (store->options.care_rate == 0 || store->cutting || since < STEP_NS)
 		return;
-	s = care_next(store, &i);
+	s = care_next(store, &i, &from);
 	store->care_at = now;
 	if (s == NULL)
 		return;
 	/* The next step waits until this one fits into the rate. */
 	held = steps_hold();
-	bytes = care_for(s, i);
+	bytes = care_for(s, i, from, in_turn);
 	steps_release(held);
 	store->care_at.ns += (int64_t)((double)bytes / (double)store->options.care_rate * 1e9);
 }

@@ -6,6 +6,8 @@
 #include "natsd-js/store/store_priv.h"
 
 #define ROW_STEPS 2u
+#define FREED_CHUNKS 4u /* of the arena, at once */
+#define CHUNK_STEPS UINT64_C(2)
 
 struct name { /* behind its row */
 	uint16_t len;
@@ -69,7 +71,8 @@ int
 census_begin(struct census *c, struct stream *s, const struct filter_tree *tree,
     const struct census_kind *kind, void *arg)
 {
-	*c = (struct census){ .kind = kind, .arg = arg, .walk = walk_new(s, tree, visit, c) };
+	*c = (struct census){ .kind = kind, .arg = arg, .stream = s,
+		.walk = walk_new(s, tree, visit, c) };
 	return (c->walk == NULL ? -1 : 0);
 }
 
@@ -87,11 +90,19 @@ census_run(struct census *c, uint64_t until, struct err *err)
 	return (result);
 }
 
+static bool
+free_rows(void *memory)
+{
+	steps_take(FREED_CHUNKS * CHUNK_STEPS);
+	return (arena_free_some(memory, FREED_CHUNKS));
+}
+
 void
 census_end(struct census *c)
 {
-	steps_take(c->rows.count / 16);
+	if (c->stream == NULL)
+		return;
 	walk_free(c->walk);
-	table_free(&c->rows);
-	arena_free(&c->memory);
+	table_discard(&c->rows, false, &c->stream->store->discarded);
+	discard(&c->stream->store->discarded, free_rows, &c->memory, sizeof(c->memory));
 }

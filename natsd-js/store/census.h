@@ -28,6 +28,7 @@ struct census_kind {
 struct census {
 	const struct census_kind *kind;
 	void *arg;
+	struct stream *stream; /* NULL: it was not begun */
 	struct walk *walk; /* NULL: it has ended */
 	struct table rows;
 	struct arena memory;

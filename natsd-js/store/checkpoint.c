@@ -534,6 +534,7 @@ store_tend(struct store *store, struct mono now)
 	if (store->sums_fetched > SUMS_FETCHED_MAX)
 		store_sums_trim(store);
 	store_sums_tend(store);
+	discard_more(&store->discarded);
 	store_ids_spill(store, store->options.id_cache);
 	pages_tend(store, now);
 	store_known_trim(store);

@@ -7,6 +7,8 @@
 #include "common/base/cursor.h"
 #include "natsd-js/store/store_priv.h"
 
+#define PAGE_STEPS 30u /* to read and check one */
+
 /* ---- pages ---- */
 
 /* Of the page of the file in which `offset` lies: the part that is of the payload. */
@@ -50,7 +52,7 @@ page_of(struct contents *c, uint32_t offset, bool messages)
 	    p->len == len)
 		return (p);
 	p->uid = 0;
-	steps_take_bytes(len / 2);
+	steps_take(PAGE_STEPS);
 	if (block_file_read(c->block, p->data, len, from) != 0 ||
 	    check_of(p->data, len) != *check_at(c, offset)) {
 		c->bad = true;

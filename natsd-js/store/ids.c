@@ -13,6 +13,7 @@
 #define SLOTS_SMALL 4096u /* of a part that is gone through at once */
 #define SLOTS_QUICK 65536u /* below it parts grow faster, so that there are few of them */
 #define FILTER_BITS 6u
+#define FREED_PER_STEP 1024u /* bytes */
 
 struct id_entry
 ids_entry(struct str id, uint64_t seq, int64_t time)
@@ -122,6 +123,8 @@ ids_over(const struct ids *ids)
 void
 ids_drop(struct ids *ids, uint32_t parts)
 {
+	size_t before = ids->bytes;
+
 	if (parts == 0)
 		return;
 	for (struct id_part *p = ids->parts; p < ids->parts + parts; p++) {
@@ -130,6 +133,7 @@ ids_drop(struct ids *ids, uint32_t parts)
 		free(p->filter);
 		free(p->checks);
 	}
+	steps_take((before - ids->bytes) / FREED_PER_STEP);
 	ids->part_count -= parts;
 	memmove(ids->parts, ids->parts + parts, ids->part_count * sizeof(*ids->parts));
 }
@@ -231,11 +235,28 @@ ids_apply(struct ids *ids, const struct id_entry *e)
 	return (0);
 }
 
-void
-ids_free(struct ids *ids)
+static bool
+drop_part(void *state)
 {
-	ids_drop(ids, ids->part_count);
-	free(ids->parts);
+	struct ids *ids = state;
+
+	if (ids->part_count == 0) {
+		free(ids->parts);
+		return (true);
+	}
+	ids_drop(ids, 1);
+	return (false);
+}
+
+void
+ids_free(struct ids *ids, struct discarded **list)
+{
+	struct ids parts = *ids;
+
+	discard(list, drop_part, &parts, sizeof(parts));
+	ids->parts = NULL;
+	ids->part_count = ids->part_room = 0;
+	ids->bytes = 0;
 	free(ids->fresh.list);
 	free(ids->flight.list);
 	ids->fresh = ids->flight = (struct id_list){ .count = 0 };

@@ -22,6 +22,7 @@
 #include "common/base/buf.h"
 #include "common/base/cursor.h"
 #include "common/base/str.h"
+#include "natsd-js/store/discard.h"
 
 #define IDS_ENTRY_BYTES 32u
 #define IDS_FILES 16u
@@ -124,7 +125,7 @@ ids_filter_word(const struct id_part *p, struct id_key key)
 /* ids_over - how many of the oldest parts hold only ids that are over.  ids_drop - frees so many. */
 uint32_t ids_over(const struct ids *);
 void ids_drop(struct ids *, uint32_t parts);
-void ids_free(struct ids *);
+void ids_free(struct ids *, struct discarded **);
 
 void ids_entry_put(struct wr *, const struct id_entry *);
 struct id_entry ids_entry_get(struct rd *);

@@ -46,6 +46,9 @@ job_free(struct job *j)
 		free(j->blocks[i].holes);
 		contents_known_free(j->blocks[i].known);
 	}
+	for (size_t i = 0; i < j->small_count; i++)
+		small_drop(j->smalls[i].small);
+	free(j->smalls);
 	free(j->blocks);
 	free(j->gone);
 	free(j->erasures);

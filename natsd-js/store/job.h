@@ -63,6 +63,11 @@ struct store_mark {
 
 #define JOB_POINTS 2u
 
+struct job_small { /* held until the job is freed */
+	struct small *small;
+	bool gone;
+};
+
 struct job {
 	struct job *next;
 	uint64_t uid;
@@ -80,6 +85,10 @@ struct job {
 	bool state_whole;  /* the file is written anew */
 	size_t points[JOB_POINTS]; /* where its points stand in state */
 	size_t state_again; /* where it says everything again */
+	struct job_small *smalls; /* many of them are encoded by the thread, into gaps of state */
+	size_t small_count, small_bytes;
+	size_t smalls_at[JOB_POINTS];
+	uint32_t smalls_link[JOB_POINTS]; /* of the record before the gap */
 	bool with_sums, sums_clear, sums_whole;
 	bool sums_failed; /* out; the index can be made again: nothing else fails with it */
 	uint32_t sums_cut;

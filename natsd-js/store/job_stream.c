@@ -275,6 +275,7 @@ state_write(struct disk *disk, struct job *j, struct err *err)
 
 	if (j->state.len == 0)
 		return (0);
+	state_fill(j);
 	/* Its sync may have failed: then it is not to be written again. */
 	if (j->state_whole && disk_unlink(disk, j->folder, name) != 0 && errno != ENOENT)
 		return (err_sys(err, "remove %s", name));

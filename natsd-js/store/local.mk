@@ -13,7 +13,7 @@ natsd_js_store_libstore_a_SOURCES = \
 	natsd-js/store/cut.c natsd-js/store/mark.c natsd-js/store/purge.c natsd-js/store/room.c \
 	natsd-js/store/census.h natsd-js/store/census.c natsd-js/store/walk.h natsd-js/store/walk.c \
 	natsd-js/store/filter.c natsd-js/store/find_count.c natsd-js/store/find_lasts.c natsd-js/store/find_next.c \
-	natsd-js/store/digest.c natsd-js/store/pattern.h natsd-js/store/pattern.c natsd-js/store/table.h natsd-js/store/table.c \
+	natsd-js/store/digest.c natsd-js/store/discard.h natsd-js/store/discard.c natsd-js/store/pattern.h natsd-js/store/pattern.c natsd-js/store/table.h natsd-js/store/table.c \
 	natsd-js/store/find_page.c natsd-js/store/prefixes.h natsd-js/store/prefixes.c \
 	natsd-js/store/open.c natsd-js/store/owners.c \
 	natsd-js/store/know.c natsd-js/store/later.c natsd-js/store/read.c natsd-js/store/restore.h natsd-js/store/restore.c \

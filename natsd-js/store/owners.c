@@ -186,7 +186,7 @@ owner_free(struct store *store)
 	while (store->all != NULL)
 		stream_free(store->all);
 	while (store->discarded != NULL)
-		subjects_sweep(&store->discarded);
+		discard_more(&store->discarded);
 	list_free(store->dead);
 	list_free(store->twins);
 	free(store->later);

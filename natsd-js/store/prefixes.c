@@ -123,17 +123,15 @@ prefixes_remove(struct prefixes *t, struct str subject, struct prefix_link *link
 		group_prune(t, prefixes_find(t, prefix_of(subject.p, subject.n)));
 }
 
-struct table
-prefixes_take(struct prefixes *t)
+void
+prefixes_clear(struct prefixes *t, struct discarded **list)
 {
-	struct table groups = t->groups;
 	struct prefix_cursor *c;
 
 	LIST_FOREACH(c, &t->cursors, link) {
 		c->subject = NULL;
 		memset(c->groups, 0, sizeof(c->groups));
 	}
-	t->groups = (struct table){ .parts = NULL };
+	table_discard(&t->groups, true, list);
 	t->bytes = 0;
-	return (groups);
 }

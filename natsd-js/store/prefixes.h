@@ -46,8 +46,8 @@ struct prefixes {
 int prefixes_add(struct prefixes *, struct str subject, struct prefix_link *); /* -1: no memory */
 void prefixes_remove(struct prefixes *, struct str subject, struct prefix_link *);
 
-/* prefixes_take - leaves it empty, and its cursors at their ends; the groups are the caller's. */
-struct table prefixes_take(struct prefixes *);
+/* prefixes_clear - frees all groups, and leaves the cursors at their ends; does not touch the entries. */
+void prefixes_clear(struct prefixes *, struct discarded **);
 
 /* prefixes_find - the group of a prefix; NULL: no subject has it. */
 struct prefix_group *prefixes_find(const struct prefixes *, struct str prefix);

@@ -46,7 +46,7 @@ folder_of_blocks(struct stream *s, struct err *err)
 /* ---- files open for reading ---- */
 
 #define MAPPED_MOST 4096u /* bytes; more are copied by the system as fast */
-#define READ_STEPS 4u	  /* of one, beside its bytes */
+#define READ_STEPS 12u	  /* of one, beside its bytes */
 #define MAP_AFTER 32u	  /* small reads */
 
 void

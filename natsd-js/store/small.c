@@ -47,7 +47,7 @@ mark_changed(struct stream *s, struct small *m)
 }
 
 static void
-discard(struct stream *s, struct small *m)
+take_out(struct stream *s, struct small *m)
 {
 	tree_remove(m->gone ? &s->smalls_gone : &s->smalls, &m->key, by_key);
 	if (m->changed)
@@ -76,7 +76,7 @@ small_set(struct stream *s, struct str key, struct str value)
 	if (m == old)
 		return (0);
 	if (old != NULL || (old = find(&s->smalls_gone, m->key)) != NULL)
-		discard(s, old);
+		take_out(s, old);
 	tree_add(&s->smalls, &m->node, &m->key, by_key);
 	return (0);
 }
@@ -111,19 +111,24 @@ small_written(struct stream *s)
 }
 
 static bool
-drop_node(void *arg, struct tree_node *node)
+drop_root(void *state)
 {
-	(void)arg;
-	small_drop((struct small *)node);
-	return (true);
+	struct tree *t = state;
+	struct small *m = (struct small *)t->root;
+
+	if (m == NULL)
+		return (true);
+	tree_remove(t, &m->key, by_key);
+	small_drop(m);
+	steps_take(KEY_STEPS);
+	return (false);
 }
 
 void
 small_free(struct stream *s)
 {
-	steps_take(tree_count(&s->smalls));
 	small_written(s);
-	(void)tree_each(&s->smalls, 0, drop_node, NULL);
+	discard(&s->store->discarded, drop_root, &s->smalls, sizeof(s->smalls));
 }
 
 /* ---- the API ---- */

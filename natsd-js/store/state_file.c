@@ -20,14 +20,18 @@
 #define ENTRY_BYTES 47u
 #define ENTRY_PAIRS 32u
 #define POINT_BYTES 24u
+#define LINK_AT 8u	     /* in a record */
+#define SMALLS_AT_ONCE 4096u /* more are left to the thread of the jobs */
 
 _Static_assert(COPIES == JOB_POINTS, "each copy ends with a point");
 
 struct state_out {
 	struct stream *stream;
+	struct job *job;
 	struct buf *buf;
 	uint64_t base; /* where buf goes in the file */
 	uint32_t records, link;
+	unsigned copy, smalls;
 	bool whole;
 	int failed;
 };
@@ -59,26 +63,109 @@ put_ranges(struct state_out *o, const struct seqset *set)
 			.time = (int64_t)set->ranges[i].last });
 }
 
+static struct record
+small_record(const struct small *m, bool gone)
+{
+	return ((struct record){ .type = RECORD_SMALL, .subject = m->key,
+		.payload = gone ? STR_NONE : m->value });
+}
+
 static bool
 put_small(void *out, struct tree_node *node)
 {
 	const struct small *m = (const struct small *)node;
+	struct record r = small_record(m, m->gone);
 
-	put(out, &(struct record){ .type = RECORD_SMALL, .subject = m->key,
-		.payload = m->gone ? STR_NONE : m->value });
+	put(out, &r);
 	return (true);
+}
+
+static bool
+count_small(void *out, struct tree_node *node)
+{
+	(void)node;
+	return (++((struct state_out *)out)->smalls <= SMALLS_AT_ONCE);
+}
+
+static bool
+hold_small(void *out, struct tree_node *node)
+{
+	struct job *j = ((struct state_out *)out)->job;
+	struct small *m = (struct small *)node;
+	struct record r = small_record(m, m->gone);
+
+	m->holders++;
+	j->smalls[j->small_count++] = (struct job_small){ .small = m, .gone = m->gone };
+	j->small_bytes += record_length(&r);
+	return (true);
+}
+
+/* Those of the batch; false: fn has stopped it. */
+static bool
+each_small(struct state_out *o, tree_visit *fn)
+{
+	struct small *m;
+
+	if (o->whole)
+		return (tree_each(&o->stream->smalls, 0, fn, o));
+	LIST_FOREACH(m, &o->stream->smalls_changed, change)
+		if (!fn(o, &m->node))
+			return (false);
+	return (true);
+}
+
+static void
+hold_many_smalls(struct state_out *o)
+{
+	const struct stream *s = o->stream;
+
+	if (each_small(o, count_small))
+		return;
+	o->job->smalls = reallocarray(NULL, tree_count(&s->smalls) + tree_count(&s->smalls_gone),
+	    sizeof(struct job_small));
+	if (o->job->smalls != NULL)
+		(void)each_small(o, hold_small);
+	steps_take(o->job->small_count);
 }
 
 static void
 put_smalls(struct state_out *o)
 {
-	struct small *m;
+	struct job *j = o->job;
 
-	if (o->whole)
-		(void)tree_each(&o->stream->smalls, 0, put_small, o);
-	else
-		LIST_FOREACH(m, &o->stream->smalls_changed, change)
-			(void)put_small(o, &m->node);
+	if (j->smalls == NULL) {
+		(void)each_small(o, put_small);
+	} else if (o->failed == 0 && buf_room(o->buf, j->small_bytes) != NULL) {
+		j->smalls_at[o->copy] = o->buf->len;
+		j->smalls_link[o->copy] = o->link;
+		o->buf->len += j->small_bytes;
+		o->records += (uint32_t)j->small_count;
+	} else {
+		o->failed = -1;
+	}
+}
+
+/* The record behind a gap gets its link here; no check covers that. */
+void
+state_fill(struct job *j)
+{
+	for (unsigned copy = 0; copy < COPIES && j->smalls != NULL; copy++) {
+		uint32_t link = j->smalls_link[copy];
+		size_t at = j->smalls_at[copy];
+		struct wr out;
+
+		for (const struct job_small *m = j->smalls; m < j->smalls + j->small_count; m++) {
+			struct record r = small_record(m->small, m->gone);
+
+			r.link = link;
+			record_encode(j->state.data + at,
+			    record_place(j->uid, RECORD_IN_STATE, 0, j->state_at + at), &r);
+			link = (uint32_t)r.check;
+			at += record_padded(r.bytes);
+		}
+		out = wr_of(j->state.data + at + LINK_AT, sizeof(link));
+		wr_u32(&out, link);
+	}
 }
 
 /* What is dead in the block, if that is not much: for the case that its file is gone. */
@@ -188,16 +275,17 @@ state_encode(struct stream *s, struct job *j)
 	uint64_t slack = store_is_full(s->store) ? STATE_SLACK_FULL : STATE_SLACK;
 	bool whole = s->state_whole || s->state_bytes == 0 ||
 	    s->state_bytes > 2 * s->state_live + slack;
-	struct state_out o = { .stream = s, .buf = &j->state, .whole = whole,
+	struct state_out o = { .stream = s, .job = j, .buf = &j->state, .whole = whole,
 		.base = whole ? 0 : s->state_bytes };
 
 	s->state_serial++; /* another one than that of the batch before */
 	j->state_whole = whole;
 	j->state_at = o.base;
-	for (unsigned i = 0; i < COPIES; i++) {
+	hold_many_smalls(&o);
+	for (; o.copy < COPIES; o.copy++) {
 		j->state_again = j->state.len;
 		put_copy(&o);
-		j->points[i] = j->state.len;
+		j->points[o.copy] = j->state.len;
 		put_point(&o, 0);
 	}
 	return (o.failed);

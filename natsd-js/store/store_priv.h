@@ -353,7 +353,7 @@ struct store {
 	struct mono spill_at; /* none is moved to a file before, since that has failed */
 	bool spill_failing;
 	unsigned sums_fetched;
-	struct discarded *discarded; /* sums that are still to be freed */
+	struct discarded *discarded; /* what is still to be freed */
 	struct page *listings;	     /* of subjects, that will be asked for again */
 	bool sums_trimming;	     /* some stream is still giving up sums */
 	bool sums_behind; /* some know only what came since the index was asked */
@@ -738,9 +738,10 @@ void small_written(struct stream *);
 
 /* state_file.c */
 /* state_encode - the batch of this checkpoint, behind what the job's state holds; -1: no memory.
- * state_seal - its points say the commit. */
+ * state_seal - its points say the commit.  state_fill - its gaps; on the thread of the jobs. */
 int state_encode(struct stream *, struct job *);
 void state_seal(struct job *, uint64_t commit);
+void state_fill(struct job *);
 /* state_identity - what the state file says that it belongs to; 0, -1.  Its strings lie in *data,
  * to be freed. */
 int state_identity(struct store *, int folder, uint64_t uid, struct record *, uint8_t **data);

@@ -100,7 +100,7 @@ stream_ids_free(struct stream *s)
 		return;
 	s->store->tail_bytes -= IDS_ENTRY_BYTES * ((uint64_t)s->ids->fresh.count +
 	    s->ids->flight.count);
-	ids_free(s->ids);
+	ids_free(s->ids, &s->store->discarded);
 	stream_ids_count(s);
 	free(s->ids);
 	s->ids = NULL;

@@ -557,7 +557,6 @@ store_sums_trim(struct store *store)
 void
 store_sums_tend(struct store *store)
 {
-	subjects_sweep(&store->discarded);
 	if (!store->sums_trimming)
 		return;
 	for (struct stream *s = store->all; s != NULL; s = s->next_all)

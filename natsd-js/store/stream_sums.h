@@ -29,7 +29,7 @@ int stream_sums_make(struct stream *, struct err *); /* from its blocks */
 int stream_sums_cut(struct stream *, struct job *);  /* -1: no memory */
 void stream_sums_landed(struct stream *, const struct job *, bool failed);
 void store_sums_trim(struct store *); /* begins to give up what exceeds the cache */
-void store_sums_tend(struct store *); /* in each turn: a slice of that, and of freeing */
+void store_sums_tend(struct store *); /* in each turn: a slice of that */
 void store_sums_renew(struct store *); /* replaces a worn index; between two checkpoints */
 /* store_sums_stage - before a checkpoint: encodes dirty sums for it.  false: the slice of steps is used
  * up, and too many are left. */

@@ -11,12 +11,6 @@
 
 #define FORGET_STEPS 3u
 
-struct discarded { /* a table whose items are freed in slices */
-	struct discarded *next;
-	struct table table;
-	struct table_cursor cursor;
-};
-
 static inline struct str
 text_of(const void *sum)
 {
@@ -178,47 +172,14 @@ subjects_trim(struct subjects *t, uint32_t landed)
 	return (true);
 }
 
-static void
-discard(struct table table, struct discarded **list)
-{
-	struct table_cursor cursor = { .part = 0 };
-	struct steps_held held;
-	struct discarded *d;
-
-	if (table_drain(&table, &cursor))
-		return;
-	if (list != NULL && (d = malloc(sizeof(*d))) != NULL) {
-		*d = (struct discarded){ .next = *list, .table = table, .cursor = cursor };
-		*list = d;
-		return;
-	}
-	held = steps_hold();
-	(void)table_drain(&table, &cursor);
-	steps_release(held);
-}
-
 void
 subjects_clear(struct subjects *t, struct discarded **list)
 {
-	discard(prefixes_take(&t->prefixes), list);
-	discard(t->sums, list);
-	t->sums = (struct table){ .parts = NULL };
+	prefixes_clear(&t->prefixes, list);
+	table_discard(&t->sums, true, list);
 	LIST_INIT(&t->dirty_list);
 	LIST_INIT(&t->behind_list);
 	t->bytes = t->dirty = t->behind = t->trim_left = 0;
 	t->count = 0;
 	t->partial = false;
-}
-
-void
-subjects_sweep(struct discarded **list)
-{
-	struct discarded *d;
-
-	while ((d = *list) != NULL && table_drain(&d->table, &d->cursor)) {
-		*list = d->next;
-		free(d);
-		if (steps_spent())
-			return;
-	}
 }

@@ -73,13 +73,6 @@ void subjects_behind(struct subjects *, struct subject_sum *, bool behind);
 void subjects_trim_begin(struct subjects *, size_t bytes);
 bool subjects_trim(struct subjects *, uint32_t landed);
 
-/*
- * subjects_clear - leaves it empty.  What cannot be freed within the slice of steps is put on the
- *	list; without one all is freed at once.
- * subjects_sweep - frees more of the list.
- */
-struct discarded;
-void subjects_clear(struct subjects *, struct discarded **list);
-void subjects_sweep(struct discarded **list);
+void subjects_clear(struct subjects *, struct discarded **); /* leaves it empty */
 
 #endif

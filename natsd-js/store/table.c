@@ -150,36 +150,37 @@ table_at(const struct table *t, struct table_cursor *c)
 	return (NULL);
 }
 
-void
-table_free(struct table *t)
-{
-	for (size_t i = 0; t->parts != NULL && i < (size_t)1 << t->depth;) {
-		struct table_part *p = t->parts[i];
+struct draining {
+	struct table table;
+	size_t part;
+	bool items;
+};
 
-		i += span_of(t, p);
-		free(p);
+static bool
+free_part(void *state)
+{
+	struct draining *d = state;
+	struct table_part *p = d->table.parts[d->part];
+
+	for (uint32_t i = 0; d->items && i <= p->mask; i++) {
+		__builtin_prefetch(p->items[(i + PREFETCH) & p->mask]);
+		free(p->items[i]);
 	}
-	free(t->parts);
-	*t = (struct table){ .parts = NULL };
+	steps_take(d->items ? 2 * p->used : p->mask / 64);
+	d->part += span_of(&d->table, p);
+	free(p);
+	if (d->part < (size_t)1 << d->table.depth)
+		return (false);
+	free(d->table.parts);
+	return (true);
 }
 
-bool
-table_drain(struct table *t, struct table_cursor *c)
+void
+table_discard(struct table *t, bool items, struct discarded **list)
 {
-	while (t->parts != NULL && c->part < (size_t)1 << t->depth) {
-		struct table_part *p = t->parts[c->part];
+	struct draining d = { .table = *t, .items = items };
 
-		for (uint32_t i = 0; i <= p->mask; i++) {
-			__builtin_prefetch(p->items[(i + PREFETCH) & p->mask]);
-			free(p->items[i]);
-		}
-		steps_take(1 + p->used);
-		c->part += span_of(t, p);
-		free(p);
-		if (steps_spent() && c->part < (size_t)1 << t->depth)
-			return (false);
-	}
-	free(t->parts);
+	if (t->parts != NULL)
+		discard(list, free_part, &d, sizeof(d));
 	*t = (struct table){ .parts = NULL };
-	return (true);
 }

@@ -13,6 +13,7 @@
 #include <stdint.h>
 
 #include "common/base/str.h"
+#include "natsd-js/store/discard.h"
 
 struct table_part {
 	uint32_t mask, used;
@@ -43,13 +44,8 @@ struct table_cursor { /* zeroed: at the beginning */
 };
 void *table_at(const struct table *, struct table_cursor *);
 
-/*
- * table_free - leaves it empty.
- * table_drain - the same, with free() of each item, until the slice of steps is used up.  false: call
- *	again; nothing else may be done with the table meanwhile.
- */
-void table_free(struct table *);
-bool table_drain(struct table *, struct table_cursor *);
+/* table_discard - leaves it empty, and frees its memory; with `items` also each of them, by free(). */
+void table_discard(struct table *, bool items, struct discarded **);
 
 static inline size_t
 table_part_of(const struct table *t, uint32_t hash)

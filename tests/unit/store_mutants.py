@@ -213,7 +213,7 @@ MUTANTS += [
     ("22: created is forgotten", "natsd-js/store/catalogue.c", "\ts->created = created;", "\ts->created = created - 1;", [FAULTS]),
     ("33: nothing is read behind what is damaged", "natsd-js/store/record.c",
      "\t\tif (claim < RECORD_HEAD || claim > n - at)\n\t\t\tcontinue;", "\t\tif (claim < RECORD_HEAD || claim > n - at)\n\t\t\treturn (n);", [DAMAGE]),
-    ("44: nothing is scrubbed", "natsd-js/store/care.c", "\t(void)block_verify(b, NULL);\n", "", [CARE]),
+    ("44: nothing is scrubbed", "natsd-js/store/care.c", "ns;\n\t(void)block_verify(b, NULL);\n", "ns;\n", [CARE]),
     ("44: the scrub knows no rate", "natsd-js/store/care.c", "\tstore->care_at.ns += (int64_t)((double)bytes / (double)store->options.care_rate * 1e9);\n", "\t(void)bytes;\n", [CARE]),
     ("52: a quota is an error like any other", "natsd-js/store/checkpoint.c", "why.sys == ENOSPC || why.sys == EDQUOT", "why.sys == ENOSPC", [REFUSED]),
     ("53: what cannot be opened is absent", "natsd-js/store/recover.c", "if (result != 0 && s->young && err->sys == ENOENT)", "if (result != 0)", [REFUSED]),

@@ -136,14 +136,14 @@ filters_cost(unsigned n)
 			(void)snprintf(texts[i], sizeof(texts[i]), "*.*.none%u", i);
 		subjects[i] = str_of(texts[i]);
 	}
-	return (count(subjects, n, 0, 9 * 500));
+	return (count(subjects, n, 0, 2 * 9 * 500));
 }
 
 START_TEST(a_thousand_filters_cost_about_what_ten_do)
 {
 	uint64_t few;
 
-	fill(_i, GROUPS * 500, 500);
+	fill(_i, 2 * GROUPS * 500, 500);
 	few = filters_cost(10);
 	compare("10 and 1,000 filters", few, filters_cost(1000));
 	slice_rig_end(&rig);

@@ -4,11 +4,14 @@
  */
 #include "config.h"
 
+#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "common/subject/subject.h"
+#include "natsd-js/store/store_priv.h"
 #include "tests/unit/natsd-js/slice_rig.h"
 #include "tests/unit/seed.h"
 #include "tests/unit/unit.h"
@@ -468,6 +471,42 @@ START_TEST(upkeep_takes_turns)
 }
 END_TEST
 
+static void
+spoil_first_block(off_t at)
+{
+	char path[128];
+	int fd;
+
+	(void)snprintf(path, sizeof(path), "%s/natsd/streams/%016" PRIx64 "/00000001.blk", rig.dir,
+	    stream_uid(rig.stream));
+	fd = open(path, O_WRONLY | O_CLOEXEC);
+	ck_assert_int_eq(pwrite(fd, "?", 1, at), 1);
+	close(fd);
+}
+
+START_TEST(the_scrub_goes_on_within_a_block)
+{
+	struct mono now = mono_now();
+	unsigned turns = 0;
+
+	slice_rig_begin(&rig, SUMS_IN_INDEX, 8u << 20);
+	for (unsigned i = 0; i < 60000; i++)
+		(void)slice_rig_append(&rig, (struct store_message){ .subject = STR("a") });
+	rig.options.care_rate = 1u << 30;
+	slice_rig_reopen(&rig);
+	spoil_first_block(80 + 48 * 50000 + 40); /* the subject of a message */
+	for (; stream_lost(rig.stream, true) == 0 && turns < 20; turns++) {
+		now = mono_add_ms(now, 1000);
+		steps_begin_turn(STEPS_SLICE_MIN);
+		store_turn(rig.store, now);
+		steps_end_turn();
+	}
+	ck_assert_uint_gt(turns, 1);
+	ck_assert_uint_eq(stream_lost(rig.stream, true), 1);
+	slice_rig_end(&rig);
+}
+END_TEST
+
 /* ---- small state ---- */
 
 static bool
@@ -510,6 +549,38 @@ START_TEST(keys_are_listed_in_order)
 }
 END_TEST
 
+static bool
+count_key(void *arg, struct str key, struct str value)
+{
+	*(unsigned *)arg += str_eq(key, value);
+	return (true);
+}
+
+/* So many that the checkpoint's thread encodes them, for a whole state file and for a batch of it. */
+START_TEST(many_keys_are_written)
+{
+	unsigned count = 0;
+	char key[32];
+
+	slice_rig_begin(&rig, SUMS_IN_MEMORY, 4096);
+	for (unsigned i = 0; i < 15000; i++) {
+		struct str text = { key, (size_t)snprintf(key, sizeof(key), "k%u", i % 10000) };
+
+		if ((i < 10000 ? stream_put(rig.stream, text, text, NULL) :
+		    stream_unset(rig.stream, text, NULL)) != STORE_OK)
+			ck_abort();
+		if (i == 9999)
+			slice_rig_reopen(&rig);
+	}
+	slice_rig_reopen(&rig);
+	stream_keys(rig.stream, count_key, &count);
+	ck_assert_uint_eq(count, 5000);
+	/* A state file with a broken chain would be written again. */
+	ck_assert_ptr_null(rig.store->dirty);
+	slice_rig_end(&rig);
+}
+END_TEST
+
 UNIT_MAIN("store_slices",
     tcase_add_loop_test(tc, counts_and_searches_are_exact, 0, SUMS_PLACES);
     tcase_add_loop_test(tc, lasts_and_pages_are_exact, 0, SUMS_PLACES);
@@ -517,4 +588,6 @@ UNIT_MAIN("store_slices",
     tcase_add_test(tc, a_digest_is_that_of_its_end);
     tcase_add_loop_test(tc, bulk_removals_take_turns, 0, BULKS);
     tcase_add_test(tc, upkeep_takes_turns);
+    tcase_add_test(tc, the_scrub_goes_on_within_a_block);
+    tcase_add_test(tc, many_keys_are_written);
     tcase_add_test(tc, keys_are_listed_in_order);)

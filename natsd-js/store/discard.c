@@ -1,0 +1,56 @@
+#include "config.h"
+
+#include <stdalign.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/base/steps.h"
+#include "natsd-js/store/discard.h"
+
+struct discarded {
+	struct discarded *next;
+	discard_fn *fn;
+	alignas(max_align_t) char state[];
+};
+
+static bool
+free_slice(discard_fn *fn, void *state)
+{
+	while (!fn(state))
+		if (steps_spent())
+			return (false);
+	return (true);
+}
+
+void
+discard(struct discarded **list, discard_fn *fn, void *state, size_t state_bytes)
+{
+	struct steps_held held;
+	struct discarded *d;
+
+	if (free_slice(fn, state))
+		return;
+	if (list != NULL && (d = malloc(sizeof(*d) + state_bytes)) != NULL) {
+		d->next = *list;
+		d->fn = fn;
+		memcpy(d->state, state, state_bytes);
+		*list = d;
+		return;
+	}
+	held = steps_hold();
+	(void)free_slice(fn, state);
+	steps_release(held);
+}
+
+void
+discard_more(struct discarded **list)
+{
+	struct discarded *d;
+
+	while ((d = *list) != NULL && free_slice(d->fn, d->state)) {
+		*list = d->next;
+		free(d);
+		if (steps_spent())
+			return;
+	}
+}
