@@ -98,10 +98,14 @@ block_for(struct stream *s, uint64_t seq, size_t n, bool large)
 
 /* The pattern of a stream that is empty begins anew. */
 static void
-see_subject(struct stream *s, struct str subject)
+see_subject(struct stream *s, struct str subject, const struct subject_sum *sum)
 {
+	const struct subject_sum *sibling = sum == NULL ? NULL : (const void *)sum->link.next;
+
 	if (s->messages == 0)
 		s->pattern.len = 0;
+	else if (s->pattern.open && sibling != NULL && sibling->count > 0 && !s->sums_doubtful)
+		return;
 	pattern_add(&s->pattern, subject);
 }
 
@@ -126,7 +130,7 @@ take(struct stream *s, struct block *b, struct subject_sum *sum, const struct re
 	if (sum != NULL)
 		subjects_count_in(&s->subjects, sum, r->seq);
 	if (sum == NULL || sum->count == 1)
-		see_subject(s, r->subject);
+		see_subject(s, r->subject, sum);
 	if (sum != NULL && s->listing.root != NULL && (sum->count == 1 || s->append_watchers > 0))
 		filters_see_append(s, sum, r->seq);
 	steps_take(APPEND_STEPS + bytes / STEPS_BYTES);

@@ -39,6 +39,7 @@ add(struct census *c, uint32_t hash, struct str subject, const struct sum *sum)
 		c->failed = true;
 		return (false);
 	}
+	c->stream->store->census_rows++;
 	n->len = (uint16_t)subject.n;
 	memcpy(n->text, subject.p, subject.n);
 	return (c->kind->add(c->arg, row, name_text(n), sum) && !c->failed);
@@ -102,6 +103,7 @@ census_end(struct census *c)
 {
 	if (c->stream == NULL)
 		return;
+	c->stream->store->census_rows -= c->rows.count;
 	walk_free(c->walk);
 	table_discard(&c->rows, false, &c->stream->store->discarded);
 	discard(&c->stream->store->discarded, free_rows, &c->memory, sizeof(c->memory));

@@ -27,9 +27,15 @@
 /* subject_tag - the hash that is stored, and above it a keyed one that tells subjects apart when they
  * share the former. */
 static inline uint64_t
+subject_tag_with(struct str subject, uint32_t keyed)
+{
+	return ((uint64_t)keyed << 32 | (uint32_t)subject_hash(subject));
+}
+
+static inline uint64_t
 subject_tag(struct str subject)
 {
-	return (keyed_hash(subject) << 32 | (uint32_t)subject_hash(subject));
+	return (subject_tag_with(subject, (uint32_t)keyed_hash(subject)));
 }
 
 struct block;

@@ -199,12 +199,13 @@ filters_see_removal(struct stream *s, const struct subject_sum *sum, uint64_t se
 /* ---- making ---- */
 
 static void
-copy_subjects(struct stream_filter *f, const struct str *subjects)
+copy_subjects(struct stream_filter *f, const struct str *subjects, unsigned n)
 {
-	char *text = (char *)(f->subjects + f->count);
+	char *text = (char *)(f->subjects + n);
 
+	f->count = n;
 	f->literals = true;
-	for (unsigned i = 0; i < f->count; i++) {
+	for (unsigned i = 0; i < n; i++) {
 		if (subjects[i].n > 0)
 			memcpy(text, subjects[i].p, subjects[i].n);
 		f->subjects[i] = (struct str){ .p = text, .n = subjects[i].n };
@@ -232,9 +233,8 @@ stream_filter_new(struct stream *s, const struct str *subjects, unsigned n)
 		return (NULL);
 	f->stream = s;
 	f->subjects = (struct str *)(f + 1);
-	f->count = n;
 	f->epoch = s->epoch;
-	copy_subjects(f, subjects);
+	copy_subjects(f, subjects, n);
 	f->pattern_version = s->pattern.version;
 	f->all = covers(f, pattern_text(&s->pattern));
 	if (n <= COMPARED_MAX || tree_make(f) == 0)

@@ -15,6 +15,7 @@
 #define SLOTS_FIRST 16u
 #define PROBES_MAX 128u	 /* clients can choose subjects whose stored hashes are neighbours */
 #define FEW_BYTES 65536u
+#define ROWS_MAX (1u << 20) /* of the other censuses of the store */
 #define ALLOWANCE_FIRST 256u
 #define ALLOWANCE_GROWTH 4u
 
@@ -187,6 +188,15 @@ survey_begin(struct stream_filter *f, uint64_t from, uint64_t allowance, bool fo
 		survey_free(f);
 }
 
+/* Reading the messages takes no memory, so many large counts at once do that instead. */
+static bool
+is_crowded(const struct stream_filter *f)
+{
+	size_t own = f->survey->census.rows.count;
+
+	return (own > LIST_MAX && f->stream->store->census_rows - own > ROWS_MAX);
+}
+
 enum store_result
 survey_run(struct stream_filter *f)
 {
@@ -195,7 +205,7 @@ survey_run(struct stream_filter *f)
 	enum store_result result = census_run(&v->census, began + (v->allowance - v->used), NULL);
 
 	v->used += steps_taken() - began;
-	if (result == STORE_BUSY && v->used < v->allowance &&
+	if (result == STORE_BUSY && v->used < v->allowance && !is_crowded(f) &&
 	    (v->for_tally || f->list.state != LIST_BROAD))
 		return (STORE_BUSY);
 	f->survey_cost = result == STORE_OK || v->used > f->survey_cost ? v->used : f->survey_cost;

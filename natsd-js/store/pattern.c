@@ -4,6 +4,7 @@
 
 #include "common/subject/subject.h"
 #include "natsd-js/store/pattern.h"
+#include "natsd-js/store/prefixes.h"
 
 /* A quick test by bytes; false when in doubt. */
 static bool
@@ -70,5 +71,7 @@ pattern_set(struct pattern *p, struct str text)
 		text = STR(">");
 	memcpy(p->text, text.p, text.n);
 	p->len = (uint8_t)text.n;
+	p->open = (text.p[text.n - 1] == '*' || text.p[text.n - 1] == '>') &&
+	    subject_tokens(text) <= PREFIX_TOKENS_MAX;
 	p->version++;
 }

@@ -8,6 +8,7 @@
 #ifndef NATSD_JS_STORE_PATTERN_H
 #define NATSD_JS_STORE_PATTERN_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 #include "common/base/str.h"
@@ -17,6 +18,7 @@
 struct pattern {
 	uint32_t version; /* changes with the text */
 	uint8_t len;
+	bool open; /* with a subject it matches all of that subject's group (prefixes.h) */
 	char text[PATTERN_MAX];
 };
 

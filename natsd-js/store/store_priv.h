@@ -355,6 +355,7 @@ struct store {
 	unsigned sums_fetched;
 	struct discarded *discarded; /* what is still to be freed */
 	struct page *listings;	     /* of subjects, that will be asked for again */
+	size_t census_rows;	     /* of all that are running */
 	bool sums_trimming;	     /* some stream is still giving up sums */
 	bool sums_behind; /* some know only what came since the index was asked */
 	bool sums_failing; /* the last batch could not be written */

@@ -302,17 +302,15 @@ stream_sums_ready(struct stream *s, struct err *err)
 struct subject_sum *
 stream_sum_later(struct stream *s, struct str subject)
 {
-	struct subject_sum *sum = subjects_find(&s->subjects, subject);
+	bool added;
+	struct subject_sum *sum = subjects_get(&s->subjects, subject, &added);
 
-	if (sum != NULL || !s->subjects.partial)
-		return (sum != NULL ? sum : subjects_add(&s->subjects, subject));
-	if (s->subjects.behind >= BEHIND_MAX && !s->store->replaying && s->sums_made == SUMS_MADE)
-		return (stream_sum_get(s, subject));
-	sum = subjects_add(&s->subjects, subject);
-	if (sum == NULL)
-		return (NULL);
+	if (!added || !s->subjects.partial)
+		return (sum);
 	subjects_behind(&s->subjects, sum, true);
 	s->store->sums_behind = true;
+	if (s->subjects.behind > BEHIND_MAX && !s->store->replaying && s->sums_made == SUMS_MADE)
+		return (stream_sum_get(s, subject));
 	return (sum);
 }
 
@@ -324,7 +322,7 @@ find(struct stream *s, struct str subject)
 
 	if (s->sums_doubtful && stream_sums_make(s, NULL) != 0)
 		return (NULL);
-	sum = subjects_find(&s->subjects, subject);
+	sum = subjects_recent(&s->subjects, subject);
 	if (sum != NULL && sum->behind && catch_up(s, sum) == NULL)
 		sum = subjects_find(&s->subjects, subject);
 	if (sum == NULL && s->subjects.partial)

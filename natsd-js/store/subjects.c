@@ -35,8 +35,8 @@ bytes_of(const struct subject_sum *s)
 	return (offsetof(struct subject_sum, text) + s->len + 24); /* with malloc and the table */
 }
 
-struct subject_sum *
-subjects_add(struct subjects *t, struct str subject)
+static struct subject_sum *
+add(struct subjects *t, struct str subject, uint32_t hash)
 {
 	size_t grouped = t->prefixes.bytes, size = offsetof(struct subject_sum, text) + subject.n;
 	struct subject_sum *s;
@@ -44,7 +44,7 @@ subjects_add(struct subjects *t, struct str subject)
 	if (subject.n > UINT16_MAX || (s = calloc(1, size < sizeof(*s) ? sizeof(*s) : size)) == NULL)
 		return (NULL);
 	s->len = (uint16_t)subject.n;
-	s->tag = subject_tag(subject);
+	s->tag = subject_tag_with(subject, hash);
 	if (subject.n > 0)
 		memcpy(s->text, subject.p, subject.n);
 	if (table_add(&t->sums, hash_of(s), s) != 0) {
@@ -60,11 +60,44 @@ subjects_add(struct subjects *t, struct str subject)
 	return (s);
 }
 
+struct subject_sum *
+subjects_add(struct subjects *t, struct str subject)
+{
+	return (add(t, subject, (uint32_t)keyed_hash(subject)));
+}
+
+struct subject_sum *
+subjects_recent(const struct subjects *t, struct str subject)
+{
+	if (t->recent != NULL && str_eq(subject_text(t->recent), subject))
+		return (t->recent);
+	return (subjects_find(t, subject));
+}
+
+struct subject_sum *
+subjects_get(struct subjects *t, struct str subject, bool *added)
+{
+	struct subject_sum *s = t->recent;
+	uint32_t hash;
+
+	*added = false;
+	if (t->repeated && s != NULL && str_eq(subject_text(s), subject))
+		return (s);
+	hash = (uint32_t)keyed_hash(subject);
+	s = table_find(&t->sums, hash, subject, text_of);
+	if (s == NULL)
+		*added = (s = add(t, subject, hash)) != NULL;
+	t->repeated = s == t->recent;
+	t->recent = s;
+	return (s);
+}
+
 void
 subjects_forget(struct subjects *t, struct subject_sum *s)
 {
 	size_t grouped = t->prefixes.bytes;
 
+	t->recent = NULL;
 	table_remove(&t->sums, hash_of(s), s);
 	prefixes_remove(&t->prefixes, subject_text(s), &s->link);
 	t->bytes -= bytes_of(s) + grouped - t->prefixes.bytes;
@@ -177,6 +210,7 @@ subjects_clear(struct subjects *t, struct discarded **list)
 {
 	prefixes_clear(&t->prefixes, list);
 	table_discard(&t->sums, true, list);
+	t->recent = NULL;
 	LIST_INIT(&t->dirty_list);
 	LIST_INIT(&t->behind_list);
 	t->bytes = t->dirty = t->behind = t->trim_left = 0;

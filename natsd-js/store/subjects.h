@@ -33,6 +33,8 @@ struct subject_sum {
 struct subjects {
 	struct table sums; /* by the keyed half of their tags */
 	struct prefixes prefixes;
+	struct subject_sum *recent; /* that was found or added last; NULL */
+	bool repeated;		    /* twice in a row */
 	size_t bytes; /* of all sums and prefixes */
 	LIST_HEAD(, subject_sum) dirty_list, behind_list; /* a sum that is behind is dirty, too */
 	size_t dirty, behind;				  /* how many */
@@ -50,6 +52,11 @@ subject_text(const struct subject_sum *s)
 
 /* subjects_find - one that is in memory, gone or not. */
 struct subject_sum *subjects_find(const struct subjects *, struct str subject);
+
+/* subjects_recent - the same, for one that is likely to be that of the last append.
+ * subjects_get - for an append: finds it, or adds it and says so; NULL: no memory. */
+struct subject_sum *subjects_recent(const struct subjects *, struct str subject);
+struct subject_sum *subjects_get(struct subjects *, struct str subject, bool *added);
 
 /* subjects_add - one that is not in memory, with no messages; NULL: no memory.
  * subjects_forget - out of memory; frees it. */

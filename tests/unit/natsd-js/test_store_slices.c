@@ -73,7 +73,7 @@ begin(int place, unsigned messages)
 		(void)snprintf(names[i], sizeof(names[i]), "%.2s%u%.*s%u%s", form, i % 7,
 		    (int)(second - form - 4), form + 4, i / 7, second + 2);
 	}
-	slice_rig_begin(&rig, (enum sums_place)place, 16u << 10);
+	slice_rig_begin(&rig, (enum sums_place)place, (4u << 10) << 2 * seed_below(&seed, 4));
 	stream_tell(rig.stream, note_removal, NULL);
 	for (last = 0; last < messages;)
 		append_any();
