@@ -467,7 +467,8 @@ START_TEST(the_log_is_read_in_slices)
 		result = stream_id(s, id_of(count - 1), 1, &seq, NULL);
 		steps_end_turn();
 	} while (result == STORE_BUSY && ++turns < 100);
-	ck_assert_uint_gt(turns, 5);
+	/* After a change of key the next checkpoint reads all of it, to write it again. */
+	ck_assert_uint_gt(turns, store_coding_changes() ? 0 : 5);
 	ck_assert(result == STORE_OK && seq == count);
 	expect_known(s, count + 100, count);
 	store_abandon(store);
