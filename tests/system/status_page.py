@@ -95,7 +95,9 @@ def dead_peers_and_missing_leaders():
 		equal(problems(render(first)), [])
 		third.crash()
 		for viewer in (first, second):
-			document = shows(viewer, "The JetStream cluster: replica n2 is offline", "Stream A > S: replica n2 is offline")
+			document = shows(viewer, "Server n2 is offline; Raft groups that lack it: 2")
+			contains(document, "n2 (offline)")
+			equal([row[0] for row in table(document, "peers")][-1], "n2 (lost)")
 			contains(document, ">degraded<")
 		second.crash()
 		contains(shows(first, "Stream A > S has no leader"), 'class="bad">none<')
