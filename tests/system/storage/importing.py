@@ -14,8 +14,17 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 import history
 from natsd import Failure, add, equal, main, test, true, wait_until
 from operate import contains, refuses_to_start
-from storage_client import (DATA, JetStream, check_sample, check_sample_goes_on, contents, file_server, store_of, tool,
-                            unpack)
+from storage_client import (
+	DATA,
+	JetStream,
+	check_sample,
+	check_sample_goes_on,
+	contents,
+	file_server,
+	store_of,
+	tool,
+	unpack,
+)
 
 
 def key_flag(server, key):
