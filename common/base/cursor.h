@@ -31,7 +31,8 @@ struct wr {
 static inline struct rd
 rd_of(const void *p, size_t n)
 {
-	return ((struct rd){ .at = p, .end = (const uint8_t *)p + n });
+	/* An empty buffer may be NULL, on which C defines no arithmetic. */
+	return ((struct rd){ .at = p, .end = n == 0 ? p : (const uint8_t *)p + n });
 }
 
 static inline size_t
