@@ -65,7 +65,8 @@ common_libcommon_a_SOURCES = \
 	common/disk/foreign_store.h common/disk/foreign_store.c \
 	common/base/wheel.h common/base/wheel.c \
 	common/hub/echo_answer.h common/hub/echo_answer.c \
-	common/hub/hub.h common/hub/hub_priv.h common/hub/hub.c common/hub/hub_link.c common/hub/hub_order.c common/hub/hub_ctl.c \
+	common/hub/hub.h common/hub/hub_priv.h common/hub/hub.c common/hub/hub_link.c common/hub/hub_order.c \
+	common/hub/hub_query.c common/hub/hub_spill.c common/hub/spill.h common/hub/spill.c common/hub/hub_ctl.c \
 	common/sandbox/sandbox.h common/sandbox/sandbox_table.h common/sandbox/sandbox.c common/base/cores.h
 if LINUX
 common_libcommon_a_SOURCES += common/base/cores_linux.c common/ring/shm_linux.c common/sandbox/sandbox_probe.c

@@ -6,7 +6,14 @@
 #include "natsd-js/admin/api.h"
 #include "natsd-js/backup/transfer.h"
 #include "natsd-js/cluster/cluster.h"
+#include "natsd-js/core/fifo.h"
 #include "natsd-js/stream/proposal.h"
+
+struct loading { /* of an account that a JWT has enabled */
+	struct js_account *account;
+	struct timer timer;
+	struct fifo names; /* storage u8, name str16 */
+};
 
 static struct js_account *
 account_new(struct jetstream *js, struct str name)
@@ -17,8 +24,20 @@ account_new(struct jetstream *js, struct str name)
 	a->js = js;
 	a->name = str_place(&text, name);
 	name_hash(name, a->hash);
+	a->blame = blame_key(0, name);
 	must(name_list_add(&js->accounts, a->name, a));
 	return (a);
+}
+
+static void
+end_loading(struct js_account *a)
+{
+	if (a->loading == NULL)
+		return;
+	timer_stop(&js_memory_lane(a->js)->background, &a->loading->timer);
+	fifo_free(&a->loading->names);
+	free(a->loading);
+	a->loading = NULL;
 }
 
 /* drop_memory: as in nats-server, memory streams end with their account's JetStream. */
@@ -28,12 +47,14 @@ unload(struct js_account *a, bool drop_memory)
 	struct api_failure why;
 	struct js_stream *s;
 
+	end_loading(a);
 	transfers_cancel(a);
 	while ((s = name_list_last(&a->streams)) != NULL) {
 		struct proposal deletion = { .kind = PROPOSE_STREAM_DELETE, .stream = s };
 
 		if (!drop_memory || s->lane->index != STORAGE_MEMORY || propose(&deletion, &why) != 0)
 			js_stream_unload(s);
+		hub_progress(a->js->hub);
 	}
 	a->loaded = false;
 }
@@ -55,7 +76,7 @@ read_account_table(struct jetstream *js)
 		if ((a = name_list_find(&js->accounts, str_of(name))) == NULL)
 			a = account_new(js, str_of(name));
 		/* A name that comes again has a new number, under which it subscribes anew. */
-		unload(a, false);
+		STEPS_UNIT(unload(a, false));
 		endpoints_close(&a->api);
 		id_table_remove(&js->account_by_id, a->id);
 		a->id = ++js->account_ids_seen;
@@ -84,35 +105,39 @@ read_options(struct jetstream *js)
 	}
 }
 
-struct loading {
+/* ---- loading at the start, or at a reload ---- */
+
+struct source_lane {
 	struct jetstream *js;
 	struct lane *lane;
-	bool found;
 };
+
+static bool
+needs_loading(const struct js_account *a)
+{
+	return (a->limits.enabled && !a->loaded && a->loading == NULL);
+}
 
 static bool
 load_if_enabled(void *arg, struct stream *stored)
 {
-	struct loading *l = arg;
+	struct source_lane *l = arg;
 	struct js_account *a = name_list_find(&l->js->accounts, stream_account(stored));
 
-	if (a != NULL && a->limits.enabled && !a->loaded) {
+	if (a != NULL && needs_loading(a))
 		(void)js_stream_load(a, l->lane, stored);
-		l->found = true;
-	}
+	hub_progress(l->js->hub);
 	return (true);
 }
 
-/* Of the enabled accounts that are not loaded yet.  False: they have none. */
-static bool
+static void
 load_streams(struct jetstream *js)
 {
-	struct loading l = { .js = js };
+	struct source_lane l = { .js = js };
 
 	for (unsigned i = 0; i < STORAGES; i++)
 		LANE_FOREACH(l.lane, js->lanes[i])
 			stream_each(l.lane->store, load_if_enabled, &l);
-	return (l.found);
 }
 
 /* True: its streams have to be loaded. */
@@ -121,8 +146,8 @@ follow_limits(struct js_account *a)
 {
 	struct endpoint_owner owner = { .account = a, .ops = &api_endpoint };
 
-	if (a->loaded && !a->limits.enabled)
-		unload(a, true);
+	if ((a->loaded || a->loading != NULL) && !a->limits.enabled)
+		STEPS_UNIT(unload(a, true));
 	if (a->js->cluster != NULL)
 		host_account_changed(a);
 	/* In a cluster the front passes requests on to the system account. */
@@ -131,7 +156,7 @@ follow_limits(struct js_account *a)
 		endpoints_close(&a->api);
 	else if (a->api == NULL)
 		endpoint_open(&a->api, &owner, STR("$JS.API.>"));
-	return (a->limits.enabled && !a->loaded);
+	return (needs_loading(a));
 }
 
 void
@@ -145,32 +170,98 @@ js_accounts_configure(struct jetstream *js)
 	NAME_LIST_FOREACH(a, &js->accounts)
 		load |= follow_limits(a);
 	if (load)
-		(void)load_streams(js);
+		load_streams(js);
 	NAME_LIST_FOREACH(a, &js->accounts)
-		a->loaded = a->limits.enabled;
+		a->loaded = a->limits.enabled && a->loading == NULL;
 }
 
-/* Logins wait for SERVED, so the subscriptions go ahead of it rather than with the next commit. */
+/* ---- loading at a login ---- */
+
+/* Logins wait for SERVED, so the subscription goes ahead of it rather than with the next commit. */
+static void
+report_served(struct js_account *a)
+{
+	struct hub *hub = a->js->hub;
+
+	if (hub_front(hub, 0) == NULL)
+		return;
+	if (a->api != NULL)
+		hub_subscribe(hub, a->id, a->api->sid, a->api->subject, STR_NONE);
+	hub_tell_account(hub, &(struct frame_account){ .account = a->id, .what = FRAME_ACCOUNT_SERVED });
+}
+
+static void
+load_slice(struct timer *t)
+{
+	struct loading *l = OWNER_OF(t, struct loading, timer);
+	struct js_account *a = l->account;
+
+	while (fifo_size(&l->names) > 0 && !steps_spent()) {
+		struct rd in = fifo_peek(&l->names);
+		struct lane *first = a->js->lanes[rd_u8(&in)];
+		struct str name = rd_str16(&in);
+		struct lane *lane = lane_of_name(first, a->name, name);
+		struct stream *stored = stream_find(lane->store, a->name, name);
+
+		if (stored != NULL)
+			(void)js_stream_load(a, lane, stored);
+		fifo_drop_to(&l->names, &in);
+	}
+	if (fifo_size(&l->names) > 0) {
+		timer_set(&js_memory_lane(a->js)->background, t, a->js->now + 1);
+		return;
+	}
+	end_loading(a);
+	a->loaded = true;
+	report_served(a);
+}
+
+struct listing {
+	struct loading *loading;
+	unsigned storage;
+};
+
+static bool
+list_if_own(void *arg, struct stream *stored)
+{
+	struct listing *l = arg;
+	struct wr out;
+
+	if (!str_eq(stream_account(stored), l->loading->account->name))
+		return (true);
+	out = fifo_push(&l->loading->names, 1 + 2 + stream_name(stored).n);
+	wr_u8(&out, (uint8_t)l->storage);
+	wr_str16(&out, stream_name(stored));
+	return (true);
+}
+
+static void
+begin_loading(struct js_account *a)
+{
+	struct listing l = { .loading = a->loading = must_alloc(sizeof(*a->loading)) };
+	const struct lane *lane;
+
+	*a->loading = (struct loading){ .account = a, .timer.fire = load_slice };
+	for (; l.storage < STORAGES; l.storage++)
+		LANE_FOREACH(lane, a->js->lanes[l.storage])
+			STEPS_UNIT(stream_each(lane->store, list_if_own, &l));
+	load_slice(&a->loading->timer);
+}
+
 void
 js_account_update(struct jetstream *js, uint32_t id)
 {
-	const struct endpoint *e;
 	struct js_account *a;
-	bool has_streams;
 
 	read_account_table(js);
 	if ((a = id_table_get(&js->account_by_id, id)) == NULL ||
 	    !account_table_limits(hub_accounts(js->hub), id, &a->limits))
 		return;
 	a->configured = true;
-	has_streams = follow_limits(a) && load_streams(js);
-	a->loaded = a->limits.enabled;
-	if (a->api != NULL)
-		hub_subscribe(js->hub, id, a->api->sid, a->api->subject, STR_NONE);
-	for (size_t i = 0; has_streams && (e = id_table_next(&js->endpoints, &i)) != NULL;)
-		if (e->owner.account == a)
-			hub_subscribe(js->hub, id, e->sid, e->subject, e->owner.queue);
-	hub_tell_account(js->hub, &(struct frame_account){ .account = id, .what = FRAME_ACCOUNT_SERVED });
+	if (follow_limits(a))
+		begin_loading(a);
+	else if (a->loading == NULL)
+		report_served(a);
 }
 
 bool
@@ -201,13 +292,22 @@ js_accounts_want(struct jetstream *js)
 		stream_each(l->store, want_owner, js);
 }
 
+/* ---- the end ---- */
+
 void
-js_accounts_free(struct jetstream *js)
+js_accounts_unload(struct jetstream *js)
 {
 	struct js_account *a;
 
 	NAME_LIST_FOREACH(a, &js->accounts)
 		unload(a, false);
+}
+
+void
+js_accounts_free(struct jetstream *js)
+{
+	struct js_account *a;
+
 	NAME_LIST_FOREACH(a, &js->accounts) {
 		endpoints_close(&a->api);
 		usage_forget(a, 0);
@@ -227,6 +327,7 @@ find_of_account(void *arg, struct stream *stored)
 {
 	struct search *s = arg;
 
+	steps_take(1);
 	if (str_eq(stream_account(stored), s->account))
 		s->found = stored;
 	return (s->found == NULL);
@@ -239,19 +340,33 @@ js_account_purge(struct jetstream *js, struct str name, struct api_failure *why)
 	struct proposal deletion = { .kind = PROPOSE_STREAM_DELETE };
 	struct err err;
 
-	while (a != NULL && (deletion.stream = name_list_last(&a->streams)) != NULL)
+	if (a != NULL && a->loading != NULL)
+		return (1);
+	while (a != NULL && (deletion.stream = name_list_last(&a->streams)) != NULL) {
+		if (steps_spent() || !lane_has_room(deletion.stream->lane, 0))
+			return (1);
 		if (propose(&deletion, why) != 0)
 			return (-1);
+	}
 	while (js->lanes[STORAGE_FILE] != NULL) {
 		struct search search = { .account = name };
-		const struct lane *l;
+		struct lane *l;
 
 		LANE_FOREACH(l, js->lanes[STORAGE_FILE])
-			stream_each(l->store, find_of_account, &search);
+			if (steps_spent() || !lane_has_room(l, 0))
+				return (1);
+		LANE_FOREACH(l, js->lanes[STORAGE_FILE])
+			STEPS_UNIT(stream_each(l->store, find_of_account, &search));
 		if (search.found == NULL)
 			break;
 		if (stream_delete(search.found, &err) != STORE_OK)
 			return (api_fail(why, API_STREAM_DELETE, err.text, NULL));
 	}
 	return (0);
+}
+
+const struct name_list *
+js_walk_children(void *item, unsigned depth)
+{
+	return (depth == 1 ? &((struct js_account *)item)->streams : &((struct js_stream *)item)->consumers);
 }

@@ -3,6 +3,7 @@
 #include "common/message/ctl.h"
 #include "natsd-js/cluster/cluster.h"
 #include "natsd-js/consumer/consumer.h"
+#include "natsd-js/monitor.h"
 #include "natsd-js/serve/repeats.h"
 #include "natsd-js/stream/markers.h"
 #include "natsd-js/stream/parallel.h"
@@ -88,8 +89,7 @@ jetstream_open(struct hub *hub, const struct jetstream_storage *storage, struct 
 	js->scratch = BUF_UNBOUNDED;
 	pthread_mutex_init(&js->watch_lock, NULL);
 	js->reply = BUF_INIT(FRAME_PAYLOAD_MAX / 2);
-	STAILQ_INIT(&js->parked.list);
-	TAILQ_INIT(&js->congested);
+	TAILQ_INIT(&js->queues);
 	if (storage->files != NULL && open_files(js, storage, err) != 0) {
 		disk_free(storage->memory);
 	} else if (open_memory(js, storage, err) == 0) {
@@ -122,11 +122,13 @@ jetstream_close(struct jetstream *js, bool shutdown)
 				consumers_shut_down(s);
 	if (js->cluster != NULL)
 		cluster_stop(js->cluster);
+	js_accounts_unload(js);
+	requests_free(js);
+	repeats_expire(js, TIMER_NEVER);
 	js_accounts_free(js);
 	if (js->cluster != NULL)
 		cluster_free(js->cluster);
-	requests_free(js);
-	repeats_expire(js, TIMER_NEVER);
+	jetstream_report_free(js);
 	/* The memory lane commits first, as in a turn, and closes last: the notes are on its disk. */
 	if (js->lanes[STORAGE_MEMORY] != NULL)
 		lane_commit(js->lanes[STORAGE_MEMORY], js->now);
@@ -190,7 +192,7 @@ jetstream_heard(struct jetstream *js, const struct frame_heard *f)
 	if (js->clocks_stale)
 		read_clocks(js);
 	parallel_settle(js);
-	watch_report(js, f);
+	STEPS_UNIT(watch_report(js, f));
 }
 
 void
@@ -200,6 +202,7 @@ jetstream_group(struct jetstream *js, const struct frame_group *f)
 		read_clocks(js);
 	if (js->cluster != NULL)
 		group_take_frame(js, f);
+	blame_nobody();
 }
 
 void
@@ -225,27 +228,46 @@ on_expiry(void *arg, struct stream *stored)
 	struct js_stream *s = stream_told_arg(stored);
 
 	(void)arg;
+	steps_take(1);
 	if (s != NULL)
 		markers_expiry_due(s);
 }
 
+/* The owners share one slice, and take turns at being first. */
+static void
+fire_timers(struct jetstream *js, struct lane *first, void (*fire)(struct lane *, int64_t))
+{
+	steps_begin_slice();
+	for (unsigned i = 0; i < first->owners; i++)
+		fire(lane_at(first, (js->turns + i) % first->owners), js->now);
+}
+
+static void
+find_expiries(struct lane *l, int64_t now)
+{
+	store_due(l->store, (struct mono){ now }, on_expiry, NULL);
+}
+
+/* Each phase has a slice of its own, so that none starves another. */
 int
 jetstream_turn(struct jetstream *js)
 {
 	/* Memory first: a read that it answered must not run again behind a later write to a file. */
 	struct lane *lanes[] = { js->lanes[STORAGE_MEMORY], js->lanes[STORAGE_FILE], NULL }, **l;
 	int64_t due = TIMER_NEVER;
-	struct lane *each;
 
 	read_clocks(js);
-	repeats_expire(js, js->now);
+	js->turns++;
+	steps_begin_slice();
 	parallel_turn(js);
+	repeats_expire(js, js->now);
+	steps_begin_slice();
 	requests_resume(js);
-	for (l = lanes; *l != NULL; l++)
-		LANE_FOREACH(each, *l) {
-			store_due(each->store, (struct mono){ js->now }, on_expiry, NULL);
-			lane_fire_timers(each, js->now);
-		}
+	for (l = lanes; *l != NULL; l++) {
+		fire_timers(js, *l, find_expiries);
+		fire_timers(js, *l, lane_fire_timers);
+		fire_timers(js, *l, lane_fire_background);
+	}
 	for (l = lanes; *l != NULL; l++) {
 		lane_commit(*l, js->now);
 		due = earlier_of(due, lane_due(*l, js->now));

@@ -50,6 +50,7 @@ natsd_js_libjetstream_a_SOURCES = \
 	natsd-js/cluster/leader.c natsd-js/cluster/leader.h \
 	natsd-js/cluster/leaf_link.c \
 	natsd-js/cluster/meta.c \
+	natsd-js/cluster/pass.c \
 	natsd-js/cluster/placement.c \
 	natsd-js/cluster/report.c \
 	natsd-js/cluster/usage.c \
@@ -67,6 +68,7 @@ natsd_js_libjetstream_a_SOURCES = \
 	natsd-js/consumer/consumer_subject.c \
 	natsd-js/consumer/consumer_timer.c \
 	natsd-js/consumer/deliveries.c natsd-js/consumer/deliveries.h \
+	natsd-js/core/blame.c natsd-js/core/blame.h \
 	natsd-js/core/crew.c natsd-js/core/crew.h \
 	natsd-js/core/fifo.h \
 	natsd-js/core/lane.c natsd-js/core/lane.h \
@@ -99,6 +101,7 @@ natsd_js_libjetstream_a_SOURCES = \
 	natsd-js/schedule/zone.c natsd-js/schedule/zone.h \
 	natsd-js/serve/endpoint.c natsd-js/serve/endpoint.h \
 	natsd-js/serve/names.c natsd-js/serve/names.h \
+	natsd-js/serve/parking.c \
 	natsd-js/serve/repeats.c natsd-js/serve/repeats.h \
 	natsd-js/serve/request.c natsd-js/serve/request.h \
 	natsd-js/serve/state.h \

@@ -14,11 +14,41 @@
 
 #define FAULT_TEXT_MAX (2 * QUERY_NAME_MAX + ERR_TEXT_MAX + 64)
 
+#define COUNT_PATIENCE_NS (4 * NS_PER_S) /* then a page shows the last known num_pending */
+#define CONSUMER_ARRAYS 3u /* of a stream: ordinary consumers, direct ones, and their Raft groups */
+
 /* An array that is left out, with its key, unless it gets an element. */
 struct list {
 	struct json_out *j;
 	const char *key;
 	bool begun;
+};
+
+struct stats {
+	uint64_t used[STORAGES], reserved[STORAGES];
+	uint64_t accounts, ha_assets, api_level, api_total, api_errors;
+};
+
+/* A report is a row of stages, each a walk that may pause.  Streams and consumers come and go meanwhile. */
+struct report {
+	struct jetstream *js;
+	const struct frame_query *query;
+	struct json_out *j;
+	int64_t begun_at;
+	unsigned stage;
+	struct name_walk walk;
+	bool pending; /* the item at which the walk stands is not finished */
+
+	struct stats stats;
+	uint64_t streams, consumers, streams_led, consumers_led, messages, bytes;
+	struct list list; /* of the stage: faults, immovable assets or accounts */
+
+	uint32_t rank;		 /* among the enabled accounts */
+	bool in_account;	 /* its object is open, and ... */
+	struct list stream_list; /* ... this array in it */
+	unsigned array;		 /* of the open stream, which one is being written */
+	struct list consumer_list;
+	struct name_walk consumer_walk;
 };
 
 static void
@@ -49,11 +79,6 @@ named_account(const struct jetstream *js, const struct frame_query *q)
 
 /* ---- figures ---- */
 
-struct stats {
-	uint64_t used[STORAGES], reserved[STORAGES];
-	uint64_t accounts, ha_assets, api_level, api_total, api_errors;
-};
-
 static void
 write_stats(struct json_out *j, const struct stats *st)
 {
@@ -71,61 +96,92 @@ write_stats(struct json_out *j, const struct stats *st)
 	json_object_end(j);
 }
 
-static void
-write_server_stats(struct json_out *j, const struct jetstream *js)
+static bool
+walk_on(struct report *r)
 {
-	struct stats st = { .api_level = API_LEVEL, .api_total = js->api_total,
-		.api_errors = js->api_errors,
-		.ha_assets = js->cluster == NULL ? 0 : js->cluster->groups.count };
-	const struct js_account *a;
-
-	NAME_LIST_FOREACH(a, &js->accounts) {
-		st.accounts += a->limits.enabled;
-		for (unsigned i = 0; i < STORAGES; i++) {
-			st.used[i] += a->used_bytes[i];
-			st.reserved[i] += a->reserved_bytes[i];
-		}
-	}
-	json_key(j, "stats");
-	json_object_begin(j);
-	write_stats(j, &st);
-	json_object_end(j);
+	return (name_walk_next(&r->walk, &r->js->accounts, js_walk_children));
 }
 
 static void
-write_totals(struct json_out *j, const struct jetstream *js)
+add_account(struct stats *st, const struct js_account *a)
 {
-	uint64_t streams = 0, consumers = 0, messages = 0, bytes = 0, cached = 0;
-	uint64_t led[2] = { 0, 0 }; /* streams, consumers */
-	const struct js_consumer *c;
-	const struct lane *l;
-	const struct js_account *a;
-	const struct js_stream *s;
+	st->accounts += a->limits.enabled;
+	for (unsigned i = 0; i < STORAGES; i++) {
+		st->used[i] += a->used_bytes[i];
+		st->reserved[i] += a->reserved_bytes[i];
+	}
+}
 
-	NAME_LIST_FOREACH(a, &js->accounts)
-		NAME_LIST_FOREACH(s, &a->streams) {
-			if (s->offline != NULL)
-				continue;
-			streams++;
-			led[0] += !s->standby;
-			NAME_LIST_FOREACH(c, &s->consumers)
-				led[1] += !c->standby && !c->config->direct;
-			consumers += s->consumers.count - s->direct_consumers;
-			messages += stream_messages(s->stored);
-			bytes += s->used_bytes;
-		}
-	json_ku64(j, "streams", streams);
-	json_ku64(j, "consumers", consumers);
-	json_ku64_oe(j, "streams_leader", led[0]);
-	json_ku64_oe(j, "consumers_leader", led[1]);
-	json_ku64(j, "messages", messages);
-	json_ku64(j, "bytes", bytes);
+static void
+add_stream(struct report *r, const struct js_stream *s)
+{
+	if (s->offline != NULL)
+		return;
+	r->streams++;
+	r->streams_led += !s->standby;
+	r->consumers += s->consumers.count - s->direct_consumers;
+	r->consumers_led += s->consumers_led;
+	r->messages += stream_messages(s->stored);
+	r->bytes += s->used_bytes;
+}
+
+static bool
+count_all(struct report *r)
+{
+	while (!steps_spent()) {
+		if (!walk_on(r))
+			return (true);
+		if (r->walk.depth == 1)
+			add_account(&r->stats, r->walk.item[0]);
+		else
+			add_stream(r, r->walk.item[1]);
+		if (r->walk.depth == 2 || !(r->query->parts & QUERY_TOTALS))
+			name_walk_skip(&r->walk);
+	}
+	return (false);
+}
+
+static bool
+write_server_stats(struct report *r)
+{
+	const struct jetstream *js = r->js;
+
+	r->stats.api_level = API_LEVEL;
+	r->stats.api_total = js->api_total;
+	r->stats.api_errors = js->api_errors;
+	r->stats.ha_assets = js->cluster == NULL ? 0 : js->cluster->groups.count;
+	json_key(r->j, "stats");
+	json_object_begin(r->j);
+	write_stats(r->j, &r->stats);
+	json_object_end(r->j);
+	if (js->cluster != NULL)
+		report_meta(r->j, js->cluster);
+	return (true);
+}
+
+static bool
+write_totals(struct report *r)
+{
+	const struct jetstream *js = r->js;
+	struct json_out *j = r->j;
+	const struct lane *l;
+	uint64_t cached = 0;
+
+	json_ku64(j, "streams", r->streams);
+	json_ku64(j, "consumers", r->consumers);
+	json_ku64_oe(j, "streams_leader", r->streams_led);
+	json_ku64_oe(j, "consumers_leader", r->consumers_led);
+	json_ku64(j, "messages", r->messages);
+	json_ku64(j, "bytes", r->bytes);
 	json_ku64(j, "threads", js->lanes[STORAGE_MEMORY]->owners);
 	json_ku64(j, "parallel_runs", js->forks);
+	json_ku64(j, "waiting", js->parked);
+	json_ku64(j, "refused", js->refused);
 	LANE_FOREACH(l, js->lanes[STORAGE_FILE])
 		cached += store_cached_bytes(l->store);
 	if (js->lanes[STORAGE_FILE] != NULL)
 		json_ku64(j, "write_cache_bytes", cached);
+	return (true);
 }
 
 /* ---- details ---- */
@@ -141,111 +197,165 @@ write_latency(struct json_out *j, const struct histogram *latency)
 	json_object_end(j);
 }
 
-static void
-write_consumers(struct json_out *j, struct js_stream *s, uint32_t parts, bool direct)
+/* false: its pending messages are still being counted. */
+static bool
+write_consumer(struct report *r, struct js_consumer *c)
 {
-	struct list list = { .j = j, .key = direct ? "direct_consumer_detail" : "consumer_detail" };
-	struct js_consumer *c;
+	uint32_t parts = r->query->parts;
 
-	NAME_LIST_FOREACH(c, &s->consumers) {
-		if (c->config->direct != direct)
-			continue;
-		list_begin_object(&list);
-		consumer_info_write(j, c, (parts & QUERY_CONFIG) ? CONFIG_STORED : CONFIG_NONE);
-		if ((parts & QUERY_LATENCY) && c->latency != NULL)
-			write_latency(j, c->latency);
-		json_object_end(j);
-	}
-	list_end(&list);
+	if (c->offline != NULL || c->config->direct != (r->array == 1))
+		return (true);
+	consumer_at_work(c, WORK_REPORT);
+	if (!consumer_info_is_ready(c) && r->js->now - r->begun_at < COUNT_PATIENCE_NS)
+		return (false);
+	list_begin_object(&r->consumer_list);
+	STEPS_UNIT(consumer_info_write(r->j, c, (parts & QUERY_CONFIG) ? CONFIG_STORED : CONFIG_NONE));
+	if ((parts & QUERY_LATENCY) && c->latency != NULL)
+		write_latency(r->j, c->latency);
+	json_object_end(r->j);
+	return (true);
 }
 
 static void
-write_groups(struct json_out *j, const struct js_stream *s)
+write_group(struct report *r, const struct js_consumer *c)
 {
-	struct list list = { .j = j, .key = "consumer_raft_groups" };
-	const struct js_consumer *c;
+	if (c->replica == NULL)
+		return;
+	list_begin_object(&r->consumer_list);
+	json_kstr(r->j, "name", c->name);
+	json_kstr(r->j, "raft_group", str_of(c->replica->name));
+	json_object_end(r->j);
+}
 
-	json_kstr(j, "stream_raft_group", str_of(s->replica->name));
-	NAME_LIST_FOREACH(c, &s->consumers) {
-		if (c->replica == NULL)
-			continue;
-		list_begin_object(&list);
-		json_kstr(j, "name", c->name);
-		json_kstr(j, "raft_group", str_of(c->replica->name));
-		json_object_end(j);
+static bool
+write_array(struct report *r, const struct js_stream *s)
+{
+	for (struct name_walk next = r->consumer_walk; !steps_spent(); r->consumer_walk = next) {
+		if (r->j->failed || !name_walk_next(&next, &s->consumers, NULL))
+			return (true);
+		if (r->array == 2)
+			write_group(r, next.item[0]);
+		else if (!write_consumer(r, next.item[0]))
+			break;
 	}
-	list_end(&list);
+	return (false);
 }
 
 static void
-write_stream(struct json_out *j, struct js_stream *s, uint32_t parts)
+begin_stream(struct report *r, struct js_stream *s)
 {
+	struct json_out *j = r->j;
+
+	js_stream_at_work(s, WORK_REPORT);
+	list_begin_object(&r->stream_list);
 	json_kstr(j, "name", s->name);
 	json_ktime(j, "created", (struct wall){ .ns = js_stream_created(s) }, false);
 	stream_info_write_cluster(j, s);
-	if (parts & QUERY_CONFIG) {
+	if (r->query->parts & QUERY_CONFIG) {
 		json_key(j, "config");
 		stream_config_write(j, s->config, false);
 	}
-	stream_info_write_state(j, s, 0, NULL);
-	if (parts & QUERY_CONSUMERS)
-		write_consumers(j, s, parts, false);
-	if ((parts & QUERY_CONSUMERS) && (parts & QUERY_DIRECT))
-		write_consumers(j, s, parts, true);
-	sources_write(j, s);
-	if ((parts & QUERY_GROUPS) && s->replica != NULL)
-		write_groups(j, s);
+	stream_info_write_state(j, s, NULL);
+	r->pending = true;
+	r->array = 0;
 }
 
-static void
-write_streams(struct json_out *j, const struct js_account *a, uint32_t parts)
+/* s: NULL if it has been deleted meanwhile.  false: call again. */
+static bool
+finish_stream(struct report *r, struct js_stream *s)
 {
-	struct list list = { .j = j, .key = "stream_detail" };
-	struct js_stream *s;
+	static const char *const keys[CONSUMER_ARRAYS] = { "consumer_detail", "direct_consumer_detail",
+		"consumer_raft_groups" };
+	static const uint32_t needs[CONSUMER_ARRAYS] = { QUERY_CONSUMERS, QUERY_CONSUMERS | QUERY_DIRECT,
+		QUERY_GROUPS };
 
-	NAME_LIST_FOREACH(s, &a->streams) {
-		if (s->offline != NULL || j->failed || ((parts & QUERY_LED) && s->standby))
-			continue;
-		list_begin_object(&list);
-		write_stream(j, s, parts);
-		json_object_end(j);
+	for (; r->array < CONSUMER_ARRAYS; r->array++) {
+		bool wanted = s != NULL && (r->query->parts & needs[r->array]) == needs[r->array];
+
+		if (r->consumer_list.key == NULL && s != NULL && r->array == 2) {
+			STEPS_UNIT(sources_write(r->j, s));
+			if (wanted && s->replica != NULL)
+				json_kstr(r->j, "stream_raft_group", str_of(s->replica->name));
+		}
+		r->consumer_list.j = r->j;
+		r->consumer_list.key = keys[r->array];
+		if (wanted && !write_array(r, s))
+			return (false);
+		list_end(&r->consumer_list);
+		r->consumer_list = (struct list){ .key = NULL };
+		r->consumer_walk.depth = 0;
 	}
-	list_end(&list);
+	json_object_end(r->j);
+	r->pending = false;
+	return (true);
 }
 
 /* As in nats-server, an account's "reserved" figures are its limits, and -1 wraps around. */
 static void
-write_account(struct list *list, const struct js_account *a, uint32_t parts)
+begin_account(struct report *r, const struct js_account *a)
 {
 	struct stats st = { .api_total = a->api_total, .api_errors = a->api_errors,
 		.reserved[STORAGE_MEMORY] = (uint64_t)js_account_limits(a, 1)->max_memory,
 		.reserved[STORAGE_FILE] = (uint64_t)js_account_limits(a, 1)->max_store };
 
 	memcpy(st.used, a->used_bytes, sizeof(st.used));
-	list_begin_object(list);
-	json_kstr(list->j, "name", a->name);
-	json_kstr(list->j, "id", a->name);
-	write_stats(list->j, &st);
-	if (parts & QUERY_STREAMS)
-		write_streams(list->j, a, parts);
-	json_object_end(list->j);
+	list_begin_object(&r->list);
+	json_kstr(r->j, "name", a->name);
+	json_kstr(r->j, "id", a->name);
+	write_stats(r->j, &st);
+	r->in_account = true;
+	r->stream_list = (struct list){ .j = r->j, .key = "stream_detail" };
 }
 
 static void
-write_accounts(struct json_out *j, const struct jetstream *js, const struct frame_query *q)
+end_account(struct report *r)
 {
-	const struct js_account *named = named_account(js, q), *a;
-	struct list list = { .j = j, .key = "account_details" };
-	uint32_t rank = 0;
+	if (!r->in_account)
+		return;
+	list_end(&r->stream_list);
+	json_object_end(r->j);
+	r->in_account = false;
+}
 
-	NAME_LIST_FOREACH(a, &js->accounts) {
-		if (!a->limits.enabled)
+static void
+visit_account(struct report *r, const struct js_account *a)
+{
+	const struct frame_query *q = r->query;
+	const struct js_account *named = named_account(r->js, q);
+
+	end_account(r);
+	if (a->limits.enabled &&
+	    (named != NULL ? a == named : r->rank >= q->offset && r->rank - q->offset < q->limit))
+		begin_account(r, a);
+	r->rank += a->limits.enabled;
+	if (!r->in_account || !(q->parts & QUERY_STREAMS))
+		name_walk_skip(&r->walk);
+}
+
+/* Accounts are never freed, but streams are. */
+static bool
+write_accounts(struct report *r)
+{
+	struct js_stream *s;
+
+	while (!steps_spent()) {
+		if (r->pending && !finish_stream(r, js_stream_find(r->walk.item[0],
+		    (struct str){ r->walk.name[1], r->walk.len[1] })))
+			break;
+		if (r->j->failed || !walk_on(r)) {
+			end_account(r);
+			return (true);
+		}
+		if (r->walk.depth == 1) {
+			visit_account(r, r->walk.item[0]);
 			continue;
-		if (named != NULL ? a == named : rank >= q->offset && rank - q->offset < q->limit)
-			write_account(&list, a, q->parts);
-		rank++;
+		}
+		name_walk_skip(&r->walk);
+		s = r->walk.item[1];
+		if (s->offline == NULL && !((r->query->parts & QUERY_LED) && s->standby))
+			STEPS_UNIT(begin_stream(r, s));
 	}
-	list_end(&list);
+	return (false);
 }
 
 /* ---- health ---- */
@@ -277,12 +387,32 @@ check_stream(struct list *faults, const struct js_stream *s, uint32_t parts)
 		write_fault(faults, s, "could not be recovered", s->offline);
 	} else if (fenced != NULL || s->lane->failure != NULL) {
 		write_fault(faults, s, "write error", fenced != NULL ? fenced : s->lane->failure);
+	} else if (lane_is_stalled(s->lane, s->js->now)) {
+		write_fault(faults, s, "write error", "the disk does not complete its writes");
 	} else if (s->lane->index == STORAGE_FILE && store_is_full(s->lane->store)) {
 		write_fault(faults, s, "write error", "the disk is full");
 	} else if ((lost = stream_lost(s->stored, (parts & QUERY_PAST_LOSSES) != 0)) > 0) {
 		snprintf(count, sizeof(count), "%llu message(s) lost", (unsigned long long)lost);
 		write_fault(faults, s, "is damaged", count);
 	}
+}
+
+static void
+check_consumer(struct list *faults, const struct js_consumer *c)
+{
+	char text[FAULT_TEXT_MAX + QUERY_NAME_MAX];
+
+	if (c->offline == NULL)
+		return;
+	snprintf(text, sizeof(text), "JetStream consumer '%s > %s > %s' is offline: %s", STREAM_ARG(c->stream),
+	    c->name.p, c->offline);
+	list_begin_object(faults);
+	json_kstr(faults->j, "type", STR("CONSUMER"));
+	json_kstr(faults->j, "account", c->stream->account->name);
+	json_kstr(faults->j, "stream", c->stream->name);
+	json_kstr(faults->j, "consumer", c->name);
+	json_kstr(faults->j, "error", str_of(text));
+	json_object_end(faults->j);
 }
 
 static void
@@ -306,94 +436,139 @@ check_asset(struct list *faults, const struct asset *a)
 	json_object_end(faults->j);
 }
 
+/* If not, neither are its children. */
 static bool
-is_asked_for(struct str name, struct str asked)
+is_asked_for(struct report *r)
 {
-	return (asked.n == 0 || str_eq(name, asked));
+	const struct str asked[] = { r->query->account, r->query->stream, r->query->consumer };
+	unsigned i = r->walk.depth - 1;
+
+	if (asked[i].n == 0 || str_eq((struct str){ r->walk.name[i], r->walk.len[i] }, asked[i]))
+		return (true);
+	name_walk_skip(&r->walk);
+	return (false);
 }
 
-static void
-check_assets(struct list *faults, const struct cluster *cl, const struct frame_query *q)
+static bool
+write_health(struct report *r)
 {
-	const struct asset *s, *c;
-	const struct catalog *a;
+	const struct js_account *account = named_account(r->js, r->query);
+	const struct js_stream *s = account == NULL ? NULL : js_stream_find(account, r->query->stream);
 
-	NAME_LIST_FOREACH(a, &cl->catalogs)
-		NAME_LIST_FOREACH(s, &a->streams) {
-			if (!is_asked_for(a->name, q->account) || !is_asked_for(s->name, q->stream))
-				continue;
-			check_asset(faults, s);
-			NAME_LIST_FOREACH(c, &s->consumers)
-				if (is_asked_for(c->name, q->consumer))
-					check_asset(faults, c);
-		}
+	if (r->js->cluster != NULL)
+		json_kstr_oe(r->j, "meta_fault", str_of(report_meta_fault(r->js->cluster)));
+	json_kbool(r->j, "stream_found", s != NULL);
+	json_kbool(r->j, "consumer_found", s != NULL && js_consumer_find(s, r->query->consumer) != NULL);
+	return (true);
 }
 
-static void
-write_health(struct json_out *j, const struct jetstream *js, const struct frame_query *q)
+static bool
+check_streams(struct report *r)
 {
-	const struct js_account *account = named_account(js, q), *a;
-	const struct js_stream *stream = NULL, *s;
-	struct list faults = { .j = j, .key = "faults" };
+	const struct js_stream *s;
 
-	if (account != NULL)
-		stream = js_stream_find(account, q->stream);
-	if (js->cluster != NULL)
-		json_kstr_oe(j, "meta_fault", str_of(report_meta_fault(js->cluster)));
-	json_kbool(j, "stream_found", stream != NULL);
-	json_kbool(j, "consumer_found",
-	    stream != NULL && js_consumer_find(stream, q->consumer) != NULL);
-	NAME_LIST_FOREACH(a, &js->accounts) {
-		if (q->account.n != 0 && !str_eq(a->name, q->account))
+	while (!steps_spent()) {
+		if (!walk_on(r))
+			return (true);
+		if (!is_asked_for(r) || r->walk.depth == 1)
 			continue;
-		NAME_LIST_FOREACH(s, &a->streams)
-			if (q->stream.n == 0 || str_eq(s->name, q->stream))
-				check_stream(&faults, s, q->parts);
+		if (r->walk.depth == 3) {
+			check_consumer(&r->list, r->walk.item[2]);
+			continue;
+		}
+		check_stream(&r->list, s = r->walk.item[1], r->query->parts);
+		if (s->consumers_offline == 0)
+			name_walk_skip(&r->walk);
 	}
-	if (js->cluster != NULL)
-		check_assets(&faults, js->cluster, q);
-	list_end(&faults);
+	return (false);
 }
 
-static void
-add_immovable(void *ctx, const struct js_stream *s, struct str consumer)
+static bool
+check_assets(struct report *r)
 {
-	struct list *l = ctx;
-
-	list_begin_object(l);
-	json_kstr(l->j, "account", s->account->name);
-	json_kstr(l->j, "stream", s->name);
-	json_kstr_oe(l->j, "consumer", consumer);
-	json_object_end(l->j);
+	while (!steps_spent()) {
+		if (r->js->cluster == NULL || !catalog_walk(r->js->cluster, &r->walk))
+			return (true);
+		if (is_asked_for(r) && r->walk.depth > 1)
+			check_asset(&r->list, r->walk.item[r->walk.depth - 1]);
+	}
+	return (false);
 }
 
-static void
-write_immovable(struct json_out *j, const struct jetstream *js)
+static bool
+write_immovable(struct report *r)
 {
-	struct list list = { .j = j, .key = "immovable" };
 	const struct js_account *a;
+	const struct js_stream *s;
 
-	NAME_LIST_FOREACH(a, &js->accounts)
-		if (a->isolated)
-			leaf_link_each_immovable(a, add_immovable, &list);
-	list_end(&list);
+	while (!steps_spent()) {
+		if (r->js->cluster == NULL || !walk_on(r))
+			return (true);
+		if (!(a = r->walk.item[0])->isolated)
+			name_walk_skip(&r->walk);
+		if (!a->isolated || r->walk.depth == 1 ||
+		    !leaf_link_is_immovable(s = r->walk.item[1], r->walk.depth == 3 ? r->walk.item[2] : NULL))
+			continue;
+		list_begin_object(&r->list);
+		json_kstr(r->j, "account", a->name);
+		json_kstr(r->j, "stream", s->name);
+		if (r->walk.depth == 3)
+			json_kstr(r->j, "consumer", (struct str){ r->walk.name[2], r->walk.len[2] });
+		json_object_end(r->j);
+	}
+	return (false);
 }
+
+/* ---- the stages ---- */
 
 /* The details come last, so that the front finds the rest without passing over them. */
-void
-jetstream_report(struct jetstream *js, const struct frame_query *q, struct json_out *j)
+static const struct stage {
+	uint32_t parts;			/* any of which asks for it */
+	bool (*write)(struct report *); /* false: call again */
+	const char *list;		/* its array, which the next stage may continue */
+} stages[] = {
+	{ QUERY_STATS | QUERY_TOTALS, count_all, NULL },
+	{ QUERY_STATS, write_server_stats, NULL },
+	{ QUERY_TOTALS, write_totals, NULL },
+	{ QUERY_TOTALS, write_immovable, "immovable" },
+	{ QUERY_HEALTH, write_health, NULL },
+	{ QUERY_HEALTH, check_streams, "faults" },
+	{ QUERY_HEALTH, check_assets, "faults" },
+	{ QUERY_ACCOUNTS, write_accounts, "account_details" },
+	{ 0, NULL, NULL },
+};
+
+static void
+begin_stage(struct report *r)
 {
+	const char *key = stages[r->stage].list;
+
+	r->walk.depth = 0;
+	if (key != NULL && r->list.key != NULL && strcmp(key, r->list.key) == 0)
+		return;
+	list_end(&r->list);
+	r->list = (struct list){ .j = r->j, .key = key };
+}
+
+bool
+jetstream_report(struct jetstream *js, const struct frame_query *q, struct json_out *j, bool first)
+{
+	struct report *r = js->report != NULL ? js->report : (js->report = must_alloc(sizeof(*r)));
+
 	parallel_settle(js);
-	if (q->parts & QUERY_STATS)
-		write_server_stats(j, js);
-	if ((q->parts & QUERY_STATS) && js->cluster != NULL)
-		report_meta(j, js->cluster);
-	if (q->parts & QUERY_TOTALS)
-		write_totals(j, js);
-	if ((q->parts & QUERY_TOTALS) && js->cluster != NULL)
-		write_immovable(j, js);
-	if (q->parts & QUERY_HEALTH)
-		write_health(j, js, q);
-	if (q->parts & QUERY_ACCOUNTS)
-		write_accounts(j, js, q);
+	if (first)
+		*r = (struct report){ .js = js, .query = q, .j = j, .begun_at = mono_now().ns };
+	while (stages[r->stage].write != NULL &&
+	    (!(q->parts & stages[r->stage].parts) || stages[r->stage].write(r))) {
+		r->stage++;
+		begin_stage(r);
+	}
+	blame_nobody();
+	return (stages[r->stage].write == NULL);
+}
+
+void
+jetstream_report_free(struct jetstream *js)
+{
+	free(js->report);
 }

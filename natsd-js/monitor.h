@@ -1,13 +1,13 @@
-/* monitor - JetStream's part of the monitoring pages, which natsd-front asks for. */
+/*
+ * monitor - JetStream's share of the monitoring pages.
+ */
 #ifndef NATSD_JS_MONITOR_H
 #define NATSD_JS_MONITOR_H
 
-#include "common/json/json_out.h"
-#include "common/message/frame.h"
+#include "natsd-js/jetstream.h"
 
-struct jetstream;
-
-/* jetstream_report - adds the members that enum frame_query_part lists to the open object. */
-void jetstream_report(struct jetstream *, const struct frame_query *, struct json_out *);
+/* jetstream_report - one slice of the members that the query asks for, as hub_role.report. */
+bool jetstream_report(struct jetstream *, const struct frame_query *, struct json_out *, bool first);
+void jetstream_report_free(struct jetstream *);
 
 #endif

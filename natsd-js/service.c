@@ -65,9 +65,13 @@ service_open(void *ctx, struct hub *h, int store, struct err *e)
 
 	s->hub = h;
 	if (store != -1 && hub_outbox_memory(h) != -1) {
-		s->storage.outbox = shm_map(hub_outbox_memory(h), HUB_OUTBOX_BYTES, true, e);
-		if (s->storage.outbox == NULL)
+		char *kept = shm_map(hub_outbox_memory(h), HUB_KEPT_BYTES, true, e);
+
+		if (kept == NULL)
 			return (err_wrap(e, "the outbox"));
+		s->storage.outbox = kept;
+		blame_attach(kept + HUB_OUTBOX_BYTES, hub_after_fault(h), hub_life(h));
+		hub_use_spill(h, kept + HUB_OUTBOX_BYTES + HUB_BLAME_BYTES, HUB_SPILL_BYTES);
 		s->storage.memory = disk_of(store);
 		s->storage.owners = owner_count(hub_options(h));
 		zones_load();
@@ -172,13 +176,12 @@ service_status(void *ctx, struct json_out *j)
 	echo_role.status(s->echo, j);
 }
 
-static void
-service_report(void *ctx, const struct frame_query *query, struct json_out *j)
+static bool
+service_report(void *ctx, const struct frame_query *query, struct json_out *j, bool first)
 {
 	struct service *s = ctx;
 
-	if (s->jetstream != NULL)
-		jetstream_report(s->jetstream, query, j);
+	return (s->jetstream == NULL || jetstream_report(s->jetstream, query, j, first));
 }
 
 static void
@@ -207,10 +210,12 @@ service_stop(void *ctx, struct hub *h)
 	if (s->jetstream != NULL)
 		jetstream_close(s->jetstream, !hub_restarting(h));
 	s->jetstream = NULL;
+	blame_detach();
 }
 
 const struct hub_role service_role = {
 	.role = ROLE_JS,
+	.slice_steps = js_slice_steps,
 	.open = service_open,
 	.recover = service_recover,
 	.catalogue = service_catalogue,

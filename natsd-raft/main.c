@@ -85,13 +85,15 @@ service_status(void *ctx, struct json_out *j)
 	echo_role.status(&s->echo, j);
 }
 
-static void
-service_report(void *ctx, const struct frame_query *query, struct json_out *j)
+static bool
+service_report(void *ctx, const struct frame_query *query, struct json_out *j, bool first)
 {
 	struct service *s = ctx;
 
+	(void)first;
 	if (s->groups != NULL && query->parts == QUERY_RAFTZ)
 		groups_raftz(s->groups, query, j);
+	return (true);
 }
 
 static void

@@ -1,5 +1,6 @@
 #include "config.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 #include "common/base/name_list.h"
@@ -78,4 +79,37 @@ void *
 name_list_last(const struct name_list *l)
 {
 	return (l->count == 0 ? NULL : l->at[l->count - 1].item);
+}
+
+static bool
+arrive(struct name_walk *w, unsigned level, const struct name_entry *e)
+{
+	assert(e->name.n <= NAME_WALK_BYTES);
+	memcpy(w->name[level], e->name.p, w->len[level] = e->name.n);
+	w->item[level] = e->item;
+	w->depth = level + 1;
+	w->over = w->depth == NAME_WALK_LEVELS;
+	return (true);
+}
+
+bool
+name_walk_next(struct name_walk *w, const struct name_list *top, name_walk_children *children)
+{
+	const struct name_list *lists[NAME_WALK_LEVELS] = { top };
+	uint32_t next[NAME_WALK_LEVELS] = { 0 };
+	unsigned level;
+
+	steps_take(2);
+	for (level = 0; level < w->depth; level++) {
+		if (!locate(lists[level], (struct str){ w->name[level], w->len[level] }, &next[level]))
+			break;
+		w->item[level] = lists[level]->at[next[level]++].item;
+		if (level + 1 == w->depth && (w->over || children == NULL))
+			break;
+		lists[level + 1] = children(w->item[level], level + 1);
+	}
+	for (level++; level-- > 0;)
+		if (next[level] < lists[level]->count)
+			return (arrive(w, level, &lists[level]->at[next[level]]));
+	return (false);
 }

@@ -7,8 +7,10 @@
 #ifndef COMMON_BASE_NAME_LIST_H
 #define COMMON_BASE_NAME_LIST_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
+#include "common/base/steps.h"
 #include "common/base/str.h"
 
 struct name_list {
@@ -31,6 +33,31 @@ void *name_list_last(const struct name_list *);
 /* NAME_LIST_FOREACH - sets var to each item in order; the list is not changed meanwhile. */
 #define NAME_LIST_FOREACH(var, list)                                                               \
 	for (uint32_t var##_i = 0;                                                                 \
-	     var##_i < (list)->count && ((var) = (list)->at[var##_i].item, true); var##_i++)
+	     var##_i < (list)->count && ((var) = (list)->at[var##_i].item, steps_take(1), true); var##_i++)
+
+/*
+ * A walk through lists of lists, parents before their children, that may pause while the lists change:
+ * it keeps its place by name.  Zeroed, it is at the start.  Names have at most NAME_WALK_BYTES.
+ */
+#define NAME_WALK_LEVELS 3u
+#define NAME_WALK_BYTES 256u
+struct name_walk {
+	unsigned depth;		       /* of the item that was returned last: 1 for the top list */
+	bool over;		       /* its children are passed over */
+	void *item[NAME_WALK_LEVELS];  /* it and its parents, until a list changes */
+	size_t len[NAME_WALK_LEVELS];
+	char name[NAME_WALK_LEVELS][NAME_WALK_BYTES];
+};
+typedef const struct name_list *name_walk_children(void *item, unsigned depth);
+
+/* name_walk_next - false: the end.  With NULL for the children it walks the top list alone.
+ * name_walk_skip - the last item's children are not visited. */
+bool name_walk_next(struct name_walk *, const struct name_list *top, name_walk_children *);
+
+static inline void
+name_walk_skip(struct name_walk *w)
+{
+	w->over = true;
+}
 
 #endif

@@ -49,6 +49,25 @@ steps_spent(void)
 	return (steps_of_thread.slice != 0 && steps_of_thread.taken >= steps_of_thread.slice_end);
 }
 
+/*
+ * steps_begin_item, steps_end_item - one request or timer gets a whole slice, wherever in its phase it
+ * begins.  So short work is never interrupted and overtaken, and a phase takes at most two slices.
+ */
+static inline uint64_t
+steps_begin_item(void)
+{
+	uint64_t phase_end = steps_of_thread.slice_end;
+
+	steps_of_thread.slice_end = steps_of_thread.taken + steps_of_thread.slice;
+	return (phase_end);
+}
+
+static inline void
+steps_end_item(uint64_t phase_end)
+{
+	steps_of_thread.slice_end = phase_end;
+}
+
 /* steps_slice - the steps of a slice, to size work by; 0 outside a turn. */
 static inline uint64_t
 steps_slice(void)
@@ -102,6 +121,14 @@ steps_unhold(struct steps_held held) /* private */
 	do {                                                                                       \
 		uint64_t steps_meanwhile = steps_unhold(held);                                     \
 		steps_take(steps_meanwhile);                                                       \
+	} while (0)
+
+/* STEPS_UNIT - such a pair around statements that do not jump out of it. */
+#define STEPS_UNIT(statements)                                                                     \
+	do {                                                                                       \
+		struct steps_held unit_held = steps_hold();                                        \
+		statements;                                                                        \
+		steps_release(unit_held);                                                          \
 	} while (0)
 
 #endif

@@ -4,7 +4,9 @@
 #include <poll.h>
 #include <pthread.h>
 #include <stdlib.h>
+#include <time.h>
 
+#include "common/base/steps.h"
 #include "common/hub/hub_priv.h"
 #include "common/base/killpoint.h"
 #include "common/base/leaks.h"
@@ -12,6 +14,7 @@
 #include "common/sandbox/sandbox.h"
 
 #define FINISH_MS 500 /* at a shutdown, for requests that have arrived */
+#define PROGRESS_MS 500 /* between two reports to the watchdog */
 #define SIBLING_MS 2000 /* at a restart, for work in flight */
 
 static const struct timeval one_second = { .tv_sec = 1 };
@@ -55,6 +58,8 @@ on_tick(evutil_socket_t fd, short what, void *arg)
 	TAILQ_FOREACH(l, &h->links, entry)
 		if (l->out != NULL)
 			ring_rest(ring_out_ring(l->out));
+	spill_trim(&h->spill);
+	buf_free(&h->frame);
 }
 
 static void
@@ -101,6 +106,7 @@ hub_new(const struct hub_role *role, void *ctx)
 	h->ctx = ctx;
 	h->bell = DOORBELL_NONE;
 	h->store = -1;
+	h->frame = BUF_INIT(RING_BYTES_MAX);
 	TAILQ_INIT(&h->links);
 	if ((h->ctl = ctl_new(CTL_FD, role->role, ROLE_SUPERVISOR, 0)) == NULL)
 		fatal("control: no memory");
@@ -128,24 +134,68 @@ hub_confine(struct hub *h)
 		fatal("%s", e.text);
 }
 
+static int
+sooner_of(int ms, int other)
+{
+	return (ms < 0 || (other >= 0 && other < ms) ? other : ms);
+}
+
 /* What the role finishes now is answered and released as what it finished at once. */
 static void
 role_turn(struct hub *h)
 {
 	struct hub_link *l, *next;
 	struct timeval soon;
-	int ms;
+	int ms = -1;
 
-	if (h->role->turn == NULL)
-		return;
-	ms = h->role->turn(h->ctx, h);
+	if (h->role->turn != NULL)
+		ms = h->role->turn(h->ctx, h);
+	steps_begin_slice();
+	if (hub_query_turn(h))
+		ms = 0;
 	TAILQ_FOREACH_SAFE(l, &h->links, entry, next)
 		if (l->in != NULL && l->out != NULL)
 			hub_link_settle(l);
-	if (ms < 0)
+	steps_begin_slice();
+	if ((ms = sooner_of(ms, hub_spill_turn(h))) < 0)
 		return;
 	soon = (struct timeval){ .tv_sec = ms / 1000, .tv_usec = ms % 1000 * 1000 };
 	event_add(h->soon, &soon);
+}
+
+/* true: there may be more input. */
+static bool
+work(struct hub *h)
+{
+	bool more;
+
+	if (h->role->slice_steps != NULL)
+		steps_begin_turn(h->role->slice_steps(hub_options(h)));
+	more = hub_drain(h);
+	role_turn(h);
+	steps_end_turn();
+	return (more);
+}
+
+/* Sleeping takes no processor time, so one reading of the clock for each turn is enough. */
+static void
+measure_turn(struct hub_turns *t)
+{
+	struct timespec ts;
+	unsigned bucket = 0;
+	int64_t ns;
+
+	if (clock_gettime(CLOCK_THREAD_CPUTIME_ID, &ts) != 0)
+		return;
+	ns = ts.tv_sec * NS_PER_S + ts.tv_nsec - t->clock_ns;
+	if ((t->clock_ns += ns) == ns)
+		return; /* the start is no turn */
+	while (bucket < TURN_BUCKETS && ns > turn_bucket_us[bucket] * NS_PER_US)
+		bucket++;
+	t->counts[bucket]++;
+	t->total_ns += ns;
+	if (ns > t->longest_ns)
+		t->longest_ns = ns;
 }
 
 static void
@@ -153,8 +203,9 @@ turn(struct hub *h)
 {
 	struct hub_link *l;
 
-	(void)hub_drain(h);
-	role_turn(h);
+	if (h->role->slice_steps != NULL)
+		measure_turn(&h->turns);
+	(void)work(h);
 	hub_ctl_flush(h);
 	event_base_loop(h->base, hub_may_sleep(h) ? EVLOOP_ONCE : EVLOOP_NONBLOCK);
 	TAILQ_FOREACH(l, &h->links, entry)
@@ -168,8 +219,7 @@ await_sibling(struct hub *h)
 
 	while (h->role->awaits_sibling(h->ctx) && mono_before(mono_now(), until)) {
 		(void)poll(NULL, 0, 1);
-		(void)hub_drain(h);
-		role_turn(h);
+		(void)work(h);
 	}
 }
 
@@ -180,10 +230,9 @@ finish(struct hub *h)
 	struct mono until = mono_add_ms(mono_now(), FINISH_MS);
 	struct hub_link *l;
 
-	for (bool more = !h->restarting; more && mono_before(mono_now(), until);) {
-		more = hub_drain(h);
-		role_turn(h);
-	}
+	for (bool more = !h->restarting; more && mono_before(mono_now(), until);)
+		more = work(h);
+	hub_query_end(h, NULL);
 	if (h->restarting && h->role->awaits_sibling != NULL)
 		await_sibling(h);
 	if (h->role->stop != NULL)
@@ -243,4 +292,23 @@ bool
 hub_dev(const struct hub *h)
 {
 	return (h->dev);
+}
+
+bool
+hub_after_fault(const struct hub *h)
+{
+	return (h->after_fault);
+}
+
+void
+hub_progress(struct hub *h)
+{
+	struct mono now = mono_now();
+	struct err e;
+
+	if (mono_before(now, h->progress_at))
+		return;
+	h->progress_at = mono_add_ms(now, PROGRESS_MS);
+	if (ctl_send_pong(h->ctl, &(struct ctl_pong){ .useful = h->useful }, &e) == 0)
+		hub_ctl_flush(h);
 }

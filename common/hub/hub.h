@@ -42,6 +42,8 @@ struct hub_request {
 
 struct hub_role {
 	enum role role;
+	/* Of its turns (common/base/steps.h); NULL: they are not limited. */
+	uint64_t (*slice_steps)(const struct options *);
 
 	/* open - everything was handed over; the last thing before the sandbox.  store is the
 	 * descriptor of the volatile store or -1, the role's from here.  0; -1: the reason. */
@@ -65,8 +67,9 @@ struct hub_role {
 	void (*group)(void *ctx, const struct frame_group *);
 	/* status - add keys to the role's share of a monitoring page. */
 	void (*status)(void *ctx, struct json_out *);
-	/* report - add the keys that the query of a monitoring page asks for.  May be NULL. */
-	void (*report)(void *ctx, const struct frame_query *, struct json_out *);
+	/* report - add the keys that the query of a monitoring page asks for.  false: it is called again
+	 * in the next turn, unless the query is dropped or a new one begins (`first`).  May be NULL. */
+	bool (*report)(void *ctx, const struct frame_query *, struct json_out *, bool first);
 	/* awaits_sibling - work is in flight that a restart would lose.  May be NULL. */
 	bool (*awaits_sibling)(void *ctx);
 	/* stop - after the last turn.  May be NULL. */
@@ -94,6 +97,10 @@ uint64_t hub_server_life(const struct hub *); /* random; new at each start of th
 bool hub_restarting(const struct hub *);      /* stopping for a restart of this process alone */
 bool hub_lame_duck(const struct hub *);	      /* known to natsd-raft only, as is the next */
 bool hub_js_is_up(const struct hub *);
+bool hub_after_fault(const struct hub *); /* a fault signal or the watchdog ended the last process */
+
+/* hub_progress - tells the watchdog that long work outside the turns goes on.  Cheap. */
+void hub_progress(struct hub *);
 
 /* Descriptors that stay the hub's; -1: none.  See enum ctl_store. */
 int hub_file_store(const struct hub *);
@@ -150,12 +157,22 @@ struct hub_place {
 
 /*
  * hub_finish - hub_verdict and hub_done.
- * hub_finished_before - from recover(): if the request is still in its inbox, it comes with a verdict.
+ * hub_keep_verdict - if the request is unfinished, the next process gets it with this verdict.
+ * hub_finished_before - from recover(): the request comes with a verdict, or not at all.
  * hub_work - a request is worked on outside message(), or no longer: a crash counts against it.
  */
 void hub_finish(struct hub *, const struct hub_place *);
+void hub_keep_verdict(struct hub *, const struct hub_place *, uint64_t verdict);
 void hub_finished_before(struct hub *, const struct hub_place *);
 void hub_work(struct hub *, const struct hub_place *, bool working);
+
+/*
+ * hub_use_spill - from open(): unfinished requests may move from a ring that fills up to this memory
+ *	(spill.h), so that they hold up no others.  Their places stay valid, and the next process gets them
+ *	first.  The role bounds their number by refusing requests.
+ */
+void hub_use_spill(struct hub *, void *memory, size_t bytes);
+size_t hub_spilled_bytes(const struct hub *);
 
 /* hub_tell_account - to the front, in order with hub_subscribe(). */
 void hub_tell_account(struct hub *, const struct frame_account *);

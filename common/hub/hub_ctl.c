@@ -135,6 +135,7 @@ on_hello(struct hub *h, struct ctl_msg *m)
 		fatal("started in the role of another");
 	h->natsd_life = c.natsd_life;
 	h->dev = c.dev_roles != 0;
+	h->after_fault = c.after_fault != 0;
 	if ((h->kill_spec = strndup(c.kill_spec.p == NULL ? "" : c.kill_spec.p, c.kill_spec.n)) == NULL)
 		fatal("control: no memory");
 	killpoint_arm(h->kill_spec);

@@ -3,10 +3,13 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "common/base/steps.h"
 #include "common/hub/hub_priv.h"
 #include "common/base/killpoint.h"
 #include "common/base/log.h"
 #include "common/sandbox/sandbox.h"
+
+#define FRAME_STEPS 4u /* to take one and hand it over */
 
 /* ---- making and unmaking ---- */
 
@@ -110,7 +113,9 @@ hub_link_add(struct hub *h, const struct ctl_ring *m, int memory, int bell)
 void
 hub_link_free(struct hub *h, struct hub_link *l)
 {
+	hub_query_end(h, l);
 	TAILQ_REMOVE(&h->links, l, entry);
+	id_table_free(&l->spilled);
 	if (l->in != NULL)
 		inbox_free(l->in);
 	if (l->out != NULL)
@@ -157,7 +162,7 @@ hub_link_greet(struct hub *h, struct hub_link *l)
 	if (frame_send_hello(l->out, &hello, NULL) != 0)
 		fatal("hello to %s: %s", role_name(l->peer), ring_why(ring_out_ring(l->out)));
 	if (l == hub_link_main(h)) {
-		h->role->catalogue(h->ctx, h);
+		STEPS_UNIT(h->role->catalogue(h->ctx, h));
 		ring_out_flush(l->out); /* interest counts from when it is said, not from SYNCED */
 		KILL_POINT(h->role->role == ROLE_JS ? "js: catalogue" : "raft: catalogue");
 		if (frame_send_synced(l->out, &synced, NULL) != 0)
@@ -265,7 +270,10 @@ hub_send_group(struct hub *h, const struct frame_group *f)
 void
 hub_verdict(struct hub_link *l, uint64_t at, uint64_t verdict)
 {
-	inbox_verdict(l->in, at, verdict);
+	if (at < inbox_released(l->in))
+		hub_spill_verdict(l, at, verdict);
+	else
+		inbox_verdict(l->in, at, verdict);
 }
 
 /* The answers must stand in the ring, visibly, before their records may be forgotten. */
@@ -291,6 +299,10 @@ hub_link_settle(struct hub_link *l)
 void
 hub_done(struct hub_link *l, uint64_t at, uint64_t end)
 {
+	if (at < inbox_released(l->in)) {
+		hub_spill_done(l, at);
+		return;
+	}
 	if (l->ndone == HUB_BATCH)
 		hub_link_settle(l);
 	l->done[l->ndone++] = (struct hub_span){ .at = at, .end = end };
@@ -323,13 +335,13 @@ hub_flush(struct hub *h)
 	return (all);
 }
 
-static struct hub_link *
-link_of(struct hub *h, const struct hub_place *place)
+struct hub_link *
+hub_link_of(struct hub *h, uint64_t serial)
 {
 	struct hub_link *l;
 
 	TAILQ_FOREACH(l, &h->links, entry)
-		if (l->in != NULL && ring_serial(inbox_ring(l->in)) == place->ring)
+		if (l->in != NULL && ring_serial(inbox_ring(l->in)) == serial)
 			return (l);
 	return (NULL);
 }
@@ -337,7 +349,7 @@ link_of(struct hub *h, const struct hub_place *place)
 void
 hub_finish(struct hub *h, const struct hub_place *place)
 {
-	struct hub_link *l = link_of(h, place);
+	struct hub_link *l = hub_link_of(h, place->ring);
 
 	if (l == NULL)
 		return;
@@ -346,19 +358,29 @@ hub_finish(struct hub *h, const struct hub_place *place)
 }
 
 void
+hub_keep_verdict(struct hub *h, const struct hub_place *place, uint64_t verdict)
+{
+	struct hub_link *l = hub_link_of(h, place->ring);
+
+	if (l != NULL && place->at < ring_write_seen(inbox_ring(l->in)))
+		hub_verdict(l, place->at, verdict);
+}
+
+void
 hub_finished_before(struct hub *h, const struct hub_place *place)
 {
-	struct hub_link *l = link_of(h, place);
+	struct hub_link *l = hub_link_of(h, place->ring);
 
-	if (l != NULL && place->at >= ring_read_at(inbox_ring(l->in)) &&
-	    place->at < ring_write_seen(inbox_ring(l->in)))
-		hub_verdict(l, place->at, verdict_make(VERDICT_DONE, 0));
+	if (l != NULL && place->at < inbox_released(l->in))
+		hub_spill_done(l, place->at);
+	else
+		hub_keep_verdict(h, place, verdict_make(VERDICT_DONE, 0));
 }
 
 void
 hub_work(struct hub *h, const struct hub_place *place, bool working)
 {
-	struct hub_link *l = link_of(h, place);
+	struct hub_link *l = hub_link_of(h, place->ring);
 
 	if (l != NULL && working)
 		ring_work(inbox_ring(l->in), place->at);
@@ -368,52 +390,15 @@ hub_work(struct hub *h, const struct hub_place *place, bool working)
 
 /* ---- listening ---- */
 
-static void
-link_status(struct hub *h, struct hub_link *l, const struct frame_status_ask *ask)
-{
-	struct buf text = BUF_INIT(FRAME_STATUS_MAX);
-	struct frame_status answer = { .token = ask->token };
-	struct json_out j;
-	struct hub_link *i;
-
-	json_begin(&j, &text, 0);
-	json_object_begin(&j);
-	json_ku64(&j, "life", hub_life(h));
-	json_ku64(&j, "useful", h->useful);
-	json_key(&j, "links");
-	json_array_begin(&j);
-	TAILQ_FOREACH(i, &h->links, entry) {
-		json_object_begin(&j);
-		json_kstr(&j, "peer", str_of(role_name(i->peer)));
-		json_ku64(&j, "thread", i->thread);
-		json_ku64(&j, "peer_life", i->peer_life);
-		json_ku64(&j, "taken", i->taken);
-		json_ku64(&j, "answered", i->answered);
-		json_ku64(&j, "dropped", i->dropped);
-		json_ku64(&j, "open", i->in == NULL ? 0 : inbox_open(i->in));
-		json_ku64(&j, "listed_bytes", i->out == NULL ? 0 : ring_out_listed_bytes(i->out));
-		json_object_end(&j);
-	}
-	json_array_end(&j);
-	h->role->status(h->ctx, &j);
-	if (h->role->report != NULL)
-		h->role->report(h->ctx, &ask->query, &j);
-	json_object_end(&j);
-	answer.json = buf_str(&text);
-	if (!l->peer_gone && (json_end(&j) != 0 || frame_send_status(l->out, &answer, NULL) != 0)) {
-		answer.json = STR(FRAME_STATUS_TOO_LARGE);
-		frame_send_status(l->out, &answer, NULL);
-	}
-	buf_free(&text);
-}
-
-static void
-link_message(struct hub *h, struct hub_link *l, const struct ring_rec *rec, struct rd *in)
+void
+hub_link_message(struct hub *h, struct hub_link *l, const struct ring_rec *rec)
 {
 	struct hub_request rq = { .link = l, .at = rec->at, .end = rec->end, .verdict = rec->verdict };
 	struct ring *ring = inbox_ring(l->in);
+	struct rd in = rd_of(rec->data, rec->len);
 
-	if (frame_msg_decode(in, &rq.msg) != 0)
+	steps_take(FRAME_STEPS + rec->len / STEPS_BYTES);
+	if (frame_msg_decode(&in, &rq.msg) != 0)
 		link_broken(h, l, "a MSG that does not decode");
 	rq.ingress = inbox_ingress(l->in, rec);
 	rq.poisoned = ring_poisoned(ring, rec->at);
@@ -425,9 +410,9 @@ link_message(struct hub *h, struct hub_link *l, const struct ring_rec *rec, stru
 	ring_work_done(ring);
 }
 
-/* One whole frame.  What needs no answer is finished here. */
-static void
-link_frame(struct hub *h, struct hub_link *l, const struct ring_rec *rec)
+/* A frame other than MSG.  false: it does not decode. */
+static bool
+link_notice(struct hub *h, struct hub_link *l, const struct ring_rec *rec)
 {
 	struct rd in = rd_of(rec->data, rec->len);
 	struct frame_status_ask ask;
@@ -436,18 +421,13 @@ link_frame(struct hub *h, struct hub_link *l, const struct ring_rec *rec)
 	struct frame_nobody nobody;
 	struct frame_heard heard;
 	struct frame_group group;
-	struct err e;
 	bool good;
 
-	if (frame_may(l->peer, h->role->role, rec->type, rec->len, &e) != 0)
-		link_broken(h, l, e.text);
+	steps_take(1 + rec->len / STEPS_BYTES);
 	switch ((enum frame_type)rec->type) {
-	case FRAME_MSG:
-		link_message(h, l, rec, &in);
-		return;
 	case FRAME_STATUS_ASK:
 		if ((good = frame_status_ask_decode(&in, &ask) == 0))
-			link_status(h, l, &ask);
+			hub_query_begin(h, l, &ask);
 		break;
 	case FRAME_HELLO:
 		good = frame_hello_decode(&in, &hello) == 0;
@@ -474,6 +454,7 @@ link_frame(struct hub *h, struct hub_link *l, const struct ring_rec *rec)
 		if (good && h->role->heard != NULL && !l->peer_gone)
 			h->role->heard(h->ctx, h, &heard);
 		break;
+	case FRAME_MSG:
 	case FRAME_WATCH:
 	case FRAME_UNWATCH:
 	case FRAME_SUB:
@@ -486,8 +467,27 @@ link_frame(struct hub *h, struct hub_link *l, const struct ring_rec *rec)
 		good = false; /* frame_may has refused them */
 		break;
 	}
-	if (!good)
+	return (good);
+}
+
+/* One whole frame.  The sibling's frames are never skipped: they carry the entries of logs. */
+static void
+link_frame(struct hub *h, struct hub_link *l, const struct ring_rec *rec)
+{
+	struct ring *ring = inbox_ring(l->in);
+	struct err e;
+
+	if (frame_may(l->peer, h->role->role, rec->type, rec->len, &e) != 0)
+		link_broken(h, l, e.text);
+	if (rec->type == FRAME_MSG) {
+		hub_link_message(h, l, rec);
+		return;
+	}
+	if (l->peer == ROLE_FRONT)
+		ring_work(ring, rec->at);
+	if (!ring_poisoned(ring, rec->at) && !link_notice(h, l, rec))
 		link_broken(h, l, "a frame that does not decode");
+	ring_work_done(ring);
 	inbox_done(l->in, rec->at, rec->end);
 }
 
@@ -536,7 +536,7 @@ link_is_over(struct hub_link *l)
 	if (ring_front(inbox_ring(l->in), &stamp) == RING_HAS_RECORD)
 		return (false);
 	forget_parts(l, ring_read_at(inbox_ring(l->in)));
-	return (inbox_open(l->in) == 0);
+	return (inbox_open(l->in) == 0 && l->spilled.count == 0);
 }
 
 unsigned
@@ -548,7 +548,7 @@ hub_link_take(struct hub *h, struct hub_link *l, uint64_t stamp, unsigned most)
 	unsigned n;
 	int rc = 0;
 
-	for (n = 0; n < most && !stops_reading(l); n++) {
+	for (n = 0; n < most && !stops_reading(l) && !steps_spent(); n++) {
 		if (n > 0 && (ring_front(ring, &next) != RING_HAS_RECORD || next != stamp))
 			break;
 		if ((rc = inbox_take(l->in, &l->scratch, &rec)) != 1)

@@ -4,6 +4,7 @@
  */
 #include "config.h"
 
+#include "common/base/steps.h"
 #include "common/hub/hub_priv.h"
 #include "common/ring/ring_merge.h"
 
@@ -54,7 +55,7 @@ drain_fronts(struct hub *h)
 		if ((l = choose(&in, &next)) == NULL || next.front != RING_HAS_RECORD)
 			return (false);
 		if ((taken = hub_link_take(h, l, next.stamp, left)) == 0)
-			return (false);
+			return (steps_spent());
 	}
 	return (in.n > 0);
 }
@@ -64,11 +65,12 @@ bool
 hub_drain(struct hub *h)
 {
 	struct hub_link *l, *next;
-	bool more = !h->restarting && drain_fronts(h);
+	bool more = !h->restarting && (hub_spill_replay(h) || drain_fronts(h));
 
+	steps_begin_slice();
 	TAILQ_FOREACH_SAFE(l, &h->links, entry, next) {
 		if (l->peer != ROLE_FRONT && l->in != NULL && l->out != NULL)
-			more |= hub_link_take(h, l, 0, HUB_BATCH) == HUB_BATCH;
+			more |= hub_link_take(h, l, 0, HUB_BATCH) == HUB_BATCH || steps_spent();
 		hub_link_end_turn(h, l);
 	}
 	return (more);
@@ -82,6 +84,8 @@ hub_may_sleep(struct hub *h)
 	struct ring_choice next;
 	struct inputs in;
 
+	if (h->replay.len > 0)
+		return (false);
 	list_fronts(h, &in);
 	first = choose(&in, &next);
 	TAILQ_FOREACH(l, &h->links, entry)

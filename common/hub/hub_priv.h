@@ -5,7 +5,10 @@
 #include <sys/queue.h>
 
 #include "common/message/ctl.h"
+#include "common/base/id_table.h"
+#include "common/base/mono.h"
 #include "common/hub/hub.h"
+#include "common/hub/spill.h"
 
 struct event;
 struct event_base;
@@ -40,8 +43,19 @@ struct hub_link {
 	struct hub_span done[HUB_BATCH]; /* finished, their answers not yet visible */
 	unsigned ndone;
 	uint64_t taken, answered, dropped;
+
+	struct id_table spilled; /* handles, by position */
+	uint64_t released;	 /* at the last tick, and what was spilled since */
+	int64_t progress_at;	 /* when a request that had waited was last finished */
+	bool spill_finished;	 /* a spilled one was, since the last tick */
 };
 TAILQ_HEAD(hub_links, hub_link);
+
+struct hub_turns { /* processor time of the hub's thread */
+	uint64_t counts[TURN_BUCKETS + 1];
+	int64_t total_ns, longest_ns;
+	int64_t clock_ns; /* at the end of the last turn */
+};
 
 struct hub {
 	const struct hub_role *role;
@@ -61,6 +75,17 @@ struct hub {
 	bool has_options, running, stopping;
 	uint64_t useful;
 	char *kill_spec;
+	bool after_fault;
+	struct mono progress_at; /* when hub_progress may report again */
+	struct hub_turns turns;
+	struct hub_query *query; /* in work; NULL: none */
+
+	struct spill spill;
+	struct buf replay; /* handles that an earlier process left, of which ... */
+	size_t replayed;   /* ... so many bytes are taken */
+	struct buf frame;  /* one on its way to the spill or from it */
+	int64_t spill_tick_at;
+	size_t spill_quota; /* bytes that are still to move in this tick */
 };
 
 /* hub_link.c */
@@ -75,6 +100,19 @@ bool hub_link_sleep(struct hub_link *);		      /* false: something is there */
 void hub_link_wake(struct hub_link *);
 void hub_link_free(struct hub *, struct hub_link *);
 struct hub_link *hub_link_main(struct hub *); /* thread 0 of the newest front; NULL */
+struct hub_link *hub_link_of(struct hub *, uint64_t ring_serial); /* NULL: it is gone */
+void hub_link_message(struct hub *, struct hub_link *, const struct ring_rec *);
+
+/* hub_query.c */
+void hub_query_begin(struct hub *, struct hub_link *, const struct frame_status_ask *);
+bool hub_query_turn(struct hub *);			    /* true: it needs another */
+void hub_query_end(struct hub *, const struct hub_link *of); /* NULL: of any link */
+
+/* hub_spill.c */
+bool hub_spill_replay(struct hub *);		   /* one slice; true: there is more */
+int hub_spill_turn(struct hub *);		   /* ms until the next; -1: none is needed */
+void hub_spill_verdict(struct hub_link *, uint64_t at, uint64_t verdict);
+void hub_spill_done(struct hub_link *, uint64_t at);
 
 /* hub_order.c */
 bool hub_drain(struct hub *);	  /* one batch of input; true: there may be more */

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <time.h>
 
+#include "common/base/steps.h"
 #include "common/json/json_out.h"
 #include "common/base/num.h"
 #include "common/text/utf8.h"
@@ -70,6 +71,7 @@ json_key(struct json_out *j, const char *key)
 void
 json_key_str(struct json_out *j, struct str key)
 {
+	steps_take(1);
 	before_value(j);
 	add_quoted(j, key);
 	add(j, j->indent > 0 ? STR(": ") : STR(":"));
@@ -79,6 +81,7 @@ json_key_str(struct json_out *j, struct str key)
 void
 json_str(struct json_out *j, struct str s)
 {
+	steps_take_bytes(s.n);
 	before_value(j);
 	add_quoted(j, s);
 }

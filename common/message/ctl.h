@@ -62,6 +62,7 @@ struct ctl_hello {
 	uint64_t natsd_life;  /* random, of the supervisor: first part of ingress numbers */
 	uint32_t front_threads;
 	uint32_t dev_roles;   /* natsd-js and natsd-raft run, with their development echo */
+	uint32_t after_fault; /* a fault signal or the watchdog ended the role's last process */
 	uint64_t cid_base;    /* front: connection ids start above it */
 	struct str kill_spec; /* killpoint.h; empty in most lives */
 };
@@ -89,12 +90,16 @@ struct ctl_ring { uint32_t from; uint32_t to; uint32_t thread; uint32_t peer_lif
 struct ctl_accounts { uint32_t unused; };	/* fd: account_table.h */
 
 #define CTL_UPDATES_BYTES ((size_t)256 << 20)
+/* The parts of the shared memory that outlives natsd-js, in this order.  Unused pages cost nothing. */
 #define HUB_OUTBOX_BYTES ((size_t)768 << 20)
+#define HUB_BLAME_BYTES ((size_t)64 << 10)
+#define HUB_SPILL_BYTES ((size_t)1 << 30)
+#define HUB_KEPT_BYTES (HUB_OUTBOX_BYTES + HUB_BLAME_BYTES + HUB_SPILL_BYTES)
 
 enum ctl_store {
 	CTL_STORE_VOLATILE = 1, /* a directory in memory that outlives natsd-js */
 	CTL_STORE_FILE,		/* the directory <store_dir>/natsd, or the keeper's */
-	CTL_STORE_OUTBOX,	/* HUB_OUTBOX_BYTES of shared memory (shm.h), kept like the first */
+	CTL_STORE_OUTBOX,	/* HUB_KEPT_BYTES of shared memory (shm.h), kept like the first */
 	CTL_STORE_UPDATES,	/* CTL_UPDATES_BYTES of shared memory that outlives the front */
 	CTL_STORE_KEY_CHANNEL,	/* a socket for private key operations (key_op.h) */
 	CTL_STORE_OCSP_DIR,	/* the keeper's directory of OCSP responses about peers */

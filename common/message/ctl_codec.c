@@ -117,6 +117,7 @@ put_hello(struct wr *out, const struct ctl_hello *m)
 	wr_u64(out, m->natsd_life);
 	wr_u32(out, m->front_threads);
 	wr_u32(out, m->dev_roles);
+	wr_u32(out, m->after_fault);
 	wr_u64(out, m->cid_base);
 	put_text(out, m->kill_spec);
 }
@@ -129,6 +130,7 @@ get_hello(struct rd *in, struct ctl_hello *m)
 	m->natsd_life = rd_u64(in);
 	m->front_threads = rd_u32(in);
 	m->dev_roles = rd_u32(in);
+	m->after_fault = rd_u32(in);
 	m->cid_base = rd_u64(in);
 	m->kill_spec = rd_str16(in);
 	return (is_child(m->role) && m->front_threads >= 1 &&

@@ -419,13 +419,14 @@ frame_status_ask_size(const struct frame_status_ask *f)
 {
 	const struct frame_query *q = &f->query;
 
-	return (sum(26, q->account, q->stream, q->consumer.n, tail_size(&f->tail)));
+	return (sum(34, q->account, q->stream, q->consumer.n, tail_size(&f->tail)));
 }
 
 void
 frame_status_ask_encode(struct wr *out, const struct frame_status_ask *f)
 {
 	wr_u64(out, f->token);
+	wr_u64(out, f->until_ns);
 	wr_u32(out, f->query.parts);
 	wr_u32(out, f->query.offset);
 	wr_u32(out, f->query.limit);
@@ -439,6 +440,7 @@ int
 frame_status_ask_decode(struct rd *in, struct frame_status_ask *f)
 {
 	f->token = rd_u64(in);
+	f->until_ns = rd_u64(in);
 	f->query.parts = rd_u32(in);
 	f->query.offset = rd_u32(in);
 	f->query.limit = rd_u32(in);

@@ -145,9 +145,18 @@ struct frame_query {
 
 struct frame_status_ask { /* a monitoring page asks for its share */
 	uint64_t token;
+	uint64_t until_ns; /* of the monotonic clock: the page stops waiting then; 0: never */
 	struct frame_query query;
 	struct frame_tail tail;
 };
+
+/* A STATUS without JSON says that the report is in work; the page waits for it at most this long. */
+#define FRAME_STATUS_WORK_MS 10000
+
+/* The upper bounds of the "counts" in a report's "turns", before one count without a bound. */
+#define TURN_BUCKETS 10u
+static const int64_t turn_bucket_us[TURN_BUCKETS] = { 100, 250, 1000, 2500, 5000, 10000, 20000, 50000,
+	250000, 1000000 };
 
 #define FRAME_STATUS_TOO_LARGE "{}" /* in place of a reply that exceeds the frame or the ring */
 

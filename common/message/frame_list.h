@@ -12,7 +12,7 @@
 #ifndef COMMON_FRAME_LIST_H
 #define COMMON_FRAME_LIST_H
 
-#define FRAME_VERSION 4u /* grows with every change of a frame; part of CTL_STAMP */
+#define FRAME_VERSION 5u /* grows with every change of a frame; part of CTL_STAMP */
 
 #define FRAME_PAYLOAD_MAX (64u << 20) /* headers and payload of one message */
 #define FRAME_MESSAGE_MAX (FRAME_PAYLOAD_MAX + (1u << 20)) /* subject, reply and tail too */
@@ -29,7 +29,7 @@
 	F(MSG,	      msg,	   5,	 FRONT,		      JS | RAFT,	 28,  FRAME_MESSAGE_MAX) \
 	F(PUB,	      pub,	   6,	 JS | RAFT,	      FRONT,		 20,  FRAME_MESSAGE_MAX) \
 	F(ACCOUNT,    account,	   7,	 FRONT | JS,	      FRONT | JS | RAFT, 8,   4096)		\
-	F(STATUS_ASK, status_ask,  8,	 FRONT,		      JS | RAFT,	 26,  4096)		\
+	F(STATUS_ASK, status_ask,  8,	 FRONT,		      JS | RAFT,	 34,  4096)		\
 	F(STATUS,     status,	   9,	 JS | RAFT,	      FRONT,		 12,  FRAME_STATUS_MAX) \
 	F(NOBODY,     nobody,	   10,	 FRONT,		      JS | RAFT,	 8,   FRAME_SUBJECT_MAX) \
 	F(WATCH,      watch,	   11,	 JS,		      FRONT,		 20,  FRAME_SUBJECT_MAX) \

@@ -22,6 +22,7 @@
 
 #define GROUP_NAME_MAX	   64u
 #define GROUP_PEERS_MAX	   1024u
+#define GROUP_ID_LIFE_SHIFT 44 /* above it, a group's id has the number of the natsd-js process */
 #define GROUP_WINDOW_BYTES ((uint64_t)8 << 20)
 
 /* A peer id is the hash of a server's name: its eight characters, read as a little-endian number.

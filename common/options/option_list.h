@@ -242,6 +242,7 @@
 	O(ring_bytes,             SIZE,   "natsd.ring_bytes",                       67108864,          65536,            1073741824, FRONT | JS | RAFT, NO,   "natsd.ring_bytes", "bytes of a ring between two programs")                \
 	O(js_threads,             INT,    "natsd.js_threads",                       0,                 0,                8,          JS,                NO,   "natsd.js_threads", "threads that own streams") \
 	O(js_parallel_work,       INT,    "natsd.js_parallel_work",                 128,               0,                INT32_MAX,  JS,                NO,   "natsd.js_parallel_work", "least work for which they are woken") \
+	O(js_slice_steps,         INT,    "natsd.js_slice_steps",                   0,                 0,                1000000,    JS,                NO,   "natsd.js_slice_steps", "work of natsd-js between pauses; 0: 10000") \
 	O(raft_compact_count,     INT,    "natsd.raft_compact.count",               0,                 0,                INT64_MAX,  JS,                LIVE, "natsd.raft_compact", "entries that a replicated log may hold") \
 	O(raft_compact_size,      SIZE,   "natsd.raft_compact.size",                0,                 0,                INT64_MAX,  JS,                LIVE, "natsd.raft_compact", "bytes that it may hold") \
 	O(raft_compact_age,       DUR,    "natsd.raft_compact.age",                 0,                 0,                INT64_MAX,  JS,                LIVE, "natsd.raft_compact", "for how long") \

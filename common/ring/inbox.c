@@ -142,12 +142,17 @@ inbox_done(struct inbox *in, uint64_t at, uint64_t end)
 		in->first = (in->first + 1) & (in->slots - 1);
 		in->count--;
 	}
-	ring_release(in->ring,
-	    in->count > 0 ? in->open[in->first].at : ring_read_at(in->ring));
+	ring_release(in->ring, inbox_released(in));
 }
 
 uint32_t
 inbox_open(const struct inbox *in)
 {
 	return (in->count);
+}
+
+uint64_t
+inbox_released(const struct inbox *in)
+{
+	return (in->count > 0 ? in->open[in->first].at : ring_read_at(in->ring));
 }

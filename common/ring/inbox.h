@@ -41,7 +41,8 @@ struct ingress inbox_ingress(const struct inbox *, const struct ring_rec *);
 void inbox_verdict(struct inbox *, uint64_t at, uint64_t verdict);
 void inbox_done(struct inbox *, uint64_t at, uint64_t end);
 
-uint32_t inbox_open(const struct inbox *); /* records between released and read */
+uint32_t inbox_open(const struct inbox *);     /* records between released and read */
+uint64_t inbox_released(const struct inbox *); /* the position of the first of them */
 
 /*
  * Verdicts: the kind in the top byte, a number below.

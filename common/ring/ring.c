@@ -360,13 +360,24 @@ refresh_write(struct ring *r)
 	return (true);
 }
 
-/* The head of the record at our read cursor, copied once, checked. */
+/* false: its head is invalid, or it does not end by `limit`. */
+static inline bool
+read_record(const struct ring *r, uint64_t at, uint64_t limit, struct ring_rec *rec)
+{
+	const uint64_t *words = (const void *)(r->data + (at & r->mask));
+	struct ring_record_head head;
+
+	ring_head_unpack(&head, __atomic_load_n(&words[0], __ATOMIC_RELAXED));
+	*rec = (struct ring_rec){ .data = (const uint8_t *)words + RING_RECORD_HEAD, .len = head.len,
+		.type = head.type, .flags = head.flags, .at = at, .end = at + record_bytes(head.len),
+		.verdict = __atomic_load_n(&words[1], __ATOMIC_RELAXED),
+		.stamp = __atomic_load_n(&words[2], __ATOMIC_RELAXED) };
+	return (head.type != 0 && head.len <= r->record_max && record_bytes(head.len) <= limit - at);
+}
+
 static int
 peek_head(struct ring *r, struct ring_rec *rec)
 {
-	struct ring_record_head head;
-	const uint64_t *words;
-
 	if (r->dead)
 		return (-1);
 	if (r->read == r->write_seen) {
@@ -375,24 +386,17 @@ peek_head(struct ring *r, struct ring_rec *rec)
 		if (r->read == r->write_seen)
 			return (0);
 	}
-	words = (const void *)(r->data + (r->read & r->mask));
-	ring_head_unpack(&head, __atomic_load_n(&words[0], __ATOMIC_RELAXED));
-	rec->verdict = __atomic_load_n(&words[1], __ATOMIC_RELAXED);
-	rec->stamp = __atomic_load_n(&words[2], __ATOMIC_RELAXED);
-	rec->len = head.len;
-	rec->type = head.type;
-	rec->flags = head.flags;
-	rec->at = r->read;
-	if (head.type == 0 || head.len > r->record_max ||
-	    record_bytes(head.len) > r->write_seen - r->read) {
-		die(r, "record at %#llx: type %u, %u bytes, %llu in the ring",
-		    (unsigned long long)r->read, head.type, head.len,
-		    (unsigned long long)(r->write_seen - r->read));
-		return (-1);
-	}
-	rec->end = r->read + record_bytes(head.len);
-	rec->data = (const uint8_t *)words + RING_RECORD_HEAD;
-	return (1);
+	if (read_record(r, r->read, r->write_seen, rec))
+		return (1);
+	die(r, "record at %#llx: type %u, %u bytes, %llu in the ring", (unsigned long long)r->read,
+	    rec->type, rec->len, (unsigned long long)(r->write_seen - r->read));
+	return (-1);
+}
+
+bool
+ring_reread(struct ring *r, uint64_t at, struct ring_rec *rec)
+{
+	return (!r->dead && at >= r->released && at < r->read && read_record(r, at, r->read, rec));
 }
 
 int

@@ -186,6 +186,10 @@ int ring_take(struct ring *, struct buf *scratch, struct ring_rec *);
 enum ring_front { RING_EMPTY, RING_PROMISED, RING_HAS_RECORD };
 enum ring_front ring_front(struct ring *, uint64_t *stamp);
 
+/* ring_reread - a record that was read and is not released, borrowed: the other side may have changed
+ * it since.  false: there is none at that position. */
+bool ring_reread(struct ring *, uint64_t at, struct ring_rec *);
+
 /* ring_next - done looking at it: the read cursor moves behind rec. */
 void ring_next(struct ring *, const struct ring_rec *);
 

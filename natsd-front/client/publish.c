@@ -20,6 +20,7 @@
 #include "natsd-front/deliver/trace_request.h"
 #include "natsd-front/role/early.h"
 #include "natsd-front/import/latency.h"
+#include "natsd-front/role/peer.h"
 
 #define QUOTED_MAX (TEXT_ERR_MAX - 128)
 
@@ -139,6 +140,11 @@ client_must_hold(struct conn *c, const struct parser_pub *p)
 	if (c->patience_epoch == w->role_epoch ||
 	    !deliver_must_wait(w, c->account, p->subject))
 		return (false);
+	if (c->waited_for_role && peer_is_up(w, PEER_JS)) {
+		c->waited_for_role = false;
+		return (false);
+	}
+	c->waited_for_role = true;
 	conn_pause(c, CONN_PAUSE_ROLE, mono_add_ms(w->now, CONN_ROLE_WAIT_MS));
 	return (true);
 }

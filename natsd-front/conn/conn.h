@@ -140,6 +140,7 @@ struct conn {
 	int64_t rtt_ns;
 	int64_t start_wall_ns, last_wall_ns;
 	uint32_t patience_epoch;  /* worker->role_epoch in which it waited in vain */
+	bool waited_for_role;	  /* its next message goes, even if others have filled the ring again */
 	struct mono wait_until; /* of PAUSE_ROLE or PAUSE_STALL */
 	uint64_t mark_open;	/* weight of its marks that is not back */
 	uint32_t mark_number;

@@ -24,7 +24,6 @@ struct server_link {
 	struct conn *conn;
 	struct sub *outlet; /* receives the messages for the other server; NULL until link_open() */
 	bool pinging;	    /* until then, conn->ping_at is a deadline */
-	bool repeats;	    /* the message being read was read before, and had to wait */
 
 	/* Set by the owner. */
 	struct link_timing timing;

@@ -221,7 +221,7 @@ leaf_on_msg(struct server_link *link, const struct parser_pub *p)
 	if (!link_read_msg(link, p, 0, &m) || !can_be_passed_on(c, p->subject))
 		return;
 	/* A second check would use up another of the responses that it may send. */
-	if (!link->repeats && !leaf_may_receive(l, m.msg.subject)) {
+	if (!leaf_may_receive(l, m.msg.subject)) {
 		violation(l, "Publish", m.msg.subject);
 		return;
 	}

@@ -100,9 +100,6 @@ op_pub(void *ctx, const struct parser_pub *p)
 	struct conn *c = ctx;
 
 	c->link->kind->msg(c->link, p);
-	c->link->repeats = (c->paused & CONN_PAUSE_ROLE) != 0;
-	if (c->link->repeats)
-		return (PARSER_HOLD);
 	if (c->worker->congested)
 		conn_pause(c, CONN_PAUSE_RING, (struct mono){ 0 });
 	return (next(c));

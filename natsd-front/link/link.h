@@ -95,8 +95,7 @@ struct link_msg {
 };
 
 /* link_read_msg - and counts it.  False: malformed; the link is closing.
- * link_deliver - subject, reply and origin may have been changed since.  False: nobody took it.
- *	When it has to wait for natsd-js, the link is paused, and link_kind.msg gets it again. */
+ * link_deliver - subject, reply and origin may have been changed since.  False: nobody took it. */
 bool link_read_msg(struct server_link *, const struct parser_pub *, unsigned words,
     struct link_msg *);
 bool link_deliver(struct server_link *, struct account *, struct link_msg *);

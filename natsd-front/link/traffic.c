@@ -266,8 +266,7 @@ link_read_msg(struct server_link *l, const struct parser_pub *p, unsigned words,
 		return (false);
 	}
 	m->received_as = m->msg.subject;
-	if (!l->repeats)
-		count_received(c, p);
+	count_received(c, p);
 	return (rest.n == 0 || read_queues(c, rest, &m->origin));
 }
 
@@ -337,19 +336,6 @@ deliver_traced(struct conn *c, struct account *a, struct link_msg *arrived)
 	return (taken);
 }
 
-/* The system account never waits: its link also carries Raft, on which natsd-js may depend. */
-static bool
-waits_for_jetstream(struct conn *c, struct account *a, struct str subject)
-{
-	struct mono until;
-
-	if (a->id == ACCOUNT_SYSTEM || !peer_js_is_behind(c->worker, &until) ||
-	    !deliver_must_wait(c->worker, a, subject))
-		return (false);
-	conn_pause(c, CONN_PAUSE_ROLE, until);
-	return (true);
-}
-
 bool
 link_deliver(struct server_link *l, struct account *a, struct link_msg *arrived)
 {
@@ -359,8 +345,7 @@ link_deliver(struct server_link *l, struct account *a, struct link_msg *arrived)
 
 	if (line == NULL)
 		delivery_lost(w, NULL);
-	if (line == NULL || a == NULL ||
-	    (w->roles_unready && waits_for_jetstream(l->conn, a, m->subject)))
+	if (line == NULL || a == NULL)
 		return (false);
 	if (reply_has_prefix(m->reply))
 		take_reply_prefix(l, arrived);

@@ -133,6 +133,10 @@ report_dropped(struct worker *w)
 	if (w->stats.overrun != w->overrun_told)
 		log_warn("JetStream is not keeping up: dropped %llu messages from other servers",
 		    (unsigned long long)(w->stats.overrun - w->overrun_told));
+	if (w->stats.unstored != w->unstored_told)
+		log_warn("JetStream is away or not keeping up: dropped %llu messages from clients",
+		    (unsigned long long)(w->stats.unstored - w->unstored_told));
+	w->unstored_told = w->stats.unstored;
 	w->dropped_told = w->stats.dropped;
 	w->overrun_told = w->stats.overrun;
 }

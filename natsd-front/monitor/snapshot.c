@@ -31,6 +31,8 @@ struct snapshot_ask {
 	uint64_t token;
 	struct frame_query query; /* SNAPSHOT_JS; its names stand in: */
 	char account[QUERY_NAME_MAX], stream[QUERY_NAME_MAX], consumer[QUERY_NAME_MAX];
+	struct mono until;	     /* SNAPSHOT_JS: the role must have begun by then */
+	_Atomic unsigned notices;    /* from the role, that its report is in work */
 	int (*order)(struct conn *); /* NULL: it is a question */
 	_Atomic int obeyed;	     /* what that said; -1: nothing yet */
 	_Atomic unsigned left;	    /* workers that have not answered */
@@ -456,7 +458,8 @@ role_asked(const struct snapshot_ask *ask)
 static void
 ask_roles(struct worker *w, struct snapshot_ask *ask)
 {
-	struct frame_status_ask frame = { .token = ask->token, .query = ask->query };
+	struct frame_status_ask frame = { .token = ask->token, .until_ns = (uint64_t)ask->until.ns,
+		.query = ask->query };
 
 	if (peer_ask_status(w, role_asked(ask), &frame))
 		worker_publish(w);
@@ -537,6 +540,10 @@ snapshot_status(struct worker *w, unsigned role, uint64_t token, struct str json
 
 	if (ask == NULL || ask->token != token || role != role_asked(ask))
 		return;
+	if (json.n == 0) {
+		atomic_fetch_add(&ask->notices, 1);
+		return;
+	}
 	atomic_store(&ask->report, copy_str(json));
 	role_done(ask);
 	w->roles_ask = NULL;
@@ -673,6 +680,7 @@ char *
 snapshot_js(struct shared *sh, const struct frame_query *query, int timeout_ms)
 {
 	struct snapshot_ask *ask = ask_new(sh, SNAPSHOT_JS, 0);
+	struct mono latest = mono_add_ms(mono_now(), FRAME_STATUS_WORK_MS);
 	char *report;
 
 	if (ask == NULL)
@@ -681,8 +689,11 @@ snapshot_js(struct shared *sh, const struct frame_query *query, int timeout_ms)
 	ask->query.account = keep_name(ask->account, query->account);
 	ask->query.stream = keep_name(ask->stream, query->stream);
 	ask->query.consumer = keep_name(ask->consumer, query->consumer);
+	ask->until = mono_add_ms(mono_now(), timeout_ms);
 	ask_send(sh, ask);
-	ask_wait(ask, timeout_ms);
+	do
+		ask_wait(ask, timeout_ms);
+	while (atomic_exchange(&ask->notices, 0) > 0 && mono_before(mono_now(), latest));
 	report = atomic_exchange(&ask->report, NULL);
 	ask_unref(ask);
 	return (report);

@@ -68,8 +68,8 @@ send_copy(struct worker *w, const struct copy *copy)
 	for (uint32_t i = 0; r != NULL && i < r->plain; i++) {
 		struct sub *s = (struct sub *)r->subs[i];
 
-		if (s->kind == SUB_ROLE && s->role == PEER_JS && !peer_take_msg(&d, s))
-			w->stats.dropped++;
+		if (s->kind == SUB_ROLE && s->role == PEER_JS)
+			(void)peer_take_msg(&d, s);
 	}
 }
 
@@ -80,10 +80,12 @@ finish(struct worker *w)
 
 	w->early = NULL;
 	peers_look(w);
-	if (peer_ready(w, PEER_JS))
-		for (const struct copy *copy = early->first; copy != NULL; copy = copy->next)
+	for (const struct copy *copy = early->first; copy != NULL; copy = copy->next)
+		if (early->synced)
 			send_copy(w, copy);
-	else if (early->first != NULL)
+		else
+			w->stats.unstored++;
+	if (!early->synced && early->first != NULL)
 		log_warn("natsd-js is not ready: streams miss what was published since the start");
 	early_free(early);
 	while (w->role_wait.head != NULL)

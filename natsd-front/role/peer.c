@@ -13,6 +13,7 @@
 #include "natsd-front/conn/conn.h"
 #include "natsd-front/deliver/deliver.h"
 #include "natsd-front/deliver/fan.h"
+#include "natsd-front/deliver/own_msg.h"
 #include "natsd-front/event/client_event.h"
 #include "natsd-front/role/interest.h"
 #include "natsd-front/deliver/msg_trace.h"
@@ -21,7 +22,9 @@
 #include "natsd-front/role/peer_rules.h"
 #include "natsd-front/role/watch.h"
 
-#define PEER_LIST_MAX ((size_t)96 << 20) /* one message of the largest size, and some */
+#define LINK_BUFFER_BYTES ((size_t)128 << 20) /* nats-server's default for max_buffered_size */
+#define SYSTEM_BUFFER_BYTES ((size_t)16 << 20) /* beyond that, for the servers' own messages */
+#define PEER_LIST_MAX (LINK_BUFFER_BYTES + ((size_t)96 << 20)) /* and a message of the largest size */
 #define PEER_DRAIN_FRAMES 1024		 /* of one role in one turn */
 
 enum role
@@ -226,38 +229,58 @@ is_audited(struct str subject)
 	    !str_starts(verb, STR("DIRECT.GET.")));
 }
 
+/* It must not take effect long after its client has given up, so it is not kept for an absent role. */
+static bool
+is_api_request(const struct peer *p, struct str subject)
+{
+	return (p->index != PEER_JS || reserved_js_request(subject).n != 0 || str_starts(subject, STR("$SYS.")));
+}
+
 bool
 peer_must_wait(struct worker *w, const struct sub *s, struct str subject)
 {
-	(void)subject;
-	return (!peer_ready(w, s->role));
+	struct peer *p = w->peers[s->role];
+
+	return (!peer_ready(w, s->role) &&
+	    (p == NULL || w->early != NULL || is_api_request(p, subject) || !has_room(p)));
 }
 
-bool
-peer_js_is_behind(struct worker *w, struct mono *until)
+static void
+refuse_link_message(struct worker *w, struct account *a, const struct msg *m)
 {
-	struct peer *p = w->peers[PEER_JS];
-	uint64_t released;
+	struct buf body = BUF_INIT(256);
 
-	if (p == NULL || p->faulty || has_room(p))
-		return (false);
-	released = ring_released(ring_out_ring(p->to));
-	if (released != p->released || p->stuck_at.ns == 0) {
-		p->released = released;
-		p->stuck_at = mono_add_ms(w->now, CONN_ROLE_WAIT_MS);
-	}
-	*until = p->stuck_at;
-	return (mono_before(w->now, p->stuck_at));
+	if (m->reply.n == 0 || a->id == ACCOUNT_SYSTEM || str_starts(m->reply, STR("$JS.")))
+		return;
+	if (buf_add_str(&body, STR("{\"error\":{\"code\":429,\"err_code\":10167,\"description\":"
+	    "\"too many requests\"},\"stream\":\"\",\"seq\":0}\r\n")) == 0)
+		own_msg_later(w, a, m->reply, &body);
 }
 
-/* Other servers get no 503, so their messages use the whole ring, even during a restart. */
+/* For a role that is not ready: it is away, or its ring is nearly full. */
 static bool
-has_room_for_link(struct worker *w, struct peer *p)
+admits(struct worker *w, struct peer *p, struct account *a, const struct msg *m)
 {
-	bool fits = !p->faulty && ring_out_listed_bytes(p->to) == 0;
+	size_t listed = ring_out_listed_bytes(p->to), most = 0;
 
-	w->stats.overrun += !fits;
-	return (fits);
+	if (m->origin == NULL) {
+		if (p->index == PEER_JS && w->early != NULL)
+			return (false); /* early.c has a copy */
+		if (p->state != CTL_PEER_UP && is_api_request(p, m->subject))
+			return (false);
+		if (p->index == PEER_JS && p->state == CTL_PEER_UP)
+			most = LINK_BUFFER_BYTES; /* or a busy link would shut the clients out */
+		w->stats.unstored += p->faulty || listed > most;
+		return (!p->faulty && listed <= most);
+	}
+	if (p->index == PEER_JS)
+		most = LINK_BUFFER_BYTES + (a->id == ACCOUNT_SYSTEM ? SYSTEM_BUFFER_BYTES : 0);
+	if (!p->faulty && listed <= most)
+		return (true);
+	w->stats.overrun++;
+	if (p->index == PEER_JS)
+		refuse_link_message(w, a, m);
+	return (false);
 }
 
 /* False: only the trace was to go.  A stored message does not ask for a trace again. */
@@ -300,7 +323,7 @@ peer_take_msg(struct delivery *d, struct sub *s)
 		.tail = { .has_cid = true },
 	};
 
-	if (p == NULL || (!p->ready && !(m->origin != NULL && has_room_for_link(w, p))))
+	if (p == NULL || (!p->ready && !admits(w, p, s->account, m)))
 		return (false);
 	if (s->role == PEER_RAFT && m->source == MSG_FROM_SYSTEM) /* its own broadcast */
 		return (false);

@@ -12,6 +12,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "common/message/ctl.h"
 #include "common/message/frame_io.h"
 #include "common/base/role.h"
 #include "natsd-front/role/answered.h"
@@ -38,8 +39,6 @@ struct peer {
 	uint64_t input_end;  /* peers_drain() reads the ring back up to here */
 	uint64_t sent_at;    /* position of the last request; UINT64_MAX: it is still listed */
 	uint64_t barrier;    /* the position that peer_caught_up waits for; 0: none */
-	uint64_t released;   /* of the ring there, when peer_js_is_behind() last looked */
-	struct mono stuck_at; /* unless it releases more by then; 0: never looked */
 	uint32_t life, state; /* as the supervisor says: enum ctl_peer_state */
 	bool ready;	     /* up, and its ring has room */
 	bool faulty;	     /* broke a rule: waits for fresh rings */
@@ -59,13 +58,19 @@ peer_ready(const struct worker *w, unsigned index)
 	return (w->peers[index] != NULL && w->peers[index]->ready);
 }
 
-/* The struct sub_ops of SUB_ROLE: a MSG frame; publishers wait while the role is away or full. */
+static inline bool
+peer_is_up(const struct worker *w, unsigned index)
+{
+	return (w->peers[index] != NULL && w->peers[index]->state == CTL_PEER_UP);
+}
+
+/*
+ * The struct sub_ops of SUB_ROLE: a MSG frame.  Clients wait while the ring is nearly full, and with an
+ * API request also while the role is away.  Other servers never wait: their messages are listed behind
+ * the ring.  A message that finds no room is counted, and refused if it has a reply subject.
+ */
 bool peer_take_msg(struct delivery *, struct sub *);
 bool peer_must_wait(struct worker *, const struct sub *, struct str subject);
-
-/* peer_js_is_behind - its ring is nearly full, but it is making progress, so a link should wait.
- * `until`: when to ask again, if it has not caught up. */
-bool peer_js_is_behind(struct worker *, struct mono *until);
 
 /* peers_note_input - notes how far the roles have written: the counterpart of reading a socket.
  * peers_drain - handles the frames up to there.  True when there were some. */

@@ -51,6 +51,7 @@ struct worker_stats { /* written by the worker only */
 	uint64_t slow_consumers, stalled, stale_conns;
 	uint64_t dropped; /* for lack of memory, or because a list was at its bound */
 	uint64_t overrun; /* messages of other servers for which a role had no room */
+	uint64_t unstored; /* the same, of clients */
 	struct link_stats {
 		uint64_t in_msgs, in_bytes, out_msgs, out_bytes, slow, stale;
 	} linked[MSG_FROM_LEAF + 1]; /* the shares of other servers in these, by enum msg_source */
@@ -167,7 +168,7 @@ struct worker {
 	bool rings_spoke;		/* this turn began with records */
 	bool lame, stopping, stopped;
 	bool reloading; /* its connections are looked at under new settings */
-	uint64_t dropped_told, overrun_told; /* how much of these stats the log has reported */
+	uint64_t dropped_told, overrun_told, unstored_told; /* how much of these the log has reported */
 	struct worker_stats stats;
 	struct tallies tallies;
 };

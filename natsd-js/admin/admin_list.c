@@ -56,6 +56,16 @@ is_listed(const struct assignment *as, struct str subject)
 	return (subject.n == 0);
 }
 
+static void
+fill_page(struct page *page, const struct name_list *all, struct str subject, unsigned limit)
+{
+	const struct asset *a;
+
+	NAME_LIST_FOREACH(a, all)
+		if (is_listed(a->applied, subject) && (int64_t)page->total++ >= page->offset && page->n < limit)
+			page->assets[page->n++] = a;
+}
+
 static int
 read_page(struct api_call *c, unsigned limit, struct page *page)
 {
@@ -63,7 +73,6 @@ read_page(struct api_call *c, unsigned limit, struct page *page)
 	struct arena memory = ARENA_INIT;
 	struct asked asked = { .offset = 0 };
 	int rc = api_read_optional(c, &record, &asked, &memory);
-	const struct asset *a;
 
 	if (rc == 0 && c->stream.n > 0 && call_assignment(c, STR_NONE, false) == NULL)
 		rc = -1;
@@ -71,10 +80,7 @@ read_page(struct api_call *c, unsigned limit, struct page *page)
 		all = &call_asset(c, STR_NONE)->consumers;
 	page->total = page->n = 0;
 	page->offset = asked.offset;
-	NAME_LIST_FOREACH(a, all)
-		if (is_listed(a->applied, asked.subject) && (int64_t)page->total++ >= asked.offset &&
-		    page->n < limit)
-			page->assets[page->n++] = a;
+	STEPS_UNIT(fill_page(page, all, asked.subject, limit));
 	arena_free(&memory);
 	return (rc);
 }

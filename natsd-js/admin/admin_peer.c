@@ -207,7 +207,7 @@ repair(struct asset *a)
 	const struct assignment *as = asset_latest(a);
 	struct peers all, gone = { .n = 0 };
 
-	if (as == NULL || as->stream_config == NULL)
+	if (as == NULL || as->stream_config == NULL || !a->cluster->leading)
 		return;
 	all = involved_in(as);
 	PEERS_FOREACH(id, &all)
@@ -223,7 +223,7 @@ admin_repair(struct cluster *cl)
 	if (cl->meta.status.state & GROUP_CHANGING)
 		return;
 	cl->repair_due = false;
-	catalogs_visit(cl, repair);
+	pass_begin(cl, PASS_REPAIR, repair, NULL);
 }
 
 /* 0: call->why. */
@@ -286,7 +286,7 @@ admin_server_removed(struct cluster *cl, uint64_t id)
 		timer_set(&js_memory_lane(cl->js)->timers, &w->timeout, cl->js->now + REASSIGN_NS);
 	}
 	if (cl->leading && id != cl->self)
-		catalogs_visit(cl, repair);
+		pass_begin(cl, PASS_REPAIR, repair, NULL);
 }
 
 static int
@@ -294,16 +294,22 @@ evacuate_server(struct api_call *c, const struct asked *asked)
 {
 	struct peers gone = { 1, { server_of(c, asked) } };
 	const struct assignment *as;
-	const struct catalog *catalog;
-	struct asset *a;
+	struct name_walk *w = &request_lookup(c->rq, NULL, 0)->walk;
 
 	if (gone.id[0] == 0)
 		return (-1);
-	NAME_LIST_FOREACH(catalog, &c->js->cluster->catalogs)
-		NAME_LIST_FOREACH(a, &catalog->streams)
-			if ((as = asset_latest(a)) != NULL && as->unsupported == NULL &&
-			    peers_has(membership_target(&as->group), gone.id[0]))
-				(void)replace_in_stream(a, &gone, MAY_SHRINK);
+	while (catalog_walk(c->js->cluster, w)) {
+		if (w->depth == 1)
+			continue;
+		name_walk_skip(w);
+		if ((as = asset_latest(w->item[1])) != NULL && as->unsupported == NULL &&
+		    peers_has(membership_target(&as->group), gone.id[0]))
+			STEPS_UNIT((void)replace_in_stream(w->item[1], &gone, MAY_SHRINK));
+		if (steps_spent()) {
+			request_yield(c->rq, 0);
+			return (-1);
+		}
+	}
 	return (succeed(c));
 }
 

@@ -4,27 +4,19 @@
 #include "config.h"
 
 #include "natsd-js/api/api_fields.h"
+#include "natsd-js/api/overlap.h"
 #include "natsd-js/api/pick.h"
 #include "natsd-js/cluster/leader.h"
 
 static const char *const retention_names[] = { "limits", "interest", "workqueue" };
 
-static bool
-is_same_asset(void *self, void *other)
-{
-	return (self == other);
-}
-
 static int
 check_overlap(struct api_call *c, const struct stream_config *config)
 {
 	const struct catalog *catalog = name_list_find(&c->js->cluster->catalogs, c->account->name);
-	struct asset *self = call_asset(c, STR_NONE);
 
-	for (unsigned i = 0; catalog != NULL && i < config->subjects.n; i++)
-		if (!filter_tree_overlap(&catalog->subjects, config->subjects.list[i], is_same_asset, self))
-			return (api_refuse(c, API_STREAM_SUBJECT_OVERLAP));
-	return (0);
+	return (catalog == NULL ? 0 :
+	    overlap_with_others(&catalog->subjects, &config->subjects, call_asset(c, STR_NONE), &c->why));
 }
 
 /* Near the client, unless the configuration says where. */
@@ -354,11 +346,17 @@ admin_stream_cancel_move(struct api_call *c)
 int
 admin_account_purge(struct api_call *c)
 {
-	const struct asset *a;
+	struct name_walk *w = &request_lookup(c->rq, NULL, 0)->walk;
+	struct cluster *cl = c->js->cluster;
 
-	NAME_LIST_FOREACH(a, catalog_streams(c->js->cluster, c->stream))
-		if (asset_latest(a) != NULL)
-			propose_removal_of(c->js->cluster, asset_latest(a));
+	while (name_walk_next(w, catalog_streams(cl, c->stream), NULL)) {
+		if (asset_latest(w->item[0]) != NULL)
+			propose_removal_of(cl, asset_latest(w->item[0]));
+		if (steps_spent()) {
+			request_yield(c->rq, 0);
+			return (-1);
+		}
+	}
 	json_kbool(c->j, "initiated", true);
 	return (0);
 }

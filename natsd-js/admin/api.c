@@ -208,7 +208,7 @@ end_reply(struct api_call *c, const struct row *row, int result)
 		c->account->api_errors += result != 0;
 		js->api_total++;
 		js->api_errors += result != 0;
-		advise_api(c->rq, buf_str(&js->reply));
+		STEPS_UNIT(advise_api(c->rq, buf_str(&js->reply)));
 	}
 	if (js->reply.size > REPLY_KEPT_BYTES)
 		buf_free(&js->reply);
@@ -336,10 +336,12 @@ pull(struct api_call *c)
 	struct js_stream *s = c->rq->stream;
 	struct js_consumer *consumer = s == NULL ? NULL : js_consumer_find(s, c->consumer);
 
-	if (consumer == NULL || consumer->standby)
+	if (consumer == NULL || consumer->standby) {
 		not_here(c->rq);
-	else
-		consumer_pull(consumer, c->rq, c->rq->msg.payload);
+		return (0);
+	}
+	consumer_at_work(consumer, WORK_REQUEST);
+	consumer_pull(consumer, c->rq, c->rq->msg.payload);
 	return (0);
 }
 
@@ -370,12 +372,14 @@ int
 api_account_purge(struct api_call *c)
 {
 	struct lane *l;
+	int rc;
 
 	LANE_FOREACH(l, c->js->lanes[STORAGE_FILE])
 		if (!request_claims(c->rq, l))
 			return (-1);
 	json_kbool(c->j, "initiated", true);
-	return (js_account_purge(c->js, c->stream, &c->why));
+	c->rq->deferred = (rc = js_account_purge(c->js, c->stream, &c->why)) > 0;
+	return (rc);
 }
 
 /* ---- for all handlers ---- */

@@ -24,7 +24,56 @@ find(struct api_call *c)
 
 	if (s != NULL && o == NULL)
 		api_refuse(c, API_CONSUMER_NOT_FOUND);
+	else if (o != NULL)
+		consumer_at_work(o, WORK_REQUEST);
 	return (o);
+}
+
+static int
+check_online(struct api_call *c, const struct js_consumer *o)
+{
+	return (o->offline == NULL ? 0 : api_fail(&c->why, API_CONSUMER_OFFLINE_REASON, o->offline, NULL));
+}
+
+static struct js_consumer *
+find_online(struct api_call *c)
+{
+	struct js_consumer *o = find(c);
+
+	return (o == NULL || check_online(c, o) != 0 ? NULL : o);
+}
+
+/* ---- a reply that waits for num_pending after its change is made ---- */
+
+/* The request's progress names the consumer, whose name may be the server's choice. */
+static uint64_t
+progress_for(const struct js_consumer *o)
+{
+	return (verdict_number(o->id) | 1);
+}
+
+static bool
+yields_for_count(struct api_call *c, struct js_consumer *o)
+{
+	if (!js_stream_is_busy(o->stream) && consumer_count_for_reply(o))
+		return (false);
+	o->held_until = c->js->now + REPLY_HOLD_NS;
+	request_yield(c->rq, progress_for(o));
+	return (true);
+}
+
+static struct js_consumer *
+find_changed(struct api_call *c)
+{
+	struct js_stream *s = api_stream(c);
+	struct js_consumer *o, *found = NULL;
+
+	if (s == NULL)
+		return (NULL);
+	STEPS_UNIT(NAME_LIST_FOREACH(o, &s->consumers) found = progress_for(o) == c->rq->progress ? o : found);
+	if (found == NULL)
+		api_refuse(c, API_CONSUMER_NOT_FOUND);
+	return (found == NULL || check_online(c, found) != 0 ? NULL : found);
 }
 
 static struct proposal
@@ -61,9 +110,12 @@ api_consumer_info(struct api_call *c)
 
 	if (!api_is_empty(c->rq->msg.payload))
 		return (api_refuse(c, API_NOT_EMPTY_REQUEST));
-	if ((o = find(c)) == NULL)
+	if ((o = find_online(c)) == NULL)
 		return (-1);
-	consumer_info_write(c->j, o, CONFIG_WITH_VERSIONS);
+	if (consumer_info_is_ready(o))
+		consumer_info_write(c->j, o, CONFIG_WITH_VERSIONS);
+	else
+		request_yield(c->rq, 0);
 	return (0);
 }
 
@@ -260,7 +312,8 @@ create_or_update(struct api_call *c, struct consumer_config *config, struct js_c
 		return (-1);
 	if ((*o = js_consumer_find(s, config->name)) != NULL && (*o)->replica != NULL)
 		return (api_refuse(c, API_CONSUMER_NAME_EXIST)); /* only the meta leader changes it */
-	if (api_consumer_check(c, config, s->config, *o == NULL ? NULL : (*o)->config) != 0)
+	if ((*o != NULL && check_online(c, *o) != 0) ||
+	    api_consumer_check(c, config, s->config, *o == NULL ? NULL : (*o)->config) != 0)
 		return (-1);
 	return (*o == NULL ? create(c, config, o) : update(c, *o, config));
 }
@@ -274,12 +327,13 @@ api_consumer_created(struct api_call *c, struct js_consumer *o)
 		return (-1);
 	if (consumer_is_internal(o->config))
 		reply_with_identity(c, js_stream_created(o->stream), identity);
+	(void)consumer_count(o);
 	consumer_info_write(c->j, o, CONFIG_WITH_VERSIONS);
 	return (0);
 }
 
-int
-api_consumer_create(struct api_call *c)
+static struct js_consumer *
+change(struct api_call *c)
 {
 	struct consumer_config *config =
 	    consumer_config_read(c->rq->msg.payload, c->js->options->js_strict, &c->why);
@@ -288,10 +342,23 @@ api_consumer_create(struct api_call *c)
 	if (config == NULL || create_or_update(c, config, &o) != 0) {
 		consumer_config_free(config);
 		c->headers[0] = '\0';
-		return (-1);
+		return (NULL);
 	}
 	if (consumer_pause_left(o) > 0)
 		advise_pause(o);
+	return (o);
+}
+
+int
+api_consumer_create(struct api_call *c)
+{
+	struct js_consumer *o = c->rq->progress == 0 ? change(c) : find_changed(c);
+	char identity[NAME_SHORT];
+
+	if (o == NULL || yields_for_count(c, o))
+		return (-1);
+	if (consumer_is_internal(o->config))
+		reply_with_identity(c, js_stream_created(o->stream), identity);
 	consumer_info_write(c->j, o, CONFIG_WITH_VERSIONS);
 	return (0);
 }
@@ -345,7 +412,7 @@ api_consumer_paused(struct api_call *c, const struct consumer_config *old)
 	write_when(c->j, &changed.pause_until);
 	json_ki64_oe(c->j, "pause_remaining", end > c->js->wall ? end - c->js->wall : 0);
 	text->len = 0;
-	must(consumer_config_encode(text, &changed));
+	STEPS_UNIT(must(consumer_config_encode(text, &changed)));
 	return (consumer_config_read(buf_str(text), false, &c->why));
 }
 
@@ -357,7 +424,7 @@ api_consumer_pause(struct api_call *c)
 	struct js_consumer *o;
 	struct pause pause;
 
-	if (read_pause(c, &pause) != 0 || (o = find(c)) == NULL ||
+	if (read_pause(c, &pause) != 0 || (o = find_online(c)) == NULL ||
 	    (config = api_consumer_paused(c, o->config)) == NULL)
 		return (-1);
 	if (propose_update(c, o, config) != 0) {
@@ -385,7 +452,7 @@ unpin(struct api_call *c, struct str group)
 		return (api_fail(&c->why, API_INVALID_JSON, "consumer group not specified", NULL));
 	if (!priority_group_valid(group))
 		return (api_refuse(c, API_CONSUMER_INVALID_GROUP_NAME));
-	if ((o = find(c)) == NULL)
+	if ((o = find_online(c)) == NULL)
 		return (-1);
 	for (unsigned i = 0; i < o->config->priority_groups.n; i++)
 		if (str_eq(o->config->priority_groups.list[i], group)) {
@@ -445,13 +512,14 @@ api_consumer_reset(struct api_call *c)
 	if (c->rq->msg.payload.n > 0 && json_record_take(c->rq->msg.payload, &reset_record, &reset, NULL, false, why) != 0)
 		return (api_fail(&c->why, API_INVALID_JSON, why, NULL));
 	if (c->rq->msg.reply.n == 0 || (o = find(c)) == NULL) {
-		c->silent = true; /* each consumer listens for this itself */
+		c->silent = c->rq->progress == 0; /* each consumer listens for this itself */
 		return (-1);
 	}
-	refusal = reset_refusal(o, reset.seq);
-	if (refusal != NULL)
+	if (check_online(c, o) != 0)
+		return (-1);
+	if (c->rq->progress == 0 && (refusal = reset_refusal(o, reset.seq)) != NULL)
 		return (api_fail(&c->why, API_CONSUMER_INVALID_RESET, refusal, NULL));
-	if (propose_reset(c, o, reset.seq) != 0)
+	if ((c->rq->progress == 0 && propose_reset(c, o, reset.seq) != 0) || yields_for_count(c, o))
 		return (-1);
 	if (header_get(c->rq->msg.headers, STR(IDENTITY)).p != NULL)
 		reply_with_identity(c, js_stream_created(o->stream), identity);
@@ -468,8 +536,9 @@ struct paged {
 static const struct json_field paged_fields[] = { ALWAYS(paged, INT, offset) };
 static const struct json_record paged_record = JSON_RECORD("JSApiConsumersRequest", paged_fields);
 
+/* The page's consumers, by name. */
 static int
-list(struct api_call *c, unsigned limit, void (*write)(struct api_call *, struct js_consumer *))
+read_page(struct api_call *c, unsigned limit, struct name_list *page)
 {
 	struct paged asked = { .offset = 0 };
 	struct js_stream *s;
@@ -479,39 +548,90 @@ list(struct api_call *c, unsigned limit, void (*write)(struct api_call *, struct
 	if (api_read_optional(c, &paged_record, &asked, NULL) != 0 || (s = api_stream(c)) == NULL)
 		return (-1);
 	offset = api_write_page(c->j, s->consumers.count - s->direct_consumers, asked.offset, limit);
-	json_key(c->j, "consumers");
-	json_array_begin(c->j);
 	NAME_LIST_FOREACH(o, &s->consumers)
 		if (i == offset + limit)
 			break;
 		else if (!o->config->direct && i++ >= offset)
-			write(c, o);
-	json_array_end(c->j);
+			must(name_list_add(page, o->name, o));
 	return (0);
 }
 
 static void
-write_name(struct api_call *c, struct js_consumer *o)
+write_names(struct json_out *j, const char *key, const struct name_list *list)
 {
-	json_str(c->j, o->name);
-}
+	const struct js_consumer *o;
 
-static void
-write_entry(struct api_call *c, struct js_consumer *o)
-{
-	json_object_begin(c->j);
-	consumer_info_write(c->j, o, CONFIG_STORED);
-	json_object_end(c->j);
+	json_key(j, key);
+	json_array_begin(j);
+	NAME_LIST_FOREACH(o, list)
+		json_str(j, o->name);
+	json_array_end(j);
 }
 
 int
 api_consumer_names(struct api_call *c)
 {
-	return (list(c, NAMES_PAGE, write_name));
+	struct name_list page = { .at = NULL };
+	int rc;
+
+	STEPS_UNIT(if ((rc = read_page(c, NAMES_PAGE, &page)) == 0) write_names(c->j, "consumers", &page));
+	name_list_free(&page);
+	return (rc);
+}
+
+static void
+write_offline(struct json_out *j, const struct name_list *offline)
+{
+	const struct js_consumer *o;
+
+	write_names(j, "missing", offline);
+	json_key(j, "offline");
+	json_object_begin(j);
+	NAME_LIST_FOREACH(o, offline) {
+		json_key_str(j, o->name);
+		json_str(j, str_of(o->offline));
+	}
+	json_object_end(j);
+}
+
+static void
+write_infos(struct json_out *j, const struct name_list *page)
+{
+	struct name_list offline = { .at = NULL };
+	struct js_consumer *o;
+
+	json_key(j, "consumers");
+	json_array_begin(j);
+	NAME_LIST_FOREACH(o, page) {
+		if (o->offline != NULL) {
+			must(name_list_add(&offline, o->name, o));
+			continue;
+		}
+		json_object_begin(j);
+		consumer_info_write(j, o, CONFIG_STORED);
+		json_object_end(j);
+	}
+	json_array_end(j);
+	if (offline.count > 0)
+		write_offline(j, &offline);
+	name_list_free(&offline);
 }
 
 int
 api_consumer_list(struct api_call *c)
 {
-	return (list(c, LIST_PAGE, write_entry));
+	struct name_list page = { .at = NULL };
+	struct js_consumer *o;
+	bool ready = true;
+	int rc;
+
+	STEPS_UNIT(rc = read_page(c, LIST_PAGE, &page));
+	NAME_LIST_FOREACH(o, &page)
+		ready &= consumer_info_is_ready(o);
+	if (!ready)
+		request_yield(c->rq, 0);
+	else if (rc == 0)
+		STEPS_UNIT(write_infos(c->j, &page));
+	name_list_free(&page);
+	return (rc);
 }

@@ -73,7 +73,6 @@ api_message_get(struct api_call *c)
 {
 	struct arena memory = ARENA_INIT;
 	struct message_get g = { .seq = 0 };
-	struct js_stream *s = NULL;
 	struct store_message m;
 	enum store_result r;
 	struct err err = { .text = "the message cannot be read" };
@@ -81,15 +80,10 @@ api_message_get(struct api_call *c)
 
 	if (rc == 0 && !makes_sense(&g))
 		rc = api_refuse(c, API_BAD_REQUEST);
-	if (rc == 0 && (s = api_stream(c)) == NULL)
+	if (rc == 0 && api_stream(c) == NULL)
 		rc = -1;
 	if (rc == 0) {
-		if (g.last_by_subj.n > 0)
-			r = message_last(s->stored, g.last_by_subj, &m, &err);
-		else if (g.next_by_subj.n > 0 || g.start_time.said)
-			r = message_next(s->stored, &g, &m, &err);
-		else
-			r = stream_load(s->stored, g.seq, &m, &err);
+		r = message_find(c->rq, &g, &m, &err);
 		if (r == STORE_OK)
 			write_message(c->j, &m, !g.no_hdr);
 		else if (r == STORE_NONE)

@@ -6,6 +6,7 @@
 #include "common/subject/subject.h"
 #include "natsd-js/admin/api.h"
 #include "natsd-js/api/api_fields.h"
+#include "natsd-js/api/overlap.h"
 #include "natsd-js/cluster/cluster.h"
 #include "natsd-js/consumer/consumer.h"
 #include "natsd-js/stream/stream_info.h"
@@ -66,20 +67,10 @@ api_stream_check_config(struct api_call *c, struct stream_config *config)
 	return (stream_config_check(config, &around, &c->why));
 }
 
-static bool
-is_same_stream(void *self, void *other)
-{
-	return (self == other);
-}
-
 static int
 check_overlap(struct api_call *c, const struct stream_config *config, struct js_stream *self)
 {
-	for (unsigned i = 0; i < config->subjects.n; i++)
-		if (!filter_tree_overlap(&c->account->subjects, config->subjects.list[i],
-			is_same_stream, self))
-			return (api_refuse(c, API_STREAM_SUBJECT_OVERLAP));
-	return (0);
+	return (overlap_with_others(&c->account->subjects, &config->subjects, self, &c->why));
 }
 
 int
@@ -254,12 +245,10 @@ api_stream_info(struct api_call *c)
 	struct js_stream *s;
 	int rc = -1;
 
-	if (api_read_optional(c, &info_record, &asked, &memory) == 0 && (s = api_stream(c)) != NULL) {
-		subject_page_read(&page, s, asked.subjects_filter, asked.offset);
-		c->rq->deferred = page.unfinished;
+	if (api_read_optional(c, &info_record, &asked, &memory) == 0 && (s = api_stream(c)) != NULL &&
+	    subject_page_read(&page, c->rq, asked.subjects_filter, asked.offset, asked.deleted_details)) {
 		(void)api_write_page(c->j, page.total, asked.offset, page.total > 0 ? SUBJECTS_PAGE : 0);
-		stream_info_write(c->j, s, INFO_VERSIONS | INFO_DOMAIN | INFO_CLUSTER |
-		    (asked.deleted_details && !page.unfinished ? INFO_DELETED : 0), &page);
+		stream_info_write(c->j, s, INFO_VERSIONS | INFO_DOMAIN | INFO_CLUSTER, &page);
 		subject_page_free(&page);
 		rc = 0;
 	}
@@ -288,7 +277,7 @@ list(struct api_call *c, unsigned limit, void (*write)(struct json_out *, const 
 	uint32_t first;
 
 	if (asked.subject.n > 0) {
-		(void)filter_tree_overlap(&c->account->subjects, asked.subject, collect, &matching);
+		STEPS_UNIT((void)filter_tree_overlap(&c->account->subjects, asked.subject, collect, &matching));
 		page = matching;
 	}
 	first = (uint32_t)api_write_page(c->j, page.count, asked.offset, limit);
@@ -296,7 +285,7 @@ list(struct api_call *c, unsigned limit, void (*write)(struct json_out *, const 
 	if (page.count > 0)
 		page.at += first;
 	json_key(c->j, "streams");
-	write(c->j, &page);
+	STEPS_UNIT(write(c->j, &page));
 	name_list_free(&matching);
 	arena_free(&memory);
 	return (rc);

@@ -199,6 +199,8 @@ as_asset_leader(struct api_call *c, struct str consumer, enum responder responde
 		    API_CONSUMER_OFFLINE_REASON, a->applied->unsupported));
 	if ((r = asset_replica(a)) != NULL && r->stream->offline != NULL)
 		return (refuse_later(c, API_STREAM_OFFLINE_REASON, r->stream->offline));
+	if (r != NULL && r->consumer != NULL && r->consumer->offline != NULL)
+		return (refuse_later(c, API_CONSUMER_OFFLINE_REASON, r->consumer->offline));
 	if (r == NULL || r->duty != DUTY_LEAD)
 		return (as_follower(c, a, r, responder == ASSET_INFO));
 	if (r->logged && responder == ASSET_READER) {
@@ -249,7 +251,7 @@ cluster_api(struct api_call *c, struct str verb, int (*local)(struct api_call *)
 		route++;
 	if (route == end || cl->removed)
 		return (stay_silent(c));
-	if (!cl->recovered && c->js->now - cl->started_at < RECOVERY_NS)
+	if ((!cl->recovered && c->js->now - cl->started_at < RECOVERY_NS) || cl->applying.index != 0)
 		return (wait_a_moment(c));
 	direct = is_direct_consumer(c, route);
 	if ((direct ? as_asset_leader(c, STR_NONE, ASSET_LEADER) : decide(c, route)) != 0 ||

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/base/steps.h"
 #include "common/json/json_out.h"
 #include "common/base/num.h"
 #include "natsd-js/api/api_level.h"
@@ -61,9 +62,10 @@ bool
 api_level_same(const struct json_record *record, size_t metadata, const void *a, const void *b)
 {
 	struct buf x = BUF_INIT(TEXT_MAX), y = BUF_INIT(TEXT_MAX);
-	bool same = text_of(record, metadata, a, &x) == 0 && text_of(record, metadata, b, &y) == 0 &&
-	    str_eq(buf_str(&x), buf_str(&y));
+	bool same;
 
+	STEPS_UNIT(same = text_of(record, metadata, a, &x) == 0 && text_of(record, metadata, b, &y) == 0 &&
+	    str_eq(buf_str(&x), buf_str(&y)));
 	buf_free(&x);
 	buf_free(&y);
 	return (same);

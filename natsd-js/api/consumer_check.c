@@ -11,6 +11,7 @@
 #include "common/base/num.h"
 #include "common/subject/subject.h"
 #include "natsd-js/api/consumer_config.h"
+#include "natsd-js/api/overlap.h"
 #include "natsd-js/api/reserved.h"
 
 #define WAIT_DEFAULT (30 * NS_PER_S)
@@ -359,22 +360,10 @@ check_limits(struct check *x)
 }
 
 static int
-check_filter(struct check *x, unsigned i)
-{
-	const struct json_strs *all = &x->c->filter_subjects;
-
-	if (!subject_valid(all->list[i]))
-		return (INVALID(x, "invalid subject"));
-	for (unsigned k = 0; k < all->n; k++)
-		if (k != i && subject_subset(all->list[i], all->list[k]))
-			return (REFUSE(x, API_CONSUMER_OVERLAPPING_SUBJECT_FILTERS));
-	return (0);
-}
-
-static int
 check_filters(struct check *x)
 {
 	const struct consumer_config *c = x->c;
+	unsigned first = c->filter_subjects.n, other;
 
 	if (c->filter_subject.n > 0 && c->filter_subjects.n > 0)
 		return (REFUSE(x, API_CONSUMER_DUPLICATE_FILTER_SUBJECTS));
@@ -383,9 +372,15 @@ check_filters(struct check *x)
 	for (unsigned i = 0; i < c->filter_subjects.n; i++)
 		if (c->filter_subjects.list[i].n == 0)
 			return (REFUSE(x, API_CONSUMER_EMPTY_FILTER));
-	for (unsigned i = 0; i < c->filter_subjects.n; i++)
-		if (check_filter(x, i) != 0)
-			return (-1);
+	if (overlap_first(c->filter_subjects.list, c->filter_subjects.n, OVERLAP_SUBSET, &first, &other) ==
+	    OVERLAP_GAVE_UP)
+		return (INVALID(x, OVERLAP_TOO_COSTLY));
+	for (unsigned i = 0; i < c->filter_subjects.n; i++) {
+		if (!subject_valid(c->filter_subjects.list[i]))
+			return (INVALID(x, "invalid subject"));
+		if (i == first)
+			return (REFUSE(x, API_CONSUMER_OVERLAPPING_SUBJECT_FILTERS));
+	}
 	return (0);
 }
 
@@ -532,11 +527,9 @@ consumer_config_meets(const struct consumer_config *a, const struct consumer_con
 	unsigned n, m;
 	const struct str *x = consumer_filters(a, &n), *y = consumer_filters(b, &m);
 
-	for (unsigned i = 0; i < n; i++)
-		for (unsigned k = 0; k < m; k++)
-			if (subject_collide(x[i], y[k]))
-				return (true);
-	return (n == 0 || m == 0);
+	if (n == 1 && m == 1)
+		return (subject_collide(*x, *y));
+	return (n == 0 || m == 0 || overlap_between(x, n, y, m) != OVERLAP_NONE);
 }
 
 static bool

@@ -12,6 +12,7 @@
 #include "common/text/quote.h"
 #include "common/subject/subject.h"
 #include "common/subject/transform.h"
+#include "natsd-js/api/overlap.h"
 #include "natsd-js/api/stream_check_priv.h"
 
 #define WINDOW_DEFAULT (120 * NS_PER_S)
@@ -243,27 +244,37 @@ check_reserved(struct check *x, struct str subject)
 }
 
 static int
-check_subject(struct check *x, unsigned i)
+check_subject(struct check *x, struct str subject)
 {
 	const struct stream_config *c = x->c;
-	struct str subject = c->subjects.list[i];
-	char one[QUOTE_TEXT_MAX], other[QUOTE_TEXT_MAX];
 
 	if (!subject_valid(subject))
 		return (INVALID(x, "invalid subject"));
-	for (unsigned k = 0; k < i; k++)
-		if (str_eq(subject, c->subjects.list[k]))
-			return (INVALID(x, "duplicate subjects detected"));
 	if (str_eq(subject, EVERYTHING) && !c->no_ack)
 		return (INVALID(x, "capturing all subjects requires no-ack to be true"));
 	if (str_eq(subject, EVERYTHING) && c->num_replicas != 1)
 		return (INVALID(x, "capturing all subjects requires replicas of 1"));
-	if (!c->no_ack && check_reserved(x, subject) != 0)
-		return (-1);
-	for (unsigned k = i + 1; k < c->subjects.n; k++)
-		if (subject_collide(c->subjects.list[k], subject))
-			return (INVALID(x, "subject %s overlaps with %s", quote(subject, one),
-			    quote(c->subjects.list[k], other)));
+	return (c->no_ack ? 0 : check_reserved(x, subject));
+}
+
+/* Each subject is checked by itself before it is compared with the later ones. */
+static int
+check_listed_subjects(struct check *x)
+{
+	const struct json_strs *all = &x->c->subjects;
+	char one[QUOTE_TEXT_MAX], other[QUOTE_TEXT_MAX];
+	unsigned first = all->n, second = 0;
+
+	if (!x->around->accepted &&
+	    overlap_first(all->list, all->n, OVERLAP_COLLIDE, &first, &second) == OVERLAP_GAVE_UP)
+		return (INVALID(x, OVERLAP_TOO_COSTLY));
+	for (unsigned i = 0; i < all->n; i++) {
+		if (check_subject(x, all->list[i]) != 0)
+			return (-1);
+		if (i == first)
+			return (INVALID(x, "subject %s overlaps with %s", quote(all->list[i], one),
+			    quote(all->list[second], other)));
+	}
 	return (0);
 }
 
@@ -279,10 +290,7 @@ check_subjects(struct check *x)
 		c->subjects.list[c->subjects.n++] = c->name;
 		return (0); /* whatever it is called */
 	}
-	for (unsigned i = 0; i < c->subjects.n; i++)
-		if (check_subject(x, i) != 0)
-			return (-1);
-	return (0);
+	return (check_listed_subjects(x));
 }
 
 static int

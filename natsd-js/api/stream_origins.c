@@ -2,10 +2,12 @@
 #include "config.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "common/text/quote.h"
 #include "common/subject/subject.h"
 #include "common/subject/transform.h"
+#include "natsd-js/api/overlap.h"
 #include "natsd-js/api/stream_check_priv.h"
 
 static const struct stream_config *
@@ -47,13 +49,19 @@ check_transforms(struct check *x, const struct stream_source *s, const struct tr
 
 /* Two of its transforms, of which one takes what is the other's. */
 static bool
-transforms_meet(const struct stream_source *s, bool (*meet)(struct str, struct str))
+transforms_meet(const struct stream_source *s, enum overlap_rule rule)
 {
-	for (unsigned i = 0; i < s->subject_transforms.n; i++)
-		for (unsigned k = 0; k < s->subject_transforms.n; k++)
-			if (i != k && meet(source_transform_at(s, i)->src, source_transform_at(s, k)->src))
-				return (true);
-	return (false);
+	unsigned n = s->subject_transforms.n, first, other;
+	struct str *sources = n < 2 ? NULL : calloc(n, sizeof(*sources));
+	bool meet;
+
+	if (sources == NULL)
+		return (n >= 2);
+	for (unsigned i = 0; i < n; i++)
+		sources[i] = source_transform_at(s, i)->src;
+	meet = overlap_first(sources, n, rule, &first, &other) != OVERLAP_NONE;
+	free(sources);
+	return (meet);
 }
 
 static int
@@ -102,7 +110,7 @@ check_mirror(struct check *x)
 		return (0);
 	if (check_mirror_beside(x) != 0 || check_transforms(x, c->mirror, &errors) != 0)
 		return (-1);
-	if (transforms_meet(c->mirror, subject_collide))
+	if (transforms_meet(c->mirror, OVERLAP_COLLIDE))
 		return (REFUSE(x, API_MIRROR_OVERLAPPING_SUBJECT_FILTERS));
 	if (c->mirror->external != NULL)
 		return (0);
@@ -137,46 +145,76 @@ consumer_of(const struct stream_source *s)
 	return (s->consumer == NULL ? STR_NONE : s->consumer->name);
 }
 
-static bool
-same_origin(const struct stream_source *a, const struct stream_source *b)
+static int
+compare_origins(const struct stream_source *a, const struct stream_source *b)
 {
-	return (str_eq(a->name, b->name) && str_eq(api_of(a), api_of(b)));
-}
+	int order = str_cmp(a->name, b->name);
 
-/* They would have one place in what is remembered of sources (jetstream-streams.md 12.3). */
-static bool
-same_source(const struct stream_source *a, const struct stream_source *b)
-{
-	if (!same_origin(a, b) || !str_eq(consumer_of(a), consumer_of(b)) ||
-	    a->subject_transforms.n != b->subject_transforms.n)
-		return (false);
-	for (unsigned i = 0; i < a->subject_transforms.n; i++)
-		if (!str_eq(or_everything(source_transform_at(a, i)->src), or_everything(source_transform_at(b, i)->src)) ||
-		    !str_eq(or_everything(source_transform_at(a, i)->dest), or_everything(source_transform_at(b, i)->dest)))
-			return (false);
-	return (a->subject_transforms.n > 0 ||
-	    str_eq(or_everything(a->filter_subject), or_everything(b->filter_subject)));
-}
-
-static bool
-any_before(const struct stream_config *c, unsigned i,
-    bool (*same)(const struct stream_source *, const struct stream_source *))
-{
-	for (unsigned k = 0; k < i; k++)
-		if (same(source_at(c, k), source_at(c, i)))
-			return (true);
-	return (false);
-}
-
-static bool
-same_consumer(const struct stream_source *a, const struct stream_source *b)
-{
-	return (a->consumer != NULL && b->consumer != NULL && same_origin(a, b) &&
-	    str_eq(a->consumer->name, b->consumer->name));
+	return (order != 0 ? order : str_cmp(api_of(a), api_of(b)));
 }
 
 static int
-check_source(struct check *x, unsigned i)
+compare_consumers(const struct stream_source *a, const struct stream_source *b)
+{
+	int order = compare_origins(a, b);
+
+	return (order != 0 ? order : str_cmp(consumer_of(a), consumer_of(b)));
+}
+
+/* Equal ones would share one stored position. */
+static int
+compare_sources(const struct stream_source *a, const struct stream_source *b)
+{
+	unsigned n = a->subject_transforms.n;
+	int order = compare_origins(a, b);
+
+	if (order == 0 && (order = str_cmp(consumer_of(a), consumer_of(b))) == 0)
+		order = (n > b->subject_transforms.n) - (n < b->subject_transforms.n);
+	for (unsigned i = 0; i < n && order == 0; i++) {
+		const struct subject_transform *x = source_transform_at(a, i), *y = source_transform_at(b, i);
+
+		if ((order = str_cmp(or_everything(x->src), or_everything(y->src))) == 0)
+			order = str_cmp(or_everything(x->dest), or_everything(y->dest));
+	}
+	if (order == 0 && n == 0)
+		order = str_cmp(or_everything(a->filter_subject), or_everything(b->filter_subject));
+	return (order);
+}
+
+struct ranked {
+	const struct stream_source *source;
+	int (*compare)(const struct stream_source *, const struct stream_source *);
+	unsigned place;
+};
+
+static int
+by_rank(const void *left, const void *right)
+{
+	const struct ranked *a = left, *b = right;
+	int order = a->compare(a->source, b->source);
+
+	return (order != 0 ? order : (a->place > b->place) - (a->place < b->place));
+}
+
+/* The place of the first source that equals an earlier one; their number: none.  `list` has room for all. */
+static unsigned
+first_repeated(const struct stream_config *c, struct ranked *list,
+    int (*compare)(const struct stream_source *, const struct stream_source *))
+{
+	unsigned n = 0, first = c->sources.n;
+
+	for (unsigned i = 0; i < c->sources.n; i++)
+		if (source_at(c, i) != NULL && (compare != compare_consumers || source_at(c, i)->consumer != NULL))
+			list[n++] = (struct ranked){ source_at(c, i), compare, i };
+	qsort(list, n, sizeof(*list), by_rank);
+	for (unsigned i = 1; i < n; i++)
+		if (list[i].place < first && compare(list[i - 1].source, list[i].source) == 0)
+			first = list[i].place;
+	return (first);
+}
+
+static int
+check_source(struct check *x, unsigned i, bool repeated, bool repeated_consumer)
 {
 	static const struct transform_errors errors = { API_SOURCE_INVALID_SUBJECT_FILTER,
 		API_SOURCE_INVALID_TRANSFORM_DESTINATION };
@@ -185,7 +223,7 @@ check_source(struct check *x, unsigned i)
 
 	if (s == NULL || !js_name_valid(s->name))
 		return (REFUSE(x, API_SOURCE_INVALID_STREAM_NAME));
-	if (any_before(x->c, i, same_source))
+	if (repeated)
 		return (REFUSE(x, API_SOURCE_DUPLICATE_DETECTED));
 	if (s->filter_subject.n > 0 && s->subject_transforms.n > 0)
 		return (REFUSE(x, API_SOURCE_MULTIPLE_FILTERS_NOT_ALLOWED));
@@ -194,11 +232,11 @@ check_source(struct check *x, unsigned i)
 		    STR_ARG(s->filter_subject)));
 	if (check_transforms(x, s, &errors) != 0)
 		return (-1);
-	if (transforms_meet(s, subject_subset))
+	if (transforms_meet(s, OVERLAP_SUBSET))
 		return (REFUSE(x, API_SOURCE_OVERLAPPING_SUBJECT_FILTERS));
 	if (!consumer_fits(s))
 		return (REFUSE(x, API_SOURCE_DURABLE_CONSUMER_CFG_INVALID));
-	if (any_before(x->c, i, same_consumer))
+	if (repeated_consumer)
 		return (REFUSE(x, API_SOURCE_DURABLE_CONSUMER_DUPLICATE_DETECTED));
 	origin = s->external != NULL ? NULL : find(x, s->name);
 	if (origin != NULL && takes_less(x->c, origin))
@@ -209,10 +247,20 @@ check_source(struct check *x, unsigned i)
 static int
 check_sources(struct check *x)
 {
-	if (x->c->sources.n > 0 && x->c->allow_msg_schedules)
+	unsigned repeated, repeated_consumer;
+	struct ranked *list;
+
+	if (x->c->sources.n == 0)
+		return (0);
+	if (x->c->allow_msg_schedules)
 		return (REFUSE(x, API_SOURCE_WITH_MSG_SCHEDULES));
+	if ((list = calloc(x->c->sources.n, sizeof(*list))) == NULL)
+		return (REFUSE(x, API_INSUFFICIENT_RESOURCES));
+	repeated = first_repeated(x->c, list, compare_sources);
+	repeated_consumer = first_repeated(x->c, list, compare_consumers);
+	free(list);
 	for (unsigned i = 0; i < x->c->sources.n; i++)
-		if (check_source(x, i) != 0)
+		if (check_source(x, i, i == repeated, i == repeated_consumer) != 0)
 			return (-1);
 	return (0);
 }
@@ -322,14 +370,14 @@ stream_takes_any(const struct stream_config *c, struct str filter)
 
 /* true: it closes a circle. */
 static bool
-follow(const struct check *x, struct visit *v, const struct stream_source *s, bool closes)
+follow(const struct check *x, struct visit *v, const struct stream_config *c, const struct stream_source *s)
 {
 	const struct stream_config *next;
 
 	if (s->external != NULL)
 		return (false);
 	if (was_visited(v, s->name))
-		return (closes);
+		return (s == c->mirror || stream_takes_any(c, s->filter_subject));
 	next = find(x, s->name);
 	if (next != NULL && v->n < VISITED_MAX)
 		v->list[v->n++] = next;
@@ -345,9 +393,9 @@ check_cycles(struct check *x)
 		const struct stream_config *c = v.list[v.at++];
 
 		for (unsigned i = 0; i < c->sources.n; i++)
-			if (follow(x, &v, source_at(c, i), stream_takes_any(c, source_at(c, i)->filter_subject)))
+			if (follow(x, &v, c, source_at(c, i)))
 				return (INVALID(x, "detected cycle"));
-		if (c->mirror != NULL && follow(x, &v, c->mirror, true))
+		if (c->mirror != NULL && follow(x, &v, c, c->mirror))
 			return (INVALID(x, "detected cycle"));
 	}
 	return (0);

@@ -8,7 +8,7 @@
 void
 saved_state_of(struct js_consumer *c, struct saved_state *s)
 {
-	struct deliveries *open = consumer_show_ledger(c);
+	struct deliveries *open = consumer_show_ledger(c, true);
 	int64_t to_wall = open == &c->open ? c->js->wall - c->js->now : 0;
 
 	*s = (struct saved_state){ .delivered = { c->delivered.number, c->delivered.seq },

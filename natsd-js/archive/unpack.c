@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "common/base/steps.h"
 #include "common/s2/s2.h"
 #include "natsd-js/archive/natsarc.h"
 #include "natsd-js/archive/tar.h"
@@ -141,6 +142,8 @@ unpack_slice(struct unpack *u, bool ended, struct err *err)
 	enum step step = STEP_AGAIN;
 
 	for (unsigned n = 1; step == STEP_AGAIN; n++) {
+		if (n > 1 && steps_spent())
+			break;
 		step = parse(u, err);
 		if (step == STEP_HUNGRY)
 			step = decompress(u, err);

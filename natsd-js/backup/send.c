@@ -118,7 +118,7 @@ write_head(struct sender *x, struct js_stream *s, const struct asked *asked)
 		consumers += is_included(c, asked);
 	must(buf_add_str(&x->plain, NATSARC_MAGIC));
 	json_begin(&j, &text, 0);
-	stream_info_write_counts(&j, s, 0, NULL, consumers);
+	stream_info_write_counts(&j, s, NULL, consumers);
 	write_entry(x, NATSARC_STATE, &j);
 	NAME_LIST_FOREACH(c, &s->consumers)
 		if (is_included(c, asked))
@@ -175,12 +175,15 @@ unsent(const struct sender *x)
 static int
 produce_slice(struct sender *x, struct err *err)
 {
-	while (x->snapshot != NULL && x->plain.len < SLICE_BYTES) {
+	while (x->snapshot != NULL && x->plain.len < SLICE_BYTES && !steps_spent()) {
 		struct store_message m = { .seq = 0 }; /* as such, it ends the archive */
 		enum store_result result = snapshot_next(x->snapshot, &m, err);
 
 		if (result == STORE_ERROR)
 			return (-1);
+		if (result == STORE_BUSY)
+			break;
+		steps_take_bytes(4 * m.payload.n); /* it is compressed, too */
 		must(natsarc_write(&x->plain, &m));
 		if (result == STORE_NONE) {
 			snapshot_end(x->snapshot);
@@ -267,6 +270,7 @@ on_timer(struct timer *timer)
 	struct sender *x = OWNER_OF(timer, struct sender, t.timer);
 	int64_t now = x->t.account->js->now;
 
+	blame_note(blame_key(x->t.account->blame, x->t.name), WORK_REQUEST);
 	if (now >= x->deadline)
 		finish(x, "408 Deadline Exceeded", "deadline exceeded");
 	else if (x->deserted)
@@ -339,10 +343,10 @@ start(struct api_call *c, const struct asked *asked, struct snapshot *snapshot)
 	watch_begin(c->account, &x->watch, must_copy(&x->t.memory, asked->deliver_subject),
 	    STR_NONE);
 	store_running(x, true);
-	write_head(x, c->rq->stream, asked);
+	STEPS_UNIT(write_head(x, c->rq->stream, asked));
 	transfer_wake(&x->t, 0);
 	transfer_advisory_begin(&a, &x->t, "advisory.v1.snapshot_create", false);
-	stream_info_write_state(&a.j, c->rq->stream, 0, NULL);
+	stream_info_write_state(&a.j, c->rq->stream, NULL);
 	transfer_advisory_send(&a, &x->t, "SNAPSHOT_CREATE", NULL);
 }
 
@@ -367,7 +371,7 @@ take_request(struct api_call *c, struct arena *memory)
 	start(c, &asked, snapshot);
 	json_key(c->j, "config");
 	stream_config_write(c->j, s->config, false);
-	stream_info_write_state(c->j, s, 0, NULL);
+	stream_info_write_state(c->j, s, NULL);
 	return (0);
 }
 

@@ -124,8 +124,10 @@ commit(struct request *rq, struct batch *b)
 	struct pub_ack ack = { .batch = b->id, .count = b->progress.count };
 	struct publish *all = must_have(reallocarray(NULL, ack.count, sizeof(*all)));
 	struct api_failure why;
+	bool stored;
 
-	if (decide_all(b, all, rq->msg.reply, &why) != 0 || propose_all(all, &ack, &why) != 0)
+	STEPS_UNIT(stored = decide_all(b, all, rq->msg.reply, &why) == 0 && propose_all(all, &ack, &why) == 0);
+	if (!stored)
 		publish_nak(rq, &why);
 	else if (b->stream->group == NULL)
 		publish_ack(rq, &ack);

@@ -95,14 +95,14 @@ batch_open(struct js_stream *s, enum batch_kind kind, struct str id)
 
 	if (s->batches[kind].count >=
 		or_default(o->js_max_batch_inflight_per_stream, open_default[kind].per_stream) ||
-	    s->js->batches[kind] >= or_default(o->js_max_batch_inflight_total, open_default[kind].total))
+	    s->account->batches[kind] >= or_default(o->js_max_batch_inflight_total, open_default[kind].total))
 		return (NULL);
 	b = must_alloc(sizeof(*b) + id.n);
 	text = (char *)(b + 1);
 	*b = (struct batch){ .stream = s, .kind = kind, .id = str_place(&text, id),
 		.timeout.fire = on_timeout, .dirty.flush = flush, .staged = BUF_UNBOUNDED };
 	must(name_list_add(&s->batches[kind], b->id, b));
-	s->js->batches[kind]++;
+	s->account->batches[kind]++;
 	restart_timeout(b);
 	return (b);
 }
@@ -122,7 +122,7 @@ batch_free(struct batch *b)
 	struct js_stream *s = b->stream;
 
 	name_list_remove(&s->batches[b->kind], b->id);
-	s->js->batches[b->kind]--;
+	s->account->batches[b->kind]--;
 	timer_stop(&s->lane->timers, &b->timeout);
 	lane_clean(s->lane, &b->dirty);
 	buf_free(&b->staged);

@@ -161,6 +161,10 @@ answers_send(struct replica *r)
 		return;
 	if (leads && awaits_stream(r, STAILQ_FIRST(&a->answers)))
 		return;
+	if (leads && r->consumer != NULL && !STAILQ_EMPTY(&a->answers) && !consumer_count_for_reply(r->consumer)) {
+		replica_due(r, r->stream->js->now + NS_PER_MS);
+		return;
+	}
 	roll_call_end(&r->roll_call);
 	if (leads && r->unannounced)
 		announce(r);

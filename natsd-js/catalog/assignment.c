@@ -1,9 +1,11 @@
 #include "config.h"
 
+#include "common/base/steps.h"
 #include "common/message/account_table.h"
 #include "natsd-js/api/api_level.h"
 #include "natsd-js/api/pick.h"
 #include "natsd-js/catalog/assignment.h"
+#include "natsd-js/core/blame.h"
 #include "natsd-js/core/must.h"
 
 #define EPHEMERAL_THRESHOLD (5 * NS_PER_S)
@@ -94,7 +96,7 @@ assignment_stream_config(const struct assignment *as, struct api_failure *why)
 {
 	struct stream_config *c = stream_config_read(as->config, true, why);
 
-	if (c == NULL || stream_config_check(c, &(struct stream_around){ .find = find_none }, why) == 0)
+	if (c == NULL || stream_config_check(c, &(struct stream_around){ .accepted = true, .find = find_none }, why) == 0)
 		return (c);
 	stream_config_free(c);
 	return (NULL);
@@ -124,6 +126,7 @@ read_config(struct assignment *as)
 	struct str reason;
 	struct err err;
 
+	steps_take_bytes(32 * as->config.n);
 	if (api_level_check(as->config, &err) == 0) {
 		if (as->consumer.n == 0 ? (as->stream_config = assignment_stream_config(as, &why)) != NULL :
 		    (as->consumer_config = assignment_consumer_config(as, &why)) != NULL)
@@ -188,6 +191,7 @@ assignment_read(struct json_value v, const struct str *stream)
 	struct json_value config = pick(v, stream == NULL ? "stream" : "consumer");
 	struct assignment *as = must_alloc(sizeof(*as));
 	struct arena *memory = &as->memory;
+	uint64_t key;
 
 	as->account = requester_account(pick(v, "client"), memory);
 	as->stream = stream == NULL ? pick_str(config, "name", memory) : pick_str(v, "stream", memory);
@@ -208,7 +212,13 @@ assignment_read(struct json_value v, const struct str *stream)
 		assignment_free(as);
 		return (NULL);
 	}
-	read_config(as);
+	key = blame_key(0, as->config);
+	if ((as->unsupported = blame_reason(key)) == NULL) {
+		blame_note(key, WORK_ASSIGNMENT);
+		blame_stage(as->consumer.n > 0 ? as->consumer : as->stream, WORK_ASSIGNMENT);
+		read_config(as);
+		blame_nobody();
+	}
 	return (as);
 }
 

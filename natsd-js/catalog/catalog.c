@@ -110,6 +110,18 @@ catalogs_visit(struct cluster *cl, void (*visit)(struct asset *))
 		}
 }
 
+static const struct name_list *
+children_of(void *item, unsigned depth)
+{
+	return (depth == 1 ? &((struct catalog *)item)->streams : &((struct asset *)item)->consumers);
+}
+
+bool
+catalog_walk(const struct cluster *cl, struct name_walk *w)
+{
+	return (name_walk_next(w, &cl->catalogs, children_of));
+}
+
 void
 catalogs_free(struct cluster *cl)
 {

@@ -108,8 +108,8 @@ register_consumer(struct cluster *cl, struct js_consumer *c)
 	free(state.list);
 }
 
-void
-host_register_strays(struct cluster *cl)
+static void
+register_strays(struct cluster *cl)
 {
 	struct js_consumer *c;
 	struct js_account *a;
@@ -120,9 +120,16 @@ host_register_strays(struct cluster *cl)
 		NAME_LIST_FOREACH(s, &a->streams)
 			NAME_LIST_FOREACH(c, &s->consumers)
 				if (s->replica != NULL && c->replica == NULL && !c->config->direct) {
-					register_consumer(cl, c);
+					if (!js_stream_is_busy(s)) /* it may be new, and search for its start */
+						register_consumer(cl, c);
 					cl->has_strays = true;
 				}
+}
+
+void
+host_register_strays(struct cluster *cl)
+{
+	STEPS_UNIT(register_strays(cl));
 }
 
 /* ---- orphans ---- */
@@ -176,7 +183,7 @@ visit_replicas(struct cluster *cl, void (*visit)(struct replica *))
 void
 host_retire_orphans(struct cluster *cl)
 {
-	visit_replicas(cl, retire_if_orphaned);
+	pass_begin(cl, PASS_ORPHANS, NULL, retire_if_orphaned);
 }
 
 /* ---- logs without an owner ---- */

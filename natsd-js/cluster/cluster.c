@@ -8,14 +8,15 @@
 #define TICK_NS		 (250 * NS_PER_MS)
 #define TICKS_PER_SECOND 4u
 
-/* A failed store that is full applies nothing, while natsd-raft may still be able to lead. */
+/* A store that has failed and is full, or whose disk hangs, applies nothing, while natsd-raft may still be
+ * able to lead. */
 static void
 resign_if_stuck(struct cluster *cl)
 {
 	struct lane *files = cl->js->lanes[STORAGE_FILE];
 	struct group *g;
 
-	if (files->failure == NULL || lane_has_room(files, 0))
+	if (!lane_is_stalled(files, cl->js->now) && (files->failure == NULL || lane_has_room(files, 0)))
 		return;
 	for (size_t i = 0; (g = id_table_next(&cl->groups, &i)) != NULL;)
 		if (g->lane == files && group_is_elected(g) && g->status.size > 1)
@@ -30,15 +31,15 @@ on_tick(struct timer *t)
 	timer_set(&js_memory_lane(cl->js)->timers, t, cl->js->now + TICK_NS);
 	if (cl->removed)
 		return;
-	usage_tick(cl, ++cl->ticks % (uint64_t)(10 * TICKS_PER_SECOND) == 0);
+	STEPS_UNIT(usage_tick(cl, ++cl->ticks % (uint64_t)(10 * TICKS_PER_SECOND) == 0));
 	nodes_tick(cl);
 	if (cl->ticks % TICKS_PER_SECOND == 0)
-		resign_if_stuck(cl);
+		STEPS_UNIT(resign_if_stuck(cl));
 	if (cl->has_strays && cl->ticks % TICKS_PER_SECOND == 0)
 		host_register_strays(cl);
 	if (cl->js->now >= cl->prune_at && cl->meta.known && cl->was_current && cl->current &&
 	    TAILQ_EMPTY(&cl->unsettled))
-		host_prune_groups(cl);
+		STEPS_UNIT(host_prune_groups(cl));
 	if (cl->repair_due && cl->leading && nodes_are_known(cl))
 		admin_repair(cl);
 }
@@ -75,6 +76,8 @@ cluster_stop(struct cluster *cl)
 	endpoints_close(&cl->leader_endpoints);
 	timer_stop(&js_memory_lane(cl->js)->timers, &cl->tick);
 	timer_stop(&js_memory_lane(cl->js)->timers, &cl->settle_timer);
+	for (enum pass_kind kind = 0; kind < PASS_KINDS; kind++)
+		pass_cancel(cl, kind);
 	group_close(&cl->meta);
 }
 
@@ -86,6 +89,8 @@ cluster_free(struct cluster *cl)
 	id_table_free(&cl->groups);
 	buf_free(&cl->text);
 	buf_free(&cl->unpacked);
+	buf_free(&cl->writing.text);
+	buf_free(&cl->applying.text);
 	free(cl->meta_failure);
 	free(cl);
 }

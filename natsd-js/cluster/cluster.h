@@ -77,6 +77,16 @@ struct node {
 	int64_t heard_at, contact_at; /* its last event; its last message to natsd-raft */
 };
 
+enum pass_kind { PASS_REPAIR, PASS_CONSUMERS, PASS_ORPHANS, PASS_KINDS };
+
+struct pass {
+	struct cluster *cluster;
+	void (*asset)(struct asset *);
+	void (*replica)(struct replica *);
+	struct name_walk walk;
+	struct timer timer;
+};
+
 struct cluster {
 	struct jetstream *js;
 	uint64_t self;
@@ -109,6 +119,22 @@ struct cluster {
 	struct endpoint *endpoints, *leader_endpoints;
 	struct timer tick;
 	uint64_t ticks;
+
+	struct pass passes[PASS_KINDS];
+	struct {		       /* a snapshot of the meta group that is being written ... */
+		struct buf text;       /* its JSON, as far as it is written */
+		struct json_out json;
+		struct name_walk walk; /* through the catalogue */
+		bool in_stream;	       /* the object of a stream is open */
+	} writing;
+	struct {		/* ... or applied */
+		uint64_t index; /* 0: none is */
+		struct buf text;
+		struct json_value streams, consumers;
+		size_t stream_at, consumer_at;
+		struct asset *stream; /* whose consumers are next */
+		struct name_walk walk;
+	} applying;
 
 	bool repair_due;
 	LIST_HEAD(, awaited) awaited;
@@ -157,7 +183,8 @@ struct asset *asset_get(struct cluster *, const struct assignment *);
 struct asset *asset_of(const struct replica *);
 void asset_release(struct asset *); /* frees it if nothing is left of it */
 const struct name_list *catalog_streams(const struct cluster *, struct str account);
-void catalogs_visit(struct cluster *, void (*)(struct asset *)); /* streams before their consumers */
+void catalogs_visit(struct cluster *, void (*)(struct asset *)); /* at once; streams before their consumers */
+bool catalog_walk(const struct cluster *, struct name_walk *);	 /* catalogs, streams, consumers */
 void catalogs_free(struct cluster *);
 
 /* asset_latest - with the proposals in flight; NULL, also for a NULL asset: it does not exist. */
@@ -174,6 +201,13 @@ struct replica *asset_replica(const struct asset *); /* NULL: this server has no
 struct js_account *asset_account(const struct asset *); /* NULL: this server does not know it */
 struct str asset_info_subject(const struct asset *, char out[ASSET_SUBJECT_MAX]);
 void write_asset_names(struct json_out *, const struct asset *);
+
+/* ---- pass.c ---- */
+
+/* pass_begin - visits every asset or, if that function is NULL, every replica of this server: the first ones
+ * at once, the others in later turns.  An unfinished pass of that kind ends. */
+void pass_begin(struct cluster *, enum pass_kind, void (*)(struct asset *), void (*)(struct replica *));
+void pass_cancel(struct cluster *, enum pass_kind);
 
 /* ---- host.c, adopt.c ---- */
 
@@ -287,8 +321,7 @@ const char *report_asset_fault(const struct asset *);
 
 void leaf_link_changed(struct jetstream *, const struct frame_account *);
 
-/* leaf_link_each_immovable - the unreplicated streams here, and such consumers of the others. */
-typedef void immovable_fn(void *ctx, const struct js_stream *, struct str consumer);
-void leaf_link_each_immovable(const struct js_account *, immovable_fn *, void *ctx);
+/* leaf_link_is_immovable - an unreplicated stream or, unless that is NULL, such a consumer of another. */
+bool leaf_link_is_immovable(const struct js_stream *, const struct js_consumer *);
 
 #endif

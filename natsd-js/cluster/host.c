@@ -9,7 +9,7 @@
 #include "natsd-js/stream/advisory.h"
 #include "natsd-js/stream/retention.h"
 
-#define ASSETS_PER_TURN 256u
+#define ASSET_STEPS 16u
 #define EXPIRY_ATTEMPTS 3u
 #define ACCOUNT_WAIT_NS (2 * NS_PER_S)
 
@@ -53,19 +53,24 @@ mark_consumers(struct asset *stream)
 {
 	struct asset *c;
 
-	NAME_LIST_FOREACH(c, &stream->consumers)
-		host_mark(c);
+	STEPS_UNIT(NAME_LIST_FOREACH(c, &stream->consumers) host_mark(c));
+}
+
+static void
+mark_streams(const struct name_list *streams)
+{
+	struct asset *a;
+
+	NAME_LIST_FOREACH(a, streams) {
+		host_mark(a);
+		mark_consumers(a);
+	}
 }
 
 void
 host_account_changed(struct js_account *account)
 {
-	struct asset *a;
-
-	NAME_LIST_FOREACH(a, catalog_streams(account->js->cluster, account->name)) {
-		host_mark(a);
-		mark_consumers(a);
-	}
+	STEPS_UNIT(mark_streams(catalog_streams(account->js->cluster, account->name)));
 }
 
 /* ---- for both kinds ---- */
@@ -108,7 +113,8 @@ fail(struct asset *a, const struct api_failure *why)
 static enum outcome
 follow(struct replica *r, struct asset *a)
 {
-	if (a->applied->unsupported != NULL || r->stream->offline != NULL) {
+	if (a->applied->unsupported != NULL || r->stream->offline != NULL ||
+	    (r->consumer != NULL && r->consumer->offline != NULL)) {
 		replica_retire(r);
 		return (SETTLED);
 	}
@@ -224,14 +230,19 @@ settle_stream(struct asset *a)
 	struct js_account *account = asset_account(a);
 	struct api_failure why;
 	struct js_stream *s;
+	int rc;
 
+	if (account != NULL && account->loading != NULL)
+		return (LATER);
 	if (account == NULL || !account->loaded)
 		return (asset_is_here(a) ? await_account(a) : SETTLED);
-	s = js_stream_find(account, a->name);
+	if ((s = js_stream_find(account, a->name)) != NULL)
+		js_stream_at_work(s, WORK_APPLY);
 	if (s != NULL && (is_ahead(s->replica, a) || !is_ready(s, a->applied)))
 		return (LATER);
 	if (s != NULL && s->replica != NULL && is_obsolete(s->replica, a)) {
-		if (delete_stream(s, a->removed, &why) != 0)
+		STEPS_UNIT(rc = delete_stream(s, a->removed, &why));
+		if (rc != 0)
 			return (fail(a, &why));
 		s = NULL;
 	}
@@ -284,8 +295,10 @@ host_consumer(struct asset *a, struct js_stream *s, struct js_consumer *c)
 
 	if (a->applied->unsupported != NULL)
 		return (c == NULL || c->replica == NULL ? SETTLED : follow(c->replica, a));
-	if (configure_consumer(&c, s, a->applied, &why) != 0)
+	if ((c == NULL || c->offline == NULL) && configure_consumer(&c, s, a->applied, &why) != 0)
 		return (fail(a, &why));
+	if (c->replica == NULL && js_stream_is_busy(s))
+		return (LATER); /* its start is being searched for */
 	if (c->replica == NULL) {
 		consumer_set_standby(c, true);
 		replica_new(s, c)->unannounced = a->created;
@@ -305,7 +318,8 @@ settle_consumer(struct asset *a)
 		return (LATER);
 	if (of_stream == NULL || of_stream->stream->offline != NULL)
 		return (SETTLED);
-	c = js_consumer_find(of_stream->stream, a->name);
+	if ((c = js_consumer_find(of_stream->stream, a->name)) != NULL)
+		consumer_at_work(c, WORK_APPLY);
 	if (!is_ready(of_stream->stream, a->applied) || (c != NULL && is_ahead(c->replica, a)))
 		return (LATER);
 	if (c != NULL && (c->replica != NULL ? is_obsolete(c->replica, a) :
@@ -345,12 +359,13 @@ host_settle(struct timer *t)
 	struct asset *a, *first_later = NULL;
 	bool progress = false;
 
-	if (!cl->recovered || cl->removed)
+	if (!cl->recovered || cl->removed || cl->applying.index != 0)
 		return;
-	for (unsigned n = 0; n < ASSETS_PER_TURN && lane_has_room(js_memory_lane(cl->js), 0) &&
+	for (unsigned n = 0; (n == 0 || !steps_spent()) && lane_has_room(js_memory_lane(cl->js), 0) &&
 	    (a = TAILQ_FIRST(&cl->unsettled)) != first_later; n++) {
 		enum outcome outcome = a->parent == NULL ? settle_stream(a) : settle_consumer(a);
 
+		steps_take(ASSET_STEPS);
 		host_count_consumers(a->parent == NULL ? a : a->parent);
 		TAILQ_REMOVE(&cl->unsettled, a, link);
 		if (outcome == SETTLED) {
@@ -360,6 +375,7 @@ host_settle(struct timer *t)
 			TAILQ_INSERT_TAIL(&cl->unsettled, a, link);
 			first_later = first_later == NULL ? a : first_later;
 		}
+		blame_nobody();
 	}
 	if (!TAILQ_EMPTY(&cl->unsettled))
 		settle_at(cl, cl->js->now + (progress ? 1 : BUSY_RETRY_NS));

@@ -151,7 +151,7 @@ void
 leader_end(struct cluster *cl)
 {
 	endpoints_close(&cl->leader_endpoints);
-	catalogs_visit(cl, forget_proposal);
+	STEPS_UNIT(catalogs_visit(cl, forget_proposal));
 }
 
 /* ---- for the handlers ---- */

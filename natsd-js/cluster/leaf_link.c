@@ -5,28 +5,28 @@
 #include "natsd-js/consumer/consumer.h"
 #include "natsd-js/replica/replica.h"
 
-void
-leaf_link_each_immovable(const struct js_account *a, immovable_fn *fn, void *ctx)
+bool
+leaf_link_is_immovable(const struct js_stream *s, const struct js_consumer *c)
+{
+	if (c == NULL)
+		return (s->config->num_replicas <= 1);
+	return (s->config->num_replicas > 1 && (c->replica == NULL || c->replica->group.id == 0));
+}
+
+/* As many as a line of the log can hold. */
+static void
+list_immovable(const struct js_account *a, struct buf *names)
 {
 	const struct js_consumer *c;
 	const struct js_stream *s;
 
 	NAME_LIST_FOREACH(s, &a->streams) {
-		if (s->config->num_replicas <= 1)
-			fn(ctx, s, STR_NONE);
+		if (leaf_link_is_immovable(s, NULL) && buf_addf(names, " " STR_FMT, STR_ARG(s->name)) != 0)
+			return;
 		NAME_LIST_FOREACH(c, &s->consumers)
-			if (s->config->num_replicas > 1 &&
-			    (c->replica == NULL || c->replica->group.id == 0))
-				fn(ctx, s, c->name);
+			if (leaf_link_is_immovable(s, c))
+				(void)buf_addf(names, " " STR_FMT ">" STR_FMT, STR_ARG(s->name), STR_ARG(c->name));
 	}
-}
-
-static void
-add_name(void *names, const struct js_stream *s, struct str consumer)
-{
-	(void)buf_addf(names, " " STR_FMT, STR_ARG(s->name));
-	if (consumer.n != 0)
-		(void)buf_addf(names, ">" STR_FMT, STR_ARG(consumer));
 }
 
 static void
@@ -35,7 +35,7 @@ log_migration(const struct js_account *a)
 	struct buf names = BUF_INIT(LOG_TEXT_MAX);
 	struct str list;
 
-	leaf_link_each_immovable(a, add_name, &names);
+	STEPS_UNIT(list_immovable(a, &names));
 	list = names.len != 0 ? buf_str(&names) : STR(" none");
 	log_warn("Moving the leaders of account %s away, since its leaf remote is down. "
 	    "Without a replica to move to:" STR_FMT, a->name.p, STR_ARG(list));

@@ -42,7 +42,7 @@ note_proposal(struct asset *a, struct assignment *as)
 	assignment_free(a->proposed);
 	a->proposed = as;
 	a->proposal = a->cluster->meta.proposed;
-	tally_update(a);
+	STEPS_UNIT(tally_update(a));
 }
 
 void
@@ -54,7 +54,7 @@ meta_propose(struct cluster *cl, enum op op, const struct assignment *as)
 	struct wr out;
 
 	cluster_begin(cl, &j);
-	assignment_write(&j, as, false);
+	STEPS_UNIT(assignment_write(&j, as, false));
 	json = cluster_end(&j);
 	out = group_propose(&cl->meta, ITEM_NORMAL, 1 + json.n + 1);
 	wr_u8(&out, (uint8_t)op);
@@ -62,8 +62,7 @@ meta_propose(struct cluster *cl, enum op op, const struct assignment *as)
 	wr_u8(&out, '\n');
 	note_proposal(a, is_removal(op) ? NULL : read_op(op, json));
 	if (op == OP_REMOVE_STREAM)
-		NAME_LIST_FOREACH(consumer, &a->consumers)
-			note_proposal(consumer, NULL);
+		STEPS_UNIT(NAME_LIST_FOREACH(consumer, &a->consumers) note_proposal(consumer, NULL));
 }
 
 void
@@ -91,7 +90,7 @@ replace(struct asset *a, struct assignment *as)
 	a->applied = as;
 	a->index = a->cluster->meta_index;
 	a->changed_at = a->cluster->js->now;
-	tally_update(a);
+	STEPS_UNIT(tally_update(a));
 	host_mark(a);
 }
 
@@ -101,8 +100,7 @@ remove_asset(struct asset *a)
 	struct asset *consumer;
 
 	replace(a, NULL);
-	NAME_LIST_FOREACH(consumer, &a->consumers)
-		replace(consumer, NULL);
+	STEPS_UNIT(NAME_LIST_FOREACH(consumer, &a->consumers) replace(consumer, NULL));
 }
 
 static bool
@@ -184,45 +182,81 @@ apply_op(struct cluster *cl, struct str body, struct err *err)
 	return (0);
 }
 
-static void
-remove_if_missing(struct asset *a)
+/* ---- applying a snapshot, in slices; nothing is hosted or answered meanwhile ---- */
+
+static int
+begin_snapshot(struct cluster *cl, struct str packed, struct err *err)
 {
-	if (a->applied != NULL && a->index != a->cluster->meta_index)
-		remove_asset(a);
+	struct buf *text = &cl->applying.text;
+
+	buf_free(text);
+	memset(&cl->applying, 0, sizeof(cl->applying));
+	*text = BUF_UNBOUNDED;
+	cl->applying.streams.kind = cl->applying.consumers.kind = JSON_NULL;
+	steps_take_bytes(64 * packed.n);
+	if (packed.n > 0 && (s2_decode_block(text, packed, err) != 0 ||
+	    (cl->applying.streams = pick_document(buf_str(text))).kind != JSON_ARRAY))
+		return (err_set(err, "its snapshot cannot be decoded"));
+	cl->applying.index = cl->meta_index;
+	return (0);
 }
 
-static void
-apply_listed(struct cluster *cl, struct json_value v)
+/* false: there is no further one. */
+static bool
+apply_next_listed(struct cluster *cl)
 {
-	struct json_value consumers = pick(v, "consumers"), c;
-	struct assignment *stream = assignment_read(v, NULL), *as;
+	const struct assignment *stream = cl->applying.stream == NULL ? NULL : cl->applying.stream->applied;
+	struct assignment *as;
+	struct json_value v;
 
-	if (stream == NULL)
-		return;
-	apply_assignment(asset_get(cl, stream), stream, false);
-	for (size_t at = 0; pick_next(consumers, &at, &c);)
-		if ((as = assignment_read(c, &stream->stream)) != NULL) {
-			as->account = must_copy(&as->memory, stream->account);
-			as->stream = must_copy(&as->memory, stream->stream);
-			apply_assignment(asset_get(cl, as), as, false);
-		}
+	if (stream != NULL && pick_next(cl->applying.consumers, &cl->applying.consumer_at, &v)) {
+		if ((as = assignment_read(v, &stream->stream)) == NULL)
+			return (true);
+		as->account = must_copy(&as->memory, stream->account);
+		as->stream = must_copy(&as->memory, stream->stream);
+		apply_assignment(asset_get(cl, as), as, false);
+		return (true);
+	}
+	cl->applying.stream = NULL;
+	if (!pick_next(cl->applying.streams, &cl->applying.stream_at, &v)) {
+		cl->applying.streams.kind = JSON_NULL;
+		return (false);
+	}
+	if ((as = assignment_read(v, NULL)) == NULL)
+		return (true);
+	apply_assignment(cl->applying.stream = asset_get(cl, as), as, false);
+	cl->applying.consumers = pick(v, "consumers");
+	cl->applying.consumer_at = 0;
+	return (true);
+}
+
+static bool
+remove_next_if_missing(struct cluster *cl)
+{
+	struct name_walk *w = &cl->applying.walk;
+	struct asset *a;
+
+	if (!catalog_walk(cl, w))
+		return (false);
+	if (w->depth > 1 && (a = w->item[w->depth - 1])->applied != NULL && a->index != cl->meta_index)
+		remove_asset(a);
+	return (true);
 }
 
 static int
 apply_snapshot(struct cluster *cl, struct str packed, struct err *err)
 {
-	struct json_value streams = { .kind = JSON_NULL }, v;
-
-	cl->unpacked.len = 0;
-	if (packed.n > 0 && (s2_decode_block(&cl->unpacked, packed, err) != 0 ||
-	    (streams = pick_document(buf_str(&cl->unpacked))).kind != JSON_ARRAY))
-		return (err_set(err, "its snapshot cannot be decoded"));
-	for (size_t at = 0; pick_next(streams, &at, &v);)
-		apply_listed(cl, v);
-	catalogs_visit(cl, remove_if_missing);
-	buf_free(&cl->unpacked);
+	if (cl->applying.index != cl->meta_index && begin_snapshot(cl, packed, err) != 0)
+		return (-1);
+	while (apply_next_listed(cl) || remove_next_if_missing(cl))
+		if (steps_spent())
+			return (0);
+	buf_free(&cl->applying.text);
+	cl->applying.index = 0;
 	return (0);
 }
+
+/* ---- the group ---- */
 
 /* Its data stays on the disk.  After a restart it joins as a new server. */
 static void
@@ -250,8 +284,7 @@ apply_peer_removal(struct cluster *cl, uint64_t peer)
 
 	if (peer == 0 || !cl->was_current)
 		return; /* history */
-	NAME_LIST_FOREACH(a, &cl->js->accounts)
-		usage_forget(a, peer);
+	STEPS_UNIT(NAME_LIST_FOREACH(a, &cl->js->accounts) usage_forget(a, peer));
 	admin_server_removed(cl, peer);
 	if (peer == cl->self)
 		leave(cl);
@@ -269,6 +302,8 @@ apply(struct group *g, const struct log_item *item)
 		return (true);
 	cl->meta_index = item->index;
 	cl->recovered |= item->index > cl->replay_end;
+	if (item->type != ITEM_SNAPSHOT)
+		cl->applying.index = 0; /* the log was lost in the middle of a snapshot */
 	cl->repair_due |= item->type == ITEM_ADD_PEER || item->type == ITEM_REMOVE_PEER;
 	if (item->type == ITEM_REMOVE_PEER)
 		apply_peer_removal(cl, peer_of_text(item->bytes));
@@ -278,7 +313,7 @@ apply(struct group *g, const struct log_item *item)
 		must(asprintf(&cl->meta_failure, "JetStream meta layer apply error: %s", err.text) < 0);
 		group_observe(g, true);
 	}
-	return (cl->meta_failure == NULL);
+	return (cl->meta_failure == NULL && cl->applying.index == 0);
 }
 
 static void
@@ -304,7 +339,10 @@ changed(struct group *g)
 		host_settle(&cl->settle_timer);
 	if (cl->current != group_is_current(g)) {
 		cl->current = !cl->current;
-		catalogs_visit(cl, host_count_consumers);
+		if (cl->current)
+			pass_begin(cl, PASS_CONSUMERS, host_count_consumers, NULL);
+		else /* at once: retention must not go on with what this server knows */
+			STEPS_UNIT(catalogs_visit(cl, host_count_consumers));
 	}
 	if (!cl->was_current && group_is_current(g) && g->applied.index >= g->status.last) {
 		cl->was_current = true;
@@ -315,47 +353,76 @@ changed(struct group *g)
 /* ---- snapshots ---- */
 
 static void
-write_stream(struct json_out *j, const struct asset *stream)
+end_stream(struct cluster *cl)
 {
-	const struct asset *c;
-
-	json_object_begin(j);
-	assignment_write(j, stream->applied, true);
-	json_key(j, "Consumers");
-	json_array_begin(j);
-	NAME_LIST_FOREACH(c, &stream->consumers)
-		if (c->applied != NULL) {
-			json_object_begin(j);
-			assignment_write(j, c->applied, true);
-			json_object_end(j);
-		}
-	json_array_end(j);
-	json_object_end(j);
+	if (!cl->writing.in_stream)
+		return;
+	json_array_end(&cl->writing.json);
+	json_object_end(&cl->writing.json);
+	cl->writing.in_stream = false;
 }
 
-/* A removal stays in the log until this server has carried it out. */
-static bool
-snapshot(struct group *g, struct buf *out)
+static void
+write_asset(struct cluster *cl, const struct asset *a)
 {
-	const struct cluster *cl = OWNER_OF(g, struct cluster, meta);
-	struct buf text = BUF_UNBOUNDED;
-	const struct catalog *c;
+	struct json_out *j = &cl->writing.json;
+
+	if (a->parent == NULL)
+		end_stream(cl);
+	if (a->applied == NULL) {
+		name_walk_skip(&cl->writing.walk);
+		return;
+	}
+	json_object_begin(j);
+	assignment_write(j, a->applied, true);
+	steps_take_bytes(4 * a->applied->config.n);
+	if (a->parent != NULL) {
+		json_object_end(j);
+		return;
+	}
+	json_key(j, "Consumers");
+	json_array_begin(j);
+	cl->writing.in_stream = true;
+}
+
+static bool
+has_unsettled_removal(const struct cluster *cl)
+{
 	const struct asset *a;
-	struct json_out j;
 
 	TAILQ_FOREACH(a, &cl->unsettled, link)
 		if (a->removed)
-			return (false);
-	json_begin(&j, &text, 0);
-	json_array_begin(&j);
-	NAME_LIST_FOREACH(c, &cl->catalogs)
-		NAME_LIST_FOREACH(a, &c->streams)
-			if (a->applied != NULL)
-				write_stream(&j, a);
-	json_array_end(&j);
-	must(json_end(&j) | s2_encode_block(out, buf_str(&text), S2_FAST));
-	buf_free(&text);
-	return (true);
+			return (true);
+	return (false);
+}
+
+/* A removal stays in the log until this server has carried it out. */
+static enum snapshot_result
+snapshot(struct group *g, struct buf *out)
+{
+	struct cluster *cl = OWNER_OF(g, struct cluster, meta);
+	struct name_walk *w = &cl->writing.walk;
+
+	if (!g->compaction.unfinished) {
+		if (cl->applying.index != 0 || has_unsettled_removal(cl))
+			return (SNAPSHOT_NOT_NOW);
+		cl->writing.text = BUF_UNBOUNDED;
+		w->depth = 0;
+		json_begin(&cl->writing.json, &cl->writing.text, 0);
+		json_array_begin(&cl->writing.json);
+	}
+	while (catalog_walk(cl, w)) {
+		if (w->depth > 1)
+			write_asset(cl, w->item[w->depth - 1]);
+		if (steps_spent())
+			return (SNAPSHOT_UNFINISHED);
+	}
+	end_stream(cl);
+	json_array_end(&cl->writing.json);
+	steps_take_bytes(4 * cl->writing.text.len);
+	must(json_end(&cl->writing.json) | s2_encode_block(out, buf_str(&cl->writing.text), S2_FAST));
+	buf_free(&cl->writing.text);
+	return (SNAPSHOT_TAKEN);
 }
 
 void

@@ -1,5 +1,6 @@
 #include "config.h"
 
+#include "common/base/checksum.h"
 #include "natsd-js/replica/replica.h"
 #include "natsd-js/stream/advisory.h"
 #include "natsd-js/stream/retention.h"
@@ -12,10 +13,13 @@ index_filters(struct js_consumer *c)
 	const struct str *filters = consumer_filters(c->config, &n);
 
 	filter_tree_remove(tree, &c->filters);
+	c->filters_hash = 0;
 	if (n == 0)
 		must(filter_tree_add(tree, STR(">"), c, &c->filters));
-	for (unsigned i = 0; i < n; i++)
+	for (unsigned i = 0; i < n; i++) {
 		must(filter_tree_add(tree, filters[i], c, &c->filters));
+		c->filters_hash = XXH3_64bits_withSeed(filters[i].p, filters[i].n, c->filters_hash);
+	}
 }
 
 struct js_consumer *
@@ -35,7 +39,13 @@ consumer_new(struct js_stream *s, struct str name, uint64_t id, int64_t created,
 	s->exempt_consumers += config->direct || config->sourcing;
 	if (config->replay_policy == REPLAY_ORIGINAL)
 		c->replay.until = stream_last_seq(s->stored);
-	index_filters(c);
+	STEPS_UNIT(index_filters(c));
+	c->blame = blame_key(s->blame, name);
+	c->suspect = blame_is_suspect(c->blame);
+	if ((c->offline = blame_reason(c->blame)) != NULL) {
+		log_error("consumer '%s > %s > %s' is offline: %s", STREAM_ARG(s), c->name.p, c->offline);
+		s->consumers_offline++;
+	}
 	c->standby = true;
 	consumer_set_standby(c, s->js->cluster != NULL && !config->direct);
 	return (c);
@@ -45,8 +55,10 @@ consumer_new(struct js_stream *s, struct str name, uint64_t id, int64_t created,
 void
 consumer_set_standby(struct js_consumer *c, bool standby)
 {
-	if (c->standby == standby)
+	if (c->standby == standby || c->offline != NULL)
 		return;
+	if (!c->config->direct)
+		c->stream->consumers_led += standby ? UINT32_MAX : 1;
 	if (!(c->standby = standby)) {
 		c->active_at = c->js->now;
 		consumer_listen(c);
@@ -87,7 +99,9 @@ detach(struct js_consumer *c)
 	endpoints_close(&c->endpoints);
 	timer_stop(&s->lane->timers, &c->timer);
 	lane_clean(s->lane, &c->dirty);
-	filter_tree_remove(&s->filters, &c->filters);
+	STEPS_UNIT(filter_tree_remove(&s->filters, &c->filters));
+	s->consumers_led -= !c->standby && !c->config->direct;
+	s->consumers_offline -= c->offline != NULL;
 	name_list_remove(&s->consumers, c->name);
 	s->account->consumers--;
 	s->direct_consumers -= c->config->direct;
@@ -120,8 +134,9 @@ consumers_free(struct js_stream *s)
 void
 consumer_announce_deletion(struct js_consumer *c)
 {
+	blame_forget(c->blame);
 	advise_consumer(c, ACTION_DELETE);
-	consumer_end_pulls(c, "409 Consumer Deleted", false);
+	STEPS_UNIT(consumer_end_pulls(c, "409 Consumer Deleted", false));
 }
 
 void
@@ -200,7 +215,7 @@ consumer_apply_update(struct proposal *p)
 	if (!same_filters(old, c->config)) {
 		if (c->open.open > 0 && c->stream->refiltered_below < c->next_seq)
 			c->stream->refiltered_below = c->next_seq;
-		index_filters(c);
+		STEPS_UNIT(index_filters(c));
 		consumer_drop_filter(c);
 		retention_withdrawn(c->stream, old, lowest_needed(c));
 	}
@@ -209,6 +224,7 @@ consumer_apply_update(struct proposal *p)
 	consumer_config_free(old);
 	c->paused = consumer_pause_left(c) > 0;
 	c->overdue_at = 0;
+	c->overdue.from = 0;
 	consumer_due(c, c->js->now);
 }
 

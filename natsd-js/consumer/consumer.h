@@ -91,6 +91,8 @@ struct js_consumer {
 	struct str name; /* terminated */
 	uint64_t id;	 /* random: tells it from an earlier consumer of its name */
 	int64_t created_wall;
+	uint64_t blame;		 /* its key (core/blame.h) */
+	const char *offline;	 /* why it can only be deleted; NULL: it is in service */
 	struct replica *replica; /* NULL: no cluster has assigned it */
 	struct group *group;	 /* NULL: it is not replicated */
 	struct endpoint *endpoints;
@@ -103,11 +105,24 @@ struct js_consumer {
 	struct lasts lasts;
 	int64_t left; /* num_pending */
 	bool left_known;
+	bool suspect; /* a death counts against it */
+	struct {      /* until it is known: the part of it up to a sequence; 0: none */
+		uint64_t upto;
+		int64_t left;
+	} counted;
+	struct timer count_timer; /* in the background, while the rest is counted */
+	uint64_t filters_hash;	  /* stored with `left` */
+	uint64_t left_stored_at;  /* the stream's last sequence then */
+	int64_t held_until;	  /* no deliveries before: the reply to its creation comes first */
 
 	struct position delivered, floor;
 	int64_t delivered_wall, acked_wall; /* 0: never */
 	struct deliveries open;
 	int64_t overdue_at; /* no delivery times out earlier */
+	struct {	    /* the search for those that have */
+		uint64_t from; /* 0: none is under way */
+		int64_t next;
+	} overdue;
 
 	TAILQ_HEAD(pull_list, pull) pulls;
 	uint32_t waiting, abandoned; /* all pulls; those without a subscriber */
@@ -132,6 +147,17 @@ static inline struct js_consumer *
 js_consumer_find(const struct js_stream *s, struct str name)
 {
 	return (name_list_find(&s->consumers, name));
+}
+
+/* consumer_at_work - a death from now on counts against it. */
+static inline void
+consumer_at_work(const struct js_consumer *c, enum work work)
+{
+	if (c->stream->lane->forked)
+		return;
+	blame_note(c->blame, work);
+	if (c->offline == NULL)
+		blame_stage(c->name, work);
 }
 
 /* ---- consumer.c ---- */
@@ -162,22 +188,39 @@ int64_t consumer_pause_left(const struct js_consumer *); /* 0: it is not paused 
 /* ---- consumer_follow.c ---- */
 
 /* consumers_see - a message was stored.  consumers_lose - messages are about to go: one, or a range
- * without a subject.  consumers_purged - after a purge (filter empty: of all subjects). */
+ * without a subject.  consumers_purged - after a purge (filter empty: of all subjects),
+ * which has left no message that matches if it was `complete`. */
 void consumers_see(struct js_stream *, uint64_t seq, struct str subject);
 void consumers_lose(struct js_stream *, uint64_t first, uint64_t last, struct str subject);
-void consumers_purged(struct js_stream *, struct str filter);
+void consumers_purged(struct js_stream *, struct str filter, bool complete);
 
 /* ---- consumer_next.c ---- */
 
 /* consumer_seek - it has delivered nothing, and goes on at that sequence; 0: by its deliver policy. */
 void consumer_seek(struct js_consumer *, uint64_t seq);
+bool consumer_find_start(struct js_consumer *); /* one slice of that, for task.c; true: the last */
 
 /* consumer_drop_filter - forgets what it knows of the messages ahead.  Also before the store's stream
  * is deleted. */
 void consumer_drop_filter(struct js_consumer *);
 void consumers_drop_filters(struct js_stream *);
 
-uint64_t consumer_left(struct js_consumer *);
+/*
+ * consumer_count - true: consumer_left is up to date, or the stream cannot be read.  false: it is being
+ *	counted in the background, and the consumer is woken afterwards.
+ * consumer_count_for_reply - the same, and nothing is delivered between the count and the next call.
+ * consumer_recount - after its position has moved, or a range of messages has gone.
+ */
+#define REPLY_HOLD_NS (5 * NS_PER_S) /* at most, after the last such call */
+bool consumer_count(struct js_consumer *);
+bool consumer_count_for_reply(struct js_consumer *);
+void consumer_recount(struct js_consumer *);
+
+static inline uint64_t
+consumer_left(const struct js_consumer *c)
+{
+	return (c->left < 0 ? 0 : (uint64_t)c->left);
+}
 
 enum next {
 	NEXT_MESSAGE,
@@ -290,6 +333,12 @@ struct str consumer_flow_subject(const struct js_consumer *, char text[CONSUMER_
 /* consumer_changed - it is written with the commit, and the delivery of `seq` too unless that is 0. */
 void consumer_changed(struct js_consumer *, uint64_t seq);
 void pull_changed(struct pull *);
+
+/* A long backlog's count is stored with the position, so that a restart need not repeat it.
+ * consumer_keep_count - it is written anew, if it is such a one.  consumers_keep_counts - of all. */
+#define COUNT_KEPT_EVERY 65536u /* sequences, for a consumer that does not move */
+void consumer_keep_count(struct js_consumer *);
+void consumers_keep_counts(struct js_stream *);
 void pull_forget(const struct pull *);
 void consumer_forget(struct js_consumer *);
 
@@ -302,7 +351,9 @@ int consumers_load(struct js_stream *, struct err *);
 
 /* ---- consumer_info.c ---- */
 
-/* consumer_info_write - the members of consumer info. */
+/* consumer_info_is_ready - as consumer_count; on a follower for the position in its log.
+ * consumer_info_write - the members of consumer info, after that. */
+bool consumer_info_is_ready(struct js_consumer *);
 enum consumer_info_config { CONFIG_NONE, CONFIG_STORED, CONFIG_WITH_VERSIONS };
 void consumer_info_write(struct json_out *, struct js_consumer *, enum consumer_info_config);
 

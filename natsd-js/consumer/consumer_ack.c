@@ -11,6 +11,7 @@
 
 /* Between two searches for overdue deliveries, for each open one: about 2 % of a processor. */
 #define SEARCH_GAP_NS 200
+#define ACK_PART 64u /* deliveries that one proposal acknowledges at most, under ack_policy all */
 
 /* ---- applying ---- */
 
@@ -69,8 +70,7 @@ acknowledge_up_to(struct js_consumer *c, struct position acked, struct delivery 
 		return;
 	if (d != NULL)
 		acked.number = d->number; /* a redelivery carries a higher one */
-	while ((d = deliveries_within(&c->open, 0, acked.seq)) != NULL)
-		acknowledge(c, d);
+	STEPS_UNIT(while ((d = deliveries_within(&c->open, 0, acked.seq)) != NULL) acknowledge(c, d));
 	c->floor = c->open.open == 0 ? c->delivered : acked;
 	consumer_changed(c, 0);
 }
@@ -95,7 +95,9 @@ consumer_await(struct js_consumer *c, struct delivery *d, int64_t since_wall)
 	deliveries_unqueue(&c->open, d);
 	d->at = later(since_wall, c->js->now - c->js->wall);
 	consumer_changed(c, d->seq);
-	if ((deadline = consumer_deadline(c, d)) < c->overdue_at) {
+	deadline = consumer_deadline(c, d);
+	c->overdue.next = earlier_of(c->overdue.next, deadline);
+	if (deadline < c->overdue_at) {
 		c->overdue_at = deadline;
 		consumer_due(c, deadline > c->js->now ? deadline : c->js->now + 1);
 	}
@@ -268,6 +270,33 @@ cut_verb(struct str *text, struct str verb)
 	return (true);
 }
 
+/* Under ack_policy all, acknowledges the older deliveries in parts.  false: the rest in a later turn. */
+static bool
+settle_older(struct js_consumer *c, const struct ack_subject *a)
+{
+	while (c->open.open > ACK_PART && a->seq < c->next_seq && a->number > c->floor.number) {
+		struct delivery *d = deliveries_from(&c->open, 0);
+		uint32_t before = c->open.open;
+
+		for (unsigned n = 1; n < ACK_PART; n++)
+			d = deliveries_after(&c->open, d);
+		if (d->seq >= a->seq || consumer_propose_ack(c, ACK_UP_TO, (struct position){ d->number, d->seq }) != 0 ||
+		    c->open.open == before)
+			break;
+		steps_take(ACK_PART);
+		if (steps_spent() || js_stream_is_busy(c->stream) || !lane_has_room(c->stream->lane, 0))
+			return (false);
+	}
+	return (true);
+}
+
+static bool
+settles(struct str body)
+{
+	return (body.n == 0 || str_eq(body, STR("+ACK")) || str_eq(body, STR("+OK")) ||
+	    str_starts(body, STR("+NXT")) || str_starts(body, STR("+TERM")));
+}
+
 void
 consumer_take_ack(struct request *rq, void *consumer)
 {
@@ -278,6 +307,11 @@ consumer_take_ack(struct request *rq, void *consumer)
 
 	if (!ack_subject_read(rq->msg.subject, &a)) {
 		request_no_responders(rq);
+		return;
+	}
+	consumer_at_work(c, WORK_REQUEST);
+	if (c->config->ack_policy == ACK_ALL && settles(body) && !settle_older(c, &a)) {
+		rq->deferred = true;
 		return;
 	}
 	c->active_at = c->js->now;
@@ -311,31 +345,38 @@ time_out(struct js_consumer *c, struct delivery *d)
 	    consumer_propose_ack(c, ACK_REDELIVER, (struct position){ d->number, d->seq }) == 0);
 }
 
-/* Returns the next deadline. */
+/* One slice of the search.  Returns when the next slice or search is due. */
 static int64_t
 time_out_overdue(struct js_consumer *c)
 {
-	int64_t next = TIMER_NEVER;
+	struct delivery *d = deliveries_from(&c->open, c->overdue.from);
+	int64_t soonest = c->js->now + (int64_t)(c->open.end - c->open.first) * SEARCH_GAP_NS;
 
-	for (struct delivery *d = deliveries_from(&c->open, 0); d != NULL;
-	     d = deliveries_after(&c->open, d)) {
+	if (c->overdue.from == 0)
+		c->overdue.next = TIMER_NEVER;
+	for (; d != NULL; d = deliveries_after(&c->open, d)) {
 		int64_t deadline = d->given_up || d->queued ? TIMER_NEVER : consumer_deadline(c, d);
 
+		c->overdue.from = d->seq;
 		if (deadline > c->js->now)
-			next = earlier_of(next, deadline);
+			c->overdue.next = earlier_of(c->overdue.next, deadline);
 		else if (!time_out(c, d))
 			return (c->js->now + BUSY_RETRY_NS);
+		steps_take(1);
+		if (steps_spent()) {
+			c->overdue.from++;
+			return (c->js->now + 1);
+		}
 	}
-	return (next);
+	c->overdue.from = 0;
+	return (c->overdue.next > soonest ? c->overdue.next : soonest);
 }
 
 void
 consumer_tend_deliveries(struct js_consumer *c)
 {
-	int64_t soonest = c->js->now + (int64_t)(c->open.end - c->open.first) * SEARCH_GAP_NS;
-
-	if (c->overdue_at <= c->js->now && (c->overdue_at = time_out_overdue(c)) < soonest)
-		c->overdue_at = soonest;
+	if (c->overdue_at <= c->js->now)
+		c->overdue_at = time_out_overdue(c);
 	consumer_due(c, c->overdue_at);
 }
 

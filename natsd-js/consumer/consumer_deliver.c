@@ -161,7 +161,7 @@ consumer_serve(struct js_consumer *c)
 	if (consumer_pause_left(c) > 0)
 		return (NEXT_NONE);
 	for (unsigned n = 0; push ? consumer_push_ready(c) : c->waiting > 0; n++) {
-		if (n == TURN_MESSAGES || !lane_has_room(c->stream->lane, 0))
+		if (n == TURN_MESSAGES || (n > 0 && steps_spent()) || !lane_has_room(c->stream->lane, 0))
 			return (postpone(c, c->js->now + 1));
 		if (c->group != NULL && !group_has_room(c->group))
 			return (postpone(c, c->js->now + BUSY_RETRY_NS));

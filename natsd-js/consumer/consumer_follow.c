@@ -24,7 +24,10 @@ see(void *arg, void *item)
 	uint64_t seq = *(uint64_t *)arg;
 
 	if (first_visit(c) && seq >= c->next_seq) {
+		steps_take(1);
 		c->left++;
+		if (seq - c->left_stored_at >= COUNT_KEPT_EVERY)
+			consumer_keep_count(c);
 		if (c->skip_to == UINT64_MAX)
 			c->skip_to = seq;
 		if (!c->limited)
@@ -37,7 +40,7 @@ void
 consumers_see(struct js_stream *s, uint64_t seq, struct str subject)
 {
 	s->searches++;
-	(void)filter_tree_match(&s->filters, subject, see, &seq);
+	STEPS_UNIT((void)filter_tree_match(&s->filters, subject, see, &seq));
 }
 
 /* ---- removals ---- */
@@ -66,6 +69,13 @@ compare_seqs(const void *a, const void *b)
 	return ((x > y) - (x < y));
 }
 
+static void
+lose_pending(struct js_consumer *c, uint64_t seq)
+{
+	c->left--;
+	c->counted.left -= seq <= c->counted.upto;
+}
+
 static bool
 lose_one(void *arg, void *item)
 {
@@ -79,7 +89,7 @@ lose_one(void *arg, void *item)
 		lose_deliveries(c, seq, seq);
 	else if (seq > l->resume ||
 	    (l->count > 0 && bsearch(&seq, l->seqs, l->count, sizeof(seq), compare_seqs) != NULL))
-		c->left--;
+		lose_pending(c, seq);
 	return (true);
 }
 
@@ -94,8 +104,10 @@ consumers_lose(struct js_stream *s, uint64_t first, uint64_t last, struct str su
 		return;
 	}
 	NAME_LIST_FOREACH(c, &s->consumers) {
-		if (last >= c->next_seq && last >= c->skip_to)
+		if (last >= c->next_seq && last >= c->skip_to) {
 			c->left_known = false;
+			c->counted.upto = 0;
+		}
 		lose_deliveries(c, first, last);
 	}
 }
@@ -158,8 +170,8 @@ skip_purged(void *arg, void *item)
 }
 
 void
-consumers_purged(struct js_stream *s, struct str filter)
+consumers_purged(struct js_stream *s, struct str filter, bool complete)
 {
 	(void)filter_tree_overlap(&s->filters, filter.n > 0 ? filter : STR(">"), skip_purged,
-	    &(struct purged){ .filter = filter });
+	    &(struct purged){ .filter = filter, .first = complete ? stream_last_seq(s->stored) + 1 : 0 });
 }

@@ -31,10 +31,19 @@ write_group(struct json_out *j, const struct js_consumer *c)
 	json_array_end(j);
 }
 
+/* While a follower counts, its position stands still. */
+bool
+consumer_info_is_ready(struct js_consumer *c)
+{
+	if (c->count_timer.place == 0)
+		(void)consumer_show_ledger(c, true);
+	return (consumer_count(c));
+}
+
 void
 consumer_info_write(struct json_out *j, struct js_consumer *c, enum consumer_info_config config)
 {
-	const struct deliveries *open = consumer_show_ledger(c);
+	const struct deliveries *open = consumer_show_ledger(c, false);
 	int64_t pause_left = consumer_pause_left(c);
 
 	json_kstr(j, "stream_name", c->stream->name);
@@ -42,7 +51,7 @@ consumer_info_write(struct json_out *j, struct js_consumer *c, enum consumer_inf
 	json_ktime(j, "created", (struct wall){ .ns = c->created_wall }, false);
 	if (config != CONFIG_NONE) {
 		json_key(j, "config");
-		consumer_config_write(j, c->config, config == CONFIG_WITH_VERSIONS);
+		STEPS_UNIT(consumer_config_write(j, c->config, config == CONFIG_WITH_VERSIONS));
 	}
 	write_position(j, "delivered", &c->delivered, c->delivered_wall);
 	write_position(j, "ack_floor", &c->floor, c->acked_wall);

@@ -2,7 +2,7 @@
  * A consumer in the small state of its stream; natsd-js/store/FORMAT has the bytes.
  *
  *	consumer/<name>		id, creation time, configuration
- *	cursor/<id>		its position and its pin
+ *	cursor/<id>		its position, its pin, and the count of a long backlog
  *	open/<id><chunk>	the open deliveries among CHUNK sequences
  *	pull/<id><ticket>	a waiting request
  *
@@ -20,7 +20,8 @@
 
 #define CHUNK 64u
 #define OPEN_BYTES 26u
-#define CURSOR_BYTES (11 * 8 + 2 + NAME_LONG)
+#define CURSOR_BYTES (11 * 8 + 2 + NAME_LONG + 4 * 8)
+#define BACKLOG_LONG 1024u /* sequences */
 #define PULL_BYTES (8 * 8 + 2 + 2 + NAME_LONG + 2) /* and the reply subject */
 
 enum { OPEN_GIVEN_UP = 1, OPEN_UNSEEN = 2 };
@@ -81,7 +82,7 @@ config_put(struct stream *stored, const struct js_consumer *c, uint64_t epoch, s
 	wr_u64(&out, (uint64_t)c->created_wall);
 	wr_u64(&out, c->config->mem_storage || c->config->direct ? epoch : 0);
 	must(buf_add(&value, head, sizeof(head)));
-	must(consumer_config_encode(&value, c->config));
+	STEPS_UNIT(must(consumer_config_encode(&value, c->config)));
 	r = stream_put(stored, config_key(key, c->name), buf_str(&value), err);
 	buf_free(&value);
 	return (r);
@@ -113,6 +114,48 @@ consumer_record_delete(struct proposal *p, struct api_failure *why)
 
 /* ---- the cursor ---- */
 
+static bool
+keeps_count(const struct js_consumer *c)
+{
+	return (c->left_known && c->filters_hash != 0 && c->lasts.resume == 0 && c->stream->stored != NULL &&
+	    c->next_seq + BACKLOG_LONG <= stream_last_seq(c->stream->stored));
+}
+
+/* It grows with every removal. */
+static uint64_t
+sequences_without_message(const struct stream *stored)
+{
+	return (stream_last_seq(stored) - stream_messages(stored));
+}
+
+static void
+count_encode(struct wr *out, const struct js_consumer *c)
+{
+	wr_u64(out, c->filters_hash);
+	wr_u64(out, consumer_left(c));
+	wr_u64(out, stream_last_seq(c->stream->stored));
+	wr_u64(out, sequences_without_message(c->stream->stored));
+}
+
+/* It holds if none of the counted messages can have been removed since. */
+static void
+count_decode(struct js_consumer *c, struct rd *in)
+{
+	uint64_t filters = rd_u64(in), left = rd_u64(in), upto = rd_u64(in), unused = rd_u64(in), live;
+	struct stream *stored = c->stream->stored;
+	struct err err;
+
+	if (in->short_ || filters != c->filters_hash || upto < c->next_seq || upto > stream_last_seq(stored) ||
+	    left > upto)
+		return;
+	if (unused == sequences_without_message(stored) ||
+	    (stream_count_range(stored, c->next_seq, upto, &live, &err) == STORE_OK &&
+	    live == upto - c->next_seq + 1)) {
+		c->counted.upto = c->left_stored_at = upto;
+		c->counted.left = c->left = (int64_t)left;
+	}
+}
+
 static struct str
 cursor_encode(const struct js_consumer *c, char bytes[CURSOR_BYTES])
 {
@@ -125,12 +168,17 @@ cursor_encode(const struct js_consumer *c, char bytes[CURSOR_BYTES])
 	for (size_t i = 0; i < sizeof(numbers) / sizeof(*numbers); i++)
 		wr_u64(&out, numbers[i]);
 	wr_str16(&out, str_of(c->pin.id));
+	if (keeps_count(c))
+		count_encode(&out, c);
 	return (written(bytes, &out));
 }
 
 static bool
 cursor_decode(struct js_consumer *c, uint64_t number, struct rd *in)
 {
+	struct pin pin;
+	uint64_t epoch;
+
 	(void)number;
 	c->next_seq = rd_u64(in);
 	c->lasts.resume = rd_u64(in);
@@ -140,11 +188,13 @@ cursor_decode(struct js_consumer *c, uint64_t number, struct rd *in)
 	c->floor.seq = rd_u64(in);
 	c->delivered_wall = (int64_t)rd_u64(in);
 	c->acked_wall = (int64_t)rd_u64(in);
-	if (rd_u64(in) == epoch_of(c->stream)) {
-		c->pin.since_wall = (int64_t)rd_u64(in);
-		c->pin.until = (int64_t)rd_u64(in);
-		str_terminate(c->pin.id, sizeof(c->pin.id), rd_str16(in));
-	}
+	epoch = rd_u64(in);
+	pin.since_wall = (int64_t)rd_u64(in);
+	pin.until = (int64_t)rd_u64(in);
+	str_terminate(pin.id, sizeof(pin.id), rd_str16(in));
+	if (epoch == epoch_of(c->stream))
+		c->pin = pin;
+	count_decode(c, in);
 	return (true);
 }
 
@@ -241,7 +291,7 @@ pull_decode(struct js_consumer *c, uint64_t id, struct rd *in)
 		&p.min_pending, &p.min_ack_pending };
 	unsigned flags;
 
-	if (rd_u64(in) != epoch_of(c->stream))
+	if (rd_u64(in) != epoch_of(c->stream) || c->offline != NULL)
 		return (false);
 	p.turn = rd_u64(in);
 	for (size_t i = 0; i < sizeof(numbers) / sizeof(*numbers); i++)
@@ -330,6 +380,23 @@ consumer_changed(struct js_consumer *c, uint64_t seq)
 		must(buf_add(&c->chunks, &chunk, sizeof(chunk)));
 		lane_dirty(c->stream->lane, &c->dirty, CHUNK * OPEN_BYTES + STORE_CHANGE_BYTES);
 	}
+}
+
+void
+consumer_keep_count(struct js_consumer *c)
+{
+	c->left_stored_at = stream_last_seq(c->stream->stored);
+	if (keeps_count(c) && stream_fenced(c->stream->stored) == NULL)
+		consumer_changed(c, 0);
+}
+
+void
+consumers_keep_counts(struct js_stream *s)
+{
+	struct js_consumer *c;
+
+	NAME_LIST_FOREACH(c, &s->consumers)
+		consumer_keep_count(c);
 }
 
 void

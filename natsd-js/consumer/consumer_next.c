@@ -6,6 +6,7 @@
 #include "common/json/json_when.h"
 #include "natsd-js/consumer/consumer.h"
 #include "natsd-js/replica/replica.h"
+#include "natsd-js/stream/task.h"
 
 #define READ_RETRY_NS (250 * NS_PER_MS)
 
@@ -17,18 +18,25 @@ filter_of(struct js_consumer *c)
 
 	if (c->filter == NULL) {
 		filters = consumer_filters(c->config, &n);
-		c->filter = must_have(stream_filter_new(c->stream->stored, filters, n));
+		STEPS_UNIT(c->filter = must_have(stream_filter_new(c->stream->stored, filters, n)));
 	}
 	return (c->filter);
 }
 
 void
+consumer_recount(struct js_consumer *c)
+{
+	c->skip_to = c->counted.upto = 0;
+	c->left_known = false;
+}
+
+void
 consumer_drop_filter(struct js_consumer *c)
 {
-	stream_filter_free(c->filter);
+	timer_stop(&c->stream->lane->background, &c->count_timer);
+	STEPS_UNIT(stream_filter_free(c->filter));
 	c->filter = NULL;
-	c->skip_to = 0;
-	c->left_known = false;
+	consumer_recount(c);
 }
 
 void
@@ -49,39 +57,91 @@ set_lasts(struct js_consumer *c, uint64_t resume)
 	c->lasts = (struct lasts){ .resume = resume };
 }
 
-static bool
-list_lasts(struct js_consumer *c)
+static enum store_result
+list_lasts(struct js_consumer *c, struct err *err)
 {
 	struct lasts *l = &c->lasts;
+	enum store_result r;
 	struct stream_lasts found;
-	struct err err;
+	size_t low = 0, high;
 
 	set_lasts(c, l->resume);
-	if (stream_lasts(filter_of(c), l->resume, SIZE_MAX, &found, &err) != STORE_OK)
-		return (false);
+	if ((r = stream_lasts(filter_of(c), l->resume, SIZE_MAX, &found, err)) != STORE_OK)
+		return (r);
 	l->seqs = found.seqs;
-	l->count = (unsigned)found.count;
-	while (l->at < l->count && l->seqs[l->at] < c->next_seq)
-		l->at++;
-	return (true);
+	for (high = found.count; low < high;) {
+		size_t mid = low + (high - low) / 2;
+
+		if (l->seqs[mid] < c->next_seq)
+			low = mid + 1;
+		else
+			high = mid;
+	}
+	l->count = (uint32_t)found.count;
+	l->at = (uint32_t)low;
+	c->counted.upto = l->resume;
+	c->counted.left = l->count - l->at;
+	return (STORE_OK);
 }
 
 /* After a read error the count stays unknown, and the last one is shown. */
-uint64_t
-consumer_left(struct js_consumer *c)
+static enum store_result
+count_slice(struct js_consumer *c)
 {
-	uint64_t from = c->lasts.resume >= c->next_seq ? c->lasts.resume + 1 : c->next_seq;
-	struct filter_state found = { .messages = 0 };
+	struct filter_state found;
+	enum store_result r;
 	struct err err;
 
-	if (!c->left_known && (c->lasts.resume == 0 || list_lasts(c)) &&
-	    stream_filtered(filter_of(c), from, &found, &err) == STORE_OK) {
-		c->left = (int64_t)found.messages + (c->lasts.count - c->lasts.at);
-		c->left_known = true;
-		if (c->left == 0)
-			c->skip_to = UINT64_MAX;
+	if (c->left_known)
+		return (STORE_OK);
+	if (c->counted.upto == 0 && c->lasts.resume != 0 && (r = list_lasts(c, &err)) != STORE_OK)
+		return (r);
+	r = stream_filtered(filter_of(c), c->counted.upto >= c->next_seq ? c->counted.upto + 1 : c->next_seq,
+	    &found, &err);
+	if (r != STORE_OK)
+		return (r);
+	c->left = (int64_t)found.messages + (c->counted.upto != 0 ? c->counted.left : 0);
+	c->left_known = true;
+	if (c->left == 0)
+		c->skip_to = UINT64_MAX;
+	return (STORE_OK);
+}
+
+static void
+on_count(struct timer *t)
+{
+	struct js_consumer *c = OWNER_OF(t, struct js_consumer, count_timer);
+
+	consumer_at_work(c, WORK_TIMER);
+	if (count_slice(c) == STORE_BUSY) {
+		timer_set(&c->stream->lane->background, t, c->js->now + 1);
+		return;
 	}
-	return (c->left < 0 ? 0 : (uint64_t)c->left);
+	consumer_keep_count(c);
+	consumer_wake(c);
+}
+
+bool
+consumer_count(struct js_consumer *c)
+{
+	if (c->left_known || c->offline != NULL)
+		return (true);
+	if (!steps_spent() && count_slice(c) != STORE_BUSY)
+		return (true);
+	c->count_timer.fire = on_count;
+	timer_advance(&c->stream->lane->background, &c->count_timer, c->js->now);
+	return (false);
+}
+
+bool
+consumer_count_for_reply(struct js_consumer *c)
+{
+	bool known = consumer_count(c);
+
+	if (known && c->held_until != 0)
+		consumer_wake(c);
+	c->held_until = known ? 0 : c->js->now + REPLY_HOLD_NS;
+	return (known);
 }
 
 /* ---- where it begins ---- */
@@ -95,65 +155,86 @@ is_filtered(const struct js_consumer *c)
 	return (n > 0);
 }
 
-static uint64_t
-seq_at_start_time(struct js_consumer *c, uint64_t last)
+/* These set *seq unless they return STORE_BUSY.  After an error the consumer starts at the first message. */
+static enum store_result
+find_start_time(struct js_consumer *c, uint64_t last, uint64_t *seq)
 {
-	int64_t time = json_when_ns(&c->config->opt_start_time);
+	enum store_result r = STORE_NONE;
 	struct store_message m;
 	struct err err;
-	uint64_t seq;
 
-	if (stream_at_time(c->stream->stored, time, &seq, &err) != STORE_OK)
-		return (0);
-	if (is_filtered(c) && stream_next(filter_of(c), seq, &m, &err) == STORE_OK && m.seq < last)
-		return (m.seq);
-	return (seq);
+	if (stream_at_time(c->stream->stored, json_when_ns(&c->config->opt_start_time), seq, &err) != STORE_OK)
+		*seq = 0;
+	else if (is_filtered(c) && (r = stream_next(filter_of(c), *seq, &m, &err)) == STORE_OK && m.seq < last)
+		*seq = m.seq;
+	return (r);
 }
 
-static uint64_t
-seq_of_last(struct js_consumer *c, uint64_t last)
+static enum store_result
+find_last(struct js_consumer *c, uint64_t last, uint64_t *seq)
 {
-	struct filter_state found = { .last_seq = 0 };
+	struct filter_state found = { .last_seq = last };
 	struct err err;
+	enum store_result r = is_filtered(c) ? stream_filtered(filter_of(c), 0, &found, &err) : STORE_OK;
 
-	if (!is_filtered(c))
-		return (last);
-	(void)stream_filtered(filter_of(c), 0, &found, &err);
-	return (found.last_seq);
+	*seq = r == STORE_OK ? found.last_seq : 0;
+	return (r);
 }
 
-static uint64_t
-first_seq(struct js_consumer *c, uint64_t last)
+static enum store_result
+find_first_listed(struct js_consumer *c, uint64_t last, uint64_t *seq)
+{
+	enum store_result r = count_slice(c);
+
+	if (r == STORE_OK)
+		*seq = c->lasts.count > 0 ? c->lasts.seqs[0] : last;
+	return (r);
+}
+
+static void
+start_at(struct js_consumer *c, uint64_t seq)
+{
+	c->next_seq = seq;
+	c->delivered = c->floor = (struct position){ .seq = seq - 1 };
+	consumer_changed(c, 0);
+}
+
+bool
+consumer_find_start(struct js_consumer *c)
 {
 	uint64_t seq = c->config->opt_start_seq, first = stream_first_seq(c->stream->stored);
+	uint64_t last = stream_last_seq(c->stream->stored);
+	enum store_result r = STORE_OK;
 
 	if (c->config->deliver_policy == DELIVER_LAST)
-		seq = seq_of_last(c, last);
+		r = find_last(c, last, &seq);
 	else if (c->config->deliver_policy == DELIVER_NEW)
 		seq = last + 1;
 	else if (c->config->deliver_policy == DELIVER_BY_START_TIME)
-		seq = seq_at_start_time(c, last);
-	else if (c->lasts.resume != 0 && consumer_left(c) > 0)
-		seq = c->lasts.seqs[0];
-	else if (c->lasts.resume != 0 && c->left_known)
-		seq = last;
-	return (seq > first ? seq : first > 0 ? first : 1);
+		r = find_start_time(c, last, &seq);
+	else if (c->lasts.resume != 0)
+		r = find_first_listed(c, last, &seq);
+	if (r == STORE_BUSY)
+		return (false);
+	if (c->lasts.resume == 0)
+		consumer_recount(c); /* a report may have counted from the first message */
+	start_at(c, seq > first ? seq : first > 0 ? first : 1);
+	return (true);
 }
 
 void
 consumer_seek(struct js_consumer *c, uint64_t seq)
 {
-	uint64_t last = stream_last_seq(c->stream->stored);
 	bool listed = c->config->deliver_policy == DELIVER_LAST_PER_SUBJECT &&
 	    c->stream->config->max_msgs_per_subject != 1;
 
-	set_lasts(c, listed ? last : 0);
-	c->skip_to = 0;
-	c->left_known = c->limited = false;
-	c->next_seq = seq != 0 ? seq : first_seq(c, last);
-	c->delivered = c->floor = (struct position){ .seq = c->next_seq - 1 };
+	set_lasts(c, listed ? stream_last_seq(c->stream->stored) : 0);
+	consumer_recount(c);
+	c->limited = false;
 	c->delivered_wall = c->acked_wall = 0;
-	consumer_changed(c, 0);
+	start_at(c, seq != 0 ? seq : 1);
+	if (seq == 0)
+		task_find_start(c);
 }
 
 /* ---- the next one ---- */
@@ -166,7 +247,7 @@ next_redelivery(struct js_consumer *c, struct next_message *next, struct err *er
 
 	while ((d = deliveries_peek(&c->open)) != NULL) {
 		if (consumer_is_last_attempt(c, d)) {
-			if (!consumer_exhaust(c, d))
+			if (!consumer_exhaust(c, d) || steps_spent())
 				return (STORE_BUSY);
 			continue;
 		}
@@ -176,6 +257,8 @@ next_redelivery(struct js_consumer *c, struct next_message *next, struct err *er
 		if ((r = stream_load(c->stream->stored, d->seq, &next->m, err)) != STORE_NONE)
 			return (r);
 		consumer_lose_delivery(c, d);
+		if (steps_spent())
+			return (STORE_BUSY);
 	}
 	return (STORE_NONE);
 }
@@ -188,10 +271,16 @@ next_listed(struct js_consumer *c, struct store_message *m, struct err *err)
 
 	if (!c->left_known)
 		return (STORE_ERROR); /* the list could not be made */
-	for (; l->at < l->count; l->at++)
-		if (l->seqs[l->at] >= c->next_seq &&
-		    (r = stream_load(c->stream->stored, l->seqs[l->at], m, err)) != STORE_NONE)
+	for (; l->at < l->count; l->at++) {
+		if (l->seqs[l->at] < c->next_seq)
+			continue;
+		if ((r = stream_load(c->stream->stored, l->seqs[l->at], m, err)) != STORE_NONE)
 			return (r);
+		if (steps_spent()) {
+			l->at++;
+			return (STORE_BUSY);
+		}
+	}
 	if (c->next_seq <= l->resume)
 		c->next_seq = l->resume + 1;
 	set_lasts(c, 0);
@@ -229,6 +318,12 @@ consumer_next(struct js_consumer *c, struct next_message *next)
 	enum store_result r;
 	struct err err;
 
+	if (!consumer_count(c))
+		return (NEXT_LATER);
+	if (c->held_until > c->js->now) {
+		consumer_due(c, c->held_until);
+		return (NEXT_LATER);
+	}
 	next->left = consumer_left(c);
 	if ((r = next_redelivery(c, next, &err)) == STORE_NONE) {
 		if (most > 0 && c->open.open >= most)
@@ -240,6 +335,6 @@ consumer_next(struct js_consumer *c, struct next_message *next)
 	if (r == STORE_OK || r == STORE_NONE)
 		return (r == STORE_OK ? NEXT_MESSAGE : NEXT_NONE);
 	/* What cannot be read is not skipped: the store reports it as lost if it is. */
-	consumer_due(c, c->js->now + (r == STORE_ERROR ? READ_RETRY_NS : BUSY_RETRY_NS));
+	consumer_due(c, c->js->now + (r == STORE_ERROR ? READ_RETRY_NS : steps_spent() ? 1 : BUSY_RETRY_NS));
 	return (NEXT_LATER);
 }

@@ -287,10 +287,12 @@ check_limits(const struct consumer_config *c, const struct pull_body *q, struct 
 static int
 check_no_wait(struct js_consumer *c, const struct pull_body *q, struct err *status)
 {
-	uint64_t available = consumer_left(c) + c->open.queued, promised = 0;
+	uint64_t available, promised = 0;
 	const struct pull *p;
 
-	if (available == 0)
+	if (!consumer_count(c))
+		return (0); /* it waits for the count, and ends then if nothing is left */
+	if ((available = consumer_left(c) + c->open.queued) == 0)
 		return (q->expires == 0 ? err_set(status, "404 No Messages") : 0);
 	TAILQ_FOREACH(p, &c->pulls, link)
 		if (p->batch > 0 && (promised += (uint64_t)p->batch) > available)

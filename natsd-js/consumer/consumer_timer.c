@@ -89,6 +89,7 @@ on_timer(struct timer *t)
 		consumer_due(c, c->js->now + BUSY_RETRY_NS);
 		return;
 	}
+	consumer_at_work(c, WORK_TIMER);
 	if (!t->local)
 		t->local = consumer_exhaust_policy(c->config) != EXHAUST_DEAD_LETTER;
 	tend_pause(c);
@@ -98,7 +99,7 @@ on_timer(struct timer *t)
 	if (consumer_is_push(c->config))
 		consumer_tend_push(c);
 	else
-		consumer_tend_pulls(c, stopped == NEXT_NONE);
+		STEPS_UNIT(consumer_tend_pulls(c, stopped == NEXT_NONE));
 	tend_inactivity(c); /* last: it may free the consumer */
 }
 

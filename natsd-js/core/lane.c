@@ -5,7 +5,7 @@
 #include "natsd-js/core/must.h"
 
 #define BACKLOG_MAX ((uint64_t)8 << 20) /* bytes in the outbox at which new work waits */
-#define TIMERS_PER_TURN 256u
+#define TIMER_STEPS 8u
 #define STORE_TURN_NS (100 * NS_PER_MS) /* the store needs a turn this often */
 
 /* ---- opening ---- */
@@ -30,6 +30,18 @@ on_failed_write(void *arg, uint64_t uid, uint64_t seq)
 }
 
 static void
+on_opening(void *arg, uint64_t uid)
+{
+	const struct lane *l = arg;
+
+	if (uid == 0)
+		blame_nobody();
+	else
+		blame_note(blame_key_of_file(l->index, uid), WORK_LOAD);
+	hub_progress(l->hub);
+}
+
+static void
 lane_free(struct lane *first)
 {
 	struct lane *l;
@@ -40,6 +52,7 @@ lane_free(struct lane *first)
 	buf_free(&first->failed);
 	LANE_FOREACH(l, first) {
 		timers_free(&l->timers);
+		timers_free(&l->background);
 		buf_free(&l->scratch);
 		buf_free(&l->pinned);
 		buf_free(&l->held);
@@ -53,6 +66,7 @@ lane_open(struct hub *hub, unsigned index, struct disk *disk, struct store_optio
 {
 	unsigned owners = options.owners > 0 ? options.owners : 1;
 	struct lane *l = must_alloc(owners * sizeof(*l));
+	uint64_t closed[BLAME_SUSPECTS];
 
 	for (unsigned i = 0; i < owners; i++) {
 		l[i] = (struct lane){ .hub = hub, .index = index, .owner = i, .owners = owners,
@@ -65,7 +79,10 @@ lane_open(struct hub *hub, unsigned index, struct disk *disk, struct store_optio
 	options.journal.joint = owners > 1;
 	options.report = on_report;
 	options.failed = on_failed_write;
+	options.opening = on_opening;
 	options.arg = l;
+	options.closed = closed;
+	options.closed_count = blame_files(index, closed);
 	if (outbox_attach(&l->outbox, memory, bytes, err) != 0 ||
 	    (l->store = store_open(disk, &options, err)) == NULL ||
 	    outbox_recover(&l->outbox, store_marked(l->store, l->outbox.epoch), err) != 0) {
@@ -144,15 +161,31 @@ lane_flush(struct lane *l)
 	l->dirty_bytes = 0;
 }
 
+static void
+fire(struct lane *l, struct timers *timers, int64_t now)
+{
+	while (timers_next(timers) <= now && !steps_spent() && lane_has_room(l, 0) &&
+	    (!l->forked || timers_next_is_local(timers))) {
+		uint64_t phase = steps_begin_item();
+
+		steps_take(TIMER_STEPS);
+		timers_fire(timers);
+		steps_end_item(phase);
+		if (!l->forked)
+			blame_nobody();
+	}
+}
+
 void
 lane_fire_timers(struct lane *l, int64_t now)
 {
-	for (unsigned n = 0; n < TIMERS_PER_TURN; n++) {
-		if (timers_next(&l->timers) > now || !lane_has_room(l, 0) ||
-		    (l->forked && !timers_next_is_local(&l->timers)))
-			return;
-		timers_fire(&l->timers);
-	}
+	fire(l, &l->timers, now);
+}
+
+void
+lane_fire_background(struct lane *l, int64_t now)
+{
+	fire(l, &l->background, now);
 }
 
 void
@@ -259,10 +292,12 @@ lane_commit(struct lane *l, int64_t now)
 	note_durable(l);
 	if (l->in_flight.number == 0 && !may_wait(l, now)) {
 		l->submit_at = now + STORE_TURN_NS;
-		submit(l);
+		l->in_flight.since = now;
+		STEPS_UNIT(submit(l)); /* it writes what earlier slices have changed */
 		note_durable(l);
 	}
 	lane_send(l);
+	steps_begin_slice();
 	tend_stores(l, now);
 	if (now >= l->trim_at) {
 		outbox_trim(&l->outbox);
@@ -273,11 +308,13 @@ lane_commit(struct lane *l, int64_t now)
 static int64_t
 work_due(struct lane *l, int64_t now)
 {
-	int64_t at = timers_next(&l->timers);
+	int64_t at = earlier_of(timers_next(&l->timers), timers_next(&l->background));
 	struct mono expiry;
 
 	if (!lane_has_room(l, 0))
 		return (l->first->in_flight.number != 0 ? TIMER_NEVER : now + NS_PER_MS);
+	if (l->failure == NULL && l->first->in_flight.number == 0 && store_wants_checkpoint(l->store))
+		at = earlier_of(at, now + NS_PER_MS); /* preparing it takes several slices */
 	return (store_due_next(l->store, &expiry) ? earlier_of(at, expiry.ns) : at);
 }
 

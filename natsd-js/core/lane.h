@@ -22,7 +22,9 @@
 
 #include <sys/queue.h>
 
+#include "common/base/steps.h"
 #include "common/hub/hub.h"
+#include "natsd-js/core/blame.h"
 #include "natsd-js/core/notes.h"
 #include "natsd-js/core/outbox.h"
 #include "natsd-js/core/timer.h"
@@ -46,6 +48,7 @@ struct lane {
 	uint32_t large_bytes; /* the write of a larger record can fail by itself */
 	const char *failure;  /* why the journal cannot commit at present; NULL: it can */
 	struct timers timers; /* fired only while the commit has room */
+	struct timers background; /* long work that must not delay those; it has a slice of its own */
 
 	TAILQ_HEAD(, dirty) dirty;
 	size_t dirty_bytes;
@@ -63,6 +66,7 @@ struct lane {
 	struct {
 		uint64_t number; /* 0: none */
 		uint64_t outbox_end;
+		int64_t since;
 	} in_flight;
 
 	struct outbox outbox;
@@ -107,8 +111,17 @@ void lane_dirty(struct lane *, struct dirty *, size_t bytes);
 void lane_clean(struct lane *, struct dirty *);
 void lane_flush(struct lane *); /* all of it now */
 
-/* lane_fire_timers - those that are due, for a bounded time. */
+/* lane_fire_timers, lane_fire_background - those that are due, until the slice is spent. */
 void lane_fire_timers(struct lane *, int64_t now);
+void lane_fire_background(struct lane *, int64_t now);
+
+/* lane_is_stalled - its disk has not finished a commit for LANE_STALLED_NS. */
+#define LANE_STALLED_NS (5 * NS_PER_S)
+static inline bool
+lane_is_stalled(const struct lane *l, int64_t now)
+{
+	return (l->first->in_flight.number != 0 && now - l->first->in_flight.since > LANE_STALLED_NS);
+}
 
 /* lane_commit - ends a turn: submits the open commit if none is in flight, and sends the output of
  * those that are durable.  Never waits. */
@@ -150,6 +163,9 @@ void lane_use_notes(struct lane *, struct notes *, note_reader *read, void *arg)
 
 /* lane_finish - the request at that place has had its whole effect. */
 void lane_finish(struct lane *, const struct hub_place *);
+
+/* lane_progress - its output so far is done: the next process gets it with VERDICT_STORED and `number`. */
+void lane_progress(struct lane *, const struct hub_place *, uint64_t number);
 
 /*
  * lane_only_if - the next lane_publish counts only if the messages first..last of that stream were

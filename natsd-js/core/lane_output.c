@@ -10,7 +10,12 @@
 #include "natsd-js/core/lane.h"
 #include "natsd-js/core/must.h"
 
-enum { ENTRY_FINISHED = 0x8000, ENTRY_CONDITION, ENTRY_NOTE };
+enum { ENTRY_FINISHED = 0x8000, ENTRY_CONDITION, ENTRY_NOTE, ENTRY_PROGRESS };
+
+struct progress {
+	struct hub_place place;
+	uint64_t verdict;
+};
 
 #define HELD_KEPT_BYTES ((size_t)1 << 20)
 #define RESERVE_BYTES ((size_t)32 << 20) /* of the outbox, for entries that may not be dropped */
@@ -29,6 +34,7 @@ reserve(struct lane *l, uint16_t type, size_t bytes)
 	char *at;
 
 	l->entries++;
+	steps_take_bytes(bytes);
 	if (!l->forked)
 		return (outbox_append(&l->first->outbox, type, bytes));
 	at = must_have(buf_room(&l->held, sizeof(head) + bytes));
@@ -114,6 +120,14 @@ lane_finish(struct lane *l, const struct hub_place *place)
 }
 
 void
+lane_progress(struct lane *l, const struct hub_place *place, uint64_t number)
+{
+	struct progress p = { *place, verdict_make(VERDICT_STORED, number) };
+
+	memcpy(reserve(l, ENTRY_PROGRESS, sizeof(p)), &p, sizeof(p));
+}
+
+void
 lane_note(struct lane *l, struct str note)
 {
 	memcpy(reserve(l, ENTRY_NOTE, note.n), note.p, note.n);
@@ -148,6 +162,12 @@ lane_release_held(struct lane *l)
 
 /* ---- sending ---- */
 
+static void
+keep_progress(struct lane *l, const struct progress *p)
+{
+	hub_keep_verdict(l->hub, &p->place, p->verdict);
+}
+
 void
 lane_recover_output(struct lane *l)
 {
@@ -159,6 +179,8 @@ lane_recover_output(struct lane *l)
 		at = outbox_read(&l->outbox, at, &entry);
 		if (entry.type == ENTRY_FINISHED)
 			hub_finished_before(l->hub, (const void *)entry.body.p);
+		else if (entry.type == ENTRY_PROGRESS)
+			keep_progress(l, (const void *)entry.body.p);
 	}
 }
 
@@ -203,6 +225,9 @@ send_entry(struct lane *l)
 	if (entry.type == ENTRY_FINISHED) {
 		if (l->send_at >= l->recovered_end)
 			hub_finish(l->hub, (const void *)entry.body.p);
+	} else if (entry.type == ENTRY_PROGRESS) {
+		if (l->send_at >= l->recovered_end)
+			keep_progress(l, (const void *)entry.body.p);
 	} else if (entry.type == ENTRY_NOTE) {
 		if (l->notes != NULL)
 			notes_add(l->notes, entry.body);

@@ -4,7 +4,7 @@
 
 #include "natsd-js/cluster/cluster.h"
 
-#define ITEMS_PER_TURN 8192u
+#define ITEM_STEPS     2u
 #define CREDIT_BYTES   (GROUP_WINDOW_BYTES / 8)
 #define ENTRY_OVERHEAD 43u /* bytes of a log entry beside its items */
 #define COMPACT_AGE_NS (120 * NS_PER_S)
@@ -37,7 +37,7 @@ group_delete(struct jetstream *js, struct str name)
 static uint64_t
 lowest_id(const struct jetstream *js)
 {
-	return ((uint64_t)hub_life(js->hub) << 44);
+	return ((uint64_t)hub_life(js->hub) << GROUP_ID_LIFE_SHIFT);
 }
 
 void
@@ -174,7 +174,7 @@ group_move_traffic(struct group *g, uint32_t account)
 void
 group_compact_soon(struct group *g)
 {
-	if (g->compaction.index == 0)
+	if (g->compaction.index == 0 && !g->compaction.unfinished)
 		timer_advance(&g->lane->timers, &g->compaction.timer, g->js->now);
 }
 
@@ -205,9 +205,17 @@ plan_compaction(struct group *g)
 static void
 take_snapshot(struct group *g)
 {
-	g->compaction.state.len = 0;
-	if (g->applied.index == 0 || g->applied.items != 0 ||
-	    !g->ops->snapshot(g, &g->compaction.state))
+	enum snapshot_result r = SNAPSHOT_NOT_NOW;
+
+	if (!g->compaction.unfinished)
+		g->compaction.state.len = 0;
+	if (g->compaction.unfinished || (g->applied.index != 0 && g->applied.items == 0))
+		r = g->ops->snapshot(g, &g->compaction.state);
+	if ((g->compaction.unfinished = r == SNAPSHOT_UNFINISHED))
+		timer_set(&g->lane->timers, &g->compaction.timer, g->js->now + 1);
+	else if (fifo_size(&g->committed) > 0)
+		group_wake(g);
+	if (r != SNAPSHOT_TAKEN || g->applied.index == 0)
 		return;
 	g->compaction.entries = g->compaction.bytes = 0;
 	g->compaction.last_size = g->compaction.state.len;
@@ -274,7 +282,8 @@ apply_entry(struct group *g, uint64_t index, struct str items, unsigned *count)
 
 	for (; group_item_next(&in, &item.type, &item.bytes); (*count)++) {
 		item.own = group_is_next_own(g, &item);
-		if (!g->ops->apply(g, &item))
+		steps_take(ITEM_STEPS);
+		if ((*count > 0 && steps_spent()) || !g->ops->apply(g, &item))
 			return (false);
 		if (item.own)
 			group_confirm_own(g);
@@ -293,15 +302,13 @@ apply_entry(struct group *g, uint64_t index, struct str items, unsigned *count)
 static int64_t
 apply_committed(struct group *g)
 {
-	for (unsigned count = 0; fifo_size(&g->committed) > 0;) {
+	for (unsigned count = 0; fifo_size(&g->committed) > 0 && !g->compaction.unfinished;) {
 		struct rd in = fifo_peek(&g->committed);
 		uint64_t index = rd_u64(&in);
 
-		if (count >= ITEMS_PER_TURN)
-			return (g->js->now + 1);
 		if (!lane_has_room(js_memory_lane(g->js), 0) ||
 		    !apply_entry(g, index, rd_str32(&in), &count))
-			return (g->js->now + (count > 0 ? 1 : BUSY_RETRY_NS));
+			return (g->js->now + (count > 0 || steps_spent() ? 1 : BUSY_RETRY_NS));
 		fifo_drop_to(&g->committed, &in);
 	}
 	return (TIMER_NEVER);
@@ -314,7 +321,7 @@ on_apply(struct timer *t)
 
 	timer_set(&g->lane->timers, t, apply_committed(g));
 	if (!group_release_output(g))
-		timer_advance(&g->lane->timers, t, g->js->now + NS_PER_MS);
+		timer_advance(&g->lane->timers, t, g->js->now + (steps_spent() ? 1 : NS_PER_MS));
 	if (g->credit >= CREDIT_BYTES) {
 		group_command(g, GROUP_CREDIT, g->credit, STR_NONE);
 		g->credit = 0;
@@ -344,8 +351,7 @@ static void
 end_term(struct group *g, uint64_t next_leader)
 {
 	if (g->leading) {
-		(void)apply_committed(g);
-		(void)group_release_output(g);
+		STEPS_UNIT((void)apply_committed(g); (void)group_release_output(g)); /* its own proposals in flight */
 	}
 	group_drop_proposals(g);
 	if (next_leader != g->status.leader)
@@ -399,8 +405,7 @@ take_ready(struct cluster *cl, uint32_t life)
 		return;
 	cl->raft_life = life;
 	cl->prune_at = cl->js->now;
-	for (size_t i = 0; (g = id_table_next(&cl->groups, &i)) != NULL;)
-		send_open(g);
+	STEPS_UNIT(for (size_t i = 0; (g = id_table_next(&cl->groups, &i)) != NULL;) send_open(g));
 }
 
 void

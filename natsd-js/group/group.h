@@ -30,14 +30,20 @@ struct log_item {
 	bool own; /* this server proposed it in its present term */
 };
 
+enum snapshot_result {
+	SNAPSHOT_TAKEN,
+	SNAPSHOT_NOT_NOW,
+	SNAPSHOT_UNFINISHED, /* it is called again with the same buffer; nothing is applied meanwhile */
+};
+
 /* None of these may close the group. */
 struct group_ops {
 	/* apply - false: not now.  The item comes again soon, or after group_wake. */
 	bool (*apply)(struct group *, const struct log_item *);
 	/* changed - after a status, and after a round of items. */
 	void (*changed)(struct group *);
-	/* snapshot - appends the state at `applied`.  false: not now. */
-	bool (*snapshot)(struct group *, struct buf *);
+	/* snapshot - appends the state at `applied`. */
+	enum snapshot_result (*snapshot)(struct group *, struct buf *);
 };
 
 struct group {
@@ -81,6 +87,7 @@ struct group {
 	struct {
 		uint64_t entries, bytes; /* applied since the last snapshot */
 		size_t last_size;
+		bool unfinished;  /* ops->snapshot has to go on */
 		struct buf state; /* taken at `index`, and waiting for `commit` of the lane */
 		uint64_t index, commit;
 		uint64_t cut; /* of the store, likewise */

@@ -6,6 +6,7 @@
 #include "natsd-js/group/group.h"
 
 #define FRAME_BYTES   ((size_t)256 << 10) /* of proposals that are sent before the end of the turn */
+#define RELEASED_LEAST 64u /* messages, even if applying has spent the slice */
 #define IN_FLIGHT_MAX ((size_t)8 << 20)	  /* proposals and held output together */
 
 /* ---- proposals ---- */
@@ -105,7 +106,7 @@ group_resume_sending(struct group *g)
 	g->sending = true;
 	g->unsent = 0;
 	if (fifo_size(&g->pending) > 0)
-		send_in_frames(g, fifo_peek(&g->pending));
+		STEPS_UNIT(send_in_frames(g, fifo_peek(&g->pending)));
 	if (g->reads_confirmed < g->reads_asked)
 		group_command(g, GROUP_READ, g->reads_asked, STR_NONE);
 }
@@ -153,14 +154,14 @@ group_release_output(struct group *g)
 {
 	struct lane *lane = js_memory_lane(g->js);
 
-	while (fifo_size(&g->held) > 0) {
+	for (unsigned n = 0; fifo_size(&g->held) > 0; n++) {
 		struct rd in = fifo_peek(&g->held), frame;
 		struct frame_pub pub;
 		struct str bytes;
 
 		if (rd_u64(&in) > g->confirmed || rd_u64(&in) > g->reads_confirmed)
 			break;
-		if (!lane_has_room(lane, 0))
+		if (!lane_has_room(lane, 0) || (n >= RELEASED_LEAST && steps_spent()))
 			return (false);
 		bytes = rd_str32(&in);
 		frame = rd_of(bytes.p, bytes.n);

@@ -37,13 +37,23 @@ struct audit {
 	int64_t lost_at;      /* ... last at this time */
 };
 
+/* A slice is small enough for one turn. */
+static enum store_result
+read_digest(const struct replica *r, uint64_t first, uint64_t last, uint64_t *digest)
+{
+	enum store_result result;
+	struct err err;
+
+	STEPS_UNIT(result = stream_digest(r->stream->stored, first, last, digest, &err));
+	return (result);
+}
+
 static uint64_t
 digest_of(const struct replica *r, uint64_t first, uint64_t last)
 {
 	uint64_t digest;
-	struct err err;
 
-	return (stream_digest(r->stream->stored, first, last, &digest, &err) == STORE_OK ? digest : 0);
+	return (read_digest(r, first, last, &digest) == STORE_OK ? digest : 0);
 }
 
 /* ---- the other members ---- */
@@ -56,7 +66,6 @@ audit_take_request(struct request *rq, void *replica)
 	uint64_t asker = pick_u64(body, "digest"); /* once it has seen a difference */
 	struct replica *r = replica;
 	struct json_out j;
-	struct err err;
 
 	if (last - first >= SLICE_MAX || last > stream_last_seq(r->stream->stored))
 		return;
@@ -67,7 +76,7 @@ audit_take_request(struct request *rq, void *replica)
 	}
 	if (pick_bool(body, "outvoted") && !r->stepping_down)
 		replica_step_down(r, 0);
-	if (stream_digest(r->stream->stored, first, last, &digest, &err) != STORE_OK ||
+	if (read_digest(r, first, last, &digest) != STORE_OK ||
 	    stream_lost(r->stream->stored, false) > 0) {
 		replica_due(r, rq->js->now);
 		return;
@@ -163,14 +172,14 @@ repair(struct replica *r, uint64_t from)
 	struct err err;
 
 	s->repairing = true;
-	result = stream_truncate(s->stored, from - 1, &err);
+	STEPS_UNIT(result = stream_truncate(s->stored, from - 1, &err));
 	s->repairing = false;
 	if (result != STORE_OK)
 		return;
 	log_warn("JetStream " REPLICA_FMT " differs from its leader, and is fetched again from "
 	    "sequence %" PRIu64, REPLICA_ARG(r), from);
 	stream_forget_time(s->stored);
-	consumers_drop_filters(s);
+	js_stream_drop_filters(s);
 	js_stream_changed(s);
 	replica_replay(r);
 	/* If the log itself leads to the difference, the next repair must start behind it. */

@@ -13,7 +13,6 @@
 
 #define STALL_NS	   (5 * NS_PER_S)
 #define RETRY_NS	   NS_PER_S
-#define REMOVALS_PER_SLICE 4096u
 
 struct catchup {
 	struct stream_summary goal;
@@ -26,21 +25,23 @@ struct catchup {
 /* ---- removing ---- */
 
 static bool
-remove_range(struct js_stream *s, struct seq_range *range, unsigned *budget)
+remove_range(struct js_stream *s, struct seq_range *range)
 {
 	uint64_t end = range->first + range->count, seq, last;
+	enum store_result r;
 	struct err err;
 
-	while (stream_next_run(s->stored, range->first, &seq, &last, &err) == STORE_OK && seq < end) {
-		for (; seq <= last && seq < end; seq++, (*budget)--) {
-			*range = (struct seq_range){ seq, end - seq };
-			if (*budget == 0 || !lane_has_room(s->lane, 0) ||
-			    stream_remove(s->stored, seq, &err) == STORE_BUSY)
+	steps_take(1);
+	while ((r = stream_next_run(s->stored, range->first, &seq, &last, &err)) == STORE_OK && seq < end)
+		for (; seq <= last && seq < end; seq++) {
+			if (!lane_has_room(s->lane, 0) || stream_remove(s->stored, seq, &err) == STORE_BUSY)
+				return (false);
+			*range = (struct seq_range){ seq + 1, end - seq - 1 };
+			steps_take(1);
+			if (steps_spent())
 				return (false);
 		}
-		*range = (struct seq_range){ seq, end - seq };
-	}
-	return (true);
+	return (r != STORE_BUSY);
 }
 
 static bool
@@ -48,14 +49,14 @@ remove_deleted(struct js_stream *s, struct catchup *c)
 {
 	struct seq_range *ranges = (void *)c->goal.deleted.data;
 	size_t count = c->goal.deleted.len / sizeof(*ranges);
-	unsigned budget = REMOVALS_PER_SLICE;
 
 	if (js_stream_is_busy(s) || !lane_has_room(s->lane, 0))
 		return (false);
 	if (c->goal.first_seq > 1 && c->goal.first_seq > stream_first_seq(s->stored))
 		task_purge(s, &(struct proposed_purge){ .below = c->goal.first_seq });
-	while (!js_stream_is_busy(s) && c->range < count && remove_range(s, &ranges[c->range], &budget))
-		c->range++;
+	while (!js_stream_is_busy(s) && c->range < count && remove_range(s, &ranges[c->range]))
+		if (++c->range < count && steps_spent())
+			break;
 	js_stream_changed(s);
 	return (c->range == count && !js_stream_is_busy(s));
 }

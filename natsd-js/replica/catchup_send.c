@@ -12,7 +12,6 @@
 #include "natsd-js/replica/replica.h"
 
 #define WINDOW_BYTES	  ((uint64_t)2 << 20)
-#define MESSAGES_PER_TURN 1024u
 #define SILENCE_NS	  (10 * NS_PER_S)
 
 struct catchup_sender {
@@ -75,6 +74,8 @@ send_next(struct catchup_sender *x, struct stream_filter *all)
 	enum store_result found = stream_next(all, x->next, &m, &err);
 	uint64_t seq = found == STORE_OK && m.seq <= x->last ? m.seq : x->last + 1;
 
+	if (found == STORE_BUSY)
+		return (true);
 	if ((found != STORE_OK && found != STORE_NONE) || audit_awaits_repair(x->replica, x->next))
 		return (false);
 	if (seq > x->next)
@@ -105,7 +106,8 @@ on_timer(struct timer *t)
 	struct stream_filter *all = must_have(stream_filter_new(s->stored, NULL, 0));
 	bool good = s->js->now - x->heard_at < SILENCE_NS;
 
-	for (unsigned n = 0; good && n < MESSAGES_PER_TURN && x->next <= x->last && has_window(x); n++)
+	js_stream_at_work(s, WORK_TIMER);
+	while (good && !steps_spent() && x->next <= x->last && has_window(x))
 		good = send_next(x, all);
 	stream_filter_free(all);
 	if (good && x->next <= x->last) {

@@ -140,7 +140,7 @@ static void
 take_positions(struct js_consumer *c, const struct ledger *l)
 {
 	if (c->next_seq != l->delivered.seq + 1)
-		consumer_drop_filter(c);
+		consumer_recount(c);
 	c->delivered = l->delivered;
 	c->floor = l->floor;
 	c->next_seq = l->delivered.seq + 1;
@@ -164,16 +164,19 @@ consumer_take_ledger(struct js_consumer *c, struct ledger *l)
 		consumer_changed(c, d->seq);
 	}
 	c->overdue_at = 0;
+	c->overdue.from = 0;
 	consumer_changed(c, 0);
 }
 
 struct deliveries *
-consumer_show_ledger(struct js_consumer *c)
+consumer_show_ledger(struct js_consumer *c, bool move)
 {
 	if (c->group == NULL || !c->standby || !c->replica->ledger.started)
 		return (&c->open);
-	consumer_drop_deliveries(c);
-	take_positions(c, &c->replica->ledger);
+	if (move) {
+		consumer_drop_deliveries(c);
+		take_positions(c, &c->replica->ledger);
+	}
 	return (&c->replica->ledger.open);
 }
 
@@ -258,8 +261,9 @@ apply(struct group *g, const struct log_item *item)
 	struct err err;
 	int rc = 0;
 
+	consumer_at_work(r->consumer, WORK_APPLY);
 	if (item->type == ITEM_NORMAL)
-		rc = ledger_apply(&r->ledger, r->consumer->config, item->bytes, on_settled, r);
+		STEPS_UNIT(rc = ledger_apply(&r->ledger, r->consumer->config, item->bytes, on_settled, r));
 	else if (item->type == ITEM_SNAPSHOT)
 		rc = ledger_decode(&r->ledger, item->bytes);
 	if (rc != 0) {
@@ -294,14 +298,15 @@ changed(struct group *g)
 	replica_group_changed(r);
 }
 
-static bool
+static enum snapshot_result
 snapshot(struct group *g, struct buf *out)
 {
 	struct replica *r = OWNER_OF(g, struct replica, group);
 
+	consumer_at_work(r->consumer, WORK_APPLY);
 	if (r->ledger.started)
 		ledger_encode(&r->ledger, g->js->wall, out);
-	return (r->ledger.started);
+	return (r->ledger.started ? SNAPSHOT_TAKEN : SNAPSHOT_NOT_NOW);
 }
 
 const struct group_ops consumer_group_ops = { apply, changed, snapshot };

@@ -155,7 +155,7 @@ begin_term(struct replica *r, enum duty before)
 	if (r->consumer == NULL)
 		stream_log_lead(r);
 	else
-		consumer_log_lead(r);
+		STEPS_UNIT(consumer_log_lead(r));
 	if (before != DUTY_FOLLOW && !r->unlogged)
 		return;
 	log_info("JetStream cluster new leader for " REPLICA_FMT, REPLICA_ARG(r));
@@ -278,6 +278,7 @@ on_timer(struct timer *t)
 	struct replica *r = OWNER_OF(t, struct replica, timer);
 	int64_t now = r->stream->js->now;
 
+	replica_at_work(r, WORK_TIMER);
 	if (r->duty == DUTY_RESUME && now >= r->resume_until)
 		replica_set_duty(r, DUTY_FOLLOW);
 	else if (r->duty == DUTY_RESUME)
@@ -289,7 +290,7 @@ on_timer(struct timer *t)
 		tend_step_down(r, now);
 	if (r->group.status.leader == 0)
 		tend_quorum(r, now);
-	migration_tend(r);
+	STEPS_UNIT(migration_tend(r));
 	if (r->consumer == NULL)
 		audit_tend(r);
 }

@@ -54,7 +54,9 @@ struct stream_log {
 	} batch;
 	struct catchup *catchup; /* NULL: none is running */
 	struct audit *audit;
-	bool was_current;
+	struct stream_summary summary; /* of a snapshot that is being taken ... */
+	uint64_t summarized;	       /* ... up to this sequence */
+	bool summarizing, was_current;
 	uint32_t consumers; /* that have a replica here */
 };
 
@@ -97,6 +99,16 @@ struct replica {
 #define REPLICA_ARG(r)                                                                             \
 	(r)->consumer == NULL ? "stream" : "consumer", STREAM_ARG((r)->stream),                    \
 	    (r)->consumer == NULL ? "" : " > ", (r)->consumer == NULL ? "" : (r)->consumer->name.p
+
+/* replica_at_work - a death from now on counts against its stream or consumer. */
+static inline void
+replica_at_work(const struct replica *r, enum work work)
+{
+	if (r->consumer != NULL)
+		consumer_at_work(r->consumer, work);
+	else
+		js_stream_at_work(r->stream, work);
+}
 
 /* ---- replica.c ---- */
 
@@ -172,9 +184,9 @@ void consumer_log_pull(const struct pull *, bool waits);
 void consumer_log_lead(struct replica *);
 
 /* consumer_take_ledger - the consumer continues from that state.
- * consumer_show_ledger - a follower's positions, for its info; returns its open deliveries. */
+ * consumer_show_ledger - the open deliveries for its info.  move: a follower takes the log's positions. */
 void consumer_take_ledger(struct js_consumer *, struct ledger *);
-struct deliveries *consumer_show_ledger(struct js_consumer *);
+struct deliveries *consumer_show_ledger(struct js_consumer *, bool move);
 
 /* ---- catchup_receive.c, catchup_send.c ---- */
 

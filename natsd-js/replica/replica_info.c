@@ -154,6 +154,10 @@ take_info_request(struct request *rq, void *replica)
 	struct request asked = *rq;
 	struct json_out j;
 
+	if (r->consumer != NULL && !consumer_info_is_ready(r->consumer)) {
+		request_yield(rq, 0);
+		return;
+	}
 	cluster_begin(r->cluster, &j);
 	if (r->consumer != NULL) {
 		consumer_info_write(&j, r->consumer, CONFIG_WITH_VERSIONS);
@@ -164,7 +168,7 @@ take_info_request(struct request *rq, void *replica)
 	} else if (pick_bool(question, "state")) {
 		asked.lane = r->stream->lane; /* durable first: the old copy may be deleted next */
 		write_peer(&j, "peer", r->cluster->self);
-		stream_info_write_state(&j, r->stream, 0, NULL);
+		stream_info_write_state(&j, r->stream, NULL);
 	} else if (r->duty != DUTY_FOLLOW || replica_is_leaderless(r)) {
 		stream_info_write(&j, r->stream, INFO_CLUSTER, NULL);
 	} else {

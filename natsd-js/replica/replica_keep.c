@@ -93,7 +93,7 @@ load(void *stream, struct str consumer, struct str value)
 	str_terminate(r->name, sizeof(r->name), rd_str16(&in));
 	r->unlogged = (flags & STATE_UNLOGGED) != 0;
 	replica_set_logged(r, (flags & STATE_LOGGED) != 0 && r->name[0] != '\0');
-	if (s->offline == NULL && (!r->logged || epoch == s->lane->epoch))
+	if (s->offline == NULL && (c == NULL || c->offline == NULL) && (!r->logged || epoch == s->lane->epoch))
 		replica_set_duty(r, r->logged ? DUTY_RESUME : DUTY_LEAD);
 	return (true);
 }

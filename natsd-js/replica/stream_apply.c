@@ -151,6 +151,8 @@ store_batch(struct replica *r, uint64_t index)
 		if (!apply_message(r, &m, index))
 			return (false);
 		fifo_drop_to(items, &in);
+		if (fifo_size(items) > 0 && steps_spent())
+			return (false);
 	}
 	end_batch(r);
 	return (true);
@@ -283,6 +285,7 @@ apply(struct group *g, const struct log_item *item)
 
 	if (r->cluster->removed || r->stream->offline != NULL)
 		return (false);
+	replica_at_work(r, WORK_APPLY);
 	replica_changed(r);
 	if (g->applied.index == 0 && g->applied.items == 0) { /* also after the log was lost */
 		r->log.failed = 0;
@@ -310,45 +313,67 @@ changed(struct group *g)
 	}
 }
 
-static bool
-list_gaps(struct stream *stored, struct stream_summary *s)
+static enum snapshot_result
+list_gaps(struct replica *r)
 {
+	struct stream_summary *s = &r->log.summary;
 	uint64_t first, last;
 	struct err err;
 
-	for (uint64_t seq = s->first_seq; s->messages > 0 && seq <= s->last_seq; seq = last + 1) {
-		enum store_result found = stream_next_run(stored, seq, &first, &last, &err);
+	while (s->messages > 0 && r->log.summarized < s->last_seq) {
+		uint64_t seq = r->log.summarized + 1;
+		enum store_result found = stream_next_run(r->stream->stored, seq, &first, &last, &err);
 
-		if (found == STORE_NONE)
+		if (found == STORE_NONE || (found == STORE_OK && first > s->last_seq))
 			first = (last = s->last_seq) + 1;
 		else if (found != STORE_OK)
-			return (false);
+			return (found == STORE_BUSY ? SNAPSHOT_UNFINISHED : SNAPSHOT_NOT_NOW);
 		if (first > seq)
 			must(buf_add(&s->deleted, &(struct seq_range){ seq, first - seq },
 			    sizeof(struct seq_range)));
+		r->log.summarized = last;
+		steps_take(1);
+		if (last < s->last_seq && steps_spent())
+			return (SNAPSHOT_UNFINISHED);
 	}
-	return (true);
+	return (SNAPSHOT_TAKEN);
+}
+
+static void
+begin_summary(struct replica *r)
+{
+	struct stream *stored = r->stream->stored;
+	struct stream_summary *s = &r->log.summary;
+
+	buf_free(&s->deleted);
+	*s = (struct stream_summary){ .messages = stream_messages(stored), .bytes = stream_bytes(stored),
+		.last_seq = stream_last_seq(stored), .failed = r->log.failed, .deleted = BUF_UNBOUNDED };
+	s->first_seq = s->last_seq == 0 ? 0 : stream_first_seq(stored);
+	r->log.summarized = s->first_seq - (s->first_seq > 0);
 }
 
 /* Messages that the medium has lost must not reach other members as deleted ones. */
-static bool
+static enum snapshot_result
 snapshot(struct group *g, struct buf *out)
 {
-	const struct replica *r = OWNER_OF(g, struct replica, group);
-	struct stream *stored = r->stream->stored;
-	struct stream_summary s = { .messages = stream_messages(stored), .bytes = stream_bytes(stored),
-		.last_seq = stream_last_seq(stored), .failed = r->log.failed, .deleted = BUF_UNBOUNDED };
-	bool taken;
+	struct replica *r = OWNER_OF(g, struct replica, group);
+	struct stream_summary *s = &r->log.summary;
+	enum snapshot_result result = SNAPSHOT_NOT_NOW;
 
-	if (!r->unlogged && (r->log.batch.count > 0 || r->log.catchup != NULL || r->log.replaying ||
-	    js_stream_is_busy(r->stream) || (g->status.size > 1 && stream_lost(stored, false) > 0)))
-		return (false);
-	s.first_seq = s.last_seq == 0 ? 0 : stream_first_seq(stored);
-	if (g->js->options->js_snapshot_sources)
-		sources_summarize(r->stream, &s, &r->cluster->text);
-	taken = list_gaps(stored, &s) && stream_summary_encode(out, &s) == 0;
-	buf_free(&s.deleted);
-	return (taken);
+	replica_at_work(r, WORK_APPLY);
+	if (!r->log.summarizing)
+		begin_summary(r);
+	if (r->unlogged || (r->log.batch.count == 0 && r->log.catchup == NULL && !r->log.replaying &&
+	    !js_stream_is_busy(r->stream) && (g->status.size <= 1 || stream_lost(r->stream->stored, false) == 0)))
+		result = list_gaps(r);
+	if ((r->log.summarizing = result == SNAPSHOT_UNFINISHED))
+		return (result);
+	if (result == SNAPSHOT_TAKEN && g->js->options->js_snapshot_sources)
+		sources_summarize(r->stream, s, &r->cluster->text);
+	if (result == SNAPSHOT_TAKEN && stream_summary_encode(out, s) != 0)
+		result = SNAPSHOT_NOT_NOW;
+	buf_free(&s->deleted);
+	return (result);
 }
 
 const struct group_ops stream_group_ops = { apply, changed, snapshot };
@@ -363,5 +388,6 @@ stream_log_free(struct replica *r)
 	id_table_free(&r->log.touched);
 	fifo_free(&r->log.touches);
 	r->log.barrier = 0;
-	r->log.was_current = r->log.replaying = false;
+	buf_free(&r->log.summary.deleted);
+	r->log.was_current = r->log.replaying = r->log.summarizing = false;
 }

@@ -4,8 +4,7 @@
  */
 #include "config.h"
 
-#include <xxhash.h>
-
+#include "common/base/keyed_hash.h"
 #include "natsd-js/cluster/cluster.h"
 #include "natsd-js/replica/replica.h"
 #include "natsd-js/stream/publish.h"
@@ -29,7 +28,7 @@ stream_log_last_seq(const struct js_stream *s)
 static uint64_t
 key_of(unsigned kind, struct str text)
 {
-	return (XXH3_64bits_withSeed(text.p, text.n, kind));
+	return (keyed_hash(text) + kind);
 }
 
 /* The table holds the number of the last proposal with that key. */
@@ -246,10 +245,13 @@ stream_log_propose(struct proposal *p, struct api_failure *why)
 void
 stream_log_lead(struct replica *r)
 {
+	enum snapshot_result taken = SNAPSHOT_NOT_NOW;
 	struct buf state = BUF_UNBOUNDED;
 
 	r->log.last_proposed = stream_last_seq(r->stream->stored);
-	if (r->unlogged && stream_group_ops.snapshot(&r->group, &state))
+	if (r->unlogged)
+		STEPS_UNIT(taken = stream_group_ops.snapshot(&r->group, &state));
+	if (taken == SNAPSHOT_TAKEN)
 		group_propose_bytes(&r->group, ITEM_SNAPSHOT, buf_str(&state));
 	buf_free(&state);
 	retention_review(r->stream);

@@ -17,7 +17,6 @@
 
 #define KEY_PREFIX STR("timer/")
 #define SEARCHED_KEY STR("timers")
-#define SEARCH_SLICE 2048u
 #define RECHECK_NS (3600 * NS_PER_S) /* the wall clock may be set, or the message purged */
 #define GRID_NS (4 * NS_PER_MS)
 
@@ -260,8 +259,10 @@ on_timer(struct timer *t)
 	struct arena memory = ARENA_INIT;
 	struct store_message m;
 	struct err err;
-	enum store_result r = js_stream_is_busy(s) ? STORE_BUSY : stream_load(s->stored, e->seq, &m, &err);
+	enum store_result r;
 
+	js_stream_at_work(s, WORK_TIMER);
+	r = js_stream_is_busy(s) ? STORE_BUSY : stream_load(s->stored, e->seq, &m, &err);
 	if (r == STORE_OK && e->at <= s->js->wall && (s->standby || stream_log_touches(s, e->subject)))
 		r = s->standby ? STORE_ERROR : STORE_BUSY;
 	else if (r == STORE_OK && e->at <= s->js->wall)
@@ -300,7 +301,8 @@ search(struct timer *t)
 	struct store_message m;
 	struct err err;
 
-	for (unsigned n = 0; n < SEARCH_SLICE && lane_has_room(s->lane, 0); n++) {
+	js_stream_at_work(s, WORK_TIMER);
+	while (!steps_spent() && lane_has_room(s->lane, 0)) {
 		r = all->search_at > all->search_end ? STORE_NONE :
 						       stream_next(f, all->search_at, &m, &err);
 		if (r != STORE_OK)
@@ -313,7 +315,7 @@ search(struct timer *t)
 	if (r == STORE_NONE)
 		(void)js_stream_flush(s, SEARCHED_KEY, STR("1"));
 	else
-		timer_set(&s->lane->timers, t, s->js->now + (r == STORE_OK ? 1 : NS_PER_S));
+		timer_set(&s->lane->timers, t, s->js->now + (r == STORE_OK || r == STORE_BUSY ? 1 : NS_PER_S));
 }
 
 static bool

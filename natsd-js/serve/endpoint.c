@@ -4,6 +4,7 @@
 #include "common/subject/subject.h"
 #include "natsd-js/stream/js_stream.h"
 
+#define ENDPOINT_STEPS 4u
 #define SUBJECT_MAX (FRAME_SUBJECT_MAX - 64) /* leaves room for the rest of the frame */
 
 /* The front restarts a natsd-js that sends it an invalid subject, and clients choose subjects. */
@@ -28,7 +29,8 @@ endpoint_open(struct endpoint **list, const struct endpoint_owner *owner, struct
 	struct jetstream *js = owner->account->js;
 	struct frame_sub sub = { .account = owner->account->id, .subject = subject,
 		.queue = owner->queue };
-	uint64_t seed = owner->id ^ (uint64_t)sub.account << 40;
+	/* The epoch is secret, and the same for all processes that serve one front. */
+	uint64_t seed = js_memory_lane(js)->epoch ^ owner->id ^ (uint64_t)sub.account << 40;
 	struct endpoint *e;
 	char *text;
 
@@ -41,7 +43,11 @@ endpoint_open(struct endpoint **list, const struct endpoint_owner *owner, struct
 	text = (char *)(e + 1);
 	*e = (struct endpoint){ *list, *owner, sub.sid, str_place(&text, subject) };
 	*list = e;
-	if (js->announced && id_table_get(&js->endpoints, e->sid) == NULL)
+	steps_take(ENDPOINT_STEPS);
+	/* Logins wait for an account that is being loaded, and must not wait for a commit too. */
+	if (js->announced && owner->account->loading != NULL && hub_front(js->hub, 0) != NULL)
+		hub_subscribe(js->hub, sub.account, sub.sid, subject, sub.queue);
+	else if (js->announced && id_table_get(&js->endpoints, e->sid) == NULL)
 		lane_subscribe(lane_of(owner), &sub);
 	must(id_table_put(&js->endpoints, e->sid, e));
 }

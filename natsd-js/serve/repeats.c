@@ -7,13 +7,14 @@
 
 #define KEPT_NS (5 * NS_PER_S)
 #define AWAITED_NS (600 * NS_PER_S)
-#define BYTES_MAX ((size_t)64 << 20) /* of one list; beyond it the oldest go early */
+#define BYTES_MAX ((size_t)128 << 20) /* of all; an account gets no more than it leaves to the others */
 
 struct kept { /* the texts follow */
 	STAILQ_ENTRY(kept) link;
 	uint64_t key;
 	uint64_t request; /* of one that is awaited: the key that its reply will get */
 	uint32_t account;
+	struct js_account *counted; /* NULL: an earlier process kept it */
 	int64_t until;
 	struct lane *lane;
 	struct str headers, payload;
@@ -46,7 +47,10 @@ list_expire(struct kept_list *l, int64_t now)
 {
 	struct kept *k;
 
-	while ((k = STAILQ_FIRST(&l->by_age)) != NULL && (k->until <= now || l->bytes > BYTES_MAX)) {
+	while ((k = STAILQ_FIRST(&l->by_age)) != NULL && k->until <= now && !steps_spent()) {
+		steps_take(1);
+		if (k->counted != NULL)
+			k->counted->repeat_bytes -= bytes_of(k);
 		STAILQ_REMOVE_HEAD(&l->by_age, link);
 		if (id_table_get(&l->by_key, k->key) == k)
 			id_table_remove(&l->by_key, k->key);
@@ -67,6 +71,8 @@ list_add(struct kept_list *l, const struct kept *like)
 	STAILQ_INSERT_TAIL(&l->by_age, k, link);
 	must(id_table_put(&l->by_key, k->key, k));
 	l->bytes += bytes_of(k);
+	if (k->counted != NULL)
+		k->counted->repeat_bytes += bytes_of(k);
 }
 
 static void
@@ -83,11 +89,15 @@ remember(struct jetstream *js, const struct kept *k)
 }
 
 static void
-keep(const struct request *rq, const struct kept *k)
+keep(const struct request *rq, struct kept *k)
 {
 	struct note_head head = { k->until, k->key, k->request, k->account, (uint32_t)k->headers.n };
+	const struct repeats *r = rq->js->repeats;
 	struct buf note = BUF_UNBOUNDED;
 
+	if (rq->account->repeat_bytes + bytes_of(k) + (r == NULL ? 0 : r->replies.bytes + r->awaited.bytes) > BYTES_MAX)
+		return;
+	k->counted = rq->account;
 	remember(rq->js, k);
 	if (rq->kind & REQUEST_READS)
 		return;

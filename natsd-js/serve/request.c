@@ -2,18 +2,12 @@
 
 #include <stdio.h>
 
+#include "natsd-js/consumer/consumer.h"
 #include "natsd-js/group/group.h"
-#include "natsd-js/stream/advisory.h"
 #include "natsd-js/stream/markers.h"
 #include "natsd-js/stream/parallel.h"
 
-#define RESUMED_PER_TURN 1024u /* of one stream */
 #define STATUS_MAX 600u
-
-struct parked { /* the texts of the message follow */
-	STAILQ_ENTRY(parked) link;
-	struct request rq;
-};
 
 /* ---- replies ---- */
 
@@ -62,13 +56,26 @@ request_size(const struct request *rq)
 	return (m->subject.n + m->reply.n + m->headers.n + m->payload.n + m->tail.client.n);
 }
 
-/* A file stream was created or deleted, and a crash could still undo that. */
-static bool
-catalogue_unsettled(const struct jetstream *js)
+void
+request_copy(struct request *to, const struct request *rq, char *text)
 {
-	const struct lane *files = js->lanes[STORAGE_FILE];
+	struct frame_msg *m = &to->msg;
 
-	return (files != NULL && js->catalogue_commit > files->sent);
+	*to = *rq;
+	m->subject = str_place(&text, m->subject);
+	m->reply = str_place(&text, m->reply);
+	m->headers = str_place(&text, m->headers);
+	m->payload = str_place(&text, m->payload);
+	m->tail.client = str_place(&text, m->tail.client);
+}
+
+/* A file stream of the account was created or deleted, and a crash could still undo that. */
+static bool
+catalogue_unsettled(const struct request *rq)
+{
+	const struct lane *files = rq->js->lanes[STORAGE_FILE];
+
+	return (files != NULL && rq->account != NULL && rq->account->catalogue_commit > files->sent);
 }
 
 /* A reply that shows only durable state takes the memory lane, where it waits for no sync. */
@@ -87,7 +94,10 @@ lane_for(const struct request *rq)
 		    lane_at(memory, s->lane->owner) : s->lane);
 	if (files == NULL || files->failure != NULL)
 		return (memory);
-	return ((rq->kind & REQUEST_ACCOUNT) || catalogue_unsettled(rq->js) ? files : memory);
+	if ((rq->kind & REQUEST_ACCOUNT) &&
+	    (!(rq->kind & REQUEST_READS) || rq->account->commit > files->sent))
+		return (files);
+	return (catalogue_unsettled(rq) ? files : memory);
 }
 
 bool
@@ -102,14 +112,48 @@ request_claims(struct request *rq, struct lane *lane)
 {
 	rq->lane = lane;
 	/* Or a crash could leave two streams with the same name or subjects. */
-	rq->deferred = lane->index == STORAGE_MEMORY && catalogue_unsettled(rq->js);
+	rq->deferred = lane->index == STORAGE_MEMORY && catalogue_unsettled(rq);
 	return (!rq->deferred && request_needs_room(rq, 2 * request_size(rq)));
+}
+
+/* ---- slow reads ---- */
+
+struct lookup *
+request_lookup(struct request *rq, const struct str *subjects, unsigned n)
+{
+	if (rq->lookup == NULL) {
+		rq->lookup = must_alloc(sizeof(*rq->lookup));
+		rq->lookup->text = BUF_UNBOUNDED;
+	}
+	if (rq->lookup->filter == NULL && rq->stream != NULL)
+		STEPS_UNIT(rq->lookup->filter = must_have(stream_filter_new(rq->stream->stored, subjects, n)));
+	return (rq->lookup);
+}
+
+void
+request_drop_lookup(struct request *rq)
+{
+	if (rq->lookup == NULL)
+		return;
+	STEPS_UNIT(stream_filter_free(rq->lookup->filter));
+	buf_free(&rq->lookup->text);
+	free(rq->lookup->seqs);
+	free(rq->lookup);
+	rq->lookup = NULL;
+}
+
+void
+request_yield(struct request *rq, uint64_t progress)
+{
+	if (progress > rq->progress && progress == verdict_number(progress))
+		lane_progress(rq->lane, &rq->place, rq->progress = progress);
+	rq->deferred = rq->slow = true;
 }
 
 /* ---- running ---- */
 
-static const struct endpoint *
-route(struct request *rq)
+void
+request_route(struct request *rq)
 {
 	const struct endpoint *e = id_table_get(&rq->js->endpoints, rq->msg.sid);
 
@@ -123,23 +167,26 @@ route(struct request *rq)
 	rq->kind = 0;
 	if (e != NULL && e->owner.ops->route != NULL)
 		e->owner.ops->route(rq);
-	return (e);
 }
 
-static void
-refuse(struct request *rq, const struct endpoint *e, enum api_error error, const char *text)
+void
+request_refuse(struct request *rq, enum api_error error, const char *text)
 {
 	struct api_failure why;
 
 	rq->lane = rq->js->lanes[STORAGE_MEMORY];
+	rq->deferred = false;
 	api_fail(&why, error, text, NULL);
-	if (e != NULL && e->owner.ops->refuse != NULL)
-		e->owner.ops->refuse(rq, &why);
+	if (rq->endpoint == NULL)
+		request_no_responders(rq);
+	else if (rq->endpoint->owner.ops->refuse != NULL)
+		rq->endpoint->owner.ops->refuse(rq, &why);
 	lane_finish(rq->lane, &rq->place);
+	request_drop_lookup(rq);
 }
 
-static bool
-may_start(struct request *rq)
+bool
+request_may_start(struct request *rq)
 {
 	rq->lane = lane_for(rq);
 	if (rq->poisoned || rq->lane->failure != NULL)
@@ -148,21 +195,25 @@ may_start(struct request *rq)
 	    rq->stream->waits > 0 ||
 	    (rq->gate != NULL && !lane_has_room(rq->stream->lane, 0))))
 		return (false);
+	if (rq->stream == NULL && rq->account != NULL && rq->account->loading)
+		return (false);
 	return (request_needs_room(rq, request_size(rq)));
 }
 
-/* false: not now, and nothing has changed. */
 static bool
-run(struct request *rq, const struct endpoint *e)
+run(struct request *rq)
 {
-	if ((rq->stream != NULL && !rq->poisoned && !markers_catch_up(rq->stream)) || !may_start(rq))
+	const struct endpoint *e = rq->endpoint;
+
+	if ((rq->stream != NULL && !rq->poisoned && !markers_catch_up(rq->stream)) ||
+	    !request_may_start(rq))
 		return (false);
 	if (rq->poisoned) {
-		refuse(rq, e, API_INSUFFICIENT_RESOURCES, NULL);
+		request_refuse(rq, API_INSUFFICIENT_RESOURCES, NULL);
 		return (true);
 	}
 	if (rq->lane->failure != NULL) {
-		refuse(rq, e, API_STREAM_STORE_FAILED, rq->lane->failure);
+		request_refuse(rq, API_STREAM_STORE_FAILED, rq->lane->failure);
 		return (true);
 	}
 	if (rq->stream != NULL && rq->lane == rq->stream->lane)
@@ -171,115 +222,39 @@ run(struct request *rq, const struct endpoint *e)
 		request_no_responders(rq);
 	else
 		e->owner.ops->take(rq, e->owner.arg);
-	if (!rq->deferred)
-		lane_finish(rq->lane, &rq->place);
-	return (!rq->deferred);
-}
-
-/* ---- parking ---- */
-
-static struct request_queue *
-queue_of(const struct request *rq)
-{
-	return (rq->stream != NULL ? &rq->stream->parked : &rq->js->parked);
-}
-
-static uint64_t *
-api_count_of(const struct request *rq)
-{
-	return (&rq->js->parked_api[(rq->kind & REQUEST_INFO) != 0]);
-}
-
-void
-request_copy(struct request *to, const struct request *rq, char *text)
-{
-	struct frame_msg *m = &to->msg;
-
-	*to = *rq;
-	m->subject = str_place(&text, m->subject);
-	m->reply = str_place(&text, m->reply);
-	m->headers = str_place(&text, m->headers);
-	m->payload = str_place(&text, m->payload);
-	m->tail.client = str_place(&text, m->tail.client);
-}
-
-static struct parked *
-parked_new(const struct request *rq)
-{
-	struct parked *p = must_have(malloc(sizeof(*p) + request_size(rq)));
-
-	request_copy(&p->rq, rq, (char *)(p + 1));
-	return (p);
-}
-
-static void
-park(struct parked *p, bool first)
-{
-	struct request_queue *q = queue_of(&p->rq);
-
-	if (q->count++ == 0 && p->rq.stream != NULL)
-		TAILQ_INSERT_TAIL(&p->rq.js->congested, p->rq.stream, congested);
-	q->bytes += request_size(&p->rq);
-	*api_count_of(&p->rq) += (p->rq.kind & REQUEST_API) != 0;
-	if (first)
-		STAILQ_INSERT_HEAD(&q->list, p, link);
-	else
-		STAILQ_INSERT_TAIL(&q->list, p, link);
-}
-
-static struct parked *
-unpark(struct request_queue *q)
-{
-	struct parked *p = STAILQ_FIRST(&q->list);
-
-	STAILQ_REMOVE_HEAD(&q->list, link);
-	if (--q->count == 0 && p->rq.stream != NULL)
-		TAILQ_REMOVE(&p->rq.js->congested, p->rq.stream, congested);
-	q->bytes -= request_size(&p->rq);
-	*api_count_of(&p->rq) -= (p->rq.kind & REQUEST_API) != 0;
-	return (p);
-}
-
-static bool
-exceeds(uint64_t value, int64_t limit)
-{
-	return (limit > 0 && value > (uint64_t)limit);
-}
-
-/* Refuses the request if its queue is full. */
-static bool
-overflows(struct request *rq, const struct endpoint *e)
-{
-	const struct options *o = rq->js->options;
-	const struct request_queue *q = queue_of(rq);
-	bool own_limit = (rq->kind & REQUEST_INFO) && o->js_info_queue_limit > 0;
-
-	if (rq->kind & REQUEST_API) {
-		if (!exceeds(*api_count_of(rq) + 1,
-			own_limit ? o->js_info_queue_limit : o->js_request_queue_limit))
-			return (false);
-		advise_api_limit(rq->js, 1);
-	} else if (!(rq->kind & REQUEST_INGEST) ||
-	    (!exceeds(q->count + 1, o->js_max_buffered_msgs) &&
-		!exceeds(q->bytes + request_size(rq), o->js_max_buffered_size))) {
+	if (rq->deferred)
 		return (false);
-	}
-	refuse(rq, e, API_STREAM_TOO_MANY_REQUESTS, NULL);
+	lane_finish(rq->lane, &rq->place);
+	request_drop_lookup(rq);
 	return (true);
+}
+
+bool
+request_run(struct request *rq)
+{
+	bool noted = rq->stream != NULL && !rq->poisoned && !rq->stream->lane->forked, done;
+	uint64_t phase = steps_begin_item();
+
+	if (noted)
+		js_stream_at_work(rq->stream, WORK_REQUEST);
+	done = run(rq);
+	steps_end_item(phase);
+	if (noted)
+		blame_nobody();
+	return (done);
 }
 
 bool
 request_try(struct request *rq)
 {
-	return ((queue_of(rq)->count == 0 || (rq->kind & REQUEST_CLUSTER)) &&
-	    run(rq, rq->endpoint));
+	return (!rq->slow && request_is_next(rq) && request_run(rq));
 }
 
 void
 request_run_or_park(struct request *rq)
 {
-	if (!request_try(rq) && !overflows(rq, rq->endpoint))
-		park(parked_new(rq), false);
+	if (!request_try(rq))
+		request_park(rq);
 }
 
 void
@@ -289,12 +264,14 @@ request_arrived(struct jetstream *js, const struct hub_request *from)
 		.place = { from->ingress.ring, from->at, from->end } };
 	const struct endpoint *e;
 
-	if (from->verdict != 0) { /* an earlier process has finished it */
+	if (verdict_kind(from->verdict) == VERDICT_STORED) {
+		rq.progress = verdict_number(from->verdict);
+	} else if (from->verdict != 0) { /* an earlier process has finished it */
 		hub_done(from->link, from->at, from->end);
 		return;
 	}
-	e = route(&rq);
-	if (e == NULL && js->cluster != NULL)
+	request_route(&rq);
+	if ((e = rq.endpoint) == NULL && js->cluster != NULL)
 		rq.msg.reply = STR_NONE; /* no 503: it may have reached a new leader as well */
 	if (parallel_queue(&rq))
 		return;
@@ -307,107 +284,4 @@ request_arrived(struct jetstream *js, const struct hub_request *from)
 		return;
 	}
 	request_run_or_park(&rq);
-}
-
-/* ---- resuming ---- */
-
-/* from: the queue whose head it was, or NULL.  false: it is parked again. */
-static bool
-retry(struct parked *p, const struct request_queue *from)
-{
-	const struct endpoint *e = route(&p->rq);
-	bool first = from != NULL && queue_of(&p->rq) == from, done = false;
-
-	if (first || queue_of(&p->rq)->count == 0) {
-		hub_work(p->rq.js->hub, &p->rq.place, true);
-		done = run(&p->rq, e);
-		hub_work(p->rq.js->hub, &p->rq.place, false);
-	}
-	if (done)
-		free(p);
-	else
-		park(p, first);
-	return (done);
-}
-
-/* Any request may delete its stream, so the stream is taken from the list again after each. */
-static void
-resume_first_stream(struct jetstream *js)
-{
-	struct js_stream *s = TAILQ_FIRST(&js->congested);
-	uint64_t id = s->id;
-
-	for (unsigned n = 1;; n++) {
-		bool done = retry(unpark(&s->parked), &s->parked);
-
-		if ((s = TAILQ_FIRST(&js->congested)) == NULL || s->id != id)
-			return;
-		if (!done || n == RESUMED_PER_TURN)
-			break;
-	}
-	TAILQ_REMOVE(&js->congested, s, congested);
-	TAILQ_INSERT_TAIL(&js->congested, s, congested);
-}
-
-/* All are routed anew, since one of them may create the stream that later ones name. */
-static void
-resume_streamless(struct jetstream *js)
-{
-	STAILQ_HEAD(, parked) all = STAILQ_HEAD_INITIALIZER(all);
-	struct parked *p;
-
-	if (js->parked.count == 0 || !may_start(&STAILQ_FIRST(&js->parked.list)->rq))
-		return;
-	while (js->parked.count > 0) {
-		p = unpark(&js->parked);
-		STAILQ_INSERT_TAIL(&all, p, link);
-	}
-	while ((p = STAILQ_FIRST(&all)) != NULL) {
-		STAILQ_REMOVE_HEAD(&all, link);
-		(void)retry(p, NULL);
-	}
-}
-
-void
-requests_resume(struct jetstream *js)
-{
-	const struct js_stream *s;
-	size_t streams = 0;
-
-	TAILQ_FOREACH(s, &js->congested, congested)
-		streams++;
-	while (streams-- > 0 && !TAILQ_EMPTY(&js->congested))
-		resume_first_stream(js);
-	resume_streamless(js);
-}
-
-int64_t
-requests_due(struct jetstream *js)
-{
-	struct js_stream *s;
-
-	TAILQ_FOREACH(s, &js->congested, congested)
-		if (STAILQ_FIRST(&s->parked.list)->rq.waits_since == 0 &&
-		    may_start(&STAILQ_FIRST(&s->parked.list)->rq))
-			return (js->now);
-	return (js->parked.count > 0 || !TAILQ_EMPTY(&js->congested) ? js->now + NS_PER_MS :
-								       TIMER_NEVER);
-}
-
-void
-requests_orphan(struct js_stream *s)
-{
-	while (s->parked.count > 0) {
-		struct parked *p = unpark(&s->parked);
-
-		p->rq.stream = NULL;
-		park(p, false);
-	}
-}
-
-void
-requests_free(struct jetstream *js)
-{
-	while (js->parked.count > 0)
-		free(unpark(&js->parked));
 }

@@ -3,12 +3,15 @@
  *
  * A request runs in one lane (core/lane.h): its changes, its replies and the note that it is finished
  * are one commit.  When that commit has no room, or the stream is busy with a long task, the request
- * is parked behind the stream's earlier ones.  It stays in the inbox meanwhile, and other streams go
- * on.
+ * is parked behind the stream's earlier ones.  It stays in the inbox or in the hub's spill meanwhile,
+ * and other streams go on.  A read that needs several slices waits in a second queue, so that it holds up
+ * no change.
  */
 #ifndef NATSD_JS_SERVE_REQUEST_H
 #define NATSD_JS_SERVE_REQUEST_H
 
+#include "common/base/name_list.h"
+#include "natsd-js/api/api_error.h"
 #include "natsd-js/core/lane.h"
 
 enum request_kind {	  /* bits */
@@ -27,6 +30,9 @@ struct request {
 	struct frame_msg msg; /* borrowed */
 	int64_t waits_since;  /* for something that may never come; 0: it does not */
 	bool poisoned;	      /* it has ended natsd-js before */
+	bool slow;	      /* it has yielded */
+	uint64_t progress;    /* see request_yield */
+	struct lookup *lookup; /* see request_lookup */
 
 	/* Set anew for each attempt. */
 	struct js_account *account;
@@ -39,9 +45,27 @@ struct request {
 	bool deferred;
 };
 
-struct request_queue {
+struct request_queue { /* zeroed: empty */
 	STAILQ_HEAD(, parked) list;
+	TAILQ_ENTRY(request_queue) link;
 	uint64_t count, bytes;
+	uint64_t taken; /* from it, ever */
+};
+
+struct request_queues { /* of a stream or an account */
+	struct request_queue parked, slow;
+};
+
+/* What a slow read has worked out so far. */
+struct lookup {
+	struct stream_filter *filter;
+	unsigned stage;
+	uint64_t seq, left, last;
+	int64_t sent, bytes;
+	uint64_t *seqs; /* allocated */
+	size_t count, at;
+	struct buf text;
+	struct name_walk walk;
 };
 
 /* request_reply - nothing happens without a reply subject.  request_status - "NATS/1.0 <status>". */
@@ -57,6 +81,16 @@ void request_no_responders(const struct request *);
 bool request_needs_room(struct request *, size_t bytes);
 bool request_claims(struct request *, struct lane *);
 
+/*
+ * For a take() that needs several slices, and may be overtaken by later requests.
+ * request_lookup - its state, with a filter on these subjects if it has a stream; zeroed at first.  The state
+ *	is lost when the request waits behind another slow one, and when natsd-js dies.
+ * request_yield - it goes on in a later turn.  If it has sent a part of its reply, `progress` (not 0,
+ *	56 bits) tells how far; that is never lost.
+ */
+struct lookup *request_lookup(struct request *, const struct str *subjects, unsigned n);
+void request_yield(struct request *, uint64_t progress);
+
 /* request_size - of its texts.  request_copy - places them at `text`. */
 size_t request_size(const struct request *);
 void request_copy(struct request *to, const struct request *, char *text);
@@ -66,9 +100,24 @@ bool request_try(struct request *);
 void request_run_or_park(struct request *);
 
 void request_arrived(struct jetstream *, const struct hub_request *);
-void requests_resume(struct jetstream *);     /* parked ones, as far as they can go on */
-int64_t requests_due(struct jetstream *);     /* when to try that again */
-void requests_orphan(struct js_stream *);     /* the stream goes: its parked ones are routed anew */
-void requests_free(struct jetstream *);	      /* after the streams; they stay in the inbox */
+
+/* For parking.c.  request_route - by its subscription.  request_may_start - its lane and stream are
+ * ready.  request_run - false: not now.  request_refuse - finishes it with that error. */
+void request_route(struct request *);
+bool request_may_start(struct request *);
+bool request_run(struct request *);
+void request_refuse(struct request *, enum api_error, const char *text);
+void request_drop_lookup(struct request *);
+
+/* ---- parking.c ---- */
+
+bool request_is_next(const struct request *); /* no earlier one is parked in its queue */
+void request_park(struct request *);	      /* or refuses it, if that queue is full */
+
+void requests_resume(struct jetstream *);	/* parked ones, for one slice */
+int64_t requests_due(struct jetstream *);	/* when to try that again */
+void requests_drop_lookups(struct js_stream *); /* before the store's stream goes or is cut */
+void requests_orphan(struct js_stream *);	/* the stream goes: its parked ones are routed anew */
+void requests_free(struct jetstream *);		/* after the streams; they stay with the hub */
 
 #endif

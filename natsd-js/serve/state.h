@@ -7,6 +7,7 @@
 #include <pthread.h>
 
 #include "common/base/id_table.h"
+#include "common/base/killpoint.h"
 #include "common/base/name_list.h"
 #include "natsd-js/api/stream_config.h"
 #include "natsd-js/core/lane.h"
@@ -15,6 +16,15 @@
 #include "natsd-js/serve/request.h"
 
 #define STORAGES 2u /* values of enum storage */
+
+/* Test builds have small slices, so that small data finds a loop that is not sliced. */
+static inline uint64_t
+js_slice_steps(const struct options *o)
+{
+	if (o->js_slice_steps > 0)
+		return ((uint64_t)o->js_slice_steps);
+	return (KILLPOINT_BUILD ? STEPS_SLICE / 20 : STEPS_SLICE);
+}
 
 struct jetstream {
 	struct hub *hub;
@@ -42,12 +52,16 @@ struct jetstream {
 	pthread_mutex_t watch_lock; /* owners begin and end watches in a fork */
 	bool announced; /* the front has the catalogue, and is told of each change */
 
-	struct request_queue parked;	   /* requests that name no existing stream */
-	TAILQ_HEAD(, js_stream) congested; /* streams with parked requests */
-	uint64_t parked_api[2];		   /* parked API requests: [1] those for information */
-	uint64_t catalogue_commit; /* of the file lane: the last to change which streams exist */
+	TAILQ_HEAD(, request_queue) queues; /* those that are not empty, in turn */
+	uint64_t queue_count;
+	struct request_queue *resuming; /* NULL once it is empty or gone */
+	struct request_queue homeless;	/* requests whose subscription has ended */
+	uint64_t parked, parked_api[2]; /* all of them; API requests, [1] those for information */
+	uint64_t refused;		/* because their queue was full */
+	int64_t refusal_logged_at;
 
-	_Atomic uint32_t batches[2]; /* open ones, by enum batch_kind */
+	struct report *report; /* monitor.c: the one in work */
+	unsigned turns;
 
 	struct buf scratch; /* for the hub's thread; streams use that of their lane */
 	struct buf reply;   /* body of an API reply */

@@ -268,9 +268,10 @@ source_on_timer(struct timer *t)
 	struct js_stream *s = src->stream;
 	int64_t silence = src->heartbeat > SILENCE_NS / 3 ? 3 * src->heartbeat : SILENCE_NS;
 
+	js_stream_at_work(s, WORK_TIMER);
 	switch (src->state) {
 	case SOURCE_SEARCHING:
-		source_search(src);
+		STEPS_UNIT(source_search(src)); /* of one span */
 		timer_set(&s->lane->timers, t, s->js->now + 1);
 		break;
 	case SOURCE_WAITING:

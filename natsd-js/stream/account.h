@@ -22,6 +22,8 @@ struct js_account {
 	struct access_jetstream limits;
 	bool configured; /* the options or a JWT describe it */
 	bool loaded;	 /* its streams are in service */
+	struct loading *loading; /* NULL unless they are being put into service, in slices */
+	uint64_t blame;		 /* the key from which those of its streams derive */
 	struct endpoint *api;
 
 	struct name_list streams;
@@ -31,6 +33,15 @@ struct js_account {
 	uint64_t consumers;
 	uint64_t used_bytes[STORAGES], reserved_bytes[STORAGES];
 	uint64_t api_total, api_errors;
+	_Atomic uint32_t batches[2]; /* open ones, by enum batch_kind */
+	size_t repeat_bytes;	     /* of the replies that repeats.h keeps */
+
+	/* Commits of the file lane: the last to change one of its streams, and which of them exist. */
+	_Atomic uint64_t commit;
+	uint64_t catalogue_commit;
+
+	struct request_queues requests;	      /* those that name no existing stream */
+	uint64_t parked_bytes, parked_api[2]; /* in those queues and in its streams' */
 
 	/* In a cluster. */
 	struct id_table usage;			 /* by server (cluster/usage.c) */
@@ -59,7 +70,11 @@ js_account_limits(const struct js_account *a, int64_t replicas)
 
 /* js_accounts_configure - follows the options and the account table. */
 void js_accounts_configure(struct jetstream *);
-void js_accounts_free(struct jetstream *); /* unloads their streams */
+void js_accounts_unload(struct jetstream *); /* their streams */
+void js_accounts_free(struct jetstream *);   /* after that */
+
+/* js_walk_children - for a name_walk through accounts, streams and consumers. */
+const struct name_list *js_walk_children(void *item, unsigned depth);
 
 /* js_account_update - follows the account table for one account, and tells the front when done. */
 void js_account_update(struct jetstream *, uint32_t id);
@@ -68,7 +83,8 @@ void js_account_update(struct jetstream *, uint32_t id);
 void js_accounts_want(struct jetstream *);
 bool js_account_want(struct jetstream *, struct str name); /* of one; false: it has no JWT to ask for */
 
-/* js_account_purge - deletes all streams of that account, loaded or not.  0; -1: why. */
+/* js_account_purge - deletes all streams of that account, loaded or not.  0; 1: call again in a
+ * later turn; -1: why. */
 int js_account_purge(struct jetstream *, struct str name, struct api_failure *);
 
 /*

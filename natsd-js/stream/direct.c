@@ -3,8 +3,6 @@
  */
 #include "config.h"
 
-#include <stdlib.h>
-
 #include "common/text/header.h"
 #include "common/json/json_in.h"
 #include "common/base/log.h"
@@ -16,12 +14,13 @@
 #define SUBJECTS_MAX 1024u
 #define BACKLOG_MAX ((uint64_t)80 << 20) /* of the outbox, whatever max_bytes says */
 
+enum stage { STAGE_NEW, STAGE_COUNTING, STAGE_SENDING };
+
 struct reading {
 	struct js_stream *s;
-	const struct request *rq;
+	struct request *rq;
 	struct message_get get;
-	uint64_t left, last; /* messages behind the one that is said, and the one that was said before */
-	int64_t sent, bytes;
+	struct lookup *l; /* of several messages: how many are left, the last one sent, the totals sent */
 };
 
 static void
@@ -43,8 +42,8 @@ reply_with(struct reading *r, const struct store_message *m, bool several)
 	headers_begin(out, m->headers);
 	headers_add_place(out, r->s->name, m);
 	if (several) {
-		headers_add_number(out, "Nats-Num-Pending", r->left);
-		headers_add_number(out, "Nats-Last-Sequence", r->last);
+		headers_add_number(out, "Nats-Num-Pending", r->l->left);
+		headers_add_number(out, "Nats-Last-Sequence", r->l->last);
 	}
 	request_reply(r->rq, headers_end(out), m->payload);
 }
@@ -57,11 +56,12 @@ say(struct reading *r, const struct store_message *m)
 {
 	int64_t most = r->get.max_bytes > 0 ? r->get.max_bytes : r->s->js->options->max_pending;
 
-	reply_with(r, m, true);
-	r->last = m->seq;
-	r->bytes += (int64_t)(m->subject.n + m->headers.n + m->payload.n);
-	r->sent++;
-	return (r->bytes >= most || lane_backlog(r->rq->lane) >= BACKLOG_MAX ? -1 : 0);
+	if (m->seq > r->rq->progress) /* else an earlier attempt has sent it */
+		reply_with(r, m, true);
+	r->l->last = m->seq;
+	r->l->bytes += (int64_t)(m->subject.n + m->headers.n + m->payload.n);
+	r->l->sent++;
+	return (r->l->bytes >= most || lane_backlog(r->rq->lane) >= BACKLOG_MAX ? -1 : 0);
 }
 
 static void
@@ -70,40 +70,70 @@ say_end(struct reading *r, uint64_t up_to)
 	struct buf *out = &r->s->lane->scratch;
 
 	headers_begin(out, STR("NATS/1.0 204 EOB\r\n\r\n"));
-	headers_add_number(out, "Nats-Num-Pending", r->left);
-	headers_add_number(out, "Nats-Last-Sequence", r->last);
+	headers_add_number(out, "Nats-Num-Pending", r->l->left);
+	headers_add_number(out, "Nats-Last-Sequence", r->l->last);
 	if (up_to != 0)
 		headers_add_number(out, "Nats-UpTo-Sequence", up_to);
 	request_reply(r->rq, headers_end(out), STR_NONE);
 }
 
+static enum store_result
+count_batch(struct reading *r, struct err *err)
+{
+	const struct json_when *start = &r->get.start_time;
+	struct filter_state st = { .messages = 0 };
+	struct lookup *l = r->l;
+	enum store_result result;
+
+	if (l->stage == STAGE_NEW) {
+		l->stage = STAGE_COUNTING;
+		l->seq = r->get.seq;
+		if (start->said)
+			(void)stream_at_time(r->s->stored, json_when_ns(start), &l->seq, err);
+	}
+	if ((result = stream_filtered(l->filter, l->seq, &st, err)) != STORE_OK)
+		return (result);
+	l->stage = STAGE_SENDING;
+	l->left = st.messages;
+	return (st.messages == 0 ? STORE_NONE : STORE_OK);
+}
+
+/* STORE_BUSY: there is more. */
+static enum store_result
+send_batch(struct reading *r, struct err *err)
+{
+	struct lookup *l = r->l;
+	struct store_message m;
+	enum store_result result;
+
+	while ((result = stream_next(l->filter, l->seq, &m, err)) == STORE_OK) {
+		l->seq = m.seq + 1;
+		l->left -= l->left > 0 && !r->get.no_hdr;
+		if (say(r, &m) != 0 || l->sent == r->get.batch)
+			break;
+		if (steps_spent())
+			return (STORE_BUSY);
+	}
+	return (result == STORE_BUSY ? STORE_BUSY : STORE_OK);
+}
+
 static void
 read_batch(struct reading *r)
 {
-	const struct str *subject = r->get.next_by_subj.n > 0 ? &r->get.next_by_subj : NULL;
-	struct stream_filter *f = stream_filter_new(r->s->stored, subject, subject != NULL);
-	const struct json_when *start = &r->get.start_time;
-	struct filter_state st = { .messages = 0 };
-	uint64_t seq = r->get.seq;
-	struct store_message m;
+	enum store_result result = STORE_OK;
 	struct err err;
 
-	if (f != NULL && start->said)
-		(void)stream_at_time(r->s->stored, json_when_ns(start), &seq, &err);
-	if (f == NULL || stream_filtered(f, seq, &st, &err) != STORE_OK || st.messages == 0) {
+	r->l = request_lookup(r->rq, &r->get.next_by_subj, r->get.next_by_subj.n > 0);
+	if (r->l->stage != STAGE_SENDING)
+		result = count_batch(r, &err);
+	if (result == STORE_OK)
+		result = send_batch(r, &err);
+	if (result == STORE_BUSY)
+		request_yield(r->rq, r->l->last);
+	else if (result == STORE_OK)
+		say_end(r, 0);
+	else
 		status(r, "404 Message Not Found");
-		stream_filter_free(f);
-		return;
-	}
-	r->left = st.messages;
-	while (r->sent < r->get.batch && stream_next(f, seq, &m, &err) == STORE_OK) {
-		seq = m.seq + 1;
-		r->left -= r->left > 0 && !r->get.no_hdr;
-		if (say(r, &m) != 0)
-			break;
-	}
-	stream_filter_free(f);
-	say_end(r, 0);
 }
 
 /* ---- the last ones of several subjects ---- */
@@ -127,48 +157,70 @@ up_to(struct reading *r, uint64_t *seq)
 	return (true);
 }
 
+/* A message that has gone since the list was made is left out. */
 static void
-say_lasts(struct reading *r, const uint64_t *seqs, unsigned n, uint64_t most)
+send_lasts(struct reading *r)
 {
+	struct lookup *l = r->l;
 	struct store_message m;
 	struct err err;
-	unsigned i = 0;
 
-	while (i < n && seqs[i] < r->get.seq)
-		i++;
-	r->left = n - i;
-	for (; i < n; i++) {
-		if (stream_load(r->s->stored, seqs[i], &m, &err) != STORE_OK) {
+	while (l->at < l->count) {
+		uint64_t seq = l->seqs[l->at++];
+		enum store_result result = seq < r->get.seq ? STORE_NONE : stream_load(r->s->stored, seq, &m, &err);
+
+		l->left = l->count - l->at;
+		if (result != STORE_OK && result != STORE_NONE) {
 			status(r, "404 Message Not Found");
 			return;
 		}
-		r->left--;
-		if (say(r, &m) != 0 || r->sent == r->get.batch)
+		if (result == STORE_OK && (say(r, &m) != 0 || l->sent == r->get.batch))
 			break;
+		if (l->at < l->count && steps_spent()) {
+			request_yield(r->rq, l->last);
+			return;
+		}
 	}
-	say_end(r, most);
+	say_end(r, l->seq);
+}
+
+/* false: the request has been answered, or has yielded. */
+static bool
+list_lasts(struct reading *r)
+{
+	struct lookup *l = r->l;
+	struct stream_lasts found;
+	enum store_result result;
+	struct err err;
+
+	if (l->stage == STAGE_NEW && !up_to(r, &l->seq)) {
+		status(r, "404 No Results");
+		return (false);
+	}
+	l->stage = STAGE_COUNTING;
+	if ((result = stream_lasts(l->filter, l->seq, SUBJECTS_MAX, &found, &err)) == STORE_OK) {
+		l->seqs = found.seqs;
+		l->count = found.count;
+	}
+	if (result == STORE_BUSY)
+		request_yield(r->rq, 0);
+	else if (result != STORE_OK)
+		status(r, "500 it cannot be read");
+	else if (l->count > SUBJECTS_MAX)
+		status(r, "413 Too Many Results");
+	else if (l->count == 0)
+		status(r, "404 No Results");
+	else
+		l->stage = STAGE_SENDING;
+	return (l->stage == STAGE_SENDING);
 }
 
 static void
 read_lasts(struct reading *r)
 {
-	struct stream_filter *f = stream_filter_new(r->s->stored, r->get.multi_last.list, r->get.multi_last.n);
-	struct stream_lasts found = { .count = 0 };
-	uint64_t most;
-	struct err err;
-
-	if (f == NULL || !up_to(r, &most))
-		status(r, "404 No Results");
-	else if (stream_lasts(f, most, SUBJECTS_MAX, &found, &err) != STORE_OK)
-		status(r, "500 it cannot be read");
-	else if (found.count > SUBJECTS_MAX)
-		status(r, "413 Too Many Results");
-	else if (found.count == 0)
-		status(r, "404 No Results");
-	else
-		say_lasts(r, found.seqs, (unsigned)found.count, most);
-	free(found.seqs);
-	stream_filter_free(f);
+	r->l = request_lookup(r->rq, r->get.multi_last.list, r->get.multi_last.n);
+	if (r->l->stage == STAGE_SENDING || list_lasts(r))
+		send_lasts(r);
 }
 
 /* ---- one ---- */
@@ -176,22 +228,13 @@ read_lasts(struct reading *r)
 static void
 read_one(struct reading *r)
 {
-	const struct message_get *g = &r->get;
 	struct store_message m;
-	enum store_result found;
 	struct err err;
+	enum store_result found = message_find(r->rq, &r->get, &m, &err);
 
-	if (g->last_by_subj.n > 0)
-		found = message_last(r->s->stored, g->last_by_subj, &m, &err);
-	else if (g->next_by_subj.n > 0)
-		found = message_next(r->s->stored, g, &m, &err);
-	else if (g->start_time.said)
-		found = message_next(r->s->stored, g, &m, &err);
-	else
-		found = stream_load(r->s->stored, g->seq, &m, &err);
 	if (found == STORE_OK)
 		reply_with(r, &m, false);
-	else
+	else if (found != STORE_BUSY)
 		status(r, found == STORE_NONE ? "404 Message Not Found" : "500 it cannot be read");
 }
 
@@ -238,7 +281,7 @@ read_request(struct reading *r, struct str subject, struct arena *memory)
 }
 
 void
-direct_get(const struct request *rq, struct str subject)
+direct_get(struct request *rq, struct str subject)
 {
 	struct reading r = { .s = rq->stream, .rq = rq };
 	struct arena memory = ARENA_INIT;

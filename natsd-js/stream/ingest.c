@@ -89,7 +89,10 @@ take_single(struct request *rq, struct publish *p)
 	uint64_t seq;
 
 	p->proposed.reply = rq->msg.reply;
+	p->rq = rq;
 	if (publish_now(p) != 0) {
+		if (rq->deferred)
+			return;
 		/* The message may also have reached a newer leader, which stores it. */
 		if (p->stream->group != NULL && (p->why.error == API_STREAM_WRONG_LAST_SEQUENCE ||
 		    p->why.error == API_STREAM_WRONG_LAST_MSG_ID))

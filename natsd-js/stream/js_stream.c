@@ -45,8 +45,8 @@ js_stream_set_standby(struct js_stream *s, bool standby)
 	if (s->standby == standby)
 		return;
 	s->standby = standby;
-	subscribe(s, &s->config->subjects);
-	sources_follow_standby(s);
+	STEPS_UNIT(subscribe(s, &s->config->subjects));
+	STEPS_UNIT(sources_follow_standby(s));
 	batches_configure(s);
 }
 
@@ -59,8 +59,8 @@ set_config(struct js_stream *s, struct stream_config *c)
 
 	s->account->reserved_bytes[s->lane->index] += reserved - s->limits.max_bytes;
 	s->lane->first->reserved_bytes += reserved - s->limits.max_bytes;
-	subscribe(s, c == NULL ? &(struct json_strs){ .n = 0 } : &c->subjects);
-	sources_configure(s, c);
+	STEPS_UNIT(subscribe(s, c == NULL ? &(struct json_strs){ .n = 0 } : &c->subjects));
+	STEPS_UNIT(sources_configure(s, c));
 	transform_free(s->transform);
 	transform_free(s->republish);
 	stream_config_free(s->config);
@@ -103,7 +103,7 @@ js_stream_store_config(struct stream *stored, const struct stream_config *c, str
 	struct json_out j;
 
 	json_begin(&j, &text, 0);
-	stream_config_write(&j, c, false);
+	STEPS_UNIT(stream_config_write(&j, c, false));
 	must(json_end(&j));
 	r = stream_put(stored, CONFIG_KEY, buf_str(&text), err);
 	text.len = 0;
@@ -143,7 +143,8 @@ on_removal(void *arg, uint64_t first, uint64_t last, struct str subject, enum re
 	(void)why;
 	if (s->repairing)
 		return;
-	consumers_lose(s, first, last, subject);
+	if (s->consumers.count > 0)
+		STEPS_UNIT(consumers_lose(s, first, last, subject));
 	if (s->schedules != NULL)
 		schedules_lose(s, first, subject);
 }
@@ -171,7 +172,10 @@ js_stream_new(struct js_account *a, struct lane *lane, struct stream *stored)
 	text = (char *)(s + 1);
 	s->ack_head = str_place(&text, buf_str(head));
 	s->name = str_place(&text, name);
-	STAILQ_INIT(&s->parked.list);
+	s->blame = blame_key(a->blame, name);
+	s->suspect = blame_is_suspect(s->blame);
+	if (a->requests.parked.count > 0)
+		s->parked_with_account = a->requests.parked.taken + a->requests.parked.count;
 	STAILQ_INIT(&s->tasks);
 	must(name_list_add(&a->streams, s->name, s));
 	stream_tell(stored, on_removal, s);
@@ -230,37 +234,60 @@ set_offline(struct js_stream *s, const char *why)
 	s->config->storage = s->lane->index;
 }
 
+static void
+load(struct js_stream *s)
+{
+	const char *blamed = blame_reason(s->blame);
+	struct stream_config *c = NULL;
+	struct err err;
+
+	if (blamed != NULL || (blamed = blame_reason(blame_key_of_file(s->lane->index, stream_uid(s->stored)))) != NULL) {
+		set_offline(s, blamed);
+		return;
+	}
+	js_stream_at_work(s, WORK_LOAD);
+	if ((c = read_config(s->stored, &err)) == NULL || consumers_load(s, &err) != 0) {
+		stream_config_free(c);
+		set_offline(s, err.text);
+		return;
+	}
+	set_config(s, c);
+	configure_store(s);
+	tasks_load(s);
+	batches_load(s);
+	backups_end_interrupted(s);
+	js_stream_changed(s);
+}
+
 struct js_stream *
 js_stream_load(struct js_account *a, struct lane *lane, struct stream *stored)
 {
 	struct js_stream *s = js_stream_find(a, stream_name(stored));
-	struct stream_config *c;
-	struct err err;
 
 	if (s != NULL) {
 		log_error("stream " STREAM_FMT " exists in files and in memory", STREAM_ARG(s));
 		return (NULL);
 	}
 	s = js_stream_new(a, lane, stored);
-	if ((c = read_config(stored, &err)) == NULL || consumers_load(s, &err) != 0) {
-		stream_config_free(c);
-		set_offline(s, err.text);
-	} else {
-		set_config(s, c);
-		configure_store(s);
-		tasks_load(s);
-		batches_load(s);
-		backups_end_interrupted(s);
-		js_stream_changed(s);
-	}
+	STEPS_UNIT(load(s));
 	if (s->js->cluster != NULL)
-		replicas_load(s);
+		STEPS_UNIT(replicas_load(s));
+	blame_nobody();
 	return (s);
+}
+
+void
+js_stream_drop_filters(struct js_stream *s)
+{
+	STEPS_UNIT(consumers_drop_filters(s));
+	requests_drop_lookups(s);
+	tasks_drop_filter(s);
 }
 
 void
 js_stream_unload(struct js_stream *s)
 {
+	consumers_keep_counts(s);
 	lane_flush(s->lane);
 	stream_tell(s->stored, NULL, NULL);
 	js_stream_free(s);
@@ -272,7 +299,7 @@ static void
 note_catalogue(const struct js_stream *s)
 {
 	if (s->lane->index == STORAGE_FILE)
-		s->js->catalogue_commit = s->lane->open;
+		s->account->commit = s->account->catalogue_commit = s->lane->open;
 }
 
 void
@@ -293,8 +320,11 @@ js_stream_record_create(struct proposal *p, struct api_failure *why)
 	const struct js_account *a = p->setup.account;
 	struct stream_identity id = { .account = a->name, .name = c->name, .created = p->time,
 		.first_seq = c->first_seq };
+	const char *blamed = blame_reason(blame_key(a->blame, c->name));
 	struct err err, ignored;
 
+	if (blamed != NULL) /* natsd-js died before the creation was durable */
+		return (api_fail(why, API_STREAM_OFFLINE_REASON, blamed, NULL));
 	if (stream_create(js_account_lane(a, c)->store, &id, &p->setup.stored, &err) == STORE_OK) {
 		if (js_stream_store_config(p->setup.stored, c, &err) == STORE_OK)
 			return (0);
@@ -345,11 +375,14 @@ js_stream_apply_update(struct proposal *p)
 int
 js_stream_record_delete(struct proposal *p, struct api_failure *why)
 {
+	uint64_t file_key = blame_key_of_file(p->stream->lane->index, stream_uid(p->stream->stored));
 	struct err err;
 
-	consumers_drop_filters(p->stream);
+	js_stream_drop_filters(p->stream);
 	if (stream_delete(p->stream->stored, &err) != STORE_OK)
 		return (api_fail(why, API_STREAM_DELETE, err.text, NULL));
+	blame_forget(file_key);
+	blame_forget(p->stream->blame);
 	return (0);
 }
 
@@ -359,11 +392,10 @@ js_stream_apply_delete(struct proposal *p)
 	struct js_consumer *c;
 
 	p->stream->stored = NULL;
-	NAME_LIST_FOREACH(c, &p->stream->consumers)
-		consumer_announce_deletion(c);
+	STEPS_UNIT(NAME_LIST_FOREACH(c, &p->stream->consumers) consumer_announce_deletion(c));
 	note_catalogue(p->stream);
 	advise_stream(p->stream, ACTION_DELETE);
-	js_stream_free(p->stream);
+	STEPS_UNIT(js_stream_free(p->stream));
 	p->stream = NULL;
 }
 
@@ -399,8 +431,7 @@ read_key(void *arg, struct str key, struct str value)
 {
 	struct reading *r = arg;
 
-	if (str_starts(key, r->prefix) &&
-	    !r->read(r->arg, (struct str){ key.p + r->prefix.n, key.n - r->prefix.n }, value)) {
+	if (!r->read(r->arg, (struct str){ key.p + r->prefix.n, key.n - r->prefix.n }, value)) {
 		key = must_copy(&r->memory, key);
 		must(buf_add(&r->stale, &key, sizeof(key)));
 	}
@@ -413,7 +444,7 @@ js_stream_read_keys(struct js_stream *s, struct str prefix, key_reader *read, vo
 	struct reading r = { .prefix = prefix, .read = read, .arg = arg, .stale = BUF_UNBOUNDED };
 	const struct str *stale;
 
-	stream_keys(s->stored, read_key, &r);
+	(void)stream_keys_from(s->stored, prefix, NULL, read_key, &r);
 	stale = (const void *)r.stale.data;
 	for (size_t n = r.stale.len / sizeof(*stale); n > 0 && lane_has_room(s->lane, 0); n--)
 		(void)js_stream_flush(s, stale[n - 1], STR_NONE);

@@ -27,6 +27,8 @@ struct js_stream {
 	struct stream *stored;
 	struct str name; /* terminated */
 	uint64_t id;	 /* unique over both stores */
+	uint64_t blame;	 /* its key (core/blame.h) */
+	bool suspect;	 /* a death counts against it */
 	char *offline;	 /* why it can only be deleted; NULL: it is in service */
 
 	struct stream_config *config;
@@ -57,8 +59,8 @@ struct js_stream {
 	} sweep;
 	uint64_t withdrawal; /* the last proposal for a consumer's loss of interest */
 
-	struct request_queue parked;
-	TAILQ_ENTRY(js_stream) congested;
+	struct request_queues requests;
+	uint64_t parked_with_account; /* until its account's queue has given out so many, see parking.c */
 
 	STAILQ_HEAD(, task) tasks; /* task.h */
 	struct timer task_timer;
@@ -76,6 +78,7 @@ struct js_stream {
 	uint64_t refiltered_below;  /* pending messages may no longer match their consumer */
 	uint32_t direct_consumers;  /* of mirrors and sources: not shown ... */
 	uint32_t exempt_consumers;  /* ... and not counted against limits */
+	uint32_t consumers_led, consumers_offline;
 };
 
 static inline struct js_stream *
@@ -97,9 +100,29 @@ js_stream_is_busy(const struct js_stream *s)
 static inline void
 js_stream_touch(struct js_stream *s)
 {
+	if (s->commit == s->lane->open)
+		return;
 	s->commit = s->lane->open;
+	if (s->lane->index == STORAGE_FILE)
+		atomic_store_explicit(&s->account->commit, s->commit, memory_order_relaxed);
 }
 void js_stream_changed(struct js_stream *);
+
+/* js_stream_at_work - a death from now on counts against it. */
+static inline void
+js_stream_at_work(const struct js_stream *s, enum work work)
+{
+	if (s->lane->forked)
+		return;
+	blame_note(s->blame, work);
+#ifdef NATSD_KILLPOINTS
+	if (s->offline == NULL && (work != WORK_APPLY || stream_last_seq(s->stored) > 0))
+		blame_stage(s->name, work);
+#endif
+}
+
+/* js_stream_drop_filters - of its consumers, tasks and requests: before the store's stream goes or is cut. */
+void js_stream_drop_filters(struct js_stream *);
 
 /*
  * js_stream_load - puts a stored stream into service, with its consumers; offline if it cannot be

@@ -15,6 +15,7 @@
 #include "natsd-js/stream/retention.h"
 
 #define MARKERS_TURN 1000u
+#define MARKER_STEPS 16u
 
 struct markers {
 	struct js_stream *stream;
@@ -46,6 +47,7 @@ may_go(void *arg, const struct store_message *m, enum removal why, bool last)
 	}
 	if (all->stream->standby || stream_log_touches(all->stream, m->subject))
 		return (false);
+	steps_take(MARKER_STEPS); /* in advance, so that the store stops in time */
 	if (all->n < MARKERS_TURN && (all->subjects[all->n] = strndup(m->subject.p, m->subject.n)) != NULL)
 		all->n++;
 	return (false);
@@ -72,6 +74,7 @@ expire(struct timer *timer)
 	struct markers all;
 	struct err err;
 
+	js_stream_at_work(s, WORK_TIMER);
 	all.stream = s;
 	all.n = 0;
 	if (js_stream_is_busy(s))

@@ -12,31 +12,40 @@ static const struct json_field fields[] = { ALWAYS(message_get, UINT64, seq), AL
 const struct json_record message_get_record = JSON_RECORD("JSApiMsgGetRequest", fields);
 
 enum store_result
-message_last(struct stream *s, struct str subject, struct store_message *m, struct err *err)
+message_last(struct stream *s, struct stream_filter *f, struct str subject, struct store_message *m, struct err *err)
 {
 	struct filter_state st = { .messages = 0 };
-	struct stream_filter *f;
 	enum store_result r;
 
 	if (!subject_has_wildcard(subject))
 		return (stream_last(s, subject, UINT64_MAX, m, err));
-	f = stream_filter_new(s, &subject, 1);
-	r = f == NULL ? STORE_ERROR : stream_filtered(f, 0, &st, err);
-	stream_filter_free(f);
+	r = stream_filtered(f, 0, &st, err);
 	return (r != STORE_OK ? r : st.messages == 0 ? STORE_NONE : stream_load(s, st.last_seq, m, err));
 }
 
-enum store_result
-message_next(struct stream *s, const struct message_get *g, struct store_message *m, struct err *err)
+static enum store_result
+find(struct request *rq, const struct message_get *g, struct store_message *m, struct err *err)
 {
-	struct stream_filter *f = stream_filter_new(s, &g->next_by_subj, g->next_by_subj.n > 0);
-	enum store_result r = f == NULL ? STORE_ERROR : STORE_OK;
+	struct stream *s = rq->stream->stored;
 	uint64_t from = g->seq;
+	enum store_result r;
 
-	if (r == STORE_OK && g->start_time.said)
-		r = stream_at_time(s, json_when_ns(&g->start_time), &from, err);
-	if (r == STORE_OK)
-		r = stream_next(f, from, m, err);
-	stream_filter_free(f);
+	if (g->last_by_subj.n > 0)
+		return (message_last(s, subject_has_wildcard(g->last_by_subj) ?
+		    request_lookup(rq, &g->last_by_subj, 1)->filter : NULL, g->last_by_subj, m, err));
+	if (g->next_by_subj.n == 0 && !g->start_time.said)
+		return (stream_load(s, g->seq, m, err));
+	if (g->start_time.said && (r = stream_at_time(s, json_when_ns(&g->start_time), &from, err)) != STORE_OK)
+		return (r);
+	return (stream_next(request_lookup(rq, &g->next_by_subj, g->next_by_subj.n > 0)->filter, from, m, err));
+}
+
+enum store_result
+message_find(struct request *rq, const struct message_get *g, struct store_message *m, struct err *err)
+{
+	enum store_result r = find(rq, g, m, err);
+
+	if (r == STORE_BUSY)
+		request_yield(rq, 0);
 	return (r);
 }

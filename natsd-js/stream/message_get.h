@@ -15,11 +15,13 @@ struct message_get { /* the names are those of the JSON */
 };
 extern const struct json_record message_get_record;
 
-/* message_last - the last one that matches.  message_next - the first, from where it says on.  Results as of the store. */
-enum store_result message_last(struct stream *, struct str subject, struct store_message *, struct err *);
-enum store_result message_next(struct stream *, const struct message_get *, struct store_message *, struct err *);
+/* message_last - the last one that matches the filter, which is on that subject; it may be NULL for a literal one.
+ * message_find - the one message of its stream that a request asks for.  STORE_BUSY: the request has yielded. */
+enum store_result message_last(struct stream *, struct stream_filter *, struct str subject, struct store_message *,
+    struct err *);
+enum store_result message_find(struct request *, const struct message_get *, struct store_message *, struct err *);
 
 /* direct_get - a request on $JS.API.DIRECT.GET.<stream>[.<subject>]. */
-void direct_get(const struct request *, struct str subject);
+void direct_get(struct request *, struct str subject);
 
 #endif

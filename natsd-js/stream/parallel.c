@@ -19,7 +19,7 @@ struct parallel {
 	unsigned count;
 	bool spread;	      /* the last turn kept several owners busy */
 	bool with_timers;     /* of this fork */
-	int64_t replay_until; /* see is_replaying */
+	int64_t replay_until, serial_until; /* see is_replaying */
 	uint64_t queued, queued_bytes;
 	struct owner owners[];
 };
@@ -57,7 +57,7 @@ parallel_queue(const struct request *rq)
 	size_t bytes;
 
 	if (p == NULL || !p->spread || !(rq->kind & REQUEST_LOCAL) || rq->stream == NULL ||
-	    rq->poisoned || (rq->msg.flags & FRAME_MSG_DRY_RUN) || rq->stream->parked.count > 0)
+	    rq->poisoned || (rq->msg.flags & FRAME_MSG_DRY_RUN) || !request_is_next(rq))
 		return (false);
 	o = &p->owners[rq->stream->lane->owner];
 	bytes = entry_bytes(rq);
@@ -80,7 +80,9 @@ work(void *arg, unsigned number)
 	struct jetstream *js = arg;
 	struct owner *o = &js->parallel->owners[number];
 
-	while (o->taken < o->end && request_try(entry_at(o, o->taken)))
+	if (number > 0)
+		steps_begin_turn(js_slice_steps(js->options));
+	while (o->taken < o->end && !steps_spent() && request_try(entry_at(o, o->taken)))
 		o->taken += entry_bytes(entry_at(o, o->taken));
 	for (unsigned i = 0; i < STORAGES && js->parallel->with_timers; i++)
 		if (js->lanes[i] != NULL)
@@ -155,7 +157,10 @@ run_the_rest(struct parallel *p)
 {
 	for (struct owner *o = p->owners; o < p->owners + p->count; o++) {
 		for (; o->taken < o->end; o->taken += entry_bytes(entry_at(o, o->taken)))
-			request_run_or_park(entry_at(o, o->taken));
+			if (steps_spent())
+				request_park(entry_at(o, o->taken));
+			else
+				request_run_or_park(entry_at(o, o->taken));
 		o->taken = o->end = 0;
 	}
 	p->queued = p->queued_bytes = 0;
@@ -192,10 +197,13 @@ take_load(struct jetstream *js, uint64_t *most)
 }
 
 /* A crash in a fork is blamed on no request.  A new process therefore runs what the last one left
- * one by one, until it is idle or REPLAY_NS have passed. */
+ * one by one, until it is idle or REPLAY_NS have passed.  After a fault it does not fork for as long
+ * as the next fault would count against the same stream or consumer. */
 static bool
 is_replaying(struct parallel *p, int64_t now, bool idle)
 {
+	if (now < p->serial_until)
+		return (true);
 	if (idle || p->replay_until == 0)
 		p->replay_until = idle ? now : now + REPLAY_NS;
 	return (now < p->replay_until);
@@ -211,7 +219,7 @@ parallel_turn(struct jetstream *js)
 		return;
 	/* Parked requests get the room of this turn before deliveries do. */
 	if (p->spread)
-		fork_and_join(js, TAILQ_EMPTY(&js->congested) && js->parked.count == 0);
+		fork_and_join(js, js->queue_count == 0);
 	run_the_rest(p);
 	total = take_load(js, &most);
 	if (!is_replaying(p, js->now, total == 0) && total > 0)
@@ -228,6 +236,8 @@ parallel_start(struct jetstream *js)
 		return;
 	js->parallel = must_alloc(sizeof(*js->parallel) + count * sizeof(struct owner));
 	js->parallel->count = count;
+	if (hub_after_fault(js->hub))
+		js->parallel->serial_until = mono_now().ns + BLAME_WINDOW_NS;
 	js->parallel->crew = crew_new(count, work, js);
 }
 

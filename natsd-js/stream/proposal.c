@@ -4,6 +4,8 @@
 #include "natsd-js/replica/replica.h"
 #include "natsd-js/stream/proposal.h"
 
+#define PROPOSAL_STEPS_TAKEN 2u /* beside those that the store counts */
+
 static const struct {
 	int (*record)(struct proposal *, struct api_failure *);
 	void (*apply)(struct proposal *);
@@ -12,10 +14,28 @@ static const struct {
 	PROPOSAL_LIST(ROW)
 };
 
+/* A stream or consumer that changes between two deaths is not what keeps natsd-js from working. */
+static void
+note_change(const struct proposal *p)
+{
+	struct js_consumer *c = p->consumer;
+
+	if (p->stream->suspect && !p->stream->lane->forked) {
+		blame_changed(p->stream->blame);
+		p->stream->suspect = false;
+	}
+	if (c != NULL && c->suspect && !p->stream->lane->forked) {
+		blame_changed(c->blame);
+		c->suspect = false;
+	}
+	js_stream_changed(p->stream);
+}
+
 int
 propose(struct proposal *p, struct api_failure *why)
 {
 	KILL_POINT("js: decided");
+	steps_take(PROPOSAL_STEPS_TAKEN);
 	if (!p->committed && p->stream != NULL && p->stream->group != NULL &&
 	    (p->kind == PROPOSE_MESSAGE || p->kind == PROPOSE_REMOVE || p->kind == PROPOSE_PURGE))
 		return (stream_log_propose(p, why));
@@ -25,7 +45,7 @@ propose(struct proposal *p, struct api_failure *why)
 		consumer_log_proposal(p);
 	steps[p->kind].apply(p);
 	if (p->stream != NULL)
-		js_stream_changed(p->stream);
+		note_change(p);
 	KILL_POINT("js: applied");
 	return (0);
 }

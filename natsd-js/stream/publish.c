@@ -52,8 +52,20 @@ last_seq_of(struct publish *p, struct str subject, uint64_t *seq)
 {
 	struct err err = { .text = "the last message of the subject cannot be read" };
 	struct store_message last;
-	enum store_result r = message_last(p->stream->stored, subject, &last, &err);
+	struct stream *stored = p->stream->stored;
+	struct stream_filter *f = NULL;
+	enum store_result r;
 
+	if (p->rq != NULL && subject_has_wildcard(subject)) {
+		r = message_last(stored, request_lookup(p->rq, &subject, 1)->filter, subject, &last, &err);
+		if ((p->rq->deferred = r == STORE_BUSY))
+			return (-1);
+	} else {
+		if (subject_has_wildcard(subject))
+			f = must_have(stream_filter_new(stored, &subject, 1));
+		STEPS_UNIT(r = message_last(stored, f, subject, &last, &err));
+		stream_filter_free(f);
+	}
 	*seq = r == STORE_OK ? last.seq : 0;
 	return (r == STORE_OK || r == STORE_NONE ? 0 : store_refuses(p, err.text));
 }
@@ -181,7 +193,10 @@ check_duplicate(struct publish *p)
 	m->id = p->h->id;
 	if (p->origin >= FROM_MIRROR)
 		return (0);
-	r = stream_id(p->stream->stored, m->id, m->time, &p->duplicate, &err);
+	if (p->rq == NULL)
+		STEPS_UNIT(r = stream_id(p->stream->stored, m->id, m->time, &p->duplicate, &err));
+	else if ((r = stream_id(p->stream->stored, m->id, m->time, &p->duplicate, &err)) == STORE_BUSY)
+		p->rq->deferred = true;
 	if (r != STORE_OK)
 		p->duplicate = 0;
 	if (p->before != NULL && (r == STORE_OK || name_list_find(&p->before->ids, m->id) != NULL))

@@ -32,6 +32,7 @@ struct publish {
 	struct js_stream *stream;
 	enum origin origin;
 	struct in_flight *before; /* NULL: it is decided alone */
+	struct request *rq;	  /* that a long search may defer; NULL: searches are not sliced */
 	struct arena memory;	  /* for what is rewritten */
 	const struct js_headers *h;
 	struct proposed_message proposed;

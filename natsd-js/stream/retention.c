@@ -62,7 +62,10 @@ has_finished(void *seq, void *consumer)
 static bool
 is_needed(const struct js_stream *s, struct store_message *m)
 {
-	return (!filter_tree_match(&s->filters, m->subject, has_finished, &m->seq));
+	bool finished;
+
+	STEPS_UNIT(finished = filter_tree_match(&s->filters, m->subject, has_finished, &m->seq));
+	return (!finished);
 }
 
 /* A stream applies nothing while it has a task, so a task must not wait for the log. */
@@ -171,6 +174,12 @@ retention_review(struct js_stream *s)
 	retention_resume(s);
 }
 
+static uint64_t
+next_of(const struct js_consumer *c)
+{
+	return (c->group != NULL ? c->replica->ledger.delivered.seq + 1 : c->next_seq);
+}
+
 /* No consumer has finished with this sequence or a later one. */
 static uint64_t
 frontier(const struct js_stream *s)
@@ -178,18 +187,13 @@ frontier(const struct js_stream *s)
 	const struct js_consumer *c;
 	uint64_t seq = 0;
 
-	NAME_LIST_FOREACH(c, &s->consumers) {
-		uint64_t next = c->group != NULL ? c->replica->ledger.delivered.seq + 1 : c->next_seq;
-
-		seq = next > seq ? next : seq;
-	}
+	STEPS_UNIT(NAME_LIST_FOREACH(c, &s->consumers) seq = next_of(c) > seq ? next_of(c) : seq);
 	return (seq);
 }
 
 enum store_result
-retention_sweep(struct js_stream *s, struct str filter, uint64_t *seq, bool unwanted, struct err *err)
+retention_sweep(struct js_stream *s, struct stream_filter *f, uint64_t *seq, bool unwanted, struct err *err)
 {
-	struct stream_filter *f = must_have(stream_filter_new(s->stored, &filter, filter.n > 0));
 	uint64_t end = !may_remove(s) ? 0 : unwanted ? UINT64_MAX : frontier(s);
 	enum store_result r = STORE_OK;
 	uint64_t proposed = s->group != NULL ? s->group->proposed : 0;
@@ -200,7 +204,7 @@ retention_sweep(struct js_stream *s, struct str filter, uint64_t *seq, bool unwa
 		end = 0;
 	}
 	for (unsigned n = 0; r == STORE_OK && *seq < end; n++) {
-		if (n == SWEEP_SLICE || !lane_has_room(s->lane, 0))
+		if (n == SWEEP_SLICE || (n > 0 && steps_spent()) || !lane_has_room(s->lane, 0))
 			r = STORE_BUSY;
 		else
 			r = stream_next(f, *seq, &m, err);
@@ -211,7 +215,6 @@ retention_sweep(struct js_stream *s, struct str filter, uint64_t *seq, bool unwa
 		if (r == STORE_OK)
 			*seq = m.seq + 1;
 	}
-	stream_filter_free(f);
 	if (r == STORE_BUSY && s->group != NULL && s->group->proposed > proposed) {
 		postpone_sweep(s, *seq, unwanted);
 		return (STORE_OK);

@@ -34,7 +34,7 @@ void retention_changed(struct js_stream *);
 
 /* retention_sweep - one slice of a task: removes what matches the filter from *seq on and is not
  * needed.  unwanted: also what no consumer's filter matches.  STORE_BUSY: go on at *seq. */
-enum store_result retention_sweep(struct js_stream *, struct str filter, uint64_t *seq, bool unwanted,
+enum store_result retention_sweep(struct js_stream *, struct stream_filter *, uint64_t *seq, bool unwanted,
     struct err *);
 
 #endif

@@ -1,5 +1,6 @@
 #include "config.h"
 
+#include "common/base/num.h"
 #include "natsd-js/cluster/cluster.h"
 #include "natsd-js/replica/replica.h"
 #include "natsd-js/source/source.h"
@@ -15,28 +16,78 @@ write_subject(void *arg, struct str subject, uint64_t messages)
 	json_u64(arg, messages);
 }
 
-void
-subject_page_read(struct subject_page *page, struct js_stream *s, struct str filter, int64_t offset)
+/* One slice.  A list that no reply can hold is not continued.  true: it is finished. */
+static bool
+list_deleted(struct stream *stored, struct lookup *l, size_t most)
 {
-	struct stream_filter *f;
+	uint64_t first, last;
+	struct err err;
+
+	if (l->seq < stream_first_seq(stored))
+		l->seq = stream_first_seq(stored);
+	while (stream_messages(stored) > 0 && l->seq <= stream_last_seq(stored) && l->text.len <= most) {
+		enum store_result r = stream_next_run(stored, l->seq, &first, &last, &err);
+
+		if (r == STORE_BUSY)
+			return (false);
+		if (r != STORE_OK)
+			first = (last = stream_last_seq(stored)) + 1;
+		for (; l->seq < first && l->text.len <= most; l->seq++) {
+			char *at = must_have(buf_room(&l->text, 1 + 20));
+
+			steps_take(1);
+			*at = ',';
+			l->text.len += 1 + num_put_u64(at + 1, l->seq);
+			if (steps_spent()) {
+				l->seq++;
+				return (false);
+			}
+		}
+		l->seq = last + 1;
+		steps_take(1);
+		if (steps_spent())
+			return (false);
+	}
+	return (true);
+}
+
+static bool
+list_subjects(struct subject_page *page, struct js_stream *s, struct stream_filter *f, int64_t offset)
+{
 	enum store_result r;
 	struct json_out j;
 	struct err err;
 
-	*page = (struct subject_page){ .counts = BUF_UNBOUNDED };
-	if (filter.n == 0)
-		return;
-	f = must_have(stream_filter_new(s->stored, &filter, 1));
 	json_begin(&j, &page->counts, 0);
 	json_object_begin(&j);
 	r = stream_subjects_page(f, offset < 0 ? 0 : (uint64_t)offset, SUBJECTS_PAGE, write_subject,
 	    &j, &page->total, &err);
-	page->unfinished = r == STORE_BUSY;
 	if (r != STORE_OK && r != STORE_BUSY)
 		log_error("stream " STREAM_FMT ": listing subjects: %s", STREAM_ARG(s), err.text);
 	json_object_end(&j);
 	must(json_end(&j));
-	stream_filter_free(f);
+	return (r != STORE_BUSY);
+}
+
+bool
+subject_page_read(struct subject_page *page, struct request *rq, struct str filter, int64_t offset, bool deleted)
+{
+	struct lookup *l;
+
+	*page = (struct subject_page){ .counts = BUF_UNBOUNDED };
+	if (filter.n == 0 && !deleted)
+		return (true);
+	l = request_lookup(rq, &filter, filter.n > 0);
+	if (l->stage == 0 && (!deleted || list_deleted(rq->stream->stored, l, rq->js->reply.max)))
+		l->stage = 1;
+	if (l->stage == 0 || (filter.n > 0 && !list_subjects(page, rq->stream, l->filter, offset))) {
+		subject_page_free(page);
+		request_yield(rq, 0);
+		return (false);
+	}
+	if (deleted)
+		page->deleted = l->text.len == 0 ? STR("") : (struct str){ (const char *)l->text.data + 1, l->text.len - 1 };
+	return (true);
 }
 
 void
@@ -49,26 +100,6 @@ static void
 write_time(struct json_out *j, const char *key, int64_t ns)
 {
 	json_ktime(j, key, ns == 0 ? JSON_TIME_ZERO : (struct wall){ .ns = ns }, false);
-}
-
-static void
-write_deleted(struct json_out *j, struct stream *stored, const struct stream_state *st)
-{
-	struct stream_filter *all = must_have(stream_filter_new(stored, NULL, 0));
-	struct store_message m;
-	uint64_t left = st->deleted;
-	struct err err;
-
-	json_key(j, "deleted");
-	json_array_begin(j);
-	for (uint64_t seq = st->first_seq; left > 0 && seq <= st->last_seq && !j->failed; seq++) {
-		if (stream_next(all, seq, &m, &err) != STORE_OK)
-			m.seq = st->last_seq + 1;
-		for (; seq < m.seq && left > 0 && !j->failed; seq++, left--)
-			json_u64(j, seq);
-	}
-	json_array_end(j);
-	stream_filter_free(all);
 }
 
 /* The size of a damaged message is not known. */
@@ -89,8 +120,8 @@ write_lost(struct json_out *j, const struct stream *stored)
 }
 
 void
-stream_info_write_counts(struct json_out *j, struct js_stream *s, unsigned parts,
-    const struct subject_page *page, uint64_t consumers)
+stream_info_write_counts(struct json_out *j, struct js_stream *s, const struct subject_page *page,
+    uint64_t consumers)
 {
 	struct store_message first;
 	struct stream_state st;
@@ -115,22 +146,25 @@ stream_info_write_counts(struct json_out *j, struct js_stream *s, unsigned parts
 		json_raw(j, buf_str(&page->counts));
 	}
 	json_ku64_oe(j, "num_deleted", st.deleted);
-	if ((parts & INFO_DELETED) && st.deleted > 0)
-		write_deleted(j, s->stored, &st);
+	if (page != NULL && page->deleted.n > 0) {
+		json_key(j, "deleted");
+		json_array_begin(j);
+		json_raw(j, page->deleted);
+		json_array_end(j);
+	}
 	if (stream_lost_after(s->stored, 0) != 0)
-		write_lost(j, s->stored);
+		STEPS_UNIT(write_lost(j, s->stored));
 	json_ku64(j, "consumer_count", consumers);
 	json_object_end(j);
 }
 
 void
-stream_info_write_state(struct json_out *j, struct js_stream *s, unsigned parts,
-    const struct subject_page *page)
+stream_info_write_state(struct json_out *j, struct js_stream *s, const struct subject_page *page)
 {
 	const struct asset *a = s->replica == NULL ? NULL : asset_of(s->replica);
 
 	json_key(j, "state");
-	stream_info_write_counts(j, s, parts, page,
+	stream_info_write_counts(j, s, page,
 	    a != NULL ? a->applied_consumers : s->consumers.count - s->direct_consumers);
 }
 
@@ -162,13 +196,13 @@ stream_info_write(struct json_out *j, struct js_stream *s, unsigned parts,
     const struct subject_page *page)
 {
 	json_key(j, "config");
-	stream_config_write(j, requested_config(s), (parts & INFO_VERSIONS) != 0);
+	STEPS_UNIT(stream_config_write(j, requested_config(s), (parts & INFO_VERSIONS) != 0));
 	write_time(j, "created", js_stream_created(s));
-	stream_info_write_state(j, s, parts, page);
+	stream_info_write_state(j, s, page);
 	if (parts & INFO_DOMAIN)
 		json_kstr_oe(j, "domain", str_of(s->js->options->js_domain));
 	if (parts & INFO_CLUSTER)
 		stream_info_write_cluster(j, s);
-	sources_write(j, s);
+	STEPS_UNIT(sources_write(j, s));
 	json_ktime(j, "ts", wall_now(), false);
 }

@@ -8,31 +8,32 @@ enum info_part {	   /* bits */
 	INFO_VERSIONS = 1, /* the server's version and API level, in the metadata */
 	INFO_DOMAIN = 2,
 	INFO_CLUSTER = 4,
-	INFO_DELETED = 8, /* each deleted sequence */
 };
 
 #define SUBJECTS_PAGE 100000u
 
-/* One page of the subjects that match a filter, sorted.  An empty filter matches none. */
+/* The long parts of a stream's state. */
 struct subject_page {
-	bool unfinished; /* the listing is long: read it again in the next turn */
 	uint64_t total;
-	struct buf counts; /* a JSON object */
+	struct buf counts;  /* a JSON object: one page of the subjects that match a filter, sorted */
+	struct str deleted; /* its deleted sequences with commas between them, borrowed; NULL: not asked for */
 };
-void subject_page_read(struct subject_page *, struct js_stream *, struct str filter, int64_t offset);
+
+/* subject_page_read - of the request's stream.  An empty filter matches none.  false: the request has
+ * yielded, and there is nothing to free. */
+bool subject_page_read(struct subject_page *, struct request *, struct str filter, int64_t offset, bool deleted);
 void subject_page_free(struct subject_page *);
 
 /* stream_info_write - the members from "config" to "ts".  stream_info_write_state - the member
  * "state" alone.  The stream is not offline; the page may be NULL. */
 void stream_info_write(struct json_out *, struct js_stream *, unsigned parts,
     const struct subject_page *);
-void stream_info_write_state(struct json_out *, struct js_stream *, unsigned parts,
-    const struct subject_page *);
+void stream_info_write_state(struct json_out *, struct js_stream *, const struct subject_page *);
 
 void stream_info_write_cluster(struct json_out *, const struct js_stream *); /* that member */
 
 /* stream_info_write_counts - the value of "state", with this number of consumers. */
-void stream_info_write_counts(struct json_out *, struct js_stream *, unsigned parts,
-    const struct subject_page *, uint64_t consumers);
+void stream_info_write_counts(struct json_out *, struct js_stream *, const struct subject_page *,
+    uint64_t consumers);
 
 #endif

@@ -9,17 +9,18 @@
 
 #define TASKS_KEY STR("tasks")
 #define PURGE_SPAN 4096u /* sequences of one slice */
-#define TASKS_PER_TURN 32u
+#define TASK_STEPS 16u
 #define TASK_BYTES (1 + 4 * 8 + 5 * 4) /* stored, without its texts */
 #define ERASE_WAIT_NS (30 * NS_PER_S)
 #define REQUEST_KEPT_MAX ((size_t)256 << 10) /* of the request's body, for the audit event */
 
-enum task_kind { TASK_PURGE = 1, TASK_ERASE, TASK_LIMITS, TASK_SWEEP, TASK_SWEEP_UNWANTED };
+enum task_kind { TASK_PURGE = 1, TASK_ERASE, TASK_LIMITS, TASK_SWEEP, TASK_SWEEP_UNWANTED, TASK_START };
 
 struct task {
 	STAILQ_ENTRY(task) link;
 	enum task_kind kind;
-	struct str filter;
+	struct str filter;		/* of TASK_START: the consumer's name */
+	struct stream_filter *search; /* of a sweep that has begun */
 	uint64_t seq; /* a purge: below it; a sweep: from it; an erasure: the store's cut */
 	uint64_t keep, purged;
 	int64_t queued_at; /* monotonic; not stored */
@@ -57,7 +58,7 @@ purge_slice(struct js_stream *s, struct task *t, struct err *err)
 	s->purging = false;
 	t->purged += purged;
 	if (r == STORE_OK && t->purged > 0)
-		consumers_purged(s, t->filter);
+		STEPS_UNIT(consumers_purged(s, t->filter, t->seq == 0 && t->keep == 0));
 	return (r);
 }
 
@@ -77,6 +78,22 @@ await_erasure(const struct js_stream *s, const struct task *t, struct err *err)
 }
 
 static enum store_result
+sweep_slice(struct js_stream *s, struct task *t, struct err *err)
+{
+	if (t->search == NULL)
+		t->search = must_have(stream_filter_new(s->stored, &t->filter, t->filter.n > 0));
+	return (retention_sweep(s, t->search, &t->seq, t->kind == TASK_SWEEP_UNWANTED, err));
+}
+
+static enum store_result
+start_slice(struct js_stream *s, const struct task *t)
+{
+	struct js_consumer *c = js_consumer_find(s, t->filter);
+
+	return (c == NULL || c->offline != NULL || consumer_find_start(c) ? STORE_OK : STORE_BUSY);
+}
+
+static enum store_result
 slice(struct js_stream *s, struct task *t, struct err *err)
 {
 	switch (t->kind) {
@@ -88,7 +105,9 @@ slice(struct js_stream *s, struct task *t, struct err *err)
 		return (stream_enforce(s->stored, &s->limits, t->filter.n > 0 ? &t->filter : NULL, err));
 	case TASK_SWEEP:
 	case TASK_SWEEP_UNWANTED:
-		return (retention_sweep(s, t->filter, &t->seq, t->kind == TASK_SWEEP_UNWANTED, err));
+		return (sweep_slice(s, t, err));
+	case TASK_START:
+		return (start_slice(s, t));
 	}
 	(void)err_set(err, "a stored task of the unknown kind %d", (int)t->kind);
 	return (STORE_ERROR);
@@ -199,6 +218,7 @@ drop_first(struct js_stream *s)
 	struct task *t = STAILQ_FIRST(&s->tasks);
 
 	STAILQ_REMOVE_HEAD(&s->tasks, link);
+	stream_filter_free(t->search);
 	arena_free(&t->memory);
 	free(t);
 }
@@ -223,7 +243,7 @@ advance(struct js_stream *s)
 	struct err err;
 	enum store_result r = slice(s, t, &err);
 
-	if (r != STORE_BUSY || t->kind != TASK_ERASE) {
+	if (r != STORE_BUSY || (t->kind != TASK_ERASE && t->kind != TASK_START)) {
 		js_stream_changed(s);
 		lane_dirty(s->lane, &s->tasks_dirty, task_bytes(t));
 	}
@@ -241,11 +261,11 @@ on_timer(struct timer *timer)
 	struct js_stream *s = OWNER_OF(timer, struct js_stream, task_timer);
 	const struct task *next;
 
-	for (unsigned n = 0; n < TASKS_PER_TURN; n++)
-		if (!advance(s) || !js_stream_is_busy(s) || !lane_has_room(s->lane, 0))
-			break;
+	js_stream_at_work(s, WORK_TIMER);
+	while (advance(s) && js_stream_is_busy(s) && !steps_spent() && lane_has_room(s->lane, 0))
+		steps_take(TASK_STEPS);
 	if ((next = STAILQ_FIRST(&s->tasks)) != NULL)
-		timer_set(&s->lane->timers, timer,
+		timer_set(&s->lane->background, timer,
 		    s->js->now + (next->kind == TASK_ERASE ? NS_PER_MS : 1));
 }
 
@@ -274,7 +294,7 @@ enqueue(struct js_stream *s, const struct task *from)
 		STAILQ_INSERT_TAIL(&s->tasks, t, link);
 	s->task_timer.fire = on_timer;
 	s->tasks_dirty.flush = flush_tasks;
-	timer_advance(&s->lane->timers, &s->task_timer, s->js->now);
+	timer_advance(&s->lane->background, &s->task_timer, s->js->now);
 	lane_dirty(s->lane, &s->tasks_dirty, task_bytes(t));
 }
 
@@ -302,6 +322,8 @@ start(struct js_stream *s, struct task *t)
 	struct err err;
 	enum store_result r = waits_for_batch(s) ? STORE_BUSY : slice(s, t, &err);
 
+	stream_filter_free(t->search);
+	t->search = NULL;
 	if (r == STORE_BUSY)
 		enqueue(s, t);
 	else if (r != STORE_OK)
@@ -333,10 +355,16 @@ task_sweep(struct js_stream *s, struct str filter, uint64_t from, bool unwanted)
 		.seq = from };
 	struct task *first = STAILQ_FIRST(&s->tasks);
 
-	if (first == NULL)
+	if (first == NULL && !steps_spent())
 		start(s, &t);
-	else if (first->kind != t.kind || first->filter.n > 0 || first->seq > from)
+	else if (first == NULL || first->kind != t.kind || first->filter.n > 0 || first->seq > from)
 		enqueue(s, &t);
+}
+
+void
+task_find_start(struct js_consumer *c)
+{
+	start(c->stream, &(struct task){ .kind = TASK_START, .filter = c->name });
 }
 
 bool
@@ -378,9 +406,20 @@ tasks_load(struct js_stream *s)
 }
 
 void
+tasks_drop_filter(struct js_stream *s)
+{
+	struct task *t;
+
+	STAILQ_FOREACH(t, &s->tasks, link) {
+		stream_filter_free(t->search);
+		t->search = NULL;
+	}
+}
+
+void
 tasks_free(struct js_stream *s)
 {
-	timer_stop(&s->lane->timers, &s->task_timer);
+	timer_stop(&s->lane->background, &s->task_timer);
 	lane_clean(s->lane, &s->tasks_dirty);
 	while (js_stream_is_busy(s))
 		drop_first(s);

@@ -1,6 +1,6 @@
 /*
  * task - removals that may take more than one commit: a purge, an erasure, lowered limits, a sweep
- * of an interest stream.
+ * of an interest stream.  Also the search for a new consumer's first message.
  *
  * Most are finished at once.  The rest of a long one is stored with the stream and done in slices, so
  * it is completed after any crash.  Meanwhile the stream is busy and all other streams go on.
@@ -15,6 +15,9 @@ void task_purge(struct js_stream *, const struct proposed_purge *);
 void task_enforce_limits(struct js_stream *, const struct str *subject); /* NULL: of all subjects */
 void task_sweep(struct js_stream *, struct str filter, uint64_t from, bool unwanted);
 
+/* task_find_start - of a new consumer, while its stream does not change. */
+void task_find_start(struct js_consumer *);
+
 /* task_defers_reply - true: the purge, message deletion or stream update has left a task, which
  * replies to the request when it ends. */
 bool task_defers_reply(struct api_call *);
@@ -26,6 +29,7 @@ bool removal_defers_reply(struct api_call *);
 enum store_result tasks_store_cleanup(struct stream *, const struct stream_config *, struct err *);
 
 void tasks_load(struct js_stream *);
+void tasks_drop_filter(struct js_stream *);
 void tasks_free(struct js_stream *);
 
 #endif

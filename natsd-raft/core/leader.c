@@ -307,13 +307,16 @@ leader_ack(struct raft *g, uint64_t round, const struct raft_message *m)
 
 /* ---- once a second ---- */
 
+/* With the weight that it has for a commit: a leader that cannot commit must step down. */
 static enum raft_support
 is_reachable(const struct raft *g, const struct raft_peer *p, uint64_t unused)
 {
-	int64_t heard = MAX(raft_heard(g, p), g->leader_since);
+	int64_t heard = raft_heard(g, p);
 
 	(void)unused;
-	return (is_within(g, heard, QUORUM_MS) ? SUPPORT_FULL : SUPPORT_NONE);
+	if (is_within(g, g->leader_since, QUORUM_MS))
+		return (SUPPORT_FULL);
+	return (is_within(g, heard, QUORUM_MS) ? leader_weight(g, p) : SUPPORT_NONE);
 }
 
 /* Every peer must have answered the last heartbeat, which began a round. */

@@ -90,6 +90,7 @@ open_group(struct groups *gs, const struct frame_group *f)
 	if (id_table_put(&gs->by_id, f->id, g) != 0)
 		fatal("raft: out of memory");
 	g->id = f->id;
+	groups_note_opening(gs, f->id);
 	g->observer = (o.options & GROUP_OBSERVER) != 0;
 	g->unconsumed = g->read_term = 0;
 	g->failed = false;

@@ -149,6 +149,31 @@ groups_apply_mode(const struct groups *gs, struct group *g)
 	raft_set_mode(g->raft, mode);
 }
 
+void
+groups_note_opening(struct groups *gs, uint64_t id)
+{
+	if (id >> GROUP_ID_LIFE_SHIFT <= gs->js_life)
+		return;
+	gs->js_life = id >> GROUP_ID_LIFE_SHIFT;
+	gs->reopen_end = gs->host->now + JS_AWAY_MS;
+}
+
+/* A stream or consumer that is offline in the new natsd-js must be led by another server. */
+static void
+check_reopening(struct groups *gs)
+{
+	struct group *g;
+
+	if (gs->reopen_end == 0 || gs->host->now < gs->reopen_end)
+		return;
+	gs->reopen_end = 0;
+	TAILQ_FOREACH(g, &gs->all, link)
+		if (g->id >> GROUP_ID_LIFE_SHIFT < gs->js_life) {
+			g->observer = true;
+			groups_apply_mode(gs, g);
+		}
+}
+
 /* A server that is leaving, or cannot apply or store entries, leaves the leading to others. */
 static void
 check_fitness(struct groups *gs)
@@ -181,6 +206,7 @@ groups_turn(struct groups *gs)
 	if (!gs->announced)
 		report_ready(gs);
 	check_fitness(gs);
+	check_reopening(gs);
 	raft_synced(gs->host, raft_store_synced(gs->store));
 	core_due = raft_flush(gs->host);
 	report_due = report_turn(gs);

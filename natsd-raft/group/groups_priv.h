@@ -34,6 +34,8 @@ struct groups {
 	const struct hub_request *request; /* being handled */
 	uint64_t serial;		   /* the highest of natsd-js */
 	int64_t js_seen, statuses_at, contacts_at;
+	uint64_t js_life;   /* of the newest natsd-js that has opened a group */
+	int64_t reopen_end; /* by then it has opened those that it serves; 0: that is over */
 	bool clock_read; /* in this turn */
 	bool announced;	 /* READY was sent */
 	bool blocked;	 /* the ring to natsd-js was full */
@@ -49,6 +51,7 @@ group_of(const struct raft *raft)
 
 /* groups.c */
 void groups_read_clock(struct groups *);
+void groups_note_opening(struct groups *, uint64_t id);
 void groups_listen(struct groups *, const struct group *, uint32_t account);
 void groups_forward(struct groups *, const struct group *, struct str proposal);
 void groups_unlisten(struct groups *, const struct group *);

@@ -31,8 +31,7 @@ const struct child_policy child_policy = {
 	.longest_ms = 5000,
 	.useful_after_ms = 10000,
 	.silent_ms = 5000 * SLOWER,
-	.starved_ms = 60000 * SLOWER,
-	.enough_ms = 1000 * SLOWER,
+	.enough_ms = 3000 * SLOWER,
 	.ping_ms = 1000,
 };
 

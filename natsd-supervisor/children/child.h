@@ -37,6 +37,8 @@ struct child {
 	struct mono started;
 	unsigned silent; /* ticks of ours without an answer: time in which we did not run counts for nothing */
 	struct mono wait_until;	    /* WAITING: not before */
+	unsigned blocked; /* the last of those, in a row, in which none of its threads could run */
+	bool after_fault; /* a fault signal or the watchdog ended its last process */
 	uint64_t silent_cpu_ns; /* what it had used when it was first late to answer */
 	uint64_t ping, pong; /* numbers of the last ones; equal: all is answered */
 	bool replaced_rings; /* its rings are to be made anew before the next life */
@@ -59,7 +61,6 @@ struct child_policy {
 	int64_t first_ms, step_ms, longest_ms; /* backoff: first, then step more each useless life */
 	int64_t useful_after_ms;		/* a life that lasted this long was useful */
 	int64_t silent_ms;			/* no PONG for this long: kill it */
-	int64_t starved_ms;			/* the same while it waits for a processor */
 	int64_t enough_ms;			/* of a processor's time to answer in */
 	int64_t ping_ms;
 };

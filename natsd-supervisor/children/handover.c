@@ -37,6 +37,7 @@ handover_hello(struct supervise *s, struct child *c, struct err *e)
 		.natsd_life = s->setup.identity->life,
 		.front_threads = s->setup.front_threads,
 		.dev_roles = s->setup.dev_roles,
+		.after_fault = c->after_fault,
 		.cid_base = s->highest_cid,
 		.kill_spec = kill_spec(s, c) };
 

@@ -101,7 +101,7 @@ open_memory(struct storage *st, struct err *e)
 	log_debug("Volatile store: %s", volatile_text(&st->memory));
 	room = st->memory.room - MIN(st->memory.room, STORE_OVERHEAD);
 	st->default_max_memory = share(MIN(limit, room));
-	st->outbox = shm_make("natsd-outbox", HUB_OUTBOX_BYTES, e);
+	st->outbox = shm_make("natsd-outbox", HUB_KEPT_BYTES, e);
 	return (st->outbox == -1 ? -1 : 0);
 }
 

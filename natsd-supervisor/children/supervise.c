@@ -328,6 +328,7 @@ bury(struct supervise *s, struct supervised *sd, int status)
 	logserver_bury(s->setup.log, &sd->child.words);
 	if (has_rings(sd) && rings_answered(s->rings, sd->child.role))
 		sd->child.useful++;
+	sd->child.after_fault = died_by_fault(sd, status);
 	child_buried(&sd->child, status, asked);
 	tell_lost(s, sd);
 	if (asked || !sd->wanted) {
@@ -386,12 +387,13 @@ supervise_ping(struct supervise *s, struct supervised *sd)
 	supervise_flush(sd);
 }
 
-/* Who could run but is not let, on a machine that has too much to do, does not hang. */
+/* A silent process hangs if it is blocked, or has had enough processor time to answer.  One that only
+ * waits for a processor is left alone: its successor would wait as well. */
 static bool
-is_starved(const struct child *c)
+hangs(const struct child *c, unsigned patience)
 {
-	return (c->silent * child_policy.ping_ms < child_policy.starved_ms && usage_is_runnable(c->pid) &&
-	    usage_cpu_ns(c->pid) - c->silent_cpu_ns < (uint64_t)(child_policy.enough_ms * NS_PER_MS));
+	return (c->blocked >= patience ||
+	    usage_cpu_ns(c->pid) - c->silent_cpu_ns >= (uint64_t)(child_policy.enough_ms * NS_PER_MS));
 }
 
 /* Once a tick.  Answers that came while we did not run ourselves are read before the next one. */
@@ -407,7 +409,8 @@ watch(struct supervise *s, struct supervised *sd)
 		most *= STARTING_SILENT;
 	if (++c->silent == 2)
 		c->silent_cpu_ns = usage_cpu_ns(c->pid);
-	if (c->silent > most && !is_starved(c)) {
+	c->blocked = c->silent < 2 || usage_is_runnable(c->pid) ? 0 : c->blocked + 1;
+	if (c->silent > most && hangs(c, most)) {
 		log_error("%s does not answer and is killed", role_program(c->role));
 		child_kill(c, "silent beyond the watchdog");
 		return;

@@ -70,6 +70,8 @@ on_pong(struct supervise *s, struct supervised *sd, struct ctl_msg *msg)
 
 	if (ctl_get_pong(msg, &m) != 0)
 		return (-1);
+	if (m.number == 0) /* not asked for: long work goes on */
+		sd->child.silent = 0;
 	/* A busy one may answer when it is asked again already: it lives all the same. */
 	if (m.number <= sd->child.pong || m.number > sd->child.ping)
 		return (0);

@@ -33,7 +33,7 @@ forge(struct ring_shared *base, uint32_t len, uint16_t type, uint16_t flags)
 static void
 write_back(struct ring_shared *base)
 {
-	atomic_store(&base->write, atomic_load(&base->write) - 64);
+	atomic_store(&base->write, atomic_load(&base->write) - 72); /* more than status_ask has added */
 }
 
 static void
@@ -113,7 +113,7 @@ type_pub(struct ring_shared *base)
 static void
 status_ask(struct ring_shared *base)
 {
-	enum { STATUS_ASK_BYTES = 26 }; /* with an empty query */
+	enum { STATUS_ASK_BYTES = 34 }; /* with an empty query */
 	uint64_t at = atomic_load(&base->write);
 
 	memset(data_of(base) + at % base->size + RING_RECORD_HEAD, 0, STATUS_ASK_BYTES);

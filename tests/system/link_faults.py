@@ -145,7 +145,7 @@ def bursts_wait_for_jetstream():
 
 
 @test(server=False, natsd_only=True)
-def stopped_jetstream_holds_a_link_only_briefly():
+def stopped_jetstream_never_holds_a_link():
 	with stream_behind_a_small_ring() as (server, c):
 		link, js = raw_leaf(server), server.role("js")
 		c.sub("core")
@@ -154,14 +154,19 @@ def stopped_jetstream_holds_a_link_only_briefly():
 		try:
 			link.send((burst(200) + "LMSG core 0\r\n\r\n") * 20)
 			c.msgs(20)
+			equal(dropped(server), 0)
+			for _ in range(150):  # beyond the 128 MiB that are kept
+				link.send(f"LMSG S 1000000\r\n{'x' * 1000000}\r\n")
+			link.send("LMSG core 0\r\n\r\n")
+			c.msg()
 		finally:
 			os.kill(js, signal.SIGCONT)
 		server.wait_log("JetStream is not keeping up: dropped ")
-		kept = stored(c)
-		true(1700 < kept < 2100, f"the ring has held {kept}")
-		equal(dropped(server), 4000 - kept)
+		lost = dropped(server)
+		true(15 < lost < 22, f"{lost} are dropped")
+		wait_until(lambda: stored(c) == 4150 - lost, "all others")
 		link.tell(burst(6000) + "LS+ x")
-		equal(stored(c), kept + 6000)
+		wait_until(lambda: stored(c) == 10150 - lost, "later ones")
 
 
 class RoughRelay(Relay):

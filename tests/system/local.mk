@@ -109,6 +109,7 @@ check-browser: all tests/system/storage/set_config
 include tests/system/supervisor.mk
 include tests/system/monitor.mk
 include tests/system/jetstream.mk
+include tests/system/containment.mk
 include tests/system/leaf.mk
 include tests/system/replicated.mk
 include tests/system/gateway.mk

@@ -249,6 +249,8 @@ class Server:
 			own = "front_threads: %d, gather: %s" % (self.workers, "true" if self.workers < 8 else "false")
 			if os.environ.get("NATSD_JS_THREADS") and "js_threads" not in config:
 				own += ", js_parallel_work: 0, js_threads: " + os.environ["NATSD_JS_THREADS"]
+			if os.environ.get("NATSD_SLICE_STEPS") and "js_slice_steps" not in config:
+				own += ", js_slice_steps: " + os.environ["NATSD_SLICE_STEPS"]
 			if "natsd {" in config:
 				config = config.replace("natsd {", "natsd { %s," % own, 1)
 			else:

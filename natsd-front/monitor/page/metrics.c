@@ -58,7 +58,7 @@ void
 metrics_family(struct metrics *m, const char *prefix, struct str name, enum metrics_type type,
     const char *help)
 {
-	static const char *const types[] = { [METRICS_GAUGE] = "gauge",
+	static const char *const types[] = { [METRICS_GAUGE] = "gauge", [METRICS_HISTOGRAM] = "histogram",
 		[METRICS_COUNTER] = "counter", [METRICS_UNTYPED] = "untyped" };
 	char renamed[METRICS_NAME_MAX / 2];
 
@@ -83,6 +83,13 @@ metrics_sample(struct metrics *m)
 {
 	add(m, str_of(m->name));
 	m->labels = 0;
+}
+
+void
+metrics_part(struct metrics *m, const char *suffix)
+{
+	metrics_sample(m);
+	add(m, str_of(suffix));
 }
 
 static void

@@ -14,7 +14,7 @@
 #include "common/base/buf.h"
 #include "common/base/str.h"
 
-enum metrics_type { METRICS_GAUGE, METRICS_COUNTER, METRICS_UNTYPED };
+enum metrics_type { METRICS_GAUGE, METRICS_COUNTER, METRICS_HISTOGRAM, METRICS_UNTYPED };
 
 #define METRICS_NAME_MAX 256u
 #define METRICS_RENAME_MAX 32u
@@ -36,6 +36,7 @@ void metrics_family(struct metrics *, const char *prefix, struct str name, enum 
 
 /* A sample: metrics_sample, any number of metrics_label, then one value. */
 void metrics_sample(struct metrics *);
+void metrics_part(struct metrics *, const char *suffix); /* the same, for a histogram */
 void metrics_label(struct metrics *, const char *name, struct str value);
 void metrics_u64(struct metrics *, uint64_t);
 void metrics_i64(struct metrics *, int64_t);

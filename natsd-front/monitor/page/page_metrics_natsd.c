@@ -3,6 +3,8 @@
 
 #include <stdio.h>
 
+#include "common/base/num.h"
+#include "natsd-front/monitor/page/js_report.h"
 #include "natsd-front/monitor/page/page_metrics.h"
 
 static const char *const role_names[STATUS_ROLES] = { [STATUS_FRONT] = "front", [PEER_JS] = "js",
@@ -129,6 +131,64 @@ disk(struct metrics *m, const struct facts *f)
 	metrics_u64(m, f->usage.disk_free_bytes);
 }
 
+static uint64_t
+figure(struct json_value v)
+{
+	uint64_t n;
+
+	return (num_parse_u64(v.text, 0, UINT64_MAX, &n) == 0 ? n : 0);
+}
+
+static void
+turns(struct metrics *m, struct json_value report)
+{
+	struct json_value counts = js_get(report, "turns.counts"), count;
+	uint64_t sum = 0;
+	char bound[32];
+	size_t at = 0;
+
+	family(m, "jetstream_turn_cpu_max_seconds", METRICS_GAUGE, "the longest turn of this natsd-js process");
+	metrics_sample(m);
+	metrics_num(m, (double)figure(js_get(report, "turns.max_ns")) / 1e9);
+	family(m, "jetstream_turn_cpu_seconds", METRICS_HISTOGRAM, "processor time of each turn of natsd-js");
+	for (unsigned i = 0; i <= TURN_BUCKETS && js_next(counts, &at, &count); i++) {
+		if (i < TURN_BUCKETS)
+			snprintf(bound, sizeof(bound), "%g", (double)turn_bucket_us[i] / 1e6);
+		metrics_part(m, "_bucket");
+		metrics_label(m, "le", i < TURN_BUCKETS ? str_of(bound) : STR("+Inf"));
+		metrics_u64(m, sum += figure(count));
+	}
+	metrics_part(m, "_sum");
+	metrics_num(m, (double)figure(js_get(report, "turns.cpu_ns")) / 1e9);
+	metrics_part(m, "_count");
+	metrics_u64(m, sum);
+}
+
+static void
+jetstream(struct metrics *m, const struct facts *f)
+{
+	uint64_t unstored = 0;
+
+	for (unsigned i = 0; i < f->workers->nparts; i++)
+		unstored += f->workers->parts[i].stats.unstored;
+	family(m, "client_dropped_messages_total", METRICS_COUNTER,
+	    "from clients, for which natsd-js had no room");
+	metrics_sample(m);
+	metrics_u64(m, unstored);
+	if (f->js_report == NULL)
+		return;
+	family(m, "jetstream_refused_requests_total", METRICS_COUNTER, "because their queue was full");
+	metrics_sample(m);
+	metrics_u64(m, figure(js_get(js_report(f), "refused")));
+	family(m, "jetstream_waiting_requests", METRICS_GAUGE, "in the queues of streams and accounts");
+	metrics_sample(m);
+	metrics_u64(m, figure(js_get(js_report(f), "waiting")));
+	family(m, "jetstream_spilled_bytes", METRICS_GAUGE, "of waiting requests that have left their ring");
+	metrics_sample(m);
+	metrics_u64(m, figure(js_get(js_report(f), "spilled_bytes")));
+	turns(m, js_report(f));
+}
+
 void
 page_metrics_natsd(struct metrics *m, const struct facts *f)
 {
@@ -141,6 +201,8 @@ page_metrics_natsd(struct metrics *m, const struct facts *f)
 	rings(m, f);
 	waiting(m, f);
 	workers(m, f);
+	if (f->o->jetstream)
+		jetstream(m, f);
 	family(m, "closed_connections_total", METRICS_COUNTER, "that are gone");
 	metrics_sample(m);
 	metrics_u64(m, f->closed_total);

@@ -51,7 +51,7 @@ def once_and_in_order_across_kills(js):
 			for found in (pushed[name].take(100), pulled := pulls[name].take(100)):
 				equal([(m.seq, int(m.text)) for m in found], [(n, n) for n in numbers])
 			js.send("".join(f"PUB {m.reply} 0\r\n\r\n" for m in pulled))
-	has(js.api("INFO"), memory=0, storage=0)
+	becomes(lambda: [js.api("INFO")[used] for used in ("memory", "storage")], [0, 0])
 	becomes(lambda: js.store("s0.a") or jsz(js)["parallel_runs"] > 0, True)
 
 
@@ -92,7 +92,7 @@ def a_shared_limit_is_exact(js):
 	true(abs(used - 10000) <= 26, f"{used} bytes in messages of 26")
 
 
-@scenario(settings(other="natsd { js_threads: 4 }"), natsd_only=True)
+@scenario(settings(other="natsd { js_threads: 4, js_slice_steps: 10000 }"), natsd_only=True)
 def only_spread_load_wakes_the_threads(js):
 	for name in NAMES:
 		js.stream(name, storage="memory")

@@ -7,6 +7,7 @@ no channel expects is a failure, so neither a loss nor a duplicate passes.
 """
 
 import json
+import os
 import random
 import time
 from collections import Counter, deque
@@ -15,6 +16,9 @@ import model_requests
 from model_state import ADVISORY, Message
 from natsd import Failure, seconds, wait_until
 from wire import HEADERS, Client
+
+# The model expects a pull to be served before the next request, which the small slices of a test build may interrupt.
+os.environ.setdefault("NATSD_SLICE_STEPS", "10000")
 
 CONNECTIONS = 3
 STREAMS_PER_CONNECTION = 3

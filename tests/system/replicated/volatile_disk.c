@@ -1,5 +1,5 @@
 /*
- * Linked into a natsd-js and a natsd-raft, so that a test can fill their disk or cut its power.
+ * Linked into a natsd-js and a natsd-raft, so that a test can fill their disk, stall it or cut its power.
  *
  * Before each write, the old bytes go into the file "undo" of the working directory.  After
  * killing the server, volatile_disk.py takes back writes that no sync has covered.
@@ -13,6 +13,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <poll.h>
 #include <stdatomic.h>
 #include <stdint.h>
 #include <stdlib.h>
@@ -37,11 +38,13 @@ struct record {
 };
 
 static struct {
-	_Atomic uint64_t full; /* set by the test: every write fails */
+	_Atomic uint32_t full;	  /* set by the test: every write fails */
+	_Atomic uint32_t stalled; /* likewise: no sync ends */
 	_Atomic uint64_t count;
 	struct record records[];
 } *undo;
 static uint64_t capacity;
+static dev_t device;
 
 __attribute__((constructor)) static void
 map_log(void)
@@ -55,6 +58,7 @@ map_log(void)
 	if (undo == MAP_FAILED)
 		abort();
 	capacity = ((size_t)st.st_size - sizeof(*undo)) / sizeof(struct record);
+	device = st.st_dev;
 	(void)close(fd);
 }
 
@@ -103,7 +107,11 @@ recorded_fdatasync(int fd)
 	uint64_t covered = undo->count;
 	struct stat st;
 
-	if (fstat(fd, &st) != 0 || real_fdatasync(fd) != 0)
+	if (fstat(fd, &st) != 0)
+		return (-1);
+	while (undo->stalled && st.st_dev == device) /* memory streams are on another one */
+		(void)poll(NULL, 0, 5);
+	if (real_fdatasync(fd) != 0)
 		return (-1);
 	record(SYNCED, fd, st.st_ino, (off_t)covered);
 	return (0);

@@ -32,6 +32,10 @@ class VolatileDisk:
 		with self.log.open("r+b") as log:
 			log.write(bytes([full]))
 
+	def set_stalled(self, stalled):
+		with self.log.open("r+b") as log:
+			os.pwrite(log.fileno(), bytes([stalled]), 4)
+
 	def unsynced(self):
 		"""The newest first."""
 		with self.log.open("rb") as log:

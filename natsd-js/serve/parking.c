@@ -1,0 +1,301 @@
+/*
+ * Requests that cannot run yet.  Each stream has its own queues, and each account has them for requests
+ * that name no existing stream.  The queues that are not empty take turns.
+ */
+#include "config.h"
+
+#include <inttypes.h>
+
+#include "common/hub/spill.h"
+#include "common/message/ctl.h"
+#include "natsd-js/stream/advisory.h"
+
+#define BUFFERED_DEFAULT ((uint64_t)128 << 20) /* nats-server's max_buffered_size */
+#define RETRY_STEPS 4u
+#define HEADS_CHECKED 8u /* for whether the next turn may follow at once */
+
+struct parked { /* the texts of the message follow */
+	STAILQ_ENTRY(parked) link;
+	struct js_account *account; /* against which it counts; may be NULL */
+	unsigned kind;		    /* as what */
+	struct request rq;	    /* its route is stale */
+};
+
+/* ---- the queues ---- */
+
+/* Requests that named a stream before it existed may still be in the account's queue. */
+static bool
+follows_account(const struct js_stream *s)
+{
+	return (s->account->requests.parked.taken < s->parked_with_account);
+}
+
+static struct request_queue *
+queue_of(const struct request *rq)
+{
+	struct js_stream *s = rq->stream;
+	struct request_queues *of;
+
+	if (s == NULL && rq->account == NULL)
+		return (&rq->js->homeless);
+	of = s == NULL ? &rq->account->requests : &s->requests;
+	if (rq->slow)
+		return (&of->slow);
+	return (s != NULL && follows_account(s) ? &s->account->requests.parked : &of->parked);
+}
+
+bool
+request_is_next(const struct request *rq)
+{
+	return (rq->js->queue_count == 0 || (rq->kind & REQUEST_CLUSTER) || queue_of(rq)->count == 0);
+}
+
+static void
+enlist(struct jetstream *js, struct request_queue *q)
+{
+	STAILQ_INIT(&q->list);
+	TAILQ_INSERT_TAIL(&js->queues, q, link);
+	js->queue_count++;
+}
+
+static void
+unlist(struct jetstream *js, struct request_queue *q)
+{
+	TAILQ_REMOVE(&js->queues, q, link);
+	js->queue_count--;
+	if (js->resuming == q)
+		js->resuming = NULL;
+}
+
+static struct js_account *
+account_of(const struct request *rq)
+{
+	return (rq->stream != NULL ? rq->stream->account : rq->account);
+}
+
+/* About what it takes in the hub's spill. */
+static uint64_t
+cost_of(const struct request *rq)
+{
+	return (request_size(rq) + SPILL_CHUNK_BYTES);
+}
+
+/* n: 1, or -1 modulo 2^64. */
+static void
+count(struct request_queue *q, const struct parked *p, uint64_t n)
+{
+	bool info = (p->kind & REQUEST_INFO) != 0;
+	uint64_t api = (p->kind & REQUEST_API) != 0 ? n : 0;
+
+	q->count += n;
+	q->bytes += n * request_size(&p->rq);
+	p->rq.js->parked += n;
+	p->rq.js->parked_api[info] += api;
+	if (p->account == NULL)
+		return;
+	p->account->parked_bytes += n * cost_of(&p->rq);
+	p->account->parked_api[info] += api;
+}
+
+static void
+push(struct request_queue *q, struct parked *p, bool first)
+{
+	p->account = account_of(&p->rq);
+	p->kind = p->rq.kind;
+	if (q->count == 0)
+		enlist(p->rq.js, q);
+	else if (!first)
+		request_drop_lookup(&p->rq); /* the store keeps each one up to date */
+	count(q, p, 1);
+	q->taken -= first;
+	if (first)
+		STAILQ_INSERT_HEAD(&q->list, p, link);
+	else
+		STAILQ_INSERT_TAIL(&q->list, p, link);
+}
+
+static struct parked *
+pop(struct request_queue *q)
+{
+	struct parked *p = STAILQ_FIRST(&q->list);
+
+	STAILQ_REMOVE_HEAD(&q->list, link);
+	count(q, p, UINT64_MAX);
+	q->taken++;
+	if (q->count == 0)
+		unlist(p->rq.js, q);
+	return (p);
+}
+
+/* ---- parking ---- */
+
+static bool
+exceeds(uint64_t value, int64_t limit)
+{
+	return (limit > 0 && value > (uint64_t)limit);
+}
+
+static bool
+exceeds_configured(const struct request *rq, const struct request_queue *q)
+{
+	const struct options *o = rq->js->options;
+	bool info = (rq->kind & REQUEST_INFO) != 0;
+
+	if (rq->kind & REQUEST_API)
+		return (exceeds(account_of(rq)->parked_api[info] + 1,
+		    info && o->js_info_queue_limit > 0 ? o->js_info_queue_limit : o->js_request_queue_limit));
+	return ((rq->kind & REQUEST_INGEST) && (exceeds(q->count + 1, o->js_max_buffered_msgs) ||
+	    exceeds(q->bytes + request_size(rq), o->js_max_buffered_size)));
+}
+
+/* Requests that are still in a ring slow their senders down, so only the spill needs a limit.  An
+ * account gets no more of it than it leaves to the others. */
+static bool
+exceeds_spill(const struct request *rq, const struct request_queue *q)
+{
+	const struct js_account *a = account_of(rq);
+	uint64_t spilled = hub_spilled_bytes(rq->js->hub), queued = q->bytes + q->count * SPILL_CHUNK_BYTES;
+	int64_t configured = rq->js->options->js_max_buffered_size;
+	uint64_t most = configured > (int64_t)BUFFERED_DEFAULT ? (uint64_t)configured : BUFFERED_DEFAULT;
+	uint64_t unused = HUB_SPILL_BYTES - spilled;
+
+	return ((spilled > most && queued > most) || (a != NULL && spilled > unused && a->parked_bytes > unused));
+}
+
+static void
+refuse(struct request *rq)
+{
+	const struct js_account *a = account_of(rq);
+	struct jetstream *js = rq->js;
+
+	js->refused++;
+	if (rq->kind & REQUEST_API)
+		advise_api_limit(js, 1);
+	if (js->refusal_logged_at == 0 || js->now - js->refusal_logged_at >= NS_PER_S) {
+		js->refusal_logged_at = js->now;
+		log_warn("JetStream refuses requests for '%s%s%s': too many are waiting (%" PRIu64 " refused in all)",
+		    a == NULL ? "" : a->name.p, rq->stream == NULL ? "" : " > ",
+		    rq->stream == NULL ? "" : rq->stream->name.p, js->refused);
+	}
+	request_refuse(rq, API_STREAM_TOO_MANY_REQUESTS, NULL);
+}
+
+void
+request_park(struct request *rq)
+{
+	struct request_queue *q = queue_of(rq);
+	struct parked *p;
+
+	if (exceeds_configured(rq, q) || exceeds_spill(rq, q)) {
+		refuse(rq);
+		return;
+	}
+	p = must_have(malloc(sizeof(*p) + request_size(rq)));
+	request_copy(&p->rq, rq, (char *)(p + 1));
+	push(q, p, false);
+	if (rq->stream != NULL && q == &rq->stream->account->requests.parked)
+		rq->stream->parked_with_account = q->taken + q->count;
+}
+
+/* ---- resuming ---- */
+
+/* The first one runs, or moves to the queue where it now belongs.  false: it stays. */
+static bool
+retry_first(struct request_queue *q)
+{
+	struct parked *p = pop(q);
+	struct request *rq = &p->rq;
+	struct request_queue *own;
+	bool done = false;
+
+	steps_take(RETRY_STEPS);
+	request_route(rq);
+	/* All that follows it in the account's queue is later, so it need not follow that queue. */
+	own = rq->stream != NULL && !rq->slow ? &rq->stream->requests.parked : queue_of(rq);
+	if (own != q)
+		request_drop_lookup(rq);
+	if (own == q || own->count == 0) {
+		hub_work(rq->js->hub, &rq->place, true);
+		done = request_run(rq);
+		hub_work(rq->js->hub, &rq->place, false);
+	}
+	if (done) {
+		free(p);
+		return (true);
+	}
+	if (rq->slow)
+		own = queue_of(rq);
+	push(own, p, own == q);
+	return (own != q);
+}
+
+/* Any request may delete its stream, and the queue with it. */
+void
+requests_resume(struct jetstream *js)
+{
+	struct request_queue *q;
+
+	for (uint64_t n = js->queue_count; n > 0 && !steps_spent() && (q = TAILQ_FIRST(&js->queues)) != NULL; n--) {
+		TAILQ_REMOVE(&js->queues, q, link);
+		TAILQ_INSERT_TAIL(&js->queues, q, link);
+		for (js->resuming = q; js->resuming != NULL && !steps_spent() && retry_first(q);)
+			;
+	}
+}
+
+int64_t
+requests_due(struct jetstream *js)
+{
+	struct request_queue *q = TAILQ_FIRST(&js->queues);
+
+	for (unsigned n = 0; q != NULL && n < HEADS_CHECKED; n++, q = TAILQ_NEXT(q, link)) {
+		struct request rq = STAILQ_FIRST(&q->list)->rq;
+
+		if (rq.waits_since != 0)
+			continue;
+		request_route(&rq);
+		if (request_may_start(&rq))
+			return (js->now);
+	}
+	return (js->queue_count > 0 ? js->now + NS_PER_MS : TIMER_NEVER);
+}
+
+/* ---- streams come and go ---- */
+
+void
+requests_drop_lookups(struct js_stream *s)
+{
+	if (s->requests.parked.count > 0)
+		request_drop_lookup(&STAILQ_FIRST(&s->requests.parked.list)->rq);
+	if (s->requests.slow.count > 0)
+		request_drop_lookup(&STAILQ_FIRST(&s->requests.slow.list)->rq);
+}
+
+static void
+move_all(struct jetstream *js, struct request_queue *to, struct request_queue *from)
+{
+	if (from->count == 0)
+		return;
+	if (to->count == 0)
+		enlist(js, to);
+	STAILQ_CONCAT(&to->list, &from->list);
+	to->count += from->count;
+	to->bytes += from->bytes;
+	from->count = from->bytes = 0;
+	unlist(js, from);
+}
+
+void
+requests_orphan(struct js_stream *s)
+{
+	requests_drop_lookups(s);
+	move_all(s->js, &s->account->requests.parked, &s->requests.parked);
+	move_all(s->js, &s->account->requests.slow, &s->requests.slow);
+}
+
+void
+requests_free(struct jetstream *js)
+{
+	while (js->queue_count > 0)
+		free(pop(TAILQ_FIRST(&js->queues)));
+}

@@ -1,0 +1,245 @@
+#!/usr/bin/env python3
+"""Requests that wait hold up neither other streams nor core NATS, and still take effect exactly once."""
+
+import base64
+import contextlib
+import os
+import signal
+import tempfile
+
+from common import fetch, metric, page
+
+# isort: split
+import volatile_disk
+from harness import JetStream, becomes, code, has, settings
+from natsd import Server, add, build_dir, equal, main, true, wait_until
+from rig import Cluster, eventually, frozen
+
+RING = 2 << 20
+SMALL_RINGS = f"natsd {{ ring_bytes: {RING} }}\n"
+ACCOUNTS = "accounts { a { jetstream: on, users: [{user: a, pass: a}] }, b { jetstream: on, users: [{user: b, pass: b}] } }\n"
+
+
+def case(function):
+	add(function.__name__, function, server=False, natsd_only=True)
+
+
+@contextlib.contextmanager
+def slow_disk(jetstream=""):
+	"""Yields clients of two accounts, with a file stream S and a memory stream M, and the disk."""
+	with (
+		tempfile.TemporaryDirectory() as top,
+		Server(settings(jetstream, SMALL_RINGS + ACCOUNTS), workers=1, http=True, start=False,
+		       binary=volatile_disk.install(build_dir(), top)) as server,
+	):
+		disk = volatile_disk.VolatileDisk(server.dir)
+		server.start()
+		with JetStream(server, "a") as a, JetStream(server, "b") as b:
+			a.stream()
+			b.stream("M", storage="memory", max_msgs=10)
+			try:
+				yield a, b, disk
+			finally:
+				disk.set_stalled(False)
+
+
+def flood(js, count, size=1000, reply=None):
+	for n in range(count):
+		js.post("s.a", str(n).ljust(size), reply=reply)
+	js.flush()
+
+
+def turn_the_ring(js):
+	for _ in range(3 * RING // 200000):
+		js.store("m.a", body="x" * 200000)
+
+
+@case
+def other_streams_and_the_api_go_on_beside_a_stalled_disk():
+	with slow_disk() as (a, b, disk):
+		disk.set_stalled(True)
+		acks = a.listen()
+		a.post("s.a", reply=acks.subject)
+		a.post("$JS.API.STREAM.CREATE.T", {"name": "T"}, reply=acks.subject)
+		a.post("$JS.API.STREAM.LIST", reply=acks.subject)
+		a.flush()
+		turn_the_ring(b)
+		b.stream("N", storage="memory")
+		equal(len(b.api("STREAM.LIST")["streams"]), 2)
+		has(b.api("INFO"), streams=2)
+		wait_until(lambda: "does not complete its writes" in page(a.server, "healthz").get("error", ""), "health", 30, every=0.2)
+		disk.set_stalled(False)
+		stored, created, listed = (m.json for m in acks.take(3))
+		equal((stored["seq"], created["did_create"], listed["total"]), (1, True, 2))
+		becomes(lambda: page(a.server, "healthz")["status"], "ok")
+
+
+@case
+def requests_that_have_left_the_ring_survive_a_crash_in_order():
+	count = 5 * RING // 1000
+	with slow_disk() as (a, b, disk):
+		acks = a.listen()
+		for crash in range(2):
+			disk.set_stalled(True)
+			flood(a, count, reply=acks.subject)
+			a.post("s.a", "large".ljust(RING // 3), reply=acks.subject)
+			a.flush()
+			turn_the_ring(b)
+			true(metric(a.server, "natsd_jetstream_spilled_bytes") > RING, "they have left the ring")
+			a.server.tolerant = True
+			pid = a.server.role("js")
+			os.kill(pid, signal.SIGSTOP)
+			disk.set_stalled(False)
+			if crash == 1:  # in the middle of the backlog
+				os.kill(pid, signal.SIGCONT)
+				acks.queue.appendleft(acks.next())
+			os.kill(pid, signal.SIGKILL)
+			first = crash * (count + 1) + 1
+			true([m.json["seq"] for m in acks.take(count + 1)] == list(range(first, first + count + 1)), "one reply each")
+			for n in (0, 1, count // 2, count - 1):
+				equal(int(base64.b64decode(a.api("STREAM.MSG.GET.S", {"seq": first + n})["message"]["data"])), n)
+		equal((a.state()["messages"], acks.rest()), (2 * count + 2, []))
+		becomes(lambda: metric(a.server, "natsd_jetstream_spilled_bytes"), 0)
+
+
+@case
+def a_full_queue_refuses_only_its_own_stream():
+	with slow_disk() as (a, b, disk):
+		disk.set_stalled(True)
+		acks = a.listen()
+		for _ in range(400):
+			a.post("s.a", "x" * 500000, reply=acks.subject)
+		equal(code(acks.next().json), 10167)
+		turn_the_ring(b)
+		a.server.wait_log("JetStream refuses requests for 'a > S'")
+		disk.set_stalled(False)
+		stored = sum("error" not in m.json for m in acks.take(399))
+		true(stored > 200, f"{stored} are stored")
+		equal((a.state()["messages"], metric(a.server, "natsd_jetstream_refused_requests_total")), (stored, 400 - stored))
+
+
+@case
+def waiting_api_requests_count_against_their_own_account():
+	with slow_disk("request_queue_limit: 5") as (a, b, disk):
+		b.stream("F")
+		disk.set_stalled(True)
+		flood(a, 40, 500000)
+		for js, name in (a, "S"), (b, "F"):
+			js.post(f"{name.lower()}.a")
+			for _ in range(5):
+				js.post(f"$JS.API.STREAM.PURGE.{name}", reply=js.replies.subject)
+			js.flush()
+		a.post("$JS.API.STREAM.PURGE.S", reply=a.replies.subject)
+		equal(code(a.replies.next().json), 10167)
+		disk.set_stalled(False)
+		equal([m.json.get("success") for js in (a, b) for m in js.replies.take(5)], [True] * 10)
+
+
+@contextlib.contextmanager
+def js_away(server):
+	"""Its next process is stopped before it is ready."""
+	server.tolerant = True
+	while True:
+		backs, old = server.log().count("natsd-js is back"), server.role("js")
+		os.kill(old, signal.SIGKILL)
+		os.kill(new := server.role("js", other_than=old), signal.SIGSTOP)
+		if "unavailable" in page(server, "healthz").get("error", "") and server.log().count("natsd-js is back") == backs:
+			break
+		os.kill(new, signal.SIGCONT)
+	try:
+		yield
+	finally:
+		os.kill(new, signal.SIGCONT)
+
+
+@case
+def publishes_are_kept_during_a_long_restart_and_drops_are_counted():
+	with Server(settings(other=SMALL_RINGS), workers=1, http=True) as server, JetStream(server) as js:
+		js.stream()
+		with js_away(server):
+			equal(js.request("$JS.API.INFO").status, "503")  # after the time for which clients wait
+			flood(js, 40)
+			acks = js.listen()
+			js.post("s.a", reply=acks.subject)
+			flood(js, 3000)
+			server.wait_log("dropped", timeout=30)
+		equal(acks.next().json["seq"], 41)
+		dropped = metric(server, "natsd_client_dropped_messages_total")
+		true(0 < dropped < 1500, f"{dropped} are dropped")
+		js.reaches("S", 3041 - dropped)
+
+
+@case
+def a_query_whose_page_has_given_up_is_dropped():
+	with Server(settings(), workers=1, http=True) as server, JetStream(server) as js:
+		js.stream("fault-report-99")  # a build with kill points would crash on it
+		with frozen(server, "js"):
+			fetch(server, "jsz?streams=1")
+		js.store("fault-report-99.a")
+
+
+class SmallRings(Cluster):
+	def create(self):
+		super().create()
+		for node in self.servers:
+			node.text += SMALL_RINGS
+			node.configure(node.text)
+
+
+@case
+def a_route_is_never_paused_for_jetstream():
+	with SmallRings(size=2) as c:
+		c.js.stream(num_replicas=1)
+		far = c.leader()
+		near, chat = c.connect(c.others(far)[0]), c.connect(far).listen("chat")
+		near.store("s.a")
+		eventually(lambda: near.post("chat") or chat.js.poll(chat, 0.2), "interest")
+		count = 5 * RING // 1000
+		with frozen(far, "js"):
+			flood(near, count)
+			near.post("chat", "behind the flood")
+			while chat.next().text == "":
+				pass
+			equal(metric(far, "natsd_link_dropped_messages_total"), 0)
+		eventually(lambda: c.js.state()["messages"] == count + 1, "all of the flood")
+
+
+@case
+def a_leader_whose_disk_hangs_steps_down():
+	with Cluster(volatile=True) as c:
+		c.js.stream()
+		c.js.store("s.a")
+		leader = c.leader()
+		other = c.connect(c.others(leader)[0])
+		leader.disk.set_stalled(True)
+		try:
+			other.store("s.a", headers={"Nats-Msg-Id": "2"})
+			eventually(lambda: other.group().get("leader") not in (None, leader.name), "another leader")
+			eventually(lambda: leader.health() != "ok", "its health")
+		finally:
+			leader.disk.set_stalled(False)
+		c.agreed_state()
+
+
+@case
+def a_leader_that_cannot_commit_steps_down():
+	with Cluster() as c:
+		c.js.stream(storage="memory")
+		c.js.stream("F")
+		leader, restarted, gone = c.servers
+		c.elect(leader, "S", "F")
+		gone.crash()
+		js = c.connect(leader)
+		js.store("s.a")
+		restarted.finish()
+		c.start(restarted)
+
+		def serves_or_says_so():
+			reply = js.attempt("s.a")
+			return (reply and reply.text and "error" not in reply.json) or "'A > S'" in leader.health()
+
+		eventually(serves_or_says_so, "a commit or a fault")
+		js.store("f.a")
+
+
+main()

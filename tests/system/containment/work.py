@@ -1,0 +1,218 @@
+#!/usr/bin/env python3
+"""Long work runs in slices and gives exact results.
+
+In a build with kill points a turn has a small budget, and natsd-js aborts when a loop exceeds it.
+"""
+
+import json
+
+from common import fetch, metric, page, restart_js
+
+# isort: split
+from harness import code, has, scenario, seqs, settings
+from natsd import equal, main, true
+
+COUNT, TENANTS = 24000, 40
+
+
+def subject_of(seq):
+	return f"s.{seq % TENANTS}.{seq // TENANTS}"
+
+
+def fill(js, count=COUNT, **config):
+	js.stream(allow_direct=True, **config)
+	for start in range(1, count + 1, 6000):
+		*most, last = range(start, min(start + 6000, count + 1))
+		js.send("".join(f"PUB {subject_of(seq)} 0\r\n\r\n" for seq in most))
+		js.store(subject_of(last))
+
+
+def pending_on_page(js):
+	stream = page(js.server, "jsz?consumers=1")["account_details"][0]["stream_detail"][0]
+	return {c["name"]: c["num_pending"] for c in stream["consumer_detail"]}
+
+
+def pending_in_list(js):
+	return {c["name"]: c["num_pending"] for c in js.api("CONSUMER.LIST.S")["consumers"]}
+
+
+def reading_consumers(js):
+	"""Returns what each has pending."""
+	for n in range(TENANTS):
+		has(js.consumer(f"C{n}", filter_subject=f"s.{n}.*"), num_pending=COUNT // TENANTS)
+		js.fetch(2, f"C{n}")
+	return {f"C{n}": COUNT // TENANTS - 2 for n in range(TENANTS)}
+
+
+@scenario(settings(), natsd_only=True)
+def backlogs_are_counted_exactly_after_every_kind_of_restart(js):
+	fill(js)
+	want = reading_consumers(js)
+	for first, restart in (1000, js.restart), (2000, js.kill_js), (3000, lambda: restart_js(js.server)):
+		for seq in range(first, first + TENANTS):
+			js.remove(seq)
+		js.store(*(f"s.{n}.more" for n in range(TENANTS)), "s.0.again")
+		want["C0"] += 1
+		restart()
+		equal(pending_on_page(js), want)
+		restart()
+		equal(pending_in_list(js), want)
+
+
+@scenario(settings(), natsd_only=True)
+def a_stored_count_is_not_used_after_a_removal_or_for_other_filters(js):
+	fill(js, 4000)
+	js.consumer(filter_subject="s.1.*")
+	js.restart()
+	has(js.progress(), num_pending=100)
+	js.remove(41, 42)
+	js.kill_js()
+	has(js.progress(), num_pending=99)
+	js.consumer(filter_subject="s.*.1")
+	js.kill_js()
+	has(js.progress(), num_pending=38)
+	js.api("STREAM.PURGE.S", {"seq": 60})
+	js.kill_js()
+	has(js.progress(), num_pending=20)
+
+
+@scenario(settings(), natsd_only=True)
+def consumers_find_their_start(js):
+	fill(js)
+	stored_at = js.api("STREAM.MSG.GET.S", {"seq": 12000})["message"]["time"]
+	last = COUNT // TENANTS - 1
+	for name, config, first, pending in (
+		("last", {"deliver_policy": "last", "filter_subject": "s.*.7"}, 8 * TENANTS - 1, 1),
+		("each", {"deliver_policy": "last_per_subject", "filter_subject": "s.*.*"}, 1, COUNT),
+		("seq", {"deliver_policy": "by_start_sequence", "opt_start_seq": 101, "filter_subject": "s.3.*"}, 123, 597),
+		("time", {"deliver_policy": "by_start_time", "opt_start_time": stored_at, "filter_subject": f"s.*.{last}"},
+		 last * TENANTS, TENANTS),
+		("many", {"filter_subjects": [f"s.*.{n}" for n in range(100, 1100)]}, 100 * TENANTS, COUNT - 100 * TENANTS + 1),
+	):
+		has(js.consumer(name, **config), num_pending=pending)
+		equal(seqs(js.fetch(1, name)), [first], name)
+	has(js.api("CONSUMER.RESET.S.seq", {"seq": 4004}), num_pending=499, reset_seq=4004)
+	has(js.api("CONSUMER.CREATE.S", {"stream_name": "S", "config": {"filter_subject": "s.*.*"}}), num_pending=COUNT)
+
+
+@scenario(settings(), natsd_only=True)
+def a_consumer_that_is_created_across_a_crash_is_created_once(js):
+	fill(js)
+	for n in range(4):
+		config = {"deliver_policy": "last_per_subject", "filter_subject": "s.*.*", "inactive_threshold": 600 * 10**9}
+		js.post("$JS.API.CONSUMER.CREATE.S", {"stream_name": "S", "config": config}, reply=js.replies.subject)
+		js.flush()
+		js.kill_js()
+		has(js.replies.next().json, num_pending=COUNT)
+		equal(js.state()["consumer_count"], n + 1)
+
+
+def direct(js, **body):
+	inbox = js.listen()
+	js.post("$JS.API.DIRECT.GET.S", body, reply=inbox.subject)
+	return inbox
+
+
+def sequences(messages):
+	return [int(m.headers["Nats-Sequence"]) for m in messages]
+
+
+@scenario(settings(), natsd_only=True)
+def long_reads(js):
+	fill(js)
+	*found, end = direct(js, seq=5, next_by_subj="s.1.*", batch=500).take(501)
+	equal(sequences(found), list(range(41, 41 + 500 * TENANTS, TENANTS)))
+	has(end.headers, **{"Nats-Num-Pending": "99"})
+	*found, end = direct(js, multi_last=["s.2.*"], seq=3).take(600)
+	equal((sequences(found), end.status), (list(range(42, COUNT, TENANTS)), "204 EOB"))
+	equal(direct(js, multi_last=["s.*.*"]).next().status, "413 Too Many Results")
+	equal(js.api("STREAM.MSG.GET.S", {"last_by_subj": "s.*.*"})["message"]["seq"], COUNT)
+	equal(js.api("STREAM.MSG.GET.S", {"seq": 1, "next_by_subj": "s.*.599"})["message"]["seq"], 599 * TENANTS)
+	expects = {"Nats-Expected-Last-Subject-Sequence": COUNT, "Nats-Expected-Last-Subject-Sequence-Subject": "s.*.*"}
+	equal([js.publish("s.x.x", "", expects).get("seq") for _ in range(2)], [COUNT + 1, 0])
+	has(js.api("STREAM.PURGE.S", {"filter": "s.*.*", "seq": COUNT, "keep": 0}), purged=COUNT - 1)
+
+
+@scenario(settings(), natsd_only=True)
+def deleted_sequences_are_listed(js):
+	js.stream(max_msgs_per_subject=1)
+	js.store("s.first")
+	js.fill(20000)
+	equal(js.api("STREAM.INFO.S", {"deleted_details": True})["state"]["deleted"], list(range(2, 20001)))
+
+
+@scenario(settings(), natsd_only=True)
+def a_batch_that_a_crash_interrupts_repeats_no_message(js):
+	fill(js)
+	inbox = direct(js, seq=1, batch=COUNT)
+	found = inbox.take(1)
+	js.kill_js()
+	found += inbox.take(COUNT)
+	equal(found.pop().status, "204 EOB")
+	true(sequences(found) == list(range(1, COUNT + 1)), "each message once")
+
+
+@scenario(settings(), natsd_only=True)
+def many_open_deliveries(js):
+	fill(js, retention="interest", count=1)
+	for name, policy in ("C", "all"), ("D", "all"):
+		js.consumer(name, ack_policy=policy, max_ack_pending=-1, ack_wait=3600 * 10**9)
+	js.fill(20000)
+	js.ack(js.fetch(20000)[-2])
+	has(js.progress(), num_ack_pending=1, ack_floor=(19999, 20000))
+	js.fetch(20000, "D")
+	js.consumer("D", ack_policy="all", max_ack_pending=-1, ack_wait=10**6)
+	true(seqs(js.fetch(20000, "D"))[-1] > 0, "all are delivered again")
+	js.api("CONSUMER.DELETE.S.D")
+	js.reaches("S", 1)
+
+
+@scenario(settings(), natsd_only=True)
+def long_configurations(js):
+	many = [f"s.{n}.>" for n in range(20000)]
+	js.stream(subjects=many)
+	equal(js.try_stream("T", subjects=[f"t{s}" for s in many] + ["ts.19999.x"])["error"]["description"],
+	      'subject "ts.19999.>" overlaps with "ts.19999.x"')
+	equal(code(js.try_stream("T", subjects=[f"t{s}" for s in many] + ["s.19999.x"])), 10065)
+	js.consumer(filter_subjects=many)
+	equal(code(js.try_consumer("D", filter_subjects=[*many, "s.7.*"])), 10138)
+	sources = [{"name": f"O{n}"} for n in range(20000)]
+	equal(code(js.try_stream("T", sources=[*sources, sources[5]])), 10140)
+	crossed = [f"t.a{n}.x" for n in range(10000)] + [f"t.*.y{n}" for n in range(10000)]
+	equal(js.try_stream("T", subjects=crossed)["error"]["description"], "too many subjects with wildcards in different places")
+	js.restart()
+	js.store("s.19999.x")
+
+
+@scenario(settings(other="accounts { A { jetstream: on, users: [{user: a, pass: a}] }, SYS { users: [{user: sys, pass: sys}] } }\n"
+                         "system_account: SYS, no_auth_user: a"), natsd_only=True)
+def many_streams(js):
+	count = 1200
+	for n in range(count):
+		js.post(f"$JS.API.STREAM.CREATE.S{n}", {"name": f"S{n}", "storage": "memory"}, reply=js.replies.subject)
+		js.post(f"$JS.API.CONSUMER.CREATE.S{n}.C", {"stream_name": f"S{n}", "config": {"durable_name": "C"}}, reply=js.replies.subject)
+	equal([m.text for m in js.replies.take(2 * count) if "error" in m.json], [])
+	js.kill_js()
+	streams = page(js.server, "jsz?consumers=1&config=1")["account_details"][0]["stream_detail"]
+	equal([(s["name"], len(s["consumer_detail"])) for s in streams], sorted((f"S{n}", 1) for n in range(count)))
+	has(page(js.server, "jsz"), streams=count, consumers=count)
+	equal(fetch(js.server, "metrics").count("\njetstream_consumer_num_pending{"), count)
+	has(page(js.server, "healthz"), status="ok")
+	equal(len(js.api("STREAM.LIST")["streams"]), 256)
+	with type(js)(js.server, "sys") as system:
+		has(json.loads(system.request("$JS.API.ACCOUNT.PURGE.A").text), initiated=True)
+	has(js.api("INFO"), streams=0)
+
+
+@scenario(settings(), natsd_only=True)
+def turns_are_measured(js):
+	js.stream()
+	js.fill(100)
+	text = fetch(js.server, "metrics")
+	buckets = [float(line.split()[1]) for line in text.splitlines() if line.startswith("natsd_jetstream_turn_cpu_seconds_bucket")]
+	true("# TYPE natsd_jetstream_turn_cpu_seconds histogram" in text and 'le="+Inf"' in text, "a histogram")
+	true(buckets == sorted(buckets) and buckets[-1] > 1, f"cumulative: {buckets}")
+	true(0 < metric(js.server, "natsd_jetstream_turn_cpu_max_seconds") <= metric(js.server, "natsd_jetstream_turn_cpu_seconds_sum"), "times")
+
+
+main()
