@@ -299,6 +299,8 @@ handle(struct hub *h, struct ctl_msg *m)
 	case CTL_MQTT_STOP:
 	case CTL_MQTT_STOPPED:
 	case CTL_LOOKUP_ASK:
+	case CTL_CREDS_ASK:
+	case CTL_CREDS:
 	case CTL_STOPPED:
 	case CTL_USAGE_ASK:
 	case CTL_USAGE:

@@ -160,6 +160,11 @@ struct ctl_usage { /* of all processes of this natsd; a jailed front cannot read
 struct ctl_reload_ask { uint64_t token; }; /* the file again, as SIGHUP would have it */
 struct ctl_reloaded { uint64_t token; struct str why; /* it was not taken; empty: it was */ };
 
+/* `file` is the setting `credentials` of a leaf remote.  It only selects one of the configured files.
+ * The answer comes with a sealed copy of "<JWT> LF <seed>"; both are empty if the file is unusable. */
+struct ctl_creds_ask { struct str file; };
+struct ctl_creds { struct str file; };
+
 struct ctl_probe { struct str what; };	/* test builds: try a forbidden act, see sandbox.h */
 struct ctl_probed { struct str result; };
 struct ctl_cid { uint64_t highest; };	/* so that the next front goes on above it */
@@ -216,6 +221,7 @@ int ctl_send_bell(struct ctl *, const struct ctl_bell *, int wait_fd, int ring_f
 int ctl_send_ring(struct ctl *, const struct ctl_ring *, int memory_fd, int bell_fd, struct err *);
 int ctl_send_accounts(struct ctl *, const struct ctl_accounts *, int fd, struct err *);
 int ctl_send_store(struct ctl *, const struct ctl_store_msg *, int fd, struct err *);
+int ctl_send_creds(struct ctl *, const struct ctl_creds *, int fd, struct err *);
 #define CTL_SEND_PLAIN(name) int ctl_send_##name(struct ctl *, const struct ctl_##name *, struct err *)
 CTL_SEND_PLAIN(go);
 CTL_SEND_PLAIN(ready);
@@ -232,6 +238,7 @@ CTL_SEND_PLAIN(lame_done);
 CTL_SEND_PLAIN(mqtt_stop);
 CTL_SEND_PLAIN(mqtt_stopped);
 CTL_SEND_PLAIN(lookup_ask);
+CTL_SEND_PLAIN(creds_ask);
 CTL_SEND_PLAIN(stop);
 CTL_SEND_PLAIN(stopped);
 CTL_SEND_PLAIN(usage_ask);
@@ -269,6 +276,8 @@ CTL_GET(lame_done);
 CTL_GET(mqtt_stop);
 CTL_GET(mqtt_stopped);
 CTL_GET(lookup_ask);
+CTL_GET(creds_ask);
+CTL_GET(creds);
 CTL_GET(stop);
 CTL_GET(stopped);
 CTL_GET(usage_ask);

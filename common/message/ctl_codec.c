@@ -448,6 +448,40 @@ get_reloaded(struct rd *in, struct ctl_reloaded *m)
 PLAIN(RELOADED, reloaded)
 
 static void
+put_creds_ask(struct wr *out, const struct ctl_creds_ask *m)
+{
+	put_text(out, m->file);
+}
+
+static bool
+get_creds_ask(struct rd *in, struct ctl_creds_ask *m)
+{
+	m->file = rd_str16(in);
+	return (true);
+}
+
+PLAIN(CREDS_ASK, creds_ask)
+
+int
+ctl_send_creds(struct ctl *ctl, const struct ctl_creds *m, int fd, struct err *err)
+{
+	uint8_t bytes[sizeof(uint16_t) + CTL_TEXT_MAX];
+	struct wr out = wr_of(bytes, sizeof(bytes));
+
+	put_text(&out, m->file);
+	return (send_payload(ctl, CTL_CREDS, &out, &fd, 1, err));
+}
+
+static bool
+get_creds(struct rd *in, struct ctl_creds *m)
+{
+	m->file = rd_str16(in);
+	return (true);
+}
+
+GETTER(creds, ctl_creds)
+
+static void
 put_usage(struct wr *out, const struct ctl_usage *m)
 {
 	wr_u64(out, m->token);

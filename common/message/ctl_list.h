@@ -46,7 +46,9 @@
 	C(RELOADED,	reloaded,      29,   SUPERVISOR,	 16 + CTL_TEXT_MAX,   0)	\
 	C(MQTT_STOP,	mqtt_stop,     30,   SUPERVISOR,	 8,		      0)	\
 	C(MQTT_STOPPED,	mqtt_stopped,  31,   FRONT,		 8,		      0)	\
-	C(LOOKUP_ASK,	lookup_ask,    32,   FRONT,		 8,		      0)
+	C(LOOKUP_ASK,	lookup_ask,    32,   FRONT,		 8,		      0)	\
+	C(CREDS_ASK,	creds_ask,     33,   FRONT,		 8 + CTL_TEXT_MAX,    0)	\
+	C(CREDS,	creds,	       34,   SUPERVISOR,	 8 + CTL_TEXT_MAX,    1)
 /* clang-format on */
 
 #endif

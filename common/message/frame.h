@@ -61,6 +61,10 @@ struct frame_hello { /* first on every fresh ring and at the begin of every life
 	struct frame_tail tail;
 };
 
+/* In a sid: the subscription of a mirror or source, which takes a consumer's deliveries under any
+ * subject that they show. */
+#define FRAME_SID_DELIVERIES (UINT64_C(1) << 62)
+
 struct frame_sub { /* interest in a subject, in one account */
 	uint32_t account;
 	uint64_t sid; /* the sender's; the same in every life */

@@ -6,6 +6,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "common/crypto/name_hash.h"
+#include "common/text/header.h"
+#include "natsd-front/base/reserved.h"
+
 #define GATEWAY_PREFIX_BYTES (sizeof("_GR_.123456.123456.") - 1)
 
 struct link_filter *
@@ -59,6 +63,38 @@ link_filter_subject(struct str s)
 	return (s);
 }
 
+struct str
+link_filter_content(const struct msg *m)
+{
+	struct str to = link_filter_subject(msg_to(m));
+
+	if (!reserved_mqtt(to))
+		return (STR_NONE);
+	if (str_starts(to, STR("$MQTT.qos2.in.")))
+		return (header_get((struct str){ m->body.p, m->hdr }, STR("Nmqtt-Subject")));
+	return (reserved_mqtt_content(str_starts(to, STR("$MQTT.sub.")) ? m->subject : to));
+}
+
+bool
+link_filter_passes_content(const struct link_filter *f, struct permit_cache *cache,
+    const struct msg *m)
+{
+	const struct permit *permit = f->permit;
+	struct str content = permit == NULL ? STR_NONE : link_filter_content(m);
+
+	return (content.n == 0 || permit_cache_publish(cache, permit, content));
+}
+
+/* Every domain uses the same names for these.  A shared consumer delivers to a hash of its filter. */
+static bool
+is_mqtt_state(struct str s)
+{
+	return (str_starts(s, STR("$MQTT.qos2.")) || str_starts(s, STR("$MQTT.out.")) ||
+	    str_starts(s, STR("$MQTT.deliver.")) ||
+	    (str_starts(s, STR("$MQTT.sub.")) && s.n == strlen("$MQTT.sub.") + NAME_HASH_CHARS) ||
+	    str_starts(s, STR("$JS.ACK.$MQTT_msgs.$MQTT_SHARE_")));
+}
+
 bool
 link_filter_fences(const struct link_filter *f, struct str s)
 {
@@ -70,11 +106,17 @@ link_filter_fences(const struct link_filter *f, struct str s)
 		return (false);
 	if (f->fence == JS_FENCE_SERVERS_TOO && str_starts(s, STR("$JSC.")))
 		return (true);
-	if (f->fences_mqtt && (str_starts(s, STR("$MQTT.qos2.")) || str_starts(s, STR("$MQTT.out.")) ||
-	    str_starts(s, STR("$MQTT.deliver."))))
+	if (f->fences_mqtt && is_mqtt_state(s))
 		return (true);
 	return (str_starts(s, STR("$JS.API.")) || str_starts(s, STR("$KV.")) ||
 	    str_starts(s, STR("$OBJ.")));
+}
+
+bool
+link_filter_confines(const struct link_filter *f, struct str subject)
+{
+	return (link_filter_fences(f, subject) ||
+	    (f->own_api[0] != '\0' && str_starts(subject, str_of(f->own_api))));
 }
 
 bool
@@ -84,8 +126,7 @@ link_filter_passes(const struct link_filter *f, struct permit_cache *cache, stru
 	const struct permit *permit = f->permit;
 
 	subject = link_filter_subject(subject);
-	if (link_filter_fences(f, subject) ||
-	    (f->own_api[0] != '\0' && str_starts(subject, str_of(f->own_api))))
+	if (link_filter_confines(f, subject))
 		return (false);
 	return (permit == NULL ||
 	    (permit_cache_publish(cache, permit, subject) &&

@@ -40,4 +40,15 @@ reserved_mqtt(struct str subject)
 	return (str_starts(subject, STR("$MQTT.")));
 }
 
+/* reserved_mqtt_content - the subject inside that of a stored or retained message; or empty. */
+static inline struct str
+reserved_mqtt_content(struct str subject)
+{
+	if (!str_starts(subject, STR("$MQTT.msgs.")) && !str_starts(subject, STR("$MQTT.rmsgs.")))
+		return (STR_NONE);
+	(void)str_cut(&subject, '.');
+	(void)str_cut(&subject, '.');
+	return (subject);
+}
+
 #endif

@@ -198,6 +198,8 @@ mapped(struct conn *c, const struct parser_pub *p, struct parser_pub *space)
 	if (text == NULL || mappings_apply(m, p->subject, &chance, &out) == MAPPED_NOT)
 		return (text == NULL ? space : p);
 	space->subject = (struct str){ text, wr_len(&out) };
+	if (space->subject.n == 0)
+		discard(c->worker, DISCARD_MAPPING_LOSS, c->account, p->subject);
 	return (space);
 }
 

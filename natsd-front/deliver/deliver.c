@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/subject/subject.h"
+#include "common/message/frame.h"
 #include "natsd-front/base/reserved.h"
 #include "natsd-front/deliver/fan.h"
 #include "natsd-front/deliver/reply_paths.h"
@@ -60,19 +60,6 @@ deliver_has_interest(struct worker *w, struct account *a, const struct interest_
 	return (found);
 }
 
-/* Mirrors and sources subscribe to "<prefix>.M.<random token>" and "<prefix>.S.<random token>". */
-static bool
-is_source_inbox(const struct sub *s)
-{
-	struct str subject = sub_subject(s);
-
-	if (subject_has_wildcard(subject))
-		return (false);
-	while (subject.n > 0 && subject.p[subject.n - 1] != '.')
-		subject.n--;
-	return (str_ends(subject, STR(".M.")) || str_ends(subject, STR(".S.")));
-}
-
 /* Permissions and imports apply to msg->to, but the server's services act on msg->subject, which a
  * leaf node chooses freely in what it passes off as a consumer's delivery. */
 static bool
@@ -82,8 +69,31 @@ is_relabelled_request(const struct msg *m, const struct sub *s)
 		return (false);
 	if (s->kind != SUB_ROLE)
 		return (s->kind == SUB_OWN);
-	return (s->role == PEER_RAFT || reserved_js(m->to) ||
-	    (m->origin->shows_denied && !is_source_inbox(s)));
+	return (s->role == PEER_RAFT || reserved_js(m->to));
+}
+
+/* A stream would capture a subject that the leaf node of this delivery may not publish to. */
+static bool
+shows_too_much(const struct msg *m, const struct sub *s)
+{
+	return (m->to.n != 0 && m->origin != NULL && m->origin->shows_denied &&
+	    s->kind == SUB_ROLE && (s->role_sid & FRAME_SID_DELIVERIES) == 0);
+}
+
+/* The consumer has counted the delivery, so it is taken as a message to its deliver subject. */
+static bool
+send_as_addressed(struct delivery *d, struct sub *s)
+{
+	const struct msg *shown = d->msg;
+	struct msg addressed = *shown;
+	bool taken;
+
+	addressed.subject = shown->to;
+	addressed.to = STR_NONE;
+	d->msg = &addressed;
+	taken = d->w->shared->sub_ops[s->kind].take(d, s);
+	d->msg = shown;
+	return (taken);
 }
 
 /* With cluster_traffic: owner, Raft shares an account with its users.  They must not reach it by way
@@ -101,10 +111,15 @@ send_inside(struct delivery *d, struct sub *s)
 {
 	if (s->source == INTEREST_SERVICE && msg_is_routed(d->msg))
 		return (false);
-	if (is_relabelled_request(d->msg, s) || is_forged_raft(d))
+	if (is_relabelled_request(d->msg, s) || is_forged_raft(d)) {
+		discard(d->w, is_forged_raft(d) ? DISCARD_FOREIGN_RAFT : DISCARD_DISGUISED_REQUEST,
+		    d->account, msg_to(d->msg));
 		return (false);
+	}
 	if (d->msg->reply_path != NULL && (s->kind == SUB_ROLE || s->kind == SUB_OWN))
 		reply_paths_add(d, NULL);
+	if (shows_too_much(d->msg, s))
+		return (send_as_addressed(d, s));
 	return (d->w->shared->sub_ops[s->kind].take(d, s));
 }
 

@@ -118,13 +118,26 @@ note_reply(const struct delivery *d, struct conn *c)
 		conn_log(c, LOG_LVL_WARN, "No memory for a reply that may be answered");
 }
 
+/* Counts the discard.  A consumer's delivery is barred by where it goes, not by what it shows. */
+static bool
+is_forbidden(const struct delivery *d, const struct conn *c, const struct sub *sub)
+{
+	if (is_denied(d, c, sub))
+		discard(d->w, DISCARD_SUBSCRIBER_DENIED, d->account, d->msg->subject);
+	else if (conn_is_barred(c, msg_to(d->msg)))
+		discard(d->w, DISCARD_MQTT_ISOLATION, d->account, msg_to(d->msg));
+	else
+		return (false);
+	return (true);
+}
+
 /* Why it does not take the message, in the words of a trace; NULL: it may. */
 static const char *
 refusal(const struct delivery *d, const struct conn *c, const struct sub *sub)
 {
 	if (c == d->publisher && (c->flags & CONN_ECHO) == 0)
 		return ("Not delivered because of no echo");
-	if (is_denied(d, c, sub) || conn_is_barred(c, d->msg->subject))
+	if (is_forbidden(d, c, sub))
 		return ("Not delivered because subscription denies this subject");
 	if (c->state == CONN_CLOSING)
 		return ("Not delivered because client is closed");
@@ -172,6 +185,7 @@ deliver_here(struct delivery *d, struct sub *sub)
 	}
 	if (gated && d->w->settings->o.no_fast_producer_stall) {
 		sub_unclaim(sub);
+		discard(d->w, DISCARD_SLOW_SUBSCRIBER, d->account, d->msg->subject);
 		note_trace(d, c, sub, "Not delivered because fast producer not "
 		    "stalled and consumer is slow");
 		return (false);

@@ -18,6 +18,7 @@
 #include "natsd-front/auth/link_filter.h"
 #include "natsd-front/conn/server_link.h"
 #include "natsd-front/deliver/fan.h"
+#include "natsd-front/deliver/own_msg.h"
 
 #define QUEUES_MAX 49152u /* bytes of names in one message; the receiver limits its lines */
 
@@ -64,13 +65,12 @@ may_reach_leaf(const struct delivery *d, const struct server_link *to)
 
 /* Routes and gateways subscribe in the exporting account, so a stream import does not lead there. */
 static bool
-may_reach(const struct delivery *d, const struct sub *s)
+is_on_path(const struct delivery *d, const struct sub *s)
 {
 	const struct msg_origin *from = d->msg->origin;
 
 	if (sub_is_of_leaf(s))
-		return ((from == NULL || may_reach_leaf(d, s->conn->link)) &&
-		    link_filter_passes(s->filter, d->w->permits, msg_to(d->msg), sub_queue(s)));
+		return (from == NULL || may_reach_leaf(d, s->conn->link));
 	if (d->via != NULL)
 		return (false);
 	if (from == NULL || from->relayed)
@@ -83,6 +83,33 @@ may_reach(const struct delivery *d, const struct sub *s)
 	    !str_eq(from->cluster, STR("_")))
 		return (false);
 	return (from->link->source != INTEREST_HUB);
+}
+
+static bool
+is_permitted(const struct delivery *d, const struct sub *s)
+{
+	return (!sub_is_of_leaf(s) ||
+	    (link_filter_passes(s->filter, d->w->permits, msg_to(d->msg), sub_queue(s)) &&
+		link_filter_passes_content(s->filter, d->w->permits, d->msg)));
+}
+
+static bool
+may_reach(const struct delivery *d, const struct sub *s)
+{
+	return (is_on_path(d, s) && is_permitted(d, s));
+}
+
+/* An MQTT session's delivery is acknowledged, or its consumer would repeat it for ever. */
+static void
+deny(const struct delivery *d, const struct sub *s)
+{
+	const struct msg *m = d->msg;
+	struct buf body = BUF_INIT(2);
+
+	discard(d->w, DISCARD_LINK_DENIED, d->account, m->subject);
+	if (str_starts(m->to, STR("$MQTT.sub.")) && str_eq(sub_subject(s), m->to) &&
+	    str_starts(m->reply, STR("$JS.ACK.")) && buf_add_str(&body, STR("\r\n")) == 0)
+		own_msg_later(d->w, d->account, m->reply, &body);
 }
 
 static bool
@@ -99,7 +126,13 @@ choose(struct delivery *d, const struct sub *s)
 bool
 deliver_remote_take(struct delivery *d, struct sub *s)
 {
-	return (may_reach(d, s) && choose(d, s));
+	if (!is_on_path(d, s))
+		return (false);
+	if (is_permitted(d, s))
+		return (choose(d, s));
+	if (!link_filter_confines(s->filter, msg_to(d->msg)))
+		deny(d, s);
+	return (false);
 }
 
 /* ---- sending ---- */

@@ -1,67 +1,110 @@
 #include "config.h"
 
 #include <stdlib.h>
+#include <sys/queue.h>
 #include <xxhash.h>
 
 #include "common/base/id_table.h"
 #include "natsd-front/deliver/reply_paths.h"
 
 struct entry {
+	TAILQ_ENTRY(entry) link;
 	uint64_t key;
 	struct mono until;
 	struct reply_path path;
 };
 
-struct reply_paths {
+struct account_paths {
+	LIST_ENTRY(account_paths) link;
 	struct id_table by_key;
+	TAILQ_HEAD(, entry) by_age;
 	struct mono until; /* of the newest */
-	uint64_t seed;	   /* random, so that no client can aim at the key of another */
-	uint64_t added;
-	struct entry ring[REPLY_PATHS_MAX];
+	uint32_t account, count;
+};
+
+struct reply_paths {
+	struct id_table by_account;
+	LIST_HEAD(, account_paths) accounts;
+	uint64_t seed; /* random, so that no client can aim at the key of another */
 };
 
 static uint64_t
-key_of(const struct reply_paths *all, const struct account *a, const struct conn *c,
-    struct str subject)
+key_of(const struct reply_paths *all, const struct conn *c, struct str subject)
 {
-	uint64_t owner = (c != NULL ? c->cid : 0) * ACCOUNTS_MAX + a->id;
+	uint64_t owner = c != NULL ? c->cid : 0;
 
 	return (XXH3_64bits_withSeed(subject.p, subject.n,
 	    XXH3_64bits_withSeed(&owner, sizeof(owner), all->seed)));
+}
+
+/* Made on first use.  NULL: no memory. */
+static struct account_paths *
+paths_of(struct worker *w, const struct account *a)
+{
+	struct account_paths *paths;
+
+	if (w->reply_paths == NULL) {
+		if ((w->reply_paths = calloc(1, sizeof(*w->reply_paths))) == NULL)
+			return (NULL);
+		w->reply_paths->seed = w->random;
+	}
+	if ((paths = id_table_get(&w->reply_paths->by_account, a->id)) != NULL)
+		return (paths);
+	if ((paths = calloc(1, sizeof(*paths))) == NULL ||
+	    id_table_put(&w->reply_paths->by_account, a->id, paths) != 0) {
+		free(paths);
+		return (NULL);
+	}
+	paths->account = a->id;
+	TAILQ_INIT(&paths->by_age);
+	LIST_INSERT_HEAD(&w->reply_paths->accounts, paths, link);
+	return (paths);
+}
+
+/* The oldest is used again if possible, so a steady load allocates nothing.  NULL: no memory. */
+static struct entry *
+spare_entry(struct account_paths *paths, struct mono now)
+{
+	struct entry *e = TAILQ_FIRST(&paths->by_age);
+
+	if (e == NULL || (paths->count < REPLY_PATHS_MAX && mono_before(now, e->until))) {
+		e = malloc(sizeof(*e));
+		paths->count += e != NULL;
+		return (e);
+	}
+	TAILQ_REMOVE(&paths->by_age, e, link);
+	if (id_table_get(&paths->by_key, e->key) == e)
+		id_table_remove(&paths->by_key, e->key);
+	return (e);
 }
 
 void
 reply_paths_add(const struct delivery *d, const struct conn *receiver)
 {
 	struct worker *w = d->w;
-	struct reply_paths *all = w->reply_paths;
+	struct account_paths *paths;
 	struct entry *e;
 
-	if (d->msg->reply_path->outlet.life == 0 || d->streamed)
+	if (d->msg->reply_path->outlet.life == 0 || (paths = paths_of(w, d->account)) == NULL ||
+	    (e = spare_entry(paths, w->now)) == NULL)
 		return;
-	if (all == NULL) {
-		if ((all = w->reply_paths = calloc(1, sizeof(*all))) == NULL)
-			return;
-		all->seed = w->random;
-	}
-	e = &all->ring[all->added++ % REPLY_PATHS_MAX];
-	if (id_table_get(&all->by_key, e->key) == e)
-		id_table_remove(&all->by_key, e->key);
-	e->key = key_of(all, d->account, receiver, d->msg->reply);
-	e->until = all->until = mono_add_ms(w->now, REPLY_PATH_MS);
+	e->key = key_of(w->reply_paths, receiver, d->msg->reply);
+	e->until = paths->until = mono_add_ms(w->now, REPLY_PATH_MS);
 	e->path = *d->msg->reply_path;
-	(void)id_table_put(&all->by_key, e->key, e);
+	TAILQ_INSERT_TAIL(&paths->by_age, e, link);
+	(void)id_table_put(&paths->by_key, e->key, e);
 }
 
 const struct reply_path *
 reply_paths_find(struct worker *w, const struct account *a, const struct conn *c, struct str subject)
 {
 	const struct reply_paths *all = w->reply_paths;
+	const struct account_paths *paths;
 	const struct entry *e;
 
-	if (all == NULL)
+	if (all == NULL || (paths = id_table_get(&all->by_account, a->id)) == NULL)
 		return (NULL);
-	e = id_table_get(&all->by_key, key_of(all, a, c, subject));
+	e = id_table_get(&paths->by_key, key_of(all, c, subject));
 	return (e != NULL && mono_before(w->now, e->until) ? &e->path : NULL);
 }
 
@@ -83,18 +126,47 @@ reply_paths_send(struct worker *w, struct account *a, const struct msg *m, struc
 	return (true);
 }
 
+static void
+paths_free(struct reply_paths *all, struct account_paths *paths)
+{
+	for (struct entry *e = TAILQ_FIRST(&paths->by_age), *next; e != NULL; e = next) {
+		next = TAILQ_NEXT(e, link);
+		free(e);
+	}
+	id_table_free(&paths->by_key);
+	id_table_remove(&all->by_account, paths->account);
+	LIST_REMOVE(paths, link);
+	free(paths);
+}
+
+static void
+expire_before(struct worker *w, struct mono when)
+{
+	struct reply_paths *all = w->reply_paths;
+
+	if (all == NULL)
+		return;
+	for (struct account_paths *paths = LIST_FIRST(&all->accounts), *next; paths != NULL;
+	    paths = next) {
+		next = LIST_NEXT(paths, link);
+		if (mono_before(paths->until, when))
+			paths_free(all, paths);
+	}
+	if (all->by_account.count > 0)
+		return;
+	id_table_free(&all->by_account);
+	free(all);
+	w->reply_paths = NULL;
+}
+
 void
 reply_paths_expire(struct worker *w)
 {
-	if (w->reply_paths != NULL && mono_before(w->reply_paths->until, w->now))
-		reply_paths_free(w);
+	expire_before(w, w->now);
 }
 
 void
 reply_paths_free(struct worker *w)
 {
-	if (w->reply_paths != NULL)
-		id_table_free(&w->reply_paths->by_key);
-	free(w->reply_paths);
-	w->reply_paths = NULL;
+	expire_before(w, (struct mono){ INT64_MAX });
 }

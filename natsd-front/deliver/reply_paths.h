@@ -9,7 +9,7 @@
 
 #include "natsd-front/deliver/fan.h"
 
-#define REPLY_PATHS_MAX 4096u /* a worker; the oldest makes room */
+#define REPLY_PATHS_MAX 4096u /* for each account and worker; the oldest makes room */
 
 /* reply_paths_add - of a message that has one. */
 void reply_paths_add(const struct delivery *, const struct conn *receiver);
@@ -23,7 +23,7 @@ const struct reply_path *reply_paths_find(struct worker *, const struct account 
 bool reply_paths_send(struct worker *, struct account *, const struct msg *,
     struct conn *publisher);
 
-void reply_paths_expire(struct worker *); /* frees them once all have expired */
+void reply_paths_expire(struct worker *); /* frees those of accounts whose newest has expired */
 void reply_paths_free(struct worker *);
 
 #endif

@@ -16,6 +16,7 @@
 
 #include <sys/queue.h>
 
+#include "common/base/id_table.h"
 #include "common/base/name_list.h"
 #include "common/crypto/name_hash.h"
 #include "common/subject/filter_tree.h"
@@ -25,7 +26,7 @@
 #include "natsd-front/route/cluster.h"
 
 #define GATEWAY_URLS_MAX 32768u	 /* bytes of the addresses of one cluster */
-#define GATEWAY_RECENT_MAX 4096u /* new subscriptions that are told apart from old ones */
+#define GATEWAY_RECENT_MAX 4096u /* new subscriptions of an account that are told from old ones */
 
 enum gateway_command { GATEWAY_GOSSIP = 1, GATEWAY_SUBS_START, GATEWAY_SUBS_COMPLETE };
 
@@ -68,14 +69,8 @@ struct gateway {
 };
 
 struct recent_subs { /* of the last REPLY_PATH_MS */
-	struct filter_tree tree;
-	struct recent_sub {
-		struct filter_entry *filter;
-		const struct account *account;
-		struct mono until;
-	} ring[GATEWAY_RECENT_MAX];
-	uint64_t oldest, next;
-	struct mono overflow_until; /* all subscriptions count as new until then */
+	struct id_table by_account;
+	TAILQ_HEAD(, recent_sub) by_age;
 };
 
 struct gateways {

@@ -2,54 +2,84 @@
 #include "config.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "natsd-front/gateway/gateway.h"
+
+struct recent_account {
+	struct filter_tree tree;
+	uint32_t count;
+	struct mono overflow_until; /* all its subscriptions count as new until then */
+};
+
+struct recent_sub {
+	TAILQ_ENTRY(recent_sub) link;
+	struct recent_account *account;
+	struct filter_entry *filter;
+	struct mono until;
+};
 
 static void
 expire(struct recent_subs *recent, struct mono now)
 {
-	for (; recent->oldest < recent->next; recent->oldest++) {
-		struct recent_sub *s = &recent->ring[recent->oldest % GATEWAY_RECENT_MAX];
-
-		if (mono_before(now, s->until))
-			return;
-		filter_tree_remove(&recent->tree, &s->filter);
+	for (struct recent_sub *s = TAILQ_FIRST(&recent->by_age), *next;
+	    s != NULL && !mono_before(now, s->until); s = next) {
+		next = TAILQ_NEXT(s, link);
+		TAILQ_REMOVE(&recent->by_age, s, link);
+		filter_tree_remove(&s->account->tree, &s->filter);
+		s->account->count--;
+		free(s);
 	}
+}
+
+/* NULL: no memory. */
+static struct recent_account *
+recent_of(struct recent_subs *recent, const struct account *a)
+{
+	struct recent_account *found = id_table_get(&recent->by_account, a->id);
+
+	if (found != NULL || (found = calloc(1, sizeof(*found))) == NULL ||
+	    id_table_put(&recent->by_account, a->id, found) == 0)
+		return (found);
+	free(found);
+	return (NULL);
 }
 
 void
 reply_note_subscription(struct gateways *all, const struct interest_key *k)
 {
-	struct recent_subs *recent = &all->recent;
-	struct recent_sub *s = &recent->ring[recent->next % GATEWAY_RECENT_MAX];
 	struct mono now = all->links->w->now, until = mono_add_ms(now, REPLY_PATH_MS);
+	struct recent_account *a = recent_of(&all->recent, k->account);
+	struct recent_sub *s;
 
-	expire(recent, now);
-	if (recent->next - recent->oldest == GATEWAY_RECENT_MAX ||
-	    filter_tree_add(&recent->tree, k->subject, s, &s->filter) != 0) {
-		recent->overflow_until = until;
+	expire(&all->recent, now);
+	if (a == NULL)
+		return;
+	s = a->count < GATEWAY_RECENT_MAX ? calloc(1, sizeof(*s)) : NULL;
+	if (s == NULL || filter_tree_add(&a->tree, k->subject, s, &s->filter) != 0) {
+		a->overflow_until = until;
+		free(s);
 		return;
 	}
-	s->account = k->account;
+	s->account = a;
 	s->until = until;
-	recent->next++;
+	a->count++;
+	TAILQ_INSERT_TAIL(&all->recent.by_age, s, link);
 }
 
-static bool
-is_of_other_account(void *account, void *item)
-{
-	return (((const struct recent_sub *)item)->account != account);
-}
-
+/* An acknowledgement may come back through an import, where nats-server would keep the prefix. */
 struct str
 reply_prefix_for(struct gateways *all, const struct delivery *d)
 {
-	struct recent_subs *recent = &all->recent;
+	const struct recent_account *a;
 
+	if (str_starts(d->msg->reply, STR("$JS.ACK.")))
+		return (STR_NONE);
 	interest_update(all->links);
-	expire(recent, d->w->now);
-	if (mono_before(d->w->now, recent->overflow_until) ||
-	    !filter_tree_match(&recent->tree, d->msg->reply, is_of_other_account, d->account))
+	expire(&all->recent, d->w->now);
+	a = id_table_get(&all->recent.by_account, d->account->id);
+	if (a != NULL && (mono_before(d->w->now, a->overflow_until) ||
+	    filter_tree_first(&a->tree, d->msg->reply) != NULL))
 		return ((struct str){ all->reply_prefix, REPLY_PREFIX_BYTES });
 	return (STR_NONE);
 }
@@ -107,11 +137,17 @@ reply_begin(struct gateways *all)
 	name_hash(str_of(o->gateway_name), cluster);
 	name_hash(str_of(o->server_id), server);
 	snprintf(all->reply_prefix, sizeof(all->reply_prefix), "_GR_.%.6s.%.6s.", cluster, server);
+	TAILQ_INIT(&all->recent.by_age);
 	all->links->gateway_hooks = &hooks;
 }
 
 void
 reply_end(struct gateways *all)
 {
+	struct recent_account *a;
+
 	expire(&all->recent, (struct mono){ INT64_MAX });
+	for (size_t at = 0; (a = id_table_next(&all->recent.by_account, &at)) != NULL;)
+		free(a);
+	id_table_free(&all->recent.by_account);
 }

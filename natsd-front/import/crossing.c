@@ -84,11 +84,13 @@ match(struct delivery *d)
 
 /* ---- legs ---- */
 
-/* A message from a consumer is routed by `to`, and goes on showing the stream's subject. */
+/* A message from a consumer is routed by `to`, and goes on showing the stream's subject.  A reply
+ * path leads to a subscription of the account that the message leaves. */
 static void
 leg_begin(struct leg *l, const struct delivery *from, struct account *a, struct str subject)
 {
 	l->msg = *from->msg;
+	l->msg.reply_path = NULL;
 	if (l->msg.to.n == 0 || subject.n == 0)
 		l->msg.subject = subject;
 	if (l->msg.to.n != 0)
@@ -256,10 +258,12 @@ hop_begin(struct hop *hop, const struct hop *before, const struct delivery *from
 	*hop = (struct hop){ .before = before, .export_id = export_id,
 		.origin = before == NULL ? from : before->origin,
 		.depth = before == NULL ? 1 : before->depth + 1 };
-	for (; before != NULL; before = before->before)
-		if (before->export_id == export_id)
-			return (false);
-	return (hop->depth <= IMPORT_CHAIN_MAX);
+	while (before != NULL && before->export_id != export_id)
+		before = before->before;
+	if (before == NULL && hop->depth <= IMPORT_CHAIN_MAX)
+		return (true);
+	discard(from->w, DISCARD_IMPORT_LOOP, from->account, msg_to(from->msg));
+	return (false);
 }
 
 static bool
@@ -301,7 +305,6 @@ arrive_mapped(struct leg *l, const struct hop *hop, struct reply *back, struct s
 
 	back->responder = l->d.account;
 	back->original = l->msg.reply;
-	l->msg.reply_path = NULL;
 	back->export_id = hop->export_id;
 	if (replies_add(w, back) != 0) {
 		free(back->sample);
@@ -441,13 +444,17 @@ request(struct delivery *from, const struct import *im, const struct hop *before
 	bool taken = false;
 
 	/* The requester chose the subject of a response, which would run in the responder's account. */
-	if (im->api && before != NULL && before->response)
+	if (im->api && before != NULL && before->response) {
+		discard(from->w, DISCARD_DISGUISED_REQUEST, from->account, msg_to(from->msg));
 		return (false);
+	}
 	if (msg_is_routed(from->msg) || (im->api && is_for_an_asset(msg_to(from->msg))) ||
 	    !hop_begin(&hop, before, from, im->export_id))
 		return (false);
 	leg_through(&l, from, im);
-	if (!is_disguised_request(from, &hop, msg_to(&l.msg))) {
+	if (is_disguised_request(from, &hop, msg_to(&l.msg))) {
+		discard(from->w, DISCARD_DISGUISED_REQUEST, from->account, msg_to(from->msg));
+	} else {
 		msg_trace_service(l.msg.trace, l.d.account->name, msg_to(from->msg), msg_to(&l.msg));
 		describe_requester(&hop, from, im, &l.msg);
 		if (from->w->mqtt != NULL)

@@ -92,6 +92,8 @@ struct remote {
 	int64_t failures, penalty_s;
 	struct mono failing_since;
 	bool was_connected, awaits_account, tls_required;
+	enum { CREDS_STALE, CREDS_AWAITED, CREDS_FRESH } creds_state; /* for the next attempt */
+	char *creds; /* "<JWT> LF <seed>" as last read; NULL: as in `config` */
 
 	/* Of the present attempt. */
 	struct server_url url;
@@ -182,6 +184,7 @@ void remotes_configure(struct leaves *); /* while the settings they knew are sti
 void remotes_account_loaded(struct leaves *, struct str name);
 void remotes_free(struct leaves *);
 void remote_discover(struct remote *, const struct link_info *);
+void remote_login(const struct remote *, struct str *jwt, struct str *seed); /* may be empty */
 void remote_lost(struct remote *);
 struct server_url_parts remote_url_parts(const struct remote *);
 

@@ -25,6 +25,9 @@ struct leaves *leaves_of(const struct worker *);
 void leaves_reload(struct leaves *, const struct settings *old);
 void leaves_stop(struct leaves *);
 
+/* leaves_take_credentials - the supervisor has read a file that remotes wait for. */
+void leaves_take_credentials(struct leaves *, const struct local_creds *);
+
 /* leaves_close_surplus - the newest, if all servers together exceed the account's limit. */
 void leaves_close_surplus(struct leaves *, const struct account *);
 

@@ -3,13 +3,17 @@
 
 #include <arpa/inet.h>
 #include <stdlib.h>
+#include <unistd.h>
 
+#include "common/ring/shm.h"
+#include "common/subject/subject.h"
 #include "common/text/address.h"
 #include "natsd-front/leaf/leaf.h"
 #include "natsd-front/role/peer.h"
 #include "natsd-front/tls/context.h"
 
 #define DISCOVERED_BYTES_MAX 65536u
+#define CREDS_BYTES_MAX ((size_t)16 << 20)
 
 static uint32_t
 count_lines(struct str lines)
@@ -182,14 +186,90 @@ remote_lost(struct remote *r)
 }
 
 static bool
-has_account(struct dial *d)
+has_account(struct remote *r)
+{
+	r->awaits_account = !leaf_account_is_ready(r->all, r->config->account) &&
+	    leaf_account_load(r->all, r->config->account);
+	return (!r->awaits_account);
+}
+
+/* A credentials file is read for each attempt, since it may have been renewed. */
+static bool
+has_credentials(struct remote *r)
+{
+	struct str file = r->config->credentials;
+
+	if (file.n == 0 || file.n > CTL_TEXT_MAX || r->creds_state == CREDS_FRESH) {
+		r->creds_state = CREDS_STALE;
+		return (true);
+	}
+	r->creds_state = CREDS_AWAITED;
+	worker_say_main(r->all->w, LOCAL_CREDS_ASK, file.p, (uint32_t)file.n);
+	return (false);
+}
+
+static bool
+is_prepared(struct dial *d)
 {
 	struct remote *r = (struct remote *)d;
 
-	r->awaits_account = !leaf_account_is_ready(r->all, r->config->account) &&
-	    leaf_account_load(r->all, r->config->account);
-	r->turn -= r->awaits_account;
-	return (!r->awaits_account);
+	if (has_account(r) && has_credentials(r))
+		return (true);
+	r->turn--; /* the same address is next */
+	return (false);
+}
+
+void
+remote_login(const struct remote *r, struct str *jwt, struct str *seed)
+{
+	*seed = r->creds != NULL ? str_of(r->creds) : r->config->seed;
+	*jwt = r->creds != NULL ? str_cut(seed, '\n') : r->config->jwt;
+}
+
+static void
+forget_credentials(struct remote *r)
+{
+	if (r->creds != NULL)
+		explicit_bzero(r->creds, strlen(r->creds));
+	free(r->creds);
+	r->creds = NULL;
+}
+
+/* If the file is unusable, the attempt is made with its earlier contents. */
+static void
+resume_with(struct remote *r, struct str creds)
+{
+	struct str jwt, seed;
+
+	if (creds.n > strlen("\n")) {
+		forget_credentials(r);
+		r->creds = strndup(creds.p, creds.n);
+	}
+	remote_login(r, &jwt, &seed);
+	r->creds_state = seed.n > 0 ? CREDS_FRESH : CREDS_STALE;
+	if (seed.n > 0)
+		attempt(r, 0);
+	else
+		failed(r, "its credentials file is unusable");
+}
+
+void
+leaves_take_credentials(struct leaves *all, const struct local_creds *m)
+{
+	uint8_t *data = NULL;
+	struct remote *r;
+	struct err e;
+	size_t n = 0;
+
+	if (shm_read_all(m->fd, CREDS_BYTES_MAX, &data, &n, &e) != 0)
+		log_error("Error reading LeafNode Remote Credentials: %s", e.text);
+	(void)close(m->fd);
+	for (size_t at = 0; all != NULL && (r = id_table_next(&all->remotes, &at)) != NULL;)
+		if (r->creds_state == CREDS_AWAITED && subject_hash(r->config->credentials) == m->file)
+			resume_with(r, (struct str){ (const char *)data, n });
+	if (data != NULL)
+		explicit_bzero(data, n);
+	free(data);
 }
 
 void
@@ -238,12 +318,6 @@ dialled(struct dial *d, const struct local_adopt *socket, const char *why)
 
 /* ---- following the configuration ---- */
 
-static bool
-is_usable(const struct leaf_remote *config)
-{
-	return (!config->disabled && (config->credentials.n == 0 || config->seed.n != 0));
-}
-
 static void
 forget_tls(struct tls_context **context)
 {
@@ -261,6 +335,7 @@ remote_free(struct remote *r)
 	dial_cancel(&r->dial);
 	forget_tls(&r->tls);
 	forget_tls(&r->proxy_tls);
+	forget_credentials(r);
 	buf_free(&r->discovered);
 	explicit_bzero(&r->url, sizeof(r->url));
 	free(r);
@@ -276,7 +351,7 @@ add(struct leaves *all, uint64_t id, const struct leaf_remote *config)
 		free(r);
 		return;
 	}
-	*r = (struct remote){ .dial = { .done = dialled, .wanted = has_account }, .all = all,
+	*r = (struct remote){ .dial = { .done = dialled, .wanted = is_prepared }, .all = all,
 		.config = config, .discovered = BUF_INIT(DISCOVERED_BYTES_MAX) };
 	if (!config->no_randomize)
 		r->turn = worker_random(all->w, count_lines(config->urls));
@@ -316,7 +391,7 @@ remotes_configure(struct leaves *all)
 		keep_or_free(r, o);
 	id_table_free(&former);
 	for (uint32_t i = 0; i < o->nremotes; i++)
-		if (is_usable(&o->remotes[i]) && id_table_get(&all->remotes, i + 1) == NULL)
+		if (!o->remotes[i].disabled && id_table_get(&all->remotes, i + 1) == NULL)
 			add(all, i + 1, &o->remotes[i]);
 }
 

@@ -49,18 +49,20 @@ on_admission(struct leaf *l, const struct link_info *info)
 /* ---- CONNECT ---- */
 
 static void
-write_signature(struct json_out *j, const struct leaf_remote *config, struct str nonce)
+write_signature(struct json_out *j, const struct remote *r, struct str nonce)
 {
 	uint8_t seed[NKEY_KEY_BYTES], key[NKEY_KEY_BYTES], sig[NKEY_SIG_BYTES];
 	char public[NKEY_PUBLIC_TEXT], text[BASE64_URL_TEXT(NKEY_SIG_BYTES)];
+	struct str jwt, seed_text;
 	enum nkey_kind kind;
 
-	if (nkey_decode_seed(config->seed, &kind, seed) == 0 && nkey_public(seed, key) == 0 &&
+	remote_login(r, &jwt, &seed_text);
+	if (nkey_decode_seed(seed_text, &kind, seed) == 0 && nkey_public(seed, key) == 0 &&
 	    nkey_sign(seed, nonce, sig) == 0) {
 		nkey_encode(public, kind, key);
 		base64_encode_url(sig, sizeof(sig), text);
-		if (config->jwt.n != 0)
-			json_kstr(j, "jwt", config->jwt);
+		if (jwt.n != 0)
+			json_kstr(j, "jwt", jwt);
 		else
 			json_kstr(j, "nkey", str_of(public));
 		json_kstr(j, "sig", str_of(text));
@@ -77,7 +79,7 @@ send_connect(struct leaf *l)
 	struct json_out *j = link_line_begin(&line);
 
 	json_kstr(j, "version", STR(NATS_VERSION));
-	write_signature(j, r->config, l->greeting->nonce);
+	write_signature(j, r, l->greeting->nonce);
 	json_kstr_oe(j, "user", str_of(r->url.user));
 	json_kstr_oe(j, "pass", str_of(r->url.password));
 	if (r->url.password[0] == '\0')

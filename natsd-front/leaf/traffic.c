@@ -162,6 +162,8 @@ map_subject(struct conn *c, struct link_msg *m)
 		m->msg.subject = (struct str){ text, wr_len(&out) };
 		m->origin.all_queues = m->origin.nqueues == 0;
 	}
+	if (result == MAPPED_LOST)
+		discard(c->worker, DISCARD_MAPPING_LOSS, c->account, m->msg.subject);
 	return (result != MAPPED_LOST);
 }
 
@@ -201,14 +203,40 @@ deliver_as_own_account(struct leaf *l, struct link_msg *arrived)
 	buf_free(&body);
 }
 
+/* nats-server does not look inside MQTT's wrappers, so sending this is no violation.
+ * content empty: there is no wrapper. */
+static bool
+is_denied_content(const struct leaf *l, struct str content)
+{
+	return (content.n != 0 && l->receive != NULL &&
+	    !permit_cache_publish(l->all->w->permits, l->receive, content));
+}
+
 /* A consumer's delivery carries its stream subject behind an '@' in the reply subject. */
 static bool
 shows_denied_subject(struct leaf *l, struct str reply)
 {
 	for ((void)str_cut(&reply, '@'); reply.n > 0; (void)str_cut(&reply, '@'))
-		if (!subject_valid(reply) || !leaf_may_receive(l, reply))
+		if (!subject_valid(reply) || !leaf_may_receive(l, reply) ||
+		    is_denied_content(l, reserved_mqtt_content(reply)))
 			return (true);
 	return (false);
+}
+
+/* DISCARD_REASONS: there is no reason. */
+static enum discard_reason
+reason_to_discard(const struct leaf *l, const struct msg *m, struct str words)
+{
+	/* nats-server and clients read a carriage return as a blank. */
+	if (memchr(words.p, '\r', words.n) != NULL)
+		return (DISCARD_UNFIT_FOR_LINK);
+	if (l->link.conn->account->id != ACCOUNT_SYSTEM &&
+	    str_starts(link_filter_subject(m->subject), STR("$NRG.")))
+		return (DISCARD_FOREIGN_RAFT);
+	/* The response would be a JetStream request with the responder's permissions. */
+	if (reserved_js_request(link_filter_subject(m->reply)).n != 0)
+		return (DISCARD_RESERVED_REPLY);
+	return (is_denied_content(l, link_filter_content(m)) ? DISCARD_LINK_DENIED : DISCARD_REASONS);
 }
 
 void
@@ -216,23 +244,19 @@ leaf_on_msg(struct server_link *link, const struct parser_pub *p)
 {
 	struct leaf *l = (struct leaf *)link;
 	struct conn *c = link->conn;
+	enum discard_reason why;
 	struct link_msg m;
 
-	if (!link_read_msg(link, p, 0, &m) || !can_be_passed_on(c, p->subject))
+	if (!link_read_msg(link, p, 0, &m))
 		return;
-	/* A second check would use up another of the responses that it may send. */
-	if (!leaf_may_receive(l, m.msg.subject)) {
+	why = reason_to_discard(l, &m.msg, p->subject);
+	if (why != DISCARD_UNFIT_FOR_LINK && !leaf_may_receive(l, m.msg.subject)) {
+		discard(c->worker, DISCARD_LINK_DENIED, c->account, m.msg.subject);
 		violation(l, "Publish", m.msg.subject);
 		return;
 	}
-	if (c->account->id != ACCOUNT_SYSTEM &&
-	    str_starts(link_filter_subject(m.msg.subject), STR("$NRG."))) {
-		conn_log_seldom(c, LOG_LVL_WARN, "Dropped a Raft message outside the system account");
-		return;
-	}
-	/* The response would be a JetStream request with the responder's permissions. */
-	if (reserved_js_request(link_filter_subject(m.msg.reply)).n != 0) {
-		conn_log_seldom(c, LOG_LVL_WARN, "Dropped a message with a reserved reply subject");
+	if (why != DISCARD_REASONS) {
+		discard(c->worker, why, c->account, m.msg.subject);
 		return;
 	}
 	m.origin.shows_denied |= l->receive != NULL && shows_denied_subject(l, m.msg.reply);

@@ -343,6 +343,8 @@ link_deliver(struct server_link *l, struct account *a, struct link_msg *arrived)
 	struct msg *m = &arrived->msg;
 	char *line = worker_scratch(w, MSG_LINE_MAX(m->reply.n));
 
+	if (a == NULL)
+		discard(w, DISCARD_UNKNOWN_ACCOUNT, NULL, m->subject);
 	if (line == NULL)
 		delivery_lost(w, NULL);
 	if (line == NULL || a == NULL)
@@ -403,13 +405,13 @@ write_msg(struct server_link *l, struct delivery *d, const struct link_form *f)
 	char *start, *p;
 
 	if (line_max > c->parser.line_max) { /* the other server would close the link */
-		conn_log_seldom(c, LOG_LVL_WARN, "Dropped a message whose subject is too long");
+		discard(d->w, DISCARD_UNFIT_FOR_LINK, d->account, m->subject);
 		return (-1);
 	}
 	/* Without Nats-Request-Info it would pass for a request of the system account itself. */
 	if (skipped != 0 && d->account->id == ACCOUNT_SYSTEM &&
 	    str_starts(msg_to(m), STR("$JS.API."))) {
-		conn_log_seldom(c, LOG_LVL_WARN, "Dropped a JetStream request: no header support");
+		discard(d->w, DISCARD_UNFIT_FOR_LINK, d->account, m->subject);
 		return (-1);
 	}
 	interest_update(d->w->shared->links);

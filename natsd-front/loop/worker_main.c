@@ -178,6 +178,7 @@ worker_from_main(struct worker *w, const struct ring_rec *rec)
 		struct local_account account;
 		struct local_peer_state state;
 		struct local_peer_rings rings;
+		struct local_creds creds;
 		int fd;
 	} m;
 
@@ -234,6 +235,9 @@ worker_from_main(struct worker *w, const struct ring_rec *rec)
 	case LOCAL_LOOKUP_SOCKET:
 		lookup_link_connect(w->shared->links->hosts, m.fd);
 		return;
+	case LOCAL_CREDS:
+		leaves_take_credentials(leaves_of(w), &m.creds);
+		return;
 	case LOCAL_MQTT_STOP:
 		if (w->mqtt != NULL)
 			mqtt_stop(w->mqtt);
@@ -256,6 +260,7 @@ worker_from_main(struct worker *w, const struct ring_rec *rec)
 	case LOCAL_ERRAND:
 	case LOCAL_OCSP:
 	case LOCAL_LOOKUP_ASK:
+	case LOCAL_CREDS_ASK:
 	case LOCAL_CONNECTED:
 	case LOCAL_REVIEWED:
 	case LOCAL_JS_SERVES:

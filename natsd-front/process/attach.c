@@ -225,6 +225,8 @@ attach_one(struct front *f, struct ctl_msg *m, struct err *e)
 	case CTL_MQTT_STOP:
 	case CTL_MQTT_STOPPED:
 	case CTL_LOOKUP_ASK:
+	case CTL_CREDS_ASK:
+	case CTL_CREDS:
 	case CTL_STOP:
 	case CTL_STOPPED:
 	case CTL_USAGE_ASK:

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "common/base/log.h"
+#include "common/subject/subject.h"
 #include "natsd-front/process/front.h"
 #include "natsd-front/monitor/monitor.h"
 #include "natsd-front/role/peer.h"
@@ -116,6 +117,20 @@ on_reloaded(struct front *f, struct ctl_msg *m)
 }
 
 static void
+on_creds(struct front *f, struct ctl_msg *m)
+{
+	struct local_creds record = { .fd = m->fds[0] };
+	struct ctl_creds c;
+
+	if (ctl_get_creds(m, &c) != 0)
+		fatal("broken CREDS");
+	record.file = subject_hash(c.file);
+	if (local_say(&f->threads[ROUTE_WORKER].link, LOCAL_CREDS, &record, sizeof(record)))
+		m->fds[0] = -1;
+	front_flush(f);
+}
+
+static void
 on_probe(struct front *f, struct ctl_msg *m)
 {
 	struct ctl_probe p;
@@ -185,6 +200,9 @@ control_one(struct front *f, struct ctl_msg *m)
 	case CTL_RELOADED:
 		on_reloaded(f, m);
 		return;
+	case CTL_CREDS:
+		on_creds(f, m);
+		return;
 	case CTL_PROBE:
 		on_probe(f, m);
 		return;
@@ -205,6 +223,7 @@ control_one(struct front *f, struct ctl_msg *m)
 	case CTL_LAME_DONE:
 	case CTL_MQTT_STOPPED:
 	case CTL_LOOKUP_ASK:
+	case CTL_CREDS_ASK:
 	case CTL_STOPPED:
 	case CTL_USAGE_ASK:
 	case CTL_PROBED:
@@ -333,6 +352,10 @@ said(struct front *f, unsigned worker, const struct ring_rec *rec)
 		return;
 	case LOCAL_LOOKUP_ASK:
 		ctl_send_lookup_ask(f->ctl, &(struct ctl_lookup_ask){ 0 }, NULL);
+		return;
+	case LOCAL_CREDS_ASK:
+		ctl_send_creds_ask(f->ctl,
+		    &(struct ctl_creds_ask){ { (const char *)rec->data, rec->len } }, NULL);
 		return;
 	case LOCAL_MQTT_STOPPED:
 		ctl_send_mqtt_stopped(f->ctl, &(struct ctl_mqtt_stopped){ 0 }, NULL);

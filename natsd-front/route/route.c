@@ -56,8 +56,10 @@ write_msg(struct delivery *d, struct sub *outlet)
 	const struct msg_origin *from = d->msg->origin;
 	struct link_form form = { .verb = "RMSG" };
 
-	if (exports != NULL && !permit_deliver(exports, msg_to(d->msg), STR_NONE))
+	if (exports != NULL && !permit_deliver(exports, msg_to(d->msg), STR_NONE)) {
+		discard(d->w, DISCARD_LINK_DENIED, d->account, msg_to(d->msg));
 		return (-1);
+	}
 	if (from != NULL && route_shows_origin(r, from->cluster))
 		form.origin = from->cluster;
 	if (r->place.dedicated == NULL)

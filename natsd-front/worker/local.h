@@ -55,6 +55,8 @@ enum local_type {
 	LOCAL_OCSP, /* to main */
 	LOCAL_LOOKUP_ASK,    /* to main: natsd-lookup is needed */
 	LOCAL_LOOKUP_SOCKET, /* to ROUTE_WORKER: an int, the socket to a new natsd-lookup */
+	LOCAL_CREDS_ASK,     /* to main: the name of a leaf remote's credentials file */
+	LOCAL_CREDS,	     /* to ROUTE_WORKER: a struct local_creds */
 	/* Operator mode; all but the first carry a struct local_account. */
 	LOCAL_ERRAND,	 /* to main */
 	LOCAL_CLAIMS,	 /* to workers: the account has other claims */
@@ -64,6 +66,11 @@ enum local_type {
 	LOCAL_REVIEWED,	 /* to main: one of those three is done */
 	LOCAL_JS_SERVES, /* to main: natsd-js has the account's limits */
 	LOCAL_JS_WANTS,	 /* to main: natsd-js has streams of the account with this name */
+};
+
+struct local_creds {
+	uint64_t file; /* subject_hash() of its name */
+	int fd;	       /* as in struct ctl_creds; the receiver closes it */
 };
 
 /* Who published: a connection of some worker, or nobody that can be told anything (life 0). */

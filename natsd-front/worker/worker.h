@@ -18,7 +18,9 @@
 #include "natsd-front/base/out.h"
 #include "natsd-front/account/settings.h"
 #include "natsd-front/worker/shared.h"
+#include "natsd-front/base/seldom.h"
 #include "natsd-front/base/slots.h"
+#include "natsd-front/worker/discard.h"
 
 #define WORKER_READ_BYTES 65536u   /* one read of one socket */
 #define WORKER_JOIN_BYTES 65536u   /* what a connection kept may be put in front of it */
@@ -52,6 +54,7 @@ struct worker_stats { /* written by the worker only */
 	uint64_t dropped; /* for lack of memory, or because a list was at its bound */
 	uint64_t overrun; /* messages of other servers for which a role had no room */
 	uint64_t unstored; /* the same, of clients */
+	uint64_t discarded[DISCARD_REASONS];
 	struct link_stats {
 		uint64_t in_msgs, in_bytes, out_msgs, out_bytes, slow, stale;
 	} linked[MSG_FROM_LEAF + 1]; /* the shares of other servers in these, by enum msg_source */
@@ -171,6 +174,7 @@ struct worker {
 	uint64_t dropped_told, overrun_told, unstored_told; /* how much of these the log has reported */
 	struct worker_stats stats;
 	struct tallies tallies;
+	struct seldom discards_logged[DISCARD_REASONS];
 };
 
 /* worker_link - the rings between two workers.  0; -1. */

@@ -38,7 +38,8 @@ endpoint_open(struct endpoint **list, const struct endpoint_owner *owner, struct
 		log_warn("JetStream cannot subscribe to an invalid or overlong subject");
 		return;
 	}
-	sub.sid = XXH3_64bits_withSeed(subject.p, subject.n, seed) | JETSTREAM_SID;
+	sub.sid = (XXH3_64bits_withSeed(subject.p, subject.n, seed) & ~FRAME_SID_DELIVERIES) |
+	    JETSTREAM_SID | (owner->ops->takes_deliveries ? FRAME_SID_DELIVERIES : 0);
 	e = must_alloc(sizeof(*e) + subject.n);
 	text = (char *)(e + 1);
 	*e = (struct endpoint){ *list, *owner, sub.sid, str_place(&text, subject) };

@@ -17,6 +17,7 @@ struct endpoint_ops {
 	void (*refuse)(struct request *, const struct api_failure *);
 	/* dry_run - calls hub_traced() with what take() would do.  NULL: it is not traced. */
 	void (*dry_run)(struct request *, const struct hub_request *);
+	bool takes_deliveries; /* see FRAME_SID_DELIVERIES */
 };
 
 struct endpoint_owner {

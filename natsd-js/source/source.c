@@ -322,6 +322,7 @@ source_free(struct source *src)
 	struct js_stream *s = src->stream;
 
 	endpoints_close(&src->endpoints);
+	watch_end(s->js, &src->origin_api);
 	timer_stop(&s->lane->timers, &src->timer);
 	lane_clean(s->lane, &src->dirty);
 	filter_tree_remove(&s->account->direct_mirrors, &src->direct);

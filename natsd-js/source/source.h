@@ -74,6 +74,8 @@ struct source {
 	struct timer timer;
 	struct dirty dirty;
 	struct endpoint *endpoints; /* the reply subject, or the deliver subject */
+	struct watch origin_api;    /* of an external origin */
+	bool cut_off;		    /* nobody subscribes to that API */
 	char consumer[JS_NAME_MAX + 1];
 	uint64_t number; /* of the consumer's last delivery */
 	uint64_t lag;

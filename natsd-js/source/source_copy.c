@@ -157,7 +157,7 @@ take(struct request *rq, void *arg)
 void
 source_copy_from(struct source *src, struct str deliver_subject)
 {
-	static const struct endpoint_ops deliveries = { .take = take };
+	static const struct endpoint_ops deliveries = { .take = take, .takes_deliveries = true };
 
 	source_listen(src, deliver_subject, &deliveries);
 	src->state = SOURCE_COPYING;

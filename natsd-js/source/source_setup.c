@@ -261,6 +261,32 @@ setup_failed(struct source *src, const char *text)
 	back_off(src);
 }
 
+/* The origin's API is back, so a link has returned.  The consumer may have gone meanwhile. */
+static void
+on_origin_api(struct watch *w, bool interest)
+{
+	struct source *src = OWNER_OF(w, struct source, origin_api);
+
+	if (interest && src->cut_off && src->state != SOURCE_SEARCHING) {
+		src->failures = 0;
+		source_restart(src);
+	}
+	src->cut_off = !interest;
+}
+
+static void
+watch_origin(struct source *src)
+{
+	const struct source_consumer *given = src->config->consumer;
+
+	if (src->config->external == NULL || src->origin_api.id != 0)
+		return;
+	src->origin_api = (struct watch){ .changed = on_origin_api, .matching = true };
+	watch_begin(src->stream->account, &src->origin_api, given != NULL ?
+	    api_subject(src, &src->memory, "RESET", given->name) :
+	    api_subject(src, &src->memory, "CREATE", STR_NONE), STR_NONE);
+}
+
 void
 source_on_timer(struct timer *t)
 {
@@ -269,6 +295,7 @@ source_on_timer(struct timer *t)
 	int64_t silence = src->heartbeat > SILENCE_NS / 3 ? 3 * src->heartbeat : SILENCE_NS;
 
 	js_stream_at_work(s, WORK_TIMER);
+	watch_origin(src);
 	switch (src->state) {
 	case SOURCE_SEARCHING:
 		STEPS_UNIT(source_search(src)); /* of one span */

@@ -7,6 +7,7 @@
 #include "common/sandbox/sandbox.h"
 #include "natsd-supervisor/children/store_dir.h"
 #include "natsd-supervisor/children/supervise_priv.h"
+#include "natsd-supervisor/config/leaf.h"
 #include "natsd-supervisor/platform/usage.h"
 
 static bool
@@ -193,6 +194,25 @@ on_lookup_ask(struct supervise *s, struct supervised *sd, struct ctl_msg *msg)
 	return (0);
 }
 
+/* The front's remote waits for the answer, so a front that cannot get it is replaced. */
+static int
+on_creds_ask(struct supervise *s, struct supervised *sd, struct ctl_msg *msg)
+{
+	struct ctl_creds_ask m;
+	struct err e;
+	int fd;
+
+	if (ctl_get_creds_ask(msg, &m) != 0)
+		return (-1);
+	fd = leaf_share_credentials(&s->options, m.file, &e);
+	if (fd == -1 || ctl_send_creds(sd->child.ctl, &(struct ctl_creds){ m.file }, fd, &e) != 0)
+		child_kill(&sd->child, e.text);
+	if (fd != -1)
+		(void)close(fd);
+	supervise_flush(sd);
+	return (0);
+}
+
 static int
 on_stopped(struct supervise *s, struct supervised *sd, struct ctl_msg *msg)
 {
@@ -276,6 +296,7 @@ supervise_said(struct supervise *s, struct supervised *sd, struct ctl_msg *m)
 		[CTL_LAME_DONE] = on_lame_done,
 		[CTL_MQTT_STOPPED] = on_mqtt_stopped,
 		[CTL_LOOKUP_ASK] = on_lookup_ask,
+		[CTL_CREDS_ASK] = on_creds_ask,
 		[CTL_STOPPED] = on_stopped,
 		[CTL_USAGE_ASK] = on_usage_ask,
 		[CTL_PROBED] = on_probed,

@@ -18,9 +18,11 @@ int leaf_check(const struct options *, struct err *);
 int leaf_check_version(struct str, struct err *);
 int leaf_check_proxy(const struct leaf_remote *, struct err *);
 
-/* leaf_read_credentials - at the start and at a reload.  An unusable file is logged, and its remote
- * is not dialled. */
+/* leaf_read_credentials - at the start and at a reload.  An unusable file is logged.
+ * leaf_share_credentials - reads one of the configured files again.  A descriptor as struct ctl_creds
+ *	describes it; -1. */
 void leaf_read_credentials(struct options *);
+int leaf_share_credentials(const struct options *, struct str file, struct err *);
 void leaf_log_warnings(const struct options *);
 
 int leaf_check_reload(const struct options *old, const struct options *next, struct err *);

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "common/crypto/nkey.h"
+#include "common/ring/shm.h"
 #include "common/text/quote.h"
 #include "natsd-supervisor/config/leaf.h"
 
@@ -109,4 +110,30 @@ leaf_read_credentials(struct options *o)
 	for (uint32_t i = 0; i < o->leaf.nremotes; i++)
 		if (o->leaf.remotes[i].credentials.n != 0)
 			read_file(&o->leaf, &o->leaf.remotes[i]);
+}
+
+int
+leaf_share_credentials(const struct options *o, struct str file, struct err *e)
+{
+	struct leaf_options scratch = { .given = false };
+	struct leaf_remote fresh = { .disabled = false };
+	struct buf text = BUF_INIT(INT32_MAX);
+	int fd;
+
+	for (uint32_t i = 0; i < o->leaf.nremotes; i++)
+		if (str_eq(o->leaf.remotes[i].credentials, file))
+			fresh.credentials = o->leaf.remotes[i].credentials;
+	if (fresh.credentials.n != 0)
+		read_file(&scratch, &fresh);
+	if (buf_room(&text, fresh.jwt.n + fresh.seed.n + 2) == NULL ||
+	    buf_add_str(&text, fresh.jwt) != 0 || buf_add(&text, "\n", 1) != 0 ||
+	    buf_add_str(&text, fresh.seed) != 0)
+		fd = err_set(e, "out of memory");
+	else
+		fd = shm_make_sealed_copy("natsd-credentials", text.data, text.len, e);
+	if (text.data != NULL)
+		explicit_bzero(text.data, text.len);
+	buf_free(&text);
+	leaf_options_free(&scratch);
+	return (fd);
 }

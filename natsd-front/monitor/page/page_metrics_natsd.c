@@ -119,6 +119,21 @@ workers(struct metrics *m, const struct facts *f)
 }
 
 static void
+discards(struct metrics *m, const struct facts *f)
+{
+	family(m, "discarded_messages_total", METRICS_COUNTER, "dropped on purpose, by reason");
+	for (enum discard_reason why = 0; why < DISCARD_REASONS; why++) {
+		uint64_t sum = 0;
+
+		for (unsigned i = 0; i < f->workers->nparts; i++)
+			sum += f->workers->parts[i].stats.discarded[why];
+		metrics_sample(m);
+		metrics_label(m, "reason", str_of(discard_label(why)));
+		metrics_u64(m, sum);
+	}
+}
+
+static void
 disk(struct metrics *m, const struct facts *f)
 {
 	if (f->usage.disk_bytes == 0)
@@ -203,6 +218,7 @@ page_metrics_natsd(struct metrics *m, const struct facts *f)
 	workers(m, f);
 	if (f->o->jetstream)
 		jetstream(m, f);
+	discards(m, f);
 	family(m, "closed_connections_total", METRICS_COUNTER, "that are gone");
 	metrics_sample(m);
 	metrics_u64(m, f->closed_total);

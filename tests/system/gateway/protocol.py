@@ -264,6 +264,63 @@ def replies_are_mapped_for_a_while(server):
 	wait_until(plain, "the mappings to end", every=0.1)
 
 
+TENANTS = """accounts {
+	O { users: [{user: o, password: p}], exports: [{stream: jobs}, {service: "$JS.ACK.>"}] }
+	N { users: [{user: n, password: p}],
+	    imports: [{stream: {account: O, subject: jobs}}, {service: {account: O, subject: "$JS.ACK.>"}}] }
+}"""
+ACK = "$JS.ACK.s.c.1.1.1.1.0"
+
+
+def tenants(server, *interest):
+	remote = Remote()
+	into, out = dial(server, gateway_urls=[remote.url]), remote.greet()
+	out.tell("".join(command(START, name) + "".join(f"RS+ {name} {subject}\r\n" for subject in interest) +
+	                 command(COMPLETE, name) for name in "ON"))
+	return into, out
+
+
+@alone(rest=TENANTS, natsd_only=True)
+def a_reply_path_ends_at_an_account_border(server):
+	into, out = tenants(server, "far")
+	out.tell("RS+ O $JS.ACK.>\r\n")
+	owner, guest = login(server, "o"), login(server, "n")
+	guest.sub("pull")
+	guest.pub("$JS.ACK.next", reply="pull")
+	mapped = out.line().split()[3].decode()
+	out.flush()
+	into.send(f"RMSG O {mapped.removeprefix(reply_prefix('A', owner.info['server_id']))} {FROM_B}{ACK}@s 0\r\n\r\n")
+	guest.pub(guest.msg().reply)
+	guest.flush()
+	equal(out.line().split()[1:3], [b"O", ACK.encode()])
+
+
+@test(config=config() + 'leafnodes { listen: "127.0.0.1:-1" }' + PLAIN.replace("no_sys_acc: true", ""), http=True,
+      natsd_only=True)
+def acknowledgement_subjects_get_no_prefix(server):
+	_, out = both_ways(server, interest=["far"])
+	leaf = Client(page(server, "varz")["leaf"]["port"], {"headers": True})
+	leaf.send(f"LS+ $JS.ACK.s.>\r\nLMSG far {ACK} 0\r\n\r\n")
+	true(f"RMSG $G far {ACK} 0".encode() in out.until(ACK.encode() + b" 0"), "a plain reply subject")
+
+
+@alone(rest=TENANTS, natsd_only=True)
+def one_account_does_not_crowd_out_another(server):
+	into, out = tenants(server, "far")
+	quiet, busy = login(server, "o"), login(server, "n")
+	for c in (quiet, busy):
+		c.sub("a")
+		c.flush()
+	busy.send("".join(f"SUB s.{i} s{i}\r\n" for i in range(5000)))
+	busy.flush()
+	quiet.pub("far", reply="old")
+	out.expect("RMSG O far old 0\r\n\r\n")
+	into.send(f"RMSG O a {FROM_B}r 0\r\n\r\n" + "".join(f"RMSG N a {FROM_B}r.{i} 0\r\n\r\n" for i in range(5000)))
+	busy.until(b"r.4999 0\r\n\r\n")
+	quiet.pub(quiet.msg().reply)
+	out.expect(f"RMSG O {FROM_B}r 0\r\n\r\n")
+
+
 @alone()
 def a_mapped_reply_goes_on_to_other_clusters(server):
 	into, out = both_ways(server, interest=["inbox"])

@@ -332,7 +332,7 @@ def delivery_stores_no_denied_subject():
 	with stream_and_leaf("up.mine") as (c, leaf):
 		leaf.send(f"LS+ down.r\r\nLMSG up.mine {ACK}@up.other 0\r\n\r\nLMSG up.mine down.r 0\r\n\r\n")
 		leaf.until(b"LMSG down.r ")
-		equal(ask(c, "$JS.API.STREAM.INFO.S", {"subjects_filter": ">"})["state"]["subjects"], {"up.mine": 1})
+		equal(ask(c, "$JS.API.STREAM.INFO.S", {"subjects_filter": ">"})["state"]["subjects"], {"up.mine": 2})
 
 
 @test(config=listener() + accounts("A"), natsd_only=True)

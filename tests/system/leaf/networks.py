@@ -246,7 +246,7 @@ def imported_pull_has_one_answer(hub):
 
 
 def denied_subject_across_servers(binary=None):
-	"""A leaf node's delivery passes a route and another leaf connection.  Subscribers get it, but no stream."""
+	"""A leaf node's delivery passes a route and another leaf connection.  Only subscribers see its denied subject."""
 	users = "authorization { users: [{user: c, password: p}, {user: l, password: p, permissions: { publish: [up.mine, ok] }}] }\n"
 	with (start(users + cluster("c") + listener()) as first,
 	      start(users + cluster("c", first) + listener(), binary) as second,
@@ -260,7 +260,7 @@ def denied_subject_across_servers(binary=None):
 		leaf.tell(*(f"LMSG up.mine + $JS.ACK.s.c.1.1.1.1.0@{shown} q 0\r\n" for shown in ("up.other", "ok")))
 		equal([m.subject for m in settle(*clients)[0]], ["up.other", "up.other", "ok", "ok"])
 		if not second.peer:
-			equal(ask(owner, "$JS.API.STREAM.INFO.S", {"subjects_filter": ">"})["state"]["subjects"], {"ok": 1})
+			equal(ask(owner, "$JS.API.STREAM.INFO.S", {"subjects_filter": ">"})["state"]["subjects"], {"ok": 1, "up.mine": 1})
 
 
 test(server=False, natsd_only=True)(denied_subject_across_servers)

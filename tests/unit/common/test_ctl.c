@@ -78,6 +78,8 @@ static const struct ctl_lame_done full_lame_done;
 static const struct ctl_mqtt_stop full_mqtt_stop;
 static const struct ctl_mqtt_stopped full_mqtt_stopped;
 static const struct ctl_lookup_ask full_lookup_ask;
+static const struct ctl_creds_ask full_creds_ask = { .file = STR("leaf.creds") };
+static const struct ctl_creds full_creds = { .file = STR("leaf.creds") };
 static const struct ctl_stop full_stop;
 static const struct ctl_stopped full_stopped;
 static const struct ctl_usage_ask full_usage_ask = { .token = 5 };
@@ -109,6 +111,8 @@ send_example(struct ctl *ctl, uint16_t type, int fd, struct err *err)
 		return (ctl_send_accounts(ctl, &full_accounts, fd, err));
 	case CTL_STORE:
 		return (ctl_send_store(ctl, &full_store, fd, err));
+	case CTL_CREDS:
+		return (ctl_send_creds(ctl, &full_creds, fd, err));
 #define SEND_PLAIN(NAME, name)						\
 	case CTL_##NAME:						\
 		return (ctl_send_##name(ctl, &full_##name, err));
@@ -127,6 +131,7 @@ send_example(struct ctl *ctl, uint16_t type, int fd, struct err *err)
 	SEND_PLAIN(MQTT_STOP, mqtt_stop)
 	SEND_PLAIN(MQTT_STOPPED, mqtt_stopped)
 	SEND_PLAIN(LOOKUP_ASK, lookup_ask)
+	SEND_PLAIN(CREDS_ASK, creds_ask)
 	SEND_PLAIN(STOP, stop)
 	SEND_PLAIN(STOPPED, stopped)
 	SEND_PLAIN(USAGE_ASK, usage_ask)
@@ -174,6 +179,8 @@ union any_msg {
 	struct ctl_probed probed;
 	struct ctl_cid cid;
 	struct ctl_lookup_ask lookup_ask;
+	struct ctl_creds_ask creds_ask;
+	struct ctl_creds creds;
 	struct ctl_drained drained;
 };
 

@@ -1,0 +1,134 @@
+#!/usr/bin/env python3
+"""Nothing is lost silently at a leaf connection: sources resume, credentials are renewed, discards are counted."""
+
+import pathlib
+import re
+import tempfile
+import time
+import urllib.request
+
+from leaves import RawHub, block, client, leafs, listener, port, raw_leaf, remote, settle, start
+
+# isort: split
+import claims
+from claims import ask
+from natsd import equal, main, read_text, seconds, test, true, wait_until
+
+USERS = """authorization { users: [{user: c, password: p}, {user: l, password: p,
+	permissions: { publish: { allow: ["site.>", "mark.>", "$JS.>", "$JSC.>", "$MQTT.>"] }, subscribe: { deny: secret } }},
+	{user: d, password: p, permissions: { subscribe: { deny: secret } }}] }
+"""
+
+
+def domain(name):
+	return f"jetstream {{ domain: {name}, store_dir: data }}\n"
+
+
+def create(c, name, **config):
+	reply = ask(c, f"$JS.API.STREAM.CREATE.{name}", {"name": name, **config})
+	true("error" not in reply, reply)
+
+
+def info(c, name):
+	return ask(c, f"$JS.API.STREAM.INFO.{name}", {"subjects_filter": ">"})
+
+
+def discarded(server):
+	with urllib.request.urlopen(f"http://127.0.0.1:{server.http}/metrics") as reply:
+		rows = re.findall(r'\nnatsd_discarded_messages_total\S*reason="(\w+)"\S* ([1-9][0-9]*)', reply.read().decode())
+	return {reason: int(count) for reason, count in rows}
+
+
+@test(server=False)
+def source_with_a_named_consumer():
+	"""The leaf node may publish to the deliver subject, but not to the stream's own."""
+	with start(domain("hub") + listener() + USERS) as hub, start(domain("leaf") + block(remote(hub, login="l:p@"))) as leaf:
+		centre, site = client(hub, "c"), client(leaf)
+		site.sid = 1 << 20
+		settle(centre, site)
+		create(site, "EVENTS", retention="workqueue")
+		ask(site, "$JS.API.CONSUMER.CREATE.EVENTS.sync", {"stream_name": "EVENTS", "config": {
+			"durable_name": "sync", "deliver_subject": "site.sync", "ack_policy": "flow_control", "flow_control": True,
+			"idle_heartbeat": 10**9}})
+		create(centre, "ALL", sources=[{"name": "EVENTS", "external": {"api": "$JS.leaf.API"},
+		                                "consumer": {"name": "sync", "deliver_subject": "site.sync"}}])
+		for _ in range(10):
+			ask(site, "EVENTS", "x")
+		wait_until(lambda: info(centre, "ALL")["state"].get("subjects") == {"EVENTS": 10}, "the copies", every=0.02)
+
+
+@test(server=False, natsd_only=True)
+def mirror_resumes_with_its_link():
+	"""The hub's restart ends the consumer.  Its silence would be noticed only after 10 s."""
+	with start(domain("hub") + listener()) as hub, start(domain("leaf") + block(remote(hub))) as leaf:
+		site, number = client(leaf), port(hub)
+		site.sid = 1 << 20
+		create(client(hub), "S")
+		create(site, "M", mirror={"name": "S", "external": {"api": "$JS.hub.API"}})
+		ask(client(hub), "S", "first")
+		wait_until(lambda: info(site, "M")["state"]["messages"] == 1, "the first copy", every=0.02)
+		hub.finish()
+		leafs(leaf, 0)
+		hub.configure(read_text(hub.conf_path).replace(listener(), listener().replace("-1", str(number))))
+		hub.start()
+		ask(client(hub), "S", "second")
+		leafs(leaf, 1)
+		begin = time.monotonic()
+		wait_until(lambda: info(site, "M")["state"]["messages"] == 2, "the second copy", 20, every=0.02)
+		true(time.monotonic() - begin < seconds(2), f"{time.monotonic() - begin:.1f} s after the link's return")
+
+
+@test(server=False)
+def credentials_are_read_for_each_attempt():
+	def renew(jwt):
+		path.write_text(f"-----BEGIN NATS USER JWT-----\n{jwt}\n------END NATS USER JWT------\n\n"
+		                f"-----BEGIN USER NKEY SEED-----\n{claims.USER.seed}\n------END USER NKEY SEED------\n")
+
+	hub, tokens = RawHub(), [claims.user(claims.A), claims.user(claims.A, pub={"deny": ["x" * 6000]})]
+	with tempfile.TemporaryDirectory() as folder:
+		path = pathlib.Path(folder, "leaf.creds")
+		renew(tokens[0])
+		with start(block(remote(hub, f'creds: "{path}"'))):
+			link = hub.accept().greet().admit()
+			equal(link.login["jwt"], tokens[0])
+			renew(tokens[1])
+			link.close()
+			login = hub.accept().greet().login
+			equal((login["jwt"], login["sig"]), (tokens[1], claims.USER.signature("abc")))
+
+
+@test(config=listener() + USERS + "mappings { lost: [{destination: lost, weight: 0%}] }", http=True, natsd_only=True)
+def discards_are_counted_and_logged_once(hub):
+	c, denied, leaf = client(hub, "c"), client(hub, "d"), raw_leaf(hub, "l")
+	denied.sub("*")
+	denied.flush()
+	leaf.tell("LS+ *")
+	for _ in range(50):
+		c.pub("secret")
+		c.pub("lost")
+	c.flush()
+	leaf.tell("LMSG site.a $JS.API.INFO 0", "")
+	expected = {"subscriber_denied": 50, "link_denied": 50, "mapping_loss": 50, "reserved_reply": 1}
+	wait_until(lambda: discarded(hub) == expected, f"the counts {expected}", every=0.02)
+	hub.wait_log("Discarded a message", count=len(expected))
+	equal(hub.log().count("Discarded a message"), len(expected))
+
+
+@test(config=listener() + USERS + "natsd { mqtt_isolation: false }", http=True, natsd_only=True)
+def permissions_apply_inside_mqtt_subjects(hub):
+	c, leaf = client(hub, "c"), raw_leaf(hub, "l")
+	c.sub("$MQTT.>")
+	c.flush()
+	leaf.tell("LS+ $MQTT.>")
+	staged = "NATS/1.0\r\nNmqtt-Subject:other\r\n\r\n"
+	leaf.tell(f"HMSG $MQTT.qos2.in.d.1 {len(staged)} {len(staged)}", staged,
+	          *(f"LMSG $MQTT.{name} 0\r\n" for name in ("msgs.other", "rmsgs.other", "msgs.site.a")))
+	equal(c.msg().subject, "$MQTT.msgs.site.a")
+	for name in ("msgs.secret", "rmsgs.secret", "msgs.open"):
+		c.pub("$MQTT." + name)
+	c.flush()
+	equal(leaf.tell(), ["LMSG $MQTT.msgs.open 0"])
+	equal(discarded(hub), {"link_denied": 5})
+
+
+main()
