@@ -107,6 +107,8 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/worker/helpers.c natsd-front/worker/helpers.h \
 	natsd-front/auth/grants.c natsd-front/auth/grants.h \
 	natsd-front/role/interest.c natsd-front/role/interest.h natsd-front/role/watch.c natsd-front/role/watch.h \
+	natsd-front/mqtt/amend.c natsd-front/mqtt/amend.h \
+	natsd-front/mqtt/backlog.c natsd-front/mqtt/backlog.h \
 	natsd-front/mqtt/broker.c natsd-front/mqtt/broker.h \
 	natsd-front/mqtt/device.c natsd-front/mqtt/device.h \
 	natsd-front/mqtt/filter.c natsd-front/mqtt/filter.h \
@@ -116,9 +118,11 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/mqtt/ledger.c natsd-front/mqtt/ledger.h \
 	natsd-front/mqtt/legacy.c natsd-front/mqtt/legacy.h \
 	natsd-front/mqtt/message.c natsd-front/mqtt/message.h \
+	natsd-front/mqtt/orphans.c natsd-front/mqtt/orphans.h \
 	natsd-front/mqtt/packet.c natsd-front/mqtt/packet.h \
 	natsd-front/mqtt/property.c natsd-front/mqtt/property.h \
 	natsd-front/mqtt/publish.c natsd-front/mqtt/publish.h \
+	natsd-front/mqtt/recall.c natsd-front/mqtt/recall.h \
 	natsd-front/mqtt/record.c natsd-front/mqtt/record.h \
 	natsd-front/mqtt/request.c natsd-front/mqtt/request.h \
 	natsd-front/mqtt/retained.c natsd-front/mqtt/retained.h \

@@ -11,6 +11,7 @@
 #include "natsd-front/client/client.h"
 #include "natsd-front/deliver/fan.h"
 #include "natsd-front/mqtt/flapper.h"
+#include "natsd-front/mqtt/orphans.h"
 #include "natsd-front/mqtt/record.h"
 #include "natsd-front/mqtt/request.h"
 #include "natsd-front/mqtt/session.h"
@@ -18,7 +19,7 @@
 
 /* The search for sessions is repeated at doubling intervals, since streams appear one by one. */
 #define DISCOVER_FIRST_MS 200
-#define DISCOVER_NS (300 * NS_PER_S)
+#define DISCOVER_NS (300 * NS_PER_S) /* the longest interval */
 
 const char *
 mqtt_unique(char out[MQTT_UNIQUE_CHARS + 1])
@@ -155,8 +156,10 @@ discover_in(struct account *account, void *broker)
 	struct mqtt_broker *b = broker;
 	struct mqtt_tenant *t;
 
-	if (mqtt_streams_exist(b->worker, account) && (t = tenant_for(b, account)) != NULL)
+	if (mqtt_streams_exist(b->worker, account) && (t = tenant_for(b, account)) != NULL) {
 		mqtt_records_sweep(t);
+		mqtt_orphans_sweep(t);
+	}
 }
 
 void
@@ -168,7 +171,7 @@ mqtt_discover(struct mqtt_broker *b)
 	if (b->discover_at.ns == 0 || mono_before(now, b->discover_at))
 		return;
 	accounts_each(&b->worker->shared->accounts, discover_in, b);
-	b->discover_at = age_ns < DISCOVER_NS ? mono_add_ns(now, age_ns) : (struct mono){ 0 };
+	b->discover_at = mono_add_ns(now, age_ns < DISCOVER_NS ? age_ns : DISCOVER_NS);
 }
 
 int

@@ -36,6 +36,7 @@ struct mqtt_broker {
 	uint64_t last_call;
 	bool blocked; /* the first request waits for natsd-js */
 	size_t kept_bytes; /* of the requests that may be sent again */
+	size_t brief_waits;
 	struct mono retry_at;
 
 	/* Scratch: of the message that comes in, and of the packet that goes out. */
@@ -70,6 +71,7 @@ struct mqtt_tenant {
 
 	size_t held; /* request.c: stores that wait for a stream leader */
 	bool has_streams, swept;
+	struct mono orphans_at; /* orphans.c: of the next search; 0: now */
 	bool has_legacy_sessions; /* possibly */
 	bool keeps_retain_flag; /* some subscription asked for Retain As Published */
 };
@@ -78,7 +80,7 @@ struct mqtt_tenant {
 struct mqtt_tenant *mqtt_tenant_of(struct conn *);
 
 /* mqtt_discover - after a start, finds the accounts with stored sessions, whose Wills and expiry
- * must not wait for a device to connect. */
+ * must not wait for a device to connect.  It also starts each search for orphaned consumers. */
 void mqtt_discover(struct mqtt_broker *);
 
 /* mqtt_user_is_denied - this is a configured user of the account who may not publish there. */

@@ -353,7 +353,7 @@ dispatch(struct mqtt_device *d, struct mqtt_packet *p)
 	else if (p->type == MQTT_PUBREL)
 		mqtt_on_pubrel(d, p->id);
 	else if (p->type == MQTT_SUBSCRIBE || p->type == MQTT_UNSUBSCRIBE)
-		mqtt_on_filters(d, p);
+		return (mqtt_on_filters(d, p));
 	else if (p->type == MQTT_PINGREQ)
 		write_head(d, MQTT_PINGRESP, STR_NONE, 0);
 	else if (p->type == MQTT_CONNECT)

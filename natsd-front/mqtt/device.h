@@ -28,9 +28,10 @@ struct mqtt_device {
 	/* publish.c */
 	struct mqtt_ack *acks; /* a ring of MQTT_WINDOW; NULL while it is empty */
 	uint32_t first_ack, end_ack;
+	struct id_table staged; /* identifiers of QoS 2 messages that await their PUBREL */
 	char **aliases; /* [MQTT_ALIASES], or NULL */
 
-	/* While retained messages are fetched, newer ones wait here. */
+	/* While retained messages are fetched, newer ones of QoS 0 wait here. */
 	bool deferring;
 	struct buf deferred;
 };

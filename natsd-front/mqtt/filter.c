@@ -9,7 +9,9 @@
 #include "common/subject/subject.h"
 #include "natsd-front/auth/grants.h"
 #include "natsd-front/client/client.h"
+#include "natsd-front/mqtt/backlog.h"
 #include "natsd-front/mqtt/flight.h"
+#include "natsd-front/mqtt/recall.h"
 #include "natsd-front/mqtt/share.h"
 
 #define FOREACH_PART(p, f) for ((p) = (f)->parts; (p) < (f)->parts + (f)->nparts; (p)++)
@@ -65,7 +67,7 @@ add_consumer(struct mqtt_part *p)
 	else
 		(void)name_hash(str_of(p->key), unique);
 	(void)snprintf(p->consumer.name, MQTT_NAME_MAX, "%.11s_%s",
-	    is_shared(p) ? "$MQTT_SHARE" : s->hash, unique);
+	    is_shared(p) ? MQTT_SHARE_NAME : s->hash, unique);
 	(void)snprintf(p->consumer.deliver_subject, MQTT_NAME_MAX, MQTT_DELIVER_PREFIX "%s", unique);
 	p->consumer.inbox = (struct mqtt_inbox){ .take = mqtt_take_stored, .ctx = p };
 	mqtt_consumer_init(s->tenant, &p->consumer);
@@ -161,6 +163,8 @@ start_part(struct conn *c, struct mqtt_part *p)
 	if (exists(&p->consumer) && c->permit != NULL &&
 	    !permit_deliver(c->permit, str_of(p->consumer.deliver_subject), STR_NONE))
 		return (MQTT_NOT_AUTHORIZED);
+	if (is_shared(p) && mqtt_share_appear(p) != 0)
+		return (MQTT_FAILED);
 	return (listen_to(p->filter->session, &p->consumer, is_shared(p)) == 0 ? MQTT_OK : MQTT_FAILED);
 }
 
@@ -174,6 +178,7 @@ stop(struct mqtt_filter *f)
 			client_drop_sub(p->live->conn, p->live);
 		p->live = NULL;
 		mqtt_inbox_close(&p->consumer.inbox);
+		mqtt_inbox_close(&p->presence);
 	}
 }
 
@@ -199,7 +204,7 @@ mqtt_filter_key_is_valid(struct str key)
 
 	return (subject_valid(subject) && !str_starts(subject, STR("$MQTT.")) &&
 	    (key.p == NULL || (str_starts(key, STR(MQTT_SHARE)) && key.n > strlen(MQTT_SHARE) &&
-		mqtt_topic_fault(key, false) == NULL)));
+		memchr(key.p, ' ', key.n) == NULL && mqtt_topic_fault(key, false) == NULL)));
 }
 
 static int
@@ -256,8 +261,10 @@ mqtt_filter_remove(struct mqtt_filter *f, bool erase)
 	struct mqtt_part *p;
 
 	stop(f);
-	FOREACH_PART(p, f)
+	FOREACH_PART(p, f) {
 		drop_consumer(p, erase);
+		mqtt_backlog_drop(p);
+	}
 	name_list_remove(&f->session->filters, str_of(f->parts[0].key));
 	f->session->dirty = true;
 	filter_free(f);
@@ -284,6 +291,7 @@ on_inspected(const struct mqtt_call *call, const struct mqtt_reply *r)
 	struct str name = mqtt_json_text(call->context, "durable_name");
 	struct mqtt_session *s = call->session;
 	uint64_t done = UINT64_MAX;
+	const struct mqtt_part *p;
 
 	if (r->code == MQTT_JS_NO_CONSUMER)
 		mqtt_consumer_create(s->tenant, stream_of(s, name), json_incref(call->context),
@@ -292,8 +300,13 @@ on_inspected(const struct mqtt_call *call, const struct mqtt_reply *r)
 		on_repaired(call, r);
 	if (mqtt_json_number(r->json, "num_ack_pending") > 0)
 		done = mqtt_json_number(json_object_get(r->json, "ack_floor"), "stream_seq");
-	if (!s->failed)
-		mqtt_flights_forget(s, name, done);
+	if (s->failed)
+		return;
+	mqtt_flights_forget(s, name, done);
+	p = done != UINT64_MAX ? mqtt_part_of(s, name) : NULL;
+	if (p != NULL && !is_shared(p) && str_eq(mqtt_json_text(r->json, "name"), name) &&
+	    mqtt_json_number(r->json, "num_ack_pending") > p->flights.count)
+		mqtt_recall(s, r->json);
 }
 
 /* Takes over config. */

@@ -13,7 +13,14 @@
 #include "natsd-front/mqtt/session.h"
 
 #define MQTT_SHARE "$share/"
+#define MQTT_SHARE_NAME "$MQTT_SHARE" /* begins that of a shared consumer */
 #define MQTT_DELIVER_PREFIX "$MQTT.sub."
+
+struct mqtt_backlog { /* backlog.h: the sequences in $MQTT_rmsgs that a part is still owed */
+	TAILQ_ENTRY(mqtt_part) link;
+	uint64_t next; /* 0: none, and the part is not in its session's list */
+	uint64_t last; /* 0: not known yet */
+};
 
 struct mqtt_part {
 	struct mqtt_filter *filter;
@@ -22,6 +29,9 @@ struct mqtt_part {
 	struct sub *live;   /* NULL: no device, or not permitted */
 	struct mqtt_consumer consumer;
 	struct id_table flights; /* by stream sequence */
+	struct mqtt_backlog backlog;
+	uint32_t retained_flights;
+	struct mqtt_inbox presence; /* share.h */
 };
 
 struct mqtt_filter {

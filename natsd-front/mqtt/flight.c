@@ -10,18 +10,14 @@
 #include "common/text/header.h"
 #include "natsd-front/auth/permit.h"
 #include "natsd-front/deliver/fan.h"
+#include "natsd-front/mqtt/backlog.h"
 #include "natsd-front/mqtt/headers.h"
 #include "natsd-front/mqtt/ledger.h"
+#include "natsd-front/mqtt/share.h"
 
 #define ACK STR_NONE
 #define NAK STR("-NAK")
 #define REFETCH_NS (5 * NS_PER_S)
-#define SHORT_ACK_TOKENS 9u /* $JS.ACK.<stream>.<consumer>.<count>.<seq>.<3 more> */
-
-struct ack_fields {
-	struct str consumer;
-	uint64_t attempt, seq;
-};
 
 static void
 answer(struct mqtt_session *s, struct str ack_subject, struct str verdict)
@@ -63,6 +59,23 @@ leave_part(struct mqtt_flight *f)
 	f->part = NULL;
 }
 
+/* p NULL: the retained message is no longer owed. */
+static void
+owe(struct mqtt_session *s, struct mqtt_flight *f, struct mqtt_part *p)
+{
+	if (f->retained_for == p)
+		return;
+	if (p != NULL) {
+		p->retained_flights++;
+		s->retained_flights++;
+	} else {
+		f->retained_for->retained_flights--;
+		s->retained_flights--;
+	}
+	f->retained_for = p;
+	mqtt_backlog_changed(s);
+}
+
 static void
 forget_ack_subject(struct mqtt_flight *f)
 {
@@ -77,6 +90,7 @@ flight_free(struct mqtt_session *s, struct mqtt_flight *f)
 	mqtt_ledger_remove(s, f);
 	id_table_remove(&s->flights, f->id);
 	leave_part(f);
+	owe(s, f, NULL);
 	drop_packet(s, f);
 	free(f->ack_subject);
 	free(f->release_subject);
@@ -170,6 +184,7 @@ static void
 mark_released(struct mqtt_session *s, struct mqtt_flight *f)
 {
 	f->released = true;
+	owe(s, f, NULL);
 	drop_packet(s, f);
 	if (f->queue != &s->sent)
 		move(s, f, &s->sent);
@@ -221,9 +236,8 @@ needs_release(const struct mqtt_flight *f)
 	return (f->released || (f->qos == 2 && f->id != 0));
 }
 
-/* The message has expired, or is no longer wanted. */
-static void
-abandon(struct mqtt_session *s, struct mqtt_flight *f)
+void
+mqtt_flight_abandon(struct mqtt_session *s, struct mqtt_flight *f)
 {
 	if (needs_release(f)) {
 		release(s, f);
@@ -236,12 +250,12 @@ abandon(struct mqtt_session *s, struct mqtt_flight *f)
 /* ---- sending ---- */
 
 static void
-write_packet(struct mqtt_device *d, const struct mqtt_encoded *e, bool retained)
+write_packet(struct mqtt_device *d, const struct mqtt_encoded *e, bool may_defer)
 {
 	if (log_traces())
 		conn_log(d->conn, LOG_LVL_TRACE, "->> [PUBLISH QoS=%u size=%zu]", MQTT_QOS(e->data[0]),
 		    e->size);
-	if (!d->deferring || retained)
+	if (!d->deferring || !may_defer)
 		conn_put(d->conn, e->data, e->size);
 	else if (buf_add(&d->deferred, e->data, e->size) != 0)
 		conn_close(d->conn, REASON_SLOW_PENDING);
@@ -252,7 +266,8 @@ transmit(struct mqtt_session *s, struct mqtt_flight *f, const struct mqtt_encode
 {
 	e->data[e->id_at] = (uint8_t)(f->id >> 8);
 	e->data[e->id_at + 1] = (uint8_t)f->id;
-	write_packet(s->device, e, f->part == NULL);
+	f->sent_at = s->tenant->agent.worker->now;
+	write_packet(s->device, e, false);
 }
 
 /* A subscriber with a long queue at its socket gets more with its next acknowledgement. */
@@ -297,7 +312,7 @@ is_revoked(const struct mqtt_session *s, const struct mqtt_flight *f)
 }
 
 /* False: the message is on its way.  True: it has not come, so it was deleted from the stream;
- * all flights without a copy are then left to JetStream's next attempt. */
+ * all stored ones without a copy are then left to JetStream's next attempt. */
 static bool
 refetch(struct mqtt_session *s, struct mqtt_flight *f)
 {
@@ -306,14 +321,18 @@ refetch(struct mqtt_session *s, struct mqtt_flight *f)
 	if (f->refetched.ns == 0) {
 		f->refetched = now;
 		answer(s, str_of(f->ack_subject), NAK);
+		if (f->retained_for != NULL)
+			mqtt_backlog_refetch(s, f->seq);
 	}
-	if (mono_diff_ns(now, f->refetched) < REFETCH_NS)
+	if (f->retained_for != NULL || mono_diff_ns(now, f->refetched) < REFETCH_NS)
 		return (false);
 	for (struct mqtt_flight *next; f != NULL; f = next) {
 		next = TAILQ_NEXT(f, link);
-		if (f->packet.data == NULL && f->id != 0)
+		if (f->packet.data != NULL || f->retained_for != NULL)
+			continue;
+		if (f->id != 0)
 			move(s, f, &s->dormant);
-		else if (f->packet.data == NULL)
+		else
 			flight_free(s, f);
 	}
 	return (true);
@@ -326,7 +345,7 @@ mqtt_flights_launch(struct mqtt_session *s)
 
 	while ((f = TAILQ_FIRST(&s->waiting)) != NULL && has_room(s)) {
 		if (f->expires_ms < mqtt_now_ms(s->tenant))
-			abandon(s, f);
+			mqtt_flight_abandon(s, f);
 		else if (f->packet.data != NULL && prepare(s, f))
 			launch_copy(s, f);
 		else if (f->packet.data != NULL || !refetch(s, f))
@@ -335,7 +354,7 @@ mqtt_flights_launch(struct mqtt_session *s)
 	mqtt_ledger_flush(s);
 }
 
-/* Beyond max_pending bytes a stored message keeps only its place in the queue.  That of a shared
+/* Beyond max_pending bytes a message keeps only its place in the queue.  That of a shared
  * subscription does not, since JetStream may repeat it to another member. */
 static void
 launch_or_keep(struct mqtt_session *s, struct mqtt_flight *f, const struct mqtt_encoded *e)
@@ -343,8 +362,8 @@ launch_or_keep(struct mqtt_session *s, struct mqtt_flight *f, const struct mqtt_
 	uint8_t *copy = NULL;
 
 	f->qos = (uint8_t)MQTT_QOS(e->data[0]);
-	if (f->queue != &s->waiting)
-		move(s, f, &s->waiting);
+	if (f->queue == &s->dormant)
+		move(s, f, s->device->deferring && f->part != NULL ? &s->held : &s->waiting);
 	if (TAILQ_FIRST(&s->waiting) == f && has_room(s) && prepare(s, f)) {
 		launch(s, f, e);
 		return;
@@ -353,9 +372,9 @@ launch_or_keep(struct mqtt_session *s, struct mqtt_flight *f, const struct mqtt_
 	    s->waiting_bytes < s->tenant->agent.worker->settings->max_pending)
 		copy = malloc(e->size);
 	if (copy == NULL) {
-		if (f->part == NULL)
-			conn_close(s->device->conn, REASON_SLOW_PENDING);
-		if (f->part == NULL || f->part->filter->shared)
+		if (TAILQ_FIRST(&s->waiting) == f)
+			starve(s);
+		if (f->part != NULL && f->part->filter->shared)
 			flight_free(s, f);
 		return;
 	}
@@ -388,49 +407,54 @@ mqtt_take_live(struct delivery *d, struct sub *sub)
 {
 	const struct mqtt_part *p = sub->owner;
 	struct mqtt_message m = message_of(d->msg);
+	bool stored = MQTT_QOS(m.flags) > 0 && p->consumer.name[0] != '\0'; /* the consumer brings it */
 	struct mqtt_encoded e;
 
-	if (MQTT_QOS(m.flags) > 0 && p->consumer.name[0] != '\0')
-		return (-1); /* the consumer brings it */
+	/* Among peers, a new consumer may not exist yet, and would then not bring it. */
+	if (!stored || !mqtt_has_peers(p->filter->session->tenant))
+		mqtt_backlog_note_live(p, &m);
+	if (stored)
+		return (-1);
 	m.flags = flags_for(p->filter, m.flags) & MQTT_RETAIN;
 	m.reply = d->msg->reply;
 	if (str_starts(m.reply, STR("$JS.ACK.")) || !mqtt_part_wants(p, &m) ||
 	    !mqtt_encode(p->filter, &m, &e))
 		return (-1);
-	write_packet(sub->conn->mqtt, &e, false);
+	write_packet(sub->conn->mqtt, &e, true);
 	return ((ssize_t)m.payload.n);
 }
 
+struct mqtt_flight *
+mqtt_flight_awaiting(const struct mqtt_session *s, uint64_t seq)
+{
+	struct mqtt_flight *f = TAILQ_FIRST(&s->waiting);
+
+	return (f != NULL && f->retained_for != NULL && f->seq == seq && f->packet.data == NULL ? f : NULL);
+}
+
 void
-mqtt_take_retained(const struct mqtt_part *p, struct mqtt_message *m)
+mqtt_take_retained(struct mqtt_part *p, struct mqtt_message *m, uint64_t seq)
 {
 	struct mqtt_session *s = p->filter->session;
-	struct mqtt_flight *f;
+	struct mqtt_flight *f = mqtt_flight_awaiting(s, seq);
 	struct mqtt_encoded e;
 
+	if (f != NULL && f->retained_for != p)
+		f = NULL;
 	m->flags = flags_for(p->filter, m->flags) | MQTT_RETAIN;
+	if (f != NULL && f->id != 0)
+		m->flags = MQTT_DUP | (unsigned)f->qos << 1 | MQTT_RETAIN;
 	if ((MQTT_QOS(m->flags) == 2 && mqtt_options(s->tenant)->mqtt_reject_qos2) ||
-	    !mqtt_part_wants(p, m) || !mqtt_encode(p->filter, m, &e))
+	    (f == NULL && mqtt_backlog_is_live(p, m)) || !mqtt_part_wants(p, m) ||
+	    !mqtt_encode(p->filter, m, &e))
 		return;
 	if (MQTT_QOS(m->flags) == 0) {
-		write_packet(s->device, &e, true);
-	} else if ((f = flight_new(s, NULL, 0, STR_NONE)) != NULL) {
+		write_packet(s->device, &e, false);
+	} else if (f != NULL || (f = flight_new(s, NULL, seq, STR_NONE)) != NULL) {
+		owe(s, f, p);
 		f->expires_ms = mqtt_headers_expiry(m->headers);
 		launch_or_keep(s, f, &e);
 	}
-}
-
-/* The longer form has a domain and an account before the stream. */
-static bool
-parse_ack_subject(struct str subject, struct ack_fields *out)
-{
-	if (!str_starts(subject, STR("$JS.ACK.")))
-		return (false);
-	for (int skip = subject_tokens(subject) > SHORT_ACK_TOKENS ? 5 : 3; skip > 0; skip--)
-		(void)str_cut(&subject, '.');
-	out->consumer = str_cut(&subject, '.');
-	return (num_parse_u64(str_cut(&subject, '.'), 1, UINT64_MAX, &out->attempt) == 0 &&
-	    num_parse_u64(str_cut(&subject, '.'), 1, UINT64_MAX, &out->seq) == 0);
 }
 
 /* f: of an earlier attempt, or NULL.  False: the message needs no flight. */
@@ -441,14 +465,15 @@ send_stored(struct mqtt_part *p, struct mqtt_flight *f, const struct mqtt_messag
 	struct mqtt_session *s = p->filter->session;
 	struct mqtt_encoded e;
 
-	if (!subject_matches(m->subject, p->subject) || !mqtt_part_wants(p, m))
+	if (!subject_matches(m->subject, p->subject) || mqtt_share_is_elsewhere(p, m->headers) ||
+	    !mqtt_part_wants(p, m))
 		return (false);
 	if (!mqtt_encode(p->filter, m, &e))
 		return (s->device->conn->state == CONN_CLOSING);
 	s->device->conn->out_msgs++;
 	s->device->conn->out_bytes += m->payload.n;
 	if (MQTT_QOS(m->flags) == 0) {
-		write_packet(s->device, &e, false);
+		write_packet(s->device, &e, true);
 		return (false);
 	}
 	if (f != NULL && f->queue == &s->sent) {
@@ -461,10 +486,14 @@ send_stored(struct mqtt_part *p, struct mqtt_flight *f, const struct mqtt_messag
 	return (true);
 }
 
+/* After a move, both servers may have recalled the message; that is no reason to send it twice. */
 static bool
 may_repeat(const struct mqtt_session *s, const struct mqtt_flight *f)
 {
-	return (f->queue == &s->sent ? !f->released && !s->device->v5 : f->packet.data == NULL);
+	if (f->queue != &s->sent)
+		return (f->packet.data == NULL);
+	return (!f->released && !s->device->v5 &&
+	    mono_diff_ns(s->tenant->agent.worker->now, f->sent_at) >= f->part->consumer.ack_wait_ns / 4);
 }
 
 void
@@ -475,9 +504,9 @@ mqtt_take_stored(void *part, const struct msg *stored)
 	struct mqtt_session *s = p->filter->session;
 	struct mqtt_message m = message_of(stored);
 	struct mqtt_flight *f;
-	struct ack_fields ack;
+	struct mqtt_delivery ack;
 
-	if (!str_starts(m.subject, prefix) || !parse_ack_subject(stored->reply, &ack))
+	if (!str_starts(m.subject, prefix) || !mqtt_delivery_of(stored->reply, &ack))
 		return;
 	f = id_table_get(&p->flights, ack.seq);
 	if (f != NULL && f->release_sent)
@@ -488,13 +517,15 @@ mqtt_take_stored(void *part, const struct msg *stored)
 	}
 	m.subject = (struct str){ m.subject.p + prefix.n, m.subject.n - prefix.n };
 	m.flags = flags_for(p->filter, m.flags);
+	if (ack.attempt == 1)
+		mqtt_backlog_note_live(p, &m);
 	if (f != NULL && needs_release(f)) /* even if the subscription has a lower QoS by now */
 		m.flags = (m.flags & MQTT_RETAIN) | 2u << 1;
 	if (ack.attempt > 1 && MQTT_QOS(m.flags) > 0)
 		m.flags |= MQTT_DUP;
 	if (!send_stored(p, f, &m, ack.seq, stored->reply)) {
 		if (f != NULL)
-			abandon(s, f);
+			mqtt_flight_abandon(s, f);
 		else
 			answer(s, stored->reply, ACK);
 	}
@@ -504,11 +535,11 @@ mqtt_take_stored(void *part, const struct msg *stored)
 int
 mqtt_flight_restore(struct mqtt_session *s, uint16_t id, struct str ack_subject)
 {
-	struct ack_fields ack = { .seq = 0 };
+	struct mqtt_delivery ack = { .seq = 0 };
 	struct mqtt_part *p = NULL;
 	struct mqtt_flight *f;
 
-	if (parse_ack_subject(ack_subject, &ack) && subject_is_plain(ack_subject))
+	if (mqtt_delivery_of(ack_subject, &ack) && subject_is_plain(ack_subject))
 		p = mqtt_part_of(s, ack.consumer);
 	if (id_table_get(&s->flights, id) != NULL ||
 	    (p != NULL && id_table_get(&p->flights, ack.seq) != NULL))
@@ -520,6 +551,22 @@ mqtt_flight_restore(struct mqtt_session *s, uint16_t id, struct str ack_subject)
 	f->released = p == NULL;
 	s->last_id = id;
 	mqtt_ledger_add(s, f);
+	return (0);
+}
+
+int
+mqtt_flight_restore_retained(struct mqtt_part *p, uint64_t seq, uint16_t id, uint8_t qos)
+{
+	struct mqtt_session *s = p->filter->session;
+	struct mqtt_flight *f;
+
+	if (id_table_get(&s->flights, id) != NULL)
+		return (0);
+	if ((f = flight_new(s, NULL, seq, STR_NONE)) == NULL || !set_id(s, f, id))
+		return (-1);
+	f->qos = qos;
+	f->restored = true;
+	owe(s, f, p);
 	return (0);
 }
 
@@ -599,6 +646,8 @@ gather(struct mqtt_session *s)
 {
 	FOREACH_FLIGHT(f, &s->waiting)
 		move(s, f, &s->sent);
+	FOREACH_FLIGHT(f, &s->held)
+		move(s, f, &s->sent);
 	FOREACH_FLIGHT(f, &s->dormant)
 		move(s, f, &s->sent);
 }
@@ -611,8 +660,12 @@ mqtt_flights_suspend(struct mqtt_session *s)
 	FOREACH_FLIGHT(f, &s->sent) {
 		drop_packet(s, f);
 		f->release_sent = false;
-		f->released |= f->part == NULL && needs_release(f);
-		if (f->released || (f->part != NULL && !f->part->filter->shared)) {
+		f->released |= f->part == NULL && f->retained_for == NULL && needs_release(f);
+		if (f->retained_for != NULL && f->id == 0) {
+			mqtt_backlog_add(f->retained_for, f->seq, f->seq);
+			flight_free(s, f);
+		} else if (f->released || f->retained_for != NULL ||
+		    (f->part != NULL && !f->part->filter->shared)) {
 			move(s, f, &s->dormant);
 		} else {
 			answer(s, str_of(f->ack_subject), NAK);
@@ -622,12 +675,12 @@ mqtt_flights_suspend(struct mqtt_session *s)
 }
 
 void
-mqtt_flights_recall(struct mqtt_session *s, bool listed_too)
+mqtt_flights_recall(struct mqtt_session *s, bool repeats)
 {
 	FOREACH_FLIGHT(f, &s->dormant) {
 		if (f->released)
 			answer(s, str_of(f->ack_subject), ACK);
-		else if (listed_too || f->listed == 0)
+		else if (repeats)
 			answer(s, str_of(f->ack_subject), NAK);
 		if (f->id == 0)
 			flight_free(s, f);
@@ -637,9 +690,15 @@ mqtt_flights_recall(struct mqtt_session *s, bool listed_too)
 void
 mqtt_flights_resume(struct mqtt_session *s)
 {
-	FOREACH_FLIGHT(f, &s->dormant)
+	FOREACH_FLIGHT(f, &s->dormant) {
 		if (f->released)
 			release(s, f);
+		else if (f->retained_for != NULL)
+			move(s, f, &s->waiting);
+	}
+	if (!s->device->deferring)
+		FOREACH_FLIGHT(f, &s->held)
+			move(s, f, &s->waiting);
 }
 
 void
@@ -647,7 +706,28 @@ mqtt_flights_review(struct mqtt_session *s)
 {
 	FOREACH_FLIGHT(f, &s->waiting)
 		if (is_revoked(s, f))
-			abandon(s, f);
+			mqtt_flight_abandon(s, f);
+	FOREACH_FLIGHT(f, &s->held)
+		if (is_revoked(s, f))
+			mqtt_flight_abandon(s, f);
+}
+
+/* Those that cannot be sent without fetching the message again end here. */
+static void
+disown_retained(struct mqtt_session *s, const struct mqtt_part *p, struct mqtt_flights *queue)
+{
+	FOREACH_FLIGHT(f, queue) {
+		if (f->retained_for != p)
+			continue;
+		owe(s, f, NULL);
+		if (queue == &s->sent || f->packet.data != NULL)
+			continue;
+		f->released = needs_release(f);
+		if (!f->released)
+			flight_free(s, f);
+		else if (queue != &s->dormant)
+			move(s, f, &s->dormant);
+	}
 }
 
 /* What was sent is completed if a shared subscription, QoS 2 or a Receive Maximum depends on it. */
@@ -673,6 +753,11 @@ mqtt_flights_disown(struct mqtt_part *p, bool pass_on)
 		flight_free(s, f);
 	}
 	id_table_free(&p->flights);
+	if (p->retained_flights > 0) {
+		disown_retained(s, p, &s->sent);
+		disown_retained(s, p, &s->dormant);
+		disown_retained(s, p, &s->waiting);
+	}
 }
 
 void

@@ -18,8 +18,10 @@ mqtt_part_wants(const struct mqtt_part *p, const struct mqtt_message *m)
 	/* A leading wildcard does not match "$..." */
 	if (p->live == NULL || (str_starts(m->subject, STR("$")) && p->subject.p[0] != '$'))
 		return (false);
-	if (c->permit != NULL && !permit_cache_deliver(c->worker->permits, c->permit, m->subject, STR_NONE))
+	if (c->permit != NULL && !permit_cache_deliver(c->worker->permits, c->permit, m->subject, STR_NONE)) {
+		discard(c->worker, DISCARD_SUBSCRIBER_DENIED, c->account, m->subject);
 		return (false);
+	}
 	if (m->headers.n <= MQTT_PLAIN_HEADERS.n)
 		return (true);
 	if ((p->filter->options & MQTT_NO_LOCAL) != 0 &&
@@ -89,9 +91,12 @@ mqtt_encode(const struct mqtt_filter *f, const struct mqtt_message *m, struct mq
 		mqtt_wr_varint(&body, properties.n);
 	wr_bytes(&body, properties.p, properties.n);
 	wr_bytes(&body, payload.p, payload.n);
-	return (mqtt_topic_fault(topic, false) == NULL &&
+	if (mqtt_topic_fault(topic, false) == NULL &&
 	    add_head(&body, m->flags | (sparkplug == SPARKPLUG_CERTIFICATE), e) &&
-	    e->size <= d->packet_max);
+	    e->size <= d->packet_max)
+		return (true);
+	discard(d->conn->worker, DISCARD_UNFIT_FOR_MQTT, d->conn->account, m->subject);
+	return (false);
 }
 
 struct str

@@ -14,6 +14,7 @@
 #include "natsd-front/deliver/fan.h"
 #include "natsd-front/mqtt/headers.h"
 #include "natsd-front/mqtt/retained.h"
+#include "natsd-front/mqtt/share.h"
 #include "natsd-front/mqtt/sparkplug.h"
 
 #define OUTBOX_BYTES ((size_t)4 << 20) /* above this a device has one packet in work at a time */
@@ -260,6 +261,18 @@ headers_with_id(const struct passage *r)
 	return (headers_of(r, STR("Nats-Msg-Id"), str_of(id)));
 }
 
+/* The block that headers_of() made, with the choices among shared subscriptions. */
+static struct str
+headers_with_shares(const struct passage *r)
+{
+	struct buf *out = &r->tenant->broker->headers;
+
+	out->len -= strlen("\r\n");
+	if (mqtt_share_choose(r->tenant, r->m.subject, out) != 0 || buf_add_str(out, STR("\r\n")) != 0)
+		return (STR_NONE);
+	return (buf_str(out));
+}
+
 static int
 store(const struct passage *r, struct str headers)
 {
@@ -269,6 +282,8 @@ store(const struct passage *r, struct str headers)
 		call.seq = r->staged_seq;
 		headers = headers_with_id(r);
 	}
+	if (headers.p != NULL && mqtt_has_peers(r->tenant))
+		headers = headers_with_shares(r);
 	if (headers.p == NULL)
 		return (-1);
 	mqtt_send(r->tenant, &(struct mqtt_request){ STR(MQTT_MESSAGES_PREFIX), r->m.subject,
@@ -369,13 +384,18 @@ on_staged(const struct mqtt_call *call, const struct mqtt_reply *r)
 	settle(call, repeated ? NULL : r->error);
 }
 
+/* A repetition on this connection needs no store, and its PUBREC follows that of the first. */
 static int
 stage(const struct passage *r, uint16_t id)
 {
-	struct str headers = headers_of(r, STAGED_SUBJECT, r->m.subject);
-	struct mqtt_call call = call_for(r, on_staged);
+	struct mqtt_call call;
+	struct str headers;
 
-	if (headers.p == NULL)
+	if (id_table_get(&r->device->staged, id) != NULL)
+		return (0);
+	headers = headers_of(r, STAGED_SUBJECT, r->m.subject);
+	call = call_for(r, on_staged);
+	if (headers.p == NULL || id_table_put(&r->device->staged, id, r->device) != 0)
 		return (-1);
 	if (mqtt_fits(r->device, headers.n + r->m.payload.n, 0))
 		mqtt_send(r->tenant, &(struct mqtt_request){ STR(MQTT_STAGED_PREFIX),
@@ -496,6 +516,7 @@ mqtt_on_pubrel(struct mqtt_device *d, uint16_t id)
 		conn_no_memory(d->conn, REASON_READ_ERROR, "a message of it");
 		return;
 	}
+	id_table_remove(&d->staged, id);
 	ack_at(d, r.ack)->loading = true;
 	call = call_for(&r, on_loaded);
 	call.unparsed = false;
@@ -607,6 +628,7 @@ mqtt_publisher_end(struct mqtt_device *d)
 		free(d->aliases[i]);
 	for (uint32_t i = d->first_ack; i != d->end_ack; i++)
 		json_decref(ack_at(d, i)->loaded);
+	id_table_free(&d->staged);
 	free(d->aliases);
 	free(d->acks);
 }

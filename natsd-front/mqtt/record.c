@@ -7,6 +7,8 @@
 #include <stdlib.h>
 
 #include "common/subject/subject.h"
+#include "natsd-front/mqtt/amend.h"
+#include "natsd-front/mqtt/backlog.h"
 #include "natsd-front/mqtt/filter.h"
 #include "natsd-front/mqtt/ledger.h"
 #include "natsd-front/mqtt/will.h"
@@ -23,16 +25,28 @@ set_in(json_t *record, const char *group, const char *key, json_t *value)
 }
 
 static int
-add_filter(json_t *record, const struct mqtt_filter *f)
+add_filter(json_t *record, const struct mqtt_filter *f, bool replaces)
 {
 	const char *key = f->parts[0].key;
 	int rc = set_in(record, "subs", key, json_integer(MQTT_MAX_QOS(f->options)));
 
-	if (f->options != MQTT_MAX_QOS(f->options) || f->identifier != 0 || f->shared)
+	if (replaces || f->options != MQTT_MAX_QOS(f->options) || f->identifier != 0 || f->shared)
 		rc |= set_in(record, "options", key, json_pack("[i,i]", f->options, (int)f->identifier));
 	for (const struct mqtt_part *p = f->parts; p < f->parts + f->nparts; p++)
 		if (p->consumer.name[0] != '\0')
 			rc |= set_in(record, "cons", p->key, mqtt_part_config(p));
+	return (rc);
+}
+
+static int
+add_deliveries(json_t *record, struct mqtt_session *s)
+{
+	int rc = mqtt_backlog_save(s, record);
+
+	if (s->ledger.token != 0)
+		rc |= json_object_set_new(record, "ledger", json_integer(s->ledger.token));
+	if (s->releases.name[0] != '\0')
+		rc |= json_object_set_new(record, "pubrel", mqtt_releases_config(s));
 	return (rc);
 }
 
@@ -54,12 +68,11 @@ encode(struct mqtt_session *s)
 	if (s->owner != 0)
 		rc |= json_object_set_new(record, "owner",
 		    json_stringn((const char *)&s->owner, sizeof(s->owner)));
-	if (s->ledger.token != 0)
-		rc |= json_object_set_new(record, "ledger", json_integer(s->ledger.token));
+	if (s->issued != 0)
+		rc |= json_object_set_new(record, "issued", json_integer(s->issued));
 	NAME_LIST_FOREACH(f, &s->filters)
-		rc |= add_filter(record, f);
-	if (s->releases.name[0] != '\0')
-		rc |= json_object_set_new(record, "pubrel", mqtt_releases_config(s));
+		rc |= add_filter(record, f, false);
+	rc |= add_deliveries(record, s) | mqtt_amend_prepare(s, record);
 	text = rc == 0 ? json_dumps(record, JSON_COMPACT) : NULL;
 	json_decref(record);
 	return (text);
@@ -72,8 +85,10 @@ on_saved(const struct mqtt_call *call, const struct mqtt_reply *r)
 		mqtt_session_conflict(call->session, r->error);
 	else if (r->error != NULL)
 		mqtt_session_fail(call->session, "unable to persist session", r->error);
-	else
+	else {
 		call->session->seq = mqtt_json_number(r->json, "seq");
+		mqtt_amend_purge(call->session);
+	}
 }
 
 void
@@ -92,6 +107,27 @@ mqtt_record_save(struct mqtt_session *s)
 		    &(struct mqtt_call){ .done = on_saved, .session = s, .saves = true });
 	s->dirty = false;
 	free(text);
+}
+
+/* The sweep looks for shared subscriptions only in records. */
+void
+mqtt_record_update(struct mqtt_session *s, const struct mqtt_filter *f)
+{
+	json_t *amendment;
+	int rc;
+
+	if (!mqtt_may_amend(s) || (f != NULL && f->shared)) {
+		mqtt_record_save(s);
+		return;
+	}
+	amendment = json_object();
+	rc = add_deliveries(amendment, s);
+	if (f != NULL)
+		rc |= add_filter(amendment, f, true);
+	if (rc != 0)
+		json_decref(amendment);
+	mqtt_amend(s, rc == 0 ? amendment : NULL);
+	s->dirty = false;
 }
 
 /* 0: the text is no hash. */
@@ -204,9 +240,10 @@ load(struct mqtt_session *s, json_t *record)
 		s->last_id = (uint16_t)worker_random(s->tenant->agent.worker, UINT16_MAX);
 		mqtt_ledger_load(s, mqtt_json_number(record, "ledger"));
 	}
-	if (mqtt_will_load(s, record) != 0)
+	if (mqtt_will_load(s, record) != 0 || mqtt_backlog_load(s, record) != 0)
 		mqtt_session_fail(s, "loading session record", "out of memory");
 	s->owner = key_of(mqtt_json_text(record, "owner"));
+	s->issued = (int64_t)mqtt_json_number(record, "issued");
 	s->foreign = is_foreign(s->tenant, record);
 	s->dirty = (expiry != 0 || s->will_stored) && left == 0;
 }
@@ -230,7 +267,7 @@ on_loaded(const struct mqtt_call *call, const struct mqtt_reply *r)
 		s->loaded = true;
 		s->seq = seq;
 		if (record != NULL)
-			load(s, record);
+			mqtt_amend_load(s, record, load);
 	}
 	json_decref(record);
 }

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "common/base/num.h"
+#include "common/subject/subject.h"
 #include "common/text/base64.h"
 #include "natsd-front/deliver/deliver.h"
 #include "natsd-front/mqtt/session.h"
@@ -16,6 +17,7 @@
 #define SILENCE_MS 1000 /* before a repeatable call is repeated */
 #define DELAY_MS 250
 #define PURGE "STREAM.PURGE."
+#define SHORT_ACK_TOKENS 9u /* $JS.ACK.<stream>.<consumer>.<attempt>.<seq>.<number>.<time>.<pending> */
 #define REPLY_MAX 64
 #define KEPT_BYTES (1u << 20) /* of an empty queue */
 
@@ -70,6 +72,7 @@ void
 mqtt_call_free(struct mqtt_call *call)
 {
 	drop_kept(call);
+	call->tenant->broker->brief_waits -= call->brief;
 	json_decref(call->context);
 	free(call);
 }
@@ -136,6 +139,23 @@ mqtt_stored_json(const struct mqtt_reply *r, uint64_t *seq)
 	return (json);
 }
 
+/* The longer form has a domain and an account before the stream. */
+bool
+mqtt_delivery_of(struct str reply, struct mqtt_delivery *out)
+{
+	uint64_t time, *const numbers[] = { &out->attempt, &out->seq, &out->number, &time, &out->pending };
+
+	if (!str_starts(reply, STR("$JS.ACK.")))
+		return (false);
+	for (int skip = subject_tokens(reply) > SHORT_ACK_TOKENS ? 5 : 3; skip > 0; skip--)
+		(void)str_cut(&reply, '.');
+	out->consumer = str_cut(&reply, '.');
+	for (size_t i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++)
+		if (num_parse_u64(str_cut(&reply, '.'), 0, UINT64_MAX, numbers[i]) != 0)
+			return (false);
+	return (out->attempt > 0 && out->seq > 0);
+}
+
 /* Without memory for the reply its call times out. */
 static void
 queue_reply(struct mqtt_broker *b, uint64_t id, struct str text)
@@ -155,7 +175,7 @@ queue_reply(struct mqtt_broker *b, uint64_t id, struct str text)
 void
 mqtt_reply_arrived(struct mqtt_tenant *t, const struct msg *m)
 {
-	struct str rest = m->subject, last = STR_NONE;
+	struct str rest = msg_to(m), last = STR_NONE;
 	const struct mqtt_call *call;
 	uint64_t id;
 
@@ -164,9 +184,14 @@ mqtt_reply_arrived(struct mqtt_tenant *t, const struct msg *m)
 	if (num_parse_u64(last, 1, UINT64_MAX, &id) != 0)
 		return;
 	call = id_table_get(&t->broker->calls, id);
-	/* A bare status says that the request was not executed. */
-	if (call != NULL && call->tenant == t && (m->hdr == 0 || m->body.n > m->hdr))
+	if (call == NULL || call->tenant != t)
+		return;
+	if (call->take != NULL) {
+		if (call->take(call, m))
+			queue_reply(t->broker, id, STR(""));
+	} else if (m->hdr == 0 || m->body.n > m->hdr) { /* a bare status: it was not executed */
 		queue_reply(t->broker, id, (struct str){ m->body.p + m->hdr, m->body.n - m->hdr });
+	}
 }
 
 static struct mqtt_reply
@@ -264,6 +289,7 @@ begin_call(struct mqtt_tenant *t, const struct mqtt_call *wanted)
 	call->id = b->last_call;
 	call->deadline = deadline(b->worker);
 	TAILQ_INSERT_TAIL(&b->calls_by_age, call, link);
+	b->brief_waits += call->brief;
 	if (call->session != NULL)
 		call->session->calls++;
 	return (call->id);
@@ -274,6 +300,12 @@ mqtt_wake(struct mqtt_session *s)
 {
 	queue_reply(s->tenant->broker,
 	    begin_call(s->tenant, &(struct mqtt_call){ .session = s, .confirms = true }), STR(""));
+}
+
+void
+mqtt_wait(struct mqtt_tenant *t, const struct mqtt_call *call)
+{
+	(void)begin_call(t, call);
 }
 
 static struct str
@@ -339,7 +371,7 @@ mqtt_api(struct mqtt_tenant *t, const char *operation, const char *name, json_t 
 	struct str domain = mqtt_api_domain(t);
 	char prefix[512], *text = json_dumps(body, JSON_COMPACT);
 
-	call.repeatable = strcmp(operation, PURGE) != 0;
+	call.repeatable = strcmp(operation, PURGE) != 0 && call.take == NULL;
 	(void)snprintf(prefix, sizeof(prefix), "$JS." STR_FMT "%sAPI.%s", STR_ARG(domain),
 	    domain.n > 0 ? "." : "", operation);
 	/* An empty body must not stand in: a purge without its filter removes everything. */
@@ -474,10 +506,13 @@ retry(struct mqtt_broker *b)
 	if (mono_before(now, b->retry_at))
 		return;
 	b->retry_at = mono_add_ms(now, RETRY_MS);
-	TAILQ_FOREACH(call, &b->calls_by_age, link)
-		if (call->kept != NULL && !mono_before(now, call->retry_at) &&
+	TAILQ_FOREACH(call, &b->calls_by_age, link) {
+		if (call->brief)
+			queue_reply(b, call->id, STR(""));
+		else if (call->kept != NULL && !mono_before(now, call->retry_at) &&
 		    !send_and_keep(call, call->kept))
 			break;
+	}
 }
 
 /* A delivery may queue further requests, which must not move the one in work. */
@@ -512,7 +547,7 @@ is_drained(const struct mqtt_broker *b)
 void
 mqtt_send_requests(struct mqtt_broker *b)
 {
-	if (b->kept_bytes > 0)
+	if (b->kept_bytes > 0 || b->brief_waits > 0)
 		retry(b);
 	if (b->outbox.len > 0)
 		send_outbox(b);
@@ -541,7 +576,7 @@ mqtt_next_turn(const struct mqtt_broker *b)
 		return (mono_add_ms(b->worker->now, 1));
 	if (wheel_next(b->timers, &timer))
 		when = earlier(when, timer);
-	if (b->kept_bytes > 0)
+	if (b->kept_bytes > 0 || b->brief_waits > 0)
 		when = earlier(when, b->retry_at);
 	return (oldest != NULL ? earlier(when, oldest->deadline) : when);
 }

@@ -38,6 +38,8 @@ struct mqtt_reply {
 /* What happens with the reply.  The caller fills in the first part; the struct is copied. */
 struct mqtt_call {
 	void (*done)(const struct mqtt_call *, const struct mqtt_reply *); /* may be NULL */
+	/* For a pull: gets each message inside its delivery, and returns true at the last.  May be NULL. */
+	bool (*take)(const struct mqtt_call *, const struct msg *);
 	struct mqtt_session *session; /* its next step waits for this call; may be NULL */
 	struct handle conn;	      /* closed if the call cannot be made */
 	uint64_t tag, seq;	      /* for `done` */
@@ -47,6 +49,7 @@ struct mqtt_call {
 	bool saves;	 /* it saves `session`, which other servers learn from the reply */
 	bool repeatable; /* it does no harm if executed twice; mqtt_api sets this */
 	bool delayed;	 /* with peers, it is sent a moment later */
+	bool brief;	 /* mqtt_wait: only until the queue has been looked at, 50 ms at most */
 	bool background; /* a shutdown does not wait for it */
 
 	struct mqtt_tenant *tenant;
@@ -70,6 +73,9 @@ void mqtt_post(struct mqtt_broker *, struct account *, const struct mqtt_request
 
 /* mqtt_wake - from inside a delivery: the session proceeds after it. */
 void mqtt_wake(struct mqtt_session *);
+
+/* mqtt_wait - a call without a request, which ends after js_api_timeout unless it is brief. */
+void mqtt_wait(struct mqtt_tenant *, const struct mqtt_call *);
 
 /* mqtt_call_device - of call->conn.  NULL: it is gone or closing. */
 struct mqtt_device *mqtt_call_device(const struct mqtt_call *);
@@ -98,6 +104,14 @@ int mqtt_stored_of(const struct mqtt_reply *, struct mqtt_stored *);
 
 /* mqtt_stored_json - its payload, parsed; NULL: there is none.  *seq is set if there is a message. */
 json_t *mqtt_stored_json(const struct mqtt_reply *, uint64_t *seq);
+
+struct mqtt_delivery { /* what the reply subject of a consumer's message says */
+	struct str consumer;
+	uint64_t attempt, seq, number, pending;
+};
+
+/* mqtt_delivery_of - false: it is no acknowledgement subject. */
+bool mqtt_delivery_of(struct str reply, struct mqtt_delivery *);
 
 /* Members of a JSON object; empty or 0 when missing, negative or of another type. */
 struct str mqtt_json_text(const json_t *, const char *key);

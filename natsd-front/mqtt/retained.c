@@ -44,7 +44,7 @@ mqtt_retain(struct mqtt_tenant *t, const char *prefix, const struct mqtt_message
 
 /* An empty message is a deletion, which is still there if it came from a source stream. */
 static void
-deliver_or_delete(const struct mqtt_part *p, const struct mqtt_stored *stored, struct mqtt_message m)
+deliver_or_delete(struct mqtt_part *p, const struct mqtt_stored *stored, struct mqtt_message m)
 {
 	const struct str prefix = STR(MQTT_RETAINED_PREFIX);
 	struct mqtt_tenant *t = p->filter->session->tenant;
@@ -56,41 +56,39 @@ deliver_or_delete(const struct mqtt_part *p, const struct mqtt_stored *stored, s
 	    mqtt_headers_expired(m.headers, mqtt_now_ms(t)))
 		mqtt_retained_delete(t, stored->seq);
 	else if (m.flags <= 0x0f && MQTT_QOS(m.flags) != 3 && subject_matches(m.subject, p->subject))
-		mqtt_take_retained(p, &m);
+		mqtt_take_retained(p, &m, stored->seq);
 }
 
-/* The format of old releases of nats-server.  The payload is decoded over the longer JSON text. */
+/* The format of old releases of nats-server. */
 static void
-deliver_json(const struct mqtt_part *p, const struct mqtt_stored *stored)
+deliver_json(struct mqtt_part *p, const struct mqtt_stored *stored)
 {
 	json_t *record = json_loadb(stored->payload.p, stored->payload.n, 0, NULL);
 	struct str text = mqtt_json_text(record, "msg");
 	uint64_t flags = mqtt_json_number(record, "flags");
-	size_t n = text.n == 0 ? SIZE_MAX : base64_decode_std(text, (uint8_t *)stored->memory, text.n);
+	char *payload = text.n == 0 ? NULL : malloc(text.n);
+	size_t n = payload == NULL ? SIZE_MAX : base64_decode_std(text, (uint8_t *)payload, text.n);
 
 	if (n != SIZE_MAX && flags <= UINT8_MAX)
 		deliver_or_delete(p, stored, (struct mqtt_message){ .flags = (unsigned)flags,
-		    .headers = STR(""), .payload = { stored->memory, n },
+		    .headers = STR(""), .payload = { payload, n },
 		    .user = mqtt_json_text(record, "source") });
+	free(payload);
 	json_decref(record);
 }
 
 void
-mqtt_retained_deliver(const struct mqtt_part *p, const struct mqtt_reply *r)
+mqtt_retained_deliver(struct mqtt_part *p, const struct mqtt_stored *stored)
 {
-	struct mqtt_stored stored;
-	struct str flags;
+	struct str flags = header_get(stored->headers, STR("Nmqtt-RFlags"));
 
-	if (mqtt_stored_of(r, &stored) != 0)
-		return;
-	flags = header_get(stored.headers, STR("Nmqtt-RFlags"));
 	if (flags.n == 0)
-		deliver_json(p, &stored);
-	else if (flags.n == 1 || stored.payload.n == 0)
-		deliver_or_delete(p, &stored, (struct mqtt_message){
-		    .flags = (unsigned)num_hex_digit(flags.p[0]), .headers = stored.headers,
-		    .payload = stored.payload, .user = header_get(stored.headers, STR("Nmqtt-RSource")) });
-	free(stored.memory);
+		deliver_json(p, stored);
+	else if (flags.n == 1 || stored->payload.n == 0)
+		deliver_or_delete(p, stored, (struct mqtt_message){
+		    .flags = (unsigned)num_hex_digit(flags.p[0]), .headers = stored->headers,
+		    .payload = stored->payload,
+		    .user = header_get(stored->headers, STR("Nmqtt-RSource")) });
 }
 
 /* A nats-server among the peers has to see an empty record before it goes, to update its cache. */

@@ -1,7 +1,7 @@
 /*
  * retained - retained messages in the stream $MQTT_rmsgs, in nats-server's format.
  *
- * The front keeps no index or cache of them: each SUBSCRIBE asks JetStream.
+ * The front keeps no index or cache of them: each SUBSCRIBE asks JetStream (backlog.h).
  */
 #ifndef FRONT_MQTT_RETAINED_H
 #define FRONT_MQTT_RETAINED_H
@@ -13,8 +13,8 @@
 int mqtt_retain(struct mqtt_tenant *, const char *prefix, const struct mqtt_message *,
     const struct mqtt_call *);
 
-/* mqtt_retained_deliver - the message in a reply to mqtt_get_last, if it holds a valid one. */
-void mqtt_retained_deliver(const struct mqtt_part *, const struct mqtt_reply *);
+/* mqtt_retained_deliver - a message of the stream, if it is valid. */
+void mqtt_retained_deliver(struct mqtt_part *, const struct mqtt_stored *);
 
 void mqtt_retained_delete(struct mqtt_tenant *, uint64_t seq);
 

@@ -5,6 +5,8 @@
 #include <stdlib.h>
 
 #include "common/text/quote.h"
+#include "natsd-front/mqtt/amend.h"
+#include "natsd-front/mqtt/backlog.h"
 #include "natsd-front/mqtt/filter.h"
 #include "natsd-front/mqtt/flapper.h"
 #include "natsd-front/mqtt/flight.h"
@@ -12,6 +14,7 @@
 #include "natsd-front/mqtt/legacy.h"
 #include "natsd-front/mqtt/record.h"
 #include "natsd-front/mqtt/subscribe.h"
+#include "natsd-front/mqtt/terms.h"
 #include "natsd-front/mqtt/will.h"
 
 #define CONFLICTS_MAX 3
@@ -33,6 +36,8 @@ find_or_make(struct mqtt_tenant *t, const char *id)
 	TAILQ_INIT(&s->sent);
 	TAILQ_INIT(&s->waiting);
 	TAILQ_INIT(&s->dormant);
+	TAILQ_INIT(&s->held);
+	TAILQ_INIT(&s->backlogs);
 	TAILQ_INIT(&s->ledger.flights);
 	if (id_table_put(&t->sessions, key, s) == 0)
 		return (s);
@@ -59,9 +64,10 @@ mqtt_session_unload(struct mqtt_session *s)
 	clear(s, false);
 	wheel_stop(s->tenant->broker->timers, &s->timer);
 	mqtt_will_end(s, false);
-	s->loaded = s->dirty = s->foreign = s->will_stored = false;
-	s->seq = s->owner = 0;
-	s->expiry_s = 0;
+	s->loaded = s->dirty = s->foreign = s->will_stored = s->backlog_stored = s->amendable = false;
+	s->seq = s->owner = s->will_claim = 0;
+	s->issued = 0;
+	s->expiry_s = s->amendments = 0;
 }
 
 static void
@@ -115,6 +121,8 @@ detach(struct mqtt_session *s)
 	mqtt_filters_suspend(s);
 	mqtt_flights_suspend(s);
 	mqtt_ledger_suspend(s);
+	wheel_stop(s->tenant->broker->timers, &s->timer);
+	s->dirty |= d->accepted && (s->amendable || mqtt_backlog_is_unsaved(s));
 	if (s->left_ms == 0)
 		s->left_ms = mqtt_now_ms(s->tenant);
 	s->due = true;
@@ -135,12 +143,48 @@ set_timer(struct mqtt_session *s)
 		    mono_add_ms(b->worker->now, after_leaving(s, seconds) - mqtt_now_ms(s->tenant)));
 }
 
+/*
+ * Any server that loads a record may find its Will due.  The one whose save replaces that record
+ * publishes it, so a Will comes once, and before the messages of the next connection.  If JetStream
+ * does not answer, a second Will is better than none.  True: it was published.
+ */
+static bool
+settle_will(struct mqtt_session *s)
+{
+	bool publishes = s->will_claim != 0 && (s->failed || s->seq != s->will_claim);
+
+	if (s->will_claim != 0)
+		mqtt_will_end(s, publishes);
+	s->will_claim = 0;
+	return (publishes);
+}
+
+static void
+step_claimed(struct mqtt_session *s)
+{
+	(void)settle_will(s);
+	s->due = true;
+}
+
+static bool
+must_claim_will(const struct mqtt_session *s)
+{
+	return (s->will_stored && s->loaded && s->seq != 0 && mqtt_has_peers(s->tenant) &&
+	    s->tenant->broker->state == MQTT_SERVING);
+}
+
 static void
 step_idle(struct mqtt_session *s)
 {
 	s->due = false;
 	if (s->foreign)
 		mqtt_session_unload(s);
+	if (is_will_due(s) && must_claim_will(s)) {
+		s->will_claim = s->seq;
+		mqtt_record_save(s);
+		s->next = step_claimed;
+		return;
+	}
 	if (is_will_due(s))
 		mqtt_will_end(s, true);
 	s->dirty |= s->will_stored && s->will == NULL;
@@ -150,12 +194,13 @@ step_idle(struct mqtt_session *s)
 			mqtt_record_save(s);
 	} else if (s->seq != 0) {
 		clear(s, true);
+		mqtt_amend_purge(s);
 		mqtt_delete(s->tenant, MQTT_SESSIONS, s->seq, &(struct mqtt_call){ .session = s });
 		s->seq = 0;
 	}
 }
 
-/* Another server has the session now, and with it a delayed Will. */
+/* Another server has the session now, and with it a stored Will. */
 static void
 step_displaced(struct mqtt_session *s)
 {
@@ -183,12 +228,13 @@ step_failed(struct mqtt_session *s)
 {
 	struct mqtt_broker *b = s->tenant->broker;
 
+	(void)settle_will(s);
 	if (s->device != NULL)
 		detach(s);
 	if (s->due && s->seq != 0 && s->expiry_s != MQTT_NEVER)
 		wheel_set(b->timers, &s->timer, mono_add_ms(b->worker->now, REVIEW_MS));
 	clear(s, false);
-	s->failed = s->loaded = s->dirty = false;
+	s->failed = s->loaded = s->dirty = s->saving_backlog = false;
 	s->seq = s->peer_seq = 0;
 	s->tenant->has_streams = false; /* one may have been deleted */
 }
@@ -210,6 +256,27 @@ mqtt_session_fail(struct mqtt_session *s, const char *what, const char *why)
 	s->failed = true;
 }
 
+/* ---- the backlog of a connected device ---- */
+
+static void
+step_backlog_saved(struct mqtt_session *s)
+{
+	s->saving_backlog = false;
+	if (s->device != NULL)
+		mqtt_resume(s->device);
+}
+
+static void
+step_save_backlog(struct mqtt_session *s)
+{
+	s->backlog_due = false;
+	if (s->device == NULL || !s->device->accepted || !mqtt_backlog_is_unsaved(s))
+		return;
+	s->saving_backlog = true;
+	mqtt_record_update(s, NULL);
+	s->next = step_backlog_saved;
+}
+
 /* ---- CONNECT, from the last step to the first ---- */
 
 static void
@@ -219,15 +286,31 @@ step_accept(struct mqtt_session *s)
 		return;
 	mqtt_accept(s->device, s->resumed);
 	mqtt_filters_resume(s);
+	mqtt_change_resume(s);
 	mqtt_flights_resume(s);
+	mqtt_flights_launch(s);
+}
+
+static void
+step_saved(struct mqtt_session *s)
+{
+	if (settle_will(s))
+		mqtt_wait(s->tenant, &(struct mqtt_call){ .session = s, .brief = true });
+	s->next = step_accept;
+}
+
+static bool
+is_stranger(const struct mqtt_session *s, const struct mqtt_device *d)
+{
+	return (mqtt_options(s->tenant)->mqtt_isolation && s->owner != 0 && d->user != 0 &&
+	    s->owner != d->user);
 }
 
 /* True: the session is another user's, and the device is being closed. */
 static bool
 refuse_stranger(const struct mqtt_session *s, struct mqtt_device *d)
 {
-	if (!mqtt_options(s->tenant)->mqtt_isolation || s->owner == 0 || d->user == 0 ||
-	    s->owner == d->user)
+	if (!is_stranger(s, d))
 		return (false);
 	mqtt_refuse(d, MQTT_NOT_AUTHORIZED, "the session of this client ID belongs to another user");
 	return (true);
@@ -243,13 +326,22 @@ is_alive(const struct mqtt_session *s)
 static void
 step_open(struct mqtt_session *s)
 {
-	if (s->device == NULL || (is_alive(s) && refuse_stranger(s, s->device)))
+	bool ownerless;
+
+	if (s->device == NULL)
+		return;
+	ownerless = is_stranger(s, s->device) &&
+	    mqtt_user_is_gone(s->device, s->owner, s->issued, s->foreign);
+	if (is_alive(s) && !ownerless && refuse_stranger(s, s->device))
 		return;
 	mqtt_will_review(s->device);
 	if (s->device->refusal != 0)
 		return;
-	s->resumed = s->seq != 0 && !s->device->clean_start && !is_expired(s);
-	mqtt_will_end(s, !s->resumed || is_will_due(s));
+	s->resumed = s->seq != 0 && !s->device->clean_start && !is_expired(s) && !ownerless;
+	if (s->will != NULL && (!s->resumed || is_will_due(s)) && must_claim_will(s))
+		s->will_claim = s->seq;
+	else
+		mqtt_will_end(s, !s->resumed || is_will_due(s));
 	if (s->resumed) {
 		mqtt_filters_repair(s);
 		mqtt_flights_recall(s, true);
@@ -258,10 +350,11 @@ step_open(struct mqtt_session *s)
 	}
 	s->expiry_s = s->device->expiry_s;
 	s->owner = s->device->user;
+	s->issued = mqtt_login_issued(s->device);
 	s->foreign = false;
 	s->left_ms = 0;
 	mqtt_record_save(s);
-	s->next = step_accept;
+	s->next = step_saved;
 }
 
 static void
@@ -338,6 +431,8 @@ mqtt_session_proceed(struct mqtt_session *s)
 			step = step_displaced;
 		if (step == NULL && s->due)
 			step = step_idle;
+		if (step == NULL && s->backlog_due)
+			step = step_save_backlog;
 		if (step == NULL && s->waiter != NULL)
 			step = s->device != NULL ? step_take_over : step_attach;
 		if (step == NULL)
@@ -418,8 +513,12 @@ mqtt_session_timer(struct wheel_timer *timer, void *unused)
 	struct mqtt_session *s = (struct mqtt_session *)timer;
 
 	(void)unused;
-	if (s->calls == 0)
-		s->next = mqtt_record_load;
-	s->due = true;
+	if (s->device != NULL) {
+		s->backlog_due = true;
+	} else {
+		if (s->calls == 0)
+			s->next = mqtt_record_load;
+		s->due = true;
+	}
 	mqtt_session_proceed(s);
 }

@@ -29,7 +29,7 @@ struct mqtt_ledger { /* ledger.h */
 };
 
 struct mqtt_session {
-	struct wheel_timer timer; /* first: for the Will and for expiry */
+	struct wheel_timer timer; /* first: for the Will and expiry; with a device, for the backlog */
 	struct mqtt_tenant *tenant;
 	struct mqtt_device *device, *waiter; /* each may be NULL */
 	struct mono taken_over;
@@ -46,16 +46,30 @@ struct mqtt_session {
 	uint64_t seq;	   /* of the record; 0: there is none */
 	uint64_t peer_seq; /* of the last record that another server was seen to save */
 	uint64_t owner;	   /* as mqtt_device.user */
+	int64_t issued;	   /* Unix time of the owner's JWT; 0: it has none */
 	uint32_t expiry_s; /* 0: it ends with its connection */
 	int64_t left_ms;   /* Unix time of the disconnect; 0 while connected */
 	struct name_list filters;
 	uint32_t consumers, shared; /* of the filters: all, and those of shared subscriptions */
 	struct mqtt_consumer releases;
 	struct mqtt_will *will; /* of a device that is gone */
+	uint64_t will_claim;	/* the record that is being replaced to publish it; 0: none */
 	bool no_local;		/* some filter asked for it */
+
+	/* amend.c */
+	void (*amended)(struct mqtt_session *, json_t *record);
+	uint32_t amendments;
+	bool amendable;
+
+	/* backlog.c */
+	TAILQ_HEAD(, mqtt_part) backlogs;
+	struct mqtt_fetch *fetch; /* NULL: none is being fetched */
+	bool backlog_changed, backlog_stored, backlog_due, saving_backlog;
 
 	/* flight.c */
 	struct mqtt_flights sent, waiting, dormant;
+	struct mqtt_flights held; /* behind retained messages that are being fetched */
+	uint32_t retained_flights;
 	struct mqtt_ledger ledger;
 	struct id_table flights; /* by packet identifier */
 	size_t waiting_bytes;

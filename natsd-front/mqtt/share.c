@@ -5,6 +5,12 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "common/text/header.h"
+#include "natsd-front/auth/link_filter.h"
+#include "natsd-front/mqtt/headers.h"
+
+#define PRESENCE STR("$MQTT.share.")
+#define CHOICE STR("Nmqtt-Share")
 #define MEMBER_MAX (MQTT_SESSIONS_PREFIX_MAX + MQTT_NAME_MAX + NAME_HASH_CHARS + 1)
 
 static const char *
@@ -130,4 +136,121 @@ mqtt_share_leave(const struct mqtt_part *p, bool erase)
 	id_table_remove(&s->tenant->shares, mqtt_hash_key(str_of(p->consumer.name)));
 	free(members);
 	return (mqtt_has_peers(s->tenant));
+}
+
+/* ---- one domain for each message ---- */
+
+/* In the broker's scratch for packets.  STR_NONE: no memory. */
+static struct str
+presence_subject(struct mqtt_tenant *t, struct str subject)
+{
+	struct buf *text = &t->broker->packet;
+	char *room = (char *)buf_room(text, PRESENCE.n + subject.n);
+
+	if (room == NULL)
+		return (STR_NONE);
+	memcpy(mempcpy(room, PRESENCE.p, PRESENCE.n), subject.p, subject.n);
+	return ((struct str){ room, PRESENCE.n + subject.n });
+}
+
+static void
+ignore(void *part, const struct msg *m)
+{
+	(void)part;
+	(void)m;
+}
+
+int
+mqtt_share_appear(struct mqtt_part *p)
+{
+	struct mqtt_tenant *t = p->filter->session->tenant;
+	char queue[MQTT_NAME_MAX + 1 + NAME_HASH_CHARS], domain[NAME_HASH_CHARS + 1];
+	struct str subject;
+
+	if (!mqtt_has_peers(t) || !mqtt_domain_is_certain(t))
+		return (0);
+	(void)name_hash(mqtt_sessions_domain(t), domain);
+	(void)snprintf(queue, sizeof(queue), "%s@%s", p->consumer.name, domain);
+	p->presence.take = ignore;
+	subject = presence_subject(t, p->subject);
+	return (subject.p == NULL ? -1 : mqtt_inbox_open(t, &p->presence, subject, str_of(queue)));
+}
+
+static struct str
+group_of(struct str queue)
+{
+	return (str_cut(&queue, '@'));
+}
+
+enum distance { DISTANCE_NEAR, DISTANCE_FAR, DISTANCE_UNREACHABLE };
+
+static enum distance
+distance_of(struct worker *w, const struct trie_result *r, const struct trie_queue *q,
+    struct str subject)
+{
+	enum distance distance = DISTANCE_UNREACHABLE;
+
+	for (uint32_t i = 0; i < q->n; i++) {
+		const struct sub *s = (const struct sub *)r->subs[q->first + i];
+
+		if (s->kind != SUB_REMOTE || s->source == INTEREST_ROUTE)
+			return (DISTANCE_NEAR);
+		if (!sub_is_of_leaf(s) || link_filter_passes(s->filter, w->permits, subject, STR_NONE))
+			distance = DISTANCE_FAR;
+	}
+	return (distance);
+}
+
+/* Among the queues of one group, as for QoS 0: that of this cluster, or else any.  Empty: none is
+ * reachable, or an earlier queue than `first` has had the choice. */
+static struct str
+choose_queue(struct worker *w, const struct trie_result *r, uint32_t first, struct str subject)
+{
+	struct str chosen = STR_NONE;
+	uint32_t far = 0;
+
+	for (uint32_t i = 0; i < r->nqueues; i++) {
+		enum distance distance;
+
+		if (!str_eq(group_of(r->queues[i].name), group_of(r->queues[first].name)))
+			continue;
+		if (i < first)
+			return (STR_NONE);
+		if ((distance = distance_of(w, r, &r->queues[i], subject)) == DISTANCE_NEAR)
+			return (r->queues[i].name);
+		if (distance == DISTANCE_FAR && worker_random(w, ++far) == 0)
+			chosen = r->queues[i].name;
+	}
+	return (chosen);
+}
+
+int
+mqtt_share_choose(struct mqtt_tenant *t, struct str subject, struct buf *headers)
+{
+	struct str presence = presence_subject(t, subject);
+	struct account *a = t->agent.account;
+	struct worker *w = t->agent.worker;
+	const struct trie_result *r;
+
+	if (presence.p == NULL || (r = trie_cache_match(w->cache, a->id, a->trie, presence)) == NULL)
+		return (-1);
+	for (uint32_t i = 0; i < r->nqueues; i++) {
+		struct str chosen = str_starts(r->queues[i].name, STR(MQTT_SHARE_NAME "_")) ?
+		    choose_queue(w, r, i, subject) : STR_NONE;
+
+		if (mqtt_is_header_value(chosen) && mqtt_header_add(headers, CHOICE, chosen) != 0)
+			return (-1);
+	}
+	return (0);
+}
+
+bool
+mqtt_share_is_elsewhere(const struct mqtt_part *p, struct str headers)
+{
+	struct str name, value;
+
+	for (size_t at = 0; p->presence.sub != NULL && header_next(headers, &at, &name, &value);)
+		if (str_eq(name, CHOICE) && str_eq(group_of(value), str_of(p->consumer.name)))
+			return (!str_eq(value, sub_queue(p->presence.sub)));
+	return (false);
 }

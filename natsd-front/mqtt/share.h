@@ -3,6 +3,11 @@
  *
  * The sessions of this server are counted in memory.  With peers, each member also has an empty
  * message on "$MQTT.sess.[<domain>.]<consumer>.<session hash>".
+ *
+ * Every domain with MQTT streams stores a message, and has its own consumer for the group.  So the
+ * publisher's server chooses one domain for each group, and names it in the header Nmqtt-Share.  It
+ * knows them from queue subscriptions that never get a message: "$MQTT.share.<subject>", in the
+ * queue "<consumer>@<hash of the domain>".
  */
 #ifndef FRONT_MQTT_SHARE_H
 #define FRONT_MQTT_SHARE_H
@@ -17,5 +22,14 @@ void mqtt_share_announce(const struct mqtt_part *, const struct mqtt_call *);
 
 /* mqtt_share_leave - erase: for good, not just from memory.  True: other members may remain. */
 bool mqtt_share_leave(const struct mqtt_part *, bool erase);
+
+/* mqtt_share_appear - opens p->presence, if there are peers.  0; -1: no memory. */
+int mqtt_share_appear(struct mqtt_part *);
+
+/* mqtt_share_choose - adds a header line for each group that matches.  0; -1: no memory. */
+int mqtt_share_choose(struct mqtt_tenant *, struct str subject, struct buf *headers);
+
+/* mqtt_share_is_elsewhere - these headers give the message to the part's group in another domain. */
+bool mqtt_share_is_elsewhere(const struct mqtt_part *, struct str headers);
 
 #endif

@@ -47,6 +47,24 @@ mqtt_sessions_domain(const struct mqtt_tenant *t)
 	return (str_of(mqtt_options(t)->js_domain));
 }
 
+bool
+mqtt_domain_is_certain(struct mqtt_tenant *t)
+{
+	const struct str probe = STR("$JS.API.STREAM.INFO." MQTT_MESSAGES);
+
+	return (mqtt_api_domain(t).n > 0 ||
+	    (mqtt_options(t)->jetstream && str_eq(mqtt_tenant_map(t, probe), probe)));
+}
+
+bool
+mqtt_streams_are_local(struct mqtt_tenant *t)
+{
+	const struct options *o = mqtt_options(t);
+
+	return (o->jetstream && str_eq(mqtt_sessions_domain(t), str_of(o->js_domain)) &&
+	    mqtt_domain_is_certain(t));
+}
+
 struct str
 mqtt_sessions_prefix(const struct mqtt_tenant *t, char out[MQTT_SESSIONS_PREFIX_MAX])
 {

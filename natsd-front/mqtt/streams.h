@@ -33,6 +33,11 @@ struct mqtt_consumer {
 struct str mqtt_api_domain(const struct mqtt_tenant *);
 struct str mqtt_sessions_domain(const struct mqtt_tenant *);
 
+/* mqtt_domain_is_certain - no mapping leads the requests to another domain than that.
+ * mqtt_streams_are_local - they stay in this server's own.  Both use the worker's mapping scratch. */
+bool mqtt_domain_is_certain(struct mqtt_tenant *);
+bool mqtt_streams_are_local(struct mqtt_tenant *);
+
 /* mqtt_sessions_prefix - "$MQTT.sess.[<domain>.]", terminated. */
 struct str mqtt_sessions_prefix(const struct mqtt_tenant *, char out[MQTT_SESSIONS_PREFIX_MAX]);
 

@@ -5,26 +5,16 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "common/subject/subject.h"
 #include "common/text/quote.h"
+#include "natsd-front/mqtt/backlog.h"
 #include "natsd-front/mqtt/flight.h"
 #include "natsd-front/mqtt/record.h"
-#include "natsd-front/mqtt/retained.h"
 
-#define FETCH_BATCH 64 /* retained messages that are requested at a time */
 #define FILTERS_MAX 4096 /* of one SUBSCRIBE, whose requests all other devices wait behind */
 
 struct mqtt_change {
 	enum mqtt_type type;
 	uint16_t id;
-
-	/* The retained messages of one part after the other. */
-	size_t next_part; /* two for each item */
-	const struct mqtt_part *part;
-	json_t *page; /* of its retained subjects */
-	void *cursor; /* in page */
-	uint64_t listed, total;
-
 	uint8_t *codes; /* behind the items */
 	size_t count;
 	struct item {
@@ -40,7 +30,7 @@ mqtt_change_end(struct mqtt_session *s)
 		return;
 	for (size_t i = 0; i < s->change->count; i++)
 		free(s->change->items[i].key);
-	json_decref(s->change->page);
+	mqtt_backlog_end(s);
 	free(s->change);
 	s->change = NULL;
 }
@@ -70,83 +60,58 @@ step_finish(struct mqtt_session *s)
 
 /* ---- retained messages ---- */
 
-static void
-on_fetched(const struct mqtt_call *call, const struct mqtt_reply *r)
-{
-	struct mqtt_session *s = call->session;
-
-	if (r->error != NULL && r->code != MQTT_JS_NO_MESSAGE)
-		mqtt_session_fail(s, "failed to load retained message", r->error);
-	else if (s->device != NULL)
-		mqtt_retained_deliver(s->change->part, r);
-}
-
-static void
-fetch(struct mqtt_session *s, const char *prefix, struct str subject)
-{
-	mqtt_get_last(s->tenant, MQTT_RETAINED, str_of(prefix), subject,
-	    &(struct mqtt_call){ .done = on_fetched, .session = s });
-}
-
-static void
-on_listed(const struct mqtt_call *call, const struct mqtt_reply *r)
-{
-	struct mqtt_change *ch = call->session->change;
-
-	if (r->error != NULL)
-		mqtt_session_fail(call->session, "failed to list retained messages", r->error);
-	json_decref(ch->page);
-	ch->page = json_incref(json_object_get(json_object_get(r->json, "state"), "subjects"));
-	ch->cursor = json_object_iter(ch->page);
-	ch->listed += json_object_size(ch->page);
-	ch->total = ch->cursor == NULL ? 0 : mqtt_json_number(r->json, "total");
-}
-
-static void
-list(struct mqtt_session *s)
-{
-	struct str filter = s->change->part->subject;
-
-	mqtt_api(s->tenant, "STREAM.INFO.", MQTT_RETAINED, json_pack("{s:s+%, s:I}", "subjects_filter",
-	    MQTT_RETAINED_PREFIX, filter.p, filter.n, "offset", (json_int_t)s->change->listed),
-	    &(struct mqtt_call){ .done = on_listed, .session = s });
-}
-
-static void
-begin_part(struct mqtt_session *s, size_t item, size_t part)
-{
-	const struct mqtt_filter *f = filter_of(s, item);
-	struct mqtt_change *ch = s->change;
-
-	if (f == NULL || !ch->items[item].wants_retained || part >= f->nparts)
-		return;
-	ch->part = &f->parts[part];
-	ch->listed = ch->total = 0;
-	if (subject_has_wildcard(ch->part->subject))
-		list(s);
-	else
-		fetch(s, MQTT_RETAINED_PREFIX, ch->part->subject);
-}
-
+/* The record is saved meanwhile: the device need not wait for that. */
 static void
 step_retained(struct mqtt_session *s)
 {
-	struct mqtt_change *ch = s->change;
-
-	s->next = s->device != NULL ? step_retained : step_finish;
-	if (ch->cursor != NULL) {
-		for (int i = 0; i < FETCH_BATCH && ch->cursor != NULL; i++) {
-			fetch(s, "", str_of(json_object_iter_key(ch->cursor)));
-			ch->cursor = json_object_iter_next(ch->page, ch->cursor);
-		}
-	} else if (ch->listed < ch->total) {
-		list(s);
-	} else if (ch->next_part < 2 * ch->count) {
-		begin_part(s, ch->next_part / 2, ch->next_part % 2);
-		ch->next_part++;
-	} else {
-		s->next = step_finish;
+	if (s->fetch != NULL && mqtt_backlog_step(s)) {
+		s->next = step_retained;
+		return;
 	}
+	step_finish(s);
+	s->backlog_due = true;
+}
+
+static void
+owe_retained(struct mqtt_session *s)
+{
+	for (size_t i = 0; i < s->change->count; i++) {
+		struct mqtt_filter *f = s->change->items[i].wants_retained ? filter_of(s, i) : NULL;
+
+		for (size_t k = 0; f != NULL && k < f->nparts; k++)
+			mqtt_backlog_add(&f->parts[k], 1, 0);
+	}
+}
+
+/* NULL: no memory, and the device is being closed. */
+static struct mqtt_change *
+change_begin(struct mqtt_device *d, enum mqtt_type type, uint16_t id, size_t count)
+{
+	struct mqtt_change *ch = calloc(1, sizeof(*ch) + count * (sizeof(struct item) + 1));
+
+	if (ch == NULL || (type == MQTT_SUBSCRIBE && mqtt_backlog_begin(d->session) != 0)) {
+		free(ch);
+		conn_no_memory(d->conn, REASON_READ_ERROR, "a subscription");
+		return (NULL);
+	}
+	*ch = (struct mqtt_change){ .type = type, .id = id, .count = count,
+		.codes = (uint8_t *)&ch->items[count] };
+	d->session->change = ch;
+	d->deferring = type == MQTT_SUBSCRIBE;
+	mqtt_pause(d);
+	return (ch);
+}
+
+void
+mqtt_change_resume(struct mqtt_session *s)
+{
+	for (struct mqtt_part *p = TAILQ_FIRST(&s->backlogs), *next; p != NULL; p = next) {
+		next = TAILQ_NEXT(p, backlog.link);
+		if (MQTT_MAX_QOS(p->filter->options) == 0)
+			mqtt_backlog_drop(p);
+	}
+	if (!TAILQ_EMPTY(&s->backlogs) && change_begin(s->device, MQTT_SUBSCRIBE, 0, 0) != NULL)
+		s->next = step_retained;
 }
 
 /* ---- filters ---- */
@@ -156,9 +121,11 @@ step_acknowledge(struct mqtt_session *s)
 {
 	const struct mqtt_change *ch = s->change;
 
-	if (s->device != NULL)
+	if (s->device != NULL) {
 		mqtt_write_codes(s->device, ch->type == MQTT_SUBSCRIBE ? MQTT_SUBACK : MQTT_UNSUBACK,
 		    ch->id, (struct str){ (const char *)ch->codes, ch->count });
+		owe_retained(s);
+	}
 	s->next = step_retained;
 }
 
@@ -195,13 +162,14 @@ on_consumer(const struct mqtt_call *call, const struct mqtt_reply *r)
 	(void)unsubscribe(s, call->tag);
 }
 
-/* All consumers of a session together must not need more packet identifiers than there are. */
+/* nats-server's rule for 3.1.1: a session's consumers together need no more packet identifiers than
+ * there are.  Here deliveries wait for an identifier, so 5.0 does without it. */
 static enum mqtt_code
 check_quota(const struct mqtt_session *s)
 {
 	size_t total = (s->consumers + (s->releases.name[0] != '\0')) * mqtt_max_ack_pending(s->tenant);
 
-	if (total <= UINT16_MAX)
+	if (s->device->v5 || total <= UINT16_MAX)
 		return (MQTT_OK);
 	conn_log(s->device->conn, LOG_LVL_ERROR,
 	    "max_ack_pending for all consumers would be %zu which exceeds the limit of 65535", total);
@@ -229,7 +197,6 @@ subscribe(struct mqtt_session *s, size_t item, uint8_t options, uint32_t identif
 		mqtt_filter_remove(f, true);
 		return (code);
 	}
-	mqtt_filter_create(f, &(struct mqtt_call){ .done = on_consumer, .session = s, .tag = item });
 	s->change->items[item].wants_retained = !f->shared && (options & skips_retained) == 0;
 	return (MQTT_MAX_QOS(options));
 }
@@ -258,23 +225,39 @@ key_of(struct str filter, bool v5)
 	return (NULL);
 }
 
-void
+/* Only a SUBSCRIBE of one filter is an update, which is the case that would be quadratic. */
+static void
+save_and_create(struct mqtt_session *s, bool was_saved)
+{
+	const struct mqtt_change *ch = s->change;
+	struct mqtt_filter *f = ch->count == 1 && ch->codes[0] < MQTT_FAILED ? filter_of(s, 0) : NULL;
+
+	if (s->dirty && was_saved && f != NULL)
+		mqtt_record_update(s, f);
+	else if (s->dirty)
+		mqtt_record_save(s);
+	for (size_t i = 0; i < ch->count; i++)
+		if (ch->codes[i] < MQTT_FAILED && (f = filter_of(s, i)) != NULL)
+			mqtt_filter_create(f,
+			    &(struct mqtt_call){ .done = on_consumer, .session = s, .tag = i });
+}
+
+bool
 mqtt_on_filters(struct mqtt_device *d, struct mqtt_packet *p)
 {
 	uint32_t identifier = mqtt_property_number(p->properties, MQTT_SUBSCRIPTION_ID, 0);
-	struct mqtt_change *ch = calloc(1, sizeof(*ch) + p->nfilters * (sizeof(struct item) + 1));
 	struct mqtt_session *s = d->session;
+	bool was_saved = !s->dirty;
+	struct mqtt_change *ch;
 	struct str filter;
 	uint8_t options;
 
-	if ((s->change = ch) == NULL) {
-		conn_no_memory(d->conn, REASON_READ_ERROR, "a subscription");
-		return;
+	if (s->saving_backlog) {
+		mqtt_pause(d);
+		return (false);
 	}
-	*ch = (struct mqtt_change){ .type = p->type, .id = p->id, .count = p->nfilters,
-		.codes = (uint8_t *)&ch->items[p->nfilters] };
-	d->deferring = p->type == MQTT_SUBSCRIBE;
-	mqtt_pause(d);
+	if ((ch = change_begin(d, p->type, p->id, p->nfilters)) == NULL)
+		return (true);
 	for (size_t i = 0; mqtt_next_filter(p, &filter, &options); i++) {
 		if (p->type == MQTT_SUBSCRIBE && ch->count > FILTERS_MAX)
 			ch->codes[i] = MQTT_QUOTA_EXCEEDED;
@@ -285,6 +268,9 @@ mqtt_on_filters(struct mqtt_device *d, struct mqtt_packet *p)
 		else
 			ch->codes[i] = (uint8_t)unsubscribe(s, i);
 	}
+	if (p->type == MQTT_SUBSCRIBE)
+		save_and_create(s, was_saved);
 	s->next = step_save;
 	mqtt_session_proceed(s);
+	return (true);
 }

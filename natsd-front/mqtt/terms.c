@@ -28,6 +28,48 @@ mqtt_identify(const struct mqtt_device *d)
 	return (mqtt_hash_key(mqtt_user_name(d)));
 }
 
+int64_t
+mqtt_login_issued(const struct mqtt_device *d)
+{
+	const struct login *l = auth_jwt_login(d->conn);
+
+	return (l != NULL && l->user.jwt.issued_at > 0 ? l->user.jwt.issued_at : 0);
+}
+
+static bool
+is_revoked(const struct revocations *list, uint64_t user, int64_t issued)
+{
+	for (size_t i = 0; i < list->n; i++)
+		if (list->at[i].until >= issued && mqtt_hash_key(list->at[i].key) == user)
+			return (true);
+	return (false);
+}
+
+static bool
+is_configured(const struct conn *c, uint64_t user)
+{
+	const struct settings *s = c->worker->settings;
+
+	for (const struct auth_user *u = s->auth->users; u < s->auth->users + s->auth->n; u++)
+		if (s->accounts[u->said->account].account == c->account && mqtt_hash_key(u->name) == user)
+			return (true);
+	return (false);
+}
+
+/* An auth callout has users of its own, and so has the other end of a leaf connection. */
+bool
+mqtt_user_is_gone(const struct mqtt_device *d, uint64_t user, int64_t issued, bool foreign)
+{
+	const struct settings *s = d->conn->worker->settings;
+	const struct account_claims *claims = auth_jwt_claims(d->conn);
+
+	if (s->auth->by_jwt)
+		return (claims != NULL && is_revoked(&claims->revocations, user, issued));
+	if (s->o.callout_issuer[0] != '\0' || (foreign && (s->o.leaf_port != 0 || s->o.leaf.nremotes > 0)))
+		return (false);
+	return (!is_configured(d->conn, user));
+}
+
 static void
 look_up_mappings(struct mqtt_tenant *t)
 {

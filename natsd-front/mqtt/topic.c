@@ -32,7 +32,7 @@ mqtt_topic_fault(struct str topic, bool filter)
 	for (size_t i = 0; i < topic.n; i++) {
 		char c = topic.p[i];
 
-		if (c == ' ' || c == '\t' || c == '\n' || c == '\r' || c == '\f' || c == 0x7f)
+		if (c == '\t' || c == '\n' || c == '\r' || c == '\f' || c == 0x7f)
 			return ("character not supported for MQTT topics");
 		if (!filter && is_wildcard(c))
 			return ("wildcards not allowed in publish's topic");
@@ -50,6 +50,25 @@ mqtt_filter_is_strict(struct str f)
 	return (true);
 }
 
+static char
+in_subject(char c)
+{
+	switch (c) {
+	case '/':
+		return ('.');
+	case '.':
+		return ('/');
+	case ' ':
+		return ('+');
+	case '+':
+		return ('*');
+	case '#':
+		return ('>');
+	default:
+		return (c);
+	}
+}
+
 struct str
 mqtt_to_subject(struct str topic, char *out)
 {
@@ -59,9 +78,9 @@ mqtt_to_subject(struct str topic, char *out)
 	for (size_t i = 0; i < topic.n; i++) {
 		char c = topic.p[i];
 
-		if (c == '.' || (c == '/' && level_is_empty))
+		if (c == '.' || c == ' ' || (c == '/' && level_is_empty))
 			out[n++] = '/';
-		out[n++] = (char)(c == '/' ? '.' : c == '.' ? '/' : c == '+' ? '*' : c == '#' ? '>' : c);
+		out[n++] = in_subject(c);
 		level_is_empty = c == '/';
 	}
 	if (level_is_empty)
@@ -79,9 +98,8 @@ mqtt_to_topic(struct str subject, char *out)
 			out[n++] = '/';
 		} else if (subject.p[i] != '/') {
 			out[n++] = subject.p[i];
-		} else if (i + 1 < subject.n && subject.p[i + 1] == '/') {
-			out[n++] = '.';
-			i++;
+		} else if (i + 1 < subject.n && (subject.p[i + 1] == '/' || subject.p[i + 1] == '+')) {
+			out[n++] = subject.p[++i] == '/' ? '.' : ' ';
 		}
 	}
 	return ((struct str){ out, n });

@@ -2,9 +2,10 @@
  * topic - MQTT topics as NATS subjects and back.
  *
  *	a/b <-> a.b	/a <-> /.a	a//b <-> a./.b	a.b <-> a//b	+ -> *	# -> >
+ *	a b <-> a/+b
  *
- * An empty level is the token "/".  Every topic survives the round trip; a subject with a lone
- * slash inside a token loses it.
+ * An empty level is the token "/".  Every topic survives the round trip; a subject with any other
+ * lone slash inside a token loses it.
  */
 #ifndef FRONT_MQTT_TOPIC_H
 #define FRONT_MQTT_TOPIC_H

@@ -134,8 +134,10 @@ mqtt_will_save(struct mqtt_session *s, json_t *record)
 {
 	const struct mqtt_will *will = s->device != NULL ? s->device->will : s->will;
 
-	s->will_stored = will != NULL && will->subject != NULL && mqtt_will_delay(will) > 0 &&
-	    s->expiry_s > 0;
+	s->will_stored = will != NULL && will->subject != NULL &&
+	    (s->device != NULL || s->will_claim == 0) &&
+	    ((mqtt_will_delay(will) > 0 && s->expiry_s > 0) ||
+		(s->device != NULL && s->device->v5 && mqtt_has_peers(s->tenant)));
 	if (!s->will_stored)
 		return (0);
 	return (json_object_set_new(record, "will", json_pack("{s:s, s:s*, s:i, s:o, s:o}",
@@ -147,10 +149,19 @@ mqtt_will_save(struct mqtt_session *s, json_t *record)
 }
 
 static bool
+has_blank(struct str subject)
+{
+	for (size_t i = 0; i < subject.n; i++)
+		if (strchr(" \t\r\n\f", subject.p[i]) != NULL)
+			return (true);
+	return (false);
+}
+
+static bool
 is_valid(const struct mqtt_publish *p, struct str subject)
 {
-	return (MQTT_QOS(p->flags) != 3 && mqtt_topic_fault(subject, false) == NULL &&
-	    subject_valid(subject) && !reserved_mqtt(subject) && !reserved_js(subject) &&
+	return (MQTT_QOS(p->flags) != 3 && subject.n > 0 && mqtt_is_text(subject) &&
+	    subject_valid(subject) && !has_blank(subject) && !reserved_mqtt(subject) && !reserved_js(subject) &&
 	    mqtt_properties_check(p->properties, MQTT_IN_WILL) == MQTT_OK);
 }
 

@@ -2,7 +2,8 @@
  * will - the message that is published when a device vanishes.
  *
  * It belongs to the device, and from the disconnect on to the session.  A Will with a delay is
- * also in the session's record, so that it survives a restart.
+ * also in the session's record, so that it survives a restart.  Among peers so is every 5.0 Will, which
+ * the server that takes the session over publishes.
  */
 #ifndef FRONT_MQTT_WILL_H
 #define FRONT_MQTT_WILL_H

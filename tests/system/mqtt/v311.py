@@ -83,7 +83,7 @@ def takeover(server):
 @test(config=config(rest="max_payload: 1024"))
 def bad_packets(server):
 	other = Device(server).subscribe("#")
-	for m in (*map(Message, ("a+b", "#", "a b", "", "a\r\nPING", "a\0", "\xc0\x80")), Message("a", qos=3),
+	for m in (*map(Message, ("a+b", "#", "a\tb", "", "a\r\nPING", "a\0", "\xc0\x80")), Message("a", qos=3),
 	          Message("a", qos=1, id=0), Message("a", "x" * 1000)):
 		d = Device(server)
 		d.offer(*m)

@@ -1,0 +1,346 @@
+#!/usr/bin/env python3
+"""What a session is owed, and in which order: across reconnects, restarts, moves and leaf connections."""
+
+import base64
+import os
+import signal
+
+from cluster_rig import cluster, hub_server, leaf_of
+from device import (
+	PUBACK,
+	PUBREC,
+	RECEIVE_MAXIMUM,
+	SESSION_EXPIRY,
+	SUBACK,
+	SUBSCRIBE,
+	Device,
+	Message,
+	api,
+	config,
+	consumers,
+	nats,
+	packet,
+	state,
+	string,
+	u16,
+	wait_empty,
+)
+
+# isort: split
+import claims
+from claims import page, reload
+from natsd import equal, main, test, true, wait_until
+
+PLAIN = config()
+LASTING = [(SESSION_EXPIRY, 1000)]
+OWN_DOMAIN = "jetstream { domain: leaf, store_dir: data }"
+
+
+def retain(server, count, payload="", qos=1):
+	d = Device(server)
+	for n in range(count):
+		d.offer(f"kept/{n}", f"{n}{payload}", qos, True, id=n + 1)
+	for _ in range(count):
+		d.take(PUBACK if qos == 1 else PUBREC)
+	for n in range(count if qos == 2 else 0):
+		d.release(n + 1)
+	d.leave()
+
+
+def restart(server):
+	server.finish()
+	server.start()
+
+
+def crash(server):
+	server.tolerant = True
+	os.kill(server.role("front"), signal.SIGKILL)
+	server.wait_log("natsd-front is back")
+
+
+def wait_saved(server, name, text):
+	def found():
+		m = api(server, "STREAM.MSG.GET.$MQTT_sess", {"last_by_subj": "$MQTT.sess.>"})["message"]
+		return text in base64.b64decode(m["data"]).decode()
+	wait_until(found, f"{text} in the record of {name}", every=0.02)
+
+
+def check_retained_deliveries(first, interrupt, qos):
+	"""Five are sent, and the rest waits."""
+	retain(first, 40, qos=qos)
+	d = Device(first, "d", v5=True, clean=False, properties=[*LASTING, (RECEIVE_MAXIMUM, 5)]).subscribe("kept/#", qos)
+	sent = [d.message() for _ in range(5)]
+	Device(first).publish("kept/39", "newer", 1)
+	d.link.close()
+	d = Device(interrupt(), "d", v5=True, clean=False, properties=LASTING)
+	got = [d.message() for _ in range(41)]
+	equal(got[:5], [m._replace(dup=True) for m in sent])
+	equal([m.payload for m in got], [*map(str, range(40)), "newer"])
+	d.silent()
+
+
+@test(config=PLAIN, natsd_only=True)
+def retained_deliveries_survive_a_reconnect(server):
+	check_retained_deliveries(server, lambda: server, 2)
+
+
+@test(config=PLAIN, natsd_only=True)
+def retained_deliveries_survive_a_restart(server):
+	check_retained_deliveries(server, lambda: restart(server) or server, 1)
+
+
+@test(config=PLAIN, natsd_only=True)
+def retained_deliveries_survive_a_crash_and_end(server):
+	retain(server, 30)
+	d = Device(server, "d", v5=True, clean=False, properties=[*LASTING, (RECEIVE_MAXIMUM, 5)]).subscribe("kept/#", 1)
+	wait_saved(server, "d", '"retained"')
+	crash(server)
+	d = Device(server, "d", v5=True, clean=False, properties=LASTING)
+	equal([d.expect().payload for _ in range(30)], [*map(str, range(30))])
+	d.leave()
+	restart(server)
+	Device(server, "d", v5=True, clean=False, properties=LASTING).silent()
+
+
+@test(server=False, natsd_only=True)
+def deliveries_follow_a_move():
+	with hub_server() as hub, leaf_of(hub) as leaf:
+		check_retained_deliveries(hub, lambda: wait_saved(hub, "d", '"left"') or leaf, 1)
+
+
+@test(config=config(rest="max_pending: 2MB"), natsd_only=True)
+def retained_messages_may_exceed_max_pending(server):
+	retain(server, 40, "x" * 200_000)
+	for qos in (0, 1):
+		d = Device(server, v5=True, properties=[(RECEIVE_MAXIMUM, 2)]).subscribe("kept/+", qos)
+		equal([d.expect().topic for _ in range(40)], [f"kept/{n}" for n in range(40)])
+	wait_empty(server, "rmsgs", "consumer_count")
+
+
+@test(config=config().replace("store_dir", "limits { default_max_consumers: 1 }, store_dir"), natsd_only=True)
+def retained_messages_need_no_consumer(server):
+	retain(server, 60)
+	api(server, "CONSUMER.CREATE.$MQTT_rmsgs.c", {"stream_name": "$MQTT_rmsgs", "config": {"durable_name": "c"}})
+	equal(len(Device(server).subscribe("kept/#").drain()), 60)
+
+
+@test(server=False, natsd_only=True)
+def many_retained_topics_keep_the_leaf_connection():
+	limit = "\nmax_payload: 4000"
+	with hub_server(rest=limit) as hub, leaf_of(hub, rest=limit) as leaf:
+		retain(hub, 1000)
+		link = page(hub, "leafz")["leafs"][0]["id"]
+		equal(len(Device(leaf).subscribe("kept/#").drain()), 1000)
+		equal(page(hub, "leafz")["leafs"][0]["id"], link)
+
+
+@test(config=PLAIN)
+def a_retained_value_overtakes_no_older_one(server):
+	sensor = Device(server)
+	for turn in range(10):
+		topic, panel = f"level/{turn}", Device(server)
+		sensor.publish(topic, "-1", 1, True)
+		panel.send(packet(SUBSCRIBE, u16(1) + string(topic) + b"\0"))
+		for n in range(100):
+			sensor.offer(topic, str(n), 0, True)
+		sensor.silent()
+		panel.take(SUBACK)
+		values = [int(m.payload) for m in panel.drain()]
+		equal((values, values[-1]), (sorted(values), 99))
+
+
+@test(config=config('ack_wait: "1h"'), natsd_only=True)
+def old_deliveries_precede_new_ones_after_a_restart(server):
+	d, other = Device(server, "d", clean=False).subscribe("t", 1), Device(server, "other", clean=False).subscribe("u", 1)
+	other.leave()
+	publisher = Device(server)
+	for n in range(5):
+		publisher.publish("t", str(n), 1)
+		d.message()
+		for _ in range(20 * n):
+			publisher.publish("u", "", 1)
+	restart(server)
+	Device(server).publish("t", "5", 1)
+	d = Device(server, "d", clean=False)
+	equal([d.expect().payload for _ in range(6)], list("012345"))
+
+
+@test(server=False, natsd_only=True)
+def the_will_of_a_takeover_comes_first():
+	def lamp(server):
+		d = Device(server, "lamp", v5=True, will=Message("lamp", "offline", 1, True))
+		d.publish("lamp", "online", 1, True)
+		return d
+
+	with hub_server() as hub, leaf_of(hub) as leaf:
+		panel, old = Device(hub).subscribe("lamp", 1), lamp(leaf)
+		panel.expect("lamp", "online")
+		os.kill(leaf.role("front"), signal.SIGSTOP)
+		try:
+			new = lamp(hub)
+		finally:
+			os.kill(leaf.role("front"), signal.SIGCONT)
+		old.closed(0x8e)
+		Device(leaf).publish("lamp", "end", 1)
+		equal([panel.expect().payload for _ in range(3)], ["offline", "online", "end"])
+		new.link.close()
+		panel.expect("lamp", "offline")
+
+
+@test(server=False, natsd_only=True)
+def a_will_is_published_once_in_a_cluster():
+	with cluster(None, None) as (a, b):
+		panel = Device(a).subscribe("will", 1)
+		Device(a, "d", v5=True, will=Message("will", "first", 1)).link.close()
+		panel.expect("will", "first")
+		Device(b, "d", v5=True, will=Message("will", "never", 1)).leave()
+		Device(b, "d").publish("will", "end", 1)
+		panel.expect("will", "end")
+
+
+@test(server=False, natsd_only=True)
+def a_shared_subscription_spans_domains():
+	def present(server):
+		return "$MQTT.share.jobs" in str(page(server, "leafz?subs=1"))
+
+	with hub_server() as hub, leaf_of(hub, "", OWN_DOMAIN) as leaf:
+		workers = [Device(s, v5=True).subscribe("$share/g/jobs", 1) for s in (hub, leaf)]
+		wait_until(lambda: present(hub) and present(leaf), "interest", every=0.02)
+		for server, worker in zip((hub, leaf), workers):
+			for n in range(10):
+				Device(server).publish("jobs", str(n), 1)
+				worker.expect("jobs", str(n))
+		for server, worker in zip((hub, leaf), workers):
+			wait_until(lambda s=server: state(s, "msgs")["last_seq"] == 20, "both copies", every=0.02)
+			wait_empty(server, "msgs")
+			worker.silent()
+		workers[0].leave()
+		wait_until(lambda: not present(leaf), "the end of the hub's member", every=0.02)
+		Device(hub).publish("jobs", "far", 1)
+		workers[1].expect("jobs", "far")
+
+
+@test(server=False, natsd_only=True)
+def a_denied_topic_does_not_reach_a_leaf_node():
+	users = """no_auth_user: all, authorization { users: [{user: all, password: p},
+		{user: leaf, password: p, permissions: {subscribe: {deny: t.secret}}}] }"""
+	with hub_server(rest=users) as hub, leaf_of(hub, login="leaf:p@") as leaf:
+		d, publisher = Device(leaf).subscribe("t/+", 1), Device(hub)
+		for topic in ("t/secret", "t/open"):
+			publisher.publish(topic, "x", 1)
+		d.expect("t/open")
+		wait_empty(hub, "msgs")
+
+
+@test(config=config(rest="no_auth_user: u, authorization { users: [{user: u, password: p}] }"))
+def a_user_reads_stored_messages_through_a_consumer(server):
+	d = Device(server)
+	api(server, "CONSUMER.CREATE.$MQTT_msgs.c", {"stream_name": "$MQTT_msgs", "config": {"durable_name": "c"}})
+	d.publish("t", "x", 1)
+	c = nats(server, "pull")
+	c.pub("$JS.API.CONSUMER.MSG.NEXT.$MQTT_msgs.c", "1", "pull")
+	equal(c.msg().subject, "$MQTT.msgs.t")
+
+
+@test(config=config('js_api_timeout: "1s"'), natsd_only=True)
+def orphaned_consumers_are_deleted(server):
+	for name in ("kept", "freed"):
+		Device(server, name, clean=False).subscribe(name, 2).leave()
+	api(server, "CONSUMER.CREATE.$MQTT_msgs.own", {"stream_name": "$MQTT_msgs", "config": {"durable_name": "own"}})
+	api(server, "STREAM.MSG.DELETE.$MQTT_sess", {"seq": state(server, "sess")["last_seq"]})
+	restart(server)
+	wait_until(lambda: [state(server, s)["consumer_count"] for s in ("msgs", "out")] == [2, 1], "the sweep", every=0.05)
+	equal({c["config"].get("filter_subject") for c in consumers(server)}, {None, "$MQTT.msgs.kept"})
+
+
+@test(config=PLAIN, natsd_only=True)
+def a_crash_during_subscribe_leaves_no_consumer(server):
+	d = Device(server)
+	js = server.role("js")
+	os.kill(js, signal.SIGSTOP)
+	try:
+		d.send(packet(SUBSCRIBE, u16(1) + string("t") + b"\1"))
+		with nats(server) as c:
+			c.flush()
+		server.tolerant = True
+		os.kill(server.role("front"), signal.SIGKILL)
+	finally:
+		os.kill(js, signal.SIGCONT)
+	server.wait_log("natsd-front is back")
+	wait_empty(server, "sess")
+	equal(consumers(server), [])
+
+
+def users(*names):
+	return config(rest=f"authorization {{ users: [{', '.join(f'{{user: {name}, password: p}}' for name in names)}] }}")
+
+
+@test(config=users("old", "new"), natsd_only=True)
+def the_session_of_a_removed_user_is_free(server):
+	Device(server, "d", clean=False, user="old").subscribe("t", 1).leave()
+	Device(server, user="new").publish("t", "x", 1)
+	Device(server, "d", clean=False, user="new", code=5)
+	reload(server, users("new"))
+	d = Device(server, "d", clean=False, user="new")
+	equal(d.present, 0)
+	d.silent()
+
+
+@test(config=config(rest=claims.config(claims.account(claims.A, limits=claims.JETSTREAM))), natsd_only=True)
+def the_session_of_a_revoked_user_is_free(server):
+	def login(key, code=0):
+		return Device(server, "d", clean=False, user="any", password=claims.user(claims.A, key=key, bearer_token=True), code=code)
+
+	def revoke(until, iat):
+		claims.push(server, claims.account(claims.A, limits=claims.JETSTREAM, revocations={claims.USER.public: until}, iat=iat))
+
+	login(claims.USER).leave()
+	revoke(claims.ISSUED - 1, claims.ISSUED + 1)
+	login(claims.OTHER_USER, 5)
+	revoke(claims.ISSUED, claims.ISSUED + 2)
+	equal(login(claims.OTHER_USER).present, 0)
+
+
+@test(config=PLAIN, natsd_only=True)
+def many_subscriptions_are_amendments(server):
+	d = Device(server, "d", v5=True, clean=False, properties=LASTING)
+	for n in range(100):
+		d.subscribe(f"devices/{n}/#", 1)
+	d.subscribe("devices/3/#", 0)
+	last = api(server, "STREAM.MSG.GET.$MQTT_sess", {"last_by_subj": "$MQTT.sess.>"})["message"]
+	true(len(last["data"]) < 1000, "a small last write")
+	crash(server)
+	for n in (3, 99):
+		Device(server).publish(f"devices/{n}", "x", 1)
+	d = Device(server, "d", v5=True, clean=False, properties=LASTING)
+	d.expect("devices/99", "x", 1)
+	d.silent()
+	equal((state(server, "msgs")["consumer_count"], state(server, "sess")["num_subjects"]), (198, 1))
+
+
+@test(config=PLAIN)
+def a_repeated_publish_is_staged_once(server):
+	d, c = Device(server), nats(server, "$MQTT.qos2.in.>")
+	for dup in (False, True, False):
+		d.offer("t", "x", 2, dup=dup)
+	for _ in range(3):
+		d.acked(PUBREC)
+	d.release()
+	equal(c.flush().count(b"HMSG"), 1)
+
+
+@test(config=PLAIN, natsd_only=True)
+def topics_may_have_spaces(server):
+	topics = ["zigbee2mqtt/Living Room", " a. b / ", "a/ /.  "]
+	c, d = nats(server, "zigbee2mqtt.*"), Device(server)
+	for topic in topics:
+		d.publish(topic, "x", 1, True)
+	equal(c.msg().subject, "zigbee2mqtt.Living/+Room")
+	for topic in topics:
+		d = Device(server, v5=True).subscribe(topic, 2)
+		d.expect(topic, "x", 1, True)
+		Device(server).publish(topic, "y", 2)
+		d.expect(topic, "y", 2)
+
+
+main()
