@@ -301,7 +301,7 @@ def acknowledgement_subjects_get_no_prefix(server):
 	_, out = both_ways(server, interest=["far"])
 	leaf = Client(page(server, "varz")["leaf"]["port"], {"headers": True})
 	leaf.send(f"LS+ $JS.ACK.s.>\r\nLMSG far {ACK} 0\r\n\r\n")
-	true(f"RMSG $G far {ACK} 0".encode() in out.until(ACK.encode() + b" 0"), "a plain reply subject")
+	equal(out.line().strip(), f"RMSG $G far {ACK} 0".encode())
 
 
 @alone(rest=TENANTS, natsd_only=True)
