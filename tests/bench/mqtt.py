@@ -21,6 +21,8 @@ PAYLOAD = 128
 BATCH = 400  # QoS 0 messages in one write; two batches are under way
 IN_FLIGHT = 100
 SESSIONS = 2000
+FILTERS = 2000
+RETAINED = 5000
 
 
 def packet(first, body):
@@ -84,8 +86,7 @@ class Broker(contextlib.ExitStack):
 		link.sendall(packet(0x10, string("MQTT") + bytes([4, 0 if qos else 2, 0, 0]) + string(name)))
 		expect(link, b"\x20\2\0\0")
 		if topic:
-			link.sendall(packet(0x82, b"\0\1" + string(topic) + bytes([qos])))
-			expect(link, b"\x90\3\0\1" + bytes([qos]))
+			subscribe(link, topic, qos)
 		return link
 
 
@@ -178,4 +179,53 @@ def idle(bench):
 	bench.table.row("idle persistent session, bytes", "%.0f", natsd, peer, "ratio<=0.10", peer and natsd <= peer / 10)
 
 
-ROWS = {"1:1": lambda bench: qos0(bench, 1), "1:100": lambda bench: qos0(bench, 100), "durable": qos1, "idle": idle}
+def subscribe(link, topic, qos):
+	link.sendall(packet(0x82, b"\0\1" + string(topic) + bytes([qos])))
+	expect(link, b"\x90\3\0\1" + bytes([qos]))
+
+
+def growth_once(kind):
+	"""CPU of a persistent session's last 200 of 2,000 SUBSCRIBEs against that of its first 200."""
+	with Broker(kind) as broker:
+		link, marks = broker.connect("s", "bench/first", 1), []
+		for n in range(FILTERS):
+			if n % 200 == 0:
+				marks.append(broker.server.cpu_ns())
+			subscribe(link, f"bench/{n}", 0)
+		return (broker.server.cpu_ns() - marks[-1]) / (marks[1] - marks[0])
+
+
+def growth(bench):
+	natsd, peer = medians(bench, bench.samples, growth_once)
+	bench.table.row(f"SUBSCRIBE {FILTERS} against the first, CPU", "%.2f", natsd, peer, "<=2", natsd <= 2)
+
+
+def retained_once(kind):
+	"""Milliseconds of CPU for each subscriber after the first, who fills nats-server's cache."""
+	def read_all(name):
+		link, left = broker.connect(name, "bench/+"), sum(map(len, packets))
+		while left > 0:
+			if not (got := link.recv(left)):
+				raise BenchError(f"{kind.name}: the subscriber was closed")
+			left -= len(got)
+
+	packets = [packet(0x31, string(f"bench/{n}") + b"x" * PAYLOAD) for n in range(RETAINED)]
+	with Broker(kind) as broker:
+		publisher = broker.connect("p")
+		publisher.sendall(b"".join(packets) + packet(0x33, string("end") + b"\0\1x"))
+		expect(publisher, b"\x40\2\0\1")
+		read_all("first")
+		before = broker.server.cpu_ns()
+		for n in range(10):
+			read_all(f"s{n}")
+		return (broker.server.cpu_ns() - before) / 10e6
+
+
+def retained(bench):
+	natsd, peer = medians(bench, bench.samples, retained_once)
+	bench.table.row(f"subscriber to {RETAINED} retained topics, CPU ms", "%.1f", natsd, peer, "ratio<=1",
+	                peer and natsd <= peer)
+
+
+ROWS = {"1:1": lambda bench: qos0(bench, 1), "1:100": lambda bench: qos0(bench, 100), "durable": qos1, "idle": idle,
+        "subscribe": growth, "retained": retained}
