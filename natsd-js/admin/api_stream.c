@@ -249,7 +249,6 @@ api_stream_info(struct api_call *c)
 	    subject_page_read(&page, c->rq, asked.subjects_filter, asked.offset, asked.deleted_details)) {
 		(void)api_write_page(c->j, page.total, asked.offset, page.total > 0 ? SUBJECTS_PAGE : 0);
 		stream_info_write(c->j, s, INFO_VERSIONS | INFO_DOMAIN | INFO_CLUSTER, &page);
-		subject_page_free(&page);
 		rc = 0;
 	}
 	arena_free(&memory);

@@ -123,7 +123,7 @@ request_lookup(struct request *rq, const struct str *subjects, unsigned n)
 {
 	if (rq->lookup == NULL) {
 		rq->lookup = must_alloc(sizeof(*rq->lookup));
-		rq->lookup->text = BUF_UNBOUNDED;
+		rq->lookup->text = rq->lookup->page = rq->lookup->key = BUF_UNBOUNDED;
 	}
 	if (rq->lookup->filter == NULL && rq->stream != NULL)
 		STEPS_UNIT(rq->lookup->filter = must_have(stream_filter_new(rq->stream->stored, subjects, n)));
@@ -137,6 +137,8 @@ request_drop_lookup(struct request *rq)
 		return;
 	STEPS_UNIT(stream_filter_free(rq->lookup->filter));
 	buf_free(&rq->lookup->text);
+	buf_free(&rq->lookup->page);
+	buf_free(&rq->lookup->key);
 	free(rq->lookup->seqs);
 	free(rq->lookup);
 	rq->lookup = NULL;

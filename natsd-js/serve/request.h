@@ -64,7 +64,8 @@ struct lookup {
 	int64_t sent, bytes;
 	uint64_t *seqs; /* allocated */
 	size_t count, at;
-	struct buf text;
+	struct buf text, page, key;
+	struct json_out json; /* into the page */
 	struct name_walk walk;
 };
 

@@ -162,11 +162,12 @@ put_row(void *arg, struct tree_node *node)
 	return (--out->left > 0);
 }
 
-enum store_result
-stream_subjects_page(struct stream_filter *f, uint64_t offset, uint64_t limit,
-    void (*fn)(void *, struct str, uint64_t), void *arg, uint64_t *total, struct err *err)
+static enum store_result
+put_page(struct stream_filter *f, uint64_t offset, struct str behind, struct output out, uint64_t *total,
+    struct err *err)
 {
 	struct page **at = page_get(f);
+	uint64_t limit = out.left;
 	enum store_result result;
 	struct steps_held held;
 	const struct tree *rows;
@@ -180,13 +181,29 @@ stream_subjects_page(struct stream_filter *f, uint64_t offset, uint64_t limit,
 	if (result == STORE_OK) {
 		rows = &((struct sorted *)f->rows)->rows;
 		*total = tree_count(rows);
+		if (behind.n > 0)
+			offset = tree_rank(rows, &behind, by_subject, true);
 		held = steps_hold();
 		if (limit > 0 && offset < *total)
-			(void)tree_each(rows, (size_t)offset, put_row, &(struct output){ fn, arg, limit });
+			(void)tree_each(rows, (size_t)offset, put_row, &out);
 		steps_release(held);
 	}
-	if (result == STORE_BUSY || (offset < *total && limit < *total - offset))
+	if (result == STORE_BUSY || (offset < *total && limit <= *total - offset))
 		return (filter_end(f, result, err));
 	page_free(at);
 	return (result);
+}
+
+enum store_result
+stream_subjects_page(struct stream_filter *f, uint64_t offset, uint64_t limit,
+    void (*fn)(void *, struct str, uint64_t), void *arg, uint64_t *total, struct err *err)
+{
+	return (put_page(f, offset, STR_NONE, (struct output){ fn, arg, limit }, total, err));
+}
+
+enum store_result
+stream_subjects_behind(struct stream_filter *f, struct str subject, uint64_t limit,
+    void (*fn)(void *, struct str, uint64_t), void *arg, uint64_t *total, struct err *err)
+{
+	return (put_page(f, 0, subject, (struct output){ fn, arg, limit }, total, err));
 }

@@ -482,8 +482,13 @@ enum store_result stream_subjects(struct stream_filter *, stream_subject_fn *, v
 /* stream_subjects_page - the subjects that match, sorted by their bytes: at most `limit`, after the first
  * `offset`.  *total, how many match, is set before fn is called.  Sliced, also outside a turn; fn is
  * called only by the call that returns STORE_OK.  The store keeps the listing for five seconds, for any
- * filter of the same subjects, unless the last page was asked for. */
+ * filter of the same subjects, unless a page came back short. */
 enum store_result stream_subjects_page(struct stream_filter *, uint64_t offset, uint64_t limit,
+    void (*fn)(void *, struct str subject, uint64_t messages), void *arg, uint64_t *total,
+    struct err *);
+
+/* stream_subjects_behind - the same, for the page that follows a subject, whatever has changed before it. */
+enum store_result stream_subjects_behind(struct stream_filter *, struct str subject, uint64_t limit,
     void (*fn)(void *, struct str subject, uint64_t messages), void *arg, uint64_t *total,
     struct err *);
 

@@ -8,12 +8,20 @@
 #include "natsd-js/stream/stream_info.h"
 
 #define LOST_SHOWN 10000u
+#define SUBJECTS_AT_ONCE 128u
+
+enum { STAGE_DELETED, STAGE_SUBJECTS };
 
 static void
 write_subject(void *arg, struct str subject, uint64_t messages)
 {
-	json_key_str(arg, subject);
-	json_u64(arg, messages);
+	struct lookup *l = arg;
+
+	json_key_str(&l->json, subject);
+	json_u64(&l->json, messages);
+	l->key.len = 0;
+	must(buf_add_str(&l->key, subject));
+	l->count++;
 }
 
 /* One slice.  A list that no reply can hold is not continued.  true: it is finished. */
@@ -51,22 +59,27 @@ list_deleted(struct stream *stored, struct lookup *l, size_t most)
 	return (true);
 }
 
+/* One slice.  true: the page is finished. */
 static bool
-list_subjects(struct subject_page *page, struct js_stream *s, struct stream_filter *f, int64_t offset)
+list_subjects(struct subject_page *page, struct js_stream *s, struct lookup *l, uint64_t offset)
 {
 	enum store_result r;
-	struct json_out j;
 	struct err err;
+	size_t end;
 
-	json_begin(&j, &page->counts, 0);
-	json_object_begin(&j);
-	r = stream_subjects_page(f, offset < 0 ? 0 : (uint64_t)offset, SUBJECTS_PAGE, write_subject,
-	    &j, &page->total, &err);
-	if (r != STORE_OK && r != STORE_BUSY)
-		log_error("stream " STREAM_FMT ": listing subjects: %s", STREAM_ARG(s), err.text);
-	json_object_end(&j);
-	must(json_end(&j));
-	return (r != STORE_BUSY);
+	do {
+		uint64_t most = SUBJECTS_PAGE - l->count < SUBJECTS_AT_ONCE ? SUBJECTS_PAGE - l->count : SUBJECTS_AT_ONCE;
+
+		end = l->count + (size_t)most;
+		r = l->count == 0 ? stream_subjects_page(l->filter, offset, most, write_subject, l, &page->total, &err) :
+		    stream_subjects_behind(l->filter, buf_str(&l->key), most, write_subject, l, &page->total, &err);
+		if (r == STORE_OK && (l->count < end || end == SUBJECTS_PAGE))
+			return (true);
+	} while (r == STORE_OK && !steps_spent());
+	if (r == STORE_OK || r == STORE_BUSY)
+		return (false);
+	log_error("stream " STREAM_FMT ": listing subjects: %s", STREAM_ARG(s), err.text);
+	return (true);
 }
 
 bool
@@ -74,26 +87,26 @@ subject_page_read(struct subject_page *page, struct request *rq, struct str filt
 {
 	struct lookup *l;
 
-	*page = (struct subject_page){ .counts = BUF_UNBOUNDED };
+	*page = (struct subject_page){ .total = 0 };
 	if (filter.n == 0 && !deleted)
 		return (true);
 	l = request_lookup(rq, &filter, filter.n > 0);
-	if (l->stage == 0 && (!deleted || list_deleted(rq->stream->stored, l, rq->js->reply.max)))
-		l->stage = 1;
-	if (l->stage == 0 || (filter.n > 0 && !list_subjects(page, rq->stream, l->filter, offset))) {
-		subject_page_free(page);
+	if (l->stage == STAGE_DELETED && (!deleted || list_deleted(rq->stream->stored, l, rq->js->reply.max))) {
+		l->stage = STAGE_SUBJECTS;
+		json_begin(&l->json, &l->page, 0);
+		json_object_begin(&l->json);
+	}
+	if (l->stage == STAGE_DELETED ||
+	    (filter.n > 0 && !list_subjects(page, rq->stream, l, offset < 0 ? 0 : (uint64_t)offset))) {
 		request_yield(rq, 0);
 		return (false);
 	}
+	json_object_end(&l->json);
+	must(json_end(&l->json));
+	page->counts = buf_str(&l->page);
 	if (deleted)
 		page->deleted = l->text.len == 0 ? STR("") : (struct str){ (const char *)l->text.data + 1, l->text.len - 1 };
 	return (true);
-}
-
-void
-subject_page_free(struct subject_page *page)
-{
-	buf_free(&page->counts);
 }
 
 static void
@@ -141,9 +154,9 @@ stream_info_write_counts(struct json_out *j, struct js_stream *s, const struct s
 	json_ku64(j, "last_seq", st.last_seq);
 	write_time(j, "last_ts", st.last_time);
 	json_ku64_oe(j, "num_subjects", st.subjects);
-	if (page != NULL && page->counts.len > strlen("{}")) {
+	if (page != NULL && page->counts.n > strlen("{}")) {
 		json_key(j, "subjects");
-		json_raw(j, buf_str(&page->counts));
+		json_raw(j, page->counts);
 	}
 	json_ku64_oe(j, "num_deleted", st.deleted);
 	if (page != NULL && page->deleted.n > 0) {

@@ -12,17 +12,16 @@ enum info_part {	   /* bits */
 
 #define SUBJECTS_PAGE 100000u
 
-/* The long parts of a stream's state. */
+/* The long parts of a stream's state, borrowed from the request. */
 struct subject_page {
 	uint64_t total;
-	struct buf counts;  /* a JSON object: one page of the subjects that match a filter, sorted */
-	struct str deleted; /* its deleted sequences with commas between them, borrowed; NULL: not asked for */
+	struct str counts;  /* a JSON object: one page of the subjects that match a filter, sorted */
+	struct str deleted; /* its deleted sequences with commas between them; NULL: not asked for */
 };
 
 /* subject_page_read - of the request's stream.  An empty filter matches none.  false: the request has
- * yielded, and there is nothing to free. */
+ * yielded. */
 bool subject_page_read(struct subject_page *, struct request *, struct str filter, int64_t offset, bool deleted);
-void subject_page_free(struct subject_page *);
 
 /* stream_info_write - the members from "config" to "ts".  stream_info_write_state - the member
  * "state" alone.  The stream is not offline; the page may be NULL. */

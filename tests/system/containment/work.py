@@ -5,6 +5,7 @@ In a build with kill points a turn has a small budget, and natsd-js aborts when 
 """
 
 import json
+import re
 
 from common import fetch, metric, page, restart_js
 
@@ -139,6 +140,20 @@ def deleted_sequences_are_listed(js):
 	js.store("s.first")
 	js.fill(20000)
 	equal(js.api("STREAM.INFO.S", {"deleted_details": True})["state"]["deleted"], list(range(2, 20001)))
+
+
+@scenario(settings(), natsd_only=True)
+def a_page_of_subjects_has_each_once_while_others_come_and_go(js):
+	fill(js, max_msgs=COUNT + 500)
+	js.store(*(f"s.-.{n}" for n in range(500)))
+	page_of = js.listen()
+	js.post("$JS.API.STREAM.INFO.S", {"subjects_filter": "s.>"}, reply=page_of.subject)
+	for n in range(300):
+		js.store(f"s.+.{n}")
+		js.api("STREAM.PURGE.S", {"filter": f"s.-.{n}"})
+	names = re.findall(r'"(s\.[^"]+)":1', page_of.next().text)
+	true(names == sorted(set(names)), "sorted, and none twice")
+	true({subject_of(seq) for seq in range(2, COUNT + 1)} <= set(names), "none is left out")
 
 
 @scenario(settings(), natsd_only=True)
