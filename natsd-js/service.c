@@ -207,6 +207,8 @@ service_stop(void *ctx, struct hub *h)
 {
 	struct service *s = ctx;
 
+	if (!KILLPOINT_BUILD) /* test builds search for leaks */
+		store_process_ends();
 	if (s->jetstream != NULL)
 		jetstream_close(s->jetstream, !hub_restarting(h));
 	s->jetstream = NULL;

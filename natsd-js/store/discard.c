@@ -6,6 +6,7 @@
 
 #include "common/base/steps.h"
 #include "natsd-js/store/discard.h"
+#include "natsd-js/store/store.h"
 
 struct discarded {
 	struct discarded *next;
@@ -22,13 +23,21 @@ free_slice(discard_fn *fn, void *state)
 	return (true);
 }
 
+static bool process_ends;
+
+void
+store_process_ends(void)
+{
+	process_ends = true;
+}
+
 void
 discard(struct discarded **list, discard_fn *fn, void *state, size_t state_bytes)
 {
 	struct steps_held held;
 	struct discarded *d;
 
-	if (free_slice(fn, state))
+	if (process_ends || free_slice(fn, state))
 		return;
 	if (list != NULL && (d = malloc(sizeof(*d) + state_bytes)) != NULL) {
 		d->next = *list;

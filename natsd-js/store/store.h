@@ -146,6 +146,9 @@ enum journal_ran store_run(struct store *);
 /* store_wait - until all that was submitted is done; STORE_ERROR when the journal fails. */
 enum store_result store_wait(struct store *, struct err *);
 
+/* store_process_ends - from now on large tables are not freed, which would only delay the exit. */
+void store_process_ends(void);
+
 /* store_is_full - it refuses messages until the disk has more free space. */
 bool store_is_full(const struct store *);
 
