@@ -90,6 +90,13 @@ void steps_take_checked(uint64_t n, const char *place);
 #endif
 #define steps_take_bytes(bytes) steps_take(1 + (bytes) / STEPS_BYTES)
 
+/* steps_take_time - for work whose cost cannot be counted, such as page faults.  Test builds stay without clocks. */
+#ifdef NATSD_KILLPOINTS
+#define steps_take_time(ns) ((void)(ns))
+#else
+#define steps_take_time(ns) steps_take((uint64_t)(ns) / 100)
+#endif
+
 /*
  * steps_hold, steps_release - the steps between them count like one steps_take(), and steps_spent()
  * is false meanwhile: for indivisible work that is made of several primitives.  Pairs may nest.

@@ -8,6 +8,7 @@
 #include "natsd-js/core/blame.h"
 #include "natsd-js/core/must.h"
 
+#define CONFIG_BYTES_PER_STEP 2u /* of reading it, and the assignment around it */
 #define EPHEMERAL_THRESHOLD (5 * NS_PER_S)
 
 /* ---- members ---- */
@@ -96,6 +97,7 @@ assignment_stream_config(const struct assignment *as, struct api_failure *why)
 {
 	struct stream_config *c = stream_config_read(as->config, true, why);
 
+	steps_take(as->config.n / CONFIG_BYTES_PER_STEP);
 	if (c == NULL || stream_config_check(c, &(struct stream_around){ .accepted = true, .find = find_none }, why) == 0)
 		return (c);
 	stream_config_free(c);
@@ -108,6 +110,7 @@ assignment_consumer_config(const struct assignment *as, struct api_failure *why)
 	struct buf request = BUF_UNBOUNDED;
 	struct consumer_config *c;
 
+	steps_take(as->config.n / CONFIG_BYTES_PER_STEP);
 	must(buf_addf(&request, "{\"config\":" STR_FMT "}", STR_ARG(as->config)));
 	c = consumer_config_read(buf_str(&request), true, why);
 	buf_free(&request);

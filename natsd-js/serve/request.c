@@ -197,6 +197,8 @@ request_may_start(struct request *rq)
 	    rq->stream->waits > 0 ||
 	    (rq->gate != NULL && !lane_has_room(rq->stream->lane, 0))))
 		return (false);
+	if ((rq->kind & REQUEST_INGEST) && rq->stream != NULL && stream_should_pause(rq->stream->stored))
+		return (false);
 	if (rq->stream == NULL && rq->account != NULL && rq->account->loading)
 		return (false);
 	return (request_needs_room(rq, request_size(rq)));

@@ -322,6 +322,7 @@ heap_settle(void)
 #ifdef __GLIBC__
 	(void)mallopt(M_MMAP_THRESHOLD, 256 << 10);
 	(void)mallopt(M_TRIM_THRESHOLD, 1 << 20);
+	(void)mallopt(M_MXFAST, 0); /* or one later call merges all freed subjects, for tens of milliseconds */
 #endif
 }
 

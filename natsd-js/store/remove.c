@@ -533,7 +533,7 @@ removal_part(void)
 {
 	uint64_t slice = steps_slice();
 
-	return (slice == 0 ? UINT32_MAX : PART_MESSAGES + slice / 32);
+	return (slice == 0 ? UINT32_MAX : PART_MESSAGES + slice / 128);
 }
 
 static enum store_result

@@ -27,8 +27,8 @@ is_behind(const struct store *store)
 }
 
 /* Sums that the index lacks may take a quarter of the subject cache; more while it fails. */
-bool
-stream_sums_wait(struct stream *s)
+static bool
+sums_reach(struct stream *s, unsigned quarters)
 {
 	size_t most = s->store->options.subject_cache / 4 / SUM_BYTES;
 	size_t unwritten = s->subjects.dirty + s->staged_count;
@@ -40,7 +40,20 @@ stream_sums_wait(struct stream *s)
 	if (s->store->sums == NULL || unwritten < most / 2)
 		return (false);
 	s->store->sums_full = true;
-	return (!s->store->cut_failed && !s->store->sums_failing && unwritten >= most);
+	return (!s->store->cut_failed && !s->store->sums_failing && unwritten >= most / 4 * quarters);
+}
+
+bool
+stream_sums_wait(struct stream *s)
+{
+	return (sums_reach(s, 4));
+}
+
+bool
+stream_should_pause(struct stream *s)
+{
+	return (sums_reach(s, 3) && (s->store->cutting || store_is_dirty(s->store)) &&
+	    !journal_error(s->store->journal, NULL));
 }
 
 bool

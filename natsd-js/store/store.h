@@ -149,6 +149,9 @@ enum store_result store_wait(struct store *, struct err *);
 /* store_process_ends - from now on large tables are not freed, which would only delay the exit. */
 void store_process_ends(void);
 
+/* stream_should_pause - its changes are about to use up the room of all streams, until the next checkpoint. */
+bool stream_should_pause(struct stream *);
+
 /* store_is_full - it refuses messages until the disk has more free space. */
 bool store_is_full(const struct store *);
 

@@ -262,6 +262,10 @@ on_timer(struct timer *timer)
 	const struct task *next;
 
 	js_stream_at_work(s, WORK_TIMER);
+	if (stream_should_pause(s->stored)) {
+		timer_set(&s->lane->background, timer, s->js->now + NS_PER_MS);
+		return;
+	}
 	while (advance(s) && js_stream_is_busy(s) && !steps_spent() && lane_has_room(s->lane, 0))
 		steps_take(TASK_STEPS);
 	if ((next = STAILQ_FIRST(&s->tasks)) != NULL)

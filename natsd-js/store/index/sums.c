@@ -11,6 +11,7 @@
 #include <xxhash.h>
 
 #include "common/base/cursor.h"
+#include "common/base/mono.h"
 #include "common/base/steps.h"
 #include "natsd-js/store/index/sums_priv.h"
 
@@ -462,6 +463,7 @@ sums_find(struct sums *s, uint64_t uid, struct str subject, struct sum *sum)
 	enum sums_result result = SUMS_OK;
 	struct str text;
 	MDB_val value = { .mv_size = 0 };
+	struct mono began = mono_now();
 	int error = mdb_txn_renew(s->reader);
 
 	steps_take(SEEK_STEPS + (s->seal == NULL ? 0 : SEAL_STEPS));
@@ -474,6 +476,7 @@ sums_find(struct sums *s, uint64_t uid, struct str subject, struct sum *sum)
 	else if (error != 0 || sums_value_read(s, &key, &value, sum, &text) != 0)
 		result = SUMS_ERROR;
 	mdb_txn_reset(s->reader);
+	steps_take_time(mono_diff_ns(mono_now(), began)); /* its pages may not be in memory */
 	return (result);
 }
 
