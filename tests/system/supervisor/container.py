@@ -11,7 +11,7 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
 from monitor.web import get
-from natsd import Skip, equal, main, read_text, seconds, test, true
+from natsd import Skip, equal, main, read_text, seconds, test
 from operate import Session, contains
 
 TOP = Path(__file__).resolve().parents[3]
@@ -46,10 +46,28 @@ def arguments_of_the_official_image(server):
 		contains(done.stdout + done.stderr, text)
 
 
+def image_users():
+	"""The user of each stage of the Containerfile; "" names the last, which is built by default."""
+	users, stage = {}, None
+	for words in map(str.split, read_text(TOP / "Containerfile").splitlines()):
+		if words[:1] == ["FROM"]:
+			stage = words[3] if len(words) > 2 else ""
+			users[stage] = users.get(words[1], "root")
+		elif words[:1] == ["USER"]:
+			users[stage] = words[1]
+	return users | {"": users[stage]}
+
+
+@test(server=False, natsd_only=True)
+def the_default_image_keeps_its_user():
+	"""Existing volumes belong to it, and with --cap-drop=ALL not even root could read them."""
+	equal(image_users()[""], "4222:4222")
+
+
 @test(config=CHART, start=False, http=True, natsd_only=True)
 def defaults_of_the_chart(server):
 	"""The chart names no user and no fsGroup, so the volume belongs to root."""
-	true("\nUSER " not in read_text(TOP / "Containerfile"), "the image's user cannot write that volume")
+	equal(image_users()["root"], "root", "the user of the chart's image")
 	if os.geteuid() != 0 or shutil.which("setpriv") is None:
 		raise Skip("needs root and setpriv")
 	Path(server.dir, "data/lost+found").mkdir(parents=True)
