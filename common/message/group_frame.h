@@ -112,6 +112,7 @@ enum group_option {
 	GROUP_PREFERRED = 8, /* it campaigns at once if the group never had a term */
 	GROUP_JOINING = 16,  /* not a member yet: a learner until the leader adds it */
 	GROUP_OBSERVER = 32,
+	GROUP_SUCCESSOR = 64, /* it replaces a member: the group has a log, and is not founded anew */
 };
 
 struct group_open {

@@ -320,12 +320,8 @@ static void
 changed(struct group *g)
 {
 	struct cluster *cl = OWNER_OF(g, struct cluster, meta);
-	const struct options *o = cl->js->options;
 	bool leading = g->leading && !cl->removed;
 
-	/* Servers that all replace members at once must not found a new, empty cluster. */
-	if (o->js_replaces && !o->js_extends && g->status.last > 0)
-		group_observe(g, false);
 	if (cl->replay_end == UINT64_MAX && g->known)
 		cl->replay_end = g->status.commit;
 	cl->recovered |= g->applied.index >= cl->replay_end;
@@ -446,7 +442,8 @@ meta_open(struct cluster *cl)
 	cl->meta.lane = cl->js->lanes[STORAGE_FILE];
 	group_open(&cl->meta, &(struct group_open){ .name = META_GROUP,
 	    .account = cl->js->system->name, .traffic_account = ACCOUNT_SYSTEM,
-	    .options = o->js_extends || o->js_replaces ? GROUP_OBSERVER : GROUP_PREFERRED,
+	    .options = (o->js_extends ? GROUP_OBSERVER : GROUP_PREFERRED) |
+		(o->js_replaces ? GROUP_SUCCESSOR : 0u),
 	    .size = (uint32_t)o->js_cluster_size, .peers = peer_text(cl->self, self) });
 }
 

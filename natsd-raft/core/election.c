@@ -53,6 +53,12 @@ election_leader_lost(struct raft *g)
 
 /* ---- asking ---- */
 
+bool
+raft_awaits_log(const struct raft *g)
+{
+	return (g->mode.successor && g->log.last.index == 0);
+}
+
 /* Until its removal is committed, a server may be the only one whose log can win. */
 static bool
 may_campaign(const struct raft *g)
@@ -60,7 +66,7 @@ may_campaign(const struct raft *g)
 	struct wire_members committed;
 
 	if (g->mode.observer || g->diverged || g->log.last.index < g->floor ||
-	    g->term >= WIRE_NUMBER_MAX)
+	    g->term >= WIRE_NUMBER_MAX || raft_awaits_log(g))
 		return (false);
 	if (g->self->member || members_incomplete(g))
 		return (true);
@@ -293,6 +299,8 @@ election_ballot(struct raft *g, const struct raft_message *m)
 	struct wire_ballot b;
 
 	if (wire_ballot_decode(m->payload, &b) != 0 || b.candidate == g->host->id)
+		return;
+	if (raft_awaits_log(g) && b.last.index == 0)
 		return;
 	if (wire_reply_is(m->reply, CHANNEL_PRE_VOTE))
 		v.flags = grant_pre_vote(g, &b) ? VOTE_PRE | VOTE_GRANTED : VOTE_PRE;

@@ -121,6 +121,7 @@ enum raft_role { RAFT_FOLLOWER, RAFT_CANDIDATE, RAFT_LEADER };
 struct raft_mode {
 	bool open;	/* any server that answers is made a member: the meta group */
 	bool observer;	/* votes and stores, but does not campaign */
+	bool successor; /* the group has a log somewhere: an empty one gets no vote, not even our own */
 	uint32_t account; /* of its messages */
 };
 
@@ -208,6 +209,9 @@ void raft_host_leave(struct raft_host *, bool returning);
 uint64_t raft_key(struct str name);
 struct raft *raft_new(struct raft_host *, struct str name, void *owner);
 void raft_free(struct raft *); /* sends and writes nothing; NULL is fine */
+
+/* raft_awaits_log - a successor that has not yet received any of its group's log. */
+bool raft_awaits_log(const struct raft *);
 
 /* raft_create - an empty log.  doubt: the group may have existed on this server before. */
 void raft_create(struct raft *, const struct wire_members *, bool doubt);

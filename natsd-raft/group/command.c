@@ -53,7 +53,8 @@ static void
 run(struct groups *gs, struct group *g, const struct group_open *o)
 {
 	struct raft_mode mode = { .open = (o->options & GROUP_MANAGED) == 0,
-		.observer = g->observer || gs->standing_by, .account = o->traffic_account };
+		.observer = g->observer || gs->standing_by,
+		.successor = (o->options & GROUP_SUCCESSOR) != 0, .account = o->traffic_account };
 
 	if (g->raft->started && g->raft->mode.account != mode.account)
 		groups_unlisten(gs, g);

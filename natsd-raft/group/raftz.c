@@ -78,7 +78,7 @@ put_group(struct json_out *j, struct groups *gs, const struct group *g)
 	json_kstr(j, "state", str_of(roles[r->role]));
 	json_ku64(j, "size", r->size);
 	json_ku64(j, "quorum_needed", raft_quorum(r));
-	json_kbool_oe(j, "observer", r->mode.observer);
+	json_kbool_oe(j, "observer", r->mode.observer || raft_awaits_log(r));
 	json_kbool_oe(j, "paused", g->unconsumed >= GROUP_WINDOW_BYTES);
 	json_ku64(j, "committed", raft_applicable(r));
 	json_ku64(j, "applied", g->delivered);

@@ -95,6 +95,22 @@ def members_that_switch_together_do_not_found_an_empty_cluster():
 
 
 @case
+def a_member_without_streams_does_not_found_an_empty_cluster():
+	"""Nothing on the volume of n0 says that the cluster has streams, so it asks the others for their votes."""
+	with Cluster() as c:
+		for node in c.servers:
+			put_old_volume(node, without="ONE")
+		shutil.rmtree(c.servers[0].data / "jetstream/A")
+		c.start(*c.servers)
+		for node in c.servers:
+			becomes(lambda node=node: c.is_linked(node), True)
+		until = time.monotonic() + 3  # an election takes a fraction of that
+		while time.monotonic() < until:
+			equal([page(node, "raftz").get("SYS", {}).get(META, {}).get("leader") for node in c.servers], [None] * 3)
+			time.sleep(0.1)
+
+
+@case
 def a_member_s_store_needs_a_flag_to_stand_alone():
 	with Cluster() as c:
 		node = c.servers[2]
