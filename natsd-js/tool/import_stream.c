@@ -254,6 +254,40 @@ load_messages(struct source *s, const char *folder, struct err *err)
 
 /* ---- consumers and batches ---- */
 
+/* The floor lies just below the first delivery that awaits its acknowledgement. */
+static void
+raise_floor(struct saved_state *state)
+{
+	const struct saved_delivery *d = state->list, *end = d + state->count;
+
+	while (d < end && !d->pending)
+		d++;
+	if (d == end)
+		state->ack_floor = state->delivered;
+	else if (d->consumer_seq > state->ack_floor.consumer_seq && d->stream_seq > 0)
+		state->ack_floor = (struct saved_position){ d->consumer_seq - 1, d->stream_seq - 1 };
+}
+
+/* o.dat may list deliveries of removed messages, which would count against max_ack_pending. */
+static void
+drop_removed_deliveries(struct saved_state *state, struct stream *stream)
+{
+	struct store_message m;
+	bool dropped = false;
+	struct err ignored;
+	size_t kept = 0;
+
+	for (size_t i = 0; i < state->count; i++) {
+		if (stream_load(stream, state->list[i].stream_seq, &m, &ignored) == STORE_NONE)
+			dropped |= state->list[i].pending;
+		else
+			state->list[kept++] = state->list[i];
+	}
+	state->count = kept;
+	if (dropped)
+		raise_floor(state);
+}
+
 static int
 load_consumer(struct source *s, const char *folder, const char *name, struct saved_consumer *c,
     struct err *err)
@@ -269,6 +303,7 @@ load_consumer(struct source *s, const char *folder, const char *name, struct sav
 	} else if (saved_consumer_read_state(c, buf_str(&s->file), err) != 0) {
 		return (-1);
 	}
+	drop_removed_deliveries(&c->state, restore_stream(s->loader.restore));
 	if (c->config->num_replicas > 1)
 		c->config->num_replicas = 0;
 	return (loader_store_consumer(&s->loader, c, err));

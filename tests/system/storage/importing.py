@@ -7,6 +7,7 @@ import struct
 import subprocess
 import sys
 import tarfile
+import time
 from pathlib import Path
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
@@ -151,6 +152,21 @@ def a_schedule_keeps_its_next_time():
 		with JetStream(server) as js:
 			wait_until(lambda: js.state("PLANS")["last_seq"] > stored, "a scheduled message")
 			equal(sorted(js.state("PLANS", subjects_filter="PLANS.run.>")["subjects"]), ["PLANS.run.far", "PLANS.run.past"])
+
+
+@test(server=False, natsd_only=True)
+def deliveries_of_removed_messages_are_dropped():
+	"""In DELETED, message 3 was purged and 9 deleted, but 11 is there."""
+	with file_server(start=False) as server:
+		unpack("history-2.15-plain", server.dir)
+		top, now = store_of(server).parent, varint(2 * int(time.time()))
+		pending = b"".join(bytes([seq, number, 0]) for number, seq in enumerate((3, 9, 11), 1))
+		(top / "jetstream/$G/streams/DELETED/obs/busy/o.dat").write_bytes(bytes([22, 2, 0, 0, 3, 11, 3]) + now + pending + b"\0")
+		run_import(0, top)
+		server.start()
+		with JetStream(server) as js:
+			info = js.must("CONSUMER.INFO.DELETED.busy")
+			equal((info["num_ack_pending"], info["ack_floor"]["stream_seq"]), (1, 10))
 
 
 @test(server=False, natsd_only=True)
