@@ -303,7 +303,8 @@ source_on_timer(struct timer *t)
 		break;
 	case SOURCE_WAITING:
 		src->api_level = src->mirror ? LEVEL_SOURCING : LEVEL_IDENTITY;
-		if (s->waits > 0)
+		/* Until the front has our subscriptions, a request to a local origin is lost. */
+		if (s->waits > 0 || !s->js->announced)
 			timer_set(&s->lane->timers, t, s->js->now + BUSY_RETRY_NS);
 		else if (!s->config->sealed && !s->standby)
 			ask(src);

@@ -4,6 +4,7 @@
 import hashlib
 import re
 import string
+import time
 
 from harness import SECOND, STORAGES, becomes, code, has, scenario, seqs, settings
 from monitor.web import page
@@ -276,6 +277,21 @@ def restart_copies_nothing_twice(js):
 		for name in "MA":
 			becomes(lambda name=name: js.texts(name), js.texts()[0 if first == 5 else first:])
 			js.api("STREAM.PURGE." + name)
+
+
+@scenario(settings(), natsd_only=True)
+def first_request_after_a_start_is_not_lost(js):
+	"""A lost one is repeated after 5 s.  A slow machine may take as long, but then it answers us few times."""
+	js.stream()
+	js.stream("M", mirror=ORIGIN)
+	for messages in range(1, 9):
+		js.restart()
+		js.store("s.a")
+		began, polls = time.monotonic(), 0
+		while js.state("M")["messages"] < messages:
+			polls += 1
+			true(polls < 200 or time.monotonic() - began < 4, "the mirror waits for a reply that cannot come")
+			time.sleep(0.005)
 
 
 @scenario(settings("domain: hub", "feature_flags { js_api_reply_v2: true }"))
