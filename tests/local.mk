@@ -25,7 +25,8 @@ SANITIZED_WORD = yes
 else
 SANITIZED_WORD = no
 endif
-HOUSE_TESTS = tests/check-hardening tests/check-tidy tests/check-options tests/check-conformance tests/check-mutants
+HOUSE_TESTS = tests/check-configure tests/check-hardening \
+	tests/check-tidy tests/check-options tests/check-conformance tests/check-mutants
 if !SANITIZED
 TESTS += $(HOUSE_TESTS)
 endif
