@@ -98,7 +98,10 @@ static int
 posix_push(struct disk *disk, int handle)
 {
 	(void)disk;
-	return (sync_file_range(handle, 0, 0, SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE));
+	if (sync_file_range(handle, 0, 0, SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE) == 0)
+		return (0);
+	/* The call is a hint that a kernel or sandbox may lack.  An I/O error is reported only once. */
+	return (errno == ENOSYS || errno == EPERM || errno == EINVAL || errno == EOPNOTSUPP ? 0 : -1);
 }
 #else
 #define posix_push NULL
