@@ -215,7 +215,7 @@ try_open(struct sums *s, const char *folder, const struct coding_keys *keys, boo
 	if (error == 0)
 		error = mdb_env_set_maxdbs(s->env, 1);
 	if (error == 0)
-		error = mdb_env_open(s->env, folder, SUMS_WRITER_FLAGS, 0600);
+		error = mdb_env_open(s->env, folder, SUMS_WRITER_FLAGS | MDB_NOLOCK, 0600);
 	if (error != 0)
 		return (failed(err, "open", error));
 	snprintf(path, sizeof(path), "%s/data.mdb", folder);
@@ -243,7 +243,7 @@ try_open(struct sums *s, const char *folder, const struct coding_keys *keys, boo
 		error = mdb_txn_begin(s->env, NULL, MDB_RDONLY, &s->reader);
 	if (error != 0)
 		return (failed(err, "open its table", error));
-	mdb_txn_reset(s->reader);
+	s->reader_error = 0;
 	return (0);
 }
 
@@ -273,8 +273,6 @@ set_aside(const char *folder)
 	snprintf(from, sizeof(from), "%s/data.mdb", folder);
 	snprintf(to, sizeof(to), "%s.damaged", from);
 	(void)rename(from, to);
-	snprintf(from, sizeof(from), "%s/lock.mdb", folder);
-	(void)remove(from);
 }
 
 /* Nobody is to read it any more. */
@@ -323,8 +321,8 @@ sums_worn(struct sums *s)
 
 	if (s->env == NULL || s->seals >= SEALS_MAX)
 		return (true);
-	error = mdb_txn_renew(s->reader);
-	mdb_txn_reset(s->reader);
+	error = sums_read_begin(s);
+	sums_read_end(s);
 	return (error == MDB_PANIC);
 }
 
@@ -347,6 +345,7 @@ sums_close(struct sums *s)
 	env_close(s);
 	sums_good(s);
 	pthread_mutex_destroy(&s->lock);
+	pthread_mutex_destroy(&s->reading);
 	pthread_mutex_destroy(&s->writing);
 	free(s);
 }
@@ -387,6 +386,28 @@ sums_runs_see(struct sums *s)
 /* ---- reading ---- */
 
 int
+sums_read_begin(struct sums *s)
+{
+	pthread_mutex_lock(&s->reading);
+	return (s->reader == NULL ? EINVAL : s->reader_error);
+}
+
+void
+sums_read_end(struct sums *s)
+{
+	pthread_mutex_unlock(&s->reading);
+}
+
+void
+sums_reader_move(struct sums *s)
+{
+	pthread_mutex_lock(&s->reading);
+	mdb_txn_reset(s->reader);
+	s->reader_error = mdb_txn_renew(s->reader);
+	pthread_mutex_unlock(&s->reading);
+}
+
+int
 sums_point_read(const MDB_val *key, const MDB_val *value, struct sums_point *p, uint64_t *since)
 {
 	struct rd in = rd_of(value->mv_data, value->mv_size);
@@ -421,9 +442,9 @@ sums_point(struct sums *s, uint64_t uid, struct sums_point *p)
 	enum sums_result result = SUMS_ERROR;
 	uint64_t since;
 
-	if (mdb_txn_renew(s->reader) == 0)
+	if (sums_read_begin(s) == 0)
 		result = point_get(s, uid, p, &since);
-	mdb_txn_reset(s->reader);
+	sums_read_end(s);
 	return (result);
 }
 
@@ -464,7 +485,7 @@ sums_find(struct sums *s, uint64_t uid, struct str subject, struct sum *sum)
 	struct str text;
 	MDB_val value = { .mv_size = 0 };
 	struct mono began = mono_now();
-	int error = mdb_txn_renew(s->reader);
+	int error = sums_read_begin(s);
 
 	steps_take(SEEK_STEPS + (s->seal == NULL ? 0 : SEAL_STEPS));
 	if (error == 0)
@@ -475,7 +496,7 @@ sums_find(struct sums *s, uint64_t uid, struct str subject, struct sum *sum)
 		result = SUMS_NONE;
 	else if (error != 0 || sums_value_read(s, &key, &value, sum, &text) != 0)
 		result = SUMS_ERROR;
-	mdb_txn_reset(s->reader);
+	sums_read_end(s);
 	steps_take_time(mono_diff_ns(mono_now(), began)); /* its pages may not be in memory */
 	return (result);
 }
@@ -546,7 +567,7 @@ sums_each_from(struct sums *s, uint64_t uid, struct str prefix, struct sums_curs
 
 	cursor->ended = true;
 	steps_take(2 * SEEK_STEPS);
-	if (mdb_txn_renew(s->reader) == 0)
+	if (sums_read_begin(s) == 0)
 		result = point_get(s, uid, &p, &since);
 	if (result == SUMS_OK) {
 		runs = sums_runs_see(s);
@@ -559,7 +580,7 @@ sums_each_from(struct sums *s, uint64_t uid, struct str prefix, struct sums_curs
 		result = each(s, &m, cursor, fn, arg);
 		merge_end(&m);
 	}
-	mdb_txn_reset(s->reader);
+	sums_read_end(s);
 	return (result == SUMS_NONE ? SUMS_OK : result);
 }
 
@@ -567,6 +588,7 @@ struct sums *
 sums_open(const char *folder, const struct coding_keys *keys, size_t memory, struct err *err)
 {
 	struct sums *s = calloc(1, sizeof(*s));
+	pthread_mutexattr_t recursive;
 	bool other = false;
 
 	if (s == NULL) {
@@ -582,6 +604,10 @@ sums_open(const char *folder, const struct coding_keys *keys, size_t memory, str
 	s->memory = memory;
 	pthread_mutex_init(&s->lock, NULL);
 	pthread_mutex_init(&s->writing, NULL);
+	pthread_mutexattr_init(&recursive);
+	pthread_mutexattr_settype(&recursive, PTHREAD_MUTEX_RECURSIVE);
+	pthread_mutex_init(&s->reading, &recursive);
+	pthread_mutexattr_destroy(&recursive);
 	if (deaths_count(s, folder) == SUMS_DEATHS)
 		set_aside(folder);
 	if (try_open(s, folder, keys, &other, err) == 0)

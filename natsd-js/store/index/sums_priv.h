@@ -54,7 +54,13 @@ struct sums {
 	_Atomic uint64_t seals; /* values sealed with its key, ever */
 	uint8_t open[VALUE_MAX]; /* the value that was read last */
 	size_t page;		 /* bytes of one */
-	MDB_txn *reader; /* the owner's, reset between two look-ups */
+	/*
+	 * LMDB's lock file is written through a mapping, which raises SIGBUS on a full disk, so it is not
+	 * used.  LMDB then preserves only the latest snapshot: each commit moves the one reader there.
+	 */
+	pthread_mutex_t reading; /* of the next two; recursive */
+	MDB_txn *reader;
+	int reader_error; /* of LMDB, when it was last moved */
 	char folder[RUN_PATH - 32];
 	size_t memory; /* that the table of a run may take while it is made */
 	char deaths[RUN_PATH]; /* path of the file that counts them; empty: this life is good */
@@ -74,8 +80,9 @@ struct sums {
 	unsigned seen_version;
 
 	/* sums_verify.c */
-	MDB_txn *walk; /* NULL: none */
-	uint64_t walk_uid, walk_seen;
+	uint64_t walk_uid, walk_seen; /* uid 0: there is no walk */
+	struct buf walk_fresh;	      /* a copy of the fresh keys of the stream */
+	struct sums_pair *walk_pairs; /* in that */
 	uint8_t walk_prefix[9];
 	struct sums_set walk_runs;
 	struct sums_merge walk_merge;
@@ -93,6 +100,11 @@ size_t sums_key_begin(uint8_t *key, uint64_t uid, enum sums_tag);
 uint64_t sums_check(const MDB_val *key, const void *value, size_t n);
 int sums_value_read(struct sums *, const MDB_val *key, const MDB_val *value, struct sum *, struct str *text);
 int sums_point_read(const MDB_val *key, const MDB_val *value, struct sums_point *, uint64_t *since);
+/* sums_read_begin - 0: `reader` may be used; else an error of LMDB.  sums_read_end - in either case.
+ * sums_reader_move - after each commit, before the next transaction that writes. */
+int sums_read_begin(struct sums *);
+void sums_read_end(struct sums *);
+void sums_reader_move(struct sums *);
 /* sums_runs_see - the owner's view of them; not before its txn began: what was in `fresh` then, and is not any
  * more, is in one of them. */
 const struct sums_set *sums_runs_see(struct sums *);

@@ -51,6 +51,7 @@ commit(struct sums *s, MDB_txn *txn)
 
 	if (error == 0)
 		run_lengthen(s->env);
+	sums_reader_move(s);
 	return (error);
 }
 
