@@ -547,6 +547,7 @@ batch_commit(struct journal *j, struct err *err)
 	j->active->last = j->number = head.number;
 	j->last_records = head.records;
 	j->at += journal_pad(head.bytes, JOURNAL_SECTOR);
+	j->written += journal_pad(head.bytes, JOURNAL_SECTOR);
 	j->record_link = link;
 	j->commit_link = head.check;
 	j->released_said = head.released;
@@ -604,6 +605,33 @@ interval_is_over(const struct journal *j)
 	    mono_now().ns - j->synced_ns >= j->options.interval_ns);
 }
 
+/* The commits that no writer needs are released. */
+static void
+release_unneeded(struct journal *j)
+{
+	uint64_t least = journal_synced(j), needs, now = atomic_load(&j->released);
+
+	for (const struct journal_writer *o = j->writers; o != NULL; o = o->next) {
+		needs = atomic_load(&o->needs);
+		least = needs < least ? needs : least;
+	}
+	while (least > now && !atomic_compare_exchange_weak(&j->released, &now, least))
+		;
+}
+
+/* true: a commit has to say what is released. */
+static bool
+trim(struct journal *j)
+{
+	bool quiet = j->written < j->options.first_bytes;
+
+	j->written = 0;
+	if (!quiet || j->writers == NULL || atomic_load(&j->failed) || !segment_shrink(j))
+		return (false);
+	release_unneeded(j);
+	return (atomic_load(&j->released) > j->released_said);
+}
+
 enum journal_ran
 journal_run(struct journal *j)
 {
@@ -618,6 +646,8 @@ journal_run(struct journal *j)
 		return (JOURNAL_FAILED);
 	if (atomic_load(&j->wipe) != j->wipe_seen)
 		segment_wipe_all(j);
+	if (atomic_load_explicit(&j->trim, memory_order_relaxed) && atomic_exchange(&j->trim, false))
+		mark |= trim(j);
 	if (j->batch_parts == 0) {
 		batch_collect(j);
 		batch_ahead(j);
@@ -655,16 +685,10 @@ void
 journal_release(struct journal_writer *w, uint64_t commit)
 {
 	struct journal *j = w->j;
-	uint64_t least = journal_synced(j), needs, now = atomic_load(&j->released);
 
-	assert(commit <= least);
+	assert(commit <= journal_synced(j));
 	atomic_store(&w->needs, needs_nothing_above(w, commit) ? NEEDS_NONE : commit);
-	for (const struct journal_writer *o = j->writers; o != NULL; o = o->next) {
-		needs = atomic_load(&o->needs);
-		least = needs < least ? needs : least;
-	}
-	while (least > now && !atomic_compare_exchange_weak(&j->released, &now, least))
-		;
+	release_unneeded(j);
 	/* Segments are free when a commit says so. */
 	if (journal_wiping(j))
 		journal_want_mark(j);
@@ -707,6 +731,13 @@ void
 journal_want_mark(struct journal *j)
 {
 	atomic_store(&j->mark, true);
+	journal_wake(j);
+}
+
+void
+journal_trim(struct journal *j)
+{
+	atomic_store(&j->trim, true);
 	journal_wake(j);
 }
 

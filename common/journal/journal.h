@@ -210,6 +210,8 @@ uint64_t journal_done_commit(const struct journal_writer *, uint64_t ticket);
  * journal_wiping - a wish is not done yet.
  * journal_want_mark - the next run writes an empty commit, so that the last one before it is known
  *	to be durable; at a clean stop.  After 100 ms of quiet the sync thread does so by itself.
+ * journal_trim - if less than the smallest segment was written since the last call, the journal goes
+ *	back to that size, and removes larger segments as they become free.
  * journal_error - false: all is well; true: commits fail, with the reason.
  */
 uint64_t journal_synced(const struct journal *);
@@ -218,6 +220,7 @@ uint64_t journal_wipe(struct journal *);
 uint64_t journal_wiped(const struct journal *);
 bool journal_wiping(const struct journal *);
 void journal_want_mark(struct journal *);
+void journal_trim(struct journal *);
 bool journal_error(struct journal *, struct err *);
 
 #endif

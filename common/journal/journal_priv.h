@@ -114,6 +114,8 @@ struct journal {
 	struct segment *segments; /* with room for at least options.segments */
 	unsigned segment_count;	  /* entries that are or were in use */
 	uint32_t size; /* of new segments: from first_bytes up to segment_bytes */
+	uint64_t written; /* bytes since the last journal_trim() */
+	bool shrinking;	  /* free segments above `size` are removed */
 	struct segment *active;
 	uint64_t at;	      /* where the next commit goes in it */
 	uint64_t record_link; /* check of the record before, in it */
@@ -136,7 +138,7 @@ struct journal {
 	uint64_t groups_taken;	 /* ... and that are in a batch, or done */
 	_Atomic uint64_t released, synced;
 	_Atomic unsigned free_segments;
-	_Atomic bool mark;
+	_Atomic bool mark, trim;
 	_Atomic uint64_t wipe, wiped; /* wishes: the last one; up to which all are done */
 	uint64_t wipe_seen;	      /* the last one that the segments know */
 	pthread_mutex_t error_lock; /* of error */
@@ -201,6 +203,8 @@ uint32_t segment_size_for(const struct journal *, uint64_t n);
 int segment_next(struct journal *, uint64_t first, uint64_t n, struct err *);
 /* segment_prepare - one is kept ready, filled with zeros; false: none was needed or possible. */
 bool segment_prepare(struct journal *);
+/* segment_shrink - to the smallest size.  true: a commit is needed before larger ones can go. */
+bool segment_shrink(struct journal *);
 /* segment_blank_fill - a file without a header gets its size and zeros.
  * segment_recycle - those that hold nothing above `released`, which is durable, are free. */
 int segment_blank_fill(struct journal *, struct segment *, struct err *);

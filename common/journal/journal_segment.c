@@ -277,6 +277,7 @@ segment_next(struct journal *j, uint64_t first, uint64_t n, struct err *err)
 	if (j->active != NULL && j->active->state == SEGMENT_ACTIVE) {
 		j->active->state = SEGMENT_FULL;
 		j->size = segment_size_for(j, (uint64_t)j->size + !j->no_room);
+		j->shrinking = false;
 	}
 	if (least < JOURNAL_SECTOR + n)
 		least = (uint32_t)(JOURNAL_SECTOR + n); /* for this commit alone */
@@ -358,18 +359,50 @@ segment_wipe_all(struct journal *j)
 	segment_wipe_free(j);
 }
 
-/* Those that were made for one large commit. */
+/* Those that were made for one large commit, or for more traffic than there is now. */
 static void
 forget_oversized(struct journal *j)
 {
+	uint64_t most = j->shrinking && !j->no_room ? j->size : j->options.segment_bytes;
+
 	for (struct segment *s = j->segments; s < j->segments + j->segment_count; s++)
-		if (s->state == SEGMENT_FREE && s->bytes > j->options.segment_bytes &&
+		if (s->state == SEGMENT_FREE && s->bytes > most &&
 		    s->bytes <= j->options.commit_bytes && s != j->active) {
 			s->state = SEGMENT_BROKEN;
 			s->last = 0;
 			segment_forget(j, s);
 			segment_count_free(j);
 		}
+}
+
+static unsigned
+count_segments(const struct journal *j, uint64_t least, uint64_t most, bool only_free)
+{
+	unsigned n = 0;
+
+	for (const struct segment *s = j->segments; s < j->segments + j->segment_count; s++)
+		n += s->bytes >= least && s->bytes <= most && (s->state == SEGMENT_FREE ||
+		    (!only_free && (s->state == SEGMENT_ACTIVE || s->state == SEGMENT_FULL)));
+	return (n);
+}
+
+bool
+segment_shrink(struct journal *j)
+{
+	uint32_t small = segment_size_for(j, 0);
+
+	if (j->no_room || count_segments(j, small + 1, j->options.commit_bytes, false) == 0)
+		return (false);
+	j->size = small;
+	j->shrinking = true;
+	forget_oversized(j);
+	/* The active one is left only for a file that exists. */
+	if (j->active != NULL && j->active->state == SEGMENT_ACTIVE && j->active->bytes > small &&
+	    j->active->last != 0 &&
+	    (count_segments(j, small, small, true) > 0 || segment_grow(j, NULL) != NULL))
+		j->active->state = SEGMENT_FULL;
+	segment_count_free(j);
+	return (!j->no_room);
 }
 
 void

@@ -34,7 +34,7 @@ wants_quiet_mark(const struct journal *j)
 static bool
 work_waits(struct journal *j)
 {
-	if (atomic_load(&j->stop) || atomic_load(&j->mark))
+	if (atomic_load(&j->stop) || atomic_load(&j->mark) || atomic_load(&j->trim))
 		return (true);
 	for (struct journal_writer *w = j->writers; w != NULL; w = w->next)
 		if (atomic_load(&w->submitted) > w->taken)
