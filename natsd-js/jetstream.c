@@ -23,8 +23,12 @@ open_lane(struct jetstream *js, enum storage storage, struct disk *disk, struct 
     void *outbox, struct err *err)
 {
 	size_t bytes = HUB_OUTBOX_BYTES / STORAGES;
+	uint64_t space;
 
+	if (disk_space(disk, DISK_ROOT, &space) == 0)
+		store_options_fit(&o, space);
 	o.scrub_ns = 3600 * NS_PER_S;
+	o.recount_at_open = 10000;
 	o.journal.commit_bytes = 96u << 20; /* an ordinary commit and the largest atomic batch */
 	o.journal.first_bytes = 256u << 10;
 	js->lanes[storage] =
@@ -45,6 +49,8 @@ open_memory(struct jetstream *js, const struct jetstream_storage *storage, struc
 	o.reserve = 1u << 20;
 	o.thread = false;
 	o.in_memory = true;
+	if (js->options->js_max_memory > 0)
+		store_options_fit(&o, (uint64_t)js->options->js_max_memory);
 	o.owners = storage->owners;
 	if (open_lane(js, STORAGE_MEMORY, storage->memory, o, storage->outbox, err) != 0)
 		return (err_wrap(err, "the store of memory streams"));

@@ -21,6 +21,12 @@ on_report(void *arg, bool damage, const char *text)
 }
 
 static void
+on_fault(void *arg, const char *text)
+{
+	on_report(arg, true, text);
+}
+
+static void
 on_failed_write(void *arg, uint64_t uid, uint64_t seq)
 {
 	struct lane_condition failed = { .uid = uid, .first = seq, .last = seq };
@@ -78,6 +84,7 @@ lane_open(struct hub *hub, unsigned index, struct disk *disk, struct store_optio
 	l->disk = disk;
 	options.journal.joint = owners > 1;
 	options.report = on_report;
+	options.fault = on_fault;
 	options.failed = on_failed_write;
 	options.opening = on_opening;
 	options.arg = l;
@@ -311,6 +318,8 @@ work_due(struct lane *l, int64_t now)
 	int64_t at = earlier_of(timers_next(&l->timers), timers_next(&l->background));
 	struct mono expiry;
 
+	if (store_has_slices(l->store))
+		at = earlier_of(at, now + NS_PER_MS);
 	if (!lane_has_room(l, 0))
 		return (l->first->in_flight.number != 0 ? TIMER_NEVER : now + NS_PER_MS);
 	if (l->failure == NULL && l->first->in_flight.number == 0 && store_wants_checkpoint(l->store))

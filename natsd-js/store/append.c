@@ -152,6 +152,10 @@ prepare(struct stream *s, const struct record *r, size_t n, bool large, struct b
 		return (store_no_memory(err));
 	if (s->sums_skip)
 		return (STORE_OK);
+	if (recount_is_deferred(s)) {
+		s->epoch++;
+		return (STORE_OK);
+	}
 	/* No append waits for the index, unless a reader needs its sum or the sums are not right. */
 	*sum = s->store->replaying || (!s->sums_doubtful && s->append_watchers == 0) ?
 	    stream_sum_later(s, r->subject) : stream_sum_get(s, r->subject);

@@ -108,6 +108,7 @@ block_free(struct store *store, struct block *b)
 	buf_free(&b->tail);
 	buf_free(&b->kept);
 	block_hash_drop(b);
+	block_deadlines_drop(b);
 	extent_free(b);
 	seqset_free(&b->fresh);
 	free(b->contents);

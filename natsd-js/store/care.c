@@ -13,8 +13,6 @@
 #define STEP_NS (100 * NS_PER_MS)
 #define SCRUB_STEPS (UINT64_C(3) * STEPS_SLICE)
 #define SPARSE_LEAST (64u << 10) /* smaller blocks are not written anew by themselves */
-#define MERGED_NUMBERS_MAX (1u << 22) /* sequences of neighbours that become one */
-#define MERGED_PART 4u /* of a block's size: what has more in it stays */
 
 /* The block behind the last one, blocks[*i]; NULL: a round is over, or the stream has no more. */
 static struct stream *
@@ -67,52 +65,6 @@ is_coded_otherwise(struct block *b)
 	return (result >= 0 && (result == 0 ? 0 : is) != wanted);
 }
 
-/* Bytes of its records that live, nearly. */
-static uint64_t
-live_bytes(const struct block *b)
-{
-	return (b->bytes + (uint64_t)b->live * (RECORD_HEAD / 2));
-}
-
-/* It may become one with its neighbours. */
-static bool
-is_little(const struct block *b)
-{
-	return (b->sealed && !b->is_new && !b->broken && b->flight == NULL && b->last >= b->first &&
-	    live_bytes(b) < b->stream->store->options.block_bytes / MERGED_PART);
-}
-
-/*
- * How many neighbours from `at` on become one block: 0, or at least 2.  What is read at once is no
- * more than a block, and the largest no more than half of it: a message is moved a few times, not
- * once for each that comes behind it.
- */
-static uint32_t
-little_run(const struct stream *s, uint32_t at, uint64_t *bytes)
-{
-	uint32_t block_bytes = s->store->options.block_bytes, count = 0;
-	uint64_t live = 0, most = 0, read = 0, one;
-	const struct block *b;
-
-	*bytes = 0;
-	for (uint32_t i = at; i < s->block_count; i++) {
-		b = s->blocks[i];
-		one = live_bytes(b);
-		read += b->len;
-		live += one;
-		if (!is_little(b) || read > block_bytes || live > block_bytes / 2 ||
-		    b->last - s->blocks[at]->first >= MERGED_NUMBERS_MAX ||
-		    (i > at && b->first <= s->blocks[i - 1]->last))
-			break;
-		most = one > most ? one : most;
-		if (i > at && live >= 2 * most) {
-			count = i - at + 1;
-			*bytes = read;
-		}
-	}
-	return (count);
-}
-
 static bool
 scrub_is_due(const struct block *b, int64_t now)
 {
@@ -150,7 +102,7 @@ care_for(struct stream *s, uint32_t at, uint64_t from, bool in_turn)
 {
 	struct block *b = s->blocks[at];
 	uint64_t bytes, len = b->len;
-	uint32_t count = little_run(s, at, &bytes);
+	uint32_t count = compaction_run(s, at, &bytes);
 
 	if (count > 0 && blocks_rewrite(s, at, count, NULL) == 0) {
 		stream_touch(s);
@@ -193,7 +145,8 @@ sums_care(struct store *store)
 		return;
 	store_report(store, false, "stream %016" PRIx64 ": its index is damaged, and made again",
 	    s->uid);
-	s->sums_doubtful = store->sums_damaged = true;
+	store->sums_damaged = true;
+	recount_request(s);
 }
 
 void

@@ -230,8 +230,8 @@ stream_landed(struct store *store, struct job *j)
 		s->failures = 0;
 		keep_done(s);
 		s->point_commit = store->cut_commit;
-		if (!s->offline)
-			s->fence[0] = '\0';
+		stream_unfence(s);
+		compaction_landed(s);
 		return;
 	}
 	/* What the state file holds is not known: it is written anew. */
@@ -456,14 +456,14 @@ space_begin(struct store *store, struct mono now)
 	if (j == NULL)
 		return;
 	j->space = (int)what;
-	j->space_bytes = store->space.size;
+	j->space_bytes = space_job_bytes(store, what);
 	aside_begin(store, j, 1);
 }
 
 /* ---- the API ---- */
 
-static bool
-has_files_to_delete(const struct store *store)
+bool
+store_has_files_to_delete(const struct store *store)
 {
 	for (const struct stream *s = store->dirty; s != NULL; s = s->next_dirty)
 		if (s->gone_count > 0)
@@ -491,6 +491,9 @@ wants(const struct store *store, struct mono now)
 		return (true);
 	if (!store_is_dirty(store))
 		return (false);
+	/* Its pass of compaction has begun, and may have emptied the write cache. */
+	if (store->compaction.cut > store->cuts_begun)
+		return (true);
 	if (keep_waits(store) + store->loose_bytes + store->large_heads >
 	    store->options.write_cache || store->sums_full || store->cut_wanted)
 		return (true);
@@ -498,7 +501,7 @@ wants(const struct store *store, struct mono now)
 		return (true);
 	/* Only a checkpoint frees the space of what was removed; any other one takes space. */
 	if (store_is_full(store) && mono_diff_ns(now, store->cut_at) >= FULL_MS * NS_PER_MS &&
-	    has_files_to_delete(store))
+	    store_has_files_to_delete(store))
 		return (true);
 	return (mono_diff_ns(now, store->cut_at) >= store->options.write_age_ns);
 }
@@ -522,6 +525,12 @@ store_wants_checkpoint(const struct store *store)
 	return (!store->cutting && wants(store, mono_now()));
 }
 
+bool
+store_has_slices(const struct store *store)
+{
+	return (store->recounting);
+}
+
 void
 store_tend(struct store *store, struct mono now)
 {
@@ -531,6 +540,7 @@ store_tend(struct store *store, struct mono now)
 	}
 	if (store->cutting)
 		cut_go_on(store, now);
+	store_watch_journal(store);
 	if (store->sums_fetched > SUMS_FETCHED_MAX)
 		store_sums_trim(store);
 	store_sums_tend(store);
@@ -540,6 +550,7 @@ store_tend(struct store *store, struct mono now)
 	store_known_trim(store);
 	store_spares_trim(store, now);
 	store_sums_catch_up(store);
+	recount_tend(store);
 	later_turn(store);
 	store_care(store, now);
 	space_begin(store, now);
@@ -554,7 +565,7 @@ store_turn(struct store *store, struct mono now)
 {
 	store_tend(store, now);
 	if (!store->cutting && wants(store, now) && !journal_error(store->journal, NULL) &&
-	    store_sums_stage(store)) {
+	    compaction_stage(store) && store_ids_stage(store) && store_sums_stage(store)) {
 		cut_begin(store, now);
 		cut_go_on(store, now);
 	}

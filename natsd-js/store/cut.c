@@ -202,7 +202,8 @@ cut_stream(struct stream *s, struct err *err)
 			b->tail = j->blocks[i].bytes;
 			j->blocks[i].bytes = BUF_INIT(0);
 		}
-		s->sums_doubtful = s->state_whole = true;
+		s->state_whole = true;
+		recount_request(s);
 		job_free(j);
 		err_set(err, "out of memory");
 		return (NULL);

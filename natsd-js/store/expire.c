@@ -2,7 +2,8 @@
  * Messages grow old: by the limit of their stream, or by what they say themselves.
  *
  * A block knows a time before which none of it expires, in its entry of the state file too; a stream
- * has one timer for the first of its blocks.  When that comes the block is looked through.
+ * has one timer for the first of its blocks.  The first time that a block is due its expiry times are
+ * read into a heap; from then on expiry costs by the messages that are due.
  */
 #include "config.h"
 
@@ -13,6 +14,7 @@
 #include "natsd-js/store/store_priv.h"
 
 #define SPACING_NS (250 * NS_PER_MS) /* between two looks at a stream */
+#define DEADLINES_MAX (4u << 20)     /* in the heaps of one owner; further blocks are read each time */
 
 void
 stream_expires(struct stream *s, int64_t when)
@@ -29,12 +31,32 @@ stream_expires(struct stream *s, int64_t when)
 }
 
 void
+block_deadlines_drop(struct block *b)
+{
+	b->stream->store->deadlines -= b->deadlines.count;
+	deadlines_free(&b->deadlines);
+}
+
+static int
+deadline_add(struct block *b, uint32_t number, int64_t at)
+{
+	if (deadlines_add(&b->deadlines, (struct deadline){ .at = at, .number = number }) != 0) {
+		block_deadlines_drop(b);
+		return (-1);
+	}
+	b->stream->store->deadlines++;
+	return (0);
+}
+
+void
 block_expires(struct block *b, int64_t expires)
 {
 	if (expires == STORE_NEVER) {
 		b->never = true;
 		return;
 	}
+	if (b->deadlines.heap != NULL)
+		(void)deadline_add(b, block_numbers(b) - 1, expires);
 	if (b->expires == 0 || expires < b->expires)
 		b->expires = expires;
 	stream_expires(b->stream, expires);
@@ -221,12 +243,6 @@ expire_by_age(struct expiring *x)
 	return (result);
 }
 
-struct due {
-	struct block *b;
-	int64_t now;
-	struct expiry *found;
-};
-
 static void
 due_next(struct expiry *e, int64_t when)
 {
@@ -234,46 +250,106 @@ due_next(struct expiry *e, int64_t when)
 		e->next = when;
 }
 
-static int
-due_record(void *arg, const struct record *r, uint32_t offset)
+static bool
+is_live(const struct block *b, uint32_t number)
 {
-	struct due *d = arg;
-	struct expiry *e = d->found;
-	struct block *b = d->b;
-	uint64_t *list;
+	return (number < block_numbers(b) && !block_dead(b, number));
+}
+
+static int
+deadline_record(void *arg, const struct record *r, uint32_t offset)
+{
+	struct block *b = arg;
 
 	(void)offset;
 	if (r->type != RECORD_MESSAGE || r->expires == 0 || r->expires == STORE_NEVER ||
-	    r->seq < b->first || r->seq > b->last ||
-	    block_dead(b, (uint32_t)(r->seq - b->first)))
+	    r->seq < b->first || r->seq > b->last || !is_live(b, (uint32_t)(r->seq - b->first)))
 		return (0);
-	if (r->expires > d->now) {
-		due_next(e, r->expires);
-		return (0);
-	}
+	return (deadline_add(b, (uint32_t)(r->seq - b->first), r->expires));
+}
+
+/* Afterwards the block has its heap, with a live message at the top, or no deadlines at all. */
+static enum store_result
+deadlines_prepare(struct block *b, struct err *err)
+{
+	struct deadlines *d = &b->deadlines;
+	enum store_result result = block_know(b, err);
+	uint32_t popped = 0;
+
+	if (result == STORE_OK && d->heap == NULL)
+		result = block_scan(b, deadline_record, b, NULL, err);
+	for (; result == STORE_OK && d->count > 0 && !is_live(b, d->heap[0].number); popped++)
+		deadlines_pop(d);
+	b->stream->store->deadlines -= popped;
+	steps_take(1 + popped);
+	if (result != STORE_OK)
+		block_deadlines_drop(b);
+	return (result);
+}
+
+static int
+due_add(struct expiry *e, uint64_t seq)
+{
 	if (e->count == e->room) {
-		list = reallocarray(e->list, e->room * 2 + 16, sizeof(*list));
+		uint64_t *list = reallocarray(e->list, e->room * 2 + 16, sizeof(*list));
+
 		if (list == NULL)
 			return (-1);
 		e->list = list;
 		e->room = e->room * 2 + 16;
 	}
-	e->list[e->count++] = r->seq;
+	e->list[e->count++] = seq;
 	return (0);
+}
+
+/* Visits the heap in preorder, and skips the subtrees that are not due.  -1: no memory. */
+static int
+due_collect(struct expiry *e, const struct block *b, int64_t now)
+{
+	const struct deadlines *d = &b->deadlines;
+	uint32_t i = 0;
+
+	for (;;) {
+		if (i < d->count && d->heap[i].at <= now) {
+			if (is_live(b, d->heap[i].number) && due_add(e, b->first + d->heap[i].number) != 0)
+				return (-1);
+			i = 2 * i + 1;
+			continue;
+		}
+		if (i < d->count)
+			due_next(e, d->heap[i].at);
+		while (i > 0 && i % 2 == 0) /* a right child: its parent is done */
+			i = (i - 1) / 2;
+		if (i++ == 0)
+			return (0);
+	}
+}
+
+static int
+by_sequence(const void *a, const void *b)
+{
+	const uint64_t *x = a, *y = b;
+
+	return ((*x > *y) - (*x < *y));
 }
 
 static enum store_result
 due_find(struct expiring *x, struct block *b)
 {
 	struct expiry *e = x->progress;
-	enum store_result result = block_know(b, x->err);
+	enum store_result result = deadlines_prepare(b, x->err);
 
 	e->at = e->count = 0;
 	e->next = 0;
 	e->block = b->number;
 	e->block_last = b->last;
-	if (result == STORE_OK)
-		result = block_scan(b, due_record, &(struct due){ b, x->now, e }, NULL, x->err);
+	if (result == STORE_OK && due_collect(e, b, x->now) != 0)
+		result = store_no_memory(x->err);
+	if (e->count > 1)
+		qsort(e->list, e->count, sizeof(*e->list), by_sequence);
+	steps_take(e->count);
+	if (e->next == 0 || x->stream->store->deadlines > DEADLINES_MAX)
+		block_deadlines_drop(b);
 	return (result);
 }
 

@@ -249,7 +249,7 @@ stream_last(struct stream *s, struct str subject, uint64_t upto, struct store_me
 		if (result == STORE_DAMAGED || (result == STORE_OK && str_eq(m->subject, subject)))
 			return (result);
 		/* An index that leads elsewhere is made again. */
-		s->sums_doubtful = true;
+		recount_request(s);
 	}
 	return (result == STORE_OK ? STORE_NONE : result);
 }

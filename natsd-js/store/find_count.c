@@ -420,8 +420,8 @@ stream_filtered(struct stream_filter *f, uint64_t seq, struct filter_state *st, 
 	if (f->literal && !f->tally.running && (result = count_literal(f, seq, st, err)) != STORE_NONE)
 		return (result);
 	do {
-		if (s->sums_doubtful && stream_sums_ready(s, err) != STORE_OK)
-			return (STORE_ERROR);
+		if (s->sums_doubtful && (result = stream_sums_ready(s, err)) != STORE_OK)
+			return (result);
 		(void)filter_begin(f);
 		result = tally_run(f, seq == 0 ? 1 : seq, st, err);
 	} while (f->epoch != s->epoch && result == STORE_OK && ++restarts < RESTARTS_MAX);

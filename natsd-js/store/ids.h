@@ -20,6 +20,7 @@
 #include <stdint.h>
 
 #include "common/base/buf.h"
+#include "common/base/buf.h"
 #include "common/base/cursor.h"
 #include "common/base/str.h"
 #include "natsd-js/store/discard.h"
@@ -69,6 +70,13 @@ struct ids_reading { /* how far the log has been read */
 	uint32_t listed; /* entries that are in no file */
 };
 
+struct ids_copy { /* the log, encoded for the file that replaces it */
+	enum { COPY_NONE, COPY_RUNNING, COPY_COMPLETE, COPY_FAILED } state;
+	struct id_file to;
+	struct buf bytes;
+	uint32_t from, offset; /* index of the file that is read, and the place in it */
+};
+
 struct ids {
 	size_t counted; /* bytes of the table that the store knows of */
 	int64_t window; /* ns; 0: none are kept; IDS_NOT_SAID */
@@ -87,6 +95,7 @@ struct ids {
 	uint32_t unlink_from; /* files from this number on up to the first may still be there */
 	bool changed; /* the state file says something else */
 	bool renew;   /* a file failed: what it should hold goes to another one */
+	struct ids_copy copy;
 	bool is_writing;
 	bool alone; /* and there will be no other file */
 	struct id_file writing; /* the last file, when what is on its way is in it */

@@ -38,7 +38,8 @@ go_behind(struct stream *s)
 		return;
 	store_report(s->store, true, "stream %016" PRIx64 ": its files know of commit %" PRIu64
 	    ", which the journal does not have", s->uid, s->point_commit);
-	s->state_whole = s->sums_doubtful = true;
+	s->state_whole = true;
+	recount_request(s);
 	stream_touch(s);
 	if (store_checkpoint(s->store, &err) != STORE_OK)
 		stream_offline(s, &err);

@@ -10,6 +10,8 @@ natsd_js_store_libstore_a_SOURCES = \
 	natsd-js/store/index.h natsd-js/store/index.c natsd-js/store/job.h natsd-js/store/job.c natsd-js/store/job_stream.c \
 	natsd-js/store/keep.h natsd-js/store/keep.c natsd-js/store/keep_file.c \
 	natsd-js/store/large.h natsd-js/store/large.c natsd-js/store/large_write.c \
+	natsd-js/store/compaction.h natsd-js/store/compaction.c natsd-js/store/recount.h natsd-js/store/recount.c \
+	natsd-js/store/ids_copy.c natsd-js/store/deadlines.h natsd-js/store/deadlines.c \
 	natsd-js/store/cut.c natsd-js/store/mark.c natsd-js/store/purge.c natsd-js/store/room.c \
 	natsd-js/store/census.h natsd-js/store/census.c natsd-js/store/walk.h natsd-js/store/walk.c \
 	natsd-js/store/filter.c natsd-js/store/find_count.c natsd-js/store/find_lasts.c natsd-js/store/find_next.c \

@@ -134,21 +134,32 @@ stream_forget_empty(struct stream *s)
 	s->block_count = kept;
 }
 
+int
+stream_drop_empty(struct stream *s)
+{
+	if (reserve(s) != 0)
+		return (-1);
+	stream_forget_empty(s);
+	return (0);
+}
+
 static void
 drop_message(struct block *b, uint32_t number, const struct record *r)
 {
 	struct stream *s = b->stream;
 	uint64_t bytes = r == NULL ? 0 : stream_counts_record(s, r);
+	bool missed = r == NULL || recount_is_deferred(s);
 	struct subject_sum *sum = NULL;
 
-	if (r != NULL && !s->sums_skip)
+	if (!missed && !s->sums_skip)
 		sum = stream_sum(s, r->subject);
 	if (s->told != NULL && !s->store->replaying)
 		s->told(s->told_arg, b->first + number, b->first + number,
 		    r == NULL ? STR_NONE : r->subject, r == NULL ? REMOVAL_LOST : s->why);
 	if (sum != NULL)
 		stream_sum_out(s, sum, b->first + number);
-	s->sums_doubtful |= r == NULL;
+	if (missed || s->sums_doubtful)
+		recount_missed(s, b->first + number);
 	s->epoch += sum == NULL;
 	s->messages--;
 	s->bytes -= bytes < s->bytes ? bytes : s->bytes;
@@ -229,6 +240,7 @@ drop_all(struct stream *s)
 	if (!s->sums_skip) {
 		stream_sums_clear(s);
 		s->sums_doubtful = false;
+		s->recount = (struct recount){ .state = RECOUNT_NOT_BEGUN };
 	}
 	s->messages = s->bytes = 0;
 	steps_take(s->block_count);
@@ -337,6 +349,8 @@ stream_apply_cut(struct stream *s, uint64_t last, uint64_t *done, struct err *er
 	seqset_cut(&s->removed_fresh, last);
 	seqset_cut(&s->lost, last);
 	s->last_seq = last;
+	if (s->sums_doubtful)
+		recount_request(s);
 	s->ageless = s->ageless > last ? last + 1 : s->ageless;
 	for (unsigned i = 0; i < EXPIRE_WHILES; i++)
 		seqset_cut(&s->refused[i], last);

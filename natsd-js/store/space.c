@@ -11,6 +11,11 @@
 #define FILL_WORDS 8192u
 #define AMPLE_BYTES (UINT64_C(1) << 30)
 #define RESERVE_DELAY_MS 10000 /* writing it would slow down the first commits of a new store */
+#define REVIEW_MS 10000
+#define RESERVE_LAST (1u << 20)		/* bytes of it that only removals get */
+#define SMALL_VOLUME (UINT64_C(2) << 30) /* a quarter of it holds the default journal, reserve and cache */
+#define SMALL_SEGMENT (4u << 20)	/* the least that has STORE_SLACK_BYTES */
+#define SMALL_SEGMENTS 8u
 #define SHARE 8u /* of what is free, at most */
 #define MARGIN_SEGMENTS 2u /* that the journal may still make */
 #define SPACE_SEGMENTS 2u  /* with fewer free ones it needs the reserve */
@@ -21,41 +26,118 @@ least(uint64_t a, uint64_t b)
 	return (a < b ? a : b);
 }
 
+static uint64_t
+clamp(uint64_t n, uint64_t low, uint64_t high)
+{
+	return (least(n > low ? n : low, high));
+}
+
+void
+store_options_fit(struct store_options *o, uint64_t bytes)
+{
+	if (bytes >= SMALL_VOLUME)
+		return;
+	o->journal.segment_bytes = (uint32_t)least(o->journal.segment_bytes, SMALL_SEGMENT);
+	o->journal.segments = (uint32_t)clamp(bytes / 16 / SMALL_SEGMENT, SMALL_SEGMENTS, o->journal.segments);
+	o->write_cache = clamp(bytes / 64, 1u << 20, o->write_cache);
+	o->block_bytes = (uint32_t)clamp(bytes / 128, 1u << 20, o->block_bytes);
+	o->reserve = clamp(bytes / 32, 1u << 20, o->reserve);
+}
+
+/* A store that was opened on a full disk gets its reserve when there is room. */
+static void
+reserve_limit(struct store *store, uint64_t free_bytes)
+{
+	const struct store_options *o = &store->options;
+	struct space *x = &store->space;
+
+	x->most = clamp((free_bytes + x->held) / SHARE, x->most,
+	    least(o->reserve, (uint64_t)o->journal.segments * o->journal.segment_bytes / 2));
+	x->size = clamp(SPACE_RESERVE_SMALL, x->size, x->most);
+}
+
 void
 space_open(struct store *store)
 {
-	const struct store_options *o = &store->options;
-	uint64_t free_bytes, had = 0;
+	struct space *x = &store->space;
+	uint64_t free_bytes;
 	int handle;
 
-	if (o->reserve == 0 || o->read_only || disk_space(store->disk, store->top, &free_bytes) != 0)
+	x->reserve_at = mono_add_ms(mono_now(), RESERVE_DELAY_MS);
+	x->review_at = mono_add_ms(mono_now(), REVIEW_MS);
+	if (store->options.reserve == 0 || store->options.read_only ||
+	    disk_space(store->disk, store->top, &free_bytes) != 0)
 		return;
 	handle = disk_open(store->disk, store->top, RESERVE, DISK_READ);
-	if (handle >= 0 && disk_size(store->disk, handle, &had) != 0)
-		had = 0;
+	if (handle >= 0 && disk_size(store->disk, handle, &x->held) != 0)
+		x->held = 0;
 	disk_close(store->disk, handle);
-	store->space.held = had > 0;
-	store->space.reserve_at = mono_add_ms(mono_now(), RESERVE_DELAY_MS);
-	store->space.size = least(o->reserve, least((free_bytes + had) / SHARE,
-	    (uint64_t)o->journal.segments * o->journal.segment_bytes / 2));
+	x->size = x->held;
+	x->most = 1; /* space is watched */
+	reserve_limit(store, free_bytes);
+}
+
+static uint64_t
+all_waits(const struct store *store)
+{
+	uint64_t waits = 0;
+
+	for (unsigned i = 0; i < store->shared->count; i++)
+		waits += atomic_load(&store->shared->waits[i]);
+	return (waits);
 }
 
 /* Below this no message is taken. */
 static uint64_t
 margin(const struct store *store)
 {
-	uint64_t waits = 0;
+	return (all_waits(store) + least((uint64_t)MARGIN_SEGMENTS * store->options.journal.segment_bytes,
+	    store->space.most));
+}
 
-	for (unsigned i = 0; i < store->shared->count; i++)
-		waits += atomic_load(&store->shared->waits[i]);
-	return (waits + least((uint64_t)MARGIN_SEGMENTS * store->options.journal.segment_bytes,
-	    store->space.size));
+bool
+space_allows(const struct store *store, uint64_t bytes)
+{
+	uint64_t space;
+
+	return (disk_space(store->disk, store->top, &space) != 0 || space >= store->tail_bytes + 2 * bytes);
+}
+
+/* Journal and reserve follow the traffic.  The reserve halves, so that a pause does not cost all of it. */
+static void
+review(struct store *store, struct mono now)
+{
+	struct space *x = &store->space;
+
+	x->review_at = mono_add_ms(now, REVIEW_MS);
+	journal_trim(store->journal);
+	x->size = clamp(x->peak > SPACE_RESERVE_SMALL / 2 && !x->full ? x->most : x->size / 2,
+	    SPACE_RESERVE_SMALL, x->most);
+	x->peak = 0;
 }
 
 static bool
 is_no_space(const struct err *err)
 {
 	return (err->sys == ENOSPC || err->sys == EDQUOT);
+}
+
+/* A removal waits to be committed, or for the checkpoint that deletes its files. */
+static bool
+needs_all_of_reserve(const struct store *store)
+{
+	return (store->shared->owners[0]->space.wanted_all || journal_error(store->journal, NULL) ||
+	    journal_free_segments(store->journal) < SPACE_SEGMENTS);
+}
+
+uint64_t
+space_job_bytes(const struct store *store, enum space_job what)
+{
+	if (what != SPACE_GIVE_UP)
+		return (store->space.size);
+	if (store->space.most < SPACE_RESERVE_SMALL || needs_all_of_reserve(store))
+		return (0);
+	return (least(store->space.held, RESERVE_LAST));
 }
 
 enum space_job
@@ -67,25 +149,33 @@ space_turn(struct store *store, struct mono now)
 
 	atomic_store(&store->shared->waits[store->number],
 	    store->tail_bytes + store->loose_bytes + store->large_bytes);
-	if (x->size == 0 || mono_diff_ns(now, x->look_at) < 0)
+	if (store->number == 0 && mono_diff_ns(now, x->review_at) >= 0)
+		review(store, now);
+	if (x->most == 0 || mono_diff_ns(now, x->look_at) < 0)
 		return (SPACE_NOTHING);
+	x->peak = clamp(all_waits(store), x->peak, UINT64_MAX);
 	x->look_at = mono_add_ms(now, SPACE_MS);
-	need = margin(store);
 	if (disk_space(store->disk, store->top, &space) != 0)
 		return (SPACE_NOTHING);
+	reserve_limit(store, space);
+	need = margin(store);
 	/* Once it was full there has to be room for the reserve, too. */
-	x->full = space < need + (x->full && !x->held ? x->size : 0);
+	x->full = space < need + (x->full && x->held < least(x->size, SPACE_RESERVE_SMALL) ? x->size : 0);
 	x->wanted |= journal_error(store->journal, &err) && is_no_space(&err);
 	if (journal_free_segments(store->journal) < SPACE_SEGMENTS) {
 		x->wanted |= x->full;
 		journal_want_mark(store->journal); /* it tries to make one */
 	}
-	if (x->wanted && x->held)
+	if (x->wanted && x->held > space_job_bytes(store, SPACE_GIVE_UP))
 		return (SPACE_GIVE_UP);
-	x->wanted = false;
+	x->wanted = x->wanted_all = false;
 	if (space > AMPLE_BYTES && mono_diff_ns(now, x->reserve_at) < 0)
 		return (SPACE_NOTHING);
-	return (!x->held && space >= need + x->size ? SPACE_RESERVE : SPACE_NOTHING);
+	if (x->held > x->size)
+		return (SPACE_SHRINK);
+	/* A larger one must not be what makes the store full. */
+	need += x->size > SPACE_RESERVE_SMALL ? 2 * x->size : x->size;
+	return (x->held <= x->size / 2 && x->size > 1 && space >= need ? SPACE_RESERVE : SPACE_NOTHING);
 }
 
 void
@@ -93,6 +183,8 @@ space_failed(struct store *store, const struct err *err)
 {
 	if (!is_no_space(err))
 		return;
+	if (store_has_files_to_delete(store))
+		store->shared->owners[0]->space.wanted_all = true;
 	store->shared->owners[0]->space.wanted = true;
 	store->space.look_at = (struct mono){ .ns = 0 };
 }
@@ -100,14 +192,18 @@ space_failed(struct store *store, const struct err *err)
 void
 space_landed(struct store *store, const struct job *j)
 {
-	if (j->space == SPACE_GIVE_UP) {
-		store->space.held = j->failed;
-		store->space.wanted = false;
-		store->space.full |= !j->failed;
-		store->cut_wanted = true;
-	} else if (j->space == SPACE_RESERVE) {
-		store->space.held = !j->failed;
-	}
+	struct space *x = &store->space;
+
+	if (!j->failed)
+		x->held = j->space_bytes;
+	else if (j->space == SPACE_SHRINK)
+		x->held = x->size; /* the next opening tries again */
+	if (j->space != SPACE_GIVE_UP)
+		return;
+	x->size = least(x->size, SPACE_RESERVE_SMALL);
+	x->wanted = false;
+	x->full |= !j->failed;
+	store->cut_wanted = true;
 }
 
 bool
@@ -167,11 +263,24 @@ reserve_make(const struct job_place *at, uint64_t size, struct err *err)
 	return (result);
 }
 
+static int
+reserve_cut(const struct job_place *at, uint64_t size)
+{
+	int handle = disk_open(at->below, at->top, RESERVE, DISK_WRITE);
+	int result = handle < 0 ? -1 : disk_truncate(at->below, handle, size);
+
+	disk_close(at->below, handle);
+	return (result);
+}
+
 int
-space_do(const struct job_place *at, const struct job *j, struct err *err)
+space_do(const struct job_place *at, struct job *j, struct err *err)
 {
 	if (j->space == SPACE_RESERVE)
 		return (reserve_make(at, j->space_bytes, err));
+	if (j->space_bytes > 0 && reserve_cut(at, j->space_bytes) == 0)
+		return (0);
+	j->space_bytes = 0;
 	if (disk_unlink(at->below, at->top, RESERVE) != 0 && errno != ENOENT)
 		return (err_sys(err, "remove " RESERVE));
 	return (0);

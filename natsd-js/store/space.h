@@ -9,8 +9,9 @@
  *
  * The first owner looks, and has the reserve; the others say what waits for their files.
  *
- * The reserve is as large as the options say, but at most half of the journal, and an eighth of what was
- * free.  A store that is never synced has none.
+ * The reserve is at most as large as the options say, half of the journal, and an eighth of what is free.
+ * It has that size only while much waits for its files, and SPACE_RESERVE_SMALL otherwise.  Its last part
+ * is given up only for removals, which free more than they take.  A store that is never synced has none.
  */
 #ifndef NATSD_JS_STORE_SPACE_H
 #define NATSD_JS_STORE_SPACE_H
@@ -25,27 +26,36 @@
 struct store;
 
 #define SPACE_MS 50
+#define SPACE_RESERVE_SMALL (4u << 20)
 
-enum space_job { SPACE_NOTHING, SPACE_GIVE_UP, SPACE_RESERVE };
+enum space_job { SPACE_NOTHING, SPACE_GIVE_UP, SPACE_RESERVE, SPACE_SHRINK };
 
 struct space {
 	struct mono look_at;
 	struct mono reserve_at; /* with ample space, the reserve is not made before */
 	_Atomic bool full;   /* whatever owner asks */
 	_Atomic bool wanted; /* a write of one of them failed for want of space */
-	bool held;	     /* the reserve is there */
-	uint64_t size; /* of the reserve; 0: there is to be none */
+	_Atomic bool wanted_all; /* and that owner has files to delete */
+	uint64_t held;	     /* bytes of the reserve */
+	uint64_t size;	     /* that it should have */
+	uint64_t most;	     /* that it may have */
+	uint64_t peak;	     /* of the bytes that waited for their files, since the last review */
+	struct mono review_at;
 };
 
 /* space_open - after the folders.  space_turn - what the thread of the jobs is to do about it.
+ * space_job_bytes - the size of the reserve afterwards.
+ * space_allows - so many more bytes can be written beside those that wait.
  * space_landed - that is done.  space_failed - a write did not succeed. */
 void space_open(struct store *);
 enum space_job space_turn(struct store *, struct mono now);
+uint64_t space_job_bytes(const struct store *, enum space_job);
+bool space_allows(const struct store *, uint64_t bytes);
 void space_landed(struct store *, const struct job *);
 void space_failed(struct store *, const struct err *);
 bool space_is_full(const struct store *, struct err *);
 
 /* The thread of the jobs. */
-int space_do(const struct job_place *, const struct job *, struct err *);
+int space_do(const struct job_place *, struct job *, struct err *);
 
 #endif

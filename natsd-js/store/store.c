@@ -31,7 +31,7 @@ store_options_default(void)
 	    .block_bytes = 8u << 20, .large_bytes = 64u << 10, .write_cache = 64u << 20, .write_age_ns = 2 * NS_PER_S,
 	    .reserve = 64u << 20,
 	    .read_cache = 16u << 20, .subject_cache = 16u << 20, .id_cache = 256u << 20, .care_rate = 8u << 20,
-	    .thread = true,
+	    .recount_at_open = UINT64_MAX, .thread = true,
 	    .done = DOORBELL_NONE });
 }
 
@@ -47,6 +47,31 @@ store_report(struct store *store, bool damage, const char *fmt, ...)
 	vsnprintf(text, sizeof(text), fmt, ap);
 	va_end(ap);
 	store->options.report(store->options.arg, damage, text);
+}
+
+static void
+report_fault(struct store *store, const char *what, const char *why)
+{
+	char text[512];
+
+	if (store->options.fault == NULL)
+		return;
+	snprintf(text, sizeof(text), "%.200s cannot be written: %.250s", what, why);
+	store->options.fault(store->options.arg, text);
+}
+
+void
+store_watch_journal(struct store *store)
+{
+	struct err why;
+
+	if (store->number != 0 || journal_error(store->journal, &why) == store->journal_failing)
+		return;
+	store->journal_failing = !store->journal_failing;
+	if (store->journal_failing)
+		report_fault(store, "the journal", why.text);
+	else
+		store_report(store, false, "the journal is written again");
 }
 
 /* ---- turns ---- */
@@ -242,10 +267,24 @@ stream_touch(struct stream *s)
 void
 stream_fence(struct stream *s, const struct err *err)
 {
+	char what[32];
+
 	if (s->offline)
 		return;
+	snprintf(what, sizeof(what), "stream %016" PRIx64, s->uid);
+	if (s->fence[0] == '\0')
+		report_fault(s->store, what, err->text);
 	snprintf(s->fence, sizeof(s->fence), "%.150s", err->text);
 	s->fence_sys = err->sys;
+}
+
+void
+stream_unfence(struct stream *s)
+{
+	if (s->offline || s->fence[0] == '\0')
+		return;
+	s->fence[0] = '\0';
+	store_report(s->store, false, "stream %016" PRIx64 " is written again", s->uid);
 }
 
 enum store_result

@@ -51,11 +51,11 @@ struct store_options {
 	uint64_t reserve;	 /* bytes of the disk that are held for removals and state, for when
 				  * it is full; 0: none, and nobody looks whether it is */
 	uint64_t read_cache;	 /* bytes for what is remembered of blocks that were searched */
-	uint64_t care_rate;	 /* bytes a second that are read and written for scrubbing and for
-				  * blocks with much that is dead; 0: neither */
+	uint64_t care_rate;	 /* bytes a second for the background scan; 0: none, and no compaction */
 	int64_t scrub_ns;	 /* a block is not scrubbed sooner after its last scrub or message */
 	uint64_t subject_cache;	 /* bytes for sums by subject; the others are in the index */
 	uint64_t id_cache;	 /* bytes for ids of messages, of all streams; the others are in files */
+	uint64_t recount_at_open; /* messages; the sums of a larger stream are rebuilt in turns, if need be */
 	const char *index;	 /* path of its folder; NULL: none, all of them are in memory */
 	unsigned owners;	 /* threads that have streams; 0 as 1, at most STORE_OWNERS_MAX */
 	bool thread;		 /* a sync thread; else the owner calls store_run() */
@@ -73,6 +73,8 @@ struct store_options {
 	struct doorbell done;	 /* rung when something is done; DOORBELL_NONE: never */
 	/* What recovery and reading find broken, for the log.  damage: something is lost. */
 	void (*report)(void *arg, bool damage, const char *text);
+	/* The journal or the files of a stream have begun to fail; their recovery goes to `report`.  May be NULL. */
+	void (*fault)(void *arg, const char *text);
 	/* Which stream is in work while the store is opened, or read later, 0 at the end: what is noted
 	 * of it outlives a process that this stream ends.  Of several owners each calls it, from its
 	 * thread.  NULL: nobody wants to know. */
@@ -86,7 +88,9 @@ struct store_options {
 	unsigned closed_count;
 };
 
+/* store_options_fit - lowers journal, write cache, blocks and reserve for a store of at most so many bytes. */
 struct store_options store_options_default(void);
+void store_options_fit(struct store_options *, uint64_t bytes);
 
 enum store_result {
 	STORE_OK,
@@ -200,6 +204,7 @@ size_t store_commit_max(const struct store *);
  *	journal or the write cache fill up or are old, takes back what was written.  Never waits.
  * store_tend - the same without beginning a checkpoint, for when changes are not submitted yet.
  * store_wants_checkpoint - it would begin one now.
+ * store_has_slices - work of its own is unfinished: the next turn should come soon.
  * store_creations_wait - the next one has its fill of new streams.  More would make it so long that
  *	publishers run out of write cache meanwhile.
  * store_checkpoint - a whole one, waited for.  A stream whose files cannot be written is fenced,
@@ -210,6 +215,7 @@ void store_turn(struct store *, struct mono now);
 void store_tend(struct store *, struct mono now);
 bool store_creations_wait(const struct store *);
 bool store_wants_checkpoint(const struct store *);
+bool store_has_slices(const struct store *);
 enum store_result store_checkpoint(struct store *, struct err *);
 
 /* ---- streams ---- */
@@ -239,6 +245,10 @@ int64_t stream_created(const struct stream *);
  * files are left alone, and whoever asks it for anything hears STORE_ERROR and this reason: what it holds
  * is not known, which is not the same as nothing. */
 const char *stream_fenced(const struct stream *);
+
+/* stream_is_recounting - its subject sums are being rebuilt, in the store's turns.  Calls that are not
+ * sliced and need a subject's sum would finish that at once; stream_state has too few subjects. */
+bool stream_is_recounting(const struct stream *);
 
 /* stream_lost - sequences that the medium lost: ever, or only from the first message on. */
 uint64_t stream_lost(struct stream *, bool ever);

@@ -18,7 +18,9 @@
 #include "common/base/tree.h"
 #include "common/base/wheel.h"
 #include "common/subject/filter_tree.h"
+#include "natsd-js/store/compaction.h"
 #include "natsd-js/store/contents.h"
+#include "natsd-js/store/deadlines.h"
 #include "natsd-js/store/ids.h"
 #include "natsd-js/store/index.h"
 #include "natsd-js/store/job.h"
@@ -26,6 +28,7 @@
 #include "natsd-js/store/large.h"
 #include "natsd-js/store/pattern.h"
 #include "natsd-js/store/record.h"
+#include "natsd-js/store/recount.h"
 #include "natsd-js/store/seqset.h"
 #include "natsd-js/store/space.h"
 #include "natsd-js/store/store.h"
@@ -91,6 +94,7 @@ struct block {
 	int64_t last_time;
 	int64_t scrubbed; /* wall clock; 0: not since the store was opened */
 	int64_t expires; /* no message of it expires by itself before; 0: none does */
+	struct deadlines deadlines;
 	bool never;	 /* some are not even subject to the limit of age */
 	uint32_t live, head; /* live messages; numbers below head are dead */
 	uint64_t bytes;	     /* of the live ones, as nats-server counts */
@@ -189,7 +193,7 @@ struct stream {
 	bool sums_doubtful;    /* a message was lost: they have to be made again */
 	bool sums_clear;       /* what the index has is void */
 	bool sums_skip;	       /* replay: the index has this change already */
-	enum { SUMS_MADE, SUMS_MAKING, SUMS_MADE_WRONG } sums_made; /* again; wrong: not with the index */
+	struct recount recount; /* while they are doubtful */
 	uint64_t sums_commit;  /* the index counts up to here; 0: not to be trusted */
 	uint32_t sums_cut, sums_landed;
 	struct buf staged; /* sums that are encoded for the next cut */
@@ -202,6 +206,7 @@ struct stream {
 	uint8_t state_serial; /* of its last batch */
 	uint64_t state_bytes, state_live; /* of the state file; and what it was when written anew */
 	struct job *job; /* on its way; NULL */
+	struct compaction compaction;
 	uint64_t epoch;		       /* changes when all that filters remember becomes void */
 	struct filter_tree listing;    /* filters that are told of changes (find_priv.h) */
 	uint64_t changes;	       /* that they were told of */
@@ -356,6 +361,7 @@ struct store {
 	struct discarded *discarded; /* what is still to be freed */
 	struct page *listings;	     /* of subjects, that will be asked for again */
 	size_t census_rows;	     /* of all that are running */
+	bool recounting;	     /* some stream may be */
 	bool sums_trimming;	     /* some stream is still giving up sums */
 	bool sums_behind; /* some know only what came since the index was asked */
 	bool sums_failing; /* the last batch could not be written */
@@ -383,6 +389,8 @@ struct store {
 	uint64_t wipe, cuts_wiped; /* of the journal: the last one asked for, and the cuts before */
 	bool erasing; /* the one on its way has erasures: the journal is wiped behind it */
 	bool cut_wanted;
+	struct compaction_pass compaction;
+	bool journal_failing; /* as it was last reported */
 	/* care.c */
 	struct mono care_at; /* of its last step */
 	uint64_t verify_uid; /* whose sums are looked at; 0: nobody's, and nobody waits */
@@ -395,6 +403,7 @@ struct store {
 	struct mono retry_at; /* not before, after one that failed */
 	struct err cut_err;
 	struct clock_guard clock, wall; /* what the owner says, and the machine */
+	uint64_t deadlines; /* in the heaps of all blocks */
 	struct wheel *wheel; /* of the streams, when something is due */
 };
 
@@ -408,6 +417,8 @@ void store_end(struct stream *, enum store_journal, size_t n);
 void stream_touch(struct stream *); /* it is dirty */
 uint64_t store_uid_make(struct store *); /* one that was never used */
 void stream_fence(struct stream *, const struct err *); /* unless it is offline */
+void stream_unfence(struct stream *);
+void store_watch_journal(struct store *); /* reports when it fails, and when it recovers */
 /* stream_ready - STORE_OK; STORE_ERROR: it is offline, and why.  What it holds is not known then. */
 static inline enum store_result
 stream_ready(const struct stream *s, struct err *err)
@@ -642,6 +653,7 @@ int stream_apply_remove(struct stream *, uint64_t first, uint64_t last, uint64_t
 int stream_apply_advance(struct stream *, uint64_t last);
 int stream_apply_cut(struct stream *, uint64_t last, uint64_t *done, struct err *);
 void stream_forget_empty(struct stream *); /* blocks in which nothing lives */
+int stream_drop_empty(struct stream *);    /* the same, outside a removal; -1: no memory */
 int stream_gone_add(struct stream *, uint32_t number, bool keep);
 /* stream_remove_range - first <= last <= last_seq; journal and memory. */
 enum store_result stream_remove_range(struct stream *, uint64_t first, uint64_t last, struct err *);
@@ -704,7 +716,8 @@ stream_too_old(const struct stream *s, int64_t time)
 
 void stream_expires(struct stream *, int64_t when);
 void expiry_forget(struct stream *); /* an unfinished stream_expire begins anew */
-void block_expires(struct block *, int64_t expires); /* a message that says so is in it */
+void block_expires(struct block *, int64_t expires); /* of the message that is its last one */
+void block_deadlines_drop(struct block *);
 
 /* care.c */
 void store_care(struct store *, struct mono now);
@@ -754,6 +767,7 @@ struct block *block_numbered(struct stream *, uint32_t number); /* ghosts too; N
 struct job *cut_stream(struct stream *, struct err *);
 
 /* checkpoint.c */
+bool store_has_files_to_delete(const struct store *); /* with the next checkpoint */
 void checkpoint_note(struct store *);
 void checkpoint_free(struct store *); /* what is on its way is waited for, and forgotten */
 

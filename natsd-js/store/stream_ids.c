@@ -100,6 +100,7 @@ stream_ids_free(struct stream *s)
 		return;
 	s->store->tail_bytes -= IDS_ENTRY_BYTES * ((uint64_t)s->ids->fresh.count +
 	    s->ids->flight.count);
+	ids_copy_forget(s->ids);
 	ids_free(s->ids, &s->store->discarded);
 	stream_ids_count(s);
 	free(s->ids);
@@ -296,9 +297,8 @@ forget(struct stream *s)
 	s->ids->reading = (struct ids_reading){ .file = 0 };
 }
 
-/* All of the log that is not over is in the parts. */
-static enum store_result
-know(struct stream *s, struct err *err)
+enum store_result
+stream_ids_load_log(struct stream *s, struct err *err)
 {
 	enum store_result result;
 
@@ -324,7 +324,7 @@ stream_ids_list(struct stream *s, struct id_list *l, struct err *err)
 	for (unsigned i = 0; i < 2 && result == STORE_DAMAGED; i++) {
 		free(l->list);
 		l->list = NULL;
-		result = know(s, err);
+		result = stream_ids_load_log(s, err);
 		if (result == STORE_OK)
 			result = stream_ids_copy(s, l, err);
 		if (result == STORE_DAMAGED)
@@ -449,6 +449,22 @@ cut_unlink(const struct ids *ids, struct job *j)
 		j->ids_unlink_from = j->ids_unlink_to - UNLINK_MAX;
 }
 
+/* The copy, with what is in no file yet behind it, becomes the only file. */
+static int
+cut_copy(struct stream *s, struct job *j)
+{
+	struct ids *ids = s->ids;
+
+	ids->writing = ids->copy.to;
+	j->ids = ids->copy.bytes;
+	ids->copy = (struct ids_copy){ .state = COPY_NONE };
+	j->ids_number = j->ids_unlink_to = ids->writing.number;
+	if (put_records(s, j, &ids->flight) != 0)
+		return (-1);
+	j->with_ids = j->ids_new = ids->alone = ids->is_writing = ids->changed = true;
+	return (0);
+}
+
 int
 stream_ids_cut(struct stream *s, struct job *j)
 {
@@ -466,6 +482,9 @@ stream_ids_cut(struct stream *s, struct job *j)
 		return (0);
 	if (gather(ids) != 0)
 		return (-1);
+	if (ids->copy.state == COPY_COMPLETE && ids->known)
+		return (cut_copy(s, j));
+	ids_copy_forget(ids);
 	/* One that cannot be read is left as it is. */
 	whole = ids->renew && stream_ids_list(s, &all, NULL) == STORE_OK;
 	j->ids_new = ids->renew || wants_new_file(ids);
@@ -619,7 +638,7 @@ stream_id(struct stream *s, struct str id, int64_t now, uint64_t *seq, struct er
 	if (now > s->ids->now)
 		s->ids->now = now;
 	for (unsigned i = 0; i < 2; i++) {
-		result = know(s, err);
+		result = stream_ids_load_log(s, err);
 		if (result == STORE_OK)
 			result = stream_ids_find(s, &e, seq, err);
 		if (result != STORE_DAMAGED)

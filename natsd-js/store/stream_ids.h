@@ -31,6 +31,16 @@ void stream_ids_landed(struct stream *, const struct job *);
 size_t stream_ids_state(const struct stream *, uint8_t *to, uint32_t *first);
 int stream_ids_load(struct stream *, struct str payload);
 void stream_ids_free(struct stream *);
+enum store_result stream_ids_load_log(struct stream *, struct err *); /* into the parts; sliced */
+
+/* ids_copy.c */
+/*
+ * store_ids_stage - before a checkpoint: copies the logs that get a new file.  false: the slice of steps
+ *	is used up.
+ * ids_copy_forget - the copy was taken, or is outdated.
+ */
+bool store_ids_stage(struct store *);
+void ids_copy_forget(struct ids *);
 
 /* ids_spill.c */
 /*

@@ -26,130 +26,6 @@ stream_sums_clear(struct stream *s)
 	s->epoch++;
 }
 
-/* ---- made again ---- */
-
-#define ROOM_LEAST 4096u /* sums: each time costs some syncs */
-
-/*
- * What was counted so far goes to the index, so that it takes no more memory than sums ever do; what comes then is
- * added to it.  Not while a checkpoint has older sums of the stream on their way, when the index cannot be written, or
- * has damage: what is put there may not be found.
- */
-static void
-make_room(struct stream *s)
-{
-	struct store *store = s->store;
-	struct subjects *t = &s->subjects;
-	struct job *j;
-	bool failed = false;
-
-	if (t->bytes <= store->options.subject_cache || t->dirty < ROOM_LEAST || s->sums_made != SUMS_MAKING)
-		return;
-	if (store->sums == NULL || s->job != NULL || store->sums_failing || store->sums_damaged)
-		return;
-	while (t->dirty > 0 && !failed) {
-		struct sums_batch batch = { .uid = s->uid };
-
-		j = job_new(s->uid);
-		failed = j == NULL || stream_sums_cut(s, j) != 0;
-		if (!failed) {
-			batch.sums = &j->sums;
-			batch.clear = j->sums_clear;
-			batch.point = j->sums_point; /* of no commit: not all of it is there */
-			j->sums_failed = sums_write(store->sums, &batch, 1, NULL) != 0;
-			stream_sums_landed(s, j, j->sums_failed);
-			failed = j->sums_failed;
-		}
-		job_free(j);
-	}
-	if (failed) {
-		s->sums_made = SUMS_MADE_WRONG;
-		return;
-	}
-	subjects_trim_begin(t, store->options.subject_cache / 2);
-	(void)subjects_trim(t, s->sums_landed);
-}
-
-struct counting {
-	struct block *b;
-	uint32_t next; /* number that may come next */
-	uint32_t found;
-};
-
-static int
-count_record(void *arg, const struct record *r, uint32_t offset)
-{
-	struct counting *c = arg;
-	struct block *b = c->b;
-	struct subjects *t = &b->stream->subjects;
-	struct subject_sum *sum;
-	uint32_t number;
-
-	(void)offset;
-	if (r->type != RECORD_MESSAGE || r->seq < b->first || r->seq > b->last)
-		return (0);
-	number = (uint32_t)(r->seq - b->first);
-	if (number < c->next || block_dead(b, number))
-		return (0);
-	c->next = number + 1;
-	c->found++;
-	sum = stream_sum_later(b->stream, r->subject);
-	if (sum == NULL)
-		return (-1);
-	subjects_count_in(t, sum, r->seq);
-	if (sum->count == 1)
-		pattern_add(&b->stream->pattern, r->subject);
-	b->bytes += stream_counts_record(b->stream, r);
-	make_room(b->stream);
-	return (0);
-}
-
-static int
-make(struct stream *s, struct err *err)
-{
-	uint64_t bytes = 0;
-
-	stream_sums_clear(s);
-	s->pattern.len = 0;
-	for (uint32_t i = 0; i < s->block_count; i++) {
-		struct counting c = { .b = s->blocks[i] };
-
-		if (block_know(c.b, err) != STORE_OK)
-			return (-1);
-		c.b->bytes = 0;
-		if (block_scan(c.b, count_record, &c, NULL, err) != STORE_OK)
-			return (-1);
-		/* The others are named, and count as lost. */
-		if (c.found < c.b->live && block_verify(c.b, err) != STORE_OK)
-			return (-1);
-		bytes += c.b->bytes;
-	}
-	s->bytes = bytes;
-	return (0);
-}
-
-int
-stream_sums_make(struct stream *s, struct err *err)
-{
-	struct steps_held held = steps_hold();
-	int result;
-
-	s->sums_doubtful = false;
-	s->sums_made = SUMS_MAKING;
-	result = make(s, err);
-	/* The index is no help: all of them stay in memory. */
-	if (result == 0 && s->sums_made == SUMS_MADE_WRONG)
-		result = make(s, err);
-	s->sums_made = SUMS_MADE;
-	if (result != 0)
-		pattern_set(&s->pattern, STR_NONE);
-	steps_release(held);
-	s->sums_doubtful = result != 0; /* what was found lost is not counted */
-	if (s->store->sums != NULL)
-		stream_touch(s);
-	return (result);
-}
-
 /* What the index says of it counts from here on, or it is made again. */
 int
 stream_sums_open(struct stream *s, struct err *err)
@@ -159,12 +35,14 @@ stream_sums_open(struct stream *s, struct err *err)
 
 	/* Who only looks may never ask for them. */
 	if (store->options.read_only) {
-		s->sums_doubtful = true;
+		recount_request(s);
 		return (0);
 	}
 	if (store->sums == NULL || sums_point(store->sums, s->uid, &p) != SUMS_OK ||
-	    p.life != store->id || p.commit < s->point_commit || p.commit == 0)
-		return (stream_sums_make(s, err));
+	    p.life != store->id || p.commit < s->point_commit || p.commit == 0) {
+		recount_request(s);
+		return (s->messages > store->options.recount_at_open ? 0 : recount_finish(s, err));
+	}
 	s->sums_commit = p.commit;
 	s->subjects.count = p.subjects;
 	s->subjects.partial = p.subjects > 0;
@@ -184,13 +62,14 @@ ask(struct stream *s, struct str subject, struct sum *found)
 	if (result != SUMS_ERROR)
 		return (result);
 	s->store->sums_damaged = true;
-	if (s->sums_made != SUMS_MADE) {
-		s->sums_made = SUMS_MADE_WRONG;
+	if (s->sums_doubtful) {
+		s->recount.state = RECOUNT_INDEX_FAILED;
 		return (SUMS_NONE);
 	}
 	store_report(s->store, false, "stream %016llx: its index is made again",
 	    (unsigned long long)s->uid);
-	(void)stream_sums_make(s, NULL);
+	recount_request(s);
+	(void)recount_finish(s, NULL);
 	return (SUMS_ERROR);
 }
 
@@ -247,9 +126,8 @@ catch_up(struct stream *s, struct subject_sum *sum)
 	return (sum);
 }
 
-/* false: the slice of steps is used up. */
-static bool
-catch_up_some(struct stream *s)
+bool
+stream_sums_catch_up(struct stream *s)
 {
 	while (s->subjects.behind > 0) {
 		(void)catch_up(s, LIST_FIRST(&s->subjects.behind_list));
@@ -265,7 +143,7 @@ catch_up_all(struct stream *s)
 {
 	struct steps_held held = steps_hold();
 
-	(void)catch_up_some(s);
+	(void)stream_sums_catch_up(s);
 	steps_release(held);
 }
 
@@ -277,7 +155,7 @@ store_sums_catch_up(struct store *store)
 	store->sums_behind = false;
 	/* Who has some waits for a checkpoint, too. */
 	for (struct stream *s = store->dirty; s != NULL; s = s->next_dirty)
-		if (s->subjects.behind > 0 && !catch_up_some(s)) {
+		if (s->subjects.behind > 0 && !stream_sums_catch_up(s)) {
 			store->sums_behind = true;
 			return;
 		}
@@ -293,10 +171,14 @@ stream_sums_count(struct stream *s)
 enum store_result
 stream_sums_ready(struct stream *s, struct err *err)
 {
+	enum store_result result;
+
 	if (s->offline)
 		return (stream_ready(s, err));
+	if (s->sums_doubtful && (result = recount_slice(s, err)) != STORE_OK)
+		return (result);
 	catch_up_all(s);
-	return (s->sums_doubtful && stream_sums_make(s, err) != 0 ? STORE_ERROR : STORE_OK);
+	return (STORE_OK);
 }
 
 struct subject_sum *
@@ -309,7 +191,7 @@ stream_sum_later(struct stream *s, struct str subject)
 		return (sum);
 	subjects_behind(&s->subjects, sum, true);
 	s->store->sums_behind = true;
-	if (s->subjects.behind > BEHIND_MAX && !s->store->replaying && s->sums_made == SUMS_MADE)
+	if (s->subjects.behind > BEHIND_MAX && !s->store->replaying && !s->sums_doubtful)
 		return (stream_sum_get(s, subject));
 	return (sum);
 }
@@ -320,7 +202,7 @@ find(struct stream *s, struct str subject)
 {
 	struct subject_sum *sum;
 
-	if (s->sums_doubtful && stream_sums_make(s, NULL) != 0)
+	if (s->sums_doubtful && recount_finish(s, NULL) != 0)
 		return (NULL);
 	sum = subjects_recent(&s->subjects, subject);
 	if (sum != NULL && sum->behind && catch_up(s, sum) == NULL)
@@ -351,7 +233,7 @@ stream_sum_look(struct stream *s, struct str subject, struct sum *sum)
 {
 	struct subject_sum *at;
 
-	if (s->sums_doubtful && stream_sums_make(s, NULL) != 0)
+	if (s->sums_doubtful && recount_finish(s, NULL) != 0)
 		return (false);
 	at = subjects_find(&s->subjects, subject);
 	if (at != NULL && at->behind)
@@ -404,7 +286,7 @@ stage(struct stream *s)
 {
 	struct subjects *t = &s->subjects;
 
-	if (!catch_up_some(s))
+	if (!stream_sums_catch_up(s))
 		return (1);
 	while (t->dirty > 0 && s->staged_count < sums_at_once(s->store)) {
 		struct subject_sum *at = LIST_FIRST(&t->dirty_list);
@@ -508,7 +390,8 @@ index_lost(struct stream *s)
 	struct subjects *t = &s->subjects;
 
 	s->sums_unseen = false;
-	s->sums_doubtful |= t->partial;
+	if (t->partial)
+		recount_request(s);
 	staged_drop(s);
 	dirty_again(t, 0);
 }
@@ -558,7 +441,8 @@ store_sums_tend(struct store *store)
 	if (!store->sums_trimming)
 		return;
 	for (struct stream *s = store->all; s != NULL; s = s->next_all)
-		if (s->subjects.trim_left > 0 && !subjects_trim(&s->subjects, s->sums_landed))
+		if (s->subjects.trim_left > 0 && s->recount.state != RECOUNT_IN_MEMORY &&
+		    !subjects_trim(&s->subjects, s->sums_landed))
 			return;
 	store->sums_trimming = false;
 }

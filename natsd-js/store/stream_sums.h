@@ -17,15 +17,15 @@ struct subject_sum *stream_sum_get(struct stream *, struct str subject);
  * stream_sums_count - how many subjects there are. */
 struct subject_sum *stream_sum_later(struct stream *, struct str subject);
 void store_sums_catch_up(struct store *);
+bool stream_sums_catch_up(struct stream *); /* false: the slice of steps is used up */
 uint64_t stream_sums_count(struct stream *);
 /* stream_sum_look - a copy of what is known of it, which brings nothing into memory: who only reads
  * pushes out nothing that is written.  false: it has no messages. */
 bool stream_sum_look(struct stream *, struct str subject, struct sum *);
 void stream_sum_out(struct stream *, struct subject_sum *, uint64_t seq);
-/* stream_sums_ready - they are right, and none is behind; else they could not be made again. */
+/* stream_sums_ready - they are right, and none is behind; STORE_BUSY: a recount is unfinished. */
 enum store_result stream_sums_ready(struct stream *, struct err *);
 int stream_sums_open(struct stream *, struct err *); /* after its state */
-int stream_sums_make(struct stream *, struct err *); /* from its blocks */
 int stream_sums_cut(struct stream *, struct job *);  /* -1: no memory */
 void stream_sums_landed(struct stream *, const struct job *, bool failed);
 void store_sums_trim(struct store *); /* begins to give up what exceeds the cache */

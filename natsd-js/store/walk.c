@@ -222,13 +222,16 @@ static enum store_result
 next_keys(struct walk *w, struct level *l, struct err *err)
 {
 	struct stream *s = w->stream;
+	enum store_result result;
 
 	w->misses = 0;
 	w->misses_max = MISSES_LEAST;
 	if (sums_each_from(s->store->sums, s->uid, buf_str(&w->prefix), &l->cursor, see_key, w) !=
 	    SUMS_OK) {
-		s->sums_doubtful = s->store->sums_damaged = true;
-		return (stream_sums_ready(s, err) == STORE_OK ? STORE_NONE : STORE_ERROR);
+		s->store->sums_damaged = true;
+		recount_request(s);
+		result = stream_sums_ready(s, err);
+		return (result == STORE_OK ? STORE_NONE : result);
 	}
 	if (w->misses == w->misses_max && !w->failed) {
 		sums_skip(s->store->sums, s->uid, buf_str(&w->prefix), &l->cursor);

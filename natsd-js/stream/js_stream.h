@@ -87,12 +87,12 @@ js_stream_find(const struct js_account *a, struct str name)
 	return (name_list_find(&a->streams, name));
 }
 
-/* js_stream_is_busy - with a long task: requests are parked, and timers try again later. */
+/* js_stream_is_busy - with a long task or a recount: requests are parked, and timers try again later. */
 #define BUSY_RETRY_NS (5 * NS_PER_MS)
 static inline bool
 js_stream_is_busy(const struct js_stream *s)
 {
-	return (!STAILQ_EMPTY(&s->tasks));
+	return (!STAILQ_EMPTY(&s->tasks) || (s->stored != NULL && stream_is_recounting(s->stored)));
 }
 
 /* js_stream_touch - reads of the stream wait for the open commit.

@@ -7,6 +7,7 @@
 #include "common/subject/subject.h"
 #include "natsd-js/replica/replica.h"
 #include "natsd-js/schedule/schedule.h"
+#include "natsd-js/stream/advisory.h"
 #include "natsd-js/stream/counter.h"
 #include "natsd-js/stream/message_get.h"
 #include "natsd-js/stream/retention.h"
@@ -108,6 +109,11 @@ check_storage(struct publish *p)
 {
 	uint64_t bytes = p->proposed.skipped ? 0 : stored_bytes(p);
 
+	/* A committed message that no replica can store would stop the stream, its purge included. */
+	if (p->stream->group != NULL && store_is_full(p->stream->lane->store)) {
+		advise_out_of_storage(p->stream);
+		return (publish_refuse(p, API_INSUFFICIENT_RESOURCES));
+	}
 	if (p->before != NULL)
 		bytes += p->before->bytes;
 	return (js_account_may_store(p->stream->account, p->stream->config, bytes, &p->why));

@@ -262,11 +262,11 @@ on_timer(struct timer *timer)
 	const struct task *next;
 
 	js_stream_at_work(s, WORK_TIMER);
-	if (stream_should_pause(s->stored)) {
+	if (stream_should_pause(s->stored) || stream_is_recounting(s->stored)) {
 		timer_set(&s->lane->background, timer, s->js->now + NS_PER_MS);
 		return;
 	}
-	while (advance(s) && js_stream_is_busy(s) && !steps_spent() && lane_has_room(s->lane, 0))
+	while (advance(s) && !STAILQ_EMPTY(&s->tasks) && !steps_spent() && lane_has_room(s->lane, 0))
 		steps_take(TASK_STEPS);
 	if ((next = STAILQ_FIRST(&s->tasks)) != NULL)
 		timer_set(&s->lane->background, timer,
@@ -425,7 +425,7 @@ tasks_free(struct js_stream *s)
 {
 	timer_stop(&s->lane->background, &s->task_timer);
 	lane_clean(s->lane, &s->tasks_dirty);
-	while (js_stream_is_busy(s))
+	while (!STAILQ_EMPTY(&s->tasks))
 		drop_first(s);
 }
 

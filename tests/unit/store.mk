@@ -20,6 +20,7 @@ STORE_TESTS = tests/unit/natsd-js/test_store_model tests/unit/natsd-js/test_stor
 	tests/unit/natsd-js/test_store_kill tests/unit/natsd-js/test_store_limits tests/unit/natsd-js/test_store_later tests/unit/natsd-js/test_store_sums \
 	tests/unit/natsd-js/test_store_slices tests/unit/natsd-js/test_store_costs \
 	tests/unit/natsd-js/test_store_room tests/unit/natsd-js/test_store_upkeep \
+	tests/unit/natsd-js/test_store_space tests/unit/natsd-js/test_store_rebuild \
 	tests/unit/natsd-js/test_store_coding tests/unit/natsd-js/test_store_coded tests/unit/natsd-js/test_store_sealed
 check_PROGRAMS += $(STORE_TESTS)
 TESTS += $(STORE_TESTS)
@@ -213,3 +214,10 @@ tests_unit_natsd_js_test_store_costs_SOURCES = tests/unit/natsd-js/test_store_co
 	tests/unit/natsd-js/slice_rig.h tests/unit/natsd-js/slice_rig.c
 tests_unit_natsd_js_test_store_costs_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
 tests_unit_natsd_js_test_store_costs_LDADD = $(STORE_TEST_LIBS)
+tests_unit_natsd_js_test_store_space_SOURCES = tests/unit/natsd-js/test_store_space.c tests/unit/seed.h
+tests_unit_natsd_js_test_store_space_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
+tests_unit_natsd_js_test_store_space_LDADD = $(STORE_TEST_LIBS)
+tests_unit_natsd_js_test_store_rebuild_SOURCES = tests/unit/natsd-js/test_store_rebuild.c tests/unit/seed.h \
+	tests/unit/natsd-js/slice_rig.h tests/unit/natsd-js/slice_rig.c
+tests_unit_natsd_js_test_store_rebuild_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
+tests_unit_natsd_js_test_store_rebuild_LDADD = $(STORE_TEST_LIBS)

@@ -1,0 +1,41 @@
+/*
+ * compaction - keeps the block files of a stream within twice its live messages.
+ *
+ * Each checkpoint is preceded by one pass over the streams that have changed.  A stream above the bound
+ * has its sparsest blocks rewritten, its open block included.  The checkpoint waits for the pass, and
+ * writers wait for the checkpoint once the write cache is full, so garbage cannot outrun it.  Messages
+ * that are removed before their first checkpoint never reach a block file.
+ */
+#ifndef NATSD_JS_STORE_COMPACTION_H
+#define NATSD_JS_STORE_COMPACTION_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+struct store;
+struct stream;
+
+struct compaction_pass {
+	uint64_t cut;	 /* that it precedes */
+	uint64_t budget; /* bytes that it may still move into the write cache */
+};
+
+struct compaction { /* of one stream */
+	uint64_t cut;  /* whose pass has finished with it */
+	bool merging;  /* blocks were rewritten: small neighbours are merged next */
+	bool deferred; /* the pass had no room for a block */
+	bool unreadable;     /* a block could not be rewritten */
+	uint32_t last_block; /* later ones wait for the next pass, so that this one ends; 0: not begun */
+};
+
+/*
+ * compaction_stage - a slice of the pass.  false: the slice of steps is used up.
+ * compaction_landed - the stream's checkpoint has succeeded; asks for another one if work is left.
+ * compaction_run - how many small neighbours from blocks[at] on can become one block: 0, or at least 2.
+ *	*bytes, which that reads, are at most those of one block.
+ */
+bool compaction_stage(struct store *);
+void compaction_landed(struct stream *);
+uint32_t compaction_run(const struct stream *, uint32_t at, uint64_t *bytes);
+
+#endif

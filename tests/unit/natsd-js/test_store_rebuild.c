@@ -1,0 +1,229 @@
+/*
+ * What the store derives from its files is built in slices, and once: subject sums, the log of message
+ * ids, expiry times.
+ */
+#include "config.h"
+
+#include "natsd-js/store/store_priv.h"
+#include "tests/unit/natsd-js/slice_rig.h"
+#include "tests/unit/seed.h"
+#include "tests/unit/unit.h"
+
+#define MESSAGES 20000u
+#define SUBJECTS 6000u
+
+static struct slice_rig rig;
+static struct mono now;
+
+static void
+turn(void)
+{
+	ck_assert(store_wait(rig.store, NULL) == STORE_OK);
+	steps_begin_turn(STEPS_SLICE_MIN);
+	store_turn(rig.store, now);
+	steps_end_turn();
+}
+
+static struct str
+name_of(unsigned n, char text[16])
+{
+	snprintf(text, 16, "k.%u", n);
+	return (str_of(text));
+}
+
+/* ---- subject sums ---- */
+
+static unsigned counts[SUBJECTS];
+
+/* Sequence n has the subject n % SUBJECTS. */
+static void
+append_next(void)
+{
+	unsigned subject = (unsigned)(stream_last_seq(rig.stream) + 1) % SUBJECTS;
+	char text[16];
+
+	(void)slice_rig_append(&rig, (struct store_message){ .subject = name_of(subject, text) });
+	counts[subject]++;
+}
+
+static void
+remove_one(uint64_t seq)
+{
+	enum store_result result;
+
+	IN_TURN(result, stream_remove(rig.stream, seq, NULL));
+	counts[seq % SUBJECTS] -= result == STORE_OK;
+}
+
+static void
+expect_counts(void)
+{
+	struct stream_state state;
+	struct sum sum;
+	char text[16];
+
+	for (unsigned i = 0; i < SUBJECTS; i++) {
+		ck_assert(stream_sum_look(rig.stream, name_of(i, text), &sum));
+		ck_assert_uint_eq(sum.count, counts[i]);
+	}
+	stream_state(rig.stream, &state);
+	ck_assert_uint_eq(state.subjects, SUBJECTS);
+}
+
+static void
+reopen_without_sums(enum sums_place place)
+{
+	slice_rig_begin(&rig, place, 16u << 10);
+	for (unsigned i = 0; i < MESSAGES; i++)
+		append_next();
+	rig.options.recount_at_open = 100;
+	if (place != SUMS_IN_MEMORY) {
+		rig.options.index = NULL;
+		slice_rig_reopen(&rig);
+		remove_one(MESSAGES); /* the index is outdated from now on */
+		rig.options.index = rig.index;
+	}
+	slice_rig_reopen(&rig);
+	now = mono_now();
+	ck_assert(stream_is_recounting(rig.stream));
+}
+
+START_TEST(sums_are_rebuilt_in_slices_beside_changes)
+{
+	unsigned turns = 0;
+
+	reopen_without_sums((enum sums_place)_i);
+	for (; stream_is_recounting(rig.stream); turns++) {
+		ck_assert(store_has_slices(rig.store));
+		turn();
+		ck_assert_uint_lt(turns, 50000);
+		if (turns == 10)
+			remove_one(1); /* it was counted */
+		if (turns % 7 == 0 && turns < 50) {
+			remove_one(MESSAGES - 1 - turns);
+			steps_begin_turn(STEPS_SLICE_MIN);
+			append_next();
+			steps_end_turn();
+			ck_assert(stream_is_recounting(rig.stream));
+		}
+	}
+	ck_assert_uint_gt(turns, 50);
+	expect_counts();
+	slice_rig_reopen(&rig);
+	ck_assert(stream_is_recounting(rig.stream) == (_i == SUMS_IN_MEMORY));
+	expect_counts();
+	slice_rig_end(&rig);
+}
+END_TEST
+
+START_TEST(a_count_waits_for_the_recount)
+{
+	struct stream_filter *f;
+	struct filter_state found;
+	enum store_result result;
+	unsigned calls = 0;
+
+	reopen_without_sums(SUMS_IN_MEMORY);
+	f = stream_filter_new(rig.stream, &STR("*.17"), 1);
+	do {
+		IN_TURN(result, stream_filtered(f, 0, &found, NULL));
+		calls++;
+	} while (result == STORE_BUSY);
+	ck_assert_uint_gt(calls, 50);
+	ck_assert_uint_eq(found.messages, counts[17]);
+	stream_filter_free(f);
+	slice_rig_end(&rig);
+}
+END_TEST
+
+/* ---- message ids ---- */
+
+static void
+expect_ids(unsigned count)
+{
+	char text[16];
+	uint64_t seq;
+
+	for (unsigned i = 1; i <= count; i++) {
+		ck_assert(stream_id(rig.stream, name_of(i, text), 1, &seq, NULL) == STORE_OK);
+		ck_assert_uint_eq(seq, i);
+	}
+}
+
+static void
+append_with_id(unsigned n)
+{
+	char text[16];
+
+	(void)slice_rig_append(&rig,
+	    (struct store_message){ .subject = STR("s"), .time = 1, .id = name_of(n, text) });
+}
+
+START_TEST(the_id_log_moves_to_a_new_key_in_slices)
+{
+	unsigned count = 0;
+
+	slice_rig_begin(&rig, SUMS_IN_MEMORY, 1u << 20);
+	while (count < MESSAGES) {
+		append_with_id(++count);
+		if (count % 500 == 0)
+			slice_rig_settle(&rig);
+	}
+	rig.keys.cipher = CIPHER_AES;
+	ck_assert_int_eq(coding_keys_add(&rig.keys, STR("secret"), NULL), 0);
+	rig.options.keys = &rig.keys;
+	slice_rig_reopen(&rig);
+	expect_ids(count);
+	now = mono_add_ms(mono_now(), 5000);
+	while (rig.stream->ids->renew) {
+		turn();
+		append_with_id(++count);
+		ck_assert_uint_lt(count, MESSAGES + 1000);
+	}
+	ck_assert_uint_ge(count, MESSAGES + 40); /* a record in each turn */
+	ck_assert_uint_eq(rig.stream->ids->file_count, 1);
+	slice_rig_reopen(&rig);
+	expect_ids(count);
+	slice_rig_end(&rig);
+}
+END_TEST
+
+/* ---- expiry times ---- */
+
+START_TEST(expiry_costs_by_what_expires)
+{
+	struct seed dice = seed_start("store_rebuild");
+	static unsigned due_in[1000];
+	int64_t start = wall_now().ns;
+	uint64_t steps = 0, left = 0, expired = 0;
+
+	slice_rig_begin(&rig, SUMS_IN_MEMORY, 1u << 20);
+	for (unsigned ms = 0; ms < 100; ms++) {
+		uint64_t before;
+
+		for (unsigned i = 0; i < (ms == 0 ? MESSAGES : 5); i++, left++) {
+			unsigned at = ms + seed_below(&dice, 1000 - ms);
+
+			(void)slice_rig_append(&rig, (struct store_message){ .subject = STR("s"),
+			    .expires = start + at * NS_PER_MS });
+			due_in[at]++;
+		}
+		ck_assert(store_wait(rig.store, NULL) == STORE_OK);
+		before = steps_taken();
+		ck_assert(stream_expire(rig.stream, start + ms * NS_PER_MS, NULL, NULL, NULL) == STORE_OK);
+		left -= due_in[ms];
+		ck_assert_uint_eq(stream_messages(rig.stream), left);
+		steps += ms < 10 ? 0 : steps_taken() - before;
+		expired += ms < 10 ? 0 : due_in[ms];
+	}
+	ck_assert_uint_lt(steps, 100 * expired);
+	slice_rig_end(&rig);
+}
+END_TEST
+
+UNIT_MAIN("store_rebuild",
+    tcase_set_timeout(tc, 60);
+    tcase_add_loop_test(tc, sums_are_rebuilt_in_slices_beside_changes, 0, SUMS_PLACES);
+    tcase_add_test(tc, a_count_waits_for_the_recount);
+    tcase_add_test(tc, the_id_log_moves_to_a_new_key_in_slices);
+    tcase_add_test(tc, expiry_costs_by_what_expires);)

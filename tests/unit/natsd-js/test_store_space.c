@@ -1,0 +1,306 @@
+/*
+ * Real bytes follow live bytes: compaction, and a journal and reserve that are sized by the traffic.
+ */
+#include "config.h"
+
+#include <string.h>
+
+#include "common/disk/disk_memory.h"
+#include "natsd-js/store/store_priv.h"
+#include "tests/unit/seed.h"
+#include "tests/unit/unit.h"
+
+#define KEYS 400u
+#define MIB (UINT64_C(1) << 20)
+
+static struct store_options options;
+static struct disk *disk;
+static struct store *store;
+static struct stream *stream;
+static struct mono now;
+static struct seed dice;
+static char payload[32000];
+
+static void
+on_report(void *arg, bool damage, const char *text)
+{
+	(void)arg;
+	ck_assert_msg(!damage, "%s", text);
+}
+
+static void
+configure(uint32_t block_bytes)
+{
+	options = store_options_default();
+	options.thread = false;
+	options.report = on_report;
+	options.reserve = 0;
+	options.care_rate = 1; /* the background scan does next to nothing */
+	options.block_bytes = block_bytes;
+	options.write_cache = block_bytes;
+	options.journal.segment_bytes = 4 * block_bytes;
+	options.journal.first_bytes = JOURNAL_SEGMENT_MIN;
+}
+
+static void
+begin(uint64_t capacity)
+{
+	const struct stream_identity identity = { .account = STR("A"), .name = STR("S") };
+
+	disk = disk_memory(capacity);
+	ck_assert_ptr_nonnull(store = store_open(disk, &options, NULL));
+	ck_assert(stream_create(store, &identity, &stream, NULL) == STORE_OK);
+	now = mono_now();
+}
+
+static void
+end(void)
+{
+	store_abandon(store);
+	disk_free(disk);
+}
+
+/* A turn with the smallest slice, so many milliseconds after the last one. */
+static void
+turn(int64_t ms)
+{
+	now = mono_add_ms(now, ms);
+	store_submit(store);
+	while (store_run(store) == JOURNAL_RAN)
+		;
+	steps_begin_turn(STEPS_SLICE_MIN);
+	store_turn(store, now);
+	steps_end_turn();
+}
+
+static void
+pass_seconds(unsigned seconds)
+{
+	for (unsigned i = 0; i < 10 * seconds; i++)
+		turn(100);
+}
+
+struct usage {
+	const char *part; /* of the path */
+	uint64_t bytes, files;
+};
+
+static void
+add_file(void *arg, const char *path, uint8_t *data, size_t n)
+{
+	struct usage *u = arg;
+
+	(void)data;
+	u->bytes += strstr(path, u->part) != NULL ? n : 0;
+	u->files += strstr(path, u->part) != NULL;
+}
+
+static struct usage
+usage(const char *part)
+{
+	struct usage u = { .part = part };
+
+	disk_memory_each(disk, add_file, &u);
+	return (u);
+}
+
+/* Replaces the key's message, which is *seq. */
+static void
+overwrite(unsigned key, size_t bytes, uint64_t *seq)
+{
+	char subject[16];
+	struct store_message m = { .payload = { .p = payload, .n = bytes } };
+
+	snprintf(subject, sizeof(subject), "k.%u", key);
+	m.subject = str_of(subject);
+	while (!store_has_room(store, bytes))
+		turn(1);
+	ck_assert(stream_append(stream, &m, NULL) == STORE_OK);
+	ck_assert(*seq == 0 || stream_remove(stream, *seq, NULL) == STORE_OK);
+	*seq = m.seq;
+	turn(0);
+}
+
+/* ---- compaction ---- */
+
+static uint64_t
+bound(void)
+{
+	return (2 * (stream_bytes(stream) + RECORD_HEAD * stream_messages(stream) +
+	    stream_last_seq(stream) / 4 + 256 * stream->block_count));
+}
+
+/* _i: hot keys among cold ones; all keys at random; a queue.  No time passes while it is written. */
+START_TEST(block_files_stay_within_twice_the_live_bytes)
+{
+	static uint64_t seqs[KEYS];
+	struct store_message m;
+
+	dice = seed_start("store_space");
+	configure(64u << 10);
+	begin(256 * MIB);
+	for (unsigned i = 0; i < 3000; i++) {
+		unsigned hot = i % 20 == 0 ? 10 + i / 20 : seed_below(&dice, 10);
+
+		hot = _i == 0 ? hot : _i == 1 ? seed_below(&dice, KEYS) : i % 5;
+		overwrite(hot, seed_below(&dice, 2000), &seqs[hot]);
+		if (i % 50 == 0)
+			ck_assert_uint_le(usage(".blk").bytes, bound() + 5 * options.write_cache);
+	}
+	pass_seconds(10);
+	ck_assert_uint_le(usage(".blk").bytes, bound() + options.block_bytes);
+	ck_assert_uint_le(usage(".blk").files, 40);
+	ck_assert(!store_is_dirty(store));
+	for (unsigned key = 0; key < KEYS; key++)
+		ck_assert(seqs[key] == 0 || stream_load(stream, seqs[key], &m, NULL) == STORE_OK);
+	end();
+}
+END_TEST
+
+START_TEST(an_open_block_is_reclaimed)
+{
+	uint64_t seq = 0;
+
+	configure(4u << 20);
+	begin(256 * MIB);
+	for (unsigned i = 0; i < 100; i++)
+		overwrite(0, 20000, &seq);
+	pass_seconds(5);
+	ck_assert_uint_le(usage(".blk").bytes, 21000);
+	end();
+}
+END_TEST
+
+static uint64_t durable[8];
+static unsigned cuts;
+
+/* Each key has exactly one message, and that is not older than the acknowledged one. */
+static void
+cut_power(void *arg, struct disk *d)
+{
+	struct steps_held held = steps_hold();
+	struct choice choice = choice_seed(seed_next(&dice));
+	struct disk *image = disk_memory_image(d, &choice);
+	struct store *recovered = store_open(image, &options, NULL);
+	struct store_message m;
+	struct stream *s;
+	char subject[16];
+
+	(void)arg;
+	ck_assert_ptr_nonnull(recovered);
+	ck_assert_ptr_nonnull(s = stream_find(recovered, STR("A"), STR("S")));
+	ck_assert_uint_eq(stream_messages(s), 8);
+	for (unsigned key = 0; key < 8; key++) {
+		snprintf(subject, sizeof(subject), "k.%u", key);
+		ck_assert(stream_last(s, str_of(subject), UINT64_MAX, &m, NULL) == STORE_OK);
+		ck_assert_uint_ge(m.seq, durable[key]);
+	}
+	store_abandon(recovered);
+	disk_free(image);
+	cuts++;
+	steps_release(held);
+}
+
+START_TEST(a_power_cut_during_compaction_loses_nothing)
+{
+	dice = seed_start("store_space_cuts");
+	configure(16u << 10);
+	options.large_bytes = 3000;
+	begin(256 * MIB);
+	for (unsigned key = 0; key < 8; key++)
+		overwrite(key, 100, &durable[key]);
+	disk_memory_on_change(disk, cut_power, NULL);
+	for (unsigned i = 0; i < 120; i++) {
+		unsigned key = seed_below(&dice, i % 8 == 0 ? 8 : 2);
+		uint64_t seq = durable[key];
+
+		overwrite(key, seed_below(&dice, 4000), &seq);
+		durable[key] = seq;
+	}
+	disk_memory_on_change(disk, NULL, NULL);
+	ck_assert_uint_gt(cuts, 240);
+	pass_seconds(10);
+	ck_assert_uint_le(usage(".blk").bytes, bound() + options.block_bytes);
+	end();
+}
+END_TEST
+
+/* ---- journal and reserve ---- */
+
+static void
+append_megabytes(unsigned megabytes)
+{
+	for (unsigned i = 0; i < 32 * megabytes; i++) {
+		overwrite(0, sizeof(payload), &(uint64_t){ 0 });
+		turn(20);
+	}
+}
+
+START_TEST(journal_and_reserve_follow_the_traffic)
+{
+	uint64_t last;
+
+	configure(1u << 20);
+	options.write_cache = 4 * MIB;
+	options.reserve = 16 * MIB;
+	options.journal.policy = _i == 0 ? JOURNAL_DURABLE : JOURNAL_INTERVAL;
+	begin(512 * MIB);
+	pass_seconds(1);
+	ck_assert_uint_eq(usage("reserve").bytes, SPACE_RESERVE_SMALL);
+	append_megabytes(16);
+	pass_seconds(1);
+	ck_assert_uint_ge(usage(".jnl").bytes, 8 * MIB);
+	ck_assert_uint_eq(usage("reserve").bytes, 16 * MIB);
+	pass_seconds(40);
+	ck_assert_uint_le(usage(".jnl").bytes, 4 * JOURNAL_SEGMENT_MIN);
+	ck_assert_uint_eq(usage("reserve").bytes, SPACE_RESERVE_SMALL);
+	append_megabytes(1);
+	last = stream_last_seq(stream);
+	store_abandon(store);
+	ck_assert_ptr_nonnull(store = store_open(disk, &options, NULL));
+	ck_assert_uint_eq(stream_messages(stream_find(store, STR("A"), STR("S"))), last);
+	end();
+}
+END_TEST
+
+/* Another program takes whatever is free. */
+static void
+fill_disk(void)
+{
+	uint64_t space;
+
+	disk_memory_set_capacity(disk, usage("").bytes);
+	ck_assert_int_eq(disk_space(disk, DISK_ROOT, &space), 0);
+	ck_assert_uint_lt(space, 4096);
+}
+
+/* _i: a purge, a delete. */
+START_TEST(a_removal_frees_space_after_the_reserve_was_taken)
+{
+	uint64_t purged;
+
+	configure(1u << 20);
+	options.reserve = 4 * MIB;
+	begin(512 * MIB);
+	append_megabytes(6);
+	pass_seconds(3);
+	for (unsigned i = 0; i < 3; i++) {
+		fill_disk();
+		ck_assert(stream_put(stream, STR("cursor"), (struct str){ payload, 9000 }, NULL) == STORE_OK);
+		pass_seconds(3);
+	}
+	fill_disk();
+	ck_assert((_i == 0 ? stream_purge_all(stream, &purged, NULL) : stream_delete(stream, NULL)) == STORE_OK);
+	pass_seconds(20);
+	ck_assert_uint_eq(usage(".blk").bytes, 0);
+	end();
+}
+END_TEST
+
+UNIT_MAIN("store_space",
+    tcase_set_timeout(tc, 120);
+    tcase_add_loop_test(tc, block_files_stay_within_twice_the_live_bytes, 0, 3);
+    tcase_add_test(tc, an_open_block_is_reclaimed);
+    tcase_add_test(tc, a_power_cut_during_compaction_loses_nothing);
+    tcase_add_loop_test(tc, journal_and_reserve_follow_the_traffic, 0, 2);
+    tcase_add_loop_test(tc, a_removal_frees_space_after_the_reserve_was_taken, 0, 2);)
