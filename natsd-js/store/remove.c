@@ -16,6 +16,7 @@
 #define RANGE_BYTES 16u
 #define ALL_AT_ONCE 1000u
 #define PART_MESSAGES 32u /* of a bulk removal, between two looks at the steps */
+#define PART_MESSAGE_BYTES (UINT64_C(32) * STEPS_BYTES)
 
 /* ---- the first one ---- */
 
@@ -550,6 +551,13 @@ removal_part(void)
 	return (slice == 0 ? UINT32_MAX : PART_MESSAGES + slice / 128);
 }
 
+/* Each removed message is read, so a large one counts as several of a part. */
+static uint64_t
+part_weight(const struct block *b)
+{
+	return (b->live == 0 ? 1 : 1 + b->bytes / b->live / PART_MESSAGE_BYTES);
+}
+
 static enum store_result
 part_begin(struct stream *s, unsigned *parts, struct err *err)
 {
@@ -568,10 +576,11 @@ cut_part(struct stream *s, uint64_t last)
 		return (last);
 	for (uint32_t i = s->block_count; i > 0 && s->blocks[i - 1]->last > last; i--) {
 		const struct block *b = s->blocks[i - 1];
+		uint64_t weight = part_weight(b), fit = (left + weight - 1) / weight;
 
-		if (b->live > left)
-			return (b->last - left > last ? b->last - left : last);
-		left -= b->live;
+		if (b->live > fit)
+			return (b->last - fit > last ? b->last - fit : last);
+		left -= b->live * weight < left ? b->live * weight : left;
 	}
 	return (last);
 }
@@ -620,12 +629,13 @@ oldest_part(const struct stream *s, uint64_t first, uint64_t last)
 	for (uint32_t i = block_find_index(s, first); i < s->block_count; i++) {
 		const struct block *b = s->blocks[i];
 		uint64_t from = b->first > first ? b->first : first;
+		uint64_t weight = part_weight(b), fit = left / weight;
 
 		if (from > last)
 			break;
-		if (b->live > left)
-			return (last - from > left ? from + left : last);
-		left -= b->live;
+		if (b->live > fit)
+			return (last - from > fit ? from + fit : last);
+		left -= b->live * weight;
 	}
 	return (last);
 }

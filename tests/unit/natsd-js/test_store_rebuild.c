@@ -1,6 +1,6 @@
 /*
  * What the store derives from its files is built in slices, and once: subject sums, the log of message
- * ids, expiry times.
+ * ids, expiry times.  Bulk removals of large messages.
  */
 #include "config.h"
 
@@ -221,9 +221,36 @@ START_TEST(expiry_costs_by_what_expires)
 }
 END_TEST
 
+/* ---- large messages ---- */
+
+/* _i: a purge, a truncation.  Builds with kill points abort if a turn reads too much. */
+START_TEST(a_bulk_removal_is_sliced_by_bytes)
+{
+	static char payload[50000];
+	enum store_result result;
+	unsigned calls = 0;
+	uint64_t purged;
+
+	slice_rig_begin(&rig, SUMS_IN_MEMORY, 1u << 20);
+	for (unsigned i = 0; i < 100; i++)
+		(void)slice_rig_append(&rig,
+		    (struct store_message){ .subject = STR("s"), .payload = { payload, sizeof(payload) } });
+	slice_rig_settle(&rig);
+	do {
+		IN_TURN(result, _i == 0 ? stream_purge_keep(rig.stream, 10, &purged, NULL) :
+		    stream_truncate(rig.stream, 10, NULL));
+		ck_assert_uint_lt(++calls, 100);
+	} while (result == STORE_BUSY);
+	ck_assert_uint_ge(calls, 10);
+	ck_assert_uint_eq(stream_messages(rig.stream), 10);
+	slice_rig_end(&rig);
+}
+END_TEST
+
 UNIT_MAIN("store_rebuild",
     tcase_set_timeout(tc, 60);
     tcase_add_loop_test(tc, sums_are_rebuilt_in_slices_beside_changes, 0, SUMS_PLACES);
     tcase_add_test(tc, a_count_waits_for_the_recount);
     tcase_add_test(tc, the_id_log_moves_to_a_new_key_in_slices);
+    tcase_add_loop_test(tc, a_bulk_removal_is_sliced_by_bytes, 0, 2);
     tcase_add_test(tc, expiry_costs_by_what_expires);)

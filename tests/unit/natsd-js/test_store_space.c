@@ -43,11 +43,11 @@ configure(uint32_t block_bytes)
 }
 
 static void
-begin(uint64_t capacity)
+begin(void)
 {
 	const struct stream_identity identity = { .account = STR("A"), .name = STR("S") };
 
-	disk = disk_memory(capacity);
+	disk = disk_memory(256 * MIB);
 	ck_assert_ptr_nonnull(store = store_open(disk, &options, NULL));
 	ck_assert(stream_create(store, &identity, &stream, NULL) == STORE_OK);
 	now = mono_now();
@@ -138,7 +138,7 @@ START_TEST(block_files_stay_within_twice_the_live_bytes)
 
 	dice = seed_start("store_space");
 	configure(64u << 10);
-	begin(256 * MIB);
+	begin();
 	for (unsigned i = 0; i < 3000; i++) {
 		unsigned hot = i % 20 == 0 ? 10 + i / 20 : seed_below(&dice, 10);
 
@@ -162,7 +162,7 @@ START_TEST(an_open_block_is_reclaimed)
 	uint64_t seq = 0;
 
 	configure(4u << 20);
-	begin(256 * MIB);
+	begin();
 	for (unsigned i = 0; i < 100; i++)
 		overwrite(0, 20000, &seq);
 	pass_seconds(5);
@@ -206,7 +206,7 @@ START_TEST(a_power_cut_during_compaction_loses_nothing)
 	dice = seed_start("store_space_cuts");
 	configure(16u << 10);
 	options.large_bytes = 3000;
-	begin(256 * MIB);
+	begin();
 	for (unsigned key = 0; key < 8; key++)
 		overwrite(key, 100, &durable[key]);
 	disk_memory_on_change(disk, cut_power, NULL);
@@ -230,9 +230,14 @@ END_TEST
 static void
 append_megabytes(unsigned megabytes)
 {
-	for (unsigned i = 0; i < 32 * megabytes; i++) {
-		overwrite(0, sizeof(payload), &(uint64_t){ 0 });
-		turn(20);
+	struct store_message m = { .subject = STR("s"), .payload = { payload, sizeof(payload) } };
+
+	for (unsigned i = 0; i < megabytes; i++) {
+		while (!store_has_room(store, MIB))
+			turn(1);
+		for (unsigned n = 0; n < 32; n++)
+			ck_assert(stream_append(stream, &m, NULL) == STORE_OK);
+		turn(600);
 	}
 }
 
@@ -244,7 +249,7 @@ START_TEST(journal_and_reserve_follow_the_traffic)
 	options.write_cache = 4 * MIB;
 	options.reserve = 16 * MIB;
 	options.journal.policy = _i == 0 ? JOURNAL_DURABLE : JOURNAL_INTERVAL;
-	begin(512 * MIB);
+	begin();
 	pass_seconds(1);
 	ck_assert_uint_eq(usage("reserve").bytes, SPACE_RESERVE_SMALL);
 	append_megabytes(16);
@@ -281,7 +286,7 @@ START_TEST(a_removal_frees_space_after_the_reserve_was_taken)
 
 	configure(1u << 20);
 	options.reserve = 4 * MIB;
-	begin(512 * MIB);
+	begin();
 	append_megabytes(6);
 	pass_seconds(3);
 	for (unsigned i = 0; i < 3; i++) {
