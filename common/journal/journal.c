@@ -503,10 +503,16 @@ interval_sync(struct journal *j, struct err *err)
 		j->fatal = true;
 		return (-1);
 	}
-	if (disk_sync(j->disk, j->active->handle) != 0) {
-		j->fatal = true;
-		return (broken(j, "sync", err));
+	if (j->repair == NULL && disk_sync(j->disk, j->active->handle) != 0) {
+		int error = errno;
+
+		j->fatal = repair_begin(j) != 0;
+		errno = error;
+		if (j->fatal)
+			return (broken(j, "sync", err));
 	}
+	if (j->repair != NULL && repair_finish(j, err) != 0)
+		return (-1);
 	atomic_store(&j->synced, j->number);
 	j->synced_ns = mono_now().ns;
 	segment_recycle(j, j->released_said);
@@ -578,6 +584,7 @@ batch_complete(struct journal *j)
 	}
 	j->batch_parts = 0;
 	j->batch_bytes = 0;
+	j->batch_written = false;
 }
 
 static void
@@ -644,6 +651,12 @@ journal_run(struct journal *j)
 
 	if (j->fatal)
 		return (JOURNAL_FAILED);
+	if (j->repair != NULL && interval_sync(j, &err) != 0)
+		return (failed(j, &err));
+	if (j->batch_written) {
+		batch_complete(j);
+		mark = true;
+	}
 	if (atomic_load(&j->wipe) != j->wipe_seen)
 		segment_wipe_all(j);
 	if (atomic_load_explicit(&j->trim, memory_order_relaxed) && atomic_exchange(&j->trim, false))
@@ -660,6 +673,7 @@ journal_run(struct journal *j)
 	/* The one try more, on another segment, that hides a single fault. */
 	if (batch_commit(j, &err) != 0 && (j->fatal || batch_commit(j, &err) != 0))
 		return (failed(j, &err));
+	j->batch_written = true;
 	if ((mark || interval_is_over(j)) && j->options.policy == JOURNAL_INTERVAL &&
 	    interval_sync(j, &err) != 0)
 		return (failed(j, &err));

@@ -19,7 +19,8 @@
  * same commit is written to the next one, which also voids the first copy.  While that fails too
  * the stages stay pending and journal_error() has the reason: nothing is acknowledged, nothing is
  * given up, and a run of the sync thread tries again at least each JOURNAL_RETRY_MS.  A process
- * that ends in that state leaves open whether the pending commit happened.
+ * that ends in that state leaves open whether the pending commit happened.  With JOURNAL_INTERVAL a
+ * segment whose sync failed is copied to a new file; if it cannot be read back, the journal stays failed.
  *
  * What a record speaks of may lie in another file: then that is written, and synced, before the
  * commit that holds the record is (journal_end_ahead).

@@ -98,6 +98,7 @@ journal_free(struct journal *j)
 	for (unsigned i = 0; i < j->segment_count; i++)
 		if (j->segments[i].state != SEGMENT_NONE)
 			disk_close(j->disk, j->segments[i].handle);
+	free(j->repair);
 	free(j->segments);
 	journal_coding_free(&j->coding);
 	pthread_mutex_destroy(&j->error_lock);

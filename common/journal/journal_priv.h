@@ -144,7 +144,10 @@ struct journal {
 	pthread_mutex_t error_lock; /* of error */
 	struct err error;
 	_Atomic bool failed;
-	bool fatal; /* interval policy: a sync failed, what it covered is only in the page cache */
+	/* interval policy, after a failed sync */
+	uint8_t *repair;    /* the active segment up to `at`, until it is in a new file; NULL */
+	bool batch_written; /* the batch is among its commits */
+	bool fatal;	    /* what the sync covered cannot be written again */
 	/* the thread */
 	bool running;
 	pthread_t thread;
@@ -216,6 +219,14 @@ void segment_count_free(struct journal *);
  * are. */
 void segment_wipe_all(struct journal *);
 void segment_wipe_free(struct journal *);
+/* segment_replace - a new file with these first n bytes takes the place of the segment's.  0; -1. */
+int segment_replace(struct journal *, struct segment *, const uint8_t *, size_t n, struct err *);
+
+/* journal_repair.c */
+/* repair_begin - reads the active segment into `repair`; -1: it does not verify.
+ * repair_finish - all of it is durable; -1: try again. */
+int repair_begin(struct journal *);
+int repair_finish(struct journal *, struct err *);
 
 /* journal_scan.c: fills the segments, the numbers and the id. */
 int journal_scan(struct journal *, const struct journal_replay *, struct err *);

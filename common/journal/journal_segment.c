@@ -168,6 +168,32 @@ segment_make(struct journal *j, struct segment *s, struct err *err)
 	return (0);
 }
 
+int
+segment_replace(struct journal *j, struct segment *s, const uint8_t *data, size_t n, struct err *err)
+{
+	char name[JOURNAL_NAME_BYTES], fresh[JOURNAL_NAME_BYTES];
+	int handle;
+
+	segment_name(name, s->slot);
+	snprintf(fresh, sizeof(fresh), "%08x.new", s->slot);
+	(void)disk_unlink(j->disk, j->dir, fresh);
+	handle = disk_open(j->disk, j->dir, fresh, DISK_CREATE);
+	if (handle < 0)
+		return (err_sys(err, "create journal segment %s", fresh));
+	if (fill(j->disk, handle, s->bytes) != 0 || disk_write_all(j->disk, handle, data, n, 0) != 0 ||
+	    disk_sync(j->disk, handle) != 0 || disk_rename(j->disk, j->dir, fresh, j->dir, name) != 0 ||
+	    disk_sync(j->disk, j->dir) != 0) {
+		err_sys(err, "copy journal segment %s", name);
+		disk_close(j->disk, handle);
+		(void)disk_unlink(j->disk, j->dir, fresh);
+		return (-1);
+	}
+	disk_close(j->disk, s->handle);
+	s->handle = handle;
+	s->zeros = s->bytes - n;
+	return (0);
+}
+
 /* A file more, if the options allow one. */
 static struct segment *
 segment_grow(struct journal *j, struct err *err)

@@ -128,6 +128,42 @@ START_TEST(cuts_with_interval_leave_a_prefix)
 }
 END_TEST
 
+/* _i: the disk fails once, or for a while.  What the failed sync covered survives a power cut. */
+START_TEST(a_failed_sync_with_interval_heals)
+{
+	const struct journal_options o = { .segment_bytes = SEGMENT, .segments = 4,
+		.policy = JOURNAL_INTERVAL, .interval_ns = INT64_MAX };
+	struct explorer x = { .options = &o, .durable = true, .random = 6 };
+	struct disk *d = any_disk(1 << 24), *faulty = disk_faulty(d);
+	struct found f;
+	struct journal *j = open_journal(faulty, &o, &f);
+	struct journal_writer *w = journal_writer_new(j, &DOORBELL_NONE);
+
+	for (unsigned k = 0; k < 12; k++) {
+		if (k % 4 == 3)
+			disk_faulty_plan(faulty, &(struct fault_plan){ .what = FAULT_SYNC_LOST, .error = EIO,
+			    .kinds = 1u << DISK_CALL_SYNC, .nth = 1, .for_good = _i == 1 });
+		ck_assert_int_eq(put(w, x.sent++), 0);
+		(void)journal_submit(w);
+		if (k % 4 == 3) {
+			journal_want_mark(j);
+			for (unsigned tries = 0; tries < 3; tries++)
+				ck_assert((journal_run(j) == JOURNAL_FAILED) == (_i == 1));
+			ck_assert(disk_faulty_hit(faulty) && !disk_faulty_wrote_on(faulty));
+			disk_faulty_plan(faulty, &(struct fault_plan){ .nth = 0 });
+		}
+		run_all(j);
+		ck_assert(!journal_error(j, NULL));
+		ck_assert_uint_eq(journal_done(w), k + 1);
+		x.acked = k % 4 == 3 ? x.sent : x.acked;
+		cut(&x, d);
+	}
+	journal_free(j);
+	disk_free(faulty);
+	disk_free(d);
+}
+END_TEST
+
 /* Lives that each end in a cut, and whose next starts from what it left. */
 START_TEST(cut_after_cut)
 {
@@ -424,6 +460,7 @@ add_tests(TCase *tc)
 	tcase_add_test(tc, every_cut_of_a_short_log);
 	tcase_add_test(tc, cuts_of_a_long_log);
 	tcase_add_test(tc, cuts_with_interval_leave_a_prefix);
+	tcase_add_loop_test(tc, a_failed_sync_with_interval_heals, 0, 2);
 	tcase_add_test(tc, cut_after_cut);
 	unit_rows(tc, every_call_fails_once, faults);
 	if (!store_is_coded())

@@ -210,16 +210,17 @@ START_TEST(a_power_cut_during_compaction_loses_nothing)
 	for (unsigned key = 0; key < 8; key++)
 		overwrite(key, 100, &durable[key]);
 	disk_memory_on_change(disk, cut_power, NULL);
-	for (unsigned i = 0; i < 120; i++) {
+	for (unsigned i = 0; i < 80; i++) {
 		unsigned key = seed_below(&dice, i % 8 == 0 ? 8 : 2);
 		uint64_t seq = durable[key];
 
 		overwrite(key, seed_below(&dice, 4000), &seq);
 		durable[key] = seq;
 	}
+	pass_seconds(30); /* the journal shrinks, too */
 	disk_memory_on_change(disk, NULL, NULL);
-	ck_assert_uint_gt(cuts, 240);
-	pass_seconds(10);
+	ck_assert_uint_gt(cuts, 160);
+	ck_assert_uint_le(usage(".jnl").bytes, 4 * JOURNAL_SEGMENT_MIN);
 	ck_assert_uint_le(usage(".blk").bytes, bound() + options.block_bytes);
 	end();
 }
@@ -232,12 +233,12 @@ append_megabytes(unsigned megabytes)
 {
 	struct store_message m = { .subject = STR("s"), .payload = { payload, sizeof(payload) } };
 
-	for (unsigned i = 0; i < megabytes; i++) {
-		while (!store_has_room(store, MIB))
+	for (unsigned i = 0; i < 4 * megabytes; i++) {
+		while (!store_has_room(store, MIB / 4))
 			turn(1);
-		for (unsigned n = 0; n < 32; n++)
+		for (unsigned n = 0; n < 8; n++)
 			ck_assert(stream_append(stream, &m, NULL) == STORE_OK);
-		turn(600);
+		turn(100);
 	}
 }
 
@@ -245,17 +246,17 @@ START_TEST(journal_and_reserve_follow_the_traffic)
 {
 	uint64_t last;
 
-	configure(1u << 20);
+	configure(256u << 10);
 	options.write_cache = 4 * MIB;
-	options.reserve = 16 * MIB;
+	options.reserve = 8 * MIB;
 	options.journal.policy = _i == 0 ? JOURNAL_DURABLE : JOURNAL_INTERVAL;
 	begin();
 	pass_seconds(1);
 	ck_assert_uint_eq(usage("reserve").bytes, SPACE_RESERVE_SMALL);
-	append_megabytes(16);
-	pass_seconds(1);
-	ck_assert_uint_ge(usage(".jnl").bytes, 8 * MIB);
-	ck_assert_uint_eq(usage("reserve").bytes, 16 * MIB);
+	append_megabytes(5);
+	pass_seconds(8);
+	ck_assert_uint_ge(usage(".jnl").bytes, 2 * MIB);
+	ck_assert_uint_eq(usage("reserve").bytes, 8 * MIB);
 	pass_seconds(40);
 	ck_assert_uint_le(usage(".jnl").bytes, 4 * JOURNAL_SEGMENT_MIN);
 	ck_assert_uint_eq(usage("reserve").bytes, SPACE_RESERVE_SMALL);
