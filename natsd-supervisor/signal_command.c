@@ -5,6 +5,7 @@
 #include <ctype.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <pthread.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -150,6 +151,7 @@ signal_command(const char *text, struct err *e)
 	bool all;
 	size_t n;
 
+	pthread_setname_np(pthread_self(), "natsd-signal"); /* so that no other command takes us for a server */
 	if (equals != NULL && (again = strchr(equals + 1, '=')) != NULL)
 		return (err_set(e, "invalid signal parameters: [%s]", again + 1));
 	if (equals != NULL)

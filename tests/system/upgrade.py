@@ -5,6 +5,7 @@ import contextlib
 import os
 import re
 import shutil
+import signal
 import socket
 import subprocess
 import sys
@@ -95,6 +96,18 @@ def upgrade(server):
 
 def replaced(server, before):
 	return sorted(role for role, pid in server.roles().items() if pid != before[role])
+
+
+@test(natsd_only=True)
+def a_waiting_command_is_not_taken_for_a_server(server):
+	"""--signal without a pid finds servers by their name."""
+	os.kill(server.pid, signal.SIGSTOP)
+	with subprocess.Popen([server.binary, "--signal", f"upgrade={server.pid}"], stdout=subprocess.DEVNULL) as command:
+		try:
+			wait_until(lambda: Path(f"/proc/{command.pid}/comm").read_text() == "natsd-signal\n", "another name")
+		finally:
+			os.kill(server.pid, signal.SIGCONT)
+	equal(command.returncode, 0)
 
 
 @test(server=False, natsd_only=True)
