@@ -87,6 +87,8 @@ int
 https_prepare(const struct https *h, SSL_CTX *ctx)
 {
 	SSL_CTX_set_security_level(ctx, TLS_SECURITY_LEVEL);
+	/* A body may end where the server closes TCP.  It is signed, so a truncation is noticed. */
+	SSL_CTX_set_options(ctx, SSL_OP_IGNORE_UNEXPECTED_EOF);
 	if (SSL_CTX_set_min_proto_version(ctx, TLS1_2_VERSION) != 1)
 		return (-1);
 	if (h->leaf == NULL)

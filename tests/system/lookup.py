@@ -285,7 +285,7 @@ def resolver_verifies_like_other_clients():
 	                    (certs.make("accounts.test", CA, "basicConstraints=CA:FALSE"), False)):
 		with web(Accounts, cert) as httpd, Server(by_url(f"https://accounts.test:{httpd.server_port}/jwt", CA), start=False) as server:
 			server.start(wait=False)
-			server.wait_log("Server is ready" if valid else "SSL certificate problem")
+			server.wait_log("Server is ready" if valid else ">: SSL certificate ")
 			true(valid or server.process.wait(seconds(20)) == 1, "it started")
 
 
