@@ -136,7 +136,7 @@ login_admit(struct login *l, const struct settings *s, const struct claimed *c,
 	if (c != NULL && check_issuer(l, s, c, e) != 0)
 		return (LOGIN_REFUSED);
 	if (r->proxy_required && !f->proxied)
-		return (verdict(LOGIN_PROXY_REQUIRED, e, "Proxy connection required"));
+		return (verdict(LOGIN_PROXY_REQUIRED, e, "proxy connection required"));
 	if (!l->signed_nonce && !l->bearer && !l->by_callout)
 		return (verdict(LOGIN_REFUSED, e, "Signature missing or not verified"));
 	quote(c != NULL ? c->claims.jwt.subject : str_of(s->o.callout_account), account);

@@ -327,8 +327,7 @@ take_user(struct conn *c, const struct auth_decision *d)
 	if (d->user->is_nkey)
 		return (say(&o->nkey, d->user->name));
 	if (d->by_cert && o->user.n != 0 && !str_eq(said_str(o->user), d->user->name))
-		conn_log(c, LOG_LVL_WARN,
-		    "User %s found in connect proto, but user required from cert",
+		log_warn("User %s found in connect proto, but user required from cert",
 		    quote(said_str(o->user), quoted));
 	if (d->by_no_auth && say(&o->pass, d->user->said->password) != 0)
 		return (-1);

@@ -266,16 +266,6 @@ rename_subject(struct worker *w, const struct transform *t, const struct mapping
 	return ((struct str){ text + first, wr_len(&out) });
 }
 
-struct str
-import_subject(struct worker *w, const struct import *im, struct str subject, struct blob **memory)
-{
-	bool service = im->kind == IMPORT_SERVICE;
-
-	if (im->forth == NULL && !str_eq(im->config->remote, im->config->local))
-		subject = service ? im->config->remote : im->config->local;
-	return (rename_subject(w, im->forth, service ? im->to->mappings : NULL, subject, memory));
-}
-
 /* The filter for the subjects that match both of two colliding filters; out has a.n + b.n bytes. */
 static struct str
 intersect(struct str a, struct str b, char *out)
@@ -292,6 +282,31 @@ intersect(struct str a, struct str b, char *out)
 	if (a.n != 0)
 		p = str_eq(a, STR(">")) ? mempcpy(p, b.p, b.n) : mempcpy(p, a.p, a.n);
 	return ((struct str){ out, (size_t)(p - out) });
+}
+
+/* "deliver.ORDERS" imported to "d.*" becomes "d.ORDERS".  Empty: no memory. */
+static struct str
+fill_wildcards(struct worker *w, struct str local, struct str remote, struct blob **memory)
+{
+	if ((*memory = blob_new(w->mem.blobs, local.n + remote.n)) == NULL) {
+		w->stats.dropped++;
+		return (STR_NONE);
+	}
+	return (intersect(local, remote, (char *)(*memory)->data));
+}
+
+struct str
+import_subject(struct worker *w, const struct import *im, struct str subject, struct blob **memory)
+{
+	bool service = im->kind == IMPORT_SERVICE;
+
+	if (im->kind == IMPORT_STREAM && im->forth == NULL && subject_has_wildcard(im->config->local) &&
+	    !subject_has_wildcard(im->config->remote) &&
+	    subject_tokens(im->config->local) == subject_tokens(im->config->remote))
+		return (fill_wildcards(w, im->config->local, im->config->remote, memory));
+	if (im->forth == NULL && !str_eq(im->config->remote, im->config->local))
+		subject = service ? im->config->remote : im->config->local;
+	return (rename_subject(w, im->forth, service ? im->to->mappings : NULL, subject, memory));
 }
 
 void

@@ -124,6 +124,7 @@ leaf_start_tls(struct leaf *l, enum leaf_phase phase)
 	struct server_url proxy;
 	struct err e;
 
+	conn_log(l->link.conn, LOG_LVL_DEBUG, "Starting TLS leafnode client handshake");
 	l->phase = phase;
 	if (options == NULL) {
 		options = leaf_options(l)->leaf.default_tls;

@@ -61,6 +61,7 @@ struct facts {
 	struct facts_account *accounts; /* those of the configuration, in its order; when needed */
 	size_t naccounts;
 	uint64_t pinned_account_fails;
+	struct cluster *cluster; /* NULL: none.  Only for cluster_write_urls() */
 	const struct ocsp_cache_stats *ocsp_cache;
 	uint64_t closed_total; /* connections that are gone */
 	struct snapshot *workers; /* NULL: not needed */

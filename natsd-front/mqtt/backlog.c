@@ -10,8 +10,8 @@
 #include "natsd-front/mqtt/retained.h"
 
 #define SINGLES 16u /* messages that cost less than making a consumer */
-#define BATCH 512u
-#define BATCH_BYTES (1u << 20) /* and one message */
+#define BATCH 8192u /* each pull costs natsd-js a commit */
+#define BATCH_BYTES (2u << 20) /* and one message; at most a quarter of max_pending */
 #define CONSUMER_IDLE_NS (60 * NS_PER_S)
 #define SAVE_MS 1000 /* between saves while the backlog shrinks */
 
@@ -230,13 +230,16 @@ on_pulled(const struct mqtt_call *call, const struct mqtt_reply *r)
 static void
 pull(struct mqtt_session *s)
 {
+	uint64_t bytes = s->tenant->agent.worker->settings->max_pending / 4;
 	struct mqtt_fetch *fetch = s->fetch;
 
+	if (bytes > BATCH_BYTES)
+		bytes = BATCH_BYTES;
 	fetch->wanted = BATCH;
 	fetch->number_at_pull = fetch->number;
 	mqtt_api(s->tenant, "CONSUMER.MSG.NEXT." MQTT_RETAINED ".", fetch->consumer,
 	    json_pack("{s:i, s:I, s:b}", "batch", (int)BATCH,
-	    "max_bytes", (json_int_t)BATCH_BYTES + mqtt_options(s->tenant)->max_payload, "no_wait", true),
+	    "max_bytes", (json_int_t)bytes + mqtt_options(s->tenant)->max_payload, "no_wait", true),
 	    &(struct mqtt_call){ .done = on_pulled, .take = take_pulled, .session = s, .confirms = true });
 }
 

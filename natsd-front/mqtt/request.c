@@ -143,7 +143,7 @@ mqtt_stored_json(const struct mqtt_reply *r, uint64_t *seq)
 bool
 mqtt_delivery_of(struct str reply, struct mqtt_delivery *out)
 {
-	uint64_t time, *const numbers[] = { &out->attempt, &out->seq, &out->number, &time, &out->pending };
+	uint64_t *const numbers[] = { &out->attempt, &out->seq, &out->number };
 
 	if (!str_starts(reply, STR("$JS.ACK.")))
 		return (false);
@@ -175,13 +175,13 @@ queue_reply(struct mqtt_broker *b, uint64_t id, struct str text)
 void
 mqtt_reply_arrived(struct mqtt_tenant *t, const struct msg *m)
 {
-	struct str rest = msg_to(m), last = STR_NONE;
+	struct str to = msg_to(m);
+	const char *dot = memrchr(to.p, '.', to.n);
 	const struct mqtt_call *call;
 	uint64_t id;
 
-	while (rest.n > 0)
-		last = str_cut(&rest, '.');
-	if (num_parse_u64(last, 1, UINT64_MAX, &id) != 0)
+	if (dot == NULL ||
+	    num_parse_u64((struct str){ dot + 1, (size_t)(to.p + to.n - dot - 1) }, 1, UINT64_MAX, &id) != 0)
 		return;
 	call = id_table_get(&t->broker->calls, id);
 	if (call == NULL || call->tenant != t)

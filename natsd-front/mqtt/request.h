@@ -107,7 +107,7 @@ json_t *mqtt_stored_json(const struct mqtt_reply *, uint64_t *seq);
 
 struct mqtt_delivery { /* what the reply subject of a consumer's message says */
 	struct str consumer;
-	uint64_t attempt, seq, number, pending;
+	uint64_t attempt, seq, number;
 };
 
 /* mqtt_delivery_of - false: it is no acknowledgement subject. */

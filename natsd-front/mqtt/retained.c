@@ -80,15 +80,23 @@ deliver_json(struct mqtt_part *p, const struct mqtt_stored *stored)
 void
 mqtt_retained_deliver(struct mqtt_part *p, const struct mqtt_stored *stored)
 {
-	struct str flags = header_get(stored->headers, STR("Nmqtt-RFlags"));
+	struct str flags = STR_NONE, user = STR_NONE, name, value;
+	bool has_properties = false;
 
+	for (size_t at = 0; header_next(stored->headers, &at, &name, &value);) {
+		if (str_eq(name, STR("Nmqtt-RFlags")))
+			flags = flags.p == NULL ? value : flags;
+		else if (str_eq(name, STR("Nmqtt-RSource")))
+			user = user.p == NULL ? value : user;
+		else if (!str_eq(name, STR("Nmqtt-RTopic")) && !str_eq(name, STR("Nmqtt-ROrigin")))
+			has_properties = true;
+	}
 	if (flags.n == 0)
 		deliver_json(p, stored);
 	else if (flags.n == 1 || stored->payload.n == 0)
 		deliver_or_delete(p, stored, (struct mqtt_message){
-		    .flags = (unsigned)num_hex_digit(flags.p[0]), .headers = stored->headers,
-		    .payload = stored->payload,
-		    .user = header_get(stored->headers, STR("Nmqtt-RSource")) });
+		    .flags = (unsigned)num_hex_digit(flags.p[0]), .payload = stored->payload,
+		    .headers = has_properties ? stored->headers : STR(""), .user = user });
 }
 
 /* A nats-server among the peers has to see an empty record before it goes, to update its cache. */

@@ -6,6 +6,7 @@
 #include <inttypes.h>
 
 #include "common/base/num.h"
+#include "common/text/header.h"
 #include "natsd-js/batch/batch.h"
 #include "natsd-js/replica/replica.h"
 
@@ -127,6 +128,14 @@ take(struct request *rq, void *arg)
 	publish_end(&p);
 }
 
+static bool
+is_trace_only(struct str headers)
+{
+	struct str value = header_get(headers, STR("Nats-Trace-Only"));
+
+	return (str_eq(value, STR("1")) || str_eq_fold(value, STR("true")) || str_eq_fold(value, STR("on")));
+}
+
 /* A message of a batch is decided with its batch, later. */
 static void
 dry_run(struct request *rq, const struct hub_request *from)
@@ -137,7 +146,10 @@ dry_run(struct request *rq, const struct hub_request *from)
 	struct publish p;
 
 	publish_begin(&p, rq->stream, FROM_CLIENT, &m);
-	if (p.h->batch_id.n == 0 && !batch_is_fast(rq, &p)) {
+	if (p.h->batch_id.n != 0 || batch_is_fast(rq, &p)) {
+		if (is_trace_only(m.headers))
+			f.error = STR("batch publish does not support trace-only messages");
+	} else {
 		if (publish_decide(&p) != 0)
 			f.error = str_of(p.why.text);
 		else if (p.duplicate != 0)

@@ -24,6 +24,16 @@ has_line(struct str lines, struct str line)
 	return (false);
 }
 
+/* nats-server starts with such a URL, and uses the entry's others. */
+static bool
+lacks_port(struct str url)
+{
+	struct server_url_parts parts = server_url_split(url);
+
+	return (parts.scheme.n != 0 && parts.address.n != 0 &&
+	    memchr(parts.address.p, ':', parts.address.n) == NULL);
+}
+
 static void
 read_url(struct loader *l, struct buf *urls, const struct conf_value *v)
 {
@@ -34,7 +44,9 @@ read_url(struct loader *l, struct buf *urls, const struct conf_value *v)
 	if (!loader_want(l, v, CONF_STRING))
 		return;
 	text = str_trim(v->string);
-	if (server_url_parse(text, &url, &e) != 0)
+	if (lacks_port(text))
+		loader_warning(l, "a gateway URL without a port cannot be dialled");
+	else if (server_url_parse(text, &url, &e) != 0)
 		loader_error(l, "error parsing gateway url: %s", e.text);
 	else if (has_line(buf_str(urls), text))
 		loader_warning(l, "invalid use of field \"%s:%u\": Duplicate gateway entry detected",

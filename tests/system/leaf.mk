@@ -4,6 +4,7 @@ LEAF_SYSTEM_TESTS = \
 	tests/system/leaf/transports.py \
 	tests/system/leaf/networks.py \
 	tests/system/leaf/losses.py \
+	tests/system/leaf/outages.py \
 	tests/system/leaf/replication.py
 TESTS += $(LEAF_SYSTEM_TESTS)
 dist_check_SCRIPTS += $(LEAF_SYSTEM_TESTS)

@@ -295,6 +295,7 @@ def clients_learn_of_servers(server):
 	c.flush()
 	r = peer(server, connect_urls=["127.0.0.1:1"])
 	equal(json.loads(c.line()[5:])["connect_urls"], [own, "127.0.0.1:1"])
+	equal(page(server, "varz")["connect_urls"], [own, "127.0.0.1:1"])
 	r.send('INFO {"server_id":"x","ldm":true,"connect_urls":["127.0.0.1:1"]}\r\n')
 	equal(json.loads(c.line()[5:])["connect_urls"], [own])
 	equal(page(server, "connz")["total"], 1)

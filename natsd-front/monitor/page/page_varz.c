@@ -14,6 +14,7 @@
 #include "natsd-front/monitor/page/page_claims.h"
 #include "natsd-front/monitor/page/page_gatewayz.h"
 #include "natsd-front/monitor/page/page_leafz.h"
+#include "natsd-front/route/cluster.h"
 #include "natsd-front/worker/shared.h"
 #include "natsd-front/base/cluster_name.h"
 #include "natsd-front/link/links.h"
@@ -45,6 +46,8 @@ identity(struct json_out *j, const struct facts *f)
 	json_kbool_oe(j, "tls_required", o->tls != NULL && !o->allow_non_tls);
 	json_kbool_oe(j, "tls_verify", o->tls != NULL && o->tls->verify);
 	json_kbool_oe(j, "tls_ocsp_peer_verify", o->tls != NULL && o->tls->ocsp_peer.verify);
+	cluster_write_urls(f->cluster, j, "connect_urls", LISTENER_CLIENT, true);
+	cluster_write_urls(f->cluster, j, "ws_connect_urls", LISTENER_WEBSOCKET, true);
 }
 
 /* Seconds, as the file may say them with a fraction. */

@@ -34,12 +34,19 @@ def errors():
 			("gateways: [ 1 ]", "Expected gateway entry to be a map/struct"),
 			("gateways: [{nome: B}]", 'unknown field "nome"'),
 			('gateways: [{url: "nats://127.0.0.1:x"}]', "error parsing gateway url"),
+			('name: A, port: -1, gateways: [{name: B, url: "nats://noport"}]', "without a port cannot be dialled"),
 			("authorization { token: t }", "Gateway authorization does not support tokens"),
 			("authorization { users: [{user: u, password: p}] }", "Gateway authorization does not allow multiple users"),
 			('name: A, port: -1, ping_interval: "20s"', "'ping_interval' will reset to 15s which is the max for gateways"),
 			("name: A, port: -1 }\ncluster { name: B, port: -1", "cluster name conflicts between cluster and gateway")):
 		said = rejection(f"gateway {{ {block} }}")
 		true(error in said, f"{block}: {said}")
+
+
+@test(config='gateway { name: A, listen: "127.0.0.1:-1", gateways: [{name: B, urls: ["nats://noport", "nats://127.0.0.1:1"]}] }',
+      natsd_only=True)
+def a_url_without_a_port_is_a_warning(server):
+	server.wait_log('explicit gateway "B"')
 
 
 @test(config=config(more='advertise: "localhost"', A=1), http=True, workers=(1,))

@@ -234,7 +234,9 @@ def account_limit(js):
 def trace_only_is_a_gap(js):
 	js.stream(allow_atomic=True, allow_batched=True)
 	traced = {"Nats-Trace-Dest": "trace", "Nats-Trace-Only": "true"}
+	events = js.listen("trace")
 	equal(code(atomic(js, {}, traced, {})), 10176)
+	true("batch publish does not support trace-only messages" in events.next().text, "the reason in the trace")
 	Fast(js, "a").send(1, START, flow(0)).send(2, APPEND, headers=traced).send(3, APPEND, gap(2, 3), done(1, 1))
 
 

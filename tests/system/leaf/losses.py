@@ -7,7 +7,7 @@ import tempfile
 import time
 import urllib.request
 
-from leaves import RawHub, block, client, leafs, listener, port, raw_leaf, remote, settle, start
+from leaves import RawHub, accounts, block, client, leafs, listener, port, raw_leaf, remote, settle, start
 
 # isort: split
 import claims
@@ -129,6 +129,17 @@ def permissions_apply_inside_mqtt_subjects(hub):
 	c.flush()
 	equal(leaf.tell(), ["LMSG $MQTT.msgs.open 0"])
 	equal(discarded(hub), {"link_denied": 5})
+
+
+@test(config=domain("hub") + accounts(A='jetstream: enabled, exports: [{stream: "deliver.*"}]',
+                                      B='imports: [{stream: {account: A, subject: deliver.S}, to: "d.*"}]'))
+def an_import_fills_the_wildcards_of_its_destination(server):
+	owner, guest = client(server, "A"), client(server, "B")
+	create(owner, "S")
+	ask(owner, "S", "x")
+	ask(owner, "$JS.API.CONSUMER.CREATE.S.C", {"stream_name": "S", "config": {"name": "C", "deliver_subject": "deliver.S"}})
+	guest.sub("d.S")
+	equal(guest.msg().subject, "S")
 
 
 main()
