@@ -26,6 +26,7 @@ struct mqtt_flight {
 	struct mqtt_encoded packet; /* a copy while it waits, if memory allows */
 	struct mono refetched;	    /* when it was requested again for lack of a copy; 0: not yet */
 	struct mono sent_at;
+	struct mono renewed; /* of a shared subscription: when its ack_wait last began */
 	int64_t expires_ms;
 	uint64_t listed; /* the first version of the ledger that holds it; 0: none */
 	uint16_t id;	 /* 0: none yet */
@@ -57,6 +58,10 @@ void mqtt_on_ack(struct mqtt_session *, const struct mqtt_packet *);
 
 /* mqtt_flights_launch - sends waiting ones as far as there is room. */
 void mqtt_flights_launch(struct mqtt_session *);
+
+/* mqtt_flights_renew - keeps JetStream from giving the messages of a connected member to another.
+ * It is called from the session's timer, which it sets. */
+void mqtt_flights_renew(struct mqtt_session *);
 
 /* mqtt_flights_review - drops the waiting ones that the device may no longer receive. */
 void mqtt_flights_review(struct mqtt_session *);

@@ -514,6 +514,7 @@ mqtt_session_timer(struct wheel_timer *timer, void *unused)
 
 	(void)unused;
 	if (s->device != NULL) {
+		mqtt_flights_renew(s);
 		s->backlog_due = true;
 	} else {
 		if (s->calls == 0)

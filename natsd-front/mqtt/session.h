@@ -29,7 +29,7 @@ struct mqtt_ledger { /* ledger.h */
 };
 
 struct mqtt_session {
-	struct wheel_timer timer; /* first: for the Will and expiry; with a device, for the backlog */
+	struct wheel_timer timer; /* first: for the Will and expiry; with a device, for deliveries */
 	struct mqtt_tenant *tenant;
 	struct mqtt_device *device, *waiter; /* each may be NULL */
 	struct mono taken_over;

@@ -29,7 +29,7 @@ from device import (
 # isort: split
 import claims
 from claims import page, reload
-from natsd import equal, main, test, true, wait_until
+from natsd import equal, main, seconds, test, true, wait_until
 
 PLAIN = config()
 LASTING = [(SESSION_EXPIRY, 1000)]
@@ -218,6 +218,20 @@ def a_shared_subscription_spans_domains():
 		wait_until(lambda: not present(leaf), "the end of the hub's member", every=0.02)
 		Device(hub).publish("jobs", "far", 1)
 		workers[1].expect("jobs", "far")
+
+
+@test(config=config(f'ack_wait: "{seconds(0.6)}s"'), natsd_only=True)
+def a_slow_member_keeps_its_messages(server):
+	"""The clock is a 3.1.1 subscriber, who gets its message again after each ack_wait."""
+	slow, clock = Device(server, v5=True).subscribe("$share/g/jobs", 1), Device(server).subscribe("jobs", 1)
+	Device(server).publish("jobs", "x", 1)
+	slow.message()
+	other = Device(server, v5=True).subscribe("$share/g/jobs", 1)
+	for _ in range(3):
+		clock.message()
+	equal([c["num_redelivered"] for c in consumers(server) if "SHARE" in c["name"]], [0])
+	slow.link.close()
+	other.expect("jobs", "x")
 
 
 @test(server=False, natsd_only=True)
