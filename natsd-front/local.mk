@@ -284,6 +284,7 @@ natsd_front_libfront_a_SOURCES += \
 	natsd-front/account/claimed.c natsd-front/account/claimed.h \
 	natsd-front/account/login.c natsd-front/account/login.h \
 	natsd-front/account/request_info.c natsd-front/account/request_info.h \
+	natsd-front/base/shown.h \
 	natsd-front/worker/errand.h \
 	natsd-front/conn/auth_jwt.c natsd-front/conn/auth_jwt.h \
 	natsd-front/request/callout.c natsd-front/request/callout.h \

@@ -6,6 +6,7 @@
 #include "common/base/num.h"
 #include "common/subject/subject.h"
 #include "natsd-front/auth/link_filter.h"
+#include "natsd-front/base/shown.h"
 #include "natsd-front/conn/tally.h"
 #include "natsd-front/deliver/msg_trace.h"
 #include "natsd-front/link/interest_set.h"
@@ -282,7 +283,7 @@ restore_stream_subject(struct msg *m)
 			struct str shown = { m->reply.p + i + 1, m->reply.n - i - 1 };
 
 			m->to = m->subject;
-			if (subject_valid(shown))
+			if (shown_is_valid(shown))
 				m->subject = shown;
 			m->reply.n = i;
 		}

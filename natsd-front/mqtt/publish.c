@@ -6,10 +6,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "common/subject/subject.h"
 #include "common/text/header.h"
 #include "common/text/quote.h"
 #include "natsd-front/base/reserved.h"
+#include "natsd-front/base/shown.h"
 #include "natsd-front/client/client.h"
 #include "natsd-front/deliver/fan.h"
 #include "natsd-front/mqtt/headers.h"
@@ -429,7 +429,7 @@ restore(struct passage *r, const struct mqtt_stored *staged)
 	b->lines.len = 0;
 	for (size_t at = 0; header_next(staged->headers, &at, &name, &value);) {
 		if (str_eq(name, STAGED_SUBJECT))
-			r->m.subject = subject_valid(value) ? value : STR_NONE;
+			r->m.subject = shown_is_valid(value) ? value : STR_NONE;
 		else if (!str_eq(name, STR("Nmqtt-Pub")) && !str_eq(name, STR("Nmqtt-Mapped")) &&
 		    !str_starts(name, STR("Nats-")) && mqtt_header_add(&b->lines, name, value) != 0)
 			return (-1);

@@ -10,6 +10,7 @@
 #include "common/text/header.h"
 #include "natsd-front/account/request_info.h"
 #include "natsd-front/base/reserved.h"
+#include "natsd-front/base/shown.h"
 #include "natsd-front/conn/conn.h"
 #include "natsd-front/deliver/deliver.h"
 #include "natsd-front/deliver/fan.h"
@@ -578,7 +579,7 @@ pub_may_go(const struct peer *p, const struct frame_pub *f)
 {
 	struct str to = f->tail.to.n > 0 ? f->tail.to : f->subject;
 
-	return (subject_valid(f->subject) && (f->tail.to.n == 0 || subject_valid_publish(to)) &&
+	return ((f->tail.to.n == 0 ? subject_valid(to) : shown_is_valid(f->subject) && subject_valid_publish(to)) &&
 	    (f->reply.n == 0 || subject_valid(f->reply)) &&
 	    peer_rules_pub(p->index, f->account, to, f->tail.has_ingress));
 }
@@ -626,6 +627,8 @@ on_pub(struct worker *w, struct peer *p, struct rd *in, struct err *e)
 		return (-1);
 	if (!pub_may_go(p, &f)) {
 		log_debug("natsd-%s may not publish to " STR_FMT, role_name(p->role), STR_ARG(f.subject));
+		if (fresh)
+			discard(w, DISCARD_RESERVED_REPLY, a, f.subject);
 		return (0);
 	}
 	if (fresh && pub_route(w, p->role, a, &f) == DELIVER_NOBODY &&

@@ -142,7 +142,7 @@ def run(hub, leaf, cable, rng):
 		if rng.random() < 0.15:
 			cable.cut()
 	wait_until(finished, "all jobs and copies", 30, every=0.05)
-	equal(worker.done, dict.fromkeys(worker.done, set(range(JOBS))))
+	equal(worker.done, {kind: set(range(JOBS)) for kind in worker.done})
 	equal((contents(site, "MIRROR"), contents(centre, "SOURCE")), (contents(centre, "DOWN"), contents(site, "UP")))
 	for topic, found in heard.items():
 		equal({name for name, _ in found}, {topic, "t/open"})

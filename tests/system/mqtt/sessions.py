@@ -357,4 +357,12 @@ def topics_may_have_spaces(server):
 		d.expect(topic, "y", 2)
 
 
+@test(config=PLAIN)
+def a_level_may_be_a_greater_than_sign(server):
+	d = Device(server).subscribe("#", 2)
+	for qos in range(3):
+		Device(server).publish("a/>/b", "x", qos)
+		d.expect("a/>/b", "x", qos)
+
+
 main()
