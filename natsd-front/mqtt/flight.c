@@ -17,7 +17,6 @@
 
 #define ACK STR_NONE
 #define NAK STR("-NAK")
-#define PROGRESS STR("+WPI")
 #define REFETCH_NS (5 * NS_PER_S)
 
 static void
@@ -458,23 +457,6 @@ mqtt_take_retained(struct mqtt_part *p, struct mqtt_message *m, uint64_t seq)
 	}
 }
 
-static int64_t
-renewal_ns(const struct mqtt_part *p)
-{
-	return (p->consumer.ack_wait_ns / 3);
-}
-
-/* The backlog shares the timer, and needs it once a second. */
-static void
-await_renewal(struct mqtt_session *s, const struct mqtt_part *p)
-{
-	struct mqtt_broker *b = s->tenant->broker;
-
-	if (!wheel_is_set(&s->timer))
-		wheel_set(b->timers, &s->timer,
-		    mono_add_ns(b->worker->now, renewal_ns(p) < NS_PER_S ? renewal_ns(p) : NS_PER_S));
-}
-
 /* f: of an earlier attempt, or NULL.  False: the message needs no flight. */
 static bool
 send_stored(struct mqtt_part *p, struct mqtt_flight *f, const struct mqtt_message *m, uint64_t seq,
@@ -501,7 +483,7 @@ send_stored(struct mqtt_part *p, struct mqtt_flight *f, const struct mqtt_messag
 		f->expires_ms = mqtt_headers_expiry(m->headers);
 		f->renewed = s->tenant->agent.worker->now;
 		if (p->filter->shared)
-			await_renewal(s, p);
+			mqtt_share_await_renewal(p);
 		launch_or_keep(s, f, &e);
 	}
 	return (true);
@@ -720,33 +702,6 @@ mqtt_flights_resume(struct mqtt_session *s)
 	if (!s->device->deferring)
 		FOREACH_FLIGHT(f, &s->held)
 			move(s, f, &s->waiting);
-}
-
-static void
-renew_in(struct mqtt_session *s, const struct mqtt_flights *queue)
-{
-	struct mono now = s->tenant->agent.worker->now;
-	struct mqtt_flight *f;
-
-	TAILQ_FOREACH(f, queue, link) {
-		if (f->part == NULL || !f->part->filter->shared)
-			continue;
-		if (mono_diff_ns(now, f->renewed) >= renewal_ns(f->part)) {
-			answer(s, str_of(f->ack_subject), PROGRESS);
-			f->renewed = now;
-		}
-		await_renewal(s, f->part);
-	}
-}
-
-void
-mqtt_flights_renew(struct mqtt_session *s)
-{
-	if (s->shared == 0)
-		return;
-	renew_in(s, &s->sent);
-	renew_in(s, &s->waiting);
-	renew_in(s, &s->held);
 }
 
 void

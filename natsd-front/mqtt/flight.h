@@ -59,10 +59,6 @@ void mqtt_on_ack(struct mqtt_session *, const struct mqtt_packet *);
 /* mqtt_flights_launch - sends waiting ones as far as there is room. */
 void mqtt_flights_launch(struct mqtt_session *);
 
-/* mqtt_flights_renew - keeps JetStream from giving the messages of a connected member to another.
- * It is called from the session's timer, which it sets. */
-void mqtt_flights_renew(struct mqtt_session *);
-
 /* mqtt_flights_review - drops the waiting ones that the device may no longer receive. */
 void mqtt_flights_review(struct mqtt_session *);
 

@@ -13,6 +13,7 @@
 #include "natsd-front/mqtt/ledger.h"
 #include "natsd-front/mqtt/legacy.h"
 #include "natsd-front/mqtt/record.h"
+#include "natsd-front/mqtt/share.h"
 #include "natsd-front/mqtt/subscribe.h"
 #include "natsd-front/mqtt/terms.h"
 #include "natsd-front/mqtt/will.h"
@@ -514,7 +515,7 @@ mqtt_session_timer(struct wheel_timer *timer, void *unused)
 
 	(void)unused;
 	if (s->device != NULL) {
-		mqtt_flights_renew(s);
+		mqtt_share_renew(s);
 		s->backlog_due = true;
 	} else {
 		if (s->calls == 0)

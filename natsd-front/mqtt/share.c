@@ -7,6 +7,7 @@
 
 #include "common/text/header.h"
 #include "natsd-front/auth/link_filter.h"
+#include "natsd-front/mqtt/flight.h"
 #include "natsd-front/mqtt/headers.h"
 
 #define PRESENCE STR("$MQTT.share.")
@@ -253,4 +254,52 @@ mqtt_share_is_elsewhere(const struct mqtt_part *p, struct str headers)
 		if (str_eq(name, CHOICE) && str_eq(group_of(value), str_of(p->consumer.name)))
 			return (!str_eq(value, sub_queue(p->presence.sub)));
 	return (false);
+}
+
+/* ---- one member for each message ---- */
+
+static int64_t
+renewal_ns(const struct mqtt_part *p)
+{
+	return (p->consumer.ack_wait_ns / 3);
+}
+
+/* The backlog shares the timer, and needs it once a second. */
+void
+mqtt_share_await_renewal(const struct mqtt_part *p)
+{
+	struct mqtt_session *s = p->filter->session;
+	struct mqtt_broker *b = s->tenant->broker;
+
+	if (!wheel_is_set(&s->timer))
+		wheel_set(b->timers, &s->timer,
+		    mono_add_ns(b->worker->now, renewal_ns(p) < NS_PER_S ? renewal_ns(p) : NS_PER_S));
+}
+
+static void
+renew_in(struct mqtt_session *s, const struct mqtt_flights *queue)
+{
+	struct mono now = s->tenant->agent.worker->now;
+	struct mqtt_flight *f;
+
+	TAILQ_FOREACH(f, queue, link) {
+		if (f->part == NULL || f->ack_subject == NULL || !f->part->filter->shared)
+			continue;
+		if (mono_diff_ns(now, f->renewed) >= renewal_ns(f->part)) {
+			mqtt_send(s->tenant, &(struct mqtt_request){ .subject = str_of(f->ack_subject),
+			    .payload = STR("+WPI") }, NULL);
+			f->renewed = now;
+		}
+		mqtt_share_await_renewal(f->part);
+	}
+}
+
+void
+mqtt_share_renew(struct mqtt_session *s)
+{
+	if (s->shared == 0)
+		return;
+	renew_in(s, &s->sent);
+	renew_in(s, &s->waiting);
+	renew_in(s, &s->held);
 }

@@ -32,4 +32,10 @@ int mqtt_share_choose(struct mqtt_tenant *, struct str subject, struct buf *head
 /* mqtt_share_is_elsewhere - these headers give the message to the part's group in another domain. */
 bool mqtt_share_is_elsewhere(const struct mqtt_part *, struct str headers);
 
+/* mqtt_share_await_renewal - the part has a new flight; sets the session's timer.
+ * mqtt_share_renew - from that timer: keeps JetStream from giving the messages of a connected member
+ *	to another when ack_wait is over. */
+void mqtt_share_await_renewal(const struct mqtt_part *);
+void mqtt_share_renew(struct mqtt_session *);
+
 #endif
