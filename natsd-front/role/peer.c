@@ -265,9 +265,12 @@ admits(struct worker *w, struct peer *p, struct account *a, const struct msg *m)
 	size_t listed = ring_out_listed_bytes(p->to), most = 0;
 
 	if (m->origin == NULL) {
-		if (p->index == PEER_JS && w->early != NULL)
+		/* natsd-js publishes, also to itself, before the supervisor has told us that it is up. */
+		bool own = p->index == PEER_JS && m->source == MSG_FROM_JETSTREAM;
+
+		if (!own && p->index == PEER_JS && w->early != NULL)
 			return (false); /* early.c has a copy */
-		if (p->state != CTL_PEER_UP && is_api_request(p, m->subject))
+		if (!own && p->state != CTL_PEER_UP && is_api_request(p, m->subject))
 			return (false);
 		if (p->index == PEER_JS && p->state == CTL_PEER_UP)
 			most = LINK_BUFFER_BYTES; /* or a busy link would shut the clients out */
