@@ -319,7 +319,7 @@ work_due(struct lane *l, int64_t now)
 	struct mono expiry;
 
 	if (store_has_slices(l->store))
-		at = earlier_of(at, now + NS_PER_MS);
+		return (now + 1);
 	if (!lane_has_room(l, 0))
 		return (l->first->in_flight.number != 0 ? TIMER_NEVER : now + NS_PER_MS);
 	if (l->failure == NULL && l->first->in_flight.number == 0 && store_wants_checkpoint(l->store))

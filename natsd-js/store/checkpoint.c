@@ -528,7 +528,7 @@ store_wants_checkpoint(const struct store *store)
 bool
 store_has_slices(const struct store *store)
 {
-	return (store->recounting);
+	return (store->recounting && store->recount_advanced);
 }
 
 void

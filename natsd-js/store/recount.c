@@ -3,6 +3,7 @@
 #include "natsd-js/store/store_priv.h"
 
 #define ROOM_LEAST 4096u /* sums that are worth the syncs of writing the index */
+#define COUNT_STEPS 3u
 
 /* ---- the state ---- */
 
@@ -101,12 +102,25 @@ struct counting {
 };
 
 static int
+count_message(struct stream *s, const struct record *r)
+{
+	struct subject_sum *sum = stream_sum_later(s, r->subject);
+
+	if (sum == NULL)
+		return (-1);
+	subjects_count_in(&s->subjects, sum, r->seq);
+	s->recount.next = r->seq + 1;
+	if (sum->count == 1)
+		pattern_add(&s->recount.pattern, r->subject);
+	return (0);
+}
+
+static int
 count_record(void *arg, const struct record *r, uint32_t offset)
 {
 	struct counting *c = arg;
 	struct block *b = c->b;
 	struct stream *s = b->stream;
-	struct subject_sum *sum;
 	uint32_t number;
 
 	(void)offset;
@@ -120,18 +134,14 @@ count_record(void *arg, const struct record *r, uint32_t offset)
 	c->bytes += stream_counts_record(s, r);
 	if (r->seq < s->recount.next)
 		return (0);
-	sum = stream_sum_later(s, r->subject);
-	if (sum == NULL)
+	if (count_message(s, r) != 0)
 		return (-1);
-	subjects_count_in(&s->subjects, sum, r->seq);
-	s->recount.next = r->seq + 1;
-	if (sum->count == 1)
-		pattern_add(&s->recount.pattern, r->subject);
 	if (!c->in_turn)
 		make_room(s);
 	return (0);
 }
 
+/* The rest of the block at once, whatever its damage. */
 static enum store_result
 count_block(struct block *b, struct err *err)
 {
@@ -140,6 +150,7 @@ count_block(struct block *b, struct err *err)
 	struct steps_held held = steps_hold();
 	enum store_result result = block_know(b, err);
 
+	s->recount.block = 0;
 	if (result == STORE_OK)
 		result = block_scan(b, count_record, &c, NULL, err);
 	/* The others are reported as lost.  They were not counted, so the recount goes on. */
@@ -155,6 +166,35 @@ count_block(struct block *b, struct err *err)
 		return (STORE_ERROR);
 	b->bytes = c.bytes;
 	s->recount.next = b->last + 1;
+	return (STORE_OK);
+}
+
+/* Within a turn: message by message, until the slice ends. */
+static enum store_result
+count_some(struct block *b, struct err *err)
+{
+	struct stream *s = b->stream;
+	struct recount *rc = &s->recount;
+	uint64_t began = steps_taken();
+	uint32_t n = rc->next > b->first ? (uint32_t)(rc->next - b->first) : 0;
+	struct record r;
+
+	if (steps_slice() == 0 || (n > 0 && rc->block != b->number) || block_know(b, NULL) != STORE_OK)
+		return (count_block(b, err));
+	if (n == 0) {
+		rc->block = b->number;
+		rc->block_bytes = 0;
+	}
+	for (; (n = block_live_next(b, n)) != INDEX_NONE; n++) {
+		if (slice_is_over(began))
+			return (STORE_OK);
+		if (block_read(b, b->first + n, &r, NULL) != STORE_OK || count_message(s, &r) != 0)
+			return (count_block(b, err));
+		rc->block_bytes += stream_counts_record(s, &r);
+		steps_take(COUNT_STEPS);
+	}
+	b->bytes = rc->block_bytes;
+	rc->next = b->last + 1;
 	return (STORE_OK);
 }
 
@@ -206,7 +246,7 @@ recount_slice(struct stream *s, struct err *err)
 			begin(s);
 		if ((b = next_block(s)) == NULL)
 			end(s);
-		else if ((s->recount.unreadable = count_block(b, err) != STORE_OK))
+		else if ((s->recount.unreadable = count_some(b, err) != STORE_OK))
 			return (STORE_ERROR);
 	}
 	return (STORE_OK);
@@ -225,17 +265,16 @@ recount_finish(struct stream *s, struct err *err)
 void
 recount_tend(struct store *store)
 {
-	bool begun = false;
-
+	store->recount_advanced = false;
 	if (!store->recounting || store->options.read_only)
 		return;
 	store->recounting = false;
 	for (struct stream *s = store->all; s != NULL; s = s->next_all) {
 		if (!stream_is_recounting(s))
 			continue;
-		if (!(begun && steps_spent()) && !waits_for_checkpoint(s)) {
+		if (!(store->recount_advanced && steps_spent()) && !waits_for_checkpoint(s)) {
 			(void)recount_slice(s, NULL);
-			begun = true;
+			store->recount_advanced = true;
 		}
 		store->recounting |= stream_is_recounting(s);
 	}

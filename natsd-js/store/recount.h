@@ -2,7 +2,7 @@
  * recount - rebuilds the subject sums of a stream from its blocks.
  *
  * It is needed after a message or the index was lost, and at each start where there is no index.  It
- * runs block by block in the store's turns.  Meanwhile appends and removals leave the sums alone; a
+ * runs in slices, in the store's turns.  Meanwhile appends and removals leave the sums alone; a
  * lookup that cannot return STORE_BUSY finishes the recount at once.
  */
 #ifndef NATSD_JS_STORE_RECOUNT_H
@@ -22,6 +22,8 @@ struct recount {
 	enum recount_state state;
 	bool unreadable; /* a block could not be read: only lookups try again */
 	uint64_t next;	 /* the live messages below this sequence are counted */
+	uint32_t block;	 /* number of the one that is counted in part */
+	uint64_t block_bytes;
 	struct pattern pattern;
 };
 

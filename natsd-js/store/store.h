@@ -204,7 +204,7 @@ size_t store_commit_max(const struct store *);
  *	journal or the write cache fill up or are old, takes back what was written.  Never waits.
  * store_tend - the same without beginning a checkpoint, for when changes are not submitted yet.
  * store_wants_checkpoint - it would begin one now.
- * store_has_slices - work of its own is unfinished: the next turn should come soon.
+ * store_has_slices - work of its own is unfinished: the next turn should come at once.
  * store_creations_wait - the next one has its fill of new streams.  More would make it so long that
  *	publishers run out of write cache meanwhile.
  * store_checkpoint - a whole one, waited for.  A stream whose files cannot be written is fenced,

@@ -361,7 +361,7 @@ struct store {
 	struct discarded *discarded; /* what is still to be freed */
 	struct page *listings;	     /* of subjects, that will be asked for again */
 	size_t census_rows;	     /* of all that are running */
-	bool recounting;	     /* some stream may be */
+	bool recounting, recount_advanced; /* some stream may be; one did in the last turn */
 	bool sums_trimming;	     /* some stream is still giving up sums */
 	bool sums_behind; /* some know only what came since the index was asked */
 	bool sums_failing; /* the last batch could not be written */

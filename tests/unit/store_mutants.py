@@ -144,7 +144,7 @@ MUTANTS = [
 ]
 MEMORY, READ, FIND = "test_store_memory", "test_store_read", "test_store_find"
 MUTANTS += [
-    ("sums wait without end", "natsd-js/store/room.c", "unwritten >= most);", "false && unwritten >= most);", [MEMORY]),
+    ("sums wait without end", "natsd-js/store/room.c", "unwritten >= most / 4 * quarters);", "false && unwritten >= most / 4 * quarters);", [MEMORY]),
     ("bytes wait without end", "natsd-js/store/room.c", "waits / 2 > store->options.write_cache);", "waits / 2000 > store->options.write_cache);", [MEMORY]),
     ("sums are never given up", "natsd-js/store/stream_sums.c", "\tif (total <= most)\n\t\treturn;", "\treturn;", [MEMORY]),
     ("indexes of blocks are never given up", "natsd-js/store/block.c", "if (sum > store->options.read_cache && b != keep)", "if (false && b != keep)", [MEMORY]),
@@ -224,7 +224,7 @@ MUTANTS += [
     ("62: nobody hears what is opened", "natsd-js/store/recover.c", "o->opening(o->arg, s->uid);", "o->opening(o->arg, 0);", [FAULTS]),
     ("77: what was set apart is forgotten without memory", "natsd-js/store/cut.c", "\t\t\tb->tail = j->blocks[i].bytes;\n\t\t\tj->blocks[i].bytes = BUF_INIT(0);\n",
      "", [OOM]),
-    ("77: a job leaks", "natsd-js/store/cut.c", "\t\ts->sums_doubtful = s->state_whole = true;\n\t\tjob_free(j);", "\t\ts->sums_doubtful = s->state_whole = true;", [OOM]),
+    ("77: a job leaks", "natsd-js/store/cut.c", "\t\trecount_request(s);\n\t\tjob_free(j);", "\t\trecount_request(s);", [OOM]),
     ("81: any clock is believed", "natsd-js/store/expire.c", "x.now = now = clock_guard_now(&s->store->clock, now);", "x.now = now;", [CARE]),
 ]
 COMMON = ["coding", "disk_coded", "coded_format", "coded_view", "coded_write", "coded_erase", "journal_coded",

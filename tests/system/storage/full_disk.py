@@ -9,8 +9,10 @@ import time
 from pathlib import Path
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "replicated"))
 
 from natsd import Skip, equal, main, seconds, test, true, wait_until
+from rig import Cluster
 from storage_client import JetStream, crash, file_server, page, store_of
 
 LIBC = ctypes.CDLL(None, use_errno=True)
@@ -64,7 +66,11 @@ def within(limit, action, what):
 
 
 def fill(server):
-	path = store_of(server).parent / "filler"
+	return fill_folder(store_of(server).parent)
+
+
+def fill_folder(folder):
+	path = folder / "filler"
 	with open(path, "ab", buffering=0) as filler, contextlib.suppress(OSError):
 		while filler.write(bytes(1 << 20)):
 			pass
@@ -112,6 +118,33 @@ def filled_by_a_stream():
 			equal(js.get("S", last), b"x" * size)
 			equal(js.must("STREAM.PURGE.S")["purged"], last)
 			within(1, lambda: "error" not in js.store("S.x"), "publishing after a purge")
+
+
+class SmallCluster(Cluster):
+	def create(self):
+		super().create()
+		for node in self.servers:
+			node.data.mkdir(exist_ok=True)
+			if not CAN_MOUNT or LIBC.mount(b"natsd", bytes(node.data), b"tmpfs", 0, b"size=100m") != 0:
+				raise Skip("no tmpfs can be mounted")
+			self.callback(LIBC.umount2, bytes(node.data), DETACH)
+
+
+@test(server=False, natsd_only=True)
+def a_purge_cures_the_full_disks_of_all_replicas():
+	with SmallCluster() as cluster:
+		js = cluster.js
+		js.stream()
+		for _ in range(60):
+			js.store("s.a", body="x" * 400000)
+		for node in cluster.servers:
+			wait_until(lambda node=node: sum(f.stat().st_size for f in node.data.rglob("*.blk")) > 23e6, "the blocks")
+			fill_folder(node.data)
+		leader = cluster.leader()
+		wait_until(lambda: "write error" in str(page(leader, "/healthz")), "a full leader")
+		equal(js.publish("s.a", "refused")["error"]["err_code"], 10023)
+		equal(js.api("STREAM.PURGE.S", {"keep": 1})["purged"], 59)
+		wait_until(lambda: "error" not in js.publish("s.a", "after"), "publishing again")
 
 
 main()

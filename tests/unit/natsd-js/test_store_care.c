@@ -263,7 +263,10 @@ START_TEST(sparse_neighbours_become_one)
 	ck_assert(stream_digest(s, 1, 12000, &digest, NULL) == STORE_OK);
 	for (unsigned i = 0; i < 400; i++) { /* 128 KiB of it are read each 125 ms */
 		now = mono_add_ms(now, 100);
-		store_turn(store, now);
+		if (i < 10) /* the background scan alone: a checkpoint compacts at any rate */
+			store_tend(store, now);
+		else
+			store_turn(store, now);
 		if (st.blocks > 20 && i < 10)
 			steps++;
 		wait(store);

@@ -60,14 +60,17 @@ expect_counts(void)
 {
 	struct stream_state state;
 	struct sum sum;
+	uint64_t bytes = 0;
 	char text[16];
 
 	for (unsigned i = 0; i < SUBJECTS; i++) {
 		ck_assert(stream_sum_look(rig.stream, name_of(i, text), &sum));
 		ck_assert_uint_eq(sum.count, counts[i]);
+		bytes += sum.count * store_message_bytes(&(struct store_message){ .subject = str_of(text) });
 	}
 	stream_state(rig.stream, &state);
 	ck_assert_uint_eq(state.subjects, SUBJECTS);
+	ck_assert_uint_eq(state.bytes, bytes);
 }
 
 static void
@@ -94,8 +97,8 @@ START_TEST(sums_are_rebuilt_in_slices_beside_changes)
 
 	reopen_without_sums((enum sums_place)_i);
 	for (; stream_is_recounting(rig.stream); turns++) {
-		ck_assert(store_has_slices(rig.store));
 		turn();
+		ck_assert(turns > 0 || store_has_slices(rig.store));
 		ck_assert_uint_lt(turns, 50000);
 		if (turns == 10)
 			remove_one(1); /* it was counted */
@@ -107,7 +110,7 @@ START_TEST(sums_are_rebuilt_in_slices_beside_changes)
 			ck_assert(stream_is_recounting(rig.stream));
 		}
 	}
-	ck_assert_uint_gt(turns, 50);
+	ck_assert_uint_gt(turns, 500);
 	expect_counts();
 	slice_rig_reopen(&rig);
 	ck_assert(stream_is_recounting(rig.stream) == (_i == SUMS_IN_MEMORY));
@@ -132,6 +135,29 @@ START_TEST(a_count_waits_for_the_recount)
 	ck_assert_uint_gt(calls, 50);
 	ck_assert_uint_eq(found.messages, counts[17]);
 	stream_filter_free(f);
+	slice_rig_end(&rig);
+}
+END_TEST
+
+/* The recount finds the loss, and goes on. */
+START_TEST(a_recount_passes_a_missing_block)
+{
+	struct stream_state state;
+	char path[128];
+
+	reopen_without_sums(SUMS_IN_MEMORY);
+	snprintf(path, sizeof(path), "%s/natsd/streams/%016" PRIx64 "/00000003.blk", rig.dir,
+	    stream_uid(rig.stream));
+	ck_assert_int_eq(remove(path), 0);
+	for (unsigned turns = 0; stream_is_recounting(rig.stream); turns++) {
+		turn();
+		ck_assert_uint_lt(turns, 50000);
+	}
+	stream_state(rig.stream, &state);
+	ck_assert_uint_gt(state.lost, 100);
+	for (uint64_t seq = 0; (seq = stream_lost_after(rig.stream, seq)) != 0;)
+		counts[seq % SUBJECTS]--;
+	expect_counts();
 	slice_rig_end(&rig);
 }
 END_TEST
@@ -250,6 +276,7 @@ END_TEST
 UNIT_MAIN("store_rebuild",
     tcase_set_timeout(tc, 60);
     tcase_add_loop_test(tc, sums_are_rebuilt_in_slices_beside_changes, 0, SUMS_PLACES);
+    tcase_add_test(tc, a_recount_passes_a_missing_block);
     tcase_add_test(tc, a_count_waits_for_the_recount);
     tcase_add_test(tc, the_id_log_moves_to_a_new_key_in_slices);
     tcase_add_loop_test(tc, a_bulk_removal_is_sliced_by_bytes, 0, 2);

@@ -1,12 +1,16 @@
 /*
  * Real bytes follow live bytes: compaction, and a journal and reserve that are sized by the traffic.
+ * Faults of the disk that an operator has to see, or must not.
  */
 #include "config.h"
 
+#include <errno.h>
 #include <string.h>
 
+#include "common/disk/disk_faulty.h"
 #include "common/disk/disk_memory.h"
 #include "natsd-js/store/store_priv.h"
+#include "tests/unit/natsd-js/store_dir.h"
 #include "tests/unit/seed.h"
 #include "tests/unit/unit.h"
 
@@ -20,12 +24,14 @@ static struct stream *stream;
 static struct mono now;
 static struct seed dice;
 static char payload[32000];
+static unsigned faults, recoveries;
 
 static void
 on_report(void *arg, bool damage, const char *text)
 {
 	(void)arg;
 	ck_assert_msg(!damage, "%s", text);
+	recoveries += strstr(text, "is written again") != NULL;
 }
 
 static void
@@ -43,14 +49,20 @@ configure(uint32_t block_bytes)
 }
 
 static void
-begin(void)
+begin_on(struct disk *on)
 {
 	const struct stream_identity identity = { .account = STR("A"), .name = STR("S") };
 
-	disk = disk_memory(256 * MIB);
+	disk = on;
 	ck_assert_ptr_nonnull(store = store_open(disk, &options, NULL));
 	ck_assert(stream_create(store, &identity, &stream, NULL) == STORE_OK);
 	now = mono_now();
+}
+
+static void
+begin(void)
+{
+	begin_on(disk_memory(256 * MIB));
 }
 
 static void
@@ -303,9 +315,76 @@ START_TEST(a_removal_frees_space_after_the_reserve_was_taken)
 }
 END_TEST
 
+/* ---- faults ---- */
+
+static void
+on_fault(void *arg, const char *text)
+{
+	(void)arg;
+	ck_assert_ptr_nonnull(strstr(text, "nput/output error"));
+	faults++;
+}
+
+/* _i: the stream's files fail; the journal does. */
+START_TEST(a_fault_and_its_recovery_are_reported_once)
+{
+	struct disk *below = disk_memory(256 * MIB);
+
+	configure(64u << 10);
+	options.fault = on_fault;
+	begin_on(disk_faulty(below));
+	pass_seconds(3);
+	if (_i == 0)
+		overwrite(0, 100, &(uint64_t){ 0 });
+	disk_faulty_plan(disk, &(struct fault_plan){ .what = FAULT_ERROR, .error = EIO,
+	    .kinds = 1u << DISK_CALL_WRITE, .nth = 1, .for_good = true });
+	if (_i == 1)
+		overwrite(0, 100, &(uint64_t){ 0 });
+	pass_seconds(6);
+	ck_assert_uint_eq(faults, 1);
+	ck_assert_uint_eq(recoveries, 0);
+	disk_faulty_plan(disk, &(struct fault_plan){ .nth = 0 });
+	pass_seconds(6);
+	ck_assert_uint_eq(faults, 1);
+	ck_assert_uint_eq(recoveries, 1);
+	end();
+	disk_free(below);
+}
+END_TEST
+
+#ifdef __linux__
+/* Takes the place of the C library's, and answers as gVisor does. */
+int
+sync_file_range(int fd, off64_t offset, off64_t count, unsigned flags)
+{
+	(void)fd;
+	(void)offset;
+	(void)count;
+	(void)flags;
+	errno = ENOSYS;
+	return (-1);
+}
+#endif
+
+START_TEST(a_missing_hint_is_no_fault)
+{
+	char dir[] = STORE_DIR_INIT;
+
+	configure(64u << 10);
+	ck_assert_ptr_nonnull(store_dir_make(dir));
+	begin_on(store_dir_open(dir));
+	overwrite(0, 100, &(uint64_t){ 0 });
+	ck_assert(store_checkpoint(store, NULL) == STORE_OK);
+	end();
+	store_dir_remove(dir);
+}
+END_TEST
+
 UNIT_MAIN("store_space",
     tcase_set_timeout(tc, 120);
     tcase_add_loop_test(tc, block_files_stay_within_twice_the_live_bytes, 0, 3);
+    tcase_add_loop_test(tc, a_fault_and_its_recovery_are_reported_once, 0, 2);
+    tcase_add_test(tc, a_missing_hint_is_no_fault);
     tcase_add_test(tc, an_open_block_is_reclaimed);
     tcase_add_test(tc, a_power_cut_during_compaction_loses_nothing);
     tcase_add_loop_test(tc, journal_and_reserve_follow_the_traffic, 0, 2);
