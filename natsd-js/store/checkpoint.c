@@ -550,7 +550,11 @@ store_tend(struct store *store, struct mono now)
 	store_known_trim(store);
 	store_spares_trim(store, now);
 	store_sums_catch_up(store);
-	recount_tend(store);
+	/* A checkpoint that is due needs the slice first: other streams wait for it. */
+	store->recount_advanced = false;
+	if (store->recounting && (store->cutting || !wants(store, now) ||
+	    journal_error(store->journal, NULL)))
+		recount_tend(store);
 	later_turn(store);
 	store_care(store, now);
 	space_begin(store, now);

@@ -201,7 +201,7 @@ bool
 compaction_stage(struct store *store)
 {
 	struct compaction_pass *pass = &store->compaction;
-	uint64_t cache = store->options.write_cache;
+	uint64_t cache = store->options.write_cache, began = steps_taken();
 
 	if (store->options.care_rate == 0)
 		return (true);
@@ -210,7 +210,7 @@ compaction_stage(struct store *store)
 		*pass = (struct compaction_pass){ .cut = store->cuts_begun + 1,
 			.budget = store->tail_bytes > cache ? store->tail_bytes : cache };
 	for (struct stream *s = store->dirty; s != NULL; s = s->next_dirty)
-		if (s->compaction.cut != pass->cut && (!compact(s) || steps_spent()))
+		if (s->compaction.cut != pass->cut && (!compact(s) || slice_is_over(began)))
 			return (false);
 	return (true);
 }

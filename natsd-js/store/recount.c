@@ -265,8 +265,7 @@ recount_finish(struct stream *s, struct err *err)
 void
 recount_tend(struct store *store)
 {
-	store->recount_advanced = false;
-	if (!store->recounting || store->options.read_only)
+	if (store->options.read_only)
 		return;
 	store->recounting = false;
 	for (struct stream *s = store->all; s != NULL; s = s->next_all) {
