@@ -14,16 +14,29 @@ struct discarded {
 	alignas(max_align_t) char state[];
 };
 
+#define SORTING_BYTES 65536u
+
+static bool process_ends;
+
+/* glibc sorts freed chunks in later allocations, 10,000 in each.  This makes the slice that freed them pay. */
+static void
+sort_freed(void)
+{
+	void *volatile p = malloc(SORTING_BYTES);
+
+	free(p);
+}
+
 static bool
 free_slice(discard_fn *fn, void *state)
 {
 	while (!fn(state))
-		if (steps_spent())
+		if (steps_spent()) {
+			sort_freed();
 			return (false);
+		}
 	return (true);
 }
-
-static bool process_ends;
 
 void
 store_process_ends(void)
@@ -56,6 +69,8 @@ discard_more(struct discarded **list)
 {
 	struct discarded *d;
 
+	if (process_ends)
+		*list = NULL;
 	while ((d = *list) != NULL && free_slice(d->fn, d->state)) {
 		*list = d->next;
 		free(d);
