@@ -264,6 +264,7 @@ jetstream_turn(struct jetstream *js)
 
 	read_clocks(js);
 	js->turns++;
+	blame_alive(js->now);
 	steps_begin_slice();
 	parallel_turn(js);
 	repeats_expire(js, js->now);

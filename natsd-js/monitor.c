@@ -177,6 +177,7 @@ write_totals(struct report *r)
 	json_ku64(j, "parallel_runs", js->forks);
 	json_ku64(j, "waiting", js->parked);
 	json_ku64(j, "refused", js->refused);
+	json_ku64(j, "stale", js->stale);
 	LANE_FOREACH(l, js->lanes[STORAGE_FILE])
 		cached += store_cached_bytes(l->store);
 	if (js->lanes[STORAGE_FILE] != NULL)

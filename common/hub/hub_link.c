@@ -106,6 +106,8 @@ hub_link_add(struct hub *h, const struct ctl_ring *m, int memory, int bell)
 		l->in = inbox_new(r, h->natsd_life);
 	if (from_us ? l->out == NULL : l->in == NULL)
 		fatal("ring with %s: no memory", role_name(peer));
+	if (!from_us && !h->running)
+		l->kept_end = ring_write_seen(r);
 	if (h->running && link_is_whole(l))
 		hub_link_greet(h, l);
 }
@@ -401,6 +403,8 @@ hub_link_message(struct hub *h, struct hub_link *l, const struct ring_rec *rec)
 	if (frame_msg_decode(&in, &rq.msg) != 0)
 		link_broken(h, l, "a MSG that does not decode");
 	rq.ingress = inbox_ingress(l->in, rec);
+	if (rec->at < l->kept_end)
+		rq.msg.flags |= FRAME_MSG_KEPT;
 	rq.poisoned = ring_poisoned(ring, rec->at);
 	if (rq.poisoned)
 		log_error("the record at %llu of ring %llu has killed us before and is passed over",

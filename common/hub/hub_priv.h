@@ -33,6 +33,7 @@ struct hub_link {
 	enum role peer;
 	uint32_t thread;    /* of the front; 0 for the sibling */
 	uint32_t peer_life; /* whose rings these are */
+	uint64_t kept_end;  /* of what `in` held when it was attached */
 	struct inbox *in;   /* from the peer; NULL until both rings are here */
 	struct ring_out *out;
 	struct frame_join join;

@@ -329,7 +329,7 @@ frame_msg_decode(struct rd *in, struct frame_msg *f)
 	f->payload = rd_str32(in);
 	if (!account_is_possible(f->account) ||
 	    (f->flags & ~(FRAME_MSG_REPLY_HEARD | FRAME_MSG_DRY_RUN | FRAME_MSG_SHARED |
-	    FRAME_MSG_LEAVES)) != 0)
+	    FRAME_MSG_LEAVES | FRAME_MSG_KEPT)) != 0)
 		return (-1);
 	return (tail_decode(in, &f->tail));
 }

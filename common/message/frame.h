@@ -87,6 +87,7 @@ struct frame_synced { /* all interest of this life has been said */
 #define FRAME_MSG_DRY_RUN 2u	 /* change nothing; TRACED is to say what would happen */
 #define FRAME_MSG_SHARED 4u	 /* subjects under $JS.: other subscriptions matched too */
 #define FRAME_MSG_LEAVES 8u	 /* API requests: the client's account has leaf connections */
+#define FRAME_MSG_KEPT 16u	 /* it arrived before this process of the role was up */
 
 struct frame_msg { /* a message that matched a subscription of the receiver */
 	uint32_t account;

@@ -24,8 +24,10 @@
 #include "natsd-front/role/watch.h"
 
 #define LINK_BUFFER_BYTES ((size_t)128 << 20) /* nats-server's default for max_buffered_size */
-#define SYSTEM_BUFFER_BYTES ((size_t)16 << 20) /* beyond that, for the servers' own messages */
-#define PEER_LIST_MAX (LINK_BUFFER_BYTES + ((size_t)96 << 20)) /* and a message of the largest size */
+#define RESERVE_BYTES ((size_t)64 << 20) /* beyond that, so that one account cannot shut the others out */
+#define RESERVE_SHARE_BYTES (8u << 20)	 /* of one account */
+#define RECORD_OVERHEAD_BYTES 128u
+#define PEER_LIST_MAX (LINK_BUFFER_BYTES + RESERVE_BYTES + ((size_t)96 << 20)) /* and the largest message */
 #define PEER_DRAIN_FRAMES 1024		 /* of one role in one turn */
 
 enum role
@@ -258,29 +260,41 @@ refuse_link_message(struct worker *w, struct account *a, const struct msg *m)
 		own_msg_later(w, a, m->reply, &body);
 }
 
+static bool
+takes_room(struct peer *p, const struct account *a, const struct msg *m)
+{
+	uint32_t *used = &p->reserve_used[a->id % PEER_RESERVE_SHARES];
+	size_t listed = ring_out_listed_bytes(p->to);
+
+	if (p->faulty || p->index != PEER_JS)
+		return (!p->faulty && listed == 0);
+	if (listed <= LINK_BUFFER_BYTES / 2)
+		*used = 0;
+	if (listed <= LINK_BUFFER_BYTES)
+		return (true);
+	if (listed > LINK_BUFFER_BYTES + RESERVE_BYTES || *used >= RESERVE_SHARE_BYTES)
+		return (false);
+	*used += (uint32_t)(m->subject.n + m->body.n + RECORD_OVERHEAD_BYTES);
+	return (true);
+}
+
 /* For a role that is not ready: it is away, or its ring is nearly full. */
 static bool
 admits(struct worker *w, struct peer *p, struct account *a, const struct msg *m)
 {
-	size_t listed = ring_out_listed_bytes(p->to), most = 0;
+	/* natsd-js publishes, also to itself, before the supervisor has told us that it is up. */
+	bool of_client = m->origin == NULL && !(p->index == PEER_JS && m->source == MSG_FROM_JETSTREAM);
 
-	if (m->origin == NULL) {
-		/* natsd-js publishes, also to itself, before the supervisor has told us that it is up. */
-		bool own = p->index == PEER_JS && m->source == MSG_FROM_JETSTREAM;
-
-		if (!own && p->index == PEER_JS && w->early != NULL)
-			return (false); /* early.c has a copy */
-		if (!own && p->state != CTL_PEER_UP && is_api_request(p, m->subject))
-			return (false);
-		if (p->index == PEER_JS && p->state == CTL_PEER_UP)
-			most = LINK_BUFFER_BYTES; /* or a busy link would shut the clients out */
-		w->stats.unstored += p->faulty || listed > most;
-		return (!p->faulty && listed <= most);
-	}
-	if (p->index == PEER_JS)
-		most = LINK_BUFFER_BYTES + (a->id == ACCOUNT_SYSTEM ? SYSTEM_BUFFER_BYTES : 0);
-	if (!p->faulty && listed <= most)
+	if (of_client && p->index == PEER_JS && w->early != NULL)
+		return (false); /* early.c has a copy */
+	if (of_client && p->state != CTL_PEER_UP && is_api_request(p, m->subject))
+		return (false);
+	if (takes_room(p, a, m))
 		return (true);
+	if (m->origin == NULL) {
+		w->stats.unstored++;
+		return (false);
+	}
 	w->stats.overrun++;
 	if (p->index == PEER_JS)
 		refuse_link_message(w, a, m);
@@ -338,6 +352,8 @@ peer_take_msg(struct delivery *d, struct sub *s)
 	if (m->reply.n != 0 && str_starts(m->subject, STR("$JS.")) &&
 	    (m->reply_path != NULL || trie_has(s->account->trie, m->reply)))
 		f.flags |= FRAME_MSG_REPLY_HEARD;
+	if (p->state != CTL_PEER_UP && m->source != MSG_FROM_JETSTREAM)
+		f.flags |= FRAME_MSG_KEPT;
 	if (d->several && str_starts(m->subject, STR("$JS.")))
 		f.flags |= FRAME_MSG_SHARED;
 	if (str_starts(m->subject, STR("$JS.API.")) && requester_has_leaves(w, s->account, m))

@@ -146,17 +146,31 @@ loader_store_consumer(struct loader *l, const struct saved_consumer *from, struc
 }
 
 int
-loader_complete(struct loader *l, struct err *err)
+loader_store_consumers(struct loader *l, struct err *err)
 {
-	struct stream *stored = restore_stream(l->restore);
-	const struct saved_consumer *c;
+	int rc;
 
 	if (l->last_seq == 0 && l->config->first_seq > 0)
 		l->last_seq = l->config->first_seq - 1;
-	NAME_LIST_FOREACH(c, &l->consumers)
-		if (loader_store_consumer(l, c, err) != 0)
-			return (err_wrap(err, "failed to add consumer \"" STR_FMT "\"",
-			    STR_ARG(c->name)));
+	while (l->consumers_stored < l->consumers.count) {
+		const struct saved_consumer *c = l->consumers.at[l->consumers_stored++].item;
+
+		STEPS_UNIT(rc = loader_store_consumer(l, c, err));
+		if (rc != 0)
+			return (err_wrap(err, "failed to add consumer \"" STR_FMT "\"", STR_ARG(c->name)));
+		if (steps_spent())
+			return (l->consumers_stored < l->consumers.count);
+	}
+	return (0);
+}
+
+int
+loader_complete(struct loader *l, struct err *err)
+{
+	struct stream *stored = restore_stream(l->restore);
+
+	if (loader_store_consumers(l, err) != 0)
+		return (-1);
 	if (l->progress != NULL && saved_progress_store(l->progress, stored, err) != 0)
 		return (-1);
 	if (js_stream_store_config(stored, l->config, err) != STORE_OK ||

@@ -38,6 +38,7 @@ struct loader {
 	uint64_t last_seq;	  /* the highest one used */
 	int64_t last_time;
 	struct name_list consumers; /* struct saved_consumer */
+	uint32_t consumers_stored;
 	size_t consumer_bytes;
 };
 
@@ -59,6 +60,8 @@ void loader_reach(struct loader *, uint64_t seq, int64_t time);
 struct saved_consumer *loader_consumer(struct loader *, struct str name, size_t bytes, struct err *);
 int loader_store_consumer(struct loader *, const struct saved_consumer *, struct err *);
 
+/* loader_store_consumers - one slice.  1: more are left; 0; -1.  loader_complete stores the rest. */
+int loader_store_consumers(struct loader *, struct err *);
 int loader_complete(struct loader *, struct err *);
 
 #endif

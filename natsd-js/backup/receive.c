@@ -26,6 +26,7 @@ struct receiver {
 	uint64_t received; /* bytes of chunks */
 	uint64_t counted;  /* bytes that count as used in account and lane */
 	struct buf replies; /* of chunks that are not answered yet, each followed by a blank */
+	bool unpacked;	      /* only its consumers are left to store */
 	struct str end_reply; /* empty until the end has come */
 	struct str resume;    /* the client's token; empty: none */
 	int64_t gives_up_at;  /* 0: it does not wait for the client */
@@ -142,15 +143,20 @@ fits_limits(struct receiver *x)
 	return (js_account_may_store(x->t.account, x->config, 0, &why) == 0);
 }
 
+/* 1: a slice is done, and more is left; 0; -1. */
 static int
 complete(struct receiver *x, struct err *err)
 {
 	const int64_t limits[] = { x->config->max_consumers,
 		js_account_limits(x->t.account, x->config->num_replicas)->max_consumers };
+	int more;
 
 	for (unsigned i = 0; i < 2; i++)
 		if (limits[i] > 0 && x->loader.consumers.count > limits[i])
 			return (err_set(err, "maximum consumers limit reached"));
+	x->unpacked = true;
+	if ((more = loader_store_consumers(&x->loader, err)) != 0)
+		return (more);
 	x->phase = WRITING;
 	return (loader_complete(&x->loader, err));
 }
@@ -163,15 +169,18 @@ read_slice(struct receiver *x)
 	enum step step = STEP_FAILED;
 	struct err err;
 	enum store_result ready = restore_ready(x->loader.restore, &err);
+	int more = 0;
 
 	if (ready == STORE_OK)
-		step = unpack_slice(x->unpack, x->end_reply.n > 0, &err);
+		step = x->unpacked ? STEP_DONE : unpack_slice(x->unpack, x->end_reply.n > 0, &err);
 	else if (ready == STORE_BUSY)
 		step = STEP_AGAIN;
 	if (!fits_limits(x))
 		fail(x, memory ? API_MEMORY_RESOURCES_EXCEEDED : API_STORAGE_RESOURCES_EXCEEDED, NULL);
-	else if (step == STEP_FAILED || (step == STEP_DONE && complete(x, &err) != 0))
+	else if (step == STEP_FAILED || (step == STEP_DONE && (more = complete(x, &err)) < 0))
 		fail(x, API_STREAM_RESTORE, err.text);
+	else if (more > 0)
+		step = STEP_AGAIN;
 	if (step == STEP_AGAIN)
 		transfer_wake(&x->t, ready == STORE_BUSY ? BUSY_RETRY_NS : 0);
 	return (step == STEP_AGAIN);

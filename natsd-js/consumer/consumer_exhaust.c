@@ -42,7 +42,7 @@ store_dead_letter(struct js_consumer *c, uint64_t seq, uint64_t deliveries)
 	struct store_message m;
 	struct err err;
 
-	if (to == NULL || to == s || to->lane->first != s->lane->first) {
+	if (to == NULL || to == s || to->offline != NULL || to->lane->first != s->lane->first) {
 		log_warn("JetStream consumer '%s > %s > %s' keeps a dead letter: no other stream of "
 			 "the same storage takes its subject", STREAM_ARG(s), c->name.p);
 		return (COPY_REFUSED);

@@ -11,6 +11,8 @@
 #include "common/message/ctl.h"
 #include "natsd-js/core/blame.h"
 
+#define LONG_ABSENCE_NS (2 * NS_PER_S)
+#define BACKLOG_NS (2 * NS_PER_S)
 #define FILE_KEY (UINT64_C(1) << 63)
 #define FAULT_POINTS 2u /* a fault in a request has 1 */
 #define POINTS_MAX 4u
@@ -25,6 +27,7 @@ struct suspect {
 
 struct shared {
 	_Atomic uint64_t in_work;
+	int64_t alive_at;
 	uint32_t count;
 	struct suspect suspects[BLAME_SUSPECTS];
 };
@@ -32,6 +35,7 @@ static_assert(sizeof(struct shared) <= HUB_BLAME_BYTES, "it fits its memory");
 
 static struct shared unattached, *shared = &unattached;
 static uint32_t process_number;
+static int64_t first_turn_at, absence;
 _Atomic uint64_t *blame_slot = &unattached.in_work;
 
 uint64_t
@@ -44,6 +48,25 @@ uint64_t
 blame_key_of_file(unsigned storage, uint64_t uid)
 {
 	return (FILE_KEY | uid << 4 | storage << 3);
+}
+
+void
+blame_alive(int64_t now)
+{
+	if (first_turn_at == 0) {
+		first_turn_at = now;
+		absence = shared->alive_at == 0 ? 0 : now - shared->alive_at;
+	}
+	if (absence < LONG_ABSENCE_NS || now - first_turn_at > BACKLOG_NS)
+		shared->alive_at = now;
+}
+
+int64_t
+blame_absence(void)
+{
+	if (first_turn_at == 0)
+		blame_alive(mono_now().ns);
+	return (absence);
 }
 
 /* ---- the suspects ---- */

@@ -36,6 +36,11 @@ uint64_t blame_key_of_file(unsigned storage, uint64_t uid);
 void blame_attach(void *memory, bool after_fault, uint32_t life);
 void blame_detach(void);
 
+/* blame_alive - in each turn.  blame_absence - the time from the last turn of an earlier process to the first one
+ * of this.  A long one carries over to a process that follows within seconds, and so finds the same backlog. */
+void blame_alive(int64_t now);
+int64_t blame_absence(void);
+
 extern _Atomic uint64_t *blame_slot; /* private */
 
 /* blame_note - until the next note, or blame_nobody. */

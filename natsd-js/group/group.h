@@ -70,6 +70,7 @@ struct group {
 	 * of the election or the opening.  A leader decides nothing before that. */
 	uint64_t ready;
 	bool leading;
+	bool overtaken; /* the last process of natsd-js led it, and this one could not go on with that */
 	bool sending; /* proposals go to natsd-raft */
 
 	struct fifo committed; /* index u64, items str32 */

@@ -170,6 +170,7 @@ replica_set_duty(struct replica *r, enum duty duty)
 	if (duty == before)
 		return;
 	r->duty = duty;
+	r->group.overtaken |= before == DUTY_RESUME && duty == DUTY_FOLLOW;
 	r->awaits_log = r->stepping_down = false;
 	r->resume_until = r->stream->js->now + RESUME_NS;
 	if (r->consumer != NULL) {

@@ -8,6 +8,8 @@
 #include "natsd-js/stream/parallel.h"
 
 #define STATUS_MAX 600u
+#define API_ABSENCE_NS (3 * NS_PER_S)	     /* clients give up after 5 s */
+#define LEADER_ABSENCE_NS (4500 * NS_PER_MS) /* natsd-raft hands its groups over after 5 s */
 
 /* ---- replies ---- */
 
@@ -171,6 +173,42 @@ request_route(struct request *rq)
 		e->owner.ops->route(rq);
 }
 
+/* In a cluster the request may have reached a new leader as well. */
+static void
+answer_without_endpoint(const struct request *rq)
+{
+	if (rq->js->cluster == NULL)
+		request_no_responders(rq);
+}
+
+/*
+ * While natsd-js is away the front keeps its subscriptions, and so a copy of all that a new leader serves.
+ * Those must not run when this server leads again.
+ */
+static bool
+is_stale(const struct request *rq)
+{
+	if (!(rq->msg.flags & FRAME_MSG_KEPT) || rq->js->cluster == NULL || rq->progress != 0)
+		return (false);
+	if (rq->endpoint == NULL || ((rq->kind & REQUEST_API) && blame_absence() > API_ABSENCE_NS))
+		return (true);
+	return (rq->gate != NULL && (rq->gate->overtaken || blame_absence() > LEADER_ABSENCE_NS));
+}
+
+static bool
+drop_stale(struct request *rq)
+{
+	struct lane *memory = rq->js->lanes[STORAGE_MEMORY];
+
+	if (!lane_has_room(memory, 0))
+		return (false);
+	if (rq->js->stale++ == 0)
+		log_warn("JetStream drops requests that were kept during its restart: other servers may have served them");
+	lane_finish(memory, &rq->place);
+	request_drop_lookup(rq);
+	return (true);
+}
+
 void
 request_refuse(struct request *rq, enum api_error error, const char *text)
 {
@@ -180,7 +218,7 @@ request_refuse(struct request *rq, enum api_error error, const char *text)
 	rq->deferred = false;
 	api_fail(&why, error, text, NULL);
 	if (rq->endpoint == NULL)
-		request_no_responders(rq);
+		answer_without_endpoint(rq);
 	else if (rq->endpoint->owner.ops->refuse != NULL)
 		rq->endpoint->owner.ops->refuse(rq, &why);
 	lane_finish(rq->lane, &rq->place);
@@ -209,6 +247,8 @@ run(struct request *rq)
 {
 	const struct endpoint *e = rq->endpoint;
 
+	if (is_stale(rq))
+		return (drop_stale(rq));
 	if ((rq->stream != NULL && !rq->poisoned && !markers_catch_up(rq->stream)) ||
 	    !request_may_start(rq))
 		return (false);
@@ -223,7 +263,7 @@ run(struct request *rq)
 	if (rq->stream != NULL && rq->lane == rq->stream->lane)
 		js_stream_touch(rq->stream);
 	if (e == NULL)
-		request_no_responders(rq);
+		answer_without_endpoint(rq);
 	else
 		e->owner.ops->take(rq, e->owner.arg);
 	if (rq->deferred)
@@ -275,8 +315,7 @@ request_arrived(struct jetstream *js, const struct hub_request *from)
 		return;
 	}
 	request_route(&rq);
-	if ((e = rq.endpoint) == NULL && js->cluster != NULL)
-		rq.msg.reply = STR_NONE; /* no 503: it may have reached a new leader as well */
+	e = rq.endpoint;
 	if (parallel_queue(&rq))
 		return;
 	parallel_settle(js);

@@ -57,6 +57,7 @@ struct jetstream {
 	struct request_queue *resuming; /* NULL once it is empty or gone */
 	struct request_queue homeless;	/* requests whose subscription has ended */
 	uint64_t parked, parked_api[2]; /* all of them; API requests, [1] those for information */
+	uint64_t stale;			/* dropped, because another server may have served them */
 	uint64_t refused;		/* because their queue was full */
 	int64_t refusal_logged_at;
 

@@ -197,6 +197,7 @@ js_stream_free(struct js_stream *s)
 	lane_clean(s->lane, &s->last.dirty);
 	name_list_remove(&s->account->streams, s->name);
 	buf_free(&s->last.id);
+	stream_config_free(s->claimed);
 	free(s->offline);
 	free(s);
 }
@@ -234,6 +235,21 @@ set_offline(struct js_stream *s, const char *why)
 	s->config->storage = s->lane->index;
 }
 
+/* Or another stream could take them, and both would store each message once this one is back. */
+static void
+claim_subjects(struct js_stream *s)
+{
+	uint64_t key = blame_key(s->blame, STR(" configuration"));
+	struct err err;
+
+	if (blame_reason(key) != NULL)
+		return;
+	blame_note(key, WORK_LOAD);
+	s->claimed = read_config(s->stored, &err);
+	for (unsigned i = 0; s->claimed != NULL && i < s->claimed->subjects.n; i++)
+		must(filter_tree_add(&s->account->subjects, s->claimed->subjects.list[i], s, &s->subjects));
+}
+
 static void
 load(struct js_stream *s)
 {
@@ -243,6 +259,7 @@ load(struct js_stream *s)
 
 	if (blamed != NULL || (blamed = blame_reason(blame_key_of_file(s->lane->index, stream_uid(s->stored)))) != NULL) {
 		set_offline(s, blamed);
+		claim_subjects(s);
 		return;
 	}
 	js_stream_at_work(s, WORK_LOAD);

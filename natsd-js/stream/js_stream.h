@@ -29,6 +29,7 @@ struct js_stream {
 	uint64_t id;	 /* unique over both stores */
 	uint64_t blame;	 /* its key (core/blame.h) */
 	bool suspect;	 /* a death counts against it */
+	struct stream_config *claimed; /* while it is offline: its subjects stay taken; may be NULL */
 	char *offline;	 /* why it can only be deleted; NULL: it is in service */
 
 	struct stream_config *config;

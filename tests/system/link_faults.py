@@ -155,7 +155,7 @@ def stopped_jetstream_never_holds_a_link():
 			link.send((burst(200) + "LMSG core 0\r\n\r\n") * 20)
 			c.msgs(20)
 			equal(dropped(server), 0)
-			for _ in range(150):  # beyond the 128 MiB that are kept
+			for _ in range(150):  # beyond the 136 MiB that are kept
 				link.send(f"LMSG S 1000000\r\n{'x' * 1000000}\r\n")
 			link.send("LMSG core 0\r\n\r\n")
 			c.msg()
@@ -163,7 +163,7 @@ def stopped_jetstream_never_holds_a_link():
 			os.kill(js, signal.SIGCONT)
 		server.wait_log("JetStream is not keeping up: dropped ")
 		lost = dropped(server)
-		true(15 < lost < 22, f"{lost} are dropped")
+		true(6 < lost < 14, f"{lost} are dropped")
 		wait_until(lambda: stored(c) == 4150 - lost, "all others")
 		link.tell(burst(6000) + "LS+ x")
 		wait_until(lambda: stored(c) == 10150 - lost, "later ones")

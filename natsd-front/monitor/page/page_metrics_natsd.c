@@ -195,6 +195,9 @@ jetstream(struct metrics *m, const struct facts *f)
 	family(m, "jetstream_refused_requests_total", METRICS_COUNTER, "because their queue was full");
 	metrics_sample(m);
 	metrics_u64(m, figure(js_get(js_report(f), "refused")));
+	family(m, "jetstream_stale_requests_total", METRICS_COUNTER, "kept for too long during a restart, and dropped");
+	metrics_sample(m);
+	metrics_u64(m, figure(js_get(js_report(f), "stale")));
 	family(m, "jetstream_waiting_requests", METRICS_GAUGE, "in the queues of streams and accounts");
 	metrics_sample(m);
 	metrics_u64(m, figure(js_get(js_report(f), "waiting")));

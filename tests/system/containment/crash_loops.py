@@ -52,6 +52,7 @@ def a_stream_that_cannot_be_loaded_is_tried_again_on_request(js):
 	os.kill(js.server.role("js"), signal.SIGKILL)
 	expect_offline(js, f"STREAM.INFO.{name}", STREAM_OFFLINE, "loading it", 3)
 	has(js.api("STREAM.LIST"), missing=[name])
+	equal(code(js.try_stream("T", subjects=["s.a"])), 10065)
 	restart_js(js.server)
 	has(js.state(name), messages=1)
 	equal(health(js.server), "ok")

@@ -161,12 +161,25 @@ def publishes_are_kept_during_a_long_restart_and_drops_are_counted():
 			flood(js, 40)
 			acks = js.listen()
 			js.post("s.a", reply=acks.subject)
-			flood(js, 3000)
+			flood(js, 160, 1000000)
 			server.wait_log("dropped", timeout=30)
 		equal(acks.next().json["seq"], 41)
 		dropped = metric(server, "natsd_client_dropped_messages_total")
-		true(0 < dropped < 1500, f"{dropped} are dropped")
-		js.reaches("S", 3041 - dropped)
+		true(10 < dropped < 20, f"{dropped} are dropped")
+		js.reaches("S", 201 - dropped)
+
+
+@case
+def an_account_that_fills_the_buffer_leaves_room_for_the_others():
+	with (Server(settings(other=SMALL_RINGS + ACCOUNTS), workers=1, http=True) as server,
+	      JetStream(server, "a") as a, JetStream(server, "b") as b):
+		a.stream(storage="memory", max_msgs=1)
+		b.stream()
+		with js_away(server):
+			flood(a, 220, 1000000)
+			b.post("s.a", reply=b.replies.subject)
+			b.flush()
+		has(b.replies.next().json, seq=1)
 
 
 @case
@@ -202,6 +215,29 @@ def a_route_is_never_paused_for_jetstream():
 				pass
 			equal(metric(far, "natsd_link_dropped_messages_total"), 0)
 		eventually(lambda: c.js.state()["messages"] == count + 1, "all of the flood")
+
+
+@case
+def what_a_new_leader_has_served_does_not_run_again():
+	with Cluster() as c:
+		c.js.stream()
+		old = c.leader()
+		old.kills = 99
+		js = c.connect(c.others(old)[0])
+		acks = js.listen()
+		with js_away(old):
+			eventually(lambda: js.group().get("leader") not in (None, old.name), "another leader")
+			js.store("s.a")
+			js.api("STREAM.PURGE.S")
+			for _ in range(50):
+				js.post("s.a", reply=acks.subject)
+			acks.take(50)
+			js.send("PUB s.a 0\r\n\r\n" * 20000)
+			js.store("s.a")
+			js.attempt("$JS.API.STREAM.LEADER.STEPDOWN.S", {"placement": {"preferred": old.name}})
+		eventually(lambda: old.health() == "ok" and metric(old, "natsd_jetstream_stale_requests_total") > 20050, "drops")
+		c.elect(old, "S")
+		equal((js.state()["messages"], acks.rest()), (20051, []))
 
 
 @case
