@@ -32,6 +32,9 @@ struct import_request {
 /* import_run - returns the exit status. */
 int import_run(const struct import_request *);
 
+/* import_check_origin - fails if the source of the store's import has changed.  Gives up root.  The exit status. */
+int import_check_origin(const char *store_dir);
+
 /* ---- between the files import*.c ---- */
 
 struct import {

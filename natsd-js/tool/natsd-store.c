@@ -6,6 +6,7 @@
  *	natsd-store verify <dir>		reads everything; exit 2: something is damaged
  *	natsd-store dump <dir> <account> <stream>	every message, a line of head and then its bytes
  *	natsd-store import <dir> [--into <dir>] [--cipher aes|chacha] [--replicated]
+ *	natsd-store origin <dir>		exit 1: the source of its import has changed
  *
  * -k file: a key that its files may be sealed with; once for each key there is.
  *
@@ -195,6 +196,7 @@ static void
 print_usage(FILE *to)
 {
 	fprintf(to, "usage: natsd-store [-k key_file]... ls|stat|verify <store_dir>\n"
+	    "       natsd-store origin <store_dir>\n"
 	    "       natsd-store [-k key_file]... dump <store_dir> <account> <stream>\n"
 	    "       natsd-store [-k key_file]... import <store_dir> [--into <store_dir>]\n"
 	    "                   [--cipher aes|chacha] [--replicated]\n");
@@ -343,6 +345,8 @@ main(int argc, char *argv[])
 	argv += optind - 1;
 	if (argc == 3 && strcmp(argv[1], "import") == 0)
 		return (import(argv[2], &rq, cipher, &keys));
+	if (argc == 3 && strcmp(argv[1], "origin") == 0 && optind == 1)
+		return (import_check_origin(argv[2]));
 	if (!is_use(argc, argv) || rq.into != NULL || rq.replicated || cipher != NULL)
 		return (usage());
 	return (inspect(argv, &keys.coding));

@@ -252,9 +252,13 @@ def a_source_that_changed_after_its_import_is_noticed():
 			shutil.copytree(source / "moved", source / "jetstream", copy_function=shutil.copyfile)
 			server.start()  # a copy is no change
 			equal(server.stop(), 0)
+			equal(tool("origin", top).returncode, 0)
 			append_to_block(source)
 			refuses_to_start(server, "has changed since natsd took over from it")
+			checked = tool("origin", top)
+			equal((checked.returncode, "has changed since" in checked.stderr), (1, True))
 			(top / "natsd.origin").unlink()
+			equal(tool("origin", top).returncode, 0)
 			server.start()
 
 

@@ -292,7 +292,7 @@ def systemd_takes_its_files():
 		unit = os.path.join(root, "natsd.service")
 		with open(unit, "w") as f:
 			f.write(read_text(os.path.join(CONTRIB, "natsd.service.in")).replace("@sbindir@/natsd-supervisor", "/bin/true")
-			        .replace("@sysconfdir@", "/etc"))
+			        .replace("@sbindir@/natsd-store", "/bin/true").replace("@sysconfdir@", "/etc"))
 		said = systemd("systemd-analyze", "verify", "--man=no", unit)
 		true("natsd.service:" not in said, said)
 		said = systemd("systemd-analyze", "security", "--offline=true", unit)
