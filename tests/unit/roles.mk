@@ -12,13 +12,6 @@ tests_unit_common_test_sandbox_lookup_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
 tests_unit_common_test_sandbox_lookup_LDADD = $(TEST_LIBS)
 TESTS += tests/unit/common/test_sandbox_lookup
 
-check_PROGRAMS += tests/unit/natsd-js/test_semaphore_openbsd
-tests_unit_natsd_js_test_semaphore_openbsd_SOURCES = tests/unit/natsd-js/test_semaphore_openbsd.c \
-	natsd-js/semaphore_openbsd.c
-tests_unit_natsd_js_test_semaphore_openbsd_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
-tests_unit_natsd_js_test_semaphore_openbsd_LDADD = $(TEST_LIBS)
-TESTS += tests/unit/natsd-js/test_semaphore_openbsd
-
 check_PROGRAMS += tests/unit/natsd-supervisor/test_volatile
 tests_unit_natsd_supervisor_test_volatile_SOURCES = tests/unit/natsd-supervisor/test_volatile.c \
 	natsd-supervisor/children/volatile.h natsd-supervisor/children/volatile.c \

@@ -159,6 +159,7 @@ def only_memory_streams_go_with_a_crash_and_the_index(server):
 		expected = describe(js)
 	for seq in (102, 103):
 		crash(server)
+		equal(list(store_of(server).glob("index/*lock*")), [], "LMDB's locks, which on OpenBSD need /tmp")
 		shutil.rmtree(store_of(server) / "index")
 		server.start()
 		with JetStream(server) as js:
