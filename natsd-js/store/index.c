@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/keyed_hash.h"
 #include "common/subject/subject.h"
 #include "natsd-js/store/index.h"
 
@@ -64,29 +65,30 @@ room_for(void *list, uint32_t *room, uint64_t n, size_t element)
 
 /* ---- subjects ---- */
 
+/* Not by subject_hash, which is stored and therefore has no secret. */
 static uint32_t
-find_hashed(const struct index *x, struct str subject, uint32_t hash)
+home_of(const struct index *x, struct str subject)
 {
-	uint32_t i, n;
-
-	if (x->table_size == 0)
-		return (INDEX_NONE);
-	for (i = hash & (x->table_size - 1); (n = x->table[i]) != 0; i = (i + 1) & (x->table_size - 1))
-		if (x->subjects[n - 1].hash == hash && str_eq(index_text(x, n - 1), subject))
-			return (n - 1);
-	return (INDEX_NONE);
+	return ((uint32_t)keyed_hash(subject) & (x->table_size - 1));
 }
 
 uint32_t
 index_find(const struct index *x, struct str subject)
 {
-	return (find_hashed(x, subject, (uint32_t)subject_hash(subject)));
+	uint32_t i, n;
+
+	if (x->table_size == 0)
+		return (INDEX_NONE);
+	for (i = home_of(x, subject); (n = x->table[i]) != 0; i = (i + 1) & (x->table_size - 1))
+		if (str_eq(index_text(x, n - 1), subject))
+			return (n - 1);
+	return (INDEX_NONE);
 }
 
 static void
 place(struct index *x, uint32_t n)
 {
-	uint32_t i = x->subjects[n].hash & (x->table_size - 1);
+	uint32_t i = home_of(x, index_text(x, n));
 
 	while (x->table[i] != 0)
 		i = (i + 1) & (x->table_size - 1);
@@ -112,7 +114,7 @@ table_grow(struct index *x)
 }
 
 static uint32_t
-subject_add(struct index *x, struct str subject, uint32_t hash)
+subject_add(struct index *x, struct str subject)
 {
 	if (table_grow(x) != 0 || room_for(&x->subjects, &x->subject_room,
 	    (uint64_t)x->subject_count + 1, sizeof(*x->subjects)) != 0 ||
@@ -120,7 +122,7 @@ subject_add(struct index *x, struct str subject, uint32_t hash)
 		return (INDEX_NONE);
 	if (subject.n > 0)
 		memcpy(x->texts + x->texts_len, subject.p, subject.n);
-	x->subjects[x->subject_count] = (struct index_subject){ .hash = hash,
+	x->subjects[x->subject_count] = (struct index_subject){ .hash = (uint32_t)subject_hash(subject),
 		.text = x->texts_len, .len = (uint32_t)subject.n, .first = INDEX_NONE,
 		.last = INDEX_NONE };
 	x->texts_len += (uint32_t)subject.n;
@@ -133,15 +135,15 @@ subject_add(struct index *x, struct str subject, uint32_t hash)
 int
 index_add(struct index *x, uint32_t number, uint32_t offset, struct str subject)
 {
-	uint32_t hash = (uint32_t)subject_hash(subject), n;
 	struct index_subject *s;
+	uint32_t n;
 
 	assert(number >= x->count && offset != 0);
 	if (room_for(&x->slots, &x->room, (uint64_t)number + 1, sizeof(*x->slots)) != 0)
 		return (-1);
-	n = find_hashed(x, subject, hash);
+	n = index_find(x, subject);
 	if (n == INDEX_NONE)
-		n = subject_add(x, subject, hash);
+		n = subject_add(x, subject);
 	if (n == INDEX_NONE)
 		return (-1);
 	memset(&x->slots[x->count], 0, (number - x->count) * sizeof(*x->slots));
