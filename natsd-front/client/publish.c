@@ -140,7 +140,7 @@ client_must_hold(struct conn *c, const struct parser_pub *p)
 	if (c->patience_epoch == w->role_epoch ||
 	    !deliver_must_wait(w, c->account, p->subject))
 		return (false);
-	if (c->waited_for_role && peer_is_up(w, PEER_JS)) {
+	if (c->waited_for_role && peers_are_up(w)) {
 		c->waited_for_role = false;
 		return (false);
 	}

@@ -62,9 +62,12 @@ peer_ready(const struct worker *w, unsigned index)
 }
 
 static inline bool
-peer_is_up(const struct worker *w, unsigned index)
+peers_are_up(const struct worker *w)
 {
-	return (w->peers[index] != NULL && w->peers[index]->state == CTL_PEER_UP);
+	for (unsigned i = 0; i < PEER_COUNT; i++)
+		if (w->peers[i] != NULL && w->peers[i]->state != CTL_PEER_UP)
+			return (false);
+	return (true);
 }
 
 /*
