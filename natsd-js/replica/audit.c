@@ -258,8 +258,9 @@ audit_tend(struct replica *r)
 		hand_over_if_damaged(r, a, now);
 	} else if (now < a->at) {
 		replica_due(r, a->at);
-	} else if (group_is_current(&r->group) && r->log.catchup == NULL &&
-	    !js_stream_is_busy(r->stream)) {
+	} else if (js_stream_is_busy(r->stream)) { /* as after a loss, while its sums are rebuilt */
+		replica_due(r, now + STEP_NS);
+	} else if (group_is_current(&r->group) && r->log.catchup == NULL) {
 		if (a->rounds >= CONFIRMATIONS && a->agreeing < r->group.status.quorum) {
 			repair(r, a->first);
 			return;
