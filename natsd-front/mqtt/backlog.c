@@ -57,11 +57,12 @@ mqtt_backlog_drop(struct mqtt_part *p)
 
 /* ---- live messages ---- */
 
+/* With the publisher's QoS.  Its retain flag does not travel with every live message. */
 static uint64_t
 fingerprint(const struct mqtt_part *p, const struct mqtt_message *m)
 {
 	return (XXH3_64bits_withSeed(m->payload.p, m->payload.n,
-	    XXH3_64bits_withSeed(m->subject.p, m->subject.n, (uintptr_t)p)));
+	    XXH3_64bits_withSeed(m->subject.p, m->subject.n, (uintptr_t)p + MQTT_QOS(m->flags))));
 }
 
 void

@@ -441,12 +441,13 @@ mqtt_take_retained(struct mqtt_part *p, struct mqtt_message *m, uint64_t seq)
 
 	if (f != NULL && f->retained_for != p)
 		f = NULL;
+	if (f == NULL && mqtt_backlog_is_live(p, m))
+		return;
 	m->flags = flags_for(p->filter, m->flags) | MQTT_RETAIN;
 	if (f != NULL && f->id != 0)
 		m->flags = MQTT_DUP | (unsigned)f->qos << 1 | MQTT_RETAIN;
 	if ((MQTT_QOS(m->flags) == 2 && mqtt_options(s->tenant)->mqtt_reject_qos2) ||
-	    (f == NULL && mqtt_backlog_is_live(p, m)) || !mqtt_part_wants(p, m) ||
-	    !mqtt_encode(p->filter, m, &e))
+	    !mqtt_part_wants(p, m) || !mqtt_encode(p->filter, m, &e))
 		return;
 	if (MQTT_QOS(m->flags) == 0) {
 		write_packet(s->device, &e, false);
@@ -519,9 +520,9 @@ mqtt_take_stored(void *part, const struct msg *stored)
 		return;
 	}
 	m.subject = (struct str){ m.subject.p + prefix.n, m.subject.n - prefix.n };
-	m.flags = flags_for(p->filter, m.flags);
 	if (ack.attempt == 1)
 		mqtt_backlog_note_live(p, &m);
+	m.flags = flags_for(p->filter, m.flags);
 	if (f != NULL && needs_release(f)) /* even if the subscription has a lower QoS by now */
 		m.flags = (m.flags & MQTT_RETAIN) | 2u << 1;
 	if (ack.attempt > 1 && MQTT_QOS(m.flags) > 0)
