@@ -243,7 +243,7 @@ START_TEST(fields_out_of_range)
 	REFUSED(sub, .account = 0);
 	REFUSED(sub, .account = 65536);
 	REFUSED(unsub, .account = 0);
-	REFUSED(msg, .account = 1, .flags = 16);
+	REFUSED(msg, .account = 1, .flags = 32);
 	REFUSED(msg, .account = 0);
 	REFUSED(pub, .account = 1, .flags = 2);
 	REFUSED(nobody, .account = 0);
