@@ -80,11 +80,15 @@ report_asset_fault(const struct asset *a)
 {
 	const struct replica *r = asset_replica(a);
 	const struct cluster *cl = a->cluster;
+	const char *blamed;
 
 	if (!asset_is_here(a) || a->applied->unsupported != NULL)
 		return (NULL);
 	if (r != NULL)
 		return (replica_fault(r));
+	/* natsd-js died of it before its creation was durable. */
+	if (a->parent == NULL && (blamed = blame_reason(blame_key(blame_key(0, a->catalog->name), a->name))) != NULL)
+		return (blamed);
 	if ((a->parent == NULL && a->applied->state.n > 0) ||
 	    (a->created && cl->js->now - a->changed_at < NEW_GRACE_NS))
 		return (NULL);
