@@ -78,7 +78,7 @@ fill(struct store *store, unsigned from, unsigned to)
 		ck_assert(stream_create(store, &c, &s, NULL) == STORE_OK);
 	stream_ids(s, INT64_MAX / 2, 1);
 	for (unsigned i = from; i < to; i++) {
-		struct store_message m = { .subject = str_of(subject), .headers = STR("MARKheaders"),
+		struct store_message m = { .headers = STR("MARKheaders"),
 			.payload = { .p = payload, .n = i % 10 == 0 ? 5000 : 200 }, .time = i };
 
 		snprintf(subject, sizeof(subject), "MARK.a%u.MARKsubject", i % 30);
