@@ -53,6 +53,7 @@ enum source_state {
 	SOURCE_COPYING,
 };
 
+/* NOLINTNEXTLINE(clang-analyzer-optin.performance.Padding): grouped by meaning; a stream has few */
 struct source {
 	struct js_stream *stream;
 	const struct stream_source *config;
