@@ -114,6 +114,12 @@ class JetStream(Client):
 		self.inboxes = {}
 		self.replies = self.listen()
 
+	def flush(self):
+		"""Messages that arrive ahead of the PONG are kept for their inboxes."""
+		early = super().flush()
+		self.buffer = early + self.buffer
+		return early
+
 	def listen(self, subject=None):
 		return Inbox(self, subject or f"_INBOX.{os.urandom(6).hex()}")
 
