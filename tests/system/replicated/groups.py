@@ -142,7 +142,9 @@ def a_move_in_the_form_of_version_2_14_is_finished(c):
 		c.js.consumer()
 		c.js.fill(3)
 		c.js.ack(c.js.fetch()[0])
-		new = c.others(*c.hosts("S", replicas))[0]
+		hosts = c.hosts("S", replicas)
+		new = c.others(*hosts)[0]
+		c.elect(hosts[0], META)  # another could get the stream leader's report before it has applied the entry
 		assignment["group"]["peers"].append(page(new, "raftz")["SYS"][META]["id"])
 		propose(c, UPDATE_STREAM, assignment)
 		eventually(lambda new=new, replicas=replicas: new in c.hosts("S", replicas), "the new server")
