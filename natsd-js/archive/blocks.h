@@ -17,7 +17,7 @@
 
 #include "natsd-js/archive/highway.h"
 #include "natsd-js/archive/loader.h"
-#include "natsd-js/store/seqset.h"
+#include "natsd-js/store/base/seqset.h"
 
 #define BLOCKS_FILE_MAX ((size_t)256 << 20) /* of a block or of the index */
 

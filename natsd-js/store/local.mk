@@ -2,31 +2,49 @@ STORE_LIBS = $(LMDB_LIBS)
 # the storage engine: a library of natsd-js, of its tests and of natsd-store
 noinst_LIBRARIES += natsd-js/store/libstore.a
 natsd_js_store_libstore_a_SOURCES = \
-	natsd-js/store/store.h natsd-js/store/store_priv.h natsd-js/store/store.c \
-	natsd-js/store/append.c natsd-js/store/block.c natsd-js/store/care.c natsd-js/store/catalogue.c natsd-js/store/coding.c \
-	natsd-js/store/checkpoint.c natsd-js/store/expire.c natsd-js/store/find_priv.h natsd-js/store/find.c natsd-js/store/find_list.c natsd-js/store/limits.c \
-	natsd-js/store/contents.h natsd-js/store/contents.c natsd-js/store/contents_read.c natsd-js/store/hashes.c \
-	natsd-js/store/ids.h natsd-js/store/ids.c natsd-js/store/ids_file.c natsd-js/store/ids_spill.c natsd-js/store/stream_ids.h natsd-js/store/stream_ids.c \
-	natsd-js/store/index.h natsd-js/store/index.c natsd-js/store/job.h natsd-js/store/job.c natsd-js/store/job_stream.c \
-	natsd-js/store/keep.h natsd-js/store/keep.c natsd-js/store/keep_file.c \
-	natsd-js/store/large.h natsd-js/store/large.c natsd-js/store/large_write.c \
-	natsd-js/store/compaction.h natsd-js/store/compaction.c natsd-js/store/recount.h natsd-js/store/recount.c \
-	natsd-js/store/ids_copy.c natsd-js/store/deadlines.h natsd-js/store/deadlines.c \
-	natsd-js/store/cut.c natsd-js/store/mark.c natsd-js/store/purge.c natsd-js/store/room.c \
-	natsd-js/store/census.h natsd-js/store/census.c natsd-js/store/walk.h natsd-js/store/walk.c \
-	natsd-js/store/filter.c natsd-js/store/find_count.c natsd-js/store/find_lasts.c natsd-js/store/find_next.c \
-	natsd-js/store/digest.c natsd-js/store/discard.h natsd-js/store/discard.c natsd-js/store/pattern.h natsd-js/store/pattern.c natsd-js/store/table.h natsd-js/store/table.c \
-	natsd-js/store/find_page.c natsd-js/store/prefixes.h natsd-js/store/prefixes.c \
-	natsd-js/store/open.c natsd-js/store/owners.c \
-	natsd-js/store/know.c natsd-js/store/later.c natsd-js/store/read.c natsd-js/store/restore.h natsd-js/store/restore.c \
-	natsd-js/store/rewrite.c natsd-js/store/snapshot.h natsd-js/store/snapshot_priv.h \
-	natsd-js/store/snapshot.c \
-	natsd-js/store/record.h natsd-js/store/record.c natsd-js/store/recover.c \
-	natsd-js/store/remove.c natsd-js/store/seqset.h natsd-js/store/seqset.c \
-	natsd-js/store/small.c natsd-js/store/space.h natsd-js/store/space.c natsd-js/store/state_file.c \
-	natsd-js/store/stream_sums.h natsd-js/store/stream_sums.c natsd-js/store/index/sums.h natsd-js/store/index/sums.c \
-	natsd-js/store/index/sums_pairs.h natsd-js/store/index/sums_pairs.c natsd-js/store/index/sums_merge.h natsd-js/store/index/sums_merge.c \
-	natsd-js/store/index/sums_priv.h natsd-js/store/index/sums_run.h natsd-js/store/index/sums_run.c natsd-js/store/index/sums_seal.h natsd-js/store/index/sums_seal.c \
-	natsd-js/store/index/sums_places.h natsd-js/store/index/sums_places.c natsd-js/store/index/sums_write.c natsd-js/store/index/sums_verify.c \
-	natsd-js/store/subjects.h natsd-js/store/subjects.c natsd-js/store/tail.c
+	natsd-js/store/open.c natsd-js/store/owners.c natsd-js/store/owners.h \
+	natsd-js/store/restore.h natsd-js/store/snapshot.h natsd-js/store/store.c \
+	natsd-js/store/store.h natsd-js/store/turn.c \
+	natsd-js/store/base/deadlines.c natsd-js/store/base/deadlines.h natsd-js/store/base/discard.c \
+	natsd-js/store/base/discard.h natsd-js/store/subject/pattern.c natsd-js/store/subject/pattern.h \
+	natsd-js/store/base/record.c natsd-js/store/base/record.h natsd-js/store/base/seqset.c \
+	natsd-js/store/base/seqset.h natsd-js/store/base/table.c natsd-js/store/base/table.h \
+	natsd-js/store/core/owner.c natsd-js/store/core/owner.h natsd-js/store/core/stream.c \
+	natsd-js/store/core/stream.h \
+	natsd-js/store/block/block.c natsd-js/store/block/block.h natsd-js/store/block/contents.c \
+	natsd-js/store/block/contents.h natsd-js/store/block/contents_read.c natsd-js/store/block/hashes.c \
+	natsd-js/store/block/large.c natsd-js/store/block/large.h natsd-js/store/block/large_write.c \
+	natsd-js/store/block/load.c natsd-js/store/block/messages.c natsd-js/store/block/pin.c \
+	natsd-js/store/block/pin.h natsd-js/store/block/read.c natsd-js/store/block/tail.c \
+	natsd-js/store/subject/prefixes.c natsd-js/store/subject/prefixes.h natsd-js/store/subject/recount.c \
+	natsd-js/store/subject/recount.h natsd-js/store/subject/stream_sums.c natsd-js/store/subject/stream_sums.h \
+	natsd-js/store/subject/subjects.c natsd-js/store/subject/subjects.h natsd-js/store/subject/sums.c \
+	natsd-js/store/subject/sums.h natsd-js/store/subject/sums_merge.c natsd-js/store/subject/sums_merge.h \
+	natsd-js/store/subject/sums_pairs.c natsd-js/store/subject/sums_pairs.h natsd-js/store/subject/sums_places.c \
+	natsd-js/store/subject/sums_places.h natsd-js/store/subject/sums_priv.h natsd-js/store/subject/sums_run.c \
+	natsd-js/store/subject/sums_run.h natsd-js/store/subject/sums_seal.c natsd-js/store/subject/sums_seal.h \
+	natsd-js/store/subject/sums_verify.c natsd-js/store/subject/sums_write.c \
+	natsd-js/store/find/census.c natsd-js/store/find/census.h natsd-js/store/find/digest.c \
+	natsd-js/store/find/filter.c natsd-js/store/find/filter.h natsd-js/store/find/find.c \
+	natsd-js/store/find/find.h natsd-js/store/find/find_count.c natsd-js/store/find/find_lasts.c \
+	natsd-js/store/find/find_list.c natsd-js/store/find/find_next.c natsd-js/store/find/find_page.c \
+	natsd-js/store/find/walk.c natsd-js/store/find/walk.h \
+	natsd-js/store/commit/commit.c natsd-js/store/commit/commit.h natsd-js/store/commit/keep.c \
+	natsd-js/store/commit/keep.h natsd-js/store/commit/mark.c natsd-js/store/commit/room.c \
+	natsd-js/store/commit/space.c natsd-js/store/commit/space.h \
+	natsd-js/store/ids/ids.c natsd-js/store/ids/ids.h natsd-js/store/ids/ids_copy.c \
+	natsd-js/store/ids/ids_file.c natsd-js/store/ids/ids_spill.c natsd-js/store/ids/stream_ids.c \
+	natsd-js/store/ids/stream_ids.h \
+	natsd-js/store/change/append.c natsd-js/store/change/change.h natsd-js/store/change/expire.c \
+	natsd-js/store/change/limits.c natsd-js/store/change/purge.c natsd-js/store/change/remove.c \
+	natsd-js/store/change/small.c natsd-js/store/change/small.h \
+	natsd-js/store/reclaim/compaction.c natsd-js/store/reclaim/reclaim.h natsd-js/store/reclaim/rewrite.c \
+	natsd-js/store/reclaim/scrub.c \
+	natsd-js/store/checkpoint/catalogue.c natsd-js/store/checkpoint/checkpoint.c natsd-js/store/checkpoint/checkpoint.h \
+	natsd-js/store/checkpoint/cut.c natsd-js/store/checkpoint/job.c natsd-js/store/checkpoint/job.h \
+	natsd-js/store/checkpoint/job_stream.c natsd-js/store/checkpoint/keep_file.c natsd-js/store/checkpoint/reserve.c \
+	natsd-js/store/checkpoint/state_file.c natsd-js/store/checkpoint/submit.c \
+	natsd-js/store/recovery/catalogue_load.c natsd-js/store/recovery/deferred.c natsd-js/store/recovery/keys.c \
+	natsd-js/store/recovery/recover.c natsd-js/store/recovery/recovery.h natsd-js/store/recovery/streams.c \
+	natsd-js/store/transfer/format.h natsd-js/store/transfer/restore.c natsd-js/store/transfer/snapshot.c
 EXTRA_DIST += natsd-js/store/FORMAT

@@ -16,8 +16,11 @@
 #include <unistd.h>
 
 #include "common/base/mono.h"
-#include "natsd-js/store/keep.h"
-#include "natsd-js/store/store_priv.h"
+#include "natsd-js/store/block/large.h"
+#include "natsd-js/store/checkpoint/checkpoint.h"
+#include "natsd-js/store/commit/keep.h"
+#include "natsd-js/store/owners.h"
+#include "natsd-js/store/recovery/recovery.h"
 
 /* ---- the directory ---- */
 
@@ -139,7 +142,7 @@ journal_reports(void *arg, bool damage, const char *text)
 	struct store_shared *shared = arg;
 
 	for (unsigned i = 0; i < shared->count; i++)
-		shared->owners[i]->journal_damaged |= damage;
+		shared->owners[i]->recovery->journal_damaged |= damage;
 	store_report(shared->owners[0], damage, "%s", text);
 }
 
@@ -163,17 +166,17 @@ owner_writes(struct store *store, const struct journal_options *journal, struct 
 	    doorbell_make(&store->bell, err) != 0)
 		return (-1);
 	store->writer = journal_writer_new(store->journal, store_bell(store));
-	store->larges = larges_new(store->disk, store->streams_dir);
-	if (store->writer == NULL || store->larges == NULL)
+	store->blocks->larges = larges_new(store->disk, store->streams_dir);
+	if (store->writer == NULL || store->blocks->larges == NULL)
 		return (err_set(err, "out of memory"));
-	journal_writer_ahead(store->writer, larges_write, store->larges);
-	store->jobs = jobs_new(&(struct job_place){ .disk = store->disk, .below = store->below,
+	journal_writer_ahead(store->writer, larges_write, store->blocks->larges);
+	store->checkpoint->jobs = jobs_new(&(struct job_place){ .disk = store->disk, .below = store->below,
 	    .top = store->top, .streams = store->streams_dir,
-	    .journal_dir = store->shared->owners[0]->journal_dir, .sums = store->sums,
+	    .journal_dir = store->shared->owners[0]->journal_dir, .sums = store->subjects->index,
 	    .journal = *journal });
-	if (store->jobs == NULL)
+	if (store->checkpoint->jobs == NULL)
 		return (err_set(err, "out of memory"));
-	return (store->options.thread ? jobs_start(store->jobs, store_bell(store), err) : 0);
+	return (store->options.thread ? jobs_start(store->checkpoint->jobs, store_bell(store), err) : 0);
 }
 
 /* The highest commit that files speak of: a journal that was lost does not begin below it. */
@@ -227,9 +230,9 @@ index_open(struct store *store)
 
 	if (store->options.index == NULL || store->options.read_only)
 		return;
-	store->sums = sums_open(store->options.index, &store->shared->keys,
+	store->subjects->index = sums_open(store->options.index, &store->shared->keys,
 	    store->options.subject_cache, &why);
-	if (store->sums == NULL)
+	if (store->subjects->index == NULL)
 		store_report(store, false, "without an index: %s", why.text);
 }
 
@@ -241,9 +244,9 @@ files_read(struct store *store)
 	index_open(store);
 	for (struct stream *s = store->all; s != NULL; s = s->next_all) {
 		/* With another coding all of them go to new files. */
-		s->unread = store->options.later && !s->hidden && store->id != 0 &&
-		    !store->shared->coding.changed;
-		if (!s->hidden && !s->unread && stream_recover(s, &why) != 0)
+		if (store->options.later && !s->hidden && store->id != 0 && !store->shared->coding.changed)
+			s->state = STREAM_UNREAD;
+		if (!s->hidden && !stream_is_unread(s) && stream_recover(s, &why) != 0)
 			store_report(store, true, "stream %016" PRIx64 ": %s", s->uid, s->fence);
 	}
 	store->replaying = true;
@@ -256,10 +259,10 @@ owner_settle(struct store *store)
 	store_forget_hidden(store);
 	catalogue_settle(store);
 	for (struct stream *s = store->all; s != NULL; s = s->next_all)
-		if (!s->unread)
+		if (!stream_is_unread(s))
 			stream_settle(s);
 	store_coding_settle(store);
-	store->cut_at = store->retry_at = mono_now();
+	store->checkpoint->begun_at = store->checkpoint->retry_at = mono_now();
 	/* Of one with nothing to write nobody would hear what it needs of the journal. */
 	if (!store->options.read_only && !store_is_dirty(store))
 		journal_release(store->writer, journal_synced(store->journal));
@@ -359,8 +362,8 @@ store_abandon(struct store *store)
 static bool
 index_waits(const struct store *store)
 {
-	for (const struct stream *s = store->all; s != NULL && !store->sums_failing; s = s->next_all)
-		if (store->sums != NULL && s->dirty && s->subjects.dirty > 0 && !s->stuck && !s->offline)
+	for (const struct stream *s = store->all; s != NULL && !store->subjects->failing; s = s->next_all)
+		if (store->subjects->index != NULL && s->dirty && s->sums->subjects.dirty > 0 && !stream_is_stuck(s) && !stream_is_offline(s))
 			return (true);
 	return (false);
 }

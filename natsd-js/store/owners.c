@@ -6,86 +6,17 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <xxhash.h>
 
 #include "common/base/cursor.h"
 #include "common/disk/disk_coded.h"
-#include "natsd-js/store/store_priv.h"
-
-/* ---- who has what ---- */
-
-uint64_t
-store_name_hash(struct str account, struct str name)
-{
-	return (XXH3_64bits_withSeed(name.p, name.n, XXH3_64bits(account.p, account.n)));
-}
-
-/* Other bits than those that choose a bucket among the streams of one owner. */
-struct store *
-owner_of_name(const struct store_shared *shared, struct str account, struct str name)
-{
-	return (shared->owners[(store_name_hash(account, name) >> 32) % shared->count]);
-}
-
-struct store *
-store_owner(struct store *store, struct str account, struct str name)
-{
-	return (owner_of_name(store->shared, account, name));
-}
-
-struct store *
-store_owner_at(struct store *store, unsigned i)
-{
-	return (i < store->shared->count ? store->shared->owners[i] : NULL);
-}
-
-/* One that begins says its name; another one is there, or was deleted: then who knows of that. */
-struct store *
-owner_of_entry(struct store_shared *shared, const struct journal_entry *e)
-{
-	struct rd in = rd_of(e->payload.p, e->payload.n);
-	struct str account, name;
-
-	for (unsigned i = 0; i < shared->count; i++)
-		if (store_by_uid(shared->owners[i], e->owner) != NULL ||
-		    catalogue_is_twin(shared->owners[i], e->owner))
-			return (shared->owners[i]);
-	if (e->type != STORE_J_CREATE && e->type != STORE_J_RESTORE)
-		return (shared->owners[0]);
-	(void)rd_u64(&in);
-	(void)rd_u64(&in);
-	account = rd_str16(&in);
-	name = rd_str16(&in);
-	return (rd_end(&in) != 0 ? shared->owners[0] : owner_of_name(shared, account, name));
-}
-
-/* ---- committing together ---- */
-
-void
-store_divide(struct store *store, size_t reserved)
-{
-	journal_divide(store->journal, reserved);
-}
-
-void
-store_unite(struct store *store)
-{
-	journal_unite(store->journal);
-}
-
-bool
-store_all_done(struct store *store)
-{
-	for (unsigned i = 0; i < store->shared->count; i++) {
-		struct store *owner = store->shared->owners[i];
-
-		if (store_done(owner) + 1 < journal_ticket(owner->writer))
-			return (false);
-	}
-	return (true);
-}
-
-/* ---- making them ---- */
+#include "natsd-js/store/block/large.h"
+#include "natsd-js/store/change/change.h"
+#include "natsd-js/store/checkpoint/checkpoint.h"
+#include "natsd-js/store/commit/keep.h"
+#include "natsd-js/store/find/find.h"
+#include "natsd-js/store/owners.h"
+#include "natsd-js/store/reclaim/reclaim.h"
+#include "natsd-js/store/recovery/recovery.h"
 
 /* Its part of the memory and of the bandwidth, and an index of its own. */
 static int
@@ -113,10 +44,44 @@ options_divide(struct store *store, unsigned i, unsigned count)
 	return (0);
 }
 
+struct whole_store {
+	struct store store; /* first: it is freed as the whole */
+	struct block_cache blocks;
+	struct subject_cache subjects;
+	struct store_find find;
+	struct store_commit commit;
+	struct store_ids ids;
+	struct store_expiry expiry;
+	struct store_reclaim reclaim;
+	struct checkpoint checkpoint;
+	struct recovery recovery;
+};
+
+static struct store *
+owner_alloc(void)
+{
+	struct whole_store *w = calloc(1, sizeof(*w));
+
+	if (w == NULL)
+		return (NULL);
+	w->store.blocks = &w->blocks;
+	w->store.subjects = &w->subjects;
+	w->store.find = &w->find;
+	w->store.commit = &w->commit;
+	w->store.ids = &w->ids;
+	w->store.expiry = &w->expiry;
+	w->store.reclaim = &w->reclaim;
+	w->store.checkpoint = &w->checkpoint;
+	w->store.recovery = &w->recovery;
+	TAILQ_INIT(&w->blocks.searched);
+	w->blocks.on_loss = recount_missed;
+	return (&w->store);
+}
+
 static struct store *
 owner_new(struct store_shared *shared, struct disk *below, const struct store_options *options)
 {
-	struct store *store = calloc(1, sizeof(*store));
+	struct store *store = owner_alloc();
 
 	if (store == NULL)
 		return (NULL);
@@ -127,11 +92,11 @@ owner_new(struct store_shared *shared, struct disk *below, const struct store_op
 	store->options.keys = store->options.journal.keys = &shared->keys;
 	store->options.journal.packed |= options->packed;
 	store->bell = DOORBELL_NONE;
-	store->keep_ticket = KEEP_NONE;
+	store->commit->keep_ticket = KEEP_NONE;
 	store->top = store->streams_dir = store->journal_dir = store->lock = -1;
 	store->scratch = BUF_INIT(2 * (size_t)RECORD_MAX);
 	for (unsigned i = 0; i < STORE_HANDLES; i++)
-		store->open[i].handle = -1;
+		store->blocks->open[i].handle = -1;
 	return (store);
 }
 
@@ -181,21 +146,21 @@ owner_free(struct store *store)
 		return;
 	store_spares_free(store);
 	large_forget(store);
-	larges_free(store->larges);
-	sums_close(store->sums);
+	larges_free(store->blocks->larges);
+	sums_close(store->subjects->index);
 	while (store->all != NULL)
 		stream_free(store->all);
 	while (store->discarded != NULL)
 		discard_more(&store->discarded);
 	list_free(store->dead);
-	list_free(store->twins);
-	free(store->later);
+	list_free(store->recovery->twins);
+	free(store->recovery->later);
 	for (unsigned i = 0; i < STORE_HANDLES; i++)
-		open_block_close(store, &store->open[i]);
+		open_block_close(store, &store->blocks->open[i]);
 	doorbell_close(&store->bell);
-	wheel_free(store->wheel);
+	wheel_free(store->expiry->wheel);
 	buf_free(&store->scratch);
-	free(store->window.data);
+	free(store->blocks->window.data);
 	free(store->index_path);
 	free(store);
 }

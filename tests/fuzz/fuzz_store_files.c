@@ -11,7 +11,7 @@
 #include "common/base/cursor.h"
 #include "common/disk/disk_memory.h"
 #include "common/journal/journal_priv.h"
-#include "natsd-js/store/record.h"
+#include "natsd-js/store/base/record.h"
 #include "natsd-js/store/store.h"
 #include "tests/fuzz/fuzz.h"
 

@@ -10,7 +10,7 @@
 
 #include "common/base/cursor.h"
 #include "common/disk/disk_memory.h"
-#include "natsd-js/store/record.h"
+#include "natsd-js/store/base/record.h"
 #include "natsd-js/store/restore.h"
 #include "natsd-js/store/snapshot.h"
 #include "tests/fuzz/fuzz.h"

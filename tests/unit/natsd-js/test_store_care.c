@@ -9,7 +9,7 @@
 #include <string.h>
 
 #include "common/base/clock_guard.h"
-#include "natsd-js/store/record.h"
+#include "natsd-js/store/base/record.h"
 #include "natsd-js/store/store.h"
 #include "tests/unit/natsd-js/any_disk.h"
 #include "tests/unit/natsd-js/store_coding.h"

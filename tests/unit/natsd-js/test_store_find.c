@@ -478,7 +478,52 @@ START_TEST(followers_miss_nothing)
 }
 END_TEST
 
+/* One subject in a block without contents, forwards and backwards, against a list. */
+START_TEST(a_subject_is_found_in_the_open_block)
+{
+	enum { COUNT = 3000, SUBJECTS = 200 };
+	struct seed seed = seed_start("open block");
+	struct store_options o = store_options_default();
+	struct disk *d = disk_memory(64u << 20);
+	unsigned of[COUNT + 1] = { 0 }; /* by sequence; 0: removed */
+	struct store *store;
+	struct stream *s;
+	char text[16];
+
+	o.thread = false;
+	o.journal.segment_bytes = 1u << 20;
+	o.write_cache = _i == 0 ? o.write_cache : 0; /* then the hashes have to be read */
+	store = store_open(d, &o, NULL);
+	ck_assert_int_eq(stream_create(store, &(struct stream_identity){ .name = STR("S") }, &s, NULL), STORE_OK);
+	for (unsigned last = 1; last <= COUNT; last++) {
+		unsigned from = 1 + seed_below(&seed, last), want = of[from] == 0 ? 1 : of[from], next, prev;
+		struct store_message m = { .subject = { text, 0 } };
+		struct stream_filter *f;
+		struct str subject;
+
+		of[last] = seed_below(&seed, 3) == 0 ? 1 : 1 + seed_below(&seed, SUBJECTS);
+		m.subject.n = (size_t)snprintf(text, sizeof(text), "s.%u", of[last]);
+		ck_assert_int_eq(stream_append(s, &m, NULL), STORE_OK);
+		if (seed_below(&seed, 3) == 0 && stream_remove(s, from, NULL) == STORE_OK)
+			of[from] = 0;
+		from = 1 + seed_below(&seed, last);
+		for (next = from; next <= last && of[next] != want;)
+			next++;
+		for (prev = from; prev > 0 && of[prev] != want;)
+			prev--;
+		subject = (struct str){ text, (size_t)snprintf(text, sizeof(text), "s.%u", want) };
+		f = stream_filter_new(s, &subject, 1);
+		ck_assert_uint_eq(stream_next(f, from, &m, NULL) == STORE_OK ? m.seq : last + 1, next);
+		ck_assert_uint_eq(stream_last(s, subject, from, &m, NULL) == STORE_OK ? m.seq : 0, prev);
+		stream_filter_free(f);
+	}
+	store_abandon(store);
+	disk_free(d);
+}
+END_TEST
+
 UNIT_MAIN("store_find",
+    tcase_add_loop_test(tc, a_subject_is_found_in_the_open_block, 0, 2);
     tcase_add_loop_test(tc, followers_miss_nothing, 0, 5);
     tcase_add_test(tc, looking_up_scans_no_block);
     tcase_add_test(tc, new_subjects_are_seen);)

@@ -11,7 +11,8 @@
 
 #include "common/disk/disk_faulty.h"
 #include "common/base/steps.h"
-#include "natsd-js/store/store_priv.h"
+#include "natsd-js/store/ids/stream_ids.h"
+#include "natsd-js/store/core/stream.h"
 #include "tests/unit/natsd-js/any_disk.h"
 #include "tests/unit/natsd-js/store_coding.h"
 #include "tests/unit/unit.h"
@@ -420,7 +421,7 @@ START_TEST(memory_is_bounded)
 		if (k % 100 == 99)
 			small_turn(store);
 	}
-	ck_assert_uint_le(store->ids_bytes, id_cache);
+	ck_assert_uint_le(store->ids->bytes, id_cache);
 	ck_assert_ptr_nonnull(small->ids->parts[0].slots);
 	put(store, small, 1, 1);
 	expect_known(s, COUNT + 1000, COUNT);
@@ -433,7 +434,7 @@ START_TEST(memory_is_bounded)
 	ck_assert_uint_eq(spills(d), 0);
 	s = find(store, 1);
 	expect_known(s, COUNT, COUNT / 2);
-	ck_assert_uint_le(store->ids_bytes, 2 * id_cache);
+	ck_assert_uint_le(store->ids->bytes, 2 * id_cache);
 	stream_ids(s, WINDOW, 2 * WINDOW);
 	ck_assert_uint_eq(spills(d), 0);
 	ck_assert_uint_eq(damage_reports, 0);

@@ -13,7 +13,7 @@
 #include <unistd.h>
 
 #include "natsd-js/store/store.h"
-#include "natsd-js/store/index/sums.h"
+#include "natsd-js/store/subject/sums.h"
 #include "tests/unit/natsd-js/store_coding.h"
 #include "tests/unit/natsd-js/store_dir.h"
 #include "tests/unit/unit.h"

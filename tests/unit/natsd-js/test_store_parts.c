@@ -9,11 +9,10 @@
 
 #include "common/base/cursor.h"
 #include "common/subject/subject.h"
-#include "natsd-js/store/contents.h"
-#include "natsd-js/store/index.h"
-#include "natsd-js/store/record.h"
-#include "natsd-js/store/seqset.h"
-#include "natsd-js/store/subjects.h"
+#include "natsd-js/store/block/contents.h"
+#include "natsd-js/store/base/record.h"
+#include "natsd-js/store/base/seqset.h"
+#include "natsd-js/store/subject/subjects.h"
 #include "tests/unit/seed.h"
 #include "tests/unit/unit.h"
 
@@ -224,40 +223,6 @@ START_TEST(subjects_come_and_go)
 }
 END_TEST
 
-/* The index of one block against a list. */
-START_TEST(index_against_a_list)
-{
-	struct seed seed = seed_start("index");
-	struct index *x = index_new();
-	uint8_t subject[600];
-	bool there[600] = { false };
-	char text[20];
-
-	for (unsigned i = 0; i < 600; i++) {
-		there[i] = seed_below(&seed, 4) != 0;
-		subject[i] = (uint8_t)(seed_below(&seed, 3) == 0 ? seed_below(&seed, 200) : 1);
-		if (there[i])
-			ck_assert_int_eq(index_add(x, i, 100 + i, name(subject[i], text)), 0);
-	}
-	for (unsigned n = 0; n < 20000; n++) {
-		unsigned from = seed_below(&seed, x->count), want = seed_below(&seed, 202), i = from, k;
-		uint32_t found = index_find(x, name(want, text));
-
-		while (i < 600 && !(there[i] && subject[i] == want))
-			i++;
-		for (k = from + 1; k > 0 && !(there[k - 1] && subject[k - 1] == want); k--)
-			;
-		if (found == INDEX_NONE) {
-			ck_assert(i == 600 && k == 0);
-			continue;
-		}
-		ck_assert_uint_eq(index_next(x, found, from), i == 600 ? INDEX_NONE : i);
-		ck_assert_uint_eq(index_prev(x, found, from), k == 0 ? INDEX_NONE : k - 1);
-	}
-	index_free(x);
-}
-END_TEST
-
 START_TEST(seqset_is_cut)
 {
 	struct seqset s = { .count = 0 };
@@ -378,7 +343,6 @@ END_TEST
 
 UNIT_MAIN("store_parts",
     tcase_add_test(tc, contents_from_memory_as_from_the_file);
-    tcase_add_test(tc, index_against_a_list);
     tcase_add_test(tc, seqset_is_cut);
     tcase_add_test(tc, seqset_against_bits);
     tcase_add_test(tc, record_bytes_as_drawn);

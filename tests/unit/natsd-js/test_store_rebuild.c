@@ -4,7 +4,8 @@
  */
 #include "config.h"
 
-#include "natsd-js/store/store_priv.h"
+#include "natsd-js/store/ids/stream_ids.h"
+#include "natsd-js/store/find/filter.h"
 #include "tests/unit/natsd-js/slice_rig.h"
 #include "tests/unit/seed.h"
 #include "tests/unit/unit.h"

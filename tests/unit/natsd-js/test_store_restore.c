@@ -10,7 +10,7 @@
 
 #include "common/base/cursor.h"
 #include "common/disk/disk_faulty.h"
-#include "natsd-js/store/record.h"
+#include "natsd-js/store/base/record.h"
 #include "tests/unit/natsd-js/any_disk.h"
 #include "tests/unit/natsd-js/snapshot_rig.h"
 #include "tests/unit/natsd-js/store_coding.h"

@@ -11,7 +11,7 @@
 #include <unistd.h>
 
 #include "common/subject/subject.h"
-#include "natsd-js/store/store_priv.h"
+#include "natsd-js/store/find/filter.h"
 #include "tests/unit/natsd-js/slice_rig.h"
 #include "tests/unit/seed.h"
 #include "tests/unit/unit.h"

@@ -9,7 +9,8 @@
 
 #include "common/disk/disk_faulty.h"
 #include "common/disk/disk_memory.h"
-#include "natsd-js/store/store_priv.h"
+#include "natsd-js/store/block/block.h"
+#include "natsd-js/store/commit/commit.h"
 #include "tests/unit/natsd-js/store_dir.h"
 #include "tests/unit/seed.h"
 #include "tests/unit/unit.h"
@@ -139,7 +140,7 @@ static uint64_t
 bound(void)
 {
 	return (2 * (stream_bytes(stream) + RECORD_HEAD * stream_messages(stream) +
-	    stream_last_seq(stream) / 4 + 256 * stream->block_count));
+	    stream_last_seq(stream) / 4 + 256 * stream->blocks->count));
 }
 
 /* _i: hot keys among cold ones; all keys at random; a queue.  No time passes while it is written. */

@@ -10,8 +10,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "natsd-js/store/index/sums.h"
-#include "natsd-js/store/index/sums_places.h"
+#include "natsd-js/store/subject/sums.h"
+#include "natsd-js/store/subject/sums_places.h"
 #include "tests/unit/seed.h"
 #include "tests/unit/natsd-js/store_coding.h"
 #include "tests/unit/natsd-js/store_dir.h"

@@ -7,9 +7,10 @@
 #include <xxhash.h>
 #include <zstd.h>
 
-#include "natsd-js/store/index/sums_priv.h"
-#include "natsd-js/store/store_priv.h"
-#include "natsd-js/store/walk.h"
+#include "natsd-js/store/subject/sums_priv.h"
+#include "natsd-js/store/commit/commit.h"
+#include "natsd-js/store/find/filter.h"
+#include "natsd-js/store/find/walk.h"
 #include "tests/unit/natsd-js/store_dir.h"
 #include "tests/unit/natsd-js/store_rig.h"
 #include "tests/unit/unit.h"
@@ -169,14 +170,14 @@ END_TEST
 START_TEST(the_index_gets_a_new_key_before_its_nonces_run_out)
 {
 	begin();
-	store->sums->seals = SEALS_MAX - 15;
+	store->subjects->index->seals = SEALS_MAX - 15;
 	add_keys(50, 60);
 	ck_assert_int_eq(store_close(store, NULL), 0);
 	store_start();
-	ck_assert_uint_eq(store->sums->seals, SEALS_MAX - 5);
+	ck_assert_uint_eq(store->subjects->index->seals, SEALS_MAX - 5);
 	add_keys(60, 70);
 	rig_checkpoint(store);
-	ck_assert_uint_eq(store->sums->seals, 0);
+	ck_assert_uint_eq(store->subjects->index->seals, 0);
 	expect_keys(70);
 	end();
 }
@@ -200,11 +201,11 @@ START_TEST(the_index_is_written_again_after_its_meta_page_failed)
 	spoil_meta_descriptor();
 	add_keys(50, 60);
 	rig_checkpoint(store);
-	ck_assert(store->sums_failing);
+	ck_assert(store->subjects->failing);
 	/* A checkpoint before the sums are counted again must not call the new index complete. */
 	ck_assert(stream_put(rig_find(store, "S"), STR("k"), STR("v"), NULL) == STORE_OK);
 	rig_checkpoint(store);
-	ck_assert(!store->sums_failing);
+	ck_assert(!store->subjects->failing);
 	store_abandon(store);
 	store_start();
 	expect_keys(60);
@@ -293,8 +294,8 @@ START_TEST(commits_go_on_while_the_reserve_changes_before_the_first_checkpoint)
 	disk = store_dir_open(dir);
 	ck_assert_ptr_nonnull(store = store_open(disk, &o, NULL));
 	rig_make(store, "S");
-	for (; !store->cut_aside; count++) {
-		store->space.wanted = true;
+	for (; store->phase != CHECKPOINT_ASIDE; count++) {
+		store->commit->space.wanted = true;
 		if (count > JOURNAL_STAGES)
 			store_tend(store, mono_add_ns(mono_now(), count * NS_PER_S));
 		add_keys(count, count + 1);

@@ -1,0 +1,80 @@
+#include "config.h"
+
+#include <stdalign.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/base/steps.h"
+#include "natsd-js/store/base/discard.h"
+#include "natsd-js/store/store.h"
+
+struct discarded {
+	struct discarded *next;
+	discard_fn *fn;
+	alignas(max_align_t) char state[];
+};
+
+#define SORTING_BYTES 65536u
+
+static bool process_ends;
+
+/* glibc sorts freed chunks in later allocations, 10,000 in each.  This makes the slice that freed them pay. */
+static void
+sort_freed(void)
+{
+	void *volatile p = malloc(SORTING_BYTES);
+
+	free(p);
+}
+
+static bool
+free_slice(discard_fn *fn, void *state)
+{
+	while (!fn(state))
+		if (steps_spent()) {
+			sort_freed();
+			return (false);
+		}
+	return (true);
+}
+
+void
+store_process_ends(void)
+{
+	process_ends = true;
+}
+
+void
+discard(struct discarded **list, discard_fn *fn, void *state, size_t state_bytes)
+{
+	struct steps_held held;
+	struct discarded *d;
+
+	if (process_ends || free_slice(fn, state))
+		return;
+	if (list != NULL && (d = malloc(sizeof(*d) + state_bytes)) != NULL) {
+		d->next = *list;
+		d->fn = fn;
+		memcpy(d->state, state, state_bytes);
+		*list = d;
+		return;
+	}
+	held = steps_hold();
+	(void)free_slice(fn, state);
+	steps_release(held);
+}
+
+void
+discard_more(struct discarded **list)
+{
+	struct discarded *d;
+
+	if (process_ends)
+		*list = NULL;
+	while ((d = *list) != NULL && free_slice(d->fn, d->state)) {
+		*list = d->next;
+		free(d);
+		if (steps_spent())
+			return;
+	}
+}

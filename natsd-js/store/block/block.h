@@ -1,0 +1,320 @@
+/*
+ * block - the files that hold the messages of a stream, and what is known of them in memory.
+ */
+#ifndef NATSD_JS_STORE_BLOCK_BLOCK_H
+#define NATSD_JS_STORE_BLOCK_BLOCK_H
+
+#include <sys/queue.h>
+
+#include "natsd-js/store/base/deadlines.h"
+#include "natsd-js/store/base/seqset.h"
+#include "natsd-js/store/block/contents.h"
+#include "natsd-js/store/core/stream.h"
+
+#define STORE_HANDLES 512u   /* block files open for reading */
+#define BLOCK_GAP_MAX 1024u  /* sequences without message that a block may hold in a row */
+#define BLOCK_STEP CONTENTS_STEP /* messages between two known offsets */
+#define BLOCK_CONTENTS_LEAST 2048u /* bytes; a smaller one is looked through as fast */
+#define BLOCK_NUMBERS_MAX (1u << 26)
+#define INDEX_NONE UINT32_MAX /* no number of a block */
+
+/* A large record behind the part of its block that is known to be in the file: its bytes are there
+ * already, or go there by themselves. */
+struct extent {
+	uint32_t at, bytes;
+	struct large *on_way; /* until its ticket is done; NULL: in the file */
+	bool is_void;	      /* it could not be written */
+};
+
+enum block_file {
+	BLOCK_FILE_MADE,
+	BLOCK_FILE_NONE,  /* the next checkpoint makes it */
+	BLOCK_FILE_STALE, /* the same, in the place of one that an unfinished checkpoint left */
+};
+
+enum block_detail {
+	BLOCK_SUMMARY,	    /* only what the state file says */
+	BLOCK_DEAD_KNOWN,   /* `dead` is complete; `steps` has only the messages appended since opening */
+	BLOCK_PLACES_KNOWN, /* `steps` is complete, too */
+};
+
+enum block_hashes {
+	HASHES_UNTRIED,
+	HASHES_FAILED,	/* no room for them, or the block could not be read */
+	HASHES_PARTIAL, /* those of damaged records are missing */
+	HASHES_WHOLE,
+};
+
+/*
+ * A block: a span of sequences, each of them a message or dead.  Its bytes are, in this order, in
+ * the file, on their way there, and waiting; but for large records, which go there by themselves.
+ */
+struct block {
+	uint32_t number;
+	bool sealed;	  /* nothing is appended any more */
+	enum block_file file;
+	enum block_detail detail;
+	bool used;	  /* its detail was, since store_known_trim() last looked */
+	bool changed;	  /* the state file says something else of it */
+	bool broken;	  /* its file could not be written: never again */
+	uint64_t first, last; /* span; first - 1: empty */
+	int64_t last_time;
+	int64_t scrubbed; /* wall clock; 0: not since the store was opened */
+	int64_t expires; /* no message of it expires by itself before; 0: none does */
+	struct deadlines deadlines;
+	bool never;	 /* some are not even subject to the limit of age */
+	uint32_t live, head; /* live messages; numbers below head are dead */
+	uint64_t bytes;	     /* of the live ones, as nats-server counts */
+	uint32_t synced, cut, len; /* bytes in the file; with those on their way; all */
+	uint32_t again; /* where its last tombstones stand a second time */
+	uint32_t link;		   /* of the last record */
+	const uint8_t *flight;	   /* [synced, cut): of the job */
+	struct buf kept;	   /* the same, when that failed */
+	struct buf tail;	   /* [cut, len) */
+	struct extent *extents;	   /* of [synced, len): in neither of these */
+	uint32_t extent_count, extent_room;
+	uint64_t *dead;		   /* a bit a number; NULL: none */
+	uint32_t dead_words;
+	uint32_t *steps; /* offset of the first message of each BLOCK_STEP numbers; 0: none */
+	uint32_t steps_room;
+	enum block_hashes hashed;
+	uint64_t *hashes; /* of each message its subject's tag (hashes.c) */
+	uint32_t hashes_room;
+	struct chains *chains; /* of the hashes; NULL: not built */
+	bool searched;	       /* its hashes are in the cache of searched blocks */
+	TAILQ_ENTRY(block) search_link;
+	uint32_t sought; /* messages that were found without the steps */
+	struct seqset fresh; /* numbers whose death is not in the file yet */
+	uint32_t contents_at; /* where it says what it holds; 0: nowhere */
+	struct contents *contents; /* that; NULL: it was not read yet */
+	uint32_t pins, copies;	     /* snapshots that need it; those with a copy of dead */
+	bool ghost;		     /* gone, but for them; it counts for nothing */
+	struct block *next_ghost;
+	struct stream *stream;
+};
+
+struct erasure { /* a record whose place in its file is overwritten by the next job */
+	uint32_t number, at, bytes, link;
+};
+
+struct gone_block { /* its file goes with the next job */
+	uint32_t number;
+	bool keep; /* under another name: it has damage */
+	bool there; /* opening: its file was found */
+	bool held;  /* a snapshot needs it, still */
+	bool said;  /* while it is held: the state file knows */
+};
+
+struct block_list { /* of one stream */
+	struct block **list; /* by sequence */
+	uint32_t count, room;
+	uint32_t hint;	      /* where the last message was loaded; may be outdated */
+	uint32_t last_number; /* numbers are never used again */
+	struct gone_block *gone;
+	uint32_t gone_count, gone_room;
+	struct erasure *erasures;
+	uint32_t erasure_count, erasure_room;
+	struct seqset removed;	     /* used, gone, and in the span of no block */
+	struct seqset removed_fresh; /* of these: not in the state file yet */
+	struct seqset lost;	     /* the medium lost them; they are dead, too */
+	uint64_t cut_seq;	     /* the last sequence before a truncation since opening; 0: none */
+	struct pins *pins;	     /* of running snapshots */
+	struct block *ghosts;
+};
+
+struct open_block {
+	uint64_t uid;
+	uint32_t number;
+	int handle;	      /* -1: none */
+	uint32_t reads;	      /* small ones, since it was mapped or could not be */
+	struct file_map map;  /* of who reads many of them */
+};
+
+/* A run of bytes of a block file: who reads one message after the other. */
+#define WINDOW_BYTES (64u << 10)
+#define WINDOW_FIRST 4096u
+#define WINDOW_LARGE (1u << 20) /* more than that is not kept */
+struct window {
+	uint64_t uid; /* 0: holds nothing */
+	uint32_t number, from, len;
+	bool near;	   /* the last one of a block at random was where it should be */
+	uint32_t at;	   /* where the message stands that was read last */
+	uint32_t next;	   /* where the reader would go on, and for which message */
+	uint64_t next_seq;
+	uint8_t *data;
+	size_t room;
+};
+
+/* Large buffers that nobody uses at the moment (tail.c). */
+#define STORE_SPARES 64u
+struct spares {
+	struct buf list[STORE_SPARES];
+	unsigned count;
+	size_t bytes;
+	bool used; /* one was, since it was looked at */
+	struct mono looked_at;
+};
+
+struct block_cache { /* of one owner */
+	uint64_t tail_bytes; /* in all blocks, waiting or on their way */
+	struct spares spares;
+	size_t hashes_bytes;	      /* of the blocks that are not in `searched` */
+	TAILQ_HEAD(, block) searched; /* the most recent first */
+	unsigned knowings;	      /* blocks whose detail was loaded since store_known_trim() last looked */
+	uint64_t deadlines;	      /* in the heaps of all blocks */
+	struct open_block open[STORE_HANDLES]; /* at the hash of uid and number, or not at all */
+	struct window window;
+	struct contents_page pages[4];
+
+	struct larges *larges;			/* the sync thread's */
+	struct large *large_first, *large_last; /* on their way */
+	uint64_t large_bytes;			/* of them */
+	uint64_t large_heads;			/* bytes of all large records since the last cut */
+
+	void (*on_loss)(struct stream *, uint64_t seq); /* the subject index has to count again */
+};
+
+static inline bool
+block_is_new(const struct block *b)
+{
+	return (b->file != BLOCK_FILE_MADE);
+}
+
+static inline bool
+block_is_known(const struct block *b)
+{
+	return (b->detail != BLOCK_SUMMARY);
+}
+
+static inline bool
+block_is_placed(const struct block *b)
+{
+	return (b->detail == BLOCK_PLACES_KNOWN);
+}
+
+/* block.c: blocks in memory */
+struct block *block_new(struct stream *, uint64_t first_seq); /* the stream's last; NULL */
+struct block *block_alone(struct stream *, uint64_t first_seq); /* in no list; NULL */
+void block_free(struct store *, struct block *);
+uint32_t block_find_index(const struct stream *, uint64_t seq); /* the first with a seq >= it */
+struct block *block_find(const struct stream *, uint64_t seq);	/* whose span has it; NULL */
+bool block_has_file(const struct block *); /* or will have one, with the job on its way */
+/* block_reserve - number and all below may be put or killed without memory.  -1: none. */
+int block_reserve(struct block *, uint32_t number);
+/* block_put - a message at offset, the last one, with this hash of its subject; block_reserve was asked. */
+void block_put(struct block *, uint32_t number, uint32_t offset, uint64_t hash);
+/* block_clip - forgets the dead behind its end: what damaged files say of a longer block. */
+void block_clip(struct block *);
+/* block_kill - number is dead; `fresh`: the file has to be told.  block_kill_reserve was asked, for
+ * the highest number and so many ranges. */
+int block_kill_reserve(struct block *, uint32_t number, size_t ranges);
+void block_kill(struct block *, uint32_t number, bool fresh);
+void block_kill_range(struct block *, uint32_t from, uint32_t to); /* fresh ones */
+/* block_kill_pairs - dead as the pairs of FORMAT say, as far as its span goes.  -1: no memory. */
+int block_kill_pairs(struct block *, struct rd *);
+/* store_known_trim - blocks that say themselves what they hold are known only while there is memory for
+ * it.  Between two operations. */
+void store_known_trim(struct store *);
+void block_deadlines_drop(struct block *);
+struct block *block_numbered(struct stream *, uint32_t number); /* ghosts too; NULL */
+/* stream_gone_add - the file of that block goes with the next checkpoint; keep: it is set aside.  -1: no memory. */
+int stream_gone_add(struct stream *, uint32_t number, bool keep);
+
+static inline uint32_t
+block_numbers(const struct block *b)
+{
+	return ((uint32_t)(b->last + 1 - b->first));
+}
+
+static inline bool
+block_dead(const struct block *b, uint32_t number)
+{
+	return (number / 64 < b->dead_words && (b->dead[number / 64] >> number % 64 & 1) != 0);
+}
+
+/* block_live_next - the first live number >= it; block_live_prev - the last <= it.  INDEX_NONE. */
+uint32_t block_live_next(const struct block *, uint32_t number);
+uint32_t block_live_prev(const struct block *, uint32_t number);
+uint64_t block_live_count(const struct block *, uint32_t from); /* live ones at or behind it */
+
+/* tail.c: what waits for its file */
+/* block_tail_room - as buf_room.
+ * store_spare_take - a large buffer that somebody gave back, of that size; an empty one: there is none.
+ * store_spare_put - whoever has no use for a buffer any more gives it back, and has an empty one.
+ * store_spares_trim - in each turn: what is not used for a while is given up. */
+uint8_t *block_tail_room(struct block *, size_t n);
+struct buf store_spare_take(struct store *, size_t least, size_t most);
+void store_spare_put(struct store *, struct buf *);
+void store_spares_trim(struct store *, struct mono now);
+void store_spares_free(struct store *);
+int block_room_write(struct block *, size_t n); /* n bytes more in its tail; -1 */
+void block_write(struct block *, const uint8_t *, size_t n, uint32_t link);
+int block_write_dead(struct block *); /* its fresh ones; -1: no memory */
+int block_write_held(struct block *); /* that what it holds is durable; -1: no memory */
+
+/* hashes.c */
+/* block_hash_put - of the message that is its last one.  block_hash_drop - there are none any more.
+ * block_hashes_take - all that its contents say, the caller's; NULL: it has to be read. */
+void block_hash_put(struct block *, uint32_t number, uint64_t hash);
+void block_hash_drop(struct block *);
+void block_hashes_load(struct block *); /* of one that is being filled, if there is room for them */
+struct contents_known *block_hashes_take(struct block *);
+/* block_hashes_seek - the first live number from `from` on with this subject_tag(); prev: the last one up to it. */
+enum store_result block_hashes_seek(struct block *, uint64_t tag, uint32_t from, bool prev, uint32_t *number,
+    struct err *);
+
+/* read.c: its bytes */
+#define BLOCK_NAME_BYTES 16
+#define BLOCK_HEAD 80u	       /* bytes of the first record of its file */
+#define BLOCK_HEAD_NUMBER 48u /* where that says which block it is */
+void block_name(char name[BLOCK_NAME_BYTES], uint32_t number);
+/* block_file_read - exactly these bytes of its file; -1.
+ * block_bytes - wherever they are: at least n from offset on, more when they are at hand, and when it has to
+ *	read them `want`; NULL: why.  Borrowed until the next call. */
+int block_file_read(struct block *, void *, size_t n, uint32_t at);
+const uint8_t *block_bytes(struct block *, uint32_t offset, size_t n, size_t want, size_t *have,
+    struct err *);
+/* block_read - the record of a live message, checked; borrowed. */
+enum store_result block_read(struct block *, uint64_t seq, struct record *, struct err *);
+/* block_scan - all that verifies in the file and in memory, in the order of places. */
+/* block_place - where the record of a live message is. */
+enum store_result block_place(struct block *, uint64_t seq, uint32_t *offset, struct record *,
+    struct err *);
+enum store_result block_scan(struct block *,
+    int (*fn)(void *, const struct record *, uint32_t offset), void *arg, unsigned *gaps,
+    struct err *);
+void store_handles_drop(struct store *, uint64_t uid, uint32_t number); /* number 0: all of it */
+void open_block_close(struct store *, struct open_block *); /* also when it is none */
+
+/* load.c: what it holds */
+/* block_know - dead is known; block_steps - and where the messages are.
+ * The caller may use it until the next call for another block. */
+enum store_result block_learn(struct block *, struct err *);
+
+static inline enum store_result
+block_know(struct block *b, struct err *err)
+{
+	b->used = true;
+	return (block_is_known(b) ? STORE_OK : block_learn(b, err));
+}
+
+enum store_result block_steps(struct block *, struct err *);
+/* block_contents - what it says of itself; NULL: nothing that can be used.  Asked again, when something of it
+ * was bad, it is nothing from then on. */
+struct contents *block_contents(struct block *);
+/* block_verify - all that lives in it can be read; what cannot is lost. */
+enum store_result block_verify(struct block *, struct err *);
+
+/* messages.c */
+/* Bytes, as nats-server counts them: stream_counts, stream_counts_record - in streams of this store; record_counts - in
+ * files, and in snapshots. */
+uint64_t stream_counts(const struct stream *, const struct store_message *);
+uint64_t stream_counts_record(const struct stream *, const struct record *);
+uint64_t record_counts(const struct record *);
+/* stream_live_next - the first message at or behind seq; *found 0: none.  STORE_ERROR: a block there cannot be
+ * read. */
+enum store_result stream_live_next(struct stream *, uint64_t seq, uint64_t *found, struct err *);
+/* block_lost - a live message cannot be read any more, and is dead from now on.  The caller reports it. */
+void block_lost(struct block *, uint64_t seq);
+
+#endif

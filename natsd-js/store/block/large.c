@@ -1,0 +1,262 @@
+/*
+ * Large records on the owner's side: where they lie in their block, their way to the sync thread,
+ * and reading them back.
+ */
+#include "config.h"
+
+#include <assert.h>
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/base/cursor.h"
+#include "natsd-js/store/block/large.h"
+
+/* ---- where they lie ---- */
+
+int
+extent_reserve(struct block *b)
+{
+	uint32_t room = b->extent_room == 0 ? 8 : b->extent_room * 2;
+	struct extent *list;
+
+	if (b->extent_count < b->extent_room)
+		return (0);
+	list = reallocarray(b->extents, room, sizeof(*list));
+	if (list == NULL)
+		return (-1);
+	b->extents = list;
+	b->extent_room = room;
+	return (0);
+}
+
+void
+extent_add(struct block *b, struct large *l)
+{
+	assert(l->at == b->len);
+	b->extents[b->extent_count++] = (struct extent){ .at = l->at, .bytes = l->bytes,
+		.on_way = l };
+	l->block = b;
+	b->len += l->bytes;
+}
+
+const struct extent *
+extent_from(const struct block *b, uint32_t offset)
+{
+	for (uint32_t i = 0; i < b->extent_count; i++)
+		if (b->extents[i].at + b->extents[i].bytes > offset)
+			return (&b->extents[i]);
+	return (NULL);
+}
+
+uint32_t
+extent_bytes(const struct block *b, uint32_t from, uint32_t to)
+{
+	uint32_t sum = 0;
+
+	for (uint32_t i = 0; i < b->extent_count; i++)
+		if (b->extents[i].at >= from && b->extents[i].at < to)
+			sum += b->extents[i].bytes;
+	return (sum);
+}
+
+bool
+extent_on_way(const struct block *b)
+{
+	for (uint32_t i = 0; i < b->extent_count; i++)
+		if (b->extents[i].on_way != NULL)
+			return (true);
+	return (false);
+}
+
+void
+extent_landed(struct block *b)
+{
+	uint32_t kept = 0;
+
+	for (uint32_t i = 0; i < b->extent_count; i++)
+		if (b->extents[i].at >= b->synced)
+			b->extents[kept++] = b->extents[i];
+	b->extent_count = kept;
+}
+
+void
+extent_free(struct block *b)
+{
+	for (uint32_t i = 0; i < b->extent_count; i++)
+		if (b->extents[i].on_way != NULL)
+			b->extents[i].on_way->block = NULL;
+	free(b->extents);
+}
+
+/* It is in its file, or never will be. */
+static void
+extent_clear(struct large *l)
+{
+	struct block *b = l->block;
+
+	for (uint32_t i = 0; b != NULL && i < b->extent_count; i++)
+		if (b->extents[i].on_way == l)
+			b->extents[i].on_way = NULL;
+}
+
+/* ---- their way ---- */
+
+struct large *
+large_new(struct store *store, uint32_t bytes)
+{
+	struct large *l = calloc(1, sizeof(*l));
+	struct buf b = l == NULL ? BUF_INIT(0) : store_spare_take(store, bytes, bytes * (size_t)4);
+
+	if (b.data == NULL && l != NULL)
+		b = (struct buf){ .data = malloc(bytes), .size = bytes };
+	if (b.data == NULL) {
+		free(l);
+		return (NULL);
+	}
+	l->bytes = bytes;
+	l->data = b.data;
+	l->room = b.size;
+	return (l);
+}
+
+void
+large_free(struct store *store, struct large *l)
+{
+	if (l == NULL)
+		return;
+	store_spare_put(store, &(struct buf){ .data = l->data, .size = l->room });
+	free(l);
+}
+
+bool
+large_waits(const struct store *store, size_t n)
+{
+	return (store->blocks->large_bytes > 0 && store->blocks->large_bytes + n > store->options.write_cache / 2);
+}
+
+void
+large_send(struct store *store, struct large *l, uint64_t uid)
+{
+	l->ticket = journal_ticket(store->writer);
+	store->blocks->large_bytes += l->bytes;
+	store->blocks->large_heads += l->bytes;
+	l->next = NULL;
+	if (store->blocks->large_last != NULL)
+		store->blocks->large_last->next = l;
+	else
+		store->blocks->large_first = l;
+	store->blocks->large_last = l;
+	journal_end_ahead(store->writer, STORE_J_LARGE, uid, LARGE_PAYLOAD, &l->ahead);
+}
+
+struct large *
+large_take(struct store *store, uint64_t ticket)
+{
+	struct large *l = store->blocks->large_first;
+
+	if (l == NULL || l->ticket > ticket)
+		return (NULL);
+	store->blocks->large_first = l->next;
+	if (l->next == NULL)
+		store->blocks->large_last = NULL;
+	store->blocks->large_bytes -= l->bytes;
+	return (l);
+}
+
+void
+large_release(struct store *store, struct large *l)
+{
+	extent_clear(l);
+	large_free(store, l);
+}
+
+void
+large_forget(struct store *store)
+{
+	struct large *l;
+
+	while ((l = large_take(store, UINT64_MAX)) != NULL)
+		large_release(store, l);
+}
+
+/* ---- read back ---- */
+
+static uint8_t *
+bytes_load(struct store *store, uint64_t uid, uint32_t number, uint32_t at, uint32_t bytes,
+    struct err *err)
+{
+	char folder_name[20], name[BLOCK_NAME_BYTES];
+	struct disk *disk = store->disk;
+	int folder, handle = -1;
+	uint8_t *data = NULL;
+	uint64_t size = 0;
+
+	snprintf(folder_name, sizeof(folder_name), "%016" PRIx64, uid);
+	block_name(name, number);
+	folder = disk_open(disk, store->streams_dir, folder_name, DISK_DIR);
+	if (folder >= 0)
+		handle = disk_open(disk, folder, name, DISK_READ);
+	/* No more than there is, whatever the head says. */
+	if (handle >= 0 && disk_size(disk, handle, &size) == 0) {
+		errno = ENODATA;
+		if (size >= (uint64_t)at + bytes)
+			data = malloc(bytes);
+	}
+	if (data == NULL || disk_read_all(disk, handle, data, bytes, at) != 0) {
+		err_sys(err, "read block %s", name);
+		free(data);
+		data = NULL;
+	}
+	disk_close(disk, handle);
+	disk_close(disk, folder);
+	return (data);
+}
+
+bool
+large_parse(const struct journal_entry *e, struct large_head *h)
+{
+	struct rd in = rd_of(e->payload.p, e->payload.n);
+	struct record r;
+
+	h->number = rd_u32(&in);
+	h->at = rd_u32(&in);
+	if (rd_left(&in) != RECORD_HEAD)
+		return (false);
+	h->fixed = in.at;
+	record_peek(in.at, &r);
+	h->seq = r.seq;
+	h->bytes = r.bytes;
+	return (h->number != 0 && r.type == RECORD_MESSAGE && r.bytes >= RECORD_HEAD &&
+	    r.bytes <= RECORD_MAX && h->at <= UINT32_MAX - r.bytes);
+}
+
+uint8_t *
+large_load(struct store *store, uint64_t uid, const struct large_head *h, struct record *r,
+    struct err *err)
+{
+	uint8_t *data;
+
+	/* A second read decides: the first may have been unlucky on its way (S5). */
+	for (unsigned i = 0; i < 2; i++) {
+		data = bytes_load(store, uid, h->number, h->at, h->bytes, err);
+		if (data == NULL)
+			return (NULL);
+		if (memcmp(data, h->fixed, RECORD_HEAD) == 0 &&
+		    record_decode(data, h->bytes, record_place(uid, RECORD_IN_BLOCK, h->number,
+			h->at), r) == 0)
+			return (data);
+		free(data);
+	}
+	errno = ENODATA;
+	err_sys(err, "sequence %" PRIu64 " in block %08" PRIx32, h->seq, h->number);
+	return (NULL);
+}
+
+bool
+large_is_absent(const struct err *err)
+{
+	return (err->sys == ENODATA || err->sys == ENOENT);
+}

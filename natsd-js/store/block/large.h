@@ -1,0 +1,72 @@
+/*
+ * large - a record that goes to its place in a block file at once, while the journal holds only its
+ * head (FORMAT, sections 2 and 3).
+ *
+ * The owner gives it its place and hangs its bytes on the head in the journal; the sync thread
+ * writes and syncs them ahead of the commit.  One that cannot be written is a sequence without a
+ * message, and the owner is told.
+ */
+#ifndef NATSD_JS_STORE_BLOCK_LARGE_H
+#define NATSD_JS_STORE_BLOCK_LARGE_H
+
+#include "natsd-js/store/block/block.h"
+
+#define LARGE_PAYLOAD 48u /* of the journal's record: block, offset, the fixed part of the record */
+
+struct large {
+	struct journal_ahead ahead; /* first */
+	struct large *next;	    /* in the order of tickets */
+	uint64_t ticket, uid, seq;
+	uint32_t number, at, bytes; /* its place, and with the zeros behind it */
+	bool is_new, packed;	    /* the file is to be made, and compressed */
+	bool seen;		    /* the thread's */
+	bool failed;		    /* out, with its reason */
+	struct err err;
+	uint8_t *data;
+	size_t room; /* there */
+	struct block *block; /* the owner's; NULL: it has gone */
+};
+
+struct large_head { /* what the journal has of one */
+	uint32_t number, at, bytes; /* without the zeros behind it */
+	uint64_t seq;
+	const uint8_t *fixed; /* RECORD_HEAD bytes; borrowed */
+};
+
+/* extent_reserve - room for one more; -1: no memory.  extent_add - at the end of its block.
+ * extent_from - the first that reaches behind offset; NULL.  extent_bytes - of those that begin in
+ * from..to.  extent_on_way - is one of them not done yet?  extent_landed - those in the part that
+ * is known to be in the file are forgotten. */
+int extent_reserve(struct block *);
+void extent_add(struct block *, struct large *);
+const struct extent *extent_from(const struct block *, uint32_t offset);
+uint32_t extent_bytes(const struct block *, uint32_t from, uint32_t to);
+bool extent_on_way(const struct block *);
+void extent_landed(struct block *);
+void extent_free(struct block *);
+/* large_new - with room for so many bytes; NULL: no memory.  large_free - NULL is fine. */
+struct large *large_new(struct store *, uint32_t bytes);
+void large_free(struct store *, struct large *);
+/* large_waits - so much is on its way that a record of n bytes has to wait.  large_send - its head
+ * is at the place that store_begin gave.
+ * large_take - the next one that is done with this ticket, for large_release; NULL: none. */
+bool large_waits(const struct store *, size_t n);
+void large_send(struct store *, struct large *, uint64_t uid);
+struct large *large_take(struct store *, uint64_t ticket);
+void large_release(struct store *, struct large *);
+void large_forget(struct store *); /* what is on its way; the sync thread has ended */
+/* large_parse - false: it says nothing that can be.  large_load - its bytes, to be freed, and the
+ * record in them; NULL.  large_is_absent - for this reason: they are not there, or do not verify. */
+bool large_parse(const struct journal_entry *, struct large_head *);
+uint8_t *large_load(struct store *, uint64_t uid, const struct large_head *, struct record *,
+    struct err *);
+bool large_is_absent(const struct err *);
+
+/* The side of the sync thread.  larges_new - `streams` is a handle of the store. */
+struct larges;
+struct larges *larges_new(struct disk *, int streams);
+void larges_free(struct larges *); /* NULL is fine */
+/* larges_write - a journal_ahead_fn over struct larges, whose list are struct large. */
+int larges_write(void *, struct journal_ahead *, bool sync, struct err *);
+
+#endif

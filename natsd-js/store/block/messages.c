@@ -1,0 +1,182 @@
+/*
+ * The messages of a stream by sequence: their sizes, reading them, and those that the medium lost.
+ */
+#include "config.h"
+
+#include <assert.h>
+#include <inttypes.h>
+
+#include "natsd-js/store/block/block.h"
+
+/* nats-server's record: 22 bytes of head, 8 of checksum, 4 for the length of headers. */
+uint64_t
+store_message_bytes(const struct store_message *m)
+{
+	return (30 + m->subject.n + (m->headers.n > 0 ? 4 + m->headers.n : 0) + m->payload.n);
+}
+
+uint64_t
+stream_counts(const struct stream *s, const struct store_message *m)
+{
+	if (s->store->options.in_memory)
+		return (16 + m->subject.n + m->headers.n + m->payload.n);
+	return (store_message_bytes(m));
+}
+
+static struct store_message
+message_of(const struct record *r)
+{
+	return ((struct store_message){ .subject = r->subject, .headers = r->headers, .payload = r->payload });
+}
+
+uint64_t
+stream_counts_record(const struct stream *s, const struct record *r)
+{
+	struct store_message m = message_of(r);
+
+	return (stream_counts(s, &m));
+}
+
+uint64_t
+record_counts(const struct record *r)
+{
+	struct store_message m = message_of(r);
+
+	return (store_message_bytes(&m));
+}
+
+void
+block_lost(struct block *b, uint64_t seq)
+{
+	uint32_t number = (uint32_t)(seq - b->first);
+	struct stream *s = b->stream;
+
+	/* A snapshot that reads a ghost finds the damage itself. */
+	if (b->ghost || block_kill_reserve(b, number, 0) != 0)
+		return;
+	block_kill(b, number, false);
+	if (s->told != NULL && !s->store->replaying)
+		s->told(s->told_arg, seq, seq, STR_NONE, REMOVAL_LOST);
+	s->store->blocks->on_loss(s, seq);
+	s->epoch++;
+	s->messages--;
+	b->live--;
+	seqset_add(&s->blocks->lost, seq, seq);
+}
+
+uint64_t
+stream_lost_after(const struct stream *s, uint64_t seq)
+{
+	return (seqset_next(&s->blocks->lost, seq + 1));
+}
+
+uint64_t
+stream_lost(struct stream *s, bool ever)
+{
+	if (ever || s->blocks->lost.size == 0)
+		return (s->blocks->lost.size);
+	return (s->messages == 0 ? 0 : seqset_count(&s->blocks->lost, stream_first_seq(s), s->last_seq));
+}
+
+enum store_result
+stream_live_next(struct stream *s, uint64_t seq, uint64_t *found, struct err *err)
+{
+	*found = 0;
+	for (uint32_t i = block_find_index(s, seq); i < s->blocks->count; i++) {
+		struct block *b = s->blocks->list[i];
+		uint32_t number = seq > b->first ? (uint32_t)(seq - b->first) : 0;
+
+		if (b->live == 0)
+			continue;
+		if (block_know(b, err) != STORE_OK)
+			return (STORE_ERROR);
+		number = block_live_next(b, number < b->head ? b->head : number);
+		if (number != INDEX_NONE) {
+			*found = b->first + number;
+			return (STORE_OK);
+		}
+	}
+	return (stream_ready(s, err));
+}
+
+uint64_t
+stream_first_seq(const struct stream *s)
+{
+	for (uint32_t i = 0; i < s->blocks->count; i++) {
+		struct block *b = s->blocks->list[i];
+		uint32_t number;
+
+		if (b->live == 0)
+			continue;
+		if (block_know(b, NULL) != STORE_OK)
+			return (b->first + b->head);
+		if (b->live == 0)
+			continue;
+		number = block_live_next(b, b->head);
+		assert(number != INDEX_NONE);
+		b->head = number;
+		return (b->first + number);
+	}
+	return (s->last_seq + 1);
+}
+
+/* What cannot be read any more counts as lost from then on. */
+static enum store_result
+read_live(struct block *b, uint64_t seq, struct record *r, struct err *err)
+{
+	enum store_result result = block_read(b, seq, r, err);
+
+	if (result != STORE_DAMAGED)
+		return (result);
+	store_report(b->stream->store, true, "stream %016" PRIx64 ": sequence %" PRIu64 " is lost",
+	    b->stream->uid, seq);
+	block_lost(b, seq);
+	return (result);
+}
+
+enum store_result
+stream_load(struct stream *s, uint64_t seq, struct store_message *m, struct err *err)
+{
+	enum store_result result;
+	struct record r;
+	struct block *b;
+
+	s->blocks->hint = block_find_index(s, seq);
+	b = block_find(s, seq);
+	result = b == NULL ? stream_ready(s, err) : block_know(b, err);
+	if (result == STORE_OK && (b == NULL || block_dead(b, (uint32_t)(seq - b->first))))
+		result = STORE_NONE;
+	else if (result == STORE_OK)
+		result = read_live(b, seq, &r, err);
+	if (result == STORE_NONE && seqset_has(&s->blocks->lost, seq)) {
+		err_set(err, "the medium lost this sequence");
+		return (STORE_DAMAGED);
+	}
+	if (result == STORE_OK)
+		*m = (struct store_message){ .seq = r.seq, .time = r.time,
+			.expires = r.expires, .subject = r.subject, .headers = r.headers, .payload = r.payload };
+	return (result);
+}
+
+enum store_result
+stream_next_run(struct stream *s, uint64_t seq, uint64_t *first, uint64_t *last, struct err *err)
+{
+	enum store_result result = stream_ready(s, err);
+
+	for (uint32_t i = block_find_index(s, seq); result == STORE_OK && i < s->blocks->count; i++) {
+		struct block *b = s->blocks->list[i];
+		uint32_t number = seq > b->first ? (uint32_t)(seq - b->first) : 0;
+		bool whole = b->live == block_numbers(b);
+
+		if (b->live == 0 || (!whole && ((result = block_know(b, err)) != STORE_OK ||
+		    (number = block_live_next(b, number)) == INDEX_NONE)))
+			continue;
+		*first = b->first + number;
+		while (!whole && number + 1 < block_numbers(b) && !block_dead(b, number + 1))
+			number++;
+		steps_take(1 + (b->first + number - *first) / 64);
+		*last = whole ? b->last : b->first + number;
+		return (STORE_OK);
+	}
+	return (result == STORE_OK ? STORE_NONE : result);
+}

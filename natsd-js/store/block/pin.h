@@ -1,0 +1,43 @@
+/*
+ * pin - keeps the blocks of one moment readable while their stream goes on.
+ */
+#ifndef NATSD_JS_STORE_BLOCK_PIN_H
+#define NATSD_JS_STORE_BLOCK_PIN_H
+
+#include "natsd-js/store/block/block.h"
+
+struct pinned {
+	struct block *block;  /* NULL: passed */
+	uint64_t first, last; /* of the moment */
+	uint64_t *dead;	      /* of the moment; NULL: those of the block still are */
+};
+
+struct pins { /* of one snapshot */
+	struct pins *next;
+	struct stream *stream; /* NULL: it is gone */
+	struct pinned *blocks;
+	uint32_t block_count, block_at;
+};
+
+static inline uint32_t
+pinned_words(const struct pinned *p)
+{
+	return ((uint32_t)((p->last - p->first) / 64 + 1));
+}
+
+/* pin_blocks - all that hold messages; -1: no memory.  unpin - the snapshot has passed one. */
+int pin_blocks(struct pins *, struct stream *);
+void unpin(struct pins *, struct pinned *);
+
+/* snapshot_keeps - the block goes, but a snapshot needs it: it stays, as a ghost.
+ * snapshot_ghost - one of that number; NULL.
+ * snapshot_before_kill - something of the block will be dead; -1: no memory.
+ * snapshot_erased - no snapshot shows this message of the block any more; behind the former.
+ * snapshots_end - all of the stream are over. */
+bool snapshot_keeps(struct block *);
+struct block *snapshot_ghost(const struct stream *, uint32_t number);
+int snapshot_before_kill(struct block *);
+void snapshot_erased(struct block *, uint64_t seq);
+void snapshots_end(struct stream *);
+
+#endif

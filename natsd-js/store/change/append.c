@@ -1,0 +1,308 @@
+/*
+ * Messages go into the journal and, the same bytes, to the tail of the last block; of a large one
+ * only the head goes into the journal, and its bytes to the file (large.h).
+ */
+#include "config.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <string.h>
+
+#include "common/base/cursor.h"
+#include "natsd-js/store/block/large.h"
+#include "natsd-js/store/change/change.h"
+#include "natsd-js/store/commit/commit.h"
+#include "natsd-js/store/find/find.h"
+#include "natsd-js/store/ids/stream_ids.h"
+
+#define PLACE_BYTES 8u /* block and offset, in front of the record */
+#define APPEND_STEPS 2u
+#define LIVE_MAX 65536u /* messages of a block: indexing or rewriting one is not sliced */
+
+/* The sequences that are dead between the last one of the block and seq; -1: no memory. */
+static int
+gap_kill(struct block *b, uint64_t seq)
+{
+	uint32_t from = block_numbers(b), to = (uint32_t)(seq - b->first);
+
+	if (from == to)
+		return (0);
+	if (block_kill_reserve(b, to, 1) != 0)
+		return (-1);
+	for (uint32_t i = from; i < to; i++)
+		block_kill(b, i, false);
+	seqset_add(&b->fresh, from, to - 1);
+	b->last = seq - 1;
+	return (0);
+}
+
+/* A large record goes to the file of the block at once: not to one that a job is about to make.  (A
+ * block whose file is coded takes none either: there it is a file of its own.) */
+static bool
+takes_large(const struct block *b)
+{
+	return (!block_is_new(b) || b->flight == NULL);
+}
+
+/*
+ * The block that takes a record of n bytes with this sequence, the one behind the stream's last.
+ * Sequences that were passed over are in `removed` of the stream while no block spans them.
+ */
+static struct block *
+block_for(struct stream *s, uint64_t seq, size_t n, bool large)
+{
+	struct block *b = s->blocks->count == 0 ? NULL : s->blocks->list[s->blocks->count - 1];
+
+	if (b != NULL && large && !takes_large(b))
+		return (block_new(s, seq));
+	if (b != NULL && !b->sealed && !b->broken && block_know(b, NULL) == STORE_OK &&
+	    (b->live == 0 || b->len + n <= s->store->options.block_bytes) && b->live < LIVE_MAX &&
+	    b->len + (uint64_t)n + 4096 <= UINT32_MAX && seq - b->last - 1 <= BLOCK_GAP_MAX &&
+	    seq - b->first < BLOCK_NUMBERS_MAX / 2)
+		return (b);
+	return (block_new(s, seq));
+}
+
+/* The pattern of a stream that is empty begins anew. */
+static void
+see_subject(struct stream *s, struct str subject, const struct subject_sum *sum)
+{
+	const struct subject_sum *sibling = sum == NULL ? NULL : (const void *)sum->link.next;
+
+	if (s->messages == 0)
+		s->sums->pattern.len = 0;
+	else if (s->sums->pattern.open && sibling != NULL && sibling->count > 0 && !s->sums->doubtful)
+		return;
+	pattern_add(&s->sums->pattern, subject);
+}
+
+/* Everything but the journal and the bytes, which are at that offset of the block. */
+static void
+take(struct stream *s, struct block *b, struct subject_sum *sum, const struct record *r,
+    uint32_t offset)
+{
+	uint32_t number = (uint32_t)(r->seq - b->first);
+	uint64_t bytes = stream_counts_record(s, r);
+
+	block_put(b, number, offset, sum != NULL ? sum->tag : subject_tag(r->subject));
+	b->bytes += bytes;
+	b->last_time = r->time;
+	if (r->expires != 0)
+		block_expires(b, r->expires);
+	if (s->removal->max_age > 0 && r->expires != STORE_NEVER &&
+	    (s->removal->expires == 0 || stream_too_old(s, r->time) < s->removal->expires))
+		stream_expires(s, stream_too_old(s, r->time));
+	if (sum != NULL)
+		subjects_count_in(&s->sums->subjects, sum, r->seq);
+	if (sum == NULL || sum->count == 1)
+		see_subject(s, r->subject, sum);
+	if (sum != NULL && s->find->listing.root != NULL && (sum->count == 1 || s->find->append_watchers > 0))
+		filters_see_append(s, sum, r->seq);
+	steps_take(APPEND_STEPS + bytes / STEPS_BYTES);
+	s->messages++;
+	s->bytes += bytes;
+	s->last_seq = r->seq;
+	s->last_time = r->time;
+}
+
+static enum store_result
+prepare(struct stream *s, const struct record *r, size_t n, bool large, struct block **b,
+    struct subject_sum **sum, struct err *err)
+{
+	*sum = NULL;
+	*b = block_for(s, r->seq, n, large);
+	if (*b == NULL || block_reserve(*b, (uint32_t)(r->seq - (*b)->first)) != 0 ||
+	    (large ? extent_reserve(*b) : block_room_write(*b, n)) != 0 ||
+	    gap_kill(*b, r->seq) != 0)
+		return (store_no_memory(err));
+	if (s->sums->skip)
+		return (STORE_OK);
+	if (recount_is_deferred(s)) {
+		s->epoch++;
+		return (STORE_OK);
+	}
+	/* No append waits for the index, unless a reader needs its sum or the sums are not right. */
+	*sum = s->store->replaying || (!s->sums->doubtful && s->find->append_watchers == 0) ?
+	    stream_sum_later(s, r->subject) : stream_sum_get(s, r->subject);
+	return (*sum == NULL ? store_no_memory(err) : STORE_OK);
+}
+
+/* The journal's part of it: the place, and the fixed part. */
+static void
+large_head_put(uint8_t *p, const struct large *l)
+{
+	struct wr out = wr_of(p, LARGE_PAYLOAD);
+
+	wr_u32(&out, l->number);
+	wr_u32(&out, l->at);
+	wr_bytes(&out, l->data, RECORD_HEAD);
+}
+
+static enum store_result
+append_large(struct stream *s, struct record *r, size_t n, bool id, struct err *err)
+{
+	struct subject_sum *sum;
+	enum store_result result;
+	struct block *b;
+	struct large *l;
+	uint8_t *p;
+
+	if (!s->store->commit->room_promised && large_waits(s->store, n)) {
+		err_set(err, "large records are on their way");
+		return (STORE_BUSY);
+	}
+	p = store_begin(s, LARGE_PAYLOAD + (id ? STREAM_IDS_ROOM : 0), true, &result, err);
+	if (p == NULL)
+		return (result);
+	l = large_new(s->store, (uint32_t)n);
+	result = l == NULL ? store_no_memory(err) : prepare(s, r, n, true, &b, &sum, err);
+	/* It may turn out that it cannot be written. */
+	if (result == STORE_OK && block_kill_reserve(b, (uint32_t)(r->seq - b->first), 1) != 0)
+		result = store_no_memory(err);
+	if (result != STORE_OK) {
+		large_free(s->store, l);
+		return (result);
+	}
+	l->uid = s->uid;
+	l->seq = r->seq;
+	l->number = b->number;
+	l->at = b->len;
+	l->is_new = block_is_new(b);
+	l->packed = stream_packed(s);
+	r->link = b->link;
+	r->flags = RECORD_EARLY;
+	record_encode(l->data, record_place(s->uid, RECORD_IN_BLOCK, b->number, b->len), r);
+	large_head_put(p, l);
+	b->file = BLOCK_FILE_MADE; /* the job that comes finds it */
+	b->link = (uint32_t)r->check;
+	extent_add(b, l);
+	take(s, b, sum, r, l->at);
+	large_send(s->store, l, s->uid);
+	stream_touch(s);
+	return (STORE_OK);
+}
+
+/* A new stream has nowhere to put it yet. */
+static enum store_result
+wait_for_folder(struct stream *s, struct err *err)
+{
+	if (stream_has_folder(s)) {
+		err_set(err, "message too large for the journal");
+		return (STORE_ERROR);
+	}
+	if (stream_fenced(s) != NULL) {
+		err_set(err, "%s", stream_fenced(s));
+		return (STORE_FULL);
+	}
+	s->store->cut_wanted = true;
+	stream_touch(s);
+	err_set(err, "the stream waits for its first checkpoint");
+	return (STORE_BUSY);
+}
+
+static enum store_result
+append_whole(struct stream *s, struct record *r, size_t n, bool id, struct err *err)
+{
+	struct subject_sum *sum;
+	enum store_result result;
+	struct block *b;
+	uint32_t offset;
+	uint64_t place;
+	struct wr out;
+	uint8_t *p;
+
+	/* First the journal: what it refuses must not leave a trace. */
+	p = store_begin(s, PLACE_BYTES + n + (id ? STREAM_IDS_ROOM : 0), true, &result, err);
+	if (p == NULL)
+		return (result);
+	result = prepare(s, r, n, false, &b, &sum, err);
+	if (result != STORE_OK)
+		return (result);
+	offset = b->len;
+	out = wr_of(p, PLACE_BYTES);
+	wr_u32(&out, b->number);
+	wr_u32(&out, offset);
+	r->link = b->link;
+	place = record_place(s->uid, RECORD_IN_BLOCK, b->number, offset);
+	record_encode(p + PLACE_BYTES, place, r);
+	block_write(b, p + PLACE_BYTES, n, (uint32_t)r->check);
+	take(s, b, sum, r, offset);
+	/* It is hashed once, for both. */
+	journal_end_hashed(s->store->writer, STORE_J_MESSAGE, s->uid, PLACE_BYTES + r->bytes,
+	    PLACE_BYTES + RECORD_HASHED, record_hash(r, place));
+	stream_touch(s);
+	return (STORE_OK);
+}
+
+enum store_result
+stream_append(struct stream *s, struct store_message *m, struct err *err)
+{
+	struct record r = { .type = RECORD_MESSAGE, .seq = s->last_seq + 1,
+		.time = m->time < s->last_time ? s->last_time : m->time, .subject = m->subject,
+		.expires = m->expires, .headers = m->headers, .payload = m->payload };
+	size_t n = record_length(&r);
+	bool id = stream_ids_wanted(s, m->id), whole;
+	enum store_result result;
+
+	if (n == 0 || s->last_seq >= STORE_SEQ_MAX) {
+		err_set(err, n == 0 ? "message too large" : "no sequence is left");
+		return (STORE_ERROR);
+	}
+	if (id && (result = stream_ids_prepare(s, err)) != STORE_OK)
+		return (result);
+	whole = n <= s->store->options.journal.segment_bytes / 2 ||
+	    (m->journalled && n + STORE_SLACK_BYTES <= journal_room(s->store->writer));
+	if (n > s->store->options.large_bytes && stream_has_folder(s) && (!m->journalled || !whole))
+		result = append_large(s, &r, n, id, err);
+	else if (!whole)
+		result = wait_for_folder(s, err);
+	else
+		result = append_whole(s, &r, n, id, err);
+	if (result != STORE_OK)
+		return (result);
+	if (id)
+		stream_ids_put(s, m->id, r.seq, r.time);
+	m->seq = r.seq;
+	m->time = r.time;
+	return (STORE_OK);
+}
+
+int
+stream_apply_message(struct stream *s, const struct record *found, struct err *err)
+{
+	struct record r = *found;
+	size_t n = record_length(&r);
+	struct subject_sum *sum;
+	struct block *b;
+	uint32_t offset;
+	uint8_t *p;
+
+	if (prepare(s, &r, n, false, &b, &sum, err) != STORE_OK)
+		return (-1);
+	p = buf_room(&s->store->scratch, n);
+	if (p == NULL)
+		return (err_set(err, "out of memory"));
+	offset = b->len;
+	r.link = b->link;
+	r.flags = 0;
+	record_encode(p, record_place(s->uid, RECORD_IN_BLOCK, b->number, offset), &r);
+	block_write(b, p, n, (uint32_t)r.check);
+	take(s, b, sum, &r, offset);
+	return (0);
+}
+
+enum store_result
+stream_can_take(struct stream *s, size_t bytes, size_t ids, struct err *err)
+{
+	const struct store *store = s->store;
+	uint64_t space;
+
+	/* It may need a segment of its own, and then as much in blocks. */
+	if (bytes > store->options.journal.segment_bytes / 2 &&
+	    disk_space(store->disk, store->top, &space) == 0 &&
+	    space < 2 * (uint64_t)(bytes + store->options.journal.segment_bytes)) {
+		err_set(err, "the disk is full");
+		return (STORE_FULL);
+	}
+	return (ids == 0 ? STORE_OK : stream_ids_admit(s, err));
+}

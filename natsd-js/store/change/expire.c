@@ -1,0 +1,454 @@
+/*
+ * Messages grow old: by the limit of their stream, or by what they say themselves.
+ *
+ * A block knows a time before which none of it expires, in its entry of the state file too; a stream
+ * has one timer for the first of its blocks.  The first time that a block is due its expiry times are
+ * read into a heap; from then on expiry costs by the messages that are due.
+ */
+#include "config.h"
+
+#include <stddef.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "natsd-js/store/change/change.h"
+#include "natsd-js/store/commit/commit.h"
+#include "natsd-js/store/subject/stream_sums.h"
+
+#define SPACING_NS (250 * NS_PER_MS) /* between two looks at a stream */
+#define DEADLINES_MAX (4u << 20)     /* in the heaps of one owner; further blocks are read each time */
+
+void
+stream_expires(struct stream *s, int64_t when)
+{
+	int64_t now = clock_guard_now(&s->store->expiry->wall, wall_now().ns), in;
+
+	if (s->removal->expires != 0 && s->removal->expires <= when)
+		return;
+	s->removal->expires = when;
+	if (s->store->expiry->wheel == NULL || s->hidden)
+		return;
+	in = when <= now ? 0 : when - now;
+	wheel_set(s->store->expiry->wheel, &s->removal->timer, mono_add_ns(mono_now(), in));
+}
+
+static int
+deadline_add(struct block *b, uint32_t number, int64_t at)
+{
+	if (deadlines_add(&b->deadlines, (struct deadline){ .at = at, .number = number }) != 0) {
+		block_deadlines_drop(b);
+		return (-1);
+	}
+	b->stream->store->blocks->deadlines++;
+	return (0);
+}
+
+void
+block_expires(struct block *b, int64_t expires)
+{
+	if (expires == STORE_NEVER) {
+		b->never = true;
+		return;
+	}
+	if (b->deadlines.heap != NULL)
+		(void)deadline_add(b, block_numbers(b) - 1, expires);
+	if (b->expires == 0 || expires < b->expires)
+		b->expires = expires;
+	stream_expires(b->stream, expires);
+}
+
+/* When something may be due next, and not before `least`. */
+static void
+expires_again(struct stream *s, int64_t least)
+{
+	int64_t when = 0;
+	struct store_message m;
+	uint64_t seq = 0;
+
+	for (uint32_t i = 0; i < s->blocks->count && !s->removal->ttl_ignored; i++) {
+		const struct block *b = s->blocks->list[i];
+
+		if (b->expires != 0 && (when == 0 || b->expires < when))
+			when = b->expires;
+	}
+	/* What cannot be read now is tried again. */
+	if (s->removal->max_age > 0 && stream_live_next(s, s->removal->ageless, &seq, NULL) != STORE_OK &&
+	    !stream_is_offline(s))
+		when = least;
+	if (seq != 0 && stream_load(s, seq, &m, NULL) == STORE_OK &&
+	    (when == 0 || stream_too_old(s, m.time) < when))
+		when = stream_too_old(s, m.time);
+	s->removal->expires = 0;
+	if (s->store->expiry->wheel != NULL)
+		wheel_stop(s->store->expiry->wheel, &s->removal->timer);
+	if (when != 0)
+		stream_expires(s, when > least ? when : least);
+}
+
+void
+stream_max_age(struct stream *s, int64_t ns, int64_t now)
+{
+	s->removal->max_age = ns;
+	expires_again(s, now);
+}
+
+void
+stream_ignore_ttl(struct stream *s, bool ignore)
+{
+	s->removal->ttl_ignored = ignore;
+}
+
+bool
+stream_expiry_is_due(struct stream *s, int64_t now)
+{
+	return (s->removal->expires != 0 && s->removal->expires <= now && !stream_is_offline(s) &&
+	    s->removal->expires <= clock_guard_now(&s->store->clock, now));
+}
+
+/* ---- what is due ---- */
+
+struct expiry { /* where an unfinished stream_expire goes on */
+	uint64_t aged;	   /* below it, what is too old is gone or was refused */
+	bool refused;	   /* some of that was */
+	uint64_t ttl_from; /* the blocks below it are done */
+	uint64_t *list;	   /* what was found due in the last of them */
+	size_t at, count, room;
+	int64_t next; /* when the rest of that block is due; 0: never */
+	uint32_t block; /* its number ... */
+	uint64_t block_last; /* ... and last sequence then */
+};
+
+void
+expiry_forget(struct stream *s)
+{
+	const struct expiry *e = s->removal->expiry;
+
+	if (e == NULL)
+		return;
+	free(e->list);
+	free(s->removal->expiry);
+	s->removal->expiry = NULL;
+}
+
+struct expiring {
+	struct expiry *progress;
+	uint64_t began;
+	struct stream *stream;
+	int64_t now;
+	bool (*may)(void *, const struct store_message *, enum removal, bool);
+	void *arg;
+	struct err *err;
+	bool refused;
+	unsigned steps;
+};
+
+/* It was asked for, and refused, less than EXPIRE_AGAIN_NS ago. */
+static bool
+was_refused(const struct stream *s, uint64_t seq)
+{
+	for (unsigned i = 0; i < EXPIRE_WHILES; i++)
+		if (seqset_has(&s->removal->refused[i], seq))
+			return (true);
+	return (false);
+}
+
+static void
+refused_forget(struct stream *s, int64_t now)
+{
+	struct seqset oldest = s->removal->refused[EXPIRE_WHILES - 1];
+
+	if (now >= s->removal->refused_at && now - s->removal->refused_at < EXPIRE_AGAIN_NS / 2)
+		return;
+	seqset_clear(&oldest);
+	memmove(&s->removal->refused[1], &s->removal->refused[0], (EXPIRE_WHILES - 1) * sizeof(oldest));
+	s->removal->refused[0] = oldest;
+	s->removal->refused_at = now;
+}
+
+/* Asks, and removes. */
+static enum store_result
+expire_one(struct expiring *x, const struct store_message *m, enum removal why)
+{
+	struct stream *s = x->stream;
+	struct subject_sum *sum = x->may == NULL ? NULL : stream_sum(s, m->subject);
+	enum store_result result;
+	uint64_t seq = m->seq;
+
+	if (x->may != NULL && was_refused(s, seq)) {
+		x->refused = true;
+		return (STORE_OK);
+	}
+	result = store_slice_step(s->store, &x->steps, x->err);
+	if (result != STORE_OK)
+		return (result);
+	if (x->may != NULL && !x->may(x->arg, m, why, sum != NULL && sum->count == 1)) {
+		/* Without memory for it, it is asked for again a little early. */
+		(void)seqset_add(&s->removal->refused[0], seq, seq);
+		x->refused = true;
+		return (STORE_OK);
+	}
+	s->why = why;
+	result = stream_remove_range(s, seq, seq, x->err);
+	s->why = REMOVAL_ASKED;
+	return (result);
+}
+
+/* From the oldest one on; those that never expire are passed over, and those at the beginning only once. */
+static enum store_result
+expire_by_age(struct expiring *x)
+{
+	struct stream *s = x->stream;
+	uint64_t seq = s->removal->ageless > x->progress->aged ? s->removal->ageless : x->progress->aged;
+	enum store_result result;
+	struct store_message m;
+
+	while ((result = stream_live_next(s, seq, &seq, x->err)) == STORE_OK && seq != 0) {
+		unsigned removals = x->steps; /* they end a slice by themselves */
+
+		result = stream_load(s, seq++, &m, x->err);
+		/* One that cannot be read has no known age. */
+		if (result == STORE_DAMAGED)
+			result = STORE_OK;
+		else if (result == STORE_OK && m.time > x->now - s->removal->max_age)
+			return (STORE_OK);
+		else if (result == STORE_OK && (m.expires != STORE_NEVER || s->removal->ttl_ignored))
+			result = expire_one(x, &m, REMOVAL_MAX_AGE);
+		if (result != STORE_OK)
+			return (result);
+		x->progress->aged = seq;
+		x->progress->refused |= x->refused;
+		if (!x->progress->refused)
+			s->removal->ageless = seq;
+		if (slice_is_over(x->began) && x->steps == removals)
+			return (store_unfinished(x->err));
+	}
+	return (result);
+}
+
+static void
+due_next(struct expiry *e, int64_t when)
+{
+	if (e->next == 0 || when < e->next)
+		e->next = when;
+}
+
+static bool
+is_live(const struct block *b, uint32_t number)
+{
+	return (number < block_numbers(b) && !block_dead(b, number));
+}
+
+static int
+deadline_record(void *arg, const struct record *r, uint32_t offset)
+{
+	struct block *b = arg;
+
+	(void)offset;
+	if (r->type != RECORD_MESSAGE || r->expires == 0 || r->expires == STORE_NEVER ||
+	    r->seq < b->first || r->seq > b->last || !is_live(b, (uint32_t)(r->seq - b->first)))
+		return (0);
+	return (deadline_add(b, (uint32_t)(r->seq - b->first), r->expires));
+}
+
+/* Afterwards the block has its heap, with a live message at the top, or no deadlines at all. */
+static enum store_result
+deadlines_prepare(struct block *b, struct err *err)
+{
+	struct deadlines *d = &b->deadlines;
+	enum store_result result = block_know(b, err);
+	uint32_t popped = 0;
+
+	if (result == STORE_OK && d->heap == NULL)
+		result = block_scan(b, deadline_record, b, NULL, err);
+	for (; result == STORE_OK && d->count > 0 && !is_live(b, d->heap[0].number); popped++)
+		deadlines_pop(d);
+	b->stream->store->blocks->deadlines -= popped;
+	steps_take(1 + popped);
+	if (result != STORE_OK)
+		block_deadlines_drop(b);
+	return (result);
+}
+
+static int
+due_add(struct expiry *e, uint64_t seq)
+{
+	if (e->count == e->room) {
+		uint64_t *list = reallocarray(e->list, e->room * 2 + 16, sizeof(*list));
+
+		if (list == NULL)
+			return (-1);
+		e->list = list;
+		e->room = e->room * 2 + 16;
+	}
+	e->list[e->count++] = seq;
+	return (0);
+}
+
+/* Visits the heap in preorder, and skips the subtrees that are not due.  -1: no memory. */
+static int
+due_collect(struct expiry *e, const struct block *b, int64_t now)
+{
+	const struct deadlines *d = &b->deadlines;
+	uint32_t i = 0;
+
+	for (;;) {
+		if (i < d->count && d->heap[i].at <= now) {
+			if (is_live(b, d->heap[i].number) && due_add(e, b->first + d->heap[i].number) != 0)
+				return (-1);
+			i = 2 * i + 1;
+			continue;
+		}
+		if (i < d->count)
+			due_next(e, d->heap[i].at);
+		while (i > 0 && i % 2 == 0) /* a right child: its parent is done */
+			i = (i - 1) / 2;
+		if (i++ == 0)
+			return (0);
+	}
+}
+
+static int
+by_sequence(const void *a, const void *b)
+{
+	const uint64_t *x = a, *y = b;
+
+	return ((*x > *y) - (*x < *y));
+}
+
+static enum store_result
+due_find(struct expiring *x, struct block *b)
+{
+	struct expiry *e = x->progress;
+	enum store_result result = deadlines_prepare(b, x->err);
+
+	e->at = e->count = 0;
+	e->next = 0;
+	e->block = b->number;
+	e->block_last = b->last;
+	if (result == STORE_OK && due_collect(e, b, x->now) != 0)
+		result = store_no_memory(x->err);
+	if (e->count > 1)
+		qsort(e->list, e->count, sizeof(*e->list), by_sequence);
+	steps_take(e->count);
+	if (e->next == 0 || x->stream->store->blocks->deadlines > DEADLINES_MAX)
+		block_deadlines_drop(b);
+	return (result);
+}
+
+/* The block stays due until all that was found is gone, and if more was appended meanwhile. */
+static enum store_result
+due_expire(struct expiring *x)
+{
+	struct expiry *e = x->progress;
+	struct store_message m;
+	struct block *b;
+
+	while (e->at < e->count) {
+		unsigned removals = x->steps;
+		enum store_result result = stream_load(x->stream, e->list[e->at], &m, x->err);
+
+		x->refused = false;
+		if (result == STORE_OK)
+			result = expire_one(x, &m, REMOVAL_TTL);
+		if (result != STORE_OK && result != STORE_NONE && result != STORE_DAMAGED)
+			return (result);
+		if (x->refused)
+			due_next(e, x->now);
+		if (++e->at < e->count && slice_is_over(x->began) && x->steps == removals)
+			return (store_unfinished(x->err));
+	}
+	b = e->block == 0 ? NULL : block_find(x->stream, e->block_last);
+	if (b != NULL && b->number == e->block && b->last == e->block_last) {
+		b->expires = e->next;
+		b->changed = true;
+	}
+	e->block = 0;
+	return (STORE_OK);
+}
+
+static enum store_result
+expire_by_ttl(struct expiring *x)
+{
+	struct stream *s = x->stream;
+	struct expiry *e = x->progress;
+	enum store_result result = due_expire(x);
+	bool scanned = false;
+	uint32_t i;
+
+	while (result == STORE_OK && (i = block_find_index(s, e->ttl_from)) < s->blocks->count) {
+		struct block *b = s->blocks->list[i];
+		bool due = b->expires != 0 && b->expires <= x->now;
+
+		if (due && scanned && steps_spent())
+			return (store_unfinished(x->err));
+		scanned |= due;
+		e->ttl_from = i + 1 < s->blocks->count ? b->last + 1 : UINT64_MAX;
+		if (due && (result = due_find(x, b)) == STORE_OK)
+			result = due_expire(x);
+	}
+	return (result);
+}
+
+enum store_result
+stream_expire(struct stream *s, int64_t now,
+    bool (*may)(void *, const struct store_message *, enum removal, bool), void *arg,
+    struct err *err)
+{
+	struct expiring x = { .stream = s, .may = may, .arg = arg, .err = err, .began = steps_taken() };
+	enum store_result result;
+
+	if (s->removal->expires == 0 || stream_is_offline(s))
+		return (STORE_OK);
+	if (s->removal->expiry == NULL && (s->removal->expiry = calloc(1, sizeof(*s->removal->expiry))) == NULL)
+		return (store_no_memory(err));
+	x.progress = s->removal->expiry;
+	x.now = now = clock_guard_now(&s->store->clock, now);
+	refused_forget(s, now);
+	result = s->removal->max_age > 0 ? expire_by_age(&x) : STORE_OK;
+	if (result == STORE_OK && !s->removal->ttl_ignored)
+		result = expire_by_ttl(&x);
+	if (result != STORE_BUSY)
+		expiry_forget(s);
+	expires_again(s, result == STORE_BUSY ? now : now + SPACING_NS);
+	return (result);
+}
+
+/* ---- timers ---- */
+
+struct due_streams {
+	void (*fn)(void *, struct stream *);
+	void *arg;
+};
+
+static void
+fired(struct wheel_timer *t, void *arg)
+{
+	struct due_streams *d = arg;
+	struct stream_removal *r = (void *)((char *)t - offsetof(struct stream_removal, timer));
+
+	d->fn(d->arg, r->stream);
+}
+
+void
+store_due(struct store *store, struct mono now, void (*fn)(void *, struct stream *), void *arg)
+{
+	struct due_streams d = { .fn = fn, .arg = arg };
+
+	if (store->expiry->wheel == NULL) {
+		struct steps_held held = steps_hold();
+
+		store->expiry->wheel = wheel_new(now);
+		for (struct stream *s = store->all; store->expiry->wheel != NULL && s != NULL;
+		     s = s->next_all)
+			expires_again(s, 0);
+		steps_release(held);
+	}
+	if (store->expiry->wheel != NULL)
+		wheel_run(store->expiry->wheel, now, fired, &d);
+}
+
+bool
+store_due_next(const struct store *store, struct mono *when)
+{
+	return (store->expiry->wheel != NULL && wheel_next(store->expiry->wheel, when));
+}

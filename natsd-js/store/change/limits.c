@@ -1,0 +1,238 @@
+/*
+ * Limits: what may come in, and what must go.
+ */
+#include "config.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "natsd-js/store/change/change.h"
+#include "natsd-js/store/commit/commit.h"
+#include "natsd-js/store/find/find.h"
+#include "natsd-js/store/find/walk.h"
+
+static bool
+subject_is_full(const struct subject_sum *sum, const struct stream_limits *l)
+{
+	return (l->max_per_subject > 0 && sum != NULL && sum->count >= l->max_per_subject);
+}
+
+/* What nats-server counts for the oldest message of the subject; 0 when it cannot be told. */
+static uint64_t
+first_bytes(struct stream *s, struct subject_sum *sum)
+{
+	struct store_message m;
+
+	if (subject_settle(s, sum, NULL) != STORE_OK ||
+	    stream_load(s, sum->first, &m, NULL) != STORE_OK)
+		return (0);
+	return (stream_counts(s, &m));
+}
+
+/*
+ * With a limit per subject and without discard_new_per_subject the message takes the place of the
+ * oldest of its subject: the number of messages does not grow, and the bytes only by the
+ * difference.
+ */
+const char *
+stream_admits(struct stream *s, const struct stream_limits *l, const struct store_message *m)
+{
+	bool by_subject = l->discard_new && l->max_per_subject > 0;
+	struct subject_sum *sum = by_subject ? stream_sum(s, m->subject) : NULL;
+	bool full = subject_is_full(sum, l);
+	uint64_t bytes = stream_counts(s, m);
+
+	if (l->max_msg_size > 0 && m->headers.n + m->payload.n > l->max_msg_size)
+		return ("message size exceeds maximum allowed");
+	if (!l->discard_new)
+		return (NULL);
+	if (full && l->discard_new_per_subject)
+		return ("maximum messages per subject exceeded");
+	if (l->max_msgs > 0 && s->messages >= l->max_msgs && !full)
+		return ("maximum messages exceeded");
+	if (l->max_bytes > 0 && s->bytes + bytes > l->max_bytes &&
+	    !(full && first_bytes(s, sum) >= bytes))
+		return ("maximum bytes exceeded");
+	return (NULL);
+}
+
+struct enforcing {
+	struct stream *stream;
+	struct err *err;
+	unsigned steps;
+	uint64_t began;
+};
+
+static enum store_result
+remove_one(struct enforcing *e, uint64_t seq, enum removal why)
+{
+	enum store_result result = store_slice_step(e->stream->store, &e->steps, e->err);
+
+	if (result != STORE_OK)
+		return (result);
+	e->stream->why = why;
+	result = stream_remove_range(e->stream, seq, seq, e->err);
+	e->stream->why = REMOVAL_ASKED;
+	return (result);
+}
+
+static enum store_result
+enforce_subject(struct enforcing *e, struct str subject, uint64_t max)
+{
+	struct subject_sum *sum;
+	enum store_result result = STORE_OK;
+
+	while (result == STORE_OK) {
+		sum = stream_sum(e->stream, subject);
+		if (sum == NULL || sum->count <= max)
+			break;
+		result = subject_settle(e->stream, sum, e->err);
+		if (result == STORE_OK)
+			result = remove_one(e, sum->first, REMOVAL_MAX_PER_SUBJECT);
+	}
+	return (result);
+}
+
+struct over { /* the search for subjects with too many messages; kept from one slice to the next */
+	uint64_t max;
+	struct walk *walk;
+	bool ended;
+	struct buf texts; /* a length and the text of each that was found */
+	size_t at;	  /* the first one that is not done */
+	bool failed;
+};
+
+#define OVER_BYTES (64u << 10) /* of subjects that are collected before their messages are removed */
+
+void
+over_forget(struct stream *s)
+{
+	if (s->removal->over == NULL)
+		return;
+	walk_free(s->removal->over->walk);
+	buf_free(&s->removal->over->texts);
+	free(s->removal->over);
+	s->removal->over = NULL;
+}
+
+static bool
+over_collect(void *arg, struct str subject, const struct sum *sum)
+{
+	struct over *o = arg;
+	struct wr out;
+	uint8_t *p;
+
+	if (sum->count <= o->max)
+		return (true);
+	p = buf_room(&o->texts, 2 + subject.n);
+	o->failed = p == NULL;
+	if (o->failed)
+		return (false);
+	out = wr_of(p, 2 + subject.n);
+	wr_str16(&out, subject);
+	o->texts.len += 2 + subject.n;
+	return (o->texts.len < OVER_BYTES);
+}
+
+static struct over *
+over_begin(struct stream *s, uint64_t max)
+{
+	over_forget(s);
+	s->removal->over = malloc(sizeof(*s->removal->over));
+	if (s->removal->over == NULL)
+		return (NULL);
+	*s->removal->over = (struct over){ .max = max, .texts = BUF_INIT(4 * (size_t)OVER_BYTES),
+		.walk = walk_new(s, NULL, over_collect, s->removal->over) };
+	if (s->removal->over->walk == NULL)
+		over_forget(s);
+	return (s->removal->over);
+}
+
+static enum store_result
+enforce_collected(struct enforcing *e, struct over *o)
+{
+	while (o->at < o->texts.len) {
+		struct rd in = rd_of(o->texts.data + o->at, o->texts.len - o->at);
+		struct str subject = rd_str16(&in);
+		enum store_result result = enforce_subject(e, subject, o->max);
+
+		if (result != STORE_OK)
+			return (result);
+		o->at += 2 + subject.n;
+		steps_take(1);
+		if (o->at < o->texts.len && slice_is_over(e->began))
+			return (store_unfinished(e->err));
+	}
+	o->at = o->texts.len = 0;
+	return (STORE_OK);
+}
+
+/* A visitor may not remove, so the walk and the removals take turns. */
+static enum store_result
+enforce_all(struct enforcing *e, uint64_t max)
+{
+	struct stream *s = e->stream;
+	struct over *o = s->removal->over != NULL && s->removal->over->max == max ? s->removal->over : over_begin(s, max);
+	enum store_result result = o == NULL ? store_no_memory(e->err) : enforce_collected(e, o);
+
+	while (result == STORE_OK && !o->ended) {
+		result = walk_run(o->walk, UINT64_MAX, e->err);
+		o->ended = result == STORE_OK;
+		if (o->failed)
+			result = store_no_memory(e->err);
+		if (result == STORE_ERROR || result == STORE_NONE) {
+			over_forget(s);
+			return (result == STORE_NONE ? store_unfinished(e->err) : result);
+		}
+		result = enforce_collected(e, o);
+		if (result == STORE_OK && !o->ended && steps_spent())
+			result = store_unfinished(e->err);
+	}
+	return (result);
+}
+
+static enum store_result
+enforce_subjects(struct enforcing *e, const struct str *subject, uint64_t max)
+{
+	if (max == 0)
+		return (STORE_OK);
+	return (subject != NULL ? enforce_subject(e, *subject, max) : enforce_all(e, max));
+}
+
+static enum store_result
+remove_oldest(struct enforcing *e, enum removal why)
+{
+	uint64_t seq;
+	enum store_result result = stream_live_next(e->stream, 0, &seq, e->err);
+
+	return (result != STORE_OK || seq == 0 ? result : remove_one(e, seq, why));
+}
+
+static enum store_result
+enforce(struct stream *s, const struct stream_limits *l, const struct str *subject, struct err *err)
+{
+	struct enforcing e = { .stream = s, .err = err, .began = steps_taken() };
+	enum store_result result = enforce_subjects(&e, subject, l->max_per_subject);
+
+	/* Who wants the new ones refused keeps what was there before the limit. */
+	if (l->discard_new)
+		return (result);
+	while (result == STORE_OK && l->max_msgs > 0 && s->messages > l->max_msgs)
+		result = remove_oldest(&e, REMOVAL_MAX_MSGS);
+	while (result == STORE_OK && l->max_bytes > 0 && s->bytes > l->max_bytes &&
+	    s->messages > 0)
+		result = remove_oldest(&e, REMOVAL_MAX_BYTES);
+	return (result);
+}
+
+enum store_result
+stream_enforce(struct stream *s, const struct stream_limits *l, const struct str *subject,
+    struct err *err)
+{
+	enum store_result result = enforce(s, l, subject, err);
+
+	/* Until now it remembered that the subjects were done. */
+	if (subject == NULL && result != STORE_BUSY)
+		over_forget(s);
+	return (result);
+}

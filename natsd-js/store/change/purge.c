@@ -1,0 +1,86 @@
+/*
+ * Purging by subject, in slices.  The stream remembers where the last slice ended.
+ */
+#include "config.h"
+
+#include <stdlib.h>
+
+#include "natsd-js/store/change/change.h"
+#include "natsd-js/store/commit/commit.h"
+#include "natsd-js/store/find/filter.h"
+
+struct purge {
+	struct stream_filter *filter;
+	uint64_t from; /* no message below this sequence matches */
+};
+
+void
+purge_forget(struct stream *s)
+{
+	if (s->removal->purge == NULL)
+		return;
+	stream_filter_free(s->removal->purge->filter);
+	free(s->removal->purge);
+	s->removal->purge = NULL;
+}
+
+/* The unfinished purge with this filter, or a new one; NULL: no memory. */
+static struct purge *
+purge_for(struct stream *s, struct str filter)
+{
+	if (s->removal->purge != NULL && str_eq(s->removal->purge->filter->subjects[0], filter))
+		return (s->removal->purge);
+	purge_forget(s);
+	s->removal->purge = calloc(1, sizeof(*s->removal->purge));
+	if (s->removal->purge != NULL && (s->removal->purge->filter = stream_filter_new(s, &filter, 1)) == NULL)
+		purge_forget(s);
+	return (s->removal->purge);
+}
+
+/* Removes at most `most` matches below a sequence.  Neighbours share one journal record. */
+static enum store_result
+purge_slice(struct purge *p, uint64_t below, uint64_t most, uint64_t *purged, struct err *err)
+{
+	struct stream *s = p->filter->stream;
+	uint64_t next, run, longest = removal_part() < SLICE_STEPS ? removal_part() : SLICE_STEPS;
+	enum store_result result = filter_next(p->filter, p->from, &next, err), found = STORE_OK;
+	unsigned steps = 0;
+
+	while (result == STORE_OK && next != 0 && next < below && *purged < most) {
+		p->from = next;
+		result = store_slice_step(s->store, &steps, err);
+		for (run = 0; result == STORE_OK && found == STORE_OK && next == p->from + run &&
+		    next < below && *purged + run < most && run < longest; run++)
+			found = filter_next(p->filter, next + 1, &next, err);
+		if (result == STORE_OK)
+			result = stream_remove_range(s, p->from, p->from + run - 1, err);
+		if (result != STORE_OK)
+			break;
+		*purged += run;
+		p->from += run;
+		steps += (unsigned)run - 1;
+		result = *purged < most ? found : STORE_OK;
+	}
+	return (result);
+}
+
+enum store_result
+stream_purge_filter(struct stream *s, struct str filter, uint64_t seq, uint64_t keep,
+    uint64_t *purged, struct err *err)
+{
+	struct purge *p = purge_for(s, filter);
+	struct filter_state matching = { .messages = UINT64_MAX };
+	enum store_result result;
+
+	*purged = 0;
+	if (p == NULL)
+		return (store_no_memory(err));
+	/* The filter keeps its count up to date, so only the first slice pays for it. */
+	result = keep == 0 ? STORE_OK : stream_filtered(p->filter, 0, &matching, err);
+	if (result == STORE_OK && matching.messages > keep)
+		result = purge_slice(p, seq == 0 ? UINT64_MAX : seq, matching.messages - keep, purged,
+		    err);
+	if (result != STORE_BUSY)
+		purge_forget(s);
+	return (result);
+}

@@ -1,0 +1,104 @@
+/*
+ * checkpoint - from the journal to the files of the streams: blocks, state files and the catalogue.
+ */
+#ifndef NATSD_JS_STORE_CHECKPOINT_CHECKPOINT_H
+#define NATSD_JS_STORE_CHECKPOINT_CHECKPOINT_H
+
+#include "natsd-js/store/checkpoint/job.h"
+
+enum stuck_records { /* what a checkpoint does with the journal's records of stuck streams */
+	STUCK_RECORDS_NONE,
+	STUCK_RECORDS_HELD,   /* the journal is not released */
+	STUCK_RECORDS_COPIED, /* to natsd/kept/ */
+};
+
+struct checkpoint {
+	struct jobs *jobs;
+
+	/* The running one; its phase is in struct store. */
+	struct mono begun_at;
+	uint64_t ticket, commit; /* the last ones that it includes */
+	struct job *waiting;	 /* until that commit is durable */
+	uint32_t running;	 /* jobs */
+	enum stuck_records stuck_records;
+	bool erasing;	   /* it has erasures, so the journal is wiped behind it */
+	bool owes_erasure; /* a stuck stream has one that it leaves out */
+	struct err err;	   /* of its first failure */
+
+	uint64_t cuts;		   /* the number of the last one that succeeded */
+	uint64_t wipe, cuts_wiped; /* of the journal: the last one asked for, and the cuts before */
+
+	/* When the next one begins. */
+	uint32_t created;	 /* new streams since the last */
+	struct mono retry_at;	 /* not before, after a failure */
+	uint64_t quiet_ticket;	 /* has been the open one ... */
+	struct mono quiet_since; /* ... since then */
+	struct mono probe_at;
+};
+
+struct stream_files {
+	bool resync;	   /* what they hold may be in the page cache only */
+	unsigned failures; /* jobs in a row */
+	struct mono probe_at;
+	uint8_t state_serial;		  /* of the state file's last batch */
+	uint64_t state_bytes, state_live; /* its size, and that when it was last written anew */
+
+	/* As the catalogue had them at opening. */
+	char *said; /* the subjects; NULL: none */
+	uint32_t said_len;
+	int64_t used; /* the time of the last message */
+};
+
+/*
+ * checkpoint_is_due - none runs, one is wanted, and the journal works.
+ * checkpoint_tend - in each turn: takes the running one a step further.
+ * checkpoint_tend_aside - in each turn: probes stuck streams and changes the reserve, between checkpoints.
+ * checkpoint_note - before each submit.
+ * checkpoint_free - what is on its way is waited for, and forgotten.
+ */
+bool checkpoint_is_due(const struct store *, struct mono now);
+void checkpoint_begin(struct store *, struct mono now);
+void checkpoint_tend(struct store *, struct mono now);
+void checkpoint_tend_aside(struct store *, struct mono now);
+void checkpoint_note(struct store *);
+void checkpoint_free(struct store *);
+
+/* submit.c */
+void store_sleep(struct store *); /* until something is done, or for a while */
+
+/* cut.c */
+struct job *cut_stream(struct stream *, struct err *);
+
+/* state_file.c */
+/* state_encode - the batch of this checkpoint, behind what the job's state holds; -1: no memory.
+ * state_seal - its points say the commit.  state_fill - its gaps; on the thread of the jobs. */
+int state_encode(struct stream *, struct job *);
+void state_seal(struct job *, uint64_t commit);
+void state_fill(struct job *);
+/* state_identity - what the state file says that it belongs to; 0, -1.  Its strings lie in *data,
+ * to be freed. */
+int state_identity(struct store *, int folder, uint64_t uid, struct record *, uint8_t **data);
+/* state_load - 0; -1: it cannot be read; ENOENT in err->sys: there is none. */
+int state_load(struct stream *, int folder, struct err *);
+
+/* catalogue.c */
+enum entry_kind { ENTRY_STREAM, ENTRY_DELETED, ENTRY_HIDDEN, ENTRY_YOUNG };
+
+struct catalogue_entry {
+	enum entry_kind what;
+	int64_t used;
+	struct store_entry e;
+};
+
+/* catalogue_read - calls fn for each entry, which is borrowed.  0; -1. */
+int catalogue_read(struct disk *, int top, uint64_t *id,
+    int (*fn)(void *, const struct catalogue_entry *, struct err *), void *arg, struct err *);
+/* catalogue_encode - what this owner has; -1: no memory.
+ * catalogue_begin - the same of each, when the store is opened.
+ * catalogue_write - the file, with this part of the owner instead of the one before, which it takes; on the
+ *	thread of its jobs. */
+int catalogue_encode(const struct store *, struct catalogue_part *);
+int catalogue_begin(struct store_shared *);
+int catalogue_write(struct store *, struct catalogue_part *, struct err *);
+
+#endif

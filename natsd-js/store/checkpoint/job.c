@@ -1,0 +1,348 @@
+#include "config.h"
+
+#include <assert.h>
+#include <errno.h>
+#include <inttypes.h>
+#include <pthread.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "natsd-js/store/change/small.h"
+#include "natsd-js/store/checkpoint/checkpoint.h"
+#include "natsd-js/store/commit/keep.h"
+
+struct jobs {
+	struct job_place place;
+	struct doorbell bell;
+	pthread_mutex_t lock; /* of all below */
+	pthread_cond_t more;
+	struct job *waiting, **waiting_end;
+	struct job *done, **done_end;
+	bool stop, running;
+	pthread_t thread;
+};
+
+struct job *
+job_new(uint64_t uid)
+{
+	struct job *j = calloc(1, sizeof(*j));
+
+	if (j == NULL)
+		return (NULL);
+	j->uid = uid;
+	j->state = BUF_INIT((size_t)1 << 30);
+	j->sums.batch = j->ids.bytes = j->state;
+	return (j);
+}
+
+void
+job_free(struct job *j)
+{
+	if (j == NULL)
+		return;
+	for (uint32_t i = 0; i < j->block_count; i++) {
+		buf_free(&j->blocks[i].bytes);
+		free(j->blocks[i].holes);
+		contents_known_free(j->blocks[i].known);
+	}
+	for (size_t i = 0; i < j->small_count; i++)
+		small_drop(j->smalls[i].small);
+	free(j->smalls);
+	free(j->blocks);
+	free(j->gone);
+	free(j->erasures);
+	free(j->remove);
+	free(j->keep);
+	buf_free(&j->state);
+	buf_free(&j->sums.batch);
+	buf_free(&j->ids.bytes);
+	buf_free(&j->catalogue.entries);
+	free(j);
+}
+
+struct job_block *
+job_block(struct job *j)
+{
+	uint32_t room = j->block_room == 0 ? 2 : j->block_room * 2;
+	struct job_block *blocks;
+
+	if (j->block_count == j->block_room) {
+		blocks = reallocarray(j->blocks, room, sizeof(*blocks));
+		if (blocks == NULL)
+			return (NULL);
+		j->blocks = blocks;
+		j->block_room = room;
+	}
+	j->blocks[j->block_count] = (struct job_block){ .handle = -1 };
+	return (&j->blocks[j->block_count++]);
+}
+
+/* ---- the store itself ---- */
+
+struct names {
+	char (*list)[DISK_NAME_MAX + 1];
+	size_t count, room;
+};
+
+static bool
+name_found(void *arg, const char *name, bool is_dir)
+{
+	struct names *n = arg;
+	char(*list)[DISK_NAME_MAX + 1];
+
+	if (is_dir || strlen(name) > DISK_NAME_MAX)
+		return (true);
+	if (n->count == n->room) {
+		list = reallocarray(n->list, n->room * 2 + 16, sizeof(*list));
+		if (list == NULL)
+			return (false);
+		n->list = list;
+		n->room = n->room * 2 + 16;
+	}
+	snprintf(n->list[n->count++], sizeof(*n->list), "%s", name);
+	return (true);
+}
+
+/* The state goes first: a folder without it is no stream, whatever happens next. */
+static int
+folder_remove(const struct job_place *at, uint64_t uid, struct err *err)
+{
+	struct names names = { .count = 0 };
+	struct disk *disk = at->disk;
+	char name[20];
+	int folder, result = 0;
+
+	snprintf(name, sizeof(name), "%016" PRIx64, uid);
+	folder = disk_open(disk, at->streams, name, DISK_DIR);
+	if (folder < 0)
+		return (errno == ENOENT ? 0 : err_sys(err, "open folder %s", name));
+	if (disk_unlink(disk, folder, "state") != 0 && errno != ENOENT)
+		result = err_sys(err, "remove the state of %s", name);
+	if (result == 0 && disk_sync(disk, folder) != 0)
+		result = err_sys(err, "sync folder %s", name);
+	if (result == 0 && disk_list(disk, folder, name_found, &names) != 0)
+		result = err_sys(err, "list folder %s", name);
+	for (size_t i = 0; i < names.count && result == 0; i++)
+		if (disk_unlink(disk, folder, names.list[i]) != 0)
+			result = err_sys(err, "remove %s", names.list[i]);
+	free(names.list);
+	disk_close(disk, folder);
+	if (result == 0 && disk_rmdir(disk, at->streams, name) != 0)
+		result = err_sys(err, "remove folder %s", name);
+	return (result);
+}
+
+static int
+folders_remove(const struct job_place *at, struct job *j, struct err *err)
+{
+	for (uint32_t i = 0; i < j->remove_count; i++) {
+		while (at->sums != NULL && sums_remove(at->sums, j->remove[i]) == SUMS_OK)
+			;
+		if (folder_remove(at, j->remove[i], err) != 0)
+			return (-1);
+	}
+	/* The next catalogue does not name them any more. */
+	if (j->remove_count > 0 && disk_sync(at->disk, at->streams) != 0)
+		return (err_sys(err, "sync the folder of streams"));
+	return (0);
+}
+
+/* The folder of what is kept is of all owners. */
+static int
+keep_do(const struct job_place *at, struct job *j)
+{
+	struct store_shared *shared = j->store->shared;
+	int result = 0;
+
+	if (j->keep_count == 0 && !j->keep_drop)
+		return (0);
+	pthread_mutex_lock(&shared->lock);
+	if (j->keep_count > 0)
+		result = keep_write(at, j, &j->err);
+	else if (keep_ends(j->store)) /* still */
+		result = keep_drop(at, &j->err);
+	else
+		result = 1;
+	if (result == 0)
+		keep_did(j);
+	pthread_mutex_unlock(&shared->lock);
+	return (result < 0 ? -1 : 0);
+}
+
+/* The catalogue that says that they are deleted goes first: then it does not matter to the journal when
+ * their folders go. */
+static int
+store_do(const struct job_place *at, struct job *j)
+{
+	struct err err;
+
+	if (j->space != SPACE_NOTHING)
+		return (space_do(at, j, &j->err));
+	if (j->with_mark && mark_write(j->store, j->mark, j->keep_upto, &j->err) != 0)
+		return (-1);
+	if (!j->with_catalogue)
+		return (0);
+	if (catalogue_write(j->store, &j->catalogue, &j->err) != 0 || keep_do(at, j) != 0)
+		return (-1);
+	j->remove_failed = folders_remove(at, j, &err) != 0;
+	return (0);
+}
+
+static void
+jobs_do(struct jobs *js, struct job *list)
+{
+	if (list->uid != 0)
+		job_streams_do(&js->place, list);
+	else
+		list->failed = store_do(&js->place, list) != 0;
+}
+
+/* ---- the two sides ---- */
+
+struct jobs *
+jobs_new(const struct job_place *place)
+{
+	struct jobs *js = calloc(1, sizeof(*js));
+
+	if (js == NULL)
+		return (NULL);
+	js->place = *place;
+	js->bell = DOORBELL_NONE;
+	js->waiting_end = &js->waiting;
+	js->done_end = &js->done;
+	pthread_mutex_init(&js->lock, NULL);
+	pthread_cond_init(&js->more, NULL);
+	return (js);
+}
+
+/* The next ones to be done, taken out; NULL: none.  That of the store is done by itself, last. */
+static struct job *
+next_take(struct jobs *js)
+{
+	struct job *first = js->waiting, *last = first;
+
+	if (first == NULL)
+		return (NULL);
+	for (unsigned n = 1; n < JOB_STREAMS && last->next != NULL && last->next->uid != 0 &&
+	    first->uid != 0; n++)
+		last = last->next;
+	js->waiting = last->next;
+	if (js->waiting == NULL)
+		js->waiting_end = &js->waiting;
+	last->next = NULL;
+	return (first);
+}
+
+static void
+done_put(struct jobs *js, struct job *list)
+{
+	*js->done_end = list;
+	while (*js->done_end != NULL)
+		js->done_end = &(*js->done_end)->next;
+}
+
+static void *
+run(void *arg)
+{
+	struct jobs *js = arg;
+	struct job *j;
+
+	pthread_mutex_lock(&js->lock);
+	while (!js->stop) {
+		j = next_take(js);
+		if (j == NULL) {
+			pthread_cond_wait(&js->more, &js->lock);
+			continue;
+		}
+		pthread_mutex_unlock(&js->lock);
+		jobs_do(js, j);
+		pthread_mutex_lock(&js->lock);
+		done_put(js, j);
+		if (js->waiting == NULL)
+			doorbell_ring(&js->bell);
+	}
+	pthread_mutex_unlock(&js->lock);
+	return (NULL);
+}
+
+int
+jobs_start(struct jobs *js, const struct doorbell *bell, struct err *err)
+{
+	int error;
+
+	js->bell = *bell;
+	error = pthread_create(&js->thread, NULL, run, js);
+	if (error != 0) {
+		errno = error;
+		return (err_sys(err, "start the checkpoint's thread"));
+	}
+	js->running = true;
+	return (0);
+}
+
+static void
+list_free(struct job *j)
+{
+	struct job *next;
+
+	for (; j != NULL; j = next) {
+		next = j->next;
+		job_free(j);
+	}
+}
+
+void
+jobs_free(struct jobs *js)
+{
+	if (js == NULL)
+		return;
+	if (js->running) {
+		pthread_mutex_lock(&js->lock);
+		js->stop = true;
+		pthread_cond_signal(&js->more);
+		pthread_mutex_unlock(&js->lock);
+		pthread_join(js->thread, NULL);
+	}
+	list_free(js->waiting);
+	list_free(js->done);
+	pthread_cond_destroy(&js->more);
+	pthread_mutex_destroy(&js->lock);
+	free(js);
+}
+
+void
+jobs_put(struct jobs *js, struct job *list)
+{
+	pthread_mutex_lock(&js->lock);
+	*js->waiting_end = list;
+	while (*js->waiting_end != NULL)
+		js->waiting_end = &(*js->waiting_end)->next;
+	pthread_cond_signal(&js->more);
+	pthread_mutex_unlock(&js->lock);
+}
+
+struct job *
+jobs_take(struct jobs *js)
+{
+	struct job *list;
+
+	pthread_mutex_lock(&js->lock);
+	list = js->done;
+	js->done = NULL;
+	js->done_end = &js->done;
+	pthread_mutex_unlock(&js->lock);
+	return (list);
+}
+
+void
+jobs_run(struct jobs *js)
+{
+	struct job *j;
+
+	assert(!js->running);
+	while ((j = next_take(js)) != NULL) {
+		jobs_do(js, j);
+		done_put(js, j);
+	}
+}

@@ -1,0 +1,170 @@
+/*
+ * Submitting a commit, and what follows when it is done.
+ */
+#include "config.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <poll.h>
+
+#include "natsd-js/store/block/large.h"
+#include "natsd-js/store/change/change.h"
+#include "natsd-js/store/checkpoint/checkpoint.h"
+
+#define WAIT_MS 100 /* a look at the journal's error, when nothing rings */
+
+static void
+owner_prepare(struct store *store)
+{
+	struct submit submit = { .mark_before = store->commit->mark };
+
+	checkpoint_note(store);
+	mark_put(store);
+	submit.bytes = journal_staged(store->writer);
+	if (submit.bytes > 0)
+		store->commit->submits[journal_ticket(store->writer) % JOURNAL_STAGES] = submit;
+	store->commit->room_promised = false;
+}
+
+static void
+submit_prepare(struct store *store)
+{
+	if (!store->options.journal.joint)
+		owner_prepare(store);
+	else
+		for (unsigned i = 0; i < store->shared->count; i++)
+			owner_prepare(store->shared->owners[i]);
+}
+
+uint64_t
+store_submit(struct store *store)
+{
+	submit_prepare(store);
+	return (journal_submit(store->writer));
+}
+
+uint64_t
+store_submit_here(struct store *store)
+{
+	submit_prepare(store);
+	return (journal_submit_here(store->writer));
+}
+
+/* Its block is never written again: what lives in it moves, with the next checkpoint. */
+static void
+large_void(struct large *l)
+{
+	struct block *b = l->block;
+	struct record r;
+
+	b->broken = b->changed = true;
+	for (uint32_t i = 0; i < b->extent_count; i++)
+		b->extents[i].is_void |= b->extents[i].on_way == l;
+	store_handles_drop(b->stream->store, l->uid, b->number);
+	if (block_dead(b, (uint32_t)(l->seq - b->first)) ||
+	    record_decode(l->data, l->bytes, record_place(l->uid, RECORD_IN_BLOCK, l->number,
+		l->at), &r) != 0)
+		return;
+	block_void(b, l->seq, &r);
+}
+
+static void
+large_failed(struct store *store, struct large *l)
+{
+	struct stream *s = store_by_uid(store, l->uid);
+
+	if (store->options.failed != NULL)
+		store->options.failed(store->options.arg, l->uid, l->seq);
+	if (s == NULL)
+		return;
+	store_report(store, false, "stream %016" PRIx64 ": sequence %" PRIu64 " was not stored: %s",
+	    l->uid, l->seq, l->err.text);
+	stream_fence(s, &l->err);
+	/* The checkpoint that has it as stored must not be. */
+	if (s->job != NULL && !checkpoint_writes(store)) {
+		s->job->failed = true;
+		s->job->err = l->err;
+	}
+	store->cut_wanted = true;
+	stream_touch(s);
+	if (l->block != NULL)
+		large_void(l);
+}
+
+uint64_t
+store_done(struct store *store)
+{
+	uint64_t done = journal_done(store->writer);
+	struct large *l;
+
+	while ((l = large_take(store, done)) != NULL) {
+		if (l->failed)
+			large_failed(store, l);
+		large_release(store, l);
+	}
+	return (done);
+}
+
+bool
+store_all_done(struct store *store)
+{
+	for (unsigned i = 0; i < store->shared->count; i++) {
+		struct store *owner = store->shared->owners[i];
+
+		if (store_done(owner) + 1 < journal_ticket(owner->writer))
+			return (false);
+	}
+	return (true);
+}
+
+enum journal_ran
+store_run(struct store *store)
+{
+	return (journal_run(store->journal));
+}
+
+/* Everything of the last ticket is done, and synced: with an interval that is not the same. */
+static bool
+settled(struct store *store)
+{
+	uint64_t ticket = journal_ticket(store->writer) - 1;
+
+	if (store_done(store) < ticket || (store->options.journal.joint && !store_all_done(store)))
+		return (false);
+	return (ticket == 0 ||
+	    journal_synced(store->journal) >= journal_done_commit(store->writer, ticket));
+}
+
+void
+store_sleep(struct store *store)
+{
+	const struct doorbell *bell = store_bell(store);
+	struct pollfd fd = { .fd = bell->wait, .events = POLLIN };
+
+	(void)poll(&fd, 1, fd.fd < 0 ? 1 : WAIT_MS);
+	doorbell_clear(bell);
+}
+
+enum store_result
+store_wait(struct store *store, struct err *err)
+{
+	enum store_result result = STORE_OK;
+
+	store_submit(store);
+	while (!settled(store)) {
+		if (store->options.journal.policy == JOURNAL_INTERVAL)
+			journal_want_mark(store->journal);
+		if (!store->options.thread)
+			(void)store_run(store);
+		else
+			store_sleep(store);
+		if (journal_error(store->journal, err)) {
+			result = err != NULL && err->sys == ENOSPC ? STORE_FULL : STORE_ERROR;
+			break;
+		}
+	}
+	/* The owner hears of what was done meanwhile. */
+	if (store->options.done.ring >= 0)
+		doorbell_ring(&store->options.done);
+	return (result);
+}

@@ -1,0 +1,115 @@
+/*
+ * Records on their way into the journal.
+ */
+#include "config.h"
+
+#include <errno.h>
+
+#include "natsd-js/store/block/block.h"
+#include "natsd-js/store/commit/commit.h"
+#include "natsd-js/store/commit/keep.h"
+
+#define LOOSE_BYTES 64u /* a change that is no message, in memory, until it is in the files */
+
+/* Work that has begun is staged to its end, and committed when the journal works again. */
+static enum store_result
+journal_admits(struct store *store, struct err *err)
+{
+	struct err why;
+
+	if (store->commit->room_promised || !journal_error(store->journal, &why))
+		return (STORE_OK);
+	if (err != NULL)
+		*err = why;
+	return (why.sys == ENOSPC || why.sys == EDQUOT ? STORE_FULL : STORE_ERROR);
+}
+
+static enum store_result
+stream_admits_change(struct stream *s, bool data, struct err *err)
+{
+	if (stream_is_offline(s) || (data && s->fence[0] != '\0')) {
+		err_set(err, "%s", s->fence);
+		return (stream_is_offline(s) ? STORE_ERROR : STORE_FULL);
+	}
+	return ((data && space_is_full(s->store, err)) || keep_is_full(s, err) ? STORE_FULL : STORE_OK);
+}
+
+static uint8_t *
+record_begin(struct stream *s, size_t n, enum store_result *result, struct err *err)
+{
+	uint8_t *p;
+
+	*result = STORE_BUSY;
+	/* Also while checkpoints fail: one can only begin when the journal takes what was put before it. */
+	if (stream_must_wait(s)) {
+		err_set(err, "the journal waits for a checkpoint");
+		return (NULL);
+	}
+	p = journal_begin(s->store->writer, n + MARK_ROOM);
+	if (p == NULL && errno != EAGAIN) {
+		err_sys(err, "journal");
+		*result = STORE_ERROR;
+	}
+	return (p);
+}
+
+uint8_t *
+store_begin(struct stream *s, size_t n, bool data, enum store_result *result, struct err *err)
+{
+	*result = journal_admits(s->store, err);
+	if (*result == STORE_OK)
+		*result = stream_admits_change(s, data, err);
+	return (*result == STORE_OK ? record_begin(s, n, result, err) : NULL);
+}
+
+enum store_result
+store_begin_delete(struct stream *s, struct err *err)
+{
+	enum store_result result = journal_admits(s->store, err);
+
+	return (result == STORE_OK && record_begin(s, 0, &result, err) != NULL ? STORE_OK : result);
+}
+
+void
+store_end(struct stream *s, enum store_journal type, size_t n)
+{
+	steps_take_bytes(n);
+	journal_end(s->store->writer, (uint16_t)type, s->uid, n);
+	s->store->commit->loose_bytes += LOOSE_BYTES + n;
+	stream_touch(s);
+}
+
+bool
+store_changed(const struct store *store)
+{
+	for (unsigned i = 0; store->options.journal.joint && i < store->shared->count; i++)
+		if (journal_staged(store->shared->owners[i]->writer) > 0)
+			return (true);
+	return (journal_staged(store->writer) > 0);
+}
+
+uint64_t
+store_cached_bytes(const struct store *store)
+{
+	return (store->blocks->tail_bytes);
+}
+
+const char *
+store_failure(struct store *store)
+{
+	return (journal_error(store->journal, &store->commit->failure) ? store->commit->failure.text : NULL);
+}
+
+void
+store_watch_journal(struct store *store)
+{
+	struct err why;
+
+	if (store->number != 0 || journal_error(store->journal, &why) == store->commit->journal_failing)
+		return;
+	store->commit->journal_failing = !store->commit->journal_failing;
+	if (store->commit->journal_failing)
+		store_report_fault(store, "the journal", why.text);
+	else
+		store_report(store, false, "the journal is written again");
+}

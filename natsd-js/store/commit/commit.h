@@ -1,0 +1,68 @@
+/*
+ * commit - how a change gets into the journal, and when it has to wait or is refused.
+ */
+#ifndef NATSD_JS_STORE_COMMIT_COMMIT_H
+#define NATSD_JS_STORE_COMMIT_COMMIT_H
+
+#include "natsd-js/store/commit/space.h"
+#include "natsd-js/store/core/stream.h"
+
+struct store_mark {
+	uint64_t life, position;
+};
+
+struct submit { /* one that may still be in flight */
+	size_t bytes;
+	struct store_mark mark_before;
+};
+
+struct store_commit {
+	struct submit submits[JOURNAL_STAGES]; /* by ticket */
+	struct store_mark mark, mark_next;     /* submitted last; for the next submit */
+	bool mark_dirty;		       /* only the journal has it */
+	bool room_promised;		       /* store_has_room said yes since the last submit */
+	uint64_t loose_bytes; /* roughly, the memory of removals and small state since the last cut */
+	struct err failure;   /* what store_failure returns */
+	bool journal_failing; /* as it was last reported */
+	struct space space;
+
+	uint32_t stuck_count; /* its streams that are stuck (keep.h) */
+	uint64_t stuck_bytes; /* that wait for their files */
+	uint64_t keep_ticket; /* all their records up to this one are copied; KEEP_NONE */
+};
+
+/* commit.c */
+/* store_begin - room in the journal for n bytes; `data`: messages, which leave a reserve to
+ * removals and state.  NULL: *result says why. */
+uint8_t *store_begin(struct stream *, size_t n, bool data, enum store_result *, struct err *);
+void store_end(struct stream *, enum store_journal, size_t n);
+/* store_begin_delete - the same for the deletion of the stream, which no state of it refuses. */
+enum store_result store_begin_delete(struct stream *, struct err *);
+void store_watch_journal(struct store *); /* reports when it fails, and when it recovers */
+
+/* store_is_dirty - something of this owner is in the journal alone. */
+static inline bool
+store_is_dirty(const struct store *store)
+{
+	return (store->dirty != NULL || store->catalogue_dirty || store->commit->mark_dirty ||
+	    store->dead != NULL);
+}
+
+/* room.c */
+/* stream_must_wait - a soft limit refuses the next change.
+ * store_slice_step - counts one step of a bulk removal; STORE_BUSY: its slice is over. */
+#define SLICE_STEPS 4096u
+bool stream_must_wait(struct stream *);
+enum store_result store_slice_step(struct store *, unsigned *steps, struct err *);
+
+/* mark.c */
+/* mark_put - into the journal, if it has changed.  mark_write - the file, on the thread of the jobs.
+ * mark_load - before the journal is read; *commit is one that the journal must have reached. */
+#define MARK_BYTES 16u
+#define MARK_ROOM (JOURNAL_RECORD_HEAD + MARK_BYTES + 8u)
+void mark_put(struct store *);
+void mark_replay(struct store *, const struct journal_entry *);
+int mark_write(const struct store *, struct store_mark, uint64_t commit, struct err *);
+int mark_load(struct store *, uint64_t *commit, struct err *);
+
+#endif

@@ -1,0 +1,139 @@
+/*
+ * Back-pressure: whether the store can take more changes before the next submit.
+ *
+ * The size of a commit is the only hard limit.  The limits on memory and on journal segments are
+ * soft: once store_has_room() has said yes, they refuse nothing until the next submit.
+ */
+#include "config.h"
+
+#include "natsd-js/store/block/large.h"
+#include "natsd-js/store/commit/commit.h"
+#include "natsd-js/store/commit/keep.h"
+#include "natsd-js/store/subject/stream_sums.h"
+
+#define RESERVE_SEGMENTS 2u /* for the commits before a checkpoint, and to record its release */
+#define BEHIND_LEAST (1u << 20) /* fewer unwritten bytes are never waited for */
+#define SLICE_REMOVALS_ROOM 64u /* for which the slack has room */
+#define SLICE_REMOVALS_LEAST 8u /* however few steps are left */
+
+/* Twice the write cache is unwritten, and a checkpoint can be expected to succeed. */
+static bool
+is_behind(const struct store *store)
+{
+	uint64_t waits = keep_waits(store) + store->commit->loose_bytes;
+
+	return (!store->cut_failed && waits > BEHIND_LEAST &&
+	    waits / 2 > store->options.write_cache);
+}
+
+bool
+stream_should_pause(struct stream *s)
+{
+	return (stream_sums_reach(s, 3) && (checkpoint_runs(s->store) || store_is_dirty(s->store)) &&
+	    !journal_error(s->store->journal, NULL));
+}
+
+bool
+stream_must_wait(struct stream *s)
+{
+	struct store *store = s->store;
+	bool sums = stream_sums_wait(s);
+
+	if (store->commit->room_promised) {
+		store->subjects->over |= sums;
+		return (false);
+	}
+	return (sums || is_behind(store) ||
+	    journal_free_segments(store->journal) < RESERVE_SEGMENTS);
+}
+
+static size_t
+slack(const struct store *store)
+{
+	size_t quarter = store->options.journal.segment_bytes / 4;
+
+	return ((quarter < STORE_SLACK_BYTES ? quarter : STORE_SLACK_BYTES) + MARK_ROOM);
+}
+
+size_t
+store_commit_max(const struct store *store)
+{
+	return (journal_room_max(store->journal) - slack(store));
+}
+
+/* The most segments that the commits in flight and this one can begin, beyond the first. */
+static uint64_t
+segments_needed(const struct store *store, size_t bytes)
+{
+	uint64_t ticket = journal_ticket(store->writer), flying = 0;
+
+	for (uint64_t t = journal_done(store->writer) + 1; t < ticket; t++)
+		flying += store->commit->submits[t % JOURNAL_STAGES].bytes;
+	if (flying == 0)
+		return (0);
+	flying += journal_staged(store->writer) + bytes + slack(store);
+	return (2 * flying / store->options.journal.segment_bytes);
+}
+
+/* A record too large for the journal needs its stream's folder, which a checkpoint makes. */
+static bool
+folders_are_made(struct store *store)
+{
+	for (const struct stream *s = store->all; s != NULL; s = s->next_all)
+		if (!stream_has_folder(s) && !s->hidden && stream_fenced(s) == NULL) {
+			store->cut_wanted = true;
+			return (false);
+		}
+	return (true);
+}
+
+/* Only one large piece of work makes a commit outgrow an ordinary segment. */
+static bool
+fills_segment(struct store *store, size_t bytes)
+{
+	size_t segment = store->options.journal.segment_bytes;
+
+	return (journal_staged(store->writer) + (bytes > segment / 2 ? 0 : bytes) + slack(store) >
+	    segment);
+}
+
+static bool
+has_room(struct store *store, size_t bytes)
+{
+	size_t staged = bytes > store_commit_max(store) ? 0 : bytes;
+
+	if (journal_room(store->writer) < staged + slack(store) || fills_segment(store, bytes) ||
+	    is_behind(store) || (store->subjects->over && store_is_dirty(store)))
+		return (false);
+	if (journal_free_segments(store->journal) <
+	    RESERVE_SEGMENTS + segments_needed(store, staged))
+		return (false);
+	if (bytes > store->options.large_bytes && large_waits(store, bytes))
+		return (false);
+	return (bytes + slack(store) <= store->options.journal.segment_bytes / 2 ||
+	    folders_are_made(store));
+}
+
+bool
+store_has_room(struct store *store, size_t bytes)
+{
+	/* A failed journal refuses every change at once: there is nothing to wait for. */
+	if (journal_error(store->journal, NULL))
+		return (true);
+	if (!has_room(store, bytes))
+		return (false);
+	store->commit->room_promised = true;
+	return (true);
+}
+
+enum store_result
+store_slice_step(struct store *store, unsigned *steps, struct err *err)
+{
+	if (++*steps <= SLICE_REMOVALS_LEAST)
+		return (STORE_OK);
+	if (!steps_spent() &&
+	    (*steps <= SLICE_REMOVALS_ROOM || (*steps <= SLICE_STEPS && has_room(store, 0))))
+		return (STORE_OK);
+	err_set(err, "more is left to remove");
+	return (STORE_BUSY);
+}

@@ -1,0 +1,229 @@
+#include "config.h"
+
+#include <errno.h>
+#include <string.h>
+
+#include "natsd-js/store/block/block.h"
+#include "natsd-js/store/commit/commit.h"
+
+#define AMPLE_BYTES (UINT64_C(1) << 30)
+#define RESERVE_DELAY_MS 10000 /* writing it would slow down the first commits of a new store */
+#define REVIEW_MS 10000
+#define RESERVE_LAST (1u << 20)		/* bytes of it that only removals get */
+#define SMALL_VOLUME (UINT64_C(2) << 30) /* a quarter of it holds the default journal, reserve and cache */
+#define SMALL_SEGMENT (4u << 20)	/* the least that has STORE_SLACK_BYTES */
+#define SMALL_SEGMENTS 8u
+#define SHARE 8u /* of what is free, at most */
+#define MARGIN_SEGMENTS 2u /* that the journal may still make */
+#define SPACE_SEGMENTS 2u  /* with fewer free ones it needs the reserve */
+
+static uint64_t
+least(uint64_t a, uint64_t b)
+{
+	return (a < b ? a : b);
+}
+
+static uint64_t
+clamp(uint64_t n, uint64_t low, uint64_t high)
+{
+	return (least(n > low ? n : low, high));
+}
+
+void
+store_options_fit(struct store_options *o, uint64_t bytes)
+{
+	if (bytes >= SMALL_VOLUME)
+		return;
+	o->journal.segment_bytes = (uint32_t)least(o->journal.segment_bytes, SMALL_SEGMENT);
+	o->journal.segments = (uint32_t)clamp(bytes / 16 / SMALL_SEGMENT, SMALL_SEGMENTS, o->journal.segments);
+	o->write_cache = clamp(bytes / 64, 1u << 20, o->write_cache);
+	o->block_bytes = (uint32_t)clamp(bytes / 128, 1u << 20, o->block_bytes);
+	o->reserve = clamp(bytes / 32, 1u << 20, o->reserve);
+}
+
+/* A store that was opened on a full disk gets its reserve when there is room. */
+static void
+reserve_limit(struct store *store, uint64_t free_bytes)
+{
+	const struct store_options *o = &store->options;
+	struct space *x = &store->commit->space;
+
+	x->most = clamp((free_bytes + x->held) / SHARE, x->most,
+	    least(o->reserve, (uint64_t)o->journal.segments * o->journal.segment_bytes / 2));
+	x->size = clamp(SPACE_RESERVE_SMALL, x->size, x->most);
+}
+
+void
+space_open(struct store *store)
+{
+	struct space *x = &store->commit->space;
+	uint64_t free_bytes;
+	int handle;
+
+	x->reserve_at = mono_add_ms(mono_now(), RESERVE_DELAY_MS);
+	x->review_at = mono_add_ms(mono_now(), REVIEW_MS);
+	if (store->options.reserve == 0 || store->options.read_only ||
+	    disk_space(store->disk, store->top, &free_bytes) != 0)
+		return;
+	handle = disk_open(store->disk, store->top, SPACE_RESERVE_FILE, DISK_READ);
+	if (handle >= 0 && disk_size(store->disk, handle, &x->held) != 0)
+		x->held = 0;
+	disk_close(store->disk, handle);
+	x->size = x->held;
+	x->most = 1; /* space is watched */
+	reserve_limit(store, free_bytes);
+}
+
+static uint64_t
+all_waits(const struct store *store)
+{
+	uint64_t waits = 0;
+
+	for (unsigned i = 0; i < store->shared->count; i++)
+		waits += atomic_load(&store->shared->waits[i]);
+	return (waits);
+}
+
+/* Below this no message is taken. */
+static uint64_t
+margin(const struct store *store)
+{
+	return (all_waits(store) + least((uint64_t)MARGIN_SEGMENTS * store->options.journal.segment_bytes,
+	    store->commit->space.most));
+}
+
+bool
+space_allows(const struct store *store, uint64_t bytes)
+{
+	uint64_t space;
+
+	return (disk_space(store->disk, store->top, &space) != 0 || space >= store->blocks->tail_bytes + 2 * bytes);
+}
+
+/* Journal and reserve follow the traffic.  The reserve halves, so that a pause does not cost all of it. */
+static void
+review(struct store *store, struct mono now)
+{
+	struct space *x = &store->commit->space;
+
+	x->review_at = mono_add_ms(now, REVIEW_MS);
+	journal_trim(store->journal);
+	x->size = clamp(x->peak > SPACE_RESERVE_SMALL / 2 && !x->full ? x->most : x->size / 2,
+	    SPACE_RESERVE_SMALL, x->most);
+	x->peak = 0;
+}
+
+static bool
+is_no_space(const struct err *err)
+{
+	return (err->sys == ENOSPC || err->sys == EDQUOT);
+}
+
+/* A removal waits to be committed, or for the checkpoint that deletes its files. */
+static bool
+needs_all_of_reserve(const struct store *store)
+{
+	return (store->shared->owners[0]->commit->space.wanted_all || journal_error(store->journal, NULL) ||
+	    journal_free_segments(store->journal) < SPACE_SEGMENTS);
+}
+
+uint64_t
+space_job_bytes(const struct store *store, enum space_job what)
+{
+	if (what != SPACE_GIVE_UP)
+		return (store->commit->space.size);
+	if (store->commit->space.most < SPACE_RESERVE_SMALL || needs_all_of_reserve(store))
+		return (0);
+	return (least(store->commit->space.held, RESERVE_LAST));
+}
+
+enum space_job
+space_turn(struct store *store, struct mono now)
+{
+	struct space *x = &store->commit->space;
+	uint64_t space, need;
+	struct err err;
+
+	atomic_store(&store->shared->waits[store->number],
+	    store->blocks->tail_bytes + store->commit->loose_bytes + store->blocks->large_bytes);
+	if (store->number == 0 && mono_diff_ns(now, x->review_at) >= 0)
+		review(store, now);
+	if (x->most == 0 || mono_diff_ns(now, x->look_at) < 0)
+		return (SPACE_NOTHING);
+	x->peak = clamp(all_waits(store), x->peak, UINT64_MAX);
+	x->look_at = mono_add_ms(now, SPACE_MS);
+	if (disk_space(store->disk, store->top, &space) != 0)
+		return (SPACE_NOTHING);
+	reserve_limit(store, space);
+	need = margin(store);
+	/* Once it was full there has to be room for the reserve, too. */
+	x->full = space < need + (x->full && x->held < least(x->size, SPACE_RESERVE_SMALL) ? x->size : 0);
+	x->wanted |= journal_error(store->journal, &err) && is_no_space(&err);
+	if (journal_free_segments(store->journal) < SPACE_SEGMENTS) {
+		x->wanted |= x->full;
+		journal_want_mark(store->journal); /* it tries to make one */
+	}
+	if (x->wanted && x->held > space_job_bytes(store, SPACE_GIVE_UP))
+		return (SPACE_GIVE_UP);
+	x->wanted = x->wanted_all = false;
+	if (space > AMPLE_BYTES && mono_diff_ns(now, x->reserve_at) < 0)
+		return (SPACE_NOTHING);
+	if (x->held > x->size)
+		return (SPACE_SHRINK);
+	/* A larger one must not be what makes the store full. */
+	need += x->size > SPACE_RESERVE_SMALL ? 2 * x->size : x->size;
+	return (x->held <= x->size / 2 && x->size > 1 && space >= need ? SPACE_RESERVE : SPACE_NOTHING);
+}
+
+bool
+store_has_files_to_delete(const struct store *store)
+{
+	for (const struct stream *s = store->dirty; s != NULL; s = s->next_dirty)
+		if (s->blocks->gone_count > 0)
+			return (true);
+	return (store->dead != NULL);
+}
+
+void
+space_failed(struct store *store, const struct err *err)
+{
+	if (!is_no_space(err))
+		return;
+	if (store_has_files_to_delete(store))
+		store->shared->owners[0]->commit->space.wanted_all = true;
+	store->shared->owners[0]->commit->space.wanted = true;
+	store->commit->space.look_at = (struct mono){ .ns = 0 };
+}
+
+void
+space_landed(struct store *store, enum space_job what, uint64_t bytes, bool failed)
+{
+	struct space *x = &store->commit->space;
+
+	if (!failed)
+		x->held = bytes;
+	else if (what == SPACE_SHRINK)
+		x->held = x->size; /* the next opening tries again */
+	if (what != SPACE_GIVE_UP)
+		return;
+	x->size = least(x->size, SPACE_RESERVE_SMALL);
+	x->wanted = false;
+	x->full |= !failed;
+	store->cut_wanted = true;
+}
+
+bool
+space_is_full(const struct store *store, struct err *err)
+{
+	bool full = store->shared->owners[0]->commit->space.full;
+
+	if (full)
+		err_set(err, "the disk is full");
+	return (full);
+}
+
+bool
+store_is_full(const struct store *store)
+{
+	return (space_is_full(store, NULL));
+}

@@ -1,0 +1,59 @@
+/*
+ * space - a full disk takes no messages, but removals, acknowledgements and state.
+ *
+ * SPACE_MS apart it is looked how much may still be written.  When that is little more than what waits for
+ * its files, the store is full: messages are refused (STORE_FULL), everything else goes on.  The file
+ * natsd/reserve holds zeros, and with them space that nobody else can take: when a write fails for want
+ * of space it is given up, and what waits is written after all.  When there is space again the store is not
+ * full any more, at the same look, and the reserve is made again.
+ *
+ * The first owner looks, and has the reserve; the others say what waits for their files.
+ *
+ * The reserve is at most as large as the options say, half of the journal, and an eighth of what is free.
+ * It has that size only while much waits for its files, and SPACE_RESERVE_SMALL otherwise.  Its last part
+ * is given up only for removals, which free more than they take.  A store that is never synced has none.
+ */
+#ifndef NATSD_JS_STORE_COMMIT_SPACE_H
+#define NATSD_JS_STORE_COMMIT_SPACE_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "common/base/err.h"
+#include "common/base/mono.h"
+
+struct store;
+
+#define SPACE_RESERVE_FILE "reserve"
+#define SPACE_MS 50
+#define SPACE_RESERVE_SMALL (4u << 20)
+
+enum space_job { SPACE_NOTHING, SPACE_GIVE_UP, SPACE_RESERVE, SPACE_SHRINK };
+
+struct space {
+	struct mono look_at;
+	struct mono reserve_at; /* with ample space, the reserve is not made before */
+	_Atomic bool full;   /* whatever owner asks */
+	_Atomic bool wanted; /* a write of one of them failed for want of space */
+	_Atomic bool wanted_all; /* and that owner has files to delete */
+	uint64_t held;	     /* bytes of the reserve */
+	uint64_t size;	     /* that it should have */
+	uint64_t most;	     /* that it may have */
+	uint64_t peak;	     /* of the bytes that waited for their files, since the last review */
+	struct mono review_at;
+};
+
+/* space_open - after the folders.  space_turn - what the thread of the jobs is to do about it.
+ * space_job_bytes - the size of the reserve afterwards.
+ * space_allows - so many more bytes can be written beside those that wait.
+ * space_landed - that is done.  space_failed - a write did not succeed. */
+void space_open(struct store *);
+enum space_job space_turn(struct store *, struct mono now);
+uint64_t space_job_bytes(const struct store *, enum space_job);
+bool space_allows(const struct store *, uint64_t bytes);
+void space_landed(struct store *, enum space_job, uint64_t bytes, bool failed);
+void space_failed(struct store *, const struct err *);
+bool store_has_files_to_delete(const struct store *); /* with the next checkpoint */
+bool space_is_full(const struct store *, struct err *);
+
+#endif

@@ -1,0 +1,222 @@
+/*
+ * The owner of streams: its reports, and how streams and owners are found.
+ */
+#include "config.h"
+
+#include <errno.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/random.h>
+#include <xxhash.h>
+
+#include "natsd-js/store/core/stream.h"
+
+void
+store_report(struct store *store, bool damage, const char *fmt, ...)
+{
+	char text[256];
+	va_list ap;
+
+	if (store->options.report == NULL)
+		return;
+	va_start(ap, fmt);
+	vsnprintf(text, sizeof(text), fmt, ap);
+	va_end(ap);
+	store->options.report(store->options.arg, damage, text);
+}
+
+void
+store_report_fault(struct store *store, const char *what, const char *why)
+{
+	char text[512];
+
+	if (store->options.fault == NULL)
+		return;
+	snprintf(text, sizeof(text), "%.200s cannot be written: %.250s", what, why);
+	store->options.fault(store->options.arg, text);
+}
+
+enum store_result
+store_no_memory(struct err *err)
+{
+	err_set(err, "out of memory");
+	return (STORE_ERROR);
+}
+
+enum store_result
+store_unfinished(struct err *err)
+{
+	err_set(err, "more is left to do");
+	return (STORE_BUSY);
+}
+
+const struct doorbell *
+store_bell(const struct store *store)
+{
+	return (store->options.done.ring >= 0 ? &store->options.done : &store->bell);
+}
+
+uint64_t
+store_cut_soon(struct store *store)
+{
+	store->cut_wanted = true;
+	return (store->cuts_begun + 1); /* one on its way does not have it */
+}
+
+/* A file of that name that is new to us was left by a checkpoint that was not finished. */
+int
+store_file_open(struct disk *disk, int folder, const char *name, enum disk_open how, struct err *err)
+{
+	bool is_new = how != DISK_WRITE;
+	int handle = is_new ? disk_open(disk, folder, name, how) : -1;
+
+	if (handle < 0 && (!is_new || errno == EEXIST))
+		handle = disk_open(disk, folder, name, DISK_WRITE);
+	if (handle < 0)
+		return (err_sys(err, "open %s", name));
+	if (is_new && disk_truncate(disk, handle, 0) != 0) {
+		err_sys(err, "empty %s", name);
+		disk_close(disk, handle);
+		return (-1);
+	}
+	return (handle);
+}
+
+/* ---- its streams ---- */
+
+static struct stream **
+uid_bucket(struct store *store, uint64_t uid)
+{
+	return (&store->by_uid[uid % STORE_BUCKETS]);
+}
+
+static struct stream **
+name_bucket(struct store *store, struct str account, struct str name)
+{
+	return (&store->by_name[(keyed_hash(account) * 31 + keyed_hash(name)) % STORE_BUCKETS]);
+}
+
+struct stream *
+store_by_uid(struct store *store, uint64_t uid)
+{
+	struct stream *s = *uid_bucket(store, uid);
+
+	while (s != NULL && s->uid != uid)
+		s = s->next_uid;
+	return (s);
+}
+
+struct stream *
+store_by_name(struct store *store, struct str account, struct str name)
+{
+	struct stream *s = *name_bucket(store, account, name);
+
+	while (s != NULL && (s->hidden || !(str_eq(s->name, name) && str_eq(s->account, account))))
+		s = s->next_name;
+	return (s);
+}
+
+void
+store_link(struct store *store, struct stream *s)
+{
+	struct stream **bucket = uid_bucket(store, s->uid);
+
+	s->next_uid = *bucket;
+	*bucket = s;
+	bucket = name_bucket(store, s->account, s->name);
+	s->next_name = *bucket;
+	*bucket = s;
+	s->next_all = store->all;
+	if (store->all != NULL)
+		store->all->prev_all = s;
+	store->all = s;
+	store->stream_count++;
+}
+
+void
+store_unlink(struct store *store, struct stream *s)
+{
+	struct stream **at;
+
+	for (at = uid_bucket(store, s->uid); *at != s; at = &(*at)->next_uid)
+		;
+	*at = s->next_uid;
+	for (at = name_bucket(store, s->account, s->name); *at != s; at = &(*at)->next_name)
+		;
+	*at = s->next_name;
+	if (s->prev_all != NULL)
+		s->prev_all->next_all = s->next_all;
+	else
+		store->all = s->next_all;
+	if (s->next_all != NULL)
+		s->next_all->prev_all = s->prev_all;
+	store->stream_count--;
+	if (!s->dirty)
+		return;
+	*s->prev_dirty = s->next_dirty;
+	if (s->next_dirty != NULL)
+		s->next_dirty->prev_dirty = s->prev_dirty;
+}
+
+int
+store_dead_add(struct store *store, uint64_t uid, bool named)
+{
+	struct dead_stream *d = malloc(sizeof(*d));
+
+	if (d == NULL)
+		return (-1);
+	*d = (struct dead_stream){ .uid = uid, .next = store->dead, .named = named };
+	store->dead = d;
+	return (0);
+}
+
+uint64_t
+store_uid_make(struct store *store)
+{
+	uint64_t uid = 0;
+
+	while (uid == 0 || store_by_uid(store, uid) != NULL)
+		if (getrandom(&uid, sizeof(uid), 0) != sizeof(uid))
+			uid = 0;
+	return (uid);
+}
+
+/* ---- several owners ---- */
+
+uint64_t
+store_name_hash(struct str account, struct str name)
+{
+	return (XXH3_64bits_withSeed(name.p, name.n, XXH3_64bits(account.p, account.n)));
+}
+
+/* Other bits than those that choose a bucket among the streams of one owner. */
+struct store *
+owner_of_name(const struct store_shared *shared, struct str account, struct str name)
+{
+	return (shared->owners[(store_name_hash(account, name) >> 32) % shared->count]);
+}
+
+struct store *
+store_owner(struct store *store, struct str account, struct str name)
+{
+	return (owner_of_name(store->shared, account, name));
+}
+
+struct store *
+store_owner_at(struct store *store, unsigned i)
+{
+	return (i < store->shared->count ? store->shared->owners[i] : NULL);
+}
+
+void
+store_divide(struct store *store, size_t reserved)
+{
+	journal_divide(store->journal, reserved);
+}
+
+void
+store_unite(struct store *store)
+{
+	journal_unite(store->journal);
+}

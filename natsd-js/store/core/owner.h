@@ -1,0 +1,177 @@
+/*
+ * owner - `struct store`: one thread's streams, and the handles that every layer uses.
+ *
+ * Each layer above keeps its own state behind one pointer here, and defines that state in its own header.
+ * Everything belongs to the owner's thread, except struct store_shared and the jobs of a checkpoint.
+ */
+#ifndef NATSD_JS_STORE_CORE_OWNER_H
+#define NATSD_JS_STORE_CORE_OWNER_H
+
+#include <pthread.h>
+#include <stdatomic.h>
+
+#include "common/base/buf.h"
+#include "common/base/clock_guard.h"
+#include "common/base/cursor.h"
+#include "common/base/keyed_hash.h"
+#include "common/base/steps.h"
+#include "natsd-js/store/base/discard.h"
+#include "natsd-js/store/store.h"
+
+#define STORE_BUCKETS 4096u
+
+enum store_journal { /* types of the journal's records */
+	STORE_J_MESSAGE = 1,
+	STORE_J_REMOVE,
+	STORE_J_ADVANCE,
+	STORE_J_MARK,
+	STORE_J_SMALL,
+	STORE_J_CREATE,
+	STORE_J_DELETE,
+	STORE_J_CUT,
+	STORE_J_ERASE,
+	STORE_J_LARGE,
+	STORE_J_FAILED,
+	STORE_J_RESTORE = 20,
+	STORE_J_SHOW,
+	STORE_J_ID,
+};
+
+struct dead_stream { /* a deleted stream whose folder is still there */
+	uint64_t uid;
+	struct dead_stream *next;
+	bool named; /* the catalogue on the disk says so */
+	bool kept;  /* it counts among kept_streams until that catalogue is durable */
+};
+
+#define STORE_KEYS 32u
+struct store_coding { /* what `keys` says */
+	uint64_t ids[STORE_KEYS]; /* of keys that may have sealed files, 0: files may be compressed */
+	unsigned count;
+	enum cipher last; /* of the life before */
+	bool packs;   /* files may be coded */
+	bool changed; /* what is written from now on is coded in another way */
+};
+
+struct catalogue_part { /* the entries of one owner, encoded */
+	struct buf entries;
+	uint32_t count;
+};
+
+/*
+ * What the owners of one directory share.  Their threads meet nowhere else: the journal has a writer for
+ * each, and a stream belongs to the owner that follows from its name.  The first owner has opened the
+ * directory; the others keep copies of its handles.
+ */
+struct store_shared {
+	struct store *owners[STORE_OWNERS_MAX];
+	unsigned count;
+	struct disk *disk; /* of all of them */
+	struct coding_keys keys;
+	pthread_mutex_t lock; /* of coding, and of files that the threads of the jobs share */
+	struct store_coding coding;
+	struct catalogue_part catalogue[STORE_OWNERS_MAX]; /* as each of them has said it last */
+	_Atomic uint64_t waits[STORE_OWNERS_MAX]; /* bytes of each that go to files (space.h) */
+	/* keep.h */
+	_Atomic uint32_t stuck, kept_streams; /* streams that are; of which something is kept */
+	_Atomic bool kept;		      /* there are files of it */
+	_Atomic uint64_t kept_bytes;
+};
+
+enum checkpoint_phase {
+	CHECKPOINT_IDLE,
+	CHECKPOINT_COMMITTING, /* the cut is made; its last commit is in flight */
+	CHECKPOINT_SYNCING,    /* that commit is done; with a sync interval it is not durable yet */
+	CHECKPOINT_WRITING,    /* the jobs run */
+	CHECKPOINT_ASIDE,      /* no checkpoint, but its thread probes streams or changes the reserve */
+};
+
+struct store {
+	struct store_shared *shared;
+	unsigned number; /* among the owners */
+	struct store_options options;
+	char *index_path;     /* of an owner but the first */
+	struct doorbell bell; /* ours, when there is a thread and the owner has none */
+	struct disk *disk;    /* codes files, over `below` */
+	struct disk *below;   /* the caller's: for the journal, which codes by itself, and the lock */
+	int top, streams_dir, journal_dir, lock;
+	uint64_t id;
+	struct journal *journal;
+	struct journal_writer *writer;
+	bool replaying;
+
+	struct stream *by_uid[STORE_BUCKETS], *by_name[STORE_BUCKETS], *all;
+	uint32_t stream_count;
+	struct stream *dirty; /* those with changes that only the journal has */
+	struct dead_stream *dead;
+	bool catalogue_dirty;
+
+	/* Any layer may ask for a checkpoint, and see how far it is. */
+	enum checkpoint_phase phase;
+	bool cut_wanted;
+	bool cut_failed; /* the running one, or the last */
+	uint64_t cuts_begun;
+
+	struct buf scratch;
+	struct discarded *discarded; /* memory that is still to be freed */
+	struct clock_guard clock;    /* of the times that the caller passes */
+
+	struct block_cache *blocks;
+	struct subject_cache *subjects;
+	struct store_find *find;
+	struct store_commit *commit;
+	struct store_ids *ids;
+	struct store_expiry *expiry;
+	struct store_reclaim *reclaim;
+	struct checkpoint *checkpoint;
+	struct recovery *recovery;
+};
+
+/* checkpoint_runs - the thread of the jobs is taken.  checkpoint_writes - it has its jobs. */
+static inline bool
+checkpoint_runs(const struct store *store)
+{
+	return (store->phase != CHECKPOINT_IDLE);
+}
+
+static inline bool
+checkpoint_writes(const struct store *store)
+{
+	return (store->phase == CHECKPOINT_WRITING || store->phase == CHECKPOINT_ASIDE);
+}
+
+/* store_report - a line for the log.  store_report_fault - `what` has begun to fail. */
+void store_report(struct store *, bool damage, const char *fmt, ...) __attribute__((format(printf, 3, 4)));
+void store_report_fault(struct store *, const char *what, const char *why);
+enum store_result store_no_memory(struct err *);
+
+/* slice_is_over - for a call that began when steps_taken() was `began`; each gets a few dozen steps.
+ * store_unfinished - STORE_BUSY, with that reason. */
+#define SLICE_LEAST 64u
+static inline bool
+slice_is_over(uint64_t began)
+{
+	return (steps_spent() && steps_taken() - began >= SLICE_LEAST);
+}
+
+enum store_result store_unfinished(struct err *);
+
+/* store_file_open - to be written; DISK_CREATE, DISK_CREATE_PACKED: empty, whatever it held.  A handle; -1. */
+int store_file_open(struct disk *, int folder, const char *name, enum disk_open, struct err *);
+
+/*
+ * store_by_uid, store_by_name - NULL: none.  The latter skips hidden streams.  Neither reads an unread one.
+ * store_link, store_unlink - the stream is known from now on, or no longer.
+ * store_dead_add - the folder of a deleted stream is to be removed; -1: no memory.
+ */
+struct stream *store_by_uid(struct store *, uint64_t uid);
+struct stream *store_by_name(struct store *, struct str account, struct str name);
+void store_link(struct store *, struct stream *);
+void store_unlink(struct store *, struct stream *);
+int store_dead_add(struct store *, uint64_t uid, bool named);
+uint64_t store_uid_make(struct store *); /* one that was never used */
+
+struct store *owner_of_name(const struct store_shared *, struct str account, struct str name);
+uint64_t store_name_hash(struct str account, struct str name);
+
+#endif

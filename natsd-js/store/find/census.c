@@ -1,0 +1,110 @@
+#include "config.h"
+
+#include <string.h>
+
+#include "natsd-js/store/find/census.h"
+#include "natsd-js/store/find/find.h"
+
+#define ROW_STEPS 2u
+#define FREED_CHUNKS 4u /* of the arena, at once */
+#define CHUNK_STEPS UINT64_C(2)
+
+struct name { /* behind its row */
+	uint16_t len;
+	char text[];
+};
+
+static struct str
+name_text(const void *name)
+{
+	const struct name *n = name;
+
+	return ((struct str){ .p = n->text, .n = n->len });
+}
+
+struct str
+census_text(const void *row, size_t row_bytes)
+{
+	return (name_text((const char *)row + row_bytes));
+}
+
+static bool
+add(struct census *c, uint32_t hash, struct str subject, const struct sum *sum)
+{
+	char *row = arena_get(&c->memory, c->kind->row_bytes + sizeof(struct name) + subject.n);
+	struct name *n = row == NULL ? NULL : (void *)(row + c->kind->row_bytes);
+
+	steps_take(ROW_STEPS);
+	if (n == NULL || table_add(&c->rows, hash, n) != 0) {
+		c->failed = true;
+		return (false);
+	}
+	c->stream->store->find->census_rows++;
+	n->len = (uint16_t)subject.n;
+	memcpy(n->text, subject.p, subject.n);
+	return (c->kind->add(c->arg, row, name_text(n), sum) && !c->failed);
+}
+
+static bool
+visit(void *arg, struct str subject, const struct sum *sum)
+{
+	struct census *c = arg;
+	uint32_t hash = (uint32_t)keyed_hash(subject);
+
+	return (table_find(&c->rows, hash, subject, name_text) != NULL || add(c, hash, subject, sum));
+}
+
+void
+census_change(struct census *c, const struct change *change)
+{
+	struct str subject = subject_text(change->sum);
+	uint32_t hash = (uint32_t)keyed_hash(subject);
+	char *name = table_find(&c->rows, hash, subject, name_text);
+	struct sum sum = sum_of(change->sum);
+
+	if (name != NULL)
+		c->kind->update(c->arg, name - c->kind->row_bytes, change);
+	else if (sum.count > 0)
+		(void)add(c, hash, subject, &sum);
+}
+
+int
+census_begin(struct census *c, struct stream *s, const struct filter_tree *tree,
+    const struct census_kind *kind, void *arg)
+{
+	*c = (struct census){ .kind = kind, .arg = arg, .stream = s,
+		.walk = walk_new(s, tree, visit, c) };
+	return (c->walk == NULL ? -1 : 0);
+}
+
+enum store_result
+census_run(struct census *c, uint64_t until, struct err *err)
+{
+	enum store_result result = c->walk == NULL ? STORE_OK : walk_run(c->walk, until, err);
+
+	if (c->failed)
+		return (store_no_memory(err));
+	if (result == STORE_OK) {
+		walk_free(c->walk);
+		c->walk = NULL;
+	}
+	return (result);
+}
+
+static bool
+free_rows(void *memory)
+{
+	steps_take(FREED_CHUNKS * CHUNK_STEPS);
+	return (arena_free_some(memory, FREED_CHUNKS));
+}
+
+void
+census_end(struct census *c)
+{
+	if (c->stream == NULL)
+		return;
+	c->stream->store->find->census_rows -= c->rows.count;
+	walk_free(c->walk);
+	table_discard(&c->rows, false, &c->stream->store->discarded);
+	discard(&c->stream->store->discarded, free_rows, &c->memory, sizeof(c->memory));
+}

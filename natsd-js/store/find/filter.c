@@ -1,0 +1,254 @@
+/*
+ * Filters: making them, and telling them of the changes that concern them.
+ */
+#include "config.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "natsd-js/store/find/filter.h"
+
+#define COMPARED_MAX 4u /* subjects that are compared one by one */
+
+/* ---- matching ---- */
+
+static int
+tree_make(struct stream_filter *f)
+{
+	if (f->tree.root != NULL ||
+	    filter_tree_add_all(&f->tree, f->subjects, f->count, f, &f->in_tree) == 0)
+		return (0);
+	filter_tree_remove(&f->tree, &f->in_tree);
+	return (-1);
+}
+
+bool
+filter_matches(const struct stream_filter *f, struct str subject)
+{
+	if (f->count > COMPARED_MAX)
+		return (filter_tree_first(&f->tree, subject) != NULL);
+	steps_take(1);
+	for (unsigned i = 0; i < f->count; i++)
+		if (subject_matches(subject, f->subjects[i]))
+			return (true);
+	return (false);
+}
+
+static bool
+covers(const struct stream_filter *f, struct str pattern)
+{
+	steps_take(f->count / 4);
+	for (unsigned i = 0; i < f->count; i++)
+		if (subject_subset(pattern.n == 0 ? STR(">") : pattern, f->subjects[i]))
+			return (true);
+	return (false);
+}
+
+/* ---- what it remembers ---- */
+
+int
+filter_census(struct stream_filter *f, struct census *c, const struct census_kind *kind, void *arg)
+{
+	return (tree_make(f) != 0 ? -1 : census_begin(c, f->stream, &f->tree, kind, arg));
+}
+
+void *
+filter_rows(struct stream_filter *f, const struct census_kind *kind, size_t bytes)
+{
+	filter_rows_free(f);
+	f->rows = calloc(1, bytes);
+	if (f->rows != NULL && filter_census(f, f->rows, kind, f->rows) != 0)
+		filter_rows_free(f);
+	return (f->rows);
+}
+
+void
+filter_rows_free(struct stream_filter *f)
+{
+	if (f->rows != NULL)
+		census_end(f->rows);
+	free(f->rows);
+	f->rows = NULL;
+}
+
+static void
+count_watchers(struct stream_filter *f)
+{
+	struct stream *s = f->stream;
+	bool census = f->survey != NULL || f->rows != NULL;
+
+	s->find->append_watchers -= f->watches_appends;
+	s->find->removal_watchers -= f->watches_removals;
+	f->watches_appends = census || f->tally.running || f->next.quiet_from != 0;
+	f->watches_removals = census || f->tally.valid;
+	s->find->append_watchers += f->watches_appends;
+	s->find->removal_watchers += f->watches_removals;
+}
+
+static void
+forget(struct stream_filter *f)
+{
+	survey_free(f);
+	filter_rows_free(f);
+	list_clear(&f->list);
+	search_clear(&f->next);
+	search_clear(&f->tally.search);
+	f->tally = (struct tally){ .valid = false };
+	f->scanned = f->list_at = f->survey_cost = 0;
+	f->epoch = f->stream->epoch;
+	count_watchers(f);
+	filter_tree_remove(&f->stream->find->listing, &f->in_listing);
+}
+
+bool
+filter_is_all(struct stream_filter *f)
+{
+	const struct pattern *p = &f->stream->sums->pattern;
+
+	if (f->pattern_version == p->version)
+		return (f->all);
+	f->pattern_version = p->version;
+	if (covers(f, pattern_text(p)) != f->all) {
+		f->all = !f->all;
+		forget(f);
+	}
+	return (f->all);
+}
+
+bool
+filter_begin(struct stream_filter *f)
+{
+	bool valid = f->epoch == f->stream->epoch;
+
+	if (!valid)
+		forget(f);
+	f->began = steps_taken();
+	return (valid);
+}
+
+enum store_result
+filter_end(struct stream_filter *f, enum store_result result, struct err *err)
+{
+	struct filter_tree *listing = &f->stream->find->listing;
+
+	count_watchers(f);
+	if (!f->watches_appends && !f->watches_removals &&
+	    (f->list.state != LIST_MADE || f->literals)) {
+		if (f->in_listing != NULL)
+			filter_tree_remove(listing, &f->in_listing);
+	} else if (f->in_listing == NULL &&
+	    filter_tree_add_all(listing, f->subjects, f->count, f, &f->in_listing) != 0) {
+		forget(f);
+		return (result == STORE_BUSY ? store_no_memory(err) : result);
+	}
+	return (result == STORE_BUSY ? store_unfinished(err) : result);
+}
+
+/* ---- changes ---- */
+
+static bool
+tell(void *arg, void *item)
+{
+	const struct change *change = arg;
+	struct stream_filter *f = item;
+
+	/* Several of its subjects may match. */
+	if (f->change == f->stream->find->changes || f->epoch != f->stream->epoch)
+		return (true);
+	f->change = f->stream->find->changes;
+	if (change->appended && change->sum->count == 1 && f->list.state == LIST_MADE) {
+		list_add(&f->list, subject_text(change->sum));
+		/* It may be full of subjects that are gone. */
+		if (f->list.state == LIST_BROAD)
+			f->list.state = f->survey == NULL ? LIST_NONE : LIST_BROAD;
+	}
+	if (f->survey != NULL)
+		census_change(&f->survey->census, change);
+	if (f->rows != NULL)
+		census_change(f->rows, change);
+	search_change(&f->next, change);
+	if (f->tally.valid) {
+		tally_change(&f->tally, change);
+		count_watchers(f);
+	}
+	return (true);
+}
+
+static void
+tell_all(struct stream *s, struct change *change)
+{
+	struct steps_held held = steps_hold();
+
+	s->find->changes++;
+	(void)filter_tree_match(&s->find->listing, subject_text(change->sum), tell, change);
+	steps_release(held);
+}
+
+void
+filters_see_append(struct stream *s, const struct subject_sum *sum, uint64_t seq)
+{
+	tell_all(s, &(struct change){ .sum = sum, .seq = seq, .appended = true });
+}
+
+void
+filters_see_removal(struct stream *s, const struct subject_sum *sum, uint64_t seq)
+{
+	tell_all(s, &(struct change){ .sum = sum, .seq = seq });
+}
+
+/* ---- making ---- */
+
+static void
+copy_subjects(struct stream_filter *f, const struct str *subjects, unsigned n)
+{
+	char *text = (char *)(f->subjects + n);
+
+	f->count = n;
+	f->literals = true;
+	for (unsigned i = 0; i < n; i++) {
+		if (subjects[i].n > 0)
+			memcpy(text, subjects[i].p, subjects[i].n);
+		f->subjects[i] = (struct str){ .p = text, .n = subjects[i].n };
+		text += subjects[i].n;
+		f->literals &= !subject_has_wildcard(subjects[i]);
+	}
+	f->literal = f->count == 1 && f->literals;
+}
+
+struct stream_filter *
+stream_filter_new(struct stream *s, const struct str *subjects, unsigned n)
+{
+	const struct str everything = STR(">");
+	size_t bytes = sizeof(struct stream_filter);
+	struct stream_filter *f;
+
+	if (n == 0) {
+		subjects = &everything;
+		n = 1;
+	}
+	for (unsigned i = 0; i < n; i++)
+		bytes += sizeof(*subjects) + subjects[i].n;
+	f = calloc(1, bytes);
+	if (f == NULL)
+		return (NULL);
+	f->stream = s;
+	f->subjects = (struct str *)(f + 1);
+	f->epoch = s->epoch;
+	copy_subjects(f, subjects, n);
+	f->pattern_version = s->sums->pattern.version;
+	f->all = covers(f, pattern_text(&s->sums->pattern));
+	if (n <= COMPARED_MAX || tree_make(f) == 0)
+		return (f);
+	free(f);
+	return (NULL);
+}
+
+void
+stream_filter_free(struct stream_filter *f)
+{
+	if (f == NULL)
+		return;
+	forget(f);
+	filter_tree_remove(&f->tree, &f->in_tree);
+	free(f);
+}

@@ -1,0 +1,290 @@
+/*
+ * Looking up one subject or a time.  These calls are not sliced: each counts as one piece of work.
+ */
+#include "config.h"
+
+#include "natsd-js/store/find/filter.h"
+
+/* ---- by subject ---- */
+
+/* Only a hash was compared: does the message have the subject? */
+static bool
+is_of(struct block *b, uint32_t number, struct str subject)
+{
+	struct record r;
+	enum store_result result = block_read(b, b->first + number, &r, NULL);
+
+	/* One that cannot be read is for the caller to find out. */
+	return (result != STORE_OK || str_eq(r.subject, subject));
+}
+
+static uint32_t
+said_next(struct block *b, struct contents *c, struct str subject, uint32_t from)
+{
+	uint32_t count, at = contents_find(c, (uint32_t)subject_hash(subject), &count), n;
+
+	for (uint32_t i = contents_from(c, at, count, from); i < at + count; i++) {
+		n = contents_number(c, i);
+		if (n < block_numbers(b) && !block_dead(b, n) && is_of(b, n, subject))
+			return (n);
+	}
+	return (INDEX_NONE);
+}
+
+static uint32_t
+said_prev(struct block *b, struct contents *c, struct str subject, uint32_t upto)
+{
+	uint32_t count, at = contents_find(c, (uint32_t)subject_hash(subject), &count), n;
+
+	for (uint32_t i = contents_from(c, at, count, upto + 1); i > at; i--) {
+		n = contents_number(c, i - 1);
+		if (n <= upto && !block_dead(b, n) && is_of(b, n, subject))
+			return (n);
+	}
+	return (INDEX_NONE);
+}
+
+enum store_result
+subject_seek(struct block *b, struct str subject, uint32_t from, bool prev, uint32_t *number,
+    struct err *err)
+{
+	enum store_result result = block_know(b, err);
+	struct contents *c;
+
+	*number = INDEX_NONE;
+	steps_take(1);
+	if (result != STORE_OK)
+		return (result);
+	c = !b->searched ? block_contents(b) : NULL;
+	if (c != NULL) {
+		*number = prev ? said_prev(b, c, subject, from) : said_next(b, c, subject, from);
+		if (!c->bad)
+			return (STORE_OK);
+		(void)block_contents(b); /* it is given up */
+	}
+	return (block_hashes_seek(b, subject_tag(subject), from, prev, number, err));
+}
+
+/* The first sequence in from..upto with this subject in *seq; 0: none. */
+static enum store_result
+seek_next(struct stream *s, struct str subject, uint64_t from, uint64_t upto, uint64_t *seq,
+    struct err *err)
+{
+	*seq = 0;
+	for (uint32_t i = block_find_index(s, from); i < s->blocks->count; i++) {
+		struct block *b = s->blocks->list[i];
+		enum store_result result;
+		uint32_t n;
+
+		if (b->first > upto)
+			break;
+		if (b->live == 0)
+			continue;
+		result = subject_seek(b, subject, number_from(b, from), false, &n, err);
+		if (result != STORE_OK)
+			return (result);
+		if (n == INDEX_NONE)
+			continue;
+		*seq = b->first + n <= upto ? b->first + n : 0;
+		return (STORE_OK);
+	}
+	return (STORE_OK);
+}
+
+/* The last sequence in from..upto with this subject in *seq; 0: none. */
+static enum store_result
+seek_prev(struct stream *s, struct str subject, uint64_t from, uint64_t upto, uint64_t *seq,
+    struct err *err)
+{
+	*seq = 0;
+	for (uint32_t i = block_find_index(s, upto) + 1; i > 0; i--) {
+		struct block *b = i > s->blocks->count ? NULL : s->blocks->list[i - 1];
+		enum store_result result;
+		uint32_t n;
+
+		if (b == NULL || b->first > upto || b->live == 0)
+			continue;
+		if (b->last < from)
+			break;
+		result = subject_seek(b, subject, upto < b->last ? (uint32_t)(upto - b->first) :
+		    block_numbers(b) - 1, true, &n, err);
+		if (result != STORE_OK)
+			return (result);
+		if (n == INDEX_NONE)
+			continue;
+		*seq = b->first + n >= from ? b->first + n : 0;
+		return (STORE_OK);
+	}
+	return (STORE_OK);
+}
+
+enum store_result
+subject_prev(struct stream *s, struct str subject, uint64_t from, uint64_t upto, uint64_t *seq,
+    struct err *err)
+{
+	struct steps_held held = steps_hold();
+	enum store_result result = seek_prev(s, subject, from, upto, seq, err);
+
+	steps_release(held);
+	return (result);
+}
+
+enum store_result
+sum_settle(struct stream *s, struct str subject, struct sum *sum, struct err *err)
+{
+	enum store_result result = STORE_OK;
+	uint64_t seq;
+
+	if (sum->first_old) {
+		struct steps_held held = steps_hold();
+
+		result = seek_next(s, subject, sum->first, UINT64_MAX, &seq, err);
+		steps_release(held);
+		if (result != STORE_OK)
+			return (result);
+		sum->first = seq != 0 ? seq : sum->first;
+		sum->first_old = false;
+	}
+	if (sum->last_old) {
+		result = subject_prev(s, subject, sum->first, sum->last, &seq, err);
+		if (result != STORE_OK)
+			return (result);
+		sum->last = seq != 0 ? seq : sum->first;
+		sum->last_old = false;
+	}
+	return (STORE_OK);
+}
+
+enum store_result
+subject_settle(struct stream *s, struct subject_sum *at, struct err *err)
+{
+	struct sum sum = sum_of(at);
+	enum store_result result;
+
+	if (!at->first_old && !at->last_old)
+		return (STORE_OK);
+	result = sum_settle(s, subject_text(at), &sum, err);
+	if (result != STORE_OK)
+		return (result);
+	at->first = sum.first;
+	at->last = sum.last;
+	at->first_old = at->last_old = false;
+	/* The old bounds in the index stay valid, so readers need not pile up unwritten sums. */
+	if (!stream_sums_wait(s))
+		subjects_changed(&s->sums->subjects, at);
+	return (STORE_OK);
+}
+
+/* ---- the API ---- */
+
+/* What the sum says, or the truth when the sum is found wrong. */
+static enum store_result
+last_of(struct stream *s, struct str subject, uint64_t upto, uint64_t *seq, struct err *err)
+{
+	enum store_result result = stream_ready(s, err);
+	struct subject_sum *at;
+	struct sum sum;
+
+	*seq = 0;
+	if (result != STORE_OK || !stream_sum_look(s, subject, &sum))
+		return (result);
+	if (sum.last_old) { /* what is found out is kept */
+		at = stream_sum(s, subject);
+		result = at == NULL ? STORE_OK : subject_settle(s, at, err);
+		if (at == NULL || result != STORE_OK)
+			return (result);
+		sum.first = at->first;
+		sum.last = at->last;
+	}
+	if (sum.last <= upto)
+		*seq = sum.last;
+	else if (sum.first <= upto)
+		result = subject_prev(s, subject, sum.first, upto, seq, err);
+	return (result);
+}
+
+enum store_result
+stream_last(struct stream *s, struct str subject, uint64_t upto, struct store_message *m,
+    struct err *err)
+{
+	enum store_result result = STORE_OK;
+
+	for (unsigned i = 0; i < 2; i++) {
+		result = last_of(s, subject, upto, &m->seq, err);
+		if (result != STORE_OK)
+			return (result);
+		if (m->seq == 0)
+			return (STORE_NONE);
+		result = stream_load(s, m->seq, m, err);
+		if (result == STORE_DAMAGED || (result == STORE_OK && str_eq(m->subject, subject)))
+			return (result);
+		/* An index that leads elsewhere is made again. */
+		recount_request(s);
+	}
+	return (result == STORE_OK ? STORE_NONE : result);
+}
+
+/* The live message of the block in the middle of low..high, or one before it; INDEX_NONE. */
+static uint32_t
+middle(const struct block *b, uint32_t low, uint32_t high)
+{
+	uint32_t at = block_live_prev(b, low + (high - low) / 2);
+
+	return (at == INDEX_NONE || at < low ? INDEX_NONE : at);
+}
+
+/* Times of a stream never fall: the first number of the block that is not older. */
+static enum store_result
+within_at_time(struct block *b, int64_t time, uint32_t *number, struct err *err)
+{
+	uint32_t low = 0, high = block_numbers(b), at;
+	struct record r;
+
+	while (low < high) {
+		enum store_result result;
+
+		at = middle(b, low, high - 1);
+		if (at == INDEX_NONE) { /* the lower half is dead */
+			low = low + (high - 1 - low) / 2 + 1;
+			continue;
+		}
+		result = block_read(b, b->first + at, &r, err);
+		if (result == STORE_DAMAGED)
+			block_lost(b, b->first + at);
+		else if (result != STORE_OK)
+			return (result);
+		else if (r.time < time)
+			low = low + (high - 1 - low) / 2 + 1;
+		else
+			high = at;
+	}
+	*number = block_live_next(b, low);
+	return (STORE_OK);
+}
+
+enum store_result
+stream_at_time(struct stream *s, int64_t time, uint64_t *seq, struct err *err)
+{
+	*seq = s->last_seq + 1;
+	for (uint32_t i = 0; i < s->blocks->count; i++) {
+		struct block *b = s->blocks->list[i];
+		enum store_result result;
+		struct steps_held held;
+		uint32_t number;
+
+		if (b->live == 0 || b->last_time < time)
+			continue;
+		held = steps_hold();
+		result = block_know(b, err);
+		if (result == STORE_OK)
+			result = within_at_time(b, time, &number, err);
+		steps_release(held);
+		if (result != STORE_OK)
+			return (result);
+		if (number == INDEX_NONE)
+			continue;
+		*seq = b->first + number;
+		return (STORE_OK);
+	}
+	return (stream_ready(s, err));
+}

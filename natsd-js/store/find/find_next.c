@@ -1,0 +1,436 @@
+/*
+ * The next message that matches a filter.
+ *
+ * Without a list the messages are read one by one.  With one, only those are read whose subjects have a
+ * listed hash, as the contents of a full block or the hashes of the open one tell.
+ */
+#include "config.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "natsd-js/store/find/filter.h"
+
+#define WIDTH_PER_HASH 256u /* numbers of a block whose candidates are collected at once */
+#define WIDTH_LEAST 4096u
+#define WIDTH_MAX (1u << 18)
+#define HASHES_WORTH 1024u  /* messages, to spare whose reading the open block's hashes are loaded */
+#define HASHES_PER_STEP 16u
+
+enum store_result
+message_matches(struct stream_filter *f, struct block *b, uint32_t number, struct err *err)
+{
+	struct record r;
+	enum store_result result = block_read(b, b->first + number, &r, err);
+
+	/* The caller learns of the damage when it loads the message. */
+	if (result == STORE_DAMAGED)
+		return (STORE_OK);
+	return (result != STORE_OK || filter_matches(f, r.subject) ? result : STORE_NONE);
+}
+
+/* ---- candidates in a full block ---- */
+
+static uint32_t
+width_of(const struct list *l)
+{
+	uint32_t width = WIDTH_LEAST + l->count * WIDTH_PER_HASH;
+
+	return (width < WIDTH_MAX ? width : WIDTH_MAX);
+}
+
+static void
+collect_hash(struct candidates *k, struct contents *c, uint32_t hash)
+{
+	uint32_t count, at = contents_find(c, hash, &count), n;
+
+	for (uint32_t i = contents_from(c, at, count, k->low); i < at + count; i++) {
+		n = contents_number(c, i);
+		if (n < k->low || n > k->high) {
+			k->beyond = n > k->high && n < k->beyond ? n : k->beyond;
+			break;
+		}
+		k->bits[(n - k->low) / 64] |= UINT64_C(1) << (n - k->low) % 64;
+	}
+}
+
+/* false: the block's contents cannot tell.  The list's order is theirs, so few pages are read twice. */
+static bool
+collect(const struct list *l, struct candidates *k, struct block *b, uint32_t low, uint32_t high)
+{
+	struct contents *c = block_contents(b);
+	uint32_t words = (high - low) / 64 + 1;
+	struct steps_held held;
+
+	k->block = 0;
+	if (c == NULL)
+		return (false);
+	if (words > k->words) {
+		free(k->bits);
+		k->bits = reallocarray(NULL, words, sizeof(*k->bits));
+		k->words = k->bits == NULL ? 0 : words;
+	}
+	if (k->bits == NULL)
+		return (false);
+	memset(k->bits, 0, words * sizeof(*k->bits));
+	k->low = low;
+	k->high = high;
+	k->beyond = INDEX_NONE;
+	held = steps_hold();
+	for (uint32_t i = 0; i < l->size; i++)
+		if (l->slots[i] != 0)
+			collect_hash(k, c, l->slots[i]);
+	steps_release(held);
+	k->block = c->bad ? 0 : b->number;
+	return (!c->bad);
+}
+
+static bool
+has_collected(const struct candidates *k, const struct block *b, uint32_t number)
+{
+	return (k->block == b->number && number >= k->low && number <= k->high);
+}
+
+static uint32_t
+collected_next(const struct candidates *k, const struct block *b, uint32_t from)
+{
+	for (uint32_t i = from - k->low; i <= k->high - k->low; i++) {
+		uint64_t bits = k->bits[i / 64] >> i % 64;
+
+		i = bits == 0 ? i | 63 : i + (uint32_t)__builtin_ctzll(bits);
+		if (bits != 0 && !block_dead(b, k->low + i))
+			return (k->low + i);
+	}
+	return (INDEX_NONE);
+}
+
+static uint32_t
+collected_prev(const struct candidates *k, const struct block *b, uint32_t upto)
+{
+	for (uint32_t i = upto - k->low + 1; i-- > 0;) {
+		uint64_t bits = k->bits[i / 64] << (63 - i % 64);
+
+		i -= bits == 0 ? i % 64 : (uint32_t)__builtin_clzll(bits);
+		if (bits != 0 && !block_dead(b, k->low + i))
+			return (k->low + i);
+	}
+	return (INDEX_NONE);
+}
+
+/* ---- candidates in the open block ---- */
+
+static bool
+has_hashes(struct block *b, uint32_t numbers)
+{
+	if (numbers > HASHES_WORTH)
+		block_hashes_load(b);
+	return (b->hashed == HASHES_WHOLE);
+}
+
+static bool
+is_listed(const struct list *l, const struct block *b, uint32_t n)
+{
+	return (n < b->hashes_room && list_has(l, (uint32_t)b->hashes[n]) && !block_dead(b, n));
+}
+
+static uint32_t
+hashed_next(const struct list *l, const struct block *b, uint32_t from, uint32_t to)
+{
+	uint32_t n = from;
+
+	while (n <= to && !is_listed(l, b, n))
+		n++;
+	steps_take((n - from) / HASHES_PER_STEP);
+	return (n <= to ? n : INDEX_NONE);
+}
+
+static uint32_t
+hashed_prev(const struct list *l, const struct block *b, uint32_t from, uint32_t to)
+{
+	uint32_t n = to + 1;
+
+	while (n > from && !is_listed(l, b, n - 1))
+		n--;
+	steps_take((to + 1 - n) / HASHES_PER_STEP);
+	return (n > from ? n - 1 : INDEX_NONE);
+}
+
+/* ---- one step ---- */
+
+/* The first live number in from..*to that may match; INDEX_NONE: none up to *to, which may be lowered. */
+static uint32_t
+candidate_next(const struct list *l, struct candidates *k, struct block *b, uint32_t from,
+    uint32_t *to)
+{
+	uint32_t high = block_numbers(b) - 1, n;
+
+	if (l->state != LIST_MADE)
+		return (block_live_next(b, from));
+	high = high - from > width_of(l) ? from + width_of(l) : high;
+	if (!has_collected(k, b, from) && (*to - from < l->count || !collect(l, k, b, from, high)))
+		return (has_hashes(b, *to - from) ? hashed_next(l, b, from, *to) :
+		    block_live_next(b, from));
+	n = collected_next(k, b, from);
+	if (n == INDEX_NONE && k->beyond <= *to)
+		*to = k->beyond - 1;
+	return (n);
+}
+
+/* The same downwards; *from may be raised. */
+static uint32_t
+candidate_prev(const struct list *l, struct candidates *k, struct block *b, uint32_t *from,
+    uint32_t to)
+{
+	uint32_t low = to > WIDTH_MAX ? to - WIDTH_MAX : 0;
+
+	if (l->state != LIST_MADE)
+		return (block_live_prev(b, to));
+	if (!has_collected(k, b, to) && (to - *from < l->count || !collect(l, k, b, low, to)))
+		return (has_hashes(b, to - *from) ? hashed_prev(l, b, *from, to) :
+		    block_live_prev(b, to));
+	*from = *from > k->low ? *from : k->low;
+	return (collected_prev(k, b, to));
+}
+
+static enum store_result
+look_at(struct stream_filter *f, struct block *b, uint32_t number, struct err *err)
+{
+	uint64_t began = steps_taken();
+	enum store_result result = message_matches(f, b, number, err);
+
+	/* A list would have spared only the reading of those that do not match. */
+	f->scanned += result == STORE_NONE ? steps_taken() - began : 0;
+	return (result);
+}
+
+/* One subject is found in the block's own tables, which also compare it. */
+static bool
+is_sought(const struct stream_filter *f, const struct block *b)
+{
+	return (f->literal && (b->searched || b->contents_at != 0));
+}
+
+enum store_result
+search_step(struct stream_filter *f, struct candidates *k, uint64_t *at, uint64_t last,
+    struct err *err)
+{
+	struct stream *s = f->stream;
+	uint32_t i = block_find_index(s, *at), from, to, n = INDEX_NONE;
+	struct block *b = i < s->blocks->count && s->blocks->list[i]->first <= last ? s->blocks->list[i] : NULL;
+	enum store_result result;
+	bool sought;
+
+	if (b == NULL || b->live == 0) {
+		*at = (b == NULL || b->last > last ? last : b->last) + 1;
+		return (STORE_NONE);
+	}
+	from = number_from(b, *at);
+	to = number_upto(b, last);
+	sought = is_sought(f, b);
+	result = sought ? subject_seek(b, f->subjects[0], from, false, &n, err) : block_know(b, err);
+	if (result != STORE_OK)
+		return (STORE_ERROR);
+	if (!sought)
+		n = candidate_next(&f->list, k, b, from, &to);
+	if (n > to) {
+		steps_take(1);
+		*at = b->first + to + 1;
+		return (STORE_NONE);
+	}
+	result = sought ? STORE_OK : look_at(f, b, n, err);
+	*at = b->first + n + (result == STORE_NONE);
+	return (result);
+}
+
+enum store_result
+search_step_back(struct stream_filter *f, struct candidates *k, uint64_t *at, uint64_t first,
+    struct err *err)
+{
+	struct stream *s = f->stream;
+	uint32_t i = block_find_index(s, *at), from, n;
+	enum store_result result;
+	struct block *b;
+
+	i += i < s->blocks->count && s->blocks->list[i]->first <= *at;
+	b = i > 0 && s->blocks->list[i - 1]->last >= first ? s->blocks->list[i - 1] : NULL;
+	if (b == NULL || b->live == 0) {
+		*at = (b == NULL || b->first < first ? first : b->first) - 1;
+		return (STORE_NONE);
+	}
+	if (block_know(b, err) != STORE_OK)
+		return (STORE_ERROR);
+	from = number_from(b, first);
+	n = candidate_prev(&f->list, k, b, &from, number_upto(b, *at));
+	if (n == INDEX_NONE || n < from) {
+		steps_take(1);
+		*at = b->first + from - 1;
+		return (STORE_NONE);
+	}
+	result = look_at(f, b, n, err);
+	*at = b->first + n - (result == STORE_NONE);
+	return (result);
+}
+
+/* ---- from the sums of a few subjects ---- */
+
+/* The subject's next message from `from` on is not below the result; UINT64_MAX: it has none. */
+static uint64_t
+sum_next(const struct sum *sum, uint64_t from, bool *exact)
+{
+	*exact = !sum->first_old;
+	if (sum->last < from)
+		return (UINT64_MAX);
+	if (sum->first >= from)
+		return (sum->first);
+	/* Of two the other one is the last. */
+	*exact = !sum->last_old && (sum->last == from || (sum->count == 2 && !sum->first_old));
+	return (*exact ? sum->last : from);
+}
+
+/* A literal filter is asked again and again, so its sum is kept in memory. */
+static bool
+sum_get(struct stream_filter *f, struct str subject, struct sum *sum)
+{
+	const struct subject_sum *known;
+
+	if (!f->literal)
+		return (stream_sum_look(f->stream, subject, sum));
+	known = stream_sum(f->stream, subject);
+	if (known != NULL)
+		*sum = sum_of(known);
+	return (known != NULL);
+}
+
+/* Moves *at on as far as the sums allow; true: it matches. */
+static bool
+summed_next(struct stream_filter *f, uint64_t *at)
+{
+	struct rd in = rd_of(f->list.few.data, f->list.few.len);
+	uint64_t least = f->stream->last_seq + 1, next;
+	struct steps_held held = steps_hold();
+	bool found = false, exact;
+	struct sum sum;
+
+	for (uint32_t i = 0; i < (f->literal ? 1 : f->list.subjects) && least > *at; i++) {
+		if (!sum_get(f, f->literal ? f->subjects[0] : rd_str16(&in), &sum))
+			continue;
+		next = sum_next(&sum, *at, &exact);
+		found = next < least ? exact : found;
+		least = next < least ? next : least;
+		steps_take(1);
+	}
+	steps_release(held);
+	if (f->stream->sums->doubtful)
+		return (false);
+	*at = least;
+	return (found);
+}
+
+/* ---- the search ---- */
+
+/* What was appended while the search waited was looked at then. */
+static void
+skip_quiet(struct search *x, uint64_t end)
+{
+	if (x->quiet_from == 0 || x->at < x->quiet_from)
+		return;
+	if (x->at < x->quiet_to)
+		x->at = x->quiet_to < end ? x->quiet_to : end;
+	if (x->quiet_to != UINT64_MAX)
+		x->quiet_from = 0;
+}
+
+static enum store_result
+search_run(struct stream_filter *f, struct search *x, struct err *err)
+{
+	uint64_t last = f->stream->last_seq;
+	enum store_result result;
+	bool summed = false;
+
+	if (x->hit || (f->literal && summed_next(f, &x->at)))
+		return (STORE_OK);
+	for (skip_quiet(x, last + 1); x->at <= last; skip_quiet(x, last + 1)) {
+		if (list_try(f) != STORE_OK)
+			return (STORE_BUSY);
+		if (!summed && !f->literal && f->list.state == LIST_MADE &&
+		    f->list.subjects <= LIST_FEW) {
+			summed = true;
+			if (summed_next(f, &x->at))
+				return (STORE_OK);
+			continue;
+		}
+		result = search_step(f, &x->candidates, &x->at, last, err);
+		if (result != STORE_NONE)
+			return (result);
+		if (x->at <= last && slice_is_over(f->began))
+			return (STORE_BUSY);
+	}
+	return (STORE_NONE);
+}
+
+enum store_result
+search_next(struct stream_filter *f, struct search *x, uint64_t from, uint64_t *seq, struct err *err)
+{
+	enum store_result result;
+
+	if (from < x->low || from > x->at || x->at == 0) {
+		x->low = x->at = from == 0 ? 1 : from;
+		x->hit = false;
+	}
+	result = search_run(f, x, err);
+	*seq = result == STORE_OK ? x->at : 0;
+	if (result != STORE_BUSY) {
+		x->quiet_from = 0;
+	} else if (x->quiet_from == 0) {
+		x->quiet_from = f->stream->last_seq + 1;
+		x->quiet_to = UINT64_MAX;
+	}
+	return (result == STORE_NONE ? STORE_OK : result);
+}
+
+void
+search_change(struct search *x, const struct change *c)
+{
+	if (c->appended && x->quiet_from != 0 && x->quiet_to == UINT64_MAX)
+		x->quiet_to = c->seq;
+	x->hit &= c->appended || c->seq != x->at;
+}
+
+void
+search_clear(struct search *x)
+{
+	free(x->candidates.bits);
+	*x = (struct search){ .at = 0 };
+}
+
+enum store_result
+filter_next(struct stream_filter *f, uint64_t from, uint64_t *seq, struct err *err)
+{
+	const struct search *counted = &f->tally.search;
+
+	from = from == 0 ? 1 : from;
+	if (filter_is_all(f) || stream_is_offline(f->stream) || from > f->stream->last_seq)
+		return (stream_live_next(f->stream, from, seq, err));
+	(void)filter_begin(f);
+	/* A count has often found the first one. */
+	if (from >= counted->low && from < counted->at &&
+	    (from < f->next.low || f->next.at < counted->at)) {
+		f->next.low = from;
+		f->next.at = counted->at;
+	}
+	return (filter_end(f, search_next(f, &f->next, from, seq, err), err));
+}
+
+enum store_result
+stream_next(struct stream_filter *f, uint64_t seq, struct store_message *m, struct err *err)
+{
+	uint64_t found;
+	enum store_result result = filter_next(f, seq, &found, err);
+
+	if (result != STORE_OK)
+		return (result);
+	if (found == 0)
+		return (STORE_NONE);
+	m->seq = found; /* also when its bytes are damaged: the caller goes on behind it */
+	return (stream_load(f->stream, found, m, err));
+}

@@ -1,0 +1,326 @@
+#include "config.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "natsd-js/store/find/walk.h"
+#include "natsd-js/store/subject/stream_sums.h"
+
+#define PREFIX_MAX (3u * UINT16_MAX) /* of a subject, and a token of a filter behind it */
+#define MISSES_LEAST 8u /* keys of the index that cost as much as seeking past them */
+
+struct level { /* the subjects below one prefix */
+	size_t prefix_n;
+	bool all_subjects, all_groups; /* they are gone through, not looked up by the filters' tokens */
+	bool looks_up;
+	struct str token; /* that was looked up last */
+	struct sums_cursor cursor;
+};
+
+struct walk {
+	struct stream *stream;
+	const struct filter_tree *tree;
+	walk_visit *visit;
+	void *arg;
+	uint64_t epoch;
+	enum { WALK_NEW, WALK_MEMORY, WALK_INDEX, WALK_ENDED } phase;
+	struct prefix_cursor cursor;
+	struct buf prefix; /* of the deepest level; during a step perhaps with one more token */
+	size_t misses, misses_max; /* keys of the index in a row below that longer prefix */
+	/* during a call: */
+	uint64_t began, until;
+	bool stopped, failed;
+	unsigned depth;
+	struct level levels[PREFIX_TOKENS_MAX + 1];
+};
+
+static bool
+must_stop(const struct walk *w)
+{
+	return (w->stopped || w->failed || w->epoch != w->stream->epoch ||
+	    steps_taken() >= w->until || slice_is_over(w->began));
+}
+
+static bool
+matches(const struct walk *w, struct str subject)
+{
+	return (w->tree == NULL || filter_tree_first(w->tree, subject) != NULL);
+}
+
+static struct filter_follow
+follow(const struct walk *w, struct str after)
+{
+	if (w->tree == NULL)
+		return ((struct filter_follow){ .any_last = true, .any_inner = true });
+	return (filter_tree_follow(w->tree, buf_str(&w->prefix), after));
+}
+
+static void
+report(struct walk *w, struct str subject, const struct sum *sum)
+{
+	steps_take(1);
+	if (sum->count > 0 && !w->visit(w->arg, subject, sum))
+		w->stopped = true;
+}
+
+static bool
+prefix_extend(struct walk *w, size_t keep, struct str more)
+{
+	w->prefix.len = keep;
+	w->failed |= more.n > 0 && buf_add_str(&w->prefix, more) != 0;
+	return (!w->failed);
+}
+
+/* ---- levels ---- */
+
+/* The group's lists are shorter than the tokens that would be looked up in them. */
+static bool
+has_fewer(const struct prefix_group *g, size_t tokens)
+{
+	size_t n = 0;
+
+	for (const struct prefix_link *l = g->subjects; l != NULL && n < tokens; l = l->next)
+		n++;
+	for (const struct prefix_link *l = g->groups; l != NULL && n < tokens; l = l->next)
+		n++;
+	steps_take(n / 4);
+	return (n < tokens);
+}
+
+/* Descends to the prefix, if a subject below it can match.  g: its group, in memory. */
+static void
+enter(struct walk *w, const struct prefix_group *g)
+{
+	struct filter_follow next = follow(w, STR_NONE);
+	struct level *l = &w->levels[w->depth];
+	bool any = next.any_last || next.any_inner, all;
+
+	if (!any && next.literals == 0)
+		return;
+	all = w->depth == PREFIX_TOKENS_MAX ||
+	    (g == NULL ? any : next.literals > 1 && has_fewer(g, next.literals));
+	l->prefix_n = w->prefix.len;
+	l->all_subjects = all || next.any_last;
+	l->all_groups = all || next.any_inner;
+	l->looks_up = next.literals > 0 && !(l->all_subjects && l->all_groups);
+	l->token = STR_NONE;
+	l->cursor.n = 0;
+	l->cursor.ended = g != NULL || !all;
+	w->cursor.subject = g != NULL && l->all_subjects ? g->subjects : NULL;
+	w->cursor.groups[w->depth++] = g != NULL && l->all_groups ? g->groups : NULL;
+}
+
+static void
+enter_prefix(struct walk *w)
+{
+	const struct prefix_group *g = NULL;
+
+	if (w->phase == WALK_INDEX ||
+	    (g = prefixes_find(&w->stream->sums->subjects.prefixes, buf_str(&w->prefix))) != NULL)
+		enter(w, g);
+}
+
+static void
+look_up_subject(struct walk *w)
+{
+	struct str subject = buf_str(&w->prefix);
+	const struct subject_sum *known = subjects_find(&w->stream->sums->subjects, subject);
+	struct sum sum = { .count = 0 };
+
+	if ((known == NULL && w->phase == WALK_MEMORY) || !matches(w, subject))
+		return;
+	if (known != NULL)
+		sum = sum_of(known);
+	if (known != NULL || stream_sum_look(w->stream, subject, &sum))
+		report(w, subject, &sum);
+}
+
+/* The next token that the filters name at this level: as a subject, and as a prefix. */
+static void
+look_up(struct walk *w, struct level *l)
+{
+	l->token = follow(w, l->token).next;
+	l->looks_up = l->token.p != NULL;
+	if (!l->looks_up || !prefix_extend(w, l->prefix_n, l->token))
+		return;
+	if (!l->all_subjects)
+		look_up_subject(w);
+	if (!l->all_groups && prefix_extend(w, w->prefix.len, STR(".")))
+		enter_prefix(w);
+}
+
+/* ---- in memory ---- */
+
+static void
+next_subject(struct walk *w)
+{
+	const struct subject_sum *known = (const struct subject_sum *)w->cursor.subject;
+	struct sum sum = sum_of(known);
+
+	w->cursor.subject = known->link.next;
+	__builtin_prefetch(known->link.next);
+	if (matches(w, subject_text(known)))
+		report(w, subject_text(known), &sum);
+}
+
+static void
+next_group(struct walk *w)
+{
+	const struct prefix_group *g = (const struct prefix_group *)w->cursor.groups[w->depth - 1];
+
+	w->cursor.groups[w->depth - 1] = g->link.next;
+	steps_take(1);
+	if (prefix_extend(w, 0, prefix_text(g)))
+		enter(w, g);
+}
+
+/* ---- in the index ---- */
+
+/* Counts a key that does not match; true: the keys of its group are better sought than read. */
+static bool
+miss(struct walk *w, struct str subject)
+{
+	size_t n = w->levels[w->depth - 1].prefix_n;
+	const char *dot = subject.n > n ? memchr(subject.p + n, '.', subject.n - n) : NULL;
+	struct str group = { .p = subject.p, .n = dot == NULL ? 0 : (size_t)(dot - subject.p) + 1 };
+
+	if (dot == NULL || w->depth > PREFIX_TOKENS_MAX)
+		return (false);
+	if (!str_eq(group, buf_str(&w->prefix))) {
+		if (!prefix_extend(w, n, (struct str){ .p = subject.p + n, .n = group.n - n }))
+			return (false);
+		w->misses = 0;
+		w->misses_max = MISSES_LEAST;
+	}
+	if (++w->misses == MISSES_LEAST)
+		w->misses_max += 4 * follow(w, STR_NONE).literals;
+	return (w->misses == w->misses_max);
+}
+
+static bool
+see_key(void *arg, struct str subject, bool whole, const struct sum *stored)
+{
+	struct walk *w = arg;
+	const struct subject_sum *known;
+	struct store_message m;
+	struct sum sum;
+
+	/* Only its messages have the text of a long subject. */
+	if (!whole && stream_load(w->stream, stored->last, &m, NULL) != STORE_OK)
+		return (!must_stop(w));
+	if (!whole)
+		subject = m.subject;
+	if (!matches(w, subject))
+		return (!(whole && miss(w, subject)) && !must_stop(w));
+	known = subjects_find(&w->stream->sums->subjects, subject);
+	sum = known != NULL ? sum_of(known) : *stored;
+	report(w, subject, &sum);
+	return (!must_stop(w));
+}
+
+static enum store_result
+next_keys(struct walk *w, struct level *l, struct err *err)
+{
+	struct stream *s = w->stream;
+	enum store_result result;
+
+	w->misses = 0;
+	w->misses_max = MISSES_LEAST;
+	if (sums_each_from(s->store->subjects->index, s->uid, buf_str(&w->prefix), &l->cursor, see_key, w) !=
+	    SUMS_OK) {
+		s->store->subjects->damaged = true;
+		recount_request(s);
+		result = stream_sums_ready(s, err);
+		return (result == STORE_OK ? STORE_NONE : result);
+	}
+	if (w->misses == w->misses_max && !w->failed) {
+		sums_skip(s->store->subjects->index, s->uid, buf_str(&w->prefix), &l->cursor);
+		enter(w, NULL);
+	}
+	return (STORE_OK);
+}
+
+/* ---- the walk ---- */
+
+/* A subject that leaves the memory meanwhile is in the index by then, so the index comes second. */
+static void
+next_phase(struct walk *w)
+{
+	w->phase++;
+	if (w->phase == WALK_INDEX && !w->stream->sums->subjects.partial)
+		w->phase = WALK_ENDED;
+	w->prefix.len = 0;
+	if (w->phase != WALK_ENDED)
+		enter_prefix(w);
+}
+
+static enum store_result
+step(struct walk *w, struct err *err)
+{
+	struct level *l = &w->levels[w->depth - 1];
+
+	w->prefix.len = l->prefix_n;
+	if (w->cursor.subject != NULL)
+		next_subject(w);
+	else if (w->cursor.groups[w->depth - 1] != NULL)
+		next_group(w);
+	else if (!l->cursor.ended)
+		return (next_keys(w, l, err));
+	else if (l->looks_up)
+		look_up(w, l);
+	else
+		w->depth--;
+	return (STORE_OK);
+}
+
+enum store_result
+walk_run(struct walk *w, uint64_t until, struct err *err)
+{
+	enum store_result result = stream_sums_ready(w->stream, err);
+
+	if (w->phase == WALK_NEW)
+		w->epoch = w->stream->epoch;
+	w->began = steps_taken();
+	w->until = until;
+	w->stopped = false;
+	while (result == STORE_OK && w->phase != WALK_ENDED && !must_stop(w)) {
+		if (w->depth == 0)
+			next_phase(w);
+		else
+			result = step(w, err);
+	}
+	if (result != STORE_OK)
+		return (result);
+	if (w->failed)
+		return (store_no_memory(err));
+	if (w->epoch != w->stream->epoch)
+		return (STORE_NONE);
+	return (w->phase == WALK_ENDED ? STORE_OK : STORE_BUSY);
+}
+
+struct walk *
+walk_new(struct stream *s, const struct filter_tree *tree, walk_visit *visit, void *arg)
+{
+	struct walk *w = malloc(sizeof(*w));
+
+	if (w == NULL)
+		return (NULL);
+	memset(w, 0, offsetof(struct walk, levels));
+	w->stream = s;
+	w->tree = tree;
+	w->visit = visit;
+	w->arg = arg;
+	w->prefix = BUF_INIT(PREFIX_MAX);
+	LIST_INSERT_HEAD(&s->sums->subjects.prefixes.cursors, &w->cursor, link);
+	return (w);
+}
+
+void
+walk_free(struct walk *w)
+{
+	if (w == NULL)
+		return;
+	LIST_REMOVE(&w->cursor, link);
+	buf_free(&w->prefix);
+	free(w);
+}

@@ -1,0 +1,30 @@
+/*
+ * walk - visits the subjects of a stream that match a tree of filters, in slices.
+ *
+ * It descends the filters beside the subjects, token by token: first those in memory, then those in
+ * the index.  Every subject that matches and has messages throughout is visited at least once, with
+ * its sum of that moment, whatever happens to the stream between the slices.  In no order.
+ */
+#ifndef NATSD_JS_STORE_FIND_WALK_H
+#define NATSD_JS_STORE_FIND_WALK_H
+
+#include "common/subject/filter_tree.h"
+#include "natsd-js/store/subject/sums.h"
+#include "natsd-js/store/store.h"
+
+struct walk;
+
+/* May not change the stream or look up sums.  false: the call of walk_run ends. */
+typedef bool walk_visit(void *arg, struct str subject, const struct sum *);
+
+/*
+ * walk_new - the tree is borrowed and may not change; NULL for it: all subjects.  NULL: no memory.
+ * walk_free - before its stream goes; NULL is fine.
+ * walk_run - goes on.  STORE_OK: it has ended.  STORE_BUSY: the slice is over, steps_taken() has reached
+ *	`until`, or the visitor said false.  STORE_NONE: the stream's epoch has changed, and the walk is void.
+ */
+struct walk *walk_new(struct stream *, const struct filter_tree *, walk_visit *, void *arg);
+void walk_free(struct walk *);
+enum store_result walk_run(struct walk *, uint64_t until, struct err *);
+
+#endif

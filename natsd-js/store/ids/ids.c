@@ -1,0 +1,284 @@
+#include "config.h"
+
+#include <assert.h>
+#include <stdlib.h>
+#include <string.h>
+#include <xxhash.h>
+
+#include "common/base/keyed_hash.h"
+#include "common/base/steps.h"
+#include "natsd-js/store/ids/ids.h"
+
+#define SLOTS_LEAST 64u
+#define SLOTS_SMALL 4096u /* of a part that is gone through at once */
+#define SLOTS_QUICK 65536u /* below it parts grow faster, so that there are few of them */
+#define FILTER_BITS 6u
+#define FREED_PER_STEP 1024u /* bytes */
+
+struct id_entry
+ids_entry(struct str id, uint64_t seq, int64_t time)
+{
+	XXH128_hash_t h = XXH3_128bits(id.p, id.n);
+	struct id_entry e = { .hash = { h.low64, h.high64 }, .seq = seq, .time = time };
+
+	if (h.low64 == 0 && h.high64 == 0)
+		e.hash[0] = 1;
+	return (e);
+}
+
+static bool
+is_over(const struct ids *ids, int64_t time)
+{
+	return (ids->window != IDS_NOT_SAID && time <= ids->now - ids->window);
+}
+
+bool
+ids_counts(const struct ids *ids, const struct id_part *p, const struct id_entry *e)
+{
+	return (e->seq <= p->last_seq && e->time != IDS_UNKNOWN && !is_over(ids, e->time));
+}
+
+struct id_key
+ids_key(const struct id_entry *e)
+{
+	struct id_key key = { .place = keyed_hash((struct str){ (const char *)e->hash,
+	    sizeof(e->hash) }) };
+	uint64_t more = key.place * UINT64_C(0x9e3779b97f4a7c15);
+
+	for (unsigned i = 0; i < FILTER_BITS; i++, more <<= 6)
+		key.bits |= UINT64_C(1) << (more >> 58);
+	return (key);
+}
+
+struct id_entry *
+ids_slot(struct id_entry *at, const struct id_entry *end, const struct id_entry *e)
+{
+	while (at < end && !ids_is_free(at) && (at->hash[0] != e->hash[0] || at->hash[1] != e->hash[1]))
+		at++;
+	return (at < end ? at : NULL);
+}
+
+/* ---- parts ---- */
+
+/* About how many ids are not over, if those of a part came evenly. */
+static double
+live_ids(const struct ids *ids)
+{
+	double live = 0, edge = (double)ids->now - (double)ids->window;
+
+	for (const struct id_part *p = ids->parts; p < ids->parts + ids->part_count; p++) {
+		if (!is_over(ids, p->first_time))
+			live += p->used;
+		else if (!is_over(ids, p->last_time))
+			live += p->used * ((double)p->last_time - edge) /
+			    ((double)p->last_time - (double)p->first_time + 1);
+	}
+	return (live);
+}
+
+static int
+part_add(struct ids *ids)
+{
+	struct id_part p = { .size = SLOTS_LEAST, .last_seq = UINT64_MAX }, *parts = ids->parts;
+	double live = ids->part_count == 0 ? 0 : live_ids(ids);
+
+	while (2 * p.size <= ids->part_slots_max && p.size < (p.size < SLOTS_QUICK ? 3 * live : live))
+		p.size *= 2;
+	if (ids->part_count == ids->part_room) {
+		parts = reallocarray(parts, 2 * (size_t)ids->part_room + 2, sizeof(*parts));
+		if (parts == NULL)
+			return (-1);
+		ids->parts = parts;
+		ids->part_room = 2 * ids->part_room + 2;
+	}
+	p.slots = calloc(p.size, sizeof(*p.slots));
+	p.filter = calloc(p.size / IDS_FILTER_SLOTS, sizeof(*p.filter));
+	if (p.slots == NULL || p.filter == NULL) {
+		free(p.slots);
+		free(p.filter);
+		return (-1);
+	}
+	p.first_time = p.last_time = ids->now;
+	parts[ids->part_count++] = p;
+	ids->bytes += p.size * sizeof(*p.slots);
+	return (0);
+}
+
+static int
+table_reserve(struct ids *ids)
+{
+	return (ids->part_count > 0 && !ids->parts[ids->part_count - 1].closed ? 0 : part_add(ids));
+}
+
+uint32_t
+ids_over(const struct ids *ids)
+{
+	uint32_t n = 0;
+
+	while (n < ids->part_count && is_over(ids, ids->parts[n].last_time))
+		n++;
+	return (n);
+}
+
+void
+ids_drop(struct ids *ids, uint32_t parts)
+{
+	size_t before = ids->bytes;
+
+	if (parts == 0)
+		return;
+	for (struct id_part *p = ids->parts; p < ids->parts + parts; p++) {
+		ids->bytes -= p->slots == NULL ? 0 : p->size * sizeof(*p->slots);
+		free(p->slots);
+		free(p->filter);
+		free(p->checks);
+	}
+	steps_take((before - ids->bytes) / FREED_PER_STEP);
+	ids->part_count -= parts;
+	memmove(ids->parts, ids->parts + parts, ids->part_count * sizeof(*ids->parts));
+}
+
+/* ---- entries ---- */
+
+static int
+list_reserve(struct id_list *l)
+{
+	uint32_t room = l->room == 0 ? 16 : l->room * 2;
+	struct id_entry *list;
+
+	if (l->count < l->room)
+		return (0);
+	list = reallocarray(l->list, room, sizeof(*list));
+	if (list == NULL)
+		return (-1);
+	l->list = list;
+	l->room = room;
+	return (0);
+}
+
+int
+ids_reserve(struct ids *ids)
+{
+	return ((ids->known && table_reserve(ids) != 0) || list_reserve(&ids->fresh) != 0 ? -1 : 0);
+}
+
+/* Only a part that stays open has to mark them, since it will hold higher sequences again. */
+static void
+forget_above(struct ids *ids, uint64_t last)
+{
+	for (uint32_t i = 0; i < ids->part_count; i++) {
+		struct id_part *p = &ids->parts[i];
+
+		p->closed |= p->used > 0 && p->size > SLOTS_SMALL;
+		if (p->closed && last < p->last_seq)
+			p->last_seq = last;
+		for (uint32_t k = 0; !p->closed && p->used > 0 && k < p->size; k++)
+			if (p->slots[k].seq > last)
+				p->slots[k].time = IDS_UNKNOWN;
+	}
+}
+
+static void
+take(struct ids *ids, const struct id_entry *e)
+{
+	struct id_entry *slot;
+	struct id_part *p;
+	struct id_key key;
+
+	steps_take(2);
+	if (ids_is_free(e)) {
+		forget_above(ids, e->seq);
+		return;
+	}
+	key = ids_key(e);
+	p = &ids->parts[ids->part_count - 1];
+	slot = ids_slot(p->slots + (key.place & (p->size - 1)), p->slots + p->size, e);
+	if (slot == NULL)
+		slot = ids_slot(p->slots, p->slots + p->size, e);
+	assert(slot != NULL);
+	if (p->used == 0 && e->time != IDS_UNKNOWN)
+		p->first_time = p->last_time = e->time;
+	if (e->time > p->last_time)
+		p->last_time = e->time;
+	p->used += ids_is_free(slot);
+	p->closed = p->used >= p->size / 4 * 3;
+	*slot = *e;
+	*ids_filter_word(p, key) |= key.bits;
+}
+
+static void
+see_time(struct ids *ids, const struct id_entry *e)
+{
+	if (!ids_is_free(e) && e->time > ids->now)
+		ids->now = e->time;
+}
+
+void
+ids_add(struct ids *ids, const struct id_entry *e)
+{
+	assert(ids->fresh.count < ids->fresh.room);
+	ids->fresh.list[ids->fresh.count++] = *e;
+	see_time(ids, e);
+	if (ids->known)
+		take(ids, e);
+}
+
+int
+ids_apply(struct ids *ids, const struct id_entry *e)
+{
+	if (!ids_is_free(e) && is_over(ids, e->time) && e->time != IDS_UNKNOWN)
+		return (0);
+	if (table_reserve(ids) != 0)
+		return (-1);
+	see_time(ids, e);
+	take(ids, e);
+	return (0);
+}
+
+static bool
+drop_part(void *state)
+{
+	struct ids *ids = state;
+
+	if (ids->part_count == 0) {
+		free(ids->parts);
+		return (true);
+	}
+	ids_drop(ids, 1);
+	return (false);
+}
+
+void
+ids_free(struct ids *ids, struct discarded **list)
+{
+	struct ids parts = *ids;
+
+	discard(list, drop_part, &parts, sizeof(parts));
+	ids->parts = NULL;
+	ids->part_count = ids->part_room = 0;
+	ids->bytes = 0;
+	free(ids->fresh.list);
+	free(ids->flight.list);
+	ids->fresh = ids->flight = (struct id_list){ .count = 0 };
+}
+
+void
+ids_entry_put(struct wr *out, const struct id_entry *e)
+{
+	wr_u64(out, e->hash[0]);
+	wr_u64(out, e->hash[1]);
+	wr_u64(out, e->seq);
+	wr_u64(out, (uint64_t)e->time);
+}
+
+struct id_entry
+ids_entry_get(struct rd *in)
+{
+	struct id_entry e;
+
+	e.hash[0] = rd_u64(in);
+	e.hash[1] = rd_u64(in);
+	e.seq = rd_u64(in);
+	e.time = (int64_t)rd_u64(in);
+	return (e);
+}

@@ -1,0 +1,126 @@
+/*
+ * After a failed write or a change of key, a stream's log of message ids moves to one new file.  Its
+ * records are copied in slices before the checkpoint that writes the file.  If one of them does not
+ * verify, that checkpoint encodes the ids from memory instead.
+ */
+#include "config.h"
+
+#include "natsd-js/store/base/record.h"
+#include "natsd-js/store/ids/stream_ids.h"
+
+#define COPY_BYTES_MAX ((size_t)1 << 30)
+#define ID_RECORD_BYTES_MAX (RECORD_HEAD + IDS_RECORD_MAX * IDS_ENTRY_BYTES)
+
+void
+ids_copy_forget(struct ids *ids)
+{
+	buf_free(&ids->copy.bytes);
+	ids->copy = (struct ids_copy){ .state = COPY_NONE };
+}
+
+/* The next record of the file; borrowed from the store's scratch. */
+static int
+read_record(struct stream *s, int handle, const struct id_file *from, struct record *r)
+{
+	struct store *store = s->store;
+	uint32_t at = s->ids->copy.offset;
+	uint8_t head[RECORD_HEAD], *p;
+	size_t n;
+
+	if (disk_read_all(store->disk, handle, head, sizeof(head), at) != 0)
+		return (-1);
+	record_peek(head, r);
+	if (r->bytes < RECORD_HEAD || r->bytes > ID_RECORD_BYTES_MAX || r->bytes > from->bytes - at)
+		return (-1);
+	n = r->bytes;
+	p = buf_room(&store->scratch, n);
+	if (p == NULL || disk_read_all(store->disk, handle, p, n, at) != 0)
+		return (-1);
+	return (record_decode(p, n, record_place(s->uid, RECORD_IN_IDS, from->number, at), r));
+}
+
+static int
+copy_record(struct stream *s, int handle, const struct id_file *from)
+{
+	struct ids_copy *c = &s->ids->copy;
+	struct record r;
+	uint8_t *to;
+	size_t n;
+
+	if (read_record(s, handle, from, &r) != 0)
+		return (-1);
+	n = record_length(&r);
+	if (n == 0 || (to = buf_room(&c->bytes, n)) == NULL)
+		return (-1);
+	r.link = c->to.link;
+	record_encode(to, record_place(s->uid, RECORD_IN_IDS, c->to.number, c->to.bytes), &r);
+	c->bytes.len += n;
+	c->offset += (uint32_t)n;
+	c->to.bytes += (uint32_t)n;
+	c->to.link = (uint32_t)r.check;
+	steps_take(32 + 3 * n / STEPS_BYTES);
+	return (0);
+}
+
+/* Until the file or the slice ends. */
+static int
+copy_file(struct stream *s, const struct id_file *from)
+{
+	struct ids_copy *c = &s->ids->copy;
+	struct disk *disk = s->store->disk;
+	int folder = stream_folder(s, NULL), handle, result;
+	char name[IDS_NAME_BYTES];
+
+	if (folder < 0)
+		return (-1);
+	ids_file_name(name, from->number);
+	handle = disk_open(disk, folder, name, DISK_READ);
+	disk_close(disk, folder);
+	if (handle < 0)
+		return (-1);
+	do
+		result = copy_record(s, handle, from);
+	while (result == 0 && c->offset < from->bytes && !steps_spent());
+	disk_close(disk, handle);
+	if (from->last_time > c->to.last_time)
+		c->to.last_time = from->last_time;
+	return (result);
+}
+
+/* false: the slice of steps is used up. */
+static bool
+copy_log(struct stream *s)
+{
+	struct ids *ids = s->ids;
+	struct ids_copy *c = &ids->copy;
+
+	/* The checkpoint removes the old files, so no lookup may need them any more. */
+	if (stream_ids_load_log(s, NULL) == STORE_BUSY)
+		return (false);
+	if (c->state == COPY_NONE)
+		*c = (struct ids_copy){ .state = COPY_RUNNING, .bytes = BUF_INIT(COPY_BYTES_MAX),
+			.to = { .number = ++ids->last_file, .first_time = ids->now, .last_time = INT64_MIN } };
+	while (c->state == COPY_RUNNING) {
+		if (c->from == ids->file_count) {
+			c->state = COPY_COMPLETE;
+		} else if (c->offset >= ids->files[c->from].bytes) {
+			c->from++;
+			c->offset = 0;
+		} else if (copy_file(s, &ids->files[c->from]) != 0) {
+			c->state = COPY_FAILED;
+		} else if (steps_spent()) {
+			return (false);
+		}
+	}
+	return (true);
+}
+
+bool
+store_ids_stage(struct store *store)
+{
+	for (struct stream *s = store->dirty; s != NULL; s = s->next_dirty)
+		if (s->ids != NULL && s->ids->renew && s->ids->window != 0 && !stream_is_stuck(s) &&
+		    s->ids->copy.state < COPY_COMPLETE && !copy_log(s))
+			return (false);
+	return (true);
+}

@@ -1,0 +1,87 @@
+/*
+ * stream_ids - the message ids of a stream, for the other parts of the store.
+ */
+#ifndef NATSD_JS_STORE_IDS_STREAM_IDS_H
+#define NATSD_JS_STORE_IDS_STREAM_IDS_H
+
+#include "natsd-js/store/core/stream.h"
+#include "natsd-js/store/ids/ids.h"
+
+struct store_ids {
+	uint64_t bytes;	      /* that the tables of all streams take */
+	struct mono spill_at; /* after a failure none is moved to a file before */
+	bool spill_failing;
+};
+
+struct ids_job { /* the part of one stream in a checkpoint */
+	bool wanted, is_new;
+	struct buf bytes; /* for the file of that number, at that place */
+	uint32_t number;
+	uint64_t at;
+	uint32_t unlink_from, unlink_to; /* files that go, but for the last */
+	int handle;			 /* while it is in work */
+};
+
+static inline bool
+stream_ids_wanted(const struct stream *s, struct str id)
+{
+	return (id.n > 0 && (s->ids == NULL || s->ids->window != 0));
+}
+
+#define IDS_NAME_BYTES 16
+#define IDS_STATE_MAX (8u + 28u * (IDS_FILES + 1))
+/* stream_ids_apply - recovery: one entry.  stream_ids_truncate - ids of what goes are void.  -1: no
+ * memory.
+ * stream_ids_prepare, stream_ids_put - with a message, whose place in the journal was begun with
+ *	STREAM_IDS_ROOM more.
+ * stream_ids_failed - the message with this sequence was not stored after all.
+ * stream_ids_list - all that count, in the order of a log, to be freed in any case.  Not sliced.
+ * stream_ids_cut, stream_ids_landed - as those of the sums.
+ * stream_ids_state, stream_ids_load - what the state file says of their files. */
+#define STREAM_IDS_ROOM (JOURNAL_RECORD_HEAD + IDS_ENTRY_BYTES + 8u)
+int stream_ids_apply(struct stream *, const struct id_entry *);
+int stream_ids_truncate(struct stream *, uint64_t last);
+enum store_result stream_ids_admit(struct stream *, struct err *); /* its log has room */
+enum store_result stream_ids_prepare(struct stream *, struct err *);
+void stream_ids_put(struct stream *, struct str id, uint64_t seq, int64_t time);
+void stream_ids_failed(struct stream *, uint64_t seq);
+enum store_result stream_ids_list(struct stream *, struct id_list *, struct err *);
+int stream_ids_cut(struct stream *, struct ids_job *);
+void stream_ids_landed(struct stream *, const struct ids_job *, bool failed);
+size_t stream_ids_state(const struct stream *, uint8_t *to, uint32_t *first);
+int stream_ids_load(struct stream *, struct str payload);
+void stream_ids_free(struct stream *);
+enum store_result stream_ids_load_log(struct stream *, struct err *); /* into the parts; sliced */
+
+/* ids_copy.c */
+/*
+ * store_ids_stage - before a checkpoint: copies the logs that get a new file.  false: the slice of steps
+ *	is used up.
+ * ids_copy_forget - the copy was taken, or is outdated.
+ */
+bool store_ids_stage(struct store *);
+void ids_copy_forget(struct ids *);
+
+/* ids_spill.c */
+/*
+ * stream_ids_find - in the parts.  stream_ids_copy - all of them, to be freed in any case.  Both return
+ *	STORE_DAMAGED when a part's file is of no use.
+ * stream_ids_drop - so many of the oldest parts, with their files.
+ * stream_ids_count - the store learns how much memory they take.
+ * store_ids_spill - a slice of moving parts to files, until at most so many bytes are in memory.
+ */
+enum store_result stream_ids_find(struct stream *, const struct id_entry *, uint64_t *seq,
+    struct err *);
+enum store_result stream_ids_copy(struct stream *, struct id_list *, struct err *);
+void stream_ids_drop(struct stream *, uint32_t parts);
+void stream_ids_count(struct stream *);
+void store_ids_spill(struct store *, uint64_t bytes);
+bool ids_spill_is_named(const char *name);
+
+/* ids_file.c: of the thread of the jobs */
+void ids_file_name(char name[IDS_NAME_BYTES], uint32_t number);
+int job_ids_write(struct disk *, int folder, struct ids_job *, struct err *);
+int job_ids_sync(struct disk *, struct ids_job *, struct err *);
+int job_ids_unlink(struct disk *, int folder, struct ids_job *, struct err *);
+
+#endif

@@ -1,0 +1,234 @@
+#include "config.h"
+
+#include "natsd-js/store/block/large.h"
+#include "natsd-js/store/change/change.h"
+#include "natsd-js/store/commit/space.h"
+#include "natsd-js/store/reclaim/reclaim.h"
+#include "natsd-js/store/subject/stream_sums.h"
+
+#define MERGED_NUMBERS_MAX (1u << 22) /* sequences of neighbours that become one */
+#define MERGED_PART 4u		      /* of a block's size: what has more in it stays */
+#define BLOCK_FIXED_BYTES 256u	      /* header, and the heads of contents and tombstones */
+#define SLACK_MOST (256u << 10)	      /* bytes of one stream beyond the bound */
+#define SLACK_LEAST 4096u
+
+/* ---- measuring ---- */
+
+/* Bytes of its records that live, nearly. */
+static uint64_t
+live_bytes(const struct block *b)
+{
+	return (b->bytes + (uint64_t)b->live * (RECORD_HEAD / 2));
+}
+
+/* It may become one with its neighbours. */
+static bool
+is_little(const struct block *b)
+{
+	return (b->sealed && !block_is_new(b) && !b->broken && b->flight == NULL && b->last >= b->first &&
+	    b->pins == 0 && live_bytes(b) < b->stream->store->options.block_bytes / MERGED_PART);
+}
+
+/* The largest is at most half of the run, so a message is moved a few times, not at every merge. */
+uint32_t
+compaction_run(const struct stream *s, uint32_t at, uint64_t *bytes)
+{
+	uint32_t block_bytes = s->store->options.block_bytes, count = 0;
+	uint64_t live = 0, most = 0, read = 0, one;
+	const struct block *b;
+
+	*bytes = 0;
+	for (uint32_t i = at; i < s->blocks->count; i++) {
+		b = s->blocks->list[i];
+		one = live_bytes(b);
+		read += b->len;
+		live += one;
+		if (!is_little(b) || read > block_bytes || live > block_bytes / 2 ||
+		    b->last - s->blocks->list[at]->first >= MERGED_NUMBERS_MAX ||
+		    (i > at && b->first <= s->blocks->list[i - 1]->last))
+			break;
+		most = one > most ? one : most;
+		if (i > at && live >= 2 * most) {
+			count = i - at + 1;
+			*bytes = read;
+		}
+	}
+	return (count);
+}
+
+/* More than half of what a rewritten block takes, with its tombstones and contents: it is not sparse. */
+static uint64_t
+needed_bytes(const struct block *b)
+{
+	if (b->live == 0)
+		return (0);
+	return (b->bytes + (uint64_t)b->live * RECORD_HEAD + block_numbers(b) / 4 + BLOCK_FIXED_BYTES);
+}
+
+/* All streams of an owner share the size of one block. */
+static uint64_t
+slack(const struct store *store)
+{
+	uint64_t share = store->options.block_bytes / store->stream_count;
+
+	return (share > SLACK_MOST ? SLACK_MOST : share < SLACK_LEAST ? SLACK_LEAST : share);
+}
+
+static bool
+exceeds_bound(const struct stream *s)
+{
+	uint64_t taken = 0, needed = 0;
+
+	for (uint32_t i = 0; i < s->blocks->count; i++) {
+		taken += s->blocks->list[i]->len;
+		needed += needed_bytes(s->blocks->list[i]);
+	}
+	steps_take(1 + s->blocks->count / 16);
+	return (taken > 2 * needed + slack(s->store));
+}
+
+/* The block whose rewriting frees the most for each byte that it moves; NULL: none frees as much. */
+static struct block *
+sparsest(const struct stream *s, uint32_t last_block)
+{
+	struct block *best = NULL;
+	double best_ratio = 2;
+
+	for (uint32_t i = 0; i < s->blocks->count; i++) {
+		struct block *b = s->blocks->list[i];
+		double ratio = (double)b->len / (double)(needed_bytes(b) + 1);
+
+		if (ratio > best_ratio && b->number <= last_block && b->pins == 0 &&
+		    !b->broken && !extent_on_way(b)) {
+			best = b;
+			best_ratio = ratio;
+		}
+	}
+	return (best);
+}
+
+/* ---- one step ---- */
+
+enum step { STEP_MADE, STEP_NONE_LEFT, STEP_DEFERRED };
+
+/* The copy needs room in the write cache, and on the disk while the original is still there. */
+static bool
+afford(struct store *store, uint64_t bytes)
+{
+	struct compaction_pass *pass = &store->reclaim->pass;
+
+	if (bytes == 0)
+		return (true);
+	if (pass->budget == 0 || !space_allows(store, bytes))
+		return (false);
+	pass->budget -= bytes < pass->budget ? bytes : pass->budget;
+	return (true);
+}
+
+static enum step
+rewrite_sparsest(struct stream *s)
+{
+	struct block *b = sparsest(s, s->compaction->last_block);
+
+	if (b == NULL)
+		return (STEP_NONE_LEFT);
+	if (!afford(s->store, needed_bytes(b)))
+		return (STEP_DEFERRED);
+	s->compaction->merging = true;
+	b->sealed = b->changed = true;
+	if ((b->live == 0 ? stream_drop_empty(s) : block_rewrite(b, NULL)) == 0)
+		return (STEP_MADE);
+	s->compaction->unreadable = true; /* a reader or the scrub reports why */
+	return (STEP_NONE_LEFT);
+}
+
+static enum step
+merge_neighbours(struct stream *s)
+{
+	uint64_t bytes;
+
+	steps_take(1 + s->blocks->count / 16);
+	for (uint32_t at = 0; at < s->blocks->count; at++) {
+		uint32_t count = compaction_run(s, at, &bytes);
+
+		if (count > 0 && afford(s->store, bytes) && blocks_rewrite(s, at, count, NULL) == 0)
+			return (STEP_MADE);
+		if (count > 0)
+			break;
+	}
+	s->compaction->merging = false;
+	return (STEP_NONE_LEFT);
+}
+
+static enum step
+step(struct stream *s)
+{
+	enum step result = STEP_NONE_LEFT;
+
+	if (!s->compaction->unreadable && exceeds_bound(s))
+		result = rewrite_sparsest(s);
+	return (result == STEP_NONE_LEFT && s->compaction->merging ? merge_neighbours(s) : result);
+}
+
+/* ---- the pass ---- */
+
+static bool
+may_compact(const struct stream *s)
+{
+	return (s->writes == WRITES_GOOD && !stream_is_offline(s) && !s->hidden && !s->sums->doubtful);
+}
+
+/* false: the slice of steps is used up. */
+static bool
+compact(struct stream *s)
+{
+	struct compaction *c = s->compaction;
+	enum step result = may_compact(s) ? STEP_MADE : STEP_NONE_LEFT;
+
+	if (c->last_block == 0)
+		c->last_block = s->blocks->last_number;
+	while (result == STEP_MADE) {
+		struct steps_held held = steps_hold();
+
+		result = step(s);
+		steps_release(held);
+		if (result == STEP_MADE && steps_spent())
+			return (false);
+	}
+	c->deferred = result == STEP_DEFERRED;
+	c->last_block = 0;
+	c->cut = s->store->reclaim->pass.cut;
+	return (true);
+}
+
+bool
+compaction_stage(struct store *store)
+{
+	struct compaction_pass *pass = &store->reclaim->pass;
+	uint64_t cache = store->options.write_cache, began = steps_taken();
+
+	if (store->options.care_rate == 0)
+		return (true);
+	/* A rewrite frees at least what it moves, so moving as much as was written keeps pace. */
+	if (pass->cut != store->cuts_begun + 1)
+		*pass = (struct compaction_pass){ .cut = store->cuts_begun + 1,
+			.budget = store->blocks->tail_bytes > cache ? store->blocks->tail_bytes : cache };
+	for (struct stream *s = store->dirty; s != NULL; s = s->next_dirty)
+		if (s->compaction->cut != pass->cut && (!compact(s) || slice_is_over(began)))
+			return (false);
+	return (true);
+}
+
+void
+compaction_landed(struct stream *s)
+{
+	struct compaction *c = s->compaction;
+
+	if (s->store->options.care_rate == 0)
+		return;
+	if (c->deferred && s->store->reclaim->pass.budget == 0)
+		s->store->cut_wanted = true;
+	if (!c->unreadable && may_compact(s) && exceeds_bound(s) && sparsest(s, UINT32_MAX) != NULL)
+		stream_touch(s);
+	c->deferred = c->unreadable = false;
+}

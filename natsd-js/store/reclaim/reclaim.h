@@ -1,0 +1,52 @@
+/*
+ * reclaim - compaction keeps the block files of a stream within twice its live messages.
+ *
+ * Each checkpoint is preceded by one pass over the streams that have changed.  A stream above the bound
+ * has its sparsest blocks rewritten, its open block included.  The checkpoint waits for the pass, and
+ * writers wait for the checkpoint once the write cache is full, so garbage cannot outrun it.  Messages
+ * that are removed before their first checkpoint never reach a block file.
+ */
+#ifndef NATSD_JS_STORE_RECLAIM_RECLAIM_H
+#define NATSD_JS_STORE_RECLAIM_RECLAIM_H
+
+#include "natsd-js/store/block/block.h"
+
+struct compaction_pass {
+	uint64_t cut;	 /* that it precedes */
+	uint64_t budget; /* bytes that it may still move into the write cache */
+};
+
+struct compaction { /* of one stream */
+	uint64_t cut;  /* whose pass has finished with it */
+	bool merging;  /* blocks were rewritten: small neighbours are merged next */
+	bool deferred; /* the pass had no room for a block */
+	bool unreadable;     /* a block could not be rewritten */
+	uint32_t last_block; /* later ones wait for the next pass, so that this one ends; 0: not begun */
+};
+
+struct store_reclaim {
+	struct compaction_pass pass;
+	struct mono scrub_at; /* of the scrub's last step */
+	uint64_t scrub_uid, scrub_seq; /* where it goes on */
+};
+
+/*
+ * compaction_stage - a slice of the pass.  false: the slice of steps is used up.
+ * compaction_landed - the stream's checkpoint has succeeded; asks for another one if work is left.
+ * compaction_run - how many small neighbours from blocks[at] on can become one block: 0, or at least 2.
+ *	*bytes, which that reads, are at most those of one block.
+ */
+bool compaction_stage(struct store *);
+void compaction_landed(struct stream *);
+uint32_t compaction_run(const struct stream *, uint32_t at, uint64_t *bytes);
+
+/* rewrite.c */
+/* block_rewrite - what lives in it stands in a block of another number; blocks_rewrite - what lives
+ * in count neighbours, the first one blocks[at], in one.  -1: nothing changed. */
+int block_rewrite(struct block *, struct err *);
+int blocks_rewrite(struct stream *, uint32_t at, uint32_t count, struct err *);
+
+/* scrub.c: in each turn */
+void store_scrub(struct store *, struct mono now);
+
+#endif

@@ -1,0 +1,311 @@
+/*
+ * Which keys the files of the store need: the file `keys` names all that may have sealed any, before
+ * they do.  So that a store is not touched by who lacks one.
+ */
+#include "config.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <xxhash.h>
+
+#include "common/base/cursor.h"
+#include "common/disk/disk_coded.h"
+#include "natsd-js/store/block/block.h"
+#include "natsd-js/store/ids/stream_ids.h"
+#include "natsd-js/store/recovery/recovery.h"
+
+#define KEYS_MAGIC "NATSDKEY"
+#define KEYS_VERSION 1u
+#define KEYS_HEAD 24u
+#define KEYS_BYTES (KEYS_HEAD + 8u * STORE_KEYS + 8u)
+
+/* ---- the file ---- */
+
+/* ENOENT: there is none; EINVAL: it is damaged; ENOTSUP: it is of a later format. */
+static int
+keys_load(struct store *store)
+{
+	struct store_coding *c = &store->shared->coding;
+	uint32_t version, count, cipher;
+	struct rd in, check;
+	size_t n;
+	uint8_t *p = disk_load(store->below, store->top, "keys", KEYS_BYTES, &n);
+
+	if (p == NULL)
+		return (-1);
+	in = rd_of(p, n);
+	check = rd_of(p + (n < 8 ? 0 : n - 8), n < 8 ? 0 : 8);
+	if (n < KEYS_HEAD + 8 || memcmp(rd_bytes(&in, 8).p, KEYS_MAGIC, 8) != 0 ||
+	    rd_u64(&check) != XXH3_64bits(p, n - 8)) {
+		free(p);
+		errno = EINVAL;
+		return (-1);
+	}
+	version = rd_u32(&in);
+	count = rd_u32(&in);
+	cipher = rd_u32(&in);
+	(void)rd_u32(&in);
+	c->last = (enum cipher)cipher;
+	c->count = 0;
+	for (uint32_t i = 0; i < count && i < STORE_KEYS; i++)
+		c->ids[c->count++] = rd_u64(&in);
+	n = rd_left(&in);
+	free(p);
+	errno = version > KEYS_VERSION ? ENOTSUP : EINVAL;
+	return (version == KEYS_VERSION && n == 8 ? 0 : -1);
+}
+
+static int
+keys_save(struct store *store, struct err *err)
+{
+	const struct store_coding *c = &store->shared->coding;
+	uint8_t bytes[KEYS_BYTES];
+	struct wr out = wr_of(bytes, sizeof(bytes));
+
+	wr_bytes(&out, KEYS_MAGIC, 8);
+	wr_u32(&out, KEYS_VERSION);
+	wr_u32(&out, c->count);
+	wr_u32(&out, store->shared->keys.cipher);
+	wr_u32(&out, 0);
+	for (unsigned i = 0; i < c->count; i++)
+		wr_u64(&out, c->ids[i]);
+	wr_u64(&out, XXH3_64bits(bytes, wr_len(&out)));
+	return (disk_replace(store->below, store->top, "keys", bytes, wr_len(&out), err));
+}
+
+/* ---- which are needed, file by file: when one is not there ---- */
+
+struct looking {
+	struct store *store;
+	int dir;
+	uint64_t ids[STORE_KEYS]; /* found */
+	unsigned count;
+	int error; /* errno; 0 */
+};
+
+static void
+found(struct looking *x, uint64_t id)
+{
+	for (unsigned i = 0; i < x->count; i++)
+		if (x->ids[i] == id)
+			return;
+	if (x->count < STORE_KEYS)
+		x->ids[x->count++] = id;
+	else
+		x->error = E2BIG;
+}
+
+static bool
+look_at(void *arg, const char *name, bool is_dir)
+{
+	struct looking *x = arg;
+	struct disk *disk = x->store->below;
+	struct looking inner = *x;
+	uint64_t id;
+	int coded;
+
+	/* What was set aside is not needed. */
+	if (strlen(name) > DISK_NAME_MAX || str_starts(str_of(name), STR("quarantine")))
+		return (true);
+	if (is_dir) {
+		inner.dir = disk_open(disk, x->dir, name, DISK_DIR);
+		if (inner.dir < 0 || disk_list(disk, inner.dir, look_at, &inner) != 0)
+			inner.error = errno;
+		disk_close(disk, inner.dir);
+		inner.dir = x->dir;
+		*x = inner;
+	} else {
+		coded = disk_coded_peek(disk, x->dir, name, &id);
+		if (coded < 0 && errno != ENOENT)
+			x->error = errno;
+		else if (coded > 0)
+			found(x, id);
+	}
+	return (x->error == 0);
+}
+
+static int
+no_record(void *arg, const struct journal_entry *e, struct err *err)
+{
+	(void)arg;
+	(void)e;
+	(void)err;
+	return (0);
+}
+
+/* What the journal still has to give must be readable with the keys that are there. */
+static int
+journal_readable(struct store *store, struct err *err)
+{
+	struct journal_options options = store->options.journal;
+	struct journal_replay replay = { .apply = no_record };
+	int dir = disk_open(store->below, store->top, "journal", DISK_DIR);
+	struct journal *j;
+
+	if (dir < 0)
+		return (errno == ENOENT ? 0 : err_sys(err, "open directory journal"));
+	options.read_only = true;
+	options.id = 0;
+	options.keys = &store->shared->keys;
+	j = journal_open(store->below, dir, &options, &replay, err);
+	journal_free(j);
+	disk_close(store->below, dir);
+	return (j == NULL ? -1 : 0);
+}
+
+static int
+keys_look(struct store *store, struct err *err)
+{
+	struct looking x = { .store = store, .dir = store->top };
+	struct store_coding *c = &store->shared->coding;
+
+	if (disk_list(store->below, store->top, look_at, &x) != 0)
+		x.error = errno;
+	errno = x.error;
+	if (x.error != 0)
+		return (err_sys(err, "look for the keys of the store's files"));
+	memcpy(c->ids, x.ids, sizeof(c->ids));
+	c->count = x.count;
+	return (journal_readable(store, err));
+}
+
+/* ---- opening ---- */
+
+/* One that is not there; 0: all are. */
+static uint64_t
+key_missing(const struct store *store)
+{
+	const struct store_coding *c = &store->shared->coding;
+
+	for (unsigned i = 0; i < c->count; i++)
+		if (c->ids[i] != 0 && coding_keys_find(&store->shared->keys, c->ids[i]) == NULL)
+			return (c->ids[i]);
+	return (0);
+}
+
+/* Without the file: none of the ciphers there are, when any may have been used. */
+static enum cipher
+last_guess(const struct store_coding *c)
+{
+	for (unsigned i = 0; i < c->count; i++)
+		if (c->ids[i] != 0)
+			return ((enum cipher)CIPHERS);
+	return (CIPHER_NONE);
+}
+
+/* The id stands in the file from now on. */
+static int
+key_name(struct store *store, uint64_t id, struct err *err)
+{
+	struct store_coding *c = &store->shared->coding;
+	unsigned i = 0;
+
+	while (i < c->count && c->ids[i] != id)
+		i++;
+	if (i == c->count && c->count == STORE_KEYS)
+		return (err_set(err, "the store has files of %u keys", STORE_KEYS));
+	if (i == c->count)
+		c->ids[c->count++] = id;
+	/* The first is that of the last life. */
+	memmove(c->ids + 1, c->ids, i * sizeof(*c->ids));
+	c->ids[0] = id;
+	return (keys_save(store, err));
+}
+
+/* The file is written before the journal has its folder: without it a store that is not new has lost it. */
+static bool
+is_new(const struct store *store)
+{
+	int dir = disk_open(store->below, store->top, "journal", DISK_DIR);
+	bool none = dir < 0 && errno == ENOENT;
+
+	disk_close(store->below, dir);
+	return (none);
+}
+
+int
+store_coding_open(struct store *store, struct err *err)
+{
+	struct store_coding *c = &store->shared->coding;
+	bool sealed = store->shared->keys.cipher != CIPHER_NONE, there = keys_load(store) == 0, save = !there;
+	uint64_t id = sealed ? store->shared->keys.list[0].id : 0, unknown;
+	int error = errno;
+
+	if (sealed && store->shared->keys.count == 0)
+		return (err_set(err, "the store is to be encrypted, but no key was given"));
+	if (!there && error == ENOTSUP)
+		return (err_set(err, "the store was written by a later release of natsd, in a "
+		    "format that this one cannot read"));
+	if (!there && error != ENOENT && error != EINVAL && error != EFBIG)
+		return (err_sys(err, "read the names of the keys"));
+	if ((!there && (error != ENOENT || !is_new(store))) || key_missing(store) != 0) {
+		if (keys_look(store, err) != 0)
+			return (-1);
+		unknown = key_missing(store);
+		errno = EKEYREJECTED;
+		if (unknown != 0)
+			return (err_sys(err, "the store has files that are sealed with key %016" PRIx64
+			    ", which was not given", unknown));
+		if (!there)
+			c->last = last_guess(c);
+		save = true;
+	}
+	c->packs = c->count > 0;
+	c->changed = sealed ? c->last != store->shared->keys.cipher || c->count == 0 || c->ids[0] != id :
+	    c->last != CIPHER_NONE;
+	if (!store->options.read_only && (c->changed || (store->options.packed && !c->packs))) {
+		if (key_name(store, id, err) != 0)
+			return (-1);
+		c->packs = true;
+	} else if (!store->options.read_only && save && keys_save(store, err) != 0) {
+		return (-1);
+	}
+	if (c->packs)
+		disk_coded_look(store->disk);
+	return (0);
+}
+
+void
+store_coding_settle(struct store *store)
+{
+	if (!store->shared->coding.changed || store->options.read_only)
+		return;
+	for (struct stream *s = store->all; s != NULL; s = s->next_all) {
+		struct block *b = s->blocks->count == 0 ? NULL : s->blocks->list[s->blocks->count - 1];
+
+		if (stream_is_offline(s) || s->hidden || stream_is_unread(s))
+			continue;
+		s->state_whole = true;
+		if (b != NULL && !block_is_new(b))
+			b->sealed = b->changed = true;
+		if (s->ids != NULL)
+			s->ids->renew = true;
+		stream_touch(s);
+	}
+	store->catalogue_dirty = true;
+	if (store->number == 0)
+		journal_wipe(store->journal);
+}
+
+enum store_result
+stream_compress(struct stream *s, bool on, struct err *err)
+{
+	struct store_shared *shared = s->store->shared;
+	int result = 0;
+
+	pthread_mutex_lock(&shared->lock);
+	if (on && !shared->coding.packs) {
+		result = key_name(s->store, 0, err);
+		if (result == 0)
+			disk_coded_look(shared->disk);
+		shared->coding.packs = result == 0;
+	}
+	pthread_mutex_unlock(&shared->lock);
+	if (result != 0)
+		return (STORE_ERROR);
+	s->packed = on;
+	return (STORE_OK);
+}

@@ -1,0 +1,682 @@
+/*
+ * What the files of a stream hold, and what the journal has on top of it.
+ */
+#include "config.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/base/cursor.h"
+#include "natsd-js/store/block/large.h"
+#include "natsd-js/store/change/change.h"
+#include "natsd-js/store/change/small.h"
+#include "natsd-js/store/checkpoint/checkpoint.h"
+#include "natsd-js/store/commit/keep.h"
+#include "natsd-js/store/recovery/recovery.h"
+
+static bool
+number_parse(const char *name, uint32_t *number)
+{
+	*number = 0;
+	for (unsigned i = 0; i < 8; i++) {
+		if (name[i] >= '0' && name[i] <= '9')
+			*number = *number << 4 | (uint32_t)(name[i] - '0');
+		else if (name[i] >= 'a' && name[i] <= 'f')
+			*number = *number << 4 | (uint32_t)(name[i] - 'a' + 10);
+		else
+			return (false);
+	}
+	return (strcmp(name + 8, ".blk") == 0 && *number != 0);
+}
+
+static void
+forget_what_was_read(struct stream *s)
+{
+	for (uint32_t i = 0; i < s->blocks->count; i++)
+		block_free(s->store, s->blocks->list[i]);
+	s->blocks->count = s->blocks->gone_count = 0;
+	subjects_clear(&s->sums->subjects, &s->store->discarded);
+	s->epoch++;
+	seqset_clear(&s->blocks->removed);
+	s->messages = s->bytes = 0;
+}
+
+void
+stream_offline(struct stream *s, const struct err *err)
+{
+	forget_what_was_read(s);
+	s->state = STREAM_OFFLINE;
+	snprintf(s->fence, sizeof(s->fence), "offline: %.140s", err->text);
+}
+
+/* Tells who counts deaths; true: it is to stay closed. */
+static bool
+in_work(struct stream *s, struct err *err)
+{
+	const struct store_options *o = &s->store->options;
+
+	for (unsigned i = 0; i < o->closed_count; i++)
+		if (o->closed[i] == s->uid) {
+			err_set(err, "it ended the process twice when it was opened");
+			return (true);
+		}
+	if (o->opening != NULL)
+		o->opening(o->arg, s->uid);
+	return (false);
+}
+
+/* Opening no longer doubts what it knows of the folder. */
+static void
+settle_folder(struct stream *s)
+{
+	s->folder = stream_has_folder(s) ? FOLDER_MADE : FOLDER_NONE;
+}
+
+int
+stream_recover(struct stream *s, struct err *err)
+{
+	int folder, result;
+
+	if (in_work(s, err)) {
+		stream_offline(s, err);
+		return (-1);
+	}
+	folder = stream_folder(s, err);
+	result = folder < 0 ? -1 : 0;
+	if (result == 0)
+		result = state_load(s, folder, err);
+	if (result != 0 && stream_is_young(s) && err->sys == ENOENT) {
+		s->folder = FOLDER_AWAITS_REPLAY; /* all of it is in the journal, or kept beside it */
+		result = 0;
+	} else {
+		settle_folder(s);
+	}
+	for (uint32_t i = 0; i < s->blocks->count; i++) {
+		s->messages += s->blocks->list[i]->live;
+		s->bytes += s->blocks->list[i]->bytes;
+	}
+	if (result == 0)
+		result = stream_sums_open(s, err);
+	disk_close(s->store->disk, folder);
+	if (result != 0)
+		stream_offline(s, err);
+	return (result);
+}
+
+/* ---- what belongs to no checkpoint that was finished ---- */
+
+struct extras {
+	struct stream *stream;
+	struct extra {
+		uint32_t number;
+		uint64_t last; /* highest sequence */
+		bool foreign;  /* nothing in it is of a block of this stream and number */
+		bool unread;   /* what it holds is not known */
+	} *list;
+	uint32_t count, room;
+	bool no_memory;
+	struct buf spills; /* names of files of ids that an earlier process left */
+};
+
+static bool
+is_known(struct stream *s, uint32_t number)
+{
+	for (uint32_t i = 0; i < s->blocks->count; i++)
+		if (s->blocks->list[i]->number == number && !block_is_new(s->blocks->list[i]))
+			return (true); /* its end is looked at by itself */
+	for (uint32_t i = 0; i < s->blocks->gone_count; i++)
+		if (s->blocks->gone[i].number == number)
+			return (s->blocks->gone[i].there = true);
+	return (false);
+}
+
+/* Blocks that went before: only their files are of interest, if there still are any. */
+static void
+gone_keep_found(struct stream *s)
+{
+	uint32_t kept = 0;
+
+	for (uint32_t i = 0; i < s->blocks->gone_count; i++)
+		if (s->blocks->gone[i].there)
+			s->blocks->gone[kept++] = s->blocks->gone[i];
+	s->blocks->gone_count = kept;
+	if (kept > 0)
+		stream_touch(s);
+}
+
+static bool
+file_found(void *arg, const char *name, bool is_dir)
+{
+	struct extras *x = arg;
+	struct extra *list;
+	uint32_t number;
+
+	if (!is_dir && ids_spill_is_named(name))
+		(void)buf_add(&x->spills, name, strlen(name) + 1);
+	if (is_dir || strlen(name) != 12 || !number_parse(name, &number) ||
+	    is_known(x->stream, number))
+		return (true);
+	if (x->count == x->room) {
+		x->room = x->room * 2 + 16;
+		list = reallocarray(x->list, x->room, sizeof(*list));
+		if (list == NULL) {
+			x->no_memory = true;
+			return (false);
+		}
+		x->list = list;
+	}
+	x->list[x->count++] = (struct extra){ .number = number };
+	return (true);
+}
+
+/* Sequences up to its own were durable, if it is there. */
+static bool
+is_witness(const struct record *r)
+{
+	return (r->type == RECORD_HELD ||
+	    (r->type == RECORD_MESSAGE && (r->flags & RECORD_EARLY) == 0));
+}
+
+/* What the file has from an offset on, to be freed; NULL: nothing, or, with an error, it cannot be read. */
+static uint8_t *
+file_behind(struct disk *disk, int folder, const char *name, uint64_t from, size_t *n, bool *failed)
+{
+	int handle = disk_open(disk, folder, name, DISK_READ);
+	uint8_t *data = NULL;
+	uint64_t bytes = 0;
+
+	*failed = handle < 0 || disk_size(disk, handle, &bytes) != 0 || bytes > UINT32_MAX;
+	if (!*failed && bytes > from) {
+		*n = (size_t)(bytes - from);
+		data = malloc(*n);
+		*failed = data == NULL || disk_read_all(disk, handle, data, *n, from) != 0;
+	}
+	disk_close(disk, handle);
+	if (!*failed)
+		return (data);
+	free(data);
+	return (NULL);
+}
+
+/* What a power cut or a failed write leaves of a block that was begun: zeros, or a header without the block's number. */
+static bool
+may_be_cut(const struct record_bytes *p)
+{
+	uint8_t head[BLOCK_HEAD] = { 0 };
+	struct rd in = rd_of(head + 8, sizeof(head) - 8);
+	uint32_t link, bytes, number;
+
+	memcpy(head, p->data, p->n < sizeof(head) ? p->n : sizeof(head));
+	link = rd_u32(&in);
+	bytes = rd_u32(&in);
+	(void)rd_bytes(&in, BLOCK_HEAD_NUMBER - 16);
+	number = rd_u32(&in);
+	return (link == 0 && bytes <= BLOCK_HEAD && number == 0);
+}
+
+/* The messages of the file from an offset on, as far as they verify. */
+static void
+extra_span(struct stream *s, int folder, struct extra *e, uint64_t from)
+{
+	struct record_bytes p = { .uid = s->uid, .file = RECORD_IN_BLOCK, .number = e->number,
+		.base = from };
+	char name[BLOCK_NAME_BYTES];
+	struct record r;
+	uint8_t *data;
+	size_t at;
+
+	block_name(name, e->number);
+	data = file_behind(s->store->disk, folder, name, from, &p.n, &e->unread);
+	if (data == NULL)
+		return;
+	p.data = data;
+	at = record_find(&p, 0, &r);
+	e->foreign = from == 0 && at == p.n && !may_be_cut(&p);
+	for (; at < p.n;
+	     at = record_find(&p, at + record_padded(r.bytes), &r))
+		if (is_witness(&r) && r.seq > e->last)
+			e->last = r.seq;
+	free(data);
+}
+
+/*
+ * A file that no point names: of a checkpoint that was not finished, and then the journal brought
+ * back all that is in it.  If it did not, something is lost: the file gets another name, and its
+ * sequences are not used again (rule 7).  Another name gets what is none of ours, too; and what cannot be
+ * read is left alone.
+ */
+static void
+extra_settle(struct stream *s, const struct extra *e, bool is_file)
+{
+	struct block *b = s->blocks->count == 0 ? NULL : s->blocks->list[s->blocks->count - 1];
+	bool lost = e->last > s->last_seq && e->last > s->blocks->cut_seq;
+	uint64_t before = s->last_seq;
+
+	if (e->number > s->blocks->last_number)
+		s->blocks->last_number = e->number;
+	if (lost) {
+		store_report(s->store, true, "stream %016" PRIx64 ": block %08x holds sequences up to %"
+		    PRIu64 " that belong to nothing", s->uid, e->number, e->last);
+		for (uint32_t i = 0; i < s->blocks->count; i++)
+			s->blocks->list[i]->broken |= s->blocks->list[i]->number == e->number;
+		if (b != NULL)
+			b->sealed = b->changed = true;
+		if (stream_apply_advance(s, e->last) == 0)
+			seqset_add(&s->blocks->lost, before + 1, e->last);
+	}
+	for (uint32_t i = 0; i < s->blocks->count; i++) {
+		if (!is_file || s->blocks->list[i]->number != e->number)
+			continue;
+		/* That of a block which is to be written: it takes the place of this one. */
+		if (s->blocks->list[i]->file == BLOCK_FILE_NONE)
+			s->blocks->list[i]->file = BLOCK_FILE_STALE;
+		is_file = s->blocks->list[i]->broken;
+	}
+	if (is_file && e->foreign && !lost)
+		store_report(s->store, true, "stream %016" PRIx64 ": file %08x.blk is no block of it",
+		    s->uid, e->number);
+	if (is_file && !e->unread && stream_gone_add(s, e->number, lost || e->foreign) == 0)
+		stream_touch(s);
+}
+
+/* What stands behind the bytes that count, where something was to be appended. */
+static void
+ends_settle(struct stream *s, int folder)
+{
+	uint32_t count = s->blocks->count; /* what is lost does not add to them */
+
+	for (uint32_t i = 0; i < count && i < s->blocks->count; i++) {
+		struct block *b = s->blocks->list[i];
+		struct extra end = { .number = b->number };
+
+		if (block_is_new(b) || (b->sealed && !b->broken))
+			continue;
+		extra_span(s, folder, &end, b->synced);
+		if (end.last > s->last_seq)
+			extra_settle(s, &end, false);
+	}
+}
+
+static void
+spills_remove(struct extras *x, int folder)
+{
+	const struct store *store = x->stream->store;
+
+	for (size_t at = 0; at < x->spills.len && !store->options.read_only;) {
+		const char *name = (const char *)x->spills.data + at;
+
+		(void)disk_unlink(store->disk, folder, name);
+		at += strlen(name) + 1;
+	}
+	buf_free(&x->spills);
+}
+
+/* It had some, or the journal would say how it began. */
+static void
+files_are_gone(struct stream *s)
+{
+	struct err err;
+
+	settle_folder(s);
+	err_set(&err, "its files are gone");
+	stream_offline(s, &err);
+	store_report(s->store, true, "stream %016" PRIx64 ": %s", s->uid, s->fence);
+}
+
+void
+stream_settle(struct stream *s)
+{
+	struct extras x = { .stream = s, .spills = BUF_INIT(1u << 20) };
+	int folder;
+
+	s->sums->skip = false;
+	if (stream_is_young(s))
+		files_are_gone(s);
+	if (stream_is_offline(s))
+		return;
+	(void)in_work(s, NULL);
+	/* One that the catalogue does not know yet may have one, too. */
+	folder = stream_folder(s, NULL);
+	if (folder < 0)
+		return;
+	if (disk_list(s->store->disk, folder, file_found, &x) == 0 && !x.no_memory)
+		for (uint32_t i = 0; i < x.count; i++)
+			extra_span(s, folder, &x.list[i], 0);
+	else
+		x.count = 0;
+	gone_keep_found(s);
+	ends_settle(s, folder);
+	for (uint32_t i = 0; i < x.count; i++)
+		extra_settle(s, &x.list[i], true);
+	spills_remove(&x, folder);
+	disk_close(s->store->disk, folder);
+	free(x.list);
+}
+
+/* ---- the journal ---- */
+
+static int
+replay_create(struct store *store, const struct journal_entry *e, struct err *err)
+{
+	struct rd in = rd_of(e->payload.p, e->payload.n);
+	int64_t created = (int64_t)rd_u64(&in);
+	uint64_t first = rd_u64(&in);
+	struct str account = rd_str16(&in), name = rd_str16(&in);
+	struct stream *s;
+
+	/* The catalogue that knows it already may be in the page cache only: it is written again. */
+	store->catalogue_dirty = true;
+	s = store_by_uid(store, e->owner);
+	if (s != NULL && stream_is_young(s) && rd_end(&in) == 0) {
+		settle_folder(s);
+		stream_touch(s); /* the journal is all that has it */
+		return (first < 2 || stream_apply_advance(s, first - 1) == 0 ? 0 :
+		    err_set(err, "out of memory"));
+	}
+	if (rd_end(&in) != 0 || s != NULL)
+		return (0);
+	if (catalogue_is_dead(store, e->owner))
+		return (0);
+	s = stream_new(store, e->owner, created, account, name);
+	if (s == NULL || (first > 1 && stream_apply_advance(s, first - 1) != 0))
+		return (err_set(err, "out of memory"));
+	stream_touch(s);
+	return (0);
+}
+
+static int
+replay_delete(struct store *store, struct stream *s, struct err *err)
+{
+	if (store_dead_add(store, s->uid, true) != 0)
+		return (err_set(err, "out of memory"));
+	stream_free(s);
+	store->catalogue_dirty = true;
+	return (0);
+}
+
+/* Damage of the journal swallowed what stood between. */
+static void
+replay_gap(struct stream *s, uint64_t seq)
+{
+	store_report(s->store, true, "stream %016" PRIx64 ": sequences %" PRIu64 " to %" PRIu64
+	    " are lost", s->uid, s->last_seq + 1, seq - 1);
+	seqset_add(&s->blocks->lost, s->last_seq + 1, seq - 1);
+	(void)stream_apply_advance(s, seq - 1);
+}
+
+static int
+replay_message(struct stream *s, const struct journal_entry *e, struct err *err)
+{
+	struct rd in = rd_of(e->payload.p, e->payload.n);
+	uint32_t block = rd_u32(&in), offset = rd_u32(&in);
+	struct record r;
+
+	if (record_decode(in.at, rd_left(&in),
+		record_place(s->uid, RECORD_IN_BLOCK, block, offset), &r) != 0) {
+		store_report(s->store, true, "stream %016" PRIx64 ": a message does not verify",
+		    s->uid);
+		return (0);
+	}
+	if (r.seq <= s->last_seq)
+		return (0);
+	if (r.seq > s->last_seq + 1)
+		replay_gap(s, r.seq);
+	return (stream_apply_message(s, &r, err));
+}
+
+/*
+ * Its bytes are in a file, perhaps in one that goes on with this life: nothing may be written to
+ * that any more, before they stand elsewhere.
+ */
+static void
+large_keep(struct stream *s, const struct large_head *h)
+{
+	if (h->number > s->blocks->last_number)
+		s->blocks->last_number = h->number;
+	for (uint32_t i = 0; i < s->blocks->count; i++)
+		if (s->blocks->list[i]->number == h->number)
+			s->blocks->list[i]->broken = s->blocks->list[i]->changed = true;
+}
+
+bool
+large_holds(struct store *store, const struct journal_entry *e)
+{
+	struct stream *s = store_by_uid(store, e->owner);
+	struct large_head h;
+	struct record r;
+	struct err err;
+	uint8_t *data;
+
+	if (s != NULL && stream_is_unread(s))
+		stream_read(s);
+	/* What is in the files of a stream by now, or was in those of one that has gone, is not
+	 * where it was. */
+	if (e->type != STORE_J_LARGE || s == NULL || stream_is_offline(s) || e->commit <= s->point_commit ||
+	    !large_parse(e, &h))
+		return (true);
+	data = large_load(store, e->owner, &h, &r, &err);
+	free(data);
+	return (data != NULL || !large_is_absent(&err));
+}
+
+static int
+replay_large(struct stream *s, const struct journal_entry *e, struct err *err)
+{
+	struct large_head h;
+	struct record r;
+	uint8_t *data;
+	int result;
+
+	if (!large_parse(e, &h)) {
+		store_report(s->store, true, "stream %016" PRIx64 ": a large message has no place",
+		    s->uid);
+		return (0);
+	}
+	large_keep(s, &h);
+	if (h.seq <= s->last_seq)
+		return (0);
+	data = large_load(s->store, s->uid, &h, &r, err);
+	if (data == NULL && !large_is_absent(err))
+		return (-1);
+	/* The sequences before it, and, when its bytes are gone, its own. */
+	if (data == NULL || h.seq > s->last_seq + 1)
+		replay_gap(s, data == NULL ? h.seq + 1 : h.seq);
+	result = data == NULL ? 0 : stream_apply_message(s, &r, err);
+	free(data);
+	return (result);
+}
+
+static int
+replay_remove(struct stream *s, struct rd *in, struct err *err)
+{
+	uint64_t first = rd_u64(in), last = rd_u64(in), done;
+
+	if (last > s->last_seq)
+		last = s->last_seq;
+	if (rd_end(in) != 0 || first == 0 || first > last)
+		return (0);
+	return (stream_apply_remove(s, first, last, &done, err));
+}
+
+static int
+replay_small(struct stream *s, struct rd *in)
+{
+	struct str key = rd_str16(in), value = rd_bytes(in, rd_left(in));
+
+	if (key.n == 0)
+		return (0);
+	s->store->catalogue_dirty |= small_is_listed(key);
+	if (value.n > 0)
+		return (small_set(s, key, value));
+	small_unset(s, key);
+	return (0);
+}
+
+static int
+replay_id(struct stream *s, struct rd *in)
+{
+	struct id_entry e = ids_entry_get(in);
+
+	/* Of a large message whose bytes are gone nobody was told. */
+	return (rd_end(in) != 0 || seqset_has(&s->blocks->lost, e.seq) ? 0 : stream_ids_apply(s, &e));
+}
+
+static int
+replay_change(struct stream *s, const struct journal_entry *e, struct err *err)
+{
+	struct rd in = rd_of(e->payload.p, e->payload.n);
+	uint64_t done;
+	int result = 0;
+
+	switch (e->type) {
+	case STORE_J_MESSAGE:
+		return (replay_message(s, e, err));
+	case STORE_J_LARGE:
+		return (replay_large(s, e, err));
+	case STORE_J_REMOVE:
+		return (replay_remove(s, &in, err));
+	case STORE_J_CUT:
+		return (stream_apply_cut(s, rd_u64(&in), &done, err));
+	case STORE_J_ERASE:
+		return (stream_apply_erase(s, rd_u64(&in), err));
+	case STORE_J_ADVANCE:
+	case STORE_J_FAILED:
+		result = stream_apply_advance(s, rd_u64(&in));
+		break;
+	case STORE_J_SMALL:
+		result = replay_small(s, &in);
+		break;
+	case STORE_J_ID:
+		result = replay_id(s, &in);
+		break;
+	case STORE_J_SHOW:
+		break; /* which its files know */
+	default:
+		store_report(s->store, true, "the journal has a record of type %u", e->type);
+		break;
+	}
+	return (result == 0 ? 0 : err_set(err, "out of memory"));
+}
+
+/* Reports a large record that was not written; true: the entry is that record's message id. */
+static bool
+replay_failure(struct store *store, const struct journal_entry *e)
+{
+	struct rd in = rd_of(e->payload.p, e->payload.n);
+	bool its_id = e->type == STORE_J_ID && e->owner == store->recovery->failed_uid &&
+	    ids_entry_get(&in).seq == store->recovery->failed_seq;
+
+	store->recovery->failed_uid = 0;
+	if (e->type != STORE_J_FAILED)
+		return (its_id);
+	store->recovery->failed_uid = e->owner;
+	store->recovery->failed_seq = rd_u64(&in);
+	if (store->options.failed != NULL)
+		store->options.failed(store->options.arg, e->owner, store->recovery->failed_seq);
+	return (false);
+}
+
+int
+store_replay(struct store *store, const struct journal_entry *e, struct err *err)
+{
+	struct stream *s = store_by_uid(store, e->owner);
+	struct err why = { .sys = 0 };
+
+	if (replay_failure(store, e))
+		return (0);
+	if (e->type == STORE_J_MARK) {
+		mark_replay(store, e);
+		return (0);
+	}
+	if (s != NULL && stream_is_unread(s))
+		stream_read(s);
+	if (e->type == STORE_J_CREATE)
+		return (replay_create(store, e, err));
+	if (e->type == STORE_J_RESTORE ||
+	    (s != NULL && s->hidden && e->type != STORE_J_DELETE))
+		return (restore_replay(store, s, e, err));
+	if (s == NULL) { /* deleted, which the catalogue knows already, if there is one */
+		store->catalogue_dirty = true;
+		if (e->type == STORE_J_DELETE && catalogue_is_twin(store, e->owner) &&
+		    store_dead_add(store, e->owner, true) != 0)
+			return (err_set(err, "out of memory"));
+		return (0);
+	}
+	if (e->type == STORE_J_DELETE)
+		return (replay_delete(store, s, err));
+	if (stream_is_young(s))
+		files_are_gone(s);
+	if (stream_is_offline(s)) {
+		stream_stick(s);
+		return (0);
+	}
+	if (!s->dirty)
+		(void)in_work(s, NULL);
+	/* What its files hold may be in the page cache only: they are synced again. */
+	s->files->resync = true;
+	stream_touch(s);
+	if (e->commit <= s->point_commit)
+		return (0);
+	s->sums->skip = e->commit <= s->sums->commit;
+	if (replay_change(s, e, &why) == 0)
+		return (0);
+	if (why.sys != 0 && why.sys != ENOMEM) { /* its files cannot be read: it is one stream */
+		stream_offline(s, &why);
+		stream_stick(s);
+		store_report(store, true, "stream %016" PRIx64 ": %s", s->uid, s->fence);
+		return (0);
+	}
+	if (err != NULL)
+		*err = why;
+	return (-1);
+}
+
+/* One that begins says its name; another one is there, or was deleted: then who knows of that. */
+struct store *
+owner_of_entry(struct store_shared *shared, const struct journal_entry *e)
+{
+	struct rd in = rd_of(e->payload.p, e->payload.n);
+	struct str account, name;
+
+	for (unsigned i = 0; i < shared->count; i++)
+		if (store_by_uid(shared->owners[i], e->owner) != NULL ||
+		    catalogue_is_twin(shared->owners[i], e->owner))
+			return (shared->owners[i]);
+	if (e->type != STORE_J_CREATE && e->type != STORE_J_RESTORE)
+		return (shared->owners[0]);
+	(void)rd_u64(&in);
+	(void)rd_u64(&in);
+	account = rd_str16(&in);
+	name = rd_str16(&in);
+	return (rd_end(&in) != 0 ? shared->owners[0] : owner_of_name(shared, account, name));
+}
+
+static int
+replay_kept(void *arg, const struct journal_entry *e, struct err *err)
+{
+	struct store *store = owner_of_entry(((struct store *)arg)->shared, e);
+	struct stream *s = store_by_uid(store, e->owner);
+
+	/* One that the catalogue does not know was deleted since, unless that had to be made again. */
+	if (s == NULL && store->id != 0)
+		return (0);
+	if (s != NULL && stream_is_unread(s))
+		stream_read(s);
+	if (e->type != 0)
+		return (store_replay(store, e, err));
+	if (s == NULL || stream_is_offline(s) || e->commit <= s->point_commit)
+		return (0);
+	s->point_commit = e->commit;
+	keep_mark(s);
+	stream_touch(s);
+	return (0);
+}
+
+int
+keep_replay(struct store *store, struct err *err)
+{
+	return (keep_read(store, replay_kept, err));
+}

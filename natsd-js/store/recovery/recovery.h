@@ -1,0 +1,73 @@
+/*
+ * recovery - from the files and the journal back to streams in memory.
+ */
+#ifndef NATSD_JS_STORE_RECOVERY_RECOVERY_H
+#define NATSD_JS_STORE_RECOVERY_RECOVERY_H
+
+#include "natsd-js/store/core/stream.h"
+#include "natsd-js/store/base/record.h"
+
+struct later_stream { /* one that is still to be read */
+	uint64_t uid;
+	int64_t used;
+};
+
+struct recovery {
+	struct later_stream *later; /* the next one is the last */
+	uint32_t later_count;
+	struct dead_stream *twins; /* folders whose streams have the name of another */
+	bool catalogue_damaged, journal_damaged;
+	uint64_t failed_uid, failed_seq; /* the previous record of the journal was this failed message */
+};
+
+/* streams.c */
+struct stream *stream_new(struct store *, uint64_t uid, int64_t created, struct str account,
+    struct str name); /* known to the store; NULL: no memory */
+void stream_free(struct stream *); /* and no longer known */
+
+/* catalogue_load.c */
+int catalogue_load(struct store *, struct err *);
+/* catalogue_is_dead - of a stream of any owner: it was deleted, its folder may still be there. */
+bool catalogue_is_dead(const struct store *, uint64_t uid);
+/* catalogue_is_twin - a folder of this uid was found, and another stream of its name.
+ * catalogue_settle - after the journal. */
+bool catalogue_is_twin(const struct store *, uint64_t uid);
+/* catalogue_strays - after the journal: folders of no stream go to quarantine. */
+void catalogue_strays(struct store *);
+/* store_quarantine - sets a file or folder aside under a new name. */
+int store_quarantine(struct store *, int dir, const char *name, const char *as, struct err *);
+void catalogue_settle(struct store *);
+/* catalogue_rebuild - from the folders of the streams; damaged: there was one. */
+int catalogue_rebuild(struct store *, bool damaged, struct err *);
+
+/* keys.c */
+/* store_coding_open - the store is locked, and nothing was changed yet: are all keys there?
+ * store_coding_settle - when the coding is another one what comes goes to new files. */
+int store_coding_open(struct store *, struct err *);
+void store_coding_settle(struct store *);
+
+/* restore.c */
+/* restore_replay - what the journal says of it: it began, or (s) it is all there.
+ * store_forget_hidden - opening: what was not ended goes. */
+int restore_replay(struct store *, struct stream *, const struct journal_entry *, struct err *);
+void store_forget_hidden(struct store *);
+
+/* deferred.c */
+/* later_begin - the store is open: which are left?  -1: no memory.  later_turn - some of them.
+ * stream_read - one that is unread; also while the store is opened: the journal speaks of it. */
+int later_begin(struct store *);
+void later_turn(struct store *);
+void stream_read(struct stream *);
+
+/* recover.c */
+void stream_offline(struct stream *, const struct err *);
+int stream_recover(struct stream *, struct err *); /* from its files */
+void stream_settle(struct stream *);		   /* after the journal */
+int store_replay(struct store *, const struct journal_entry *, struct err *);
+/* owner_of_entry - whose stream the record is about.  large_holds - as journal_replay wants it.
+ * keep_replay - the files of natsd/kept/, before the journal. */
+struct store *owner_of_entry(struct store_shared *, const struct journal_entry *);
+bool large_holds(struct store *, const struct journal_entry *);
+int keep_replay(struct store *, struct err *);
+
+#endif

@@ -1,0 +1,119 @@
+/*
+ * A stream in memory, with the state that each layer has of it: making, finding and freeing it.
+ */
+#include "config.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "natsd-js/store/block/pin.h"
+#include "natsd-js/store/change/change.h"
+#include "natsd-js/store/change/small.h"
+#include "natsd-js/store/checkpoint/checkpoint.h"
+#include "natsd-js/store/commit/keep.h"
+#include "natsd-js/store/find/find.h"
+#include "natsd-js/store/reclaim/reclaim.h"
+#include "natsd-js/store/recovery/recovery.h"
+
+struct whole_stream {
+	struct stream stream; /* first: it is freed as the whole */
+	struct block_list blocks;
+	struct stream_sums sums;
+	struct stream_find find;
+	struct stream_keep keep;
+	struct stream_removal removal;
+	struct smalls smalls;
+	struct compaction compaction;
+	struct stream_files files;
+};
+
+static struct stream *
+stream_alloc(void)
+{
+	struct whole_stream *w = calloc(1, sizeof(*w));
+
+	if (w == NULL)
+		return (NULL);
+	w->stream = (struct stream){ .blocks = &w->blocks, .sums = &w->sums, .find = &w->find,
+		.keep = &w->keep, .removal = &w->removal, .smalls = &w->smalls,
+		.compaction = &w->compaction, .files = &w->files };
+	w->removal.stream = &w->stream;
+	return (&w->stream);
+}
+
+struct stream *
+stream_find(struct store *store, struct str account, struct str name)
+{
+	struct stream *s = store_by_name(store, account, name);
+
+	if (s != NULL && stream_is_unread(s))
+		stream_read(s);
+	return (s);
+}
+
+struct stream *
+stream_new(struct store *store, uint64_t uid, int64_t created, struct str account,
+    struct str name)
+{
+	struct stream *s = stream_alloc();
+	char *text = malloc(account.n + name.n + 1);
+
+	if (s == NULL || text == NULL) {
+		free(s);
+		free(text);
+		return (NULL);
+	}
+	if (account.n > 0)
+		memcpy(text, account.p, account.n);
+	if (name.n > 0)
+		memcpy(text + account.n, name.p, name.n);
+	s->store = store;
+	s->uid = uid;
+	s->created = created;
+	s->account = (struct str){ .p = text, .n = account.n };
+	s->name = (struct str){ .p = text + account.n, .n = name.n };
+	store_link(store, s);
+	return (s);
+}
+
+void
+stream_free(struct stream *s)
+{
+	struct dead_stream *dead = s->store->dead;
+	char *text;
+
+	snapshots_end(s);
+	purge_forget(s);
+	over_forget(s);
+	pages_forget(s);
+	if (dead != NULL && dead->uid == s->uid)
+		dead->kept = keep_bury(s);
+	keep_done(s);
+	stream_unstick(s);
+	store_unlink(s->store, s);
+	if (s->job != NULL)
+		s->job->stream = NULL;
+	store_handles_drop(s->store, s->uid, 0);
+	if (s->store->expiry->wheel != NULL)
+		wheel_stop(s->store->expiry->wheel, &s->removal->timer);
+	for (uint32_t i = 0; i < s->blocks->count; i++)
+		block_free(s->store, s->blocks->list[i]);
+	free(s->blocks->list);
+	free(s->blocks->gone);
+	free(s->blocks->erasures);
+	seqset_free(&s->blocks->removed);
+	seqset_free(&s->blocks->removed_fresh);
+	seqset_free(&s->blocks->lost);
+	for (unsigned i = 0; i < EXPIRE_WHILES; i++)
+		seqset_free(&s->removal->refused[i]);
+	subjects_clear(&s->sums->subjects, &s->store->discarded);
+	buf_free(&s->sums->staged);
+	free(s->find->digests);
+	expiry_forget(s);
+	stream_ids_free(s);
+	small_free(s);
+	memcpy(&text, &s->account.p, sizeof(text));
+	free(text);
+	free(s->files->said);
+	free(s);
+}

@@ -1,0 +1,77 @@
+#include "config.h"
+
+#include <string.h>
+
+#include "common/subject/subject.h"
+#include "natsd-js/store/subject/pattern.h"
+#include "natsd-js/store/subject/prefixes.h"
+
+/* A quick test by bytes; false when in doubt. */
+static bool
+matches(const struct pattern *p, struct str subject)
+{
+	const char *at = subject.p, *end = at + subject.n;
+
+	for (size_t i = 0; i < p->len; i++) {
+		char c = p->text[i];
+
+		if (at == end)
+			return (false);
+		if (c == '>')
+			return (true);
+		if (c == '*')
+			while (at < end && *at != '.')
+				at++;
+		else if (*at++ != c)
+			return (false);
+	}
+	return (at == end && p->len > 0);
+}
+
+/* Within a pattern these bytes are always wildcards. */
+static bool
+is_plain(struct str token)
+{
+	return (token.n > 0 && memchr(token.p, '*', token.n) == NULL &&
+	    memchr(token.p, '>', token.n) == NULL);
+}
+
+void
+pattern_add(struct pattern *p, struct str subject)
+{
+	struct subject_iter old, added;
+	struct str a, b;
+	char text[PATTERN_MAX];
+	size_t n = 0;
+
+	if (matches(p, subject))
+		return;
+	old = subject_iter(p->len == 0 ? subject : pattern_text(p));
+	added = subject_iter(subject);
+	while (subject_next(&old, &a) && subject_next(&added, &b)) {
+		struct str token = str_eq(a, b) && is_plain(a) ? a : STR("*");
+
+		/* Room for a dot and ">" stays. */
+		if (old.more != added.more || str_eq(a, STR(">")) || n + token.n + 2 > sizeof(text)) {
+			text[n++] = '>';
+			break;
+		}
+		memcpy(text + n, token.p, token.n);
+		n += token.n;
+		if (old.more)
+			text[n++] = '.';
+	}
+	pattern_set(p, (struct str){ .p = text, .n = n });
+}
+
+void
+pattern_set(struct pattern *p, struct str text)
+{
+	if (text.n == 0 || text.n > sizeof(p->text))
+		text = STR(">");
+	memcpy(p->text, text.p, text.n);
+	p->len = (uint8_t)text.n;
+	p->open = (text.p[text.n - 1] == '*' || text.p[text.n - 1] == '>') &&
+	    subject_tokens(text) <= PREFIX_TOKENS_MAX;
+	p->version++;
+}

@@ -1,0 +1,279 @@
+#include "config.h"
+
+#include "natsd-js/store/block/block.h"
+#include "natsd-js/store/subject/stream_sums.h"
+
+#define ROOM_LEAST 4096u /* sums that are worth the syncs of writing the index */
+#define COUNT_STEPS 3u
+
+/* ---- the state ---- */
+
+void
+recount_request(struct stream *s)
+{
+	s->sums->doubtful = s->store->subjects->recounting = true;
+	s->sums->recount = (struct recount){ .state = RECOUNT_NOT_BEGUN };
+}
+
+void
+recount_missed(struct stream *s, uint64_t seq)
+{
+	if (!s->sums->doubtful || seq < s->sums->recount.next)
+		recount_request(s);
+}
+
+bool
+recount_is_deferred(const struct stream *s)
+{
+	return (s->sums->doubtful && (steps_slice() != 0 || s->store->replaying));
+}
+
+bool
+stream_is_recounting(const struct stream *s)
+{
+	return (s->sums->doubtful && !s->sums->recount.unreadable && !stream_is_offline(s));
+}
+
+/* ---- memory ---- */
+
+/* More sums are in memory than the cache allows, and the index can take them. */
+static bool
+exceeds_cache(const struct stream *s)
+{
+	const struct store *store = s->store;
+
+	return (s->sums->subjects.bytes > store->options.subject_cache && s->sums->subjects.dirty >= ROOM_LEAST &&
+	    s->sums->recount.state == RECOUNT_RUNNING && store->subjects->index != NULL && !store->subjects->failing &&
+	    !store->subjects->damaged);
+}
+
+/* Outside a turn: writes the sums counted so far to the index, unless older ones are on their way there. */
+static void
+make_room(struct stream *s)
+{
+	struct store *store = s->store;
+	struct subjects *t = &s->sums->subjects;
+	bool failed = false;
+
+	if (!exceeds_cache(s) || s->job != NULL)
+		return;
+	while (t->dirty > 0 && !failed) {
+		struct sums_job j = { .batch = BUF_INIT(0) };
+
+		failed = stream_sums_cut(s, &j) != 0;
+		if (!failed) {
+			/* Its point names no commit: not all sums are there. */
+			struct sums_batch batch = { .uid = s->uid, .sums = &j.batch, .clear = j.clear,
+				.point = j.point };
+
+			failed = j.failed = sums_write(store->subjects->index, &batch, 1, NULL) != 0;
+			stream_sums_landed(s, &j, failed);
+		}
+		buf_free(&j.batch);
+	}
+	if (failed) {
+		s->sums->recount.state = RECOUNT_INDEX_FAILED;
+		return;
+	}
+	subjects_trim_begin(t, store->options.subject_cache / 2);
+	(void)subjects_trim(t, s->sums->landed);
+}
+
+/* Within turns a checkpoint writes them. */
+static bool
+waits_for_checkpoint(struct stream *s)
+{
+	if (!exceeds_cache(s) || stream_is_stuck(s) || s->store->cut_failed || journal_error(s->store->journal, NULL))
+		return (false);
+	stream_touch(s);
+	s->store->cut_wanted = true;
+	return (true);
+}
+
+/* ---- counting ---- */
+
+struct counting {
+	struct block *b;
+	bool in_turn;
+	uint32_t next; /* number that may come next */
+	uint32_t found;
+	uint64_t bytes;
+};
+
+static int
+count_message(struct stream *s, const struct record *r)
+{
+	struct subject_sum *sum = stream_sum_later(s, r->subject);
+
+	if (sum == NULL)
+		return (-1);
+	subjects_count_in(&s->sums->subjects, sum, r->seq);
+	s->sums->recount.next = r->seq + 1;
+	if (sum->count == 1)
+		pattern_add(&s->sums->recount.pattern, r->subject);
+	return (0);
+}
+
+static int
+count_record(void *arg, const struct record *r, uint32_t offset)
+{
+	struct counting *c = arg;
+	struct block *b = c->b;
+	struct stream *s = b->stream;
+	uint32_t number;
+
+	(void)offset;
+	if (r->type != RECORD_MESSAGE || r->seq < b->first || r->seq > b->last)
+		return (0);
+	number = (uint32_t)(r->seq - b->first);
+	if (number < c->next || block_dead(b, number))
+		return (0);
+	c->next = number + 1;
+	c->found++;
+	c->bytes += stream_counts_record(s, r);
+	if (r->seq < s->sums->recount.next)
+		return (0);
+	if (count_message(s, r) != 0)
+		return (-1);
+	if (!c->in_turn)
+		make_room(s);
+	return (0);
+}
+
+/* The rest of the block at once, whatever its damage. */
+static enum store_result
+count_block(struct block *b, struct err *err)
+{
+	struct counting c = { .b = b, .in_turn = steps_slice() != 0 };
+	struct stream *s = b->stream;
+	struct steps_held held = steps_hold();
+	enum store_result result = block_know(b, err);
+
+	s->sums->recount.block = 0;
+	if (result == STORE_OK)
+		result = block_scan(b, count_record, &c, NULL, err);
+	/* The others are reported as lost.  They were not counted, so the recount goes on. */
+	if (result == STORE_OK && c.found < b->live) {
+		struct recount progress = s->sums->recount;
+
+		result = block_verify(b, err);
+		s->sums->recount = progress;
+	}
+	steps_take(c.found);
+	steps_release(held);
+	if (result != STORE_OK)
+		return (STORE_ERROR);
+	b->bytes = c.bytes;
+	s->sums->recount.next = b->last + 1;
+	return (STORE_OK);
+}
+
+/* Within a turn: message by message, until the slice ends. */
+static enum store_result
+count_some(struct block *b, struct err *err)
+{
+	struct stream *s = b->stream;
+	struct recount *rc = &s->sums->recount;
+	uint64_t began = steps_taken();
+	uint32_t n = rc->next > b->first ? (uint32_t)(rc->next - b->first) : 0;
+	struct record r;
+
+	if (steps_slice() == 0 || (n > 0 && rc->block != b->number) || block_know(b, NULL) != STORE_OK)
+		return (count_block(b, err));
+	if (n == 0) {
+		rc->block = b->number;
+		rc->block_bytes = 0;
+	}
+	for (; (n = block_live_next(b, n)) != INDEX_NONE; n++) {
+		if (slice_is_over(began))
+			return (STORE_OK);
+		if (block_read(b, b->first + n, &r, NULL) != STORE_OK || count_message(s, &r) != 0)
+			return (count_block(b, err));
+		rc->block_bytes += stream_counts_record(s, &r);
+		steps_take(COUNT_STEPS);
+	}
+	b->bytes = rc->block_bytes;
+	rc->next = b->last + 1;
+	return (STORE_OK);
+}
+
+static void
+begin(struct stream *s)
+{
+	bool failed = s->sums->recount.state == RECOUNT_INDEX_FAILED;
+
+	stream_sums_clear(s);
+	s->sums->recount = (struct recount){ .state = failed ? RECOUNT_IN_MEMORY : RECOUNT_RUNNING };
+}
+
+static void
+end(struct stream *s)
+{
+	s->bytes = 0;
+	for (uint32_t i = 0; i < s->blocks->count; i++)
+		s->bytes += s->blocks->list[i]->bytes;
+	if (s->sums->recount.pattern.len > 0)
+		pattern_set(&s->sums->pattern, pattern_text(&s->sums->recount.pattern));
+	s->sums->recount = (struct recount){ .state = RECOUNT_NOT_BEGUN };
+	s->sums->doubtful = false;
+	s->epoch++;
+	if (s->store->subjects->index != NULL)
+		stream_touch(s);
+}
+
+/* The first block with messages that are not counted; NULL: none. */
+static struct block *
+next_block(const struct stream *s)
+{
+	for (uint32_t i = block_find_index(s, s->sums->recount.next); i < s->blocks->count; i++)
+		if (s->blocks->list[i]->last >= s->sums->recount.next)
+			return (s->blocks->list[i]);
+	return (NULL);
+}
+
+enum store_result
+recount_slice(struct stream *s, struct err *err)
+{
+	struct block *b;
+
+	for (bool first = true; s->sums->doubtful; first = false) {
+		if (!first && steps_spent())
+			return (store_unfinished(err));
+		if (steps_slice() != 0 && s->sums->recount.state == RECOUNT_RUNNING && !stream_sums_catch_up(s))
+			return (store_unfinished(err));
+		if (s->sums->recount.state == RECOUNT_NOT_BEGUN || s->sums->recount.state == RECOUNT_INDEX_FAILED)
+			begin(s);
+		if ((b = next_block(s)) == NULL)
+			end(s);
+		else if ((s->sums->recount.unreadable = count_some(b, err) != STORE_OK))
+			return (STORE_ERROR);
+	}
+	return (STORE_OK);
+}
+
+int
+recount_finish(struct stream *s, struct err *err)
+{
+	struct steps_held held = steps_hold();
+	enum store_result result = recount_slice(s, err);
+
+	steps_release(held);
+	return (result == STORE_OK ? 0 : -1);
+}
+
+void
+recount_tend(struct store *store)
+{
+	if (store->options.read_only)
+		return;
+	store->subjects->recounting = false;
+	for (struct stream *s = store->all; s != NULL; s = s->next_all) {
+		if (!stream_is_recounting(s))
+			continue;
+		if (!(store->subjects->recount_advanced && steps_spent()) && !waits_for_checkpoint(s)) {
+			(void)recount_slice(s, NULL);
+			store->subjects->recount_advanced = true;
+		}
+		store->subjects->recounting |= stream_is_recounting(s);
+	}
+}

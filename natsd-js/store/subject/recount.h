@@ -1,0 +1,48 @@
+/*
+ * recount - rebuilds the subject sums of a stream from its blocks.
+ *
+ * It is needed after a message or the index was lost, and at each start where there is no index.  It
+ * runs in slices, in the store's turns.  Meanwhile appends and removals leave the sums alone; a
+ * lookup that cannot return STORE_BUSY finishes the recount at once.
+ */
+#ifndef NATSD_JS_STORE_SUBJECT_RECOUNT_H
+#define NATSD_JS_STORE_SUBJECT_RECOUNT_H
+
+#include "natsd-js/store/subject/pattern.h"
+#include "natsd-js/store/store.h"
+
+enum recount_state {
+	RECOUNT_NOT_BEGUN,
+	RECOUNT_RUNNING,
+	RECOUNT_INDEX_FAILED, /* it has to begin again, without the index */
+	RECOUNT_IN_MEMORY,    /* running, and no sum leaves the memory */
+};
+
+struct recount {
+	enum recount_state state;
+	bool unreadable; /* a block could not be read: only lookups try again */
+	uint64_t next;	 /* the live messages below this sequence are counted */
+	uint32_t block;	 /* number of the one that is counted in part */
+	uint64_t block_bytes;
+	struct pattern pattern;
+};
+
+/*
+ * recount_request - the sums are wrong from now on; a running recount begins again.
+ * recount_missed - the message was removed without an update of the sums.
+ * recount_is_deferred - the sums are wrong, and a change must not wait for them.
+ */
+void recount_request(struct stream *);
+void recount_missed(struct stream *, uint64_t seq);
+bool recount_is_deferred(const struct stream *);
+
+/*
+ * recount_slice - STORE_OK: the sums are right.  STORE_BUSY, STORE_ERROR.
+ * recount_finish - all that is left, as one piece of work.  0; -1.
+ * recount_tend - in each turn: a slice for the streams that need one.
+ */
+enum store_result recount_slice(struct stream *, struct err *);
+int recount_finish(struct stream *, struct err *);
+void recount_tend(struct store *);
+
+#endif

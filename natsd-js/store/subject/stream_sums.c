@@ -1,0 +1,501 @@
+/*
+ * The sums by subject of a stream: in memory, and behind that in the index.
+ */
+#include "config.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "natsd-js/store/subject/stream_sums.h"
+
+#define BEHIND_MAX 2048u /* sums of a stream; beyond them an append asks the index itself */
+#define SUM_BYTES 128u		/* memory of one subject's sum, roughly */
+#define SUMS_BEHIND_LEAST 512u
+#define SUMS_BEHIND_MOST 131072u /* setting more apart would hold up the owner */
+#define VERIFY_AT_ONCE 1000u
+
+static void
+staged_drop(struct stream *s)
+{
+	buf_free(&s->sums->staged);
+	s->sums->staged_count = 0;
+}
+
+void
+stream_sums_clear(struct stream *s)
+{
+	subjects_clear(&s->sums->subjects, &s->store->discarded);
+	staged_drop(s);
+	s->sums->clear = true;
+	s->epoch++;
+}
+
+/* What the index says of it counts from here on, or it is made again. */
+int
+stream_sums_open(struct stream *s, struct err *err)
+{
+	struct store *store = s->store;
+	struct sums_point p;
+
+	/* Who only looks may never ask for them. */
+	if (store->options.read_only) {
+		recount_request(s);
+		return (0);
+	}
+	if (store->subjects->index == NULL || sums_point(store->subjects->index, s->uid, &p) != SUMS_OK ||
+	    p.life != store->id || p.commit < s->point_commit || p.commit == 0) {
+		recount_request(s);
+		return (s->messages > store->options.recount_at_open ? 0 : recount_finish(s, err));
+	}
+	s->sums->commit = p.commit;
+	s->sums->subjects.count = p.subjects;
+	s->sums->subjects.partial = p.subjects > 0;
+	s->sums->unseen = true;
+	store->subjects->verify_uid = s->uid;
+	return (0);
+}
+
+/* ---- looking up ---- */
+
+/* What the index says; SUMS_ERROR: it was made again, what there is is in memory. */
+static enum sums_result
+ask(struct stream *s, struct str subject, struct sum *found)
+{
+	enum sums_result result = sums_find(s->store->subjects->index, s->uid, subject, found);
+
+	if (result != SUMS_ERROR)
+		return (result);
+	s->store->subjects->damaged = true;
+	if (s->sums->doubtful) {
+		s->sums->recount.state = RECOUNT_INDEX_FAILED;
+		return (SUMS_NONE);
+	}
+	store_report(s->store, false, "stream %016llx: its index is made again",
+	    (unsigned long long)s->uid);
+	recount_request(s);
+	(void)recount_finish(s, NULL);
+	return (SUMS_ERROR);
+}
+
+static struct subject_sum *
+fetch(struct stream *s, struct str subject)
+{
+	struct subject_sum *sum;
+	struct sum found;
+
+	switch (ask(s, subject, &found)) {
+	case SUMS_NONE:
+		return (NULL);
+	case SUMS_ERROR:
+		return (subjects_find(&s->sums->subjects, subject));
+	case SUMS_OK:
+		break;
+	}
+	sum = subjects_add(&s->sums->subjects, subject);
+	if (sum == NULL)
+		return (NULL);
+	sum->first = found.first;
+	sum->last = found.last;
+	sum->count = found.count;
+	sum->first_old = found.first_old;
+	sum->last_old = found.last_old;
+	s->store->subjects->fetched++;
+	return (sum);
+}
+
+/* What the index has of it is added to what came since; NULL: the index was made again. */
+static struct subject_sum *
+catch_up(struct stream *s, struct subject_sum *sum)
+{
+	struct subjects *t = &s->sums->subjects;
+	struct sum found;
+
+	switch (ask(s, subject_text(sum), &found)) {
+	case SUMS_ERROR:
+		return (NULL);
+	case SUMS_NONE:
+		break;
+	case SUMS_OK:
+		t->count -= sum->count > 0; /* it was there, and is counted there */
+		sum->first = found.first;
+		sum->first_old = found.first_old;
+		if (sum->count == 0) {
+			sum->last = found.last;
+			sum->last_old = found.last_old;
+		}
+		sum->count += found.count;
+		break;
+	}
+	subjects_behind(t, sum, false);
+	return (sum);
+}
+
+bool
+stream_sums_catch_up(struct stream *s)
+{
+	while (s->sums->subjects.behind > 0) {
+		(void)catch_up(s, LIST_FIRST(&s->sums->subjects.behind_list));
+		if (steps_spent())
+			return (false);
+	}
+	return (true);
+}
+
+/* There are at most BEHIND_MAX, but while the sums are replayed or made again. */
+static void
+catch_up_all(struct stream *s)
+{
+	struct steps_held held = steps_hold();
+
+	(void)stream_sums_catch_up(s);
+	steps_release(held);
+}
+
+void
+store_sums_catch_up(struct store *store)
+{
+	if (!store->subjects->behind)
+		return;
+	store->subjects->behind = false;
+	/* Who has some waits for a checkpoint, too. */
+	for (struct stream *s = store->dirty; s != NULL; s = s->next_dirty)
+		if (s->sums->subjects.behind > 0 && !stream_sums_catch_up(s)) {
+			store->subjects->behind = true;
+			return;
+		}
+}
+
+uint64_t
+stream_sums_count(struct stream *s)
+{
+	catch_up_all(s);
+	return (s->sums->subjects.count);
+}
+
+enum store_result
+stream_sums_ready(struct stream *s, struct err *err)
+{
+	enum store_result result;
+
+	if (stream_is_offline(s))
+		return (stream_ready(s, err));
+	if (s->sums->doubtful && (result = recount_slice(s, err)) != STORE_OK)
+		return (result);
+	catch_up_all(s);
+	return (STORE_OK);
+}
+
+struct subject_sum *
+stream_sum_later(struct stream *s, struct str subject)
+{
+	bool added;
+	struct subject_sum *sum = subjects_get(&s->sums->subjects, subject, &added);
+
+	if (!added || !s->sums->subjects.partial)
+		return (sum);
+	subjects_behind(&s->sums->subjects, sum, true);
+	s->store->subjects->behind = true;
+	if (s->sums->subjects.behind > BEHIND_MAX && !s->store->replaying && !s->sums->doubtful)
+		return (stream_sum_get(s, subject));
+	return (sum);
+}
+
+/* In memory now, also when it is gone. */
+static struct subject_sum *
+find(struct stream *s, struct str subject)
+{
+	struct subject_sum *sum;
+
+	if (s->sums->doubtful && recount_finish(s, NULL) != 0)
+		return (NULL);
+	sum = subjects_recent(&s->sums->subjects, subject);
+	if (sum != NULL && sum->behind && catch_up(s, sum) == NULL)
+		sum = subjects_find(&s->sums->subjects, subject);
+	if (sum == NULL && s->sums->subjects.partial)
+		sum = fetch(s, subject);
+	return (sum);
+}
+
+struct subject_sum *
+stream_sum(struct stream *s, struct str subject)
+{
+	struct subject_sum *sum = find(s, subject);
+
+	return (sum != NULL && sum->count > 0 ? sum : NULL);
+}
+
+struct subject_sum *
+stream_sum_get(struct stream *s, struct str subject)
+{
+	struct subject_sum *sum = find(s, subject);
+
+	return (sum != NULL ? sum : subjects_add(&s->sums->subjects, subject));
+}
+
+bool
+stream_sum_look(struct stream *s, struct str subject, struct sum *sum)
+{
+	struct subject_sum *at;
+
+	if (s->sums->doubtful && recount_finish(s, NULL) != 0)
+		return (false);
+	at = subjects_find(&s->sums->subjects, subject);
+	if (at != NULL && at->behind)
+		at = find(s, subject);
+	if (at == NULL && s->sums->subjects.partial) {
+		switch (ask(s, subject, sum)) {
+		case SUMS_NONE:
+			return (false);
+		case SUMS_OK:
+			return (true);
+		case SUMS_ERROR:
+			at = subjects_find(&s->sums->subjects, subject);
+			break;
+		}
+	}
+	if (at == NULL || at->count == 0)
+		return (false);
+	*sum = sum_of(at);
+	return (true);
+}
+
+/* ---- to the disk ---- */
+
+/* Sums that the index lacks may take a quarter of the subject cache; more while it fails. */
+bool
+stream_sums_reach(struct stream *s, unsigned quarters)
+{
+	size_t most = s->store->options.subject_cache / 4 / SUM_BYTES;
+	size_t unwritten = s->sums->subjects.dirty + s->sums->staged_count;
+
+	if (most < SUMS_BEHIND_LEAST)
+		most = SUMS_BEHIND_LEAST;
+	if (most > SUMS_BEHIND_MOST)
+		most = SUMS_BEHIND_MOST;
+	if (s->store->subjects->index == NULL || unwritten < most / 2)
+		return (false);
+	s->store->subjects->full = true;
+	return (!s->store->cut_failed && !s->store->subjects->failing && unwritten >= most / 4 * quarters);
+}
+
+bool
+stream_sums_wait(struct stream *s)
+{
+	return (stream_sums_reach(s, 4));
+}
+
+#define SUMS_AT_ONCE 65536u
+#define UNSTAGED_MAX 4096u /* sums that a cut encodes itself */
+#define STAGED_BYTES_MAX ((size_t)1 << 30)
+
+/* Of one stream in one checkpoint: their copies take about a tenth of the cache. */
+static size_t
+sums_at_once(const struct store *store)
+{
+	size_t share = store->options.subject_cache / 1024;
+
+	return (share > SUMS_AT_ONCE ? share : SUMS_AT_ONCE);
+}
+
+/* Dirty sums are encoded for the next cut.  1: the slice of steps is used up; -1: no memory. */
+static int
+stage(struct stream *s)
+{
+	struct subjects *t = &s->sums->subjects;
+
+	if (!stream_sums_catch_up(s))
+		return (1);
+	while (t->dirty > 0 && s->sums->staged_count < sums_at_once(s->store)) {
+		struct subject_sum *at = LIST_FIRST(&t->dirty_list);
+		struct sum sum = sum_of(at);
+
+		s->sums->staged.max = STAGED_BYTES_MAX;
+		if (sums_put(s->store->subjects->index, &s->sums->staged, s->uid, subject_text(at), &sum) != 0)
+			return (-1);
+		subjects_clean(t, at);
+		at->cut = s->sums->cut + 1;
+		s->sums->staged_count++;
+		if (steps_spent())
+			return (1);
+	}
+	return (0);
+}
+
+/* Under continuous writes it ends when a stream has staged all that one cut takes. */
+bool
+store_sums_stage(struct store *store)
+{
+	size_t left = 0;
+
+	if (store->subjects->index == NULL)
+		return (true);
+	for (struct stream *s = store->dirty; s != NULL; s = s->next_dirty) {
+		if (stream_is_stuck(s) || s->sums->staged_count >= sums_at_once(store))
+			continue;
+		if (left + s->sums->subjects.dirty > UNSTAGED_MAX && stage(s) > 0)
+			return (false);
+		left += s->sums->subjects.dirty;
+	}
+	return (true);
+}
+
+int
+stream_sums_cut(struct stream *s, struct sums_job *j)
+{
+	struct subjects *t = &s->sums->subjects;
+	struct steps_held held;
+	int result;
+
+	if (s->store->subjects->index == NULL)
+		return (0);
+	held = steps_hold();
+	result = stage(s);
+	steps_release(held);
+	if (result != 0)
+		return (-1);
+	j->batch = s->sums->staged;
+	s->sums->staged = BUF_INIT(STAGED_BYTES_MAX);
+	s->sums->staged_count = 0;
+	s->sums->cut++;
+	j->wanted = true;
+	j->clear = s->sums->clear;
+	j->cut = s->sums->cut;
+	/* One of several parts says commit 0: not to be trusted. */
+	j->whole = t->dirty == 0 && !s->sums->doubtful;
+	j->point = (struct sums_point){ .subjects = t->count, .life = s->store->id };
+	s->sums->clear = false;
+	return (0);
+}
+
+/* All that were set apart in this cut or a later one. */
+static void
+dirty_again(struct subjects *t, uint32_t cut)
+{
+	struct table_cursor cursor = { .part = 0 };
+	struct subject_sum *sum;
+
+	steps_take(t->sums.count);
+	for (; (sum = table_at(&t->sums, &cursor)) != NULL; cursor.slot++)
+		if (sum->cut >= cut)
+			subjects_changed(t, sum);
+}
+
+void
+stream_sums_landed(struct stream *s, const struct sums_job *j, bool failed)
+{
+	struct subjects *t = &s->sums->subjects;
+
+	if (j->failed && !s->store->subjects->failing)
+		store_report(s->store, false, "the index cannot be written: it waits in memory");
+	s->store->subjects->failing = j->failed;
+	if (!failed) {
+		s->sums->landed = j->cut;
+		if (j->whole)
+			s->sums->commit = j->point.commit;
+		if (t->dirty > 0)
+			stream_touch(s);
+		return;
+	}
+	s->sums->clear |= j->clear;
+	dirty_again(t, s->sums->landed + 1);
+}
+
+/* What was only in the old index is counted again when it is next needed. */
+static void
+index_lost(struct stream *s)
+{
+	struct subjects *t = &s->sums->subjects;
+
+	s->sums->unseen = false;
+	if (t->partial)
+		recount_request(s);
+	staged_drop(s);
+	dirty_again(t, 0);
+}
+
+void
+store_sums_renew(struct store *store)
+{
+	if (store->subjects->index == NULL || !sums_worn(store->subjects->index))
+		return;
+	sums_renew(store->subjects->index, &store->shared->keys);
+	store->subjects->verify_uid = 0;
+	store->subjects->damaged = sums_worn(store->subjects->index);
+	if (!store->subjects->damaged)
+		store_report(store, false, "the subject index was replaced and will be rebuilt");
+	for (struct stream *s = store->all; s != NULL; s = s->next_all)
+		index_lost(s);
+}
+
+/* Streams that take more than an equal share of the cache give up the excess, each by what it has. */
+void
+store_sums_trim(struct store *store)
+{
+	size_t total = 0, large = 0, most = store->options.subject_cache, share;
+	double part;
+
+	if (store->subjects->index == NULL || store->all == NULL)
+		return;
+	store->subjects->fetched = 0;
+	share = most / store->stream_count;
+	for (struct stream *s = store->all; s != NULL; s = s->next_all) {
+		total += s->sums->subjects.bytes;
+		large += s->sums->subjects.bytes > share ? s->sums->subjects.bytes : 0;
+	}
+	if (total <= most)
+		return;
+	part = (double)(most - (total - large)) / (double)large;
+	for (struct stream *s = store->all; s != NULL; s = s->next_all)
+		if (s->sums->subjects.bytes > share)
+			subjects_trim_begin(&s->sums->subjects, (size_t)((double)s->sums->subjects.bytes * part));
+	store->subjects->trimming = true;
+	store_sums_tend(store);
+}
+
+void
+store_sums_tend(struct store *store)
+{
+	if (!store->subjects->trimming)
+		return;
+	for (struct stream *s = store->all; s != NULL; s = s->next_all)
+		if (s->sums->subjects.trim_left > 0 && s->sums->recount.state != RECOUNT_IN_MEMORY &&
+		    !subjects_trim(&s->sums->subjects, s->sums->landed))
+			return;
+	store->subjects->trimming = false;
+}
+
+/* What an older life left in the index is looked at once, stream by stream. */
+static void
+verify_some(struct store *store)
+{
+	struct stream *s = store_by_uid(store, store->subjects->verify_uid);
+	enum sums_result result;
+
+	while (s != NULL && !s->sums->unseen)
+		s = s->next_all;
+	if (s == NULL)
+		for (s = store->all; s != NULL && !s->sums->unseen; s = s->next_all)
+			;
+	store->subjects->verify_uid = s == NULL ? 0 : s->uid;
+	if (s == NULL)
+		return;
+	steps_take(4 * VERIFY_AT_ONCE);
+	result = sums_verify(store->subjects->index, s->uid, VERIFY_AT_ONCE);
+	s->sums->unseen = result == SUMS_OK;
+	if (result != SUMS_ERROR)
+		return;
+	store_report(store, false, "stream %016" PRIx64 ": its index is damaged, and made again",
+	    s->uid);
+	store->subjects->damaged = true;
+	recount_request(s);
+}
+
+void
+store_sums_verify(struct store *store)
+{
+	if (store->subjects->verify_uid != 0)
+		verify_some(store);
+	else if (store->subjects->index != NULL)
+		sums_settled(store->subjects->index);
+}

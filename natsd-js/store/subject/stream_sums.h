@@ -1,0 +1,89 @@
+/*
+ * stream_sums - the sums by subject of a stream, wherever they are: in memory or in the index.
+ */
+#ifndef NATSD_JS_STORE_SUBJECT_STREAM_SUMS_H
+#define NATSD_JS_STORE_SUBJECT_STREAM_SUMS_H
+
+#include "natsd-js/store/core/stream.h"
+#include "natsd-js/store/subject/recount.h"
+#include "natsd-js/store/subject/subjects.h"
+#include "natsd-js/store/subject/sums.h"
+
+struct stream_sums {
+	struct subjects subjects; /* those in memory */
+	struct pattern pattern;	  /* covers them all */
+	bool doubtful;		  /* they are wrong until the recount ends */
+	struct recount recount;
+	bool skip; /* replay: the index has this change already */
+
+	/* The stream's part of the index. */
+	bool unseen;	 /* not verified since opening */
+	bool clear;	 /* void: the next batch replaces it */
+	uint64_t commit; /* it counts up to this one; 0: not to be trusted */
+	uint32_t cut, landed; /* batches that were set apart, and written */
+	struct buf staged;    /* sums that are encoded for the next batch */
+	size_t staged_count;
+};
+
+struct subject_cache { /* of one owner */
+	struct sums *index; /* NULL: all sums are in memory */
+	bool failing;	    /* the last batch could not be written */
+	bool damaged;
+	uint64_t verify_uid; /* the stream whose part is being verified; 0: none is left */
+	unsigned fetched;    /* sums read from it since the last trim */
+	bool full;	     /* so many sums are dirty that it is time for a checkpoint */
+	bool over;	     /* so many that changes have to wait for it */
+
+	/* Some stream has such work left for the turns. */
+	bool trimming, behind, recounting;
+	bool recount_advanced; /* in the last turn */
+};
+
+struct sums_job { /* the part of one stream in a checkpoint */
+	bool wanted, clear;
+	bool whole;  /* with it the index has all of the stream */
+	bool failed; /* out; the index can be made again, so nothing else fails with it */
+	uint32_t cut;
+	struct buf batch; /* of sums_put */
+	struct sums_point point;
+};
+
+/* stream_sum - of a subject that has messages; NULL.  stream_sum_get - also when it has none; NULL:
+ * no memory.  Both until the next of these calls. */
+struct subject_sum *stream_sum(struct stream *, struct str subject);
+struct subject_sum *stream_sum_get(struct stream *, struct str subject);
+/* stream_sum_later - as stream_sum_get, for a message that comes: the index is not asked yet.
+ * store_sums_catch_up - it is, for some of those, in each turn; before they are written for all.
+ * stream_sums_count - how many subjects there are. */
+struct subject_sum *stream_sum_later(struct stream *, struct str subject);
+void store_sums_catch_up(struct store *);
+bool stream_sums_catch_up(struct stream *); /* false: the slice of steps is used up */
+uint64_t stream_sums_count(struct stream *);
+/* stream_sum_look - a copy of what is known of it, which brings nothing into memory: who only reads
+ * pushes out nothing that is written.  false: it has no messages. */
+bool stream_sum_look(struct stream *, struct str subject, struct sum *);
+/* stream_sums_ready - they are right, and none is behind; STORE_BUSY: a recount is unfinished. */
+enum store_result stream_sums_ready(struct stream *, struct err *);
+int stream_sums_open(struct stream *, struct err *); /* after its state */
+int stream_sums_cut(struct stream *, struct sums_job *);  /* -1: no memory */
+void stream_sums_landed(struct stream *, const struct sums_job *, bool failed);
+void store_sums_trim(struct store *); /* begins to give up what exceeds the cache */
+void store_sums_tend(struct store *); /* in each turn: a slice of that */
+void store_sums_renew(struct store *); /* replaces a worn index; between two checkpoints */
+/* store_sums_stage - before a checkpoint: encodes dirty sums for it.  false: the slice of steps is used
+ * up, and too many are left. */
+bool store_sums_stage(struct store *);
+void stream_sums_clear(struct stream *); /* none are in memory, and the index's are void */
+void store_sums_verify(struct store *);  /* in each turn: a slice of what the index held at opening */
+/* stream_sums_reach - its dirty sums take so many quarters of their room.  stream_sums_wait - all of it. */
+bool stream_sums_reach(struct stream *, unsigned quarters);
+bool stream_sums_wait(struct stream *);
+
+static inline struct sum
+sum_of(const struct subject_sum *at)
+{
+	return ((struct sum){ .first = at->first, .last = at->last, .count = at->count,
+	    .first_old = at->first_old, .last_old = at->last_old });
+}
+
+#endif

@@ -1,0 +1,50 @@
+/*
+ * The work of the store in each turn of its owner.
+ */
+#include "config.h"
+
+#include "natsd-js/store/checkpoint/checkpoint.h"
+#include "natsd-js/store/find/find.h"
+#include "natsd-js/store/reclaim/reclaim.h"
+#include "natsd-js/store/recovery/recovery.h"
+
+#define SUMS_FETCHED_MAX 4096u
+
+bool
+store_has_slices(const struct store *store)
+{
+	return (store->subjects->recounting && store->subjects->recount_advanced);
+}
+
+void
+store_tend(struct store *store, struct mono now)
+{
+	checkpoint_tend(store, now);
+	store_watch_journal(store);
+	if (store->subjects->fetched > SUMS_FETCHED_MAX)
+		store_sums_trim(store);
+	store_sums_tend(store);
+	discard_more(&store->discarded);
+	store_ids_spill(store, store->options.id_cache);
+	pages_tend(store, now);
+	store_known_trim(store);
+	store_spares_trim(store, now);
+	store_sums_catch_up(store);
+	/* A checkpoint that is due needs the slice first: other streams wait for it. */
+	store->subjects->recount_advanced = false;
+	if (store->subjects->recounting && !checkpoint_is_due(store, now))
+		recount_tend(store);
+	later_turn(store);
+	store_sums_verify(store);
+	store_scrub(store, now);
+	checkpoint_tend_aside(store, now);
+}
+
+void
+store_turn(struct store *store, struct mono now)
+{
+	store_tend(store, now);
+	if (checkpoint_is_due(store, now) && compaction_stage(store) && store_ids_stage(store) &&
+	    store_sums_stage(store))
+		checkpoint_begin(store, now);
+}
