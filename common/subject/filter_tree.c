@@ -85,7 +85,8 @@ child_of(struct filter_node *parent, struct str token)
 	n->parent = parent;
 	n->depth = parent->depth + 1;
 	n->length = token.n;
-	memcpy(n->token, token.p, token.n);
+	if (token.n > 0)
+		memcpy(n->token, token.p, token.n);
 	if (wildcard != NULL)
 		*wildcard = n;
 	else
@@ -129,7 +130,8 @@ add(struct filter_tree *t, struct str filter, void *item, struct filter_entry **
 		goto fail;
 	*e = (struct filter_entry){ .next_in_chain = *chain, .node = n, .item = item,
 		.tail_length = tail.n };
-	memcpy(e->tail, tail.p, tail.n);
+	if (tail.n > 0)
+		memcpy(e->tail, tail.p, tail.n);
 	LIST_INSERT_HEAD(&n->entries, e, link);
 	*chain = e;
 	return (0);
