@@ -343,7 +343,8 @@ js_account_purge(struct jetstream *js, struct str name, struct api_failure *why)
 	if (a != NULL && a->loading != NULL)
 		return (1);
 	while (a != NULL && (deletion.stream = name_list_last(&a->streams)) != NULL) {
-		if (steps_spent() || !lane_has_room(deletion.stream->lane, 0))
+		if (steps_spent() || !lane_has_room(deletion.stream->lane, 0) ||
+		    !consumers_shed(deletion.stream, true))
 			return (1);
 		if (propose(&deletion, why) != 0)
 			return (-1);

@@ -119,7 +119,7 @@ add_stream(struct report *r, const struct js_stream *s)
 		return;
 	r->streams++;
 	r->streams_led += !s->standby;
-	r->consumers += s->consumers.count - s->direct_consumers;
+	r->consumers += s->listed_consumers.count;
 	r->consumers_led += s->consumers_led;
 	r->messages += stream_messages(s->stored);
 	r->bytes += s->used_bytes;

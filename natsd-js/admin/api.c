@@ -454,6 +454,14 @@ api_write_page(struct json_out *j, uint64_t total, int64_t offset, unsigned limi
 	return (first);
 }
 
+struct name_list
+api_cut_page(struct json_out *j, const struct name_list *all, int64_t offset, unsigned limit)
+{
+	uint32_t first = (uint32_t)api_write_page(j, all->count, offset, limit), rest = all->count - first;
+
+	return ((struct name_list){ .at = rest > 0 ? all->at + first : NULL, .count = rest < limit ? rest : limit });
+}
+
 void
 write_when(struct json_out *j, const struct json_when *when)
 {

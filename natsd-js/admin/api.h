@@ -44,6 +44,9 @@ bool api_is_empty(struct str body); /* an object without members is, too */
 
 /* api_write_page - "total", "offset" and "limit"; returns the offset, clamped to the total. */
 uint64_t api_write_page(struct json_out *, uint64_t total, int64_t offset, unsigned limit);
+
+/* api_cut_page - the same, and returns that part of the list, which is borrowed. */
+struct name_list api_cut_page(struct json_out *, const struct name_list *, int64_t offset, unsigned limit);
 void write_when(struct json_out *, const struct json_when *); /* the zero time if absent */
 
 /* api_stream_check - everything that a configuration must pass to create a stream that does not

@@ -46,19 +46,13 @@ find_online(struct api_call *c)
 /* ---- a reply that waits for num_pending after its change is made ---- */
 
 /* The request's progress names the consumer, whose name may be the server's choice. */
-static uint64_t
-progress_for(const struct js_consumer *o)
-{
-	return (verdict_number(o->id) | 1);
-}
-
 static bool
 yields_for_count(struct api_call *c, struct js_consumer *o)
 {
 	if (!js_stream_is_busy(o->stream) && consumer_count_for_reply(o))
 		return (false);
 	o->held_until = c->js->now + REPLY_HOLD_NS;
-	request_yield(c->rq, progress_for(o));
+	request_yield(c->rq, consumer_tag(o));
 	return (true);
 }
 
@@ -66,12 +60,11 @@ static struct js_consumer *
 find_changed(struct api_call *c)
 {
 	struct js_stream *s = api_stream(c);
-	struct js_consumer *o, *found = NULL;
+	struct js_consumer *found;
 
 	if (s == NULL)
 		return (NULL);
-	STEPS_UNIT(NAME_LIST_FOREACH(o, &s->consumers) found = progress_for(o) == c->rq->progress ? o : found);
-	if (found == NULL)
+	if ((found = consumer_of_tag(s, c->rq->progress)) == NULL)
 		api_refuse(c, API_CONSUMER_NOT_FOUND);
 	return (found == NULL || check_online(c, found) != 0 ? NULL : found);
 }
@@ -536,23 +529,16 @@ struct paged {
 static const struct json_field paged_fields[] = { ALWAYS(paged, INT, offset) };
 static const struct json_record paged_record = JSON_RECORD("JSApiConsumersRequest", paged_fields);
 
-/* The page's consumers, by name. */
+/* The page's consumers, by name: a part of the stream's list. */
 static int
 read_page(struct api_call *c, unsigned limit, struct name_list *page)
 {
 	struct paged asked = { .offset = 0 };
 	struct js_stream *s;
-	struct js_consumer *o;
-	uint64_t offset, i = 0;
 
 	if (api_read_optional(c, &paged_record, &asked, NULL) != 0 || (s = api_stream(c)) == NULL)
 		return (-1);
-	offset = api_write_page(c->j, s->consumers.count - s->direct_consumers, asked.offset, limit);
-	NAME_LIST_FOREACH(o, &s->consumers)
-		if (i == offset + limit)
-			break;
-		else if (!o->config->direct && i++ >= offset)
-			must(name_list_add(page, o->name, o));
+	*page = api_cut_page(c->j, &s->listed_consumers, asked.offset, limit);
 	return (0);
 }
 
@@ -575,7 +561,6 @@ api_consumer_names(struct api_call *c)
 	int rc;
 
 	STEPS_UNIT(if ((rc = read_page(c, NAMES_PAGE, &page)) == 0) write_names(c->j, "consumers", &page));
-	name_list_free(&page);
 	return (rc);
 }
 
@@ -625,13 +610,12 @@ api_consumer_list(struct api_call *c)
 	bool ready = true;
 	int rc;
 
-	STEPS_UNIT(rc = read_page(c, LIST_PAGE, &page));
+	rc = read_page(c, LIST_PAGE, &page);
 	NAME_LIST_FOREACH(o, &page)
 		ready &= consumer_info_is_ready(o);
 	if (!ready)
 		request_yield(c->rq, 0);
 	else if (rc == 0)
 		STEPS_UNIT(write_infos(c->j, &page));
-	name_list_free(&page);
 	return (rc);
 }

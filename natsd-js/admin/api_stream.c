@@ -105,8 +105,7 @@ decide_create(struct api_call *c, struct stream_config *config)
 	if (lane->failure != NULL)
 		return (api_fail(&c->why, API_STREAM_CREATE, lane->failure, NULL));
 	lane = js_account_lane(c->account, config);
-	c->rq->deferred = store_creations_wait(lane->store);
-	return (!c->rq->deferred && request_claims(c->rq, lane) ? 0 : -1);
+	return (!request_waits_if(c->rq, store_creations_wait(lane->store)) && request_claims(c->rq, lane) ? 0 : -1);
 }
 
 int
@@ -192,7 +191,7 @@ api_stream_delete(struct api_call *c)
 		return (api_refuse(c, API_NOT_EMPTY_REQUEST));
 	if (p.stream == NULL)
 		return (api_refuse(c, API_STREAM_NOT_FOUND));
-	if (propose(&p, &c->why) != 0)
+	if ((c->rq->deferred = !consumers_shed(p.stream, true)) || propose(&p, &c->why) != 0)
 		return (-1);
 	c->rq->stream = NULL;
 	json_kbool(c->j, "success", true);
@@ -273,16 +272,12 @@ list(struct api_call *c, unsigned limit, void (*write)(struct json_out *, const 
 	struct arena memory = ARENA_INIT;
 	struct paged asked = { .offset = 0 };
 	int rc = api_read_optional(c, &list_record, &asked, &memory);
-	uint32_t first;
 
 	if (asked.subject.n > 0) {
 		STEPS_UNIT((void)filter_tree_overlap(&c->account->subjects, asked.subject, collect, &matching));
 		page = matching;
 	}
-	first = (uint32_t)api_write_page(c->j, page.count, asked.offset, limit);
-	page.count = page.count - first < limit ? page.count - first : limit;
-	if (page.count > 0)
-		page.at += first;
+	page = api_cut_page(c->j, &page, asked.offset, limit);
 	json_key(c->j, "streams");
 	STEPS_UNIT(write(c->j, &page));
 	name_list_free(&matching);

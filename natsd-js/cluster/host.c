@@ -13,7 +13,7 @@
 #define EXPIRY_ATTEMPTS 3u
 #define ACCOUNT_WAIT_NS (2 * NS_PER_S)
 
-enum outcome { SETTLED, LATER };
+enum outcome { SETTLED, LATER, NEXT_TURN };
 
 static void
 settle_at(struct cluster *cl, int64_t at)
@@ -241,6 +241,8 @@ settle_stream(struct asset *a)
 	if (s != NULL && (is_ahead(s->replica, a) || !is_ready(s, a->applied)))
 		return (LATER);
 	if (s != NULL && s->replica != NULL && is_obsolete(s->replica, a)) {
+		if (!consumers_shed(s, a->removed))
+			return (NEXT_TURN);
 		STEPS_UNIT(rc = delete_stream(s, a->removed, &why));
 		if (rc != 0)
 			return (fail(a, &why));
@@ -365,6 +367,10 @@ host_settle(struct timer *t)
 	    (a = TAILQ_FIRST(&cl->unsettled)) != first_later; n++) {
 		enum outcome outcome = a->parent == NULL ? settle_stream(a) : settle_consumer(a);
 
+		if (outcome == NEXT_TURN) {
+			progress = true;
+			break;
+		}
 		steps_take(ASSET_STEPS);
 		host_count_consumers(a->parent == NULL ? a : a->parent);
 		TAILQ_REMOVE(&cl->unsettled, a, link);

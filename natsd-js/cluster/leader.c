@@ -142,7 +142,10 @@ leader_begin(struct cluster *cl)
 static void
 forget_proposal(struct asset *a)
 {
-	tally_update(a);
+	bool counted = a->share.tally.streams + a->share.tally.consumers > 0;
+
+	if (a->proposed != NULL || !counted)
+		tally_update(a);
 	if (a->proposed != NULL || a->applied == NULL)
 		host_mark(a);
 }

@@ -5,6 +5,9 @@
 #include "natsd-js/stream/advisory.h"
 #include "natsd-js/stream/retention.h"
 
+#define SHED_ABOVE 16u /* consumers */
+#define SHED_STEPS 32u
+
 static void
 index_filters(struct js_consumer *c)
 {
@@ -35,7 +38,9 @@ consumer_new(struct js_stream *s, struct str name, uint64_t id, int64_t created,
 	TAILQ_INIT(&c->pulls);
 	must(name_list_add(&s->consumers, c->name, c));
 	s->account->consumers++;
-	s->direct_consumers += config->direct;
+	if (!config->direct)
+		must(name_list_add(&s->listed_consumers, c->name, c));
+	must(id_table_put(&s->tagged_consumers, consumer_tag(c), c));
 	s->exempt_consumers += config->direct || config->sourcing;
 	if (config->replay_policy == REPLAY_ORIGINAL)
 		c->replay.until = stream_last_seq(s->stored);
@@ -49,6 +54,18 @@ consumer_new(struct js_stream *s, struct str name, uint64_t id, int64_t created,
 	c->standby = true;
 	consumer_set_standby(c, s->js->cluster != NULL && !config->direct);
 	return (c);
+}
+
+uint64_t
+consumer_tag(const struct js_consumer *c)
+{
+	return (verdict_number(c->id) | 1);
+}
+
+struct js_consumer *
+consumer_of_tag(const struct js_stream *s, uint64_t tag)
+{
+	return (id_table_get(&s->tagged_consumers, tag));
 }
 
 /* The next leader tells the waiting requests. */
@@ -104,7 +121,8 @@ detach(struct js_consumer *c)
 	s->consumers_offline -= c->offline != NULL;
 	name_list_remove(&s->consumers, c->name);
 	s->account->consumers--;
-	s->direct_consumers -= c->config->direct;
+	name_list_remove(&s->listed_consumers, c->name);
+	id_table_remove(&s->tagged_consumers, consumer_tag(c));
 	s->exempt_consumers -= c->config->direct || c->config->sourcing;
 }
 
@@ -129,6 +147,29 @@ consumers_free(struct js_stream *s)
 		detach(c);
 		consumer_free(c);
 	}
+	id_table_free(&s->tagged_consumers);
+}
+
+bool
+consumers_shed(struct js_stream *s, bool announce)
+{
+	while (s->consumers.count > SHED_ABOVE) {
+		struct js_consumer *c = name_list_last(&s->consumers);
+
+		if (steps_spent() || !lane_has_room(s->lane, 0) || !lane_has_room(js_memory_lane(s->js), 0))
+			return (false);
+		steps_take(SHED_STEPS);
+		if (c->replica != NULL && !announce)
+			replica_set_duty(c->replica, DUTY_FOLLOW);
+		if (c->replica != NULL)
+			replica_delete(c->replica);
+		consumer_announce_deletion(c);
+		consumer_forget_config(c);
+		detach(c);
+		consumer_free(c);
+		js_stream_touch(s);
+	}
+	return (true);
 }
 
 void

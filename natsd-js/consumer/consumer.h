@@ -118,6 +118,7 @@ struct js_consumer {
 	struct position delivered, floor;
 	int64_t delivered_wall, acked_wall; /* 0: never */
 	struct deliveries open;
+	bool outdated;	    /* some of them may be below the stream's first message */
 	int64_t overdue_at; /* no delivery times out earlier */
 	struct {	    /* the search for those that have */
 		uint64_t from; /* 0: none is under way */
@@ -167,6 +168,14 @@ struct js_consumer *consumer_new(struct js_stream *, struct str name, uint64_t i
     struct consumer_config *);
 void consumers_free(struct js_stream *); /* what is stored stays */
 
+/* consumers_shed - before their stream is deleted, deletes as many as one turn could not.  Without `announce`
+ * they live on at other servers.  false: call again. */
+bool consumers_shed(struct js_stream *, bool announce);
+
+/* consumer_tag - a number for a request's progress (request_yield), by which consumer_of_tag finds it. */
+uint64_t consumer_tag(const struct js_consumer *);
+struct js_consumer *consumer_of_tag(const struct js_stream *, uint64_t tag);
+
 void consumer_set_standby(struct js_consumer *, bool);
 void consumer_drop_deliveries(struct js_consumer *); /* all open ones, unacknowledged */
 
@@ -187,12 +196,21 @@ int64_t consumer_pause_left(const struct js_consumer *); /* 0: it is not paused 
 
 /* ---- consumer_follow.c ---- */
 
-/* consumers_see - a message was stored.  consumers_lose - messages are about to go: one, or a range
- * without a subject.  consumers_purged - after a purge (filter empty: of all subjects),
- * which has left no message that matches if it was `complete`. */
+/* consumers_see - a message was stored.  consumers_lose - one is about to go, or all are, without a subject. */
 void consumers_see(struct js_stream *, uint64_t seq, struct str subject);
 void consumers_lose(struct js_stream *, uint64_t first, uint64_t last, struct str subject);
-void consumers_purged(struct js_stream *, struct str filter, bool complete);
+
+/* consumer_drop_outdated - its deliveries below the stream's first message.  false: call again. */
+bool consumer_drop_outdated(struct js_consumer *);
+
+/* consumers_follow_purge - after a purge (filter empty: of all subjects), which has left no message that
+ * matches if it was `complete`.  false: call again; no consumer may be deleted meanwhile. */
+struct purge_followers { /* zeroed at first */
+	bool listed;
+	struct buf list; /* struct js_consumer *: those that have yet to follow */
+	uint64_t first;	 /* the first sequence left that matches; 0: not looked up yet */
+};
+bool consumers_follow_purge(struct js_stream *, struct purge_followers *, struct str filter, bool complete);
 
 /* ---- consumer_next.c ---- */
 
@@ -341,6 +359,7 @@ void consumer_keep_count(struct js_consumer *);
 void consumers_keep_counts(struct js_stream *);
 void pull_forget(const struct pull *);
 void consumer_forget(struct js_consumer *);
+void consumer_forget_config(const struct js_consumer *); /* if the store can; the rest goes at the next load */
 
 /* consumer_store_detached - into a stream that is being restored: a consumer that has only its
  * definition, positions and deliveries, whose times are wall times.  0; -1: why. */

@@ -7,6 +7,9 @@
 #include "common/subject/subject.h"
 #include "natsd-js/stream/advisory.h"
 
+#define CURSOR_STEPS 32u /* to store a consumer's position */
+#define LOSS_STEPS 4u
+
 /* Several filters of one consumer may match. */
 static bool
 first_visit(struct js_consumer *c)
@@ -46,19 +49,39 @@ consumers_see(struct js_stream *s, uint64_t seq, struct str subject)
 /* ---- removals ---- */
 
 static void
-lose_deliveries(struct js_consumer *c, uint64_t first, uint64_t last)
+lose_delivery(struct js_consumer *c, struct delivery *d)
 {
+	struct ack_subject of = { .delivery = d->again + 1, .seq = d->seq, .number = d->number };
+
+	if (!d->given_up && !c->stream->purging)
+		advise_terminated(c, &of, STR("Unacknowledged message was deleted"));
+	c->acked_wall = c->js->wall;
+	consumer_lose_delivery(c, d);
+}
+
+static void
+lose_if_open(struct js_consumer *c, uint64_t seq)
+{
+	struct delivery *d = deliveries_find(&c->open, seq);
+
+	if (d != NULL)
+		lose_delivery(c, d);
+}
+
+bool
+consumer_drop_outdated(struct js_consumer *c)
+{
+	uint64_t first = stream_first_seq(c->stream->stored);
 	struct delivery *d;
 
-	while ((d = deliveries_within(&c->open, first, last)) != NULL) {
-		struct ack_subject of = { .delivery = d->again + 1, .seq = d->seq, .number = d->number };
-
-		if (!d->given_up && !c->stream->purging)
-			advise_terminated(c, &of, STR("Unacknowledged message was deleted"));
-		c->acked_wall = c->js->wall;
-		first = d->seq + 1;
-		consumer_lose_delivery(c, d);
+	while ((d = deliveries_from(&c->open, 0)) != NULL && d->seq < first) {
+		if (steps_spent() || !lane_has_room(c->stream->lane, 0))
+			return (false);
+		steps_take(LOSS_STEPS);
+		lose_delivery(c, d);
 	}
+	c->outdated = false;
+	return (true);
 }
 
 static int
@@ -86,7 +109,7 @@ lose_one(void *arg, void *item)
 	if (!first_visit(c))
 		return (true);
 	if (seq < c->next_seq)
-		lose_deliveries(c, seq, seq);
+		lose_if_open(c, seq);
 	else if (seq > l->resume ||
 	    (l->count > 0 && bsearch(&seq, l->seqs, l->count, sizeof(seq), compare_seqs) != NULL))
 		lose_pending(c, seq);
@@ -108,16 +131,16 @@ consumers_lose(struct js_stream *s, uint64_t first, uint64_t last, struct str su
 			c->left_known = false;
 			c->counted.upto = 0;
 		}
-		lose_deliveries(c, first, last);
+		if (first == last) {
+			lose_if_open(c, first);
+		} else if (deliveries_within(&c->open, first, last) != NULL) {
+			c->outdated = true;
+			consumer_due(c, c->js->now);
+		}
 	}
 }
 
 /* ---- purges ---- */
-
-struct purged {
-	struct str filter;
-	uint64_t first; /* the first sequence left that matches; 0: not looked up yet */
-};
 
 static bool
 is_covered(const struct js_consumer *c, struct str filter)
@@ -146,16 +169,14 @@ first_matching(struct stream *stored, struct str filter)
 }
 
 /* It goes on behind the purged messages, as if it had delivered them. */
-static bool
-skip_purged(void *arg, void *item)
+static void
+skip_purged(struct js_consumer *c, struct purge_followers *p, struct str filter)
 {
-	struct js_consumer *c = item;
-	struct purged *p = arg;
 	uint64_t first = stream_first_seq(c->stream->stored);
 
-	if (p->filter.n > 0 && is_covered(c, p->filter)) {
+	if (filter.n > 0 && is_covered(c, filter)) {
 		if (p->first == 0)
-			p->first = first_matching(c->stream->stored, p->filter);
+			p->first = first_matching(c->stream->stored, filter);
 		first = p->first;
 	}
 	if (c->next_seq < first)
@@ -166,12 +187,33 @@ skip_purged(void *arg, void *item)
 	if (c->open.open == 0)
 		c->floor = c->delivered;
 	consumer_changed(c, 0);
+	steps_take(CURSOR_STEPS);
+}
+
+static bool
+list_follower(void *list, void *consumer)
+{
+	if (first_visit(consumer))
+		must(buf_add(list, &consumer, sizeof(consumer)));
 	return (true);
 }
 
-void
-consumers_purged(struct js_stream *s, struct str filter, bool complete)
+bool
+consumers_follow_purge(struct js_stream *s, struct purge_followers *p, struct str filter, bool complete)
 {
-	(void)filter_tree_overlap(&s->filters, filter.n > 0 ? filter : STR(">"), skip_purged,
-	    &(struct purged){ .filter = filter, .first = complete ? stream_last_seq(s->stored) + 1 : 0 });
+	void *c;
+
+	if (!p->listed) {
+		*p = (struct purge_followers){ true, BUF_UNBOUNDED, complete ? stream_last_seq(s->stored) + 1 : 0 };
+		s->searches++;
+		STEPS_UNIT((void)filter_tree_overlap(&s->filters, filter.n > 0 ? filter : STR(">"), list_follower,
+		    &p->list));
+	}
+	for (unsigned n = 0; p->list.len > 0; p->list.len -= sizeof(c), n++) {
+		memcpy(&c, p->list.data + p->list.len - sizeof(c), sizeof(c));
+		if ((n > 0 && (steps_spent() || !lane_has_room(s->lane, 0))) || !consumer_drop_outdated(c))
+			return (false);
+		STEPS_UNIT(skip_purged(c, p, filter));
+	}
+	return (true);
 }

@@ -427,6 +427,15 @@ consumer_forget(struct js_consumer *c)
 		(void)flush_chunks(c);
 }
 
+void
+consumer_forget_config(const struct js_consumer *c)
+{
+	char key[SMALL_KEY_MAX];
+	struct err err;
+
+	(void)stream_unset(c->stream->stored, config_key(key, c->name), &err);
+}
+
 int
 consumer_store_detached(struct stream *stored, struct js_consumer *c, uint64_t epoch,
     struct err *err)

@@ -92,6 +92,10 @@ on_timer(struct timer *t)
 	consumer_at_work(c, WORK_TIMER);
 	if (!t->local)
 		t->local = consumer_exhaust_policy(c->config) != EXHAUST_DEAD_LETTER;
+	if (c->outdated && !consumer_drop_outdated(c)) {
+		consumer_due(c, c->js->now + 1);
+		return;
+	}
 	tend_pause(c);
 	consumer_tend_deliveries(c);
 	consumer_tend_pin(c);

@@ -110,12 +110,19 @@ request_needs_room(struct request *rq, size_t bytes)
 }
 
 bool
+request_waits_if(struct request *rq, bool must_wait)
+{
+	rq->waits_since = must_wait ? rq->js->now : 0;
+	return (rq->deferred = must_wait);
+}
+
+bool
 request_claims(struct request *rq, struct lane *lane)
 {
 	rq->lane = lane;
 	/* Or a crash could leave two streams with the same name or subjects. */
-	rq->deferred = lane->index == STORAGE_MEMORY && catalogue_unsettled(rq);
-	return (!rq->deferred && request_needs_room(rq, 2 * request_size(rq)));
+	return (!request_waits_if(rq, lane->index == STORAGE_MEMORY && catalogue_unsettled(rq)) &&
+	    request_needs_room(rq, 2 * request_size(rq)));
 }
 
 /* ---- slow reads ---- */

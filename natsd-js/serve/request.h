@@ -28,7 +28,7 @@ struct request {
 	struct jetstream *js;
 	struct hub_place place;
 	struct frame_msg msg; /* borrowed */
-	int64_t waits_since;  /* for something that may never come; 0: it does not */
+	int64_t waits_since;  /* for something that takes long or never comes; 0: it does not */
 	bool poisoned;	      /* it has ended natsd-js before */
 	bool slow;	      /* it has yielded */
 	uint64_t progress;    /* see request_yield */
@@ -81,6 +81,9 @@ void request_no_responders(const struct request *);
  */
 bool request_needs_room(struct request *, size_t bytes);
 bool request_claims(struct request *, struct lane *);
+
+/* request_waits_if - likewise, after true: it waits for the disk, and natsd-js may sleep meanwhile. */
+bool request_waits_if(struct request *, bool);
 
 /*
  * For a take() that needs several slices, and may be overtaken by later requests.

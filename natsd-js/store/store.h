@@ -299,6 +299,9 @@ typedef void store_told(void *, uint64_t first, uint64_t last, struct str subjec
 void stream_tell(struct stream *, store_told *, void *arg);
 void *stream_told_arg(const struct stream *); /* NULL before stream_tell */
 
+/* stream_tell_cost - one such call may take so many steps; purges remove fewer messages at a time. */
+void stream_tell_cost(struct stream *, uint32_t steps);
+
 struct store_message {
 	uint64_t seq;
 	int64_t time; /* ns since the epoch */

@@ -74,11 +74,12 @@ struct js_stream {
 	struct name_list sources;    /* source/source.h; or its one mirror origin */
 
 	struct name_list consumers;
+	struct name_list listed_consumers; /* all but the direct ones of mirrors and sources */
+	struct id_table tagged_consumers;  /* by consumer_tag */
 	struct filter_tree filters; /* of its consumers */
 	uint64_t searches;	    /* of that tree, to visit each consumer once */
 	uint64_t refiltered_below;  /* pending messages may no longer match their consumer */
-	uint32_t direct_consumers;  /* of mirrors and sources: not shown ... */
-	uint32_t exempt_consumers;  /* ... and not counted against limits */
+	uint32_t exempt_consumers;  /* of mirrors and sources: not counted against limits */
 	uint32_t consumers_led, consumers_offline;
 };
 

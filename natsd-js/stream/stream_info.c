@@ -178,7 +178,7 @@ stream_info_write_state(struct json_out *j, struct js_stream *s, const struct su
 
 	json_key(j, "state");
 	stream_info_write_counts(j, s, page,
-	    a != NULL ? a->applied_consumers : s->consumers.count - s->direct_consumers);
+	    a != NULL ? a->applied_consumers : s->listed_consumers.count);
 }
 
 void

@@ -23,6 +23,7 @@ struct task {
 	struct stream_filter *search; /* of a sweep that has begun */
 	uint64_t seq; /* a purge: below it; a sweep: from it; an erasure: the store's cut */
 	uint64_t keep, purged;
+	struct purge_followers followers; /* once a purge has removed its messages */
 	int64_t queued_at; /* monotonic; not stored */
 	struct frame_msg request; /* to reply to; without a subject: none */
 	struct arena memory;
@@ -43,23 +44,44 @@ purge_below(struct stream *stored, uint64_t seq, uint64_t *purged, struct err *e
 }
 
 static enum store_result
-purge_slice(struct js_stream *s, struct task *t, struct err *err)
+purge_messages(struct js_stream *s, struct task *t, struct err *err)
 {
 	enum store_result r;
 	uint64_t purged = 0;
 
-	s->purging = true;
+	stream_tell_cost(s->stored, s->consumers.count);
 	if (t->filter.n > 0)
 		r = stream_purge_filter(s->stored, t->filter, t->seq, t->keep, &purged, err);
 	else if (t->seq > 0)
 		r = purge_below(s->stored, t->seq, &purged, err);
 	else
 		r = stream_purge_keep(s->stored, t->keep, &purged, err);
-	s->purging = false;
 	t->purged += purged;
-	if (r == STORE_OK && t->purged > 0)
-		STEPS_UNIT(consumers_purged(s, t->filter, t->seq == 0 && t->keep == 0));
 	return (r);
+}
+
+static enum store_result
+purge_slice(struct js_stream *s, struct task *t, struct err *err)
+{
+	enum store_result r;
+
+	s->purging = true;
+	r = t->followers.listed ? STORE_OK : purge_messages(s, t, err);
+	if (r == STORE_OK && t->purged > 0 &&
+	    !consumers_follow_purge(s, &t->followers, t->filter, t->seq == 0 && t->keep == 0))
+		r = STORE_BUSY;
+	s->purging = false;
+	return (r);
+}
+
+/* What a task has worked out so far; it can go on without. */
+static void
+drop_progress(struct task *t)
+{
+	stream_filter_free(t->search);
+	t->search = NULL;
+	buf_free(&t->followers.list);
+	t->followers.listed = false;
 }
 
 /* The bytes are overwritten by a checkpoint. */
@@ -218,7 +240,7 @@ drop_first(struct js_stream *s)
 	struct task *t = STAILQ_FIRST(&s->tasks);
 
 	STAILQ_REMOVE_HEAD(&s->tasks, link);
-	stream_filter_free(t->search);
+	drop_progress(t);
 	arena_free(&t->memory);
 	free(t);
 }
@@ -326,8 +348,7 @@ start(struct js_stream *s, struct task *t)
 	struct err err;
 	enum store_result r = waits_for_batch(s) ? STORE_BUSY : slice(s, t, &err);
 
-	stream_filter_free(t->search);
-	t->search = NULL;
+	drop_progress(t);
 	if (r == STORE_BUSY)
 		enqueue(s, t);
 	else if (r != STORE_OK)
@@ -414,10 +435,8 @@ tasks_drop_filter(struct js_stream *s)
 {
 	struct task *t;
 
-	STAILQ_FOREACH(t, &s->tasks, link) {
-		stream_filter_free(t->search);
-		t->search = NULL;
-	}
+	STAILQ_FOREACH(t, &s->tasks, link)
+		drop_progress(t);
 }
 
 void
@@ -445,6 +464,7 @@ purge_record(struct proposal *p, struct api_failure *why)
 	struct err err;
 	enum store_result r = purge_slice(p->stream, &t, &err);
 
+	drop_progress(&t);
 	p->purge.purged = t.purged;
 	p->purge.unfinished = r != STORE_OK;
 	if (r != STORE_OK && r != STORE_BUSY && t.purged == 0)

@@ -44,7 +44,7 @@ int stream_drop_empty(struct stream *);    /* the same, outside a removal; -1: n
 /* stream_remove_range - first <= last <= last_seq; journal and memory. */
 enum store_result stream_remove_range(struct stream *, uint64_t first, uint64_t last, struct err *);
 /* removal_part - messages that a bulk removal takes between two looks at the steps; outside a turn, all. */
-uint64_t removal_part(void);
+uint64_t removal_part(const struct stream *);
 int stream_apply_erase(struct stream *, uint64_t seq, struct err *);
 /* block_void - the message was never stored.  block_kill_reserve was asked. */
 void block_void(struct block *, uint64_t seq, const struct record *);

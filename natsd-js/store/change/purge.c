@@ -42,7 +42,7 @@ static enum store_result
 purge_slice(struct purge *p, uint64_t below, uint64_t most, uint64_t *purged, struct err *err)
 {
 	struct stream *s = p->filter->stream;
-	uint64_t next, run, longest = removal_part() < SLICE_STEPS ? removal_part() : SLICE_STEPS;
+	uint64_t next, run, longest = removal_part(s) < SLICE_STEPS ? removal_part(s) : SLICE_STEPS;
 	enum store_result result = filter_next(p->filter, p->from, &next, err), found = STORE_OK;
 	unsigned steps = 0;
 

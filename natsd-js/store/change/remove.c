@@ -20,6 +20,7 @@
 #define RANGE_BYTES 16u
 #define ALL_AT_ONCE 1000u
 #define PART_MESSAGES 32u /* of a bulk removal, between two looks at the steps */
+#define MESSAGE_STEPS 128u /* allowed for the removal of one */
 #define PART_MESSAGE_BYTES (UINT64_C(32) * STEPS_BYTES)
 
 /* ---- the effect ---- */
@@ -470,12 +471,18 @@ stream_erase(struct stream *s, uint64_t seq, uint64_t *cut, struct err *err)
 	return (result);
 }
 
-uint64_t
-removal_part(void)
+void
+stream_tell_cost(struct stream *s, uint32_t steps)
 {
-	uint64_t slice = steps_slice();
+	s->told_steps = steps;
+}
 
-	return (slice == 0 ? UINT32_MAX : PART_MESSAGES + slice / 128);
+uint64_t
+removal_part(const struct stream *s)
+{
+	uint64_t slice = steps_slice(), weight = 1 + s->told_steps / MESSAGE_STEPS;
+
+	return (slice == 0 ? UINT32_MAX : (PART_MESSAGES + slice / MESSAGE_STEPS + weight - 1) / weight);
 }
 
 /* Each removed message is read, so a large one counts as several of a part. */
@@ -497,7 +504,7 @@ part_begin(struct stream *s, unsigned *parts, struct err *err)
 static uint64_t
 cut_part(struct stream *s, uint64_t last)
 {
-	uint64_t left = removal_part();
+	uint64_t left = removal_part(s);
 
 	if (is_all(s, last + 1, s->last_seq))
 		return (last);
@@ -551,7 +558,7 @@ stream_purge_all(struct stream *s, uint64_t *purged, struct err *err)
 static uint64_t
 oldest_part(const struct stream *s, uint64_t first, uint64_t last)
 {
-	uint64_t left = removal_part();
+	uint64_t left = removal_part(s);
 
 	for (uint32_t i = block_find_index(s, first); i < s->blocks->count; i++) {
 		const struct block *b = s->blocks->list[i];
@@ -595,7 +602,7 @@ enum store_result
 stream_purge_keep(struct stream *s, uint64_t keep, uint64_t *purged, struct err *err)
 {
 	enum store_result result = stream_ready(s, err);
-	uint64_t last = 0, most = 8 * removal_part();
+	uint64_t last = 0, most = 8 * removal_part(s);
 
 	*purged = 0;
 	if (keep == 0)

@@ -183,6 +183,48 @@ def many_open_deliveries(js):
 
 
 @scenario(settings(), natsd_only=True)
+def many_consumers_of_one_stream(js):
+	names = sorted(f"C{n}" for n in range(1100))
+	js.stream(max_consumers=len(names))
+	for name in names:
+		js.post(f"$JS.API.CONSUMER.CREATE.S.{name}", {"stream_name": "S", "config": {"durable_name": name, "ack_policy": "explicit"}},
+		        reply=js.replies.subject)
+	equal([m.text for m in js.replies.take(len(names)) if "error" in m.json], [])
+	equal(js.api("CONSUMER.NAMES.S", {"offset": 1090})["consumers"], names[1090:])
+	js.fill(1200)
+	for name in names[::100]:
+		js.fetch(1000, name)
+	has(js.api("STREAM.PURGE.S", {"keep": 1100}), purged=100)
+	has(js.progress(names[0]), num_ack_pending=900, num_pending=200)
+	js.post("$JS.API.STREAM.PURGE.S", reply=js.replies.subject)
+	js.flush()
+	js.kill_js()
+	has(js.replies.next().json, purged=1100)
+	states = {(c["ack_floor"]["stream_seq"], c["num_ack_pending"], c["num_pending"])
+	          for offset in range(0, len(names), 256) for c in js.api("CONSUMER.LIST.S", {"offset": offset})["consumers"]}
+	equal(states, {(1200, 0, 0)})
+	deleted = js.advisories("CONSUMER.DELETED")
+	js.post("$JS.API.STREAM.DELETE.S", reply=js.replies.subject)
+	js.flush()
+	js.kill_js()
+	has(js.replies.next().json, success=True)
+	equal(sorted(m.json["consumer"] for m in deleted.rest()), names)
+
+
+@scenario(settings(), natsd_only=True)
+def many_open_deliveries_lose_their_messages(js):
+	fill(js, 20000)
+	js.consumer(max_ack_pending=-1, ack_wait=3600 * 10**9)
+	js.fetch(20000)
+	has(js.api("STREAM.PURGE.S"), purged=20000)
+	has(js.progress(), num_ack_pending=0, ack_floor=(20000, 20000))
+	js.fill(20000)
+	js.fetch(20000)
+	js.stream(verb="UPDATE", allow_direct=True, max_age=10**8, duplicate_window=10**8)
+	js.settles(num_ack_pending=0, ack_floor=(40000, 40000))
+
+
+@scenario(settings(), natsd_only=True)
 def long_configurations(js):
 	many = [f"s.{n}.>" for n in range(20000)]
 	js.stream(subjects=many)
