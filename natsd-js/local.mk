@@ -65,6 +65,7 @@ natsd_js_libjetstream_a_SOURCES = \
 	natsd-js/consumer/consumer_subject.c \
 	natsd-js/consumer/consumer_timer.c \
 	natsd-js/consumer/deliveries.c natsd-js/consumer/deliveries.h \
+	natsd-js/consumer/progress.c natsd-js/consumer/progress.h \
 	natsd-js/core/blame.c natsd-js/core/blame.h \
 	natsd-js/core/crew.c natsd-js/core/crew.h \
 	natsd-js/core/fifo.h \
@@ -84,6 +85,7 @@ natsd_js_libjetstream_a_SOURCES = \
 	natsd-js/replica/catchup_receive.c \
 	natsd-js/replica/catchup_send.c \
 	natsd-js/replica/consumer_log.c \
+	natsd-js/replica/consumer_start.c \
 	natsd-js/replica/ledger.c natsd-js/replica/ledger.h \
 	natsd-js/replica/migrate.c \
 	natsd-js/replica/replica.c natsd-js/replica/replica.h \

@@ -174,7 +174,7 @@ as_follower(struct api_call *c, const struct asset *a, const struct replica *r, 
 {
 	struct cluster *cl = c->js->cluster;
 
-	if (r != NULL && group_is_elected(&r->group) && r->failure == NULL)
+	if (r != NULL && (group_is_elected(&r->group) || (!r->logged && cl->current)) && r->failure == NULL)
 		return (wait_a_moment(c));
 	if (r != NULL && replica_is_leaderless(r))
 		return (info && a->parent == NULL ? 0 : api_refuse(c, API_CLUSTER_NOT_AVAIL));

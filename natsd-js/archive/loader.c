@@ -123,6 +123,7 @@ loader_store_consumer(struct loader *l, const struct saved_consumer *from, struc
 {
 	struct js_consumer c = { .config = from->config, .name = from->name, .id = random_u64() | 1,
 		.created_wall = from->created != 0 ? from->created : l->began };
+	struct bounds bounds = saved_state_bounds(&from->state);
 	int result;
 
 	if (check_consumer(l, from, err) != 0)
@@ -133,7 +134,9 @@ loader_store_consumer(struct loader *l, const struct saved_consumer *from, struc
 		c.delivered.seq = c.floor.seq = l->last_seq;
 	else if (c.config->opt_start_seq > 0)
 		c.delivered.seq = c.floor.seq = c.config->opt_start_seq - 1;
-	c.next_seq = c.delivered.seq + 1;
+	c.next_seq = from->has_state ? bounds.next_seq : c.delivered.seq + 1;
+	c.lasts.resume = bounds.lasts_until < l->last_seq ? bounds.lasts_until : l->last_seq;
+	c.settled_from = bounds.settled_from;
 	/* It has seen messages that the copy lacks; new ones will get their sequences. */
 	if (c.delivered.number > 0 && c.delivered.seq > l->last_seq) {
 		c.next_seq = l->last_seq + 1;

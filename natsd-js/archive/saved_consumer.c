@@ -109,22 +109,42 @@ member(struct json_value object, const char *name)
 	return ((struct json_value){ .kind = JSON_NULL });
 }
 
-/* 0 when it is absent; sets *bad when it is no sequence or time. */
+/* 0 when it is absent; sets *bad when it is out of range. */
 static uint64_t
-number(struct json_value value, bool *bad)
+number_up_to(struct json_value value, uint64_t most, bool *bad)
 {
 	uint64_t n = 0;
 
-	if (value.kind != JSON_NULL && num_parse_u64(value.text, 0, SEQ_MAX, &n) != 0)
+	if (value.kind != JSON_NULL && num_parse_u64(value.text, 0, most, &n) != 0)
 		*bad = true;
 	return (n);
+}
+
+static uint64_t
+number(struct json_value value, bool *bad)
+{
+	return (number_up_to(value, SEQ_MAX, bad));
+}
+
+/* A client may start a consumer at any sequence. */
+static uint64_t
+sequence(struct json_value object, const char *name, bool *bad)
+{
+	return (number_up_to(member(object, name), UINT64_MAX, bad));
+}
+
+static struct bounds
+read_bounds(struct json_value object, bool *bad)
+{
+	return ((struct bounds){ sequence(object, "next_seq", bad), sequence(object, "lasts_until", bad),
+	    sequence(object, "settled_from", bad) });
 }
 
 static void
 read_position(struct saved_position *p, struct json_value object, bool *bad)
 {
 	p->consumer_seq = number(member(object, "consumer_seq"), bad);
-	p->stream_seq = number(member(object, "stream_seq"), bad);
+	p->stream_seq = sequence(object, "stream_seq", bad);
 }
 
 static void
@@ -143,7 +163,7 @@ read_deliveries(struct saved_state *s, struct json_value object, bool pending, b
 		} else {
 			d.redeliveries = number(value, bad);
 		}
-		if (num_parse_u64(digits, 0, SEQ_MAX, &d.stream_seq) != 0 ||
+		if (num_parse_u64(digits, 0, UINT64_MAX, &d.stream_seq) != 0 ||
 		    saved_state_add(s, &d) != 0)
 			*bad = true;
 	}
@@ -184,6 +204,7 @@ saved_consumer_read_entry(struct saved_consumer *c, struct str json, struct err 
 	read_position(&c->state.ack_floor, member(state, "ack_floor"), &bad);
 	read_deliveries(&c->state, member(state, "pending"), true, &bad);
 	read_deliveries(&c->state, member(state, "redelivered"), false, &bad);
+	c->state.bounds = read_bounds(member(state, "natsd"), &bad);
 	if (bad)
 		return (err_set(err, "invalid number"));
 	return (read_config(c, config.text, err) != 0 ? -1 : state_finish(c, err));
@@ -246,6 +267,17 @@ write_deliveries(struct json_out *out, const struct saved_state *s, bool pending
 	json_object_end(out);
 }
 
+static void
+write_bounds(struct json_out *out, const struct bounds *b)
+{
+	json_key(out, "natsd");
+	json_object_begin(out);
+	json_ku64(out, "next_seq", b->next_seq);
+	json_ku64_oe(out, "lasts_until", b->lasts_until);
+	json_ku64_oe(out, "settled_from", b->settled_from);
+	json_object_end(out);
+}
+
 void
 saved_consumer_write_members(struct json_out *out, const struct consumer_config *config,
     const struct saved_state *s)
@@ -260,6 +292,8 @@ saved_consumer_write_members(struct json_out *out, const struct consumer_config 
 		write_deliveries(out, s, true);
 		write_deliveries(out, s, false);
 	}
+	if (s->bounds.next_seq != 0)
+		write_bounds(out, &s->bounds);
 	json_object_end(out);
 }
 

@@ -7,6 +7,7 @@
 #include "common/base/err.h"
 #include "common/json/json_out.h"
 #include "natsd-js/api/consumer_config.h"
+#include "natsd-js/consumer/progress.h"
 
 struct saved_position {
 	uint64_t consumer_seq, stream_seq;
@@ -24,6 +25,7 @@ struct saved_state { /* zeroed: nothing was delivered */
 	struct saved_position delivered, ack_floor;
 	struct saved_delivery *list; /* by stream sequence; the owner frees it */
 	size_t count, room;
+	struct bounds bounds; /* only natsd saves them */
 };
 
 struct saved_consumer {
@@ -52,13 +54,13 @@ void saved_consumer_write_members(struct json_out *, const struct consumer_confi
     const struct saved_state *);
 
 /* saved_state_of - a running consumer's; the caller frees its list.
- * saved_state_unpack - into empty deliveries, whose times are then since the epoch. */
+ * saved_state_unpack - into empty deliveries, whose times are then since the epoch.
+ * saved_state_bounds - its own or, if it has none, those that its position implies. */
 struct js_consumer;
-struct position;
-struct deliveries;
 void saved_state_of(struct js_consumer *, struct saved_state *);
 void saved_state_unpack(const struct saved_state *, struct position *delivered, struct position *floor,
     struct deliveries *);
+struct bounds saved_state_bounds(const struct saved_state *);
 
 int saved_state_add(struct saved_state *, const struct saved_delivery *); /* -1: no memory */
 

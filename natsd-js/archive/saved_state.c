@@ -12,7 +12,7 @@ saved_state_of(struct js_consumer *c, struct saved_state *s)
 	int64_t to_wall = open == &c->open ? c->js->wall - c->js->now : 0;
 
 	*s = (struct saved_state){ .delivered = { c->delivered.number, c->delivered.seq },
-		.ack_floor = { c->floor.number, c->floor.seq } };
+		.ack_floor = { c->floor.number, c->floor.seq }, .bounds = consumer_bounds(c) };
 	for (struct delivery *d = deliveries_from(open, 0); d != NULL; d = deliveries_after(open, d)) {
 		int64_t time = later(d->at, to_wall);
 
@@ -39,4 +39,14 @@ saved_state_unpack(const struct saved_state *s, struct position *delivered, stru
 		if (!from->pending)
 			deliveries_give_up(open, d);
 	}
+}
+
+struct bounds
+saved_state_bounds(const struct saved_state *s)
+{
+	struct bounds b = s->bounds;
+
+	if (b.next_seq <= s->delivered.stream_seq)
+		b.next_seq = s->delivered.stream_seq + 1;
+	return (b);
 }

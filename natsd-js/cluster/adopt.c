@@ -47,7 +47,7 @@ host_restore_consumer(struct js_consumer *c, const struct assignment *as)
 	saved = must_have(saved_consumer_new(c->name));
 	must(buf_addf(&entry, "{\"config\":%s,\"state\":%s}", as->config.p, as->state.p));
 	if (saved_consumer_read_entry(saved, buf_str(&entry), &err) == 0)
-		ledger_set(&r->ledger, &saved->state);
+		ledger_set(&r->ledger, &saved->state, c->filters_hash);
 	else
 		log_warn("JetStream " REPLICA_FMT " starts without its state: %s", REPLICA_ARG(r), err.text);
 	consumer_take_ledger(c, &r->ledger);
@@ -155,7 +155,11 @@ remove_consumer(const struct replica *r)
 static void
 retire_if_orphaned(struct replica *r)
 {
-	if (!r->cluster->removed && (asset_of(r) != NULL || remove_consumer(r)))
+	const struct asset *a = asset_of(r);
+
+	if (!r->cluster->removed && a != NULL && !a->unsettled && asset_is_here(a))
+		replica_confirm(r);
+	if (!r->cluster->removed && (a != NULL || remove_consumer(r)))
 		return;
 	if (!r->cluster->removed)
 		log_warn("Detected orphaned " REPLICA_FMT ": it has no assignment, and its data is kept",

@@ -293,17 +293,17 @@ configure_consumer(struct js_consumer **c, struct js_stream *s, const struct ass
 static enum outcome
 host_consumer(struct asset *a, struct js_stream *s, struct js_consumer *c)
 {
+	bool is_new = c == NULL;
 	struct api_failure why;
 
 	if (a->applied->unsupported != NULL)
 		return (c == NULL || c->replica == NULL ? SETTLED : follow(c->replica, a));
 	if ((c == NULL || c->offline == NULL) && configure_consumer(&c, s, a->applied, &why) != 0)
 		return (fail(a, &why));
-	if (c->replica == NULL && js_stream_is_busy(s))
-		return (LATER); /* its start is being searched for */
 	if (c->replica == NULL) {
 		consumer_set_standby(c, true);
 		replica_new(s, c)->unannounced = a->created;
+		c->replica->unstarted = is_new && a->applied->state.n == 0;
 		host_restore_consumer(c, a->applied);
 	}
 	return (follow(c->replica, a));

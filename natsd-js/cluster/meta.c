@@ -434,7 +434,7 @@ meta_configure(struct cluster *cl)
 void
 meta_open(struct cluster *cl)
 {
-	static const struct group_ops ops = { apply, changed, snapshot };
+	static const struct group_ops ops = { apply, changed, snapshot, NULL };
 	const struct options *o = cl->js->options;
 	char self[PEER_ID_BYTES];
 

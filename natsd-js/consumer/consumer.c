@@ -103,6 +103,13 @@ consumer_drop_deliveries(struct js_consumer *c)
 	deliveries_free(&c->open);
 }
 
+void
+consumer_moved(struct js_consumer *c)
+{
+	consumer_log_position(c);
+	consumer_changed(c, 0);
+}
+
 /* From here on the stream does not know it. */
 static void
 detach(struct js_consumer *c)
@@ -209,7 +216,8 @@ consumer_apply_create(struct proposal *p)
 	    p->definition.created, p->definition.config);
 
 	c->push.fresh = consumer_is_push(c->config);
-	consumer_seek(c, 0);
+	if (!p->committed) /* else its replica chooses the moment */
+		consumer_seek(c, 0);
 	advise_consumer(c, ACTION_CREATE);
 	p->consumer = c;
 }
@@ -254,10 +262,12 @@ consumer_apply_update(struct proposal *p)
 	if (consumer_is_push(old) && !c->standby)
 		follow_deliver_subject(c, old);
 	if (!same_filters(old, c->config)) {
-		if (c->open.open > 0 && c->stream->refiltered_below < c->next_seq)
-			c->stream->refiltered_below = c->next_seq;
+		(void)consumer_show_ledger(c, true);
+		c->settled_from = c->next_seq;
+		consumer_note_refiltered(c);
 		STEPS_UNIT(index_filters(c));
 		consumer_drop_filter(c);
+		consumer_moved(c);
 		retention_withdrawn(c->stream, old, lowest_needed(c));
 	}
 	if (old->inactive_threshold != c->config->inactive_threshold)
@@ -273,10 +283,13 @@ void
 consumer_apply_reset(struct proposal *p)
 {
 	struct js_consumer *c = p->consumer;
+	struct bounds before = consumer_bounds(c);
 	uint64_t needed = lowest_needed(c);
 
+	c->settled_from = progress_settled_after_reset(&c->open, &before, p->progress.seq);
 	consumer_drop_deliveries(c);
 	consumer_seek(c, p->progress.seq);
+	consumer_moved(c);
 	c->push.flow[0] = '\0';
 	c->push.bytes = c->push.asked = 0;
 	if (c->next_seq > needed)

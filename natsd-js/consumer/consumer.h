@@ -21,12 +21,8 @@
 
 #include "common/base/histogram.h"
 #include "natsd-js/api/ack_subject.h"
-#include "natsd-js/consumer/deliveries.h"
+#include "natsd-js/consumer/progress.h"
 #include "natsd-js/stream/proposal.h"
-
-struct position { /* of one delivery: in the consumer's order, and in the stream's */
-	uint64_t number, seq;
-};
 
 struct pull_body { /* the names are those of the JSON */
 	int64_t batch, expires, max_bytes, idle_heartbeat, min_pending, min_ack_pending, priority;
@@ -99,10 +95,15 @@ struct js_consumer {
 	struct filter_entry *filters; /* in the stream's tree */
 	uint64_t search;	      /* the last search of that tree that found it */
 
+	/* Stored, and in its log.  See progress.h. */
+	uint64_t next_seq, settled_from;
+	struct position delivered, floor;
+	struct deliveries open;
+	struct lasts lasts; /* its list is derived */
+
+	/* Derived from that, the configuration and the stream. */
 	struct stream_filter *filter; /* made when it is needed */
-	uint64_t next_seq;	      /* everything below was delivered or does not match */
-	uint64_t skip_to;	      /* nor does anything below this; UINT64_MAX: nothing at all */
-	struct lasts lasts;
+	uint64_t skip_to;	      /* no message below matches; UINT64_MAX: none at all */
 	int64_t left; /* num_pending */
 	bool left_known;
 	bool suspect; /* a death counts against it */
@@ -113,18 +114,16 @@ struct js_consumer {
 	struct timer count_timer; /* in the background, while the rest is counted */
 	uint64_t filters_hash;	  /* stored with `left` */
 	uint64_t left_stored_at;  /* the stream's last sequence then */
-	int64_t held_until;	  /* no deliveries before: the reply to its creation comes first */
-
-	struct position delivered, floor;
-	int64_t delivered_wall, acked_wall; /* 0: never */
-	struct deliveries open;
-	bool outdated;	    /* some of them may be below the stream's first message */
+	bool outdated;	    /* some open deliveries may be below the stream's first message */
 	int64_t overdue_at; /* no delivery times out earlier */
 	struct {	    /* the search for those that have */
 		uint64_t from; /* 0: none is under way */
 		int64_t next;
 	} overdue;
 
+	/* Of its clients and timing; a new leader begins these anew. */
+	int64_t delivered_wall, acked_wall; /* 0: never */
+	int64_t held_until;		    /* no deliveries before: the reply to its creation comes first */
 	TAILQ_HEAD(pull_list, pull) pulls;
 	uint32_t waiting, abandoned; /* all pulls; those without a subscriber */
 	uint64_t tickets;
@@ -148,6 +147,12 @@ static inline struct js_consumer *
 js_consumer_find(const struct js_stream *s, struct str name)
 {
 	return (name_list_find(&s->consumers, name));
+}
+
+static inline struct bounds
+consumer_bounds(const struct js_consumer *c)
+{
+	return ((struct bounds){ c->next_seq, c->lasts.resume, c->settled_from });
 }
 
 /* consumer_at_work - a death from now on counts against it. */
@@ -179,6 +184,9 @@ struct js_consumer *consumer_of_tag(const struct js_stream *, uint64_t tag);
 void consumer_set_standby(struct js_consumer *, bool);
 void consumer_drop_deliveries(struct js_consumer *); /* all open ones, unacknowledged */
 
+/* consumer_moved - its positions or bounds have changed without a delivery or an acknowledgement. */
+void consumer_moved(struct js_consumer *);
+
 /* Waiting clients are told: that it is deleted; that the server shuts down. */
 void consumer_announce_deletion(struct js_consumer *);
 void consumers_shut_down(struct js_stream *);
@@ -198,7 +206,7 @@ int64_t consumer_pause_left(const struct js_consumer *); /* 0: it is not paused 
 
 /* consumers_see - a message was stored.  consumers_lose - one is about to go, or all are, without a subject. */
 void consumers_see(struct js_stream *, uint64_t seq, struct str subject);
-void consumers_lose(struct js_stream *, uint64_t first, uint64_t last, struct str subject);
+void consumers_lose(struct js_stream *, uint64_t first, uint64_t last, struct str subject, enum removal);
 
 /* consumer_drop_outdated - its deliveries below the stream's first message.  false: call again. */
 bool consumer_drop_outdated(struct js_consumer *);
@@ -212,10 +220,14 @@ struct purge_followers { /* zeroed at first */
 };
 bool consumers_follow_purge(struct js_stream *, struct purge_followers *, struct str filter, bool complete);
 
+/* consumer_note_refiltered - some of its open deliveries may not match its present filters. */
+void consumer_note_refiltered(struct js_consumer *);
+
 /* ---- consumer_next.c ---- */
 
 /* consumer_seek - it has delivered nothing, and goes on at that sequence; 0: by its deliver policy. */
 void consumer_seek(struct js_consumer *, uint64_t seq);
+void consumer_set_bounds(struct js_consumer *, const struct bounds *);
 bool consumer_find_start(struct js_consumer *); /* one slice of that, for task.c; true: the last */
 
 /* consumer_drop_filter - forgets what it knows of the messages ahead.  Also before the store's stream

@@ -15,35 +15,15 @@
 
 /* ---- applying ---- */
 
-static struct delivery *
-first_open(struct deliveries *open, uint64_t from)
-{
-	struct delivery *d = deliveries_from(open, from);
-
-	while (d != NULL && d->given_up)
-		d = deliveries_after(open, d);
-	return (d);
-}
-
 void
 consumer_release(struct js_consumer *c, struct delivery *d)
 {
-	struct position was = { d->number, d->seq };
-	bool counted = !d->given_up;
-	struct delivery *next;
+	uint64_t seq = d->seq;
 
-	deliveries_drop(&c->open, d);
-	consumer_changed(c, was.seq);
+	progress_release(&c->open, d, c->delivered, &c->floor);
+	consumer_changed(c, seq);
 	if (c->limited)
 		consumer_wake(c);
-	if (!counted)
-		return;
-	if (c->open.open == 0) {
-		c->floor = c->delivered;
-	} else if (was.number == c->floor.number + 1) {
-		next = first_open(&c->open, was.seq + 1);
-		c->floor = next == NULL ? was : (struct position){ next->number - 1, next->seq - 1 };
-	}
 }
 
 void
@@ -71,7 +51,7 @@ acknowledge_up_to(struct js_consumer *c, struct position acked, struct delivery 
 	if (d != NULL)
 		acked.number = d->number; /* a redelivery carries a higher one */
 	STEPS_UNIT(while ((d = deliveries_within(&c->open, 0, acked.seq)) != NULL) acknowledge(c, d));
-	c->floor = c->open.open == 0 ? c->delivered : acked;
+	progress_acked_up_to(&c->open, acked, c->delivered, &c->floor);
 	consumer_changed(c, 0);
 }
 

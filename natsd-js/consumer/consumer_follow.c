@@ -99,17 +99,25 @@ lose_pending(struct js_consumer *c, uint64_t seq)
 	c->counted.left -= seq <= c->counted.upto;
 }
 
+struct loss {
+	uint64_t seq;
+	bool uncovers; /* an older message of its subject may become the last one */
+};
+
 static bool
 lose_one(void *arg, void *item)
 {
 	struct js_consumer *c = item;
 	const struct lasts *l = &c->lasts;
-	uint64_t seq = *(uint64_t *)arg;
+	const struct loss *loss = arg;
+	uint64_t seq = loss->seq;
 
 	if (!first_visit(c))
 		return (true);
 	if (seq < c->next_seq)
 		lose_if_open(c, seq);
+	else if (seq <= l->resume && loss->uncovers)
+		consumer_recount(c);
 	else if (seq > l->resume ||
 	    (l->count > 0 && bsearch(&seq, l->seqs, l->count, sizeof(seq), compare_seqs) != NULL))
 		lose_pending(c, seq);
@@ -117,13 +125,26 @@ lose_one(void *arg, void *item)
 }
 
 void
-consumers_lose(struct js_stream *s, uint64_t first, uint64_t last, struct str subject)
+consumer_note_refiltered(struct js_consumer *c)
 {
+	const struct delivery *oldest = deliveries_from(&c->open, 0);
+
+	if (oldest != NULL && oldest->seq < c->settled_from && c->stream->refiltered_below < c->settled_from)
+		c->stream->refiltered_below = c->settled_from;
+}
+
+void
+consumers_lose(struct js_stream *s, uint64_t first, uint64_t last, struct str subject, enum removal why)
+{
+	struct loss loss = { first, why == REMOVAL_ASKED && !s->purging && s->config->retention == RETENTION_LIMITS };
 	struct js_consumer *c;
 
-	if (first == last && subject.n > 0 && !(s->purging && first < s->refiltered_below)) {
+	if (first == last && subject.n > 0) {
 		s->searches++;
-		(void)filter_tree_match(&s->filters, subject, lose_one, &first);
+		(void)filter_tree_match(&s->filters, subject, lose_one, &loss);
+		if (first < s->refiltered_below)
+			NAME_LIST_FOREACH(c, &s->consumers)
+				lose_if_open(c, first);
 		return;
 	}
 	NAME_LIST_FOREACH(c, &s->consumers) {
@@ -186,7 +207,7 @@ skip_purged(struct js_consumer *c, struct purge_followers *p, struct str filter)
 	c->delivered.seq = c->next_seq - 1;
 	if (c->open.open == 0)
 		c->floor = c->delivered;
-	consumer_changed(c, 0);
+	consumer_moved(c);
 	steps_take(CURSOR_STEPS);
 }
 

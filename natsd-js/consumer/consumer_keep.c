@@ -20,7 +20,7 @@
 
 #define CHUNK 64u
 #define OPEN_BYTES 26u
-#define CURSOR_BYTES (11 * 8 + 2 + NAME_LONG + 4 * 8)
+#define CURSOR_BYTES (11 * 8 + 2 + NAME_LONG + 5 * 8)
 #define BACKLOG_LONG 1024u /* sequences */
 #define PULL_BYTES (8 * 8 + 2 + 2 + NAME_LONG + 2) /* and the reply subject */
 
@@ -170,6 +170,10 @@ cursor_encode(const struct js_consumer *c, char bytes[CURSOR_BYTES])
 	wr_str16(&out, str_of(c->pin.id));
 	if (keeps_count(c))
 		count_encode(&out, c);
+	else if (c->settled_from != 0)
+		wr_bytes(&out, (uint64_t[4]){ 0 }, sizeof(uint64_t[4]));
+	if (c->settled_from != 0)
+		wr_u64(&out, c->settled_from);
 	return (written(bytes, &out));
 }
 
@@ -195,6 +199,7 @@ cursor_decode(struct js_consumer *c, uint64_t number, struct rd *in)
 	if (epoch == epoch_of(c->stream))
 		c->pin = pin;
 	count_decode(c, in);
+	c->settled_from = rd_u64(in);
 	return (true);
 }
 
@@ -521,8 +526,10 @@ consumers_load(struct js_stream *s, struct err *err)
 		load_states(&l, OPEN_PREFIX, chunk_decode);
 		load_states(&l, PULL_PREFIX, pull_decode);
 	}
-	NAME_LIST_FOREACH(c, &s->consumers)
+	NAME_LIST_FOREACH(c, &s->consumers) {
 		deliveries_restored(&c->open);
+		consumer_note_refiltered(c);
+	}
 	id_table_free(&l.consumers);
 	return (l.unreadable ? -1 : 0);
 }

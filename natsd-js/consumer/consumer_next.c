@@ -94,6 +94,8 @@ count_slice(struct js_consumer *c)
 
 	if (c->left_known)
 		return (STORE_OK);
+	if (c->replica != NULL && c->lasts.resume > stream_last_seq(c->stream->stored))
+		return (STORE_ERROR); /* this copy of the stream is behind */
 	if (c->counted.upto == 0 && c->lasts.resume != 0 && (r = list_lasts(c, &err)) != STORE_OK)
 		return (r);
 	r = stream_filtered(filter_of(c), c->counted.upto >= c->next_seq ? c->counted.upto + 1 : c->next_seq,
@@ -237,6 +239,19 @@ consumer_seek(struct js_consumer *c, uint64_t seq)
 		task_find_start(c);
 }
 
+void
+consumer_set_bounds(struct js_consumer *c, const struct bounds *b)
+{
+	uint64_t resume = b->next_seq <= b->lasts_until ? b->lasts_until : 0;
+
+	if (c->next_seq != b->next_seq || c->lasts.resume != resume) {
+		set_lasts(c, resume);
+		consumer_recount(c);
+	}
+	c->next_seq = b->next_seq;
+	c->settled_from = b->settled_from;
+}
+
 /* ---- the next one ---- */
 
 static enum store_result
@@ -284,6 +299,7 @@ next_listed(struct js_consumer *c, struct store_message *m, struct err *err)
 	if (c->next_seq <= l->resume)
 		c->next_seq = l->resume + 1;
 	set_lasts(c, 0);
+	consumer_moved(c);
 	return (STORE_NONE);
 }
 
@@ -303,8 +319,7 @@ next_new(struct js_consumer *c, struct store_message *m, struct err *err)
 	last = stream_last_seq(c->stream->stored);
 	if (c->next_seq <= last) {
 		c->next_seq = last + 1;
-		consumer_log_skip(c);
-		consumer_changed(c, 0);
+		consumer_moved(c);
 	}
 	c->skip_to = UINT64_MAX;
 	c->left = 0;

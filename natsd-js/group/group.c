@@ -376,6 +376,8 @@ take_status(struct group *g, struct str data)
 		fifo_free(&g->committed);
 		g->applied = (struct log_position){ .index = 0 };
 		g->received = g->item_offset = 0;
+		if (g->ops->lost != NULL)
+			g->ops->lost(g);
 	}
 	if (new_term || !g->known || (g->status.state & GROUP_CATCHING_UP))
 		g->ready = st.leader == g->js->cluster->self ? st.last : st.commit;

@@ -44,6 +44,8 @@ struct group_ops {
 	void (*changed)(struct group *);
 	/* snapshot - appends the state at `applied`. */
 	enum snapshot_result (*snapshot)(struct group *, struct buf *);
+	/* lost - natsd-raft no longer has what was applied; the log comes from its start.  May be NULL. */
+	void (*lost)(struct group *);
 };
 
 struct group {

@@ -7,18 +7,18 @@
 #include "natsd-js/replica/replica.h"
 #include "natsd-js/stream/retention.h"
 
-#define ITEM_MAX (1 + 4 * VARINT_MAX)
+#define ITEM_MAX (1 + 4 * VARINT_MAX + 1)
 
 static bool
 is_leading(const struct js_consumer *c)
 {
-	return (c->group != NULL && c->group->leading);
+	return (c->group != NULL && c->group->leading && c->replica->duty == DUTY_LEAD);
 }
 
 /* ---- into the log ---- */
 
 static void
-log_delivered(struct js_consumer *c, struct position at, uint64_t attempt, int64_t time)
+log_delivered(struct js_consumer *c, struct position at, uint64_t attempt, int64_t time, bool given_up)
 {
 	char item[ITEM_MAX];
 	struct wr out = wr_of(item, sizeof(item));
@@ -28,6 +28,8 @@ log_delivered(struct js_consumer *c, struct position at, uint64_t attempt, int64
 	wr_uvarint(&out, at.seq);
 	wr_uvarint(&out, attempt);
 	wr_varint(&out, time);
+	if (attempt > 1)
+		wr_u8(&out, given_up);
 	group_propose_bytes(c->group, ITEM_NORMAL, (struct str){ item, wr_len(&out) });
 }
 
@@ -46,13 +48,14 @@ log_acked(struct js_consumer *c, struct position at, bool alone)
 	group_propose_bytes(c->group, ITEM_NORMAL, (struct str){ item, wr_len(&out) });
 }
 
-static void
-log_start(struct js_consumer *c, enum op op, uint64_t seq)
+static struct wr
+log_start(struct js_consumer *c, enum op op, uint64_t seq, size_t trailer_bytes)
 {
-	struct wr out = group_propose(c->group, ITEM_NORMAL, 1 + 8);
+	struct wr out = group_propose(c->group, ITEM_NORMAL, 1 + 8 + trailer_bytes);
 
 	wr_u8(&out, (uint8_t)op);
 	wr_u64(&out, seq < INT64_MAX ? seq : INT64_MAX); /* a snapshot holds no higher one */
+	return (out);
 }
 
 /* A request for redelivery is logged as a delivery that is overdue. */
@@ -77,9 +80,9 @@ log_ack(struct js_consumer *c, const struct proposal *p, struct position at)
 	else if (p->progress.ack == ACK_ONE)
 		log_acked(c, at, c->config->ack_policy != ACK_EXPLICIT);
 	else if (p->progress.ack == ACK_EXHAUSTED)
-		log_delivered(c, at, (uint64_t)d->again + 2, p->time);
+		log_delivered(c, at, (uint64_t)d->again + 2, p->time, true);
 	else
-		log_delivered(c, at, 1, p->progress.ack == ACK_POSTPONE ? p->time : NS_PER_S);
+		log_delivered(c, at, 1, p->progress.ack == ACK_POSTPONE ? p->time : NS_PER_S, false);
 }
 
 void
@@ -93,9 +96,9 @@ consumer_log_proposal(const struct proposal *p)
 	if (p->kind == PROPOSE_ACK) {
 		log_ack(c, p, at);
 	} else if (p->kind == PROPOSE_CONSUMER_RESET) {
-		log_start(c, OP_RESET, at.seq);
+		(void)log_start(c, OP_RESET, at.seq, 0);
 	} else if (p->kind == PROPOSE_DELIVERY) {
-		log_delivered(c, at, p->progress.attempt, p->time);
+		log_delivered(c, at, p->progress.attempt, p->time, false);
 		if (c->config->ack_policy == ACK_NONE &&
 		    c->stream->config->retention != RETENTION_LIMITS)
 			log_acked(c, at, false);
@@ -110,12 +113,15 @@ consumer_log_removal(struct js_consumer *c, const struct delivery *d)
 }
 
 void
-consumer_log_skip(struct js_consumer *c)
+consumer_log_position(struct js_consumer *c)
 {
+	struct wr out;
+
 	if (!is_leading(c))
 		return;
-	c->delivered.seq = c->next_seq - 1;
-	log_start(c, OP_SKIP, c->next_seq);
+	out = log_start(c, OP_SKIP, c->next_seq, LEDGER_TRAILER_BYTES);
+	ledger_write_trailer(&out, &(struct ledger){ .delivered = c->delivered, .floor = c->floor,
+	    .bounds = consumer_bounds(c), .filters_hash = c->filters_hash });
 }
 
 static void
@@ -136,14 +142,27 @@ consumer_log_pull(const struct pull *p, bool waits)
 
 /* ---- taking the lead ---- */
 
+/* If no natsd has logged the bounds, this member knows only the changes of filter that it has seen. */
+uint64_t
+consumer_settled_from(const struct js_consumer *c)
+{
+	const struct ledger *l = c->group != NULL ? &c->replica->ledger : NULL;
+
+	if (l == NULL || !l->bounded)
+		return (l != NULL && l->bounds.settled_from > c->settled_from ? l->bounds.settled_from : c->settled_from);
+	return (l->filters_hash == c->filters_hash ? l->bounds.settled_from : l->bounds.next_seq);
+}
+
 static void
 take_positions(struct js_consumer *c, const struct ledger *l)
 {
-	if (c->next_seq != l->delivered.seq + 1)
-		consumer_recount(c);
+	struct bounds b = l->bounds;
+
+	if (c->group != NULL)
+		b.settled_from = consumer_settled_from(c);
+	consumer_set_bounds(c, &b);
 	c->delivered = l->delivered;
 	c->floor = l->floor;
-	c->next_seq = l->delivered.seq + 1;
 }
 
 void
@@ -163,6 +182,7 @@ consumer_take_ledger(struct js_consumer *c, struct ledger *l)
 			deliveries_give_up(&c->open, copy);
 		consumer_changed(c, d->seq);
 	}
+	consumer_note_refiltered(c);
 	c->overdue_at = 0;
 	c->overdue.from = 0;
 	consumer_changed(c, 0);
@@ -180,7 +200,7 @@ consumer_show_ledger(struct js_consumer *c, bool move)
 	return (&c->replica->ledger.open);
 }
 
-/* The first leader's position, or all that a consumer did before it had a log. */
+/* The first leader's position, or all that a consumer did before it had this log. */
 static void
 log_first_state(struct js_consumer *c)
 {
@@ -189,11 +209,11 @@ log_first_state(struct js_consumer *c)
 	struct saved_state saved;
 
 	if (c->delivered.number == 0 && !c->replica->unlogged) {
-		log_start(c, OP_SKIP, c->next_seq);
+		consumer_log_position(c);
 		return;
 	}
 	saved_state_of(c, &saved);
-	ledger_set(&state, &saved);
+	ledger_set(&state, &saved, c->filters_hash);
 	ledger_encode(&state, c->js->wall, &item);
 	group_propose_bytes(c->group, ITEM_SNAPSHOT, buf_str(&item));
 	buf_free(&item);
@@ -232,10 +252,11 @@ consumer_log_lead(struct replica *r)
 	uint64_t first = stream_first_seq(r->stream->stored);
 	struct delivery *d;
 
-	if (r->ledger.started)
-		consumer_take_ledger(c, &r->ledger);
-	else
+	consumer_take_ledger(c, &r->ledger);
+	if (!r->ledger.started || r->unlogged)
 		log_first_state(c);
+	else if (!r->ledger.bounded || r->ledger.filters_hash != c->filters_hash)
+		consumer_log_position(c);
 	while (first > 0 && (d = deliveries_within(&c->open, 0, first - 1)) != NULL)
 		consumer_lose_delivery(c, d);
 	end_inherited_pulls(c, &r->ledger);
@@ -258,6 +279,7 @@ apply(struct group *g, const struct log_item *item)
 	struct replica *r = OWNER_OF(g, struct replica, group);
 	struct str body = item->bytes;
 	unsigned op = op_cut(&body);
+	bool started = r->ledger.started;
 	struct err err;
 	int rc = 0;
 
@@ -271,14 +293,13 @@ apply(struct group *g, const struct log_item *item)
 		replica_fail(r, err.text);
 		return (false);
 	}
-	if (item->type == ITEM_SNAPSHOT && r->unlogged) {
-		r->unlogged = false;
-		replica_changed(r);
-		group_compact_soon(g);
-	}
+	replica_note_logged(r, item);
+	if (r->ledger.started && !started)
+		consumer_start_is_logged(r);
 	if (r->ledger.replaying)
 		return (true);
-	if (item->type == ITEM_SNAPSHOT || (item->type == ITEM_NORMAL && op == OP_RESET))
+	if (item->type == ITEM_SNAPSHOT || (item->type == ITEM_NORMAL &&
+	    (op == OP_RESET || (op == OP_SKIP && r->stream->retention_waited))))
 		retention_review(r->stream);
 	else if (!item->own && (op == OP_DELIVERED || op == OP_ACKED))
 		*(op == OP_ACKED ? &r->consumer->acked_wall : &r->consumer->delivered_wall) = g->js->wall;
@@ -309,4 +330,4 @@ snapshot(struct group *g, struct buf *out)
 	return (r->ledger.started ? SNAPSHOT_TAKEN : SNAPSHOT_NOT_NOW);
 }
 
-const struct group_ops consumer_group_ops = { apply, changed, snapshot };
+const struct group_ops consumer_group_ops = { apply, changed, snapshot, replica_lose_log };

@@ -4,6 +4,10 @@
  *
  * Every member keeps one, in memory alone: it is rebuilt from snapshot and log.  The leader's
  * struct js_consumer starts as a copy and runs ahead, so a lost proposal needs no undoing.
+ *
+ * natsd appends a trailer to OP_SKIP and to snapshots, which other servers ignore.  It has seven u64:
+ * the last delivered sequence, the floor's number and sequence, lasts_until, settled_from, the hash of
+ * the filters, and a mark.  A redelivery ends in a byte that is 1 if the message is given up.
  */
 #ifndef NATSD_JS_REPLICA_LEDGER_H
 #define NATSD_JS_REPLICA_LEDGER_H
@@ -14,7 +18,10 @@
 struct ledger { /* zeroed: no leader has chosen the first sequence yet */
 	bool started;
 	bool replaying; /* a later item may reset it, so it has finished with no message */
+	bool bounded;	/* a natsd has logged the bounds; else only next_seq is known */
 	struct position delivered, floor;
+	struct bounds bounds;
+	uint64_t filters_hash; /* for which settled_from holds */
 	struct deliveries open; /* times since the epoch */
 	struct name_list pulls; /* reply subjects of waiting requests; not in snapshots */
 };
@@ -29,7 +36,10 @@ int ledger_apply(struct ledger *, const struct consumer_config *, struct str ite
 /* ledger_has_finished - the consumer needs this message no longer. */
 bool ledger_has_finished(struct ledger *, uint64_t seq);
 
-void ledger_set(struct ledger *, const struct saved_state *);
+#define LEDGER_TRAILER_BYTES (7 * sizeof(uint64_t))
+void ledger_write_trailer(struct wr *, const struct ledger *);
+
+void ledger_set(struct ledger *, const struct saved_state *, uint64_t filters_hash);
 int ledger_decode(struct ledger *, struct str snapshot); /* 0; -1: malformed */
 void ledger_encode(struct ledger *, int64_t now, struct buf *snapshot);
 

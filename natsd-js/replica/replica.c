@@ -124,7 +124,7 @@ void
 replica_update_observing(struct replica *r)
 {
 	group_observe(&r->group, r->failure != NULL || r->stream->account->isolated ||
-	    (r->consumer == NULL && r->log.catchup != NULL));
+	    (r->consumer == NULL ? r->log.catchup != NULL : consumer_start_is_barred(r)));
 }
 
 void
@@ -182,9 +182,9 @@ replica_set_duty(struct replica *r, enum duty duty)
 	replica_listen(r);
 	replica_update_parking(r);
 	migration_free(r);
+	replica_changed(r);
 	if (!r->logged)
 		return;
-	replica_changed(r);
 	replica_due(r, r->stream->js->now);
 	if (duty == DUTY_LEAD)
 		begin_term(r, before);
@@ -217,6 +217,46 @@ is_only_member(const struct replica *r)
 	return (members.n == 1 && members.id[0] == r->cluster->self);
 }
 
+/* A copy without peers might have been deleted or moved while its server was down. */
+static void
+lead_alone(struct replica *r)
+{
+	if (r->duty == DUTY_LEAD || r->failure != NULL || !r->confirmed || !consumer_start(r))
+		return;
+	replica_set_duty(r, DUTY_LEAD);
+	if (r->consumer != NULL && r->stream->retention_waited)
+		retention_review(r->stream);
+}
+
+void
+replica_confirm(struct replica *r)
+{
+	r->confirmed = true;
+	if (!r->logged)
+		lead_alone(r);
+}
+
+/* If all members have lost the log, the next leader has to describe its state in the new one. */
+void
+replica_lose_log(struct group *g)
+{
+	struct replica *r = OWNER_OF(g, struct replica, group);
+
+	r->unlogged = true;
+	replica_changed(r);
+}
+
+void
+replica_note_logged(struct replica *r, const struct log_item *item)
+{
+	if (item->type == ITEM_SNAPSHOT && (r->unlogged || r->consumer == NULL))
+		group_compact_soon(&r->group);
+	if (r->unlogged && (item->type == ITEM_SNAPSHOT || item->type == ITEM_NORMAL)) {
+		r->unlogged = false;
+		replica_changed(r);
+	}
+}
+
 /* Called for each round of items, so the rare work is left to the timer. */
 void
 replica_group_changed(struct replica *r)
@@ -225,7 +265,7 @@ replica_group_changed(struct replica *r)
 	bool expected = group_is_elected(g) ||
 	    (g->status.leader == 0 && (!g->known || r->unlogged || is_only_member(r)));
 
-	if (g->leading && r->failure == NULL)
+	if (g->leading && r->failure == NULL && consumer_start(r))
 		replica_set_duty(r, DUTY_LEAD);
 	else if (r->duty == DUTY_LEAD || !expected)
 		replica_set_duty(r, DUTY_FOLLOW);
@@ -284,6 +324,12 @@ on_timer(struct timer *t)
 		replica_set_duty(r, DUTY_FOLLOW);
 	else if (r->duty == DUTY_RESUME)
 		replica_due(r, r->resume_until);
+	if (!r->logged && !r->cluster->removed)
+		lead_alone(r);
+	else if (r->group.leading && r->duty != DUTY_LEAD)
+		replica_group_changed(r);
+	if (r->unstarted)
+		replica_update_observing(r);
 	answers_send(r);
 	if (!r->group.known || r->cluster->removed)
 		return;
@@ -383,14 +429,14 @@ is_joining(const struct replica *r, const struct membership *m, bool created)
 /* A copy that has served alone first stores that it has a group.  After a crash it would otherwise
  * serve alone again, and give out sequences that the log has used.  false: call again. */
 static bool
-join(struct replica *r, const struct membership *m, bool created)
+join(struct replica *r, const struct membership *m, bool created, bool has_served)
 {
 	bool preferred = membership_preferred(m) == r->cluster->self;
 	struct lane *lane = r->stream->lane;
 	uint32_t options = 0;
 
 	if (!r->logged) {
-		r->unlogged = r->duty != DUTY_FOLLOW;
+		r->unlogged = has_served;
 		replica_set_logged(r, true);
 		if (r->unlogged) {
 			replica_set_duty(r, DUTY_RESUME);
@@ -414,6 +460,7 @@ replica_assign(struct replica *r, const struct assignment *as, bool created)
 {
 	const struct membership *m = &as->group;
 	bool logged = m->peers.n > 1 || m->desired.set;
+	bool was_alone = !r->logged && r->name[0] != '\0' && !r->unstarted;
 
 	if (r->logged && (!logged || strcmp(m->name, r->name) != 0)) {
 		if (!has_drained(r))
@@ -424,11 +471,14 @@ replica_assign(struct replica *r, const struct assignment *as, bool created)
 	r->leaving = false;
 	r->created = as->created;
 	memcpy(r->name, m->name, sizeof(r->name));
+	r->confirmed |= created || r->cluster->was_current || r->duty != DUTY_FOLLOW;
 	if (!logged) {
-		replica_set_duty(r, DUTY_LEAD);
+		if (r->duty == DUTY_RESUME)
+			replica_set_duty(r, DUTY_LEAD);
+		lead_alone(r);
 		retention_resume(r->stream);
 	} else if (r->group.id == 0) {
-		if (!join(r, m, created))
+		if (!join(r, m, created, was_alone || r->duty != DUTY_FOLLOW))
 			return (false);
 	} else {
 		group_move_traffic(&r->group, traffic_account(r));

@@ -12,6 +12,7 @@
  *	replica_info.c		the member "cluster" of info; requests of other servers; health
  *	stream_log.c		the leader's proposals; stream_apply.c: committed items
  *	consumer_log.c		both, for a consumer; ledger.h: the committed state
+ *	consumer_start.c	when a new consumer may choose its first sequence
  *	catchup_receive.c	messages that the log no longer has; catchup_send.c: the leader's end
  *	audit.c			compares digests with the leader, and repairs
  *	roll_call.c		which members answer now
@@ -71,12 +72,15 @@ struct replica {
 	char name[GROUP_NAME_MAX + 1];
 	bool logged;   /* it has a group of that name, though perhaps not open yet */
 	bool unlogged; /* it holds state that the group's log does not describe yet */
+	bool unstarted; /* a consumer whose first sequence is not chosen yet */
 	struct dirty dirty;
 
 	struct group group;
 	enum duty duty;
 	int64_t resume_until;
 	bool parks;	    /* it is counted in its stream's `waits` */
+	bool confirmed;	    /* its assignment is known to have held after the server's start */
+	bool seeking;	    /* a task searches for the consumer's first sequence */
 	bool awaits_log;    /* a request depends on proposals in flight */
 	bool leaving;	    /* it leaves its group when that is drained */
 	bool stepping_down; /* likewise the leadership, to `successor` */
@@ -128,6 +132,9 @@ void replica_due(struct replica *, int64_t at);
 void replica_update_parking(struct replica *);
 void replica_update_observing(struct replica *);
 void replica_group_changed(struct replica *);
+void replica_confirm(struct replica *); /* the meta log is current, and has its assignment */
+void replica_lose_log(struct group *);
+void replica_note_logged(struct replica *, const struct log_item *); /* after it is applied */
 void replica_replay(struct replica *); /* applies snapshot and log again */
 
 /* replica_fail - it cannot apply its next item, and must not lead; NULL: it can again. */
@@ -179,7 +186,7 @@ bool stream_store_copy(struct replica *, const struct op_message *, uint64_t seq
 extern const struct group_ops consumer_group_ops;
 void consumer_log_proposal(const struct proposal *); /* before it is applied */
 void consumer_log_removal(struct js_consumer *, const struct delivery *);
-void consumer_log_skip(struct js_consumer *); /* nothing below next_seq is left for it */
+void consumer_log_position(struct js_consumer *); /* and its bounds */
 void consumer_log_pull(const struct pull *, bool waits);
 void consumer_log_lead(struct replica *);
 
@@ -187,6 +194,17 @@ void consumer_log_lead(struct replica *);
  * consumer_show_ledger - the open deliveries for its info.  move: a follower takes the log's positions. */
 void consumer_take_ledger(struct js_consumer *, struct ledger *);
 struct deliveries *consumer_show_ledger(struct js_consumer *, bool move);
+
+/* consumer_settled_from - as in struct bounds, for its present filters and by what is committed. */
+uint64_t consumer_settled_from(const struct js_consumer *);
+
+/* ---- consumer_start.c ---- */
+
+/* consumer_start - before the replica serves.  false: not yet; its timer is set.
+ * consumer_start_is_barred - its stream catches up, so another member should be the first leader. */
+bool consumer_start(struct replica *);
+bool consumer_start_is_barred(struct replica *);
+void consumer_start_is_logged(struct replica *);
 
 /* ---- catchup_receive.c, catchup_send.c ---- */
 
@@ -213,6 +231,7 @@ bool audit_awaits_repair(struct replica *, uint64_t seq);
 /* roll_call_poll - the servers of the stream that have confirmed the replica's present assignment, which
  * is applied.  The replica's timer fires for each answer, and when it is time to poll again. */
 struct peers roll_call_poll(struct roll_call **, struct replica *);
+uint64_t roll_call_last_seq(const struct roll_call *); /* of the stream, when they answered */
 void roll_call_end(struct roll_call **); /* also of none */
 bool roll_call_may_answer(const struct replica *stream, struct json_value question);
 

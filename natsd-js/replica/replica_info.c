@@ -165,6 +165,10 @@ take_info_request(struct request *rq, void *replica)
 		if (!roll_call_may_answer(r, question))
 			return;
 		write_peer(&j, "peer", r->cluster->self);
+		json_key(&j, "state");
+		json_object_begin(&j);
+		json_ku64(&j, "last_seq", stream_last_seq(r->stream->stored));
+		json_object_end(&j);
 	} else if (pick_bool(question, "state")) {
 		asked.lane = r->stream->lane; /* durable first: the old copy may be deleted next */
 		write_peer(&j, "peer", r->cluster->self);

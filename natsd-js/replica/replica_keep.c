@@ -10,7 +10,7 @@
 #define KEY_PREFIX  STR("replica/")
 #define STATE_BYTES (5 * 8 + 4 + 1 + 2 + GROUP_NAME_MAX)
 
-enum { STATE_LOGGED = 1, STATE_UNLOGGED = 2 };
+enum { STATE_LOGGED = 1, STATE_UNLOGGED = 2, STATE_UNSTARTED = 4 };
 
 static bool
 put(const struct replica *r, struct str value)
@@ -46,7 +46,8 @@ flush(struct dirty *d)
 	wr_u64(&out, r->consumer == NULL ? r->log.failed : 0);
 	wr_u64(&out, position.index);
 	wr_u32(&out, position.items);
-	wr_u8(&out, (uint8_t)((r->logged ? STATE_LOGGED : 0) | (r->unlogged ? STATE_UNLOGGED : 0)));
+	wr_u8(&out, (uint8_t)((r->logged ? STATE_LOGGED : 0) | (r->unlogged ? STATE_UNLOGGED : 0) |
+	    (r->unstarted ? STATE_UNSTARTED : 0)));
 	wr_str16(&out, str_of(r->name));
 	return (put(r, (struct str){ bytes, wr_len(&out) }));
 }
@@ -92,8 +93,9 @@ load(void *stream, struct str consumer, struct str value)
 	flags = rd_u8(&in);
 	str_terminate(r->name, sizeof(r->name), rd_str16(&in));
 	r->unlogged = (flags & STATE_UNLOGGED) != 0;
+	r->unstarted = (flags & STATE_UNSTARTED) != 0;
 	replica_set_logged(r, (flags & STATE_LOGGED) != 0 && r->name[0] != '\0');
-	if (s->offline == NULL && (c == NULL || c->offline == NULL) && (!r->logged || epoch == s->lane->epoch))
+	if (s->offline == NULL && (c == NULL || c->offline == NULL) && epoch == s->lane->epoch)
 		replica_set_duty(r, r->logged ? DUTY_RESUME : DUTY_LEAD);
 	return (true);
 }

@@ -17,6 +17,7 @@ struct roll_call {
 	uint64_t meta_index;
 	int64_t ask_at, interval;
 	struct peers present;
+	uint64_t last_seq; /* the highest among the answers */
 	struct endpoint *inbox;
 };
 
@@ -25,12 +26,14 @@ static void
 take_answer(struct request *rq, void *roll_call)
 {
 	struct json_value body = pick_document(rq->msg.payload);
-	uint64_t peer = pick_peer(body, "peer");
+	uint64_t peer = pick_peer(body, "peer"), last_seq = pick_u64(pick(body, "state"), "last_seq");
 	struct roll_call *call = roll_call;
 	struct replica *r = call->replica;
 
 	if (body.kind != JSON_OBJECT)
 		return;
+	if (last_seq > call->last_seq && !peers_has(&call->present, peer))
+		call->last_seq = last_seq;
 	peers_add(&call->present, peer != 0 ? peer : r->stream->replica->group.status.leader);
 	replica_due(r, rq->js->now);
 }
@@ -80,6 +83,12 @@ roll_call_poll(struct roll_call **call, struct replica *r)
 	return ((*call)->present);
 }
 
+uint64_t
+roll_call_last_seq(const struct roll_call *call)
+{
+	return (call->last_seq);
+}
+
 void
 roll_call_end(struct roll_call **call)
 {
@@ -98,5 +107,6 @@ roll_call_may_answer(const struct replica *r, struct json_value question)
 
 	arena_free(&memory);
 	return (r->cluster->meta_index >= pick_u64(question, "meta_index") &&
+	    (r->duty == DUTY_LEAD || !group_is_elected(&r->group)) &&
 	    (a == NULL || !a->unsettled) && !retention_is_withdrawing(r->stream));
 }

@@ -267,13 +267,13 @@ take_range(struct replica *r, struct str body)
 /* ---- the group ---- */
 
 static bool
-take_snapshot(struct replica *r, const struct log_item *item)
+take_item(struct replica *r, const struct log_item *item, unsigned op, struct str body)
 {
-	if (!item->own && !catchup_to_snapshot(r, item))
-		return (false);
-	r->unlogged = false;
-	group_compact_soon(&r->group);
-	return (true);
+	if (item->type != ITEM_NORMAL)
+		return (item->type != ITEM_SNAPSHOT || item->own || catchup_to_snapshot(r, item));
+	if (op == OP_PURGE || op == OP_DELETE_MESSAGE)
+		return (take_removal(r, op, body));
+	return (op == OP_DELETE_RANGE ? take_range(r, body) : take_message(r, item, op));
 }
 
 static bool
@@ -293,11 +293,10 @@ apply(struct group *g, const struct log_item *item)
 	}
 	if (r->log.batch.count > 0 && op != OP_BATCH_MESSAGE && op != OP_BATCH_COMMIT)
 		reject_batch(r);
-	if (item->type != ITEM_NORMAL)
-		return (item->type != ITEM_SNAPSHOT || take_snapshot(r, item));
-	if (op == OP_PURGE || op == OP_DELETE_MESSAGE)
-		return (take_removal(r, op, body));
-	return (op == OP_DELETE_RANGE ? take_range(r, body) : take_message(r, item, op));
+	if (!take_item(r, item, op, body))
+		return (false);
+	replica_note_logged(r, item);
+	return (true);
 }
 
 static void
@@ -363,7 +362,7 @@ snapshot(struct group *g, struct buf *out)
 	replica_at_work(r, WORK_APPLY);
 	if (!r->log.summarizing)
 		begin_summary(r);
-	if (r->unlogged || (r->log.batch.count == 0 && r->log.catchup == NULL && !r->log.replaying &&
+	if ((r->unlogged && g->leading) || (r->log.batch.count == 0 && r->log.catchup == NULL && !r->log.replaying &&
 	    !js_stream_is_busy(r->stream) && (g->status.size <= 1 || stream_lost(r->stream->stored, false) == 0)))
 		result = list_gaps(r);
 	if ((r->log.summarizing = result == SNAPSHOT_UNFINISHED))
@@ -376,7 +375,7 @@ snapshot(struct group *g, struct buf *out)
 	return (result);
 }
 
-const struct group_ops stream_group_ops = { apply, changed, snapshot };
+const struct group_ops stream_group_ops = { apply, changed, snapshot, replica_lose_log };
 
 void
 stream_log_free(struct replica *r)

@@ -140,11 +140,10 @@ on_removal(void *arg, uint64_t first, uint64_t last, struct str subject, enum re
 {
 	struct js_stream *s = arg;
 
-	(void)why;
 	if (s->repairing)
 		return;
 	if (s->consumers.count > 0)
-		STEPS_UNIT(consumers_lose(s, first, last, subject));
+		STEPS_UNIT(consumers_lose(s, first, last, subject, why));
 	if (s->schedules != NULL)
 		schedules_lose(s, first, subject);
 }

@@ -54,6 +54,8 @@ has_finished(void *seq, void *consumer)
 {
 	struct js_consumer *c = consumer;
 
+	if (c->replica != NULL && (c->group != NULL ? !c->replica->ledger.started : c->replica->unstarted))
+		c->stream->retention_waited = true;
 	if (c->group != NULL)
 		return (ledger_has_finished(&c->replica->ledger, *(uint64_t *)seq));
 	return (*(uint64_t *)seq < c->next_seq && deliveries_find(&c->open, *(uint64_t *)seq) == NULL);
@@ -66,6 +68,26 @@ is_needed(const struct js_stream *s, struct store_message *m)
 
 	STEPS_UNIT(finished = filter_tree_match(&s->filters, m->subject, has_finished, &m->seq));
 	return (!finished);
+}
+
+static bool
+may_have_passed_over(void *seq, void *consumer)
+{
+	struct js_consumer *c = consumer;
+	const struct ledger *l = c->group != NULL ? &c->replica->ledger : NULL;
+
+	if (l != NULL && l->bounded && l->filters_hash != c->filters_hash)
+		c->stream->retention_waited = true; /* until its leader has logged the change */
+	return (*(uint64_t *)seq < consumer_settled_from(c));
+}
+
+/* Of a message that no consumer needs.  A work queue keeps one that its consumer has never had. */
+static bool
+was_consumed(const struct js_stream *s, struct store_message *m)
+{
+	if (s->config->retention == RETENTION_INTEREST)
+		return (filter_tree_first(&s->filters, m->subject) != NULL);
+	return (!filter_tree_match(&s->filters, m->subject, may_have_passed_over, &m->seq));
 }
 
 /* A stream applies nothing while it has a task, so a task must not wait for the log. */
@@ -154,30 +176,29 @@ retention_changed(struct js_stream *s)
 void
 retention_arrived(struct js_stream *s, struct store_message *m)
 {
-	if (may_remove(s) && !is_needed(s, m) && (s->config->retention == RETENTION_INTEREST ||
-	    filter_tree_first(&s->filters, m->subject) != NULL))
+	if (may_remove(s) && !is_needed(s, m) && (s->config->retention == RETENTION_INTEREST || was_consumed(s, m)))
 		(void)retention_remove(s, m->seq);
 }
 
 void
 retention_review(struct js_stream *s)
 {
-	bool interest = s->config->retention == RETENTION_INTEREST;
+	bool interest = s->config->retention == RETENTION_INTEREST, waited = s->retention_waited;
 
 	if (!may_remove(s))
 		return;
+	s->retention_waited = false;
 	if (interest && s->consumers.count == 0)
 		remove_all(s);
 	else
-		task_sweep(s, STR_NONE, 0, interest && s->retention_waited);
-	s->retention_waited = false;
+		task_sweep(s, STR_NONE, 0, interest && waited);
 	retention_resume(s);
 }
 
 static uint64_t
 next_of(const struct js_consumer *c)
 {
-	return (c->group != NULL ? c->replica->ledger.delivered.seq + 1 : c->next_seq);
+	return (c->group != NULL ? c->replica->ledger.bounds.next_seq : c->next_seq);
 }
 
 /* No consumer has finished with this sequence or a later one. */
@@ -208,8 +229,7 @@ retention_sweep(struct js_stream *s, struct stream_filter *f, uint64_t *seq, boo
 			r = STORE_BUSY;
 		else
 			r = stream_next(f, *seq, &m, err);
-		if (r == STORE_OK && !is_needed(s, &m) &&
-		    (unwanted || filter_tree_first(&s->filters, m.subject) != NULL))
+		if (r == STORE_OK && !is_needed(s, &m) && (unwanted || was_consumed(s, &m)))
 			r = s->group != NULL ? retention_remove(s, m.seq) :
 			    stream_remove(s->stored, m.seq, err);
 		if (r == STORE_OK)

@@ -41,6 +41,7 @@ from natsd import (
 	main,
 	seconds,
 	tree,
+	true,
 	wait_until,
 )
 from topology import page
@@ -159,6 +160,27 @@ class Session(JetStream):
 			first = self.poll(inbox, seconds(6))
 			return first and not first.status and [first, *inbox.take(batch - 1)]
 		return eventually(served, "a delivery")
+
+	def backup(self, name="S"):
+		"""The body of the matching restore request, and the archive."""
+		inbox, chunks = self.listen(), []
+		reply = self.api("STREAM.SNAPSHOT." + name, {"deliver_subject": inbox.subject})
+		while (m := eventually(lambda: self.poll(inbox, 1), "a chunk")).payload:
+			chunks.append(m.payload)
+			if m.reply:
+				self.pub(m.reply)
+		true(m.status in ("", "204"), m.status)
+		return {key: reply[key] for key in ("config", "state")}, b"".join(chunks)
+
+	def upload(self, request, archive):
+		"""A restore without its end.  Returns the subject for that."""
+		subject = self.api("STREAM.RESTORE." + request["config"]["name"], request)["deliver_subject"]
+		for at in range(0, len(archive), 1 << 16):
+			self.request(subject, archive[at:at + (1 << 16)])
+		return subject
+
+	def restore(self, request, archive):
+		return self.request(self.upload(request, archive)).json
 
 	def group(self, asset="S"):
 		return self.ask(verb_for(asset, "INFO")).get("cluster", {})
