@@ -94,6 +94,7 @@ natsd_js_libjetstream_a_SOURCES = \
 	natsd-js/replica/roll_call.c \
 	natsd-js/replica/stream_apply.c \
 	natsd-js/replica/stream_log.c \
+	natsd-js/replica/stream_note.c \
 	natsd-js/schedule/pattern.c natsd-js/schedule/pattern.h \
 	natsd-js/schedule/schedule.c natsd-js/schedule/schedule.h \
 	natsd-js/schedule/schedule_check.c \
@@ -110,6 +111,7 @@ natsd_js_libjetstream_a_SOURCES = \
 	natsd-js/stream/account.h \
 	natsd-js/stream/account_limits.c \
 	natsd-js/stream/advisory.c natsd-js/stream/advisory.h \
+	natsd-js/stream/annex.c natsd-js/stream/annex.h \
 	natsd-js/stream/counter.c natsd-js/stream/counter.h \
 	natsd-js/stream/direct.c \
 	natsd-js/stream/headers.c natsd-js/stream/headers.h \

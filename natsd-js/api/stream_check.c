@@ -135,6 +135,13 @@ check_window(struct check *x)
 
 /* ---- what does not go together ---- */
 
+/* Sealing overrides what counters, markers and schedules need, and none of them acts afterwards. */
+static bool
+is_sealed(const struct check *x)
+{
+	return (x->around->existing && x->c->sealed);
+}
+
 static int
 check_counter(struct check *x)
 {
@@ -142,11 +149,11 @@ check_counter(struct check *x)
 
 	if (c->deny_purge && c->allow_rollup_hdrs)
 		return (INVALID(x, "roll-ups require the purge permission"));
-	if (!c->allow_msg_counter)
+	if (!c->allow_msg_counter || is_sealed(x))
 		return (0);
 	if (c->discard == DISCARD_NEW)
 		return (INVALID(x, "counter stream cannot use discard new"));
-	if (c->allow_msg_ttl)
+	if (c->allow_msg_ttl && !(x->around->existing && c->subject_delete_marker_ttl > 0))
 		return (INVALID(x, "counter stream cannot use message TTLs"));
 	if (c->allow_msg_schedules)
 		return (INVALID(x, "counter stream cannot use message schedules"));
@@ -175,7 +182,7 @@ needs_rollup(struct check *x, const char *what)
 {
 	struct stream_config *c = x->c;
 
-	if (c->allow_rollup_hdrs)
+	if (c->allow_rollup_hdrs || is_sealed(x))
 		return (0);
 	if (c->pedantic)
 		return (INVALID(x, "%s cannot be set if roll-ups are disabled", what));
@@ -204,7 +211,7 @@ check_markers(struct check *x)
 static int
 check_schedules(struct check *x)
 {
-	if (!x->c->allow_msg_schedules)
+	if (!x->c->allow_msg_schedules || is_sealed(x))
 		return (0);
 	if (x->c->discard == DISCARD_NEW)
 		return (INVALID(x, "message scheduling cannot use discard new"));

@@ -100,6 +100,7 @@ void stream_config_write(struct json_out *, const struct stream_config *, bool t
 /* What a configuration is checked against. */
 struct stream_around {
 	bool accepted; /* it has passed this check before, so its subjects are not compared again */
+	bool existing; /* a stream has had it, so it shows what sealing and this check have changed */
 	bool standalone;	  /* no cluster: there can be one replica */
 	int64_t duplicate_window; /* the server's limit, ns; 0: none */
 	bool max_bytes_required;  /* of the account, for this storage, likewise: */

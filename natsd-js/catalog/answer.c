@@ -159,6 +159,8 @@ answers_send(struct replica *r)
 	if (a == NULL || a->unsettled ||
 	    (!leads && (r->group.status.leader == 0 || group_is_elected(&r->group))))
 		return;
+	if (leads && note_config_is_in_flight(r))
+		return;
 	if (leads && r->consumer != NULL && r->logged && !r->ledger.started)
 		return; /* another leader would choose another start */
 	if (leads && awaits_stream(r, STAILQ_FIRST(&a->answers)))

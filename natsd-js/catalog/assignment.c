@@ -98,10 +98,22 @@ assignment_stream_config(const struct assignment *as, struct api_failure *why)
 	struct stream_config *c = stream_config_read(as->config, true, why);
 
 	steps_take(as->config.n / CONFIG_BYTES_PER_STEP);
-	if (c == NULL || stream_config_check(c, &(struct stream_around){ .accepted = true, .find = find_none }, why) == 0)
+	if (c == NULL || stream_config_check(c, &(struct stream_around){ .accepted = true, .existing = true,
+	    .find = find_none }, why) == 0)
 		return (c);
 	stream_config_free(c);
 	return (NULL);
+}
+
+struct stream_config *
+assignment_config_in_effect(const struct assignment *as)
+{
+	struct api_failure why;
+	struct stream_config *c = must_have(assignment_stream_config(as, &why));
+
+	if (as->group.desired.origin.retention.n > 0)
+		c->retention = RETENTION_LIMITS;
+	return (c);
 }
 
 struct consumer_config *

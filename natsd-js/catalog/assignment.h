@@ -77,6 +77,10 @@ void assignment_write(struct json_out *, const struct assignment *, bool brief);
 struct stream_config *assignment_stream_config(const struct assignment *, struct api_failure *);
 struct consumer_config *assignment_consumer_config(const struct assignment *, struct api_failure *);
 
+/* assignment_config_in_effect - likewise, of a supported stream.  Until its consumers have as many
+ * replicas as it has, a stream whose retention changes keeps its messages. */
+struct stream_config *assignment_config_in_effect(const struct assignment *);
+
 /* assignment_is - of the asset that was created then, or whose group has that name. */
 bool assignment_is(const struct assignment *, int64_t created, const char *group);
 

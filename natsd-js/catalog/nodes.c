@@ -64,6 +64,7 @@ describe(struct node *n, struct json_value server, struct json_value js)
 	n->cluster = pick_str(server, "cluster", &n->memory);
 	n->tags = pick_document(must_copy(&n->memory, pick(server, "tags").text));
 	n->jetstream = pick_bool(server, "jetstream");
+	n->dated = pick(pick(server, "feature_flags"), "js_snapshot_sources").kind == JSON_NULL;
 	arena_free(&before);
 	if (pick(js, "stats").kind != JSON_OBJECT)
 		return;
@@ -227,6 +228,15 @@ bool
 node_is_in_contact(const struct cluster *cl, uint64_t id)
 {
 	return (node_is_online(cl, id) && cl->js->now - node_of(cl, id)->contact_at < CONTACT_NS);
+}
+
+bool
+nodes_read_sources(const struct cluster *cl)
+{
+	for (unsigned i = 0; i < cl->meta.peer_count; i++)
+		if (node_of(cl, cl->meta.peers[i].id)->dated)
+			return (false);
+	return (true);
 }
 
 struct str

@@ -72,6 +72,7 @@ struct node {
 	struct json_value tags;
 	bool jetstream;
 	bool described; /* its limits and usage are known */
+	bool dated;	/* a nats-server before 2.15, which refuses snapshots with sources */
 	bool left;	/* it has announced its shutdown */
 	uint64_t capacity[STORAGES], used[STORAGES];
 	int64_t heard_at, contact_at; /* its last event; its last message to natsd-raft */
@@ -277,6 +278,7 @@ void nodes_free(struct cluster *);
 const struct node *node_of(const struct cluster *, uint64_t id); /* never NULL; unknown: no name */
 bool node_is_online(const struct cluster *, uint64_t id);
 bool node_is_in_contact(const struct cluster *, uint64_t id); /* and was heard in the last seconds */
+bool nodes_read_sources(const struct cluster *);	      /* none is known to be dated */
 struct str cluster_name(const struct cluster *);
 
 /* node_tag - its first tag that equals `text` or, with prefix, begins with it; empty: none. */

@@ -143,19 +143,16 @@ delete_stream(struct js_stream *s, bool announce, struct api_failure *why)
 	return (propose(&(struct proposal){ .kind = PROPOSE_STREAM_DELETE, .stream = s }, why));
 }
 
-/* Until its consumers have as many replicas, a stream keeps its messages. */
 static int
 configure_stream(struct js_stream **s, struct js_account *account, const struct asset *a,
     struct api_failure *why)
 {
 	const struct assignment *as = a->applied;
-	struct stream_config *config = must_have(assignment_stream_config(as, why));
+	struct stream_config *config = assignment_config_in_effect(as);
 	struct proposal p = { .kind = *s == NULL ? PROPOSE_STREAM_CREATE : PROPOSE_STREAM_UPDATE,
 		.time = *s == NULL ? as->created : account->js->wall, .stream = *s,
 		.setup = { .account = account, .config = config } };
 
-	if (as->group.desired.origin.retention.n > 0)
-		config->retention = RETENTION_LIMITS;
 	if (*s != NULL && (config->storage != (*s)->config->storage ||
 	    stream_config_same(config, (*s)->config))) {
 		stream_config_free(config);
@@ -200,16 +197,20 @@ static enum outcome
 update_stream(struct asset *a, struct js_stream *s)
 {
 	struct api_failure why;
+	enum outcome outcome;
+	bool noted;
 
 	if (s->replica == NULL && !host_adopt(a, s)) {
 		api_fail(&why, API_STREAM_CREATE,
 		    "a server holds a stream of that name from outside the cluster", NULL);
 		return (fail(a, &why));
 	}
-	if (a->applied->unsupported == NULL && s->offline == NULL &&
-	    configure_stream(&s, s->account, a, &why) != 0)
+	noted = note_orders_config(s->replica);
+	if (a->applied->unsupported == NULL && s->offline == NULL && !noted &&
+	    s->replica->log.configured <= a->cluster->meta_index && configure_stream(&s, s->account, a, &why) != 0)
 		(void)fail(a, &why);
-	return (follow(s->replica, a));
+	outcome = follow(s->replica, a);
+	return (noted && !note_orders_config(s->replica) ? LATER : outcome);
 }
 
 static enum outcome

@@ -275,9 +275,9 @@ rest_of(struct group *g, uint64_t index, struct str items)
 }
 
 static bool
-apply_entry(struct group *g, uint64_t index, struct str items, unsigned *count)
+apply_entry(struct group *g, uint64_t index, uint64_t term, struct str items, unsigned *count)
 {
-	struct log_item item = { .index = index };
+	struct log_item item = { .index = index, .term = term };
 	struct rd in = rest_of(g, index, items);
 
 	for (; group_item_next(&in, &item.type, &item.bytes); (*count)++) {
@@ -304,10 +304,10 @@ apply_committed(struct group *g)
 {
 	for (unsigned count = 0; fifo_size(&g->committed) > 0 && !g->compaction.unfinished;) {
 		struct rd in = fifo_peek(&g->committed);
-		uint64_t index = rd_u64(&in);
+		uint64_t index = rd_u64(&in), term = rd_u64(&in);
 
 		if (!lane_has_room(js_memory_lane(g->js), 0) ||
-		    !apply_entry(g, index, rd_str32(&in), &count))
+		    !apply_entry(g, index, term, rd_str32(&in), &count))
 			return (g->js->now + (count > 0 || steps_spent() ? 1 : BUSY_RETRY_NS));
 		fifo_drop_to(&g->committed, &in);
 	}
@@ -391,9 +391,10 @@ take_status(struct group *g, struct str data)
 static void
 take_committed(struct group *g, const struct frame_group *f)
 {
-	struct wr out = fifo_push(&g->committed, 8 + 4 + f->data.n);
+	struct wr out = fifo_push(&g->committed, 8 + 8 + 4 + f->data.n);
 
 	wr_u64(&out, f->index);
+	wr_u64(&out, f->term);
 	wr_str32(&out, f->data);
 	g->received = f->index;
 }

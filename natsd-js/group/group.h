@@ -24,7 +24,7 @@ struct log_position {
 };
 
 struct log_item {
-	uint64_t index;
+	uint64_t index, term;
 	unsigned type; /* enum group_item_type */
 	struct str bytes;
 	bool own; /* this server proposed it in its present term */
@@ -75,7 +75,7 @@ struct group {
 	bool overtaken; /* the last process of natsd-js led it, and this one could not go on with that */
 	bool sending; /* proposals go to natsd-raft */
 
-	struct fifo committed; /* index u64, items str32 */
+	struct fifo committed; /* index u64, term u64, items str32 */
 	size_t item_offset;    /* of the next item in the first entry; 0: not looked up */
 	uint64_t received, credit;
 	struct timer apply_timer;

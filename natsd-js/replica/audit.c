@@ -6,6 +6,9 @@
  * digests stay the same for three rounds.  The repair cuts the stream before that slice, and applies
  * snapshot and log again.  Messages that the medium has lost are such a difference, and a leader that
  * has lost some hands over.  So does a leader that differs from a majority.
+ *
+ * Under a leader that orders expiry and configuration in the log, the comparison begins at the lower of
+ * the two first sequences.  Under others each member removes its oldest messages at its own time.
  */
 #include "config.h"
 
@@ -28,6 +31,7 @@
 struct audit {
 	int64_t at;
 	uint64_t first, last; /* the slice in question; last 0: the next one from `first` */
+	uint64_t head;	      /* the leader's first sequence, if that is below this member's */
 	uint64_t term;	      /* in which the leader was asked */
 	uint64_t difference;  /* of the two digests */
 	unsigned rounds;      /* in which it was seen */
@@ -104,7 +108,8 @@ take_digest(struct request *rq, void *replica)
 	struct replica *r = replica;
 	struct audit *a = r->log.audit;
 	uint64_t difference = pick_u64(body, "digest") ^ digest_of(r, a->first, a->last);
-	uint64_t leader_first = pick_u64(body, "first_seq");
+	uint64_t leader_first = pick_u64(body, "first_seq"), own_first = stream_first_seq(r->stream->stored);
+	bool exact = r->log.noted_term == a->term;
 	bool lost = stream_lost_after(r->stream->stored, a->first - 1) == a->first;
 
 	if (pick_bool(body, "agrees")) {
@@ -113,8 +118,10 @@ take_digest(struct request *rq, void *replica)
 	}
 	if (lost && leader_first > a->first) {
 		continue_from(a, leader_first);
-	} else if (!lost && (difference == 0 || leader_first > a->first ||
-	    stream_first_seq(r->stream->stored) > a->first)) {
+	} else if (exact && leader_first > 0 && leader_first < a->first && own_first >= a->first) {
+		continue_from(a, leader_first);
+		a->head = leader_first;
+	} else if (!lost && (difference == 0 || (!exact && (leader_first > a->first || own_first > a->first)))) {
 		continue_from(a, a->last + 1);
 	} else if (r->group.applied.index >= pick_u64(body, "applied")) {
 		a->rounds = lost || difference == a->difference ? a->rounds + 1 : 1;
@@ -130,12 +137,12 @@ choose_slice(struct stream *stored, struct audit *a)
 {
 	uint64_t span = SLICE_BYTES / (stream_bytes(stored) / (stream_messages(stored) + 1) + 1);
 	uint64_t lost = stream_lost_after(stored, a->first - (a->first > 0));
-	uint64_t last = stream_last_seq(stored);
+	uint64_t first = stream_first_seq(stored), last = stream_last_seq(stored);
 
 	if (lost != 0)
 		a->first = lost;
-	else if (a->first < stream_first_seq(stored))
-		a->first = stream_first_seq(stored);
+	else if (a->head == 0 && a->first < first)
+		a->first = a->first == 0 && first > last ? last : first; /* an empty copy asks too */
 	if (a->first == 0 || a->first > last)
 		return (false);
 	span = span < SLICE_MAX ? span : SLICE_MAX - 1;

@@ -16,6 +16,8 @@
 
 struct catchup {
 	struct stream_summary goal;
+	struct buf note;	  /* of that snapshot */
+	bool to_snapshot, fetched;
 	size_t range;		  /* of goal.deleted: the next to remove */
 	struct endpoint *inbox;	  /* NULL: nothing is asked for */
 	uint64_t leader;	  /* that was asked */
@@ -104,6 +106,7 @@ take(struct request *rq, void *replica)
 	last = range.first + range.count - 1;
 	if (stream_store_copy(r, &m, last < c->goal.last_seq ? last : c->goal.last_seq, false)) {
 		request_reply(rq, STR_NONE, STR_NONE);
+		c->fetched = true;
 		c->ask_at = rq->js->now + STALL_NS;
 	} else if (r->failure != NULL) {
 		request_reply(rq, STR_NONE, str_of(r->failure));
@@ -179,7 +182,7 @@ static void
 begin(struct replica *r)
 {
 	r->log.catchup = must_alloc(sizeof(*r->log.catchup));
-	r->log.catchup->goal.deleted = BUF_UNBOUNDED;
+	r->log.catchup->goal.deleted = r->log.catchup->note = BUF_UNBOUNDED;
 }
 
 void
@@ -191,6 +194,7 @@ catchup_cancel(struct replica *r)
 		return;
 	endpoints_close(&c->inbox);
 	buf_free(&c->goal.deleted);
+	buf_free(&c->note);
 	free(c);
 	r->log.catchup = NULL;
 }
@@ -198,8 +202,13 @@ catchup_cancel(struct replica *r)
 static bool
 proceed(struct replica *r, uint64_t index)
 {
-	if (!remove_deleted(r->stream, r->log.catchup) || !fetch(r, index))
+	const struct catchup *c = r->log.catchup;
+
+	if (!remove_deleted(r->stream, r->log.catchup) || !fetch(r, index) || !lane_has_room(r->stream->lane, 0) ||
+	    (c->to_snapshot && !note_apply_summary(r, buf_str(&c->note))))
 		return (false);
+	if (c->fetched && !c->to_snapshot) /* nothing has told which of the earlier messages are displaced */
+		task_enforce_limits(r->stream, NULL);
 	r->log.failed = r->log.catchup->goal.failed;
 	r->log.replaying = stream_last_seq(r->stream->stored) > r->log.catchup->goal.last_seq;
 	catchup_cancel(r);
@@ -218,6 +227,8 @@ catchup_to_snapshot(struct replica *r, const struct log_item *item)
 			return (false);
 		}
 		sources_take_summary(r->stream, &r->log.catchup->goal);
+		must(buf_add_str(&r->log.catchup->note, note_of_summary(&r->log.catchup->goal)));
+		r->log.catchup->to_snapshot = true;
 	}
 	return (proceed(r, item->index));
 }

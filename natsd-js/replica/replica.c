@@ -4,6 +4,7 @@
 
 #include "natsd-js/cluster/cluster.h"
 #include "natsd-js/replica/replica.h"
+#include "natsd-js/stream/markers.h"
 #include "natsd-js/stream/retention.h"
 
 #define RESUME_NS	 (5 * NS_PER_S)	 /* for which requests wait for a leadership to resume */
@@ -79,7 +80,7 @@ delete_group(struct replica *r)
 		group_delete(r->stream->js, str_of(r->name));
 	r->group.applied = (struct log_position){ .index = 0 };
 	if (r->consumer == NULL)
-		r->log.failed = 0;
+		r->log.failed = r->log.noted_term = r->log.configured = 0;
 }
 
 void
@@ -107,6 +108,34 @@ replica_assignment(const struct replica *r)
 	return (a == NULL ? NULL : a->applied);
 }
 
+const struct assignment *
+replica_assignment_since(const struct replica *r, uint64_t least, uint64_t *index)
+{
+	const struct asset *a = asset_of(r);
+
+	if (a == NULL || r->cluster->meta_index < least)
+		return (NULL);
+	*index = a->index;
+	return (a->applied);
+}
+
+bool
+replica_is_settled(const struct replica *r)
+{
+	const struct asset *a = asset_of(r);
+
+	return (r->cluster->current && a != NULL && !a->unsettled);
+}
+
+void
+replica_unsettle(struct replica *r)
+{
+	struct asset *a = asset_of(r);
+
+	if (a != NULL)
+		host_mark(a);
+}
+
 /* ---- leading and following ---- */
 
 void
@@ -114,7 +143,8 @@ replica_update_parking(struct replica *r)
 {
 	bool parks = r->duty == DUTY_RESUME || 
 	    (r->consumer == NULL && r->log.batch.complete && r->log.catchup == NULL) ||
-	    (r->duty == DUTY_LEAD && (r->awaits_log || r->leaving || r->stepping_down));
+	    (r->duty == DUTY_LEAD && (r->awaits_log || r->leaving || r->stepping_down ||
+	    note_config_is_in_flight(r)));
 
 	r->stream->waits += (uint32_t)parks - r->parks;
 	r->parks = parks;
@@ -224,7 +254,9 @@ lead_alone(struct replica *r)
 	if (r->duty == DUTY_LEAD || r->failure != NULL || !r->confirmed || !consumer_start(r))
 		return;
 	replica_set_duty(r, DUTY_LEAD);
-	if (r->consumer != NULL && r->stream->retention_waited)
+	if (r->consumer == NULL)
+		markers_expiry_due(r->stream);
+	else if (r->stream->retention_waited)
 		retention_review(r->stream);
 }
 
@@ -243,6 +275,8 @@ replica_lose_log(struct group *g)
 	struct replica *r = OWNER_OF(g, struct replica, group);
 
 	r->unlogged = true;
+	if (r->consumer == NULL)
+		r->log.noted_term = 0; /* terms may begin anew */
 	replica_changed(r);
 }
 
@@ -338,8 +372,10 @@ on_timer(struct timer *t)
 	if (r->group.status.leader == 0)
 		tend_quorum(r, now);
 	STEPS_UNIT(migration_tend(r));
-	if (r->consumer == NULL)
+	if (r->consumer == NULL) {
+		note_tend(r);
 		audit_tend(r);
+	}
 }
 
 /* ---- following the assignment ---- */
@@ -483,6 +519,8 @@ replica_assign(struct replica *r, const struct assignment *as, bool created)
 	} else {
 		group_move_traffic(&r->group, traffic_account(r));
 		group_reassign(&r->group, &m->peers, !is_joining(r, m, true));
+		if (r->consumer == NULL && r->duty == DUTY_LEAD)
+			note_config(r, false);
 	}
 	replica_listen(r);
 	replica_update_parking(r);

@@ -11,6 +11,7 @@
  *	replica_keep.c		its state in the store
  *	replica_info.c		the member "cluster" of info; requests of other servers; health
  *	stream_log.c		the leader's proposals; stream_apply.c: committed items
+ *	stream_note.c		configuration and expiry, at the same place of the log for all
  *	consumer_log.c		both, for a consumer; ledger.h: the committed state
  *	consumer_start.c	when a new consumer may choose its first sequence
  *	catchup_receive.c	messages that the log no longer has; catchup_send.c: the leader's end
@@ -36,10 +37,15 @@ enum duty {
 };
 
 struct stream_log {
-	uint64_t failed; /* message entries that got no sequence: those of broken batches */
-	bool replaying;	 /* the store is ahead of the log position */
+	/* Stored. */
+	uint64_t failed;     /* message entries that got no sequence: those of broken batches */
+	uint64_t noted_term; /* of the leader whose notes order the configuration; 0: the meta log does */
+	uint64_t configured; /* index of the meta log from which the last noted configuration is */
+
+	bool replaying; /* the store is ahead of the log position */
 
 	/* Of the leader. */
+	uint64_t config_note, expiry_note; /* the last such proposals */
 	uint64_t last_proposed;	 /* sequence, while the group is not drained */
 	uint64_t barrier;	 /* up to this proposal, any subject may change */
 	bool tracking;		 /* later ones are in `touched` */
@@ -125,6 +131,13 @@ void replica_retire(struct replica *); /* it stops taking part; its messages sta
 bool replica_assign(struct replica *, const struct assignment *, bool created);
 const struct assignment *replica_assignment(const struct replica *); /* NULL: none is applied */
 
+/* replica_assignment_since - with its index in the meta log.  NULL also if that is not applied up to `least`.
+ * replica_is_settled - the meta log is current, and it has followed its assignment.
+ * replica_unsettle - it follows that again soon. */
+const struct assignment *replica_assignment_since(const struct replica *, uint64_t least, uint64_t *index);
+bool replica_is_settled(const struct replica *);
+void replica_unsettle(struct replica *);
+
 void replica_set_duty(struct replica *, enum duty);
 void replica_set_logged(struct replica *, bool);
 void replica_step_down(struct replica *, uint64_t successor); /* 0: any */
@@ -172,6 +185,29 @@ bool stream_log_defers(struct publish *);
 
 void stream_log_lead(struct replica *);
 void stream_log_forget_applied(struct replica *);
+
+/* ---- stream_note.c ---- */
+
+/* note_orders_config - a new configuration takes effect by a note, not by the meta log.
+ * replica_expires_alone - it may remove what its own clock finds expired. */
+bool note_orders_config(const struct replica *);
+bool replica_expires_alone(const struct replica *);
+
+/* The leader proposes: the assignment's configuration, if that is new or the term begins; the positions
+ * of the sources; an expiry.  note_expiry is for any replica.  false: call it again later. */
+void note_config(struct replica *, bool begins_term);
+void note_positions(struct replica *);
+bool note_expiry(struct replica *);
+bool note_config_is_in_flight(const struct replica *);
+
+/* These are called again until they return true.  note_precedes - before each item that is no note. */
+bool note_apply(struct replica *, struct json_value note, uint64_t term, bool own);
+bool note_apply_summary(struct replica *, struct str note); /* empty: the snapshot has none */
+bool note_precedes(struct replica *, const struct log_item *);
+void note_tend(struct replica *);
+
+void note_summarize(struct replica *, struct stream_summary *, struct buf *sources); /* after those */
+struct str note_of_summary(const struct stream_summary *);
 
 /* ---- stream_apply.c ---- */
 

@@ -8,7 +8,7 @@
 #include "natsd-js/replica/replica.h"
 
 #define KEY_PREFIX  STR("replica/")
-#define STATE_BYTES (5 * 8 + 4 + 1 + 2 + GROUP_NAME_MAX)
+#define STATE_BYTES (7 * 8 + 4 + 1 + 2 + GROUP_NAME_MAX)
 
 enum { STATE_LOGGED = 1, STATE_UNLOGGED = 2, STATE_UNSTARTED = 4 };
 
@@ -49,6 +49,10 @@ flush(struct dirty *d)
 	wr_u8(&out, (uint8_t)((r->logged ? STATE_LOGGED : 0) | (r->unlogged ? STATE_UNLOGGED : 0) |
 	    (r->unstarted ? STATE_UNSTARTED : 0)));
 	wr_str16(&out, str_of(r->name));
+	if (r->consumer == NULL) {
+		wr_u64(&out, r->log.noted_term);
+		wr_u64(&out, r->log.configured);
+	}
 	return (put(r, (struct str){ bytes, wr_len(&out) }));
 }
 
@@ -92,6 +96,10 @@ load(void *stream, struct str consumer, struct str value)
 	r->group.applied.items = rd_u32(&in);
 	flags = rd_u8(&in);
 	str_terminate(r->name, sizeof(r->name), rd_str16(&in));
+	if (c == NULL) {
+		r->log.noted_term = rd_u64(&in);
+		r->log.configured = rd_u64(&in);
+	}
 	r->unlogged = (flags & STATE_UNLOGGED) != 0;
 	r->unstarted = (flags & STATE_UNSTARTED) != 0;
 	replica_set_logged(r, (flags & STATE_LOGGED) != 0 && r->name[0] != '\0');

@@ -269,8 +269,14 @@ take_range(struct replica *r, struct str body)
 static bool
 take_item(struct replica *r, const struct log_item *item, unsigned op, struct str body)
 {
+	struct json_value note;
+
 	if (item->type != ITEM_NORMAL)
 		return (item->type != ITEM_SNAPSHOT || item->own || catchup_to_snapshot(r, item));
+	if (op == OP_DELETE_RANGE && (note = pick(pick_document(body), "natsd")).kind == JSON_OBJECT)
+		return (note_apply(r, note, item->term, item->own));
+	if (!note_precedes(r, item))
+		return (false);
 	if (op == OP_PURGE || op == OP_DELETE_MESSAGE)
 		return (take_removal(r, op, body));
 	return (op == OP_DELETE_RANGE ? take_range(r, body) : take_message(r, item, op));
@@ -367,8 +373,10 @@ snapshot(struct group *g, struct buf *out)
 		result = list_gaps(r);
 	if ((r->log.summarizing = result == SNAPSHOT_UNFINISHED))
 		return (result);
-	if (result == SNAPSHOT_TAKEN && g->js->options->js_snapshot_sources)
+	if (result == SNAPSHOT_TAKEN && (g->js->options->js_snapshot_sources || nodes_read_sources(r->cluster))) {
 		sources_summarize(r->stream, s, &r->cluster->text);
+		note_summarize(r, s, &r->cluster->text);
+	}
 	if (result == SNAPSHOT_TAKEN && stream_summary_encode(out, s) != 0)
 		result = SNAPSHOT_NOT_NOW;
 	buf_free(&s->deleted);
@@ -386,7 +394,7 @@ stream_log_free(struct replica *r)
 	end_batch(r);
 	id_table_free(&r->log.touched);
 	fifo_free(&r->log.touches);
-	r->log.barrier = 0;
+	r->log.barrier = r->log.config_note = r->log.expiry_note = 0;
 	buf_free(&r->log.summary.deleted);
 	r->log.was_current = r->log.replaying = r->log.summarizing = false;
 }

@@ -254,5 +254,6 @@ stream_log_lead(struct replica *r)
 	if (taken == SNAPSHOT_TAKEN)
 		group_propose_bytes(&r->group, ITEM_SNAPSHOT, buf_str(&state));
 	buf_free(&state);
+	note_config(r, true);
 	retention_review(r->stream);
 }

@@ -10,6 +10,7 @@
 #include "common/base/num.h"
 #include "common/text/header.h"
 #include "natsd-js/api/ack_subject.h"
+#include "natsd-js/api/pick.h"
 #include "natsd-js/consumer/consumer.h"
 #include "natsd-js/group/op.h"
 #include "natsd-js/source/source.h"
@@ -210,6 +211,46 @@ sources_take_summary(struct js_stream *s, const struct stream_summary *from)
 		str_terminate(src->identity, sizeof(src->identity), p.identity);
 		follow_committed(src);
 	}
+}
+
+void
+sources_write_positions(struct json_out *j, const struct js_stream *s)
+{
+	const struct source *src;
+
+	json_key(j, "sources");
+	json_array_begin(j);
+	NAME_LIST_FOREACH(src, &s->sources) {
+		if (src->mirror || (src->committed_seq == 0 && src->identity[0] == '\0'))
+			continue;
+		json_object_begin(j);
+		json_kstr(j, "name", src->name);
+		json_ku64(j, "seq", src->committed_seq);
+		json_kstr_oe(j, "identity", str_of(src->identity));
+		json_object_end(j);
+	}
+	json_array_end(j);
+}
+
+void
+sources_read_positions(struct js_stream *s, struct json_value annex)
+{
+	struct json_value list = pick(annex, "sources"), v;
+	struct arena memory = ARENA_INIT;
+
+	for (size_t at = 0; pick_next(list, &at, &v);) {
+		struct source *src = name_list_find(&s->sources, pick_str(v, "name", &memory));
+		struct str identity = pick_str(v, "identity", &memory);
+		uint64_t seq = pick_u64(v, "seq");
+
+		if (src == NULL || src->mirror || seq > STORE_SEQ_MAX || (identity.n > 0 && !js_name_valid(identity)) ||
+		    (seq <= src->committed_seq && (identity.n == 0 || str_eq(identity, str_of(src->identity)))))
+			continue;
+		src->committed_seq = seq;
+		str_terminate(src->identity, sizeof(src->identity), identity);
+		follow_committed(src);
+	}
+	arena_free(&memory);
 }
 
 void

@@ -13,6 +13,7 @@
 #ifndef NATSD_JS_SOURCE_SOURCE_H
 #define NATSD_JS_SOURCE_SOURCE_H
 
+#include "common/json/json_in.h"
 #include "natsd-js/stream/js_stream.h"
 
 /* sources_configure - starts and stops them by this configuration, which they borrow from now on;
@@ -28,6 +29,10 @@ void sources_see(struct js_stream *, struct str header);
 struct stream_summary;
 void sources_summarize(const struct js_stream *, struct stream_summary *, struct buf *memory);
 void sources_take_summary(struct js_stream *, const struct stream_summary *);
+
+/* The same as the member "sources" of a stream's annex. */
+void sources_write_positions(struct json_out *, const struct js_stream *);
+void sources_read_positions(struct js_stream *, struct json_value annex);
 
 /*
  * For a stream that is not loaded.
@@ -65,10 +70,13 @@ struct source {
 	unsigned transform_count;
 	struct filter_entry *direct; /* in the account's direct_mirrors */
 
-	uint64_t seq;		   /* in the origin, of the last message taken; 0: none */
-	uint64_t committed_seq;	   /* the same, without those in flight to a replicated log */
+	/* Stored, and in logs, snapshots and backups.  A mirror's position is its stream's last sequence. */
+	uint64_t committed_seq;	   /* in the origin: it needs no message up to here; 0: none */
 	char identity[NAME_SHORT]; /* of the origin; empty: unknown */
-	bool recreated;		   /* the origin was: it is copied from its start */
+
+	/* Of the leader's present attempt. */
+	uint64_t seq;	/* committed_seq, with the copies in flight to a replicated log */
+	bool recreated; /* the origin was: it is copied from its start */
 	uint64_t search_below, search_span;
 
 	enum source_state state;
@@ -89,6 +97,7 @@ struct source {
 	char *error; /* as JSON; NULL: none */
 };
 
+uint64_t source_taken(struct source *); /* `seq`, after a mirror's has followed its stream */
 void source_changed(struct source *); /* it is written with the commit */
 void source_set_error(struct source *, struct str json);
 void source_fail(struct source *, enum api_error, const char *text);

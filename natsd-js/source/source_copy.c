@@ -12,6 +12,15 @@
 
 #define STALLS_REPORTED 3u /* heartbeats in a row that name one flow control request */
 
+/* A purge may move a mirror ahead of its origin. */
+uint64_t
+source_taken(struct source *src)
+{
+	if (src->mirror)
+		src->seq = stream_log_last_seq(src->stream);
+	return (src->seq);
+}
+
 /* ---- heartbeats and flow control ---- */
 
 static void
@@ -124,7 +133,7 @@ take_message(struct source *src, struct request *rq)
 	if (!ack_subject_read(rq->msg.reply, &of) || of.delivery != 1 || of.seq > STORE_SEQ_MAX ||
 	    !str_eq(of.consumer, str_of(src->consumer)))
 		return;
-	if (of.seq <= src->seq) {
+	if (of.seq <= source_taken(src)) {
 		src->number += of.number == src->number + 1;
 	} else if (of.number == src->number + 1 && store_copy(src, rq, &of) == 0) {
 		src->number++;
@@ -172,6 +181,6 @@ source_skip_to(struct source *src, uint64_t seq)
 	struct proposal p = { .kind = PROPOSE_MESSAGE, .stream = src->stream, .message = &gap };
 	struct api_failure why;
 
-	if (seq > src->seq && seq < STORE_SEQ_MAX && propose(&p, &why) == 0)
+	if (seq > source_taken(src) && seq < STORE_SEQ_MAX && propose(&p, &why) == 0)
 		src->seq = seq;
 }

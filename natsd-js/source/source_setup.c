@@ -10,7 +10,7 @@
 #include "natsd-js/api/consumer_config.h"
 #include "natsd-js/replica/replica.h"
 #include "natsd-js/source/source.h"
-#include "natsd-js/stream/headers.h"
+#include "natsd-js/stream/publish.h"
 
 #define IDENTITY "Nats-Stream-Identity"
 #define REPLY_WAIT_NS (5 * NS_PER_S)
@@ -100,19 +100,20 @@ static void
 set_start(const struct source *src, struct consumer_config *c)
 {
 	const struct json_when *from = &src->config->opt_start_time;
-	struct stream_state own;
+	struct js_stream *s = src->stream;
+	int64_t last;
 
 	c->opt_start_seq = src->seq > 0 ? src->seq + 1 : src->config->opt_start_seq;
 	if (c->opt_start_seq > 0) {
 		c->deliver_policy = DELIVER_BY_START_SEQUENCE;
 		return;
 	}
-	stream_state(src->stream->stored, &own);
+	last = message_last_time(s);
 	c->opt_start_time = *from;
-	if (!src->mirror && !src->recreated && src->identity[0] == '\0' && own.last_time > 0 &&
-	    (from->said ? own.last_time > json_when_ns(from) : own.first_seq > 1))
+	if (!src->mirror && !src->recreated && src->identity[0] == '\0' && last > 0 &&
+	    (from->said ? last > json_when_ns(from) : stream_first_seq(s->stored) > 1))
 		c->opt_start_time = (struct json_when){ .said = true,
-			.seconds = own.last_time / NS_PER_S, .ns = (uint32_t)(own.last_time % NS_PER_S) };
+			.seconds = last / NS_PER_S, .ns = (uint32_t)(last % NS_PER_S) };
 	c->deliver_policy = c->opt_start_time.said ? DELIVER_BY_START_TIME : DELIVER_ALL;
 }
 
@@ -200,8 +201,7 @@ ask(struct source *src)
 	struct arena memory = ARENA_INIT;
 	struct str name = given != NULL ? given->name : consumer_name(src, &memory);
 
-	if (src->mirror)
-		src->seq = stream_log_last_seq(s);
+	(void)source_taken(src);
 	if (given != NULL)
 		pub.subject = api_subject(src, &memory, "RESET", name);
 	else
@@ -378,6 +378,16 @@ refused(struct source *src, const struct reply *r)
 	}
 }
 
+/* The start of a new source is decided once: neither a restart nor a new leader asks for it again. */
+static void
+keep_start(struct source *src, const struct reply *r)
+{
+	if (src->config->consumer == NULL && r->consumer_seq == 0 && r->stream_seq < STORE_SEQ_MAX)
+		src->seq = src->committed_seq = r->stream_seq;
+	if (src->stream->group != NULL)
+		note_positions(src->stream->replica);
+}
+
 static void
 accepted(struct source *src, const struct reply *r, struct str identity)
 {
@@ -403,6 +413,8 @@ accepted(struct source *src, const struct reply *r, struct str identity)
 	src->failures = 0;
 	if (src->mirror)
 		source_skip_to(src, r->stream_seq);
+	else if (src->seq == 0)
+		keep_start(src, r);
 	source_set_error(src, STR_NONE);
 	source_copy_from(src, given != NULL ? given->deliver_subject : r->deliver_subject);
 	source_changed(src);

@@ -420,6 +420,13 @@ enum store_result stream_expire(struct stream *, int64_t now,
     bool (*may)(void *, const struct store_message *, enum removal, bool last), void *arg,
     struct err *);
 
+/* The two halves of stream_expire, for copies that must remove the same messages.
+ * stream_expiry_time - `now`, as far as the clock is believed. */
+int64_t stream_expiry_time(struct stream *, int64_t now);
+enum store_result stream_expire_at(struct stream *, int64_t time,
+    bool (*may)(void *, const struct store_message *, enum removal, bool last), void *arg,
+    struct err *);
+
 /* stream_ignore_ttl - the messages' own `expires` do not count; set before stream_max_age.
  * stream_expiry_is_due - stream_expire has work at `now`; exact, unlike store_due's timers. */
 void stream_ignore_ttl(struct stream *, bool);

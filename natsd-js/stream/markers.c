@@ -16,6 +16,7 @@
 
 #define MARKERS_TURN 1000u
 #define MARKER_STEPS 16u
+#define NOT_CURRENT_NS (250 * NS_PER_MS) /* until a replica looks again whether it may expire */
 
 struct markers {
 	struct js_stream *stream;
@@ -66,27 +67,45 @@ mark(struct js_stream *s, const char *subject)
 	buf_free(&headers);
 }
 
-static void
-expire(struct timer *timer)
+bool
+markers_expire_at(struct js_stream *s, int64_t time)
 {
-	struct js_stream *s = OWNER_OF(timer, struct js_stream, expiry);
-	bool marks = s->config->subject_delete_marker_ttl > 0 && !s->config->allow_msg_counter;
+	bool marks = s->config->subject_delete_marker_ttl > 0 && !s->config->allow_msg_counter, done;
 	struct markers all;
 	struct err err;
 
-	js_stream_at_work(s, WORK_TIMER);
 	all.stream = s;
 	all.n = 0;
-	if (js_stream_is_busy(s))
-		timer_set(&s->lane->timers, timer, s->js->now + BUSY_RETRY_NS);
-	else if (stream_expire(s->stored, s->js->wall, marks ? may_go : NULL, &all, &err) == STORE_BUSY)
-		timer_set(&s->lane->timers, timer, s->js->now + 1);
+	done = stream_expire_at(s->stored, time, marks ? may_go : NULL, &all, &err) != STORE_BUSY;
 	for (unsigned i = 0; i < all.n; i++) {
 		if (lane_has_room(s->lane, 0)) /* else the store asks again */
 			mark(s, all.subjects[i]);
 		free(all.subjects[i]);
 	}
 	js_stream_changed(s);
+	return (done);
+}
+
+static bool
+expires_by_own_clock(const struct js_stream *s)
+{
+	return (s->js->cluster == NULL || (s->replica != NULL && replica_expires_alone(s->replica)));
+}
+
+static void
+expire(struct timer *timer)
+{
+	struct js_stream *s = OWNER_OF(timer, struct js_stream, expiry);
+
+	js_stream_at_work(s, WORK_TIMER);
+	if (!expires_by_own_clock(s)) {
+		if (s->replica == NULL || !note_expiry(s->replica))
+			timer_set(&s->lane->timers, timer, s->js->now + NOT_CURRENT_NS);
+	} else if (js_stream_is_busy(s)) {
+		timer_set(&s->lane->timers, timer, s->js->now + BUSY_RETRY_NS);
+	} else if (!markers_expire_at(s, stream_expiry_time(s->stored, s->js->wall))) {
+		timer_set(&s->lane->timers, timer, s->js->now + 1);
+	}
 }
 
 void
@@ -101,7 +120,7 @@ bool
 markers_catch_up(struct js_stream *s)
 {
 	if (s->offline != NULL || !stream_expiry_is_due(s->stored, s->js->wall) ||
-	    !lane_has_room(s->lane, 0))
+	    !lane_has_room(s->lane, 0) || !expires_by_own_clock(s))
 		return (true);
 	s->expiry.fire = expire;
 	expire(&s->expiry);

@@ -9,6 +9,7 @@
 #include "natsd-js/group/group.h"
 #include "natsd-js/schedule/schedule.h"
 #include "natsd-js/stream/advisory.h"
+#include "natsd-js/stream/publish.h"
 #include "natsd-js/stream/task.h"
 
 #define LAST_KEY STR("last") /* sequence u64, time i64, message id */
@@ -64,6 +65,33 @@ message_last_used(struct js_stream *s)
 	return (&s->last);
 }
 
+int64_t
+message_last_time(struct js_stream *s)
+{
+	struct stream_state st;
+
+	if (message_last_used(s)->time != 0)
+		return (s->last.time);
+	stream_state(s->stored, &st);
+	return (st.last_time);
+}
+
+static void
+store_last(struct js_stream *s)
+{
+	s->last.dirty.flush = flush_last;
+	lane_dirty(s->lane, &s->last.dirty, s->last.id.len + STORE_CHANGE_BYTES);
+}
+
+void
+message_restore_last(struct js_stream *s, int64_t time, struct str id)
+{
+	if (message_last_used(s)->time == time && str_eq(buf_str(&s->last.id), id))
+		return;
+	set_last(s, time, id);
+	store_last(s);
+}
+
 /* ---- the proposal ---- */
 
 static enum store_result
@@ -72,6 +100,10 @@ store(struct stream *stored, struct proposed_message *pm, struct err *err)
 	uint64_t unused = pm->m.seq - !pm->skipped; /* sequences up to this one get no message */
 	enum store_result r = STORE_OK;
 
+	if (!pm->skipped && pm->m.seq <= stream_last_seq(stored)) {
+		(void)err_set(err, "its sequence is already used");
+		return (STORE_ERROR);
+	}
 	if (unused > stream_last_seq(stored) && (r = stream_advance(stored, unused, err)) != STORE_OK)
 		return (r);
 	if (!pm->skipped)
@@ -125,10 +157,8 @@ message_apply(struct proposal *p)
 	struct js_stream *s = p->stream;
 
 	set_last(s, m->time, pm->id);
-	if (pm->id.n > 0 || pm->skipped) {
-		s->last.dirty.flush = flush_last;
-		lane_dirty(s->lane, &s->last.dirty, pm->id.n + STORE_CHANGE_BYTES);
-	}
+	if (pm->id.n > 0 || pm->skipped)
+		store_last(s);
 	if (pm->ends_schedule.n > 0)
 		task_purge(s, &(struct proposed_purge){ .filter = pm->ends_schedule, .below = m->seq });
 	if (!pm->skipped) {
@@ -137,7 +167,8 @@ message_apply(struct proposal *p)
 			schedules_see(s, m);
 		if (s->republish != NULL && (s->group == NULL || group_is_elected(s->group)))
 			republish(s, pm);
-		task_enforce_limits(s, &m->subject);
+		if (!pm->fetched)
+			task_enforce_limits(s, &m->subject);
 	}
 	if (pm->rollup != ROLLUP_NONE)
 		task_purge(s, &(struct proposed_purge){ .below = m->seq,

@@ -49,6 +49,7 @@ struct proposed_message {
 	struct store_message m; /* seq: the next, or a later one in a mirror */
 	struct str id;		/* its Nats-Msg-Id, also without a duplicate window */
 	bool skipped;		/* no consumer has interest: it only uses up its sequence */
+	bool fetched;		/* from a copy that has applied its limits */
 	enum rollup rollup;
 	struct str ends_schedule; /* this subject is purged with it */
 	/* For a replicated log, which acknowledges it. */

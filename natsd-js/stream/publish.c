@@ -410,7 +410,7 @@ publish_derive(struct publish *p, bool transform)
 		(void)js_transform(s->transform, &p->proposed.m.subject, &p->memory);
 	(void)check_duplicate(p);
 	(void)check_ttl(p);
-	if (p->origin != FROM_LOG)
+	if ((p->proposed.fetched = p->origin != FROM_LOG))
 		return;
 	(void)check_rollup(p);
 	if (s->schedules != NULL && str_eq(p->h->schedule_next, STR("purge")) && p->h->source.n == 0)

@@ -389,8 +389,22 @@ expire_by_ttl(struct expiring *x)
 	return (result);
 }
 
+int64_t
+stream_expiry_time(struct stream *s, int64_t now)
+{
+	return (clock_guard_now(&s->store->clock, now));
+}
+
 enum store_result
 stream_expire(struct stream *s, int64_t now,
+    bool (*may)(void *, const struct store_message *, enum removal, bool), void *arg,
+    struct err *err)
+{
+	return (s->removal->expires == 0 ? STORE_OK : stream_expire_at(s, stream_expiry_time(s, now), may, arg, err));
+}
+
+enum store_result
+stream_expire_at(struct stream *s, int64_t now,
     bool (*may)(void *, const struct store_message *, enum removal, bool), void *arg,
     struct err *err)
 {
@@ -402,7 +416,7 @@ stream_expire(struct stream *s, int64_t now,
 	if (s->removal->expiry == NULL && (s->removal->expiry = calloc(1, sizeof(*s->removal->expiry))) == NULL)
 		return (store_no_memory(err));
 	x.progress = s->removal->expiry;
-	x.now = now = clock_guard_now(&s->store->clock, now);
+	x.now = now;
 	refused_forget(s, now);
 	result = s->removal->max_age > 0 ? expire_by_age(&x) : STORE_OK;
 	if (result == STORE_OK && !s->removal->ttl_ignored)

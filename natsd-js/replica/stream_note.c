@@ -1,0 +1,286 @@
+/*
+ * Notes put into a stream's log what nats-server leaves to each replica: the moment at which a new
+ * configuration takes effect, expiry, and the stream's annex.  All natsd members thereby remove the same
+ * messages, and one that is behind or cut off removes none.
+ *
+ * In the log a note is the member "natsd" of an empty OP_DELETE_RANGE, and in a snapshot the identity of a
+ * source without a valid name.  Other servers pass over both.
+ *
+ *	last_seq	of the stream at that place; a store that is further has applied the note before
+ *	config		with meta_index, the entry of the meta log from which it is
+ *	term		in a snapshot: of the leader whose notes order the configuration
+ *	time		what is due by then expires
+ *	annex		see stream/annex.h
+ *
+ * A natsd leader begins its term with a note.  Under any other leader a replica takes its configuration
+ * from the meta log, and expires by its own clock while it is current with both logs.
+ */
+#include "config.h"
+
+#include "natsd-js/api/pick.h"
+#include "natsd-js/replica/replica.h"
+#include "natsd-js/stream/annex.h"
+#include "natsd-js/stream/markers.h"
+
+#define SNAPSHOT_SOURCE STR(" natsd")
+#define FIRST_NOTE_NS	(3 * NS_PER_S) /* after which a leader without one is taken not to write notes */
+
+static bool
+is_in_flight(const struct replica *r, uint64_t proposal)
+{
+	return (proposal > r->group.confirmed);
+}
+
+bool
+note_orders_config(const struct replica *r)
+{
+	return (r->logged && (r->log.noted_term != 0 || r->duty == DUTY_LEAD));
+}
+
+bool
+note_config_is_in_flight(const struct replica *r)
+{
+	return (r->consumer == NULL && is_in_flight(r, r->log.config_note));
+}
+
+/* ---- the leader ---- */
+
+static void
+write_config(struct json_out *j, const struct stream_config *config, uint64_t meta_index)
+{
+	json_ku64(j, "meta_index", meta_index);
+	json_key(j, "config");
+	STEPS_UNIT(stream_config_write(j, config, false));
+}
+
+static void
+write_annex(struct json_out *j, struct js_stream *s)
+{
+	json_key(j, "annex");
+	annex_write(j, s);
+}
+
+/* config: NULL if it is not part of this note. */
+static void
+propose_note(struct replica *r, const struct stream_config *config, uint64_t meta_index, bool annex)
+{
+	struct js_stream *s = r->stream;
+	struct buf item = BUF_UNBOUNDED;
+	struct json_out j;
+
+	r->log.last_proposed = stream_log_last_seq(s);
+	must(buf_add(&item, &(uint8_t){ OP_DELETE_RANGE }, 1));
+	json_begin(&j, &item, 0);
+	json_object_begin(&j);
+	json_ku64(&j, "First", 0);
+	json_ku64(&j, "Num", 0);
+	json_key(&j, "natsd");
+	json_object_begin(&j);
+	json_ku64(&j, "last_seq", r->log.last_proposed);
+	json_ki64(&j, "time", stream_expiry_time(s->stored, s->js->wall));
+	if (config != NULL)
+		write_config(&j, config, meta_index);
+	if (annex)
+		write_annex(&j, s);
+	json_object_end(&j);
+	json_object_end(&j);
+	must(json_end(&j));
+	group_propose_bytes(&r->group, ITEM_NORMAL, buf_str(&item));
+	buf_free(&item);
+}
+
+/* NULL: the stream has it, or this server is behind the meta log. */
+static struct stream_config *
+newer_config(const struct replica *r, uint64_t *meta_index)
+{
+	const struct assignment *as = replica_assignment_since(r, r->log.configured, meta_index);
+	struct stream_config *config;
+
+	if (as == NULL || as->unsupported != NULL || !assignment_is(as, r->created, r->name) ||
+	    as->stream_config->storage != r->stream->config->storage)
+		return (NULL);
+	config = assignment_config_in_effect(as);
+	if (note_config_is_in_flight(r) || !stream_config_same(config, r->stream->config))
+		return (config);
+	stream_config_free(config);
+	return (NULL);
+}
+
+/* Requests wait for a change, since they are decided by the configuration that is applied. */
+void
+note_config(struct replica *r, bool begins_term)
+{
+	uint64_t meta_index = 0;
+	struct stream_config *config = newer_config(r, &meta_index);
+
+	if (config != NULL) {
+		propose_note(r, config, meta_index, begins_term);
+		r->log.config_note = r->group.proposed;
+		replica_update_parking(r);
+	} else if (begins_term) {
+		propose_note(r, r->stream->config, r->log.configured, true);
+	}
+	stream_config_free(config);
+}
+
+void
+note_positions(struct replica *r)
+{
+	if (r->duty == DUTY_LEAD && r->group.leading)
+		propose_note(r, NULL, 0, true);
+}
+
+/* Each note that is applied sets the store's timer again, and so does the first one of a new leader. */
+bool
+note_expiry(struct replica *r)
+{
+	if (!note_orders_config(r) || (r->duty == DUTY_LEAD && !group_has_room(&r->group)))
+		return (false);
+	if (r->duty == DUTY_LEAD && r->group.leading && !is_in_flight(r, r->log.expiry_note)) {
+		propose_note(r, NULL, 0, false);
+		r->log.expiry_note = r->group.proposed;
+	}
+	return (true);
+}
+
+/* ---- leaders that write no notes ---- */
+
+bool
+replica_expires_alone(const struct replica *r)
+{
+	if (!r->logged)
+		return (r->duty == DUTY_LEAD);
+	return (!note_orders_config(r) && group_is_current(&r->group) && r->log.catchup == NULL &&
+	    replica_is_settled(r));
+}
+
+static void
+follow_meta_log(struct replica *r)
+{
+	r->log.noted_term = 0;
+	replica_changed(r);
+	markers_expiry_due(r->stream);
+	replica_unsettle(r);
+}
+
+bool
+note_precedes(struct replica *r, const struct log_item *item)
+{
+	if (r->log.noted_term == 0 || item->term <= r->log.noted_term || r->duty == DUTY_LEAD)
+		return (true);
+	follow_meta_log(r);
+	return (false);
+}
+
+void
+note_tend(struct replica *r)
+{
+	const struct group *g = &r->group;
+	int64_t at = g->leader_changed_at + FIRST_NOTE_NS;
+
+	if (r->log.noted_term == 0 || r->log.noted_term == g->status.term || group_is_elected(g) ||
+	    !group_is_current(g) || g->applied.index < g->status.commit)
+		return;
+	if (g->js->now < at)
+		replica_due(r, at);
+	else
+		follow_meta_log(r);
+}
+
+/* ---- applying ---- */
+
+static bool
+apply_config(struct replica *r, struct str text)
+{
+	struct js_stream *s = r->stream;
+	struct api_failure why;
+	struct stream_config *config = assignment_stream_config(&(struct assignment){ .config = text }, &why);
+	struct proposal p = { .kind = PROPOSE_STREAM_UPDATE, .time = s->js->wall, .stream = s,
+		.setup = { .account = s->account, .config = config } };
+	bool same = config != NULL && (config->storage != s->config->storage || !str_eq(config->name, s->name) ||
+	    stream_config_same(config, s->config));
+
+	if (config == NULL || same || propose(&p, &why) != 0) {
+		stream_config_free(config);
+		replica_fail(r, same ? NULL : why.text);
+		return (same);
+	}
+	replica_fail(r, NULL);
+	replica_listen(r);
+	replica_unsettle(r); /* for the reply, and for its retention */
+	return (true);
+}
+
+bool
+note_apply(struct replica *r, struct json_value note, uint64_t term, bool own)
+{
+	struct str config = pick_object(note, "config");
+	uint64_t time = pick_u64(note, "time");
+	struct js_stream *s = r->stream;
+
+	if (stream_last_seq(s->stored) <= pick_u64(note, "last_seq")) {
+		if (js_stream_is_busy(s) || !lane_has_room(s->lane, 2 * note.text.n) ||
+		    (config.n > 0 && !apply_config(r, config)) || js_stream_is_busy(s))
+			return (false);
+		if (config.n > 0)
+			r->log.configured = pick_u64(note, "meta_index");
+		if (!own)
+			annex_apply(s, pick(note, "annex"));
+		if (time > 0 && time <= INT64_MAX && !markers_expire_at(s, (int64_t)time))
+			return (false);
+	}
+	if (config.n > 0)
+		r->log.noted_term = term;
+	return (true);
+}
+
+/* ---- snapshots ---- */
+
+void
+note_summarize(struct replica *r, struct stream_summary *to, struct buf *memory)
+{
+	struct buf text = BUF_UNBOUNDED;
+	struct json_out j;
+
+	json_begin(&j, &text, 0);
+	json_object_begin(&j);
+	json_ku64(&j, "last_seq", to->last_seq);
+	json_ku64_oe(&j, "term", r->log.noted_term);
+	if (r->log.noted_term != 0)
+		write_config(&j, r->stream->config, r->log.configured);
+	write_annex(&j, r->stream);
+	json_object_end(&j);
+	must(json_end(&j) | source_position_encode(memory, &(struct source_position){ SNAPSHOT_SOURCE,
+	    buf_str(&text), 1 }));
+	to->source_count++;
+	to->sources = buf_str(memory);
+	buf_free(&text);
+}
+
+/* A nats-server may pass on the note of an older snapshot. */
+struct str
+note_of_summary(const struct stream_summary *s)
+{
+	for (struct rd in = rd_of(s->sources.p, s->sources.n); s->source_count > 0 && rd_left(&in) > 0;) {
+		struct source_position p = source_position_decode(&in);
+
+		if (str_eq(p.name, SNAPSHOT_SOURCE) && pick_u64(pick_document(p.identity), "last_seq") == s->last_seq)
+			return (p.identity);
+	}
+	return (STR_NONE);
+}
+
+bool
+note_apply_summary(struct replica *r, struct str text)
+{
+	struct json_value note = pick_document(text);
+	uint64_t term = pick_u64(note, "term");
+
+	if (note.kind == JSON_OBJECT && !note_apply(r, note, term, false))
+		return (false);
+	if (term == 0 && r->log.noted_term != 0)
+		follow_meta_log(r);
+	else if (term != 0)
+		r->log.noted_term = term;
+	return (true);
+}
