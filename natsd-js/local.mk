@@ -9,8 +9,10 @@ JETSTREAM_LIBS = natsd-js/libjetstream.a natsd-js/api/libapi.a natsd-js/store/li
 noinst_LIBRARIES += natsd-js/libjetstream.a
 natsd_js_libjetstream_a_SOURCES = \
 	natsd-js/accounts.c \
+	natsd-js/admin/admin_backup.c \
 	natsd-js/admin/admin_consumer.c \
 	natsd-js/admin/admin_list.c \
+	natsd-js/admin/admin_orphan.c \
 	natsd-js/admin/admin_peer.c \
 	natsd-js/admin/admin_stream.c \
 	natsd-js/admin/alternates.c \

@@ -131,7 +131,9 @@ enum group_state { /* bits */
 	GROUP_CATCHING_UP = 2,
 	GROUP_LEARNER = 4, /* this server is not among the members */
 	GROUP_RESCUED = 8,
-	GROUP_FAILED = 16, /* its log cannot be written or read */
+	GROUP_FAILED = 16,   /* its log cannot be written or read ... */
+	GROUP_DIVERGED = 32, /* ... or contradicts the leader's */
+	GROUP_IN_DOUBT = 64, /* it may have lost entries that it acknowledged */
 };
 
 enum group_peer_state { /* bits; a follower knows only PEER_MEMBER, and PEER_LIVE of its leader */

@@ -6,6 +6,8 @@
 #include "natsd-js/api/consumer_extension.h"
 #include "natsd-js/cluster/leader.h"
 
+#define PROBE_NS NS_PER_S
+
 /* Those of mirrors and sources neither count nor compete. */
 static const struct consumer_config *
 public_config(const struct asset *a)
@@ -87,6 +89,33 @@ scale(struct api_call *c, const struct assignment *stream, struct assignment *as
 	return (0);
 }
 
+static void
+on_probe(struct watch *w, bool interest)
+{
+	OWNER_OF(w, struct probe, watch)->interest = interest;
+}
+
+/* A push consumer is not taken from its subscriber.  The request waits until the front has looked. */
+static int
+check_unbound(struct api_call *c, struct asset *a, const struct consumer_config *old)
+{
+	struct probe *p = a->probe;
+	bool bound;
+
+	if (p == NULL || !str_eq(p->watch.subject, old->deliver_subject) || !str_eq(p->watch.queue, old->deliver_group)) {
+		asset_end_probe(a);
+		p = a->probe = must_alloc(sizeof(*p));
+		*p = (struct probe){ .watch.changed = on_probe, .began_at = c->js->now };
+		watch_begin(c->account, &p->watch, must_copy(&p->memory, old->deliver_subject),
+		    must_copy(&p->memory, old->deliver_group));
+	}
+	if ((c->rq->deferred = p->watch.change == 0 && c->js->now - p->began_at < PROBE_NS))
+		return (-1);
+	bound = p->interest;
+	asset_end_probe(a);
+	return (bound ? api_refuse(c, API_CONSUMER_NAME_EXIST) : 0);
+}
+
 static int
 update(struct api_call *c, const struct assignment *stream, const struct assignment *old,
     struct consumer_config *config)
@@ -102,6 +131,9 @@ update(struct api_call *c, const struct assignment *stream, const struct assignm
 		return (-1);
 	if (asset_is_offline(call_asset(c, old->consumer)))
 		return (refuse_later(c, API_CONSUMER_OFFLINE, NULL));
+	if (!config->sourcing && !str_eq(old->consumer_config->deliver_subject, config->deliver_subject) &&
+	    check_unbound(c, call_asset(c, old->consumer), old->consumer_config) != 0)
+		return (-1);
 	as.consumer_config = config;
 	as.config = as.state = STR_NONE;
 	if (n != consumer_replicas(old->consumer_config, stream->stream_config) &&

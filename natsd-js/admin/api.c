@@ -89,6 +89,8 @@ static const struct row rows[] = {
 	/* A single server does not answer these. */
 	ROW("META.LEADER.STEPDOWN", NONE, CHANGE | SYSTEM, NULL, "meta_leader_stepdown", NULL),
 	ROW("META.RESCUE", NONE, CHANGE | SYSTEM, NULL, "meta_rescue", NULL),
+	ROW("NATSD.ORPHAN.LIST", NONE, CHANGE | SYSTEM, NULL, "natsd_orphan_list", NULL),
+	ROW("NATSD.ORPHAN.DELETE", NONE, CHANGE | SYSTEM, NULL, "natsd_orphan_delete", NULL),
 	ROW("SERVER.REMOVE", NONE, CHANGE | SYSTEM, NULL, "meta_server_remove", NULL),
 	ROW("SERVER.EVACUATE", NONE, CHANGE | SYSTEM, NULL, "meta_server_evacuate", NULL),
 	ROW("ACCOUNT.STREAM.MOVE.", CONSUMER, CHANGE | ADMIN, NULL, "stream_update", NULL),

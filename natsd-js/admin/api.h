@@ -19,6 +19,7 @@ struct api_call {
 	struct api_failure why;
 	char headers[64]; /* of the reply; empty: none */
 	bool not_run;	  /* it was refused unseen, so a repetition may run */
+	bool restores;	  /* its configuration is that of a stream that has existed */
 	bool silent;	  /* no reply, or not yet */
 };
 

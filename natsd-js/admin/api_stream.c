@@ -59,7 +59,7 @@ api_stream_check_config(struct api_call *c, struct stream_config *config)
 	const struct access_limits *limits = js_account_limits(c->account, config->num_replicas);
 	int64_t most = config->storage == STORAGE_MEMORY ? limits->memory_max_stream_bytes :
 							   limits->store_max_stream_bytes;
-	const struct stream_around around = { .standalone = c->js->cluster == NULL,
+	const struct stream_around around = { .standalone = c->js->cluster == NULL, .existing = c->restores,
 		.duplicate_window = c->js->options->js_duplicate_window,
 		.max_bytes_required = limits->max_bytes_required,
 		.max_stream_bytes = most > 0 ? most : 0, .find = find_config, .arg = c->account };

@@ -41,7 +41,7 @@ static const struct route {
 	{ "STREAM.MSG.GET.", ASSET_READER, NULL },
 	{ "STREAM.MSG.DELETE.", ASSET_LEADER, NULL },
 	{ "STREAM.PURGE.", ASSET_LEADER, NULL },
-	{ "STREAM.SNAPSHOT.", ASSET_LEADER, NULL },
+	{ "STREAM.SNAPSHOT.", ASSET_LEADER, admin_stream_snapshot },
 	{ "STREAM.LEADER.STEPDOWN.", ASSET_LEADER, admin_step_down },
 	{ "CONSUMER.LEADER.STEPDOWN.", ASSET_LEADER, admin_step_down },
 	{ "CONSUMER.UNPIN.", ASSET_LEADER, NULL },
@@ -68,6 +68,8 @@ static const struct route {
 	{ "ACCOUNT.STREAM.CANCEL_MOVE.", META_LEADER, admin_stream_cancel_move },
 	{ "META.LEADER.STEPDOWN", PLACING_LEADER, admin_step_down },
 	{ "META.RESCUE", EVERY_SERVER, admin_rescue },
+	{ "NATSD.ORPHAN.LIST", EVERY_SERVER, admin_orphan_list },
+	{ "NATSD.ORPHAN.DELETE", EVERY_SERVER, admin_orphan_delete },
 	{ "SERVER.REMOVE", PLACING_LEADER, admin_server_remove },
 	{ "SERVER.EVACUATE", PLACING_LEADER, admin_server_evacuate },
 };

@@ -301,7 +301,7 @@ check_push(struct check *x)
 		{ subject_has_wildcard(c->deliver_subject), API_CONSUMER_DELIVER_TO_WILDCARDS },
 		{ !subject_valid(c->deliver_subject) || js_is_reserved(c->deliver_subject),
 		    API_CONSUMER_INVALID_DELIVER_SUBJECT },
-		{ stored_by(x->around->stream, c->deliver_subject), API_CONSUMER_DELIVER_CYCLE },
+		{ !x->around->existing && stored_by(x->around->stream, c->deliver_subject), API_CONSUMER_DELIVER_CYCLE },
 		{ c->max_waiting != 0, API_CONSUMER_PUSH_MAX_WAITING },
 		{ c->max_ack_pending > 0 && c->ack_policy == ACK_NONE,
 		    API_CONSUMER_MAX_PENDING_ACK_POLICY_REQUIRED },

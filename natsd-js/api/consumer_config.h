@@ -49,6 +49,7 @@ int consumer_config_encode(struct buf *, const struct consumer_config *);
 struct consumer_around {
 	const struct stream_config *stream;
 	bool standalone;
+	bool existing; /* the stream's subjects may have come to include its deliver subject */
 	int64_t max_ack_pending, account_max_ack_pending; /* limits, 0: none, likewise: */
 	int64_t max_request_batch;
 };

@@ -19,7 +19,7 @@ loader_begin(struct loader *l, struct store *store, struct str account,
 	bool compress = config->storage == STORAGE_FILE && config->compression != 0;
 
 	*l = (struct loader){ .config = config, .began = id.created, .max_payload = UINT64_MAX,
-		.around = { .stream = config, .standalone = true } };
+		.around = { .stream = config, .standalone = true, .existing = true }, .annex = BUF_UNBOUNDED };
 	if (restore_begin(store, &id, &l->restore, err) != STORE_OK)
 		return (-1);
 	return (stream_compress(restore_stream(l->restore), compress, err) == STORE_OK ? 0 : -1);
@@ -33,6 +33,7 @@ loader_free(struct loader *l)
 	NAME_LIST_FOREACH(c, &l->consumers)
 		saved_consumer_free(c);
 	name_list_free(&l->consumers);
+	buf_free(&l->annex);
 	saved_progress_free(l->progress);
 	restore_abandon(l->restore);
 	*l = (struct loader){ .restore = NULL };

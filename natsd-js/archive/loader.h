@@ -33,6 +33,7 @@ struct loader {
 	uint64_t epoch; /* of the outbox: consumers in memory end with it */
 
 	int64_t created;	  /* of the stream; 0: now */
+	struct buf annex;	  /* of the archive (stream/annex.h), for when the stream is loaded */
 	uint64_t announced_bytes; /* by the archive, before its messages */
 	uint64_t stored_seq;	  /* of the last message */
 	uint64_t last_seq;	  /* the highest one used */

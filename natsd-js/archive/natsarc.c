@@ -3,10 +3,12 @@
 #include <inttypes.h>
 
 #include "common/base/varint.h"
+#include "natsd-js/api/pick.h"
 #include "natsd-js/archive/natsarc.h"
 
 #define HEAD_MAX (5 * VARINT_MAX)
 #define NAME_BYTES_MAX (1u << 20)
+#define HEADERS_BYTES_MAX 65535u
 #define ENTRY_MAX (128u << 20)
 
 struct state {
@@ -53,7 +55,7 @@ state_fault(const struct state *s)
 
 	if (s->consumer_count < 0)
 		return ("negative consumer count");
-	if (s->last_seq > INT64_MAX || (s->first_seq == 0 && s->last_seq > 0) ||
+	if (s->last_seq > STORE_SEQ_MAX || (s->first_seq == 0 && s->last_seq > 0) ||
 	    (empty_range && (s->messages > 0 || s->first_seq > s->last_seq + 1)))
 		return ("inconsistent message count or sequence range");
 	if (!empty_range && s->messages > s->last_seq - s->first_seq + 1)
@@ -75,6 +77,8 @@ load_state(struct natsarc *a, const struct store_message *entry, struct err *err
 	fault = state_fault(&state);
 	if (fault != NULL)
 		return (err_set(err, "invalid stream state: %s", fault));
+	if (buf_add_str(&a->loader->annex, pick_object(pick_document(entry->payload), "natsd")) != 0)
+		return (err_set(err, "out of memory"));
 	a->has_state = true;
 	a->first_seq = state.first_seq;
 	a->consumers_left = state.consumer_count;
@@ -108,21 +112,20 @@ in_messages(const struct natsarc *a)
 	return (a->has_state && a->consumers_left == 0);
 }
 
-/* From the head alone, so that an oversized entry is refused before it has arrived. */
+/* From the head alone, so that an oversized entry is refused before it has arrived.  The server may have
+ * added headers to a message of the largest size, and max_msg_size may have been lowered since. */
 static int
-check_message(const struct natsarc *a, uint64_t seq, uint64_t bytes, struct err *err)
+check_message(const struct natsarc *a, uint64_t seq, uint64_t headers, uint64_t payload, struct err *err)
 {
 	const struct loader *l = a->loader;
 	const char *fault = NULL;
 
 	if (seq == 0)
 		return (err_set(err, "expected message sequence"));
-	if (seq <= l->stored_seq || seq < a->first_seq || seq > INT64_MAX)
+	if (seq <= l->stored_seq || seq < a->first_seq || seq > STORE_SEQ_MAX)
 		fault = "out of order";
-	else if (bytes > l->max_payload)
+	else if (payload + (headers > HEADERS_BYTES_MAX ? headers : 0) > l->max_payload)
 		fault = "exceeds maximum payload size";
-	else if (l->config->max_msg_size > 0 && bytes > (uint64_t)l->config->max_msg_size)
-		fault = "exceeds maximum message size";
 	return (fault == NULL ? 0 : err_set(err, "message sequence %" PRIu64 " %s", seq, fault));
 }
 
@@ -151,7 +154,7 @@ natsarc_step(struct natsarc *a, struct str *bytes, struct err *err)
 	if (valid && in_messages(a)) {
 		if ((name | entry.seq | headers | payload) == 0)
 			return (STEP_DONE);
-		if (check_message(a, entry.seq, headers + payload, err) != 0)
+		if (check_message(a, entry.seq, headers, payload, err) != 0)
 			return (STEP_FAILED);
 	}
 	if (!valid || headers + payload > ENTRY_MAX) {

@@ -8,8 +8,10 @@
 #include <inttypes.h>
 
 #include "common/json/json_in.h"
+#include "natsd-js/api/pick.h"
 #include "natsd-js/archive/unpack.h"
 #include "natsd-js/backup/transfer.h"
+#include "natsd-js/stream/annex.h"
 #include "natsd-js/stream/stream_info.h"
 
 #define RESUMABLE_NS (600 * NS_PER_S)
@@ -147,13 +149,12 @@ fits_limits(struct receiver *x)
 static int
 complete(struct receiver *x, struct err *err)
 {
-	const int64_t limits[] = { x->config->max_consumers,
-		js_account_limits(x->t.account, x->config->num_replicas)->max_consumers };
+	int64_t most = js_account_limits(x->t.account, x->config->num_replicas)->max_consumers;
 	int more;
 
-	for (unsigned i = 0; i < 2; i++)
-		if (limits[i] > 0 && x->loader.consumers.count > limits[i])
-			return (err_set(err, "maximum consumers limit reached"));
+	/* The stream's own limit may have been lowered below the consumers that it had. */
+	if (most > 0 && x->loader.consumers.count > most)
+		return (err_set(err, "maximum consumers limit reached"));
 	x->unpacked = true;
 	if ((more = loader_store_consumers(&x->loader, err)) != 0)
 		return (more);
@@ -201,12 +202,19 @@ answer_chunks(struct receiver *x)
 	x->replies.len = 0;
 }
 
+static void
+take_annex(const struct receiver *x, struct js_stream *s)
+{
+	if (s->offline == NULL)
+		annex_apply(s, pick_document(buf_str(&x->loader.annex)));
+}
+
 /* Name, subjects and limits are checked again: they were not held meanwhile. */
 static void
 try_to_show(struct receiver *x)
 {
 	struct request rq = request_of(x, STR_NONE);
-	struct api_call call = { .js = rq.js, .account = rq.account, .rq = &rq };
+	struct api_call call = { .js = rq.js, .account = rq.account, .rq = &rq, .restores = true };
 	enum store_result result = STORE_BUSY;
 	struct stream *stored = NULL;
 	struct err err;
@@ -219,6 +227,7 @@ try_to_show(struct receiver *x)
 		result = restore_end(&x->loader.restore, &stored, &err);
 	if (result == STORE_OK) {
 		js_stream_restored(rq.account, x->t.lane, stored);
+		take_annex(x, js_stream_find(rq.account, x->t.name));
 		x->phase = SHOWN;
 	} else if (result != STORE_BUSY) {
 		fail(x, API_STREAM_RESTORE, err.text);
@@ -280,6 +289,34 @@ on_chunk(struct request *rq, void *transfer)
 	transfer_wake(&x->t, 0);
 }
 
+/* ---- for a cluster, whose assignment a restore follows ---- */
+
+static struct receiver *
+find_running(const struct js_account *a, struct str name)
+{
+	struct transfer *t;
+
+	LIST_FOREACH(t, &a->transfers, link)
+		if (t->cancel == on_cancel && str_eq(t->name, name) && OWNER_OF(t, struct receiver, t)->phase != FAILED)
+			return (OWNER_OF(t, struct receiver, t));
+	return (NULL);
+}
+
+bool
+restore_is_running(const struct js_account *a, struct str name)
+{
+	return (find_running(a, name) != NULL);
+}
+
+void
+restore_fail(const struct js_account *a, struct str name, const char *why)
+{
+	struct receiver *x = find_running(a, name);
+
+	if (x != NULL)
+		fail(x, API_STREAM_RESTORE, why);
+}
+
 /* ---- the request ---- */
 
 /* "state" is not used: the archive has it too.  *resume keeps its quotes. */
@@ -291,6 +328,7 @@ read_request(struct api_call *c, struct str *resume)
 	struct json_value object, value;
 	char why[JSON_IN_WHY] = "the request is not an object";
 
+	c->restores = true;
 	if (json_in_check(body, why) != 0 || (object = json_in_value(body)).kind != JSON_OBJECT) {
 		api_fail(&c->why, API_INVALID_JSON, why, NULL);
 		return (NULL);

@@ -9,10 +9,12 @@
 #include "common/subject/subject.h"
 #include "common/text/snappy.h"
 #include "natsd-js/api/api_fields.h"
+#include "natsd-js/api/pick.h"
 #include "natsd-js/api/reserved.h"
 #include "natsd-js/archive/natsarc.h"
 #include "natsd-js/backup/transfer.h"
 #include "natsd-js/store/snapshot.h"
+#include "natsd-js/stream/annex.h"
 #include "natsd-js/stream/stream_info.h"
 
 #define KEY_PREFIX "backup/" /* and the transfer's subject: the epoch, and the deliver subject */
@@ -61,68 +63,85 @@ struct sender {
 /* ---- the head of the archive ---- */
 
 static bool
-is_named(const struct json_strs *names, struct str name)
+is_named(struct json_value names, struct str name)
 {
-	for (unsigned i = 0; i < names->n; i++)
-		if (str_eq(names->list[i], name))
-			return (true);
-	return (false);
+	struct arena memory = ARENA_INIT;
+	struct json_value v;
+	bool found = false;
+
+	for (size_t at = 0; !found && pick_next(names, &at, &v);)
+		found = str_eq(pick_text(v, &memory), name);
+	arena_free(&memory);
+	return (found);
 }
 
-static bool
-is_included(const struct js_consumer *c, const struct asked *asked)
+bool
+backup_includes(struct json_value request, struct str consumer)
 {
-	if (asked->no_consumers || c->config->direct || is_named(&asked->natsd_exclude, c->name))
+	struct json_value only = pick(request, "natsd_consumers"), first;
+
+	if (pick_bool(request, "no_consumers") || is_named(pick(request, "natsd_exclude"), consumer))
 		return (false);
-	return (asked->natsd_consumers.n == 0 || is_named(&asked->natsd_consumers, c->name));
+	return (!pick_next(only, &(size_t){ 0 }, &first) || is_named(only, consumer));
 }
 
-static void
-write_entry(struct sender *x, struct str name, const struct json_out *j)
+void
+backup_write_consumer(struct json_out *j, struct js_consumer *c)
 {
-	must(json_end(j));
-	must(natsarc_write(&x->plain, &(struct store_message){ .subject = name, .time = x->t.start,
-	    .payload = buf_str(j->to) }));
-	buf_free(j->to);
-}
-
-static void
-write_consumer(struct sender *x, struct js_consumer *c)
-{
-	struct saved_state state;
-	char name[sizeof(NATSARC_CONSUMERS) + JS_NAME_MAX];
 	struct consumer_config named = *c->config;
-	struct buf text = BUF_UNBOUNDED;
-	struct json_out j;
+	struct saved_state state;
 
 	saved_state_of(c, &state);
 	named.name = c->name;
-	json_begin(&j, &text, 0);
-	json_object_begin(&j);
-	saved_consumer_write_members(&j, &named, &state);
-	json_object_end(&j);
-	snprintf(name, sizeof(name), NATSARC_CONSUMERS "%s", c->name.p);
-	write_entry(x, str_of(name), &j);
+	saved_consumer_write_members(j, &named, &state);
 	free(state.list);
 }
 
-static void
-write_head(struct sender *x, struct js_stream *s, const struct asked *asked)
+struct str
+backup_entry_of(struct js_consumer *c, struct arena *memory)
 {
 	struct buf text = BUF_UNBOUNDED;
-	uint64_t consumers = 0;
-	struct js_consumer *c;
+	struct json_out j;
+	struct str entry;
+
+	json_begin(&j, &text, 0);
+	json_object_begin(&j);
+	backup_write_consumer(&j, c);
+	json_object_end(&j);
+	must(json_end(&j));
+	entry = must_copy(memory, buf_str(&text));
+	buf_free(&text);
+	return (entry);
+}
+
+static void
+write_entry(struct sender *x, struct str name, struct str json)
+{
+	must(natsarc_write(&x->plain, &(struct store_message){ .subject = name, .time = x->t.start,
+	    .payload = json }));
+}
+
+static void
+write_head(struct sender *x, struct js_stream *s, const struct backup_consumer *consumers, size_t count)
+{
+	char name[sizeof(NATSARC_CONSUMERS) + JS_NAME_MAX];
+	struct buf text = BUF_UNBOUNDED;
 	struct json_out j;
 
-	NAME_LIST_FOREACH(c, &s->consumers)
-		consumers += is_included(c, asked);
 	must(buf_add_str(&x->plain, NATSARC_MAGIC));
 	json_begin(&j, &text, 0);
-	stream_info_write_counts(&j, s, NULL, consumers);
-	write_entry(x, NATSARC_STATE, &j);
-	NAME_LIST_FOREACH(c, &s->consumers)
-		if (is_included(c, asked))
-			write_consumer(x, c);
+	json_object_begin(&j);
+	stream_info_write_counts(&j, s, NULL, count);
+	json_key(&j, "natsd");
+	annex_write(&j, s);
+	json_object_end(&j);
+	must(json_end(&j));
+	write_entry(x, NATSARC_STATE, buf_str(&text));
+	buf_free(&text);
+	for (size_t i = 0; i < count; i++) {
+		snprintf(name, sizeof(name), NATSARC_CONSUMERS STR_FMT, STR_ARG(consumers[i].name));
+		write_entry(x, str_of(name), consumers[i].entry);
+	}
 }
 
 /* ---- across a crash: the snapshot is lost, but the client learns of it ---- */
@@ -324,7 +343,7 @@ size_within(int64_t asked, int64_t otherwise, int64_t least, int64_t most)
 	return (asked < least ? least : asked > most ? most : asked);
 }
 
-static void
+static struct sender *
 start(struct api_call *c, const struct asked *asked, struct snapshot *snapshot)
 {
 	static const struct endpoint_ops acknowledgements = { .take = on_acknowledgement };
@@ -343,15 +362,15 @@ start(struct api_call *c, const struct asked *asked, struct snapshot *snapshot)
 	watch_begin(c->account, &x->watch, must_copy(&x->t.memory, asked->deliver_subject),
 	    STR_NONE);
 	store_running(x, true);
-	STEPS_UNIT(write_head(x, c->rq->stream, asked));
 	transfer_wake(&x->t, 0);
 	transfer_advisory_begin(&a, &x->t, "advisory.v1.snapshot_create", false);
 	stream_info_write_state(&a.j, c->rq->stream, NULL);
 	transfer_advisory_send(&a, &x->t, "SNAPSHOT_CREATE", NULL);
+	return (x);
 }
 
 static int
-take_request(struct api_call *c, struct arena *memory)
+take_request(struct api_call *c, const struct backup_consumer *consumers, size_t count, struct arena *memory)
 {
 	struct asked asked = { .chunk_size = 0 };
 	struct snapshot *snapshot;
@@ -368,7 +387,7 @@ take_request(struct api_call *c, struct arena *memory)
 		return (api_refuse(c, API_SNAPSHOT_DELIVER_SUBJECT_INVALID));
 	if (snapshot_begin_messages(s->stored, &snapshot, &err) != STORE_OK)
 		return (api_fail(&c->why, API_STREAM_SNAPSHOT, err.text, NULL));
-	start(c, &asked, snapshot);
+	STEPS_UNIT(write_head(start(c, &asked, snapshot), s, consumers, count));
 	json_key(c->j, "config");
 	stream_config_write(c->j, s->config, false);
 	stream_info_write_state(c->j, s, NULL);
@@ -376,11 +395,37 @@ take_request(struct api_call *c, struct arena *memory)
 }
 
 int
+backup_begin(struct api_call *c, const struct backup_consumer *consumers, size_t count)
+{
+	struct arena memory = ARENA_INIT;
+	int result = take_request(c, consumers, count, &memory);
+
+	arena_free(&memory);
+	return (result);
+}
+
+static void
+list_consumers(struct js_stream *s, struct json_value request, struct buf *list, struct arena *memory)
+{
+	struct js_consumer *c;
+
+	NAME_LIST_FOREACH(c, &s->consumers)
+		if (!c->config->direct && backup_includes(request, c->name))
+			must(buf_add(list, &(struct backup_consumer){ c->name, backup_entry_of(c, memory) },
+			    sizeof(struct backup_consumer)));
+}
+
+int
 api_stream_snapshot(struct api_call *c)
 {
 	struct arena memory = ARENA_INIT;
-	int result = take_request(c, &memory);
+	struct buf list = BUF_UNBOUNDED;
+	int result;
 
+	if (c->rq->stream != NULL)
+		STEPS_UNIT(list_consumers(c->rq->stream, pick_document(c->rq->msg.payload), &list, &memory));
+	result = backup_begin(c, (const void *)list.data, list.len / sizeof(struct backup_consumer));
+	buf_free(&list);
 	arena_free(&memory);
 	return (result);
 }

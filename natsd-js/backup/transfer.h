@@ -7,6 +7,7 @@
 #ifndef NATSD_JS_BACKUP_TRANSFER_H
 #define NATSD_JS_BACKUP_TRANSFER_H
 
+#include "common/json/json_in.h"
 #include "natsd-js/admin/api.h"
 #include "natsd-js/stream/advisory.h"
 
@@ -47,6 +48,25 @@ void transfer_advisory_send(struct advisory *, const struct transfer *, const ch
     const char *error);
 
 void transfers_cancel(struct js_account *);
+
+/* restore_fail - nothing of it stays, and the client gets this reason at the end of its upload. */
+bool restore_is_running(const struct js_account *, struct str stream);
+void restore_fail(const struct js_account *, struct str stream, const char *why);
+
+struct backup_consumer {
+	struct str name;
+	struct str entry; /* JSON: its configuration and state */
+};
+
+/*
+ * backup_includes - the request asks for this consumer.
+ * backup_write_consumer - the members of its entry.  backup_entry_of - the whole, in the arena.
+ * backup_begin - the handler of STREAM.SNAPSHOT, for these consumers.
+ */
+bool backup_includes(struct json_value request, struct str consumer);
+void backup_write_consumer(struct json_out *, struct js_consumer *);
+struct str backup_entry_of(struct js_consumer *, struct arena *);
+int backup_begin(struct api_call *, const struct backup_consumer *, size_t count);
 
 /* backups_end_interrupted - when a stream is loaded: an error to the clients of its lost backups. */
 void backups_end_interrupted(struct js_stream *);

@@ -241,9 +241,8 @@ awaited_free(struct awaited *w)
 void
 awaited_answer(struct awaited *w)
 {
-	(void)answer_requester(w->account, js_memory_lane(w->account->js), &w->requester, w->write,
-	    w->state);
-	awaited_free(w);
+	if (answer_requester(w->account, js_memory_lane(w->account->js), &w->requester, w->write, w->state))
+		awaited_free(w);
 }
 
 void

@@ -74,9 +74,21 @@ asset_get(struct cluster *cl, const struct assignment *as)
 	return (as->consumer.n == 0 ? stream : child_get(cl, catalog, stream, as->consumer));
 }
 
+void
+asset_end_probe(struct asset *a)
+{
+	if (a->probe == NULL)
+		return;
+	watch_end(a->cluster->js, &a->probe->watch);
+	arena_free(&a->probe->memory);
+	free(a->probe);
+	a->probe = NULL;
+}
+
 static void
 asset_free(struct asset *a)
 {
+	asset_end_probe(a);
 	name_list_remove(a->parent == NULL ? &a->catalog->streams : &a->parent->consumers, a->name);
 	tally_remove(a);
 	answers_drop(a);

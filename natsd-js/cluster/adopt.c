@@ -5,10 +5,12 @@
 #include "config.h"
 
 #include "common/s2/s2.h"
+#include "natsd-js/backup/transfer.h"
 #include "natsd-js/cluster/cluster.h"
 #include "natsd-js/replica/replica.h"
 
 #define PRUNE_RETRY_NS (60 * NS_PER_S)
+#define ABANDON_ATTEMPTS 10u /* a second apart; a nats-server ignores them */
 
 /* ---- restoring ---- */
 
@@ -19,8 +21,8 @@ write_restore(struct api_call *c, void *arg)
 	return (api_stream_restore(c));
 }
 
-bool
-host_restore(struct asset *a, struct js_account *account)
+static bool
+begin_restore(struct asset *a, struct js_account *account)
 {
 	struct requester asked = a->applied->requester;
 	struct buf body = BUF_UNBOUNDED;
@@ -31,6 +33,42 @@ host_restore(struct asset *a, struct js_account *account)
 	begun = answer_requester(account, js_memory_lane(account->js), &asked, write_restore, NULL);
 	buf_free(&body);
 	return (begun);
+}
+
+/* true: it has tried often enough. */
+static bool
+abandon_restore(struct asset *a)
+{
+	struct cluster *cl = a->cluster;
+	struct json_out j;
+
+	if (!cl->current || (a->expiries > 0 && cl->js->now - a->changed_at < NS_PER_S))
+		return (false);
+	a->changed_at = cl->js->now;
+	cluster_begin(cl, &j);
+	write_asset_names(&j, a);
+	json_ktime(&j, "created", (struct wall){ a->applied->created }, false);
+	cluster_publish(cl, STR(STREAM_ASSIGNMENT "ABANDON"), STR_NONE, cluster_end(&j));
+	return (++a->expiries >= ABANDON_ATTEMPTS);
+}
+
+/* The asset stays unsettled meanwhile, so consumers that are created wait for the stream. */
+bool
+host_restore(struct asset *a, struct js_account *account)
+{
+	if (a->restoring)
+		return (!restore_is_running(account, a->name) && abandon_restore(a));
+	a->restoring = begin_restore(a, account);
+	a->expiries = 0;
+	return (false);
+}
+
+void
+host_cancel_restore(struct asset *a)
+{
+	if (a->restoring && asset_account(a) != NULL)
+		restore_fail(asset_account(a), a->name, "the stream was deleted");
+	a->restoring = false;
 }
 
 /* Every member starts from the state in the assignment, and keeps it by an early snapshot. */

@@ -51,7 +51,7 @@ cluster_new(struct jetstream *js)
 
 	*cl = (struct cluster){ .js = js, .self = peer_of_name(js_server_name(js)),
 		.started_at = js->now, .started_wall = js->options->start_wall_ns,
-		.replay_end = UINT64_MAX, .meta.js = js, .tick.fire = on_tick,
+		.replay_end = UINT64_MAX, .intact_end = UINT64_MAX, .meta.js = js, .tick.fire = on_tick,
 		.settle_timer.fire = host_settle, .text = BUF_UNBOUNDED,
 		.unpacked = BUF_INIT((size_t)1 << 30) };
 	TAILQ_INIT(&cl->unsettled);

@@ -27,6 +27,7 @@
 
 #define STREAM_ASSIGNMENT   "$SYS.JSC.STREAM.ASSIGNMENT."
 #define CONSUMER_ASSIGNMENT "$SYS.JSC.CONSUMER.ASSIGNMENT."
+#define LAG_REPORT_NS	    NS_PER_S /* between two reports of a copy that catches up */
 #define CLUSTER_INBOX_MAX   24u
 #define ASSET_SUBJECT_MAX   (3 * JS_NAME_MAX + 64)
 
@@ -40,6 +41,13 @@ struct catalog { /* the assets of one account */
 	struct tally tallies[1 + JS_REPLICAS_MAX];
 	struct filter_tree subjects;
 	struct filter_tree mirrors; /* by the name of their origin */
+};
+
+struct probe { /* whether a deliver subject has a subscriber */
+	struct watch watch;
+	int64_t began_at;
+	bool interest;
+	struct arena memory;
 };
 
 struct asset {
@@ -58,8 +66,15 @@ struct asset {
 	struct share share;
 	unsigned expiries; /* requests for its deletion that this server has sent */
 
+	/* Of the meta leader. */
+	struct peers behind; /* servers whose copy of the stream catches up ... */
+	int64_t behind_until; /* ... as reported; the set holds until then */
+	struct probe *probe; /* for an update of a push consumer; NULL: none waits */
+
 	bool unsettled; /* this server has yet to follow the change */
 	bool created;	/* by an entry that was committed while this process ran */
+	bool unseen;	/* by an entry beyond the intact meta log of its start, so it never was a member */
+	bool restoring; /* this process has begun to receive its backup */
 	bool removed;	/* by a committed entry: nothing else deletes data */
 	TAILQ_ENTRY(asset) link;
 	STAILQ_HEAD(, answer) answers;
@@ -103,7 +118,8 @@ struct cluster {
 	struct group meta;
 	uint64_t meta_index; /* of the item that was applied last */
 	uint64_t replay_end; /* the commit index at the start; UINT64_MAX: not known yet */
-	bool recovered;	     /* the log is applied up to there */
+	uint64_t intact_end; /* the last index then; UINT64_MAX: entries or votes may have been lost */
+	bool recovered;	     /* the log is applied up to replay_end */
 	bool current, was_current, leading;
 	uint64_t logged_leader;
 	char *meta_failure;
@@ -182,6 +198,7 @@ struct asset *asset_find(const struct cluster *, struct str account, struct str 
     struct str consumer);
 struct asset *asset_get(struct cluster *, const struct assignment *);
 struct asset *asset_of(const struct replica *);
+void asset_end_probe(struct asset *);
 void asset_release(struct asset *); /* frees it if nothing is left of it */
 const struct name_list *catalog_streams(const struct cluster *, struct str account);
 void catalogs_visit(struct cluster *, void (*)(struct asset *)); /* at once; streams before their consumers */
@@ -221,8 +238,12 @@ void host_retire_orphans(struct cluster *);
 void host_prune_groups(struct cluster *); /* deletes the logs that nothing here refers to */
 void host_register_strays(struct cluster *);
 
-/* host_restore - begins to receive the stream's backup.  false: call again. */
+int host_delete_orphan(struct js_stream *, struct api_failure *); /* 0; -1 */
+
+/* host_restore - receives the stream's backup or, if that fails, has the assignment removed.  false: call
+ * again, unless the stream has appeared.  host_cancel_restore - its assignment is removed. */
 bool host_restore(struct asset *, struct js_account *);
+void host_cancel_restore(struct asset *);
 void host_restore_consumer(struct js_consumer *, const struct assignment *);
 
 /* host_adopt - the stream becomes the asset's first copy.  false: it would differ from the others. */
@@ -257,7 +278,7 @@ struct awaited {
 };
 struct awaited *awaited_new(struct api_call *, int (*write)(struct api_call *, void *),
     size_t state_bytes, int64_t ns);
-void awaited_answer(struct awaited *); /* and frees it */
+void awaited_answer(struct awaited *); /* and frees it, unless `write` defers and sets the timeout again */
 void awaited_free(struct awaited *);
 
 /* answer_after_election - success, when the group has its next leader or after a second. */

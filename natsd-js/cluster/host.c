@@ -137,10 +137,24 @@ delete_stream(struct js_stream *s, bool announce, struct api_failure *why)
 				replica_set_duty(c->replica, DUTY_FOLLOW);
 			replica_delete(c->replica);
 		}
-	if (!announce)
-		replica_set_duty(s->replica, DUTY_FOLLOW);
-	replica_delete(s->replica);
+	if (s->replica != NULL) {
+		if (!announce)
+			replica_set_duty(s->replica, DUTY_FOLLOW);
+		replica_delete(s->replica);
+	}
 	return (propose(&(struct proposal){ .kind = PROPOSE_STREAM_DELETE, .stream = s }, why));
+}
+
+int
+host_delete_orphan(struct js_stream *s, struct api_failure *why)
+{
+	struct asset *a = asset_find(s->js->cluster, s->account->name, s->name, STR_NONE);
+	int rc;
+
+	if (a != NULL)
+		host_mark(a); /* the orphan has kept this server from hosting it */
+	STEPS_UNIT(rc = delete_stream(s, false, why));
+	return (rc);
 }
 
 static int
@@ -341,7 +355,7 @@ finish(struct asset *a)
 {
 	struct replica *r = asset_replica(a);
 
-	a->unsettled = a->created = a->removed = false;
+	a->unsettled = a->created = a->unseen = a->restoring = a->removed = false;
 	if (a->proposal != 0 && !asset_is_in_flight(a)) {
 		assignment_free(a->proposed);
 		a->proposed = NULL;

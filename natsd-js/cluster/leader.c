@@ -85,6 +85,30 @@ take_expiry(struct request *rq, void *cluster)
 		propose_removal_of(cluster, as);
 }
 
+static void
+take_failed_restore(struct request *rq, void *cluster)
+{
+	struct json_value body = pick_document(rq->msg.payload);
+	const struct assignment *as = asset_latest(asset_named_in(cluster, body, false));
+
+	if (as != NULL && as->created == pick_time(body, "created"))
+		propose_removal_of(cluster, as);
+}
+
+static void
+take_lag(struct request *rq, void *cluster)
+{
+	struct json_value body = pick_document(rq->msg.payload);
+	struct asset *a = asset_named_in(cluster, body, false);
+
+	if (a == NULL)
+		return;
+	if (rq->js->now >= a->behind_until)
+		a->behind.n = 0;
+	peers_add(&a->behind, pick_peer(body, "peer"));
+	a->behind_until = rq->js->now + 2 * LAG_REPORT_NS;
+}
+
 /* A consumer that came with a restored stream. */
 static void
 take_consumer(struct request *rq, void *cluster)
@@ -116,6 +140,8 @@ leader_begin(struct cluster *cl)
 	static const struct endpoint_ops reports = CLUSTER_ENDPOINT(take_report),
 					 failures = CLUSTER_ENDPOINT(take_failure),
 					 expiries = CLUSTER_ENDPOINT(take_expiry),
+					 restores = CLUSTER_ENDPOINT(take_failed_restore),
+					 lags = CLUSTER_ENDPOINT(take_lag),
 					 consumers = CLUSTER_ENDPOINT(take_consumer);
 	struct endpoint **list = &cl->leader_endpoints;
 	struct advisory a;
@@ -124,6 +150,8 @@ leader_begin(struct cluster *cl)
 	cluster_listen(cl, list, &failures, cl, "$SYS.JSC.*.ASSIGNMENT.RESULT");
 	cluster_listen(cl, list, &expiries, cl, CONSUMER_ASSIGNMENT "DELETE");
 	cluster_listen(cl, list, &consumers, cl, CONSUMER_ASSIGNMENT "CREATE");
+	cluster_listen(cl, list, &restores, cl, STREAM_ASSIGNMENT "ABANDON");
+	cluster_listen(cl, list, &lags, cl, STREAM_ASSIGNMENT "BEHIND");
 	cl->repair_due = true;
 	cl->unknown_since = 0;
 	nodes_survey(cl);

@@ -98,6 +98,10 @@ int admin_server_remove(struct api_call *);
 int admin_server_evacuate(struct api_call *);
 int admin_rescue(struct api_call *); /* on every server */
 
+int admin_orphan_list(struct api_call *);     /* on every server */
+int admin_orphan_delete(struct api_call *);   /* likewise; the one that is named answers */
+int admin_stream_snapshot(struct api_call *); /* on the stream's leader */
+
 void admin_server_removed(struct cluster *, uint64_t peer);
 void admin_repair(struct cluster *); /* replaces removed servers, and fills up short streams */
 

@@ -99,6 +99,7 @@ remove_asset(struct asset *a)
 {
 	struct asset *consumer;
 
+	host_cancel_restore(a);
 	replace(a, NULL);
 	STEPS_UNIT(NAME_LIST_FOREACH(consumer, &a->consumers) replace(consumer, NULL));
 }
@@ -139,8 +140,10 @@ apply_assignment(struct asset *a, struct assignment *as, bool live)
 		log_warn("Detected unsupported asset '%s > %s%s%s': %s", as->account.p, as->stream.p,
 		    a->parent == NULL ? "" : " > ", as->consumer.p, as->unsupported);
 	asked = a->applied == NULL || !str_eq(a->applied->requester.reply, as->requester.reply);
-	if (a->applied == NULL)
+	if (a->applied == NULL) {
 		a->created = live && (a->cluster->was_current || as->created > a->cluster->started_wall);
+		a->unseen = a->cluster->meta_index > a->cluster->intact_end;
+	}
 	replace(a, as);
 	if (live && asked && asset_is_here(a) && (a->parent != NULL || as->state.n == 0))
 		answers_add(a, &as->requester, false);
@@ -322,8 +325,12 @@ changed(struct group *g)
 	struct cluster *cl = OWNER_OF(g, struct cluster, meta);
 	bool leading = g->leading && !cl->removed;
 
-	if (cl->replay_end == UINT64_MAX && g->known)
+	if (cl->replay_end == UINT64_MAX && g->known) {
 		cl->replay_end = g->status.commit;
+		cl->intact_end = g->status.last;
+	}
+	if (g->status.state & GROUP_IN_DOUBT)
+		cl->intact_end = UINT64_MAX;
 	cl->recovered |= g->applied.index >= cl->replay_end;
 	if (g->status.leader != cl->logged_leader && node_of(cl, g->status.leader)->name.n > 0) {
 		log_info("JetStream cluster new metadata leader: %s", node_of(cl, g->status.leader)->name.p);

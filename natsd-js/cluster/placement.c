@@ -284,6 +284,7 @@ place_among(const struct cluster *cl, const struct membership *stream, struct pe
 bool
 consumer_place(struct cluster *cl, const struct assignment *stream, struct assignment *as)
 {
+	const struct asset *a = asset_find(cl, stream->account, stream->stream, STR_NONE);
 	const struct membership *m = &stream->group;
 	struct peers pool = m->desired.members.n > 0 ? m->desired.members : m->peers, chosen = { 0 };
 	unsigned n = consumer_replicas(as->consumer_config, stream->stream_config);
@@ -291,6 +292,8 @@ consumer_place(struct cluster *cl, const struct assignment *stream, struct assig
 	if (peers_within(membership_target(m), &pool))
 		pool = *membership_target(m);
 	n = n < pool.n ? n : pool.n;
+	if (cl->js->now < a->behind_until && peers_without(&pool, &a->behind).n >= n)
+		pool = peers_without(&pool, &a->behind);
 	if (place_among(cl, m, pool, &chosen, n) < majority_of(n) ||
 	    (n > 1 && !placement_has_room(cl, &chosen)))
 		return (false);

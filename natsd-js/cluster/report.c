@@ -61,6 +61,8 @@ report_meta(struct json_out *j, struct cluster *cl)
 const char *
 report_meta_fault(const struct cluster *cl)
 {
+	if (cl->meta.status.state & GROUP_DIVERGED)
+		return ("JetStream meta layer is stopped: its log and the leader's are of different histories");
 	if (cl->meta.status.state & GROUP_FAILED)
 		return ("JetStream meta layer write error: its log cannot be written");
 	if (cl->meta_failure != NULL)

@@ -204,8 +204,9 @@ int64_t consumer_pause_left(const struct js_consumer *); /* 0: it is not paused 
 
 /* ---- consumer_follow.c ---- */
 
-/* consumers_see - a message was stored.  consumers_lose - one is about to go, or all are, without a subject. */
-void consumers_see(struct js_stream *, uint64_t seq, struct str subject);
+/* consumers_see - a message was stored; true: one whose filter matches is already beyond it.
+ * consumers_lose - one is about to go, or all are, without a subject. */
+bool consumers_see(struct js_stream *, uint64_t seq, struct str subject);
 void consumers_lose(struct js_stream *, uint64_t first, uint64_t last, struct str subject, enum removal);
 
 /* consumer_drop_outdated - its deliveries below the stream's first message.  false: call again. */

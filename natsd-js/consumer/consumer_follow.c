@@ -20,13 +20,21 @@ first_visit(struct js_consumer *c)
 	return (first);
 }
 
+struct arrival {
+	uint64_t seq;
+	bool passed;
+};
+
 static bool
 see(void *arg, void *item)
 {
+	struct arrival *arrival = arg;
 	struct js_consumer *c = item;
-	uint64_t seq = *(uint64_t *)arg;
+	uint64_t seq = arrival->seq;
 
-	if (first_visit(c) && seq >= c->next_seq) {
+	if (seq < c->next_seq) {
+		arrival->passed = true;
+	} else if (first_visit(c)) {
 		steps_take(1);
 		c->left++;
 		if (seq - c->left_stored_at >= COUNT_KEPT_EVERY)
@@ -39,11 +47,14 @@ see(void *arg, void *item)
 	return (true);
 }
 
-void
+bool
 consumers_see(struct js_stream *s, uint64_t seq, struct str subject)
 {
+	struct arrival arrival = { .seq = seq };
+
 	s->searches++;
-	STEPS_UNIT((void)filter_tree_match(&s->filters, subject, see, &seq));
+	STEPS_UNIT((void)filter_tree_match(&s->filters, subject, see, &arrival));
+	return (arrival.passed);
 }
 
 /* ---- removals ---- */

@@ -21,7 +21,7 @@ struct catchup {
 	size_t range;		  /* of goal.deleted: the next to remove */
 	struct endpoint *inbox;	  /* NULL: nothing is asked for */
 	uint64_t leader;	  /* that was asked */
-	int64_t ask_at;
+	int64_t ask_at, report_at;
 };
 
 /* ---- removing ---- */
@@ -150,6 +150,21 @@ give_up(struct replica *r, uint64_t last)
 	return (stream_store_copy(r, &(struct op_message){ .time = 0 }, last, false));
 }
 
+/* The meta leader then places new consumers on other members. */
+static void
+report_lag(struct replica *r)
+{
+	struct json_out j;
+
+	if (r->stream->js->now < r->log.catchup->report_at)
+		return;
+	r->log.catchup->report_at = r->stream->js->now + LAG_REPORT_NS;
+	cluster_begin(r->cluster, &j);
+	write_asset_names(&j, asset_of(r));
+	write_peer(&j, "peer", r->cluster->self);
+	cluster_publish(r->cluster, STR(STREAM_ASSIGNMENT "BEHIND"), STR_NONE, cluster_end(&j));
+}
+
 static bool
 fetch(struct replica *r, uint64_t index)
 {
@@ -170,6 +185,7 @@ fetch(struct replica *r, uint64_t index)
 		replica_listen(r);
 		replica_update_observing(r);
 	}
+	report_lag(r);
 	if (st->leader != 0 && !group_is_elected(&r->group) &&
 	    (st->leader != c->leader || r->stream->js->now >= c->ask_at))
 		ask(r, as, index);

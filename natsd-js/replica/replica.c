@@ -462,6 +462,15 @@ is_joining(const struct replica *r, const struct membership *m, bool created)
 	return (m->scale_up && created && membership_preferred(m) != r->cluster->self);
 }
 
+/* It has no log to lose.  While a group grows, empty members might outvote the one with the data. */
+static bool
+is_unseen(const struct replica *r, const struct membership *m)
+{
+	const struct asset *a = asset_of(r);
+
+	return (a != NULL && a->unseen && !m->scale_up && !m->desired.set);
+}
+
 /* A copy that has served alone first stores that it has a group.  After a crash it would otherwise
  * serve alone again, and give out sequences that the log has used.  false: call again. */
 static bool
@@ -487,6 +496,8 @@ join(struct replica *r, const struct membership *m, bool created, bool has_serve
 		options = GROUP_JOINING;
 	else if (created || r->unlogged)
 		options = GROUP_NEW | (preferred ? GROUP_PREFERRED : 0);
+	else if (is_unseen(r, m))
+		options = GROUP_NEW;
 	open_group(r, &m->peers, options);
 	return (true);
 }

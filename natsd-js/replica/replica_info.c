@@ -6,6 +6,7 @@
 #include <stdio.h>
 
 #include "natsd-js/api/pick.h"
+#include "natsd-js/backup/transfer.h"
 #include "natsd-js/cluster/cluster.h"
 #include "natsd-js/replica/replica.h"
 #include "natsd-js/stream/advisory.h"
@@ -133,6 +134,8 @@ replica_fault(const struct replica *r)
 		return (r->failure);
 	if (g->id == 0)
 		return ("group node missing");
+	if (g->status.state & GROUP_DIVERGED)
+		return ("its log and the leader's are of different histories");
 	if (g->status.state & GROUP_FAILED)
 		return ("node write error: its log cannot be written");
 	if (r->consumer == NULL && r->log.catchup != NULL)
@@ -147,6 +150,18 @@ replica_fault(const struct replica *r)
 /* ---- subscriptions ---- */
 
 static void
+reply_with_saved_state(struct request *rq, struct replica *r)
+{
+	struct json_out j;
+
+	if (r->duty != DUTY_LEAD)
+		return;
+	cluster_begin(r->cluster, &j);
+	STEPS_UNIT(backup_write_consumer(&j, r->consumer));
+	request_reply(rq, STR_NONE, cluster_end(&j));
+}
+
+static void
 take_info_request(struct request *rq, void *replica)
 {
 	struct replica *r = replica;
@@ -154,6 +169,10 @@ take_info_request(struct request *rq, void *replica)
 	struct request asked = *rq;
 	struct json_out j;
 
+	if (r->consumer != NULL && pick_bool(question, "saved")) {
+		reply_with_saved_state(rq, r);
+		return;
+	}
 	if (r->consumer != NULL && !consumer_info_is_ready(r->consumer)) {
 		request_yield(rq, 0);
 		return;

@@ -10,6 +10,7 @@
 #include "natsd-js/schedule/schedule.h"
 #include "natsd-js/stream/advisory.h"
 #include "natsd-js/stream/publish.h"
+#include "natsd-js/stream/retention.h"
 #include "natsd-js/stream/task.h"
 
 #define LAST_KEY STR("last") /* sequence u64, time i64, message id */
@@ -155,6 +156,7 @@ message_apply(struct proposal *p)
 	const struct proposed_message *pm = p->message;
 	const struct store_message *m = &pm->m;
 	struct js_stream *s = p->stream;
+	bool passed = false;
 
 	set_last(s, m->time, pm->id);
 	if (pm->id.n > 0 || pm->skipped)
@@ -162,7 +164,7 @@ message_apply(struct proposal *p)
 	if (pm->ends_schedule.n > 0)
 		task_purge(s, &(struct proposed_purge){ .filter = pm->ends_schedule, .below = m->seq });
 	if (!pm->skipped) {
-		consumers_see(s, m->seq, m->subject);
+		passed = consumers_see(s, m->seq, m->subject);
 		if (s->schedules != NULL)
 			schedules_see(s, m);
 		if (s->republish != NULL && (s->group == NULL || group_is_elected(s->group)))
@@ -173,4 +175,6 @@ message_apply(struct proposal *p)
 	if (pm->rollup != ROLLUP_NONE)
 		task_purge(s, &(struct proposed_purge){ .below = m->seq,
 		    .filter = pm->rollup == ROLLUP_SUBJECT ? m->subject : STR_NONE });
+	if (passed && s->group == NULL)
+		retention_arrived(s, &p->message->m);
 }

@@ -146,7 +146,6 @@ stream_info_write_counts(struct json_out *j, struct js_stream *s, const struct s
 	/* A message without interest is not stored, but its time is the last. */
 	if (s->config->retention == RETENTION_INTEREST && message_last_used(s)->time > st.last_time)
 		st.last_time = s->last.time;
-	json_object_begin(j);
 	json_ku64(j, "messages", st.messages);
 	json_ku64(j, "bytes", st.bytes);
 	json_ku64(j, "first_seq", st.last_seq == 0 ? s->config->first_seq : st.first_seq);
@@ -168,7 +167,6 @@ stream_info_write_counts(struct json_out *j, struct js_stream *s, const struct s
 	if (stream_lost_after(s->stored, 0) != 0)
 		STEPS_UNIT(write_lost(j, s->stored));
 	json_ku64(j, "consumer_count", consumers);
-	json_object_end(j);
 }
 
 void
@@ -177,8 +175,10 @@ stream_info_write_state(struct json_out *j, struct js_stream *s, const struct su
 	const struct asset *a = s->replica == NULL ? NULL : asset_of(s->replica);
 
 	json_key(j, "state");
+	json_object_begin(j);
 	stream_info_write_counts(j, s, page,
 	    a != NULL ? a->applied_consumers : s->listed_consumers.count);
+	json_object_end(j);
 }
 
 void

@@ -31,7 +31,7 @@ void stream_info_write_state(struct json_out *, struct js_stream *, const struct
 
 void stream_info_write_cluster(struct json_out *, const struct js_stream *); /* that member */
 
-/* stream_info_write_counts - the value of "state", with this number of consumers. */
+/* stream_info_write_counts - the members of "state", with this number of consumers. */
 void stream_info_write_counts(struct json_out *, struct js_stream *, const struct subject_page *,
     uint64_t consumers);
 

@@ -368,7 +368,7 @@ no_other_stream(void *arg, struct str name)
 static int
 load_config(struct source *s, const char *folder, struct err *err)
 {
-	const struct stream_around around = { .standalone = true, .find = no_other_stream };
+	const struct stream_around around = { .standalone = true, .existing = true, .find = no_other_stream };
 	struct api_failure why;
 
 	if (read_meta(s, folder, "", &s->key, err) != 0 ||

@@ -76,6 +76,10 @@ state_of(const struct groups *gs, const struct group *g)
 		state |= GROUP_RESCUED;
 	if (g->failed || gs->disk_failed)
 		state |= GROUP_FAILED;
+	if (r->diverged)
+		state |= GROUP_DIVERGED;
+	if (r->doubt)
+		state |= GROUP_IN_DOUBT;
 	return (state);
 }
 
@@ -190,7 +194,8 @@ static void
 report(struct groups *gs, struct group *g, bool status_due)
 {
 	if (g->raft->diverged && !g->failed)
-		fail(gs, g, "the leader's log contradicts committed entries; remove this replica");
+		fail(gs, g, "the leader's log contradicts committed entries; this copy may be the only one "
+		    "with them, so keep its store_dir and see docs/troubleshooting.md");
 	if (has_room(gs)) {
 		if (g->reported.all == 0 || g->reported.term != g->raft->term)
 			send_status(gs, g, true);
