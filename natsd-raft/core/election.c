@@ -12,6 +12,7 @@
 #define SOON_MS 100
 #define RETRY_MS 50	/* of a pre-vote; doubles with each attempt */
 #define VOTING_MS 300	/* added to that for the disk syncs of a real election */
+#define FOUNDING_MS 300 /* in which a server with a log can object to a new open group */
 #define DOUBLINGS_MAX 5u
 #define DOUBLINGS_OPEN 3u /* an open group may not know whose pulse to watch for */
 
@@ -56,7 +57,7 @@ election_leader_lost(struct raft *g)
 bool
 raft_awaits_log(const struct raft *g)
 {
-	return (g->mode.successor && g->log.last.index == 0);
+	return ((g->mode.successor || g->log_elsewhere) && g->log.last.index == 0);
 }
 
 /* Until its removal is committed, a server may be the only one whose log can win. */
@@ -113,6 +114,31 @@ voted(const struct raft *g, const struct raft_peer *p, uint64_t unused)
 	return (p == g->self ? own_support(g) : p->vote);
 }
 
+/* The size of a new open group is a guess, so empty servers may agree while others have its log. */
+static bool
+has_won_pre_vote(struct raft *g)
+{
+	int64_t now = g->host->now;
+
+	if (!members_agree(g, pre_voted, 0))
+		return (false);
+	if (!g->mode.open || g->log.last.index > 0)
+		return (true);
+	if (g->election.founding_at == 0)
+		g->election.founding_at = now + FOUNDING_MS;
+	if (now < g->election.founding_at)
+		host_arm(g, g->election.founding_at - now, RETRY_MS);
+	return (now >= g->election.founding_at);
+}
+
+static void
+note_log_elsewhere(struct raft *g)
+{
+	g->log_elsewhere |= g->mode.open;
+	if (g->role == RAFT_CANDIDATE && raft_awaits_log(g))
+		election_follow(g, g->term);
+}
+
 void
 election_start(struct raft *g)
 {
@@ -150,7 +176,7 @@ election_timeout(struct raft *g)
 		FOR_PEERS(p, g)
 			p->pre_vote = SUPPORT_NONE;
 	}
-	if (members_agree(g, pre_voted, 0))
+	if (has_won_pre_vote(g))
 		election_start(g);
 	else
 		ask(g, CHANNEL_PRE_VOTE, 0);
@@ -170,10 +196,12 @@ raft_campaign(struct raft *g)
 /* ---- counting ---- */
 
 static enum raft_support
-support_of(const struct wire_vote *v)
+support_of(const struct raft *g, const struct wire_vote *v)
 {
 	if ((v->flags & VOTE_GRANTED) == 0)
 		return (SUPPORT_NONE);
+	if ((v->flags & VOTE_COVERED) != 0 && !g->doubt)
+		return (SUPPORT_FULL);
 	return ((v->flags & VOTE_EMPTY) != 0 ? SUPPORT_DOUBTFUL : SUPPORT_FULL);
 }
 
@@ -194,6 +222,8 @@ voter(struct raft *g, const struct raft_message *m, struct wire_vote *v)
 {
 	if (wire_vote_decode(m->payload, v) != 0)
 		return (NULL);
+	if ((v->flags & VOTE_HAS_LOG) != 0)
+		note_log_elsewhere(g);
 	if (v->term <= g->term)
 		return (g->leader == 0 ? members_hear(g, v->from) : NULL);
 	election_follow(g, v->term);
@@ -209,8 +239,8 @@ election_pre_vote(struct raft *g, uint64_t token, const struct raft_message *m)
 
 	if (token == 0 || token != g->election.token || (p = voter(g, m, &v)) == NULL)
 		return;
-	p->pre_vote = (v.flags & VOTE_PRE) != 0 ? support_of(&v) : presumed_support(g, &v);
-	if (members_agree(g, pre_voted, 0))
+	p->pre_vote = (v.flags & VOTE_PRE) != 0 ? support_of(g, &v) : presumed_support(g, &v);
+	if (has_won_pre_vote(g))
 		election_start(g);
 }
 
@@ -229,7 +259,7 @@ election_vote(struct raft *g, const struct raft_message *m)
 
 	if (p == NULL || g->role != RAFT_CANDIDATE || v.term != g->term)
 		return;
-	p->vote = support_of(&v);
+	p->vote = support_of(g, &v);
 	/* A nats-server that refuses has the better log and campaigns within a second. */
 	if (p->vote == SUPPORT_NONE && !remote_is_up(p))
 		g->election.foreign_from = g->host->now + HEARTBEAT_MS;
@@ -291,6 +321,14 @@ grant_vote(struct raft *g, const struct wire_ballot *b)
 	return (true);
 }
 
+/* The leader whose entries we have lost has them all; so has a log with an entry of a later leader. */
+static bool
+covers_loss(const struct raft *g, const struct wire_ballot *b)
+{
+	return (g->doubt && !g->term_unsure &&
+	    (b->last.term > g->loss.term || (b->last.term == g->loss.term && b->candidate == g->loss.leader)));
+}
+
 void
 election_ballot(struct raft *g, const struct raft_message *m)
 {
@@ -300,6 +338,8 @@ election_ballot(struct raft *g, const struct raft_message *m)
 
 	if (wire_ballot_decode(m->payload, &b) != 0 || b.candidate == g->host->id)
 		return;
+	if (b.last.index > 0)
+		note_log_elsewhere(g);
 	if (raft_awaits_log(g) && b.last.index == 0)
 		return;
 	if (wire_reply_is(m->reply, CHANNEL_PRE_VOTE))
@@ -308,6 +348,10 @@ election_ballot(struct raft *g, const struct raft_message *m)
 		v.flags = VOTE_GRANTED;
 	if (g->doubt || (v.flags == 0 && g->log.last.index == 0))
 		v.flags |= VOTE_EMPTY;
+	if ((v.flags & VOTE_PRE) != 0 && g->log.last.index > 0)
+		v.flags |= VOTE_HAS_LOG;
+	if (((v.flags & VOTE_PRE) != 0 || wire_reply_is(m->reply, CHANNEL_VOTE)) && covers_loss(g, &b))
+		v.flags |= VOTE_COVERED;
 	v.term = g->term;
 	host_send_synced(g, m->reply, STR_NONE, wire_vote_encode(bytes, &v));
 }

@@ -64,15 +64,27 @@ store(struct raft *g, const struct wire_append *a)
 	return (true);
 }
 
-/* We may have voted in this term before the loss, so no vote is left to give. */
 static void
 end_doubt(struct raft *g)
 {
-	g->doubt = false;
+	g->doubt = g->term_unsure = false;
 	g->floor = 0;
-	if (g->vote == 0)
-		g->vote = g->leader;
 	state_write(g);
+}
+
+/*
+ * With our term intact we follow no deposed leader, so this one has all that we acknowledged and that
+ * counts.  No quorum is needed: we lack nothing once we hold its log as it was after our start.
+ */
+static void
+end_doubt_if_refilled(struct raft *g, struct raft_peer *leader)
+{
+	if (!g->doubt || g->term_unsure)
+		return;
+	if (g->loss.end.index == 0 || g->loss.end.term != g->term)
+		remote_signal(g, leader, (struct wire_signal){ .type = SIGNAL_END_ASK, .value = g->loss.token });
+	else if (entries_have(g, g->loss.end))
+		end_doubt(g);
 }
 
 /* ---- catching up ---- */
@@ -185,6 +197,10 @@ follow(struct raft *g, const struct wire_append *a)
 		g->term_start = end_of(a).index;
 		g->election.attempts = 0;
 	}
+	if (g->vote != g->leader) { /* after a loss it tells whose entries we had, and no vote is left */
+		g->vote = g->leader;
+		state_write(g);
+	}
 	members_prune(g);
 	g->election.foreign_from = g->host->now + ELECTION_MS;
 	host_arm(g, ELECTION_MS, ELECTION_JITTER_MS);
@@ -220,6 +236,7 @@ follower_append(struct raft *g, const struct raft_message *m)
 	follower_end_catchup(g);
 	if (g->doubt && !native) /* nats-server does not vouch */
 		end_doubt(g);
+	end_doubt_if_refilled(g, leader);
 	acknowledge(g, m->reply, end_of(&a), ACK_STORED);
 	if (a.control)
 		transfer_received(g, &a);
@@ -271,6 +288,12 @@ follower_signal(struct raft *g, struct raft_peer *leader, const struct wire_sign
 	case SIGNAL_VOUCH:
 		if (held && g->doubt)
 			end_doubt(g);
+		break;
+	case SIGNAL_END:
+		if (s->value == g->loss.token && g->loss.end.term != s->term) {
+			g->loss.end = (struct wire_point){ s->term, s->index };
+			end_doubt_if_refilled(g, leader);
+		}
 		break;
 	case SIGNAL_CHUNK:
 		snapshot_chunk(g, leader, s);

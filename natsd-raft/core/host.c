@@ -257,6 +257,9 @@ receive_signal(struct raft *g, const struct wire_signal *s)
 		return;
 	if (g->role == RAFT_LEADER && s->type == SIGNAL_CHUNK_ASK)
 		snapshot_chunks_asked(g, from, s);
+	else if (g->role == RAFT_LEADER && s->type == SIGNAL_END_ASK)
+		remote_signal(g, from,
+		    (struct wire_signal){ .type = SIGNAL_END, .index = g->log.last.index, .value = s->value });
 	else if (s->from == g->leader)
 		follower_signal(g, from, s);
 }

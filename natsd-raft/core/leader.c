@@ -23,7 +23,7 @@ leader_begin(struct raft *g)
 	g->election.attempts = 0;
 	g->lead.first_round = g->lead.round = host_token(g->host);
 	if (g->doubt) {
-		g->doubt = false;
+		g->doubt = g->term_unsure = false;
 		g->floor = 0;
 		state_write(g);
 	}

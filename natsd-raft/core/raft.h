@@ -134,9 +134,10 @@ struct raft {
 	struct raft_mode mode;
 
 	/* Persistent. */
-	uint64_t term, vote;
+	uint64_t term, vote; /* the vote goes to the term's leader as soon as we follow one */
 	uint64_t commit; /* saved lazily */
 	bool doubt;	 /* we may have lost something that we acknowledged */
+	bool term_unsure; /* in doubt: even a term or a vote */
 	uint64_t floor;	 /* in doubt: an index known to be committed */
 	bool suspended;	 /* we were leading at an orderly stop */
 	struct raft_snapshot *snapshot; /* a new group's has index 0 and the first members */
@@ -155,6 +156,7 @@ struct raft {
 	bool had_leader;
 	bool asleep;
 	bool diverged; /* a leader contradicts what is committed here; we no longer follow */
+	bool log_elsewhere; /* an open group: some server has shown that it has a log */
 	int64_t leader_since;
 	uint64_t term_start; /* the leader's first index, or its last when we first heard it */
 
@@ -162,7 +164,14 @@ struct raft {
 		uint64_t token; /* of the running pre-vote; 0: none */
 		unsigned attempts;
 		int64_t foreign_from; /* from then on any reply of a nats-server is a pre-vote */
+		int64_t founding_at;  /* of an open group, unless a log shows up before; 0: not planned */
 	} election;
+
+	struct { /* in doubt, but sure of the term */
+		uint64_t term, leader; /* of the last entries that may be lost */
+		uint64_t token;	       /* tells answers to this process from older ones */
+		struct wire_point end; /* a log that holds it lacks nothing; index 0: not known */
+	} loss;
 
 	struct {
 		uint64_t token; /* of the running catch-up; 0: none */
@@ -210,7 +219,7 @@ uint64_t raft_key(struct str name);
 struct raft *raft_new(struct raft_host *, struct str name, void *owner);
 void raft_free(struct raft *); /* sends and writes nothing; NULL is fine */
 
-/* raft_awaits_log - a successor that has not yet received any of its group's log. */
+/* raft_awaits_log - its group is known to have a log, of which it has not yet received any. */
 bool raft_awaits_log(const struct raft *);
 
 /* raft_create - an empty log.  doubt: the group may have existed on this server before. */
@@ -219,8 +228,8 @@ void raft_create(struct raft *, const struct wire_members *, bool doubt);
 /*
  * raft_restore - replays a record.  -1: it is malformed or does not fit; nothing changed.
  * raft_restore_vote - takes only term and vote from a state record, for a log that has a gap.
- * raft_distrust - records were lost: the member is in doubt.
- * raft_forget - drops all but term and vote; raft_create() has to follow.
+ * raft_distrust - records were lost: the member is in doubt, also of its term and vote.
+ * raft_forget - drops all but term and vote, which stay trusted; raft_create() has to follow.
  * raft_save - writes records that replace all earlier ones.
  */
 int raft_restore(struct raft *, uint16_t type, struct str record);

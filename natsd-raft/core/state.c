@@ -9,7 +9,7 @@
 #define READS_MAX ((size_t)4 << 20)
 #define FIRST_ELECTION_MS 1500 /* leaves a new group to its preferred leader */
 
-enum { STATE_DOUBT = 1, STATE_SUSPENDED = 2 };
+enum { STATE_DOUBT = 1, STATE_SUSPENDED = 2, STATE_TERM_SURE = 4 };
 
 uint64_t
 raft_key(struct str name)
@@ -64,6 +64,8 @@ raft_create(struct raft *g, const struct wire_members *members, bool doubt)
 	struct wire_point start = { 0, 0 };
 
 	g->doubt = doubt || g->term > 0;
+	if (g->term == 0)
+		g->term_unsure = doubt;
 	snapshot_adopt(g, snapshot_new(start, wire_members_encode(bytes, members), STR_NONE));
 }
 
@@ -79,7 +81,8 @@ encode_state(struct raft *g, uint8_t to[STATE_BYTES])
 	wr_u64(&out, g->vote);
 	wr_u64(&out, g->commit);
 	wr_u64(&out, g->floor);
-	wr_u8(&out, (uint8_t)((g->doubt ? STATE_DOUBT : 0) | (g->suspended ? STATE_SUSPENDED : 0)));
+	wr_u8(&out, (uint8_t)((g->doubt ? STATE_DOUBT : 0) | (g->suspended ? STATE_SUSPENDED : 0) |
+	    (g->doubt && !g->term_unsure ? STATE_TERM_SURE : 0)));
 	return (bytes_of(to, STATE_BYTES));
 }
 
@@ -123,6 +126,12 @@ raft_save(struct raft *g)
 
 /* ---- restoring ---- */
 
+static bool
+is_term_unsure(uint8_t flags)
+{
+	return ((flags & (STATE_DOUBT | STATE_TERM_SURE)) == STATE_DOUBT);
+}
+
 static int
 restore_state(struct raft *g, struct str record)
 {
@@ -137,6 +146,7 @@ restore_state(struct raft *g, struct str record)
 	g->saved_commit = g->commit = MAX(g->commit, commit);
 	g->floor = least;
 	g->doubt = (flags & STATE_DOUBT) != 0;
+	g->term_unsure = is_term_unsure(flags);
 	g->suspended = (flags & STATE_SUSPENDED) != 0;
 	return (0);
 }
@@ -186,10 +196,14 @@ raft_restore_vote(struct raft *g, struct str record)
 {
 	struct rd in = rd_of(record.p, record.n);
 	uint64_t term = rd_u64(&in), vote = rd_u64(&in);
+	uint8_t flags;
 
+	(void)rd_bytes(&in, 2 * sizeof(uint64_t));
+	flags = rd_u8(&in);
 	if (!in.short_ && term >= g->term) {
 		g->term = term;
 		g->vote = vote;
+		g->term_unsure = is_term_unsure(flags);
 	}
 }
 
@@ -199,13 +213,14 @@ raft_forget(struct raft *g)
 	g->commit = g->saved_commit = 0;
 	entries_reset(g, (struct wire_point){ 0, 0 });
 	snapshot_drop(g);
-	raft_distrust(g);
+	g->doubt = true;
+	g->suspended = false;
 }
 
 void
 raft_distrust(struct raft *g)
 {
-	g->doubt = true;
+	g->doubt = g->term_unsure = true;
 	g->suspended = false;
 }
 
@@ -243,6 +258,9 @@ raft_start(struct raft *g, struct raft_mode mode)
 	if (mode.open)
 		g->host->account = mode.account;
 	g->election.foreign_from = g->host->now + ELECTION_MS;
+	g->loss.term = g->term;
+	g->loss.leader = g->vote;
+	g->loss.token = host_token(g->host);
 	entries_synced(g);
 	raft_touch(g);
 	if (leading) {

@@ -88,6 +88,9 @@ enum {
 	VOTE_GRANTED = 1,
 	VOTE_EMPTY = 2, /* counts only if every member grants its vote */
 	VOTE_PRE = 4,	/* the sender understood the request as a pre-vote */
+	/* Only sent to natsd. */
+	VOTE_COVERED = 8,  /* with VOTE_EMPTY: unless it is in doubt, the candidate has all that the sender lost */
+	VOTE_HAS_LOG = 16, /* with VOTE_PRE: the sender's log is not empty */
 };
 
 struct wire_vote {
@@ -129,6 +132,8 @@ enum {
 	SIGNAL_VOUCH = 6,     /* leader: a log that reaches index lacks nothing */
 	SIGNAL_CHUNK = 7,     /* leader: data is part of snapshot index, at offset value */
 	SIGNAL_CHUNK_ASK = 8, /* follower: continue snapshot index at offset value */
+	SIGNAL_END_ASK = 9,   /* follower: where does the log end?  value: a token */
+	SIGNAL_END = 10,      /* leader: at index, as of the question with the token value */
 };
 
 struct wire_signal {

@@ -51,6 +51,10 @@ end_image(struct replay *r)
 static void
 restore(struct stored_group *g, uint16_t type, struct str record)
 {
+	if (g->in_memory && g->raft->snapshot == NULL && type == RAFT_RECORD_STATE) {
+		raft_restore_vote(g->raft, record); /* nothing else was written */
+		return;
+	}
 	if (!g->has_gap && raft_restore(g->raft, type, record) != 0)
 		g->has_gap = true;
 	if (g->has_gap && type == RAFT_RECORD_STATE)

@@ -7,7 +7,7 @@
 #define HEALING_MS 60000
 
 /* A lost disk is survived among natsd servers whose membership is not changing meanwhile. */
-enum profile { PLAIN, WIPES, MEMBERSHIP, MIXED, MIXED_MEMBERSHIP, PROFILES };
+enum profile { PLAIN, WIPES, IN_MEMORY, MEMBERSHIP, MIXED, MIXED_MEMBERSHIP, PROFILES };
 
 static struct sim_server *
 any_server(struct sim *sim)
@@ -65,10 +65,21 @@ disturb_network(struct sim *sim)
 	}
 }
 
+/* What a majority holds in memory is lost with that majority. */
+static bool
+may_crash(struct sim *sim, const struct sim_server *target)
+{
+	unsigned without_log = 1;
+
+	FOR_SERVERS(s, sim)
+		without_log += s != target && (s->raft == NULL || s->raft->doubt);
+	return (!sim->in_memory || without_log <= (sim->count - 1) / 2);
+}
+
 static void
 disturb_server(struct sim *sim, struct sim_server *s)
 {
-	switch (sim_below(sim, 8)) {
+	switch (sim_below(sim, may_crash(sim, s) ? 8 : 2)) {
 	case 0:
 		s->clock_offset += sim_below(sim, 20000);
 		(void)sim_enter(s);
@@ -192,13 +203,16 @@ chaos_run(uint64_t seed)
 	sim->quorum_varies = profile == MEMBERSHIP || profile == MIXED_MEMBERSHIP;
 	if (sim->quorum_varies)
 		sim->founders = 1 + sim_below(sim, sim->count);
+	else if (profile == IN_MEMORY)
+		sim->in_memory = true;
 	else if (profile != WIPES)
 		sim->open = sim_below(sim, 4) == 0;
 	if (sim_below(sim, 40) == 0)
 		sim->snapshot_bytes = 150000;
 	FOR_SERVERS(s, sim) {
 		s->foreign = profile >= MIXED && sim_below(sim, 3) == 0;
-		sim_start(s);
+		if (sim_below(sim, 8) > 0) /* else it first starts when the others have a log */
+			sim_start(s);
 	}
 	for (int i = 0; i < STEPS; i++)
 		step(sim, profile);

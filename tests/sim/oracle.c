@@ -59,7 +59,7 @@ oracle_written(struct sim *sim, uint16_t type, struct str record)
 		check_snapshot(sim, record);
 }
 
-/* Servers that are down or were wiped get the benefit of the doubt. */
+/* Servers that are down or have lost their log get the benefit of the doubt. */
 static void
 check_durable(struct sim *sim, uint64_t term, uint64_t index)
 {
@@ -67,7 +67,7 @@ check_durable(struct sim *sim, uint64_t term, uint64_t index)
 	unsigned holders = 0;
 
 	FOR_SERVERS(s, sim)
-	holders += s->raft == NULL || s->wiped ||
+	holders += s->raft == NULL || s->wiped || s->forgot ||
 		   ((e = raft_entry(s->raft, index)) != NULL && e->term == term &&
 		       e->position <= s->synced);
 	if (holders <= sim->founders / 2 && !sim->quorum_varies)

@@ -115,6 +115,10 @@ sim_start(struct sim_server *s)
 		disk_replay(s);
 	if (!s->suspended)
 		raft_interrupted(s->raft);
+	if (!s->suspended && sim->in_memory && s->forgot) {
+		raft_forget(s->raft);
+		create_group(s);
+	}
 	s->suspended = false;
 	s->checked = s->disk.len = 0;
 	raft_save(s->raft);
@@ -130,6 +134,7 @@ sim_crash(struct sim_server *s)
 	if (s->sim->trace)
 		printf("%" PRId64 " %s stops\n", s->sim->now, s->name);
 	s->disk.len = s->synced + sim_below(s->sim, (unsigned)(s->disk.len - s->synced) + 1);
+	s->forgot |= s->sim->in_memory && !s->suspended;
 	raft_free(s->raft);
 	raft_host_free(s->host);
 	s->host = NULL;

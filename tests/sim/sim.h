@@ -20,7 +20,7 @@ struct sim_server {
 	char name[4];
 	uint64_t id;
 	bool foreign; /* the network hides natsd's extensions from and to it */
-	bool wiped;
+	bool wiped, forgot; /* ever: its disk; a log in memory */
 	struct raft_host *host; /* NULL: it is down */
 	struct raft *raft;
 	int64_t clock_offset, due;
@@ -48,6 +48,7 @@ struct sim {
 	unsigned count, founders; /* servers, and first members among them */
 	bool open;
 	bool quorum_varies;
+	bool in_memory; /* only term and vote outlast a crash */
 	size_t snapshot_bytes;
 	struct sim_server servers[SIM_SERVERS];
 

@@ -269,6 +269,89 @@ START_TEST(a_member_restored_from_an_older_copy_is_doubted)
 }
 END_TEST
 
+START_TEST(a_member_that_never_ran_counts_at_once)
+{
+	sim = sim_new((uint64_t)_i, 3);
+	sim_start(&sim->servers[0]);
+	sim_start(&sim->servers[1]);
+	sim_run(sim, 5000);
+	find_roles();
+	commit_one();
+	sim_crash(&sim->servers[_i % 2]);
+	sim_start(&sim->servers[2]);
+	sim_run(sim, 10000);
+	find_roles();
+	commit_one();
+}
+END_TEST
+
+static void
+start_three_in_memory(int seed)
+{
+	sim = sim_new((uint64_t)seed, 3);
+	sim->in_memory = true;
+	start_all();
+}
+
+/* After a long absence the leader has stepped down, and needs the vote of the restarted member. */
+START_TEST(a_restarted_member_of_a_memory_group_counts_again)
+{
+	start_three_in_memory(_i);
+	sim_crash(third);
+	commit_one();
+	for (int64_t absence = 100; absence < 100000; absence *= 200) {
+		struct sim_server *restarted = second->raft != NULL ? second : third;
+
+		sim_crash(restarted);
+		sim_run(sim, absence);
+		sim_start(restarted);
+		sim_run(sim, 6000);
+		find_roles();
+		commit_one();
+	}
+}
+END_TEST
+
+START_TEST(a_restarted_member_of_a_memory_group_elects_no_stale_one)
+{
+	start_three_in_memory(_i);
+	network_isolate(third);
+	commit_one();
+	network_heal(sim);
+	network_isolate(leader);
+	sim_crash(second);
+	sim_start(second);
+	sim_run(sim, 30000);
+	ck_assert_ptr_null(sim_leader(sim));
+	network_heal(sim);
+	start_all();
+	commit_one();
+}
+END_TEST
+
+START_TEST(empty_servers_found_no_group_beside_a_log)
+{
+	sim = sim_new((uint64_t)_i, 5);
+	sim->open = true;
+	sim->founders = 3;
+	for (unsigned i = 0; i < 3; i++)
+		sim_start(&sim->servers[i]);
+	sim_run(sim, 5000);
+	find_roles();
+	commit_one();
+	sim_crash(second);
+	sim_crash(third);
+	sim_run(sim, 20000);
+	sim->founders = 2; /* as guessed from a single seed route */
+	sim_start(&sim->servers[3]);
+	sim_start(&sim->servers[4]);
+	sim_run(sim, 20000);
+	ck_assert_ptr_null(sim_leader(sim));
+	start_all();
+	ck_assert_uint_eq(leader->raft->size, 5);
+}
+END_TEST
+
 START_TEST(a_new_meta_group_waits_for_all_and_then_grows)
 {
 	struct sim_server *late;
@@ -352,6 +435,10 @@ UNIT_MAIN("sim",
 	SCRIPT(a_wiped_member_elects_no_stale_one);
 	SCRIPT(a_wiped_member_does_not_help_a_deposed_leader);
 	SCRIPT(a_member_restored_from_an_older_copy_is_doubted);
+	SCRIPT(a_member_that_never_ran_counts_at_once);
+	SCRIPT(a_restarted_member_of_a_memory_group_counts_again);
+	SCRIPT(a_restarted_member_of_a_memory_group_elects_no_stale_one);
+	SCRIPT(empty_servers_found_no_group_beside_a_log);
 	SCRIPT(a_new_meta_group_waits_for_all_and_then_grows);
 	SCRIPT(a_learner_stores_but_applies_only_as_a_member);
 	SCRIPT(the_last_survivor_can_be_rescued);

@@ -1,8 +1,10 @@
 # JetStream on several servers.
 REPLICATED_TESTS = \
 	tests/system/replicated/churn.py \
+	tests/system/replicated/currency.py \
 	tests/system/replicated/faults.py \
 	tests/system/replicated/formats.py \
+	tests/system/replicated/invisible.py \
 	tests/system/replicated/jepsen.py \
 	tests/system/replicated/kinds.py \
 	tests/system/replicated/logs.py \
@@ -19,7 +21,8 @@ REPLICATED_TESTS = \
 TESTS += $(REPLICATED_TESTS)
 dist_check_SCRIPTS += $(REPLICATED_TESTS) tests/system/replicated/capture.py
 EXTRA_DIST += tests/system/replicated/rig.py tests/system/replicated/workload.py
-EXTRA_DIST += tests/system/replicated/data
+EXTRA_DIST += tests/system/replicated/known_scripts.py tests/system/replicated/script.py
+EXTRA_DIST += tests/system/replicated/stage.py tests/system/replicated/data
 
 # A natsd-js and a natsd-raft whose disk a test can fill, or whose power it can cut.
 VOLATILE_DISK_FLAGS = $(AM_LDFLAGS) -Wl,--wrap=pwritev,--wrap=fdatasync

@@ -5,21 +5,23 @@ A random script is played on an undisturbed single server, and again with its ev
 replies, the deliveries and the state of every replica must be equal.  docs/replication.md lists what an event
 may change; the scripts avoid that.
 
-NATSD_SEED and NATSD_SEEDS choose the first seed and their number, in place of the fixed ones; a failing script
-is then shrunk, unless NATSD_SHRINK is 0.  NATSD_SCRIPT names a file with a script as it was printed.
+NATSD_SEEDS runs so many seeds from NATSD_SEED on, in place of the fixed scripts; a failing one is then shrunk,
+unless NATSD_SHRINK is 0.  NATSD_SCRIPT names a file with a script as it was printed.
 """
 
 import ast
 import contextlib
 import os
+import sys
 from pathlib import Path
 
-from rig import PATIENCE
+from known_scripts import SCRIPTS
+from rig import PATIENCE, SEED
 from script import EVENTS, random_script, shrink
 from stage import Replicated, Single, copies_on, expect_copies
 
 # isort: split
-from natsd import Failure, equal, main, test
+from natsd import Failure, add, equal, main
 
 QUICK_SEEDS = (1, 2, 3)
 LENGTH = 45
@@ -38,9 +40,9 @@ class Stages(contextlib.ExitStack):
 			self.running[name] = kind(self)
 		return self.running[name]
 
-	def discard(self):
+	def discard(self, quietly=True):
 		self.running.clear()
-		with contextlib.redirect_stdout(None), contextlib.suppress(Failure), self.pop_all():
+		with contextlib.redirect_stdout(None if quietly else sys.stdout), contextlib.suppress(Failure), self.pop_all():
 			raise Failure("the servers are killed")
 
 	def play(self, script, patience):
@@ -77,29 +79,42 @@ def settled(stage):
 	return state
 
 
-def scripts():
-	if path := os.environ.get("NATSD_SCRIPT"):
-		return [(path, [ast.literal_eval(line.lstrip("#\t ")) for line in Path(path).read_text().splitlines()])]
-	first, count = os.environ.get("NATSD_SEED"), os.environ.get("NATSD_SEEDS")
-	seeds = range(int(first or 0), int(first or 0) + int(count or 1)) if first or count else QUICK_SEEDS
-	return [(f"seed {seed}", random_script(seed, LENGTH)) for seed in seeds]
+def play_fixed(script):
+	try:
+		if failed := stages.play(script, PATIENCE):
+			raise Failure(f"at step {len(failed[0])}, {failed[0][-1]}: {failed[1]}")
+	except Exception:
+		stages.discard(quietly=False)
+		raise
 
 
-@test(server=False, natsd_only=True)
-def events_are_invisible():
-	by_hand, failures = {"NATSD_SEED", "NATSD_SEEDS", "NATSD_SCRIPT"} & set(os.environ), []
-	with Stages() as stages:
-		for name, script in scripts():
-			failed = stages.play(script, PATIENCE / 2)
-			print(f"# {name}: {f'fails at {failed[0][-1]}: {failed[1]!r}' if failed else 'passes'}", flush=True)
-			if failed and not by_hand:
-				raise Failure(f"{name}: {failed[1]}")
-			if failed:
-				failures.append(name)
-				stages.discard()
-				steps = failed[0] if os.environ.get("NATSD_SHRINK") == "0" else shrink(failed[0], stages.still_fails)
-				print("".join(f"#\t{step}\n" for step in steps), end="", flush=True)
+def explore(scripts):
+	failures = []
+	for name, script in scripts:
+		failed = stages.play(script, PATIENCE)
+		print(f"# {name}: {f'fails at {failed[0][-1]}: {failed[1]!r}' if failed else 'passes'}", flush=True)
+		if failed:
+			failures.append(name)
+			stages.discard()
+			steps = failed[0] if os.environ.get("NATSD_SHRINK") == "0" else shrink(failed[0], stages.still_fails)
+			print("".join(f"#\t{step}\n" for step in steps), end="", flush=True)
 	equal(failures, [], "failing scripts")
 
 
-main()
+def declare(name, function):
+	add(name, function, server=False, natsd_only=True)
+
+
+if path := os.environ.get("NATSD_SCRIPT"):
+	lines = Path(path).read_text().splitlines()
+	declare("one_script", lambda: explore([(path, [ast.literal_eval(line.lstrip("#\t ")) for line in lines])]))
+elif count := int(os.environ.get("NATSD_SEEDS", "0")):
+	declare("random_scripts", lambda: explore((f"seed {seed}", random_script(seed, LENGTH)) for seed in range(SEED, SEED + count)))
+else:
+	for title, steps in (SCRIPTS | {f"seed_{seed}": random_script(seed, LENGTH) for seed in QUICK_SEEDS}).items():
+		declare(title, lambda steps=steps: play_fixed(steps))
+stages = Stages()
+try:
+	main()
+finally:
+	stages.close()

@@ -228,6 +228,27 @@ def bad_requests_are_refused(server):
 		equal(js.store(subject)["error"]["err_code"], 10130, "the name was taken meanwhile")
 
 
+@test(config=settings() + "\nmax_payload: 4096", natsd_only=True)
+def whatever_is_held_can_be_restored(server):
+	with JetStream(server) as js:
+		js.create("ORIGIN")
+		config = js.create("S", sources=[{"name": "ORIGIN"}])["config"]
+		js.store("ORIGIN.a", bytes(4096))
+		wait_until(lambda: js.state("S")["messages"], "the copy, with its header")
+		for name, more in ("far", {"deliver_policy": "by_start_sequence", "opt_start_seq": 2**64 - 1}), ("push", {"deliver_subject": "out"}):
+			js.must(f"CONSUMER.CREATE.S.{name}", stream_name="S", config={"durable_name": name} | more)
+		js.must("STREAM.UPDATE.S", **config | {"max_consumers": 1, "max_msg_size": 100, "subjects": ["S.>", "out"]})
+		js.must("STREAM.UPDATE.COUNTS", **js.create("COUNTS", allow_msg_counter=True)["config"] | {"subject_delete_marker_ttl": 10**9})
+		js.create("HIGH", first_seq=2**63 + 5)
+		js.store("HIGH.a")
+		for name in "S", "COUNTS", "HIGH":
+			before, (request, data) = js.state(name), js.backup(name)
+			js.must(f"STREAM.DELETE.{name}")
+			reply = js.restore(request, data)
+			true("error" not in reply, f"{name}: {reply}")
+			equal(js.state(name), before)
+
+
 @test(config=settings("max_file_store: 150000"), natsd_only=True)
 def bad_backups_leave_nothing(server):
 	with JetStream(server) as js:

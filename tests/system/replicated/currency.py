@@ -1,0 +1,259 @@
+#!/usr/bin/env python3
+"""A replica that is not current removes nothing and starts nothing; restores, backups and orphans follow the
+assignments; two of three servers are enough."""
+
+import os
+import signal
+import time
+
+from rig import ACCOUNTS, META, Cluster, Node, Session, Shared, eventually, frozen
+
+# isort: split
+from harness import SECOND, becomes, code, has, seqs
+from natsd import equal, seconds, test, true
+from topology import page, reload
+
+shared = Shared()
+case = shared.case
+
+
+def withholding(node, subject):
+	return node.text.replace("pool_size: 1", f'pool_size: 1, permissions {{ export {{ deny: "{subject}" }} }}')
+
+
+def run_alone(node, work):
+	"""Changes the server's store while it is outside the cluster."""
+	node.finish()
+	node.configure(ACCOUNTS + "jetstream { store_dir: data }")
+	node.start()
+	with Session(node, "A") as js:
+		work(js)
+	node.finish()
+	node.configure(node.text)
+
+
+@case(natsd_only=True)
+def an_absent_replica_does_not_expire_by_an_old_limit(c):
+	js, (leader, _, absent), age = c.js, c.servers, seconds(1)
+	js.stream(max_age=int(age * SECOND))
+	c.elect(leader, META, "S")
+	js.fill(3)
+	due = time.monotonic() + age
+	c.agreed_state()
+	absent.finish()
+	js.stream(verb="UPDATE")
+	kept = js.state()["messages"]
+	time.sleep(max(0, due - time.monotonic()))
+	c.recover()
+	has(c.agreed_state(), messages=kept)
+
+
+@case(natsd_only=True)
+def the_audit_restores_lost_first_messages(c):
+	js, node = c.js, c.servers[2]
+	for name in "ST":
+		js.stream(name)
+		js.fill(5, name.lower() + ".a")
+		c.elect(c.servers[0], name)
+		c.agreed_state(name)
+	run_alone(node, lambda alone: (alone.api("STREAM.PURGE.S", {"seq": 3}), alone.api("STREAM.PURGE.T")))
+	c.recover()
+	for name in "ST":
+		has(c.agreed_state(name), messages=5, first_seq=1)
+
+
+@case(natsd_only=True)
+def a_consumer_does_not_start_on_a_copy_that_is_behind(c):
+	js, late = c.js, c.servers[2]
+	js.stream()
+	c.elect(c.servers[0], META, "S")
+	late.finish()
+	js.fill(3)
+	c.compact("S")
+	late.configure(withholding(late, "$JSC.SYNC.*"))
+	reports = c.watch("$SYS.JSC.STREAM.ASSIGNMENT.BEHIND", "SYS", on=c.servers[0])
+	c.start(late)
+	reports.take(2)
+	last = js.state()["last_seq"]
+	for number in range(12):
+		info = js.consumer(f"C{number}", deliver_policy="new", num_replicas=number % 2 * 2 + 1)
+		equal(info["delivered"]["stream_seq"], last)
+	reload(late, late.text)
+
+
+@case(natsd_only=True)
+def a_push_consumer_stays_with_its_subscriber(c):
+	js = c.js
+	js.stream()
+	inbox = c.watch("first")
+	js.consumer(deliver_subject="first")
+	equal(code(js.try_consumer(deliver_subject="second")), 10013)
+	inbox.js.unsub(inbox.sid)
+	inbox.js.ask("INFO")
+	becomes(lambda: code(js.try_consumer(deliver_subject="second")), None)
+
+
+@case(natsd_only=True)
+def a_backup_fails_without_one_of_its_consumers(c):
+	js = c.js
+	js.stream()
+	js.consumer(num_replicas=1)
+	host = c.leader("S.C")
+	c.elect(other := c.others(host)[0], META, "S")
+	js = c.connect(other)
+	with frozen(host, "js"):
+		true('"C" does not answer' in js.ask("STREAM.SNAPSHOT.S", {"deliver_subject": "x"})["error"]["description"], "the reason")
+		js.api("STREAM.SNAPSHOT.S", {"deliver_subject": "x", "natsd_exclude": ["C"]})
+
+
+def backup_and_delete(c):
+	c.js.stream()
+	c.js.fill(5)
+	backup = c.js.backup()
+	c.js.api("STREAM.DELETE.S")
+	await_no_stream(c)
+	return backup
+
+
+def await_no_stream(c):
+	becomes(lambda: c.js.api("STREAM.NAMES")["streams"], None)
+	for node in c.servers:
+		becomes(node.copy_of, None)
+
+
+@case(natsd_only=True)
+def a_restore_follows_its_assignment(c):
+	js, (request, archive), inbox = c.js, backup_and_delete(c), c.js.listen()
+	end = js.upload(request, archive)
+	js.post("$JS.API.STREAM.DELETE.S", reply="unused")
+	await_no_stream(c)
+	js.request(end)  # the host may learn of the deletion before or after this
+	await_no_stream(c)
+	equal(code(js.restore(request, archive[:-20])), 10062)
+	await_no_stream(c)
+	end = js.upload(request, archive)
+	js.post("$JS.API.CONSUMER.CREATE.S.C", {"stream_name": "S", "config": {"durable_name": "C"}}, reply=inbox.subject)
+	becomes(lambda: js.api("CONSUMER.NAMES.S")["consumers"], ["C"])
+	js.checked(js.request(end).json)
+	equal(seqs(js.fetch(5)), [1, 2, 3, 4, 5])
+
+
+@case(natsd_only=True)
+def orphans_are_listed_and_deleted(c):
+	node, named = c.servers[2], {"server": "n2", "account": "A"}
+	c.js.stream()
+	c.agreed_state()
+	run_alone(node, lambda alone: (alone.stream("O", num_replicas=1, max_bytes=1000), alone.store("o.a")))
+	c.recover()
+
+	def orphans():
+		inbox = c.system.listen()
+		c.system.post("$JS.API.NATSD.ORPHAN.LIST", reply=inbox.subject)
+		return [(m.json["server"], o["stream"], o["messages"], o["reserved_bytes"]) for m in inbox.take(3) for o in m.json["orphans"]]
+	equal(orphans(), [("n2", "O", 1, 1000)])
+	equal(code(c.system.ask("NATSD.ORPHAN.DELETE", named | {"stream": "S"})), 10050)
+	equal(c.js.attempt("$JS.API.NATSD.ORPHAN.DELETE", named | {"stream": "O"}, timeout=0.2), None, "for an ordinary account")
+	c.system.api("NATSD.ORPHAN.DELETE", named | {"stream": "O"})
+	equal(orphans(), [])
+	equal(page(node, "jsz")["reserved_storage"], 0)
+
+
+@case(natsd_only=True)
+def a_lone_stream_waits_for_the_meta_leader_after_a_start(c):
+	host = c.servers[2]
+	c.js.stream(num_replicas=1, placement={"tags": [host.name]})
+	c.js.store("s.a")
+	for node in c.servers:
+		node.finish()
+	c.start(host)
+	becomes(host.health, "JetStream has not established contact with a meta leader")
+	equal(c.connect(host).attempt("s.a", timeout=seconds(5)).status, "503")
+	c.recover()
+	has(c.js.publish("s.a"), seq=2)
+
+
+@case(natsd_only=True)
+def what_was_created_during_an_outage_needs_only_two_servers(c):
+	js, (survivor, second, first) = c.js, c.servers
+	js.stream()
+	c.elect(survivor, META, "S")
+	c.agreed_state()
+	first.finish()
+	js.consumer()
+	js.stream("T")
+	second.crash()
+	c.start(first)
+	js.store("s.a", "t.a")
+	equal(seqs(js.fetch()), [1])
+
+
+@case(natsd_only=True)
+def a_restarted_member_of_a_memory_stream_counts_again(c):
+	js, (leader, restarted, dead) = c.js, c.servers
+	js.stream(storage="memory")
+	c.elect(leader, META, "S")
+	c.agreed_state()
+	dead.crash()
+	js.store("s.a")
+	restarted.finish()
+	c.start(restarted)
+	has(js.publish("s.a", headers={"Nats-Msg-Id": "2"}), seq=2)
+
+
+@case(natsd_only=True)
+def a_memory_stream_outlives_the_loss_of_all_its_logs(c):
+	c.js.stream(storage="memory")
+	c.js.consumer(ack_wait=3600 * SECOND)
+	c.js.fill(5)
+	c.js.fetch(2)
+	c.agreed_state()
+	c.agreed_state("S.C")
+	for node in c.servers:
+		os.kill(node.role("raft"), signal.SIGSTOP)
+	for node in c.servers:
+		node.kill_role("raft")
+	for node in c.servers:
+		c.recover()
+		c.hosts("S")
+		c.hosts("S.C")
+		c.agreed_state()
+		node.finish()
+	c.recover()
+	has(c.agreed_state(), messages=5)
+	equal(c.agreed_state("S.C"), {"delivered": 2, "pending": 2})
+
+
+class Seeded(Cluster):
+	"""Each server has a route to one other, and so expects a meta group of two."""
+
+	def create(self):
+		self.ports = [self.reserve_port() for _ in range(5)]
+		for number in range(3):
+			self.add_node(number)
+		self.push(self.finish)
+
+	def add_node(self, number):
+		config = f"""{ACCOUNTS}server_name: n{number}, jetstream {{ store_dir: data }}
+			cluster {{ name: c, listen: "127.0.0.1:{self.ports[number]}", pool_size: 1
+				routes: ["nats://127.0.0.1:{self.ports[0 if number else 1]}"] }}\n"""
+		self.servers.append(self.enter_context(Node(f"n{number}", config, self.reserve_port(), None, None)))
+		return self.servers[-1]
+
+
+@test(server=False, natsd_only=True)
+def empty_servers_found_no_cluster_beside_an_old_one():
+	with Seeded() as c:
+		c.js.stream()
+		c.js.store("s.a")
+		for node in c.servers:
+			node.finish()
+		c.start(c.servers[0])
+		becomes(c.servers[0].health, "JetStream has not established contact with a meta leader")
+		c.start(*(new := [c.add_node(3), c.add_node(4)]))
+		for node in new:
+			eventually(lambda node=node: page(node, "raftz?acc=SYS").get("SYS", {}).get(META, {}).get("observer"), "its waiting")
+		c.recover()
+		has(c.js.state(), messages=1)
+
+
+shared.main()
