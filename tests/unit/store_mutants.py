@@ -223,7 +223,7 @@ MUTANTS += [
     ("77: what was set apart is forgotten without memory", "natsd-js/store/checkpoint/cut.c", "\t\t\tb->tail = j->blocks[i].bytes;\n\t\t\tj->blocks[i].bytes = BUF_INIT(0);\n",
      "", [OOM]),
     ("77: a job leaks", "natsd-js/store/checkpoint/cut.c", "\t\trecount_request(s);\n\t\tjob_free(j);", "\t\trecount_request(s);", [OOM]),
-    ("81: any clock is believed", "natsd-js/store/change/expire.c", "x.now = now = clock_guard_now(&s->store->clock, now);", "x.now = now;", [CARE]),
+    ("81: any clock is believed", "natsd-js/store/change/expire.c", "stream_expire_at(s, stream_expiry_time(s, now),", "stream_expire_at(s, now,", [CARE]),
 ]
 COMMON = ["coding", "disk_coded", "coded_format", "coded_view", "coded_write", "coded_erase", "journal_coded",
           "disk", "disk_posix", "disk_memory", "disk_memory_image", "disk_faulty", "journal", "journal_format", "journal_scan",
