@@ -107,35 +107,47 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/worker/helpers.c natsd-front/worker/helpers.h \
 	natsd-front/auth/grants.c natsd-front/auth/grants.h \
 	natsd-front/role/interest.c natsd-front/role/interest.h natsd-front/role/watch.c natsd-front/role/watch.h \
-	natsd-front/mqtt/amend.c natsd-front/mqtt/amend.h \
-	natsd-front/mqtt/backlog.c natsd-front/mqtt/backlog.h \
-	natsd-front/mqtt/broker.c natsd-front/mqtt/broker.h \
-	natsd-front/mqtt/device.c natsd-front/mqtt/device.h \
-	natsd-front/mqtt/filter.c natsd-front/mqtt/filter.h \
-	natsd-front/mqtt/flapper.c natsd-front/mqtt/flapper.h \
-	natsd-front/mqtt/flight.c natsd-front/mqtt/flight.h \
-	natsd-front/mqtt/headers.c natsd-front/mqtt/headers.h \
-	natsd-front/mqtt/ledger.c natsd-front/mqtt/ledger.h \
-	natsd-front/mqtt/legacy.c natsd-front/mqtt/legacy.h \
-	natsd-front/mqtt/message.c natsd-front/mqtt/message.h \
-	natsd-front/mqtt/orphans.c natsd-front/mqtt/orphans.h \
-	natsd-front/mqtt/packet.c natsd-front/mqtt/packet.h \
-	natsd-front/mqtt/property.c natsd-front/mqtt/property.h \
-	natsd-front/mqtt/publish.c natsd-front/mqtt/publish.h \
-	natsd-front/mqtt/recall.c natsd-front/mqtt/recall.h \
-	natsd-front/mqtt/record.c natsd-front/mqtt/record.h \
-	natsd-front/mqtt/request.c natsd-front/mqtt/request.h \
-	natsd-front/mqtt/retained.c natsd-front/mqtt/retained.h \
-	natsd-front/mqtt/session.c natsd-front/mqtt/session.h \
-	natsd-front/mqtt/share.c natsd-front/mqtt/share.h \
-	natsd-front/mqtt/sparkplug.c natsd-front/mqtt/sparkplug.h \
-	natsd-front/mqtt/streams.c natsd-front/mqtt/streams.h \
-	natsd-front/mqtt/subscribe.c natsd-front/mqtt/subscribe.h \
+	natsd-front/mqtt/agent.c natsd-front/mqtt/agent.h \
+	natsd-front/mqtt/bridge.c natsd-front/mqtt/bridge.h \
+	natsd-front/mqtt/choice.c natsd-front/mqtt/choice.h \
+	natsd-front/mqtt/client.c natsd-front/mqtt/client.h \
+	natsd-front/mqtt/codec/headers.c natsd-front/mqtt/codec/headers.h \
+	natsd-front/mqtt/codec/packet.c natsd-front/mqtt/codec/packet.h \
+	natsd-front/mqtt/codec/property.c natsd-front/mqtt/codec/property.h \
+	natsd-front/mqtt/codec/sparkplug.c natsd-front/mqtt/codec/sparkplug.h \
+	natsd-front/mqtt/codec/topic.c natsd-front/mqtt/codec/topic.h \
+	natsd-front/mqtt/codec/wire.c natsd-front/mqtt/codec/wire.h \
+	natsd-front/mqtt/core/amend.c natsd-front/mqtt/core/amend.h \
+	natsd-front/mqtt/core/backlog.c natsd-front/mqtt/core/backlog.h \
+	natsd-front/mqtt/core/core.c natsd-front/mqtt/core/core.h \
+	natsd-front/mqtt/core/delivery.c natsd-front/mqtt/core/delivery.h \
+	natsd-front/mqtt/core/device.c natsd-front/mqtt/core/device.h \
+	natsd-front/mqtt/core/domain.c natsd-front/mqtt/core/domain.h \
+	natsd-front/mqtt/core/env.c natsd-front/mqtt/core/env.h \
+	natsd-front/mqtt/core/fetch.c natsd-front/mqtt/core/fetch.h \
+	natsd-front/mqtt/core/filter.c natsd-front/mqtt/core/filter.h \
+	natsd-front/mqtt/core/flapper.c natsd-front/mqtt/core/flapper.h \
+	natsd-front/mqtt/core/flight.c natsd-front/mqtt/core/flight.h \
+	natsd-front/mqtt/core/ledger.c natsd-front/mqtt/core/ledger.h \
+	natsd-front/mqtt/core/legacy.c natsd-front/mqtt/core/legacy.h \
+	natsd-front/mqtt/core/message.c natsd-front/mqtt/core/message.h \
+	natsd-front/mqtt/core/orphans.c natsd-front/mqtt/core/orphans.h \
+	natsd-front/mqtt/core/publish.c natsd-front/mqtt/core/publish.h \
+	natsd-front/mqtt/core/recall.c natsd-front/mqtt/core/recall.h \
+	natsd-front/mqtt/core/record.c natsd-front/mqtt/core/record.h \
+	natsd-front/mqtt/core/request.c natsd-front/mqtt/core/request.h \
+	natsd-front/mqtt/core/retained.c natsd-front/mqtt/core/retained.h \
+	natsd-front/mqtt/core/session.c natsd-front/mqtt/core/session.h \
+	natsd-front/mqtt/core/setup.c natsd-front/mqtt/core/setup.h \
+	natsd-front/mqtt/core/share.c natsd-front/mqtt/core/share.h \
+	natsd-front/mqtt/core/state.h \
+	natsd-front/mqtt/core/streams.c natsd-front/mqtt/core/streams.h \
+	natsd-front/mqtt/core/subscribe.c natsd-front/mqtt/core/subscribe.h \
+	natsd-front/mqtt/core/sweep.c natsd-front/mqtt/core/sweep.h \
+	natsd-front/mqtt/core/will.c natsd-front/mqtt/core/will.h \
+	natsd-front/mqtt/host.h \
+	natsd-front/mqtt/mqtt.c natsd-front/mqtt/mqtt.h \
 	natsd-front/mqtt/terms.c natsd-front/mqtt/terms.h \
-	natsd-front/mqtt/topic.c natsd-front/mqtt/topic.h \
-	natsd-front/mqtt/will.c natsd-front/mqtt/will.h \
-	natsd-front/mqtt/wire.c natsd-front/mqtt/wire.h \
-	natsd-front/mqtt/mqtt.h \
 	natsd-front/process/lame.c \
 	natsd-front/worker/local.c natsd-front/worker/local.h \
 	natsd-front/monitor/facts.h natsd-front/monitor/facts.c natsd-front/monitor/facts_gather.c \

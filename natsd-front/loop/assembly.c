@@ -69,6 +69,7 @@ static const struct worker_hooks hooks = {
 	.conn_closed = record_closed,
 	.role_status = snapshot_status,
 	.mqtt_imported = mqtt_imported,
+	.task_done = snapshot_task_done,
 	.mqtt_kind = &mqtt_kind,
 	.leaf_kind = &leaf_kind,
 };

@@ -187,10 +187,10 @@ turn_leave(struct worker *w)
 	if (w->replies_due.ns != 0)
 		replies_run(w);
 	if (w->mqtt != NULL)
-		mqtt_take_replies(w->mqtt);
+		mqtt_take_replies(w);
 	conn_run_waiting(w);
 	if (w->mqtt != NULL)
-		mqtt_send_requests(w->mqtt);
+		mqtt_send_requests(w);
 	snapshot_obey(w);
 	stop_when_done(w);
 	own_msg_send(w);
@@ -245,7 +245,7 @@ turn_next_wake(const struct worker *w)
 		earlier(&when, w->stop_by);
 	earlier(&when, w->replies_due);
 	if (w->mqtt != NULL)
-		earlier(&when, mqtt_next_turn(w->mqtt));
+		earlier(&when, mqtt_next_turn(w));
 	earlier(&when, gather_next(w->gather));
 	return (when);
 }
@@ -440,7 +440,7 @@ turn_loop(void *arg)
 	}
 	gather_end(w->gather);
 	if (w->mqtt != NULL)
-		mqtt_free(w->mqtt);
+		mqtt_free(w);
 	snapshot_forget(w);
 	tls_library_thread_end();
 	turn_asleep(w);

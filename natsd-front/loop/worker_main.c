@@ -81,6 +81,8 @@ on_settings(struct worker *w, const struct local_settings *m)
 		pins[i] = tls != NULL && tls->npins != 0 &&
 		    tls_pins_differ(old->listeners[i].o.tls, tls);
 	}
+	if (w->mqtt != NULL && (m->access_changed || old->o.mqtt_isolation != w->settings->o.mqtt_isolation))
+		mqtt_users_changed(w, NULL);
 	w->reloading = true;
 	for (i = 0; i < w->conns.size; i++) {
 		if ((c = slots_at(&w->conns, i)) == NULL)
@@ -240,7 +242,7 @@ worker_from_main(struct worker *w, const struct ring_rec *rec)
 		return;
 	case LOCAL_MQTT_STOP:
 		if (w->mqtt != NULL)
-			mqtt_stop(w->mqtt);
+			mqtt_stop(w);
 		return;
 	case LOCAL_STOP:
 		on_stop(w);
@@ -249,6 +251,8 @@ worker_from_main(struct worker *w, const struct ring_rec *rec)
 		peer_account_changed(w, m.account.id);
 		gateways_add_account(gateways_of(w), accounts_get(&w->shared->accounts, m.account.id));
 		census_ask(w, accounts_get(&w->shared->accounts, m.account.id));
+		if (w->mqtt != NULL)
+			mqtt_users_changed(w, accounts_get(&w->shared->accounts, m.account.id));
 		each_in_account(w, &m.account, review);
 		return;
 	case LOCAL_IMPORTS:

@@ -64,6 +64,17 @@ press_order(struct press *p, uint64_t cid, int (*fn)(struct conn *))
 }
 
 int
+press_task(struct press *p, snapshot_task_fn *fn, struct account *account, struct str text, int timeout_ms)
+{
+	void *task;
+
+	pthread_mutex_lock(&p->lock);
+	task = snapshot_task_begin(p->source.shared, fn, account, text, FACTS_PATIENCE_MS);
+	pthread_mutex_unlock(&p->lock);
+	return (task != NULL ? snapshot_task_end(task, timeout_ms) : -1);
+}
+
+int
 press_make(struct press *p, struct page_call *call, struct buf *out, struct err *e)
 {
 	struct facts_needs needs = { .workers = false };

@@ -27,6 +27,9 @@ int press_make(struct press *, struct page_call *, struct buf *out, struct err *
 /* press_order - snapshot_order, in turn with the pages. */
 int press_order(struct press *, uint64_t cid, int (*fn)(struct conn *));
 
+/* press_task - likewise a task of snapshot.h. */
+int press_task(struct press *, snapshot_task_fn *, struct account *, struct str text, int timeout_ms);
+
 /* What it is made of, for who reports something else than a page. */
 const struct facts_source *press_source(const struct press *);
 

@@ -33,7 +33,10 @@ struct snapshot_ask {
 	char account[QUERY_NAME_MAX], stream[QUERY_NAME_MAX], consumer[QUERY_NAME_MAX];
 	struct mono until;	     /* SNAPSHOT_JS: the role must have begun by then */
 	_Atomic unsigned notices;    /* from the role, that its report is in work */
-	int (*order)(struct conn *); /* NULL: it is a question */
+	int (*order)(struct conn *); /* this and the next NULL: it is a question */
+	snapshot_task_fn *task;
+	struct account *task_account;
+	char *task_text;
 	_Atomic int obeyed;	     /* what that said; -1: nothing yet */
 	_Atomic unsigned left;	    /* workers that have not answered */
 	_Atomic unsigned roles_left; /* roles that have not */
@@ -50,6 +53,7 @@ ask_unref(struct snapshot_ask *ask)
 		return;
 	snapshot_free(ask->to);
 	free(atomic_load(&ask->report));
+	free(ask->task_text);
 	doorbell_close(&ask->done);
 	free(ask);
 }
@@ -489,9 +493,19 @@ take_ask(struct worker *w, bool order)
 	struct snapshot_ask *_Atomic *at = &w->shared->pub[w->index].ask;
 	const struct snapshot_ask *ask = atomic_load_explicit(at, memory_order_acquire);
 
-	if (ask == NULL || (ask->order != NULL) != order)
+	if (ask == NULL || (ask->order != NULL || ask->task != NULL) != order)
 		return (NULL);
 	return (atomic_exchange(at, NULL));
+}
+
+void
+snapshot_task_done(struct worker *w, void *task, int result)
+{
+	struct snapshot_ask *ask = task;
+
+	if (result >= 0)
+		atomic_store(&ask->obeyed, result);
+	answered(w, ask, false);
 }
 
 void
@@ -503,6 +517,10 @@ snapshot_obey(struct worker *w)
 
 	if (ask == NULL)
 		return;
+	if (ask->task != NULL) {
+		ask->task(w, ask->task_account, ask->task_text, ask);
+		return;
+	}
 	for (i = 0; i < w->conns.size; i++)
 		if ((c = slots_at(&w->conns, i)) != NULL && c->cid == ask->cid &&
 		    c->state != CONN_CLOSING)
@@ -734,4 +752,35 @@ snapshot_free(struct snapshot *s)
 	}
 	free(s->parts);
 	free(s);
+}
+
+void *
+snapshot_task_begin(struct shared *sh, snapshot_task_fn *fn, struct account *account, struct str text,
+    int timeout_ms)
+{
+	struct snapshot_ask *ask = ask_new(sh, 0, 0);
+
+	if (ask == NULL)
+		return (NULL);
+	if ((ask->task_text = strndup(text.p, text.n)) == NULL) {
+		ask_unref(ask);
+		return (NULL);
+	}
+	ask->task = fn;
+	ask->task_account = account;
+	ask_send(sh, ask);
+	ask_wait(ask, timeout_ms);
+	return (ask);
+}
+
+int
+snapshot_task_end(void *task, int timeout_ms)
+{
+	struct snapshot_ask *ask = task;
+	int result;
+
+	ask_wait(ask, timeout_ms);
+	result = atomic_load(&ask->obeyed);
+	ask_unref(ask);
+	return (result);
 }

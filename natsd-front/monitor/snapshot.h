@@ -122,6 +122,18 @@ char *snapshot_js(struct shared *, const struct frame_query *, int timeout_ms);
  */
 int snapshot_order(struct shared *, uint64_t cid, int (*fn)(struct conn *), int timeout_ms);
 
+/*
+ * A task is an order that takes several turns.  Each worker calls fn, which leads to one
+ * snapshot_task_done(); a worker that has nothing to do with it gives the result -1.
+ * snapshot_task_begin - one thread at a time; it waits for the result so long.  NULL: no memory.
+ * snapshot_task_end - waits further, while others may ask.  The result, or -1.
+ */
+typedef void snapshot_task_fn(struct worker *, struct account *, const char *text, void *task);
+void *snapshot_task_begin(struct shared *, snapshot_task_fn *, struct account *, struct str text,
+    int timeout_ms);
+int snapshot_task_end(void *task, int timeout_ms);
+void snapshot_task_done(struct worker *, void *task, int result);
+
 /* snapshot_conn_of - the copy that monitoring shows; with_subs: its subscriptions too.  0; -1. */
 int snapshot_conn_of(struct snapshot_conn *, const struct conn *, bool with_subs);
 

@@ -1,5 +1,5 @@
 /*
- * mqtt - MQTT 3.1.1 and 5.0 clients; this header is all that the rest of the front uses.
+ * mqtt - MQTT 3.1.1 and 5.0 clients; with mqtt_kind, this is all that the rest of the front uses.
  *
  * One worker, MQTT_WORKER, serves all MQTT connections, so sessions need no locks.
  */
@@ -7,36 +7,41 @@
 #define FRONT_MQTT_MQTT_H
 
 #include "common/base/mono.h"
-#include "natsd-front/conn/kind.h"
+#include "natsd-front/mqtt/client.h"
 
 #define MQTT_WORKER 0u /* natsd-js answers on this worker's ring */
 
-struct mqtt_broker;
-struct worker;
-
-extern const struct conn_kind mqtt_kind;
-
-/* mqtt_start - before a worker's first turn; makes worker->mqtt if it serves MQTT.  0; -1. */
+/* mqtt_start - before a worker's first turn; makes worker->mqtt if it serves MQTT.  0; -1.
+ * The other functions are only for that worker. */
 int mqtt_start(struct worker *);
 
 /* mqtt_stop - closes all devices, and sends LOCAL_MQTT_STOPPED once their Wills and sessions are
  * stored. */
-void mqtt_stop(struct mqtt_broker *);
+void mqtt_stop(struct worker *);
 
 /* mqtt_imported - a message enters an account through a service import.  If a device published it
  * with QoS 1 or 2, it is stored for the sessions of that account too. */
 void mqtt_imported(const struct delivery *origin, const struct delivery *arrival);
+
+/* mqtt_users_changed - of that account, or of any if it is NULL.  The sessions of users who are gone
+ * end in the background. */
+void mqtt_users_changed(struct worker *, const struct account *);
+
+/* mqtt_evict - ends a session, then calls the hook task_done.
+ * mqtt_eviction_error - the text for its result; NULL: success.  Any thread. */
+void mqtt_evict(struct worker *, struct account *, const char *client_id, void *task);
+const char *mqtt_eviction_error(int result);
 
 /*
  * mqtt_take_replies - acts on JetStream's replies and on timers; outside of any delivery.
  * mqtt_send_requests - publishes what is queued for JetStream; likewise.
  * mqtt_next_turn - when these two have work; 0: not before something else happens.
  */
-void mqtt_take_replies(struct mqtt_broker *);
-void mqtt_send_requests(struct mqtt_broker *);
-struct mono mqtt_next_turn(const struct mqtt_broker *);
+void mqtt_take_replies(struct worker *);
+void mqtt_send_requests(struct worker *);
+struct mono mqtt_next_turn(const struct worker *);
 
 /* mqtt_free - when the worker stops, after its connections are closed. */
-void mqtt_free(struct mqtt_broker *);
+void mqtt_free(struct worker *);
 
 #endif

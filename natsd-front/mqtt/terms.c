@@ -2,9 +2,23 @@
 
 #include "natsd-front/mqtt/terms.h"
 
+#include "common/text/quote.h"
 #include "natsd-front/account/claimed.h"
+#include "natsd-front/auth/connect_json.h"
+#include "natsd-front/auth/permit_cache.h"
 #include "natsd-front/client/client.h"
+#include "natsd-front/conn/auth.h"
 #include "natsd-front/conn/auth_jwt.h"
+
+/* ---- who the user is ---- */
+
+struct str
+mqtt_user_name(const struct mqtt_device *d)
+{
+	const struct connect_options *o = auth_said(mqtt_conn(d));
+
+	return (o == NULL || o->user.n == 0 ? STR("") : (struct str){ o->user.p, o->user.n });
+}
 
 /* With users in the system account only, the others share a name that is made up at each start. */
 static bool
@@ -16,89 +30,183 @@ is_anonymous(const struct conn *c)
 }
 
 /* An auth callout issues a new key for each connection, so the name counts there. */
-uint64_t
-mqtt_identify(const struct mqtt_device *d)
+void
+mqtt_identify(struct mqtt_device *d)
 {
-	const struct login *l = auth_jwt_login(d->conn);
+	const struct conn *c = mqtt_conn(d);
+	const struct login *l = auth_jwt_login(c);
 
 	if (l == NULL || !l->by_callout)
-		return (is_anonymous(d->conn) ? 0 : mqtt_hash_key(d->conn->user->name));
-	if (l->name[0] != '\0' && strcmp(l->name, l->key) != 0)
-		return (mqtt_hash_key(str_of(l->name)));
-	return (mqtt_hash_key(mqtt_user_name(d)));
+		d->user = is_anonymous(c) ? 0 : mqtt_hash_key(c->user->name);
+	else if (l->name[0] != '\0' && strcmp(l->name, l->key) != 0)
+		d->user = mqtt_hash_key(str_of(l->name));
+	else
+		d->user = mqtt_hash_key(mqtt_user_name(d));
+	d->issued = l != NULL && l->user.jwt.issued_at > 0 ? l->user.jwt.issued_at : 0;
 }
 
-int64_t
-mqtt_login_issued(const struct mqtt_device *d)
-{
-	const struct login *l = auth_jwt_login(d->conn);
+/* ---- what the user may ---- */
 
-	return (l != NULL && l->user.jwt.issued_at > 0 ? l->user.jwt.issued_at : 0);
-}
-
-static bool
-is_revoked(const struct revocations *list, uint64_t user, int64_t issued)
-{
-	for (size_t i = 0; i < list->n; i++)
-		if (list->at[i].until >= issued && mqtt_hash_key(list->at[i].key) == user)
-			return (true);
-	return (false);
-}
-
-static bool
-is_configured(const struct conn *c, uint64_t user)
-{
-	const struct settings *s = c->worker->settings;
-
-	for (const struct auth_user *u = s->auth->users; u < s->auth->users + s->auth->n; u++)
-		if (s->accounts[u->said->account].account == c->account && mqtt_hash_key(u->name) == user)
-			return (true);
-	return (false);
-}
-
-/* An auth callout has users of its own, and so has the other end of a leaf connection. */
 bool
-mqtt_user_is_gone(const struct mqtt_device *d, uint64_t user, int64_t issued, bool foreign)
+mqtt_user_may(const struct mqtt_device *d, enum mqtt_right right, struct str subject)
 {
-	const struct settings *s = d->conn->worker->settings;
-	const struct account_claims *claims = auth_jwt_claims(d->conn);
+	const struct conn *c = mqtt_conn(d);
 
-	if (s->auth->by_jwt)
-		return (claims != NULL && is_revoked(&claims->revocations, user, issued));
-	if (s->o.callout_issuer[0] != '\0' || (foreign && (s->o.leaf_port != 0 || s->o.leaf.nremotes > 0)))
-		return (false);
-	return (!is_configured(d->conn, user));
+	if (c->permit == NULL)
+		return (true);
+	if (right == MQTT_MAY_RECEIVE)
+		return (permit_cache_deliver(c->worker->permits, c->permit, subject, STR_NONE));
+	return (right == MQTT_MAY_PUBLISH ? permit_publish(c->permit, subject) :
+	    permit_subscribe(c->permit, subject, STR_NONE));
 }
+
+/* With a response topic, the JetStream API would show a device the streams of all the others. */
+bool
+mqtt_user_is_admitted(struct mqtt_device *d, struct str subject, struct str reply)
+{
+	char quoted[QUOTE_TEXT_MAX];
+
+	if (!client_may_publish(mqtt_conn(d), subject, reply))
+		return (false);
+	if (!reserved_mqtt(subject) && !reserved_mqtt(reply) &&
+	    !(reserved_js(subject) && d->broker->options->mqtt_isolation))
+		return (true);
+	conn_log_seldom(mqtt_conn(d), LOG_LVL_ERROR, "Publish Violation - Subject %s: reserved for the server",
+	    quote(subject, quoted));
+	return (false);
+}
+
+bool
+mqtt_user_is_denied(const struct mqtt_tenant *t, struct str user, struct str subject)
+{
+	const struct settings *s = mqtt_worker(t->broker)->settings;
+	const struct auth_user *u = auth_table_user(s->auth, user);
+
+	return (u != NULL && u->permit != NULL && s->accounts[u->said->account].account == t->account &&
+	    !permit_publish(u->permit, subject));
+}
+
+/* ---- whether the user is still there ---- */
 
 static void
-look_up_mappings(struct mqtt_tenant *t)
+forget_users(struct mqtt_agent *a)
 {
-	struct worker *w = t->agent.worker;
-	const struct account_settings *configured =
-	    settings_account(w->settings, str_of(t->agent.account->name));
+	id_table_free(&a->users);
+	claimed_release(a->users_claimed);
+	a->users_claimed = NULL;
+	a->has_users = false;
+}
 
-	claimed_release(t->claimed);
-	t->claimed = claimed_of(&w->shared->accounts, t->agent.account);
-	if (t->claimed != NULL)
-		t->limits.mappings = t->claimed->mappings;
+/* 0; -1: no memory. */
+static int
+list_revocations(struct mqtt_agent *a)
+{
+	int rc = 0;
+
+	a->users_claimed = claimed_of(&a->conn.worker->shared->accounts, a->conn.account);
+	for (size_t i = 0; a->users_claimed != NULL && i < a->users_claimed->claims.revocations.n; i++) {
+		struct revocation *r = &a->users_claimed->claims.revocations.at[i];
+
+		rc |= id_table_put(&a->users, mqtt_hash_key(r->key), r);
+	}
+	return (rc);
+}
+
+static int
+list_configured(struct mqtt_agent *a)
+{
+	const struct settings *s = a->conn.worker->settings;
+	int rc = 0;
+
+	for (const struct auth_user *u = s->auth->users; u < s->auth->users + s->auth->n; u++)
+		if (s->accounts[u->said->account].account == a->conn.account)
+			rc |= id_table_put(&a->users, mqtt_hash_key(u->name), a);
+	return (rc);
+}
+
+/* False: this server cannot tell.  An auth callout has users of its own, and on a server without
+ * users sessions belong to nobody. */
+static bool
+list_users(struct mqtt_agent *a)
+{
+	const struct settings *s = a->conn.worker->settings;
+
+	if (!s->auth->by_jwt && (s->o.callout_issuer[0] != '\0' || s->auth->n == 0))
+		return (false);
+	if (!a->has_users && (s->auth->by_jwt ? list_revocations(a) : list_configured(a)) != 0) {
+		forget_users(a);
+		return (false);
+	}
+	a->has_users = true;
+	return (true);
+}
+
+static bool
+is_revoked(const struct mqtt_agent *a, uint64_t user, int64_t issued)
+{
+	const struct revocation *r = id_table_get(&a->users, user);
+
+	return (r != NULL && r->until >= issued);
+}
+
+/* The other end of a leaf connection has users of its own. */
+enum mqtt_standing
+mqtt_user_standing(struct mqtt_tenant *t, uint64_t user, int64_t issued, bool foreign)
+{
+	const struct settings *s = mqtt_worker(t->broker)->settings;
+	struct mqtt_agent *a = t->ctx;
+
+	if (!list_users(a))
+		return (MQTT_USER_KNOWN);
+	if (s->auth->by_jwt && is_revoked(a, user, issued))
+		return (MQTT_USER_GONE);
+	if (s->auth->by_jwt)
+		return (is_revoked(a, mqtt_hash_key(STR("*")), issued) ? MQTT_USER_OUTDATED : MQTT_USER_KNOWN);
+	if (foreign && (s->o.leaf_port != 0 || s->o.leaf.nremotes > 0))
+		return (MQTT_USER_KNOWN);
+	return (id_table_get(&a->users, user) != NULL ? MQTT_USER_KNOWN : MQTT_USER_GONE);
+}
+
+bool
+mqtt_terms_changed(struct mqtt_agent *a)
+{
+	forget_users(a);
+	return (list_users(a) && (!a->conn.worker->settings->auth->by_jwt || a->users.count > 0));
+}
+
+/* ---- mappings ---- */
+
+static void
+look_up_mappings(struct mqtt_agent *a)
+{
+	struct worker *w = a->conn.worker;
+	const struct account_settings *configured = settings_account(w->settings, str_of(a->conn.account->name));
+
+	claimed_release(a->claimed);
+	a->claimed = claimed_of(&w->shared->accounts, a->conn.account);
+	if (a->claimed != NULL)
+		a->limits.mappings = a->claimed->mappings;
 	else
-		t->limits.mappings = configured != NULL ? configured->mappings : NULL;
-	t->mapped_at = w->now;
-	t->mapped_with = w->settings;
+		a->limits.mappings = configured != NULL ? configured->mappings : NULL;
+	a->mapped_at = w->now;
+	a->mapped_with = w->settings;
 }
 
 struct str
-mqtt_tenant_map(struct mqtt_tenant *t, struct str subject)
+mqtt_map(struct mqtt_tenant *t, const struct mqtt_device *d, struct str subject)
 {
-	const struct worker *w = t->agent.worker;
+	struct mqtt_agent *a = t->ctx;
 
-	if (t->mapped_at.ns != w->now.ns || t->mapped_with != w->settings)
-		look_up_mappings(t);
-	return (client_map_subject(&t->agent, subject));
+	if (d != NULL)
+		return (client_map_subject(mqtt_conn(d), subject));
+	if (a->mapped_at.ns != a->conn.worker->now.ns || a->mapped_with != a->conn.worker->settings)
+		look_up_mappings(a);
+	return (client_map_subject(&a->conn, subject));
 }
 
 void
-mqtt_tenant_release_mappings(struct mqtt_tenant *t)
+mqtt_terms_free(struct mqtt_agent *a)
 {
-	claimed_release(t->claimed);
+	forget_users(a);
+	claimed_release(a->claimed);
 }

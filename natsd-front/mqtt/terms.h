@@ -1,25 +1,24 @@
 /*
  * terms - what the configuration or a JWT says about a device's user and account.
- *
- * The headers for JWTs cannot be included together with jansson.h, which the other files need.
  */
 #ifndef FRONT_MQTT_TERMS_H
 #define FRONT_MQTT_TERMS_H
 
-#include "natsd-front/mqtt/device.h"
+#include "natsd-front/mqtt/host.h"
 
-/* mqtt_identify - the value for d->user. */
-uint64_t mqtt_identify(const struct mqtt_device *);
+/* mqtt_identify - sets d->user and d->issued. */
+void mqtt_identify(struct mqtt_device *);
 
-/* mqtt_login_issued - the Unix time of its user's JWT; 0: it has none. */
-int64_t mqtt_login_issued(const struct mqtt_device *);
+/* mqtt_terms_changed - forgets the account's users.  False: none of them can be gone. */
+bool mqtt_terms_changed(struct mqtt_agent *);
+void mqtt_terms_free(struct mqtt_agent *);
 
-/* mqtt_user_is_gone - that user of the device's account was removed, or revoked by its key.  False
- * if this server cannot know.  foreign: the user logged in at another server. */
-bool mqtt_user_is_gone(const struct mqtt_device *, uint64_t user, int64_t issued, bool foreign);
-
-/* mqtt_tenant_map - applies the account's mappings; the result is valid until the next call. */
-struct str mqtt_tenant_map(struct mqtt_tenant *, struct str subject);
-void mqtt_tenant_release_mappings(struct mqtt_tenant *);
+/* For struct mqtt_env. */
+struct str mqtt_user_name(const struct mqtt_device *);
+bool mqtt_user_may(const struct mqtt_device *, enum mqtt_right, struct str subject);
+bool mqtt_user_is_admitted(struct mqtt_device *, struct str subject, struct str reply);
+bool mqtt_user_is_denied(const struct mqtt_tenant *, struct str user, struct str subject);
+enum mqtt_standing mqtt_user_standing(struct mqtt_tenant *, uint64_t user, int64_t issued, bool foreign);
+struct str mqtt_map(struct mqtt_tenant *, const struct mqtt_device *, struct str subject);
 
 #endif

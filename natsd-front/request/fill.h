@@ -24,7 +24,7 @@ request_fill fill_account, fill_account_connz, fill_account_subsz, fill_account_
     fill_account_leafz, fill_account_statz, fill_own_connz, fill_own_statz;
 
 typedef const char *request_order(struct request *, const struct request_options *);
-request_order order_kick, order_lame, order_trace, order_reload;
+request_order order_kick, order_lame, order_trace, order_evict, order_reload;
 
 int user_info(struct buf *out, const struct conn *);
 

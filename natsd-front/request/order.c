@@ -5,12 +5,14 @@
 #include "natsd-front/conn/trace.h"
 #include "natsd-front/conn/conn.h"
 #include "natsd-front/monitor/press.h"
+#include "natsd-front/mqtt/mqtt.h"
 #include "natsd-front/request/fill.h"
 #include "natsd-front/request/request.h"
 #include "natsd-front/request/service.h"
 #include "natsd-front/monitor/status.h"
 
 #define RELOAD_MS 30000
+#define EVICT_MS 10000
 
 static int
 kick(struct conn *c)
@@ -65,6 +67,33 @@ order_trace(struct request *rq, const struct request_options *o)
 {
 	return (press_order(rq->press, o->cid, o->trace ? trace_on : trace_off) == 0
 		? NULL : "no such client id");
+}
+
+static void
+evict(struct worker *w, struct account *account, const char *client_id, void *task)
+{
+	if (w->mqtt != NULL)
+		mqtt_evict(w, account, client_id, task);
+	else
+		snapshot_task_done(w, task, -1);
+}
+
+const char *
+order_evict(struct request *rq, const struct request_options *o)
+{
+	struct accounts *all = &press_source(rq->press)->shared->accounts;
+	struct account *account = o->account.n == 0 ? all->global :
+	    accounts_find(all, (struct str){ o->account.p, o->account.n });
+	int result;
+
+	if (account == NULL)
+		return ("no such account");
+	if (o->mqtt_client.n == 0 || memchr(o->mqtt_client.p, '\0', o->mqtt_client.n) != NULL)
+		return ("mqtt_client must name a client ID");
+	result = press_task(rq->press, evict, account, (struct str){ o->mqtt_client.p, o->mqtt_client.n },
+	    EVICT_MS);
+	return (result >= 0 ? mqtt_eviction_error(result) :
+	    "this server has no MQTT, or JetStream has not answered yet");
 }
 
 const char *

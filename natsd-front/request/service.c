@@ -91,6 +91,9 @@ static const struct json_field plain_fields[] = { FILTERS };
 static const struct json_field order_fields[] = {
 	HERE("cid", UINT64, cid), HERE("trace", BOOL, trace), FILTERS,
 };
+static const struct json_field evict_fields[] = {
+	HERE("account", TEXT, account), HERE("mqtt_client", TEXT, mqtt_client), FILTERS,
+};
 
 static const struct json_record connz = JSON_RECORD("ConnzEventOptions", connz_fields),
     subsz = JSON_RECORD("SubszEventOptions", subsz_fields),
@@ -109,6 +112,7 @@ static const struct json_record connz = JSON_RECORD("ConnzEventOptions", connz_f
     varz = JSON_RECORD("VarzEventOptions", plain_fields),
     expvarz = JSON_RECORD("ExpvarzEventOptions", plain_fields),
     info = JSON_RECORD("AccInfoEventOptions", plain_fields),
+    evict = JSON_RECORD("EvictOptions", evict_fields),
     order = JSON_RECORD("EventFilterOptions", order_fields);
 
 /* ---- the table ---- */
@@ -145,6 +149,7 @@ static const struct service services[] = {
 	ORDER("KICK", order_kick),
 	ORDER("LDM", order_lame),
 	ORDER("NATSD.TRACE", order_trace),
+	{ .subject = "$SYS.REQ.SERVER.@.NATSD.EVICT", .options = &evict, .act = order_evict },
 	ACCOUNT("CONNZ", .options = &connz, .page = &page_connz, .fill = fill_account_connz),
 	ACCOUNT("SUBSZ", .options = &subsz, .page = &page_subsz, .fill = fill_account_subsz),
 	ACCOUNT("LEAFZ", .options = &leafz, .page = &page_leafz, .fill = fill_account_leafz),

@@ -81,6 +81,7 @@ struct worker_hooks {
 	void (*conn_closed)(struct conn *);
 	void (*role_status)(struct worker *, unsigned role, uint64_t token, struct str json);
 	void (*mqtt_imported)(const struct delivery *origin, const struct delivery *arrival);
+	void (*task_done)(struct worker *, void *task, int result); /* snapshot_task_done() */
 	const struct conn_kind *mqtt_kind; /* of a WebSocket that asks for /mqtt */
 	const struct conn_kind *leaf_kind; /* or for /leafnode */
 };
@@ -104,7 +105,7 @@ struct worker {
 	uint64_t stamp;			/* of the records it writes (loop/order.h) */
 	struct ring *awaited;		/* input waits for a promised record there; NULL: none */
 
-	struct mqtt_broker *mqtt;	/* mqtt/mqtt.h; NULL: it does not serve MQTT */
+	struct mqtt_host *mqtt;		/* mqtt/mqtt.h; NULL: it does not serve MQTT */
 	struct early *early;		/* role/early.h */
 	struct reply_paths *reply_paths; /* deliver/reply_paths.h; NULL: none */
 	struct slots conns, subs;

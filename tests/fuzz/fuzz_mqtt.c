@@ -6,10 +6,10 @@
 
 #include <stdlib.h>
 
-#include "natsd-front/mqtt/headers.h"
-#include "natsd-front/mqtt/packet.h"
-#include "natsd-front/mqtt/sparkplug.h"
-#include "natsd-front/mqtt/topic.h"
+#include "natsd-front/mqtt/codec/headers.h"
+#include "natsd-front/mqtt/codec/packet.h"
+#include "natsd-front/mqtt/codec/sparkplug.h"
+#include "natsd-front/mqtt/codec/topic.h"
 #include "tests/fuzz/fuzz.h"
 
 #define NOW_MS 1700000000000

@@ -1,0 +1,448 @@
+#include "config.h"
+
+#include "natsd-front/mqtt/client.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "common/text/quote.h"
+#include "natsd-front/auth/connect_json.h"
+#include "natsd-front/auth/grants.h"
+#include "natsd-front/conn/auth.h"
+#include "natsd-front/deliver/fan.h"
+#include "natsd-front/event/client_event.h"
+#include "natsd-front/event/slow_event.h"
+#include "natsd-front/mqtt/agent.h"
+#include "natsd-front/mqtt/core/device.h"
+#include "natsd-front/mqtt/terms.h"
+
+#define HEADERS_ROOM 64 /* of max_payload, for the NATS headers that a plain message gets */
+#define PACKET_OVERHEAD (MQTT_HEAD_MAX + 2 + UINT16_MAX + 2) /* header, topic, identifier */
+
+static struct mqtt_client *
+client_of(const struct conn *c)
+{
+	return ((struct mqtt_client *)c->mqtt);
+}
+
+/* ---- writing ---- */
+
+static void
+write_capabilities(const struct mqtt_device *d, struct wr *out)
+{
+	const struct conn *c = mqtt_conn(d);
+
+	mqtt_property_write_number(out, MQTT_RECEIVE_MAXIMUM, MQTT_WINDOW);
+	mqtt_property_write_number(out, MQTT_ALIAS_MAXIMUM, MQTT_ALIASES);
+	if (c->max_payload > HEADERS_ROOM)
+		mqtt_property_write_number(out, MQTT_MAXIMUM_PACKET,
+		    (uint32_t)(c->max_payload - HEADERS_ROOM));
+	if (c->worker->settings->o.mqtt_reject_qos2)
+		mqtt_property_write_number(out, MQTT_MAXIMUM_QOS, 1);
+	if (d->assigned_id)
+		mqtt_property_write(out, &(struct mqtt_property){ .id = MQTT_ASSIGNED_ID,
+		    .text = str_of(c->labels->client_id) });
+}
+
+/* A client may be silent for one and a half times its keep-alive. */
+static void
+watch_keep_alive(struct conn *c)
+{
+	if (client_of(c)->keep_alive_s > 0)
+		c->ping_at = mono_add_ms(c->active_in, (int64_t)client_of(c)->keep_alive_s * 1500);
+}
+
+void
+mqtt_client_accept(struct mqtt_device *d, bool session_present)
+{
+	char fields[64] = { (char)session_present, MQTT_OK };
+	struct wr properties = wr_of(fields + 3, sizeof(fields) - 3);
+
+	write_capabilities(d, &properties);
+	fields[2] = (char)wr_len(&properties);
+	mqtt_write_head(d, MQTT_CONNACK, (struct str){ fields, d->v5 ? 3 + wr_len(&properties) : 2 }, 0);
+	conn_log(mqtt_conn(d), LOG_LVL_DEBUG, "Client connected");
+	mqtt_client_pause(d, false);
+	watch_keep_alive(mqtt_conn(d));
+	conn_set_timer(mqtt_conn(d));
+}
+
+void
+mqtt_client_pause(struct mqtt_device *d, bool pauses)
+{
+	struct conn *c = mqtt_conn(d);
+
+	if (pauses) {
+		conn_pause(c, CONN_PAUSE_SESSION, (struct mono){ 0 });
+		return;
+	}
+	if ((c->paused & CONN_PAUSE_SESSION) != 0)
+		c->active_in = c->worker->now;
+	conn_resume(c, CONN_PAUSE_SESSION);
+}
+
+/* ---- closing ---- */
+
+void
+mqtt_client_close(struct mqtt_device *d, enum mqtt_end end)
+{
+	static const enum reason reasons[] = {
+		[MQTT_END_DISCONNECT] = REASON_CLIENT_CLOSED,
+		[MQTT_END_REFUSED] = REASON_PROTOCOL,
+		[MQTT_END_REPLACED] = REASON_DUPLICATE_CLIENT_ID,
+		[MQTT_END_EVICTED] = REASON_KICKED,
+		[MQTT_END_SLOW] = REASON_SLOW_PENDING,
+		[MQTT_END_SHUTDOWN] = REASON_SHUTDOWN,
+	};
+
+	conn_close(mqtt_conn(d), d->refusal == MQTT_TOO_LARGE ? REASON_MAX_PAYLOAD : reasons[end]);
+}
+
+static uint8_t
+closing_code(const struct mqtt_device *d)
+{
+	static const uint8_t codes[REASON_COUNT] = {
+		[REASON_AUTH_FAILURE] = MQTT_NOT_AUTHORIZED,
+		[REASON_AUTH_EXPIRED] = MQTT_NOT_AUTHORIZED,
+		[REASON_REVOKED] = MQTT_NOT_AUTHORIZED,
+		[REASON_PROXY_REQUIRED] = MQTT_NOT_AUTHORIZED,
+		[REASON_MAX_CONNECTIONS] = MQTT_QUOTA_EXCEEDED,
+		[REASON_MAX_ACCOUNT_CONNECTIONS] = MQTT_QUOTA_EXCEEDED,
+		[REASON_MAX_SUBSCRIPTIONS] = MQTT_QUOTA_EXCEEDED,
+		[REASON_STALE] = MQTT_KEEP_ALIVE_TIMEOUT,
+		[REASON_SHUTDOWN] = MQTT_SHUTTING_DOWN,
+		[REASON_KICKED] = MQTT_ADMINISTRATIVE,
+		[REASON_DUPLICATE_CLIENT_ID] = MQTT_TAKEN_OVER,
+	};
+	uint8_t code = d->refusal != 0 ? d->refusal : codes[mqtt_conn(d)->reason];
+
+	if (!d->accepted && (code == MQTT_TAKEN_OVER || code == MQTT_SHUTTING_DOWN))
+		return (MQTT_BUSY);
+	return (code != 0 ? code : MQTT_FAILED);
+}
+
+/* 3.1.1 explains only some refusals of CONNECT. */
+static void
+write_last_packet(const struct mqtt_device *d)
+{
+	static const uint8_t v3_codes[UINT8_MAX + 1] = { [MQTT_BAD_VERSION] = 1,
+		[MQTT_BAD_CLIENT_ID] = 2, [MQTT_BAD_USER_NAME] = 4, [MQTT_NOT_AUTHORIZED] = 5,
+		[MQTT_BAD_QOS] = 0x10 };
+	uint8_t code = d->v5 ? closing_code(d) : v3_codes[closing_code(d)];
+	const uint8_t connack[] = { MQTT_CONNACK << 4, d->v5 ? 3 : 2, 0, code, 0 };
+	const uint8_t disconnect[] = { MQTT_DISCONNECT << 4, 2, code, 0 };
+	const uint8_t *packet = d->accepted ? disconnect : connack;
+
+	if (mqtt_conn(d)->reason == REASON_CLIENT_CLOSED && d->refusal == 0)
+		return;
+	if (code != 0 && (d->v5 || !d->accepted))
+		(void)out_copy(&mqtt_conn(d)->out, &mqtt_conn(d)->worker->mem, packet, 2u + packet[1]);
+}
+
+static void
+on_end(struct conn *c)
+{
+	struct mqtt_device *d = c->mqtt;
+
+	client_event_end(c);
+	if (d == NULL)
+		return;
+	write_last_packet(d);
+	(void)mqtt_enter(c->worker);
+	mqtt_device_end(d);
+	free(d);
+	c->mqtt = NULL;
+}
+
+/* ---- CONNECT ---- */
+
+static int
+keep_client_id(struct conn *c, struct str id)
+{
+	char assigned[MQTT_UNIQUE_CHARS + 1], label[QUOTE_TEXT_MAX + 3] = " - ";
+
+	if (id.n == 0)
+		id = str_of(mqtt_unique(c->mqtt->broker, assigned));
+	(void)quote(id, label + 3);
+	if ((c->labels = calloc(1, sizeof(*c->labels))) == NULL)
+		return (-1);
+	c->labels->text = strdup(label);
+	c->mqtt->id = c->labels->client_id = strndup(id.p, id.n);
+	return (c->labels->client_id == NULL ? -1 : 0);
+}
+
+/* A password may hold NUL. */
+static int
+copy_credential(struct json_text *to, struct str s)
+{
+	if (s.n == 0)
+		return (0);
+	if ((to->p = malloc(s.n + 1)) == NULL)
+		return (-1);
+	str_terminate(to->p, s.n + 1, s);
+	to->n = s.n;
+	return (0);
+}
+
+/* The password also serves as token and as JWT. */
+static int
+keep_credentials(struct conn *c, const struct mqtt_connect *from)
+{
+	struct connect_options o = { .echo = true };
+	int rc = copy_credential(&o.user, from->user);
+
+	rc |= copy_credential(&o.pass, from->password);
+	rc |= copy_credential(&o.auth_token, from->password);
+	if (str_starts(from->password, STR("eyJ")))
+		rc |= copy_credential(&o.jwt, from->password);
+	rc |= auth_keep(c, &o);
+	connect_options_free(&o);
+	return (rc);
+}
+
+static void
+join(struct conn *c)
+{
+	struct mqtt_tenant *t = mqtt_tenant_in(c->worker, c->account);
+
+	if (t == NULL) {
+		conn_no_memory(c, REASON_READ_ERROR, "its session");
+	} else if (!mqtt_device_join(c->mqtt, t)) {
+		client_of(c)->flapping = true;
+		c->ping_at = mono_add_ns(c->worker->now, MQTT_BAN_NS);
+		conn_set_timer(c);
+	}
+}
+
+static void
+on_authenticated(struct conn *c)
+{
+	struct mqtt_tenant *t = mqtt_tenant_in(c->worker, c->account);
+	unsigned delay_s;
+
+	auth_settle(c);
+	mqtt_client_pause(c->mqtt, true);
+	mqtt_identify(c->mqtt);
+	if (t == NULL || (delay_s = mqtt_device_delay(c->mqtt, t)) == 0) {
+		join(c);
+		return;
+	}
+	conn_log_seldom(c, LOG_LVL_WARN, "Client keeps reconnecting, delaying it by %us", delay_s);
+	client_of(c)->delayed = true;
+	c->ping_at = mono_add_ms(c->worker->now, (int64_t)delay_s * 1000);
+	conn_set_timer(c);
+}
+
+static void
+on_connect(struct mqtt_device *d, const struct mqtt_packet *p)
+{
+	struct conn *c = mqtt_conn(d);
+
+	client_of(c)->keep_alive_s = p->connect.keep_alive_s;
+	c->flags |= CONN_CONNECTED;
+	if (keep_client_id(c, p->connect.client_id) != 0 || keep_credentials(c, &p->connect) != 0 ||
+	    mqtt_device_connect(d, p) != 0)
+		conn_no_memory(c, REASON_READ_ERROR, "its CONNECT");
+	else if (auth_connect(c) == AUTH_DONE)
+		on_authenticated(c);
+}
+
+/* ---- input ---- */
+
+static void
+trace_packet(const struct conn *c, const struct mqtt_packet *p)
+{
+	const struct mqtt_publish *m = &p->publish;
+	char topic[QUOTE_TEXT_MAX];
+
+	if (p->type == MQTT_PUBLISH)
+		conn_log(c, LOG_LVL_TRACE, "<<- [PUBLISH %s QoS=%u retain=%u size=%zu pi=%u]",
+		    quote(m->topic, topic), MQTT_QOS(m->flags), m->flags & MQTT_RETAIN, m->payload.n,
+		    p->id);
+	else
+		conn_log(c, LOG_LVL_TRACE, "<<- [%s pi=%u]", mqtt_type_name(p->type), p->id);
+}
+
+/* False: the connection is paused, and the packet has to be offered again. */
+static bool
+dispatch(struct mqtt_device *d, struct mqtt_packet *p)
+{
+	if (log_traces())
+		trace_packet(mqtt_conn(d), p);
+	if (MQTT_QOS(p->publish.flags) == 2 && mqtt_conn(d)->worker->settings->o.mqtt_reject_qos2)
+		mqtt_refuse(d, MQTT_BAD_QOS, "QoS=2 is disabled for PUBLISH and Will messages");
+	else if (p->type == MQTT_CONNECT)
+		on_connect(d, p);
+	else
+		return (mqtt_device_take(d, p));
+	return (true);
+}
+
+static enum mqtt_code
+check_order(const struct mqtt_device *d, struct str input, struct err *why)
+{
+	unsigned type = (uint8_t)input.p[0] >> 4;
+
+	if (d->accepted == (type != MQTT_CONNECT))
+		return (MQTT_OK);
+	if (d->accepted)
+		(void)err_set(why, "received a second CONNECT packet");
+	else if (str_starts(input, STR("GET ")))
+		(void)err_set(why, "MQTT clients over websocket must connect to the Websocket port, "
+		    "not the MQTT port");
+	else
+		(void)err_set(why, "the first packet should be a CONNECT (16), got %u", type << 4);
+	return (MQTT_PROTOCOL_ERROR);
+}
+
+/* Returns the bytes consumed: one packet, or none. */
+static size_t
+feed_packet(struct mqtt_device *d, struct str input)
+{
+	struct conn *c = mqtt_conn(d);
+	struct mqtt_packet p = { .v5 = d->accepted ? d->v5 : c->worker->settings->o.mqtt5 };
+	struct err why;
+	enum mqtt_code code = check_order(d, input, &why);
+
+	if (code == MQTT_OK)
+		code = mqtt_parse_head(input, &p, &why);
+	if (code == MQTT_OK && (p.size == 0 || !mqtt_fits(d, p.size, d->accepted ? PACKET_OVERHEAD : 0)))
+		return (0);
+	if (code == MQTT_OK && p.size > input.n) {
+		c->wants = d->accepted ? (uint32_t)p.size : 0; /* reserve nothing before the login */
+		return (0);
+	}
+	if (code == MQTT_OK) {
+		code = mqtt_parse_body(input, &p, &why);
+		d->v5 = p.v5;
+	}
+	if (code != MQTT_OK)
+		mqtt_refuse(d, code, why.text);
+	return (code == MQTT_OK && dispatch(d, &p) ? p.size : 0);
+}
+
+static size_t
+feed(struct conn *c, const uint8_t *data, size_t n, enum parser_end *end)
+{
+	size_t used = 0, step = 1;
+
+	(void)mqtt_enter(c->worker);
+	c->wants = 0;
+	c->active_in = c->worker->now;
+	c->last_wall_ns = c->worker->wall_ns;
+	for (*end = PARSER_MORE; *end == PARSER_MORE && used < n && step > 0; used += step) {
+		step = feed_packet(c->mqtt, (struct str){ (const char *)data + used, n - used });
+		if (c->state == CONN_CLOSING)
+			*end = PARSER_CLOSED;
+		else if (c->paused != 0 || (step > 0 && c->worker->receivers_left == 0))
+			*end = PARSER_PAUSED;
+	}
+	return (used);
+}
+
+/* ---- the kind ---- */
+
+static void
+on_opened(struct conn *c)
+{
+	struct mqtt_client *client = malloc(sizeof(*client));
+
+	if (client == NULL) {
+		conn_no_memory(c, REASON_READ_ERROR, "its opening");
+		return;
+	}
+	*client = (struct mqtt_client){ .conn = c,
+		.device = { .broker = &c->worker->mqtt->broker, .number = c->cid } };
+	c->mqtt = &client->device;
+	c->parser.connect_only = true; /* a reload does not judge it before its CONNECT */
+	auth_expect(c);
+}
+
+static ssize_t
+on_message(struct delivery *d, struct sub *sub)
+{
+	(void)mqtt_enter(d->w);
+	return (mqtt_part_take(sub->owner, d->msg));
+}
+
+static void
+on_timer(struct conn *c)
+{
+	struct mqtt_client *client = client_of(c);
+
+	if (c->ping_at.ns == 0)
+		return;
+	if (client->flapping) {
+		conn_close(c, REASON_DUPLICATE_CLIENT_ID);
+		return;
+	}
+	if (client->delayed) {
+		client->delayed = false;
+		c->ping_at = (struct mono){ 0 };
+		join(c);
+		return;
+	}
+	if (c->paused != 0)
+		c->active_in = c->worker->now;
+	watch_keep_alive(c);
+	if (!mono_before(c->worker->now, c->ping_at))
+		conn_close(c, c->mqtt->v5 ? REASON_STALE : REASON_READ_ERROR);
+}
+
+static void
+on_too_many(struct conn *c)
+{
+	conn_log_seldom(c, LOG_LVL_ERROR, "maximum connections exceeded");
+	conn_close(c, REASON_MAX_CONNECTIONS);
+}
+
+static void
+on_slow(struct conn *c)
+{
+	slow_event_count(c->worker, c->account);
+}
+
+static void
+on_permit_moved(struct conn *c, const struct permit *from)
+{
+	if (c->grants != NULL)
+		grants_moved(c->grants, from, c->permit);
+	(void)mqtt_enter(c->worker);
+	if (c->mqtt != NULL && c->permit != NULL)
+		mqtt_device_review(c->mqtt);
+}
+
+static void
+on_reloaded(struct conn *c)
+{
+	if (c->mqtt == NULL || !c->mqtt->accepted)
+		return;
+	if (c->state == CONN_CLOSING && c->reason == REASON_CLIENT_CLOSED) /* its user has left the account */
+		c->mqtt->refusal = MQTT_NOT_AUTHORIZED;
+	(void)mqtt_enter(c->worker);
+	mqtt_device_reloaded(c->mqtt);
+}
+
+static void
+nothing(struct conn *c)
+{
+	(void)c;
+}
+
+const struct conn_kind mqtt_kind = {
+	.name = "Client",
+	.source = MSG_FROM_CLIENT,
+	.feed = feed,
+	.greet = nothing,
+	.refuse = on_too_many,
+	.opened = on_opened,
+	.authenticated = client_event_connect,
+	.connected = on_authenticated,
+	.write_msg = on_message,
+	.ping_due = on_timer,
+	.slow = on_slow,
+	.permit_moved = on_permit_moved,
+	.reloaded = on_reloaded,
+	.lame_duck = nothing,
+	.end = on_end,
+};

@@ -1,0 +1,255 @@
+#include "config.h"
+
+#include "natsd-front/mqtt/core/core.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "natsd-front/mqtt/core/delivery.h"
+#include "natsd-front/mqtt/core/device.h"
+#include "natsd-front/mqtt/core/filter.h"
+#include "natsd-front/mqtt/core/flapper.h"
+#include "natsd-front/mqtt/core/orphans.h"
+#include "natsd-front/mqtt/core/publish.h"
+#include "natsd-front/mqtt/core/record.h"
+#include "natsd-front/mqtt/core/request.h"
+#include "natsd-front/mqtt/core/session.h"
+#include "natsd-front/mqtt/core/sweep.h"
+#include "natsd-front/mqtt/core/will.h"
+
+/* ---- tenants ---- */
+
+static void
+tenant_free(struct mqtt_tenant *t)
+{
+	mqtt_sessions_free(t);
+	mqtt_inbox_close(t, &t->replies);
+	mqtt_inbox_close(t, &t->saves);
+	id_table_free(&t->shares);
+	mqtt_flappers_free(t);
+	free(t);
+}
+
+struct mqtt_tenant *
+mqtt_tenant_new(struct mqtt_broker *b, struct account *account, const char *name, void *ctx)
+{
+	struct mqtt_tenant *t = malloc(sizeof(*t));
+	char replies[32];
+
+	if (t == NULL)
+		return (NULL);
+	*t = (struct mqtt_tenant){ .broker = b, .account = account, .name = name, .ctx = ctx,
+		.replies = { .take = mqtt_reply_arrived, .ctx = t },
+		.saves = { .take = mqtt_record_saved_elsewhere, .ctx = t } };
+	TAILQ_INIT(&t->flappers_by_age);
+	(void)snprintf(replies, sizeof(replies), MQTT_REPLIES "%s.>", b->node);
+	if (mqtt_inbox_open(t, &t->replies, str_of(replies), STR_NONE) != 0 ||
+	    mqtt_inbox_open(t, &t->saves, STR(MQTT_REPLIES "*.SP.*.*"), STR_NONE) != 0) {
+		tenant_free(t);
+		return (NULL);
+	}
+	SLIST_INSERT_HEAD(&b->tenants, t, link);
+	return (t);
+}
+
+void
+mqtt_tenant_discover(struct mqtt_tenant *t)
+{
+	mqtt_sweep(t);
+	mqtt_orphans_sweep(t);
+}
+
+void
+mqtt_tenant_review_users(struct mqtt_tenant *t)
+{
+	t->swept = false;
+	mqtt_sweep(t);
+}
+
+void
+mqtt_tenant_evict(struct mqtt_tenant *t, const char *id, void *token)
+{
+	if (id[0] == '\0' || !mqtt_is_client_id(str_of(id)))
+		t->broker->env->evicted(t->broker, token, MQTT_NO_SESSION);
+	else
+		mqtt_session_evict(t, id, token);
+}
+
+/* ---- the broker ---- */
+
+int
+mqtt_broker_init(struct mqtt_broker *b)
+{
+	b->outbox = b->inbox = b->lines = b->headers = MQTT_BUF;
+	b->packet = b->properties = b->stamped = MQTT_BUF;
+	b->retry_at = b->now;
+	b->last_call = (uint64_t)b->wall_ns; /* above those of an earlier process */
+	TAILQ_INIT(&b->calls_by_age);
+	(void)name_hash(str_of(b->options->server_name), b->node);
+	return ((b->timers = wheel_new(b->now)) == NULL ? -1 : 0);
+}
+
+void
+mqtt_broker_free(struct mqtt_broker *b)
+{
+	struct buf *const bufs[] = { &b->outbox, &b->inbox, &b->lines, &b->headers, &b->packet,
+		&b->properties, &b->stamped };
+	struct mqtt_tenant *t;
+
+	mqtt_requests_cancel(b);
+	while ((t = SLIST_FIRST(&b->tenants)) != NULL) {
+		SLIST_REMOVE_HEAD(&b->tenants, link);
+		tenant_free(t);
+	}
+	for (size_t i = 0; i < sizeof(bufs) / sizeof(bufs[0]); i++)
+		buf_free(bufs[i]);
+	id_table_free(&b->devices);
+	wheel_free(b->timers);
+}
+
+/* A reply may be what a delivery, the session or a sweep has waited for. */
+static void
+on_finished(const struct mqtt_call *call)
+{
+	const struct mqtt_device *d = mqtt_call_device(call);
+
+	if (d != NULL)
+		mqtt_deliveries_launch(d->session);
+	if (call->session != NULL)
+		mqtt_session_proceed(call->session);
+	if (call->tenant->sweep_due)
+		mqtt_sweep(call->tenant);
+}
+
+void
+mqtt_broker_run(struct mqtt_broker *b)
+{
+	mqtt_requests_finish(b, on_finished);
+	wheel_run(b->timers, b->now, mqtt_session_timer, NULL);
+}
+
+void
+mqtt_broker_flush(struct mqtt_broker *b)
+{
+	mqtt_requests_flush(b);
+}
+
+struct mono
+mqtt_broker_due(const struct mqtt_broker *b)
+{
+	struct mono when = mqtt_requests_due(b), timer;
+
+	return (wheel_next(b->timers, &timer) && (when.ns == 0 || mono_before(timer, when)) ? timer : when);
+}
+
+bool
+mqtt_broker_is_drained(const struct mqtt_broker *b)
+{
+	return (mqtt_requests_are_drained(b));
+}
+
+int
+mqtt_broker_import(struct mqtt_broker *b, struct account *account, struct str subject,
+    const struct msg *m)
+{
+	return (mqtt_publish_imported(b, account, subject, m));
+}
+
+/* ---- devices ---- */
+
+int
+mqtt_device_connect(struct mqtt_device *d, const struct mqtt_packet *p)
+{
+	d->clean_start = p->connect.clean;
+	d->assigned_id = p->connect.client_id.n == 0;
+	d->expiry_s = mqtt_property_number(p->properties, MQTT_SESSION_EXPIRY,
+	    d->v5 || d->clean_start ? 0 : MQTT_NEVER);
+	d->receive_max = (uint16_t)mqtt_property_number(p->properties, MQTT_RECEIVE_MAXIMUM, UINT16_MAX);
+	d->packet_max = mqtt_property_number(p->properties, MQTT_MAXIMUM_PACKET, UINT32_MAX);
+	d->deferred = BUF_INIT(d->broker->max_pending);
+	return (mqtt_will_keep(d, &p->publish));
+}
+
+unsigned
+mqtt_device_delay(struct mqtt_device *d, struct mqtt_tenant *t)
+{
+	return (mqtt_flapper_delay(t, d));
+}
+
+bool
+mqtt_device_join(struct mqtt_device *d, struct mqtt_tenant *t)
+{
+	if (d->broker->stopping)
+		mqtt_close(d, MQTT_END_SHUTDOWN);
+	else if (id_table_put(&d->broker->devices, d->number, d) != 0)
+		mqtt_starve(d, "its session");
+	else
+		return (mqtt_session_join(t, d));
+	return (true);
+}
+
+static void
+on_disconnect(struct mqtt_device *d, const struct mqtt_packet *p)
+{
+	uint32_t expiry_s = mqtt_property_number(p->properties, MQTT_SESSION_EXPIRY, d->expiry_s);
+
+	if (d->expiry_s == 0 && expiry_s != 0) {
+		mqtt_refuse(d, MQTT_PROTOCOL_ERROR, "DISCONNECT cannot make a session persistent");
+		return;
+	}
+	d->expiry_s = expiry_s;
+	d->left = p->reason == MQTT_OK;
+	mqtt_close(d, MQTT_END_DISCONNECT);
+}
+
+bool
+mqtt_device_take(struct mqtt_device *d, struct mqtt_packet *p)
+{
+	if (mqtt_publisher_must_wait(d, p))
+		return (false);
+	if (p->type == MQTT_PUBLISH)
+		return (mqtt_on_publish(d, p));
+	if (p->type == MQTT_SUBSCRIBE || p->type == MQTT_UNSUBSCRIBE)
+		return (mqtt_session_change(d, p));
+	if (p->type == MQTT_PUBREL)
+		mqtt_on_pubrel(d, p->id);
+	else if (p->type == MQTT_PINGREQ)
+		mqtt_write_head(d, MQTT_PINGRESP, STR_NONE, 0);
+	else if (p->type == MQTT_DISCONNECT)
+		on_disconnect(d, p);
+	else
+		mqtt_on_ack(d->session, p);
+	return (true);
+}
+
+void
+mqtt_device_review(struct mqtt_device *d)
+{
+	if (d->accepted && d->session != NULL)
+		mqtt_filters_review(d->session);
+}
+
+void
+mqtt_device_reloaded(struct mqtt_device *d)
+{
+	if (!d->accepted || mqtt_is_closing(d))
+		return;
+	mqtt_will_review(d);
+	mqtt_deliveries_launch(d->session);
+}
+
+void
+mqtt_device_end(struct mqtt_device *d)
+{
+	mqtt_session_leave(d);
+	id_table_remove(&d->broker->devices, d->number);
+	mqtt_publisher_end(d);
+	mqtt_will_free(d->will);
+	buf_free(&d->deferred);
+}
+
+ssize_t
+mqtt_part_take(const struct mqtt_part *p, const struct msg *m)
+{
+	return (mqtt_take_live(p, m));
+}

@@ -1,0 +1,521 @@
+#include "config.h"
+
+#include "natsd-front/mqtt/core/delivery.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "common/base/num.h"
+#include "common/subject/subject.h"
+#include "common/text/header.h"
+#include "natsd-front/mqtt/codec/headers.h"
+#include "natsd-front/mqtt/core/backlog.h"
+#include "natsd-front/mqtt/core/device.h"
+#include "natsd-front/mqtt/core/env.h"
+#include "natsd-front/mqtt/core/flight.h"
+#include "natsd-front/mqtt/core/ledger.h"
+#include "natsd-front/mqtt/core/message.h"
+#include "natsd-front/mqtt/core/request.h"
+#include "natsd-front/mqtt/core/retained.h"
+#include "natsd-front/mqtt/core/share.h"
+#include "natsd-front/mqtt/core/streams.h"
+
+#define REFETCH_NS (5 * NS_PER_S)
+
+/* ---- packet identifiers ---- */
+
+static bool
+needs_ledger(const struct mqtt_session *s, const struct mqtt_flight *f)
+{
+	return (f->qos == 2 && f->part != NULL && s->expiry_s != 0);
+}
+
+/* Many at once, so that they share a write.  Dormant flights alone must not block the first. */
+static void
+list_waiting(struct mqtt_session *s)
+{
+	struct mqtt_flight *f = TAILQ_FIRST(&s->waiting);
+
+	for (size_t i = 0; f != NULL && i < MQTT_LEDGER_MAX; i++, f = TAILQ_NEXT(f, link)) {
+		if (s->ledger.count >= MQTT_LEDGER_MAX && (i > 0 || s->in_flight > 0))
+			break;
+		if (needs_ledger(s, f) && f->listed == 0 && mqtt_flight_ensure_id(s, f))
+			mqtt_flight_list(s, f);
+	}
+}
+
+/* For the first waiting flight.  True: it has an identifier, which is stored if it has to be. */
+static bool
+prepare(struct mqtt_session *s, struct mqtt_flight *f)
+{
+	if (!needs_ledger(s, f))
+		return (mqtt_flight_ensure_id(s, f));
+	if (f->listed == 0)
+		list_waiting(s);
+	return (f->listed != 0 && f->listed <= s->ledger.stored);
+}
+
+/* ---- PUBREL ---- */
+
+static void
+mark_released(struct mqtt_session *s, struct mqtt_flight *f)
+{
+	f->released = true;
+	mqtt_flight_owe(s, f, NULL);
+	mqtt_flight_drop_packet(s, f);
+	if (f->queue != &s->sent)
+		mqtt_flight_move(s, f, &s->sent);
+}
+
+/* MQTT 5.0 repeats a packet only after a reconnect. */
+static void
+send_release(struct mqtt_session *s, struct mqtt_flight *f)
+{
+	if (!f->release_sent || !s->device->v5)
+		mqtt_write_ack(s->device, MQTT_PUBREL, f->id, MQTT_OK);
+	f->release_sent = true;
+}
+
+static void
+on_acknowledged(const struct mqtt_call *call, const struct mqtt_reply *r)
+{
+	struct mqtt_device *d = mqtt_call_device(call);
+	struct mqtt_flight *f = d != NULL ? id_table_get(&d->session->flights, call->tag) : NULL;
+
+	if (f == NULL || !f->released || f->release_sent || f->seq != call->seq)
+		return;
+	if (r->error != NULL && f->part != NULL) {
+		mqtt_refuse(d, MQTT_FAILED, "unable to acknowledge a QoS 2 delivery");
+		return;
+	}
+	mqtt_flight_forget_ack_subject(f);
+	send_release(d->session, f);
+}
+
+/* After the PUBREL a repetition would count as a new message, so JetStream has to confirm the
+ * acknowledgement first. */
+static void
+release(struct mqtt_session *s, struct mqtt_flight *f)
+{
+	mark_released(s, f);
+	if (f->ack_subject == NULL || f->part == NULL)
+		send_release(s, f);
+	else
+		mqtt_send(s->tenant, &(struct mqtt_request){ .subject = str_of(f->ack_subject) },
+		    &(struct mqtt_call){ .done = on_acknowledged, .device = s->device->number,
+		    .tag = f->id, .seq = f->seq, .confirms = true, .repeatable = true });
+}
+
+/* Its message has expired, is gone, or is no longer wanted. */
+static void
+abandon(struct mqtt_session *s, struct mqtt_flight *f)
+{
+	if (mqtt_flight_needs_release(f)) {
+		release(s, f);
+		return;
+	}
+	mqtt_answer(s, str_of(f->ack_subject), MQTT_ACK);
+	mqtt_flight_free(s, f);
+}
+
+/* ---- sending ---- */
+
+static void
+write_packet(struct mqtt_device *d, const struct mqtt_encoded *e, bool may_defer)
+{
+	if (log_traces())
+		mqtt_log(NULL, d, LOG_LVL_TRACE, "->> [PUBLISH QoS=%u size=%zu]", MQTT_QOS(e->data[0]),
+		    e->size);
+	if (!d->deferring || !may_defer)
+		mqtt_write(d, e->data, e->size);
+	else if (buf_add(&d->deferred, e->data, e->size) != 0)
+		mqtt_close(d, MQTT_END_SLOW);
+}
+
+static void
+transmit(struct mqtt_session *s, struct mqtt_flight *f, const struct mqtt_encoded *e)
+{
+	e->data[e->id_at] = (uint8_t)(f->id >> 8);
+	e->data[e->id_at + 1] = (uint8_t)f->id;
+	f->sent_at = s->tenant->broker->now;
+	write_packet(s->device, e, false);
+}
+
+/* A subscriber with a long queue at its socket gets more with its next acknowledgement. */
+static bool
+has_room(const struct mqtt_session *s)
+{
+	struct mqtt_link link = mqtt_link(s->device);
+
+	return (s->in_flight < s->device->receive_max && s->in_flight < mqtt_max_ack_pending(s->tenant) &&
+	    !link.closing && (!link.congested || s->in_flight == 0));
+}
+
+static void
+launch(struct mqtt_session *s, struct mqtt_flight *f, const struct mqtt_encoded *e)
+{
+	mqtt_flight_move(s, f, &s->sent);
+	transmit(s, f, e);
+	mqtt_flight_drop_packet(s, f);
+}
+
+static void
+launch_copy(struct mqtt_session *s, struct mqtt_flight *f)
+{
+	int64_t left_s = (f->expires_ms - mqtt_now_ms(s->tenant) + 999) / 1000;
+
+	if (s->device->v5 && left_s <= UINT32_MAX)
+		mqtt_set_expiry(&f->packet, (uint32_t)left_s);
+	launch(s, f, &f->packet);
+}
+
+/* The copy was made under earlier permissions. */
+static bool
+is_revoked(const struct mqtt_session *s, const struct mqtt_flight *f)
+{
+	if (f->packet.data == NULL)
+		return (false);
+	return ((f->part != NULL && f->part->live == NULL) || !mqtt_permits(s->device, MQTT_MAY_RECEIVE,
+	    mqtt_to_subject(mqtt_encoded_topic(&f->packet), s->tenant->broker->subject)));
+}
+
+/* The flight that has asked for this retained message again; NULL: none. */
+static struct mqtt_flight *
+awaiting(const struct mqtt_session *s, uint64_t seq)
+{
+	struct mqtt_flight *f = TAILQ_FIRST(&s->waiting);
+
+	return (f != NULL && f->retained_for != NULL && f->seq == seq && f->packet.data == NULL ? f : NULL);
+}
+
+/* A message that is gone has been replaced or deleted, and that arrives live. */
+static void
+on_refetched(const struct mqtt_call *call, const struct mqtt_reply *r)
+{
+	struct mqtt_device *d = mqtt_call_device(call);
+	struct mqtt_flight *f = d != NULL ? awaiting(d->session, call->seq) : NULL;
+	struct mqtt_stored stored;
+
+	if (f == NULL)
+		return;
+	if (mqtt_stored_of(r, &stored) == 0) {
+		mqtt_retained_read(f->retained_for, &stored, mqtt_take_retained);
+		free(stored.memory);
+	} else if (r->code != MQTT_JS_NO_MESSAGE) {
+		mqtt_refuse(d, MQTT_FAILED, "failed to load retained message");
+	}
+	if (awaiting(d->session, call->seq) == f && !mqtt_is_closing(d))
+		abandon(d->session, f);
+}
+
+static void
+refetch_retained(struct mqtt_session *s, uint64_t seq)
+{
+	mqtt_api(s->tenant, "STREAM.MSG.GET.", MQTT_RETAINED, json_pack("{s:I}", "seq", (json_int_t)seq),
+	    &(struct mqtt_call){ .done = on_refetched, .device = s->device->number, .seq = seq });
+}
+
+/* False: the message is on its way.  True: it has not come, so it was deleted from the stream;
+ * all stored ones without a copy are then left to JetStream's next attempt. */
+static bool
+refetch(struct mqtt_session *s, struct mqtt_flight *f)
+{
+	struct mono now = s->tenant->broker->now;
+
+	if (f->refetched.ns == 0) {
+		f->refetched = now;
+		mqtt_answer(s, str_of(f->ack_subject), MQTT_NAK);
+		if (f->retained_for != NULL)
+			refetch_retained(s, f->seq);
+	}
+	if (f->retained_for != NULL || mono_diff_ns(now, f->refetched) < REFETCH_NS)
+		return (false);
+	for (struct mqtt_flight *next; f != NULL; f = next) {
+		next = TAILQ_NEXT(f, link);
+		if (f->packet.data != NULL || f->retained_for != NULL)
+			continue;
+		if (f->id != 0)
+			mqtt_flight_move(s, f, &s->dormant);
+		else
+			mqtt_flight_free(s, f);
+	}
+	return (true);
+}
+
+void
+mqtt_deliveries_launch(struct mqtt_session *s)
+{
+	struct mqtt_flight *f;
+
+	while ((f = TAILQ_FIRST(&s->waiting)) != NULL && has_room(s)) {
+		if (f->expires_ms < mqtt_now_ms(s->tenant))
+			abandon(s, f);
+		else if (f->packet.data != NULL && prepare(s, f))
+			launch_copy(s, f);
+		else if (f->packet.data != NULL || !refetch(s, f))
+			break;
+	}
+	mqtt_ledger_flush(s);
+}
+
+/* Beyond max_pending bytes a message keeps only its place in the queue.  That of a shared
+ * subscription does not, since JetStream may repeat it to another member. */
+static void
+launch_or_keep(struct mqtt_session *s, struct mqtt_flight *f, const struct mqtt_encoded *e)
+{
+	uint8_t *copy = NULL;
+
+	f->qos = (uint8_t)MQTT_QOS(e->data[0]);
+	if (f->queue == &s->dormant)
+		mqtt_flight_move(s, f, s->device->deferring && f->part != NULL ? &s->held : &s->waiting);
+	if (TAILQ_FIRST(&s->waiting) == f && has_room(s) && prepare(s, f)) {
+		launch(s, f, e);
+		return;
+	}
+	if (TAILQ_FIRST(&s->waiting) == f ||
+	    s->waiting_bytes < s->tenant->broker->max_pending)
+		copy = malloc(e->size);
+	if (copy == NULL) {
+		if (TAILQ_FIRST(&s->waiting) == f)
+			mqtt_starve(s->device, "a delivery");
+		if (f->part != NULL && f->part->filter->shared)
+			mqtt_flight_free(s, f);
+		return;
+	}
+	f->packet = (struct mqtt_encoded){ memcpy(copy, e->data, e->size), e->size, e->id_at };
+	s->waiting_bytes += e->size;
+}
+
+/* ---- messages ---- */
+
+static unsigned
+flags_for(const struct mqtt_filter *f, unsigned published)
+{
+	unsigned qos = MQTT_QOS(published), most = MQTT_MAX_QOS(f->options);
+
+	return ((qos < most ? qos : most) << 1 |
+	    ((f->options & MQTT_RETAIN_AS_PUBLISHED) != 0 ? published & MQTT_RETAIN : 0));
+}
+
+static struct mqtt_message
+message_of(const struct msg *m)
+{
+	struct str headers = { m->body.p, m->hdr };
+
+	return ((struct mqtt_message){ .flags = mqtt_headers_flags(headers), .subject = m->subject,
+	    .headers = headers, .payload = { m->body.p + m->hdr, m->body.n - m->hdr } });
+}
+
+ssize_t
+mqtt_take_live(const struct mqtt_part *p, const struct msg *live)
+{
+	struct mqtt_message m = message_of(live);
+	bool stored = MQTT_QOS(m.flags) > 0 && p->consumer.name[0] != '\0'; /* the consumer brings it */
+	struct mqtt_encoded e;
+
+	/* Among peers, a new consumer may not exist yet, and would then not bring it. */
+	if (!stored || !mqtt_has_peers(p->filter->session->tenant))
+		mqtt_backlog_note_live(p, &m);
+	if (stored)
+		return (-1);
+	m.flags = flags_for(p->filter, m.flags) & MQTT_RETAIN;
+	m.reply = live->reply;
+	if (str_starts(m.reply, STR("$JS.ACK.")) || !mqtt_part_wants(p, &m) ||
+	    !mqtt_encode(p->filter, &m, &e))
+		return (-1);
+	write_packet(p->filter->session->device, &e, true);
+	return ((ssize_t)m.payload.n);
+}
+
+void
+mqtt_take_retained(struct mqtt_part *p, struct mqtt_message *m, uint64_t seq)
+{
+	struct mqtt_session *s = p->filter->session;
+	struct mqtt_flight *f = awaiting(s, seq);
+	struct mqtt_encoded e;
+
+	if (f != NULL && f->retained_for != p)
+		f = NULL;
+	if (f == NULL && mqtt_backlog_is_live(p, m))
+		return;
+	m->flags = flags_for(p->filter, m->flags) | MQTT_RETAIN;
+	if (f != NULL && f->id != 0)
+		m->flags = MQTT_DUP | (unsigned)f->qos << 1 | MQTT_RETAIN;
+	if ((MQTT_QOS(m->flags) == 2 && mqtt_options(s->tenant)->mqtt_reject_qos2) ||
+	    !mqtt_part_wants(p, m) || !mqtt_encode(p->filter, m, &e))
+		return;
+	if (MQTT_QOS(m->flags) == 0) {
+		write_packet(s->device, &e, false);
+	} else if (f != NULL || (f = mqtt_flight_new(s, NULL, seq, STR_NONE)) != NULL) {
+		mqtt_flight_owe(s, f, p);
+		f->expires_ms = mqtt_headers_expiry(m->headers);
+		launch_or_keep(s, f, &e);
+	}
+}
+
+/* f: of an earlier attempt, or NULL.  False: the message needs no flight. */
+static bool
+send_stored(struct mqtt_part *p, struct mqtt_flight *f, const struct mqtt_message *m, uint64_t seq,
+    struct str ack_subject)
+{
+	struct mqtt_session *s = p->filter->session;
+	struct mqtt_encoded e;
+
+	if (!subject_matches(m->subject, p->subject) || mqtt_share_is_elsewhere(p, m->headers) ||
+	    !mqtt_part_wants(p, m))
+		return (false);
+	if (!mqtt_encode(p->filter, m, &e))
+		return (mqtt_is_closing(s->device));
+	s->tenant->broker->env->count(s->tenant->broker, s->device, MQTT_COUNT_OUT, m->subject, m->payload.n);
+	if (MQTT_QOS(m->flags) == 0) {
+		write_packet(s->device, &e, true);
+		return (false);
+	}
+	if (f != NULL && f->queue == &s->sent) {
+		f->qos = (uint8_t)MQTT_QOS(m->flags);
+		transmit(s, f, &e);
+	} else if (f != NULL || (f = mqtt_flight_new(s, p, seq, ack_subject)) != NULL) {
+		f->expires_ms = mqtt_headers_expiry(m->headers);
+		f->renewed = s->tenant->broker->now;
+		if (p->filter->shared)
+			mqtt_share_await_renewal(p);
+		launch_or_keep(s, f, &e);
+	}
+	return (true);
+}
+
+/* After a move, both servers may have recalled the message; that is no reason to send it twice. */
+static bool
+may_repeat(const struct mqtt_session *s, const struct mqtt_flight *f)
+{
+	if (f->queue != &s->sent)
+		return (f->packet.data == NULL);
+	return (!f->released && !s->device->v5 &&
+	    mono_diff_ns(s->tenant->broker->now, f->sent_at) >= f->part->consumer.ack_wait_ns / 4);
+}
+
+void
+mqtt_take_stored(void *part, const struct msg *stored)
+{
+	const struct str prefix = STR(MQTT_MESSAGES_PREFIX);
+	struct mqtt_part *p = part;
+	struct mqtt_session *s = p->filter->session;
+	struct mqtt_message m = message_of(stored);
+	struct mqtt_flight *f;
+	struct mqtt_delivery ack;
+
+	if (!str_starts(m.subject, prefix) || !mqtt_delivery_of(stored->reply, &ack))
+		return;
+	f = id_table_get(&p->flights, ack.seq);
+	if (f != NULL && f->release_sent)
+		mqtt_answer(s, stored->reply, MQTT_ACK);
+	if (f != NULL && !may_repeat(s, f)) {
+		mqtt_deliveries_launch(s);
+		return;
+	}
+	m.subject = (struct str){ m.subject.p + prefix.n, m.subject.n - prefix.n };
+	if (ack.attempt == 1)
+		mqtt_backlog_note_live(p, &m);
+	m.flags = flags_for(p->filter, m.flags);
+	if (f != NULL && mqtt_flight_needs_release(f)) /* even if the subscription has a lower QoS by now */
+		m.flags = (m.flags & MQTT_RETAIN) | 2u << 1;
+	if (ack.attempt > 1 && MQTT_QOS(m.flags) > 0)
+		m.flags |= MQTT_DUP;
+	if (!send_stored(p, f, &m, ack.seq, stored->reply)) {
+		if (f != NULL)
+			abandon(s, f);
+		else
+			mqtt_answer(s, stored->reply, MQTT_ACK);
+	}
+	mqtt_deliveries_launch(s);
+}
+
+/* ---- acknowledgements ---- */
+
+void
+mqtt_take_release(void *session, const struct msg *m)
+{
+	struct mqtt_session *s = session;
+	struct str text = header_get((struct str){ m->body.p, m->hdr }, STR("Nmqtt-PubRel"));
+	struct mqtt_flight *f;
+	uint64_t id;
+
+	if (!str_starts(m->reply, STR("$JS.ACK.")) || num_parse_u64(text, 1, UINT16_MAX, &id) != 0)
+		return;
+	if ((f = id_table_get(&s->flights, id)) == NULL) {
+		if ((f = mqtt_flight_new(s, NULL, 0, STR_NONE)) == NULL || !mqtt_flight_set_id(s, f, (uint16_t)id))
+			return;
+	} else if (!f->released && !f->restored) {
+		return;
+	}
+	free(f->release_subject);
+	f->release_subject = strndup(m->reply.p, m->reply.n);
+	release(s, f);
+}
+
+static void
+on_release_stored(const struct mqtt_call *call, const struct mqtt_reply *r)
+{
+	struct mqtt_device *d = mqtt_call_device(call);
+
+	if (d != NULL && r->error != NULL)
+		mqtt_refuse(d, MQTT_FAILED, "unable to store a PUBREL");
+}
+
+/* The PUBREL goes through a stream, so that any server repeats it. */
+static void
+store_release(struct mqtt_session *s, struct mqtt_flight *f)
+{
+	char headers[48];
+
+	(void)snprintf(headers, sizeof(headers), "NATS/1.0\r\nNmqtt-PubRel:%u\r\n\r\n", f->id);
+	mqtt_send(s->tenant, &(struct mqtt_request){ STR(MQTT_RELEASES_PREFIX), str_of(s->hash),
+	    .headers = str_of(headers) }, &(struct mqtt_call){ .done = on_release_stored,
+	    .device = s->device->number, .unparsed = true });
+	mark_released(s, f);
+}
+
+void
+mqtt_on_ack(struct mqtt_session *s, const struct mqtt_packet *p)
+{
+	struct mqtt_flight *f = id_table_get(&s->flights, p->id);
+
+	if (p->type == MQTT_PUBREC && p->reason < MQTT_FAILED) {
+		if (f == NULL || f->qos != 2 || f->release_sent)
+			mqtt_write_ack(s->device, MQTT_PUBREL, p->id, f != NULL ? MQTT_OK : MQTT_UNKNOWN_ID);
+		else if (!f->released)
+			store_release(s, f);
+	} else if (f != NULL && f->released == (p->type == MQTT_PUBCOMP)) {
+		mqtt_answer(s, str_of(f->ack_subject), MQTT_ACK);
+		mqtt_answer(s, str_of(f->release_subject), MQTT_ACK);
+		mqtt_flight_free(s, f);
+	}
+	mqtt_deliveries_launch(s);
+}
+
+/* ---- all flights of a session ---- */
+
+void
+mqtt_deliveries_resume(struct mqtt_session *s)
+{
+	MQTT_FOREACH_FLIGHT(f, &s->dormant) {
+		if (f->released)
+			release(s, f);
+		else if (f->retained_for != NULL)
+			mqtt_flight_move(s, f, &s->waiting);
+	}
+	if (!s->device->deferring)
+		MQTT_FOREACH_FLIGHT(f, &s->held)
+			mqtt_flight_move(s, f, &s->waiting);
+}
+
+void
+mqtt_deliveries_review(struct mqtt_session *s)
+{
+	MQTT_FOREACH_FLIGHT(f, &s->waiting)
+		if (is_revoked(s, f))
+			abandon(s, f);
+	MQTT_FOREACH_FLIGHT(f, &s->held)
+		if (is_revoked(s, f))
+			abandon(s, f);
+}

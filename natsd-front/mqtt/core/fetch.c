@@ -1,0 +1,219 @@
+#include "config.h"
+
+#include "natsd-front/mqtt/core/fetch.h"
+
+#include <stdlib.h>
+
+#include "common/subject/subject.h"
+#include "natsd-front/mqtt/core/backlog.h"
+#include "natsd-front/mqtt/core/delivery.h"
+#include "natsd-front/mqtt/core/device.h"
+#include "natsd-front/mqtt/core/env.h"
+#include "natsd-front/mqtt/core/request.h"
+#include "natsd-front/mqtt/core/retained.h"
+#include "natsd-front/mqtt/core/streams.h"
+
+#define SINGLES 16u /* messages that cost less than making a consumer */
+#define BATCH 8192u /* each pull costs natsd-js a commit */
+#define BATCH_BYTES (2u << 20) /* and one message; at most a quarter of max_pending */
+#define CONSUMER_IDLE_NS (60 * NS_PER_S)
+
+struct mqtt_fetch { /* of the first part in the session's list */
+	uint32_t singles;
+	char consumer[MQTT_NAME_MAX]; /* "": none */
+	uint64_t number, number_at_pull; /* of its last delivery */
+	uint32_t wanted;		 /* further messages of the pull */
+	bool broken;
+};
+
+/* ---- one by one ---- */
+
+static void
+take(struct mqtt_part *p, const struct mqtt_stored *stored)
+{
+	if (stored->seq < p->backlog.next)
+		return;
+	if (stored->seq <= p->backlog.last)
+		mqtt_retained_read(p, stored, mqtt_take_retained);
+	p->backlog.next = stored->seq + 1;
+}
+
+/* The last match of a filter with wildcards only gives the end of the range. */
+static void
+on_fetched(const struct mqtt_call *call, const struct mqtt_reply *r)
+{
+	struct mqtt_session *s = call->session;
+	struct mqtt_part *p = TAILQ_FIRST(&s->backlogs);
+	bool is_end = p->backlog.last == 0;
+	struct mqtt_stored stored;
+
+	if (r->code == MQTT_JS_NO_MESSAGE) {
+		p->backlog.last = is_end ? 1 : p->backlog.last;
+		p->backlog.next = s->device != NULL || is_end ? p->backlog.last + 1 : p->backlog.next;
+	} else if (mqtt_stored_of(r, &stored) != 0) {
+		mqtt_session_fail(s, "failed to load retained message",
+		    r->error != NULL ? r->error : "invalid JetStream response");
+	} else {
+		if (is_end)
+			p->backlog.last = stored.seq;
+		if (s->device != NULL && (!is_end || !subject_has_wildcard(p->subject)))
+			take(p, &stored);
+		free(stored.memory);
+	}
+}
+
+static void
+fetch_next(struct mqtt_session *s, const struct mqtt_part *p)
+{
+	mqtt_api(s->tenant, "STREAM.MSG.GET.", MQTT_RETAINED, json_pack("{s:I, s:s+%}",
+	    "seq", (json_int_t)p->backlog.next,
+	    "next_by_subj", MQTT_RETAINED_PREFIX, p->subject.p, p->subject.n),
+	    &(struct mqtt_call){ .done = on_fetched, .session = s });
+}
+
+/* ---- in batches; after any failure, the rest is fetched one by one ---- */
+
+static void
+drop_consumer(struct mqtt_session *s)
+{
+	if (s->fetch->consumer[0] != '\0')
+		mqtt_consumer_delete(s->tenant, MQTT_RETAINED, s->fetch->consumer,
+		    &(struct mqtt_call){ .background = true });
+	s->fetch->consumer[0] = '\0';
+}
+
+static void
+on_created(const struct mqtt_call *call, const struct mqtt_reply *r)
+{
+	if (r->error != NULL)
+		drop_consumer(call->session);
+}
+
+static void
+create_consumer(struct mqtt_session *s, const struct mqtt_part *p)
+{
+	struct mqtt_fetch *fetch = s->fetch;
+
+	(void)mqtt_unique(s->tenant->broker, stpcpy(fetch->consumer, "$MQTT_RETAINED_"));
+	fetch->number = 0;
+	fetch->broken = false;
+	mqtt_consumer_create(s->tenant, MQTT_RETAINED, json_pack("{s:s, s:s, s:I, s:s, s:s+%, s:I, s:i, s:b}",
+	    "durable_name", fetch->consumer,
+	    "deliver_policy", "by_start_sequence",
+	    "opt_start_seq", (json_int_t)p->backlog.next,
+	    "ack_policy", "none",
+	    "filter_subject", MQTT_RETAINED_PREFIX, p->subject.p, p->subject.n,
+	    "inactive_threshold", (json_int_t)CONSUMER_IDLE_NS,
+	    "num_replicas", 1,
+	    "mem_storage", true), &(struct mqtt_call){ .done = on_created, .session = s });
+}
+
+/* Anything but the consumer's next delivery ends the pull. */
+static bool
+take_pulled(const struct mqtt_call *call, const struct msg *m)
+{
+	struct mqtt_session *s = call->session;
+	struct mqtt_fetch *fetch = s->fetch;
+	struct mqtt_delivery of;
+
+	if (fetch->wanted == 0)
+		return (false);
+	if (s->device == NULL || !mqtt_delivery_of(m->reply, &of)) {
+		fetch->wanted = 0;
+	} else if (of.number != ++fetch->number) {
+		fetch->wanted = 0;
+		fetch->broken = true;
+	} else {
+		struct mqtt_part *p = TAILQ_FIRST(&s->backlogs);
+
+		take(p, &(struct mqtt_stored){ .seq = of.seq, .subject = m->subject,
+		    .headers = { m->body.p, m->hdr },
+		    .payload = { m->body.p + m->hdr, m->body.n - m->hdr } });
+		fetch->wanted = p->backlog.next > p->backlog.last ? 0 : fetch->wanted - 1;
+	}
+	return (fetch->wanted == 0);
+}
+
+static void
+on_pulled(const struct mqtt_call *call, const struct mqtt_reply *r)
+{
+	const struct mqtt_fetch *fetch = call->session->fetch;
+
+	if (r->error != NULL || fetch->broken || fetch->number == fetch->number_at_pull)
+		drop_consumer(call->session);
+}
+
+static void
+pull(struct mqtt_session *s)
+{
+	uint64_t bytes = s->tenant->broker->max_pending / 4;
+	struct mqtt_fetch *fetch = s->fetch;
+
+	if (bytes > BATCH_BYTES)
+		bytes = BATCH_BYTES;
+	fetch->wanted = BATCH;
+	fetch->number_at_pull = fetch->number;
+	mqtt_api(s->tenant, "CONSUMER.MSG.NEXT." MQTT_RETAINED ".", fetch->consumer,
+	    json_pack("{s:i, s:I, s:b}", "batch", (int)BATCH,
+	    "max_bytes", (json_int_t)bytes + mqtt_options(s->tenant)->max_payload, "no_wait", true),
+	    &(struct mqtt_call){ .done = on_pulled, .take = take_pulled, .session = s, .confirms = true });
+}
+
+/* ---- fetching ---- */
+
+int
+mqtt_fetch_begin(struct mqtt_session *s)
+{
+	if ((s->fetch = calloc(1, sizeof(*s->fetch))) == NULL)
+		return (-1);
+	s->tenant->fetches++;
+	return (0);
+}
+
+/* A device that does not read is closed at its write deadline.  Its successor does not wait for that. */
+static bool
+waits_for_device(const struct mqtt_session *s)
+{
+	struct mqtt_link link = mqtt_link(s->device);
+
+	return (link.closing || (s->waiter == NULL && link.unsent > s->tenant->broker->max_pending / 4));
+}
+
+bool
+mqtt_fetch_step(struct mqtt_session *s)
+{
+	struct mqtt_part *p = TAILQ_FIRST(&s->backlogs);
+
+	if (p == NULL || s->device == NULL)
+		return (false);
+	if (p->live == NULL || (p->backlog.last != 0 && p->backlog.next > p->backlog.last)) {
+		drop_consumer(s);
+		s->fetch->singles = 0;
+		mqtt_backlog_drop(p);
+	} else if (waits_for_device(s)) {
+		mqtt_wait(s->tenant, &(struct mqtt_call){ .session = s, .brief = true });
+	} else if (p->backlog.last == 0) {
+		mqtt_get_last(s->tenant, MQTT_RETAINED, STR(MQTT_RETAINED_PREFIX), p->subject,
+		    &(struct mqtt_call){ .done = on_fetched, .session = s });
+	} else if (s->fetch->consumer[0] != '\0') {
+		pull(s);
+	} else if (s->fetch->singles++ == SINGLES && p->backlog.last - p->backlog.next > SINGLES) {
+		create_consumer(s, p);
+	} else {
+		fetch_next(s, p);
+	}
+	return (true);
+}
+
+void
+mqtt_fetch_end(struct mqtt_session *s)
+{
+	if (s->fetch == NULL)
+		return;
+	if (s->calls == 0) /* otherwise the broker is being freed */
+		drop_consumer(s);
+	id_table_free(&s->live);
+	s->tenant->fetches--;
+	free(s->fetch);
+	s->fetch = NULL;
+}

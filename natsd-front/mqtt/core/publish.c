@@ -1,0 +1,644 @@
+#include "config.h"
+
+#include "natsd-front/mqtt/core/publish.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "common/text/header.h"
+#include "common/text/quote.h"
+#include "natsd-front/base/shown.h"
+#include "natsd-front/mqtt/codec/headers.h"
+#include "natsd-front/mqtt/codec/sparkplug.h"
+#include "natsd-front/mqtt/core/device.h"
+#include "natsd-front/mqtt/core/domain.h"
+#include "natsd-front/mqtt/core/env.h"
+#include "natsd-front/mqtt/core/request.h"
+#include "natsd-front/mqtt/core/retained.h"
+#include "natsd-front/mqtt/core/streams.h"
+
+#define OUTBOX_BYTES ((size_t)4 << 20) /* above this a device has one packet in work at a time */
+#define HEADERS_BEGIN "NATS/1.0\r\nNmqtt-Pub:"
+#define STAGED_SUBJECT STR("Nmqtt-Subject")
+
+struct mqtt_ack {
+	uint64_t staged_seq; /* to delete once the message is stored; 0: none */
+	json_t *loaded;	     /* the reply with the staged message, until earlier ones are released */
+	uint16_t id;
+	uint8_t type; /* 0: none is sent, for a retained message of QoS 0 */
+	uint8_t code;
+	uint8_t calls; /* that it waits for */
+	bool loading;
+	bool overtaken; /* a PUBREC whose PUBREL is here already */
+	bool repeats;	/* the PUBLISH has the DUP flag */
+};
+
+/* One message on its way. */
+struct passage {
+	struct mqtt_tenant *tenant;
+	struct mqtt_device *device; /* NULL: a Will */
+	uint32_t ack;		    /* its place in the device's ring */
+	uint64_t staged_seq;	    /* QoS 2 after PUBREL */
+	bool stored;		    /* this copy is for the stream */
+	struct mqtt_message m;
+};
+
+static void unstage(const struct passage *);
+
+/* ---- acknowledgements ---- */
+
+static struct mqtt_ack *
+ack_at(const struct mqtt_device *d, uint64_t place)
+{
+	return (&d->acks[place % MQTT_WINDOW]);
+}
+
+static bool
+add_ack(struct passage *r, unsigned type, uint16_t id)
+{
+	struct mqtt_device *d = r->device;
+
+	if (d->acks == NULL && (d->acks = reallocarray(NULL, MQTT_WINDOW, sizeof(*d->acks))) == NULL)
+		return (false);
+	r->ack = d->end_ack++;
+	*ack_at(d, r->ack) = (struct mqtt_ack){ .id = id, .type = (uint8_t)type,
+		.repeats = (r->m.flags & MQTT_DUP) != 0 };
+	return (true);
+}
+
+static void
+send_acks(struct mqtt_device *d)
+{
+	for (; d->first_ack != d->end_ack; d->first_ack++) {
+		const struct mqtt_ack *a = ack_at(d, d->first_ack);
+
+		if (a->calls > 0)
+			return;
+		if (a->type != 0)
+			mqtt_write_ack(d, (enum mqtt_type)a->type, a->id, (enum mqtt_code)a->code);
+		if (d->session->change == NULL)
+			mqtt_resume(d);
+	}
+	free(d->acks);
+	d->acks = NULL;
+}
+
+/* The oldest that is not sent yet; id 0: any.  NULL: there is none. */
+static struct mqtt_ack *
+find_ack(const struct mqtt_device *d, unsigned type, uint16_t id)
+{
+	for (uint32_t i = d->first_ack; i != d->end_ack; i++)
+		if (ack_at(d, i)->type == type && (id == 0 || ack_at(d, i)->id == id))
+			return (ack_at(d, i));
+	return (NULL);
+}
+
+static bool
+depends_on_earlier(struct mqtt_device *d, const struct mqtt_packet *p)
+{
+	struct mqtt_ack *staging = p->type == MQTT_PUBREL ? find_ack(d, MQTT_PUBREC, p->id) : NULL;
+
+	if (staging != NULL) {
+		staging->overtaken = true;
+		return (true);
+	}
+	if (p->type == MQTT_PUBREL || p->type == MQTT_DISCONNECT || MQTT_QOS(p->publish.flags) == 2)
+		return (find_ack(d, MQTT_PUBCOMP, p->id) != NULL);
+	/* Their replies are the only sign that a retained message of QoS 0 is stored. */
+	return ((p->type == MQTT_PINGREQ || p->type == MQTT_SUBSCRIBE) && find_ack(d, 0, 0) != NULL);
+}
+
+bool
+mqtt_publisher_must_wait(struct mqtt_device *d, const struct mqtt_packet *p)
+{
+	const struct mqtt_broker *b = d->broker;
+	bool publishes = p->type == MQTT_PUBLISH || p->type == MQTT_PUBREL;
+	bool full = d->end_ack - d->first_ack == MQTT_WINDOW ||
+	    b->outbox.len + b->kept_bytes > OUTBOX_BYTES;
+
+	if (d->acks == NULL || (!(publishes && full) && !depends_on_earlier(d, p)))
+		return (false);
+	mqtt_pause(d);
+	return (true);
+}
+
+/* A call that the route's acknowledgement waits for. */
+static struct mqtt_call
+call_for(const struct passage *r, void (*done)(const struct mqtt_call *, const struct mqtt_reply *))
+{
+	struct mqtt_call call = { .done = done, .tag = r->ack, .unparsed = true };
+
+	if (r->device != NULL) {
+		call.device = r->device->number;
+		ack_at(r->device, r->ack)->calls++;
+	}
+	return (call);
+}
+
+/* error NULL: the call succeeded.  Otherwise the device has to send the packet again. */
+static void
+settle(const struct mqtt_call *call, const char *error)
+{
+	struct mqtt_device *d = mqtt_call_device(call);
+	char quoted[QUOTE_TEXT_MAX];
+	struct err e;
+
+	if (error != NULL) {
+		(void)err_set(&e, "JetStream failed to store an MQTT message: %s",
+		    quote(str_of(error), quoted));
+		call->tenant->has_streams = false;
+		if (d != NULL && ack_at(d, call->tag)->type != 0)
+			mqtt_refuse(d, MQTT_FAILED, e.text);
+		else
+			call->tenant->broker->env->log(call->tenant, d, LOG_LVL_ERROR, true, e.text);
+	}
+	if (d == NULL || mqtt_is_closing(d) || --ack_at(d, call->tag)->calls > 0)
+		return;
+	if (ack_at(d, call->tag)->staged_seq != 0)
+		unstage(&(struct passage){ .tenant = call->tenant, .device = d, .ack = (uint32_t)call->tag });
+	send_acks(d);
+}
+
+/* A staged copy goes even if its device has left, or a repeated PUBREL would deliver it again. */
+static void
+on_stored(const struct mqtt_call *call, const struct mqtt_reply *r)
+{
+	if (call->seq != 0 && r->error == NULL && mqtt_call_device(call) == NULL)
+		mqtt_delete(call->tenant, MQTT_STAGED, call->seq, NULL);
+	settle(call, r->error);
+}
+
+/* ---- routing ---- */
+
+/*
+ * A subscription may want Retain As Published, or be fetching retained messages (backlog.h).  Only
+ * a message that is delivered at once can do without the flag, as all do in nats-server.
+ */
+static bool
+keeps_retain_flag(const struct passage *r)
+{
+	const struct mqtt_tenant *t = r->tenant;
+
+	return (r->device == NULL || r->staged_seq != 0 || r->stored || t->keeps_retain_flag ||
+	    t->fetches > 0 || mqtt_has_peers(t));
+}
+
+/* The block, in the broker's scratch; STR_NONE: no memory.  name: of one more line, or empty. */
+static struct str
+headers_of(const struct passage *r, struct str name, struct str value)
+{
+	const char flags[] = { (char)('0' + MQTT_QOS(r->m.flags)), "0123456789abcdef"[r->m.flags] };
+	bool all_flags = str_eq(name, STAGED_SUBJECT) || ((r->m.flags & MQTT_RETAIN) != 0 &&
+	    keeps_retain_flag(r));
+	struct buf *out = &r->tenant->broker->headers;
+	int rc;
+
+	if (r->m.flags == 0 && r->m.headers.n == 0 && name.n == 0)
+		return (MQTT_PLAIN_HEADERS);
+	out->len = 0;
+	rc = buf_add_str(out, STR(HEADERS_BEGIN));
+	rc |= buf_add(out, flags, all_flags ? 2 : 1);
+	rc |= buf_add_str(out, STR("\r\n"));
+	if (name.n > 0)
+		rc |= mqtt_header_add(out, name, value);
+	rc |= buf_add_str(out, r->m.headers);
+	rc |= buf_add_str(out, STR("\r\n"));
+	return (rc == 0 ? buf_str(out) : STR_NONE);
+}
+
+/* The empty record has replaced the retained message, and now goes too.  Across a leaf node
+ * the stream of another domain may answer first, with a sequence of its own. */
+static void
+on_cleared(const struct mqtt_call *call, const struct mqtt_reply *r)
+{
+	if (r->error == NULL &&
+	    str_eq(mqtt_json_text(r->json, "domain"), mqtt_sessions_domain(call->tenant)))
+		mqtt_retained_delete(call->tenant, mqtt_json_number(r->json, "seq"));
+	settle(call, r->error);
+}
+
+static bool
+is_retained(const struct mqtt_message *m)
+{
+	return (((m->flags & MQTT_RETAIN) != 0) != (sparkplug_kind_of(m->subject) == SPARKPLUG_BIRTH));
+}
+
+static int
+retain(const struct passage *r)
+{
+	struct mqtt_call call = call_for(r, r->m.payload.n > 0 ? on_stored : on_cleared);
+	struct mqtt_message m = r->m;
+
+	call.unparsed = m.payload.n > 0;
+	if ((m.flags & MQTT_RETAIN) != 0)
+		return (mqtt_retain(r->tenant, MQTT_RETAINED_PREFIX, &m, &call));
+	if (m.payload.n > 0)
+		mqtt_send(r->tenant, &(struct mqtt_request){ STR(SPARKPLUG_CERTIFICATES), m.subject,
+		    .payload = m.payload }, NULL);
+	m.user = STR_NONE; /* the certificate is the server's message */
+	return (mqtt_retain(r->tenant, MQTT_RETAINED_PREFIX SPARKPLUG_CERTIFICATES, &m, &call));
+}
+
+/* The message ID makes the store of a repeated PUBREL a duplicate.  It names the domain, since the
+ * message also reaches the streams of other domains, whose sequences overlap with ours. */
+static struct str
+headers_with_id(const struct passage *r)
+{
+	struct str domain = mqtt_sessions_domain(r->tenant);
+	char id[48], hash[NAME_HASH_CHARS + 1];
+
+	(void)snprintf(id, sizeof(id), "q2-%" PRIu64 "%s%s", r->staged_seq, domain.n > 0 ? "-" : "",
+	    domain.n > 0 ? name_hash(domain, hash).p : "");
+	return (headers_of(r, STR("Nats-Msg-Id"), str_of(id)));
+}
+
+/* The block that headers_of() made, with the choices among shared subscriptions. */
+static struct str
+headers_with_shares(const struct passage *r)
+{
+	struct buf *out = &r->tenant->broker->headers;
+
+	out->len -= strlen("\r\n");
+	if (r->tenant->broker->env->choose_shares(r->tenant, r->m.subject, out) != 0 ||
+	    buf_add_str(out, STR("\r\n")) != 0)
+		return (STR_NONE);
+	return (buf_str(out));
+}
+
+static int
+store(struct passage r)
+{
+	struct mqtt_call call = call_for(&r, on_stored);
+	struct str headers;
+
+	r.stored = true;
+	call.seq = r.staged_seq;
+	headers = r.staged_seq != 0 ? headers_with_id(&r) : headers_of(&r, STR_NONE, STR_NONE);
+	if (headers.p != NULL && mqtt_has_peers(r.tenant))
+		headers = headers_with_shares(&r);
+	if (headers.p == NULL)
+		return (-1);
+	mqtt_send(r.tenant, &(struct mqtt_request){ STR(MQTT_MESSAGES_PREFIX), r.m.subject,
+	    .headers = headers, .payload = r.m.payload }, &call);
+	return (0);
+}
+
+/* 0; -1: no memory. */
+static int
+route(const struct passage *r)
+{
+	struct str headers;
+
+	if ((is_retained(&r->m) && retain(r) != 0) ||
+	    (headers = headers_of(r, STR_NONE, STR_NONE)).p == NULL)
+		return (-1);
+	if (r->device == NULL || r->staged_seq != 0)
+		mqtt_send(r->tenant, &(struct mqtt_request){ .subject = r->m.subject,
+		    .reply = r->m.reply, .headers = headers, .payload = r->m.payload }, NULL);
+	else if (r->tenant->broker->env->deliver(r->device, &r->m, headers) != 0)
+		return (-1);
+	return (MQTT_QOS(r->m.flags) > 0 ? store(*r) : 0);
+}
+
+static struct str
+reply_of(struct mqtt_broker *b, struct str topic)
+{
+	return (mqtt_topic_fault(topic, false) == NULL ? mqtt_to_subject(topic, b->reply) : STR_NONE);
+}
+
+/* All of r->m but its subject and user.  0; -1: no memory. */
+static int
+translate(struct passage *r, const struct mqtt_session *s, const struct mqtt_publish *p)
+{
+	struct mqtt_broker *b = r->tenant->broker;
+	struct mqtt_property response;
+
+	b->lines.len = 0;
+	if (mqtt_properties_to_headers(p->properties, mqtt_now_ms(r->tenant), &b->lines) != 0 ||
+	    (s->no_local && mqtt_header_add(&b->lines, STR("Nmqtt-Client"), str_of(s->hash)) != 0))
+		return (-1);
+	if (mqtt_property_find(p->properties, MQTT_RESPONSE_TOPIC, &response))
+		r->m.reply = reply_of(b, response.text);
+	r->m.flags = p->flags;
+	r->m.headers = buf_str(&b->lines);
+	r->m.payload = p->payload;
+	return (0);
+}
+
+/* An empty subject is a message that a mapping drops. */
+static bool
+is_permitted(const struct passage *r, struct mqtt_device *d)
+{
+	return (r->m.subject.n > 0 && d->broker->env->admits(d, r->m.subject, r->m.reply));
+}
+
+/* ---- QoS 2 ---- */
+
+/* "<client ID>.<packet identifier>"; the reply scratch is free until PUBREL. */
+static struct str
+staged_name(const struct mqtt_session *s, uint16_t id)
+{
+	char *name = s->tenant->broker->reply;
+
+	(void)snprintf(name, MQTT_SUBJECT_MAX, "%s.%u", s->id, id);
+	return (str_of(name));
+}
+
+/* The stream keeps the first message of a subject, so a repeated PUBLISH changes nothing. */
+static void
+on_staged(const struct mqtt_call *call, const struct mqtt_reply *r)
+{
+	bool repeated = r->error != NULL && strstr(r->error, "maximum messages per subject") != NULL;
+	struct mqtt_device *d = mqtt_call_device(call);
+	const struct mqtt_ack *a = d != NULL ? ack_at(d, call->tag) : NULL;
+	struct err e;
+
+	if (a != NULL && a->overtaken && !a->repeats && r->error == NULL) {
+		(void)err_set(&e, "QoS2 PUBREL (pi=%u) received before its PUBREC was sent", a->id);
+		mqtt_refuse(d, MQTT_PROTOCOL_ERROR, e.text);
+	}
+	settle(call, repeated ? NULL : r->error);
+}
+
+/* A repetition on this connection needs no store, and its PUBREC follows that of the first. */
+static int
+stage(const struct passage *r, uint16_t id)
+{
+	struct mqtt_call call;
+	struct str headers;
+
+	if (id_table_get(&r->device->staged, id) != NULL)
+		return (0);
+	headers = headers_of(r, STAGED_SUBJECT, r->m.subject);
+	call = call_for(r, on_staged);
+	if (headers.p == NULL || id_table_put(&r->device->staged, id, r->device) != 0)
+		return (-1);
+	if (mqtt_fits(r->device, headers.n + r->m.payload.n, 0))
+		mqtt_send(r->tenant, &(struct mqtt_request){ STR(MQTT_STAGED_PREFIX),
+		    staged_name(r->device->session, id), .headers = headers, .payload = r->m.payload },
+		    &call);
+	return (0);
+}
+
+static void
+on_unstaged(const struct mqtt_call *call, const struct mqtt_reply *r)
+{
+	settle(call, r->code == MQTT_JS_NO_SEQUENCE || r->code == MQTT_JS_NOT_DELETED ? NULL : r->error);
+}
+
+static void
+unstage(const struct passage *r)
+{
+	struct mqtt_call call = call_for(r, on_unstaged);
+
+	mqtt_delete(r->tenant, MQTT_STAGED, ack_at(r->device, r->ack)->staged_seq, &call);
+	ack_at(r->device, r->ack)->staged_seq = 0;
+}
+
+/* Only the lines that properties can produce are carried over.  0; -1: no memory. */
+static int
+restore(struct passage *r, const struct mqtt_stored *staged)
+{
+	struct mqtt_broker *b = r->tenant->broker;
+	struct str name, value;
+
+	b->lines.len = 0;
+	for (size_t at = 0; header_next(staged->headers, &at, &name, &value);) {
+		if (str_eq(name, STAGED_SUBJECT))
+			r->m.subject = shown_is_valid(value) ? value : STR_NONE;
+		else if (!str_eq(name, STR("Nmqtt-Pub")) && !str_eq(name, STR("Nmqtt-Mapped")) &&
+		    !str_starts(name, STR("Nats-")) && mqtt_header_add(&b->lines, name, value) != 0)
+			return (-1);
+	}
+	r->staged_seq = staged->seq;
+	r->m.flags = mqtt_headers_flags(staged->headers);
+	r->m.reply = reply_of(b, header_get(staged->headers, STR("Nmqtt-Response")));
+	r->m.headers = buf_str(&b->lines);
+	r->m.payload = staged->payload;
+	r->m.user = b->env->user_name(r->device);
+	return (0);
+}
+
+/* Returns NULL, or the reason why the device has to go. */
+static const char *
+release(struct passage *r, json_t *reply)
+{
+	struct mqtt_ack *a = ack_at(r->device, r->ack);
+	const char *error = NULL;
+	struct mqtt_stored staged;
+
+	if (a->code == MQTT_UNKNOWN_ID)
+		return (NULL);
+	if (mqtt_stored_of(&(struct mqtt_reply){ .json = reply }, &staged) != 0)
+		return ("invalid JetStream response");
+	a->staged_seq = staged.seq;
+	if (MQTT_QOS(mqtt_headers_flags(staged.headers)) != 2 ||
+	    header_get(staged.headers, STAGED_SUBJECT).p == NULL) {
+		mqtt_delete(r->tenant, MQTT_STAGED, staged.seq, NULL);
+		error = "invalid message in QoS2 PUBREL stream";
+	} else if (restore(r, &staged) != 0 || (is_permitted(r, r->device) && route(r) != 0)) {
+		error = "out of memory";
+	}
+	free(staged.memory);
+	return (error);
+}
+
+/* In the order of the PUBRELs, which the replies of a cluster need not keep. */
+static void
+release_loaded(struct mqtt_device *d, struct mqtt_call call)
+{
+	for (uint32_t i = d->first_ack;
+	    i != d->end_ack && d->acks != NULL && !mqtt_is_closing(d); i++) {
+		struct passage r = { .tenant = call.tenant, .device = d, .ack = i };
+		json_t *reply = ack_at(d, i)->loaded;
+
+		if (ack_at(d, i)->loading)
+			return;
+		if (reply == NULL)
+			continue;
+		ack_at(d, i)->loaded = NULL;
+		call.tag = i;
+		settle(&call, release(&r, reply));
+		json_decref(reply);
+	}
+}
+
+static void
+on_loaded(const struct mqtt_call *call, const struct mqtt_reply *r)
+{
+	struct mqtt_device *d = mqtt_call_device(call);
+	struct mqtt_ack *a;
+
+	if (d == NULL)
+		return;
+	if (r->error != NULL && r->code != MQTT_JS_NO_MESSAGE) {
+		settle(call, r->error);
+		return;
+	}
+	a = ack_at(d, call->tag);
+	a->code = r->error != NULL ? MQTT_UNKNOWN_ID : MQTT_OK;
+	a->loading = false;
+	a->loaded = json_incref(r->json);
+	release_loaded(d, *call);
+}
+
+void
+mqtt_on_pubrel(struct mqtt_device *d, uint16_t id)
+{
+	struct passage r = { .tenant = d->session->tenant, .device = d };
+	struct mqtt_call call;
+
+	if (!add_ack(&r, MQTT_PUBCOMP, id)) {
+		mqtt_starve(d, "a message of it");
+		return;
+	}
+	id_table_remove(&d->staged, id);
+	ack_at(d, r.ack)->loading = true;
+	call = call_for(&r, on_loaded);
+	call.unparsed = false;
+	mqtt_get_last(r.tenant, MQTT_STAGED, STR(MQTT_STAGED_PREFIX), staged_name(d->session, id), &call);
+}
+
+/* ---- PUBLISH ---- */
+
+static enum mqtt_code
+resolve_alias(struct mqtt_device *d, struct mqtt_publish *p)
+{
+	struct mqtt_property alias;
+	char **slot;
+
+	if (!mqtt_property_find(p->properties, MQTT_TOPIC_ALIAS, &alias))
+		return (p->topic.n > 0 ? MQTT_OK : MQTT_PROTOCOL_ERROR);
+	if (alias.number == 0 || alias.number > MQTT_ALIASES)
+		return (MQTT_BAD_ALIAS);
+	if (d->aliases == NULL && (d->aliases = calloc(MQTT_ALIASES, sizeof(char *))) == NULL)
+		return (MQTT_FAILED);
+	slot = &d->aliases[alias.number - 1];
+	if (p->topic.n > 0) {
+		free(*slot);
+		*slot = strndup(p->topic.p, p->topic.n);
+	}
+	p->topic = str_of(*slot);
+	return (p->topic.n > 0 ? MQTT_OK : MQTT_PROTOCOL_ERROR);
+}
+
+static size_t
+size_of(const struct mqtt_message *m)
+{
+	return (MQTT_PLAIN_HEADERS.n + m->headers.n + m->payload.n);
+}
+
+/* 0; -1: no memory.  QoS 2 is judged at PUBREL, except that 5.0 can refuse only in PUBREC. */
+static int
+publish(struct passage *r, uint16_t id)
+{
+	static const unsigned ack_types[] = { 0, MQTT_PUBACK, MQTT_PUBREC, 0 };
+	size_t size = size_of(&r->m);
+	unsigned qos = MQTT_QOS(r->m.flags);
+	struct mqtt_device *d = r->device;
+
+	if (!mqtt_fits(d, size, 0))
+		return (0);
+	if ((qos > 0 || is_retained(&r->m)) && !add_ack(r, ack_types[qos], id))
+		return (-1);
+	d->broker->env->count(d->broker, d, MQTT_COUNT_IN, r->m.subject, size);
+	if ((qos == 2 && !d->v5) || is_permitted(r, d))
+		return (qos == 2 ? stage(r, id) : route(r));
+	if (qos > 0 && r->m.subject.n > 0)
+		ack_at(d, r->ack)->code = MQTT_NOT_AUTHORIZED;
+	return (0);
+}
+
+static struct str
+subject_of(const struct mqtt_device *d, struct str topic)
+{
+	return (d->broker->env->map(d->session->tenant, d, mqtt_to_subject(topic, d->broker->subject)));
+}
+
+bool
+mqtt_on_publish(struct mqtt_device *d, struct mqtt_packet *p)
+{
+	struct passage r = { .tenant = d->session->tenant, .device = d,
+		.m.user = d->broker->env->user_name(d) };
+	enum mqtt_code code = resolve_alias(d, &p->publish);
+
+	if (code != MQTT_OK) {
+		mqtt_refuse(d, code, "missing topic or invalid topic alias");
+		return (true);
+	}
+	r.m.subject = subject_of(d, p->publish.topic);
+	if (d->broker->env->must_wait(d, r.m.subject))
+		return (false);
+	if (translate(&r, d->session, &p->publish) != 0 || publish(&r, p->id) != 0) {
+		mqtt_count_lost(d->broker);
+		mqtt_starve(d, "a message of it");
+	} else if (d->acks != NULL) {
+		send_acks(d);
+	}
+	return (true);
+}
+
+void
+mqtt_publisher_end(struct mqtt_device *d)
+{
+	for (size_t i = 0; d->aliases != NULL && i < MQTT_ALIASES; i++)
+		free(d->aliases[i]);
+	for (uint32_t i = d->first_ack; i != d->end_ack; i++)
+		json_decref(ack_at(d, i)->loaded);
+	id_table_free(&d->staged);
+	free(d->aliases);
+	free(d->acks);
+}
+
+/* ---- Wills ---- */
+
+struct str
+mqtt_permitted_subject(struct mqtt_device *d, const struct mqtt_publish *p)
+{
+	struct passage r = { .tenant = d->session->tenant, .m.subject = subject_of(d, p->topic) };
+
+	if (translate(&r, d->session, p) != 0 || !is_permitted(&r, d) ||
+	    (!d->accepted && !mqtt_fits(d, size_of(&r.m), 0)))
+		return (STR_NONE);
+	return (r.m.subject);
+}
+
+void
+mqtt_publish_unchecked(struct mqtt_session *s, const struct mqtt_publish *p, struct str subject,
+    struct str user)
+{
+	struct passage r = { .tenant = s->tenant, .m = { .subject = subject, .user = user } };
+
+	if (translate(&r, s, p) != 0 || route(&r) != 0)
+		mqtt_count_lost(s->tenant->broker);
+}
+
+/* ---- imports ---- */
+
+/* A response topic and a client ID mean nothing in another account.  0; -1: no memory. */
+static int
+export_headers(struct str headers, struct buf *out)
+{
+	int rc = buf_add_str(out, STR("NATS/1.0\r\n"));
+	struct str name, value;
+
+	for (size_t at = 0; header_next(headers, &at, &name, &value);)
+		if (!str_eq(name, STR("Nmqtt-Response")) && !str_eq(name, STR("Nmqtt-Client")))
+			rc |= mqtt_header_add(out, name, value);
+	return (rc | buf_add_str(out, STR("\r\n")));
+}
+
+int
+mqtt_publish_imported(struct mqtt_broker *b, struct account *account, struct str subject,
+    const struct msg *m)
+{
+	struct buf exported = MQTT_BUF;
+	int rc = export_headers((struct str){ m->body.p, m->hdr }, &exported);
+
+	if (rc == 0)
+		mqtt_post(b, account, &(struct mqtt_request){ STR(MQTT_MESSAGES_PREFIX), subject,
+		    .headers = buf_str(&exported), .payload = { m->body.p + m->hdr, m->body.n - m->hdr } });
+	buf_free(&exported);
+	return (rc);
+}

@@ -1,0 +1,575 @@
+#include "config.h"
+
+#include "natsd-front/mqtt/core/request.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "common/base/num.h"
+#include "common/subject/subject.h"
+#include "common/text/base64.h"
+#include "natsd-front/mqtt/core/device.h"
+#include "natsd-front/mqtt/core/domain.h"
+#include "natsd-front/mqtt/core/env.h"
+
+#define TIMEOUT_NS (5 * NS_PER_S)
+#define RETRY_MS 50	/* after a request reached nobody */
+#define SILENCE_MS 1000 /* before a repeatable call is repeated */
+#define DELAY_MS 250
+#define PURGE "STREAM.PURGE."
+#define SHORT_ACK_TOKENS 9u /* $JS.ACK.<stream>.<consumer>.<attempt>.<seq>.<number>.<time>.<pending> */
+#define REPLY_MAX 64
+#define KEPT_BYTES (1u << 20) /* of an empty queue */
+
+struct queued { /* in the outbox; then subject, line, body and CR LF */
+	struct account *account;
+	uint64_t call; /* 0: none */
+	struct mono deadline;
+	size_t subject_n, reply_n, line_n, headers_n, body_n;
+};
+
+static size_t
+record_size(const uint8_t *record)
+{
+	struct queued q;
+
+	memcpy(&q, record, sizeof(q));
+	return (sizeof(q) + q.subject_n + q.line_n + q.body_n + 2);
+}
+
+static struct mono
+deadline(const struct mqtt_broker *b)
+{
+	int64_t ns = b->options->mqtt_js_api_timeout;
+
+	return (mono_add_ns(b->now, ns > 0 ? ns : TIMEOUT_NS));
+}
+
+static void
+consume(struct buf *queue, size_t n)
+{
+	if (n > 0)
+		buf_drop_front(queue, n);
+	if (queue->len == 0 && queue->size > KEPT_BYTES)
+		buf_free(queue);
+}
+
+static void
+drop_kept(struct mqtt_call *call)
+{
+	if (call->kept == NULL)
+		return;
+	call->tenant->broker->kept_bytes -= record_size(call->kept);
+	if (!call->repeatable)
+		call->tenant->held--;
+	free(call->kept);
+	call->kept = NULL;
+}
+
+static void
+call_free(struct mqtt_call *call)
+{
+	drop_kept(call);
+	call->tenant->broker->brief_waits -= call->brief;
+	json_decref(call->context);
+	free(call);
+}
+
+void
+mqtt_requests_cancel(struct mqtt_broker *b)
+{
+	struct mqtt_call *call;
+
+	for (size_t at = 0; (call = id_table_next(&b->calls, &at)) != NULL;)
+		call_free(call);
+	id_table_free(&b->calls);
+	TAILQ_INIT(&b->calls_by_age);
+}
+
+struct mqtt_device *
+mqtt_call_device(const struct mqtt_call *call)
+{
+	struct mqtt_device *d = id_table_get(&call->tenant->broker->devices, call->device);
+
+	return (d == NULL || mqtt_is_closing(d) ? NULL : d);
+}
+
+/* ---- replies ---- */
+
+struct str
+mqtt_json_text(const json_t *object, const char *key)
+{
+	return (str_of(json_string_value(json_object_get(object, key))));
+}
+
+uint64_t
+mqtt_json_number(const json_t *object, const char *key)
+{
+	json_int_t n = json_integer_value(json_object_get(object, key));
+
+	return (n < 0 ? 0 : (uint64_t)n);
+}
+
+static struct str
+decode(struct str text, char *to)
+{
+	return ((struct str){ to, text.n == 0 ? 0 : base64_decode_std(text, (uint8_t *)to, text.n) });
+}
+
+int
+mqtt_stored_of(const struct mqtt_reply *r, struct mqtt_stored *m)
+{
+	const json_t *message = json_object_get(r->json, "message");
+	struct str headers = mqtt_json_text(message, "hdrs"), data = mqtt_json_text(message, "data");
+
+	m->seq = mqtt_json_number(message, "seq");
+	m->subject = mqtt_json_text(message, "subject");
+	if (m->seq == 0 || (m->memory = malloc(headers.n + data.n + 1)) == NULL)
+		return (-1);
+	m->headers = decode(headers, m->memory);
+	m->payload = decode(data, m->memory + headers.n);
+	if (m->headers.n != SIZE_MAX && m->payload.n != SIZE_MAX)
+		return (0);
+	free(m->memory);
+	return (-1);
+}
+
+json_t *
+mqtt_stored_json(const struct mqtt_reply *r, uint64_t *seq)
+{
+	struct mqtt_stored m;
+	json_t *json;
+
+	if (mqtt_stored_of(r, &m) != 0)
+		return (NULL);
+	*seq = m.seq;
+	json = json_loadb(m.payload.p, m.payload.n, 0, NULL);
+	free(m.memory);
+	return (json);
+}
+
+/* The longer form has a domain and an account before the stream. */
+bool
+mqtt_delivery_of(struct str reply, struct mqtt_delivery *out)
+{
+	uint64_t *const numbers[] = { &out->attempt, &out->seq, &out->number };
+
+	if (!str_starts(reply, STR("$JS.ACK.")))
+		return (false);
+	for (int skip = subject_tokens(reply) > SHORT_ACK_TOKENS ? 5 : 3; skip > 0; skip--)
+		(void)str_cut(&reply, '.');
+	out->consumer = str_cut(&reply, '.');
+	for (size_t i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++)
+		if (num_parse_u64(str_cut(&reply, '.'), 0, UINT64_MAX, numbers[i]) != 0)
+			return (false);
+	return (out->attempt > 0 && out->seq > 0);
+}
+
+/* Without memory for the reply its call times out. */
+static void
+queue_reply(struct mqtt_broker *b, uint64_t id, struct str text)
+{
+	size_t size = sizeof(uint64_t) + sizeof(uint32_t) + text.n;
+	uint8_t *room = buf_room(&b->inbox, size);
+	struct wr out;
+
+	if (room == NULL)
+		return;
+	out = wr_of(room, size);
+	wr_u64(&out, id);
+	wr_str32(&out, text);
+	b->inbox.len += size;
+}
+
+void
+mqtt_reply_arrived(void *tenant, const struct msg *m)
+{
+	struct mqtt_tenant *t = tenant;
+	struct str to = msg_to(m);
+	const char *dot = memrchr(to.p, '.', to.n);
+	const struct mqtt_call *call;
+	uint64_t id;
+
+	if (dot == NULL ||
+	    num_parse_u64((struct str){ dot + 1, (size_t)(to.p + to.n - dot - 1) }, 1, UINT64_MAX, &id) != 0)
+		return;
+	call = id_table_get(&t->broker->calls, id);
+	if (call == NULL || call->tenant != t)
+		return;
+	if (call->take != NULL) {
+		if (call->take(call, m))
+			queue_reply(t->broker, id, STR(""));
+	} else if (m->hdr == 0 || m->body.n > m->hdr) { /* a bare status: it was not executed */
+		queue_reply(t->broker, id, (struct str){ m->body.p + m->hdr, m->body.n - m->hdr });
+	}
+}
+
+static struct mqtt_reply
+parse_reply(const struct mqtt_call *call, struct str text, struct err *why)
+{
+	struct mqtt_reply r = { .error = NULL };
+	const json_t *error;
+
+	if ((call->unparsed && str_starts(text, STR("{\"stream\":"))) ||
+	    (call->confirms && text.n == 0))
+		return (r);
+	r.json = json_loadb(text.p, text.n, 0, NULL);
+	error = json_object_get(r.json, "error");
+	r.code = json_integer_value(json_object_get(error, "err_code"));
+	r.error = mqtt_json_text(error, "description").p;
+	if (r.error == NULL && (error != NULL || json_object_size(r.json) == 0))
+		r.error = "invalid JetStream response";
+	if (r.error != NULL && r.code != 0) {
+		(void)err_set(why, "(%lld) %s", (long long)r.code, r.error);
+		r.error = why->text;
+	}
+	return (r);
+}
+
+static void
+finish(struct mqtt_broker *b, uint64_t id, struct str text, void (*finished)(const struct mqtt_call *))
+{
+	struct mqtt_call *call = id_table_get(&b->calls, id);
+	struct mqtt_reply r;
+	struct err why;
+
+	if (call == NULL)
+		return;
+	r = parse_reply(call, text, &why);
+	if (r.code == MQTT_JS_NO_LEADER && call->kept != NULL) {
+		json_decref(r.json);
+		return;
+	}
+	id_table_remove(&b->calls, id);
+	TAILQ_REMOVE(&b->calls_by_age, call, link);
+	if (call->done != NULL)
+		call->done(call, &r);
+	json_decref(r.json);
+	if (call->session != NULL)
+		call->session->calls--;
+	finished(call);
+	call_free(call);
+}
+
+#define FAILURE(text) STR("{\"error\":{\"description\":\"" text "\"}}")
+
+/* Callbacks do not deliver, so the inbox stays as it is meanwhile. */
+void
+mqtt_requests_finish(struct mqtt_broker *b, void (*finished)(const struct mqtt_call *))
+{
+	const struct mqtt_call *call;
+
+	TAILQ_FOREACH(call, &b->calls_by_age, link) {
+		if (mono_before(b->now, call->deadline))
+			break;
+		queue_reply(b, call->id, FAILURE("timeout waiting for JetStream"));
+	}
+	if (b->inbox.len > 0) {
+		for (struct rd in = rd_of(b->inbox.data, b->inbox.len); rd_left(&in) > 0;) {
+			uint64_t id = rd_u64(&in);
+
+			finish(b, id, rd_str32(&in), finished);
+		}
+		consume(&b->inbox, b->inbox.len);
+	}
+}
+
+/* ---- requests ---- */
+
+/* Returns its id, or 0 without memory. */
+static uint64_t
+begin_call(struct mqtt_tenant *t, const struct mqtt_call *wanted)
+{
+	struct mqtt_broker *b = t->broker;
+	struct mqtt_call *call = malloc(sizeof(*call));
+	struct mqtt_device *d;
+
+	if (call == NULL || id_table_put(&b->calls, ++b->last_call, call) != 0) {
+		free(call);
+		if (wanted->session != NULL)
+			mqtt_session_fail(wanted->session, "request", "out of memory");
+		if ((d = id_table_get(&b->devices, wanted->device)) != NULL)
+			mqtt_starve(d, "a JetStream request");
+		return (0);
+	}
+	*call = *wanted;
+	call->context = json_incref(wanted->context);
+	call->tenant = t;
+	call->id = b->last_call;
+	call->deadline = deadline(b);
+	TAILQ_INSERT_TAIL(&b->calls_by_age, call, link);
+	b->brief_waits += call->brief;
+	if (call->session != NULL)
+		call->session->calls++;
+	return (call->id);
+}
+
+void
+mqtt_wake(struct mqtt_session *s)
+{
+	queue_reply(s->tenant->broker,
+	    begin_call(s->tenant, &(struct mqtt_call){ .session = s, .confirms = true }), STR(""));
+}
+
+void
+mqtt_wait(struct mqtt_tenant *t, const struct mqtt_call *call)
+{
+	(void)begin_call(t, call);
+}
+
+static struct str
+reply_subject(const struct mqtt_broker *b, const struct mqtt_call *call, uint64_t id,
+    char out[REPLY_MAX])
+{
+	char *end = stpcpy(stpcpy(out, MQTT_REPLIES), b->node);
+
+	end = call->saves ? stpcpy(stpcpy(end, ".SP."), call->session->hash) : stpcpy(end, ".R");
+	*end++ = '.';
+	return ((struct str){ out, (size_t)(end - out) + num_put_u64(end, id) });
+}
+
+static void
+enqueue(struct mqtt_broker *b, struct account *account, const struct mqtt_request *r,
+    struct str reply, uint64_t call)
+{
+	struct queued q = { .account = account, .deadline = deadline(b), .call = call,
+		.subject_n = r->prefix.n + r->subject.n, .headers_n = r->headers.n,
+		.body_n = r->headers.n + r->payload.n };
+	size_t most = q.subject_n + MSG_LINE_MAX(reply.n) + q.body_n + 2;
+	uint8_t *room = buf_room(&b->outbox, sizeof(q) + most);
+	struct wr out;
+
+	if (room == NULL) {
+		mqtt_count_lost(b); /* and the call times out */
+		return;
+	}
+	out = wr_of(room + sizeof(q), most);
+	wr_bytes(&out, r->prefix.p, r->prefix.n);
+	wr_bytes(&out, r->subject.p, r->subject.n);
+	q.reply_n = reply.n;
+	q.line_n = msg_line_write((char *)out.at, reply, q.headers_n, q.body_n);
+	out.at += q.line_n;
+	wr_bytes(&out, r->headers.p, r->headers.n);
+	wr_bytes(&out, r->payload.p, r->payload.n);
+	wr_bytes(&out, "\r\n", 2);
+	memcpy(room, &q, sizeof(q));
+	b->outbox.len += sizeof(q) + wr_len(&out);
+}
+
+void
+mqtt_send(struct mqtt_tenant *t, const struct mqtt_request *r, const struct mqtt_call *call)
+{
+	uint64_t id = call == NULL ? 0 : begin_call(t, call);
+	char text[REPLY_MAX];
+
+	enqueue(t->broker, t->account, r,
+	    id != 0 ? reply_subject(t->broker, call, id, text) : r->reply, id);
+}
+
+void
+mqtt_post(struct mqtt_broker *b, struct account *account, const struct mqtt_request *r)
+{
+	enqueue(b, account, r, STR_NONE, 0);
+}
+
+void
+mqtt_api(struct mqtt_tenant *t, const char *operation, const char *name, json_t *body,
+    const struct mqtt_call *wanted)
+{
+	struct mqtt_call call = wanted != NULL ? *wanted : (struct mqtt_call){ .done = NULL };
+	struct str domain = mqtt_api_domain(t);
+	char prefix[512], *text = json_dumps(body, JSON_COMPACT);
+
+	call.repeatable = strcmp(operation, PURGE) != 0 && call.take == NULL;
+	(void)snprintf(prefix, sizeof(prefix), "$JS." STR_FMT "%sAPI.%s", STR_ARG(domain),
+	    domain.n > 0 ? "." : "", operation);
+	/* An empty body must not stand in: a purge without its filter removes everything. */
+	if (text != NULL)
+		mqtt_send(t, &(struct mqtt_request){ .prefix = str_of(prefix), .subject = str_of(name),
+		    .payload = str_of(text) }, &call);
+	else
+		(void)begin_call(t, &call);
+	free(text);
+	json_decref(body);
+}
+
+void
+mqtt_get_last(struct mqtt_tenant *t, const char *stream, struct str prefix, struct str subject,
+    const struct mqtt_call *call)
+{
+	mqtt_api(t, "STREAM.MSG.GET.", stream,
+	    json_pack("{s:s%+%}", "last_by_subj", prefix.p, prefix.n, subject.p, subject.n), call);
+}
+
+void
+mqtt_get_next(struct mqtt_tenant *t, const char *stream, const char *filter, uint64_t from_seq,
+    const struct mqtt_call *call)
+{
+	mqtt_api(t, "STREAM.MSG.GET.", stream,
+	    json_pack("{s:I, s:s}", "seq", (json_int_t)from_seq, "next_by_subj", filter), call);
+}
+
+void
+mqtt_purge(struct mqtt_tenant *t, const char *stream, json_t *filter, const struct mqtt_call *call)
+{
+	mqtt_api(t, PURGE, stream, json_pack("{s:o}", "filter", filter), call);
+}
+
+void
+mqtt_delete(struct mqtt_tenant *t, const char *stream, uint64_t seq, const struct mqtt_call *call)
+{
+	mqtt_api(t, "STREAM.MSG.DELETE.", stream,
+	    json_pack("{s:I,s:b}", "seq", (json_int_t)seq, "no_erase", 1), call);
+}
+
+/* ---- sending ---- */
+
+/* mapper: the tenant whose mappings apply, which can lead to another domain; or NULL. */
+static enum mqtt_outcome
+attempt(struct mqtt_broker *b, const uint8_t *record, struct mqtt_tenant *mapper)
+{
+	struct msg m = { .source = MSG_FROM_ACCOUNT, .joined = true };
+	struct queued q;
+
+	memcpy(&q, record, sizeof(q));
+	m.subject = (struct str){ (const char *)record + sizeof(q), q.subject_n };
+	m.line = (struct str){ m.subject.p + m.subject.n, q.line_n };
+	m.reply = (struct str){ m.line.p + 1, q.reply_n };
+	m.body = (struct str){ m.line.p + m.line.n, q.body_n };
+	m.hdr = (uint32_t)q.headers_n;
+	if (mapper != NULL && (m.subject = mqtt_tenant_map(mapper, m.subject)).n == 0)
+		return (MQTT_REACHED_NOBODY);
+	return (b->env->publish(b, q.account, &m, mono_before(b->now, q.deadline)));
+}
+
+/* Without memory the call times out. */
+static void
+keep(struct mqtt_call *call, const uint8_t *record, int64_t wait_ms)
+{
+	struct mqtt_broker *b = call->tenant->broker;
+	size_t size = record_size(record);
+
+	call->retry_at = mono_add_ms(b->now, wait_ms);
+	if (call->kept != NULL || (call->kept = malloc(size)) == NULL)
+		return;
+	memcpy(call->kept, record, size);
+	b->kept_bytes += size;
+	if (!call->repeatable)
+		call->tenant->held++;
+}
+
+/* This and the next two return false if the request has to wait. */
+static bool
+send_and_keep(struct mqtt_call *call, const uint8_t *record)
+{
+	enum mqtt_outcome outcome = attempt(call->tenant->broker, record, call->tenant);
+
+	if (outcome == MQTT_REACHED_NOBODY)
+		keep(call, record, 0);
+	else if (outcome == MQTT_SENT && call->repeatable)
+		keep(call, record, SILENCE_MS);
+	else if (outcome == MQTT_SENT)
+		drop_kept(call);
+	return (outcome != MQTT_MUST_WAIT);
+}
+
+static bool
+send_among_peers(struct mqtt_call *call, const uint8_t *record)
+{
+	if (call->delayed)
+		keep(call, record, DELAY_MS);
+	else if (!call->repeatable && call->tenant->held > 0)
+		keep(call, record, 0);
+	else
+		return (send_and_keep(call, record));
+	return (true);
+}
+
+static bool
+send_one(struct mqtt_broker *b, const uint8_t *record)
+{
+	struct mqtt_call *call;
+	enum mqtt_outcome outcome;
+	struct queued q;
+
+	memcpy(&q, record, sizeof(q));
+	call = id_table_get(&b->calls, q.call);
+	if (call != NULL && mqtt_has_peers(call->tenant))
+		return (send_among_peers(call, record));
+	outcome = attempt(b, record, call != NULL ? call->tenant : NULL);
+	if (outcome == MQTT_REACHED_NOBODY && call != NULL)
+		queue_reply(b, q.call, FAILURE("JetStream is not available"));
+	return (outcome != MQTT_MUST_WAIT);
+}
+
+static void
+retry(struct mqtt_broker *b)
+{
+	struct mono now = b->now;
+	struct mqtt_call *call;
+
+	if (mono_before(now, b->retry_at))
+		return;
+	b->retry_at = mono_add_ms(now, RETRY_MS);
+	TAILQ_FOREACH(call, &b->calls_by_age, link) {
+		if (call->brief)
+			queue_reply(b, call->id, STR(""));
+		else if (call->kept != NULL && !mono_before(now, call->retry_at) &&
+		    !send_and_keep(call, call->kept))
+			break;
+	}
+}
+
+/* A delivery may queue further requests, which must not move the one in work. */
+static void
+send_outbox(struct mqtt_broker *b)
+{
+	struct buf queue = b->outbox;
+	size_t at = 0;
+
+	b->outbox = MQTT_BUF;
+	while (at < queue.len && send_one(b, queue.data + at))
+		at += record_size(queue.data + at);
+	b->blocked = at < queue.len;
+	consume(&queue, at);
+	if (b->outbox.len > 0 && buf_add_str(&queue, buf_str(&b->outbox)) != 0)
+		mqtt_count_lost(b);
+	buf_free(&b->outbox);
+	b->outbox = queue;
+}
+
+bool
+mqtt_requests_are_drained(const struct mqtt_broker *b)
+{
+	const struct mqtt_call *call;
+
+	TAILQ_FOREACH(call, &b->calls_by_age, link)
+		if (!call->background)
+			return (false);
+	return (b->outbox.len == 0);
+}
+
+void
+mqtt_requests_flush(struct mqtt_broker *b)
+{
+	if (b->kept_bytes > 0 || b->brief_waits > 0)
+		retry(b);
+	if (b->outbox.len > 0)
+		send_outbox(b);
+}
+
+struct mono
+mqtt_requests_due(const struct mqtt_broker *b)
+{
+	const struct mqtt_call *oldest = TAILQ_FIRST(&b->calls_by_age);
+
+	if (b->inbox.len > 0 || (b->outbox.len > 0 && !b->blocked))
+		return (b->now);
+	if (b->blocked)
+		return (mono_add_ms(b->now, 1));
+	if (oldest == NULL)
+		return ((struct mono){ 0 });
+	if ((b->kept_bytes > 0 || b->brief_waits > 0) && mono_before(b->retry_at, oldest->deadline))
+		return (b->retry_at);
+	return (oldest->deadline);
+}

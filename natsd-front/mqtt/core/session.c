@@ -1,0 +1,670 @@
+#include "config.h"
+
+#include "natsd-front/mqtt/core/session.h"
+
+#include <stdlib.h>
+
+#include "common/text/quote.h"
+#include "natsd-front/mqtt/core/amend.h"
+#include "natsd-front/mqtt/core/backlog.h"
+#include "natsd-front/mqtt/core/delivery.h"
+#include "natsd-front/mqtt/core/device.h"
+#include "natsd-front/mqtt/core/env.h"
+#include "natsd-front/mqtt/core/fetch.h"
+#include "natsd-front/mqtt/core/filter.h"
+#include "natsd-front/mqtt/core/flapper.h"
+#include "natsd-front/mqtt/core/flight.h"
+#include "natsd-front/mqtt/core/ledger.h"
+#include "natsd-front/mqtt/core/legacy.h"
+#include "natsd-front/mqtt/core/record.h"
+#include "natsd-front/mqtt/core/request.h"
+#include "natsd-front/mqtt/core/setup.h"
+#include "natsd-front/mqtt/core/share.h"
+#include "natsd-front/mqtt/core/streams.h"
+#include "natsd-front/mqtt/core/subscribe.h"
+#include "natsd-front/mqtt/core/will.h"
+
+#define REVIEW_MS 1000 /* after a failure, until a record that has to expire is read again */
+#define EVICTIONS_MAX 4
+
+/* NULL: no memory.  The session of another ID with the same hash is found too. */
+static struct mqtt_session *
+find_or_make(struct mqtt_tenant *t, const char *id)
+{
+	uint64_t key = mqtt_hash_key(str_of(id));
+	struct mqtt_session *s = id_table_get(&t->sessions, key);
+	size_t size = strlen(id) + 1;
+
+	if (s != NULL || (s = calloc(1, sizeof(*s) + size)) == NULL)
+		return (s);
+	s->tenant = t;
+	memcpy(s->id, id, size);
+	memcpy(s->hash, &key, sizeof(key));
+	TAILQ_INIT(&s->sent);
+	TAILQ_INIT(&s->waiting);
+	TAILQ_INIT(&s->dormant);
+	TAILQ_INIT(&s->held);
+	TAILQ_INIT(&s->backlogs);
+	TAILQ_INIT(&s->ledger.flights);
+	if (id_table_put(&t->sessions, key, s) == 0)
+		return (s);
+	free(s);
+	return (NULL);
+}
+
+static void
+end_eviction(struct mqtt_session *s, enum mqtt_eviction result)
+{
+	if (s->eviction != NULL)
+		s->tenant->broker->env->evicted(s->tenant->broker, s->eviction, result);
+	s->eviction = NULL;
+	s->evictions = 0;
+}
+
+static void
+session_free(struct mqtt_session *s)
+{
+	end_eviction(s, MQTT_EVICTION_FAILED);
+	mqtt_change_end(s);
+	mqtt_record_unload(s);
+	free(s);
+}
+
+void
+mqtt_sessions_free(struct mqtt_tenant *t)
+{
+	struct mqtt_session *s;
+
+	for (size_t at = 0; (s = id_table_next(&t->sessions, &at)) != NULL;)
+		session_free(s);
+	id_table_free(&t->sessions);
+}
+
+/* ---- without a device ---- */
+
+static int64_t
+after_leaving(const struct mqtt_session *s, uint32_t seconds)
+{
+	return (seconds == MQTT_NEVER ? INT64_MAX : s->left_ms + (int64_t)seconds * 1000);
+}
+
+static bool
+is_expired(const struct mqtt_session *s)
+{
+	return (s->expiry_s == 0 || after_leaving(s, s->expiry_s) <= mqtt_now_ms(s->tenant));
+}
+
+static bool
+is_will_due(const struct mqtt_session *s)
+{
+	return (s->will != NULL && (is_expired(s) ||
+	    after_leaving(s, mqtt_will_delay(s->will)) <= mqtt_now_ms(s->tenant)));
+}
+
+static void
+detach(struct mqtt_session *s)
+{
+	struct mqtt_device *d = s->device;
+
+	if (d->accepted) {
+		mqtt_will_hand_over(d);
+		s->dirty |= d->expiry_s != MQTT_NEVER || s->expiry_s != MQTT_NEVER || s->will_stored;
+		s->expiry_s = d->expiry_s;
+	}
+	mqtt_filters_suspend(s);
+	mqtt_flights_suspend(s);
+	mqtt_ledger_suspend(s);
+	wheel_stop(s->tenant->broker->timers, &s->timer);
+	s->dirty |= d->accepted && (s->amendable || mqtt_backlog_is_unsaved(s));
+	if (s->left_ms == 0)
+		s->left_ms = mqtt_now_ms(s->tenant);
+	s->due = true;
+	s->device = NULL;
+	d->session = NULL;
+}
+
+static void
+set_timer(struct mqtt_session *s)
+{
+	struct mqtt_broker *b = s->tenant->broker;
+	uint32_t seconds = s->loaded ? s->expiry_s : MQTT_NEVER;
+
+	if (s->will != NULL && mqtt_will_delay(s->will) < seconds)
+		seconds = mqtt_will_delay(s->will);
+	if (seconds != MQTT_NEVER)
+		wheel_set(b->timers, &s->timer,
+		    mono_add_ms(b->now, after_leaving(s, seconds) - mqtt_now_ms(s->tenant)));
+}
+
+/*
+ * Any server that loads a record may find its Will due.  The one whose save replaces that record
+ * publishes it, so a Will comes once, and before the messages of the next connection.  If JetStream
+ * does not answer, a second Will is better than none.  True: it was published.
+ */
+static bool
+settle_will(struct mqtt_session *s)
+{
+	bool publishes = s->will_claim != 0 && (s->failed || s->seq != s->will_claim);
+
+	if (s->will_claim != 0)
+		mqtt_will_end(s, publishes);
+	s->will_claim = 0;
+	return (publishes);
+}
+
+static bool
+must_claim_will(const struct mqtt_session *s)
+{
+	return (s->will_stored && s->loaded && s->seq != 0 && mqtt_has_peers(s->tenant) &&
+	    !s->tenant->broker->stopping);
+}
+
+static enum mqtt_state
+step_claimed(struct mqtt_session *s)
+{
+	(void)settle_will(s);
+	s->due = true;
+	return (MQTT_SETTLED);
+}
+
+bool
+mqtt_owner_is_gone(struct mqtt_tenant *t, uint64_t owner, int64_t issued)
+{
+	return (owner != 0 && mqtt_options(t)->mqtt_isolation &&
+	    t->broker->env->standing(t, owner, issued, false) == MQTT_USER_GONE);
+}
+
+static void
+expire_now(struct mqtt_session *s, const char *why)
+{
+	char id[QUOTE_TEXT_MAX];
+
+	mqtt_log(s->tenant, NULL, LOG_LVL_INFO, "Ending MQTT session %s of account \"%s\": %s",
+	    quote(str_of(s->id), id), s->tenant->name, why);
+	s->expiry_s = 0;
+}
+
+static void
+erase(struct mqtt_session *s)
+{
+	mqtt_record_clear(s, true);
+	mqtt_amend_purge(s);
+	mqtt_delete(s->tenant, MQTT_SESSIONS, s->seq, &(struct mqtt_call){ .session = s });
+	s->seq = 0;
+}
+
+static enum mqtt_state
+step_idle(struct mqtt_session *s)
+{
+	s->due = false;
+	if (s->foreign)
+		mqtt_record_unload(s);
+	if (s->seq != 0 && !is_expired(s) && mqtt_owner_is_gone(s->tenant, s->owner, s->issued))
+		expire_now(s, "its user was removed or revoked");
+	if (is_will_due(s) && must_claim_will(s)) {
+		s->will_claim = s->seq;
+		mqtt_record_save(s);
+		return (MQTT_CLAIMING_WILL);
+	}
+	if (is_will_due(s))
+		mqtt_will_end(s, true);
+	s->dirty |= s->will_stored && s->will == NULL;
+	if (!is_expired(s)) {
+		set_timer(s);
+		if (s->dirty && s->loaded)
+			mqtt_record_save(s);
+	} else if (s->seq != 0) {
+		wheel_stop(s->tenant->broker->timers, &s->timer);
+		erase(s);
+	}
+	return (MQTT_SETTLED);
+}
+
+static enum mqtt_state
+step_review(struct mqtt_session *s)
+{
+	s->review_due = false;
+	if (s->device == NULL) {
+		mqtt_record_load(s);
+		s->due = true;
+	}
+	return (MQTT_SETTLED);
+}
+
+static void
+replace(struct mqtt_device *d)
+{
+	d->replaced = true;
+	mqtt_close(d, MQTT_END_REPLACED);
+}
+
+/* Another server has the session now, and with it a stored Will. */
+static enum mqtt_state
+step_displaced(struct mqtt_session *s)
+{
+	struct mqtt_device *d = s->device;
+	char id[QUOTE_TEXT_MAX];
+
+	s->foreign = true;
+	s->peer_seq = 0;
+	if (d != NULL && !mqtt_is_closing(d)) {
+		mqtt_log(NULL, d, LOG_LVL_WARN,
+		    "Closing because a remote connection has started with the same client ID: %s",
+		    quote(str_of(s->id), id));
+		mqtt_flapper_ban(s->tenant, d);
+		replace(d);
+	}
+	if (d != NULL)
+		detach(s);
+	mqtt_flights_recall(s, d != NULL);
+	mqtt_will_end(s, !s->will_stored);
+	mqtt_record_unload(s);
+	return (MQTT_SETTLED);
+}
+
+static enum mqtt_state
+step_failed(struct mqtt_session *s)
+{
+	struct mqtt_broker *b = s->tenant->broker;
+
+	(void)settle_will(s);
+	if (s->device != NULL)
+		detach(s);
+	if (s->due && s->seq != 0 && s->expiry_s != MQTT_NEVER)
+		wheel_set(b->timers, &s->timer, mono_add_ms(b->now, REVIEW_MS));
+	end_eviction(s, MQTT_EVICTION_FAILED);
+	mqtt_change_end(s);
+	mqtt_record_clear(s, false);
+	s->failed = s->forestalled = s->loaded = s->dirty = false;
+	s->seq = s->peer_seq = 0;
+	s->tenant->has_streams = false; /* one may have been deleted */
+	return (MQTT_SETTLED);
+}
+
+/* ---- eviction ---- */
+
+/* The save closes a device on another server, and lets a sweep finish the job after a crash. */
+static enum mqtt_state
+step_evict_record(struct mqtt_session *s)
+{
+	if (s->seq == 0) {
+		end_eviction(s, s->evictions > 0 ? MQTT_EVICTED : MQTT_NO_SESSION);
+	} else if (s->evictions++ >= EVICTIONS_MAX) {
+		end_eviction(s, MQTT_EVICTION_FAILED);
+	} else {
+		expire_now(s, "an operator asked for it");
+		s->foreign = false;
+		mqtt_record_save(s);
+	}
+	s->due = true;
+	return (MQTT_SETTLED);
+}
+
+static enum mqtt_state
+step_evict(struct mqtt_session *s)
+{
+	if (s->device == NULL) {
+		mqtt_record_load(s);
+		return (MQTT_EVICTING);
+	}
+	s->evictions++;
+	mqtt_close(s->device, MQTT_END_EVICTED);
+	detach(s);
+	return (MQTT_SETTLED);
+}
+
+/* ---- with a device ---- */
+
+static enum mqtt_state
+step_backlog_saved(struct mqtt_session *s)
+{
+	if (s->device != NULL)
+		mqtt_resume(s->device);
+	return (MQTT_SETTLED);
+}
+
+static enum mqtt_state
+step_save_backlog(struct mqtt_session *s)
+{
+	s->backlog_due = false;
+	if (s->device == NULL || !s->device->accepted || !mqtt_backlog_is_unsaved(s))
+		return (MQTT_SETTLED);
+	mqtt_record_update(s, NULL);
+	return (MQTT_SAVING_BACKLOG);
+}
+
+/* The backlog is saved afterwards: the device need not wait for that. */
+static enum mqtt_state
+step_fetch(struct mqtt_session *s)
+{
+	if (s->fetch != NULL && mqtt_fetch_step(s))
+		return (MQTT_FETCHING);
+	mqtt_change_finish(s);
+	s->backlog_due = true;
+	return (MQTT_SETTLED);
+}
+
+static enum mqtt_state
+step_acknowledge(struct mqtt_session *s)
+{
+	mqtt_change_acknowledge(s);
+	return (MQTT_FETCHING);
+}
+
+/* A filter whose consumer could not be made has to leave the record again. */
+static enum mqtt_state
+step_changed(struct mqtt_session *s)
+{
+	if (s->dirty)
+		mqtt_record_save(s);
+	return (MQTT_CONFIRMING);
+}
+
+/* ---- CONNECT, from the last step to the first ---- */
+
+static enum mqtt_state
+step_accept(struct mqtt_session *s)
+{
+	bool fetches;
+
+	if (s->device == NULL || mqtt_is_closing(s->device))
+		return (MQTT_SETTLED);
+	s->device->accepted = true;
+	s->tenant->broker->env->accept(s->device, s->resumed);
+	mqtt_filters_resume(s);
+	fetches = mqtt_change_resume(s);
+	mqtt_deliveries_resume(s);
+	mqtt_deliveries_launch(s);
+	return (fetches ? MQTT_FETCHING : MQTT_SETTLED);
+}
+
+static enum mqtt_state
+step_opened(struct mqtt_session *s)
+{
+	if (settle_will(s))
+		mqtt_wait(s->tenant, &(struct mqtt_call){ .session = s, .brief = true });
+	return (MQTT_ACCEPTING);
+}
+
+static bool
+is_stranger(const struct mqtt_session *s, const struct mqtt_device *d)
+{
+	return (mqtt_options(s->tenant)->mqtt_isolation && s->owner != 0 && d->user != 0 &&
+	    s->owner != d->user);
+}
+
+/* True: the session is another user's, and the device is being closed. */
+static bool
+refuse_stranger(const struct mqtt_session *s, struct mqtt_device *d)
+{
+	if (!is_stranger(s, d))
+		return (false);
+	mqtt_refuse(d, MQTT_NOT_AUTHORIZED, "the session of this client ID belongs to another user");
+	return (true);
+}
+
+/* A clean session lasts while its device is connected, which may be to another server. */
+static bool
+is_alive(const struct mqtt_session *s)
+{
+	return (s->seq != 0 && (!is_expired(s) || (s->foreign && s->expiry_s == 0)));
+}
+
+static bool
+is_ownerless(const struct mqtt_session *s)
+{
+	return (is_stranger(s, s->device) &&
+	    s->tenant->broker->env->standing(s->tenant, s->owner, s->issued, s->foreign) != MQTT_USER_KNOWN);
+}
+
+static enum mqtt_state
+step_open(struct mqtt_session *s)
+{
+	struct mqtt_device *d = s->device;
+
+	if (d == NULL || (is_alive(s) && !is_ownerless(s) && refuse_stranger(s, d)))
+		return (MQTT_SETTLED);
+	mqtt_will_review(d);
+	if (d->refusal != 0)
+		return (MQTT_SETTLED);
+	s->resumed = s->seq != 0 && !d->clean_start && !is_expired(s) && !is_ownerless(s);
+	if (s->will != NULL && (!s->resumed || is_will_due(s)) && must_claim_will(s))
+		s->will_claim = s->seq;
+	else
+		mqtt_will_end(s, !s->resumed || is_will_due(s));
+	if (s->resumed) {
+		mqtt_filters_repair(s);
+		mqtt_flights_recall(s, true);
+	} else if (s->seq != 0) {
+		mqtt_record_clear(s, true);
+	}
+	s->expiry_s = d->expiry_s;
+	s->owner = d->user;
+	s->issued = d->issued;
+	s->foreign = false;
+	s->left_ms = 0;
+	mqtt_record_save(s);
+	return (MQTT_OPENING);
+}
+
+static enum mqtt_state
+step_load(struct mqtt_session *s)
+{
+	s->loaded &= !s->forestalled;
+	s->forestalled = false;
+	s->tenant->has_streams = s->tenant->sweep_due = true;
+	mqtt_record_load(s);
+	return (MQTT_LOADING);
+}
+
+static enum mqtt_state
+step_convert(struct mqtt_session *s)
+{
+	if (s->tenant->has_legacy_sessions)
+		mqtt_legacy_move_sessions(s);
+	return (MQTT_CONVERTING);
+}
+
+static enum mqtt_state
+step_attach(struct mqtt_session *s)
+{
+	s->device = s->waiter;
+	s->waiter = NULL;
+	wheel_stop(s->tenant->broker->timers, &s->timer);
+	if (!s->tenant->has_streams)
+		mqtt_streams_ensure(s);
+	s->conflicts = 0;
+	return (MQTT_SETTING_UP);
+}
+
+static enum mqtt_state
+step_take_over(struct mqtt_session *s)
+{
+	struct mqtt_device *old = s->device;
+
+	if (!mqtt_is_closing(old) && refuse_stranger(s, s->waiter)) {
+		s->waiter->session = NULL;
+		s->waiter = NULL;
+		return (MQTT_SETTLED);
+	}
+	if (!mqtt_is_closing(old)) {
+		mqtt_log(NULL, s->waiter, LOG_LVL_WARN,
+		    "Replacing old client mid:%llu since both have the same client ID",
+		    (unsigned long long)old->number);
+		s->taken_over = old->broker->now;
+		replace(old);
+	}
+	detach(s);
+	return (MQTT_SETTLED);
+}
+
+/* ---- transitions ---- */
+
+typedef enum mqtt_state step_fn(struct mqtt_session *);
+
+/* NULL: no event waits. */
+static step_fn *
+step_for_event(const struct mqtt_session *s)
+{
+	if (s->peer_seq > s->seq)
+		return (step_displaced);
+	if (s->review_due)
+		return (step_review);
+	if (s->due)
+		return (step_idle);
+	if (s->eviction != NULL)
+		return (step_evict);
+	if (s->backlog_due)
+		return (step_save_backlog);
+	if (s->waiter != NULL)
+		return (s->device != NULL ? step_take_over : step_attach);
+	return (NULL);
+}
+
+/* What follows when the calls of the present state are answered. */
+static step_fn *
+next_step(const struct mqtt_session *s)
+{
+	if (s->failed)
+		return (step_failed);
+	switch (s->state) {
+	case MQTT_SETTLED:
+		break;
+	case MQTT_SETTING_UP:
+		return (step_convert);
+	case MQTT_CONVERTING:
+		return (step_load);
+	case MQTT_LOADING:
+		return (step_open);
+	case MQTT_OPENING:
+		return (s->forestalled ? step_load : step_opened);
+	case MQTT_ACCEPTING:
+		return (step_accept);
+	case MQTT_CHANGING:
+		return (step_changed);
+	case MQTT_CONFIRMING:
+		return (step_acknowledge);
+	case MQTT_FETCHING:
+		return (step_fetch);
+	case MQTT_SAVING_BACKLOG:
+		return (step_backlog_saved);
+	case MQTT_CLAIMING_WILL:
+		return (step_claimed);
+	case MQTT_EVICTING:
+		return (step_evict_record);
+	}
+	return (step_for_event(s));
+}
+
+void
+mqtt_session_proceed(struct mqtt_session *s)
+{
+	step_fn *step;
+
+	while (s->calls == 0 && (step = next_step(s)) != NULL)
+		s->state = step(s);
+	if (s->calls == 0 && s->device == NULL && !wheel_is_set(&s->timer) && s->shared == 0 &&
+	    TAILQ_EMPTY(&s->dormant)) {
+		id_table_remove(&s->tenant->sessions, mqtt_hash_key(str_of(s->id)));
+		session_free(s);
+	}
+}
+
+/* ---- events ---- */
+
+static bool
+is_flapping(const struct mqtt_session *s, struct mono now)
+{
+	return (s->waiter != NULL || (s->device != NULL && !mqtt_is_closing(s->device) &&
+	    s->taken_over.ns != 0 && mono_diff_ns(now, s->taken_over) < MQTT_BAN_NS));
+}
+
+bool
+mqtt_session_join(struct mqtt_tenant *t, struct mqtt_device *d)
+{
+	struct mqtt_session *s = find_or_make(t, d->id);
+	bool flaps = false;
+
+	if (s == NULL) {
+		mqtt_starve(d, "its session");
+		return (true);
+	}
+	if (strcmp(s->id, d->id) != 0) {
+		mqtt_refuse(d, MQTT_BAD_CLIENT_ID, MQTT_ID_COLLIDES);
+	} else if (!(flaps = is_flapping(s, t->broker->now) || mqtt_flapper_is_banned(t, d))) {
+		s->waiter = d;
+		d->session = s;
+	}
+	mqtt_session_proceed(s);
+	return (!flaps);
+}
+
+bool
+mqtt_session_change(struct mqtt_device *d, struct mqtt_packet *p)
+{
+	struct mqtt_session *s = d->session;
+
+	if (s->state != MQTT_SETTLED) {
+		mqtt_pause(d);
+		return (false);
+	}
+	if (mqtt_change_begin(d, p))
+		s->state = MQTT_CHANGING;
+	mqtt_session_proceed(s);
+	return (true);
+}
+
+void
+mqtt_session_leave(struct mqtt_device *d)
+{
+	struct mqtt_session *s = d->session;
+
+	if (s == NULL)
+		return;
+	if (s->waiter == d) {
+		s->waiter = NULL;
+	} else {
+		detach(s);
+		s->taken_over = (struct mono){ 0 };
+	}
+	mqtt_session_proceed(s);
+}
+
+void
+mqtt_session_review(struct mqtt_tenant *t, const char *id)
+{
+	struct mqtt_session *s = find_or_make(t, id);
+
+	if (s == NULL)
+		return;
+	s->review_due = true;
+	mqtt_session_proceed(s);
+}
+
+void
+mqtt_session_evict(struct mqtt_tenant *t, const char *id, void *token)
+{
+	struct mqtt_session *s = find_or_make(t, id);
+
+	if (s == NULL || s->eviction != NULL || strcmp(s->id, id) != 0) {
+		t->broker->env->evicted(t->broker, token, MQTT_EVICTION_FAILED);
+		return;
+	}
+	s->eviction = token;
+	mqtt_session_proceed(s);
+}
+
+void
+mqtt_session_timer(struct wheel_timer *timer, void *unused)
+{
+	struct mqtt_session *s = (struct mqtt_session *)timer;
+
+	(void)unused;
+	if (s->device != NULL) {
+		mqtt_share_renew(s);
+		s->backlog_due = true;
+	} else {
+		s->review_due = true;
+	}
+	mqtt_session_proceed(s);
+}

@@ -1,0 +1,104 @@
+#include "config.h"
+
+#include "natsd-front/mqtt/core/setup.h"
+
+#include "natsd-front/mqtt/core/device.h"
+#include "natsd-front/mqtt/core/env.h"
+#include "natsd-front/mqtt/core/legacy.h"
+#include "natsd-front/mqtt/core/request.h"
+#include "natsd-front/mqtt/core/streams.h"
+
+#define REPLICAS_MAX 3 /* unless configured */
+
+static const struct stream {
+	const char *name, *content;
+	const char *prefix; /* NULL: that of sessions */
+	bool interest;	    /* otherwise it keeps one message for each subject */
+	bool keeps_first;
+} streams[] = {
+	{ MQTT_SESSIONS, "sessions", NULL, false, false },
+	{ MQTT_MESSAGES, "messages", MQTT_MESSAGES_PREFIX, true, false },
+	{ MQTT_STAGED, "QoS2 incoming messages", MQTT_STAGED_PREFIX, false, true },
+	{ MQTT_RELEASES, "QoS2 outgoing PUBREL", "$MQTT.out.", true, false },
+	{ MQTT_RETAINED, "retained messages", MQTT_RETAINED_PREFIX, false, false },
+};
+
+static void
+on_created(const struct mqtt_call *call, const struct mqtt_reply *r)
+{
+	if (r->error != NULL && r->code != MQTT_JS_STREAM_EXISTS)
+		mqtt_session_fail(call->session, streams[call->tag].name, r->error);
+}
+
+/* By default the size of the cluster: its route URLs, or its servers if it has only one URL. */
+static json_int_t
+replicas_for(const struct mqtt_tenant *t)
+{
+	const struct options *o = mqtt_options(t);
+	json_int_t urls = 0, servers = t->broker->env->servers(t->broker);
+
+	if (o->mqtt_stream_replicas > 0)
+		return (o->mqtt_stream_replicas);
+	if (o->js_cluster_size == 0 || servers == 0)
+		return (1);
+	for (struct str rest = str_of(o->cluster_routes); rest.n > 0; urls++)
+		(void)str_cut(&rest, '\n');
+	if (urls > 1) /* some of the servers may have no JetStream */
+		servers = urls;
+	return (servers < REPLICAS_MAX ? servers : REPLICAS_MAX);
+}
+
+static void
+create(const struct mqtt_call *call)
+{
+	const struct stream *s = &streams[call->tag];
+	char prefix[MQTT_SESSIONS_PREFIX_MAX];
+	json_t *config;
+
+	call->tenant->has_legacy_sessions |= s->prefix == NULL;
+	config = json_pack("{s:s, s:[s+], s:s, s:s, s:i, s:s, s:b, s:I}", "name", s->name,
+	    "subjects", s->prefix != NULL ? s->prefix : mqtt_sessions_prefix(call->tenant, prefix).p, ">",
+	    "storage", "file",
+	    "retention", s->interest ? "interest" : "limits",
+	    "max_msgs_per_subject", s->interest ? 0 : 1,
+	    "discard", s->keeps_first ? "new" : "old",
+	    "discard_new_per_subject", s->keeps_first,
+	    "num_replicas", replicas_for(call->tenant));
+	mqtt_api(call->tenant, "STREAM.CREATE.", s->name, config,
+	    &(struct mqtt_call){ .done = on_created, .session = call->session, .tag = call->tag });
+}
+
+static void
+review(const struct mqtt_call *call, json_t *config)
+{
+	const struct stream *s = &streams[call->tag];
+	long long wanted = mqtt_options(call->tenant)->mqtt_stream_replicas;
+	long long replicas = (long long)mqtt_json_number(config, "num_replicas");
+
+	if (wanted > 0 && replicas != wanted)
+		mqtt_log(call->tenant, NULL, LOG_LVL_WARN,
+		    "MQTT %s stream replicas mismatch: current is %lld but configuration is "
+		    "%lld for '%s > %s'", s->content, replicas, wanted, call->tenant->name, s->name);
+	if (strcmp(s->name, MQTT_RETAINED) == 0 &&
+	    mqtt_json_number(config, "max_msgs_per_subject") != 1)
+		mqtt_legacy_move_retained(call->session, config);
+}
+
+static void
+on_info(const struct mqtt_call *call, const struct mqtt_reply *r)
+{
+	if (r->code == MQTT_JS_NO_STREAM)
+		create(call);
+	else if (r->error != NULL)
+		mqtt_session_fail(call->session, streams[call->tag].name, r->error);
+	else
+		review(call, json_object_get(r->json, "config"));
+}
+
+void
+mqtt_streams_ensure(struct mqtt_session *s)
+{
+	for (size_t i = 0; i < sizeof(streams) / sizeof(streams[0]); i++)
+		mqtt_api(s->tenant, "STREAM.INFO.", streams[i].name, json_object(),
+		    &(struct mqtt_call){ .done = on_info, .session = s, .tag = i });
+}

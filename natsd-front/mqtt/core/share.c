@@ -1,0 +1,251 @@
+#include "config.h"
+
+#include "natsd-front/mqtt/core/share.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "common/text/header.h"
+#include "natsd-front/mqtt/core/domain.h"
+#include "natsd-front/mqtt/core/env.h"
+#include "natsd-front/mqtt/core/request.h"
+#include "natsd-front/mqtt/core/streams.h"
+
+#define QUEUE_MAX (MQTT_NAME_MAX + 1 + NAME_HASH_CHARS)
+#define MEMBER_MAX (MQTT_SESSIONS_PREFIX_MAX + MQTT_NAME_MAX + NAME_HASH_CHARS + 1)
+
+static const char *
+member_subject(const struct mqtt_tenant *t, const char *consumer, const char *member,
+    char out[MEMBER_MAX])
+{
+	size_t n = mqtt_sessions_prefix(t, out).n;
+
+	(void)snprintf(out + n, MEMBER_MAX - n, "%s.%s", consumer, member);
+	return (out);
+}
+
+static size_t *
+members_of(const struct mqtt_tenant *t, const char *consumer)
+{
+	return (id_table_get(&t->shares, mqtt_hash_key(str_of(consumer))));
+}
+
+int
+mqtt_share_join(const struct mqtt_part *p)
+{
+	struct mqtt_session *s = p->filter->session;
+	size_t *members = members_of(s->tenant, p->consumer.name);
+
+	if (members == NULL) {
+		members = calloc(1, sizeof(*members));
+		if (members == NULL || id_table_put(&s->tenant->shares,
+		    mqtt_hash_key(str_of(p->consumer.name)), members) != 0) {
+			free(members);
+			return (-1);
+		}
+	}
+	++*members;
+	s->shared++;
+	return (0);
+}
+
+void
+mqtt_share_announce(const struct mqtt_part *p, const struct mqtt_call *call)
+{
+	const struct mqtt_session *s = p->filter->session;
+	char subject[MEMBER_MAX];
+
+	if (mqtt_has_peers(s->tenant))
+		mqtt_send(s->tenant, &(struct mqtt_request){ .subject =
+		    str_of(member_subject(s->tenant, p->consumer.name, s->hash, subject)) }, call);
+}
+
+/* ---- leaving, from the last step to the first; the context is the consumer's configuration ---- */
+
+static const char *
+consumer_of(const struct mqtt_call *call)
+{
+	return (mqtt_json_text(call->context, "durable_name").p);
+}
+
+static void
+find_member(const struct mqtt_call *call,
+    void (*done)(const struct mqtt_call *, const struct mqtt_reply *))
+{
+	char filter[MEMBER_MAX];
+
+	mqtt_get_next(call->tenant, MQTT_SESSIONS,
+	    member_subject(call->tenant, consumer_of(call), "*", filter), 1,
+	    &(struct mqtt_call){ .done = done, .session = call->session, .context = call->context });
+}
+
+/* A member may have joined on another server just before the deletion. */
+static void
+on_second_search(const struct mqtt_call *call, const struct mqtt_reply *r)
+{
+	if (r->error == NULL)
+		mqtt_consumer_create(call->tenant, MQTT_MESSAGES, json_incref(call->context), NULL);
+}
+
+static void
+on_deleted(const struct mqtt_call *call, const struct mqtt_reply *r)
+{
+	(void)r;
+	find_member(call, on_second_search);
+}
+
+static void
+on_first_search(const struct mqtt_call *call, const struct mqtt_reply *r)
+{
+	if (r->code == MQTT_JS_NO_MESSAGE && members_of(call->tenant, consumer_of(call)) == NULL)
+		mqtt_consumer_delete(call->tenant, MQTT_MESSAGES, consumer_of(call),
+		    &(struct mqtt_call){ .done = on_deleted, .session = call->session,
+		    .context = call->context });
+}
+
+static void
+on_withdrawn(const struct mqtt_call *call, const struct mqtt_reply *r)
+{
+	if (r->error == NULL && call->context != NULL)
+		find_member(call, on_first_search);
+}
+
+static void
+withdraw(const struct mqtt_part *p)
+{
+	struct mqtt_session *s = p->filter->session;
+	json_t *config = mqtt_part_config(p);
+	char subject[MEMBER_MAX];
+
+	mqtt_purge(s->tenant, MQTT_SESSIONS,
+	    json_string(member_subject(s->tenant, p->consumer.name, s->hash, subject)),
+	    &(struct mqtt_call){ .done = on_withdrawn, .session = s, .context = config });
+	json_decref(config);
+}
+
+bool
+mqtt_share_leave(const struct mqtt_part *p, bool erase)
+{
+	struct mqtt_session *s = p->filter->session;
+	size_t *members = members_of(s->tenant, p->consumer.name);
+
+	if (erase && mqtt_has_peers(s->tenant))
+		withdraw(p);
+	s->shared--;
+	if (--*members > 0)
+		return (true);
+	id_table_remove(&s->tenant->shares, mqtt_hash_key(str_of(p->consumer.name)));
+	free(members);
+	return (mqtt_has_peers(s->tenant));
+}
+
+/* ---- one domain for each message ---- */
+
+struct str
+mqtt_share_presence(struct mqtt_tenant *t, struct str subject)
+{
+	struct buf *text = &t->broker->packet;
+	char *room = (char *)buf_room(text, MQTT_SHARE_PRESENCE.n + subject.n);
+
+	if (room == NULL)
+		return (STR_NONE);
+	memcpy(mempcpy(room, MQTT_SHARE_PRESENCE.p, MQTT_SHARE_PRESENCE.n), subject.p, subject.n);
+	return ((struct str){ room, MQTT_SHARE_PRESENCE.n + subject.n });
+}
+
+static void
+ignore(void *part, const struct msg *m)
+{
+	(void)part;
+	(void)m;
+}
+
+static struct str
+queue_of(const struct mqtt_part *p, char out[QUEUE_MAX])
+{
+	char domain[NAME_HASH_CHARS + 1];
+
+	(void)name_hash(mqtt_sessions_domain(p->filter->session->tenant), domain);
+	(void)snprintf(out, QUEUE_MAX, "%s@%s", p->consumer.name, domain);
+	return (str_of(out));
+}
+
+int
+mqtt_share_appear(struct mqtt_part *p)
+{
+	struct mqtt_tenant *t = p->filter->session->tenant;
+	char queue[QUEUE_MAX];
+	struct str subject;
+
+	if (!mqtt_has_peers(t) || !mqtt_domain_is_certain(t))
+		return (0);
+	p->presence.take = ignore;
+	subject = mqtt_share_presence(t, p->subject);
+	return (subject.p == NULL ? -1 : mqtt_inbox_open(t, &p->presence, subject, queue_of(p, queue)));
+}
+
+struct str
+mqtt_share_group(struct str queue)
+{
+	return (str_cut(&queue, '@'));
+}
+
+bool
+mqtt_share_is_elsewhere(const struct mqtt_part *p, struct str headers)
+{
+	struct str name, value;
+	char queue[QUEUE_MAX];
+
+	for (size_t at = 0; p->presence.sub != NULL && header_next(headers, &at, &name, &value);)
+		if (str_eq(name, MQTT_SHARE_CHOICE) && str_eq(mqtt_share_group(value), str_of(p->consumer.name)))
+			return (!str_eq(value, queue_of(p, queue)));
+	return (false);
+}
+
+/* ---- one member for each message ---- */
+
+static int64_t
+renewal_ns(const struct mqtt_part *p)
+{
+	return (p->consumer.ack_wait_ns / 3);
+}
+
+/* The backlog shares the timer, and needs it once a second. */
+void
+mqtt_share_await_renewal(const struct mqtt_part *p)
+{
+	struct mqtt_session *s = p->filter->session;
+	struct mqtt_broker *b = s->tenant->broker;
+
+	if (!wheel_is_set(&s->timer))
+		wheel_set(b->timers, &s->timer,
+		    mono_add_ns(b->now, renewal_ns(p) < NS_PER_S ? renewal_ns(p) : NS_PER_S));
+}
+
+static void
+renew_in(struct mqtt_session *s, const struct mqtt_flights *queue)
+{
+	struct mono now = s->tenant->broker->now;
+	struct mqtt_flight *f;
+
+	TAILQ_FOREACH(f, queue, link) {
+		if (f->part == NULL || f->ack_subject == NULL || !f->part->filter->shared)
+			continue;
+		if (mono_diff_ns(now, f->renewed) >= renewal_ns(f->part)) {
+			mqtt_send(s->tenant, &(struct mqtt_request){ .subject = str_of(f->ack_subject),
+			    .payload = STR("+WPI") }, NULL);
+			f->renewed = now;
+		}
+		mqtt_share_await_renewal(f->part);
+	}
+}
+
+void
+mqtt_share_renew(struct mqtt_session *s)
+{
+	if (s->shared == 0)
+		return;
+	renew_in(s, &s->sent);
+	renew_in(s, &s->waiting);
+	renew_in(s, &s->held);
+}

@@ -1,0 +1,53 @@
+/*
+ * streams - the streams and consumers that hold MQTT state.  Names and settings are nats-server's.
+ */
+#ifndef FRONT_MQTT_CORE_STREAMS_H
+#define FRONT_MQTT_CORE_STREAMS_H
+
+#include "natsd-front/mqtt/core/request.h"
+
+#define MQTT_SESSIONS "$MQTT_sess"
+#define MQTT_MESSAGES "$MQTT_msgs" /* QoS 1 and 2, until every subscriber has acknowledged */
+#define MQTT_RETAINED "$MQTT_rmsgs"
+#define MQTT_STAGED "$MQTT_qos2in" /* QoS 2 from publishers, between PUBREC and PUBREL */
+#define MQTT_RELEASES "$MQTT_out"  /* PUBRELs to subscribers, until PUBCOMP */
+
+#define MQTT_MESSAGES_PREFIX "$MQTT.msgs."
+#define MQTT_RETAINED_PREFIX "$MQTT.rmsgs."
+#define MQTT_STAGED_PREFIX "$MQTT.qos2.in."
+#define MQTT_RELEASES_PREFIX "$MQTT.out.pubrel."
+#define MQTT_SESSIONS_PREFIX_MAX 272
+
+#define MQTT_DELIVER_PREFIX "$MQTT.sub."
+
+/* mqtt_sessions_prefix - "$MQTT.sess.[<domain>.]", terminated. */
+struct str mqtt_sessions_prefix(const struct mqtt_tenant *, char out[MQTT_SESSIONS_PREFIX_MAX]);
+
+/* mqtt_sessions_get - the message that was sent to that prefix + hash + suffix. */
+void mqtt_sessions_get(struct mqtt_tenant *, const char *hash, const char *suffix,
+    const struct mqtt_call *);
+
+/* mqtt_max_ack_pending - of each consumer and of each session. */
+size_t mqtt_max_ack_pending(const struct mqtt_tenant *);
+
+/* mqtt_consumer_init - gives it the configured limits. */
+void mqtt_consumer_init(const struct mqtt_tenant *, struct mqtt_consumer *);
+
+/* mqtt_consumer_config - NULL: no memory.  mqtt_consumer_create takes it over. */
+json_t *mqtt_consumer_config(const struct mqtt_tenant *, const struct mqtt_consumer *,
+    const char *prefix, struct str subject, bool shared);
+void mqtt_consumer_create(struct mqtt_tenant *, const char *stream, json_t *config,
+    const struct mqtt_call *);
+void mqtt_consumer_info(struct mqtt_tenant *, const char *stream, const char *name,
+    const struct mqtt_call *);
+void mqtt_consumer_delete(struct mqtt_tenant *, const char *stream, const char *name,
+    const struct mqtt_call *);
+
+/* mqtt_part_of - by the name of its consumer; NULL: there is none. */
+struct mqtt_part *mqtt_part_of(const struct mqtt_session *, struct str consumer);
+
+/* The configuration of a part's consumer, and of the one for a session's PUBRELs. */
+json_t *mqtt_part_config(const struct mqtt_part *);
+json_t *mqtt_releases_config(const struct mqtt_session *);
+
+#endif

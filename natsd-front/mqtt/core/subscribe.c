@@ -1,0 +1,268 @@
+#include "config.h"
+
+#include "natsd-front/mqtt/core/subscribe.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "common/text/quote.h"
+#include "natsd-front/mqtt/core/backlog.h"
+#include "natsd-front/mqtt/core/delivery.h"
+#include "natsd-front/mqtt/core/device.h"
+#include "natsd-front/mqtt/core/env.h"
+#include "natsd-front/mqtt/core/fetch.h"
+#include "natsd-front/mqtt/core/filter.h"
+#include "natsd-front/mqtt/core/record.h"
+#include "natsd-front/mqtt/core/request.h"
+#include "natsd-front/mqtt/core/streams.h"
+
+#define FILTERS_MAX 4096 /* of one SUBSCRIBE, whose requests all other devices wait behind */
+
+struct mqtt_change {
+	enum mqtt_type type;
+	uint16_t id;
+	uint8_t *codes; /* behind the items */
+	size_t count;
+	struct item {
+		char *key; /* NULL: the filter is invalid */
+		bool wants_retained;
+	} items[];
+};
+
+void
+mqtt_change_end(struct mqtt_session *s)
+{
+	if (s->change == NULL)
+		return;
+	for (size_t i = 0; i < s->change->count; i++)
+		free(s->change->items[i].key);
+	mqtt_fetch_end(s);
+	free(s->change);
+	s->change = NULL;
+}
+
+static struct mqtt_filter *
+filter_of(const struct mqtt_session *s, size_t item)
+{
+	return (name_list_find(&s->filters, str_of(s->change->items[item].key)));
+}
+
+void
+mqtt_change_finish(struct mqtt_session *s)
+{
+	struct mqtt_device *d = s->device;
+
+	mqtt_change_end(s);
+	if (d == NULL)
+		return;
+	if (d->deferred.len > 0)
+		mqtt_write(d, d->deferred.data, d->deferred.len);
+	buf_free(&d->deferred);
+	d->deferring = false;
+	mqtt_deliveries_resume(s);
+	mqtt_deliveries_launch(s);
+	mqtt_resume(d);
+}
+
+/* ---- retained messages ---- */
+
+static void
+owe_retained(struct mqtt_session *s)
+{
+	for (size_t i = 0; i < s->change->count; i++) {
+		struct mqtt_filter *f = s->change->items[i].wants_retained ? filter_of(s, i) : NULL;
+
+		for (size_t k = 0; f != NULL && k < f->nparts; k++)
+			mqtt_backlog_add(&f->parts[k], 1, 0);
+	}
+}
+
+/* NULL: no memory, and the device is being closed. */
+static struct mqtt_change *
+change_begin(struct mqtt_device *d, enum mqtt_type type, uint16_t id, size_t count)
+{
+	struct mqtt_change *ch = calloc(1, sizeof(*ch) + count * (sizeof(struct item) + 1));
+
+	if (ch == NULL || (type == MQTT_SUBSCRIBE && mqtt_fetch_begin(d->session) != 0)) {
+		free(ch);
+		mqtt_starve(d, "a subscription");
+		return (NULL);
+	}
+	*ch = (struct mqtt_change){ .type = type, .id = id, .count = count,
+		.codes = (uint8_t *)&ch->items[count] };
+	d->session->change = ch;
+	d->deferring = type == MQTT_SUBSCRIBE;
+	mqtt_pause(d);
+	return (ch);
+}
+
+bool
+mqtt_change_resume(struct mqtt_session *s)
+{
+	for (struct mqtt_part *p = TAILQ_FIRST(&s->backlogs), *next; p != NULL; p = next) {
+		next = TAILQ_NEXT(p, backlog.link);
+		if (MQTT_MAX_QOS(p->filter->options) == 0)
+			mqtt_backlog_drop(p);
+	}
+	return (!TAILQ_EMPTY(&s->backlogs) && change_begin(s->device, MQTT_SUBSCRIBE, 0, 0) != NULL);
+}
+
+/* ---- filters ---- */
+
+void
+mqtt_change_acknowledge(struct mqtt_session *s)
+{
+	const struct mqtt_change *ch = s->change;
+
+	if (s->device != NULL) {
+		mqtt_write_codes(s->device, ch->type == MQTT_SUBSCRIBE ? MQTT_SUBACK : MQTT_UNSUBACK,
+		    ch->id, (struct str){ (const char *)ch->codes, ch->count });
+		owe_retained(s);
+	}
+}
+
+static enum mqtt_code
+unsubscribe(struct mqtt_session *s, size_t item)
+{
+	struct mqtt_filter *f = filter_of(s, item);
+
+	if (f == NULL)
+		return (MQTT_NO_SUBSCRIPTION);
+	mqtt_filter_remove(f, true);
+	return (MQTT_OK);
+}
+
+static void
+on_consumer(const struct mqtt_call *call, const struct mqtt_reply *r)
+{
+	struct mqtt_session *s = call->session;
+	char key[QUOTE_TEXT_MAX], why[QUOTE_TEXT_MAX];
+
+	if (r->error == NULL || r->code == MQTT_JS_CONSUMER_EXISTS)
+		return;
+	mqtt_log(s->tenant, NULL, LOG_LVL_ERROR,
+	    "Unable to add JetStream consumer for subscription on %s: err=%s",
+	    quote(str_of(s->change->items[call->tag].key), key), quote(str_of(r->error), why));
+	s->change->codes[call->tag] = MQTT_FAILED;
+	(void)unsubscribe(s, call->tag);
+}
+
+/* nats-server's rule for 3.1.1: a session's consumers together need no more packet identifiers than
+ * there are.  Here deliveries wait for an identifier, so 5.0 does without it. */
+static enum mqtt_code
+check_quota(const struct mqtt_session *s)
+{
+	size_t total = (s->consumers + (s->releases.name[0] != '\0')) * mqtt_max_ack_pending(s->tenant);
+
+	if (s->device->v5 || total <= UINT16_MAX)
+		return (MQTT_OK);
+	mqtt_log(NULL, s->device, LOG_LVL_ERROR,
+	    "max_ack_pending for all consumers would be %zu which exceeds the limit of 65535", total);
+	return (MQTT_QUOTA_EXCEEDED);
+}
+
+/* Returns the granted QoS or a reason code. */
+static unsigned
+subscribe(struct mqtt_session *s, size_t item, uint8_t options, uint32_t identifier)
+{
+	struct mqtt_filter *f = filter_of(s, item);
+	unsigned skips_retained = MQTT_RETAINED_NEVER | (f != NULL ? MQTT_RETAINED_IF_NEW : 0);
+	uint32_t consumers = s->consumers;
+	enum mqtt_code code;
+
+	if (f == NULL && (f = mqtt_filter_new(s, str_of(s->change->items[item].key))) == NULL)
+		return (MQTT_FAILED);
+	/* A group passes unacknowledged messages to other members, which QoS 2 forbids. */
+	if (MQTT_MAX_QOS(options) == 2 && (f->shared || mqtt_options(s->tenant)->mqtt_downgrade_qos2))
+		options--;
+	code = mqtt_filter_set(f, options, identifier) != 0 ? MQTT_FAILED : mqtt_filter_start(f);
+	if (code == MQTT_OK && s->consumers > consumers)
+		code = check_quota(s);
+	if (code != MQTT_OK) {
+		mqtt_filter_remove(f, true);
+		return (code);
+	}
+	s->change->items[item].wants_retained = !f->shared && (options & skips_retained) == 0;
+	return (MQTT_MAX_QOS(options));
+}
+
+/* NULL: the filter is invalid, or there is no memory. */
+static char *
+key_of(struct str filter, bool v5, bool may_share)
+{
+	size_t size = 2 * filter.n + 2, n;
+	struct str group = STR_NONE;
+	char *key;
+
+	if (may_share && str_starts(filter, STR(MQTT_SHARE))) {
+		(void)str_cut(&filter, '/');
+		group = str_cut(&filter, '/');
+	}
+	if (mqtt_topic_fault(filter, true) != NULL || (v5 && !mqtt_filter_is_strict(filter)) ||
+	    (key = calloc(1, size)) == NULL)
+		return (NULL);
+	n = mqtt_to_subject(filter, key).n;
+	if (group.p != NULL)
+		(void)snprintf(key + n, size - n, " " MQTT_SHARE STR_FMT, STR_ARG(group));
+	if (mqtt_filter_key_is_valid(str_of(key)))
+		return (key);
+	free(key);
+	return (NULL);
+}
+
+/* A 3.1.1 session may hold "$share/..." as a plain filter, from nats-server or an earlier release. */
+static char *
+key_in(const struct mqtt_session *s, struct str filter)
+{
+	char *key = key_of(filter, s->device->v5, s->device->v5);
+
+	if (s->device->v5 || !mqtt_options(s->tenant)->mqtt5 || !str_starts(filter, STR(MQTT_SHARE)) ||
+	    name_list_find(&s->filters, str_of(key)) != NULL)
+		return (key);
+	free(key);
+	return (key_of(filter, false, true));
+}
+
+/* Only a SUBSCRIBE of one filter is an update, which is the case that would be quadratic. */
+static void
+save_and_create(struct mqtt_session *s, bool was_saved)
+{
+	const struct mqtt_change *ch = s->change;
+	struct mqtt_filter *f = ch->count == 1 && ch->codes[0] < MQTT_FAILED ? filter_of(s, 0) : NULL;
+
+	if (s->dirty && was_saved && f != NULL)
+		mqtt_record_update(s, f);
+	else if (s->dirty)
+		mqtt_record_save(s);
+	for (size_t i = 0; i < ch->count; i++)
+		if (ch->codes[i] < MQTT_FAILED && (f = filter_of(s, i)) != NULL)
+			mqtt_filter_create(f,
+			    &(struct mqtt_call){ .done = on_consumer, .session = s, .tag = i });
+}
+
+bool
+mqtt_change_begin(struct mqtt_device *d, struct mqtt_packet *p)
+{
+	uint32_t identifier = mqtt_property_number(p->properties, MQTT_SUBSCRIPTION_ID, 0);
+	struct mqtt_session *s = d->session;
+	bool was_saved = !s->dirty;
+	struct mqtt_change *ch;
+	struct str filter;
+	uint8_t options;
+
+	if ((ch = change_begin(d, p->type, p->id, p->nfilters)) == NULL)
+		return (false);
+	for (size_t i = 0; mqtt_next_filter(p, &filter, &options); i++) {
+		if (p->type == MQTT_SUBSCRIBE && ch->count > FILTERS_MAX)
+			ch->codes[i] = MQTT_QUOTA_EXCEEDED;
+		else if ((ch->items[i].key = key_in(s, filter)) == NULL)
+			ch->codes[i] = MQTT_BAD_FILTER;
+		else if (p->type == MQTT_SUBSCRIBE)
+			ch->codes[i] = (uint8_t)subscribe(s, i, options, identifier);
+		else
+			ch->codes[i] = (uint8_t)unsubscribe(s, i);
+	}
+	if (p->type == MQTT_SUBSCRIBE)
+		save_and_create(s, was_saved);
+	return (true);
+}

@@ -1,0 +1,60 @@
+/* The tag of each call is the next sequence, and its seq the number of its sweep. */
+#include "config.h"
+
+#include "natsd-front/mqtt/core/sweep.h"
+
+#include "natsd-front/mqtt/core/record.h"
+#include "natsd-front/mqtt/core/request.h"
+#include "natsd-front/mqtt/core/session.h"
+#include "natsd-front/mqtt/core/streams.h"
+
+static void sweep_from(struct mqtt_tenant *, uint64_t seq);
+
+static bool
+needs_review(struct mqtt_tenant *t, const json_t *record)
+{
+	if (mqtt_record_is_foreign(t, record))
+		return (false);
+	return (json_object_get(record, "clean") != NULL || json_object_get(record, "expiry") != NULL ||
+	    json_object_get(record, "will") != NULL || json_object_get(record, "options") != NULL ||
+	    mqtt_owner_is_gone(t, mqtt_record_owner(record), (int64_t)mqtt_json_number(record, "issued")));
+}
+
+static void
+on_swept(const struct mqtt_call *call, const struct mqtt_reply *r)
+{
+	uint64_t seq = 0;
+	json_t *record;
+	struct str id;
+
+	if (call->seq != call->tenant->sweeps)
+		return;
+	record = mqtt_stored_json(r, &seq);
+	id = mqtt_json_text(record, "id");
+	if (id.n > 0 && mqtt_is_client_id(id) && needs_review(call->tenant, record))
+		mqtt_session_review(call->tenant, id.p);
+	json_decref(record);
+	if (seq >= call->tag)
+		sweep_from(call->tenant, seq + 1);
+	else if (r->code != MQTT_JS_NO_MESSAGE)
+		call->tenant->swept = false; /* the next CONNECT starts over */
+}
+
+static void
+sweep_from(struct mqtt_tenant *t, uint64_t seq)
+{
+	if (!t->broker->stopping)
+		mqtt_get_next(t, MQTT_SESSIONS, ">", seq, &(struct mqtt_call){ .done = on_swept,
+		    .tag = seq, .seq = t->sweeps, .background = true });
+}
+
+void
+mqtt_sweep(struct mqtt_tenant *t)
+{
+	t->sweep_due = false;
+	if (t->swept)
+		return;
+	t->swept = true;
+	t->sweeps++;
+	sweep_from(t, 1);
+}

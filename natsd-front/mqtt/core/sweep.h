@@ -1,0 +1,14 @@
+/*
+ * sweep - reads all records in the background, for the sessions that need attention although no
+ * device asks for them: their timers or shared subscriptions were in the memory of an earlier
+ * process, or their users are gone.  Each server looks after the records that it saved.
+ */
+#ifndef FRONT_MQTT_CORE_SWEEP_H
+#define FRONT_MQTT_CORE_SWEEP_H
+
+#include "natsd-front/mqtt/core/state.h"
+
+/* mqtt_sweep - unless t->swept.  A sweep that is under way starts over. */
+void mqtt_sweep(struct mqtt_tenant *);
+
+#endif

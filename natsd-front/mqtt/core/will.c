@@ -1,0 +1,190 @@
+#include "config.h"
+
+#include "natsd-front/mqtt/core/will.h"
+
+#include <stdlib.h>
+
+#include "common/subject/subject.h"
+#include "common/text/base64.h"
+#include "natsd-front/base/reserved.h"
+#include "natsd-front/mqtt/core/device.h"
+#include "natsd-front/mqtt/core/env.h"
+#include "natsd-front/mqtt/core/publish.h"
+
+struct mqtt_will {
+	struct mqtt_publish publish; /* in text */
+	char *subject;		     /* mapped; NULL: not permitted */
+	char *user;
+	char text[];
+};
+
+static struct str
+append(struct wr *text, struct str s)
+{
+	wr_bytes(text, s.p, s.n);
+	return ((struct str){ (const char *)text->at - s.n, s.n });
+}
+
+/* NULL: it is empty, or there is no memory. */
+static char *
+copy_of(struct str s)
+{
+	return (s.n > 0 ? strndup(s.p, s.n) : NULL);
+}
+
+int
+mqtt_will_keep(struct mqtt_device *d, const struct mqtt_publish *p)
+{
+	size_t size = p->topic.n + p->properties.n + p->payload.n;
+	struct wr text;
+
+	if (p->topic.n == 0)
+		return (0);
+	if ((d->will = calloc(1, sizeof(*d->will) + size)) == NULL)
+		return (-1);
+	text = wr_of(d->will->text, size);
+	d->will->publish.flags = p->flags;
+	d->will->publish.topic = append(&text, p->topic);
+	d->will->publish.properties = append(&text, p->properties);
+	d->will->publish.payload = append(&text, p->payload);
+	return (0);
+}
+
+void
+mqtt_will_free(struct mqtt_will *will)
+{
+	if (will == NULL)
+		return;
+	free(will->subject);
+	free(will->user);
+	free(will);
+}
+
+uint32_t
+mqtt_will_delay(const struct mqtt_will *will)
+{
+	return (mqtt_property_number(will->publish.properties, MQTT_WILL_DELAY, 0));
+}
+
+void
+mqtt_will_review(struct mqtt_device *d)
+{
+	struct mqtt_will *will = d->will;
+
+	if (will == NULL || mqtt_is_closing(d))
+		return;
+	free(will->subject);
+	free(will->user);
+	will->subject = copy_of(mqtt_permitted_subject(d, &will->publish));
+	will->user = copy_of(d->broker->env->user_name(d));
+}
+
+/* As in nats-server, a 3.1.1 device that is replaced leaves no Will. */
+void
+mqtt_will_hand_over(struct mqtt_device *d)
+{
+	if (d->will == NULL || d->will->subject == NULL || d->left ||
+	    !mqtt_permits(d, MQTT_MAY_PUBLISH, str_of(d->will->subject)) || (!d->v5 && d->replaced))
+		return;
+	d->session->will = d->will;
+	d->will = NULL;
+}
+
+void
+mqtt_will_end(struct mqtt_session *s, bool publishes)
+{
+	struct mqtt_will *will = s->will;
+
+	if (will != NULL && publishes &&
+	    !s->tenant->broker->env->denies(s->tenant, str_of(will->user), str_of(will->subject)))
+		mqtt_publish_unchecked(s, &will->publish, str_of(will->subject), str_of(will->user));
+	mqtt_will_free(will);
+	s->will = NULL;
+}
+
+/* ---- in the record ---- */
+
+/* NULL: no memory. */
+static json_t *
+to_base64(struct str bytes)
+{
+	char *text = malloc(BASE64_STD_TEXT(bytes.n) + 1);
+	json_t *json = text == NULL ? NULL : json_stringn(text, base64_encode_std(text, bytes));
+
+	free(text);
+	return (json);
+}
+
+/* Sets out->full if the text is invalid. */
+static struct str
+from_base64(struct str text, struct wr *out)
+{
+	size_t n = text.n == 0 ? 0 : base64_decode_std(text, out->at, text.n);
+
+	if (n == SIZE_MAX) {
+		out->full = true;
+		return (STR_NONE);
+	}
+	out->at += n;
+	return ((struct str){ (const char *)out->at - n, n });
+}
+
+int
+mqtt_will_save(struct mqtt_session *s, json_t *record)
+{
+	const struct mqtt_will *will = s->device != NULL ? s->device->will : s->will;
+
+	s->will_stored = will != NULL && will->subject != NULL &&
+	    (s->device != NULL || s->will_claim == 0) &&
+	    ((mqtt_will_delay(will) > 0 && s->expiry_s > 0) ||
+		(s->device != NULL && s->device->v5 && mqtt_has_peers(s->tenant)));
+	if (!s->will_stored)
+		return (0);
+	return (json_object_set_new(record, "will", json_pack("{s:s, s:s*, s:i, s:o, s:o}",
+	    "subject", will->subject,
+	    "user", will->user,
+	    "flags", (int)will->publish.flags,
+	    "properties", to_base64(will->publish.properties),
+	    "payload", to_base64(will->publish.payload))));
+}
+
+static bool
+has_blank(struct str subject)
+{
+	for (size_t i = 0; i < subject.n; i++)
+		if (strchr(" \t\r\n\f", subject.p[i]) != NULL)
+			return (true);
+	return (false);
+}
+
+static bool
+is_valid(const struct mqtt_publish *p, struct str subject)
+{
+	return (MQTT_QOS(p->flags) != 3 && subject.n > 0 && mqtt_is_text(subject) &&
+	    subject_valid(subject) && !has_blank(subject) && !reserved_mqtt(subject) && !reserved_js(subject) &&
+	    mqtt_properties_check(p->properties, MQTT_IN_WILL) == MQTT_OK);
+}
+
+int
+mqtt_will_load(struct mqtt_session *s, const json_t *record)
+{
+	const json_t *from = json_object_get(record, "will");
+	struct str properties = mqtt_json_text(from, "properties");
+	struct str payload = mqtt_json_text(from, "payload");
+	struct wr text;
+
+	s->will_stored = from != NULL;
+	if (from == NULL)
+		return (0);
+	if ((s->will = calloc(1, sizeof(*s->will) + properties.n + payload.n)) == NULL)
+		return (-1);
+	text = wr_of(s->will->text, properties.n + payload.n);
+	s->will->publish.flags = (unsigned)mqtt_json_number(from, "flags") & (MQTT_DUP - 1);
+	s->will->publish.properties = from_base64(properties, &text);
+	s->will->publish.payload = from_base64(payload, &text);
+	s->will->subject = copy_of(mqtt_json_text(from, "subject"));
+	s->will->user = copy_of(mqtt_json_text(from, "user"));
+	if (text.full || !is_valid(&s->will->publish, str_of(s->will->subject)))
+		mqtt_will_end(s, false);
+	return (0);
+}

@@ -1,0 +1,157 @@
+#include "config.h"
+
+#include "natsd-front/mqtt/mqtt.h"
+
+#include <stdlib.h>
+
+#include "natsd-front/deliver/fan.h"
+#include "natsd-front/mqtt/agent.h"
+#include "natsd-front/mqtt/bridge.h"
+#include "natsd-front/mqtt/codec/headers.h"
+#include "natsd-front/mqtt/terms.h"
+
+/* The search for sessions is repeated at doubling intervals, since streams appear one by one. */
+#define DISCOVER_FIRST_MS 200
+#define DISCOVER_NS (300 * NS_PER_S) /* the longest interval */
+
+int
+mqtt_start(struct worker *w)
+{
+	struct mqtt_host *h;
+
+	if (w->index != MQTT_WORKER || w->settings->o.mqtt_port == 0)
+		return (0);
+	if ((w->mqtt = h = calloc(1, sizeof(*h))) == NULL)
+		return (-1);
+	(void)mqtt_enter(w);
+	h->broker.env = &mqtt_bridge;
+	h->broker.ctx = w;
+	h->broker.now = h->started = mono_now();
+	h->broker.wall_ns = wall_now().ns;
+	h->discover_at = mono_add_ms(h->started, DISCOVER_FIRST_MS);
+	return (mqtt_broker_init(&h->broker));
+}
+
+void
+mqtt_stop(struct worker *w)
+{
+	w->mqtt->broker.stopping = true;
+	w->mqtt->discover_at = (struct mono){ 0 };
+	for (uint32_t i = 0; i < w->conns.size; i++) {
+		struct conn *c = slots_at(&w->conns, i);
+
+		if (c != NULL && c->mqtt != NULL)
+			conn_close(c, REASON_SHUTDOWN);
+	}
+}
+
+void
+mqtt_free(struct worker *w)
+{
+	mqtt_broker_free(mqtt_enter(w));
+	mqtt_agents_free(w->mqtt);
+	free(w->mqtt);
+	w->mqtt = NULL;
+}
+
+/* ---- a turn ---- */
+
+static void
+discover_in(struct account *account, void *worker)
+{
+	struct mqtt_tenant *t;
+
+	if (mqtt_streams_exist(worker, account) && (t = mqtt_tenant_in(worker, account)) != NULL)
+		mqtt_tenant_discover(t);
+}
+
+/* After a start, the Wills and expiries of stored sessions must not wait for a device to connect. */
+static void
+discover(struct worker *w)
+{
+	struct mqtt_host *h = w->mqtt;
+	int64_t age_ns = mono_diff_ns(w->now, h->started);
+
+	if (h->discover_at.ns == 0 || mono_before(w->now, h->discover_at))
+		return;
+	accounts_each(&w->shared->accounts, discover_in, w);
+	h->discover_at = mono_add_ns(w->now, age_ns < DISCOVER_NS ? age_ns : DISCOVER_NS);
+}
+
+void
+mqtt_take_replies(struct worker *w)
+{
+	mqtt_broker_run(mqtt_enter(w));
+	discover(w);
+}
+
+void
+mqtt_send_requests(struct worker *w)
+{
+	struct mqtt_broker *b = mqtt_enter(w);
+
+	mqtt_broker_flush(b);
+	if (b->stopping && !w->mqtt->stopped && w->closing.head == NULL && mqtt_broker_is_drained(b)) {
+		w->mqtt->stopped = true;
+		worker_say_main(w, LOCAL_MQTT_STOPPED, NULL, 0);
+	}
+}
+
+struct mono
+mqtt_next_turn(const struct worker *w)
+{
+	const struct mqtt_host *h = w->mqtt;
+	struct mono due = mqtt_broker_due(&h->broker);
+	struct mono own = h->broker.stopping && !h->stopped ? mono_add_ms(w->now, 1) : h->discover_at;
+
+	return (due.ns == 0 || (own.ns != 0 && mono_before(own, due)) ? own : due);
+}
+
+/* ---- from the rest of the front ---- */
+
+void
+mqtt_imported(const struct delivery *origin, const struct delivery *arrival)
+{
+	const struct msg *m = origin->msg;
+	bool by_device = m->source == MSG_FROM_ACCOUNT ||
+	    (origin->publisher != NULL && origin->publisher->mqtt != NULL);
+
+	if (!by_device || MQTT_QOS(mqtt_headers_flags((struct str){ m->body.p, m->hdr })) == 0 ||
+	    reserved_mqtt(m->subject) || arrival->msg->subject.n == 0 ||
+	    !mqtt_streams_exist(arrival->w, arrival->account))
+		return;
+	if (mqtt_broker_import(mqtt_enter(origin->w), arrival->account, arrival->msg->subject, m) != 0)
+		delivery_lost(origin->w, origin->publisher);
+}
+
+void
+mqtt_users_changed(struct worker *w, const struct account *account)
+{
+	struct mqtt_agent *a;
+
+	(void)mqtt_enter(w);
+	for (size_t at = 0; (a = id_table_next(&w->mqtt->agents, &at)) != NULL;)
+		if ((account == NULL || a->conn.account == account) && mqtt_terms_changed(a) &&
+		    a->tenant != NULL)
+			mqtt_tenant_review_users(a->tenant);
+}
+
+void
+mqtt_evict(struct worker *w, struct account *account, const char *id, void *task)
+{
+	struct mqtt_tenant *t = mqtt_tenant_in(w, account);
+
+	if (t != NULL)
+		mqtt_tenant_evict(t, id, task);
+	else
+		w->hooks->task_done(w, task, MQTT_EVICTION_FAILED);
+}
+
+const char *
+mqtt_eviction_error(int result)
+{
+	if (result == MQTT_EVICTED)
+		return (NULL);
+	return (result == MQTT_NO_SESSION ? "no such MQTT session" :
+	    "the session could not be ended; see the server's log");
+}
