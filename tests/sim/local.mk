@@ -28,3 +28,11 @@ tests_fuzz_fuzz_raft_CFLAGS = $(AM_CFLAGS) $(FUZZ_FLAGS)
 tests_fuzz_fuzz_raft_LDFLAGS = $(AM_LDFLAGS) $(FUZZ_FLAGS)
 tests_fuzz_fuzz_raft_LDADD = $(RAFT_LIBS)
 endif
+
+# The MQTT core of natsd-front
+check_PROGRAMS += tests/sim/mqtt/test_mqtt
+TESTS += tests/sim/mqtt/test_mqtt
+tests_sim_mqtt_test_mqtt_SOURCES = tests/sim/mqtt/test_mqtt.c tests/sim/mqtt/sim.h tests/sim/mqtt/sim.c \
+	tests/sim/mqtt/server.c tests/sim/mqtt/jetstream.c tests/sim/mqtt/client.c tests/sim/mqtt/chaos.c
+tests_sim_mqtt_test_mqtt_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
+tests_sim_mqtt_test_mqtt_LDADD = $(CHECK_LIBS) natsd-front/libfront.a $(COMMON_LIBS) $(JANSSON_LIBS)

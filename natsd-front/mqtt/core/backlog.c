@@ -64,10 +64,16 @@ mqtt_backlog_is_live(const struct mqtt_part *p, const struct mqtt_message *m)
 
 /* ---- in the record ---- */
 
+/* Only what the record would hold. */
 static bool
 is_pending(const struct mqtt_session *s)
 {
-	return (s->retained_flights > 0 || !TAILQ_EMPTY(&s->backlogs));
+	const struct mqtt_part *p;
+
+	TAILQ_FOREACH(p, &s->backlogs, backlog.link)
+		if (MQTT_MAX_QOS(p->filter->options) > 0)
+			return (true);
+	return (s->retained_flights > 0);
 }
 
 bool

@@ -15,6 +15,7 @@
 #include "natsd-front/mqtt/core/share.h"
 #include "natsd-front/mqtt/core/streams.h"
 
+#define HANDOVER_WAITS 20u /* brief ones: about a second */
 #define FOREACH_PART(p, f) for ((p) = (f)->parts; (p) < (f)->parts + (f)->nparts; (p)++)
 
 static bool
@@ -267,14 +268,56 @@ stream_of(const struct mqtt_session *s, struct str consumer)
 	return (str_eq(consumer, str_of(s->releases.name)) ? MQTT_RELEASES : MQTT_MESSAGES);
 }
 
+static void inspect(struct mqtt_session *, json_t *config, uint64_t attempt);
+
+static void
+on_waited(const struct mqtt_call *call, const struct mqtt_reply *r)
+{
+	(void)r;
+	inspect(call->session, json_incref(call->context), call->tag + 1);
+}
+
+/* The server that had the session takes deliveries until it learns of the move.  They have to be
+ * recalled too, or newer ones would overtake them. */
+static bool
+waits_for_peer(const struct mqtt_call *call, const json_t *info)
+{
+	const struct mqtt_session *s = call->session;
+
+	if (!json_is_true(json_object_get(info, "push_bound")) || !mqtt_has_peers(s->tenant) ||
+	    json_object_get(call->context, "deliver_group") != NULL || call->tag == HANDOVER_WAITS ||
+	    s->device == NULL || s->forestalled || s->failed)
+		return (false);
+	mqtt_wait(s->tenant, &(struct mqtt_call){ .done = on_waited, .session = call->session,
+	    .context = call->context, .tag = call->tag, .brief = true });
+	return (true);
+}
+
+/* mqtt_flights_recall() has covered the flights that are certainly pending.  PUBRELs that went to an
+ * earlier connection would fill their consumer until ack_wait is over. */
+static bool
+needs_recall(const struct mqtt_session *s, struct str consumer, uint64_t pending)
+{
+	const struct mqtt_part *p = mqtt_part_of(s, consumer);
+	const struct mqtt_flight *f;
+	uint64_t covered = 0;
+
+	if (p == NULL || is_shared(p))
+		return (p == NULL);
+	for (size_t at = 0; (f = id_table_next(&p->flights, &at)) != NULL;)
+		covered += !f->released && !f->restored;
+	return (pending > covered);
+}
+
 static void
 on_inspected(const struct mqtt_call *call, const struct mqtt_reply *r)
 {
 	struct str name = mqtt_json_text(call->context, "durable_name");
 	struct mqtt_session *s = call->session;
 	uint64_t done = UINT64_MAX;
-	const struct mqtt_part *p;
 
+	if (waits_for_peer(call, r->json))
+		return;
 	if (r->code == MQTT_JS_NO_CONSUMER)
 		mqtt_consumer_create(s->tenant, stream_of(s, name), json_incref(call->context),
 		    &(struct mqtt_call){ .done = on_repaired, .session = s });
@@ -285,18 +328,22 @@ on_inspected(const struct mqtt_call *call, const struct mqtt_reply *r)
 	if (s->failed)
 		return;
 	mqtt_flights_forget(s, name, done);
-	p = done != UINT64_MAX ? mqtt_part_of(s, name) : NULL;
-	if (p != NULL && !is_shared(p) && str_eq(mqtt_json_text(r->json, "name"), name) &&
-	    mqtt_json_number(r->json, "num_ack_pending") > p->flights.count)
+	if (done != UINT64_MAX && str_eq(mqtt_json_text(r->json, "name"), name) &&
+	    needs_recall(s, name, mqtt_json_number(r->json, "num_ack_pending")))
 		mqtt_recall(s, r->json);
 }
 
-/* Takes over config. */
+/* Takes over config, which is NULL if making it failed. */
 static void
-inspect(struct mqtt_session *s, const struct mqtt_consumer *c, json_t *config)
+inspect(struct mqtt_session *s, json_t *config, uint64_t attempt)
 {
-	mqtt_consumer_info(s->tenant, stream_of(s, str_of(c->name)), c->name,
-	    &(struct mqtt_call){ .done = on_inspected, .session = s, .context = config });
+	struct str name = mqtt_json_text(config, "durable_name");
+
+	if (config == NULL)
+		mqtt_session_fail(s, "restoring a consumer", "out of memory");
+	else
+		mqtt_consumer_info(s->tenant, stream_of(s, name), name.p, &(struct mqtt_call){
+		    .done = on_inspected, .session = s, .context = config, .tag = attempt });
 	json_decref(config);
 }
 
@@ -306,7 +353,7 @@ repair(struct mqtt_session *s, const struct mqtt_part *p)
 	if (is_shared(p))
 		mqtt_share_announce(p, &(struct mqtt_call){ .done = on_repaired, .session = s });
 	if (exists(&p->consumer))
-		inspect(s, &p->consumer, mqtt_part_config(p));
+		inspect(s, mqtt_part_config(p), 0);
 }
 
 void
@@ -316,7 +363,7 @@ mqtt_filters_repair(struct mqtt_session *s)
 	struct mqtt_part *p;
 
 	if (exists(&s->releases))
-		inspect(s, &s->releases, mqtt_releases_config(s));
+		inspect(s, mqtt_releases_config(s), 0);
 	NAME_LIST_FOREACH(f, &s->filters)
 		FOREACH_PART(p, f)
 			repair(s, p);

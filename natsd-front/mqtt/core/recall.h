@@ -9,7 +9,8 @@
 
 #include "natsd-front/mqtt/core/request.h"
 
-/* mqtt_recall - by the reply to CONSUMER.INFO.  The session waits for it. */
+/* mqtt_recall - by the reply to CONSUMER.INFO.  The session waits until JetStream has the
+ * NAKs, since a consumer starts as soon as it has a subscriber. */
 void mqtt_recall(struct mqtt_session *, json_t *info);
 
 #endif

@@ -185,11 +185,12 @@ encode(struct mqtt_session *s)
 static void
 note_conflict(struct mqtt_session *s, const char *why)
 {
-	if (s->device == NULL)
+	if (s->device == NULL) {
 		s->peer_seq = s->seq + 1;
-	else if (!s->device->accepted && s->conflicts++ < CONFLICTS_MAX)
-		s->forestalled = true;
-	else
+		return;
+	}
+	s->forestalled = true;
+	if (s->device->accepted || s->conflicts++ >= CONFLICTS_MAX)
 		mqtt_session_fail(s, "unable to persist session", why);
 }
 

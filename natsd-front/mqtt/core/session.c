@@ -270,6 +270,8 @@ step_failed(struct mqtt_session *s)
 	(void)settle_will(s);
 	if (s->device != NULL)
 		detach(s);
+	if (s->forestalled && s->will_stored && mqtt_has_peers(s->tenant))
+		mqtt_will_end(s, false); /* the other server has it */
 	if (s->due && s->seq != 0 && s->expiry_s != MQTT_NEVER)
 		wheel_set(b->timers, &s->timer, mono_add_ms(b->now, REVIEW_MS));
 	end_eviction(s, MQTT_EVICTION_FAILED);
@@ -333,7 +335,7 @@ step_save_backlog(struct mqtt_session *s)
 	return (MQTT_SAVING_BACKLOG);
 }
 
-/* The backlog is saved afterwards: the device need not wait for that. */
+/* What is left of the backlog is saved afterwards: the device need not wait for that. */
 static enum mqtt_state
 step_fetch(struct mqtt_session *s)
 {
@@ -351,13 +353,22 @@ step_acknowledge(struct mqtt_session *s)
 	return (MQTT_FETCHING);
 }
 
-/* A filter whose consumer could not be made has to leave the record again. */
+/* What the SUBACK promises is stored first.  A filter whose consumer failed leaves the record again. */
 static enum mqtt_state
-step_changed(struct mqtt_session *s)
+step_measured(struct mqtt_session *s)
 {
 	if (s->dirty)
 		mqtt_record_save(s);
+	else if (mqtt_backlog_is_unsaved(s))
+		mqtt_record_update(s, NULL);
 	return (MQTT_CONFIRMING);
+}
+
+static enum mqtt_state
+step_changed(struct mqtt_session *s)
+{
+	mqtt_change_measure(s);
+	return (MQTT_MEASURING);
 }
 
 /* ---- CONNECT, from the last step to the first ---- */
@@ -542,6 +553,8 @@ next_step(const struct mqtt_session *s)
 		return (step_accept);
 	case MQTT_CHANGING:
 		return (step_changed);
+	case MQTT_MEASURING:
+		return (step_measured);
 	case MQTT_CONFIRMING:
 		return (step_acknowledge);
 	case MQTT_FETCHING:

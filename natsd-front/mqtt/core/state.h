@@ -214,6 +214,7 @@ enum mqtt_state {
 	MQTT_ACCEPTING,
 
 	MQTT_CHANGING, /* SUBSCRIBE and UNSUBSCRIBE */
+	MQTT_MEASURING,
 	MQTT_CONFIRMING,
 	MQTT_FETCHING,
 	MQTT_SAVING_BACKLOG,
@@ -234,7 +235,7 @@ struct mqtt_session {
 
 	/* Events that wait for the state to end. */
 	bool failed;	  /* the work ends, and the record is read again */
-	bool forestalled; /* another server saved the record before this CONNECT did */
+	bool forestalled; /* another server saved the record before this one did */
 	bool review_due;  /* the timer fired without a device, or a sweep found the record */
 	bool due;	  /* the device left, or the record was reviewed */
 	bool backlog_due;

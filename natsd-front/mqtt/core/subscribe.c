@@ -66,14 +66,36 @@ mqtt_change_finish(struct mqtt_session *s)
 
 /* ---- retained messages ---- */
 
+#define PARTS_MAX 2u /* of a filter; a call's tag is item * PARTS_MAX + part */
+
+/* After an error the end stays unknown, and fetching looks it up again. */
 static void
-owe_retained(struct mqtt_session *s)
+on_measured(const struct mqtt_call *call, const struct mqtt_reply *r)
+{
+	struct mqtt_filter *f = filter_of(call->session, call->tag / PARTS_MAX);
+	struct mqtt_part *p = &f->parts[call->tag % PARTS_MAX];
+	uint64_t last = mqtt_json_number(json_object_get(r->json, "message"), "seq");
+
+	if (r->error != NULL && r->code != MQTT_JS_NO_MESSAGE)
+		return;
+	mqtt_backlog_drop(p);
+	if (last != 0)
+		mqtt_backlog_add(p, 1, last);
+}
+
+void
+mqtt_change_measure(struct mqtt_session *s)
 {
 	for (size_t i = 0; i < s->change->count; i++) {
 		struct mqtt_filter *f = s->change->items[i].wants_retained ? filter_of(s, i) : NULL;
 
-		for (size_t k = 0; f != NULL && k < f->nparts; k++)
+		for (size_t k = 0; f != NULL && k < f->nparts; k++) {
 			mqtt_backlog_add(&f->parts[k], 1, 0);
+			if (s->expiry_s != 0 && MQTT_MAX_QOS(f->options) > 0)
+				mqtt_get_last(s->tenant, MQTT_RETAINED, STR(MQTT_RETAINED_PREFIX),
+				    f->parts[k].subject, &(struct mqtt_call){ .done = on_measured,
+				    .session = s, .tag = i * PARTS_MAX + k });
+		}
 	}
 }
 
@@ -114,11 +136,9 @@ mqtt_change_acknowledge(struct mqtt_session *s)
 {
 	const struct mqtt_change *ch = s->change;
 
-	if (s->device != NULL) {
+	if (s->device != NULL)
 		mqtt_write_codes(s->device, ch->type == MQTT_SUBSCRIBE ? MQTT_SUBACK : MQTT_UNSUBACK,
 		    ch->id, (struct str){ (const char *)ch->codes, ch->count });
-		owe_retained(s);
-	}
 }
 
 static enum mqtt_code

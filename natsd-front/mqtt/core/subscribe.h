@@ -1,7 +1,8 @@
 /*
  * subscribe - the work of a SUBSCRIBE or UNSUBSCRIBE; session.c takes it through these stages:
  *
- *	change filters --> save the record, create consumers --> acknowledge --> retained messages
+ *	change filters --> save the record, create consumers --> measure and save the backlog
+ *	  --> acknowledge --> fetch the backlog
  *
  * The device is not read meanwhile.  The record goes first, so that a crash leaves no consumer that it
  * does not name.
@@ -16,6 +17,9 @@
 bool mqtt_change_begin(struct mqtt_device *, struct mqtt_packet *);
 bool mqtt_change_resume(struct mqtt_session *);
 
+/* mqtt_change_measure - the new filters are owed their retained messages.  If that is session state,
+ * it looks up whether there are any. */
+void mqtt_change_measure(struct mqtt_session *);
 void mqtt_change_acknowledge(struct mqtt_session *);
 
 /* mqtt_change_finish - sends what was held back, and reads on.

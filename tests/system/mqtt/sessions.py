@@ -28,7 +28,7 @@ from device import (
 
 # isort: split
 import claims
-from claims import page, reload
+from claims import ask, page, reload
 from natsd import equal, main, seconds, test, true, wait_until
 
 PLAIN = config()
@@ -300,19 +300,107 @@ def the_session_of_a_removed_user_is_free(server):
 	d.silent()
 
 
-@test(config=config(rest=claims.config(claims.account(claims.A, limits=claims.JETSTREAM))), natsd_only=True)
+def holdings(server, **login):
+	"""Records, consumers and queued messages."""
+	with nats(server, **login) as c:
+		sessions, messages = (ask(c, "$JS.API.STREAM.INFO.$MQTT_" + name)["state"] for name in ("sess", "msgs"))
+	return sessions["messages"], messages["consumer_count"], messages["messages"]
+
+
+@test(config=users("old", "older", "new"), natsd_only=True)
+def sessions_end_with_their_user(server):
+	def wait_for(*wanted):
+		wait_until(lambda: holdings(server, **{"user": "new", "pass": "p"}) == wanted, f"holdings {wanted}", every=0.02)
+
+	for name, user in (("away", "old"), ("during_the_stop", "older")):
+		Device(server, name, clean=False, user=user).subscribe("t", 1).leave()
+	connected = Device(server, "connected", clean=False, user="old").subscribe("u", 1)
+	kept = Device(server, "kept", clean=False, user="new").subscribe("v", 1)
+	kept.publish("t", "x", 1)
+	wait_for(4, 4, 1)
+	reload(server, users("older", "new"))
+	connected.closed()
+	wait_for(2, 2, 1)
+	server.finish()
+	server.configure(users("new"))
+	server.start()
+	wait_for(1, 1, 0)
+	equal(Device(server, "kept", clean=False, user="new").present, 1)
+
+
+def login_by_key(server, key, code=0):
+	return Device(server, "d", clean=False, user="any", password=claims.user(claims.A, key=key, bearer_token=True), code=code)
+
+
+def revoke(server, key, until, iat):
+	claims.push(server, claims.account(claims.A, limits=claims.JETSTREAM, revocations={key: until}, iat=iat))
+
+
+OPERATOR_MODE = config(rest=claims.config(claims.account(claims.A, limits=claims.JETSTREAM)))
+
+
+@test(config=OPERATOR_MODE, natsd_only=True)
 def the_session_of_a_revoked_user_is_free(server):
-	def login(key, code=0):
-		return Device(server, "d", clean=False, user="any", password=claims.user(claims.A, key=key, bearer_token=True), code=code)
+	login_by_key(server, claims.USER).subscribe("t", 1).leave()
+	revoke(server, claims.USER.public, claims.ISSUED - 1, claims.ISSUED + 1)
+	login_by_key(server, claims.OTHER_USER, 5)
+	revoke(server, claims.USER.public, claims.ISSUED, claims.ISSUED + 2)
+	other = claims.user(claims.A, key=claims.OTHER_USER, bearer_token=True)
+	wait_until(lambda: holdings(server, jwt=other) == (0, 0, 0), "the end of the session", every=0.02)
+	equal(login_by_key(server, claims.OTHER_USER).present, 0)
 
-	def revoke(until, iat):
-		claims.push(server, claims.account(claims.A, limits=claims.JETSTREAM, revocations={claims.USER.public: until}, iat=iat))
 
-	login(claims.USER).leave()
-	revoke(claims.ISSUED - 1, claims.ISSUED + 1)
-	login(claims.OTHER_USER, 5)
-	revoke(claims.ISSUED, claims.ISSUED + 2)
-	equal(login(claims.OTHER_USER).present, 0)
+@test(config=OPERATOR_MODE, natsd_only=True)
+def revoking_all_users_keeps_a_session_until_another_key_claims_it(server):
+	def renewed(key, iat):
+		return Device(server, "d", clean=False, user="any", password=claims.user(claims.A, key=key, bearer_token=True, iat=iat))
+
+	login_by_key(server, claims.USER).leave()
+	revoke(server, "*", claims.ISSUED, claims.ISSUED + 1)
+	d = renewed(claims.USER, claims.ISSUED + 2)
+	equal(d.present, 1)
+	d.leave()
+	revoke(server, "*", claims.ISSUED + 2, claims.ISSUED + 3)
+	equal(renewed(claims.OTHER_USER, claims.ISSUED + 4).present, 0)
+
+
+@test(config=config(rest="accounts { $SYS { users: [{user: sys, password: p}] } }"), natsd_only=True, http=True)
+def an_operator_evicts_a_session(server):
+	def evict(**options):
+		reply = ask(system, f"$SYS.REQ.SERVER.{page(server, 'varz')['server_id']}.NATSD.EVICT", options)
+		return reply.get("error", {}).get("description")
+
+	system = nats(server, **{"user": "sys", "pass": "p"})
+	Device(server, "away", clean=False).subscribe("t", 2).leave()
+	d = Device(server, "here", v5=True, clean=False, properties=LASTING).subscribe("u", 1)
+	d.publish("t", "x", 1)
+	equal((evict(mqtt_client="away"), evict(account="$G", mqtt_client="here")), (None, None))
+	d.closed(0x98)
+	equal(holdings(server)[:2], (0, 0))
+	wait_empty(server, "msgs")
+	equal([evict(mqtt_client="away"), evict(mqtt_client="a.b"), evict(account="none", mqtt_client="away"), evict()],
+	      ["no such MQTT session"] * 2 + ["no such account", "mqtt_client must name a client ID"])
+
+
+@test(config=PLAIN, natsd_only=True)
+def a_version_3_client_may_share(server):
+	members = [Device(server, v5=v5).subscribe("$share/g/jobs", 1) for v5 in (False, True)]
+	members[1].leave()
+	Device(server).publish("jobs", "x", 1)
+	members[0].expect("jobs", "x", 1)
+	members[0].unsubscribe("$share/g/jobs")
+	wait_empty(server, "msgs", "consumer_count")
+
+
+@test(config=config(rest="natsd { mqtt5: false }"), natsd_only=True)
+def a_stored_plain_share_filter_stays_plain(server):
+	Device(server, "d", clean=False).subscribe("$share/g/jobs", 1).leave()
+	reload(server, PLAIN)
+	d = Device(server, "d", clean=False).subscribe("$share/g/jobs", 1)
+	Device(server).publish("$share/g/jobs", "x", 1)
+	d.expect("$share/g/jobs", "x")
+	d.unsubscribe("$share/g/jobs")
+	equal(consumers(server), [])
 
 
 @test(config=PLAIN, natsd_only=True)

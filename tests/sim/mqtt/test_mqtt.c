@@ -1,0 +1,111 @@
+/*
+ * The MQTT core in the simulator: random histories, and scripted ones for what takes minutes or exact timing.
+ * NATSD_SEED=<hex> is the first seed of the random ones, NATSD_SIM_SEEDS their number.
+ */
+#include "config.h"
+
+#include "tests/sim/mqtt/sim.h"
+#include "tests/unit/unit.h"
+
+static uint64_t
+setting(const char *name, int base, uint64_t otherwise)
+{
+	const char *text = getenv(name);
+
+	return (text == NULL ? otherwise : strtoull(text, NULL, base));
+}
+
+START_TEST(random_histories)
+{
+	uint64_t first = setting("NATSD_SEED", 16, 0);
+	uint64_t count = setting("NATSD_SIM_SEEDS", 10, 150 / unit_step(5));
+
+	printf("random_histories: %" PRIu64 " from NATSD_SEED=%" PRIx64 "\n", count, first);
+	for (uint64_t i = 0; i < count; i++)
+		chaos_run(first + i);
+}
+END_TEST
+
+/* Returns the whole seconds until CONNACK. */
+static int64_t
+connect_to_first(struct sim_client *c)
+{
+	int64_t began = c->sim->now;
+
+	client_disconnect(c);
+	sim_run(c->sim, 50);
+	client_connect(c, c->sim->servers);
+	while (!c->online && c->conn != NULL)
+		sim_run(c->sim, 10);
+	ck_assert(c->online);
+	ck_assert_int_le((c->sim->now - began) % 1000, 200);
+	return ((c->sim->now - began) / 1000);
+}
+
+START_TEST(a_flapper_waits_up_to_30_seconds_and_is_forgotten_after_60)
+{
+	static const int64_t delays[] = { 0, 0, 0, 1, 2, 4, 8, 16, 30, 30 };
+	struct sim *sim = sim_new(0, 1);
+
+	sim->servers->options.mqtt_flapper = true;
+	for (size_t i = 0; i < sizeof(delays) / sizeof(delays[0]); i++)
+		ck_assert_int_eq(connect_to_first(sim->clients), delays[i]);
+	sim_run(sim, 59000);
+	ck_assert_int_eq(connect_to_first(sim->clients), 30);
+	sim_run(sim, 60000);
+	ck_assert_int_eq(connect_to_first(sim->clients), 0);
+	sim_free(sim);
+}
+END_TEST
+
+/* The same topic, payload and QoS, at each moment of the SUBSCRIBE. */
+START_TEST(a_live_message_does_not_replace_the_retained_one)
+{
+	struct sim *sim = sim_new((uint64_t)_i, 1);
+	struct sim_client *sensor = sim->clients, *panel = sim->clients + 1;
+
+	(void)connect_to_first(sensor);
+	(void)connect_to_first(panel);
+	client_publish(sensor, true);
+	sim_run(sim, 100);
+	sensor->last_sent = 0;
+	sensor->sent[1].done = false;
+	client_subscribe(panel);
+	sim_run(sim, _i);
+	client_publish(sensor, false);
+	sim_run(sim, 100);
+	ck_assert_uint_eq(panel->from[0].highest_retained, 1);
+	sim_free(sim);
+}
+END_TEST
+
+START_TEST(a_crash_after_suback_keeps_the_retained_message)
+{
+	struct sim *sim = sim_new((uint64_t)_i, 1);
+	struct sim_client *sensor = sim->clients, *panel = sim->clients + 1;
+
+	(void)connect_to_first(sensor);
+	(void)connect_to_first(panel);
+	client_publish(sensor, true);
+	sim_run(sim, 100);
+	client_subscribe(panel);
+	while (!panel->subscribed)
+		sim_run(sim, 1);
+	server_crash(sim->servers);
+	server_start(sim->servers);
+	(void)connect_to_first(panel);
+	sim_run(sim, 100);
+	ck_assert_uint_eq(panel->from[0].highest_retained, 1);
+	sim_free(sim);
+}
+END_TEST
+
+UNIT_MAIN("mqtt",
+	tcase_add_test(tc, a_flapper_waits_up_to_30_seconds_and_is_forgotten_after_60);
+	tcase_add_loop_test(tc, a_live_message_does_not_replace_the_retained_one, 0, 16);
+	tcase_add_loop_test(tc, a_crash_after_suback_keeps_the_retained_message, 0, 4);
+	suite_add_tcase(suite, tc);
+	tc = tcase_create("random");
+	tcase_set_timeout(tc, UNIT_SECONDS);
+	tcase_add_test(tc, random_histories);
+)
