@@ -67,13 +67,17 @@ mark_released(struct mqtt_session *s, struct mqtt_flight *f)
 		mqtt_flight_move(s, f, &s->sent);
 }
 
-/* MQTT 5.0 repeats a packet only after a reconnect. */
+/* MQTT 5.0 repeats a packet only after a reconnect.  A recalled PUBREL is no reason to repeat it. */
 static void
 send_release(struct mqtt_session *s, struct mqtt_flight *f)
 {
-	if (!f->release_sent || !s->device->v5)
-		mqtt_write_ack(s->device, MQTT_PUBREL, f->id, MQTT_OK);
+	struct mono now = s->tenant->broker->now;
+
+	if (f->release_sent && (s->device->v5 || mono_diff_ns(now, f->sent_at) < s->releases.ack_wait_ns / 4))
+		return;
+	mqtt_write_ack(s->device, MQTT_PUBREL, f->id, MQTT_OK);
 	f->release_sent = true;
+	f->sent_at = now;
 }
 
 static void
