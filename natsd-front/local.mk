@@ -87,6 +87,7 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/gateway/greeting.c \
 	natsd-front/gateway/lines.c \
 	natsd-front/gateway/remote.c \
+	natsd-front/gateway/prefix_cache.c natsd-front/gateway/prefix_cache.h \
 	natsd-front/gateway/reply.c \
 	natsd-front/gateway/wanted.c \
 	natsd-front/route/announce.c \

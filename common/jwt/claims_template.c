@@ -102,11 +102,14 @@ values_of(struct expansion *x, struct str entry, struct str operation)
 		{ "account-name", x->account->name }, { "account-subject", x->account->subject } };
 	struct str argument;
 	struct strs one;
+	const struct strs none = { .n = 0 };
 
+	/* nats-server accepts these two names in any letter case, but then finds no tag. */
 	if (is_call(operation, "tag", &argument))
-		return (tag_values(x, x->user->tags, argument));
+		return (tag_values(x, str_starts(operation, STR("tag")) ? x->user->tags : none, argument));
 	if (is_call(operation, "account-tag", &argument))
-		return (tag_values(x, x->account->tags, argument));
+		return (tag_values(x, str_starts(operation, STR("account-tag")) ? x->account->tags : none,
+		    argument));
 	one = room_for(x, 1);
 	for (size_t i = 0; i < sizeof(plain) / sizeof(plain[0]) && one.at != NULL; i++)
 		if (is_call(operation, plain[i].function, &argument) && argument.n == 0)

@@ -179,6 +179,7 @@ struct frame_nobody { /* nobody took that PUB */
 };
 
 #define FRAME_WATCH_MATCHING 1u /* any subscription that matches the subject counts */
+#define FRAME_WATCH_DOUBTS 2u	/* it does not presume one, so the first HEARD comes in any case */
 
 struct frame_watch { /* HEARD is to follow, now and whenever it changes */
 	uint32_t account;

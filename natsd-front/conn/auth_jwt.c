@@ -221,6 +221,8 @@ examine(struct conn *c, struct login *l)
 		err_set(&e, "No valid account %s: account missing", quote(name, quoted));
 	else if ((verdict = login_admit(l, s, claimed, &facts, &e)) == LOGIN_OK)
 		terms = login_terms_new(l, s, claimed, configured, &e);
+	if (terms == NULL && claimed != NULL)
+		c->jwt->named = claimed->account;
 	claimed_release(claimed);
 	if (terms == NULL)
 		refuse(c, verdict == LOGIN_PROXY_REQUIRED ? REASON_PROXY_REQUIRED : REASON_AUTH_FAILURE,

@@ -27,6 +27,7 @@ struct auth_jwt { /* conn->jwt */
 	const struct login_job *job; /* under way; NULL: none */
 	uint64_t parked;	     /* key of that job while it awaits a callout's reply; 0 */
 	struct account *callout;     /* where a callout is under way or has failed; NULL: nowhere */
+	struct account *named;	     /* by a JWT that was refused; NULL: none that is known */
 	char *refusal;		     /* why it has failed */
 };
 

@@ -17,7 +17,7 @@ struct entry {
 struct account_paths {
 	LIST_ENTRY(account_paths) link;
 	struct id_table by_key;
-	TAILQ_HEAD(, entry) by_age;
+	TAILQ_HEAD(, entry) by_use;
 	struct mono until; /* of the newest */
 	uint32_t account, count;
 };
@@ -56,23 +56,23 @@ paths_of(struct worker *w, const struct account *a)
 		return (NULL);
 	}
 	paths->account = a->id;
-	TAILQ_INIT(&paths->by_age);
+	TAILQ_INIT(&paths->by_use);
 	LIST_INSERT_HEAD(&w->reply_paths->accounts, paths, link);
 	return (paths);
 }
 
-/* The oldest is used again if possible, so a steady load allocates nothing.  NULL: no memory. */
+/* The least recently used is taken again if possible, so a steady load allocates nothing.  NULL: no memory. */
 static struct entry *
 spare_entry(struct account_paths *paths, struct mono now)
 {
-	struct entry *e = TAILQ_FIRST(&paths->by_age);
+	struct entry *e = TAILQ_FIRST(&paths->by_use);
 
 	if (e == NULL || (paths->count < REPLY_PATHS_MAX && mono_before(now, e->until))) {
 		e = malloc(sizeof(*e));
 		paths->count += e != NULL;
 		return (e);
 	}
-	TAILQ_REMOVE(&paths->by_age, e, link);
+	TAILQ_REMOVE(&paths->by_use, e, link);
 	if (id_table_get(&paths->by_key, e->key) == e)
 		id_table_remove(&paths->by_key, e->key);
 	return (e);
@@ -91,7 +91,7 @@ reply_paths_add(const struct delivery *d, const struct conn *receiver)
 	e->key = key_of(w->reply_paths, receiver, d->msg->reply);
 	e->until = paths->until = mono_add_ms(w->now, REPLY_PATH_MS);
 	e->path = *d->msg->reply_path;
-	TAILQ_INSERT_TAIL(&paths->by_age, e, link);
+	TAILQ_INSERT_TAIL(&paths->by_use, e, link);
 	(void)id_table_put(&paths->by_key, e->key, e);
 }
 
@@ -99,13 +99,17 @@ const struct reply_path *
 reply_paths_find(struct worker *w, const struct account *a, const struct conn *c, struct str subject)
 {
 	const struct reply_paths *all = w->reply_paths;
-	const struct account_paths *paths;
-	const struct entry *e;
+	struct account_paths *paths;
+	struct entry *e;
 
 	if (all == NULL || (paths = id_table_get(&all->by_account, a->id)) == NULL)
 		return (NULL);
 	e = id_table_get(&paths->by_key, key_of(all, c, subject));
-	return (e != NULL && mono_before(w->now, e->until) ? &e->path : NULL);
+	if (e == NULL || !mono_before(w->now, e->until))
+		return (NULL);
+	TAILQ_REMOVE(&paths->by_use, e, link);
+	TAILQ_INSERT_TAIL(&paths->by_use, e, link);
+	return (&e->path);
 }
 
 bool
@@ -126,10 +130,22 @@ reply_paths_send(struct worker *w, struct account *a, const struct msg *m, struc
 	return (true);
 }
 
+uint64_t
+reply_paths_count(const struct worker *w)
+{
+	const struct account_paths *paths;
+	uint64_t n = 0;
+
+	if (w->reply_paths != NULL)
+		LIST_FOREACH(paths, &w->reply_paths->accounts, link)
+			n += paths->count;
+	return (n);
+}
+
 static void
 paths_free(struct reply_paths *all, struct account_paths *paths)
 {
-	for (struct entry *e = TAILQ_FIRST(&paths->by_age), *next; e != NULL; e = next) {
+	for (struct entry *e = TAILQ_FIRST(&paths->by_use), *next; e != NULL; e = next) {
 		next = TAILQ_NEXT(e, link);
 		free(e);
 	}

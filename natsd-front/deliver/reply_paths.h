@@ -9,7 +9,7 @@
 
 #include "natsd-front/deliver/fan.h"
 
-#define REPLY_PATHS_MAX 4096u /* for each account and worker; the oldest makes room */
+#define REPLY_PATHS_MAX 4096u /* for each account and worker; the least recently used goes */
 
 /* reply_paths_add - of a message that has one. */
 void reply_paths_add(const struct delivery *, const struct conn *receiver);
@@ -23,6 +23,7 @@ const struct reply_path *reply_paths_find(struct worker *, const struct account 
 bool reply_paths_send(struct worker *, struct account *, const struct msg *,
     struct conn *publisher);
 
+uint64_t reply_paths_count(const struct worker *);
 void reply_paths_expire(struct worker *); /* frees those of accounts whose newest has expired */
 void reply_paths_free(struct worker *);
 

@@ -159,6 +159,14 @@ was_refused(const struct conn *c)
 	    c->reason == REASON_PROXY_REQUIRED);
 }
 
+static struct account *
+refusing_account(const struct conn *c)
+{
+	if (c->jwt != NULL && c->jwt->callout != NULL)
+		return (c->jwt->callout);
+	return (c->jwt != NULL && c->jwt->named != NULL ? c->jwt->named : c->account);
+}
+
 void
 client_event_end(struct conn *c)
 {
@@ -166,8 +174,7 @@ client_event_end(struct conn *c)
 
 	if (was_refused(c)) {
 		tell(c, system, "$SYS.SERVER.", c->worker->settings->o.server_id, ".CLIENT.AUTH.ERR");
-		tell(c, c->jwt != NULL && c->jwt->callout != NULL ? c->jwt->callout : c->account,
-		    "$SYS.ACCOUNT", "", ".CLIENT.AUTH.ERR");
+		tell(c, refusing_account(c), "$SYS.ACCOUNT", "", ".CLIENT.AUTH.ERR");
 	}
 	tell(c, system, "$SYS.ACCOUNT.", c->account->name, ".DISCONNECT");
 }

@@ -11,24 +11,51 @@
 #define TYPE "io.natsd.server.advisory.v1.peer"
 #define SUBJECT_MAX 128
 
+/* False: nobody wants it. */
+static bool
+begin(struct json_out *j, struct buf *body, char subject[SUBJECT_MAX], const struct server_link *l,
+    const char *family, const char *what)
+{
+	struct worker *w = l->conn->worker;
+
+	(void)snprintf(subject, SUBJECT_MAX, "$SYS.SERVER.%s.%s.%s", w->settings->o.server_id, family, what);
+	if (!w->settings->o.events || w->stopping ||
+	    !own_msg_wanted(w, w->shared->accounts.system, str_of(subject)))
+		return (false);
+	event_begin(j, body, w, TYPE);
+	json_kstr(j, "peer", str_of(l->name));
+	return (true);
+}
+
 void
 peer_event(const struct server_link *l, const char *what)
 {
 	struct worker *w = l->conn->worker;
-	struct account *system = w->shared->accounts.system;
 	struct buf body = BUF_INIT(EVENT_MAX);
 	char subject[SUBJECT_MAX];
 	struct json_out j;
 
-	(void)snprintf(subject, sizeof(subject), "$SYS.SERVER.%s.PEER.%s", w->settings->o.server_id,
-	    what);
-	if (!w->settings->o.events || w->stopping || !own_msg_wanted(w, system, str_of(subject)))
+	if (!begin(&j, &body, subject, l, "PEER", what))
 		return;
-	event_begin(&j, &body, w, TYPE);
-	json_kstr(&j, "peer", str_of(l->name));
 	if (l->conn->listener == LISTENER_LEAF) {
 		json_kstr_oe(&j, "cluster", str_of(l->cluster));
 		json_kstr(&j, "acc", str_of(l->conn->account->name));
 	}
-	event_send(&j, w, system, subject);
+	event_send(&j, w, w->shared->accounts.system, subject);
+}
+
+void
+peer_event_route_ended(const struct server_link *l)
+{
+	const struct conn *c = l->conn;
+	struct buf body = BUF_INIT(EVENT_MAX);
+	char subject[SUBJECT_MAX];
+	struct json_out j;
+
+	if ((c->reason != REASON_ROUTE_REMOVED && c->reason != REASON_CLUSTER_NAME) ||
+	    !begin(&j, &body, subject, l, "NATSD", "ROUTE_REMOVED"))
+		return;
+	json_ku64(&j, "rid", c->cid);
+	json_kstr(&j, "reason", str_of(reason_text((enum reason)c->reason)));
+	event_send(&j, c->worker, c->worker->shared->accounts.system, subject);
 }

@@ -12,4 +12,8 @@
 
 void peer_event(const struct server_link *, const char *what);
 
+/* peer_event_route_ended - $SYS.SERVER.<id>.NATSD.ROUTE_REMOVED, if this server closed the route for a
+ * reload or a new cluster name. */
+void peer_event_route_ended(const struct server_link *);
+
 #endif

@@ -21,6 +21,7 @@
 #include "common/crypto/name_hash.h"
 #include "common/subject/filter_tree.h"
 #include "natsd-front/gateway/gateways.h"
+#include "natsd-front/gateway/prefix_cache.h"
 #include "natsd-front/link/dial.h"
 #include "natsd-front/link/interest_set.h"
 #include "natsd-front/route/cluster.h"
@@ -80,6 +81,7 @@ struct gateways {
 	struct interest_observer interest;
 	struct cluster_observer routes;
 	struct recent_subs recent;
+	struct prefix_cache prefixes;
 	int64_t port;					       /* as advertised */
 	char host[SERVER_URL_PART_MAX], url[LINK_ADDRESS_MAX]; /* likewise */
 	char reply_prefix[REPLY_PREFIX_BYTES + 1];

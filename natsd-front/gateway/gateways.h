@@ -25,6 +25,10 @@ void gateways_accept(struct gateways *, const struct local_adopt *);
 void gateways_reload(struct gateways *);
 void gateways_stop(struct gateways *);
 
+/* gateways_prune - forgets unused reply prefixes.  gateways_due - when that has work; 0: never. */
+void gateways_prune(struct gateways *);
+struct mono gateways_due(const struct gateways *);
+
 /* gateways_add_account - it may be new. */
 void gateways_add_account(struct gateways *, struct account *);
 

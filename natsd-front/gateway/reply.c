@@ -84,16 +84,31 @@ reply_prefix_for(struct gateways *all, const struct delivery *d)
 	return (STR_NONE);
 }
 
+/* NULL: it is not known. */
+static const struct remote_cluster *
+cluster_in(struct gateways *all, const char *prefix)
+{
+	struct mono now = all->links->w->now;
+	struct str name = prefix_cache_get(&all->prefixes, prefix, now);
+	const struct remote_cluster *r;
+
+	if (name.n > 0)
+		return (name_list_find(&all->remotes, name));
+	NAME_LIST_FOREACH(r, &all->remotes) {
+		if (memcmp(r->hash, prefix + REPLY_CLUSTER_AT, REPLY_HASH_BYTES) == 0) {
+			prefix_cache_put(&all->prefixes, prefix, str_of(r->name), now);
+			return (r);
+		}
+	}
+	return (NULL);
+}
+
 static struct handle
 outlet_to_cluster(struct gateways *all, const char *prefix)
 {
-	const struct remote_cluster *r;
+	const struct remote_cluster *r = cluster_in(all, prefix);
 
-	NAME_LIST_FOREACH(r, &all->remotes)
-		if (memcmp(r->hash, prefix + REPLY_CLUSTER_AT, REPLY_HASH_BYTES) == 0 &&
-		    gateway_is_up(r->outbound))
-			return (r->outbound->link.outlet->handle);
-	return (HANDLE_NONE);
+	return (r != NULL && gateway_is_up(r->outbound) ? r->outbound->link.outlet->handle : HANDLE_NONE);
 }
 
 static struct handle
@@ -127,6 +142,18 @@ follow_prefix(struct gateways *all, struct account *a, struct link_msg *m)
 	return (deliver(all->links->w, a, &m->msg, NULL) == DELIVER_TAKEN);
 }
 
+struct mono
+gateways_due(const struct gateways *all)
+{
+	return (prefix_cache_due(&all->prefixes));
+}
+
+void
+gateways_prune(struct gateways *all)
+{
+	prefix_cache_prune(&all->prefixes, all->links->w->now);
+}
+
 void
 reply_begin(struct gateways *all)
 {
@@ -147,6 +174,7 @@ reply_end(struct gateways *all)
 	struct recent_account *a;
 
 	expire(&all->recent, (struct mono){ INT64_MAX });
+	prefix_cache_prune(&all->prefixes, (struct mono){ INT64_MAX });
 	for (size_t at = 0; (a = id_table_next(&all->recent.by_account, &at)) != NULL;)
 		free(a);
 	id_table_free(&all->recent.by_account);

@@ -208,6 +208,8 @@ leaf_logged_in(struct conn *c)
 	leaf_take_abilities(l, peer->headers, peer->protocol);
 	l->link.source = peer->is_hub ? INTEREST_HUB : INTEREST_LEAF;
 	l->link.isolated = peer->isolate || leaf_options(l)->leaf_isolate;
+	l->peer_max_payload = peer->natsd_max_payload;
+	l->peer_takes_large = peer->natsd_max_payload > 0;
 	l->greeting->domain = peer->domain;
 	if (l->compression == COMPRESSION_UNSUPPORTED && str_eq(peer->compress_mode, STR("off")))
 		l->compression = COMPRESSION_OFF;

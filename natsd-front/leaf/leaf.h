@@ -64,6 +64,8 @@ struct leaf {
 	enum leaf_phase phase;
 	enum compression compression;
 	char *remote_account; /* NULL: not named */
+	int64_t peer_max_payload; /* 0: not told */
+	bool peer_takes_large;	  /* it knows LINK_LARGE_MARK */
 
 	struct claimed *claimed; /* held if the account has a JWT and the user has none */
 	struct account_settings claimed_limits;

@@ -35,6 +35,8 @@ on_admission(struct leaf *l, const struct link_info *info)
 
 	l->link.source = config->hub ? INTEREST_LEAF : INTEREST_HUB;
 	l->link.isolated = config->isolate || leaf_options(l)->leaf_isolate;
+	l->peer_max_payload = info->max_payload;
+	l->peer_takes_large = info->go.n == 0; /* only nats-server names a release of Go */
 	if (!leaf_bind(l, config->account) || !leaf_take_remote_account(l, info->remote_account) ||
 	    !leaf_within_limit(l) || !leaf_permit_dialled(l, info))
 		return;
@@ -97,6 +99,7 @@ send_connect(struct leaf *l)
 	    str_of(compression_name(compression_in_use(&l->link, l->compression))));
 	json_kstr(j, "remote_account", r->config->account);
 	json_ku64(j, "protocol", LINK_PROTOCOL_LEVEL);
+	json_ki64(j, "natsd_max_payload", o->max_payload);
 	link_line_send(&line, &l->link, "CONNECT");
 }
 

@@ -10,6 +10,8 @@
 #include "natsd-front/base/reserved.h"
 #include "natsd-front/leaf/leaf.h"
 
+#define LARGE_ROOM 4096u /* for the JSON around a message */
+
 #define NEW_LINK_NS (10 * NS_PER_S)
 
 static bool
@@ -122,14 +124,29 @@ leaf_on_interest(struct server_link *link, bool added, struct str line)
 
 /* ---- LMSG and HMSG ---- */
 
-/* MQTT stores a message with further headers, and reads it back in base64. */
+/* MQTT stores a message with further headers, and JetStream's API returns one in base64. */
+static uint64_t
+large_limit(uint64_t max_payload)
+{
+	return (2 * max_payload + LARGE_ROOM);
+}
+
+static bool
+is_too_large(const struct conn *c, const struct parser_pub *p)
+{
+	if (c->max_payload < 0 || p->size <= (uint32_t)c->max_payload)
+		return (false);
+	if (memmem(p->subject.p, p->subject.n, " " LINK_LARGE_MARK, strlen(" " LINK_LARGE_MARK)) != NULL)
+		return (p->size > large_limit((uint32_t)c->max_payload));
+	return (!reserved_mqtt(p->subject) || p->size > 2 * (uint64_t)c->max_payload);
+}
+
 void
 leaf_on_msg_line(struct server_link *link, const struct parser_pub *p)
 {
 	struct conn *c = link->conn;
 
-	if (!require_established((struct leaf *)link) || c->max_payload < 0 ||
-	    p->size <= (uint32_t)c->max_payload * (reserved_mqtt(p->subject) ? 2u : 1u))
+	if (!require_established((struct leaf *)link) || !is_too_large(c, p))
 		return;
 	conn_log(c, LOG_LVL_ERROR, "maximum payload exceeded: %u vs %d", p->size, c->max_payload);
 	conn_err(c, "Maximum Payload Violation");
@@ -270,7 +287,7 @@ leaf_on_msg(struct server_link *link, const struct parser_pub *p)
 
 /* ---- to the other server ---- */
 
-static const struct link_form form = { .verb = "LMSG" };
+static const struct link_form plain = { .verb = "LMSG" }, large = { .verb = "LMSG", .large = true };
 
 /* The hub's name for the account of the request's client.  NULL: it has no other. */
 static const char *
@@ -303,11 +320,61 @@ write_as_account(struct leaf *l, const struct delivery *d, const char *account)
 	if (set_requester(&m, account, &body) != 0)
 		delivery_lost(d->w, d->publisher);
 	else
-		size = link_write_msg(&l->link, &copy, &form);
+		size = link_write_msg(&l->link, &copy, &plain);
 	if (copy.blob != NULL)
 		blob_drop(d->w->mem.blobs, copy.blob);
 	buf_free(&body);
 	return (size);
+}
+
+/* A nats-server that has dialled does not tell its limit, and probably has ours. */
+static uint64_t
+peer_limit(const struct leaf *l)
+{
+	int64_t told = l->peer_max_payload;
+
+	return ((uint64_t)(told > 0 && told <= INT32_MAX ? told : leaf_options(l)->max_payload));
+}
+
+/* No client could have published more than our own limit. */
+static bool
+is_made_by_a_server(const struct leaf *l, const struct msg *m)
+{
+	return (m->source == MSG_FROM_JETSTREAM || m->source == MSG_FROM_SYSTEM ||
+	    m->body.n > (uint64_t)leaf_options(l)->max_payload);
+}
+
+static bool
+is_api_reply(const struct msg *m)
+{
+	struct str payload = { m->body.p + m->hdr, m->body.n - m->hdr };
+
+	return (str_starts(payload, STR("{\"type\":\"io.nats.jetstream.api.")) ||
+	    str_starts(payload, STR("{\"server\":{")));
+}
+
+/* The requester gets an error in place of the reply. */
+static ssize_t
+refuse_reply(struct leaf *l, const struct delivery *d)
+{
+	static const char error[] = "{\"error\":{\"code\":400,\"err_code\":10054,\"description\":"
+	    "\"the reply exceeds the max_payload of a leaf connection\"}}\r\n";
+	struct msg m = { .source = d->msg->source, .subject = msg_to(d->msg),
+		.body = { error, sizeof(error) - sizeof("\r\n") } };
+	struct delivery copy = { .w = d->w, .account = d->account, .msg = &m, .queues = d->queues };
+
+	discard(d->w, DISCARD_UNFIT_FOR_LINK, d->account, m.subject);
+	return (is_api_reply(d->msg) ? link_write_msg(&l->link, &copy, &plain) : -1);
+}
+
+/* The other server would close the connection for it.  A consumer has counted its delivery, so that
+ * goes in any case. */
+static ssize_t
+write_large(struct leaf *l, struct delivery *d)
+{
+	if (l->peer_takes_large && d->msg->body.n <= large_limit(peer_limit(l)))
+		return (link_write_msg(&l->link, d, &large));
+	return (d->msg->reply.n != 0 ? link_write_msg(&l->link, d, &plain) : refuse_reply(l, d));
 }
 
 ssize_t
@@ -320,5 +387,7 @@ leaf_write_msg(struct delivery *d, struct sub *outlet)
 	    (d->msg->reply.n != 0 || d->account->id == ACCOUNT_SYSTEM) &&
 	    (account = requester_at_hub(l, d->msg)) != NULL)
 		return (write_as_account(l, d, account));
-	return (link_write_msg(&l->link, d, &form));
+	if (d->msg->body.n > peer_limit(l) && is_made_by_a_server(l, d->msg))
+		return (write_large(l, d));
+	return (link_write_msg(&l->link, d, &plain));
 }

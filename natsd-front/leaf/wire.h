@@ -12,7 +12,7 @@
 struct leaf_connect { /* without the credentials, which are read like a client's */
 	struct str version, name, lang, cluster, domain, gateway, remote_account, compress_mode;
 	struct json_strs deny_pub;
-	int64_t protocol;
+	int64_t protocol, natsd_max_payload;
 	bool is_hub, headers, isolate;
 };
 

@@ -22,6 +22,7 @@ static const struct json_field fields[] = {
 	{ KEY(ip, STR) },
 	{ KEY(nonce, STR) },
 	{ KEY(cluster, STR) },
+	{ KEY(go, STR) },
 	{ KEY(domain, STR) },
 	{ KEY(compression, STR) },
 	{ KEY(route_account, STR) },

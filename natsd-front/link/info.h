@@ -18,7 +18,7 @@ extern const struct json_record link_subjects_record;
 
 struct link_info { /* by key; absent texts are empty */
 	struct str json; /* all of it */
-	struct str server_id, server_name, version, host, ip, nonce, cluster, domain, compression;
+	struct str server_id, server_name, version, go, host, ip, nonce, cluster, domain, compression;
 	struct str route_account, route_acc_add_reqid, remote_account;
 	struct str gateway, gateway_url, gateway_cmd_payload; /* the last in base64 */
 	struct str name, user, pass, lang;		      /* CONNECT */

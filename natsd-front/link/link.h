@@ -100,10 +100,14 @@ bool link_read_msg(struct server_link *, const struct parser_pub *, unsigned wor
     struct link_msg *);
 bool link_deliver(struct server_link *, struct account *, struct link_msg *);
 
+/* It stands among the queue groups, where other servers ignore it. */
+#define LINK_LARGE_MARK "$NATSD.LARGE"
+
 struct link_form {
 	const char *verb;	    /* without headers: "RMSG" or "LMSG" */
 	struct str origin, account; /* may be empty; an origin makes it the LMSG of routes */
 	struct str reply_prefix;
+	bool large; /* a server has made it, and it may exceed max_payload */
 };
 
 /* link_write_msg - for conn_kind.write_msg.  Changes of interest are sent first, so that the

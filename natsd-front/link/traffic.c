@@ -224,7 +224,7 @@ read_queues(struct conn *c, struct str words, struct msg_origin *to)
 
 		if (str_eq(name, STR(DENIED_MARK)))
 			to->shows_denied = true;
-		else if (buf_add(list, &name, sizeof(name)) != 0)
+		else if (!str_eq(name, STR(LINK_LARGE_MARK)) && buf_add(list, &name, sizeof(name)) != 0)
 			conn_no_memory(c, REASON_READ_ERROR, "the queue groups of a message");
 	}
 	to->queues = (const void *)list->data;
@@ -384,11 +384,13 @@ put_line(char *p, const struct delivery *d, const struct link_form *f, size_t hd
 
 	p = mempcpy(p, f->origin.n != 0 ? "LMSG" : verb, 4);
 	p = put_word(put_word(put_word(p, f->origin), f->account), msg_to(d->msg));
-	if (d->queues.n != 0 || marked)
+	if (d->queues.n != 0 || marked || f->large)
 		p = put_word(p, d->msg->reply.n != 0 ? STR("+") : STR("|"));
 	p = put_word(put_reply(p, d->msg, f->reply_prefix), d->queues);
 	if (marked)
 		p = put_word(p, STR(DENIED_MARK));
+	if (f->large)
+		p = put_word(p, STR(LINK_LARGE_MARK));
 	if (f->origin.n != 0 && hdr == 0)
 		p = put_word(p, STR("0"));
 	return (p + msg_line_write(p, STR_NONE, hdr, size));
@@ -400,8 +402,8 @@ write_msg(struct server_link *l, struct delivery *d, const struct link_form *f)
 	const struct msg *m = d->msg;
 	struct conn *c = l->conn;
 	size_t skipped = (c->flags & CONN_HEADERS) != 0 ? 0 : m->hdr, size = m->body.n - skipped;
-	size_t line_max = sizeof("HMSG    + @ " DENIED_MARK) + f->origin.n + f->account.n +
-	    m->subject.n + m->to.n + REPLY_PREFIX_BYTES + m->reply.n + MSG_LINE_MAX(d->queues.n);
+	size_t line_max = sizeof("HMSG    + @  " DENIED_MARK LINK_LARGE_MARK) + f->origin.n +
+	    f->account.n + m->subject.n + m->to.n + REPLY_PREFIX_BYTES + m->reply.n + MSG_LINE_MAX(d->queues.n);
 	bool shared = size >= MSG_SHARE_MIN && delivery_share(d);
 	char *start, *p;
 

@@ -16,6 +16,7 @@
 #include "natsd-front/deliver/msg_trace.h"
 #include "natsd-front/deliver/own_msg.h"
 #include "natsd-front/role/peer.h"
+#include "natsd-front/gateway/gateways.h"
 #include "natsd-front/monitor/snapshot.h"
 #include "natsd-front/tls/library.h"
 #include "natsd-front/worker/worker.h"
@@ -155,6 +156,8 @@ second_work(struct worker *w)
 	report_dropped(w);
 	report_blocked(w);
 	reply_paths_expire(w);
+	if (gateways_of(w) != NULL)
+		gateways_prune(gateways_of(w));
 	blob_store_trim(w->mem.blobs);
 	pool_trim(w->mem.segs);
 	pool_trim(w->conn_pool);
@@ -241,6 +244,8 @@ turn_next_wake(const struct worker *w)
 		earlier(&when, mono_add_ms(w->now, ROLE_POLL_MS));
 	if (w->rest_due > 0 || w->reply_paths != NULL)
 		earlier(&when, mono_add_ns(w->second, NS_PER_S));
+	else if (gateways_of(w) != NULL && gateways_due(gateways_of(w)).ns != 0)
+		earlier(&when, mono_add_ns(gateways_due(gateways_of(w)), NS_PER_S)); /* second_work() is due then */
 	if (w->stopping)
 		earlier(&when, w->stop_by);
 	earlier(&when, w->replies_due);

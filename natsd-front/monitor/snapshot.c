@@ -14,6 +14,7 @@
 #include "natsd-front/monitor/snapshot_gateways.h"
 #include "natsd-front/role/peer.h"
 #include "natsd-front/monitor/snapshot.h"
+#include "natsd-front/deliver/reply_paths.h"
 #include "natsd-front/route/cluster.h"
 #include "natsd-front/tls/tls.h"
 #include "natsd-front/conn/auth_jwt.h"
@@ -421,6 +422,7 @@ static int
 fill_counts(struct worker *w, const struct snapshot_ask *ask, struct snapshot_part *part)
 {
 	part->stats = w->stats;
+	part->reply_paths = reply_paths_count(w);
 	trie_cache_stats(w->cache, &part->cache);
 	part->conns_open = w->conns.used - w->not_upgraded;
 	if (w->index == ROUTE_WORKER) {

@@ -80,6 +80,7 @@ struct snapshot_part { /* of one worker */
 	struct worker_stats stats;
 	struct trie_cache_stats cache;
 	struct snapshot_gateways *gateways; /* NULL: it has none */
+	uint64_t reply_paths;
 	struct route_report *routes;
 	uint32_t nroutes, other_servers;
 	uint32_t conns_open; /* as many as are in conns, if all were asked for */

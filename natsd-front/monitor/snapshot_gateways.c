@@ -89,6 +89,7 @@ fill(struct snapshot_gateways *s, const struct gateways *all, bool with_interest
 		n += gateway_is_up(g);
 	s->host = arena_str(&s->arena, str_of(all->host));
 	s->port = all->port;
+	s->reply_prefixes = all->prefixes.by_hash.count;
 	s->conns = arena_get(&s->arena, n * sizeof(*s->conns));
 	s->clusters = arena_get(&s->arena, (all->remotes.count + 1u) * sizeof(*s->clusters));
 	if (s->conns == NULL || s->clusters == NULL)

@@ -34,6 +34,7 @@ struct snapshot_gateways {
 	struct snapshot_gateway *conns; /* by the name of the cluster, then by id */
 	struct snapshot_cluster *clusters;
 	uint32_t nconns, nclusters;
+	uint64_t reply_prefixes;
 };
 
 /* snapshot_gateways_take - with_interest: accounts and subscriptions too.  NULL: no memory. */

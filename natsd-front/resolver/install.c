@@ -12,16 +12,86 @@
 
 #define JS_WAIT_MS 1500 /* less than clients wait for their login */
 
+struct promised {
+	const struct accounts *all;
+	const struct account *except;
+	int64_t memory_left, store_left; /* negative once they are exceeded */
+};
+
+/* It stops below 0, so that no sum overflows. */
+static void
+take_from(int64_t *left, int64_t limit)
+{
+	if (*left >= 0 && limit > 0)
+		*left -= limit;
+}
+
+static void
+promise(struct promised *p, const struct access_jetstream *js)
+{
+	for (size_t i = 0; js->enabled && i < (js->tiered ? ACCESS_TIERS : 1); i++) {
+		take_from(&p->memory_left, js->tiers[i].max_memory);
+		take_from(&p->store_left, js->tiers[i].max_store);
+	}
+}
+
+static void
+promise_to_other(struct account *a, void *arg)
+{
+	struct promised *p = arg;
+	struct access_jetstream js;
+
+	if (a != p->except && account_table_limits(p->all->table, a->id, &js))
+		promise(p, &js);
+}
+
+/* A single server promises its accounts no more than it is configured to have.  NULL: they fit. */
+static const char *
+shortage(const struct entry *e, const struct access_jetstream *wanted)
+{
+	const struct options *o = e->resolver->o;
+	struct promised p = { .all = &e->resolver->setup.shared->accounts, .except = e->account,
+		.memory_left = INT64_MAX, .store_left = INT64_MAX };
+	bool limits_memory, limits_store;
+
+	if (!o->jetstream || o->js_cluster_size != 0)
+		return (NULL);
+	promise(&p, wanted);
+	limits_memory = o->js_max_memory >= 0 && p.memory_left != INT64_MAX;
+	limits_store = o->js_max_store >= 0 && p.store_left != INT64_MAX;
+	if (limits_memory || limits_store)
+		accounts_each(p.all, promise_to_other, &p);
+	if (limits_memory && p.memory_left < INT64_MAX - o->js_max_memory)
+		return ("insufficient memory resources available (10028)");
+	if (limits_store && p.store_left < INT64_MAX - o->js_max_store)
+		return ("insufficient storage resources available (10047)");
+	return (NULL);
+}
+
+/* The account keeps its former limits.  Without any, nobody answers its JetStream requests. */
+static void
+refuse_limits(const struct entry *e, struct access_jetstream *limits, const char *why)
+{
+	if (!account_table_limits(e->resolver->setup.shared->accounts.table, e->account->id, limits) ||
+	    !limits->enabled)
+		*limits = (struct access_jetstream){ .api_imported = true };
+	log_error("Error configuring jetstream for account [%s]: %s; %s", e->account->name, why,
+	    limits->enabled ? "its former limits stay" : "it has no JetStream");
+}
+
 static void
 replace(struct entry *e, struct claimed *c)
 {
 	struct accounts *all = &e->resolver->setup.shared->accounts;
 	struct access_jetstream limits = { .enabled = false };
+	const char *why;
 
 	if (c != NULL && e->account != all->system)
 		limits = c->claims.account.jetstream;
 	else if (c != NULL && c->claims.account.jetstream.enabled)
 		log_error("Not allowed to enable JetStream on the system account");
+	if ((why = shortage(e, &limits)) != NULL)
+		refuse_limits(e, &limits, why);
 	claimed_replace(all, e->account, c);
 	account_table_set_limits(all->table, e->account->id, &limits);
 	if (e->resolver->o->jetstream)

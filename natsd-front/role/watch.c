@@ -188,7 +188,8 @@ watch_begin(struct worker *w, uint64_t life, struct account *a, const struct fra
 	    filter_tree_add(&all->by_subject, f->subject, x, &x->entry) != 0) {
 		watch_drop(all, x);
 		rc = -1;
-	} else if (!(x->heard = look(w, x) || is_on_its_way(w, x)) || !x->matching) {
+	} else if (!(x->heard = look(w, x) || is_on_its_way(w, x)) || !x->matching ||
+	    (f->flags & FRAME_WATCH_DOUBTS) != 0) {
 		tell(w, x);
 	}
 	pthread_mutex_unlock(&all->lock);

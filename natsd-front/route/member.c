@@ -248,6 +248,7 @@ member_leave(struct route *r)
 	struct member *m = r->member;
 
 	LIST_REMOVE(r, in_member);
+	peer_event_route_ended(&r->link);
 	if (!LIST_EMPTY(&m->routes))
 		return;
 	while (*at != &m->server)

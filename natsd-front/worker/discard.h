@@ -24,7 +24,7 @@ struct worker;
 	D(RESERVED_REPLY, "reserved_reply", WARN, "its reply subject is reserved") \
 	D(IMPORT_LOOP, "import_loop", WARN, "it has passed this import before, or too many") \
 	D(UNKNOWN_ACCOUNT, "unknown_account", WARN, "this server does not have its account") \
-	D(UNFIT_FOR_LINK, "unfit_for_link", WARN, "a link cannot carry its subject or headers") \
+	D(UNFIT_FOR_LINK, "unfit_for_link", WARN, "a link cannot carry its subject, headers or size") \
 	D(UNFIT_FOR_MQTT, "unfit_for_mqtt", WARN, "an MQTT client cannot take its topic or size")
 /* clang-format on */
 

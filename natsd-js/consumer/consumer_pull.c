@@ -54,6 +54,7 @@ pull_add(struct js_consumer *c, const struct pull *like)
 	p->heartbeat_at = p->heartbeat > 0 ? later(c->js->now, p->heartbeat) : TIMER_NEVER;
 	insert(p);
 	c->waiting++;
+	c->abandoned += p->abandoned;
 	if (c->tickets < p->turn)
 		c->tickets = p->turn;
 	return (p);
@@ -151,7 +152,7 @@ static int64_t
 keep_waiting(struct js_consumer *c, struct pull *p)
 {
 	if (p->watch.id == 0) {
-		p->watch = (struct watch){ .changed = on_interest, .matching = true };
+		p->watch = (struct watch){ .changed = on_interest, .matching = true, .doubts = p->abandoned };
 		watch_begin(c->stream->account, &p->watch, p->reply, STR_NONE);
 		consumer_log_pull(p, true);
 	}
@@ -317,14 +318,16 @@ admit(struct js_consumer *c, const struct pull_body *q, struct err *status)
 	return (err_set(status, "%s", q->idle_heartbeat > 0 ? "" : "409 Exceeded MaxWaiting"));
 }
 
+/* A client may subscribe to the reply subject just after its request. */
 static void
-enqueue(struct js_consumer *c, struct str reply, const struct pull_body *q)
+enqueue(struct js_consumer *c, const struct frame_msg *m, const struct pull_body *q)
 {
 	struct pull p = { .id = c->tickets + 1, .turn = c->tickets + 1, .batch = q->batch,
 		.max_bytes = q->max_bytes, .no_wait = q->no_wait, .grouped = q->group.n > 0,
 		.expires = q->expires != 0 ? later(c->js->now, q->expires) : TIMER_NEVER,
 		.priority = q->is_json ? (unsigned)q->priority : PRIORITY_LAST,
-		.min_pending = q->min_pending, .min_ack_pending = q->min_ack_pending, .reply = reply };
+		.min_pending = q->min_pending, .min_ack_pending = q->min_ack_pending, .reply = m->reply,
+		.abandoned = (m->flags & FRAME_MSG_REPLY_HEARD) == 0 };
 
 	if (q->idle_heartbeat > 0)
 		p.heartbeat = q->idle_heartbeat > HEARTBEAT_MIN ? q->idle_heartbeat : HEARTBEAT_MIN;
@@ -346,15 +349,13 @@ consumer_pull(struct js_consumer *c, const struct request *rq, struct str body)
 	if (!subject_valid_publish(rq->msg.reply) || str_starts(rq->msg.reply, STR("$JS.")))
 		return;
 	c->active_at = c->js->now;
-	if ((rq->msg.flags & FRAME_MSG_REPLY_HEARD) == 0)
-		return;
 	drop_abandoned(c);
 	if (consumer_is_push(c->config))
 		request_status(rq, "409 Consumer is push based");
 	else if (api_level_asked(header_get(rq->msg.headers, STR("Nats-Required-Api-Level"))))
 		request_status(rq, "412 Required Api Level");
 	else if (read_body(body, &q, &memory, &status) == 0 && admit(c, &q, &status) == 0)
-		enqueue(c, rq->msg.reply, &q);
+		enqueue(c, &rq->msg, &q);
 	else if (status.text[0] != '\0')
 		request_status(rq, status.text);
 	arena_free(&memory);

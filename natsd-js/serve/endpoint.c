@@ -77,7 +77,8 @@ static void
 watch_send(struct jetstream *js, struct watch *w)
 {
 	struct frame_watch f = { .account = w->account, .id = w->id, .subject = w->subject,
-		.queue = w->queue, .flags = w->matching ? FRAME_WATCH_MATCHING : 0 };
+		.queue = w->queue,
+		.flags = (w->matching ? FRAME_WATCH_MATCHING : 0) | (w->doubts ? FRAME_WATCH_DOUBTS : 0) };
 	struct hub_link *link = hub_front(js->hub, 0);
 
 	w->change = 0; /* each front numbers its reports anew */

@@ -52,6 +52,7 @@ struct watch { /* a member of its owner, who sets `changed` */
 	uint64_t change; /* number of the newest report */
 	uint32_t account;
 	bool matching;		   /* any subscription that matches counts, not only an equal one */
+	bool doubts;		   /* a matching watch that does not presume interest */
 	struct str subject, queue; /* borrowed until watch_end */
 };
 

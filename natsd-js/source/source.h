@@ -90,6 +90,7 @@ struct source {
 	uint64_t lag;
 	int64_t heartbeat, asked_at, heard_at; /* monotonic; 0: never */
 	unsigned failures;
+	unsigned silences; /* consumers that fell silent since it last caught up */
 	unsigned api_level; /* that it asks for: lowered for an older origin */
 	uint64_t stalled_on; /* hash of the flow control subject that the last heartbeats named */
 	unsigned stalls;

@@ -69,6 +69,8 @@ take_heartbeat(struct source *src, struct str headers)
 		source_restart(src);
 		return;
 	}
+	if (stalled.n == 0 && src->lag == 0)
+		src->silences = 0;
 	note_stall(src, stalled);
 	answer_flow(src, stalled);
 }

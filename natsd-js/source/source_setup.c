@@ -15,6 +15,7 @@
 #define IDENTITY "Nats-Stream-Identity"
 #define REPLY_WAIT_NS (5 * NS_PER_S)
 #define SILENCE_NS (10 * NS_PER_S) /* at least, before the consumer counts as gone */
+#define SILENCE_DOUBLINGS 5u
 #define RETRY_NS (250 * NS_PER_MS) /* doubles with each failure ... */
 #define RETRY_DOUBLINGS 6u	   /* ... up to 16 s */
 
@@ -287,12 +288,24 @@ watch_origin(struct source *src)
 	    api_subject(src, &src->memory, "CREATE", STR_NONE), STR_NONE);
 }
 
+/* On a slow link one message can take longer than that, so the next consumer gets twice the time. */
+static void
+give_up_on_silence(struct source *src, int64_t silence)
+{
+	if (src->silences > 0)
+		log_warn("JetStream %s \"" STR_FMT "\" for stream " STREAM_FMT " has sent nothing for %llds",
+		    src->mirror ? "mirror" : "source", STR_ARG(src->config->name), STREAM_ARG(src->stream),
+		    (long long)(silence / NS_PER_S));
+	src->silences += src->silences < SILENCE_DOUBLINGS;
+	source_restart(src);
+}
+
 void
 source_on_timer(struct timer *t)
 {
 	struct source *src = OWNER_OF(t, struct source, timer);
 	struct js_stream *s = src->stream;
-	int64_t silence = src->heartbeat > SILENCE_NS / 3 ? 3 * src->heartbeat : SILENCE_NS;
+	int64_t silence = (src->heartbeat > SILENCE_NS / 3 ? 3 * src->heartbeat : SILENCE_NS) << src->silences;
 
 	js_stream_at_work(s, WORK_TIMER);
 	watch_origin(src);
@@ -314,7 +327,7 @@ source_on_timer(struct timer *t)
 		break;
 	case SOURCE_COPYING:
 		if (s->js->now - src->heard_at >= silence)
-			source_restart(src);
+			give_up_on_silence(src, silence);
 		else
 			timer_set(&s->lane->timers, t, src->heard_at + silence);
 		break;

@@ -7,6 +7,7 @@ import itertools
 import json
 import os
 import pathlib
+import random
 import signal
 import tempfile
 import time
@@ -19,6 +20,7 @@ from topology import (
 	ACCOUNTS,
 	ALONE,
 	Cluster,
+	check_traffic,
 	config,
 	login,
 	nats_server,
@@ -117,6 +119,30 @@ def generated_names_merge(cluster, binaries):
 	cluster.add([a])
 	cluster.settle()
 	equal({Client(s).info["cluster"] for s in cluster.servers}, {"c"})
+
+
+@test(server=False, natsd_only=True)
+def two_clusters_with_generated_names_merge():
+	def removed():
+		events.extend(json.loads(m.payload) for c in observers for m in parse_msgs(c.flush()))
+		return [e["reason"] for e in events]
+
+	options = {"inside": 'name: ""', "outside": ACCOUNTS + "natsd { events: true }\n"}
+	with Cluster() as east, Cluster() as west:
+		for half in (east, west):
+			join(half, (None, None), **options)
+			half.settle("AS")
+		both, events = Cluster(east.servers + west.servers), []
+		observers = [listen(s, "S", f"$SYS.SERVER.{s.id}.NATSD.ROUTE_REMOVED") for s in both.servers]
+		equal(len({Client(s).info["cluster"] for s in both.servers}), 2)
+		reload(west.servers[0], config([east.servers[0]], **options))
+		both.settle("ABS")
+		equal(len({Client(s).info["cluster"] for s in both.servers}), 1)
+		wait_until(lambda: "Cluster Name Conflict" in removed(), "the event of a closed route", every=0.02)
+		check_traffic(both, random.Random(0))
+		events.clear()
+		reload(west.servers[0], config(**options))
+		wait_until(lambda: "Route Removed" in removed(), "the event of a removed route", every=0.02)
 
 
 @pair_test

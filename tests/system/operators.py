@@ -101,6 +101,10 @@ def scopes_and_templates(server):
 	refuses(server, user(A, SIGNER, scoped=True, pub={"allow": [">"]}))
 	c = login(server, me)
 	equal([may_publish(c, s) for s in ("n.me", "1.x-me", "2.x-me", "n.you")], [True, True, True, False])
+	scoped(pub={"allow": ["{{ tag(T) }}.a", "{{ TAG(t) }}.b", "{{ NAME() }}.c"]})
+	c.expect_eof()
+	c = login(server, me)
+	equal([may_publish(c, s) for s in ("1.a", "1.b", "me.c")], [True, False, True])
 	scoped(pub={"allow": ["{{tag(missing)}}"]})
 	c.expect_eof()
 	c = login(server, me)
@@ -238,9 +242,34 @@ def refusal_is_an_event(server):
 	system = login(server, user(SYS))
 	system.sub("$SYS.SERVER.*.CLIENT.AUTH.ERR")
 	system.flush()
+	own, other = login(server, user(A)), login(server, user(B))
+	for c in (own, other):
+		c.sub("$SYS.ACCOUNT.CLIENT.AUTH.ERR")
+		c.flush()
 	refuses(server, user(A), key=OTHER_USER)
-	equal(json.loads(system.msg().payload)["reason"], "Authentication Failure")
-	system.silent()
+	for c in (system, own):
+		equal(json.loads(c.msg().payload)["reason"], "Authentication Failure")
+		c.silent()
+	other.silent()
+
+
+@test(config=PLAIN + "jetstream { store_dir: data, max_memory_store: 10000, max_file_store: 10000 }")
+def a_single_server_promises_no_more_storage_than_it_has(server):
+	def limit_after(key, **limits):
+		push(server, account(key, limits={**JETSTREAM, **limits}, iat=next(times)))
+		with login(server, user(key)) as c:
+			c.sub("reply")
+			c.pub("$JS.API.INFO", reply="reply")
+			reply = c.msg().payload
+		return json.loads(reply)["limits"]["max_storage"] if reply else None
+
+	times = iter(range(ISSUED + 1, ISSUED + 10))
+	for key in (A, B):
+		login(server, user(key)).close()
+	equal([limit_after(A, disk_storage=n) for n in (10001, 6000, 8000, 10001)], [None, 6000, 8000, 8000])
+	equal([limit_after(B, disk_storage=2001), limit_after(B, disk_storage=2000, mem_storage=10001)], [None, None])
+	equal(limit_after(B, disk_storage=2000), 2000)
+	server.wait_log("insufficient storage resources available")
 
 
 @test(server=False)

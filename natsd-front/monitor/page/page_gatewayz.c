@@ -222,9 +222,14 @@ void
 page_gateways_states(struct json_out *j, const struct facts *f)
 {
 	const struct snapshot_gateways *all = gateways(f);
+	uint64_t mappings = 0;
 
 	if (all->nclusters == 0)
 		return;
+	for (unsigned i = 0; i < f->workers->nparts; i++)
+		mappings += f->workers->parts[i].reply_paths;
+	json_ku64(j, "reply_mappings", mappings);
+	json_ku64(j, "reply_prefixes", all->reply_prefixes);
 	json_key(j, "gateways");
 	json_object_begin(j);
 	for (uint32_t i = 0; i < all->nclusters; i++) {

@@ -28,7 +28,8 @@ mqtt_domain_is_certain(struct mqtt_tenant *t)
 	const struct str probe = STR("$JS.API.STREAM.INFO.$MQTT_msgs");
 
 	return (mqtt_api_domain(t).n > 0 ||
-	    (mqtt_options(t)->jetstream && str_eq(mqtt_tenant_map(t, probe), probe)));
+	    ((mqtt_options(t)->jetstream || mqtt_options(t)->js_domain[0] != '\0') &&
+		str_eq(mqtt_tenant_map(t, probe), probe)));
 }
 
 bool

@@ -226,6 +226,24 @@ parse_reply(const struct mqtt_call *call, struct str text, struct err *why)
 	return (r);
 }
 
+/* Across a leaf connection another domain stores the message too.  Its acknowledgement says nothing
+ * about our streams, which may be cut off. */
+static bool
+is_foreign_ack(struct mqtt_tenant *t, struct str text)
+{
+	const struct str key = STR(",\"domain\":\"");
+	struct str domain = STR("");
+	const char *at;
+
+	if (!mqtt_has_peers(t) || !str_starts(text, STR("{\"stream\":")))
+		return (false);
+	if ((at = memmem(text.p, text.n, key.p, key.n)) != NULL) {
+		text = (struct str){ at + key.n, text.n - (size_t)(at - text.p) - key.n };
+		domain = str_cut(&text, '"');
+	}
+	return (!str_eq(domain, mqtt_sessions_domain(t)) && mqtt_domain_is_certain(t));
+}
+
 static void
 finish(struct mqtt_broker *b, uint64_t id, struct str text, void (*finished)(const struct mqtt_call *))
 {
@@ -233,7 +251,7 @@ finish(struct mqtt_broker *b, uint64_t id, struct str text, void (*finished)(con
 	struct mqtt_reply r;
 	struct err why;
 
-	if (call == NULL)
+	if (call == NULL || is_foreign_ack(call->tenant, text))
 		return;
 	r = parse_reply(call, text, &why);
 	if (r.code == MQTT_JS_NO_LEADER && call->kept != NULL) {

@@ -433,7 +433,7 @@ step_open(struct mqtt_session *s)
 {
 	struct mqtt_device *d = s->device;
 
-	if (d == NULL || (is_alive(s) && !is_ownerless(s) && refuse_stranger(s, d)))
+	if (d == NULL || mqtt_is_closing(d) || (is_alive(s) && !is_ownerless(s) && refuse_stranger(s, d)))
 		return (MQTT_SETTLED);
 	mqtt_will_review(d);
 	if (d->refusal != 0)

@@ -87,12 +87,12 @@ heal(struct sim *sim, int64_t ms)
 	}
 }
 
-/* Only a group, and a delivery that a link has lost, may have to wait for ack_wait. */
+/* Only a group, and a delivery that a link or a race has lost, may have to wait for ack_wait. */
 static void
 check_prompt(struct sim *sim)
 {
 	FOR_CLIENTS(c, sim)
-		if (!c->shares && !sim->lossy)
+		if (!c->shares && !c->raced && !sim->lossy)
 			client_check_complete(c);
 }
 

@@ -3,6 +3,7 @@
 
 import itertools
 import json
+import os
 import select
 import time
 
@@ -355,6 +356,11 @@ def clients_cannot_use_the_prefix(server):
 	out.silent()
 
 
+def reply_tables(server):
+	figures = page(server, "gatewayz?natsd=1")["natsd"]
+	return figures["reply_mappings"], figures["reply_prefixes"]
+
+
 @alone(natsd_only=True)
 def reply_mappings_are_bounded(server):
 	into, out = both_ways(server, interest=["r.*"])
@@ -366,6 +372,25 @@ def reply_mappings_are_bounded(server):
 	c.send("".join(f"PUB r.{i} 0\r\n\r\n" for i in reversed(range(10000))))
 	sent = out.until(b" r.0 0\r\n")
 	equal((sent.count(b"RMSG"), sent.count(b"_GR_.")), (10000, 4096))
+	equal(reply_tables(server), (4096, 1))
+	wait_until(lambda: reply_tables(server) == (0, 1), "the timer to remove the mappings", every=0.1)
+	if os.environ.get("NATSD_LONG"):
+		wait_until(lambda: into.flush() + out.flush() is not None and reply_tables(server) == (0, 0),
+		           "the timer to remove the prefix", 310, every=5)
+
+
+@alone(natsd_only=True)
+def the_least_recently_used_mapping_goes(server):
+	into, out = both_ways(server, interest=["r.*"])
+	c = login(server)
+	c.sub("a")
+	c.flush()
+	into.send("".join(f"RMSG $G a {FROM_B}r.{i} 0\r\n\r\n" for i in range(4096)))
+	c.until(b"r.4095 0\r\n\r\n")
+	equal(crossing(c, out, "r.0"), [f"RMSG $G {FROM_B}r.0 0"])
+	into.send(f"RMSG $G a {FROM_B}r.new 0\r\n\r\n")
+	c.msg()
+	equal(crossing(c, out, "r.0", "r.1"), [f"RMSG $G {FROM_B}r.0 0", "RMSG $G r.1 0"])
 
 
 @alone()

@@ -1,8 +1,10 @@
 #!/usr/bin/env python3
 """Clusters joined by gateways.  The mixed cases need a nats-server."""
 
+import contextlib
 import json
 import os
+import re
 import signal
 import subprocess
 import urllib.request
@@ -11,7 +13,7 @@ from rig import SuperCluster, dial, gateway_port, inbound, login, outbound, repl
 
 # isort: split
 import claims
-from natsd import add, equal, main, seconds, test, true, wait_until
+from natsd import Server, add, equal, main, seconds, test, true, wait_until
 from topology import nats_server, page
 from wire import parse_msgs
 
@@ -261,6 +263,49 @@ def operators_share_accounts_and_limits():
 		closed = wait_until(lambda: [c for c in (newest, far) if c.over()], "either server to close its newest client")
 		true(b"maximum account active connections exceeded" in closed[0].until_eof(), "the reason")
 		near.flush()
+
+
+def trace_of(binaries):
+	"""A message from A1 to A0 by route, and to L by gateway and leaf connection.  What each server tells, by name."""
+	def traced():
+		c.hpub("t", b"NATS/1.0\r\nNats-Trace-Dest: events\r\nNats-Trace-Id: mine\r\n\r\n", b"x")
+		return {e["server"]["name"]: e for e in (json.loads(m.payload) for m in c.msgs(4))}
+
+	hub = 'leafnodes { listen: "127.0.0.1:-1" }, accounts { S {} }, system_account: S'
+	with SuperCluster() as net, contextlib.ExitStack() as stack:
+		net.add("A", routed=True, rest=hub, binary=binaries[0])
+		net.add("A", rest=hub, binary=binaries[1])
+		far = net.add("B", rest=hub, binary=binaries[2])
+		url = "nats://" + re.search(r"Listening for leafnode connections on (\S+)", far.log())[1]
+		leaf = stack.enter_context(Server(f'server_name: L, leafnodes {{ remotes: [{{url: "{url}"}}] }}', binary=binaries[3]))
+		net.servers.append(leaf)
+		listeners = [subscriber(s, None, "t") for s in (net.servers[0], leaf)]
+		c = subscriber(net.servers[1], None, "events")
+		net.settle()
+		events = traced()
+		headers = [listener.msg().header for listener in listeners]
+	true(all(b"Nats-Trace-Id: mine" in block for block in headers), headers)
+	return {name: (e.get("hops", 0), e["request"]["header"].get("Nats-Trace-Hop"), e["request"]["header"]["Nats-Trace-Id"],
+	               sorted((x["type"], x["kind"], x.get("hop", "")) for x in e["events"] if "ts" in x))
+	        for name, e in events.items()}
+
+
+CLIENT, ROUTE, GATEWAY, LEAF = 0, 1, 2, 4
+TRACE = {"A1": (2, None, ["mine"], [("eg", ROUTE, "1"), ("eg", GATEWAY, "2"), ("in", CLIENT, "")]),
+         "A0": (0, ["1"], ["mine"], [("eg", CLIENT, ""), ("in", ROUTE, "")]),
+         "B0": (1, ["2"], ["mine"], [("eg", LEAF, "2.1"), ("in", GATEWAY, "")]),
+         "L": (0, ["2.1"], ["mine"], [("eg", CLIENT, ""), ("in", LEAF, "")])}
+
+
+@test(server=False)
+def a_trace_crosses_a_route_a_gateway_and_a_leaf_connection():
+	equal(trace_of([None] * 4), TRACE)
+
+
+@test(server=False, natsd_only=True)
+def mixed_trace():
+	for binaries in ([None, nats_server()] * 2, [nats_server(), None] * 2):
+		equal(trace_of(binaries), TRACE)
 
 
 main()

@@ -101,6 +101,17 @@ def a_pull_without_a_subscriber_is_activity(js):
 
 
 @scenario()
+def a_pull_may_precede_its_subscription(js):
+	js.stream()
+	js.consumer()
+	js.post("$JS.API.CONSUMER.MSG.NEXT.S.C", reply="late")
+	inbox = js.listen("late")
+	js.settles(num_waiting=1)
+	js.fill(1)
+	equal(inbox.next().seq, 1)
+
+
+@scenario()
 def of_simultaneous_push_subscribers_one_wins(js):
 	js.stream()
 	bodies = [json.dumps({"stream_name": "S", "config": {"durable_name": "C", "deliver_subject": js.listen().subject}})

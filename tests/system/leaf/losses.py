@@ -7,7 +7,7 @@ import tempfile
 import time
 import urllib.request
 
-from leaves import RawHub, accounts, block, client, leafs, listener, port, raw_leaf, remote, settle, start
+from leaves import RawHub, accounts, block, client, leafs, listener, nats_server, port, raw_leaf, remote, settle, start
 
 # isort: split
 import claims
@@ -140,6 +140,50 @@ def an_import_fills_the_wildcards_of_its_destination(server):
 	ask(owner, "$JS.API.CONSUMER.CREATE.S.C", {"stream_name": "S", "config": {"name": "C", "deliver_subject": "deliver.S"}})
 	guest.sub("d.S")
 	equal(guest.msg().subject, "S")
+
+
+def check_large_replies(hub_binary, leaf_binary, deliverable):
+	"""A message near max_payload is a third larger in base64.  The subjects of 400 are larger still."""
+	limit = "max_payload: 4000\n"
+	with start(limit + domain("hub") + listener(), hub_binary) as hub, \
+	     start(limit + domain("leaf") + block(remote(hub)), leaf_binary) as leaf:
+		link, ends = leafs(hub, 1)[0]["id"], {"hub": client(hub), "leaf": client(leaf)}
+		ends["leaf"].sid = 1 << 20  # so that the inboxes differ
+		for (near, owner), guest, binary in zip(ends.items(), reversed(ends.values()), (hub_binary, leaf_binary)):
+			if binary:
+				continue
+			ask(owner, "$JS.API.STREAM.CREATE.S", {"name": "S", "subjects": [near + ".*"]})
+			for n in range(400):
+				owner.pub(f"{near}.{n:040}")
+			ask(owner, near + ".large", "x" * 3900)
+			settle(owner, guest)
+			reply = ask(guest, f"$JS.{near}.API.STREAM.MSG.GET.S", {"seq": 401})
+			equal(len(reply["message"]["data"]) if deliverable else reply["error"]["err_code"], 5200 if deliverable else 10054)
+			reply = ask(guest, f"$JS.{near}.API.STREAM.INFO.S", {"subjects_filter": ">"})
+			equal(reply["error"]["description"], "the reply exceeds the max_payload of a leaf connection")
+		equal(leafs(hub, 1)[0]["id"], link)
+
+
+@test(server=False, natsd_only=True)
+def large_replies_keep_the_connection():
+	check_large_replies(None, None, True)
+
+
+@test(server=False, natsd_only=True)
+def mixed_large_replies_keep_the_connection():
+	check_large_replies(nats_server(), None, False)
+	check_large_replies(None, nats_server(), False)
+
+
+@test(config=listener() + "max_payload: 100", natsd_only=True)
+def a_marked_message_has_a_limit_too(hub):
+	c, leaf = client(hub), raw_leaf(hub)
+	c.sub("a")
+	c.flush()
+	leaf.tell("LMSG a | $NATSD.LARGE 4296", "x" * 4296)
+	equal(len(c.msg().payload), 4296)
+	leaf.send("LMSG a | $NATSD.LARGE 4297\r\n")
+	leaf.ends("Maximum Payload Violation")
 
 
 main()

@@ -1,12 +1,20 @@
 #!/usr/bin/env python3
-"""JetStream and MQTT across a leaf connection that is cut at random: all arrives, and nothing that is denied."""
+"""JetStream and MQTT across links that are cut at random: each job is done once, nothing denied crosses, nothing stalls.
+
+	hub ==== edge ---- site
+
+The hub and the site have a JetStream domain each.  The edge uses the hub's streams, over a gateway or a
+leaf connection.  The site is a leaf node with a restricted user.  NATSD_LONG=1 runs more jobs and all variants.
+"""
 
 import contextlib
 import os
 import random
+import select
 import socket
 import sys
 import threading
+import time
 
 from leaves import block, client, listener, port, start
 
@@ -14,40 +22,52 @@ sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "
 
 # isort: split
 from certs import Authority
-from claims import ask
-from device import PUBACK, Device
-from natsd import add, equal, main, true, wait_until
+from claims import ask, page
+from device import CONNACK, PUBACK, PUBCOMP, PUBREC, PUBREL, Device
+from natsd import Failure, add, equal, main, seconds, true, wait_until
 from wire import parse_msgs
 
-JOBS = 300 if os.environ.get("NATSD_LONG") else 40
-HUB = """accounts {
+LONG = bool(os.environ.get("NATSD_LONG"))
+JOBS = 400 if LONG else 30
+WINDOW = 5
+ACCOUNTS = """accounts {
 	O { jetstream: enabled, users: [{user: O, password: p}], exports: [{stream: "push.jobs"},
 	    {service: "$JS.API.CONSUMER.MSG.NEXT.>", response_type: stream}, {service: "$JS.ACK.>"}] }
 	A { jetstream: enabled, users: [{user: A, password: p},
 	    {user: site, password: p, permissions: { publish: {deny: t.up}, subscribe: {deny: t.down} }}],
 	    imports: [{stream: {account: O, subject: "push.jobs"}}, {service: {account: O, subject: "$JS.ACK.JOBS.>"}},
 	    {service: {account: O, subject: "$JS.API.CONSUMER.MSG.NEXT.JOBS.pull"}, to: next}] }
+	S {}
 }
+system_account: S
 """
+BACKOFF = 'natsd { gateway_backoff { initial: "5ms", max: "20ms" } }\n'
 
 
-def common(domain):
-	return f'server_name: {domain}, jetstream {{ domain: {domain}, store_dir: data }}\nmqtt {{ listen: "127.0.0.1:-1" }}\n'
+def mqtt(name, options=""):
+	return f'server_name: {name}, mqtt {{ listen: "127.0.0.1:-1", ack_wait: "500ms", js_api_timeout: "2s"\n{options} }}\n'
+
+
+def jetstream(domain):
+	return f"jetstream {{ domain: {domain}, store_dir: data }}\n"
 
 
 class Cable(contextlib.closing):
-	"""A relay to a port.  cut() ends its connections, with whatever is under way."""
+	"""A relay to the port `target`.  cut() ends its connections, with whatever is under way, and refuses new ones for a while."""
 
-	def __init__(self, target):
+	def __init__(self):
 		super().__init__(self)
-		self.listener, self.ends = socket.create_server(("127.0.0.1", 0)), []
+		self.listener, self.ends, self.target, self.down_until = socket.create_server(("127.0.0.1", 0)), [], None, 0
 		self.port = self.listener.getsockname()[1]
-		threading.Thread(target=self.serve, args=(target,), daemon=True).start()
+		threading.Thread(target=self.serve, daemon=True).start()
 
-	def serve(self, target):
+	def serve(self):
 		with contextlib.suppress(OSError):
-			while True:
-				pair = self.listener.accept()[0], socket.create_connection(("127.0.0.1", target))
+			while near := self.listener.accept()[0]:
+				if self.target is None or time.monotonic() < self.down_until:
+					near.close()
+					continue
+				pair = near, socket.create_connection(("127.0.0.1", self.target))
 				self.ends += pair
 				for ends in (pair, pair[::-1]):
 					threading.Thread(target=self.copy, args=ends, daemon=True).start()
@@ -55,11 +75,13 @@ class Cable(contextlib.closing):
 	@staticmethod
 	def copy(source, sink):
 		with contextlib.suppress(OSError):
+			sink.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
 			while data := source.recv(65536):
 				sink.sendall(data)
 			sink.shutdown(socket.SHUT_RDWR)
 
-	def cut(self):
+	def cut(self, duration=0):
+		self.down_until = time.monotonic() + duration
 		while self.ends:
 			with contextlib.suppress(OSError):
 				self.ends.pop().shutdown(socket.SHUT_RDWR)
@@ -67,6 +89,56 @@ class Cable(contextlib.closing):
 	def close(self):
 		self.cut()
 		self.listener.close()
+
+
+class Network(contextlib.ExitStack):
+	def __init__(self, secure):
+		super().__init__()
+		self.cables, self.tls = [], ""
+		if secure:
+			ca = Authority("outages")
+			cert = ca.issue("server", "IP:127.0.0.1")
+			self.tls = f'tls {{ cert_file: "{cert.cert}", key_file: "{cert.key}", ca_file: "{ca.cert}", timeout: 20 }}'
+
+	def cable(self):
+		self.cables.append(self.enter_context(Cable()))
+		return self.cables[-1]
+
+	def server(self, text):
+		return self.enter_context(start(text))
+
+	def remote(self, to, user, options=""):
+		cable = self.cable()
+		cable.target = port(to)
+		return f'{{ url: "nats://{user}:p@127.0.0.1:{cable.port}", ignore_discovered_servers: true\n{options}\n{self.tls} }}'
+
+	def leafnodes(self, *remotes, listen=False):
+		return block(*remotes, listen=listen, options=self.tls if listen else "").replace("50ms", "5ms")
+
+	def gateway(self, name, more="", seed=None):
+		"""The other server reaches it through a cable."""
+		cable = self.cable()
+		urls = f'gateways: [{{name: hub, url: "nats://127.0.0.1:{seed.port}"}}]' if seed else ""
+		server = self.server(mqtt(name, "stream_replicas: 1") + jetstream("hub") + ACCOUNTS + BACKOFF + f"""{more}
+			gateway {{ name: {name}, listen: "127.0.0.1:-1", advertise: "127.0.0.1:{cable.port}", connect_retries: 100000
+			{urls}\n{self.tls} }}""")
+		cable.target = port(server, "gateways")
+		return server
+
+	def by_gateway(self):
+		servers = self.gateway("hub"), self.gateway("edge", listener(self.tls), self.cables[0])
+		wait_until(lambda: any(len(page(s, "jsz").get("meta_cluster", {}).get("replicas", ())) == 1 for s in servers),
+		           "a meta leader", 30, 0.05)
+		return servers
+
+	def by_leaf(self):
+		hub = self.server(mqtt("hub") + jetstream("hub") + ACCOUNTS + listener(self.tls))
+		users = ACCOUNTS[ACCOUNTS.index("users: [{user: A"):ACCOUNTS.index(",\n\t    imports")]
+		return hub, self.server(mqtt("edge", "js_domain: hub") + f"accounts {{ A {{ {users} }} }}\n" +
+		                        self.leafnodes(self.remote(hub, "A", "account: A"), listen=True))
+
+	def site(self, edge):
+		return self.server(mqtt("site") + jetstream("site") + self.leafnodes(self.remote(edge, "site")))
 
 
 def call(c, operation, body):
@@ -81,88 +153,150 @@ def contents(c, stream):
 
 
 class Worker:
-	"""Takes jobs of another account at the hub, from a pull and a push consumer."""
+	"""Takes jobs of another account at the hub, from a pull and a push consumer.  A job is done when its
+	acknowledgement is confirmed, and must not come after that."""
 
-	def __init__(self, leaf):
-		self.c, self.done = client(leaf), {"pull": set(), "push": set()}
-		self.kinds = {str(self.c.sub("pulled")): "pull", str(self.c.sub("push.jobs")): "push"}
+	def __init__(self, server):
+		self.c, self.done = client(server), {"pull": set(), "push": set()}
+		self.kinds = {self.c.sub("pulled"): "pull", self.c.sub("push.jobs"): "push"}
+		self.seen, self.confirmations = {"pull": set(), "push": set()}, self.c.sub("done.*.*")
 
 	def work(self):
 		self.c.pub("next", '{"batch": 10, "no_wait": true}', "pulled")
 		for m in parse_msgs(self.c.flush()):
-			if m.reply:
-				self.done[self.kinds[m.sid]].add(int(m.payload))
-				self.c.pub(m.reply)
+			if m.sid == self.confirmations and not m.header:
+				_, kind, job = m.subject.split(".")
+				self.done[kind].add(int(job))
+			elif m.reply:
+				kind, job = self.kinds[m.sid], int(m.payload)
+				true(job not in self.done[kind], f"job {job} of the {kind} consumer is done once")
+				self.seen[kind].add(job)
+				self.c.pub(m.reply, reply=f"done.{kind}.{job}")
+
+
+class Meter:
+	"""A persistent session at the edge that sends itself numbers with QoS 2.  It reconnects when it is closed."""
+
+	def __init__(self, edge):
+		self.edge, self.sent, self.open, self.got, self.unreleased = edge, 0, {}, [], set()
+		self.d, self.online = Device(edge, "meter", clean=False, user="A").subscribe("meter", 2), True
+
+	def take(self, first, body):
+		number = int.from_bytes(body[:2], "big")
+		if first == CONNACK:
+			self.online = body[1] == 0
+			true(body[0] == 1 or not self.online, "the session lasts")
+			for n, released in self.open.items() if self.online else ():
+				self.d.ack(PUBREL, n) if released else self.d.offer("meter", str(n), 2, id=n, dup=True)
+		elif first == PUBREC:
+			self.open[number] = True
+			self.d.ack(PUBREL, number)
+		elif first == PUBCOMP:
+			del self.open[number]
+		elif first == PUBREL:
+			self.unreleased.discard(number)
+			self.d.ack(PUBCOMP, number)
+		else:
+			m = self.d.parse(first, body)
+			if m.id not in self.unreleased:
+				self.got.append(int(m.payload))
+			self.unreleased.add(m.id)
+			self.d.ack(PUBREC, m.id)
+
+	def work(self):
+		try:
+			while self.online and self.sent < JOBS and len(self.open) < WINDOW:
+				self.sent += 1
+				self.open[self.sent] = False
+				self.d.offer("meter", str(self.sent), 2, id=self.sent)
+			while self.d.link.buffer or select.select([self.d.link.socket], [], [], 0)[0]:
+				self.take(*self.d.read())
+		except (OSError, Failure) as e:
+			if isinstance(e, Failure) and not self.d.link.eof:
+				raise
+			self.d.link.close()
+			self.d, self.online = Device(self.edge, "meter", clean=False, user="A", code=None), False
+
+
+class Talker:
+	"""Publishes on a topic that the site's user may not pass, with QoS 1 and retained, and on one that it may."""
+
+	def __init__(self, server, topic, **login):
+		self.d, self.topic, self.heard = Device(server, "talker", clean=False, **login).subscribe("t/+", 1), topic, set()
+
+	def work(self):
+		self.d.offer(self.topic, "denied", 1, True)
+		self.d.offer("t/open", self.topic, 1)
+		acks = 0
+		while acks < 2:
+			first, body = self.d.read()
+			if first == PUBACK:
+				acks += 1
+			else:
+				self.heard.add(self.d.finish(self.d.parse(first, body))[:2])
 
 
 def set_up(owner, centre, site):
-	call(owner, "STREAM.CREATE.JOBS", {"name": "JOBS", "retention": "interest"})
+	wait_until(lambda: "error" not in ask(owner, "$JS.API.STREAM.CREATE.JOBS", {"name": "JOBS", "retention": "interest"}),
+	           "JetStream", 30, 0.05)
 	for name, more in (("pull", {}), ("push", {"deliver_subject": "push.jobs"})):
 		call(owner, "CONSUMER.CREATE.JOBS." + name, {"stream_name": "JOBS", "config": {
 			"durable_name": name, "ack_policy": "explicit", "ack_wait": 5 * 10**8, **more}})
 	call(centre, "STREAM.CREATE.DOWN", {"name": "DOWN"})
 	call(site, "STREAM.CREATE.UP", {"name": "UP"})
 	call(site, "STREAM.CREATE.MIRROR", {"name": "MIRROR", "mirror": {"name": "DOWN", "external": {"api": "$JS.hub.API"}}})
-	call(centre, "STREAM.CREATE.SOURCE", {"name": "SOURCE", "sources": [{"name": "UP", "external": {"api": "$JS.leaf.API"}}]})
+	call(centre, "STREAM.CREATE.SOURCE", {"name": "SOURCE", "sources": [{"name": "UP", "external": {"api": "$JS.site.API"}}]})
 
 
-def run(hub, leaf, cable, rng):
-	owner, centre, site, worker = client(hub, "O"), client(hub, "A"), client(leaf), Worker(leaf)
+def run(net, hub, edge, leaf, rng):
+	owner, centre, site = client(hub, "O"), client(hub, "A"), client(leaf)
 	site.sid = 1 << 20  # so that the inboxes differ
 	set_up(owner, centre, site)
-	devices = {"t/down": Device(hub, "d", clean=False, user="A"), "t/up": Device(leaf, "d", clean=False)}
-	heard = {topic: set() for topic in devices}
-	for d in devices.values():
-		d.subscribe("t/+", 1)
+	talkers = [Talker(hub, "t/down", user="A"), Talker(leaf, "t/up")]
+	wait_until(lambda: [t.work() for t in talkers] and all(("t/open", t.topic) in talkers[0].heard & talkers[1].heard
+	                                                       for t in talkers), "the links", 30, 0.01)
+	worker, meter = Worker(leaf), Meter(edge)
 
 	def step():
-		worker.work()
-		for topic, d in devices.items():
-			d.offer(topic, "denied", 1, True)
-			d.offer("t/open", topic, 1)
-			acks = 0
-			while acks < 2:
-				first, body = d.read()
-				if first == PUBACK:
-					acks += 1
-				else:
-					heard[topic].add(d.finish(d.parse(first, body))[:2])
+		for party in (worker, meter, *talkers):
+			party.work()
 
-	def finished():
+	def unfinished():
 		step()
-		return (call(owner, "STREAM.INFO.JOBS", {})["state"]["messages"] == 0 and
-		        all({("t/open", topic) for topic in devices} <= found for found in heard.values()) and
-		        all(call(c, "STREAM.INFO." + name, {})["state"]["messages"] >= JOBS
-		            for c, name in ((site, "MIRROR"), (centre, "SOURCE"))))
+		counts = {name: call(c, "STREAM.INFO." + name, {})["state"]["messages"]
+		          for c, name in ((owner, "JOBS"), (site, "MIRROR"), (centre, "SOURCE"))}
+		return [what for what, done in (
+			("jobs", counts["JOBS"] == 0), ("mirror", counts["MIRROR"] >= JOBS), ("source", counts["SOURCE"] >= JOBS),
+			("meter", len(set(meter.got)) == JOBS and not meter.open),
+			("talk", all(("t/open", other.topic) in t.heard for t in talkers for other in talkers))) if not done]
 
 	for n in range(JOBS):
 		for c, subject in ((owner, "JOBS"), (centre, "DOWN"), (site, "UP")):
 			ask(c, subject, str(n))
 		step()
 		if rng.random() < 0.15:
-			cable.cut()
-	wait_until(finished, "all jobs and copies", 30, every=0.05)
-	equal(worker.done, {kind: set(range(JOBS)) for kind in worker.done})
+			rng.choice(net.cables).cut(rng.choice((0, 0, 0.05, 3 if LONG else 0.2)))
+	for t in talkers:
+		t.heard -= {("t/open", other.topic) for other in talkers}
+	end = time.monotonic() + seconds(40)
+	while left := unfinished():
+		true(time.monotonic() < end, f"stalled: {left}; the meter has {len(meter.got)} and waits for {meter.open}")
+		time.sleep(0.02)
+	equal(worker.seen, {kind: set(range(JOBS)) for kind in worker.seen})
 	equal((contents(site, "MIRROR"), contents(centre, "SOURCE")), (contents(centre, "DOWN"), contents(site, "UP")))
-	for topic, found in heard.items():
-		equal({name for name, _ in found}, {topic, "t/open"})
+	equal(sorted(meter.got), [*range(1, JOBS + 1)], "QoS 2")
+	for t in talkers:
+		equal({name for name, _ in t.heard}, {t.topic, "t/open"})
 
 
-def outages(secure):
+def outages(join, secure):
 	seed = int(os.environ.get("NATSD_SEED", random.randrange(1 << 32)))
 	print(f"# NATSD_SEED={seed}")
-	hub_tls = leaf_tls = ""
-	if secure:
-		ca = Authority("outages")
-		cert = ca.issue("hub", "IP:127.0.0.1")
-		hub_tls = f'tls {{ cert_file: "{cert.cert}", key_file: "{cert.key}", timeout: 20 }}'
-		leaf_tls = f'tls {{ ca_file: "{ca.cert}", timeout: 20 }}'
-	with start(common("hub") + HUB + listener(hub_tls)) as hub, Cable(port(hub)) as cable:
-		remote = f'{{ url: "nats://site:p@127.0.0.1:{cable.port}", ignore_discovered_servers: true\n{leaf_tls} }}'
-		with start(common("leaf") + block(remote).replace("50ms", "5ms")) as leaf:
-			run(hub, leaf, cable, random.Random(seed))
+	with Network(secure) as net:
+		hub, edge = join(net)
+		run(net, hub, edge, net.site(edge), random.Random(seed))
 
 
-add("plain", lambda: outages(False), server=False, natsd_only=True)
-add("tls", lambda: outages(True), server=False, natsd_only=True)
+for way, uses_tls in ((Network.by_leaf, False), (Network.by_leaf, True), (Network.by_gateway, True), (Network.by_gateway, False))[:3 + LONG]:
+	add(way.__name__ + "_with_tls" * uses_tls, lambda w=way, s=uses_tls: outages(w, s), server=False, natsd_only=True)
 main()

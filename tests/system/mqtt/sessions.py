@@ -220,6 +220,23 @@ def a_shared_subscription_spans_domains():
 		workers[1].expect("jobs", "far")
 
 
+@test(server=False, natsd_only=True)
+def another_domain_does_not_acknowledge_a_message():
+	with hub_server() as hub, leaf_of(hub, "", OWN_DOMAIN) as leaf:
+		d, far = Device(hub), Device(leaf).subscribe("t", 1)
+		wait_until(lambda: "$MQTT.msgs.>" in page(hub, "leafz?subs=1")["leafs"][0]["subscriptions_list"], "interest", every=0.02)
+		os.kill(js := hub.role("js"), signal.SIGSTOP)
+		try:
+			d.offer("t", "x", 1)
+			far.expect("t", "x", 1)
+			marks = nats(hub, "mark")
+			wait_until(lambda: far.publish("mark") or marks.flush(), "a message behind the leaf's acknowledgement", every=0.02)
+			d.silent()
+		finally:
+			os.kill(js, signal.SIGCONT)
+		d.acked(PUBACK)
+
+
 @test(config=config(f'ack_wait: "{seconds(0.6)}s"'), natsd_only=True)
 def a_slow_member_keeps_its_messages(server):
 	"""The clock is a 3.1.1 subscriber, who gets its message again after each ack_wait."""
