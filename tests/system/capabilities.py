@@ -4,12 +4,14 @@
 import os
 import re
 import signal
+import socket
+import struct
 import sys
 import threading
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "monitor"))
 
-from certs import Authority
+from certs import Authority, make
 from natsd import Failure, Skip, build_dir, equal, main, read_text, test, true, wait_until
 from web import page
 from wire import QUIET, Client, parse_msgs
@@ -312,6 +314,45 @@ def least_level_14_5(server):
 
 def least_level(server, least):
 	return "natsd { front_threads: %d, log_min: %s }\n" % (server.workers, least)
+
+
+@test(workers=(2,), natsd_only=True)
+def deliveries_share_writes_5_6(server):
+	"""On loopback every write makes at least one segment, which the receiving socket counts."""
+	def segments(c):
+		return struct.unpack_from("I", c.socket.getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, 160), 152)[0]
+
+	readers = [Client(server, QUIET) for _ in range(100)]
+	for c in readers:
+		c.sub("a")
+		c.flush()
+	before = sum(map(segments, readers))
+	Client(server, QUIET).send((b"PUB a 128\r\n" + bytes(128) + b"\r\n") * 1000)
+	for c in readers:
+		c.stream(1000 * len(b"MSG a 1 128\r\n" + bytes(128) + b"\r\n"))
+	writes = sum(map(segments, readers)) - before
+	true(100 <= writes < 10000, f"{writes} segments for 100,000 deliveries")
+
+
+@test(http=True, workers=(1,), config="max_closed_clients: 1024")
+def the_newest_closed_connections_are_kept_10_1(server):
+	for n in range(3000):
+		with Client(server) as c:
+			c.send("CONNECT x\r\n" if n % 2 else "NONSENSE\r\n")
+			c.until_eof()
+	last = c.info["client_id"]
+	wait_until(lambda: page(server, f"/connz?state=closed&cid={last}")["connections"], "the last one")
+	closed = page(server, "/connz?state=closed")
+	equal((closed["total"], [entry["cid"] for entry in closed["connections"]]), (1024, [*range(last - 1023, last + 1)]))
+	equal({entry["reason"] for entry in closed["connections"]}, {"Protocol Violation"})
+
+
+@test(http=True, config=with_certificate(FIRST), natsd_only=True)
+def an_expired_certificate_is_taken_with_a_warning_14_3(server):
+	before = page(server, "/varz")["tls_cert_not_after"]
+	reload(server, with_certificate(make("old", CA, "subjectAltName=DNS:localhost", end=-60)), 1)
+	true(re.search(r"\[WRN\].*expired", server.log()), "a warning")
+	true(page(server, "/varz")["tls_cert_not_after"] < before, "its end in /varz")
 
 
 main()

@@ -481,4 +481,14 @@ def random_borders(workers):
 			check_borders(server, imports, denied)
 
 
+@test(config=one_service(latency="results"))
+def a_reload_ends_latency_tracking(server):
+	results, b = login(server, "A", "results"), login(server, "B")
+	b.pub("ask.1")
+	results.msg()
+	reload(server, one_service())
+	b.pub("ask.1")
+	equal(received(results, b), [])
+
+
 main()

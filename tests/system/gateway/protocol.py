@@ -546,4 +546,19 @@ def failing_urls_take_turns():
 			r.accept().close()
 
 
+@test(server=False, natsd_only=True)
+def backoff_by_default():
+	remote = Remote()
+	with Server(PLAIN + config(B=remote.port) + "natsd { gateway_backoff {} }", 1, http=True) as server:
+		def delay():
+			return page(server, "gatewayz?natsd=1")["natsd"]["gateways"]["B"]["last_delay"] / 1e9
+
+		link = remote.accept()
+		for wanted in (1, 2, 4, 8, 16, 32, 60, 60) if os.environ.get("NATSD_LONG") else (1,):
+			link.close()
+			true(select.select([remote.socket], [], [], 2 * wanted + seconds(10))[0], "the next attempt")
+			link = remote.accept()
+			true(0.75 * wanted <= delay() <= 1.25 * wanted, f"{delay()} s for {wanted} s")
+
+
 main()

@@ -240,8 +240,10 @@ def inactive_until_a_subscriber_returns(js):
 	inbox.close()
 	becomes(lambda: js.progress().get("push_bound"), None)
 	js.listen(inbox.subject)
+	begin = time.monotonic()
 	js.push("D", inactive_threshold=threshold * SECOND).close()
 	has(deleted.next().json, consumer="D")
+	true(threshold - 0.05 < time.monotonic() - begin < threshold + seconds(5), "deleted after its threshold")
 	has(js.progress(), push_bound=True)
 
 

@@ -1,6 +1,8 @@
 #!/usr/bin/env python3
 """Nothing is lost silently at a leaf connection: sources resume, credentials are renewed, discards are counted."""
 
+import contextlib
+import os
 import pathlib
 import re
 import tempfile
@@ -12,7 +14,8 @@ from leaves import RawHub, accounts, block, client, leafs, listener, nats_server
 # isort: split
 import claims
 from claims import ask
-from natsd import equal, main, read_text, seconds, test, true, wait_until
+from natsd import Skip, equal, main, read_text, seconds, test, true, wait_until
+from topology import Relay
 
 USERS = """authorization { users: [{user: c, password: p}, {user: l, password: p,
 	permissions: { publish: { allow: ["site.>", "mark.>", "$JS.>", "$JSC.>", "$MQTT.>"] }, subscribe: { deny: secret } }},
@@ -184,6 +187,31 @@ def a_marked_message_has_a_limit_too(hub):
 	equal(len(c.msg().payload), 4296)
 	leaf.send("LMSG a | $NATSD.LARGE 4297\r\n")
 	leaf.ends("Maximum Payload Violation")
+
+
+@test(server=False, natsd_only=True)
+def a_mirror_outlasts_a_slow_link():
+	"""Each message takes 15 s, which is longer than a mirror waits at first."""
+	class SlowRelay(Relay):
+		@staticmethod
+		def copy(source, sink):
+			with contextlib.suppress(OSError):
+				while data := source.recv(6000):
+					sink.sendall(data)
+					time.sleep(len(data) / 60000)
+
+	if not os.environ.get("NATSD_LONG"):
+		raise Skip("needs NATSD_LONG")
+	with start(domain("hub") + listener("compression: off")) as hub, contextlib.closing(SlowRelay()) as relay:
+		relay.target, owner = port(hub), client(hub)
+		create(owner, "S")
+		for _ in range(2):
+			ask(owner, "S", "x" * 900000)
+		with start(domain("leaf") + block(f'{{ url: "nats://127.0.0.1:{relay.port}", ignore_discovered_servers: true }}')) as leaf:
+			c = client(leaf)
+			leafs(leaf, 1)
+			ask(c, "$JS.API.STREAM.CREATE.M", {"name": "M", "mirror": {"name": "S", "external": {"api": "$JS.hub.API"}}})
+			wait_until(lambda: ask(c, "$JS.API.STREAM.INFO.M")["state"]["messages"] == 2, "the copies", 150, every=1)
 
 
 main()

@@ -19,7 +19,7 @@ import claims
 from certs import Authority
 from claims import VIOLATION, reload
 from natsd import add, equal, main, test, true
-from wire_ws import BINARY, CONTINUATION, FIN, WsClient, frame, ws_config
+from wire_ws import BINARY, CLOSE, CONTINUATION, FIN, WsClient, close_payload, frame, ws_config
 
 CA = Authority()
 CERT = CA.issue("a", san="IP:127.0.0.1")
@@ -169,6 +169,27 @@ def callout_sees_the_tls_of_a_websocket():
 			request = claims.payload_of(service.msg().payload.decode())["nats"]
 		equal((request["client_info"]["kind"], request["connect_opts"]["auth_token"]), ("Leafnode", "token"))
 		equal(len(request["client_tls"]["verified_chains"][0]), 2)
+
+
+@test(config=listener('write_deadline: "100ms"') + ws_config(), http=True, natsd_only=True)
+def websocket_close_codes_and_a_leaf_that_stops_reading(hub):
+	def dial():
+		leaf = WsClient(hub, upgrade=False)
+		leaf.upgrade(path="/leafnode")
+		leaf.connect()
+		leaf.send("LS+ a\r\n")
+		leaf.flush()
+		return leaf
+
+	leaf, c = dial(), client(hub)
+	leaf.raw.send(frame(close_payload(4999), FIN | CLOSE))
+	leaf.expect_close(4999)
+	leaf = dial()
+	for _ in range(24):
+		c.pub("a", bytes(1 << 20))
+	leafs(hub, 0)
+	true(claims.page(hub, "varz")["slow_consumer_stats"]["leafs"] > 0, "counted as a slow leaf node")
+	c.silent()
 
 
 main()

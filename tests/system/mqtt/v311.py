@@ -382,4 +382,20 @@ def legacy_formats(server):
 	d.subscribe("b").expect("b", "x", 0, True)
 
 
+@test(config=config("max_ack_pending: 10"), natsd_only=True)
+def a_reload_widens_the_window(server):
+	d, publisher = Device(server).subscribe("t", 1).subscribe("u", 1).subscribe("v", 1), Device(server)
+	for topic in "t" * 10 + "u" * 10 + "v" * 10:
+		publisher.publish(topic, "x", 1)
+	first, *_ = [d.message() for _ in range(10)]
+	d.silent()
+	d.finish(first)
+	d.message()
+	d.silent()
+	reload(server, config("max_ack_pending: 20"))
+	for _ in range(10):
+		d.message()
+	d.silent()
+
+
 main()

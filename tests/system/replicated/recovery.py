@@ -116,11 +116,11 @@ def a_dead_leader_s_pull_requests_are_ended(c):
 	js.fill(1)
 	c.elect(leader, "S", "S.C")
 	first = js.fetch()[0]
-	pulls = [js.pull(), js.pull()]
-	js.settles(num_waiting=2)
+	pulls = [js.pull() for _ in range(50)]
+	js.settles(num_waiting=50)
 	js.ack(first)
 	leader.crash()
-	equal([pull.next().status for pull in pulls], ["409 Leadership Change"] * 2)
+	equal([pull.next().status for pull in pulls], ["409 Leadership Change"] * 50)
 	js.fill(1, first=1)
 	equal(seqs(js.fetch()), [2])
 	c.recover()
