@@ -187,6 +187,7 @@ on_done(void *ctx, const char *why)
 	options_set_log(&s->options);
 	reload_diff_log(&old, &s->options); /* into the log as it was, as nats-server tells it */
 	cautions_inert(&s->options, cautions_log);
+	cautions_certificates(&s->options, cautions_log);
 	if (s->options.jetstream && !old.jetstream)
 		jetstream_log_banner(supervise_options(s->supervise));
 	apply_log(s, &old, &s->options);
