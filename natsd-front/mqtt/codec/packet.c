@@ -62,10 +62,10 @@ check_topic(struct parse *s, struct str topic)
 /* ---- CONNECT ---- */
 
 bool
-mqtt_is_client_id(struct str id)
+mqtt_is_client_id(struct str id, bool v5)
 {
 	for (size_t i = 0; i < id.n; i++)
-		if (strchr(" \t\r\n\f.*>", id.p[i]) != NULL)
+		if (strchr("\t\r\n\f.*>", id.p[i]) != NULL || (id.p[i] == ' ' && !v5))
 			return (false);
 	return (mqtt_is_text(id));
 }
@@ -118,7 +118,8 @@ parse_connect(struct parse *s)
 	c->client_id = mqtt_rd_string(&s->in);
 	require(s, c->client_id.n > 0 || c->clean || s->p->v5, MQTT_BAD_CLIENT_ID,
 	    "when client ID is empty, clean session flag must be set to 1");
-	require(s, mqtt_is_client_id(c->client_id), MQTT_BAD_CLIENT_ID, "invalid character in client ID");
+	require(s, mqtt_is_client_id(c->client_id, s->p->v5), MQTT_BAD_CLIENT_ID,
+	    "invalid character in client ID");
 	if ((flags & CONNECT_WILL) != 0)
 		read_will(s, flags);
 	if ((flags & CONNECT_USER) != 0) {

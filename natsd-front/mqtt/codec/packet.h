@@ -46,7 +46,7 @@ enum mqtt_code mqtt_parse_body(struct str input, struct mqtt_packet *, struct er
 /* mqtt_next_filter - cuts one off p->filters.  False: the end. */
 bool mqtt_next_filter(struct mqtt_packet *, struct str *filter, uint8_t *options);
 
-/* mqtt_is_client_id - it can be a token of a subject. */
-bool mqtt_is_client_id(struct str);
+/* mqtt_is_client_id - it can be a token of a subject, except that 5.0 allows spaces. */
+bool mqtt_is_client_id(struct str, bool v5);
 
 #endif

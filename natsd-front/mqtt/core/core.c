@@ -69,7 +69,7 @@ mqtt_tenant_review_users(struct mqtt_tenant *t)
 void
 mqtt_tenant_evict(struct mqtt_tenant *t, const char *id, void *token)
 {
-	if (id[0] == '\0' || !mqtt_is_client_id(str_of(id)))
+	if (id[0] == '\0' || !mqtt_is_client_id(str_of(id), true))
 		t->broker->env->evicted(t->broker, token, MQTT_NO_SESSION);
 	else
 		mqtt_session_evict(t, id, token);

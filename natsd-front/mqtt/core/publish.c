@@ -335,13 +335,14 @@ is_permitted(const struct passage *r, struct mqtt_device *d)
 
 /* ---- QoS 2 ---- */
 
-/* "<client ID>.<packet identifier>"; the reply scratch is free until PUBREL. */
+/* The reply scratch is free until PUBREL. */
 static struct str
 staged_name(const struct mqtt_session *s, uint16_t id)
 {
 	char *name = s->tenant->broker->reply;
+	size_t n = mqtt_staged_owner(s, name).n;
 
-	(void)snprintf(name, MQTT_SUBJECT_MAX, "%s.%u", s->id, id);
+	(void)snprintf(name + n, MQTT_SUBJECT_MAX - n, ".%u", id);
 	return (str_of(name));
 }
 

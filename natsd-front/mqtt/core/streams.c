@@ -30,6 +30,15 @@ mqtt_sessions_get(struct mqtt_tenant *t, const char *hash, const char *suffix,
 	mqtt_get_last(t, MQTT_SESSIONS, STR(""), mqtt_tenant_map(t, str_of(subject)), call);
 }
 
+struct str
+mqtt_staged_owner(const struct mqtt_session *s, char out[MQTT_SUBJECT_MAX])
+{
+	bool is_token = strchr(s->id, ' ') == NULL;
+
+	(void)snprintf(out, MQTT_SUBJECT_MAX, "%s%s", is_token ? s->id : s->hash, is_token ? "" : ".hash");
+	return (str_of(out));
+}
+
 size_t
 mqtt_max_ack_pending(const struct mqtt_tenant *t)
 {

@@ -27,6 +27,10 @@ struct str mqtt_sessions_prefix(const struct mqtt_tenant *, char out[MQTT_SESSIO
 void mqtt_sessions_get(struct mqtt_tenant *, const char *hash, const char *suffix,
     const struct mqtt_call *);
 
+/* mqtt_staged_owner - between MQTT_STAGED_PREFIX and the packet identifier: the client ID or, if that
+ * has a space, "<hash>.hash".  Terminated. */
+struct str mqtt_staged_owner(const struct mqtt_session *, char out[MQTT_SUBJECT_MAX]);
+
 /* mqtt_max_ack_pending - of each consumer and of each session. */
 size_t mqtt_max_ack_pending(const struct mqtt_tenant *);
 

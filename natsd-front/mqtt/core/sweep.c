@@ -31,7 +31,7 @@ on_swept(const struct mqtt_call *call, const struct mqtt_reply *r)
 		return;
 	record = mqtt_stored_json(r, &seq);
 	id = mqtt_json_text(record, "id");
-	if (id.n > 0 && mqtt_is_client_id(id) && needs_review(call->tenant, record))
+	if (id.n > 0 && mqtt_is_client_id(id, true) && needs_review(call->tenant, record))
 		mqtt_session_review(call->tenant, id.p);
 	json_decref(record);
 	if (seq >= call->tag)

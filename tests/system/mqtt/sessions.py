@@ -462,6 +462,21 @@ def topics_may_have_spaces(server):
 		d.expect(topic, "y", 2)
 
 
+@test(config=PLAIN, natsd_only=True)
+def a_version_5_client_id_may_have_spaces(server):
+	Device(server, "living room", code=2)
+	d = Device(server, "living room", v5=True, clean=False, properties=LASTING)
+	for number in (1, 2):
+		d.offer("t", "x", 2, id=number)
+		d.acked(PUBREC, number)
+	restart(server)
+	d, c = Device(server, "living room", v5=True, clean=False, properties=LASTING), nats(server, "t")
+	d.release()
+	equal(c.msg().payload, b"x")
+	Device(server, "living room", v5=True).leave()
+	wait_empty(server, "qos2in")
+
+
 @test(config=PLAIN)
 def a_level_may_be_a_greater_than_sign(server):
 	d = Device(server).subscribe("#", 2)
