@@ -1,5 +1,7 @@
 #include "config.h"
 
+#include <sys/param.h>
+
 #include "common/message/ctl.h"
 #include "natsd-js/cluster/cluster.h"
 #include "natsd-js/consumer/consumer.h"
@@ -7,6 +9,11 @@
 #include "natsd-js/serve/repeats.h"
 #include "natsd-js/stream/markers.h"
 #include "natsd-js/stream/parallel.h"
+
+#define FIRST_SEGMENT_BYTES (256u << 10)
+#define MEMORY_OVERHEAD_MAX (UINT64_C(32) << 20)
+#define MEMORY_OVERHEAD_MIN (UINT64_C(1) << 20)
+#define VOLUME_MIN (UINT64_C(32) << 20) /* a fuller disk gets no smaller sizes */
 
 /* ---- opening and closing ---- */
 
@@ -23,14 +30,11 @@ open_lane(struct jetstream *js, enum storage storage, struct disk *disk, struct 
     void *outbox, struct err *err)
 {
 	size_t bytes = HUB_OUTBOX_BYTES / STORAGES;
-	uint64_t space;
 
-	if (disk_space(disk, DISK_ROOT, &space) == 0)
-		store_options_fit(&o, space);
 	o.scrub_ns = 3600 * NS_PER_S;
 	o.recount_at_open = 10000;
 	o.journal.commit_bytes = 96u << 20; /* an ordinary commit and the largest atomic batch */
-	o.journal.first_bytes = 256u << 10;
+	o.journal.first_bytes = MIN(FIRST_SEGMENT_BYTES, o.journal.segment_bytes);
 	js->lanes[storage] =
 	    lane_open(js->hub, storage, disk, o, (char *)outbox + storage * bytes, bytes, err);
 	return (js->lanes[storage] == NULL ? -1 : 0);
@@ -41,16 +45,12 @@ static int
 open_memory(struct jetstream *js, const struct jetstream_storage *storage, struct err *err)
 {
 	struct store_options o = store_options_default();
+	uint64_t quarter = (uint64_t)js->options->js_max_memory / 4;
 
+	store_options_fit_memory(&o, MAX(MEMORY_OVERHEAD_MIN, MIN(quarter, MEMORY_OVERHEAD_MAX)));
 	o.journal.policy = JOURNAL_NONE;
-	o.journal.segment_bytes = 4u << 20;
-	o.journal.segments = 8;
-	o.write_cache = 8u << 20;
-	o.reserve = 1u << 20;
 	o.thread = false;
 	o.in_memory = true;
-	if (js->options->js_max_memory > 0)
-		store_options_fit(&o, (uint64_t)js->options->js_max_memory);
 	o.owners = storage->owners;
 	if (open_lane(js, STORAGE_MEMORY, storage->memory, o, storage->outbox, err) != 0)
 		return (err_wrap(err, "the store of memory streams"));
@@ -64,6 +64,7 @@ open_files(struct jetstream *js, const struct jetstream_storage *storage, struct
 	struct coding_keys keys = { .cipher = CIPHER_NONE };
 	int rc = coding_keys_configure(&keys, js->options->js_cipher, js->options->js_key,
 	    js->options->js_prev_key, err);
+	uint64_t space;
 
 	if (js->options->js_sync_interval > 0) {
 		o.journal.policy = JOURNAL_INTERVAL;
@@ -77,6 +78,8 @@ open_files(struct jetstream *js, const struct jetstream_storage *storage, struct
 	o.owners = storage->owners;
 	o.index = storage->index;
 	o.done = *hub_bell(js->hub);
+	if (disk_space(storage->files, DISK_ROOT, &space) == 0)
+		store_options_fit(&o, MAX(space, VOLUME_MIN));
 	if (rc == 0)
 		rc = open_lane(js, STORAGE_FILE, storage->files, o, storage->outbox, err);
 	else

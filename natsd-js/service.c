@@ -6,7 +6,7 @@
 
 #include "common/base/killpoint.h"
 #include "common/base/log.h"
-#include "common/disk/disk.h"
+#include "common/disk/disk_shm.h"
 #include "common/message/ctl.h"
 #include "common/ring/shm.h"
 #include "natsd-js/cluster/cluster.h"
@@ -39,7 +39,7 @@ static struct disk *
 disk_of(int dir)
 {
 	int copy = fcntl(dir, F_DUPFD_CLOEXEC, 3);
-	struct disk *disk = copy == -1 ? NULL : disk_posix(copy);
+	struct disk *disk = copy == -1 ? NULL : disk_is_directory(copy) ? disk_posix(copy) : disk_shm(copy);
 
 	if (disk == NULL)
 		fatal("no descriptor or memory for a store");
@@ -97,7 +97,7 @@ service_recover(void *ctx, struct err *e)
 			return (-1);
 		log_error("JetStream is off: %s", e->text);
 	}
-	return (echo_role.recover(s->echo, e));
+	return (hub_dev(s->hub) ? echo_role.recover(s->echo, e) : 0);
 }
 
 static void

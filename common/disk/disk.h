@@ -1,8 +1,9 @@
 /*
- * disk - the only way from the journal and the store to a file: one table of functions, four
+ * disk - the only way from the journal and the store to a file: one table of functions, five
  * bodies.
  *
  * disk_posix	 the machine's file system
+ * disk_shm	 files in one object of shared memory, for memory streams (disk_shm.h)
  * disk_memory	 files in memory, with a model of what a power cut may leave (disk_memory.h)
  * disk_faulty	 another disk whose n-th call fails (disk_faulty.h)
  * disk_coded	 another disk, on which files are compressed and sealed (disk_coded.h)
@@ -20,6 +21,7 @@
 #ifndef COMMON_DISK_H
 #define COMMON_DISK_H
 
+#include <errno.h>
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -95,6 +97,14 @@ struct disk {
 /* disk_posix - the files beneath dirfd, which becomes the handle `root` of disk_root(); yours to
  * disk_free().  NULL: no memory (dirfd is then still yours). */
 struct disk *disk_posix(int dirfd);
+bool disk_is_directory(int fd); /* as disk_posix needs it; -1 is none */
+
+/* disk_is_at_fault - the error says that the disk is full or fails, which may pass without a change of ours. */
+static inline bool
+disk_is_at_fault(const struct err *err)
+{
+	return (err->sys == ENOSPC || err->sys == EDQUOT || err->sys == EIO);
+}
 
 /* disk_root - the handle of the directory everything lies beneath; never closed by callers. */
 #define DISK_ROOT 0

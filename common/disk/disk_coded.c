@@ -639,3 +639,9 @@ disk_coded_look(struct disk *disk)
 {
 	atomic_store(&coded_of(disk)->looks, true);
 }
+
+void
+disk_coded_keys(struct disk *disk, const struct coding_keys *keys)
+{
+	coded_of(disk)->keys = *keys;
+}

@@ -31,6 +31,7 @@
  *	the disk takes all of them as they are, and costs nothing.
  */
 struct disk *disk_coded(struct disk *below, const struct coding_keys *);
+void disk_coded_keys(struct disk *, const struct coding_keys *); /* more of them, before other threads use it */
 void disk_coded_look(struct disk *);
 
 /* disk_coded_peek - is the file of `below` coded, and with which key (0: not sealed)?  1: it is; 0: not;

@@ -235,6 +235,14 @@ static const struct disk_ops posix_ops = {
 	.free = posix_free,
 };
 
+bool
+disk_is_directory(int fd)
+{
+	struct stat st;
+
+	return (fd != -1 && fstat(fd, &st) == 0 && S_ISDIR(st.st_mode));
+}
+
 struct disk *
 disk_posix(int dirfd)
 {

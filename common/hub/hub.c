@@ -4,9 +4,11 @@
 #include <poll.h>
 #include <pthread.h>
 #include <stdlib.h>
+#include <string.h>
 #include <time.h>
 
 #include "common/base/steps.h"
+#include "common/disk/disk.h"
 #include "common/hub/hub_priv.h"
 #include "common/base/killpoint.h"
 #include "common/base/leaks.h"
@@ -117,21 +119,24 @@ hub_new(const struct hub_role *role, void *ctx)
 void
 hub_confine(struct hub *h)
 {
-	const int dirs[] = { h->file_store, h->store };
-	struct sandbox_request rq = { .role = h->role->role,
-		.dirs = h->file_store == -1 ? &dirs[1] : dirs,
-		.ndirs = (h->file_store == -1 ? 0u : 1u) + (h->store == -1 ? 0u : 1u),
-		.allow_probe = KILLPOINT_BUILD };
-	struct err e;
+	int dirs[2];
+	struct sandbox_request rq = { .role = h->role->role, .dirs = dirs, .allow_probe = KILLPOINT_BUILD };
+	struct err e = { .sys = 0 };
 
+	if (h->file_store != -1)
+		dirs[rq.ndirs++] = h->file_store;
+	if (disk_is_directory(h->store))
+		dirs[rq.ndirs++] = h->store;
 	make_events(h);
 	if (h->role->open(h->ctx, h, h->store, &e) != 0)
 		fatal("%s", e.text);
 	/* Under an instrument of a test build the filter would stop the instrument. */
 	if (!killpoint_no_sandbox() && sandbox_enter(&rq, &e) != 0)
 		fatal("%s", e.text);
-	if (h->role->recover(h->ctx, &e) != 0)
-		fatal("%s", e.text);
+	if (h->role->recover(h->ctx, &e) == 0)
+		return;
+	log_bytes(LOG_LVL_FATAL, e.text, strlen(e.text));
+	exit(disk_is_at_fault(&e) ? CTL_EXIT_DISK : 1);
 }
 
 static int

@@ -506,6 +506,7 @@ interval_sync(struct journal *j, struct err *err)
 	if (j->repair == NULL && disk_sync(j->disk, j->active->handle) != 0) {
 		int error = errno;
 
+		atomic_fetch_add(&j->faults, 1);
 		j->fatal = repair_begin(j) != 0;
 		errno = error;
 		if (j->fatal)
@@ -565,6 +566,20 @@ batch_commit(struct journal *j, struct err *err)
 	return (0);
 }
 
+/* Without a sync thread one buffer serves all stages. */
+static void
+pass_buffer_on(struct batch_part *part)
+{
+	struct stage *next = &part->writer->stages[(part->ticket + 1) % JOURNAL_STAGES];
+
+	if (next->data != NULL)
+		return;
+	next->data = part->stage->data;
+	next->room = part->stage->room;
+	part->stage->data = NULL;
+	part->stage->room = 0;
+}
+
 static void
 batch_complete(struct journal *j)
 {
@@ -578,6 +593,8 @@ batch_complete(struct journal *j)
 			free(part->stage->data);
 			*part->stage = (struct stage){ .commit = j->number };
 		}
+		if (j->options.policy == JOURNAL_NONE && !j->running)
+			pass_buffer_on(part);
 		atomic_store_explicit(&part->writer->done, part->ticket, memory_order_release);
 		if (i + 1 == j->batch_parts || j->batch[i + 1].writer != part->writer)
 			doorbell_ring(&part->writer->bell);
@@ -684,8 +701,6 @@ journal_run(struct journal *j)
 	return (JOURNAL_RAN);
 }
 
-/* ---- any thread ---- */
-
 /* Nothing that was submitted is of a later commit. */
 static bool
 needs_nothing_above(const struct journal_writer *w, uint64_t commit)
@@ -706,69 +721,4 @@ journal_release(struct journal_writer *w, uint64_t commit)
 	/* Segments are free when a commit says so. */
 	if (journal_wiping(j))
 		journal_want_mark(j);
-}
-
-uint64_t
-journal_synced(const struct journal *j)
-{
-	return (atomic_load_explicit(&j->synced, memory_order_acquire));
-}
-
-unsigned
-journal_free_segments(const struct journal *j)
-{
-	return (atomic_load_explicit(&j->free_segments, memory_order_relaxed));
-}
-
-uint64_t
-journal_wipe(struct journal *j)
-{
-	uint64_t wish = atomic_fetch_add(&j->wipe, 1) + 1;
-
-	journal_want_mark(j);
-	return (wish);
-}
-
-uint64_t
-journal_wiped(const struct journal *j)
-{
-	return (atomic_load(&j->wiped));
-}
-
-bool
-journal_wiping(const struct journal *j)
-{
-	return (atomic_load(&j->wiped) != atomic_load(&j->wipe));
-}
-
-void
-journal_want_mark(struct journal *j)
-{
-	atomic_store(&j->mark, true);
-	journal_wake(j);
-}
-
-void
-journal_trim(struct journal *j)
-{
-	atomic_store(&j->trim, true);
-	journal_wake(j);
-}
-
-bool
-journal_error(struct journal *j, struct err *err)
-{
-	if (!atomic_load_explicit(&j->failed, memory_order_relaxed))
-		return (false);
-	pthread_mutex_lock(&j->error_lock);
-	if (err != NULL)
-		*err = j->error;
-	pthread_mutex_unlock(&j->error_lock);
-	return (true);
-}
-
-uint64_t
-journal_id(const struct journal *j)
-{
-	return (j->id);
 }

@@ -109,6 +109,9 @@ void journal_settle(struct journal *);
 void journal_free(struct journal *);
 uint64_t journal_id(const struct journal *);
 
+/* journal_segment_for - a size for segments: the largest power of two within `bytes` and `most`, or the least. */
+uint32_t journal_segment_for(uint64_t bytes, uint32_t most);
+
 enum journal_ran { JOURNAL_IDLE, JOURNAL_RAN, JOURNAL_FAILED };
 
 /* journal_run - one commit of all that is submitted; the sync thread's step. */
@@ -205,6 +208,7 @@ uint64_t journal_done_commit(const struct journal_writer *, uint64_t ticket);
 /*
  * journal_synced - commits up to this one are synced (JOURNAL_NONE: written).
  * journal_free_segments - how many more segments can be filled before something must be released.
+ * journal_bytes - of its files.  journal_faults - how many writes and syncs have failed, hidden or not.
  * journal_wipe - whatever is in the segments now is overwritten with zeros as soon as no writer needs it:
  *	something in them must not be read any more.  The number of this wish.
  * journal_wiped - all wishes up to this number are done.
@@ -217,6 +221,8 @@ uint64_t journal_done_commit(const struct journal_writer *, uint64_t ticket);
  */
 uint64_t journal_synced(const struct journal *);
 unsigned journal_free_segments(const struct journal *);
+uint64_t journal_bytes(const struct journal *);
+unsigned journal_faults(const struct journal *);
 uint64_t journal_wipe(struct journal *);
 uint64_t journal_wiped(const struct journal *);
 bool journal_wiping(const struct journal *);

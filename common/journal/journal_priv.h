@@ -137,7 +137,8 @@ struct journal {
 	_Atomic uint64_t groups; /* joint submits that are complete ... */
 	uint64_t groups_taken;	 /* ... and that are in a batch, or done */
 	_Atomic uint64_t released, synced;
-	_Atomic unsigned free_segments;
+	_Atomic unsigned free_segments, faults;
+	_Atomic uint64_t bytes;
 	_Atomic bool mark, trim;
 	_Atomic uint64_t wipe, wiped; /* wishes: the last one; up to which all are done */
 	uint64_t wipe_seen;	      /* the last one that the segments know */

@@ -3,6 +3,8 @@
  */
 #include "config.h"
 
+#include <sys/param.h>
+
 #include <assert.h>
 #include <errno.h>
 #include <stdio.h>
@@ -12,6 +14,7 @@
 
 #define FILL_BYTES (256u << 10)
 #define GROWTH 4u
+#define SPARE_SEGMENTS 2u /* of the first size: a start on a full disk needs them */
 
 void
 segment_name(char name[JOURNAL_NAME_BYTES], uint32_t slot)
@@ -55,8 +58,10 @@ void
 segment_count_free(struct journal *j)
 {
 	unsigned files = 0, free_files = 0;
+	uint64_t bytes = 0;
 
 	for (unsigned i = 0; i < j->segment_count; i++) {
+		bytes += j->segments[i].state != SEGMENT_NONE ? j->segments[i].bytes : 0;
 		if (is_too_small(j, &j->segments[i]))
 			continue;
 		files += j->segments[i].state != SEGMENT_NONE;
@@ -65,6 +70,7 @@ segment_count_free(struct journal *j)
 	if (files < j->options.segments && !j->no_room)
 		free_files += j->options.segments - files;
 	atomic_store(&j->free_segments, free_files);
+	atomic_store(&j->bytes, bytes);
 }
 
 static int
@@ -232,12 +238,35 @@ segment_free_one(struct journal *j)
 	return (NULL);
 }
 
+static unsigned
+count_segments(const struct journal *j, uint64_t least, uint64_t most, bool only_free)
+{
+	unsigned n = 0;
+
+	for (const struct segment *s = j->segments; s < j->segments + j->segment_count; s++)
+		n += s->bytes >= least && s->bytes <= most && (s->state == SEGMENT_FREE ||
+		    (!only_free && (s->state == SEGMENT_ACTIVE || s->state == SEGMENT_FULL)));
+	return (n);
+}
+
+/* A large segment is ready, or enough small ones. */
+static bool
+has_spares(struct journal *j)
+{
+	if (segment_free_one(j) == NULL)
+		return (false);
+	if (j->no_room)
+		return (journal_free_segments(j) >= 2);
+	return (j->size != j->options.first_bytes || j->options.policy == JOURNAL_NONE ||
+	    count_segments(j, j->size, UINT64_MAX, true) >= MIN(SPARE_SEGMENTS, journal_free_segments(j)));
+}
+
 bool
 segment_prepare(struct journal *j)
 {
 	bool made;
 
-	if (segment_free_one(j) != NULL && !(j->no_room && journal_free_segments(j) < 2))
+	if (has_spares(j))
 		return (false);
 	if (j->no_room)
 		j->size = segment_size_for(j, 0);
@@ -281,6 +310,16 @@ segment_take(struct journal *j, struct err *err)
 	}
 	s = segment_free_one(j);
 	return (s == NULL ? segment_grow(j, err) : s);
+}
+
+uint32_t
+journal_segment_for(uint64_t bytes, uint32_t most)
+{
+	uint32_t size = JOURNAL_SEGMENT_MIN;
+
+	while (2 * (uint64_t)size <= bytes && 2 * size <= most)
+		size *= 2;
+	return (size);
 }
 
 uint32_t
@@ -337,6 +376,7 @@ segment_broken(struct journal *j)
 
 	s->state = SEGMENT_BROKEN;
 	j->active = NULL;
+	atomic_fetch_add(&j->faults, 1);
 	/* The commit that failed is the only one it may hold, and goes elsewhere. */
 	if (s->last == 0)
 		segment_forget(j, s);
@@ -401,15 +441,17 @@ forget_oversized(struct journal *j)
 		}
 }
 
-static unsigned
-count_segments(const struct journal *j, uint64_t least, uint64_t most, bool only_free)
+static void
+forget_surplus(struct journal *j)
 {
-	unsigned n = 0;
-
-	for (const struct segment *s = j->segments; s < j->segments + j->segment_count; s++)
-		n += s->bytes >= least && s->bytes <= most && (s->state == SEGMENT_FREE ||
-		    (!only_free && (s->state == SEGMENT_ACTIVE || s->state == SEGMENT_FULL)));
-	return (n);
+	for (struct segment *s = j->segments; s < j->segments + j->segment_count; s++)
+		if (s->state == SEGMENT_FREE && s != j->active && s->wipe == 0 && !j->no_room &&
+		    count_segments(j, 0, j->options.commit_bytes, true) > SPARE_SEGMENTS + 1) {
+			s->state = SEGMENT_BROKEN;
+			s->last = 0;
+			segment_forget(j, s);
+			segment_count_free(j);
+		}
 }
 
 bool
@@ -417,6 +459,7 @@ segment_shrink(struct journal *j)
 {
 	uint32_t small = segment_size_for(j, 0);
 
+	forget_surplus(j);
 	if (j->no_room || count_segments(j, small + 1, j->options.commit_bytes, false) == 0)
 		return (false);
 	j->size = small;

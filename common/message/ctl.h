@@ -96,8 +96,10 @@ struct ctl_accounts { uint32_t unused; };	/* fd: account_table.h */
 #define HUB_SPILL_BYTES ((size_t)1 << 30)
 #define HUB_KEPT_BYTES (HUB_OUTBOX_BYTES + HUB_BLAME_BYTES + HUB_SPILL_BYTES)
 
+#define CTL_EXIT_DISK 74 /* the status of a program that a full or failing disk keeps from starting */
+
 enum ctl_store {
-	CTL_STORE_VOLATILE = 1, /* a directory in memory that outlives natsd-js */
+	CTL_STORE_VOLATILE = 1, /* a disk in shared memory, or a directory, that outlives natsd-js */
 	CTL_STORE_FILE,		/* the directory <store_dir>/natsd, or the keeper's */
 	CTL_STORE_OUTBOX,	/* HUB_KEPT_BYTES of shared memory (shm.h), kept like the first */
 	CTL_STORE_UPDATES,	/* CTL_UPDATES_BYTES of shared memory that outlives the front */

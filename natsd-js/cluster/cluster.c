@@ -8,6 +8,10 @@
 #define TICK_NS		 (250 * NS_PER_MS)
 #define TICKS_PER_SECOND 4u
 
+#define LOG_BUDGET_PART 64u /* of the room; images and the previous generation multiply it */
+#define LOG_BUDGET_MIN ((uint64_t)1 << 20)
+#define LOG_BUDGET_MAX ((uint64_t)64 << 20)
+
 /* A store that has failed and is full, or whose disk hangs, applies nothing, while natsd-raft may still be
  * able to lead. */
 static void
@@ -24,6 +28,14 @@ resign_if_stuck(struct cluster *cl)
 }
 
 static void
+measure_log_budget(struct cluster *cl)
+{
+	uint64_t bytes = store_room(cl->js->lanes[STORAGE_FILE]->store) / LOG_BUDGET_PART;
+
+	cl->log_budget = bytes < LOG_BUDGET_MIN ? LOG_BUDGET_MIN : bytes < LOG_BUDGET_MAX ? bytes : LOG_BUDGET_MAX;
+}
+
+static void
 on_tick(struct timer *t)
 {
 	struct cluster *cl = OWNER_OF(t, struct cluster, tick);
@@ -32,6 +44,8 @@ on_tick(struct timer *t)
 	if (cl->removed)
 		return;
 	STEPS_UNIT(usage_tick(cl, ++cl->ticks % (uint64_t)(10 * TICKS_PER_SECOND) == 0));
+	if (cl->ticks % TICKS_PER_SECOND == 1)
+		measure_log_budget(cl);
 	nodes_tick(cl);
 	if (cl->ticks % TICKS_PER_SECOND == 0)
 		STEPS_UNIT(resign_if_stuck(cl));
@@ -50,6 +64,7 @@ cluster_new(struct jetstream *js)
 	struct cluster *cl = js->cluster = must_alloc(sizeof(*cl));
 
 	*cl = (struct cluster){ .js = js, .self = peer_of_name(js_server_name(js)),
+		.log_budget = LOG_BUDGET_MAX,
 		.started_at = js->now, .started_wall = js->options->start_wall_ns,
 		.replay_end = UINT64_MAX, .intact_end = UINT64_MAX, .meta.js = js, .tick.fire = on_tick,
 		.settle_timer.fire = host_settle, .text = BUF_UNBOUNDED,

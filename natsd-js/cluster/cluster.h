@@ -104,6 +104,7 @@ struct pass {
 };
 
 struct cluster {
+	uint64_t log_budget; /* bytes of Raft log that the disk has room for */
 	struct jetstream *js;
 	uint64_t self;
 	int64_t started_at, started_wall;

@@ -110,7 +110,7 @@ echo_status(void *ctx, struct json_out *j)
 
 	json_ku64(j, "applied", ec->applied);
 	json_ku64(j, "replayed", ec->replayed);
-	json_ku64(j, "last_sequence", echo_file_last(ec->file));
+	json_ku64(j, "last_sequence", ec->file == NULL ? 0 : echo_file_last(ec->file));
 }
 
 const struct hub_role echo_role = {

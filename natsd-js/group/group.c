@@ -1,5 +1,7 @@
 #include "config.h"
 
+#include <sys/param.h>
+
 #include <stdlib.h>
 
 #include "natsd-js/cluster/cluster.h"
@@ -8,6 +10,9 @@
 #define CREDIT_BYTES   (GROUP_WINDOW_BYTES / 8)
 #define ENTRY_OVERHEAD 43u /* bytes of a log entry beside its items */
 #define COMPACT_AGE_NS (120 * NS_PER_S)
+#define LARGE_AGE_NS (2 * NS_PER_S) /* of a log that exceeds its share */
+#define LOG_SHARE_MIN ((uint64_t)64 << 10)
+#define LOG_IDLE_PART 16u
 #define COMPACT_POLL_NS (20 * NS_PER_MS)
 
 static void on_apply(struct timer *), on_compaction(struct timer *);
@@ -185,12 +190,22 @@ threshold(uint64_t usual, int64_t limit)
 	return (limit > 0 && (uint64_t)limit / 2 < usual ? (uint64_t)limit / 2 : usual);
 }
 
+/* What the log of one group may keep for long. */
+static uint64_t
+log_share(const struct group *g)
+{
+	const struct cluster *cl = g->js->cluster;
+
+	return (MAX(cl->log_budget / LOG_IDLE_PART / MAX(cl->groups.count, 1), LOG_SHARE_MIN));
+}
+
 /* Large states are written less often, so that the cost stays proportional to the log. */
 static void
 plan_compaction(struct group *g)
 {
 	const struct options *o = g->js->options;
-	uint64_t bytes = g->compact_bytes + 2 * g->compaction.last_size;
+	uint64_t state = 2 * g->compaction.last_size, bytes = MIN(g->compact_bytes, g->js->cluster->log_budget) + state;
+	bool large = g->compaction.bytes >= log_share(g) + state;
 
 	if (g->compaction.entries == 0)
 		return;
@@ -199,7 +214,7 @@ plan_compaction(struct group *g)
 		group_compact_soon(g);
 	else
 		timer_advance(&g->lane->timers, &g->compaction.timer,
-		    g->js->now + (int64_t)threshold(COMPACT_AGE_NS, o->raft_compact_age));
+		    g->js->now + (int64_t)threshold(large ? LARGE_AGE_NS : COMPACT_AGE_NS, o->raft_compact_age));
 }
 
 static void

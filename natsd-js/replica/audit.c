@@ -12,12 +12,15 @@
  */
 #include "config.h"
 
+#include <sys/param.h>
+
 #include <inttypes.h>
 #include <stdio.h>
 
 #include "natsd-js/api/pick.h"
 #include "natsd-js/cluster/cluster.h"
 #include "natsd-js/replica/replica.h"
+#include "natsd-js/stream/task.h"
 
 #define SLICE_BYTES	((uint64_t)1 << 20)
 #define SLICE_MAX	4096u /* sequences */
@@ -37,6 +40,7 @@ struct audit {
 	unsigned rounds;      /* in which it was seen */
 	unsigned agreeing;    /* followers with this digest, itself included, in the last round */
 	struct endpoint *inbox;
+	int64_t room_at;      /* when a full follower asks again */
 	uint64_t losses;      /* of the medium, that were noticed ... */
 	int64_t lost_at;      /* ... last at this time */
 };
@@ -170,6 +174,39 @@ ask(struct replica *r, struct audit *a)
 	cluster_publish(r->cluster, str_of(subject), str_of(inbox), cluster_end(&j));
 }
 
+static void
+take_first_seq(struct request *rq, void *replica)
+{
+	uint64_t first = pick_u64(pick_document(rq->msg.payload), "first_seq");
+	struct js_stream *s = ((struct replica *)replica)->stream;
+	uint64_t below = MIN(first, stream_last_seq(s->stored) + 1);
+
+	if (below <= stream_first_seq(s->stored) || js_stream_is_busy(s) || !lane_has_room(s->lane, 0))
+		return;
+	task_purge(s, &(struct proposed_purge){ .below = below });
+	js_stream_changed(s);
+}
+
+/*
+ * A follower with a full disk waits at a message, and never reaches the purge behind it that would make room.
+ * What lies below the leader's first sequence is gone for good, so it removes that ahead of its log.
+ */
+static void
+ask_for_room(struct replica *r, struct audit *a, int64_t now)
+{
+	static const struct endpoint_ops ops = CLUSTER_ENDPOINT(take_first_seq);
+	char inbox[CLUSTER_INBOX_MAX], subject[GROUP_NAME_MAX + 16];
+
+	if (now >= a->room_at) {
+		a->room_at = now + STEP_NS;
+		endpoints_close(&a->inbox);
+		cluster_listen(r->cluster, &a->inbox, &ops, r, "%s", cluster_inbox("$JSC.R", inbox).p);
+		(void)snprintf(subject, sizeof(subject), "$JSC.DIGEST.%s", r->name);
+		cluster_publish(r->cluster, str_of(subject), str_of(inbox), STR("{\"first\":1,\"last\":1}"));
+	}
+	replica_due(r, a->room_at);
+}
+
 /* The messages come back, so consumers keep their open deliveries. */
 static void
 repair(struct replica *r, uint64_t from)
@@ -263,6 +300,8 @@ audit_tend(struct replica *r)
 		a->at = earlier_of(a->at, now + STEP_NS);
 	if (r->duty == DUTY_LEAD) {
 		hand_over_if_damaged(r, a, now);
+	} else if (store_is_full(r->stream->lane->store) || stream_fenced(r->stream->stored) != NULL) {
+		ask_for_room(r, a, now);
 	} else if (now < a->at) {
 		replica_due(r, a->at);
 	} else if (js_stream_is_busy(r->stream)) { /* as after a loss, while its sums are rebuilt */

@@ -91,8 +91,9 @@ lane_for(const struct request *rq)
 	if (rq->gate != NULL || (rq->kind & REQUEST_CLUSTER) ||
 	    (s != NULL && s->group != NULL && (rq->kind & REQUEST_READS)))
 		return (memory);
+	/* While the journal fails, a read does not wait for the stream's last changes. */
 	if (s != NULL)
-		return ((rq->kind & REQUEST_READS) && s->commit <= s->lane->sent ?
+		return ((rq->kind & REQUEST_READS) && (s->commit <= s->lane->sent || s->lane->failure != NULL) ?
 		    lane_at(memory, s->lane->owner) : s->lane);
 	if (files == NULL || files->failure != NULL)
 		return (memory);

@@ -88,9 +88,11 @@ struct store_options {
 	unsigned closed_count;
 };
 
-/* store_options_fit - lowers journal, write cache, blocks and reserve for a store of at most so many bytes. */
+/* store_options_fit - lowers journal, write cache, blocks and reserve for a store of at most so many bytes.
+ * store_options_fit_memory - for a store in memory that may take `overhead` beyond twice its messages. */
 struct store_options store_options_default(void);
 void store_options_fit(struct store_options *, uint64_t bytes);
+void store_options_fit_memory(struct store_options *, uint64_t overhead);
 
 enum store_result {
 	STORE_OK,
@@ -159,6 +161,9 @@ bool stream_should_pause(struct stream *);
 /* store_is_full - it refuses messages until the disk has more free space. */
 bool store_is_full(const struct store *);
 
+/* store_room - free bytes of its disk, less what journal, reserve and write cache may still come to need. */
+uint64_t store_room(const struct store *);
+
 /* store_cached_bytes - of messages that are not in their block files yet. */
 uint64_t store_cached_bytes(const struct store *);
 
@@ -188,7 +193,7 @@ uint64_t store_marked(const struct store *, uint64_t life);
  *	and the bell rings when they should be called again.
  * store_commit_max - the most bytes of small changes that store_has_room can accept.
  *
- * With journal segments below 4 MiB the slack is a quarter of a segment.
+ * Where a commit cannot have 4 MiB, the slack is a quarter of the largest one.
  *
  * Bulk removals (stream_purge_*, stream_truncate, stream_enforce, stream_expire) are sliced, by
  * steps and by room.  After store_has_room a slice removes up to 64 messages (8 when its steps are

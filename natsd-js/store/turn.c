@@ -36,6 +36,9 @@ store_tend(struct store *store, struct mono now)
 		recount_tend(store);
 	later_turn(store);
 	store_sums_verify(store);
+	compaction_tend(store, now);
+	store_rekey(store, now);
+	store_rotation_tend(store, now);
 	store_scrub(store, now);
 	checkpoint_tend_aside(store, now);
 }

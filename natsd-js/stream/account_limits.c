@@ -3,9 +3,14 @@
  */
 #include "config.h"
 
+#include <sys/param.h>
+
 #include "natsd-js/api/api_level.h"
 #include "natsd-js/cluster/cluster.h"
 #include "natsd-js/stream/account.h"
+
+#define RAFT_LOG_SHARE 8u /* of the volume, up to ... */
+#define RAFT_LOG_BYTES (UINT64_C(256) << 20)
 
 static int64_t
 account_limit(const struct access_limits *limits, enum storage storage)
@@ -42,12 +47,25 @@ reserve(uint64_t reserved, int64_t limit, const struct stream_config *c,
 	    API_STORAGE_RESOURCES_EXCEEDED, NULL, NULL));
 }
 
+/* What file streams can have of the volume, whatever max_file_store allows. */
+static int64_t
+volume_limit(const struct jetstream *js)
+{
+	const struct lane *files = js->lanes[STORAGE_FILE];
+	uint64_t bytes = store_room(files->store) + files->used_bytes;
+
+	return ((int64_t)(bytes - (js->cluster == NULL ? 0 : MIN(bytes / RAFT_LOG_SHARE, RAFT_LOG_BYTES))));
+}
+
 int
 js_server_may_reserve(const struct jetstream *js, const struct stream_config *c,
     const struct stream_config *old, struct api_failure *why)
 {
 	if (old != NULL && reservation_of(c) <= reservation_of(old))
 		return (0);
+	if (c->storage == STORAGE_FILE && c->max_bytes > 0 &&
+	    reserve(js->lanes[STORAGE_FILE]->reserved_bytes, volume_limit(js), c, old, why) != 0)
+		return (-1);
 	return (reserve(js->lanes[c->storage]->reserved_bytes, server_limit(js, c->storage), c, old, why));
 }
 

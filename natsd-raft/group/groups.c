@@ -10,6 +10,7 @@
 
 #define SEGMENT_BYTES (4u << 20)
 #define GENERATION_BYTES ((uint64_t)64 << 20)
+#define VOLUME_MIN ((uint64_t)32 << 20) /* a fuller disk gets no smaller sizes */
 #define JS_AWAY_MS 5000
 #define SID_INBOX (UINT64_C(1) << 32) /* plus the account */
 #define SID_GROUP (UINT64_C(1) << 63) /* or'ed to the key */
@@ -228,7 +229,12 @@ open_store(struct groups *gs, struct err *e)
 	struct raft_store_options options = { .keys = &keys, .bell = hub_bell(gs->hub),
 		.server_run = hub_server_life(gs->hub), .segment_bytes = SEGMENT_BYTES,
 		.generation_bytes = GENERATION_BYTES };
+	uint64_t space;
 
+	if (disk_space(gs->disk, DISK_ROOT, &space) == 0) {
+		options.segment_bytes = journal_segment_for(MAX(space, VOLUME_MIN) / 128, SEGMENT_BYTES);
+		options.generation_bytes = MIN(MAX(space, VOLUME_MIN) / 16, GENERATION_BYTES);
+	}
 	if (coding_keys_configure(&keys, o->js_cipher, o->js_key, o->js_prev_key, e) == 0)
 		gs->store = raft_store_open(gs->disk, gs->host, &options, e);
 	coding_keys_wipe(&keys);

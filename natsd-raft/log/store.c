@@ -9,6 +9,8 @@
 #include "natsd-raft/log/store_priv.h"
 
 #define WAIT_MS 2000
+#define REVIEW_MS 5000
+#define QUIET_BYTES ((uint64_t)256 << 10) /* between two reviews */
 #define IMAGE_FRAME 256u /* bytes beside snapshot and entries, roughly */
 #define IMAGES_AHEAD ((uint64_t)2 << 20) /* unsynced bytes of images that delay other records */
 
@@ -166,6 +168,12 @@ lacks_images(const struct raft_store *s)
 	return (oldest != NULL && oldest->generation != s->generation.number);
 }
 
+static uint64_t
+held_bytes(const struct raft_store *s)
+{
+	return (s->host->log_bytes + s->host->snapshot_bytes + s->by_key.count * IMAGE_FRAME);
+}
+
 /*
  * Images are at most a third of what is written.  Just after a compaction they may be nearly free,
  * and an early generation keeps the journal short.  Each commit is padded to whole sectors.
@@ -175,11 +183,19 @@ generation_is_due(const struct raft_store *s)
 {
 	uint64_t commits = journal_synced(s->spool.journal) - s->generation.releases;
 	uint64_t bytes = s->spool.written - s->generation.start + commits * DISK_SECTOR;
-	uint64_t held =
-	    s->host->log_bytes + s->host->snapshot_bytes + s->by_key.count * IMAGE_FRAME;
 
 	return (bytes >= MAX(s->options.generation_bytes, 3 * s->generation.image_bytes) ||
-	    bytes >= MAX(s->options.generation_bytes / 16, 10 * held));
+	    bytes >= MAX(s->options.generation_bytes / 16, 10 * held_bytes(s)));
+}
+
+/* The traffic has ended, and the journal is much larger than what the groups hold. */
+static bool
+is_oversized(struct raft_store *s)
+{
+	bool quiet = s->spool.written - s->reviewed < QUIET_BYTES;
+
+	s->reviewed = s->spool.written;
+	return (quiet && journal_bytes(s->spool.journal) > 8 * QUIET_BYTES + 10 * held_bytes(s));
 }
 
 static void
@@ -208,7 +224,13 @@ submit(struct raft_store *s)
 void
 raft_store_submit(struct raft_store *s)
 {
-	if (s->generation.complete && generation_is_due(s))
+	bool review = s->host->now >= s->review_at;
+
+	if (review) {
+		s->review_at = s->host->now + REVIEW_MS;
+		journal_trim(s->spool.journal);
+	}
+	if (s->generation.complete && (generation_is_due(s) || (review && is_oversized(s))))
 		begin_generation(s);
 	if (!s->generation.complete)
 		continue_generation(s);
@@ -312,8 +334,12 @@ raft_store_stop(struct raft_store *s, bool restart)
 				write_image(g);
 		write_mark(s, RECORD_SUSPENDED, s->options.server_run);
 	}
-	if (wait_for_disk(s))
-		journal_settle(s->spool.journal);
+	if (!wait_for_disk(s))
+		return;
+	/* Or the next start would still need the key of the previous generation. */
+	if (!s->generation.complete && !lacks_images(s))
+		continue_generation(s);
+	journal_settle(s->spool.journal);
 }
 
 void

@@ -33,6 +33,8 @@ struct raft_store {
 	struct id_table by_key;
 	TAILQ_HEAD(, stored_group) groups; /* the oldest image first */
 	bool suspending;
+	int64_t review_at; /* of the journal's size */
+	uint64_t reviewed; /* the position then */
 
 	struct {
 		uint64_t number;

@@ -10,6 +10,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/disk/disk.h"
 #include "common/message/ctl.h"
 #include "common/ring/shm.h"
 #include "common/sandbox/sandbox.h"
@@ -83,20 +84,25 @@ open_default(struct storage *st, const struct options *o, struct err *e)
 static int
 open_files(struct storage *st, const struct options *o, struct err *e)
 {
-	if ((o->store_dir[0] != '\0' ? open_named : open_default)(st, o, e) != 0)
-		return (-1);
+	if ((o->store_dir[0] != '\0' ? open_named : open_default)(st, o, e) != 0) {
+		if (!disk_is_at_fault(e))
+			return (-1);
+		st->postponed = true;
+		close_dirs(st);
+	}
 	if (o->js_max_store < 0)
 		st->default_max_store = share(store_dir_capacity(st->files));
 	return (0);
 }
 
 static int
-open_memory(struct storage *st, struct err *e)
+open_memory(struct storage *st, bool for_echo, struct err *e)
 {
 	uint64_t limit = memory_limit(), room;
 
-	if (volatile_make(&st->memory, limit + STORE_OVERHEAD, sandbox_user_id(ROLE_JS),
-	    sandbox_group_id(ROLE_JS), e) != 0)
+	/* The echo of --dev-roles keeps files of its own there. */
+	if ((for_echo || volatile_make_shm(&st->memory, limit + STORE_OVERHEAD) != 0) &&
+	    volatile_make_dir(&st->memory, sandbox_user_id(ROLE_JS), sandbox_group_id(ROLE_JS), e) != 0)
 		return (-1);
 	log_debug("Volatile store: %s", volatile_text(&st->memory));
 	room = st->memory.room - MIN(st->memory.room, STORE_OVERHEAD);
@@ -106,15 +112,26 @@ open_memory(struct storage *st, struct err *e)
 }
 
 int
-storage_open(struct storage *st, const struct options *o, struct err *e)
+storage_open(struct storage *st, const struct options *o, bool for_echo, struct err *e)
 {
 	*st = STORAGE_CLOSED;
 	if (o->jetstream)
 		log_info("Starting JetStream");
-	if ((o->jetstream && open_files(st, o, e) != 0) || open_memory(st, e) != 0) {
+	if ((o->jetstream && open_files(st, o, e) != 0) || open_memory(st, for_echo, e) != 0) {
 		storage_close(st);
 		return (err_wrap(e, "Can't start JetStream"));
 	}
+	return (0);
+}
+
+int
+storage_complete(struct storage *st, const struct options *o, struct err *e)
+{
+	if (st->postponed && open_dirs(st, o, e) != 0) {
+		close_dirs(st);
+		return (-1);
+	}
+	st->postponed = false;
 	return (0);
 }
 
@@ -139,7 +156,7 @@ storage_resolve(const struct storage *st, struct options *o, struct err *e)
 		    (long long)(st->default_max_memory >> 20), volatile_text(&st->memory));
 	if (o->js_max_memory < 0)
 		o->js_max_memory = st->default_max_memory;
-	if (o->js_max_store < 0 || st->files == -1)
+	if (o->js_max_store < 0 || (st->files == -1 && !st->postponed))
 		o->js_max_store = st->default_max_store;
 	o->js_replaces = st->replaces;
 	return (option_set_string(o, options_row("store_dir"), str_of(st->store_dir), e));

@@ -16,6 +16,7 @@ struct storage {
 	int files;		      /* <store_dir>/natsd; -1: --dev-roles without JetStream */
 	int logs;		      /* <store_dir>/natsd-raft; -1: not clustered */
 	int claim;		      /* the lock on a default store_dir; -1: it was named */
+	bool postponed;		      /* files and logs, until the disk allows them */
 	bool replaces;		      /* as of switching_check */
 	char store_dir[PATH_MAX];
 	int64_t default_max_memory, default_max_store; /* measured when it was opened */
@@ -24,8 +25,13 @@ struct storage {
 #define STORAGE_CLOSED \
 	((struct storage){ .memory.fd = -1, .outbox = -1, .files = -1, .logs = -1, .claim = -1 })
 
-/* storage_open - for the configured options.  0; -1: the reason, and it is closed. */
-int storage_open(struct storage *, const struct options *, struct err *);
+/* storage_open - for the configured options.  0; -1: the reason, and it is closed.  A full or failing disk is no
+ * such reason: the directories are then postponed. */
+int storage_open(struct storage *, const struct options *, bool for_echo, struct err *);
+
+/* storage_complete - before a program gets them, opens the directories that a failing disk has refused so far.
+ * 0; -1. */
+int storage_complete(struct storage *, const struct options *, struct err *);
 
 /* storage_close - discards memory streams and unlocks the directory; a closed one is fine. */
 void storage_close(struct storage *);

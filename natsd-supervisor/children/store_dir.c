@@ -16,6 +16,7 @@
 #include <unistd.h>
 
 #include "common/options/options.h"
+#include "common/disk/disk.h"
 #include "common/sandbox/sandbox.h"
 
 #define OPEN_DIR (O_RDONLY | O_DIRECTORY | O_CLOEXEC)
@@ -205,7 +206,10 @@ unusable(const char *verb, const char *path, struct err *e)
 	struct err why;
 
 	err_sys(&why, "could not %s storage directory \"%s\"", verb, path);
-	return (err_set(e, "%s" ADVICE_WRITABLE, why.text));
+	err_set(e, "%s" ADVICE_WRITABLE, why.text);
+	if (disk_is_at_fault(&why))
+		*e = why;
+	return (-1);
 }
 
 int

@@ -10,6 +10,7 @@
 #include "common/message/account_table.h"
 #include "common/message/frame_list.h"
 #include "common/base/log.h"
+#include "common/disk/disk.h"
 #include "common/options/access.h"
 #include "natsd-supervisor/children/supervise_priv.h"
 #include "natsd-supervisor/platform/usage.h"
@@ -137,6 +138,11 @@ supervise_spawn(struct supervise *s, struct child *c, const struct program *p, s
 static int
 spawn(struct supervise *s, struct supervised *sd, struct err *e)
 {
+	if (sd->child.role != ROLE_FRONT && has_rings(sd) && s->setup.storage != NULL &&
+	    storage_complete(s->setup.storage, &s->options, e) != 0) {
+		sd->awaits_disk = disk_is_at_fault(e);
+		return (-1);
+	}
 	if (supervise_spawn(s, &sd->child, &sd->program, e) != 0)
 		return (-1);
 	if (make_events(s, sd, e) != 0 || handover(s, sd, e) != 0)
@@ -173,7 +179,9 @@ give_renewed_rings_of_front(struct supervise *s)
 static void
 give_up_hopeless(struct supervise *s, const struct supervised *sd)
 {
-	if (!s->ready && !sd->was_up && sd->child.useless >= HOPELESS_LIVES)
+	if (sd->awaits_disk)
+		supervise_check_ready(s);
+	else if (!s->ready && !sd->was_up && sd->child.useless >= HOPELESS_LIVES)
 		s->setup.on_hopeless(s->setup.ctx, role_program(sd->child.role), sd->child.why);
 }
 
@@ -214,6 +222,8 @@ start_child(struct supervise *s, struct supervised *sd)
 	}
 	child_not_started(&sd->child, e.text);
 	log_error("%s, life %u: %s", role_program(sd->child.role), sd->child.life + 1, sd->child.why);
+	if (sd->awaits_disk)
+		supervise_tell_front(s, sd);
 	give_up_hopeless(s, sd);
 	tell_lost(s, sd);
 }
@@ -337,7 +347,8 @@ bury(struct supervise *s, struct supervised *sd, int status)
 	}
 	log_error("%s, life %u: %s", role_program(sd->child.role), sd->child.life, sd->child.why);
 	sd->crashed = true;
-	if (sd->child.role == ROLE_JS && !sd->was_up && sd->child.words.fatal)
+	sd->awaits_disk = WIFEXITED(status) && WEXITSTATUS(status) == CTL_EXIT_DISK;
+	if (sd->child.role == ROLE_JS && !sd->was_up && sd->child.words.fatal && !sd->awaits_disk)
 		sd->child.useless = HOPELESS_LIVES; /* its store will not open next time either */
 	give_up_hopeless(s, sd);
 	if (sd->child.role == ROLE_FRONT) {

@@ -26,7 +26,7 @@ struct supervise_setup {
 	const struct options *options;	 /* copied */
 	const struct identity *identity; /* borrowed */
 	struct logserver *log;		 /* borrowed */
-	const struct storage *storage;	 /* borrowed; open while natsd-js runs */
+	struct storage *storage;	 /* borrowed; open while natsd-js runs */
 	const struct listener *listeners; /* [LISTENER_COUNT]; borrowed */
 	int monitor_listener;		 /* borrowed; -1: none */
 	uint32_t front_threads;

@@ -28,6 +28,7 @@ struct supervised {
 	bool wanted;	   /* runs in this natsd at all */
 	bool was_up;	   /* in any of its lives */
 	bool crashed;	   /* since it was last up */
+	bool awaits_disk;  /* a full or failing disk keeps it from starting; the others serve meanwhile */
 	bool offered;	   /* this process has the options of the reload under way */
 	bool awaited;	   /* the present step of the reload waits for it */
 	unsigned probe;	   /* act that is being tried */
@@ -158,6 +159,7 @@ int supervise_said(struct supervise *, struct supervised *, struct ctl_msg *);
 /* supervise.c */
 void supervise_flush(struct supervised *); /* arms the write event when something is kept */
 void supervise_tell_front(struct supervise *, const struct supervised *about);
+void supervise_check_ready(struct supervise *); /* tells the setup once, when all are up */
 void supervise_tell_hubs(struct supervise *);
 void supervise_ping(struct supervise *, struct supervised *);
 /* supervise_spawn - child_spawn with the sockets that lead to our log. */

@@ -14,9 +14,18 @@ static bool
 all_up(const struct supervise *s)
 {
 	for (unsigned i = 0; i < SUPERVISE_CHILDREN; i++)
-		if (s->children[i].wanted && s->children[i].child.state != CHILD_UP)
+		if (s->children[i].wanted && s->children[i].child.state != CHILD_UP && !s->children[i].awaits_disk)
 			return (false);
 	return (true);
+}
+
+void
+supervise_check_ready(struct supervise *s)
+{
+	if (!s->ready && all_up(s)) {
+		s->ready = true;
+		s->setup.on_ready(s->setup.ctx);
+	}
 }
 
 static void
@@ -47,7 +56,7 @@ on_ready(struct supervise *s, struct supervised *sd, struct ctl_msg *msg)
 	if (sd->crashed)
 		log_info("%s is back, life %u, after %s", role_program(sd->child.role),
 		    sd->child.life, sd->child.why);
-	sd->crashed = false;
+	sd->crashed = sd->awaits_disk = false;
 	for (unsigned i = 0; i < SUPERVISE_CHILDREN; i++)
 		if (s->children[i].wanted && (&s->children[i] == sd || sd->child.role == ROLE_FRONT))
 			supervise_tell_front(s, &s->children[i]);
@@ -57,10 +66,7 @@ on_ready(struct supervise *s, struct supervised *sd, struct ctl_msg *msg)
 	restart_ready(s, sd);
 	if (s->setup.probe && has_rings(sd))
 		probe_next(sd);
-	if (!s->ready && all_up(s)) {
-		s->ready = true;
-		s->setup.on_ready(s->setup.ctx);
-	}
+	supervise_check_ready(s);
 	return (0);
 }
 
@@ -141,7 +147,7 @@ on_usage_ask(struct supervise *s, struct supervised *sd, struct ctl_msg *msg)
 			pids[n++] = s->children[i].child.pid;
 	u = usage_of(pids, n);
 	m.cpu_ns = u.cpu_ns;
-	m.rss_bytes = u.rss_bytes;
+	m.rss_bytes = u.rss_bytes + (s->setup.storage == NULL ? 0 : volatile_bytes(&s->setup.storage->memory));
 	if (s->setup.storage != NULL && s->setup.storage->files != -1)
 		store_dir_space(s->setup.storage->files, &m.disk_bytes, &m.disk_free_bytes);
 	m.log_dropped = logserver_dropped(s->setup.log);

@@ -7,10 +7,13 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/file.h>
+#include <sys/param.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
 
+#include "common/disk/disk_shm.h"
+#include "common/ring/shm_object.h"
 #include "natsd-supervisor/children/volatile.h"
 #include "natsd-supervisor/platform/memory_fs.h"
 
@@ -135,16 +138,39 @@ make_dir(struct volatile_store *v, unsigned uid, struct err *e)
 }
 
 int
-volatile_make(struct volatile_store *v, uint64_t bytes, unsigned uid, unsigned gid, struct err *e)
+volatile_make_dir(struct volatile_store *v, unsigned uid, unsigned gid, struct err *e)
 {
-	*v = (struct volatile_store){ .kind = VOLATILE_MOUNT, .room = bytes };
-	/* Others cannot mount, and a service manager's filter may kill them for trying. */
-	v->fd = geteuid() == 0 ? memory_fs_make(bytes) : -1;
-	if (v->fd == -1 && make_dir(v, uid, e) != 0)
+	if (make_dir(v, uid, e) != 0)
 		return (-1);
 	if (geteuid() == 0 && fchown(v->fd, uid, gid) != 0)
 		return (err_sys(e, "volatile store: owner"));
 	return (0);
+}
+
+/* ---- a disk in shared memory ---- */
+
+int
+volatile_make_shm(struct volatile_store *v, uint64_t bytes)
+{
+	*v = (struct volatile_store){ .kind = VOLATILE_SHM, .room = bytes,
+		.fd = shm_object_make("natsd-memory-streams", NULL) };
+	if (v->fd != -1 && disk_shm_format(v->fd, bytes) != 0)
+		volatile_remove(v);
+	return (v->fd == -1 ? -1 : 0);
+}
+
+/* Of a directory, the growth of its file system stands in: a walk would cost by the number of streams. */
+uint64_t
+volatile_bytes(const struct volatile_store *v)
+{
+	struct statvfs fs;
+	struct stat st;
+
+	if (v->fd != -1 && v->kind == VOLATILE_SHM && fstat(v->fd, &st) == 0)
+		return ((uint64_t)st.st_blocks * 512);
+	if (v->fd == -1 || v->kind != VOLATILE_DIR || fstatvfs(v->fd, &fs) != 0 || fs.f_blocks == 0)
+		return (0);
+	return (v->room - MIN(v->room, (uint64_t)fs.f_bavail * fs.f_frsize));
 }
 
 /* ---- the end ---- */
@@ -166,8 +192,8 @@ const char *
 volatile_text(const struct volatile_store *v)
 {
 	switch (v->kind) {
-	case VOLATILE_MOUNT:
-		return ("a tmpfs of its own");
+	case VOLATILE_SHM:
+		return ("shared memory");
 	case VOLATILE_DIR:
 		return (v->path);
 	}

@@ -4,13 +4,6 @@
 
 #include <sys/mount.h>
 
-int
-memory_fs_make(uint64_t bytes)
-{
-	(void)bytes;
-	return (-1);
-}
-
 /* A default installation has no mfs, so a local disk has to do. */
 bool
 memory_fs_suits(const char *path)

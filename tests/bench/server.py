@@ -190,9 +190,20 @@ class Server:
 		"""
 		return sum(time.clock_gettime_ns((~pid << 3) | 2) for pid in self.pids)
 
+	def memory_stream_bytes(self):
+		"""Of the memfd that natsd's supervisor holds, which no process maps."""
+		fds = "/proc/%d/fd/" % self.process.pid
+		for fd in os.listdir(fds):
+			try:
+				if "natsd-memory-streams" in os.readlink(fds + fd):
+					return os.stat(fds + fd).st_blocks * 512
+			except FileNotFoundError:
+				pass
+		return 0
+
 	def pss_bytes(self):
-		"""Proportional set size of all its processes: shared pages count once."""
-		total = 0
+		"""Proportional set size of all its processes, where shared pages count once, and memory streams."""
+		total = self.memory_stream_bytes()
 		for pid in self.pids:
 			with open("/proc/%d/smaps_rollup" % pid) as f:
 				for line in f:

@@ -184,7 +184,7 @@ def died_twice_faults_61(workers):
 
 
 def in_the_store(server, name):
-	"""What a file of the volatile store holds: it is mounted nowhere, the supervisor has it open."""
+	"""What a file of the volatile store holds: the supervisor has its directory open."""
 	fds = "/proc/%d/fd" % server.pid
 	for fd in os.listdir(fds):
 		path = os.path.join(fds, fd, name)

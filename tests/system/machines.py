@@ -91,9 +91,19 @@ def read_only_file_system(server):
 
 @test(config=JS, start=False, http=True, natsd_only=True, args=("-D",))
 def small_shared_memory(server):
-	"""Docker's default: memory streams reach their limit before the tmpfs is full."""
-	with_mounts(server, "mount -t tmpfs -o size=64m none /dev/shm; echo x >/dev/shm/other",
-	            "setpriv", "--inh-caps=-all", "--bounding-set=-sys_admin")
+	"""Docker's default: memory streams are not confined to /dev/shm."""
+	with_mounts(server, "mount -t tmpfs -o size=64m none /dev/shm", "setpriv", "--inh-caps=-all", "--bounding-set=-sys_admin")
+	server.start()
+	with Session(server) as s:
+		s.add_stream("M", storage="memory")
+		for _ in range(160):
+			true("error" not in (reply := s.request("M", "x" * 500000)), reply)
+
+
+@test(config=JS, start=False, http=True, natsd_only=True, args=("-D",))
+def memory_streams_in_a_directory(server):
+	"""A limit on file sizes rules out the memfd.  Memory streams reach their limit before the tmpfs is full."""
+	with_mounts(server, "mount -t tmpfs -o size=64m none /dev/shm; echo x >/dev/shm/other", "prlimit", "--fsize=4000000000")
 	server.start()
 	if "Volatile store: /dev/shm" not in server.log():
 		raise Skip("this machine has a larger tmpfs")

@@ -227,7 +227,7 @@ MUTANTS += [
 ]
 COMMON = ["coding", "disk_coded", "coded_format", "coded_view", "coded_write", "coded_erase", "journal_coded",
           "disk", "disk_posix", "disk_memory", "disk_memory_image", "disk_faulty", "journal", "journal_format", "journal_scan",
-          "journal_segment", "journal_repair", "journal_thread", "err", "buf", "mono", "doorbell", "clock_guard", "subject", "utf8", "log", "wheel", "file_map", "filter_tree",
+          "journal_segment", "journal_repair", "journal_status", "journal_thread", "err", "buf", "mono", "doorbell", "clock_guard", "subject", "utf8", "log", "wheel", "file_map", "filter_tree",
           "tree", "keyed_hash", "steps", "arena"]
 
 

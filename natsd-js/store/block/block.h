@@ -56,6 +56,7 @@ struct block {
 	enum block_detail detail;
 	bool used;	  /* its detail was, since store_known_trim() last looked */
 	bool changed;	  /* the state file says something else of it */
+	bool unreadable;  /* as it was last reported */
 	bool broken;	  /* its file could not be written: never again */
 	uint64_t first, last; /* span; first - 1: empty */
 	int64_t last_time;
@@ -100,6 +101,7 @@ struct erasure { /* a record whose place in its file is overwritten by the next 
 struct gone_block { /* its file goes with the next job */
 	uint32_t number;
 	bool keep; /* under another name: it has damage */
+	bool emptied; /* its messages were removed, not moved: only the journal has to know first */
 	bool there; /* opening: its file was found */
 	bool held;  /* a snapshot needs it, still */
 	bool said;  /* while it is held: the state file knows */

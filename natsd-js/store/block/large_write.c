@@ -28,6 +28,7 @@ struct larges {
 	unsigned failed_next;
 	struct large_file *unsynced; /* with an interval */
 	size_t unsynced_count, unsynced_room;
+	_Atomic int sync_error; /* of one of those, until the owner has seen it */
 };
 
 struct larges *
@@ -211,15 +212,26 @@ interval_sync_one(struct larges *w, const struct large_file *f, struct err *err)
 	return (result);
 }
 
-/* One that is not there any more was removed because something newer is durable. */
+/*
+ * One that is not there any more was removed because something newer is durable.  A failure does not stop the
+ * journal: the owner moves the messages to other files.
+ */
 static int
-interval_sync(struct larges *w, struct err *err)
+interval_sync(struct larges *w)
 {
+	struct err err;
+
 	for (size_t i = 0; i < w->unsynced_count; i++)
-		if (interval_sync_one(w, &w->unsynced[i], err) != 0 && err->sys != ENOENT)
-			return (-1);
+		if (interval_sync_one(w, &w->unsynced[i], &err) != 0 && err.sys != ENOENT)
+			atomic_store(&w->sync_error, err.sys != 0 ? err.sys : EIO);
 	w->unsynced_count = 0;
 	return (0);
+}
+
+int
+larges_sync_error(struct larges *w)
+{
+	return (atomic_load(&w->sync_error) == 0 ? 0 : atomic_exchange(&w->sync_error, 0));
 }
 
 int
@@ -227,8 +239,9 @@ larges_write(void *arg, struct journal_ahead *list, bool sync, struct err *err)
 {
 	struct larges *w = arg;
 
+	(void)err;
 	if (list == NULL)
-		return (interval_sync(w, err));
+		return (interval_sync(w));
 	for (struct large *l = (struct large *)list; l != NULL; l = (struct large *)l->ahead.next)
 		if (!l->seen)
 			file_do(w, l, sync);

@@ -655,6 +655,15 @@ block_place(struct block *b, uint64_t seq, uint32_t *offset, struct record *r, s
 	return (result);
 }
 
+/* why: NULL when it works again. */
+static void
+report_reading(struct block *b, const struct err *why)
+{
+	b->unreadable = why != NULL;
+	store_report(b->stream->store, false, "stream %016" PRIx64 ": block %08x %s%s", b->stream->uid, b->number,
+	    why != NULL ? "cannot be read: " : "is read again", why != NULL ? why->text : "");
+}
+
 enum store_result
 block_read(struct block *b, uint64_t seq, struct record *r, struct err *err)
 {
@@ -671,6 +680,8 @@ block_read(struct block *b, uint64_t seq, struct record *r, struct err *err)
 		result = read_slowly(b, seq, r, &why);
 	}
 	steps_take_bytes(result == STORE_OK ? r->bytes : 0);
+	if (b->unreadable != (result == STORE_ERROR))
+		report_reading(b, result == STORE_ERROR ? &why : NULL);
 	if (result == STORE_OK) {
 		if (store->blocks->window.uid == 0 || store->blocks->window.uid != b->stream->uid ||
 		    store->blocks->window.number != b->number) {

@@ -250,7 +250,7 @@ stream_append(struct stream *s, struct store_message *m, struct err *err)
 	}
 	if (id && (result = stream_ids_prepare(s, err)) != STORE_OK)
 		return (result);
-	whole = n <= s->store->options.journal.segment_bytes / 2 ||
+	whole = n <= store_record_max(s->store) ||
 	    (m->journalled && n + STORE_SLACK_BYTES <= journal_room(s->store->writer));
 	if (n > s->store->options.large_bytes && stream_has_folder(s) && (!m->journalled || !whole))
 		result = append_large(s, &r, n, id, err);
@@ -298,7 +298,7 @@ stream_can_take(struct stream *s, size_t bytes, size_t ids, struct err *err)
 	uint64_t space;
 
 	/* It may need a segment of its own, and then as much in blocks. */
-	if (bytes > store->options.journal.segment_bytes / 2 &&
+	if (bytes > store_record_max(store) &&
 	    disk_space(store->disk, store->top, &space) == 0 &&
 	    space < 2 * (uint64_t)(bytes + store->options.journal.segment_bytes)) {
 		err_set(err, "the disk is full");

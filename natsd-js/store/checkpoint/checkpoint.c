@@ -28,6 +28,7 @@
 #define CREATED_MAX 256u /* new streams for one checkpoint: each needs a folder and files */
 #define BURST_BYTES (1u << 20)
 #define BURST_STREAMS 16u
+#define EXPIRY_AGES 15
 #define QUIET_SHARE 20 /* of write_age_ns */
 
 /* ---- the cut ---- */
@@ -103,6 +104,9 @@ stream_failed(struct stream *s, const struct err *err, struct mono now)
 	stream_touch(s);
 	if (s->files->failures++ == 0) {
 		s->writes = WRITES_RETRIED;
+		if (stream_fenced(s) == NULL)
+			store_report(s->store, false, "stream %016" PRIx64 " is written to new files: %s", s->uid,
+			    err->text);
 		return;
 	}
 	stream_fence(s, err);
@@ -124,7 +128,7 @@ cut_begin(struct store *store, struct mono now)
 	journal_barrier(store->writer);
 	store->cuts_begun++;
 	store->subjects->full = store->subjects->over = store->cut_wanted = false;
-	store->commit->loose_bytes = 0;
+	store->commit->loose_bytes = store->commit->expiry_bytes = 0;
 	store->blocks->large_heads = 0;
 	store->checkpoint->created = 0;
 	store->cut_failed = store->checkpoint->owes_erasure = false;
@@ -272,6 +276,11 @@ store_landed(struct store *store, struct job *j)
 {
 	struct dead_stream **at = &store->dead, *d;
 
+	if (j->failed && !store->checkpoint->catalogue_failing)
+		store_report_fault(store, "the catalogue", j->err.text);
+	else if (!j->failed && store->checkpoint->catalogue_failing)
+		store_report(store, false, "the catalogue is written again");
+	store->checkpoint->catalogue_failing = j->failed;
 	if (j->failed) {
 		store->commit->keep_ticket = KEEP_NONE;
 		store->catalogue_dirty = true;
@@ -340,6 +349,7 @@ cut_send(struct store *store)
 {
 	struct job *j;
 
+	larges_check_syncs(store);
 	for (j = store->checkpoint->waiting; j != NULL; j = j->next) {
 		store->checkpoint->running++;
 		j->keep_upto = store->checkpoint->commit;
@@ -423,6 +433,8 @@ probe_make(struct stream *s)
 	if (j == NULL)
 		return (NULL);
 	j->probe = true;
+	if (store_is_durable(s->store))
+		(void)cut_gone(s, j);
 	j->probe_bytes = s->keep->bytes;
 	j->make_folder = !stream_has_folder(s);
 	j->stream = s;
@@ -477,6 +489,18 @@ burst_has_ended(const struct store *store, struct mono now)
 	    mono_diff_ns(now, store->checkpoint->quiet_since) >= store->options.write_age_ns / QUIET_SHARE);
 }
 
+/* A few expiries in each of many blocks would cost a sync of every one, so more of them are gathered. */
+static int64_t
+write_age(const struct store *store)
+{
+	const struct store_commit *c = store->commit;
+	bool only_expiries = c->expiry_bytes > 0 && c->expiry_bytes == c->loose_bytes &&
+	    store->blocks->tail_bytes + store->blocks->large_heads == 0 && !store->catalogue_dirty &&
+	    !store_has_files_to_delete(store);
+
+	return (store->options.write_age_ns * (only_expiries ? EXPIRY_AGES : 1));
+}
+
 static bool
 wants(const struct store *store, struct mono now)
 {
@@ -500,7 +524,7 @@ wants(const struct store *store, struct mono now)
 	if (store_is_full(store) && mono_diff_ns(now, store->checkpoint->begun_at) >= FULL_MS * NS_PER_MS &&
 	    store_has_files_to_delete(store))
 		return (true);
-	return (mono_diff_ns(now, store->checkpoint->begun_at) >= store->options.write_age_ns);
+	return (mono_diff_ns(now, store->checkpoint->begun_at) >= write_age(store));
 }
 
 /* One with an erasure counts when the journal is wiped, too, which waits for what other owners need of it. */
@@ -538,6 +562,7 @@ checkpoint_begin(struct store *store, struct mono now)
 void
 checkpoint_tend(struct store *store, struct mono now)
 {
+	larges_check_syncs(store);
 	if (store->checkpoint->quiet_ticket != journal_ticket(store->writer)) {
 		store->checkpoint->quiet_ticket = journal_ticket(store->writer);
 		store->checkpoint->quiet_since = now;

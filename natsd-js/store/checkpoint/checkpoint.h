@@ -25,6 +25,7 @@ struct checkpoint {
 	bool owes_erasure; /* a stuck stream has one that it leaves out */
 	struct err err;	   /* of its first failure */
 
+	bool catalogue_failing; /* as it was last reported */
 	uint64_t cuts;		   /* the number of the last one that succeeded */
 	uint64_t wipe, cuts_wiped; /* of the journal: the last one asked for, and the cuts before */
 
@@ -64,10 +65,13 @@ void checkpoint_note(struct store *);
 void checkpoint_free(struct store *);
 
 /* submit.c */
+void larges_check_syncs(struct store *); /* in each turn, and before the jobs of a checkpoint run */
+bool store_is_durable(struct store *); /* all its changes are synced in the journal */
 void store_sleep(struct store *); /* until something is done, or for a while */
 
 /* cut.c */
 struct job *cut_stream(struct stream *, struct err *);
+int cut_gone(struct stream *, struct job *); /* only the files that go; -1: no memory */
 
 /* state_file.c */
 /* state_encode - the batch of this checkpoint, behind what the job's state holds; -1: no memory.

@@ -112,7 +112,7 @@ cut_erasures(struct stream *s, struct job *j)
 	return (0);
 }
 
-static int
+int
 cut_gone(struct stream *s, struct job *j)
 {
 	if (s->blocks->gone_count == 0)
@@ -124,7 +124,7 @@ cut_gone(struct stream *s, struct job *j)
 		if (s->blocks->gone[i].held)
 			continue; /* the state says it, the file stays as long as a snapshot needs it */
 		j->gone[j->gone_count++] = (struct job_gone){ .number = s->blocks->gone[i].number,
-			.keep = s->blocks->gone[i].keep };
+			.keep = s->blocks->gone[i].keep, .emptied = s->blocks->gone[i].emptied };
 		store_handles_drop(s->store, s->uid, s->blocks->gone[i].number);
 	}
 	return (0);

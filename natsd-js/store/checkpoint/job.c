@@ -148,6 +148,25 @@ folders_remove(const struct job_place *at, struct job *j, struct err *err)
 	return (0);
 }
 
+/* On a full disk the blocks of a deleted stream go before the catalogue says so.  The journal has the deletion. */
+static void
+blocks_remove(const struct job_place *at, uint64_t uid)
+{
+	struct names names = { .count = 0 };
+	char name[20];
+	int folder;
+
+	snprintf(name, sizeof(name), "%016" PRIx64, uid);
+	folder = disk_open(at->disk, at->streams, name, DISK_DIR);
+	if (folder >= 0)
+		(void)disk_list(at->disk, folder, name_found, &names);
+	for (size_t i = 0; i < names.count; i++)
+		if (strstr(names.list[i], ".blk") != NULL)
+			(void)disk_unlink(at->disk, folder, names.list[i]);
+	free(names.list);
+	disk_close(at->disk, folder);
+}
+
 /* The folder of what is kept is of all owners. */
 static int
 keep_do(const struct job_place *at, struct job *j)
@@ -192,10 +211,13 @@ store_do(const struct job_place *at, struct job *j)
 static void
 jobs_do(struct jobs *js, struct job *list)
 {
-	if (list->uid != 0)
+	if (list->uid != 0) {
 		job_streams_do(&js->place, list);
-	else
-		list->failed = store_do(&js->place, list) != 0;
+		return;
+	}
+	list->failed = store_do(&js->place, list) != 0;
+	for (uint32_t i = 0; list->failed && job_lacks_space(list) && i < list->remove_count; i++)
+		blocks_remove(&js->place, list->remove[i]);
 }
 
 /* ---- the two sides ---- */

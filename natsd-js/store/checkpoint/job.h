@@ -40,7 +40,7 @@ struct job_erasure {
 
 struct job_gone {
 	uint32_t number;
-	bool keep;
+	bool keep, emptied;
 };
 
 #define JOB_POINTS 2u
@@ -99,6 +99,12 @@ struct job *job_new(uint64_t uid); /* NULL: no memory */
 void job_free(struct job *);
 /* job_block - one more; NULL: no memory. */
 struct job_block *job_block(struct job *);
+
+static inline bool
+job_lacks_space(const struct job *j)
+{
+	return (j->err.sys == ENOSPC || j->err.sys == EDQUOT);
+}
 
 /* job_state_parts - the state in two: damage of one costs nothing. */
 static inline int

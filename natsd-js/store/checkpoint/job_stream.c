@@ -349,6 +349,23 @@ gone_do(struct disk *disk, const struct job *j, struct err *err)
 	return (0);
 }
 
+/* On a full disk emptied blocks go before the state file says so.  The journal has their removal. */
+static void
+make_room(struct disk *disk, struct job *list)
+{
+	char name[BLOCK_NAME_BYTES];
+
+	for (struct job *j = list; j != NULL; j = j->next) {
+		if (!j->failed || j->folder < 0 || !job_lacks_space(j))
+			continue;
+		for (uint32_t i = 0; i < j->gone_count; i++) {
+			block_name(name, j->gone[i].number);
+			if (j->gone[i].emptied)
+				(void)disk_unlink(disk, j->folder, name);
+		}
+	}
+}
+
 /* ---- all of them ---- */
 
 /* The blocks are durable. */
@@ -420,6 +437,7 @@ job_streams_do(const struct job_place *at, struct job *list)
 	folders_do(at, list);
 	if (list->probe) {
 		each(disk, list, keep_probe);
+		make_room(disk, list);
 		for (struct job *j = list; j != NULL; j = j->next)
 			close_it(disk, &j->folder);
 		return;
@@ -432,6 +450,7 @@ job_streams_do(const struct job_place *at, struct job *list)
 		close_it(disk, &j->state_handle);
 	each(disk, list, state_name_sync);
 	each(disk, list, replaced_do);
+	make_room(disk, list);
 	for (struct job *j = list; j != NULL; j = j->next)
 		close_it(disk, &j->folder);
 }

@@ -68,6 +68,39 @@ large_void(struct large *l)
 	block_void(b, l->seq, &r);
 }
 
+/* The checkpoint that counts on the stream's large records must not be written. */
+static void
+large_fence(struct stream *s, const struct err *err)
+{
+	stream_fence(s, err);
+	if (s->job != NULL && !checkpoint_writes(s->store)) {
+		s->job->failed = true;
+		s->job->err = *err;
+	}
+	s->store->cut_wanted = true;
+	stream_touch(s);
+}
+
+/* The kernel may never write these files: the next checkpoint copies their messages from its cache. */
+void
+larges_check_syncs(struct store *store)
+{
+	struct err err;
+
+	if ((errno = larges_sync_error(store->blocks->larges)) == 0)
+		return;
+	err_sys(&err, "sync a block with large messages");
+	for (struct stream *s = store->all; s != NULL; s = s->next_all)
+		for (uint32_t i = 0; i < s->blocks->count; i++) {
+			struct block *b = s->blocks->list[i];
+
+			if (b->extent_count > 0) {
+				b->broken = b->changed = true;
+				large_fence(s, &err);
+			}
+		}
+}
+
 static void
 large_failed(struct store *store, struct large *l)
 {
@@ -79,14 +112,7 @@ large_failed(struct store *store, struct large *l)
 		return;
 	store_report(store, false, "stream %016" PRIx64 ": sequence %" PRIu64 " was not stored: %s",
 	    l->uid, l->seq, l->err.text);
-	stream_fence(s, &l->err);
-	/* The checkpoint that has it as stored must not be. */
-	if (s->job != NULL && !checkpoint_writes(store)) {
-		s->job->failed = true;
-		s->job->err = l->err;
-	}
-	store->cut_wanted = true;
-	stream_touch(s);
+	large_fence(s, &l->err);
 	if (l->block != NULL)
 		large_void(l);
 }
@@ -133,6 +159,14 @@ settled(struct store *store)
 		return (false);
 	return (ticket == 0 ||
 	    journal_synced(store->journal) >= journal_done_commit(store->writer, ticket));
+}
+
+bool
+store_is_durable(struct store *store)
+{
+	if (store->options.journal.policy == JOURNAL_INTERVAL)
+		journal_want_mark(store->journal);
+	return (!store_changed(store) && settled(store));
 }
 
 void

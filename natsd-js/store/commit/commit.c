@@ -76,6 +76,8 @@ store_end(struct stream *s, enum store_journal type, size_t n)
 	steps_take_bytes(n);
 	journal_end(s->store->writer, (uint16_t)type, s->uid, n);
 	s->store->commit->loose_bytes += LOOSE_BYTES + n;
+	if (s->why == REMOVAL_TTL)
+		s->store->commit->expiry_bytes += LOOSE_BYTES + n;
 	stream_touch(s);
 }
 
@@ -103,13 +105,19 @@ store_failure(struct store *store)
 void
 store_watch_journal(struct store *store)
 {
+	struct store_commit *c = store->commit;
+	unsigned faults = journal_faults(store->journal);
 	struct err why;
+	bool failing = journal_error(store->journal, &why);
 
-	if (store->number != 0 || journal_error(store->journal, &why) == store->commit->journal_failing)
+	if (store->number != 0)
 		return;
-	store->commit->journal_failing = !store->commit->journal_failing;
-	if (store->commit->journal_failing)
+	if (failing && !c->journal_failing)
 		store_report_fault(store, "the journal", why.text);
-	else
+	else if (!failing && c->journal_failing)
 		store_report(store, false, "the journal is written again");
+	else if (!failing && faults != c->journal_faults)
+		store_report(store, false, "a write or sync of the journal failed, and goes to another file");
+	c->journal_failing = failing;
+	c->journal_faults = faults;
 }

@@ -22,8 +22,10 @@ struct store_commit {
 	bool mark_dirty;		       /* only the journal has it */
 	bool room_promised;		       /* store_has_room said yes since the last submit */
 	uint64_t loose_bytes; /* roughly, the memory of removals and small state since the last cut */
+	uint64_t expiry_bytes; /* the part of them that is of expired messages */
 	struct err failure;   /* what store_failure returns */
 	bool journal_failing; /* as it was last reported */
+	unsigned journal_faults; /* likewise */
 	struct space space;
 
 	uint32_t stuck_count; /* its streams that are stuck (keep.h) */
@@ -52,6 +54,7 @@ store_is_dirty(const struct store *store)
 /* stream_must_wait - a soft limit refuses the next change.
  * store_slice_step - counts one step of a bulk removal; STORE_BUSY: its slice is over. */
 #define SLICE_STEPS 4096u
+size_t store_record_max(const struct store *); /* a larger message cannot go through the journal */
 bool stream_must_wait(struct stream *);
 enum store_result store_slice_step(struct store *, unsigned *steps, struct err *);
 

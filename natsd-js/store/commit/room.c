@@ -6,6 +6,8 @@
  */
 #include "config.h"
 
+#include <sys/param.h>
+
 #include "natsd-js/store/block/large.h"
 #include "natsd-js/store/commit/commit.h"
 #include "natsd-js/store/commit/keep.h"
@@ -47,12 +49,32 @@ stream_must_wait(struct stream *s)
 	    journal_free_segments(store->journal) < RESERVE_SEGMENTS);
 }
 
+/* Segments may be smaller than this, where a larger commit gets one of its own. */
+static size_t
+ordinary_commit(const struct store *store)
+{
+	const struct journal_options *o = &store->options.journal;
+
+	return (MAX(o->segment_bytes, MIN(o->commit_bytes, 4 * STORE_SLACK_BYTES)));
+}
+
+size_t
+store_record_max(const struct store *store)
+{
+	return (ordinary_commit(store) / 2);
+}
+
 static size_t
 slack(const struct store *store)
 {
-	size_t quarter = store->options.journal.segment_bytes / 4;
+	return (MIN(ordinary_commit(store) / 4, STORE_SLACK_BYTES) + MARK_ROOM);
+}
 
-	return ((quarter < STORE_SLACK_BYTES ? quarter : STORE_SLACK_BYTES) + MARK_ROOM);
+/* What the work that is admitted last is expected to add. */
+static size_t
+segment_slack(const struct store *store)
+{
+	return (MIN(store->options.journal.segment_bytes / 4, STORE_SLACK_BYTES) + MARK_ROOM);
 }
 
 size_t
@@ -71,7 +93,7 @@ segments_needed(const struct store *store, size_t bytes)
 		flying += store->commit->submits[t % JOURNAL_STAGES].bytes;
 	if (flying == 0)
 		return (0);
-	flying += journal_staged(store->writer) + bytes + slack(store);
+	flying += journal_staged(store->writer) + bytes + segment_slack(store);
 	return (2 * flying / store->options.journal.segment_bytes);
 }
 
@@ -93,7 +115,7 @@ fills_segment(struct store *store, size_t bytes)
 {
 	size_t segment = store->options.journal.segment_bytes;
 
-	return (journal_staged(store->writer) + (bytes > segment / 2 ? 0 : bytes) + slack(store) >
+	return (journal_staged(store->writer) + (bytes > segment / 2 ? 0 : bytes) + segment_slack(store) >
 	    segment);
 }
 
@@ -110,8 +132,7 @@ has_room(struct store *store, size_t bytes)
 		return (false);
 	if (bytes > store->options.large_bytes && large_waits(store, bytes))
 		return (false);
-	return (bytes + slack(store) <= store->options.journal.segment_bytes / 2 ||
-	    folders_are_made(store));
+	return (bytes + slack(store) <= store_record_max(store) || folders_are_made(store));
 }
 
 bool

@@ -11,8 +11,9 @@
 #define REVIEW_MS 10000
 #define RESERVE_LAST (1u << 20)		/* bytes of it that only removals get */
 #define SMALL_VOLUME (UINT64_C(2) << 30) /* a quarter of it holds the default journal, reserve and cache */
-#define SMALL_SEGMENT (4u << 20)	/* the least that has STORE_SLACK_BYTES */
 #define SMALL_SEGMENTS 8u
+#define TIGHT_BLOCKS 4u
+#define CALM_MS 2000 /* for which the disk has had room before that is reported */
 #define SHARE 8u /* of what is free, at most */
 #define MARGIN_SEGMENTS 2u /* that the journal may still make */
 #define SPACE_SEGMENTS 2u  /* with fewer free ones it needs the reserve */
@@ -34,11 +35,38 @@ store_options_fit(struct store_options *o, uint64_t bytes)
 {
 	if (bytes >= SMALL_VOLUME)
 		return;
-	o->journal.segment_bytes = (uint32_t)least(o->journal.segment_bytes, SMALL_SEGMENT);
-	o->journal.segments = (uint32_t)clamp(bytes / 16 / SMALL_SEGMENT, SMALL_SEGMENTS, o->journal.segments);
+	o->journal.segment_bytes = journal_segment_for(bytes / 128, o->journal.segment_bytes);
+	o->journal.segments = (uint32_t)clamp(bytes / 16 / o->journal.segment_bytes, SMALL_SEGMENTS,
+	    o->journal.segments);
 	o->write_cache = clamp(bytes / 64, 1u << 20, o->write_cache);
 	o->block_bytes = (uint32_t)clamp(bytes / 128, 1u << 20, o->block_bytes);
 	o->reserve = clamp(bytes / 32, 1u << 20, o->reserve);
+}
+
+/* The journal takes at most half of it; the rest is for the write cache, and for garbage in blocks. */
+void
+store_options_fit_memory(struct store_options *o, uint64_t overhead)
+{
+	o->journal.segments = SMALL_SEGMENTS;
+	o->journal.segment_bytes = journal_segment_for(overhead / 2 / SMALL_SEGMENTS, o->journal.segment_bytes);
+	o->write_cache = clamp(overhead / 8, JOURNAL_SEGMENT_MIN, o->write_cache);
+	o->block_bytes = (uint32_t)clamp(overhead / 8, JOURNAL_SEGMENT_MIN, o->block_bytes);
+	o->reserve = 1; /* the space is watched, but none is held */
+}
+
+uint64_t
+store_room(const struct store *any)
+{
+	const struct store *store = any->shared->owners[0];
+	const struct store_options *o = &store->options;
+	uint64_t space, segment = o->journal.segment_bytes, journal = o->journal.segments * segment;
+	uint64_t needed = journal + MARGIN_SEGMENTS * segment + o->reserve + o->block_bytes +
+	    2 * o->write_cache * store->shared->count;
+
+	if (disk_space(store->disk, store->top, &space) != 0)
+		return (UINT64_MAX / 2);
+	space += store->commit->space.held + least(journal_bytes(store->journal), journal);
+	return (space - least(space, needed));
 }
 
 /* A store that was opened on a full disk gets its reserve when there is room. */
@@ -137,6 +165,26 @@ space_job_bytes(const struct store *store, enum space_job what)
 	return (least(store->commit->space.held, RESERVE_LAST));
 }
 
+static void
+report_fullness(struct store *store, struct mono now)
+{
+	struct space *x = &store->commit->space;
+
+	if (x->full && !x->full_reported)
+		store_report_fault(store, "messages", "the disk is full");
+	if (x->full)
+		x->calm_at = mono_add_ms(now, CALM_MS);
+	else if (x->full_reported && mono_diff_ns(now, x->calm_at) >= 0)
+		store_report(store, false, "the disk has room for messages again");
+	x->full_reported = mono_diff_ns(now, x->calm_at) < 0;
+}
+
+bool
+space_is_tight(const struct store *store)
+{
+	return (store->shared->owners[0]->commit->space.tight);
+}
+
 enum space_job
 space_turn(struct store *store, struct mono now)
 {
@@ -158,6 +206,8 @@ space_turn(struct store *store, struct mono now)
 	need = margin(store);
 	/* Once it was full there has to be room for the reserve, too. */
 	x->full = space < need + (x->full && x->held < least(x->size, SPACE_RESERVE_SMALL) ? x->size : 0);
+	x->tight = space < 2 * need + x->size + TIGHT_BLOCKS * (uint64_t)store->options.block_bytes;
+	report_fullness(store, now);
 	x->wanted |= journal_error(store->journal, &err) && is_no_space(&err);
 	if (journal_free_segments(store->journal) < SPACE_SEGMENTS) {
 		x->wanted |= x->full;

@@ -34,6 +34,9 @@ struct space {
 	struct mono look_at;
 	struct mono reserve_at; /* with ample space, the reserve is not made before */
 	_Atomic bool full;   /* whatever owner asks */
+	_Atomic bool tight;  /* nearly full: compaction works harder */
+	bool full_reported;
+	struct mono calm_at;
 	_Atomic bool wanted; /* a write of one of them failed for want of space */
 	_Atomic bool wanted_all; /* and that owner has files to delete */
 	uint64_t held;	     /* bytes of the reserve */
@@ -54,6 +57,7 @@ bool space_allows(const struct store *, uint64_t bytes);
 void space_landed(struct store *, enum space_job, uint64_t bytes, bool failed);
 void space_failed(struct store *, const struct err *);
 bool store_has_files_to_delete(const struct store *); /* with the next checkpoint */
+bool space_is_tight(const struct store *);
 bool space_is_full(const struct store *, struct err *);
 
 #endif

@@ -50,7 +50,9 @@ struct store_coding { /* what `keys` says */
 	unsigned count;
 	enum cipher last; /* of the life before */
 	bool packs;   /* files may be coded */
-	bool changed; /* what is written from now on is coded in another way */
+	bool changed; /* what is written from now on is coded in another way than some files */
+	bool rotating; /* and the end of that was not reported yet */
+	struct mono report_at;
 };
 
 struct catalogue_part { /* the entries of one owner, encoded */
@@ -72,6 +74,8 @@ struct store_shared {
 	struct store_coding coding;
 	struct catalogue_part catalogue[STORE_OWNERS_MAX]; /* as each of them has said it last */
 	_Atomic uint64_t waits[STORE_OWNERS_MAX]; /* bytes of each that go to files (space.h) */
+	_Atomic unsigned rekeying; /* owners that may still have blocks of another key */
+	_Atomic uint64_t rekeyed_bytes;
 	/* keep.h */
 	_Atomic uint32_t stuck, kept_streams; /* streams that are; of which something is kept */
 	_Atomic bool kept;		      /* there are files of it */

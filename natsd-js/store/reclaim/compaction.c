@@ -11,6 +11,7 @@
 #define BLOCK_FIXED_BYTES 256u	      /* header, and the heads of contents and tombstones */
 #define SLACK_MOST (256u << 10)	      /* bytes of one stream beyond the bound */
 #define SLACK_LEAST 4096u
+#define TIGHT_MS 250
 
 /* ---- measuring ---- */
 
@@ -74,6 +75,13 @@ slack(const struct store *store)
 	return (share > SLACK_MOST ? SLACK_MOST : share < SLACK_LEAST ? SLACK_LEAST : share);
 }
 
+/* How many bytes blocks may take for each one that they need. */
+static double
+ratio_allowed(const struct store *store)
+{
+	return (space_is_tight(store) ? 1.0625 : 2);
+}
+
 static bool
 exceeds_bound(const struct stream *s)
 {
@@ -84,7 +92,7 @@ exceeds_bound(const struct stream *s)
 		needed += needed_bytes(s->blocks->list[i]);
 	}
 	steps_take(1 + s->blocks->count / 16);
-	return (taken > 2 * needed + slack(s->store));
+	return ((double)taken > ratio_allowed(s->store) * (double)needed + (double)slack(s->store));
 }
 
 /* The block whose rewriting frees the most for each byte that it moves; NULL: none frees as much. */
@@ -92,7 +100,7 @@ static struct block *
 sparsest(const struct stream *s, uint32_t last_block)
 {
 	struct block *best = NULL;
-	double best_ratio = 2;
+	double best_ratio = ratio_allowed(s->store);
 
 	for (uint32_t i = 0; i < s->blocks->count; i++) {
 		struct block *b = s->blocks->list[i];
@@ -217,6 +225,29 @@ compaction_stage(struct store *store)
 		if (s->compaction->cut != pass->cut && (!compact(s) || slice_is_over(began)))
 			return (false);
 	return (true);
+}
+
+static void
+touch_sparse_streams(struct store *store)
+{
+	for (struct stream *s = store->all; s != NULL; s = s->next_all)
+		if (s->blocks->count > 0 && may_compact(s) && exceeds_bound(s) && sparsest(s, UINT32_MAX) != NULL) {
+			stream_touch(s);
+			store->cut_wanted = true;
+		}
+}
+
+/* Near the end of the disk, streams that do not change give up their garbage too. */
+void
+compaction_tend(struct store *store, struct mono now)
+{
+	if (!space_is_tight(store) || store->options.care_rate == 0 || checkpoint_runs(store) ||
+	    mono_diff_ns(now, store->reclaim->tight_at) < 0)
+		return;
+	store->reclaim->tight_at = mono_add_ms(now, TIGHT_MS);
+	if (!space_allows(store, store->options.block_bytes))
+		return;
+	STEPS_UNIT(touch_sparse_streams(store));
 }
 
 void

@@ -24,7 +24,16 @@ struct compaction { /* of one stream */
 	uint32_t last_block; /* later ones wait for the next pass, so that this one ends; 0: not begun */
 };
 
+struct rekey {
+	enum { REKEY_DONE, REKEY_REWRITING, REKEY_WRITING } state;
+	uint64_t uid, seq; /* where the pass goes on */
+	struct mono next_at;
+	uint64_t cut; /* that writes the last of its blocks */
+};
+
 struct store_reclaim {
+	struct rekey rekey;
+	struct mono tight_at; /* when streams are next held to the bound of a nearly full disk */
 	struct compaction_pass pass;
 	struct mono scrub_at; /* of the scrub's last step */
 	uint64_t scrub_uid, scrub_seq; /* where it goes on */
@@ -46,7 +55,9 @@ uint32_t compaction_run(const struct stream *, uint32_t at, uint64_t *bytes);
 int block_rewrite(struct block *, struct err *);
 int blocks_rewrite(struct stream *, uint32_t at, uint32_t count, struct err *);
 
-/* scrub.c: in each turn */
+/* In each turn. */
+void compaction_tend(struct store *, struct mono now);
+void store_rekey(struct store *, struct mono now);
 void store_scrub(struct store *, struct mono now);
 
 #endif

@@ -1,13 +1,9 @@
 /*
  * What is done for blocks nobody asks for, at a bounded rate: they are read, so that damage is found
- * while there is something to repair it from, and those with much that is dead, or with an old key, are
- * written anew.
+ * while there is something to repair it from, and those with much that is dead are written anew.
  */
 #include "config.h"
 
-#include <inttypes.h>
-
-#include "common/disk/disk_coded.h"
 #include "natsd-js/store/reclaim/reclaim.h"
 
 #define STEP_NS (100 * NS_PER_MS)
@@ -43,26 +39,6 @@ is_sparse(const struct block *b)
 
 	return (b->sealed && !block_is_new(b) && b->flight == NULL && b->len >= SPARSE_LEAST &&
 	    dead > b->live && b->bytes < b->len / 2);
-}
-
-/* Sealed with another key than what is written now, or the one is and the other not: a key that is replaced can
- * be forgotten some day, and what was there before there was one does not stay open. */
-static bool
-is_coded_otherwise(struct block *b)
-{
-	struct store *store = b->stream->store;
-	const struct coding_keys *keys = &store->shared->keys;
-	uint64_t is = 0, wanted = keys->cipher == CIPHER_NONE ? 0 : keys->list[0].id;
-	char name[BLOCK_NAME_BYTES];
-	int folder, result;
-
-	if (!store->shared->coding.packs || !b->sealed || block_is_new(b) || b->flight != NULL)
-		return (false);
-	folder = stream_folder(b->stream, NULL);
-	block_name(name, b->number);
-	result = folder < 0 ? -1 : disk_coded_peek(store->below, folder, name, &is);
-	disk_close(store->below, folder);
-	return (result >= 0 && (result == 0 ? 0 : is) != wanted);
 }
 
 static bool
@@ -108,7 +84,7 @@ care_for(struct stream *s, uint32_t at, uint64_t from, bool in_turn)
 		stream_touch(s);
 		return (bytes);
 	}
-	if ((is_sparse(b) || is_coded_otherwise(b)) && block_rewrite(b, NULL) == 0) {
+	if (is_sparse(b) && block_rewrite(b, NULL) == 0) {
 		stream_touch(s);
 		return (len);
 	}

@@ -15,9 +15,12 @@
 #include "common/disk/disk_coded.h"
 #include "natsd-js/store/block/block.h"
 #include "natsd-js/store/ids/stream_ids.h"
+#include "natsd-js/store/reclaim/reclaim.h"
 #include "natsd-js/store/recovery/recovery.h"
 
 #define KEYS_MAGIC "NATSDKEY"
+#define PREVIOUS "keys.previous"
+#define REPORT_MS 10000
 #define KEYS_VERSION 1u
 #define KEYS_HEAD 24u
 #define KEYS_BYTES (KEYS_HEAD + 8u * STORE_KEYS + 8u)
@@ -157,7 +160,7 @@ journal_readable(struct store *store, struct err *err)
 }
 
 static int
-keys_look(struct store *store, struct err *err)
+files_look(struct store *store, struct err *err)
 {
 	struct looking x = { .store = store, .dir = store->top };
 	struct store_coding *c = &store->shared->coding;
@@ -169,7 +172,71 @@ keys_look(struct store *store, struct err *err)
 		return (err_sys(err, "look for the keys of the store's files"));
 	memcpy(c->ids, x.ids, sizeof(c->ids));
 	c->count = x.count;
-	return (journal_readable(store, err));
+	return (0);
+}
+
+/* ---- old keys, sealed with the new one while files still need them ---- */
+
+static uint64_t
+current_id(const struct store *store)
+{
+	return (store->shared->keys.cipher == CIPHER_NONE ? 0 : store->shared->keys.list[0].id);
+}
+
+static bool
+has_old_keys(const struct store *store)
+{
+	const struct store_coding *c = &store->shared->coding;
+
+	for (unsigned i = 0; i < c->count; i++)
+		if (c->ids[i] != 0 && c->ids[i] != current_id(store))
+			return (true);
+	return (false);
+}
+
+/* false: there is no such file that these keys open. */
+static bool
+previous_load(struct store *store)
+{
+	struct coding_keys *keys = &store->shared->keys;
+	size_t n = 0;
+	uint8_t *p;
+
+	if (keys->count == 0)
+		return (false);
+	if (store->shared->coding.count > 0)
+		disk_coded_look(store->disk);
+	p = disk_load(store->disk, store->top, PREVIOUS, sizeof(keys->list), &n);
+	if (p == NULL)
+		return (false);
+	for (struct rd in = rd_of(p, n); rd_left(&in) >= 8 + CODING_SECRET && keys->count < CODING_KEYS_MAX;) {
+		struct coding_key *key = &keys->list[keys->count];
+
+		key->id = rd_u64(&in);
+		memcpy(key->secret, rd_bytes(&in, CODING_SECRET).p, CODING_SECRET);
+		keys->count += key->id != 0 && coding_keys_find(keys, key->id) == NULL;
+	}
+	explicit_bzero(p, n);
+	free(p);
+	disk_coded_keys(store->disk, keys);
+	return (true);
+}
+
+static int
+previous_save(struct store *store, struct err *err)
+{
+	const struct coding_keys *keys = &store->shared->keys;
+	uint8_t bytes[sizeof(keys->list)];
+	struct wr out = wr_of(bytes, sizeof(bytes));
+	int result;
+
+	for (unsigned i = 1; i < keys->count; i++) {
+		wr_u64(&out, keys->list[i].id);
+		wr_bytes(&out, keys->list[i].secret, CODING_SECRET);
+	}
+	result = disk_replace(store->disk, store->top, PREVIOUS, bytes, wr_len(&out), err);
+	explicit_bzero(bytes, sizeof(bytes));
+	return (result);
 }
 
 /* ---- opening ---- */
@@ -233,6 +300,7 @@ store_coding_open(struct store *store, struct err *err)
 	bool sealed = store->shared->keys.cipher != CIPHER_NONE, there = keys_load(store) == 0, save = !there;
 	uint64_t id = sealed ? store->shared->keys.list[0].id : 0, unknown;
 	int error = errno;
+	bool kept;
 
 	if (sealed && store->shared->keys.count == 0)
 		return (err_set(err, "the store is to be encrypted, but no key was given"));
@@ -241,8 +309,9 @@ store_coding_open(struct store *store, struct err *err)
 		    "format that this one cannot read"));
 	if (!there && error != ENOENT && error != EINVAL && error != EFBIG)
 		return (err_sys(err, "read the names of the keys"));
+	kept = previous_load(store);
 	if ((!there && (error != ENOENT || !is_new(store))) || key_missing(store) != 0) {
-		if (keys_look(store, err) != 0)
+		if (files_look(store, err) != 0 || journal_readable(store, err) != 0)
 			return (-1);
 		unknown = key_missing(store);
 		errno = EKEYREJECTED;
@@ -256,6 +325,7 @@ store_coding_open(struct store *store, struct err *err)
 	c->packs = c->count > 0;
 	c->changed = sealed ? c->last != store->shared->keys.cipher || c->count == 0 || c->ids[0] != id :
 	    c->last != CIPHER_NONE;
+	c->rotating = !store->options.read_only && (has_old_keys(store) || (c->changed && !is_new(store)));
 	if (!store->options.read_only && (c->changed || (store->options.packed && !c->packs))) {
 		if (key_name(store, id, err) != 0)
 			return (-1);
@@ -265,12 +335,29 @@ store_coding_open(struct store *store, struct err *err)
 	}
 	if (c->packs)
 		disk_coded_look(store->disk);
-	return (0);
+	/* A later start within a rotation writes nothing here, since the disk may be full. */
+	save = c->rotating && sealed && has_old_keys(store) && (c->changed || !kept);
+	c->changed |= has_old_keys(store);
+	return (save ? previous_save(store, err) : 0);
+}
+
+static void
+rekey_begin(struct store *store)
+{
+	store->reclaim->rekey = (struct rekey){ .state = REKEY_REWRITING };
+	atomic_fetch_add(&store->shared->rekeying, 1);
 }
 
 void
 store_coding_settle(struct store *store)
 {
+	/* The file `keys` does not tell whether blocks from before the first key are left. */
+	if (!store->options.read_only && (store->shared->coding.rotating || current_id(store) != 0))
+		rekey_begin(store);
+	if (store->number == 0 && store->shared->coding.rotating) {
+		store_report(store, false, "key rotation has begun: stored data is rewritten in the background");
+		store->shared->coding.report_at = mono_add_ms(mono_now(), REPORT_MS);
+	}
 	if (!store->shared->coding.changed || store->options.read_only)
 		return;
 	for (struct stream *s = store->all; s != NULL; s = s->next_all) {
@@ -288,6 +375,57 @@ store_coding_settle(struct store *store)
 	store->catalogue_dirty = true;
 	if (store->number == 0)
 		journal_wipe(store->journal);
+}
+
+/* ---- the end of a rotation ---- */
+
+/* false: some file still has one, or cannot be looked at. */
+static bool
+old_keys_forget(struct store *store)
+{
+	struct store_coding *c = &store->shared->coding, before;
+	bool done;
+
+	pthread_mutex_lock(&store->shared->lock);
+	before = *c;
+	done = files_look(store, NULL) == 0 && !has_old_keys(store) &&
+	    key_name(store, current_id(store), NULL) == 0 &&
+	    (disk_unlink(store->disk, store->top, PREVIOUS) == 0 || errno == ENOENT);
+	if (!done) {
+		memcpy(c->ids, before.ids, sizeof(c->ids));
+		c->count = before.count;
+	}
+	pthread_mutex_unlock(&store->shared->lock);
+	return (done);
+}
+
+void
+store_rotation_tend(struct store *store, struct mono now)
+{
+	struct store_coding *c = &store->shared->coding;
+	struct rekey *r = &store->reclaim->rekey;
+	uint64_t mib = atomic_load(&store->shared->rekeyed_bytes) >> 20;
+
+	if (r->state == REKEY_WRITING && store_cuts(store) >= r->cut && !checkpoint_runs(store)) {
+		r->state = REKEY_DONE;
+		atomic_fetch_sub(&store->shared->rekeying, 1);
+	}
+	if (store->number != 0 || !c->rotating)
+		return;
+	if (mono_diff_ns(now, c->report_at) >= 0) {
+		store_report(store, false, "key rotation has rewritten %" PRIu64 " MiB so far", mib);
+		c->report_at = mono_add_ms(now, 6 * REPORT_MS);
+	}
+	if (atomic_load(&store->shared->rekeying) > 0 || journal_wiping(store->journal))
+		return;
+	c->rotating = !old_keys_forget(store);
+	if (!c->rotating) {
+		store_report(store, false, "key rotation is complete after %" PRIu64 " MiB: "
+		    "no file needs the previous key", mib);
+		return;
+	}
+	rekey_begin(store);
+	r->next_at = mono_add_ms(now, 6 * REPORT_MS);
 }
 
 enum store_result

@@ -45,6 +45,8 @@ int catalogue_rebuild(struct store *, bool damaged, struct err *);
  * store_coding_settle - when the coding is another one what comes goes to new files. */
 int store_coding_open(struct store *, struct err *);
 void store_coding_settle(struct store *);
+/* store_rotation_tend - in each turn: reports how far a change of key is, and forgets the old keys at its end. */
+void store_rotation_tend(struct store *, struct mono now);
 
 /* restore.c */
 /* restore_replay - what the journal says of it: it began, or (s) it is all there.

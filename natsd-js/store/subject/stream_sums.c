@@ -388,6 +388,8 @@ stream_sums_landed(struct stream *s, const struct sums_job *j, bool failed)
 
 	if (j->failed && !s->store->subjects->failing)
 		store_report(s->store, false, "the index cannot be written: it waits in memory");
+	else if (!failed && s->store->subjects->failing)
+		store_report(s->store, false, "the index is written again");
 	s->store->subjects->failing = j->failed;
 	if (!failed) {
 		s->sums->landed = j->cut;

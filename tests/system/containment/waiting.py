@@ -55,6 +55,18 @@ def turn_the_ring(js):
 
 
 @case
+def reads_go_on_while_the_journal_fails():
+	with slow_disk() as (a, _, disk):
+		a.store("s.a", body="durable")
+		disk.set_full(True)
+		a.post("s.a")
+		wait_until(lambda: "write error" in str(page(a.server, "healthz")), "the failure")
+		equal(base64.b64decode(a.api("STREAM.MSG.GET.S", {"seq": 1})["message"]["data"]), b"durable")
+		equal(a.api("STREAM.INFO.S")["state"]["first_seq"], 1)
+		disk.set_full(False)
+
+
+@case
 def other_streams_and_the_api_go_on_beside_a_stalled_disk():
 	with slow_disk() as (a, b, disk):
 		disk.set_stalled(True)

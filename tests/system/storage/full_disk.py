@@ -1,50 +1,24 @@
 #!/usr/bin/env python3
-"""A disk that is really full: a small tmpfs in a mount namespace of the test's own."""
+"""A disk that is really full, with each file system that can be mounted here."""
 
 import contextlib
-import ctypes
 import os
 import sys
 import time
-from pathlib import Path
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "replicated"))
 
-from natsd import Skip, equal, main, seconds, test, true, wait_until
-from rig import Cluster
+from natsd import add, equal, main, seconds, test, true, wait_until
 from storage_client import JetStream, crash, file_server, page, store_of
-
-LIBC = ctypes.CDLL(None, use_errno=True)
-NEW_MOUNTS, NEW_USER, PRIVATE_TREE, DETACH = 0x20000, 0x10000000, 0x44000, 2
-
-
-def enter_namespace():
-	"""Before the first thread is started."""
-	uid, gid = os.getuid(), os.getgid()
-	if LIBC.unshare(NEW_MOUNTS) != 0:
-		if LIBC.unshare(NEW_USER | NEW_MOUNTS) != 0:
-			return False
-		for name, text in (("setgroups", "deny"), ("uid_map", f"{uid} {uid} 1"), ("gid_map", f"{gid} {gid} 1")):
-			Path("/proc/self", name).write_text(text)
-	return LIBC.mount(None, b"/", None, PRIVATE_TREE, None) == 0
-
-
-CAN_MOUNT = enter_namespace()
+from volumes import SmallCluster, fill_folder, real_bytes, volume
+from wire import HEADERS, Client
 
 
 @contextlib.contextmanager
-def small_server():
-	with file_server("max_file_store: 10G", start=False, http=True) as server:
-		top = store_of(server).parent
-		top.mkdir()
-		if not CAN_MOUNT or LIBC.mount(b"natsd", bytes(top), b"tmpfs", 0, b"size=160m") != 0:
-			raise Skip("no tmpfs can be mounted")
-		try:
-			server.start()
-			yield server
-		finally:
-			LIBC.umount2(bytes(top), DETACH)
+def small_server(kind="tmpfs"):
+	with file_server("max_file_store: 10G", start=False, http=True) as server, volume(store_of(server).parent, 160, kind):
+		server.start()
+		yield server
 
 
 def publish_until_refused(js, subject, payload):
@@ -67,14 +41,6 @@ def within(limit, action, what):
 
 def fill(server):
 	return fill_folder(store_of(server).parent)
-
-
-def fill_folder(folder):
-	path = folder / "filler"
-	with open(path, "ab", buffering=0) as filler, contextlib.suppress(OSError):
-		while filler.write(bytes(1 << 20)):
-			pass
-	return path
 
 
 @test(server=False, natsd_only=True)
@@ -120,14 +86,81 @@ def filled_by_a_stream():
 			within(1, lambda: "error" not in js.store("S.x"), "publishing after a purge")
 
 
-class SmallCluster(Cluster):
-	def create(self):
-		super().create()
-		for node in self.servers:
-			node.data.mkdir(exist_ok=True)
-			if not CAN_MOUNT or LIBC.mount(b"natsd", bytes(node.data), b"tmpfs", 0, b"size=100m") != 0:
-				raise Skip("no tmpfs can be mounted")
-			self.callback(LIBC.umount2, bytes(node.data), DETACH)
+def removals_cure_it(kind, reserve):
+	with small_server(kind) as server:
+		server.tolerant = True
+		with JetStream(server) as js:
+			for name in ("S", "T", "U"):
+				js.create(name)
+				js.pipeline([(f"{name}.x", os.urandom(50000))] * (2 if name == "S" else 250))
+			wait_until((store_of(server) / "reserve").exists, "the reserve")
+			first = js.get("S", 1)
+		equal(server.stop(), 0)
+		if not reserve:
+			(store_of(server) / "reserve").unlink()
+		fill(server)
+		server.start()
+		with JetStream(server) as js:
+			publish_until_refused(js, "S.x", bytes(50000))
+			server.wait_log("the disk is full")
+			true(js.get("S", 1) == first, "a read")
+			for verb in "STREAM.PURGE.T", "STREAM.DELETE.U":
+				fill(server)
+				left = real_bytes(store_of(server), ".blk") - 8e6
+				wait_until(lambda verb=verb: "error" not in js.ask(verb), verb, every=0.1)
+				wait_until(lambda left=left: real_bytes(store_of(server), ".blk") < left, f"the space of {verb}")
+			wait_until(lambda: "error" not in js.store("S.x", b"after"), "publishing again", 10, 0.05)
+			true(js.get("S", 1) == first, "a read")
+		equal([line for line in server.complaints() if "cannot be written" not in line], [])
+
+
+for name in ("tmpfs", "ext4", "xfs", "btrfs"):
+	for held in (True, False):
+		add(f"removals_cure_{name}_{'with' if held else 'without'}_reserve",
+		    lambda kind=name, reserve=held: removals_cure_it(kind, reserve), server=False, natsd_only=True)
+
+
+def core_runs_without_jetstream(kind):
+	"""On tmpfs natsd-js cannot make its files; on ext4 the supervisor cannot even make the directory."""
+	with file_server(start=False, http=True) as server, volume(store_of(server).parent, 32, kind):
+		server.tolerant = True
+		filler = fill(server)
+		server.start()
+		server.wait_log("no space left on device")
+		with Client(server, HEADERS) as core:
+			core.sub("a")
+			core.pub("a", b"core")
+			equal(core.msg().payload, b"core")
+		true(page(server, "/healthz")["status"] != "ok", "/healthz is silent")
+		filler.unlink()
+		wait_until(lambda: page(server, "/healthz")["status"] == "ok", "JetStream", 20)
+		with JetStream(server) as js:
+			wait_until(lambda: "error" not in js.ask("STREAM.CREATE.S", name="S"), "a stream")
+
+
+for name in ("tmpfs", "ext4"):
+	add(f"core_runs_without_jetstream_on_{name}", lambda kind=name: core_runs_without_jetstream(kind),
+	    server=False, natsd_only=True)
+
+
+@test(server=False, natsd_only=True)
+def a_purge_cures_a_follower_that_alone_is_full():
+	with SmallCluster() as cluster:
+		js = cluster.js
+		js.stream()
+		for _ in range(60):
+			js.store("s.a", body="x" * 400000)
+		follower = cluster.others(cluster.leader())[0]
+		follower.tolerant = True
+		wait_until(lambda: real_bytes(follower.data, ".blk") > 23e6, "the blocks")
+		fill_folder(follower.data)
+		wait_until(lambda: "write error" in str(page(follower, "/healthz")), "a full follower")
+		for _ in range(5):
+			js.store("s.a", body="y" * 400000)
+		equal(js.api("STREAM.PURGE.S", {"keep": 7})["purged"], 58)
+		js.store("s.a", body="after")
+		wait_until(lambda: page(follower, "/healthz") == {"status": "ok"}, "the follower", 20)
+		equal(len(cluster.agreed_messages()), 8)
 
 
 @test(server=False, natsd_only=True)

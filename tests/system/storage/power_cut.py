@@ -13,6 +13,7 @@ import shutil
 import signal
 import sys
 import tempfile
+import types
 from pathlib import Path
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
@@ -82,6 +83,28 @@ def nothing_acknowledged_is_lost():
 		errors = [line for line in server.log().splitlines() if "[ERR]" in line or "[FTL]" in line]
 		equal([line for line in errors if signal.strsignal(signal.SIGKILL) not in line], [], "errors in the log")
 		print(f"# {driver.sent.total()} requests, {CUTS} cuts")
+
+
+@test(server=False, natsd_only=True)
+def overwritten_keys_survive_cuts_during_compaction():
+	"""A small write cache makes every batch begin a checkpoint, with its compaction."""
+	print(f"# NATSD_SEED={SEED}", flush=True)
+	rng, values = random.Random(SEED), {}
+	with programs() as binary, file_server("}\nnatsd { write_cache: 2MB", binary=binary) as server, JetStream(server) as js:
+		server.tolerant = True
+		js.create("KV", max_msgs_per_subject=1)
+		for _ in range(CUTS // 3):
+			pid = server.role("js")
+			order_cut(types.SimpleNamespace(server=server, rng=rng, note=lambda _: None), rng.randrange(20, 200))
+			while not gone(pid):
+				puts = [(f"KV.{rng.randrange(5 if i else 50)}", rng.randbytes(20000)) for i in range(60)]
+				for key, value in puts:
+					wait_until(lambda key=key, value=value: b"seq" in js.request(key, value).payload, "a put")
+				values.update(puts)
+			for key, value in values.items():
+				seq = js.must("STREAM.MSG.GET.KV", last_by_subj=key)["message"]["seq"]
+				equal(js.get("KV", seq) == value, True, key)
+			equal(js.state("KV")["messages"], len(values))
 
 
 main()

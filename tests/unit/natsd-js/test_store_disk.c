@@ -7,16 +7,21 @@
 #include <fcntl.h>
 #include <ftw.h>
 #include <stdio.h>
+#include <sys/wait.h>
+#include <signal.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "common/disk/disk.h"
 #include "common/disk/disk_faulty.h"
 #include "common/disk/disk_memory.h"
+#include "common/disk/disk_shm.h"
+#include "common/ring/shm_object.h"
 #include "tests/unit/unit.h"
 
-enum body { BODY_POSIX, BODY_MEMORY, BODY_FAULTY };
-static const enum body bodies[] = { BODY_POSIX, BODY_MEMORY, BODY_FAULTY };
+enum body { BODY_POSIX, BODY_MEMORY, BODY_FAULTY, BODY_SHM };
+static const enum body bodies[] = { BODY_POSIX, BODY_MEMORY, BODY_FAULTY, BODY_SHM };
+static const enum body locking[] = { BODY_POSIX, BODY_MEMORY, BODY_FAULTY };
 
 static struct disk *below;
 static char path[] = "/tmp/natsd-disk-XXXXXX";
@@ -30,10 +35,23 @@ remove_one(const char *name, const struct stat *st, int type, struct FTW *where)
 	return (remove(name));
 }
 
+static int
+shm_formatted(void)
+{
+	int fd = shm_object_make("test", NULL);
+
+	return (disk_shm_format(fd, 1 << 20) == 0 ? fd : -1);
+}
+
 static struct disk *
 body_open(enum body body)
 {
+	int fd = body == BODY_SHM ? shm_formatted() : -1;
+
+	if (fd != -1)
+		return (disk_shm(fd));
 	switch (body) {
+	case BODY_SHM: /* not on this system */
 	case BODY_POSIX:
 		ck_assert_ptr_nonnull(mkdtemp(path));
 		return (disk_posix(open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC)));
@@ -341,11 +359,56 @@ START_TEST(faults_strike_once)
 }
 END_TEST
 
+/* A process replaces one file again and again, until it is killed. */
+static void
+replace_for_ever(int fd, int started)
+{
+	struct disk *d = disk_shm(fd);
+	char bytes[10000];
+
+	for (unsigned i = 0;; i++) {
+		memset(bytes, (int)(i % 100), sizeof(bytes));
+		if (disk_replace(d, DISK_ROOT, "file", bytes, 100 * (i % 100 + 1), NULL) != 0 ||
+		    (i == 0 && write(started, "", 1) != 1))
+			_exit(1);
+	}
+}
+
+START_TEST(shared_memory_outlives_its_process)
+{
+	int fd = shm_formatted(), started[2];
+
+	ck_assert_int_eq(pipe(started), 0);
+	for (unsigned round = 0; fd != -1 && round < 100; round++) {
+		pid_t pid = fork();
+		struct stat st;
+		struct disk *d;
+		uint8_t *bytes;
+		size_t n;
+
+		if (pid == 0)
+			replace_for_ever(fd, started[1]);
+		ck_assert_int_eq(read(started[0], &(char){ 0 }, 1), 1);
+		usleep(round * 7);
+		kill(pid, SIGKILL);
+		waitpid(pid, NULL, 0);
+		ck_assert_ptr_nonnull(d = disk_shm(dup(fd)));
+		ck_assert_ptr_nonnull(bytes = disk_load(d, DISK_ROOT, "file", 10000, &n));
+		ck_assert_uint_eq(n, 100 * (bytes[0] + 1u));
+		ck_assert_uint_eq(bytes[n - 1], bytes[0]);
+		ck_assert(fstat(fd, &st) == 0 && st.st_blocks * 512 <= 7 * sysconf(_SC_PAGESIZE));
+		free(bytes);
+		disk_free(d);
+	}
+}
+END_TEST
+
 UNIT_MAIN("store_disk",
+    tcase_add_test(tc, shared_memory_outlives_its_process);
     unit_rows(tc, files_and_directories, bodies);
     unit_rows(tc, vectors, bodies);
     unit_rows(tc, replaces_as_one, bodies);
-    unit_rows(tc, locks, bodies);
+    unit_rows(tc, locks, locking);
     tcase_add_test(tc, cut_keeps_any_subset);
     tcase_add_test(tc, cut_of_a_replacement);
     tcase_add_test(tc, memory_is_full);

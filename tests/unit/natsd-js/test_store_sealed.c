@@ -244,7 +244,11 @@ START_TEST(another_key_changes_nothing)
 	must_have(store, MESSAGES + 20);
 	store_abandon(store);
 	must_refuse(d, CIPHER_AES, "right", NULL);
-	must_refuse(d, CIPHER_CHACHA, "new", NULL);
+	/* The store has kept the old key, sealed with the new one. */
+	store = must_open(d, CIPHER_CHACHA, "new", NULL);
+	must_have(store, MESSAGES + 20);
+	store_abandon(store);
+	must_refuse(d, CIPHER_CHACHA, "wrong", "right");
 	store = must_open(d, CIPHER_CHACHA, "new", "right");
 	must_have(store, MESSAGES + 20);
 	store_abandon(store);

@@ -353,6 +353,39 @@ START_TEST(a_fault_and_its_recovery_are_reported_once)
 }
 END_TEST
 
+/* The sync of the interval loses a large message's pages; a power cut later must still find it. */
+START_TEST(a_failed_sync_of_a_large_message_heals)
+{
+	struct disk *below = disk_memory(256 * MIB), *image;
+	struct choice nothing_unsynced = { .chance = true };
+	struct store_message m;
+	struct store *recovered;
+
+	configure(64u << 10);
+	options.fault = on_fault;
+	options.large_bytes = 3000;
+	options.journal.policy = JOURNAL_INTERVAL;
+	begin_on(disk_faulty(below));
+	overwrite(0, 100, &(uint64_t){ 0 });
+	pass_seconds(5);
+	overwrite(1, 20000, &(uint64_t){ 0 });
+	disk_faulty_plan(disk, &(struct fault_plan){ .what = FAULT_SYNC_LOST, .error = EIO,
+	    .kinds = 1u << DISK_CALL_SYNC, .nth = 1 });
+	pass_seconds(6);
+	ck_assert_uint_eq(faults, 1);
+	ck_assert_uint_eq(recoveries, 1);
+	overwrite(2, 20000, &(uint64_t){ 0 });
+	pass_seconds(3);
+	ck_assert_ptr_nonnull(recovered = store_open(image = disk_memory_image(below, &nothing_unsynced), &options, NULL));
+	for (uint64_t seq = 1; seq <= 3; seq++)
+		ck_assert(stream_load(stream_find(recovered, STR("A"), STR("S")), seq, &m, NULL) == STORE_OK);
+	store_abandon(recovered);
+	disk_free(image);
+	end();
+	disk_free(below);
+}
+END_TEST
+
 #ifdef __linux__
 /* Takes the place of the C library's, and answers as gVisor does. */
 int
@@ -385,6 +418,7 @@ UNIT_MAIN("store_space",
     tcase_set_timeout(tc, 120);
     tcase_add_loop_test(tc, block_files_stay_within_twice_the_live_bytes, 0, 3);
     tcase_add_loop_test(tc, a_fault_and_its_recovery_are_reported_once, 0, 2);
+    tcase_add_test(tc, a_failed_sync_of_a_large_message_heals);
     tcase_add_test(tc, a_missing_hint_is_no_fault);
     tcase_add_test(tc, an_open_block_is_reclaimed);
     tcase_add_test(tc, a_power_cut_during_compaction_loses_nothing);

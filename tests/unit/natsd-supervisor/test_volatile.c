@@ -1,5 +1,5 @@
 /*
- * The volatile store of who may not mount one: a directory in memory, which nobody leaves behind.
+ * The volatile store where there is no memfd: a directory in memory, which nobody leaves behind.
  */
 #include "config.h"
 
@@ -27,7 +27,7 @@ make(struct volatile_store *v, struct said *said)
 {
 	int dir, file;
 
-	ck_assert_int_eq(volatile_make(v, 1 << 20, NOBODY, NOBODY, NULL), 0);
+	ck_assert_int_eq(volatile_make_dir(v, NOBODY, NOBODY, NULL), 0);
 	said->kind = v->kind;
 	memcpy(said->path, v->path, sizeof(said->path));
 	if (v->kind != VOLATILE_DIR)

@@ -1,0 +1,83 @@
+/*
+ * What any thread may ask of a journal.
+ */
+#include "config.h"
+
+#include "common/journal/journal_priv.h"
+
+uint64_t
+journal_synced(const struct journal *j)
+{
+	return (atomic_load_explicit(&j->synced, memory_order_acquire));
+}
+
+unsigned
+journal_free_segments(const struct journal *j)
+{
+	return (atomic_load_explicit(&j->free_segments, memory_order_relaxed));
+}
+
+uint64_t
+journal_bytes(const struct journal *j)
+{
+	return (atomic_load(&j->bytes));
+}
+
+unsigned
+journal_faults(const struct journal *j)
+{
+	return (atomic_load(&j->faults));
+}
+
+uint64_t
+journal_wipe(struct journal *j)
+{
+	uint64_t wish = atomic_fetch_add(&j->wipe, 1) + 1;
+
+	journal_want_mark(j);
+	return (wish);
+}
+
+uint64_t
+journal_wiped(const struct journal *j)
+{
+	return (atomic_load(&j->wiped));
+}
+
+bool
+journal_wiping(const struct journal *j)
+{
+	return (atomic_load(&j->wiped) != atomic_load(&j->wipe));
+}
+
+void
+journal_want_mark(struct journal *j)
+{
+	atomic_store(&j->mark, true);
+	journal_wake(j);
+}
+
+void
+journal_trim(struct journal *j)
+{
+	atomic_store(&j->trim, true);
+	journal_wake(j);
+}
+
+bool
+journal_error(struct journal *j, struct err *err)
+{
+	if (!atomic_load_explicit(&j->failed, memory_order_relaxed))
+		return (false);
+	pthread_mutex_lock(&j->error_lock);
+	if (err != NULL)
+		*err = j->error;
+	pthread_mutex_unlock(&j->error_lock);
+	return (true);
+}
+
+uint64_t
+journal_id(const struct journal *j)
+{
+	return (j->id);
+}
