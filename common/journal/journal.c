@@ -342,7 +342,7 @@ batch_collect(struct journal *j)
 static void
 ahead_do(struct journal *j, struct journal_writer *w, struct journal_ahead *list)
 {
-	(void)w->ahead(w->ahead_arg, list, j->options.policy == JOURNAL_DURABLE, NULL);
+	w->ahead(w->ahead_arg, list, j->options.policy == JOURNAL_DURABLE);
 	for (struct journal_ahead *a = list; a != NULL; a = a->next)
 		if (a->type != 0)
 			journal_record_encode(a->payload - JOURNAL_RECORD_HEAD, &(struct journal_record_head){
@@ -375,13 +375,12 @@ batch_ahead(struct journal *j)
 }
 
 /* With an interval: what records that were written speak of becomes durable before them. */
-static int
-ahead_sync(struct journal *j, struct err *err)
+static void
+ahead_sync(struct journal *j)
 {
 	for (struct journal_writer *w = j->writers; w != NULL; w = w->next)
-		if (w->ahead != NULL && w->ahead(w->ahead_arg, NULL, true, err) != 0)
-			return (-1);
-	return (0);
+		if (w->ahead != NULL)
+			w->ahead(w->ahead_arg, NULL, true);
 }
 
 /* The checks and links of the stage for the place where it goes; the place behind it. */
@@ -499,18 +498,17 @@ interval_sync(struct journal *j, struct err *err)
 {
 	if (j->active == NULL || atomic_load(&j->synced) == j->number)
 		return (0);
-	if (ahead_sync(j, err) != 0) {
-		j->fatal = true;
-		return (-1);
-	}
+	ahead_sync(j);
 	if (j->repair == NULL && disk_sync(j->disk, j->active->handle) != 0) {
 		int error = errno;
 
 		atomic_fetch_add(&j->faults, 1);
-		j->fatal = repair_begin(j) != 0;
-		errno = error;
-		if (j->fatal)
+		if (repair_begin(j) != 0) {
+			/* Only the writers still have these commits: they may now save them elsewhere. */
+			atomic_store(&j->synced, j->number);
+			errno = error;
 			return (broken(j, "sync", err));
+		}
 	}
 	if (j->repair != NULL && repair_finish(j, err) != 0)
 		return (-1);
@@ -666,8 +664,6 @@ journal_run(struct journal *j)
 	    (j->batch_parts == 0 && atomic_load(&j->failed));
 	struct err err;
 
-	if (j->fatal)
-		return (JOURNAL_FAILED);
 	if (j->repair != NULL && interval_sync(j, &err) != 0)
 		return (failed(j, &err));
 	if (j->batch_written) {
@@ -688,7 +684,7 @@ journal_run(struct journal *j)
 		return (segment_prepare(j) ? JOURNAL_RAN : JOURNAL_IDLE);
 	}
 	/* The one try more, on another segment, that hides a single fault. */
-	if (batch_commit(j, &err) != 0 && (j->fatal || batch_commit(j, &err) != 0))
+	if (batch_commit(j, &err) != 0 && batch_commit(j, &err) != 0)
 		return (failed(j, &err));
 	j->batch_written = true;
 	if ((mark || interval_is_over(j)) && j->options.policy == JOURNAL_INTERVAL &&

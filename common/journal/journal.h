@@ -20,7 +20,8 @@
  * the stages stay pending and journal_error() has the reason: nothing is acknowledged, nothing is
  * given up, and a run of the sync thread tries again at least each JOURNAL_RETRY_MS.  A process
  * that ends in that state leaves open whether the pending commit happened.  With JOURNAL_INTERVAL a
- * segment whose sync failed is copied to a new file; if it cannot be read back, the journal stays failed.
+ * segment whose sync failed is copied to a new file.  If it cannot be read back, its commits count as synced
+ * although they are not: when journal_faults() rises, the writers must save what they have at once.
  *
  * What a record speaks of may lie in another file: then that is written, and synced, before the
  * commit that holds the record is (journal_end_ahead).
@@ -167,9 +168,8 @@ struct journal_ahead {
 	uint32_t at;
 };
 
-/* On the sync thread; the list is never empty but for JOURNAL_INTERVAL's sync, which alone may answer -1
- * with a reason: then the journal stays failed. */
-typedef int journal_ahead_fn(void *arg, struct journal_ahead *, bool sync, struct err *);
+/* On the sync thread; the list is never empty but for JOURNAL_INTERVAL's sync. */
+typedef void journal_ahead_fn(void *arg, struct journal_ahead *, bool sync);
 
 /* journal_writer_ahead - the writer's function; before its first record.
  * journal_end_ahead - as journal_end; the ahead is the journal's until its ticket is done, or the

@@ -148,7 +148,6 @@ struct journal {
 	/* interval policy, after a failed sync */
 	uint8_t *repair;    /* the active segment up to `at`, until it is in a new file; NULL */
 	bool batch_written; /* the batch is among its commits */
-	bool fatal;	    /* what the sync covered cannot be written again */
 	/* the thread */
 	bool running;
 	pthread_t thread;

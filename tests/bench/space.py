@@ -1,6 +1,7 @@
 """Real bytes on disk and in memory, and the cost of expiry.  Each row is measured once."""
 
 import contextlib
+import json
 import os
 import random
 import time
@@ -25,9 +26,15 @@ def disk_mib(server):
 
 @contextlib.contextmanager
 def single(kind, more=""):
-	with Server(kind, more=f"jetstream {{ store_dir: store\n{more} }}\n") as server, Client(server.port) as client:
-		insist(client, f"{API}.INFO")
-		yield server, client
+	with Server(kind, more=f"jetstream {{ store_dir: store\n{more} }}\n") as server:
+		with Client(server.port) as client:
+			insist(client, f"{API}.INFO")
+		with Client(server.port) as client:
+			yield server, client
+
+
+def state(client):
+	return json.loads(client.ask(f"{API}.STREAM.INFO.S"))["state"]
 
 
 def overwrite(client, rounds, measure):
@@ -36,7 +43,7 @@ def overwrite(client, rounds, measure):
 	for number in range(rounds):
 		client.send([(f"S.hot{n % 10}", VALUE) for n in range(100)], with_reply=False)
 		client.ask(f"S.cold{number}", "stays")
-		most = max(most, measure() - 2 * insist(client, f"{API}.STREAM.INFO.S")["state"]["bytes"] / MIB)
+		most = max(most, measure() - 2 * state(client)["bytes"] / MIB)
 	return most
 
 
@@ -104,10 +111,10 @@ def expiry(bench):
 				if number % 1000 == 999:
 					client.ask("S.mark")
 			time.sleep(15)
-			messages, before = insist(client, f"{API}.STREAM.INFO.S")["state"]["messages"], server.cpu_ns()
+			messages, before = state(client)["messages"], server.cpu_ns()
 			time.sleep(30)
 			spent = server.cpu_ns() - before
-			return spent / 1e3 / (messages - insist(client, f"{API}.STREAM.INFO.S")["state"]["messages"])
+			return spent / 1e3 / (messages - state(client)["messages"])
 	row(bench, "one expiry among 200,000 TTLs, CPU us", measure)
 
 

@@ -108,7 +108,7 @@ MUTANTS = [
     ("large record not synced", "natsd-js/store/block/large_write.c", "if (disk_sync(w->disk, handle) != 0)", "if (false)", [LARGE, MODEL]),
     ("name of a large record's block not synced", "natsd-js/store/block/large_write.c", "if (f->is_new && disk_sync(w->disk, folder) != 0)",
      "if (false)", [MODEL]),
-    ("large record not synced in the interval", "natsd-js/store/block/large_write.c", "\t\treturn (interval_sync(w, err));", "\t\treturn (0);", [LARGE]),
+    ("large record not synced in the interval", "natsd-js/store/block/large_write.c", "\t\tinterval_sync(w);", "\t\t(void)interval_sync;", [LARGE]),
     ("file with large records is written again after a crash", "natsd-js/store/recovery/recover.c",
      "s->blocks->list[i]->broken = s->blocks->list[i]->changed = true;", "(void)0;", [MODEL]),
     ("number of a file with large records is used again", "natsd-js/store/recovery/recover.c",

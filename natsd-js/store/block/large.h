@@ -69,6 +69,6 @@ void larges_free(struct larges *); /* NULL is fine */
 /* larges_sync_error - for the owner: the errno of a failed sync of the interval, once; 0: none. */
 int larges_sync_error(struct larges *);
 /* larges_write - a journal_ahead_fn over struct larges, whose list are struct large. */
-int larges_write(void *, struct journal_ahead *, bool sync, struct err *);
+void larges_write(void *, struct journal_ahead *, bool sync);
 
 #endif

@@ -216,7 +216,7 @@ interval_sync_one(struct larges *w, const struct large_file *f, struct err *err)
  * One that is not there any more was removed because something newer is durable.  A failure does not stop the
  * journal: the owner moves the messages to other files.
  */
-static int
+static void
 interval_sync(struct larges *w)
 {
 	struct err err;
@@ -225,7 +225,6 @@ interval_sync(struct larges *w)
 		if (interval_sync_one(w, &w->unsynced[i], &err) != 0 && err.sys != ENOENT)
 			atomic_store(&w->sync_error, err.sys != 0 ? err.sys : EIO);
 	w->unsynced_count = 0;
-	return (0);
 }
 
 int
@@ -234,16 +233,14 @@ larges_sync_error(struct larges *w)
 	return (atomic_load(&w->sync_error) == 0 ? 0 : atomic_exchange(&w->sync_error, 0));
 }
 
-int
-larges_write(void *arg, struct journal_ahead *list, bool sync, struct err *err)
+void
+larges_write(void *arg, struct journal_ahead *list, bool sync)
 {
 	struct larges *w = arg;
 
-	(void)err;
 	if (list == NULL)
-		return (interval_sync(w));
+		interval_sync(w);
 	for (struct large *l = (struct large *)list; l != NULL; l = (struct large *)l->ahead.next)
 		if (!l->seen)
 			file_do(w, l, sync);
-	return (0);
 }

@@ -109,15 +109,18 @@ store_watch_journal(struct store *store)
 	unsigned faults = journal_faults(store->journal);
 	struct err why;
 	bool failing = journal_error(store->journal, &why);
+	bool faulted = faults != c->journal_faults;
 
+	c->journal_faults = faults;
+	if (faulted && store->options.journal.policy == JOURNAL_INTERVAL)
+		store->cut_wanted = true;
 	if (store->number != 0)
 		return;
 	if (failing && !c->journal_failing)
 		store_report_fault(store, "the journal", why.text);
 	else if (!failing && c->journal_failing)
 		store_report(store, false, "the journal is written again");
-	else if (!failing && faults != c->journal_faults)
+	else if (!failing && faulted)
 		store_report(store, false, "a write or sync of the journal failed, and goes to another file");
 	c->journal_failing = failing;
-	c->journal_faults = faults;
 }

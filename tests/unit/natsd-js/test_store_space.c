@@ -353,8 +353,9 @@ START_TEST(a_fault_and_its_recovery_are_reported_once)
 }
 END_TEST
 
-/* The sync of the interval loses a large message's pages; a power cut later must still find it. */
-START_TEST(a_failed_sync_of_a_large_message_heals)
+/* The sync of the interval loses pages; a power cut later must still find their messages.
+ * _i: those of a large message; those of the journal, which cannot even be read back. */
+START_TEST(a_failed_sync_of_the_interval_heals)
 {
 	struct disk *below = disk_memory(256 * MIB), *image;
 	struct choice nothing_unsynced = { .chance = true };
@@ -368,9 +369,13 @@ START_TEST(a_failed_sync_of_a_large_message_heals)
 	begin_on(disk_faulty(below));
 	overwrite(0, 100, &(uint64_t){ 0 });
 	pass_seconds(5);
-	overwrite(1, 20000, &(uint64_t){ 0 });
+	overwrite(1, _i == 0 ? 20000 : 100, &(uint64_t){ 0 });
 	disk_faulty_plan(disk, &(struct fault_plan){ .what = FAULT_SYNC_LOST, .error = EIO,
-	    .kinds = 1u << DISK_CALL_SYNC, .nth = 1 });
+	    .kinds = 1u << DISK_CALL_SYNC | 1u << DISK_CALL_READ, .nth = 1, .for_good = _i == 1 });
+	journal_want_mark(store->journal);
+	(void)store_run(store);
+	store_tend(store, now);
+	disk_faulty_plan(disk, &(struct fault_plan){ .nth = 0 });
 	pass_seconds(6);
 	ck_assert_uint_eq(faults, 1);
 	ck_assert_uint_eq(recoveries, 1);
@@ -418,7 +423,7 @@ UNIT_MAIN("store_space",
     tcase_set_timeout(tc, 120);
     tcase_add_loop_test(tc, block_files_stay_within_twice_the_live_bytes, 0, 3);
     tcase_add_loop_test(tc, a_fault_and_its_recovery_are_reported_once, 0, 2);
-    tcase_add_test(tc, a_failed_sync_of_a_large_message_heals);
+    tcase_add_loop_test(tc, a_failed_sync_of_the_interval_heals, 0, 2);
     tcase_add_test(tc, a_missing_hint_is_no_fault);
     tcase_add_test(tc, an_open_block_is_reclaimed);
     tcase_add_test(tc, a_power_cut_during_compaction_loses_nothing);
