@@ -50,48 +50,56 @@ enum block_hashes {
  * the file, on their way there, and waiting; but for large records, which go there by themselves.
  */
 struct block {
-	uint32_t number;
-	bool sealed;	  /* nothing is appended any more */
-	enum block_file file;
-	enum block_detail detail;
-	bool used;	  /* its detail was, since store_known_trim() last looked */
-	bool changed;	  /* the state file says something else of it */
-	bool unreadable;  /* as it was last reported */
-	bool broken;	  /* its file could not be written: never again */
-	uint64_t first, last; /* span; first - 1: empty */
-	int64_t last_time;
-	int64_t scrubbed; /* wall clock; 0: not since the store was opened */
-	int64_t expires; /* no message of it expires by itself before; 0: none does */
-	struct deadlines deadlines;
-	bool never;	 /* some are not even subject to the limit of age */
-	uint32_t live, head; /* live messages; numbers below head are dead */
-	uint64_t bytes;	     /* of the live ones, as nats-server counts */
-	uint32_t synced, cut, len; /* bytes in the file; with those on their way; all */
-	uint32_t again; /* where its last tombstones stand a second time */
-	uint32_t link;		   /* of the last record */
-	const uint8_t *flight;	   /* [synced, cut): of the job */
-	struct buf kept;	   /* the same, when that failed */
-	struct buf tail;	   /* [cut, len) */
-	struct extent *extents;	   /* of [synced, len): in neither of these */
-	uint32_t extent_count, extent_room;
-	uint64_t *dead;		   /* a bit a number; NULL: none */
-	uint32_t dead_words;
-	uint32_t *steps; /* offset of the first message of each BLOCK_STEP numbers; 0: none */
-	uint32_t steps_room;
-	enum block_hashes hashed;
-	uint64_t *hashes; /* of each message its subject's tag (hashes.c) */
-	uint32_t hashes_room;
-	struct chains *chains; /* of the hashes; NULL: not built */
-	bool searched;	       /* its hashes are in the cache of searched blocks */
-	TAILQ_ENTRY(block) search_link;
-	uint32_t sought; /* messages that were found without the steps */
-	struct seqset fresh; /* numbers whose death is not in the file yet */
-	uint32_t contents_at; /* where it says what it holds; 0: nowhere */
-	struct contents *contents; /* that; NULL: it was not read yet */
-	uint32_t pins, copies;	     /* snapshots that need it; those with a copy of dead */
-	bool ghost;		     /* gone, but for them; it counts for nothing */
-	struct block *next_ghost;
 	struct stream *stream;
+	uint32_t number;
+	enum block_file file;
+	uint64_t first, last; /* its span; last = first - 1: empty */
+	int64_t last_time;
+	uint64_t bytes;	     /* of the live messages, as nats-server counts */
+	uint32_t live, head; /* live messages; numbers below head are dead */
+	bool sealed;	     /* nothing is appended any more */
+	bool broken;	     /* a write or sync of its file failed: it is never written again */
+	bool changed;	     /* since the state file was written */
+	bool unreadable;     /* as it was last reported */
+
+	/* Its bytes. */
+	uint32_t synced, cut, len; /* in the file; with those of the running job; all */
+	uint32_t link;		   /* of the last record */
+	uint32_t again;		   /* where its last tombstones stand a second time */
+	const uint8_t *flight;	   /* [synced, cut): the job's */
+	struct buf kept;	   /* the same, when the job has failed */
+	struct buf tail;	   /* [cut, len) */
+	struct extent *extents;	   /* large records in [synced, len), which are in none of these */
+	uint32_t extent_count, extent_room;
+
+	/* Which messages live, and where. */
+	enum block_detail detail;
+	uint32_t dead_words;
+	uint64_t *dead;	     /* a bit for each number; NULL: none */
+	struct seqset fresh; /* dead numbers that the file does not know yet */
+	uint32_t *steps;     /* offset of the first message of each BLOCK_STEP numbers; 0: none */
+	uint32_t steps_room;
+	uint32_t sought; /* messages that were found without the steps */
+	bool used;	 /* its detail was, since store_known_trim() last looked */
+
+	/* Their subjects. */
+	bool searched;		   /* its hashes are in the cache of searched blocks */
+	uint32_t contents_at;	   /* offset in the file; 0: it has none */
+	struct contents *contents; /* NULL: not read yet */
+	enum block_hashes hashed;
+	uint32_t hashes_room;
+	uint64_t *hashes;      /* subject_tag() of each message */
+	struct chains *chains; /* of the hashes; NULL: not built */
+	TAILQ_ENTRY(block) search_link;
+
+	int64_t scrubbed; /* wall clock; 0: not since the store was opened */
+	int64_t expires;  /* no message of it expires by its TTL before; 0: none has one */
+	struct deadlines deadlines;
+	bool never; /* some messages are exempt from the limit of age */
+
+	bool ghost;	       /* removed, but still pinned; it counts for nothing */
+	uint32_t pins, copies; /* snapshots that need it; those with a copy of `dead` */
+	struct block *next_ghost;
 };
 
 struct erasure { /* a record whose place in its file is overwritten by the next job */
