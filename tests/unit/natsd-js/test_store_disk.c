@@ -178,7 +178,7 @@ END_TEST
 
 START_TEST(locks)
 {
-	struct disk *d = body_open(bodies[_i]);
+	struct disk *d = body_open(locking[_i]);
 	int a = make(d, DISK_ROOT, "l", ""), b = disk_open(d, DISK_ROOT, "l", DISK_WRITE);
 
 	ck_assert_int_eq(disk_lock(d, a), 0);
