@@ -10,7 +10,7 @@
 #define CREDIT_BYTES   (GROUP_WINDOW_BYTES / 8)
 #define ENTRY_OVERHEAD 43u /* bytes of a log entry beside its items */
 #define COMPACT_AGE_NS (120 * NS_PER_S)
-#define LARGE_AGE_NS (2 * NS_PER_S) /* of a log that exceeds its share */
+#define LARGE_AGE_NS (500 * NS_PER_MS) /* of a log that exceeds its share */
 #define LOG_SHARE_MIN ((uint64_t)64 << 10)
 #define LOG_IDLE_PART 16u
 #define COMPACT_POLL_NS (20 * NS_PER_MS)

@@ -9,7 +9,7 @@
 #include "natsd-raft/group/groups_priv.h"
 
 #define SEGMENT_BYTES (4u << 20)
-#define GENERATION_BYTES ((uint64_t)64 << 20)
+#define GENERATION_BYTES ((uint64_t)32 << 20)
 #define VOLUME_MIN ((uint64_t)32 << 20) /* a fuller disk gets no smaller sizes */
 #define JS_AWAY_MS 5000
 #define SID_INBOX (UINT64_C(1) << 32) /* plus the account */

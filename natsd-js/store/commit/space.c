@@ -133,10 +133,19 @@ static void
 review(struct store *store, struct mono now)
 {
 	struct space *x = &store->commit->space;
+	uint64_t live = 0;
 
 	x->review_at = mono_add_ms(now, REVIEW_MS);
+	for (const struct stream *s = store->all; s != NULL; s = s->next_all)
+		live += s->bytes;
+	x->live = live;
+	if (store->number != 0)
+		return;
+	for (unsigned i = 1; i < store->shared->count; i++)
+		live += store->shared->owners[i]->commit->space.live;
 	journal_trim(store->journal);
-	x->size = clamp(x->peak > SPACE_RESERVE_SMALL / 2 && !x->full ? x->most : x->size / 2,
+	/* Compaction drops what has died in the write cache, so little live data needs little reserve. */
+	x->size = clamp(x->peak > SPACE_RESERVE_SMALL / 2 && !x->full ? 2 * live : x->size / 2,
 	    SPACE_RESERVE_SMALL, x->most);
 	x->peak = 0;
 }
@@ -194,7 +203,7 @@ space_turn(struct store *store, struct mono now)
 
 	atomic_store(&store->shared->waits[store->number],
 	    store->blocks->tail_bytes + store->commit->loose_bytes + store->blocks->large_bytes);
-	if (store->number == 0 && mono_diff_ns(now, x->review_at) >= 0)
+	if (mono_diff_ns(now, x->review_at) >= 0)
 		review(store, now);
 	if (x->most == 0 || mono_diff_ns(now, x->look_at) < 0)
 		return (SPACE_NOTHING);

@@ -43,6 +43,7 @@ struct space {
 	uint64_t size;	     /* that it should have */
 	uint64_t most;	     /* that it may have */
 	uint64_t peak;	     /* of the bytes that waited for their files, since the last review */
+	_Atomic uint64_t live; /* bytes of this owner's messages, at its last review */
 	struct mono review_at;
 };
 
