@@ -24,6 +24,7 @@
 #define LOCK_STEP_MS 2
 #define DEPTH_MAX 8u
 #define STAT_BLOCK_BYTES 512u
+#define FULL_DISK_BYTES ((uint64_t)8 << 20)
 #define UNKNOWN_DISK_BYTES (UINT64_C(1) << 40)
 #define ADVICE_WRITABLE "; make it writable or choose another store_dir"
 
@@ -112,6 +113,9 @@ store_dir_capacity(int dir)
 
 	if (fstatvfs(dir, &fs) != 0)
 		return (UNKNOWN_DISK_BYTES);
+	/* The limit outlasts whatever fills the disk at the moment. */
+	if ((uint64_t)fs.f_bavail * fs.f_frsize < FULL_DISK_BYTES)
+		return ((uint64_t)fs.f_blocks * fs.f_frsize);
 	return ((uint64_t)fs.f_bavail * fs.f_frsize + bytes_below(dir, ".", DEPTH_MAX));
 }
 

@@ -27,7 +27,8 @@ bool store_dir_is_used(const char *store_dir);
 /* store_dir_space - of its file system, without what is kept for root.  Both 0: not known. */
 void store_dir_space(int dir, uint64_t *bytes, uint64_t *free_bytes);
 
-/* store_dir_capacity - bytes that the store could have: its present size plus the free space. */
+/* store_dir_capacity - bytes that the store could have: its present size plus the free space, or all of a
+ * disk that is full. */
 uint64_t store_dir_capacity(int dir);
 
 #endif

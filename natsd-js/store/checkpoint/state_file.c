@@ -17,7 +17,7 @@
 #define STATE_MAX ((size_t)1 << 30)
 #define STATE_VERSION 1u
 #define STATE_SLACK (64u << 10) /* what may be dead in a small one */
-#define STATE_SLACK_FULL 4096u /* the same on a full disk, where it uses up the reserve */
+#define STATE_SLACK_FULL 4096u /* the same in memory, and on a full disk */
 #define COPIES 2u /* nothing else knows what is removed, and which sequence was the last */
 #define ENTRY_BYTES 47u
 #define ENTRY_PAIRS 32u
@@ -274,7 +274,7 @@ put_copy(struct state_out *o)
 int
 state_encode(struct stream *s, struct job *j)
 {
-	uint64_t slack = store_is_full(s->store) ? STATE_SLACK_FULL : STATE_SLACK;
+	uint64_t slack = s->store->options.in_memory || store_is_full(s->store) ? STATE_SLACK_FULL : STATE_SLACK;
 	bool whole = s->state_whole || s->files->state_bytes == 0 ||
 	    s->files->state_bytes > 2 * s->files->state_live + slack;
 	struct state_out o = { .stream = s, .job = j, .buf = &j->state, .whole = whole,

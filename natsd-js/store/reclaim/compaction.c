@@ -12,6 +12,7 @@
 #define SLACK_MOST (256u << 10)	      /* bytes of one stream beyond the bound */
 #define SLACK_LEAST 4096u
 #define TIGHT_MS 250
+#define TIGHT_PART 16u /* of a block may be garbage on a nearly full disk */
 
 /* ---- measuring ---- */
 
@@ -75,36 +76,40 @@ slack(const struct store *store)
 	return (share > SLACK_MOST ? SLACK_MOST : share < SLACK_LEAST ? SLACK_LEAST : share);
 }
 
-/* How many bytes blocks may take for each one that they need. */
-static double
-ratio_allowed(const struct store *store)
+/* The most that a block may take; a rewritten one never has more, even with a tombstone between all its messages. */
+static uint64_t
+allowed_bytes(const struct block *b, bool tight)
 {
-	return (space_is_tight(store) ? 1.0625 : 2);
+	uint64_t needed = needed_bytes(b);
+
+	return (tight ? needed + needed / TIGHT_PART + (uint64_t)b->live * RECORD_HEAD : 2 * needed);
 }
 
 static bool
 exceeds_bound(const struct stream *s)
 {
-	uint64_t taken = 0, needed = 0;
+	uint64_t taken = 0, allowed = 0;
+	bool tight = space_is_tight(s->store);
 
 	for (uint32_t i = 0; i < s->blocks->count; i++) {
 		taken += s->blocks->list[i]->len;
-		needed += needed_bytes(s->blocks->list[i]);
+		allowed += allowed_bytes(s->blocks->list[i], tight);
 	}
 	steps_take(1 + s->blocks->count / 16);
-	return ((double)taken > ratio_allowed(s->store) * (double)needed + (double)slack(s->store));
+	return (taken > allowed + slack(s->store));
 }
 
-/* The block whose rewriting frees the most for each byte that it moves; NULL: none frees as much. */
+/* The block whose rewriting frees the most for each byte that it moves; NULL: none exceeds its allowance. */
 static struct block *
 sparsest(const struct stream *s, uint32_t last_block)
 {
+	bool tight = space_is_tight(s->store);
 	struct block *best = NULL;
-	double best_ratio = ratio_allowed(s->store);
+	double best_ratio = 1;
 
 	for (uint32_t i = 0; i < s->blocks->count; i++) {
 		struct block *b = s->blocks->list[i];
-		double ratio = (double)b->len / (double)(needed_bytes(b) + 1);
+		double ratio = (double)b->len / (double)(allowed_bytes(b, tight) + 2);
 
 		if (ratio > best_ratio && b->number <= last_block && b->pins == 0 &&
 		    !b->broken && !extent_on_way(b)) {

@@ -133,7 +133,7 @@ def core_runs_without_jetstream(kind):
 			equal(core.msg().payload, b"core")
 		true(page(server, "/healthz")["status"] != "ok", "/healthz is silent")
 		filler.unlink()
-		wait_until(lambda: page(server, "/healthz")["status"] == "ok", "JetStream", 20)
+		wait_until(lambda: page(server, "/healthz")["status"] == "ok", "JetStream", 20, 0.05)
 		with JetStream(server) as js:
 			wait_until(lambda: "error" not in js.ask("STREAM.CREATE.S", name="S"), "a stream")
 

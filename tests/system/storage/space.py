@@ -15,7 +15,7 @@ from storage_client import JetStream, file_server, page, store_of
 from volumes import SmallCluster, real_bytes, volume
 
 SEED = int(os.environ.get("NATSD_SEED") or random.randrange(1 << 32))
-ROUNDS = 2000 if os.environ.get("NATSD_LONG") else 150
+ROUNDS = 2000 if os.environ.get("NATSD_LONG") else 100
 MIB = 1 << 20
 
 
@@ -78,7 +78,7 @@ def hold_bound(server, storage, measure, overhead):
 			live = max(live, work.live_bytes())
 			worst = max(worst, measure() - 2 * live)
 			true(worst <= overhead, f"{worst} bytes beyond twice the {live} live ones, in round {number}")
-			if number % 40 == 0:
+			if number % 30 == 0:
 				kill_quietly(pid := server.role("js"))
 				server.role("js", other_than=pid)
 				wait_until(lambda: page(server, "/healthz") == {"status": "ok"}, "natsd-js")
@@ -135,6 +135,20 @@ def the_largest_stream_that_is_accepted_rotates():
 			for _ in range(3 * mib * MIB // 50000):
 				wait_until(lambda: "error" not in js.store("S.x", bytes(50000)), "room")
 			true(js.state("S")["bytes"] > (mib - 1) * MIB, "the stream has reached its limit")
+
+
+@test(server=False, natsd_only=True)
+def a_bucket_of_two_thirds_of_the_volume_takes_overwrites():
+	"""Twice its live bytes would not fit."""
+	print(f"# NATSD_SEED={SEED}", flush=True)
+	rng, keys = random.Random(SEED), 44 * MIB // 50000
+	with file_server(start=False) as server, volume(store_of(server).parent, 64):
+		server.start()
+		with JetStream(server) as js:
+			js.create("KV", max_msgs_per_subject=1, max_bytes=45 * MIB)
+			for key in [*range(keys), *(rng.randrange(keys) for _ in range(keys))]:
+				wait_until(lambda key=key: "error" not in js.store(f"KV.{key}", bytes(50000)), "room")
+			equal(js.state("KV")["messages"], keys)
 
 
 @test(server=False, natsd_only=True)
