@@ -137,7 +137,8 @@ log_line(const struct mqtt_tenant *t, const struct mqtt_device *d, enum log_leve
     const char *text)
 {
 	if (seldom)
-		conn_log_seldom(d != NULL ? mqtt_conn(d) : &((struct mqtt_agent *)t->ctx)->conn, level, "%s", text);
+		conn_log_seldom(d != NULL ? mqtt_conn(d) : &((struct mqtt_agent *)t->ctx)->conn, level, "%s",
+		    text);
 	else if (d != NULL)
 		conn_log(mqtt_conn(d), level, "%s", text);
 	else

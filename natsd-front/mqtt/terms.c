@@ -71,8 +71,8 @@ mqtt_user_is_admitted(struct mqtt_device *d, struct str subject, struct str repl
 	if (!reserved_mqtt(subject) && !reserved_mqtt(reply) &&
 	    !(reserved_js(subject) && d->broker->options->mqtt_isolation))
 		return (true);
-	conn_log_seldom(mqtt_conn(d), LOG_LVL_ERROR, "Publish Violation - Subject %s: reserved for the server",
-	    quote(subject, quoted));
+	conn_log_seldom(mqtt_conn(d), LOG_LVL_ERROR,
+	    "Publish Violation - Subject %s: reserved for the server", quote(subject, quoted));
 	return (false);
 }
 
@@ -161,7 +161,8 @@ mqtt_user_standing(struct mqtt_tenant *t, uint64_t user, int64_t issued, bool fo
 	if (s->auth->by_jwt && is_revoked(a, user, issued))
 		return (MQTT_USER_GONE);
 	if (s->auth->by_jwt)
-		return (is_revoked(a, mqtt_hash_key(STR("*")), issued) ? MQTT_USER_OUTDATED : MQTT_USER_KNOWN);
+		return (is_revoked(a, mqtt_hash_key(STR("*")), issued) ?
+		    MQTT_USER_OUTDATED : MQTT_USER_KNOWN);
 	if (foreign && (s->o.leaf_port != 0 || s->o.leaf.nremotes > 0))
 		return (MQTT_USER_KNOWN);
 	return (id_table_get(&a->users, user) != NULL ? MQTT_USER_KNOWN : MQTT_USER_GONE);
@@ -180,7 +181,8 @@ static void
 look_up_mappings(struct mqtt_agent *a)
 {
 	struct worker *w = a->conn.worker;
-	const struct account_settings *configured = settings_account(w->settings, str_of(a->conn.account->name));
+	const struct account_settings *configured =
+	    settings_account(w->settings, str_of(a->conn.account->name));
 
 	claimed_release(a->claimed);
 	a->claimed = claimed_of(&w->shared->accounts, a->conn.account);

@@ -50,8 +50,8 @@ mqtt_amend(struct mqtt_session *s, json_t *amendment)
 	    (text = json_dumps(amendment, JSON_COMPACT)) == NULL)
 		mqtt_session_fail(s, "unable to persist session", "out of memory");
 	else
-		mqtt_send(s->tenant, &(struct mqtt_request){ .subject = str_of(subject_of(s, number, subject)),
-		    .payload = str_of(text) },
+		mqtt_send(s->tenant, &(struct mqtt_request){
+		    .subject = str_of(subject_of(s, number, subject)), .payload = str_of(text) },
 		    &(struct mqtt_call){ .done = on_amended, .session = s, .unparsed = true });
 	free(text);
 	json_decref(amendment);

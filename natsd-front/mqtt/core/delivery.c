@@ -447,7 +447,8 @@ mqtt_take_release(void *session, const struct msg *m)
 	if (!str_starts(m->reply, STR("$JS.ACK.")) || num_parse_u64(text, 1, UINT16_MAX, &id) != 0)
 		return;
 	if ((f = id_table_get(&s->flights, id)) == NULL) {
-		if ((f = mqtt_flight_new(s, NULL, 0, STR_NONE)) == NULL || !mqtt_flight_set_id(s, f, (uint16_t)id))
+		if ((f = mqtt_flight_new(s, NULL, 0, STR_NONE)) == NULL ||
+		    !mqtt_flight_set_id(s, f, (uint16_t)id))
 			return;
 	} else if (!f->released && !f->restored) {
 		return;

@@ -371,6 +371,10 @@ stage(const struct passage *r, uint16_t id)
 
 	if (id_table_get(&r->device->staged, id) != NULL)
 		return (0);
+	if (r->device->v5 && r->device->staged.count >= MQTT_WINDOW) {
+		mqtt_refuse(r->device, MQTT_TOO_MANY_IN_FLIGHT, "receive maximum exceeded");
+		return (0);
+	}
 	headers = headers_of(r, STAGED_SUBJECT, r->m.subject);
 	call = call_for(r, on_staged);
 	if (headers.p == NULL || id_table_put(&r->device->staged, id, r->device) != 0)

@@ -49,7 +49,8 @@ recall_from(struct mqtt_session *s, json_t *info, uint64_t seq, uint64_t searche
 		(void)snprintf(subject, sizeof(subject),
 		    "$JS.ACK.%s." STR_FMT ".1.%" PRIu64 ".%" PRIu64 ".0.0", stream_of(info), STR_ARG(name),
 		    seq, position(info, "delivered", "consumer_seq"));
-		mqtt_send(s->tenant, &(struct mqtt_request){ .subject = str_of(subject), .payload = STR("-NAK") },
+		mqtt_send(s->tenant,
+		    &(struct mqtt_request){ .subject = str_of(subject), .payload = STR("-NAK") },
 		    seq + 1 == end || seq == last ? &confirmed : NULL);
 	}
 	if (seq <= last && searches > 0 && filter.n > 0)

@@ -293,7 +293,8 @@ mqtt_record_clear(struct mqtt_session *s, bool erase)
 	mqtt_ledger_clear(s, erase);
 	if (erase)
 		mqtt_purge(s->tenant, MQTT_STAGED, json_pack("s++", MQTT_STAGED_PREFIX,
-		    mqtt_staged_owner(s, s->tenant->broker->reply).p, ".*"), &(struct mqtt_call){ .session = s });
+		    mqtt_staged_owner(s, s->tenant->broker->reply).p, ".*"),
+		    &(struct mqtt_call){ .session = s });
 }
 
 void

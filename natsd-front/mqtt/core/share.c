@@ -197,7 +197,8 @@ mqtt_share_is_elsewhere(const struct mqtt_part *p, struct str headers)
 	char queue[QUEUE_MAX];
 
 	for (size_t at = 0; p->presence.sub != NULL && header_next(headers, &at, &name, &value);)
-		if (str_eq(name, MQTT_SHARE_CHOICE) && str_eq(mqtt_share_group(value), str_of(p->consumer.name)))
+		if (str_eq(name, MQTT_SHARE_CHOICE) &&
+		    str_eq(mqtt_share_group(value), str_of(p->consumer.name)))
 			return (!str_eq(value, queue_of(p, queue)));
 	return (false);
 }

@@ -161,8 +161,8 @@ static bool
 is_valid(const struct mqtt_publish *p, struct str subject)
 {
 	return (MQTT_QOS(p->flags) != 3 && subject.n > 0 && mqtt_is_text(subject) &&
-	    subject_valid(subject) && !has_blank(subject) && !reserved_mqtt(subject) && !reserved_js(subject) &&
-	    mqtt_properties_check(p->properties, MQTT_IN_WILL) == MQTT_OK);
+	    subject_valid(subject) && !has_blank(subject) && !reserved_mqtt(subject) &&
+	    !reserved_js(subject) && mqtt_properties_check(p->properties, MQTT_IN_WILL) == MQTT_OK);
 }
 
 int

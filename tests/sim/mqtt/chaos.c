@@ -117,7 +117,8 @@ end_sessions(struct sim *sim)
 {
 	FOR_CLIENTS(c, sim) {
 		if (sim_below(sim, 2) == 0) {
-			mqtt_tenant_evict(server_enter(&sim->servers[sim_below(sim, sim->count)]), c->id, sim);
+			mqtt_tenant_evict(server_enter(&sim->servers[sim_below(sim, sim->count)]), c->id,
+			    sim);
 		} else {
 			client_drop(c);
 			sim_run(sim, 200);
@@ -131,7 +132,8 @@ end_sessions(struct sim *sim)
 	sim_check(sim, sim->evictions[MQTT_NO_SESSION] + sim->evictions[MQTT_EVICTION_FAILED] == 0,
 	    "evictions succeed");
 	sim_check(sim, jetstream_messages(sim->jetstream, "$MQTT_sess") +
-	    jetstream_messages(sim->jetstream, "$MQTT_qos2in") + jetstream_consumers(sim->jetstream, false) == 0,
+	    jetstream_messages(sim->jetstream, "$MQTT_qos2in") +
+	    jetstream_consumers(sim->jetstream, false) == 0,
 	    "a session that has ended leaves nothing in JetStream");
 }
 

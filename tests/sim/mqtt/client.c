@@ -158,7 +158,8 @@ static void
 on_ack(struct sim_client *c, unsigned type, unsigned value)
 {
 	sim_check(c->sim, value >= 1 && value <= c->last_sent && !c->sent[value].done &&
-	    type == (c->publish_qos == 1 ? MQTT_PUBACK : c->sent[value].released ? MQTT_PUBCOMP : MQTT_PUBREC),
+	    type == (c->publish_qos == 1 ? MQTT_PUBACK :
+	    c->sent[value].released ? MQTT_PUBCOMP : MQTT_PUBREC),
 	    "each packet of a publisher is acknowledged once");
 	if (type == MQTT_PUBREC) {
 		c->sent[value].released = true;
@@ -206,7 +207,8 @@ note_value(struct sim_client *c, const struct sim_client *p, unsigned value, uns
 	unsigned copies = c->from[p->number].copies[value];
 	bool is_owed = c->subscribed && value >= c->from[p->number].owed_from;
 
-	sim_check(c->sim, qos < 2 || copies == 0 || !is_owed || c->raced || (c->sim->lossy && c->sim->count > 1),
+	sim_check(c->sim, qos < 2 || copies == 0 || !is_owed || c->raced ||
+	    (c->sim->lossy && c->sim->count > 1),
 	    "a message of QoS 2 arrives once");
 	sim_check(c->sim, c->shares || c->raced || c->sim->lossy || copies > 0 || !is_owed ||
 	    value > c->from[p->number].highest, "messages first arrive in the order of their publisher");
@@ -226,7 +228,8 @@ on_publish(struct sim_client *c, unsigned flags, struct rd *in)
 	payload = rd_bytes(in, rd_left(in));
 	value = (unsigned)cut_number(&payload);
 	sim_trace(c->sim, "%s receives %u of %s, flags %x, id %u", c->id, value, p->id, flags, id);
-	sim_check(c->sim, qos > 0 && qos <= p->publish_qos && qos <= c->subscribe_qos && value <= p->last_sent,
+	sim_check(c->sim, qos > 0 && qos <= p->publish_qos && qos <= c->subscribe_qos &&
+	    value <= p->last_sent,
 	    "only what was published arrives, with the lower QoS");
 	sim_check(c->sim, !c->v5 || id_table_get(&c->unacknowledged, id) == NULL || qos == 1,
 	    "5.0 repeats a packet only after a reconnect");
@@ -322,7 +325,8 @@ client_observe(struct sim *sim, const struct sim_message *stored)
 			c->last_stored_by = number > c->last_stored_by ? number : c->last_stored_by;
 		} else if (!sim->lossy && !c->raced && !conn->stopped && c->v5) {
 			sim_check(sim, conn->wills == 0, "a Will is published once");
-			sim_check(sim, c->last_stored_by <= number, "a Will precedes the next connection's messages");
+			sim_check(sim, c->last_stored_by <= number,
+			    "a Will precedes the next connection's messages");
 		}
 		conn->wills += value == 0;
 	}
@@ -332,7 +336,8 @@ static bool
 has_received(const struct sim_client *c, unsigned publisher, unsigned value)
 {
 	FOR_CLIENTS(member, c->sim)
-		if ((member == c || (member->shares && c->shares)) && member->from[publisher].copies[value] > 0)
+		if ((member == c || (member->shares && c->shares)) &&
+		    member->from[publisher].copies[value] > 0)
 			return (true);
 	return (false);
 }
@@ -352,7 +357,8 @@ client_check_complete(const struct sim_client *c)
 				sim_trace(c->sim, "%s lacks %u of %s", c->id, value, p->id);
 			sim_check(c->sim, has_received(c, p->number, value), "no message is lost");
 		}
-		sim_check(c->sim, c->from[p->number].highest_retained >= owed || c->from[p->number].highest >= owed,
+		sim_check(c->sim, c->from[p->number].highest_retained >= owed ||
+		    c->from[p->number].highest >= owed,
 		    "a subscriber gets the retained value or a newer one");
 	}
 }

@@ -89,7 +89,8 @@ store(struct sim_jetstream *js, struct stream *st, const struct sim_message *m)
 	if (last != 0 && st->keeps == KEEPS_FIRST)
 		return (error_of(10077, "maximum messages per subject exceeded"));
 	if (id.n > 0 && json_object_getn(js->ids, id.p, id.n) != NULL)
-		return (json_pack("{s:s, s:O}", "stream", st->name, "seq", json_object_getn(js->ids, id.p, id.n)));
+		return (json_pack("{s:s, s:O}", "stream", st->name, "seq",
+		    json_object_getn(js->ids, id.p, id.n)));
 	sim_check(js->sim, ++st->last < SEQUENCES, "no stream grows without end");
 	erase(st, last);
 	st->messages[st->last] = new = sim_alloc(sizeof(*new) + m->subject.n + m->headers.n + m->payload.n);
@@ -166,7 +167,8 @@ consumer_delete(struct consumer *c)
 static json_t *
 consumer_info(const struct sim_jetstream *js, const struct consumer *c)
 {
-	return (json_pack("{s:s, s:O, s:I, s:{s:I}, s:{s:I, s:I}, s:b}", "name", c->name.p, "config", c->config,
+	return (json_pack("{s:s, s:O, s:I, s:{s:I}, s:{s:I, s:I}, s:b}", "name", c->name.p,
+	    "config", c->config,
 	    "num_ack_pending", (json_int_t)c->pending, "ack_floor", "stream_seq", (json_int_t)c->floor,
 	    "delivered", "stream_seq", (json_int_t)c->delivered, "consumer_seq", (json_int_t)c->number,
 	    "push_bound", sim_has_interest(js->sim, c->to)));
@@ -303,7 +305,8 @@ api(struct sim_jetstream *js, struct str rest, json_t *request)
 	rest = (struct str){ dollar, rest.n - (size_t)(dollar - rest.p) };
 	name = str_cut(&rest, '.');
 	for (struct stream *st = js->streams; st < js->streams + STREAMS; st++) {
-		if (!str_eq(name, str_of(st->name)) || !(st->exists |= str_starts(verb, STR("STREAM.CREATE"))))
+		if (!str_eq(name, str_of(st->name)) ||
+		    !(st->exists |= str_starts(verb, STR("STREAM.CREATE"))))
 			continue;
 		if (begins(&verb, "CONSUMER."))
 			return (consumer_request(js, st, verb, rest, request));

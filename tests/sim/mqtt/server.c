@@ -405,7 +405,8 @@ server_start(struct sim_server *s)
 	s->dying = false;
 	s->discover_at = s->sim->now + 200;
 	(void)server_enter(s);
-	if (mqtt_broker_init(s->broker) != 0 || (s->tenant = mqtt_tenant_new(s->broker, NULL, "A", s)) == NULL)
+	if (mqtt_broker_init(s->broker) != 0 ||
+	    (s->tenant = mqtt_tenant_new(s->broker, NULL, "A", s)) == NULL)
 		abort();
 }
 

@@ -134,8 +134,8 @@ sim_route(struct sim *sim, unsigned from, const struct sim_message *m)
 	bool taken = false;
 
 	FOR_SERVERS(s, sim) {
-		if (s->number != from &&
-		    (!server_is_linked(s) || (from != SIM_JETSTREAM && !server_is_linked(&sim->servers[from]))))
+		if (s->number != from && (!server_is_linked(s) ||
+		    (from != SIM_JETSTREAM && !server_is_linked(&sim->servers[from]))))
 			continue;
 		if (from == SIM_JETSTREAM && subscribes(s, m->to, true) && sim_below(sim, ++members) == 0)
 			chosen = s->number;
@@ -184,7 +184,8 @@ earlier(int64_t a, int64_t b)
 void
 sim_run(struct sim *sim, int64_t ms)
 {
-	for (int64_t end = sim->now + ms, next; sim->now < end; sim->now = next > sim->now ? next : sim->now + 1) {
+	for (int64_t end = sim->now + ms, next; sim->now < end;
+	    sim->now = next > sim->now ? next : sim->now + 1) {
 		struct sim_packet *p;
 
 		while ((p = TAILQ_FIRST(&sim->packets)) != NULL && p->at <= sim->now) {

@@ -127,7 +127,7 @@ class Network(contextlib.ExitStack):
 
 	def by_gateway(self):
 		servers = self.gateway("hub"), self.gateway("edge", listener(self.tls), self.cables[0])
-		wait_until(lambda: any(len(page(s, "jsz").get("meta_cluster", {}).get("replicas", ())) == 1 for s in servers),
+		wait_until(lambda: all(page(s, "jsz").get("meta_cluster", {}).get("leader") for s in servers),
 		           "a meta leader", 30, 0.05)
 		return servers
 

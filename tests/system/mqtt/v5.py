@@ -130,6 +130,18 @@ def topic_aliases(server):
 
 
 @case()
+def a_publisher_beyond_the_receive_maximum(server):
+	d = Device(server)
+	numbers = range(1, d.offered[RECEIVE_MAXIMUM] + 1)
+	for n in (*numbers, 1):
+		d.offer("t", "", 2, id=n)
+	for n in (*numbers, 1):
+		d.acked(PUBREC, n)
+	d.offer("t", "", 2, id=len(numbers) + 1)
+	d.closed(0x93)
+
+
+@case()
 def receive_maximum(server):
 	d, publisher = lasting(server, "d", window=1).subscribe("t", 2), Device(server)
 	for payload in "abc":
