@@ -98,6 +98,7 @@ def replicated(bench):
 			time.sleep(30)
 			bench.table.note(f"{kind.name}: {sum(map(disk_mib, servers)):.0f} MiB half a minute later")
 			return at_once
+	# nats-server has been measured at 457 MiB for this, and at far less.
 	row(bench, "20 R3 streams of 10 messages after 6 MB each, MiB on three disks", measure, 457)
 
 
