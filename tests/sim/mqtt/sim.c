@@ -21,10 +21,8 @@ struct sim_packet {
 };
 
 void
-sim_check(const struct sim *sim, bool holds, const char *rule)
+sim_fail(const struct sim *sim, const char *rule)
 {
-	if (holds)
-		return;
 	printf("NATSD_SEED=%" PRIx64 " at %" PRId64 " ms breaks the rule: %s\n", sim->seed, sim->now, rule);
 	fflush(stdout);
 	abort();

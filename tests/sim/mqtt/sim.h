@@ -110,7 +110,8 @@ struct sim *sim_new(uint64_t seed, unsigned count); /* the servers run, and no c
 void sim_free(struct sim *);
 void sim_run(struct sim *, int64_t ms);
 unsigned sim_below(struct sim *, unsigned n);
-void sim_check(const struct sim *, bool holds, const char *rule);
+#define sim_check(sim, holds, rule) ((holds) ? (void)0 : sim_fail(sim, rule))
+_Noreturn void sim_fail(const struct sim *, const char *rule);
 void sim_trace(const struct sim *, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 void *sim_alloc(size_t); /* zeroed */
 
