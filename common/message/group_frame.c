@@ -97,3 +97,13 @@ group_peer_next(struct rd *in, struct group_peer *p)
 	p->state = rd_u32(in);
 	return (!in->short_);
 }
+
+int
+group_pieces_add(struct buf *pieces, uint64_t offset, struct str piece)
+{
+	if (offset == 0) {
+		buf_free(pieces);
+		*pieces = BUF_INIT(UINT32_MAX);
+	}
+	return (offset == pieces->len ? buf_add_str(pieces, piece) : -1);
+}

@@ -18,6 +18,7 @@
 #ifndef COMMON_MESSAGE_GROUP_FRAME_H
 #define COMMON_MESSAGE_GROUP_FRAME_H
 
+#include "common/base/buf.h"
 #include "common/base/cursor.h"
 
 #define GROUP_NAME_MAX	   64u
@@ -93,7 +94,21 @@ enum group_verb {
 	GROUP_PRUNE,
 	/* data: the bytes of one NORMAL item, for the leader on another server.  It may get lost. */
 	GROUP_FORWARD,
+
+	/* Data above group_piece_bytes() travels in pieces; index: the offset of this one.  A frame without
+	 * data follows and stands for them all.  Other frames may come in between. */
+	GROUP_STATE_PIECE, /* before COMPACT */
+	GROUP_ITEMS_PIECE, /* before PROPOSE and, from natsd-raft, before COMMITTED */
 };
+
+static inline size_t
+group_piece_bytes(int64_t ring_bytes)
+{
+	return (ring_bytes < 32 << 20 ? (size_t)ring_bytes / 8 : (size_t)4 << 20);
+}
+
+/* group_pieces_add - 0; -1: no memory, or the piece does not continue the others. */
+int group_pieces_add(struct buf *, uint64_t offset, struct str piece);
 
 /* ---- items, as in an entry of nats-server: | 1 + length u32 | type u8 | bytes | ---- */
 

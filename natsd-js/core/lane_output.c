@@ -87,12 +87,8 @@ lane_tell_raft(struct lane *l, struct frame_group *f)
 
 	f->tail.serial = next_serial(l);
 	bytes = frame_group_size(f);
-	if (bytes > frame_max(FRAME_GROUP) || bytes > outbox_room(&l->first->outbox)) {
-		if (f->verb != GROUP_COMPACT) /* a gap among the proposals must not be committed */
-			fatal("JetStream cannot pass %zu bytes to natsd-raft", bytes);
-		log_error("JetStream cannot compact a log: its snapshot has %zu bytes", bytes);
-		return;
-	}
+	if (bytes > frame_max(FRAME_GROUP) || bytes > outbox_room(&l->first->outbox))
+		fatal("JetStream cannot pass %zu bytes to natsd-raft", bytes); /* a gap must not be committed */
 	out = append(l, FRAME_GROUP, bytes);
 	frame_group_encode(&out, f);
 }

@@ -81,7 +81,7 @@ send_open(struct group *g)
 	struct group_open again = group_opening(g);
 
 	g->known = g->sending = false;
-	g->credit = 0;
+	g->credit = g->compaction.sent = 0;
 	group_command(g, GROUP_OPEN, g->received, buf_str(&g->opening));
 	/* A log that is empty at a later opening has lost something. */
 	again.options &= ~(uint32_t)(GROUP_NEW | GROUP_PREFERRED);
@@ -126,6 +126,7 @@ group_close(struct group *g)
 	timer_stop(&g->lane->timers, &g->apply_timer);
 	timer_stop(&g->lane->timers, &g->compaction.timer);
 	fifo_free(&g->committed);
+	buf_free(&g->pieces);
 	buf_free(&g->compaction.state);
 	buf_free(&g->opening);
 	free(g->peers);
@@ -240,6 +241,25 @@ take_snapshot(struct group *g)
 	g->compaction.cut = g->unsynced ? store_cut_soon(g->lane->store) : 0;
 }
 
+/* false: the rest goes in a later turn. */
+static bool
+send_snapshot(struct group *g)
+{
+	size_t most = group_piece_bytes(g->js->options->ring_bytes), *sent = &g->compaction.sent;
+	struct str state = buf_str(&g->compaction.state);
+
+	if (state.n > most) {
+		struct str piece = { state.p + *sent, state.n - *sent < most ? state.n - *sent : most };
+
+		STEPS_UNIT(group_command(g, GROUP_STATE_PIECE, *sent, piece));
+		if ((*sent += piece.n) < state.n)
+			return (false);
+	}
+	STEPS_UNIT(group_command(g, GROUP_COMPACT, g->compaction.index, state.n > most ? STR_NONE : state));
+	*sent = 0;
+	return (true);
+}
+
 /* The log is cut only when the store holds durably what the snapshot describes. */
 static void
 on_compaction(struct timer *t)
@@ -255,7 +275,10 @@ on_compaction(struct timer *t)
 		timer_set(&g->lane->timers, t, g->js->now + COMPACT_POLL_NS);
 		return;
 	}
-	group_command(g, GROUP_COMPACT, g->compaction.index, buf_str(&g->compaction.state));
+	if (!send_snapshot(g)) {
+		timer_set(&g->lane->timers, t, g->js->now + 1);
+		return;
+	}
 	buf_free(&g->compaction.state);
 	g->compaction.index = 0;
 	plan_compaction(g);
@@ -345,6 +368,8 @@ on_apply(struct timer *t)
 		g->leading = true;
 		group_resume_sending(g);
 	}
+	if (g->pieces_sent > 0)
+		group_send_unsent(g);
 	plan_compaction(g);
 	g->ops->changed(g);
 }
@@ -406,11 +431,13 @@ take_status(struct group *g, struct str data)
 static void
 take_committed(struct group *g, const struct frame_group *f)
 {
-	struct wr out = fifo_push(&g->committed, 8 + 8 + 4 + f->data.n);
+	struct str items = f->data.n > 0 ? f->data : buf_str(&g->pieces);
+	struct wr out = fifo_push(&g->committed, 8 + 8 + 4 + items.n);
 
 	wr_u64(&out, f->index);
 	wr_u64(&out, f->term);
-	wr_str32(&out, f->data);
+	wr_str32(&out, items);
+	buf_free(&g->pieces);
 	g->received = f->index;
 }
 
@@ -439,6 +466,8 @@ group_take_frame(struct jetstream *js, const struct frame_group *f)
 		return;
 	if (f->verb == GROUP_COMMITTED)
 		take_committed(g, f);
+	else if (f->verb == GROUP_ITEMS_PIECE)
+		must(group_pieces_add(&g->pieces, f->index, f->data));
 	else if (f->verb == GROUP_STATUS)
 		take_status(g, f->data);
 	else if (f->verb == GROUP_READ_OK && f->index > g->reads_confirmed)

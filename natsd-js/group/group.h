@@ -76,6 +76,7 @@ struct group {
 	bool sending; /* proposals go to natsd-raft */
 
 	struct fifo committed; /* index u64, term u64, items str32 */
+	struct buf pieces;     /* of the next entry */
 	size_t item_offset;    /* of the next item in the first entry; 0: not looked up */
 	uint64_t received, credit;
 	struct timer apply_timer;
@@ -83,6 +84,7 @@ struct group {
 	uint64_t proposed, confirmed; /* counts of own items */
 	struct fifo pending;	      /* those in between */
 	size_t unsent;		      /* bytes at its end */
+	size_t pieces_sent;	      /* bytes before those, of proposals that are on their way in pieces */
 	struct dirty dirty;
 	struct fifo held; /* output: proposed u64, reads_asked u64, PUB frame str32 */
 	uint64_t reads_asked, reads_confirmed;
@@ -93,6 +95,7 @@ struct group {
 		bool unfinished;  /* ops->snapshot has to go on */
 		struct buf state; /* taken at `index`, and waiting for `commit` of the lane */
 		uint64_t index, commit;
+		size_t sent; /* of the state, in pieces */
 		uint64_t cut; /* of the store, likewise */
 		struct timer timer;
 	} compaction;
@@ -158,6 +161,7 @@ group_or_lane_publish(struct group *g, struct lane *lane, struct frame_pub *pub)
 bool group_is_next_own(const struct group *, const struct log_item *);
 void group_confirm_own(struct group *);
 bool group_release_output(struct group *); /* false: the outbox is full */
+void group_send_unsent(struct group *);
 void group_resume_sending(struct group *);
 void group_drop_proposals(struct group *);
 

@@ -11,21 +11,47 @@
 
 /* ---- proposals ---- */
 
-static void
-send_unsent(struct group *g)
+/* Proposals stay in the commit of their requests.  Only a snapshot is large enough to wait for room. */
+static bool
+send_pieces(struct group *g, const char *end, size_t most)
 {
-	const struct buf *all = &g->pending.bytes;
+	while (g->unsent > 0) {
+		struct str piece = { end - g->unsent, g->unsent < most ? g->unsent : most };
 
-	if (g->sending && g->unsent > 0)
-		group_command(g, GROUP_PROPOSE, 0,
-		    (struct str){ (const char *)all->data + all->len - g->unsent, g->unsent });
-	g->unsent = 0;
+		if (g->pieces_sent > 0 && g->unsent > FRAME_MESSAGE_MAX && !lane_has_room(js_memory_lane(g->js), 0)) {
+			timer_advance(&g->lane->timers, &g->apply_timer, g->js->now + NS_PER_MS);
+			return (false);
+		}
+		STEPS_UNIT(group_command(g, GROUP_ITEMS_PIECE, g->pieces_sent, piece));
+		g->pieces_sent += piece.n;
+		g->unsent -= piece.n;
+	}
+	return (true);
+}
+
+void
+group_send_unsent(struct group *g)
+{
+	size_t most = group_piece_bytes(g->js->options->ring_bytes);
+	const char *end;
+
+	if (g->unsent == 0)
+		return;
+	end = (const char *)g->pending.bytes.data + g->pending.bytes.len;
+	if (g->sending && (g->unsent > most || g->pieces_sent > 0)) {
+		if (!send_pieces(g, end, most))
+			return;
+		group_command(g, GROUP_PROPOSE, 0, STR_NONE);
+	} else if (g->sending) {
+		group_command(g, GROUP_PROPOSE, 0, (struct str){ end - g->unsent, g->unsent });
+	}
+	g->unsent = g->pieces_sent = 0;
 }
 
 static bool
 flush(struct dirty *d)
 {
-	send_unsent(OWNER_OF(d, struct group, dirty));
+	group_send_unsent(OWNER_OF(d, struct group, dirty));
 	return (true);
 }
 
@@ -35,7 +61,7 @@ group_propose(struct group *g, enum group_item_type type, size_t bytes)
 	struct wr out;
 
 	if (g->unsent >= FRAME_BYTES)
-		send_unsent(g);
+		group_send_unsent(g);
 	out = fifo_push(&g->pending, GROUP_ITEM_HEAD + bytes);
 	wr_u32(&out, (uint32_t)bytes + 1);
 	wr_u8(&out, (uint8_t)type);
@@ -85,28 +111,14 @@ group_confirm_own(struct group *g)
 	g->confirmed++;
 }
 
-/* All in one frame might not fit the ring. */
-static void
-send_in_frames(struct group *g, struct rd items)
-{
-	for (struct rd end = items; rd_left(&end) > 0;) {
-		size_t bytes;
-
-		(void)rd_str32(&end);
-		bytes = rd_left(&items) - rd_left(&end);
-		if (bytes >= FRAME_BYTES || rd_left(&end) == 0)
-			group_command(g, GROUP_PROPOSE, 0, rd_bytes(&items, bytes));
-	}
-}
-
 /* The whole log is applied, so what is still pending never reached it. */
 void
 group_resume_sending(struct group *g)
 {
 	g->sending = true;
-	g->unsent = 0;
-	if (fifo_size(&g->pending) > 0)
-		STEPS_UNIT(send_in_frames(g, fifo_peek(&g->pending)));
+	g->unsent = fifo_size(&g->pending);
+	g->pieces_sent = 0;
+	STEPS_UNIT(group_send_unsent(g));
 	if (g->reads_confirmed < g->reads_asked)
 		group_command(g, GROUP_READ, g->reads_asked, STR_NONE);
 }
@@ -118,7 +130,7 @@ group_drop_proposals(struct group *g)
 	fifo_free(&g->pending);
 	fifo_free(&g->held);
 	g->leading = g->sending = false;
-	g->unsent = 0;
+	g->unsent = g->pieces_sent = 0;
 	g->confirmed = g->proposed;
 	g->reads_confirmed = g->reads_asked;
 }

@@ -34,6 +34,7 @@ struct schedules {
 	uint64_t seed; /* of the hash: clients cannot make subjects collide */
 	struct timer search;
 	uint64_t search_at, search_end;
+	int64_t fired_until; /* another server has done the repetitions that were due before */
 };
 
 static void on_timer(struct timer *);
@@ -251,6 +252,29 @@ fire(struct schedule *e, struct store_message m, struct arena *memory)
 	return (STORE_OK);
 }
 
+void
+schedules_follow(struct js_stream *s, int64_t time)
+{
+	if (s->schedules != NULL)
+		s->schedules->fired_until = time;
+}
+
+/* The messages that would tell its next time may have been removed. */
+static void
+skip_fired(struct schedule *e, struct store_message *m, struct arena *memory)
+{
+	int64_t until = e->stream->schedules->fired_until, next;
+	struct js_headers h;
+	bool repeats;
+
+	keep(memory, m);
+	headers_read(&h, m->headers);
+	if (schedule_next(&h, e->at, until, &next, &repeats) == 0 && repeats) {
+		e->at = next;
+		store(e, true);
+	}
+}
+
 static void
 on_timer(struct timer *t)
 {
@@ -263,6 +287,8 @@ on_timer(struct timer *t)
 
 	js_stream_at_work(s, WORK_TIMER);
 	r = js_stream_is_busy(s) ? STORE_BUSY : stream_load(s->stored, e->seq, &m, &err);
+	if (r == STORE_OK && e->at <= s->schedules->fired_until)
+		skip_fired(e, &m, &memory);
 	if (r == STORE_OK && e->at <= s->js->wall && (s->standby || stream_log_touches(s, e->subject)))
 		r = s->standby ? STORE_ERROR : STORE_BUSY;
 	else if (r == STORE_OK && e->at <= s->js->wall)

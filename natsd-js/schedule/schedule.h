@@ -31,6 +31,8 @@ void schedules_see(struct js_stream *, const struct store_message *);
 void schedules_lose(struct js_stream *, uint64_t seq, struct str subject);
 
 void schedules_configure(struct js_stream *); /* loads them, once the stream allows them */
+/* schedules_follow - the stream is a copy of one that was served until that time. */
+void schedules_follow(struct js_stream *, int64_t time);
 void schedules_free(struct js_stream *);
 
 #endif

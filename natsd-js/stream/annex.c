@@ -1,6 +1,7 @@
 #include "config.h"
 
 #include "natsd-js/api/pick.h"
+#include "natsd-js/schedule/schedule.h"
 #include "natsd-js/source/source.h"
 #include "natsd-js/stream/annex.h"
 #include "natsd-js/stream/publish.h"
@@ -22,8 +23,10 @@ annex_apply(struct js_stream *s, struct json_value annex)
 	uint64_t time = pick_u64(annex, "last_time");
 	struct arena memory = ARENA_INIT;
 
-	if (time > 0 && time <= INT64_MAX && pick_u64(annex, "last_seq") == stream_last_seq(s->stored))
+	if (time > 0 && time <= INT64_MAX && pick_u64(annex, "last_seq") == stream_last_seq(s->stored)) {
 		message_restore_last(s, (int64_t)time, pick_str(annex, "last_id", &memory));
+		schedules_follow(s, (int64_t)time);
+	}
 	STEPS_UNIT(sources_read_positions(s, annex));
 	arena_free(&memory);
 }

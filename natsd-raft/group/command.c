@@ -42,6 +42,15 @@ group_new(struct groups *gs, struct stored_group *stored, struct str account)
 	return (g);
 }
 
+void
+group_free(struct group *g)
+{
+	buf_free(&g->state);
+	buf_free(&g->items);
+	free(g->account);
+	free(g);
+}
+
 static void
 release_id(struct groups *gs, const struct group *g)
 {
@@ -93,7 +102,7 @@ open_group(struct groups *gs, const struct frame_group *f)
 	g->id = f->id;
 	groups_note_opening(gs, f->id);
 	g->observer = (o.options & GROUP_OBSERVER) != 0;
-	g->unconsumed = g->read_term = 0;
+	g->unconsumed = g->read_term = g->pieces.index = 0;
 	g->failed = false;
 	memset(&g->reported, 0, sizeof(g->reported));
 	run(gs, g, &o);
@@ -115,8 +124,7 @@ delete_group(struct groups *gs, struct str name)
 		report_forget(gs, g);
 		release_id(gs, g);
 		TAILQ_REMOVE(&gs->all, g, link);
-		free(g->account);
-		free(g);
+		group_free(g);
 	}
 	raft_store_delete(stored);
 }
@@ -191,7 +199,13 @@ command(struct groups *gs, struct group *g, const struct frame_group *f)
 	switch (f->verb) {
 	case GROUP_PROPOSE:
 		if (f->term == g->raft->term)
-			propose(g->raft, f->data);
+			propose(g->raft, f->data.n > 0 ? f->data : buf_str(&g->items));
+		buf_free(&g->items);
+		break;
+	case GROUP_STATE_PIECE:
+	case GROUP_ITEMS_PIECE:
+		if (group_pieces_add(f->verb == GROUP_STATE_PIECE ? &g->state : &g->items, f->index, f->data) != 0)
+			fatal("raft: a piece from natsd-js cannot be kept");
 		break;
 	case GROUP_FORWARD:
 		groups_forward(gs, g, f->data);
@@ -201,7 +215,8 @@ command(struct groups *gs, struct group *g, const struct frame_group *f)
 		raft_touch(g->raft);
 		break;
 	case GROUP_COMPACT:
-		raft_compact(g->raft, f->index, f->data);
+		raft_compact(g->raft, f->index, f->data.n > 0 ? f->data : buf_str(&g->state));
+		buf_free(&g->state);
 		break;
 	case GROUP_OBSERVE:
 		g->observer = f->index != 0;

@@ -248,8 +248,7 @@ groups_free(struct groups *gs)
 
 	for (struct group *g = TAILQ_FIRST(&gs->all); g != NULL; g = next) {
 		next = TAILQ_NEXT(g, link);
-		free(g->account);
-		free(g);
+		group_free(g);
 	}
 	if (gs->store != NULL)
 		raft_store_free(gs->store);

@@ -15,6 +15,12 @@ struct group {
 	bool failed;
 
 	uint64_t delivered, unconsumed;
+	struct {	    /* of the entry or snapshot that goes to natsd-js in pieces */
+		uint64_t index;
+		bool snapshot;
+		size_t sent;
+	} pieces;
+	struct buf state, items; /* pieces from natsd-js */
 	uint64_t read_token, read_term; /* confirmed but not reported; term 0: none */
 	struct {
 		uint64_t term;
@@ -56,6 +62,9 @@ void groups_listen(struct groups *, const struct group *, uint32_t account);
 void groups_forward(struct groups *, const struct group *, struct str proposal);
 void groups_unlisten(struct groups *, const struct group *);
 void groups_apply_mode(const struct groups *, struct group *);
+
+/* command.c */
+void group_free(struct group *);
 
 /* report.c */
 void report_ready(struct groups *);

@@ -1,7 +1,7 @@
 /* The frames to natsd-js.  What cannot or need not be sent at once is deferred. */
 #include "config.h"
 
-#include <stdlib.h>
+#include <sys/param.h>
 
 #include "common/base/checksum.h"
 #include "common/base/log.h"
@@ -142,7 +142,7 @@ send_status(struct groups *gs, struct group *g, bool due)
 /* ---- COMMITTED ---- */
 
 static void
-send_committed(struct groups *gs, struct group *g, struct wire_point at, struct str items)
+send_committed(struct groups *gs, struct group *g, struct wire_point at, struct str items, size_t bytes)
 {
 	struct frame_group f = { .verb = GROUP_COMMITTED, .id = g->id, .term = at.term,
 		.index = at.index, .data = items };
@@ -152,22 +152,52 @@ send_committed(struct groups *gs, struct group *g, struct wire_point at, struct 
 		return;
 	}
 	g->delivered = at.index;
-	g->unconsumed += items.n;
+	g->unconsumed += bytes;
+}
+
+/* The next piece of `head` and `body`, or the frame that ends them. */
+static void
+send_piece(struct groups *gs, struct group *g, struct wire_point at, struct str head, struct str body)
+{
+	size_t most = group_piece_bytes(hub_options(gs->hub)->ring_bytes), sent;
+	struct str piece = head;
+
+	if (g->pieces.index != at.index || g->pieces.snapshot != (head.n > 0))
+		g->pieces.sent = 0;
+	g->pieces.index = at.index;
+	g->pieces.snapshot = head.n > 0;
+	if ((sent = g->pieces.sent) == head.n + body.n) {
+		send_committed(gs, g, at, STR_NONE, sent);
+		return;
+	}
+	if (sent >= head.n)
+		piece = (struct str){ body.p + (sent - head.n), MIN(most, body.n - (sent - head.n)) };
+	if (send_frame(gs, (struct frame_group){ .verb = GROUP_ITEMS_PIECE, .id = g->id, .index = sent, .data = piece }) != 0)
+		fail(gs, g, "a piece of an entry does not fit the ring to natsd-js");
+	g->pieces.sent += piece.n;
+}
+
+static void
+send_entry(struct groups *gs, struct group *g, const struct raft_entry *e)
+{
+	struct wire_point at = { e->term, g->delivered + 1 };
+	struct str items = raft_entry_items(e);
+
+	if (items.n > group_piece_bytes(hub_options(gs->hub)->ring_bytes))
+		send_piece(gs, g, at, STR_NONE, items);
+	else
+		send_committed(gs, g, at, items, items.n);
 }
 
 static void
 send_snapshot(struct groups *gs, struct group *g, const struct raft_snapshot *s)
 {
-	size_t size = GROUP_ITEM_HEAD + s->data.n;
-	char *item = malloc(size);
-	struct wr out;
+	char head[GROUP_ITEM_HEAD];
+	struct wr out = wr_of(head, sizeof(head));
 
-	if (item == NULL)
-		fatal("raft: out of memory");
-	out = wr_of(item, size);
-	wire_item_encode(&out, &(struct wire_item){ ITEM_SNAPSHOT, s->data });
-	send_committed(gs, g, s->at, (struct str){ item, size });
-	free(item);
+	wr_u32(&out, (uint32_t)s->data.n + 1);
+	wr_u8(&out, ITEM_SNAPSHOT);
+	send_piece(gs, g, s->at, (struct str){ head, sizeof(head) }, s->data);
 }
 
 static void
@@ -180,8 +210,7 @@ deliver(struct groups *gs, struct group *g)
 		const struct raft_entry *e = raft_entry(g->raft, g->delivered + 1);
 
 		if (e != NULL)
-			send_committed(gs, g, (struct wire_point){ e->term, g->delivered + 1 },
-			    raft_entry_items(e));
+			send_entry(gs, g, e);
 		else if (g->raft->snapshot->at.index <= last)
 			send_snapshot(gs, g, g->raft->snapshot);
 		else

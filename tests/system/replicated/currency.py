@@ -9,7 +9,7 @@ import time
 from rig import ACCOUNTS, META, Cluster, Node, Session, Shared, eventually, frozen
 
 # isort: split
-from harness import SECOND, becomes, code, has, seqs
+from harness import SECOND, becomes, code, has, schedule, seqs
 from natsd import equal, seconds, test, true
 from topology import page, reload
 
@@ -221,6 +221,43 @@ def a_memory_stream_outlives_the_loss_of_all_its_logs(c):
 	c.recover()
 	has(c.agreed_state(), messages=5)
 	equal(c.agreed_state("S.C"), {"delivered": 2, "pending": 2})
+
+
+@case(natsd_only=True)
+def a_restored_schedule_does_not_repeat_its_last_firing(c):
+	js = c.js
+	js.stream(allow_msg_schedules=True)
+	js.store("s.plan", headers=schedule("@every 2s"))
+	last = eventually(lambda: js.contents(subject="s.out"), "a firing")[-1]
+	js.api("STREAM.PURGE.S", {"filter": "s.out"})
+	backup = js.backup()
+	js.api("STREAM.DELETE.S")
+	await_no_stream(c)
+	js.checked(js.restore(*backup))
+	first = eventually(lambda: js.contents(subject="s.out"), "the next firing")[0]
+	true(first.time[:19] >= last.headers["Nats-Schedule-Next"][:19], f"{first.time} is not before {last.headers}")
+
+
+class Narrow(Cluster):
+	def create(self):
+		super().create()
+		for node in self.servers:
+			node.text += "max_payload: 16KB\nnatsd { ring_bytes: 128KB }\n"
+			node.configure(node.text)
+
+
+@test(server=False, natsd_only=True)
+def snapshots_may_be_larger_than_the_rings():
+	count = 32000
+	with Narrow() as c:
+		c.js.stream(num_replicas=1)
+		js = c.connect(c.leader())
+		js.consumer(max_ack_pending=-1, ack_wait=3600 * SECOND)
+		for first in range(0, count, 500):
+			js.fill(500, first=first)
+			js.fetch(500)
+		js.stream(verb="UPDATE")
+		equal(c.agreed_state("S.C"), {"delivered": count, "pending": count})
 
 
 class Seeded(Cluster):

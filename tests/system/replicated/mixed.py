@@ -1,11 +1,16 @@
 #!/usr/bin/env python3
-"""natsd and nats-server in one cluster.  These cases need a nats-server and NATSD_LONG."""
+"""natsd and nats-server in one cluster.  These cases need a nats-server and NATSD_LONG.
+
+One needs NATSD_OLD instead, the natsd-supervisor of an earlier release.
+"""
+
+import os
 
 from rig import META, SEED, Cluster
 from workload import Workload
 
 # isort: split
-from harness import LONG, becomes, has, in_batch, seqs
+from harness import LONG, SECOND, becomes, has, in_batch, seqs
 from natsd import Skip, equal, main, server_binary, test
 from topology import nats_server
 
@@ -79,6 +84,62 @@ def each_kind_catches_up_from_the_other_s_snapshots():
 			c.elect(absent, META, "S.C")
 			equal(seqs(js.fetch()), [7])
 			has(js.api("STREAM.NAMES"), streams=["S", "T"])
+
+
+def change_and_read(c, leader):
+	"""Everything that a natsd adds to the logs, with this leader.  No replica may stop at it or differ."""
+	js = c.js
+	js.stream("O")
+	config = {"subjects": ["t.>"], "sources": [{"name": "O"}], "allow_msg_ttl": True}
+	js.stream("T", max_msgs_per_subject=1, **config)
+	c.elect(leader, "T")
+	js.store("t.a", "t.a", "o.a")
+	js.reaches("T", 2)
+	js.stream("T", "UPDATE", **config)
+	c.agreed_state("T")
+	js.store("t.a", "t.b")
+	js.store("t.brief", headers={"Nats-TTL": "1s"})
+	js.consumer("C", "T", deliver_policy="last_per_subject", filter_subject=">", ack_wait=3600 * SECOND)
+	c.elect(leader, "T.C")
+	js.ack(js.fetch(2, "C", "T")[0])
+	js.reaches("T", 4)
+	equal(list(c.agreed_messages("T")), [2, 3, 4, 5])
+	has(c.agreed_state("T.C"), pending=1)
+	c.elect(c.others(leader)[0], "T")
+	backup = js.backup("T")
+	js.api("STREAM.DELETE.T")
+	for node in c.servers:
+		becomes(lambda node=node: node.copy_of("T"), None)
+	js.checked(js.restore(*backup))
+	becomes(lambda: js.api("CONSUMER.NAMES.T")["consumers"], ["C"])
+	equal(list(c.agreed_messages("T")), [2, 3, 4, 5])
+	for name in "TO":
+		js.api("STREAM.DELETE." + name)
+		for node in c.servers:
+			becomes(lambda node=node, name=name: node.copy_of(name), None)
+
+
+@case
+def nats_server_passes_over_what_natsd_adds_to_the_logs():
+	with cluster("sdd") as c:
+		for leader in c.servers[:2]:
+			change_and_read(c, leader)
+
+
+@case
+def an_earlier_natsd_is_upgraded_server_by_server():
+	if not (old := os.environ.get("NATSD_OLD")):
+		raise Skip("no NATSD_OLD")
+	with Cluster(binaries=[old] * 3) as c:
+		with Workload(c, keys=2, pause=0.1) as load:
+			for node in c.servers:
+				node.replace(server_binary(), wipe=False)
+				c.recover()
+				for leader in node, c.servers[2]:
+					c.elect(leader, META, *ASSETS)
+					change_and_read(c, leader)
+					load.advance()
+		load.check()
 
 
 @case

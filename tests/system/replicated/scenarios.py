@@ -1,0 +1,81 @@
+#!/usr/bin/env python3
+"""The scenarios of ../jetstream that need no server of their own, on streams with three replicas.
+
+They need NATSD_LONG: some read a state that a follower reaches a moment later, and may fail for that.
+"""
+
+import runpy
+import sys
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+from rig import META, Cluster
+
+# isort: split
+import harness
+import natsd
+
+FILES = ("acks", "api", "batches", "delivery", "extremes", "schedules", "sources")
+# Why a scenario holds only on a single server.
+SINGLE = {
+	"exhausted_is_a_dead_letter": "a cluster refuses dead letters",
+	"exhausted_stays_if_its_letter_is_refused": "a cluster refuses dead letters",
+	"audit_events": "the log does not carry the body of a purge",
+	"advisories": "elections are announced too",
+	"refused_configurations": "it expects replicas to be refused",
+	"cluster_requests": "it expects them to be refused",
+	"account_limits": "each replica counts",
+	"account_usage": "each replica counts",
+	"order_of_publish_checks": "a replicated stream looks for a duplicate first",
+	"trace_only_is_a_gap": "each server on the way sends a trace",
+	"start_beyond_the_end": "the meta leader does not count direct consumers",
+	"hidden_consumers": "the meta leader does not count direct consumers",
+	"missing_origin": "it reads the monitoring page of what may be a follower",
+	"direct_consumers": "the stream's leader does not know the consumers of other servers",
+}
+
+
+class Replicated(harness.JetStream):
+	def try_stream(self, name="S", verb="CREATE", **config):
+		return super().try_stream(name, verb, **{"num_replicas": 3} | config)
+
+
+class Accounts(Cluster):
+	def create(self):
+		super().create()
+		accounts = "".join(f"{s.name} {{ users: [{{user: {s.name}, pass: {s.name}}}], jetstream: {s.limits} }}\n" for s in chosen)
+		for node in self.servers:
+			node.configure(node.text.replace("accounts {\n", "accounts {\n" + accounts, 1))
+
+
+def collect():
+	"""Loads the files without declaring or running their cases."""
+	harness.add, main = lambda *_, **__: None, natsd.main
+	natsd.main = lambda: None
+	for name in FILES:
+		runpy.run_path(str(Path(harness.__file__).with_name(name + ".py")))
+	natsd.main = main
+	return [s for s in harness._waiting if s.config is None and s.name not in SINGLE]
+
+
+def play_together(scenarios):
+	def play(s):
+		with Replicated(node, s.name) as js:
+			s.function(js)
+	with Accounts() as c, ThreadPoolExecutor(8) as pool:
+		node = c.leader(META)
+		outcomes.update({s.name: pool.submit(play, s) for s in scenarios})
+
+
+def report(s):
+	if not harness.LONG:
+		raise natsd.Skip("only with NATSD_LONG")
+	if s.name not in outcomes:
+		play_together(chosen if len(sys.argv) == 1 and not outcomes else [s])
+	outcomes[s.name].result()
+
+
+chosen, outcomes = collect(), {}
+for scenario in chosen:
+	natsd.add(scenario.name, lambda s=scenario: report(s), server=False, natsd_only=True)
+natsd.main()
