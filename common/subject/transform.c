@@ -490,6 +490,15 @@ transform_room(const struct transform *t, size_t n)
 	return (t->dest_n + t->nsteps * (2 * n + 24));
 }
 
+bool
+transform_is_random(const struct transform *t)
+{
+	for (uint32_t i = 0; i < t->nsteps; i++)
+		if (t->steps[i].kind == STEP_RANDOM)
+			return (true);
+	return (false);
+}
+
 void
 transform_apply(const struct transform *t, struct str subject, const struct chance *chance,
     struct wr *out)

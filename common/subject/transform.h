@@ -37,6 +37,8 @@ int transform_check(struct str source, struct str dest, struct err *);
 /* transform_room - bytes that the result for a subject of n bytes has at most. */
 size_t transform_room(const struct transform *, size_t n);
 
+bool transform_is_random(const struct transform *);
+
 /* transform_apply - to a subject that its source matches. */
 void transform_apply(const struct transform *, struct str subject, const struct chance *,
     struct wr *out);

@@ -280,11 +280,13 @@ place_among(const struct cluster *cl, const struct membership *stream, struct pe
 	return (online);
 }
 
-/* While its stream moves, a consumer starts where the messages are, and follows later. */
+/* While its stream moves, a consumer starts where the messages are, and follows later.  A copy that catches
+ * up could not choose its start. */
 bool
 consumer_place(struct cluster *cl, const struct assignment *stream, struct assignment *as)
 {
 	const struct asset *a = asset_find(cl, stream->account, stream->stream, STR_NONE);
+	struct peers behind = cl->js->now < a->behind_until ? a->behind : (struct peers){ .n = 0 };
 	const struct membership *m = &stream->group;
 	struct peers pool = m->desired.members.n > 0 ? m->desired.members : m->peers, chosen = { 0 };
 	unsigned n = consumer_replicas(as->consumer_config, stream->stream_config);
@@ -292,13 +294,15 @@ consumer_place(struct cluster *cl, const struct assignment *stream, struct assig
 	if (peers_within(membership_target(m), &pool))
 		pool = *membership_target(m);
 	n = n < pool.n ? n : pool.n;
-	if (cl->js->now < a->behind_until && peers_without(&pool, &a->behind).n >= n)
-		pool = peers_without(&pool, &a->behind);
+	if (peers_without(&pool, &behind).n >= n)
+		pool = peers_without(&pool, &behind);
 	if (place_among(cl, m, pool, &chosen, n) < majority_of(n) ||
 	    (n > 1 && !placement_has_room(cl, &chosen)))
 		return (false);
 	as->group.memory = m->memory || as->consumer_config->mem_storage;
 	membership_begin(cl, as, &chosen, m->cluster);
+	if (peers_has(&behind, as->group.preferred) && !peers_within(&chosen, &behind))
+		as->group.preferred = peers_without(&chosen, &behind).id[0];
 	return (true);
 }
 

@@ -30,6 +30,8 @@ op_message_size(const struct op_message *m)
 {
 	size_t bytes = MESSAGE_HEAD + m->subject.n + m->reply.n + m->headers.n + m->payload.n;
 
+	if (m->flags & MESSAGE_DRAWN)
+		bytes += 2 + m->drawn.n;
 	if (m->batch.n == 0)
 		return (bytes);
 	for (uint64_t rest = m->batch_seq; rest >= 0x80; rest >>= 7)
@@ -53,6 +55,8 @@ op_message_encode(struct wr *out, const struct op_message *m)
 	wr_str16(out, m->headers);
 	wr_str32(out, m->payload);
 	wr_u8(out, (uint8_t)m->flags);
+	if (m->flags & MESSAGE_DRAWN)
+		wr_str16(out, m->drawn);
 }
 
 static int
@@ -67,6 +71,8 @@ decode_body(struct rd in, struct op_message *m)
 	if (in.short_ || m->number >= SEQUENCE_LIMIT || m->time < 0)
 		return (-1);
 	m->flags = rd_uvarint(&in) & 0x7f; /* older servers send none */
+	if (m->flags & MESSAGE_DRAWN)
+		m->drawn = rd_str16(&in);
 	return (0);
 }
 

@@ -40,6 +40,7 @@ unsigned op_cut(struct str *bytes);
 
 enum { /* nats-server reads only the first */
 	MESSAGE_MIRRORED = 1,
+	MESSAGE_DRAWN = 8,	/* `drawn` follows the flags */
 	MESSAGE_WANTED = 16,	/* the leader has found interest in it ... */
 	MESSAGE_UNWANTED = 32,	/* ... or none; with neither, each replica looks for itself */
 	MESSAGE_VERBATIM = 64,	/* the stream's transform does not apply */
@@ -50,6 +51,7 @@ struct op_message {
 	int64_t time;
 	struct str subject, reply, headers, payload; /* without a subject and a time it is a gap */
 	uint64_t flags;				     /* below 128 */
+	struct str drawn;			     /* what a random transform has made of the subject */
 	struct str batch;			     /* empty: it is in no atomic batch */
 	uint64_t batch_seq;
 	bool batch_ends;

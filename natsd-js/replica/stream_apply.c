@@ -37,8 +37,8 @@ is_ready(struct js_stream *s, size_t bytes)
 bool
 stream_store_copy(struct replica *r, const struct op_message *m, uint64_t seq, bool from_log)
 {
-	struct store_message copy = { .seq = seq, .time = m->time, .subject = m->subject,
-		.headers = m->headers, .payload = m->payload };
+	struct store_message copy = { .seq = seq, .time = m->time,
+		.subject = m->drawn.n > 0 ? m->drawn : m->subject, .headers = m->headers, .payload = m->payload };
 	struct js_stream *s = r->stream;
 	struct publish p;
 	bool stored;
@@ -46,7 +46,7 @@ stream_store_copy(struct replica *r, const struct op_message *m, uint64_t seq, b
 	if (!is_ready(s, m->subject.n + m->headers.n + m->payload.n))
 		return (false);
 	publish_begin(&p, s, from_log ? FROM_LOG : FROM_CATCH_UP, &copy);
-	publish_derive(&p, from_log && !(m->flags & MESSAGE_VERBATIM));
+	publish_derive(&p, from_log && !(m->flags & MESSAGE_VERBATIM) && m->drawn.n == 0);
 	p.proposed.skipped = m->subject.n == 0 || (m->flags & MESSAGE_UNWANTED) ||
 	    (from_log && !(m->flags & MESSAGE_WANTED) && !retention_takes(s, p.proposed.m.subject));
 	stored = publish_propose(&p) == 0;

@@ -164,7 +164,7 @@ propose_message(struct replica *r, const struct proposed_message *pm)
 		.subject = pm->sent_subject.n > 0 ? pm->sent_subject : pm->m.subject,
 		.reply = c->no_ack ? STR_NONE : pm->reply, .headers = pm->m.headers,
 		.payload = pm->m.payload, .flags = c->mirror != NULL ? MESSAGE_MIRRORED : 0,
-		.batch = pm->batch, .batch_seq = pm->batch_seq, .batch_ends = pm->batch_ends };
+		.batch = pm->batch, .batch_seq = pm->batch_seq, .batch_ends = pm->batch_ends, .drawn = pm->m.subject };
 
 	propose_gap(r, pm->m.seq + (m.subject.n == 0));
 	r->log.last_proposed = pm->m.seq;
@@ -174,6 +174,8 @@ propose_message(struct replica *r, const struct proposed_message *pm)
 		m.flags |= pm->skipped ? MESSAGE_UNWANTED : MESSAGE_WANTED;
 	if (r->stream->transform != NULL && pm->sent_subject.n == 0)
 		m.flags |= MESSAGE_VERBATIM;
+	else if (r->stream->transform != NULL && transform_is_random(r->stream->transform))
+		m.flags |= MESSAGE_DRAWN;
 	propose_item(r, &m);
 	touch(r, KEY_SUBJECT, pm->m.subject);
 	touch(r, KEY_SUBJECT, pm->ends_schedule);

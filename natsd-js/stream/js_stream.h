@@ -32,18 +32,22 @@ struct js_stream {
 	struct stream_config *claimed; /* while it is offline: its subjects stay taken; may be NULL */
 	char *offline;	 /* why it can only be deleted; NULL: it is in service */
 
+	/* Stored, and in logs, snapshots and backups; so are its messages, sources and consumers. */
 	struct stream_config *config;
+	struct last_message last;
+
+	/* Derived from the configuration. */
 	struct stream_limits limits;
 	struct transform *transform, *republish; /* NULL: none */
 	struct str ack_head;			 /* a publish acknowledgement up to its sequence */
 	struct endpoint *endpoints;
 	struct filter_entry *subjects; /* in the account's tree */
 
+	/* Of the work in progress.  Only tasks, open batches and schedules are stored. */
 	uint64_t commit;     /* of its lane: the last one that concerns this stream */
 	uint64_t used_bytes; /* as counted in account and lane */
 	bool uncounted;	     /* it has changed in this fork, and is on its owner's list */
 	SLIST_ENTRY(js_stream) changed;
-	struct last_message last;
 	struct timer expiry;
 
 	/* In a cluster (replica/replica.h). */
@@ -73,6 +77,7 @@ struct js_stream {
 	struct schedules *schedules; /* schedule/schedule.h; NULL: it allows none */
 	struct name_list sources;    /* source/source.h; or its one mirror origin */
 
+	/* Its consumers, and what is derived from them. */
 	struct name_list consumers;
 	struct name_list listed_consumers; /* all but the direct ones of mirrors and sources */
 	struct id_table tagged_consumers;  /* by consumer_tag */

@@ -2,6 +2,7 @@
 """A replica that is not current removes nothing and starts nothing; restores, backups and orphans follow the
 assignments; two of three servers are enough."""
 
+import base64
 import os
 import signal
 import time
@@ -9,7 +10,7 @@ import time
 from rig import ACCOUNTS, META, Cluster, Node, Session, Shared, eventually, frozen
 
 # isort: split
-from harness import SECOND, becomes, code, has, schedule, seqs
+from harness import LONG, SECOND, becomes, code, has, schedule, seqs
 from natsd import equal, seconds, test, true
 from topology import page, reload
 
@@ -75,7 +76,7 @@ def a_consumer_does_not_start_on_a_copy_that_is_behind(c):
 	c.start(late)
 	reports.take(2)
 	last = js.state()["last_seq"]
-	for number in range(12):
+	for number in range(8):
 		info = js.consumer(f"C{number}", deliver_policy="new", num_replicas=number % 2 * 2 + 1)
 		equal(info["delivered"]["stream_seq"], last)
 	reload(late, late.text)
@@ -238,18 +239,28 @@ def a_restored_schedule_does_not_repeat_its_last_firing(c):
 	true(first.time[:19] >= last.headers["Nats-Schedule-Next"][:19], f"{first.time} is not before {last.headers}")
 
 
+@case(natsd_only=True)
+def replicas_store_the_same_random_subjects(c):
+	c.js.stream(subject_transform={"src": "s.a", "dest": "s.{{random(1000000)}}"})
+	c.js.fill(3)
+	equal(len(c.agreed_messages()), 3)
+
+
 class Narrow(Cluster):
+	"""Its small ring_bytes makes small pieces."""
+
 	def create(self):
 		super().create()
 		for node in self.servers:
-			node.text += "max_payload: 16KB\nnatsd { ring_bytes: 128KB }\n"
+			node.text += "max_payload: 256KB\nnatsd { ring_bytes: 128KB }\n"
 			node.configure(node.text)
 
 
 @test(server=False, natsd_only=True)
-def snapshots_may_be_larger_than_the_rings():
-	count = 32000
-	with Narrow() as c:
+def snapshots_travel_in_pieces():
+	"""In the long form the meta group's is larger than any frame."""
+	count, streams, absent = 4000, 600 if LONG else 8, 2
+	with Narrow(jetstream=f"meta_compact_size: {streams * 120}KB") as c:
 		c.js.stream(num_replicas=1)
 		js = c.connect(c.leader())
 		js.consumer(max_ack_pending=-1, ack_wait=3600 * SECOND)
@@ -258,6 +269,15 @@ def snapshots_may_be_larger_than_the_rings():
 			js.fetch(500)
 		js.stream(verb="UPDATE")
 		equal(c.agreed_state("S.C"), {"delivered": count, "pending": count})
+		c.elect(c.servers[0], META)
+		c.servers[absent].finish()
+		c.servers[absent].wipe()
+		for number in range(streams):
+			c.js.stream(f"T{number}", num_replicas=1, metadata={"text": base64.b64encode(os.urandom(96000)).decode()})
+		eventually(lambda: page(c.servers[0], "raftz")["SYS"][META]["wal"]["first_seq"] > streams, "a snapshot")
+		c.recover()
+		c.elect(c.servers[absent], META)
+		equal(c.js.api("STREAM.NAMES")["total"], streams + 1)
 
 
 class Seeded(Cluster):

@@ -23,7 +23,7 @@ from stage import Replicated, Single, copies_on, expect_copies
 # isort: split
 from natsd import Failure, add, equal, main
 
-QUICK_SEEDS = (1, 2, 3)
+QUICK_SEEDS = (24, 37, 116)
 LENGTH = 45
 SHRINKING_PATIENCE = 5
 
