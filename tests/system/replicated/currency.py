@@ -258,9 +258,9 @@ class Narrow(Cluster):
 
 @test(server=False, natsd_only=True)
 def snapshots_travel_in_pieces():
-	"""In the long form the meta group's is larger than any frame."""
-	count, streams, absent = 4000, 600 if LONG else 8, 2
-	with Narrow(jetstream=f"meta_compact_size: {streams * 120}KB") as c:
+	"""In the long form the meta group's is larger than the rings."""
+	count, streams, absent = 4000, 48 if LONG else 8, 2
+	with Narrow(jetstream="meta_compact: 8192") as c:
 		c.js.stream(num_replicas=1)
 		js = c.connect(c.leader())
 		js.consumer(max_ack_pending=-1, ack_wait=3600 * SECOND)
@@ -274,7 +274,11 @@ def snapshots_travel_in_pieces():
 		c.servers[absent].wipe()
 		for number in range(streams):
 			c.js.stream(f"T{number}", num_replicas=1, metadata={"text": base64.b64encode(os.urandom(96000)).decode()})
-		eventually(lambda: page(c.servers[0], "raftz")["SYS"][META]["wal"]["first_seq"] > streams, "a snapshot")
+		for node in c.others():
+			end = page(node, "raftz")["SYS"][META]["wal"]["last_seq"]
+			reload(node, node.text.replace("meta_compact: 8192", "meta_compact: 1"))
+			c.js.stream(verb="UPDATE")
+			eventually(lambda node=node, end=end: page(node, "raftz")["SYS"][META]["wal"]["first_seq"] > end, "a snapshot")
 		c.recover()
 		c.elect(c.servers[absent], META)
 		equal(c.js.api("STREAM.NAMES")["total"], streams + 1)
