@@ -186,6 +186,7 @@ sim_run(struct sim *sim, int64_t ms)
 	    sim->now = next > sim->now ? next : sim->now + 1) {
 		struct sim_packet *p;
 
+		/* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): TAILQ_REMOVE moves the head */
 		while ((p = TAILQ_FIRST(&sim->packets)) != NULL && p->at <= sim->now) {
 			TAILQ_REMOVE(&sim->packets, p, link);
 			arrive(sim, p);
