@@ -7,7 +7,7 @@ import os
 import signal
 import time
 
-from rig import ACCOUNTS, META, Cluster, Node, Session, Shared, eventually, frozen
+from rig import ACCOUNTS, META, Cluster, Node, Session, Shared, eventually
 
 # isort: split
 from harness import LONG, SECOND, becomes, code, has, schedule, seqs
@@ -102,9 +102,9 @@ def a_backup_fails_without_one_of_its_consumers(c):
 	host = c.leader("S.C")
 	c.elect(other := c.others(host)[0], META, "S")
 	js = c.connect(other)
-	with frozen(host, "js"):
-		true('"C" does not answer' in js.ask("STREAM.SNAPSHOT.S", {"deliver_subject": "x"})["error"]["description"], "the reason")
-		js.api("STREAM.SNAPSHOT.S", {"deliver_subject": "x", "natsd_exclude": ["C"]})
+	host.crash()
+	true('"C" does not answer' in js.ask("STREAM.SNAPSHOT.S", {"deliver_subject": "x"})["error"]["description"], "the reason")
+	js.api("STREAM.SNAPSHOT.S", {"deliver_subject": "x", "natsd_exclude": ["C"]})
 
 
 def backup_and_delete(c):

@@ -23,7 +23,7 @@ from stage import Replicated, Single, copies_on, expect_copies
 # isort: split
 from natsd import Failure, add, equal, main
 
-QUICK_SEEDS = (24, 37, 116)
+QUICK_SEEDS = (23, 32, 37, 41)
 LENGTH = 45
 SHRINKING_PATIENCE = 5
 

@@ -7,6 +7,7 @@ One needs NATSD_OLD instead, the natsd-supervisor of an earlier release.
 import os
 
 from rig import META, SEED, Cluster
+from stage import copies_on
 from workload import Workload
 
 # isort: split
@@ -95,8 +96,10 @@ def change_and_read(c, leader):
 	c.elect(leader, "T")
 	js.store("t.a", "t.a", "o.a")
 	js.reaches("T", 2)
-	js.stream("T", "UPDATE", **config)
 	c.agreed_state("T")
+	js.stream("T", "UPDATE", **config)
+	for node in c.servers:  # under a nats-server each replica changes at its own time
+		becomes(lambda node=node: copies_on(node)["T"]["max_msgs_per_subject"], -1)
 	js.store("t.a", "t.b")
 	js.store("t.brief", headers={"Nats-TTL": "1s"})
 	js.consumer("C", "T", deliver_policy="last_per_subject", filter_subject=">", ack_wait=3600 * SECOND)

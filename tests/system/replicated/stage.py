@@ -201,6 +201,8 @@ class Single(Requests):
 		stack.callback(lambda: self.js.close())
 
 	def begin(self, _):
+		self.js.close()  # it has answered no ping while other stages played
+		self.js = Session(self.node, "A")
 		super().begin(0)
 
 	def nodes(self):
@@ -261,6 +263,10 @@ class Replicated(Requests):
 	def __init__(self, stack):
 		self.cluster = stack.enter_context(Attended())
 		stack.callback(lambda: self.cluster.away and self.cluster.away.up and self.cluster.away.signal_all(signal.SIGCONT))
+
+	def begin(self, replicas):
+		self.cluster.close_sessions()
+		super().begin(replicas)
 
 	@property
 	def js(self):
