@@ -146,6 +146,8 @@ take_message(struct source *src, struct request *rq)
 		return;
 	}
 	(void)num_parse_u64(of.pending, 0, UINT64_MAX, &src->lag);
+	if (src->lag == 0)
+		src->silences = 0;
 	note_stall(src, STR_NONE);
 	source_changed(src);
 }
