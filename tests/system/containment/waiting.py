@@ -12,7 +12,7 @@ from common import fetch, metric, page
 # isort: split
 import volatile_disk
 from harness import JetStream, becomes, code, has, settings
-from natsd import Server, add, build_dir, equal, main, true, wait_until
+from natsd import Server, add, build_dir, equal, main, seconds, true, wait_until
 from rig import Cluster, eventually, frozen
 
 RING = 2 << 20
@@ -246,8 +246,9 @@ def what_a_new_leader_has_served_does_not_run_again():
 			acks.take(50)
 			js.send("PUB s.a 0\r\n\r\n" * 20000)
 			js.store("s.a")
-			js.attempt("$JS.API.STREAM.LEADER.STEPDOWN.S", {"placement": {"preferred": old.name}})
+			js.attempt("$JS.API.STREAM.LEADER.STEPDOWN.S", {"placement": {"preferred": old.name}}, timeout=seconds(6))
 		eventually(lambda: old.health() == "ok" and metric(old, "natsd_jetstream_stale_requests_total") > 20050, "drops")
+		c.agreed_state()  # a leader acknowledges whatever it applies
 		c.elect(old, "S")
 		equal((js.state()["messages"], acks.rest()), (20051, []))
 
