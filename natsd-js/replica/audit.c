@@ -207,28 +207,42 @@ ask_for_room(struct replica *r, struct audit *a, int64_t now)
 	replica_due(r, a->room_at);
 }
 
-/* The messages come back, so consumers keep their open deliveries. */
+void
+audit_continue_repair(struct replica *r)
+{
+	struct js_stream *s = r->stream;
+	struct err err;
+	enum store_result result = stream_truncate(s->stored, s->repair_from - 1, &err);
+
+	js_stream_drop_filters(s);
+	js_stream_changed(s);
+	if (result == STORE_BUSY) {
+		replica_due(r, s->js->now + 1);
+		return;
+	}
+	if (result != STORE_OK)
+		log_error("JetStream " REPLICA_FMT " cannot be repaired: %s", REPLICA_ARG(r), err.text);
+	s->repair_from = 0;
+	stream_forget_time(s->stored);
+	replica_update_observing(r);
+	group_wake(&r->group);
+}
+
+/*
+ * The messages come back, so consumers keep their open deliveries.  The position in the log is reset before
+ * any is removed: after a crash the replica must not take itself for complete.
+ */
 static void
 repair(struct replica *r, uint64_t from)
 {
-	struct js_stream *s = r->stream;
-	enum store_result result;
-	struct err err;
-
-	s->repairing = true;
-	STEPS_UNIT(result = stream_truncate(s->stored, from - 1, &err));
-	s->repairing = false;
-	if (result != STORE_OK)
-		return;
 	log_warn("JetStream " REPLICA_FMT " differs from its leader, and is fetched again from "
 	    "sequence %" PRIu64, REPLICA_ARG(r), from);
-	stream_forget_time(s->stored);
-	js_stream_drop_filters(s);
-	js_stream_changed(s);
+	r->stream->repair_from = from;
 	replica_replay(r);
 	/* If the log itself leads to the difference, the next repair must start behind it. */
 	r->group.compaction.entries = r->group.compact_entries;
 	replica_listen(r);
+	audit_continue_repair(r);
 }
 
 static void

@@ -154,7 +154,8 @@ void
 replica_update_observing(struct replica *r)
 {
 	group_observe(&r->group, r->failure != NULL || r->stream->account->isolated ||
-	    (r->consumer == NULL ? r->log.catchup != NULL : consumer_start_is_barred(r)));
+	    (r->consumer == NULL ? r->log.catchup != NULL || r->stream->repair_from != 0 :
+	    consumer_start_is_barred(r)));
 }
 
 void
@@ -354,6 +355,10 @@ on_timer(struct timer *t)
 	int64_t now = r->stream->js->now;
 
 	replica_at_work(r, WORK_TIMER);
+	if (r->consumer == NULL && r->stream->repair_from != 0) {
+		audit_continue_repair(r);
+		return;
+	}
 	if (r->duty == DUTY_RESUME && now >= r->resume_until)
 		replica_set_duty(r, DUTY_FOLLOW);
 	else if (r->duty == DUTY_RESUME)

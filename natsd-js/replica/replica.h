@@ -258,6 +258,7 @@ uint64_t catchup_lag(const struct replica *, uint64_t peer); /* messages still t
 void audit_tend(struct replica *);
 void audit_take_request(struct request *, void *replica);
 void audit_free(struct replica *);
+void audit_continue_repair(struct replica *); /* one slice, while its stream has `repair_from` */
 
 /* audit_awaits_repair - the medium has just lost messages from `seq` on, which may still return. */
 bool audit_awaits_repair(struct replica *, uint64_t seq);

@@ -289,7 +289,7 @@ apply(struct group *g, const struct log_item *item)
 	struct str body = item->bytes;
 	unsigned op = item->type == ITEM_NORMAL ? op_cut(&body) : OP_NONE;
 
-	if (r->cluster->removed || r->stream->offline != NULL)
+	if (r->cluster->removed || r->stream->offline != NULL || r->stream->repair_from != 0)
 		return (false);
 	replica_at_work(r, WORK_APPLY);
 	replica_changed(r);

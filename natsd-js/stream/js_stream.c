@@ -140,7 +140,7 @@ on_removal(void *arg, uint64_t first, uint64_t last, struct str subject, enum re
 {
 	struct js_stream *s = arg;
 
-	if (s->repairing)
+	if (s->repair_from != 0)
 		return;
 	if (s->consumers.count > 0)
 		STEPS_UNIT(consumers_lose(s, first, last, subject, why));

@@ -53,9 +53,9 @@ struct js_stream {
 	/* In a cluster (replica/replica.h). */
 	struct replica *replica;  /* NULL: it is not assigned */
 	struct group *group;	  /* NULL: it is not replicated */
+	uint64_t repair_from;	  /* not 0: the messages from there on are being removed, and will come back */
 	uint32_t waits;		  /* replicas, its own or its consumers', that park requests */
 	bool standby;		  /* it does not lead: no publishers, no sources */
-	bool repairing;		  /* what the store removes now will come back */
 	bool consumers_elsewhere; /* it cannot tell which messages are needed ... */
 	bool retention_waited;	  /* ... and has therefore kept some */
 	struct {		  /* the rest of a sweep, which waits for the log */
@@ -94,12 +94,13 @@ js_stream_find(const struct js_account *a, struct str name)
 	return (name_list_find(&a->streams, name));
 }
 
-/* js_stream_is_busy - with a long task or a recount: requests are parked, and timers try again later. */
+/* js_stream_is_busy - with a long task, a repair or a recount: requests are parked, and timers try again later. */
 #define BUSY_RETRY_NS (5 * NS_PER_MS)
 static inline bool
 js_stream_is_busy(const struct js_stream *s)
 {
-	return (!STAILQ_EMPTY(&s->tasks) || (s->stored != NULL && stream_is_recounting(s->stored)));
+	return (!STAILQ_EMPTY(&s->tasks) || s->repair_from != 0 ||
+	    (s->stored != NULL && stream_is_recounting(s->stored)));
 }
 
 /* js_stream_touch - reads of the stream wait for the open commit.

@@ -4,6 +4,7 @@
 The numbers are issues of nats-server.
 """
 
+import base64
 import signal
 
 from rig import META, PATIENCE, Shared, chance
@@ -60,6 +61,24 @@ def bit_flips_in_the_blocks_of_a_minority_7549(c):
 		node.wait_log("differs from its leader", timeout=40)
 	c.recover()
 	equal(c.agreed_messages("S", 5), texts)
+
+
+@case
+def a_long_stream_is_repaired_from_an_early_message(c):
+	c.js.stream()
+	c.js.fill(2000)
+	c.js.store("s.a", body="the damaged one")
+	c.js.fill(8000)
+	c.agreed_state()
+	victim = c.hosts()[1]
+	victim.finish()
+	true(victim.damage("natsd/streams/*/*.blk", b"the damaged one"), "the message is in a block")
+	repairs = victim.log().count("differs from its leader")
+	c.start(victim)
+	victim.wait_log("differs from its leader", timeout=40, count=repairs + 1)
+	equal(c.agreed_state()["messages"], 10001)
+	c.elect(victim)
+	equal(base64.b64decode(c.js.api("STREAM.MSG.GET.S", {"seq": 2001})["message"]["data"]), b"the damaged one")
 
 
 @case
