@@ -45,20 +45,25 @@ promise_to_other(struct account *a, void *arg)
 		promise(p, &js);
 }
 
-/* A single server promises its accounts no more than it is configured to have.  NULL: they fit. */
+/* A single server promises its accounts no more than it is configured to have.  An account may always
+ * keep or lower what it was promised.  NULL: they fit. */
 static const char *
 shortage(const struct entry *e, const struct access_jetstream *wanted)
 {
 	const struct options *o = e->resolver->o;
 	struct promised p = { .all = &e->resolver->setup.shared->accounts, .except = e->account,
 		.memory_left = INT64_MAX, .store_left = INT64_MAX };
+	struct promised before = p;
+	struct access_jetstream former;
 	bool limits_memory, limits_store;
 
 	if (!o->jetstream || o->js_cluster_size != 0)
 		return (NULL);
+	if (account_table_limits(p.all->table, e->account->id, &former))
+		promise(&before, &former);
 	promise(&p, wanted);
-	limits_memory = o->js_max_memory >= 0 && p.memory_left != INT64_MAX;
-	limits_store = o->js_max_store >= 0 && p.store_left != INT64_MAX;
+	limits_memory = o->js_max_memory >= 0 && p.memory_left < before.memory_left;
+	limits_store = o->js_max_store >= 0 && p.store_left < before.store_left;
 	if (limits_memory || limits_store)
 		accounts_each(p.all, promise_to_other, &p);
 	if (limits_memory && p.memory_left < INT64_MAX - o->js_max_memory)
@@ -68,13 +73,22 @@ shortage(const struct entry *e, const struct access_jetstream *wanted)
 	return (NULL);
 }
 
-/* The account keeps its former limits.  Without any, nobody answers its JetStream requests. */
+/* The account keeps its former limits.  Without any, nobody answers its JetStream requests, unless
+ * it has stored streams: those are always served. */
 static void
-refuse_limits(const struct entry *e, struct access_jetstream *limits, const char *why)
+refuse_limits(struct entry *e, struct access_jetstream *limits, const char *why)
 {
-	if (!account_table_limits(e->resolver->setup.shared->accounts.table, e->account->id, limits) ||
-	    !limits->enabled)
-		*limits = (struct access_jetstream){ .api_imported = true };
+	const struct account_table *table = e->resolver->setup.shared->accounts.table;
+	struct access_jetstream former;
+
+	e->lacks_storage = !account_table_limits(table, e->account->id, &former) || !former.enabled;
+	if (e->lacks_storage && e->has_streams) {
+		e->lacks_storage = false;
+		log_warn("JetStream limits of account [%s] exceed the server's: %s; "
+		    "they apply because it has stored streams", e->account->name, why);
+		return;
+	}
+	*limits = e->lacks_storage ? (struct access_jetstream){ .api_imported = true } : former;
 	log_error("Error configuring jetstream for account [%s]: %s; %s", e->account->name, why,
 	    limits->enabled ? "its former limits stay" : "it has no JetStream");
 }
@@ -90,6 +104,7 @@ replace(struct entry *e, struct claimed *c)
 		limits = c->claims.account.jetstream;
 	else if (c != NULL && c->claims.account.jetstream.enabled)
 		log_error("Not allowed to enable JetStream on the system account");
+	e->lacks_storage = false;
 	if ((why = shortage(e, &limits)) != NULL)
 		refuse_limits(e, &limits, why);
 	claimed_replace(all, e->account, c);
@@ -199,6 +214,19 @@ trim_connections(struct entry *e)
 	buf_free(&e->cids);
 }
 
+/* The JWT may have been installed before natsd-js had opened its store. */
+static void
+want_for_jetstream(struct resolver *r, struct str name)
+{
+	struct entry *e = load_want(r, name);
+
+	if (e == NULL || r->o->js_cluster_size != 0)
+		return;
+	e->has_streams = true;
+	if (e->lacks_storage)
+		replace(e, claimed_hold(entry_claimed(e)));
+}
+
 void
 resolver_report(struct resolver *r, enum local_type type, const struct local_account *m)
 {
@@ -206,7 +234,7 @@ resolver_report(struct resolver *r, enum local_type type, const struct local_acc
 	struct entry *e = a == NULL ? NULL : name_list_find(&r->entries, str_of(a->name));
 
 	if (type == LOCAL_JS_WANTS)
-		(void)load_want(r, str_of(m->name));
+		want_for_jetstream(r, str_of(m->name));
 	if (e == NULL)
 		return;
 	if (type == LOCAL_JS_SERVES)

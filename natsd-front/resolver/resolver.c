@@ -104,7 +104,7 @@ settle(struct resolver *r, struct entry *e)
 		errand_return(r, (struct errand *)job);
 	}
 	if (e->account != NULL || e->token != NULL || e->deletion != NULL || e->requests > 0 ||
-	    e->http != NULL || e->imported || e->update != NULL)
+	    e->http != NULL || e->imported || e->update != NULL || e->has_streams)
 		return;
 	name_list_remove(&r->entries, str_of(e->name));
 	entry_free(e);

@@ -46,6 +46,8 @@ struct entry {
 	unsigned reviews;	 /* that workers have not finished */
 	struct buf cids;	 /* uint64_t: its connections, if they are too many */
 	struct mono js_until;	 /* waits for natsd-js until then */
+	bool has_streams;	 /* in the store of a single server, as natsd-js has reported */
+	bool lacks_storage;	 /* it has no JetStream because its limits were refused */
 
 	struct links *links, *retired;
 	bool imported; /* some account has tried to import from it */

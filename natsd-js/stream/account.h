@@ -79,7 +79,7 @@ const struct name_list *js_walk_children(void *item, unsigned depth);
 /* js_account_update - follows the account table for one account, and tells the front when done. */
 void js_account_update(struct jetstream *, uint32_t id);
 
-/* js_accounts_want - asks the front for the JWTs of unknown accounts that have stored streams. */
+/* js_accounts_want - asks the front for the JWTs of accounts whose stored streams are not served. */
 void js_accounts_want(struct jetstream *);
 bool js_account_want(struct jetstream *, struct str name); /* of one; false: it has no JWT to ask for */
 

@@ -216,6 +216,27 @@ def jetstream_limits_follow_claims(workers):
 			equal(ask(login(server, user(A)), "one")["seq"], 1)
 
 
+@test(server=False, natsd_only=True)
+def stored_streams_are_served_beyond_the_limits_of_the_server():
+	"""The JWT of A is there at the start, and that of B comes later."""
+	jwts = {key: account(key, limits=dict(JETSTREAM, disk_storage=1 << 30)) for key in (A, B)}
+	with tempfile.TemporaryDirectory() as top:
+		def text(most, *keys):
+			return config(*(jwts[key] for key in keys)) + f'jetstream {{ store_dir: "{top}", max_file_store: {most} }}'
+
+		with Server(text("2GB", A, B)) as server:
+			for c in (login(server, user(key)) for key in jwts):
+				equal((create(c, "S"), ask(c, "S")["seq"]), (None, 1))
+		with Server(text("100MB", A), http=True) as server:
+			wait_until(lambda: page(server, "jsz")["streams"] == 1, "the stream of A", every=0.02)
+			reload(server, text("100MB", A, B))
+			for key in jwts:
+				equal(ask(login(server, user(key)), "S")["seq"], 2)
+			server.wait_log("they apply because it has stored streams", count=2)
+			push(server, account(A, iat=ISSUED + 1, limits=dict(JETSTREAM, disk_storage=1 << 20)))
+			equal(ask(login(server, user(A)), "$JS.API.INFO")["limits"]["max_storage"], 1 << 20, "a lower limit")
+
+
 class Accounts(http.server.BaseHTTPRequestHandler):
 	"""Answers for B with the JWT of A."""
 
