@@ -120,6 +120,8 @@ on_error(struct server_link *link, struct str text)
 
 	if (mentions(text, "Loop detected"))
 		leaf_loop_detected(l);
+	else if (mentions(text, "Maximum Payload Violation"))
+		leaf_learn_limit(l);
 	else if (l->remote != NULL && mentions(text, LEAF_SAME_CLUSTER))
 		penalize(l, "with same cluster name error", LEAF_PENALTY_S);
 	else if (l->remote != NULL && mentions(text, LEAF_TOO_OLD))
@@ -195,6 +197,7 @@ leaf_establish(struct leaf *l)
 	LIST_INSERT_HEAD(&home->leaves, l, in_account);
 	l->home = home;
 	l->phase = LEAF_ESTABLISHED;
+	leaf_recall_limit(l);
 	c->account->leafs++;
 	c->worker->shared->leafs++;
 	c->worker->hooks->conns_changed(c->worker, c->account);

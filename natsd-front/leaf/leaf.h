@@ -26,6 +26,7 @@
 #define LEAF_LOOP_PREFIX "$LDS."
 #define LEAF_LOOP_CHARS 22
 #define LEAF_PENALTY_S 30 /* before a remote is dialled after a configuration error */
+#define LEAF_LEARNED_MAX 256u
 #define LEAF_SAME_CLUSTER "remote leafnode has same cluster name"
 #define LEAF_TOO_OLD "connection rejected since minimum version required is"
 
@@ -66,6 +67,7 @@ struct leaf {
 	char *remote_account; /* NULL: not named */
 	int64_t peer_max_payload; /* 0: not told */
 	bool peer_takes_large;	  /* it knows LINK_LARGE_MARK */
+	size_t largest_sent;	  /* bytes of a message */
 
 	struct claimed *claimed; /* held if the account has a JWT and the user has none */
 	struct account_settings claimed_limits;
@@ -103,6 +105,13 @@ struct remote {
 	char address[LINK_ADDRESS_MAX], tls_name[SERVER_URL_PART_MAX];
 };
 
+/* An upper bound on the max_payload of a server that has closed its connection for a message. */
+struct learned_limit {
+	uint64_t peer; /* hash of its name and account */
+	int64_t max_payload;
+	struct mono until;
+};
+
 struct leaves {
 	struct worker *w;
 	struct id_table accounts; /* struct leaf_account, by account number */
@@ -113,6 +122,7 @@ struct leaves {
 	char host[SERVER_URL_PART_MAX], address[LINK_ADDRESS_MAX]; /* advertised */
 	int64_t port;
 	struct buf sid; /* scratch */
+	struct learned_limit learned[LEAF_LEARNED_MAX]; /* by peer; the newer of two takes the place */
 	bool stopped;
 };
 
@@ -225,5 +235,10 @@ void leaf_on_interest(struct server_link *, bool added, struct str line);
 void leaf_on_msg_line(struct server_link *, const struct parser_pub *);
 void leaf_on_msg(struct server_link *, const struct parser_pub *);
 ssize_t leaf_write_msg(struct delivery *, struct sub *outlet);
+
+/* leaf_learn_limit - the other server has refused one of the messages for its size.
+ * leaf_recall_limit - applies that to its next connection, once it is established. */
+void leaf_learn_limit(struct leaf *);
+void leaf_recall_limit(struct leaf *);
 
 #endif

@@ -1,6 +1,7 @@
 /* Subscriptions and messages from the other server, and messages to it. */
 #include "config.h"
 
+#include "common/base/keyed_hash.h"
 #include "common/subject/mapping.h"
 #include "common/subject/subject.h"
 #include "common/text/header.h"
@@ -13,6 +14,7 @@
 #define LARGE_ROOM 4096u /* for the JSON around a message */
 
 #define NEW_LINK_NS (10 * NS_PER_S)
+#define LEARNED_NS (600 * NS_PER_S) /* for the other server to reconnect */
 
 static bool
 require_established(struct leaf *l)
@@ -310,7 +312,8 @@ requester_at_hub(const struct leaf *l, const struct msg *m)
 }
 
 static ssize_t
-write_as_account(struct leaf *l, const struct delivery *d, const char *account)
+write_as_account(struct leaf *l, const struct delivery *d, const char *account,
+    const struct link_form *form)
 {
 	struct msg m = *d->msg;
 	struct delivery copy = { .w = d->w, .account = d->account, .msg = &m, .queues = d->queues };
@@ -320,7 +323,7 @@ write_as_account(struct leaf *l, const struct delivery *d, const char *account)
 	if (set_requester(&m, account, &body) != 0)
 		delivery_lost(d->w, d->publisher);
 	else
-		size = link_write_msg(&l->link, &copy, &plain);
+		size = link_write_msg(&l->link, &copy, form);
 	if (copy.blob != NULL)
 		blob_drop(d->w->mem.blobs, copy.blob);
 	buf_free(&body);
@@ -336,12 +339,50 @@ peer_limit(const struct leaf *l)
 	return ((uint64_t)(told > 0 && told <= INT32_MAX ? told : leaf_options(l)->max_payload));
 }
 
-/* No client could have published more than our own limit. */
+static uint64_t
+peer_key(const struct leaf *l)
+{
+	return (keyed_hash(str_of(l->link.name)) + l->home->account->id);
+}
+
+void
+leaf_learn_limit(struct leaf *l)
+{
+	uint64_t key;
+
+	if (l->home == NULL || l->peer_takes_large || l->largest_sent < 2)
+		return;
+	key = peer_key(l);
+	l->all->learned[key % LEAF_LEARNED_MAX] = (struct learned_limit){ .peer = key,
+		.max_payload = (int64_t)l->largest_sent - 1, .until = mono_add_ns(l->all->w->now, LEARNED_NS) };
+	conn_log(l->link.conn, LOG_LVL_WARN, "The other server has a smaller max_payload; "
+	    "its next connection gets no message of %zu bytes or more", l->largest_sent);
+}
+
+void
+leaf_recall_limit(struct leaf *l)
+{
+	uint64_t key = peer_key(l);
+	const struct learned_limit *known = &l->all->learned[key % LEAF_LEARNED_MAX];
+
+	if (known->peer == key && !l->peer_takes_large && mono_before(l->all->w->now, known->until) &&
+	    (uint64_t)known->max_payload < peer_limit(l))
+		l->peer_max_payload = known->max_payload;
+}
+
+/* No client could have published more than our own limit.  A delivery may have come by a route. */
 static bool
 is_made_by_a_server(const struct leaf *l, const struct msg *m)
 {
 	return (m->source == MSG_FROM_JETSTREAM || m->source == MSG_FROM_SYSTEM ||
+	    str_starts(m->reply, STR("$JS.ACK.")) || reserved_mqtt(msg_to(m)) ||
 	    m->body.n > (uint64_t)leaf_options(l)->max_payload);
+}
+
+static bool
+can_be_marked_large(const struct leaf *l, const struct msg *m)
+{
+	return (l->peer_takes_large && m->body.n <= large_limit(peer_limit(l)) && is_made_by_a_server(l, m));
 }
 
 static bool
@@ -363,31 +404,35 @@ refuse_reply(struct leaf *l, const struct delivery *d)
 		.body = { error, sizeof(error) - sizeof("\r\n") } };
 	struct delivery copy = { .w = d->w, .account = d->account, .msg = &m, .queues = d->queues };
 
-	discard(d->w, DISCARD_UNFIT_FOR_LINK, d->account, m.subject);
-	return (is_api_reply(d->msg) ? link_write_msg(&l->link, &copy, &plain) : -1);
+	return (link_write_msg(&l->link, &copy, &plain));
 }
 
-/* The other server would close the connection for it.  A consumer has counted its delivery, so that
- * goes in any case. */
+/* The other server would close the connection for it.  A consumer's delivery stays unacknowledged,
+ * so the consumer repeats it until max_deliver. */
 static ssize_t
-write_large(struct leaf *l, struct delivery *d)
+refuse_large(struct leaf *l, const struct delivery *d)
 {
-	if (l->peer_takes_large && d->msg->body.n <= large_limit(peer_limit(l)))
-		return (link_write_msg(&l->link, d, &large));
-	return (d->msg->reply.n != 0 ? link_write_msg(&l->link, d, &plain) : refuse_reply(l, d));
+	discard(d->w, DISCARD_UNFIT_FOR_LINK, d->account, d->msg->subject);
+	return (d->msg->reply.n == 0 && is_api_reply(d->msg) ? refuse_reply(l, d) : -1);
 }
 
 ssize_t
 leaf_write_msg(struct delivery *d, struct sub *outlet)
 {
 	struct leaf *l = leaf_of(outlet->conn);
+	const struct link_form *form = &plain;
 	const char *account;
 
+	if (d->msg->body.n > peer_limit(l)) {
+		if (!can_be_marked_large(l, d->msg))
+			return (refuse_large(l, d));
+		form = &large;
+	}
+	if (d->msg->body.n > l->largest_sent)
+		l->largest_sent = d->msg->body.n;
 	if (l->remote != NULL && d->msg->hdr != 0 &&
 	    (d->msg->reply.n != 0 || d->account->id == ACCOUNT_SYSTEM) &&
 	    (account = requester_at_hub(l, d->msg)) != NULL)
-		return (write_as_account(l, d, account));
-	if (d->msg->body.n > peer_limit(l) && is_made_by_a_server(l, d->msg))
-		return (write_large(l, d));
-	return (link_write_msg(&l->link, d, &plain));
+		return (write_as_account(l, d, account, form));
+	return (link_write_msg(&l->link, d, form));
 }

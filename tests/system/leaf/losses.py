@@ -178,6 +178,50 @@ def mixed_large_replies_keep_the_connection():
 	check_large_replies(None, nats_server(), False)
 
 
+def deliver_large_and_small(owner, guest):
+	"""The consumer gives the large message up after three attempts."""
+	create(owner, "S", subjects=["s"])
+	for payload in ("x" * 3000, "small"):
+		ask(owner, "s", payload)
+	guest.sub("push")
+	settle(owner, guest)
+	ask(owner, "$JS.API.CONSUMER.CREATE.S.C", {"stream_name": "S", "config": {"name": "C", "deliver_subject": "push",
+	    "ack_policy": "explicit", "ack_wait": 50 * 10**6, "max_deliver": 3, "max_ack_pending": 1}})
+	equal(guest.msg().payload, b"small")
+
+
+@test(server=False, natsd_only=True)
+def a_large_delivery_keeps_the_connection_to_nats_server():
+	with start("max_payload: 2000\n" + listener(), nats_server()) as hub, \
+	     start(domain("leaf") + block(remote(hub))) as leaf:
+		link, owner, guest = leafs(hub, 1)[0]["id"], client(leaf), client(hub)
+		deliver_large_and_small(owner, guest)
+		owner.pub("push", "x" * 2001)
+		wait_until(lambda: discarded(leaf) == {"unfit_for_link": 4}, "three deliveries and a message", every=0.02)
+		leaf.wait_log('Discarded a message on "s"')
+		equal((leaf.log().count("Discarded a message"), leafs(hub, 1)[0]["id"]), (1, link))
+
+
+@test(config=listener(), natsd_only=True, http=True)
+def a_limit_that_was_not_told_is_learned(hub):
+	def passing(name, *sizes):
+		leaf = raw_leaf(hub, name=name)
+		leaf.tell("LS+ a")
+		for size in sizes:
+			c.pub("a", "x" * size)
+		c.flush()
+		return leaf, [int(n) for n in re.findall(rb"LMSG a (\d+)", leaf.flush())]
+
+	c = client(hub)
+	leaf, sizes = passing("small", 10, 3000, 20)
+	equal(sizes, [10, 3000, 20])
+	leaf.send("-ERR 'Maximum Payload Violation'\r\n")
+	hub.wait_log("gets no message of 3000 bytes or more")
+	leaf.close()
+	equal([passing(name, 3000, 2999)[1] for name in ("other", "small")], [[3000, 2999], [2999]])
+	equal(discarded(hub), {"unfit_for_link": 1})
+
+
 @test(config=listener() + "max_payload: 100", natsd_only=True)
 def a_marked_message_has_a_limit_too(hub):
 	c, leaf = client(hub), raw_leaf(hub)
