@@ -141,12 +141,13 @@ list_users(struct mqtt_agent *a)
 	return (true);
 }
 
+/* A record of an earlier release does not say when its JWT was issued, which may be after the revocation. */
 static bool
 is_revoked(const struct mqtt_agent *a, uint64_t user, int64_t issued)
 {
 	const struct revocation *r = id_table_get(&a->users, user);
 
-	return (r != NULL && r->until >= issued);
+	return (r != NULL && issued != 0 && r->until >= issued);
 }
 
 /* The other end of a leaf connection has users of its own. */

@@ -2,6 +2,7 @@
 """What a session is owed, and in which order: across reconnects, restarts, moves and leaf connections."""
 
 import base64
+import json
 import os
 import signal
 
@@ -365,6 +366,22 @@ def the_session_of_a_revoked_user_is_free(server):
 	other = claims.user(claims.A, key=claims.OTHER_USER, bearer_token=True)
 	wait_until(lambda: holdings(server, jwt=other) == (0, 0, 0), "the end of the session", every=0.02)
 	equal(login_by_key(server, claims.OTHER_USER).present, 0)
+
+
+@test(config=OPERATOR_MODE, natsd_only=True)
+def an_earlier_revocation_does_not_end_a_session_of_an_earlier_release(server):
+	"""Its record lacks the time at which the JWT was issued."""
+	c = claims.login(server, claims.user(claims.A))
+	login_by_key(server, claims.USER).subscribe("t", 1).leave()
+	stored = ask(c, "$JS.API.STREAM.MSG.GET.$MQTT_sess", {"last_by_subj": "$MQTT.sess.*"})["message"]
+	record = json.loads(base64.b64decode(stored["data"]))
+	del record["issued"]
+	reload(server, OPERATOR_MODE + "natsd { mqtt_isolation: false }")
+	ask(c, stored["subject"], record)
+	reload(server, OPERATOR_MODE)
+	revoke(server, claims.USER.public, claims.ISSUED - 1, claims.ISSUED + 1)
+	login_by_key(server, claims.OTHER_USER, 5)
+	equal(login_by_key(server, claims.USER).present, 1)
 
 
 @test(config=OPERATOR_MODE, natsd_only=True)
