@@ -39,6 +39,8 @@ all_name(char name[NAME_BYTES], const struct copy_id *id)
 	snprintf(name, NAME_BYTES, "%016" PRIx64 ".%02x.all", id->commit, id->number);
 }
 
+static int drop_one(struct disk *, int folder, const char *name, struct err *);
+
 /* ---- copying ---- */
 
 struct copying {
@@ -186,6 +188,45 @@ id_choose(struct copying *c, struct err *err)
 	return (err_set(err, "too much is to be kept"));
 }
 
+static void
+part_discard(const struct copying *c, const char *name)
+{
+	if (drop_one(c->at->below, c->folder, name, NULL) != 0)
+		(void)disk_unlink(c->at->below, c->folder, name);
+}
+
+/* Each try has names of its own, so what failed ones leave would take all the space that removals free. */
+static void
+copy_discard(const struct copying *c)
+{
+	char name[NAME_BYTES], fresh[NAME_BYTES + 4];
+	int handle;
+
+	all_name(name, &c->id);
+	handle = disk_open(c->at->below, c->folder, name, DISK_READ);
+	if (handle >= 0 || errno != ENOENT) { /* the copy may count */
+		disk_close(c->at->below, handle);
+		return;
+	}
+	snprintf(fresh, sizeof(fresh), "%s.new", name);
+	part_discard(c, fresh);
+	for (uint32_t i = 0; i <= c->parts; i++) {
+		part_name(name, &c->id, i);
+		part_discard(c, name);
+	}
+	snprintf(fresh, sizeof(fresh), "%s.new", name);
+	part_discard(c, fresh);
+}
+
+static int
+copy_write(struct copying *c, struct err *err)
+{
+	if (copy_journal(c, err) == 0 && part_write(c, err) == 0 && (c->parts == 0 || all_write(c, err) == 0))
+		return (0);
+	copy_discard(c);
+	return (-1);
+}
+
 int
 keep_write(const struct job_place *at, struct job *j, struct err *err)
 {
@@ -199,11 +240,7 @@ keep_write(const struct job_place *at, struct job *j, struct err *err)
 		return (-1);
 	result = id_choose(&c, err);
 	if (result == 0)
-		result = copy_journal(&c, err);
-	if (result == 0)
-		result = part_write(&c, err);
-	if (result == 0 && c.parts > 0)
-		result = all_write(&c, err);
+		result = copy_write(&c, err);
 	buf_free(&c.part);
 	disk_close(at->disk, c.folder);
 	return (result);

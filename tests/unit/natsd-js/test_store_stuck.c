@@ -385,7 +385,44 @@ START_TEST(power_cuts_at_any_time)
 }
 END_TEST
 
+static void
+add_bytes(void *arg, const char *path, uint8_t *data, size_t n)
+{
+	(void)path;
+	(void)data;
+	*(uint64_t *)arg += n;
+}
+
+START_TEST(a_copy_that_fails_leaves_no_files)
+{
+	struct disk *below = any_disk(64u << 20);
+	struct mono now = mono_now();
+	struct store *store;
+	struct stream *bad;
+	uint64_t used = 0;
+	char value[1000] = { 0 };
+
+	spoilt = rig_disk(below);
+	store = rig_open(rig_disk_of(spoilt));
+	bad = rig_make(store, "bad");
+	spoil(bad, ENOSPC);
+	for (unsigned i = 0; i < 28; i++) {
+		ck_assert(stream_put(bad, STR("key"), (struct str){ value, sizeof(value) }, NULL) == STORE_OK);
+		ck_assert(store_wait(store, NULL) == STORE_OK);
+	}
+	any_disk_each(below, add_bytes, &used);
+	any_disk_set_capacity(below, used + 16384);
+	ck_assert(store_checkpoint(store, NULL) != STORE_OK);
+	turns(store, &now, 20);
+	ck_assert_uint_eq(kept_files(below), 0);
+	store_abandon(store);
+	rig_disk_free(spoilt);
+	disk_free(below);
+}
+END_TEST
+
 UNIT_MAIN("store_stuck",
+    tcase_add_test(tc, a_copy_that_fails_leaves_no_files);
     tcase_add_test(tc, others_go_on_beside_one_with_files);
     tcase_add_test(tc, others_go_on_beside_one_without);
     tcase_add_test(tc, an_empty_one_gets_its_files_later);
