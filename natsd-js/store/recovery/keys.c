@@ -110,8 +110,9 @@ look_at(void *arg, const char *name, bool is_dir)
 	uint64_t id;
 	int coded;
 
-	/* What was set aside is not needed. */
-	if (strlen(name) > DISK_NAME_MAX || str_starts(str_of(name), STR("quarantine")))
+	/* What was set aside is not needed, and the old keys are needed only by other files. */
+	if (strlen(name) > DISK_NAME_MAX || str_starts(str_of(name), STR("quarantine")) ||
+	    str_starts(str_of(name), STR(PREVIOUS)))
 		return (true);
 	if (is_dir) {
 		inner.dir = disk_open(disk, x->dir, name, DISK_DIR);
@@ -325,7 +326,8 @@ store_coding_open(struct store *store, struct err *err)
 	c->packs = c->count > 0;
 	c->changed = sealed ? c->last != store->shared->keys.cipher || c->count == 0 || c->ids[0] != id :
 	    c->last != CIPHER_NONE;
-	c->rotating = !store->options.read_only && (has_old_keys(store) || (c->changed && !is_new(store)));
+	/* A crash at the end of a rotation can leave the old keys behind when `keys` names them no more. */
+	c->rotating = !store->options.read_only && (kept || has_old_keys(store) || (c->changed && !is_new(store)));
 	if (!store->options.read_only && (c->changed || (store->options.packed && !c->packs))) {
 		if (key_name(store, id, err) != 0)
 			return (-1);

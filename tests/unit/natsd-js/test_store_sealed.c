@@ -397,6 +397,52 @@ START_TEST(old_keys_are_needed_no_more)
 }
 END_TEST
 
+static void
+finish_rotation(struct store *store)
+{
+	struct mono now = mono_now();
+
+	for (unsigned i = 0; i < 60; i++) {
+		now = mono_add_ms(now, 1000);
+		store_turn(store, now);
+		ck_assert(store_wait(store, NULL) == STORE_OK);
+	}
+	must_have(store, MESSAGES);
+	ck_assert_int_eq(store_close(store, NULL), 0);
+}
+
+/* 0: a crash came just before the file was removed; 1: encryption ends within a rotation. */
+START_TEST(the_file_of_old_keys_goes)
+{
+	struct disk *d = any_disk(64u << 20);
+	struct store *store;
+	uint8_t *previous;
+	size_t n;
+	int top;
+
+	index_dir[0] = '\0';
+	care_rate = 1u << 20;
+	fill(store = must_open(d, CIPHER_AES, "one", NULL), 0, MESSAGES);
+	ck_assert_int_eq(store_close(store, NULL), 0);
+	store_abandon(must_open(d, CIPHER_AES, "two", "one"));
+	top = disk_open(d, DISK_ROOT, "natsd", DISK_DIR);
+	ck_assert_ptr_nonnull(previous = disk_load(d, top, "keys.previous", 1u << 20, &n));
+	if (_i == 0) {
+		finish_rotation(must_open(d, CIPHER_AES, "two", NULL));
+		ck_assert_int_eq(disk_replace(d, top, "keys.previous", previous, n, NULL), 0);
+		finish_rotation(must_open(d, CIPHER_AES, "two", NULL));
+	} else {
+		finish_rotation(must_open(d, CIPHER_NONE, NULL, "two"));
+		finish_rotation(must_open(d, CIPHER_NONE, NULL, NULL));
+	}
+	ck_assert_int_lt(disk_open(d, top, "keys.previous", DISK_READ), 0);
+	care_rate = 0;
+	free(previous);
+	disk_close(d, top);
+	disk_free(d);
+}
+END_TEST
+
 struct flip {
 	size_t at, seen;
 	bool done;
@@ -524,6 +570,7 @@ UNIT_MAIN("store_sealed",
     tcase_add_loop_test(tc, without_names_of_keys_nothing_goes_faults_40, 0, 5);
     tcase_add_loop_test(tc, blocks_say_themselves_how_they_are_coded, 0, 2);
     tcase_add_test(tc, codings_follow_each_other);
+    tcase_add_loop_test(tc, the_file_of_old_keys_goes, 0, 2);
     tcase_add_test(tc, old_keys_are_needed_no_more);
     tcase_add_test(tc, a_flip_brings_nothing_back);
     tcase_add_test(tc, erased_is_gone);)
