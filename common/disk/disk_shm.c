@@ -115,10 +115,11 @@ room_left(const struct shm_disk *d)
 
 /* ---- nodes ---- */
 
+/* The parent is hashed first: neighbouring seeds of XXH3 give similar short names the same hash. */
 static uint64_t
 key_of(uint32_t parent, const char *name)
 {
-	return (XXH3_64bits_withSeed(name, strlen(name), parent));
+	return (XXH3_64bits_withSeed(name, strlen(name), XXH3_64bits(&parent, sizeof(parent))));
 }
 
 static struct node *

@@ -403,7 +403,27 @@ START_TEST(shared_memory_outlives_its_process)
 }
 END_TEST
 
+START_TEST(shared_memory_tells_similar_names_apart)
+{
+	int fd = shm_formatted();
+	struct disk *d = fd == -1 ? NULL : disk_shm(fd);
+
+	for (char folder[] = "a"; d != NULL && folder[0] <= 'z'; folder[0]++) {
+		int dir;
+
+		ck_assert_int_eq(disk_mkdir(d, DISK_ROOT, folder), 0);
+		ck_assert_int_ge(dir = disk_open(d, DISK_ROOT, folder, DISK_DIR), 0);
+		for (char name[] = "aaa"; name[2] <= 'z'; name[2]++)
+			ck_assert_int_eq(disk_mkdir(d, dir, name), 0);
+		disk_close(d, dir);
+	}
+	if (d != NULL)
+		disk_free(d);
+}
+END_TEST
+
 UNIT_MAIN("store_disk",
+    tcase_add_test(tc, shared_memory_tells_similar_names_apart);
     tcase_add_test(tc, shared_memory_outlives_its_process);
     unit_rows(tc, files_and_directories, bodies);
     unit_rows(tc, vectors, bodies);
