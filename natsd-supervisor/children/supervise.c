@@ -135,6 +135,15 @@ supervise_spawn(struct supervise *s, struct child *c, const struct program *p, s
 	return (child_spawn(c, p, log_fd, err_fd, wrapper, e));
 }
 
+/* A disk that keeps a program from starting is reported once, not at each retry. */
+static void
+report_death(struct supervised *sd, unsigned life)
+{
+	if (!sd->awaits_disk || !sd->disk_reported)
+		log_error("%s, life %u: %s", role_program(sd->child.role), life, sd->child.why);
+	sd->disk_reported = sd->awaits_disk;
+}
+
 static int
 spawn(struct supervise *s, struct supervised *sd, struct err *e)
 {
@@ -145,6 +154,7 @@ spawn(struct supervise *s, struct supervised *sd, struct err *e)
 	}
 	if (supervise_spawn(s, &sd->child, &sd->program, e) != 0)
 		return (-1);
+	sd->child.words.quiet = sd->disk_reported;
 	if (make_events(s, sd, e) != 0 || handover(s, sd, e) != 0)
 		return (-1);
 	reload_spawned(s, sd);
@@ -221,7 +231,8 @@ start_child(struct supervise *s, struct supervised *sd)
 		return; /* buried, told and tried again like any other death */
 	}
 	child_not_started(&sd->child, e.text);
-	log_error("%s, life %u: %s", role_program(sd->child.role), sd->child.life + 1, sd->child.why);
+	report_death(sd, sd->child.life + 1);
+	sd->crashed |= sd->awaits_disk;
 	if (sd->awaits_disk)
 		supervise_tell_front(s, sd);
 	give_up_hopeless(s, sd);
@@ -345,9 +356,9 @@ bury(struct supervise *s, struct supervised *sd, int status)
 		stop_next(s);
 		return;
 	}
-	log_error("%s, life %u: %s", role_program(sd->child.role), sd->child.life, sd->child.why);
 	sd->crashed = true;
 	sd->awaits_disk = WIFEXITED(status) && WEXITSTATUS(status) == CTL_EXIT_DISK;
+	report_death(sd, sd->child.life);
 	if (sd->child.role == ROLE_JS && !sd->was_up && sd->child.words.fatal && !sd->awaits_disk)
 		sd->child.useless = HOPELESS_LIVES; /* its store will not open next time either */
 	give_up_hopeless(s, sd);

@@ -29,6 +29,7 @@ struct supervised {
 	bool was_up;	   /* in any of its lives */
 	bool crashed;	   /* since it was last up */
 	bool awaits_disk;  /* a full or failing disk keeps it from starting; the others serve meanwhile */
+	bool disk_reported; /* that is in the log */
 	bool offered;	   /* this process has the options of the reload under way */
 	bool awaited;	   /* the present step of the reload waits for it */
 	unsigned probe;	   /* act that is being tried */

@@ -56,7 +56,7 @@ on_ready(struct supervise *s, struct supervised *sd, struct ctl_msg *msg)
 	if (sd->crashed)
 		log_info("%s is back, life %u, after %s", role_program(sd->child.role),
 		    sd->child.life, sd->child.why);
-	sd->crashed = sd->awaits_disk = false;
+	sd->crashed = sd->awaits_disk = sd->disk_reported = sd->child.words.quiet = false;
 	for (unsigned i = 0; i < SUPERVISE_CHILDREN; i++)
 		if (s->children[i].wanted && (&s->children[i] == sd || sd->child.role == ROLE_FRONT))
 			supervise_tell_front(s, &s->children[i]);

@@ -66,6 +66,8 @@ put_text(struct reader *r, enum log_level level, int64_t wall_ns, const uint8_t 
 		n--;
 	len = log_escape(s->line, (const char *)text, n);
 	keep_words(r, level);
+	if (level == LOG_LVL_FATAL && r->words != NULL && r->words->quiet)
+		return;
 	logfile_write(s->file, level, wall_ns, (struct str){ .p = s->line, .n = len });
 }
 

@@ -21,6 +21,7 @@ struct logserver;
 struct last_words {
 	char text[LAST_WORDS_MAX];
 	bool fatal; /* it said so itself: what its libraries add is no better */
+	bool quiet; /* a fatal line is only kept, not logged */
 };
 
 /* logserver_new - from now on the supervisor's own log_*() lines go to the file too. */

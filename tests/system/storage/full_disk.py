@@ -132,8 +132,11 @@ def core_runs_without_jetstream(kind):
 			core.pub("a", b"core")
 			equal(core.msg().payload, b"core")
 		true(page(server, "/healthz")["status"] != "ok", "/healthz is silent")
+		time.sleep(0.5)  # several retries, none of which may be logged
 		filler.unlink()
 		wait_until(lambda: page(server, "/healthz")["status"] == "ok", "JetStream", 20, 0.05)
+		server.wait_log("natsd-js is back")
+		equal((server.log().count("natsd-js, life"), server.log().count("[FTL]")), (1, int(kind == "tmpfs")))
 		with JetStream(server) as js:
 			wait_until(lambda: "error" not in js.ask("STREAM.CREATE.S", name="S"), "a stream")
 
