@@ -233,11 +233,27 @@ request_refuse(struct request *rq, enum api_error error, const char *text)
 	request_drop_lookup(rq);
 }
 
+static bool
+is_exhausted(const struct lane *l)
+{
+	return (l->index == STORAGE_FILE && store_is_exhausted(l->store));
+}
+
+/* Why its lane takes no such request; NULL.  Parked, it would hold up the removal that makes room. */
+static const char *
+refusal_of(const struct request *rq)
+{
+	if (rq->lane->failure != NULL)
+		return (rq->lane->failure);
+	return (is_exhausted(rq->lane) && !(rq->kind & (REQUEST_FREES | REQUEST_READS)) ? "the disk is full" : NULL);
+}
+
 bool
 request_may_start(struct request *rq)
 {
 	rq->lane = lane_for(rq);
-	if (rq->poisoned || rq->lane->failure != NULL)
+	rq->refusal = refusal_of(rq);
+	if (rq->poisoned || rq->refusal != NULL)
 		return (lane_has_room(rq->js->lanes[STORAGE_MEMORY], 0));
 	if (rq->stream != NULL && (js_stream_is_busy(rq->stream) ||
 	    rq->stream->waits > 0 ||
@@ -247,6 +263,8 @@ request_may_start(struct request *rq)
 		return (false);
 	if (rq->stream == NULL && rq->account != NULL && rq->account->loading)
 		return (false);
+	if ((rq->kind & (REQUEST_FREES | REQUEST_READS)) && is_exhausted(rq->lane))
+		return (!(rq->deferred = !store_admit_removal(rq->lane->store)));
 	return (request_needs_room(rq, request_size(rq)));
 }
 
@@ -264,8 +282,8 @@ run(struct request *rq)
 		request_refuse(rq, API_INSUFFICIENT_RESOURCES, NULL);
 		return (true);
 	}
-	if (rq->lane->failure != NULL) {
-		request_refuse(rq, API_STREAM_STORE_FAILED, rq->lane->failure);
+	if (rq->refusal != NULL) {
+		request_refuse(rq, API_STREAM_STORE_FAILED, rq->refusal);
 		return (true);
 	}
 	if (rq->stream != NULL && rq->lane == rq->stream->lane)

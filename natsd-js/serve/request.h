@@ -22,6 +22,7 @@ enum request_kind {	  /* bits */
 	REQUEST_INGEST = 16, /* when parked, counts against max_buffered_msgs and _size */
 	REQUEST_LOCAL = 32,  /* touches only its stream, so it may run in a fork (parallel.h) */
 	REQUEST_CLUSTER = 64, /* from another server: it overtakes parked requests */
+	REQUEST_FREES = 128,  /* gives disk space back, so it runs when the store is exhausted */
 };
 
 struct request {
@@ -41,6 +42,7 @@ struct request {
 	unsigned kind;
 	const void *route; /* from its endpoint's route() to its take() */
 	struct lane *lane;
+	const char *refusal; /* from request_may_start: why the lane does not take it; NULL */
 	struct group *gate; /* its replies wait for the proposals of this group; may be NULL */
 	bool deferred;
 };

@@ -205,6 +205,14 @@ bool store_has_room(struct store *, size_t bytes);
 size_t store_commit_max(const struct store *);
 
 /*
+ * store_is_exhausted - the disk is full, the reserve is spent, and the journal waits for a checkpoint
+ *	that fails: only a removal can bring room back.
+ * store_admit_removal - then in place of store_has_room: it gets the rest of the current segment.
+ */
+bool store_is_exhausted(const struct store *);
+bool store_admit_removal(struct store *);
+
+/*
  * store_turn - once a turn of the owner, and at least each 100 ms: begins a checkpoint when the
  *	journal or the write cache fill up or are old, takes back what was written.  Never waits.
  * store_tend - the same without beginning a checkpoint, for when changes are not submitted yet.

@@ -147,6 +147,23 @@ store_has_room(struct store *store, size_t bytes)
 	return (true);
 }
 
+bool
+store_is_exhausted(const struct store *store)
+{
+	return (journal_free_segments(store->journal) < RESERVE_SEGMENTS && store_is_full(store) &&
+	    store->shared->owners[0]->commit->space.held == 0 &&
+	    (store->cut_failed || atomic_load(&store->shared->stuck) > 0));
+}
+
+bool
+store_admit_removal(struct store *store)
+{
+	if (journal_room(store->writer) < slack(store) || fills_segment(store, 0))
+		return (false);
+	store->commit->room_promised = true;
+	return (true);
+}
+
 enum store_result
 store_slice_step(struct store *store, unsigned *steps, struct err *err)
 {

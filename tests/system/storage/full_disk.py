@@ -120,6 +120,33 @@ for name in ("tmpfs", "ext4", "xfs", "btrfs"):
 		    lambda kind=name, reserve=held: removals_cure_it(kind, reserve), server=False, natsd_only=True)
 
 
+def a_removal_cures_a_journal_that_consumers_used_up(verb):
+	"""Another program takes each byte that becomes free."""
+	with file_server(start=False) as server, volume(store_of(server).parent, 32):
+		server.start()
+		with JetStream(server) as js:
+			js.create("S")
+			js.create("T")
+			js.must("CONSUMER.CREATE.S.C", stream_name="S", config={"durable_name": "C", "ack_policy": "explicit"})
+			js.pipeline([("S.x", b"x")] * 20000 + [("T.x", bytes(50000))] * 200)
+			wait_until(lambda: real_bytes(store_of(server), ".blk") > 10.5e6, "the blocks")
+			for number in range(20000):
+				if number % 20 == 0:
+					fill(server)
+				if not (reply := js.pull("S", "C").reply):
+					break
+				js.pub(reply, b"+ACK")
+			print(f"# {number} deliveries")
+			equal(js.get("S", 1), b"x")
+			wait_until(lambda: "error" not in js.ask(f"STREAM.{verb}.T"), verb, every=0.1)
+			wait_until(lambda: "error" not in js.store("S.x"), "publishing again", 10, 0.05)
+
+
+for name in ("PURGE", "DELETE"):
+	add(f"{name.lower()}_cures_a_journal_that_consumers_used_up",
+	    lambda verb=name: a_removal_cures_a_journal_that_consumers_used_up(verb), server=False, natsd_only=True)
+
+
 def core_runs_without_jetstream(kind):
 	"""On tmpfs natsd-js cannot make its files; on ext4 the supervisor cannot even make the directory."""
 	with file_server(start=False, http=True) as server, volume(store_of(server).parent, 32, kind):
