@@ -225,9 +225,9 @@ MUTANTS += [
     ("77: a job leaks", "natsd-js/store/checkpoint/cut.c", "\t\trecount_request(s);\n\t\tjob_free(j);", "\t\trecount_request(s);", [OOM]),
     ("81: any clock is believed", "natsd-js/store/change/expire.c", "stream_expire_at(s, stream_expiry_time(s, now),", "stream_expire_at(s, now,", [CARE]),
 ]
-COMMON = ["coding", "disk_coded", "coded_format", "coded_view", "coded_write", "coded_erase", "journal_coded",
-          "disk", "disk_posix", "disk_memory", "disk_memory_image", "disk_faulty", "journal", "journal_format", "journal_scan",
-          "journal_segment", "journal_repair", "journal_status", "journal_thread", "err", "buf", "mono", "doorbell", "clock_guard", "subject", "utf8", "log", "wheel", "file_map", "filter_tree",
+COMMON = ["coding", "disk_coded", "coded_format", "coded_view", "coded_write", "coded_erase",
+          "disk", "disk_posix", "disk_memory", "disk_memory_image", "disk_faulty",
+          "err", "buf", "mono", "doorbell", "clock_guard", "subject", "utf8", "log", "wheel", "file_map", "filter_tree",
           "tree", "keyed_hash", "steps", "arena"]
 
 
@@ -239,6 +239,7 @@ def sources():
     yield "tests/unit/natsd-js/any_disk.c"
     for name in COMMON:
         yield from glob.glob(f"common/*/{name}.c", root_dir=TOP)
+    yield from sorted(glob.glob("common/journal/*.c", root_dir=TOP))
     yield from sorted(glob.glob("natsd-js/store/**/*.c", root_dir=TOP, recursive=True))
 
 
