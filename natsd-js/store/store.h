@@ -421,7 +421,8 @@ enum store_result stream_enforce(struct stream *, const struct stream_limits *,
  * store_due_next - when to call it next at the latest; false: nothing is ever due.
  * stream_expire - removes what is due at `now` (wall clock) and what `may` says yes to; NULL says
  *	yes.  To what it says no, because a marker takes its place or others have to agree first,
- *	it is not asked again for EXPIRE_AGAIN_NS, while others go when they are due.  last: no other message has its subject.
+ *	it is not asked again for EXPIRE_AGAIN_NS as long as it is `last`: no other message has its subject.
+ *	Others go when they are due.
  *	STORE_BUSY: some is left, ask again after a submit.
  * A clock that was set forward expires nothing until that has stood for a while (common/base/clock_guard.h).
  */

@@ -173,15 +173,17 @@ expire_one(struct expiring *x, const struct store_message *m, enum removal why)
 	struct subject_sum *sum = x->may == NULL ? NULL : stream_sum(s, m->subject);
 	enum store_result result;
 	uint64_t seq = m->seq;
+	bool last = sum != NULL && sum->count == 1;
 
-	if (x->may != NULL && was_refused(s, seq)) {
+	/* A replica that has restarted knows no refusals, and must remove the same messages. */
+	if (last && was_refused(s, seq)) {
 		x->refused = true;
 		return (STORE_OK);
 	}
 	result = store_slice_step(s->store, &x->steps, x->err);
 	if (result != STORE_OK)
 		return (result);
-	if (x->may != NULL && !x->may(x->arg, m, why, sum != NULL && sum->count == 1)) {
+	if (x->may != NULL && !x->may(x->arg, m, why, last)) {
 		/* Without memory for it, it is asked for again a little early. */
 		(void)seqset_add(&s->removal->refused[0], seq, seq);
 		x->refused = true;

@@ -202,6 +202,36 @@ START_TEST(a_refusal_is_of_one_message)
 }
 END_TEST
 
+static bool
+refuse_last(void *arg, const struct store_message *m, enum removal why, bool last)
+{
+	(void)arg;
+	(void)m;
+	(void)why;
+	return (!last);
+}
+
+/* Or a replica that remembers the refusal would keep what a restarted one removes. */
+START_TEST(a_refusal_ends_with_a_newer_message)
+{
+	const int64_t ms = 1000000, start = wall_now().ns;
+	struct disk *d = any_disk(64u << 20);
+	struct store *store = rig_open(d);
+	struct stream *s = rig_make(store, "S");
+	struct store_message m = { .subject = STR("a"), .time = start, .expires = start + 10 * ms };
+
+	ck_assert(stream_append(s, &m, NULL) == STORE_OK);
+	ck_assert(stream_expire(s, start + 20 * ms, refuse_last, NULL, NULL) == STORE_OK);
+	ck_assert_uint_eq(first(s), 1);
+	m = (struct store_message){ .subject = STR("a"), .time = start };
+	ck_assert(stream_append(s, &m, NULL) == STORE_OK);
+	ck_assert(stream_expire(s, start + 300 * ms, refuse_last, NULL, NULL) == STORE_OK);
+	ck_assert_uint_eq(first(s), 2);
+	store_abandon(store);
+	disk_free(d);
+}
+END_TEST
+
 /* ---- the last sequence there is ---- */
 
 START_TEST(no_sequence_is_left)
@@ -375,6 +405,7 @@ UNIT_MAIN("store_limits",
     tcase_add_test(tc, what_is_over_them_goes);
     tcase_add_test(tc, the_ageless_are_passed_over);
     tcase_add_test(tc, a_refusal_is_of_one_message);
+    tcase_add_test(tc, a_refusal_ends_with_a_newer_message);
     tcase_add_test(tc, no_sequence_is_left);
     tcase_add_test(tc, blocks_that_cannot_be_read_faults_48);
     tcase_add_loop_test(tc, the_reason_stays_faults_48, 0, 2);
