@@ -215,6 +215,20 @@ read_purge(const struct replica *r, struct json_value op, struct proposed_purge 
 	return (what->below > 1);
 }
 
+/* A member that caught up meanwhile lacks what later entries remove, and so has kept older messages. */
+static void
+log_end_of_purge(struct replica *r, const struct proposal *done)
+{
+	struct js_stream *s = r->stream;
+	struct api_failure why;
+
+	if (done->purge.what.keep == 0 || done->purge.what.filter.n > 0 || done->purge.purged == 0 ||
+	    stream_lost(s->stored, false) > 0)
+		return;
+	(void)propose(&(struct proposal){ .kind = PROPOSE_PURGE, .stream = s,
+	    .purge.what.below = stream_first_seq(s->stored) }, &why);
+}
+
 static bool
 apply_removal(struct replica *r, unsigned op, struct json_value body, struct arena *memory)
 {
@@ -230,6 +244,8 @@ apply_removal(struct replica *r, unsigned op, struct json_value body, struct are
 	if (op == OP_DELETE_MESSAGE || read_purge(r, body, &done.p.purge.what, memory))
 		done.result = propose(&done.p, &done.why);
 	replica_fail(r, done.result == 0 ? NULL : stream_fenced(s->stored));
+	if (op == OP_PURGE && done.result == 0 && r->group.leading)
+		log_end_of_purge(r, &done.p);
 	if (r->failure == NULL && asked.client.n > 0 && group_is_elected(&r->group)) {
 		asked.subject = pick_str(body, "subject", memory);
 		asked.reply = pick_str(body, "reply", memory);
