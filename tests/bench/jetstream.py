@@ -49,6 +49,9 @@ class JetStream:
 			**{f"growth-{name}": partial(self.growth, *scenario) for name, scenario in SCENARIOS.items()},
 		}
 
+	def method(self):
+		return f"medians of {self.slow_samples} for kv, idle, start, slices and growth"
+
 	def medians(self, sample, slow=False, durable=False, with_peer=True):
 		"""The medians of the named figures that sample(server) gives, for natsd and for the peer if any."""
 		def once(kind):

@@ -10,12 +10,18 @@ from server import BenchError, Load, Server, children_of
 POLL_S = 0.0005
 
 
-class JetStreamServer(Server):
-	"""Has a connected `client`.  natsd always syncs before it acknowledges; `durable` makes nats-server do so."""
+def jetstream_block(durable, sync):
+	"""By default only natsd syncs before it acknowledges; `durable` makes both do so, and `sync` is a sync_interval."""
+	sync = "always" if durable else sync
+	interval = f', sync_interval: "{sync}"' if sync else ""
+	return f"jetstream {{ store_dir: store{interval} }}\n"
 
-	def __init__(self, kind, load_program, durable=False):
-		sync = ", sync_interval: always" if durable else ""
-		super().__init__(kind, more=f"jetstream {{ store_dir: store{sync} }}\n")
+
+class JetStreamServer(Server):
+	"""Has a connected `client`."""
+
+	def __init__(self, kind, load_program, durable=False, sync=None):
+		super().__init__(kind, more=jetstream_block(durable, sync))
 		self.load_program = load_program
 		self.client = None
 

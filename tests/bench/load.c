@@ -76,7 +76,7 @@ count_or_usage(const char *text, unsigned min, unsigned max)
 }
 
 static void
-plan_parse(struct load_plan *plan, int argc, char *argv[])
+plan_parse(struct load_plan *plan, unsigned payload_max, int argc, char *argv[])
 {
 	int ch;
 
@@ -86,7 +86,7 @@ plan_parse(struct load_plan *plan, int argc, char *argv[])
 		case 'q': plan->receiver_port = (uint16_t)count_or_usage(optarg, 1, 65535); break;
 		case 'p': plan->port = (uint16_t)count_or_usage(optarg, 1, 65535); break;
 		case 'b':
-			plan->payload = count_or_usage(optarg, PAYLOAD_MIN, LOAD_PAYLOAD_MAX);
+			plan->payload = count_or_usage(optarg, PAYLOAD_MIN, payload_max);
 			break;
 		case 'P': plan->publishers = count_or_usage(optarg, 1, 1000); break;
 		case 'S': plan->subjects = count_or_usage(optarg, 1, 100); break;
@@ -198,7 +198,7 @@ run_mode(const struct mode *mode, int argc, char *argv[], struct err *e)
 		.keys = 1,
 		.ms = 1000 };
 
-	plan_parse(&plan, argc, argv);
+	plan_parse(&plan, mode->run == load_put_run ? LOAD_PUT_MAX : LOAD_PAYLOAD_MAX, argc, argv);
 	return (mode->run(&plan, &result, e));
 }
 

@@ -25,6 +25,7 @@
 #define LOAD_CARRY_BYTES 24576u /* the longest control line or message that two reads may share */
 #define LOAD_HEAD_MAX 128u
 #define LOAD_PAYLOAD_MAX 16384u
+#define LOAD_PUT_MAX (256u << 10) /* a put's payload is only sent, so it may be larger */
 #define LOAD_STALL_MS 30000 /* nothing read for so long: the server has lost something */
 
 struct load_net {

@@ -26,7 +26,7 @@ struct run {
 	bool get;
 	struct load_net net;
 	struct load_conn conn;
-	char request[LOAD_HEAD_MAX + LOAD_PAYLOAD_MAX + 2];
+	char request[LOAD_HEAD_MAX + LOAD_PUT_MAX + 2];
 	size_t request_len, key_at, token_at, payload_at;
 	uint64_t sent, answered;
 	uint64_t last_seq;	   /* acknowledged; 0: none yet */

@@ -11,6 +11,7 @@ import time
 
 from jetstream import JetStream
 from js_client import TIMEOUT_S, Client, stream
+from js_server import jetstream_block
 from server import BenchError, Load, Server, children_of
 
 IDLE_STREAMS = 1000
@@ -33,7 +34,7 @@ def insist(client, subject, body="", wait=0.5):
 
 
 @contextlib.contextmanager
-def cluster(kind, durable=False):
+def cluster(kind, durable=False, sync=None):
 	"""The servers, with the leader of the R3 stream S first."""
 	with contextlib.ExitStack() as stack:
 		reserved = [stack.enter_context(socket.socket()) for _ in range(3)]
@@ -42,9 +43,8 @@ def cluster(kind, durable=False):
 			s.bind(("127.0.0.1", 0))
 		addresses = [f"127.0.0.1:{s.getsockname()[1]}" for s in reserved]
 		routes = json.dumps(["nats://" + address for address in addresses])
-		sync = ", sync_interval: always" if durable else ""
 		servers = {f"n{i}": stack.enter_context(Server(kind, more=f"""server_name: n{i}
-			jetstream {{ store_dir: store{sync} }}
+			{jetstream_block(durable, sync)}
 			cluster {{ name: c, listen: "{address}", routes: {routes} }}\n""")) for i, address in enumerate(addresses)}
 		with Client(servers["n0"].port) as client:
 			leader = insist(client, *stream("S", "file", num_replicas=3))["cluster"]["leader"]

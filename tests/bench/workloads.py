@@ -1,0 +1,164 @@
+"""The rows of `tests/bench/run workloads`: file streams as applications use them.
+
+Each workload is measured in up to three comparisons (--compare):
+
+	default   natsd syncs before it acknowledges; nats-server has its default, and does not
+	synced    both sync
+	unsynced  neither syncs (natsd's Raft log always does)
+
+Every sample has new servers.  In a cluster the client connects to the leader in the first sample, and to
+each follower in the next two.  CPU is that of all processes of all servers.
+
+The floor of a publish row is a bare loop that writes as many payloads as are in flight and syncs them, once
+for each replica.  With the default comparison, a rate is also met at 0.8 of the floor.
+The device's bytes include those of other programs, so they need a quiet machine.
+"""
+
+import contextlib
+import os
+import statistics
+import tempfile
+import time
+from collections import namedtuple
+from functools import partial
+from pathlib import Path
+
+from jetstream import JetStream
+from js_client import Client, consumer, stream
+from js_server import JetStreamServer
+from replicated import cluster, cpu_ns, insist
+from server import Load
+
+# `rate` and `cpu` are the ratios that the default comparison needs.
+Workload = namedtuple("Workload", "title verb replicas payload window rate cpu")
+WORKLOADS = {
+	"r1-1000": Workload("R1 publish 128 B, 1,000 in flight", "put", 1, 128, 1000, 3, 0.33),
+	"r1-16": Workload("R1 publish 128 B, 16 in flight", "put", 1, 128, 16, 1, 0.6),
+	"r1-1": Workload("R1 publish 128 B, one in flight", "put", 1, 128, 1, 0.5, 1),
+	"r1-4k": Workload("R1 publish 4 KiB, 256 in flight", "put", 1, 4096, 256, 1, 0.6),
+	"r1-128k": Workload("R1 publish 128 KiB, 16 in flight", "put", 1, 131072, 16, 0.7, 0.8),
+	"pull-200": Workload("R1 pull and ack, 200 a batch", "pull", 1, 128, 200, 2, 0.4),
+	"pull-1": Workload("R1 pull and ack, one a batch", "pull", 1, 128, 1, 1, 1),
+	"r3-1000": Workload("R3 publish 128 B, 1,000 in flight", "put", 3, 128, 1000, 2, 0.4),
+	"r3-1": Workload("R3 publish 128 B, one in flight", "put", 3, 128, 1, 0.7, 1),
+	"r3-4k": Workload("R3 publish 4 KiB, 256 in flight", "put", 3, 4096, 256, 0.8, 0.7),
+	"r3-128k": Workload("R3 publish 128 KiB, 16 in flight", "put", 3, 131072, 16, 0.7, 0.9),
+}
+ALWAYS, SELDOM = "always", "2m"  # values of sync_interval; the second is nats-server's default
+COMPARISONS = {
+	"default": {"natsd": ALWAYS, "peer": SELDOM},
+	"synced": {"natsd": ALWAYS, "peer": ALWAYS},
+	"unsynced": {"natsd": SELDOM, "peer": SELDOM},
+}
+PULLED = {1: 3000, 200: 150_000}  # messages, by the size of a batch
+FLOOR_NEED = 0.8
+FLOOR_S = 0.4
+FLOOR_ALLOCATED = 16 << 20
+SECTOR = 512
+
+
+def device_bytes():
+	"""All bytes written to the stores' device, after flushing the page cache; 0 if there is no device."""
+	os.sync()
+	device = os.stat(tempfile.gettempdir()).st_dev
+	try:
+		return int(Path(f"/sys/dev/block/{os.major(device)}:{os.minor(device)}/stat").read_text().split()[6]) * SECTOR
+	except FileNotFoundError:
+		return 0
+
+
+def floor(work):
+	"""Messages per second of the bare loop.  The start of each file is written beforehand, as a journal's is."""
+	batch = b"x" * (work.payload * work.window)
+	with contextlib.ExitStack() as stack:
+		files = [stack.enter_context(tempfile.TemporaryFile()).fileno() for _ in range(work.replicas)]
+		for file in files:
+			for at in range(0, FLOOR_ALLOCATED, 4096):  # larger writes make large pages, which are slow to sync
+				os.pwrite(file, bytes(4096), at)
+			os.fsync(file)
+		begin, rounds = time.monotonic(), 0
+		while (elapsed := time.monotonic() - begin) < FLOOR_S:
+			for file in files:
+				os.pwrite(file, batch, rounds * len(batch))
+				os.fdatasync(file)
+			rounds += 1
+	return rounds * work.window / elapsed
+
+
+class Workloads(JetStream):
+	def __init__(self, bench, quick, comparisons):
+		super().__init__(bench, quick)
+		bench.samples = 3
+		self.ms, self.warm_ms = (500, 200) if quick else (1000, 300)
+		self.comparisons = comparisons
+
+	def rows(self):
+		return {name: partial(self.compare, work) for name, work in WORKLOADS.items()}
+
+	def method(self):
+		return f"each row names its payload; publishes are measured for {self.ms} ms"
+
+	@contextlib.contextmanager
+	def servers(self, work, kind, sync):
+		"""The servers, with stream S ready for the workload."""
+		if work.replicas > 1:
+			with cluster(kind, sync=sync) as servers:
+				yield servers
+			return
+		slow_fill = work.verb == "pull" and not kind.natsd and sync == ALWAYS
+		with JetStreamServer(kind, self.bench.load, sync=SELDOM if slow_fill else sync) as server:
+			server.client.ask(*stream("S", "file"))
+			if work.verb == "pull":
+				server.fill(PULLED[work.window])
+				if slow_fill:
+					server.more = server.more.replace(SELDOM, ALWAYS)
+					server.restart("S", PULLED[work.window])
+				server.client.ask(*consumer("C"))
+			yield [server]
+
+	def load(self, work, server, *words):
+		return Load(self.bench.load, server, [str(w) for w in (work.verb, "-b", work.payload, "-F", work.window, *words)])
+
+	def sample(self, work, kind, sync, number):
+		with self.servers(work, kind, sync) as servers:
+			entry = servers[number % len(servers)]
+			if work.verb == "put":
+				with Client(entry.port) as client:
+					insist(client, "S.first")
+				with self.load(work, entry, "-t", self.warm_ms) as load:
+					load.go()
+			extent = ("-t", self.ms) if work.verb == "put" else ("-n", PULLED[work.window])
+			with self.load(work, entry, *extent) as load:
+				written, cpu = device_bytes(), cpu_ns(servers)
+				got = load.go()
+				cpu = cpu_ns(servers) - cpu
+				written = device_bytes() - written
+			return {**got, "cpu_ns": cpu / got["ops"], "written": written / (got["ops"] * work.payload)}
+
+	def compare(self, work):
+		samples = {(kind, COMPARISONS[name][kind.name]): [] for name in self.comparisons for kind in self.bench.kinds}
+		floors = []
+		for number in range(self.bench.samples):
+			for (kind, sync), found in samples.items():
+				found.append(self.sample(work, kind, sync, number))
+			if work.verb == "put":
+				floors.append(floor(work))
+		mid = {(kind.name, sync): {figure: statistics.median(s[figure] for s in found) for figure in found[0]}
+		       for (kind, sync), found in samples.items()}
+		floor_rate = statistics.median(floors) if floors else None
+		for name in self.comparisons:
+			natsd, peer = (mid.get(setup, {}) for setup in COMPARISONS[name].items())
+			self.report(work, name, natsd, peer, floor_rate)
+
+	def report(self, work, comparison, natsd, peer, floor_rate):
+		name, default = f"{work.title}, {comparison}", comparison == "default"
+		rate, peer_rate = natsd["ops_per_s"], peer.get("ops_per_s")
+		if default and floor_rate:
+			self.table.row(f"{name}, per second", "%.0f", rate, peer_rate, f"ratio>={work.rate:.2f} or floor*{FLOOR_NEED:.2f}",
+			               rate >= FLOOR_NEED * floor_rate or (peer_rate and rate >= work.rate * peer_rate))
+			self.table.note(f"{work.title}, floor: {floor_rate:.0f} per second; natsd reaches {rate / floor_rate:.2f} of that")
+		else:
+			self.ratio_row(f"{name}, per second", rate, peer_rate, least=work.rate if default else 1)
+		self.ratio_row(f"{name}, CPU ns/op", natsd["cpu_ns"], peer.get("cpu_ns"), most=work.cpu if default else None)
+		if natsd["written"]:
+			self.table.row(f"{name}, device bytes per payload byte", "%.2f", natsd["written"], peer.get("written"), "-", None)
