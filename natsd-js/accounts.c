@@ -3,9 +3,11 @@
 #include <stdio.h>
 
 #include "common/crypto/nkey.h"
-#include "natsd-js/admin/api.h"
+#include "natsd-js/accounts.h"
+#include "natsd-js/admin/admin.h"
 #include "natsd-js/backup/transfer.h"
 #include "natsd-js/cluster/cluster.h"
+#include "natsd-js/cluster/host.h"
 #include "natsd-js/core/fifo.h"
 #include "natsd-js/stream/proposal.h"
 
@@ -125,7 +127,7 @@ load_if_enabled(void *arg, struct stream *stored)
 	struct js_account *a = name_list_find(&l->js->accounts, stream_account(stored));
 
 	if (a != NULL && needs_loading(a))
-		(void)js_stream_load(a, l->lane, stored);
+		(void)host_load_stream(a, l->lane, stored);
 	hub_progress(l->js->hub);
 	return (true);
 }
@@ -144,7 +146,7 @@ load_streams(struct jetstream *js)
 static bool
 follow_limits(struct js_account *a)
 {
-	struct endpoint_owner owner = { .account = a, .ops = &api_endpoint };
+	struct endpoint_owner owner = { .account = a, .ops = &api_service.endpoint };
 
 	if ((a->loaded || a->loading != NULL) && !a->limits.enabled)
 		STEPS_UNIT(unload(a, true));
@@ -204,7 +206,7 @@ load_slice(struct timer *t)
 		struct stream *stored = stream_find(lane->store, a->name, name);
 
 		if (stored != NULL)
-			(void)js_stream_load(a, lane, stored);
+			(void)host_load_stream(a, lane, stored);
 		fifo_drop_to(&l->names, &in);
 	}
 	if (fifo_size(&l->names) > 0) {
@@ -264,20 +266,6 @@ js_account_update(struct jetstream *js, uint32_t id)
 		report_served(a);
 }
 
-bool
-js_account_want(struct jetstream *js, struct str name)
-{
-	const struct js_account *a = name_list_find(&js->accounts, name);
-
-	/* A single server's front may have refused the limits, not knowing of the streams. */
-	if ((a != NULL && a->configured && (a->limits.enabled || js->cluster != NULL)) ||
-	    !nkey_is(name, NKEY_ACCOUNT) || hub_front(js->hub, 0) == NULL)
-		return (false);
-	hub_tell_account(js->hub, &(struct frame_account){ .account = ACCOUNT_SYSTEM,
-	    .what = FRAME_ACCOUNT_WANTED, .name = name });
-	return (true);
-}
-
 static bool
 want_owner(void *js, struct stream *stored)
 {
@@ -317,59 +305,4 @@ js_accounts_free(struct jetstream *js)
 	}
 	name_list_free(&js->accounts);
 	id_table_free(&js->account_by_id);
-}
-
-struct search {
-	struct str account;
-	struct stream *found;
-};
-
-static bool
-find_of_account(void *arg, struct stream *stored)
-{
-	struct search *s = arg;
-
-	steps_take(1);
-	if (str_eq(stream_account(stored), s->account))
-		s->found = stored;
-	return (s->found == NULL);
-}
-
-int
-js_account_purge(struct jetstream *js, struct str name, struct api_failure *why)
-{
-	struct js_account *a = name_list_find(&js->accounts, name);
-	struct proposal deletion = { .kind = PROPOSE_STREAM_DELETE };
-	struct err err;
-
-	if (a != NULL && a->loading != NULL)
-		return (1);
-	while (a != NULL && (deletion.stream = name_list_last(&a->streams)) != NULL) {
-		if (steps_spent() || !lane_has_room(deletion.stream->lane, 0) ||
-		    !consumers_shed(deletion.stream, true))
-			return (1);
-		if (propose(&deletion, why) != 0)
-			return (-1);
-	}
-	while (js->lanes[STORAGE_FILE] != NULL) {
-		struct search search = { .account = name };
-		struct lane *l;
-
-		LANE_FOREACH(l, js->lanes[STORAGE_FILE])
-			if (steps_spent() || !lane_has_room(l, 0))
-				return (1);
-		LANE_FOREACH(l, js->lanes[STORAGE_FILE])
-			STEPS_UNIT(stream_each(l->store, find_of_account, &search));
-		if (search.found == NULL)
-			break;
-		if (stream_delete(search.found, &err) != STORE_OK)
-			return (api_fail(why, API_STREAM_DELETE, err.text, NULL));
-	}
-	return (0);
-}
-
-const struct name_list *
-js_walk_children(void *item, unsigned depth)
-{
-	return (depth == 1 ? &((struct js_account *)item)->streams : &((struct js_stream *)item)->consumers);
 }

@@ -3,12 +3,17 @@
 #include <sys/param.h>
 
 #include "common/message/ctl.h"
+#include "natsd-js/accounts.h"
+#include "natsd-js/admin/admin.h"
 #include "natsd-js/cluster/cluster.h"
 #include "natsd-js/consumer/consumer.h"
+#include "natsd-js/dispatch/dispatch.h"
+#include "natsd-js/dispatch/parallel.h"
+#include "natsd-js/jetstream.h"
 #include "natsd-js/monitor.h"
+#include "natsd-js/serve/queue.h"
 #include "natsd-js/serve/repeats.h"
 #include "natsd-js/stream/markers.h"
-#include "natsd-js/stream/parallel.h"
 
 #define FIRST_SEGMENT_BYTES (256u << 10)
 #define MEMORY_OVERHEAD_MAX (UINT64_C(32) << 20)
@@ -95,6 +100,8 @@ jetstream_open(struct hub *hub, const struct jetstream_storage *storage, struct 
 
 	js->hub = hub;
 	js->options = hub_options(hub);
+	js->standalone = js->options->js_cluster_size <= 0;
+	js->api = &api_service;
 	js->scratch = BUF_UNBOUNDED;
 	pthread_mutex_init(&js->watch_lock, NULL);
 	js->reply = BUF_INIT(FRAME_PAYLOAD_MAX / 2);
@@ -105,7 +112,7 @@ jetstream_open(struct hub *hub, const struct jetstream_storage *storage, struct 
 		parallel_start(js);
 		repeats_load(js);
 		read_clocks(js);
-		if (js->options->js_cluster_size > 0)
+		if (!js->standalone)
 			cluster_new(js);
 		jetstream_configured(js);
 		if (js->cluster != NULL)
@@ -210,7 +217,7 @@ jetstream_group(struct jetstream *js, const struct frame_group *f)
 	if (js->clocks_stale)
 		read_clocks(js);
 	if (js->cluster != NULL)
-		group_take_frame(js, f);
+		cluster_take_frame(js->cluster, f);
 	blame_nobody();
 }
 
@@ -286,12 +293,4 @@ jetstream_turn(struct jetstream *js)
 	js->clocks_stale = true;
 	/* A timer at now + 1 only yields to the next turn, which must not sleep first. */
 	return (due <= js->now + 1 ? 0 : (int)((due - js->now - 1) / NS_PER_MS) + 1);
-}
-
-struct str
-js_server_name(const struct jetstream *js)
-{
-	const struct options *o = js->options;
-
-	return (str_of(o->server_name[0] != '\0' ? o->server_name : o->server_id));
 }

@@ -36,7 +36,4 @@ void jetstream_heard(struct jetstream *, const struct frame_heard *);
 void jetstream_group(struct jetstream *, const struct frame_group *);
 int jetstream_turn(struct jetstream *);
 
-/* Every subscription id of JetStream has this bit. */
-#define JETSTREAM_SID (UINT64_C(1) << 63)
-
 #endif

@@ -8,18 +8,25 @@ JETSTREAM_LIBS = natsd-js/libjetstream.a natsd-js/api/libapi.a natsd-js/store/li
 
 noinst_LIBRARIES += natsd-js/libjetstream.a
 natsd_js_libjetstream_a_SOURCES = \
-	natsd-js/accounts.c \
-	natsd-js/admin/admin_backup.c \
-	natsd-js/admin/admin_consumer.c \
-	natsd-js/admin/admin_list.c \
-	natsd-js/admin/admin_orphan.c \
-	natsd-js/admin/admin_peer.c \
-	natsd-js/admin/admin_stream.c \
+	natsd-js/accounts.c natsd-js/accounts.h \
+	natsd-js/admin/admin.h \
 	natsd-js/admin/alternates.c \
-	natsd-js/admin/api.c natsd-js/admin/api.h \
+	natsd-js/admin/api.c \
+	natsd-js/admin/api_account.c \
 	natsd-js/admin/api_consumer.c \
+	natsd-js/admin/api_list.c \
 	natsd-js/admin/api_message.c \
+	natsd-js/admin/api_orphan.c \
+	natsd-js/admin/api_peer.c \
+	natsd-js/admin/api_restore.c \
+	natsd-js/admin/api_snapshot.c \
 	natsd-js/admin/api_stream.c \
+	natsd-js/admin/directory.h \
+	natsd-js/admin/loaded.c \
+	natsd-js/admin/meta.c \
+	natsd-js/admin/meta_consumer.c \
+	natsd-js/admin/meta_list.c \
+	natsd-js/admin/meta_stream.c \
 	natsd-js/admin/route.c \
 	natsd-js/archive/blocks.c natsd-js/archive/blocks.h \
 	natsd-js/archive/decrypt.c natsd-js/archive/decrypt.h \
@@ -37,20 +44,22 @@ natsd_js_libjetstream_a_SOURCES = \
 	natsd-js/batch/atomic.c \
 	natsd-js/batch/batch.c natsd-js/batch/batch.h \
 	natsd-js/batch/fast.c \
-	natsd-js/catalog/answer.c \
+	natsd-js/catalog/answer.c natsd-js/catalog/answer.h \
 	natsd-js/catalog/assignment.c natsd-js/catalog/assignment.h \
-	natsd-js/catalog/catalog.c \
-	natsd-js/catalog/nodes.c \
+	natsd-js/catalog/catalog.c natsd-js/catalog/catalog.h \
+	natsd-js/catalog/nodes.c natsd-js/catalog/nodes.h \
 	natsd-js/catalog/tally.c natsd-js/catalog/tally.h \
 	natsd-js/cluster/adopt.c \
+	natsd-js/cluster/awaited.c natsd-js/cluster/awaited.h \
 	natsd-js/cluster/cluster.c natsd-js/cluster/cluster.h \
 	natsd-js/cluster/desired.c \
-	natsd-js/cluster/host.c \
+	natsd-js/cluster/host.c natsd-js/cluster/host.h \
 	natsd-js/cluster/leader.c natsd-js/cluster/leader.h \
 	natsd-js/cluster/leaf_link.c \
 	natsd-js/cluster/meta.c \
 	natsd-js/cluster/pass.c \
 	natsd-js/cluster/placement.c \
+	natsd-js/cluster/repair.c \
 	natsd-js/cluster/report.c \
 	natsd-js/cluster/usage.c \
 	natsd-js/consumer/consumer.c natsd-js/consumer/consumer.h \
@@ -67,6 +76,7 @@ natsd_js_libjetstream_a_SOURCES = \
 	natsd-js/consumer/consumer_subject.c \
 	natsd-js/consumer/consumer_timer.c \
 	natsd-js/consumer/deliveries.c natsd-js/consumer/deliveries.h \
+	natsd-js/consumer/log.c natsd-js/consumer/log.h \
 	natsd-js/consumer/progress.c natsd-js/consumer/progress.h \
 	natsd-js/core/blame.c natsd-js/core/blame.h \
 	natsd-js/core/crew.c natsd-js/core/crew.h \
@@ -77,6 +87,10 @@ natsd_js_libjetstream_a_SOURCES = \
 	natsd-js/core/notes.c natsd-js/core/notes.h \
 	natsd-js/core/outbox.c natsd-js/core/outbox.h \
 	natsd-js/core/timer.c natsd-js/core/timer.h \
+	natsd-js/dispatch/dispatch.c natsd-js/dispatch/dispatch.h \
+	natsd-js/dispatch/parallel.c natsd-js/dispatch/parallel.h \
+	natsd-js/dispatch/parking.c \
+	natsd-js/group/call.c natsd-js/group/call.h \
 	natsd-js/group/group.c natsd-js/group/group.h \
 	natsd-js/group/group_lead.c \
 	natsd-js/group/op.c natsd-js/group/op.h \
@@ -91,6 +105,7 @@ natsd_js_libjetstream_a_SOURCES = \
 	natsd-js/replica/ledger.c natsd-js/replica/ledger.h \
 	natsd-js/replica/migrate.c \
 	natsd-js/replica/replica.c natsd-js/replica/replica.h \
+	natsd-js/replica/replica_answer.c \
 	natsd-js/replica/replica_info.c \
 	natsd-js/replica/replica_keep.c \
 	natsd-js/replica/roll_call.c \
@@ -101,17 +116,19 @@ natsd_js_libjetstream_a_SOURCES = \
 	natsd-js/schedule/schedule.c natsd-js/schedule/schedule.h \
 	natsd-js/schedule/schedule_check.c \
 	natsd-js/schedule/zone.c natsd-js/schedule/zone.h \
+	natsd-js/serve/account.c natsd-js/serve/account.h \
+	natsd-js/serve/api_call.c natsd-js/serve/api_call.h \
 	natsd-js/serve/endpoint.c natsd-js/serve/endpoint.h \
 	natsd-js/serve/names.c natsd-js/serve/names.h \
-	natsd-js/serve/parking.c \
+	natsd-js/serve/queue.c natsd-js/serve/queue.h \
 	natsd-js/serve/repeats.c natsd-js/serve/repeats.h \
 	natsd-js/serve/request.c natsd-js/serve/request.h \
 	natsd-js/serve/state.h \
+	natsd-js/source/position.c natsd-js/source/position.h \
 	natsd-js/source/source.c natsd-js/source/source.h \
 	natsd-js/source/source_copy.c \
 	natsd-js/source/source_setup.c \
-	natsd-js/stream/account.h \
-	natsd-js/stream/account_limits.c \
+	natsd-js/stream/account_limits.c natsd-js/stream/account_limits.h \
 	natsd-js/stream/advisory.c natsd-js/stream/advisory.h \
 	natsd-js/stream/annex.c natsd-js/stream/annex.h \
 	natsd-js/stream/counter.c natsd-js/stream/counter.h \
@@ -119,10 +136,10 @@ natsd_js_libjetstream_a_SOURCES = \
 	natsd-js/stream/headers.c natsd-js/stream/headers.h \
 	natsd-js/stream/ingest.c \
 	natsd-js/stream/js_stream.c natsd-js/stream/js_stream.h \
+	natsd-js/stream/log.c natsd-js/stream/log.h \
 	natsd-js/stream/markers.c natsd-js/stream/markers.h \
 	natsd-js/stream/message.c \
 	natsd-js/stream/message_get.c natsd-js/stream/message_get.h \
-	natsd-js/stream/parallel.c natsd-js/stream/parallel.h \
 	natsd-js/stream/proposal.c natsd-js/stream/proposal.h \
 	natsd-js/stream/publish.c natsd-js/stream/publish.h \
 	natsd-js/stream/retention.c natsd-js/stream/retention.h \

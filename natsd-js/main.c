@@ -1,5 +1,5 @@
 /*
- * natsd-js - JetStream.  Until all of it is there it serves with natsd-supervisor --dev-roles only.
+ * natsd-js - JetStream.
  */
 #include "config.h"
 

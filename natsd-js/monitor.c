@@ -6,10 +6,10 @@
 #include "natsd-js/api/api_level.h"
 #include "natsd-js/cluster/cluster.h"
 #include "natsd-js/consumer/consumer.h"
+#include "natsd-js/dispatch/parallel.h"
 #include "natsd-js/monitor.h"
 #include "natsd-js/replica/replica.h"
 #include "natsd-js/source/source.h"
-#include "natsd-js/stream/parallel.h"
 #include "natsd-js/stream/stream_info.h"
 
 #define FAULT_TEXT_MAX (2 * QUERY_NAME_MAX + ERR_TEXT_MAX + 64)
@@ -149,7 +149,7 @@ write_server_stats(struct report *r)
 	r->stats.api_level = API_LEVEL;
 	r->stats.api_total = js->api_total;
 	r->stats.api_errors = js->api_errors;
-	r->stats.ha_assets = js->cluster == NULL ? 0 : js->cluster->groups.count;
+	r->stats.ha_assets = js->cluster == NULL ? 0 : js->groups->by_id.count;
 	json_key(r->j, "stats");
 	json_object_begin(r->j);
 	write_stats(r->j, &r->stats);
@@ -250,8 +250,8 @@ begin_stream(struct report *r, struct js_stream *s)
 	js_stream_at_work(s, WORK_REPORT);
 	list_begin_object(&r->stream_list);
 	json_kstr(j, "name", s->name);
-	json_ktime(j, "created", (struct wall){ .ns = js_stream_created(s) }, false);
-	stream_info_write_cluster(j, s);
+	json_ktime(j, "created", (struct wall){ .ns = s->log->created(s) }, false);
+	s->log->write_info(j, s);
 	if (r->query->parts & QUERY_CONFIG) {
 		json_key(j, "config");
 		stream_config_write(j, s->config, false);

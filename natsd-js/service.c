@@ -18,7 +18,7 @@
 #include "natsd-js/service.h"
 
 struct service {
-	struct echo *echo;
+	struct echo *echo;	     /* NULL without --dev-roles */
 	struct jetstream *jetstream; /* NULL: not open */
 	struct hub *hub;
 	struct jetstream_storage storage; /* until it is open */
@@ -31,7 +31,6 @@ service_new(void)
 
 	if (s == NULL)
 		fatal("no memory");
-	s->echo = echo_new();
 	return (s);
 }
 
@@ -64,7 +63,9 @@ service_open(void *ctx, struct hub *h, int store, struct err *e)
 	struct service *s = ctx;
 
 	s->hub = h;
-	if (store != -1 && hub_outbox_memory(h) != -1) {
+	if (store == -1)
+		return (err_set(e, "no volatile store"));
+	if (hub_outbox_memory(h) != -1) {
 		char *kept = shm_map(hub_outbox_memory(h), HUB_KEPT_BYTES, true, e);
 
 		if (kept == NULL)
@@ -83,7 +84,7 @@ service_open(void *ctx, struct hub *h, int store, struct err *e)
 		s->storage.files = disk_of(hub_file_store(h));
 		s->storage.index = "index";
 	}
-	return (echo_role.open(s->echo, h, store, e));
+	return (hub_dev(h) ? echo_role.open(s->echo = echo_new(), h, store, e) : 0);
 }
 
 /* With --dev-roles alone, the echo serves even if JetStream cannot. */
@@ -97,7 +98,7 @@ service_recover(void *ctx, struct err *e)
 			return (-1);
 		log_error("JetStream is off: %s", e->text);
 	}
-	return (hub_dev(s->hub) ? echo_role.recover(s->echo, e) : 0);
+	return (s->echo != NULL ? echo_role.recover(s->echo, e) : 0);
 }
 
 static void
@@ -105,7 +106,8 @@ service_catalogue(void *ctx, struct hub *h)
 {
 	struct service *s = ctx;
 
-	echo_role.catalogue(s->echo, h);
+	if (s->echo != NULL)
+		echo_role.catalogue(s->echo, h);
 	if (s->jetstream != NULL)
 		jetstream_catalogue(s->jetstream);
 }
@@ -117,8 +119,10 @@ service_message(void *ctx, struct hub *h, const struct hub_request *rq)
 
 	if (s->jetstream != NULL && (rq->msg.sid & JETSTREAM_SID) != 0)
 		jetstream_message(s->jetstream, rq);
-	else
+	else if (s->echo != NULL)
 		echo_role.message(s->echo, h, rq);
+	else
+		hub_done(rq->link, rq->at, rq->end);
 }
 
 static void
@@ -173,7 +177,8 @@ service_status(void *ctx, struct json_out *j)
 {
 	struct service *s = ctx;
 
-	echo_role.status(s->echo, j);
+	if (s->echo != NULL)
+		echo_role.status(s->echo, j);
 }
 
 static bool

@@ -1,7 +1,5 @@
 /*
- * service - what natsd-js does for the front: JetStream, and the development echo.
- *
- * Both are there with --dev-roles only, until JetStream is whole.
+ * service - what natsd-js does for the front: JetStream and, with --dev-roles, the development echo.
  */
 #ifndef NATSD_JS_SERVICE_H
 #define NATSD_JS_SERVICE_H

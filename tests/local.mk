@@ -62,5 +62,5 @@ check-long:
 	NATSD_BUILD='$(abs_builddir)' $(srcdir)/tests/suites/run || test $$? = 77
 # That the deliberate faults still fit the tree is looked at each time.
 EXTRA_DIST += tests/mutants tests/suites
-EXTRA_DIST += tests/check-openbsd tests/check-package tests/upward-includes.txt
+EXTRA_DIST += tests/check-openbsd tests/check-package
 EXTRA_DIST += tests/README.md tests/check-lint tests/lint .clang-tidy ruff.toml

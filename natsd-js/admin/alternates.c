@@ -3,6 +3,7 @@
  */
 #include "config.h"
 
+#include "natsd-js/admin/admin.h"
 #include "natsd-js/api/pick.h"
 #include "natsd-js/cluster/cluster.h"
 

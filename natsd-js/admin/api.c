@@ -3,7 +3,7 @@
 #include "common/json/json_in.h"
 #include "common/subject/subject.h"
 #include "common/text/header.h"
-#include "natsd-js/admin/api.h"
+#include "natsd-js/admin/admin.h"
 #include "natsd-js/api/api_level.h"
 #include "natsd-js/cluster/cluster.h"
 #include "natsd-js/serve/repeats.h"
@@ -20,85 +20,89 @@ enum { /* beside enum request_kind */
 	QUIET_IF_GOOD = 0x200, /* only its errors are */
 	SYSTEM = 0x400,	      /* for the system account alone */
 	ADMIN = 0x800,	       /* for it, too */
+	CLUSTER = 0x1000,      /* a single server refuses it */
+	UNKNOWN = 0x2000,      /* or does not answer it */
 	CHANGE = REQUEST_API,
 	INFO = REQUEST_API | REQUEST_INFO | REQUEST_READS,
 	SURVEY = INFO | REQUEST_ACCOUNT,
+	MEMBERS = INFO | CLUSTER,
+	OPERATOR = CHANGE | SYSTEM | UNKNOWN,
 };
 
 struct row {
 	struct str verb;  /* behind the prefix */
 	enum names names; /* behind the verb */
 	unsigned kind;
+	enum responder responder; /* in a cluster */
 	int (*handle)(struct api_call *);
 	const char *type;	  /* NULL: the handler replies by itself, with messages */
 	const char *beside_error; /* members that a failed reply has, too */
 };
 
-static int pull(struct api_call *), get_directly(struct api_call *), no_cluster(struct api_call *);
+static int pull(struct api_call *), get_directly(struct api_call *);
 
 #define NO_PAGE "\"total\":0,\"offset\":0,\"limit\":0"
-#define ROW(verb, names, kind, handle, type, beside)                                               \
-	{ { verb, sizeof(verb) - 1 }, NAMES_##names, kind, handle,                                 \
+#define ROW(verb, names, kind, responder, handle, type, beside)                                    \
+	{ { verb, sizeof(verb) - 1 }, NAMES_##names, kind, responder, handle,                      \
 		"io.nats.jetstream.api.v1." type "_response", beside }
 #define RAW(verb, names, kind, handle)                                                             \
-	{ { verb, sizeof(verb) - 1 }, NAMES_##names, kind, handle, NULL, NULL }
-#define CLUSTERED(verb, names, type) ROW(verb, names, INFO, no_cluster, type, NULL)
+	{ { verb, sizeof(verb) - 1 }, NAMES_##names, kind, SUBSCRIBER, handle, NULL, NULL }
 
 /* The most frequent first. */
 static const struct row rows[] = {
 	RAW("CONSUMER.MSG.NEXT.", CONSUMER, REQUEST_LOCAL, pull),
 	RAW("DIRECT.GET.", OPEN, REQUEST_READS | REQUEST_LOCAL, get_directly),
-	ROW("INFO", NONE, SURVEY, api_account_info, "account_info", NULL),
-	ROW("STREAM.CREATE.", STREAM, CHANGE, api_stream_create, "stream_create", NULL),
-	ROW("STREAM.UPDATE.", STREAM, CHANGE, api_stream_update, "stream_update", NULL),
-	ROW("STREAM.INFO.", STREAM, INFO, api_stream_info, "stream_info", NO_PAGE),
-	ROW("STREAM.DELETE.", STREAM, CHANGE | REQUEST_FREES, api_stream_delete, "stream_delete", NULL),
-	ROW("STREAM.PURGE.", STREAM, CHANGE | REQUEST_FREES, api_stream_purge, "stream_purge", "\"purged\":0"),
-	ROW("STREAM.MSG.GET.", STREAM, REQUEST_API | REQUEST_READS | QUIET_IF_GOOD, api_message_get,
+	ROW("INFO", NONE, SURVEY, META_LEADER, api_account_info, "account_info", NULL),
+	ROW("STREAM.CREATE.", STREAM, CHANGE, PLACING_LEADER, api_stream_create, "stream_create", NULL),
+	ROW("STREAM.UPDATE.", STREAM, CHANGE, PLACING_LEADER, api_stream_update, "stream_update", NULL),
+	ROW("STREAM.INFO.", STREAM, INFO, ASSET_INFO, api_stream_info, "stream_info", NO_PAGE),
+	ROW("STREAM.DELETE.", STREAM, CHANGE | REQUEST_FREES, META_LEADER, api_stream_delete, "stream_delete", NULL),
+	ROW("STREAM.PURGE.", STREAM, CHANGE | REQUEST_FREES, ASSET_LEADER, api_stream_purge,
+	    "stream_purge", "\"purged\":0"),
+	ROW("STREAM.MSG.GET.", STREAM, REQUEST_API | REQUEST_READS | QUIET_IF_GOOD, ASSET_READER, api_message_get,
 	    "stream_msg_get", NULL),
-	ROW("STREAM.MSG.DELETE.", STREAM, CHANGE, api_message_delete, "stream_msg_delete", NULL),
-	ROW("STREAM.NAMES", NONE, INFO, api_stream_names, "stream_names",
-	    NO_PAGE ",\"streams\":null"),
-	ROW("STREAM.LIST", NONE, SURVEY, api_stream_list, "stream_list", NO_PAGE ",\"streams\":[]"),
-	ROW("CONSUMER.CREATE.", OPEN, CHANGE, api_consumer_create, "consumer_create", NULL),
-	ROW("CONSUMER.DURABLE.CREATE.", CONSUMER, CHANGE, api_consumer_create, "consumer_create",
-	    NULL),
-	ROW("CONSUMER.INFO.", CONSUMER, INFO, api_consumer_info, "consumer_info", NULL),
-	ROW("CONSUMER.DELETE.", CONSUMER, CHANGE, api_consumer_delete, "consumer_delete", NULL),
-	ROW("CONSUMER.PAUSE.", CONSUMER, CHANGE, api_consumer_pause, "consumer_pause",
-	    "\"paused\":false,\"pause_until\":\"0001-01-01T00:00:00Z\""),
-	ROW("CONSUMER.UNPIN.", CONSUMER, CHANGE, api_consumer_unpin, "consumer_unpin", NULL),
-	ROW("CONSUMER.RESET.", CONSUMER, QUIET, api_consumer_reset, "consumer_reset",
-	    "\"reset_seq\":0"),
-	ROW("CONSUMER.NAMES.", STREAM, INFO, api_consumer_names, "consumer_names",
-	    NO_PAGE ",\"consumers\":[]"),
-	ROW("CONSUMER.LIST.", STREAM, INFO, api_consumer_list, "consumer_list",
-	    NO_PAGE ",\"consumers\":[]"),
-	ROW("STREAM.SNAPSHOT.", STREAM, CHANGE, api_stream_snapshot, "stream_snapshot", NULL),
-	ROW("STREAM.RESTORE.", STREAM, CHANGE, api_stream_restore, "stream_restore",
-	    "\"deliver_subject\":\"\""),
-	ROW("ACCOUNT.PURGE.", STREAM, CHANGE | REQUEST_ACCOUNT | SYSTEM, api_account_purge,
+	ROW("STREAM.MSG.DELETE.", STREAM, CHANGE, ASSET_LEADER, api_message_delete, "stream_msg_delete", NULL),
+	ROW("STREAM.NAMES", NONE, INFO, META_LEADER, api_names, "stream_names", NO_PAGE ",\"streams\":null"),
+	ROW("STREAM.LIST", NONE, SURVEY, PLACING_LEADER, api_list, "stream_list", NO_PAGE ",\"streams\":[]"),
+	ROW("CONSUMER.CREATE.", OPEN, CHANGE, CONSUMER_PLACER, api_consumer_create, "consumer_create", NULL),
+	ROW("CONSUMER.DURABLE.CREATE.", CONSUMER, CHANGE, CONSUMER_PLACER, api_consumer_create,
+	    "consumer_create", NULL),
+	ROW("CONSUMER.INFO.", CONSUMER, INFO, ASSET_INFO, api_consumer_info, "consumer_info", NULL),
+	ROW("CONSUMER.DELETE.", CONSUMER, CHANGE, META_LEADER, api_consumer_delete, "consumer_delete", NULL),
+	ROW("CONSUMER.PAUSE.", CONSUMER, CHANGE, META_LEADER, api_consumer_pause,
+	    "consumer_pause", "\"paused\":false,\"pause_until\":\"0001-01-01T00:00:00Z\""),
+	ROW("CONSUMER.UNPIN.", CONSUMER, CHANGE, ASSET_LEADER, api_consumer_unpin, "consumer_unpin", NULL),
+	ROW("CONSUMER.RESET.", CONSUMER, QUIET, SUBSCRIBER, api_consumer_reset, "consumer_reset", "\"reset_seq\":0"),
+	ROW("CONSUMER.NAMES.", STREAM, INFO, META_LEADER, api_names, "consumer_names", NO_PAGE ",\"consumers\":[]"),
+	ROW("CONSUMER.LIST.", STREAM, INFO, PLACING_LEADER, api_list, "consumer_list", NO_PAGE ",\"consumers\":[]"),
+	ROW("STREAM.SNAPSHOT.", STREAM, CHANGE, ASSET_LEADER, api_stream_snapshot, "stream_snapshot", NULL),
+	ROW("STREAM.RESTORE.", STREAM, CHANGE, PLACING_LEADER, api_stream_restore,
+	    "stream_restore", "\"deliver_subject\":\"\""),
+	ROW("ACCOUNT.PURGE.", STREAM, CHANGE | REQUEST_ACCOUNT | SYSTEM, META_LEADER, api_account_purge,
 	    "account_purge", NULL),
-	CLUSTERED("CONSUMER.LEADER.STEPDOWN.", CONSUMER, "consumer_leader_stepdown"),
-	CLUSTERED("CONSUMER.PEER.REMOVE.", CONSUMER, "consumer_remove_peer"),
-	CLUSTERED("CONSUMER.PEER.EVACUATE.", CONSUMER, "consumer_evacuate_peer"),
-	CLUSTERED("STREAM.LEADER.STEPDOWN.", STREAM, "stream_leader_stepdown"),
-	CLUSTERED("STREAM.PEER.REMOVE.", STREAM, "stream_remove_peer"),
-	CLUSTERED("STREAM.PEER.EVACUATE.", STREAM, "stream_evacuate_peer"),
-	CLUSTERED("STREAM.CANCEL_MOVE.", STREAM, "stream_cancel_move"),
-	/* A single server does not answer these. */
-	ROW("META.LEADER.STEPDOWN", NONE, CHANGE | SYSTEM, NULL, "meta_leader_stepdown", NULL),
-	ROW("META.RESCUE", NONE, CHANGE | SYSTEM, NULL, "meta_rescue", NULL),
-	ROW("NATSD.ORPHAN.LIST", NONE, CHANGE | SYSTEM, NULL, "natsd_orphan_list", NULL),
-	ROW("NATSD.ORPHAN.DELETE", NONE, CHANGE | SYSTEM, NULL, "natsd_orphan_delete", NULL),
-	ROW("SERVER.REMOVE", NONE, CHANGE | SYSTEM, NULL, "meta_server_remove", NULL),
-	ROW("SERVER.EVACUATE", NONE, CHANGE | SYSTEM, NULL, "meta_server_evacuate", NULL),
-	ROW("ACCOUNT.STREAM.MOVE.", CONSUMER, CHANGE | ADMIN, NULL, "stream_update", NULL),
-	ROW("ACCOUNT.STREAM.CANCEL_MOVE.", CONSUMER, CHANGE | ADMIN, NULL, "stream_cancel_move", NULL),
+	ROW("CONSUMER.LEADER.STEPDOWN.", CONSUMER, MEMBERS, ASSET_LEADER, api_step_down,
+	    "consumer_leader_stepdown", NULL),
+	ROW("CONSUMER.PEER.REMOVE.", CONSUMER, MEMBERS, META_LEADER, api_peer_replace, "consumer_remove_peer", NULL),
+	ROW("CONSUMER.PEER.EVACUATE.", CONSUMER, MEMBERS, META_LEADER, api_peer_replace,
+	    "consumer_evacuate_peer", NULL),
+	ROW("STREAM.LEADER.STEPDOWN.", STREAM, MEMBERS, ASSET_LEADER, api_step_down, "stream_leader_stepdown", NULL),
+	ROW("STREAM.PEER.REMOVE.", STREAM, MEMBERS, PLACING_LEADER, api_peer_replace, "stream_remove_peer", NULL),
+	ROW("STREAM.PEER.EVACUATE.", STREAM, MEMBERS, PLACING_LEADER, api_peer_replace, "stream_evacuate_peer", NULL),
+	ROW("STREAM.CANCEL_MOVE.", STREAM, MEMBERS, META_LEADER, api_stream_cancel_move, "stream_cancel_move", NULL),
+	ROW("META.LEADER.STEPDOWN", NONE, OPERATOR, PLACING_LEADER, api_step_down, "meta_leader_stepdown", NULL),
+	ROW("META.RESCUE", NONE, OPERATOR, EVERY_SERVER, api_rescue, "meta_rescue", NULL),
+	ROW("NATSD.ORPHAN.LIST", NONE, OPERATOR, EVERY_SERVER, api_orphan_list, "natsd_orphan_list", NULL),
+	ROW("NATSD.ORPHAN.DELETE", NONE, OPERATOR, EVERY_SERVER, api_orphan_delete, "natsd_orphan_delete", NULL),
+	ROW("SERVER.REMOVE", NONE, OPERATOR, PLACING_LEADER, api_server_remove, "meta_server_remove", NULL),
+	ROW("SERVER.EVACUATE", NONE, OPERATOR, PLACING_LEADER, api_server_evacuate, "meta_server_evacuate", NULL),
+	ROW("ACCOUNT.STREAM.MOVE.", CONSUMER, CHANGE | ADMIN | UNKNOWN, PLACING_LEADER, api_stream_move,
+	    "stream_update", NULL),
+	ROW("ACCOUNT.STREAM.CANCEL_MOVE.", CONSUMER, CHANGE | ADMIN | UNKNOWN, META_LEADER, api_stream_cancel_move,
+	    "stream_cancel_move", NULL),
 };
 
 /* What the system account gets for any request of an ordinary account. */
-static const struct row system_row = ROW("", OPEN, QUIET, NULL, "system", NULL);
+static const struct row system_row = ROW("", OPEN, QUIET, EVERY_SERVER, NULL, "system", NULL);
 
 /* The account of a request from another server is not known here. */
 static const struct row unknown_row;
@@ -109,7 +113,7 @@ static const struct row unknown_row;
 static bool
 is_forwarded(const struct request *rq)
 {
-	return (rq->js->cluster != NULL && rq->msg.account == ACCOUNT_SYSTEM);
+	return (!rq->js->standalone && rq->msg.account == ACCOUNT_SYSTEM);
 }
 
 /* The token behind the verb, and all that follows it. */
@@ -157,7 +161,7 @@ route(struct request *rq)
 			continue;
 		split_names(row, subject, &stream, &rest);
 		if (!names_fit(row, stream, rest) ||
-		    (is_forwarded(rq) ? row->type == NULL : row->handle == NULL) ||
+		    (is_forwarded(rq) ? row->type == NULL : (row->kind & UNKNOWN) != 0) ||
 		    ((row->kind & SYSTEM) && rq->account != rq->js->system))
 			return;
 		rq->route = row;
@@ -217,12 +221,13 @@ end_reply(struct api_call *c, const struct row *row, int result)
 }
 
 static void
-respond(struct request *rq, int (*write)(struct api_call *, void *), void *arg)
+respond(struct request *rq, api_writer *write, void *arg)
 {
 	const struct row *row = rq->route;
 	struct str client = rq->msg.tail.client;
 	struct json_out j;
-	struct api_call c = { .js = rq->js, .account = rq->account, .rq = rq, .j = &j };
+	struct api_call c = { .js = rq->js, .account = rq->account, .rq = rq, .j = &j,
+		.directory = &loaded_directory };
 	int result;
 
 	split_names(row, rq->msg.subject, &c.stream, &c.consumer);
@@ -261,9 +266,11 @@ handle(struct api_call *c, void *arg)
 	const struct row *row = c->rq->route;
 
 	(void)arg;
-	if (is_forwarded(c->rq) && row != &system_row)
-		return (cluster_api(c, row->verb, row->handle));
-	if (row->type != NULL && row->handle != no_cluster && api_check_call(c) != 0)
+	if (c->js->standalone && (row->kind & CLUSTER))
+		return (api_refuse(c, API_CLUSTER_REQUIRED));
+	if (is_forwarded(c->rq) && row != &system_row && cluster_admit(c, row->responder) != 0)
+		return (-1);
+	if (row->type != NULL && api_check_call(c) != 0)
 		return (-1);
 	return (row->handle(c));
 }
@@ -312,25 +319,34 @@ refuse(struct request *rq, const struct api_failure *why)
 		request_no_responders(rq);
 }
 
-const struct endpoint_ops api_endpoint = { .route = route, .take = take, .refuse = refuse };
+static int
+handle_here(struct api_call *c, void *arg)
+{
+	const struct row *row = c->rq->route;
 
-void
-api_reply_later(struct request *rq, int (*write)(struct api_call *, void *), void *arg)
+	(void)arg;
+	return (row->handle(c));
+}
+
+static void
+reply_later(struct request *rq, api_writer *write, void *arg)
 {
 	route(rq);
 	if (rq->route != NULL)
-		respond(rq, write, arg);
+		respond(rq, write != NULL ? write : handle_here, arg);
 }
+
+const struct api_service api_service = { { .route = route, .take = take, .refuse = refuse }, reply_later };
 
 /* An import or a leaf node may lead to the stream or consumer that this account lacks. */
 static void
 not_here(const struct request *rq)
 {
-	if (rq->js->cluster != NULL || (rq->msg.flags & FRAME_MSG_SHARED) == 0)
+	if (!rq->js->standalone || (rq->msg.flags & FRAME_MSG_SHARED) == 0)
 		request_no_responders(rq);
 }
 
-/* ---- the small handlers ---- */
+/* ---- the requests that get messages ---- */
 
 static int
 pull(struct api_call *c)
@@ -355,119 +371,4 @@ get_directly(struct api_call *c)
 	else
 		direct_get(c->rq, c->consumer);
 	return (0);
-}
-
-static int
-no_cluster(struct api_call *c)
-{
-	return (api_refuse(c, API_CLUSTER_REQUIRED));
-}
-
-int
-api_account_info(struct api_call *c)
-{
-	js_account_write_info(c->j, c->account);
-	return (0);
-}
-
-int
-api_account_purge(struct api_call *c)
-{
-	struct lane *l;
-	int rc;
-
-	LANE_FOREACH(l, c->js->lanes[STORAGE_FILE])
-		if (!request_claims(c->rq, l))
-			return (-1);
-	json_kbool(c->j, "initiated", true);
-	c->rq->deferred = (rc = js_account_purge(c->js, c->stream, &c->why)) > 0;
-	return (rc);
-}
-
-/* ---- for all handlers ---- */
-
-int
-api_refuse(struct api_call *c, enum api_error error)
-{
-	api_fail(&c->why, error, NULL, NULL);
-	return (-1);
-}
-
-struct js_stream *
-api_stream(struct api_call *c)
-{
-	struct js_stream *s = c->rq->stream;
-
-	if (s == NULL)
-		api_refuse(c, API_STREAM_NOT_FOUND);
-	else if (s->offline != NULL)
-		api_fail(&c->why, API_STREAM_OFFLINE_REASON, s->offline, NULL);
-	else
-		return (s);
-	return (NULL);
-}
-
-int
-api_read(struct api_call *c, const struct json_record *record, void *to, struct arena *memory)
-{
-	bool strict = c->js->options->js_strict;
-	char why[JSON_RECORD_WHY_MAX];
-
-	if (json_record_take(c->rq->msg.payload, record, to, memory, strict, why) != 0)
-		return (api_fail(&c->why, API_INVALID_JSON, why, NULL));
-	return (0);
-}
-
-int
-api_read_optional(struct api_call *c, const struct json_record *record, void *to,
-    struct arena *memory)
-{
-	struct str body = consumer_trimmed(c->rq->msg.payload);
-
-	if (body.n == 0 || (body.p[0] != '{' && body.p[0] != '['))
-		return (0);
-	return (api_read(c, record, to, memory));
-}
-
-bool
-api_is_empty(struct str body)
-{
-	char why[JSON_IN_WHY];
-	struct json_value v, member;
-	struct str key;
-	size_t at = 0;
-
-	if (body.n == 0)
-		return (true);
-	if (json_in_check(body, why) != 0)
-		return (false);
-	v = json_in_value(body);
-	return (v.kind == JSON_OBJECT && !json_in_next_member(&v, &at, &key, &member));
-}
-
-uint64_t
-api_write_page(struct json_out *j, uint64_t total, int64_t offset, unsigned limit)
-{
-	uint64_t first = offset < 0 ? 0 : (uint64_t)offset < total ? (uint64_t)offset : total;
-
-	json_ku64(j, "total", total);
-	json_ku64(j, "offset", first);
-	json_ku64(j, "limit", limit);
-	return (first);
-}
-
-struct name_list
-api_cut_page(struct json_out *j, const struct name_list *all, int64_t offset, unsigned limit)
-{
-	uint32_t first = (uint32_t)api_write_page(j, all->count, offset, limit), rest = all->count - first;
-
-	return ((struct name_list){ .at = rest > 0 ? all->at + first : NULL, .count = rest < limit ? rest : limit });
-}
-
-void
-write_when(struct json_out *j, const struct json_when *when)
-{
-	char text[JSON_WHEN_MAX];
-
-	json_str(j, when->said ? str_of(json_when_print(when, text)) : STR("0001-01-01T00:00:00Z"));
 }

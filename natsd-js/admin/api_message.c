@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "common/text/base64.h"
+#include "natsd-js/admin/admin.h"
 #include "natsd-js/api/api_fields.h"
 #include "natsd-js/stream/message_get.h"
 #include "natsd-js/stream/task.h"

@@ -4,7 +4,7 @@
 #include "config.h"
 
 #include "common/subject/subject.h"
-#include "natsd-js/admin/api.h"
+#include "natsd-js/admin/admin.h"
 #include "natsd-js/api/api_fields.h"
 #include "natsd-js/api/overlap.h"
 #include "natsd-js/cluster/cluster.h"
@@ -12,22 +12,17 @@
 #include "natsd-js/stream/stream_info.h"
 #include "natsd-js/stream/task.h"
 
-#define NAMES_PAGE 1024u
-#define LIST_PAGE 256u
-
 /* ---- bodies ---- */
 
 struct paged {
 	int64_t offset;
-	struct str subject, subjects_filter;
+	struct str subjects_filter;
 	bool deleted_details;
 };
 
-static const struct json_field list_fields[] = { ALWAYS(paged, INT, offset), ALWAYS(paged, STR, subject) };
 static const struct json_field info_fields[] = { ALWAYS(paged, INT, offset), ALWAYS(paged, BOOL, deleted_details),
 	ALWAYS(paged, STR, subjects_filter) };
-static const struct json_record list_record = JSON_RECORD("JSApiStreamNamesRequest", list_fields),
-    info_record = JSON_RECORD("JSApiStreamInfoRequest", info_fields);
+static const struct json_record info_record = JSON_RECORD("JSApiStreamInfoRequest", info_fields);
 
 struct purge {
 	uint64_t seq, keep;
@@ -40,144 +35,127 @@ static const struct json_record purge_body = JSON_RECORD("JSApiStreamPurgeReques
 
 /* ---- create and update ---- */
 
-static const struct stream_config *
-find_config(void *account, struct str name)
-{
-	const struct js_account *a = account;
-	const struct js_stream *s = js_stream_find(a, name);
-	const struct assignment *as;
-
-	if (a->js->cluster == NULL)
-		return (s == NULL ? NULL : s->config);
-	as = asset_latest(asset_find(a->js->cluster, a->name, name, STR_NONE));
-	return (as == NULL ? NULL : as->stream_config);
-}
-
-int
-api_stream_check_config(struct api_call *c, struct stream_config *config)
+static int
+check_config(struct api_call *c, struct stream_config *config)
 {
 	const struct access_limits *limits = js_account_limits(c->account, config->num_replicas);
 	int64_t most = config->storage == STORAGE_MEMORY ? limits->memory_max_stream_bytes :
 							   limits->store_max_stream_bytes;
-	const struct stream_around around = { .standalone = c->js->cluster == NULL, .existing = c->restores,
+	const struct stream_around around = { .standalone = c->js->standalone, .existing = c->restores,
 		.duplicate_window = c->js->options->js_duplicate_window,
 		.max_bytes_required = limits->max_bytes_required,
-		.max_stream_bytes = most > 0 ? most : 0, .find = find_config, .arg = c->account };
+		.max_stream_bytes = most > 0 ? most : 0, .find = c->directory->stream_config, .arg = c->account };
 
 	return (stream_config_check(config, &around, &c->why));
 }
 
 static int
-check_overlap(struct api_call *c, const struct stream_config *config, struct js_stream *self)
+check_overlap(struct api_call *c, const struct stream_config *config, void *self)
 {
-	return (overlap_with_others(&c->account->subjects, &config->subjects, self, &c->why));
+	return (overlap_with_others(c->directory->account(c).subjects, &config->subjects, self, &c->why));
 }
 
 int
 api_stream_check(struct api_call *c, struct stream_config *config)
 {
-	int rc = api_stream_check_config(c, config);
+	const struct directory *d = c->directory;
+	int rc = check_config(c, config);
 
+	if (d->overlap_first)
+		return (rc != 0 || check_overlap(c, config, NULL) != 0 ? -1 : d->may_reserve(c, config, NULL));
 	/* A stream that is too large for the whole account too is refused for that. */
 	if (rc != 0 && c->why.error != API_STREAM_MAX_STREAM_BYTES_EXCEEDED)
 		return (-1);
-	if (js_account_may_reserve(c->account, config, NULL, &c->why) != 0 || rc != 0)
+	return (d->may_reserve(c, config, NULL) != 0 || rc != 0 ? -1 : check_overlap(c, config, NULL));
+}
+
+int
+api_with_config(struct api_call *c, struct str json, int (*decide)(struct api_call *, struct stream_config **))
+{
+	struct stream_config *config = stream_config_read(json, c->js->options->js_strict, &c->why);
+	int rc = config == NULL ? -1 : decide(c, &config);
+
+	stream_config_free(config);
+	return (rc);
+}
+
+/* Creating the same stream again succeeds and changes nothing. */
+static int
+check_same(struct api_call *c, struct stream_config *config)
+{
+	struct stream_entry old;
+
+	if (c->directory->find_stream(c, NEED_CONFIG, &old) != 0 || check_config(c, config) != 0)
 		return (-1);
-	return (check_overlap(c, config, NULL));
+	return (stream_config_same(config, old.config) ? 0 : api_refuse(c, API_STREAM_NAME_EXIST));
 }
 
 static int
-decide_create(struct api_call *c, struct stream_config *config)
+decide_create(struct api_call *c, struct stream_config **config)
 {
-	const struct js_stream *s = c->rq->stream;
-	struct lane *lane = c->js->lanes[config->storage];
-
-	if (stream_config_may_create(config, c->stream, &c->why) != 0)
+	if (stream_config_may_create(*config, c->stream, &c->why) != 0 ||
+	    (c->directory->exists(c, STR_NONE) ? check_same(c, *config) : api_stream_check(c, *config)) != 0)
 		return (-1);
-	if (s != NULL) {
-		if (api_stream(c) == NULL || api_stream_check_config(c, config) != 0)
-			return (-1);
-		return (stream_config_same(config, s->config) ? 0 :
-		    api_refuse(c, API_STREAM_NAME_EXIST));
-	}
-	if (api_stream_check(c, config) != 0)
-		return (-1);
-	if (lane->failure != NULL)
-		return (api_fail(&c->why, API_STREAM_CREATE, lane->failure, NULL));
-	lane = js_account_lane(c->account, config);
-	return (!request_waits_if(c->rq, store_creations_wait(lane->store)) && request_claims(c->rq, lane) ? 0 : -1);
+	return (c->directory->create_stream(c, config));
 }
 
 int
 api_stream_create(struct api_call *c)
 {
-	struct stream_config *config =
-	    stream_config_read(c->rq->msg.payload, c->js->options->js_strict, &c->why);
-	struct proposal p = { .kind = PROPOSE_STREAM_CREATE, .time = wall_now().ns,
-		.stream = c->rq->stream, .setup = { .account = c->account, .config = config } };
-	int rc = config == NULL ? -1 : decide_create(c, config);
+	return (api_with_config(c, c->rq->msg.payload, decide_create));
+}
 
-	/* Creating the same stream again succeeds and changes nothing. */
-	if (rc != 0 || p.stream != NULL || (rc = propose(&p, &c->why)) != 0)
-		stream_config_free(config);
-	if (rc != 0)
-		return (-1);
-	stream_info_write(c->j, p.stream, INFO_VERSIONS, NULL);
-	json_kbool(c->j, "did_create", true);
-	return (0);
+static void
+list_exceeding(const struct directory *d, const struct stream_entry *s, const struct consumer_limits *limits,
+    struct buf *names)
+{
+	for (uint32_t i = 0; i < s->consumers->count; i++) {
+		const struct consumer_config *config = d->consumer_config(s->consumers->at[i].item);
+
+		if (config != NULL && consumer_exceeds(config, limits))
+			must(buf_addf(names, "%s" STR_FMT, names->len > 0 ? ", " : "", STR_ARG(s->consumers->at[i].name)));
+	}
+	steps_take(s->consumers->count);
 }
 
 static int
-check_consumer_limits(struct api_call *c, const struct js_stream *s,
-    const struct consumer_limits *limits)
+check_consumer_limits(struct api_call *c, const struct stream_entry *s, const struct consumer_limits *limits)
 {
 	struct buf *names = &c->js->scratch;
-	const struct js_consumer *o;
 
 	if (limits->inactive_threshold == s->config->consumer_limits.inactive_threshold &&
 	    limits->max_ack_pending == s->config->consumer_limits.max_ack_pending)
 		return (0);
 	names->len = 0;
-	NAME_LIST_FOREACH(o, &s->consumers)
-		if (consumer_exceeds(o->config, limits))
-			must(buf_addf(names, "%s%s", names->len > 0 ? ", " : "", o->name.p));
+	list_exceeding(c->directory, s, limits, names);
 	return (names->len == 0 ? 0 : api_failf(&c->why, API_STREAM_UPDATE,
 	    "change to limits violates consumers: " STR_FMT, STR_ARG(buf_str(names))));
 }
 
 static int
-decide_update(struct api_call *c, struct stream_config *config)
+decide_update(struct api_call *c, struct stream_config **taken)
 {
-	struct js_stream *s;
+	const struct directory *d = c->directory;
+	struct stream_config *config = *taken;
+	struct stream_entry old;
 
-	if (api_stream_check_config(c, config) != 0)
+	if (check_config(c, config) != 0)
 		return (-1);
 	if (!str_eq(config->name, c->stream))
 		return (api_refuse(c, API_STREAM_MISMATCH));
-	if ((s = api_stream(c)) == NULL ||
-	    stream_config_may_replace(s->config, config, &c->why) != 0 ||
-	    js_account_may_reserve(c->account, config, s->config, &c->why) != 0 ||
-	    check_consumer_limits(c, s, &config->consumer_limits) != 0 ||
-	    check_overlap(c, config, s) != 0)
+	if (d->find_stream(c, NEED_CONFIG, &old) != 0 || stream_config_may_replace(old.config, config, &c->why) != 0 ||
+	    d->may_reserve(c, config, old.config) != 0 ||
+	    (d->overlap_first && check_overlap(c, config, old.self) != 0) ||
+	    check_consumer_limits(c, &old, &config->consumer_limits) != 0 ||
+	    (!d->overlap_first && check_overlap(c, config, old.self) != 0))
 		return (-1);
-	return (request_claims(c->rq, s->lane) ? 0 : -1);
+	return (d->update_stream(c, taken));
 }
 
 int
 api_stream_update(struct api_call *c)
 {
-	struct stream_config *config =
-	    stream_config_read(c->rq->msg.payload, c->js->options->js_strict, &c->why);
-	struct proposal p = { .kind = PROPOSE_STREAM_UPDATE, .time = c->js->wall,
-		.stream = c->rq->stream, .setup = { .config = config } };
-
-	if (config == NULL || decide_update(c, config) != 0 || propose(&p, &c->why) != 0) {
-		stream_config_free(config);
-		return (-1);
-	}
-	if (!task_defers_reply(c))
-		stream_info_write(c->j, p.stream, INFO_VERSIONS | INFO_DOMAIN, NULL);
-	return (0);
+	return (api_with_config(c, c->rq->msg.payload, decide_update));
 }
 
 /* ---- delete and purge ---- */
@@ -185,17 +163,9 @@ api_stream_update(struct api_call *c)
 int
 api_stream_delete(struct api_call *c)
 {
-	struct proposal p = { .kind = PROPOSE_STREAM_DELETE, .stream = c->rq->stream };
-
 	if (!api_is_empty(c->rq->msg.payload))
 		return (api_refuse(c, API_NOT_EMPTY_REQUEST));
-	if (p.stream == NULL)
-		return (api_refuse(c, API_STREAM_NOT_FOUND));
-	if ((c->rq->deferred = !consumers_shed(p.stream, true)) || propose(&p, &c->why) != 0)
-		return (-1);
-	c->rq->stream = NULL;
-	json_kbool(c->j, "success", true);
-	return (0);
+	return (c->directory->exists(c, STR_NONE) ? c->directory->delete_stream(c) : api_refuse(c, API_STREAM_NOT_FOUND));
 }
 
 static int
@@ -233,7 +203,7 @@ api_stream_purge(struct api_call *c)
 	return (rc);
 }
 
-/* ---- info and lists ---- */
+/* ---- info ---- */
 
 int
 api_stream_info(struct api_call *c)
@@ -248,102 +218,10 @@ api_stream_info(struct api_call *c)
 	    subject_page_read(&page, c->rq, asked.subjects_filter, asked.offset, asked.deleted_details)) {
 		(void)api_write_page(c->j, page.total, asked.offset, page.total > 0 ? SUBJECTS_PAGE : 0);
 		stream_info_write(c->j, s, INFO_VERSIONS | INFO_DOMAIN | INFO_CLUSTER, &page);
+		if (!c->js->standalone)
+			alternates_write(c);
 		rc = 0;
 	}
 	arena_free(&memory);
 	return (rc);
-}
-
-static bool
-collect(void *arg, void *item)
-{
-	struct js_stream *s = item;
-
-	if (name_list_find(arg, s->name) == NULL)
-		must(name_list_add(arg, s->name, s));
-	return (true);
-}
-
-/* write: the member "streams", for one page of those that take the subject asked for. */
-static int
-list(struct api_call *c, unsigned limit, void (*write)(struct json_out *, const struct name_list *))
-{
-	struct name_list matching = { .at = NULL }, page = c->account->streams;
-	struct arena memory = ARENA_INIT;
-	struct paged asked = { .offset = 0 };
-	int rc = api_read_optional(c, &list_record, &asked, &memory);
-
-	if (asked.subject.n > 0) {
-		STEPS_UNIT((void)filter_tree_overlap(&c->account->subjects, asked.subject, collect, &matching));
-		page = matching;
-	}
-	page = api_cut_page(c->j, &page, asked.offset, limit);
-	json_key(c->j, "streams");
-	STEPS_UNIT(write(c->j, &page));
-	name_list_free(&matching);
-	arena_free(&memory);
-	return (rc);
-}
-
-static void
-write_names(struct json_out *j, const struct name_list *page)
-{
-	if (page->count == 0) {
-		json_put_null(j);
-		return;
-	}
-	json_array_begin(j);
-	for (uint32_t i = 0; i < page->count; i++)
-		json_str(j, page->at[i].name);
-	json_array_end(j);
-}
-
-static void
-write_offline(struct json_out *j, const struct name_list *offline)
-{
-	const struct js_stream *s;
-
-	json_key(j, "missing");
-	write_names(j, offline);
-	json_key(j, "offline");
-	json_object_begin(j);
-	NAME_LIST_FOREACH(s, offline) {
-		json_key_str(j, s->name);
-		json_str(j, str_of(s->offline));
-	}
-	json_object_end(j);
-}
-
-static void
-write_infos(struct json_out *j, const struct name_list *page)
-{
-	struct name_list offline = { .at = NULL };
-	struct js_stream *s;
-
-	json_array_begin(j);
-	NAME_LIST_FOREACH(s, page) {
-		if (s->offline != NULL) {
-			must(name_list_add(&offline, s->name, s));
-			continue;
-		}
-		json_object_begin(j);
-		stream_info_write(j, s, INFO_DOMAIN, NULL);
-		json_object_end(j);
-	}
-	json_array_end(j);
-	if (offline.count > 0)
-		write_offline(j, &offline);
-	name_list_free(&offline);
-}
-
-int
-api_stream_names(struct api_call *c)
-{
-	return (list(c, NAMES_PAGE, write_names));
-}
-
-int
-api_stream_list(struct api_call *c)
-{
-	return (list(c, LIST_PAGE, write_infos));
 }

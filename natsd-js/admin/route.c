@@ -5,74 +5,15 @@
 #include "config.h"
 
 #include "common/text/header.h"
+#include "natsd-js/admin/admin.h"
 #include "natsd-js/api/pick.h"
+#include "natsd-js/cluster/awaited.h"
 #include "natsd-js/cluster/leader.h"
 #include "natsd-js/replica/replica.h"
 
 #define RECOVERY_NS (2 * NS_PER_S) /* for which requests wait after a start */
 #define ACCOUNT_NS  NS_PER_S	   /* likewise for the JWT of their account */
 #define NEW_GROUP_NS (10 * NS_PER_S)
-
-enum responder {
-	META_LEADER,
-	PLACING_LEADER, /* the meta leader, once it knows the servers */
-	ASSET_LEADER,
-	ASSET_READER,	/* its leader, once a majority confirms that it still is */
-	ASSET_INFO,	/* its leader or, without one, a member */
-	EVERY_SERVER,
-};
-
-static int
-stream_info(struct api_call *c)
-{
-	if (api_stream_info(c) != 0)
-		return (-1);
-	alternates_write(c);
-	return (0);
-}
-
-static const struct route {
-	const char *verb;
-	enum responder responder;
-	int (*handle)(struct api_call *); /* NULL: as on a single server */
-} routes[] = {
-	{ "CONSUMER.INFO.", ASSET_INFO, NULL },
-	{ "STREAM.INFO.", ASSET_INFO, stream_info },
-	{ "STREAM.MSG.GET.", ASSET_READER, NULL },
-	{ "STREAM.MSG.DELETE.", ASSET_LEADER, NULL },
-	{ "STREAM.PURGE.", ASSET_LEADER, NULL },
-	{ "STREAM.SNAPSHOT.", ASSET_LEADER, admin_stream_snapshot },
-	{ "STREAM.LEADER.STEPDOWN.", ASSET_LEADER, admin_step_down },
-	{ "CONSUMER.LEADER.STEPDOWN.", ASSET_LEADER, admin_step_down },
-	{ "CONSUMER.UNPIN.", ASSET_LEADER, NULL },
-	{ "INFO", META_LEADER, NULL },
-	{ "STREAM.CREATE.", PLACING_LEADER, admin_stream_create },
-	{ "STREAM.RESTORE.", PLACING_LEADER, admin_stream_restore },
-	{ "STREAM.UPDATE.", PLACING_LEADER, admin_stream_update },
-	{ "STREAM.DELETE.", META_LEADER, admin_delete },
-	{ "STREAM.NAMES", META_LEADER, admin_names },
-	{ "STREAM.LIST", PLACING_LEADER, admin_list },
-	{ "STREAM.CANCEL_MOVE.", META_LEADER, admin_stream_cancel_move },
-	{ "STREAM.PEER.REMOVE.", PLACING_LEADER, admin_peer_replace },
-	{ "STREAM.PEER.EVACUATE.", PLACING_LEADER, admin_peer_replace },
-	{ "CONSUMER.CREATE.", PLACING_LEADER, admin_consumer_create },
-	{ "CONSUMER.DURABLE.CREATE.", PLACING_LEADER, admin_consumer_create },
-	{ "CONSUMER.DELETE.", META_LEADER, admin_delete },
-	{ "CONSUMER.PAUSE.", META_LEADER, admin_consumer_pause },
-	{ "CONSUMER.NAMES.", META_LEADER, admin_names },
-	{ "CONSUMER.LIST.", PLACING_LEADER, admin_list },
-	{ "CONSUMER.PEER.REMOVE.", META_LEADER, admin_peer_replace },
-	{ "CONSUMER.PEER.EVACUATE.", META_LEADER, admin_peer_replace },
-	{ "ACCOUNT.PURGE.", META_LEADER, admin_account_purge },
-	{ "ACCOUNT.STREAM.MOVE.", PLACING_LEADER, admin_stream_move },
-	{ "ACCOUNT.STREAM.CANCEL_MOVE.", META_LEADER, admin_stream_cancel_move },
-	{ "META.LEADER.STEPDOWN", PLACING_LEADER, admin_step_down },
-	{ "META.RESCUE", EVERY_SERVER, admin_rescue },
-	{ "NATSD.ORPHAN.LIST", EVERY_SERVER, admin_orphan_list },
-	{ "NATSD.ORPHAN.DELETE", EVERY_SERVER, admin_orphan_delete },
-	{ "SERVER.REMOVE", PLACING_LEADER, admin_server_remove },
-	{ "SERVER.EVACUATE", PLACING_LEADER, admin_server_evacuate },
-};
 
 /* ---- whose request it is ---- */
 
@@ -151,6 +92,7 @@ as_meta_leader(struct api_call *c, bool placing)
 	if (!cl->leading || !group_has_room(&cl->meta) || (placing && !nodes_are_known(cl)))
 		return (wait_a_moment(c));
 	c->rq->lane = js_memory_lane(c->js);
+	c->directory = &meta_directory;
 	return (0);
 }
 
@@ -207,57 +149,35 @@ as_asset_leader(struct api_call *c, struct str consumer, enum responder responde
 		return (as_follower(c, a, r, responder == ASSET_INFO));
 	if (r->logged && responder == ASSET_READER) {
 		group_confirm_read(&r->group);
-		c->rq->gate = &r->group;
+		c->rq->gate = &r->group.gate;
 	}
 	return (0);
 }
 
 /* Mirrors and sources read a stream with limits through a consumer that only its leader knows. */
 static bool
-is_direct_consumer(const struct api_call *c, const struct route *route)
+is_direct_consumer(const struct api_call *c)
 {
 	const struct assignment *as;
 
-	if (route->handle != admin_consumer_create ||
-	    !pick_bool(pick(pick_document(c->rq->msg.payload), "config"), "direct"))
+	if (!pick_bool(pick(pick_document(c->rq->msg.payload), "config"), "direct"))
 		return (false);
 	as = asset_latest(asset_find(c->js->cluster, c->account->name, c->stream, STR_NONE));
 	return (as != NULL && as->stream_config != NULL && as->stream_config->retention == RETENTION_LIMITS);
 }
 
-static int
-decide(struct api_call *c, const struct route *route)
-{
-	switch (route->responder) {
-	case META_LEADER:
-	case PLACING_LEADER:
-		return (as_meta_leader(c, route->responder == PLACING_LEADER));
-	case ASSET_LEADER:
-	case ASSET_READER:
-	case ASSET_INFO:
-		return (as_asset_leader(c, c->consumer, route->responder));
-	case EVERY_SERVER:
-		break;
-	}
-	return (0);
-}
-
 int
-cluster_api(struct api_call *c, struct str verb, int (*local)(struct api_call *))
+cluster_admit(struct api_call *c, enum responder responder)
 {
-	const struct route *route = routes, *end = routes + sizeof(routes) / sizeof(*routes);
 	const struct cluster *cl = c->js->cluster;
-	bool direct;
 
-	while (route < end && !str_eq(verb, str_of(route->verb)))
-		route++;
-	if (route == end || cl->removed)
+	if (responder == SUBSCRIBER || cl->removed)
 		return (stay_silent(c));
-	if ((!cl->recovered && c->js->now - cl->started_at < RECOVERY_NS) || cl->applying.index != 0)
+	if ((!cl->recovered && c->js->now - cl->started_at < RECOVERY_NS) || cl->control->applying.index != 0)
 		return (wait_a_moment(c));
-	direct = is_direct_consumer(c, route);
-	if ((direct ? as_asset_leader(c, STR_NONE, ASSET_LEADER) : decide(c, route)) != 0 ||
-	    api_check_call(c) != 0)
-		return (-1);
-	return (direct || route->handle == NULL ? local(c) : route->handle(c));
+	if (responder == CONSUMER_PLACER && is_direct_consumer(c))
+		return (as_asset_leader(c, STR_NONE, ASSET_LEADER));
+	if (responder == META_LEADER || responder == PLACING_LEADER || responder == CONSUMER_PLACER)
+		return (as_meta_leader(c, responder != META_LEADER));
+	return (responder == EVERY_SERVER ? 0 : as_asset_leader(c, c->consumer, responder));
 }

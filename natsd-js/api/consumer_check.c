@@ -521,17 +521,6 @@ consumer_config_check(struct consumer_config *c, const struct consumer_around *a
 
 /* ---- beside others ---- */
 
-bool
-consumer_config_meets(const struct consumer_config *a, const struct consumer_config *b)
-{
-	unsigned n, m;
-	const struct str *x = consumer_filters(a, &n), *y = consumer_filters(b, &m);
-
-	if (n == 1 && m == 1)
-		return (subject_collide(*x, *y));
-	return (n == 0 || m == 0 || overlap_between(x, n, y, m) != OVERLAP_NONE);
-}
-
 static bool
 same_time(const struct json_when *a, const struct json_when *b)
 {

@@ -59,13 +59,11 @@ struct consumer_around {
  *	not, filter.  Before the stream is looked for.  0; -1: why.
  * consumer_config_check - fills in what was left out, corrects what can be, refuses the rest.  0; -1: why.
  * consumer_config_may_replace - an update of `old`.  0; -1: why.
- * consumer_config_meets - some message would be delivered by both.
  */
 int consumer_config_placed(struct consumer_config *, struct str subject, struct api_failure *);
 int consumer_config_check(struct consumer_config *, const struct consumer_around *, struct api_failure *);
 int consumer_config_may_replace(const struct consumer_config *old, const struct consumer_config *,
     struct api_failure *);
-bool consumer_config_meets(const struct consumer_config *, const struct consumer_config *);
 
 /* priority_group_valid - the name; an empty one is, too. */
 bool priority_group_valid(struct str);

@@ -94,17 +94,6 @@ find_in_tree(const struct filter_tree *tree, const struct str *list, unsigned n,
 	return (OVERLAP_NONE);
 }
 
-enum overlap_result
-overlap_between(const struct str *a, unsigned n, const struct str *b, unsigned m)
-{
-	struct search s = { .entries = NULL };
-	enum overlap_result r;
-
-	STEPS_UNIT(r = plant(&s, a, n) ? find_in_tree(&s.tree, b, m, NULL) : OVERLAP_GAVE_UP;
-	    filter_tree_remove(&s.tree, &s.entries));
-	return (r);
-}
-
 int
 overlap_with_others(const struct filter_tree *tree, const struct json_strs *subjects, void *self,
     struct api_failure *why)

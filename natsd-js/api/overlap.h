@@ -26,9 +26,6 @@ enum overlap_result { OVERLAP_NONE, OVERLAP_FOUND, OVERLAP_GAVE_UP };
 enum overlap_result overlap_first(const struct str *, unsigned n, enum overlap_rule, unsigned *first,
     unsigned *other);
 
-/* overlap_between - a subject of one list has a subject in common with one of the other. */
-enum overlap_result overlap_between(const struct str *, unsigned n, const struct str *, unsigned m);
-
 /* overlap_with_others - of a stream's subjects with those of the tree's items but `self`.  0; -1: why. */
 int overlap_with_others(const struct filter_tree *, const struct json_strs *, void *self, struct api_failure *);
 

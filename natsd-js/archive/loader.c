@@ -124,28 +124,26 @@ loader_store_consumer(struct loader *l, const struct saved_consumer *from, struc
 {
 	struct js_consumer c = { .config = from->config, .name = from->name, .id = random_u64() | 1,
 		.created_wall = from->created != 0 ? from->created : l->began };
-	struct bounds bounds = saved_state_bounds(&from->state);
+	struct progress *p = &c.progress;
 	int result;
 
 	if (check_consumer(l, from, err) != 0)
 		return (-1);
 	if (from->has_state)
-		saved_state_unpack(&from->state, &c.delivered, &c.floor, &c.open);
+		saved_state_unpack(&from->state, p);
 	else if (c.config->deliver_policy == DELIVER_NEW)
-		c.delivered.seq = c.floor.seq = l->last_seq;
-	else if (c.config->opt_start_seq > 0)
-		c.delivered.seq = c.floor.seq = c.config->opt_start_seq - 1;
-	c.next_seq = from->has_state ? bounds.next_seq : c.delivered.seq + 1;
-	c.lasts.resume = bounds.lasts_until < l->last_seq ? bounds.lasts_until : l->last_seq;
-	c.settled_from = bounds.settled_from;
+		progress_start(p, l->last_seq + 1);
+	else
+		progress_start(p, c.config->opt_start_seq > 0 ? c.config->opt_start_seq : 1);
+	p->lasts_until = p->lasts_until < l->last_seq ? p->lasts_until : l->last_seq;
 	/* It has seen messages that the copy lacks; new ones will get their sequences. */
-	if (c.delivered.number > 0 && c.delivered.seq > l->last_seq) {
-		c.next_seq = l->last_seq + 1;
-		c.delivered.seq = l->last_seq;
-		c.floor.seq = c.floor.seq < l->last_seq ? c.floor.seq : l->last_seq;
+	if (p->delivered.number > 0 && p->delivered.seq > l->last_seq) {
+		p->next_seq = l->last_seq + 1;
+		p->delivered.seq = l->last_seq;
+		p->floor.seq = p->floor.seq < l->last_seq ? p->floor.seq : l->last_seq;
 	}
 	result = consumer_store_detached(restore_stream(l->restore), &c, l->epoch, err);
-	deliveries_free(&c.open);
+	deliveries_free(&p->open);
 	return (result);
 }
 

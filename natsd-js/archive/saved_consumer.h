@@ -54,13 +54,10 @@ void saved_consumer_write_members(struct json_out *, const struct consumer_confi
     const struct saved_state *);
 
 /* saved_state_of - a running consumer's; the caller frees its list.
- * saved_state_unpack - into empty deliveries, whose times are then since the epoch.
- * saved_state_bounds - its own or, if it has none, those that its position implies. */
+ * saved_state_unpack - into a progress without deliveries.  Their times are then since the epoch. */
 struct js_consumer;
 void saved_state_of(struct js_consumer *, struct saved_state *);
-void saved_state_unpack(const struct saved_state *, struct position *delivered, struct position *floor,
-    struct deliveries *);
-struct bounds saved_state_bounds(const struct saved_state *);
+void saved_state_unpack(const struct saved_state *, struct progress *);
 
 int saved_state_add(struct saved_state *, const struct saved_delivery *); /* -1: no memory */
 

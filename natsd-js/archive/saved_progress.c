@@ -1,12 +1,9 @@
 #include "config.h"
 
-#include "natsd-js/archive/saved_progress.h"
-
-#include <stdlib.h>
-
 #include "common/base/checksum.h"
 #include "common/base/id_table.h"
 #include "common/base/varint.h"
+#include "natsd-js/archive/saved_progress.h"
 #include "natsd-js/schedule/schedule.h"
 #include "natsd-js/source/source.h"
 

@@ -3,16 +3,19 @@
  */
 #include "config.h"
 
-#include "natsd-js/replica/replica.h"
+#include "natsd-js/archive/saved_consumer.h"
+#include "natsd-js/consumer/consumer.h"
+#include "natsd-js/core/must.h"
+#include "natsd-js/core/timer.h"
 
 void
 saved_state_of(struct js_consumer *c, struct saved_state *s)
 {
-	struct deliveries *open = consumer_show_ledger(c, true);
-	int64_t to_wall = open == &c->open ? c->js->wall - c->js->now : 0;
+	struct deliveries *open = c->log->shown(c, true);
+	int64_t to_wall = open == &c->progress.open ? c->js->wall - c->js->now : 0;
 
-	*s = (struct saved_state){ .delivered = { c->delivered.number, c->delivered.seq },
-		.ack_floor = { c->floor.number, c->floor.seq }, .bounds = consumer_bounds(c) };
+	*s = (struct saved_state){ .delivered = { c->progress.delivered.number, c->progress.delivered.seq },
+		.ack_floor = { c->progress.floor.number, c->progress.floor.seq }, .bounds = progress_bounds(&c->progress) };
 	for (struct delivery *d = deliveries_from(open, 0); d != NULL; d = deliveries_after(open, d)) {
 		int64_t time = later(d->at, to_wall);
 
@@ -24,14 +27,18 @@ saved_state_of(struct js_consumer *c, struct saved_state *s)
 }
 
 void
-saved_state_unpack(const struct saved_state *s, struct position *delivered, struct position *floor,
-    struct deliveries *open)
+saved_state_unpack(const struct saved_state *s, struct progress *p)
 {
-	*delivered = (struct position){ s->delivered.consumer_seq, s->delivered.stream_seq };
-	*floor = (struct position){ s->ack_floor.consumer_seq, s->ack_floor.stream_seq };
+	struct deliveries *open = &p->open;
+
+	p->next_seq = s->bounds.next_seq > s->delivered.stream_seq ? s->bounds.next_seq : s->delivered.stream_seq + 1;
+	p->lasts_until = s->bounds.lasts_until;
+	p->settled_from = s->bounds.settled_from;
+	p->delivered = (struct position){ s->delivered.consumer_seq, s->delivered.stream_seq };
+	p->floor = (struct position){ s->ack_floor.consumer_seq, s->ack_floor.stream_seq };
 	for (size_t i = 0; i < s->count; i++) {
 		const struct saved_delivery *from = &s->list[i];
-		uint64_t number = from->consumer_seq != 0 ? from->consumer_seq : floor->number + 1;
+		uint64_t number = from->consumer_seq != 0 ? from->consumer_seq : p->floor.number + 1;
 		struct delivery *d = must_have(deliveries_add(open, from->stream_seq, number, from->time));
 
 		deliveries_count(open, d,
@@ -39,14 +46,4 @@ saved_state_unpack(const struct saved_state *s, struct position *delivered, stru
 		if (!from->pending)
 			deliveries_give_up(open, d);
 	}
-}
-
-struct bounds
-saved_state_bounds(const struct saved_state *s)
-{
-	struct bounds b = s->bounds;
-
-	if (b.next_seq <= s->delivered.stream_seq)
-		b.next_seq = s->delivered.stream_seq + 1;
-	return (b);
 }

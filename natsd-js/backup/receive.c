@@ -11,6 +11,7 @@
 #include "natsd-js/api/pick.h"
 #include "natsd-js/archive/unpack.h"
 #include "natsd-js/backup/transfer.h"
+#include "natsd-js/stream/account_limits.h"
 #include "natsd-js/stream/annex.h"
 #include "natsd-js/stream/stream_info.h"
 
@@ -21,6 +22,7 @@
 struct receiver {
 	struct transfer t;
 	enum { READING, WRITING /* the store's files */, SHOWN, FAILED } phase;
+	const struct restore_ops *ops;
 	struct stream_config *config;
 	struct loader loader;
 	struct unpack *unpack;
@@ -221,13 +223,17 @@ try_to_show(struct receiver *x)
 
 	if (js_stream_find(rq.account, x->t.name) != NULL)
 		fail(x, API_STREAM_NAME_EXIST_RESTORE_FAILED, NULL);
-	else if (api_stream_check(&call, x->config) != 0)
+	else if (x->ops->check(&call, x->config) != 0)
 		fail_to_add(x, &call.why);
 	else if (request_claims(&rq, x->t.lane))
 		result = restore_end(&x->loader.restore, &stored, &err);
 	if (result == STORE_OK) {
-		js_stream_restored(rq.account, x->t.lane, stored);
-		take_annex(x, js_stream_find(rq.account, x->t.name));
+		struct js_stream *s = x->ops->load(rq.account, x->t.lane, stored);
+
+		if (s == NULL)
+			bug("a stream was restored under a name in use");
+		js_stream_restored(s);
+		take_annex(x, s);
 		x->phase = SHOWN;
 	} else if (result != STORE_BUSY) {
 		fail(x, API_STREAM_RESTORE, err.text);
@@ -319,76 +325,6 @@ restore_fail(const struct js_account *a, struct str name, const char *why)
 
 /* ---- the request ---- */
 
-/* "state" is not used: the archive has it too.  *resume keeps its quotes. */
-static struct stream_config *
-read_request(struct api_call *c, struct str *resume)
-{
-	struct str body = c->rq->msg.payload, config = STR("{}"), key;
-	bool strict = c->js->options->js_strict;
-	struct json_value object, value;
-	char why[JSON_IN_WHY] = "the request is not an object";
-
-	c->restores = true;
-	if (json_in_check(body, why) != 0 || (object = json_in_value(body)).kind != JSON_OBJECT) {
-		api_fail(&c->why, API_INVALID_JSON, why, NULL);
-		return (NULL);
-	}
-	for (size_t at = 0; json_in_next_member(&object, &at, &key, &value);)
-		if (json_in_key_is(key, "config")) {
-			config = value.text;
-		} else if (json_in_key_is(key, "natsd_resume") && value.kind == JSON_STRING) {
-			*resume = value.text;
-		} else if (strict && !json_in_key_is(key, "state")) {
-			api_failf(&c->why, API_INVALID_JSON, "json: unknown field " STR_FMT,
-			    STR_ARG(key));
-			return (NULL);
-		}
-	return (stream_config_read(config, strict, &c->why));
-}
-
-static int
-check_name(struct api_call *c, struct stream_config *config)
-{
-	if (config->name.n == 0)
-		config->name = must_copy(&config->memory, c->stream);
-	if (!str_eq(config->name, c->stream))
-		return (api_refuse(c, API_STREAM_MISMATCH));
-	if (memchr(c->stream.p, '/', c->stream.n) != NULL ||
-	    memchr(c->stream.p, '\\', c->stream.n) != NULL)
-		return (api_refuse(c, API_STREAM_NAME_CONTAINS_PATH_SEPARATORS));
-	return (0);
-}
-
-struct stream_config *
-api_stream_restore_config(struct api_call *c)
-{
-	struct stream_config *config = NULL;
-	struct str resume = STR_NONE;
-
-	if (api_is_empty(c->rq->msg.payload))
-		(void)api_refuse(c, API_BAD_REQUEST);
-	else if ((config = read_request(c, &resume)) != NULL && resume.n > 0)
-		(void)api_refuse(c, API_CLUSTER_UN_SUPPORT_FEATURE);
-	else if (config != NULL && check_name(c, config) == 0)
-		return (config);
-	stream_config_free(config);
-	return (NULL);
-}
-
-/* As in nats-server, overlapping subjects are reported only at the end. */
-static int
-check_request(struct api_call *c, struct stream_config *config)
-{
-	if (check_name(c, config) != 0 ||
-	    (api_stream_check(c, config) != 0 && c->why.error != API_STREAM_SUBJECT_OVERLAP))
-		return (-1);
-	if (c->rq->stream != NULL)
-		return (api_refuse(c, API_STREAM_NAME_EXIST_RESTORE_FAILED));
-	if (transfer_may_begin(c) != 0)
-		return (-1);
-	return (request_claims(c->rq, js_account_lane(c->account, config)) ? 0 : -1);
-}
-
 static struct receiver *
 find_resumable(const struct api_call *c, struct str resume)
 {
@@ -404,8 +340,28 @@ find_resumable(const struct api_call *c, struct str resume)
 	return (NULL);
 }
 
-static struct receiver *
-start(struct api_call *c, struct stream_config *config, struct str resume)
+static void
+invite(struct api_call *c, struct receiver *x)
+{
+	x->gives_up_at = 0;
+	transfer_wake(&x->t, 0);
+	json_kstr(c->j, "deliver_subject", str_of(x->t.subject));
+	if (x->resume.n > 0)
+		json_ku64(c->j, "natsd_offset", x->received);
+}
+
+bool
+restore_resume(struct api_call *c, struct str resume)
+{
+	struct receiver *x = find_resumable(c, resume);
+
+	if (x != NULL)
+		invite(c, x);
+	return (x != NULL);
+}
+
+void
+restore_receive(struct api_call *c, struct stream_config *config, struct str resume, const struct restore_ops *ops)
 {
 	static const struct endpoint_ops chunks = { .take = on_chunk };
 	const struct options *o = c->js->options;
@@ -414,7 +370,7 @@ start(struct api_call *c, struct stream_config *config, struct str resume)
 	struct err err;
 
 	*x = (struct receiver){ .t = { .cancel = on_cancel, .timer.fire = on_timer },
-		.config = config, .replies = BUF_INIT(REPLIES_MAX),
+		.ops = ops, .config = config, .replies = BUF_INIT(REPLIES_MAX),
 		.unpack = must_have(unpack_new(&x->loader)) };
 	transfer_begin(&x->t, c, "RESTORE", "", &chunks);
 	x->resume = must_copy(&x->t.memory, resume);
@@ -427,34 +383,9 @@ start(struct api_call *c, struct stream_config *config, struct str resume)
 	x->loader.around.max_ack_pending = o->js_max_ack_pending;
 	x->loader.around.account_max_ack_pending =
 	    js_account_limits(c->account, config->num_replicas)->max_ack_pending;
-	x->loader.around.standalone = c->js->cluster == NULL;
+	x->loader.around.standalone = c->js->standalone;
 	x->loader.around.max_request_batch = o->js_max_request_batch;
 	transfer_advisory_begin(&a, &x->t, "advisory.v1.restore_create", false);
 	transfer_advisory_send(&a, &x->t, "RESTORE_CREATE", NULL);
-	return (x);
-}
-
-int
-api_stream_restore(struct api_call *c)
-{
-	struct str resume = STR_NONE;
-	struct stream_config *config;
-	struct receiver *x;
-
-	if (api_is_empty(c->rq->msg.payload))
-		return (api_refuse(c, API_BAD_REQUEST));
-	if ((config = read_request(c, &resume)) == NULL)
-		return (-1);
-	if ((x = find_resumable(c, resume)) == NULL && check_request(c, config) == 0)
-		x = start(c, config, resume);
-	else
-		stream_config_free(config);
-	if (x == NULL)
-		return (-1);
-	x->gives_up_at = 0;
-	transfer_wake(&x->t, 0);
-	json_kstr(c->j, "deliver_subject", str_of(x->t.subject));
-	if (resume.n > 0)
-		json_ku64(c->j, "natsd_offset", x->received);
-	return (0);
+	invite(c, x);
 }

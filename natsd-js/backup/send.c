@@ -403,29 +403,3 @@ backup_begin(struct api_call *c, const struct backup_consumer *consumers, size_t
 	arena_free(&memory);
 	return (result);
 }
-
-static void
-list_consumers(struct js_stream *s, struct json_value request, struct buf *list, struct arena *memory)
-{
-	struct js_consumer *c;
-
-	NAME_LIST_FOREACH(c, &s->consumers)
-		if (!c->config->direct && backup_includes(request, c->name))
-			must(buf_add(list, &(struct backup_consumer){ c->name, backup_entry_of(c, memory) },
-			    sizeof(struct backup_consumer)));
-}
-
-int
-api_stream_snapshot(struct api_call *c)
-{
-	struct arena memory = ARENA_INIT;
-	struct buf list = BUF_UNBOUNDED;
-	int result;
-
-	if (c->rq->stream != NULL)
-		STEPS_UNIT(list_consumers(c->rq->stream, pick_document(c->rq->msg.payload), &list, &memory));
-	result = backup_begin(c, (const void *)list.data, list.len / sizeof(struct backup_consumer));
-	buf_free(&list);
-	arena_free(&memory);
-	return (result);
-}

@@ -8,7 +8,6 @@
 #define NATSD_JS_BACKUP_TRANSFER_H
 
 #include "common/json/json_in.h"
-#include "natsd-js/admin/api.h"
 #include "natsd-js/stream/advisory.h"
 
 #define TRANSFER_STALL_NS (5 * NS_PER_S) /* without a word from the client */
@@ -48,6 +47,17 @@ void transfer_advisory_send(struct advisory *, const struct transfer *, const ch
     const char *error);
 
 void transfers_cancel(struct js_account *);
+
+struct restore_ops { /* for the end of a restore */
+	int (*check)(struct api_call *, struct stream_config *); /* 0: the stream may still be created */
+	struct js_stream *(*load)(struct js_account *, struct lane *, struct stream *);
+};
+
+/* These write the reply.  `resume` is the client's token, or empty.
+ * restore_receive - takes the configuration over.  If call->why is an overlap of subjects, the restore fails at its end.
+ * restore_resume - false: no restore has that token. */
+void restore_receive(struct api_call *, struct stream_config *, struct str resume, const struct restore_ops *);
+bool restore_resume(struct api_call *, struct str resume);
 
 /* restore_fail - nothing of it stays, and the client gets this reason at the end of its upload. */
 bool restore_is_running(const struct js_account *, struct str stream);

@@ -129,7 +129,7 @@ commit(struct request *rq, struct batch *b)
 	STEPS_UNIT(stored = decide_all(b, all, rq->msg.reply, &why) == 0 && propose_all(all, &ack, &why) == 0);
 	if (!stored)
 		publish_nak(rq, &why);
-	else if (b->stream->group == NULL)
+	else if (!stream_is_replicated(b->stream))
 		publish_ack(rq, &ack);
 	for (uint64_t i = 0; i < ack.count; i++)
 		publish_end(&all[i]);

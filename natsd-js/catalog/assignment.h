@@ -11,7 +11,7 @@
 #include "common/json/json_out.h"
 #include "natsd-js/api/consumer_config.h"
 #include "natsd-js/group/peers.h"
-#include "natsd-js/serve/names.h"
+#include "natsd-js/serve/api_call.h"
 
 /* Where an asset is to be, while it is scaled or moved. */
 struct desired {
@@ -42,11 +42,6 @@ struct membership {
 	struct peers peers;
 	struct peers excluded; /* evacuated, and not to be chosen again */
 	struct desired desired;
-};
-
-struct requester { /* of an API call that another server, or a later turn, answers */
-	struct str client; /* JSON */
-	struct str subject, reply, body;
 };
 
 struct assignment { /* its texts are terminated */

@@ -5,16 +5,22 @@
 
 #include <stdio.h>
 
-#include "natsd-js/cluster/cluster.h"
-#include "natsd-js/replica/replica.h"
+#include "natsd-js/catalog/answer.h"
+#include "natsd-js/catalog/nodes.h"
+
+const struct catalog *
+catalog_of(const struct cluster *cl, struct str account)
+{
+	static const struct catalog none;
+	const struct catalog *c = name_list_find(&cl->catalogs, account);
+
+	return (c == NULL ? &none : c);
+}
 
 const struct name_list *
 catalog_streams(const struct cluster *cl, struct str account)
 {
-	static const struct name_list none;
-	const struct catalog *c = name_list_find(&cl->catalogs, account);
-
-	return (c == NULL ? &none : &c->streams);
+	return (&catalog_of(cl, account)->streams);
 }
 
 struct asset *
@@ -23,13 +29,6 @@ asset_find(const struct cluster *cl, struct str account, struct str stream, stru
 	struct asset *a = name_list_find(catalog_streams(cl, account), stream);
 
 	return (a == NULL || consumer.n == 0 ? a : name_list_find(&a->consumers, consumer));
-}
-
-struct asset *
-asset_of(const struct replica *r)
-{
-	return (asset_find(r->cluster, r->stream->account->name, r->stream->name,
-	    r->consumer == NULL ? STR_NONE : r->consumer->name));
 }
 
 static struct catalog *
@@ -74,6 +73,46 @@ asset_get(struct cluster *cl, const struct assignment *as)
 	return (as->consumer.n == 0 ? stream : child_get(cl, catalog, stream, as->consumer));
 }
 
+static struct name_list *
+listing_of(const struct asset *a)
+{
+	return (a->parent == NULL ? &a->catalog->listed : &a->parent->listed);
+}
+
+static bool
+is_listed(const struct assignment *as)
+{
+	return (as != NULL && (as->consumer_config == NULL || !as->consumer_config->direct));
+}
+
+void
+asset_apply(struct asset *a, struct assignment *as)
+{
+	if (a->parent != NULL)
+		a->parent->applied_consumers += (uint32_t)(as != NULL) - (a->applied != NULL);
+	if (!is_listed(as))
+		name_list_remove(listing_of(a), a->name);
+	else if (!is_listed(a->applied))
+		must(name_list_add(listing_of(a), a->name, a));
+	assignment_free(a->applied);
+	a->applied = as;
+	a->index = a->cluster->meta_index;
+	a->changed_at = a->cluster->js->now;
+	STEPS_UNIT(tally_update(a));
+	asset_mark(a);
+}
+
+void
+asset_mark(struct asset *a)
+{
+	struct cluster *cl = a->cluster;
+
+	if (!a->unsettled)
+		TAILQ_INSERT_TAIL(&cl->unsettled, a, link);
+	a->unsettled = true;
+	timer_advance(&js_memory_lane(cl->js)->timers, &cl->settle_timer, cl->js->now);
+}
+
 void
 asset_end_probe(struct asset *a)
 {
@@ -90,6 +129,7 @@ asset_free(struct asset *a)
 {
 	asset_end_probe(a);
 	name_list_remove(a->parent == NULL ? &a->catalog->streams : &a->parent->consumers, a->name);
+	name_list_remove(listing_of(a), a->name);
 	tally_remove(a);
 	answers_drop(a);
 	assignment_free(a->applied);
@@ -213,28 +253,13 @@ asset_account(const struct asset *a)
 	return (name_list_find(&a->cluster->js->accounts, a->catalog->name));
 }
 
-struct replica *
-asset_replica(const struct asset *a)
-{
-	const struct js_account *account = asset_account(a);
-	const struct js_consumer *c;
-	const struct js_stream *s;
-
-	if (account == NULL ||
-	    (s = js_stream_find(account, (a->parent == NULL ? a : a->parent)->name)) == NULL)
-		return (NULL);
-	if (a->parent == NULL)
-		return (s->replica);
-	return ((c = js_consumer_find(s, a->name)) == NULL ? NULL : c->replica);
-}
-
 struct str
-asset_info_subject(const struct asset *a, char out[ASSET_SUBJECT_MAX])
+asset_info_subject(const struct asset *a, char out[CALL_SUBJECT_MAX])
 {
 	if (a->parent == NULL)
-		(void)snprintf(out, ASSET_SUBJECT_MAX, "$JSC.SI.%s.%s", a->catalog->name.p, a->name.p);
+		(void)snprintf(out, CALL_SUBJECT_MAX, "$JSC.SI.%s.%s", a->catalog->name.p, a->name.p);
 	else
-		(void)snprintf(out, ASSET_SUBJECT_MAX, "$JSC.CI.%s.%s.%s", a->catalog->name.p,
+		(void)snprintf(out, CALL_SUBJECT_MAX, "$JSC.CI.%s.%s.%s", a->catalog->name.p,
 		    a->parent->name.p, a->name.p);
 	return (str_of(out));
 }
@@ -246,4 +271,17 @@ write_asset_names(struct json_out *j, const struct asset *a)
 	json_kstr(j, "stream", (a->parent == NULL ? a : a->parent)->name);
 	if (a->parent != NULL)
 		json_kstr(j, "consumer", a->name);
+}
+
+void
+meta_forward(struct cluster *cl, enum op op, const struct assignment *as)
+{
+	struct buf item = BUF_UNBOUNDED;
+	struct json_out j;
+
+	call_body_begin(cl->js, &j);
+	assignment_write(&j, as, true);
+	must(buf_add(&item, &(uint8_t){ (uint8_t)op }, 1) || buf_add_str(&item, call_body_end(&j)));
+	group_command(&cl->meta, GROUP_FORWARD, 0, buf_str(&item));
+	buf_free(&item);
 }

@@ -1,12 +1,9 @@
-/*
- * The servers of the domain, as their STATSZ events describe them.
- */
 #include "config.h"
 
 #include <stdio.h>
 
 #include "natsd-js/api/pick.h"
-#include "natsd-js/cluster/cluster.h"
+#include "natsd-js/catalog/nodes.h"
 
 #define SILENCE_NS (150 * NS_PER_S) /* after which a server is offline */
 #define CONTACT_NS (3 * NS_PER_S)
@@ -120,22 +117,22 @@ nodes_take_contacts(struct cluster *cl, struct str list)
 void
 nodes_start(struct cluster *cl)
 {
-	static const struct endpoint_ops statsz = CLUSTER_ENDPOINT(take_statsz),
-					 shutdown = CLUSTER_ENDPOINT(take_shutdown);
+	static const struct endpoint_ops statsz = CALL_ENDPOINT(take_statsz),
+					 shutdown = CALL_ENDPOINT(take_shutdown);
 	struct node *self = must_have(node_get(cl, cl->self));
 
 	self->name = must_copy(&self->memory, js_server_name(cl->js));
-	cluster_listen(cl, &cl->endpoints, &shutdown, cl, "$SYS.SERVER.*.SHUTDOWN");
-	cluster_listen(cl, &cl->endpoints, &shutdown, cl, "$SYS.SERVER.*.LAMEDUCK");
-	cluster_listen(cl, &cl->endpoints, &statsz, cl, "$SYS.SERVER.*.STATSZ");
-	cluster_listen(cl, &cl->endpoints, &statsz, cl, "%s", cluster_inbox("$JSC.R", cl->survey_inbox).p);
+	call_listen(cl->js, &cl->endpoints, &shutdown, cl, "$SYS.SERVER.*.SHUTDOWN");
+	call_listen(cl->js, &cl->endpoints, &shutdown, cl, "$SYS.SERVER.*.LAMEDUCK");
+	call_listen(cl->js, &cl->endpoints, &statsz, cl, "$SYS.SERVER.*.STATSZ");
+	call_begin(&cl->survey, cl->js, take_statsz, cl);
 }
 
 void
 nodes_survey(struct cluster *cl)
 {
 	cl->surveyed_at = cl->js->now;
-	cluster_publish(cl, STR("$SYS.REQ.SERVER.PING"), str_of(cl->survey_inbox), STR_NONE);
+	call_send(&cl->survey, STR("$SYS.REQ.SERVER.PING"), 0, STR_NONE);
 }
 
 /* A member that answers in the meta group, and has not described itself since its start. */

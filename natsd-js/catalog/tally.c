@@ -1,7 +1,7 @@
 #include "config.h"
 
 #include "common/base/num.h"
-#include "natsd-js/cluster/cluster.h"
+#include "natsd-js/catalog/catalog.h"
 
 #define HALF (INT64_C(1) << 32)
 
@@ -40,6 +40,10 @@ tally_remove(struct asset *a)
 	book(a, -1);
 	filter_tree_remove(&a->catalog->subjects, &a->share.subjects);
 	filter_tree_remove(&a->catalog->mirrors, &a->share.origin);
+	if (a->share.is_public) {
+		a->parent->public_consumers--;
+		filter_tree_remove(&a->parent->filters, &a->share.filters);
+	}
 	a->share = (struct share){ .replicas = 0 };
 }
 
@@ -50,6 +54,7 @@ enter_stream(struct asset *a, const struct stream_config *c)
 
 	share->replicas = (unsigned)c->num_replicas;
 	share->keeps_by_limits = c->retention == RETENTION_LIMITS;
+	share->work_queue = c->retention == RETENTION_WORKQUEUE;
 	if (c->max_bytes > 0) {
 		share->tally.reserved[c->storage].high = c->max_bytes / HALF;
 		share->tally.reserved[c->storage].low = c->max_bytes % HALF;
@@ -58,6 +63,23 @@ enter_stream(struct asset *a, const struct stream_config *c)
 		must(filter_tree_add(&a->catalog->subjects, c->subjects.list[i], a, &share->subjects));
 	if (c->mirror != NULL && js_name_valid(c->mirror->name) && !str_eq(c->mirror->name, a->name))
 		must(filter_tree_add(&a->catalog->mirrors, c->mirror->name, a, &share->origin));
+}
+
+static void
+enter_consumer(struct asset *a, const struct consumer_config *c)
+{
+	const struct str *filters;
+	unsigned n;
+
+	a->share.replicas = a->parent->share.replicas;
+	if (c == NULL || consumer_is_internal(c))
+		return;
+	a->share.is_public = true;
+	a->parent->public_consumers++;
+	filters = consumer_filters(c, &n);
+	if (a->parent->share.work_queue)
+		must(filter_tree_add_all(&a->parent->filters, n == 0 ? &STR(">") : filters, n == 0 ? 1 : n, a,
+		    &a->share.filters));
 }
 
 static void
@@ -72,7 +94,7 @@ recount(struct asset *a)
 		.consumers = a->parent != NULL, .replicated = asset_replicas(a, as) > 1 };
 	a->share.hosts = *membership_target(&as->group);
 	if (a->parent != NULL)
-		a->share.replicas = a->parent->share.replicas;
+		enter_consumer(a, as->consumer_config);
 	else if (as->stream_config != NULL)
 		enter_stream(a, as->stream_config);
 	book(a, 1);
@@ -86,7 +108,8 @@ tally_update(struct asset *a)
 	struct asset *consumer;
 
 	recount(a);
-	if (a->share.replicas != before.replicas || a->share.keeps_by_limits != before.keeps_by_limits)
+	if (a->share.replicas != before.replicas || a->share.keeps_by_limits != before.keeps_by_limits ||
+	    a->share.work_queue != before.work_queue)
 		NAME_LIST_FOREACH(consumer, &a->consumers)
 			recount(consumer);
 }

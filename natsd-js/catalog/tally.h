@@ -6,7 +6,7 @@
 #define NATSD_JS_CATALOG_TALLY_H
 
 #include "natsd-js/catalog/assignment.h"
-#include "natsd-js/stream/account.h"
+#include "natsd-js/serve/account.h"
 
 struct asset;
 struct cluster;
@@ -24,7 +24,10 @@ struct share { /* what one asset has added; zeroed: nothing */
 	struct peers hosts;
 	unsigned replicas;     /* of its stream; 0: that is unsupported or removed */
 	bool keeps_by_limits;  /* likewise */
+	bool work_queue;       /* likewise */
+	bool is_public;	       /* a consumer that its stream counts */
 	struct filter_entry *subjects, *origin; /* in the trees of its catalogue */
+	struct filter_entry *filters;		/* in that of its stream */
 };
 
 void tally_update(struct asset *); /* asset_latest() may have changed */

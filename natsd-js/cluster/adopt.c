@@ -7,19 +7,13 @@
 #include "common/s2/s2.h"
 #include "natsd-js/backup/transfer.h"
 #include "natsd-js/cluster/cluster.h"
+#include "natsd-js/cluster/host.h"
 #include "natsd-js/replica/replica.h"
 
 #define PRUNE_RETRY_NS (60 * NS_PER_S)
 #define ABANDON_ATTEMPTS 10u /* a second apart; a nats-server ignores them */
 
 /* ---- restoring ---- */
-
-static int
-write_restore(struct api_call *c, void *arg)
-{
-	(void)arg;
-	return (api_stream_restore(c));
-}
 
 static bool
 begin_restore(struct asset *a, struct js_account *account)
@@ -30,7 +24,7 @@ begin_restore(struct asset *a, struct js_account *account)
 
 	must(buf_addf(&body, "{\"config\":%s}", a->applied->config.p));
 	asked.body = buf_str(&body);
-	begun = answer_requester(account, js_memory_lane(account->js), &asked, write_restore, NULL);
+	begun = answer_requester(account, js_memory_lane(account->js), &asked, NULL, NULL);
 	buf_free(&body);
 	return (begun);
 }
@@ -45,18 +39,19 @@ abandon_restore(struct asset *a)
 	if (!cl->current || (a->expiries > 0 && cl->js->now - a->changed_at < NS_PER_S))
 		return (false);
 	a->changed_at = cl->js->now;
-	cluster_begin(cl, &j);
+	call_body_begin(cl->js, &j);
 	write_asset_names(&j, a);
 	json_ktime(&j, "created", (struct wall){ a->applied->created }, false);
-	cluster_publish(cl, STR(STREAM_ASSIGNMENT "ABANDON"), STR_NONE, cluster_end(&j));
+	call_publish(cl->js, STR(STREAM_ASSIGNMENT "ABANDON"), STR_NONE, call_body_end(&j));
 	return (++a->expiries >= ABANDON_ATTEMPTS);
 }
 
-/* The asset stays unsettled meanwhile, so consumers that are created wait for the stream. */
+/* The asset stays unsettled meanwhile, so consumers that are created wait for the stream.  A restore that
+ * an earlier process began has ended with it. */
 bool
 host_restore(struct asset *a, struct js_account *account)
 {
-	if (a->restoring)
+	if (a->restoring || !a->created)
 		return (!restore_is_running(account, a->name) && abandon_restore(a));
 	a->restoring = begin_restore(a, account);
 	a->expiries = 0;
@@ -110,20 +105,33 @@ host_adopt(struct asset *a, struct js_stream *s)
 	replica_set_duty(replica_new(s, NULL), DUTY_LEAD);
 	s->replica->assigned = a->index;
 	if (!replica_assign(s->replica, as, true))
-		host_mark(a);
+		asset_mark(a);
 	host_register_strays(a->cluster);
 	return (true);
 }
 
-void
-host_stream_loaded(struct js_stream *s)
+static void
+adopt_if_assigned(struct js_stream *s)
 {
 	struct asset *a = asset_find(s->js->cluster, s->account->name, s->name, STR_NONE);
 
-	s->js->cluster->has_strays = true;
+	s->js->cluster->control->has_strays = true;
 	if (s->replica == NULL && (a == NULL || !host_adopt(a, s)))
 		log_warn("JetStream stream " STREAM_FMT " is from outside the cluster, and is not served "
 		    "until it is created with one replica on this server", STREAM_ARG(s));
+}
+
+struct js_stream *
+host_load_stream(struct js_account *a, struct lane *lane, struct stream *stored)
+{
+	struct js_stream *s = js_stream_load(a, lane, stored);
+
+	if (s != NULL && s->offline == NULL)
+		backups_end_interrupted(s);
+	if (s != NULL && !a->js->standalone)
+		STEPS_UNIT(replicas_load(s); adopt_if_assigned(s));
+	blame_nobody();
+	return (s);
 }
 
 static void
@@ -134,14 +142,14 @@ register_consumer(struct cluster *cl, struct js_consumer *c)
 	struct json_out j;
 
 	saved_state_of(c, &state);
-	cluster_begin(cl, &j);
+	call_body_begin(cl->js, &j);
 	json_kstr(&j, "account", c->stream->account->name);
 	json_kstr(&j, "stream", c->stream->name);
 	json_kstr(&j, "consumer", c->name);
 	json_ktime(&j, "created", (struct wall){ c->created_wall }, false);
 	saved_consumer_write_members(&j, c->config, &state);
-	must(buf_add(&packed, "\1", 1) || s2_write(&packed, cluster_end(&j), S2_FAST));
-	cluster_publish(cl, STR(CONSUMER_ASSIGNMENT "CREATE"), STR_NONE, buf_str(&packed));
+	must(buf_add(&packed, "\1", 1) || s2_write(&packed, call_body_end(&j), S2_FAST));
+	call_publish(cl->js, STR(CONSUMER_ASSIGNMENT "CREATE"), STR_NONE, buf_str(&packed));
 	buf_free(&packed);
 	free(state.list);
 }
@@ -153,14 +161,14 @@ register_strays(struct cluster *cl)
 	struct js_account *a;
 	struct js_stream *s;
 
-	cl->has_strays = false;
+	cl->control->has_strays = false;
 	NAME_LIST_FOREACH(a, &cl->js->accounts)
 		NAME_LIST_FOREACH(s, &a->streams)
 			NAME_LIST_FOREACH(c, &s->consumers)
 				if (s->replica != NULL && c->replica == NULL && !c->config->direct) {
 					if (!js_stream_is_busy(s)) /* it may be new, and search for its start */
 						register_consumer(cl, c);
-					cl->has_strays = true;
+					cl->control->has_strays = true;
 				}
 }
 
@@ -186,7 +194,7 @@ remove_consumer(const struct replica *r)
 	a = asset_get(r->cluster, &(struct assignment){ .account = stream->account,
 	    .stream = stream->stream, .consumer = r->consumer->name });
 	a->removed = true;
-	host_mark(a);
+	asset_mark(a);
 	return (true);
 }
 
@@ -256,17 +264,17 @@ keep_log_of_asset(struct asset *a)
 	if (!asset_is_here(a) || asset_replica(a) != NULL)
 		return;
 	if (account == NULL || !account->loaded)
-		a->cluster->prune_at = a->cluster->js->now + PRUNE_RETRY_NS;
+		a->cluster->groups.prune_at = a->cluster->js->now + PRUNE_RETRY_NS;
 	keep_log(a->cluster, a->applied->group.name);
 }
 
 void
 host_prune_groups(struct cluster *cl)
 {
-	cl->prune_at = TIMER_NEVER;
+	cl->groups.prune_at = TIMER_NEVER;
 	cl->text.len = 0;
 	visit_replicas(cl, keep_log_of_replica);
 	catalogs_visit(cl, keep_log_of_asset);
-	if (cl->prune_at == TIMER_NEVER)
+	if (cl->groups.prune_at == TIMER_NEVER)
 		group_prune(cl->js, buf_str(&cl->text));
 }

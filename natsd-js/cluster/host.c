@@ -4,13 +4,15 @@
  */
 #include "config.h"
 
+#include "natsd-js/catalog/answer.h"
 #include "natsd-js/cluster/cluster.h"
+#include "natsd-js/cluster/host.h"
 #include "natsd-js/replica/replica.h"
+#include "natsd-js/stream/account_limits.h"
 #include "natsd-js/stream/advisory.h"
 #include "natsd-js/stream/retention.h"
 
 #define ASSET_STEPS 16u
-#define EXPIRY_ATTEMPTS 3u
 #define ACCOUNT_WAIT_NS (2 * NS_PER_S)
 
 enum outcome { SETTLED, LATER, NEXT_TURN };
@@ -39,21 +41,12 @@ host_count_consumers(struct asset *stream)
 		retention_review(r->stream);
 }
 
-void
-host_mark(struct asset *a)
-{
-	if (!a->unsettled)
-		TAILQ_INSERT_TAIL(&a->cluster->unsettled, a, link);
-	a->unsettled = true;
-	settle_at(a->cluster, a->cluster->js->now);
-}
-
 static void
 mark_consumers(struct asset *stream)
 {
 	struct asset *c;
 
-	STEPS_UNIT(NAME_LIST_FOREACH(c, &stream->consumers) host_mark(c));
+	STEPS_UNIT(NAME_LIST_FOREACH(c, &stream->consumers) asset_mark(c));
 }
 
 static void
@@ -62,7 +55,7 @@ mark_streams(const struct name_list *streams)
 	struct asset *a;
 
 	NAME_LIST_FOREACH(a, streams) {
-		host_mark(a);
+		asset_mark(a);
 		mark_consumers(a);
 	}
 }
@@ -132,16 +125,9 @@ delete_stream(struct js_stream *s, bool announce, struct api_failure *why)
 	struct js_consumer *c;
 
 	NAME_LIST_FOREACH(c, &s->consumers)
-		if (c->replica != NULL) {
-			if (!announce)
-				replica_set_duty(c->replica, DUTY_FOLLOW);
-			replica_delete(c->replica);
-		}
-	if (s->replica != NULL) {
-		if (!announce)
-			replica_set_duty(s->replica, DUTY_FOLLOW);
-		replica_delete(s->replica);
-	}
+		c->log->erase(c, announce);
+	if (s->replica != NULL)
+		replica_delete(s->replica, announce);
 	return (propose(&(struct proposal){ .kind = PROPOSE_STREAM_DELETE, .stream = s }, why));
 }
 
@@ -152,7 +138,7 @@ host_delete_orphan(struct js_stream *s, struct api_failure *why)
 	int rc;
 
 	if (a != NULL)
-		host_mark(a); /* the orphan has kept this server from hosting it */
+		asset_mark(a); /* the orphan has kept this server from hosting it */
 	STEPS_UNIT(rc = delete_stream(s, false, why));
 	return (rc);
 }
@@ -197,7 +183,7 @@ create_stream(struct asset *a, struct js_account *account)
 		return (LATER);
 	if (as->state.n > 0 && membership_preferred(&as->group) == a->cluster->self &&
 	    (a->created || as->created > a->cluster->started_wall))
-		return (!a->created || host_restore(a, account) ? SETTLED : LATER);
+		return (host_restore(a, account) ? SETTLED : LATER);
 	if (!request_claims(&claim, js_account_lane(account, as->stream_config)))
 		return (LATER);
 	if (configure_stream(&s, account, a, &why) != 0)
@@ -275,11 +261,7 @@ delete_consumer(struct js_consumer *c, const struct asset *a, struct api_failure
 {
 	c->stream->consumers_elsewhere |= !a->removed ||
 	    a->parent->applied_consumers >= c->stream->replica->log.consumers;
-	if (c->replica != NULL) {
-		if (!a->removed)
-			replica_set_duty(c->replica, DUTY_FOLLOW);
-		replica_delete(c->replica);
-	}
+	c->log->erase(c, a->removed);
 	return (propose(&(struct proposal){ .kind = PROPOSE_CONSUMER_DELETE, .time = c->js->wall,
 	    .stream = c->stream, .consumer = c, .committed = true }, why));
 }
@@ -376,7 +358,7 @@ host_settle(struct timer *t)
 	struct asset *a, *first_later = NULL;
 	bool progress = false;
 
-	if (!cl->recovered || cl->removed || cl->applying.index != 0)
+	if (!cl->recovered || cl->removed || cl->control->applying.index != 0)
 		return;
 	for (unsigned n = 0; (n == 0 || !steps_spent()) && lane_has_room(js_memory_lane(cl->js), 0) &&
 	    (a = TAILQ_FIRST(&cl->unsettled)) != first_later; n++) {
@@ -400,22 +382,4 @@ host_settle(struct timer *t)
 	}
 	if (!TAILQ_EMPTY(&cl->unsettled))
 		settle_at(cl, cl->js->now + (progress ? 1 : BUSY_RETRY_NS));
-}
-
-void
-host_consumer_expired(struct js_consumer *c)
-{
-	struct asset *a = asset_of(c->replica);
-	struct json_out j;
-
-	consumer_due(c, c->js->now + NS_PER_S);
-	if (a == NULL)
-		return;
-	/* A meta leader of nats-server 2.14 ignores the request, and takes only a proposal. */
-	if (++a->expiries % EXPIRY_ATTEMPTS == 0 && a->applied != NULL && !a->unsettled)
-		meta_forward(a->cluster, OP_REMOVE_CONSUMER, a->applied);
-	cluster_begin(a->cluster, &j);
-	write_asset_names(&j, a);
-	json_ktime(&j, "created", (struct wall){ c->replica->created }, false);
-	cluster_publish(a->cluster, STR(CONSUMER_ASSIGNMENT "DELETE"), STR_NONE, cluster_end(&j));
 }

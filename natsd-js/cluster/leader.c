@@ -69,7 +69,7 @@ take_failure(struct request *rq, void *cluster)
 	if (as == NULL || response.n == 0)
 		return;
 	if (as->requester.reply.n > 0)
-		cluster_publish(cluster, as->requester.reply, STR_NONE, response);
+		call_publish(rq->js, as->requester.reply, STR_NONE, response);
 	if (as->consumer.n == 0 && !pick_bool(body, "is_update") && as->state.n == 0 &&
 	    rq->js->wall - as->created < NEW_ASSET_NS)
 		propose_removal_of(cluster, as);
@@ -137,25 +137,25 @@ take_consumer(struct request *rq, void *cluster)
 void
 leader_begin(struct cluster *cl)
 {
-	static const struct endpoint_ops reports = CLUSTER_ENDPOINT(take_report),
-					 failures = CLUSTER_ENDPOINT(take_failure),
-					 expiries = CLUSTER_ENDPOINT(take_expiry),
-					 restores = CLUSTER_ENDPOINT(take_failed_restore),
-					 lags = CLUSTER_ENDPOINT(take_lag),
-					 consumers = CLUSTER_ENDPOINT(take_consumer);
-	struct endpoint **list = &cl->leader_endpoints;
+	static const struct endpoint_ops reports = CALL_ENDPOINT(take_report),
+					 failures = CALL_ENDPOINT(take_failure),
+					 expiries = CALL_ENDPOINT(take_expiry),
+					 restores = CALL_ENDPOINT(take_failed_restore),
+					 lags = CALL_ENDPOINT(take_lag),
+					 consumers = CALL_ENDPOINT(take_consumer);
+	struct endpoint **list = &cl->control->leader_endpoints;
 	struct advisory a;
 
-	cluster_listen(cl, list, &reports, cl, "$SYS.JSC.*.ASSIGNMENT.RECONCILE");
-	cluster_listen(cl, list, &failures, cl, "$SYS.JSC.*.ASSIGNMENT.RESULT");
-	cluster_listen(cl, list, &expiries, cl, CONSUMER_ASSIGNMENT "DELETE");
-	cluster_listen(cl, list, &consumers, cl, CONSUMER_ASSIGNMENT "CREATE");
-	cluster_listen(cl, list, &restores, cl, STREAM_ASSIGNMENT "ABANDON");
-	cluster_listen(cl, list, &lags, cl, STREAM_ASSIGNMENT "BEHIND");
+	call_listen(cl->js, list, &reports, cl, "$SYS.JSC.*.ASSIGNMENT.RECONCILE");
+	call_listen(cl->js, list, &failures, cl, "$SYS.JSC.*.ASSIGNMENT.RESULT");
+	call_listen(cl->js, list, &expiries, cl, CONSUMER_ASSIGNMENT "DELETE");
+	call_listen(cl->js, list, &consumers, cl, CONSUMER_ASSIGNMENT "CREATE");
+	call_listen(cl->js, list, &restores, cl, STREAM_ASSIGNMENT "ABANDON");
+	call_listen(cl->js, list, &lags, cl, STREAM_ASSIGNMENT "BEHIND");
 	cl->repair_due = true;
 	cl->unknown_since = 0;
 	nodes_survey(cl);
-	timer_advance(&js_memory_lane(cl->js)->timers, &cl->tick, cl->js->now);
+	timer_advance(&js_memory_lane(cl->js)->timers, &cl->control->tick, cl->js->now);
 	if (cl->meta.leader_changed_at - cl->started_at < NS_PER_S && hub_life(cl->js->hub) > 1)
 		return; /* natsd-js was restarted: there was no election */
 	advisory_begin(&a, cl->js, "advisory.v1.domain_leader_elected");
@@ -175,61 +175,12 @@ forget_proposal(struct asset *a)
 	if (a->proposed != NULL || !counted)
 		tally_update(a);
 	if (a->proposed != NULL || a->applied == NULL)
-		host_mark(a);
+		asset_mark(a);
 }
 
 void
 leader_end(struct cluster *cl)
 {
-	endpoints_close(&cl->leader_endpoints);
+	endpoints_close(&cl->control->leader_endpoints);
 	STEPS_UNIT(catalogs_visit(cl, forget_proposal));
-}
-
-/* ---- for the handlers ---- */
-
-struct asset *
-call_asset(const struct api_call *c, struct str consumer)
-{
-	return (asset_find(c->js->cluster, c->account->name, c->stream, consumer));
-}
-
-const struct assignment *
-call_assignment(struct api_call *c, struct str consumer, bool supported)
-{
-	const struct assignment *stream = asset_latest(call_asset(c, STR_NONE));
-	const struct assignment *as = asset_latest(call_asset(c, consumer));
-
-	if (stream == NULL || as == NULL)
-		(void)api_refuse(c, stream == NULL ? API_STREAM_NOT_FOUND : API_CONSUMER_NOT_FOUND);
-	else if (supported && stream->unsupported != NULL)
-		(void)api_fail(&c->why, API_STREAM_OFFLINE_REASON, stream->unsupported, NULL);
-	else if (supported && as->unsupported != NULL)
-		(void)api_fail(&c->why, API_CONSUMER_OFFLINE_REASON, as->unsupported, NULL);
-	else
-		return (as);
-	return (NULL);
-}
-
-int
-propose_for(struct api_call *c, enum op op, struct assignment *as)
-{
-	as->requester = requester_of(c->rq);
-	meta_propose(c->js->cluster, op, as);
-	c->silent = true;
-	return (0);
-}
-
-int
-admin_delete(struct api_call *c)
-{
-	const struct assignment *as;
-	struct assignment copy;
-
-	if (!api_is_empty(c->rq->msg.payload))
-		return (api_refuse(c, API_NOT_EMPTY_REQUEST));
-	if ((as = call_assignment(c, c->consumer, false)) == NULL)
-		return (-1);
-	copy = *as;
-	copy.state = STR_NONE;
-	return (propose_for(c, c->consumer.n == 0 ? OP_REMOVE_STREAM : OP_REMOVE_CONSUMER, &copy));
 }

@@ -4,7 +4,7 @@
  *	leader.c		the office; requests of other servers
  *	placement.c		which servers host an asset
  *	desired.c		scaling and moving, with the asset's leader (../replica/migrate.c)
- *	admin_stream.c, admin_consumer.c, admin_list.c, admin_peer.c	the API
+ *	repair.c		replaces servers that leave
  */
 #ifndef NATSD_JS_CLUSTER_LEADER_H
 #define NATSD_JS_CLUSTER_LEADER_H
@@ -16,15 +16,7 @@
 void leader_begin(struct cluster *);
 void leader_end(struct cluster *);
 
-/* Of the call's stream or, if one is named, of that consumer.
- * call_assignment - the latest.  NULL: it is missing or, if that matters, unsupported: call->why. */
-struct asset *call_asset(const struct api_call *, struct str consumer);
-const struct assignment *call_assignment(struct api_call *, struct str consumer, bool supported);
-
 void propose_removal_of(struct cluster *, const struct assignment *); /* nobody is answered */
-
-/* propose_for - the asset's leader answers the call.  0. */
-int propose_for(struct api_call *, enum op, struct assignment *);
 
 /* ---- placement.c ---- */
 
@@ -75,34 +67,19 @@ void desired_take_report(struct asset *, struct json_value);
 void consumers_follow_stream(struct asset *);
 bool consumers_have_followed(const struct asset *, const struct stream_config *, const struct peers *);
 
-/* ---- admin_*.c: handlers as in admin/api.h ---- */
+/* ---- repair.c ---- */
 
-int admin_stream_create(struct api_call *);
-int admin_stream_restore(struct api_call *);
-int admin_stream_update(struct api_call *);
-int admin_stream_move(struct api_call *);
-int admin_stream_cancel_move(struct api_call *);
-int admin_account_purge(struct api_call *);
+enum leaving {
+	AT_ONCE = 1,	/* they are given up; else their data is copied first */
+	MAY_SHRINK = 2, /* also without replacements */
+};
 
-int admin_consumer_create(struct api_call *);
-int admin_consumer_pause(struct api_call *);
+/* replace_peers - proposes other servers for those that leave the asset.  false: there are none. */
+bool replace_peers(struct asset *, const struct peers *gone, unsigned how);
+struct peers peers_involved(const struct assignment *);
+bool is_meta_member(const struct cluster *, uint64_t id);
 
-/* For streams and consumers alike. */
-int admin_delete(struct api_call *);
-int admin_names(struct api_call *);
-int admin_list(struct api_call *);
-int admin_peer_replace(struct api_call *);
-
-int admin_step_down(struct api_call *); /* of any leader */
-int admin_server_remove(struct api_call *);
-int admin_server_evacuate(struct api_call *);
-int admin_rescue(struct api_call *); /* on every server */
-
-int admin_orphan_list(struct api_call *);     /* on every server */
-int admin_orphan_delete(struct api_call *);   /* likewise; the one that is named answers */
-int admin_stream_snapshot(struct api_call *); /* on the stream's leader */
-
-void admin_server_removed(struct cluster *, uint64_t peer);
-void admin_repair(struct cluster *); /* replaces removed servers, and fills up short streams */
+/* repair_assets - replaces removed servers, and fills up short streams. */
+void repair_assets(struct cluster *);
 
 #endif

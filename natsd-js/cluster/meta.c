@@ -7,6 +7,9 @@
 
 #include "common/s2/s2.h"
 #include "natsd-js/api/pick.h"
+#include "natsd-js/catalog/answer.h"
+#include "natsd-js/cluster/awaited.h"
+#include "natsd-js/cluster/host.h"
 #include "natsd-js/cluster/leader.h"
 #include "natsd-js/replica/replica.h"
 #include "natsd-js/stream/advisory.h"
@@ -53,9 +56,9 @@ meta_propose(struct cluster *cl, enum op op, const struct assignment *as)
 	struct str json;
 	struct wr out;
 
-	cluster_begin(cl, &j);
+	call_body_begin(cl->js, &j);
 	STEPS_UNIT(assignment_write(&j, as, false));
-	json = cluster_end(&j);
+	json = call_body_end(&j);
 	out = group_propose(&cl->meta, ITEM_NORMAL, 1 + json.n + 1);
 	wr_u8(&out, (uint8_t)op);
 	wr_bytes(&out, json.p, json.n);
@@ -65,33 +68,13 @@ meta_propose(struct cluster *cl, enum op op, const struct assignment *as)
 		STEPS_UNIT(NAME_LIST_FOREACH(consumer, &a->consumers) note_proposal(consumer, NULL));
 }
 
-void
-meta_forward(struct cluster *cl, enum op op, const struct assignment *as)
-{
-	struct buf item = BUF_UNBOUNDED;
-	struct json_out j;
-
-	cluster_begin(cl, &j);
-	assignment_write(&j, as, true);
-	must(buf_add(&item, &(uint8_t){ (uint8_t)op }, 1) || buf_add_str(&item, cluster_end(&j)));
-	group_command(&cl->meta, GROUP_FORWARD, 0, buf_str(&item));
-	buf_free(&item);
-}
-
 /* ---- applying ---- */
 
 static void
 replace(struct asset *a, struct assignment *as)
 {
-	if (a->parent != NULL)
-		a->parent->applied_consumers += (uint32_t)(as != NULL) - (a->applied != NULL);
 	a->removed |= as == NULL && a->applied != NULL;
-	assignment_free(a->applied);
-	a->applied = as;
-	a->index = a->cluster->meta_index;
-	a->changed_at = a->cluster->js->now;
-	STEPS_UNIT(tally_update(a));
-	host_mark(a);
+	asset_apply(a, as);
 }
 
 static void
@@ -142,7 +125,7 @@ apply_assignment(struct asset *a, struct assignment *as, bool live)
 	asked = a->applied == NULL || !str_eq(a->applied->requester.reply, as->requester.reply);
 	if (a->applied == NULL) {
 		a->created = live && (a->cluster->was_current || as->created > a->cluster->started_wall);
-		a->unseen = a->cluster->meta_index > a->cluster->intact_end;
+		a->unseen = a->cluster->meta_index > a->cluster->control->intact_end;
 	}
 	replace(a, as);
 	if (live && asked && asset_is_here(a) && (a->parent != NULL || as->state.n == 0))
@@ -175,7 +158,7 @@ apply_op(struct cluster *cl, struct str body, struct err *err)
 		log_warn("JetStream cluster passes over a malformed assignment");
 		return (0);
 	}
-	host_mark(a = asset_get(cl, as));
+	asset_mark(a = asset_get(cl, as));
 	if (is_removal(op))
 		apply_removal(a, as);
 	else if (a->parent != NULL ? a->parent->applied != NULL : op == OP_ASSIGN_STREAM || a->applied != NULL)
@@ -190,17 +173,17 @@ apply_op(struct cluster *cl, struct str body, struct err *err)
 static int
 begin_snapshot(struct cluster *cl, struct str packed, struct err *err)
 {
-	struct buf *text = &cl->applying.text;
+	struct buf *text = &cl->control->applying.text;
 
 	buf_free(text);
-	memset(&cl->applying, 0, sizeof(cl->applying));
+	memset(&cl->control->applying, 0, sizeof(cl->control->applying));
 	*text = BUF_UNBOUNDED;
-	cl->applying.streams.kind = cl->applying.consumers.kind = JSON_NULL;
+	cl->control->applying.streams.kind = cl->control->applying.consumers.kind = JSON_NULL;
 	steps_take_bytes(64 * packed.n);
 	if (packed.n > 0 && (s2_decode_block(text, packed, err) != 0 ||
-	    (cl->applying.streams = pick_document(buf_str(text))).kind != JSON_ARRAY))
+	    (cl->control->applying.streams = pick_document(buf_str(text))).kind != JSON_ARRAY))
 		return (err_set(err, "its snapshot cannot be decoded"));
-	cl->applying.index = cl->meta_index;
+	cl->control->applying.index = cl->meta_index;
 	return (0);
 }
 
@@ -208,11 +191,11 @@ begin_snapshot(struct cluster *cl, struct str packed, struct err *err)
 static bool
 apply_next_listed(struct cluster *cl)
 {
-	const struct assignment *stream = cl->applying.stream == NULL ? NULL : cl->applying.stream->applied;
+	const struct assignment *stream = cl->control->applying.stream == NULL ? NULL : cl->control->applying.stream->applied;
 	struct assignment *as;
 	struct json_value v;
 
-	if (stream != NULL && pick_next(cl->applying.consumers, &cl->applying.consumer_at, &v)) {
+	if (stream != NULL && pick_next(cl->control->applying.consumers, &cl->control->applying.consumer_at, &v)) {
 		if ((as = assignment_read(v, &stream->stream)) == NULL)
 			return (true);
 		as->account = must_copy(&as->memory, stream->account);
@@ -220,23 +203,23 @@ apply_next_listed(struct cluster *cl)
 		apply_assignment(asset_get(cl, as), as, false);
 		return (true);
 	}
-	cl->applying.stream = NULL;
-	if (!pick_next(cl->applying.streams, &cl->applying.stream_at, &v)) {
-		cl->applying.streams.kind = JSON_NULL;
+	cl->control->applying.stream = NULL;
+	if (!pick_next(cl->control->applying.streams, &cl->control->applying.stream_at, &v)) {
+		cl->control->applying.streams.kind = JSON_NULL;
 		return (false);
 	}
 	if ((as = assignment_read(v, NULL)) == NULL)
 		return (true);
-	apply_assignment(cl->applying.stream = asset_get(cl, as), as, false);
-	cl->applying.consumers = pick(v, "consumers");
-	cl->applying.consumer_at = 0;
+	apply_assignment(cl->control->applying.stream = asset_get(cl, as), as, false);
+	cl->control->applying.consumers = pick(v, "consumers");
+	cl->control->applying.consumer_at = 0;
 	return (true);
 }
 
 static bool
 remove_next_if_missing(struct cluster *cl)
 {
-	struct name_walk *w = &cl->applying.walk;
+	struct name_walk *w = &cl->control->applying.walk;
 	struct asset *a;
 
 	if (!catalog_walk(cl, w))
@@ -249,13 +232,13 @@ remove_next_if_missing(struct cluster *cl)
 static int
 apply_snapshot(struct cluster *cl, struct str packed, struct err *err)
 {
-	if (cl->applying.index != cl->meta_index && begin_snapshot(cl, packed, err) != 0)
+	if (cl->control->applying.index != cl->meta_index && begin_snapshot(cl, packed, err) != 0)
 		return (-1);
 	while (apply_next_listed(cl) || remove_next_if_missing(cl))
 		if (steps_spent())
 			return (0);
-	buf_free(&cl->applying.text);
-	cl->applying.index = 0;
+	buf_free(&cl->control->applying.text);
+	cl->control->applying.index = 0;
 	return (0);
 }
 
@@ -288,9 +271,11 @@ apply_peer_removal(struct cluster *cl, uint64_t peer)
 	if (peer == 0 || !cl->was_current)
 		return; /* history */
 	STEPS_UNIT(NAME_LIST_FOREACH(a, &cl->js->accounts) usage_forget(a, peer));
-	admin_server_removed(cl, peer);
+	answer_removal(cl, peer);
 	if (peer == cl->self)
 		leave(cl);
+	else if (cl->leading)
+		repair_assets(cl);
 }
 
 static bool
@@ -299,24 +284,24 @@ apply(struct group *g, const struct log_item *item)
 	struct cluster *cl = OWNER_OF(g, struct cluster, meta);
 	struct err err;
 
-	if (cl->meta_failure != NULL)
+	if (cl->control->meta_failure != NULL)
 		return (false);
 	if (cl->removed)
 		return (true);
 	cl->meta_index = item->index;
-	cl->recovered |= item->index > cl->replay_end;
+	cl->recovered |= item->index > cl->control->replay_end;
 	if (item->type != ITEM_SNAPSHOT)
-		cl->applying.index = 0; /* the log was lost in the middle of a snapshot */
+		cl->control->applying.index = 0; /* the log was lost in the middle of a snapshot */
 	cl->repair_due |= item->type == ITEM_ADD_PEER || item->type == ITEM_REMOVE_PEER;
 	if (item->type == ITEM_REMOVE_PEER)
 		apply_peer_removal(cl, peer_of_text(item->bytes));
 	if ((item->type == ITEM_NORMAL && apply_op(cl, item->bytes, &err) != 0) ||
 	    (item->type == ITEM_SNAPSHOT && apply_snapshot(cl, item->bytes, &err) != 0)) {
 		log_error("JetStream cluster meta group critical write error: %s", err.text);
-		must(asprintf(&cl->meta_failure, "JetStream meta layer apply error: %s", err.text) < 0);
+		must(asprintf(&cl->control->meta_failure, "JetStream meta layer apply error: %s", err.text) < 0);
 		group_observe(g, true);
 	}
-	return (cl->meta_failure == NULL && cl->applying.index == 0);
+	return (cl->control->meta_failure == NULL && cl->control->applying.index == 0);
 }
 
 static void
@@ -325,16 +310,16 @@ changed(struct group *g)
 	struct cluster *cl = OWNER_OF(g, struct cluster, meta);
 	bool leading = g->leading && !cl->removed;
 
-	if (cl->replay_end == UINT64_MAX && g->known) {
-		cl->replay_end = g->status.commit;
-		cl->intact_end = g->status.last;
+	if (cl->control->replay_end == UINT64_MAX && g->known) {
+		cl->control->replay_end = g->status.commit;
+		cl->control->intact_end = g->status.last;
 	}
 	if (g->status.state & GROUP_IN_DOUBT)
-		cl->intact_end = UINT64_MAX;
-	cl->recovered |= g->applied.index >= cl->replay_end;
-	if (g->status.leader != cl->logged_leader && node_of(cl, g->status.leader)->name.n > 0) {
+		cl->control->intact_end = UINT64_MAX;
+	cl->recovered |= g->applied.index >= cl->control->replay_end;
+	if (g->status.leader != cl->control->logged_leader && node_of(cl, g->status.leader)->name.n > 0) {
 		log_info("JetStream cluster new metadata leader: %s", node_of(cl, g->status.leader)->name.p);
-		cl->logged_leader = g->status.leader;
+		cl->control->logged_leader = g->status.leader;
 	}
 	if (leading != cl->leading)
 		((cl->leading = leading) ? leader_begin : leader_end)(cl);
@@ -358,22 +343,22 @@ changed(struct group *g)
 static void
 end_stream(struct cluster *cl)
 {
-	if (!cl->writing.in_stream)
+	if (!cl->control->writing.in_stream)
 		return;
-	json_array_end(&cl->writing.json);
-	json_object_end(&cl->writing.json);
-	cl->writing.in_stream = false;
+	json_array_end(&cl->control->writing.json);
+	json_object_end(&cl->control->writing.json);
+	cl->control->writing.in_stream = false;
 }
 
 static void
 write_asset(struct cluster *cl, const struct asset *a)
 {
-	struct json_out *j = &cl->writing.json;
+	struct json_out *j = &cl->control->writing.json;
 
 	if (a->parent == NULL)
 		end_stream(cl);
 	if (a->applied == NULL) {
-		name_walk_skip(&cl->writing.walk);
+		name_walk_skip(&cl->control->writing.walk);
 		return;
 	}
 	json_object_begin(j);
@@ -385,7 +370,7 @@ write_asset(struct cluster *cl, const struct asset *a)
 	}
 	json_key(j, "Consumers");
 	json_array_begin(j);
-	cl->writing.in_stream = true;
+	cl->control->writing.in_stream = true;
 }
 
 static bool
@@ -404,15 +389,15 @@ static enum snapshot_result
 snapshot(struct group *g, struct buf *out)
 {
 	struct cluster *cl = OWNER_OF(g, struct cluster, meta);
-	struct name_walk *w = &cl->writing.walk;
+	struct name_walk *w = &cl->control->writing.walk;
 
 	if (!g->compaction.unfinished) {
-		if (cl->applying.index != 0 || has_unsettled_removal(cl))
+		if (cl->control->applying.index != 0 || has_unsettled_removal(cl))
 			return (SNAPSHOT_NOT_NOW);
-		cl->writing.text = BUF_UNBOUNDED;
+		cl->control->writing.text = BUF_UNBOUNDED;
 		w->depth = 0;
-		json_begin(&cl->writing.json, &cl->writing.text, 0);
-		json_array_begin(&cl->writing.json);
+		json_begin(&cl->control->writing.json, &cl->control->writing.text, 0);
+		json_array_begin(&cl->control->writing.json);
 	}
 	while (catalog_walk(cl, w)) {
 		if (w->depth > 1)
@@ -421,10 +406,10 @@ snapshot(struct group *g, struct buf *out)
 			return (SNAPSHOT_UNFINISHED);
 	}
 	end_stream(cl);
-	json_array_end(&cl->writing.json);
-	steps_take_bytes(4 * cl->writing.text.len);
-	must(json_end(&cl->writing.json) | s2_encode_block(out, buf_str(&cl->writing.text), S2_FAST));
-	buf_free(&cl->writing.text);
+	json_array_end(&cl->control->writing.json);
+	steps_take_bytes(4 * cl->control->writing.text.len);
+	must(json_end(&cl->control->writing.json) | s2_encode_block(out, buf_str(&cl->control->writing.text), S2_FAST));
+	buf_free(&cl->control->writing.text);
 	return (SNAPSHOT_TAKEN);
 }
 

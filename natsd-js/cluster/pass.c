@@ -45,7 +45,7 @@ void
 pass_begin(struct cluster *cl, enum pass_kind kind, void (*asset)(struct asset *),
     void (*replica)(struct replica *))
 {
-	struct pass *p = &cl->passes[kind];
+	struct pass *p = &cl->control->passes[kind];
 
 	pass_cancel(cl, kind);
 	*p = (struct pass){ .cluster = cl, .asset = asset, .replica = replica, .timer.fire = go_on };
@@ -55,5 +55,5 @@ pass_begin(struct cluster *cl, enum pass_kind kind, void (*asset)(struct asset *
 void
 pass_cancel(struct cluster *cl, enum pass_kind kind)
 {
-	timer_stop(&js_memory_lane(cl->js)->timers, &cl->passes[kind].timer);
+	timer_stop(&js_memory_lane(cl->js)->timers, &cl->control->passes[kind].timer);
 }

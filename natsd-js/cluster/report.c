@@ -65,8 +65,8 @@ report_meta_fault(const struct cluster *cl)
 		return ("JetStream meta layer is stopped: its log and the leader's are of different histories");
 	if (cl->meta.status.state & GROUP_FAILED)
 		return ("JetStream meta layer write error: its log cannot be written");
-	if (cl->meta_failure != NULL)
-		return (cl->meta_failure);
+	if (cl->control->meta_failure != NULL)
+		return (cl->control->meta_failure);
 	if (cl->removed || !cl->meta.known)
 		return ("JetStream meta layer is not running");
 	if (!cl->recovered)

@@ -145,7 +145,7 @@ take_usage(struct request *rq, void *cluster)
 static void
 publish(struct cluster *cl, const struct js_account *a, const struct usage *u)
 {
-	char bytes[USAGE_BYTES], subject[ASSET_SUBJECT_MAX], id[PEER_ID_BYTES], text[2];
+	char bytes[USAGE_BYTES], subject[CALL_SUBJECT_MAX], id[PEER_ID_BYTES], text[2];
 	unsigned first = js_account_tier(a, 1), last = js_account_tier(a, JS_REPLICAS_MAX);
 	struct wr out = wr_of(bytes, sizeof(bytes));
 
@@ -163,7 +163,7 @@ publish(struct cluster *cl, const struct js_account *a, const struct usage *u)
 		wr_bytes(&out, name.p, name.n);
 	}
 	(void)snprintf(subject, sizeof(subject), "$JSC.ARU.%s.%.8s", a->name.p, peer_text(cl->self, id).p);
-	cluster_publish(cl, str_of(subject), STR_NONE, (struct str){ bytes, wr_len(&out) });
+	call_publish(cl->js, str_of(subject), STR_NONE, (struct str){ bytes, wr_len(&out) });
 }
 
 static void
@@ -196,9 +196,9 @@ usage_tick(struct cluster *cl, bool repeat)
 void
 usage_start(struct cluster *cl)
 {
-	static const struct endpoint_ops ops = CLUSTER_ENDPOINT(take_usage);
+	static const struct endpoint_ops ops = CALL_ENDPOINT(take_usage);
 
-	cluster_listen(cl, &cl->endpoints, &ops, cl, "$JSC.ARU.*.*");
+	call_listen(cl->js, &cl->endpoints, &ops, cl, "$JSC.ARU.*.*");
 }
 
 /* ---- reservations ---- */
@@ -232,30 +232,10 @@ figures_of(const struct js_account *a, unsigned tier, const struct asset *except
 	return (f);
 }
 
-int
-usage_may_reserve(const struct js_account *a, const struct stream_config *c, struct api_failure *why)
+struct account_figures
+usage_of_others(const struct js_account *a, unsigned tier, const struct asset *stream)
 {
-	const struct asset *self = asset_find(a->js->cluster, a->name, c->name, STR_NONE);
-	const struct assignment *old = asset_latest(self);
-	const struct access_limits *limits = js_account_limits(a, c->num_replicas);
-	unsigned tier = js_account_tier(a, c->num_replicas);
-	struct account_figures f = figures_of(a, tier, self, tier == 0);
-	bool memory = c->storage == STORAGE_MEMORY;
-	int64_t most;
-
-	if (!limits->exists)
-		return (api_fail(why, API_NO_LIMITS, NULL, NULL));
-	reserve(&f.reserved[c->storage], c->max_bytes, tier == 0 ? c->num_replicas : 1);
-	if (limits->max_streams > 0 && f.streams >= (uint64_t)limits->max_streams &&
-	    (old == NULL || js_account_tier(a, old->stream_config->num_replicas) != tier))
-		return (api_fail(why, API_MAXIMUM_STREAMS_LIMIT, NULL, NULL));
-	if (limits->max_consumers > 0 && c->max_consumers > limits->max_consumers)
-		return (api_fail(why, API_MAXIMUM_CONSUMERS_LIMIT, NULL, NULL));
-	most = memory ? limits->max_memory : limits->max_store;
-	if (most < 0 || f.reserved[c->storage] < (uint64_t)most + (c->max_bytes > 0))
-		return (0);
-	return (api_fail(why, memory ? API_MEMORY_RESOURCES_EXCEEDED : API_STORAGE_RESOURCES_EXCEEDED,
-	    NULL, NULL));
+	return (figures_of(a, tier, stream, tier == 0));
 }
 
 struct account_figures

@@ -1,7 +1,6 @@
 #include "config.h"
 
 #include "common/base/checksum.h"
-#include "natsd-js/replica/replica.h"
 #include "natsd-js/stream/advisory.h"
 #include "natsd-js/stream/retention.h"
 
@@ -33,8 +32,8 @@ consumer_new(struct js_stream *s, struct str name, uint64_t id, int64_t created,
 	char *text = (char *)(c + 1);
 
 	*c = (struct js_consumer){ .js = s->js, .stream = s, .config = config, .id = id,
-		.name = str_place(&text, name), .created_wall = created, .next_seq = 1,
-		.active_at = s->js->now, .chunks = BUF_UNBOUNDED };
+		.name = str_place(&text, name), .created_wall = created, .progress.next_seq = 1,
+		.log = &journal_consumer_log, .active_at = s->js->now, .chunks = BUF_UNBOUNDED };
 	TAILQ_INIT(&c->pulls);
 	must(name_list_add(&s->consumers, c->name, c));
 	s->account->consumers++;
@@ -52,7 +51,7 @@ consumer_new(struct js_stream *s, struct str name, uint64_t id, int64_t created,
 		s->consumers_offline++;
 	}
 	c->standby = true;
-	consumer_set_standby(c, s->js->cluster != NULL && !config->direct);
+	consumer_set_standby(c, !s->js->standalone && !config->direct);
 	return (c);
 }
 
@@ -97,16 +96,14 @@ consumer_set_standby(struct js_consumer *c, bool standby)
 void
 consumer_drop_deliveries(struct js_consumer *c)
 {
-	for (struct delivery *d = deliveries_from(&c->open, 0); d != NULL;
-	     d = deliveries_after(&c->open, d))
-		consumer_changed(c, d->seq);
-	deliveries_free(&c->open);
+	consumer_deliveries_changed(c);
+	deliveries_free(&c->progress.open);
 }
 
 void
 consumer_moved(struct js_consumer *c)
 {
-	consumer_log_position(c);
+	c->log->record_position(c);
 	consumer_changed(c, 0);
 }
 
@@ -116,7 +113,7 @@ detach(struct js_consumer *c)
 {
 	struct js_stream *s = c->stream;
 
-	replica_free(c->replica);
+	c->log->free(c);
 	while (c->waiting > 0)
 		pull_free(TAILQ_FIRST(&c->pulls));
 	watch_end(c->js, &c->push.watch);
@@ -137,7 +134,7 @@ static void
 consumer_free(struct js_consumer *c)
 {
 	consumer_drop_filter(c);
-	deliveries_free(&c->open);
+	deliveries_free(&c->progress.open);
 	consumer_config_free(c->config);
 	buf_free(&c->chunks);
 	free(c->lasts.seqs);
@@ -166,10 +163,7 @@ consumers_shed(struct js_stream *s, bool announce)
 		if (steps_spent() || !lane_has_room(s->lane, 0) || !lane_has_room(js_memory_lane(s->js), 0))
 			return (false);
 		steps_take(SHED_STEPS);
-		if (c->replica != NULL && !announce)
-			replica_set_duty(c->replica, DUTY_FOLLOW);
-		if (c->replica != NULL)
-			replica_delete(c->replica);
+		c->log->erase(c, announce);
 		consumer_announce_deletion(c);
 		consumer_forget_config(c);
 		detach(c);
@@ -193,7 +187,7 @@ consumers_shut_down(struct js_stream *s)
 	struct js_consumer *c;
 
 	NAME_LIST_FOREACH(c, &s->consumers)
-		if (c->group == NULL)
+		if (!consumer_is_replicated(c))
 			consumer_end_pulls(c, "409 Server Shutdown", true);
 }
 
@@ -202,11 +196,11 @@ consumers_shut_down(struct js_stream *s)
 static uint64_t
 lowest_needed(struct js_consumer *c)
 {
-	const struct delivery *d = deliveries_from(&c->open, 0);
+	const struct delivery *d = deliveries_from(&c->progress.open, 0);
 
-	if (c->replica != NULL)
+	if (c->log->assigned)
 		return (0); /* it may be ahead of its log, or behind */
-	return (d != NULL ? d->seq : c->next_seq);
+	return (d != NULL ? d->seq : c->progress.next_seq);
 }
 
 void
@@ -244,10 +238,10 @@ follow_deliver_subject(struct js_consumer *c, const struct consumer_config *old)
 	c->push.watch.queue = c->config->deliver_group;
 	if (moved || !str_eq(old->deliver_group, c->config->deliver_group))
 		consumer_push_begin(c);
-	for (struct delivery *d = deliveries_from(&c->open, 0); moved && d != NULL;
-	     d = deliveries_after(&c->open, d))
+	for (struct delivery *d = deliveries_from(&c->progress.open, 0); moved && d != NULL;
+	     d = deliveries_after(&c->progress.open, d))
 		if (!d->given_up) {
-			must(deliveries_queue(&c->open, d));
+			must(deliveries_queue(&c->progress.open, d));
 			consumer_changed(c, d->seq);
 		}
 }
@@ -262,8 +256,8 @@ consumer_apply_update(struct proposal *p)
 	if (consumer_is_push(old) && !c->standby)
 		follow_deliver_subject(c, old);
 	if (!same_filters(old, c->config)) {
-		(void)consumer_show_ledger(c, true);
-		c->settled_from = c->next_seq;
+		(void)c->log->shown(c, true);
+		c->progress.settled_from = c->progress.next_seq;
 		consumer_note_refiltered(c);
 		STEPS_UNIT(index_filters(c));
 		consumer_drop_filter(c);
@@ -279,20 +273,26 @@ consumer_apply_update(struct proposal *p)
 	consumer_due(c, c->js->now);
 }
 
+int
+consumer_propose_reset(struct js_consumer *c, uint64_t seq, struct api_failure *why)
+{
+	return (propose(&(struct proposal){ .kind = PROPOSE_CONSUMER_RESET, .time = c->js->wall, .stream = c->stream,
+	    .consumer = c, .progress.seq = seq != 0 ? seq : c->progress.floor.seq + 1 }, why));
+}
+
 void
 consumer_apply_reset(struct proposal *p)
 {
 	struct js_consumer *c = p->consumer;
-	struct bounds before = consumer_bounds(c);
 	uint64_t needed = lowest_needed(c);
 
-	c->settled_from = progress_settled_after_reset(&c->open, &before, p->progress.seq);
-	consumer_drop_deliveries(c);
+	consumer_deliveries_changed(c);
+	progress_reset(&c->progress, p->progress.seq);
 	consumer_seek(c, p->progress.seq);
 	consumer_moved(c);
 	c->push.flow[0] = '\0';
 	c->push.bytes = c->push.asked = 0;
-	if (c->next_seq > needed)
+	if (c->progress.next_seq > needed)
 		retention_withdrawn(c->stream, c->config, needed);
 	advise_reset(c);
 	consumer_wake(c);

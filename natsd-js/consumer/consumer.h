@@ -13,6 +13,7 @@
  *	consumer_subject.c	its subscriptions and reply subjects
  *	consumer_keep.c		its state in the store
  *	consumer_info.c		its JSON
+ *	progress.h		the rules of its positions; log.h: where they are logged
  *
  * Times are nanoseconds of the monotonic clock unless they say "wall".
  */
@@ -21,7 +22,7 @@
 
 #include "common/base/histogram.h"
 #include "natsd-js/api/ack_subject.h"
-#include "natsd-js/consumer/progress.h"
+#include "natsd-js/consumer/log.h"
 #include "natsd-js/stream/proposal.h"
 
 struct pull_body { /* the names are those of the JSON */
@@ -73,11 +74,10 @@ struct replay {		   /* at the original speed; not stored */
 	int64_t sent_at;   /* when that left */
 };
 
-/* deliver_policy last_per_subject: up to `resume`, only the listed sequences are delivered. */
+/* deliver_policy last_per_subject: up to progress.lasts_until, only the listed sequences are delivered. */
 struct lasts {
 	uint64_t *seqs;
 	uint32_t count, at;
-	uint64_t resume; /* 0: not, or over */
 };
 
 struct js_consumer {
@@ -89,19 +89,17 @@ struct js_consumer {
 	int64_t created_wall;
 	uint64_t blame;		 /* its key (core/blame.h) */
 	const char *offline;	 /* why it can only be deleted; NULL: it is in service */
-	struct replica *replica; /* NULL: no cluster has assigned it */
-	struct group *group;	 /* NULL: it is not replicated */
+	const struct consumer_log_ops *log;
+	struct replica *replica; /* the state behind that table, if it is assigned */
+	struct gate *gate;	 /* NULL: it is not replicated */
 	struct endpoint *endpoints;
 	struct filter_entry *filters; /* in the stream's tree */
 	uint64_t search;	      /* the last search of that tree that found it */
 
-	/* Stored, and in its log.  See progress.h. */
-	uint64_t next_seq, settled_from;
-	struct position delivered, floor;
-	struct deliveries open;
-	struct lasts lasts; /* its list is derived */
+	struct progress progress; /* stored, and in its log */
 
 	/* Derived from that, the configuration and the stream. */
+	struct lasts lasts;
 	struct stream_filter *filter; /* made when it is needed */
 	uint64_t skip_to;	      /* no message below matches; UINT64_MAX: none at all */
 	int64_t left; /* num_pending */
@@ -149,10 +147,10 @@ js_consumer_find(const struct js_stream *s, struct str name)
 	return (name_list_find(&s->consumers, name));
 }
 
-static inline struct bounds
-consumer_bounds(const struct js_consumer *c)
+static inline bool
+consumer_is_replicated(const struct js_consumer *c)
 {
-	return ((struct bounds){ c->next_seq, c->lasts.resume, c->settled_from });
+	return (c->gate != NULL);
 }
 
 /* consumer_at_work - a death from now on counts against it. */
@@ -182,6 +180,8 @@ uint64_t consumer_tag(const struct js_consumer *);
 struct js_consumer *consumer_of_tag(const struct js_stream *, uint64_t tag);
 
 void consumer_set_standby(struct js_consumer *, bool);
+/* consumer_propose_reset - to that sequence; 0: to its floor.  0; -1: why. */
+int consumer_propose_reset(struct js_consumer *, uint64_t seq, struct api_failure *);
 void consumer_drop_deliveries(struct js_consumer *); /* all open ones, unacknowledged */
 
 /* consumer_moved - its positions or bounds have changed without a delivery or an acknowledgement. */
@@ -331,13 +331,9 @@ void consumer_take_flow(struct request *, void *consumer);
 /* ---- consumer_ack.c, consumer_exhaust.c ---- */
 
 void consumer_take_ack(struct request *, void *consumer);
-struct str consumer_trimmed(struct str); /* without white space at its ends */
 
 /* consumer_propose_ack - 0; -1: it cannot be recorded, and must not be confirmed. */
 int consumer_propose_ack(struct js_consumer *, enum ack_kind, struct position);
-
-/* consumer_release - the delivery is settled, and the floor follows. */
-void consumer_release(struct js_consumer *, struct delivery *);
 
 void consumer_lose_delivery(struct js_consumer *, struct delivery *); /* its message is gone */
 int64_t consumer_deadline(const struct js_consumer *, const struct delivery *);
@@ -363,6 +359,7 @@ struct str consumer_flow_subject(const struct js_consumer *, char text[CONSUMER_
 
 /* consumer_changed - it is written with the commit, and the delivery of `seq` too unless that is 0. */
 void consumer_changed(struct js_consumer *, uint64_t seq);
+void consumer_deliveries_changed(struct js_consumer *); /* all that are open now */
 void pull_changed(struct pull *);
 
 /* A long backlog's count is stored with the position, so that a restart need not repeat it.
@@ -388,5 +385,7 @@ int consumers_load(struct js_stream *, struct err *);
 bool consumer_info_is_ready(struct js_consumer *);
 enum consumer_info_config { CONFIG_NONE, CONFIG_STORED, CONFIG_WITH_VERSIONS };
 void consumer_info_write(struct json_out *, struct js_consumer *, enum consumer_info_config);
+
+void consumer_reply_created(struct api_call *, struct js_consumer *); /* or updated */
 
 #endif

@@ -5,7 +5,6 @@
 
 #include "common/text/duration.h"
 #include "natsd-js/api/api_fields.h"
-#include "natsd-js/replica/replica.h"
 #include "natsd-js/stream/advisory.h"
 #include "natsd-js/stream/retention.h"
 
@@ -15,12 +14,9 @@
 
 /* ---- applying ---- */
 
-void
-consumer_release(struct js_consumer *c, struct delivery *d)
+static void
+note_released(struct js_consumer *c, uint64_t seq)
 {
-	uint64_t seq = d->seq;
-
-	progress_release(&c->open, d, c->delivered, &c->floor);
 	consumer_changed(c, seq);
 	if (c->limited)
 		consumer_wake(c);
@@ -29,30 +25,22 @@ consumer_release(struct js_consumer *c, struct delivery *d)
 void
 consumer_lose_delivery(struct js_consumer *c, struct delivery *d)
 {
-	consumer_log_removal(c, d);
-	consumer_release(c, d);
-}
-
-static void
-acknowledge(struct js_consumer *c, struct delivery *d)
-{
 	uint64_t seq = d->seq;
 
-	consumer_release(c, d);
-	if (c->group == NULL)
-		retention_release(c->stream, seq);
+	c->log->record_loss(c, d);
+	progress_ack(&c->progress, d);
+	note_released(c, seq);
 }
 
+/* A replicated consumer releases the message when the acknowledgement is committed. */
 static void
-acknowledge_up_to(struct js_consumer *c, struct position acked, struct delivery *d)
+on_settled(void *consumer, uint64_t seq)
 {
-	if (acked.number <= c->floor.number || acked.seq <= c->floor.seq)
-		return;
-	if (d != NULL)
-		acked.number = d->number; /* a redelivery carries a higher one */
-	STEPS_UNIT(while ((d = deliveries_within(&c->open, 0, acked.seq)) != NULL) acknowledge(c, d));
-	progress_acked_up_to(&c->open, acked, c->delivered, &c->floor);
-	consumer_changed(c, 0);
+	struct js_consumer *c = consumer;
+
+	note_released(c, seq);
+	if (!consumer_is_replicated(c))
+		retention_release(c->stream, seq);
 }
 
 int64_t
@@ -72,7 +60,7 @@ consumer_await(struct js_consumer *c, struct delivery *d, int64_t since_wall)
 {
 	int64_t deadline;
 
-	deliveries_unqueue(&c->open, d);
+	deliveries_unqueue(&c->progress.open, d);
 	d->at = later(since_wall, c->js->now - c->js->wall);
 	consumer_changed(c, d->seq);
 	deadline = consumer_deadline(c, d);
@@ -87,17 +75,21 @@ void
 consumer_apply_ack(struct proposal *p)
 {
 	struct js_consumer *c = p->consumer;
-	struct delivery *d = deliveries_find(&c->open, p->progress.seq);
+	struct position at = { p->progress.number, p->progress.seq };
+	struct delivery *d = deliveries_find(&c->progress.open, at.seq);
 
 	switch (p->progress.ack) {
 	case ACK_ONE:
 		c->acked_wall = p->time;
-		if (d != NULL)
-			acknowledge(c, d);
+		if (d != NULL) {
+			progress_ack(&c->progress, d);
+			on_settled(c, at.seq);
+		}
 		return;
 	case ACK_UP_TO:
 		c->acked_wall = p->time;
-		acknowledge_up_to(c, (struct position){ p->progress.number, p->progress.seq }, d);
+		STEPS_UNIT(progress_ack_up_to(&c->progress, at, on_settled, c));
+		consumer_changed(c, 0);
 		return;
 	case ACK_POSTPONE:
 		consumer_await(c, d, p->time);
@@ -105,11 +97,10 @@ consumer_apply_ack(struct proposal *p)
 	case ACK_RETURNED:
 	case ACK_REDELIVER:
 		d->unseen = p->progress.ack == ACK_RETURNED;
-		must(deliveries_queue(&c->open, d));
+		must(deliveries_queue(&c->progress.open, d));
 		break;
 	case ACK_EXHAUSTED:
-		deliveries_count(&c->open, d, d->again + 1);
-		deliveries_give_up(&c->open, d);
+		progress_give_up(&c->progress, d, (uint64_t)d->again + 2);
 		break;
 	}
 	consumer_changed(c, d->seq);
@@ -144,7 +135,7 @@ position_of(const struct ack_subject *a)
 static struct delivery *
 pending(struct js_consumer *c, uint64_t seq)
 {
-	struct delivery *d = deliveries_find(&c->open, seq);
+	struct delivery *d = deliveries_find(&c->progress.open, seq);
 
 	return (d == NULL || d->given_up ? NULL : d);
 }
@@ -153,7 +144,7 @@ pending(struct js_consumer *c, uint64_t seq)
 static int
 settle(struct js_consumer *c, const struct ack_subject *a)
 {
-	if (a->seq >= c->next_seq)
+	if (a->seq >= c->progress.next_seq)
 		return (-1);
 	return (consumer_propose_ack(c, c->config->ack_policy == ACK_ALL ? ACK_UP_TO : ACK_ONE,
 	    position_of(a)));
@@ -203,8 +194,8 @@ on_nak(struct js_consumer *c, const struct ack_subject *a, struct str delay)
 {
 	struct nak nak = { .delay = 0 };
 
-	if (pending(c, a->seq) == NULL || a->number <= c->floor.number ||
-	    a->number > c->delivered.number + 1)
+	if (pending(c, a->seq) == NULL || a->number <= c->progress.floor.number ||
+	    a->number > c->progress.delivered.number + 1)
 		return (0);
 	advise_nak(c, a);
 	if (delay.n == 0 || !read_delay(c, delay, &nak))
@@ -224,29 +215,13 @@ on_progress(struct js_consumer *c, const struct ack_subject *a)
 	return (consumer_propose_ack(c, ACK_POSTPONE, position_of(a)));
 }
 
-static bool
-is_blank(char c)
-{
-	return (c == ' ' || (c >= '\t' && c <= '\r'));
-}
-
-struct str
-consumer_trimmed(struct str s)
-{
-	while (s.n > 0 && is_blank(s.p[0]))
-		s = (struct str){ s.p + 1, s.n - 1 };
-	while (s.n > 0 && is_blank(s.p[s.n - 1]))
-		s.n--;
-	return (s);
-}
-
 /* If the text begins with the verb, it becomes what follows. */
 static bool
 cut_verb(struct str *text, struct str verb)
 {
 	if (!str_starts(*text, verb))
 		return (false);
-	*text = consumer_trimmed((struct str){ text->p + verb.n, text->n - verb.n });
+	*text = request_trimmed((struct str){ text->p + verb.n, text->n - verb.n });
 	return (true);
 }
 
@@ -254,14 +229,14 @@ cut_verb(struct str *text, struct str verb)
 static bool
 settle_older(struct js_consumer *c, const struct ack_subject *a)
 {
-	while (c->open.open > ACK_PART && a->seq < c->next_seq && a->number > c->floor.number) {
-		struct delivery *d = deliveries_from(&c->open, 0);
-		uint32_t before = c->open.open;
+	while (c->progress.open.open > ACK_PART && a->seq < c->progress.next_seq && a->number > c->progress.floor.number) {
+		struct delivery *d = deliveries_from(&c->progress.open, 0);
+		uint32_t before = c->progress.open.open;
 
 		for (unsigned n = 1; n < ACK_PART; n++)
-			d = deliveries_after(&c->open, d);
+			d = deliveries_after(&c->progress.open, d);
 		if (d->seq >= a->seq || consumer_propose_ack(c, ACK_UP_TO, (struct position){ d->number, d->seq }) != 0 ||
-		    c->open.open == before)
+		    c->progress.open.open == before)
 			break;
 		steps_take(ACK_PART);
 		if (steps_spent() || js_stream_is_busy(c->stream) || !lane_has_room(c->stream->lane, 0))
@@ -329,12 +304,12 @@ time_out(struct js_consumer *c, struct delivery *d)
 static int64_t
 time_out_overdue(struct js_consumer *c)
 {
-	struct delivery *d = deliveries_from(&c->open, c->overdue.from);
-	int64_t soonest = c->js->now + (int64_t)(c->open.end - c->open.first) * SEARCH_GAP_NS;
+	struct delivery *d = deliveries_from(&c->progress.open, c->overdue.from);
+	int64_t soonest = c->js->now + (int64_t)(c->progress.open.end - c->progress.open.first) * SEARCH_GAP_NS;
 
 	if (c->overdue.from == 0)
 		c->overdue.next = TIMER_NEVER;
-	for (; d != NULL; d = deliveries_after(&c->open, d)) {
+	for (; d != NULL; d = deliveries_after(&c->progress.open, d)) {
 		int64_t deadline = d->given_up || d->queued ? TIMER_NEVER : consumer_deadline(c, d);
 
 		c->overdue.from = d->seq;

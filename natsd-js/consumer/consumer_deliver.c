@@ -8,7 +8,6 @@
 #include <stdio.h>
 
 #include "natsd-js/consumer/consumer.h"
-#include "natsd-js/group/group.h"
 #include "natsd-js/stream/headers.h"
 #include "natsd-js/stream/retention.h"
 
@@ -27,7 +26,7 @@ consumer_status(const struct js_consumer *c, struct str to, struct str reply, co
 	va_end(args);
 	snprintf(text, sizeof(text), "NATS/1.0 %s\r\n\r\n", status);
 	pub.headers = str_of(text);
-	group_or_lane_publish(c->group, c->stream->lane, &pub);
+	gate_publish(c->gate, c->stream->lane, &pub);
 }
 
 void
@@ -41,7 +40,7 @@ consumer_heartbeat(const struct js_consumer *c, struct str to, int64_t interval,
 	if (c->push.flow[0] != '\0')
 		stalled = consumer_flow_subject(c, text);
 	consumer_status(c, to, STR_NONE, "100 Idle Heartbeat\r\nNats-Last-Consumer: %" PRIu64
-	    "\r\nNats-Last-Stream: %" PRIu64 "%s" STR_FMT, c->delivered.number, c->next_seq - 1,
+	    "\r\nNats-Last-Stream: %" PRIu64 "%s" STR_FMT, c->progress.delivered.number, c->progress.next_seq - 1,
 	    stalled.n > 0 ? "\r\nNats-Consumer-Stalled: " : "", STR_ARG(stalled));
 	*at = later(*at, interval);
 	if (*at <= c->js->now)
@@ -55,24 +54,14 @@ consumer_apply_delivery(struct proposal *p)
 {
 	struct position here = { p->progress.number, p->progress.seq };
 	struct js_consumer *c = p->consumer;
-	bool first = here.seq >= c->next_seq;
 	struct delivery *d;
 
-	c->delivered.number = here.number;
+	c->left -= here.seq >= c->progress.next_seq;
 	c->delivered_wall = p->time;
-	if (first) {
-		c->delivered.seq = here.seq;
-		c->next_seq = here.seq + 1;
-		c->left--;
-	}
-	if (c->config->ack_policy == ACK_NONE) {
-		c->floor = here;
+	if ((d = progress_deliver(&c->progress, here, p->progress.attempt, c->config->ack_policy != ACK_NONE)) == NULL) {
 		consumer_changed(c, 0);
 		return;
 	}
-	d = first ? must_have(deliveries_add(&c->open, here.seq, here.number, 0)) :
-		    deliveries_find(&c->open, here.seq);
-	deliveries_count(&c->open, d, p->progress.attempt - 1);
 	d->unseen = false;
 	consumer_await(c, d, p->time);
 }
@@ -82,7 +71,7 @@ note_sent(struct js_consumer *c, const struct next_message *next)
 {
 	c->active_at = c->replay.sent_at = c->js->now;
 	c->replay.last_wall = next->m.time;
-	if (c->next_seq > c->replay.until)
+	if (c->progress.next_seq > c->replay.until)
 		c->replay.until = 0;
 	if (c->config->sample_freq.n == 0 || next->attempt > 1)
 		return;
@@ -96,7 +85,7 @@ consumer_deliver(struct js_consumer *c, struct str to, const struct outgoing *ou
 {
 	const struct next_message *next = &out->next;
 	struct proposal p = { .kind = PROPOSE_DELIVERY, .time = c->js->wall, .stream = c->stream,
-		.consumer = c, .progress = { .seq = next->m.seq, .number = c->delivered.number + 1,
+		.consumer = c, .progress = { .seq = next->m.seq, .number = c->progress.delivered.number + 1,
 		    .attempt = next->attempt } };
 	struct frame_pub pub = { .account = c->stream->account->id, .flags = FRAME_PUB_TELL,
 		.subject = next->m.subject, .reply = out->reply, .headers = out->headers,
@@ -107,9 +96,9 @@ consumer_deliver(struct js_consumer *c, struct str to, const struct outgoing *ou
 		consumer_due(c, c->js->now + NS_PER_S);
 		return (false);
 	}
-	group_or_lane_publish(c->group, c->stream->lane, &pub);
+	gate_publish(c->gate, c->stream->lane, &pub);
 	note_sent(c, next);
-	if (c->config->ack_policy == ACK_NONE && c->group == NULL)
+	if (c->config->ack_policy == ACK_NONE && !consumer_is_replicated(c))
 		retention_release(c->stream, next->m.seq);
 	return (true);
 }
@@ -163,7 +152,7 @@ consumer_serve(struct js_consumer *c)
 	for (unsigned n = 0; push ? consumer_push_ready(c) : c->waiting > 0; n++) {
 		if (n == TURN_MESSAGES || (n > 0 && steps_spent()) || !lane_has_room(c->stream->lane, 0))
 			return (postpone(c, c->js->now + 1));
-		if (c->group != NULL && !group_has_room(c->group))
+		if (!c->log->has_room(c))
 			return (postpone(c, c->js->now + BUSY_RETRY_NS));
 		if ((found = consumer_next(c, &out.next)) != NEXT_MESSAGE) {
 			c->limited = found == NEXT_LIMIT;

@@ -73,7 +73,7 @@ consumer_exhaust(struct js_consumer *c, struct delivery *d)
 
 		if (copied == COPY_LATER)
 			return (false);
-		if (deliveries_find(&c->open, at.seq) == NULL)
+		if (deliveries_find(&c->progress.open, at.seq) == NULL)
 			return (true); /* reading it found it lost */
 		drop = copied == COPY_STORED;
 	}

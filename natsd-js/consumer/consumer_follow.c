@@ -32,7 +32,7 @@ see(void *arg, void *item)
 	struct js_consumer *c = item;
 	uint64_t seq = arrival->seq;
 
-	if (seq < c->next_seq) {
+	if (seq < c->progress.next_seq) {
 		arrival->passed = true;
 	} else if (first_visit(c)) {
 		steps_take(1);
@@ -73,7 +73,7 @@ lose_delivery(struct js_consumer *c, struct delivery *d)
 static void
 lose_if_open(struct js_consumer *c, uint64_t seq)
 {
-	struct delivery *d = deliveries_find(&c->open, seq);
+	struct delivery *d = deliveries_find(&c->progress.open, seq);
 
 	if (d != NULL)
 		lose_delivery(c, d);
@@ -85,7 +85,7 @@ consumer_drop_outdated(struct js_consumer *c)
 	uint64_t first = stream_first_seq(c->stream->stored);
 	struct delivery *d;
 
-	while ((d = deliveries_from(&c->open, 0)) != NULL && d->seq < first) {
+	while ((d = deliveries_from(&c->progress.open, 0)) != NULL && d->seq < first) {
 		if (steps_spent() || !lane_has_room(c->stream->lane, 0))
 			return (false);
 		steps_take(LOSS_STEPS);
@@ -125,11 +125,11 @@ lose_one(void *arg, void *item)
 
 	if (!first_visit(c))
 		return (true);
-	if (seq < c->next_seq)
+	if (seq < c->progress.next_seq)
 		lose_if_open(c, seq);
-	else if (seq <= l->resume && loss->uncovers)
+	else if (seq <= c->progress.lasts_until && loss->uncovers)
 		consumer_recount(c);
-	else if (seq > l->resume ||
+	else if (seq > c->progress.lasts_until ||
 	    (l->count > 0 && bsearch(&seq, l->seqs, l->count, sizeof(seq), compare_seqs) != NULL))
 		lose_pending(c, seq);
 	return (true);
@@ -138,10 +138,10 @@ lose_one(void *arg, void *item)
 void
 consumer_note_refiltered(struct js_consumer *c)
 {
-	const struct delivery *oldest = deliveries_from(&c->open, 0);
+	const struct delivery *oldest = deliveries_from(&c->progress.open, 0);
 
-	if (oldest != NULL && oldest->seq < c->settled_from && c->stream->refiltered_below < c->settled_from)
-		c->stream->refiltered_below = c->settled_from;
+	if (oldest != NULL && oldest->seq < c->progress.settled_from && c->stream->refiltered_below < c->progress.settled_from)
+		c->stream->refiltered_below = c->progress.settled_from;
 }
 
 void
@@ -159,13 +159,13 @@ consumers_lose(struct js_stream *s, uint64_t first, uint64_t last, struct str su
 		return;
 	}
 	NAME_LIST_FOREACH(c, &s->consumers) {
-		if (last >= c->next_seq && last >= c->skip_to) {
+		if (last >= c->progress.next_seq && last >= c->skip_to) {
 			c->left_known = false;
 			c->counted.upto = 0;
 		}
 		if (first == last) {
 			lose_if_open(c, first);
-		} else if (deliveries_within(&c->open, first, last) != NULL) {
+		} else if (deliveries_within(&c->progress.open, first, last) != NULL) {
 			c->outdated = true;
 			consumer_due(c, c->js->now);
 		}
@@ -211,13 +211,7 @@ skip_purged(struct js_consumer *c, struct purge_followers *p, struct str filter)
 			p->first = first_matching(c->stream->stored, filter);
 		first = p->first;
 	}
-	if (c->next_seq < first)
-		c->next_seq = first;
-	if (c->floor.seq < first - 1)
-		c->floor.seq = first - 1;
-	c->delivered.seq = c->next_seq - 1;
-	if (c->open.open == 0)
-		c->floor = c->delivered;
+	progress_skip_purged(&c->progress, first);
 	consumer_moved(c);
 	steps_take(CURSOR_STEPS);
 }

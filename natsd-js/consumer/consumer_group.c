@@ -63,7 +63,7 @@ overflows(const struct js_consumer *c, const struct pull *p, uint64_t pending)
 	if (p->min_pending <= 0 && p->min_ack_pending <= 0)
 		return (true);
 	return ((p->min_pending > 0 && (uint64_t)p->min_pending <= pending) ||
-	    (p->min_ack_pending > 0 && (uint64_t)p->min_ack_pending <= c->open.open));
+	    (p->min_ack_pending > 0 && (uint64_t)p->min_ack_pending <= c->progress.open.open));
 }
 
 enum turn

@@ -1,7 +1,6 @@
 #include "config.h"
 
 #include "natsd-js/consumer/consumer.h"
-#include "natsd-js/replica/replica.h"
 
 static void
 write_position(struct json_out *j, const char *key, const struct position *p, int64_t last_wall)
@@ -36,14 +35,14 @@ bool
 consumer_info_is_ready(struct js_consumer *c)
 {
 	if (c->count_timer.place == 0)
-		(void)consumer_show_ledger(c, true);
+		(void)c->log->shown(c, true);
 	return (consumer_count(c));
 }
 
 void
 consumer_info_write(struct json_out *j, struct js_consumer *c, enum consumer_info_config config)
 {
-	const struct deliveries *open = consumer_show_ledger(c, false);
+	const struct deliveries *open = c->log->shown(c, false);
 	int64_t pause_left = consumer_pause_left(c);
 
 	json_kstr(j, "stream_name", c->stream->name);
@@ -53,18 +52,25 @@ consumer_info_write(struct json_out *j, struct js_consumer *c, enum consumer_inf
 		json_key(j, "config");
 		STEPS_UNIT(consumer_config_write(j, c->config, config == CONFIG_WITH_VERSIONS));
 	}
-	write_position(j, "delivered", &c->delivered, c->delivered_wall);
-	write_position(j, "ack_floor", &c->floor, c->acked_wall);
+	write_position(j, "delivered", &c->progress.delivered, c->delivered_wall);
+	write_position(j, "ack_floor", &c->progress.floor, c->acked_wall);
 	json_ku64(j, "num_ack_pending", open->open);
 	json_ku64(j, "num_redelivered", c->config->max_deliver == 1 ? 0 : open->repeated);
 	json_ku64(j, "num_waiting", c->waiting - c->abandoned);
 	json_ku64(j, "num_pending", consumer_left(c));
-	if (c->replica != NULL)
-		replica_write_cluster(j, c->replica);
+	c->log->write_info(j, c);
 	json_kbool_oe(j, "push_bound", c->push.bound);
 	json_kbool_oe(j, "paused", pause_left > 0);
 	json_ki64_oe(j, "pause_remaining", pause_left);
 	json_ktime(j, "ts", wall_now(), false);
 	if (c->config->priority_groups.n > 0)
 		write_group(j, c);
+}
+
+void
+consumer_reply_created(struct api_call *call, struct js_consumer *c)
+{
+	if (consumer_is_internal(c->config))
+		api_reply_identity(call, c->stream->log->created(c->stream));
+	consumer_info_write(call->j, c, CONFIG_WITH_VERSIONS);
 }

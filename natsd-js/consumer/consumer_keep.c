@@ -117,8 +117,8 @@ consumer_record_delete(struct proposal *p, struct api_failure *why)
 static bool
 keeps_count(const struct js_consumer *c)
 {
-	return (c->left_known && c->filters_hash != 0 && c->lasts.resume == 0 && c->stream->stored != NULL &&
-	    c->next_seq + BACKLOG_LONG <= stream_last_seq(c->stream->stored));
+	return (c->left_known && c->filters_hash != 0 && c->progress.lasts_until == 0 && c->stream->stored != NULL &&
+	    c->progress.next_seq + BACKLOG_LONG <= stream_last_seq(c->stream->stored));
 }
 
 /* It grows with every removal. */
@@ -145,12 +145,12 @@ count_decode(struct js_consumer *c, struct rd *in)
 	struct stream *stored = c->stream->stored;
 	struct err err;
 
-	if (in->short_ || filters != c->filters_hash || upto < c->next_seq || upto > stream_last_seq(stored) ||
+	if (in->short_ || filters != c->filters_hash || upto < c->progress.next_seq || upto > stream_last_seq(stored) ||
 	    left > upto)
 		return;
 	if (unused == sequences_without_message(stored) ||
-	    (stream_count_range(stored, c->next_seq, upto, &live, &err) == STORE_OK &&
-	    live == upto - c->next_seq + 1)) {
+	    (stream_count_range(stored, c->progress.next_seq, upto, &live, &err) == STORE_OK &&
+	    live == upto - c->progress.next_seq + 1)) {
 		c->counted.upto = c->left_stored_at = upto;
 		c->counted.left = c->left = (int64_t)left;
 	}
@@ -159,8 +159,8 @@ count_decode(struct js_consumer *c, struct rd *in)
 static struct str
 cursor_encode(const struct js_consumer *c, char bytes[CURSOR_BYTES])
 {
-	const uint64_t numbers[] = { c->next_seq, c->lasts.resume, c->delivered.number,
-		c->delivered.seq, c->floor.number, c->floor.seq, (uint64_t)c->delivered_wall,
+	const uint64_t numbers[] = { c->progress.next_seq, c->progress.lasts_until, c->progress.delivered.number,
+		c->progress.delivered.seq, c->progress.floor.number, c->progress.floor.seq, (uint64_t)c->delivered_wall,
 		(uint64_t)c->acked_wall, c->pin.id[0] == '\0' ? 0 : epoch_of(c->stream),
 		(uint64_t)c->pin.since_wall, (uint64_t)c->pin.until };
 	struct wr out = wr_of(bytes, CURSOR_BYTES);
@@ -170,10 +170,10 @@ cursor_encode(const struct js_consumer *c, char bytes[CURSOR_BYTES])
 	wr_str16(&out, str_of(c->pin.id));
 	if (keeps_count(c))
 		count_encode(&out, c);
-	else if (c->settled_from != 0)
+	else if (c->progress.settled_from != 0)
 		wr_bytes(&out, (uint64_t[4]){ 0 }, sizeof(uint64_t[4]));
-	if (c->settled_from != 0)
-		wr_u64(&out, c->settled_from);
+	if (c->progress.settled_from != 0)
+		wr_u64(&out, c->progress.settled_from);
 	return (written(bytes, &out));
 }
 
@@ -184,12 +184,12 @@ cursor_decode(struct js_consumer *c, uint64_t number, struct rd *in)
 	uint64_t epoch;
 
 	(void)number;
-	c->next_seq = rd_u64(in);
-	c->lasts.resume = rd_u64(in);
-	c->delivered.number = rd_u64(in);
-	c->delivered.seq = rd_u64(in);
-	c->floor.number = rd_u64(in);
-	c->floor.seq = rd_u64(in);
+	c->progress.next_seq = rd_u64(in);
+	c->progress.lasts_until = rd_u64(in);
+	c->progress.delivered.number = rd_u64(in);
+	c->progress.delivered.seq = rd_u64(in);
+	c->progress.floor.number = rd_u64(in);
+	c->progress.floor.seq = rd_u64(in);
 	c->delivered_wall = (int64_t)rd_u64(in);
 	c->acked_wall = (int64_t)rd_u64(in);
 	epoch = rd_u64(in);
@@ -199,7 +199,7 @@ cursor_decode(struct js_consumer *c, uint64_t number, struct rd *in)
 	if (epoch == epoch_of(c->stream))
 		c->pin = pin;
 	count_decode(c, in);
-	c->settled_from = rd_u64(in);
+	c->progress.settled_from = rd_u64(in);
 	return (true);
 }
 
@@ -223,10 +223,10 @@ static struct str
 chunk_encode(struct js_consumer *c, uint64_t chunk, int64_t to_wall, char bytes[CHUNK * OPEN_BYTES])
 {
 	uint64_t first = chunk * CHUNK, last = first + CHUNK - 1;
-	const struct delivery *d = deliveries_within(&c->open, first, last);
+	const struct delivery *d = deliveries_within(&c->progress.open, first, last);
 	struct wr out = wr_of(bytes, (size_t)CHUNK * OPEN_BYTES);
 
-	for (; d != NULL && d < c->open.list + c->open.end && d->seq <= last; d++) {
+	for (; d != NULL && d < c->progress.open.list + c->progress.open.end && d->seq <= last; d++) {
 		if (d->number == 0)
 			continue;
 		wr_u8(&out, (uint8_t)(d->seq - first));
@@ -242,7 +242,7 @@ chunk_encode(struct js_consumer *c, uint64_t chunk, int64_t to_wall, char bytes[
 static bool
 chunk_decode(struct js_consumer *c, uint64_t chunk, struct rd *in)
 {
-	struct deliveries *open = &c->open;
+	struct deliveries *open = &c->progress.open;
 
 	while (rd_left(in) >= OPEN_BYTES) {
 		uint64_t seq = chunk * CHUNK + rd_u8(in), number = rd_u64(in);
@@ -251,7 +251,7 @@ chunk_decode(struct js_consumer *c, uint64_t chunk, struct rd *in)
 		struct delivery *d;
 
 		/* After damage a chunk may be newer or older than the cursor. */
-		if (number == 0 || seq >= c->next_seq ||
+		if (number == 0 || seq >= c->progress.next_seq ||
 		    (open->end > 0 && open->list[open->end - 1].seq >= seq))
 			continue;
 		d = must_have(deliveries_add(open, seq, number, at));
@@ -388,6 +388,16 @@ consumer_changed(struct js_consumer *c, uint64_t seq)
 }
 
 void
+consumer_deliveries_changed(struct js_consumer *c)
+{
+	const struct delivery *d;
+
+	for (uint64_t last = 0; last < UINT64_MAX && (d = deliveries_from(&c->progress.open, last + 1)) != NULL;
+	     last = d->seq | (CHUNK - 1))
+		consumer_changed(c, d->seq);
+}
+
+void
 consumer_keep_count(struct js_consumer *c)
 {
 	c->left_stored_at = stream_last_seq(c->stream->stored);
@@ -448,7 +458,7 @@ consumer_store_detached(struct stream *stored, struct js_consumer *c, uint64_t e
 	char key[SMALL_KEY_MAX], bytes[CHUNK * OPEN_BYTES];
 	const struct delivery *d;
 
-	for (uint64_t chunk = 0; (d = deliveries_from(&c->open, chunk * CHUNK)) != NULL; chunk++) {
+	for (uint64_t chunk = 0; (d = deliveries_from(&c->progress.open, chunk * CHUNK)) != NULL; chunk++) {
 		chunk = d->seq / CHUNK;
 		if (stream_put(stored, state_key(key, OPEN_PREFIX, c, chunk),
 			chunk_encode(c, chunk, 0, bytes), err) != STORE_OK)
@@ -527,7 +537,7 @@ consumers_load(struct js_stream *s, struct err *err)
 		load_states(&l, PULL_PREFIX, pull_decode);
 	}
 	NAME_LIST_FOREACH(c, &s->consumers) {
-		deliveries_restored(&c->open);
+		deliveries_restored(&c->progress.open);
 		consumer_note_refiltered(c);
 	}
 	id_table_free(&l.consumers);

@@ -5,7 +5,6 @@
 
 #include "common/json/json_when.h"
 #include "natsd-js/consumer/consumer.h"
-#include "natsd-js/replica/replica.h"
 #include "natsd-js/stream/task.h"
 
 #define READ_RETRY_NS (250 * NS_PER_MS)
@@ -54,7 +53,8 @@ static void
 set_lasts(struct js_consumer *c, uint64_t resume)
 {
 	free(c->lasts.seqs);
-	c->lasts = (struct lasts){ .resume = resume };
+	c->lasts = (struct lasts){ .seqs = NULL };
+	c->progress.lasts_until = resume;
 }
 
 static enum store_result
@@ -65,21 +65,21 @@ list_lasts(struct js_consumer *c, struct err *err)
 	struct stream_lasts found;
 	size_t low = 0, high;
 
-	set_lasts(c, l->resume);
-	if ((r = stream_lasts(filter_of(c), l->resume, SIZE_MAX, &found, err)) != STORE_OK)
+	set_lasts(c, c->progress.lasts_until);
+	if ((r = stream_lasts(filter_of(c), c->progress.lasts_until, SIZE_MAX, &found, err)) != STORE_OK)
 		return (r);
 	l->seqs = found.seqs;
 	for (high = found.count; low < high;) {
 		size_t mid = low + (high - low) / 2;
 
-		if (l->seqs[mid] < c->next_seq)
+		if (l->seqs[mid] < c->progress.next_seq)
 			low = mid + 1;
 		else
 			high = mid;
 	}
 	l->count = (uint32_t)found.count;
 	l->at = (uint32_t)low;
-	c->counted.upto = l->resume;
+	c->counted.upto = c->progress.lasts_until;
 	c->counted.left = l->count - l->at;
 	return (STORE_OK);
 }
@@ -94,11 +94,11 @@ count_slice(struct js_consumer *c)
 
 	if (c->left_known)
 		return (STORE_OK);
-	if (c->replica != NULL && c->lasts.resume > stream_last_seq(c->stream->stored))
+	if (c->log->assigned && c->progress.lasts_until > stream_last_seq(c->stream->stored))
 		return (STORE_ERROR); /* this copy of the stream is behind */
-	if (c->counted.upto == 0 && c->lasts.resume != 0 && (r = list_lasts(c, &err)) != STORE_OK)
+	if (c->counted.upto == 0 && c->progress.lasts_until != 0 && (r = list_lasts(c, &err)) != STORE_OK)
 		return (r);
-	r = stream_filtered(filter_of(c), c->counted.upto >= c->next_seq ? c->counted.upto + 1 : c->next_seq,
+	r = stream_filtered(filter_of(c), c->counted.upto >= c->progress.next_seq ? c->counted.upto + 1 : c->progress.next_seq,
 	    &found, &err);
 	if (r != STORE_OK)
 		return (r);
@@ -196,8 +196,7 @@ find_first_listed(struct js_consumer *c, uint64_t last, uint64_t *seq)
 static void
 start_at(struct js_consumer *c, uint64_t seq)
 {
-	c->next_seq = seq;
-	c->delivered = c->floor = (struct position){ .seq = seq - 1 };
+	progress_start(&c->progress, seq);
 	consumer_changed(c, 0);
 }
 
@@ -214,11 +213,11 @@ consumer_find_start(struct js_consumer *c)
 		seq = last + 1;
 	else if (c->config->deliver_policy == DELIVER_BY_START_TIME)
 		r = find_start_time(c, last, &seq);
-	else if (c->lasts.resume != 0)
+	else if (c->progress.lasts_until != 0)
 		r = find_first_listed(c, last, &seq);
 	if (r == STORE_BUSY)
 		return (false);
-	if (c->lasts.resume == 0)
+	if (c->progress.lasts_until == 0)
 		consumer_recount(c); /* a report may have counted from the first message */
 	start_at(c, seq > first ? seq : first > 0 ? first : 1);
 	return (true);
@@ -244,12 +243,12 @@ consumer_set_bounds(struct js_consumer *c, const struct bounds *b)
 {
 	uint64_t resume = b->next_seq <= b->lasts_until ? b->lasts_until : 0;
 
-	if (c->next_seq != b->next_seq || c->lasts.resume != resume) {
+	if (c->progress.next_seq != b->next_seq || c->progress.lasts_until != resume) {
 		set_lasts(c, resume);
 		consumer_recount(c);
 	}
-	c->next_seq = b->next_seq;
-	c->settled_from = b->settled_from;
+	c->progress.next_seq = b->next_seq;
+	c->progress.settled_from = b->settled_from;
 }
 
 /* ---- the next one ---- */
@@ -260,13 +259,13 @@ next_redelivery(struct js_consumer *c, struct next_message *next, struct err *er
 	enum store_result r;
 	struct delivery *d;
 
-	while ((d = deliveries_peek(&c->open)) != NULL) {
+	while ((d = deliveries_peek(&c->progress.open)) != NULL) {
 		if (consumer_is_last_attempt(c, d)) {
 			if (!consumer_exhaust(c, d) || steps_spent())
 				return (STORE_BUSY);
 			continue;
 		}
-		if (c->replica != NULL && d->seq > stream_last_seq(c->stream->stored))
+		if (c->log->assigned && d->seq > stream_last_seq(c->stream->stored))
 			return (STORE_BUSY); /* this copy of the stream is behind */
 		next->attempt = d->again + (d->unseen ? 1 : 2);
 		if ((r = stream_load(c->stream->stored, d->seq, &next->m, err)) != STORE_NONE)
@@ -287,7 +286,7 @@ next_listed(struct js_consumer *c, struct store_message *m, struct err *err)
 	if (!c->left_known)
 		return (STORE_ERROR); /* the list could not be made */
 	for (; l->at < l->count; l->at++) {
-		if (l->seqs[l->at] < c->next_seq)
+		if (l->seqs[l->at] < c->progress.next_seq)
 			continue;
 		if ((r = stream_load(c->stream->stored, l->seqs[l->at], m, err)) != STORE_NONE)
 			return (r);
@@ -296,8 +295,7 @@ next_listed(struct js_consumer *c, struct store_message *m, struct err *err)
 			return (STORE_BUSY);
 		}
 	}
-	if (c->next_seq <= l->resume)
-		c->next_seq = l->resume + 1;
+	progress_skip(&c->progress, c->progress.lasts_until + 1);
 	set_lasts(c, 0);
 	consumer_moved(c);
 	return (STORE_NONE);
@@ -306,19 +304,19 @@ next_listed(struct js_consumer *c, struct store_message *m, struct err *err)
 static enum store_result
 next_new(struct js_consumer *c, struct store_message *m, struct err *err)
 {
-	enum store_result r = c->lasts.resume != 0 ? next_listed(c, m, err) : STORE_NONE;
+	enum store_result r = c->progress.lasts_until != 0 ? next_listed(c, m, err) : STORE_NONE;
 	uint64_t last;
 
 	if (r == STORE_NONE && c->skip_to != UINT64_MAX)
-		r = stream_next(filter_of(c), c->skip_to > c->next_seq ? c->skip_to : c->next_seq, m,
+		r = stream_next(filter_of(c), c->skip_to > c->progress.next_seq ? c->skip_to : c->progress.next_seq, m,
 		    err);
-	if (c->stream->group != NULL && audit_awaits_repair(c->stream->replica, c->next_seq))
+	if (c->stream->log->awaits_repair(c->stream, c->progress.next_seq))
 		return (STORE_ERROR);
 	if (r != STORE_NONE)
 		return (r);
 	last = stream_last_seq(c->stream->stored);
-	if (c->next_seq <= last) {
-		c->next_seq = last + 1;
+	if (c->progress.next_seq <= last) {
+		progress_skip(&c->progress, last + 1);
 		consumer_moved(c);
 	}
 	c->skip_to = UINT64_MAX;
@@ -341,7 +339,7 @@ consumer_next(struct js_consumer *c, struct next_message *next)
 	}
 	next->left = consumer_left(c);
 	if ((r = next_redelivery(c, next, &err)) == STORE_NONE) {
-		if (most > 0 && c->open.open >= most)
+		if (most > 0 && c->progress.open.open >= most)
 			return (NEXT_LIMIT);
 		next->attempt = 1;
 		next->left -= next->left > 0;

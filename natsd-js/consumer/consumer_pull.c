@@ -13,7 +13,6 @@
 #include "natsd-js/api/api_fields.h"
 #include "natsd-js/api/api_level.h"
 #include "natsd-js/consumer/consumer.h"
-#include "natsd-js/replica/replica.h"
 
 #define PRIORITY_LAST 10u /* of a request that is no JSON */
 #define HEARTBEAT_MIN NS_PER_MS
@@ -85,7 +84,7 @@ drop(struct pull *p)
 	bool abandoned = p->abandoned;
 
 	if (p->watch.id != 0)
-		consumer_log_pull(p, false);
+		c->log->record_pull(p, false);
 	pull_forget(p);
 	pull_free(p);
 	if (!abandoned)
@@ -154,7 +153,7 @@ keep_waiting(struct js_consumer *c, struct pull *p)
 	if (p->watch.id == 0) {
 		p->watch = (struct watch){ .changed = on_interest, .matching = true, .doubts = p->abandoned };
 		watch_begin(c->stream->account, &p->watch, p->reply, STR_NONE);
-		consumer_log_pull(p, true);
+		c->log->record_pull(p, true);
 	}
 	consumer_heartbeat(c, p->reply, p->heartbeat, &p->heartbeat_at);
 	return (earlier_of(p->expires, p->heartbeat_at));
@@ -255,7 +254,7 @@ read_body(struct str text, struct pull_body *q, struct arena *memory, struct err
 {
 	char why[JSON_RECORD_WHY_MAX];
 
-	text = consumer_trimmed(text);
+	text = request_trimmed(text);
 	if (text.n == 0 || text.p[0] != '{') {
 		if (num_parse_go_int(text, &q->batch) != 0)
 			q->batch = 1;
@@ -293,7 +292,7 @@ check_no_wait(struct js_consumer *c, const struct pull_body *q, struct err *stat
 
 	if (!consumer_count(c))
 		return (0); /* it waits for the count, and ends then if nothing is left */
-	if ((available = consumer_left(c) + c->open.queued) == 0)
+	if ((available = consumer_left(c) + c->progress.open.queued) == 0)
 		return (q->expires == 0 ? err_set(status, "404 No Messages") : 0);
 	TAILQ_FOREACH(p, &c->pulls, link)
 		if (p->batch > 0 && (promised += (uint64_t)p->batch) > available)

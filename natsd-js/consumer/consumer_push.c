@@ -39,8 +39,8 @@ on_interest(struct watch *w, bool interest)
 {
 	struct js_consumer *c = OWNER_OF(w, struct js_consumer, push.watch);
 
-	if (interest && c->open.queued > 1)
-		sort_redeliveries(&c->open);
+	if (interest && c->progress.open.queued > 1)
+		sort_redeliveries(&c->progress.open);
 	c->push.bound = interest;
 	c->push.fresh = false;
 	c->active_at = c->js->now;
@@ -125,7 +125,7 @@ consumer_take_flow(struct request *rq, void *consumer)
 static bool
 awaits_flow_ack(const struct js_consumer *c)
 {
-	return (c->config->ack_policy == ACK_FLOW_CONTROL && c->open.open > 0 &&
+	return (c->config->ack_policy == ACK_FLOW_CONTROL && c->progress.open.open > 0 &&
 	    c->push.flow[0] == '\0');
 }
 
@@ -175,7 +175,7 @@ consumer_offer_push(struct js_consumer *c, struct outgoing *out)
 	restart_heartbeat(c);
 	if (config->flow_control)
 		flow_count(c, config->deliver_subject.n + out->size - out->next.m.subject.n);
-	if (awaits_flow_ack(c) && c->open.open >= config->max_ack_pending)
+	if (awaits_flow_ack(c) && c->progress.open.open >= config->max_ack_pending)
 		flow_request(c);
 	return (true);
 }

@@ -8,7 +8,6 @@
 #include "config.h"
 
 #include "common/base/num.h"
-#include "natsd-js/admin/api.h"
 #include "natsd-js/consumer/consumer.h"
 
 static char *
@@ -37,14 +36,14 @@ static struct endpoint_owner
 owner_of(struct js_consumer *c, const struct endpoint_ops *ops)
 {
 	return ((struct endpoint_owner){ .account = c->stream->account, .stream = c->stream,
-	    .consumer = c, .id = c->id, .ops = ops, .arg = c });
+	    .lane = c->stream->lane, .consumer = c, .id = c->id, .ops = ops, .arg = c });
 }
 
 /* In a cluster these requests go to the leader alone. */
 static void
 listen_for(struct js_consumer *c, struct str verb)
 {
-	struct endpoint_owner owner = owner_of(c, &api_endpoint);
+	struct endpoint_owner owner = owner_of(c, &c->js->api->endpoint);
 	char text[CONSUMER_SUBJECT_MAX], *end = put_head(text, c, verb, false);
 
 	endpoint_open(&c->endpoints, &owner, (struct str){ text, (size_t)(end - text) - 1 });
@@ -80,7 +79,7 @@ consumer_listen(struct js_consumer *c)
 		listen_on(c, STR("$JS.ACK"), '>', &acks);
 	if (c->config->flow_control)
 		listen_on(c, STR("$JS.FC"), '*', &flow);
-	if (c->js->cluster != NULL) {
+	if (!c->js->standalone) {
 		listen_for(c, STR("$JS.API.CONSUMER.MSG.NEXT"));
 		listen_for(c, STR("$JS.API.CONSUMER.RESET"));
 	}
@@ -90,7 +89,7 @@ struct str
 consumer_ack_subject(const struct js_consumer *c, const struct next_message *next,
     char text[CONSUMER_SUBJECT_MAX])
 {
-	const uint64_t numbers[] = { next->attempt, next->m.seq, c->delivered.number + 1,
+	const uint64_t numbers[] = { next->attempt, next->m.seq, c->progress.delivered.number + 1,
 		(uint64_t)next->m.time, next->left };
 	char *at = put_head(text, c, STR("$JS.ACK"), c->js->options->js_ack_fc_v2);
 

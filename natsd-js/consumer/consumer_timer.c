@@ -6,8 +6,6 @@
 
 #include "common/json/json_when.h"
 #include "natsd-js/api/consumer_extension.h"
-#include "natsd-js/cluster/cluster.h"
-#include "natsd-js/replica/replica.h"
 #include "natsd-js/stream/advisory.h"
 
 #define EPHEMERAL_THRESHOLD (5 * NS_PER_S)
@@ -54,8 +52,8 @@ inactive_at(struct js_consumer *c)
 	if (push || later(c->active_at, threshold) > c->js->now)
 		return (later(c->active_at, threshold));
 	/* A client may still be working on what it has pulled. */
-	for (struct delivery *d = deliveries_from(&c->open, 0); d != NULL;
-	     d = deliveries_after(&c->open, d))
+	for (struct delivery *d = deliveries_from(&c->progress.open, 0); d != NULL;
+	     d = deliveries_after(&c->progress.open, d))
 		if (!d->given_up && consumer_deadline(c, d) > c->active_at)
 			c->active_at = consumer_deadline(c, d);
 	return (later(c->active_at, threshold));
@@ -64,17 +62,12 @@ inactive_at(struct js_consumer *c)
 static void
 tend_inactivity(struct js_consumer *c)
 {
-	struct proposal deletion = { .kind = PROPOSE_CONSUMER_DELETE, .time = c->js->wall,
-		.stream = c->stream, .consumer = c };
 	int64_t at = inactive_at(c);
-	struct api_failure why;
 
 	if (at > c->js->now)
 		consumer_due(c, at);
-	else if (c->replica != NULL)
-		host_consumer_expired(c);
-	else if (!consumer_leaves_fork(c) && propose(&deletion, &why) != 0)
-		consumer_due(c, c->js->now + NS_PER_S);
+	else
+		c->log->expired(c);
 }
 
 static void
@@ -85,7 +78,7 @@ on_timer(struct timer *t)
 
 	if (c->standby)
 		return;
-	if (js_stream_is_busy(c->stream) || (c->replica != NULL && c->replica->parks)) {
+	if (js_stream_is_busy(c->stream) || c->log->is_parked(c)) {
 		consumer_due(c, c->js->now + BUSY_RETRY_NS);
 		return;
 	}

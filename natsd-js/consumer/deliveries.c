@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "natsd-js/consumer/deliveries.h"
+#include "natsd-js/core/timer.h"
 
 #define ROOM_FIRST 16u
 
@@ -58,6 +59,24 @@ deliveries_add(struct deliveries *d, uint64_t seq, uint64_t number, int64_t at)
 	d->list[d->end] = (struct delivery){ .seq = seq, .number = number, .at = at };
 	d->open++;
 	return (&d->list[d->end++]);
+}
+
+int
+deliveries_copy(struct deliveries *to, const struct deliveries *from, int64_t ns)
+{
+	for (uint32_t i = from->first; i < from->end; i++) {
+		const struct delivery *d = &from->list[i];
+
+		if (d->number == 0)
+			continue;
+		if (make_room(to) != 0)
+			return (-1);
+		to->list[to->end++] = (struct delivery){ .seq = d->seq, .number = d->number, .at = later(d->at, ns),
+			.again = d->again, .given_up = d->given_up };
+	}
+	to->open = from->open;
+	to->repeated = from->repeated;
+	return (0);
 }
 
 /* Where seq is, or would be. */

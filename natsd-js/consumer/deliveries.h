@@ -38,6 +38,9 @@ struct deliveries {
 
 void deliveries_free(struct deliveries *); /* and empty again */
 
+/* deliveries_copy - into empty ones, without the queue, and with their times moved by `ns`.  -1: no memory. */
+int deliveries_copy(struct deliveries *to, const struct deliveries *, int64_t ns);
+
 /* deliveries_add - seq is above all others.  NULL: no memory.  Pointers are good until the next one is added. */
 struct delivery *deliveries_add(struct deliveries *, uint64_t seq, uint64_t number, int64_t at);
 struct delivery *deliveries_find(struct deliveries *, uint64_t seq); /* NULL: it is not there */

@@ -1,8 +1,8 @@
 /*
- * progress - the rules by which a consumer's positions move.  Pure.
+ * progress - what a consumer has delivered and what is acknowledged, and the rules by which that moves.  Pure.
  *
- * A consumer that serves clients and the committed state of a replicated one both follow them, so a
- * new leader reports what the old one did.
+ * A consumer that serves clients has one, which runs ahead.  Each member of a replicated one has another
+ * with the committed state.  Both change by these functions, so a new leader reports what the old one did.
  */
 #ifndef NATSD_JS_CONSUMER_PROGRESS_H
 #define NATSD_JS_CONSUMER_PROGRESS_H
@@ -20,17 +20,47 @@ struct bounds {
 	uint64_t settled_from; /* below it, a matching message may have been passed over unacknowledged */
 };
 
-/* progress_release - drops the delivery, which is acknowledged or has lost its message.  As in
- * nats-server, the floor moves only when the delivery right above it goes, or the last open one. */
-void progress_release(struct deliveries *, struct delivery *, struct position delivered,
-    struct position *floor);
+struct progress {
+	uint64_t next_seq, lasts_until, settled_from; /* see struct bounds */
+	struct position delivered, floor;
+	struct deliveries open;
+};
 
-/* progress_acked_up_to - the floor after the deliveries up to `acked` were released together. */
-void progress_acked_up_to(const struct deliveries *, struct position acked, struct position delivered,
-    struct position *floor);
+/* Called for each message that is acknowledged, after the progress has changed. */
+typedef void progress_settled(void *arg, uint64_t seq);
 
-/* progress_settled_after_reset - the new settled_from, before a reset to `seq` drops the deliveries. */
-uint64_t progress_settled_after_reset(struct deliveries *, const struct bounds *, uint64_t seq);
+/* progress_start - it has delivered nothing, and goes on at `seq`, which is not 0.
+ * progress_reset - the same at any time; the open deliveries are dropped. */
+void progress_start(struct progress *, uint64_t seq);
+void progress_reset(struct progress *, uint64_t seq);
+
+/* progress_deliver - attempts count from 1.  Returns the delivery, whose time the caller sets; NULL if it
+ * awaits no acknowledgement. */
+struct delivery *progress_deliver(struct progress *, struct position, uint64_t attempt, bool awaits_ack);
+
+/* progress_give_up - that attempt is not made, nor any later one.  The message is still needed. */
+void progress_give_up(struct progress *, struct delivery *, uint64_t attempt);
+
+/* progress_ack - drops the delivery, which is acknowledged or has lost its message.  As in nats-server, the
+ * floor moves only when the delivery right above it goes, or the last open one.
+ * progress_ack_up_to - all up to that position, unless the floor has reached it. */
+void progress_ack(struct progress *, struct delivery *);
+void progress_ack_up_to(struct progress *, struct position, progress_settled *, void *arg);
+bool progress_floor_has_reached(const struct progress *, struct position);
+
+/* progress_skip - nothing below `seq` is left to deliver.
+ * progress_skip_purged - likewise, and it counts as delivered and acknowledged. */
+void progress_skip(struct progress *, uint64_t seq);
+void progress_skip_purged(struct progress *, uint64_t seq);
+
+/* progress_has_finished - the consumer needs this message no longer. */
+bool progress_has_finished(struct progress *, uint64_t seq);
+
+static inline struct bounds
+progress_bounds(const struct progress *p)
+{
+	return ((struct bounds){ p->next_seq, p->lasts_until, p->settled_from });
+}
 
 void position_limit(struct position *, struct position most);
 

@@ -4,7 +4,8 @@
 
 #include <stdlib.h>
 
-#include "natsd-js/cluster/cluster.h"
+#include "natsd-js/group/group.h"
+#include "natsd-js/stream/js_stream.h"
 
 #define ITEM_STEPS     2u
 #define CREDIT_BYTES   (GROUP_WINDOW_BYTES / 8)
@@ -22,7 +23,7 @@ static void on_apply(struct timer *), on_compaction(struct timer *);
 static void
 send_frame(struct jetstream *js, struct frame_group f)
 {
-	if ((f.life = js->cluster->raft_life) != 0)
+	if ((f.life = js->groups->raft_life) != 0)
 		lane_tell_raft(js_memory_lane(js), &f);
 }
 
@@ -92,11 +93,17 @@ send_open(struct group *g)
 static void
 take_new_id(struct group *g)
 {
-	struct cluster *cl = g->js->cluster;
+	struct groups *all = g->js->groups;
 
-	id_table_remove(&cl->groups, g->id);
-	g->id = lowest_id(g->js) + ++cl->group_count;
-	must(id_table_put(&cl->groups, g->id, g));
+	id_table_remove(&all->by_id, g->id);
+	g->id = lowest_id(g->js) + ++all->opened;
+	must(id_table_put(&all->by_id, g->id, g));
+}
+
+void
+group_init(struct group *g, struct jetstream *js)
+{
+	*g = (struct group){ .js = js, .gate.publish = group_publish };
 }
 
 void
@@ -110,7 +117,7 @@ group_open(struct group *g, const struct group_open *o)
 	g->compaction.state = BUF_UNBOUNDED;
 	take_new_id(g);
 	set_opening(g, *o);
-	if (g->js->cluster->raft_life != 0)
+	if (g->js->groups->raft_life != 0)
 		send_open(g);
 }
 
@@ -122,7 +129,7 @@ group_close(struct group *g)
 	if (g->dirty.listed)
 		(void)g->dirty.flush(&g->dirty);
 	group_drop_proposals(g);
-	id_table_remove(&g->js->cluster->groups, g->id);
+	id_table_remove(&g->js->groups->by_id, g->id);
 	timer_stop(&g->lane->timers, &g->apply_timer);
 	timer_stop(&g->lane->timers, &g->compaction.timer);
 	fifo_free(&g->committed);
@@ -130,7 +137,7 @@ group_close(struct group *g)
 	buf_free(&g->compaction.state);
 	buf_free(&g->opening);
 	free(g->peers);
-	*g = (struct group){ .js = g->js };
+	group_init(g, g->js);
 }
 
 void
@@ -195,9 +202,9 @@ threshold(uint64_t usual, int64_t limit)
 static uint64_t
 log_share(const struct group *g)
 {
-	const struct cluster *cl = g->js->cluster;
+	const struct groups *all = g->js->groups;
 
-	return (MAX(cl->log_budget / LOG_IDLE_PART / MAX(cl->groups.count, 1), LOG_SHARE_MIN));
+	return (MAX(all->log_budget / LOG_IDLE_PART / MAX(all->by_id.count, 1), LOG_SHARE_MIN));
 }
 
 /* Large states are written less often, so that the cost stays proportional to the log. */
@@ -205,7 +212,7 @@ static void
 plan_compaction(struct group *g)
 {
 	const struct options *o = g->js->options;
-	uint64_t state = 2 * g->compaction.last_size, bytes = MIN(g->compact_bytes, g->js->cluster->log_budget) + state;
+	uint64_t state = 2 * g->compaction.last_size, bytes = MIN(g->compact_bytes, g->js->groups->log_budget) + state;
 	bool large = g->compaction.bytes >= log_share(g) + state;
 
 	if (g->compaction.entries == 0)
@@ -398,7 +405,7 @@ end_term(struct group *g, uint64_t next_leader)
 		g->leader_changed_at = g->js->now;
 	if (next_leader != 0) {
 		g->leader_since = g->js->wall;
-		answer_election(g);
+		g->js->groups->elected(g);
 	}
 }
 
@@ -420,7 +427,7 @@ take_status(struct group *g, struct str data)
 			g->ops->lost(g);
 	}
 	if (new_term || !g->known || (g->status.state & GROUP_CATCHING_UP))
-		g->ready = st.leader == g->js->cluster->self ? st.last : st.commit;
+		g->ready = st.leader == g->js->groups->self ? st.last : st.commit;
 	keep_peers(g, st.peers);
 	g->status = st;
 	g->status.peers = STR_NONE;
@@ -442,26 +449,25 @@ take_committed(struct group *g, const struct frame_group *f)
 }
 
 static void
-take_ready(struct cluster *cl, uint32_t life)
+take_ready(struct jetstream *js, uint32_t life)
 {
+	struct groups *all = js->groups;
 	struct group *g;
 
-	if (life == cl->raft_life)
+	if (life == all->raft_life)
 		return;
-	cl->raft_life = life;
-	cl->prune_at = cl->js->now;
-	STEPS_UNIT(for (size_t i = 0; (g = id_table_next(&cl->groups, &i)) != NULL;) send_open(g));
+	all->raft_life = life;
+	all->prune_at = js->now;
+	STEPS_UNIT(for (size_t i = 0; (g = id_table_next(&all->by_id, &i)) != NULL;) send_open(g));
 }
 
 void
 group_take_frame(struct jetstream *js, const struct frame_group *f)
 {
-	struct group *g = id_table_get(&js->cluster->groups, f->id);
+	struct group *g = id_table_get(&js->groups->by_id, f->id);
 
 	if (f->verb == GROUP_READY)
-		take_ready(js->cluster, f->life);
-	else if (f->verb == GROUP_CONTACTS)
-		nodes_take_contacts(js->cluster, f->data);
+		take_ready(js, f->life);
 	if (g == NULL)
 		return;
 	if (f->verb == GROUP_COMMITTED)
@@ -480,7 +486,7 @@ group_take_frame(struct jetstream *js, const struct frame_group *f)
 bool
 group_is_elected(const struct group *g)
 {
-	return (g->status.leader == g->js->cluster->self);
+	return (g->status.leader == g->js->groups->self);
 }
 
 bool

@@ -48,9 +48,21 @@ struct group_ops {
 	void (*lost)(struct group *);
 };
 
+struct groups { /* all of this server */
+	uint64_t self;
+	uint32_t raft_life; /* 0: natsd-raft has not reported yet */
+	struct id_table by_id;
+	uint64_t opened;
+	uint64_t log_budget; /* bytes of Raft log that the disk has room for */
+	int64_t prune_at;    /* natsd-raft may have missed the deletion of a group; else TIMER_NEVER */
+	void (*elected)(const struct group *); /* any of them has a new leader */
+};
+
 struct group {
-	/* The owner sets these before group_open. */
 	struct jetstream *js;
+	struct gate gate; /* lets output pass once all that was proposed before it is applied */
+
+	/* The owner sets these before group_open. */
 	const struct group_ops *ops;
 	struct lane *lane; /* that stores what is applied */
 	struct log_position applied;
@@ -72,7 +84,6 @@ struct group {
 	 * of the election or the opening.  A leader decides nothing before that. */
 	uint64_t ready;
 	bool leading;
-	bool overtaken; /* the last process of natsd-js led it, and this one could not go on with that */
 	bool sending; /* proposals go to natsd-raft */
 
 	struct fifo committed; /* index u64, term u64, items str32 */
@@ -103,6 +114,7 @@ struct group {
 
 /* ---- group.c ---- */
 
+void group_init(struct group *, struct jetstream *); /* it is closed */
 void group_open(struct group *, const struct group_open *);
 void group_close(struct group *); /* the log goes on without natsd-js; a closed group is fine */
 void group_delete(struct jetstream *, struct str name);
@@ -142,22 +154,11 @@ group_is_drained(const struct group *g)
 	return (g->confirmed == g->proposed);
 }
 
-/* group_publish - once everything proposed so far is applied; never if the leadership ends first.
- * group_confirm_read - later output also waits until a majority has confirmed the leadership. */
-void group_publish(struct group *, struct frame_pub *);
+/* group_confirm_read - later output also waits until a majority has confirmed the leadership. */
 void group_confirm_read(struct group *);
 
-/* For a stream or consumer whose group may be NULL. */
-static inline void
-group_or_lane_publish(struct group *g, struct lane *lane, struct frame_pub *pub)
-{
-	if (g != NULL)
-		group_publish(g, pub);
-	else
-		lane_publish(lane, pub);
-}
-
 /* For group.c. */
+void group_publish(struct gate *, struct frame_pub *);
 bool group_is_next_own(const struct group *, const struct log_item *);
 void group_confirm_own(struct group *);
 bool group_release_output(struct group *); /* false: the outbox is full */

@@ -144,8 +144,9 @@ group_confirm_read(struct group *g)
 }
 
 void
-group_publish(struct group *g, struct frame_pub *pub)
+group_publish(struct gate *gate, struct frame_pub *pub)
 {
+	struct group *g = OWNER_OF(gate, struct group, gate);
 	size_t bytes = frame_pub_size(pub);
 	struct wr out;
 

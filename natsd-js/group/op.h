@@ -80,17 +80,9 @@ struct stream_summary {
 	uint64_t messages, bytes, first_seq, last_seq;
 	uint64_t failed;    /* message entries that got no sequence */
 	uint64_t source_count;
-	struct str sources; /* that many positions; borrowed */
+	struct str sources; /* that many, see source/position.h; borrowed */
 	struct buf deleted; /* struct seq_range; the caller sets its bound, and frees it */
 };
-
-struct source_position {
-	struct str name, identity;
-	uint64_t seq;
-};
-
-int source_position_encode(struct buf *, const struct source_position *);
-struct source_position source_position_decode(struct rd *);
 
 /* 0; -1: malformed, or a buffer is at its bound. */
 int stream_summary_encode(struct buf *, const struct stream_summary *);

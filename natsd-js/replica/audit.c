@@ -18,7 +18,6 @@
 #include <stdio.h>
 
 #include "natsd-js/api/pick.h"
-#include "natsd-js/cluster/cluster.h"
 #include "natsd-js/replica/replica.h"
 #include "natsd-js/stream/task.h"
 
@@ -39,7 +38,7 @@ struct audit {
 	uint64_t difference;  /* of the two digests */
 	unsigned rounds;      /* in which it was seen */
 	unsigned agreeing;    /* followers with this digest, itself included, in the last round */
-	struct endpoint *inbox;
+	struct call call;
 	int64_t room_at;      /* when a full follower asks again */
 	uint64_t losses;      /* of the medium, that were noticed ... */
 	int64_t lost_at;      /* ... last at this time */
@@ -89,11 +88,11 @@ audit_take_request(struct request *rq, void *replica)
 		replica_due(r, rq->js->now);
 		return;
 	}
-	cluster_begin(r->cluster, &j);
+	call_body_begin(r->cluster->js, &j);
 	json_ku64(&j, "digest", digest);
 	json_ku64(&j, "first_seq", stream_first_seq(r->stream->stored));
 	json_ku64(&j, "applied", r->group.applied.index);
-	request_reply(rq, STR_NONE, cluster_end(&j));
+	request_reply(rq, STR_NONE, call_body_end(&j));
 }
 
 /* ---- the follower ---- */
@@ -101,7 +100,7 @@ audit_take_request(struct request *rq, void *replica)
 static void
 continue_from(struct audit *a, uint64_t seq)
 {
-	endpoints_close(&a->inbox);
+	call_cancel(&a->call);
 	*a = (struct audit){ .first = seq, .losses = a->losses, .lost_at = a->lost_at };
 }
 
@@ -157,21 +156,19 @@ choose_slice(struct stream *stored, struct audit *a)
 static void
 ask(struct replica *r, struct audit *a)
 {
-	static const struct endpoint_ops ops = CLUSTER_ENDPOINT(take_digest);
-	char inbox[CLUSTER_INBOX_MAX], subject[GROUP_NAME_MAX + 16];
+	char subject[GROUP_NAME_MAX + 16];
 	struct json_out j;
 
-	endpoints_close(&a->inbox);
-	cluster_listen(r->cluster, &a->inbox, &ops, r, "%s", cluster_inbox("$JSC.R", inbox).p);
+	call_begin(&a->call, r->stream->js, take_digest, r);
 	(void)snprintf(subject, sizeof(subject), "$JSC.DIGEST.%s", r->name);
-	cluster_begin(r->cluster, &j);
+	call_body_begin(r->cluster->js, &j);
 	json_ku64(&j, "first", a->first);
 	json_ku64(&j, "last", a->last);
 	json_ku64_oe(&j, "digest", a->rounds > 0 ? digest_of(r, a->first, a->last) : 0);
 	json_kbool_oe(&j, "outvoted", a->rounds >= CONFIRMATIONS);
 	a->rounds %= CONFIRMATIONS;
 	a->agreeing = 0;
-	cluster_publish(r->cluster, str_of(subject), str_of(inbox), cluster_end(&j));
+	call_send(&a->call, str_of(subject), 0, call_body_end(&j));
 }
 
 static void
@@ -194,15 +191,13 @@ take_first_seq(struct request *rq, void *replica)
 static void
 ask_for_room(struct replica *r, struct audit *a, int64_t now)
 {
-	static const struct endpoint_ops ops = CLUSTER_ENDPOINT(take_first_seq);
-	char inbox[CLUSTER_INBOX_MAX], subject[GROUP_NAME_MAX + 16];
+	char subject[GROUP_NAME_MAX + 16];
 
 	if (now >= a->room_at) {
 		a->room_at = now + STEP_NS;
-		endpoints_close(&a->inbox);
-		cluster_listen(r->cluster, &a->inbox, &ops, r, "%s", cluster_inbox("$JSC.R", inbox).p);
+		call_begin(&a->call, r->stream->js, take_first_seq, r);
 		(void)snprintf(subject, sizeof(subject), "$JSC.DIGEST.%s", r->name);
-		cluster_publish(r->cluster, str_of(subject), str_of(inbox), STR("{\"first\":1,\"last\":1}"));
+		call_send(&a->call, str_of(subject), 0, STR("{\"first\":1,\"last\":1}"));
 	}
 	replica_due(r, a->room_at);
 }
@@ -285,10 +280,10 @@ hand_over_if_damaged(struct replica *r, const struct audit *a, int64_t now)
 }
 
 bool
-audit_awaits_repair(struct replica *r, uint64_t seq)
+audit_awaits_repair(struct js_stream *s, uint64_t seq)
 {
+	struct replica *r = s->replica;
 	const struct audit *a = r->log.audit;
-	struct js_stream *s = r->stream;
 
 	if (r->group.status.size < 2 || stream_lost_after(s->stored, seq - 1) == 0)
 		return (false);
@@ -310,7 +305,7 @@ audit_tend(struct replica *r)
 	notice_losses(r, a, now);
 	if (stream_lost(r->stream->stored, false) > 0)
 		a->at = earlier_of(a->at, now + HAND_OVER_NS);
-	if (a->inbox != NULL && a->term != r->group.status.term)
+	if (call_is_open(&a->call) && a->term != r->group.status.term)
 		a->at = earlier_of(a->at, now + STEP_NS);
 	if (r->duty == DUTY_LEAD) {
 		hand_over_if_damaged(r, a, now);
@@ -334,7 +329,7 @@ void
 audit_free(struct replica *r)
 {
 	if (r->log.audit != NULL)
-		endpoints_close(&r->log.audit->inbox);
+		call_cancel(&r->log.audit->call);
 	free(r->log.audit);
 	r->log.audit = NULL;
 }

@@ -6,7 +6,6 @@
 
 #include <inttypes.h>
 
-#include "natsd-js/cluster/cluster.h"
 #include "natsd-js/replica/replica.h"
 #include "natsd-js/source/source.h"
 #include "natsd-js/stream/task.h"
@@ -19,7 +18,7 @@ struct catchup {
 	struct buf note;	  /* of that snapshot */
 	bool to_snapshot, fetched;
 	size_t range;		  /* of goal.deleted: the next to remove */
-	struct endpoint *inbox;	  /* NULL: nothing is asked for */
+	struct call call;
 	uint64_t leader;	  /* that was asked */
 	int64_t ask_at, report_at;
 };
@@ -68,7 +67,7 @@ remove_deleted(struct js_stream *s, struct catchup *c)
 static void
 ask_again(struct replica *r)
 {
-	endpoints_close(&r->log.catchup->inbox);
+	call_cancel(&r->log.catchup->call);
 	r->log.catchup->ask_at = r->stream->js->now + RETRY_NS;
 }
 
@@ -119,23 +118,18 @@ take(struct request *rq, void *replica)
 static void
 ask(struct replica *r, const struct assignment *as, uint64_t index)
 {
-	static const struct endpoint_ops ops = { .take = take };
-	struct endpoint_owner owner = { .account = r->stream->js->system, .stream = r->stream,
-		.ops = &ops, .arg = r };
 	struct catchup *c = r->log.catchup;
-	char inbox[CLUSTER_INBOX_MAX];
 	struct json_out j;
 
-	endpoints_close(&c->inbox);
-	endpoint_open(&c->inbox, &owner, cluster_inbox("$JSC.R", inbox));
-	cluster_begin(r->cluster, &j);
+	call_begin(&c->call, r->stream->js, take, r);
+	c->call.stream = r->stream;
+	call_body_begin(r->cluster->js, &j);
 	write_peer(&j, "peer", r->cluster->self);
 	json_ku64(&j, "first_seq", stream_last_seq(r->stream->stored) + 1);
 	json_ku64(&j, "last_seq", c->goal.last_seq);
 	json_kbool(&j, "delete_ranges", true);
 	json_ku64(&j, "min_applied", index);
-	lane_publish(r->stream->lane, &(struct frame_pub){ .account = ACCOUNT_SYSTEM,
-	    .subject = as->sync, .reply = str_of(inbox), .payload = cluster_end(&j) });
+	call_send(&c->call, as->sync, 0, call_body_end(&j));
 	/* A new leader subscribes a moment after its election. */
 	c->ask_at = r->stream->js->now + (c->leader != r->group.status.leader ? RETRY_NS : STALL_NS);
 	c->leader = r->group.status.leader;
@@ -159,10 +153,10 @@ report_lag(struct replica *r)
 	if (r->stream->js->now < r->log.catchup->report_at)
 		return;
 	r->log.catchup->report_at = r->stream->js->now + LAG_REPORT_NS;
-	cluster_begin(r->cluster, &j);
+	call_body_begin(r->cluster->js, &j);
 	write_asset_names(&j, asset_of(r));
 	write_peer(&j, "peer", r->cluster->self);
-	cluster_publish(r->cluster, STR(STREAM_ASSIGNMENT "BEHIND"), STR_NONE, cluster_end(&j));
+	call_publish(r->cluster->js, STR(STREAM_ASSIGNMENT "BEHIND"), STR_NONE, call_body_end(&j));
 }
 
 static bool
@@ -208,7 +202,7 @@ catchup_cancel(struct replica *r)
 
 	if (c == NULL)
 		return;
-	endpoints_close(&c->inbox);
+	call_cancel(&c->call);
 	buf_free(&c->goal.deleted);
 	buf_free(&c->note);
 	free(c);
@@ -236,14 +230,18 @@ bool
 catchup_to_snapshot(struct replica *r, const struct log_item *item)
 {
 	if (r->log.catchup == NULL) {
+		struct stream_summary *goal;
+
 		begin(r);
-		if (stream_summary_decode(item->bytes, &r->log.catchup->goal) != 0) {
+		goal = &r->log.catchup->goal;
+		if (stream_summary_decode(item->bytes, goal) != 0) {
 			catchup_cancel(r);
 			replica_fail(r, "corrupt stream snapshot detected");
 			return (false);
 		}
-		sources_take_summary(r->stream, &r->log.catchup->goal);
-		must(buf_add_str(&r->log.catchup->note, note_of_summary(&r->log.catchup->goal)));
+		if (goal->source_count > 0 && goal->last_seq >= stream_last_seq(r->stream->stored))
+			sources_take_summary(r->stream, goal->sources);
+		must(buf_add_str(&r->log.catchup->note, note_of_summary(goal)));
 		r->log.catchup->to_snapshot = true;
 	}
 	return (proceed(r, item->index));

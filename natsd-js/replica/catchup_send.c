@@ -8,7 +8,6 @@
 
 #include "common/base/num.h"
 #include "natsd-js/api/pick.h"
-#include "natsd-js/cluster/cluster.h"
 #include "natsd-js/replica/replica.h"
 
 #define WINDOW_BYTES	  ((uint64_t)2 << 20)
@@ -22,7 +21,7 @@ struct catchup_sender {
 	int64_t heard_at;
 	struct timer timer;
 	struct endpoint *acks;
-	char ack_prefix[CLUSTER_INBOX_MAX];
+	char ack_prefix[CALL_INBOX_MAX];
 	struct str inbox;
 };
 
@@ -51,7 +50,7 @@ send_message(struct catchup_sender *x, const struct store_message *stored)
 		.subject = stored->subject, .headers = stored->headers, .payload = stored->payload };
 	struct cluster *cl = x->replica->cluster;
 	size_t bytes = op_message_size(&m);
-	char reply[CLUSTER_INBOX_MAX + 24];
+	char reply[CALL_INBOX_MAX + 24];
 	struct wr out;
 
 	cl->text.len = 0;
@@ -59,7 +58,7 @@ send_message(struct catchup_sender *x, const struct store_message *stored)
 	op_message_encode(&out, &m);
 	cl->text.len = bytes;
 	(void)snprintf(reply, sizeof(reply), "%s.%zu", x->ack_prefix, bytes);
-	cluster_publish(cl, x->inbox, str_of(reply), buf_str(&cl->text));
+	call_publish(cl->js, x->inbox, str_of(reply), buf_str(&cl->text));
 	x->outstanding += bytes;
 	cl->catchup_bytes += bytes;
 }
@@ -76,10 +75,10 @@ send_next(struct catchup_sender *x, struct stream_filter *all)
 
 	if (found == STORE_BUSY)
 		return (true);
-	if ((found != STORE_OK && found != STORE_NONE) || audit_awaits_repair(x->replica, x->next))
+	if ((found != STORE_OK && found != STORE_NONE) || audit_awaits_repair(x->replica->stream, x->next))
 		return (false);
 	if (seq > x->next)
-		cluster_publish(x->replica->cluster, x->inbox, STR_NONE,
+		call_publish(x->replica->cluster->js, x->inbox, STR_NONE,
 		    op_range_encode((struct seq_range){ x->next, seq - x->next }, item));
 	x->next = seq;
 	if (seq <= x->last) {
@@ -115,7 +114,7 @@ on_timer(struct timer *t)
 		return;
 	}
 	if (good)
-		cluster_publish(x->replica->cluster, x->inbox, STR_NONE, STR_NONE);
+		call_publish(x->replica->cluster->js, x->inbox, STR_NONE, STR_NONE);
 	sender_free(x);
 }
 
@@ -152,7 +151,7 @@ sender_of(const struct replica *r, uint64_t peer)
 void
 catchup_take_request(struct request *rq, void *replica)
 {
-	static const struct endpoint_ops acks = CLUSTER_ENDPOINT(take_ack);
+	static const struct endpoint_ops acks = CALL_ENDPOINT(take_ack);
 	struct json_value body = pick_document(rq->msg.payload);
 	uint64_t peer = pick_peer(body, "peer"), last = pick_u64(body, "last_seq");
 	struct replica *r = replica;
@@ -170,7 +169,7 @@ catchup_take_request(struct request *rq, void *replica)
 		.last = last, .heard_at = rq->js->now, .timer.fire = on_timer,
 		.inbox = str_place(&text, rq->msg.reply) };
 	LIST_INSERT_HEAD(&r->log.senders, x, link);
-	cluster_listen(r->cluster, &x->acks, &acks, x, "%s.*", cluster_inbox("$JSC.ACK", x->ack_prefix).p);
+	call_listen(r->cluster->js, &x->acks, &acks, x, "%s.*", call_inbox("$JSC.ACK", x->ack_prefix).p);
 	wake(x, 0);
 }
 

@@ -3,16 +3,19 @@
  */
 #include "config.h"
 
+#include <sys/param.h>
+
 #include "common/base/varint.h"
 #include "natsd-js/replica/replica.h"
 #include "natsd-js/stream/retention.h"
 
+#define EXPIRY_ATTEMPTS 3u
 #define ITEM_MAX (1 + 4 * VARINT_MAX + 1)
 
 static bool
 is_leading(const struct js_consumer *c)
 {
-	return (c->group != NULL && c->group->leading && c->replica->duty == DUTY_LEAD);
+	return (consumer_is_replicated(c) && c->replica->group.leading && c->replica->duty == DUTY_LEAD);
 }
 
 /* ---- into the log ---- */
@@ -30,7 +33,7 @@ log_delivered(struct js_consumer *c, struct position at, uint64_t attempt, int64
 	wr_varint(&out, time);
 	if (attempt > 1)
 		wr_u8(&out, given_up);
-	group_propose_bytes(c->group, ITEM_NORMAL, (struct str){ item, wr_len(&out) });
+	group_propose_bytes(&c->replica->group, ITEM_NORMAL, (struct str){ item, wr_len(&out) });
 }
 
 /* alone: only this message, whatever the consumer's policy. */
@@ -45,13 +48,13 @@ log_acked(struct js_consumer *c, struct position at, bool alone)
 	wr_uvarint(&out, at.seq);
 	if (alone)
 		wr_u8(&out, 1);
-	group_propose_bytes(c->group, ITEM_NORMAL, (struct str){ item, wr_len(&out) });
+	group_propose_bytes(&c->replica->group, ITEM_NORMAL, (struct str){ item, wr_len(&out) });
 }
 
 static struct wr
 log_start(struct js_consumer *c, enum op op, uint64_t seq, size_t trailer_bytes)
 {
-	struct wr out = group_propose(c->group, ITEM_NORMAL, 1 + 8 + trailer_bytes);
+	struct wr out = group_propose(&c->replica->group, ITEM_NORMAL, 1 + 8 + trailer_bytes);
 
 	wr_u8(&out, (uint8_t)op);
 	wr_u64(&out, seq < INT64_MAX ? seq : INT64_MAX); /* a snapshot holds no higher one */
@@ -62,15 +65,15 @@ log_start(struct js_consumer *c, enum op op, uint64_t seq, size_t trailer_bytes)
 static void
 log_ack(struct js_consumer *c, const struct proposal *p, struct position at)
 {
-	const struct delivery *d = deliveries_find(&c->open, at.seq);
+	const struct delivery *d = deliveries_find(&c->progress.open, at.seq);
 
-	if (p->progress.ack == ACK_UP_TO && (at.number <= c->floor.number || at.seq <= c->floor.seq))
+	if (p->progress.ack == ACK_UP_TO && progress_floor_has_reached(&c->progress, at))
 		return; /* the consumer ignores it, too */
 	/* The client chose both numbers. */
-	if (at.seq > c->delivered.seq)
-		at.seq = c->delivered.seq;
-	if (at.number > c->delivered.number)
-		at.number = c->delivered.number;
+	if (at.seq > c->progress.delivered.seq)
+		at.seq = c->progress.delivered.seq;
+	if (at.number > c->progress.delivered.number)
+		at.number = c->progress.delivered.number;
 	if (d != NULL)
 		at = (struct position){ d->number, d->seq };
 	if (p->progress.ack == ACK_UP_TO)
@@ -85,8 +88,8 @@ log_ack(struct js_consumer *c, const struct proposal *p, struct position at)
 		log_delivered(c, at, 1, p->progress.ack == ACK_POSTPONE ? p->time : NS_PER_S, false);
 }
 
-void
-consumer_log_proposal(const struct proposal *p)
+static void
+record(const struct proposal *p)
 {
 	struct position at = { p->progress.number, p->progress.seq };
 	struct js_consumer *c = p->consumer;
@@ -105,36 +108,35 @@ consumer_log_proposal(const struct proposal *p)
 	}
 }
 
-void
-consumer_log_removal(struct js_consumer *c, const struct delivery *d)
+static void
+record_loss(struct js_consumer *c, const struct delivery *d)
 {
 	if (is_leading(c))
 		log_acked(c, (struct position){ d->number, d->seq }, true);
 }
 
-void
-consumer_log_position(struct js_consumer *c)
+static void
+record_position(struct js_consumer *c)
 {
 	struct wr out;
 
 	if (!is_leading(c))
 		return;
-	out = log_start(c, OP_SKIP, c->next_seq, LEDGER_TRAILER_BYTES);
-	ledger_write_trailer(&out, &(struct ledger){ .delivered = c->delivered, .floor = c->floor,
-	    .bounds = consumer_bounds(c), .filters_hash = c->filters_hash });
+	out = log_start(c, OP_SKIP, c->progress.next_seq, LEDGER_TRAILER_BYTES);
+	ledger_write_trailer(&out, &c->progress, c->filters_hash);
 }
 
 static void
 log_pull(struct js_consumer *c, enum op op, struct str reply)
 {
-	struct wr out = group_propose(c->group, ITEM_NORMAL, 1 + reply.n);
+	struct wr out = group_propose(&c->replica->group, ITEM_NORMAL, 1 + reply.n);
 
 	wr_u8(&out, (uint8_t)op);
 	wr_bytes(&out, reply.p, reply.n);
 }
 
-void
-consumer_log_pull(const struct pull *p, bool waits)
+static void
+record_pull(const struct pull *p, bool waits)
 {
 	if (is_leading(p->consumer))
 		log_pull(p->consumer, waits ? OP_ADD_PULL : OP_REMOVE_PULL, p->reply);
@@ -143,61 +145,53 @@ consumer_log_pull(const struct pull *p, bool waits)
 /* ---- taking the lead ---- */
 
 /* If no natsd has logged the bounds, this member knows only the changes of filter that it has seen. */
-uint64_t
-consumer_settled_from(const struct js_consumer *c)
+static uint64_t
+committed_settled_from(const struct js_consumer *c)
 {
-	const struct ledger *l = c->group != NULL ? &c->replica->ledger : NULL;
+	const struct ledger *l = &c->replica->ledger;
 
-	if (l == NULL || !l->bounded)
-		return (l != NULL && l->bounds.settled_from > c->settled_from ? l->bounds.settled_from : c->settled_from);
-	return (l->filters_hash == c->filters_hash ? l->bounds.settled_from : l->bounds.next_seq);
+	if (!l->bounded)
+		return (MAX(l->progress.settled_from, c->progress.settled_from));
+	return (l->filters_hash == c->filters_hash ? l->progress.settled_from : l->progress.next_seq);
 }
 
 static void
 take_positions(struct js_consumer *c, const struct ledger *l)
 {
-	struct bounds b = l->bounds;
+	struct bounds b = progress_bounds(&l->progress);
 
-	if (c->group != NULL)
-		b.settled_from = consumer_settled_from(c);
+	if (consumer_is_replicated(c))
+		b.settled_from = committed_settled_from(c);
 	consumer_set_bounds(c, &b);
-	c->delivered = l->delivered;
-	c->floor = l->floor;
+	c->progress.delivered = l->progress.delivered;
+	c->progress.floor = l->progress.floor;
 }
 
 void
 consumer_take_ledger(struct js_consumer *c, struct ledger *l)
 {
-	struct delivery *d, *copy;
-
 	if (!l->started)
 		return;
 	consumer_drop_deliveries(c);
 	take_positions(c, l);
-	for (d = deliveries_from(&l->open, 0); d != NULL; d = deliveries_after(&l->open, d)) {
-		copy = must_have(deliveries_add(&c->open, d->seq, d->number,
-		    later(d->at, c->js->now - c->js->wall)));
-		deliveries_count(&c->open, copy, d->again);
-		if (d->given_up)
-			deliveries_give_up(&c->open, copy);
-		consumer_changed(c, d->seq);
-	}
+	must(deliveries_copy(&c->progress.open, &l->progress.open, c->js->now - c->js->wall));
+	consumer_deliveries_changed(c);
 	consumer_note_refiltered(c);
 	c->overdue_at = 0;
 	c->overdue.from = 0;
 	consumer_changed(c, 0);
 }
 
-struct deliveries *
-consumer_show_ledger(struct js_consumer *c, bool move)
+static struct deliveries *
+shown(struct js_consumer *c, bool move)
 {
-	if (c->group == NULL || !c->standby || !c->replica->ledger.started)
-		return (&c->open);
+	if (!consumer_is_replicated(c) || !c->standby || !c->replica->ledger.started)
+		return (&c->progress.open);
 	if (move) {
 		consumer_drop_deliveries(c);
 		take_positions(c, &c->replica->ledger);
 	}
-	return (&c->replica->ledger.open);
+	return (&c->replica->ledger.progress.open);
 }
 
 /* The first leader's position, or all that a consumer did before it had this log. */
@@ -208,14 +202,14 @@ log_first_state(struct js_consumer *c)
 	struct buf item = BUF_UNBOUNDED;
 	struct saved_state saved;
 
-	if (c->delivered.number == 0 && !c->replica->unlogged) {
-		consumer_log_position(c);
+	if (c->progress.delivered.number == 0 && !c->replica->unlogged) {
+		record_position(c);
 		return;
 	}
 	saved_state_of(c, &saved);
 	ledger_set(&state, &saved, c->filters_hash);
 	ledger_encode(&state, c->js->wall, &item);
-	group_propose_bytes(c->group, ITEM_SNAPSHOT, buf_str(&item));
+	group_propose_bytes(&c->replica->group, ITEM_SNAPSHOT, buf_str(&item));
 	buf_free(&item);
 	ledger_free(&state);
 	free(saved.list);
@@ -256,8 +250,8 @@ consumer_log_lead(struct replica *r)
 	if (!r->ledger.started || r->unlogged)
 		log_first_state(c);
 	else if (!r->ledger.bounded || r->ledger.filters_hash != c->filters_hash)
-		consumer_log_position(c);
-	while (first > 0 && (d = deliveries_within(&c->open, 0, first - 1)) != NULL)
+		record_position(c);
+	while (first > 0 && (d = deliveries_within(&c->progress.open, 0, first - 1)) != NULL)
 		consumer_lose_delivery(c, d);
 	end_inherited_pulls(c, &r->ledger);
 }
@@ -313,7 +307,7 @@ changed(struct group *g)
 
 	if (r->ledger.replaying && group_is_current(g)) {
 		r->ledger.replaying = false;
-		if (r->ledger.delivered.number > 0)
+		if (r->ledger.progress.delivered.number > 0)
 			retention_review(r->stream);
 	}
 	replica_group_changed(r);
@@ -331,3 +325,98 @@ snapshot(struct group *g, struct buf *out)
 }
 
 const struct group_ops consumer_group_ops = { apply, changed, snapshot, replica_lose_log };
+
+/* ---- the table ---- */
+
+static bool
+has_room(const struct js_consumer *c)
+{
+	return (!consumer_is_replicated(c) || group_has_room(&c->replica->group));
+}
+
+static bool
+is_parked(const struct js_consumer *c)
+{
+	return (c->replica->parks);
+}
+
+static bool
+has_started(const struct js_consumer *c)
+{
+	return (consumer_is_replicated(c) ? c->replica->ledger.started : !c->replica->unstarted);
+}
+
+static struct progress *
+committed(struct js_consumer *c)
+{
+	if (!consumer_is_replicated(c))
+		return (&c->progress);
+	return (c->replica->ledger.replaying ? NULL : &c->replica->ledger.progress);
+}
+
+static uint64_t
+settled_from(struct js_consumer *c)
+{
+	const struct ledger *l = &c->replica->ledger;
+
+	if (!consumer_is_replicated(c))
+		return (c->progress.settled_from);
+	if (l->bounded && l->filters_hash != c->filters_hash)
+		c->stream->retention_waited = true; /* until its leader has logged the change */
+	return (committed_settled_from(c));
+}
+
+static void
+write_info(struct json_out *j, const struct js_consumer *c)
+{
+	replica_write_cluster(j, c->replica);
+}
+
+/* It asks the meta leader to delete it. */
+static void
+expired(struct js_consumer *c)
+{
+	struct asset *a = asset_of(c->replica);
+	struct json_out j;
+
+	consumer_due(c, c->js->now + NS_PER_S);
+	if (a == NULL)
+		return;
+	/* A meta leader of nats-server 2.14 ignores the request, and takes only a proposal. */
+	if (++a->expiries % EXPIRY_ATTEMPTS == 0 && a->applied != NULL && !a->unsettled)
+		meta_forward(a->cluster, OP_REMOVE_CONSUMER, a->applied);
+	call_body_begin(a->cluster->js, &j);
+	write_asset_names(&j, a);
+	json_ktime(&j, "created", (struct wall){ c->replica->created }, false);
+	call_publish(a->cluster->js, STR(CONSUMER_ASSIGNMENT "DELETE"), STR_NONE, call_body_end(&j));
+}
+
+static void
+erase(struct js_consumer *c, bool announce)
+{
+	replica_delete(c->replica, announce);
+}
+
+static void
+free_replica(struct js_consumer *c)
+{
+	replica_free(c->replica);
+}
+
+const struct consumer_log_ops replica_consumer_log = {
+	.assigned = true,
+	.record = record,
+	.record_loss = record_loss,
+	.record_position = record_position,
+	.record_pull = record_pull,
+	.has_room = has_room,
+	.is_parked = is_parked,
+	.has_started = has_started,
+	.committed = committed,
+	.settled_from = settled_from,
+	.shown = shown,
+	.write_info = write_info,
+	.expired = expired,
+	.erase = erase,
+	.free = free_replica,
+};

@@ -63,7 +63,7 @@ void
 consumer_start_is_logged(struct replica *r)
 {
 	if (r->unstarted) {
-		(void)consumer_show_ledger(r->consumer, true);
+		(void)r->consumer->log->shown(r->consumer, true);
 		finish(r);
 	}
 	replica_due(r, r->stream->js->now); /* the reply to its creation has waited */

@@ -12,17 +12,17 @@
 struct change {
 	struct ledger *l;
 	const struct consumer_config *config;
-	ledger_settled *settled;
+	progress_settled *settled;
 	void *arg;
 };
 
 /* ---- the trailer ---- */
 
 void
-ledger_write_trailer(struct wr *out, const struct ledger *l)
+ledger_write_trailer(struct wr *out, const struct progress *p, uint64_t filters_hash)
 {
-	const uint64_t numbers[] = { l->delivered.seq, l->floor.number, l->floor.seq, l->bounds.lasts_until,
-		l->bounds.settled_from, l->filters_hash, TRAILER_MARK };
+	const uint64_t numbers[] = { p->delivered.seq, p->floor.number, p->floor.seq, p->lasts_until, p->settled_from,
+		filters_hash, TRAILER_MARK };
 
 	for (size_t i = 0; i < sizeof(numbers) / sizeof(*numbers); i++)
 		wr_u64(out, numbers[i]);
@@ -33,6 +33,7 @@ static bool
 take_trailer(struct ledger *l, struct str bytes, uint64_t least)
 {
 	uint64_t n[LEDGER_TRAILER_BYTES / sizeof(uint64_t)];
+	struct progress *p = &l->progress;
 	struct rd in;
 
 	if (bytes.n < LEDGER_TRAILER_BYTES)
@@ -42,11 +43,11 @@ take_trailer(struct ledger *l, struct str bytes, uint64_t least)
 		n[i] = rd_u64(&in);
 	if (n[6] != TRAILER_MARK)
 		return (false);
-	l->delivered.seq = n[0] < least ? least : n[0] < l->bounds.next_seq ? n[0] : l->bounds.next_seq - 1;
-	l->floor = (struct position){ n[1], n[2] };
-	position_limit(&l->floor, l->delivered);
-	l->bounds.lasts_until = n[3];
-	l->bounds.settled_from = n[4];
+	p->delivered.seq = n[0] < least ? least : n[0] < p->next_seq ? n[0] : p->next_seq - 1;
+	p->floor = (struct position){ n[1], n[2] };
+	position_limit(&p->floor, p->delivered);
+	p->lasts_until = n[3];
+	p->settled_from = n[4];
 	l->filters_hash = n[5];
 	l->bounded = true;
 	return (true);
@@ -65,15 +66,12 @@ read_position(struct rd *in)
 }
 
 /* Only without the leader's verdict does today's max_deliver decide, which may not be that of the entry. */
-static void
-note_attempt(const struct change *c, struct delivery *d, uint64_t attempt, struct rd *verdict)
+static bool
+is_given_up(const struct change *c, uint64_t attempt, struct rd *verdict)
 {
 	int64_t most = c->config->max_deliver;
 
-	if (attempt > (uint64_t)d->again + 1 && attempt <= INT32_MAX)
-		deliveries_count(&c->l->open, d, (uint32_t)attempt - 1);
-	if (rd_left(verdict) > 0 ? rd_u8(verdict) == 1 : most > 0 && attempt > (uint64_t)most)
-		deliveries_give_up(&c->l->open, d);
+	return (rd_left(verdict) > 0 ? rd_u8(verdict) == 1 : most > 0 && attempt > (uint64_t)most);
 }
 
 static void
@@ -82,30 +80,20 @@ apply_delivered(const struct change *c, struct rd *in)
 	struct position at = read_position(in);
 	uint64_t attempt = rd_uvarint(in);
 	int64_t time = rd_varint(in);
-	struct ledger *l = c->l;
-	bool first = at.seq >= l->bounds.next_seq;
+	bool awaits_ack = c->config->ack_policy != ACK_NONE;
+	struct progress *p = &c->l->progress;
 	struct delivery *d;
 
-	if (in->short_ || (first && at.number == 0))
+	if (in->short_ || (at.seq >= p->next_seq && at.number == 0))
 		return;
-	if (at.number > l->delivered.number)
-		l->delivered.number = at.number;
-	if (first) {
-		l->delivered.seq = at.seq;
-		l->bounds.next_seq = at.seq + 1;
-	}
-	if (c->config->ack_policy == ACK_NONE) {
-		l->floor = l->delivered;
-		if (at.seq <= l->delivered.seq)
-			c->settled(c->arg, at.seq);
-		return;
-	}
-	d = first ? must_have(deliveries_add(&l->open, at.seq, at.number, time)) :
-	    deliveries_find(&l->open, at.seq);
-	if (d == NULL || d->given_up)
+	d = progress_deliver(p, at, attempt, awaits_ack);
+	if (!awaits_ack && at.seq <= p->delivered.seq)
+		c->settled(c->arg, at.seq);
+	if (d == NULL)
 		return;
 	d->at = time < 0 ? 0 : time;
-	note_attempt(c, d, attempt, in);
+	if (is_given_up(c, attempt, in))
+		progress_give_up(p, d, attempt);
 }
 
 static void
@@ -113,45 +101,35 @@ apply_acked(const struct change *c, struct rd *in)
 {
 	struct position at = read_position(in);
 	bool alone = c->config->ack_policy == ACK_EXPLICIT || (rd_left(in) > 0 && rd_u8(in) == 1);
-	struct ledger *l = c->l;
-	bool raises = !alone && !in->short_ && at.number > l->floor.number && at.seq > l->floor.seq;
+	struct progress *p = &c->l->progress;
 	struct delivery *d;
 
-	while (!in->short_ && (d = deliveries_within(&l->open, alone ? at.seq : 0, at.seq)) != NULL) {
-		uint64_t seq = d->seq;
-
-		if (seq == at.seq)
-			at.number = d->number; /* a redelivery carries a higher one */
-		progress_release(&l->open, d, l->delivered, &l->floor);
-		c->settled(c->arg, seq);
+	if (in->short_)
+		return;
+	if (!alone) {
+		progress_ack_up_to(p, at, c->settled, c->arg);
+	} else if ((d = deliveries_find(&p->open, at.seq)) != NULL) {
+		progress_ack(p, d);
+		c->settled(c->arg, at.seq);
 	}
-	if (raises)
-		progress_acked_up_to(&l->open, at, l->delivered, &l->floor);
 }
 
 static void
 apply_reset(struct ledger *l, uint64_t next)
 {
-	next += next == 0;
-	l->bounds = (struct bounds){ .next_seq = next,
-		.settled_from = progress_settled_after_reset(&l->open, &l->bounds, next) };
-	deliveries_free(&l->open);
-	l->floor = l->delivered = (struct position){ .seq = next - 1 };
+	progress_reset(&l->progress, next > 0 ? next : 1);
 }
 
 /* nats-server counts what it has passed over as delivered. */
 static void
 apply_skip(struct ledger *l, struct rd *in)
 {
-	uint64_t next = rd_u64(in);
-
-	if (next > l->bounds.next_seq)
-		l->bounds.next_seq = next;
-	if (take_trailer(l, rd_bytes(in, rd_left(in)), l->delivered.seq))
+	progress_skip(&l->progress, rd_u64(in));
+	if (take_trailer(l, rd_bytes(in, rd_left(in)), l->progress.delivered.seq))
 		return;
-	l->delivered.seq = l->bounds.next_seq - 1;
-	if (l->delivered.number == 0)
-		l->floor = l->delivered;
+	l->progress.delivered.seq = l->progress.next_seq - 1;
+	if (l->progress.delivered.number == 0)
+		l->progress.floor = l->progress.delivered;
 }
 
 static void
@@ -170,7 +148,7 @@ apply_pull(struct ledger *l, struct str reply, bool waits)
 
 int
 ledger_apply(struct ledger *l, const struct consumer_config *config, struct str item,
-    ledger_settled *settled, void *arg)
+    progress_settled *settled, void *arg)
 {
 	const struct change c = { l, config, settled, arg };
 	unsigned op = op_cut(&item);
@@ -181,7 +159,7 @@ ledger_apply(struct ledger *l, const struct consumer_config *config, struct str 
 		return (0);
 	}
 	l->started = true;
-	l->bounds.next_seq += l->bounds.next_seq == 0;
+	progress_skip(&l->progress, 1);
 	if (op == OP_DELIVERED)
 		apply_delivered(&c, &in);
 	else if (op == OP_ACKED)
@@ -195,23 +173,16 @@ ledger_apply(struct ledger *l, const struct consumer_config *config, struct str 
 	return (in.short_ ? -1 : 0);
 }
 
-bool
-ledger_has_finished(struct ledger *l, uint64_t seq)
-{
-	return (!l->replaying && seq < l->bounds.next_seq && deliveries_find(&l->open, seq) == NULL);
-}
-
 /* ---- snapshots ---- */
 
 void
 ledger_set(struct ledger *l, const struct saved_state *s, uint64_t filters_hash)
 {
-	deliveries_free(&l->open);
-	saved_state_unpack(s, &l->delivered, &l->floor, &l->open);
+	deliveries_free(&l->progress.open);
+	saved_state_unpack(s, &l->progress);
 	/* Clients can make a consumer without a log exceed what a snapshot may hold. */
-	position_limit(&l->delivered, (struct position){ INT64_MAX, UINT64_MAX - 1 });
-	position_limit(&l->floor, l->delivered);
-	l->bounds = saved_state_bounds(s);
+	position_limit(&l->progress.delivered, (struct position){ INT64_MAX, UINT64_MAX - 1 });
+	position_limit(&l->progress.floor, l->progress.delivered);
 	l->bounded = s->bounds.next_seq != 0;
 	l->filters_hash = filters_hash;
 	l->started = true;
@@ -236,7 +207,7 @@ ledger_decode(struct ledger *l, struct str snapshot)
 static void
 encode_deliveries(struct ledger *l, int64_t now, struct wr *out)
 {
-	struct deliveries *open = &l->open;
+	struct deliveries *open = &l->progress.open;
 	uint64_t repeated = 0;
 	struct delivery *d;
 
@@ -247,14 +218,14 @@ encode_deliveries(struct ledger *l, int64_t now, struct wr *out)
 		repeated += d->again > 0;
 		if (d->given_up)
 			continue;
-		wr_uvarint(out, d->seq - l->floor.seq);
-		wr_uvarint(out, d->number - l->floor.number);
+		wr_uvarint(out, d->seq - l->progress.floor.seq);
+		wr_uvarint(out, d->number - l->progress.floor.number);
 		wr_varint(out, now / NS_PER_S - d->at / NS_PER_S);
 	}
 	wr_uvarint(out, repeated);
 	for (d = deliveries_from(open, 0); d != NULL; d = deliveries_after(open, d))
 		if (d->again > 0) {
-			wr_uvarint(out, d->seq - l->floor.seq);
+			wr_uvarint(out, d->seq - l->progress.floor.seq);
 			wr_uvarint(out, d->again);
 		}
 }
@@ -262,18 +233,18 @@ encode_deliveries(struct ledger *l, int64_t now, struct wr *out)
 void
 ledger_encode(struct ledger *l, int64_t now, struct buf *to)
 {
-	size_t most = (8 + (size_t)5 * (l->open.end - l->open.first)) * VARINT_MAX + LEDGER_TRAILER_BYTES;
+	size_t most = (8 + (size_t)5 * (l->progress.open.end - l->progress.open.first)) * VARINT_MAX + LEDGER_TRAILER_BYTES;
 	struct wr out = wr_of(must_have(buf_room(to, most)), most);
 
 	wr_u8(&out, STATE_MAGIC);
 	wr_u8(&out, STATE_VERSION);
-	wr_uvarint(&out, l->floor.number);
-	wr_uvarint(&out, l->floor.seq);
-	wr_uvarint(&out, l->delivered.number);
-	wr_uvarint(&out, l->bounded ? l->bounds.next_seq - 1 : l->delivered.seq);
+	wr_uvarint(&out, l->progress.floor.number);
+	wr_uvarint(&out, l->progress.floor.seq);
+	wr_uvarint(&out, l->progress.delivered.number);
+	wr_uvarint(&out, l->bounded ? l->progress.next_seq - 1 : l->progress.delivered.seq);
 	encode_deliveries(l, now, &out);
 	if (l->bounded)
-		ledger_write_trailer(&out, l);
+		ledger_write_trailer(&out, &l->progress, l->filters_hash);
 	to->len += wr_len(&out);
 }
 
@@ -291,6 +262,6 @@ void
 ledger_free(struct ledger *l)
 {
 	ledger_forget_pulls(l);
-	deliveries_free(&l->open);
+	deliveries_free(&l->progress.open);
 	*l = (struct ledger){ .started = false };
 }

@@ -19,25 +19,17 @@ struct ledger { /* zeroed: no leader has chosen the first sequence yet */
 	bool started;
 	bool replaying; /* a later item may reset it, so it has finished with no message */
 	bool bounded;	/* a natsd has logged the bounds; else only next_seq is known */
-	struct position delivered, floor;
-	struct bounds bounds;
+	struct progress progress; /* its times are since the epoch */
 	uint64_t filters_hash; /* for which settled_from holds */
-	struct deliveries open; /* times since the epoch */
 	struct name_list pulls; /* reply subjects of waiting requests; not in snapshots */
 };
 
-/* Called for each message that is acknowledged, after the ledger has changed. */
-typedef void ledger_settled(void *arg, uint64_t seq);
-
 /* ledger_apply - one item.  0; -1: it is malformed, or no consumer operation. */
-int ledger_apply(struct ledger *, const struct consumer_config *, struct str item, ledger_settled *,
+int ledger_apply(struct ledger *, const struct consumer_config *, struct str item, progress_settled *,
     void *arg);
 
-/* ledger_has_finished - the consumer needs this message no longer. */
-bool ledger_has_finished(struct ledger *, uint64_t seq);
-
 #define LEDGER_TRAILER_BYTES (7 * sizeof(uint64_t))
-void ledger_write_trailer(struct wr *, const struct ledger *);
+void ledger_write_trailer(struct wr *, const struct progress *, uint64_t filters_hash);
 
 void ledger_set(struct ledger *, const struct saved_state *, uint64_t filters_hash);
 int ledger_decode(struct ledger *, struct str snapshot); /* 0; -1: malformed */

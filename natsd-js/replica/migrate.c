@@ -8,7 +8,6 @@
 #include <xxhash.h>
 
 #include "natsd-js/api/pick.h"
-#include "natsd-js/cluster/cluster.h"
 #include "natsd-js/replica/replica.h"
 
 #define CHECK_NS     (200 * NS_PER_MS)
@@ -23,7 +22,7 @@ struct migration {
 	uint64_t report;	/* hash of the last one */
 	uint64_t goal_seq;	/* a member with this sequence holds the stream */
 	struct peers complete;	/* those that do */
-	struct endpoint *inbox; /* for their positions */
+	struct call call;	/* for their positions */
 };
 
 struct step {
@@ -56,7 +55,7 @@ report(const struct step *x, const char *key, const struct peers *peers, bool ma
 	struct str body;
 	uint64_t hash;
 
-	cluster_begin(r->cluster, &j);
+	call_body_begin(r->cluster->js, &j);
 	write_asset_names(&j, x->asset);
 	json_kstr_oe(&j, "id", str_of(x->desired->id));
 	json_ku64(&j, "term", r->group.status.term);
@@ -65,10 +64,10 @@ report(const struct step *x, const char *key, const struct peers *peers, bool ma
 		write_peers(&j, "members", &x->ready);
 	}
 	json_kbool_oe(&j, "match", match);
-	body = cluster_end(&j);
+	body = call_body_end(&j);
 	hash = XXH3_64bits(body.p, body.n);
 	if (hash != x->m->report || r->stream->js->now >= x->m->reported_at + REPEAT_NS) {
-		cluster_publish(r->cluster, r->consumer == NULL ? STR(STREAM_ASSIGNMENT "RECONCILE") :
+		call_publish(r->cluster->js, r->consumer == NULL ? STR(STREAM_ASSIGNMENT "RECONCILE") :
 		    STR(CONSUMER_ASSIGNMENT "RECONCILE"), STR_NONE, body);
 		x->m->report = hash;
 		x->m->reported_at = r->stream->js->now;
@@ -94,17 +93,15 @@ take_position(struct request *rq, void *replica)
 static void
 ask_positions(struct replica *r, struct migration *m)
 {
-	static const struct endpoint_ops ops = CLUSTER_ENDPOINT(take_position);
-	char inbox[CLUSTER_INBOX_MAX], subject[ASSET_SUBJECT_MAX];
+	char subject[CALL_SUBJECT_MAX];
 
-	if (m->inbox == NULL)
-		cluster_listen(r->cluster, &m->inbox, &ops, r, "%s", cluster_inbox("$JSC.R", inbox).p);
+	if (!call_is_open(&m->call))
+		call_begin(&m->call, r->stream->js, take_position, r);
 	if (r->stream->js->now < m->asked_at + CHECK_NS / 2)
 		return;
 	m->asked_at = r->stream->js->now;
 	m->goal_seq = m->goal_seq > 0 ? m->goal_seq : stream_last_seq(r->stream->stored);
-	cluster_publish(r->cluster, asset_info_subject(asset_of(r), subject), m->inbox->subject,
-	    STR("{\"state\":true}"));
+	call_send(&m->call, asset_info_subject(asset_of(r), subject), 0, STR("{\"state\":true}"));
 }
 
 static struct peers
@@ -362,7 +359,7 @@ migration_free(struct replica *r)
 	if (r->migration == NULL)
 		return;
 	roll_call_end(&r->migration->roll_call);
-	endpoints_close(&r->migration->inbox);
+	call_cancel(&r->migration->call);
 	free(r->migration);
 	r->migration = NULL;
 }

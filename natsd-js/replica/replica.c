@@ -2,7 +2,6 @@
 
 #include <stdio.h>
 
-#include "natsd-js/cluster/cluster.h"
 #include "natsd-js/replica/replica.h"
 #include "natsd-js/stream/markers.h"
 #include "natsd-js/stream/retention.h"
@@ -24,12 +23,14 @@ replica_new(struct js_stream *s, struct js_consumer *c)
 	r->cluster = s->js->cluster;
 	r->stream = s;
 	r->consumer = c;
-	r->group.js = s->js;
+	group_init(&r->group, s->js);
 	r->timer.fire = on_timer;
 	if (c == NULL) {
 		s->replica = r;
+		s->log = &replica_stream_log;
 	} else {
 		c->replica = r;
+		c->log = &replica_consumer_log;
 		s->replica->log.consumers++;
 	}
 	return (r);
@@ -52,8 +53,6 @@ close_group(struct replica *r)
 void
 replica_free(struct replica *r)
 {
-	if (r == NULL)
-		return;
 	if (r->stream->js->announced) /* else natsd-js is restarting, and will lead on */
 		group_observe(&r->group, true);
 	close_group(r);
@@ -62,8 +61,10 @@ replica_free(struct replica *r)
 	if (r->consumer != NULL) {
 		r->stream->replica->log.consumers--;
 		r->consumer->replica = NULL;
+		r->consumer->log = &journal_consumer_log;
 	} else {
 		r->stream->replica = NULL;
+		r->stream->log = &journal_stream_log;
 	}
 	roll_call_end(&r->roll_call);
 	endpoints_close(&r->endpoints);
@@ -84,8 +85,10 @@ delete_group(struct replica *r)
 }
 
 void
-replica_delete(struct replica *r)
+replica_delete(struct replica *r, bool announce)
 {
+	if (!announce)
+		replica_set_duty(r, DUTY_FOLLOW);
 	delete_group(r);
 	replica_set_logged(r, false);
 	if (r->consumer != NULL)
@@ -98,6 +101,28 @@ replica_retire(struct replica *r)
 	replica_set_duty(r, DUTY_FOLLOW);
 	replica_fail(r, "this server has stopped serving it");
 	replica_listen(r);
+}
+
+struct asset *
+asset_of(const struct replica *r)
+{
+	return (asset_find(r->cluster, r->stream->account->name, r->stream->name,
+	    r->consumer == NULL ? STR_NONE : r->consumer->name));
+}
+
+struct replica *
+asset_replica(const struct asset *a)
+{
+	const struct js_account *account = asset_account(a);
+	const struct js_consumer *c;
+	const struct js_stream *s;
+
+	if (account == NULL ||
+	    (s = js_stream_find(account, (a->parent == NULL ? a : a->parent)->name)) == NULL)
+		return (NULL);
+	if (a->parent == NULL)
+		return (s->replica);
+	return ((c = js_consumer_find(s, a->name)) == NULL ? NULL : c->replica);
 }
 
 const struct assignment *
@@ -133,7 +158,7 @@ replica_unsettle(struct replica *r)
 	struct asset *a = asset_of(r);
 
 	if (a != NULL)
-		host_mark(a);
+		asset_mark(a);
 }
 
 /* ---- leading and following ---- */
@@ -177,7 +202,7 @@ void
 replica_set_logged(struct replica *r, bool logged)
 {
 	r->logged = logged;
-	*(r->consumer != NULL ? &r->consumer->group : &r->stream->group) = logged ? &r->group : NULL;
+	*(r->consumer != NULL ? &r->consumer->gate : &r->stream->gate) = logged ? &r->group.gate : NULL;
 }
 
 static void
@@ -201,7 +226,7 @@ replica_set_duty(struct replica *r, enum duty duty)
 	if (duty == before)
 		return;
 	r->duty = duty;
-	r->group.overtaken |= before == DUTY_RESUME && duty == DUTY_FOLLOW;
+	r->group.gate.overtaken |= before == DUTY_RESUME && duty == DUTY_FOLLOW;
 	r->awaits_log = r->stepping_down = false;
 	r->resume_until = r->stream->js->now + RESUME_NS;
 	if (r->consumer != NULL) {

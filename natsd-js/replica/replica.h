@@ -10,6 +10,7 @@
  *	replica.c		leading and following; joining and leaving a group
  *	replica_keep.c		its state in the store
  *	replica_info.c		the member "cluster" of info; requests of other servers; health
+ *	replica_answer.c	replies to its creation and updates
  *	stream_log.c		the leader's proposals; stream_apply.c: committed items
  *	stream_note.c		configuration and expiry, at the same place of the log for all
  *	consumer_log.c		both, for a consumer; ledger.h: the committed state
@@ -22,9 +23,7 @@
 #ifndef NATSD_JS_REPLICA_REPLICA_H
 #define NATSD_JS_REPLICA_REPLICA_H
 
-#include "natsd-js/catalog/assignment.h"
-#include "natsd-js/group/group.h"
-#include "natsd-js/group/op.h"
+#include "natsd-js/catalog/nodes.h"
 #include "natsd-js/replica/ledger.h"
 #include "natsd-js/stream/proposal.h"
 
@@ -123,9 +122,13 @@ replica_at_work(const struct replica *r, enum work work)
 /* ---- replica.c ---- */
 
 struct replica *replica_new(struct js_stream *, struct js_consumer *); /* it follows */
-void replica_free(struct replica *);   /* NULL is fine; its log and stored state stay */
-void replica_delete(struct replica *); /* removes those, before its stream or consumer is deleted */
+void replica_free(struct replica *);   /* its log and stored state stay */
+/* replica_delete - removes those, before its stream or consumer is deleted.  Without `announce` it stops leading. */
+void replica_delete(struct replica *, bool announce);
 void replica_retire(struct replica *); /* it stops taking part; its messages stay */
+
+struct asset *asset_of(const struct replica *);	     /* NULL: the catalogue has none */
+struct replica *asset_replica(const struct asset *); /* NULL: this server has none */
 
 /* replica_assign - follows its assignment.  created: the asset is new.  false: call again. */
 bool replica_assign(struct replica *, const struct assignment *, bool created);
@@ -169,35 +172,29 @@ void replica_write_cluster(struct json_out *, const struct replica *);
 void replica_advise(const struct replica *, bool elected); /* else: the quorum is lost */
 const char *replica_fault(const struct replica *);	   /* NULL: it is healthy */
 
+/* ---- replica_answer.c ---- */
+
+void answers_send(struct replica *); /* if it leads; they are dropped once another one does */
+
 /* ---- stream_log.c ---- */
 
-/* stream_log_propose - a message, removal or purge.  0; -1: this server does not lead. */
-int stream_log_propose(struct proposal *, struct api_failure *);
-
-/* stream_log_last_seq - counts the messages in flight. */
-uint64_t stream_log_last_seq(const struct js_stream *);
-
-/* stream_log_touches - a proposal in flight may change what the stream holds of this subject.
- * stream_log_defers - true: the decision on this message depends on proposals in flight, and the
- *	request must be deferred.  It is parked until more of them are applied. */
-bool stream_log_touches(struct js_stream *, struct str subject);
-bool stream_log_defers(struct publish *);
+extern const struct stream_log_ops replica_stream_log;
 
 void stream_log_lead(struct replica *);
 void stream_log_forget_applied(struct replica *);
 
 /* ---- stream_note.c ---- */
 
-/* note_orders_config - a new configuration takes effect by a note, not by the meta log.
- * replica_expires_alone - it may remove what its own clock finds expired. */
+/* note_orders_config - a new configuration takes effect by a note, not by the meta log. */
 bool note_orders_config(const struct replica *);
-bool replica_expires_alone(const struct replica *);
 
-/* The leader proposes: the assignment's configuration, if that is new or the term begins; the positions
- * of the sources; an expiry.  note_expiry is for any replica.  false: call it again later. */
+/* For the stream's table of its log. */
+bool note_expires_alone(const struct js_stream *);
+bool note_expiry(struct js_stream *);
+void note_positions(struct js_stream *);
+
+/* note_config - the leader proposes the assignment's configuration, if that is new or the term begins. */
 void note_config(struct replica *, bool begins_term);
-void note_positions(struct replica *);
-bool note_expiry(struct replica *);
 bool note_config_is_in_flight(const struct replica *);
 
 /* These are called again until they return true.  note_precedes - before each item that is no note. */
@@ -217,22 +214,13 @@ void stream_log_free(struct replica *);
 /* stream_store_copy - a message or a gap that the leader has decided.  false: not now. */
 bool stream_store_copy(struct replica *, const struct op_message *, uint64_t seq, bool from_log);
 
-/* ---- consumer_log.c: these do nothing for a consumer without a group ---- */
+/* ---- consumer_log.c ---- */
 
+extern const struct consumer_log_ops replica_consumer_log;
 extern const struct group_ops consumer_group_ops;
-void consumer_log_proposal(const struct proposal *); /* before it is applied */
-void consumer_log_removal(struct js_consumer *, const struct delivery *);
-void consumer_log_position(struct js_consumer *); /* and its bounds */
-void consumer_log_pull(const struct pull *, bool waits);
+
 void consumer_log_lead(struct replica *);
-
-/* consumer_take_ledger - the consumer continues from that state.
- * consumer_show_ledger - the open deliveries for its info.  move: a follower takes the log's positions. */
-void consumer_take_ledger(struct js_consumer *, struct ledger *);
-struct deliveries *consumer_show_ledger(struct js_consumer *, bool move);
-
-/* consumer_settled_from - as in struct bounds, for its present filters and by what is committed. */
-uint64_t consumer_settled_from(const struct js_consumer *);
+void consumer_take_ledger(struct js_consumer *, struct ledger *); /* it continues from that state */
 
 /* ---- consumer_start.c ---- */
 
@@ -260,8 +248,7 @@ void audit_take_request(struct request *, void *replica);
 void audit_free(struct replica *);
 void audit_continue_repair(struct replica *); /* one slice, while its stream has `repair_from` */
 
-/* audit_awaits_repair - the medium has just lost messages from `seq` on, which may still return. */
-bool audit_awaits_repair(struct replica *, uint64_t seq);
+bool audit_awaits_repair(struct js_stream *, uint64_t seq); /* see struct stream_log_ops */
 
 /* ---- roll_call.c ---- */
 

@@ -7,7 +7,6 @@
 
 #include "natsd-js/api/pick.h"
 #include "natsd-js/backup/transfer.h"
-#include "natsd-js/cluster/cluster.h"
 #include "natsd-js/replica/replica.h"
 #include "natsd-js/stream/advisory.h"
 #include "natsd-js/stream/stream_info.h"
@@ -95,7 +94,7 @@ static void
 advise_in(const struct replica *r, bool elected, const struct js_account *account)
 {
 	const struct js_consumer *c = r->consumer;
-	char type[64], subject[ASSET_SUBJECT_MAX];
+	char type[64], subject[CALL_SUBJECT_MAX];
 	struct jetstream *js = r->stream->js;
 	struct advisory a;
 
@@ -156,9 +155,9 @@ reply_with_saved_state(struct request *rq, struct replica *r)
 
 	if (r->duty != DUTY_LEAD)
 		return;
-	cluster_begin(r->cluster, &j);
+	call_body_begin(r->cluster->js, &j);
 	STEPS_UNIT(backup_write_consumer(&j, r->consumer));
-	request_reply(rq, STR_NONE, cluster_end(&j));
+	request_reply(rq, STR_NONE, call_body_end(&j));
 }
 
 static void
@@ -177,7 +176,7 @@ take_info_request(struct request *rq, void *replica)
 		request_yield(rq, 0);
 		return;
 	}
-	cluster_begin(r->cluster, &j);
+	call_body_begin(r->cluster->js, &j);
 	if (r->consumer != NULL) {
 		consumer_info_write(&j, r->consumer, CONFIG_WITH_VERSIONS);
 	} else if (pick_u64(question, "meta_index") != 0) {
@@ -197,17 +196,17 @@ take_info_request(struct request *rq, void *replica)
 	} else {
 		return;
 	}
-	request_reply(&asked, STR_NONE, cluster_end(&j));
+	request_reply(&asked, STR_NONE, call_body_end(&j));
 }
 
-static const struct endpoint_ops info_requests = CLUSTER_ENDPOINT(take_info_request);
+static const struct endpoint_ops info_requests = CALL_ENDPOINT(take_info_request);
 
 static void
 listen_for_gets(struct replica *r, struct str name)
 {
 	struct endpoint_owner owner = { .account = r->stream->account, .id = r->stream->id,
-		.ops = &api_endpoint, .queue = DIRECT_QUEUE };
-	char subject[ASSET_SUBJECT_MAX];
+		.ops = &r->stream->js->api->endpoint, .queue = DIRECT_QUEUE };
+	char subject[CALL_SUBJECT_MAX];
 	struct str all;
 
 	(void)snprintf(subject, sizeof(subject), "$JS.API.DIRECT.GET." STR_FMT ".>", STR_ARG(name));
@@ -219,22 +218,22 @@ listen_for_gets(struct replica *r, struct str name)
 static void
 listen_as_stream(struct replica *r)
 {
-	static const struct endpoint_ops catchups = CLUSTER_ENDPOINT(catchup_take_request),
-					 digests = CLUSTER_ENDPOINT(audit_take_request);
+	static const struct endpoint_ops catchups = CALL_ENDPOINT(catchup_take_request),
+					 digests = CALL_ENDPOINT(audit_take_request);
 	const struct assignment *as = replica_assignment(r);
 	const struct stream_config *c = r->stream->config;
 	bool readable = r->duty != DUTY_FOLLOW || r->log.was_current;
 
-	cluster_listen(r->cluster, &r->endpoints, &info_requests, r, "$JSC.SI.%s.%s",
+	call_listen(r->cluster->js, &r->endpoints, &info_requests, r, "$JSC.SI.%s.%s",
 	    STREAM_ARG(r->stream));
 	if (readable && c->allow_direct)
 		listen_for_gets(r, r->stream->name);
 	if (readable && c->mirror_direct && c->mirror != NULL)
 		listen_for_gets(r, c->mirror->name);
 	if (r->logged && r->duty == DUTY_LEAD && as != NULL)
-		cluster_listen(r->cluster, &r->endpoints, &catchups, r, "%s", as->sync.p);
+		call_listen(r->cluster->js, &r->endpoints, &catchups, r, "%s", as->sync.p);
 	if (r->logged)
-		cluster_listen(r->cluster, &r->endpoints, &digests, r, "$JSC.DIGEST.%s", r->name);
+		call_listen(r->cluster->js, &r->endpoints, &digests, r, "$JSC.DIGEST.%s", r->name);
 }
 
 void
@@ -246,7 +245,7 @@ replica_listen(struct replica *r)
 	if (r->consumer == NULL && r->stream->offline == NULL && !r->cluster->removed)
 		listen_as_stream(r);
 	else if (r->consumer != NULL && r->duty != DUTY_FOLLOW)
-		cluster_listen(r->cluster, &r->endpoints, &info_requests, r, "$JSC.CI.%s.%s.%s",
+		call_listen(r->cluster->js, &r->endpoints, &info_requests, r, "$JSC.CI.%s.%s.%s",
 		    STREAM_ARG(r->stream), r->consumer->name.p);
 	endpoints_close(&before);
 }

@@ -4,7 +4,6 @@
  */
 #include "config.h"
 
-#include "natsd-js/cluster/cluster.h"
 #include "natsd-js/replica/replica.h"
 
 #define KEY_PREFIX  STR("replica/")
@@ -112,5 +111,4 @@ void
 replicas_load(struct js_stream *s)
 {
 	js_stream_read_keys(s, KEY_PREFIX, load, s);
-	host_stream_loaded(s);
 }

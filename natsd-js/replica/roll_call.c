@@ -5,7 +5,6 @@
 #include "config.h"
 
 #include "natsd-js/api/pick.h"
-#include "natsd-js/cluster/cluster.h"
 #include "natsd-js/replica/replica.h"
 #include "natsd-js/stream/retention.h"
 
@@ -18,7 +17,7 @@ struct roll_call {
 	int64_t ask_at, interval;
 	struct peers present;
 	uint64_t last_seq; /* the highest among the answers */
-	struct endpoint *inbox;
+	struct call question;
 };
 
 /* Of nats-server 2.14 only the leader answers, and without its id. */
@@ -41,13 +40,11 @@ take_answer(struct request *rq, void *roll_call)
 static struct roll_call *
 begin(struct replica *r, uint64_t meta_index)
 {
-	static const struct endpoint_ops ops = CLUSTER_ENDPOINT(take_answer);
 	struct roll_call *call = must_alloc(sizeof(*call));
-	char inbox[CLUSTER_INBOX_MAX];
 
 	*call = (struct roll_call){ .replica = r, .meta_index = meta_index,
 		.interval = REPEAT_MIN_NS, .present = { 1, { r->cluster->self } } };
-	cluster_listen(r->cluster, &call->inbox, &ops, call, "%s", cluster_inbox("$JSC.R", inbox).p);
+	call_begin(&call->question, r->stream->js, take_answer, call);
 	return (call);
 }
 
@@ -55,15 +52,14 @@ static void
 ask(struct roll_call *call)
 {
 	const struct replica *r = call->replica;
-	char subject[ASSET_SUBJECT_MAX];
+	char subject[CALL_SUBJECT_MAX];
 	struct json_out j;
 
-	cluster_begin(r->cluster, &j);
+	call_body_begin(r->cluster->js, &j);
 	json_kbool(&j, "state", true);
 	json_ku64(&j, "meta_index", call->meta_index);
 	json_kstr_oe(&j, "consumer", r->consumer == NULL ? STR_NONE : r->consumer->name);
-	cluster_publish(r->cluster, asset_info_subject(asset_of(r->stream->replica), subject),
-	    call->inbox->subject, cluster_end(&j));
+	call_send(&call->question, asset_info_subject(asset_of(r->stream->replica), subject), 0, call_body_end(&j));
 	call->ask_at = r->stream->js->now + call->interval;
 	call->interval = earlier_of(2 * call->interval, REPEAT_MAX_NS);
 }
@@ -93,7 +89,7 @@ void
 roll_call_end(struct roll_call **call)
 {
 	if (*call != NULL)
-		endpoints_close(&(*call)->inbox);
+		call_cancel(&(*call)->question);
 	free(*call);
 	*call = NULL;
 }

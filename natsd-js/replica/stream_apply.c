@@ -9,7 +9,6 @@
 #include <xxhash.h>
 
 #include "natsd-js/api/pick.h"
-#include "natsd-js/cluster/cluster.h"
 #include "natsd-js/replica/replica.h"
 #include "natsd-js/source/source.h"
 #include "natsd-js/stream/publish.h"
@@ -390,7 +389,7 @@ snapshot(struct group *g, struct buf *out)
 	if ((r->log.summarizing = result == SNAPSHOT_UNFINISHED))
 		return (result);
 	if (result == SNAPSHOT_TAKEN && (g->js->options->js_snapshot_sources || nodes_read_sources(r->cluster))) {
-		sources_summarize(r->stream, s, &r->cluster->text);
+		s->source_count = sources_summarize(r->stream, &r->cluster->text);
 		note_summarize(r, s, &r->cluster->text);
 	}
 	if (result == SNAPSHOT_TAKEN && stream_summary_encode(out, s) != 0)

@@ -5,8 +5,8 @@
 #include "config.h"
 
 #include "common/base/keyed_hash.h"
-#include "natsd-js/cluster/cluster.h"
 #include "natsd-js/replica/replica.h"
+#include "natsd-js/stream/account_limits.h"
 #include "natsd-js/stream/publish.h"
 #include "natsd-js/stream/retention.h"
 
@@ -15,10 +15,10 @@
 
 enum { KEY_SUBJECT, KEY_ID };
 
-uint64_t
-stream_log_last_seq(const struct js_stream *s)
+static uint64_t
+last_seq(const struct js_stream *s)
 {
-	if (s->group == NULL || group_is_drained(s->group))
+	if (group_is_drained(&s->replica->group))
 		return (stream_last_seq(s->stored));
 	return (s->replica->log.last_proposed);
 }
@@ -74,10 +74,10 @@ is_touched(struct replica *r, unsigned kind, struct str text)
 	    id_table_get(&r->log.touched, key_of(kind, text)) != NULL);
 }
 
-bool
-stream_log_touches(struct js_stream *s, struct str subject)
+static bool
+touches(struct js_stream *s, struct str subject)
 {
-	return (s->group != NULL && (!s->group->leading || s->replica->parks ||
+	return (stream_is_replicated(s) && (!s->replica->group.leading || s->replica->parks ||
 	    is_touched(s->replica, KEY_SUBJECT, subject)));
 }
 
@@ -86,8 +86,8 @@ static bool
 is_near_limit(const struct js_stream *s, const struct store_message *m)
 {
 	const struct stream_limits *l = &s->limits;
-	uint64_t count = s->group->proposed - s->group->confirmed + 1;
-	uint64_t bytes = fifo_size(&s->group->pending) + count * STORED_OVERHEAD;
+	uint64_t count = s->replica->group.proposed - s->replica->group.confirmed + 1;
+	uint64_t bytes = fifo_size(&s->replica->group.pending) + count * STORED_OVERHEAD;
 	struct api_failure why;
 
 	if (js_account_may_store(s->account, s->config, bytes + store_message_bytes(m), &why) != 0)
@@ -117,12 +117,12 @@ depends_on_flight(struct publish *p)
 	return (is_touched(s->replica, KEY_SUBJECT, subject));
 }
 
-bool
-stream_log_defers(struct publish *p)
+static bool
+defers(struct publish *p)
 {
-	const struct group *g = p->stream->group;
+	const struct group *g = &p->stream->replica->group;
 
-	if (g == NULL || (group_has_room(g) && (group_is_drained(g) || !depends_on_flight(p))))
+	if (!stream_is_replicated(p->stream) || (group_has_room(g) && (group_is_drained(g) || !depends_on_flight(p))))
 		return (false);
 	p->stream->replica->awaits_log = true;
 	replica_update_parking(p->stream->replica);
@@ -228,14 +228,14 @@ propose_removal(struct replica *r, const struct proposal *p)
 		r->log.barrier = r->group.proposed;
 }
 
-int
-stream_log_propose(struct proposal *p, struct api_failure *why)
+static int
+propose_to_group(struct proposal *p, struct api_failure *why)
 {
 	struct replica *r = p->stream->replica;
 
 	if (!r->group.leading)
 		return (api_fail(why, API_CLUSTER_NOT_LEADER, NULL, NULL));
-	r->log.last_proposed = stream_log_last_seq(p->stream);
+	r->log.last_proposed = last_seq(p->stream);
 	if (p->kind == PROPOSE_MESSAGE)
 		propose_message(r, p->message);
 	else
@@ -259,3 +259,100 @@ stream_log_lead(struct replica *r)
 	note_config(r, true);
 	retention_review(r->stream);
 }
+
+/* ---- the table; a copy without peers has a closed group ---- */
+
+static bool
+has_room(const struct js_stream *s)
+{
+	return (!stream_is_replicated(s) || group_has_room(&s->replica->group));
+}
+
+static bool
+is_elected(const struct js_stream *s)
+{
+	return (!stream_is_replicated(s) || group_is_elected(&s->replica->group));
+}
+
+static bool
+leads(const struct js_stream *s)
+{
+	return (!stream_is_replicated(s) || s->replica->group.leading);
+}
+
+static void
+confirm_read(struct js_stream *s)
+{
+	if (stream_is_replicated(s))
+		group_confirm_read(&s->replica->group);
+}
+
+static uint64_t
+proposed(const struct js_stream *s)
+{
+	return (s->replica->group.proposed);
+}
+
+/* A group that is opened again numbers its proposals anew. */
+static bool
+is_in_flight(const struct js_stream *s, uint64_t number)
+{
+	return (number > s->replica->group.confirmed && number <= s->replica->group.proposed);
+}
+
+static int64_t
+created(const struct js_stream *s)
+{
+	return (s->replica->created);
+}
+
+static uint64_t
+assigned_consumers(const struct js_stream *s)
+{
+	const struct asset *a = asset_of(s->replica);
+
+	return (a != NULL ? a->applied_consumers : s->listed_consumers.count);
+}
+
+static const struct stream_config *
+requested_config(const struct js_stream *s)
+{
+	const struct assignment *as = replica_assignment(s->replica);
+
+	return (as != NULL && as->group.desired.set && as->unsupported == NULL ? as->stream_config : s->config);
+}
+
+static void
+write_info(struct json_out *j, const struct js_stream *s)
+{
+	replica_write_cluster(j, s->replica);
+}
+
+static void
+free_replica(struct js_stream *s)
+{
+	replica_free(s->replica);
+}
+
+const struct stream_log_ops replica_stream_log = {
+	.assigned = true,
+	.propose = propose_to_group,
+	.has_room = has_room,
+	.is_elected = is_elected,
+	.leads = leads,
+	.confirm_read = confirm_read,
+	.last_seq = last_seq,
+	.proposed = proposed,
+	.is_in_flight = is_in_flight,
+	.touches = touches,
+	.defers = defers,
+	.expires_alone = note_expires_alone,
+	.log_expiry = note_expiry,
+	.log_positions = note_positions,
+	.awaits_repair = audit_awaits_repair,
+	.created = created,
+	.consumer_count = assigned_consumers,
+	.requested_config = requested_config,
+	.write_info = write_info,
+	.free = free_replica,
+};

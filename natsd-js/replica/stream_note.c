@@ -19,6 +19,7 @@
 
 #include "natsd-js/api/pick.h"
 #include "natsd-js/replica/replica.h"
+#include "natsd-js/source/position.h"
 #include "natsd-js/stream/annex.h"
 #include "natsd-js/stream/markers.h"
 
@@ -68,7 +69,7 @@ propose_note(struct replica *r, const struct stream_config *config, uint64_t met
 	struct buf item = BUF_UNBOUNDED;
 	struct json_out j;
 
-	r->log.last_proposed = stream_log_last_seq(s);
+	r->log.last_proposed = s->log->last_seq(s);
 	must(buf_add(&item, &(uint8_t){ OP_DELETE_RANGE }, 1));
 	json_begin(&j, &item, 0);
 	json_object_begin(&j);
@@ -124,16 +125,20 @@ note_config(struct replica *r, bool begins_term)
 }
 
 void
-note_positions(struct replica *r)
+note_positions(struct js_stream *s)
 {
+	struct replica *r = s->replica;
+
 	if (r->duty == DUTY_LEAD && r->group.leading)
 		propose_note(r, NULL, 0, true);
 }
 
 /* Each note that is applied sets the store's timer again, and so does the first one of a new leader. */
 bool
-note_expiry(struct replica *r)
+note_expiry(struct js_stream *s)
 {
+	struct replica *r = s->replica;
+
 	if (!note_orders_config(r) || (r->duty == DUTY_LEAD && !group_has_room(&r->group)))
 		return (false);
 	if (r->duty == DUTY_LEAD && r->group.leading && !is_in_flight(r, r->log.expiry_note)) {
@@ -146,8 +151,10 @@ note_expiry(struct replica *r)
 /* ---- leaders that write no notes ---- */
 
 bool
-replica_expires_alone(const struct replica *r)
+note_expires_alone(const struct js_stream *s)
 {
+	const struct replica *r = s->replica;
+
 	if (!r->logged)
 		return (r->duty == DUTY_LEAD);
 	return (!note_orders_config(r) && group_is_current(&r->group) && r->log.catchup == NULL &&

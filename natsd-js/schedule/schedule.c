@@ -12,7 +12,6 @@
 #include "common/base/checksum.h"
 #include "common/subject/subject.h"
 #include "common/text/header.h"
-#include "natsd-js/replica/replica.h"
 #include "natsd-js/schedule/schedule.h"
 
 #define KEY_PREFIX STR("timer/")
@@ -246,7 +245,7 @@ fire(struct schedule *e, struct store_message m, struct arena *memory)
 	if (publish_own(s, h.schedule_target, m.headers, m.payload) != 0)
 		return (STORE_ERROR);
 	if (!repeats) /* a replicated one ends when its message is committed */
-		return (s->group != NULL ? STORE_BUSY : STORE_NONE);
+		return (stream_is_replicated(s) ? STORE_BUSY : STORE_NONE);
 	e->at = next;
 	store(e, true);
 	return (STORE_OK);
@@ -289,7 +288,7 @@ on_timer(struct timer *t)
 	r = js_stream_is_busy(s) ? STORE_BUSY : stream_load(s->stored, e->seq, &m, &err);
 	if (r == STORE_OK && e->at <= s->schedules->fired_until)
 		skip_fired(e, &m, &memory);
-	if (r == STORE_OK && e->at <= s->js->wall && (s->standby || stream_log_touches(s, e->subject)))
+	if (r == STORE_OK && e->at <= s->js->wall && (s->standby || s->log->touches(s, e->subject)))
 		r = s->standby ? STORE_ERROR : STORE_BUSY;
 	else if (r == STORE_OK && e->at <= s->js->wall)
 		r = s->config->sealed ? STORE_NONE : fire(e, m, &memory);

@@ -2,7 +2,7 @@
 
 #include "common/base/checksum.h"
 #include "common/subject/subject.h"
-#include "natsd-js/stream/js_stream.h"
+#include "natsd-js/serve/account.h"
 
 #define ENDPOINT_STEPS 4u
 #define SUBJECT_MAX (FRAME_SUBJECT_MAX - 64) /* leaves room for the rest of the frame */
@@ -20,7 +20,7 @@ lane_of(const struct endpoint_owner *o)
 {
 	const struct jetstream *js = o->account->js;
 
-	return (o->stream != NULL && js->cluster == NULL ? o->stream->lane : js->lanes[STORAGE_MEMORY]);
+	return (o->lane != NULL && js->standalone ? o->lane : js->lanes[STORAGE_MEMORY]);
 }
 
 void

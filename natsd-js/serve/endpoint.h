@@ -7,6 +7,8 @@
 
 #include "natsd-js/serve/state.h"
 
+#define JETSTREAM_SID (UINT64_C(1) << 63) /* every subscription id of JetStream has this bit */
+
 struct endpoint_ops {
 	/* route - sets the request's stream and kind where the subscription does not decide them.
 	 * Changes nothing else: a parked request is routed again.  May be NULL. */
@@ -23,6 +25,7 @@ struct endpoint_ops {
 struct endpoint_owner {
 	struct js_account *account;
 	struct js_stream *stream; /* whose order its requests keep; may be NULL */
+	struct lane *lane;	  /* of that stream */
 	uint64_t id;		  /* unique in the account, and the same after a restart */
 	const struct endpoint_ops *ops;
 	void *arg;

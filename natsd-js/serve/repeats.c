@@ -2,8 +2,8 @@
 
 #include "common/base/checksum.h"
 #include "common/text/header.h"
+#include "natsd-js/serve/account.h"
 #include "natsd-js/serve/repeats.h"
-#include "natsd-js/stream/account.h"
 
 #define KEPT_NS (5 * NS_PER_S)
 #define AWAITED_NS (600 * NS_PER_S)

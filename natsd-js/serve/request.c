@@ -2,14 +2,9 @@
 
 #include <stdio.h>
 
-#include "natsd-js/consumer/consumer.h"
-#include "natsd-js/group/group.h"
-#include "natsd-js/stream/markers.h"
-#include "natsd-js/stream/parallel.h"
+#include "natsd-js/serve/account.h"
 
 #define STATUS_MAX 600u
-#define API_ABSENCE_NS (3 * NS_PER_S)	     /* clients give up after 5 s */
-#define LEADER_ABSENCE_NS (4500 * NS_PER_MS) /* natsd-raft hands its groups over after 5 s */
 
 /* ---- replies ---- */
 
@@ -22,10 +17,7 @@ request_reply(const struct request *rq, struct str headers, struct str payload)
 	/* A reply under $JS. would be a request with the server's rights. */
 	if (pub.subject.n == 0 || str_starts(pub.subject, STR("$JS.")))
 		return;
-	if (rq->gate != NULL)
-		group_publish(rq->gate, &pub);
-	else
-		lane_publish(rq->lane, &pub);
+	gate_publish(rq->gate, rq->lane, &pub);
 }
 
 void
@@ -48,7 +40,23 @@ request_no_responders(const struct request *rq)
 	request_reply(rq, buf_str(text), STR_NONE);
 }
 
-/* ---- choosing the lane ---- */
+/* ---- room ---- */
+
+static bool
+is_blank(char c)
+{
+	return (c == ' ' || (c >= '\t' && c <= '\r'));
+}
+
+struct str
+request_trimmed(struct str s)
+{
+	while (s.n > 0 && is_blank(s.p[0]))
+		s = (struct str){ s.p + 1, s.n - 1 };
+	while (s.n > 0 && is_blank(s.p[s.n - 1]))
+		s.n--;
+	return (s);
+}
 
 size_t
 request_size(const struct request *rq)
@@ -71,38 +79,6 @@ request_copy(struct request *to, const struct request *rq, char *text)
 	m->tail.client = str_place(&text, m->tail.client);
 }
 
-/* A file stream of the account was created or deleted, and a crash could still undo that. */
-static bool
-catalogue_unsettled(const struct request *rq)
-{
-	const struct lane *files = rq->js->lanes[STORAGE_FILE];
-
-	return (files != NULL && rq->account != NULL && rq->account->catalogue_commit > files->sent);
-}
-
-/* A reply that shows only durable state takes the memory lane, where it waits for no sync. */
-static struct lane *
-lane_for(const struct request *rq)
-{
-	struct lane *files = rq->js->lanes[STORAGE_FILE], *memory = rq->js->lanes[STORAGE_MEMORY];
-	const struct js_stream *s = rq->stream;
-
-	/* What a replicated log makes durable does not wait for the store either. */
-	if (rq->gate != NULL || (rq->kind & REQUEST_CLUSTER) ||
-	    (s != NULL && s->group != NULL && (rq->kind & REQUEST_READS)))
-		return (memory);
-	/* While the journal fails, a read does not wait for the stream's last changes. */
-	if (s != NULL)
-		return ((rq->kind & REQUEST_READS) && (s->commit <= s->lane->sent || s->lane->failure != NULL) ?
-		    lane_at(memory, s->lane->owner) : s->lane);
-	if (files == NULL || files->failure != NULL)
-		return (memory);
-	if ((rq->kind & REQUEST_ACCOUNT) &&
-	    (!(rq->kind & REQUEST_READS) || rq->account->commit > files->sent))
-		return (files);
-	return (catalogue_unsettled(rq) ? files : memory);
-}
-
 bool
 request_needs_room(struct request *rq, size_t bytes)
 {
@@ -122,23 +98,11 @@ request_claims(struct request *rq, struct lane *lane)
 {
 	rq->lane = lane;
 	/* Or a crash could leave two streams with the same name or subjects. */
-	return (!request_waits_if(rq, lane->index == STORAGE_MEMORY && catalogue_unsettled(rq)) &&
+	return (!request_waits_if(rq, lane->index == STORAGE_MEMORY && js_account_is_unsettled(rq->account)) &&
 	    request_needs_room(rq, 2 * request_size(rq)));
 }
 
 /* ---- slow reads ---- */
-
-struct lookup *
-request_lookup(struct request *rq, const struct str *subjects, unsigned n)
-{
-	if (rq->lookup == NULL) {
-		rq->lookup = must_alloc(sizeof(*rq->lookup));
-		rq->lookup->text = rq->lookup->page = rq->lookup->key = BUF_UNBOUNDED;
-	}
-	if (rq->lookup->filter == NULL && rq->stream != NULL)
-		STEPS_UNIT(rq->lookup->filter = must_have(stream_filter_new(rq->stream->stored, subjects, n)));
-	return (rq->lookup);
-}
 
 void
 request_drop_lookup(struct request *rq)
@@ -160,197 +124,4 @@ request_yield(struct request *rq, uint64_t progress)
 	if (progress > rq->progress && progress == verdict_number(progress))
 		lane_progress(rq->lane, &rq->place, rq->progress = progress);
 	rq->deferred = rq->slow = true;
-}
-
-/* ---- running ---- */
-
-void
-request_route(struct request *rq)
-{
-	const struct endpoint *e = id_table_get(&rq->js->endpoints, rq->msg.sid);
-
-	if (e != NULL && e->owner.account->id != rq->msg.account)
-		e = NULL;
-	rq->account = e == NULL ? NULL : e->owner.account;
-	rq->stream = e == NULL ? NULL : e->owner.stream;
-	rq->endpoint = e;
-	rq->gate = rq->stream == NULL ? NULL :
-	    e->owner.consumer != NULL ? e->owner.consumer->group : rq->stream->group;
-	rq->kind = 0;
-	if (e != NULL && e->owner.ops->route != NULL)
-		e->owner.ops->route(rq);
-}
-
-/* In a cluster the request may have reached a new leader as well. */
-static void
-answer_without_endpoint(const struct request *rq)
-{
-	if (rq->js->cluster == NULL)
-		request_no_responders(rq);
-}
-
-/*
- * While natsd-js is away the front keeps its subscriptions, and so a copy of all that a new leader serves.
- * Those must not run when this server leads again.
- */
-static bool
-is_stale(const struct request *rq)
-{
-	if (!(rq->msg.flags & FRAME_MSG_KEPT) || rq->js->cluster == NULL || rq->progress != 0)
-		return (false);
-	if (rq->endpoint == NULL || ((rq->kind & REQUEST_API) && blame_absence() > API_ABSENCE_NS))
-		return (true);
-	return (rq->gate != NULL && (rq->gate->overtaken || blame_absence() > LEADER_ABSENCE_NS));
-}
-
-static bool
-drop_stale(struct request *rq)
-{
-	struct lane *memory = rq->js->lanes[STORAGE_MEMORY];
-
-	if (!lane_has_room(memory, 0))
-		return (false);
-	if (rq->js->stale++ == 0)
-		log_warn("JetStream drops requests that were kept during its restart: other servers may have served them");
-	lane_finish(memory, &rq->place);
-	request_drop_lookup(rq);
-	return (true);
-}
-
-void
-request_refuse(struct request *rq, enum api_error error, const char *text)
-{
-	struct api_failure why;
-
-	rq->lane = rq->js->lanes[STORAGE_MEMORY];
-	rq->deferred = false;
-	api_fail(&why, error, text, NULL);
-	if (rq->endpoint == NULL)
-		answer_without_endpoint(rq);
-	else if (rq->endpoint->owner.ops->refuse != NULL)
-		rq->endpoint->owner.ops->refuse(rq, &why);
-	lane_finish(rq->lane, &rq->place);
-	request_drop_lookup(rq);
-}
-
-static bool
-is_exhausted(const struct lane *l)
-{
-	return (l->index == STORAGE_FILE && store_is_exhausted(l->store));
-}
-
-/* Why its lane takes no such request; NULL.  Parked, it would hold up the removal that makes room. */
-static const char *
-refusal_of(const struct request *rq)
-{
-	if (rq->lane->failure != NULL)
-		return (rq->lane->failure);
-	return (is_exhausted(rq->lane) && !(rq->kind & (REQUEST_FREES | REQUEST_READS)) ? "the disk is full" : NULL);
-}
-
-bool
-request_may_start(struct request *rq)
-{
-	rq->lane = lane_for(rq);
-	rq->refusal = refusal_of(rq);
-	if (rq->poisoned || rq->refusal != NULL)
-		return (lane_has_room(rq->js->lanes[STORAGE_MEMORY], 0));
-	if (rq->stream != NULL && (js_stream_is_busy(rq->stream) ||
-	    rq->stream->waits > 0 ||
-	    (rq->gate != NULL && !lane_has_room(rq->stream->lane, 0))))
-		return (false);
-	if ((rq->kind & REQUEST_INGEST) && rq->stream != NULL && stream_should_pause(rq->stream->stored))
-		return (false);
-	if (rq->stream == NULL && rq->account != NULL && rq->account->loading)
-		return (false);
-	if ((rq->kind & (REQUEST_FREES | REQUEST_READS)) && is_exhausted(rq->lane))
-		return (!(rq->deferred = !store_admit_removal(rq->lane->store)));
-	return (request_needs_room(rq, request_size(rq)));
-}
-
-static bool
-run(struct request *rq)
-{
-	const struct endpoint *e = rq->endpoint;
-
-	if (is_stale(rq))
-		return (drop_stale(rq));
-	if ((rq->stream != NULL && !rq->poisoned && !markers_catch_up(rq->stream)) ||
-	    !request_may_start(rq))
-		return (false);
-	if (rq->poisoned) {
-		request_refuse(rq, API_INSUFFICIENT_RESOURCES, NULL);
-		return (true);
-	}
-	if (rq->refusal != NULL) {
-		request_refuse(rq, API_STREAM_STORE_FAILED, rq->refusal);
-		return (true);
-	}
-	if (rq->stream != NULL && rq->lane == rq->stream->lane)
-		js_stream_touch(rq->stream);
-	if (e == NULL)
-		answer_without_endpoint(rq);
-	else
-		e->owner.ops->take(rq, e->owner.arg);
-	if (rq->deferred)
-		return (false);
-	lane_finish(rq->lane, &rq->place);
-	request_drop_lookup(rq);
-	return (true);
-}
-
-bool
-request_run(struct request *rq)
-{
-	bool noted = rq->stream != NULL && !rq->poisoned && !rq->stream->lane->forked, done;
-	uint64_t phase = steps_begin_item();
-
-	if (noted)
-		js_stream_at_work(rq->stream, WORK_REQUEST);
-	done = run(rq);
-	steps_end_item(phase);
-	if (noted)
-		blame_nobody();
-	return (done);
-}
-
-bool
-request_try(struct request *rq)
-{
-	return (!rq->slow && request_is_next(rq) && request_run(rq));
-}
-
-void
-request_run_or_park(struct request *rq)
-{
-	if (!request_try(rq))
-		request_park(rq);
-}
-
-void
-request_arrived(struct jetstream *js, const struct hub_request *from)
-{
-	struct request rq = { .js = js, .msg = from->msg, .poisoned = from->poisoned,
-		.place = { from->ingress.ring, from->at, from->end } };
-	const struct endpoint *e;
-
-	if (verdict_kind(from->verdict) == VERDICT_STORED) {
-		rq.progress = verdict_number(from->verdict);
-	} else if (from->verdict != 0) { /* an earlier process has finished it */
-		hub_done(from->link, from->at, from->end);
-		return;
-	}
-	request_route(&rq);
-	e = rq.endpoint;
-	if (parallel_queue(&rq))
-		return;
-	parallel_settle(js);
-	if ((rq.msg.flags & FRAME_MSG_DRY_RUN) != 0) {
-		if (e != NULL && e->owner.ops->dry_run != NULL && !rq.poisoned)
-			e->owner.ops->dry_run(&rq, from);
-		else
-			hub_traced(from, &(struct frame_traced){ .token = rq.msg.tail.serial });
-		return;
-	}
-	request_run_or_park(&rq);
 }

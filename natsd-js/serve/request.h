@@ -20,10 +20,26 @@ enum request_kind {	  /* bits */
 	REQUEST_API = 4,	  /* when parked, counts against request_queue_limit ... */
 	REQUEST_INFO = 8,	  /* ... or, with this, against info_queue_limit */
 	REQUEST_INGEST = 16, /* when parked, counts against max_buffered_msgs and _size */
-	REQUEST_LOCAL = 32,  /* touches only its stream, so it may run in a fork (parallel.h) */
+	REQUEST_LOCAL = 32,  /* touches only its stream, so it may run in a fork (dispatch/parallel.h) */
 	REQUEST_CLUSTER = 64, /* from another server: it overtakes parked requests */
 	REQUEST_FREES = 128,  /* gives disk space back, so it runs when the store is exhausted */
 };
+
+/* Output that waits for a replicated log, and is dropped if this server stops leading it. */
+struct gate {
+	void (*publish)(struct gate *, struct frame_pub *);
+	bool overtaken; /* the last process of natsd-js led that log, and this one could not go on with it */
+};
+
+/* gate_publish - through the gate or, if that is NULL, with the lane's commit. */
+static inline void
+gate_publish(struct gate *gate, struct lane *lane, struct frame_pub *pub)
+{
+	if (gate != NULL)
+		gate->publish(gate, pub);
+	else
+		lane_publish(lane, pub);
+}
 
 struct request {
 	struct jetstream *js;
@@ -33,7 +49,7 @@ struct request {
 	bool poisoned;	      /* it has ended natsd-js before */
 	bool slow;	      /* it has yielded */
 	uint64_t progress;    /* see request_yield */
-	struct lookup *lookup; /* see request_lookup */
+	struct lookup *lookup; /* of a slow read */
 
 	/* Set anew for each attempt. */
 	struct js_account *account;
@@ -43,7 +59,7 @@ struct request {
 	const void *route; /* from its endpoint's route() to its take() */
 	struct lane *lane;
 	const char *refusal; /* from request_may_start: why the lane does not take it; NULL */
-	struct group *gate; /* its replies wait for the proposals of this group; may be NULL */
+	struct gate *gate;   /* of its replies; may be NULL */
 	bool deferred;
 };
 
@@ -89,41 +105,17 @@ bool request_waits_if(struct request *, bool);
 
 /*
  * For a take() that needs several slices, and may be overtaken by later requests.
- * request_lookup - its state, with a filter on these subjects if it has a stream; zeroed at first.  The state
- *	is lost when the request waits behind another slow one, and when natsd-js dies.
+ * Its state is a struct lookup (stream/message_get.h).
  * request_yield - it goes on in a later turn.  If it has sent a part of its reply, `progress` (not 0,
  *	56 bits) tells how far; that is never lost.
  */
-struct lookup *request_lookup(struct request *, const struct str *subjects, unsigned n);
 void request_yield(struct request *, uint64_t progress);
+void request_drop_lookup(struct request *);
+
+struct str request_trimmed(struct str); /* a body without white space at its ends */
 
 /* request_size - of its texts.  request_copy - places them at `text`. */
 size_t request_size(const struct request *);
 void request_copy(struct request *to, const struct request *, char *text);
-
-/* For a routed request.  request_try - false: it cannot run now, and nothing has changed. */
-bool request_try(struct request *);
-void request_run_or_park(struct request *);
-
-void request_arrived(struct jetstream *, const struct hub_request *);
-
-/* For parking.c.  request_route - by its subscription.  request_may_start - its lane and stream are
- * ready.  request_run - false: not now.  request_refuse - finishes it with that error. */
-void request_route(struct request *);
-bool request_may_start(struct request *);
-bool request_run(struct request *);
-void request_refuse(struct request *, enum api_error, const char *text);
-void request_drop_lookup(struct request *);
-
-/* ---- parking.c ---- */
-
-bool request_is_next(const struct request *); /* no earlier one is parked in its queue */
-void request_park(struct request *);	      /* or refuses it, if that queue is full */
-
-void requests_resume(struct jetstream *);	/* parked ones, for one slice */
-int64_t requests_due(struct jetstream *);	/* when to try that again */
-void requests_drop_lookups(struct js_stream *); /* before the store's stream goes or is cut */
-void requests_orphan(struct js_stream *);	/* the stream goes: its parked ones are routed anew */
-void requests_free(struct jetstream *);		/* after the streams; they stay with the hub */
 
 #endif

@@ -10,9 +10,9 @@
 #include "common/base/killpoint.h"
 #include "common/base/name_list.h"
 #include "natsd-js/api/stream_config.h"
+#include "natsd-js/core/crew.h"
 #include "natsd-js/core/lane.h"
 #include "natsd-js/core/must.h"
-#include "natsd-js/jetstream.h"
 #include "natsd-js/serve/request.h"
 
 #define STORAGES 2u /* values of enum storage */
@@ -30,9 +30,14 @@ struct jetstream {
 	struct hub *hub;
 	const struct options *options; /* follows reloads */
 	struct lane *lanes[STORAGES];  /* the first of each storage; that of files may be NULL */
-	struct cluster *cluster;       /* NULL: a single server */
+	bool standalone;	       /* it is a single server; else the next three are set */
+	struct cluster *cluster;       /* catalog/catalog.h */
+	struct groups *groups;	       /* group/group.h */
+	struct calls *calls;	       /* group/call.h */
+	const struct api_service *api; /* serve/api_call.h */
 	struct parallel *parallel;     /* NULL: one thread owns all streams */
 	uint64_t forks;		       /* how often the owners ran side by side */
+	SLIST_HEAD(, js_stream) uncounted[CREW_MAX]; /* the streams that each owner has changed in this fork */
 
 	/* Read once for a round of requests and once for a turn: monotonic, and since the epoch. */
 	int64_t now, wall;
@@ -75,6 +80,12 @@ js_memory_lane(const struct jetstream *js)
 }
 
 /* js_server_name - as advisories and stream info show it. */
-struct str js_server_name(const struct jetstream *);
+static inline struct str
+js_server_name(const struct jetstream *js)
+{
+	const struct options *o = js->options;
+
+	return (str_of(o->server_name[0] != '\0' ? o->server_name : o->server_id));
+}
 
 #endif

@@ -12,7 +12,7 @@
 #include "natsd-js/api/ack_subject.h"
 #include "natsd-js/api/pick.h"
 #include "natsd-js/consumer/consumer.h"
-#include "natsd-js/group/op.h"
+#include "natsd-js/source/position.h"
 #include "natsd-js/source/source.h"
 
 #define KEY_BYTES (sizeof("source/") + NAME_SHORT)
@@ -55,7 +55,7 @@ flush(struct dirty *d)
 {
 	struct source *src = OWNER_OF(d, struct source, dirty);
 	bool running = src->state == SOURCE_COPYING && src->endpoints != NULL &&
-	    src->stream->js->cluster == NULL;
+	    src->stream->js->standalone;
 	struct lane *lane = src->stream->lane;
 	char key[KEY_BYTES];
 
@@ -81,7 +81,7 @@ source_store_detached(struct stream *stored, struct str name, uint64_t seq, cons
 void
 source_changed(struct source *src)
 {
-	if (src->stream->group == NULL)
+	if (!stream_is_replicated(src->stream))
 		src->committed_seq = src->seq;
 	if (!src->dirty.listed)
 		lane_dirty(src->stream->lane, &src->dirty, STATE_BYTES + STORE_CHANGE_BYTES);
@@ -181,27 +181,26 @@ sources_see(struct js_stream *s, struct str header)
 	}
 }
 
-void
-sources_summarize(const struct js_stream *s, struct stream_summary *to, struct buf *memory)
+uint64_t
+sources_summarize(const struct js_stream *s, struct buf *positions)
 {
 	const struct source *src;
+	uint64_t count = 0;
 
-	memory->len = 0;
+	positions->len = 0;
 	NAME_LIST_FOREACH(src, &s->sources)
 		if (!src->mirror && src->committed_seq > 0) {
-			must(source_position_encode(memory, &(struct source_position){ src->name,
+			must(source_position_encode(positions, &(struct source_position){ src->name,
 			    str_of(src->identity), src->committed_seq }));
-			to->source_count++;
+			count++;
 		}
-	to->sources = buf_str(memory);
+	return (count);
 }
 
 void
-sources_take_summary(struct js_stream *s, const struct stream_summary *from)
+sources_take_summary(struct js_stream *s, struct str positions)
 {
-	if (from->source_count == 0 || from->last_seq < stream_last_seq(s->stored))
-		return;
-	for (struct rd in = rd_of(from->sources.p, from->sources.n); rd_left(&in) > 0;) {
+	for (struct rd in = rd_of(positions.p, positions.n); rd_left(&in) > 0;) {
 		struct source_position p = source_position_decode(&in);
 		struct source *src = name_list_find(&s->sources, p.name);
 

@@ -25,10 +25,9 @@ void sources_configure(struct js_stream *, const struct stream_config *);
 void sources_follow_standby(struct js_stream *);
 void sources_see(struct js_stream *, struct str header);
 
-/* Their positions in a snapshot, which outlast the copies.  The summary borrows from `memory`. */
-struct stream_summary;
-void sources_summarize(const struct js_stream *, struct stream_summary *, struct buf *memory);
-void sources_take_summary(struct js_stream *, const struct stream_summary *);
+/* Their positions in a snapshot (position.h), which outlast the copies.  sources_summarize - returns how many. */
+uint64_t sources_summarize(const struct js_stream *, struct buf *positions);
+void sources_take_summary(struct js_stream *, struct str positions);
 
 /* The same as the member "sources" of a stream's annex. */
 void sources_write_positions(struct json_out *, const struct js_stream *);

@@ -6,7 +6,6 @@
 #include "common/subject/subject.h"
 #include "common/text/header.h"
 #include "natsd-js/api/ack_subject.h"
-#include "natsd-js/replica/replica.h"
 #include "natsd-js/source/source.h"
 #include "natsd-js/stream/publish.h"
 
@@ -17,7 +16,7 @@ uint64_t
 source_taken(struct source *src)
 {
 	if (src->mirror)
-		src->seq = stream_log_last_seq(src->stream);
+		src->seq = src->stream->log->last_seq(src->stream);
 	return (src->seq);
 }
 
@@ -34,7 +33,7 @@ answer_flow(const struct source *src, struct str subject)
 	headers_begin(headers, STR_NONE);
 	headers_add_number(headers, "Nats-Last-Consumer", src->number);
 	headers_add_number(headers, "Nats-Last-Stream", src->seq);
-	group_or_lane_publish(s->group, s->lane,
+	gate_publish(s->gate, s->lane,
 	    &(struct frame_pub){ .account = s->account->id, .subject = subject,
 	    .headers = headers_end(headers) });
 }
@@ -114,7 +113,7 @@ store_copy(struct source *src, struct request *rq, const struct ack_subject *of)
 		(void)num_parse_i64(of->time, 0, INT64_MAX, &m.time);
 	}
 	publish_begin(&p, src->stream, src->mirror ? FROM_MIRROR : FROM_SOURCE, &m);
-	if ((rq->deferred = stream_log_defers(&p))) {
+	if ((rq->deferred = src->stream->log->defers(&p))) {
 		rc = -1;
 	} else if ((rc = publish_now(&p)) != 0 && src->refused_seq != of->seq) {
 		src->refused_seq = of->seq;

@@ -8,11 +8,9 @@
 #include "common/text/header.h"
 #include "natsd-js/api/api_fields.h"
 #include "natsd-js/api/consumer_config.h"
-#include "natsd-js/replica/replica.h"
 #include "natsd-js/source/source.h"
 #include "natsd-js/stream/publish.h"
 
-#define IDENTITY "Nats-Stream-Identity"
 #define REPLY_WAIT_NS (5 * NS_PER_S)
 #define SILENCE_NS (10 * NS_PER_S) /* at least, before the consumer counts as gone */
 #define SILENCE_DOUBLINGS 5u
@@ -64,7 +62,7 @@ void
 source_listen(struct source *src, struct str subject, const struct endpoint_ops *ops)
 {
 	struct js_stream *s = src->stream;
-	struct endpoint_owner owner = { .account = s->account, .stream = s, .ops = ops, .arg = src,
+	struct endpoint_owner owner = { .account = s->account, .stream = s, .lane = s->lane, .ops = ops, .arg = src,
 		.id = XXH3_64bits_withSeed(src->name.p, src->name.n, s->id) };
 
 	endpoints_close(&src->endpoints);
@@ -208,7 +206,7 @@ ask(struct source *src)
 	else
 		write_create(src, name, &pub, &memory);
 	if (src->api_level == LEVEL_IDENTITY)
-		pub.headers = format(&memory, "NATS/1.0\r\nNats-Required-Api-Level: 5\r\n" IDENTITY
+		pub.headers = format(&memory, "NATS/1.0\r\nNats-Required-Api-Level: 5\r\n" STREAM_IDENTITY
 		    ": %s\r\n\r\n", src->identity);
 	else if (src->api_level == LEVEL_SOURCING && given == NULL)
 		pub.headers = STR("NATS/1.0\r\nNats-Required-Api-Level: 4\r\n\r\n");
@@ -397,8 +395,7 @@ keep_start(struct source *src, const struct reply *r)
 {
 	if (src->config->consumer == NULL && r->consumer_seq == 0 && r->stream_seq < STORE_SEQ_MAX)
 		src->seq = src->committed_seq = r->stream_seq;
-	if (src->stream->group != NULL)
-		note_positions(src->stream->replica);
+	src->stream->log->log_positions(src->stream);
 }
 
 static void
@@ -447,6 +444,6 @@ take_reply(struct request *rq, void *src)
 	else if (!js_name_valid(r.name) || !subject_valid_publish(r.deliver_subject))
 		setup_failed(src, "the reply describes no push consumer");
 	else
-		accepted(src, &r, header_get(rq->msg.headers, STR(IDENTITY)));
+		accepted(src, &r, header_get(rq->msg.headers, STR(STREAM_IDENTITY)));
 	arena_free(&memory);
 }

@@ -3,7 +3,6 @@
 #include <stdio.h>
 
 #include "common/base/num.h"
-#include "natsd-js/admin/api.h"
 #include "natsd-js/stream/advisory.h"
 
 #define SUBJECT_MAX (2 * JS_NAME_MAX + 80)
@@ -208,7 +207,7 @@ advise_reset(const struct js_consumer *c)
 	if (!c->js->options->events)
 		return;
 	begin_consumer(&a, "advisory.v1.natsd_consumer_reset", c);
-	json_ku64(&a.j, "reset_seq", c->next_seq);
+	json_ku64(&a.j, "reset_seq", c->progress.next_seq);
 	end_consumer(&a, "ADVISORY.NATSD.RESET", c);
 }
 

@@ -3,10 +3,10 @@
  */
 #include "config.h"
 
-#include "common/text/header.h"
-#include "common/json/json_in.h"
 #include "common/base/log.h"
+#include "common/json/json_in.h"
 #include "common/subject/subject.h"
+#include "common/text/header.h"
 #include "natsd-js/api/api_level.h"
 #include "natsd-js/stream/headers.h"
 #include "natsd-js/stream/message_get.h"

@@ -8,7 +8,6 @@
 #include "common/base/num.h"
 #include "common/text/header.h"
 #include "natsd-js/batch/batch.h"
-#include "natsd-js/replica/replica.h"
 
 void
 publish_nak(struct request *rq, const struct api_failure *why)
@@ -68,7 +67,7 @@ publish_ack(const struct request *rq, const struct pub_ack *ack)
 
 	if (s->config->no_ack || rq->msg.reply.n == 0)
 		return;
-	if (ack->large_from != 0 && s->group == NULL)
+	if (ack->large_from != 0 && !stream_is_replicated(s))
 		nak_unless_written(*rq, ack);
 	body->len = 0;
 	at = must_have(buf_room(body, s->ack_head.n + 20));
@@ -95,13 +94,12 @@ take_single(struct request *rq, struct publish *p)
 		if (rq->deferred)
 			return;
 		/* The message may also have reached a newer leader, which stores it. */
-		if (p->stream->group != NULL && (p->why.error == API_STREAM_WRONG_LAST_SEQUENCE ||
-		    p->why.error == API_STREAM_WRONG_LAST_MSG_ID))
-			group_confirm_read(p->stream->group);
+		if (p->why.error == API_STREAM_WRONG_LAST_SEQUENCE || p->why.error == API_STREAM_WRONG_LAST_MSG_ID)
+			p->stream->log->confirm_read(p->stream);
 		publish_nak(rq, &p->why);
 		return;
 	}
-	if (p->duplicate == 0 && p->stream->group != NULL)
+	if (p->duplicate == 0 && stream_is_replicated(p->stream))
 		return; /* it is acknowledged when it is committed */
 	seq = p->duplicate != 0 ? p->duplicate : p->proposed.m.seq;
 	publish_ack(rq, &(struct pub_ack){ .seq = seq, .duplicate = p->duplicate != 0,
@@ -117,7 +115,7 @@ take(struct request *rq, void *arg)
 
 	(void)arg;
 	publish_begin(&p, rq->stream, FROM_CLIENT, &m);
-	if (rq->stream->group != NULL && stream_log_defers(&p))
+	if (rq->stream->log->defers(&p))
 		rq->deferred = true;
 	else if (batch_is_fast(rq, &p))
 		batch_take_fast(rq, &p);

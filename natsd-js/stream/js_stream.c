@@ -1,14 +1,14 @@
 #include "config.h"
 
+#include <stdio.h>
+
 #include "common/json/json_in.h"
 #include "natsd-js/api/api_level.h"
-#include "natsd-js/backup/transfer.h"
 #include "natsd-js/batch/batch.h"
-#include "natsd-js/replica/replica.h"
 #include "natsd-js/schedule/schedule.h"
+#include "natsd-js/serve/queue.h"
 #include "natsd-js/source/source.h"
 #include "natsd-js/stream/advisory.h"
-#include "natsd-js/stream/parallel.h"
 #include "natsd-js/stream/retention.h"
 #include "natsd-js/stream/task.h"
 
@@ -25,7 +25,7 @@ positive(int64_t limit)
 static void
 subscribe(struct js_stream *s, const struct json_strs *subjects)
 {
-	struct endpoint_owner owner = { .account = s->account, .stream = s, .id = s->id,
+	struct endpoint_owner owner = { .account = s->account, .stream = s, .lane = s->lane, .id = s->id,
 		.ops = &publish_endpoint };
 	struct endpoint *before = s->endpoints;
 
@@ -129,10 +129,23 @@ void
 js_stream_changed(struct js_stream *s)
 {
 	js_stream_touch(s);
-	if (s->lane->forked)
-		parallel_changed(s);
-	else
+	if (!s->lane->forked)
 		count_bytes(s, stream_bytes(s->stored));
+	else if (!s->uncounted)
+		SLIST_INSERT_HEAD(&s->js->uncounted[s->lane->owner], s, changed);
+	s->uncounted = s->lane->forked;
+}
+
+void
+js_streams_count_changed(struct jetstream *js)
+{
+	struct js_stream *s;
+
+	for (unsigned i = 0; i < CREW_MAX; i++) {
+		SLIST_FOREACH(s, &js->uncounted[i], changed)
+			js_stream_changed(s);
+		SLIST_INIT(&js->uncounted[i]);
+	}
 }
 
 static void
@@ -167,7 +180,7 @@ js_stream_new(struct js_account *a, struct lane *lane, struct stream *stored)
 	s = must_alloc(sizeof(*s) + head->len + name.n + 1);
 	*s = (struct js_stream){ .js = a->js, .account = a, .lane = lane, .stored = stored,
 		.id = stream_uid(stored) * STORAGES + lane->index, .last.id = BUF_UNBOUNDED,
-		.standby = a->js->cluster != NULL };
+		.log = &journal_stream_log, .standby = !a->js->standalone };
 	text = (char *)(s + 1);
 	s->ack_head = str_place(&text, buf_str(head));
 	s->name = str_place(&text, name);
@@ -184,12 +197,12 @@ js_stream_new(struct js_account *a, struct lane *lane, struct stream *stored)
 static void
 js_stream_free(struct js_stream *s)
 {
-	requests_orphan(s);
+	requests_orphan(&s->requests, s->account);
 	tasks_free(s);
 	batches_free(s);
 	schedules_free(s);
 	consumers_free(s);
-	replica_free(s->replica);
+	s->log->free(s);
 	set_config(s, NULL);
 	count_bytes(s, 0);
 	timer_stop(&s->lane->timers, &s->expiry);
@@ -271,7 +284,6 @@ load(struct js_stream *s)
 	configure_store(s);
 	tasks_load(s);
 	batches_load(s);
-	backups_end_interrupted(s);
 	js_stream_changed(s);
 }
 
@@ -286,9 +298,6 @@ js_stream_load(struct js_account *a, struct lane *lane, struct stream *stored)
 	}
 	s = js_stream_new(a, lane, stored);
 	STEPS_UNIT(load(s));
-	if (s->js->cluster != NULL)
-		STEPS_UNIT(replicas_load(s));
-	blame_nobody();
 	return (s);
 }
 
@@ -296,7 +305,7 @@ void
 js_stream_drop_filters(struct js_stream *s)
 {
 	STEPS_UNIT(consumers_drop_filters(s));
-	requests_drop_lookups(s);
+	requests_drop_lookups(&s->requests);
 	tasks_drop_filter(s);
 }
 
@@ -319,12 +328,8 @@ note_catalogue(const struct js_stream *s)
 }
 
 void
-js_stream_restored(struct js_account *a, struct lane *lane, struct stream *stored)
+js_stream_restored(struct js_stream *s)
 {
-	struct js_stream *s = js_stream_load(a, lane, stored);
-
-	if (s == NULL)
-		bug("a stream was restored under a name in use");
 	note_catalogue(s);
 	advise_stream(s, ACTION_CREATE);
 }
@@ -468,10 +473,24 @@ js_stream_read_keys(struct js_stream *s, struct str prefix, key_reader *read, vo
 	buf_free(&r.stale);
 }
 
-int64_t
-js_stream_created(const struct js_stream *s)
+struct js_stream *
+api_stream(struct api_call *c)
 {
-	return (s->replica != NULL ? s->replica->created : stream_created(s->stored));
+	struct js_stream *s = c->rq->stream;
+
+	if (s == NULL)
+		api_refuse(c, API_STREAM_NOT_FOUND);
+	else if (s->offline != NULL)
+		api_fail(&c->why, API_STREAM_OFFLINE_REASON, s->offline, NULL);
+	else
+		return (s);
+	return (NULL);
+}
+
+const struct name_list *
+js_walk_children(void *item, unsigned depth)
+{
+	return (depth == 1 ? &((struct js_account *)item)->streams : &((struct js_stream *)item)->consumers);
 }
 
 void
@@ -480,6 +499,15 @@ js_stream_identity(int64_t created, char out[NAME_SHORT])
 	char text[JSON_WHEN_MAX];
 
 	name_hash(time_text(created, text), out);
+}
+
+void
+api_reply_identity(struct api_call *c, int64_t created)
+{
+	char identity[NAME_SHORT];
+
+	js_stream_identity(created, identity);
+	(void)snprintf(c->headers, sizeof(c->headers), "NATS/1.0\r\n" STREAM_IDENTITY ": %s\r\n\r\n", identity);
 }
 
 static uint32_t

@@ -6,7 +6,8 @@
 #define NATSD_JS_STREAM_JS_STREAM_H
 
 #include "common/subject/transform.h"
-#include "natsd-js/stream/account.h"
+#include "natsd-js/serve/api_call.h"
+#include "natsd-js/stream/log.h"
 
 /* For the log. */
 #define STREAM_FMT "'%s > %s'"
@@ -50,9 +51,10 @@ struct js_stream {
 	SLIST_ENTRY(js_stream) changed;
 	struct timer expiry;
 
-	/* In a cluster (replica/replica.h). */
-	struct replica *replica;  /* NULL: it is not assigned */
-	struct group *group;	  /* NULL: it is not replicated */
+	/* Its log. */
+	const struct stream_log_ops *log;
+	struct replica *replica;  /* the state behind that table, if it is assigned */
+	struct gate *gate;	  /* NULL: it is not replicated */
 	uint64_t repair_from;	  /* not 0: the messages from there on are being removed, and will come back */
 	uint32_t waits;		  /* replicas, its own or its consumers', that park requests */
 	bool standby;		  /* it does not lead: no publishers, no sources */
@@ -94,6 +96,18 @@ js_stream_find(const struct js_account *a, struct str name)
 	return (name_list_find(&a->streams, name));
 }
 
+static inline bool
+stream_is_replicated(const struct js_stream *s)
+{
+	return (s->gate != NULL);
+}
+
+/* api_stream - the stream in the subject.  NULL: it is missing or offline, see call->why. */
+struct js_stream *api_stream(struct api_call *);
+
+/* js_walk_children - for a name_walk through accounts, streams and consumers. */
+const struct name_list *js_walk_children(void *item, unsigned depth);
+
 /* js_stream_is_busy - with a long task, a repair or a recount: requests are parked, and timers try again later. */
 #define BUSY_RETRY_NS (5 * NS_PER_MS)
 static inline bool
@@ -115,6 +129,7 @@ js_stream_touch(struct js_stream *s)
 		atomic_store_explicit(&s->account->commit, s->commit, memory_order_relaxed);
 }
 void js_stream_changed(struct js_stream *);
+void js_streams_count_changed(struct jetstream *); /* after a fork, which puts that off */
 
 /* js_stream_at_work - a death from now on counts against it. */
 static inline void
@@ -141,8 +156,8 @@ struct js_stream *js_stream_load(struct js_account *, struct lane *, struct stre
 void js_stream_unload(struct js_stream *);
 void js_stream_set_standby(struct js_stream *, bool);
 
-/* js_stream_restored - js_stream_load for a stream that appears with the open commit. */
-void js_stream_restored(struct js_account *, struct lane *, struct stream *);
+/* js_stream_restored - it was loaded just now, and appears with the open commit. */
+void js_stream_restored(struct js_stream *);
 
 /* js_stream_store_config - where js_stream_load finds it.  Results as of stream_put. */
 enum store_result js_stream_store_config(struct stream *, const struct stream_config *, struct err *);
@@ -156,9 +171,10 @@ bool js_stream_flush(struct js_stream *, struct str key, struct str value);
 typedef bool key_reader(void *arg, struct str key, struct str value);
 void js_stream_read_keys(struct js_stream *, struct str prefix, key_reader *read, void *arg);
 
-/* js_stream_identity - differs between two streams of one name. */
-int64_t js_stream_created(const struct js_stream *);
+/* js_stream_identity - differs between two streams of one name.  api_reply_identity - as a header of the reply. */
+#define STREAM_IDENTITY "Nats-Stream-Identity"
 void js_stream_identity(int64_t created, char out[NAME_SHORT]);
+void api_reply_identity(struct api_call *, int64_t created);
 
 /* js_transform - replaces *subject by the result, in the arena.  false: it does not match. */
 bool js_transform(const struct transform *, struct str *subject, struct arena *);

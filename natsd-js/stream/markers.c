@@ -9,7 +9,6 @@
 
 #include "common/text/duration.h"
 #include "common/text/header.h"
-#include "natsd-js/replica/replica.h"
 #include "natsd-js/stream/markers.h"
 #include "natsd-js/stream/publish.h"
 #include "natsd-js/stream/retention.h"
@@ -39,14 +38,14 @@ may_go(void *arg, const struct store_message *m, enum removal why, bool last)
 
 	(void)why;
 	if (!last || is_marker(m)) {
-		if (all->stream->group != NULL && !group_has_room(all->stream->group))
+		if (!all->stream->log->has_room(all->stream))
 			return (false);
 		/* With markers, a nats-server follower expires nothing by itself. */
-		if (all->stream->group != NULL)
+		if (stream_is_replicated(all->stream))
 			(void)retention_remove(all->stream, m->seq);
 		return (true);
 	}
-	if (all->stream->standby || stream_log_touches(all->stream, m->subject))
+	if (all->stream->standby || all->stream->log->touches(all->stream, m->subject))
 		return (false);
 	steps_take(MARKER_STEPS); /* in advance, so that the store stops in time */
 	if (all->n < MARKERS_TURN && (all->subjects[all->n] = strndup(m->subject.p, m->subject.n)) != NULL)
@@ -86,20 +85,14 @@ markers_expire_at(struct js_stream *s, int64_t time)
 	return (done);
 }
 
-static bool
-expires_by_own_clock(const struct js_stream *s)
-{
-	return (s->js->cluster == NULL || (s->replica != NULL && replica_expires_alone(s->replica)));
-}
-
 static void
 expire(struct timer *timer)
 {
 	struct js_stream *s = OWNER_OF(timer, struct js_stream, expiry);
 
 	js_stream_at_work(s, WORK_TIMER);
-	if (!expires_by_own_clock(s)) {
-		if (s->replica == NULL || !note_expiry(s->replica))
+	if (!s->log->expires_alone(s)) {
+		if (!s->log->log_expiry(s))
 			timer_set(&s->lane->timers, timer, s->js->now + NOT_CURRENT_NS);
 	} else if (js_stream_is_busy(s)) {
 		timer_set(&s->lane->timers, timer, s->js->now + BUSY_RETRY_NS);
@@ -120,7 +113,7 @@ bool
 markers_catch_up(struct js_stream *s)
 {
 	if (s->offline != NULL || !stream_expiry_is_due(s->stored, s->js->wall) ||
-	    !lane_has_room(s->lane, 0) || !expires_by_own_clock(s))
+	    !lane_has_room(s->lane, 0) || !s->log->expires_alone(s))
 		return (true);
 	s->expiry.fire = expire;
 	expire(&s->expiry);

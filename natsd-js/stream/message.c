@@ -6,7 +6,6 @@
 #include "common/subject/subject.h"
 #include "common/text/header.h"
 #include "natsd-js/api/reserved.h"
-#include "natsd-js/group/group.h"
 #include "natsd-js/schedule/schedule.h"
 #include "natsd-js/stream/advisory.h"
 #include "natsd-js/stream/publish.h"
@@ -167,7 +166,7 @@ message_apply(struct proposal *p)
 		passed = consumers_see(s, m->seq, m->subject);
 		if (s->schedules != NULL)
 			schedules_see(s, m);
-		if (s->republish != NULL && (s->group == NULL || group_is_elected(s->group)))
+		if (s->republish != NULL && s->log->is_elected(s))
 			republish(s, pm);
 		if (!pm->fetched)
 			task_enforce_limits(s, &m->subject);
@@ -175,6 +174,6 @@ message_apply(struct proposal *p)
 	if (pm->rollup != ROLLUP_NONE)
 		task_purge(s, &(struct proposed_purge){ .below = m->seq,
 		    .filter = pm->rollup == ROLLUP_SUBJECT ? m->subject : STR_NONE });
-	if (passed && s->group == NULL)
+	if (passed && !stream_is_replicated(s))
 		retention_arrived(s, &p->message->m);
 }

@@ -49,3 +49,15 @@ message_find(struct request *rq, const struct message_get *g, struct store_messa
 		request_yield(rq, 0);
 	return (r);
 }
+
+struct lookup *
+request_lookup(struct request *rq, const struct str *subjects, unsigned n)
+{
+	if (rq->lookup == NULL) {
+		rq->lookup = must_alloc(sizeof(*rq->lookup));
+		rq->lookup->text = rq->lookup->page = rq->lookup->key = BUF_UNBOUNDED;
+	}
+	if (rq->lookup->filter == NULL && rq->stream != NULL)
+		STEPS_UNIT(rq->lookup->filter = must_have(stream_filter_new(rq->stream->stored, subjects, n)));
+	return (rq->lookup);
+}

@@ -1,7 +1,7 @@
 #include "config.h"
 
 #include "common/base/killpoint.h"
-#include "natsd-js/replica/replica.h"
+#include "natsd-js/consumer/consumer.h"
 #include "natsd-js/stream/proposal.h"
 
 #define PROPOSAL_STEPS_TAKEN 2u /* beside those that the store counts */
@@ -36,13 +36,13 @@ propose(struct proposal *p, struct api_failure *why)
 {
 	KILL_POINT("js: decided");
 	steps_take(PROPOSAL_STEPS_TAKEN);
-	if (!p->committed && p->stream != NULL && p->stream->group != NULL &&
+	if (!p->committed && p->stream != NULL && stream_is_replicated(p->stream) &&
 	    (p->kind == PROPOSE_MESSAGE || p->kind == PROPOSE_REMOVE || p->kind == PROPOSE_PURGE))
-		return (stream_log_propose(p, why));
+		return (p->stream->log->propose(p, why));
 	if (steps[p->kind].record(p, why) != 0)
 		return (-1);
-	if (p->consumer != NULL && p->consumer->group != NULL)
-		consumer_log_proposal(p);
+	if (p->consumer != NULL)
+		p->consumer->log->record(p);
 	steps[p->kind].apply(p);
 	if (p->stream != NULL)
 		note_change(p);

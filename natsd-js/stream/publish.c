@@ -5,8 +5,8 @@
 
 #include "common/base/num.h"
 #include "common/subject/subject.h"
-#include "natsd-js/replica/replica.h"
 #include "natsd-js/schedule/schedule.h"
+#include "natsd-js/stream/account_limits.h"
 #include "natsd-js/stream/advisory.h"
 #include "natsd-js/stream/counter.h"
 #include "natsd-js/stream/message_get.h"
@@ -110,7 +110,7 @@ check_storage(struct publish *p)
 	uint64_t bytes = p->proposed.skipped ? 0 : stored_bytes(p);
 
 	/* A committed message that no replica can store would stop the stream, its purge included. */
-	if (p->stream->group != NULL && store_is_full(p->stream->lane->store)) {
+	if (stream_is_replicated(p->stream) && store_is_full(p->stream->lane->store)) {
 		advise_out_of_storage(p->stream);
 		return (publish_refuse(p, API_INSUFFICIENT_RESOURCES));
 	}
@@ -278,7 +278,7 @@ static int
 check_headers(struct publish *p)
 {
 	/* As in nats-server, only a replicated stream looks for a duplicate first. */
-	bool replicated = p->stream->group != NULL;
+	bool replicated = stream_is_replicated(p->stream);
 
 	if (replicated && check_duplicate(p) != 0)
 		return (-1);
@@ -378,7 +378,7 @@ publish_decide(struct publish *p)
 	struct js_stream *s = p->stream;
 
 	if (p->origin != FROM_MIRROR)
-		m->seq = stream_log_last_seq(s) + 1 + (p->before == NULL ? 0 : p->before->count);
+		m->seq = s->log->last_seq(s) + 1 + (p->before == NULL ? 0 : p->before->count);
 	if (s->transform != NULL && p->origin != FROM_SERVER) {
 		p->proposed.sent_subject = m->subject;
 		(void)js_transform(s->transform, &m->subject, &p->memory);
@@ -390,7 +390,7 @@ publish_decide(struct publish *p)
 	if (s->config->allow_msg_counter &&
 	    (counter_add(p, in_flight_on(p, m->subject)) != 0 || check_size(p) != 0))
 		return (-1);
-	if (s->replica != NULL && check_log_fields(p) != 0)
+	if (s->log->assigned && check_log_fields(p) != 0)
 		return (-1);
 	p->proposed.skipped = !retention_takes(s, m->subject);
 	if (check_storage(p) != 0 || check_discard(p) != 0 ||
@@ -415,7 +415,7 @@ publish_derive(struct publish *p, bool transform)
 	(void)check_rollup(p);
 	if (s->schedules != NULL && str_eq(p->h->schedule_next, STR("purge")) && p->h->source.n == 0)
 		p->proposed.ends_schedule = p->h->scheduler;
-	if (s->republish != NULL && group_is_elected(s->group))
+	if (s->republish != NULL && s->log->is_elected(s))
 		(void)find_previous(p);
 }
 

@@ -1,7 +1,6 @@
 #include "config.h"
 
 #include "natsd-js/consumer/consumer.h"
-#include "natsd-js/replica/replica.h"
 #include "natsd-js/stream/retention.h"
 #include "natsd-js/stream/task.h"
 
@@ -10,7 +9,7 @@
 static bool
 may_remove(struct js_stream *s)
 {
-	if (s->config->retention == RETENTION_LIMITS || (s->group != NULL && !s->group->leading))
+	if (s->config->retention == RETENTION_LIMITS || !s->log->leads(s))
 		return (false);
 	s->retention_waited |= s->consumers_elsewhere;
 	return (!s->consumers_elsewhere);
@@ -31,7 +30,7 @@ retention_remove(struct js_stream *s, uint64_t seq)
 	struct api_failure why;
 	struct err err;
 
-	if (s->group == NULL)
+	if (!stream_is_replicated(s))
 		return (stream_remove(s->stored, seq, &err));
 	(void)propose(&(struct proposal){ .kind = PROPOSE_REMOVE, .stream = s, .removal.seq = seq }, &why);
 	return (STORE_OK);
@@ -42,7 +41,7 @@ remove_all(struct js_stream *s)
 {
 	struct api_failure why;
 
-	if (s->group == NULL)
+	if (!stream_is_replicated(s))
 		task_purge(s, &(struct proposed_purge){ .filter = STR_NONE });
 	else if (stream_messages(s->stored) > 0)
 		(void)propose(&(struct proposal){ .kind = PROPOSE_PURGE, .stream = s }, &why);
@@ -53,12 +52,11 @@ static bool
 has_finished(void *seq, void *consumer)
 {
 	struct js_consumer *c = consumer;
+	struct progress *committed = c->log->committed(c);
 
-	if (c->replica != NULL && (c->group != NULL ? !c->replica->ledger.started : c->replica->unstarted))
+	if (!c->log->has_started(c))
 		c->stream->retention_waited = true;
-	if (c->group != NULL)
-		return (ledger_has_finished(&c->replica->ledger, *(uint64_t *)seq));
-	return (*(uint64_t *)seq < c->next_seq && deliveries_find(&c->open, *(uint64_t *)seq) == NULL);
+	return (committed != NULL && progress_has_finished(committed, *(uint64_t *)seq));
 }
 
 static bool
@@ -74,11 +72,8 @@ static bool
 may_have_passed_over(void *seq, void *consumer)
 {
 	struct js_consumer *c = consumer;
-	const struct ledger *l = c->group != NULL ? &c->replica->ledger : NULL;
 
-	if (l != NULL && l->bounded && l->filters_hash != c->filters_hash)
-		c->stream->retention_waited = true; /* until its leader has logged the change */
-	return (*(uint64_t *)seq < consumer_settled_from(c));
+	return (*(uint64_t *)seq < c->log->settled_from(c));
 }
 
 /* Of a message that no consumer needs.  A work queue keeps one that its consumer has never had. */
@@ -97,22 +92,15 @@ postpone_sweep(struct js_stream *s, uint64_t from, bool unwanted)
 	if (!s->sweep.due || from < s->sweep.from)
 		s->sweep.from = from;
 	if (!s->sweep.due)
-		s->sweep.after_proposal = s->group->proposed;
+		s->sweep.after_proposal = s->log->proposed(s);
 	s->sweep.unwanted = unwanted || (s->sweep.due && s->sweep.unwanted);
 	s->sweep.due = true;
-}
-
-/* A group that is opened again numbers its proposals anew. */
-static bool
-is_in_flight(const struct js_stream *s, uint64_t proposal)
-{
-	return (s->group != NULL && proposal > s->group->confirmed && proposal <= s->group->proposed);
 }
 
 void
 retention_resume(struct js_stream *s)
 {
-	if (!s->sweep.due || !may_remove(s) || is_in_flight(s, s->sweep.after_proposal))
+	if (!s->sweep.due || !may_remove(s) || s->log->is_in_flight(s, s->sweep.after_proposal))
 		return;
 	s->sweep.due = false;
 	task_sweep(s, STR_NONE, s->sweep.from, s->sweep.unwanted);
@@ -126,10 +114,10 @@ retention_release(struct js_stream *s, uint64_t seq)
 
 	if (!may_remove(s))
 		return;
-	if ((s->consumers.count > 1 || s->replica != NULL) &&
+	if ((s->consumers.count > 1 || s->log->assigned) &&
 	    (stream_load(s->stored, seq, &m, &err) != STORE_OK || is_needed(s, &m)))
 		return;
-	if (s->group != NULL && !group_has_room(s->group))
+	if (!s->log->has_room(s))
 		postpone_sweep(s, seq, false);
 	else if (!lane_has_room(s->lane, 0) || retention_remove(s, seq) == STORE_BUSY)
 		task_sweep(s, STR_NONE, seq, false);
@@ -143,7 +131,7 @@ retention_withdrawn(struct js_stream *s, const struct consumer_config *config, u
 	const struct str *filters = consumer_filters(config, &n);
 
 	/* The leader may not live to finish the sweep. */
-	s->retention_waited |= s->group != NULL && s->config->retention == RETENTION_INTEREST;
+	s->retention_waited |= stream_is_replicated(s) && s->config->retention == RETENTION_INTEREST;
 	if (s->config->retention != RETENTION_INTEREST || !may_remove(s))
 		return;
 	if (s->consumers.count == 0)
@@ -153,13 +141,13 @@ retention_withdrawn(struct js_stream *s, const struct consumer_config *config, u
 	else
 		for (unsigned i = 0; i < n; i++)
 			task_sweep(s, filters[i], from, true);
-	s->withdrawal = s->group != NULL ? s->group->proposed : 0;
+	s->withdrawal = s->log->proposed(s);
 }
 
 bool
 retention_is_withdrawing(const struct js_stream *s)
 {
-	return (is_in_flight(s, s->withdrawal));
+	return (s->log->is_in_flight(s, s->withdrawal));
 }
 
 void
@@ -196,16 +184,18 @@ retention_review(struct js_stream *s)
 }
 
 static uint64_t
-next_of(const struct js_consumer *c)
+next_of(struct js_consumer *c)
 {
-	return (c->group != NULL ? c->replica->ledger.bounds.next_seq : c->next_seq);
+	const struct progress *committed = c->log->committed(c);
+
+	return (committed == NULL ? 0 : committed->next_seq);
 }
 
 /* No consumer has finished with this sequence or a later one. */
 static uint64_t
 frontier(const struct js_stream *s)
 {
-	const struct js_consumer *c;
+	struct js_consumer *c;
 	uint64_t seq = 0;
 
 	STEPS_UNIT(NAME_LIST_FOREACH(c, &s->consumers) seq = next_of(c) > seq ? next_of(c) : seq);
@@ -217,10 +207,10 @@ retention_sweep(struct js_stream *s, struct stream_filter *f, uint64_t *seq, boo
 {
 	uint64_t end = !may_remove(s) ? 0 : unwanted ? UINT64_MAX : frontier(s);
 	enum store_result r = STORE_OK;
-	uint64_t proposed = s->group != NULL ? s->group->proposed : 0;
+	uint64_t proposed = s->log->proposed(s);
 	struct store_message m;
 
-	if (s->group != NULL && *seq < end && (s->sweep.due || !group_has_room(s->group))) {
+	if (stream_is_replicated(s) && *seq < end && (s->sweep.due || !s->log->has_room(s))) {
 		postpone_sweep(s, *seq, unwanted);
 		end = 0;
 	}
@@ -230,12 +220,11 @@ retention_sweep(struct js_stream *s, struct stream_filter *f, uint64_t *seq, boo
 		else
 			r = stream_next(f, *seq, &m, err);
 		if (r == STORE_OK && !is_needed(s, &m) && (unwanted || was_consumed(s, &m)))
-			r = s->group != NULL ? retention_remove(s, m.seq) :
-			    stream_remove(s->stored, m.seq, err);
+			r = stream_is_replicated(s) ? retention_remove(s, m.seq) : stream_remove(s->stored, m.seq, err);
 		if (r == STORE_OK)
 			*seq = m.seq + 1;
 	}
-	if (r == STORE_BUSY && s->group != NULL && s->group->proposed > proposed) {
+	if (r == STORE_BUSY && s->log->proposed(s) > proposed) {
 		postpone_sweep(s, *seq, unwanted);
 		return (STORE_OK);
 	}

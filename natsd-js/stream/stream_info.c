@@ -1,9 +1,8 @@
 #include "config.h"
 
 #include "common/base/num.h"
-#include "natsd-js/cluster/cluster.h"
-#include "natsd-js/replica/replica.h"
 #include "natsd-js/source/source.h"
+#include "natsd-js/stream/message_get.h"
 #include "natsd-js/stream/publish.h"
 #include "natsd-js/stream/stream_info.h"
 
@@ -172,36 +171,10 @@ stream_info_write_counts(struct json_out *j, struct js_stream *s, const struct s
 void
 stream_info_write_state(struct json_out *j, struct js_stream *s, const struct subject_page *page)
 {
-	const struct asset *a = s->replica == NULL ? NULL : asset_of(s->replica);
-
 	json_key(j, "state");
 	json_object_begin(j);
-	stream_info_write_counts(j, s, page,
-	    a != NULL ? a->applied_consumers : s->listed_consumers.count);
+	stream_info_write_counts(j, s, page, s->log->consumer_count(s));
 	json_object_end(j);
-}
-
-void
-stream_info_write_cluster(struct json_out *j, const struct js_stream *s)
-{
-	if (s->replica != NULL) {
-		replica_write_cluster(j, s->replica);
-		return;
-	}
-	json_key(j, "cluster");
-	json_object_begin(j);
-	json_kstr(j, "leader", js_server_name(s->js));
-	json_object_end(j);
-}
-
-/* A new retention policy is shown while it is still held back. */
-static const struct stream_config *
-requested_config(const struct js_stream *s)
-{
-	const struct assignment *as = s->replica == NULL ? NULL : replica_assignment(s->replica);
-
-	return (as != NULL && as->group.desired.set && as->unsupported == NULL ? as->stream_config :
-	    s->config);
 }
 
 void
@@ -209,13 +182,13 @@ stream_info_write(struct json_out *j, struct js_stream *s, unsigned parts,
     const struct subject_page *page)
 {
 	json_key(j, "config");
-	STEPS_UNIT(stream_config_write(j, requested_config(s), (parts & INFO_VERSIONS) != 0));
-	write_time(j, "created", js_stream_created(s));
+	STEPS_UNIT(stream_config_write(j, s->log->requested_config(s), (parts & INFO_VERSIONS) != 0));
+	write_time(j, "created", s->log->created(s));
 	stream_info_write_state(j, s, page);
 	if (parts & INFO_DOMAIN)
 		json_kstr_oe(j, "domain", str_of(s->js->options->js_domain));
 	if (parts & INFO_CLUSTER)
-		stream_info_write_cluster(j, s);
+		s->log->write_info(j, s);
 	STEPS_UNIT(sources_write(j, s));
 	json_ktime(j, "ts", wall_now(), false);
 }

@@ -29,7 +29,6 @@ void stream_info_write(struct json_out *, struct js_stream *, unsigned parts,
     const struct subject_page *);
 void stream_info_write_state(struct json_out *, struct js_stream *, const struct subject_page *);
 
-void stream_info_write_cluster(struct json_out *, const struct js_stream *); /* that member */
 
 /* stream_info_write_counts - the members of "state", with this number of consumers. */
 void stream_info_write_counts(struct json_out *, struct js_stream *, const struct subject_page *,

@@ -252,9 +252,9 @@ report(struct js_stream *s, const struct task *t, const char *failure)
 
 	if (failure != NULL)
 		log_error("stream " STREAM_FMT ": removing messages: %s", STREAM_ARG(s), failure);
-	rq.msg.account = s->js->cluster != NULL ? ACCOUNT_SYSTEM : s->account->id;
+	rq.msg.account = s->js->standalone ? s->account->id : ACCOUNT_SYSTEM;
 	if (rq.msg.subject.n > 0)
-		api_reply_later(&rq, write_outcome, &(struct outcome){ t, failure });
+		s->js->api->reply_later(&rq, write_outcome, &(struct outcome){ t, failure });
 }
 
 /* One slice of the first task.  true: that has ended it. */
@@ -407,7 +407,7 @@ task_defers_reply(struct api_call *c)
 bool
 removal_defers_reply(struct api_call *c)
 {
-	if (c->rq->stream->group == NULL)
+	if (!stream_is_replicated(c->rq->stream))
 		return (task_defers_reply(c));
 	c->rq->lane = js_memory_lane(c->js); /* finished with its proposal */
 	c->silent = true;

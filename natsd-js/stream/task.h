@@ -8,7 +8,6 @@
 #ifndef NATSD_JS_STREAM_TASK_H
 #define NATSD_JS_STREAM_TASK_H
 
-#include "natsd-js/admin/api.h"
 #include "natsd-js/stream/proposal.h"
 
 void task_purge(struct js_stream *, const struct proposed_purge *);

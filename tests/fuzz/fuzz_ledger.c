@@ -10,7 +10,7 @@
 static void
 on_settled(void *ledger, uint64_t seq)
 {
-	assert(seq <= ((const struct ledger *)ledger)->delivered.seq);
+	assert(seq <= ((const struct ledger *)ledger)->progress.delivered.seq);
 }
 
 static void
@@ -28,7 +28,7 @@ replay(struct rd in, const struct consumer_config *config)
 			(void)ledger_apply(&l, config, item, on_settled, &l);
 	ledger_encode(&l, 1800000000 * NS_PER_S, &snapshot);
 	assert(ledger_decode(&again, buf_str(&snapshot)) == 0);
-	assert(again.delivered.seq == l.delivered.seq);
+	assert(again.progress.delivered.seq == l.progress.delivered.seq);
 	buf_free(&snapshot);
 	ledger_free(&again);
 	ledger_free(&l);

@@ -204,11 +204,11 @@ note_settled(void *bits, uint64_t seq)
 static void
 assert_ledger(struct ledger *l)
 {
-	ck_assert(l->delivered.number == 5 && l->delivered.seq == 4);
-	ck_assert(l->floor.number == 1 && l->floor.seq == 1);
+	ck_assert(l->progress.delivered.number == 5 && l->progress.delivered.seq == 4);
+	ck_assert(l->progress.floor.number == 1 && l->progress.floor.seq == 1);
 	for (uint64_t seq = 1; seq <= 5; seq++)
-		ck_assert(ledger_has_finished(l, seq) == (seq == 1 || seq == 3));
-	ck_assert_uint_eq(deliveries_find(&l->open, 2)->again, 1);
+		ck_assert(progress_has_finished(&l->progress, seq) == (seq == 1 || seq == 3));
+	ck_assert_uint_eq(deliveries_find(&l->progress.open, 2)->again, 1);
 	ledger_free(l);
 }
 
@@ -222,7 +222,7 @@ START_TEST(a_consumer_log_leads_to_its_snapshot)
 	for (struct rd in = recorded("ledger/log"); rd_left(&in) > 0;)
 		ck_assert(ledger_apply(&l, &config, next_item(&in), note_settled, &settled) == 0);
 	ck_assert_uint_eq(settled, 1u << 1 | 1u << 3);
-	ledger_encode(&l, deliveries_find(&l.open, 4)->at, &own);
+	ledger_encode(&l, deliveries_find(&l.progress.open, 4)->at, &own);
 	assert_ledger(&l);
 	ck_assert_int_eq(ledger_decode(&l, recorded_item("ledger/snapshot")), 0);
 	assert_ledger(&l);

@@ -4,7 +4,9 @@
  */
 #include "config.h"
 
+#include "natsd-js/admin/admin.h"
 #include "natsd-js/api/api_fields.h"
+#include "natsd-js/cluster/host.h"
 #include "natsd-js/cluster/leader.h"
 #include "natsd-js/consumer/consumer.h"
 
@@ -58,7 +60,7 @@ write_orphans(struct json_out *j, const struct jetstream *js)
 }
 
 int
-admin_orphan_list(struct api_call *c)
+api_orphan_list(struct api_call *c)
 {
 	if (check_current(c) != 0)
 		return (-1);
@@ -94,7 +96,7 @@ delete_named(struct api_call *c, const struct named *named)
 }
 
 int
-admin_orphan_delete(struct api_call *c)
+api_orphan_delete(struct api_call *c)
 {
 	struct named named = { .server = STR_NONE };
 	struct arena memory = ARENA_INIT;

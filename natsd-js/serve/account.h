@@ -4,8 +4,8 @@
  * Every configured account answers $JS.API, if only to say that JetStream is not enabled.  Streams
  * are loaded while their account is enabled; the files of the others stay untouched.
  */
-#ifndef NATSD_JS_STREAM_ACCOUNT_H
-#define NATSD_JS_STREAM_ACCOUNT_H
+#ifndef NATSD_JS_SERVE_ACCOUNT_H
+#define NATSD_JS_SERVE_ACCOUNT_H
 
 #include "common/options/access.h"
 #include "common/subject/filter_tree.h"
@@ -68,40 +68,17 @@ js_account_limits(const struct js_account *a, int64_t replicas)
 	return (&a->limits.tiers[a->limits.tiered ? js_account_tier(a, replicas) - 1 : 0]);
 }
 
-/* js_accounts_configure - follows the options and the account table. */
-void js_accounts_configure(struct jetstream *);
-void js_accounts_unload(struct jetstream *); /* their streams */
-void js_accounts_free(struct jetstream *);   /* after that */
+/* js_account_want - asks the front for that account's JWT.  false: it has none to ask for. */
+bool js_account_want(struct jetstream *, struct str name);
 
-/* js_walk_children - for a name_walk through accounts, streams and consumers. */
-const struct name_list *js_walk_children(void *item, unsigned depth);
+/* js_account_is_unsettled - one of its file streams was created or deleted, and a crash could still undo that. */
+static inline bool
+js_account_is_unsettled(const struct js_account *a)
+{
+	const struct lane *files = a == NULL ? NULL : a->js->lanes[STORAGE_FILE];
 
-/* js_account_update - follows the account table for one account, and tells the front when done. */
-void js_account_update(struct jetstream *, uint32_t id);
-
-/* js_accounts_want - asks the front for the JWTs of accounts whose stored streams are not served. */
-void js_accounts_want(struct jetstream *);
-bool js_account_want(struct jetstream *, struct str name); /* of one; false: it has no JWT to ask for */
-
-/* js_account_purge - deletes all streams of that account, loaded or not.  0; 1: call again in a
- * later turn; -1: why. */
-int js_account_purge(struct jetstream *, struct str name, struct api_failure *);
-
-/*
- * The limits of the account and of the server (account_limits.c).  0; -1: why not.
- * js_account_may_reserve - for a new stream, or for the update of `old`.
- * js_account_may_store - `bytes` more in a stream of that configuration.
- * js_server_may_reserve - the server's part of js_account_may_reserve.
- */
-int js_account_may_reserve(const struct js_account *, const struct stream_config *,
-    const struct stream_config *old, struct api_failure *);
-int js_server_may_reserve(const struct jetstream *, const struct stream_config *,
-    const struct stream_config *old, struct api_failure *);
-int js_account_may_store(const struct js_account *, const struct stream_config *, uint64_t bytes,
-    struct api_failure *);
-
-/* js_account_has_space - storing `bytes` more reaches neither limit. */
-bool js_account_has_space(const struct js_account *, enum storage, uint64_t bytes);
+	return (files != NULL && a->catalogue_commit > files->sent);
+}
 
 /* js_account_lane - in which a stream of that configuration belongs.  Its storage exists. */
 static inline struct lane *
@@ -109,8 +86,5 @@ js_account_lane(const struct js_account *a, const struct stream_config *c)
 {
 	return (lane_of_name(a->js->lanes[c->storage], a->name, c->name));
 }
-
-/* js_account_write_info - the members of account info. */
-void js_account_write_info(struct json_out *, struct js_account *);
 
 #endif

@@ -1,7 +1,9 @@
 #include "config.h"
 
 #include "natsd-js/core/crew.h"
-#include "natsd-js/stream/parallel.h"
+#include "natsd-js/dispatch/dispatch.h"
+#include "natsd-js/dispatch/parallel.h"
+#include "natsd-js/stream/account_limits.h"
 
 #define QUEUE_BYTES ((size_t)512 << 10)
 #define REQUEST_BYTES_MAX ((size_t)16 << 10) /* copying a larger one costs more than it gains */
@@ -9,7 +11,6 @@
 #define REPLAY_NS NS_PER_S
 
 struct owner {
-	SLIST_HEAD(, js_stream) changed;
 	size_t taken, end;
 	_Alignas(struct request) char queue[QUEUE_BYTES]; /* requests, each followed by its texts */
 };
@@ -89,27 +90,7 @@ work(void *arg, unsigned number)
 			lane_fire_timers(lane_at(js->lanes[i], number), js->now);
 }
 
-void
-parallel_changed(struct js_stream *s)
-{
-	if (!s->uncounted)
-		SLIST_INSERT_HEAD(&s->js->parallel->owners[s->lane->owner].changed, s, changed);
-	s->uncounted = true;
-}
-
 /* ---- on the hub's thread ---- */
-
-static void
-count_changed(struct owner *o)
-{
-	struct js_stream *s;
-
-	SLIST_FOREACH(s, &o->changed, changed) {
-		s->uncounted = false;
-		js_stream_changed(s);
-	}
-	SLIST_INIT(&o->changed);
-}
 
 /* A bit for each; none while a journal fails. */
 static unsigned
@@ -147,8 +128,7 @@ fork_and_join(struct jetstream *js, bool with_timers)
 	for (unsigned i = 0; i < STORAGES; i++)
 		if (js->lanes[i] != NULL)
 			lane_join(js->lanes[i]);
-	for (unsigned i = 0; i < p->count; i++)
-		count_changed(&p->owners[i]);
+	js_streams_count_changed(js);
 	js->forks++;
 }
 

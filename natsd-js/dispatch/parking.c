@@ -8,18 +8,13 @@
 
 #include "common/hub/spill.h"
 #include "common/message/ctl.h"
+#include "natsd-js/dispatch/dispatch.h"
+#include "natsd-js/serve/queue.h"
 #include "natsd-js/stream/advisory.h"
 
 #define BUFFERED_DEFAULT ((uint64_t)128 << 20) /* nats-server's max_buffered_size */
 #define RETRY_STEPS 4u
 #define HEADS_CHECKED 8u /* for whether the next turn may follow at once */
-
-struct parked { /* the texts of the message follow */
-	STAILQ_ENTRY(parked) link;
-	struct js_account *account; /* against which it counts; may be NULL */
-	unsigned kind;		    /* as what */
-	struct request rq;	    /* its route is stale */
-};
 
 /* ---- the queues ---- */
 
@@ -50,51 +45,10 @@ request_is_next(const struct request *rq)
 	return (rq->js->queue_count == 0 || (rq->kind & REQUEST_CLUSTER) || queue_of(rq)->count == 0);
 }
 
-static void
-enlist(struct jetstream *js, struct request_queue *q)
-{
-	STAILQ_INIT(&q->list);
-	TAILQ_INSERT_TAIL(&js->queues, q, link);
-	js->queue_count++;
-}
-
-static void
-unlist(struct jetstream *js, struct request_queue *q)
-{
-	TAILQ_REMOVE(&js->queues, q, link);
-	js->queue_count--;
-	if (js->resuming == q)
-		js->resuming = NULL;
-}
-
 static struct js_account *
 account_of(const struct request *rq)
 {
 	return (rq->stream != NULL ? rq->stream->account : rq->account);
-}
-
-/* About what it takes in the hub's spill. */
-static uint64_t
-cost_of(const struct request *rq)
-{
-	return (request_size(rq) + SPILL_CHUNK_BYTES);
-}
-
-/* n: 1, or -1 modulo 2^64. */
-static void
-count(struct request_queue *q, const struct parked *p, uint64_t n)
-{
-	bool info = (p->kind & REQUEST_INFO) != 0;
-	uint64_t api = (p->kind & REQUEST_API) != 0 ? n : 0;
-
-	q->count += n;
-	q->bytes += n * request_size(&p->rq);
-	p->rq.js->parked += n;
-	p->rq.js->parked_api[info] += api;
-	if (p->account == NULL)
-		return;
-	p->account->parked_bytes += n * cost_of(&p->rq);
-	p->account->parked_api[info] += api;
 }
 
 static void
@@ -102,29 +56,7 @@ push(struct request_queue *q, struct parked *p, bool first)
 {
 	p->account = account_of(&p->rq);
 	p->kind = p->rq.kind;
-	if (q->count == 0)
-		enlist(p->rq.js, q);
-	else if (!first)
-		request_drop_lookup(&p->rq); /* the store keeps each one up to date */
-	count(q, p, 1);
-	q->taken -= first;
-	if (first)
-		STAILQ_INSERT_HEAD(&q->list, p, link);
-	else
-		STAILQ_INSERT_TAIL(&q->list, p, link);
-}
-
-static struct parked *
-pop(struct request_queue *q)
-{
-	struct parked *p = STAILQ_FIRST(&q->list);
-
-	STAILQ_REMOVE_HEAD(&q->list, link);
-	count(q, p, UINT64_MAX);
-	q->taken++;
-	if (q->count == 0)
-		unlist(p->rq.js, q);
-	return (p);
+	request_queue_push(q, p, first);
 }
 
 /* ---- parking ---- */
@@ -203,7 +135,7 @@ request_park(struct request *rq)
 static bool
 retry_first(struct request_queue *q)
 {
-	struct parked *p = pop(q);
+	struct parked *p = request_queue_pop(q);
 	struct request *rq = &p->rq;
 	struct request_queue *own;
 	bool done = false;
@@ -258,44 +190,4 @@ requests_due(struct jetstream *js)
 			return (js->now);
 	}
 	return (js->queue_count > 0 ? js->now + NS_PER_MS : TIMER_NEVER);
-}
-
-/* ---- streams come and go ---- */
-
-void
-requests_drop_lookups(struct js_stream *s)
-{
-	if (s->requests.parked.count > 0)
-		request_drop_lookup(&STAILQ_FIRST(&s->requests.parked.list)->rq);
-	if (s->requests.slow.count > 0)
-		request_drop_lookup(&STAILQ_FIRST(&s->requests.slow.list)->rq);
-}
-
-static void
-move_all(struct jetstream *js, struct request_queue *to, struct request_queue *from)
-{
-	if (from->count == 0)
-		return;
-	if (to->count == 0)
-		enlist(js, to);
-	STAILQ_CONCAT(&to->list, &from->list);
-	to->count += from->count;
-	to->bytes += from->bytes;
-	from->count = from->bytes = 0;
-	unlist(js, from);
-}
-
-void
-requests_orphan(struct js_stream *s)
-{
-	requests_drop_lookups(s);
-	move_all(s->js, &s->account->requests.parked, &s->requests.parked);
-	move_all(s->js, &s->account->requests.slow, &s->requests.slow);
-}
-
-void
-requests_free(struct jetstream *js)
-{
-	while (js->queue_count > 0)
-		free(pop(TAILQ_FIRST(&js->queues)));
 }

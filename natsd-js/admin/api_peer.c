@@ -3,13 +3,13 @@
  */
 #include "config.h"
 
+#include "natsd-js/admin/admin.h"
 #include "natsd-js/api/api_fields.h"
+#include "natsd-js/cluster/awaited.h"
 #include "natsd-js/cluster/leader.h"
 #include "natsd-js/replica/replica.h"
 #include "natsd-js/stream/advisory.h"
-
-#define REMOVAL_NS  (10 * NS_PER_S)
-#define REASSIGN_NS (100 * NS_PER_MS) /* so that the reply usually finds the streams reassigned */
+#include "natsd-js/stream/message_get.h"
 
 struct asked { /* the bodies of all these requests */
 	struct str peer, peer_id;
@@ -39,19 +39,6 @@ with_body(struct api_call *c, bool required, int (*act)(struct api_call *, const
 		rc = act(c, &asked);
 	arena_free(&memory);
 	return (rc);
-}
-
-static int
-succeed(struct api_call *c)
-{
-	json_kbool(c->j, "success", true);
-	return (0);
-}
-
-static bool
-is_meta_member(const struct cluster *cl, uint64_t id)
-{
-	return ((group_peer(&cl->meta, id)->state & PEER_MEMBER) != 0);
 }
 
 /* ---- leaderships ---- */
@@ -95,7 +82,7 @@ step_down(struct api_call *c, const struct asked *asked)
 	uint64_t successor;
 
 	if (g->id == 0)
-		return (succeed(c));
+		return (api_succeed(c, NULL));
 	if (choose_successor(c, g, &asked->placement, &successor) != 0)
 		return (-1);
 	if (r != NULL)
@@ -107,69 +94,12 @@ step_down(struct api_call *c, const struct asked *asked)
 }
 
 int
-admin_step_down(struct api_call *c)
+api_step_down(struct api_call *c)
 {
 	return (with_body(c, false, step_down));
 }
 
 /* ---- servers leave an asset ---- */
-
-enum leaving {
-	AT_ONCE = 1,	/* they are given up; else their data is copied first */
-	MAY_SHRINK = 2, /* also without replacements */
-};
-
-static bool
-replace_in_stream(struct asset *a, const struct peers *gone, unsigned how)
-{
-	struct assignment as = *asset_latest(a);
-	const struct membership *m = &as.group;
-	bool scale_down = m->desired.scale_down;
-	unsigned wanted = asset_replicas(a, &as);
-	struct placing p = { .config = as.stream_config, .asset = a, .repair = true, .replicas = wanted,
-		.cluster = m->desired.set ? m->desired.cluster : m->cluster,
-		.peers = peers_without(membership_target(m), gone),
-		.avoided = peers_union(&m->excluded, gone) };
-
-	while (p.replicas > p.peers.n && !place_stream(a->cluster, &p))
-		p.replicas--;
-	if (p.peers.n == 0 || (p.peers.n < wanted && !(how & MAY_SHRINK)) ||
-	    (gone->n == 0 && p.peers.n == membership_target(m)->n))
-		return (false);
-	desire(a->cluster, &as, p.peers, p.cluster);
-	as.group.desired.scale_down = scale_down;
-	if (how & AT_ONCE)
-		desire_without(a->cluster, &as, gone);
-	else if (p.peers.n < wanted)
-		as.group.excluded = p.avoided;
-	meta_propose(a->cluster, OP_ASSIGN_STREAM, &as);
-	consumers_follow_stream(a);
-	return (true);
-}
-
-static bool
-replace_in_consumer(struct asset *a, const struct peers *gone, unsigned how)
-{
-	const struct membership *stream = &asset_latest(a->parent)->group;
-	struct assignment as = *asset_latest(a);
-	struct peers target = peers_without(membership_target(&as.group), gone);
-	unsigned wanted = asset_replicas(a, &as);
-
-	(void)place_among(a->cluster, stream, peers_without(membership_target(stream), gone), &target, wanted);
-	if (target.n < wanted)
-		return (false);
-	desire(a->cluster, &as, target, as.group.cluster);
-	if (how & AT_ONCE)
-		desire_without(a->cluster, &as, gone);
-	meta_propose(a->cluster, OP_ASSIGN_CONSUMER, &as);
-	return (true);
-}
-
-static struct peers
-involved_in(const struct assignment *as)
-{
-	return (peers_union(&as->group.peers, &as->group.desired.peers));
-}
 
 static int
 replace_peer(struct api_call *c, const struct asked *asked)
@@ -183,48 +113,22 @@ replace_peer(struct api_call *c, const struct asked *asked)
 		return (api_refuse(c, API_BAD_REQUEST));
 	if (as == NULL)
 		return (-1);
-	all = involved_in(as);
+	all = peers_involved(as);
 	if (!peers_has(&all, gone.id[0]) && !peers_has(&all, gone.id[0] = peer_of_text(asked->peer)))
 		return (api_refuse(c, API_CLUSTER_PEER_NOT_MEMBER));
-	if (!(c->consumer.n == 0 ? replace_in_stream : replace_in_consumer)(call_asset(c, c->consumer),
-	    &gone, how))
+	if (!replace_peers(call_asset(c, c->consumer), &gone, how))
 		return (api_refuse(c, API_PEER_REMAP));
-	c->rq->gate = &c->js->cluster->meta;
-	return (succeed(c));
+	c->rq->gate = &c->js->cluster->meta.gate;
+	return (api_succeed(c, NULL));
 }
 
 int
-admin_peer_replace(struct api_call *c)
+api_peer_replace(struct api_call *c)
 {
 	return (with_body(c, true, replace_peer));
 }
 
 /* ---- servers leave the cluster ---- */
-
-static void
-repair(struct asset *a)
-{
-	const struct assignment *as = asset_latest(a);
-	struct peers all, gone = { .n = 0 };
-
-	if (as == NULL || as->stream_config == NULL || !a->cluster->leading)
-		return;
-	all = involved_in(as);
-	PEERS_FOREACH(id, &all)
-		if (!is_meta_member(a->cluster, id))
-			peers_add(&gone, id);
-	if (!replace_in_stream(a, &gone, AT_ONCE | MAY_SHRINK))
-		consumers_follow_stream(a);
-}
-
-void
-admin_repair(struct cluster *cl)
-{
-	if (cl->meta.status.state & GROUP_CHANGING)
-		return;
-	cl->repair_due = false;
-	pass_begin(cl, PASS_REPAIR, repair, NULL);
-}
 
 /* 0: call->why. */
 static uint64_t
@@ -239,54 +143,24 @@ server_of(struct api_call *c, const struct asked *asked)
 }
 
 static int
-write_removed(struct api_call *c, void *pending)
-{
-	return (*(uint64_t *)pending == 0 ? succeed(c) : api_refuse(c, API_CLUSTER_NOT_AVAIL));
-}
-
-static struct awaited *
-pending_removal(const struct cluster *cl)
-{
-	struct awaited *w;
-
-	LIST_FOREACH(w, &cl->awaited, link)
-		if (w->write == write_removed)
-			break;
-	return (w);
-}
-
-static int
 remove_server(struct api_call *c, const struct asked *asked)
 {
 	struct cluster *cl = c->js->cluster;
 	uint64_t id;
 
-	if (pending_removal(cl) != NULL || (cl->meta.status.state & GROUP_CHANGING))
+	if (removal_is_awaited(cl) || (cl->meta.status.state & GROUP_CHANGING))
 		return (api_refuse(c, API_CLUSTER_SERVER_MEMBER_CHANGE_INFLIGHT));
 	if ((id = server_of(c, asked)) == 0)
 		return (-1);
-	*(uint64_t *)awaited_new(c, write_removed, sizeof(id), REMOVAL_NS)->state = id;
+	answer_after_removal(c, id);
 	group_command(&cl->meta, GROUP_REMOVE_PEER, id, STR_NONE);
 	return (0);
 }
 
 int
-admin_server_remove(struct api_call *c)
+api_server_remove(struct api_call *c)
 {
 	return (with_body(c, true, remove_server));
-}
-
-void
-admin_server_removed(struct cluster *cl, uint64_t id)
-{
-	struct awaited *w = pending_removal(cl);
-
-	if (w != NULL && *(uint64_t *)w->state == id) {
-		*(uint64_t *)w->state = 0;
-		timer_set(&js_memory_lane(cl->js)->timers, &w->timeout, cl->js->now + REASSIGN_NS);
-	}
-	if (cl->leading && id != cl->self)
-		pass_begin(cl, PASS_REPAIR, repair, NULL);
 }
 
 static int
@@ -304,17 +178,17 @@ evacuate_server(struct api_call *c, const struct asked *asked)
 		name_walk_skip(w);
 		if ((as = asset_latest(w->item[1])) != NULL && as->unsupported == NULL &&
 		    peers_has(membership_target(&as->group), gone.id[0]))
-			STEPS_UNIT((void)replace_in_stream(w->item[1], &gone, MAY_SHRINK));
+			STEPS_UNIT((void)replace_peers(w->item[1], &gone, MAY_SHRINK));
 		if (steps_spent()) {
 			request_yield(c->rq, 0);
 			return (-1);
 		}
 	}
-	return (succeed(c));
+	return (api_succeed(c, NULL));
 }
 
 int
-admin_server_evacuate(struct api_call *c)
+api_server_evacuate(struct api_call *c)
 {
 	return (with_body(c, true, evacuate_server));
 }
@@ -363,7 +237,7 @@ rescue(struct api_call *c, const struct asked *asked)
 
 /* Every server answers, so a refusal names its server too. */
 int
-admin_rescue(struct api_call *c)
+api_rescue(struct api_call *c)
 {
 	if (with_body(c, true, rescue) != 0) {
 		json_key(c->j, "error");

@@ -12,8 +12,8 @@
  *
  * With one owner js->parallel is NULL, and these functions do nothing.
  */
-#ifndef NATSD_JS_STREAM_PARALLEL_H
-#define NATSD_JS_STREAM_PARALLEL_H
+#ifndef NATSD_JS_DISPATCH_PARALLEL_H
+#define NATSD_JS_DISPATCH_PARALLEL_H
 
 #include "natsd-js/stream/js_stream.h"
 
@@ -27,8 +27,5 @@ bool parallel_queue(const struct request *);
  * parallel_turn - the same with the timers; decides whether the next turn queues. */
 void parallel_settle(struct jetstream *);
 void parallel_turn(struct jetstream *);
-
-/* parallel_changed - in a fork: js_stream_changed is called after the join. */
-void parallel_changed(struct js_stream *);
 
 #endif

@@ -1,5 +1,5 @@
 /*
- * STREAM.SNAPSHOT in a cluster.  The stream's leader first collects the state of each consumer from that
+ * STREAM.SNAPSHOT.  In a cluster the stream's leader first collects the state of each consumer from that
  * consumer's leader; if one does not answer, the backup is refused.
  */
 #include "config.h"
@@ -7,8 +7,10 @@
 #include <stdio.h>
 
 #include "common/base/num.h"
+#include "natsd-js/admin/admin.h"
 #include "natsd-js/api/pick.h"
 #include "natsd-js/backup/transfer.h"
+#include "natsd-js/cluster/awaited.h"
 #include "natsd-js/cluster/leader.h"
 #include "natsd-js/replica/replica.h"
 
@@ -17,10 +19,9 @@
 
 struct collection {
 	struct awaited *awaited;
-	char inbox[CLUSTER_INBOX_MAX];
 	int64_t deadline;
 	size_t count, missing;
-	struct backup_consumer consumers[];
+	struct backup_consumer *consumers;
 };
 
 /* Info does not tell which messages are pending, so all above the floor are then delivered again. */
@@ -37,18 +38,16 @@ entry_from_info(struct buf *text, struct json_value info)
 	return (buf_str(text));
 }
 
-/* The last token of the subject is the consumer's place.  Other servers than natsd answer with info. */
+/* The part is the consumer's place.  Other servers than natsd answer with info. */
 static void
 take_state(struct request *rq, void *collection)
 {
 	struct json_value body = pick_document(rq->msg.payload);
 	struct collection *x = collection;
-	size_t skip = strlen(x->inbox) + 1;
-	struct str entry, subject = rq->msg.subject;
-	uint64_t i;
+	uint64_t i = call_part(rq);
+	struct str entry;
 
-	if (subject.n <= skip || num_parse_u64((struct str){ subject.p + skip, subject.n - skip }, 0, x->count - 1, &i) != 0 ||
-	    x->consumers[i].entry.n > 0)
+	if (i >= x->count || x->consumers[i].entry.n > 0)
 		return;
 	entry = pick(body, "state").kind == JSON_OBJECT ? body.text : entry_from_info(&rq->js->scratch, body);
 	if (entry.n == 0)
@@ -62,7 +61,7 @@ take_state(struct request *rq, void *collection)
 static struct str
 ask_missing(struct collection *x, const struct api_call *c)
 {
-	char subject[ASSET_SUBJECT_MAX], reply[CLUSTER_INBOX_MAX + 24];
+	char subject[CALL_SUBJECT_MAX];
 	struct str missing = STR_NONE;
 	const struct asset *a;
 
@@ -70,9 +69,8 @@ ask_missing(struct collection *x, const struct api_call *c)
 		if (x->consumers[i].entry.n > 0)
 			continue;
 		missing = x->consumers[i].name;
-		(void)snprintf(reply, sizeof(reply), "%s.%zu", x->inbox, i);
 		if ((a = call_asset(c, missing)) != NULL)
-			cluster_publish(a->cluster, asset_info_subject(a, subject), str_of(reply), STR("{\"saved\":true}"));
+			call_send(&x->awaited->call, asset_info_subject(a, subject), i, STR("{\"saved\":true}"));
 	}
 	return (missing);
 }
@@ -108,58 +106,63 @@ proceed(struct api_call *c, void *collection)
 }
 
 static void
-add(struct collection *x, struct str name, struct js_consumer *local)
+add(struct collection *x, struct arena *memory, struct str name, struct js_consumer *local)
 {
-	struct arena *memory = &x->awaited->memory;
-
 	x->consumers[x->count++] = (struct backup_consumer){ must_copy(memory, name),
 		local != NULL ? backup_entry_of(local, memory) : STR_NONE };
 	x->missing += local == NULL;
 }
 
-/* Those of a restored stream have no assignment at first. */
+/* Those of a single server have no assignment, nor at first those of a restored stream. */
 static void
-list_consumers(struct collection *x, struct js_stream *s, const struct asset *stream, struct json_value request)
+list_consumers(struct collection *x, struct arena *memory, struct js_stream *s, const struct name_list *assigned,
+    struct json_value request)
 {
 	struct js_consumer *c;
 	const struct asset *a;
 
-	NAME_LIST_FOREACH(a, &stream->consumers)
-		if (a->applied != NULL && backup_includes(request, a->name) &&
-		    (a->applied->consumer_config == NULL || !a->applied->consumer_config->direct))
-			add(x, a->name, (c = js_consumer_find(s, a->name)) != NULL && c->replica != NULL &&
+	x->consumers = must_have(arena_get(memory, (1 + (size_t)assigned->count + s->consumers.count) * sizeof(*x->consumers)));
+	NAME_LIST_FOREACH(a, assigned)
+		if (backup_includes(request, a->name))
+			add(x, memory, a->name, (c = js_consumer_find(s, a->name)) != NULL && c->replica != NULL &&
 			    c->replica->duty == DUTY_LEAD ? c : NULL);
-	NAME_LIST_FOREACH(c, &s->consumers)
-		if (c->replica == NULL && !c->config->direct && backup_includes(request, c->name) &&
-		    ((a = name_list_find(&stream->consumers, c->name)) == NULL || a->applied == NULL))
-			add(x, c->name, c);
+	NAME_LIST_FOREACH(c, &s->listed_consumers)
+		if (c->replica == NULL && backup_includes(request, c->name) && name_list_find(assigned, c->name) == NULL)
+			add(x, memory, c->name, c);
+}
+
+/* The awaited request takes the arena over. */
+static void
+await_missing(struct api_call *c, const struct collection *listed, struct arena *memory)
+{
+	struct awaited *w = awaited_new(c, proceed, sizeof(*listed), REPEAT_NS);
+	struct collection *x = w->state;
+
+	*x = *listed;
+	x->awaited = w;
+	w->taken = *memory;
+	*memory = ARENA_INIT;
+	call_begin(&w->call, c->js, take_state, x);
+	STEPS_UNIT((void)ask_missing(x, c));
 }
 
 int
-admin_stream_snapshot(struct api_call *c)
+api_stream_snapshot(struct api_call *c)
 {
-	static const struct endpoint_ops states = CLUSTER_ENDPOINT(take_state);
-	const struct asset *stream = call_asset(c, STR_NONE);
+	static const struct name_list none;
 	struct json_value request = pick_document(c->rq->msg.payload);
-	struct js_stream *s = c->rq->stream;
-	struct collection *x;
-	struct awaited *w;
+	struct collection x = { .deadline = c->js->now + COLLECT_NS };
+	struct arena memory = ARENA_INIT;
 	int result = 0;
 
-	if (request.kind != JSON_OBJECT || api_is_empty(c->rq->msg.payload))
-		return (backup_begin(c, NULL, 0)); /* which refuses it */
-	w = awaited_new(c, proceed, sizeof(*x) + ((size_t)stream->consumers.count + s->consumers.count) *
-	    sizeof(*x->consumers), REPEAT_NS);
-	x = w->state;
-	*x = (struct collection){ .awaited = w, .deadline = c->js->now + COLLECT_NS };
-	STEPS_UNIT(list_consumers(x, s, stream, request));
-	if (x->missing == 0) {
-		c->silent = false;
-		result = backup_begin(c, x->consumers, x->count);
-		awaited_free(w);
-	} else {
-		cluster_listen(c->js->cluster, &w->endpoints, &states, x, "%s.*", cluster_inbox("$JSC.R", x->inbox).p);
-		STEPS_UNIT((void)ask_missing(x, c));
-	}
+	/* backup_begin refuses the others. */
+	if (c->rq->stream != NULL && request.kind == JSON_OBJECT && !api_is_empty(c->rq->msg.payload))
+		STEPS_UNIT(list_consumers(&x, &memory, c->rq->stream,
+		    c->js->standalone ? &none : &call_asset(c, STR_NONE)->listed, request));
+	if (x.missing == 0)
+		result = backup_begin(c, x.consumers, x.count);
+	else
+		await_missing(c, &x, &memory);
+	arena_free(&memory);
 	return (result);
 }

@@ -1,23 +1,16 @@
 /*
- * The meta leader creates, updates and moves streams.
+ * The meta leader places streams when they are created, updated or moved.
  */
 #include "config.h"
 
+#include "natsd-js/admin/admin.h"
 #include "natsd-js/api/api_fields.h"
 #include "natsd-js/api/overlap.h"
 #include "natsd-js/api/pick.h"
+#include "natsd-js/cluster/awaited.h"
 #include "natsd-js/cluster/leader.h"
 
 static const char *const retention_names[] = { "limits", "interest", "workqueue" };
-
-static int
-check_overlap(struct api_call *c, const struct stream_config *config)
-{
-	const struct catalog *catalog = name_list_find(&c->js->cluster->catalogs, c->account->name);
-
-	return (catalog == NULL ? 0 :
-	    overlap_with_others(&catalog->subjects, &config->subjects, call_asset(c, STR_NONE), &c->why));
-}
 
 /* Near the client, unless the configuration says where. */
 static int
@@ -31,92 +24,46 @@ place(struct api_call *c, struct stream_config *config, struct placing *p)
 	return (place_anywhere(c->js->cluster, p) ? 0 : placement_refuse(p, &c->why));
 }
 
-static int
-with_config(struct api_call *c, struct str json, int (*decide)(struct api_call *, struct stream_config *))
-{
-	struct stream_config *config = stream_config_read(json, c->js->options->js_strict, &c->why);
-	int rc = config == NULL ? -1 : decide(c, config);
-
-	stream_config_free(config);
-	return (rc);
-}
-
 /* ---- new streams ---- */
 
 static int
 assign(struct api_call *c, struct stream_config *config, struct str restore_state)
 {
-	char sync[CLUSTER_INBOX_MAX];
+	char sync[CALL_INBOX_MAX];
 	struct assignment as = { .account = c->account->name, .stream = c->stream,
-		.created = wall_now().ns, .sync = cluster_inbox("$JSC.SYNC", sync), .state = restore_state,
+		.created = wall_now().ns, .sync = call_inbox("$JSC.SYNC", sync), .state = restore_state,
 		.stream_config = config, .group.memory = config->storage == STORAGE_MEMORY };
 	struct placing p;
 
-	if (check_overlap(c, config) != 0 || usage_may_reserve(c->account, config, &c->why) != 0 ||
-	    place(c, config, &p) != 0)
+	if (place(c, config, &p) != 0)
 		return (-1);
 	membership_begin(c->js->cluster, &as, &p.peers, p.cluster);
 	as.group.scale_up = restore_state.n > 0; /* only the server with the data may lead */
 	return (propose_for(c, OP_ASSIGN_STREAM, &as));
 }
 
-static int
-create(struct api_call *c, struct stream_config *config)
+int
+meta_create_stream(struct api_call *c, struct stream_config **config)
 {
 	const struct assignment *old = asset_latest(call_asset(c, STR_NONE));
 	struct assignment same;
 
-	if (stream_config_may_create(config, c->stream, &c->why) != 0 ||
-	    api_stream_check_config(c, config) != 0)
-		return (-1);
 	if (old == NULL)
-		return (assign(c, config, STR_NONE));
-	if (call_assignment(c, STR_NONE, true) == NULL)
-		return (-1);
-	if (!stream_config_same(config, old->stream_config))
-		return (api_refuse(c, API_STREAM_NAME_EXIST));
+		return (assign(c, *config, STR_NONE));
 	same = *old;
 	same.state = STR_NONE;
 	return (propose_for(c, OP_ASSIGN_STREAM, &same));
 }
 
-int
-admin_stream_create(struct api_call *c)
-{
-	return (with_config(c, c->rq->msg.payload, create));
-}
-
 /* The archive has the state, too; nats-server only needs to find the member. */
 int
-admin_stream_restore(struct api_call *c)
+meta_restore_stream(struct api_call *c, struct stream_config **config, struct str resume)
 {
-	struct stream_config *config = api_stream_restore_config(c);
-	int rc = -1;
-
-	if (config != NULL && api_stream_check_config(c, config) == 0)
-		rc = asset_latest(call_asset(c, STR_NONE)) != NULL ?
-		    api_refuse(c, API_STREAM_NAME_EXIST_RESTORE_FAILED) : assign(c, config, STR("{}"));
-	stream_config_free(config);
-	return (rc);
+	(void)resume;
+	return (assign(c, *config, STR("{}")));
 }
 
 /* ---- updates ---- */
-
-static int
-check_consumer_limits(struct api_call *c, const struct consumer_limits *limits)
-{
-	struct buf *names = &c->js->scratch;
-	const struct assignment *as;
-	const struct asset *a;
-
-	names->len = 0;
-	NAME_LIST_FOREACH(a, &call_asset(c, STR_NONE)->consumers)
-		if ((as = asset_latest(a)) != NULL && as->consumer_config != NULL &&
-		    consumer_exceeds(as->consumer_config, limits))
-			must(buf_addf(names, "%s%s", names->len > 0 ? ", " : "", a->name.p));
-	return (names->len == 0 ? 0 : api_failf(&c->why, API_STREAM_UPDATE,
-	    "change to limits violates consumers: " STR_FMT, STR_ARG(buf_str(names))));
-}
 
 static bool
 is_moved(const struct placement *from, const struct placement *to)
@@ -209,35 +156,19 @@ check_growth(struct api_call *c, const struct assignment *as, int64_t before)
 	return (0);
 }
 
-static int
-update(struct api_call *c, struct stream_config *config)
+int
+meta_update_stream(struct api_call *c, struct stream_config **config)
 {
-	const struct assignment *old;
-	struct assignment as;
+	const struct assignment *old = asset_latest(call_asset(c, STR_NONE));
+	struct assignment as = *old;
 
-	if (api_stream_check_config(c, config) != 0)
-		return (-1);
-	if (!str_eq(config->name, c->stream))
-		return (api_refuse(c, API_STREAM_MISMATCH));
-	if ((old = call_assignment(c, STR_NONE, true)) == NULL)
-		return (-1);
 	if (asset_is_offline(call_asset(c, STR_NONE)))
 		return (refuse_later(c, API_STREAM_OFFLINE, NULL));
-	as = *old;
-	as.stream_config = config;
+	as.stream_config = *config;
 	as.config = as.state = STR_NONE;
-	if (stream_config_may_replace(old->stream_config, config, &c->why) != 0 ||
-	    usage_may_reserve(c->account, config, &c->why) != 0 || check_overlap(c, config) != 0 ||
-	    check_consumer_limits(c, &config->consumer_limits) != 0 || plan(c, &as, old) != 0 ||
-	    check_growth(c, &as, old->stream_config->max_bytes) != 0)
+	if (plan(c, &as, old) != 0 || check_growth(c, &as, old->stream_config->max_bytes) != 0)
 		return (-1);
 	return (propose_for(c, OP_UPDATE_STREAM, &as));
-}
-
-int
-admin_stream_update(struct api_call *c)
-{
-	return (with_config(c, c->rq->msg.payload, update));
 }
 
 /* ---- moves ---- */
@@ -295,7 +226,7 @@ vacate(struct api_call *c, const struct assignment *old, const struct move_reque
 }
 
 int
-admin_stream_move(struct api_call *c)
+api_stream_move(struct api_call *c)
 {
 	const struct assignment *old = stream_to_move(c);
 	struct move_request asked = { .server = STR_NONE };
@@ -309,15 +240,15 @@ admin_stream_move(struct api_call *c)
 
 /* origin: a configuration with nothing but the placement and retention to return to. */
 static int
-cancel(struct api_call *c, struct stream_config *origin)
+cancel(struct api_call *c, struct stream_config **origin)
 {
 	struct assignment as = *asset_latest(call_asset(c, STR_NONE));
 	struct stream_config config = *as.stream_config;
 	struct desired *d = &as.group.desired;
 
 	config.num_replicas = (int64_t)d->origin.replicas;
-	config.placement = origin->placement;
-	config.retention = origin->retention;
+	config.placement = (*origin)->placement;
+	config.retention = (*origin)->retention;
 	as.stream_config = &config;
 	as.config = STR_NONE;
 	desire(c->js->cluster, &as, d->origin.peers, d->origin.cluster);
@@ -326,7 +257,7 @@ cancel(struct api_call *c, struct stream_config *origin)
 }
 
 int
-admin_stream_cancel_move(struct api_call *c)
+api_stream_cancel_move(struct api_call *c)
 {
 	const struct assignment *as = stream_to_move(c);
 	const struct desired *d;
@@ -336,27 +267,9 @@ admin_stream_cancel_move(struct api_call *c)
 		return (-1);
 	if (!(d = &as->group.desired)->origin.set)
 		return (api_refuse(c, API_STREAM_RECONFIGURE_NOT_IN_PROGRESS));
-	cluster_begin(c->js->cluster, &j);
+	call_body_begin(c->js, &j);
 	write_raw(&j, "placement", d->origin.placement);
 	json_kstr(&j, "retention", d->origin.retention.n > 0 ? d->origin.retention :
 	    str_of(retention_names[as->stream_config->retention]));
-	return (with_config(c, cluster_end(&j), cancel));
-}
-
-int
-admin_account_purge(struct api_call *c)
-{
-	struct name_walk *w = &request_lookup(c->rq, NULL, 0)->walk;
-	struct cluster *cl = c->js->cluster;
-
-	while (name_walk_next(w, catalog_streams(cl, c->stream), NULL)) {
-		if (asset_latest(w->item[0]) != NULL)
-			propose_removal_of(cl, asset_latest(w->item[0]));
-		if (steps_spent()) {
-			request_yield(c->rq, 0);
-			return (-1);
-		}
-	}
-	json_kbool(c->j, "initiated", true);
-	return (0);
+	return (api_with_config(c, call_body_end(&j), cancel));
 }

@@ -1,0 +1,20 @@
+/*
+ * accounts - puts the streams of accounts into service and takes them out, as the options and JWTs say.
+ */
+#ifndef NATSD_JS_ACCOUNTS_H
+#define NATSD_JS_ACCOUNTS_H
+
+#include "natsd-js/serve/account.h"
+
+/* js_accounts_configure - follows the options and the account table. */
+void js_accounts_configure(struct jetstream *);
+void js_accounts_unload(struct jetstream *); /* their streams */
+void js_accounts_free(struct jetstream *);   /* after that */
+
+/* js_account_update - follows the account table for one account, and tells the front when done. */
+void js_account_update(struct jetstream *, uint32_t id);
+
+/* js_accounts_want - asks the front for the JWTs of accounts whose stored streams are not served. */
+void js_accounts_want(struct jetstream *);
+
+#endif

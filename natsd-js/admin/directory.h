@@ -1,0 +1,82 @@
+/*
+ * directory - the streams and consumers of an account, as the API's handlers read and change them.
+ *
+ * Each request is decided by one function, whichever directory its call has:
+ *
+ *	loaded_directory	those in service on this server.  A change is proposed to the store, and answered.
+ *	meta_directory		the assignments, on the meta leader.  A change is placed and proposed to the meta
+ *				log, and the leader of the stream or consumer answers it.
+ *
+ * A stream or consumer is a pointer that only its directory reads.  Functions that return int give 0, or
+ * -1 with call->why; they may also defer the request.
+ */
+#ifndef NATSD_JS_ADMIN_DIRECTORY_H
+#define NATSD_JS_ADMIN_DIRECTORY_H
+
+#include "natsd-js/api/consumer_config.h"
+#include "natsd-js/serve/api_call.h"
+
+#define NAMES_PAGE 1024u
+#define LIST_PAGE 256u
+
+enum need { /* of a stream or consumer that may be offline */
+	NEED_NAME,
+	NEED_CONSUMERS, /* the names of a stream's */
+	NEED_CONFIG,
+};
+
+struct account_entry {
+	const struct name_list *streams; /* as the API lists them */
+	const struct filter_tree *subjects;
+};
+
+struct stream_entry {
+	void *self;
+	const struct stream_config *config;
+	int64_t created;
+	const struct name_list *consumers, *listed; /* all; as the API lists them */
+	uint64_t public_consumers;		    /* all but those of mirrors and sources */
+	const struct filter_tree *filters;	    /* of those at least, in a work queue */
+};
+
+struct list_page {
+	const char *key; /* "streams" or "consumers" */
+	uint64_t total;
+	int64_t offset;
+	struct name_list items; /* borrowed */
+};
+
+struct directory {
+	/* In a cluster, nats-server reports overlapping subjects before a limit of the account or of a consumer. */
+	bool overlap_first;
+
+	/* ---- reading: the call's account, its stream, and a consumer of that ---- */
+	struct account_entry (*account)(const struct api_call *);
+	struct account_figures (*figures)(struct js_account *, unsigned tier); /* 0: all */
+	bool (*exists)(const struct api_call *, struct str consumer);	       /* empty: the stream */
+	int (*find_stream)(struct api_call *, enum need, struct stream_entry *);
+	void *(*find_consumer)(struct api_call *, struct str name, enum need); /* NULL: call->why */
+	struct str (*stream_name)(const void *stream);
+	/* The configurations are NULL for one that does not exist, or that this release cannot read. */
+	const struct stream_config *(*stream_config)(void *account, struct str name);
+	const struct consumer_config *(*consumer_config)(const void *consumer);
+
+	int (*may_reserve)(struct api_call *, const struct stream_config *, const struct stream_config *old);
+	bool (*has_interest)(struct api_call *, void *consumer); /* in its deliver subject; it may defer */
+	int (*write_infos)(struct api_call *, const struct list_page *);
+
+	/* ---- committing, with the reply; a configuration that is taken over becomes NULL ---- */
+	int (*create_stream)(struct api_call *, struct stream_config **); /* also if the same exists */
+	int (*restore_stream)(struct api_call *, struct stream_config **, struct str resume);
+	int (*update_stream)(struct api_call *, struct stream_config **);
+	int (*delete_stream)(struct api_call *);
+	int (*create_consumer)(struct api_call *, struct str name, struct consumer_config **);
+	int (*update_consumer)(struct api_call *, void *consumer, struct consumer_config **);
+	int (*pause_consumer)(struct api_call *, void *consumer, struct consumer_config **); /* the reply is written */
+	int (*delete_consumer)(struct api_call *, void *consumer);
+	int (*purge_account)(struct api_call *); /* that is named in place of a stream */
+};
+
+extern const struct directory loaded_directory, meta_directory;
+
+#endif

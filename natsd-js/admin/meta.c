@@ -1,0 +1,169 @@
+/*
+ * The meta leader's directory.  It reads the latest assignments, so each decision sees those before it.
+ */
+#include "config.h"
+
+#include "natsd-js/admin/admin.h"
+#include "natsd-js/cluster/leader.h"
+#include "natsd-js/stream/account_limits.h"
+#include "natsd-js/stream/message_get.h"
+
+struct asset *
+call_asset(const struct api_call *c, struct str consumer)
+{
+	return (asset_find(c->js->cluster, c->account->name, c->stream, consumer));
+}
+
+const struct assignment *
+call_assignment(struct api_call *c, struct str consumer, bool supported)
+{
+	const struct assignment *stream = asset_latest(call_asset(c, STR_NONE));
+	const struct assignment *as = asset_latest(call_asset(c, consumer));
+
+	if (stream == NULL || as == NULL)
+		(void)api_refuse(c, stream == NULL ? API_STREAM_NOT_FOUND : API_CONSUMER_NOT_FOUND);
+	else if (supported && stream->unsupported != NULL)
+		(void)api_fail(&c->why, API_STREAM_OFFLINE_REASON, stream->unsupported, NULL);
+	else if (supported && as->unsupported != NULL)
+		(void)api_fail(&c->why, API_CONSUMER_OFFLINE_REASON, as->unsupported, NULL);
+	else
+		return (as);
+	return (NULL);
+}
+
+int
+propose_for(struct api_call *c, unsigned op, struct assignment *as)
+{
+	as->requester = requester_of(c->rq);
+	meta_propose(c->js->cluster, (enum op)op, as);
+	c->silent = true;
+	return (0);
+}
+
+/* ---- reading ---- */
+
+static struct account_entry
+account(const struct api_call *c)
+{
+	const struct catalog *catalog = catalog_of(c->js->cluster, c->account->name);
+
+	return ((struct account_entry){ &catalog->listed, &catalog->subjects });
+}
+
+static bool
+exists(const struct api_call *c, struct str consumer)
+{
+	return (asset_latest(call_asset(c, consumer)) != NULL);
+}
+
+static int
+find_stream(struct api_call *c, enum need need, struct stream_entry *entry)
+{
+	const struct assignment *as = call_assignment(c, STR_NONE, need == NEED_CONFIG);
+	struct asset *a = call_asset(c, STR_NONE);
+
+	if (as == NULL)
+		return (-1);
+	*entry = (struct stream_entry){ a, as->stream_config, as->created, &a->consumers, &a->listed,
+		a->public_consumers, &a->filters };
+	return (0);
+}
+
+static void *
+find_consumer(struct api_call *c, struct str name, enum need need)
+{
+	return (call_assignment(c, name, need == NEED_CONFIG) == NULL ? NULL : call_asset(c, name));
+}
+
+static struct str
+stream_name_of(const void *asset)
+{
+	return (((const struct asset *)asset)->name);
+}
+
+static const struct stream_config *
+stream_config_of(void *owner, struct str name)
+{
+	const struct js_account *a = owner;
+	const struct assignment *as = asset_latest(asset_find(a->js->cluster, a->name, name, STR_NONE));
+
+	return (as == NULL ? NULL : as->stream_config);
+}
+
+static const struct consumer_config *
+consumer_config_of(const void *asset)
+{
+	const struct assignment *as = asset_latest(asset);
+
+	return (as == NULL ? NULL : as->consumer_config);
+}
+
+/* The room on the servers is a matter of placement. */
+static int
+may_reserve(struct api_call *c, const struct stream_config *config, const struct stream_config *old)
+{
+	unsigned tier = js_account_tier(c->account, config->num_replicas);
+	struct account_figures others;
+
+	STEPS_UNIT(others = usage_of_others(c->account, tier, call_asset(c, STR_NONE)));
+	return (js_account_may_reserve(c->account, config, &others,
+	    old == NULL || js_account_tier(c->account, old->num_replicas) != tier, &c->why));
+}
+
+/* ---- removing ---- */
+
+static int
+delete_asset(struct api_call *c, void *asset)
+{
+	struct assignment as = *asset_latest(asset);
+
+	as.state = STR_NONE;
+	return (propose_for(c, as.consumer.n == 0 ? OP_REMOVE_STREAM : OP_REMOVE_CONSUMER, &as));
+}
+
+static int
+delete_stream(struct api_call *c)
+{
+	return (delete_asset(c, call_asset(c, STR_NONE)));
+}
+
+static int
+purge_account(struct api_call *c)
+{
+	struct name_walk *w = &request_lookup(c->rq, NULL, 0)->walk;
+	struct cluster *cl = c->js->cluster;
+
+	while (name_walk_next(w, catalog_streams(cl, c->stream), NULL)) {
+		if (asset_latest(w->item[0]) != NULL)
+			propose_removal_of(cl, asset_latest(w->item[0]));
+		if (steps_spent()) {
+			request_yield(c->rq, 0);
+			return (-1);
+		}
+	}
+	return (0);
+}
+
+const struct directory meta_directory = {
+	.overlap_first = true,
+	.account = account,
+	.figures = usage_figures,
+	.exists = exists,
+	.find_stream = find_stream,
+	.find_consumer = find_consumer,
+	.stream_name = stream_name_of,
+	.stream_config = stream_config_of,
+	.consumer_config = consumer_config_of,
+	.may_reserve = may_reserve,
+	.has_interest = meta_has_interest,
+	.write_infos = meta_write_infos,
+	.create_stream = meta_create_stream,
+	.restore_stream = meta_restore_stream,
+	.update_stream = meta_update_stream,
+	.delete_stream = delete_stream,
+	.create_consumer = meta_create_consumer,
+	.update_consumer = meta_update_consumer,
+	.pause_consumer = meta_pause_consumer,
+	.delete_consumer = delete_asset,
+	.purge_account = purge_account,
+};

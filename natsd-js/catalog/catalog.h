@@ -1,0 +1,134 @@
+/*
+ * catalog - what this server knows of the cluster, as data: its streams and consumers ("assets") with their
+ * assignments.  It is kept in memory, and rebuilt from the meta log at each start.
+ *
+ *	assignment.h	one assignment; tally.h: sums and indexes over all
+ *	nodes.h		the servers
+ *	answer.h	requests that wait for a change of an asset
+ */
+#ifndef NATSD_JS_CATALOG_CATALOG_H
+#define NATSD_JS_CATALOG_CATALOG_H
+
+#include "natsd-js/catalog/assignment.h"
+#include "natsd-js/catalog/tally.h"
+#include "natsd-js/group/call.h"
+#include "natsd-js/group/group.h"
+#include "natsd-js/group/op.h"
+
+#define STREAM_ASSIGNMENT   "$SYS.JSC.STREAM.ASSIGNMENT."
+#define CONSUMER_ASSIGNMENT "$SYS.JSC.CONSUMER.ASSIGNMENT."
+#define LAG_REPORT_NS	    NS_PER_S /* between two reports of a copy that catches up */
+
+struct catalog { /* the assets of one account */
+	struct str name;
+	struct name_list streams;
+	struct name_list listed; /* those that are applied */
+	/* Kept by tally.h. */
+	struct tally tallies[1 + JS_REPLICAS_MAX];
+	struct filter_tree subjects;
+	struct filter_tree mirrors; /* by the name of their origin */
+};
+
+struct probe { /* whether a deliver subject has a subscriber */
+	struct watch watch;
+	int64_t began_at;
+	bool interest;
+	struct arena memory;
+};
+
+struct asset {
+	struct cluster *cluster;
+	struct catalog *catalog;
+	struct asset *parent; /* of a consumer: its stream */
+	struct str name;
+	struct name_list consumers;
+	struct name_list listed; /* those that are applied, but the direct ones */
+	uint32_t applied_consumers;
+	uint32_t public_consumers;  /* kept by tally.h: all but those of mirrors and sources ... */
+	struct filter_tree filters; /* ... and, in a work queue, their filters */
+
+	uint64_t proposal;	     /* number of this meta leader's last one for it */
+	struct assignment *proposed; /* while that is in flight; NULL: a removal */
+	struct assignment *applied;  /* NULL: it does not exist */
+	uint64_t index;		     /* in the meta log, of its last change */
+	int64_t changed_at;
+	struct share share;
+	unsigned expiries; /* requests for its deletion that this server has sent */
+
+	/* Of the meta leader. */
+	struct peers behind; /* servers whose copy of the stream catches up ... */
+	int64_t behind_until; /* ... as reported; the set holds until then */
+	struct probe *probe; /* for an update of a push consumer; NULL: none waits */
+
+	bool unsettled; /* this server has yet to follow the change */
+	bool created;	/* by an entry that was committed while this process ran */
+	bool unseen;	/* by an entry beyond the intact meta log of its start, so it never was a member */
+	bool restoring; /* this process has begun to receive its backup */
+	bool removed;	/* by a committed entry: nothing else deletes data */
+	TAILQ_ENTRY(asset) link;
+	STAILQ_HEAD(, answer) answers;
+};
+
+struct cluster {
+	struct jetstream *js;
+	struct control *control; /* cluster/cluster.h */
+	uint64_t self;
+	int64_t started_at, started_wall;
+	struct groups groups;
+	struct calls calls;
+	struct endpoint *endpoints;
+	uint64_t catchup_bytes;	   /* unacknowledged, of all streams */
+	struct buf text, unpacked; /* a message on its way out; one on its way in */
+
+	struct group meta;
+	uint64_t meta_index; /* of the item that was applied last */
+	bool recovered;	     /* the log is applied up to its commit index at the start */
+	bool current, was_current, leading;
+	bool removed; /* from the meta group, by an operator */
+
+	struct name_list catalogs;
+	struct id_table tallies; /* by server */
+	TAILQ_HEAD(, asset) unsettled;
+	struct timer settle_timer;
+
+	struct id_table nodes;
+	struct call survey;
+	int64_t surveyed_at;   /* when all were last asked to describe themselves */
+	int64_t unknown_since; /* when a placement began to wait for that; 0: none does */
+	bool repair_due;       /* servers have come or gone */
+};
+
+/* asset_find - consumer empty: the stream.  NULL: it is neither applied nor proposed.
+ * asset_get - the same, made if need be. */
+struct asset *asset_find(const struct cluster *, struct str account, struct str stream,
+    struct str consumer);
+struct asset *asset_get(struct cluster *, const struct assignment *);
+/* asset_apply - takes the assignment over; NULL: it is removed.  asset_mark - this server has to follow it again. */
+void asset_apply(struct asset *, struct assignment *);
+void asset_mark(struct asset *);
+void asset_end_probe(struct asset *);
+void asset_release(struct asset *); /* frees it if nothing is left of it */
+const struct catalog *catalog_of(const struct cluster *, struct str account); /* never NULL */
+const struct name_list *catalog_streams(const struct cluster *, struct str account);
+void catalogs_visit(struct cluster *, void (*)(struct asset *)); /* at once; streams before their consumers */
+bool catalog_walk(const struct cluster *, struct name_walk *);	 /* catalogs, streams, consumers */
+void catalogs_free(struct cluster *);
+
+/* asset_latest - with the proposals in flight; NULL, also for a NULL asset: it does not exist. */
+const struct assignment *asset_latest(const struct asset *);
+bool asset_is_in_flight(const struct asset *);
+
+/* asset_replicas - how many the asset should have under that assignment of its own. */
+unsigned asset_replicas(const struct asset *, const struct assignment *);
+unsigned consumer_replicas(const struct consumer_config *, const struct stream_config *);
+
+bool asset_is_here(const struct asset *);
+bool asset_is_offline(const struct asset *); /* all its servers are */
+struct js_account *asset_account(const struct asset *); /* NULL: this server does not know it */
+struct str asset_info_subject(const struct asset *, char out[CALL_SUBJECT_MAX]);
+void write_asset_names(struct json_out *, const struct asset *);
+
+/* meta_forward - a follower proposes to the meta log; nobody checks it. */
+void meta_forward(struct cluster *, enum op, const struct assignment *);
+
+#endif

@@ -1,0 +1,44 @@
+/*
+ * nodes - the servers of the domain, as their STATSZ events describe them.
+ */
+#ifndef NATSD_JS_CATALOG_NODES_H
+#define NATSD_JS_CATALOG_NODES_H
+
+#include "natsd-js/catalog/catalog.h"
+
+struct node {
+	uint64_t id;
+	struct arena memory;
+	struct str name, server_id, cluster;
+	struct json_value tags;
+	bool jetstream;
+	bool described; /* its limits and usage are known */
+	bool dated;	/* a nats-server before 2.15, which refuses snapshots with sources */
+	bool left;	/* it has announced its shutdown */
+	uint64_t capacity[STORAGES], used[STORAGES];
+	int64_t heard_at, contact_at; /* its last event; its last message to natsd-raft */
+};
+
+void nodes_start(struct cluster *);
+void nodes_survey(struct cluster *);
+void nodes_tick(struct cluster *);
+void nodes_take_contacts(struct cluster *, struct str);
+void nodes_free(struct cluster *);
+
+const struct node *node_of(const struct cluster *, uint64_t id); /* never NULL; unknown: no name */
+bool node_is_online(const struct cluster *, uint64_t id);
+bool node_is_in_contact(const struct cluster *, uint64_t id); /* and was heard in the last seconds */
+bool nodes_read_sources(const struct cluster *);	      /* none is known to be dated */
+struct str cluster_name(const struct cluster *);
+
+/* node_tag - its first tag that equals `text` or, with prefix, begins with it; empty: none. */
+struct str node_tag(const struct node *, struct str text, bool prefix);
+
+/* nodes_are_known - enough to place an asset.  If not they are asked, and soon count as known. */
+bool nodes_are_known(struct cluster *);
+
+void nodes_sort(const struct cluster *, uint64_t *ids, unsigned n); /* by name */
+void nodes_write_names(struct json_out *, const struct cluster *, struct peers); /* "replicas" */
+void node_write_replica(struct json_out *, const struct group *, uint64_t id, uint64_t catchup_lag);
+
+#endif

@@ -1,0 +1,33 @@
+/*
+ * host - makes this server's streams and consumers match their assignments.
+ *
+ *	host.c		creates, updates and deletes them
+ *	adopt.c		those that the meta log did not create here
+ */
+#ifndef NATSD_JS_CLUSTER_HOST_H
+#define NATSD_JS_CLUSTER_HOST_H
+
+#include "natsd-js/cluster/cluster.h"
+
+/* host_load_stream - js_stream_load, with its backups and replicas.  Also for a single server. */
+struct js_stream *host_load_stream(struct js_account *, struct lane *, struct stream *);
+
+void host_settle(struct timer *);
+void host_count_consumers(struct asset *); /* of a stream, for its retention */
+void host_account_changed(struct js_account *);
+void host_retire_orphans(struct cluster *);
+void host_prune_groups(struct cluster *); /* deletes the logs that nothing here refers to */
+void host_register_strays(struct cluster *);
+
+int host_delete_orphan(struct js_stream *, struct api_failure *); /* 0; -1 */
+
+/* host_restore - receives the stream's backup or, if that fails, has the assignment removed.  false: call
+ * again, unless the stream has appeared.  host_cancel_restore - its assignment is removed. */
+bool host_restore(struct asset *, struct js_account *);
+void host_cancel_restore(struct asset *);
+void host_restore_consumer(struct js_consumer *, const struct assignment *);
+
+/* host_adopt - the stream becomes the asset's first copy.  false: it would differ from the others. */
+bool host_adopt(struct asset *, struct js_stream *);
+
+#endif

@@ -1,0 +1,92 @@
+/*
+ * The meta leader replaces servers that leave an asset, or the cluster.
+ */
+#include "config.h"
+
+#include "natsd-js/cluster/leader.h"
+
+bool
+is_meta_member(const struct cluster *cl, uint64_t id)
+{
+	return ((group_peer(&cl->meta, id)->state & PEER_MEMBER) != 0);
+}
+
+struct peers
+peers_involved(const struct assignment *as)
+{
+	return (peers_union(&as->group.peers, &as->group.desired.peers));
+}
+
+static bool
+replace_in_stream(struct asset *a, const struct peers *gone, unsigned how)
+{
+	struct assignment as = *asset_latest(a);
+	const struct membership *m = &as.group;
+	bool scale_down = m->desired.scale_down;
+	unsigned wanted = asset_replicas(a, &as);
+	struct placing p = { .config = as.stream_config, .asset = a, .repair = true, .replicas = wanted,
+		.cluster = m->desired.set ? m->desired.cluster : m->cluster,
+		.peers = peers_without(membership_target(m), gone),
+		.avoided = peers_union(&m->excluded, gone) };
+
+	while (p.replicas > p.peers.n && !place_stream(a->cluster, &p))
+		p.replicas--;
+	if (p.peers.n == 0 || (p.peers.n < wanted && !(how & MAY_SHRINK)) ||
+	    (gone->n == 0 && p.peers.n == membership_target(m)->n))
+		return (false);
+	desire(a->cluster, &as, p.peers, p.cluster);
+	as.group.desired.scale_down = scale_down;
+	if (how & AT_ONCE)
+		desire_without(a->cluster, &as, gone);
+	else if (p.peers.n < wanted)
+		as.group.excluded = p.avoided;
+	meta_propose(a->cluster, OP_ASSIGN_STREAM, &as);
+	consumers_follow_stream(a);
+	return (true);
+}
+
+static bool
+replace_in_consumer(struct asset *a, const struct peers *gone, unsigned how)
+{
+	const struct membership *stream = &asset_latest(a->parent)->group;
+	struct assignment as = *asset_latest(a);
+	struct peers target = peers_without(membership_target(&as.group), gone);
+	unsigned wanted = asset_replicas(a, &as);
+
+	(void)place_among(a->cluster, stream, peers_without(membership_target(stream), gone), &target, wanted);
+	if (target.n < wanted)
+		return (false);
+	desire(a->cluster, &as, target, as.group.cluster);
+	if (how & AT_ONCE)
+		desire_without(a->cluster, &as, gone);
+	meta_propose(a->cluster, OP_ASSIGN_CONSUMER, &as);
+	return (true);
+}
+
+bool
+replace_peers(struct asset *a, const struct peers *gone, unsigned how)
+{
+	return ((a->parent == NULL ? replace_in_stream : replace_in_consumer)(a, gone, how));
+}
+
+static void
+repair(struct asset *a)
+{
+	const struct assignment *as = asset_latest(a);
+	struct peers all, gone = { .n = 0 };
+
+	if (as == NULL || as->stream_config == NULL || !a->cluster->leading)
+		return;
+	all = peers_involved(as);
+	PEERS_FOREACH(id, &all)
+		if (!is_meta_member(a->cluster, id))
+			peers_add(&gone, id);
+	if (!replace_in_stream(a, &gone, AT_ONCE | MAY_SHRINK))
+		consumers_follow_stream(a);
+}
+
+void
+repair_assets(struct cluster *cl)
+{
+	pass_begin(cl, PASS_REPAIR, repair, NULL);
+}

@@ -1,0 +1,35 @@
+/*
+ * dispatch - decides when and in which lane a request runs, and runs it.
+ *
+ *	dispatch.c	routes a request by its subscription, and runs it
+ *	parking.c	parks those that cannot run yet, and resumes them
+ *	parallel.h	runs those of different owners side by side
+ */
+#ifndef NATSD_JS_DISPATCH_DISPATCH_H
+#define NATSD_JS_DISPATCH_DISPATCH_H
+
+#include "natsd-js/stream/js_stream.h"
+
+/* ---- dispatch.c ---- */
+
+void request_arrived(struct jetstream *, const struct hub_request *);
+void request_route(struct request *); /* by its subscription */
+
+/* For a routed request.  request_try - false: it cannot run now, and nothing has changed. */
+bool request_try(struct request *);
+void request_run_or_park(struct request *);
+
+/* For parking.c.  request_may_start - its lane and stream are ready.  request_run - false: not now.
+ * request_refuse - finishes it with that error. */
+bool request_may_start(struct request *);
+bool request_run(struct request *);
+void request_refuse(struct request *, enum api_error, const char *text);
+
+/* ---- parking.c ---- */
+
+bool request_is_next(const struct request *); /* no earlier one is parked in its queue */
+void request_park(struct request *);	      /* or refuses it, if that queue is full */
+void requests_resume(struct jetstream *);     /* parked ones, for one slice */
+int64_t requests_due(struct jetstream *);     /* when to try that again */
+
+#endif

@@ -1,0 +1,100 @@
+/*
+ * The leader of a stream or consumer replies to the request that created or updated it.
+ */
+#include "config.h"
+
+#include "natsd-js/catalog/answer.h"
+#include "natsd-js/replica/replica.h"
+#include "natsd-js/stream/advisory.h"
+#include "natsd-js/stream/retention.h"
+#include "natsd-js/stream/stream_info.h"
+
+#define CUT_OFF_NS (1500 * NS_PER_MS) /* for a server to notice that it has lost the meta leader */
+
+static int
+write_stream(struct api_call *c, void *stream)
+{
+	stream_info_write(c->j, stream, INFO_VERSIONS | INFO_CLUSTER, NULL);
+	json_kbool_oe(c->j, "did_create", str_starts(c->rq->msg.subject, STR("$JS.API.STREAM.CREATE.")));
+	return (0);
+}
+
+/* A mirror or source that asks again has lost what it did not acknowledge. */
+static int
+write_consumer(struct api_call *call, void *consumer)
+{
+	struct js_consumer *c = consumer;
+
+	if (c->config->sourcing && c->progress.delivered.number > 0 && consumer_propose_reset(c, 0, &call->why) != 0)
+		return (-1);
+	(void)consumer_count(c);
+	consumer_reply_created(call, c);
+	return (0);
+}
+
+static void
+announce(const struct replica *r)
+{
+	if (r->consumer == NULL) {
+		advise_stream(r->stream, ACTION_CREATE);
+		return;
+	}
+	advise_consumer(r->consumer, ACTION_CREATE);
+	if (consumer_pause_left(r->consumer) > 0)
+		advise_pause(r->consumer);
+}
+
+/*
+ * The leader of an interest stream drops what no consumer that it knows wants, so it must know this one
+ * before a client does.  So must the members that could lead next, unless they know that they are behind.
+ */
+static bool
+awaits_stream(struct replica *r, const struct answer *oldest)
+{
+	const struct group *g = &r->stream->replica->group;
+	struct peers present, members;
+
+	if (oldest == NULL || r->consumer == NULL || !stream_is_replicated(r->stream) ||
+	    r->stream->config->retention != RETENTION_INTEREST || g->js->now - oldest->at > ANSWER_NS)
+		return (false);
+	present = roll_call_poll(&r->roll_call, r);
+	members = group_peers(g, PEER_MEMBER);
+	PEERS_FOREACH(id, &members)
+		if (!peers_has(&present, id) && (id == g->status.leader ||
+		    (node_is_in_contact(r->cluster, id) && g->js->now - oldest->at < CUT_OFF_NS)))
+			return (true);
+	return (retention_is_withdrawing(r->stream));
+}
+
+void
+answers_send(struct replica *r)
+{
+	struct asset *a = asset_of(r);
+	bool leads = r->duty == DUTY_LEAD;
+	const struct answer *x;
+
+	if (a == NULL || a->unsettled ||
+	    (!leads && (r->group.status.leader == 0 || group_is_elected(&r->group))))
+		return;
+	if (leads && note_config_is_in_flight(r))
+		return;
+	if (leads && r->consumer != NULL && r->logged && !r->ledger.started)
+		return; /* another leader would choose another start */
+	if (leads && awaits_stream(r, STAILQ_FIRST(&a->answers)))
+		return;
+	if (leads && r->consumer != NULL && !STAILQ_EMPTY(&a->answers) && !consumer_count_for_reply(r->consumer)) {
+		replica_due(r, r->stream->js->now + NS_PER_MS);
+		return;
+	}
+	roll_call_end(&r->roll_call);
+	if (leads && r->unannounced)
+		announce(r);
+	r->unannounced = false;
+	for (; (x = STAILQ_FIRST(&a->answers)) != NULL; answers_drop_first(a))
+		if (leads && r->consumer == NULL)
+			(void)answer_requester(r->stream->account, r->stream->lane, &x->requester,
+			    write_stream, r->stream);
+		else if (leads)
+			(void)answer_requester(r->stream->account, r->stream->lane, &x->requester,
+			    write_consumer, r->consumer);
+}

@@ -1,0 +1,18 @@
+#include "config.h"
+
+#include "common/crypto/nkey.h"
+#include "natsd-js/serve/account.h"
+
+bool
+js_account_want(struct jetstream *js, struct str name)
+{
+	const struct js_account *a = name_list_find(&js->accounts, name);
+
+	/* A single server's front may have refused the limits, not knowing of the streams. */
+	if ((a != NULL && a->configured && (a->limits.enabled || !js->standalone)) ||
+	    !nkey_is(name, NKEY_ACCOUNT) || hub_front(js->hub, 0) == NULL)
+		return (false);
+	hub_tell_account(js->hub, &(struct frame_account){ .account = ACCOUNT_SYSTEM,
+	    .what = FRAME_ACCOUNT_WANTED, .name = name });
+	return (true);
+}

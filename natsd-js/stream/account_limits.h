@@ -1,0 +1,27 @@
+/*
+ * account_limits - the storage limits of an account and of the server.
+ *
+ * The functions that return int give 0, or -1 with the reason.
+ */
+#ifndef NATSD_JS_STREAM_ACCOUNT_LIMITS_H
+#define NATSD_JS_STREAM_ACCOUNT_LIMITS_H
+
+#include "natsd-js/serve/account.h"
+
+/* js_account_may_reserve - a stream of this configuration beside the account's `others` of its tier.
+ * joins: it is new to that tier. */
+int js_account_may_reserve(const struct js_account *, const struct stream_config *,
+    const struct account_figures *others, bool joins, struct api_failure *);
+
+/* js_server_may_reserve - on this server, for a new stream or for the update of `old`. */
+int js_server_may_reserve(const struct jetstream *, const struct stream_config *,
+    const struct stream_config *old, struct api_failure *);
+
+/* js_account_may_store - `bytes` more in a stream of that configuration. */
+int js_account_may_store(const struct js_account *, const struct stream_config *, uint64_t bytes,
+    struct api_failure *);
+
+/* js_account_has_space - storing `bytes` more reaches neither limit. */
+bool js_account_has_space(const struct js_account *, enum storage, uint64_t bytes);
+
+#endif
