@@ -194,3 +194,16 @@ journal_record_bytes(const uint8_t *p)
 
 	return (rd_u32(&in));
 }
+
+struct journal_entry
+journal_record_entry(const uint8_t *p)
+{
+	struct rd in = rd_of(p + RECORD_HASHED, JOURNAL_RECORD_HEAD - RECORD_HASHED);
+	struct journal_entry e = { .payload.p = (const char *)p + JOURNAL_RECORD_HEAD };
+
+	e.payload.n = rd_u32(&in) - JOURNAL_RECORD_HEAD;
+	e.type = rd_u16(&in);
+	(void)rd_u16(&in);
+	e.owner = rd_u64(&in);
+	return (e);
+}

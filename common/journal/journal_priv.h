@@ -175,6 +175,7 @@ int journal_record_decode(const uint8_t *, size_t n, uint64_t place, struct jour
 /* journal_record_move - from one place (0: none) to another; the check it has there. */
 uint64_t journal_record_move(uint8_t *, uint64_t from, uint64_t to, uint64_t link);
 uint32_t journal_record_bytes(const uint8_t *); /* of one of our own */
+struct journal_entry journal_record_entry(const uint8_t *); /* likewise */
 
 /* journal_coded.c */
 static inline bool

@@ -14,6 +14,15 @@
 #define STATUS_MAX (CONSUMER_SUBJECT_MAX + 256)
 #define TURN_MESSAGES 512u /* for one consumer, before the others have theirs */
 
+static void
+send_out(const struct js_consumer *c, struct frame_pub *pub)
+{
+	if (c->gate != NULL)
+		c->gate->publish(c->gate, pub);
+	else
+		lane_deliver(c->stream->lane, pub);
+}
+
 void
 consumer_status(const struct js_consumer *c, struct str to, struct str reply, const char *fmt, ...)
 {
@@ -26,7 +35,7 @@ consumer_status(const struct js_consumer *c, struct str to, struct str reply, co
 	va_end(args);
 	snprintf(text, sizeof(text), "NATS/1.0 %s\r\n\r\n", status);
 	pub.headers = str_of(text);
-	gate_publish(c->gate, c->stream->lane, &pub);
+	send_out(c, &pub);
 }
 
 void
@@ -96,7 +105,7 @@ consumer_deliver(struct js_consumer *c, struct str to, const struct outgoing *ou
 		consumer_due(c, c->js->now + NS_PER_S);
 		return (false);
 	}
-	gate_publish(c->gate, c->stream->lane, &pub);
+	send_out(c, &pub);
 	note_sent(c, next);
 	if (c->config->ack_policy == ACK_NONE && !consumer_is_replicated(c))
 		retention_release(c->stream, next->m.seq);

@@ -5,6 +5,7 @@
 #include "natsd-js/core/must.h"
 
 #define BACKLOG_MAX ((uint64_t)8 << 20) /* bytes in the outbox at which new work waits */
+#define CARRY_BYTES ((size_t)1 << 20)
 #define TIMER_STEPS 8u
 #define STORE_TURN_NS (100 * NS_PER_MS) /* the store needs a turn this often */
 
@@ -89,6 +90,11 @@ lane_open(struct hub *hub, unsigned index, struct disk *disk, struct store_optio
 	options.opening = on_opening;
 	options.arg = l;
 	options.closed = closed;
+	if (options.thread) {
+		bytes -= CARRY_BYTES;
+		options.carry = (char *)memory + bytes;
+		options.carry_bytes = CARRY_BYTES;
+	}
 	options.closed_count = blame_files(index, closed);
 	if (outbox_attach(&l->outbox, memory, bytes, err) != 0 ||
 	    (l->store = store_open(disk, &options, err)) == NULL ||
@@ -247,6 +253,9 @@ submit(struct lane *l)
 	l->in_flight.number = l->open++;
 	/* State that overflowed this commit holds the output back until the next. */
 	l->in_flight.outbox_end = all_flushed(l) ? l->outbox.end : l->outbox.committed;
+	l->carried = false;
+	LANE_FOREACH(each, l)
+		each->promises &= l->in_flight.outbox_end < l->outbox.end;
 	while (!l->threaded && store_run(l->store) == JOURNAL_RAN)
 		;
 	if (changed)
@@ -285,10 +294,53 @@ tend_stores(struct lane *first, int64_t now)
 }
 
 static bool
+may_stay_open(struct lane *first, int64_t now)
+{
+	struct lane *l;
+
+	if (now >= first->submit_at)
+		return (false);
+	LANE_FOREACH(l, first)
+		if (l->promises || !lane_has_room(l, STORE_SLACK_BYTES) || store_wants_checkpoint(l->store))
+			return (false);
+	return (true);
+}
+
+static bool
 may_wait(struct lane *l, int64_t now)
 {
-	return (l->lazy && now < l->submit_at && l->outbox.end == l->outbox.committed &&
-	    lane_has_room(l, STORE_SLACK_BYTES) && !store_wants_checkpoint(l->store));
+	return ((l->lazy || l->carried) && l->outbox.end == l->outbox.committed && may_stay_open(l, now));
+}
+
+/* false: the open commit has to be submitted. */
+static bool
+carry(struct lane *l, int64_t now)
+{
+	struct lane *each;
+
+	if (!l->threaded || l->outbox.end == l->outbox.committed || !may_stay_open(l, now))
+		return (false);
+	LANE_FOREACH(each, l)
+		lane_flush(each);
+	if (!all_flushed(l) || !store_changed(l->store))
+		return (false);
+	KILL_POINT("js: before carry");
+	if (!store_carry(l->store, l->outbox.epoch, l->outbox.end))
+		return (false);
+	KILL_POINT("js: carried");
+	outbox_commit(&l->outbox, l->outbox.end);
+	l->carried = true;
+	return (true);
+}
+
+static void
+end_commit(struct lane *l, int64_t now)
+{
+	if (carry(l, now))
+		return;
+	l->submit_at = now + STORE_TURN_NS;
+	l->in_flight.since = now;
+	submit(l);
 }
 
 void
@@ -298,9 +350,7 @@ lane_commit(struct lane *l, int64_t now)
 		(void)store_run(l->store); /* it failed before */
 	note_durable(l);
 	if (l->in_flight.number == 0 && !may_wait(l, now)) {
-		l->submit_at = now + STORE_TURN_NS;
-		l->in_flight.since = now;
-		STEPS_UNIT(submit(l)); /* it writes what earlier slices have changed */
+		STEPS_UNIT(end_commit(l, now)); /* it writes what earlier slices have changed */
 		note_durable(l);
 	}
 	lane_send(l);
@@ -330,7 +380,7 @@ work_due(struct lane *l, int64_t now)
 int64_t
 lane_due(struct lane *first, int64_t now)
 {
-	int64_t at = now + STORE_TURN_NS;
+	int64_t at = first->carried ? first->submit_at : now + STORE_TURN_NS;
 	struct lane *l;
 
 	if (first->outbox.released < first->outbox.committed ||

@@ -11,6 +11,10 @@
  *	behind the mark	nothing is stored and nothing was sent.  The requests are still in the inbox
  *			and run again, in their order.
  *
+ * A commit whose only output is deliveries promises nothing that a redelivery would break.  It is
+ * *carried*: copied to shared memory, which counts as the commit if natsd-js dies.  Its output leaves
+ * at once, and it stays open until other output or a timer has it synced.
+ *
  * File streams and memory streams have a lane each, so that the latter never wait for a disk.  A
  * lane has one commit in flight; what arrives meanwhile is the next.
  *
@@ -55,6 +59,7 @@ struct lane {
 
 	struct buf scratch, pinned; /* headers of a message on its way */
 	uint64_t entries;	    /* of output: a measure of its load */
+	bool promises;		    /* some of it may leave only after a sync */
 	bool forked;
 	struct buf held; /* its output while it is forked */
 
@@ -75,8 +80,9 @@ struct lane {
 	struct buf failed;	/* large messages that were not written: struct lane_condition */
 	struct notes *notes;
 	int64_t trim_at;
-	bool lazy; /* changes without output are durable in a replicated log, and may wait ... */
-	int64_t submit_at; /* ... until then */
+	bool lazy;    /* changes without output are durable in a replicated log */
+	bool carried; /* the open commit was */
+	int64_t submit_at; /* in both cases it may stay open until then */
 
 	uint64_t used_bytes, reserved_bytes; /* of all its streams; kept by them */
 };
@@ -152,6 +158,7 @@ lane_backlog(const struct lane *l)
 /* ---- output, all on one ring and so in order (lane_output.c) ---- */
 
 void lane_publish(struct lane *, struct frame_pub *); /* sets its serial */
+void lane_deliver(struct lane *, struct frame_pub *); /* likewise; a power cut may undo what it shows */
 void lane_tell_raft(struct lane *, struct frame_group *); /* likewise */
 void lane_subscribe(struct lane *, const struct frame_sub *);
 void lane_unsubscribe(struct lane *, const struct frame_unsub *);

@@ -34,6 +34,7 @@ reserve(struct lane *l, uint16_t type, size_t bytes)
 	char *at;
 
 	l->entries++;
+	l->promises |= type != ENTRY_FINISHED;
 	steps_take_bytes(bytes);
 	if (!l->forked)
 		return (outbox_append(&l->first->outbox, type, bytes));
@@ -77,6 +78,15 @@ lane_publish(struct lane *l, struct frame_pub *pub)
 		return;
 	out = append(l, FRAME_PUB, bytes);
 	frame_pub_encode(&out, pub);
+}
+
+void
+lane_deliver(struct lane *l, struct frame_pub *pub)
+{
+	bool promises = l->promises;
+
+	lane_publish(l, pub);
+	l->promises = promises;
 }
 
 void

@@ -29,6 +29,7 @@ natsd_js_store_libstore_a_SOURCES = \
 	natsd-js/store/find/find.h natsd-js/store/find/find_count.c natsd-js/store/find/find_lasts.c \
 	natsd-js/store/find/find_list.c natsd-js/store/find/find_next.c natsd-js/store/find/find_page.c \
 	natsd-js/store/find/walk.c natsd-js/store/find/walk.h \
+	natsd-js/store/commit/carry.c natsd-js/store/commit/carry.h \
 	natsd-js/store/commit/commit.c natsd-js/store/commit/commit.h natsd-js/store/commit/keep.c \
 	natsd-js/store/commit/keep.h natsd-js/store/commit/mark.c natsd-js/store/commit/room.c \
 	natsd-js/store/commit/space.c natsd-js/store/commit/space.h \

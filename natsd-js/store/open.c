@@ -298,7 +298,7 @@ store_start(struct store_shared *shared, struct err *err)
 		shared->owners[i]->id = first->id;
 		files_read(shared->owners[i]);
 	}
-	if (keep_replay(first, err) != 0 || journal_begin_life(shared, err) != 0)
+	if (keep_replay(first, err) != 0 || journal_begin_life(shared, err) != 0 || carry_replay(first, err) != 0)
 		return (-1);
 	for (unsigned i = 0; i < shared->count; i++)
 		owner_settle(shared->owners[i]);

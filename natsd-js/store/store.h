@@ -69,6 +69,8 @@ struct store_options {
 	 * others when stream_find() or stream_each() give them out, or behind the turns of their owners,
 	 * the one that was used last first.  false: all of them before. */
 	bool later;
+	void *carry;		 /* for store_carry: zeroed, or as an earlier process left it; NULL: none */
+	size_t carry_bytes;
 	bool read_only;		 /* only looking: no call may change anything (natsd-store) */
 	struct doorbell done;	 /* rung when something is done; DOORBELL_NONE: never */
 	/* What recovery and reading find broken, for the log.  damage: something is lost. */
@@ -184,6 +186,15 @@ const char *store_failure(struct store *);
 bool store_changed(const struct store *);
 void store_mark(struct store *, uint64_t life, uint64_t position);
 uint64_t store_marked(const struct store *, uint64_t life);
+
+/*
+ * store_carry - in place of store_mark and a submit, without any I/O: the open commit is copied to
+ *	options.carry, and stays open.  The next store_open with that memory recovers it, mark included;
+ *	without that memory it is lost until a submit has made it durable.  For the first owner.
+ *	false: nothing happened, since the commit holds more than small state and removals, is too large
+ *	or has no new mark, or since another one is in flight or the disk is full.
+ */
+bool store_carry(struct store *, uint64_t life, uint64_t position);
 
 /*
  * store_has_room - true: until the next submit, no single change returns STORE_BUSY before `bytes`

@@ -563,7 +563,7 @@ void
 checkpoint_tend(struct store *store, struct mono now)
 {
 	larges_check_syncs(store);
-	if (store->checkpoint->quiet_ticket != journal_ticket(store->writer)) {
+	if (store->checkpoint->quiet_ticket != journal_ticket(store->writer) || journal_staged(store->writer) > 0) {
 		store->checkpoint->quiet_ticket = journal_ticket(store->writer);
 		store->checkpoint->quiet_since = now;
 	}

@@ -24,6 +24,7 @@ owner_prepare(struct store *store)
 	if (submit.bytes > 0)
 		store->commit->submits[journal_ticket(store->writer) % JOURNAL_STAGES] = submit;
 	store->commit->room_promised = false;
+	store->commit->carried_bytes = 0;
 }
 
 static void

@@ -19,6 +19,8 @@ struct submit { /* one that may still be in flight */
 struct store_commit {
 	struct submit submits[JOURNAL_STAGES]; /* by ticket */
 	struct store_mark mark, mark_next;     /* submitted last; for the next submit */
+	struct store_mark mark_carried;	       /* of the open commit's copy (carry.h) ... */
+	size_t carried_bytes;		       /* ... which has so many of this owner's staged bytes */
 	bool mark_dirty;		       /* only the journal has it */
 	bool room_promised;		       /* store_has_room said yes since the last submit */
 	uint64_t loose_bytes; /* roughly, the memory of removals and small state since the last cut */

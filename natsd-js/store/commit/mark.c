@@ -30,6 +30,9 @@ store_marked(const struct store *store, uint64_t life)
 
 	if (store->writer != NULL && done + 1 < journal_ticket(store->writer))
 		mark = &store->commit->submits[(done + 1) % JOURNAL_STAGES].mark_before;
+	if (store->commit->mark_carried.life == life && (mark->life != life ||
+	    mark->position < store->commit->mark_carried.position))
+		mark = &store->commit->mark_carried;
 	return (mark->life == life ? mark->position : 0);
 }
 

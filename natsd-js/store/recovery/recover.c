@@ -14,6 +14,7 @@
 #include "natsd-js/store/change/change.h"
 #include "natsd-js/store/change/small.h"
 #include "natsd-js/store/checkpoint/checkpoint.h"
+#include "natsd-js/store/commit/carry.h"
 #include "natsd-js/store/commit/keep.h"
 #include "natsd-js/store/recovery/recovery.h"
 
@@ -679,4 +680,21 @@ int
 keep_replay(struct store *store, struct err *err)
 {
 	return (keep_read(store, replay_kept, err));
+}
+
+int
+carry_replay(struct store *first, struct err *err)
+{
+	struct journal_entry e;
+
+	for (size_t at = 0; carry_next(first, &at, &e);) {
+		struct store *owner = owner_of_entry(first->shared, &e);
+
+		if (carry_stage(owner, &e) != 0)
+			return (err_sys(err, "recover the open commit"));
+		if (store_replay(owner, &e, err) != 0)
+			return (-1);
+	}
+	carry_restore_mark(first);
+	return (0);
 }

@@ -67,9 +67,10 @@ int stream_recover(struct stream *, struct err *); /* from its files */
 void stream_settle(struct stream *);		   /* after the journal */
 int store_replay(struct store *, const struct journal_entry *, struct err *);
 /* owner_of_entry - whose stream the record is about.  large_holds - as journal_replay wants it.
- * keep_replay - the files of natsd/kept/, before the journal. */
+ * keep_replay - the files of natsd/kept/, before the journal.  carry_replay - options.carry, after it. */
 struct store *owner_of_entry(struct store_shared *, const struct journal_entry *);
 bool large_holds(struct store *, const struct journal_entry *);
 int keep_replay(struct store *, struct err *);
+int carry_replay(struct store *, struct err *);
 
 #endif

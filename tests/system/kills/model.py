@@ -37,6 +37,8 @@ POINTS = {
 	"js: before commit": 40,
 	"js: submitted": 40,
 	"js: committed": 40,
+	"js: before carry": 5,
+	"js: carried": 5,
 	"js: sent": 40,
 	"js: answer, release": 40,
 	"js: after release": 40,
@@ -90,7 +92,7 @@ def undisturbed():
 		true(not deaths(driver.server), "natsd-js died")
 
 
-def round_with_kill(driver, more_work=lambda: None):
+def round_with_kill(driver, more_work=lambda: None, play=Driver.round):
 	"""Kills natsd-js at work, and sometimes again while it recovers.  A third death could set the
 	request in work aside as poisonous."""
 	server, rng = driver.server, driver.rng
@@ -106,7 +108,7 @@ def round_with_kill(driver, more_work=lambda: None):
 			os.kill(victims[1], signal.SIGKILL)
 		driver.note(f"natsd-js was killed {len(victims)} time(s)")
 
-	driver.round(kill)
+	play(driver, kill)
 	server.role("js", other_than=victims[-1])
 
 
@@ -116,6 +118,16 @@ def killed_at_random():
 		for _ in range(KILLS):
 			driver.round()  # a process that has done work is replaced without back-off
 			round_with_kill(driver)
+
+
+@test(server=False, natsd_only=True)
+def killed_while_consuming():
+	with checked_server("consuming") as driver:
+		for _ in range(max(1, KILLS // 2)):
+			driver.round()
+			driver.consume()
+			round_with_kill(driver, play=Driver.consume)
+			driver.compare_state()
 
 
 @test(server=False)
@@ -138,6 +150,7 @@ def killed_at(point):
 			with checked_server(spec, {"NATSD_KILL": spec}) as driver:
 				for _ in range(ROUNDS_TO_POINT):
 					driver.round()
+					driver.consume()
 					if deaths(driver.server):
 						break
 				true(deaths(driver.server), f"natsd-js never reached {spec}")

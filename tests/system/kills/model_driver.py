@@ -195,6 +195,10 @@ class Driver:
 		"""Sends random requests, calls `disturb` while the server works on them, and checks the outcome."""
 		self._exchange(self._pipeline, disturb)
 
+	def consume(self, disturb=None):
+		"""A round whose commits are carried rather than synced."""
+		self._exchange(model_requests.consume, disturb)
+
 	def compare_state(self):
 		self._exchange(model_requests.read_everything)
 

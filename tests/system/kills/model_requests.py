@@ -380,11 +380,11 @@ def pull_no_wait(link, consumer):
 	consumer.end_pull(404)
 
 
-def send_ack(link, consumer, seq, verb):
+def send_ack(link, consumer, seq, verb, replies=(None, CONFIRMED)):
 	"""The subject comes from the model, so that an acknowledgement can be pipelined behind its pull."""
 	delivery = consumer.pending[seq]
 	subject = f"$JS.ACK.{consumer.path}.{delivery.count}.{seq}.{delivery.consumer_seq}.1.0"
-	link.send(Message(subject, {}, verb), link.rng.choice((None, CONFIRMED)))
+	link.send(Message(subject, {}, verb), link.rng.choice(replies))
 
 
 @kind(20, Consumer, lambda consumer: consumer.pending)
@@ -417,6 +417,19 @@ def in_progress(link, consumer):
 
 
 # ---- steps of the driver ----
+
+
+def consume(link):
+	"""Only requests that wait for no sync: pulls, and acknowledgements without a reply subject."""
+	for consumer in link.stream.consumers.values() if link.stream else ():
+		if can_pull(consumer) and (consumer.redeliveries or consumer.undelivered()):
+			pull(link, consumer)
+			link.stream.settle()
+		if consumer.pending:
+			seq = link.rng.choice(list(consumer.pending))
+			send_ack(link, consumer, seq, b"+ACK", replies=(None,))
+			consumer.acknowledge(seq)
+			link.stream.settle()
 
 
 def read_everything(link):

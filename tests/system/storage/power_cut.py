@@ -21,7 +21,7 @@ sys.path.insert(0, os.path.join(sys.path[0], "kills"))
 
 from model_driver import Driver
 from model_requests import KINDS
-from natsd import build_dir, equal, gone, main, test, wait_until
+from natsd import build_dir, equal, gone, main, test, true, wait_until
 from storage_client import JetStream, crash, file_server, store_of
 
 SEED = int(os.environ.get("NATSD_SEED") or random.randrange(1 << 32))
@@ -56,16 +56,22 @@ def cut_at_work(driver):
 	driver.server.role("js", other_than=pid)
 
 
-def cut_everything(driver):
+def cut_now(driver, js):
 	"""Nothing survives but the files.  A publish outside the model makes the disk notice."""
 	server, pid = driver.server, driver.server.role("js")
-	with JetStream(server) as js:
-		server.signal(signal.SIGSTOP)
-		order_cut(driver, 1)
-		js.pub("TRIGGER.x")
-		wait_until(lambda: gone(pid), "the power cut")
+	server.signal(signal.SIGSTOP)
+	order_cut(driver, 1)
+	js.pub("TRIGGER.x")
+	wait_until(lambda: gone(pid), "the power cut")
 	crash(server)
 	server.start()
+
+
+def cut_everything(driver):
+	"""The model expects no redelivery, so a publish first makes the last deliveries durable."""
+	with JetStream(driver.server) as js:
+		js.store("TRIGGER.x")
+		cut_now(driver, js)
 	driver.reconnect()
 
 
@@ -78,6 +84,7 @@ def nothing_acknowledged_is_lost():
 			js.create("TRIGGER")
 		for cut in range(1, CUTS + 1):
 			driver.round()
+			driver.consume()
 			(cut_at_work if cut % 5 else cut_everything)(driver)
 			driver.compare_state()
 		errors = [line for line in server.log().splitlines() if "[ERR]" in line or "[FTL]" in line]
@@ -105,6 +112,53 @@ def overwritten_keys_survive_cuts_during_compaction():
 				seq = js.must("STREAM.MSG.GET.KV", last_by_subj=key)["message"]["seq"]
 				equal(js.get("KV", seq) == value, True, key)
 			equal(js.state("KV")["messages"], len(values))
+
+
+def consumer_info(js, name="C"):
+	return js.ask(f"CONSUMER.INFO.Q.{name}")
+
+
+def ack_then(js, delivery, request):
+	js.pub(delivery.reply, b"+ACK")
+	request()
+
+
+def is_acknowledged(js):
+	return consumer_info(js)["ack_floor"]["stream_seq"] == 1 and js.get("Q", 1) is None
+
+
+# A request that follows the delivery of message 1, and what must hold of it after a power cut.
+PROMISES = {
+	"a confirmed acknowledgement": (lambda js, m: js.request(m.reply, b"+ACK"), is_acknowledged),
+	"its confirmed repetition": (lambda js, m: ack_then(js, m, lambda: js.request(m.reply, b"+ACK")), is_acknowledged),
+	"consumer info": (lambda js, m: ack_then(js, m, lambda: consumer_info(js)), is_acknowledged),
+	"stream info": (lambda js, m: ack_then(js, m, lambda: js.state("Q")), is_acknowledged),
+	"a deletion": (lambda js, _: js.must("STREAM.MSG.DELETE.Q", seq=2, no_erase=True), lambda js: js.get("Q", 2) is None),
+	"a purge": (lambda js, _: js.must("STREAM.PURGE.Q"), lambda js: js.state("Q")["messages"] == 0),
+	"a deleted consumer": (lambda js, _: js.must("CONSUMER.DELETE.Q.C"), lambda js: "error" in consumer_info(js)),
+	# Message 1 is acknowledged, waits for that, or comes again under the same consumer sequence.
+	"no promise": (lambda js, m: ack_then(js, m, lambda: js.pull("Q", "C")), lambda js: is_acknowledged(js) or
+	               consumer_info(js)["num_ack_pending"] == 1 or js.pull("Q", "C").reply.split(".")[-5:-2] == ["1", "1", "1"]),
+}
+
+
+@test(server=False, natsd_only=True)
+def only_deliveries_leave_before_their_sync():
+	print(f"# NATSD_SEED={SEED}", flush=True)
+	with programs() as binary, file_server(binary=binary) as server:
+		server.tolerant = True
+		driver = types.SimpleNamespace(server=server, rng=random.Random(SEED), note=lambda _: None)
+		for name, (request, holds) in PROMISES.items():
+			with JetStream(server) as js:
+				js.create("TRIGGER")
+				js.ask("STREAM.DELETE.Q")
+				js.create("Q", retention="workqueue")
+				js.must("CONSUMER.CREATE.Q.C", stream_name="Q", config={"durable_name": "C", "ack_policy": "explicit"})
+				js.pipeline([("Q.a", b"job")] * 3)
+				request(js, js.pull("Q", "C"))
+				cut_now(driver, js)
+			with JetStream(server) as js:
+				true(holds(js), name)
 
 
 main()
