@@ -42,7 +42,8 @@ natsd_js_store_libstore_a_SOURCES = \
 	natsd-js/store/reclaim/compaction.c natsd-js/store/reclaim/reclaim.h natsd-js/store/reclaim/rekey.c natsd-js/store/reclaim/rewrite.c \
 	natsd-js/store/reclaim/scrub.c \
 	natsd-js/store/checkpoint/catalogue.c natsd-js/store/checkpoint/checkpoint.c natsd-js/store/checkpoint/checkpoint.h \
-	natsd-js/store/checkpoint/cut.c natsd-js/store/checkpoint/job.c natsd-js/store/checkpoint/job.h \
+	natsd-js/store/checkpoint/cut.c natsd-js/store/checkpoint/early.c \
+	natsd-js/store/checkpoint/job.c natsd-js/store/checkpoint/job.h \
 	natsd-js/store/checkpoint/job_stream.c natsd-js/store/checkpoint/keep_file.c natsd-js/store/checkpoint/reserve.c \
 	natsd-js/store/checkpoint/state_file.c natsd-js/store/checkpoint/submit.c \
 	natsd-js/store/recovery/catalogue_load.c natsd-js/store/recovery/deferred.c natsd-js/store/recovery/keys.c \

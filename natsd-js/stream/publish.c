@@ -449,6 +449,7 @@ publish_begin(struct publish *p, struct js_stream *s, enum origin origin,
 	p->h = &none;
 	p->proposed = (struct proposed_message){ .m = *m };
 	p->proposed.m.journalled |= origin != FROM_CLIENT; /* no publisher would learn of a failure */
+	p->proposed.m.logged = origin == FROM_LOG;
 	p->duplicate = p->on_subject = 0;
 	p->total = STR_NONE;
 	if (m->time == 0 && origin < FROM_LOG)

@@ -16,6 +16,7 @@ REPLICATED_TESTS = \
 	tests/system/replicated/superclusters.py \
 	tests/system/replicated/moves.py \
 	tests/system/replicated/bursts.py \
+	tests/system/replicated/early_writes.py \
 	tests/system/replicated/features.py \
 	tests/system/replicated/switching.py \
 	tests/system/replicated/mixed.py

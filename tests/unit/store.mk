@@ -16,6 +16,7 @@ STORE_TESTS = tests/unit/natsd-js/test_store_model tests/unit/natsd-js/test_stor
 	tests/unit/natsd-js/test_store_oom tests/unit/natsd-js/test_store_care tests/unit/natsd-js/test_store_large \
 	tests/unit/natsd-js/test_store_faults tests/unit/natsd-js/test_store_index tests/unit/natsd-js/test_store_snapshot tests/unit/natsd-js/test_store_restore \
 	tests/unit/natsd-js/test_store_ids tests/unit/natsd-js/test_store_find tests/unit/natsd-js/test_store_read tests/unit/natsd-js/test_store_memory \
+	tests/unit/natsd-js/test_store_open_commit \
 	tests/unit/natsd-js/test_store_owners tests/unit/natsd-js/test_store_stuck tests/unit/natsd-js/test_store_full \
 	tests/unit/natsd-js/test_store_kill tests/unit/natsd-js/test_store_limits tests/unit/natsd-js/test_store_later tests/unit/natsd-js/test_store_sums \
 	tests/unit/natsd-js/test_store_slices tests/unit/natsd-js/test_store_costs \
@@ -74,6 +75,10 @@ tests_unit_natsd_js_test_store_care_LDADD = $(STORE_TEST_LIBS)
 tests_unit_natsd_js_test_store_large_SOURCES = tests/unit/natsd-js/test_store_large.c tests/unit/seed.h
 tests_unit_natsd_js_test_store_large_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
 tests_unit_natsd_js_test_store_large_LDADD = $(STORE_TEST_LIBS)
+tests_unit_natsd_js_test_store_open_commit_SOURCES = tests/unit/natsd-js/test_store_open_commit.c tests/unit/seed.h \
+	tests/unit/natsd-js/store_rig.h tests/unit/natsd-js/store_rig.c
+tests_unit_natsd_js_test_store_open_commit_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
+tests_unit_natsd_js_test_store_open_commit_LDADD = $(STORE_TEST_LIBS)
 tests_unit_natsd_js_test_store_faults_SOURCES = tests/unit/natsd-js/test_store_faults.c tests/unit/seed.h \
 	tests/unit/natsd-js/store_rig.h tests/unit/natsd-js/store_rig.c
 tests_unit_natsd_js_test_store_faults_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)

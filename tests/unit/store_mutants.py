@@ -18,6 +18,7 @@ MODEL, DAMAGE, CARE = "test_store_model", "test_store_damage", "test_store_care"
 LARGE, FAULTS = "test_store_large", "test_store_faults"
 SNAPSHOT, RESTORE = "test_store_snapshot", "test_store_restore"
 CODING, CODED, SEALED = "test_store_coding", "test_store_coded", "test_store_sealed"
+OPEN = "test_store_open_commit"
 MUTANTS = [
     ("nonce used again", "common/crypto/coding.c", "if (coding_chance(out, CODING_NONCE) != 0 ||", "if (memset(out, 7, CODING_NONCE) == NULL ||", [CODING]),
     ("salt ignored", "common/crypto/coding.c", "(struct str){ (const char *)salt, CODING_SALT }, STR(", "(struct str){ (const char *)salt, 0 }, STR(", [CODING]),
@@ -30,6 +31,11 @@ MUTANTS = [
     ("the index is not sealed", "natsd-js/store/open.c", "sums_open(store->options.index, &store->shared->keys,", "sums_open(store->options.index, &(struct coding_keys){ .cipher = CIPHER_NONE },", [SEALED]),
     ("both copies of the state in one frame", "natsd-js/store/checkpoint/state_file.c", "j->state_again = j->state.len;", "j->state_again = 0;", [SEALED]),
     ("both tombstones in one frame", "natsd-js/store/checkpoint/cut.c", "uint32_t n = b->again > b->cut;", "uint32_t n = 0;", [SEALED]),
+    ("an outdated carry is replayed", "natsd-js/store/commit/carry.c", " || !same_mark(c->base, first->commit->mark))", ")", [OPEN]),
+    ("messages are carried", "natsd-js/store/commit/carry.c", "(e.type != STORE_J_SMALL && e.type != STORE_J_REMOVE) ||", "", [OPEN]),
+    ("a recovered carry misses the journal", "natsd-js/store/commit/carry.c", "journal_end(owner->writer, e->type, e->owner, e->payload.n);", "", [OPEN]),
+    ("a failed early write counts", "natsd-js/store/checkpoint/early.c", "return (b->done && b->number", "return (b->number", [OPEN]),
+    ("early records witness their commit", "natsd-js/store/change/append.c", "b->ends_early ? RECORD_EARLY : 0", "0", [OPEN]),
     ("ack before sync", "common/journal/journal.c",
      "if (j->options.policy == JOURNAL_DURABLE && disk_sync(j->disk, j->active->handle) != 0)", "if (false)", [*JOURNAL]),
     ("sync retried on the same file", "common/journal/journal.c",

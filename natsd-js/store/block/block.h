@@ -60,6 +60,7 @@ struct block {
 	bool sealed;	     /* nothing is appended any more */
 	bool broken;	     /* a write or sync of its file failed: it is never written again */
 	bool changed;	     /* since the state file was written */
+	bool ends_early;     /* its last message was appended since then, with RECORD_EARLY */
 	bool unreadable;     /* as it was last reported */
 
 	/* Its bytes. */
@@ -115,6 +116,21 @@ struct gone_block { /* its file goes with the next job */
 	bool said;  /* while it is held: the state file knows */
 };
 
+/* Messages of a replicated stream may reach their block before their commit (checkpoint/early.c). */
+#define EARLY_RECORD_MIN 1024u /* a smaller one stays whole in the journal, from where it is replayed faster */
+struct early {
+	bool on;		 /* all messages in its tails have RECORD_EARLY, and so get the next ones */
+	uint64_t bytes;		 /* of such records since the last cut, which decides on that */
+	uint64_t ticket, staged; /* those in that commit that no job has */
+};
+
+/* early_bytes - so many are worth a sync of their own. */
+static inline uint64_t
+early_bytes(const struct store *store)
+{
+	return (store->options.write_cache / 64 + 2 * EARLY_RECORD_MIN);
+}
+
 struct block_list { /* of one stream */
 	struct block **list; /* by sequence */
 	uint32_t count, room;
@@ -130,6 +146,7 @@ struct block_list { /* of one stream */
 	uint64_t cut_seq;	     /* the last sequence before a truncation since opening; 0: none */
 	struct pins *pins;	     /* of running snapshots */
 	struct block *ghosts;
+	struct early early;
 };
 
 struct open_block {
@@ -180,6 +197,7 @@ struct block_cache { /* of one owner */
 	struct large *large_first, *large_last; /* on their way */
 	uint64_t large_bytes;			/* of them */
 	uint64_t large_heads;			/* bytes of all large records since the last cut */
+	bool early_wanted; /* some stream has early_bytes() in the open commit */
 
 	void (*on_loss)(struct stream *, uint64_t seq); /* the subject index has to count again */
 };

@@ -223,6 +223,8 @@ append_whole(struct stream *s, struct record *r, size_t n, bool id, struct err *
 	wr_u32(&out, b->number);
 	wr_u32(&out, offset);
 	r->link = b->link;
+	b->ends_early = s->blocks->early.on;
+	r->flags = b->ends_early ? RECORD_EARLY : 0;
 	place = record_place(s->uid, RECORD_IN_BLOCK, b->number, offset);
 	record_encode(p + PLACE_BYTES, place, r);
 	block_write(b, p + PLACE_BYTES, n, (uint32_t)r->check);
@@ -232,6 +234,18 @@ append_whole(struct stream *s, struct record *r, size_t n, bool id, struct err *
 	    PLACE_BYTES + RECORD_HASHED, record_hash(r, place));
 	stream_touch(s);
 	return (STORE_OK);
+}
+
+static void
+count_early(struct stream *s, size_t n)
+{
+	uint64_t ticket = journal_ticket(s->store->writer);
+	struct early *e = &s->blocks->early;
+
+	e->bytes += n;
+	e->staged = n + (e->ticket == ticket ? e->staged : 0);
+	e->ticket = ticket;
+	s->store->blocks->early_wanted |= e->on && e->staged >= early_bytes(s->store);
 }
 
 enum store_result
@@ -260,6 +274,8 @@ stream_append(struct stream *s, struct store_message *m, struct err *err)
 		result = append_whole(s, &r, n, id, err);
 	if (result != STORE_OK)
 		return (result);
+	if (m->logged && whole && n >= EARLY_RECORD_MIN)
+		count_early(s, n);
 	if (id)
 		stream_ids_put(s, m->id, r.seq, r.time);
 	m->seq = r.seq;

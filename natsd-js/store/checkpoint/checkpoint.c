@@ -208,6 +208,16 @@ block_landed(struct stream *s, struct job_block *jb)
 	store_handles_drop(s->store, s->uid, b->number);
 }
 
+static void
+blocks_landed(struct store *store, struct job *j)
+{
+	for (uint32_t i = 0; i < j->block_count; i++)
+		if (j->stream != NULL)
+			block_landed(j->stream, &j->blocks[i]);
+		else
+			store->blocks->tail_bytes -= j->blocks[i].bytes.len;
+}
+
 /* The room for them is still there. */
 static void
 erasures_again(struct stream *s, const struct job *j)
@@ -223,17 +233,13 @@ stream_landed(struct store *store, struct job *j)
 {
 	struct stream *s = j->stream;
 
-	if (s == NULL) {
-		for (uint32_t i = 0; i < j->block_count; i++)
-			store->blocks->tail_bytes -= j->blocks[i].bytes.len;
+	blocks_landed(store, j);
+	if (s == NULL)
 		return;
-	}
 	s->job = NULL;
 	if (j->sums.wanted)
 		stream_sums_landed(s, &j->sums, j->failed || j->sums.failed);
 	stream_ids_landed(s, &j->ids, j->failed);
-	for (uint32_t i = 0; i < j->block_count; i++)
-		block_landed(s, &j->blocks[i]);
 	if (!j->failed) {
 		s->folder = FOLDER_MADE;
 		s->writes = WRITES_GOOD;
@@ -268,6 +274,23 @@ probe_landed(struct store *store, const struct job *j)
 		return;
 	}
 	stream_unstick(s);
+	store->cut_wanted = true;
+}
+
+/* The journal gets what was not written, and the next checkpoint moves it to other files. */
+static void
+early_landed(struct store *store, struct job *j)
+{
+	struct stream *s = j->stream;
+
+	blocks_landed(store, j);
+	if (s == NULL)
+		return;
+	s->job = NULL;
+	if (!j->failed)
+		return;
+	space_failed(store, &j->err);
+	stream_failed(s, &j->err, mono_now());
 	store->cut_wanted = true;
 }
 
@@ -313,6 +336,8 @@ cut_take(struct store *store)
 {
 	struct job *j = jobs_take(store->checkpoint->jobs), *next;
 
+	if (j != NULL && j->early)
+		early_shorten(store, j);
 	for (; j != NULL; j = next) {
 		next = j->next;
 		store->checkpoint->running--;
@@ -322,6 +347,8 @@ cut_take(struct store *store)
 			store_landed(store, j);
 		else if (j->probe)
 			probe_landed(store, j);
+		else if (j->early)
+			early_landed(store, j);
 		else
 			stream_landed(store, j);
 		for (uint32_t i = 0; i < j->block_count; i++)
@@ -478,6 +505,16 @@ space_begin(struct store *store, struct mono now)
 	aside_begin(store, j, 1);
 }
 
+static void
+early_begin(struct store *store)
+{
+	uint32_t count;
+	struct job *first = early_jobs(store, &count);
+
+	if (first != NULL)
+		aside_begin(store, first, count);
+}
+
 /* ---- the API ---- */
 
 /* What a burst has left is written in the pause behind it, not beside the next requests. */
@@ -578,6 +615,8 @@ checkpoint_tend_aside(struct store *store, struct mono now)
 	if (!checkpoint_runs(store) && store->commit->stuck_count > 0 &&
 	    mono_diff_ns(now, store->checkpoint->probe_at) >= 0)
 		probes_begin(store, now, false);
+	if (store->blocks->early_wanted && !checkpoint_runs(store) && !wants(store, now))
+		early_begin(store);
 	if (checkpoint_runs(store))
 		cut_go_on(store, now);
 }

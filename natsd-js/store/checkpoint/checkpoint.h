@@ -53,7 +53,7 @@ struct stream_files {
 /*
  * checkpoint_is_due - none runs, one is wanted, and the journal works.
  * checkpoint_tend - in each turn: takes the running one a step further.
- * checkpoint_tend_aside - in each turn: probes stuck streams and changes the reserve, between checkpoints.
+ * checkpoint_tend_aside - in each turn: probes stuck streams, changes the reserve and writes early, between checkpoints.
  * checkpoint_note - before each submit.
  * checkpoint_free - what is on its way is waited for, and forgotten.
  */
@@ -72,6 +72,12 @@ void store_sleep(struct store *); /* until something is done, or for a while */
 /* cut.c */
 struct job *cut_stream(struct stream *, struct err *);
 int cut_gone(struct stream *, struct job *); /* only the files that go; -1: no memory */
+struct job *cut_early(struct stream *);      /* only its tails; NULL: none can be written now */
+
+/* early.c */
+/* early_jobs - for the streams that are worth it.  early_shorten - the open commit, when such jobs are back. */
+struct job *early_jobs(struct store *, uint32_t *count);
+void early_shorten(struct store *, struct job *list);
 
 /* state_file.c */
 /* state_encode - the batch of this checkpoint, behind what the job's state holds; -1: no memory.

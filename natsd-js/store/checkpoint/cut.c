@@ -58,19 +58,10 @@ shrink(struct buf *b)
 }
 
 static int
-cut_block(struct block *b, struct job *j)
+cut_tail(struct block *b, struct job *j, bool contents)
 {
-	bool contents = b->sealed && b->contents_at == 0 && b->live > 0 && !b->broken &&
-	    b->len >= BLOCK_CONTENTS_LEAST;
-	struct job_block *jb;
+	struct job_block *jb = job_block(j);
 
-	if (ends_large(b) && block_write_held(b) != 0)
-		return (-1);
-	if (b->fresh.count > 0 && block_write_dead(b) != 0)
-		return (-1);
-	if (b->tail.len == 0 && !contents)
-		return (0);
-	jb = job_block(j);
 	if (jb == NULL)
 		return (-1);
 	if (cut_holes(b, jb) != 0) {
@@ -93,6 +84,43 @@ cut_block(struct block *b, struct job *j)
 	b->cut = b->len;
 	b->tail = BUF_INIT(b->tail.max);
 	return (0);
+}
+
+static int
+cut_block(struct block *b, struct job *j)
+{
+	bool contents = b->sealed && b->contents_at == 0 && b->live > 0 && !b->broken &&
+	    b->len >= BLOCK_CONTENTS_LEAST;
+
+	if ((ends_large(b) || b->ends_early) && block_write_held(b) != 0)
+		return (-1);
+	b->ends_early = false;
+	if (b->fresh.count > 0 && block_write_dead(b) != 0)
+		return (-1);
+	return (b->tail.len == 0 && !contents ? 0 : cut_tail(b, j, contents));
+}
+
+struct job *
+cut_early(struct stream *s)
+{
+	struct job *j = job_new(s->uid);
+
+	if (j == NULL)
+		return (NULL);
+	for (uint32_t i = s->blocks->count; i > 0 && s->blocks->list[i - 1]->tail.len > 0; i--) {
+		struct block *b = s->blocks->list[i - 1];
+
+		if (b->broken || b->extent_count > 0 || cut_tail(b, j, false) != 0)
+			break;
+	}
+	if (j->block_count == 0) {
+		job_free(j);
+		return (NULL);
+	}
+	j->early = true;
+	j->stream = s;
+	s->job = j;
+	return (j);
 }
 
 static int
@@ -148,6 +176,9 @@ cut_done(struct stream *s)
 	for (uint32_t i = 0; i < s->blocks->count; i++)
 		s->blocks->list[i]->changed = false;
 	small_written(s);
+	/* Replaying single records from a coded file would be slow. */
+	s->blocks->early = (struct early){ .on = s->blocks->early.bytes >= early_bytes(s->store) &&
+		!stream_packed(s) && s->store->shared->keys.cipher == CIPHER_NONE };
 	seqset_clear(&s->blocks->removed_fresh);
 	s->state_whole = false;
 	s->blocks->erasure_count = 0;

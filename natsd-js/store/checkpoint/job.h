@@ -73,6 +73,7 @@ struct job {
 	uint32_t smalls_link[JOB_POINTS]; /* of the record before the gap */
 	struct sums_job sums;
 	struct ids_job ids;
+	bool early;	      /* nothing but its blocks (early.c) */
 	bool probe;	      /* nothing but: could it be written? */
 	uint64_t probe_bytes; /* that it would take */
 	/* for the store itself, with uid 0 */

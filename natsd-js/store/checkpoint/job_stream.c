@@ -429,20 +429,11 @@ replaced_do(struct disk *disk, struct job *j, struct err *err)
 	    job_ids_unlink(disk, j->folder, &j->ids, err) != 0 ? -1 : 0);
 }
 
-void
-job_streams_do(const struct job_place *at, struct job *list)
+static void
+states_do(const struct job_place *at, struct job *list)
 {
 	struct disk *disk = at->disk;
 
-	folders_do(at, list);
-	if (list->probe) {
-		each(disk, list, keep_probe);
-		make_room(disk, list);
-		for (struct job *j = list; j != NULL; j = j->next)
-			close_it(disk, &j->folder);
-		return;
-	}
-	blocks_do(disk, list);
 	sums_do(at, list);
 	each(disk, list, state_write);
 	each(disk, list, state_sync);
@@ -450,6 +441,20 @@ job_streams_do(const struct job_place *at, struct job *list)
 		close_it(disk, &j->state_handle);
 	each(disk, list, state_name_sync);
 	each(disk, list, replaced_do);
+}
+
+void
+job_streams_do(const struct job_place *at, struct job *list)
+{
+	struct disk *disk = at->disk;
+
+	folders_do(at, list);
+	if (list->probe)
+		each(disk, list, keep_probe);
+	else
+		blocks_do(disk, list);
+	if (!list->probe && !list->early)
+		states_do(at, list);
 	make_room(disk, list);
 	for (struct job *j = list; j != NULL; j = j->next)
 		close_it(disk, &j->folder);

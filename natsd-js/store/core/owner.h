@@ -87,7 +87,7 @@ enum checkpoint_phase {
 	CHECKPOINT_COMMITTING, /* the cut is made; its last commit is in flight */
 	CHECKPOINT_SYNCING,    /* that commit is done; with a sync interval it is not durable yet */
 	CHECKPOINT_WRITING,    /* the jobs run */
-	CHECKPOINT_ASIDE,      /* no checkpoint, but its thread probes streams or changes the reserve */
+	CHECKPOINT_ASIDE,      /* no checkpoint, but its thread probes streams, changes the reserve or writes early */
 };
 
 struct store {

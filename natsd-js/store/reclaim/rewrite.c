@@ -125,6 +125,7 @@ blocks_rewrite(struct stream *s, uint32_t at, uint32_t count, struct err *err)
 	int result = m.to == NULL ? err_set(err, "out of memory") : 0;
 	bool damaged;
 
+	s->blocks->early.on = false; /* the copies must not reach a file before their commit */
 	for (uint32_t i = at; i < at + count && result == 0; i++) {
 		uint32_t before = m.to->live, had;
 

@@ -1,0 +1,375 @@
+/*
+ * Commits that stay open for a while: carried ones outlive the process without any I/O, and messages of a
+ * replicated log reach their blocks first and skip the journal.
+ */
+#include "config.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/disk/disk_faulty.h"
+#include "common/disk/disk_memory.h"
+#include "natsd-js/store/store.h"
+#include "tests/unit/natsd-js/store_rig.h"
+#include "tests/unit/seed.h"
+#include "tests/unit/unit.h"
+
+#define DISK_BYTES (256u << 20)
+#define LIFE 7u
+#define SEQS 1024u
+#define PAYLOAD_MAX 3000u
+
+static uint64_t carry[512];
+
+static struct store *
+open_store(struct disk *d, bool with_carry)
+{
+	struct store_options o = rig_options();
+	struct store *store;
+	struct err err;
+
+	o.journal.segment_bytes = 256u << 10;
+	o.block_bytes = 20000;
+	o.large_bytes = 64u << 10;
+	o.write_cache = 128u << 10; /* 4 KiB are written early */
+	o.carry = with_carry ? carry : NULL;
+	o.carry_bytes = sizeof(carry);
+	rig_damage = 0;
+	if ((store = store_open(d, &o, &err)) == NULL)
+		ck_abort_msg("%s", err.text);
+	return (store);
+}
+
+static void
+commit(struct store *store)
+{
+	ck_assert(store_wait(store, NULL) == STORE_OK);
+}
+
+/* ---- carried commits ---- */
+
+static void
+set(struct store *store, const char *value)
+{
+	ck_assert(stream_put(rig_find(store, "S"), STR("key"), str_of(value), NULL) == STORE_OK);
+}
+
+static struct store *
+restart(struct store *store, struct disk *d, bool with_carry)
+{
+	store_abandon(store);
+	return (open_store(d, with_carry));
+}
+
+static void
+expect(struct store *store, const char *value, uint64_t messages, uint64_t mark)
+{
+	struct str found;
+
+	ck_assert(stream_get(rig_find(store, "S"), STR("key"), &found) == STORE_OK);
+	ck_assert(str_eq(found, str_of(value)));
+	ck_assert_uint_eq(stream_messages(rig_find(store, "S")), messages);
+	ck_assert_uint_eq(store_marked(store, LIFE), mark);
+}
+
+/* Two messages and "durable" at mark 10; then one message and "carried" at mark 30. */
+static struct store *
+with_carried_commit(struct disk *d)
+{
+	struct store *store;
+	struct stream *s;
+
+	memset(carry, 0, sizeof(carry));
+	store = open_store(d, true);
+	s = rig_make(store, "S");
+	ck_assert(rig_put(store, s) == 1 && rig_put(store, s) == 2);
+	set(store, "durable");
+	store_mark(store, LIFE, 10);
+	commit(store);
+	disk_faulty_plan(d, &(struct fault_plan){ .kinds = FAULT_CHANGES });
+	ck_assert(stream_remove(s, 1, NULL) == STORE_OK);
+	ck_assert(!store_carry(store, LIFE, 10));
+	ck_assert(store_carry(store, LIFE, 20));
+	set(store, "carried");
+	ck_assert(store_carry(store, LIFE, 30));
+	ck_assert_uint_eq(disk_faulty_calls(d), 0);
+	return (store);
+}
+
+START_TEST(a_carried_commit_outlives_the_process)
+{
+	struct disk *below = disk_memory(DISK_BYTES), *d = disk_faulty(below);
+	struct store *store = with_carried_commit(d);
+
+	set(store, "neither");
+	for (unsigned i = 0; i < 2; i++) {
+		store = restart(store, d, true);
+		expect(store, "carried", 1, 30);
+	}
+	if (_i == 1) /* the next process takes it into the journal */
+		commit(store);
+	store = restart(store, d, false);
+	expect(store, _i == 1 ? "carried" : "durable", _i == 1 ? 1 : 2, _i == 1 ? 30 : 10);
+	store_abandon(store);
+	disk_free(d);
+	disk_free(below);
+}
+END_TEST
+
+START_TEST(an_outdated_copy_is_not_replayed)
+{
+	struct disk *below = disk_memory(DISK_BYTES), *d = disk_faulty(below);
+	struct store *store = with_carried_commit(d);
+
+	set(store, "later");
+	(void)store_submit(store);
+	ck_assert(!store_carry(store, LIFE, 40));
+	commit(store);
+	if (_i == 1)
+		rig_checkpoint(store);
+	store = restart(store, d, true);
+	expect(store, "later", 1, 30);
+	set(store, "carried again");
+	ck_assert(store_carry(store, LIFE, 40));
+	store = restart(store, d, true);
+	expect(store, "carried again", 1, 40);
+	store_abandon(store);
+	disk_free(d);
+	disk_free(below);
+}
+END_TEST
+
+START_TEST(messages_and_large_state_are_not_carried)
+{
+	struct disk *below = disk_memory(DISK_BYTES), *d = disk_faulty(below);
+	struct store *store = with_carried_commit(d);
+	static char large[sizeof(carry)];
+
+	set(store, "refused");
+	if (_i == 0)
+		ck_assert(stream_append(rig_find(store, "S"), &(struct store_message){ .subject = STR("s") }, NULL) ==
+		    STORE_OK);
+	else
+		ck_assert(stream_put(rig_find(store, "S"), STR("large"), (struct str){ large, sizeof(large) }, NULL) ==
+		    STORE_OK);
+	ck_assert(!store_carry(store, LIFE, 40));
+	store = restart(store, d, true);
+	expect(store, "carried", 1, 30);
+	store_abandon(store);
+	disk_free(d);
+	disk_free(below);
+}
+END_TEST
+
+/* ---- early writes ---- */
+
+struct expected {
+	uint64_t last;
+	uint32_t what[SEQS]; /* of which each payload is made; 0: removed */
+};
+
+struct world {
+	struct seed seed;
+	struct disk *below, *disk;
+	struct store *store;
+	struct expected durable, now;
+};
+
+static struct str
+payload(uint32_t what)
+{
+	static char bytes[PAYLOAD_MAX];
+
+	memset(bytes, (int)(what % 251), sizeof(bytes));
+	memcpy(bytes, &what, sizeof(what));
+	return ((struct str){ bytes, sizeof(what) + what % (PAYLOAD_MAX - sizeof(what)) });
+}
+
+static bool
+holds(struct store *store, const struct expected *c)
+{
+	struct stream *s = rig_find(store, "S");
+	struct store_message m;
+
+	for (uint64_t seq = 1; seq <= c->last; seq++) {
+		enum store_result found = stream_load(s, seq, &m, NULL);
+
+		if (c->what[seq] == 0 ? found != STORE_NONE :
+		    found != STORE_OK || !str_eq(m.payload, payload(c->what[seq])))
+			return (false);
+	}
+	return (stream_last_seq(s) == c->last && stream_lost(s, true) == 0);
+}
+
+static void
+append(struct world *w, uint32_t what)
+{
+	struct store_message m = { .subject = STR("s"), .payload = payload(what), .journalled = true, .logged = true };
+
+	if (stream_append(rig_find(w->store, "S"), &m, NULL) == STORE_OK)
+		w->now.what[++w->now.last] = what;
+}
+
+static void
+world_commit(struct world *w)
+{
+	commit(w->store);
+	w->durable = w->now;
+}
+
+/* The stream is busy enough for early writes. */
+static void
+world_begin(struct world *w)
+{
+	w->below = disk_memory(DISK_BYTES);
+	w->disk = disk_faulty(w->below);
+	w->store = open_store(w->disk, false);
+	(void)rig_make(w->store, "S");
+	w->now.last = 0;
+	for (unsigned i = 0; i < 4; i++)
+		append(w, 2000);
+	world_commit(w);
+	rig_checkpoint(w->store);
+}
+
+static void
+world_end(struct world *w)
+{
+	store_abandon(w->store);
+	disk_free(w->disk);
+	disk_free(w->below);
+}
+
+static struct disk *
+image_of(struct world *w)
+{
+	struct choice c = choice_seed(seed_next(&w->seed));
+
+	return (disk_memory_image(w->below, &c));
+}
+
+static void
+cut_power(struct world *w)
+{
+	struct disk *image = image_of(w);
+
+	world_end(w);
+	w->below = image;
+	w->disk = disk_faulty(image);
+	w->store = open_store(w->disk, false);
+	w->now = w->durable;
+	ck_assert_msg(rig_damage == 0, "%s", rig_report);
+	ck_assert(holds(w->store, &w->now));
+}
+
+static void
+count_copies(void *arg, const char *path, uint8_t *data, size_t n)
+{
+	struct str wanted = payload(2500);
+	unsigned *copies = arg;
+
+	if (memmem(data, n, wanted.p, wanted.n) != NULL)
+		copies[strstr(path, ".jnl") != NULL]++;
+}
+
+/* 0: all is well; 1: the write fails; 2: its sync does. */
+START_TEST(a_payload_skips_the_journal_unless_its_block_fails)
+{
+	static struct world w;
+	unsigned copies[2] = { 0, 0 };
+
+	world_begin(&w);
+	for (unsigned i = 0; i < 3; i++)
+		append(&w, 2500);
+	disk_faulty_plan(w.disk, &(struct fault_plan){ .what = FAULT_SYNC_LOST, .error = EIO, .nth = _i > 0,
+	    .kinds = 1u << (_i == 1 ? DISK_CALL_WRITE : DISK_CALL_SYNC) });
+	store_tend(w.store, mono_now());
+	ck_assert(disk_faulty_hit(w.disk) == (_i > 0));
+	world_commit(&w);
+	ck_assert(holds(w.store, &w.now));
+	disk_memory_each(w.below, count_copies, copies);
+	ck_assert_uint_eq(copies[1], _i > 0);
+	cut_power(&w);
+	world_end(&w);
+}
+END_TEST
+
+static void
+check_a_cut(void *world, struct disk *d)
+{
+	struct world *w = world;
+	struct store *store;
+	struct disk *image;
+
+	(void)d;
+	if (seed_below(&w->seed, 8) != 0)
+		return;
+	image = image_of(w);
+	store = open_store(image, false);
+	ck_assert_msg(rig_damage == 0, "%s", rig_report);
+	ck_assert(holds(store, &w->durable) || holds(store, &w->now));
+	store_abandon(store);
+	disk_free(image);
+}
+
+static void
+remove_one(struct world *w)
+{
+	uint64_t seq = w->now.last - seed_below(&w->seed, w->now.last < 12 ? 1 : 12), cut;
+	struct stream *s = rig_find(w->store, "S");
+
+	if ((seed_below(&w->seed, 12) == 0 ? stream_erase(s, seq, &cut, NULL) : stream_remove(s, seq, NULL)) == STORE_OK)
+		w->now.what[seq] = 0;
+}
+
+static void
+random_step(struct world *w)
+{
+	uint64_t what = seed_below(&w->seed, 100);
+
+	if (what < 55) {
+		append(w, 1 + (uint32_t)seed_below(&w->seed, 1u << 30));
+	} else if (what < 70) {
+		remove_one(w);
+	} else if (what < 90) {
+		store_tend(w->store, mono_now());
+	} else if (what < 91) {
+		disk_faulty_plan(w->disk, &(struct fault_plan){ .what = FAULT_SYNC_LOST, .error = EIO,
+		    .kinds = FAULT_CHANGES, .nth = 1 + seed_below(&w->seed, 3) });
+		store_tend(w->store, mono_now());
+		disk_faulty_plan(w->disk, &(struct fault_plan){ .nth = 0 });
+	} else if (what < 99) {
+		world_commit(w);
+		if (what > 96)
+			rig_checkpoint(w->store);
+		else
+			store_turn(w->store, mono_now());
+	} else {
+		cut_power(w);
+	}
+}
+
+START_TEST(power_cuts_leave_whole_commits)
+{
+	static struct world w;
+
+	w.seed = seed_start("power_cuts_leave_whole_commits");
+	for (unsigned round = 0; round < 6; round++) {
+		world_begin(&w);
+		for (unsigned i = 0; i < 600; i++) {
+			disk_memory_on_change(w.below, check_a_cut, &w);
+			random_step(&w);
+		}
+		ck_assert(holds(w.store, &w.now));
+		world_end(&w);
+	}
+}
+END_TEST
+
+UNIT_MAIN("store_open_commit",
+    tcase_add_loop_test(tc, a_carried_commit_outlives_the_process, 0, 2);
+    tcase_add_loop_test(tc, an_outdated_copy_is_not_replayed, 0, 2);
+    tcase_add_loop_test(tc, messages_and_large_state_are_not_carried, 0, 2);
+    tcase_add_loop_test(tc, a_payload_skips_the_journal_unless_its_block_fails, 0, 3);
+    tcase_add_test(tc, power_cuts_leave_whole_commits);)
