@@ -13,7 +13,8 @@ common_libcommon_a_SOURCES = \
 	common/subject/filter_tree.h common/subject/filter_tree.c \
 	common/base/cursor.h \
 	common/base/buf.h common/base/buf.c \
-	common/disk/disk.h common/disk/disk.c common/disk/disk_posix.c common/disk/disk_shm.h common/disk/disk_shm.c \
+	common/disk/disk.h common/disk/disk.c common/disk/direct.h common/disk/direct.c \
+	common/disk/disk_posix.c common/disk/disk_shm.h common/disk/disk_shm.c \
 	common/disk/file_map.h common/disk/file_map.c \
 	common/crypto/coding.h common/crypto/coding.c \
 	common/disk/disk_coded.h common/disk/disk_coded_priv.h common/disk/disk_coded.c common/disk/coded_format.c \
@@ -67,6 +68,7 @@ common_libcommon_a_SOURCES = \
 	common/base/wheel.h common/base/wheel.c \
 	common/hub/echo_answer.h common/hub/echo_answer.c \
 	common/hub/hub.h common/hub/hub_priv.h common/hub/hub.c common/hub/hub_link.c common/hub/hub_order.c \
+	common/hub/hub_deputy.c \
 	common/hub/hub_query.c common/hub/hub_spill.c common/hub/spill.h common/hub/spill.c common/hub/hub_ctl.c \
 	common/sandbox/sandbox.h common/sandbox/sandbox_table.h common/sandbox/sandbox.c common/base/cores.h
 if LINUX

@@ -116,15 +116,16 @@ vector_skip(struct iovec **iov, int count, size_t n)
 
 #define VECTOR_MAX 1024 /* IOV_MAX of every system we know */
 
-int
-disk_writev_all(struct disk *disk, int handle, struct iovec *iov, int count, uint64_t at)
+typedef ssize_t pwritev_fn(struct disk *, int handle, const struct iovec *, int n, uint64_t at);
+
+static int
+write_vector(struct disk *disk, pwritev_fn *write, int handle, struct iovec *iov, int count, uint64_t at)
 {
 	ssize_t put;
 
 	count = vector_skip(&iov, count, 0);
 	while (count > 0) {
-		put = disk->ops->pwritev(disk, handle, iov, count < VECTOR_MAX ? count : VECTOR_MAX,
-		    at);
+		put = write(disk, handle, iov, count < VECTOR_MAX ? count : VECTOR_MAX, at);
 		if (put < 0 && errno == EINTR)
 			continue;
 		if (put < 0)
@@ -137,6 +138,30 @@ disk_writev_all(struct disk *disk, int handle, struct iovec *iov, int count, uin
 		count = vector_skip(&iov, count, (size_t)put);
 	}
 	return (0);
+}
+
+int
+disk_writev_all(struct disk *disk, int handle, struct iovec *iov, int count, uint64_t at)
+{
+	return (write_vector(disk, disk->ops->pwritev, handle, iov, count, at));
+}
+
+int
+disk_writev_direct(struct disk *disk, int handle, struct iovec *iov, int count, uint64_t at)
+{
+	const struct disk_ops *ops = disk->ops;
+
+	return (write_vector(disk, ops->pwritev_direct != NULL ? ops->pwritev_direct : ops->pwritev, handle,
+	    iov, count, at));
+}
+
+int
+disk_allocate(struct disk *disk, int handle, uint64_t bytes)
+{
+	if (disk->ops->allocate != NULL)
+		return (disk->ops->allocate(disk, handle, bytes));
+	errno = ENOTSUP;
+	return (-1);
 }
 
 int

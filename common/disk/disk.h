@@ -33,6 +33,7 @@
 
 #define DISK_NAME_MAX 63
 #define DISK_SECTOR 512u /* what a torn write is a multiple of */
+#define DISK_PAGE 4096u	 /* what a direct write is a multiple of, in length and offset */
 
 enum disk_open {
 	DISK_DIR,    /* a directory that exists */
@@ -73,6 +74,9 @@ struct disk_ops {
 	int (*close)(struct disk *, int handle);
 	ssize_t (*pread)(struct disk *, int handle, void *, size_t, uint64_t at);
 	ssize_t (*pwritev)(struct disk *, int handle, const struct iovec *, int n, uint64_t at);
+	/* disk_writev_direct; NULL: pwritev. */
+	ssize_t (*pwritev_direct)(struct disk *, int handle, const struct iovec *, int n, uint64_t at);
+	int (*allocate)(struct disk *, int handle, uint64_t bytes); /* disk_allocate; NULL: it cannot */
 	/* disk_erase; NULL: bytes that are written stand in the place of those before them. */
 	int (*erase)(struct disk *, int handle, const void *, size_t n, uint64_t at);
 	int (*push)(struct disk *, int handle); /* disk_push; NULL: nothing to be done */
@@ -127,6 +131,28 @@ int disk_read_all(struct disk *, int handle, void *, size_t n, uint64_t at);
 ssize_t disk_read(struct disk *, int handle, void *, size_t n, uint64_t at);
 int disk_write_all(struct disk *, int handle, const void *, size_t n, uint64_t at);
 int disk_writev_all(struct disk *, int handle, struct iovec *, int n, uint64_t at);
+
+/*
+ * disk_writev_direct - disk_writev_all for bytes that will not be read soon.  Their whole pages bypass the
+ *	page cache where the system allows it, which takes a fraction of the processor time, but waits for
+ *	the device.  They still need disk_sync.  No other thread may use the handle meanwhile.
+ * disk_allocate - gives an empty file that size and the space for it without writing; it reads as zeros.
+ *	-1 with ENOTSUP: this disk or file system cannot.
+ */
+int disk_writev_direct(struct disk *, int handle, struct iovec *, int n, uint64_t at);
+int disk_allocate(struct disk *, int handle, uint64_t bytes);
+
+/* disk_part - one part of a vector that is only written from. */
+static inline struct iovec
+disk_part(const void *from, size_t n)
+{
+	union {
+		const void *given;
+		void *base;
+	} p = { .given = from };
+
+	return ((struct iovec){ .iov_base = p.base, .iov_len = n });
+}
 
 /*
  * disk_map - the first n bytes of a file, for who reads many small pieces of it: a system call for each takes

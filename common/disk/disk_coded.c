@@ -483,6 +483,14 @@ coded_pwritev_any(struct disk *disk, int handle, const struct iovec *iov, int n,
 	return (coded_write(c, handle, f, iov, n, at));
 }
 
+static ssize_t
+coded_pwritev_direct(struct disk *disk, int handle, const struct iovec *iov, int n, uint64_t at)
+{
+	if (coded_file_of(coded_of(disk), handle) != NULL || BELOW->ops->pwritev_direct == NULL)
+		return (coded_pwritev_any(disk, handle, iov, n, at));
+	return (BELOW->ops->pwritev_direct(BELOW, handle, iov, n, at));
+}
+
 static int
 coded_erase_any(struct disk *disk, int handle, const void *from, size_t n, uint64_t at)
 {
@@ -602,6 +610,7 @@ static const struct disk_ops coded_ops = {
 	.close = coded_close,
 	.pread = coded_pread,
 	.pwritev = coded_pwritev_any,
+	.pwritev_direct = coded_pwritev_direct,
 	.erase = coded_erase_any,
 	.push = coded_push,
 	.sync = coded_sync,

@@ -16,11 +16,13 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
+#include "common/disk/direct.h"
 #include "common/disk/disk.h"
 
 struct posix {
 	struct disk disk;
 	int root;
+	struct direct direct;
 };
 
 static struct posix *
@@ -79,6 +81,29 @@ posix_pwritev(struct disk *disk, int handle, const struct iovec *iov, int n, uin
 	(void)disk;
 	return (pwritev(handle, iov, n, (off_t)at));
 }
+
+static ssize_t
+posix_pwritev_direct(struct disk *disk, int handle, const struct iovec *iov, int n, uint64_t at)
+{
+	return (direct_pwritev(&posix_of(disk)->direct, handle, iov, n, at));
+}
+
+#ifdef FALLOC_FL_KEEP_SIZE
+static int
+posix_allocate(struct disk *disk, int handle, uint64_t bytes)
+{
+	int result;
+
+	(void)disk;
+	while ((result = fallocate(handle, 0, 0, (off_t)bytes)) != 0 && errno == EINTR)
+		;
+	if (result != 0 && (errno == ENOSYS || errno == EPERM || errno == EINVAL))
+		errno = ENOTSUP;
+	return (result);
+}
+#else
+#define posix_allocate NULL
+#endif
 
 /*
  * A directory has no data of its own: fsync, which on a file would also write its times.  A file is not
@@ -207,6 +232,7 @@ static void
 posix_free(struct disk *disk)
 {
 	close(posix_of(disk)->root);
+	direct_free(&posix_of(disk)->direct);
 	free(disk);
 }
 
@@ -221,6 +247,8 @@ static const struct disk_ops posix_ops = {
 	.close = posix_close,
 	.pread = posix_pread,
 	.pwritev = posix_pwritev,
+	.pwritev_direct = posix_pwritev_direct,
+	.allocate = posix_allocate,
 	.push = posix_push,
 	.sync = posix_sync,
 	.truncate = posix_truncate,

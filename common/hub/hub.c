@@ -172,11 +172,13 @@ role_turn(struct hub *h)
 static bool
 work(struct hub *h)
 {
+	uint64_t taken = h->taken;
 	bool more;
 
 	if (h->role->slice_steps != NULL)
 		steps_begin_turn(h->role->slice_steps(hub_options(h)));
 	more = hub_drain(h);
+	h->deputy.batches += h->taken != taken;
 	role_turn(h);
 	steps_end_turn();
 	return (more);
@@ -203,8 +205,8 @@ measure_turn(struct hub_turns *t)
 		t->longest_ns = ns;
 }
 
-static void
-turn(struct hub *h)
+void
+hub_turn(struct hub *h)
 {
 	struct hub_link *l;
 
@@ -212,6 +214,9 @@ turn(struct hub *h)
 		measure_turn(&h->turns);
 	(void)work(h);
 	hub_ctl_flush(h);
+	hub_run_adopted(h);
+	if (h->stopping) /* the deputy has taken the order */
+		return;
 	event_base_loop(h->base, hub_may_sleep(h) ? EVLOOP_ONCE : EVLOOP_NONBLOCK);
 	TAILQ_FOREACH(l, &h->links, entry)
 		hub_link_wake(l);
@@ -261,8 +266,10 @@ hub_run(struct hub *h)
 			hub_link_greet(h, l);
 	if (ctl_send_ready(h->ctl, &ready, &e) != 0)
 		fatal("control: %s", e.text);
+	h->deputy.may_adopt = true;
 	while (!h->stopping)
-		turn(h);
+		hub_turn(h);
+	h->deputy.may_adopt = false;
 	finish(h);
 	ctl_send_stopped(h->ctl, &stopped, &e);
 	leaks_search(h);

@@ -14,7 +14,7 @@
  * gets links of its own.  When the hub's own process dies, the next life starts at `released` on the
  * same rings, those of dead fronts that no life of ours has finished included.
  *
- * One thread.  hub_run returns only to end the process.
+ * One thread at a time (see hub_adopt).  hub_run returns only to end the process.
  */
 #ifndef COMMON_HUB_H
 #define COMMON_HUB_H
@@ -114,6 +114,14 @@ void hub_unsubscribe(struct hub *, uint32_t account, uint64_t sid);
 
 /* hub_bell - for threads of the role: a turn follows. */
 const struct doorbell *hub_bell(const struct hub *);
+
+/*
+ * hub_adopt - from turn(): offers a short wait for the disk that the role would otherwise hand to another
+ *	thread.  true: the hub's thread calls fn after this turn, which saves two wake-ups.  It accepts while
+ *	one client sends a request after each reply and nothing else arrives.  If fn takes long, a second
+ *	thread runs the turns meanwhile; so fn may touch only what the role's other thread could.
+ */
+bool hub_adopt(struct hub *, void (*fn)(void *), void *arg);
 
 /*
  * hub_front - the link with that thread of the running front, good until the next turn; NULL: there is none.

@@ -558,6 +558,7 @@ hub_link_take(struct hub *h, struct hub_link *l, uint64_t stamp, unsigned most)
 		if ((rc = inbox_take(l->in, &l->scratch, &rec)) != 1)
 			break;
 		l->taken++;
+		h->taken++;
 		if (link_join(h, l, &rec, &whole) == 1)
 			link_frame(h, l, &whole);
 	}

@@ -4,6 +4,10 @@
 
 #include <sys/queue.h>
 
+#include <pthread.h>
+#include <semaphore.h>
+#include <stdatomic.h>
+
 #include "common/message/ctl.h"
 #include "common/base/id_table.h"
 #include "common/base/mono.h"
@@ -58,6 +62,21 @@ struct hub_turns { /* processor time of the hub's thread */
 	int64_t clock_ns; /* at the end of the last turn */
 };
 
+struct hub_deputy {
+	void (*fn)(void *); /* adopted in this turn; NULL: nothing */
+	void *arg;
+	bool may_adopt;	       /* in an ordinary turn of the main thread */
+	unsigned streak;       /* offers in a row that followed a single batch of input */
+	unsigned batches;      /* turns with input since the last offer */
+	struct mono offered_at;
+
+	bool started;
+	pthread_mutex_t turns;	/* held by the thread that may run turns */
+	_Atomic uint64_t calls; /* counts the beginnings and ends of fn: odd while it runs */
+	_Atomic bool parked;
+	sem_t unpark;
+};
+
 struct hub {
 	const struct hub_role *role;
 	void *ctx;
@@ -79,6 +98,8 @@ struct hub {
 	bool after_fault;
 	struct mono progress_at; /* when hub_progress may report again */
 	struct hub_turns turns;
+	struct hub_deputy deputy;
+	uint64_t taken; /* records, of all links */
 	struct hub_query *query; /* in work; NULL: none */
 
 	struct spill spill;
@@ -88,6 +109,12 @@ struct hub {
 	int64_t spill_tick_at;
 	size_t spill_quota; /* bytes that are still to move in this tick */
 };
+
+/* hub.c */
+void hub_turn(struct hub *); /* the work that is due, then waits for more */
+
+/* hub_deputy.c */
+void hub_run_adopted(struct hub *);
 
 /* hub_link.c */
 void hub_link_add(struct hub *, const struct ctl_ring *, int memory, int bell);

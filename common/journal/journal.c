@@ -11,6 +11,8 @@
 #include "common/journal/journal_priv.h"
 #include "common/base/mono.h"
 
+#define LIGHT_BYTES (64u << 10)
+
 static const uint8_t zeros[JOURNAL_SECTOR];
 
 /* ---- writers ---- */
@@ -262,43 +264,58 @@ submit_group(struct journal *j)
 		submitted(w, journal_ticket(w));
 		any = true;
 	}
-	if (!any)
-		return;
-	atomic_store(&j->groups, group);
-	journal_wake(j);
+	if (any)
+		atomic_store(&j->groups, group);
+}
+
+uint64_t
+journal_submit_quietly(struct journal_writer *w)
+{
+	const struct stage *s = stage_filling(w);
+
+	if (w->j->options.joint)
+		submit_group(w->j);
+	else if (s != NULL && s->records > 0)
+		submitted(w, journal_ticket(w));
+	return (journal_ticket(w) - 1);
+}
+
+/* Whether a stage that this writer has submitted, or another of a joint journal, is not in a commit yet. */
+static bool
+is_untaken(const struct journal_writer *w)
+{
+	if (!w->j->options.joint)
+		return (atomic_load(&w->submitted) > atomic_load(&w->taken));
+	for (w = w->j->writers; w != NULL; w = w->next)
+		if (atomic_load(&w->submitted) > atomic_load(&w->taken))
+			return (true);
+	return (false);
 }
 
 uint64_t
 journal_submit(struct journal_writer *w)
 {
-	uint64_t ticket = journal_ticket(w);
-	struct stage *s = stage_filling(w);
+	uint64_t ticket = journal_submit_quietly(w);
 
-	if (w->j->options.joint) {
-		submit_group(w->j);
-		return (journal_ticket(w) - 1);
-	}
-	if (s == NULL || s->records == 0)
-		return (ticket - 1);
-	submitted(w, ticket);
-	journal_wake(w->j);
+	if (is_untaken(w))
+		journal_wake(w->j);
 	return (ticket);
 }
 
-uint64_t
-journal_submit_here(struct journal_writer *w)
+bool
+journal_is_light(struct journal_writer *w)
 {
-	struct stage *s = stage_filling(w);
-	struct journal *j = w->j;
-	uint64_t ticket = journal_ticket(w);
+	bool joint = w->j->options.joint;
+	size_t bytes = 0;
 
-	/* What goes to another file first takes longer than waking somebody. */
-	if (s == NULL || s->records == 0 || s->ahead != NULL || j->options.joint ||
-	    j->options.policy != JOURNAL_DURABLE || !journal_take(j))
-		return (journal_submit(w));
-	submitted(w, ticket);
-	journal_give(j, journal_run(j));
-	return (ticket);
+	for (w = joint ? w->j->writers : w; w != NULL; w = joint ? w->next : NULL) {
+		const struct stage *s = stage_filling(w);
+
+		if (s == NULL || s->ahead != NULL)
+			return (false);
+		bytes += s->len;
+	}
+	return (bytes <= LIGHT_BYTES);
 }
 
 void
@@ -490,7 +507,7 @@ static int
 commit_write(struct journal *j, struct commit_head *head, uint64_t *link)
 {
 	uint8_t first[JOURNAL_SECTOR], bytes[JOURNAL_COMMIT_HEAD];
-	struct iovec iov[BATCH_PARTS + 3], *part = iov;
+	struct iovec room[BATCH_PARTS + 5], *iov = room + 1, *part = iov;
 	struct segment *s = j->active;
 	struct segment_head sh = { .id = j->id, .serial = s->serial, .first = s->first,
 		.released = s->released, .bytes = s->bytes };
@@ -515,8 +532,7 @@ commit_write(struct journal *j, struct commit_head *head, uint64_t *link)
 		part->iov_len = pad;
 		memcpy(&(part++)->iov_base, &(const uint8_t *){ zeros }, sizeof(void *));
 	}
-	return (disk_writev_all(j->disk, s->handle, iov, (int)(part - iov),
-	    s->head_due ? j->at - JOURNAL_SECTOR : j->at));
+	return (segment_append(j, iov, (int)(part - iov)));
 }
 
 static int
@@ -588,6 +604,7 @@ batch_commit(struct journal *j, struct err *err)
 	j->last_records = head.records;
 	j->at += journal_pad(head.bytes, JOURNAL_SECTOR);
 	j->written += journal_pad(head.bytes, JOURNAL_SECTOR);
+	j->usual_bytes = (7 * j->usual_bytes + head.bytes) / 8;
 	j->record_link = link;
 	j->commit_link = head.check;
 	j->released_said = head.released;

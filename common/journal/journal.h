@@ -136,9 +136,10 @@ struct journal_writer *journal_writer_new(struct journal *, const struct doorbel
  * journal_room_max - the same of an empty stage.  journal_staged - bytes put since the last submit.
  * journal_submit - hands the stage over, if there is anything in it; its ticket (or the last
  * one's).
- * journal_submit_here - the same, and when the sync thread has nothing to do it is not woken: the caller
- *	does the commit, and waits for the disk.  For one that has nothing else to do until it is
- *	done: it saves two threads waking each other.  JOURNAL_DURABLE; else as journal_submit.
+ * journal_submit_quietly - the same without waking the sync thread; journal_run_here has to follow.
+ * journal_run_here - any thread: makes the commit and waits for the disk, if the sync thread sleeps; else
+ *	leaves it to that.  For a caller that has nothing else to do, this saves two wake-ups.
+ * journal_is_light - what the writers have staged is written in about the time of an empty commit.
  * journal_ticket - the ticket that records put now will have.
  */
 uint8_t *journal_begin(struct journal_writer *, size_t n);
@@ -149,7 +150,9 @@ size_t journal_room(struct journal_writer *);
 size_t journal_room_max(const struct journal *);
 size_t journal_staged(struct journal_writer *);
 uint64_t journal_submit(struct journal_writer *);
-uint64_t journal_submit_here(struct journal_writer *);
+uint64_t journal_submit_quietly(struct journal_writer *);
+void journal_run_here(struct journal *);
+bool journal_is_light(struct journal_writer *);
 uint64_t journal_ticket(const struct journal_writer *);
 
 /*

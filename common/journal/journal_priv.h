@@ -118,6 +118,8 @@ struct journal {
 	bool shrinking;	  /* free segments above `size` are removed */
 	struct segment *active;
 	uint64_t at;	      /* where the next commit goes in it */
+	uint8_t page[DISK_PAGE]; /* if it writes directly: what precedes `at` in its page */
+	uint64_t usual_bytes; /* of a commit: a moving average */
 	uint64_t record_link; /* check of the record before, in it */
 	uint64_t commit_link;
 	uint64_t serial; /* of the last segment used */
@@ -126,7 +128,7 @@ struct journal {
 	bool no_room; /* no segment could be made when one was wanted: those there are have to do */
 	struct err no_room_why;
 	_Atomic bool plain_end; /* the last commit held records: a mark says that it is durable */
-	int64_t synced_ns;
+	_Atomic int64_t synced_ns;
 	struct batch_part batch[BATCH_PARTS];
 	unsigned batch_parts;
 	uint32_t batch_bytes;
@@ -161,6 +163,13 @@ static inline uint64_t
 journal_pad(uint64_t n, uint64_t to)
 {
 	return ((n + to - 1) / to * to);
+}
+
+/* A commit that waits for the device anyway gains nothing from the page cache. */
+static inline bool
+journal_writes_directly(const struct journal *j)
+{
+	return (j->options.policy == JOURNAL_DURABLE);
 }
 
 /* journal_format.c: bytes; encode and decode are neighbours.  Decoding returns -1 for what does not
@@ -201,6 +210,9 @@ void journal_coding_free(struct journal_coding *);
 /* journal_segment.c */
 void segment_name(char name[JOURNAL_NAME_BYTES], uint32_t slot);
 bool segment_name_parse(const char *name, uint32_t *slot);
+/* segment_append - writes n parts to the active segment, at j->at or with its header.  The vector has
+ * room for one more part on either side.  0; -1. */
+int segment_append(struct journal *, struct iovec *, int n);
 /* segment_size_for - the smallest size of a segment that is at least n, or the largest one. */
 uint32_t segment_size_for(const struct journal *, uint64_t n);
 /* segment_next - a segment for commit `first`, of n bytes, becomes active; -1: none, or no space. */
@@ -235,8 +247,5 @@ int journal_scan(struct journal *, const struct journal_replay *, struct err *);
 /* journal_thread.c */
 void journal_thread_stop(struct journal *);
 void journal_wake(struct journal *);
-/* journal_take - instead of the thread, which sleeps, the caller may run it; journal_give - it has. */
-bool journal_take(struct journal *);
-void journal_give(struct journal *, enum journal_ran);
 
 #endif

@@ -1,5 +1,5 @@
 /*
- * Segments: made of zeros, filled once, used again.
+ * Segments: made of zeros, written once, used again.
  */
 #include "config.h"
 
@@ -13,8 +13,11 @@
 #include "common/journal/journal_priv.h"
 
 #define FILL_BYTES (256u << 10)
+#define LARGE_COMMIT (128u << 10) /* writing so many zeros costs as much as a sync of the metadata */
 #define GROWTH 4u
 #define SPARE_SEGMENTS 2u /* of the first size: a start on a full disk needs them */
+
+static const uint8_t zeros[FILL_BYTES];
 
 void
 segment_name(char name[JOURNAL_NAME_BYTES], uint32_t slot)
@@ -74,24 +77,80 @@ segment_count_free(struct journal *j)
 }
 
 static int
-fill(struct disk *disk, int handle, uint64_t bytes)
+write_parts(const struct journal *j, int handle, struct iovec *iov, int n, uint64_t at)
 {
-	static const uint8_t zeros[FILL_BYTES];
-	uint64_t at, n;
+	if (journal_writes_directly(j))
+		return (disk_writev_direct(j->disk, handle, iov, n, at));
+	return (disk_writev_all(j->disk, handle, iov, n, at));
+}
 
-	for (at = 0; at < bytes; at += n) {
-		n = bytes - at < FILL_BYTES ? bytes - at : FILL_BYTES;
-		if (disk_write_all(disk, handle, zeros, (size_t)n, at) != 0)
+/* Copies the last n bytes of the vector that ends at `end`. */
+static void
+copy_end(uint8_t *to, const struct iovec *end, size_t n)
+{
+	while (n > 0) {
+		const struct iovec *part = --end;
+		size_t take = MIN(part->iov_len, n);
+
+		n -= take;
+		if (take > 0)
+			memcpy(to + n, (const uint8_t *)part->iov_base + part->iov_len - take, take);
+	}
+}
+
+/*
+ * A direct write covers whole pages.  It repeats the earlier commits of its first page unchanged, as the
+ * page cache would, so whichever of its sectors a power cut keeps, those commits stay intact.
+ */
+int
+segment_append(struct journal *j, struct iovec *iov, int n)
+{
+	const struct segment *s = j->active;
+	uint64_t at = s->head_due ? 0 : j->at, end = at;
+	uint8_t before[DISK_PAGE];
+
+	if (!journal_writes_directly(j))
+		return (write_parts(j, s->handle, iov, n, at));
+	for (int i = 0; i < n; i++)
+		end += iov[i].iov_len;
+	iov[-1] = disk_part(memcpy(before, j->page, at % DISK_PAGE), at % DISK_PAGE);
+	iov[n] = disk_part(zeros, (size_t)(MIN(journal_pad(end, DISK_PAGE), s->bytes) - end));
+	copy_end(j->page, iov + n, end % DISK_PAGE);
+	return (write_parts(j, s->handle, iov - 1, n + 2, at - at % DISK_PAGE));
+}
+
+static int
+fill(const struct journal *j, int handle, uint64_t bytes)
+{
+	for (uint64_t at = 0; at < bytes; at += FILL_BYTES) {
+		struct iovec part = disk_part(zeros, (size_t)MIN(bytes - at, FILL_BYTES));
+
+		if (write_parts(j, handle, &part, 1, at) != 0)
 			return (-1);
 	}
-	return (disk_sync(disk, handle));
+	return (disk_sync(j->disk, handle));
+}
+
+/*
+ * Gives a new file its space.  The first write to space that is only allocated changes the file's metadata,
+ * which makes its sync slower.  Zeros are written to avoid that only where many small commits are synced.
+ */
+static int
+provide(const struct journal *j, int handle, uint64_t bytes)
+{
+	if (j->options.policy == JOURNAL_DURABLE && j->usual_bytes < LARGE_COMMIT &&
+	    bytes <= j->options.segment_bytes)
+		return (fill(j, handle, bytes));
+	if (disk_allocate(j->disk, handle, bytes) == 0)
+		return (disk_sync(j->disk, handle));
+	return (errno == ENOTSUP ? fill(j, handle, bytes) : -1);
 }
 
 /* Overwrites the part that was used. */
 static int
 clear(struct journal *j, struct segment *s)
 {
-	if (fill(j->disk, s->handle, s->bytes - s->zeros) != 0)
+	if (fill(j, s->handle, s->bytes - s->zeros) != 0)
 		return (-1);
 	s->zeros = s->bytes;
 	return (0);
@@ -159,7 +218,7 @@ segment_make(struct journal *j, struct segment *s, struct err *err)
 	handle = disk_open(j->disk, j->dir, fresh, DISK_CREATE);
 	if (handle < 0)
 		return (err_sys(err, "create journal segment %s", fresh));
-	if (fill(j->disk, handle, j->size) != 0 ||
+	if (provide(j, handle, j->size) != 0 ||
 	    disk_rename(j->disk, j->dir, fresh, j->dir, name) != 0 ||
 	    disk_sync(j->disk, j->dir) != 0) {
 		err_sys(err, "fill journal segment %s", name);
@@ -186,7 +245,7 @@ segment_replace(struct journal *j, struct segment *s, const uint8_t *data, size_
 	handle = disk_open(j->disk, j->dir, fresh, DISK_CREATE);
 	if (handle < 0)
 		return (err_sys(err, "create journal segment %s", fresh));
-	if (fill(j->disk, handle, s->bytes) != 0 || disk_write_all(j->disk, handle, data, n, 0) != 0 ||
+	if (fill(j, handle, s->bytes) != 0 || disk_write_all(j->disk, handle, data, n, 0) != 0 ||
 	    disk_sync(j->disk, handle) != 0 || disk_rename(j->disk, j->dir, fresh, j->dir, name) != 0 ||
 	    disk_sync(j->disk, j->dir) != 0) {
 		err_sys(err, "copy journal segment %s", name);

@@ -42,6 +42,15 @@ work_waits(struct journal *j)
 	return (false);
 }
 
+/* Until the end of the interval, which may have begun while this thread slept; a whole one if it is over. */
+static int64_t
+interval_left_ns(const struct journal *j)
+{
+	int64_t passed = mono_now().ns - atomic_load(&j->synced_ns);
+
+	return (j->options.interval_ns - (passed < j->options.interval_ns ? passed : 0));
+}
+
 /* How long, in ms, until there is something to do that nobody rings for. */
 static int
 sleep_ms(const struct journal *j, enum journal_ran ran, bool quiet)
@@ -51,7 +60,7 @@ sleep_ms(const struct journal *j, enum journal_ran ran, bool quiet)
 	if (ran == JOURNAL_FAILED)
 		ms = JOURNAL_RETRY_MS;
 	else if (j->options.policy == JOURNAL_INTERVAL)
-		ms = j->options.interval_ns / NS_PER_MS + 1;
+		ms = interval_left_ns(j) / NS_PER_MS + 1;
 	else if (quiet)
 		ms = QUIET_MS;
 	return (ms > 3600000 ? 3600000 : (int)ms);
@@ -92,16 +101,15 @@ sleep_until_given(struct journal *j)
 	doorbell_clear(&j->bell);
 }
 
-bool
-journal_take(struct journal *j)
-{
-	return (j->running && atomic_load(&j->asleep) && !atomic_exchange(&j->at_work, true));
-}
-
 void
-journal_give(struct journal *j, enum journal_ran ran)
+journal_run_here(struct journal *j)
 {
-	atomic_store(&j->at_work, false);
+	enum journal_ran ran = JOURNAL_IDLE;
+
+	if (j->running && atomic_load(&j->asleep) && !atomic_exchange(&j->at_work, true)) {
+		ran = journal_run(j);
+		atomic_store(&j->at_work, false);
+	}
 	if (ran != JOURNAL_RAN || work_waits(j) || !atomic_load(&j->timed))
 		journal_wake(j);
 }

@@ -237,6 +237,12 @@ all_flushed(const struct lane *first)
 }
 
 static void
+commit_here(void *store)
+{
+	store_run_here(store);
+}
+
+static void
 submit(struct lane *l)
 {
 	struct lane *each;
@@ -249,7 +255,10 @@ submit(struct lane *l)
 		store_mark(l->store, l->outbox.epoch, l->outbox.end);
 		KILL_POINT("js: before commit");
 	}
-	(void)store_submit(l->store);
+	if (changed && l->threaded && store_is_light(l->store) && hub_adopt(l->hub, commit_here, l->store))
+		(void)store_submit_quietly(l->store);
+	else
+		(void)store_submit(l->store);
 	l->in_flight.number = l->open++;
 	/* State that overflowed this commit holds the output back until the next. */
 	l->in_flight.outbox_end = all_flushed(l) ? l->outbox.end : l->outbox.committed;

@@ -146,9 +146,11 @@ void store_divide(struct store *, size_t reserved);
 void store_unite(struct store *);
 bool store_all_done(struct store *);
 
-/* store_submit, store_submit_here, store_done, store_run - as those of the journal. */
+/* As those of the journal. */
 uint64_t store_submit(struct store *);
-uint64_t store_submit_here(struct store *);
+uint64_t store_submit_quietly(struct store *);
+void store_run_here(struct store *);
+bool store_is_light(struct store *);
 uint64_t store_done(struct store *);
 enum journal_ran store_run(struct store *);
 /* store_wait - until all that was submitted is done; STORE_ERROR when the journal fails. */

@@ -127,8 +127,10 @@ append_slice(struct bench *b, const struct load *load, struct series *s)
 		n = ends ? 0 : append_some(b, load, sent, acked);
 		sent += n;
 		if (n > 0)
-			counts[(load->in_flight == 1 ? store_submit_here(b->store) :
+			counts[(load->in_flight == 1 ? store_submit_quietly(b->store) :
 			    store_submit(b->store)) % JOURNAL_STAGES] = n;
+		if (n > 0 && load->in_flight == 1)
+			store_run_here(b->store);
 		if (store_done(b->store) == done && (!ends || acked < sent) &&
 		    (ends || n == 0 || sent - acked >= load->in_flight))
 			sleep_on(b);

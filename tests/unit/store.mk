@@ -11,7 +11,7 @@ STORE_TEST_LIBS = natsd-js/store/libstore.a $(STORE_LIBS) tests/libdisktest.a $(
 
 # The one that takes longest begins first.
 STORE_TESTS = tests/unit/natsd-js/test_store_model tests/unit/natsd-js/test_store_disk tests/unit/natsd-js/test_store_journal_faults \
-	tests/unit/natsd-js/test_store_journal \
+	tests/unit/natsd-js/test_store_journal tests/unit/natsd-js/test_store_direct \
 	tests/unit/natsd-js/test_store_parts tests/unit/natsd-js/test_store_damage tests/unit/natsd-js/test_store_refused tests/unit/natsd-js/test_store_tool \
 	tests/unit/natsd-js/test_store_oom tests/unit/natsd-js/test_store_care tests/unit/natsd-js/test_store_large \
 	tests/unit/natsd-js/test_store_faults tests/unit/natsd-js/test_store_index tests/unit/natsd-js/test_store_snapshot tests/unit/natsd-js/test_store_restore \
@@ -29,6 +29,11 @@ TESTS += $(STORE_TESTS)
 tests_unit_natsd_js_test_store_disk_SOURCES = tests/unit/natsd-js/test_store_disk.c
 tests_unit_natsd_js_test_store_disk_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
 tests_unit_natsd_js_test_store_disk_LDADD = $(STORE_TEST_LIBS)
+tests_unit_natsd_js_test_store_direct_SOURCES = tests/unit/natsd-js/test_store_direct.c tests/unit/seed.h \
+	tests/unit/natsd-js/journal_rig.h tests/unit/natsd-js/journal_rig.c
+tests_unit_natsd_js_test_store_direct_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
+tests_unit_natsd_js_test_store_direct_LDADD = $(STORE_TEST_LIBS)
+tests_unit_natsd_js_test_store_direct_LDFLAGS = $(AM_LDFLAGS) -Wl,--wrap=pwritev,--wrap=fallocate
 tests_unit_natsd_js_test_store_coding_SOURCES = tests/unit/natsd-js/test_store_coding.c
 tests_unit_natsd_js_test_store_coding_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
 tests_unit_natsd_js_test_store_coding_LDADD = $(STORE_TEST_LIBS)

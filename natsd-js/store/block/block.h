@@ -144,6 +144,7 @@ struct block_list { /* of one stream */
 	struct seqset removed_fresh; /* of these: not in the state file yet */
 	struct seqset lost;	     /* the medium lost them; they are dead, too */
 	uint64_t cut_seq;	     /* the last sequence before a truncation since opening; 0: none */
+	int64_t read_at;	     /* time of the last message when a file was last read; 0: none was */
 	struct pins *pins;	     /* of running snapshots */
 	struct block *ghosts;
 	struct early early;
@@ -311,6 +312,8 @@ enum store_result block_place(struct block *, uint64_t seq, uint32_t *offset, st
 enum store_result block_scan(struct block *,
     int (*fn)(void *, const struct record *, uint32_t offset), void *arg, unsigned *gaps,
     struct err *);
+/* stream_has_readers - its files were read lately, so what is written now should stay in the page cache. */
+bool stream_has_readers(const struct stream *);
 void store_handles_drop(struct store *, uint64_t uid, uint32_t number); /* number 0: all of it */
 void open_block_close(struct store *, struct open_block *); /* also when it is none */
 

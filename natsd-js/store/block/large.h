@@ -19,6 +19,7 @@ struct large {
 	uint64_t ticket, uid, seq;
 	uint32_t number, at, bytes; /* its place, and with the zeros behind it */
 	bool is_new, packed;	    /* the file is to be made, and compressed */
+	bool direct;		    /* its bytes bypass the page cache */
 	bool seen;		    /* the thread's */
 	bool failed;		    /* out, with its reason */
 	struct err err;

@@ -13,6 +13,7 @@
 #include "natsd-js/store/block/large.h"
 
 #define FAILED_KEPT 16u
+#define RUN_MAX 64 /* records in one write */
 
 struct large_file {
 	uint64_t uid;
@@ -152,16 +153,42 @@ fail(struct large *l, const struct err *err)
 	l->ahead.type = STORE_J_FAILED;
 }
 
+/* The next one of the list that goes to the same file; NULL. */
+static struct large *
+next_in_file(const struct large *l)
+{
+	struct large *next = (struct large *)l->ahead.next;
+
+	while (next != NULL && (next->uid != l->uid || next->number != l->number))
+		next = (struct large *)next->ahead.next;
+	return (next);
+}
+
+/* Writes *l, and with a direct write also those that adjoin it.  *l becomes the next one to write. */
+static int
+run_write(struct larges *w, int handle, struct large **l)
+{
+	const struct large *first = *l;
+	struct iovec parts[RUN_MAX];
+	uint64_t end = first->at;
+	int n = 0;
+
+	do {
+		parts[n++] = disk_part((*l)->data, (*l)->bytes);
+		end += (*l)->bytes;
+		*l = next_in_file(*l);
+	} while (first->direct && n < RUN_MAX && *l != NULL && (*l)->at == end);
+	return ((first->direct ? disk_writev_direct : disk_writev_all)(w->disk, handle, parts, n, first->at));
+}
+
 /* Those of the list that go to the same file as `first`, up to the first that cannot be written.  While one is
  * copied the one before is on its way. */
 static int
 file_write(struct larges *w, int handle, struct large *first, bool sync, struct err *err)
 {
-	for (struct large *l = first; l != NULL; l = (struct large *)l->ahead.next)
-		if (l->uid == first->uid && l->number == first->number &&
-		    (disk_write_all(w->disk, handle, l->data, l->bytes, l->at) != 0 ||
-		    (sync && l->ahead.next != NULL && disk_push(w->disk, handle) != 0)))
-			return (err_sys(err, "write block %08" PRIx32, l->number));
+	for (struct large *l = first; l != NULL;)
+		if (run_write(w, handle, &l) != 0 || (sync && l != NULL && disk_push(w->disk, handle) != 0))
+			return (err_sys(err, "write block %08" PRIx32, first->number));
 	return (0);
 }
 

@@ -37,6 +37,13 @@ folder_of_blocks(struct stream *s, struct err *err)
 #define MAPPED_MOST 4096u /* bytes; more are copied by the system as fast */
 #define READ_STEPS 12u	  /* of one, beside its bytes */
 #define MAP_AFTER 32u	  /* small reads */
+#define READERS_S 30	  /* after a read, in the time of the stream's messages */
+
+bool
+stream_has_readers(const struct stream *s)
+{
+	return (s->blocks->read_at != 0 && s->last_time / NS_PER_S - s->blocks->read_at / NS_PER_S < READERS_S);
+}
 
 void
 open_block_close(struct store *store, struct open_block *o)
@@ -115,6 +122,7 @@ file_read(struct block *b, int handle, void *to, size_t n, uint32_t at)
 	struct open_block *o = open_of(b->stream, b->number);
 	struct disk *disk = b->stream->store->disk;
 
+	b->stream->blocks->read_at = b->stream->last_time;
 	if (n > MAPPED_MOST)
 		return (disk_read(disk, handle, to, n, at));
 	if (o->map.bytes < at + n && ++o->reads >= MAP_AFTER) {

@@ -169,6 +169,7 @@ append_large(struct stream *s, struct record *r, size_t n, bool id, struct err *
 	l->at = b->len;
 	l->is_new = block_is_new(b);
 	l->packed = stream_packed(s);
+	l->direct = !stream_has_readers(s);
 	r->link = b->link;
 	r->flags = RECORD_EARLY;
 	record_encode(l->data, record_place(s->uid, RECORD_IN_BLOCK, b->number, b->len), r);

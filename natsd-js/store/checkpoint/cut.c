@@ -9,6 +9,9 @@
 #include "natsd-js/store/checkpoint/checkpoint.h"
 #include "natsd-js/store/reclaim/reclaim.h"
 
+#define DIRECT_BYTES (256u << 10) /* less is not worth waiting for the device */
+#define DIRECT_MESSAGE_BYTES 1024u
+
 #define SHRINK_LEAST (64u << 10)
 #define SHRINK_MOST (256u << 10)
 
@@ -57,6 +60,14 @@ shrink(struct buf *b)
 	b->size = b->len;
 }
 
+/* Small messages stay in the page cache: it costs little for each, and they are often read at random. */
+static bool
+bypasses_cache(const struct block *b)
+{
+	return (b->tail.len >= DIRECT_BYTES && b->bytes >= (uint64_t)b->live * DIRECT_MESSAGE_BYTES &&
+	    !stream_has_readers(b->stream));
+}
+
 static int
 cut_tail(struct block *b, struct job *j, bool contents)
 {
@@ -76,6 +87,7 @@ cut_tail(struct block *b, struct job *j, bool contents)
 	jb->end = b->len;
 	jb->with_contents = contents;
 	jb->known = contents ? block_hashes_take(b) : NULL;
+	jb->direct = bypasses_cache(b) && (!contents || jb->known != NULL);
 	jb->first = b->first;
 	jb->last = b->last;
 	jb->link = b->link;

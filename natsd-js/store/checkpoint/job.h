@@ -20,6 +20,7 @@ struct job_hole {
 struct job_block {
 	uint32_t number;
 	bool is_new;
+	bool direct; /* its bytes bypass the page cache */
 	bool done; /* out: its bytes are durable; else nothing may be written to this file any more */
 	uint32_t at;
 	struct buf bytes;

@@ -143,11 +143,14 @@ contents_do(struct disk *disk, int handle, uint64_t uid, struct job_block *b, st
 
 /* Part by part: the journal's commits do not wait behind all of it. */
 static int
-parts_write(struct disk *disk, int handle, const uint8_t *from, size_t n, uint64_t at)
+parts_write(struct disk *disk, int handle, const uint8_t *from, size_t n, uint64_t at, bool direct)
 {
+	struct iovec iov;
+
 	for (size_t part; n > 0; n -= part, from += part, at += part) {
-		part = n < PUSHED_AT_ONCE ? n : PUSHED_AT_ONCE;
-		if (disk_write_all(disk, handle, from, part, at) != 0 ||
+		part = n <= PUSHED_AT_ONCE ? n : PUSHED_AT_ONCE - at % DISK_PAGE;
+		iov = disk_part(from, part);
+		if ((direct ? disk_writev_direct : disk_writev_all)(disk, handle, &iov, 1, at) != 0 ||
 		    (n > part && disk_push(disk, handle) != 0))
 			return (-1);
 	}
@@ -163,7 +166,7 @@ pieces_write(struct disk *disk, int handle, const struct job_block *b)
 
 	for (uint32_t i = 0; i <= b->hole_count; i++) {
 		to = i < b->hole_count ? b->holes[i].at : b->end;
-		if (to > at && parts_write(disk, handle, b->bytes.data + from, to - at, at) != 0)
+		if (to > at && parts_write(disk, handle, b->bytes.data + from, to - at, at, b->direct) != 0)
 			return (-1);
 		from += to - at;
 		at = i < b->hole_count ? to + b->holes[i].bytes : to;

@@ -45,10 +45,22 @@ store_submit(struct store *store)
 }
 
 uint64_t
-store_submit_here(struct store *store)
+store_submit_quietly(struct store *store)
 {
 	submit_prepare(store);
-	return (journal_submit_here(store->writer));
+	return (journal_submit_quietly(store->writer));
+}
+
+void
+store_run_here(struct store *store)
+{
+	journal_run_here(store->journal);
+}
+
+bool
+store_is_light(struct store *store)
+{
+	return (journal_is_light(store->writer));
 }
 
 /* Its block is never written again: what lives in it moves, with the next checkpoint. */

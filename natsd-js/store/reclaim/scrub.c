@@ -104,6 +104,7 @@ store_scrub(struct store *store, struct mono now)
 	struct steps_held held;
 	struct stream *s;
 	uint64_t bytes, from;
+	int64_t read_at;
 	bool in_turn = steps_slice() != 0;
 	uint32_t i;
 
@@ -115,7 +116,9 @@ store_scrub(struct store *store, struct mono now)
 		return;
 	/* The next step waits until this one fits into the rate. */
 	held = steps_hold();
+	read_at = s->blocks->read_at;
 	bytes = care_for(s, i, from, in_turn);
+	s->blocks->read_at = read_at; /* the scrub is no reader of new messages */
 	steps_release(held);
 	store->reclaim->scrub_at.ns += (int64_t)((double)bytes / (double)store->options.care_rate * 1e9);
 }

@@ -87,6 +87,26 @@ def other_streams_and_the_api_go_on_beside_a_stalled_disk():
 
 
 @case
+def a_disk_that_stalls_under_a_lone_publisher_stops_nothing_else():
+	"""The hub's own thread commits for a client that publishes one message after the other."""
+	with slow_disk() as (a, b, disk):
+		acks, stored = a.listen(), 0
+		for _ in range(5):
+			for _ in range(100):
+				a.post("s.a", reply=acks.subject)
+				equal(acks.next().json["seq"], stored := stored + 1)
+			disk.set_stalled(True)
+			a.post("s.a", reply=acks.subject)
+			stored += 1
+			a.flush()
+			for _ in range(20):
+				b.store("m.a")
+			has(b.api("INFO"), streams=1)
+			disk.set_stalled(False)
+			equal(acks.next().json["seq"], stored)
+
+
+@case
 def requests_that_have_left_the_ring_survive_a_crash_in_order():
 	count = 5 * RING // 1000
 	with slow_disk() as (a, b, disk):

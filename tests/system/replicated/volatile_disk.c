@@ -83,6 +83,7 @@ record(uint32_t kind, int fd, uint64_t inode, off_t at)
 ssize_t
 undoable_pwritev(int fd, const struct iovec *parts, int count, off_t offset)
 {
+	int flags = fcntl(fd, F_GETFL);
 	off_t end = offset;
 	struct stat st;
 
@@ -94,8 +95,10 @@ undoable_pwritev(int fd, const struct iovec *parts, int count, off_t offset)
 		return (-1);
 	for (int i = 0; i < count; i++)
 		end += (off_t)parts[i].iov_len;
+	(void)fcntl(fd, F_SETFL, 0); /* O_DIRECT would refuse the unaligned reads */
 	for (off_t at = offset - offset % SECTOR; at < end && at < st.st_size; at += SECTOR)
 		record(OVERWRITTEN, fd, st.st_ino, at);
+	(void)fcntl(fd, F_SETFL, flags);
 	if (end > st.st_size)
 		record(EXTENDED, fd, st.st_ino, st.st_size);
 	return (real_pwritev(fd, parts, count, offset));

@@ -253,6 +253,15 @@ any_pwritev(struct disk *disk, int handle, const struct iovec *iov, int n, uint6
 	return (BELOW->ops->pwritev(BELOW, handle, iov, n, at));
 }
 
+static ssize_t
+any_pwritev_direct(struct disk *disk, int handle, const struct iovec *iov, int n, uint64_t at)
+{
+	if (is_small(disk) || BELOW->ops->pwritev_direct == NULL)
+		return (any_pwritev(disk, handle, iov, n, at));
+	tell(disk);
+	return (BELOW->ops->pwritev_direct(BELOW, handle, iov, n, at));
+}
+
 static int
 any_push(struct disk *disk, int handle)
 {
@@ -343,7 +352,7 @@ static const struct disk_ops any_ops = { .open = any_open, .close = any_close, .
 	.pwritev = any_pwritev, .push = any_push, .sync = any_sync, .truncate = any_truncate,
 	.size = any_size, .map = any_map, .rename = any_rename, .unlink = any_unlink,
 	.mkdir = any_mkdir, .list = any_list, .lock = any_lock, .space = any_space,
-	.free = any_free };
+	.pwritev_direct = any_pwritev_direct, .free = any_free };
 
 /* ---- disks ---- */
 

@@ -261,7 +261,7 @@ struct pusher {
 	struct journal_writer *w;
 	struct doorbell bell;
 	uint32_t from, count;
-	bool here; /* it does the commit itself, when it can */
+	struct journal *here; /* not NULL: it does the commit itself, when it can */
 };
 
 static void *
@@ -274,10 +274,12 @@ push(void *arg)
 	while (i < p->count || journal_done(p->w) + 1 < journal_ticket(p->w)) {
 		if (i < p->count && put(p->w, p->from + i) == 0) {
 			i++;
-			if (p->here)
-				journal_submit_here(p->w);
-			else if (i % 3 == 0 || i == p->count)
+			if (p->here != NULL) {
+				journal_submit_quietly(p->w);
+				journal_run_here(p->here);
+			} else if (i % 3 == 0 || i == p->count) {
 				journal_submit(p->w);
+			}
 			continue;
 		}
 		journal_submit(p->w);
@@ -306,7 +308,7 @@ START_TEST(threads)
 		p[i].w = journal_writer_new(j, &p[i].bell);
 		p[i].from = i * 600;
 		p[i].count = 600;
-		p[i].here = i == 0;
+		p[i].here = i == 0 ? j : NULL;
 	}
 	ck_assert_int_eq(journal_start(j, &err), 0);
 	for (unsigned i = 0; i < 3; i++)

@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "common/disk/disk_faulty.h"
+#include "natsd-js/store/block/block.h"
 #include "natsd-js/store/store.h"
 #include "tests/unit/natsd-js/any_disk.h"
 #include "tests/unit/seed.h"
@@ -361,17 +362,19 @@ count_failed(void *arg, uint64_t first, uint64_t last, struct str subject, enum 
 }
 
 /* Three of one commit, each on its way while the next is copied.  What does not arrive is not there, whatever the
- * sync behind it says: the power goes then. */
+ * sync behind it says: the power goes then.  _i from 3 on: they are one direct write, and the sync of the file or
+ * of its folder fails. */
 START_TEST(one_that_does_not_arrive_faults_47)
 {
 	struct disk *below = any_disk(64u << 20), *d = disk_faulty(below), *image;
-	struct fault_plan plan = { .what = FAULT_SYNC_LOST, .error = EIO, .nth = 1 + (uint64_t)_i,
+	struct fault_plan plan = { .what = FAULT_SYNC_LOST, .error = EIO, .nth = 1 + (uint64_t)_i % 3,
 		.kinds = 1u << DISK_CALL_SYNC };
 	struct store *store = open_store(d);
 	struct stream *s = make(store, "S");
 	struct choice choice = choice_seed(0);
 	unsigned failed = 0;
 
+	s->blocks->read_at = _i < 3 ? 1000 : 0;
 	stream_tell(s, count_failed, &failed);
 	disk_faulty_plan(d, &plan);
 	for (uint64_t seq = 1; seq <= 3; seq++)
@@ -662,7 +665,7 @@ UNIT_MAIN("store_large",
     tcase_add_test(tc, larger_than_the_journal);
     tcase_add_test(tc, memory_is_bounded);
     if (!store_is_coded()) tcase_add_loop_test(tc, one_that_fails_was_never_there_faults_48_49, 0, 2);
-    tcase_add_loop_test(tc, one_that_does_not_arrive_faults_47, 0, 3);
+    tcase_add_loop_test(tc, one_that_does_not_arrive_faults_47, 0, 5);
     tcase_add_test(tc, a_checkpoint_with_one_that_fails);
     tcase_add_test(tc, two_that_fail_one_after_the_other);
     if (!store_is_coded()) tcase_add_test(tc, damage_is_named);
