@@ -141,7 +141,7 @@ struct journal {
 	_Atomic uint64_t released, synced;
 	_Atomic unsigned free_segments, faults;
 	_Atomic uint64_t bytes;
-	_Atomic bool mark, trim;
+	_Atomic bool mark, trim, starved;
 	_Atomic uint64_t wipe, wiped; /* wishes: the last one; up to which all are done */
 	uint64_t wipe_seen;	      /* the last one that the segments know */
 	pthread_mutex_t error_lock; /* of error */

@@ -62,9 +62,11 @@ segment_count_free(struct journal *j)
 {
 	unsigned files = 0, free_files = 0;
 	uint64_t bytes = 0;
+	bool releasable = false;
 
 	for (unsigned i = 0; i < j->segment_count; i++) {
 		bytes += j->segments[i].state != SEGMENT_NONE ? j->segments[i].bytes : 0;
+		releasable |= j->segments[i].state == SEGMENT_FULL;
 		if (is_too_small(j, &j->segments[i]))
 			continue;
 		files += j->segments[i].state != SEGMENT_NONE;
@@ -73,6 +75,7 @@ segment_count_free(struct journal *j)
 	if (files < j->options.segments && !j->no_room)
 		free_files += j->options.segments - files;
 	atomic_store(&j->free_segments, free_files);
+	atomic_store(&j->starved, j->no_room && !releasable);
 	atomic_store(&j->bytes, bytes);
 }
 

@@ -17,6 +17,12 @@ journal_free_segments(const struct journal *j)
 	return (atomic_load_explicit(&j->free_segments, memory_order_relaxed));
 }
 
+bool
+journal_is_starved(const struct journal *j)
+{
+	return (atomic_load(&j->starved));
+}
+
 uint64_t
 journal_bytes(const struct journal *j)
 {

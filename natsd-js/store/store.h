@@ -219,7 +219,7 @@ size_t store_commit_max(const struct store *);
 
 /*
  * store_is_exhausted - the disk is full, the reserve is spent, and the journal waits for a checkpoint
- *	that fails: only a removal can bring room back.
+ *	that fails or would not help: only a removal can bring room back.
  * store_admit_removal - then in place of store_has_room: it gets the rest of the current segment.
  */
 bool store_is_exhausted(const struct store *);

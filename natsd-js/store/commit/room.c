@@ -150,9 +150,11 @@ store_has_room(struct store *store, size_t bytes)
 bool
 store_is_exhausted(const struct store *store)
 {
-	return (journal_free_segments(store->journal) < RESERVE_SEGMENTS && store_is_full(store) &&
-	    store->shared->owners[0]->commit->space.held == 0 &&
-	    (store->cut_failed || atomic_load(&store->shared->stuck) > 0));
+	if (journal_free_segments(store->journal) >= RESERVE_SEGMENTS ||
+	    store->shared->owners[0]->commit->space.held > 0)
+		return (false);
+	return (journal_is_starved(store->journal) ||
+	    (store_is_full(store) && (store->cut_failed || atomic_load(&store->shared->stuck) > 0)));
 }
 
 bool

@@ -219,7 +219,7 @@ space_turn(struct store *store, struct mono now)
 	report_fullness(store, now);
 	x->wanted |= journal_error(store->journal, &err) && is_no_space(&err);
 	if (journal_free_segments(store->journal) < SPACE_SEGMENTS) {
-		x->wanted |= x->full;
+		x->wanted |= x->full || journal_is_starved(store->journal);
 		journal_want_mark(store->journal); /* it tries to make one */
 	}
 	if (x->wanted && x->held > space_job_bytes(store, SPACE_GIVE_UP))
@@ -229,6 +229,8 @@ space_turn(struct store *store, struct mono now)
 		return (SPACE_NOTHING);
 	if (x->held > x->size)
 		return (SPACE_SHRINK);
+	if (journal_is_starved(store->journal) && journal_free_segments(store->journal) < SPACE_SEGMENTS)
+		return (SPACE_NOTHING);
 	/* A larger one must not be what makes the store full. */
 	need += x->size > SPACE_RESERVE_SMALL ? 2 * x->size : x->size;
 	return (x->held <= x->size / 2 && x->size > 1 && space >= need ? SPACE_RESERVE : SPACE_NOTHING);

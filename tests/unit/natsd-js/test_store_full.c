@@ -237,7 +237,42 @@ START_TEST(a_real_one)
 }
 END_TEST
 
+static void
+run_until_idle(struct store *store)
+{
+	while (store_run(store) == JOURNAL_RAN)
+		;
+}
+
+/* No checkpoint can give it a second free segment, so requests must not wait for one. */
+START_TEST(a_journal_of_two_segments_is_exhausted)
+{
+	struct disk *d = any_disk(3 * rig_options().journal.segment_bytes - 1);
+	struct store *store = rig_open(d);
+	struct stream *s = rig_make(store, "S");
+
+	while (store_has_room(store, 0)) {
+		ck_assert_uint_ne(rig_put(store, s), 0);
+		run_until_idle(store);
+	}
+	ck_assert(!store_is_exhausted(store));
+	rig_checkpoint(store);
+	run_until_idle(store);
+	for (unsigned i = 1; i <= 3; i++) /* the reserve is given up */
+		store_turn(store, mono_add_ms(mono_now(), 100 * i));
+	ck_assert(!store_has_room(store, 0));
+	ck_assert(store_is_exhausted(store));
+	ck_assert(store_admit_removal(store));
+	any_disk_set_capacity(d, CAPACITY);
+	run_until_idle(store);
+	ck_assert(store_has_room(store, 0) && !store_is_exhausted(store));
+	store_abandon(store);
+	disk_free(d);
+}
+END_TEST
+
 UNIT_MAIN("store_full",
+    tcase_add_test(tc, a_journal_of_two_segments_is_exhausted);
     tcase_add_test(tc, removals_and_state_go_on_faults_49);
     tcase_add_test(tc, space_comes_back_faults_50);
     tcase_add_test(tc, a_real_one);)
