@@ -11,9 +11,12 @@
 #include "natsd-js/core/fifo.h"
 #include "natsd-js/stream/proposal.h"
 
-struct loading { /* of an account that a JWT has enabled */
+#define UNLOAD_STEPS 64u
+
+struct loading { /* or unloading, of an account while the others are served */
 	struct js_account *account;
 	struct timer timer;
+	bool unloads;
 	struct fifo names; /* storage u8, name str16 */
 };
 
@@ -42,24 +45,67 @@ end_loading(struct js_account *a)
 	a->loading = NULL;
 }
 
-/* drop_memory: as in nats-server, memory streams end with their account's JetStream. */
-static void
-unload(struct js_account *a, bool drop_memory)
+static struct loading *
+loading_new(struct js_account *a, void (*slice)(struct timer *))
 {
-	struct api_failure why;
+	end_loading(a);
+	a->loading = must_alloc(sizeof(*a->loading));
+	*a->loading = (struct loading){ .account = a, .timer.fire = slice };
+	return (a->loading);
+}
+
+/* ---- unloading ---- */
+
+static void
+unload_at_once(struct js_account *a)
+{
 	struct js_stream *s;
 
 	end_loading(a);
 	transfers_cancel(a);
 	while ((s = name_list_last(&a->streams)) != NULL) {
-		struct proposal deletion = { .kind = PROPOSE_STREAM_DELETE, .stream = s };
-
-		if (!drop_memory || s->lane->index != STORAGE_MEMORY || propose(&deletion, &why) != 0)
-			js_stream_unload(s);
+		js_stream_unload(s);
 		hub_progress(a->js->hub);
 	}
 	a->loaded = false;
 }
+
+static void load_later(struct jetstream *, struct js_account *only);
+
+/* As in nats-server, memory streams end with their account's JetStream. */
+static void
+unload_slice(struct timer *t)
+{
+	struct js_account *a = OWNER_OF(t, struct loading, timer)->account;
+	struct api_failure why;
+	struct js_stream *s;
+
+	while ((s = name_list_last(&a->streams)) != NULL) {
+		struct proposal deletion = { .kind = PROPOSE_STREAM_DELETE, .stream = s };
+
+		if (steps_spent() || !lane_has_room(js_memory_lane(a->js), 0)) {
+			timer_set(&js_memory_lane(a->js)->background, t, a->js->now + 1);
+			return;
+		}
+		steps_take(UNLOAD_STEPS);
+		if (s->lane->index != STORAGE_MEMORY || propose(&deletion, &why) != 0)
+			STEPS_UNIT(js_stream_unload(s));
+	}
+	end_loading(a);
+	if (a->limits.enabled)
+		load_later(a->js, a);
+}
+
+static void
+unload_later(struct js_account *a)
+{
+	transfers_cancel(a);
+	a->loaded = false;
+	loading_new(a, unload_slice)->unloads = true;
+	unload_slice(&a->loading->timer);
+}
+
+/* ---- the accounts that exist ---- */
 
 static void
 read_account_table(struct jetstream *js)
@@ -78,7 +124,7 @@ read_account_table(struct jetstream *js)
 		if ((a = name_list_find(&js->accounts, str_of(name))) == NULL)
 			a = account_new(js, str_of(name));
 		/* A name that comes again has a new number, under which it subscribes anew. */
-		STEPS_UNIT(unload(a, false));
+		STEPS_UNIT(unload_at_once(a));
 		endpoints_close(&a->api);
 		id_table_remove(&js->account_by_id, a->id);
 		a->id = ++js->account_ids_seen;
@@ -107,7 +153,7 @@ read_options(struct jetstream *js)
 	}
 }
 
-/* ---- loading at the start, or at a reload ---- */
+/* ---- loading at the start ---- */
 
 struct source_lane {
 	struct jetstream *js;
@@ -148,8 +194,8 @@ follow_limits(struct js_account *a)
 {
 	struct endpoint_owner owner = { .account = a, .ops = &api_service.endpoint };
 
-	if ((a->loaded || a->loading != NULL) && !a->limits.enabled)
-		STEPS_UNIT(unload(a, true));
+	if ((a->loaded || (a->loading != NULL && !a->loading->unloads)) && !a->limits.enabled)
+		unload_later(a);
 	if (a->js->cluster != NULL)
 		host_account_changed(a);
 	/* In a cluster the front passes requests on to the system account. */
@@ -171,13 +217,15 @@ js_accounts_configure(struct jetstream *js)
 	read_options(js);
 	NAME_LIST_FOREACH(a, &js->accounts)
 		load |= follow_limits(a);
-	if (load)
+	if (load && js->turns == 0)
 		load_streams(js);
+	else if (load)
+		load_later(js, NULL);
 	NAME_LIST_FOREACH(a, &js->accounts)
 		a->loaded = a->limits.enabled && a->loading == NULL;
 }
 
-/* ---- loading at a login ---- */
+/* ---- loading at a reload or a login ---- */
 
 /* Logins wait for SERVED, so the subscription goes ahead of it rather than with the next commit. */
 static void
@@ -219,35 +267,51 @@ load_slice(struct timer *t)
 }
 
 struct listing {
-	struct loading *loading;
+	struct jetstream *js;
 	unsigned storage;
 };
 
+/* Until all streams are listed, an account that is about to be loaded has a stopped timer. */
 static bool
-list_if_own(void *arg, struct stream *stored)
+list_stream(void *arg, struct stream *stored)
 {
-	struct listing *l = arg;
+	const struct listing *l = arg;
+	const struct js_account *a = name_list_find(&l->js->accounts, stream_account(stored));
 	struct wr out;
 
-	if (!str_eq(stream_account(stored), l->loading->account->name))
+	if (a == NULL || a->loading == NULL || a->loading->timer.place != 0)
 		return (true);
-	out = fifo_push(&l->loading->names, 1 + 2 + stream_name(stored).n);
+	out = fifo_push(&a->loading->names, 1 + 2 + stream_name(stored).n);
 	wr_u8(&out, (uint8_t)l->storage);
 	wr_str16(&out, stream_name(stored));
 	return (true);
 }
 
 static void
-begin_loading(struct js_account *a)
+list_streams(struct jetstream *js)
 {
-	struct listing l = { .loading = a->loading = must_alloc(sizeof(*a->loading)) };
 	const struct lane *lane;
 
-	*a->loading = (struct loading){ .account = a, .timer.fire = load_slice };
-	for (; l.storage < STORAGES; l.storage++)
-		LANE_FOREACH(lane, a->js->lanes[l.storage])
-			STEPS_UNIT(stream_each(lane->store, list_if_own, &l));
-	load_slice(&a->loading->timer);
+	for (struct listing l = { .js = js }; l.storage < STORAGES; l.storage++)
+		LANE_FOREACH(lane, js->lanes[l.storage])
+			STEPS_UNIT(stream_each(lane->store, list_stream, &l));
+}
+
+/* only: NULL for all accounts that need it.  The first slice is loaded at once. */
+static void
+load_later(struct jetstream *js, struct js_account *only)
+{
+	struct name_list one = { &(struct name_entry){ .item = only }, 1, 1 };
+	const struct name_list *accounts = only != NULL ? &one : &js->accounts;
+	struct js_account *a;
+
+	NAME_LIST_FOREACH(a, accounts)
+		if (needs_loading(a))
+			(void)loading_new(a, load_slice);
+	list_streams(js);
+	NAME_LIST_FOREACH(a, accounts)
+		if (a->loading != NULL && a->loading->timer.place == 0)
+			load_slice(&a->loading->timer);
 }
 
 void
@@ -261,8 +325,8 @@ js_account_update(struct jetstream *js, uint32_t id)
 		return;
 	a->configured = true;
 	if (follow_limits(a))
-		begin_loading(a);
-	else if (a->loading == NULL)
+		load_later(js, a);
+	else if (a->loading == NULL || !a->limits.enabled)
 		report_served(a);
 }
 
@@ -290,7 +354,7 @@ js_accounts_unload(struct jetstream *js)
 	struct js_account *a;
 
 	NAME_LIST_FOREACH(a, &js->accounts)
-		unload(a, false);
+		unload_at_once(a);
 }
 
 void

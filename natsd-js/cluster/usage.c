@@ -7,6 +7,7 @@
 #include "config.h"
 
 #include <stdio.h>
+#include <string.h>
 
 #include "common/base/num.h"
 #include "natsd-js/cluster/cluster.h"
@@ -177,8 +178,11 @@ update_own(struct cluster *cl, struct js_account *a, bool repeat)
 	    all_tiers(u, STORAGE_MEMORY) == a->used_bytes[STORAGE_MEMORY])
 		return;
 	*u = (struct usage){ .api_total = a->api_total, .api_errors = a->api_errors };
-	NAME_LIST_FOREACH(s, &a->streams)
-		u->bytes[js_account_tier(a, s->config->num_replicas)][s->lane->index] += s->used_bytes;
+	if (!a->limits.tiered)
+		memcpy(u->bytes[0], a->used_bytes, sizeof(u->bytes[0]));
+	else
+		NAME_LIST_FOREACH(s, &a->streams)
+			u->bytes[js_account_tier(a, s->config->num_replicas)][s->lane->index] += s->used_bytes;
 	update_offsets(a);
 	publish(cl, a, u);
 }

@@ -6,12 +6,13 @@ In a build with kill points a turn has a small budget, and natsd-js aborts when 
 
 import json
 import re
+import signal
 
 from common import fetch, metric, page, restart_js
 
 # isort: split
 from harness import code, has, scenario, seqs, settings
-from natsd import equal, main, true
+from natsd import equal, main, true, wait_until
 
 COUNT, TENANTS = 24000, 40
 
@@ -259,6 +260,33 @@ def many_streams(js):
 	with type(js)(js.server, "sys") as system:
 		has(json.loads(system.request("$JS.API.ACCOUNT.PURGE.A").text), initiated=True)
 	has(js.api("INFO"), streams=0)
+
+
+def two_accounts(a):
+	return settings(other=f"accounts {{ A {{ jetstream: {a}, users: [{{user: a, pass: a}}] }}\n"
+	                      "B { jetstream: on, users: [{user: b, pass: b}] } }\nno_auth_user: a")
+
+
+@scenario(two_accounts("on"), natsd_only=True)
+def a_reload_takes_many_streams_out_of_service_and_back(js):
+	def reload(*values):
+		for value in values:
+			count = js.server.log().count("Reloaded server configuration")
+			js.server.configure(two_accounts(value))
+			js.server.signal(signal.SIGHUP)
+			js.server.wait_log("Reloaded server configuration", count=count + 1)
+
+	for n in range(400):
+		js.post(f"$JS.API.STREAM.CREATE.S{n}", {"name": f"S{n}", "storage": "memory" if n % 4 else "file"},
+		        reply=js.replies.subject)
+	equal([m.text for m in js.replies.take(400) if "error" in m.json], [])
+	js.store("S396")
+	reload("off")
+	wait_until(lambda: page(js.server, "jsz")["streams"] == 0, "the streams to go")
+	for values in ["on"], ["off", "on", "off", "on"]:
+		reload(*values)
+		wait_until(lambda: js.ask("INFO").get("streams") == 100, "the file streams")
+	wait_until(lambda: js.ask("STREAM.INFO.S396").get("state", {}).get("messages") == 1, "the message")
 
 
 @scenario(settings(), natsd_only=True)
