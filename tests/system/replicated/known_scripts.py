@@ -46,6 +46,9 @@ SCRIPTS = {
 		("begin", 3), PLAIN, *publish("s.a", "s.a", "s.a"), ("consumer", "S", "C", {}), ("fetch", "S", "C", 2),
 		("ack", "S", "C", 1, "+ACK"), ("scale_consumer", "S.C", 1), ("backup", "S"), ("elect", "S", 1), ("backup", "S"),
 		("elect", "S", 2), ("backup", "S"), ("fetch", "S", "C", 100)],
+	"a_purge_with_keep_ends_alike_after_a_catch_up": [
+		("begin", 3), PLAIN, ("stop", 2), *publish(*["s.a", "s.b"] * 16), ("purge", "S", {"keep": 3, "filter": "s.a"}),
+		("remove", "S", 17), ("remove", "S", 15), ("resume",), ("read", "S")],
 	"a_sealed_stream_stays_in_service": [
 		("begin", 3), ("stream", "S", PLAIN[2] | {"allow_msg_schedules": True}), *publish("s.a"),
 		("stream", "S", {"sealed": True}), ("backup", "S"), ("read", "S")],

@@ -9,7 +9,7 @@ import itertools
 import random
 
 KEYS = "abc"
-POLICIES = ("all", "all", "last", "new", "last_per_subject", "last_per_subject", "by_start_sequence")
+POLICIES = ("all", "all", "last", "new", "last_per_subject", "last_per_subject", "by_start_sequence", "by_start_time")
 LIMITS = {"max_msgs": (-1, 3, 8), "max_msgs_per_subject": (-1, 1, 2, 64), "discard": ("old", "old", "new")}
 EVENTS = ("restart_js", "crash", "restart", "backup", "wipe", "elect", "scale", "scale_consumer", "move", "pause", "stop",
           "resume")
@@ -26,6 +26,8 @@ class Author:
 		self.streams = pick("S", "S", "Q", "Q", "SQ", "SQ", "SM")
 		self.consumed = self.streams[-1]
 		self.consumers = pick("C", "C", "CD")
+		self.pushed = pick("", "", "", "C", "D")
+		self.storage = pick(*["file"] * 6, "memory")
 
 	def script(self, length):
 		steps = [("begin", self.replicas), *map(self.create, self.streams), self.consumer()]
@@ -42,8 +44,9 @@ class Author:
 
 	def create(self, name):
 		if name == "M":
-			return "stream", name, {"mirror": {"name": "S"}}
-		config = {"subjects": [name.lower() + ".>"], "allow_atomic": True, "allow_msg_ttl": True, "allow_rollup_hdrs": True}
+			return "stream", name, {"mirror": {"name": "S"}, "storage": self.storage}
+		config = {"subjects": [name.lower() + ".>"], "allow_atomic": True, "allow_msg_ttl": True, "allow_rollup_hdrs": True,
+		          "storage": self.storage}
 		if name == "S":
 			config |= self.pick({}, {"allow_msg_schedules": True}, self.limit())
 		else:
@@ -78,12 +81,16 @@ class Author:
 			config |= {"deliver_policy": self.pick(*POLICIES), "ack_policy": self.pick("explicit", "explicit", "all", "none")}
 		if config.get("deliver_policy") == "by_start_sequence":
 			config["opt_start_seq"] = self.pick(2, 5)
-		return "consumer", self.consumed, self.pick(*self.consumers), config
+		if config.get("deliver_policy") == "by_start_time":
+			config["opt_start_time"] = self.pick(2, 5)  # the time of that message
+		if (name := self.pick(*self.consumers)) == self.pushed:
+			config |= {"deliver_subject": "pushed." + name, "idle_heartbeat": 100_000_000}
+		return "consumer", self.consumed, name, config
 
 	def purge(self):
 		name = self.pick(*self.streams)
 		ahead = [{"seq": self.chance.randrange(2, 12)}] * 2 if name == self.streams[-1] else []
-		return "purge", name, self.pick({}, {"keep": 2}, {"filter": "*." + self.pick(*KEYS)}, *ahead)
+		return "purge", name, self.pick({}, {"keep": 2}, {"keep": 1, "filter": "*.a"}, {"filter": "*." + self.pick(*KEYS)}, *ahead)
 
 	def request(self):
 		text, consumer = next(self.texts), (self.consumed, self.pick(*self.consumers))
@@ -116,6 +123,9 @@ class Author:
 		node, stream = self.chance.randrange(3), self.pick(self.consumed, *self.streams)
 		consumer = f"{self.consumed}.{self.pick(*self.consumers)}"
 		anywhere = [[("restart_js", node)], [("crash", node)], [("restart", node)], [("backup", self.consumed)]]
+		if self.storage == "memory":  # its last copy must stay
+			return self.pick(anywhere[0], *([] if self.replicas < 3 else [
+				*anywhere[1:3], [("elect", stream, 1)], [("elect", consumer, 1)], *self.absences(node)]))
 		if not self.replicas:
 			return self.pick(*anywhere)
 		return self.pick(
@@ -125,8 +135,11 @@ class Author:
 			[("scale", stream, 3), ("elect", consumer, 1)],
 			[("scale_consumer", consumer, 1), ("elect", self.consumed, 1), ("backup", self.consumed)],
 			[("scale_consumer", consumer, 1), ("scale_consumer", consumer, 3), ("elect", consumer, 1)],
-			*([(absence, node), self.update(), *self.request(), *self.request(), *self.request(), ("resume",)]
-			  for absence in ("pause", "stop")))
+			*self.absences(node))
+
+	def absences(self, node):
+		return ([(absence, node), self.update(), *self.request(), *self.request(), *self.request(), ("resume",)]
+		        for absence in ("pause", "stop"))
 
 
 def random_script(seed, length):

@@ -128,6 +128,9 @@ class Requests:
 	def consumer(self, stream, name, changes):
 		asset = f"{stream}.{name}"
 		config = self.configs.get(asset, {"ack_wait": HOUR}) | changes
+		if isinstance(seq := config.get("opt_start_time"), int):
+			message = self.js.ask("STREAM.MSG.GET." + stream, {"seq": seq, "next_by_subj": ">"}).get("message", {})
+			config["opt_start_time"] = message.get("time", "2000-01-01T00:00:00Z")
 		reply = self.js.try_consumer(name, stream, **config, **self.layouts[asset])
 		if not code(reply):
 			self.configs[asset] = config
@@ -146,18 +149,34 @@ class Requests:
 			self.held[f"{stream}.{name}"].clear()
 		return outcome(reply)
 
-	def fetch(self, stream, name, batch):
+	def drain(self, stream, name):
+		"""Subscribes to a push consumer until it has nothing more to send."""
+		def sends_heartbeat():
+			while (message := self.js.poll(inbox, seconds(0.3))) and not message.status:
+				got.append(message)
+			return message and self.js.progress(name, stream)["num_pending"] == 0
+		inbox, got = self.js.listen("pushed." + name), []
+		eventually(sends_heartbeat, "a heartbeat behind the last message")
+		eventually(sends_heartbeat, "a heartbeat after that was seen")
+		inbox.close()
+		eventually(lambda: not self.js.progress(name, stream).get("push_bound"), "the end of the subscription")
+		return got
+
+	def pull(self, stream, name, batch):
 		def answered():
 			inbox = self.js.pull(batch, name, stream, no_wait=True)
 			first = self.js.poll(inbox, seconds(6))
 			return first and first.status != "503" and (inbox, [first])
-		if (asset := f"{stream}.{name}") not in self.configs:
-			return None
 		inbox, got = eventually(answered, "a reply to the pull request")
 		while len(got) < batch and not got[-1].status:
 			got.append(inbox.next())
 		inbox.close()
-		got = [m for m in got if not m.status]
+		return [m for m in got if not m.status]
+
+	def fetch(self, stream, name, batch):
+		if (asset := f"{stream}.{name}") not in self.configs:
+			return None
+		got = self.drain(stream, name) if "deliver_subject" in self.configs[asset] else self.pull(stream, name, batch)
 		if self.configs[asset].get("ack_policy") != "none":
 			self.held[asset] += got
 		return [(m.seq, m.number, m.attempt, m.subject, m.text) for m in got]
