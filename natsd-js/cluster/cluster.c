@@ -6,6 +6,7 @@
 #include "natsd-js/cluster/awaited.h"
 #include "natsd-js/cluster/host.h"
 #include "natsd-js/cluster/leader.h"
+#include "natsd-js/replica/replica.h"
 
 #define TICK_NS		 (250 * NS_PER_MS)
 #define TICKS_PER_SECOND 4u
@@ -29,6 +30,17 @@ resign_if_stuck(struct cluster *cl)
 			group_command(g, GROUP_STEP_DOWN, 0, STR_NONE);
 }
 
+/* An exhausted lane fires no timers, but the logs have to go on up to the purge or deletion that frees space. */
+static void
+apply_while_exhausted(struct cluster *cl)
+{
+	if (!lane_is_exhausted(cl->meta.lane))
+		return;
+	timer_fire_if_due(&cl->meta.lane->timers, &cl->meta.apply_timer, cl->js->now);
+	if (cl->control->passes[PASS_EXHAUSTED].timer.place == 0)
+		pass_begin(cl, PASS_EXHAUSTED, NULL, replica_fire_timers);
+}
+
 static void
 measure_log_budget(struct cluster *cl)
 {
@@ -49,6 +61,7 @@ on_tick(struct timer *t)
 	if (cl->control->ticks % TICKS_PER_SECOND == 1)
 		measure_log_budget(cl);
 	nodes_tick(cl);
+	apply_while_exhausted(cl);
 	if (cl->control->ticks % TICKS_PER_SECOND == 0)
 		STEPS_UNIT(resign_if_stuck(cl));
 	if (cl->control->has_strays && cl->control->ticks % TICKS_PER_SECOND == 0)

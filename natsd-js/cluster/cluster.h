@@ -19,7 +19,7 @@
 struct js_consumer;
 struct replica;
 
-enum pass_kind { PASS_REPAIR, PASS_CONSUMERS, PASS_ORPHANS, PASS_KINDS };
+enum pass_kind { PASS_REPAIR, PASS_CONSUMERS, PASS_ORPHANS, PASS_EXHAUSTED, PASS_KINDS };
 
 struct pass {
 	struct cluster *cluster;

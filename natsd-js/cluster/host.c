@@ -71,7 +71,7 @@ host_account_changed(struct js_account *account)
 static bool
 is_ready(struct js_stream *s, const struct assignment *as)
 {
-	return (!js_stream_is_busy(s) && lane_has_room(s->lane, as == NULL ? 0 : 2 * as->config.n));
+	return (!js_stream_is_busy(s) && (as == NULL ? lane_admits_removal(s->lane) : lane_has_room(s->lane, 2 * as->config.n)));
 }
 
 /* It has followed entries that the replay has not reached yet. */

@@ -160,7 +160,7 @@ consumers_shed(struct js_stream *s, bool announce)
 	while (s->consumers.count > SHED_ABOVE) {
 		struct js_consumer *c = name_list_last(&s->consumers);
 
-		if (steps_spent() || !lane_has_room(s->lane, 0) || !lane_has_room(js_memory_lane(s->js), 0))
+		if (steps_spent() || !lane_admits_removal(s->lane) || !lane_has_room(js_memory_lane(s->js), 0))
 			return (false);
 		steps_take(SHED_STEPS);
 		c->log->erase(c, announce);

@@ -6,6 +6,7 @@
 
 #include "common/subject/subject.h"
 #include "natsd-js/stream/advisory.h"
+#include "natsd-js/stream/message_get.h"
 
 #define CURSOR_STEPS 32u /* to store a consumer's position */
 #define LOSS_STEPS 4u
@@ -186,20 +187,6 @@ is_covered(const struct js_consumer *c, struct str filter)
 	return (n > 0);
 }
 
-static uint64_t
-first_matching(struct stream *stored, struct str filter)
-{
-	struct stream_filter *f = must_have(stream_filter_new(stored, &filter, 1));
-	struct store_message m;
-	struct err err;
-	enum store_result r = stream_next(f, 0, &m, &err);
-
-	stream_filter_free(f);
-	if (r == STORE_NONE)
-		return (stream_last_seq(stored) + 1);
-	return (r == STORE_OK ? m.seq : stream_first_seq(stored));
-}
-
 /* It goes on behind the purged messages, as if it had delivered them. */
 static void
 skip_purged(struct js_consumer *c, struct purge_followers *p, struct str filter)
@@ -208,7 +195,7 @@ skip_purged(struct js_consumer *c, struct purge_followers *p, struct str filter)
 
 	if (filter.n > 0 && is_covered(c, filter)) {
 		if (p->first == 0)
-			p->first = first_matching(c->stream->stored, filter);
+			p->first = message_first_matching(c->stream->stored, filter);
 		first = p->first;
 	}
 	progress_skip_purged(&c->progress, first);

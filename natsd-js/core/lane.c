@@ -144,6 +144,12 @@ lane_has_room(struct lane *l, size_t bytes)
 	return (lane_backlog(l) < BACKLOG_MAX && store_has_room(l->store, dirty + bytes));
 }
 
+bool
+lane_admits_removal(struct lane *l)
+{
+	return (lane_has_room(l, 0) || (lane_is_exhausted(l) && store_admit_removal(l->store)));
+}
+
 void
 lane_dirty(struct lane *l, struct dirty *d, size_t bytes)
 {
@@ -177,7 +183,8 @@ lane_flush(struct lane *l)
 static void
 fire(struct lane *l, struct timers *timers, int64_t now)
 {
-	while (timers_next(timers) <= now && !steps_spent() && lane_has_room(l, 0) &&
+	while (timers_next(timers) <= now && !steps_spent() &&
+	    (timers == &l->background ? lane_admits_removal(l) : lane_has_room(l, 0)) &&
 	    (!l->forked || timers_next_is_local(timers))) {
 		uint64_t phase = steps_begin_item();
 

@@ -112,6 +112,16 @@ void lane_close(struct lane *, bool checkpoint);
  * STORE_BUSY, except from bulk calls.  After false a later turn has room. */
 bool lane_has_room(struct lane *, size_t bytes);
 
+/* lane_is_exhausted - a full disk has left the journal so little that the lane has no room until space is freed.
+ * lane_admits_removal - lane_has_room for work that may free it.  Of the timers, only those in the background fire. */
+static inline bool
+lane_is_exhausted(const struct lane *l)
+{
+	return (l->threaded && store_is_exhausted(l->store));
+}
+
+bool lane_admits_removal(struct lane *);
+
 /* lane_dirty - flush it with this commit; `bytes` more will be written.  lane_clean - do not. */
 void lane_dirty(struct lane *, struct dirty *, size_t bytes);
 void lane_clean(struct lane *, struct dirty *);

@@ -48,6 +48,7 @@ void timer_advance(struct timers *, struct timer *, int64_t at);
 int64_t timers_next(const struct timers *);
 bool timers_next_is_local(const struct timers *);
 void timers_fire(struct timers *);
+void timer_fire_if_due(struct timers *, struct timer *, int64_t now); /* ahead of earlier ones */
 void timers_free(struct timers *);
 
 #endif

@@ -101,9 +101,9 @@ request_refuse(struct request *rq, enum api_error error, const char *text)
 }
 
 static bool
-is_exhausted(const struct lane *l)
+is_exhausted(const struct request *rq)
 {
-	return (l->index == STORAGE_FILE && store_is_exhausted(l->store));
+	return (lane_is_exhausted(rq->gate != NULL && rq->stream != NULL ? rq->stream->lane : rq->lane));
 }
 
 /* Why its lane takes no such request; NULL.  Parked, it would hold up the removal that makes room. */
@@ -112,7 +112,7 @@ refusal_of(const struct request *rq)
 {
 	if (rq->lane->failure != NULL)
 		return (rq->lane->failure);
-	return (is_exhausted(rq->lane) && !(rq->kind & (REQUEST_FREES | REQUEST_READS)) ? "the disk is full" : NULL);
+	return (is_exhausted(rq) && !(rq->kind & (REQUEST_FREES | REQUEST_READS)) ? "the disk is full" : NULL);
 }
 
 bool
@@ -124,14 +124,14 @@ request_may_start(struct request *rq)
 		return (lane_has_room(rq->js->lanes[STORAGE_MEMORY], 0));
 	if (rq->stream != NULL && (js_stream_is_busy(rq->stream) ||
 	    rq->stream->waits > 0 ||
-	    (rq->gate != NULL && !lane_has_room(rq->stream->lane, 0))))
+	    (rq->gate != NULL && !lane_admits_removal(rq->stream->lane))))
 		return (false);
 	if ((rq->kind & REQUEST_INGEST) && rq->stream != NULL && stream_should_pause(rq->stream->stored))
 		return (false);
 	if (rq->stream == NULL && rq->account != NULL && rq->account->loading)
 		return (false);
-	if ((rq->kind & (REQUEST_FREES | REQUEST_READS)) && is_exhausted(rq->lane))
-		return (!(rq->deferred = !store_admit_removal(rq->lane->store)));
+	if ((rq->kind & (REQUEST_FREES | REQUEST_READS)) && lane_is_exhausted(rq->lane))
+		return (!(rq->deferred = !lane_admits_removal(rq->lane)));
 	return (request_needs_room(rq, request_size(rq)));
 }
 

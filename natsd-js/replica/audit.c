@@ -178,7 +178,7 @@ take_first_seq(struct request *rq, void *replica)
 	struct js_stream *s = ((struct replica *)replica)->stream;
 	uint64_t below = MIN(first, stream_last_seq(s->stored) + 1);
 
-	if (below <= stream_first_seq(s->stored) || js_stream_is_busy(s) || !lane_has_room(s->lane, 0))
+	if (below <= stream_first_seq(s->stored) || js_stream_is_busy(s) || !lane_admits_removal(s->lane))
 		return;
 	task_purge(s, &(struct proposed_purge){ .below = below });
 	js_stream_changed(s);

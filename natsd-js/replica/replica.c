@@ -408,6 +408,18 @@ on_timer(struct timer *t)
 	}
 }
 
+void
+replica_fire_timers(struct replica *r)
+{
+	struct lane *lane = r->stream->lane;
+
+	if (!lane_is_exhausted(lane))
+		return;
+	timer_fire_if_due(&lane->timers, &r->group.apply_timer, r->stream->js->now);
+	timer_fire_if_due(&lane->timers, &r->timer, r->stream->js->now);
+	blame_nobody();
+}
+
 /* ---- following the assignment ---- */
 
 static uint32_t

@@ -50,6 +50,7 @@ struct stream_log {
 	bool tracking;		 /* later ones are in `touched` */
 	struct id_table touched; /* hashes of subjects and message ids in flight */
 	struct fifo touches;	 /* proposal u64, hash u64 */
+	struct fifo purges;	 /* filter str32: those with "keep", whose end is not logged yet */
 	LIST_HEAD(, catchup_sender) senders;
 
 	struct {
@@ -145,6 +146,7 @@ void replica_set_duty(struct replica *, enum duty);
 void replica_set_logged(struct replica *, bool);
 void replica_step_down(struct replica *, uint64_t successor); /* 0: any */
 void replica_due(struct replica *, int64_t at);
+void replica_fire_timers(struct replica *); /* those that an exhausted lane holds back */
 void replica_update_parking(struct replica *);
 void replica_update_observing(struct replica *);
 void replica_group_changed(struct replica *);

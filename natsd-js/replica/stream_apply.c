@@ -11,6 +11,7 @@
 #include "natsd-js/api/pick.h"
 #include "natsd-js/replica/replica.h"
 #include "natsd-js/source/source.h"
+#include "natsd-js/stream/message_get.h"
 #include "natsd-js/stream/publish.h"
 #include "natsd-js/stream/retention.h"
 #include "natsd-js/stream/task.h"
@@ -214,18 +215,37 @@ read_purge(const struct replica *r, struct json_value op, struct proposed_purge 
 	return (what->below > 1);
 }
 
-/* A member that caught up meanwhile lacks what later entries remove, and so has kept older messages. */
+/* A member that caught up meanwhile lacks what later entries remove, and so keeps older messages than the leader. */
 static void
-log_end_of_purge(struct replica *r, const struct proposal *done)
+note_end_of_purge(struct replica *r, const struct proposal *done)
+{
+	struct str filter = done->purge.what.filter;
+	struct wr out;
+
+	if (done->purge.what.keep == 0 || (done->purge.purged == 0 && !done->purge.unfinished))
+		return;
+	out = fifo_push(&r->log.purges, 4 + filter.n);
+	wr_str32(&out, filter);
+}
+
+/* Later entries may have removed more.  What lies below the first match is gone on this server in any case. */
+static void
+log_ends_of_purges(struct replica *r)
 {
 	struct js_stream *s = r->stream;
-	struct api_failure why;
 
-	if (done->purge.what.keep == 0 || done->purge.what.filter.n > 0 || done->purge.purged == 0 ||
-	    stream_lost(s->stored, false) > 0)
-		return;
-	(void)propose(&(struct proposal){ .kind = PROPOSE_PURGE, .stream = s,
-	    .purge.what.below = stream_first_seq(s->stored) }, &why);
+	while (fifo_size(&r->log.purges) > 0 && !js_stream_is_busy(s)) {
+		struct rd in = fifo_peek(&r->log.purges);
+		struct proposal end = { .kind = PROPOSE_PURGE, .stream = s, .purge.what.filter = rd_str32(&in) };
+		struct api_failure why;
+
+		STEPS_UNIT(end.purge.what.below = message_first_matching(s->stored, end.purge.what.filter));
+		if (end.purge.what.below > 1 && stream_lost(s->stored, false) == 0)
+			(void)propose(&end, &why);
+		fifo_drop_to(&r->log.purges, &in);
+	}
+	if (fifo_size(&r->log.purges) > 0)
+		timer_advance(&s->lane->timers, &r->group.apply_timer, s->js->now + BUSY_RETRY_NS);
 }
 
 static bool
@@ -244,7 +264,7 @@ apply_removal(struct replica *r, unsigned op, struct json_value body, struct are
 		done.result = propose(&done.p, &done.why);
 	replica_fail(r, done.result == 0 ? NULL : stream_fenced(s->stored));
 	if (op == OP_PURGE && done.result == 0 && r->group.leading)
-		log_end_of_purge(r, &done.p);
+		note_end_of_purge(r, &done.p);
 	if (r->failure == NULL && asked.client.n > 0 && group_is_elected(&r->group)) {
 		asked.subject = pick_str(body, "subject", memory);
 		asked.reply = pick_str(body, "reply", memory);
@@ -262,7 +282,7 @@ take_removal(struct replica *r, unsigned op, struct str body)
 
 	if (object.kind != JSON_OBJECT)
 		return (malformed(r, op));
-	done = is_ready(r->stream, 0) && apply_removal(r, op, object, &memory);
+	done = !js_stream_is_busy(r->stream) && lane_admits_removal(r->stream->lane) && apply_removal(r, op, object, &memory);
 	arena_free(&memory);
 	return (done);
 }
@@ -326,6 +346,7 @@ changed(struct group *g)
 	struct replica *r = OWNER_OF(g, struct replica, group);
 
 	stream_log_forget_applied(r);
+	log_ends_of_purges(r);
 	replica_group_changed(r);
 	if (!r->log.was_current && r->log.catchup == NULL && group_is_current(g)) {
 		r->log.was_current = true;
@@ -409,6 +430,7 @@ stream_log_free(struct replica *r)
 	end_batch(r);
 	id_table_free(&r->log.touched);
 	fifo_free(&r->log.touches);
+	fifo_free(&r->log.purges);
 	r->log.barrier = r->log.config_note = r->log.expiry_note = 0;
 	buf_free(&r->log.summary.deleted);
 	r->log.was_current = r->log.replaying = r->log.summarizing = false;

@@ -226,7 +226,8 @@ note_apply(struct replica *r, struct json_value note, uint64_t term, bool own)
 	struct js_stream *s = r->stream;
 
 	if (stream_last_seq(s->stored) <= pick_u64(note, "last_seq")) {
-		if (js_stream_is_busy(s) || !lane_has_room(s->lane, 2 * note.text.n) ||
+		if (js_stream_is_busy(s) ||
+		    !(lane_is_exhausted(s->lane) ? lane_admits_removal(s->lane) : lane_has_room(s->lane, 2 * note.text.n)) ||
 		    (config.n > 0 && !apply_config(r, config)) || js_stream_is_busy(s))
 			return (false);
 		if (config.n > 0)

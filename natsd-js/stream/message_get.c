@@ -50,6 +50,24 @@ message_find(struct request *rq, const struct message_get *g, struct store_messa
 	return (r);
 }
 
+uint64_t
+message_first_matching(struct stream *stored, struct str filter)
+{
+	struct stream_filter *f;
+	struct store_message m;
+	enum store_result r;
+	struct err err;
+
+	if (filter.n == 0)
+		return (stream_first_seq(stored));
+	f = must_have(stream_filter_new(stored, &filter, 1));
+	r = stream_next(f, 0, &m, &err);
+	stream_filter_free(f);
+	if (r == STORE_NONE)
+		return (stream_last_seq(stored) + 1);
+	return (r == STORE_OK ? m.seq : stream_first_seq(stored));
+}
+
 struct lookup *
 request_lookup(struct request *rq, const struct str *subjects, unsigned n)
 {

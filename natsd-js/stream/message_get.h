@@ -19,6 +19,9 @@ extern const struct json_record message_get_record;
  * stream; zeroed at first.  It is lost when the request waits behind another slow one, and when natsd-js dies. */
 struct lookup *request_lookup(struct request *, const struct str *subjects, unsigned n);
 
+/* message_first_matching - no message below this sequence matches the filter, which may be empty. */
+uint64_t message_first_matching(struct stream *, struct str filter);
+
 /* message_last - the last one that matches the filter, which is on that subject; it may be NULL for a literal one.
  * message_find - the one message of its stream that a request asks for.  STORE_BUSY: the request has yielded. */
 enum store_result message_last(struct stream *, struct stream_filter *, struct str subject, struct store_message *,

@@ -114,6 +114,8 @@ check_storage(struct publish *p)
 		advise_out_of_storage(p->stream);
 		return (publish_refuse(p, API_INSUFFICIENT_RESOURCES));
 	}
+	if (stream_is_replicated(p->stream) && stream_fenced(p->stream->stored) != NULL)
+		return (store_refuses(p, stream_fenced(p->stream->stored)));
 	if (p->before != NULL)
 		bytes += p->before->bytes;
 	return (js_account_may_store(p->stream->account, p->stream->config, bytes, &p->why));

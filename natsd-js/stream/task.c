@@ -12,6 +12,7 @@
 #define TASK_STEPS 16u
 #define TASK_BYTES (1 + 4 * 8 + 5 * 4) /* stored, without its texts */
 #define ERASE_WAIT_NS (30 * NS_PER_S)
+#define EXHAUSTED_NS (100 * NS_PER_MS)
 #define REQUEST_KEPT_MAX ((size_t)256 << 10) /* of the request's body, for the audit event */
 
 enum task_kind { TASK_PURGE = 1, TASK_ERASE, TASK_LIMITS, TASK_SWEEP, TASK_SWEEP_UNWANTED, TASK_START };
@@ -276,6 +277,13 @@ advance(struct js_stream *s)
 	return (r != STORE_BUSY);
 }
 
+/* Other tasks could use up the rest of the journal before they have freed a block. */
+static bool
+frees_whole_blocks(const struct task *t)
+{
+	return (t->kind == TASK_PURGE && t->filter.n == 0 && !t->followers.listed);
+}
+
 /* Each commit stores the whole list, so short tasks share one. */
 static void
 on_timer(struct timer *timer)
@@ -286,6 +294,10 @@ on_timer(struct timer *timer)
 	js_stream_at_work(s, WORK_TIMER);
 	if (stream_should_pause(s->stored) || stream_is_recounting(s->stored)) {
 		timer_set(&s->lane->background, timer, s->js->now + NS_PER_MS);
+		return;
+	}
+	if (lane_is_exhausted(s->lane) && !frees_whole_blocks(STAILQ_FIRST(&s->tasks))) {
+		timer_set(&s->lane->background, timer, s->js->now + EXHAUSTED_NS);
 		return;
 	}
 	while (advance(s) && !STAILQ_EMPTY(&s->tasks) && !steps_spent() && lane_has_room(s->lane, 0))

@@ -2,6 +2,7 @@
 """A disk that is really full, with each file system that can be mounted here."""
 
 import contextlib
+import itertools
 import os
 import sys
 import time
@@ -208,6 +209,48 @@ def a_purge_cures_the_full_disks_of_all_replicas():
 		equal(js.publish("s.a", "refused")["error"]["err_code"], 10023)
 		equal(js.api("STREAM.PURGE.S", {"keep": 1})["purged"], 59)
 		wait_until(lambda: "error" not in js.publish("s.a", "after"), "publishing again")
+
+
+def use_up_journals(cluster, consumers):
+	"""Another program takes each byte that becomes free, until every consumer is refused."""
+	js, refusals = cluster.js, dict.fromkeys(consumers, 0)
+	while min(refusals.values()) < 3:
+		for node in cluster.servers:
+			fill_folder(node.data)
+		for name in consumers:
+			inbox = js.pull(20, name, no_wait=True)
+			got = list(itertools.takewhile(lambda m: m and not m.status,
+			                               (js.poll(inbox, seconds(0.5)) for _ in range(20))))
+			inbox.close()
+			refusals[name] = 0 if got else refusals[name] + 1
+			for message in got[::2]:
+				js.post(message.reply, "+ACK")
+
+
+def a_removal_cures_replicas_whose_journals_consumers_used_up(verb, body):
+	with SmallCluster() as cluster:
+		js, hosts = cluster.js, {}
+		js.stream()
+		js.stream("T", subjects=["t.>"])
+		for name in map(str, itertools.count()):
+			hosts[js.consumer(name, num_replicas=1, max_ack_pending=-1)["cluster"]["leader"]] = name
+			if len(hosts) == 3:
+				break
+		js.fill(20000)
+		js.fill(5000, "t.a", size=4000)
+		for node in cluster.servers:
+			wait_until(lambda node=node: real_bytes(node.data, ".blk") > 20e6, "the blocks")
+		use_up_journals(cluster, hosts.values())
+		equal(js.api("STREAM.MSG.GET.S", {"seq": 1})["message"]["seq"], 1)
+		js.api(f"STREAM.{verb}.T", body)
+		wait_until(lambda: all(page(node, "/healthz") == {"status": "ok"} for node in cluster.servers), "health", 20)
+		js.store("s.a")
+
+
+for name, request in ("PURGE", {"keep": 10}), ("DELETE", ""):
+	add(f"{name.lower()}_cures_replicas_whose_journals_consumers_used_up",
+	    lambda verb=name, body=request: a_removal_cures_replicas_whose_journals_consumers_used_up(verb, body),
+	    server=False, natsd_only=True)
 
 
 main()
