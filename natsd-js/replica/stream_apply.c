@@ -45,6 +45,8 @@ stream_store_copy(struct replica *r, const struct op_message *m, uint64_t seq, b
 
 	if (!is_ready(s, m->subject.n + m->headers.n + m->payload.n))
 		return (false);
+	/* On a full disk the leader proposes no more, and has to stay in office for the purge. */
+	copy.promised = r->group.leading;
 	publish_begin(&p, s, from_log ? FROM_LOG : FROM_CATCH_UP, &copy);
 	publish_derive(&p, from_log && !(m->flags & MESSAGE_VERBATIM) && m->drawn.n == 0);
 	p.proposed.skipped = m->subject.n == 0 || (m->flags & MESSAGE_UNWANTED) ||

@@ -336,6 +336,7 @@ struct store_message {
 	struct str id; /* of one that is stored: by which a second one is found out; not given out */
 	bool journalled; /* of one that is stored: it cannot fail by itself, if the journal can hold it */
 	bool logged;	 /* likewise: another log has it, so its commit is expected to stay open for a while */
+	bool promised;	 /* likewise: it was accepted before the disk was full, and may use the margin */
 };
 #define STORE_NEVER INT64_MAX
 

@@ -139,7 +139,7 @@ large_head_put(uint8_t *p, const struct large *l)
 }
 
 static enum store_result
-append_large(struct stream *s, struct record *r, size_t n, bool id, struct err *err)
+append_large(struct stream *s, struct record *r, size_t n, bool id, bool promised, struct err *err)
 {
 	struct subject_sum *sum;
 	enum store_result result;
@@ -151,7 +151,7 @@ append_large(struct stream *s, struct record *r, size_t n, bool id, struct err *
 		err_set(err, "large records are on their way");
 		return (STORE_BUSY);
 	}
-	p = store_begin(s, LARGE_PAYLOAD + (id ? STREAM_IDS_ROOM : 0), true, &result, err);
+	p = store_begin(s, LARGE_PAYLOAD + (id ? STREAM_IDS_ROOM : 0), !promised, &result, err);
 	if (p == NULL)
 		return (result);
 	l = large_new(s->store, (uint32_t)n);
@@ -202,7 +202,7 @@ wait_for_folder(struct stream *s, struct err *err)
 }
 
 static enum store_result
-append_whole(struct stream *s, struct record *r, size_t n, bool id, struct err *err)
+append_whole(struct stream *s, struct record *r, size_t n, bool id, bool promised, struct err *err)
 {
 	struct subject_sum *sum;
 	enum store_result result;
@@ -213,7 +213,7 @@ append_whole(struct stream *s, struct record *r, size_t n, bool id, struct err *
 	uint8_t *p;
 
 	/* First the journal: what it refuses must not leave a trace. */
-	p = store_begin(s, PLACE_BYTES + n + (id ? STREAM_IDS_ROOM : 0), true, &result, err);
+	p = store_begin(s, PLACE_BYTES + n + (id ? STREAM_IDS_ROOM : 0), !promised, &result, err);
 	if (p == NULL)
 		return (result);
 	result = prepare(s, r, n, false, &b, &sum, err);
@@ -252,6 +252,7 @@ count_early(struct stream *s, size_t n)
 enum store_result
 stream_append(struct stream *s, struct store_message *m, struct err *err)
 {
+	bool promised = m->promised && stream_fenced(s) == NULL;
 	struct record r = { .type = RECORD_MESSAGE, .seq = s->last_seq + 1,
 		.time = m->time < s->last_time ? s->last_time : m->time, .subject = m->subject,
 		.expires = m->expires, .headers = m->headers, .payload = m->payload };
@@ -268,11 +269,11 @@ stream_append(struct stream *s, struct store_message *m, struct err *err)
 	whole = n <= store_record_max(s->store) ||
 	    (m->journalled && n + STORE_SLACK_BYTES <= journal_room(s->store->writer));
 	if (n > s->store->options.large_bytes && stream_has_folder(s) && (!m->journalled || !whole))
-		result = append_large(s, &r, n, id, err);
+		result = append_large(s, &r, n, id, promised, err);
 	else if (!whole)
 		result = wait_for_folder(s, err);
 	else
-		result = append_whole(s, &r, n, id, err);
+		result = append_whole(s, &r, n, id, promised, err);
 	if (result != STORE_OK)
 		return (result);
 	if (m->logged && whole && n >= EARLY_RECORD_MIN)

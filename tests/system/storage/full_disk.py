@@ -14,6 +14,9 @@ from storage_client import JetStream, crash, file_server, page, store_of
 from volumes import SmallCluster, fill_folder, real_bytes, volume
 from wire import HEADERS, Client
 
+# isort: split
+from rig import frozen
+
 
 @contextlib.contextmanager
 def small_server(kind="tmpfs"):
@@ -209,6 +212,30 @@ def a_purge_cures_the_full_disks_of_all_replicas():
 		equal(js.publish("s.a", "refused")["error"]["err_code"], 10023)
 		equal(js.api("STREAM.PURGE.S", {"keep": 1})["purged"], 59)
 		wait_until(lambda: "error" not in js.publish("s.a", "after"), "publishing again")
+
+
+@test(server=False, natsd_only=True)
+def messages_in_flight_when_all_disks_fill_do_not_stop_the_purge():
+	with SmallCluster() as cluster:
+		js = cluster.js
+		js.stream()
+		for _ in range(50):
+			js.store("s.a", body="x" * 400000)
+		leader, inbox = cluster.leader(), js.listen()
+		for node in cluster.servers:
+			wait_until(lambda node=node: real_bytes(node.data, ".blk") > 19e6, "the blocks")
+		with frozen(leader, "raft"):
+			for _ in range(20):
+				js.post("s.a", "in flight", reply=inbox.subject)
+			js.api("STREAM.INFO.S")
+			for node in cluster.servers:
+				fill_folder(node.data)
+			for node in cluster.servers:
+				node.wait_log("the disk is full")
+		stored = [reply for reply in inbox.take(20) if "error" not in reply.json]
+		equal(js.api("STREAM.PURGE.S", {"keep": 1})["purged"], 49 + len(stored))
+		wait_until(lambda: "error" not in js.publish("s.a", "after"), "publishing again")
+		cluster.agreed_messages()
 
 
 def use_up_journals(cluster, consumers):
