@@ -12,6 +12,7 @@
 struct fifo {
 	struct buf bytes;
 	size_t head;
+	bool lingers; /* a large buffer stays until fifo_trim, since new pages cost more than their filling */
 };
 
 static inline size_t
@@ -46,14 +47,27 @@ fifo_free(struct fifo *f)
 	f->head = 0;
 }
 
+static inline bool
+fifo_is_large(const struct fifo *f)
+{
+	return (f->bytes.size > FIFO_KEPT_BYTES);
+}
+
+static inline void
+fifo_trim(struct fifo *f)
+{
+	if (fifo_size(f) == 0 && fifo_is_large(f))
+		fifo_free(f);
+}
+
 /* fifo_drop_to - forgets what a cursor from fifo_peek has read. */
 static inline void
 fifo_drop_to(struct fifo *f, const struct rd *in)
 {
 	f->head = (size_t)(in->at - f->bytes.data);
-	if (fifo_size(f) == 0 && f->bytes.size > FIFO_KEPT_BYTES) {
-		fifo_free(f);
-	} else if (f->head > 4 * fifo_size(f)) {
+	if (!f->lingers)
+		fifo_trim(f);
+	if (f->head > 4 * fifo_size(f)) {
 		buf_drop_front(&f->bytes, f->head);
 		f->head = 0;
 	}

@@ -14,6 +14,7 @@
 #define LARGE_AGE_NS (500 * NS_PER_MS) /* of a log that exceeds its share */
 #define LOG_SHARE_MIN ((uint64_t)64 << 10)
 #define LOG_IDLE_PART 16u
+#define TRIM_NS NS_PER_S
 #define COMPACT_POLL_NS (20 * NS_PER_MS)
 
 static void on_apply(struct timer *), on_compaction(struct timer *);
@@ -115,6 +116,7 @@ group_open(struct group *g, const struct group_open *o)
 	g->apply_timer.fire = on_apply;
 	g->compaction.timer.fire = on_compaction;
 	g->compaction.state = BUF_UNBOUNDED;
+	g->committed.lingers = g->pending.lingers = true;
 	take_new_id(g);
 	set_opening(g, *o);
 	if (g->js->groups->raft_life != 0)
@@ -360,6 +362,18 @@ apply_committed(struct group *g)
 }
 
 static void
+trim_queues(struct group *g)
+{
+	if (g->js->now >= g->trim_at) {
+		fifo_trim(&g->committed);
+		fifo_trim(&g->pending);
+		g->trim_at = g->js->now + TRIM_NS;
+	}
+	if (fifo_is_large(&g->committed) || fifo_is_large(&g->pending))
+		timer_advance(&g->lane->timers, &g->apply_timer, g->trim_at);
+}
+
+static void
 on_apply(struct timer *t)
 {
 	struct group *g = OWNER_OF(t, struct group, apply_timer);
@@ -377,6 +391,7 @@ on_apply(struct timer *t)
 	}
 	if (g->pieces_sent > 0)
 		group_send_unsent(g);
+	trim_queues(g);
 	plan_compaction(g);
 	g->ops->changed(g);
 }

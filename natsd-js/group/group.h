@@ -91,6 +91,7 @@ struct group {
 	size_t item_offset;    /* of the next item in the first entry; 0: not looked up */
 	uint64_t received, credit;
 	struct timer apply_timer;
+	int64_t trim_at; /* of `committed` and `pending` */
 
 	uint64_t proposed, confirmed; /* counts of own items */
 	struct fifo pending;	      /* those in between */
