@@ -109,6 +109,7 @@ service_stop(void *ctx, struct hub *h)
 
 static const struct hub_role service_role = {
 	.role = ROLE_RAFT,
+	.disk_bound = true,
 	.open = service_open,
 	.recover = service_recover,
 	.catalogue = service_catalogue,

@@ -44,6 +44,8 @@ struct hub_role {
 	enum role role;
 	/* Of its turns (common/base/steps.h); NULL: they are not limited. */
 	uint64_t (*slice_steps)(const struct options *);
+	/* Nearly all its input has to wait for the disk anyway, so hub_adopt disregards what else arrives. */
+	bool disk_bound;
 
 	/* open - everything was handed over; the last thing before the sandbox.  store is the
 	 * descriptor of the volatile store or -1, the role's from here.  0; -1: the reason. */

@@ -14,6 +14,8 @@
 
 #define STREAK_MIN 16u		   /* lone requests before the first is adopted */
 #define GAP_MAX_NS (2 * NS_PER_MS) /* between two of them; slower ones gain little */
+#define BOUND_GAP_MAX_NS (10 * NS_PER_MS) /* a disk-bound role's requests take several hops */
+#define BOUND_CALL_MAX_NS NS_PER_MS	  /* with a slower disk it has more to gain from overlapping */
 #define WATCH_MS 5		   /* other work waits at most twice as long */
 #define STACK_BYTES ((size_t)8 << 20) /* as much as a main thread has */
 
@@ -126,8 +128,9 @@ hub_adopt(struct hub *h, void (*fn)(void *), void *arg)
 {
 	struct hub_deputy *d = &h->deputy;
 	struct mono now = mono_now();
-	bool lone = d->may_adopt && d->fn == NULL && d->batches == 1 &&
-	    mono_diff_ns(now, d->offered_at) < GAP_MAX_NS && !input_waits(h);
+	int64_t gap = mono_diff_ns(now, d->offered_at);
+	bool lone = d->may_adopt && d->fn == NULL &&
+	    (h->role->disk_bound ? gap < BOUND_GAP_MAX_NS : d->batches == 1 && gap < GAP_MAX_NS && !input_waits(h));
 
 	d->offered_at = now;
 	d->batches = 0;
@@ -159,6 +162,7 @@ hub_run_adopted(struct hub *h)
 		doorbell_ring(&h->bell);
 		pthread_mutex_lock(&d->turns);
 	}
-	if (input_waits(h)) /* somebody else had to wait */
+	/* Somebody else had to wait. */
+	if (h->role->disk_bound ? mono_diff_ns(mono_now(), d->offered_at) > BOUND_CALL_MAX_NS : input_waits(h))
 		d->streak = 0;
 }

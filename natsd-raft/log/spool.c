@@ -131,3 +131,17 @@ spool_submit(struct spool *s)
 	}
 	submit_stage(s);
 }
+
+bool
+spool_is_light(struct spool *s)
+{
+	return (STAILQ_EMPTY(&s->waiting) && journal_staged(s->writer) > 0 &&
+	    journal_done(s->writer) + 1 == journal_ticket(s->writer) && journal_is_light(s->writer));
+}
+
+void
+spool_submit_quietly(struct spool *s)
+{
+	s->submitted[journal_ticket(s->writer) % JOURNAL_STAGES] = s->staged;
+	(void)journal_submit_quietly(s->writer);
+}

@@ -221,6 +221,12 @@ submit(struct raft_store *s)
 		spool_submit(&s->spool);
 }
 
+static void
+sync_here(void *journal)
+{
+	journal_run_here(journal);
+}
+
 void
 raft_store_submit(struct raft_store *s)
 {
@@ -234,7 +240,11 @@ raft_store_submit(struct raft_store *s)
 		begin_generation(s);
 	if (!s->generation.complete)
 		continue_generation(s);
-	submit(s);
+	if (s->options.adopt != NULL && spool_is_light(&s->spool) &&
+	    s->options.adopt(s->options.ctx, sync_here, s->spool.journal))
+		spool_submit_quietly(&s->spool);
+	else
+		submit(s);
 }
 
 uint64_t

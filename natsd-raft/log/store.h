@@ -28,6 +28,9 @@ struct stored_group { /* the owner of its struct raft */
 struct raft_store_options {
 	const struct coding_keys *keys; /* NULL: none */
 	const struct doorbell *bell;	/* rung after a sync; NULL: no thread, syncs block */
+	/* May be NULL.  true: the caller's thread runs fn, a short sync, after raft_store_submit. */
+	bool (*adopt)(void *ctx, void (*fn)(void *), void *arg);
+	void *ctx;
 	uint64_t server_run;		/* differs after each start of the server */
 	uint32_t segment_bytes;
 	uint64_t generation_bytes; /* see FORMAT, section 3 */
