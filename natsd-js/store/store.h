@@ -199,6 +199,12 @@ uint64_t store_marked(const struct store *, uint64_t life);
 bool store_carry(struct store *, uint64_t life, uint64_t position);
 
 /*
+ * store_finishes_early - before a submit that could wait.  true: much of the open commit is about to be written to
+ *	its blocks instead; the bell rings when that is done, and no further such write begins until the submit.
+ */
+bool store_finishes_early(struct store *);
+
+/*
  * store_has_room - true: until the next submit, no single change returns STORE_BUSY before `bytes`
  *	plus STORE_SLACK_BYTES more have been put.  A change counts as its strings plus at most
  *	STORE_CHANGE_BYTES.  More than store_commit_max() bytes are taken to be one message.

@@ -243,10 +243,16 @@ count_early(struct stream *s, size_t n)
 	uint64_t ticket = journal_ticket(s->store->writer);
 	struct early *e = &s->blocks->early;
 
+	/* Replaying single records from a coded file would be slow. */
+	if (stream_packed(s) || s->store->shared->keys.cipher != CIPHER_NONE)
+		return;
 	e->bytes += n;
 	e->staged = n + (e->ticket == ticket ? e->staged : 0);
 	e->ticket = ticket;
-	s->store->blocks->early_wanted |= e->on && e->staged >= early_bytes(s->store);
+	if (e->staged < early_bytes(s->store))
+		return;
+	s->store->blocks->early_wanted |= e->on;
+	s->store->cut_wanted |= !e->on;
 }
 
 enum store_result

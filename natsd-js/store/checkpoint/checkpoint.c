@@ -399,6 +399,9 @@ cut_end(struct store *store, struct mono now)
 	bool aside = store->phase == CHECKPOINT_ASIDE;
 
 	store->phase = CHECKPOINT_IDLE;
+	if (store->checkpoint->writes_early)
+		store->checkpoint->early_closed = store->checkpoint->early_closing;
+	store->checkpoint->writes_early = false;
 	if (aside)
 		return;
 	store_sums_renew(store);
@@ -511,6 +514,7 @@ early_begin(struct store *store)
 	uint32_t count;
 	struct job *first = early_jobs(store, &count);
 
+	store->checkpoint->writes_early = first != NULL;
 	if (first != NULL)
 		aside_begin(store, first, count);
 }
@@ -615,7 +619,8 @@ checkpoint_tend_aside(struct store *store, struct mono now)
 	if (!checkpoint_runs(store) && store->commit->stuck_count > 0 &&
 	    mono_diff_ns(now, store->checkpoint->probe_at) >= 0)
 		probes_begin(store, now, false);
-	if (store->blocks->early_wanted && !checkpoint_runs(store) && !wants(store, now))
+	if (store->blocks->early_wanted && !checkpoint_runs(store) && !wants(store, now) &&
+	    store->checkpoint->early_closed != journal_ticket(store->writer))
 		early_begin(store);
 	if (checkpoint_runs(store))
 		cut_go_on(store, now);

@@ -25,6 +25,10 @@ struct checkpoint {
 	bool owes_erasure; /* a stuck stream has one that it leaves out */
 	struct err err;	   /* of its first failure */
 
+	bool writes_early;	 /* its jobs are early writes */
+	uint64_t early_closing;	 /* the ticket that waits for one last early write ... */
+	uint64_t early_closed;	 /* ... and has had it */
+
 	bool catalogue_failing; /* as it was last reported */
 	uint64_t cuts;		   /* the number of the last one that succeeded */
 	uint64_t wipe, cuts_wiped; /* of the journal: the last one asked for, and the cuts before */

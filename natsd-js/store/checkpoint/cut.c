@@ -130,6 +130,7 @@ cut_early(struct stream *s)
 		return (NULL);
 	}
 	j->early = true;
+	j->packed = stream_packed(s);
 	j->stream = s;
 	s->job = j;
 	return (j);
@@ -188,9 +189,7 @@ cut_done(struct stream *s)
 	for (uint32_t i = 0; i < s->blocks->count; i++)
 		s->blocks->list[i]->changed = false;
 	small_written(s);
-	/* Replaying single records from a coded file would be slow. */
-	s->blocks->early = (struct early){ .on = s->blocks->early.bytes >= early_bytes(s->store) &&
-		!stream_packed(s) && s->store->shared->keys.cipher == CIPHER_NONE };
+	s->blocks->early = (struct early){ .on = s->blocks->early.bytes >= early_bytes(s->store) };
 	seqset_clear(&s->blocks->removed_fresh);
 	s->state_whole = false;
 	s->blocks->erasure_count = 0;

@@ -80,3 +80,13 @@ early_shorten(struct store *store, struct job *list)
 			store->blocks->large_heads += j->blocks[i].done ? j->blocks[i].bytes.len : 0;
 	journal_shorten(store->writer, shorten, list);
 }
+
+bool
+store_finishes_early(struct store *store)
+{
+	struct checkpoint *c = store->checkpoint;
+
+	c->early_closing = journal_ticket(store->writer);
+	return (c->early_closed != c->early_closing &&
+	    (c->writes_early || (store->blocks->early_wanted && checkpoint_runs(store))));
+}
