@@ -142,6 +142,25 @@ def a_leader_with_a_full_disk_gives_way_7654(c):
 
 
 @case
+def a_hung_sync_neither_stops_natsd_raft_nor_is_acknowledged(c):
+	"""After so many lone publishes the hubs make the syncs themselves, if the disk is fast."""
+	c.js.stream()
+	hosts, replies = c.hosts(), c.js.listen()
+	for _ in range(100):
+		c.js.store("s.a")
+	for node in hosts:
+		node.disk.set_stalled(True)
+	try:
+		c.js.post("s.a", reply=replies.subject)
+		equal(c.js.poll(replies, 0.2), None)
+		true(all(node.terms() for node in hosts), "natsd-raft answers")
+	finally:
+		for node in hosts:
+			node.disk.set_stalled(False)
+	becomes(lambda: c.js.state()["messages"], 101)
+
+
+@case
 def an_isolated_leader_neither_reads_nor_refuses(c):
 	c.js.stream()
 	c.js.store("s.a", body="old")
