@@ -71,7 +71,7 @@ def a_returning_server_catches_up_from_snapshots(c):
 	js.remove(5, 12, 13)
 	js.ack(js.fetch(2)[0])
 	c.compact("S")
-	requests = c.watch("$JSC.SYNC.*", "SYS")
+	requests = c.watch("$JSC.SYNC.*", "SYS", on=c.servers[0])  # the other route may come later
 	c.recover()
 	has(requests.next().json, first_seq=11)
 	equal(list(c.agreed_messages()), [3, 4, 6, 7, 8, 9, 10, 11, 14, 15])
