@@ -130,6 +130,7 @@ def abandoned_pulls_are_not_pinned(js):
 	left, live = js.pull(group="g"), js.pull(group="g")
 	js.settles(num_waiting=2)
 	left.close()
+	js.loses_pulls(1)
 	js.api("CONSUMER.UNPIN.S.C", {"group": "g"})
 	equal(live.next().seq, 2)
 

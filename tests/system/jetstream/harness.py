@@ -219,6 +219,9 @@ class JetStream(Client):
 	def settles(self, name="C", **members):
 		becomes(lambda: {key: value for key, value in self.progress(name).items() if key in members}, members)
 
+	def loses_pulls(self, left):
+		"""One server sees an UNSUB before the next request."""
+
 	def pull(self, batch=1, name="C", stream="S", **more):
 		inbox = self.listen()
 		self.post(f"$JS.API.CONSUMER.MSG.NEXT.{stream}.{name}", {"batch": batch, **more}, reply=inbox.subject)

@@ -1,19 +1,17 @@
 #!/usr/bin/env python3
-"""The scenarios of ../jetstream that need no server of their own, on streams with three replicas.
-
-They need NATSD_LONG: some read a state that a follower reaches a moment later, and may fail for that.
-"""
+"""The scenarios of ../jetstream that need no server of their own, on streams with three replicas."""
 
 import runpy
 import sys
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from rig import META, Cluster
+from rig import META, Cluster, eventually
 
 # isort: split
 import harness
 import natsd
+from topology import page
 
 FILES = ("acks", "api", "batches", "delivery", "extremes", "schedules", "sources")
 # Why a scenario holds only on a single server.
@@ -36,6 +34,25 @@ SINGLE = {
 
 
 class Replicated(harness.JetStream):
+	"""Waits for what a cluster does a moment later, and one server at once."""
+
+	def __init__(self, node, account):
+		super().__init__(node, account)
+		self.node, self.account = node, account
+
+	def post(self, subject, *args, **more):
+		if subject.startswith("$JS.API.DIRECT.GET."):
+			eventually(self.is_current, "the copy that answers direct gets")
+		super().post(subject, *args, **more)
+
+	def is_current(self):
+		details = page(self.node, f"jsz?acc={self.account}&streams=1")["account_details"][0]
+		return all(copy["state"][key] == self.state(copy["name"])[key]
+		           for copy in details.get("stream_detail", []) for key in ("messages", "last_seq"))
+
+	def loses_pulls(self, left):
+		self.settles(num_waiting=left)
+
 	def try_stream(self, name="S", verb="CREATE", **config):
 		return super().try_stream(name, verb, **{"num_replicas": 3} | config)
 
@@ -68,8 +85,6 @@ def play_together(scenarios):
 
 
 def report(s):
-	if not harness.LONG:
-		raise natsd.Skip("only with NATSD_LONG")
 	if s.name not in outcomes:
 		play_together(chosen if len(sys.argv) == 1 and not outcomes else [s])
 	outcomes[s.name].result()
