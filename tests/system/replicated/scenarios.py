@@ -1,5 +1,9 @@
 #!/usr/bin/env python3
-"""The scenarios of ../jetstream that need no server of their own, on streams with three replicas."""
+"""The scenarios of ../jetstream that need no server of their own, on streams with three replicas.
+
+They share one cluster.  On a busy machine its leaders may change, and requests in flight then get no reply, so a
+scenario that fails there is played once more on a cluster of its own.
+"""
 
 import runpy
 import sys
@@ -31,6 +35,8 @@ SINGLE = {
 	"missing_origin": "it reads the monitoring page of what may be a follower",
 	"direct_consumers": "the stream's leader does not know the consumers of other servers",
 }
+# Only with NATSD_LONG: they keep three servers busy for seconds, or need an idle machine.
+HEAVY = ("atomic_megabytes", "atomic_rollup_of_many", "subject_pages", "stream_pages", "inactive_short_threshold")
 
 
 class Replicated(harness.JetStream):
@@ -47,7 +53,7 @@ class Replicated(harness.JetStream):
 
 	def is_current(self):
 		details = page(self.node, f"jsz?acc={self.account}&streams=1")["account_details"][0]
-		return all(copy["state"][key] == self.state(copy["name"])[key]
+		return all(copy["state"][key] == self.ask("STREAM.INFO." + copy["name"]).get("state", {}).get(key)
 		           for copy in details.get("stream_detail", []) for key in ("messages", "last_seq"))
 
 	def loses_pulls(self, left):
@@ -72,7 +78,7 @@ def collect():
 	for name in FILES:
 		runpy.run_path(str(Path(harness.__file__).with_name(name + ".py")))
 	natsd.main = main
-	return [s for s in harness._waiting if s.config is None and s.name not in SINGLE]
+	return [s for s in harness._waiting if s.config is None and s.name not in (*SINGLE, *(() if harness.LONG else HEAVY))]
 
 
 def play_together(scenarios):
@@ -82,11 +88,16 @@ def play_together(scenarios):
 	with Accounts() as c, ThreadPoolExecutor(8) as pool:
 		node = c.leader(META)
 		outcomes.update({s.name: pool.submit(play, s) for s in scenarios})
+		if any(outcomes[s.name].exception() for s in scenarios):
+			print(*(f"# {n}: {line}" for n in c.servers for line in n.log().splitlines() if "[INF]" not in line), sep="\n")
 
 
 def report(s):
 	if s.name not in outcomes:
 		play_together(chosen if len(sys.argv) == 1 and not outcomes else [s])
+	if failure := outcomes[s.name].exception():
+		print(f"# beside the others: {str(failure)!r}")
+		play_together([s])
 	outcomes[s.name].result()
 
 
