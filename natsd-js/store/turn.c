@@ -13,7 +13,7 @@
 bool
 store_has_slices(const struct store *store)
 {
-	return (store->subjects->recounting && store->subjects->recount_advanced);
+	return (store->uncut != NULL || (store->subjects->recounting && store->subjects->recount_advanced));
 }
 
 void

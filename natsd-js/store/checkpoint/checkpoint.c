@@ -2,7 +2,7 @@
  * What is durable in the journal goes to the files of the streams; then the journal forgets it.
  *
  * A cut is a moment between two changes: for each stream that changed since the last one its bytes
- * that wait are set apart in a job.  When everything up to the cut is durable in the journal the
+ * that wait are set apart in a job, in slices, and at the latest before it changes again.  When everything up to the cut is durable in the journal the
  * jobs are done, on a thread of their own; the owner goes on meanwhile.  The journal forgets what
  * lies before the cut when all of them succeeded.  A stream whose jobs fail twice is left out of it
  * from then on (keep.h).
@@ -26,6 +26,7 @@
 #define FULL_MS 200  /* and while the disk is full */
 #define PROBES_SLOWER 16u /* what fails again and again after good probes is probed so much less often */
 #define CREATED_MAX 256u /* new streams for one checkpoint: each needs a folder and files */
+#define CUT_STEPS 40u /* of one stream, beside those that are counted */
 #define BURST_BYTES (1u << 20)
 #define BURST_STREAMS 16u
 #define EXPIRY_AGES 15
@@ -116,13 +117,62 @@ stream_failed(struct stream *s, const struct err *err, struct mono now)
 }
 
 static void
+cut_one(struct stream *s)
+{
+	struct checkpoint *c = s->store->checkpoint;
+	struct err err = { .sys = 0 };
+	struct job *j;
+
+	*s->prev_dirty = s->next_dirty;
+	if (s->next_dirty != NULL)
+		s->next_dirty->prev_dirty = s->prev_dirty;
+	s->dirty = false;
+	if (stream_is_stuck(s)) {
+		stream_stick(s);
+		c->owes_erasure |= s->blocks->erasure_count > 0;
+		return;
+	}
+	STEPS_UNIT(j = cut_stream(s, &err); steps_take(CUT_STEPS));
+	if (j == NULL) {
+		cut_error(s->store, &err);
+		stream_failed(s, &err, c->begun_at);
+		return;
+	}
+	j->next = c->waiting;
+	c->waiting = j;
+}
+
+static void
+cut_streams(struct store *store)
+{
+	for (unsigned n = 0; store->uncut != NULL && (n == 0 || !steps_spent()); n++)
+		cut_one(store->uncut);
+}
+
+/* The job of the store is the last one.  While streams fail, it depends on theirs. */
+static void
+cut_rest(struct store *store)
+{
+	struct checkpoint *c = store->checkpoint;
+	struct job **end = &c->waiting;
+	/* The journal has something of stuck streams that is not kept. */
+	bool owes = store->commit->stuck_count > 0 && store->commit->keep_ticket != c->ticket;
+
+	c->stuck_records = owes ? STUCK_RECORDS_HELD : STUCK_RECORDS_NONE;
+	if (owes && (c->erasing || journal_is_half_full(store))) {
+		c->stuck_records = STUCK_RECORDS_COPIED;
+		store->commit->keep_ticket = c->ticket;
+	}
+	while (*end != NULL)
+		end = &(*end)->next;
+	*end = cut_store(store);
+}
+
+static void
 cut_begin(struct store *store, struct mono now)
 {
-	struct stream *list = store->dirty, *s;
-	struct job *first = NULL, **end = &first;
-	struct err err = { .sys = 0 };
+	bool failing = store->cut_failed || store->commit->stuck_count > 0;
 	struct steps_held held = steps_hold();
-	bool owes; /* the journal has something of stuck streams that is not kept */
 
 	store_submit(store);
 	journal_barrier(store->writer);
@@ -138,31 +188,13 @@ cut_begin(struct store *store, struct mono now)
 	store->phase = store->checkpoint->ticket == 0 ? CHECKPOINT_SYNCING : CHECKPOINT_COMMITTING;
 	store->checkpoint->commit = journal_synced(store->journal);
 	checkpoint_note(store);
+	store->cut_now = cut_one;
+	if ((store->uncut = store->dirty) != NULL)
+		store->uncut->prev_dirty = &store->uncut;
 	store->dirty = NULL;
-	while ((s = list) != NULL) {
-		list = s->next_dirty;
-		s->dirty = false;
-		if (stream_is_stuck(s)) {
-			stream_stick(s);
-			store->checkpoint->owes_erasure |= s->blocks->erasure_count > 0;
-			continue;
-		}
-		*end = cut_stream(s, &err);
-		if (*end != NULL) {
-			end = &(*end)->next;
-			continue;
-		}
-		cut_error(store, &err);
-		stream_failed(s, &err, now);
-	}
-	owes = store->commit->stuck_count > 0 && store->commit->keep_ticket != store->checkpoint->ticket;
-	store->checkpoint->stuck_records = owes ? STUCK_RECORDS_HELD : STUCK_RECORDS_NONE;
-	if (owes && (store->checkpoint->erasing || journal_is_half_full(store))) {
-		store->checkpoint->stuck_records = STUCK_RECORDS_COPIED;
-		store->commit->keep_ticket = store->checkpoint->ticket;
-	}
-	*end = cut_store(store);
-	store->checkpoint->waiting = first;
+	if (failing)
+		cut_streams(store);
+	cut_rest(store);
 	steps_release(held);
 }
 
@@ -435,7 +467,8 @@ cut_end(struct store *store, struct mono now)
 static void
 cut_go_on(struct store *store, struct mono now)
 {
-	if (!checkpoint_writes(store) && cut_is_durable(store))
+	cut_streams(store);
+	if (!checkpoint_writes(store) && store->uncut == NULL && cut_is_durable(store))
 		cut_send(store);
 	if (checkpoint_writes(store))
 		cut_take(store);

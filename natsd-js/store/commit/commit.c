@@ -39,6 +39,7 @@ record_begin(struct stream *s, size_t n, enum store_result *result, struct err *
 {
 	uint8_t *p;
 
+	stream_before_change(s);
 	*result = STORE_BUSY;
 	/* Also while checkpoints fail: one can only begin when the journal takes what was put before it. */
 	if (stream_must_wait(s)) {

@@ -115,6 +115,9 @@ struct store {
 	bool cut_wanted;
 	bool cut_failed; /* the running one, or the last */
 	uint64_t cuts_begun;
+	/* The streams that the running one has yet to set apart, which it does in slices; linked like the dirty ones. */
+	struct stream *uncut;
+	void (*cut_now)(struct stream *);
 
 	struct buf scratch;
 	struct discarded *discarded; /* memory that is still to be freed */

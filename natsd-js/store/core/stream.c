@@ -16,6 +16,7 @@ stream_touch(struct stream *s)
 		return;
 	assert(!stream_is_unread(s)); /* what is not known must not be written */
 	s->dirty = true;
+	s->dirty_since = s->store->cuts_begun;
 	s->next_dirty = s->store->dirty;
 	s->prev_dirty = &s->store->dirty;
 	if (s->next_dirty != NULL)

@@ -32,6 +32,7 @@ struct stream {
 	struct stream *next_uid, *next_name; /* in their buckets */
 	struct stream *next_all, *prev_all;
 	struct stream *next_dirty, **prev_dirty;
+	uint64_t dirty_since; /* the store's cuts_begun then */
 	uint64_t uid;
 	int64_t created;
 	struct str account, name; /* one allocation, at account.p */
@@ -120,5 +121,13 @@ void stream_touch(struct stream *);			/* it is dirty */
 void stream_fence(struct stream *, const struct err *); /* unless it is offline */
 void stream_unfence(struct stream *);
 int stream_folder(struct stream *, struct err *); /* a handle, to be closed; -1 */
+
+/* stream_before_change - the running checkpoint gets the stream as it was at the cut. */
+static inline void
+stream_before_change(struct stream *s)
+{
+	if (s->store->uncut != NULL && s->dirty && s->dirty_since != s->store->cuts_begun)
+		s->store->cut_now(s);
+}
 
 #endif

@@ -680,6 +680,7 @@ stream_ids_prepare(struct stream *s, struct err *err)
 {
 	enum store_result result = stream_ids_admit(s, err);
 
+	stream_before_change(s);
 	return (result == STORE_OK && reserve(s) != 0 ? store_no_memory(err) : result);
 }
 

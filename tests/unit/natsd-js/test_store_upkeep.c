@@ -135,6 +135,54 @@ START_TEST(a_prefix_visits_only_its_subjects)
 }
 END_TEST
 
+#define MANY_STREAMS 30u
+
+static struct stream *
+numbered(unsigned i, bool make)
+{
+	char name[16];
+
+	(void)snprintf(name, sizeof(name), "S%u", i);
+	return (make ? rig_make(store, name) : stream_find(store, STR("A"), str_of(name)));
+}
+
+/* Streams change and go before the checkpoint has reached them.  The store ends after _i turns. */
+START_TEST(a_checkpoint_of_many_streams_begins_in_slices)
+{
+	struct disk *d = disk_memory(64u << 20);
+	struct store_options o = rig_options();
+
+	o.journal.segment_bytes = 1u << 20;
+	store = store_open(d, &o, NULL);
+	for (unsigned i = 0; i < MANY_STREAMS; i++)
+		ck_assert_uint_eq(rig_put(store, numbered(i, true)), 1);
+	(void)store_cut_soon(store);
+	for (int turn = 0; turn < _i || store->cuts_begun == 0; turn++) {
+		bool first = store->cuts_begun == 0;
+
+		steps_begin_turn(STEPS_SLICE_MIN);
+		store_turn(store, mono_now());
+		steps_end_turn();
+		if (!first || store->cuts_begun == 0)
+			continue;
+		ck_assert(store->uncut != NULL);
+		ck_assert(stream_delete(numbered(0, false), NULL) == STORE_OK);
+		for (unsigned i = 1; i < MANY_STREAMS; i += 3)
+			ck_assert_uint_eq(rig_put(store, numbered(i, false)), 2);
+	}
+	ck_assert(_i < 40 || store_cuts(store) > 0);
+	store_abandon(store);
+	store = store_open(d, &o, NULL);
+	ck_assert(numbered(0, false) == NULL);
+	for (unsigned i = 1; i < MANY_STREAMS; i++) {
+		ck_assert_uint_eq(stream_messages(numbered(i, false)), 1 + (i % 3 == 1));
+		ck_assert(rig_load(numbered(i, false), 1));
+	}
+	store_abandon(store);
+	disk_free(d);
+}
+END_TEST
+
 START_TEST(a_long_listing_works_in_slices)
 {
 	unsigned count = 20000, next = 5000, slices = 0;
@@ -336,6 +384,7 @@ END_TEST
 UNIT_MAIN("store_upkeep",
     tcase_set_timeout(tc, 60);
     tcase_add_test(tc, a_prefix_visits_only_its_subjects);
+    tcase_add_loop_test(tc, a_checkpoint_of_many_streams_begins_in_slices, 1, 41);
     tcase_add_loop_test(tc, a_long_listing_works_in_slices, 0, 2);
     tcase_add_test(tc, the_index_gets_a_new_key_before_its_nonces_run_out);
     tcase_add_test(tc, the_index_is_written_again_after_its_meta_page_failed);
