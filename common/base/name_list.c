@@ -82,14 +82,27 @@ name_list_last(const struct name_list *l)
 }
 
 static bool
-arrive(struct name_walk *w, unsigned level, const struct name_entry *e)
+arrive(struct name_walk *w, unsigned level, const struct name_list *l, uint32_t place)
 {
+	const struct name_entry *e = &l->at[place];
+
 	assert(e->name.n <= NAME_WALK_BYTES);
 	memcpy(w->name[level], e->name.p, w->len[level] = e->name.n);
 	w->item[level] = e->item;
+	w->place[level] = place;
 	w->depth = level + 1;
 	w->over = w->depth == NAME_WALK_LEVELS;
 	return (true);
+}
+
+/* As locate, for the walk's name of that level. */
+static bool
+locate_again(const struct name_walk *w, unsigned level, const struct name_list *l, uint32_t *place)
+{
+	struct str name = { w->name[level], w->len[level] };
+
+	*place = w->place[level];
+	return ((*place < l->count && str_eq(l->at[*place].name, name)) || locate(l, name, place));
 }
 
 bool
@@ -101,7 +114,7 @@ name_walk_next(struct name_walk *w, const struct name_list *top, name_walk_child
 
 	steps_take(2);
 	for (level = 0; level < w->depth; level++) {
-		if (!locate(lists[level], (struct str){ w->name[level], w->len[level] }, &next[level]))
+		if (!locate_again(w, level, lists[level], &next[level]))
 			break;
 		w->item[level] = lists[level]->at[next[level]++].item;
 		if (level + 1 == w->depth && (w->over || children == NULL))
@@ -110,6 +123,6 @@ name_walk_next(struct name_walk *w, const struct name_list *top, name_walk_child
 	}
 	for (level++; level-- > 0;)
 		if (next[level] < lists[level]->count)
-			return (arrive(w, level, &lists[level]->at[next[level]]));
+			return (arrive(w, level, lists[level], next[level]));
 	return (false);
 }

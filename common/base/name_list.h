@@ -45,6 +45,7 @@ struct name_walk {
 	unsigned depth;		       /* of the item that was returned last: 1 for the top list */
 	bool over;		       /* its children are passed over */
 	void *item[NAME_WALK_LEVELS];  /* it and its parents, until a list changes */
+	uint32_t place[NAME_WALK_LEVELS]; /* where they were; it saves the search while that holds */
 	size_t len[NAME_WALK_LEVELS];
 	char name[NAME_WALK_LEVELS][NAME_WALK_BYTES];
 };
