@@ -274,6 +274,7 @@ uint64_t block_live_count(const struct block *, uint32_t from); /* live ones at 
 uint8_t *block_tail_room(struct block *, size_t n);
 struct buf store_spare_take(struct store *, size_t least, size_t most);
 void store_spare_put(struct store *, struct buf *);
+void store_spare_put_record(struct store *, struct buf *); /* of a large record, whatever its size */
 void store_spares_trim(struct store *, struct mono now);
 void store_spares_free(struct store *);
 int block_room_write(struct block *, size_t n); /* n bytes more in its tail; -1 */

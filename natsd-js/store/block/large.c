@@ -127,7 +127,7 @@ large_free(struct store *store, struct large *l)
 {
 	if (l == NULL)
 		return;
-	store_spare_put(store, &(struct buf){ .data = l->data, .size = l->room });
+	store_spare_put_record(store, &(struct buf){ .data = l->data, .size = l->room });
 	free(l);
 }
 

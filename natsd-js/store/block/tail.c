@@ -38,12 +38,10 @@ store_spare_take(struct store *store, size_t least, size_t most)
 	return (found);
 }
 
-void
-store_spare_put(struct store *store, struct buf *b)
+static void
+spare_put(struct spares *s, struct buf *b, bool wanted)
 {
-	struct spares *s = &store->blocks->spares;
-
-	if (b->size < SPARE_LEAST || s->count == STORE_SPARES) {
+	if (!wanted || s->count == STORE_SPARES) {
 		buf_free(b);
 		return;
 	}
@@ -51,6 +49,21 @@ store_spare_put(struct store *store, struct buf *b)
 	s->bytes += b->size;
 	s->list[s->count++] = *b;
 	*b = BUF_INIT(b->max);
+}
+
+void
+store_spare_put(struct store *store, struct buf *b)
+{
+	spare_put(&store->blocks->spares, b, b->size >= SPARE_LEAST);
+}
+
+/* A commit's records are freed together, so the heap would return their pages to the system each time. */
+void
+store_spare_put_record(struct store *store, struct buf *b)
+{
+	struct spares *s = &store->blocks->spares;
+
+	spare_put(s, b, b->size >= SPARE_LEAST || s->count < STORE_SPARES / 2);
 }
 
 /* With what waits they take little more than may wait: one that is given up there is wanted again at once. */
