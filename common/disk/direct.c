@@ -6,6 +6,7 @@
 #include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "common/disk/direct.h"
 #include "common/disk/disk.h"
@@ -48,23 +49,24 @@ gather(uint8_t *to, const struct iovec *iov, size_t n)
 
 /* -1 with EINVAL: the system or the file system does not support it, or not with this alignment. */
 static ssize_t
-write_pages(int fd, const struct iovec *pages, uint64_t at)
+transfer(ssize_t (*call)(int, const struct iovec *, int, off_t), int fd, const struct iovec *pages, uint64_t at)
 {
 #ifdef O_DIRECT
-	ssize_t written;
+	ssize_t done;
 	int saved;
 
 	if (fcntl(fd, F_SETFL, O_DIRECT) != 0) {
 		errno = EINVAL;
 		return (-1);
 	}
-	written = pwritev(fd, pages, 1, (off_t)at);
+	done = call(fd, pages, 1, (off_t)at);
 	saved = errno == EOPNOTSUPP ? EINVAL : errno;
 	if (fcntl(fd, F_SETFL, 0) != 0)
 		return (-1);
 	errno = saved;
-	return (written);
+	return (done);
 #else
+	(void)call;
 	(void)fd;
 	(void)pages;
 	(void)at;
@@ -90,7 +92,7 @@ direct_pwritev(struct direct *d, int fd, const struct iovec *iov, int n, uint64_
 		written = pwritev(fd, &part, 1, (off_t)at);
 	} else {
 		part = gather(buffer, iov, MIN(bytes - bytes % DISK_PAGE, BUFFER_BYTES));
-		written = write_pages(fd, &part, at);
+		written = transfer(pwritev, fd, &part, at);
 		if (written < 0 && errno == EINVAL) {
 			atomic_store(&d->refused, true);
 			written = pwritev(fd, iov, n, (off_t)at);
@@ -98,6 +100,18 @@ direct_pwritev(struct direct *d, int fd, const struct iovec *iov, int n, uint64_
 	}
 	buffer_return(d, buffer);
 	return (written);
+}
+
+ssize_t
+direct_pread(struct direct *d, int fd, void *to, size_t n, uint64_t at)
+{
+	struct iovec pages = { .iov_base = to, .iov_len = n - n % DISK_PAGE };
+	ssize_t got;
+
+	if (pages.iov_len > 0 && ((uintptr_t)to | at) % DISK_PAGE == 0 && !atomic_load(&d->refused) &&
+	    ((got = transfer(preadv, fd, &pages, at)) >= 0 || errno != EINVAL))
+		return (got);
+	return (pread(fd, to, n, (off_t)at));
 }
 
 void

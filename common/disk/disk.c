@@ -45,15 +45,17 @@ disk_close(struct disk *disk, int handle)
 	errno = saved;
 }
 
-ssize_t
-disk_read(struct disk *disk, int handle, void *to, size_t n, uint64_t at)
+typedef ssize_t pread_fn(struct disk *, int handle, void *, size_t, uint64_t at);
+
+static ssize_t
+read_up_to(struct disk *disk, pread_fn *read, int handle, void *to, size_t n, uint64_t at)
 {
 	uint8_t *p = to;
 	size_t done = 0;
 	ssize_t got;
 
 	while (done < n) {
-		got = disk->ops->pread(disk, handle, p + done, n - done, at + done);
+		got = read(disk, handle, p + done, n - done, at + done);
 		if (got < 0 && errno == EINTR)
 			continue;
 		if (got < 0)
@@ -63,6 +65,20 @@ disk_read(struct disk *disk, int handle, void *to, size_t n, uint64_t at)
 		done += (size_t)got;
 	}
 	return ((ssize_t)done);
+}
+
+ssize_t
+disk_read(struct disk *disk, int handle, void *to, size_t n, uint64_t at)
+{
+	return (read_up_to(disk, disk->ops->pread, handle, to, n, at));
+}
+
+ssize_t
+disk_read_direct(struct disk *disk, int handle, void *to, size_t n, uint64_t at)
+{
+	const struct disk_ops *ops = disk->ops;
+
+	return (read_up_to(disk, ops->pread_direct != NULL ? ops->pread_direct : ops->pread, handle, to, n, at));
 }
 
 int

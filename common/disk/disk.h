@@ -74,7 +74,8 @@ struct disk_ops {
 	int (*close)(struct disk *, int handle);
 	ssize_t (*pread)(struct disk *, int handle, void *, size_t, uint64_t at);
 	ssize_t (*pwritev)(struct disk *, int handle, const struct iovec *, int n, uint64_t at);
-	/* disk_writev_direct; NULL: pwritev. */
+	/* disk_read_direct, disk_writev_direct; NULL: pread, pwritev. */
+	ssize_t (*pread_direct)(struct disk *, int handle, void *, size_t, uint64_t at);
 	ssize_t (*pwritev_direct)(struct disk *, int handle, const struct iovec *, int n, uint64_t at);
 	int (*allocate)(struct disk *, int handle, uint64_t bytes); /* disk_allocate; NULL: it cannot */
 	/* disk_erase; NULL: bytes that are written stand in the place of those before them. */
@@ -136,10 +137,13 @@ int disk_writev_all(struct disk *, int handle, struct iovec *, int n, uint64_t a
  * disk_writev_direct - disk_writev_all for bytes that will not be read soon.  Their whole pages bypass the
  *	page cache where the system allows it, which takes a fraction of the processor time, but waits for
  *	the device.  They still need disk_sync.  No other thread may use the handle meanwhile.
+ * disk_read_direct - disk_read in the same way, for what was written so.  It takes effect if memory and offset
+ *	are multiples of DISK_PAGE.
  * disk_allocate - gives an empty file that size and the space for it without writing; it reads as zeros.
  *	-1 with ENOTSUP: this disk or file system cannot.
  */
 int disk_writev_direct(struct disk *, int handle, struct iovec *, int n, uint64_t at);
+ssize_t disk_read_direct(struct disk *, int handle, void *, size_t n, uint64_t at);
 int disk_allocate(struct disk *, int handle, uint64_t bytes);
 
 /* disk_part - one part of a vector that is only written from. */

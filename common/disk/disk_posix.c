@@ -83,6 +83,12 @@ posix_pwritev(struct disk *disk, int handle, const struct iovec *iov, int n, uin
 }
 
 static ssize_t
+posix_pread_direct(struct disk *disk, int handle, void *to, size_t n, uint64_t at)
+{
+	return (direct_pread(&posix_of(disk)->direct, handle, to, n, at));
+}
+
+static ssize_t
 posix_pwritev_direct(struct disk *disk, int handle, const struct iovec *iov, int n, uint64_t at)
 {
 	return (direct_pwritev(&posix_of(disk)->direct, handle, iov, n, at));
@@ -247,6 +253,7 @@ static const struct disk_ops posix_ops = {
 	.close = posix_close,
 	.pread = posix_pread,
 	.pwritev = posix_pwritev,
+	.pread_direct = posix_pread_direct,
 	.pwritev_direct = posix_pwritev_direct,
 	.allocate = posix_allocate,
 	.push = posix_push,

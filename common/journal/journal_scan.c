@@ -18,6 +18,7 @@
 #include "common/journal/journal_priv.h"
 
 #define RESYNC_FACTOR 64u /* bytes hashed for each byte looked at, before it is given up */
+#define PIECE_BYTES (1u << 20)
 
 struct body { /* the records of one commit, as if they stood behind its head */
 	const uint8_t *p; /* NULL: it cannot be opened */
@@ -30,6 +31,7 @@ struct scan {
 	const struct journal_replay *replay;
 	struct err *err;
 	uint8_t *data; /* of the segment in work */
+	size_t room;
 	const struct segment *loaded; /* which that is */
 	uint64_t bytes;
 	unsigned oldest; /* of the segments that count */
@@ -92,19 +94,48 @@ all_zero(const uint8_t *p, size_t n)
 	return (n == 0 || (p[0] == 0 && memcmp(p, p + 1, n - 1) == 0));
 }
 
+/* Makes s->data hold n bytes, aligned for direct reads. */
+static int
+data_resize(struct scan *s, size_t n)
+{
+	void *data;
+
+	s->loaded = NULL;
+	if (s->data != NULL && s->room == n)
+		return (0);
+	free(s->data);
+	s->data = NULL;
+	if (posix_memalign(&data, DISK_PAGE, n + 1) != 0)
+		return (err_set(s->err, "journal: out of memory"));
+	s->data = data;
+	s->room = n;
+	return (0);
+}
+
+/* Up to s->room bytes.  Filling the page cache with what was written past it would take longer than reading. */
+static ssize_t
+data_read(struct scan *s, const struct segment *g, uint64_t at)
+{
+	ssize_t n = (journal_writes_directly(s->j) ? disk_read_direct : disk_read)(s->j->disk, g->handle,
+	    s->data, s->room, at);
+
+	return (n >= 0 ? n : err_sys(s->err, "read journal segment %08x", g->slot));
+}
+
 /* Behind its first sector there is nothing; 1, 0, or -1 when it cannot be read. */
 static int
 segment_is_empty(struct scan *s, const struct segment *g)
 {
-	uint8_t bytes[64 * JOURNAL_SECTOR];
+	size_t skip = JOURNAL_SECTOR;
 	ssize_t n;
 
-	for (uint64_t at = JOURNAL_SECTOR; at < g->bytes; at += (uint64_t)n) {
-		n = disk_read(s->j->disk, g->handle, bytes, sizeof(bytes), at);
-		if (n < 0)
-			return (err_sys(s->err, "read journal segment %08x", g->slot));
-		if (n == 0 || !all_zero(bytes, (size_t)n))
-			return (n == 0);
+	if (data_resize(s, g->bytes < PIECE_BYTES ? (size_t)g->bytes : PIECE_BYTES) != 0)
+		return (-1);
+	for (uint64_t at = 0; at < g->bytes; at += (uint64_t)n, skip = 0) {
+		if ((n = data_read(s, g, at)) < 0)
+			return (-1);
+		if ((size_t)n <= skip || !all_zero(s->data + skip, (size_t)n - skip))
+			return ((size_t)n <= skip);
 	}
 	return (1);
 }
@@ -244,18 +275,17 @@ segments_order(struct scan *s)
 static int
 segment_load(struct scan *s, const struct segment *g)
 {
-	uint8_t *data;
+	ssize_t n;
 
 	if (s->loaded == g)
 		return (0);
-	s->loaded = NULL;
-	data = realloc(s->data, (size_t)g->bytes + 1);
-	if (data == NULL)
-		return (err_set(s->err, "journal: out of memory"));
-	s->data = data;
-	s->bytes = g->bytes;
-	if (disk_read_all(s->j->disk, g->handle, data, (size_t)g->bytes, 0) != 0)
+	if (data_resize(s, (size_t)g->bytes) != 0 || (n = data_read(s, g, 0)) < 0)
+		return (-1);
+	if ((uint64_t)n < g->bytes) {
+		errno = ENODATA;
 		return (err_sys(s->err, "read journal segment %08x", g->slot));
+	}
+	s->bytes = g->bytes;
 	s->loaded = g;
 	return (0);
 }

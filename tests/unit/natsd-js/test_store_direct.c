@@ -88,7 +88,8 @@ disk_remove(struct disk *d)
 
 /* ---- the disk ---- */
 
-static uint8_t source[3 * MIB], model[4 * MIB], copy[4 * MIB];
+static uint8_t source[3 * MIB], model[4 * MIB];
+static _Alignas(DISK_PAGE) uint8_t copy[4 * MIB];
 static const int refusals[] = { 0, EINVAL, EOPNOTSUPP };
 
 START_TEST(any_range_reads_back)
@@ -115,7 +116,8 @@ START_TEST(any_range_reads_back)
 		}
 		ck_assert_int_eq(disk_writev_direct(d, file, parts, 3, at), 0);
 		size = end > at && end > size ? end : size;
-		ck_assert_int_eq(disk_read(d, file, copy, sizeof(copy), 0), (ssize_t)size);
+		ck_assert_int_eq((round % 3 == 2 ? disk_read_direct : disk_read)(d, file, copy, sizeof(copy), 0),
+		    (ssize_t)size);
 		ck_assert(memcmp(copy, model, size) == 0);
 	}
 	if (supported && fs.direct_error != 0)
