@@ -144,8 +144,8 @@ owner_free(struct store *store)
 {
 	if (store == NULL)
 		return;
-	store_spares_free(store);
 	large_forget(store);
+	store_spares_free(store);
 	larges_free(store->blocks->larges);
 	sums_close(store->subjects->index);
 	while (store->all != NULL)
