@@ -147,7 +147,7 @@ tests_unit_natsd_js_test_store_oom_SOURCES = tests/unit/natsd-js/test_store_oom.
 tests_unit_natsd_js_test_store_oom_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
 tests_unit_natsd_js_test_store_oom_LDADD = $(STORE_TEST_LIBS)
 tests_unit_natsd_js_test_store_oom_LDFLAGS = $(AM_LDFLAGS) -Wl,--wrap=malloc,--wrap=calloc,--wrap=realloc \
-	-Wl,--wrap=reallocarray,--wrap=free
+	-Wl,--wrap=reallocarray,--wrap=posix_memalign,--wrap=free
 
 check_PROGRAMS += tests/fuzz/replay_store_snapshot
 tests_fuzz_replay_store_snapshot_SOURCES = tests/fuzz/fuzz_store_snapshot.c tests/fuzz/fuzz.h tests/fuzz/replay.c

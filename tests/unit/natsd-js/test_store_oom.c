@@ -25,11 +25,13 @@ void *__real_malloc(size_t);
 void *__real_calloc(size_t, size_t);
 void *__real_realloc(void *, size_t);
 void *__real_reallocarray(void *, size_t, size_t);
+int __real_posix_memalign(void **, size_t, size_t);
 void __real_free(void *);
 void *__wrap_malloc(size_t);
 void *__wrap_calloc(size_t, size_t);
 void *__wrap_realloc(void *, size_t);
 void *__wrap_reallocarray(void *, size_t, size_t);
+int __wrap_posix_memalign(void **, size_t, size_t);
 void __wrap_free(void *);
 
 static bool
@@ -73,6 +75,15 @@ __wrap_reallocarray(void *old, size_t n, size_t size)
 
 	plan.living += plan.on && old == NULL && p != NULL;
 	return (p);
+}
+
+int
+__wrap_posix_memalign(void **p, size_t alignment, size_t n)
+{
+	int error = refused() ? ENOMEM : __real_posix_memalign(p, alignment, n);
+
+	plan.living += plan.on && error == 0;
+	return (error);
 }
 
 void
