@@ -444,10 +444,7 @@ is_asked_for(struct report *r)
 	const struct str asked[] = { r->query->account, r->query->stream, r->query->consumer };
 	unsigned i = r->walk.depth - 1;
 
-	if (asked[i].n == 0 || str_eq((struct str){ r->walk.name[i], r->walk.len[i] }, asked[i]))
-		return (true);
-	name_walk_skip(&r->walk);
-	return (false);
+	return (asked[i].n == 0 || name_walk_keep_to(&r->walk, asked[i]));
 }
 
 static bool

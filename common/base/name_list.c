@@ -92,6 +92,7 @@ arrive(struct name_walk *w, unsigned level, const struct name_list *l, uint32_t 
 	w->place[level] = place;
 	w->depth = level + 1;
 	w->over = w->depth == NAME_WALK_LEVELS;
+	w->stands = NAME_WALK_AT;
 	return (true);
 }
 
@@ -116,13 +117,31 @@ name_walk_next(struct name_walk *w, const struct name_list *top, name_walk_child
 	for (level = 0; level < w->depth; level++) {
 		if (!locate_again(w, level, lists[level], &next[level]))
 			break;
+		if (level + 1 == w->depth && w->stands != NAME_WALK_AT)
+			break;
 		w->item[level] = lists[level]->at[next[level]++].item;
 		if (level + 1 == w->depth && (w->over || children == NULL))
 			break;
 		lists[level + 1] = children(w->item[level], level + 1);
 	}
+	if (level + 1 == w->depth && w->stands == NAME_WALK_END)
+		next[level] = lists[level]->count;
 	for (level++; level-- > 0;)
 		if (next[level] < lists[level]->count)
 			return (arrive(w, level, lists[level], next[level]));
+	return (false);
+}
+
+bool
+name_walk_keep_to(struct name_walk *w, struct str name)
+{
+	unsigned level = w->depth - 1;
+	int order = str_cmp((struct str){ w->name[level], w->len[level] }, name);
+
+	if (order == 0)
+		return (true);
+	w->stands = order < 0 && name.n <= NAME_WALK_BYTES ? NAME_WALK_BEFORE : NAME_WALK_END;
+	if (w->stands == NAME_WALK_BEFORE)
+		memcpy(w->name[level], name.p, w->len[level] = name.n);
 	return (false);
 }

@@ -44,6 +44,7 @@ void *name_list_last(const struct name_list *);
 struct name_walk {
 	unsigned depth;		       /* of the item that was returned last: 1 for the top list */
 	bool over;		       /* its children are passed over */
+	enum { NAME_WALK_AT, NAME_WALK_BEFORE, NAME_WALK_END } stands; /* at or before the name; behind its list */
 	void *item[NAME_WALK_LEVELS];  /* it and its parents, until a list changes */
 	uint32_t place[NAME_WALK_LEVELS]; /* where they were; it saves the search while that holds */
 	size_t len[NAME_WALK_LEVELS];
@@ -52,8 +53,11 @@ struct name_walk {
 typedef const struct name_list *name_walk_children(void *item, unsigned depth);
 
 /* name_walk_next - false: the end.  With NULL for the children it walks the top list alone.
- * name_walk_skip - the last item's children are not visited. */
+ * name_walk_skip - the last item's children are not visited.
+ * name_walk_keep_to - whether the last item has this name.  If not, the walk passes over it and over all its
+ *	siblings with other names. */
 bool name_walk_next(struct name_walk *, const struct name_list *top, name_walk_children *);
+bool name_walk_keep_to(struct name_walk *, struct str name);
 
 static inline void
 name_walk_skip(struct name_walk *w)

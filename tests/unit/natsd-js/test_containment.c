@@ -204,9 +204,39 @@ START_TEST(a_walk_keeps_its_place_while_the_lists_change)
 }
 END_TEST
 
+START_TEST(a_walk_that_keeps_to_a_name_passes_over_the_other_siblings)
+{
+	static const char *const wanted[] = { "a", "b", "cc", "d", "f", "g" };
+	struct name_list top = { .count = 0 }, first = top, second = top;
+	struct name_walk w = { .depth = 0 };
+	struct str name = str_of(wanted[_i]);
+	unsigned parents = 0, visited = 0, found = 0;
+	int item;
+
+	ck_assert_int_eq(name_list_add(&top, STR("1"), &first) | name_list_add(&top, STR("2"), &second), 0);
+	for (const char *p = "bcdef"; *p != '\0'; p++)
+		ck_assert_int_eq(name_list_add(&first, (struct str){ p, 1 }, &item), 0);
+	while (name_walk_next(&w, &top, children)) {
+		if (w.depth == 1) {
+			parents++;
+			continue;
+		}
+		visited++;
+		found += name_walk_keep_to(&w, name);
+		name_walk_skip(&w);
+	}
+	ck_assert_uint_eq(parents, 2);
+	ck_assert_uint_le(visited, 3);
+	ck_assert_uint_eq(found, name_list_find(&first, name) != NULL);
+	name_list_free(&top);
+	name_list_free(&first);
+}
+END_TEST
+
 UNIT_MAIN("containment",
     tcase_add_test(tc, an_item_gets_a_whole_slice);
     tcase_add_test_raise_signal(tc, a_loop_without_slices_aborts_a_test_build, KILLPOINT_BUILD ? SIGABRT : 0);
     tcase_add_test(tc, spilled_frames_survive_a_restart_in_order);
     tcase_add_test(tc, overlaps_are_those_of_a_pairwise_comparison);
-    tcase_add_test(tc, a_walk_keeps_its_place_while_the_lists_change);)
+    tcase_add_test(tc, a_walk_keeps_its_place_while_the_lists_change);
+    tcase_add_loop_test(tc, a_walk_that_keeps_to_a_name_passes_over_the_other_siblings, 0, 6);)
