@@ -153,7 +153,7 @@ struct ctl_usage_ask { uint64_t token; };
 struct ctl_usage { /* of all processes of this natsd; a jailed front cannot read /proc */
 	uint64_t token;
 	uint64_t cpu_permille; /* over a second or more; 1000 = one core */
-	uint64_t rss_bytes;    /* sum of Pss when readable, else of RSS */
+	uint64_t rss_bytes;    /* resident, of all processes */
 	uint64_t cpu_ns;
 	uint64_t disk_bytes, disk_free_bytes; /* of the file system of file streams; 0, 0: none */
 	uint64_t log_dropped; /* lines that the log could not take, since the start */

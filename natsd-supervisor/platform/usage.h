@@ -10,7 +10,7 @@
 
 struct usage {
 	uint64_t cpu_ns;    /* user and system, since each process started */
-	uint64_t rss_bytes; /* proportional where the kernel tells, else resident */
+	uint64_t rss_bytes; /* resident; on Linux, rings and libraries count for the process that maps most */
 };
 
 /* usage_of - the sum over n processes; one that is gone counts nothing. */

@@ -41,18 +41,16 @@ usage_cpu_ns(pid_t pid)
 	return ((user + system) * (uint64_t)(NS_PER_S / (hz > 0 ? hz : 100)));
 }
 
-static uint64_t
-memory_bytes(pid_t pid)
+/* The kernel keeps these counts, whereas it walks all pages of a process for its proportional size. */
+static bool
+resident_pages(pid_t pid, unsigned long long *own, unsigned long long *shared)
 {
-	unsigned long long kib, pages;
-	char text[4096], *p;
+	char text[256];
 
-	if (read_proc(pid, "smaps_rollup", text, sizeof(text)) > 0 &&
-	    (p = strstr(text, "\nPss:")) != NULL && sscanf(p + 5, "%llu", &kib) == 1)
-		return (kib * 1024);
-	if (read_proc(pid, "statm", text, sizeof(text)) > 0 && sscanf(text, "%*u %llu", &pages) == 1)
-		return (pages * (uint64_t)sysconf(_SC_PAGESIZE));
-	return (0);
+	if (read_proc(pid, "statm", text, sizeof(text)) <= 0 || sscanf(text, "%*u %llu %llu", own, shared) != 2)
+		return (false);
+	*own -= *shared < *own ? *shared : *own;
+	return (true);
 }
 
 bool
@@ -78,11 +76,16 @@ usage_is_runnable(pid_t pid)
 struct usage
 usage_of(const pid_t *pids, unsigned n)
 {
+	unsigned long long own, shared, all_own = 0, most_shared = 0;
 	struct usage u = { 0 };
 
 	for (unsigned i = 0; i < n; i++) {
 		u.cpu_ns += usage_cpu_ns(pids[i]);
-		u.rss_bytes += memory_bytes(pids[i]);
+		if (!resident_pages(pids[i], &own, &shared))
+			continue;
+		all_own += own;
+		most_shared = shared > most_shared ? shared : most_shared;
 	}
+	u.rss_bytes = (all_own + most_shared) * (uint64_t)sysconf(_SC_PAGESIZE);
 	return (u);
 }
