@@ -105,6 +105,8 @@ struct batch_part {
 
 #define BATCH_PARTS 64u
 
+#define JOURNAL_EXTRA_SEGMENTS 4u /* beyond options.segments, after the last one was used */
+
 struct journal {
 	struct disk *disk;
 	int dir;
@@ -141,7 +143,7 @@ struct journal {
 	_Atomic uint64_t released, synced;
 	_Atomic unsigned free_segments, faults;
 	_Atomic uint64_t bytes;
-	_Atomic bool mark, trim, starved;
+	_Atomic bool mark, trim, starved, use_last;
 	_Atomic uint64_t wipe, wiped; /* wishes: the last one; up to which all are done */
 	uint64_t wipe_seen;	      /* the last one that the segments know */
 	pthread_mutex_t error_lock; /* of error */

@@ -264,7 +264,7 @@ segment_replace(struct journal *j, struct segment *s, const uint8_t *data, size_
 
 /* A file more, if the options allow one. */
 static struct segment *
-segment_grow(struct journal *j, struct err *err)
+segment_grow(struct journal *j, unsigned extra, struct err *err)
 {
 	struct segment *none = NULL;
 	unsigned files = 0;
@@ -277,7 +277,7 @@ segment_grow(struct journal *j, struct err *err)
 		else
 			files++;
 	}
-	if (files >= j->options.segments) {
+	if (files >= j->options.segments + extra) {
 		errno = ENOSPC;
 		err_sys(err, "all %u journal segments are in use", files);
 		return (NULL);
@@ -332,7 +332,7 @@ segment_prepare(struct journal *j)
 		return (false);
 	if (j->no_room)
 		j->size = segment_size_for(j, 0);
-	made = segment_grow(j, NULL) != NULL;
+	made = segment_grow(j, 0, NULL) != NULL;
 	segment_count_free(j);
 	return (made);
 }
@@ -360,9 +360,9 @@ segment_take(struct journal *j, struct err *err)
 		if (j->segments[i].state == SEGMENT_BROKEN && j->segments[i].last == 0)
 			segment_forget(j, &j->segments[i]);
 	if (j->no_room)
-		(void)segment_grow(j, NULL);
+		(void)segment_grow(j, 0, NULL);
 	segment_count_free(j);
-	if (journal_free_segments(j) < 2 && !frees_another(j)) {
+	if (journal_free_segments(j) < 2 && !frees_another(j) && !atomic_load(&j->use_last)) {
 		errno = ENOSPC;
 		if (!j->no_room)
 			err_sys(err, "all %u journal segments are in use", j->options.segments);
@@ -371,7 +371,7 @@ segment_take(struct journal *j, struct err *err)
 		return (NULL);
 	}
 	s = segment_free_one(j);
-	return (s == NULL ? segment_grow(j, err) : s);
+	return (s == NULL ? segment_grow(j, JOURNAL_EXTRA_SEGMENTS, err) : s);
 }
 
 uint32_t
@@ -530,7 +530,7 @@ segment_shrink(struct journal *j)
 	/* The active one is left only for a file that exists. */
 	if (j->active != NULL && j->active->state == SEGMENT_ACTIVE && j->active->bytes > small &&
 	    j->active->last != 0 &&
-	    (count_segments(j, small, small, true) > 0 || segment_grow(j, NULL) != NULL))
+	    (count_segments(j, small, small, true) > 0 || segment_grow(j, 0, NULL) != NULL))
 		j->active->state = SEGMENT_FULL;
 	segment_count_free(j);
 	return (!j->no_room);

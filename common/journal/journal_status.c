@@ -23,6 +23,12 @@ journal_is_starved(const struct journal *j)
 	return (atomic_load(&j->starved));
 }
 
+void
+journal_use_last(struct journal *j, bool use)
+{
+	atomic_store(&j->use_last, use);
+}
+
 uint64_t
 journal_bytes(const struct journal *j)
 {

@@ -8,6 +8,8 @@
 #include "natsd-js/catalog/answer.h"
 #include "natsd-js/catalog/nodes.h"
 
+#define ABANDON_ATTEMPTS 10u /* a second apart; a nats-server ignores them */
+
 const struct catalog *
 catalog_of(const struct cluster *cl, struct str account)
 {
@@ -284,4 +286,20 @@ meta_forward(struct cluster *cl, enum op op, const struct assignment *as)
 	must(buf_add(&item, &(uint8_t){ (uint8_t)op }, 1) || buf_add_str(&item, call_body_end(&j)));
 	group_command(&cl->meta, GROUP_FORWARD, 0, buf_str(&item));
 	buf_free(&item);
+}
+
+bool
+asset_abandon_restore(struct asset *a)
+{
+	struct cluster *cl = a->cluster;
+	struct json_out j;
+
+	if (!cl->current || (a->expiries > 0 && cl->js->now - a->changed_at < NS_PER_S))
+		return (false);
+	a->changed_at = cl->js->now;
+	call_body_begin(cl->js, &j);
+	write_asset_names(&j, a);
+	json_ktime(&j, "created", (struct wall){ a->applied->created }, false);
+	call_publish(cl->js, STR(STREAM_ASSIGNMENT "ABANDON"), STR_NONE, call_body_end(&j));
+	return (++a->expiries >= ABANDON_ATTEMPTS);
 }

@@ -128,6 +128,9 @@ struct js_account *asset_account(const struct asset *); /* NULL: this server doe
 struct str asset_info_subject(const struct asset *, char out[CALL_SUBJECT_MAX]);
 void write_asset_names(struct json_out *, const struct asset *);
 
+/* asset_abandon_restore - asks the meta leader to remove it, at most once a second.  true: it has tried often enough. */
+bool asset_abandon_restore(struct asset *);
+
 /* meta_forward - a follower proposes to the meta log; nobody checks it. */
 void meta_forward(struct cluster *, enum op, const struct assignment *);
 

@@ -11,7 +11,6 @@
 #include "natsd-js/replica/replica.h"
 
 #define PRUNE_RETRY_NS (60 * NS_PER_S)
-#define ABANDON_ATTEMPTS 10u /* a second apart; a nats-server ignores them */
 
 /* ---- restoring ---- */
 
@@ -29,30 +28,13 @@ begin_restore(struct asset *a, struct js_account *account)
 	return (begun);
 }
 
-/* true: it has tried often enough. */
-static bool
-abandon_restore(struct asset *a)
-{
-	struct cluster *cl = a->cluster;
-	struct json_out j;
-
-	if (!cl->current || (a->expiries > 0 && cl->js->now - a->changed_at < NS_PER_S))
-		return (false);
-	a->changed_at = cl->js->now;
-	call_body_begin(cl->js, &j);
-	write_asset_names(&j, a);
-	json_ktime(&j, "created", (struct wall){ a->applied->created }, false);
-	call_publish(cl->js, STR(STREAM_ASSIGNMENT "ABANDON"), STR_NONE, call_body_end(&j));
-	return (++a->expiries >= ABANDON_ATTEMPTS);
-}
-
 /* The asset stays unsettled meanwhile, so consumers that are created wait for the stream.  A restore that
  * an earlier process began has ended with it. */
 bool
 host_restore(struct asset *a, struct js_account *account)
 {
 	if (a->restoring || !a->created)
-		return (!restore_is_running(account, a->name) && abandon_restore(a));
+		return (!restore_is_running(account, a->name) && asset_abandon_restore(a));
 	a->restoring = begin_restore(a, account);
 	a->expiries = 0;
 	return (false);

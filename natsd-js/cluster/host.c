@@ -11,6 +11,7 @@
 #include "natsd-js/stream/account_limits.h"
 #include "natsd-js/stream/advisory.h"
 #include "natsd-js/stream/retention.h"
+#include "natsd-js/stream/task.h"
 
 #define ASSET_STEPS 16u
 #define ACCOUNT_WAIT_NS (2 * NS_PER_S)
@@ -71,7 +72,9 @@ host_account_changed(struct js_account *account)
 static bool
 is_ready(struct js_stream *s, const struct assignment *as)
 {
-	return (!js_stream_is_busy(s) && (as == NULL ? lane_admits_removal(s->lane) : lane_has_room(s->lane, 2 * as->config.n)));
+	if (as == NULL)
+		return (tasks_admit_removal(s) && lane_admits_removal(s->lane));
+	return (!js_stream_is_busy(s) && lane_has_room(s->lane, 2 * as->config.n));
 }
 
 /* It has followed entries that the replay has not reached yet. */
@@ -168,6 +171,17 @@ configure_stream(struct js_stream **s, struct js_account *account, const struct 
 	return (0);
 }
 
+/* This server was to receive the backup, has kept its disk, and lacks the stream. */
+static bool
+was_being_restored(const struct asset *a)
+{
+	const struct assignment *as = a->applied;
+	uint64_t intact_end = a->cluster->control->intact_end;
+
+	return (as->state.n > 0 && !as->group.memory && membership_preferred(&as->group) == a->cluster->self &&
+	    intact_end != UINT64_MAX && a->index <= intact_end);
+}
+
 static enum outcome
 create_stream(struct asset *a, struct js_account *account)
 {
@@ -189,6 +203,7 @@ create_stream(struct asset *a, struct js_account *account)
 	if (configure_stream(&s, account, a, &why) != 0)
 		return (fail(a, &why));
 	replica_new(s, NULL)->unannounced = a->created && as->state.n == 0;
+	s->replica->unrestored = was_being_restored(a);
 	mark_consumers(a);
 	return (follow(s->replica, a));
 }

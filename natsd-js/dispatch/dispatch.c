@@ -4,6 +4,7 @@
 #include "natsd-js/dispatch/dispatch.h"
 #include "natsd-js/dispatch/parallel.h"
 #include "natsd-js/stream/markers.h"
+#include "natsd-js/stream/task.h"
 
 #define API_ABSENCE_NS (3 * NS_PER_S)	     /* clients give up after 5 s */
 #define LEADER_ABSENCE_NS (4500 * NS_PER_MS) /* natsd-raft hands its groups over after 5 s */
@@ -115,6 +116,13 @@ refusal_of(const struct request *rq)
 	return (is_exhausted(rq) && !(rq->kind & (REQUEST_FREES | REQUEST_READS)) ? "the disk is full" : NULL);
 }
 
+static bool
+is_busy_for(const struct request *rq)
+{
+	return (js_stream_is_busy(rq->stream) &&
+	    !((rq->kind & (REQUEST_FREES | REQUEST_READS)) && tasks_admit_removal(rq->stream)));
+}
+
 bool
 request_may_start(struct request *rq)
 {
@@ -122,8 +130,7 @@ request_may_start(struct request *rq)
 	rq->refusal = refusal_of(rq);
 	if (rq->poisoned || rq->refusal != NULL)
 		return (lane_has_room(rq->js->lanes[STORAGE_MEMORY], 0));
-	if (rq->stream != NULL && (js_stream_is_busy(rq->stream) ||
-	    rq->stream->waits > 0 ||
+	if (rq->stream != NULL && (is_busy_for(rq) || rq->stream->waits > 0 ||
 	    (rq->gate != NULL && !lane_admits_removal(rq->stream->lane))))
 		return (false);
 	if ((rq->kind & REQUEST_INGEST) && rq->stream != NULL && stream_should_pause(rq->stream->stored))

@@ -273,11 +273,24 @@ is_only_member(const struct replica *r)
 	return (members.n == 1 && members.id[0] == r->cluster->self);
 }
 
+/* It would lead, so no peer has a log: the restore never completed, and the empty stream must not take its place. */
+static bool
+abandons_restore(struct replica *r)
+{
+	struct asset *a = r->unrestored ? asset_of(r) : NULL;
+
+	if (a != NULL && a->applied != NULL && a->applied->state.n > 0) {
+		(void)asset_abandon_restore(a);
+		replica_due(r, r->stream->js->now + NS_PER_S / 4);
+	}
+	return (a != NULL && (a->applied == NULL || a->applied->state.n > 0));
+}
+
 /* A copy without peers might have been deleted or moved while its server was down. */
 static void
 lead_alone(struct replica *r)
 {
-	if (r->duty == DUTY_LEAD || r->failure != NULL || !r->confirmed || !consumer_start(r))
+	if (r->duty == DUTY_LEAD || r->failure != NULL || !r->confirmed || abandons_restore(r) || !consumer_start(r))
 		return;
 	replica_set_duty(r, DUTY_LEAD);
 	if (r->consumer == NULL)
@@ -325,7 +338,8 @@ replica_group_changed(struct replica *r)
 	bool expected = group_is_elected(g) ||
 	    (g->status.leader == 0 && (!g->known || r->unlogged || is_only_member(r)));
 
-	if (g->leading && r->failure == NULL && consumer_start(r))
+	r->unrestored &= g->status.leader == 0 || group_is_elected(g);
+	if (g->leading && r->failure == NULL && !abandons_restore(r) && consumer_start(r))
 		replica_set_duty(r, DUTY_LEAD);
 	else if (r->duty == DUTY_LEAD || !expected)
 		replica_set_duty(r, DUTY_FOLLOW);

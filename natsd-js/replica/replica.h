@@ -90,6 +90,7 @@ struct replica {
 	bool awaits_log;    /* a request depends on proposals in flight */
 	bool leaving;	    /* it leaves its group when that is drained */
 	bool stepping_down; /* likewise the leadership, to `successor` */
+	bool unrestored;    /* its restore may have ended with the server: only a peer could have the messages */
 	bool unannounced;   /* its creation has had no advisory */
 	uint64_t successor, joined_commit, left_commit;
 	int64_t quorum_advised_at;

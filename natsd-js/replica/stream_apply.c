@@ -284,7 +284,7 @@ take_removal(struct replica *r, unsigned op, struct str body)
 
 	if (object.kind != JSON_OBJECT)
 		return (malformed(r, op));
-	done = !js_stream_is_busy(r->stream) && lane_admits_removal(r->stream->lane) && apply_removal(r, op, object, &memory);
+	done = tasks_admit_removal(r->stream) && lane_admits_removal(r->stream->lane) && apply_removal(r, op, object, &memory);
 	arena_free(&memory);
 	return (done);
 }

@@ -70,6 +70,7 @@ struct js_stream {
 	uint64_t parked_with_account; /* until its account's queue has given out so many, see parking.c */
 
 	STAILQ_HEAD(, task) tasks; /* task.h */
+	struct task *newest_task;  /* that the last removal has left; may be NULL */
 	struct timer task_timer;
 	struct dirty tasks_dirty;
 	bool purging; /* what the store removes now is part of a purge */

@@ -241,6 +241,8 @@ drop_first(struct js_stream *s)
 	struct task *t = STAILQ_FIRST(&s->tasks);
 
 	STAILQ_REMOVE_HEAD(&s->tasks, link);
+	if (s->newest_task == t)
+		s->newest_task = NULL;
 	drop_progress(t);
 	arena_free(&t->memory);
 	free(t);
@@ -284,6 +286,20 @@ frees_whole_blocks(const struct task *t)
 	return (t->kind == TASK_PURGE && t->filter.n == 0 && !t->followers.listed);
 }
 
+static bool
+waits_for_space(const struct js_stream *s)
+{
+	return (lane_is_exhausted(s->lane) && !frees_whole_blocks(STAILQ_FIRST(&s->tasks)));
+}
+
+bool
+tasks_admit_removal(const struct js_stream *s)
+{
+	if (STAILQ_EMPTY(&s->tasks))
+		return (!js_stream_is_busy(s));
+	return (s->repair_from == 0 && !stream_is_recounting(s->stored) && waits_for_space(s));
+}
+
 /* Each commit stores the whole list, so short tasks share one. */
 static void
 on_timer(struct timer *timer)
@@ -296,7 +312,7 @@ on_timer(struct timer *timer)
 		timer_set(&s->lane->background, timer, s->js->now + NS_PER_MS);
 		return;
 	}
-	if (lane_is_exhausted(s->lane) && !frees_whole_blocks(STAILQ_FIRST(&s->tasks))) {
+	if (waits_for_space(s)) {
 		timer_set(&s->lane->background, timer, s->js->now + EXHAUSTED_NS);
 		return;
 	}
@@ -326,24 +342,15 @@ enqueue(struct js_stream *s, const struct task *from)
 	t->filter = must_copy(&t->memory, from->filter);
 	keep_request(t, from->request);
 	/* The limits must not evict for messages that a roll-up of the same batch removes. */
-	if (s->batch_bytes > 0 && t->kind == TASK_PURGE)
+	if ((s->batch_bytes > 0 && t->kind == TASK_PURGE) || (frees_whole_blocks(t) && lane_is_exhausted(s->lane)))
 		STAILQ_INSERT_HEAD(&s->tasks, t, link);
 	else
 		STAILQ_INSERT_TAIL(&s->tasks, t, link);
+	s->newest_task = t;
 	s->task_timer.fire = on_timer;
 	s->tasks_dirty.flush = flush_tasks;
 	timer_advance(&s->lane->background, &s->task_timer, s->js->now);
 	lane_dirty(s->lane, &s->tasks_dirty, task_bytes(t));
-}
-
-static struct task *
-last_task(const struct js_stream *s)
-{
-	struct task *t = STAILQ_FIRST(&s->tasks);
-
-	while (t != NULL && STAILQ_NEXT(t, link) != NULL)
-		t = STAILQ_NEXT(t, link);
-	return (t);
 }
 
 /* Removals must leave room in the commit for the rest of an atomic batch. */
@@ -407,7 +414,7 @@ task_find_start(struct js_consumer *c)
 bool
 task_defers_reply(struct api_call *c)
 {
-	struct task *t = last_task(c->rq->stream);
+	struct task *t = c->rq->stream->newest_task;
 
 	if (t != NULL) {
 		keep_request(t, c->rq->msg);
@@ -474,8 +481,10 @@ purge_record(struct proposal *p, struct api_failure *why)
 {
 	struct task t = purge_task(p);
 	struct err err;
-	enum store_result r = purge_slice(p->stream, &t, &err);
+	enum store_result r;
 
+	p->stream->newest_task = NULL;
+	r = purge_slice(p->stream, &t, &err);
 	drop_progress(&t);
 	p->purge.purged = t.purged;
 	p->purge.unfinished = r != STORE_OK;
@@ -512,4 +521,6 @@ removal_apply(struct proposal *p)
 {
 	if (p->removal.erase)
 		enqueue(p->stream, &(struct task){ .kind = TASK_ERASE, .seq = p->removal.cut });
+	else
+		p->stream->newest_task = NULL;
 }

@@ -24,6 +24,10 @@ bool task_defers_reply(struct api_call *);
 /* removal_defers_reply - the same, or the replicated log has taken the proposal, and replies. */
 bool removal_defers_reply(struct api_call *);
 
+/* tasks_admit_removal - the stream is not busy, or only with tasks that wait for space on an exhausted lane.  Reads,
+ * a purge without a filter and its deletion overtake those. */
+bool tasks_admit_removal(const struct js_stream *);
+
 /* tasks_store_cleanup - a stream from elsewhere applies its limits and retention when it is loaded. */
 enum store_result tasks_store_cleanup(struct stream *, const struct stream_config *, struct err *);
 

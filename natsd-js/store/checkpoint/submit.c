@@ -123,6 +123,7 @@ large_failed(struct store *store, struct large *l)
 		store->options.failed(store->options.arg, l->uid, l->seq);
 	if (s == NULL)
 		return;
+	stream_before_change(s);
 	store_report(store, false, "stream %016" PRIx64 ": sequence %" PRIu64 " was not stored: %s",
 	    l->uid, l->seq, l->err.text);
 	large_fence(s, &l->err);

@@ -221,6 +221,11 @@ space_turn(struct store *store, struct mono now)
 	if (journal_free_segments(store->journal) < SPACE_SEGMENTS) {
 		x->wanted |= x->full || journal_is_starved(store->journal);
 		journal_want_mark(store->journal); /* it tries to make one */
+		/* After a restart, the removal that makes room has no open segment to go to. */
+		if (x->full)
+			journal_use_last(store->journal, true);
+	} else {
+		journal_use_last(store->journal, false);
 	}
 	if (x->wanted && x->held > space_job_bytes(store, SPACE_GIVE_UP))
 		return (SPACE_GIVE_UP);

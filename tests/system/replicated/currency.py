@@ -140,6 +140,20 @@ def a_restore_follows_its_assignment(c):
 
 
 @case(natsd_only=True)
+def a_restore_that_its_server_does_not_survive_leaves_nothing(c):
+	request, archive = backup_and_delete(c)
+	for replicas, end in (3, "kill_role"), (3, "finish"), (1, "finish"):
+		request["config"]["num_replicas"] = replicas
+		c.js.upload(request, archive)
+		for node in c.servers:
+			getattr(node, end)(*["js"] * (end == "kill_role"))
+		c.close_sessions()
+		c.start(*(node for node in c.servers if not node.up))
+		await_no_stream(c)
+	c.js.checked(c.js.restore(request, archive))
+
+
+@case(natsd_only=True)
 def orphans_are_listed_and_deleted(c):
 	node, named = c.servers[2], {"server": "n2", "account": "A"}
 	c.js.stream()

@@ -124,7 +124,7 @@ for name in ("tmpfs", "ext4", "xfs", "btrfs"):
 		    lambda kind=name, reserve=held: removals_cure_it(kind, reserve), server=False, natsd_only=True)
 
 
-def a_removal_cures_a_journal_that_consumers_used_up(verb):
+def a_removal_cures_a_journal_that_consumers_used_up(verb, restarts=False):
 	"""Another program takes each byte that becomes free."""
 	with file_server(start=False) as server, volume(store_of(server).parent, 32):
 		server.start()
@@ -141,6 +141,11 @@ def a_removal_cures_a_journal_that_consumers_used_up(verb):
 					break
 				js.pub(reply, b"+ACK")
 			print(f"# {number} deliveries")
+		if restarts:
+			crash(server)
+			fill(server)
+			server.start()
+		with JetStream(server) as js:
 			equal(js.get("S", 1), b"x")
 			wait_until(lambda: "error" not in js.ask(f"STREAM.{verb}.T"), verb, every=0.1)
 			wait_until(lambda: "error" not in js.store("S.x"), "publishing again", 10, 0.05)
@@ -149,6 +154,29 @@ def a_removal_cures_a_journal_that_consumers_used_up(verb):
 for name in ("PURGE", "DELETE"):
 	add(f"{name.lower()}_cures_a_journal_that_consumers_used_up",
 	    lambda verb=name: a_removal_cures_a_journal_that_consumers_used_up(verb), server=False, natsd_only=True)
+add("purge_cures_a_used_up_journal_after_a_restart",
+    lambda: a_removal_cures_a_journal_that_consumers_used_up("PURGE", True), server=False, natsd_only=True)
+
+
+@test(server=False, natsd_only=True)
+def a_whole_purge_overtakes_a_filtered_one_that_used_up_the_journal():
+	with file_server(start=False) as server, volume(store_of(server).parent, 32):
+		server.start()
+		with JetStream(server) as js, Client(server, HEADERS) as other:
+			js.create("T")
+			for _ in range(30):
+				other.send("PUB T.a 1\r\nx\r\nPUB T.b 1\r\nx\r\n" * 5000)
+				other.flush()
+				js.store("T.c")
+			wait_until(lambda: real_bytes(store_of(server), ".blk") > 9e6, "the blocks")
+			for _ in range(20):
+				fill(server)
+				js.store("T.c")
+				time.sleep(0.06)  # the store gives up its reserve in parts
+			other.pub("$JS.API.STREAM.PURGE.T", b'{"filter": "T.a"}', "unused")
+			other.flush()
+			js.must("STREAM.PURGE.T")
+			wait_until(lambda: "error" not in js.store("T.c"), "publishing again", 10, 0.05)
 
 
 def core_runs_without_jetstream(kind):
@@ -224,6 +252,7 @@ def messages_in_flight_when_all_disks_fill_do_not_stop_the_purge():
 		leader, inbox = cluster.leader(), js.listen()
 		for node in cluster.servers:
 			wait_until(lambda node=node: real_bytes(node.data, ".blk") > 19e6, "the blocks")
+		began = time.monotonic()
 		with frozen(leader, "raft"):
 			for _ in range(20):
 				js.post("s.a", "in flight", reply=inbox.subject)
@@ -232,8 +261,10 @@ def messages_in_flight_when_all_disks_fill_do_not_stop_the_purge():
 				fill_folder(node.data)
 			for node in cluster.servers:
 				node.wait_log("the disk is full")
-		stored = [reply for reply in inbox.take(20) if "error" not in reply.json]
-		equal(js.api("STREAM.PURGE.S", {"keep": 1})["purged"], 49 + len(stored))
+		if time.monotonic() - began < 0.3:  # too short for an election, after which replies may be missing
+			stored = [reply for reply in inbox.take(20) if "error" not in reply.json]
+			equal(js.api("STREAM.PURGE.S", {"keep": 1})["purged"], 49 + len(stored))
+		wait_until(lambda: "error" not in js.ask("STREAM.PURGE.S", {"keep": 1}), "the purge")
 		wait_until(lambda: "error" not in js.publish("s.a", "after"), "publishing again")
 		cluster.agreed_messages()
 
