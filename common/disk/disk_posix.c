@@ -16,6 +16,7 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
+#include "common/disk/bounded_read.h"
 #include "common/disk/direct.h"
 #include "common/disk/disk.h"
 
@@ -32,6 +33,13 @@ posix_of(struct disk *disk)
 }
 
 #define DIR_MARK (1 << 30)
+
+/* Updating it would make a read from the cache wait for the file system's journal. */
+#ifdef O_NOATIME
+#define NO_ACCESS_TIME O_NOATIME
+#else
+#define NO_ACCESS_TIME 0
+#endif
 
 /* DISK_ROOT is the number of a descriptor that is never ours: stdin. */
 static int
@@ -50,9 +58,11 @@ posix_open(struct disk *disk, int dir, const char *name, enum disk_open how)
 		[DISK_CREATE] = O_RDWR | O_CREAT | O_EXCL,
 		[DISK_CREATE_PACKED] = O_RDWR | O_CREAT | O_EXCL,
 	};
-	int fd = openat(fd_of(disk, dir), name, flags[how] | O_NOFOLLOW | O_CLOEXEC, 0600);
-	int high;
+	int all = flags[how] | O_NOFOLLOW | O_CLOEXEC, high;
+	int fd = openat(fd_of(disk, dir), name, all | NO_ACCESS_TIME, 0600);
 
+	if (fd == -1 && errno == EPERM) /* only a file's owner may ask for that */
+		fd = openat(fd_of(disk, dir), name, all, 0600);
 	if (fd == DISK_ROOT) {
 		high = fcntl(fd, F_DUPFD_CLOEXEC, 3);
 		close(fd);
@@ -72,7 +82,7 @@ static ssize_t
 posix_pread(struct disk *disk, int handle, void *to, size_t n, uint64_t at)
 {
 	(void)disk;
-	return (pread(handle, to, n, (off_t)at));
+	return (bounded_pread(handle, to, n, at));
 }
 
 static ssize_t

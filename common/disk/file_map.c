@@ -6,14 +6,17 @@
 #include <setjmp.h>
 #include <signal.h>
 #include <stdbool.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <unistd.h>
 
 #include "common/disk/file_map.h"
 
 static pthread_once_t once = PTHREAD_ONCE_INIT;
 static struct sigaction before; /* who had the signal */
 static bool is_installed;
+static size_t page_bytes;
 static _Thread_local sigjmp_buf *volatile copying; /* NULL: this thread does not */
 
 static void
@@ -36,6 +39,32 @@ install(void)
 	struct sigaction ours = { .sa_sigaction = on_bus, .sa_flags = SA_SIGINFO | SA_NODEFER };
 
 	is_installed = sigaction(SIGBUS, &ours, &before) == 0;
+	page_bytes = (size_t)sysconf(_SC_PAGESIZE);
+}
+
+#if COHERENT_MMAP
+static unsigned char *
+cached_pages(void *p, size_t n)
+{
+	size_t pages = (n + page_bytes - 1) / page_bytes;
+	unsigned char *cached = malloc(pages);
+
+	if (cached != NULL && mincore(p, n, cached) == 0 && memchr(cached, 0, pages) != NULL)
+		return (cached);
+	free(cached);
+	return (NULL);
+}
+#else
+#define cached_pages(p, n) NULL
+#endif
+
+static bool
+were_cached(const struct file_map *m, size_t n, uint64_t at)
+{
+	for (uint64_t page = at / page_bytes; page * page_bytes < at + n; page++)
+		if ((m->cached[page] & 1) == 0)
+			return (false);
+	return (true);
 }
 
 int
@@ -54,7 +83,7 @@ file_map_open(struct file_map *m, int fd, size_t n)
 		return (-1);
 	/* What is not in memory is read by itself, without all that is around it. */
 	(void)madvise(p, n, MADV_RANDOM);
-	*m = (struct file_map){ .at = p, .bytes = n };
+	*m = (struct file_map){ .at = p, .bytes = n, .cached = cached_pages(p, n) };
 	return (0);
 }
 
@@ -67,6 +96,7 @@ file_map_close(struct file_map *m)
 		return;
 	memcpy(&p, &m->at, sizeof(p)); /* it was never written through */
 	(void)munmap(p, m->bytes);
+	free(m->cached);
 	*m = (struct file_map){ .at = NULL };
 }
 
@@ -76,6 +106,10 @@ file_map_copy(const struct file_map *m, void *to, size_t n, uint64_t at)
 	sigjmp_buf out;
 
 	assert(at <= m->bytes && n <= m->bytes - at);
+	if (m->cached != NULL && !were_cached(m, n, at)) {
+		errno = EAGAIN;
+		return (-1);
+	}
 	if (sigsetjmp(out, 0) != 0) {
 		copying = NULL;
 		errno = EIO;

@@ -3,7 +3,8 @@
  *
  * A page that cannot be read, or that was cut off meanwhile, is a SIGBUS: file_map_copy() answers -1 instead, and
  * the caller asks pread(2), which says what is wrong.  The handler is the process's; a SIGBUS that is not ours
- * goes to whoever had it before, or ends the process as ever.
+ * goes to whoever had it before, or ends the process as ever.  It also answers -1 for a page that was not in the
+ * cache when the map was opened, since nothing bounds the wait in a page fault.
  *
  * Any thread may copy; the file may be written meanwhile, which shows as it does in pread().
  */
@@ -16,6 +17,7 @@
 struct file_map {
 	const uint8_t *at; /* NULL: none */
 	size_t bytes;
+	unsigned char *cached; /* the lowest bit, for each page; NULL: all are, or it is unknown */
 };
 
 /* file_map_open - the first n bytes of the file; 0, -1 with errno.  file_map_close - none is fine. */

@@ -33,6 +33,7 @@
 #include "common/disk/disk.h"
 #include "common/ring/doorbell.h"
 #include "common/base/err.h"
+#include "common/disk/bounded_read.h"
 #include "common/journal/journal.h"
 #include "common/base/mono.h"
 #include "common/base/str.h"
@@ -104,6 +105,18 @@ enum store_result {
 	STORE_DAMAGED, /* it is there, but its bytes do not verify; never the wrong bytes */
 	STORE_ERROR,   /* the reason is in *err */
 };
+
+/*
+ * STORE_READ - around a call that changes nothing and may be repeated.  Where it would wait long for the disk,
+ *	the result is STORE_BUSY instead.
+ */
+#define STORE_READ(call) (bounded_reads_begin(), store_read_result(call))
+
+static inline enum store_result
+store_read_result(enum store_result result)
+{
+	return (bounded_reads_end() ? STORE_BUSY : result);
+}
 
 /* ---- the store ---- */
 

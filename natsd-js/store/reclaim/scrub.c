@@ -63,10 +63,11 @@ scrub(struct block *b, uint64_t from)
 			b->stream->store->reclaim->scrub_seq = b->first + n;
 			return (bytes);
 		}
-		result = block_read(b, b->first + n, &r, NULL);
+		result = STORE_READ(block_read(b, b->first + n, &r, NULL));
 		bytes += result == STORE_OK ? r.bytes : 0;
 	}
-	b->scrubbed = wall_now().ns;
+	if (result != STORE_BUSY)
+		b->scrubbed = wall_now().ns;
 	if (result == STORE_DAMAGED)
 		(void)block_verify(b, NULL);
 	return (bytes);
@@ -108,7 +109,7 @@ store_scrub(struct store *store, struct mono now)
 	bool in_turn = steps_slice() != 0;
 	uint32_t i;
 
-	if (store->options.care_rate == 0 || checkpoint_runs(store) || since < STEP_NS)
+	if (store->options.care_rate == 0 || checkpoint_runs(store) || since < STEP_NS || bounded_reads_are_stuck())
 		return;
 	s = care_next(store, &i, &from);
 	store->reclaim->scrub_at = now;

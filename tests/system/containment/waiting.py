@@ -5,6 +5,7 @@ import base64
 import contextlib
 import os
 import signal
+import sys
 import tempfile
 
 from common import fetch, metric, page
@@ -12,7 +13,7 @@ from common import fetch, metric, page
 # isort: split
 import volatile_disk
 from harness import JetStream, becomes, code, has, settings
-from natsd import Server, add, build_dir, equal, main, seconds, true, wait_until
+from natsd import Server, Skip, add, build_dir, equal, main, seconds, true, wait_until
 from rig import Cluster, eventually, frozen
 
 RING = 2 << 20
@@ -83,6 +84,38 @@ def other_streams_and_the_api_go_on_beside_a_stalled_disk():
 		disk.set_stalled(False)
 		stored, created, listed = (m.json for m in acks.take(3))
 		equal((stored["seq"], created["did_create"], listed["total"]), (1, True, 2))
+		becomes(lambda: page(a.server, "healthz")["status"], "ok")
+
+
+@case
+def reads_wait_for_a_hung_disk_while_other_streams_go_on():
+	if not sys.platform.startswith("linux"):
+		raise Skip("needs RWF_NOWAIT")
+	bodies = [letter * 20000 for letter in "abcd"]
+	with slow_disk() as (a, b, disk):
+		a.stream(verb="UPDATE", allow_direct=True)
+		for letter, body in zip("abcd", bodies):
+			a.store(f"s.{letter}", body=body)
+		a.consumer()
+		a.restart()
+		b.close()
+		b.open()
+		b.stream("M", storage="memory", max_msgs=10)
+		becomes(lambda: a.progress()["num_pending"], 4)
+		equal(a.request("$JS.API.DIRECT.GET.S.s.d").text, bodies[3])
+		disk.set_stalled(True, reads_too=True)
+		pulled, got, batch, lasts = a.pull(4), a.listen(), a.listen(), a.listen()
+		a.post("$JS.API.STREAM.MSG.GET.S", {"seq": 2}, reply=got.subject)
+		a.post("$JS.API.DIRECT.GET.S", {"seq": 1, "batch": 4}, reply=batch.subject)
+		a.post("$JS.API.DIRECT.GET.S", {"multi_last": ["s.*"]}, reply=lasts.subject)
+		a.flush()
+		wait_until(lambda: "does not complete its reads" in page(a.server, "healthz").get("error", ""), "health")
+		turn_the_ring(b)
+		equal(page(a.server, "jsz?streams=1")["streams"], 2)
+		disk.set_stalled(False)
+		equal(base64.b64decode(got.next().json["message"]["data"]).decode(), bodies[1])
+		for inbox in pulled, batch, lasts:
+			equal([m.text for m in inbox.take(4)], bodies)
 		becomes(lambda: page(a.server, "healthz")["status"], "ok")
 
 

@@ -15,6 +15,7 @@
 #include <fcntl.h>
 #include <poll.h>
 #include <stdatomic.h>
+#include <stdbool.h>
 #include <stdint.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -26,7 +27,12 @@ ssize_t real_pwritev(int, const struct iovec *, int, off_t) __asm__("__real_pwri
 ssize_t undoable_pwritev(int, const struct iovec *, int, off_t) __asm__("__wrap_pwritev");
 int real_fdatasync(int) __asm__("__real_fdatasync");
 int recorded_fdatasync(int) __asm__("__wrap_fdatasync");
+ssize_t real_pread(int, void *, size_t, off_t) __asm__("__real_pread");
+ssize_t stalling_pread(int, void *, size_t, off_t) __asm__("__wrap_pread");
+ssize_t real_preadv2(int, const struct iovec *, int, off_t, int) __asm__("__real_preadv2");
+ssize_t uncached_preadv2(int, const struct iovec *, int, off_t, int) __asm__("__wrap_preadv2");
 
+enum { STALLED_SYNCS = 1, STALLED_READS };
 enum { UNFINISHED, OVERWRITTEN, EXTENDED, SYNCED };
 
 struct record {
@@ -39,7 +45,7 @@ struct record {
 
 static struct {
 	_Atomic uint32_t full;	  /* set by the test: every write fails */
-	_Atomic uint32_t stalled; /* likewise: no sync ends */
+	_Atomic uint32_t stalled; /* likewise: no sync ends; STALLED_READS: nor does a read, and nothing is cached */
 	_Atomic uint64_t count;
 	struct record records[];
 } *undo;
@@ -119,3 +125,30 @@ recorded_fdatasync(int fd)
 	record(SYNCED, fd, st.st_ino, (off_t)covered);
 	return (0);
 }
+
+static bool
+stalls_reads(int fd)
+{
+	struct stat st;
+
+	return (undo->stalled == STALLED_READS && fstat(fd, &st) == 0 && st.st_dev == device);
+}
+
+ssize_t
+stalling_pread(int fd, void *to, size_t n, off_t offset)
+{
+	while (stalls_reads(fd))
+		(void)poll(NULL, 0, 5);
+	return (real_pread(fd, to, n, offset));
+}
+
+#ifdef RWF_NOWAIT
+ssize_t
+uncached_preadv2(int fd, const struct iovec *parts, int count, off_t offset, int flags)
+{
+	if (!stalls_reads(fd))
+		return (real_preadv2(fd, parts, count, offset, flags));
+	errno = EAGAIN;
+	return (-1);
+}
+#endif

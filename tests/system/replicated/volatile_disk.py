@@ -32,9 +32,9 @@ class VolatileDisk:
 		with self.log.open("r+b") as log:
 			log.write(bytes([full]))
 
-	def set_stalled(self, stalled):
+	def set_stalled(self, stalled, reads_too=False):
 		with self.log.open("r+b") as log:
-			os.pwrite(log.fileno(), bytes([stalled]), 4)
+			os.pwrite(log.fileno(), bytes([stalled + reads_too]), 4)
 
 	def unsynced(self):
 		"""The newest first."""
