@@ -51,6 +51,12 @@ class Requests:
 			if "." not in name:
 				self.js.api("STREAM.DELETE." + name)
 
+	def sync_deliveries(self):
+		"""A server that is killed as a whole takes back deliveries that are not synced yet.  Consumer info syncs them."""
+		for name in self.configs:
+			if "." in name:
+				self.js.api("CONSUMER.INFO." + name)
+
 	def stream(self, name, changes):
 		before = self.configs.get(name)
 		if before is None and not {"subjects", "mirror"} & set(changes):
@@ -248,6 +254,7 @@ class Single(Requests):
 		self.node.restart_role("js")
 
 	def crash(self, _):
+		self.sync_deliveries()
 		self.node.crash()
 		self.reconnect()
 
