@@ -18,6 +18,7 @@ struct loading { /* or unloading, of an account while the others are served */
 	struct timer timer;
 	bool unloads;
 	struct fifo names; /* storage u8, name str16 */
+	bool awaits_first; /* that stream is loading its consumers */
 };
 
 static struct js_account *
@@ -52,6 +53,19 @@ loading_new(struct js_account *a, void (*slice)(struct timer *))
 	a->loading = must_alloc(sizeof(*a->loading));
 	*a->loading = (struct loading){ .account = a, .timer.fire = slice };
 	return (a->loading);
+}
+
+/* A reload arrives between turns, where nothing would end the slice. */
+static void
+run_first_slice(struct loading *l)
+{
+	bool between_turns = steps_slice() == 0;
+
+	if (between_turns)
+		steps_begin_turn(js_slice_steps(l->account->js->options));
+	l->timer.fire(&l->timer);
+	if (between_turns)
+		steps_end_turn();
 }
 
 /* ---- unloading ---- */
@@ -102,7 +116,7 @@ unload_later(struct js_account *a)
 	transfers_cancel(a);
 	a->loaded = false;
 	loading_new(a, unload_slice)->unloads = true;
-	unload_slice(&a->loading->timer);
+	run_first_slice(a->loading);
 }
 
 /* ---- the accounts that exist ---- */
@@ -252,9 +266,14 @@ load_slice(struct timer *t)
 		struct str name = rd_str16(&in);
 		struct lane *lane = lane_of_name(first, a->name, name);
 		struct stream *stored = stream_find(lane->store, a->name, name);
+		const struct js_stream *s = NULL;
 
-		if (stored != NULL)
-			(void)host_load_stream(a, lane, stored);
+		if (l->awaits_first)
+			s = js_stream_find(a, name);
+		else if (stored != NULL)
+			s = host_load_stream(a, lane, stored);
+		if ((l->awaits_first = s != NULL && s->loading != NULL))
+			break;
 		fifo_drop_to(&l->names, &in);
 	}
 	if (fifo_size(&l->names) > 0) {
@@ -311,7 +330,7 @@ load_later(struct jetstream *js, struct js_account *only)
 	list_streams(js);
 	NAME_LIST_FOREACH(a, accounts)
 		if (a->loading != NULL && a->loading->timer.place == 0)
-			load_slice(&a->loading->timer);
+			run_first_slice(a->loading);
 }
 
 void

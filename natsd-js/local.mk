@@ -38,6 +38,7 @@ natsd_js_libjetstream_a_SOURCES = \
 	natsd-js/archive/saved_state.c \
 	natsd-js/archive/tar.c natsd-js/archive/tar.h \
 	natsd-js/archive/unpack.c natsd-js/archive/unpack.h \
+	natsd-js/backup/consumers.c natsd-js/backup/consumers.h \
 	natsd-js/backup/receive.c \
 	natsd-js/backup/send.c \
 	natsd-js/backup/transfer.c natsd-js/backup/transfer.h \

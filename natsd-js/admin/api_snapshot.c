@@ -9,6 +9,7 @@
 #include "common/base/num.h"
 #include "natsd-js/admin/admin.h"
 #include "natsd-js/api/pick.h"
+#include "natsd-js/backup/consumers.h"
 #include "natsd-js/backup/transfer.h"
 #include "natsd-js/cluster/awaited.h"
 #include "natsd-js/cluster/leader.h"
@@ -16,11 +17,13 @@
 
 #define COLLECT_NS (4 * NS_PER_S)
 #define REPEAT_NS  (500 * NS_PER_MS)
+#define ASK_STEPS  16u
 
 struct collection {
 	struct awaited *awaited;
 	int64_t deadline;
 	size_t count, missing;
+	size_t asked; /* the place of the round of questions that is under way */
 	struct backup_consumer *consumers;
 };
 
@@ -38,6 +41,12 @@ entry_from_info(struct buf *text, struct json_value info)
 	return (buf_str(text));
 }
 
+static bool
+is_missing(const struct backup_consumer *c)
+{
+	return (c->remote && c->entry.n == 0);
+}
+
 /* The part is the consumer's place.  Other servers than natsd answer with info. */
 static void
 take_state(struct request *rq, void *collection)
@@ -47,32 +56,66 @@ take_state(struct request *rq, void *collection)
 	uint64_t i = call_part(rq);
 	struct str entry;
 
-	if (i >= x->count || x->consumers[i].entry.n > 0)
+	if (i >= x->count || !is_missing(&x->consumers[i]))
 		return;
 	entry = pick(body, "state").kind == JSON_OBJECT ? body.text : entry_from_info(&rq->js->scratch, body);
 	if (entry.n == 0)
 		return;
-	x->consumers[i].entry = must_copy(&x->awaited->memory, entry);
+	x->consumers[i].entry = must_copy(&x->awaited->taken, entry);
 	if (--x->missing == 0)
 		awaited_answer(x->awaited);
 }
 
-/* Returns the name of one that is missing. */
-static struct str
+/* false: the round goes on in a later turn. */
+static bool
 ask_missing(struct collection *x, const struct api_call *c)
 {
 	char subject[CALL_SUBJECT_MAX];
-	struct str missing = STR_NONE;
 	const struct asset *a;
 
-	for (size_t i = 0; i < x->count; i++) {
-		if (x->consumers[i].entry.n > 0)
-			continue;
-		missing = x->consumers[i].name;
-		if ((a = call_asset(c, missing)) != NULL)
-			call_send(&x->awaited->call, asset_info_subject(a, subject), i, STR("{\"saved\":true}"));
+	for (; x->asked < x->count; x->asked++) {
+		const struct backup_consumer *next = &x->consumers[x->asked];
+
+		if (steps_spent())
+			return (false);
+		steps_take(is_missing(next) ? ASK_STEPS : 1);
+		if (is_missing(next) && (a = call_asset(c, next->name)) != NULL)
+			call_send(&x->awaited->call, asset_info_subject(a, subject), x->asked, STR("{\"saved\":true}"));
 	}
-	return (missing);
+	x->asked = 0;
+	return (true);
+}
+
+static const char *
+first_missing(const struct collection *x)
+{
+	const struct backup_consumer *c = x->consumers;
+
+	while (!is_missing(c))
+		c++;
+	return (c->name.p);
+}
+
+/* Those of this server that were deleted while the others were asked. */
+static void
+drop_deleted(struct collection *x, const struct js_stream *s)
+{
+	size_t kept = 0;
+
+	for (size_t i = 0; i < x->count; i++)
+		if (x->consumers[i].remote || js_consumer_find(s, x->consumers[i].name) != NULL)
+			x->consumers[kept++] = x->consumers[i];
+	x->count = kept;
+}
+
+static int
+begin(struct api_call *c, const struct collection *x, struct arena *memory)
+{
+	struct backup_consumers all = { x->consumers, x->count, *memory };
+	int result = backup_begin(c, &all);
+
+	*memory = all.memory;
+	return (result);
 }
 
 static int
@@ -89,28 +132,27 @@ proceed(struct api_call *c, void *collection)
 	struct collection *x = collection;
 	struct js_stream *s = api_stream(c);
 	bool late = c->js->now >= x->deadline;
-	struct str missing;
 
 	if (s == NULL)
 		return (-1);
-	STEPS_UNIT(missing = ask_missing(x, c));
-	if (missing.n > 0)
-		return (!late ? defer(c, x, REPEAT_NS) :
-		    api_failf(&c->why, API_STREAM_SNAPSHOT, "consumer \"%s\" does not answer", missing.p));
+	if (x->missing > 0 && late)
+		return (api_failf(&c->why, API_STREAM_SNAPSHOT, "consumer \"%s\" does not answer", first_missing(x)));
+	if (x->missing > 0)
+		return (defer(c, x, ask_missing(x, c) ? REPEAT_NS : 1));
 	if (s->standby)
 		return (api_refuse(c, API_CLUSTER_NOT_LEADER));
 	if (js_stream_is_busy(s) || s->waits > 0 || !lane_has_room(s->lane, 0))
 		return (!late ? defer(c, x, BUSY_RETRY_NS) : api_refuse(c, API_STREAM_TOO_MANY_REQUESTS));
 	c->rq->lane = s->lane;
-	return (backup_begin(c, x->consumers, x->count));
+	drop_deleted(x, s);
+	return (begin(c, x, &x->awaited->taken));
 }
 
 static void
-add(struct collection *x, struct arena *memory, struct str name, struct js_consumer *local)
+add(struct collection *x, struct arena *memory, struct str name, bool remote)
 {
-	x->consumers[x->count++] = (struct backup_consumer){ must_copy(memory, name),
-		local != NULL ? backup_entry_of(local, memory) : STR_NONE };
-	x->missing += local == NULL;
+	x->consumers[x->count++] = (struct backup_consumer){ .name = must_copy(memory, name), .remote = remote };
+	x->missing += remote;
 }
 
 /* Those of a single server have no assignment, nor at first those of a restored stream. */
@@ -118,24 +160,25 @@ static void
 list_consumers(struct collection *x, struct arena *memory, struct js_stream *s, const struct name_list *assigned,
     struct json_value request)
 {
+	struct backup_choice choice = backup_choice_of(request, memory);
 	struct js_consumer *c;
 	const struct asset *a;
 
 	x->consumers = must_have(arena_get(memory, (1 + (size_t)assigned->count + s->consumers.count) * sizeof(*x->consumers)));
 	NAME_LIST_FOREACH(a, assigned)
-		if (backup_includes(request, a->name))
-			add(x, memory, a->name, (c = js_consumer_find(s, a->name)) != NULL && c->replica != NULL &&
-			    c->replica->duty == DUTY_LEAD ? c : NULL);
+		if (backup_includes(&choice, a->name))
+			add(x, memory, a->name, (c = js_consumer_find(s, a->name)) == NULL || c->replica == NULL ||
+			    c->replica->duty != DUTY_LEAD);
 	NAME_LIST_FOREACH(c, &s->listed_consumers)
-		if (c->replica == NULL && backup_includes(request, c->name) && name_list_find(assigned, c->name) == NULL)
-			add(x, memory, c->name, c);
+		if (c->replica == NULL && backup_includes(&choice, c->name) && name_list_find(assigned, c->name) == NULL)
+			add(x, memory, c->name, false);
 }
 
 /* The awaited request takes the arena over. */
 static void
 await_missing(struct api_call *c, const struct collection *listed, struct arena *memory)
 {
-	struct awaited *w = awaited_new(c, proceed, sizeof(*listed), REPEAT_NS);
+	struct awaited *w = awaited_new(c, proceed, sizeof(*listed), 0);
 	struct collection *x = w->state;
 
 	*x = *listed;
@@ -143,7 +186,6 @@ await_missing(struct api_call *c, const struct collection *listed, struct arena 
 	w->taken = *memory;
 	*memory = ARENA_INIT;
 	call_begin(&w->call, c->js, take_state, x);
-	STEPS_UNIT((void)ask_missing(x, c));
 }
 
 int
@@ -160,7 +202,7 @@ api_stream_snapshot(struct api_call *c)
 		STEPS_UNIT(list_consumers(&x, &memory, c->rq->stream,
 		    c->js->standalone ? &none : &call_asset(c, STR_NONE)->listed, request));
 	if (x.missing == 0)
-		result = backup_begin(c, x.consumers, x.count);
+		result = begin(c, &x, &memory);
 	else
 		await_missing(c, &x, &memory);
 	arena_free(&memory);

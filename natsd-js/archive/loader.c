@@ -155,11 +155,13 @@ loader_store_consumers(struct loader *l, struct err *err)
 	if (l->last_seq == 0 && l->config->first_seq > 0)
 		l->last_seq = l->config->first_seq - 1;
 	while (l->consumers_stored < l->consumers.count) {
-		const struct saved_consumer *c = l->consumers.at[l->consumers_stored++].item;
+		struct saved_consumer *c = l->consumers.at[l->consumers_stored++].item;
 
 		STEPS_UNIT(rc = loader_store_consumer(l, c, err));
 		if (rc != 0)
 			return (err_wrap(err, "failed to add consumer \"" STR_FMT "\"", STR_ARG(c->name)));
+		consumer_config_free(c->config); /* here, so that it is part of the slice */
+		c->config = NULL;
 		if (steps_spent())
 			return (l->consumers_stored < l->consumers.count);
 	}

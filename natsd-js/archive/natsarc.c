@@ -27,9 +27,9 @@ static const struct json_field state_fields[] = {
 static const struct json_record state_record = JSON_RECORD("StreamState", state_fields);
 
 int
-natsarc_write(struct buf *to, const struct store_message *m)
+natsarc_write_head(struct buf *to, const struct store_message *m)
 {
-	size_t most = HEAD_MAX + m->subject.n + m->headers.n + m->payload.n;
+	size_t most = HEAD_MAX + m->subject.n + m->headers.n;
 	uint8_t *p = buf_room(to, most);
 	struct wr out;
 
@@ -43,9 +43,14 @@ natsarc_write(struct buf *to, const struct store_message *m)
 	wr_uvarint(&out, m->payload.n);
 	wr_bytes(&out, m->subject.p, m->subject.n);
 	wr_bytes(&out, m->headers.p, m->headers.n);
-	wr_bytes(&out, m->payload.p, m->payload.n);
 	to->len += wr_len(&out);
 	return (0);
+}
+
+int
+natsarc_write(struct buf *to, const struct store_message *m)
+{
+	return (natsarc_write_head(to, m) != 0 || (m->payload.n > 0 && buf_add_str(to, m->payload) != 0) ? -1 : 0);
 }
 
 static const char *
@@ -87,21 +92,27 @@ load_state(struct natsarc *a, const struct store_message *entry, struct err *err
 	return (0);
 }
 
+/* 1: call again. */
 static int
 load_consumer(struct natsarc *a, const struct store_message *entry, struct err *err)
 {
 	const struct str folder = STR(NATSARC_CONSUMERS);
 	struct str name = entry->subject;
-	struct saved_consumer *c;
+	int more;
 
 	if (!str_starts(name, folder))
 		return (err_set(err, "expected consumer, found \"%.*s\"", (int)name.n, name.p));
 	name = (struct str){ name.p + folder.n, name.n - folder.n };
+	if (a->consumer == NULL) {
+		a->reading = (struct saved_reading){ .in = SAVED_OUTSIDE };
+		if ((a->consumer = loader_consumer(a->loader, name, entry->payload.n, err)) == NULL)
+			return (-1);
+	}
+	if ((more = saved_consumer_read_part(a->consumer, &a->reading, entry->payload, err)) > 0)
+		return (1);
+	a->consumer = NULL;
 	a->consumers_left--;
-	c = loader_consumer(a->loader, name, entry->payload.n, err);
-	if (c == NULL)
-		return (-1);
-	if (saved_consumer_read_entry(c, entry->payload, err) == 0)
+	if (more == 0)
 		return (0);
 	return (err_wrap(err, "failed to decode consumer \"%.*s\" state", (int)name.n, name.p));
 }
@@ -144,6 +155,7 @@ natsarc_step(struct natsarc *a, struct str *bytes, struct err *err)
 	uint64_t name = rd_uvarint(&in), headers, payload;
 	struct store_message entry = { .time = rd_varint(&in) };
 	bool valid;
+	int more;
 
 	entry.seq = rd_uvarint(&in);
 	headers = rd_uvarint(&in);
@@ -166,6 +178,7 @@ natsarc_step(struct natsarc *a, struct str *bytes, struct err *err)
 	entry.payload = rd_bytes(&in, (size_t)payload);
 	if (in.short_)
 		return (STEP_HUNGRY);
-	*bytes = rd_bytes(&in, rd_left(&in));
-	return (load_entry(a, &entry, err) == 0 ? STEP_AGAIN : STEP_FAILED);
+	if ((more = load_entry(a, &entry, err)) <= 0)
+		*bytes = rd_bytes(&in, rd_left(&in));
+	return (more < 0 ? STEP_FAILED : STEP_AGAIN);
 }

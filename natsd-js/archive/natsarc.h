@@ -20,12 +20,16 @@ struct natsarc { /* a reader; zeroed, but for the first member */
 	bool has_state;
 	uint64_t first_seq;
 	int64_t consumers_left;
+	struct saved_consumer *consumer; /* not NULL: its entry is partly read */
+	struct saved_reading reading;
 };
 
-/* natsarc_step - loads the entry at the front of *in, behind the magic, and advances *in. */
+/* natsarc_step - loads the entry at the front of *in, behind the magic, and advances *in.  The entry of a
+ * consumer may take several calls. */
 enum step natsarc_step(struct natsarc *, struct str *in, struct err *);
 
 /* natsarc_write - appends an entry, whose name is the subject.  -1: no memory. */
 int natsarc_write(struct buf *, const struct store_message *);
+int natsarc_write_head(struct buf *, const struct store_message *); /* the caller adds the payload */
 
 #endif

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/base/num.h"
+#include "common/base/steps.h"
 #include "common/base/varint.h"
 #include "common/json/json_in.h"
 #include "common/json/json_when.h"
@@ -61,6 +62,15 @@ by_sequence(const void *a, const void *b)
 	return (y->pending - x->pending);
 }
 
+static bool
+is_ordered(const struct saved_state *s)
+{
+	for (size_t i = 1; i < s->count; i++)
+		if (s->list[i - 1].stream_seq >= s->list[i].stream_seq)
+			return (false);
+	return (true);
+}
+
 /* Pending and redelivered messages come as two unordered lists; this makes one of them. */
 static int
 state_finish(struct saved_consumer *c, struct err *err)
@@ -72,7 +82,7 @@ state_finish(struct saved_consumer *c, struct err *err)
 	    s->ack_floor.stream_seq > s->delivered.stream_seq ||
 	    s->ack_floor.consumer_seq > s->delivered.consumer_seq)
 		return (err_set(err, "bad ack floor or delivered sequence"));
-	if (s->count > 1)
+	if (!is_ordered(s))
 		qsort(s->list, s->count, sizeof(*s->list), by_sequence);
 	for (size_t i = 0; i < s->count; i++) {
 		const struct saved_delivery *d = &s->list[i];
@@ -147,26 +157,34 @@ read_position(struct saved_position *p, struct json_value object, bool *bad)
 	p->stream_seq = sequence(object, "stream_seq", bad);
 }
 
-static void
-read_deliveries(struct saved_state *s, struct json_value object, bool pending, bool *bad)
+static int
+by_stream_seq(const void *seq, const void *delivery)
 {
-	struct json_value value;
-	struct str key;
+	uint64_t x = *(const uint64_t *)seq, y = ((const struct saved_delivery *)delivery)->stream_seq;
 
-	for (size_t at = 0; !*bad && next_member(&object, &at, &key, &value);) {
-		struct str digits = { .p = key.p + 1, .n = key.n - 2 };
-		struct saved_delivery d = { .pending = pending };
+	return ((x > y) - (x < y));
+}
 
-		if (pending) {
-			d.consumer_seq = number(member(value, "sequence"), bad);
-			d.time = (int64_t)number(member(value, "timestamp"), bad);
-		} else {
-			d.redeliveries = number(value, bad);
-		}
-		if (num_parse_u64(digits, 0, UINT64_MAX, &d.stream_seq) != 0 ||
-		    saved_state_add(s, &d) != 0)
-			*bad = true;
+/* A list that comes in order, with redeliveries only of its pending messages, needs no sorting. */
+static void
+read_delivery(struct saved_state *s, struct saved_reading *r, struct str key, struct json_value value)
+{
+	struct saved_delivery d = { .pending = r->in == SAVED_PENDING }, *known;
+
+	if (d.pending) {
+		d.consumer_seq = number(member(value, "sequence"), &r->bad_number);
+		d.time = (int64_t)number(member(value, "timestamp"), &r->bad_number);
+	} else {
+		d.redeliveries = number(value, &r->bad_number);
 	}
+	r->bad_number |= num_parse_u64((struct str){ key.p + 1, key.n - 2 }, 0, UINT64_MAX, &d.stream_seq) != 0;
+	if (!d.pending && !r->unordered && s->count > 0 &&
+	    (known = bsearch(&d.stream_seq, s->list, s->count, sizeof(d), by_stream_seq)) != NULL) {
+		known->redeliveries = d.redeliveries;
+		return;
+	}
+	r->unordered |= s->count > 0 && s->list[s->count - 1].stream_seq >= d.stream_seq;
+	r->bad_number |= saved_state_add(s, &d) != 0;
 }
 
 static int
@@ -187,27 +205,138 @@ read_config(struct saved_consumer *c, struct str config, struct err *err)
 	return (0);
 }
 
+/* ---- an entry, member by member: its lists may have millions ---- */
+
+enum name { NAME_CONFIG, NAME_STATE, NAME_DELIVERED, NAME_FLOOR, NAME_PENDING, NAME_REDELIVERED, NAME_BOUNDS, NAME_OTHER };
+
+static enum name
+name_of(struct saved_reading *r, struct str key)
+{
+	static const char *const names[] = { "config", "state", "delivered", "ack_floor", "pending", "redelivered", "natsd" };
+
+	for (enum name n = 0; n < NAME_OTHER && r->in <= SAVED_STATE; n++)
+		if ((n <= NAME_STATE) == (r->in == SAVED_ENTRY) && !(r->seen & 1u << n) && json_in_key_is(key, names[n])) {
+			r->seen |= 1u << n;
+			return (n);
+		}
+	return (NAME_OTHER);
+}
+
+static void
+skip_blanks(struct saved_reading *r, struct str json)
+{
+	while (r->at < json.n && json.p[r->at] != '\0' && strchr(" \t\r\n", json.p[r->at]) != NULL)
+		r->at++;
+}
+
+static bool
+take_sign(struct saved_reading *r, struct str json, char sign)
+{
+	skip_blanks(r, json);
+	if (r->at == json.n || json.p[r->at] != sign)
+		return (false);
+	r->at++;
+	return (true);
+}
+
+static bool
+take_value(struct saved_reading *r, struct str json, struct json_value *value)
+{
+	char why[JSON_IN_WHY];
+	struct str text;
+
+	if (json_in_take(json, &r->at, &text, why) != 1)
+		return (false);
+	steps_take(1 + text.n / 8);
+	*value = json_in_value(text);
+	return (true);
+}
+
+static bool
+enter(struct saved_reading *r, struct str json, enum saved_object object)
+{
+	if (!take_sign(r, json, '{'))
+		return (false);
+	r->in = object;
+	r->has_members = false;
+	r->has_state |= object == SAVED_STATE;
+	return (true);
+}
+
+/* Or the end of the object.  false: it is no JSON. */
+static bool
+read_member(struct saved_state *s, struct saved_reading *r, struct str json)
+{
+	struct json_value key, value;
+	enum name name;
+
+	if (take_sign(r, json, '}')) {
+		r->in = r->in > SAVED_STATE ? SAVED_STATE : r->in == SAVED_STATE ? SAVED_ENTRY : SAVED_OUTSIDE;
+		return (r->has_members = true);
+	}
+	if ((r->has_members && !take_sign(r, json, ',')) || !take_value(r, json, &key) || key.kind != JSON_STRING ||
+	    !take_sign(r, json, ':'))
+		return (false);
+	r->has_members = true;
+	name = name_of(r, key.text);
+	if ((name == NAME_STATE && enter(r, json, SAVED_STATE)) || (name == NAME_PENDING && enter(r, json, SAVED_PENDING)) ||
+	    (name == NAME_REDELIVERED && enter(r, json, SAVED_REDELIVERED)))
+		return (true);
+	if (!take_value(r, json, &value))
+		return (false);
+	if (r->in > SAVED_STATE) {
+		read_delivery(s, r, key.text, value);
+	} else if (name == NAME_DELIVERED || name == NAME_FLOOR) {
+		read_position(name == NAME_FLOOR ? &s->ack_floor : &s->delivered, value, &r->bad_number);
+	} else if (name == NAME_BOUNDS) {
+		s->bounds = read_bounds(value, &r->bad_number);
+	} else if (name == NAME_CONFIG && value.kind == JSON_OBJECT) {
+		r->config_at = (size_t)(value.text.p - json.p);
+		r->config_bytes = value.text.n;
+	}
+	return (true);
+}
+
+static int
+refuse_entry(struct str json, struct err *err)
+{
+	char why[JSON_IN_WHY];
+
+	return (err_set(err, "%s", json_in_check(json, why) != 0 ? why : "missing config"));
+}
+
+int
+saved_consumer_read_part(struct saved_consumer *c, struct saved_reading *r, struct str json, struct err *err)
+{
+	if (r->at == 0) {
+		r->unordered = c->state.count > 0; /* of an earlier entry of its name */
+		c->state = (struct saved_state){ .list = c->state.list, .count = c->state.count, .room = c->state.room };
+		if (!enter(r, json, SAVED_ENTRY))
+			return (refuse_entry(json, err));
+	}
+	while (r->in != SAVED_OUTSIDE) {
+		if (!read_member(&c->state, r, json))
+			return (refuse_entry(json, err));
+		if (r->in != SAVED_OUTSIDE && steps_spent())
+			return (1);
+	}
+	skip_blanks(r, json);
+	if (r->at < json.n || r->config_bytes == 0)
+		return (refuse_entry(json, err));
+	if (!r->has_state || r->bad_number)
+		return (err_set(err, "%s", r->has_state ? "invalid number" : "missing state"));
+	if (read_config(c, (struct str){ json.p + r->config_at, r->config_bytes }, err) != 0)
+		return (-1);
+	return (state_finish(c, err));
+}
+
 int
 saved_consumer_read_entry(struct saved_consumer *c, struct str json, struct err *err)
 {
-	struct json_value config, state;
-	char why[JSON_IN_WHY];
-	bool bad = false;
+	int rc;
 
-	if (json_in_check(json, why) != 0)
-		return (err_set(err, "%s", why));
-	config = member(json_in_value(json), "config");
-	state = member(json_in_value(json), "state");
-	if (config.kind != JSON_OBJECT || state.kind != JSON_OBJECT)
-		return (err_set(err, "missing %s", config.kind != JSON_OBJECT ? "config" : "state"));
-	read_position(&c->state.delivered, member(state, "delivered"), &bad);
-	read_position(&c->state.ack_floor, member(state, "ack_floor"), &bad);
-	read_deliveries(&c->state, member(state, "pending"), true, &bad);
-	read_deliveries(&c->state, member(state, "redelivered"), false, &bad);
-	c->state.bounds = read_bounds(member(state, "natsd"), &bad);
-	if (bad)
-		return (err_set(err, "invalid number"));
-	return (read_config(c, config.text, err) != 0 ? -1 : state_finish(c, err));
+	STEPS_UNIT(rc = saved_consumer_read_part(c, &(struct saved_reading){ .in = SAVED_OUTSIDE }, json, err));
+	return (rc);
 }
 
 int64_t
@@ -242,28 +371,31 @@ write_position(struct json_out *out, const char *name, const struct saved_positi
 	json_object_end(out);
 }
 
-static void
-write_deliveries(struct json_out *out, const struct saved_state *s, bool pending)
+void
+saved_delivery_write(struct json_out *out, const struct saved_delivery *d, bool pending)
 {
 	char digits[20];
 
+	if (pending ? !d->pending : d->redeliveries == 0)
+		return;
+	json_key_str(out, (struct str){ digits, num_put_u64(digits, d->stream_seq) });
+	if (!pending) {
+		json_u64(out, d->redeliveries);
+		return;
+	}
+	json_object_begin(out);
+	json_ku64(out, "Sequence", d->consumer_seq);
+	json_ki64(out, "Timestamp", d->time);
+	json_object_end(out);
+}
+
+static void
+write_deliveries(struct json_out *out, const struct saved_state *s, bool pending)
+{
 	json_key(out, pending ? "pending" : "redelivered");
 	json_object_begin(out);
-	for (size_t i = 0; i < s->count; i++) {
-		const struct saved_delivery *d = &s->list[i];
-
-		if (pending ? !d->pending : d->redeliveries == 0)
-			continue;
-		json_key_str(out, (struct str){ digits, num_put_u64(digits, d->stream_seq) });
-		if (!pending) {
-			json_u64(out, d->redeliveries);
-			continue;
-		}
-		json_object_begin(out);
-		json_ku64(out, "Sequence", d->consumer_seq);
-		json_ki64(out, "Timestamp", d->time);
-		json_object_end(out);
-	}
+	for (size_t i = 0; i < s->count; i++)
+		saved_delivery_write(out, &s->list[i], pending);
 	json_object_end(out);
 }
 
@@ -279,8 +411,7 @@ write_bounds(struct json_out *out, const struct bounds *b)
 }
 
 void
-saved_consumer_write_members(struct json_out *out, const struct consumer_config *config,
-    const struct saved_state *s)
+saved_consumer_write_head(struct json_out *out, const struct consumer_config *config, const struct saved_state *s)
 {
 	json_key(out, "config");
 	consumer_config_write(out, config, false);
@@ -288,13 +419,26 @@ saved_consumer_write_members(struct json_out *out, const struct consumer_config 
 	json_object_begin(out);
 	write_position(out, "delivered", &s->delivered);
 	write_position(out, "ack_floor", &s->ack_floor);
+}
+
+void
+saved_consumer_write_tail(struct json_out *out, const struct saved_state *s)
+{
+	if (s->bounds.next_seq != 0)
+		write_bounds(out, &s->bounds);
+	json_object_end(out);
+}
+
+void
+saved_consumer_write_members(struct json_out *out, const struct consumer_config *config,
+    const struct saved_state *s)
+{
+	saved_consumer_write_head(out, config, s);
 	if (s->count > 0) {
 		write_deliveries(out, s, true);
 		write_deliveries(out, s, false);
 	}
-	if (s->bounds.next_seq != 0)
-		write_bounds(out, &s->bounds);
-	json_object_end(out);
+	saved_consumer_write_tail(out, s);
 }
 
 /* ---- o.dat: sequences are relative to the floor, modulo 2^64 ---- */

@@ -49,14 +49,33 @@ int saved_consumer_read_entry(struct saved_consumer *, struct str json, struct e
 int saved_consumer_read_meta(struct saved_consumer *, struct str json, struct err *);
 int saved_consumer_read_state(struct saved_consumer *, struct str bytes, struct err *);
 
+/* saved_consumer_read_part - a slice of saved_consumer_read_entry.  1: call again with the same text. */
+struct saved_reading { /* zeroed at first */
+	size_t at;
+	enum saved_object { SAVED_OUTSIDE, SAVED_ENTRY, SAVED_STATE, SAVED_PENDING, SAVED_REDELIVERED } in;
+	bool has_members; /* the object at hand */
+	unsigned seen;	  /* a bit for each name; only its first member counts */
+	size_t config_at, config_bytes;
+	bool has_state, bad_number, unordered;
+};
+int saved_consumer_read_part(struct saved_consumer *, struct saved_reading *, struct str json, struct err *);
+
 /* saved_consumer_write_members - the reverse of saved_consumer_read_entry, inside an object. */
 void saved_consumer_write_members(struct json_out *, const struct consumer_config *,
     const struct saved_state *);
+
+/* The same in parts: saved_consumer_write_head, with the positions of the state; if there are deliveries, the
+ * objects "pending" and "redelivered", each with saved_delivery_write for all; saved_consumer_write_tail. */
+void saved_consumer_write_head(struct json_out *, const struct consumer_config *, const struct saved_state *);
+void saved_delivery_write(struct json_out *, const struct saved_delivery *, bool pending);
+void saved_consumer_write_tail(struct json_out *, const struct saved_state *);
 
 /* saved_state_of - a running consumer's; the caller frees its list.
  * saved_state_unpack - into a progress without deliveries.  Their times are then since the epoch. */
 struct js_consumer;
 void saved_state_of(struct js_consumer *, struct saved_state *);
+struct saved_state saved_positions_of(struct js_consumer *); /* without the list */
+struct saved_delivery saved_delivery_of(const struct js_consumer *, const struct deliveries *shown, const struct delivery *);
 void saved_state_unpack(const struct saved_state *, struct progress *);
 
 int saved_state_add(struct saved_state *, const struct saved_delivery *); /* -1: no memory */

@@ -8,21 +8,34 @@
 #include "natsd-js/core/must.h"
 #include "natsd-js/core/timer.h"
 
+struct saved_state
+saved_positions_of(struct js_consumer *c)
+{
+	(void)c->log->shown(c, true);
+	return ((struct saved_state){ .delivered = { c->progress.delivered.number, c->progress.delivered.seq },
+	    .ack_floor = { c->progress.floor.number, c->progress.floor.seq }, .bounds = progress_bounds(&c->progress) });
+}
+
+/* One that is queued for redelivery has to be overdue after a restore. */
+struct saved_delivery
+saved_delivery_of(const struct js_consumer *c, const struct deliveries *shown, const struct delivery *d)
+{
+	int64_t time = later(d->at, shown == &c->progress.open ? c->js->wall - c->js->now : 0);
+
+	return ((struct saved_delivery){ .stream_seq = d->seq, .pending = !d->given_up, .consumer_seq = d->number,
+	    .redeliveries = d->again, .time = d->queued != 0 || time < 1 ? 1 : time });
+}
+
 void
 saved_state_of(struct js_consumer *c, struct saved_state *s)
 {
-	struct deliveries *open = c->log->shown(c, true);
-	int64_t to_wall = open == &c->progress.open ? c->js->wall - c->js->now : 0;
+	struct deliveries *open = c->log->shown(c, false);
 
-	*s = (struct saved_state){ .delivered = { c->progress.delivered.number, c->progress.delivered.seq },
-		.ack_floor = { c->progress.floor.number, c->progress.floor.seq }, .bounds = progress_bounds(&c->progress) };
+	*s = saved_positions_of(c);
 	for (struct delivery *d = deliveries_from(open, 0); d != NULL; d = deliveries_after(open, d)) {
-		int64_t time = later(d->at, to_wall);
+		struct saved_delivery saved = saved_delivery_of(c, open, d);
 
-		/* One that is queued for redelivery has to be overdue after a restore. */
-		must(saved_state_add(s, &(struct saved_delivery){ .stream_seq = d->seq,
-		    .pending = !d->given_up, .consumer_seq = d->number, .redeliveries = d->again,
-		    .time = d->queued != 0 || time < 1 ? 1 : time }));
+		must(saved_state_add(s, &saved));
 	}
 }
 

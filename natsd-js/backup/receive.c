@@ -234,10 +234,22 @@ try_to_show(struct receiver *x)
 			bug("a stream was restored under a name in use");
 		js_stream_restored(s);
 		take_annex(x, s);
+		count_bytes(x, 0);
 		x->phase = SHOWN;
 	} else if (result != STORE_BUSY) {
 		fail(x, API_STREAM_RESTORE, err.text);
 	}
+}
+
+/* The reply counts its consumers. */
+static bool
+awaits_consumers(struct receiver *x)
+{
+	const struct js_stream *s = js_stream_find(x->t.account, x->t.name);
+
+	if (s == NULL)
+		fail(x, API_STREAM_RESTORE, "the stream was deleted");
+	return (s != NULL && s->loading != NULL);
 }
 
 static void
@@ -269,6 +281,8 @@ on_timer(struct timer *timer)
 		await_client(x);
 	else if (x->phase == WRITING)
 		transfer_wake(&x->t, BUSY_RETRY_NS);
+	else if (x->phase == SHOWN && awaits_consumers(x))
+		transfer_wake(&x->t, 0);
 	else
 		finish(x);
 }

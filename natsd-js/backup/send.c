@@ -9,9 +9,9 @@
 #include "common/subject/subject.h"
 #include "common/text/snappy.h"
 #include "natsd-js/api/api_fields.h"
-#include "natsd-js/api/pick.h"
 #include "natsd-js/api/reserved.h"
 #include "natsd-js/archive/natsarc.h"
+#include "natsd-js/backup/consumers.h"
 #include "natsd-js/backup/transfer.h"
 #include "natsd-js/store/snapshot.h"
 #include "natsd-js/stream/annex.h"
@@ -49,6 +49,10 @@ static const struct json_record asked_record =
 struct sender {
 	struct transfer t;
 	struct snapshot *snapshot; /* NULL: all of it is in `packed` */
+	struct backup_saving saving;
+	struct timer saving_timer; /* of the memory lane: a full disk must not keep the stream frozen */
+	bool frozen;		   /* its stream is, while the consumers are saved */
+	uint64_t stream_id;
 	struct buf plain, packed;
 	size_t packed_sent;
 	size_t chunk_bytes;
@@ -62,86 +66,63 @@ struct sender {
 
 /* ---- the head of the archive ---- */
 
-static bool
-is_named(struct json_value names, struct str name)
-{
-	struct arena memory = ARENA_INIT;
-	struct json_value v;
-	bool found = false;
-
-	for (size_t at = 0; !found && pick_next(names, &at, &v);)
-		found = str_eq(pick_text(v, &memory), name);
-	arena_free(&memory);
-	return (found);
-}
-
-bool
-backup_includes(struct json_value request, struct str consumer)
-{
-	struct json_value only = pick(request, "natsd_consumers"), first;
-
-	if (pick_bool(request, "no_consumers") || is_named(pick(request, "natsd_exclude"), consumer))
-		return (false);
-	return (!pick_next(only, &(size_t){ 0 }, &first) || is_named(only, consumer));
-}
-
-void
-backup_write_consumer(struct json_out *j, struct js_consumer *c)
-{
-	struct consumer_config named = *c->config;
-	struct saved_state state;
-
-	saved_state_of(c, &state);
-	named.name = c->name;
-	saved_consumer_write_members(j, &named, &state);
-	free(state.list);
-}
-
-struct str
-backup_entry_of(struct js_consumer *c, struct arena *memory)
-{
-	struct buf text = BUF_UNBOUNDED;
-	struct json_out j;
-	struct str entry;
-
-	json_begin(&j, &text, 0);
-	json_object_begin(&j);
-	backup_write_consumer(&j, c);
-	json_object_end(&j);
-	must(json_end(&j));
-	entry = must_copy(memory, buf_str(&text));
-	buf_free(&text);
-	return (entry);
-}
-
 static void
-write_entry(struct sender *x, struct str name, struct str json)
+write_head(struct sender *x, struct js_stream *s, size_t consumers)
 {
-	must(natsarc_write(&x->plain, &(struct store_message){ .subject = name, .time = x->t.start,
-	    .payload = json }));
-}
-
-static void
-write_head(struct sender *x, struct js_stream *s, const struct backup_consumer *consumers, size_t count)
-{
-	char name[sizeof(NATSARC_CONSUMERS) + JS_NAME_MAX];
 	struct buf text = BUF_UNBOUNDED;
 	struct json_out j;
 
 	must(buf_add_str(&x->plain, NATSARC_MAGIC));
 	json_begin(&j, &text, 0);
 	json_object_begin(&j);
-	stream_info_write_counts(&j, s, NULL, count);
+	stream_info_write_counts(&j, s, NULL, consumers);
 	json_key(&j, "natsd");
 	annex_write(&j, s);
 	json_object_end(&j);
 	must(json_end(&j));
-	write_entry(x, NATSARC_STATE, buf_str(&text));
+	must(natsarc_write(&x->plain, &(struct store_message){ .subject = NATSARC_STATE, .time = x->t.start,
+	    .payload = buf_str(&text) }));
 	buf_free(&text);
-	for (size_t i = 0; i < count; i++) {
-		snprintf(name, sizeof(name), NATSARC_CONSUMERS STR_FMT, STR_ARG(consumers[i].name));
-		write_entry(x, str_of(name), consumers[i].entry);
+}
+
+/* NULL: it has been deleted. */
+static struct js_stream *
+frozen_stream(const struct sender *x)
+{
+	struct js_stream *s = js_stream_find(x->t.account, x->t.name);
+
+	return (s != NULL && x->frozen && s->id == x->stream_id ? s : NULL);
+}
+
+static void
+end_saving(struct sender *x)
+{
+	struct js_stream *s = frozen_stream(x);
+
+	if (s != NULL)
+		s->frozen--;
+	x->frozen = false;
+	timer_stop(&js_memory_lane(x->t.account->js)->background, &x->saving_timer);
+	backup_saving_free(&x->saving);
+}
+
+/* It does not wait for the client, whose window only limits the messages.  false: a consumer is gone. */
+static bool
+save_consumers(struct sender *x)
+{
+	const struct js_stream *s = frozen_stream(x);
+	struct jetstream *js = x->t.account->js;
+	int more = s == NULL ? -1 : backup_save_consumers(&x->saving, s, x->t.start, &x->plain);
+
+	if (more > 0) {
+		must(snappy_frame(&x->packed, x->plain.data, x->plain.len));
+		x->plain.len = 0;
+		timer_set(&js_memory_lane(js)->background, &x->saving_timer, js->now + 1);
+	} else if (more == 0) {
+		end_saving(x);
+		transfer_wake(&x->t, 0);
 	}
+	return (more >= 0);
 }
 
 /* ---- across a crash: the snapshot is lost, but the client learns of it ---- */
@@ -247,6 +228,7 @@ finish(struct sender *x, const char *status, const char *error)
 	transfer_advisory_begin(&a, &x->t, "advisory.v1.snapshot_complete", true);
 	transfer_advisory_send(&a, &x->t, "SNAPSHOT_COMPLETE", error);
 	store_running(x, false);
+	end_saving(x);
 	watch_end(x->t.account->js, &x->watch);
 	transfer_end(&x->t);
 	snapshot_end(x->snapshot);
@@ -267,6 +249,8 @@ work(struct sender *x)
 	char status[ERR_TEXT_MAX + 4];
 	struct err err;
 
+	if (x->frozen)
+		return;
 	if (x->snapshot != NULL && unsent(x) < x->chunk_bytes && produce_slice(x, &err) != 0) {
 		snprintf(status, sizeof(status), "500 %s", err.text);
 		finish(x, status, err.text);
@@ -302,6 +286,16 @@ on_timer(struct timer *timer)
 		transfer_wake(&x->t, earlier_of(x->waits_until, x->deadline) - now);
 	else
 		finish(x, "408 No Flow Response", "no flow response");
+}
+
+static void
+on_saving_timer(struct timer *timer)
+{
+	struct sender *x = OWNER_OF(timer, struct sender, saving_timer);
+
+	blame_note(blame_key(x->t.account->blame, x->t.name), WORK_REQUEST);
+	if (!save_consumers(x))
+		finish(x, "500 the stream or a consumer was deleted", "the stream or a consumer was deleted");
 }
 
 /* Only a subscription to exactly this subject counts.  The `nats` tool chooses a subject that its
@@ -369,12 +363,32 @@ start(struct api_call *c, const struct asked *asked, struct snapshot *snapshot)
 	return (x);
 }
 
+/* The archive shows the consumers of the moment of its messages. */
+static void
+begin_archive(struct sender *x, struct js_stream *s, struct backup_consumers *consumers)
+{
+	uint64_t phase;
+
+	STEPS_UNIT(write_head(x, s, consumers->count));
+	x->saving = (struct backup_saving){ .consumers = *consumers, .text = BUF_UNBOUNDED };
+	*consumers = (struct backup_consumers){ .memory = ARENA_INIT };
+	x->saving_timer.fire = on_saving_timer;
+	x->stream_id = s->id;
+	x->frozen = true;
+	s->frozen++;
+	phase = steps_begin_item();
+	if (!save_consumers(x))
+		bug("a backup lists a consumer that does not exist");
+	steps_end_item(phase);
+}
+
 static int
-take_request(struct api_call *c, const struct backup_consumer *consumers, size_t count, struct arena *memory)
+take_request(struct api_call *c, struct backup_consumers *consumers, struct arena *memory)
 {
 	struct asked asked = { .chunk_size = 0 };
 	struct snapshot *snapshot;
 	struct js_stream *s;
+	struct sender *x;
 	struct err err;
 
 	if (api_is_empty(c->rq->msg.payload))
@@ -387,7 +401,8 @@ take_request(struct api_call *c, const struct backup_consumer *consumers, size_t
 		return (api_refuse(c, API_SNAPSHOT_DELIVER_SUBJECT_INVALID));
 	if (snapshot_begin_messages(s->stored, &snapshot, &err) != STORE_OK)
 		return (api_fail(&c->why, API_STREAM_SNAPSHOT, err.text, NULL));
-	STEPS_UNIT(write_head(start(c, &asked, snapshot), s, consumers, count));
+	STEPS_UNIT(x = start(c, &asked, snapshot));
+	begin_archive(x, s, consumers);
 	json_key(c->j, "config");
 	stream_config_write(c->j, s->config, false);
 	stream_info_write_state(c->j, s, NULL);
@@ -395,10 +410,10 @@ take_request(struct api_call *c, const struct backup_consumer *consumers, size_t
 }
 
 int
-backup_begin(struct api_call *c, const struct backup_consumer *consumers, size_t count)
+backup_begin(struct api_call *c, struct backup_consumers *consumers)
 {
 	struct arena memory = ARENA_INIT;
-	int result = take_request(c, consumers, count, &memory);
+	int result = take_request(c, consumers, &memory);
 
 	arena_free(&memory);
 	return (result);

@@ -63,20 +63,9 @@ bool restore_resume(struct api_call *, struct str resume);
 bool restore_is_running(const struct js_account *, struct str stream);
 void restore_fail(const struct js_account *, struct str stream, const char *why);
 
-struct backup_consumer {
-	struct str name;
-	struct str entry; /* JSON: its configuration and state */
-};
-
-/*
- * backup_includes - the request asks for this consumer.
- * backup_write_consumer - the members of its entry.  backup_entry_of - the whole, in the arena.
- * backup_begin - the handler of STREAM.SNAPSHOT, for these consumers.
- */
-bool backup_includes(struct json_value request, struct str consumer);
-void backup_write_consumer(struct json_out *, struct js_consumer *);
-struct str backup_entry_of(struct js_consumer *, struct arena *);
-int backup_begin(struct api_call *, const struct backup_consumer *, size_t count);
+/* backup_begin - the handler of STREAM.SNAPSHOT.  If it succeeds it takes the consumers over, and leaves them empty. */
+struct backup_consumers;
+int backup_begin(struct api_call *, struct backup_consumers *);
 
 /* backups_end_interrupted - when a stream is loaded: an error to the clients of its lost backups. */
 void backups_end_interrupted(struct js_stream *);

@@ -10,6 +10,7 @@
 #include "natsd-js/cluster/host.h"
 #include "natsd-js/replica/replica.h"
 
+#define REGISTER_STEPS 100u
 #define PRUNE_RETRY_NS (60 * NS_PER_S)
 
 /* ---- restoring ---- */
@@ -66,6 +67,7 @@ host_restore_consumer(struct js_consumer *c, const struct assignment *as)
 	else
 		log_warn("JetStream " REPLICA_FMT " starts without its state: %s", REPLICA_ARG(r), err.text);
 	consumer_take_ledger(c, &r->ledger);
+	consumer_complete_rewrite(c);
 	if (as->group.peers.n > 1)
 		r->group.compaction.entries = UINT32_MAX;
 	else
@@ -137,27 +139,24 @@ register_consumer(struct cluster *cl, struct js_consumer *c)
 }
 
 static void
-register_strays(struct cluster *cl)
+register_if_stray(struct js_consumer *c)
 {
-	struct js_consumer *c;
-	struct js_account *a;
-	struct js_stream *s;
-
-	cl->control->has_strays = false;
-	NAME_LIST_FOREACH(a, &cl->js->accounts)
-		NAME_LIST_FOREACH(s, &a->streams)
-			NAME_LIST_FOREACH(c, &s->consumers)
-				if (s->replica != NULL && c->replica == NULL && !c->config->direct) {
-					if (!js_stream_is_busy(s)) /* it may be new, and search for its start */
-						register_consumer(cl, c);
-					cl->control->has_strays = true;
-				}
+	if (c->stream->replica == NULL || c->replica != NULL || c->config->direct)
+		return;
+	if (!js_stream_is_busy(c->stream)) { /* it may be new, and search for its start */
+		steps_take(REGISTER_STEPS);
+		register_consumer(c->js->cluster, c);
+	}
+	c->js->cluster->control->has_strays = true;
 }
 
+/* A pass that is under way may be beyond a new one; the next will find that. */
 void
 host_register_strays(struct cluster *cl)
 {
-	STEPS_UNIT(register_strays(cl));
+	cl->control->has_strays = cl->control->passes[PASS_STRAYS].timer.place != 0;
+	if (!cl->control->has_strays)
+		pass_begin_consumers(cl, PASS_STRAYS, register_if_stray);
 }
 
 /* ---- orphans ---- */

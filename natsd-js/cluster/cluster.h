@@ -19,12 +19,13 @@
 struct js_consumer;
 struct replica;
 
-enum pass_kind { PASS_REPAIR, PASS_CONSUMERS, PASS_ORPHANS, PASS_EXHAUSTED, PASS_KINDS };
+enum pass_kind { PASS_REPAIR, PASS_CONSUMERS, PASS_ORPHANS, PASS_EXHAUSTED, PASS_STRAYS, PASS_KINDS };
 
 struct pass {
 	struct cluster *cluster;
 	void (*asset)(struct asset *);
 	void (*replica)(struct replica *);
+	void (*consumer)(struct js_consumer *);
 	struct name_walk walk;
 	struct timer timer;
 };
@@ -84,6 +85,7 @@ bool meta_is_leaderless(const struct cluster *);
 /* pass_begin - visits every asset or, if that function is NULL, every replica of this server: the first ones
  * at once, the others in later turns.  An unfinished pass of that kind ends. */
 void pass_begin(struct cluster *, enum pass_kind, void (*)(struct asset *), void (*)(struct replica *));
+void pass_begin_consumers(struct cluster *, enum pass_kind, void (*)(struct js_consumer *)); /* of this server */
 void pass_cancel(struct cluster *, enum pass_kind);
 
 /* ---- usage.c ---- */

@@ -77,14 +77,22 @@ replace(struct asset *a, struct assignment *as)
 	asset_apply(a, as);
 }
 
+/* From the last, since lists shrink cheaply at their end.  They are settled and freed in this order too. */
+static void
+remove_consumers(struct asset *a)
+{
+	for (uint32_t i = a->consumers.count; i-- > 0;) {
+		steps_take(1);
+		replace(a->consumers.at[i].item, NULL);
+	}
+}
+
 static void
 remove_asset(struct asset *a)
 {
-	struct asset *consumer;
-
 	host_cancel_restore(a);
 	replace(a, NULL);
-	STEPS_UNIT(NAME_LIST_FOREACH(consumer, &a->consumers) replace(consumer, NULL));
+	STEPS_UNIT(remove_consumers(a));
 }
 
 static bool
@@ -187,6 +195,28 @@ begin_snapshot(struct cluster *cl, struct str packed, struct err *err)
 	return (0);
 }
 
+/* From a copy without its consumers, which each search for an absent member would otherwise cross. */
+static struct assignment *
+read_listed_stream(struct json_value listed, struct json_value *consumers)
+{
+	struct buf rest = BUF_UNBOUNDED;
+	struct json_value value;
+	struct assignment *as;
+	struct str key;
+
+	consumers->kind = JSON_NULL;
+	must(buf_add_str(&rest, STR("{")));
+	for (size_t at = 0; listed.kind == JSON_OBJECT && json_in_next_member(&listed, &at, &key, &value);)
+		if (!json_in_key_is(key, "consumers"))
+			must(buf_addf(&rest, "%s" STR_FMT ":" STR_FMT, rest.len > 1 ? "," : "", STR_ARG(key), STR_ARG(value.text)));
+		else if (consumers->kind == JSON_NULL)
+			*consumers = value;
+	must(buf_add_str(&rest, STR("}")));
+	as = assignment_read((struct json_value){ JSON_OBJECT, buf_str(&rest) }, NULL);
+	buf_free(&rest);
+	return (as);
+}
+
 /* false: there is no further one. */
 static bool
 apply_next_listed(struct cluster *cl)
@@ -208,10 +238,9 @@ apply_next_listed(struct cluster *cl)
 		cl->control->applying.streams.kind = JSON_NULL;
 		return (false);
 	}
-	if ((as = assignment_read(v, NULL)) == NULL)
+	if ((as = read_listed_stream(v, &cl->control->applying.consumers)) == NULL)
 		return (true);
 	apply_assignment(cl->control->applying.stream = asset_get(cl, as), as, false);
-	cl->control->applying.consumers = pick(v, "consumers");
 	cl->control->applying.consumer_at = 0;
 	return (true);
 }

@@ -1,5 +1,5 @@
 /*
- * Visits to all assets, or to all replicas of this server, in slices.
+ * Visits to all assets, or to all replicas or consumers of this server, in slices.
  */
 #include "config.h"
 
@@ -22,6 +22,11 @@ visit_next(struct pass *p)
 	}
 	if (!name_walk_next(w, &p->cluster->js->accounts, js_walk_children))
 		return (false);
+	if (p->consumer != NULL) {
+		if (w->depth == NAME_WALK_LEVELS)
+			STEPS_UNIT(p->consumer(w->item[2]));
+		return (true);
+	}
 	r = w->depth == 1 ? NULL : w->depth == 2 ? ((struct js_stream *)w->item[1])->replica :
 	    ((struct js_consumer *)w->item[2])->replica;
 	if (r != NULL)
@@ -49,6 +54,16 @@ pass_begin(struct cluster *cl, enum pass_kind kind, void (*asset)(struct asset *
 
 	pass_cancel(cl, kind);
 	*p = (struct pass){ .cluster = cl, .asset = asset, .replica = replica, .timer.fire = go_on };
+	go_on(&p->timer);
+}
+
+void
+pass_begin_consumers(struct cluster *cl, enum pass_kind kind, void (*consumer)(struct js_consumer *))
+{
+	struct pass *p = &cl->control->passes[kind];
+
+	pass_cancel(cl, kind);
+	*p = (struct pass){ .cluster = cl, .consumer = consumer, .timer.fire = go_on };
 	go_on(&p->timer);
 }
 

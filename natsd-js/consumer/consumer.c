@@ -119,6 +119,7 @@ detach(struct js_consumer *c)
 	watch_end(c->js, &c->push.watch);
 	endpoints_close(&c->endpoints);
 	timer_stop(&s->lane->timers, &c->timer);
+	consumer_abandon_rewrite(c);
 	lane_clean(s->lane, &c->dirty);
 	STEPS_UNIT(filter_tree_remove(&s->filters, &c->filters));
 	s->consumers_led -= !c->standby && !c->config->direct;
@@ -157,6 +158,8 @@ consumers_free(struct js_stream *s)
 bool
 consumers_shed(struct js_stream *s, bool announce)
 {
+	if (s->loading != NULL)
+		return (false);
 	while (s->consumers.count > SHED_ABOVE) {
 		struct js_consumer *c = name_list_last(&s->consumers);
 

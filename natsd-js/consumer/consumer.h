@@ -139,6 +139,7 @@ struct js_consumer {
 	struct dirty dirty;
 	bool pulls_changed;
 	struct buf chunks; /* uint64_t: the chunks of `open` that changed */
+	struct rewrite *rewrite; /* not NULL: the store has yet to get some chunks of replaced deliveries */
 };
 
 static inline struct js_consumer *
@@ -359,8 +360,16 @@ struct str consumer_flow_subject(const struct js_consumer *, char text[CONSUMER_
 
 /* consumer_changed - it is written with the commit, and the delivery of `seq` too unless that is 0. */
 void consumer_changed(struct js_consumer *, uint64_t seq);
+void consumer_write_changes(struct js_consumer *);	 /* in this slice, or the commit would write those of many */
 void consumer_deliveries_changed(struct js_consumer *); /* all that are open now */
 void pull_changed(struct pull *);
+
+/* consumer_replace_deliveries - takes these over as its open ones.  The store follows in the background, so this
+ *	is only for a consumer whose state is in a replicated log.
+ * consumer_complete_rewrite - the store follows with the open commit.  consumer_abandon_rewrite - it does not. */
+void consumer_replace_deliveries(struct js_consumer *, struct deliveries *);
+void consumer_complete_rewrite(struct js_consumer *);
+void consumer_abandon_rewrite(struct js_consumer *);
 
 /* A long backlog's count is stored with the position, so that a restart need not repeat it.
  * consumer_keep_count - it is written anew, if it is such a one.  consumers_keep_counts - of all. */
@@ -375,8 +384,14 @@ void consumer_forget_config(const struct js_consumer *); /* if the store can; th
  * definition, positions and deliveries, whose times are wall times.  0; -1: why. */
 int consumer_store_detached(struct stream *, struct js_consumer *, uint64_t epoch, struct err *);
 
-/* consumers_load - 0; -1: one cannot be read, and none is loaded: retention would ignore it. */
-int consumers_load(struct js_stream *, struct err *);
+/* consumers_load - a slice of them, each with all of its state.  0: all are loaded; 1: call again;
+ * -1: one cannot be read, and none stays loaded, since retention would ignore that one. */
+struct consumers_loading { /* zeroed at first; the caller frees the table */
+	unsigned stage;
+	struct stream_keys_cursor cursor;
+	struct id_table ids; /* of those that are loaded */
+};
+int consumers_load(struct js_stream *, struct consumers_loading *, struct err *);
 
 /* ---- consumer_info.c ---- */
 

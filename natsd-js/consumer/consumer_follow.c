@@ -200,6 +200,7 @@ skip_purged(struct js_consumer *c, struct purge_followers *p, struct str filter)
 	}
 	progress_skip_purged(&c->progress, first);
 	consumer_moved(c);
+	consumer_write_changes(c);
 	steps_take(CURSOR_STEPS);
 }
 

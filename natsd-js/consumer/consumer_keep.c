@@ -13,12 +13,18 @@
 
 #include "natsd-js/consumer/consumer.h"
 
+#define CURSOR_KEYS "cursor/"
+#define OPEN_KEYS "open/"
+#define PULL_KEYS "pull/"
 #define CONFIG_PREFIX STR("consumer/")
-#define CURSOR_PREFIX STR("cursor/")
-#define OPEN_PREFIX STR("open/")
-#define PULL_PREFIX STR("pull/")
+#define CURSOR_PREFIX STR(CURSOR_KEYS)
+#define OPEN_PREFIX STR(OPEN_KEYS)
+#define PULL_PREFIX STR(PULL_KEYS)
 
+#define LOAD_STEPS 100u /* of one consumer */
 #define CHUNK 64u
+#define REWRITE_CHUNKS 32u /* in one turn */
+#define CHUNK_STEPS 8u
 #define OPEN_BYTES 26u
 #define CURSOR_BYTES (11 * 8 + 2 + NAME_LONG + 5 * 8)
 #define BACKLOG_LONG 1024u /* sequences */
@@ -388,13 +394,90 @@ consumer_changed(struct js_consumer *c, uint64_t seq)
 }
 
 void
-consumer_deliveries_changed(struct js_consumer *c)
+consumer_write_changes(struct js_consumer *c)
+{
+	if (c->dirty.listed && flush(&c->dirty))
+		lane_clean(c->stream->lane, &c->dirty);
+}
+
+/* The chunks above *last that hold one of these deliveries.  false: *most have not sufficed. */
+static bool
+chunks_changed(struct js_consumer *c, struct deliveries *open, uint64_t *last, uint64_t *most)
 {
 	const struct delivery *d;
 
-	for (uint64_t last = 0; last < UINT64_MAX && (d = deliveries_from(&c->progress.open, last + 1)) != NULL;
-	     last = d->seq | (CHUNK - 1))
+	for (; *last < UINT64_MAX && (d = deliveries_from(open, *last + 1)) != NULL; *last = d->seq | (CHUNK - 1)) {
+		if (*most == 0)
+			return (false);
+		(*most)--;
 		consumer_changed(c, d->seq);
+	}
+	return (true);
+}
+
+void
+consumer_deliveries_changed(struct js_consumer *c)
+{
+	consumer_complete_rewrite(c);
+	(void)chunks_changed(c, &c->progress.open, &(uint64_t){ 0 }, &(uint64_t){ UINT64_MAX });
+}
+
+struct rewrite {
+	struct js_consumer *consumer;
+	struct deliveries replaced;
+	uint64_t open_done, replaced_done; /* up to these sequences */
+	struct timer timer;
+};
+
+static void
+rewrite_some(struct js_consumer *c, uint64_t most)
+{
+	struct rewrite *w = c->rewrite;
+
+	if (chunks_changed(c, &c->progress.open, &w->open_done, &most) &&
+	    chunks_changed(c, &w->replaced, &w->replaced_done, &most))
+		consumer_abandon_rewrite(c);
+	else
+		timer_set(&c->stream->lane->timers, &w->timer, c->js->now + 1);
+}
+
+static void
+on_rewrite_timer(struct timer *t)
+{
+	struct js_consumer *c = OWNER_OF(t, struct rewrite, timer)->consumer;
+
+	steps_take((uint64_t)REWRITE_CHUNKS * CHUNK_STEPS);
+	rewrite_some(c, REWRITE_CHUNKS);
+	STEPS_UNIT(consumer_write_changes(c));
+}
+
+void
+consumer_replace_deliveries(struct js_consumer *c, struct deliveries *by)
+{
+	consumer_complete_rewrite(c);
+	c->rewrite = must_alloc(sizeof(*c->rewrite));
+	*c->rewrite = (struct rewrite){ .consumer = c, .replaced = c->progress.open, .timer.fire = on_rewrite_timer };
+	c->progress.open = *by;
+	*by = (struct deliveries){ .list = NULL };
+	rewrite_some(c, REWRITE_CHUNKS);
+}
+
+void
+consumer_complete_rewrite(struct js_consumer *c)
+{
+	if (c->rewrite != NULL)
+		rewrite_some(c, UINT64_MAX);
+}
+
+void
+consumer_abandon_rewrite(struct js_consumer *c)
+{
+	if (c->rewrite == NULL)
+		return;
+	timer_stop(&c->stream->lane->timers, &c->rewrite->timer);
+	deliveries_free(&c->rewrite->replaced);
+	free(c->rewrite);
+	c->rewrite = NULL;
 }
 
 void
@@ -410,8 +493,10 @@ consumers_keep_counts(struct js_stream *s)
 {
 	struct js_consumer *c;
 
-	NAME_LIST_FOREACH(c, &s->consumers)
+	NAME_LIST_FOREACH(c, &s->consumers) {
+		consumer_complete_rewrite(c);
 		consumer_keep_count(c);
+	}
 }
 
 void
@@ -472,74 +557,117 @@ consumer_store_detached(struct stream *stored, struct js_consumer *c, uint64_t e
 
 /* ---- loading ---- */
 
-typedef bool state_decoder(struct js_consumer *, uint64_t number, struct rd *);
+/* A decoder returns false if the key is stale. */
+static const struct state_kind {
+	const char *prefix;
+	bool (*decode)(struct js_consumer *, uint64_t number, struct rd *);
+} state_kinds[] = { { CURSOR_KEYS, cursor_decode }, { OPEN_KEYS, chunk_decode }, { PULL_KEYS, pull_decode } };
+#define STATE_KINDS (sizeof(state_kinds) / sizeof(*state_kinds))
 
-struct loading {
-	struct js_stream *stream;
-	struct id_table consumers;
-	state_decoder *decode;
-	bool unreadable;  /* some consumer is */
-	struct err *err;
+struct state_reading {
+	struct js_consumer *consumer;
+	const struct state_kind *kind;
 };
-
-/* Like the decoders: false if the key is stale. */
-static bool
-load_config(void *arg, struct str name, struct str value)
-{
-	struct loading *l = arg;
-	struct rd in = rd_of(value.p, value.n);
-	uint64_t id = rd_u64(&in), created = rd_u64(&in), epoch = rd_u64(&in);
-	struct consumer_config *config;
-	struct api_failure why;
-
-	if (epoch != 0 && epoch != epoch_of(l->stream))
-		return (false);
-	config = consumer_config_read(rd_bytes(&in, rd_left(&in)), true, &why);
-	if (config == NULL || name.n > JS_NAME_MAX) {
-		consumer_config_free(config);
-		l->unreadable = true;
-		(void)err_set(l->err, "stopped - unsupported consumer \"" STR_FMT "\"", STR_ARG(name));
-		return (true);
-	}
-	must(id_table_put(&l->consumers, id, consumer_new(l->stream, name, id, (int64_t)created, config)));
-	return (true);
-}
 
 static bool
 load_state(void *arg, struct str key, struct str value)
 {
-	struct rd numbers = rd_of(key.p, key.n), in = rd_of(value.p, value.n);
-	const struct loading *l = arg;
-	struct js_consumer *c = id_table_get(&l->consumers, rd_u64(&numbers));
+	struct rd number = rd_of(key.p, key.n), in = rd_of(value.p, value.n);
+	const struct state_reading *r = arg;
 
-	return (c != NULL && l->decode(c, __builtin_bswap64(rd_u64(&numbers)), &in));
+	return (r->kind->decode(r->consumer, __builtin_bswap64(rd_u64(&number)), &in));
 }
 
 static void
-load_states(struct loading *l, struct str prefix, state_decoder *decode)
+load_states(struct js_consumer *c)
 {
-	l->decode = decode;
-	js_stream_read_keys(l->stream, prefix, load_state, l);
+	char key[SMALL_KEY_MAX];
+
+	for (struct state_reading r = { c, state_kinds }; r.kind < state_kinds + STATE_KINDS; r.kind++) {
+		struct str prefix = state_key(key, str_of(r.kind->prefix), c, 0);
+
+		prefix.n -= sizeof(uint64_t);
+		js_stream_read_keys(c->stream, prefix, load_state, &r);
+	}
+	deliveries_restored(&c->progress.open);
+	consumer_note_refiltered(c);
 }
 
-int
-consumers_load(struct js_stream *s, struct err *err)
+static int
+load_consumer(struct js_stream *s, struct consumers_loading *l, struct str value, struct err *err)
 {
-	struct loading l = { .stream = s, .err = err };
+	struct str key = { l->cursor.key, l->cursor.n }, name = { key.p + CONFIG_PREFIX.n, key.n - CONFIG_PREFIX.n };
+	struct rd in = rd_of(value.p, value.n);
+	uint64_t id = rd_u64(&in), created = rd_u64(&in), epoch = rd_u64(&in);
+	struct consumer_config *config;
+	struct api_failure why;
 	struct js_consumer *c;
 
-	js_stream_read_keys(s, CONFIG_PREFIX, load_config, &l);
-	if (l.unreadable) {
+	if (epoch != 0 && epoch != epoch_of(s)) {
+		if (lane_has_room(s->lane, 0))
+			(void)js_stream_flush(s, key, STR_NONE);
+		return (0);
+	}
+	config = consumer_config_read(rd_bytes(&in, rd_left(&in)), true, &why);
+	if (config == NULL || name.n > JS_NAME_MAX) {
+		consumer_config_free(config);
 		consumers_free(s);
-	} else {
-		load_states(&l, CURSOR_PREFIX, cursor_decode);
-		load_states(&l, OPEN_PREFIX, chunk_decode);
-		load_states(&l, PULL_PREFIX, pull_decode);
+		return (err_set(err, "stopped - unsupported consumer \"" STR_FMT "\"", STR_ARG(name)));
 	}
-	NAME_LIST_FOREACH(c, &s->consumers) {
-		deliveries_restored(&c->progress.open);
-		consumer_note_refiltered(c);
+	c = consumer_new(s, name, id, (int64_t)created, config);
+	must(id_table_put(&l->ids, id, c));
+	load_states(c);
+	return (0);
+}
+
+static bool
+take_one(void *found, struct str key, struct str value)
+{
+	(void)key;
+	*(struct str *)found = value;
+	return (false);
+}
+
+/* 1: there may be further ones. */
+static int
+load_next(struct js_stream *s, struct consumers_loading *l, struct err *err)
+{
+	struct str value = STR_NONE;
+
+	(void)stream_keys_from(s->stored, CONFIG_PREFIX, &l->cursor, take_one, &value);
+	if (value.n == 0)
+		return (0);
+	steps_take(LOAD_STEPS);
+	return (load_consumer(s, l, value, err) == 0 ? 1 : -1);
+}
+
+static bool
+has_consumer(void *ids, struct str key, struct str value)
+{
+	struct rd in = rd_of(key.p, key.n);
+
+	(void)value;
+	return (id_table_get(ids, rd_u64(&in)) != NULL);
+}
+
+/* The first stage loads them.  Each further one removes a kind of state that belongs to no consumer. */
+int
+consumers_load(struct js_stream *s, struct consumers_loading *l, struct err *err)
+{
+	int more;
+
+	while (l->stage <= STATE_KINDS) {
+		if (l->stage == 0)
+			STEPS_UNIT(more = load_next(s, l, err));
+		else
+			more = !js_stream_read_keys_from(s, str_of(state_kinds[l->stage - 1].prefix), &l->cursor,
+			    has_consumer, &l->ids);
+		if (more < 0 || (more > 0 && steps_spent()))
+			return (more);
+		if (more == 0) {
+			l->stage++;
+			l->cursor.n = 0;
+		}
 	}
-	id_table_free(&l.consumers);
-	return (l.unreadable ? -1 : 0);
+	return (0);
 }

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/steps.h"
 #include "natsd-js/consumer/deliveries.h"
 #include "natsd-js/core/timer.h"
 
@@ -61,24 +62,6 @@ deliveries_add(struct deliveries *d, uint64_t seq, uint64_t number, int64_t at)
 	return (&d->list[d->end++]);
 }
 
-int
-deliveries_copy(struct deliveries *to, const struct deliveries *from, int64_t ns)
-{
-	for (uint32_t i = from->first; i < from->end; i++) {
-		const struct delivery *d = &from->list[i];
-
-		if (d->number == 0)
-			continue;
-		if (make_room(to) != 0)
-			return (-1);
-		to->list[to->end++] = (struct delivery){ .seq = d->seq, .number = d->number, .at = later(d->at, ns),
-			.again = d->again, .given_up = d->given_up };
-	}
-	to->open = from->open;
-	to->repeated = from->repeated;
-	return (0);
-}
-
 /* Where seq is, or would be. */
 static uint32_t
 place_of(const struct deliveries *d, uint64_t seq)
@@ -95,6 +78,27 @@ place_of(const struct deliveries *d, uint64_t seq)
 			high = mid;
 	}
 	return (low);
+}
+
+int
+deliveries_copy(struct deliveries *to, const struct deliveries *from, int64_t ns)
+{
+	for (uint32_t i = place_of(from, to->end == 0 ? 0 : to->list[to->end - 1].seq + 1); i < from->end; i++) {
+		const struct delivery *d = &from->list[i];
+
+		if (d->number == 0)
+			continue;
+		if (steps_spent())
+			return (1);
+		if (make_room(to) != 0)
+			return (-1);
+		steps_take(1);
+		to->list[to->end++] = (struct delivery){ .seq = d->seq, .number = d->number, .at = later(d->at, ns),
+			.again = d->again, .given_up = d->given_up };
+	}
+	to->open = from->open;
+	to->repeated = from->repeated;
+	return (0);
 }
 
 struct delivery *

@@ -38,7 +38,8 @@ struct deliveries {
 
 void deliveries_free(struct deliveries *); /* and empty again */
 
-/* deliveries_copy - into empty ones, without the queue, and with their times moved by `ns`.  -1: no memory. */
+/* deliveries_copy - a slice of those above the last one in `to`, without the queue, and with their times moved by
+ * `ns`.  0: all are there; 1: call again; -1: no memory. */
 int deliveries_copy(struct deliveries *to, const struct deliveries *, int64_t ns);
 
 /* deliveries_add - seq is above all others.  NULL: no memory.  Pointers are good until the next one is added. */

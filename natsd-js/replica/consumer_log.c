@@ -167,15 +167,30 @@ take_positions(struct js_consumer *c, const struct ledger *l)
 	c->progress.floor = l->progress.floor;
 }
 
+bool
+consumer_log_prepare_lead(struct replica *r)
+{
+	const struct jetstream *js = r->stream->js;
+	uint64_t phase;
+	bool done;
+
+	if (r->consumer == NULL || r->duty == DUTY_LEAD)
+		return (true);
+	phase = steps_begin_item();
+	if (!(done = ledger_copy(&r->ledger, js->now - js->wall)))
+		replica_due(r, js->now + 1);
+	steps_end_item(phase);
+	return (done);
+}
+
 void
 consumer_take_ledger(struct js_consumer *c, struct ledger *l)
 {
 	if (!l->started)
 		return;
-	consumer_drop_deliveries(c);
+	STEPS_UNIT((void)ledger_copy(l, c->js->now - c->js->wall));
+	consumer_replace_deliveries(c, &l->copy);
 	take_positions(c, l);
-	must(deliveries_copy(&c->progress.open, &l->progress.open, c->js->now - c->js->wall));
-	consumer_deliveries_changed(c);
 	consumer_note_refiltered(c);
 	c->overdue_at = 0;
 	c->overdue.from = 0;
@@ -187,10 +202,10 @@ shown(struct js_consumer *c, bool move)
 {
 	if (!consumer_is_replicated(c) || !c->standby || !c->replica->ledger.started)
 		return (&c->progress.open);
-	if (move) {
-		consumer_drop_deliveries(c);
+	if (move && c->progress.open.list != NULL)
+		consumer_replace_deliveries(c, &(struct deliveries){ .list = NULL });
+	if (move)
 		take_positions(c, &c->replica->ledger);
-	}
 	return (&c->replica->ledger.progress.open);
 }
 

@@ -159,6 +159,8 @@ ledger_apply(struct ledger *l, const struct consumer_config *config, struct str 
 		return (0);
 	}
 	l->started = true;
+	if (l->copy.list != NULL)
+		deliveries_free(&l->copy);
 	progress_skip(&l->progress, 1);
 	if (op == OP_DELIVERED)
 		apply_delivered(&c, &in);
@@ -178,6 +180,7 @@ ledger_apply(struct ledger *l, const struct consumer_config *config, struct str 
 void
 ledger_set(struct ledger *l, const struct saved_state *s, uint64_t filters_hash)
 {
+	deliveries_free(&l->copy);
 	deliveries_free(&l->progress.open);
 	saved_state_unpack(s, &l->progress);
 	/* Clients can make a consumer without a log exceed what a snapshot may hold. */
@@ -248,6 +251,15 @@ ledger_encode(struct ledger *l, int64_t now, struct buf *to)
 	to->len += wr_len(&out);
 }
 
+bool
+ledger_copy(struct ledger *l, int64_t ns)
+{
+	int more = deliveries_copy(&l->copy, &l->progress.open, ns);
+
+	must(more < 0);
+	return (more == 0);
+}
+
 void
 ledger_forget_pulls(struct ledger *l)
 {
@@ -262,6 +274,7 @@ void
 ledger_free(struct ledger *l)
 {
 	ledger_forget_pulls(l);
+	deliveries_free(&l->copy);
 	deliveries_free(&l->progress.open);
 	*l = (struct ledger){ .started = false };
 }

@@ -22,6 +22,7 @@ struct ledger { /* zeroed: no leader has chosen the first sequence yet */
 	struct progress progress; /* its times are since the epoch */
 	uint64_t filters_hash; /* for which settled_from holds */
 	struct name_list pulls; /* reply subjects of waiting requests; not in snapshots */
+	struct deliveries copy; /* of the open ones so far, for the consumer that is about to lead */
 };
 
 /* ledger_apply - one item.  0; -1: it is malformed, or no consumer operation. */
@@ -34,6 +35,9 @@ void ledger_write_trailer(struct wr *, const struct progress *, uint64_t filters
 void ledger_set(struct ledger *, const struct saved_state *, uint64_t filters_hash);
 int ledger_decode(struct ledger *, struct str snapshot); /* 0; -1: malformed */
 void ledger_encode(struct ledger *, int64_t now, struct buf *snapshot);
+
+/* ledger_copy - a slice of `copy`, with times moved by `ns`; each item begins it anew.  false: call again. */
+bool ledger_copy(struct ledger *, int64_t ns);
 
 void ledger_forget_pulls(struct ledger *);
 void ledger_free(struct ledger *); /* and zeroes it */

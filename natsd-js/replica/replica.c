@@ -339,7 +339,7 @@ replica_group_changed(struct replica *r)
 	    (g->status.leader == 0 && (!g->known || r->unlogged || is_only_member(r)));
 
 	r->unrestored &= g->status.leader == 0 || group_is_elected(g);
-	if (g->leading && r->failure == NULL && !abandons_restore(r) && consumer_start(r))
+	if (g->leading && r->failure == NULL && !abandons_restore(r) && consumer_start(r) && consumer_log_prepare_lead(r))
 		replica_set_duty(r, DUTY_LEAD);
 	else if (r->duty == DUTY_LEAD || !expected)
 		replica_set_duty(r, DUTY_FOLLOW);
@@ -504,6 +504,8 @@ has_drained(struct replica *r)
 	if (r->left_commit == 0) {
 		if (r->consumer != NULL && r->duty != DUTY_LEAD)
 			consumer_take_ledger(r->consumer, &r->ledger);
+		if (r->consumer != NULL)
+			consumer_complete_rewrite(r->consumer);
 		r->left_commit = lane->open;
 		lane_hurry(lane);
 	}

@@ -222,6 +222,7 @@ bool stream_store_copy(struct replica *, const struct op_message *, uint64_t seq
 extern const struct consumer_log_ops replica_consumer_log;
 extern const struct group_ops consumer_group_ops;
 
+bool consumer_log_prepare_lead(struct replica *); /* a slice of that; false: its timer is set for the next */
 void consumer_log_lead(struct replica *);
 void consumer_take_ledger(struct js_consumer *, struct ledger *); /* it continues from that state */
 

@@ -6,7 +6,7 @@
 #include <stdio.h>
 
 #include "natsd-js/api/pick.h"
-#include "natsd-js/backup/transfer.h"
+#include "natsd-js/backup/consumers.h"
 #include "natsd-js/replica/replica.h"
 #include "natsd-js/stream/advisory.h"
 #include "natsd-js/stream/stream_info.h"
@@ -156,7 +156,7 @@ reply_with_saved_state(struct request *rq, struct replica *r)
 	if (r->duty != DUTY_LEAD)
 		return;
 	call_body_begin(r->cluster->js, &j);
-	STEPS_UNIT(backup_write_consumer(&j, r->consumer));
+	backup_write_consumer(&j, r->consumer);
 	request_reply(rq, STR_NONE, call_body_end(&j));
 }
 

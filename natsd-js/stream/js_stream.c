@@ -14,6 +14,12 @@
 
 #define CONFIG_KEY STR("config")
 
+struct stream_loading {
+	struct js_stream *stream;
+	struct consumers_loading consumers;
+	struct timer timer;
+};
+
 /* ---- following the configuration ---- */
 
 static uint64_t
@@ -195,8 +201,21 @@ js_stream_new(struct js_account *a, struct lane *lane, struct stream *stored)
 }
 
 static void
+end_loading(struct js_stream *s)
+{
+	if (s->loading == NULL)
+		return;
+	timer_stop(&js_memory_lane(s->js)->background, &s->loading->timer);
+	id_table_free(&s->loading->consumers.ids);
+	free(s->loading);
+	s->loading = NULL;
+	s->consumers_elsewhere = false;
+}
+
+static void
 js_stream_free(struct js_stream *s)
 {
+	end_loading(s);
 	requests_orphan(&s->requests, s->account);
 	tasks_free(s);
 	batches_free(s);
@@ -263,28 +282,102 @@ claim_subjects(struct js_stream *s)
 }
 
 static void
-load(struct js_stream *s)
+complete_load(struct js_stream *s)
 {
-	const char *blamed = blame_reason(s->blame);
-	struct stream_config *c = NULL;
-	struct err err;
-
-	if (blamed != NULL || (blamed = blame_reason(blame_key_of_file(s->lane->index, stream_uid(s->stored)))) != NULL) {
-		set_offline(s, blamed);
-		claim_subjects(s);
-		return;
-	}
-	js_stream_at_work(s, WORK_LOAD);
-	if ((c = read_config(s->stored, &err)) == NULL || consumers_load(s, &err) != 0) {
-		stream_config_free(c);
-		set_offline(s, err.text);
-		return;
-	}
-	set_config(s, c);
 	configure_store(s);
 	tasks_load(s);
 	batches_load(s);
 	js_stream_changed(s);
+	if (s->retention_waited)
+		retention_review(s);
+}
+
+static void
+fail_load(struct js_stream *s, const char *why)
+{
+	timer_stop(&s->lane->timers, &s->expiry);
+	schedules_free(s);
+	set_config(s, NULL);
+	s->limits = (struct stream_limits){ .max_bytes = 0 };
+	s->transform = s->republish = NULL;
+	s->schedules = NULL;
+	count_bytes(s, 0);
+	set_offline(s, why);
+}
+
+static void
+load_more(struct timer *t)
+{
+	struct js_stream *s = OWNER_OF(t, struct stream_loading, timer)->stream;
+	struct err err;
+	int more;
+
+	js_stream_at_work(s, WORK_LOAD);
+	if ((more = consumers_load(s, &s->loading->consumers, &err)) > 0) {
+		timer_set(&js_memory_lane(s->js)->background, t, s->js->now + 1);
+		return;
+	}
+	end_loading(s);
+	if (more == 0)
+		STEPS_UNIT(complete_load(s));
+	else
+		STEPS_UNIT(fail_load(s, err.text));
+}
+
+/* Meanwhile it holds its name, its subjects and its storage, and is busy. */
+static void
+load_rest_later(struct js_stream *s, const struct consumers_loading *so_far)
+{
+	s->loading = must_alloc(sizeof(*s->loading));
+	*s->loading = (struct stream_loading){ .stream = s, .consumers = *so_far, .timer.fire = load_more };
+	s->consumers_elsewhere = true;
+	js_stream_changed(s);
+	timer_set(&js_memory_lane(s->js)->background, &s->loading->timer, s->js->now + 1);
+}
+
+/* In a cluster its replicas are loaded next, and need all of them. */
+static int
+load_first_consumers(struct js_stream *s, struct consumers_loading *l, struct err *err)
+{
+	uint64_t phase = steps_begin_item();
+	int more;
+
+	if (s->js->standalone)
+		more = consumers_load(s, l, err);
+	else
+		STEPS_UNIT(more = consumers_load(s, l, err));
+	steps_end_item(phase);
+	if (more <= 0)
+		id_table_free(&l->ids);
+	return (more);
+}
+
+static void
+load(struct js_stream *s)
+{
+	struct consumers_loading consumers = { .stage = 0 };
+	const char *blamed = blame_reason(s->blame);
+	struct stream_config *c = NULL;
+	struct err err;
+	int more;
+
+	if (blamed != NULL || (blamed = blame_reason(blame_key_of_file(s->lane->index, stream_uid(s->stored)))) != NULL) {
+		set_offline(s, blamed);
+		STEPS_UNIT(claim_subjects(s));
+		return;
+	}
+	js_stream_at_work(s, WORK_LOAD);
+	STEPS_UNIT(c = read_config(s->stored, &err));
+	if (c == NULL || (more = load_first_consumers(s, &consumers, &err)) < 0) {
+		stream_config_free(c);
+		set_offline(s, err.text);
+		return;
+	}
+	STEPS_UNIT(set_config(s, c));
+	if (more > 0)
+		load_rest_later(s, &consumers);
+	else
+		STEPS_UNIT(complete_load(s));
 }
 
 struct js_stream *
@@ -297,7 +390,7 @@ js_stream_load(struct js_account *a, struct lane *lane, struct stream *stored)
 		return (NULL);
 	}
 	s = js_stream_new(a, lane, stored);
-	STEPS_UNIT(load(s));
+	load(s);
 	return (s);
 }
 
@@ -459,18 +552,25 @@ read_key(void *arg, struct str key, struct str value)
 	return (true);
 }
 
-void
-js_stream_read_keys(struct js_stream *s, struct str prefix, key_reader *read, void *arg)
+bool
+js_stream_read_keys_from(struct js_stream *s, struct str prefix, struct stream_keys_cursor *cursor, key_reader *read,
+    void *arg)
 {
 	struct reading r = { .prefix = prefix, .read = read, .arg = arg, .stale = BUF_UNBOUNDED };
-	const struct str *stale;
+	bool done = stream_keys_from(s->stored, prefix, cursor, read_key, &r) != STORE_BUSY;
+	const struct str *stale = (const void *)r.stale.data;
 
-	(void)stream_keys_from(s->stored, prefix, NULL, read_key, &r);
-	stale = (const void *)r.stale.data;
 	for (size_t n = r.stale.len / sizeof(*stale); n > 0 && lane_has_room(s->lane, 0); n--)
 		(void)js_stream_flush(s, stale[n - 1], STR_NONE);
 	arena_free(&r.memory);
 	buf_free(&r.stale);
+	return (done);
+}
+
+void
+js_stream_read_keys(struct js_stream *s, struct str prefix, key_reader *read, void *arg)
+{
+	(void)js_stream_read_keys_from(s, prefix, NULL, read, arg);
 }
 
 struct js_stream *

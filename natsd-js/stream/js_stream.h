@@ -73,6 +73,8 @@ struct js_stream {
 	struct task *newest_task;  /* that the last removal has left; may be NULL */
 	struct timer task_timer;
 	struct dirty tasks_dirty;
+	struct stream_loading *loading; /* NULL: all of its consumers are loaded */
+	unsigned frozen;		/* backups that are saving its consumers */
 	bool purging; /* what the store removes now is part of a purge */
 
 	struct name_list batches[2]; /* batch/batch.h: the open ones of each kind */
@@ -109,12 +111,13 @@ struct js_stream *api_stream(struct api_call *);
 /* js_walk_children - for a name_walk through accounts, streams and consumers. */
 const struct name_list *js_walk_children(void *item, unsigned depth);
 
-/* js_stream_is_busy - with a long task, a repair or a recount: requests are parked, and timers try again later. */
+/* js_stream_is_busy - with a long task, a repair, a recount, or loading or saving its consumers: requests are
+ * parked, and timers try again later. */
 #define BUSY_RETRY_NS (5 * NS_PER_MS)
 static inline bool
 js_stream_is_busy(const struct js_stream *s)
 {
-	return (!STAILQ_EMPTY(&s->tasks) || s->repair_from != 0 ||
+	return (!STAILQ_EMPTY(&s->tasks) || s->repair_from != 0 || s->loading != NULL || s->frozen > 0 ||
 	    (s->stored != NULL && stream_is_recounting(s->stored)));
 }
 
@@ -150,7 +153,8 @@ void js_stream_drop_filters(struct js_stream *);
 
 /*
  * js_stream_load - puts a stored stream into service, with its consumers; offline if it cannot be
- *	read.  NULL: the account has another stream of that name.
+ *	read.  NULL: the account has another stream of that name.  Outside a cluster, consumers that take
+ *	more than a slice follow in later turns.
  * js_stream_unload - takes it out of service; what is stored stays.
  */
 struct js_stream *js_stream_load(struct js_account *, struct lane *, struct stream *);
@@ -168,9 +172,12 @@ enum store_result js_stream_store_config(struct stream *, const struct stream_co
 bool js_stream_flush(struct js_stream *, struct str key, struct str value);
 
 /* js_stream_read_keys - calls `read` for the small state under a prefix, in order and without the
- * prefix.  A key for which it returns false is stale, and is removed. */
+ * prefix.  A key for which it returns false is stale, and is removed.
+ * js_stream_read_keys_from - a slice of that.  false: call again. */
 typedef bool key_reader(void *arg, struct str key, struct str value);
 void js_stream_read_keys(struct js_stream *, struct str prefix, key_reader *read, void *arg);
+bool js_stream_read_keys_from(struct js_stream *, struct str prefix, struct stream_keys_cursor *, key_reader *read,
+    void *arg);
 
 /* js_stream_identity - differs between two streams of one name.  api_reply_identity - as a header of the reply. */
 #define STREAM_IDENTITY "Nats-Stream-Identity"

@@ -289,6 +289,74 @@ def a_reload_takes_many_streams_out_of_service_and_back(js):
 	wait_until(lambda: js.ask("STREAM.INFO.S396").get("state", {}).get("messages") == 1, "the message")
 
 
+def make_consumers(js, count, **config):
+	names = sorted(f"C{n}" for n in range(count))
+	for name in names:
+		js.post(f"$JS.API.CONSUMER.CREATE.S.{name}", {"stream_name": "S", "config": {"durable_name": name, **config}},
+		        reply=js.replies.subject)
+	equal([m.text for m in js.replies.take(count) if "error" in m.json], [])
+	return names
+
+
+def positions(js, count):
+	return {c["name"]: (c["delivered"]["stream_seq"], c["num_ack_pending"], c["num_redelivered"], c["num_pending"])
+	        for offset in range(0, count, 256) for c in js.api("CONSUMER.LIST.S", {"offset": offset})["consumers"]}
+
+
+def begin_backup(js, **options):
+	chunks = js.listen()
+	reply = js.api("STREAM.SNAPSHOT.S", {"deliver_subject": chunks.subject, **options})
+	return {key: reply[key] for key in ("config", "state")}, chunks
+
+
+def restore_in_place(js, request, chunks):
+	archive = []
+	while (m := chunks.next()).payload:
+		archive.append(m.payload)
+	js.api("STREAM.DELETE.S")
+	subject = js.api("STREAM.RESTORE.S", request)["deliver_subject"]
+	for chunk in archive:
+		js.pub(subject, chunk, js.replies.subject)
+		js.replies.next()
+	return js.checked(js.request(subject).json)
+
+
+@scenario(settings(), natsd_only=True)
+def a_backup_shows_many_consumers_and_deliveries_at_one_moment(js):
+	js.stream(retention="interest")
+	names = make_consumers(js, 400, ack_policy="explicit", filter_subject="s.rare")
+	js.consumer("Z", ack_policy="all", max_ack_pending=-1, ack_wait=3600 * 10**9)
+	js.fill(6000)
+	js.store("s.rare")
+	*_, repeated, last = js.fetch(6000, "Z")
+	js.ack(repeated, "-NAK")
+	equal(seqs(js.fetch(1, "Z")), [5999])
+	want = positions(js, 401)
+	del want[names[7]]
+	request, chunks = begin_backup(js, natsd_exclude=["other", names[7]])
+	js.ack(last)
+	js.api(f"CONSUMER.DELETE.S.{names[-1]}")
+	has(restore_in_place(js, request, chunks)["state"], consumer_count=400, messages=6001)
+	equal(positions(js, 400), want)
+
+
+@scenario(two_accounts("on"), natsd_only=True)
+def a_reload_brings_back_a_stream_with_many_consumers(js):
+	js.stream(retention="interest")
+	names = make_consumers(js, 400, ack_policy="explicit", ack_wait=3600 * 10**9)
+	js.store("s.a", "s.b")
+	delivery, = js.fetch(1, names[-1])
+	want = positions(js, 400)
+	for count, value in enumerate(("off", "on") * 2, js.server.log().count("Reloaded server configuration") + 1):
+		js.server.configure(two_accounts(value))
+		js.server.signal(signal.SIGHUP)
+		js.server.wait_log("Reloaded server configuration", count=count)
+	has(wait_until(lambda: js.ask("STREAM.INFO.S").get("state"), "the stream"), consumer_count=400, messages=2)
+	equal(positions(js, 400), want)
+	js.ack(delivery)
+	has(js.progress(names[-1]), num_ack_pending=0)
+
+
 @scenario(settings(), natsd_only=True)
 def turns_are_measured(js):
 	js.stream()

@@ -67,6 +67,7 @@ class Message:
 	def __init__(self, subject, header, payload, reply=None):
 		first, *lines = header.decode(errors="replace").split("\r\n")
 		self.subject, self.reply, self.text = subject, reply, payload.decode(errors="replace")
+		self.payload = payload
 		self.status = first[len("NATS/1.0 "):]
 		self.headers = {name: value.strip() for name, _, value in (line.partition(":") for line in lines if line)}
 		self.seq = self.time = None

@@ -260,6 +260,39 @@ def replicas_store_the_same_random_subjects(c):
 	equal(len(c.agreed_messages()), 3)
 
 
+@case(natsd_only=True)
+def many_open_deliveries_outlast_leaders_and_the_log(c):
+	"""A new leader copies and stores them in slices."""
+	count, config = 18000, {"ack_policy": "all", "max_ack_pending": -1, "ack_wait": 3600 * SECOND}
+	c.js.stream()
+	c.js.consumer(**config)
+	for first in range(0, count, 3000):
+		c.js.fill(3000, first=first)
+	deliveries = c.js.fetch(count)
+	former = c.leader("S.C")
+	c.change_leader("S.C")
+	c.js.ack(deliveries[5999])
+	c.elect(former, "S.C")
+	equal(c.agreed_state("S.C"), {"delivered": count, "pending": count - 6000})
+	c.js.consumer(**config, num_replicas=1)
+	host, = c.hosts("S.C", 1)
+	host.restart_role("js")
+	eventually(lambda: c.js.ask("CONSUMER.INFO.S.C").get("num_ack_pending") == count - 6000, "the stored deliveries")
+
+
+@case(natsd_only=True)
+def many_consumers_are_backed_up_deleted_and_restored(c):
+	names = sorted(f"C{n}" for n in range(200))
+	c.js.stream()
+	for name in names:
+		c.js.consumer(name, num_replicas=1)
+	backup = c.js.backup()
+	c.js.api("STREAM.DELETE.S")
+	await_no_stream(c)
+	c.js.checked(c.js.restore(*backup))
+	eventually(lambda: c.js.ask("CONSUMER.NAMES.S").get("consumers") == names, "the consumers")
+
+
 class Narrow(Cluster):
 	"""Its small ring_bytes makes small pieces."""
 

@@ -99,7 +99,6 @@ class Session(JetStream):
 		while not inbox.queue and self.has_message(end):
 			m = self.msg()
 			message = Message(m.subject, m.header, m.payload, m.reply)
-			message.payload = m.payload
 			self.inboxes[m.sid].queue.append(message)
 		return inbox.queue.popleft() if inbox.queue else None
 

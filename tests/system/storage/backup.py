@@ -249,6 +249,33 @@ def whatever_is_held_can_be_restored(server):
 			equal(js.state(name), before)
 
 
+@on_files
+def a_consumer_is_read_in_any_order_and_refused_when_malformed(server):
+	config, pending = b'"config":{"ack_policy":"explicit"}', b'"pending":{"2":{"sequence":2},"1":{"sequence":1}}'
+	delivered = b'"delivered":{"consumer_seq":2,"stream_seq":2}'
+
+	def restore(text):
+		head = bytes([11, 0, 0, 0, len(text) & 127 | 128, len(text) >> 7]) + b"consumers/C"
+		rest = head + text + entry(b"S.a", b"", 1) + entry(b"S.a", b"", 2) + b"\0" * 5
+		return js.restore({"config": {"name": "S"}, "state": {}}, archive(rest, consumer_count=1, first_seq=1, last_seq=2, messages=2))
+
+	with JetStream(server) as js:
+		for text in (b'{%s,"state":{%s,%s,"redelivered":{"2":1}}}' % (config, delivered, pending),
+		             b' { "x":[{}], "State" : { "redelivered":{"2":1} , %s,"pending":7,%s } ,%s } ' % (pending, delivered, config)):
+			restored(restore(text))
+			equal([js.must("CONSUMER.INFO.S.C")[key] for key in ("num_ack_pending", "num_redelivered")], [2, 1])
+			js.must("STREAM.DELETE.S")
+		for text, cause in (
+			(b"", "unexpected end"), (b"[]", "missing config"), (b'{"state":{}}', "missing config"),
+			(b'{%s,"state":null}' % config, "missing state"), (b'{%s,"state":{}' % config, "unexpected end"),
+			(b'{%s,"state":{},}' % config, "invalid character"), (b'{%s "state":{}}' % config, "invalid character"),
+			(b'{%s,"state":{}}}' % config, "after top-level"), (b'{%s,"state":{1:2}}' % config, "invalid character"),
+			(b'{%s,"state":{"pending":{"x":{}}}}' % config, "invalid number"),
+		):
+			reply = restore(text)
+			true(cause in reply.get("error", {}).get("description", ""), f"{text}: {reply}")
+
+
 @test(config=settings("max_file_store: 150000"), natsd_only=True)
 def bad_backups_leave_nothing(server):
 	with JetStream(server) as js:

@@ -6,6 +6,7 @@ import json
 import os
 import pwd
 import shutil
+import signal
 import subprocess
 import sys
 
@@ -135,6 +136,32 @@ def a_configuration_of_a_later_release_is_offline(server):
 	with JetStream(server) as js:
 		js.must("STREAM.DELETE.BAD")
 		equal(page(server, "/healthz")["status"], "ok")
+
+
+def with_account(jetstream):
+	return settings() + f"\naccounts {{ A {{ jetstream: {jetstream}, users: [{{user: a, pass: a}}] }} }}\nno_auth_user: a"
+
+
+@test(config=with_account("on"), natsd_only=True, http=True)
+def the_last_of_many_consumers_is_of_a_later_release(server):
+	"""At a reload it is found when the stream is already configured."""
+	with JetStream(server) as js:
+		js.create("S", max_bytes=1 << 20, allow_msg_schedules=True, republish={"src": "S.>", "dest": "copy.>"})
+		for n in range(200):
+			js.must(f"CONSUMER.CREATE.S.C{n}", stream_name="S", config={"durable_name": f"C{n}"})
+	server.stop()
+	subprocess.run([f"{build_dir()}/tests/system/storage/set_config", store_of(server).parent, "S",
+	                '{"config":{"novelty":1}}', "A", "Z"], check=True)
+	hand_over(server)
+	server.configure(with_account("off"))
+	server.start()
+	server.configure(with_account("on"))
+	server.signal(signal.SIGHUP)
+	server.wait_log("Reloaded server configuration")
+	with JetStream(server) as js:
+		wait_until(lambda: 'unsupported consumer "Z"' in js.ask("STREAM.INFO.S")["error"]["description"], "the reason")
+		js.must("STREAM.DELETE.S")
+		equal([js.must("INFO")[key] for key in ("streams", "consumers", "reserved_storage")], [0, 0, 0])
 
 
 @on_files

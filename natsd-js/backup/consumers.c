@@ -1,0 +1,195 @@
+#include "config.h"
+
+#include <stdio.h>
+
+#include "natsd-js/api/pick.h"
+#include "natsd-js/archive/natsarc.h"
+#include "natsd-js/backup/consumers.h"
+#include "natsd-js/consumer/consumer.h"
+
+#define CONFIG_STEPS 50u
+#define DELIVERY_STEPS 4u
+#define PIECE_BYTES ((size_t)32 << 10)
+
+/* ---- the choice ---- */
+
+static int
+by_name(const void *a, const void *b)
+{
+	return (str_cmp(*(const struct str *)a, *(const struct str *)b));
+}
+
+static struct json_strs
+sorted_names(struct json_value array, struct arena *memory)
+{
+	struct json_value v;
+	struct str *list;
+	unsigned n = 0;
+
+	for (size_t at = 0; pick_next(array, &at, &v);)
+		n++;
+	list = must_have(arena_get(memory, ((size_t)n + 1) * sizeof(*list)));
+	for (size_t at = 0, i = 0; pick_next(array, &at, &v); i++)
+		list[i] = pick_text(v, memory);
+	qsort(list, n, sizeof(*list), by_name);
+	return ((struct json_strs){ .list = list, .n = n });
+}
+
+struct backup_choice
+backup_choice_of(struct json_value request, struct arena *memory)
+{
+	return ((struct backup_choice){ .none = pick_bool(request, "no_consumers"),
+	    .only = sorted_names(pick(request, "natsd_consumers"), memory),
+	    .except = sorted_names(pick(request, "natsd_exclude"), memory) });
+}
+
+static bool
+is_named(const struct json_strs *names, struct str name)
+{
+	return (bsearch(&name, names->list, names->n, sizeof(name), by_name) != NULL);
+}
+
+bool
+backup_includes(const struct backup_choice *choice, struct str consumer)
+{
+	return (!choice->none && !is_named(&choice->except, consumer) &&
+	    (choice->only.n == 0 || is_named(&choice->only, consumer)));
+}
+
+/* ---- one entry ---- */
+
+static void
+begin_deliveries(struct json_out *j, struct backup_entry *e, const char *key)
+{
+	json_key(j, key);
+	json_object_begin(j);
+	e->from = 0;
+}
+
+/* false: the slice has ended first. */
+static bool
+write_deliveries(struct json_out *j, struct backup_entry *e, struct js_consumer *c)
+{
+	struct deliveries *open = c->log->shown(c, false);
+
+	for (struct delivery *d = deliveries_from(open, e->from); d != NULL; d = deliveries_after(open, d)) {
+		struct saved_delivery saved = saved_delivery_of(c, open, d);
+
+		if (steps_spent()) {
+			e->from = d->seq;
+			return (false);
+		}
+		steps_take(e->stage == ENTRY_PENDING ? DELIVERY_STEPS : 1);
+		saved_delivery_write(j, &saved, e->stage == ENTRY_PENDING);
+	}
+	json_object_end(j);
+	return (true);
+}
+
+static void
+write_head(struct json_out *j, struct backup_entry *e, struct js_consumer *c)
+{
+	struct consumer_config named = *c->config;
+
+	named.name = c->name;
+	e->positions = saved_positions_of(c);
+	saved_consumer_write_head(j, &named, &e->positions);
+	steps_take(CONFIG_STEPS);
+	e->stage = deliveries_from(c->log->shown(c, false), 0) == NULL ? ENTRY_TAIL : ENTRY_PENDING;
+	if (e->stage == ENTRY_PENDING)
+		begin_deliveries(j, e, "pending");
+}
+
+/* false: call again. */
+static bool
+write_members(struct json_out *j, struct backup_entry *e, struct js_consumer *c)
+{
+	if (e->stage == ENTRY_HEAD)
+		STEPS_UNIT(write_head(j, e, c));
+	if (e->stage == ENTRY_PENDING && write_deliveries(j, e, c)) {
+		e->stage = ENTRY_REDELIVERED;
+		begin_deliveries(j, e, "redelivered");
+	}
+	if (e->stage != ENTRY_TAIL && (e->stage == ENTRY_PENDING || !write_deliveries(j, e, c)))
+		return (false);
+	saved_consumer_write_tail(j, &e->positions);
+	e->stage = ENTRY_HEAD;
+	return (true);
+}
+
+void
+backup_write_consumer(struct json_out *j, struct js_consumer *c)
+{
+	struct backup_entry e = { .stage = ENTRY_HEAD };
+
+	STEPS_UNIT((void)write_members(j, &e, c));
+}
+
+/* ---- all entries ---- */
+
+/* Empty: call again. */
+static struct str
+entry_of(struct backup_saving *x, struct js_consumer *c)
+{
+	if (x->entry.stage == ENTRY_HEAD) {
+		x->text.len = 0;
+		json_begin(&x->json, &x->text, 0);
+		json_object_begin(&x->json);
+	}
+	if (!write_members(&x->json, &x->entry, c))
+		return (STR_NONE);
+	json_object_end(&x->json);
+	must(json_end(&x->json));
+	return (buf_str(&x->text));
+}
+
+/* false: it has been deleted. */
+static bool
+prepare_next(struct backup_saving *x, const struct js_stream *s, int64_t time, struct buf *archive)
+{
+	const struct backup_consumer *next = &x->consumers.list[x->done];
+	char name[sizeof(NATSARC_CONSUMERS) + JS_NAME_MAX];
+	struct js_consumer *c = js_consumer_find(s, next->name);
+
+	if (!next->remote && c == NULL)
+		return (false);
+	if ((x->rest = next->remote ? next->entry : entry_of(x, c)).n == 0)
+		return (true);
+	snprintf(name, sizeof(name), NATSARC_CONSUMERS STR_FMT, STR_ARG(next->name));
+	must(natsarc_write_head(archive, &(struct store_message){ .subject = str_of(name), .time = time,
+	    .payload = x->rest }));
+	x->done++;
+	return (true);
+}
+
+static void
+append_piece(struct backup_saving *x, struct buf *archive)
+{
+	size_t n = x->rest.n < PIECE_BYTES ? x->rest.n : PIECE_BYTES;
+
+	must(buf_add(archive, x->rest.p, n));
+	x->rest = (struct str){ x->rest.p + n, x->rest.n - n };
+	steps_take_bytes(16 * n); /* it is compressed, too */
+}
+
+int
+backup_save_consumers(struct backup_saving *x, const struct js_stream *s, int64_t time, struct buf *archive)
+{
+	while (x->rest.n > 0 || x->done < x->consumers.count) {
+		if (steps_spent())
+			return (1);
+		if (x->rest.n > 0)
+			append_piece(x, archive);
+		else if (!prepare_next(x, s, time, archive))
+			return (-1);
+	}
+	return (0);
+}
+
+void
+backup_saving_free(struct backup_saving *x)
+{
+	arena_free(&x->consumers.memory);
+	buf_free(&x->text);
+	*x = (struct backup_saving){ .text = BUF_UNBOUNDED };
+}

@@ -1,0 +1,55 @@
+/*
+ * consumers - those of a backup: which are asked for, and their entries in the archive, written in slices.
+ */
+#ifndef NATSD_JS_BACKUP_CONSUMERS_H
+#define NATSD_JS_BACKUP_CONSUMERS_H
+
+#include "common/json/json_in.h"
+#include "natsd-js/archive/saved_consumer.h"
+#include "natsd-js/stream/js_stream.h"
+
+struct backup_choice {
+	bool none;
+	struct json_strs only, except; /* sorted */
+};
+
+/* backup_choice_of - from the request, in the arena. */
+struct backup_choice backup_choice_of(struct json_value request, struct arena *);
+bool backup_includes(const struct backup_choice *, struct str consumer);
+
+struct backup_consumer {
+	struct str name;
+	bool remote;	  /* another server leads it, and has to send ... */
+	struct str entry; /* ... its configuration and state, as JSON */
+};
+
+struct backup_consumers {
+	struct backup_consumer *list;
+	size_t count;
+	struct arena memory; /* of all that */
+};
+
+struct backup_entry { /* of a consumer of this server, while it is written */
+	enum { ENTRY_HEAD, ENTRY_PENDING, ENTRY_REDELIVERED, ENTRY_TAIL } stage;
+	struct saved_state positions;
+	uint64_t from; /* the next delivery */
+};
+
+struct backup_saving { /* zeroed at first, but for the consumers and an unbounded text */
+	struct backup_consumers consumers;
+	size_t done;
+	struct backup_entry entry;
+	struct json_out json;
+	struct buf text;
+	struct str rest; /* of a complete entry, not yet in the archive */
+};
+
+/* backup_save_consumers - appends a slice of their entries.  The stream has to be frozen from the first call to
+ * the last.  0: all are there; 1: call again; -1: one has been deleted. */
+int backup_save_consumers(struct backup_saving *, const struct js_stream *, int64_t time, struct buf *archive);
+void backup_saving_free(struct backup_saving *);
+
+/* backup_write_consumer - the members of its entry, in one piece. */
+void backup_write_consumer(struct json_out *, struct js_consumer *);
+
+#endif
