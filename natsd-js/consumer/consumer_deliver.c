@@ -99,6 +99,7 @@ consumer_deliver(struct js_consumer *c, struct str to, const struct outgoing *ou
 	struct frame_pub pub = { .account = c->stream->account->id, .flags = FRAME_PUB_TELL,
 		.subject = next->m.subject, .reply = out->reply, .headers = out->headers,
 		.payload = out->payload, .tail.to = to };
+	uint64_t from = c->progress.next_seq;
 	struct api_failure why;
 
 	if (propose(&p, &why) != 0) {
@@ -107,8 +108,11 @@ consumer_deliver(struct js_consumer *c, struct str to, const struct outgoing *ou
 	}
 	send_out(c, &pub);
 	note_sent(c, next);
-	if (c->config->ack_policy == ACK_NONE && !consumer_is_replicated(c))
+	if (consumer_is_replicated(c))
+		return (true);
+	if (c->config->ack_policy == ACK_NONE)
 		retention_release(c->stream, next->m.seq);
+	retention_delivered(c->stream, &c->progress, from);
 	return (true);
 }
 

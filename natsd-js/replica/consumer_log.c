@@ -288,6 +288,7 @@ apply(struct group *g, const struct log_item *item)
 	struct replica *r = OWNER_OF(g, struct replica, group);
 	struct str body = item->bytes;
 	unsigned op = op_cut(&body);
+	uint64_t from = r->ledger.progress.next_seq;
 	bool started = r->ledger.started;
 	struct err err;
 	int rc = 0;
@@ -307,6 +308,8 @@ apply(struct group *g, const struct log_item *item)
 		consumer_start_is_logged(r);
 	if (r->ledger.replaying)
 		return (true);
+	if (item->type == ITEM_NORMAL && op == OP_DELIVERED)
+		retention_delivered(r->stream, &r->ledger.progress, from);
 	if (item->type == ITEM_SNAPSHOT || (item->type == ITEM_NORMAL &&
 	    (op == OP_RESET || (op == OP_SKIP && r->stream->retention_waited))))
 		retention_review(r->stream);

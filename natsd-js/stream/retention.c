@@ -125,6 +125,13 @@ retention_release(struct js_stream *s, uint64_t seq)
 }
 
 void
+retention_delivered(struct js_stream *s, const struct progress *p, uint64_t from)
+{
+	if (from < p->delivered.seq && p->delivered.seq <= p->lasts_until && may_remove(s))
+		task_sweep_between(s, from, p->delivered.seq);
+}
+
+void
 retention_withdrawn(struct js_stream *s, const struct consumer_config *config, uint64_t from)
 {
 	unsigned n;
@@ -203,9 +210,10 @@ frontier(const struct js_stream *s)
 }
 
 enum store_result
-retention_sweep(struct js_stream *s, struct stream_filter *f, uint64_t *seq, bool unwanted, struct err *err)
+retention_sweep(struct js_stream *s, struct stream_filter *f, uint64_t *seq, uint64_t below, bool unwanted,
+    struct err *err)
 {
-	uint64_t end = !may_remove(s) ? 0 : unwanted ? UINT64_MAX : frontier(s);
+	uint64_t end = !may_remove(s) ? 0 : unwanted || below != UINT64_MAX ? below : frontier(s);
 	enum store_result r = STORE_OK;
 	uint64_t proposed = s->log->proposed(s);
 	struct store_message m;

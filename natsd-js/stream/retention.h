@@ -14,6 +14,11 @@ bool retention_takes(struct js_stream *, struct str subject);
 /* retention_release - a consumer has finished with the message; it goes if no other needs it. */
 void retention_release(struct js_stream *, uint64_t seq);
 
+/* retention_delivered - a consumer's next sequence was `from` before a delivery.  One that delivers only the
+ * last message of each subject has finished with those in between. */
+struct progress;
+void retention_delivered(struct js_stream *, const struct progress *, uint64_t from);
+
 /*
  * Only the leader of a replicated stream removes, by what its consumers' logs have committed.
  * retention_remove - proposes that, or removes the message of a stream without a log.
@@ -32,9 +37,9 @@ void retention_withdrawn(struct js_stream *, const struct consumer_config *, uin
 bool retention_is_withdrawing(const struct js_stream *); /* its first removals are not applied yet */
 void retention_changed(struct js_stream *);
 
-/* retention_sweep - one slice of a task: removes what matches the filter from *seq on and is not
- * needed.  unwanted: also what no consumer's filter matches.  STORE_BUSY: go on at *seq. */
-enum store_result retention_sweep(struct js_stream *, struct stream_filter *, uint64_t *seq, bool unwanted,
-    struct err *);
+/* retention_sweep - one slice of a task: removes what matches the filter from *seq up to `below` and is
+ * not needed.  unwanted: also what no consumer's filter matches.  STORE_BUSY: go on at *seq. */
+enum store_result retention_sweep(struct js_stream *, struct stream_filter *, uint64_t *seq, uint64_t below,
+    bool unwanted, struct err *);
 
 #endif

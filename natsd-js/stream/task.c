@@ -105,7 +105,8 @@ sweep_slice(struct js_stream *s, struct task *t, struct err *err)
 {
 	if (t->search == NULL)
 		t->search = must_have(stream_filter_new(s->stored, &t->filter, t->filter.n > 0));
-	return (retention_sweep(s, t->search, &t->seq, t->kind == TASK_SWEEP_UNWANTED, err));
+	return (retention_sweep(s, t->search, &t->seq, t->keep != 0 ? t->keep : UINT64_MAX,
+	    t->kind == TASK_SWEEP_UNWANTED, err));
 }
 
 static enum store_result
@@ -392,17 +393,28 @@ task_enforce_limits(struct js_stream *s, const struct str *subject)
 		    .filter = subject != NULL ? *subject : STR_NONE });
 }
 
+static void
+start_sweep(struct js_stream *s, struct task *t)
+{
+	const struct task *first = STAILQ_FIRST(&s->tasks);
+
+	if (first == NULL && !steps_spent())
+		start(s, t);
+	else if (first == NULL || first->kind != t->kind || first->filter.n > 0 || first->seq > t->seq || first->keep != 0)
+		enqueue(s, t);
+}
+
 void
 task_sweep(struct js_stream *s, struct str filter, uint64_t from, bool unwanted)
 {
-	struct task t = { .kind = unwanted ? TASK_SWEEP_UNWANTED : TASK_SWEEP, .filter = filter,
-		.seq = from };
-	struct task *first = STAILQ_FIRST(&s->tasks);
+	start_sweep(s, &(struct task){ .kind = unwanted ? TASK_SWEEP_UNWANTED : TASK_SWEEP, .filter = filter,
+	    .seq = from });
+}
 
-	if (first == NULL && !steps_spent())
-		start(s, &t);
-	else if (first == NULL || first->kind != t.kind || first->filter.n > 0 || first->seq > from)
-		enqueue(s, &t);
+void
+task_sweep_between(struct js_stream *s, uint64_t from, uint64_t below)
+{
+	start_sweep(s, &(struct task){ .kind = TASK_SWEEP, .seq = from, .keep = below });
 }
 
 void

@@ -13,6 +13,7 @@
 void task_purge(struct js_stream *, const struct proposed_purge *);
 void task_enforce_limits(struct js_stream *, const struct str *subject); /* NULL: of all subjects */
 void task_sweep(struct js_stream *, struct str filter, uint64_t from, bool unwanted);
+void task_sweep_between(struct js_stream *, uint64_t from, uint64_t below);
 
 /* task_find_start - of a new consumer, while its stream does not change. */
 void task_find_start(struct js_consumer *);

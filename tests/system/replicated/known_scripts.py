@@ -15,6 +15,11 @@ SCRIPTS = {
 		("consumer", "S", "C", {"deliver_policy": "last_per_subject", "filter_subject": "s.>"}), ("fetch", "S", "C", 1),
 		*publish("s.a", "s.a"), ("scale_consumer", "S.C", 1), ("scale_consumer", "S.C", 3), ("elect", "S.C", 1),
 		("backup", "S"), ("fetch", "S", "C", 100)],
+	"last_per_subject_releases_what_it_passes_over": [
+		("begin", 3), ("stream", "S", PLAIN[2] | {"retention": "interest"}), ("consumer", "S", "D", {}),
+		*publish("s.b", "s.a", "s.a", "s.c", "s.c"),
+		("consumer", "S", "C", {"deliver_policy": "last_per_subject", "filter_subject": "s.>"}), ("work", "S", "D"),
+		("fetch", "S", "C", 2), ("elect", "S", 1), ("elect", "S", 2), ("work", "S", "C"), ("elect", "S", 1)],
 	"the_floor_stays_below_an_exhausted_message": [
 		("begin", 3), PLAIN, ("consumer", "S", "C", {"max_deliver": 1}), *publish(*["s.a"] * 4), ("fetch", "S", "C", 1),
 		("nak", "S", "C", 0), ("fetch", "S", "C", 2), ("ack", "S", "C", 0, "+ACK"), ("ack", "S", "C", 0, "+ACK"),
