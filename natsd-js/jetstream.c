@@ -291,6 +291,8 @@ jetstream_turn(struct jetstream *js)
 	}
 	due = earlier_of(due, requests_due(js));
 	js->clocks_stale = true;
+	if (bounded_reads_are_stuck()) /* the work that waits for it would spin */
+		due = MAX(due, js->now + NS_PER_MS);
 	/* A timer at now + 1 only yields to the next turn, which must not sleep first. */
 	return (due <= js->now + 1 ? 0 : (int)((due - js->now - 1) / NS_PER_MS) + 1);
 }

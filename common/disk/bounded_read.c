@@ -29,7 +29,8 @@ static struct reader {
 } reader = { .queue = PTHREAD_MUTEX_INITIALIZER, .lock = PTHREAD_MUTEX_INITIALIZER,
 	.asked = PTHREAD_COND_INITIALIZER };
 
-static _Thread_local bool bounded, timed_out;
+static _Thread_local unsigned depth;
+static _Thread_local bool timed_out;
 
 /* ---- the reader's thread ---- */
 
@@ -160,7 +161,7 @@ bounded_pread(int fd, void *to, size_t n, uint64_t at)
 {
 	ssize_t got;
 
-	if (!bounded || n == 0)
+	if (depth == 0 || n == 0)
 		return (pread(fd, to, n, (off_t)at));
 	if ((got = read_cached(fd, to, n, (off_t)at)) >= 0 || errno != EAGAIN)
 		return (got);
@@ -175,14 +176,14 @@ bounded_pread(int fd, void *to, size_t n, uint64_t at)
 void
 bounded_reads_begin(void)
 {
-	bounded = true;
-	timed_out = false;
+	if (depth++ == 0)
+		timed_out = false;
 }
 
 bool
 bounded_reads_end(void)
 {
-	bounded = false;
+	depth--;
 	return (timed_out);
 }
 

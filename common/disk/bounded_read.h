@@ -16,7 +16,7 @@
 
 #define BOUNDED_READ_MS 500
 
-/* Pairs do not nest.  bounded_reads_end - true: a read since the beginning timed out. */
+/* Pairs may nest.  bounded_reads_end - true: a read has timed out since the outermost one began. */
 void bounded_reads_begin(void);
 bool bounded_reads_end(void);
 

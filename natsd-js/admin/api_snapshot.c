@@ -14,6 +14,7 @@
 #include "natsd-js/cluster/awaited.h"
 #include "natsd-js/cluster/leader.h"
 #include "natsd-js/replica/replica.h"
+#include "natsd-js/stream/publish.h"
 
 #define COLLECT_NS (4 * NS_PER_S)
 #define REPEAT_NS  (500 * NS_PER_MS)
@@ -197,6 +198,8 @@ api_stream_snapshot(struct api_call *c)
 	struct arena memory = ARENA_INIT;
 	int result = 0;
 
+	if (c->rq->stream != NULL && (c->rq->deferred = message_last_waits(c->rq->stream)))
+		return (0);
 	/* backup_begin refuses the others. */
 	if (c->rq->stream != NULL && request.kind == JSON_OBJECT && !api_is_empty(c->rq->msg.payload))
 		STEPS_UNIT(list_consumers(&x, &memory, c->rq->stream,

@@ -177,7 +177,7 @@ produce_slice(struct sender *x, struct err *err)
 {
 	while (x->snapshot != NULL && x->plain.len < SLICE_BYTES && !steps_spent()) {
 		struct store_message m = { .seq = 0 }; /* as such, it ends the archive */
-		enum store_result result = snapshot_next(x->snapshot, &m, err);
+		enum store_result result = STORE_TRY(snapshot_next(x->snapshot, &m, err));
 
 		if (result == STORE_ERROR)
 			return (-1);

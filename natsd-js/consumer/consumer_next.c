@@ -98,7 +98,7 @@ count_slice(struct js_consumer *c)
 		return (STORE_ERROR); /* this copy of the stream is behind */
 	if (c->counted.upto == 0 && c->progress.lasts_until != 0 && (r = list_lasts(c, &err)) != STORE_OK)
 		return (r);
-	r = STORE_READ(stream_filtered(filter_of(c),
+	r = STORE_TRY(stream_filtered(filter_of(c),
 	    c->counted.upto >= c->progress.next_seq ? c->counted.upto + 1 : c->progress.next_seq, &found, &err));
 	if (r != STORE_OK)
 		return (r);
@@ -116,7 +116,7 @@ on_count(struct timer *t)
 
 	consumer_at_work(c, WORK_TIMER);
 	if (count_slice(c) == STORE_BUSY) {
-		timer_set(&c->stream->lane->background, t, c->js->now + (bounded_reads_are_stuck() ? BUSY_RETRY_NS : 1));
+		timer_set(&c->stream->lane->background, t, c->js->now + 1);
 		return;
 	}
 	consumer_keep_count(c);
@@ -268,7 +268,7 @@ next_redelivery(struct js_consumer *c, struct next_message *next, struct err *er
 		if (c->log->assigned && d->seq > stream_last_seq(c->stream->stored))
 			return (STORE_BUSY); /* this copy of the stream is behind */
 		next->attempt = d->again + (d->unseen ? 1 : 2);
-		if ((r = STORE_READ(stream_load(c->stream->stored, d->seq, &next->m, err))) != STORE_NONE)
+		if ((r = STORE_TRY(stream_load(c->stream->stored, d->seq, &next->m, err))) != STORE_NONE)
 			return (r);
 		consumer_lose_delivery(c, d);
 		if (steps_spent())
@@ -288,7 +288,7 @@ next_listed(struct js_consumer *c, struct store_message *m, struct err *err)
 	for (; l->at < l->count; l->at++) {
 		if (l->seqs[l->at] < c->progress.next_seq)
 			continue;
-		if ((r = STORE_READ(stream_load(c->stream->stored, l->seqs[l->at], m, err))) != STORE_NONE)
+		if ((r = STORE_TRY(stream_load(c->stream->stored, l->seqs[l->at], m, err))) != STORE_NONE)
 			return (r);
 		if (steps_spent()) {
 			l->at++;
@@ -308,7 +308,7 @@ next_new(struct js_consumer *c, struct store_message *m, struct err *err)
 	uint64_t last;
 
 	if (r == STORE_NONE && c->skip_to != UINT64_MAX)
-		r = STORE_READ(stream_next(filter_of(c),
+		r = STORE_TRY(stream_next(filter_of(c),
 		    c->skip_to > c->progress.next_seq ? c->skip_to : c->progress.next_seq, m, err));
 	if (c->stream->log->awaits_repair(c->stream, c->progress.next_seq))
 		return (STORE_ERROR);

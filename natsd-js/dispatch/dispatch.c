@@ -4,6 +4,7 @@
 #include "natsd-js/dispatch/dispatch.h"
 #include "natsd-js/dispatch/parallel.h"
 #include "natsd-js/stream/markers.h"
+#include "natsd-js/stream/publish.h"
 #include "natsd-js/stream/task.h"
 
 #define API_ABSENCE_NS (3 * NS_PER_S)	     /* clients give up after 5 s */
@@ -133,7 +134,8 @@ request_may_start(struct request *rq)
 	if (rq->stream != NULL && (is_busy_for(rq) || rq->stream->waits > 0 ||
 	    (rq->gate != NULL && !lane_admits_removal(rq->stream->lane))))
 		return (false);
-	if ((rq->kind & REQUEST_INGEST) && rq->stream != NULL && stream_should_pause(rq->stream->stored))
+	if ((rq->kind & REQUEST_INGEST) && rq->stream != NULL &&
+	    (stream_should_pause(rq->stream->stored) || message_last_waits(rq->stream)))
 		return (false);
 	if (rq->stream == NULL && rq->account != NULL && rq->account->loading)
 		return (false);

@@ -183,7 +183,7 @@ requests_due(struct jetstream *js)
 	for (unsigned n = 0; q != NULL && n < HEADS_CHECKED; n++, q = TAILQ_NEXT(q, link)) {
 		struct request rq = STAILQ_FIRST(&q->list)->rq;
 
-		if (rq.waits_since != 0 || (rq.slow && bounded_reads_are_stuck()))
+		if (rq.waits_since != 0)
 			continue;
 		request_route(&rq);
 		if (request_may_start(&rq))

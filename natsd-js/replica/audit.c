@@ -51,7 +51,7 @@ read_digest(const struct replica *r, uint64_t first, uint64_t last, uint64_t *di
 	enum store_result result;
 	struct err err;
 
-	STEPS_UNIT(result = stream_digest(r->stream->stored, first, last, digest, &err));
+	STEPS_UNIT(result = STORE_TRY(stream_digest(r->stream->stored, first, last, digest, &err)));
 	return (result);
 }
 
@@ -110,7 +110,8 @@ take_digest(struct request *rq, void *replica)
 	struct json_value body = pick_document(rq->msg.payload);
 	struct replica *r = replica;
 	struct audit *a = r->log.audit;
-	uint64_t difference = pick_u64(body, "digest") ^ digest_of(r, a->first, a->last);
+	uint64_t own = 0, difference;
+	enum store_result result = read_digest(r, a->first, a->last, &own);
 	uint64_t leader_first = pick_u64(body, "first_seq"), own_first = stream_first_seq(r->stream->stored);
 	bool exact = r->log.noted_term == a->term;
 	bool lost = stream_lost_after(r->stream->stored, a->first - 1) == a->first;
@@ -119,6 +120,9 @@ take_digest(struct request *rq, void *replica)
 		a->agreeing++;
 		return;
 	}
+	if (result == STORE_BUSY)
+		return; /* a slow disk is no difference; the next pass asks again */
+	difference = pick_u64(body, "digest") ^ (result == STORE_OK ? own : 0);
 	if (lost && leader_first > a->first) {
 		continue_from(a, leader_first);
 	} else if (exact && leader_first > 0 && leader_first < a->first && own_first >= a->first) {

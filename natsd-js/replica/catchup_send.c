@@ -70,7 +70,7 @@ send_next(struct catchup_sender *x, struct stream_filter *all)
 	char item[OP_RANGE_MAX];
 	struct store_message m;
 	struct err err;
-	enum store_result found = stream_next(all, x->next, &m, &err);
+	enum store_result found = STORE_TRY(stream_next(all, x->next, &m, &err));
 	uint64_t seq = found == STORE_OK && m.seq <= x->last ? m.seq : x->last + 1;
 
 	if (found == STORE_BUSY)

@@ -257,10 +257,13 @@ apply_removal(struct replica *r, unsigned op, struct json_value body, struct are
 	struct removed done = { .p = { .kind = op == OP_PURGE ? PROPOSE_PURGE : PROPOSE_REMOVE,
 		.time = s->js->wall, .stream = s, .committed = true } };
 	struct requester asked = { .client = pick_object(body, "client") };
+	struct store_message m;
 
 	if (op == OP_DELETE_MESSAGE) {
 		done.p.removal.seq = pick_u64(body, "seq");
 		done.p.removal.erase = !pick_bool(body, "no_erase");
+		if (STORE_TRY(stream_load(s->stored, done.p.removal.seq, &m, NULL)) == STORE_BUSY)
+			return (false); /* the removal reads it, and cannot be repeated */
 	}
 	if (op == OP_DELETE_MESSAGE || read_purge(r, body, &done.p.purge.what, memory))
 		done.result = propose(&done.p, &done.why);

@@ -107,13 +107,13 @@ enum store_result {
 };
 
 /*
- * STORE_READ - around a call that changes nothing and may be repeated.  Where it would wait long for the disk,
- *	the result is STORE_BUSY instead.
+ * STORE_TRY - around a call that the caller repeats after STORE_BUSY.  That is also its result where it would
+ *	wait long for a read of the disk.
  */
-#define STORE_READ(call) (bounded_reads_begin(), store_read_result(call))
+#define STORE_TRY(call) (bounded_reads_begin(), store_tried(call))
 
 static inline enum store_result
-store_read_result(enum store_result result)
+store_tried(enum store_result result)
 {
 	return (bounded_reads_end() ? STORE_BUSY : result);
 }

@@ -91,7 +91,7 @@ count_batch(struct reading *r, struct err *err)
 		if (start->said)
 			(void)stream_at_time(r->s->stored, json_when_ns(start), &l->seq, err);
 	}
-	if ((result = STORE_READ(stream_filtered(l->filter, l->seq, &st, err))) != STORE_OK)
+	if ((result = STORE_TRY(stream_filtered(l->filter, l->seq, &st, err))) != STORE_OK)
 		return (result);
 	l->stage = STAGE_SENDING;
 	l->left = st.messages;
@@ -106,7 +106,7 @@ send_batch(struct reading *r, struct err *err)
 	struct store_message m;
 	enum store_result result;
 
-	while ((result = STORE_READ(stream_next(l->filter, l->seq, &m, err))) == STORE_OK) {
+	while ((result = STORE_TRY(stream_next(l->filter, l->seq, &m, err))) == STORE_OK) {
 		l->seq = m.seq + 1;
 		l->left -= l->left > 0 && !r->get.no_hdr;
 		if (say(r, &m) != 0 || l->sent == r->get.batch)
@@ -168,7 +168,7 @@ send_lasts(struct reading *r)
 	while (l->at < l->count) {
 		uint64_t seq = l->seqs[l->at];
 		enum store_result result = seq < r->get.seq ? STORE_NONE :
-		    STORE_READ(stream_load(r->s->stored, seq, &m, &err));
+		    STORE_TRY(stream_load(r->s->stored, seq, &m, &err));
 
 		if (result == STORE_BUSY) {
 			request_yield(r->rq, l->last);

@@ -65,6 +65,16 @@ message_last_used(struct js_stream *s)
 	return (&s->last);
 }
 
+bool
+message_last_waits(struct js_stream *s)
+{
+	if (s->last.known || s->offline != NULL)
+		return (false);
+	bounded_reads_begin();
+	(void)message_last_used(s);
+	return (bounded_reads_end());
+}
+
 int64_t
 message_last_time(struct js_stream *s)
 {

@@ -43,7 +43,7 @@ find(struct request *rq, const struct message_get *g, struct store_message *m, s
 enum store_result
 message_find(struct request *rq, const struct message_get *g, struct store_message *m, struct err *err)
 {
-	enum store_result r = STORE_READ(find(rq, g, m, err));
+	enum store_result r = STORE_TRY(find(rq, g, m, err));
 
 	if (r == STORE_BUSY)
 		request_yield(rq, 0);

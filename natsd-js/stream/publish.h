@@ -92,6 +92,7 @@ bool publish_is_large(const struct publish *);
 
 /* message_last_used - the id and time that go with the stream's last sequence (message.c). */
 const struct last_message *message_last_used(struct js_stream *);
+bool message_last_waits(struct js_stream *); /* for the disk, from which it has to be read */
 int64_t message_last_time(struct js_stream *); /* also without that record; 0: unknown */
 void message_restore_last(struct js_stream *, int64_t time, struct str id);
 

@@ -31,7 +31,7 @@ retention_remove(struct js_stream *s, uint64_t seq)
 	struct err err;
 
 	if (!stream_is_replicated(s))
-		return (stream_remove(s->stored, seq, &err));
+		return (STORE_TRY(stream_remove(s->stored, seq, &err)));
 	(void)propose(&(struct proposal){ .kind = PROPOSE_REMOVE, .stream = s, .removal.seq = seq }, &why);
 	return (STORE_OK);
 }
@@ -109,14 +109,18 @@ retention_resume(struct js_stream *s)
 void
 retention_release(struct js_stream *s, uint64_t seq)
 {
+	enum store_result r;
 	struct store_message m;
 	struct err err;
 
 	if (!may_remove(s))
 		return;
-	if ((s->consumers.count > 1 || s->log->assigned) &&
-	    (stream_load(s->stored, seq, &m, &err) != STORE_OK || is_needed(s, &m)))
-		return;
+	if (s->consumers.count > 1 || s->log->assigned) {
+		if ((r = STORE_TRY(stream_load(s->stored, seq, &m, &err))) == STORE_BUSY)
+			task_sweep_between(s, seq, seq + 1);
+		if (r != STORE_OK || is_needed(s, &m))
+			return;
+	}
 	if (!s->log->has_room(s))
 		postpone_sweep(s, seq, false);
 	else if (!lane_has_room(s->lane, 0) || retention_remove(s, seq) == STORE_BUSY)
@@ -226,7 +230,7 @@ retention_sweep(struct js_stream *s, struct stream_filter *f, uint64_t *seq, uin
 		if (n == SWEEP_SLICE || (n > 0 && steps_spent()) || !lane_has_room(s->lane, 0))
 			r = STORE_BUSY;
 		else
-			r = stream_next(f, *seq, &m, err);
+			r = STORE_TRY(stream_next(f, *seq, &m, err));
 		if (r == STORE_OK && !is_needed(s, &m) && (unwanted || was_consumed(s, &m)))
 			r = stream_is_replicated(s) ? retention_remove(s, m.seq) : stream_remove(s->stored, m.seq, err);
 		if (r == STORE_OK)

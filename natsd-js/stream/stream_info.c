@@ -140,7 +140,7 @@ stream_info_write_counts(struct json_out *j, struct js_stream *s, const struct s
 	struct err err;
 
 	stream_state(s->stored, &st);
-	if (st.messages == 0 || STORE_READ(stream_load(s->stored, st.first_seq, &first, &err)) != STORE_OK)
+	if (st.messages == 0 || STORE_TRY(stream_load(s->stored, st.first_seq, &first, &err)) != STORE_OK)
 		first.time = 0;
 	/* A message without interest is not stored, but its time is the last. */
 	if (s->config->retention == RETENTION_INTEREST && message_last_used(s)->time > st.last_time)

@@ -67,7 +67,7 @@ purge_slice(struct js_stream *s, struct task *t, struct err *err)
 	enum store_result r;
 
 	s->purging = true;
-	r = t->followers.listed ? STORE_OK : purge_messages(s, t, err);
+	r = t->followers.listed ? STORE_OK : STORE_TRY(purge_messages(s, t, err));
 	if (r == STORE_OK && t->purged > 0 &&
 	    !consumers_follow_purge(s, &t->followers, t->filter, t->seq == 0 && t->keep == 0))
 		r = STORE_BUSY;
@@ -126,7 +126,7 @@ slice(struct js_stream *s, struct task *t, struct err *err)
 	case TASK_ERASE:
 		return (await_erasure(s, t, err));
 	case TASK_LIMITS:
-		return (stream_enforce(s->stored, &s->limits, t->filter.n > 0 ? &t->filter : NULL, err));
+		return (STORE_TRY(stream_enforce(s->stored, &s->limits, t->filter.n > 0 ? &t->filter : NULL, err)));
 	case TASK_SWEEP:
 	case TASK_SWEEP_UNWANTED:
 		return (sweep_slice(s, t, err));
@@ -388,7 +388,7 @@ task_enforce_limits(struct js_stream *s, const struct str *subject)
 	struct err err;
 
 	/* Nearly always the first call is enough. */
-	if (waits_for_batch(s) || stream_enforce(s->stored, &s->limits, subject, &err) != STORE_OK)
+	if (waits_for_batch(s) || STORE_TRY(stream_enforce(s->stored, &s->limits, subject, &err)) != STORE_OK)
 		start(s, &(struct task){ .kind = TASK_LIMITS,
 		    .filter = subject != NULL ? *subject : STR_NONE });
 }

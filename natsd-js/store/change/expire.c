@@ -63,6 +63,7 @@ expires_again(struct stream *s, int64_t least)
 {
 	int64_t when = 0;
 	struct store_message m;
+	enum store_result result;
 	uint64_t seq = 0;
 
 	for (uint32_t i = 0; i < s->blocks->count && !s->removal->ttl_ignored; i++) {
@@ -75,8 +76,10 @@ expires_again(struct stream *s, int64_t least)
 	if (s->removal->max_age > 0 && stream_live_next(s, s->removal->ageless, &seq, NULL) != STORE_OK &&
 	    !stream_is_offline(s))
 		when = least;
-	if (seq != 0 && stream_load(s, seq, &m, NULL) == STORE_OK &&
-	    (when == 0 || stream_too_old(s, m.time) < when))
+	result = seq == 0 ? STORE_NONE : stream_load(s, seq, &m, NULL);
+	if (result == STORE_ERROR)
+		when = least;
+	else if (result == STORE_OK && (when == 0 || stream_too_old(s, m.time) < when))
 		when = stream_too_old(s, m.time);
 	s->removal->expires = 0;
 	if (s->store->expiry->wheel != NULL)

@@ -63,7 +63,7 @@ scrub(struct block *b, uint64_t from)
 			b->stream->store->reclaim->scrub_seq = b->first + n;
 			return (bytes);
 		}
-		result = STORE_READ(block_read(b, b->first + n, &r, NULL));
+		result = STORE_TRY(block_read(b, b->first + n, &r, NULL));
 		bytes += result == STORE_OK ? r.bytes : 0;
 	}
 	if (result != STORE_BUSY)
@@ -118,7 +118,9 @@ store_scrub(struct store *store, struct mono now)
 	/* The next step waits until this one fits into the rate. */
 	held = steps_hold();
 	read_at = s->blocks->read_at;
+	bounded_reads_begin();
 	bytes = care_for(s, i, from, in_turn);
+	(void)bounded_reads_end();
 	s->blocks->read_at = read_at; /* the scrub is no reader of new messages */
 	steps_release(held);
 	store->reclaim->scrub_at.ns += (int64_t)((double)bytes / (double)store->options.care_rate * 1e9);

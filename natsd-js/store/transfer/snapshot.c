@@ -333,7 +333,7 @@ snapshot_next(struct snapshot *x, struct store_message *m, struct err *err)
 		if (seq == 0)
 			return (STORE_NONE);
 		result = block_read(x->pins.blocks[x->pins.block_at].block, seq, &r, err);
-		x->seq = seq + 1;
+		x->seq = seq + (result != STORE_ERROR);
 	} while (result == STORE_DAMAGED);
 	if (result != STORE_OK)
 		return (STORE_ERROR);

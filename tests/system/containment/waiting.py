@@ -44,6 +44,14 @@ def slow_disk(jetstream=""):
 				disk.set_stalled(False)
 
 
+def restart_all(a, b):
+	"""Afterwards the messages are only in their files."""
+	a.restart()
+	b.close()
+	b.open()
+	b.stream("M", storage="memory", max_msgs=10)
+
+
 def flood(js, count, size=1000, reply=None):
 	for n in range(count):
 		js.post("s.a", str(n).ljust(size), reply=reply)
@@ -97,10 +105,7 @@ def reads_wait_for_a_hung_disk_while_other_streams_go_on():
 		for letter, body in zip("abcd", bodies):
 			a.store(f"s.{letter}", body=body)
 		a.consumer()
-		a.restart()
-		b.close()
-		b.open()
-		b.stream("M", storage="memory", max_msgs=10)
+		restart_all(a, b)
 		becomes(lambda: a.progress()["num_pending"], 4)
 		equal(a.request("$JS.API.DIRECT.GET.S.s.d").text, bodies[3])
 		disk.set_stalled(True, reads_too=True)
@@ -117,6 +122,41 @@ def reads_wait_for_a_hung_disk_while_other_streams_go_on():
 		for inbox in pulled, batch, lasts:
 			equal([m.text for m in inbox.take(4)], bodies)
 		becomes(lambda: page(a.server, "healthz")["status"], "ok")
+
+
+@case
+def removals_and_backups_wait_for_a_hung_disk_while_other_streams_go_on():
+	if not sys.platform.startswith("linux"):
+		raise Skip("needs RWF_NOWAIT")
+	with slow_disk() as (a, b, disk):
+		a.stream("L", max_msgs=4)
+		a.stream("P")
+		a.stream("D")
+		a.stream("Q", retention="workqueue")
+		a.consumer(stream="Q")
+		for name in "slpqd":
+			for _ in range(4):
+				a.store(name + ".a", body=base64.b64encode(os.urandom(30000)).decode())
+		restart_all(a, b)
+		job = a.fetch(4, stream="Q")[0]
+		for name in "SLPD":
+			equal(a.state(name)["messages"], 4)
+		chunks, replies = a.listen(), a.listen()
+		disk.set_stalled(True, reads_too=True)
+		a.post("$JS.API.STREAM.SNAPSHOT.S", {"deliver_subject": chunks.subject, "chunk_size": 1 << 20}, reply=replies.subject)
+		a.post("l.a", reply=replies.subject)
+		a.post("$JS.API.STREAM.PURGE.P", {"keep": 1}, reply=replies.subject)
+		a.post("$JS.API.STREAM.MSG.DELETE.D", {"seq": 1, "no_erase": True}, reply=replies.subject)
+		a.post(job.reply, "+ACK")
+		a.flush()
+		wait_until(lambda: "does not complete" in page(a.server, "healthz").get("error", ""), "health")
+		turn_the_ring(b)
+		disk.set_stalled(False)
+		outcome = {key: value for m in replies.take(4) for key, value in m.json.items()}
+		equal((outcome.get("error"), outcome["seq"], outcome["purged"]), (None, 5, 3))
+		becomes(lambda: [a.state(name)["first_seq"] for name in "LPQD"], [2, 4, 2, 2])
+		archive, end = chunks.take(2)
+		equal((round(len(archive.payload) / 40000), end.status, end.text), (4, "", ""))
 
 
 @case
