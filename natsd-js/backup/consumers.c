@@ -131,12 +131,19 @@ backup_write_consumer(struct json_out *j, struct js_consumer *c)
 static struct str
 entry_of(struct backup_saving *x, struct js_consumer *c)
 {
+	/* It has lost the lead.  Its ledger lacks deliveries that the head counts, and changes between slices. */
+	bool follows = c->standby && consumer_is_replicated(c);
+
+	if (follows)
+		x->entry.stage = ENTRY_HEAD;
 	if (x->entry.stage == ENTRY_HEAD) {
 		x->text.len = 0;
 		json_begin(&x->json, &x->text, 0);
 		json_object_begin(&x->json);
 	}
-	if (!write_members(&x->json, &x->entry, c))
+	if (follows)
+		backup_write_consumer(&x->json, c);
+	else if (!write_members(&x->json, &x->entry, c))
 		return (STR_NONE);
 	json_object_end(&x->json);
 	must(json_end(&x->json));

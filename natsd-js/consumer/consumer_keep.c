@@ -256,7 +256,10 @@ chunk_decode(struct js_consumer *c, uint64_t chunk, struct rd *in)
 		uint32_t again = rd_u32(in), ticket = rd_u32(in), flags = rd_u8(in);
 		struct delivery *d;
 
-		/* After damage a chunk may be newer or older than the cursor. */
+		/* After damage or an interrupted rewrite a chunk may be newer or older than the cursor.
+		 * Left in the store, such a delivery would be open again once the cursor has passed it. */
+		if (seq >= c->progress.next_seq)
+			consumer_changed(c, seq);
 		if (number == 0 || seq >= c->progress.next_seq ||
 		    (open->end > 0 && open->list[open->end - 1].seq >= seq))
 			continue;
