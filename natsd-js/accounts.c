@@ -96,13 +96,14 @@ unload_slice(struct timer *t)
 
 	while ((s = name_list_last(&a->streams)) != NULL) {
 		struct proposal deletion = { .kind = PROPOSE_STREAM_DELETE, .stream = s };
+		bool ends = s->lane->index == STORAGE_MEMORY;
 
-		if (steps_spent() || !lane_has_room(js_memory_lane(a->js), 0)) {
+		if (steps_spent() || !lane_has_room(js_memory_lane(a->js), 0) || !js_stream_prepare_unload(s, ends)) {
 			timer_set(&js_memory_lane(a->js)->background, t, a->js->now + 1);
 			return;
 		}
 		steps_take(UNLOAD_STEPS);
-		if (s->lane->index != STORAGE_MEMORY || propose(&deletion, &why) != 0)
+		if (!ends || propose(&deletion, &why) != 0)
 			STEPS_UNIT(js_stream_unload(s));
 	}
 	end_loading(a);

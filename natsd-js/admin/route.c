@@ -173,7 +173,7 @@ cluster_admit(struct api_call *c, enum responder responder)
 
 	if (responder == SUBSCRIBER || cl->removed)
 		return (stay_silent(c));
-	if ((!cl->recovered && c->js->now - cl->started_at < RECOVERY_NS) || cl->control->applying.index != 0)
+	if ((!cl->recovered && c->js->now - cl->started_at < RECOVERY_NS) || meta_is_applying(cl))
 		return (wait_a_moment(c));
 	if (responder == CONSUMER_PLACER && is_direct_consumer(c))
 		return (as_asset_leader(c, STR_NONE, ASSET_LEADER));

@@ -119,14 +119,42 @@ check_consumer(const struct loader *l, const struct saved_consumer *c, struct er
 	return (0);
 }
 
+static uint64_t
+consumer_id(struct loader *l)
+{
+	if (l->consumer_id == 0)
+		l->consumer_id = random_u64() | 1;
+	return (l->consumer_id);
+}
+
+/* Moves the last chunk of the deliveries from the list to the store. */
+static int
+store_last_deliveries(struct loader *l, struct saved_state *s, struct err *err)
+{
+	uint64_t chunk = s->list[s->count - 1].stream_seq / CONSUMER_CHUNK;
+	struct js_consumer c = { .id = consumer_id(l) };
+	struct saved_state part = *s;
+	int result;
+
+	while (s->count > 0 && s->list[s->count - 1].stream_seq / CONSUMER_CHUNK == chunk)
+		s->count--;
+	part.list += s->count;
+	part.count -= s->count;
+	saved_state_unpack(&part, &c.progress);
+	result = consumer_store_deliveries(restore_stream(l->restore), &c, err);
+	deliveries_free(&c.progress.open);
+	return (result);
+}
+
 int
 loader_store_consumer(struct loader *l, const struct saved_consumer *from, struct err *err)
 {
-	struct js_consumer c = { .config = from->config, .name = from->name, .id = random_u64() | 1,
+	struct js_consumer c = { .config = from->config, .name = from->name, .id = consumer_id(l),
 		.created_wall = from->created != 0 ? from->created : l->began };
 	struct progress *p = &c.progress;
 	int result;
 
+	l->consumer_id = 0;
 	if (check_consumer(l, from, err) != 0)
 		return (-1);
 	if (from->has_state)
@@ -155,13 +183,18 @@ loader_store_consumers(struct loader *l, struct err *err)
 	if (l->last_seq == 0 && l->config->first_seq > 0)
 		l->last_seq = l->config->first_seq - 1;
 	while (l->consumers_stored < l->consumers.count) {
-		struct saved_consumer *c = l->consumers.at[l->consumers_stored++].item;
+		struct saved_consumer *c = l->consumers.at[l->consumers_stored].item;
 
-		STEPS_UNIT(rc = loader_store_consumer(l, c, err));
+		if (c->has_state && c->state.count > 0) {
+			rc = store_last_deliveries(l, &c->state, err);
+		} else {
+			STEPS_UNIT(rc = loader_store_consumer(l, c, err));
+			consumer_config_free(c->config); /* here, so that it is part of the slice */
+			c->config = NULL;
+			l->consumers_stored++;
+		}
 		if (rc != 0)
 			return (err_wrap(err, "failed to add consumer \"" STR_FMT "\"", STR_ARG(c->name)));
-		consumer_config_free(c->config); /* here, so that it is part of the slice */
-		c->config = NULL;
 		if (steps_spent())
 			return (l->consumers_stored < l->consumers.count);
 	}

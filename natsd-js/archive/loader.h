@@ -40,6 +40,7 @@ struct loader {
 	int64_t last_time;
 	struct name_list consumers; /* struct saved_consumer */
 	uint32_t consumers_stored;
+	uint64_t consumer_id; /* of the one that is partly stored; 0: none is */
 	size_t consumer_bytes;
 };
 

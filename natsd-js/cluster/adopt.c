@@ -141,19 +141,21 @@ register_consumer(struct cluster *cl, struct js_consumer *c)
 static void
 register_if_stray(struct js_consumer *c)
 {
-	if (c->stream->replica == NULL || c->replica != NULL || c->config->direct)
+	if (c->stream->replica == NULL || (c->stream->loading == NULL && (c->replica != NULL || c->config->direct)))
 		return;
 	if (!js_stream_is_busy(c->stream)) { /* it may be new, and search for its start */
 		steps_take(REGISTER_STEPS);
 		register_consumer(c->js->cluster, c);
 	}
 	c->js->cluster->control->has_strays = true;
+	c->js->cluster->control->strays_await_load |= c->stream->loading != NULL;
 }
 
 /* A pass that is under way may be beyond a new one; the next will find that. */
 void
 host_register_strays(struct cluster *cl)
 {
+	cl->control->strays_await_load = false;
 	cl->control->has_strays = cl->control->passes[PASS_STRAYS].timer.place != 0;
 	if (!cl->control->has_strays)
 		pass_begin_consumers(cl, PASS_STRAYS, register_if_stray);

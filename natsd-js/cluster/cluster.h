@@ -38,6 +38,7 @@ struct control {
 	uint64_t logged_leader;
 	char *meta_failure;
 	bool has_strays; /* consumers that came with a restored stream have no assignment yet */
+	bool strays_await_load; /* of their stream: they are registered when it is settled */
 	struct endpoint *leader_endpoints;
 	struct timer tick;
 	uint64_t ticks;
@@ -58,6 +59,8 @@ struct control {
 		struct asset *stream; /* whose consumers are next */
 		struct name_walk walk;
 	} applying;
+	bool removing;	     /* the removal of a stream is partly applied ... */
+	uint32_t removal_at; /* ... and its consumers from here on are gone */
 };
 
 /* ---- cluster.c ---- */
@@ -79,6 +82,7 @@ void meta_configure(struct cluster *);
 struct str meta_unpack(struct cluster *, struct str s2_stream); /* empty: malformed */
 void meta_propose(struct cluster *, enum op, const struct assignment *); /* config empty: the struct */
 bool meta_is_leaderless(const struct cluster *);
+bool meta_is_applying(const struct cluster *); /* an item in slices: nothing is hosted or answered */
 
 /* ---- pass.c ---- */
 

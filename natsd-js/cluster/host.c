@@ -35,7 +35,7 @@ host_count_consumers(struct asset *stream)
 	if (r == NULL || r->consumer != NULL || r->stream->offline != NULL)
 		return;
 	before = r->stream->consumers_elsewhere;
-	r->stream->consumers_elsewhere = stream->applied_consumers > r->log.consumers ||
+	r->stream->consumers_elsewhere = r->stream->loading != NULL || stream->applied_consumers > r->log.consumers ||
 	    (r->logged && !stream->cluster->current &&
 	    r->stream->config->retention == RETENTION_INTEREST);
 	if (before && !r->stream->consumers_elsewhere && r->stream->retention_waited)
@@ -225,6 +225,8 @@ update_stream(struct asset *a, struct js_stream *s)
 	    s->replica->log.configured <= a->cluster->meta_index && configure_stream(&s, s->account, a, &why) != 0)
 		(void)fail(a, &why);
 	outcome = follow(s->replica, a);
+	if (a->restoring && a->cluster->control->strays_await_load)
+		host_register_strays(a->cluster);
 	return (noted && !note_orders_config(s->replica) ? LATER : outcome);
 }
 
@@ -373,7 +375,7 @@ host_settle(struct timer *t)
 	struct asset *a, *first_later = NULL;
 	bool progress = false;
 
-	if (!cl->recovered || cl->removed || cl->control->applying.index != 0)
+	if (!cl->recovered || cl->removed || meta_is_applying(cl))
 		return;
 	for (unsigned n = 0; (n == 0 || !steps_spent()) && lane_has_room(js_memory_lane(cl->js), 0) &&
 	    (a = TAILQ_FIRST(&cl->unsettled)) != first_later; n++) {

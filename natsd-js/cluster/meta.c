@@ -14,6 +14,8 @@
 #include "natsd-js/replica/replica.h"
 #include "natsd-js/stream/advisory.h"
 
+#define REMOVAL_STEPS 64u /* of one assignment */
+
 #define META_GROUP	STR("_meta_")
 #define ELECTION_NS	(10 * NS_PER_S) /* after the start, before a missing leader is an error */
 #define COMPACT_ENTRIES 8192
@@ -78,13 +80,28 @@ replace(struct asset *a, struct assignment *as)
 }
 
 /* From the last, since lists shrink cheaply at their end.  They are settled and freed in this order too. */
-static void
-remove_consumers(struct asset *a)
+static bool
+remove_consumers(struct asset *a, uint32_t *at)
 {
-	for (uint32_t i = a->consumers.count; i-- > 0;) {
-		steps_take(1);
-		replace(a->consumers.at[i].item, NULL);
+	while (*at > 0) {
+		steps_take(REMOVAL_STEPS);
+		replace(a->consumers.at[--*at].item, NULL);
+		if (*at > 0 && steps_spent())
+			return (false);
 	}
+	return (true);
+}
+
+/* false: the entry has to be applied again.  No asset is freed meanwhile, but a proposal may add one. */
+static bool
+prepare_removal(struct asset *a)
+{
+	struct control *control = a->cluster->control;
+
+	if (control->removal_at == 0 || control->removal_at > a->consumers.count)
+		control->removal_at = a->consumers.count;
+	control->removing = !remove_consumers(a, &control->removal_at);
+	return (!control->removing);
 }
 
 static void
@@ -92,7 +109,8 @@ remove_asset(struct asset *a)
 {
 	host_cancel_restore(a);
 	replace(a, NULL);
-	STEPS_UNIT(remove_consumers(a));
+	if (a->applied_consumers > 0)
+		STEPS_UNIT((void)remove_consumers(a, &(uint32_t){ a->consumers.count }));
 }
 
 static bool
@@ -167,7 +185,9 @@ apply_op(struct cluster *cl, struct str body, struct err *err)
 		return (0);
 	}
 	asset_mark(a = asset_get(cl, as));
-	if (is_removal(op))
+	if (op == OP_REMOVE_STREAM && !prepare_removal(a))
+		assignment_free(as);
+	else if (is_removal(op))
 		apply_removal(a, as);
 	else if (a->parent != NULL ? a->parent->applied != NULL : op == OP_ASSIGN_STREAM || a->applied != NULL)
 		apply_assignment(a, as, cl->recovered);
@@ -307,6 +327,12 @@ apply_peer_removal(struct cluster *cl, uint64_t peer)
 		repair_assets(cl);
 }
 
+bool
+meta_is_applying(const struct cluster *cl)
+{
+	return (cl->control->applying.index != 0 || cl->control->removing);
+}
+
 static bool
 apply(struct group *g, const struct log_item *item)
 {
@@ -318,6 +344,7 @@ apply(struct group *g, const struct log_item *item)
 	if (cl->removed)
 		return (true);
 	cl->meta_index = item->index;
+	cl->control->removing = false;
 	cl->recovered |= item->index > cl->control->replay_end;
 	if (item->type != ITEM_SNAPSHOT)
 		cl->control->applying.index = 0; /* the log was lost in the middle of a snapshot */
@@ -330,7 +357,7 @@ apply(struct group *g, const struct log_item *item)
 		must(asprintf(&cl->control->meta_failure, "JetStream meta layer apply error: %s", err.text) < 0);
 		group_observe(g, true);
 	}
-	return (cl->control->meta_failure == NULL && cl->control->applying.index == 0);
+	return (cl->control->meta_failure == NULL && !meta_is_applying(cl));
 }
 
 static void

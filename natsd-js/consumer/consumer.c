@@ -6,6 +6,7 @@
 
 #define SHED_ABOVE 16u /* consumers */
 #define SHED_STEPS 32u
+#define UNLOAD_STEPS 64u
 
 static void
 index_filters(struct js_consumer *c)
@@ -94,13 +95,6 @@ consumer_set_standby(struct js_consumer *c, bool standby)
 }
 
 void
-consumer_drop_deliveries(struct js_consumer *c)
-{
-	consumer_deliveries_changed(c);
-	deliveries_free(&c->progress.open);
-}
-
-void
 consumer_moved(struct js_consumer *c)
 {
 	c->log->record_position(c);
@@ -153,6 +147,7 @@ consumers_free(struct js_stream *s)
 		consumer_free(c);
 	}
 	id_table_free(&s->tagged_consumers);
+	consumers_stop_forgetting(s);
 }
 
 bool
@@ -172,6 +167,25 @@ consumers_shed(struct js_stream *s, bool announce)
 		detach(c);
 		consumer_free(c);
 		js_stream_touch(s);
+	}
+	return (true);
+}
+
+bool
+consumers_unload(struct js_stream *s, bool ends)
+{
+	struct js_consumer *c;
+
+	while ((c = name_list_last(&s->consumers)) != NULL) {
+		if (steps_spent() || !lane_has_room(js_memory_lane(s->js), 0))
+			return (false);
+		steps_take(UNLOAD_STEPS);
+		if (ends)
+			consumer_announce_deletion(c);
+		else
+			STEPS_UNIT(consumer_complete_rewrite(c); consumer_keep_count(c); lane_flush(s->lane));
+		detach(c);
+		consumer_free(c);
 	}
 	return (true);
 }

@@ -176,6 +176,9 @@ void consumers_free(struct js_stream *); /* what is stored stays */
  * they live on at other servers.  false: call again. */
 bool consumers_shed(struct js_stream *, bool announce);
 
+/* consumers_unload - stores and frees a slice of them.  With `ends` they are announced as deleted.  false: call again. */
+bool consumers_unload(struct js_stream *, bool ends);
+
 /* consumer_tag - a number for a request's progress (request_yield), by which consumer_of_tag finds it. */
 uint64_t consumer_tag(const struct js_consumer *);
 struct js_consumer *consumer_of_tag(const struct js_stream *, uint64_t tag);
@@ -183,7 +186,6 @@ struct js_consumer *consumer_of_tag(const struct js_stream *, uint64_t tag);
 void consumer_set_standby(struct js_consumer *, bool);
 /* consumer_propose_reset - to that sequence; 0: to its floor.  0; -1: why. */
 int consumer_propose_reset(struct js_consumer *, uint64_t seq, struct api_failure *);
-void consumer_drop_deliveries(struct js_consumer *); /* all open ones, unacknowledged */
 
 /* consumer_moved - its positions or bounds have changed without a delivery or an acknowledgement. */
 void consumer_moved(struct js_consumer *);
@@ -377,19 +379,26 @@ void consumer_abandon_rewrite(struct js_consumer *);
 void consumer_keep_count(struct js_consumer *);
 void consumers_keep_counts(struct js_stream *);
 void pull_forget(const struct pull *);
-void consumer_forget(struct js_consumer *);
+void consumer_forget(struct js_consumer *); /* its stored deliveries go in slices */
+void consumers_stop_forgetting(struct js_stream *); /* the rest goes at the next load */
 void consumer_forget_config(const struct js_consumer *); /* if the store can; the rest goes at the next load */
 
 /* consumer_store_detached - into a stream that is being restored: a consumer that has only its
- * definition, positions and deliveries, whose times are wall times.  0; -1: why. */
+ * definition, positions and deliveries, whose times are wall times.  0; -1: why.
+ * consumer_store_deliveries - only those; each call brings all that it has of any CONSUMER_CHUNK sequences. */
+#define CONSUMER_CHUNK 64u
+int consumer_store_deliveries(struct stream *, struct js_consumer *, struct err *);
 int consumer_store_detached(struct stream *, struct js_consumer *, uint64_t epoch, struct err *);
 
-/* consumers_load - a slice of them, each with all of its state.  0: all are loaded; 1: call again;
+/* consumers_load - a slice of them and their state.  0: all are loaded; 1: call again;
  * -1: one cannot be read, and none stays loaded, since retention would ignore that one. */
 struct consumers_loading { /* zeroed at first; the caller frees the table */
 	unsigned stage;
 	struct stream_keys_cursor cursor;
 	struct id_table ids; /* of those that are loaded */
+	struct js_consumer *partial; /* not NULL: its state is loaded ... */
+	unsigned kind;		     /* ... up to this kind ... */
+	struct stream_keys_cursor state_cursor; /* ... and key */
 };
 int consumers_load(struct js_stream *, struct consumers_loading *, struct err *);
 

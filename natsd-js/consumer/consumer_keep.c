@@ -22,9 +22,10 @@
 #define PULL_PREFIX STR(PULL_KEYS)
 
 #define LOAD_STEPS 100u /* of one consumer */
-#define CHUNK 64u
+#define CHUNK CONSUMER_CHUNK
 #define REWRITE_CHUNKS 32u /* in one turn */
 #define CHUNK_STEPS 8u
+#define FORGET_STEPS 64u /* of one chunk */
 #define OPEN_BYTES 26u
 #define CURSOR_BYTES (11 * 8 + 2 + NAME_LONG + 5 * 8)
 #define BACKLOG_LONG 1024u /* sequences */
@@ -250,6 +251,7 @@ chunk_decode(struct js_consumer *c, uint64_t chunk, struct rd *in)
 {
 	struct deliveries *open = &c->progress.open;
 
+	steps_take(CHUNK);
 	while (rd_left(in) >= OPEN_BYTES) {
 		uint64_t seq = chunk * CHUNK + rd_u8(in), number = rd_u64(in);
 		int64_t at = later((int64_t)rd_u64(in), c->js->now - c->js->wall);
@@ -521,13 +523,66 @@ pull_forget(const struct pull *p)
 		(void)put(p->consumer, PULL_PREFIX, p->id, STR_NONE);
 }
 
-/* Keys for which the commit has no room belong to no consumer, and go when the stream is loaded. */
+struct forgotten {
+	LIST_ENTRY(forgotten) link;
+	struct js_stream *stream;
+	char prefix[sizeof(OPEN_KEYS) - 1 + sizeof(uint64_t)];
+	struct stream_keys_cursor cursor;
+	struct timer timer;
+};
+
+static void
+forgotten_free(struct forgotten *f)
+{
+	timer_stop(&f->stream->lane->timers, &f->timer);
+	LIST_REMOVE(f, link);
+	free(f);
+}
+
+static bool
+reject_chunk(void *arg, struct str key, struct str value)
+{
+	(void)arg;
+	(void)key;
+	(void)value;
+	steps_take(FORGET_STEPS);
+	return (false);
+}
+
+static void
+forget_chunks(struct timer *t)
+{
+	struct forgotten *f = OWNER_OF(t, struct forgotten, timer);
+	struct js_stream *s = f->stream;
+
+	if (lane_has_room(s->lane, 0) &&
+	    js_stream_read_keys_from(s, (struct str){ f->prefix, sizeof(f->prefix) }, &f->cursor, reject_chunk, NULL))
+		forgotten_free(f);
+	else
+		timer_set(&s->lane->timers, t, s->js->now + 1);
+}
+
+/* Keys that a crash or a full commit leaves belong to no consumer, and go when the stream is loaded. */
 void
 consumer_forget(struct js_consumer *c)
 {
-	consumer_drop_deliveries(c);
-	if (put(c, CURSOR_PREFIX, 0, STR_NONE))
-		(void)flush_chunks(c);
+	struct forgotten *f = must_alloc(sizeof(*f));
+	char key[SMALL_KEY_MAX];
+
+	*f = (struct forgotten){ .stream = c->stream, .timer.fire = forget_chunks };
+	memcpy(f->prefix, state_key(key, OPEN_PREFIX, c, 0).p, sizeof(f->prefix));
+	LIST_INSERT_HEAD(&c->stream->forgotten, f, link);
+	(void)put(c, CURSOR_PREFIX, 0, STR_NONE);
+	forget_chunks(&f->timer);
+}
+
+void
+consumers_stop_forgetting(struct js_stream *s)
+{
+	for (struct forgotten *f = LIST_FIRST(&s->forgotten), *next; f != NULL; f = next) {
+		next = LIST_NEXT(f, link);
+		forgotten_free(f);
+	}
 }
 
 void
@@ -540,8 +595,7 @@ consumer_forget_config(const struct js_consumer *c)
 }
 
 int
-consumer_store_detached(struct stream *stored, struct js_consumer *c, uint64_t epoch,
-    struct err *err)
+consumer_store_deliveries(struct stream *stored, struct js_consumer *c, struct err *err)
 {
 	char key[SMALL_KEY_MAX], bytes[CHUNK * OPEN_BYTES];
 	const struct delivery *d;
@@ -551,9 +605,18 @@ consumer_store_detached(struct stream *stored, struct js_consumer *c, uint64_t e
 		if (stream_put(stored, state_key(key, OPEN_PREFIX, c, chunk),
 			chunk_encode(c, chunk, 0, bytes), err) != STORE_OK)
 			return (-1);
+		steps_take(CHUNK);
 	}
-	if (stream_put(stored, state_key(key, CURSOR_PREFIX, c, 0), cursor_encode(c, bytes), err) !=
-	    STORE_OK)
+	return (0);
+}
+
+int
+consumer_store_detached(struct stream *stored, struct js_consumer *c, uint64_t epoch, struct err *err)
+{
+	char key[SMALL_KEY_MAX], bytes[CURSOR_BYTES];
+
+	if (consumer_store_deliveries(stored, c, err) != 0 ||
+	    stream_put(stored, state_key(key, CURSOR_PREFIX, c, 0), cursor_encode(c, bytes), err) != STORE_OK)
 		return (-1);
 	return (config_put(stored, c, epoch, err) == STORE_OK ? 0 : -1);
 }
@@ -581,19 +644,25 @@ load_state(void *arg, struct str key, struct str value)
 	return (r->kind->decode(r->consumer, __builtin_bswap64(rd_u64(&number)), &in));
 }
 
+/* A slice of the next kind. */
 static void
-load_states(struct js_consumer *c)
+load_states(struct consumers_loading *l)
 {
+	struct state_reading r = { l->partial, &state_kinds[l->kind] };
+	struct js_consumer *c = l->partial;
 	char key[SMALL_KEY_MAX];
+	struct str prefix = state_key(key, str_of(r.kind->prefix), c, 0);
 
-	for (struct state_reading r = { c, state_kinds }; r.kind < state_kinds + STATE_KINDS; r.kind++) {
-		struct str prefix = state_key(key, str_of(r.kind->prefix), c, 0);
-
-		prefix.n -= sizeof(uint64_t);
-		js_stream_read_keys(c->stream, prefix, load_state, &r);
-	}
+	prefix.n -= sizeof(uint64_t);
+	if (!js_stream_read_keys_from(c->stream, prefix, &l->state_cursor, load_state, &r))
+		return;
+	l->state_cursor.n = 0;
+	if (++l->kind < STATE_KINDS)
+		return;
 	deliveries_restored(&c->progress.open);
 	consumer_note_refiltered(c);
+	l->partial = NULL;
+	l->kind = 0;
 }
 
 static int
@@ -604,7 +673,6 @@ load_consumer(struct js_stream *s, struct consumers_loading *l, struct str value
 	uint64_t id = rd_u64(&in), created = rd_u64(&in), epoch = rd_u64(&in);
 	struct consumer_config *config;
 	struct api_failure why;
-	struct js_consumer *c;
 
 	if (epoch != 0 && epoch != epoch_of(s)) {
 		if (lane_has_room(s->lane, 0))
@@ -617,9 +685,9 @@ load_consumer(struct js_stream *s, struct consumers_loading *l, struct str value
 		consumers_free(s);
 		return (err_set(err, "stopped - unsupported consumer \"" STR_FMT "\"", STR_ARG(name)));
 	}
-	c = consumer_new(s, name, id, (int64_t)created, config);
-	must(id_table_put(&l->ids, id, c));
-	load_states(c);
+	l->partial = consumer_new(s, name, id, (int64_t)created, config);
+	must(id_table_put(&l->ids, id, l->partial));
+	load_states(l); /* the cursor, in the same turn: a monitoring page may count from it, and store the count */
 	return (0);
 }
 
@@ -657,10 +725,12 @@ has_consumer(void *ids, struct str key, struct str value)
 int
 consumers_load(struct js_stream *s, struct consumers_loading *l, struct err *err)
 {
-	int more;
-
 	while (l->stage <= STATE_KINDS) {
-		if (l->stage == 0)
+		int more = 1;
+
+		if (l->partial != NULL)
+			load_states(l);
+		else if (l->stage == 0)
 			STEPS_UNIT(more = load_next(s, l, err));
 		else
 			more = !js_stream_read_keys_from(s, str_of(state_kinds[l->stage - 1].prefix), &l->cursor,

@@ -7,6 +7,7 @@
 #include "natsd-js/replica/replica.h"
 
 #define KEY_PREFIX  STR("replica/")
+#define LOAD_STEPS  64u
 #define STATE_BYTES (7 * 8 + 4 + 1 + 2 + GROUP_NAME_MAX)
 
 enum { STATE_LOGGED = 1, STATE_UNLOGGED = 2, STATE_UNSTARTED = 4 };
@@ -71,7 +72,6 @@ replica_forget(struct replica *r)
 	(void)put(r, STR_NONE);
 }
 
-/* The stream's own key comes first. */
 static bool
 load(void *stream, struct str consumer, struct str value)
 {
@@ -84,6 +84,7 @@ load(void *stream, struct str consumer, struct str value)
 
 	if (consumer.n > 0 && (c == NULL || s->replica == NULL))
 		return (s->offline != NULL);
+	steps_take(LOAD_STEPS);
 	r = replica_new(s, c);
 	r->created = (int64_t)rd_u64(&in);
 	r->assigned = rd_u64(&in);
@@ -107,8 +108,25 @@ load(void *stream, struct str consumer, struct str value)
 	return (true);
 }
 
+static bool
+load_of_consumer(void *stream, struct str name, struct str value)
+{
+	return (name.n == 0 || load(stream, name, value));
+}
+
+bool
+replicas_load_consumers(struct js_stream *s, struct stream_keys_cursor *cursor)
+{
+	return (js_stream_read_keys_from(s, KEY_PREFIX, cursor, load_of_consumer, s));
+}
+
 void
 replicas_load(struct js_stream *s)
 {
-	js_stream_read_keys(s, KEY_PREFIX, load, s);
+	struct str value;
+
+	if (stream_get(s->stored, KEY_PREFIX, &value) == STORE_OK)
+		(void)load(s, STR_NONE, value);
+	if (s->loading == NULL)
+		js_stream_read_keys(s, KEY_PREFIX, load_of_consumer, s);
 }

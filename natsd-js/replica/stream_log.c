@@ -354,5 +354,6 @@ const struct stream_log_ops replica_stream_log = {
 	.consumer_count = assigned_consumers,
 	.requested_config = requested_config,
 	.write_info = write_info,
+	.load_consumer_logs = replicas_load_consumers,
 	.free = free_replica,
 };

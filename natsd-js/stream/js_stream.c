@@ -14,9 +14,10 @@
 
 #define CONFIG_KEY STR("config")
 
-struct stream_loading {
+struct stream_loading { /* or unloading, which has a stopped timer */
 	struct js_stream *stream;
 	struct consumers_loading consumers;
+	struct stream_keys_cursor logs;
 	struct timer timer;
 };
 
@@ -209,7 +210,7 @@ end_loading(struct js_stream *s)
 	id_table_free(&s->loading->consumers.ids);
 	free(s->loading);
 	s->loading = NULL;
-	s->consumers_elsewhere = false;
+	s->consumers_elsewhere = s->log->assigned; /* until its asset is settled, which waits for this */
 }
 
 static void
@@ -313,7 +314,8 @@ load_more(struct timer *t)
 	int more;
 
 	js_stream_at_work(s, WORK_LOAD);
-	if ((more = consumers_load(s, &s->loading->consumers, &err)) > 0) {
+	if ((more = consumers_load(s, &s->loading->consumers, &err)) > 0 ||
+	    (more == 0 && !s->log->load_consumer_logs(s, &s->loading->logs))) {
 		timer_set(&js_memory_lane(s->js)->background, t, s->js->now + 1);
 		return;
 	}
@@ -326,26 +328,28 @@ load_more(struct timer *t)
 
 /* Meanwhile it holds its name, its subjects and its storage, and is busy. */
 static void
-load_rest_later(struct js_stream *s, const struct consumers_loading *so_far)
+begin_loading(struct js_stream *s)
 {
 	s->loading = must_alloc(sizeof(*s->loading));
-	*s->loading = (struct stream_loading){ .stream = s, .consumers = *so_far, .timer.fire = load_more };
+	*s->loading = (struct stream_loading){ .stream = s, .timer.fire = load_more };
 	s->consumers_elsewhere = true;
+}
+
+static void
+load_rest_later(struct js_stream *s, const struct consumers_loading *so_far)
+{
+	begin_loading(s);
+	s->loading->consumers = *so_far;
 	js_stream_changed(s);
 	timer_set(&js_memory_lane(s->js)->background, &s->loading->timer, s->js->now + 1);
 }
 
-/* In a cluster its replicas are loaded next, and need all of them. */
 static int
 load_first_consumers(struct js_stream *s, struct consumers_loading *l, struct err *err)
 {
 	uint64_t phase = steps_begin_item();
-	int more;
+	int more = consumers_load(s, l, err);
 
-	if (s->js->standalone)
-		more = consumers_load(s, l, err);
-	else
-		STEPS_UNIT(more = consumers_load(s, l, err));
 	steps_end_item(phase);
 	if (more <= 0)
 		id_table_free(&l->ids);
@@ -400,6 +404,18 @@ js_stream_drop_filters(struct js_stream *s)
 	STEPS_UNIT(consumers_drop_filters(s));
 	requests_drop_lookups(&s->requests);
 	tasks_drop_filter(s);
+}
+
+/* A task would go on meanwhile, and it needs all consumers. */
+bool
+js_stream_prepare_unload(struct js_stream *s, bool ends)
+{
+	if (!STAILQ_EMPTY(&s->tasks))
+		return (true);
+	if (s->loading == NULL)
+		begin_loading(s);
+	timer_stop(&js_memory_lane(s->js)->background, &s->loading->timer);
+	return (consumers_unload(s, ends));
 }
 
 void

@@ -73,7 +73,7 @@ struct js_stream {
 	struct task *newest_task;  /* that the last removal has left; may be NULL */
 	struct timer task_timer;
 	struct dirty tasks_dirty;
-	struct stream_loading *loading; /* NULL: all of its consumers are loaded */
+	struct stream_loading *loading; /* NULL: all of its consumers are loaded, and stay */
 	unsigned frozen;		/* backups that are saving its consumers */
 	bool purging; /* what the store removes now is part of a purge */
 
@@ -91,6 +91,7 @@ struct js_stream {
 	uint64_t refiltered_below;  /* pending messages may no longer match their consumer */
 	uint32_t exempt_consumers;  /* of mirrors and sources: not counted against limits */
 	uint32_t consumers_led, consumers_offline;
+	LIST_HEAD(, forgotten) forgotten; /* deleted ones whose deliveries are still being removed from the store */
 };
 
 static inline struct js_stream *
@@ -111,8 +112,8 @@ struct js_stream *api_stream(struct api_call *);
 /* js_walk_children - for a name_walk through accounts, streams and consumers. */
 const struct name_list *js_walk_children(void *item, unsigned depth);
 
-/* js_stream_is_busy - with a long task, a repair, a recount, or loading or saving its consumers: requests are
- * parked, and timers try again later. */
+/* js_stream_is_busy - with a long task, a repair, a recount, or loading, unloading or saving its consumers:
+ * requests are parked, and timers try again later. */
 #define BUSY_RETRY_NS (5 * NS_PER_MS)
 static inline bool
 js_stream_is_busy(const struct js_stream *s)
@@ -153,12 +154,15 @@ void js_stream_drop_filters(struct js_stream *);
 
 /*
  * js_stream_load - puts a stored stream into service, with its consumers; offline if it cannot be
- *	read.  NULL: the account has another stream of that name.  Outside a cluster, consumers that take
- *	more than a slice follow in later turns.
+ *	read.  NULL: the account has another stream of that name.  Consumers that take more than a slice follow
+ *	in later turns.
  * js_stream_unload - takes it out of service; what is stored stays.
+ * js_stream_prepare_unload - a slice of the consumers, before that or, with `ends`, before it is deleted.  It is
+ *	busy from then on.  false: call again.
  */
 struct js_stream *js_stream_load(struct js_account *, struct lane *, struct stream *);
 void js_stream_unload(struct js_stream *);
+bool js_stream_prepare_unload(struct js_stream *, bool ends);
 void js_stream_set_standby(struct js_stream *, bool);
 
 /* js_stream_restored - it was loaded just now, and appears with the open commit. */

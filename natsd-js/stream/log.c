@@ -103,6 +103,14 @@ write_info(struct json_out *j, const struct js_stream *s)
 	json_object_end(j);
 }
 
+static bool
+load_consumer_logs(struct js_stream *s, struct stream_keys_cursor *cursor)
+{
+	(void)s;
+	(void)cursor;
+	return (true);
+}
+
 const struct stream_log_ops journal_stream_log = {
 	.has_room = always,
 	.is_elected = always,
@@ -121,5 +129,6 @@ const struct stream_log_ops journal_stream_log = {
 	.consumer_count = consumer_count,
 	.requested_config = requested_config,
 	.write_info = write_info,
+	.load_consumer_logs = load_consumer_logs,
 	.free = do_nothing,
 };

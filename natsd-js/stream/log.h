@@ -13,6 +13,7 @@
 struct js_stream;
 struct proposal;
 struct publish;
+struct stream_keys_cursor;
 
 struct stream_log_ops {
 	bool assigned; /* by a meta leader, which alone updates and deletes it */
@@ -53,6 +54,8 @@ struct stream_log_ops {
 	const struct stream_config *(*requested_config)(const struct js_stream *);
 	void (*write_info)(struct json_out *, const struct js_stream *); /* the member "cluster" */
 
+	/* load_consumer_logs - a slice of them, after the last consumer of a sliced load.  false: call again. */
+	bool (*load_consumer_logs)(struct js_stream *, struct stream_keys_cursor *);
 	void (*free)(struct js_stream *); /* what is stored stays */
 };
 

@@ -357,6 +357,35 @@ def a_reload_brings_back_a_stream_with_many_consumers(js):
 	has(js.progress(names[-1]), num_ack_pending=0)
 
 
+@scenario(two_accounts("on"), natsd_only=True)
+def a_memory_stream_with_many_consumers_ends_with_its_account(js):
+	js.stream(storage="memory")
+	make_consumers(js, 400)
+	for count, value in enumerate(("off", "on"), js.server.log().count("Reloaded server configuration") + 1):
+		js.server.configure(two_accounts(value))
+		js.server.signal(signal.SIGHUP)
+		js.server.wait_log("Reloaded server configuration", count=count)
+	wait_until(lambda: [js.ask("INFO").get(key) for key in ("streams", "consumers")] == [0, 0], "an empty account")
+
+
+@scenario(settings(), natsd_only=True)
+def a_consumer_with_many_open_deliveries_is_restored_and_deleted(js):
+	count, config = 20000, {"ack_policy": "explicit", "max_ack_pending": -1, "ack_wait": 3600 * 10**9}
+	js.stream()
+	js.consumer(**config)
+	js.fill(count)
+	deliveries = js.fetch(count)
+	for seq in 1, 63, 64, count:
+		js.ack(deliveries[seq - 1])
+	restore_in_place(js, *begin_backup(js))
+	equal(positions(js, 1), {"C": (count, count - 4, 0, 0)})
+	js.api("CONSUMER.DELETE.S.C")
+	js.consumer(**config)
+	js.fetch(3)
+	restore_in_place(js, *begin_backup(js))
+	equal(positions(js, 1), {"C": (3, 3, 0, count - 3)})
+
+
 @scenario(settings(), natsd_only=True)
 def turns_are_measured(js):
 	js.stream()

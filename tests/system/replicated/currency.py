@@ -282,7 +282,7 @@ def many_open_deliveries_outlast_leaders_and_the_log(c):
 
 @case(natsd_only=True)
 def many_consumers_are_backed_up_deleted_and_restored(c):
-	names = sorted(f"C{n}" for n in range(200))
+	names = sorted(f"C{n}" for n in range(300))
 	c.js.stream()
 	for name in names:
 		c.js.consumer(name, num_replicas=1)
@@ -291,6 +291,28 @@ def many_consumers_are_backed_up_deleted_and_restored(c):
 	await_no_stream(c)
 	c.js.checked(c.js.restore(*backup))
 	eventually(lambda: c.js.ask("CONSUMER.NAMES.S").get("consumers") == names, "the consumers")
+
+
+@test(server=False, natsd_only=True)
+def a_reload_unloads_and_loads_many_consumers():
+	"""The messages of an interest stream stay, although the consumer that needs them comes last."""
+	with Cluster() as c:
+		c.js.stream(num_replicas=1, retention="interest")
+		for n in range(300):
+			c.js.consumer(f"C{n}", filter_subject="s.other")
+		c.js.consumer("Z", ack_wait=3600 * SECOND)
+		c.js.store("s.a", "s.b")
+		c.js.fetch(1, "Z")
+		host = c.leader()
+		for _ in range(2):
+			reload(host, host.text.replace("jetstream: on", "jetstream: off"))
+			eventually(lambda: page(host, "jsz")["streams"] == 0, "the stream to go")
+			reload(host, host.text)
+			eventually(lambda: c.js.ask("CONSUMER.INFO.S.Z").get("num_ack_pending") == 1, "the consumer")
+		has(c.js.state(), consumer_count=301, messages=2)
+		second, = c.js.fetch(1, "Z")
+		c.js.ack(second)
+		eventually(lambda: c.js.state()["messages"] == 1, "the removal")
 
 
 class Narrow(Cluster):
