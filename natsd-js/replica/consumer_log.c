@@ -200,7 +200,9 @@ consumer_take_ledger(struct js_consumer *c, struct ledger *l)
 static struct deliveries *
 shown(struct js_consumer *c, bool move)
 {
-	if (!consumer_is_replicated(c) || !c->standby || !c->replica->ledger.started)
+	/* One that leaves its group has taken the ledger over, and is about to lose it. */
+	if (!consumer_is_replicated(c) || !c->standby || !c->replica->ledger.started ||
+	    (c->replica->leaving && c->replica->left_commit != 0))
 		return (&c->progress.open);
 	if (move && c->progress.open.list != NULL)
 		consumer_replace_deliveries(c, &(struct deliveries){ .list = NULL });
