@@ -128,8 +128,8 @@ answers_deletion(const struct asset *a)
 static void
 apply_removal(struct asset *a, struct assignment *as)
 {
-	if (a->applied != NULL &&
-	    (a->parent == NULL || assignment_is(a->applied, as->created, as->group.name))) {
+	if (a->parent == NULL ? prepare_removal(a) && a->applied != NULL :
+	    a->applied != NULL && assignment_is(a->applied, as->created, as->group.name)) {
 		if (a->cluster->recovered && answers_deletion(a))
 			answers_add(a, &as->requester, true);
 		remove_asset(a);
@@ -185,9 +185,7 @@ apply_op(struct cluster *cl, struct str body, struct err *err)
 		return (0);
 	}
 	asset_mark(a = asset_get(cl, as));
-	if (op == OP_REMOVE_STREAM && !prepare_removal(a))
-		assignment_free(as);
-	else if (is_removal(op))
+	if (is_removal(op))
 		apply_removal(a, as);
 	else if (a->parent != NULL ? a->parent->applied != NULL : op == OP_ASSIGN_STREAM || a->applied != NULL)
 		apply_assignment(a, as, cl->recovered);
