@@ -65,6 +65,7 @@ struct js_stream {
 		uint64_t from, after_proposal;
 	} sweep;
 	uint64_t withdrawal; /* the last proposal for a consumer's loss of interest */
+	int64_t withdrawal_until; /* until then, later removals move it on */
 
 	struct request_queues requests;
 	uint64_t parked_with_account; /* until its account's queue has given out so many, see parking.c */

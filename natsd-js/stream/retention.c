@@ -5,6 +5,7 @@
 #include "natsd-js/stream/task.h"
 
 #define SWEEP_SLICE 4096u /* messages */
+#define WITHDRAWAL_NS NS_PER_S /* for which a reply waits for the later slices of a sweep */
 
 static bool
 may_remove(struct js_stream *s)
@@ -153,12 +154,13 @@ retention_withdrawn(struct js_stream *s, const struct consumer_config *config, u
 		for (unsigned i = 0; i < n; i++)
 			task_sweep(s, filters[i], from, true);
 	s->withdrawal = s->log->proposed(s);
+	s->withdrawal_until = s->js->now + WITHDRAWAL_NS;
 }
 
 bool
 retention_is_withdrawing(const struct js_stream *s)
 {
-	return (s->log->is_in_flight(s, s->withdrawal));
+	return ((s->sweep.due && s->js->now < s->withdrawal_until) || s->log->is_in_flight(s, s->withdrawal));
 }
 
 void
@@ -236,6 +238,8 @@ retention_sweep(struct js_stream *s, struct stream_filter *f, uint64_t *seq, uin
 		if (r == STORE_OK)
 			*seq = m.seq + 1;
 	}
+	if (s->js->now < s->withdrawal_until && s->log->proposed(s) > proposed)
+		s->withdrawal = s->log->proposed(s);
 	if (r == STORE_BUSY && s->log->proposed(s) > proposed) {
 		postpone_sweep(s, *seq, unwanted);
 		return (STORE_OK);

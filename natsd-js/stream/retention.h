@@ -34,7 +34,7 @@ void retention_resume(struct js_stream *);
 /* retention_withdrawn - a consumer with these filters, which needed nothing below `from`, was
  * deleted, updated or reset.  retention_changed - the stream's policy was updated. */
 void retention_withdrawn(struct js_stream *, const struct consumer_config *, uint64_t from);
-bool retention_is_withdrawing(const struct js_stream *); /* its first removals are not applied yet */
+bool retention_is_withdrawing(const struct js_stream *); /* the removals of its first second are not applied yet */
 void retention_changed(struct js_stream *);
 
 /* retention_sweep - one slice of a task: removes what matches the filter from *seq up to `below` and is

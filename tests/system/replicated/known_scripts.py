@@ -20,6 +20,9 @@ SCRIPTS = {
 		*publish("s.b", "s.a", "s.a", "s.c", "s.c"),
 		("consumer", "S", "C", {"deliver_policy": "last_per_subject", "filter_subject": "s.>"}), ("work", "S", "D"),
 		("fetch", "S", "C", 2), ("elect", "S", 1), ("elect", "S", 2), ("work", "S", "C"), ("elect", "S", 1)],
+	"a_new_filter_is_answered_after_all_slices_of_its_sweep": [
+		("begin", 3), ("stream", "S", PLAIN[2] | {"retention": "interest"}), ("consumer", "S", "C", {"filter_subject": "s.a"}),
+		*publish(*["s.a"] * 24), ("fetch", "S", "C", 100), ("consumer", "S", "C", {"filter_subject": "s.b"})],
 	"the_floor_stays_below_an_exhausted_message": [
 		("begin", 3), PLAIN, ("consumer", "S", "C", {"max_deliver": 1}), *publish(*["s.a"] * 4), ("fetch", "S", "C", 1),
 		("nak", "S", "C", 0), ("fetch", "S", "C", 2), ("ack", "S", "C", 0, "+ACK"), ("ack", "S", "C", 0, "+ACK"),
