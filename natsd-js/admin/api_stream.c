@@ -185,6 +185,8 @@ purge(struct api_call *c, const struct purge *asked)
 		return (api_fail(&c->why, API_STREAM_PURGE_FAILED, "stream purge not permitted", NULL));
 	if (p.purge.what.filter.n > 0 && lane_is_exhausted(p.stream->lane))
 		return (api_fail(&c->why, API_STREAM_PURGE_FAILED, "the disk is full: purge without a filter", NULL));
+	if (asked->keep > 0 && js_stream_is_busy(p.stream))
+		return (api_fail(&c->why, API_STREAM_PURGE_FAILED, "the disk is full: purge without keep", NULL));
 	if (asked->seq != 1 && propose(&p, &c->why) != 0)
 		return (-1);
 	if (asked->seq == 1 || !removal_defers_reply(c)) {

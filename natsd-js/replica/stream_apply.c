@@ -278,6 +278,19 @@ apply_removal(struct replica *r, unsigned op, struct json_value body, struct are
 	return (r->failure == NULL);
 }
 
+/* Any other removal would have another result on a replica where it overtakes an unfinished one. */
+static bool
+may_remove_now(const struct js_stream *s, unsigned op, struct json_value body)
+{
+	struct json_value request = pick(body, "request");
+	struct arena memory = ARENA_INIT;
+	struct str filter = pick_str(request, "filter", &memory);
+	bool overtakes = op == OP_PURGE && pick_u64(request, "keep") == 0 && (filter.n == 0 || str_eq(filter, STR(">")));
+
+	arena_free(&memory);
+	return ((overtakes ? tasks_admit_removal(s) : !js_stream_is_busy(s)) && lane_admits_removal(s->lane));
+}
+
 static bool
 take_removal(struct replica *r, unsigned op, struct str body)
 {
@@ -287,7 +300,7 @@ take_removal(struct replica *r, unsigned op, struct str body)
 
 	if (object.kind != JSON_OBJECT)
 		return (malformed(r, op));
-	done = tasks_admit_removal(r->stream) && lane_admits_removal(r->stream->lane) && apply_removal(r, op, object, &memory);
+	done = may_remove_now(r->stream, op, object) && apply_removal(r, op, object, &memory);
 	arena_free(&memory);
 	return (done);
 }
