@@ -188,6 +188,12 @@ bounded_reads_end(void)
 }
 
 bool
+bounded_reads_are_late(void)
+{
+	return (depth > 0 && timed_out);
+}
+
+bool
 bounded_reads_are_stuck(void)
 {
 	return (atomic_load_explicit(&reader.stuck, memory_order_relaxed));

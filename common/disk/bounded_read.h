@@ -20,6 +20,9 @@
 void bounded_reads_begin(void);
 bool bounded_reads_end(void);
 
+/* bounded_reads_are_late - the same within a pair.  A failure then says nothing about the data. */
+bool bounded_reads_are_late(void);
+
 /* bounded_pread - as pread(2), which it is outside such a pair. */
 ssize_t bounded_pread(int fd, void *, size_t n, uint64_t at);
 

@@ -118,7 +118,7 @@ retention_release(struct js_stream *s, uint64_t seq)
 		return;
 	if (s->consumers.count > 1 || s->log->assigned) {
 		if ((r = STORE_TRY(stream_load(s->stored, seq, &m, &err))) == STORE_BUSY)
-			task_sweep_between(s, seq, seq + 1);
+			task_sweep(s, STR_NONE, seq, false);
 		if (r != STORE_OK || is_needed(s, &m))
 			return;
 	}

@@ -213,7 +213,7 @@ HELPERS = ["store_model", "store_rig", "snapshot_rig", "journal_rig", "slice_rig
 # What the items of spec/faults.md ask for, where nothing above takes it away: their numbers come first.
 OOM, REFUSED = "test_store_oom", "test_store_refused"
 MUTANTS += [
-    ("19: a purge of a subject in two commits", "natsd-js/store/change/purge.c", "\t\t*purged += run;\n", "\t\t*purged += run;\n\t\t(void)store_wait(s->store, NULL);\n", [FAULTS]),
+    ("19: a purge of a subject in two commits", "natsd-js/store/change/purge.c", "\t\tp->from += run;\n", "\t\tp->from += run;\n\t\t(void)store_wait(s->store, NULL);\n", [FAULTS]),
     ("22: created is forgotten", "natsd-js/store/recovery/streams.c", "\ts->created = created;", "\ts->created = created - 1;", [FAULTS]),
     ("33: nothing is read behind what is damaged", "natsd-js/store/base/record.c",
      "\t\tif (claim < RECORD_HEAD || claim > n - at)\n\t\t\tcontinue;", "\t\tif (claim < RECORD_HEAD || claim > n - at)\n\t\t\treturn (n);", [DAMAGE]),

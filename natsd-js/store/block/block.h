@@ -306,6 +306,9 @@ const uint8_t *block_bytes(struct block *, uint32_t offset, size_t n, size_t wan
     struct err *);
 /* block_read - the record of a live message, checked; borrowed. */
 enum store_result block_read(struct block *, uint64_t seq, struct record *, struct err *);
+/* read_is_late - STORE_ERROR.  After a bounded read has timed out the call will be repeated, so it must neither
+ * draw conclusions nor move on, even if another read has found the bytes. */
+enum store_result read_is_late(struct err *);
 /* block_scan - all that verifies in the file and in memory, in the order of places. */
 /* block_place - where the record of a live message is. */
 enum store_result block_place(struct block *, uint64_t seq, uint32_t *offset, struct record *,

@@ -46,6 +46,7 @@ struct contents {
 	uint32_t steps, pairs, subjects, messages; /* how many */
 	bool distinct;	   /* CONTENTS_DISTINCT */
 	bool bad;	   /* some of it could not be read again, or is not what it was; sticky */
+	bool late;	   /* ... but only because a read timed out, which is forgotten afterwards */
 	uint32_t checks[]; /* of its part of each page of the file */
 };
 

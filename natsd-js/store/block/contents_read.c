@@ -55,6 +55,7 @@ page_of(struct contents *c, uint32_t offset, bool messages)
 	steps_take(PAGE_STEPS);
 	if (block_file_read(c->block, p->data, len, from) != 0 ||
 	    check_of(p->data, len) != *check_at(c, offset)) {
+		c->late = (c->late || !c->bad) && bounded_reads_are_late();
 		c->bad = true;
 		return (NULL);
 	}

@@ -208,6 +208,8 @@ contents_load(struct block *b)
 		free(x.contents);
 		free(x.fresh.dead);
 		free(x.fresh.steps);
+		if (bounded_reads_are_late())
+			return (NULL);
 		free(b->contents);
 		b->contents = NULL;
 		b->contents_at = 0; /* as good as none */
@@ -231,6 +233,8 @@ block_contents(struct block *b)
 	struct steps_held held;
 	struct contents *c = b->contents;
 
+	if (c != NULL && c->late && !bounded_reads_are_late())
+		c->bad = c->late = false;
 	if (c != NULL ? !c->bad : b->contents_at == 0)
 		return (c);
 	held = steps_hold();

@@ -673,6 +673,14 @@ report_reading(struct block *b, const struct err *why)
 }
 
 enum store_result
+read_is_late(struct err *err)
+{
+	errno = ETIMEDOUT;
+	err_sys(err, "the disk does not answer");
+	return (STORE_ERROR);
+}
+
+enum store_result
 block_read(struct block *b, uint64_t seq, struct record *r, struct err *err)
 {
 	struct store *store = b->stream->store;
@@ -687,6 +695,8 @@ block_read(struct block *b, uint64_t seq, struct record *r, struct err *err)
 		store_handles_drop(store, b->stream->uid, b->number);
 		result = read_slowly(b, seq, r, &why);
 	}
+	if (bounded_reads_are_late())
+		result = read_is_late(&why);
 	steps_take_bytes(result == STORE_OK ? r->bytes : 0);
 	if (b->unreadable != (result == STORE_ERROR))
 		report_reading(b, result == STORE_ERROR ? &why : NULL);

@@ -42,7 +42,7 @@ static enum store_result
 purge_slice(struct purge *p, uint64_t below, uint64_t most, uint64_t *purged, struct err *err)
 {
 	struct stream *s = p->filter->stream;
-	uint64_t next, run, longest = removal_part(s) < SLICE_STEPS ? removal_part(s) : SLICE_STEPS;
+	uint64_t next, run, had, longest = removal_part(s) < SLICE_STEPS ? removal_part(s) : SLICE_STEPS;
 	enum store_result result = filter_next(p->filter, p->from, &next, err), found = STORE_OK;
 	unsigned steps = 0;
 
@@ -52,11 +52,12 @@ purge_slice(struct purge *p, uint64_t below, uint64_t most, uint64_t *purged, st
 		for (run = 0; result == STORE_OK && found == STORE_OK && next == p->from + run &&
 		    next < below && *purged + run < most && run < longest; run++)
 			found = filter_next(p->filter, next + 1, &next, err);
+		had = s->messages;
 		if (result == STORE_OK)
 			result = stream_remove_range(s, p->from, p->from + run - 1, err);
+		*purged += result == STORE_OK ? run : had - s->messages;
 		if (result != STORE_OK)
 			break;
-		*purged += run;
 		p->from += run;
 		steps += (unsigned)run - 1;
 		result = *purged < most ? found : STORE_OK;

@@ -546,11 +546,9 @@ stream_purge_all(struct stream *s, uint64_t *purged, struct err *err)
 	enum store_result result = stream_ready(s, err);
 	uint64_t first = stream_first_seq(s), had = s->messages;
 
-	*purged = 0;
 	if (result == STORE_OK && first <= s->last_seq)
 		result = stream_remove_range(s, first, s->last_seq, err);
-	if (result == STORE_OK)
-		*purged = had;
+	*purged = had - s->messages;
 	return (result);
 }
 

@@ -58,6 +58,8 @@ subject_seek(struct block *b, struct str subject, uint32_t from, bool prev, uint
 	c = !b->searched ? block_contents(b) : NULL;
 	if (c != NULL) {
 		*number = prev ? said_prev(b, c, subject, from) : said_next(b, c, subject, from);
+		if (bounded_reads_are_late())
+			return (read_is_late(err));
 		if (!c->bad)
 			return (STORE_OK);
 		(void)block_contents(b); /* it is given up */
@@ -216,7 +218,7 @@ stream_last(struct stream *s, struct str subject, uint64_t upto, struct store_me
 		if (m->seq == 0)
 			return (STORE_NONE);
 		result = stream_load(s, m->seq, m, err);
-		if (result == STORE_DAMAGED || (result == STORE_OK && str_eq(m->subject, subject)))
+		if (result == STORE_DAMAGED || result == STORE_ERROR || (result == STORE_OK && str_eq(m->subject, subject)))
 			return (result);
 		/* An index that leads elsewhere is made again. */
 		recount_request(s);

@@ -46,6 +46,8 @@ def slow_disk(jetstream=""):
 
 def restart_all(a, b):
 	"""Afterwards the messages are only in their files."""
+	if not sys.platform.startswith("linux"):
+		raise Skip("only Linux tells whether a read would wait")
 	a.restart()
 	b.close()
 	b.open()
@@ -97,8 +99,6 @@ def other_streams_and_the_api_go_on_beside_a_stalled_disk():
 
 @case
 def reads_wait_for_a_hung_disk_while_other_streams_go_on():
-	if not sys.platform.startswith("linux"):
-		raise Skip("needs RWF_NOWAIT")
 	bodies = [letter * 20000 for letter in "abcd"]
 	with slow_disk() as (a, b, disk):
 		a.stream(verb="UPDATE", allow_direct=True)
@@ -108,7 +108,7 @@ def reads_wait_for_a_hung_disk_while_other_streams_go_on():
 		restart_all(a, b)
 		becomes(lambda: a.progress()["num_pending"], 4)
 		equal(a.request("$JS.API.DIRECT.GET.S.s.d").text, bodies[3])
-		disk.set_stalled(True, reads_too=True)
+		disk.set_stalled(volatile_disk.READS)
 		pulled, got, batch, lasts = a.pull(4), a.listen(), a.listen(), a.listen()
 		a.post("$JS.API.STREAM.MSG.GET.S", {"seq": 2}, reply=got.subject)
 		a.post("$JS.API.DIRECT.GET.S", {"seq": 1, "batch": 4}, reply=batch.subject)
@@ -126,8 +126,6 @@ def reads_wait_for_a_hung_disk_while_other_streams_go_on():
 
 @case
 def removals_and_backups_wait_for_a_hung_disk_while_other_streams_go_on():
-	if not sys.platform.startswith("linux"):
-		raise Skip("needs RWF_NOWAIT")
 	with slow_disk() as (a, b, disk):
 		a.stream("L", max_msgs=4)
 		a.stream("P")
@@ -142,7 +140,7 @@ def removals_and_backups_wait_for_a_hung_disk_while_other_streams_go_on():
 		for name in "SLPD":
 			equal(a.state(name)["messages"], 4)
 		chunks, replies = a.listen(), a.listen()
-		disk.set_stalled(True, reads_too=True)
+		disk.set_stalled(volatile_disk.READS)
 		a.post("$JS.API.STREAM.SNAPSHOT.S", {"deliver_subject": chunks.subject, "chunk_size": 1 << 20}, reply=replies.subject)
 		a.post("l.a", reply=replies.subject)
 		a.post("$JS.API.STREAM.PURGE.P", {"keep": 1}, reply=replies.subject)
@@ -157,6 +155,42 @@ def removals_and_backups_wait_for_a_hung_disk_while_other_streams_go_on():
 		becomes(lambda: [a.state(name)["first_seq"] for name in "LPQD"], [2, 4, 2, 2])
 		archive, end = chunks.take(2)
 		equal((round(len(archive.payload) / 40000), end.status, end.text), (4, "", ""))
+
+
+@case
+def a_backup_is_whole_although_its_read_ahead_times_out():
+	with slow_disk() as (a, b, disk):
+		for _ in range(20):
+			a.store("s.a", body=base64.b64encode(os.urandom(7500)).decode())
+		restart_all(a, b)
+		for n in range(100):  # the store learns where the messages are, and then reads each by itself
+			a.api("STREAM.MSG.GET.S", {"seq": 1 + n * 7 % 20})
+		chunks = a.listen()
+		disk.set_stalled(volatile_disk.LARGE_READS)
+		a.post("$JS.API.STREAM.SNAPSHOT.S", {"deliver_subject": chunks.subject, "chunk_size": 1 << 20}, reply="unused")
+		a.flush()
+		wait_until(lambda: "does not complete" in page(a.server, "healthz").get("error", ""), "health")
+		disk.set_stalled(False)
+		equal(len(chunks.next().payload) // 10000, 20)
+
+
+@case
+def a_get_by_subject_that_times_out_leaves_the_index_alone():
+	with slow_disk() as (a, b, disk):
+		for letter in "abc":
+			a.store(f"s.{letter}", body=letter * 40000)
+		restart_all(a, b)
+		a.store("s.d")
+		replies = a.listen()
+		disk.set_stalled(volatile_disk.READS)
+		a.post("$JS.API.STREAM.MSG.GET.S", {"last_by_subj": "s.a"}, reply=replies.subject)
+		a.flush()
+		wait_until(lambda: "does not complete" in page(a.server, "healthz").get("error", ""), "health")
+		a.post("s.d", headers={"Nats-Expected-Last-Subject-Sequence": "4"}, reply=replies.subject)
+		a.flush()
+		turn_the_ring(b)
+		disk.set_stalled(False)
+		equal(sorted(m.json.get("message", m.json)["seq"] for m in replies.take(2)), [1, 5])
 
 
 @case

@@ -21,6 +21,7 @@
 #include <unistd.h>
 
 #define SECTOR 512
+#define LARGE_READ 32768u
 
 /* The linker's --wrap chooses these names. */
 ssize_t real_pwritev(int, const struct iovec *, int, off_t) __asm__("__real_pwritev");
@@ -32,7 +33,7 @@ ssize_t stalling_pread(int, void *, size_t, off_t) __asm__("__wrap_pread");
 ssize_t real_preadv2(int, const struct iovec *, int, off_t, int) __asm__("__real_preadv2");
 ssize_t uncached_preadv2(int, const struct iovec *, int, off_t, int) __asm__("__wrap_preadv2");
 
-enum { STALLED_SYNCS = 1, STALLED_READS };
+enum { STALLED_SYNCS = 1, STALLED_READS, STALLED_LARGE_READS };
 enum { UNFINISHED, OVERWRITTEN, EXTENDED, SYNCED };
 
 struct record {
@@ -127,17 +128,18 @@ recorded_fdatasync(int fd)
 }
 
 static bool
-stalls_reads(int fd)
+stalls_read(int fd, size_t n)
 {
 	struct stat st;
 
-	return (undo->stalled == STALLED_READS && fstat(fd, &st) == 0 && st.st_dev == device);
+	return ((undo->stalled == STALLED_READS || (undo->stalled == STALLED_LARGE_READS && n > LARGE_READ)) &&
+	    fstat(fd, &st) == 0 && st.st_dev == device);
 }
 
 ssize_t
 stalling_pread(int fd, void *to, size_t n, off_t offset)
 {
-	while (stalls_reads(fd))
+	while (stalls_read(fd, n))
 		(void)poll(NULL, 0, 5);
 	return (real_pread(fd, to, n, offset));
 }
@@ -146,7 +148,7 @@ stalling_pread(int fd, void *to, size_t n, off_t offset)
 ssize_t
 uncached_preadv2(int fd, const struct iovec *parts, int count, off_t offset, int flags)
 {
-	if (!stalls_reads(fd))
+	if (!stalls_read(fd, parts[0].iov_len))
 		return (real_preadv2(fd, parts, count, offset, flags));
 	errno = EAGAIN;
 	return (-1);

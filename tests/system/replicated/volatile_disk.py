@@ -7,6 +7,7 @@ from pathlib import Path
 
 HEAD, RECORD = struct.Struct("QQ"), struct.Struct("IIQQ512s")
 OVERWRITTEN, EXTENDED, SYNCED = 1, 2, 3
+READS, LARGE_READS = 2, 3
 LOG_BYTES = 1 << 31  # sparse
 
 
@@ -32,9 +33,10 @@ class VolatileDisk:
 		with self.log.open("r+b") as log:
 			log.write(bytes([full]))
 
-	def set_stalled(self, stalled, reads_too=False):
+	def set_stalled(self, stalled):
+		"""True: syncs hang.  READS or LARGE_READS: these do, too."""
 		with self.log.open("r+b") as log:
-			os.pwrite(log.fileno(), bytes([stalled + reads_too]), 4)
+			os.pwrite(log.fileno(), bytes([stalled]), 4)
 
 	def unsynced(self):
 		"""The newest first."""
