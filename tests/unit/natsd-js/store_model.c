@@ -57,7 +57,7 @@ model_fill(struct model_message *m, struct store_message *to, uint8_t *memory)
 	to->payload = (struct str){ .p = (const char *)memory + headers, .n = payload };
 	to->time = m->time;
 	to->id = STR_NONE;
-	to->journalled = to->logged = false;
+	to->promised = to->journalled = to->logged = false;
 	to->expires = model_expires(m);
 }
 
