@@ -42,17 +42,23 @@ HEAVY = ("atomic_megabytes", "atomic_rollup_of_many", "subject_pages", "stream_p
 class Replicated(harness.JetStream):
 	"""Waits for what a cluster does a moment later, and one server at once."""
 
-	def __init__(self, node, account):
+	def __init__(self, node, account, servers):
 		super().__init__(node, account)
-		self.node, self.account = node, account
+		self.node, self.account, self.servers = node, account, servers
+
+	def ask(self, verb, body=""):
+		reply = super().ask(verb, body)
+		if verb.startswith(("STREAM.PURGE.", "STREAM.MSG.DELETE.")) and "error" not in reply:
+			eventually(lambda: all(map(self.is_current, self.servers)), "the copies from which consumers deliver")
+		return reply
 
 	def post(self, subject, *args, **more):
 		if subject.startswith("$JS.API.DIRECT.GET."):
-			eventually(self.is_current, "the copy that answers direct gets")
+			eventually(lambda: self.is_current(self.node), "the copy that answers direct gets")
 		super().post(subject, *args, **more)
 
-	def is_current(self):
-		details = page(self.node, f"jsz?acc={self.account}&streams=1")["account_details"][0]
+	def is_current(self, node):
+		details = page(node, f"jsz?acc={self.account}&streams=1")["account_details"][0]
 		return all(copy["state"][key] == self.ask("STREAM.INFO." + copy["name"]).get("state", {}).get(key)
 		           for copy in details.get("stream_detail", []) for key in ("messages", "last_seq"))
 
@@ -83,7 +89,7 @@ def collect():
 
 def play_together(scenarios):
 	def play(s):
-		with Replicated(node, s.name) as js:
+		with Replicated(node, s.name, c.servers) as js:
 			s.function(js)
 	with Accounts() as c, ThreadPoolExecutor(8) as pool:
 		node = c.leader(META)
