@@ -198,6 +198,7 @@ blame_stage(struct str name, enum work work)
 	static const char *const names[] = { [WORK_LOAD] = "load", [WORK_TIMER] = "timer",
 		[WORK_APPLY] = "apply", [WORK_REPORT] = "report", [WORK_REQUEST] = "request",
 		[WORK_ASSIGNMENT] = "assignment" };
+	static unsigned visits;
 	struct str how = str_cut(&name, '-'), what = str_cut(&name, '-');
 	uint64_t last;
 
@@ -206,7 +207,7 @@ blame_stage(struct str name, enum work work)
 		return;
 	if (str_eq(how, STR("fault")))
 		bug("a staged fault");
-	if (str_eq(how, STR("kill")))
+	if (str_eq(how, STR("kill")) || (str_eq(how, STR("later")) && ++visits == 4))
 		(void)raise(SIGKILL);
 }
 #endif

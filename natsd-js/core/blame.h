@@ -7,7 +7,8 @@
  *
  *	a fault signal or the watchdog	twice within ten minutes, or four times in requests, since each
  *					request is refused by itself after two (common/ring/ring.h)
- *	any other cause			three times, without a change to the asset in between
+ *	any other cause			three times, without a change to the asset in between; a slice of a
+ *					purge, a sweep, an expiry or a catch-up is a change
  *
  * The asset is then offline until it is deleted, natsd-js is restarted on request, or the server is.
  * The hub's thread only.  Before blame_attach nothing is noted and nothing is blamed.
@@ -70,7 +71,7 @@ void blame_changed(uint64_t key);
 void blame_forget(uint64_t key);
 
 /* blame_stage - in builds with kill points, work on an asset named "fault-<work>-<n>" aborts, and on
- * "kill-<work>-<n>" raises SIGKILL, in the first n processes. */
+ * "kill-<work>-<n>" raises SIGKILL, in the first n processes.  "later-<work>-<n>" is killed the fourth time. */
 #ifdef NATSD_KILLPOINTS
 void blame_stage(struct str name, enum work);
 #else

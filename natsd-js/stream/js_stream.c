@@ -132,8 +132,8 @@ count_bytes(struct js_stream *s, uint64_t bytes)
 	s->used_bytes = bytes;
 }
 
-void
-js_stream_changed(struct js_stream *s)
+static void
+recount(struct js_stream *s)
 {
 	js_stream_touch(s);
 	if (!s->lane->forked)
@@ -141,6 +141,17 @@ js_stream_changed(struct js_stream *s)
 	else if (!s->uncounted)
 		SLIST_INSERT_HEAD(&s->js->uncounted[s->lane->owner], s, changed);
 	s->uncounted = s->lane->forked;
+}
+
+/* A stream that changes between two deaths is not what keeps natsd-js from working. */
+void
+js_stream_changed(struct js_stream *s)
+{
+	if (s->suspect && !s->lane->forked) {
+		blame_changed(s->blame);
+		s->suspect = false;
+	}
+	recount(s);
 }
 
 void
@@ -288,7 +299,7 @@ complete_load(struct js_stream *s)
 	configure_store(s);
 	tasks_load(s);
 	batches_load(s);
-	js_stream_changed(s);
+	recount(s);
 	if (s->retention_waited)
 		retention_review(s);
 }
@@ -340,7 +351,7 @@ load_rest_later(struct js_stream *s, const struct consumers_loading *so_far)
 {
 	begin_loading(s);
 	s->loading->consumers = *so_far;
-	js_stream_changed(s);
+	recount(s);
 	timer_set(&js_memory_lane(s->js)->background, &s->loading->timer, s->js->now + 1);
 }
 

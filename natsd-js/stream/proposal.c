@@ -14,16 +14,12 @@ static const struct {
 	PROPOSAL_LIST(ROW)
 };
 
-/* A stream or consumer that changes between two deaths is not what keeps natsd-js from working. */
+/* A consumer that changes between two deaths is not what keeps natsd-js from working. */
 static void
 note_change(const struct proposal *p)
 {
 	struct js_consumer *c = p->consumer;
 
-	if (p->stream->suspect && !p->stream->lane->forked) {
-		blame_changed(p->stream->blame);
-		p->stream->suspect = false;
-	}
 	if (c != NULL && c->suspect && !p->stream->lane->forked) {
 		blame_changed(c->blame);
 		c->suspect = false;

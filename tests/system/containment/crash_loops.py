@@ -70,6 +70,16 @@ def a_stream_that_exhausts_the_memory_at_every_start_can_be_deleted(js):
 
 
 @on_one_server
+def a_purge_that_advances_between_kills_is_not_blamed_for_them(js):
+	name = "later-timer-5"
+	js.stream(name, subjects=["s.>"])
+	js.store("s.kept")
+	js.fill(5000)
+	has(js.api(f"STREAM.PURGE.{name}", {"filter": "s.a"}), purged=5000)
+	equal((deaths(js.server), health(js.server)), (5, "ok"))
+
+
+@on_one_server
 def a_consumer_whose_timer_crashes_keeps_its_messages(js):
 	name = "fault-timer-2"
 	js.stream(retention="interest")
