@@ -109,6 +109,7 @@ int meta_create_consumer(struct api_call *, struct str name, struct consumer_con
 int meta_update_consumer(struct api_call *, void *asset, struct consumer_config **);
 int meta_pause_consumer(struct api_call *, void *asset, struct consumer_config **);
 bool meta_has_interest(struct api_call *, void *asset);
+int meta_await_list(struct api_call *);
 int meta_write_infos(struct api_call *, const struct list_page *);
 
 #endif

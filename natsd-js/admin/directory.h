@@ -63,6 +63,7 @@ struct directory {
 
 	int (*may_reserve)(struct api_call *, const struct stream_config *, const struct stream_config *old);
 	bool (*has_interest)(struct api_call *, void *consumer); /* in its deliver subject; it may defer */
+	int (*await_list)(struct api_call *); /* until it shows all changes that were answered; may be NULL */
 	int (*write_infos)(struct api_call *, const struct list_page *);
 
 	/* ---- committing, with the reply; a configuration that is taken over becomes NULL ---- */

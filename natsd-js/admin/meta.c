@@ -156,6 +156,7 @@ const struct directory meta_directory = {
 	.consumer_config = consumer_config_of,
 	.may_reserve = may_reserve,
 	.has_interest = meta_has_interest,
+	.await_list = meta_await_list,
 	.write_infos = meta_write_infos,
 	.create_stream = meta_create_stream,
 	.restore_stream = meta_restore_stream,

@@ -14,6 +14,7 @@
 #include "natsd-js/cluster/leader.h"
 
 #define GATHER_NS (4 * NS_PER_S)
+#define COMMIT_NS NS_PER_S /* then a list goes without the changes in flight */
 
 struct gathering {
 	struct awaited *awaited;
@@ -141,6 +142,24 @@ ask(struct gathering *g, unsigned i, const struct asset *a)
 		call_send(&g->awaited->call, asset_info_subject(a, subject), i, STR_NONE);
 		g->outstanding++;
 	}
+}
+
+/* A host may apply a change, and answer it, before the meta leader has applied it. */
+int
+meta_await_list(struct api_call *c)
+{
+	struct cluster *cl = c->js->cluster;
+	const struct asset *stream = c->stream.n == 0 ? NULL : call_asset(c, STR_NONE);
+	struct request *rq = c->rq;
+
+	if (rq->awaited == 0)
+		rq->awaited = stream != NULL ? stream->listed_after : catalog_of(cl, c->account->name)->listed_after;
+	if (rq->awaited <= cl->meta.confirmed)
+		return (0);
+	if (rq->waits_since == 0)
+		rq->waits_since = c->js->now;
+	c->silent = rq->deferred = c->js->now - rq->waits_since < COMMIT_NS;
+	return (rq->deferred ? -1 : 0);
 }
 
 int

@@ -23,6 +23,7 @@ struct catalog { /* the assets of one account */
 	struct str name;
 	struct name_list streams;
 	struct name_list listed; /* those that are applied */
+	uint64_t listed_after;	 /* number of this meta leader's last proposal for one of them */
 	/* Kept by tally.h. */
 	struct tally tallies[1 + JS_REPLICAS_MAX];
 	struct filter_tree subjects;
@@ -43,6 +44,7 @@ struct asset {
 	struct str name;
 	struct name_list consumers;
 	struct name_list listed; /* those that are applied, but the direct ones */
+	uint64_t listed_after;	 /* number of this meta leader's last proposal for one of them */
 	uint32_t applied_consumers;
 	uint32_t public_consumers;  /* kept by tally.h: all but those of mirrors and sources ... */
 	struct filter_tree filters; /* ... and, in a work queue, their filters */

@@ -47,6 +47,7 @@ note_proposal(struct asset *a, struct assignment *as)
 	assignment_free(a->proposed);
 	a->proposed = as;
 	a->proposal = a->cluster->meta.proposed;
+	*(a->parent == NULL ? &a->catalog->listed_after : &a->parent->listed_after) = a->proposal;
 	STEPS_UNIT(tally_update(a));
 }
 

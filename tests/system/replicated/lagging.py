@@ -184,6 +184,23 @@ def assets_created_without_a_quorum_work_when_it_returns(c):
 	equal(seqs(js.fetch()), [1])
 
 
+@case(natsd_only=True)
+def lists_show_what_a_host_has_answered_before_the_meta_leader_applied_it(c):
+	leader, host, other = c.servers
+	c.js.stream()
+	c.elect(leader, META)
+	js = c.connect(leader)
+	created, names = js.listen(), js.listen()
+	with frozen(host, "raft") as thaw_host, frozen(other, "raft") as thaw_other:
+		js.post("$JS.API.STREAM.CREATE.T", {"name": "T", "placement": {"tags": [host.name]}}, reply=created.subject)
+		equal(code(js.ask("STREAM.INFO.T")), 10059)
+		with frozen(leader, "js"):
+			js.post("$JS.API.STREAM.NAMES", reply=names.subject)
+			thaw_host(), thaw_other()
+			equal(code(created.next().json), None)
+	equal(names.next().json["streams"], ["S", "T"])
+
+
 @contextlib.contextmanager
 def stalled_catch_up(c):
 	"""Yields a server that lacks the three messages of S, and whose requests for them stay on it."""
