@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "common/base/mono.h"
+#include "common/base/steps.h"
 #include "common/disk/bounded_read.h"
 
 #define WAITS 10 /* the limit in parts, so that a process that was stopped does not blame the disk */
@@ -159,17 +160,20 @@ read_cached(int fd, void *to, size_t n, off_t at)
 ssize_t
 bounded_pread(int fd, void *to, size_t n, uint64_t at)
 {
+	struct mono began;
 	ssize_t got;
 
 	if (depth == 0 || n == 0)
 		return (pread(fd, to, n, (off_t)at));
 	if ((got = read_cached(fd, to, n, (off_t)at)) >= 0 || errno != EAGAIN)
 		return (got);
+	began = mono_now();
 	pthread_mutex_lock(&reader.queue);
 	pthread_mutex_lock(&reader.lock);
 	got = ask(&reader, fd, to, n, (off_t)at);
 	pthread_mutex_unlock(&reader.lock);
 	pthread_mutex_unlock(&reader.queue);
+	steps_take_time(mono_diff_ns(mono_now(), began));
 	return (got);
 }
 

@@ -4,6 +4,7 @@
  * Between bounded_reads_begin() and bounded_reads_end(), a read that misses the page cache is made by the
  * process's reader thread.  If it takes too long, it fails with ETIMEDOUT and the reader is *stuck*: until the
  * disk answers, every further miss fails at once.  What the reader got is in the cache for the next attempt.
+ * The wait counts as steps, so a slice ends after one slow read.
  *
  * Where a system or file system cannot tell a miss (RWF_NOWAIT), all reads are ordinary ones.  Any thread.
  */

@@ -39,6 +39,7 @@ store_dead_letter(struct js_consumer *c, uint64_t seq, uint64_t deliveries)
 	struct js_stream *s = c->stream, *to = filter_tree_first(&s->account->subjects, subject);
 	struct arena memory = ARENA_INIT;
 	enum copied result = COPY_LATER;
+	enum store_result r;
 	struct store_message m;
 	struct err err;
 
@@ -47,8 +48,8 @@ store_dead_letter(struct js_consumer *c, uint64_t seq, uint64_t deliveries)
 			 "the same storage takes its subject", STREAM_ARG(s), c->name.p);
 		return (COPY_REFUSED);
 	}
-	if (stream_load(s->stored, seq, &m, &err) != STORE_OK)
-		return (COPY_REFUSED);
+	if ((r = STORE_TRY(stream_load(s->stored, seq, &m, &err))) != STORE_OK)
+		return (r == STORE_BUSY ? COPY_LATER : COPY_REFUSED);
 	m.headers = letter_headers(c, &m, deliveries, &memory);
 	m.payload = must_copy(&memory, m.payload);
 	if (!js_stream_is_busy(to) && lane_has_room(to->lane, m.headers.n + m.payload.n))

@@ -66,8 +66,10 @@ list_lasts(struct js_consumer *c, struct err *err)
 	size_t low = 0, high;
 
 	set_lasts(c, c->progress.lasts_until);
-	if ((r = stream_lasts(filter_of(c), c->progress.lasts_until, SIZE_MAX, &found, err)) != STORE_OK)
+	if ((r = STORE_TRY(stream_lasts(filter_of(c), c->progress.lasts_until, SIZE_MAX, &found, err))) != STORE_OK) {
+		free(found.seqs);
 		return (r);
+	}
 	l->seqs = found.seqs;
 	for (high = found.count; low < high;) {
 		size_t mid = low + (high - low) / 2;
@@ -208,11 +210,11 @@ consumer_find_start(struct js_consumer *c)
 	enum store_result r = STORE_OK;
 
 	if (c->config->deliver_policy == DELIVER_LAST)
-		r = find_last(c, last, &seq);
+		r = STORE_TRY(find_last(c, last, &seq));
 	else if (c->config->deliver_policy == DELIVER_NEW)
 		seq = last + 1;
 	else if (c->config->deliver_policy == DELIVER_BY_START_TIME)
-		r = find_start_time(c, last, &seq);
+		r = STORE_TRY(find_start_time(c, last, &seq));
 	else if (c->progress.lasts_until != 0)
 		r = find_first_listed(c, last, &seq);
 	if (r == STORE_BUSY)

@@ -232,7 +232,7 @@ fire(struct schedule *e, struct store_message m, struct arena *memory)
 	    schedule_next(&h, e->at, s->js->wall, &next, &repeats) != 0)
 		return (STORE_NONE);
 	if (h.schedule_source.n > 0 &&
-	    (r = stream_last(s->stored, h.schedule_source, UINT64_MAX, &sampled, &err)) != STORE_NONE) {
+	    (r = STORE_TRY(stream_last(s->stored, h.schedule_source, UINT64_MAX, &sampled, &err))) != STORE_NONE) {
 		if (r != STORE_OK)
 			return (r);
 		m = sampled;
@@ -285,7 +285,7 @@ on_timer(struct timer *t)
 	enum store_result r;
 
 	js_stream_at_work(s, WORK_TIMER);
-	r = js_stream_is_busy(s) ? STORE_BUSY : stream_load(s->stored, e->seq, &m, &err);
+	r = js_stream_is_busy(s) ? STORE_BUSY : STORE_TRY(stream_load(s->stored, e->seq, &m, &err));
 	if (r == STORE_OK && e->at <= s->schedules->fired_until)
 		skip_fired(e, &m, &memory);
 	if (r == STORE_OK && e->at <= s->js->wall && (s->standby || s->log->touches(s, e->subject)))
@@ -303,17 +303,19 @@ on_timer(struct timer *t)
 
 /* ---- loading ---- */
 
-static void
+/* false: the disk does not answer. */
+static bool
 adopt_if_last(struct js_stream *s, struct store_message m)
 {
 	struct arena memory = ARENA_INIT;
 	uint64_t seq = m.seq;
 	struct err err;
+	enum store_result r = STORE_TRY(stream_last(s->stored, must_copy(&memory, m.subject), UINT64_MAX, &m, &err));
 
-	if (stream_last(s->stored, must_copy(&memory, m.subject), UINT64_MAX, &m, &err) == STORE_OK &&
-	    m.seq == seq)
+	if (r == STORE_OK && m.seq == seq)
 		schedules_see(s, &m);
 	arena_free(&memory);
+	return (r != STORE_BUSY);
 }
 
 static void
@@ -329,12 +331,11 @@ search(struct timer *t)
 	js_stream_at_work(s, WORK_TIMER);
 	while (!steps_spent() && lane_has_room(s->lane, 0)) {
 		r = all->search_at > all->search_end ? STORE_NONE :
-						       stream_next(f, all->search_at, &m, &err);
-		if (r != STORE_OK)
+						       STORE_TRY(stream_next(f, all->search_at, &m, &err));
+		if (r != STORE_OK || (header_get(m.headers, STR("Nats-Schedule")).n > 0 &&
+		    find(s, m.subject) == NULL && !adopt_if_last(s, m)))
 			break;
 		all->search_at = m.seq + 1;
-		if (header_get(m.headers, STR("Nats-Schedule")).n > 0 && find(s, m.subject) == NULL)
-			adopt_if_last(s, m);
 	}
 	stream_filter_free(f);
 	if (r == STORE_NONE)

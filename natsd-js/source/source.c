@@ -273,11 +273,13 @@ source_search(struct source *src)
 	struct stream_filter *all = must_have(stream_filter_new(stored, NULL, 0));
 	uint64_t from = src->search_below > src->search_span ? src->search_below - src->search_span : 0;
 	struct store_message m;
+	uint64_t before = src->committed_seq;
+	enum store_result r;
 	bool empty = true;
 	struct err err;
 
 	for (uint64_t seq = from;
-	     stream_next(all, seq, &m, &err) == STORE_OK && m.seq < src->search_below; seq = m.seq + 1) {
+	     (r = STORE_TRY(stream_next(all, seq, &m, &err))) == STORE_OK && m.seq < src->search_below; seq = m.seq + 1) {
 		struct str header = header_get(m.headers, STR("Nats-Stream-Source"));
 
 		if (header.n > 0)
@@ -285,6 +287,10 @@ source_search(struct source *src)
 		empty = false;
 	}
 	stream_filter_free(all);
+	if (r == STORE_BUSY) { /* the span is read again */
+		src->committed_seq = before;
+		return;
+	}
 	src->seq = src->committed_seq;
 	src->search_below = from;
 	src->search_span = empty && src->search_span <= from / 2 ? src->search_span * 2 : SEARCH_SPAN;

@@ -113,9 +113,10 @@ store_copy(struct source *src, struct request *rq, const struct ack_subject *of)
 		(void)num_parse_i64(of->time, 0, INT64_MAX, &m.time);
 	}
 	publish_begin(&p, src->stream, src->mirror ? FROM_MIRROR : FROM_SOURCE, &m);
+	p.rq = rq;
 	if ((rq->deferred = src->stream->log->defers(&p))) {
 		rc = -1;
-	} else if ((rc = publish_now(&p)) != 0 && src->refused_seq != of->seq) {
+	} else if ((rc = publish_now(&p)) != 0 && !rq->deferred && src->refused_seq != of->seq) {
 		src->refused_seq = of->seq;
 		log_warn("stream " STREAM_FMT " refuses message %" PRIu64 " of \"" STR_FMT "\": %s",
 		    STREAM_ARG(src->stream), of->seq, STR_ARG(src->config->name), p.why.text);

@@ -86,10 +86,10 @@ count_batch(struct reading *r, struct err *err)
 	enum store_result result;
 
 	if (l->stage == STAGE_NEW) {
-		l->stage = STAGE_COUNTING;
 		l->seq = r->get.seq;
-		if (start->said)
-			(void)stream_at_time(r->s->stored, json_when_ns(start), &l->seq, err);
+		if (start->said && STORE_TRY(stream_at_time(r->s->stored, json_when_ns(start), &l->seq, err)) == STORE_BUSY)
+			return (STORE_BUSY);
+		l->stage = STAGE_COUNTING;
 	}
 	if ((result = STORE_TRY(stream_filtered(l->filter, l->seq, &st, err))) != STORE_OK)
 		return (result);
@@ -138,8 +138,8 @@ read_batch(struct reading *r)
 
 /* ---- the last ones of several subjects ---- */
 
-/* false: there is nothing. */
-static bool
+/* STORE_NONE: there is nothing. */
+static enum store_result
 up_to(struct reading *r, uint64_t *seq)
 {
 	const struct json_when *when = &r->get.up_to_time;
@@ -149,12 +149,12 @@ up_to(struct reading *r, uint64_t *seq)
 	stream_state(r->s->stored, &st);
 	*seq = r->get.up_to_seq > 0 ? r->get.up_to_seq : st.last_seq;
 	if (!when->said)
-		return (true);
+		return (STORE_OK);
 	if (stream_at_time(r->s->stored, json_when_ns(when), seq, &err) != STORE_OK ||
 	    *seq <= st.first_seq)
-		return (false);
+		return (STORE_NONE);
 	(*seq)--;
-	return (true);
+	return (STORE_OK);
 }
 
 /* A message that has gone since the list was made is left out. */
@@ -194,22 +194,20 @@ static bool
 list_lasts(struct reading *r)
 {
 	struct lookup *l = r->l;
-	struct stream_lasts found;
-	enum store_result result;
+	struct stream_lasts found = { .count = 0 };
+	enum store_result result = l->stage == STAGE_NEW ? STORE_TRY(up_to(r, &l->seq)) : STORE_OK;
 	struct err err;
 
-	if (l->stage == STAGE_NEW && !up_to(r, &l->seq)) {
-		status(r, "404 No Results");
-		return (false);
+	if (result == STORE_OK) {
+		l->stage = STAGE_COUNTING;
+		result = STORE_TRY(stream_lasts(l->filter, l->seq, SUBJECTS_MAX, &found, &err));
 	}
-	l->stage = STAGE_COUNTING;
-	if ((result = stream_lasts(l->filter, l->seq, SUBJECTS_MAX, &found, &err)) == STORE_OK) {
-		l->seqs = found.seqs;
-		l->count = found.count;
-	}
+	free(l->seqs);
+	l->seqs = found.seqs;
+	l->count = found.count;
 	if (result == STORE_BUSY)
 		request_yield(r->rq, 0);
-	else if (result != STORE_OK)
+	else if (result != STORE_OK && result != STORE_NONE)
 		status(r, "500 it cannot be read");
 	else if (l->count > SUBJECTS_MAX)
 		status(r, "413 Too Many Results");

@@ -107,6 +107,17 @@ take_single(struct request *rq, struct publish *p)
 }
 
 static void
+take_batched(struct request *rq, struct publish *p, const struct store_message *m)
+{
+	if (publish_reads_wait(rq, m))
+		return;
+	if (batch_is_fast(rq, p))
+		batch_take_fast(rq, p);
+	else
+		batch_take_atomic(rq, p);
+}
+
+static void
 take(struct request *rq, void *arg)
 {
 	struct store_message m = { .subject = rq->msg.subject, .headers = rq->msg.headers,
@@ -117,10 +128,8 @@ take(struct request *rq, void *arg)
 	publish_begin(&p, rq->stream, FROM_CLIENT, &m);
 	if (rq->stream->log->defers(&p))
 		rq->deferred = true;
-	else if (batch_is_fast(rq, &p))
-		batch_take_fast(rq, &p);
-	else if (p.h->batch_id.n > 0)
-		batch_take_atomic(rq, &p);
+	else if (batch_is_fast(rq, &p) || p.h->batch_id.n > 0)
+		take_batched(rq, &p, &m);
 	else
 		take_single(rq, &p);
 	publish_end(&p);

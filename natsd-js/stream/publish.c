@@ -430,10 +430,39 @@ publish_propose(struct publish *p)
 	return (p->duplicate != 0 ? 0 : propose(&proposal, &p->why));
 }
 
+/* Whatever was decided on a read that timed out is void. */
+static int
+decide_or_defer(struct publish *p)
+{
+	int rc;
+
+	bounded_reads_begin();
+	rc = publish_decide(p);
+	if (!bounded_reads_end())
+		return (rc);
+	p->rq->deferred = true;
+	return (-1);
+}
+
 int
 publish_now(struct publish *p)
 {
-	return (publish_decide(p) != 0 ? -1 : publish_propose(p));
+	return ((p->rq != NULL ? decide_or_defer(p) : publish_decide(p)) != 0 ? -1 : publish_propose(p));
+}
+
+bool
+publish_reads_wait(struct request *rq, const struct store_message *m)
+{
+	struct js_stream *s = rq->stream;
+	struct publish p;
+
+	if (m->headers.n == 0 && s->republish == NULL && !s->limits.discard_new)
+		return (false);
+	publish_begin(&p, s, FROM_CLIENT, m);
+	p.rq = rq;
+	(void)decide_or_defer(&p);
+	publish_end(&p);
+	return (rq->deferred);
 }
 
 /* The struct is large, and most messages have no headers: only what is read is set. */
@@ -447,6 +476,7 @@ publish_begin(struct publish *p, struct js_stream *s, enum origin origin,
 	p->stream = s;
 	p->origin = origin;
 	p->before = NULL;
+	p->rq = NULL;
 	p->memory = ARENA_INIT;
 	p->h = &none;
 	p->proposed = (struct proposed_message){ .m = *m };

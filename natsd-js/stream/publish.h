@@ -53,11 +53,15 @@ void publish_end(struct publish *);
  * publish_decide - fills in `proposed`, or `duplicate`.
  * publish_propose - stores what was decided.
  * publish_now - both.
- * 0; -1: p->why.
+ * 0; -1: p->why, or p->rq is deferred.
  */
 int publish_decide(struct publish *);
 int publish_propose(struct publish *);
 int publish_now(struct publish *);
+
+/* publish_reads_wait - reads what deciding the message needs, for a batch, which cannot wait in the middle.
+ *	true: the request is deferred. */
+bool publish_reads_wait(struct request *, const struct store_message *);
 
 /* publish_derive - in place of publish_decide, for what the leader has decided. */
 void publish_derive(struct publish *, bool transform);

@@ -183,6 +183,21 @@ step(struct stream *s)
 	return (result == STEP_NONE_LEFT && s->compaction->merging ? merge_neighbours(s) : result);
 }
 
+/* A block whose read times out waits for the next pass. */
+static enum step
+step_in_time(struct stream *s)
+{
+	enum step result;
+
+	bounded_reads_begin();
+	STEPS_UNIT(result = step(s));
+	if (!bounded_reads_end())
+		return (result);
+	s->compaction->unreadable = false;
+	s->compaction->merging = true;
+	return (STEP_DEFERRED);
+}
+
 /* ---- the pass ---- */
 
 static bool
@@ -201,10 +216,7 @@ compact(struct stream *s)
 	if (c->last_block == 0)
 		c->last_block = s->blocks->last_number;
 	while (result == STEP_MADE) {
-		struct steps_held held = steps_hold();
-
-		result = step(s);
-		steps_release(held);
+		result = step_in_time(s);
 		if (result == STEP_MADE && steps_spent())
 			return (false);
 	}

@@ -83,14 +83,15 @@ void
 store_rekey(struct store *store, struct mono now)
 {
 	struct rekey *r = &store->reclaim->rekey;
-	struct steps_held held;
+	struct rekey before = *r;
 	uint64_t bytes;
 
 	if (r->state != REKEY_REWRITING || store->options.care_rate == 0 || checkpoint_runs(store) ||
 	    mono_diff_ns(now, r->next_at) < 0)
 		return;
-	held = steps_hold();
-	bytes = step(store, r);
-	steps_release(held);
+	bounded_reads_begin();
+	STEPS_UNIT(bytes = step(store, r));
+	if (bounded_reads_end())
+		*r = before;
 	r->next_at = mono_add_ns(now, STEP_NS + (int64_t)(bytes * NS_PER_S / SPEED / store->options.care_rate));
 }

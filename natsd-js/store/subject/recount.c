@@ -271,7 +271,8 @@ recount_tend(struct store *store)
 		if (!stream_is_recounting(s))
 			continue;
 		if (!(store->subjects->recount_advanced && steps_spent()) && !waits_for_checkpoint(s)) {
-			(void)recount_slice(s, NULL);
+			if (STORE_TRY(recount_slice(s, NULL)) == STORE_BUSY)
+				s->sums->recount.unreadable = false; /* a read that timed out is repeated */
 			store->subjects->recount_advanced = true;
 		}
 		store->subjects->recounting |= stream_is_recounting(s);

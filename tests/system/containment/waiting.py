@@ -12,7 +12,7 @@ from common import fetch, metric, page
 
 # isort: split
 import volatile_disk
-from harness import JetStream, becomes, code, has, settings
+from harness import JetStream, becomes, code, from_now, has, in_batch, schedule, settings
 from natsd import Server, Skip, add, build_dir, equal, main, seconds, true, wait_until
 from rig import Cluster, eventually, frozen
 
@@ -155,6 +155,44 @@ def removals_and_backups_wait_for_a_hung_disk_while_other_streams_go_on():
 		becomes(lambda: [a.state(name)["first_seq"] for name in "LPQD"], [2, 4, 2, 2])
 		archive, end = chunks.take(2)
 		equal((round(len(archive.payload) / 40000), end.status, end.text), (4, "", ""))
+
+
+@case
+def publishes_and_new_consumers_wait_for_the_messages_that_they_depend_on():
+	def large():
+		return base64.b64encode(os.urandom(30000)).decode()
+
+	with slow_disk() as (a, b, disk):
+		configs = {"E": {}, "B": {"allow_atomic": True}, "F": {"allow_batched": True}, "I": {}, "T": {},
+		           "D": {"allow_direct": True}, "W": {"allow_msg_schedules": True}}
+		for name, config in configs.items():
+			a.stream(name, **config)
+			for letter in "abc":
+				a.store(f"{name.lower()}.{letter}", body=large(), headers={"Nats-Msg-Id": letter})
+		since = a.api("STREAM.MSG.GET.T", {"seq": 2})["message"]["time"]
+		until = a.api("STREAM.MSG.GET.D", {"seq": 3})["message"]["time"]
+		restart_all(a, b)
+		for name in configs:
+			a.store(name.lower() + ".d")
+		replies = {name: a.listen() for name in "EBITD"} | {"F": a.listen("fast.>")}
+		expected = {"Nats-Expected-Last-Subject-Sequence": "1"}
+		a.store("w.plan", headers=schedule("@at " + from_now(1), "w.out", Source="w.a"))
+		disk.set_stalled(volatile_disk.READS)
+		a.post("e.a", headers=expected, reply=replies["E"].subject)
+		a.post("b.a", headers=expected | in_batch("b", 1, 1), reply=replies["B"].subject)
+		a.post("f.a", headers=expected, reply="fast.b.50.fail.1.2.$FI")
+		a.post("i.a", headers={"Nats-Msg-Id": "b"}, reply=replies["I"].subject)
+		config = {"durable_name": "C", "deliver_policy": "by_start_time", "opt_start_time": since}
+		a.post("$JS.API.CONSUMER.CREATE.T.C", {"stream_name": "T", "config": config}, reply=replies["T"].subject)
+		a.post("$JS.API.DIRECT.GET.D", {"multi_last": ["d.b"], "up_to_time": until}, reply=replies["D"].subject)
+		a.flush()
+		wait_until(lambda: "does not complete" in page(a.server, "healthz").get("error", ""), "health")
+		turn_the_ring(b)
+		disk.set_stalled(False)
+		equal([replies[name].next().json.get("seq") for name in "EBFI"], [5, 5, 5, 2])
+		has(replies["T"].next().json, num_pending=3)
+		equal(replies["D"].next().headers["Nats-Sequence"], "2")
+		becomes(lambda: len(a.ask("STREAM.MSG.GET.W", {"last_by_subj": "w.out"}).get("message", {}).get("data", "")), 53336)
 
 
 @case
