@@ -50,6 +50,7 @@ natsd_js_libjetstream_a_SOURCES = \
 	natsd-js/catalog/catalog.c natsd-js/catalog/catalog.h \
 	natsd-js/catalog/nodes.c natsd-js/catalog/nodes.h \
 	natsd-js/catalog/tally.c natsd-js/catalog/tally.h \
+	natsd-js/catalog/visit.c natsd-js/catalog/visit.h \
 	natsd-js/cluster/adopt.c \
 	natsd-js/cluster/awaited.c natsd-js/cluster/awaited.h \
 	natsd-js/cluster/cluster.c natsd-js/cluster/cluster.h \
@@ -57,6 +58,7 @@ natsd_js_libjetstream_a_SOURCES = \
 	natsd-js/cluster/host.c natsd-js/cluster/host.h \
 	natsd-js/cluster/leader.c natsd-js/cluster/leader.h \
 	natsd-js/cluster/leaf_link.c \
+	natsd-js/cluster/listing.c natsd-js/cluster/listing.h \
 	natsd-js/cluster/meta.c \
 	natsd-js/cluster/pass.c \
 	natsd-js/cluster/placement.c \

@@ -39,7 +39,8 @@ CONFORMANCE_LOG = tests/check-conformance.log
 $(CONFORMANCE_LOG): $(filter-out $(CONFORMANCE_LOG),$(TEST_LOGS))
 
 # The tests that kill a role at a named place need a build with --enable-killpoints.
-KILL_TESTS = $(SYSTEM_KILL_TESTS) tests/system/containment/work.py tests/system/containment/crash_loops.py
+KILL_TESTS = $(SYSTEM_KILL_TESTS) tests/system/containment/work.py tests/system/containment/crash_loops.py \
+	tests/system/replicated/work.py
 THREAD_TESTS = tests/unit/natsd-js/test_store_journal tests/unit/natsd-js/test_store_owners tests/unit/natsd-js/test_store_model tests/unit/natsd-js/test_store_snapshot tests/unit/common/test_ring tests/unit/common/test_inbox tests/unit/common/test_qsbr tests/unit/common/test_trie \
 	tests/unit/common/test_trie_cache tests/unit/common/test_err_log tests/unit/natsd-front/test_worker tests/unit/natsd-front/test_order tests/unit/natsd-front/test_gather tests/unit/natsd-front/test_tls \
 	tests/system/jetstream/threads.py \

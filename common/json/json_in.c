@@ -330,6 +330,16 @@ behind_blanks(struct str s, size_t at)
 	return (at);
 }
 
+bool
+json_in_take_sign(struct str stream, size_t *at, char sign)
+{
+	*at = behind_blanks(stream, *at);
+	if (*at >= stream.n || stream.p[*at] != sign)
+		return (false);
+	(*at)++;
+	return (true);
+}
+
 static size_t
 behind_string(struct str s, size_t at)
 {

@@ -26,6 +26,9 @@ int json_in_check(struct str doc, char why[JSON_IN_WHY]);
  */
 int json_in_take(struct str stream, size_t *at, struct str *value, char why[JSON_IN_WHY]);
 
+/* json_in_take_sign - whether this bracket, comma or colon is next.  *at then stands behind it. */
+bool json_in_take_sign(struct str stream, size_t *at, char sign);
+
 enum json_kind { JSON_NULL, JSON_BOOL, JSON_NUMBER, JSON_STRING, JSON_ARRAY, JSON_OBJECT };
 
 struct json_value {

@@ -6,6 +6,8 @@
 #include "common/s2/s2.h"
 #include "common/text/snappy.h"
 
+#define PART_BYTES 65536u
+
 enum { CHUNK_COMPRESSED = 0x00, CHUNK_PLAIN = 0x01, CHUNK_SKIPPABLE = 0x80, CHUNK_STREAM = 0xff };
 enum { TAG_LITERAL, TAG_COPY_1, TAG_COPY_2, TAG_COPY_4 };
 
@@ -59,46 +61,68 @@ copy_back(struct wr *out, size_t offset, size_t length)
 	}
 }
 
+/* Stops once `enough` bytes are written.  0: that was all; 1: more is left; -1. */
 static int
-decode(struct rd *in, struct wr *out)
+decode(struct rd *in, struct wr *out, size_t *offset, size_t enough)
 {
-	size_t offset = 0, length;
 	struct str literal;
+	size_t length;
 
 	while (rd_left(in) > 0 && !in->short_ && !out->full) {
-		unsigned tag = rd_u8(in);
+		unsigned tag;
 
-		if ((tag & 3) == TAG_LITERAL) {
+		if (wr_len(out) >= enough)
+			return (1);
+		if (((tag = rd_u8(in)) & 3) == TAG_LITERAL) {
 			length = tag >> 2 < 60 ? tag >> 2 : read_number(in, (tag >> 2) - 59);
 			literal = rd_bytes(in, length + 1);
 			wr_bytes(out, literal.p, literal.n);
 			continue;
 		}
-		length = read_copy(in, tag, &offset);
-		if (offset == 0 || offset > wr_len(out))
+		length = read_copy(in, tag, offset);
+		if (*offset == 0 || *offset > wr_len(out))
 			return (-1);
-		copy_back(out, offset, length);
+		copy_back(out, *offset, length);
 	}
 	return (in->short_ || out->full || out->at != out->end ? -1 : 0);
 }
 
+/* The room behind `out` holds what is decoded so far. */
 int
-s2_decode_block(struct buf *out, struct str block, struct err *err)
+s2_decode_part(struct buf *out, struct str block, struct s2_progress *p, struct err *err)
 {
 	struct rd in = rd_of(block.p, block.n);
 	uint64_t n = rd_uvarint(&in);
 	struct wr plain;
 	uint8_t *to;
+	int more;
 
-	if (in.short_ || n >= UINT32_MAX)
+	if (in.short_ || n >= UINT32_MAX || p->written > n || p->read > block.n)
 		return (corrupt(err));
 	if ((to = buf_room(out, (size_t)n + 1)) == NULL)
 		return (err_set(err, "s2: decoded data is too large"));
+	if (p->read > 0)
+		in = rd_of(block.p + p->read, block.n - p->read);
 	plain = wr_of(to, (size_t)n);
-	if (decode(&in, &plain) != 0)
+	plain.at += p->written;
+	if ((more = decode(&in, &plain, &p->offset, p->written + PART_BYTES)) < 0)
 		return (corrupt(err));
-	out->len += (size_t)n;
-	return (0);
+	p->read = block.n - rd_left(&in);
+	p->written = wr_len(&plain);
+	if (more == 0)
+		out->len += (size_t)n;
+	return (more);
+}
+
+int
+s2_decode_block(struct buf *out, struct str block, struct err *err)
+{
+	struct s2_progress progress = { .read = 0 };
+	int more;
+
+	while ((more = s2_decode_part(out, block, &progress, err)) > 0)
+		continue;
+	return (more);
 }
 
 static int
@@ -118,7 +142,7 @@ read_data(struct str chunk, bool compressed, struct buf *out, struct err *err)
 	block = wr_of(to, (size_t)n);
 	if (!compressed)
 		wr_bytes(&block, in.at, (size_t)n);
-	else if (decode(&in, &block) != 0)
+	else if (decode(&in, &block, &(size_t){ 0 }, SIZE_MAX) != 0)
 		return (corrupt(err));
 	if (snappy_crc(to, (size_t)n) != crc)
 		return (err_set(err, "s2: corrupt input, crc mismatch"));

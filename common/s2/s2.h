@@ -22,6 +22,14 @@ enum s2_level { S2_UNCOMPRESSED, S2_FAST, S2_BETTER, S2_BEST };
 int s2_encode_block(struct buf *out, struct str plain, enum s2_level);
 int s2_decode_block(struct buf *out, struct str block, struct err *);
 
+/* The same for about 64 KiB of plain bytes at a time.  1: call again with the same input, and leave `out` alone. */
+struct s2_progress { /* zeroed at first */
+	size_t read, written;
+	size_t offset; /* of the last copy */
+};
+int s2_encode_part(struct buf *out, struct str plain, struct s2_progress *, enum s2_level);
+int s2_decode_part(struct buf *out, struct str block, struct s2_progress *, struct err *);
+
 /* s2_write - appends a whole stream.  0; -1: out cannot grow. */
 int s2_write(struct buf *out, struct str plain, enum s2_level);
 

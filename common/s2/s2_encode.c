@@ -108,25 +108,38 @@ compress_window(struct wr *out, const char *p, size_t n, const struct effort *ef
 }
 
 int
-s2_encode_block(struct buf *out, struct str plain, enum s2_level level)
+s2_encode_part(struct buf *out, struct str plain, struct s2_progress *p, enum s2_level level)
 {
-	size_t most = 32 + plain.n + plain.n / 6;
+	size_t n = plain.n - p->read < WINDOW ? plain.n - p->read : WINDOW, most = 32 + n + n / 6;
 	uint8_t *to = plain.n <= UINT32_MAX ? buf_room(out, most) : NULL;
 	struct wr block;
 
 	if (to == NULL)
 		return (-1);
 	block = wr_of(to, most);
-	wr_uvarint(&block, plain.n);
-	for (size_t at = 0, n; at < plain.n; at += n) {
-		n = plain.n - at < WINDOW ? plain.n - at : WINDOW;
-		if (level == S2_UNCOMPRESSED)
-			put_literal(&block, plain.p + at, n);
-		else
-			compress_window(&block, plain.p + at, n, &efforts[level]);
-	}
+	if (p->read == 0)
+		wr_uvarint(&block, plain.n);
+	if (n > 0 && level == S2_UNCOMPRESSED)
+		put_literal(&block, plain.p + p->read, n);
+	else if (n > 0)
+		compress_window(&block, plain.p + p->read, n, &efforts[level]);
 	out->len += wr_len(&block);
-	return (wr_end(&block));
+	p->read += n;
+	return (wr_end(&block) != 0 ? -1 : p->read < plain.n);
+}
+
+int
+s2_encode_block(struct buf *out, struct str plain, enum s2_level level)
+{
+	struct s2_progress progress = { .read = 0 };
+	size_t before = out->len;
+	int more;
+
+	while ((more = s2_encode_part(out, plain, &progress, level)) > 0)
+		continue;
+	if (more < 0)
+		out->len = before;
+	return (more);
 }
 
 static int

@@ -103,9 +103,8 @@ static int
 may_reserve(struct api_call *c, const struct stream_config *config, const struct stream_config *old)
 {
 	unsigned tier = js_account_tier(c->account, config->num_replicas);
-	struct account_figures others;
+	struct account_figures others = usage_of_others(c->account, tier, call_asset(c, STR_NONE));
 
-	STEPS_UNIT(others = usage_of_others(c->account, tier, call_asset(c, STR_NONE)));
 	return (js_account_may_reserve(c->account, config, &others,
 	    old == NULL || js_account_tier(c->account, old->num_replicas) != tier, &c->why));
 }

@@ -89,7 +89,7 @@ as_meta_leader(struct api_call *c, bool placing)
 		return (api_refuse(c, API_CLUSTER_NOT_AVAIL));
 	if (!group_is_elected(&cl->meta))
 		return (stay_silent(c));
-	if (!cl->leading || !group_has_room(&cl->meta) || (placing && !nodes_are_known(cl)))
+	if (!cl->leading || !group_has_room(&cl->meta) || tally_is_behind(cl) || (placing && !nodes_are_known(cl)))
 		return (wait_a_moment(c));
 	c->rq->lane = js_memory_lane(c->js);
 	c->directory = &meta_directory;

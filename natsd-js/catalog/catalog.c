@@ -100,7 +100,7 @@ asset_apply(struct asset *a, struct assignment *as)
 	a->applied = as;
 	a->index = a->cluster->meta_index;
 	a->changed_at = a->cluster->js->now;
-	STEPS_UNIT(tally_update(a));
+	tally_update(a);
 	asset_mark(a);
 }
 
@@ -113,6 +113,13 @@ asset_mark(struct asset *a)
 		TAILQ_INSERT_TAIL(&cl->unsettled, a, link);
 	a->unsettled = true;
 	timer_advance(&js_memory_lane(cl->js)->timers, &cl->settle_timer, cl->js->now);
+}
+
+void
+asset_set_removed(struct asset *a, bool removed)
+{
+	a->cluster->removals += (uint32_t)removed - a->removed;
+	a->removed = removed;
 }
 
 void
@@ -132,7 +139,9 @@ asset_free(struct asset *a)
 	asset_end_probe(a);
 	name_list_remove(a->parent == NULL ? &a->catalog->streams : &a->parent->consumers, a->name);
 	name_list_remove(listing_of(a), a->name);
+	visits_cancel(a);
 	tally_remove(a);
+	tallies_free(&a->hosted);
 	answers_drop(a);
 	assignment_free(a->applied);
 	assignment_free(a->proposed);
@@ -148,20 +157,6 @@ asset_release(struct asset *a)
 		parent = a->parent;
 		asset_free(a);
 	}
-}
-
-void
-catalogs_visit(struct cluster *cl, void (*visit)(struct asset *))
-{
-	struct asset *stream, *consumer;
-	struct catalog *c;
-
-	NAME_LIST_FOREACH(c, &cl->catalogs)
-		NAME_LIST_FOREACH(stream, &c->streams) {
-			visit(stream);
-			NAME_LIST_FOREACH(consumer, &stream->consumers)
-				visit(consumer);
-		}
 }
 
 static const struct name_list *
@@ -191,7 +186,7 @@ catalogs_free(struct cluster *cl)
 		free(c);
 	}
 	name_list_free(&cl->catalogs);
-	tallies_free(cl);
+	tallies_free(&cl->tallies);
 }
 
 /* ---- questions ---- */
@@ -205,9 +200,16 @@ asset_is_in_flight(const struct asset *a)
 const struct assignment *
 asset_latest(const struct asset *a)
 {
-	if (a == NULL)
+	if (a == NULL || (a->parent != NULL && a->parent->removal > a->cluster->meta.confirmed &&
+	    a->parent->removal > a->proposal))
 		return (NULL);
 	return (asset_is_in_flight(a) ? a->proposed : a->applied);
+}
+
+bool
+asset_is_settled(const struct asset *a)
+{
+	return (!a->unsettled && !a->catalog->changed && (a->parent == NULL || !a->parent->with_consumers));
 }
 
 unsigned

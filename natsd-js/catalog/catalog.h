@@ -3,6 +3,7 @@
  * assignments.  It is kept in memory, and rebuilt from the meta log at each start.
  *
  *	assignment.h	one assignment; tally.h: sums and indexes over all
+ *	visit.h		work on all consumers of a stream
  *	nodes.h		the servers
  *	answer.h	requests that wait for a change of an asset
  */
@@ -11,6 +12,7 @@
 
 #include "natsd-js/catalog/assignment.h"
 #include "natsd-js/catalog/tally.h"
+#include "natsd-js/catalog/visit.h"
 #include "natsd-js/group/call.h"
 #include "natsd-js/group/group.h"
 #include "natsd-js/group/op.h"
@@ -24,6 +26,9 @@ struct catalog { /* the assets of one account */
 	struct name_list streams;
 	struct name_list listed; /* those that are applied */
 	uint64_t listed_after;	 /* number of this meta leader's last proposal for one of them */
+	bool changed;		 /* its account has: all its assets have to be marked ... */
+	uint32_t marked;	 /* ... and so many streams are */
+	SLIST_ENTRY(catalog) link;
 	/* Kept by tally.h. */
 	struct tally tallies[1 + JS_REPLICAS_MAX];
 	struct filter_tree subjects;
@@ -48,8 +53,11 @@ struct asset {
 	uint32_t applied_consumers;
 	uint32_t public_consumers;  /* kept by tally.h: all but those of mirrors and sources ... */
 	struct filter_tree filters; /* ... and, in a work queue, their filters */
+	struct id_table hosted;	    /* likewise: the tallies of all its consumers, by server */
+	struct visit visits[VISIT_KINDS];
 
 	uint64_t proposal;	     /* number of this meta leader's last one for it */
+	uint64_t removal;	     /* likewise of the last one that removes the stream, and so its consumers */
 	struct assignment *proposed; /* while that is in flight; NULL: a removal */
 	struct assignment *applied;  /* NULL: it does not exist */
 	uint64_t index;		     /* in the meta log, of its last change */
@@ -62,7 +70,9 @@ struct asset {
 	int64_t behind_until; /* ... as reported; the set holds until then */
 	struct probe *probe; /* for an update of a push consumer; NULL: none waits */
 
-	bool unsettled; /* this server has yet to follow the change */
+	bool unsettled; /* this server has yet to follow the change ... */
+	bool with_consumers; /* ... and to mark the consumers first ... */
+	uint32_t marked;     /* ... of which so many are */
 	bool created;	/* by an entry that was committed while this process ran */
 	bool unseen;	/* by an entry beyond the intact meta log of its start, so it never was a member */
 	bool restoring; /* this process has begun to receive its backup */
@@ -86,12 +96,16 @@ struct cluster {
 	uint64_t meta_index; /* of the item that was applied last */
 	bool recovered;	     /* the log is applied up to its commit index at the start */
 	bool current, was_current, leading;
+	uint64_t currency; /* counts the changes of `current` */
 	bool removed; /* from the meta group, by an operator */
 
 	struct name_list catalogs;
 	struct id_table tallies; /* by server */
 	TAILQ_HEAD(, asset) unsettled;
+	uint32_t removals; /* among those */
+	SLIST_HEAD(, catalog) changed_catalogs;
 	struct timer settle_timer;
+	struct visits visits[VISIT_KINDS];
 
 	struct id_table nodes;
 	struct call survey;
@@ -108,17 +122,18 @@ struct asset *asset_get(struct cluster *, const struct assignment *);
 /* asset_apply - takes the assignment over; NULL: it is removed.  asset_mark - this server has to follow it again. */
 void asset_apply(struct asset *, struct assignment *);
 void asset_mark(struct asset *);
+void asset_set_removed(struct asset *, bool);
 void asset_end_probe(struct asset *);
 void asset_release(struct asset *); /* frees it if nothing is left of it */
 const struct catalog *catalog_of(const struct cluster *, struct str account); /* never NULL */
 const struct name_list *catalog_streams(const struct cluster *, struct str account);
-void catalogs_visit(struct cluster *, void (*)(struct asset *)); /* at once; streams before their consumers */
-bool catalog_walk(const struct cluster *, struct name_walk *);	 /* catalogs, streams, consumers */
+bool catalog_walk(const struct cluster *, struct name_walk *); /* catalogs, streams, consumers */
 void catalogs_free(struct cluster *);
 
 /* asset_latest - with the proposals in flight; NULL, also for a NULL asset: it does not exist. */
 const struct assignment *asset_latest(const struct asset *);
 bool asset_is_in_flight(const struct asset *);
+bool asset_is_settled(const struct asset *); /* it is neither marked nor about to be */
 
 /* asset_replicas - how many the asset should have under that assignment of its own. */
 unsigned asset_replicas(const struct asset *, const struct assignment *);

@@ -20,18 +20,24 @@ add(struct tally *sum, const struct tally *part, int sign)
 /* ---- keeping them ---- */
 
 static void
-book(const struct asset *a, int sign)
+book_on_hosts(struct id_table *servers, const struct share *share, int sign)
 {
-	struct id_table *servers = &a->cluster->tallies;
-
-	add(&a->catalog->tallies[a->share.replicas], &a->share.tally, sign);
-	PEERS_FOREACH(id, &a->share.hosts) {
+	PEERS_FOREACH(id, &share->hosts) {
 		struct tally *sum = id_table_get(servers, id);
 
 		if (sum == NULL)
 			must(id_table_put(servers, id, sum = must_alloc(sizeof(*sum))));
-		add(sum, &a->share.tally, sign);
+		add(sum, &share->tally, sign);
 	}
+}
+
+static void
+book(const struct asset *a, int sign)
+{
+	add(&a->catalog->tallies[a->share.replicas], &a->share.tally, sign);
+	book_on_hosts(&a->cluster->tallies, &a->share, sign);
+	if (a->parent != NULL)
+		book_on_hosts(&a->parent->hosted, &a->share, sign);
 }
 
 void
@@ -105,23 +111,33 @@ void
 tally_update(struct asset *a)
 {
 	struct share before = a->share;
-	struct asset *consumer;
 
-	recount(a);
+	STEPS_UNIT(recount(a));
 	if (a->share.replicas != before.replicas || a->share.keeps_by_limits != before.keeps_by_limits ||
 	    a->share.work_queue != before.work_queue)
-		NAME_LIST_FOREACH(consumer, &a->consumers)
-			recount(consumer);
+		tally_update_consumers(a);
 }
 
 void
-tallies_free(struct cluster *cl)
+tally_update_consumers(struct asset *stream)
+{
+	visit_consumers(stream, VISIT_RECOUNT, recount);
+}
+
+bool
+tally_is_behind(const struct cluster *cl)
+{
+	return (visits_are_pending(cl, VISIT_RECOUNT));
+}
+
+void
+tallies_free(struct id_table *servers)
 {
 	struct tally *sum;
 
-	for (size_t i = 0; (sum = id_table_next(&cl->tallies, &i)) != NULL;)
+	for (size_t i = 0; (sum = id_table_next(servers, &i)) != NULL;)
 		free(sum);
-	id_table_free(&cl->tallies);
+	id_table_free(servers);
 }
 
 /* ---- reading them ---- */
@@ -129,17 +145,15 @@ tallies_free(struct cluster *cl)
 struct tally
 tally_of_server(const struct cluster *cl, uint64_t id, const struct asset *except)
 {
-	const struct tally *all = id_table_get(&cl->tallies, id);
+	const struct tally *all = id_table_get(&cl->tallies, id), *consumers;
 	struct tally sum = all != NULL ? *all : (struct tally){ .streams = 0 };
-	const struct asset *consumer;
 
 	if (except == NULL)
 		return (sum);
 	if (peers_has(&except->share.hosts, id))
 		add(&sum, &except->share.tally, -1);
-	NAME_LIST_FOREACH(consumer, &except->consumers)
-		if (peers_has(&consumer->share.hosts, id))
-			add(&sum, &consumer->share.tally, -1);
+	if ((consumers = id_table_get(&except->hosted, id)) != NULL)
+		add(&sum, consumers, -1);
 	return (sum);
 }
 
@@ -149,13 +163,9 @@ tally_of_account(const struct cluster *cl, struct str account, unsigned replicas
 {
 	const struct catalog *c = name_list_find(&cl->catalogs, account);
 	struct tally sum = c != NULL ? c->tallies[replicas] : (struct tally){ .streams = 0 };
-	const struct asset *consumer;
 
-	if (except == NULL || except->share.replicas != replicas)
-		return (sum);
-	add(&sum, &except->share.tally, -1);
-	NAME_LIST_FOREACH(consumer, &except->consumers)
-		add(&sum, &consumer->share.tally, -1);
+	if (except != NULL && except->share.replicas == replicas)
+		add(&sum, &except->share.tally, -1);
 	return (sum);
 }
 

@@ -30,11 +30,15 @@ struct share { /* what one asset has added; zeroed: nothing */
 	struct filter_entry *filters;		/* in that of its stream */
 };
 
-void tally_update(struct asset *); /* asset_latest() may have changed */
+/* tally_update - asset_latest() may have changed.  tally_update_consumers - likewise that of its consumers.
+ * tally_is_behind - many consumers of a stream are still being counted anew. */
+void tally_update(struct asset *);
+void tally_update_consumers(struct asset *stream);
+bool tally_is_behind(const struct cluster *);
 void tally_remove(struct asset *);
-void tallies_free(struct cluster *);
+void tallies_free(struct id_table *);
 
-/* except: a stream that does not count, with its consumers; may be NULL. */
+/* except: a stream that does not count, nor on a server its consumers; may be NULL. */
 struct tally tally_of_server(const struct cluster *, uint64_t id, const struct asset *except);
 struct tally tally_of_account(const struct cluster *, struct str account, unsigned replicas,
     const struct asset *except);

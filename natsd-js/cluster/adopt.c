@@ -156,9 +156,9 @@ void
 host_register_strays(struct cluster *cl)
 {
 	cl->control->strays_await_load = false;
-	cl->control->has_strays = cl->control->passes[PASS_STRAYS].timer.place != 0;
+	cl->control->has_strays = pass_is_running(cl, PASS_STRAYS);
 	if (!cl->control->has_strays)
-		pass_begin_consumers(cl, PASS_STRAYS, register_if_stray);
+		pass_begin(cl, PASS_STRAYS, (struct pass_ops){ .consumer = register_if_stray });
 }
 
 /* ---- orphans ---- */
@@ -176,7 +176,7 @@ remove_consumer(const struct replica *r)
 		return (false);
 	a = asset_get(r->cluster, &(struct assignment){ .account = stream->account,
 	    .stream = stream->stream, .consumer = r->consumer->name });
-	a->removed = true;
+	asset_set_removed(a, true);
 	asset_mark(a);
 	return (true);
 }
@@ -186,7 +186,7 @@ retire_if_orphaned(struct replica *r)
 {
 	const struct asset *a = asset_of(r);
 
-	if (!r->cluster->removed && a != NULL && !a->unsettled && asset_is_here(a))
+	if (!r->cluster->removed && a != NULL && asset_is_settled(a) && asset_is_here(a))
 		replica_confirm(r);
 	if (!r->cluster->removed && (a != NULL || remove_consumer(r)))
 		return;
@@ -196,27 +196,10 @@ retire_if_orphaned(struct replica *r)
 	replica_retire(r);
 }
 
-static void
-visit_replicas(struct cluster *cl, void (*visit)(struct replica *))
-{
-	struct js_consumer *c;
-	struct js_account *a;
-	struct js_stream *s;
-
-	NAME_LIST_FOREACH(a, &cl->js->accounts)
-		NAME_LIST_FOREACH(s, &a->streams) {
-			if (s->replica != NULL)
-				visit(s->replica);
-			NAME_LIST_FOREACH(c, &s->consumers)
-				if (c->replica != NULL)
-					visit(c->replica);
-		}
-}
-
 void
 host_retire_orphans(struct cluster *cl)
 {
-	pass_begin(cl, PASS_ORPHANS, NULL, retire_if_orphaned);
+	pass_begin(cl, PASS_ORPHANS, (struct pass_ops){ .replica = retire_if_orphaned });
 }
 
 /* ---- logs without an owner ---- */
@@ -228,7 +211,7 @@ keep_log(struct cluster *cl, const char *name)
 	struct wr out = wr_of(bytes, sizeof(bytes));
 
 	wr_str16(&out, str_of(name));
-	must(buf_add(&cl->text, bytes, wr_len(&out)));
+	must(buf_add(&cl->control->kept_logs, bytes, wr_len(&out)));
 }
 
 static void
@@ -243,21 +226,46 @@ static void
 keep_log_of_asset(struct asset *a)
 {
 	const struct js_account *account = asset_account(a);
+	struct replica *r = asset_replica(a);
 
-	if (!asset_is_here(a) || asset_replica(a) != NULL)
+	if (r != NULL)
+		keep_log_of_replica(r); /* it may have been loaded since the replicas were visited */
+	if (!asset_is_here(a) || r != NULL)
 		return;
 	if (account == NULL || !account->loaded)
-		a->cluster->groups.prune_at = a->cluster->js->now + PRUNE_RETRY_NS;
+		a->cluster->groups.prune_at = earlier_of(a->cluster->groups.prune_at, a->cluster->js->now + PRUNE_RETRY_NS);
 	keep_log(a->cluster, a->applied->group.name);
+}
+
+static bool
+may_prune(const struct cluster *cl)
+{
+	return (cl->meta.known && cl->was_current && cl->current && !cl->removed && groups_are_open(&cl->groups) &&
+	    TAILQ_EMPTY(&cl->unsettled) && SLIST_EMPTY(&cl->changed_catalogs));
+}
+
+/* A restart of natsd-raft during the passes has set prune_at. */
+static void
+prune(struct cluster *cl)
+{
+	if (cl->groups.prune_at == TIMER_NEVER && may_prune(cl))
+		group_prune(cl->js, buf_str(&cl->control->kept_logs));
+	else if (cl->groups.prune_at == TIMER_NEVER)
+		cl->groups.prune_at = cl->js->now;
+	buf_free(&cl->control->kept_logs);
+}
+
+static void
+keep_logs_of_assets(struct cluster *cl)
+{
+	pass_begin(cl, PASS_LOGS, (struct pass_ops){ .asset = keep_log_of_asset, .end = prune });
 }
 
 void
 host_prune_groups(struct cluster *cl)
 {
+	if (pass_is_running(cl, PASS_LOGS) || !may_prune(cl))
+		return;
 	cl->groups.prune_at = TIMER_NEVER;
-	cl->text.len = 0;
-	visit_replicas(cl, keep_log_of_replica);
-	catalogs_visit(cl, keep_log_of_asset);
-	if (cl->groups.prune_at == TIMER_NEVER)
-		group_prune(cl->js, buf_str(&cl->text));
+	pass_begin(cl, PASS_LOGS, (struct pass_ops){ .replica = keep_log_of_replica, .end = keep_logs_of_assets });
 }

@@ -15,19 +15,31 @@
 #define LOG_BUDGET_MIN ((uint64_t)1 << 20)
 #define LOG_BUDGET_MAX ((uint64_t)64 << 20)
 
+static void
+resign(struct group *g)
+{
+	if (g->id != 0 && g->lane == g->js->lanes[STORAGE_FILE] && group_is_elected(g) && g->status.size > 1)
+		group_command(g, GROUP_STEP_DOWN, 0, STR_NONE);
+}
+
+static void
+resign_replica(struct replica *r)
+{
+	resign(&r->group);
+}
+
 /* A store that has failed and is full, or whose disk hangs, applies nothing, while natsd-raft may still be
  * able to lead. */
 static void
 resign_if_stuck(struct cluster *cl)
 {
 	struct lane *files = cl->js->lanes[STORAGE_FILE];
-	struct group *g;
 
 	if (!lane_is_stalled(files, cl->js->now) && (files->failure == NULL || lane_has_room(files, 0)))
 		return;
-	for (size_t i = 0; (g = id_table_next(&cl->groups.by_id, &i)) != NULL;)
-		if (g->lane == files && group_is_elected(g) && g->status.size > 1)
-			group_command(g, GROUP_STEP_DOWN, 0, STR_NONE);
+	resign(&cl->meta);
+	if (!pass_is_running(cl, PASS_STUCK))
+		pass_begin(cl, PASS_STUCK, (struct pass_ops){ .replica = resign_replica });
 }
 
 /* An exhausted lane fires no timers, but the logs have to go on up to the purge or deletion that frees space. */
@@ -37,8 +49,8 @@ apply_while_exhausted(struct cluster *cl)
 	if (!lane_is_exhausted(cl->meta.lane))
 		return;
 	timer_fire_if_due(&cl->meta.lane->timers, &cl->meta.apply_timer, cl->js->now);
-	if (cl->control->passes[PASS_EXHAUSTED].timer.place == 0)
-		pass_begin(cl, PASS_EXHAUSTED, NULL, replica_fire_timers);
+	if (!pass_is_running(cl, PASS_EXHAUSTED))
+		pass_begin(cl, PASS_EXHAUSTED, (struct pass_ops){ .replica = replica_fire_timers });
 }
 
 static void
@@ -57,18 +69,17 @@ on_tick(struct timer *t)
 	timer_set(&js_memory_lane(cl->js)->timers, t, cl->js->now + TICK_NS);
 	if (cl->removed)
 		return;
-	STEPS_UNIT(usage_tick(cl, ++cl->control->ticks % (uint64_t)(10 * TICKS_PER_SECOND) == 0));
+	usage_tick(cl, ++cl->control->ticks % (uint64_t)(10 * TICKS_PER_SECOND) == 0);
 	if (cl->control->ticks % TICKS_PER_SECOND == 1)
 		measure_log_budget(cl);
 	nodes_tick(cl);
 	apply_while_exhausted(cl);
 	if (cl->control->ticks % TICKS_PER_SECOND == 0)
-		STEPS_UNIT(resign_if_stuck(cl));
+		resign_if_stuck(cl);
 	if (cl->control->has_strays && cl->control->ticks % TICKS_PER_SECOND == 0)
 		host_register_strays(cl);
-	if (cl->js->now >= cl->groups.prune_at && cl->meta.known && cl->was_current && cl->current &&
-	    TAILQ_EMPTY(&cl->unsettled))
-		STEPS_UNIT(host_prune_groups(cl));
+	if (cl->js->now >= cl->groups.prune_at)
+		host_prune_groups(cl);
 	if (cl->repair_due && cl->leading && nodes_are_known(cl) && !(cl->meta.status.state & GROUP_CHANGING)) {
 		cl->repair_due = false;
 		repair_assets(cl);
@@ -86,10 +97,11 @@ cluster_new(struct jetstream *js)
 		.calls.body = BUF_UNBOUNDED, .started_at = js->now, .started_wall = js->options->start_wall_ns,
 		.settle_timer.fire = host_settle, .text = BUF_UNBOUNDED, .unpacked = BUF_UNBOUNDED };
 	*cl->control = (struct control){ .cluster = cl, .replay_end = UINT64_MAX, .intact_end = UINT64_MAX,
-		.tick.fire = on_tick };
+		.tick.fire = on_tick, .kept_logs = BUF_UNBOUNDED };
 	js->groups = &cl->groups;
 	js->calls = &cl->calls;
 	group_init(&cl->meta, js);
+	TAILQ_INIT(&cl->groups.list);
 	TAILQ_INIT(&cl->unsettled);
 	js->lanes[STORAGE_FILE]->lazy = true;
 }
@@ -114,6 +126,8 @@ cluster_stop(struct cluster *cl)
 	endpoints_close(&cl->control->leader_endpoints);
 	timer_stop(&js_memory_lane(cl->js)->timers, &cl->control->tick);
 	timer_stop(&js_memory_lane(cl->js)->timers, &cl->settle_timer);
+	timer_stop(&js_memory_lane(cl->js)->timers, &cl->groups.open_timer);
+	visits_stop(cl);
 	for (enum pass_kind kind = 0; kind < PASS_KINDS; kind++)
 		pass_cancel(cl, kind);
 	group_close(&cl->meta);
@@ -128,9 +142,8 @@ cluster_free(struct cluster *cl)
 	id_table_free(&cl->groups.by_id);
 	buf_free(&cl->text);
 	buf_free(&cl->unpacked);
-	buf_free(&cl->control->writing.text);
-	buf_free(&cl->control->applying.text);
-	free(cl->control->meta_failure);
+	buf_free(&cl->control->kept_logs);
+	meta_free(cl);
 	free(cl->control);
 	free(cl);
 }

@@ -8,6 +8,7 @@
  *		--> the asset's leader answers
  *
  *	cluster.c	start and end
+ *	listing.h	reads the meta group's snapshot
  *	usage.c		what an account uses over all servers
  *	report.c	monitoring and health
  */
@@ -15,17 +16,28 @@
 #define NATSD_JS_CLUSTER_CLUSTER_H
 
 #include "natsd-js/catalog/nodes.h"
+#include "natsd-js/cluster/listing.h"
 
 struct js_consumer;
 struct replica;
 
-enum pass_kind { PASS_REPAIR, PASS_CONSUMERS, PASS_ORPHANS, PASS_EXHAUSTED, PASS_STRAYS, PASS_KINDS };
+enum pass_kind {
+	PASS_REPAIR, PASS_PROPOSALS, PASS_CONSUMERS, PASS_ORPHANS, PASS_EXHAUSTED, PASS_STUCK, PASS_STRAYS, PASS_LOGS,
+	PASS_USAGE, PASS_KINDS
+};
 
-struct pass {
-	struct cluster *cluster;
+struct pass_ops { /* one of the first four is set */
+	void (*account)(struct js_account *);
 	void (*asset)(struct asset *);
 	void (*replica)(struct replica *);
 	void (*consumer)(struct js_consumer *);
+	void (*end)(struct cluster *); /* after the last visit; may be NULL, and may begin a pass */
+};
+
+struct pass {
+	struct cluster *cluster;
+	struct pass_ops ops;
+	bool running;
 	struct name_walk walk;
 	struct timer timer;
 };
@@ -42,6 +54,8 @@ struct control {
 	struct endpoint *leader_endpoints;
 	struct timer tick;
 	uint64_t ticks;
+	bool repeats_usage, usage_is_due; /* unchanged figures are published by this pass; by the next */
+	struct buf kept_logs;		  /* names, while the others are looked for */
 	struct pass passes[PASS_KINDS];
 	LIST_HEAD(, awaited) awaited;
 
@@ -50,17 +64,19 @@ struct control {
 		struct json_out json;
 		struct name_walk walk; /* through the catalogue */
 		bool in_stream;	       /* the object of a stream is open */
+		bool complete;	       /* the text is, and is being compressed */
+		struct s2_progress packed;
 	} writing;
 	struct {		/* ... or applied */
 		uint64_t index; /* 0: none is */
-		struct buf text;
-		struct json_value streams, consumers;
-		size_t stream_at, consumer_at;
+		struct meta_listing listing;
 		struct asset *stream; /* whose consumers are next */
+		struct asset *ending; /* a stream that is removed first ... */
+		struct assignment *successor; /* ... and then gets this one; may be NULL */
 		struct name_walk walk;
 	} applying;
 	bool removing;	     /* the removal of a stream is partly applied ... */
-	uint32_t removal_at; /* ... and its consumers from here on are gone */
+	uint32_t removal_at; /* ... and its consumers from here on have been visited */
 };
 
 /* ---- cluster.c ---- */
@@ -78,6 +94,7 @@ void cluster_take_frame(struct cluster *, const struct frame_group *); /* from n
 /* ---- meta.c ---- */
 
 void meta_open(struct cluster *);
+void meta_free(struct cluster *);
 void meta_configure(struct cluster *);
 struct str meta_unpack(struct cluster *, struct str s2_stream); /* empty: malformed */
 void meta_propose(struct cluster *, enum op, const struct assignment *); /* config empty: the struct */
@@ -86,10 +103,10 @@ bool meta_is_applying(const struct cluster *); /* an item in slices: nothing is 
 
 /* ---- pass.c ---- */
 
-/* pass_begin - visits every asset or, if that function is NULL, every replica of this server: the first ones
- * at once, the others in later turns.  An unfinished pass of that kind ends. */
-void pass_begin(struct cluster *, enum pass_kind, void (*)(struct asset *), void (*)(struct replica *));
-void pass_begin_consumers(struct cluster *, enum pass_kind, void (*)(struct js_consumer *)); /* of this server */
+/* pass_begin - visits every asset, or every account, replica or consumer of this server: the first ones at once,
+ * the others in later turns.  An unfinished pass of that kind is cancelled. */
+void pass_begin(struct cluster *, enum pass_kind, struct pass_ops);
+bool pass_is_running(const struct cluster *, enum pass_kind);
 void pass_cancel(struct cluster *, enum pass_kind);
 
 /* ---- usage.c ---- */

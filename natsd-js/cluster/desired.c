@@ -108,31 +108,33 @@ remap(struct cluster *cl, const struct assignment *stream, struct assignment as,
 }
 
 /* Consumers move only when a majority of the new servers has the messages. */
+static void
+follow_stream(struct asset *c)
+{
+	const struct assignment *stream = asset_latest(c->parent), *as = asset_latest(c);
+	const struct peers *target, *own;
+	const struct desired *d;
+	struct peers gone;
+	unsigned n;
+	bool early;
+
+	if (!c->cluster->leading || stream == NULL || stream->unsupported != NULL || as == NULL || as->unsupported != NULL)
+		return;
+	d = &stream->group.desired;
+	target = membership_target(&stream->group);
+	early = d->scale_down || (d->move && peers_common(target, &d->members).n < majority_of(target->n));
+	own = membership_target(&as->group);
+	gone = peers_without(&as->group.peers, &stream->group.peers);
+	gone = peers_without(&gone, target);
+	n = wanted_on(as, stream->stream_config, target);
+	if (gone.n > 0 || (!early && (!peers_within(own, target) || (own->n != n && !as->group.desired.scale_down))))
+		remap(c->cluster, stream, *as, n, &gone);
+}
+
 void
 consumers_follow_stream(struct asset *a)
 {
-	const struct assignment *stream = asset_latest(a), *as;
-	const struct desired *d = &stream->group.desired;
-	const struct peers *target = membership_target(&stream->group);
-	bool early = d->scale_down ||
-	    (d->move && peers_common(target, &d->members).n < majority_of(target->n));
-	const struct asset *c;
-
-	NAME_LIST_FOREACH(c, &a->consumers) {
-		const struct peers *own;
-		struct peers gone;
-		unsigned n;
-
-		if ((as = asset_latest(c)) == NULL || as->unsupported != NULL)
-			continue;
-		own = membership_target(&as->group);
-		gone = peers_without(&as->group.peers, &stream->group.peers);
-		gone = peers_without(&gone, target);
-		n = wanted_on(as, stream->stream_config, target);
-		if (gone.n > 0 || (!early && (!peers_within(own, target) ||
-		    (own->n != n && !as->group.desired.scale_down))))
-			remap(a->cluster, stream, *as, n, &gone);
-	}
+	visit_consumers(a, VISIT_FOLLOW, follow_stream);
 }
 
 /* ---- reports: these return true if they have changed the assignment ---- */
@@ -241,10 +243,12 @@ desired_take_report(struct asset *a, struct json_value body)
 {
 	struct assignment as = *asset_latest(a);
 	struct arena memory = ARENA_INIT;
+	bool changed;
 
 	if (as.unsupported != NULL)
 		return;
-	if (take_report(a, &as, body, pick_str(body, "id", &memory)))
+	STEPS_UNIT(changed = take_report(a, &as, body, pick_str(body, "id", &memory)));
+	if (changed)
 		meta_propose(a->cluster, a->parent == NULL ? OP_UPDATE_STREAM : OP_ASSIGN_CONSUMER, &as);
 	if (a->parent == NULL)
 		consumers_follow_stream(a);

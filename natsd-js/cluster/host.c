@@ -14,6 +14,7 @@
 #include "natsd-js/stream/task.h"
 
 #define ASSET_STEPS 16u
+#define MARK_STEPS 2u
 #define ACCOUNT_WAIT_NS (2 * NS_PER_S)
 
 enum outcome { SETTLED, LATER, NEXT_TURN };
@@ -24,8 +25,7 @@ settle_at(struct cluster *cl, int64_t at)
 	timer_advance(&js_memory_lane(cl->js)->timers, &cl->settle_timer, at);
 }
 
-/* Until a stream has all its consumers here, it cannot tell which messages are needed.  Behind the meta
- * log, this server may not know those that the other members serve. */
+/* Until a stream has all its consumers here, it cannot tell which messages are needed. */
 void
 host_count_consumers(struct asset *stream)
 {
@@ -34,37 +34,63 @@ host_count_consumers(struct asset *stream)
 
 	if (r == NULL || r->consumer != NULL || r->stream->offline != NULL)
 		return;
-	before = r->stream->consumers_elsewhere;
-	r->stream->consumers_elsewhere = r->stream->loading != NULL || stream->applied_consumers > r->log.consumers ||
-	    (r->logged && !stream->cluster->current &&
-	    r->stream->config->retention == RETENTION_INTEREST);
-	if (before && !r->stream->consumers_elsewhere && r->stream->retention_waited)
+	before = retention_lacks_consumers(r->stream);
+	r->stream->consumers_elsewhere = r->stream->loading != NULL || stream->applied_consumers > r->log.consumers;
+	r->log.counted_in = stream->cluster->currency;
+	if (before && !retention_lacks_consumers(r->stream) && r->stream->retention_waited)
 		retention_review(r->stream);
 }
 
-static void
+/* ---- marking in slices: these return false if they have to be called again ---- */
+
+/* No consumer is freed while its stream is unsettled, so none slips below the count. */
+static bool
 mark_consumers(struct asset *stream)
 {
-	struct asset *c;
-
-	STEPS_UNIT(NAME_LIST_FOREACH(c, &stream->consumers) asset_mark(c));
+	while (stream->marked < stream->consumers.count) {
+		steps_take(MARK_STEPS);
+		asset_mark(stream->consumers.at[stream->marked++].item);
+		if (stream->marked < stream->consumers.count && steps_spent())
+			return (false);
+	}
+	return (true);
 }
 
-static void
-mark_streams(const struct name_list *streams)
+/* Likewise nothing is settled, and so no stream is freed, until this has ended. */
+static bool
+mark_changed_catalogs(struct cluster *cl)
 {
-	struct asset *a;
+	struct catalog *c;
 
-	NAME_LIST_FOREACH(a, streams) {
-		asset_mark(a);
-		mark_consumers(a);
+	while ((c = SLIST_FIRST(&cl->changed_catalogs)) != NULL) {
+		steps_take(MARK_STEPS);
+		if (c->marked < c->streams.count) {
+			struct asset *stream = c->streams.at[c->marked++].item;
+
+			stream->with_consumers = true;
+			asset_mark(stream);
+		} else {
+			c->changed = false;
+			SLIST_REMOVE_HEAD(&cl->changed_catalogs, link);
+		}
+		if (steps_spent())
+			break;
 	}
+	return (SLIST_EMPTY(&cl->changed_catalogs));
 }
 
 void
 host_account_changed(struct js_account *account)
 {
-	STEPS_UNIT(mark_streams(catalog_streams(account->js->cluster, account->name)));
+	struct cluster *cl = account->js->cluster;
+	struct catalog *c = name_list_find(&cl->catalogs, account->name);
+
+	if (c == NULL || c->changed)
+		return;
+	c->changed = true;
+	c->marked = 0;
+	SLIST_INSERT_HEAD(&cl->changed_catalogs, c, link);
+	settle_at(cl, cl->js->now);
 }
 
 /* ---- for both kinds ---- */
@@ -198,13 +224,14 @@ create_stream(struct asset *a, struct js_account *account)
 	if (as->state.n > 0 && membership_preferred(&as->group) == a->cluster->self &&
 	    (a->created || as->created > a->cluster->started_wall))
 		return (host_restore(a, account) ? SETTLED : LATER);
+	if (!mark_consumers(a))
+		return (NEXT_TURN);
 	if (!request_claims(&claim, js_account_lane(account, as->stream_config)))
 		return (LATER);
 	if (configure_stream(&s, account, a, &why) != 0)
 		return (fail(a, &why));
 	replica_new(s, NULL)->unannounced = a->created && as->state.n == 0;
 	s->replica->unrestored = was_being_restored(a);
-	mark_consumers(a);
 	return (follow(s->replica, a));
 }
 
@@ -250,6 +277,8 @@ settle_stream(struct asset *a)
 	struct js_stream *s;
 	int rc;
 
+	if (a->with_consumers && !mark_consumers(a))
+		return (NEXT_TURN);
 	if (account != NULL && account->loading != NULL)
 		return (LATER);
 	if (account == NULL || !account->loaded)
@@ -354,7 +383,9 @@ finish(struct asset *a)
 {
 	struct replica *r = asset_replica(a);
 
-	a->unsettled = a->created = a->unseen = a->restoring = a->removed = false;
+	a->unsettled = a->with_consumers = a->created = a->unseen = a->restoring = false;
+	a->marked = 0;
+	asset_set_removed(a, false);
 	if (a->proposal != 0 && !asset_is_in_flight(a)) {
 		assignment_free(a->proposed);
 		a->proposed = NULL;
@@ -377,6 +408,10 @@ host_settle(struct timer *t)
 
 	if (!cl->recovered || cl->removed || meta_is_applying(cl))
 		return;
+	if (!mark_changed_catalogs(cl)) {
+		settle_at(cl, cl->js->now + 1);
+		return;
+	}
 	for (unsigned n = 0; (n == 0 || !steps_spent()) && lane_has_room(js_memory_lane(cl->js), 0) &&
 	    (a = TAILQ_FIRST(&cl->unsettled)) != first_later; n++) {
 		enum outcome outcome = a->parent == NULL ? settle_stream(a) : settle_consumer(a);

@@ -178,9 +178,15 @@ forget_proposal(struct asset *a)
 		asset_mark(a);
 }
 
+static void
+resume_office(struct cluster *cl)
+{
+	group_wake(&cl->meta);
+}
+
 void
 leader_end(struct cluster *cl)
 {
 	endpoints_close(&cl->control->leader_endpoints);
-	STEPS_UNIT(catalogs_visit(cl, forget_proposal));
+	pass_begin(cl, PASS_PROPOSALS, (struct pass_ops){ .asset = forget_proposal, .end = resume_office });
 }

@@ -14,7 +14,7 @@
 /* ---- leader.c ---- */
 
 void leader_begin(struct cluster *);
-void leader_end(struct cluster *);
+void leader_end(struct cluster *); /* it must not begin again during PASS_PROPOSALS */
 
 void propose_removal_of(struct cluster *, const struct assignment *); /* nobody is answered */
 
@@ -64,7 +64,7 @@ void desire_remember(struct assignment *, const struct assignment *old);
 void desire_without(struct cluster *, struct assignment *, const struct peers *);
 
 void desired_take_report(struct asset *, struct json_value);
-void consumers_follow_stream(struct asset *);
+void consumers_follow_stream(struct asset *); /* many do so in later turns */
 bool consumers_have_followed(const struct asset *, const struct stream_config *, const struct peers *);
 
 /* ---- repair.c ---- */

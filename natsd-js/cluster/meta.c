@@ -48,13 +48,13 @@ note_proposal(struct asset *a, struct assignment *as)
 	a->proposed = as;
 	a->proposal = a->cluster->meta.proposed;
 	*(a->parent == NULL ? &a->catalog->listed_after : &a->parent->listed_after) = a->proposal;
-	STEPS_UNIT(tally_update(a));
+	tally_update(a);
 }
 
 void
 meta_propose(struct cluster *cl, enum op op, const struct assignment *as)
 {
-	struct asset *a = asset_get(cl, as), *consumer;
+	struct asset *a = asset_get(cl, as);
 	struct json_out j;
 	struct str json;
 	struct wr out;
@@ -67,8 +67,10 @@ meta_propose(struct cluster *cl, enum op op, const struct assignment *as)
 	wr_bytes(&out, json.p, json.n);
 	wr_u8(&out, '\n');
 	note_proposal(a, is_removal(op) ? NULL : read_op(op, json));
-	if (op == OP_REMOVE_STREAM)
-		STEPS_UNIT(NAME_LIST_FOREACH(consumer, &a->consumers) note_proposal(consumer, NULL));
+	if (op == OP_REMOVE_STREAM) {
+		a->removal = a->listed_after = a->proposal;
+		tally_update_consumers(a);
+	}
 }
 
 /* ---- applying ---- */
@@ -76,42 +78,50 @@ meta_propose(struct cluster *cl, enum op op, const struct assignment *as)
 static void
 replace(struct asset *a, struct assignment *as)
 {
-	a->removed |= as == NULL && a->applied != NULL;
+	if (as == NULL && a->applied != NULL)
+		asset_set_removed(a, true);
 	asset_apply(a, as);
 }
 
-/* From the last, since lists shrink cheaply at their end.  They are settled and freed in this order too. */
+/*
+ * Before their stream is removed.  From the last, since lists shrink cheaply at their end; they are settled
+ * and freed in this order too.  One that a proposal has moved meanwhile is found by another round.
+ * false: call again.
+ */
 static bool
-remove_consumers(struct asset *a, uint32_t *at)
+remove_consumers(struct asset *a)
 {
-	while (*at > 0) {
-		steps_take(REMOVAL_STEPS);
-		replace(a->consumers.at[--*at].item, NULL);
-		if (*at > 0 && steps_spent())
+	uint32_t *at = &a->cluster->control->removal_at;
+
+	while (a->applied_consumers > 0) {
+		struct asset *consumer;
+
+		if (*at == 0 || *at > a->consumers.count)
+			*at = a->consumers.count;
+		consumer = a->consumers.at[--*at].item;
+		steps_take(consumer->applied == NULL ? 1 : REMOVAL_STEPS);
+		if (consumer->applied != NULL)
+			replace(consumer, NULL);
+		if (a->applied_consumers > 0 && steps_spent())
 			return (false);
 	}
+	*at = 0;
 	return (true);
 }
 
-/* false: the entry has to be applied again.  No asset is freed meanwhile, but a proposal may add one. */
-static bool
-prepare_removal(struct asset *a)
-{
-	struct control *control = a->cluster->control;
-
-	if (control->removal_at == 0 || control->removal_at > a->consumers.count)
-		control->removal_at = a->consumers.count;
-	control->removing = !remove_consumers(a, &control->removal_at);
-	return (!control->removing);
-}
-
+/* Its consumers are removed already. */
 static void
 remove_asset(struct asset *a)
 {
 	host_cancel_restore(a);
 	replace(a, NULL);
-	if (a->applied_consumers > 0)
-		STEPS_UNIT((void)remove_consumers(a, &(uint32_t){ a->consumers.count }));
+}
+
+/* The assignment is that of a namesake. */
+static bool
+is_superseded(const struct asset *a, const struct assignment *as)
+{
+	return (a->applied != NULL && !assignment_is(a->applied, as->created, as->group.name));
 }
 
 static bool
@@ -129,8 +139,7 @@ answers_deletion(const struct asset *a)
 static void
 apply_removal(struct asset *a, struct assignment *as)
 {
-	if (a->parent == NULL ? prepare_removal(a) && a->applied != NULL :
-	    a->applied != NULL && assignment_is(a->applied, as->created, as->group.name)) {
+	if (a->applied != NULL && (a->parent == NULL || !is_superseded(a, as))) {
 		if (a->cluster->recovered && answers_deletion(a))
 			answers_add(a, &as->requester, true);
 		remove_asset(a);
@@ -144,7 +153,7 @@ apply_assignment(struct asset *a, struct assignment *as, bool live)
 {
 	bool asked;
 
-	if (a->applied != NULL && !assignment_is(a->applied, as->created, as->group.name))
+	if (is_superseded(a, as))
 		remove_asset(a);
 	if (as->unsupported != NULL && (a->applied == NULL || a->applied->unsupported == NULL))
 		log_warn("Detected unsupported asset '%s > %s%s%s': %s", as->account.p, as->stream.p,
@@ -186,7 +195,10 @@ apply_op(struct cluster *cl, struct str body, struct err *err)
 		return (0);
 	}
 	asset_mark(a = asset_get(cl, as));
-	if (is_removal(op))
+	cl->control->removing = (op == OP_REMOVE_STREAM || is_superseded(a, as)) && !remove_consumers(a);
+	if (cl->control->removing)
+		assignment_free(as); /* the item comes again */
+	else if (is_removal(op))
 		apply_removal(a, as);
 	else if (a->parent != NULL ? a->parent->applied != NULL : op == OP_ASSIGN_STREAM || a->applied != NULL)
 		apply_assignment(a, as, cl->recovered);
@@ -197,70 +209,63 @@ apply_op(struct cluster *cl, struct str body, struct err *err)
 
 /* ---- applying a snapshot, in slices; nothing is hosted or answered meanwhile ---- */
 
-static int
-begin_snapshot(struct cluster *cl, struct str packed, struct err *err)
+static void
+reset_snapshot(struct cluster *cl, uint64_t index)
 {
-	struct buf *text = &cl->control->applying.text;
-
-	buf_free(text);
+	listing_free(&cl->control->applying.listing);
+	assignment_free(cl->control->applying.successor);
 	memset(&cl->control->applying, 0, sizeof(cl->control->applying));
-	*text = BUF_UNBOUNDED;
-	cl->control->applying.streams.kind = cl->control->applying.consumers.kind = JSON_NULL;
-	steps_take_bytes(64 * packed.n);
-	if (packed.n > 0 && (s2_decode_block(text, packed, err) != 0 ||
-	    (cl->control->applying.streams = pick_document(buf_str(text))).kind != JSON_ARRAY))
-		return (err_set(err, "its snapshot cannot be decoded"));
-	cl->control->applying.index = cl->meta_index;
-	return (0);
+	cl->control->applying.index = index;
 }
 
-/* From a copy without its consumers, which each search for an absent member would otherwise cross. */
-static struct assignment *
-read_listed_stream(struct json_value listed, struct json_value *consumers)
+/* It is marked, and so settled, before its consumers. */
+static void
+begin_ending(struct asset *a, struct assignment *successor)
 {
-	struct buf rest = BUF_UNBOUNDED;
-	struct json_value value;
-	struct assignment *as;
-	struct str key;
-
-	consumers->kind = JSON_NULL;
-	must(buf_add_str(&rest, STR("{")));
-	for (size_t at = 0; listed.kind == JSON_OBJECT && json_in_next_member(&listed, &at, &key, &value);)
-		if (!json_in_key_is(key, "consumers"))
-			must(buf_addf(&rest, "%s" STR_FMT ":" STR_FMT, rest.len > 1 ? "," : "", STR_ARG(key), STR_ARG(value.text)));
-		else if (consumers->kind == JSON_NULL)
-			*consumers = value;
-	must(buf_add_str(&rest, STR("}")));
-	as = assignment_read((struct json_value){ JSON_OBJECT, buf_str(&rest) }, NULL);
-	buf_free(&rest);
-	return (as);
+	asset_mark(a);
+	a->cluster->control->applying.ending = a;
+	a->cluster->control->applying.successor = successor;
 }
 
-/* false: there is no further one. */
+/* These return false if they have nothing left to do. */
+static bool
+end_asset(struct cluster *cl)
+{
+	struct assignment *successor = cl->control->applying.successor;
+	struct asset *a = cl->control->applying.ending;
+
+	if (a == NULL || !remove_consumers(a))
+		return (a != NULL);
+	cl->control->applying.ending = NULL;
+	cl->control->applying.successor = NULL;
+	steps_take(REMOVAL_STEPS);
+	remove_asset(a);
+	if (successor != NULL)
+		apply_assignment(a, successor, false);
+	return (true);
+}
+
 static bool
 apply_next_listed(struct cluster *cl)
 {
-	const struct assignment *stream = cl->control->applying.stream == NULL ? NULL : cl->control->applying.stream->applied;
+	struct asset **stream = &cl->control->applying.stream;
+	struct meta_listing *listing = &cl->control->applying.listing;
 	struct assignment *as;
-	struct json_value v;
+	struct asset *a;
 
-	if (stream != NULL && pick_next(cl->control->applying.consumers, &cl->control->applying.consumer_at, &v)) {
-		if ((as = assignment_read(v, &stream->stream)) == NULL)
-			return (true);
-		as->account = must_copy(&as->memory, stream->account);
-		as->stream = must_copy(&as->memory, stream->stream);
-		apply_assignment(asset_get(cl, as), as, false);
-		return (true);
+	if (*stream == NULL || !listing_next_consumer(listing, (*stream)->applied, &as)) {
+		*stream = NULL;
+		if (!listing_next_stream(listing, &as))
+			return (false);
 	}
-	cl->control->applying.stream = NULL;
-	if (!pick_next(cl->control->applying.streams, &cl->control->applying.stream_at, &v)) {
-		cl->control->applying.streams.kind = JSON_NULL;
-		return (false);
-	}
-	if ((as = read_listed_stream(v, &cl->control->applying.consumers)) == NULL)
+	if (as == NULL)
 		return (true);
-	apply_assignment(cl->control->applying.stream = asset_get(cl, as), as, false);
-	cl->control->applying.consumer_at = 0;
+	if ((a = asset_get(cl, as))->parent == NULL)
+		*stream = a;
+	if (is_superseded(a, as))
+		begin_ending(a, as);
+	else
+		apply_assignment(a, as, false);
 	return (true);
 }
 
@@ -273,21 +278,24 @@ remove_next_if_missing(struct cluster *cl)
 	if (!catalog_walk(cl, w))
 		return (false);
 	if (w->depth > 1 && (a = w->item[w->depth - 1])->applied != NULL && a->index != cl->meta_index)
-		remove_asset(a);
+		begin_ending(a, NULL);
 	return (true);
 }
 
 static int
 apply_snapshot(struct cluster *cl, struct str packed, struct err *err)
 {
-	if (cl->control->applying.index != cl->meta_index && begin_snapshot(cl, packed, err) != 0)
-		return (-1);
-	while (apply_next_listed(cl) || remove_next_if_missing(cl))
+	int more;
+
+	if (cl->control->applying.index != cl->meta_index)
+		reset_snapshot(cl, cl->meta_index);
+	if ((more = listing_check(&cl->control->applying.listing, packed)) > 0)
+		return (0);
+	while (more == 0 && (end_asset(cl) || apply_next_listed(cl) || remove_next_if_missing(cl)))
 		if (steps_spent())
 			return (0);
-	buf_free(&cl->control->applying.text);
-	cl->control->applying.index = 0;
-	return (0);
+	reset_snapshot(cl, 0);
+	return (more == 0 ? 0 : err_set(err, "its snapshot cannot be decoded"));
 }
 
 /* ---- the group ---- */
@@ -345,8 +353,8 @@ apply(struct group *g, const struct log_item *item)
 	cl->meta_index = item->index;
 	cl->control->removing = false;
 	cl->recovered |= item->index > cl->control->replay_end;
-	if (item->type != ITEM_SNAPSHOT)
-		cl->control->applying.index = 0; /* the log was lost in the middle of a snapshot */
+	if (item->type != ITEM_SNAPSHOT && cl->control->applying.index != 0)
+		reset_snapshot(cl, 0); /* the log was lost in the middle of a snapshot */
 	cl->repair_due |= item->type == ITEM_ADD_PEER || item->type == ITEM_REMOVE_PEER;
 	if (item->type == ITEM_REMOVE_PEER)
 		apply_peer_removal(cl, peer_of_text(item->bytes));
@@ -363,7 +371,7 @@ static void
 changed(struct group *g)
 {
 	struct cluster *cl = OWNER_OF(g, struct cluster, meta);
-	bool leading = g->leading && !cl->removed;
+	bool leading = g->leading && !cl->removed && !pass_is_running(cl, PASS_PROPOSALS);
 
 	if (cl->control->replay_end == UINT64_MAX && g->known) {
 		cl->control->replay_end = g->status.commit;
@@ -378,19 +386,27 @@ changed(struct group *g)
 	}
 	if (leading != cl->leading)
 		((cl->leading = leading) ? leader_begin : leader_end)(cl);
-	if (!TAILQ_EMPTY(&cl->unsettled))
+	if (!TAILQ_EMPTY(&cl->unsettled) || !SLIST_EMPTY(&cl->changed_catalogs))
 		host_settle(&cl->settle_timer);
 	if (cl->current != group_is_current(g)) {
 		cl->current = !cl->current;
+		cl->currency++;
 		if (cl->current)
-			pass_begin(cl, PASS_CONSUMERS, host_count_consumers, NULL);
-		else /* at once: retention must not go on with what this server knows */
-			STEPS_UNIT(catalogs_visit(cl, host_count_consumers));
+			pass_begin(cl, PASS_CONSUMERS, (struct pass_ops){ .asset = host_count_consumers });
 	}
 	if (!cl->was_current && group_is_current(g) && g->applied.index >= g->status.last) {
 		cl->was_current = true;
 		host_retire_orphans(cl);
 	}
+}
+
+/* The snapshot that comes next may have the same index, but other bytes. */
+static void
+lose_log(struct group *g)
+{
+	struct cluster *cl = OWNER_OF(g, struct cluster, meta);
+
+	reset_snapshot(cl, cl->control->applying.index);
 }
 
 /* ---- snapshots ---- */
@@ -428,15 +444,22 @@ write_asset(struct cluster *cl, const struct asset *a)
 	cl->control->writing.in_stream = true;
 }
 
+/* false: call again. */
 static bool
-has_unsettled_removal(const struct cluster *cl)
+write_assets(struct cluster *cl)
 {
-	const struct asset *a;
+	struct name_walk *w = &cl->control->writing.walk;
 
-	TAILQ_FOREACH(a, &cl->unsettled, link)
-		if (a->removed)
-			return (true);
-	return (false);
+	while (catalog_walk(cl, w)) {
+		if (w->depth > 1)
+			write_asset(cl, w->item[w->depth - 1]);
+		if (steps_spent())
+			return (false);
+	}
+	end_stream(cl);
+	json_array_end(&cl->control->writing.json);
+	must(json_end(&cl->control->writing.json));
+	return (true);
 }
 
 /* A removal stays in the log until this server has carried it out. */
@@ -444,27 +467,29 @@ static enum snapshot_result
 snapshot(struct group *g, struct buf *out)
 {
 	struct cluster *cl = OWNER_OF(g, struct cluster, meta);
-	struct name_walk *w = &cl->control->writing.walk;
+	struct s2_progress *packed = &cl->control->writing.packed;
+	struct buf *text = &cl->control->writing.text;
+	int more;
 
 	if (!g->compaction.unfinished) {
-		if (cl->control->applying.index != 0 || has_unsettled_removal(cl))
+		if (cl->control->applying.index != 0 || cl->removals > 0)
 			return (SNAPSHOT_NOT_NOW);
-		cl->control->writing.text = BUF_UNBOUNDED;
-		w->depth = 0;
-		json_begin(&cl->control->writing.json, &cl->control->writing.text, 0);
+		memset(&cl->control->writing, 0, sizeof(cl->control->writing));
+		*text = BUF_UNBOUNDED;
+		json_begin(&cl->control->writing.json, text, 0);
 		json_array_begin(&cl->control->writing.json);
 	}
-	while (catalog_walk(cl, w)) {
-		if (w->depth > 1)
-			write_asset(cl, w->item[w->depth - 1]);
-		if (steps_spent())
-			return (SNAPSHOT_UNFINISHED);
-	}
-	end_stream(cl);
-	json_array_end(&cl->control->writing.json);
-	steps_take_bytes(4 * cl->control->writing.text.len);
-	must(json_end(&cl->control->writing.json) | s2_encode_block(out, buf_str(&cl->control->writing.text), S2_FAST));
-	buf_free(&cl->control->writing.text);
+	if (!cl->control->writing.complete && !(cl->control->writing.complete = write_assets(cl)))
+		return (SNAPSHOT_UNFINISHED);
+	do {
+		size_t before = packed->read;
+
+		must((more = s2_encode_part(out, buf_str(text), packed, S2_FAST)) < 0);
+		steps_take_bytes(4 * (packed->read - before));
+	} while (more > 0 && !steps_spent());
+	if (more > 0)
+		return (SNAPSHOT_UNFINISHED);
+	buf_free(text);
 	return (SNAPSHOT_TAKEN);
 }
 
@@ -481,7 +506,7 @@ meta_configure(struct cluster *cl)
 void
 meta_open(struct cluster *cl)
 {
-	static const struct group_ops ops = { apply, changed, snapshot, NULL };
+	static const struct group_ops ops = { apply, changed, snapshot, lose_log };
 	const struct options *o = cl->js->options;
 	char self[PEER_ID_BYTES];
 
@@ -492,6 +517,14 @@ meta_open(struct cluster *cl)
 	    .options = (o->js_extends ? GROUP_OBSERVER : GROUP_PREFERRED) |
 		(o->js_replaces ? GROUP_SUCCESSOR : 0u),
 	    .size = (uint32_t)o->js_cluster_size, .peers = peer_text(cl->self, self) });
+}
+
+void
+meta_free(struct cluster *cl)
+{
+	reset_snapshot(cl, 0);
+	buf_free(&cl->control->writing.text);
+	free(cl->control->meta_failure);
 }
 
 bool

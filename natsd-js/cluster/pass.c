@@ -1,10 +1,22 @@
 /*
- * Visits to all assets, or to all replicas or consumers of this server, in slices.
+ * Visits to all assets, or to all accounts, replicas or consumers of this server, in slices.
  */
 #include "config.h"
 
 #include "natsd-js/cluster/cluster.h"
 #include "natsd-js/replica/replica.h"
+
+static bool
+visit_next_asset(struct pass *p)
+{
+	struct name_walk *w = &p->walk;
+
+	if (!catalog_walk(p->cluster, w))
+		return (false);
+	if (w->depth > 1)
+		STEPS_UNIT(p->ops.asset(w->item[w->depth - 1]));
+	return (true);
+}
 
 /* false: it has reached the end. */
 static bool
@@ -13,24 +25,18 @@ visit_next(struct pass *p)
 	struct name_walk *w = &p->walk;
 	struct replica *r;
 
-	if (p->asset != NULL) {
-		if (!catalog_walk(p->cluster, w))
-			return (false);
-		if (w->depth > 1)
-			STEPS_UNIT(p->asset(w->item[w->depth - 1]));
-		return (true);
-	}
-	if (!name_walk_next(w, &p->cluster->js->accounts, js_walk_children))
+	if (p->ops.asset != NULL)
+		return (visit_next_asset(p));
+	if (!name_walk_next(w, &p->cluster->js->accounts, p->ops.account != NULL ? NULL : js_walk_children))
 		return (false);
-	if (p->consumer != NULL) {
-		if (w->depth == NAME_WALK_LEVELS)
-			STEPS_UNIT(p->consumer(w->item[2]));
-		return (true);
-	}
 	r = w->depth == 1 ? NULL : w->depth == 2 ? ((struct js_stream *)w->item[1])->replica :
 	    ((struct js_consumer *)w->item[2])->replica;
-	if (r != NULL)
-		p->replica(r);
+	if (p->ops.account != NULL)
+		p->ops.account(w->item[0]);
+	else if (p->ops.consumer != NULL && w->depth == NAME_WALK_LEVELS)
+		STEPS_UNIT(p->ops.consumer(w->item[2]));
+	else if (p->ops.replica != NULL && r != NULL)
+		p->ops.replica(r);
 	return (true);
 }
 
@@ -40,35 +46,33 @@ go_on(struct timer *t)
 	struct pass *p = OWNER_OF(t, struct pass, timer);
 	struct jetstream *js = p->cluster->js;
 
-	while (!steps_spent() && lane_has_room(js_memory_lane(js), 0))
-		if (!visit_next(p))
-			return;
-	timer_set(&js_memory_lane(js)->timers, t, js->now + 1);
+	while (p->running && !steps_spent() && lane_has_room(js_memory_lane(js), 0))
+		p->running = visit_next(p);
+	if (p->running)
+		timer_set(&js_memory_lane(js)->timers, t, js->now + 1);
+	else if (p->ops.end != NULL)
+		p->ops.end(p->cluster);
 }
 
 void
-pass_begin(struct cluster *cl, enum pass_kind kind, void (*asset)(struct asset *),
-    void (*replica)(struct replica *))
+pass_begin(struct cluster *cl, enum pass_kind kind, struct pass_ops ops)
 {
 	struct pass *p = &cl->control->passes[kind];
 
 	pass_cancel(cl, kind);
-	*p = (struct pass){ .cluster = cl, .asset = asset, .replica = replica, .timer.fire = go_on };
+	*p = (struct pass){ .cluster = cl, .ops = ops, .running = true, .timer.fire = go_on };
 	go_on(&p->timer);
 }
 
-void
-pass_begin_consumers(struct cluster *cl, enum pass_kind kind, void (*consumer)(struct js_consumer *))
+bool
+pass_is_running(const struct cluster *cl, enum pass_kind kind)
 {
-	struct pass *p = &cl->control->passes[kind];
-
-	pass_cancel(cl, kind);
-	*p = (struct pass){ .cluster = cl, .consumer = consumer, .timer.fire = go_on };
-	go_on(&p->timer);
+	return (cl->control->passes[kind].running);
 }
 
 void
 pass_cancel(struct cluster *cl, enum pass_kind kind)
 {
+	cl->control->passes[kind].running = false;
 	timer_stop(&js_memory_lane(cl->js)->timers, &cl->control->passes[kind].timer);
 }

@@ -136,6 +136,7 @@ qualifies(const struct cluster *cl, struct placing *p, uint64_t id, struct candi
 {
 	int64_t most = cl->js->options->js_max_ha_assets;
 	const struct node *n = node_of(cl, id);
+	unsigned cost = 0;
 
 	*c = (struct candidate){ .node = n, .rank = rank_of(cl, id), .chance = random_u64() };
 	if (peers_has(&p->peers, id) || peers_has(&p->avoided, id) ||
@@ -151,7 +152,9 @@ qualifies(const struct cluster *cl, struct placing *p, uint64_t id, struct candi
 	c->available = free_space(c, p->config->storage);
 	if (p->config->max_bytes > 0 && (uint64_t)p->config->max_bytes > c->available)
 		return (pass_over(p, NO_STORAGE));
-	if (most > 0 && cost_of(p) > 0 && c->hosted.replicated + cost_of(p) > most)
+	if (most > 0)
+		STEPS_UNIT(cost = cost_of(p));
+	if (cost > 0 && c->hosted.replicated + cost > most)
 		return (pass_over(p, MISCELLANEOUS));
 	c->load = p->config->num_replicas > 1 ? (uint64_t)c->hosted.replicated : 0;
 	return (true);

@@ -88,5 +88,5 @@ repair(struct asset *a)
 void
 repair_assets(struct cluster *cl)
 {
-	pass_begin(cl, PASS_REPAIR, repair, NULL);
+	pass_begin(cl, PASS_REPAIR, (struct pass_ops){ .asset = repair });
 }

@@ -13,6 +13,7 @@
 #include "natsd-js/cluster/cluster.h"
 
 #define USAGE_BYTES (4 * 8 + 4 + JS_TIERS * (3 * 8 + 2))
+#define PUBLISH_STEPS 16u
 #define FIGURE_MAX  (UINT64_C(1) << 53) /* keeps the sums from wrapping */
 
 struct usage { /* of one account on one server */
@@ -171,7 +172,6 @@ static void
 update_own(struct cluster *cl, struct js_account *a, bool repeat)
 {
 	struct usage *u = usage_on(a, cl->self);
-	const struct js_stream *s;
 
 	if (!repeat && u->api_total == a->api_total &&
 	    all_tiers(u, STORAGE_FILE) == a->used_bytes[STORAGE_FILE] &&
@@ -181,20 +181,32 @@ update_own(struct cluster *cl, struct js_account *a, bool repeat)
 	if (!a->limits.tiered)
 		memcpy(u->bytes[0], a->used_bytes, sizeof(u->bytes[0]));
 	else
-		NAME_LIST_FOREACH(s, &a->streams)
-			u->bytes[js_account_tier(a, s->config->num_replicas)][s->lane->index] += s->used_bytes;
+		for (unsigned replicas = 0; replicas <= JS_REPLICAS_MAX; replicas++)
+			for (unsigned s = 0; s < STORAGES; s++)
+				u->bytes[js_account_tier(a, replicas)][s] += a->used_by_replicas[replicas][s];
+	steps_take(PUBLISH_STEPS);
 	update_offsets(a);
 	publish(cl, a, u);
+}
+
+static void
+update_if_used(struct js_account *a)
+{
+	struct cluster *cl = a->js->cluster;
+
+	if (a->loaded && (a->streams.count > 0 || a->api_total > 0 || a->usage.count > 0))
+		update_own(cl, a, cl->control->repeats_usage);
 }
 
 void
 usage_tick(struct cluster *cl, bool repeat)
 {
-	struct js_account *a;
-
-	NAME_LIST_FOREACH(a, &cl->js->accounts)
-		if (a->loaded && (a->streams.count > 0 || a->api_total > 0 || a->usage.count > 0))
-			update_own(cl, a, repeat);
+	cl->control->usage_is_due |= repeat;
+	if (pass_is_running(cl, PASS_USAGE))
+		return;
+	cl->control->repeats_usage = cl->control->usage_is_due;
+	cl->control->usage_is_due = false;
+	pass_begin(cl, PASS_USAGE, (struct pass_ops){ .account = update_if_used });
 }
 
 void

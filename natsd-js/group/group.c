@@ -8,6 +8,7 @@
 #include "natsd-js/stream/js_stream.h"
 
 #define ITEM_STEPS     2u
+#define OPEN_STEPS     32u
 #define CREDIT_BYTES   (GROUP_WINDOW_BYTES / 8)
 #define ENTRY_OVERHEAD 43u /* bytes of a log entry beside its items */
 #define COMPACT_AGE_NS (120 * NS_PER_S)
@@ -28,11 +29,13 @@ send_frame(struct jetstream *js, struct frame_group f)
 		lane_tell_raft(js_memory_lane(js), &f);
 }
 
+/* Until the group is opened anew, a command is lost like one to the natsd-raft that has ended. */
 void
 group_command(struct group *g, enum group_verb verb, uint64_t index, struct str data)
 {
-	send_frame(g->js, (struct frame_group){ .verb = verb, .id = g->id, .term = g->status.term,
-	    .index = index, .data = data });
+	if (g->raft_life == g->js->groups->raft_life)
+		send_frame(g->js, (struct frame_group){ .verb = verb, .id = g->id, .term = g->status.term,
+		    .index = index, .data = data });
 }
 
 void
@@ -81,7 +84,11 @@ static void
 send_open(struct group *g)
 {
 	struct group_open again = group_opening(g);
+	struct groups *all = g->js->groups;
 
+	TAILQ_REMOVE(&all->list, g, link);
+	TAILQ_INSERT_TAIL(&all->list, g, link);
+	g->raft_life = all->raft_life;
 	g->known = g->sending = false;
 	g->credit = g->compaction.sent = 0;
 	group_command(g, GROUP_OPEN, g->received, buf_str(&g->opening));
@@ -117,6 +124,7 @@ group_open(struct group *g, const struct group_open *o)
 	g->compaction.timer.fire = on_compaction;
 	g->compaction.state = BUF_UNBOUNDED;
 	g->committed.lingers = g->pending.lingers = true;
+	TAILQ_INSERT_TAIL(&g->js->groups->list, g, link);
 	take_new_id(g);
 	set_opening(g, *o);
 	if (g->js->groups->raft_life != 0)
@@ -132,6 +140,7 @@ group_close(struct group *g)
 		(void)g->dirty.flush(&g->dirty);
 	group_drop_proposals(g);
 	id_table_remove(&g->js->groups->by_id, g->id);
+	TAILQ_REMOVE(&g->js->groups->list, g, link);
 	timer_stop(&g->lane->timers, &g->apply_timer);
 	timer_stop(&g->lane->timers, &g->compaction.timer);
 	fifo_free(&g->committed);
@@ -463,17 +472,40 @@ take_committed(struct group *g, const struct frame_group *f)
 	g->received = f->index;
 }
 
+bool
+groups_are_open(const struct groups *all)
+{
+	return (TAILQ_EMPTY(&all->list) || TAILQ_FIRST(&all->list)->raft_life == all->raft_life);
+}
+
+static void
+open_anew(struct timer *t)
+{
+	struct groups *all = OWNER_OF(t, struct groups, open_timer);
+
+	while (!groups_are_open(all)) {
+		struct group *g = TAILQ_FIRST(&all->list);
+
+		steps_take(OPEN_STEPS);
+		send_open(g);
+		if (steps_spent()) {
+			timer_set(&js_memory_lane(g->js)->timers, t, g->js->now + 1);
+			return;
+		}
+	}
+}
+
 static void
 take_ready(struct jetstream *js, uint32_t life)
 {
 	struct groups *all = js->groups;
-	struct group *g;
 
 	if (life == all->raft_life)
 		return;
 	all->raft_life = life;
 	all->prune_at = js->now;
-	STEPS_UNIT(for (size_t i = 0; (g = id_table_next(&all->by_id, &i)) != NULL;) send_open(g));
+	all->open_timer.fire = open_anew;
+	open_anew(&all->open_timer);
 }
 
 void

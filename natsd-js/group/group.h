@@ -52,6 +52,8 @@ struct groups { /* all of this server */
 	uint64_t self;
 	uint32_t raft_life; /* 0: natsd-raft has not reported yet */
 	struct id_table by_id;
+	TAILQ_HEAD(, group) list; /* first those that the running natsd-raft has yet to open ... */
+	struct timer open_timer;  /* ... in slices */
 	uint64_t opened;
 	uint64_t log_budget; /* bytes of Raft log that the disk has room for */
 	int64_t prune_at;    /* natsd-raft may have missed the deletion of a group; else TIMER_NEVER */
@@ -71,6 +73,8 @@ struct group {
 
 	uint64_t id;	    /* 0: closed */
 	struct buf opening; /* struct group_open */
+	uint32_t raft_life; /* to which that was sent last */
+	TAILQ_ENTRY(group) link;
 	bool observer;
 
 	bool known; /* the running natsd-raft has sent a status */
@@ -120,6 +124,7 @@ void group_open(struct group *, const struct group_open *);
 void group_close(struct group *); /* the log goes on without natsd-js; a closed group is fine */
 void group_delete(struct jetstream *, struct str name);
 void group_prune(struct jetstream *, struct str kept); /* all others that this process never opened */
+bool groups_are_open(const struct groups *); /* the running natsd-raft was told of all */
 void group_wake(struct group *);
 void group_compact_soon(struct group *);
 void group_observe(struct group *, bool);

@@ -403,7 +403,7 @@ expired(struct js_consumer *c)
 	if (a == NULL)
 		return;
 	/* A meta leader of nats-server 2.14 ignores the request, and takes only a proposal. */
-	if (++a->expiries % EXPIRY_ATTEMPTS == 0 && a->applied != NULL && !a->unsettled)
+	if (++a->expiries % EXPIRY_ATTEMPTS == 0 && a->applied != NULL && asset_is_settled(a))
 		meta_forward(a->cluster, OP_REMOVE_CONSUMER, a->applied);
 	call_body_begin(a->cluster->js, &j);
 	write_asset_names(&j, a);

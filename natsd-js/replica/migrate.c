@@ -322,7 +322,7 @@ migration_tend(struct replica *r)
 	struct step x = { .r = r, .asset = asset_of(r), .members = group_peers(&r->group, PEER_MEMBER) };
 	int64_t now = r->stream->js->now;
 
-	if (x.asset == NULL || x.asset->applied == NULL || x.asset->unsettled)
+	if (x.asset == NULL || x.asset->applied == NULL || !asset_is_settled(x.asset))
 		return;
 	x.assigned = &x.asset->applied->group;
 	x.desired = &x.assigned->desired;

@@ -149,7 +149,7 @@ replica_is_settled(const struct replica *r)
 {
 	const struct asset *a = asset_of(r);
 
-	return (r->cluster->current && a != NULL && !a->unsettled);
+	return (r->cluster->current && a != NULL && asset_is_settled(a));
 }
 
 void

@@ -65,6 +65,7 @@ struct stream_log {
 	uint64_t summarized;	       /* ... up to this sequence */
 	bool summarizing, was_current;
 	uint32_t consumers; /* that have a replica here */
+	uint64_t counted_in; /* the cluster's `currency` when they were last compared with the assignments */
 };
 
 struct replica {

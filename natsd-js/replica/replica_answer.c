@@ -73,7 +73,7 @@ answers_send(struct replica *r)
 	bool leads = r->duty == DUTY_LEAD;
 	const struct answer *x;
 
-	if (a == NULL || a->unsettled ||
+	if (a == NULL || !asset_is_settled(a) ||
 	    (!leads && (r->group.status.leader == 0 || group_is_elected(&r->group))))
 		return;
 	if (leads && note_config_is_in_flight(r))

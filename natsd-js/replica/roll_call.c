@@ -104,5 +104,5 @@ roll_call_may_answer(const struct replica *r, struct json_value question)
 	arena_free(&memory);
 	return (r->cluster->meta_index >= pick_u64(question, "meta_index") &&
 	    (r->duty == DUTY_LEAD || !group_is_elected(&r->group)) &&
-	    (a == NULL || !a->unsettled) && !retention_is_withdrawing(r->stream));
+	    (a == NULL || asset_is_settled(a)) && !retention_is_withdrawing(r->stream));
 }

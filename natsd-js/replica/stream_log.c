@@ -275,6 +275,14 @@ is_elected(const struct js_stream *s)
 }
 
 static bool
+is_behind_meta(const struct js_stream *s)
+{
+	const struct replica *r = s->replica;
+
+	return (r->logged && (!r->cluster->current || r->log.counted_in != r->cluster->currency));
+}
+
+static bool
 leads(const struct js_stream *s)
 {
 	return (!stream_is_replicated(s) || s->replica->group.leading);
@@ -340,6 +348,7 @@ const struct stream_log_ops replica_stream_log = {
 	.has_room = has_room,
 	.is_elected = is_elected,
 	.leads = leads,
+	.is_behind_meta = is_behind_meta,
 	.confirm_read = confirm_read,
 	.last_seq = last_seq,
 	.proposed = proposed,

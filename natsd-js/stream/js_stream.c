@@ -57,6 +57,18 @@ js_stream_set_standby(struct js_stream *s, bool standby)
 	batches_configure(s);
 }
 
+static void
+count_bytes(struct js_stream *s, uint64_t bytes)
+{
+	s->account->used_by_replicas[s->used_replicas][s->lane->index] -= s->used_bytes;
+	if (s->config != NULL && s->config->num_replicas >= 1 && s->config->num_replicas <= JS_REPLICAS_MAX)
+		s->used_replicas = (unsigned)s->config->num_replicas;
+	s->account->used_by_replicas[s->used_replicas][s->lane->index] += bytes;
+	s->account->used_bytes[s->lane->index] += bytes - s->used_bytes;
+	s->lane->first->used_bytes += bytes - s->used_bytes;
+	s->used_bytes = bytes;
+}
+
 /* Replaces the configuration, and all that is derived from it; NULL: by nothing. */
 static void
 set_config(struct js_stream *s, struct stream_config *c)
@@ -74,6 +86,7 @@ set_config(struct js_stream *s, struct stream_config *c)
 	s->config = c;
 	if (c == NULL)
 		return;
+	count_bytes(s, s->used_bytes);
 	s->transform = c->subject_transform == NULL ? NULL :
 	    transform_new(c->subject_transform->src, c->subject_transform->dest, false, &err);
 	s->republish = c->republish == NULL ? NULL :
@@ -123,14 +136,6 @@ js_stream_store_config(struct stream *stored, const struct stream_config *c, str
 }
 
 /* ---- into service, and out of it ---- */
-
-static void
-count_bytes(struct js_stream *s, uint64_t bytes)
-{
-	s->account->used_bytes[s->lane->index] += bytes - s->used_bytes;
-	s->lane->first->used_bytes += bytes - s->used_bytes;
-	s->used_bytes = bytes;
-}
 
 static void
 recount(struct js_stream *s)

@@ -46,7 +46,8 @@ struct js_stream {
 
 	/* Of the work in progress.  Only tasks, open batches and schedules are stored. */
 	uint64_t commit;     /* of its lane: the last one that concerns this stream */
-	uint64_t used_bytes; /* as counted in account and lane */
+	uint64_t used_bytes; /* as counted in account and lane ... */
+	unsigned used_replicas; /* ... under this number of replicas */
 	bool uncounted;	     /* it has changed in this fork, and is on its owner's list */
 	SLIST_ENTRY(js_stream) changed;
 	struct timer expiry;

@@ -6,6 +6,13 @@
 #include "natsd-js/stream/js_stream.h"
 
 static bool
+never(const struct js_stream *s)
+{
+	(void)s;
+	return (false);
+}
+
+static bool
 always(const struct js_stream *s)
 {
 	(void)s;
@@ -115,6 +122,7 @@ const struct stream_log_ops journal_stream_log = {
 	.has_room = always,
 	.is_elected = always,
 	.leads = always,
+	.is_behind_meta = never,
 	.confirm_read = do_nothing,
 	.last_seq = last_seq,
 	.proposed = proposed,

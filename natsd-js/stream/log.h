@@ -26,6 +26,8 @@ struct stream_log_ops {
 	/* is_elected - this server speaks for the stream.  leads - it also has all that is committed. */
 	bool (*is_elected)(const struct js_stream *);
 	bool (*leads)(const struct js_stream *);
+	/* is_behind_meta - other members may serve consumers that this server has not heard of. */
+	bool (*is_behind_meta)(const struct js_stream *);
 	/* confirm_read - later replies wait until a majority has confirmed the leadership. */
 	void (*confirm_read)(struct js_stream *);
 

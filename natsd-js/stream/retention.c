@@ -7,13 +7,25 @@
 #define SWEEP_SLICE 4096u /* messages */
 #define WITHDRAWAL_NS NS_PER_S /* for which a reply waits for the later slices of a sweep */
 
+bool
+retention_lacks_consumers(const struct js_stream *s)
+{
+	return (s->consumers_elsewhere || (s->config->retention == RETENTION_INTEREST && s->log->is_behind_meta(s)));
+}
+
+static bool
+waits_for_consumers(struct js_stream *s)
+{
+	bool waits = retention_lacks_consumers(s);
+
+	s->retention_waited |= waits;
+	return (waits);
+}
+
 static bool
 may_remove(struct js_stream *s)
 {
-	if (s->config->retention == RETENTION_LIMITS || !s->log->leads(s))
-		return (false);
-	s->retention_waited |= s->consumers_elsewhere;
-	return (!s->consumers_elsewhere);
+	return (s->config->retention != RETENTION_LIMITS && s->log->leads(s) && !waits_for_consumers(s));
 }
 
 bool
@@ -21,8 +33,7 @@ retention_takes(struct js_stream *s, struct str subject)
 {
 	if (s->config->retention != RETENTION_INTEREST || filter_tree_first(&s->filters, subject) != NULL)
 		return (true);
-	s->retention_waited |= s->consumers_elsewhere;
-	return (s->consumers_elsewhere);
+	return (waits_for_consumers(s));
 }
 
 enum store_result

@@ -8,6 +8,9 @@
 #include "natsd-js/api/consumer_config.h"
 #include "natsd-js/stream/js_stream.h"
 
+/* retention_lacks_consumers - this server cannot tell which messages are needed, so it takes and keeps all. */
+bool retention_lacks_consumers(const struct js_stream *);
+
 /* retention_takes - whether a message on this subject is stored at all. */
 bool retention_takes(struct js_stream *, struct str subject);
 

@@ -1,0 +1,89 @@
+#!/usr/bin/env python3
+"""Work that grows with the assignments or with a consumer's deliveries runs in slices.  A build with kill points
+aborts on a long turn, and has such small slices that these sizes span many."""
+
+from rig import META, Shared, eventually
+
+# isort: split
+from harness import has
+from natsd import equal
+from topology import page, reload
+
+shared = Shared(jetstream="meta_compact: 8192")
+case = shared.case
+
+
+def make_consumers(js, count, stream="S", **config):
+	names = sorted(f"C{n}" for n in range(count))
+	replies = js.listen()
+	for name in names:
+		js.post(f"$JS.API.CONSUMER.CREATE.{stream}.{name}", {"stream_name": stream, "config": {"durable_name": name, **config}},
+		        reply=replies.subject)
+	equal([m.text for m in replies.take(count) if "error" in m.json], [])
+	return names
+
+
+def consumers_on(node):
+	return page(node, "jsz")["consumers"]
+
+
+def take_meta_snapshots(c):
+	for node in c.others():
+		end = page(node, "raftz")["SYS"][META]["wal"]["last_seq"]
+		reload(node, node.text.replace("meta_compact: 8192", "meta_compact: 1"))
+		c.js.stream("TICK", num_replicas=1, placement={"tags": [node.name]})
+		c.js.api("STREAM.DELETE.TICK")
+		eventually(lambda node=node, end=end: page(node, "raftz")["SYS"][META]["wal"]["first_seq"] > end, "a snapshot")
+		reload(node, node.text)
+
+
+@case(natsd_only=True)
+def a_snapshot_removes_and_replaces_streams_with_many_consumers(c):
+	absent = c.servers[2]
+	c.elect(c.servers[0], META)
+	for name in "RST":
+		c.js.stream(name, num_replicas=1, placement={"tags": [absent.name]})
+		make_consumers(c.js, 300, name)
+	absent.finish()
+	for name in "RS":
+		c.js.attempt("$JS.API.STREAM.DELETE." + name, timeout=0)
+	eventually(lambda: c.js.api("STREAM.NAMES")["streams"] == ["T"], "the removals")
+	c.js.stream("S", num_replicas=1, placement={"tags": ["n0"]})
+	c.js.consumer("C1")
+	take_meta_snapshots(c)
+	c.recover()
+	c.elect(absent, META)
+	has(c.js.api("INFO"), streams=2, consumers=301)
+	has(c.js.api("CONSUMER.NAMES.S"), consumers=["C1"])
+	absent.restart_role("js")
+	eventually(lambda: len(c.js.ask("CONSUMER.NAMES.T").get("consumers", [])) == 300, "the assignments of its own snapshot")
+
+
+@case(natsd_only=True)
+def requests_behind_a_removal_in_flight_see_none_of_its_consumers(c):
+	config = {"name": "S", "subjects": ["s.>"], "retention": "workqueue", "max_consumers": 200}
+	js = c.connect(c.leader(META))
+	js.api("STREAM.CREATE.S", config)
+	for n in range(200):
+		js.consumer(f"C{n}", filter_subject=f"s.{n}")
+	js.post("$JS.API.STREAM.DELETE.S", "", reply=js.listen().subject)
+	js.post("$JS.API.STREAM.CREATE.S", config, reply=js.listen().subject)
+	js.consumer("C7")
+	has(js.api("CONSUMER.NAMES.S"), consumers=["C7"])
+	has(js.api("INFO"), streams=1, consumers=1)
+
+
+@case(natsd_only=True)
+def many_consumers_follow_their_stream_and_a_restart_of_natsd_raft(c):
+	count = 150
+	c.js.stream(num_replicas=1)
+	make_consumers(c.js, count)
+	c.js.stream(verb="UPDATE")
+	host, *_ = c.hosts()
+	eventually(lambda: [consumers_on(node) for node in c.servers] == [count] * 3, "all replicas")
+	host.restart_role("raft")
+	c.recover()
+	equal(len(page(host, "raftz?acc=A")["A"]), count + 1)
+
+
+shared.main()
