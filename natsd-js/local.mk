@@ -103,6 +103,7 @@ natsd_js_libjetstream_a_SOURCES = \
 	natsd-js/replica/audit.c \
 	natsd-js/replica/catchup_receive.c \
 	natsd-js/replica/catchup_send.c \
+	natsd-js/replica/consumer_founding.c \
 	natsd-js/replica/consumer_log.c \
 	natsd-js/replica/consumer_start.c \
 	natsd-js/replica/ledger.c natsd-js/replica/ledger.h \

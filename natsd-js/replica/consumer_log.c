@@ -10,6 +10,7 @@
 #include "natsd-js/stream/retention.h"
 
 #define EXPIRY_ATTEMPTS 3u
+#define LOSS_STEPS 4u
 #define ITEM_MAX (1 + 4 * VARINT_MAX + 1)
 
 static bool
@@ -113,6 +114,8 @@ record_loss(struct js_consumer *c, const struct delivery *d)
 {
 	if (is_leading(c))
 		log_acked(c, (struct position){ d->number, d->seq }, true);
+	else
+		founding_note(c->replica, d);
 }
 
 static void
@@ -120,8 +123,10 @@ record_position(struct js_consumer *c)
 {
 	struct wr out;
 
-	if (!is_leading(c))
+	if (!is_leading(c)) {
+		founding_note(c->replica, NULL);
 		return;
+	}
 	out = log_start(c, OP_SKIP, c->progress.next_seq, LEDGER_TRAILER_BYTES);
 	ledger_write_trailer(&out, &c->progress, c->filters_hash);
 }
@@ -167,18 +172,34 @@ take_positions(struct js_consumer *c, const struct ledger *l)
 	c->progress.floor = l->progress.floor;
 }
 
+/* Replacing the deliveries again would complete an earlier rewrite in one piece.  false: call again. */
+static bool
+copy_ledger(struct replica *r)
+{
+	const struct jetstream *js = r->stream->js;
+
+	return (ledger_copy(&r->ledger, js->now - js->wall) &&
+	    (r->consumer->rewrite == NULL || lane_is_exhausted(r->stream->lane)));
+}
+
+/* For all that the consumer did before it had this log. */
+static bool
+needs_snapshot(const struct replica *r)
+{
+	return (r->unlogged || (!r->ledger.started && r->consumer->progress.delivered.number != 0));
+}
+
 bool
 consumer_log_prepare_lead(struct replica *r)
 {
-	const struct jetstream *js = r->stream->js;
 	uint64_t phase;
 	bool done;
 
 	if (r->consumer == NULL || r->duty == DUTY_LEAD)
 		return (true);
 	phase = steps_begin_item();
-	if (!(done = ledger_copy(&r->ledger, js->now - js->wall)))
-		replica_due(r, js->now + 1);
+	if (!(done = r->ledger.started ? copy_ledger(r) : !needs_snapshot(r) || founding_advance(r)))
+		replica_due(r, r->stream->js->now + 1);
 	steps_end_item(phase);
 	return (done);
 }
@@ -202,34 +223,32 @@ shown(struct js_consumer *c, bool move)
 {
 	/* One that leaves its group has taken the ledger over, and is about to lose it. */
 	if (!consumer_is_replicated(c) || !c->standby || !c->replica->ledger.started ||
-	    (c->replica->leaving && c->replica->left_commit != 0))
+	    (c->replica->leaving && (c->replica->took_ledger || c->replica->left_commit != 0)))
 		return (&c->progress.open);
-	if (move && c->progress.open.list != NULL)
+	if (move && c->progress.open.list != NULL && c->rewrite == NULL)
 		consumer_replace_deliveries(c, &(struct deliveries){ .list = NULL });
 	if (move)
 		take_positions(c, &c->replica->ledger);
 	return (&c->replica->ledger.progress.open);
 }
 
-/* The first leader's position, or all that a consumer did before it had this log. */
+/* It is prepared, unless all members have lost a log from which this one has a ledger. */
 static void
-log_first_state(struct js_consumer *c)
+log_snapshot(struct replica *r)
 {
-	struct ledger state = { .started = false };
-	struct buf item = BUF_UNBOUNDED;
-	struct saved_state saved;
+	const struct founding *f;
+	struct position at;
 
-	if (c->progress.delivered.number == 0 && !c->replica->unlogged) {
-		record_position(c);
-		return;
+	(void)founding_advance(r);
+	f = r->founding;
+	group_propose_bytes(&r->group, ITEM_SNAPSHOT, buf_str(&f->snapshot));
+	for (size_t i = 0; i < f->lost.len; i += sizeof(at)) {
+		memcpy(&at, f->lost.data + i, sizeof(at));
+		log_acked(r->consumer, at, true);
 	}
-	saved_state_of(c, &saved);
-	ledger_set(&state, &saved, c->filters_hash);
-	ledger_encode(&state, c->js->wall, &item);
-	group_propose_bytes(&c->replica->group, ITEM_SNAPSHOT, buf_str(&item));
-	buf_free(&item);
-	ledger_free(&state);
-	free(saved.list);
+	if (f->moved)
+		record_position(r->consumer);
+	founding_free(r);
 }
 
 static bool
@@ -256,21 +275,49 @@ end_inherited_pulls(struct js_consumer *c, struct ledger *l)
 	ledger_forget_pulls(l);
 }
 
+/* The consumer's timer drops what one slice leaves. */
+static void
+lose_outdated(struct js_consumer *c)
+{
+	uint64_t first = stream_first_seq(c->stream->stored), phase = steps_begin_item();
+	struct delivery *d;
+
+	while (first > 0 && (d = deliveries_within(&c->progress.open, 0, first - 1)) != NULL) {
+		if (steps_spent()) {
+			c->outdated = true;
+			consumer_due(c, c->js->now);
+			break;
+		}
+		steps_take(LOSS_STEPS);
+		consumer_lose_delivery(c, d);
+	}
+	steps_end_item(phase);
+}
+
 void
 consumer_log_lead(struct replica *r)
 {
 	struct js_consumer *c = r->consumer;
-	uint64_t first = stream_first_seq(r->stream->stored);
-	struct delivery *d;
 
 	consumer_take_ledger(c, &r->ledger);
-	if (!r->ledger.started || r->unlogged)
-		log_first_state(c);
+	if (needs_snapshot(r))
+		STEPS_UNIT(log_snapshot(r));
 	else if (!r->ledger.bounded || r->ledger.filters_hash != c->filters_hash)
 		record_position(c);
-	while (first > 0 && (d = deliveries_within(&c->progress.open, 0, first - 1)) != NULL)
-		consumer_lose_delivery(c, d);
-	end_inherited_pulls(c, &r->ledger);
+	lose_outdated(c);
+	STEPS_UNIT(end_inherited_pulls(c, &r->ledger));
+}
+
+bool
+consumer_log_leave(struct replica *r)
+{
+	if (r->duty != DUTY_LEAD && !r->took_ledger) {
+		if (!copy_ledger(r))
+			return (false);
+		consumer_take_ledger(r->consumer, &r->ledger);
+		r->took_ledger = true;
+	}
+	return (r->consumer->rewrite == NULL);
 }
 
 /* ---- out of the log ---- */
@@ -282,6 +329,18 @@ on_settled(void *replica, uint64_t seq)
 
 	if (!r->ledger.replaying)
 		retention_release(r->stream, seq);
+}
+
+/* false: the slice has ended first. */
+static bool
+apply_parts(struct replica *r, struct str item)
+{
+	bool more;
+
+	do
+		STEPS_UNIT(more = ledger_apply_part(&r->ledger, r->consumer->config, item, on_settled, r));
+	while (more && !steps_spent());
+	return (!more);
 }
 
 static bool
@@ -296,6 +355,9 @@ apply(struct group *g, const struct log_item *item)
 	int rc = 0;
 
 	consumer_at_work(r->consumer, WORK_APPLY);
+	r->took_ledger = false;
+	if (item->type == ITEM_NORMAL && !apply_parts(r, item->bytes))
+		return (false);
 	if (item->type == ITEM_NORMAL)
 		STEPS_UNIT(rc = ledger_apply(&r->ledger, r->consumer->config, item->bytes, on_settled, r));
 	else if (item->type == ITEM_SNAPSHOT)
@@ -325,6 +387,8 @@ changed(struct group *g)
 {
 	struct replica *r = OWNER_OF(g, struct replica, group);
 
+	if (!g->leading || r->ledger.started)
+		founding_free(r);
 	if (r->ledger.replaying && group_is_current(g)) {
 		r->ledger.replaying = false;
 		if (r->ledger.progress.delivered.number > 0)
@@ -339,9 +403,9 @@ snapshot(struct group *g, struct buf *out)
 	struct replica *r = OWNER_OF(g, struct replica, group);
 
 	consumer_at_work(r->consumer, WORK_APPLY);
-	if (r->ledger.started)
-		ledger_encode(&r->ledger, g->js->wall, out);
-	return (r->ledger.started ? SNAPSHOT_TAKEN : SNAPSHOT_NOT_NOW);
+	if (!r->ledger.started)
+		return (SNAPSHOT_NOT_NOW);
+	return (ledger_encode(&r->ledger, g->js->wall, out) ? SNAPSHOT_TAKEN : SNAPSHOT_UNFINISHED);
 }
 
 const struct group_ops consumer_group_ops = { apply, changed, snapshot, replica_lose_log };

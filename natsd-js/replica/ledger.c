@@ -7,6 +7,8 @@
 #define STATE_MAGIC   0x16
 #define STATE_VERSION 2
 #define PULLS_MAX     65536u
+#define PART_BYTES    ((size_t)8 * VARINT_MAX)
+#define ACKED_PART    256u /* deliveries */
 #define TRAILER_MARK  UINT64_C(0x31622d647374616e) /* "natsd-b1" */
 
 struct change {
@@ -96,11 +98,17 @@ apply_delivered(const struct change *c, struct rd *in)
 		progress_give_up(p, d, attempt);
 }
 
+static bool
+is_acked_alone(const struct consumer_config *config, struct rd *flag)
+{
+	return (config->ack_policy == ACK_EXPLICIT || (rd_left(flag) > 0 && rd_u8(flag) == 1));
+}
+
 static void
 apply_acked(const struct change *c, struct rd *in)
 {
 	struct position at = read_position(in);
-	bool alone = c->config->ack_policy == ACK_EXPLICIT || (rd_left(in) > 0 && rd_u8(in) == 1);
+	bool alone = is_acked_alone(c->config, in);
 	struct progress *p = &c->l->progress;
 	struct delivery *d;
 
@@ -175,6 +183,33 @@ ledger_apply(struct ledger *l, const struct consumer_config *config, struct str 
 	return (in.short_ ? -1 : 0);
 }
 
+/* A delivery stays open and the floor stays below the item's position, so the item still takes effect. */
+bool
+ledger_apply_part(struct ledger *l, const struct consumer_config *config, struct str item,
+    progress_settled *settled, void *arg)
+{
+	struct deliveries *open = &l->progress.open;
+	const struct delivery *last, *next;
+	struct position at, part;
+	struct rd in;
+
+	if (open->open <= ACKED_PART + 2 || op_cut(&item) != OP_ACKED)
+		return (false);
+	in = rd_of(item.p, item.n);
+	at = read_position(&in);
+	if (is_acked_alone(config, &in) || in.short_ || progress_floor_has_reached(&l->progress, at))
+		return (false);
+	last = deliveries_from(open, open->list[open->first + ACKED_PART].seq);
+	next = deliveries_from(open, last->seq + 1);
+	part = (struct position){ last->number, last->seq };
+	if (next->seq > at.seq || part.number >= at.number || progress_floor_has_reached(&l->progress, part))
+		return (false);
+	deliveries_free(&l->copy);
+	steps_take(ACKED_PART);
+	progress_ack_up_to(&l->progress, part, settled, arg);
+	return (true);
+}
+
 /* ---- snapshots ---- */
 
 void
@@ -206,49 +241,92 @@ ledger_decode(struct ledger *l, struct str snapshot)
 	return (rc);
 }
 
-/* Sequences are relative to the floor, modulo 2^64; times are whole seconds before now. */
-static void
-encode_deliveries(struct ledger *l, int64_t now, struct wr *out)
+/* For a head, a delivery or the trailer. */
+static struct wr
+room_in(struct buf *to)
 {
-	struct deliveries *open = &l->progress.open;
-	uint64_t repeated = 0;
-	struct delivery *d;
-
-	wr_uvarint(out, open->open);
-	if (open->open > 0)
-		wr_varint(out, now / NS_PER_S);
-	for (d = deliveries_from(open, 0); d != NULL; d = deliveries_after(open, d)) {
-		repeated += d->again > 0;
-		if (d->given_up)
-			continue;
-		wr_uvarint(out, d->seq - l->progress.floor.seq);
-		wr_uvarint(out, d->number - l->progress.floor.number);
-		wr_varint(out, now / NS_PER_S - d->at / NS_PER_S);
-	}
-	wr_uvarint(out, repeated);
-	for (d = deliveries_from(open, 0); d != NULL; d = deliveries_after(open, d))
-		if (d->again > 0) {
-			wr_uvarint(out, d->seq - l->progress.floor.seq);
-			wr_uvarint(out, d->again);
-		}
+	return (wr_of(must_have(buf_room(to, PART_BYTES)), PART_BYTES));
 }
 
-void
-ledger_encode(struct ledger *l, int64_t now, struct buf *to)
+static void
+encode_head(const struct ledger *l, struct buf *to)
 {
-	size_t most = (8 + (size_t)5 * (l->progress.open.end - l->progress.open.first)) * VARINT_MAX + LEDGER_TRAILER_BYTES;
-	struct wr out = wr_of(must_have(buf_room(to, most)), most);
+	const struct progress *p = &l->progress;
+	struct wr out = room_in(to);
 
 	wr_u8(&out, STATE_MAGIC);
 	wr_u8(&out, STATE_VERSION);
-	wr_uvarint(&out, l->progress.floor.number);
-	wr_uvarint(&out, l->progress.floor.seq);
-	wr_uvarint(&out, l->progress.delivered.number);
-	wr_uvarint(&out, l->bounded ? l->progress.next_seq - 1 : l->progress.delivered.seq);
-	encode_deliveries(l, now, &out);
+	wr_uvarint(&out, p->floor.number);
+	wr_uvarint(&out, p->floor.seq);
+	wr_uvarint(&out, p->delivered.number);
+	wr_uvarint(&out, l->bounded ? p->next_seq - 1 : p->delivered.seq);
+	wr_uvarint(&out, p->open.open);
+	if (p->open.open > 0)
+		wr_varint(&out, l->writing.seconds);
+	to->len += wr_len(&out);
+}
+
+/* Sequences are relative to the floor, modulo 2^64; times are whole seconds before now. */
+static void
+encode_delivery(const struct ledger *l, const struct delivery *d, struct buf *to)
+{
+	struct wr out = room_in(to);
+
+	wr_uvarint(&out, d->seq - l->progress.floor.seq);
+	if (l->writing.stage == LEDGER_PENDING) {
+		wr_uvarint(&out, d->number - l->progress.floor.number);
+		wr_varint(&out, l->writing.seconds - d->at / NS_PER_S);
+	} else {
+		wr_uvarint(&out, d->again);
+	}
+	to->len += wr_len(&out);
+}
+
+/* Those of the present stage.  false: call again. */
+static bool
+encode_deliveries(struct ledger *l, struct buf *to)
+{
+	struct deliveries *open = &l->progress.open;
+
+	for (struct delivery *d = deliveries_from(open, l->writing.from); d != NULL; d = deliveries_after(open, d)) {
+		if (d->seq > l->writing.from && steps_spent()) {
+			l->writing.from = d->seq;
+			return (false);
+		}
+		steps_take(1);
+		if (l->writing.stage == LEDGER_PENDING ? !d->given_up : d->again > 0)
+			encode_delivery(l, d, to);
+	}
+	l->writing.from = 0;
+	return (true);
+}
+
+bool
+ledger_encode(struct ledger *l, int64_t now, struct buf *to)
+{
+	struct wr out;
+
+	if (l->writing.stage == LEDGER_HEAD) {
+		l->writing.stage = LEDGER_PENDING;
+		l->writing.seconds = now / NS_PER_S;
+		encode_head(l, to);
+	}
+	if (l->writing.stage == LEDGER_PENDING) {
+		if (!encode_deliveries(l, to))
+			return (false);
+		l->writing.stage = LEDGER_REPEATED;
+		out = room_in(to);
+		wr_uvarint(&out, l->progress.open.repeated);
+		to->len += wr_len(&out);
+	}
+	if (l->progress.open.repeated > 0 && !encode_deliveries(l, to))
+		return (false);
+	l->writing.stage = LEDGER_HEAD;
+	out = room_in(to);
 	if (l->bounded)
 		ledger_write_trailer(&out, &l->progress, l->filters_hash);
 	to->len += wr_len(&out);
+	return (true);
 }
 
 bool

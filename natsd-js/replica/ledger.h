@@ -23,10 +23,20 @@ struct ledger { /* zeroed: no leader has chosen the first sequence yet */
 	uint64_t filters_hash; /* for which settled_from holds */
 	struct name_list pulls; /* reply subjects of waiting requests; not in snapshots */
 	struct deliveries copy; /* of the open ones so far, for the consumer that is about to lead */
+	struct {		/* a snapshot that is being written */
+		enum { LEDGER_HEAD, LEDGER_PENDING, LEDGER_REPEATED } stage;
+		uint64_t from; /* the next delivery */
+		int64_t seconds;
+	} writing;
 };
 
 /* ledger_apply - one item.  0; -1: it is malformed, or no consumer operation. */
 int ledger_apply(struct ledger *, const struct consumer_config *, struct str item, progress_settled *,
+    void *arg);
+
+/* ledger_apply_part - before that, for an item that acknowledges very many deliveries: the oldest of them.
+ * false: ledger_apply can do the rest. */
+bool ledger_apply_part(struct ledger *, const struct consumer_config *, struct str item, progress_settled *,
     void *arg);
 
 #define LEDGER_TRAILER_BYTES (7 * sizeof(uint64_t))
@@ -34,7 +44,9 @@ void ledger_write_trailer(struct wr *, const struct progress *, uint64_t filters
 
 void ledger_set(struct ledger *, const struct saved_state *, uint64_t filters_hash);
 int ledger_decode(struct ledger *, struct str snapshot); /* 0; -1: malformed */
-void ledger_encode(struct ledger *, int64_t now, struct buf *snapshot);
+
+/* ledger_encode - appends a slice.  false: call again, with the ledger unchanged. */
+bool ledger_encode(struct ledger *, int64_t now, struct buf *snapshot);
 
 /* ledger_copy - a slice of `copy`, with times moved by `ns`; each item begins it anew.  false: call again. */
 bool ledger_copy(struct ledger *, int64_t ns);

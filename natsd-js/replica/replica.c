@@ -40,12 +40,13 @@ static void
 close_group(struct replica *r)
 {
 	migration_free(r);
+	founding_free(r);
 	if (r->consumer == NULL)
 		stream_log_free(r);
 	else
 		ledger_free(&r->ledger);
 	group_close(&r->group);
-	r->awaits_log = r->leaving = r->stepping_down = false;
+	r->awaits_log = r->leaving = r->stepping_down = r->took_ledger = false;
 	r->left_commit = 0;
 	replica_fail(r, NULL);
 }
@@ -211,7 +212,7 @@ begin_term(struct replica *r, enum duty before)
 	if (r->consumer == NULL)
 		stream_log_lead(r);
 	else
-		STEPS_UNIT(consumer_log_lead(r));
+		consumer_log_lead(r);
 	if (before != DUTY_FOLLOW && !r->unlogged)
 		return;
 	log_info("JetStream cluster new leader for " REPLICA_FMT, REPLICA_ARG(r));
@@ -227,7 +228,7 @@ replica_set_duty(struct replica *r, enum duty duty)
 		return;
 	r->duty = duty;
 	r->group.gate.overtaken |= before == DUTY_RESUME && duty == DUTY_FOLLOW;
-	r->awaits_log = r->stepping_down = false;
+	r->awaits_log = r->stepping_down = r->took_ledger = false;
 	r->resume_until = r->stream->js->now + RESUME_NS;
 	if (r->consumer != NULL) {
 		consumer_set_standby(r->consumer, duty == DUTY_FOLLOW);
@@ -502,10 +503,8 @@ has_drained(struct replica *r)
 		return (false);
 	}
 	if (r->left_commit == 0) {
-		if (r->consumer != NULL && r->duty != DUTY_LEAD)
-			consumer_take_ledger(r->consumer, &r->ledger);
-		if (r->consumer != NULL)
-			consumer_complete_rewrite(r->consumer);
+		if (r->consumer != NULL && !consumer_log_leave(r))
+			return (false);
 		r->left_commit = lane->open;
 		lane_hurry(lane);
 	}
@@ -573,7 +572,8 @@ replica_assign(struct replica *r, const struct assignment *as, bool created)
 		delete_group(r);
 		replica_set_logged(r, false);
 	}
-	r->leaving = false;
+	r->leaving = r->took_ledger = false;
+	r->left_commit = 0;
 	r->created = as->created;
 	memcpy(r->name, m->name, sizeof(r->name));
 	r->confirmed |= created || r->cluster->was_current || r->duty != DUTY_FOLLOW;

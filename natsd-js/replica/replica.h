@@ -14,6 +14,7 @@
  *	stream_log.c		the leader's proposals; stream_apply.c: committed items
  *	stream_note.c		configuration and expiry, at the same place of the log for all
  *	consumer_log.c		both, for a consumer; ledger.h: the committed state
+ *	consumer_founding.c	the state of a consumer that has served alone, for its first log
  *	consumer_start.c	when a new consumer may choose its first sequence
  *	catchup_receive.c	messages that the log no longer has; catchup_send.c: the leader's end
  *	audit.c			compares digests with the leader, and repairs
@@ -91,6 +92,7 @@ struct replica {
 	bool awaits_log;    /* a request depends on proposals in flight */
 	bool leaving;	    /* it leaves its group when that is drained */
 	bool stepping_down; /* likewise the leadership, to `successor` */
+	bool took_ledger;   /* a consumer that is leaving has the committed state as its own */
 	bool unrestored;    /* its restore may have ended with the server: only a peer could have the messages */
 	bool unannounced;   /* its creation has had no advisory */
 	uint64_t successor, joined_commit, left_commit;
@@ -99,6 +101,7 @@ struct replica {
 	struct timer timer;
 	struct endpoint *endpoints;
 	struct roll_call *roll_call; /* before a consumer is announced; NULL: none is running */
+	struct founding *founding;   /* a consumer's state is prepared for its first log; NULL: it is not */
 	struct migration *migration; /* NULL: the members are as assigned */
 	union {
 		struct stream_log log;
@@ -228,7 +231,26 @@ extern const struct group_ops consumer_group_ops;
 
 bool consumer_log_prepare_lead(struct replica *); /* a slice of that; false: its timer is set for the next */
 void consumer_log_lead(struct replica *);
+bool consumer_log_leave(struct replica *); /* false: the open commit does not have all of its state yet */
 void consumer_take_ledger(struct js_consumer *, struct ledger *); /* it continues from that state */
+
+/* ---- consumer_founding.c ---- */
+
+struct founding {
+	struct ledger state;
+	uint64_t from; /* the next delivery to be copied into that */
+	bool copied, encoded;
+	struct buf snapshot;
+	/* What has changed since it began. */
+	struct buf lost; /* struct position: deliveries that were copied */
+	bool moved;
+};
+
+/* founding_advance - a slice of r->founding, which it begins if need be.  false: call again.
+ * founding_note - the consumer loses this delivery or, with NULL, its position has moved.  Fine without a founding. */
+bool founding_advance(struct replica *);
+void founding_note(struct replica *, const struct delivery *);
+void founding_free(struct replica *);
 
 /* ---- consumer_start.c ---- */
 

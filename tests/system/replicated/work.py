@@ -2,11 +2,13 @@
 """Work that grows with the assignments or with a consumer's deliveries runs in slices.  A build with kill points
 aborts on a long turn, and has such small slices that these sizes span many."""
 
-from rig import META, Shared, eventually
+import itertools
+
+from rig import META, PATIENCE, Shared, eventually
 
 # isort: split
-from harness import has
-from natsd import equal
+from harness import SECOND, becomes, has
+from natsd import equal, wait_until
 from topology import page, reload
 
 shared = Shared(jetstream="meta_compact: 8192")
@@ -84,6 +86,35 @@ def many_consumers_follow_their_stream_and_a_restart_of_natsd_raft(c):
 	host.restart_role("raft")
 	c.recover()
 	equal(len(page(host, "raftz?acc=A")["A"]), count + 1)
+
+
+@case(natsd_only=True)
+def a_consumer_with_many_open_deliveries_gains_a_log_while_messages_go(c):
+	count, config = 18000, {"max_ack_pending": -1, "ack_wait": 3600 * SECOND}
+	c.js.stream()
+	c.js.consumer(**config, num_replicas=1)
+	host = c.leader("S.C")
+	c.elect(c.others(host)[0], "S")
+	for first in range(0, count, 3000):
+		c.js.fill(3000, first=first)
+	c.js.pub(c.js.fetch(count)[-1].reply, "-NAK")
+	c.js.fetch(1)
+	js, deleted = c.connect(c.leader()), itertools.count(1)
+	js.post("$JS.API.CONSUMER.CREATE.S.C", {"stream_name": "S", "config": {
+		"durable_name": "C", "ack_policy": "explicit", "num_replicas": 3, **config}}, reply=js.listen().subject)
+
+	def has_scaled():
+		for seq in itertools.islice(deleted, 20):
+			js.api("STREAM.MSG.DELETE.S", {"seq": seq + 1, "no_erase": True})
+		return "replicas" in js.group("S.C")
+	wait_until(has_scaled, "the log", PATIENCE, every=0)
+	state = {"delivered": count, "pending": count - (next(deleted) - 1)}
+	becomes(lambda: c.agreed_state("S.C"), state, PATIENCE)
+	follower = c.hosts("S.C")[1]
+	follower.restart_role("js")
+	c.elect(follower, "S.C")
+	equal(c.agreed_state("S.C"), state)
+	has(c.js.api("CONSUMER.INFO.S.C"), num_redelivered=1)
 
 
 shared.main()

@@ -1,0 +1,74 @@
+/*
+ * A consumer that gains a log begins it with a snapshot of its state, which is prepared in slices.  It serves
+ * nobody meanwhile, but its messages may go.  Those changes are noted, and logged behind the snapshot.
+ */
+#include "config.h"
+
+#include "natsd-js/replica/replica.h"
+
+static void
+begin(struct replica *r)
+{
+	struct saved_state positions = saved_positions_of(r->consumer);
+
+	r->founding = must_alloc(sizeof(*r->founding));
+	r->founding->snapshot = r->founding->lost = BUF_UNBOUNDED;
+	ledger_set(&r->founding->state, &positions, r->consumer->filters_hash);
+}
+
+/* false: call again. */
+static bool
+copy_deliveries(struct founding *f, struct js_consumer *c)
+{
+	struct deliveries *open = &c->progress.open, *to = &f->state.progress.open;
+
+	for (struct delivery *d = deliveries_from(open, f->from); d != NULL; d = deliveries_after(open, d)) {
+		struct delivery *copy = must_have(deliveries_add(to, d->seq, d->number, saved_delivery_of(c, open, d).time));
+
+		deliveries_count(to, copy, d->again);
+		if (d->given_up)
+			deliveries_give_up(to, copy);
+		f->from = d->seq + 1;
+		steps_take(1);
+		if (steps_spent())
+			return (false);
+	}
+	return (true);
+}
+
+bool
+founding_advance(struct replica *r)
+{
+	struct founding *f;
+
+	if (r->founding == NULL)
+		begin(r);
+	f = r->founding;
+	f->copied = f->copied || copy_deliveries(f, r->consumer);
+	f->encoded = f->encoded || (f->copied && ledger_encode(&f->state, r->stream->js->wall, &f->snapshot));
+	return (f->encoded);
+}
+
+void
+founding_note(struct replica *r, const struct delivery *lost)
+{
+	struct founding *f = r->founding;
+
+	if (f == NULL)
+		return;
+	f->moved = true;
+	if (lost != NULL && lost->seq < f->from)
+		must(buf_add(&f->lost, &(struct position){ lost->number, lost->seq }, sizeof(struct position)));
+}
+
+void
+founding_free(struct replica *r)
+{
+	if (r->founding == NULL)
+		return;
+	ledger_free(&r->founding->state);
+	buf_free(&r->founding->snapshot);
+	buf_free(&r->founding->lost);
+	free(r->founding);
+	r->founding = NULL;
+}
