@@ -45,12 +45,14 @@ by_name(const void *a, const void *b)
 
 /* The result borrows from s->found. */
 static struct name_list
-find_by_subject(struct search *s, const struct filter_tree *subjects, struct str subject)
+find_by_subject(struct search *s, const struct account_entry *account, struct str subject)
 {
 	struct name_list all = { .count = 0 };
 	size_t n;
 
-	(void)filter_tree_overlap(subjects, subject, collect, s);
+	(void)filter_tree_overlap(account->subjects, subject, collect, s);
+	if (account->subjectless != NULL)
+		(void)filter_tree_overlap(account->subjectless, subject, collect, s);
 	if ((n = s->found.len / sizeof(*all.at)) == 0)
 		return (all);
 	all.at = (void *)s->found.data;
@@ -80,7 +82,7 @@ list_streams(struct api_call *c, const struct asked *asked, unsigned limit, page
 	struct account_entry account = c->directory->account(c);
 	struct search search = { c->directory, account.streams, BUF_UNBOUNDED };
 	struct list_page page = cut_page("streams", asked->subject.n == 0 ? *account.streams :
-	    find_by_subject(&search, account.subjects, asked->subject), asked->offset, limit);
+	    find_by_subject(&search, &account, asked->subject), asked->offset, limit);
 	int rc = write(c, &page);
 
 	buf_free(&search.found);
@@ -90,10 +92,11 @@ list_streams(struct api_call *c, const struct asked *asked, unsigned limit, page
 static int
 list_consumers(struct api_call *c, const struct asked *asked, unsigned limit, page_writer *write)
 {
-	struct stream_entry stream;
+	struct stream_entry stream = { .listed = &(struct name_list){ .count = 0 } };
+	bool may_be_missing = c->directory->lists_empty && write == c->directory->write_infos;
 	struct list_page page;
 
-	if (c->directory->find_stream(c, NEED_CONSUMERS, &stream) != 0)
+	if ((!may_be_missing || c->directory->exists(c, STR_NONE)) && c->directory->find_stream(c, NEED_CONSUMERS, &stream) != 0)
 		return (-1);
 	page = cut_page("consumers", *stream.listed, asked->offset, limit);
 	return (write(c, &page));
@@ -121,7 +124,7 @@ write_names(struct api_call *c, const struct list_page *page)
 {
 	(void)api_write_page(c->j, page->total, page->offset, NAMES_PAGE);
 	json_key(c->j, page->key);
-	if (page->items.count == 0 && c->stream.n == 0) {
+	if (page->items.count == 0 && c->stream.n == 0 && (page->total == 0 || !c->directory->lists_empty)) {
 		json_put_null(c->j);
 		return (0);
 	}

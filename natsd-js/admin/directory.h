@@ -28,6 +28,8 @@ enum need { /* of a stream or consumer that may be offline */
 struct account_entry {
 	const struct name_list *streams; /* as the API lists them */
 	const struct filter_tree *subjects;
+	/* In a cluster, nats-server lists a stream without subjects as if its name were one.  NULL: it does not. */
+	const struct filter_tree *subjectless;
 };
 
 struct stream_entry {
@@ -49,6 +51,8 @@ struct list_page {
 struct directory {
 	/* In a cluster, nats-server reports overlapping subjects before a limit of the account or of a consumer. */
 	bool overlap_first;
+	/* There it also gives an empty list for the consumer infos of a missing stream, and for names behind the end. */
+	bool lists_empty;
 
 	/* ---- reading: the call's account, its stream, and a consumer of that ---- */
 	struct account_entry (*account)(const struct api_call *);

@@ -17,7 +17,7 @@
 static struct account_entry
 account(const struct api_call *c)
 {
-	return ((struct account_entry){ &c->account->streams, &c->account->subjects });
+	return ((struct account_entry){ &c->account->streams, &c->account->subjects, NULL });
 }
 
 static struct account_figures

@@ -47,7 +47,7 @@ account(const struct api_call *c)
 {
 	const struct catalog *catalog = catalog_of(c->js->cluster, c->account->name);
 
-	return ((struct account_entry){ &catalog->listed, &catalog->subjects });
+	return ((struct account_entry){ &catalog->listed, &catalog->subjects, &catalog->subjectless });
 }
 
 static bool
@@ -145,6 +145,7 @@ purge_account(struct api_call *c)
 
 const struct directory meta_directory = {
 	.overlap_first = true,
+	.lists_empty = true,
 	.account = account,
 	.figures = usage_figures,
 	.exists = exists,

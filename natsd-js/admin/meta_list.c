@@ -57,7 +57,13 @@ write_list(struct api_call *c, void *gathering)
 	const struct gathering *g = gathering;
 	bool missing = false;
 
-	(void)api_write_page(c->j, g->total, g->offset, LIST_PAGE);
+	if (g->n > 0) {
+		(void)api_write_page(c->j, g->total, g->offset, LIST_PAGE);
+	} else { /* as in nats-server, a page behind the end has no total */
+		json_ku64(c->j, "total", 0);
+		json_ku64(c->j, "offset", g->total);
+		json_ku64(c->j, "limit", LIST_PAGE);
+	}
 	json_key(c->j, g->key);
 	json_array_begin(c->j);
 	for (const struct entry *e = g->entries; e < g->entries + g->n; e++) {

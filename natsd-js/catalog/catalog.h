@@ -32,6 +32,7 @@ struct catalog { /* the assets of one account */
 	/* Kept by tally.h. */
 	struct tally tallies[1 + JS_REPLICAS_MAX];
 	struct filter_tree subjects;
+	struct filter_tree subjectless; /* the other streams, by their names */
 	struct filter_tree mirrors; /* by the name of their origin */
 };
 

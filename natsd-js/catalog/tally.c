@@ -45,6 +45,7 @@ tally_remove(struct asset *a)
 {
 	book(a, -1);
 	filter_tree_remove(&a->catalog->subjects, &a->share.subjects);
+	filter_tree_remove(&a->catalog->subjectless, &a->share.name);
 	filter_tree_remove(&a->catalog->mirrors, &a->share.origin);
 	if (a->share.is_public) {
 		a->parent->public_consumers--;
@@ -67,6 +68,8 @@ enter_stream(struct asset *a, const struct stream_config *c)
 	}
 	for (unsigned i = 0; i < c->subjects.n; i++)
 		must(filter_tree_add(&a->catalog->subjects, c->subjects.list[i], a, &share->subjects));
+	if (c->subjects.n == 0)
+		must(filter_tree_add(&a->catalog->subjectless, a->name, a, &share->name));
 	if (c->mirror != NULL && js_name_valid(c->mirror->name) && !str_eq(c->mirror->name, a->name))
 		must(filter_tree_add(&a->catalog->mirrors, c->mirror->name, a, &share->origin));
 }

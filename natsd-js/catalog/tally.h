@@ -26,7 +26,7 @@ struct share { /* what one asset has added; zeroed: nothing */
 	bool keeps_by_limits;  /* likewise */
 	bool work_queue;       /* likewise */
 	bool is_public;	       /* a consumer that its stream counts */
-	struct filter_entry *subjects, *origin; /* in the trees of its catalogue */
+	struct filter_entry *subjects, *name, *origin; /* in the trees of its catalogue */
 	struct filter_entry *filters;		/* in that of its stream */
 };
 

@@ -81,6 +81,22 @@ def lists_and_monitoring(c):
 
 
 @case()
+def lists_at_their_edges(c):
+	js = c.js
+	js.stream(num_replicas=1)
+	js.stream("M", num_replicas=1, mirror={"name": "S"})
+	js.consumer()
+	for subject, names in (">", ["M", "S"]), ("*", ["M"]), ("M", ["M"]), ("*.*", ["S"]), ("S", None):
+		has(js.api("STREAM.NAMES", {"subject": subject}), streams=names)
+	has(js.api("STREAM.NAMES", {"offset": 9}), streams=[], total=2, offset=2)
+	has(js.api("STREAM.LIST", {"offset": 9}), streams=[], total=0, offset=2)
+	has(js.api("CONSUMER.NAMES.S", {"offset": 9}), consumers=[], total=1, offset=1)
+	has(js.api("CONSUMER.LIST.S", {"offset": 9}), consumers=[], total=0, offset=1)
+	has(js.api("CONSUMER.LIST.X"), consumers=[], total=0, offset=0, limit=256)
+	equal(code(js.ask("CONSUMER.NAMES.X")), 10059)
+
+
+@case()
 def account_limits_hold_for_the_cluster(c):
 	js = c.connect(user="LIMITED")
 	equal(code(js.try_stream(max_bytes=40000)), 10047)
