@@ -196,9 +196,11 @@ apply_op(struct cluster *cl, struct str body, struct err *err)
 	}
 	asset_mark(a = asset_get(cl, as));
 	cl->control->removing = (op == OP_REMOVE_STREAM || is_superseded(a, as)) && !remove_consumers(a);
-	if (cl->control->removing)
+	if (cl->control->removing) {
 		assignment_free(as); /* the item comes again */
-	else if (is_removal(op))
+		return (0);
+	}
+	if (is_removal(op))
 		apply_removal(a, as);
 	else if (a->parent != NULL ? a->parent->applied != NULL : op == OP_ASSIGN_STREAM || a->applied != NULL)
 		apply_assignment(a, as, cl->recovered);

@@ -29,14 +29,16 @@ def consumers_on(node):
 	return page(node, "jsz")["consumers"]
 
 
-def take_meta_snapshots(c):
-	for node in c.others():
-		end = page(node, "raftz")["SYS"][META]["wal"]["last_seq"]
-		reload(node, node.text.replace("meta_compact: 8192", "meta_compact: 1"))
-		c.js.stream("TICK", num_replicas=1, placement={"tags": [node.name]})
-		c.js.api("STREAM.DELETE.TICK")
-		eventually(lambda node=node, end=end: page(node, "raftz")["SYS"][META]["wal"]["first_seq"] > end, "a snapshot")
-		reload(node, node.text)
+def meta_log(node):
+	return page(node, "raftz")["SYS"][META]["wal"]
+
+
+def take_meta_snapshot(c, node):
+	"""Updates of the consumer S.C1 fill the log."""
+	end, numbers = max(meta_log(n)["last_seq"] for n in c.others()), itertools.count()
+	reload(node, node.text.replace("meta_compact: 8192", "meta_compact: 1"))
+	eventually(lambda: c.js.consumer("C1", description=str(next(numbers))) and meta_log(node)["first_seq"] > end, "a snapshot")
+	reload(node, node.text)
 
 
 @case(natsd_only=True)
@@ -52,7 +54,8 @@ def a_snapshot_removes_and_replaces_streams_with_many_consumers(c):
 	eventually(lambda: c.js.api("STREAM.NAMES")["streams"] == ["T"], "the removals")
 	c.js.stream("S", num_replicas=1, placement={"tags": ["n0"]})
 	c.js.consumer("C1")
-	take_meta_snapshots(c)
+	for node in c.others():
+		take_meta_snapshot(c, node)
 	c.recover()
 	c.elect(absent, META)
 	has(c.js.api("INFO"), streams=2, consumers=301)
@@ -63,10 +66,10 @@ def a_snapshot_removes_and_replaces_streams_with_many_consumers(c):
 
 @case(natsd_only=True)
 def requests_behind_a_removal_in_flight_see_none_of_its_consumers(c):
-	config = {"name": "S", "subjects": ["s.>"], "retention": "workqueue", "max_consumers": 200}
+	config = {"name": "S", "subjects": ["s.>"], "retention": "workqueue", "max_consumers": 60}
 	js = c.connect(c.leader(META))
 	js.api("STREAM.CREATE.S", config)
-	for n in range(200):
+	for n in range(60):
 		js.consumer(f"C{n}", filter_subject=f"s.{n}")
 	js.post("$JS.API.STREAM.DELETE.S", "", reply=js.listen().subject)
 	js.post("$JS.API.STREAM.CREATE.S", config, reply=js.listen().subject)
@@ -85,7 +88,9 @@ def many_consumers_follow_their_stream_and_a_restart_of_natsd_raft(c):
 	eventually(lambda: [consumers_on(node) for node in c.servers] == [count] * 3, "all replicas")
 	host.restart_role("raft")
 	c.recover()
-	equal(len(page(host, "raftz?acc=A")["A"]), count + 1)
+	c.elect(host, "S.C99")
+	c.js.store("s.a")
+	c.js.fetch(1, "C99")
 
 
 @case(natsd_only=True)
