@@ -9,10 +9,24 @@
 #include <string.h>
 
 #include "common/base/cursor.h"
+#include "common/base/log.h"
 #include "natsd-js/store/change/small.h"
 #include "natsd-js/store/commit/commit.h"
 
 #define KEY_STEPS 2u /* to find one */
+
+struct remains { /* that the stream no longer needs */
+	struct small *replaced;
+	struct tree trees[3]; /* those gone at the cut; at the stream's end those gone since, and the live ones */
+	unsigned tree_count;
+};
+
+struct small_hold {
+	struct smalls *of; /* NULL: the stream is gone */
+	struct store *store;
+	struct remains remains;
+	struct small *list[];
+};
 
 static int
 by_key(const void *key, const struct tree_node *node)
@@ -39,46 +53,128 @@ small_is_listed(struct str key)
 	return (str_eq(key, STORE_SUBJECTS));
 }
 
-static void
-mark_changed(struct stream *s, struct small *m)
+struct record
+small_record(const struct small *m, bool gone)
 {
-	if (!m->changed)
-		LIST_INSERT_HEAD(&s->smalls->changed, m, change);
-	m->changed = true;
+	return ((struct record){ .type = RECORD_SMALL, .subject = m->key, .payload = gone ? STR_NONE : m->value });
+}
+
+static size_t
+record_bytes(const struct small *m, bool gone)
+{
+	struct record r = small_record(m, gone);
+
+	return (record_length(&r));
+}
+
+/* ---- the list ---- */
+
+static int
+list_reserve(struct smalls *all)
+{
+	uint32_t room = all->room == 0 ? 4 : all->room * 2;
+	struct small **list;
+
+	if (all->count < all->room)
+		return (0);
+	if (room < all->room || (list = reallocarray(all->list, room, sizeof(struct small *))) == NULL)
+		return (-1);
+	all->list = list;
+	all->room = room;
+	return (0);
 }
 
 static void
-take_out(struct stream *s, struct small *m)
+move_to(struct smalls *all, struct small *m, uint32_t place)
 {
-	tree_remove(m->gone ? &s->smalls->gone : &s->smalls->live, &m->key, by_key);
-	if (m->changed)
-		LIST_REMOVE(m, change);
-	small_drop(m);
+	struct small *other = all->list[place];
+
+	all->list[other->place = m->place] = other;
+	all->list[m->place = place] = m;
 }
 
-/* A value of the same size is overwritten, unless a snapshot holds it. */
+static void
+mark_changed(struct smalls *all, struct small *m)
+{
+	if (m->place >= all->changed_from)
+		return;
+	move_to(all, m, --all->changed_from);
+	all->changed_bytes += record_bytes(m, false);
+}
+
+static void
+mark_gone(struct smalls *all, struct small *m)
+{
+	mark_changed(all, m);
+	move_to(all, m, --all->gone_from);
+	all->live_bytes -= record_bytes(m, false);
+	all->changed_bytes -= record_bytes(m, false) - record_bytes(m, true);
+}
+
+static void
+list_add(struct smalls *all, struct small *m)
+{
+	all->list[m->place = all->count++] = m;
+	move_to(all, m, all->gone_from++);
+	all->live_bytes += record_bytes(m, false);
+	all->changed_bytes += record_bytes(m, false);
+}
+
+static void
+list_remove(struct smalls *all, struct small *m)
+{
+	if (m->place < all->gone_from)
+		mark_gone(all, m);
+	move_to(all, m, --all->count);
+	all->changed_bytes -= record_bytes(m, true);
+}
+
+/* ---- changes ---- */
+
+static bool
+is_held(const struct smalls *all, const struct small *m)
+{
+	return (all->hold != NULL && m->born != all->holds);
+}
+
+static void
+take_out(struct smalls *all, struct small *m)
+{
+	tree_remove(m->place >= all->gone_from ? &all->gone : &all->live, &m->key, by_key);
+	list_remove(all, m);
+	if (is_held(all, m)) {
+		m->next = all->hold->remains.replaced;
+		all->hold->remains.replaced = m;
+	} else {
+		small_drop(m);
+	}
+}
+
+/* A value of the same size is overwritten, unless a snapshot or a checkpoint holds it. */
 int
 small_set(struct stream *s, struct str key, struct str value)
 {
-	struct small *old = find(&s->smalls->live, key), *m = old;
+	struct smalls *all = s->smalls;
+	struct small *old = find(&all->live, key), *m = old;
 
 	steps_take(KEY_STEPS);
-	if (old == NULL || old->value.n != value.n || old->holders > 1) {
-		m = malloc(sizeof(*m) + key.n + value.n);
-		if (m == NULL)
+	if (old == NULL || old->value.n != value.n || old->holders > 1 || is_held(all, old)) {
+		if (list_reserve(all) != 0 || (m = malloc(sizeof(*m) + key.n + value.n)) == NULL)
 			return (-1);
 		*m = (struct small){ .key = { m->text, key.n }, .value = { m->text + key.n, value.n },
-			.holders = 1 };
+			.born = all->holds, .holders = 1 };
 		memcpy(m->text, key.p, key.n);
 	}
 	if (value.n > 0)
 		memmove(m->text + key.n, value.p, value.n);
-	mark_changed(s, m);
-	if (m == old)
+	if (m == old) {
+		mark_changed(all, m);
 		return (0);
-	if (old != NULL || (old = find(&s->smalls->gone, m->key)) != NULL)
-		take_out(s, old);
-	tree_add(&s->smalls->live, &m->node, &m->key, by_key);
+	}
+	if (old != NULL || (old = find(&all->gone, m->key)) != NULL)
+		take_out(all, old);
+	list_add(all, m);
+	tree_add(&all->live, &m->node, &m->key, by_key);
 	return (0);
 }
 
@@ -92,44 +188,106 @@ small_unset(struct stream *s, struct str key)
 		return;
 	tree_remove(&s->smalls->live, &key, by_key);
 	tree_add(&s->smalls->gone, &m->node, &key, by_key);
-	m->gone = true;
-	mark_changed(s, m);
+	mark_gone(s->smalls, m);
+}
+
+/* ---- freeing ---- */
+
+static bool
+drop_one(void *state)
+{
+	struct remains *r = state;
+	struct small *m = r->replaced;
+
+	while (r->tree_count > 0 && r->trees[r->tree_count - 1].root == NULL)
+		r->tree_count--;
+	if (m != NULL) {
+		r->replaced = m->next;
+	} else if (r->tree_count > 0) {
+		m = (struct small *)r->trees[r->tree_count - 1].root;
+		tree_remove(&r->trees[r->tree_count - 1], &m->key, by_key);
+	} else {
+		return (true);
+	}
+	small_drop(m);
+	steps_take(KEY_STEPS);
+	return (false);
+}
+
+static void
+drop_tree(struct stream *s, struct tree *t)
+{
+	struct remains now = { .trees[0] = *t, .tree_count = 1 };
+	struct remains *later = s->smalls->hold == NULL ? NULL : &s->smalls->hold->remains;
+
+	if (later == NULL)
+		discard(&s->store->discarded, drop_one, &now, sizeof(now));
+	else if (later->tree_count < sizeof(later->trees) / sizeof(*later->trees))
+		later->trees[later->tree_count++] = *t;
+	else
+		bug("store: two checkpoints of one stream");
+	t->root = NULL;
 }
 
 void
 small_written(struct stream *s)
 {
-	struct small *next;
+	struct smalls *all = s->smalls;
 
-	for (struct small *m = LIST_FIRST(&s->smalls->changed); m != NULL; m = next) {
-		next = LIST_NEXT(m, change);
-		m->changed = false;
-		if (m->gone)
-			small_drop(m);
-	}
-	LIST_INIT(&s->smalls->changed);
-	s->smalls->gone.root = NULL;
-}
-
-static bool
-drop_root(void *state)
-{
-	struct tree *t = state;
-	struct small *m = (struct small *)t->root;
-
-	if (m == NULL)
-		return (true);
-	tree_remove(t, &m->key, by_key);
-	small_drop(m);
-	steps_take(KEY_STEPS);
-	return (false);
+	all->changed_from = all->count = all->gone_from;
+	all->changed_bytes = 0;
+	drop_tree(s, &all->gone);
 }
 
 void
 small_free(struct stream *s)
 {
 	small_written(s);
-	discard(&s->store->discarded, drop_root, &s->smalls->live, sizeof(s->smalls->live));
+	drop_tree(s, &s->smalls->live);
+	free(s->smalls->list);
+	if (s->smalls->hold != NULL)
+		s->smalls->hold->of = NULL;
+}
+
+/* ---- for a checkpoint ---- */
+
+struct small_batch
+small_batch(const struct stream *s, bool whole)
+{
+	const struct smalls *all = s->smalls;
+	uint32_t from = all->changed_from;
+
+	if (whole)
+		return ((struct small_batch){ all->list, all->gone_from, all->gone_from, all->live_bytes });
+	return ((struct small_batch){ from == 0 ? all->list : all->list + from, all->gone_from - from, all->count - from,
+	    all->changed_bytes });
+}
+
+struct small_hold *
+small_hold(struct stream *s, struct small_batch *batch)
+{
+	size_t bytes = batch->count * sizeof(struct small *);
+	struct small_hold *h = s->smalls->hold != NULL ? NULL : malloc(sizeof(*h) + bytes);
+
+	if (h == NULL)
+		return (NULL);
+	*h = (struct small_hold){ .of = s->smalls, .store = s->store };
+	batch->list = memcpy(h->list, batch->list, bytes);
+	steps_take_bytes(bytes);
+	s->smalls->hold = h;
+	s->smalls->holds++;
+	return (h);
+}
+
+void
+small_release(struct small_hold *h)
+{
+	if (h == NULL)
+		return;
+	if (h->of != NULL)
+		h->of->hold = NULL;
+	discard(&h->store->discarded, drop_one, &h->remains, sizeof(h->remains));
+	free(h);
 }
 
 /* ---- the API ---- */

@@ -8,7 +8,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "natsd-js/store/change/small.h"
 #include "natsd-js/store/checkpoint/checkpoint.h"
 #include "natsd-js/store/commit/keep.h"
 
@@ -46,9 +45,7 @@ job_free(struct job *j)
 		free(j->blocks[i].holes);
 		contents_known_free(j->blocks[i].known);
 	}
-	for (size_t i = 0; i < j->small_count; i++)
-		small_drop(j->smalls[i].small);
-	free(j->smalls);
+	small_release(j->hold);
 	free(j->blocks);
 	free(j->gone);
 	free(j->erasures);

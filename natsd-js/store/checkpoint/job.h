@@ -9,6 +9,7 @@
 #define NATSD_JS_STORE_CHECKPOINT_JOB_H
 
 #include "natsd-js/store/block/contents.h"
+#include "natsd-js/store/change/small.h"
 #include "natsd-js/store/commit/commit.h"
 #include "natsd-js/store/ids/stream_ids.h"
 #include "natsd-js/store/subject/stream_sums.h"
@@ -46,11 +47,6 @@ struct job_gone {
 
 #define JOB_POINTS 2u
 
-struct job_small { /* held until the job is freed */
-	struct small *small;
-	bool gone;
-};
-
 struct job {
 	struct job *next;
 	uint64_t uid;
@@ -68,8 +64,8 @@ struct job {
 	bool state_whole;  /* the file is written anew */
 	size_t points[JOB_POINTS]; /* where its points stand in state */
 	size_t state_again; /* where it says everything again */
-	struct job_small *smalls; /* many of them are encoded by the thread, into gaps of state */
-	size_t small_count, small_bytes;
+	struct small_hold *hold; /* not NULL: the thread encodes ... */
+	struct small_batch smalls; /* ... these, into gaps of state */
 	size_t smalls_at[JOB_POINTS];
 	uint32_t smalls_link[JOB_POINTS]; /* of the record before the gap */
 	struct sums_job sums;

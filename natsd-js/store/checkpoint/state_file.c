@@ -33,7 +33,7 @@ struct state_out {
 	struct buf *buf;
 	uint64_t base; /* where buf goes in the file */
 	uint32_t records, link;
-	unsigned copy, smalls;
+	unsigned copy;
 	bool whole;
 	int failed;
 };
@@ -65,83 +65,22 @@ put_ranges(struct state_out *o, const struct seqset *set)
 			.time = (int64_t)set->ranges[i].last });
 }
 
-static struct record
-small_record(const struct small *m, bool gone)
-{
-	return ((struct record){ .type = RECORD_SMALL, .subject = m->key,
-		.payload = gone ? STR_NONE : m->value });
-}
-
-static bool
-put_small(void *out, struct tree_node *node)
-{
-	const struct small *m = (const struct small *)node;
-	struct record r = small_record(m, m->gone);
-
-	put(out, &r);
-	return (true);
-}
-
-static bool
-count_small(void *out, struct tree_node *node)
-{
-	(void)node;
-	return (++((struct state_out *)out)->smalls <= SMALLS_AT_ONCE);
-}
-
-static bool
-hold_small(void *out, struct tree_node *node)
-{
-	struct job *j = ((struct state_out *)out)->job;
-	struct small *m = (struct small *)node;
-	struct record r = small_record(m, m->gone);
-
-	m->holders++;
-	j->smalls[j->small_count++] = (struct job_small){ .small = m, .gone = m->gone };
-	j->small_bytes += record_length(&r);
-	return (true);
-}
-
-/* Those of the batch; false: fn has stopped it. */
-static bool
-each_small(struct state_out *o, tree_visit *fn)
-{
-	struct small *m;
-
-	if (o->whole)
-		return (tree_each(&o->stream->smalls->live, 0, fn, o));
-	LIST_FOREACH(m, &o->stream->smalls->changed, change)
-		if (!fn(o, &m->node))
-			return (false);
-	return (true);
-}
-
-static void
-hold_many_smalls(struct state_out *o)
-{
-	const struct stream *s = o->stream;
-
-	if (each_small(o, count_small))
-		return;
-	o->job->smalls = reallocarray(NULL, tree_count(&s->smalls->live) + tree_count(&s->smalls->gone),
-	    sizeof(struct job_small));
-	if (o->job->smalls != NULL)
-		(void)each_small(o, hold_small);
-	steps_take(o->job->small_count);
-}
-
 static void
 put_smalls(struct state_out *o)
 {
 	struct job *j = o->job;
 
-	if (j->smalls == NULL) {
-		(void)each_small(o, put_small);
-	} else if (o->failed == 0 && buf_room(o->buf, j->small_bytes) != NULL) {
+	if (j->hold == NULL) {
+		for (uint32_t i = 0; i < j->smalls.count; i++) {
+			struct record r = small_record(j->smalls.list[i], i >= j->smalls.live);
+
+			put(o, &r);
+		}
+	} else if (o->failed == 0 && buf_room(o->buf, j->smalls.bytes) != NULL) {
 		j->smalls_at[o->copy] = o->buf->len;
 		j->smalls_link[o->copy] = o->link;
-		o->buf->len += j->small_bytes;
-		o->records += (uint32_t)j->small_count;
+		o->buf->len += j->smalls.bytes;
+		o->records += j->smalls.count;
 	} else {
 		o->failed = -1;
 	}
@@ -151,13 +90,13 @@ put_smalls(struct state_out *o)
 void
 state_fill(struct job *j)
 {
-	for (unsigned copy = 0; copy < COPIES && j->smalls != NULL; copy++) {
+	for (unsigned copy = 0; copy < COPIES && j->hold != NULL; copy++) {
 		uint32_t link = j->smalls_link[copy];
 		size_t at = j->smalls_at[copy];
 		struct wr out;
 
-		for (const struct job_small *m = j->smalls; m < j->smalls + j->small_count; m++) {
-			struct record r = small_record(m->small, m->gone);
+		for (uint32_t i = 0; i < j->smalls.count; i++) {
+			struct record r = small_record(j->smalls.list[i], i >= j->smalls.live);
 
 			r.link = link;
 			record_encode(j->state.data + at,
@@ -283,7 +222,10 @@ state_encode(struct stream *s, struct job *j)
 	s->files->state_serial++; /* another one than that of the batch before */
 	j->state_whole = whole;
 	j->state_at = o.base;
-	hold_many_smalls(&o);
+	j->smalls = small_batch(s, whole);
+	/* A hold also puts off the freeing of those that are gone. */
+	if (j->smalls.count > SMALLS_AT_ONCE || tree_count(&s->smalls->gone) > SMALLS_AT_ONCE)
+		j->hold = small_hold(s, &j->smalls);
 	for (; o.copy < COPIES; o.copy++) {
 		j->state_again = j->state.len;
 		put_copy(&o);

@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "common/subject/subject.h"
+#include "natsd-js/store/change/small.h"
 #include "natsd-js/store/find/filter.h"
 #include "tests/unit/natsd-js/slice_rig.h"
 #include "tests/unit/seed.h"
@@ -581,6 +582,48 @@ START_TEST(many_keys_are_written)
 }
 END_TEST
 
+static struct str
+numbered_key(char key[32], unsigned i)
+{
+	return ((struct str){ key, (size_t)snprintf(key, 32, "k%u", i) });
+}
+
+/* What a checkpoint holds is overwritten, removed and put again, and then its stream is deleted. */
+START_TEST(held_keys_do_not_change)
+{
+	struct small_batch batch;
+	struct small_hold *hold;
+	uint64_t before;
+	char key[32], other[32];
+
+	slice_rig_begin(&rig, SUMS_IN_MEMORY, 4096);
+	for (unsigned i = 0; i < 3000; i++)
+		if (small_set(rig.stream, numbered_key(key, i), numbered_key(key, i)) != 0)
+			ck_abort();
+	for (unsigned i = 0; i < 1000; i++)
+		small_unset(rig.stream, numbered_key(key, i));
+	before = steps_taken();
+	batch = small_batch(rig.stream, false);
+	hold = small_hold(rig.stream, &batch);
+	small_written(rig.stream);
+	ck_assert_uint_le(steps_taken() - before, 200);
+	for (unsigned i = 0; i < 3000; i++) {
+		if (i % 3 > 0)
+			small_unset(rig.stream, numbered_key(key, i));
+		if (i % 3 < 2 && small_set(rig.stream, numbered_key(key, i), numbered_key(other, i ^ 1)) != 0)
+			ck_abort();
+	}
+	ck_assert_uint_eq(small_batch(rig.stream, true).count, 2000);
+	ck_assert(stream_delete(rig.stream, NULL) == STORE_OK);
+	ck_assert(batch.live == 2000 && batch.count == 3000);
+	for (uint32_t i = 0; i < batch.count; i++)
+		if (!str_eq(batch.list[i]->key, batch.list[i]->value))
+			ck_abort();
+	small_release(hold);
+	slice_rig_end(&rig);
+}
+END_TEST
+
 UNIT_MAIN("store_slices",
     tcase_add_loop_test(tc, counts_and_searches_are_exact, 0, SUMS_PLACES);
     tcase_add_loop_test(tc, lasts_and_pages_are_exact, 0, SUMS_PLACES);
@@ -590,4 +633,5 @@ UNIT_MAIN("store_slices",
     tcase_add_test(tc, upkeep_takes_turns);
     tcase_add_test(tc, the_scrub_goes_on_within_a_block);
     tcase_add_test(tc, many_keys_are_written);
+    tcase_add_test(tc, held_keys_do_not_change);
     tcase_add_test(tc, keys_are_listed_in_order);)
