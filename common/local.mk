@@ -25,6 +25,7 @@ common_libcommon_a_SOURCES = \
 	common/base/pool.h common/base/pool.c common/base/arena.h common/base/arena.c \
 	common/base/log.h common/base/log.c \
 	common/base/killpoint.h common/base/killpoint.c \
+	common/base/sort.h common/base/sort.c \
 	common/base/steps.h common/base/steps.c \
 	common/ring/shm.h common/ring/shm_object.h common/ring/shm.c \
 	common/base/keyed_hash.h common/base/keyed_hash.c common/base/tree.h common/base/tree.c \

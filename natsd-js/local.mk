@@ -73,6 +73,7 @@ natsd_js_libjetstream_a_SOURCES = \
 	natsd-js/consumer/consumer_group.c \
 	natsd-js/consumer/consumer_info.c \
 	natsd-js/consumer/consumer_keep.c \
+	natsd-js/consumer/consumer_news.c \
 	natsd-js/consumer/consumer_next.c \
 	natsd-js/consumer/consumer_pull.c \
 	natsd-js/consumer/consumer_push.c \

@@ -112,7 +112,7 @@ drop_deleted(struct collection *x, const struct js_stream *s)
 static int
 begin(struct api_call *c, const struct collection *x, struct arena *memory)
 {
-	struct backup_consumers all = { x->consumers, x->count, *memory };
+	struct backup_consumers all = { .list = x->consumers, .count = x->count, .memory = *memory };
 	int result = backup_begin(c, &all);
 
 	*memory = all.memory;
@@ -156,7 +156,7 @@ add(struct collection *x, struct arena *memory, struct str name, bool remote)
 	x->missing += remote;
 }
 
-/* Those of a single server have no assignment, nor at first those of a restored stream. */
+/* Those of a restored stream have no assignment at first. */
 static void
 list_consumers(struct collection *x, struct arena *memory, struct js_stream *s, const struct name_list *assigned,
     struct json_value request)
@@ -189,10 +189,21 @@ await_missing(struct api_call *c, const struct collection *listed, struct arena 
 	call_begin(&w->call, c->js, take_state, x);
 }
 
+static int
+begin_alone(struct api_call *c, struct json_value request)
+{
+	struct backup_consumers all = { .memory = ARENA_INIT };
+	int result;
+
+	backup_choose(&all, c->rq->stream, backup_choice_of(request, &all.memory));
+	result = backup_begin(c, &all);
+	arena_free(&all.memory);
+	return (result);
+}
+
 int
 api_stream_snapshot(struct api_call *c)
 {
-	static const struct name_list none;
 	struct json_value request = pick_document(c->rq->msg.payload);
 	struct collection x = { .deadline = c->js->now + COLLECT_NS };
 	struct arena memory = ARENA_INIT;
@@ -201,9 +212,11 @@ api_stream_snapshot(struct api_call *c)
 	if (c->rq->stream != NULL && (c->rq->deferred = message_last_waits(c->rq->stream)))
 		return (0);
 	/* backup_begin refuses the others. */
-	if (c->rq->stream != NULL && request.kind == JSON_OBJECT && !api_is_empty(c->rq->msg.payload))
-		STEPS_UNIT(list_consumers(&x, &memory, c->rq->stream,
-		    c->js->standalone ? &none : &call_asset(c, STR_NONE)->listed, request));
+	if (c->rq->stream != NULL && request.kind == JSON_OBJECT && !api_is_empty(c->rq->msg.payload)) {
+		if (c->js->standalone)
+			return (begin_alone(c, request));
+		STEPS_UNIT(list_consumers(&x, &memory, c->rq->stream, &call_asset(c, STR_NONE)->listed, request));
+	}
 	if (x.missing == 0)
 		result = begin(c, &x, &memory);
 	else

@@ -62,39 +62,32 @@ by_sequence(const void *a, const void *b)
 	return (y->pending - x->pending);
 }
 
-static bool
-is_ordered(const struct saved_state *s)
-{
-	for (size_t i = 1; i < s->count; i++)
-		if (s->list[i - 1].stream_seq >= s->list[i].stream_seq)
-			return (false);
-	return (true);
-}
-
-/* Pending and redelivered messages come as two unordered lists; this makes one of them. */
+/* Pending and redelivered messages come as two unordered lists; this makes one of them.  1: call again. */
 static int
-state_finish(struct saved_consumer *c, struct err *err)
+state_finish(struct saved_consumer *c, struct saved_merging *m, struct err *err)
 {
 	struct saved_state *s = &c->state;
-	size_t kept = 0;
 
 	if (s->delivered.stream_seq == UINT64_MAX || s->delivered.consumer_seq > SEQ_MAX ||
 	    s->ack_floor.stream_seq > s->delivered.stream_seq ||
 	    s->ack_floor.consumer_seq > s->delivered.consumer_seq)
 		return (err_set(err, "bad ack floor or delivered sequence"));
-	if (!is_ordered(s))
-		qsort(s->list, s->count, sizeof(*s->list), by_sequence);
-	for (size_t i = 0; i < s->count; i++) {
-		const struct saved_delivery *d = &s->list[i];
+	if (!sort_slice(&m->sorting, s->list, s->count, sizeof(*s->list), by_sequence))
+		return (1);
+	for (size_t from = m->at; m->at < s->count; m->at++) {
+		const struct saved_delivery *d = &s->list[m->at];
 
+		if (m->at > from && steps_spent())
+			return (1);
+		steps_take(1);
 		if (d->stream_seq == 0 || d->stream_seq > s->delivered.stream_seq)
 			continue;
-		if (kept > 0 && s->list[kept - 1].stream_seq == d->stream_seq)
-			s->list[kept - 1].redeliveries = d->redeliveries;
+		if (m->kept > 0 && s->list[m->kept - 1].stream_seq == d->stream_seq)
+			s->list[m->kept - 1].redeliveries = d->redeliveries;
 		else
-			s->list[kept++] = *d;
+			s->list[m->kept++] = *d;
 	}
-	s->count = kept;
+	s->count = m->kept;
 	c->has_state = true;
 	return (0);
 }
@@ -308,6 +301,8 @@ refuse_entry(struct str json, struct err *err)
 int
 saved_consumer_read_part(struct saved_consumer *c, struct saved_reading *r, struct str json, struct err *err)
 {
+	if (r->parsed)
+		return (state_finish(c, &r->merging, err));
 	if (r->at == 0) {
 		r->unordered = c->state.count > 0; /* of an earlier entry of its name */
 		c->state = (struct saved_state){ .list = c->state.list, .count = c->state.count, .room = c->state.room };
@@ -327,7 +322,8 @@ saved_consumer_read_part(struct saved_consumer *c, struct saved_reading *r, stru
 		return (err_set(err, "%s", r->has_state ? "invalid number" : "missing state"));
 	if (read_config(c, (struct str){ json.p + r->config_at, r->config_bytes }, err) != 0)
 		return (-1);
-	return (state_finish(c, err));
+	r->parsed = true;
+	return (state_finish(c, &r->merging, err));
 }
 
 int
@@ -489,6 +485,7 @@ saved_consumer_read_state(struct saved_consumer *c, struct str bytes, struct err
 	struct saved_state *s = &c->state;
 	unsigned magic, version;
 	struct rd in;
+	int rc;
 
 	if (bytes.n == 0)
 		return (0);
@@ -502,5 +499,6 @@ saved_consumer_read_state(struct saved_consumer *c, struct str bytes, struct err
 	if (magic != STATE_MAGIC || version == 0 || version > STATE_VERSION ||
 	    decode_pending(s, &in, version) != 0 || decode_redelivered(s, &in) != 0 || in.short_)
 		return (err_set(err, "corrupt state file"));
-	return (state_finish(c, err));
+	STEPS_UNIT(rc = state_finish(c, &(struct saved_merging){ .at = 0 }, err));
+	return (rc);
 }

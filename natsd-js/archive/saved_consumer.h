@@ -5,6 +5,7 @@
 #define NATSD_JS_ARCHIVE_SAVED_CONSUMER_H
 
 #include "common/base/err.h"
+#include "common/base/sort.h"
 #include "common/json/json_out.h"
 #include "natsd-js/api/consumer_config.h"
 #include "natsd-js/consumer/progress.h"
@@ -50,6 +51,10 @@ int saved_consumer_read_meta(struct saved_consumer *, struct str json, struct er
 int saved_consumer_read_state(struct saved_consumer *, struct str bytes, struct err *);
 
 /* saved_consumer_read_part - a slice of saved_consumer_read_entry.  1: call again with the same text. */
+struct saved_merging {
+	struct sorting sorting;
+	size_t at, kept;
+};
 struct saved_reading { /* zeroed at first */
 	size_t at;
 	enum saved_object { SAVED_OUTSIDE, SAVED_ENTRY, SAVED_STATE, SAVED_PENDING, SAVED_REDELIVERED } in;
@@ -57,6 +62,8 @@ struct saved_reading { /* zeroed at first */
 	unsigned seen;	  /* a bit for each name; only its first member counts */
 	size_t config_at, config_bytes;
 	bool has_state, bad_number, unordered;
+	bool parsed;
+	struct saved_merging merging; /* after that */
 };
 int saved_consumer_read_part(struct saved_consumer *, struct saved_reading *, struct str json, struct err *);
 

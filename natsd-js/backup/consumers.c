@@ -56,6 +56,32 @@ backup_includes(const struct backup_choice *choice, struct str consumer)
 	    (choice->only.n == 0 || is_named(&choice->only, consumer)));
 }
 
+/* Those that exist and are not among the `others`, each once. */
+static size_t
+count_named(const struct js_stream *s, const struct json_strs *names, const struct json_strs *others)
+{
+	size_t count = 0;
+
+	for (unsigned i = 0; i < names->n; i++)
+		count += (i == 0 || !str_eq(names->list[i - 1], names->list[i])) &&
+		    (others == NULL || !is_named(others, names->list[i])) &&
+		    name_list_find(&s->listed_consumers, names->list[i]) != NULL;
+	return (count);
+}
+
+void
+backup_choose(struct backup_consumers *all, const struct js_stream *s, struct backup_choice choice)
+{
+	all->choice = choice;
+	all->among = s->listed_consumers.count;
+	if (choice.none)
+		all->count = 0;
+	else if (choice.only.n > 0)
+		all->count = count_named(s, &choice.only, &choice.except);
+	else
+		all->count = all->among - count_named(s, &choice.except, NULL);
+}
+
 /* ---- one entry ---- */
 
 static void
@@ -136,6 +162,8 @@ entry_of(struct backup_saving *x, struct js_consumer *c)
 
 	if (follows)
 		x->entry.stage = ENTRY_HEAD;
+	if (x->entry.stage == ENTRY_HEAD && !consumer_catch_up(c))
+		return (STR_NONE);
 	if (x->entry.stage == ENTRY_HEAD) {
 		x->text.len = 0;
 		json_begin(&x->json, &x->text, 0);
@@ -150,23 +178,40 @@ entry_of(struct backup_saving *x, struct js_consumer *c)
 	return (buf_str(&x->text));
 }
 
-/* false: it has been deleted. */
-static bool
-prepare_next(struct backup_saving *x, const struct js_stream *s, int64_t time, struct buf *archive)
+/* 0: its entry is ready; 1: call again; -1: it has been deleted. */
+static int
+prepare(struct backup_saving *x, const struct backup_consumer *next, const struct js_stream *s, int64_t time,
+    struct buf *archive)
 {
-	const struct backup_consumer *next = &x->consumers.list[x->done];
 	char name[sizeof(NATSARC_CONSUMERS) + JS_NAME_MAX];
 	struct js_consumer *c = js_consumer_find(s, next->name);
 
 	if (!next->remote && c == NULL)
-		return (false);
+		return (-1);
 	if ((x->rest = next->remote ? next->entry : entry_of(x, c)).n == 0)
-		return (true);
+		return (1);
 	snprintf(name, sizeof(name), NATSARC_CONSUMERS STR_FMT, STR_ARG(next->name));
 	must(natsarc_write_head(archive, &(struct store_message){ .subject = str_of(name), .time = time,
 	    .payload = x->rest }));
 	x->done++;
-	return (true);
+	return (0);
+}
+
+static int
+prepare_next(struct backup_saving *x, const struct js_stream *s, int64_t time, struct buf *archive)
+{
+	struct backup_consumer next = { .remote = false };
+	int more;
+
+	if (x->consumers.list != NULL)
+		return (prepare(x, &x->consumers.list[x->done], s, time, archive));
+	if (s->listed_consumers.count != x->consumers.among || x->place == x->consumers.among)
+		return (-1);
+	steps_take(1);
+	next.name = s->listed_consumers.at[x->place].name;
+	more = backup_includes(&x->consumers.choice, next.name) ? prepare(x, &next, s, time, archive) : 0;
+	x->place += more == 0;
+	return (more);
 }
 
 static void
@@ -183,12 +228,14 @@ int
 backup_save_consumers(struct backup_saving *x, const struct js_stream *s, int64_t time, struct buf *archive)
 {
 	while (x->rest.n > 0 || x->done < x->consumers.count) {
+		int more;
+
 		if (steps_spent())
 			return (1);
 		if (x->rest.n > 0)
 			append_piece(x, archive);
-		else if (!prepare_next(x, s, time, archive))
-			return (-1);
+		else if ((more = prepare_next(x, s, time, archive)) != 0)
+			return (more);
 	}
 	return (0);
 }

@@ -26,8 +26,13 @@ struct backup_consumer {
 struct backup_consumers {
 	struct backup_consumer *list;
 	size_t count;
-	struct arena memory; /* of all that */
+	struct backup_choice choice; /* without a list: among the listed consumers of the stream, ... */
+	uint32_t among;		     /* ... which has so many */
+	struct arena memory;	     /* of all that */
 };
+
+/* backup_choose - on a single server, where no list is needed.  It costs by the names in the choice. */
+void backup_choose(struct backup_consumers *, const struct js_stream *, struct backup_choice);
 
 struct backup_entry { /* of a consumer of this server, while it is written */
 	enum { ENTRY_HEAD, ENTRY_PENDING, ENTRY_REDELIVERED, ENTRY_TAIL } stage;
@@ -38,6 +43,7 @@ struct backup_entry { /* of a consumer of this server, while it is written */
 struct backup_saving { /* zeroed at first, but for the consumers and an unbounded text */
 	struct backup_consumers consumers;
 	size_t done;
+	uint32_t place; /* among the listed consumers */
 	struct backup_entry entry;
 	struct json_out json;
 	struct buf text;

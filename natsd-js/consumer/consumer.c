@@ -1,12 +1,15 @@
 #include "config.h"
 
 #include "common/base/checksum.h"
+#include "common/subject/subject.h"
 #include "natsd-js/stream/advisory.h"
 #include "natsd-js/stream/retention.h"
+#include "natsd-js/stream/task.h"
 
 #define SHED_ABOVE 16u /* consumers */
 #define SHED_STEPS 32u
 #define UNLOAD_STEPS 64u
+#define CHUNK_STEPS 16u /* to remove it from the store */
 
 static void
 index_filters(struct js_consumer *c)
@@ -34,10 +37,12 @@ consumer_new(struct js_stream *s, struct str name, uint64_t id, int64_t created,
 
 	*c = (struct js_consumer){ .js = s->js, .stream = s, .config = config, .id = id,
 		.name = str_place(&text, name), .created_wall = created, .progress.next_seq = 1,
-		.log = &journal_consumer_log, .active_at = s->js->now, .chunks = BUF_UNBOUNDED };
+		.log = &journal_consumer_log, .active_at = s->js->now, .chunks = BUF_UNBOUNDED,
+		.news_next = s->news_end };
 	TAILQ_INIT(&c->pulls);
 	must(name_list_add(&s->consumers, c->name, c));
 	s->account->consumers++;
+	s->consumers_added++;
 	if (!config->direct)
 		must(name_list_add(&s->listed_consumers, c->name, c));
 	must(id_table_put(&s->tagged_consumers, consumer_tag(c), c));
@@ -54,6 +59,43 @@ consumer_new(struct js_stream *s, struct str name, uint64_t id, int64_t created,
 	c->standby = true;
 	consumer_set_standby(c, !s->js->standalone && !config->direct);
 	return (c);
+}
+
+/* It goes down the list, so only an addition can move a consumer out of the part that is left. */
+struct js_consumer *
+consumer_round_at(const struct js_stream *s, struct consumer_round *r)
+{
+	uint64_t left = r->begun ? r->left + (s->consumers_added - r->added) : UINT64_MAX;
+
+	*r = (struct consumer_round){ true, left < s->consumers.count ? (uint32_t)left : s->consumers.count,
+		s->consumers_added };
+	steps_take(1);
+	return (r->left == 0 ? NULL : s->consumers.at[r->left - 1].item);
+}
+
+static bool
+has_filter(const struct js_consumer *c, struct str subject, bool (*fits)(struct str subject, struct str filter))
+{
+	unsigned n;
+	const struct str *filters = consumer_filters(c->config, &n);
+
+	steps_take(n);
+	for (unsigned i = 0; i < n; i++)
+		if (fits(subject, filters[i]))
+			return (true);
+	return (n == 0);
+}
+
+bool
+consumer_matches(const struct js_consumer *c, struct str subject)
+{
+	return (has_filter(c, subject, subject_matches));
+}
+
+bool
+consumer_overlaps(const struct js_consumer *c, struct str filter)
+{
+	return (has_filter(c, filter, subject_collide));
 }
 
 uint64_t
@@ -161,6 +203,7 @@ consumers_shed(struct js_stream *s, bool announce)
 		if (steps_spent() || !lane_admits_removal(s->lane) || !lane_has_room(js_memory_lane(s->js), 0))
 			return (false);
 		steps_take(SHED_STEPS);
+		consumer_catch_up_at_once(c);
 		c->log->erase(c, announce);
 		consumer_announce_deletion(c);
 		consumer_forget_config(c);
@@ -180,6 +223,8 @@ consumers_unload(struct js_stream *s, bool ends)
 		if (steps_spent() || !lane_has_room(js_memory_lane(s->js), 0))
 			return (false);
 		steps_take(UNLOAD_STEPS);
+		if (ends)
+			consumer_catch_up_at_once(c);
 		if (ends)
 			consumer_announce_deletion(c);
 		else
@@ -293,8 +338,32 @@ consumer_apply_update(struct proposal *p)
 int
 consumer_propose_reset(struct js_consumer *c, uint64_t seq, struct api_failure *why)
 {
+	consumer_catch_up_at_once(c);
 	return (propose(&(struct proposal){ .kind = PROPOSE_CONSUMER_RESET, .time = c->js->wall, .stream = c->stream,
 	    .consumer = c, .progress.seq = seq != 0 ? seq : c->progress.floor.seq + 1 }, why));
+}
+
+bool
+consumer_finish_reset(struct js_consumer *c)
+{
+	struct deliveries *open = &c->progress.open;
+	struct delivery *d;
+
+	for (unsigned n = 0; (d = deliveries_from(open, 0)) != NULL; n++) {
+		uint64_t last = d->seq | (CONSUMER_CHUNK - 1), steps = CHUNK_STEPS;
+
+		if (n > 0 && (steps_spent() || !lane_has_room(c->stream->lane, 0)))
+			return (false);
+		consumer_changed(c, d->seq);
+		for (; d != NULL; d = deliveries_within(open, 0, last), steps++)
+			deliveries_drop(open, d);
+		steps_take(steps);
+		STEPS_UNIT(consumer_write_changes(c));
+	}
+	deliveries_free(open);
+	c->progress.floor = c->progress.delivered; /* the loss of a message may have moved it */
+	consumer_changed(c, 0);
+	return (true);
 }
 
 void
@@ -303,9 +372,14 @@ consumer_apply_reset(struct proposal *p)
 	struct js_consumer *c = p->consumer;
 	uint64_t needed = lowest_needed(c);
 
-	consumer_deliveries_changed(c);
-	progress_reset(&c->progress, p->progress.seq);
+	progress_rewind(&c->progress, p->progress.seq);
 	consumer_seek(c, p->progress.seq);
+	if (consumer_is_replicated(c)) {
+		consumer_replace_deliveries(c, &(struct deliveries){ .list = NULL });
+	} else {
+		consumer_complete_rewrite(c);
+		task_finish_reset(c);
+	}
 	consumer_moved(c);
 	c->push.flow[0] = '\0';
 	c->push.bytes = c->push.asked = 0;

@@ -4,7 +4,7 @@
  *
  *	consumer.c		created, updated, reset, deleted
  *	consumer_timer.c	everything that is due, by one timer
- *	consumer_follow.c	messages come into the stream, and go
+ *	consumer_follow.c	messages come into the stream, and go; consumer_news.c: for very many consumers
  *	consumer_next.c		which message is next, and how many are left
  *	consumer_deliver.c	a message leaves
  *	consumer_pull.c		waiting pull requests; consumer_group.c: which is served first
@@ -21,6 +21,7 @@
 #define NATSD_JS_JETSTREAM_CONSUMER_H
 
 #include "common/base/histogram.h"
+#include "common/base/sort.h"
 #include "natsd-js/api/ack_subject.h"
 #include "natsd-js/consumer/log.h"
 #include "natsd-js/stream/proposal.h"
@@ -95,6 +96,7 @@ struct js_consumer {
 	struct endpoint *endpoints;
 	struct filter_entry *filters; /* in the stream's tree */
 	uint64_t search;	      /* the last search of that tree that found it */
+	uint64_t news_next;	      /* the first of the stream's news that it has not had */
 
 	struct progress progress; /* stored, and in its log */
 
@@ -165,7 +167,27 @@ consumer_at_work(const struct js_consumer *c, enum work work)
 		blame_stage(c->name, work);
 }
 
+/* consumers_at_once - so many of a stream may be visited in one piece. */
+static inline uint64_t
+consumers_at_once(const struct js_stream *s)
+{
+	return (js_slice_steps(s->js->options) / 4);
+}
+
 /* ---- consumer.c ---- */
+
+/* A round visits each consumer that exists all the while at least once, and may pause while others come and go.
+ * consumer_round_at - the one whose turn it is, until the caller decrements `left`.  NULL: the end. */
+struct consumer_round { /* zeroed at first */
+	bool begun;
+	uint32_t left;
+	uint64_t added;
+};
+struct js_consumer *consumer_round_at(const struct js_stream *, struct consumer_round *);
+
+/* consumer_matches - it takes messages with this subject.  consumer_overlaps - with some that match this filter. */
+bool consumer_matches(const struct js_consumer *, struct str subject);
+bool consumer_overlaps(const struct js_consumer *, struct str filter);
 
 /* consumer_new - one of the stream, at no position yet; takes the configuration over. */
 struct js_consumer *consumer_new(struct js_stream *, struct str name, uint64_t id, int64_t created,
@@ -187,6 +209,9 @@ void consumer_set_standby(struct js_consumer *, bool);
 /* consumer_propose_reset - to that sequence; 0: to its floor.  0; -1: why. */
 int consumer_propose_reset(struct js_consumer *, uint64_t seq, struct api_failure *);
 
+/* consumer_finish_reset - drops a slice of the deliveries from before a reset, for task.c.  true: the last. */
+bool consumer_finish_reset(struct js_consumer *);
+
 /* consumer_moved - its positions or bounds have changed without a delivery or an acknowledgement. */
 void consumer_moved(struct js_consumer *);
 
@@ -207,10 +232,21 @@ int64_t consumer_pause_left(const struct js_consumer *); /* 0: it is not paused 
 
 /* ---- consumer_follow.c ---- */
 
-/* consumers_see - a message was stored; true: one whose filter matches is already beyond it.
+/* consumers_see - a message was stored; true: one whose filter matches may be beyond it.
  * consumers_lose - one is about to go, or all are, without a subject. */
 bool consumers_see(struct js_stream *, uint64_t seq, struct str subject);
 void consumers_lose(struct js_stream *, uint64_t first, uint64_t last, struct str subject, enum removal);
+
+struct stream_change {
+	uint64_t first, last;
+	struct str subject; /* empty: not known, or not one */
+	bool arrives;	    /* else they go */
+	bool purged;
+	bool uncovers; /* an older message of the subject may become its last one */
+};
+
+/* consumer_follow_late - the same for one consumer, which the change need not concern. */
+void consumer_follow_late(struct js_consumer *, const struct stream_change *);
 
 /* consumer_drop_outdated - its deliveries below the stream's first message.  false: call again. */
 bool consumer_drop_outdated(struct js_consumer *);
@@ -220,12 +256,33 @@ bool consumer_drop_outdated(struct js_consumer *);
 struct purge_followers { /* zeroed at first */
 	bool listed;
 	struct buf list; /* struct js_consumer *: those that have yet to follow */
+	bool many;	 /* too many for the list: they are found by ... */
+	struct consumer_round round;
 	uint64_t first;	 /* the first sequence left that matches; 0: not looked up yet */
 };
 bool consumers_follow_purge(struct js_stream *, struct purge_followers *, struct str filter, bool complete);
 
 /* consumer_note_refiltered - some of its open deliveries may not match its present filters. */
 void consumer_note_refiltered(struct js_consumer *);
+
+/* ---- consumer_news.c ---- */
+
+/* news_add - a copy of the change, which the consumers get later.
+ * news_load - the removals that some had not got before a crash; all consumers are loaded. */
+void news_add(struct js_stream *, const struct stream_change *);
+void news_load(struct js_stream *);
+void news_free(struct js_stream *); /* what is stored stays */
+
+/* consumer_catch_up - with its stream's news.  false: call again.
+ * consumer_catch_up_at_once - before it gives up its deliveries, so that those that were lost are announced. */
+bool consumer_catch_up(struct js_consumer *);
+void consumer_catch_up_at_once(struct js_consumer *);
+
+static inline bool
+consumer_is_behind(const struct js_consumer *c)
+{
+	return (c->news_next != c->stream->news_end);
+}
 
 /* ---- consumer_next.c ---- */
 
@@ -338,6 +395,9 @@ void consumer_take_ack(struct request *, void *consumer);
 /* consumer_propose_ack - 0; -1: it cannot be recorded, and must not be confirmed. */
 int consumer_propose_ack(struct js_consumer *, enum ack_kind, struct position);
 
+/* consumer_ack_older - before ACK_UP_TO that position, acknowledges all but a few deliveries.  false: call again. */
+bool consumer_ack_older(struct js_consumer *, struct position);
+
 void consumer_lose_delivery(struct js_consumer *, struct delivery *); /* its message is gone */
 int64_t consumer_deadline(const struct js_consumer *, const struct delivery *);
 void consumer_await(struct js_consumer *, struct delivery *, int64_t since_wall);
@@ -363,7 +423,6 @@ struct str consumer_flow_subject(const struct js_consumer *, char text[CONSUMER_
 /* consumer_changed - it is written with the commit, and the delivery of `seq` too unless that is 0. */
 void consumer_changed(struct js_consumer *, uint64_t seq);
 void consumer_write_changes(struct js_consumer *);	 /* in this slice, or the commit would write those of many */
-void consumer_deliveries_changed(struct js_consumer *); /* all that are open now */
 void pull_changed(struct pull *);
 
 /* consumer_replace_deliveries - takes these over as its open ones.  The store follows in the background, so this
@@ -399,6 +458,7 @@ struct consumers_loading { /* zeroed at first; the caller frees the table */
 	struct js_consumer *partial; /* not NULL: its state is loaded ... */
 	unsigned kind;		     /* ... up to this kind ... */
 	struct stream_keys_cursor state_cursor; /* ... and key */
+	struct sorting sorting;			/* of its redeliveries, after all kinds */
 };
 int consumers_load(struct js_stream *, struct consumers_loading *, struct err *);
 

@@ -88,7 +88,7 @@ consumer_apply_ack(struct proposal *p)
 		return;
 	case ACK_UP_TO:
 		c->acked_wall = p->time;
-		STEPS_UNIT(progress_ack_up_to(&c->progress, at, on_settled, c));
+		STEPS_UNIT(progress_ack_up_to(&c->progress, at, on_settled, c)); /* see consumer_ack_older */
 		consumer_changed(c, 0);
 		return;
 	case ACK_POSTPONE:
@@ -225,21 +225,20 @@ cut_verb(struct str *text, struct str verb)
 	return (true);
 }
 
-/* Under ack_policy all, acknowledges the older deliveries in parts.  false: the rest in a later turn. */
-static bool
-settle_older(struct js_consumer *c, const struct ack_subject *a)
+bool
+consumer_ack_older(struct js_consumer *c, struct position at)
 {
-	while (c->progress.open.open > ACK_PART && a->seq < c->progress.next_seq && a->number > c->progress.floor.number) {
+	while (c->progress.open.open > ACK_PART && at.number > c->progress.floor.number) {
 		struct delivery *d = deliveries_from(&c->progress.open, 0);
 		uint32_t before = c->progress.open.open;
 
 		for (unsigned n = 1; n < ACK_PART; n++)
 			d = deliveries_after(&c->progress.open, d);
-		if (d->seq >= a->seq || consumer_propose_ack(c, ACK_UP_TO, (struct position){ d->number, d->seq }) != 0 ||
+		if (d->seq >= at.seq || consumer_propose_ack(c, ACK_UP_TO, (struct position){ d->number, d->seq }) != 0 ||
 		    c->progress.open.open == before)
 			break;
 		steps_take(ACK_PART);
-		if (steps_spent() || js_stream_is_busy(c->stream) || !lane_has_room(c->stream->lane, 0))
+		if (steps_spent() || js_stream_holds_consumers(c->stream) || !lane_has_room(c->stream->lane, 0))
 			return (false);
 	}
 	return (true);
@@ -265,7 +264,8 @@ consumer_take_ack(struct request *rq, void *consumer)
 		return;
 	}
 	consumer_at_work(c, WORK_REQUEST);
-	if (c->config->ack_policy == ACK_ALL && settles(body) && !settle_older(c, &a)) {
+	if (!consumer_catch_up(c) || (c->config->ack_policy == ACK_ALL && settles(body) && a.seq < c->progress.next_seq &&
+	    !consumer_ack_older(c, position_of(&a)))) {
 		rq->deferred = true;
 		return;
 	}

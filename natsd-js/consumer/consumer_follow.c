@@ -1,6 +1,6 @@
 /*
  * Consumers follow their stream.  The stream's filter tree finds those that a subject concerns, so a
- * message costs nothing for the others.
+ * message costs nothing for the others.  What concerns very many is left to consumer_news.c.
  */
 #include "config.h"
 
@@ -21,6 +21,41 @@ first_visit(struct js_consumer *c)
 	return (first);
 }
 
+static bool
+count_down(void *left, void *consumer)
+{
+	(void)consumer;
+	return ((*(uint64_t *)left)-- > 0);
+}
+
+static bool
+are_many(const struct js_stream *s)
+{
+	return (s->consumers.count > consumers_at_once(s));
+}
+
+static bool
+concerns_many(const struct js_stream *s, struct str subject)
+{
+	return (are_many(s) && !filter_tree_match(&s->filters, subject, count_down, &(uint64_t){ consumers_at_once(s) }));
+}
+
+/* ---- arrivals ---- */
+
+static void
+gain_pending(struct js_consumer *c, uint64_t seq)
+{
+	c->left++;
+	if (seq >= c->left_stored_at + COUNT_KEPT_EVERY) {
+		consumer_keep_count(c);
+		steps_take(CURSOR_STEPS);
+	}
+	if (seq < c->skip_to)
+		c->skip_to = seq;
+	if (!c->limited)
+		consumer_wake(c);
+}
+
 struct arrival {
 	uint64_t seq;
 	bool passed;
@@ -31,19 +66,12 @@ see(void *arg, void *item)
 {
 	struct arrival *arrival = arg;
 	struct js_consumer *c = item;
-	uint64_t seq = arrival->seq;
 
-	if (seq < c->progress.next_seq) {
+	if (arrival->seq < c->progress.next_seq) {
 		arrival->passed = true;
 	} else if (first_visit(c)) {
 		steps_take(1);
-		c->left++;
-		if (seq - c->left_stored_at >= COUNT_KEPT_EVERY)
-			consumer_keep_count(c);
-		if (c->skip_to == UINT64_MAX)
-			c->skip_to = seq;
-		if (!c->limited)
-			consumer_wake(c);
+		gain_pending(c, arrival->seq);
 	}
 	return (true);
 }
@@ -53,6 +81,10 @@ consumers_see(struct js_stream *s, uint64_t seq, struct str subject)
 {
 	struct arrival arrival = { .seq = seq };
 
+	if (concerns_many(s, subject)) {
+		news_add(s, &(struct stream_change){ seq, seq, subject, .arrives = true });
+		return (true);
+	}
 	s->searches++;
 	STEPS_UNIT((void)filter_tree_match(&s->filters, subject, see, &arrival));
 	return (arrival.passed);
@@ -61,23 +93,25 @@ consumers_see(struct js_stream *s, uint64_t seq, struct str subject)
 /* ---- removals ---- */
 
 static void
-lose_delivery(struct js_consumer *c, struct delivery *d)
+lose_delivery(struct js_consumer *c, struct delivery *d, bool purged)
 {
 	struct ack_subject of = { .delivery = d->again + 1, .seq = d->seq, .number = d->number };
 
-	if (!d->given_up && !c->stream->purging)
+	if (!d->given_up && !purged)
 		advise_terminated(c, &of, STR("Unacknowledged message was deleted"));
 	c->acked_wall = c->js->wall;
 	consumer_lose_delivery(c, d);
 }
 
 static void
-lose_if_open(struct js_consumer *c, uint64_t seq)
+lose_if_open(struct js_consumer *c, const struct stream_change *loss)
 {
-	struct delivery *d = deliveries_find(&c->progress.open, seq);
+	struct delivery *d = deliveries_find(&c->progress.open, loss->first);
 
-	if (d != NULL)
-		lose_delivery(c, d);
+	if (d == NULL)
+		return;
+	lose_delivery(c, d, loss->purged);
+	steps_take(CURSOR_STEPS);
 }
 
 bool
@@ -90,7 +124,7 @@ consumer_drop_outdated(struct js_consumer *c)
 		if (steps_spent() || !lane_has_room(c->stream->lane, 0))
 			return (false);
 		steps_take(LOSS_STEPS);
-		lose_delivery(c, d);
+		lose_delivery(c, d, c->stream->purging);
 	}
 	c->outdated = false;
 	return (true);
@@ -111,29 +145,43 @@ lose_pending(struct js_consumer *c, uint64_t seq)
 	c->counted.left -= seq <= c->counted.upto;
 }
 
-struct loss {
-	uint64_t seq;
-	bool uncovers; /* an older message of its subject may become the last one */
-};
-
-static bool
-lose_one(void *arg, void *item)
+/* Of a message that matches the consumer's filters. */
+static void
+lose_matching(struct js_consumer *c, const struct stream_change *loss)
 {
-	struct js_consumer *c = item;
 	const struct lasts *l = &c->lasts;
-	const struct loss *loss = arg;
-	uint64_t seq = loss->seq;
+	uint64_t seq = loss->first;
 
-	if (!first_visit(c))
-		return (true);
 	if (seq < c->progress.next_seq)
-		lose_if_open(c, seq);
+		lose_if_open(c, loss);
 	else if (seq <= c->progress.lasts_until && loss->uncovers)
 		consumer_recount(c);
 	else if (seq > c->progress.lasts_until ||
 	    (l->count > 0 && bsearch(&seq, l->seqs, l->count, sizeof(seq), compare_seqs) != NULL))
 		lose_pending(c, seq);
+}
+
+static bool
+lose_one(void *loss, void *consumer)
+{
+	if (first_visit(consumer))
+		lose_matching(consumer, loss);
 	return (true);
+}
+
+static void
+lose_unknown(struct js_consumer *c, const struct stream_change *loss, bool maybe_pending)
+{
+	if (maybe_pending) {
+		c->left_known = false;
+		c->counted.upto = 0;
+	}
+	if (loss->first == loss->last) {
+		lose_if_open(c, loss);
+	} else if (deliveries_within(&c->progress.open, loss->first, loss->last) != NULL) {
+		c->outdated = true;
+		consumer_due(c, c->js->now);
+	}
 }
 
 void
@@ -145,31 +193,50 @@ consumer_note_refiltered(struct js_consumer *c)
 		c->stream->refiltered_below = c->progress.settled_from;
 }
 
+static void
+lose_at_once(struct js_stream *s, struct stream_change *loss)
+{
+	struct js_consumer *c;
+
+	if (loss->subject.n == 0) {
+		NAME_LIST_FOREACH(c, &s->consumers)
+			lose_unknown(c, loss, loss->last >= c->progress.next_seq && loss->last >= c->skip_to);
+		return;
+	}
+	s->searches++;
+	(void)filter_tree_match(&s->filters, loss->subject, lose_one, loss);
+	if (loss->first < s->refiltered_below)
+		NAME_LIST_FOREACH(c, &s->consumers)
+			lose_if_open(c, loss);
+}
+
 void
 consumers_lose(struct js_stream *s, uint64_t first, uint64_t last, struct str subject, enum removal why)
 {
-	struct loss loss = { first, why == REMOVAL_ASKED && !s->purging && s->config->retention == RETENTION_LIMITS };
-	struct js_consumer *c;
+	struct stream_change loss = { first, last, first == last ? subject : STR_NONE, .purged = s->purging,
+		.uncovers = why == REMOVAL_ASKED && !s->purging && s->config->retention == RETENTION_LIMITS };
 
-	if (first == last && subject.n > 0) {
-		s->searches++;
-		(void)filter_tree_match(&s->filters, subject, lose_one, &loss);
-		if (first < s->refiltered_below)
-			NAME_LIST_FOREACH(c, &s->consumers)
-				lose_if_open(c, first);
-		return;
-	}
-	NAME_LIST_FOREACH(c, &s->consumers) {
-		if (last >= c->progress.next_seq && last >= c->skip_to) {
-			c->left_known = false;
-			c->counted.upto = 0;
-		}
-		if (first == last) {
-			lose_if_open(c, first);
-		} else if (deliveries_within(&c->progress.open, first, last) != NULL) {
-			c->outdated = true;
-			consumer_due(c, c->js->now);
-		}
+	if (loss.subject.n == 0 || first < s->refiltered_below ? are_many(s) : concerns_many(s, subject))
+		news_add(s, &loss);
+	else
+		STEPS_UNIT(lose_at_once(s, &loss));
+}
+
+/* The consumer's own search may have found a message damaged, and has then passed it already. */
+void
+consumer_follow_late(struct js_consumer *c, const struct stream_change *change)
+{
+	steps_take(1);
+	if (change->subject.n == 0) {
+		lose_unknown(c, change, true);
+	} else if (change->first < c->progress.next_seq) {
+		if (!change->arrives)
+			lose_if_open(c, change);
+	} else if (consumer_matches(c, change->subject)) {
+		if (change->arrives)
+			gain_pending(c, change->first);
+		else
+			lose_matching(c, change);
 	}
 }
 
@@ -205,29 +272,58 @@ skip_purged(struct js_consumer *c, struct purge_followers *p, struct str filter)
 }
 
 static bool
-list_follower(void *list, void *consumer)
+list_follower(void *arg, void *consumer)
 {
+	const struct js_consumer *c = consumer;
+	struct buf *list = arg;
+
 	if (first_visit(consumer))
 		must(buf_add(list, &consumer, sizeof(consumer)));
+	return (list->len / sizeof(consumer) <= consumers_at_once(c->stream));
+}
+
+/* NULL: all have followed. */
+static struct js_consumer *
+next_follower(const struct js_stream *s, struct purge_followers *p)
+{
+	void *c = NULL;
+
+	if (p->many)
+		return (consumer_round_at(s, &p->round));
+	if (p->list.len > 0)
+		memcpy(&c, p->list.data + p->list.len - sizeof(c), sizeof(c));
+	return (c);
+}
+
+static bool
+follow_purge(struct js_consumer *c, struct purge_followers *p, struct str filter)
+{
+	if (p->many && filter.n > 0 && !consumer_overlaps(c, filter))
+		return (true);
+	if (!consumer_catch_up(c) || !consumer_drop_outdated(c))
+		return (false);
+	STEPS_UNIT(skip_purged(c, p, filter));
 	return (true);
 }
 
 bool
 consumers_follow_purge(struct js_stream *s, struct purge_followers *p, struct str filter, bool complete)
 {
-	void *c;
+	struct js_consumer *c;
 
 	if (!p->listed) {
-		*p = (struct purge_followers){ true, BUF_UNBOUNDED, complete ? stream_last_seq(s->stored) + 1 : 0 };
+		*p = (struct purge_followers){ true, BUF_UNBOUNDED, .first = complete ? stream_last_seq(s->stored) + 1 : 0 };
 		s->searches++;
-		STEPS_UNIT((void)filter_tree_overlap(&s->filters, filter.n > 0 ? filter : STR(">"), list_follower,
+		STEPS_UNIT(p->many = !filter_tree_overlap(&s->filters, filter.n > 0 ? filter : STR(">"), list_follower,
 		    &p->list));
 	}
-	for (unsigned n = 0; p->list.len > 0; p->list.len -= sizeof(c), n++) {
-		memcpy(&c, p->list.data + p->list.len - sizeof(c), sizeof(c));
-		if ((n > 0 && (steps_spent() || !lane_has_room(s->lane, 0))) || !consumer_drop_outdated(c))
+	for (unsigned n = 0; (c = next_follower(s, p)) != NULL; n++) {
+		if ((n > 0 && (steps_spent() || !lane_has_room(s->lane, 0))) || !follow_purge(c, p, filter))
 			return (false);
-		STEPS_UNIT(skip_purged(c, p, filter));
+		if (p->many)
+			p->round.left--;
+		else
+			p->list.len -= sizeof(void *);
 	}
 	return (true);
 }

@@ -114,6 +114,7 @@ consumer_record_delete(struct proposal *p, struct api_failure *why)
 	char key[SMALL_KEY_MAX];
 	struct err err;
 
+	consumer_catch_up_at_once(p->consumer);
 	if (stream_unset(p->stream->stored, config_key(key, p->consumer->name), &err) != STORE_OK)
 		return (api_fail(why, API_STREAM_GENERAL, err.text, NULL));
 	return (0);
@@ -175,7 +176,7 @@ cursor_encode(const struct js_consumer *c, char bytes[CURSOR_BYTES])
 	for (size_t i = 0; i < sizeof(numbers) / sizeof(*numbers); i++)
 		wr_u64(&out, numbers[i]);
 	wr_str16(&out, str_of(c->pin.id));
-	if (keeps_count(c))
+	if (keeps_count(c) && !consumer_is_behind(c))
 		count_encode(&out, c);
 	else if (c->progress.settled_from != 0)
 		wr_bytes(&out, (uint64_t[4]){ 0 }, sizeof(uint64_t[4]));
@@ -420,13 +421,6 @@ chunks_changed(struct js_consumer *c, struct deliveries *open, uint64_t *last, u
 	return (true);
 }
 
-void
-consumer_deliveries_changed(struct js_consumer *c)
-{
-	consumer_complete_rewrite(c);
-	(void)chunks_changed(c, &c->progress.open, &(uint64_t){ 0 }, &(uint64_t){ UINT64_MAX });
-}
-
 struct rewrite {
 	struct js_consumer *consumer;
 	struct deliveries replaced;
@@ -657,12 +651,18 @@ load_states(struct consumers_loading *l)
 	if (!js_stream_read_keys_from(c->stream, prefix, &l->state_cursor, load_state, &r))
 		return;
 	l->state_cursor.n = 0;
-	if (++l->kind < STATE_KINDS)
+	l->kind++;
+}
+
+static void
+complete_state(struct consumers_loading *l)
+{
+	if (!deliveries_restored(&l->partial->progress.open, &l->sorting))
 		return;
-	deliveries_restored(&c->progress.open);
-	consumer_note_refiltered(c);
+	consumer_note_refiltered(l->partial);
 	l->partial = NULL;
 	l->kind = 0;
+	l->sorting = (struct sorting){ .at = 0 };
 }
 
 static int
@@ -728,7 +728,9 @@ consumers_load(struct js_stream *s, struct consumers_loading *l, struct err *err
 	while (l->stage <= STATE_KINDS) {
 		int more = 1;
 
-		if (l->partial != NULL)
+		if (l->kind == STATE_KINDS)
+			complete_state(l);
+		else if (l->partial != NULL)
 			load_states(l);
 		else if (l->stage == 0)
 			STEPS_UNIT(more = load_next(s, l, err));

@@ -94,6 +94,8 @@ count_slice(struct js_consumer *c)
 	enum store_result r;
 	struct err err;
 
+	if (!consumer_catch_up(c))
+		return (STORE_BUSY);
 	if (c->left_known)
 		return (STORE_OK);
 	if (c->log->assigned && c->progress.lasts_until > stream_last_seq(c->stream->stored))
@@ -128,7 +130,7 @@ on_count(struct timer *t)
 bool
 consumer_count(struct js_consumer *c)
 {
-	if (c->left_known || c->offline != NULL)
+	if ((c->left_known && !consumer_is_behind(c)) || c->offline != NULL)
 		return (true);
 	if (!steps_spent() && count_slice(c) != STORE_BUSY)
 		return (true);

@@ -78,14 +78,14 @@ on_timer(struct timer *t)
 
 	if (c->standby)
 		return;
-	if (js_stream_is_busy(c->stream) || c->log->is_parked(c)) {
+	if (js_stream_holds_consumers(c->stream) || c->log->is_parked(c)) {
 		consumer_due(c, c->js->now + BUSY_RETRY_NS);
 		return;
 	}
 	consumer_at_work(c, WORK_TIMER);
 	if (!t->local)
 		t->local = consumer_exhaust_policy(c->config) != EXHAUST_DEAD_LETTER;
-	if (c->outdated && !consumer_drop_outdated(c)) {
+	if (!consumer_catch_up(c) || (c->outdated && !consumer_drop_outdated(c))) {
 		consumer_due(c, c->js->now + 1);
 		return;
 	}

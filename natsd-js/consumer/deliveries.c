@@ -236,11 +236,13 @@ by_ticket(const void *a, const void *b)
 	return ((x->ticket > y->ticket) - (x->ticket < y->ticket));
 }
 
-void
-deliveries_restored(struct deliveries *d)
+bool
+deliveries_restored(struct deliveries *d, struct sorting *sorting)
 {
 	if (d->again_count == 0)
-		return;
-	qsort(d->again, d->again_count, sizeof(*d->again), by_ticket);
+		return (true);
+	if (!sort_slice(sorting, d->again, d->again_count, sizeof(*d->again), by_ticket))
+		return (false);
 	d->last_ticket = d->again[d->again_count - 1].ticket;
+	return (true);
 }

@@ -10,6 +10,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "common/base/sort.h"
+
 struct delivery {
 	uint64_t seq;	 /* in the stream */
 	uint64_t number; /* of its first delivery; 0: it is here no more */
@@ -64,8 +66,8 @@ void deliveries_unqueue(struct deliveries *, struct delivery *);
 struct delivery *deliveries_peek(struct deliveries *);
 
 /* While loading: deliveries_restore queues one with the ticket it had (-1: no memory), and
- * deliveries_restored then puts the queue into the order of the tickets. */
+ * deliveries_restored then puts the queue into the order of the tickets (false: call again). */
 int deliveries_restore(struct deliveries *, struct delivery *, uint32_t ticket);
-void deliveries_restored(struct deliveries *);
+bool deliveries_restored(struct deliveries *, struct sorting *);
 
 #endif

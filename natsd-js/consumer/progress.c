@@ -22,7 +22,7 @@ progress_start(struct progress *p, uint64_t seq)
 }
 
 void
-progress_reset(struct progress *p, uint64_t seq)
+progress_rewind(struct progress *p, uint64_t seq)
 {
 	const struct delivery *oldest = deliveries_from(&p->open, 0);
 	uint64_t needed = oldest != NULL ? oldest->seq : p->next_seq;
@@ -30,8 +30,14 @@ progress_reset(struct progress *p, uint64_t seq)
 	if (seq > needed || seq < p->settled_from)
 		p->settled_from = seq;
 	p->lasts_until = 0;
-	deliveries_free(&p->open);
 	progress_start(p, seq);
+}
+
+void
+progress_reset(struct progress *p, uint64_t seq)
+{
+	progress_rewind(p, seq);
+	deliveries_free(&p->open);
 }
 
 /* ---- deliveries ---- */

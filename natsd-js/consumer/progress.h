@@ -30,8 +30,10 @@ struct progress {
 typedef void progress_settled(void *arg, uint64_t seq);
 
 /* progress_start - it has delivered nothing, and goes on at `seq`, which is not 0.
- * progress_reset - the same at any time; the open deliveries are dropped. */
+ * progress_reset - the same at any time; the open deliveries are dropped.
+ * progress_rewind - likewise, but the caller drops them before the next delivery. */
 void progress_start(struct progress *, uint64_t seq);
+void progress_rewind(struct progress *, uint64_t seq);
 void progress_reset(struct progress *, uint64_t seq);
 
 /* progress_deliver - attempts count from 1.  Returns the delivery, whose time the caller sets; NULL if it

@@ -179,7 +179,7 @@ on_removal(void *arg, uint64_t first, uint64_t last, struct str subject, enum re
 	if (s->repair_from != 0)
 		return;
 	if (s->consumers.count > 0)
-		STEPS_UNIT(consumers_lose(s, first, last, subject, why));
+		consumers_lose(s, first, last, subject, why);
 	if (s->schedules != NULL)
 		schedules_lose(s, first, subject);
 }
@@ -238,6 +238,7 @@ js_stream_free(struct js_stream *s)
 	batches_free(s);
 	schedules_free(s);
 	consumers_free(s);
+	news_free(s);
 	s->log->free(s);
 	set_config(s, NULL);
 	count_bytes(s, 0);
@@ -303,6 +304,7 @@ complete_load(struct js_stream *s)
 {
 	configure_store(s);
 	tasks_load(s);
+	news_load(s);
 	batches_load(s);
 	recount(s);
 	if (s->retention_waited)
@@ -422,12 +424,10 @@ js_stream_drop_filters(struct js_stream *s)
 	tasks_drop_filter(s);
 }
 
-/* A task would go on meanwhile, and it needs all consumers. */
+/* Its tasks need all consumers, so they stop here and go on at the next load. */
 bool
 js_stream_prepare_unload(struct js_stream *s, bool ends)
 {
-	if (!STAILQ_EMPTY(&s->tasks))
-		return (true);
 	if (s->loading == NULL)
 		begin_loading(s);
 	timer_stop(&js_memory_lane(s->js)->background, &s->loading->timer);
@@ -522,8 +522,10 @@ int
 js_stream_record_delete(struct proposal *p, struct api_failure *why)
 {
 	uint64_t file_key = blame_key_of_file(p->stream->lane->index, stream_uid(p->stream->stored));
+	struct js_consumer *c;
 	struct err err;
 
+	STEPS_UNIT(NAME_LIST_FOREACH(c, &p->stream->consumers) consumer_catch_up_at_once(c));
 	js_stream_drop_filters(p->stream);
 	if (stream_delete(p->stream->stored, &err) != STORE_OK)
 		return (api_fail(why, API_STREAM_DELETE, err.text, NULL));
@@ -538,7 +540,7 @@ js_stream_apply_delete(struct proposal *p)
 	struct js_consumer *c;
 
 	p->stream->stored = NULL;
-	STEPS_UNIT(NAME_LIST_FOREACH(c, &p->stream->consumers) consumer_announce_deletion(c));
+	STEPS_UNIT(NAME_LIST_FOREACH(c, &p->stream->consumers) consumer_announce_deletion(c)); /* see consumers_shed */
 	note_catalogue(p->stream);
 	advise_stream(p->stream, ACTION_DELETE);
 	STEPS_UNIT(js_stream_free(p->stream));

@@ -93,6 +93,10 @@ struct js_stream {
 	uint64_t refiltered_below;  /* pending messages may no longer match their consumer */
 	uint32_t exempt_consumers;  /* of mirrors and sources: not counted against limits */
 	uint32_t consumers_led, consumers_offline;
+	uint64_t consumers_added; /* ever, for a struct consumer_round */
+	struct news *news;	  /* consumer_news.c; NULL: there never were any */
+	uint64_t news_end;	  /* the number of the next one */
+	bool news_full;		  /* there are so many that further changes have to wait */
 	LIST_HEAD(, forgotten) forgotten; /* deleted ones whose deliveries are still being removed from the store */
 };
 
@@ -114,14 +118,20 @@ struct js_stream *api_stream(struct api_call *);
 /* js_walk_children - for a name_walk through accounts, streams and consumers. */
 const struct name_list *js_walk_children(void *item, unsigned depth);
 
-/* js_stream_is_busy - with a long task, a repair, a recount, or loading, unloading or saving its consumers:
- * requests are parked, and timers try again later. */
+/* js_stream_holds_consumers - by a long task, a repair, a recount, or loading, unloading or saving them.
+ * js_stream_is_busy - with that, or its consumers are far behind: requests are parked, and timers try again later. */
 #define BUSY_RETRY_NS (5 * NS_PER_MS)
 static inline bool
-js_stream_is_busy(const struct js_stream *s)
+js_stream_holds_consumers(const struct js_stream *s)
 {
 	return (!STAILQ_EMPTY(&s->tasks) || s->repair_from != 0 || s->loading != NULL || s->frozen > 0 ||
 	    (s->stored != NULL && stream_is_recounting(s->stored)));
+}
+
+static inline bool
+js_stream_is_busy(const struct js_stream *s)
+{
+	return (js_stream_holds_consumers(s) || s->news_full);
 }
 
 /* js_stream_touch - reads of the stream wait for the open commit.

@@ -1,6 +1,5 @@
 #include "config.h"
 
-#include "natsd-js/consumer/consumer.h"
 #include "natsd-js/stream/retention.h"
 #include "natsd-js/stream/task.h"
 
@@ -61,23 +60,74 @@ remove_all(struct js_stream *s)
 
 /* A message that has used up its deliveries is still needed. */
 static bool
-has_finished(void *seq, void *consumer)
+has_finished(struct js_consumer *c, uint64_t seq)
 {
-	struct js_consumer *c = consumer;
 	struct progress *committed = c->log->committed(c);
 
 	if (!c->log->has_started(c))
 		c->stream->retention_waited = true;
-	return (committed != NULL && progress_has_finished(committed, *(uint64_t *)seq));
+	return (committed != NULL && progress_has_finished(committed, seq));
 }
 
 static bool
-is_needed(const struct js_stream *s, struct store_message *m)
+needs(struct js_consumer *c, const struct store_message *m)
 {
-	bool finished;
+	return (consumer_matches(c, m->subject) && !has_finished(c, m->seq));
+}
 
-	STEPS_UNIT(finished = filter_tree_match(&s->filters, m->subject, has_finished, &m->seq));
-	return (!finished);
+enum demand { DEMAND_NONE, DEMAND_SOME, DEMAND_UNKNOWN /* too many consumers to ask at once */ };
+
+struct inquiry {
+	uint64_t seq, left;
+	enum demand found;
+};
+
+static bool
+ask(void *arg, void *consumer)
+{
+	struct inquiry *q = arg;
+
+	if (q->left-- == 0)
+		q->found = DEMAND_UNKNOWN;
+	else if (!has_finished(consumer, q->seq))
+		q->found = DEMAND_SOME;
+	return (q->found == DEMAND_NONE);
+}
+
+/* Consumers tend to finish in the order in which they are searched.  A sample of all spares most of them a task. */
+static enum demand
+ask_sample(const struct js_stream *s, const struct store_message *m)
+{
+	uint64_t stride = 1 + s->consumers.count / consumers_at_once(s);
+
+	for (uint64_t i = 0; i < s->consumers.count; i += stride) {
+		steps_take(1);
+		if (needs(s->consumers.at[i].item, m))
+			return (DEMAND_SOME);
+	}
+	return (DEMAND_UNKNOWN);
+}
+
+static enum demand
+demand_for(const struct js_stream *s, const struct store_message *m)
+{
+	struct inquiry q = { m->seq, consumers_at_once(s), DEMAND_NONE };
+
+	STEPS_UNIT((void)filter_tree_match(&s->filters, m->subject, ask, &q));
+	if (q.found == DEMAND_UNKNOWN)
+		STEPS_UNIT(q.found = ask_sample(s, m));
+	return (q.found);
+}
+
+/* What cannot be told at once is left to a task. */
+static bool
+is_needed(struct js_stream *s, const struct store_message *m)
+{
+	enum demand demand = demand_for(s, m);
+
+	if (demand == DEMAND_UNKNOWN)
+		task_sweep_between(s, m->seq, m->seq + 1);
+	return (demand != DEMAND_NONE);
 }
 
 static bool
@@ -215,22 +265,62 @@ next_of(struct js_consumer *c)
 	return (committed == NULL ? 0 : committed->next_seq);
 }
 
-/* No consumer has finished with this sequence or a later one. */
-static uint64_t
-frontier(const struct js_stream *s)
+/* false: call again. */
+static bool
+find_frontier(const struct js_stream *s, struct sweep_progress *p)
 {
 	struct js_consumer *c;
-	uint64_t seq = 0;
 
-	STEPS_UNIT(NAME_LIST_FOREACH(c, &s->consumers) seq = next_of(c) > seq ? next_of(c) : seq);
-	return (seq);
+	if (!p->searching.begun || (p->outdated && p->searching.left == 0)) {
+		p->searching.begun = p->outdated = false;
+		p->frontier = 0;
+	}
+	for (uint64_t n = 0; (c = consumer_round_at(s, &p->searching)) != NULL; n++, p->searching.left--) {
+		if (n > consumers_at_once(s) && steps_spent())
+			return (false);
+		if (next_of(c) > p->frontier)
+			p->frontier = next_of(c);
+	}
+	return (true);
 }
 
-enum store_result
-retention_sweep(struct js_stream *s, struct stream_filter *f, uint64_t *seq, uint64_t below, bool unwanted,
-    struct err *err)
+/* DEMAND_UNKNOWN: call again. */
+static enum demand
+demand_in_slices(const struct js_stream *s, struct sweep_progress *p, const struct store_message *m)
 {
-	uint64_t end = !may_remove(s) ? 0 : unwanted || below != UINT64_MAX ? below : frontier(s);
+	struct js_consumer *c;
+	enum demand demand;
+
+	if (p->asked_for != m->seq) {
+		if ((demand = demand_for(s, m)) != DEMAND_UNKNOWN)
+			return (demand);
+		p->asked_for = m->seq;
+		p->asking.begun = false;
+	}
+	for (unsigned n = 0; (c = consumer_round_at(s, &p->asking)) != NULL; n++, p->asking.left--) {
+		if (n > 0 && steps_spent())
+			return (DEMAND_UNKNOWN);
+		if (needs(c, m))
+			return (DEMAND_SOME);
+	}
+	return (DEMAND_NONE);
+}
+
+static enum store_result
+sweep_one(struct js_stream *s, struct sweep_progress *p, struct store_message *m, bool unwanted, struct err *err)
+{
+	enum demand demand = demand_in_slices(s, p, m);
+
+	if (demand == DEMAND_UNKNOWN)
+		return (STORE_BUSY);
+	if (demand == DEMAND_SOME || !(unwanted || was_consumed(s, m)))
+		return (STORE_OK);
+	return (stream_is_replicated(s) ? retention_remove(s, m->seq) : stream_remove(s->stored, m->seq, err));
+}
+
+static enum store_result
+sweep_below(struct js_stream *s, struct sweep_progress *p, uint64_t *seq, uint64_t end, bool unwanted, struct err *err)
+{
 	enum store_result r = STORE_OK;
 	uint64_t proposed = s->log->proposed(s);
 	struct store_message m;
@@ -243,9 +333,9 @@ retention_sweep(struct js_stream *s, struct stream_filter *f, uint64_t *seq, uin
 		if (n == SWEEP_SLICE || (n > 0 && steps_spent()) || !lane_has_room(s->lane, 0))
 			r = STORE_BUSY;
 		else
-			r = STORE_TRY(stream_next(f, *seq, &m, err));
-		if (r == STORE_OK && !is_needed(s, &m) && (unwanted || was_consumed(s, &m)))
-			r = stream_is_replicated(s) ? retention_remove(s, m.seq) : stream_remove(s->stored, m.seq, err);
+			r = STORE_TRY(stream_next(p->search, *seq, &m, err));
+		if (r == STORE_OK)
+			r = sweep_one(s, p, &m, unwanted, err);
 		if (r == STORE_OK)
 			*seq = m.seq + 1;
 	}
@@ -256,4 +346,20 @@ retention_sweep(struct js_stream *s, struct stream_filter *f, uint64_t *seq, uin
 		return (STORE_OK);
 	}
 	return (r == STORE_NONE ? STORE_OK : r);
+}
+
+enum store_result
+retention_sweep(struct js_stream *s, struct sweep_progress *p, uint64_t *seq, uint64_t below, bool unwanted,
+    struct err *err)
+{
+	enum store_result r;
+
+	if (!may_remove(s))
+		return (STORE_OK);
+	if (unwanted || below != UINT64_MAX)
+		return (sweep_below(s, p, seq, below, unwanted, err));
+	if (!find_frontier(s, p))
+		return (STORE_BUSY);
+	r = sweep_below(s, p, seq, p->frontier, unwanted, err);
+	return (r == STORE_OK && p->outdated ? STORE_BUSY : r);
 }

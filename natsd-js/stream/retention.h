@@ -5,8 +5,7 @@
 #ifndef NATSD_JS_STREAM_RETENTION_H
 #define NATSD_JS_STREAM_RETENTION_H
 
-#include "natsd-js/api/consumer_config.h"
-#include "natsd-js/stream/js_stream.h"
+#include "natsd-js/consumer/consumer.h"
 
 /* retention_lacks_consumers - this server cannot tell which messages are needed, so it takes and keeps all. */
 bool retention_lacks_consumers(const struct js_stream *);
@@ -19,7 +18,6 @@ void retention_release(struct js_stream *, uint64_t seq);
 
 /* retention_delivered - a consumer's next sequence was `from` before a delivery.  One that delivers only the
  * last message of each subject has finished with those in between. */
-struct progress;
 void retention_delivered(struct js_stream *, const struct progress *, uint64_t from);
 
 /*
@@ -40,9 +38,17 @@ void retention_withdrawn(struct js_stream *, const struct consumer_config *, uin
 bool retention_is_withdrawing(const struct js_stream *); /* the removals of its first second are not applied yet */
 void retention_changed(struct js_stream *);
 
-/* retention_sweep - one slice of a task: removes what matches the filter from *seq up to `below` and is
+struct sweep_progress { /* zeroed at first, but for the search */
+	struct stream_filter *search;
+	uint64_t frontier; /* no consumer has finished with this sequence or a later one ... */
+	bool outdated;	   /* ... unless the caller says so */
+	uint64_t asked_for;
+	struct consumer_round searching, asking; /* for the frontier; whether that sequence is needed */
+};
+
+/* retention_sweep - one slice of a task: removes what the search finds from *seq up to `below` and is
  * not needed.  unwanted: also what no consumer's filter matches.  STORE_BUSY: go on at *seq. */
-enum store_result retention_sweep(struct js_stream *, struct stream_filter *, uint64_t *seq, uint64_t below,
+enum store_result retention_sweep(struct js_stream *, struct sweep_progress *, uint64_t *seq, uint64_t below,
     bool unwanted, struct err *);
 
 #endif

@@ -9,20 +9,21 @@
 
 #define TASKS_KEY STR("tasks")
 #define PURGE_SPAN 4096u /* sequences of one slice */
+#define PURGE_CONSUMERS 32u /* with more, even a short stream is purged in parts: they hear of each message */
 #define TASK_STEPS 16u
 #define TASK_BYTES (1 + 4 * 8 + 5 * 4) /* stored, without its texts */
 #define ERASE_WAIT_NS (30 * NS_PER_S)
 #define EXHAUSTED_NS (100 * NS_PER_MS)
 #define REQUEST_KEPT_MAX ((size_t)256 << 10) /* of the request's body, for the audit event */
 
-enum task_kind { TASK_PURGE = 1, TASK_ERASE, TASK_LIMITS, TASK_SWEEP, TASK_SWEEP_UNWANTED, TASK_START };
+enum task_kind { TASK_PURGE = 1, TASK_ERASE, TASK_LIMITS, TASK_SWEEP, TASK_SWEEP_UNWANTED, TASK_START, TASK_RESET };
 
 struct task {
 	STAILQ_ENTRY(task) link;
 	enum task_kind kind;
-	struct str filter;		/* of TASK_START: the consumer's name */
-	struct stream_filter *search; /* of a sweep that has begun */
-	uint64_t seq; /* a purge: below it; a sweep: from it; an erasure: the store's cut */
+	struct str filter;		/* of TASK_START and TASK_RESET: the consumer's name */
+	struct sweep_progress sweep;
+	uint64_t seq; /* a purge: below it; a sweep: from it; an erasure: the store's cut; a reset: the consumer's id */
 	uint64_t keep, purged;
 	struct purge_followers followers; /* once a purge has removed its messages */
 	int64_t queued_at; /* monotonic; not stored */
@@ -55,6 +56,8 @@ purge_messages(struct js_stream *s, struct task *t, struct err *err)
 		r = stream_purge_filter(s->stored, t->filter, t->seq, t->keep, &purged, err);
 	else if (t->seq > 0)
 		r = purge_below(s->stored, t->seq, &purged, err);
+	else if (t->keep == 0 && s->consumers.count > PURGE_CONSUMERS)
+		r = stream_purge_below(s->stored, stream_last_seq(s->stored) + 1, &purged, err);
 	else
 		r = stream_purge_keep(s->stored, t->keep, &purged, err);
 	t->purged += purged;
@@ -79,8 +82,8 @@ purge_slice(struct js_stream *s, struct task *t, struct err *err)
 static void
 drop_progress(struct task *t)
 {
-	stream_filter_free(t->search);
-	t->search = NULL;
+	stream_filter_free(t->sweep.search);
+	t->sweep = (struct sweep_progress){ .search = NULL };
 	buf_free(&t->followers.list);
 	t->followers.listed = false;
 }
@@ -103,9 +106,9 @@ await_erasure(const struct js_stream *s, const struct task *t, struct err *err)
 static enum store_result
 sweep_slice(struct js_stream *s, struct task *t, struct err *err)
 {
-	if (t->search == NULL)
-		t->search = must_have(stream_filter_new(s->stored, &t->filter, t->filter.n > 0));
-	return (retention_sweep(s, t->search, &t->seq, t->keep != 0 ? t->keep : UINT64_MAX,
+	if (t->sweep.search == NULL)
+		t->sweep.search = must_have(stream_filter_new(s->stored, &t->filter, t->filter.n > 0));
+	return (retention_sweep(s, &t->sweep, &t->seq, t->keep != 0 ? t->keep : UINT64_MAX,
 	    t->kind == TASK_SWEEP_UNWANTED, err));
 }
 
@@ -115,6 +118,15 @@ start_slice(struct js_stream *s, const struct task *t)
 	struct js_consumer *c = js_consumer_find(s, t->filter);
 
 	return (c == NULL || c->offline != NULL || consumer_find_start(c) ? STORE_OK : STORE_BUSY);
+}
+
+/* A consumer that has gained a log has its deliveries from there. */
+static enum store_result
+reset_slice(struct js_stream *s, const struct task *t)
+{
+	struct js_consumer *c = js_consumer_find(s, t->filter);
+
+	return (c == NULL || c->id != t->seq || consumer_is_replicated(c) || consumer_finish_reset(c) ? STORE_OK : STORE_BUSY);
 }
 
 static enum store_result
@@ -132,6 +144,8 @@ slice(struct js_stream *s, struct task *t, struct err *err)
 		return (sweep_slice(s, t, err));
 	case TASK_START:
 		return (start_slice(s, t));
+	case TASK_RESET:
+		return (reset_slice(s, t));
 	}
 	(void)err_set(err, "a stored task of the unknown kind %d", (int)t->kind);
 	return (STORE_ERROR);
@@ -298,7 +312,7 @@ tasks_admit_removal(const struct js_stream *s)
 {
 	if (STAILQ_EMPTY(&s->tasks))
 		return (!js_stream_is_busy(s));
-	return (s->repair_from == 0 && !stream_is_recounting(s->stored) && waits_for_space(s));
+	return (s->repair_from == 0 && s->loading == NULL && !stream_is_recounting(s->stored) && waits_for_space(s));
 }
 
 /* Each commit stores the whole list, so short tasks share one. */
@@ -309,7 +323,7 @@ on_timer(struct timer *timer)
 	const struct task *next;
 
 	js_stream_at_work(s, WORK_TIMER);
-	if (stream_should_pause(s->stored) || stream_is_recounting(s->stored)) {
+	if (stream_should_pause(s->stored) || stream_is_recounting(s->stored) || s->news_full || s->loading != NULL) {
 		timer_set(&s->lane->background, timer, s->js->now + NS_PER_MS);
 		return;
 	}
@@ -396,12 +410,14 @@ task_enforce_limits(struct js_stream *s, const struct str *subject)
 static void
 start_sweep(struct js_stream *s, struct task *t)
 {
-	const struct task *first = STAILQ_FIRST(&s->tasks);
+	struct task *first = STAILQ_FIRST(&s->tasks);
 
 	if (first == NULL && !steps_spent())
 		start(s, t);
 	else if (first == NULL || first->kind != t->kind || first->filter.n > 0 || first->seq > t->seq || first->keep != 0)
 		enqueue(s, t);
+	else
+		first->sweep.outdated = true;
 }
 
 void
@@ -421,6 +437,12 @@ void
 task_find_start(struct js_consumer *c)
 {
 	start(c->stream, &(struct task){ .kind = TASK_START, .filter = c->name });
+}
+
+void
+task_finish_reset(struct js_consumer *c)
+{
+	start(c->stream, &(struct task){ .kind = TASK_RESET, .filter = c->name, .seq = c->id });
 }
 
 bool

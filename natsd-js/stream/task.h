@@ -1,6 +1,6 @@
 /*
  * task - removals that may take more than one commit: a purge, an erasure, lowered limits, a sweep
- * of an interest stream.  Also the search for a new consumer's first message.
+ * of an interest stream.  Also the search for a new consumer's first message, and the end of a reset.
  *
  * Most are finished at once.  The rest of a long one is stored with the stream and done in slices, so
  * it is completed after any crash.  Meanwhile the stream is busy and all other streams go on.
@@ -17,6 +17,9 @@ void task_sweep_between(struct js_stream *, uint64_t from, uint64_t below);
 
 /* task_find_start - of a new consumer, while its stream does not change. */
 void task_find_start(struct js_consumer *);
+
+/* task_finish_reset - drops the consumer's deliveries; it makes no new ones meanwhile. */
+void task_finish_reset(struct js_consumer *);
 
 /* task_defers_reply - true: the purge, message deletion or stream update has left a task, which
  * replies to the request when it ends. */

@@ -386,6 +386,111 @@ def a_consumer_with_many_open_deliveries_is_restored_and_deleted(js):
 	equal(positions(js, 1), {"C": (3, 3, 0, count - 3)})
 
 
+def distinct(js, count):
+	return set(positions(js, count).values())
+
+
+def fetch_from_each(js, names, batch):
+	for name in names:
+		js.post(f"$JS.API.CONSUMER.MSG.NEXT.S.{name}", {"batch": batch}, reply=js.replies.subject)
+	return js.replies.take(batch * len(names))
+
+
+def ask_across_a_crash(js, verb, body):
+	js.post(f"$JS.API.{verb}", body, reply=js.replies.subject)
+	js.flush()
+	js.kill_js()
+	return js.replies.next().json
+
+
+@scenario(settings(), natsd_only=True)
+def messages_that_concern_many_consumers_are_counted_exactly(js):
+	js.stream(max_msgs=700)
+	names = make_consumers(js, 600, ack_policy="none", filter_subjects=["s.a", "s.b.*"])
+	js.consumer("Z", filter_subjects=["s.a", "s.z"])
+	js.send("PUB s.a 0\r\n\r\nPUB s.z 0\r\n\r\n" * 400)
+	js.store("s.b.1")
+	equal(distinct(js, 601), {(0, 0, 0, 350), (0, 0, 0, 699)})
+	js.store("s.a", "s.z")
+	equal(seqs(js.fetch(350, names[0])), [*range(105, 802, 2), 802])
+	js.api("CONSUMER.DELETE.S.Z")
+	has(js.api("STREAM.PURGE.S", {"filter": "s.b.*"}), purged=1)
+	js.store("s.a")
+	js.kill_js()
+	equal({pending for *_, pending in distinct(js, 600)}, {1, 350})
+	js.api("STREAM.PURGE.S")
+	js.fill(700)
+	has(js.api("STREAM.PURGE.S"), purged=700)
+	equal(distinct(js, 600), {(1504, 0, 0, 0)})
+
+
+@scenario(settings(), natsd_only=True)
+def many_consumers_lose_a_delivery_once_across_a_crash(js):
+	js.stream()
+	names = make_consumers(js, 1000, ack_policy="explicit", ack_wait=3600 * 10**9)
+	js.store("s.a", "s.b", "s.c")
+	fetch_from_each(js, names, 2)
+	terminated = js.advisories("CONSUMER.MSG_TERMINATED")
+	js.api("STREAM.MSG.DELETE.S", {"seq": 1, "no_erase": True})
+	js.kill_js()
+	equal(distinct(js, 1000), {(2, 1, 0, 1)})
+	equal(sorted(m.json["consumer"] for m in terminated.take(1000) + terminated.rest()), names)
+
+
+@scenario(settings(), natsd_only=True)
+def a_message_goes_with_the_last_of_many_acknowledgements(js):
+	js.stream(retention="interest")
+	names = make_consumers(js, 700, ack_policy="explicit", ack_wait=3600 * 10**9)
+	js.store("s.a")
+	last, = (m for m in fetch_from_each(js, names, 1) if f".{names[1]}." in m.reply)
+	js.api(f"CONSUMER.DELETE.S.{names[0]}")
+	for name in names[2:]:
+		js.post(last.reply.replace(f".{names[1]}.", f".{name}."), "+ACK", reply=js.replies.subject)
+	js.replies.take(698)
+	has(js.state(), messages=1)
+	js.ack(last)
+	has(js.state(), messages=0)
+
+
+@scenario(settings(), natsd_only=True)
+def a_consumer_with_many_open_deliveries_is_reset(js):
+	count = 20000
+	js.stream()
+	js.consumer(max_ack_pending=-1, ack_wait=3600 * 10**9)
+	js.fill(count + 1)
+	js.fetch(count)
+	has(js.api("CONSUMER.RESET.S.C"), num_ack_pending=0, num_pending=count + 1)
+	js.fetch(count)
+	has(ask_across_a_crash(js, "CONSUMER.RESET.S.C", {"seq": count}), num_ack_pending=0, num_pending=2)
+	equal(seqs(js.fetch(1)), [count])
+	js.kill_js()
+	has(js.progress(), num_ack_pending=1, ack_floor=(0, count - 1))
+
+
+@scenario(two_accounts("on"), natsd_only=True)
+def a_reload_keeps_an_unfinished_purge_and_the_order_of_redeliveries(js):
+	js.stream()
+	make_consumers(js, 400, ack_policy="explicit", filter_subject="s.gone")
+	js.consumer("Z", filter_subject="s.a", max_ack_pending=-1, ack_wait=3600 * 10**9)
+	js.fill(3000)
+	js.fill(1000, "s.gone")
+	deliveries = js.fetch(3000, "Z")
+	*most, last = deliveries[1::2] + deliveries[-2::-2]
+	for m in most:
+		js.post(m.reply, "-NAK")
+	js.ack(last, "-NAK")
+	purged = js.listen()
+	js.post("$JS.API.STREAM.PURGE.S", {"filter": "s.gone"}, reply=purged.subject)
+	wait_until(lambda: page(js.server, "jsz")["messages"] < 4000, "the purge to begin")
+	for count, value in enumerate(("off", "on"), js.server.log().count("Reloaded server configuration") + 1):
+		js.server.configure(two_accounts(value))
+		js.server.signal(signal.SIGHUP)
+		js.server.wait_log("Reloaded server configuration", count=count)
+	has(purged.next().json, purged=1000)
+	has(wait_until(lambda: js.ask("STREAM.INFO.S").get("state"), "the stream"), consumer_count=401, messages=3000)
+	true(seqs(js.fetch(3000, "Z")) == seqs([*most, last]), "in the order of the requests")
+
+
 @scenario(settings(), natsd_only=True)
 def turns_are_measured(js):
 	js.stream()

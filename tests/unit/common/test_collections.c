@@ -1,10 +1,12 @@
 /*
- * The filter tree, the tree, the id table and the histogram, against linear searches.
+ * The filter tree, the tree, the id table, the histogram and the sort, against linear searches.
  */
 #include "config.h"
 
 #include "common/base/histogram.h"
 #include "common/base/id_table.h"
+#include "common/base/sort.h"
+#include "common/base/steps.h"
 #include "common/base/tree.h"
 #include "common/subject/filter_tree.h"
 #include "common/subject/subject.h"
@@ -150,7 +152,35 @@ START_TEST(a_tree_stays_ordered_and_shallow)
 }
 END_TEST
 
+static int
+by_value(const void *a, const void *b)
+{
+	return (*(const uint16_t *)a - *(const uint16_t *)b);
+}
+
+START_TEST(a_sort_takes_turns)
+{
+	static const size_t counts[] = { 0, 1, 2, 50, 51, 52, 3000 };
+	static uint16_t sliced[3000], whole[3000];
+	struct seed seed = seed_start("sort");
+	size_t count = counts[_i];
+
+	for (size_t i = 0; i < count; i++)
+		sliced[i] = whole[i] = (uint16_t)seed_below(&seed, 1000);
+	qsort(whole, count, sizeof(*whole), by_value);
+	for (struct sorting s = { .at = 0 }; s.stage != SORT_DONE; steps_end_turn()) {
+		uint64_t before = steps_taken();
+
+		steps_begin_turn(STEPS_SLICE_MIN);
+		(void)sort_slice(&s, sliced, count, sizeof(*sliced), by_value);
+		ck_assert_uint_le(steps_taken() - before, (uint64_t)2 * STEPS_SLICE_MIN);
+	}
+	ck_assert_mem_eq(sliced, whole, count * sizeof(*whole));
+}
+END_TEST
+
 UNIT_MAIN("collections",
+    tcase_add_loop_test(tc, a_sort_takes_turns, 0, 7);
     tcase_add_test(tc, a_tree_stays_ordered_and_shallow);
     tcase_add_test(tc, filters_are_found_once);
     tcase_add_test(tc, ids_survive_the_removal_of_others);

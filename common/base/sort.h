@@ -1,0 +1,18 @@
+/*
+ * sort - sorts an array in place and in slices (steps.h).  Equal elements end in any order.
+ */
+#ifndef NATSD_COMMON_BASE_SORT_H
+#define NATSD_COMMON_BASE_SORT_H
+
+#include <stdbool.h>
+#include <stddef.h>
+
+struct sorting { /* private; zeroed at first */
+	enum { SORT_CHECKING, SORT_BUILDING, SORT_TAKING, SORT_DONE } stage;
+	size_t at;
+};
+
+/* sort_slice - arguments as for qsort().  false: call again, with the array unchanged. */
+bool sort_slice(struct sorting *, void *base, size_t count, size_t size, int (*compare)(const void *, const void *));
+
+#endif

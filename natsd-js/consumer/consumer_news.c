@@ -1,0 +1,222 @@
+/*
+ * News are arrivals and removals that concern more consumers than one turn can visit.  Each consumer catches up
+ * with them before it counts, delivers or takes an acknowledgement, and rounds in the background
+ * bring them to all others.
+ *
+ * Later changes that concern few consumers overtake the news.  Their order does not matter, because a consumer
+ * that is behind keeps its position or else counts anew.
+ *
+ * A crash loses no arrival, since the counts are then made anew.  Removals are stored until all have had them.
+ */
+#include "config.h"
+
+#include "natsd-js/consumer/consumer.h"
+
+#define LOSSES_KEY STR("losses")
+#define LOSS_BYTES (2 * 8 + 1)
+#define NEWS_MAX 256u /* at which the stream is busy */
+
+struct news {
+	struct js_stream *stream;
+	struct buf list; /* struct stream_change *; the newest has the number stream->news_end - 1 */
+	struct consumer_round round;
+	size_t in_round; /* the oldest so many are done with when it ends */
+	struct timer timer;
+	struct dirty dirty;
+};
+
+static size_t
+count_of(const struct news *n)
+{
+	return (n->list.len / sizeof(struct stream_change *));
+}
+
+static struct stream_change *
+change_at(const struct news *n, size_t i)
+{
+	return (((struct stream_change **)(void *)n->list.data)[i]);
+}
+
+/* ---- one consumer ---- */
+
+/* A full or failing disk must not keep reads and purges waiting. */
+static bool
+has_room_for(struct js_consumer *c, const struct stream_change *change)
+{
+	struct lane *lane = c->stream->lane;
+
+	return (change->arrives || deliveries_within(&c->progress.open, change->first, change->last) == NULL ||
+	    lane_has_room(lane, 0) || lane_is_exhausted(lane) || lane->failure != NULL);
+}
+
+static const struct stream_change *
+next_for(const struct js_consumer *c)
+{
+	const struct js_stream *s = c->stream;
+
+	return (change_at(s->news, count_of(s->news) - (size_t)(s->news_end - c->news_next)));
+}
+
+bool
+consumer_catch_up(struct js_consumer *c)
+{
+	for (unsigned done = 0; consumer_is_behind(c); done++, c->news_next++) {
+		if ((done > 0 && steps_spent()) || !has_room_for(c, next_for(c)))
+			return (false);
+		consumer_follow_late(c, next_for(c));
+	}
+	return (true);
+}
+
+/* NEWS_MAX bounds it. */
+void
+consumer_catch_up_at_once(struct js_consumer *c)
+{
+	struct steps_held held = steps_hold();
+
+	for (; consumer_is_behind(c); c->news_next++)
+		consumer_follow_late(c, next_for(c));
+	steps_release(held);
+}
+
+/* ---- the stored removals ---- */
+
+static bool
+flush_losses(struct dirty *d)
+{
+	const struct news *n = OWNER_OF(d, struct news, dirty);
+	struct buf *value = &n->stream->lane->scratch;
+
+	value->len = 0;
+	for (size_t i = 0; i < count_of(n) && value->len + LOSS_BYTES <= STORE_SLACK_BYTES; i++) {
+		const struct stream_change *change = change_at(n, i);
+		struct wr out = wr_of(must_have(buf_room(value, LOSS_BYTES)), LOSS_BYTES);
+
+		wr_u64(&out, change->first);
+		wr_u64(&out, change->last);
+		wr_u8(&out, change->purged);
+		value->len += change->arrives ? 0 : LOSS_BYTES;
+	}
+	return (js_stream_flush(n->stream, LOSSES_KEY, buf_str(value)));
+}
+
+static void
+losses_changed(struct news *n)
+{
+	js_stream_touch(n->stream);
+	lane_dirty(n->stream->lane, &n->dirty, LOSS_BYTES + (n->dirty.listed ? 0 : n->list.len * 3 + STORE_CHANGE_BYTES));
+}
+
+/* A repair may have brought the message back. */
+static bool
+is_gone(struct js_stream *s, const struct stream_change *loss)
+{
+	struct err err;
+	uint64_t live;
+
+	return (loss->first != loss->last || stream_count_range(s->stored, loss->first, loss->last, &live, &err) != STORE_OK ||
+	    live == 0);
+}
+
+void
+news_load(struct js_stream *s)
+{
+	struct str value;
+
+	if (stream_get(s->stored, LOSSES_KEY, &value) != STORE_OK)
+		return;
+	for (struct rd in = rd_of(value.p, value.n); rd_left(&in) >= LOSS_BYTES;) {
+		struct stream_change loss = { .first = rd_u64(&in) };
+
+		loss.last = rd_u64(&in);
+		loss.purged = rd_u8(&in) != 0;
+		if (is_gone(s, &loss))
+			news_add(s, &loss);
+	}
+	if (s->news == NULL)
+		(void)js_stream_flush(s, LOSSES_KEY, STR_NONE);
+}
+
+/* ---- all consumers ---- */
+
+static void
+drop_oldest(struct news *n, size_t count)
+{
+	for (size_t i = 0; i < count; i++) {
+		if (!change_at(n, i)->arrives)
+			losses_changed(n);
+		free(change_at(n, i));
+	}
+	buf_drop_front(&n->list, count * sizeof(struct stream_change *));
+	n->stream->news_full = count_of(n) >= NEWS_MAX;
+}
+
+/* false: call again. */
+static bool
+go_round(struct news *n)
+{
+	struct js_consumer *c;
+
+	if (!n->round.begun)
+		n->in_round = count_of(n);
+	for (; (c = consumer_round_at(n->stream, &n->round)) != NULL; n->round.left--) {
+		if (steps_spent() || !consumer_catch_up(c))
+			return (false);
+		STEPS_UNIT(consumer_write_changes(c));
+	}
+	drop_oldest(n, n->in_round);
+	n->round = (struct consumer_round){ .begun = false };
+	return (true);
+}
+
+static void
+on_timer(struct timer *t)
+{
+	struct news *n = OWNER_OF(t, struct news, timer);
+	struct js_stream *s = n->stream;
+
+	js_stream_at_work(s, WORK_TIMER);
+	if (s->loading != NULL)
+		timer_set(&s->lane->background, t, s->js->now + BUSY_RETRY_NS);
+	else if (!go_round(n) || count_of(n) > 0)
+		timer_set(&s->lane->background, t, s->js->now + 1);
+}
+
+void
+news_add(struct js_stream *s, const struct stream_change *from)
+{
+	struct stream_change *change = must_alloc(sizeof(*change) + from->subject.n + 1);
+	char *text = (char *)(change + 1);
+
+	if (s->news == NULL) {
+		s->news = must_alloc(sizeof(*s->news));
+		*s->news = (struct news){ .stream = s, .list = BUF_UNBOUNDED, .timer.fire = on_timer,
+			.dirty.flush = flush_losses };
+	}
+	*change = *from;
+	if (from->subject.n > 0)
+		change->subject = str_place(&text, from->subject);
+	must(buf_add(&s->news->list, &change, sizeof(struct stream_change *)));
+	s->news_end++;
+	s->news_full = count_of(s->news) >= NEWS_MAX;
+	if (!change->arrives)
+		losses_changed(s->news);
+	timer_advance(&s->lane->background, &s->news->timer, s->js->now);
+}
+
+void
+news_free(struct js_stream *s)
+{
+	struct news *n = s->news;
+
+	if (n == NULL)
+		return;
+	timer_stop(&s->lane->background, &n->timer);
+	lane_clean(s->lane, &n->dirty);
+	for (size_t i = 0; i < count_of(n); i++)
+		free(change_at(n, i));
+	buf_free(&n->list);
+	free(n);
+	s->news = NULL;
+	s->news_full = false;
+}
