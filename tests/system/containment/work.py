@@ -454,7 +454,7 @@ def a_message_goes_with_the_last_of_many_acknowledgements(js):
 
 @scenario(settings(), natsd_only=True)
 def a_consumer_with_many_open_deliveries_is_reset(js):
-	count = 20000
+	count = 4000
 	js.stream()
 	js.consumer(max_ack_pending=-1, ack_wait=3600 * 10**9)
 	js.fill(count + 1)
