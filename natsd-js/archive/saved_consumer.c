@@ -62,6 +62,29 @@ by_sequence(const void *a, const void *b)
 	return (y->pending - x->pending);
 }
 
+static int
+by_stream_seq(const void *seq, const void *delivery)
+{
+	uint64_t x = *(const uint64_t *)seq, y = ((const struct saved_delivery *)delivery)->stream_seq;
+
+	return ((x > y) - (x < y));
+}
+
+/* A list that comes in order, with redeliveries only of its pending messages, needs no sorting.  -1: no memory. */
+static int
+add_delivery(struct saved_state *s, const struct saved_delivery *d, bool *unordered)
+{
+	struct saved_delivery *known;
+
+	if (!d->pending && !*unordered && s->count > 0 &&
+	    (known = bsearch(&d->stream_seq, s->list, s->count, sizeof(*d), by_stream_seq)) != NULL) {
+		known->redeliveries = d->redeliveries;
+		return (0);
+	}
+	*unordered |= s->count > 0 && s->list[s->count - 1].stream_seq >= d->stream_seq;
+	return (saved_state_add(s, d));
+}
+
 /* Pending and redelivered messages come as two unordered lists; this makes one of them.  1: call again. */
 static int
 state_finish(struct saved_consumer *c, struct saved_merging *m, struct err *err)
@@ -150,19 +173,10 @@ read_position(struct saved_position *p, struct json_value object, bool *bad)
 	p->stream_seq = sequence(object, "stream_seq", bad);
 }
 
-static int
-by_stream_seq(const void *seq, const void *delivery)
-{
-	uint64_t x = *(const uint64_t *)seq, y = ((const struct saved_delivery *)delivery)->stream_seq;
-
-	return ((x > y) - (x < y));
-}
-
-/* A list that comes in order, with redeliveries only of its pending messages, needs no sorting. */
 static void
 read_delivery(struct saved_state *s, struct saved_reading *r, struct str key, struct json_value value)
 {
-	struct saved_delivery d = { .pending = r->in == SAVED_PENDING }, *known;
+	struct saved_delivery d = { .pending = r->in == SAVED_PENDING };
 
 	if (d.pending) {
 		d.consumer_seq = number(member(value, "sequence"), &r->bad_number);
@@ -171,13 +185,7 @@ read_delivery(struct saved_state *s, struct saved_reading *r, struct str key, st
 		d.redeliveries = number(value, &r->bad_number);
 	}
 	r->bad_number |= num_parse_u64((struct str){ key.p + 1, key.n - 2 }, 0, UINT64_MAX, &d.stream_seq) != 0;
-	if (!d.pending && !r->unordered && s->count > 0 &&
-	    (known = bsearch(&d.stream_seq, s->list, s->count, sizeof(d), by_stream_seq)) != NULL) {
-		known->redeliveries = d.redeliveries;
-		return;
-	}
-	r->unordered |= s->count > 0 && s->list[s->count - 1].stream_seq >= d.stream_seq;
-	r->bad_number |= saved_state_add(s, &d) != 0;
+	r->bad_number |= add_delivery(s, &d, &r->unordered) != 0;
 }
 
 static int
@@ -439,66 +447,83 @@ saved_consumer_write_members(struct json_out *out, const struct consumer_config 
 
 /* ---- o.dat: sequences are relative to the floor, modulo 2^64 ---- */
 
-static int
-decode_pending(struct saved_state *s, struct rd *in, unsigned version)
-{
-	uint64_t count = rd_uvarint(in), base = count == 0 ? 0 : (uint64_t)rd_varint(in), seconds;
-
-	for (; count > 0; count--) {
-		struct saved_delivery d = { .pending = true };
-
-		d.stream_seq = s->ack_floor.stream_seq + rd_uvarint(in);
-		if (version > 1)
-			d.consumer_seq = s->ack_floor.consumer_seq + rd_uvarint(in);
-		seconds = (uint64_t)rd_varint(in);
-		seconds = version > 1 ? base - seconds : base + seconds;
-		d.time = seconds < INT64_MAX / NS_PER_S ? (int64_t)seconds * NS_PER_S : 0;
-		if (in->short_ || saved_state_add(s, &d) != 0)
-			return (-1);
-	}
-	return (0);
-}
-
-static int
-decode_redelivered(struct saved_state *s, struct rd *in)
-{
-	for (uint64_t count = rd_uvarint(in); count > 0; count--) {
-		uint64_t distance = rd_uvarint(in);
-		struct saved_delivery d = { .stream_seq = s->ack_floor.stream_seq + distance,
-			.redeliveries = rd_uvarint(in) };
-
-		if (in->short_ || (d.redeliveries > 0 && saved_state_add(s, &d) != 0))
-			return (-1);
-	}
-	return (0);
-}
-
 static uint64_t
 decode_delivered(struct rd *in, unsigned version, uint64_t floor)
 {
 	return (rd_uvarint(in) + (version == 1 && floor > 1 ? floor - 1 : 0));
 }
 
-int
-saved_consumer_read_state(struct saved_consumer *c, struct str bytes, struct err *err)
+static int
+decode_head(struct saved_state *s, struct saved_decoding *r, struct rd *in)
 {
-	struct saved_state *s = &c->state;
-	unsigned magic, version;
+	unsigned magic = rd_u8(in);
+
+	r->version = rd_u8(in);
+	r->unordered = s->count > 0; /* of an earlier file of its name */
+	s->ack_floor.consumer_seq = rd_uvarint(in);
+	s->ack_floor.stream_seq = rd_uvarint(in);
+	s->delivered.consumer_seq = decode_delivered(in, r->version, s->ack_floor.consumer_seq);
+	s->delivered.stream_seq = decode_delivered(in, r->version, s->ack_floor.stream_seq);
+	if ((r->left = rd_uvarint(in)) > 0)
+		r->base = (uint64_t)rd_varint(in);
+	r->stage = DECODING_PENDING;
+	return (magic != STATE_MAGIC || r->version == 0 || r->version > STATE_VERSION ? -1 : 0);
+}
+
+static int
+decode_delivery(struct saved_state *s, struct saved_decoding *r, struct rd *in)
+{
+	struct saved_delivery d = { .pending = r->stage == DECODING_PENDING };
+	uint64_t seconds;
+
+	r->left--;
+	d.stream_seq = s->ack_floor.stream_seq + rd_uvarint(in);
+	if (!d.pending)
+		return ((d.redeliveries = rd_uvarint(in)) == 0 ? 0 : add_delivery(s, &d, &r->unordered));
+	if (r->version > 1)
+		d.consumer_seq = s->ack_floor.consumer_seq + rd_uvarint(in);
+	seconds = (uint64_t)rd_varint(in);
+	seconds = r->version > 1 ? r->base - seconds : r->base + seconds;
+	d.time = seconds < INT64_MAX / NS_PER_S ? (int64_t)seconds * NS_PER_S : 0;
+	return (add_delivery(s, &d, &r->unordered));
+}
+
+static int
+decode_next(struct saved_state *s, struct saved_decoding *r, struct rd *in)
+{
+	steps_take(1);
+	if (r->stage == DECODING_HEAD)
+		return (decode_head(s, r, in));
+	if (r->left > 0)
+		return (decode_delivery(s, r, in));
+	if (++r->stage == DECODING_REDELIVERED)
+		r->left = rd_uvarint(in);
+	return (0);
+}
+
+int
+saved_consumer_decode_part(struct saved_consumer *c, struct saved_decoding *r, struct str bytes, struct err *err)
+{
 	struct rd in;
-	int rc;
 
 	if (bytes.n == 0)
 		return (0);
-	in = rd_of(bytes.p, bytes.n);
-	magic = rd_u8(&in);
-	version = rd_u8(&in);
-	s->ack_floor.consumer_seq = rd_uvarint(&in);
-	s->ack_floor.stream_seq = rd_uvarint(&in);
-	s->delivered.consumer_seq = decode_delivered(&in, version, s->ack_floor.consumer_seq);
-	s->delivered.stream_seq = decode_delivered(&in, version, s->ack_floor.stream_seq);
-	if (magic != STATE_MAGIC || version == 0 || version > STATE_VERSION ||
-	    decode_pending(s, &in, version) != 0 || decode_redelivered(s, &in) != 0 || in.short_)
-		return (err_set(err, "corrupt state file"));
-	STEPS_UNIT(rc = state_finish(c, &(struct saved_merging){ .at = 0 }, err));
+	in = rd_of(bytes.p + r->at, bytes.n - r->at);
+	while (r->stage != DECODING_MERGE) {
+		if (decode_next(&c->state, r, &in) != 0 || in.short_)
+			return (err_set(err, "corrupt state file"));
+		r->at = bytes.n - rd_left(&in);
+		if (steps_spent())
+			return (1);
+	}
+	return (state_finish(c, &r->merging, err));
+}
+
+int
+saved_consumer_read_state(struct saved_consumer *c, struct str bytes, struct err *err)
+{
+	int rc;
+
+	STEPS_UNIT(rc = saved_consumer_decode_part(c, &(struct saved_decoding){ .at = 0 }, bytes, err));
 	return (rc);
 }

@@ -67,6 +67,18 @@ struct saved_reading { /* zeroed at first */
 };
 int saved_consumer_read_part(struct saved_consumer *, struct saved_reading *, struct str json, struct err *);
 
+/* saved_consumer_decode_part - likewise of saved_consumer_read_state. */
+struct saved_decoding { /* zeroed at first */
+	enum { DECODING_HEAD, DECODING_PENDING, DECODING_REDELIVERED, DECODING_MERGE } stage;
+	size_t at;
+	unsigned version;
+	uint64_t left; /* of the list at hand */
+	uint64_t base; /* of the times */
+	bool unordered;
+	struct saved_merging merging;
+};
+int saved_consumer_decode_part(struct saved_consumer *, struct saved_decoding *, struct str bytes, struct err *);
+
 /* saved_consumer_write_members - the reverse of saved_consumer_read_entry, inside an object. */
 void saved_consumer_write_members(struct json_out *, const struct consumer_config *,
     const struct saved_state *);
@@ -78,12 +90,14 @@ void saved_delivery_write(struct json_out *, const struct saved_delivery *, bool
 void saved_consumer_write_tail(struct json_out *, const struct saved_state *);
 
 /* saved_state_of - a running consumer's; the caller frees its list.
- * saved_state_unpack - into a progress without deliveries.  Their times are then since the epoch. */
+ * saved_state_unpack - into a progress without deliveries.  Their times are then since the epoch.
+ * saved_state_unpack_part - a slice of that.  false: call again. */
 struct js_consumer;
 void saved_state_of(struct js_consumer *, struct saved_state *);
 struct saved_state saved_positions_of(struct js_consumer *); /* without the list */
 struct saved_delivery saved_delivery_of(const struct js_consumer *, const struct deliveries *shown, const struct delivery *);
 void saved_state_unpack(const struct saved_state *, struct progress *);
+bool saved_state_unpack_part(const struct saved_state *, struct progress *);
 
 int saved_state_add(struct saved_state *, const struct saved_delivery *); /* -1: no memory */
 

@@ -39,8 +39,8 @@ saved_state_of(struct js_consumer *c, struct saved_state *s)
 	}
 }
 
-void
-saved_state_unpack(const struct saved_state *s, struct progress *p)
+bool
+saved_state_unpack_part(const struct saved_state *s, struct progress *p)
 {
 	struct deliveries *open = &p->open;
 
@@ -49,8 +49,8 @@ saved_state_unpack(const struct saved_state *s, struct progress *p)
 	p->settled_from = s->bounds.settled_from;
 	p->delivered = (struct position){ s->delivered.consumer_seq, s->delivered.stream_seq };
 	p->floor = (struct position){ s->ack_floor.consumer_seq, s->ack_floor.stream_seq };
-	for (size_t i = 0; i < s->count; i++) {
-		const struct saved_delivery *from = &s->list[i];
+	while (open->end < s->count) {
+		const struct saved_delivery *from = &s->list[open->end];
 		uint64_t number = from->consumer_seq != 0 ? from->consumer_seq : p->floor.number + 1;
 		struct delivery *d = must_have(deliveries_add(open, from->stream_seq, number, from->time));
 
@@ -58,5 +58,15 @@ saved_state_unpack(const struct saved_state *s, struct progress *p)
 		    from->redeliveries < INT32_MAX ? (uint32_t)from->redeliveries : INT32_MAX);
 		if (!from->pending)
 			deliveries_give_up(open, d);
+		steps_take(1);
+		if (steps_spent())
+			break;
 	}
+	return (open->end == s->count);
+}
+
+void
+saved_state_unpack(const struct saved_state *s, struct progress *p)
+{
+	STEPS_UNIT((void)saved_state_unpack_part(s, p));
 }

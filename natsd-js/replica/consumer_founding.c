@@ -44,9 +44,15 @@ founding_advance(struct replica *r)
 	if (r->founding == NULL)
 		begin(r);
 	f = r->founding;
+	if (f->encoded)
+		return (true);
 	f->copied = f->copied || copy_deliveries(f, r->consumer);
-	f->encoded = f->encoded || (f->copied && ledger_encode(&f->state, r->stream->js->wall, &f->snapshot));
-	return (f->encoded);
+	if (!f->copied || !ledger_encode(&f->state, r->stream->js->wall, &f->snapshot))
+		return (false);
+	f->encoded = true;
+	steps_take_bytes(f->state.progress.open.room * sizeof(struct delivery));
+	ledger_free(&f->state);
+	return (!steps_spent());
 }
 
 void

@@ -362,6 +362,8 @@ apply(struct group *g, const struct log_item *item)
 		STEPS_UNIT(rc = ledger_apply(&r->ledger, r->consumer->config, item->bytes, on_settled, r));
 	else if (item->type == ITEM_SNAPSHOT)
 		rc = ledger_decode(&r->ledger, item->bytes);
+	if (rc > 0)
+		return (false);
 	if (rc != 0) {
 		(void)err_set(&err, "unknown consumer entry op type: %u", op);
 		replica_fail(r, err.text);

@@ -212,12 +212,14 @@ ledger_apply_part(struct ledger *l, const struct consumer_config *config, struct
 
 /* ---- snapshots ---- */
 
-void
-ledger_set(struct ledger *l, const struct saved_state *s, uint64_t filters_hash)
+/* Takes the deliveries over. */
+static void
+replace_progress(struct ledger *l, struct progress *by, const struct saved_state *s, uint64_t filters_hash)
 {
 	deliveries_free(&l->copy);
 	deliveries_free(&l->progress.open);
-	saved_state_unpack(s, &l->progress);
+	l->progress = *by;
+	by->open = (struct deliveries){ .list = NULL };
 	/* Clients can make a consumer without a log exceed what a snapshot may hold. */
 	position_limit(&l->progress.delivered, (struct position){ INT64_MAX, UINT64_MAX - 1 });
 	position_limit(&l->progress.floor, l->progress.delivered);
@@ -226,19 +228,48 @@ ledger_set(struct ledger *l, const struct saved_state *s, uint64_t filters_hash)
 	l->started = true;
 }
 
+void
+ledger_set(struct ledger *l, const struct saved_state *s, uint64_t filters_hash)
+{
+	struct progress unpacked = { .next_seq = 0 };
+
+	saved_state_unpack(s, &unpacked);
+	replace_progress(l, &unpacked, s, filters_hash);
+}
+
+struct ledger_reading {
+	struct saved_decoding decoding;
+	struct saved_consumer saved;
+	struct progress unpacked;
+};
+
 int
 ledger_decode(struct ledger *l, struct str snapshot)
 {
-	struct saved_consumer c = { .has_state = false };
+	struct ledger_reading *r = l->reading != NULL ? l->reading : (l->reading = must_alloc(sizeof(*r)));
+	const struct saved_state *s = &r->saved.state;
 	struct err err;
-	int rc = saved_consumer_read_state(&c, snapshot, &err);
+	int rc = r->saved.has_state ? 0 : saved_consumer_decode_part(&r->saved, &r->decoding, snapshot, &err);
 
-	if (rc == 0 && c.has_state) {
-		ledger_set(l, &c.state, 0);
-		(void)take_trailer(l, snapshot, c.state.count == 0 ? 0 : c.state.list[c.state.count - 1].stream_seq);
+	if (rc > 0 || (r->saved.has_state && !saved_state_unpack_part(s, &r->unpacked)))
+		return (1);
+	if (r->saved.has_state) {
+		replace_progress(l, &r->unpacked, s, 0);
+		(void)take_trailer(l, snapshot, s->count == 0 ? 0 : s->list[s->count - 1].stream_seq);
 	}
-	free(c.state.list);
+	ledger_cancel_decoding(l);
 	return (rc);
+}
+
+void
+ledger_cancel_decoding(struct ledger *l)
+{
+	if (l->reading == NULL)
+		return;
+	free(l->reading->saved.state.list);
+	deliveries_free(&l->reading->unpacked.open);
+	free(l->reading);
+	l->reading = NULL;
 }
 
 /* For a head, a delivery or the trailer. */
@@ -352,6 +383,7 @@ void
 ledger_free(struct ledger *l)
 {
 	ledger_forget_pulls(l);
+	ledger_cancel_decoding(l);
 	deliveries_free(&l->copy);
 	deliveries_free(&l->progress.open);
 	*l = (struct ledger){ .started = false };

@@ -23,6 +23,7 @@ struct ledger { /* zeroed: no leader has chosen the first sequence yet */
 	uint64_t filters_hash; /* for which settled_from holds */
 	struct name_list pulls; /* reply subjects of waiting requests; not in snapshots */
 	struct deliveries copy; /* of the open ones so far, for the consumer that is about to lead */
+	struct ledger_reading *reading; /* a snapshot that is being read; NULL: none */
 	struct {		/* a snapshot that is being written */
 		enum { LEDGER_HEAD, LEDGER_PENDING, LEDGER_REPEATED } stage;
 		uint64_t from; /* the next delivery */
@@ -43,7 +44,11 @@ bool ledger_apply_part(struct ledger *, const struct consumer_config *, struct s
 void ledger_write_trailer(struct wr *, const struct progress *, uint64_t filters_hash);
 
 void ledger_set(struct ledger *, const struct saved_state *, uint64_t filters_hash);
-int ledger_decode(struct ledger *, struct str snapshot); /* 0; -1: malformed */
+
+/* ledger_decode - a slice; the state changes with the last.  0; -1: malformed; 1: call again with the same bytes,
+ * or else ledger_cancel_decoding. */
+int ledger_decode(struct ledger *, struct str snapshot);
+void ledger_cancel_decoding(struct ledger *);
 
 /* ledger_encode - appends a slice.  false: call again, with the ledger unchanged. */
 bool ledger_encode(struct ledger *, int64_t now, struct buf *snapshot);

@@ -317,6 +317,8 @@ replica_lose_log(struct group *g)
 	r->unlogged = true;
 	if (r->consumer == NULL)
 		r->log.noted_term = 0; /* terms may begin anew */
+	else
+		ledger_cancel_decoding(&r->ledger);
 	replica_changed(r);
 }
 

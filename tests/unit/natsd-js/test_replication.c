@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/base/varint.h"
 #include "common/s2/s2.h"
 #include "natsd-js/api/pick.h"
 #include "natsd-js/catalog/assignment.h"
@@ -232,7 +233,90 @@ START_TEST(a_consumer_log_leads_to_its_snapshot)
 }
 END_TEST
 
-UNIT_MAIN("replication", tcase_add_test(tc, assignments_are_written_byte_for_byte);
+#define MANY 5000u
+
+/* Every third is delivered twice, and every seventh given up. */
+static void
+deliver_many(struct ledger *l)
+{
+	l->started = true;
+	progress_start(&l->progress, 1);
+	for (uint64_t seq = 1; seq <= MANY; seq++) {
+		struct delivery *d = progress_deliver(&l->progress, (struct position){ seq, seq }, 1 + (seq % 3 == 0), true);
+
+		if (seq % 7 == 0)
+			progress_give_up(&l->progress, d, 3);
+	}
+}
+
+static void
+next_turn(unsigned *turns)
+{
+	steps_end_turn();
+	steps_begin_turn(STEPS_SLICE_MIN);
+	(*turns)++;
+}
+
+START_TEST(a_snapshot_is_written_and_read_in_slices)
+{
+	struct ledger from = { .started = false }, to = from;
+	struct buf snapshot = BUF_INIT(SIZE_MAX);
+	unsigned writing = 0, reading = 0;
+	int more;
+
+	deliver_many(&from);
+	do
+		next_turn(&writing);
+	while (!ledger_encode(&from, NS_PER_S, &snapshot));
+	do {
+		next_turn(&reading);
+		ck_assert(!to.started);
+	} while ((more = ledger_decode(&to, buf_str(&snapshot))) > 0);
+	steps_end_turn();
+	ck_assert(more == 0 && writing > MANY / STEPS_SLICE_MIN && reading > MANY / STEPS_SLICE_MIN);
+	for (uint64_t seq = 1; seq <= MANY; seq++) {
+		const struct delivery *x = deliveries_find(&from.progress.open, seq), *y = deliveries_find(&to.progress.open, seq);
+
+		ck_assert(y != NULL && x->again == y->again && x->given_up == y->given_up && (x->given_up || y->number == seq));
+	}
+	buf_free(&snapshot);
+	ledger_free(&from);
+	ledger_free(&to);
+}
+END_TEST
+
+static void
+count_settled(void *count, uint64_t seq)
+{
+	ck_assert_uint_eq(seq, ++*(uint64_t *)count);
+}
+
+START_TEST(one_acknowledgement_of_many_is_applied_in_parts)
+{
+	const struct consumer_config config = { .ack_policy = ACK_ALL };
+	struct ledger l = { .started = false };
+	uint64_t settled = 0, last = MANY - 10;
+	char bytes[1 + 2 * VARINT_MAX];
+	struct wr out = wr_of(bytes, sizeof(bytes));
+	struct str item;
+
+	wr_u8(&out, OP_ACKED);
+	wr_uvarint(&out, last);
+	wr_uvarint(&out, last);
+	item = (struct str){ bytes, wr_len(&out) };
+	deliver_many(&l);
+	while (ledger_apply_part(&l, &config, item, count_settled, &settled))
+		continue;
+	ck_assert(settled > last - 400 && settled < last);
+	ck_assert_int_eq(ledger_apply(&l, &config, item, count_settled, &settled), 0);
+	ck_assert(settled == last && l.progress.floor.number == last && l.progress.floor.seq == last);
+	ledger_free(&l);
+}
+END_TEST
+
+UNIT_MAIN("replication", tcase_add_test(tc, a_snapshot_is_written_and_read_in_slices);
+    tcase_add_test(tc, one_acknowledgement_of_many_is_applied_in_parts);
+    tcase_add_test(tc, assignments_are_written_byte_for_byte);
     tcase_add_test(tc, the_meta_snapshot_lists_assignments);
     tcase_add_test(tc, plain_packed_and_batched_messages);
     tcase_add_test(tc, a_gap_of_a_mirror_is_a_range);
