@@ -221,7 +221,9 @@ retention_withdrawn(struct js_stream *s, const struct consumer_config *config, u
 bool
 retention_is_withdrawing(const struct js_stream *s)
 {
-	return ((s->sweep.due && s->js->now < s->withdrawal_until) || s->log->is_in_flight(s, s->withdrawal));
+	bool sweeps = s->sweep.due || !STAILQ_EMPTY(&s->tasks);
+
+	return ((sweeps && s->js->now < s->withdrawal_until) || s->log->is_in_flight(s, s->withdrawal));
 }
 
 void
