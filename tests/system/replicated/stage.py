@@ -332,6 +332,8 @@ class Replicated(Requests):
 		self.disturb(number, lambda node: node.restart_role("js"))
 
 	def crash(self, number):
+		self.resume()
+		self.sync_deliveries()
 		self.disturb(number, Node.crash)
 
 	def restart(self, number):
