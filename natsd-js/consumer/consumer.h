@@ -171,7 +171,9 @@ consumer_at_work(const struct js_consumer *c, enum work work)
 static inline uint64_t
 consumers_at_once(const struct js_stream *s)
 {
-	return (js_slice_steps(s->js->options) / 4);
+	uint64_t slice = js_slice_steps(s->js->options);
+
+	return ((slice > STEPS_SLICE_MIN ? slice : STEPS_SLICE_MIN) / 4);
 }
 
 /* ---- consumer.c ---- */

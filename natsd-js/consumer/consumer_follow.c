@@ -193,6 +193,13 @@ consumer_note_refiltered(struct js_consumer *c)
 		c->stream->refiltered_below = c->progress.settled_from;
 }
 
+/* A consumer's skip_to says nothing about the arrivals among the news that it has not had. */
+static bool
+may_await(const struct js_consumer *c, uint64_t last)
+{
+	return (last >= c->progress.next_seq && (last >= c->skip_to || consumer_is_behind(c)));
+}
+
 static void
 lose_at_once(struct js_stream *s, struct stream_change *loss)
 {
@@ -200,7 +207,7 @@ lose_at_once(struct js_stream *s, struct stream_change *loss)
 
 	if (loss->subject.n == 0) {
 		NAME_LIST_FOREACH(c, &s->consumers)
-			lose_unknown(c, loss, loss->last >= c->progress.next_seq && loss->last >= c->skip_to);
+			lose_unknown(c, loss, may_await(c, loss->last));
 		return;
 	}
 	s->searches++;

@@ -126,7 +126,7 @@ is_needed(struct js_stream *s, const struct store_message *m)
 	enum demand demand = demand_for(s, m);
 
 	if (demand == DEMAND_UNKNOWN)
-		task_sweep_between(s, m->seq, m->seq + 1);
+		task_sweep_later(s, m->seq);
 	return (demand != DEMAND_NONE);
 }
 
@@ -175,7 +175,7 @@ retention_release(struct js_stream *s, uint64_t seq)
 	struct store_message m;
 	struct err err;
 
-	if (!may_remove(s))
+	if (!may_remove(s) || task_extend_sweep(s, seq))
 		return;
 	if (s->consumers.count > 1 || s->log->assigned) {
 		if ((r = STORE_TRY(stream_load(s->stored, seq, &m, &err))) == STORE_BUSY)

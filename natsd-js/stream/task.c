@@ -10,6 +10,7 @@
 #define TASKS_KEY STR("tasks")
 #define PURGE_SPAN 4096u /* sequences of one slice */
 #define PURGE_CONSUMERS 32u /* with more, even a short stream is purged in parts: they hear of each message */
+#define SWEEP_GAP_MAX 4096u /* sequences that a sweep takes in to reach a further message */
 #define TASK_STEPS 16u
 #define TASK_BYTES (1 + 4 * 8 + 5 * 4) /* stored, without its texts */
 #define ERASE_WAIT_NS (30 * NS_PER_S)
@@ -431,6 +432,27 @@ void
 task_sweep_between(struct js_stream *s, uint64_t from, uint64_t below)
 {
 	start_sweep(s, &(struct task){ .kind = TASK_SWEEP, .seq = from, .keep = below });
+}
+
+void
+task_sweep_later(struct js_stream *s, uint64_t seq)
+{
+	if (!task_extend_sweep(s, seq))
+		enqueue(s, &(struct task){ .kind = TASK_SWEEP, .seq = seq, .keep = seq + 1 });
+}
+
+bool
+task_extend_sweep(struct js_stream *s, uint64_t seq)
+{
+	struct task *t = s->newest_task;
+
+	if (t == NULL || t->kind != TASK_SWEEP || t->keep == 0 || seq < t->seq || seq >= t->keep + SWEEP_GAP_MAX)
+		return (false);
+	if (seq >= t->keep) {
+		t->keep = seq + 1;
+		lane_dirty(s->lane, &s->tasks_dirty, task_bytes(t));
+	}
+	return (true);
 }
 
 void

@@ -15,6 +15,11 @@ void task_enforce_limits(struct js_stream *, const struct str *subject); /* NULL
 void task_sweep(struct js_stream *, struct str filter, uint64_t from, bool unwanted);
 void task_sweep_between(struct js_stream *, uint64_t from, uint64_t below);
 
+/* task_sweep_later - of one message.  Nothing is done at once, because the caller may be unable to pause.
+ * task_extend_sweep - true: the newest task is a sweep that ended near the message, and now includes it. */
+void task_sweep_later(struct js_stream *, uint64_t seq);
+bool task_extend_sweep(struct js_stream *, uint64_t seq);
+
 /* task_find_start - of a new consumer, while its stream does not change. */
 void task_find_start(struct js_consumer *);
 

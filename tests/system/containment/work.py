@@ -452,6 +452,43 @@ def a_message_goes_with_the_last_of_many_acknowledgements(js):
 	has(js.state(), messages=0)
 
 
+@scenario(settings(other="natsd { js_slice_steps: 500 }"), natsd_only=True)
+def one_acknowledgement_of_many_messages_asks_many_consumers_in_slices(js):
+	js.stream(retention="interest")
+	js.consumer(ack_policy="all", ack_wait=3600 * 10**9)
+	js.fill(121)
+	deliveries = js.fetch(121)
+	make_consumers(js, 600, ack_policy="explicit", deliver_policy="new")
+	turns = metric(js.server, "natsd_jetstream_turn_cpu_seconds_count")
+	js.ack(deliveries[59])
+	has(js.state(), first_seq=61, messages=61)
+	# Asking 600 consumers about 60 messages takes 72,000 steps.  Telling them of the removals takes only half of that.
+	true(metric(js.server, "natsd_jetstream_turn_cpu_seconds_count") - turns > 110, "a turn for each slice")
+	js.ack(deliveries[119])
+	js.kill_js()
+	has(js.state(), first_seq=121, messages=1)
+
+
+@scenario(settings(other="natsd { js_slice_steps: 500 }"), natsd_only=True)
+def a_purge_overtakes_a_message_that_many_consumers_have_yet_to_count(js):
+	js.stream()
+	js.fill(1000, "s.b")
+	make_consumers(js, 126, ack_policy="explicit", filter_subject="s.a")  # one more than are visited at once
+	requests = (f"PUB $JS.API.{verb} {js.replies.subject} 0\r\n\r\n" for verb in ("CONSUMER.DELETE.S.C0", "STREAM.PURGE.S"))
+	js.send("PUB s.a 0\r\n\r\n" + "".join(requests))
+	equal([m.json.get("purged") for m in js.replies.take(2)], [None, 1001])
+	equal(distinct(js, 125), {(1001, 0, 0, 0)})
+
+
+@scenario(settings(other="natsd { js_slice_steps: 1 }"), natsd_only=True)
+def the_smallest_slice_serves_an_interest_stream(js):
+	js.stream(retention="interest")
+	js.consumer()
+	js.store("s.a")
+	js.ack(*js.fetch())
+	has(js.state(), messages=0)
+
+
 @scenario(settings(), natsd_only=True)
 def a_consumer_with_many_open_deliveries_is_reset(js):
 	count = 4000
