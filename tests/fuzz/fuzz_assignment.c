@@ -1,11 +1,14 @@
-/* Items of the meta log: an assignment that can be read is still the same after it was written. */
+/* Items of the meta log: an assignment that can be read is still the same after it was written, and a snapshot
+ * that is read in slices has the assignments of the whole document. */
 #include "config.h"
 
 #include <assert.h>
 
+#include "common/base/steps.h"
 #include "common/s2/s2.h"
 #include "natsd-js/api/pick.h"
 #include "natsd-js/catalog/assignment.h"
+#include "natsd-js/cluster/listing.h"
 #include "natsd-js/group/op.h"
 #include "tests/fuzz/fuzz.h"
 
@@ -33,21 +36,66 @@ check_assignment(struct json_value v, const struct str *stream)
 	buf_free(&text);
 }
 
-static void
-check_snapshot(struct str packed)
+static unsigned
+check_document(struct json_value streams)
 {
-	struct buf text = BUF_INIT(1 << 20);
-	struct json_value streams = { .kind = JSON_NULL }, stream, consumer;
-	struct err err;
+	struct json_value stream, consumer;
+	unsigned count = 0;
 
-	if (s2_decode_block(&text, packed, &err) == 0)
-		streams = pick_document(buf_str(&text));
-	for (size_t s = 0; pick_next(streams, &s, &stream);) {
+	for (size_t s = 0; pick_next(streams, &s, &stream); count += stream.kind == JSON_OBJECT) {
 		check_assignment(stream, NULL);
 		for (size_t c = 0; pick_next(pick(stream, "consumers"), &c, &consumer);)
 			check_assignment(consumer, &STR("S"));
 	}
-	buf_free(&text);
+	return (count);
+}
+
+/* Returns the number of streams. */
+static unsigned
+read_listing(struct meta_listing *l)
+{
+	struct assignment *stream, *consumer;
+	unsigned count = 0;
+
+	for (; listing_next_stream(l, &stream); count++) {
+		while (stream != NULL && listing_next_consumer(l, stream, &consumer))
+			assignment_free(consumer);
+		assignment_free(stream);
+	}
+	return (count);
+}
+
+/* The listing allows a little more nesting than the whole document may have. */
+static void
+check_listing(struct str packed, struct str text)
+{
+	struct json_value streams = pick_document(text);
+	struct meta_listing l = { .stage = LISTING_NEW };
+	unsigned count;
+	int more;
+
+	do {
+		steps_begin_turn(STEPS_SLICE_MIN);
+		more = listing_check(&l, packed);
+		steps_end_turn();
+	} while (more > 0);
+	count = more == 0 ? read_listing(&l) : 0;
+	assert(streams.kind != JSON_ARRAY || (more == 0 && count == check_document(streams)));
+	listing_free(&l);
+}
+
+/* What is not compressed is taken as the JSON, which is easier to mutate. */
+static void
+check_snapshot(struct str item)
+{
+	struct buf other = BUF_INIT(1 << 20);
+	struct err err;
+
+	if (s2_decode_block(&other, item, &err) == 0)
+		check_listing(item, buf_str(&other));
+	else if (s2_encode_block(&other, item, S2_FAST) == 0)
+		check_listing(buf_str(&other), item);
+	buf_free(&other);
 }
 
 int
