@@ -168,22 +168,29 @@ publish(struct cluster *cl, const struct js_account *a, const struct usage *u)
 	call_publish(cl->js, str_of(subject), STR_NONE, (struct str){ bytes, wr_len(&out) });
 }
 
-static void
-update_own(struct cluster *cl, struct js_account *a, bool repeat)
+static struct usage
+measure(const struct js_account *a)
 {
-	struct usage *u = usage_on(a, cl->self);
+	struct usage u = { .api_total = a->api_total, .api_errors = a->api_errors };
 
-	if (!repeat && u->api_total == a->api_total &&
-	    all_tiers(u, STORAGE_FILE) == a->used_bytes[STORAGE_FILE] &&
-	    all_tiers(u, STORAGE_MEMORY) == a->used_bytes[STORAGE_MEMORY])
-		return;
-	*u = (struct usage){ .api_total = a->api_total, .api_errors = a->api_errors };
 	if (!a->limits.tiered)
-		memcpy(u->bytes[0], a->used_bytes, sizeof(u->bytes[0]));
+		memcpy(u.bytes[0], a->used_bytes, sizeof(u.bytes[0]));
 	else
 		for (unsigned replicas = 0; replicas <= JS_REPLICAS_MAX; replicas++)
 			for (unsigned s = 0; s < STORAGES; s++)
-				u->bytes[js_account_tier(a, replicas)][s] += a->used_by_replicas[replicas][s];
+				u.bytes[js_account_tier(a, replicas)][s] += a->used_by_replicas[replicas][s];
+	return (u);
+}
+
+/* Bytes may change their tier while their sum stays. */
+static void
+update_own(struct cluster *cl, struct js_account *a, bool repeat)
+{
+	struct usage *u = usage_on(a, cl->self), now = measure(a);
+
+	if (!repeat && memcmp(u, &now, sizeof(now)) == 0)
+		return;
+	*u = now;
 	steps_take(PUBLISH_STEPS);
 	update_offsets(a);
 	publish(cl, a, u);

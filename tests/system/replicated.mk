@@ -19,6 +19,7 @@ REPLICATED_TESTS = \
 	tests/system/replicated/early_writes.py \
 	tests/system/replicated/features.py \
 	tests/system/replicated/switching.py \
+	tests/system/replicated/tiers.py \
 	tests/system/replicated/work.py \
 	tests/system/replicated/mixed.py
 TESTS += $(REPLICATED_TESTS)

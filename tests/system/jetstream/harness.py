@@ -110,8 +110,11 @@ class JetStream(Client):
 		self.server, self.user = server, user
 		self.open()
 
+	def credentials(self):
+		return {"user": self.user, "pass": self.user}
+
 	def open(self):
-		super().__init__(self.server, {**HEADERS, "user": self.user, "pass": self.user}, timeout=30)
+		super().__init__(self.server, {**HEADERS, **self.credentials()}, timeout=30)
 		self.inboxes = {}
 		self.replies = self.listen()
 

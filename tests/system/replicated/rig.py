@@ -315,6 +315,8 @@ class Node(Server):
 class Cluster(topology.Cluster):
 	"""Node i is called n<i>, and has the tags n<i> and zone:<i modulo 3>."""
 
+	accounts = ACCOUNTS
+
 	def __init__(self, size=3, binaries=None, relayed=False, volatile=False, jetstream=""):
 		super().__init__(relayed=relayed)
 		self.binaries, self.volatile, self.jetstream = binaries or [None] * size, volatile, jetstream
@@ -341,7 +343,7 @@ class Cluster(topology.Cluster):
 		relays = [self.relayed and self.enter_context(contextlib.closing(topology.Relay())) for _ in ports]
 		addresses = [f"127.0.0.1:{relay.port if relay else port}" for relay, port in zip(relays, ports)]
 		for i, binary in enumerate(self.binaries):
-			config = f"""{ACCOUNTS}server_name: n{i}, server_tags: [n{i}, "zone:{i % 3}"]
+			config = f"""{self.accounts}server_name: n{i}, server_tags: [n{i}, "zone:{i % 3}"]
 				jetstream {{ store_dir: data, max_file_store: 1GB, max_memory_store: 256MB\n{self.jetstream} }}
 				cluster {{ name: c, listen: "127.0.0.1:{ports[i]}", advertise: "{addresses[i]}", pool_size: 1
 					routes: {json.dumps(["nats://" + address for address in addresses])} }}\n"""
