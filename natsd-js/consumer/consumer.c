@@ -149,6 +149,7 @@ detach(struct js_consumer *c)
 {
 	struct js_stream *s = c->stream;
 
+	tasks_drop_filter(s); /* a purge that waits for space may have it in its list */
 	c->log->free(c);
 	while (c->waiting > 0)
 		pull_free(TAILQ_FIRST(&c->pulls));
