@@ -13,6 +13,8 @@
 #define ENTRY_OVERHEAD 43u /* bytes of a log entry beside its items */
 #define COMPACT_AGE_NS (120 * NS_PER_S)
 #define LARGE_AGE_NS (500 * NS_PER_MS) /* of a log that exceeds its share */
+#define HUGE_AGE_NS (100 * NS_PER_MS)  /* of one that has HUGE_SHARES */
+#define HUGE_SHARES 4u
 #define LOG_SHARE_MIN ((uint64_t)64 << 10)
 #define LOG_IDLE_PART 16u
 #define TRIM_NS NS_PER_S
@@ -218,13 +220,21 @@ log_share(const struct group *g)
 	return (MAX(all->log_budget / LOG_IDLE_PART / MAX(all->by_id.count, 1), LOG_SHARE_MIN));
 }
 
+/* The logs of many groups that each take a burst would add up meanwhile. */
+static uint64_t
+longest_age(const struct group *g, uint64_t state_bytes)
+{
+	if (g->compaction.bytes >= HUGE_SHARES * log_share(g) + state_bytes)
+		return (HUGE_AGE_NS);
+	return (g->compaction.bytes >= log_share(g) + state_bytes ? LARGE_AGE_NS : COMPACT_AGE_NS);
+}
+
 /* Large states are written less often, so that the cost stays proportional to the log. */
 static void
 plan_compaction(struct group *g)
 {
 	const struct options *o = g->js->options;
 	uint64_t state = 2 * g->compaction.last_size, bytes = MIN(g->compact_bytes, g->js->groups->log_budget) + state;
-	bool large = g->compaction.bytes >= log_share(g) + state;
 
 	if (g->compaction.entries == 0)
 		return;
@@ -233,7 +243,7 @@ plan_compaction(struct group *g)
 		group_compact_soon(g);
 	else
 		timer_advance(&g->lane->timers, &g->compaction.timer,
-		    g->js->now + (int64_t)threshold(large ? LARGE_AGE_NS : COMPACT_AGE_NS, o->raft_compact_age));
+		    g->js->now + (int64_t)threshold(longest_age(g, state), o->raft_compact_age));
 }
 
 static void
