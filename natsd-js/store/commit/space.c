@@ -128,6 +128,18 @@ space_allows(const struct store *store, uint64_t bytes)
 	return (disk_space(store->disk, store->top, &space) != 0 || space >= store->blocks->tail_bytes + 2 * bytes);
 }
 
+void
+space_lend_reserve(struct store *store, uint64_t bytes)
+{
+	struct store *first = store->shared->owners[0];
+	struct space *x = &first->commit->space;
+	uint64_t space, lent = x->held - least(x->held, space_job_bytes(first, SPACE_GIVE_UP));
+
+	if (x->full && lent > 0 && disk_space(store->disk, store->top, &space) == 0 &&
+	    space + lent >= store->blocks->tail_bytes + 2 * bytes)
+		x->wanted = true;
+}
+
 /* Journal and reserve follow the traffic.  The reserve halves, so that a pause does not cost all of it. */
 static void
 review(struct store *store, struct mono now)

@@ -50,11 +50,13 @@ struct space {
 /* space_open - after the folders.  space_turn - what the thread of the jobs is to do about it.
  * space_job_bytes - the size of the reserve afterwards.
  * space_allows - so many more bytes can be written beside those that wait.
+ * space_lend_reserve - gives up the reserve if the store is full, and space_allows only without it.
  * space_landed - that is done.  space_failed - a write did not succeed. */
 void space_open(struct store *);
 enum space_job space_turn(struct store *, struct mono now);
 uint64_t space_job_bytes(const struct store *, enum space_job);
 bool space_allows(const struct store *, uint64_t bytes);
+void space_lend_reserve(struct store *, uint64_t bytes);
 void space_landed(struct store *, enum space_job, uint64_t bytes, bool failed);
 void space_failed(struct store *, const struct err *);
 bool store_has_files_to_delete(const struct store *); /* with the next checkpoint */

@@ -244,14 +244,20 @@ compaction_stage(struct store *store)
 	return (true);
 }
 
+/* Without room for the copy of a block, the garbage would stay for good. */
 static void
-touch_sparse_streams(struct store *store)
+touch_sparse_streams(struct store *store, bool has_room)
 {
-	for (struct stream *s = store->all; s != NULL; s = s->next_all)
-		if (s->blocks->count > 0 && may_compact(s) && exceeds_bound(s) && sparsest(s, UINT32_MAX) != NULL) {
-			stream_touch(s);
-			store->cut_wanted = true;
+	for (struct stream *s = store->all; s != NULL; s = s->next_all) {
+		if (s->blocks->count == 0 || !may_compact(s) || !exceeds_bound(s) || sparsest(s, UINT32_MAX) == NULL)
+			continue;
+		if (!has_room) {
+			space_lend_reserve(store, store->options.block_bytes);
+			return;
 		}
+		stream_touch(s);
+		store->cut_wanted = true;
+	}
 }
 
 /* Near the end of the disk, streams that do not change give up their garbage too. */
@@ -262,9 +268,7 @@ compaction_tend(struct store *store, struct mono now)
 	    mono_diff_ns(now, store->reclaim->tight_at) < 0)
 		return;
 	store->reclaim->tight_at = mono_add_ms(now, TIGHT_MS);
-	if (!space_allows(store, store->options.block_bytes))
-		return;
-	STEPS_UNIT(touch_sparse_streams(store));
+	STEPS_UNIT(touch_sparse_streams(store, space_allows(store, store->options.block_bytes)));
 }
 
 void

@@ -152,6 +152,26 @@ def a_bucket_of_two_thirds_of_the_volume_takes_overwrites():
 
 
 @test(server=False, natsd_only=True)
+def compaction_gets_the_reserve_when_garbage_has_filled_the_volume():
+	keys = 30 * MIB // 50000
+	with file_server(start=False, http=True) as server, volume(top := store_of(server).parent, 64):
+		server.start()
+		with JetStream(server) as js:
+			js.create("KV", max_msgs_per_subject=1)
+			for key in [*range(keys), *range(0, keys, 3)]:
+				wait_until(lambda key=key: "error" not in js.store(f"KV.{key}", bytes(50000)), "room")
+			wait_until(lambda: page(server, "/jsz?natsd=1")["write_cache_bytes"] == 0, "a checkpoint")
+			before = server.log().count("the disk is full")
+			with contextlib.suppress(OSError), (top / "filler").open("wb", buffering=0) as filler:
+				free = os.statvfs(top)
+				filler.write(bytes(free.f_bavail * free.f_frsize - 200000))
+			wait_until(lambda: js.state("KV") and server.log().count("the disk is full") > before, "the store to notice")
+			for key in range(1, 150, 3):
+				wait_until(lambda key=key: "error" not in js.store(f"KV.{key}", bytes(50000)), "room")
+			equal(js.state("KV")["messages"], keys)
+
+
+@test(server=False, natsd_only=True)
 def the_raft_log_follows_volume_and_traffic():
 	with SmallCluster() as cluster:
 		js, most = cluster.js, 0
