@@ -472,20 +472,31 @@ commit_is_whole(struct scan *s, const struct segment *g, uint64_t at, const stru
 	return (p == s->body.end);
 }
 
-/* What the records of a whole commit speak of stands, too. */
+/*
+ * No check covers a link.  If one ends a sector, and the rest of that sector equals its old content (zeros,
+ * say), only the link shows that the sector was not written.
+ */
+static bool
+link_is_torn(uint64_t at, uint64_t link, uint64_t expected)
+{
+	return ((at + sizeof(link)) % JOURNAL_SECTOR == 0 && link != expected);
+}
+
+/* All sectors of a whole commit were written, and so was what its records refer to in other files. */
 static bool
 commit_holds(struct scan *s, const struct segment *g, uint64_t at, const struct commit_head *c)
 {
-	struct journal_record_head h;
+	struct journal_record_head h = { .check = 0 };
 	struct journal_entry e;
 
 	body_open(s, g, at, c);
-	for (uint64_t p = s->body.at; p < s->body.end && s->replay->holds != NULL;
-	     p += journal_pad(h.bytes, 8)) {
-		if (body_record(s, g, p, &h) != 0)
+	for (uint64_t p = s->body.at; p < s->body.end; p += journal_pad(h.bytes, 8)) {
+		uint64_t before = h.check;
+
+		if (body_record(s, g, p, &h) != 0 || link_is_torn(p, h.link, before))
 			return (false);
 		e = entry_of(s->body.p + (p - s->body.at), &h, c->number);
-		if (!s->replay->holds(s->replay->arg, &e))
+		if (s->replay->holds != NULL && !s->replay->holds(s->replay->arg, &e))
 			return (false);
 	}
 	return (true);

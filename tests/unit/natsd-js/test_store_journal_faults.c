@@ -107,6 +107,66 @@ START_TEST(every_cut_of_a_short_log)
 }
 END_TEST
 
+static int
+count_record(void *arg, const struct journal_entry *e, struct err *err)
+{
+	(void)e;
+	(void)err;
+	++*(unsigned *)arg;
+	return (0);
+}
+
+static void
+refuse_damage(void *arg, bool damage, const char *text)
+{
+	(void)arg;
+	ck_assert_msg(!damage, "%s", text);
+}
+
+static void
+cut_finds_both_or_none(void *arg, struct disk *d)
+{
+	unsigned records;
+	const struct journal_replay replay = { .apply = count_record, .report = refuse_damage, .arg = &records };
+	struct choice c = choice_all();
+
+	do {
+		struct disk *image = disk_memory_image(d, &c);
+
+		records = 0;
+		journal_free(journal_open(image, DISK_ROOT, &journal_small, &replay, NULL));
+		ck_assert(records == 0 || records == 2);
+		*(bool *)arg |= records == 2;
+		disk_free(image);
+	} while (choice_next(&c));
+}
+
+/* A lost sector that held only zeros fails no check.  The second record begins at each place around a sector's end. */
+START_TEST(cuts_within_a_payload_of_zeros)
+{
+	for (size_t n = 880; n < 960; n += 8) {
+		const struct journal_replay replay = { .apply = count_record };
+		struct disk *d = disk_memory(1 << 24);
+		struct journal *j = journal_open(d, DISK_ROOT, &journal_small, &replay, NULL);
+		struct journal_writer *w = journal_writer_new(j, &DOORBELL_NONE);
+		bool found = false;
+
+		run_all(j);
+		for (unsigned i = 0; i < 2; i++) {
+			memset(journal_begin(w, n), 0, n);
+			journal_end(w, 1, 1, n);
+		}
+		journal_submit(w);
+		disk_memory_on_change(d, cut_finds_both_or_none, &found);
+		ck_assert(journal_run(j) == JOURNAL_RAN);
+		disk_memory_on_change(d, NULL, NULL);
+		ck_assert(found);
+		journal_free(j);
+		disk_free(d);
+	}
+}
+END_TEST
+
 START_TEST(cuts_of_a_long_log)
 {
 	struct seed s = seed_start("cuts_of_a_long_log");
@@ -458,6 +518,7 @@ static void
 add_tests(TCase *tc)
 {
 	tcase_add_test(tc, every_cut_of_a_short_log);
+	tcase_add_test(tc, cuts_within_a_payload_of_zeros);
 	tcase_add_test(tc, cuts_of_a_long_log);
 	tcase_add_test(tc, cuts_with_interval_leave_a_prefix);
 	tcase_add_loop_test(tc, a_failed_sync_with_interval_heals, 0, 2);
