@@ -1,16 +1,18 @@
 /*
- * The role's share of a monitoring page.  A long report is written in slices, and the front learns
- * meanwhile that it is in work.  The front asks one question at a time, so a new one ends the last.
+ * The role's share of a monitoring page.  A long report is written in slices and sent in pieces, which also
+ * tell the front that it is in work.  The front asks one question at a time, so a new one ends the last.
  */
 #include "config.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "common/base/log.h"
 #include "common/base/steps.h"
 #include "common/hub/hub_priv.h"
 
 #define NOTICE_MS 250 /* between two signs that the report is in work */
+#define PIECE_BYTES 8192u /* fits into a record of the smallest ring */
 
 struct hub_query {
 	struct hub_link *link;
@@ -19,7 +21,8 @@ struct hub_query {
 	char names[3][QUERY_NAME_MAX];
 	struct mono notice_at, until;
 	bool begun;
-	struct buf text;
+	size_t sent;	 /* of the report */
+	struct buf text; /* what follows that */
 	struct json_out json;
 };
 
@@ -108,18 +111,43 @@ hub_query_begin(struct hub *h, struct hub_link *l, const struct frame_status_ask
 	(void)hub_query_turn(h);
 }
 
-static void
-send_report(struct hub_query *q)
+/* Sends what is written, at least one piece.  -1: the report is too large. */
+static int
+send_text(struct hub_query *q, bool last)
 {
-	struct frame_status answer = { .token = q->token };
+	struct frame_status piece = { .token = q->token };
+	struct str rest = buf_str(&q->text);
 
-	json_object_end(&q->json);
-	answer.json = buf_str(&q->text);
-	steps_take_bytes(answer.json.n);
-	if (json_end(&q->json) != 0 || frame_send_status(q->link->out, &answer, NULL) != 0) {
-		answer.json = STR(FRAME_STATUS_TOO_LARGE);
-		(void)frame_send_status(q->link->out, &answer, NULL);
+	if (q->sent + rest.n > MIN(FRAME_STATUS_MAX, ring_size(ring_out_ring(q->link->out))))
+		return (-1);
+	steps_take_bytes(rest.n);
+	for (;; rest = (struct str){ rest.p + piece.json.n, rest.n - piece.json.n }) {
+		piece.offset = (uint32_t)q->sent;
+		piece.json = (struct str){ rest.p, MIN(rest.n, PIECE_BYTES) };
+		piece.more = !last || rest.n > piece.json.n;
+		if (frame_send_status(q->link->out, &piece, NULL) != 0)
+			return (-1);
+		q->sent += piece.json.n;
+		if (rest.n == piece.json.n)
+			break;
 	}
+	q->text.len = 0;
+	return (0);
+}
+
+/* One slice of the report.  0: it is complete; 1: call again; -1: it is too large. */
+static int
+advance(struct hub *h, struct hub_query *q, struct mono now)
+{
+	if (h->role->report == NULL || h->role->report(h->ctx, &q->query, &q->json, !q->begun)) {
+		json_object_end(&q->json);
+		return (json_end(&q->json) != 0 ? -1 : send_text(q, true));
+	}
+	q->begun = true;
+	if (q->text.len < PIECE_BYTES && mono_before(now, q->notice_at))
+		return (1);
+	q->notice_at = mono_add_ms(now, NOTICE_MS);
+	return (send_text(q, false) != 0 ? -1 : 1);
 }
 
 bool
@@ -127,21 +155,16 @@ hub_query_turn(struct hub *h)
 {
 	struct hub_query *q = h->query;
 	struct mono now;
+	int rc;
 
 	if (q == NULL)
 		return (false);
 	now = mono_now();
-	if (q->link->peer_gone || !mono_before(now, q->until)) {
+	rc = q->link->peer_gone || !mono_before(now, q->until) ? 0 : advance(h, q, now);
+	if (rc < 0)
+		(void)frame_send_status(q->link->out,
+		    &(struct frame_status){ .token = q->token, .json = STR(FRAME_STATUS_TOO_LARGE) }, NULL);
+	if (rc <= 0)
 		hub_query_end(h, NULL);
-	} else if (h->role->report == NULL || h->role->report(h->ctx, &q->query, &q->json, !q->begun)) {
-		send_report(q);
-		hub_query_end(h, NULL);
-	} else {
-		q->begun = true;
-		if (!mono_before(now, q->notice_at)) {
-			q->notice_at = mono_add_ms(now, NOTICE_MS);
-			(void)frame_send_status(q->link->out, &(struct frame_status){ .token = q->token }, NULL);
-		}
-	}
-	return (h->query != NULL);
+	return (rc > 0);
 }

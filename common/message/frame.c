@@ -450,18 +450,20 @@ frame_status_ask_decode(struct rd *in, struct frame_status_ask *f)
 	return (tail_decode(in, &f->tail));
 }
 
-/* ---- STATUS: token u64, json str32 ---- */
+/* ---- STATUS: token u64, offset u32, more u8, json str32 ---- */
 
 size_t
 frame_status_size(const struct frame_status *f)
 {
-	return (sum(12, STR_NONE, STR_NONE, f->json.n, tail_size(&f->tail)));
+	return (sum(17, STR_NONE, STR_NONE, f->json.n, tail_size(&f->tail)));
 }
 
 void
 frame_status_encode(struct wr *out, const struct frame_status *f)
 {
 	wr_u64(out, f->token);
+	wr_u32(out, f->offset);
+	wr_u8(out, f->more);
 	wr_str32(out, f->json);
 	tail_encode(out, &f->tail);
 }
@@ -470,6 +472,8 @@ int
 frame_status_decode(struct rd *in, struct frame_status *f)
 {
 	f->token = rd_u64(in);
+	f->offset = rd_u32(in);
+	f->more = rd_u8(in) != 0;
 	f->json = rd_str32(in);
 	return (tail_decode(in, &f->tail));
 }

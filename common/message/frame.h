@@ -155,7 +155,7 @@ struct frame_status_ask { /* a monitoring page asks for its share */
 	struct frame_tail tail;
 };
 
-/* A STATUS without JSON says that the report is in work; the page waits for it at most this long. */
+/* A STATUS with `more` says that the report is in work; the page waits for it at most this long. */
 #define FRAME_STATUS_WORK_MS 10000
 
 /* The upper bounds of the "counts" in a report's "turns", before one count without a bound. */
@@ -163,11 +163,13 @@ struct frame_status_ask { /* a monitoring page asks for its share */
 static const int64_t turn_bucket_us[TURN_BUCKETS] = { 100, 250, 1000, 2500, 5000, 10000, 20000, 50000,
 	250000, 1000000 };
 
-#define FRAME_STATUS_TOO_LARGE "{}" /* in place of a reply that exceeds the frame or the ring */
+#define FRAME_STATUS_TOO_LARGE "{}" /* in place of a report above FRAME_STATUS_MAX or ring_bytes */
 
-struct frame_status {
+struct frame_status { /* a piece of the report, which is one JSON object */
 	uint64_t token;
-	struct str json; /* one object; the front checks nothing but that it is JSON text */
+	uint32_t offset; /* in the report; 0 also takes back earlier pieces */
+	bool more;	 /* it is not the last one, and may be empty */
+	struct str json; /* the front checks nothing but that the whole is JSON text */
 	struct frame_tail tail;
 };
 

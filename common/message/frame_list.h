@@ -30,7 +30,7 @@
 	F(PUB,	      pub,	   6,	 JS | RAFT,	      FRONT,		 20,  FRAME_MESSAGE_MAX) \
 	F(ACCOUNT,    account,	   7,	 FRONT | JS,	      FRONT | JS | RAFT, 8,   4096)		\
 	F(STATUS_ASK, status_ask,  8,	 FRONT,		      JS | RAFT,	 34,  4096)		\
-	F(STATUS,     status,	   9,	 JS | RAFT,	      FRONT,		 12,  FRAME_STATUS_MAX) \
+	F(STATUS,     status,	   9,	 JS | RAFT,	      FRONT,		 17,  FRAME_STATUS_MAX) \
 	F(NOBODY,     nobody,	   10,	 FRONT,		      JS | RAFT,	 8,   FRAME_SUBJECT_MAX) \
 	F(WATCH,      watch,	   11,	 JS,		      FRONT,		 20,  FRAME_SUBJECT_MAX) \
 	F(UNWATCH,    unwatch,	   12,	 JS,		      FRONT,		 12,  1024)		\

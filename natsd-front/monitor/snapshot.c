@@ -43,6 +43,7 @@ struct snapshot_ask {
 	_Atomic unsigned roles_left; /* roles that have not */
 	_Atomic unsigned refs;
 	struct doorbell done;
+	struct buf pieces;	    /* of the report, while its worker gets them */
 	char *_Atomic report;	    /* of natsd-js */
 	_Atomic bool part_done[];	    /* [nparts]: that part of `to` is complete */
 };
@@ -53,6 +54,7 @@ ask_unref(struct snapshot_ask *ask)
 	if (atomic_fetch_sub(&ask->refs, 1) != 1)
 		return;
 	snapshot_free(ask->to);
+	buf_free(&ask->pieces);
 	free(atomic_load(&ask->report));
 	free(ask->task_text);
 	doorbell_close(&ask->done);
@@ -60,12 +62,6 @@ ask_unref(struct snapshot_ask *ask)
 }
 
 /* ---- copies ---- */
-
-static char *
-copy_str(struct str s)
-{
-	return (strndup(s.n == 0 ? "" : s.p, s.n));
-}
 
 static char *
 copy_text(const char *s)
@@ -553,18 +549,31 @@ snapshot_answer(struct worker *w)
 		answered(w, ask, rc == 0);
 }
 
+/* false: a piece is missing, or there is no room for this one. */
+static bool
+add_piece(struct buf *pieces, const struct frame_status *f)
+{
+	if (f->offset == 0)
+		pieces->len = 0;
+	return (f->offset == pieces->len && buf_add_str(pieces, f->json) == 0);
+}
+
 void
-snapshot_status(struct worker *w, unsigned role, uint64_t token, struct str json)
+snapshot_status(struct worker *w, unsigned role, const struct frame_status *f)
 {
 	struct snapshot_ask *ask = w->roles_ask;
+	bool added;
 
-	if (ask == NULL || ask->token != token || role != role_asked(ask))
+	if (ask == NULL || ask->token != f->token || role != role_asked(ask))
 		return;
-	if (json.n == 0) {
+	if ((added = add_piece(&ask->pieces, f)) && f->more) {
 		atomic_fetch_add(&ask->notices, 1);
 		return;
 	}
-	atomic_store(&ask->report, copy_str(json));
+	if (added && buf_add(&ask->pieces, "", 1) == 0) {
+		atomic_store(&ask->report, (char *)ask->pieces.data);
+		ask->pieces = BUF_INIT(0);
+	}
 	role_done(ask);
 	w->roles_ask = NULL;
 	ask_unref(ask);
@@ -601,6 +610,7 @@ ask_new(struct shared *sh, unsigned what, uint64_t cid)
 	ask->to->parts = calloc(sh->nworkers, sizeof(*ask->to->parts));
 	if (ask->to->parts == NULL || doorbell_make(&ask->done, NULL) != 0)
 		goto fail;
+	ask->pieces = BUF_INIT(FRAME_STATUS_MAX + 1);
 	ask->what = what;
 	ask->cid = cid;
 	ask->token = atomic_fetch_add(&tokens, 1) + 1;

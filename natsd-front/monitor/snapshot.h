@@ -151,6 +151,6 @@ void snapshot_obey(struct worker *);
 void snapshot_forget(struct worker *);
 
 /* snapshot_status - a role's STATUS frame arrived at this worker. */
-void snapshot_status(struct worker *, unsigned role, uint64_t token, struct str json);
+void snapshot_status(struct worker *, unsigned role, const struct frame_status *);
 
 #endif

@@ -663,7 +663,7 @@ on_status(struct worker *w, struct peer *p, struct rd *in, struct err *e)
 
 	if (frame_status_decode(in, &f) != 0)
 		return (err_set(e, "broken STATUS"));
-	w->hooks->role_status(w, p->index, f.token, f.json);
+	w->hooks->role_status(w, p->index, &f);
 	return (0);
 }
 

@@ -11,6 +11,7 @@
 
 #include "common/base/mono.h"
 #include "common/base/qsbr.h"
+#include "common/message/frame.h"
 #include "common/ring/ring_out.h"
 #include "common/subject/trie_cache.h"
 #include "common/base/wheel.h"
@@ -79,7 +80,7 @@ struct worker_hooks {
 	void (*conns_changed)(struct worker *, struct account *);
 	void (*tracked_request)(struct worker *, struct str reply); /* import/latency.h */
 	void (*conn_closed)(struct conn *);
-	void (*role_status)(struct worker *, unsigned role, uint64_t token, struct str json);
+	void (*role_status)(struct worker *, unsigned role, const struct frame_status *);
 	void (*mqtt_imported)(const struct delivery *origin, const struct delivery *arrival);
 	void (*task_done)(struct worker *, void *task, int result); /* snapshot_task_done() */
 	const struct conn_kind *mqtt_kind; /* of a WebSocket that asks for /mqtt */
