@@ -13,7 +13,8 @@
 bool
 store_has_slices(const struct store *store)
 {
-	return (store->uncut != NULL || (store->subjects->recounting && store->subjects->recount_advanced));
+	return (store->uncut != NULL || (checkpoint_writes(store) && !store->options.thread) ||
+	    (store->subjects->recounting && store->subjects->recount_advanced));
 }
 
 void

@@ -421,8 +421,6 @@ cut_send(struct store *store)
 		jobs_put(store->checkpoint->jobs, store->checkpoint->waiting);
 	store->checkpoint->waiting = NULL;
 	store->phase = CHECKPOINT_WRITING;
-	if (!store->options.thread)
-		jobs_run(store->checkpoint->jobs);
 }
 
 static void
@@ -470,6 +468,8 @@ cut_go_on(struct store *store, struct mono now)
 	cut_streams(store);
 	if (!checkpoint_writes(store) && store->uncut == NULL && cut_is_durable(store))
 		cut_send(store);
+	if (checkpoint_writes(store) && !store->options.thread)
+		jobs_run(store->checkpoint->jobs);
 	if (checkpoint_writes(store))
 		cut_take(store);
 	if (checkpoint_writes(store) && store->checkpoint->running == 0)

@@ -85,10 +85,10 @@ void early_shorten(struct store *, struct job *list);
 
 /* state_file.c */
 /* state_encode - the batch of this checkpoint, behind what the job's state holds; -1: no memory.
- * state_seal - its points say the commit.  state_fill - its gaps; on the thread of the jobs. */
+ * state_seal - its points say the commit.  state_fill - its gaps, as part of the job; false: call again. */
 int state_encode(struct stream *, struct job *);
 void state_seal(struct job *, uint64_t commit);
-void state_fill(struct job *);
+bool state_fill(struct job *);
 /* state_identity - what the state file says that it belongs to; 0, -1.  Its strings lie in *data,
  * to be freed. */
 int state_identity(struct store *, int folder, uint64_t uid, struct record *, uint8_t **data);

@@ -11,9 +11,12 @@
 #include "natsd-js/store/checkpoint/checkpoint.h"
 #include "natsd-js/store/commit/keep.h"
 
+#define JOB_STEPS 100u /* for the calls of the disk that any stream needs */
+
 struct jobs {
 	struct job_place place;
 	struct doorbell bell;
+	struct job *unfinished; /* without a thread: the list in work */
 	pthread_mutex_t lock; /* of all below */
 	pthread_cond_t more;
 	struct job *waiting, **waiting_end;
@@ -205,16 +208,16 @@ store_do(const struct job_place *at, struct job *j)
 	return (0);
 }
 
-static void
+/* false: call again; never outside a turn. */
+static bool
 jobs_do(struct jobs *js, struct job *list)
 {
-	if (list->uid != 0) {
-		job_streams_do(&js->place, list);
-		return;
-	}
+	if (list->uid != 0)
+		return (job_streams_do(&js->place, list));
 	list->failed = store_do(&js->place, list) != 0;
 	for (uint32_t i = 0; list->failed && job_lacks_space(list) && i < list->remove_count; i++)
 		blocks_remove(&js->place, list->remove[i]);
+	return (true);
 }
 
 /* ---- the two sides ---- */
@@ -275,7 +278,7 @@ run(void *arg)
 			continue;
 		}
 		pthread_mutex_unlock(&js->lock);
-		jobs_do(js, j);
+		(void)jobs_do(js, j);
 		pthread_mutex_lock(&js->lock);
 		done_put(js, j);
 		if (js->waiting == NULL)
@@ -323,6 +326,9 @@ jobs_free(struct jobs *js)
 		pthread_mutex_unlock(&js->lock);
 		pthread_join(js->thread, NULL);
 	}
+	if (js->unfinished != NULL)
+		STEPS_UNIT((void)jobs_do(js, js->unfinished));
+	list_free(js->unfinished);
 	list_free(js->waiting);
 	list_free(js->done);
 	pthread_cond_destroy(&js->more);
@@ -357,11 +363,20 @@ jobs_take(struct jobs *js)
 void
 jobs_run(struct jobs *js)
 {
-	struct job *j;
-
 	assert(!js->running);
-	while ((j = next_take(js)) != NULL) {
-		jobs_do(js, j);
-		done_put(js, j);
+	while (js->unfinished != NULL || (js->unfinished = next_take(js)) != NULL) {
+		uint64_t count = 0;
+
+		if (!jobs_do(js, js->unfinished))
+			return;
+		for (const struct job *j = js->unfinished; j != NULL; j = j->next)
+			count++;
+		done_put(js, js->unfinished);
+		js->unfinished = NULL;
+		if (js->waiting == NULL || js->waiting->uid == 0)
+			continue;
+		steps_take(count * JOB_STEPS);
+		if (steps_spent())
+			return;
 	}
 }

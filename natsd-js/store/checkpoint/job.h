@@ -89,6 +89,12 @@ struct job {
 	uint64_t keep_bytes; /* out: what that took */
 	bool keep_drop;	     /* nobody needs those files any more */
 	int folder, state_handle; /* while it is in work */
+	struct {		  /* without a thread, a state with gaps is written in slices */
+		bool begun;	  /* of the list that this job heads, the blocks are done */
+		unsigned copy;	  /* of the gaps: this one is being filled, ... */
+		uint32_t smalls;  /* ... and has so many; smalls_at and smalls_link move along */
+		size_t written;
+	} progress;
 	bool failed; /* out; or before: it must not be done */
 	struct err err;
 };
@@ -123,9 +129,10 @@ struct job_place {
 	struct journal_options journal; /* with its id */
 };
 
-/* job_streams_do - up to JOB_STREAMS jobs of streams, together (job_stream.c). */
+/* job_streams_do - up to JOB_STREAMS jobs of streams, together (job_stream.c).  false: the slice is spent,
+ * call again. */
 #define JOB_STREAMS 64u
-void job_streams_do(const struct job_place *, struct job *);
+bool job_streams_do(const struct job_place *, struct job *);
 
 /* reserve.c */
 int space_do(const struct job_place *, struct job *, struct err *);
@@ -159,7 +166,7 @@ int jobs_start(struct jobs *, const struct doorbell *, struct err *);
 void jobs_free(struct jobs *);
 
 /* jobs_put - a list of jobs, done in its order.  jobs_take - those that are done; NULL: none yet.
- * jobs_run - without a thread: does all of them now. */
+ * jobs_run - without a thread: does them now, within a turn only a slice of them. */
 void jobs_put(struct jobs *, struct job *);
 struct job *jobs_take(struct jobs *);
 void jobs_run(struct jobs *);

@@ -11,6 +11,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "natsd-js/store/block/block.h"
 #include "natsd-js/store/checkpoint/checkpoint.h"
@@ -252,25 +253,51 @@ names_sync(struct disk *disk, struct job *j)
 /* ---- the state ---- */
 
 static int
-state_write(struct disk *disk, struct job *j, struct err *err)
+state_open(struct disk *disk, struct job *j, const char *name, struct err *err)
 {
-	const char *name = j->state_whole ? STATE_FRESH : STATE;
-	struct iovec parts[2];
-
-	if (j->state.len == 0)
-		return (0);
-	state_fill(j);
 	/* Its sync may have failed: then it is not to be written again. */
 	if (j->state_whole && disk_unlink(disk, j->folder, name) != 0 && errno != ENOENT)
 		return (err_sys(err, "remove %s", name));
 	j->state_handle = store_file_open(disk, j->folder, name,
 	    j->state_whole ? DISK_CREATE : DISK_WRITE, err);
-	if (j->state_handle < 0)
+	return (j->state_handle < 0 ? -1 : 0);
+}
+
+/* All of it, or within a turn the next piece of a state with gaps. */
+static int
+state_put(struct disk *disk, struct job *j)
+{
+	size_t from = j->progress.written, n = j->state.len - from;
+	struct iovec parts[2];
+	int count = 1;
+
+	if (from == 0 && (j->hold == NULL || steps_slice() == 0))
+		count = job_state_parts(j, parts);
+	else
+		parts[0] = disk_part(j->state.data + from, n = MIN(n, PUSHED_AT_ONCE));
+	j->progress.written += n;
+	if (j->hold != NULL)
+		steps_take_bytes(n);
+	return (disk_writev_all(disk, j->state_handle, parts, count, (j->state_whole ? 0 : j->state_at) + from));
+}
+
+/* 0; 1: call again; -1: why. */
+static int
+state_write(struct disk *disk, struct job *j, struct err *err)
+{
+	const char *name = j->state_whole ? STATE_FRESH : STATE;
+
+	if (j->progress.written == j->state.len)
+		return (0);
+	if (!state_fill(j))
+		return (1);
+	if (j->state_handle < 0 && state_open(disk, j, name, err) != 0)
 		return (-1);
-	if (disk_writev_all(disk, j->state_handle, parts, job_state_parts(j, parts),
-		j->state_whole ? 0 : j->state_at) != 0)
-		return (err_sys(err, "write %s", name));
-	return (file_push(disk, j->state_handle, name, err));
+	do {
+		if (state_put(disk, j) != 0)
+			return (err_sys(err, "write %s", name));
+	} while (j->progress.written < j->state.len && !steps_spent());
+	return (j->progress.written < j->state.len ? 1 : file_push(disk, j->state_handle, name, err));
 }
 
 static int
@@ -432,33 +459,48 @@ replaced_do(struct disk *disk, struct job *j, struct err *err)
 	    job_ids_unlink(disk, j->folder, &j->ids, err) != 0 ? -1 : 0);
 }
 
-static void
-states_do(const struct job_place *at, struct job *list)
+/* false: call again. */
+static bool
+states_do(struct disk *disk, struct job *list)
 {
-	struct disk *disk = at->disk;
+	struct err err;
 
-	sums_do(at, list);
-	each(disk, list, state_write);
+	for (struct job *j = list; j != NULL; j = j->next) {
+		int rc = j->failed ? 0 : state_write(disk, j, &err);
+
+		if (rc > 0)
+			return (false);
+		if (rc < 0)
+			fail(j, &err);
+	}
 	each(disk, list, state_sync);
 	for (struct job *j = list; j != NULL; j = j->next)
 		close_it(disk, &j->state_handle);
 	each(disk, list, state_name_sync);
 	each(disk, list, replaced_do);
+	return (true);
 }
 
-void
+bool
 job_streams_do(const struct job_place *at, struct job *list)
 {
+	bool with_states = !list->probe && !list->early;
 	struct disk *disk = at->disk;
 
-	folders_do(at, list);
-	if (list->probe)
-		each(disk, list, keep_probe);
-	else
-		blocks_do(disk, list);
-	if (!list->probe && !list->early)
-		states_do(at, list);
+	if (!list->progress.begun) {
+		list->progress.begun = true;
+		folders_do(at, list);
+		if (list->probe)
+			each(disk, list, keep_probe);
+		else
+			blocks_do(disk, list);
+		if (with_states)
+			sums_do(at, list);
+	}
+	if (with_states && !states_do(disk, list))
+		return (false);
 	make_room(disk, list);
 	for (struct job *j = list; j != NULL; j = j->next)
 		close_it(disk, &j->folder);
+	return (true);
 }

@@ -23,7 +23,8 @@
 #define ENTRY_PAIRS 32u
 #define POINT_BYTES 24u
 #define LINK_AT 8u	     /* in a record */
-#define SMALLS_AT_ONCE 4096u /* more are left to the thread of the jobs */
+#define SMALLS_AT_ONCE 4096u /* more are left to the job */
+#define FILL_STEPS 3u
 
 _Static_assert(COPIES == JOB_POINTS, "each copy ends with a point");
 
@@ -86,27 +87,36 @@ put_smalls(struct state_out *o)
 	}
 }
 
+static void
+fill_next(struct job *j)
+{
+	uint32_t i = j->progress.smalls++, *link = &j->smalls_link[j->progress.copy];
+	struct record r = small_record(j->smalls.list[i], i >= j->smalls.live);
+	size_t *at = &j->smalls_at[j->progress.copy];
+
+	r.link = *link;
+	record_encode(j->state.data + *at, record_place(j->uid, RECORD_IN_STATE, 0, j->state_at + *at), &r);
+	*link = (uint32_t)r.check;
+	*at += record_padded(r.bytes);
+	steps_take(FILL_STEPS + r.bytes / STEPS_BYTES);
+}
+
 /* The record behind a gap gets its link here; no check covers that. */
-void
+bool
 state_fill(struct job *j)
 {
-	for (unsigned copy = 0; copy < COPIES && j->hold != NULL; copy++) {
-		uint32_t link = j->smalls_link[copy];
-		size_t at = j->smalls_at[copy];
+	for (; j->progress.copy < COPIES && j->hold != NULL; j->progress.copy++, j->progress.smalls = 0) {
 		struct wr out;
 
-		for (uint32_t i = 0; i < j->smalls.count; i++) {
-			struct record r = small_record(j->smalls.list[i], i >= j->smalls.live);
-
-			r.link = link;
-			record_encode(j->state.data + at,
-			    record_place(j->uid, RECORD_IN_STATE, 0, j->state_at + at), &r);
-			link = (uint32_t)r.check;
-			at += record_padded(r.bytes);
+		while (j->progress.smalls < j->smalls.count) {
+			fill_next(j);
+			if (steps_spent())
+				return (false);
 		}
-		out = wr_of(j->state.data + at + LINK_AT, sizeof(link));
-		wr_u32(&out, link);
+		out = wr_of(j->state.data + j->smalls_at[j->progress.copy] + LINK_AT, sizeof(uint32_t));
+		wr_u32(&out, j->smalls_link[j->progress.copy]);
 	}
+	return (true);
 }
 
 /* What is dead in the block, if that is not much: for the case that its file is gone. */

@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #include "common/subject/subject.h"
@@ -588,6 +589,60 @@ numbered_key(char key[32], unsigned i)
 	return ((struct str){ key, (size_t)snprintf(key, 32, "k%u", i) });
 }
 
+#define LONG_KEYS 6000u
+#define PIECE_STEPS 2000u /* at least, of a turn that writes a piece of the state file */
+
+static struct str
+long_key(char key[128], unsigned i)
+{
+	return ((struct str){ key, (size_t)snprintf(key, 128, "%0100u", i) });
+}
+
+/* Ends the process after so many pieces, or with the checkpoint. */
+static void
+write_keys_in_turns(unsigned pieces)
+{
+	unsigned turns = 0;
+	char key[128];
+
+	for (unsigned i = 0; i < LONG_KEYS; i++)
+		if (stream_put(rig.stream, long_key(key, i), long_key(key, i), NULL) != STORE_OK ||
+		    (i % 500 == 0 && store_wait(rig.store, NULL) != STORE_OK))
+			_exit(2);
+	(void)store_wait(rig.store, NULL);
+	rig.store->cut_wanted = true;
+	do {
+		uint64_t before = steps_taken();
+
+		steps_begin_turn(STEPS_SLICE_MIN);
+		store_turn(rig.store, mono_now());
+		steps_end_turn();
+		pieces -= steps_taken() - before >= PIECE_STEPS;
+	} while (++turns < TURNS_MAX && pieces > 0 && store_has_slices(rig.store));
+	_exit(turns > 100 && turns < TURNS_MAX ? 0 : 1);
+}
+
+START_TEST(many_keys_are_written_in_slices_without_a_thread)
+{
+	unsigned count = 0;
+	int status;
+	pid_t pid;
+
+	slice_rig_begin(&rig, SUMS_IN_MEMORY, 4096);
+	slice_rig_reopen(&rig);
+	if ((pid = fork()) == 0)
+		write_keys_in_turns(1 + (unsigned)_i);
+	ck_assert_int_eq(waitpid(pid, &status, 0), pid);
+	ck_assert_int_eq(status, 0);
+	store_abandon(rig.store);
+	ck_assert_ptr_nonnull(rig.store = store_open(rig.disk, &rig.options, NULL));
+	slice_rig_reopen(&rig);
+	stream_keys(rig.stream, count_key, &count);
+	ck_assert_uint_eq(count, LONG_KEYS);
+	slice_rig_end(&rig);
+}
+END_TEST
+
 /* What a checkpoint holds is overwritten, removed and put again, and then its stream is deleted. */
 START_TEST(held_keys_do_not_change)
 {
@@ -633,5 +688,6 @@ UNIT_MAIN("store_slices",
     tcase_add_test(tc, upkeep_takes_turns);
     tcase_add_test(tc, the_scrub_goes_on_within_a_block);
     tcase_add_test(tc, many_keys_are_written);
+    tcase_add_loop_test(tc, many_keys_are_written_in_slices_without_a_thread, 0, 5);
     tcase_add_test(tc, held_keys_do_not_change);
     tcase_add_test(tc, keys_are_listed_in_order);)
