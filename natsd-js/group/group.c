@@ -353,6 +353,7 @@ apply_entry(struct group *g, uint64_t index, uint64_t term, struct str items, un
 			return (false);
 		if (item.own)
 			group_confirm_own(g);
+		g->next_is_own = false;
 		g->applied.items++;
 		g->item_offset = items.n - rd_left(&in);
 	}
@@ -457,6 +458,7 @@ take_status(struct group *g, struct str data)
 		fifo_free(&g->committed);
 		g->applied = (struct log_position){ .index = 0 };
 		g->received = g->item_offset = 0;
+		g->next_is_own = false;
 		if (g->ops->lost != NULL)
 			g->ops->lost(g);
 	}

@@ -99,6 +99,7 @@ struct group {
 
 	uint64_t proposed, confirmed; /* counts of own items */
 	struct fifo pending;	      /* those in between */
+	bool next_is_own;	      /* the first of them is the item that is being applied */
 	size_t unsent;		      /* bytes at its end */
 	size_t pieces_sent;	      /* bytes before those, of proposals that are on their way in pieces */
 	struct dirty dirty;
@@ -165,7 +166,7 @@ void group_confirm_read(struct group *);
 
 /* For group.c. */
 void group_publish(struct gate *, struct frame_pub *);
-bool group_is_next_own(const struct group *, const struct log_item *);
+bool group_is_next_own(struct group *, const struct log_item *);
 void group_confirm_own(struct group *);
 bool group_release_output(struct group *); /* false: the outbox is full */
 void group_send_unsent(struct group *);

@@ -87,9 +87,9 @@ group_has_room(const struct group *g)
 	    !hub_restarting(g->js->hub));
 }
 
-/* Other members may put items between the leader's own. */
+/* Other members may put items between the leader's own.  A snapshot takes many slices, and is compared once. */
 bool
-group_is_next_own(const struct group *g, const struct log_item *item)
+group_is_next_own(struct group *g, const struct log_item *item)
 {
 	struct log_item next;
 	struct rd in;
@@ -97,8 +97,10 @@ group_is_next_own(const struct group *g, const struct log_item *item)
 	if (fifo_size(&g->pending) <= g->unsent)
 		return (false);
 	in = fifo_peek(&g->pending);
-	return (group_item_next(&in, &next.type, &next.bytes) && next.type == item->type &&
-	    str_eq(next.bytes, item->bytes));
+	if (!g->next_is_own)
+		g->next_is_own = group_item_next(&in, &next.type, &next.bytes) && next.type == item->type &&
+		    str_eq(next.bytes, item->bytes);
+	return (g->next_is_own);
 }
 
 void
@@ -129,7 +131,7 @@ group_drop_proposals(struct group *g)
 	lane_clean(js_memory_lane(g->js), &g->dirty);
 	fifo_free(&g->pending);
 	fifo_free(&g->held);
-	g->leading = g->sending = false;
+	g->leading = g->sending = g->next_is_own = false;
 	g->unsent = g->pieces_sent = 0;
 	g->confirmed = g->proposed;
 	g->reads_confirmed = g->reads_asked;
