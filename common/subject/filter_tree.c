@@ -27,7 +27,7 @@ struct filter_node {
 	struct tree children;		/* by token; without the wildcards */
 	struct filter_node *one, *rest; /* the children "*" and ">" */
 	LIST_HEAD(, filter_entry) entries;
-	unsigned depth;
+	unsigned entry_count, depth;
 	size_t length;
 	char token[];
 };
@@ -133,6 +133,7 @@ add(struct filter_tree *t, struct str filter, void *item, struct filter_entry **
 	if (tail.n > 0)
 		memcpy(e->tail, tail.p, tail.n);
 	LIST_INSERT_HEAD(&n->entries, e, link);
+	n->entry_count++;
 	*chain = e;
 	return (0);
 fail:
@@ -166,6 +167,7 @@ filter_tree_remove(struct filter_tree *t, struct filter_entry **chain)
 	for (; (e = *chain) != NULL; n++) {
 		*chain = e->next_in_chain;
 		LIST_REMOVE(e, link);
+		e->node->entry_count--;
 		prune(t, e->node);
 		free(e);
 	}
@@ -297,6 +299,18 @@ filter_tree_first(const struct filter_tree *t, struct str subject)
 
 	(void)filter_tree_match(t, subject, take_first, &item);
 	return (item);
+}
+
+unsigned
+filter_tree_most_alike(const struct filter_entry *chain)
+{
+	unsigned most = 0, n = 0;
+
+	for (; chain != NULL; chain = chain->next_in_chain, n++)
+		if (chain->node->entry_count > most)
+			most = chain->node->entry_count;
+	steps_take(n / NODES_PER_STEP);
+	return (most);
 }
 
 /* ---- descending beside another tree ---- */

@@ -45,6 +45,9 @@ bool filter_tree_overlap(const struct filter_tree *, struct str filter, filter_v
 /* filter_tree_first - some item with a filter that matches the subject; NULL: none. */
 void *filter_tree_first(const struct filter_tree *, struct str subject);
 
+/* filter_tree_most_alike - how often the most common filter of a chain is in its tree. */
+unsigned filter_tree_most_alike(const struct filter_entry *chain);
+
 /*
  * filter_tree_follow - which token can follow a prefix in a subject that matches, for a caller that
  *	descends a tree of subjects.  The prefix is empty or ends with a dot.  `next` is the lowest

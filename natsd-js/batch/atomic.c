@@ -92,6 +92,7 @@ reserve_all(const struct publish *all, uint64_t count, struct api_failure *why)
 	if (stream_can_take(s->stored, bytes, ids, &err) != STORE_OK)
 		return (api_fail(why, API_INSUFFICIENT_RESOURCES, NULL, NULL));
 	s->batch_bytes = bytes;
+	s->batch_messages = count;
 	return (0);
 }
 

@@ -11,6 +11,7 @@
 /* Between two searches for overdue deliveries, for each open one: about 2 % of a processor. */
 #define SEARCH_GAP_NS 200
 #define ACK_PART 64u /* deliveries that one proposal acknowledges at most, under ack_policy all */
+#define GIVEN_UP_STEPS 4u
 
 /* ---- applying ---- */
 
@@ -225,20 +226,59 @@ cut_verb(struct str *text, struct str verb)
 	return (true);
 }
 
+static bool
+must_pause(const struct js_consumer *c)
+{
+	return (steps_spent() || js_stream_holds_consumers(c->stream) || !lane_has_room(c->stream->lane, 0));
+}
+
+/*
+ * Those that have used up max_deliver go one by one, as far as the next part reaches: ACK_UP_TO would move
+ * the floor beyond them all with the last open delivery.  false: call again.
+ */
+static bool
+ack_given_up(struct js_consumer *c, struct position at)
+{
+	struct deliveries *open = &c->progress.open;
+	unsigned awaited = 0;
+	struct delivery *d;
+
+	if (open->end - open->first - open->open <= ACK_PART || progress_floor_has_reached(&c->progress, at))
+		return (true);
+	for (uint64_t from = 0; awaited <= ACK_PART && (d = deliveries_within(open, from, at.seq - 1)) != NULL;) {
+		from = d->seq + 1;
+		if (!d->given_up) {
+			awaited++;
+			continue;
+		}
+		if (consumer_propose_ack(c, ACK_ONE, (struct position){ d->number, d->seq }) != 0)
+			break;
+		steps_take(GIVEN_UP_STEPS);
+		if (must_pause(c))
+			return (false);
+	}
+	return (true);
+}
+
 bool
 consumer_ack_older(struct js_consumer *c, struct position at)
 {
-	while (c->progress.open.open > ACK_PART && at.number > c->progress.floor.number) {
-		struct delivery *d = deliveries_from(&c->progress.open, 0);
-		uint32_t before = c->progress.open.open;
+	while (at.number > c->progress.floor.number) {
+		struct delivery *d;
+		uint32_t before;
 
+		if (!ack_given_up(c, at))
+			return (false);
+		if ((before = c->progress.open.open) <= ACK_PART)
+			break;
+		d = deliveries_from(&c->progress.open, 0);
 		for (unsigned n = 1; n < ACK_PART; n++)
 			d = deliveries_after(&c->progress.open, d);
 		if (d->seq >= at.seq || consumer_propose_ack(c, ACK_UP_TO, (struct position){ d->number, d->seq }) != 0 ||
 		    c->progress.open.open == before)
 			break;
 		steps_take(ACK_PART);
-		if (steps_spent() || js_stream_holds_consumers(c->stream) || !lane_has_room(c->stream->lane, 0))
+		if (must_pause(c))
 			return (false);
 	}
 	return (true);

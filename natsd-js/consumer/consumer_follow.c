@@ -10,6 +10,7 @@
 
 #define CURSOR_STEPS 32u /* to store a consumer's position */
 #define LOSS_STEPS 4u
+#define BATCH_SHARES 32u /* an atomic batch may visit as many consumers as so many single messages */
 
 /* Several filters of one consumer may match. */
 static bool
@@ -28,16 +29,25 @@ count_down(void *left, void *consumer)
 	return ((*(uint64_t *)left)-- > 0);
 }
 
+/* For one change. */
+static uint64_t
+most_visited(const struct js_stream *s)
+{
+	if (s->batch_bytes == 0 || s->batch_messages <= BATCH_SHARES)
+		return (consumers_at_once(s));
+	return (1 + consumers_at_once(s) * BATCH_SHARES / s->batch_messages);
+}
+
 static bool
 are_many(const struct js_stream *s)
 {
-	return (s->consumers.count > consumers_at_once(s));
+	return (s->consumers.count > most_visited(s));
 }
 
 static bool
 concerns_many(const struct js_stream *s, struct str subject)
 {
-	return (are_many(s) && !filter_tree_match(&s->filters, subject, count_down, &(uint64_t){ consumers_at_once(s) }));
+	return (are_many(s) && !filter_tree_match(&s->filters, subject, count_down, &(uint64_t){ most_visited(s) }));
 }
 
 /* ---- arrivals ---- */

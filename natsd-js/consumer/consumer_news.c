@@ -68,7 +68,7 @@ consumer_catch_up(struct js_consumer *c)
 	return (true);
 }
 
-/* NEWS_MAX bounds it. */
+/* NEWS_MAX and the size of an atomic batch bound it. */
 void
 consumer_catch_up_at_once(struct js_consumer *c)
 {

@@ -22,6 +22,14 @@ filter_of(struct js_consumer *c)
 	return (c->filter);
 }
 
+/* The store would visit very many consumers with the same filter in one piece, for each removal. */
+static void
+rest_filter(struct js_consumer *c)
+{
+	if (c->filter != NULL && c->stream->consumers.count > consumers_at_once(c->stream))
+		STEPS_UNIT(stream_filter_rest(c->filter, consumers_at_once(c->stream)));
+}
+
 void
 consumer_recount(struct js_consumer *c)
 {
@@ -108,6 +116,7 @@ count_slice(struct js_consumer *c)
 		return (r);
 	c->left = (int64_t)found.messages + (c->counted.upto != 0 ? c->counted.left : 0);
 	c->left_known = true;
+	rest_filter(c);
 	if (c->left == 0)
 		c->skip_to = UINT64_MAX;
 	return (STORE_OK);
@@ -221,6 +230,7 @@ consumer_find_start(struct js_consumer *c)
 		r = find_first_listed(c, last, &seq);
 	if (r == STORE_BUSY)
 		return (false);
+	rest_filter(c);
 	if (c->progress.lasts_until == 0)
 		consumer_recount(c); /* a report may have counted from the first message */
 	start_at(c, seq > first ? seq : first > 0 ? first : 1);
@@ -314,6 +324,7 @@ next_new(struct js_consumer *c, struct store_message *m, struct err *err)
 	if (r == STORE_NONE && c->skip_to != UINT64_MAX)
 		r = STORE_TRY(stream_next(filter_of(c),
 		    c->skip_to > c->progress.next_seq ? c->skip_to : c->progress.next_seq, m, err));
+	rest_filter(c);
 	if (c->stream->log->awaits_repair(c->stream, c->progress.next_seq))
 		return (STORE_ERROR);
 	if (r != STORE_NONE)

@@ -24,23 +24,12 @@ restart_heartbeat(struct js_consumer *c)
 /* Deliveries that found the last subscriber gone were queued ahead of the older ones that it left
  * unacknowledged.  The next subscriber gets them all in the order of the stream. */
 static void
-sort_redeliveries(struct deliveries *open)
-{
-	for (struct delivery *d = deliveries_from(open, 0); d != NULL; d = deliveries_after(open, d)) {
-		if (d->queued != 0) {
-			deliveries_unqueue(open, d);
-			must(deliveries_queue(open, d));
-		}
-	}
-}
-
-static void
 on_interest(struct watch *w, bool interest)
 {
 	struct js_consumer *c = OWNER_OF(w, struct js_consumer, push.watch);
 
 	if (interest && c->progress.open.queued > 1)
-		sort_redeliveries(&c->progress.open);
+		deliveries_sort_queue(&c->progress.open);
 	c->push.bound = interest;
 	c->push.fresh = false;
 	c->active_at = c->js->now;

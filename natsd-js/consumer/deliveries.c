@@ -184,6 +184,14 @@ again_room(struct deliveries *d)
 	return (0);
 }
 
+static uint32_t
+next_ticket(struct deliveries *d)
+{
+	if (++d->last_ticket == 0)
+		d->last_ticket = 1;
+	return (d->last_ticket);
+}
+
 int
 deliveries_queue(struct deliveries *d, struct delivery *e)
 {
@@ -191,9 +199,7 @@ deliveries_queue(struct deliveries *d, struct delivery *e)
 		return (0);
 	if (again_room(d) != 0)
 		return (-1);
-	if (++d->last_ticket == 0)
-		d->last_ticket = 1;
-	e->queued = d->last_ticket;
+	e->queued = next_ticket(d);
 	d->again[(d->again_first + d->again_count++) % d->again_room] =
 	    (struct delivery_again){ .seq = e->seq, .ticket = e->queued };
 	d->queued++;
@@ -205,6 +211,21 @@ deliveries_unqueue(struct deliveries *d, struct delivery *e)
 {
 	d->queued -= e->queued != 0;
 	e->queued = 0;
+}
+
+/* The ring has room for them, and keeps no stale ticket that deliveries_peek would have to pass. */
+void
+deliveries_sort_queue(struct deliveries *d)
+{
+	d->again_first = d->again_count = 0;
+	for (uint32_t i = d->first; i < d->end && d->again_count < d->queued; i++) {
+		struct delivery *e = &d->list[i];
+
+		if (e->queued == 0)
+			continue;
+		e->queued = next_ticket(d);
+		d->again[d->again_count++] = (struct delivery_again){ .seq = e->seq, .ticket = e->queued };
+	}
 }
 
 struct delivery *

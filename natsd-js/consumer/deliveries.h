@@ -64,6 +64,7 @@ void deliveries_count(struct deliveries *, struct delivery *, uint32_t n);
 int deliveries_queue(struct deliveries *, struct delivery *);
 void deliveries_unqueue(struct deliveries *, struct delivery *);
 struct delivery *deliveries_peek(struct deliveries *);
+void deliveries_sort_queue(struct deliveries *); /* into the order of the stream */
 
 /* While loading: deliveries_restore queues one with the ticket it had (-1: no memory), and
  * deliveries_restored then puts the queue into the order of the tickets (false: call again). */

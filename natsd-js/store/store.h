@@ -515,6 +515,10 @@ struct stream_filter;
 struct stream_filter *stream_filter_new(struct stream *, const struct str *, unsigned n);
 void stream_filter_free(struct stream_filter *); /* before its stream goes */
 
+/* stream_filter_rest - what it remembers is updated with each change of a matching subject.  So it forgets
+ * that if more than `most` such filters have one of its subjects, unless a call is unfinished. */
+void stream_filter_rest(struct stream_filter *, uint64_t most);
+
 /* stream_next - the first message at or after seq that matches.  Sliced, unless the filter is empty.
  * stream_last - the last message of a literal subject, at or below `upto` (UINT64_MAX: any). */
 enum store_result stream_next(struct stream_filter *, uint64_t seq, struct store_message *,

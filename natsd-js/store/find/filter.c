@@ -9,6 +9,7 @@
 #include "natsd-js/store/find/filter.h"
 
 #define COMPARED_MAX 4u /* subjects that are compared one by one */
+#define TELL_STEPS 2u
 
 /* ---- matching ---- */
 
@@ -86,6 +87,29 @@ count_watchers(struct stream_filter *f)
 }
 
 static void
+leave_listing(struct stream_filter *f)
+{
+	if (f->in_listing == NULL)
+		return;
+	f->stream->find->listed--;
+	filter_tree_remove(&f->stream->find->listing, &f->in_listing);
+}
+
+/* 0; -1: no memory, and it may be there in part. */
+static int
+enter_listing(struct stream_filter *f)
+{
+	struct stream_find *find = f->stream->find;
+	int rc;
+
+	if (f->in_listing != NULL)
+		return (0);
+	rc = filter_tree_add_all(&find->listing, f->subjects, f->count, f, &f->in_listing);
+	find->listed += f->in_listing != NULL;
+	return (rc);
+}
+
+static void
 forget(struct stream_filter *f)
 {
 	survey_free(f);
@@ -97,7 +121,7 @@ forget(struct stream_filter *f)
 	f->scanned = f->list_at = f->survey_cost = 0;
 	f->epoch = f->stream->epoch;
 	count_watchers(f);
-	filter_tree_remove(&f->stream->find->listing, &f->in_listing);
+	leave_listing(f);
 }
 
 bool
@@ -129,19 +153,29 @@ filter_begin(struct stream_filter *f)
 enum store_result
 filter_end(struct stream_filter *f, enum store_result result, struct err *err)
 {
-	struct filter_tree *listing = &f->stream->find->listing;
-
 	count_watchers(f);
 	if (!f->watches_appends && !f->watches_removals &&
 	    (f->list.state != LIST_MADE || f->literals)) {
-		if (f->in_listing != NULL)
-			filter_tree_remove(listing, &f->in_listing);
-	} else if (f->in_listing == NULL &&
-	    filter_tree_add_all(listing, f->subjects, f->count, f, &f->in_listing) != 0) {
+		leave_listing(f);
+	} else if (enter_listing(f) != 0) {
 		forget(f);
 		return (result == STORE_BUSY ? store_no_memory(err) : result);
 	}
 	return (result == STORE_BUSY ? store_unfinished(err) : result);
+}
+
+/* It keeps what the list has cost, so the next one is made only after as much reading. */
+void
+stream_filter_rest(struct stream_filter *f, uint64_t most)
+{
+	uint64_t list_at = f->list_at, survey_cost = f->survey_cost;
+
+	if (f->in_listing == NULL || f->watches_appends || f->stream->find->listed <= most ||
+	    filter_tree_most_alike(f->in_listing) <= most)
+		return;
+	forget(f);
+	f->list_at = list_at;
+	f->survey_cost = survey_cost;
 }
 
 /* ---- changes ---- */
@@ -156,6 +190,7 @@ tell(void *arg, void *item)
 	if (f->change == f->stream->find->changes || f->epoch != f->stream->epoch)
 		return (true);
 	f->change = f->stream->find->changes;
+	steps_take(TELL_STEPS);
 	if (change->appended && change->sum->count == 1 && f->list.state == LIST_MADE) {
 		list_add(&f->list, subject_text(change->sum));
 		/* It may be full of subjects that are gone. */
@@ -177,11 +212,8 @@ tell(void *arg, void *item)
 static void
 tell_all(struct stream *s, struct change *change)
 {
-	struct steps_held held = steps_hold();
-
 	s->find->changes++;
 	(void)filter_tree_match(&s->find->listing, subject_text(change->sum), tell, change);
-	steps_release(held);
 }
 
 void

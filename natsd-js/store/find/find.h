@@ -9,6 +9,7 @@
 
 struct stream_find {
 	struct filter_tree listing; /* filters that are told of changes */
+	uint32_t listed;	    /* how many they are */
 	uint64_t changes;	    /* that they were told of */
 	uint32_t append_watchers, removal_watchers; /* those that need every such change */
 	struct digest *digests;			    /* unfinished ones; NULL: there never were any */

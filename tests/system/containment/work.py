@@ -11,7 +11,7 @@ import signal
 from common import fetch, metric, page, restart_js
 
 # isort: split
-from harness import code, has, scenario, seqs, settings
+from harness import code, has, in_batch, scenario, seqs, settings
 from natsd import equal, main, true, wait_until
 
 COUNT, TENANTS = 24000, 40
@@ -390,6 +390,10 @@ def distinct(js, count):
 	return set(positions(js, count).values())
 
 
+def turns_of(js):
+	return metric(js.server, "natsd_jetstream_turn_cpu_seconds_count")
+
+
 def fetch_from_each(js, names, batch):
 	for name in names:
 		js.post(f"$JS.API.CONSUMER.MSG.NEXT.S.{name}", {"batch": batch}, reply=js.replies.subject)
@@ -459,14 +463,67 @@ def one_acknowledgement_of_many_messages_asks_many_consumers_in_slices(js):
 	js.fill(121)
 	deliveries = js.fetch(121)
 	make_consumers(js, 600, ack_policy="explicit", deliver_policy="new")
-	turns = metric(js.server, "natsd_jetstream_turn_cpu_seconds_count")
+	turns = turns_of(js)
 	js.ack(deliveries[59])
 	has(js.state(), first_seq=61, messages=61)
 	# Asking 600 consumers about 60 messages takes 72,000 steps.  Telling them of the removals takes only half of that.
-	true(metric(js.server, "natsd_jetstream_turn_cpu_seconds_count") - turns > 110, "a turn for each slice")
+	true(turns_of(js) - turns > 110, "a turn for each slice")
 	js.ack(deliveries[119])
 	js.kill_js()
 	has(js.state(), first_seq=121, messages=1)
+
+
+@scenario(settings(other="natsd { js_slice_steps: 100 }"), natsd_only=True)
+def many_consumers_with_one_wildcard_filter_follow_removals_and_new_subjects(js):
+	js.stream(max_consumers=2000)
+	js.store("s.other", *(f"s.a.{n % 3}" for n in range(30)))
+	names = make_consumers(js, 2000, ack_policy="none", filter_subject="s.a.*")
+	js.remove(3)
+	js.store("s.a.new")
+	for name in names[::400]:
+		has(js.progress(name), num_pending=30)
+		equal(seqs(js.fetch(30, name)), [2, *range(4, 33)])
+
+
+@scenario(settings(), natsd_only=True)
+def many_consumers_of_a_memory_stream_outlive_crashes_around_a_checkpoint(js):
+	js.stream(storage="memory", max_consumers=2500)
+	names = make_consumers(js, 2500, ack_policy="none")
+	for seq in 1, 2:
+		js.store("s.a")
+		fetch_from_each(js, names, 1)
+		has(ask_across_a_crash(js, "STREAM.MSG.DELETE.S", {"seq": seq}), success=True)
+		equal(distinct(js, 2500), {(seq, 0, 0, 0)})
+
+
+@scenario(settings(other="natsd { js_slice_steps: 500 }"), natsd_only=True)
+def a_large_atomic_batch_reaches_its_consumers_in_slices(js):
+	js.stream(allow_atomic=True, max_msgs=900)
+	names = make_consumers(js, 120, ack_policy="none")
+	for seq in range(1, 1000):
+		js.post("s.a", headers=in_batch("B", seq))
+	has(js.state(), messages=0)
+	turns = turns_of(js)
+	has(js.publish("s.a", "", in_batch("B", 1000, "1")), seq=1000)
+	equal(distinct(js, 120), {(0, 0, 0, 900)})
+	true(turns_of(js) - turns > 120 * 1000 / 500 / 2, "a turn for each slice")
+	equal(seqs(js.fetch(1, names[0])), [101])
+
+
+@scenario(settings(other="natsd { js_slice_steps: 100 }"), natsd_only=True)
+def one_acknowledgement_of_many_exhausted_deliveries_takes_slices(js):
+	count, config = 3000, {"ack_policy": "all", "max_deliver": 1, "max_ack_pending": -1}
+	js.stream()
+	js.consumer(**config, ack_wait=10**6)
+	js.fill(count + 2)
+	js.fetch(count)
+	js.settles(num_ack_pending=0)
+	js.consumer(**config, ack_wait=3600 * 10**9)
+	first, _ = js.fetch(2)
+	turns = turns_of(js)
+	js.ack(first)
+	true(turns_of(js) - turns > count / 50, "a turn for each slice")
+	has(js.progress(), num_ack_pending=1, ack_floor=(count + 1, count + 1))
 
 
 @scenario(settings(other="natsd { js_slice_steps: 500 }"), natsd_only=True)
