@@ -89,6 +89,7 @@ struct group {
 	uint64_t ready;
 	bool leading;
 	bool sending; /* proposals go to natsd-raft */
+	bool next_is_own; /* the first pending item is the one that is being applied */
 
 	struct fifo committed; /* index u64, term u64, items str32 */
 	struct buf pieces;     /* of the next entry */
@@ -99,7 +100,6 @@ struct group {
 
 	uint64_t proposed, confirmed; /* counts of own items */
 	struct fifo pending;	      /* those in between */
-	bool next_is_own;	      /* the first of them is the item that is being applied */
 	size_t unsent;		      /* bytes at its end */
 	size_t pieces_sent;	      /* bytes before those, of proposals that are on their way in pieces */
 	struct dirty dirty;
