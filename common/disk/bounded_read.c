@@ -1,7 +1,7 @@
 #include "config.h"
 
 #include <errno.h>
-#include <pthread.h>
+#include <fcntl.h>
 #include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
@@ -9,48 +9,57 @@
 #include <time.h>
 #include <unistd.h>
 
+#if __has_include(<linux/openat2.h>)
+#include <linux/openat2.h>
+#include <sys/syscall.h>
+#endif
+
 #include "common/base/mono.h"
 #include "common/base/steps.h"
 #include "common/disk/bounded_read.h"
 
 #define WAITS 10 /* the limit in parts, so that a process that was stopped does not blame the disk */
 
-static struct reader {
+struct call {
+	void (*run)(void *), (*discard)(void *);
+	void *arg;
+};
+
+struct reader {
 	pthread_mutex_t queue; /* held by the one caller that waits */
 	pthread_mutex_t lock;  /* of the rest */
 	pthread_cond_t asked, answered;
 	bool started;
 	enum { READER_IDLE, READER_ASKED, READER_READING, READER_DONE } state;
-	atomic_bool stuck; /* the caller has left, so the reader frees the data */
-	int fd, error;
-	void *data;
-	size_t n;
-	off_t at;
-	ssize_t got;
-} reader = { .queue = PTHREAD_MUTEX_INITIALIZER, .lock = PTHREAD_MUTEX_INITIALIZER,
-	.asked = PTHREAD_COND_INITIALIZER };
+	atomic_bool stuck; /* the caller has left, so the reader discards the call */
+	struct call call;
+};
 
+#define READER_INIT                                                                                \
+	{ .queue = PTHREAD_MUTEX_INITIALIZER, .lock = PTHREAD_MUTEX_INITIALIZER, .asked = PTHREAD_COND_INITIALIZER }
+
+static struct reader reader = READER_INIT;
+static _Atomic(pthread_mutex_t *) stuck_lock; /* a wait for it has timed out, and it was not taken since */
 static _Thread_local unsigned depth;
 static _Thread_local bool timed_out;
 
 /* ---- the reader's thread ---- */
 
 static void
-read_asked(struct reader *r)
+run_asked(struct reader *r)
 {
-	ssize_t got;
-	int error;
+	struct call call = r->call;
 
 	r->state = READER_READING;
 	pthread_mutex_unlock(&r->lock);
-	got = pread(r->fd, r->data, r->n, r->at);
-	error = errno;
+	call.run(call.arg);
 	pthread_mutex_lock(&r->lock);
-	r->got = got;
-	r->error = error;
+	if (r->stuck) {
+		pthread_mutex_unlock(&r->lock);
+		call.discard(call.arg); /* closing a file may wait, too */
+		pthread_mutex_lock(&r->lock);
+	}
 	r->state = r->stuck ? READER_IDLE : READER_DONE;
-	if (r->stuck)
-		free(r->data);
 	r->stuck = false;
 	pthread_cond_signal(&r->answered);
 }
@@ -63,11 +72,18 @@ serve(void *arg)
 	pthread_mutex_lock(&r->lock);
 	for (;;) {
 		if (r->state == READER_ASKED)
-			read_asked(r);
+			run_asked(r);
 		else
 			pthread_cond_wait(&r->asked, &r->lock);
 	}
 	return (NULL);
+}
+
+/* The child of a fork has no threads. */
+static void
+forget_reader(void)
+{
+	reader = (struct reader)READER_INIT;
 }
 
 static bool
@@ -78,7 +94,8 @@ start(struct reader *r)
 
 	if (r->started || pthread_condattr_init(&attr) != 0)
 		return (r->started);
-	if (pthread_condattr_setclock(&attr, CLOCK_MONOTONIC) == 0 && pthread_cond_init(&r->answered, &attr) == 0) {
+	if (pthread_condattr_setclock(&attr, CLOCK_MONOTONIC) == 0 && pthread_atfork(NULL, NULL, forget_reader) == 0 &&
+	    pthread_cond_init(&r->answered, &attr) == 0) {
 		r->started = pthread_create(&thread, NULL, serve, r) == 0;
 		if (r->started)
 			pthread_detach(thread);
@@ -91,25 +108,33 @@ start(struct reader *r)
 
 /* ---- the caller's thread ---- */
 
+static struct timespec
+end_of_part(clockid_t clock)
+{
+	struct timespec until;
+
+	clock_gettime(clock, &until);
+	until.tv_nsec += BOUNDED_READ_MS * NS_PER_MS / WAITS;
+	until.tv_sec += until.tv_nsec / NS_PER_S;
+	until.tv_nsec %= NS_PER_S;
+	return (until);
+}
+
 /* Time counts only while the reader is in its call, not while it waits for a processor. */
 static bool
 await_answer(struct reader *r)
 {
 	for (unsigned waits = 0; r->state != READER_DONE && waits < WAITS;) {
 		bool reading = r->state == READER_READING;
-		struct timespec until;
+		struct timespec until = end_of_part(CLOCK_MONOTONIC);
 
-		clock_gettime(CLOCK_MONOTONIC, &until);
-		until.tv_nsec += BOUNDED_READ_MS * NS_PER_MS / WAITS;
-		until.tv_sec += until.tv_nsec / NS_PER_S;
-		until.tv_nsec %= NS_PER_S;
 		if (pthread_cond_timedwait(&r->answered, &r->lock, &until) != 0)
 			waits += reading;
 	}
 	return (r->state == READER_DONE);
 }
 
-static ssize_t
+static int
 time_out(void)
 {
 	timed_out = true;
@@ -117,65 +142,176 @@ time_out(void)
 	return (-1);
 }
 
-/* The reader has a buffer of its own, which outlives a caller that gives up. */
-static ssize_t
-ask(struct reader *r, int fd, void *to, size_t n, off_t at)
+static int
+ask(struct reader *r, struct call call)
 {
-	if (r->stuck)
-		return (time_out());
-	if (!start(r) || (r->data = malloc(n)) == NULL)
-		return (pread(fd, to, n, at));
-	r->fd = fd;
-	r->n = n;
-	r->at = at;
+	if (r->stuck) {
+		call.discard(call.arg);
+		return (-1);
+	}
+	if (!start(r)) {
+		call.run(call.arg);
+		return (0);
+	}
+	r->call = call;
 	r->state = READER_ASKED;
 	pthread_cond_signal(&r->asked);
 	if (!await_answer(r)) {
 		r->stuck = true;
-		return (time_out());
+		return (-1);
 	}
-	if (r->got > 0)
-		memcpy(to, r->data, (size_t)r->got);
-	free(r->data);
 	r->state = READER_IDLE;
-	errno = r->error;
-	return (r->got);
+	return (0);
 }
 
-/* -1 with EAGAIN: the first byte is not in the cache.  Linux 5.9 and 5.10 say so with 0. */
-static ssize_t
-read_cached(int fd, void *to, size_t n, off_t at)
+int
+bounded_call(void (*run)(void *), void (*discard)(void *), void *arg)
 {
-#ifdef RWF_NOWAIT
-	ssize_t got = preadv2(fd, &(struct iovec){ .iov_base = to, .iov_len = n }, 1, at, RWF_NOWAIT);
+	struct mono began = mono_now();
+	int result;
 
-	if (got == 0)
-		errno = EAGAIN;
-	if (got > 0 || errno == EAGAIN)
-		return (got > 0 ? got : -1);
-#endif
-	return (pread(fd, to, n, at));
+	pthread_mutex_lock(&reader.queue);
+	pthread_mutex_lock(&reader.lock);
+	result = ask(&reader, (struct call){ run, discard, arg });
+	pthread_mutex_unlock(&reader.lock);
+	pthread_mutex_unlock(&reader.queue);
+	steps_take_time(mono_diff_ns(mono_now(), began));
+	return (result == 0 ? 0 : time_out());
 }
+
+/* ---- reading ---- */
+
+struct reading {
+	int fd, error;
+	size_t n;
+	off_t at;
+	ssize_t got;
+	uint8_t data[];
+};
+
+static void
+run_read(void *arg)
+{
+	struct reading *x = arg;
+
+	x->got = pread(x->fd, x->data, x->n, x->at);
+	x->error = errno;
+}
+
+/* Not above 0: the first byte is not in the cache, or the system cannot tell, or pread(2) has more to say. */
+#ifdef RWF_NOWAIT
+#define read_cached(fd, to, n, at) preadv2(fd, &(struct iovec){ .iov_base = (to), .iov_len = (n) }, 1, at, RWF_NOWAIT)
+#else
+#define read_cached(fd, to, n, at) 0
+#endif
 
 ssize_t
 bounded_pread(int fd, void *to, size_t n, uint64_t at)
 {
-	struct mono began;
+	struct reading *x;
 	ssize_t got;
+	int error;
 
-	if (depth == 0 || n == 0)
-		return (pread(fd, to, n, (off_t)at));
-	if ((got = read_cached(fd, to, n, (off_t)at)) >= 0 || errno != EAGAIN)
+	if (depth > 0 && (got = read_cached(fd, to, n, (off_t)at)) > 0)
 		return (got);
-	began = mono_now();
-	pthread_mutex_lock(&reader.queue);
-	pthread_mutex_lock(&reader.lock);
-	got = ask(&reader, fd, to, n, (off_t)at);
-	pthread_mutex_unlock(&reader.lock);
-	pthread_mutex_unlock(&reader.queue);
-	steps_take_time(mono_diff_ns(mono_now(), began));
+	if (depth == 0 || n == 0 || (x = malloc(sizeof(*x) + n)) == NULL)
+		return (pread(fd, to, n, (off_t)at));
+	*x = (struct reading){ .fd = fd, .n = n, .at = (off_t)at };
+	if (bounded_call(run_read, free, x) != 0)
+		return (-1);
+	if ((got = x->got) > 0)
+		memcpy(to, x->data, (size_t)got);
+	error = x->error;
+	free(x);
+	errno = error;
 	return (got);
 }
+
+/* ---- opening ---- */
+
+struct opening {
+	int dir, flags, fd, error;
+	char name[];
+};
+
+static void
+run_open(void *arg)
+{
+	struct opening *x = arg;
+
+	x->fd = openat(x->dir, x->name, x->flags, 0);
+	x->error = errno;
+}
+
+static void
+discard_open(void *arg)
+{
+	struct opening *x = arg;
+
+	if (x->fd >= 0)
+		close(x->fd);
+	free(x);
+}
+
+/* -1: as for read_cached(). */
+#if defined(RESOLVE_CACHED) && defined(SYS_openat2)
+static int
+open_cached(int dir, const char *name, int flags)
+{
+	struct open_how how = { .flags = (unsigned)flags, .resolve = RESOLVE_CACHED };
+
+	return ((int)syscall(SYS_openat2, (long)dir, name, &how, sizeof(how)));
+}
+#else
+#define open_cached(dir, name, flags) (-1)
+#endif
+
+int
+bounded_openat(int dir, const char *name, int flags, mode_t mode)
+{
+	bool bounded = depth > 0 && (flags & O_CREAT) == 0;
+	size_t n = strlen(name) + 1;
+	struct opening *x;
+	int fd, error;
+
+	if (bounded && (fd = open_cached(dir, name, flags)) >= 0)
+		return (fd);
+	if (!bounded || (x = malloc(sizeof(*x) + n)) == NULL)
+		return (openat(dir, name, flags, mode));
+	*x = (struct opening){ .dir = dir, .flags = flags, .fd = -1 };
+	memcpy(x->name, name, n);
+	if (bounded_call(run_open, discard_open, x) != 0)
+		return (-1);
+	fd = x->fd;
+	error = x->error;
+	free(x);
+	errno = error;
+	return (fd);
+}
+
+/* ---- locking ---- */
+
+/* Not on the reader's thread, for which the holder may be waiting. */
+int
+bounded_lock(pthread_mutex_t *mutex)
+{
+	int error = depth == 0 ? pthread_mutex_lock(mutex) : pthread_mutex_trylock(mutex);
+
+	for (unsigned waits = 0; error != 0 && waits < WAITS && stuck_lock != mutex; waits++) {
+		struct timespec until = end_of_part(CLOCK_REALTIME);
+
+		error = pthread_mutex_timedlock(mutex, &until);
+	}
+	if (error != 0) {
+		stuck_lock = mutex;
+		return (time_out());
+	}
+	if (stuck_lock == mutex)
+		stuck_lock = NULL;
+	return (0);
+}
+
+/* ---- pairs ---- */
 
 void
 bounded_reads_begin(void)
@@ -189,6 +325,12 @@ bounded_reads_end(void)
 {
 	depth--;
 	return (timed_out);
+}
+
+bool
+bounded_reads_apply(void)
+{
+	return (depth > 0);
 }
 
 bool

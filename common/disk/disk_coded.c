@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/disk/bounded_read.h"
 #include "common/disk/disk_coded_priv.h"
 
 static struct coded *
@@ -120,7 +121,8 @@ desk_take(struct coded *c, const struct coded_file *f)
 	}
 	if (d == NULL) {
 		d = &c->desks[0];
-		pthread_mutex_lock(&d->lock);
+		if (bounded_lock(&d->lock) != 0)
+			return (NULL);
 	}
 	if (desk_furnish(d) != 0) {
 		pthread_mutex_unlock(&d->lock);
@@ -215,7 +217,8 @@ coded_open(struct disk *disk, int dir, const char *name, enum disk_open how)
 	if (how == DISK_DIR || !atomic_load(&c->looks) ||
 	    (creates && !packed && c->keys.cipher == CIPHER_NONE))
 		return (c->below->ops->open(c->below, dir, name, how));
-	pthread_mutex_lock(&c->append);
+	if (bounded_lock(&c->append) != 0)
+		return (-1);
 	handle = c->below->ops->open(c->below, dir, name, creates ? DISK_CREATE : how);
 	if (handle >= 0 && open_known(c, handle, creates, packed) != 0) {
 		saved = errno;
@@ -270,14 +273,15 @@ struct reading {
 };
 
 /* The newest run before `before` that may have the byte, and where it ends.  Those that begin behind
- * it limit what is said of it. */
-static bool
+ * it limit what is said of it.  1; 0: there is none; -1: errno. */
+static int
 run_find(struct reading *r, uint64_t at, uint64_t before, struct run *run, uint64_t *end)
 {
 	const struct view *v = &r->f->view;
 	bool found = false;
 
-	pthread_mutex_lock(&r->c->append);
+	if (bounded_lock(&r->c->append) != 0)
+		return (-1);
 	for (unsigned i = v->count; i > 0 && !found; i--) {
 		const struct run *x = &v->runs[i - 1];
 
@@ -379,10 +383,11 @@ piece_read(struct reading *r, uint8_t *to, size_t n, uint64_t at)
 	uint64_t before = UINT64_MAX, end = 0;
 	struct run run = { .at = 0 };
 	ssize_t got;
+	int found;
 
 	r->limit = UINT64_MAX;
-	while (run_find(r, at, before, &run, &end)) {
-		if (run_load(r->c, r->d, r->handle, r->f, run.at, end) != 0)
+	while ((found = run_find(r, at, before, &run, &end)) != 0) {
+		if (found < 0 || run_load(r->c, r->d, r->handle, r->f, run.at, end) != 0)
 			return (-1);
 		got = run_read(r, to, n, at);
 		if (got != 0)
@@ -403,7 +408,8 @@ read_once(struct reading *r, uint8_t *to, size_t n, uint64_t at)
 	ssize_t got;
 	int bad;
 
-	pthread_mutex_lock(&r->c->append);
+	if (bounded_lock(&r->c->append) != 0)
+		return (-1);
 	r->erasures = atomic_load(&r->c->erasures);
 	bad = view_refresh(r->c, r->d, r->handle, r->f);
 	size = r->f->view.size;
@@ -444,7 +450,10 @@ coded_read(struct coded *c, struct desk *d, int handle, struct coded_file *f, vo
 		got = read_once(&r, to, n, at);
 		again = false;
 		if (r.damaged || got < 0) {
-			pthread_mutex_lock(&c->append);
+			if (bounded_reads_are_late() || bounded_lock(&c->append) != 0) {
+				errno = ETIMEDOUT;
+				return (-1);
+			}
 			again = atomic_load(&c->erasures) != r.erasures;
 			pthread_mutex_unlock(&c->append);
 		}
@@ -538,10 +547,11 @@ coded_size(struct disk *disk, int handle, uint64_t *bytes)
 	d = desk_take(c, f);
 	if (d == NULL)
 		return (-1);
-	pthread_mutex_lock(&c->append);
-	result = view_refresh(c, d, handle, f);
-	*bytes = f->view.size;
-	pthread_mutex_unlock(&c->append);
+	if ((result = bounded_lock(&c->append)) == 0) {
+		result = view_refresh(c, d, handle, f);
+		*bytes = f->view.size;
+		pthread_mutex_unlock(&c->append);
+	}
 	desk_give(d);
 	return (result);
 }

@@ -59,10 +59,10 @@ posix_open(struct disk *disk, int dir, const char *name, enum disk_open how)
 		[DISK_CREATE_PACKED] = O_RDWR | O_CREAT | O_EXCL,
 	};
 	int all = flags[how] | O_NOFOLLOW | O_CLOEXEC, high;
-	int fd = openat(fd_of(disk, dir), name, all | NO_ACCESS_TIME, 0600);
+	int fd = bounded_openat(fd_of(disk, dir), name, all | NO_ACCESS_TIME, 0600);
 
 	if (fd == -1 && errno == EPERM) /* only a file's owner may ask for that */
-		fd = openat(fd_of(disk, dir), name, all, 0600);
+		fd = bounded_openat(fd_of(disk, dir), name, all, 0600);
 	if (fd == DISK_ROOT) {
 		high = fcntl(fd, F_DUPFD_CLOEXEC, 3);
 		close(fd);

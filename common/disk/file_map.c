@@ -6,17 +6,14 @@
 #include <setjmp.h>
 #include <signal.h>
 #include <stdbool.h>
-#include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
-#include <unistd.h>
 
 #include "common/disk/file_map.h"
 
 static pthread_once_t once = PTHREAD_ONCE_INIT;
 static struct sigaction before; /* who had the signal */
 static bool is_installed;
-static size_t page_bytes;
 static _Thread_local sigjmp_buf *volatile copying; /* NULL: this thread does not */
 
 static void
@@ -39,32 +36,6 @@ install(void)
 	struct sigaction ours = { .sa_sigaction = on_bus, .sa_flags = SA_SIGINFO | SA_NODEFER };
 
 	is_installed = sigaction(SIGBUS, &ours, &before) == 0;
-	page_bytes = (size_t)sysconf(_SC_PAGESIZE);
-}
-
-#if COHERENT_MMAP
-static unsigned char *
-cached_pages(void *p, size_t n)
-{
-	size_t pages = (n + page_bytes - 1) / page_bytes;
-	unsigned char *cached = malloc(pages);
-
-	if (cached != NULL && mincore(p, n, cached) == 0 && memchr(cached, 0, pages) != NULL)
-		return (cached);
-	free(cached);
-	return (NULL);
-}
-#else
-#define cached_pages(p, n) NULL
-#endif
-
-static bool
-were_cached(const struct file_map *m, size_t n, uint64_t at)
-{
-	for (uint64_t page = at / page_bytes; page * page_bytes < at + n; page++)
-		if ((m->cached[page] & 1) == 0)
-			return (false);
-	return (true);
 }
 
 int
@@ -83,8 +54,12 @@ file_map_open(struct file_map *m, int fd, size_t n)
 		return (-1);
 	/* What is not in memory is read by itself, without all that is around it. */
 	(void)madvise(p, n, MADV_RANDOM);
-	*m = (struct file_map){ .at = p, .bytes = n, .cached = cached_pages(p, n) };
-	return (0);
+	*m = (struct file_map){ .at = p, .bytes = n };
+	if (residency_open(&m->pages, (uintptr_t)p, n) == 0)
+		return (0);
+	file_map_close(m);
+	errno = ENOMEM;
+	return (-1);
 }
 
 void
@@ -96,17 +71,17 @@ file_map_close(struct file_map *m)
 		return;
 	memcpy(&p, &m->at, sizeof(p)); /* it was never written through */
 	(void)munmap(p, m->bytes);
-	free(m->cached);
+	residency_close(&m->pages);
 	*m = (struct file_map){ .at = NULL };
 }
 
 int
-file_map_copy(const struct file_map *m, void *to, size_t n, uint64_t at)
+file_map_copy(struct file_map *m, void *to, size_t n, uint64_t at)
 {
 	sigjmp_buf out;
 
 	assert(at <= m->bytes && n <= m->bytes - at);
-	if (m->cached != NULL && !were_cached(m, n, at)) {
+	if (!residency_has(&m->pages, (size_t)at, n, mono_now())) {
 		errno = EAGAIN;
 		return (-1);
 	}

@@ -365,7 +365,13 @@ api_consumer_reset(struct api_call *c)
 	}
 	if ((o = find_online(c)) == NULL)
 		return (-1);
-	if (c->rq->progress == 0 && (refusal = reset_refusal(o, reset.seq)) != NULL)
+	bounded_reads_begin();
+	refusal = c->rq->progress == 0 ? reset_refusal(o, reset.seq) : NULL;
+	if (bounded_reads_end()) {
+		c->rq->deferred = true;
+		return (0);
+	}
+	if (refusal != NULL)
 		return (api_fail(&c->why, API_CONSUMER_INVALID_RESET, refusal, NULL));
 	if ((c->rq->progress == 0 && consumer_propose_reset(o, reset.seq, &c->why) != 0) || loaded_awaits_count(c, o))
 		return (-1);

@@ -119,13 +119,12 @@ api_message_delete(struct api_call *c)
 {
 	struct proposal p = { .kind = PROPOSE_REMOVE, .time = c->js->wall, .request = &c->rq->msg };
 	struct removal_of d = { .seq = 0 };
-	struct store_message m;
 
 	if (read_body(c, &delete_record, &d, NULL) != 0 || (p.stream = api_stream(c)) == NULL ||
 	    decide_delete(c, p.stream, d.seq) != 0)
 		return (-1);
-	if ((c->rq->deferred = STORE_TRY(stream_load(p.stream->stored, d.seq, &m, NULL)) == STORE_BUSY))
-		return (0); /* the removal reads it */
+	if ((c->rq->deferred = stream_removal_waits(p.stream->stored, d.seq)))
+		return (0);
 	p.removal.seq = d.seq;
 	p.removal.erase = !d.no_erase;
 	if (propose(&p, &c->why) != 0)

@@ -157,7 +157,7 @@ count_decode(struct js_consumer *c, struct rd *in)
 	    left > upto)
 		return;
 	if (unused == sequences_without_message(stored) ||
-	    (stream_count_range(stored, c->progress.next_seq, upto, &live, &err) == STORE_OK &&
+	    (STORE_TRY(stream_count_range(stored, c->progress.next_seq, upto, &live, &err)) == STORE_OK &&
 	    live == upto - c->progress.next_seq + 1)) {
 		c->counted.upto = c->left_stored_at = upto;
 		c->counted.left = c->left = (int64_t)left;

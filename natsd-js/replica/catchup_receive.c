@@ -33,9 +33,9 @@ remove_range(struct js_stream *s, struct seq_range *range)
 	struct err err;
 
 	steps_take(1);
-	while ((r = stream_next_run(s->stored, range->first, &seq, &last, &err)) == STORE_OK && seq < end)
+	while ((r = STORE_TRY(stream_next_run(s->stored, range->first, &seq, &last, &err))) == STORE_OK && seq < end)
 		for (; seq <= last && seq < end; seq++) {
-			if (!lane_has_room(s->lane, 0) || stream_remove(s->stored, seq, &err) == STORE_BUSY)
+			if (!lane_has_room(s->lane, 0) || STORE_TRY(stream_remove(s->stored, seq, &err)) == STORE_BUSY)
 				return (false);
 			*range = (struct seq_range){ seq + 1, end - seq - 1 };
 			steps_take(1);

@@ -48,7 +48,12 @@ stream_store_copy(struct replica *r, const struct op_message *m, uint64_t seq, b
 	/* On a full disk the leader proposes no more, and has to stay in office for the purge. */
 	copy.promised = r->group.leading;
 	publish_begin(&p, s, from_log ? FROM_LOG : FROM_CATCH_UP, &copy);
+	bounded_reads_begin();
 	publish_derive(&p, from_log && !(m->flags & MESSAGE_VERBATIM) && m->drawn.n == 0);
+	if (bounded_reads_end()) {
+		publish_end(&p);
+		return (false);
+	}
 	p.proposed.skipped = m->subject.n == 0 || (m->flags & MESSAGE_UNWANTED) ||
 	    (from_log && !(m->flags & MESSAGE_WANTED) && !retention_takes(s, p.proposed.m.subject));
 	stored = publish_propose(&p) == 0;
@@ -257,13 +262,12 @@ apply_removal(struct replica *r, unsigned op, struct json_value body, struct are
 	struct removed done = { .p = { .kind = op == OP_PURGE ? PROPOSE_PURGE : PROPOSE_REMOVE,
 		.time = s->js->wall, .stream = s, .committed = true } };
 	struct requester asked = { .client = pick_object(body, "client") };
-	struct store_message m;
 
 	if (op == OP_DELETE_MESSAGE) {
 		done.p.removal.seq = pick_u64(body, "seq");
 		done.p.removal.erase = !pick_bool(body, "no_erase");
-		if (STORE_TRY(stream_load(s->stored, done.p.removal.seq, &m, NULL)) == STORE_BUSY)
-			return (false); /* the removal reads it, and cannot be repeated */
+		if (stream_removal_waits(s->stored, done.p.removal.seq))
+			return (false);
 	}
 	if (op == OP_DELETE_MESSAGE || read_purge(r, body, &done.p.purge.what, memory))
 		done.result = propose(&done.p, &done.why);
@@ -381,7 +385,7 @@ list_gaps(struct replica *r)
 
 	while (s->messages > 0 && r->log.summarized < s->last_seq) {
 		uint64_t seq = r->log.summarized + 1;
-		enum store_result found = stream_next_run(r->stream->stored, seq, &first, &last, &err);
+		enum store_result found = STORE_TRY(stream_next_run(r->stream->stored, seq, &first, &last, &err));
 
 		if (found == STORE_NONE || (found == STORE_OK && first > s->last_seq))
 			first = (last = s->last_seq) + 1;

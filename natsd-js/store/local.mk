@@ -23,6 +23,7 @@ natsd_js_store_libstore_a_SOURCES = \
 	natsd-js/store/subject/sums_pairs.c natsd-js/store/subject/sums_pairs.h natsd-js/store/subject/sums_places.c \
 	natsd-js/store/subject/sums_places.h natsd-js/store/subject/sums_priv.h natsd-js/store/subject/sums_run.c \
 	natsd-js/store/subject/sums_run.h natsd-js/store/subject/sums_seal.c natsd-js/store/subject/sums_seal.h \
+	natsd-js/store/subject/sums_pages.c natsd-js/store/subject/sums_pages.h \
 	natsd-js/store/subject/sums_verify.c natsd-js/store/subject/sums_write.c \
 	natsd-js/store/find/census.c natsd-js/store/find/census.h natsd-js/store/find/digest.c \
 	natsd-js/store/find/filter.c natsd-js/store/find/filter.h natsd-js/store/find/find.c \

@@ -315,7 +315,7 @@ struct stream_state {
 };
 void stream_state(struct stream *, struct stream_state *);
 
-/* Single fields of the state, in constant time. */
+/* Single fields of the state, in constant time.  While the first block cannot be read, first_seq may be too low. */
 uint64_t stream_messages(const struct stream *);
 uint64_t stream_bytes(const struct stream *);
 uint64_t stream_first_seq(const struct stream *);
@@ -390,6 +390,10 @@ enum store_result stream_count_range(struct stream *, uint64_t first, uint64_t l
 /* ---- removal: durable with its ticket; a sequence is never used again ---- */
 
 enum store_result stream_remove(struct stream *, uint64_t seq, struct err *);
+
+/* stream_removal_waits - before a removal or erasure that cannot be repeated: reads what it needs.  true: the disk
+ * has not answered in time; ask again later. */
+bool stream_removal_waits(struct stream *, uint64_t seq);
 
 /*
  * stream_erase - removes it, and its bytes are overwritten: in its block, and in the journal.  The

@@ -61,7 +61,7 @@ message_first_matching(struct stream *stored, struct str filter)
 	if (filter.n == 0)
 		return (stream_first_seq(stored));
 	f = must_have(stream_filter_new(stored, &filter, 1));
-	r = stream_next(f, 0, &m, &err);
+	r = STORE_TRY(stream_next(f, 0, &m, &err));
 	stream_filter_free(f);
 	if (r == STORE_NONE)
 		return (stream_last_seq(stored) + 1);

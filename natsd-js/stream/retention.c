@@ -317,7 +317,7 @@ sweep_one(struct js_stream *s, struct sweep_progress *p, struct store_message *m
 		return (STORE_BUSY);
 	if (demand == DEMAND_SOME || !(unwanted || was_consumed(s, m)))
 		return (STORE_OK);
-	return (stream_is_replicated(s) ? retention_remove(s, m->seq) : stream_remove(s->stored, m->seq, err));
+	return (stream_is_replicated(s) ? retention_remove(s, m->seq) : STORE_TRY(stream_remove(s->stored, m->seq, err)));
 }
 
 static enum store_result

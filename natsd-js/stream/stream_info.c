@@ -33,7 +33,7 @@ list_deleted(struct stream *stored, struct lookup *l, size_t most)
 	if (l->seq < stream_first_seq(stored))
 		l->seq = stream_first_seq(stored);
 	while (stream_messages(stored) > 0 && l->seq <= stream_last_seq(stored) && l->text.len <= most) {
-		enum store_result r = stream_next_run(stored, l->seq, &first, &last, &err);
+		enum store_result r = STORE_TRY(stream_next_run(stored, l->seq, &first, &last, &err));
 
 		if (r == STORE_BUSY)
 			return (false);
@@ -70,8 +70,9 @@ list_subjects(struct subject_page *page, struct js_stream *s, struct lookup *l, 
 		uint64_t most = SUBJECTS_PAGE - l->count < SUBJECTS_AT_ONCE ? SUBJECTS_PAGE - l->count : SUBJECTS_AT_ONCE;
 
 		end = l->count + (size_t)most;
-		r = l->count == 0 ? stream_subjects_page(l->filter, offset, most, write_subject, l, &page->total, &err) :
-		    stream_subjects_behind(l->filter, buf_str(&l->key), most, write_subject, l, &page->total, &err);
+		r = STORE_TRY(l->count == 0 ?
+		    stream_subjects_page(l->filter, offset, most, write_subject, l, &page->total, &err) :
+		    stream_subjects_behind(l->filter, buf_str(&l->key), most, write_subject, l, &page->total, &err));
 		if (r == STORE_OK && (l->count < end || end == SUBJECTS_PAGE))
 			return (true);
 	} while (r == STORE_OK && !steps_spent());
@@ -143,7 +144,7 @@ stream_info_write_counts(struct json_out *j, struct js_stream *s, const struct s
 	if (st.messages == 0 || STORE_TRY(stream_load(s->stored, st.first_seq, &first, &err)) != STORE_OK)
 		first.time = 0;
 	/* A message without interest is not stored, but its time is the last. */
-	if (s->config->retention == RETENTION_INTEREST && message_last_used(s)->time > st.last_time)
+	if (s->config->retention == RETENTION_INTEREST && !message_last_waits(s) && message_last_used(s)->time > st.last_time)
 		st.last_time = s->last.time;
 	json_ku64(j, "messages", st.messages);
 	json_ku64(j, "bytes", st.bytes);

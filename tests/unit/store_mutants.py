@@ -232,7 +232,7 @@ MUTANTS += [
     ("81: any clock is believed", "natsd-js/store/change/expire.c", "stream_expire_at(s, stream_expiry_time(s, now),", "stream_expire_at(s, now,", [CARE]),
 ]
 COMMON = ["coding", "disk_coded", "coded_format", "coded_view", "coded_write", "coded_erase",
-          "disk", "disk_posix", "bounded_read", "disk_memory", "disk_memory_image", "disk_faulty",
+          "disk", "disk_posix", "bounded_read", "residency", "disk_memory", "disk_memory_image", "disk_faulty",
           "err", "buf", "mono", "doorbell", "clock_guard", "subject", "utf8", "log", "wheel", "file_map", "filter_tree",
           "tree", "keyed_hash", "steps", "arena"]
 

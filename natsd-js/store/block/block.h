@@ -333,6 +333,9 @@ block_know(struct block *b, struct err *err)
 	return (block_is_known(b) ? STORE_OK : block_learn(b, err));
 }
 
+/* block_know_in_time - for a caller that can do without.  STORE_BUSY: the disk has not answered in time. */
+enum store_result block_know_in_time(struct block *);
+
 enum store_result block_steps(struct block *, struct err *);
 /* block_contents - what it says of itself; NULL: nothing that can be used.  Asked again, when something of it
  * was bad, it is nothing from then on. */

@@ -286,6 +286,16 @@ block_learn(struct block *b, struct err *err)
 	return (result);
 }
 
+enum store_result
+block_know_in_time(struct block *b)
+{
+	const struct store *store = b->stream->store;
+
+	if (block_is_known(b) || store->replaying || store->options.read_only)
+		return (block_know(b, NULL));
+	return (STORE_TRY(block_know(b, NULL)));
+}
+
 static int
 step_record(void *arg, const struct record *r, uint32_t offset)
 {

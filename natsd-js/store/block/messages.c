@@ -108,7 +108,7 @@ stream_first_seq(const struct stream *s)
 
 		if (b->live == 0)
 			continue;
-		if (block_know(b, NULL) != STORE_OK)
+		if (block_know_in_time(b) != STORE_OK)
 			return (b->first + b->head);
 		if (b->live == 0)
 			continue;

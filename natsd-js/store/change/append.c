@@ -55,7 +55,7 @@ block_for(struct stream *s, uint64_t seq, size_t n, bool large)
 
 	if (b != NULL && large && !takes_large(b))
 		return (block_new(s, seq));
-	if (b != NULL && !b->sealed && !b->broken && block_know(b, NULL) == STORE_OK &&
+	if (b != NULL && !b->sealed && !b->broken && block_know_in_time(b) == STORE_OK &&
 	    (b->live == 0 || b->len + n <= s->store->options.block_bytes) && b->live < LIVE_MAX &&
 	    b->len + (uint64_t)n + 4096 <= UINT32_MAX && seq - b->last - 1 <= BLOCK_GAP_MAX &&
 	    seq - b->first < BLOCK_NUMBERS_MAX / 2)
@@ -124,6 +124,8 @@ prepare(struct stream *s, const struct record *r, size_t n, bool large, struct b
 	/* No append waits for the index, unless a reader needs its sum or the sums are not right. */
 	*sum = s->store->replaying || (!s->sums->doubtful && s->find->append_watchers == 0) ?
 	    stream_sum_later(s, r->subject) : stream_sum_get(s, r->subject);
+	if (*sum != NULL && (*sum)->behind && s->find->append_watchers > 0)
+		s->epoch++; /* the index is late, so those readers begin again */
 	return (*sum == NULL ? store_no_memory(err) : STORE_OK);
 }
 

@@ -73,10 +73,12 @@ expires_again(struct stream *s, int64_t least)
 			when = b->expires;
 	}
 	/* What cannot be read now is tried again. */
+	bounded_reads_begin();
 	if (s->removal->max_age > 0 && stream_live_next(s, s->removal->ageless, &seq, NULL) != STORE_OK &&
 	    !stream_is_offline(s))
 		when = least;
 	result = seq == 0 ? STORE_NONE : stream_load(s, seq, &m, NULL);
+	(void)bounded_reads_end();
 	if (result == STORE_ERROR)
 		when = least;
 	else if (result == STORE_OK && (when == 0 || stream_too_old(s, m.time) < when))
@@ -178,6 +180,8 @@ expire_one(struct expiring *x, const struct store_message *m, enum removal why)
 	uint64_t seq = m->seq;
 	bool last = sum != NULL && sum->count == 1;
 
+	if (bounded_reads_are_late())
+		return (read_is_late(x->err));
 	/* A replica that has restarted knows no refusals, and must remove the same messages. */
 	if (last && was_refused(s, seq)) {
 		x->refused = true;
@@ -459,7 +463,7 @@ store_due(struct store *store, struct mono now, void (*fn)(void *, struct stream
 		store->expiry->wheel = wheel_new(now);
 		for (struct stream *s = store->all; store->expiry->wheel != NULL && s != NULL;
 		     s = s->next_all)
-			expires_again(s, 0);
+			expires_again(s, 1);
 		steps_release(held);
 	}
 	if (store->expiry->wheel != NULL)

@@ -84,6 +84,8 @@ enforce_subject(struct enforcing *e, struct str subject, uint64_t max)
 
 	while (result == STORE_OK) {
 		sum = stream_sum(e->stream, subject);
+		if (bounded_reads_are_late())
+			return (read_is_late(e->err));
 		if (sum == NULL || sum->count <= max)
 			break;
 		result = subject_settle(e->stream, sum, e->err);

@@ -108,6 +108,7 @@ drop_message(struct block *b, uint32_t number, const struct record *r)
 
 	if (!missed && !s->sums->skip)
 		sum = stream_sum(s, r->subject);
+	missed |= sum == NULL && bounded_reads_are_late();
 	if (s->told != NULL && !s->store->replaying)
 		s->told(s->told_arg, b->first + number, b->first + number,
 		    r == NULL ? STR_NONE : r->subject, r == NULL ? REMOVAL_LOST : s->why);
@@ -143,6 +144,15 @@ is_empty(const struct block *b)
 	return (b->sealed && b->live == 0);
 }
 
+/* Brings the sum into memory before a removal changes anything. */
+static enum store_result
+sum_prepare(struct stream *s, struct str subject, struct err *err)
+{
+	if (s->sums->subjects.partial && !s->sums->doubtful && bounded_reads_apply())
+		(void)stream_sum(s, subject);
+	return (bounded_reads_are_late() ? read_is_late(err) : STORE_OK);
+}
+
 /* Live ones of from..to of one block.  -1: one of them cannot be read; those below *done are gone. */
 static int
 drop_within(struct block *b, uint32_t from, uint32_t to, uint64_t *done, struct err *err)
@@ -157,6 +167,8 @@ drop_within(struct block *b, uint32_t from, uint32_t to, uint64_t *done, struct 
 		return (err_set(err, "out of memory"));
 	for (n = block_live_next(b, from); n <= to; n = block_live_next(b, n + 1)) {
 		result = block_read(b, b->first + n, &r, err);
+		if (result == STORE_OK)
+			result = sum_prepare(b->stream, r.subject, err);
 		if (result != STORE_OK && result != STORE_DAMAGED)
 			break;
 		drop_message(b, n, result == STORE_OK ? &r : NULL);
@@ -229,21 +241,21 @@ int
 stream_apply_advance(struct stream *s, uint64_t last)
 {
 	struct block *b = s->blocks->count == 0 ? NULL : s->blocks->list[s->blocks->count - 1];
+	enum store_result known = STORE_OK;
 
 	if (last <= s->last_seq)
 		return (0);
 	if (reserve(s) != 0)
 		return (-1);
 	/* A small gap becomes part of the block that goes on behind it. */
-	if (b == NULL || b->sealed || last - b->last > BLOCK_GAP_MAX / 2) {
+	if (b == NULL || b->sealed || last - b->last > BLOCK_GAP_MAX / 2 || (known = block_know_in_time(b)) == STORE_BUSY) {
 		if (b != NULL)
 			b->sealed = b->changed = true;
 		removed_add(s, s->last_seq + 1, last);
 		s->last_seq = last;
 		stream_forget_empty(s);
 	} else {
-		if (block_know(b, NULL) != STORE_OK ||
-		    block_kill_reserve(b, (uint32_t)(last - b->first), 1) != 0)
+		if (known != STORE_OK || block_kill_reserve(b, (uint32_t)(last - b->first), 1) != 0)
 			return (-1);
 		for (uint64_t seq = b->last + 1; seq <= last; seq++)
 			block_kill(b, (uint32_t)(seq - b->first), false);
@@ -415,6 +427,17 @@ stream_remove(struct stream *s, uint64_t seq, struct err *err)
 	enum store_result result = live_at(s, seq, err);
 
 	return (result != STORE_OK ? result : stream_remove_range(s, seq, seq, err));
+}
+
+bool
+stream_removal_waits(struct stream *s, uint64_t seq)
+{
+	struct store_message m;
+
+	bounded_reads_begin();
+	if (stream_load(s, seq, &m, NULL) == STORE_OK)
+		(void)sum_prepare(s, m.subject, NULL);
+	return (bounded_reads_end());
 }
 
 static int

@@ -213,6 +213,8 @@ stream_last(struct stream *s, struct str subject, uint64_t upto, struct store_me
 
 	for (unsigned i = 0; i < 2; i++) {
 		result = last_of(s, subject, upto, &m->seq, err);
+		if (bounded_reads_are_late())
+			return (read_is_late(err));
 		if (result != STORE_OK)
 			return (result);
 		if (m->seq == 0)

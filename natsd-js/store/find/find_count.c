@@ -396,6 +396,8 @@ count_literal(struct stream_filter *f, uint64_t from, struct filter_state *st, s
 	struct subject_sum *sum = stream_sum(f->stream, f->subjects[0]);
 	enum store_result result = sum == NULL ? STORE_OK : subject_settle(f->stream, sum, err);
 
+	if (bounded_reads_are_late())
+		return (read_is_late(err));
 	if (sum == NULL || result != STORE_OK || from > sum->last)
 		return (result);
 	if (from <= sum->first)

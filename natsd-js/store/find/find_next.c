@@ -320,7 +320,7 @@ summed_next(struct stream_filter *f, uint64_t *at)
 		steps_take(1);
 	}
 	steps_release(held);
-	if (f->stream->sums->doubtful)
+	if (f->stream->sums->doubtful || bounded_reads_are_late())
 		return (false);
 	*at = least;
 	return (found);

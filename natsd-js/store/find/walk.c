@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "natsd-js/store/block/block.h"
 #include "natsd-js/store/find/walk.h"
 #include "natsd-js/store/subject/stream_sums.h"
 
@@ -38,7 +39,7 @@ static bool
 must_stop(const struct walk *w)
 {
 	return (w->stopped || w->failed || w->epoch != w->stream->epoch ||
-	    steps_taken() >= w->until || slice_is_over(w->began));
+	    steps_taken() >= w->until || slice_is_over(w->began) || bounded_reads_are_late());
 }
 
 static bool
@@ -226,14 +227,14 @@ next_keys(struct walk *w, struct level *l, struct err *err)
 
 	w->misses = 0;
 	w->misses_max = MISSES_LEAST;
-	if (sums_each_from(s->store->subjects->index, s->uid, buf_str(&w->prefix), &l->cursor, see_key, w) !=
-	    SUMS_OK) {
+	if (sums_each_from(s->store->subjects->index, s->uid, buf_str(&w->prefix), &l->cursor, see_key, w) ==
+	    SUMS_ERROR) {
 		s->store->subjects->damaged = true;
 		recount_request(s);
 		result = stream_sums_ready(s, err);
 		return (result == STORE_OK ? STORE_NONE : result);
 	}
-	if (w->misses == w->misses_max && !w->failed) {
+	if (w->misses == w->misses_max && !w->failed && !bounded_reads_are_late()) {
 		sums_skip(s->store->subjects->index, s->uid, buf_str(&w->prefix), &l->cursor);
 		enter(w, NULL);
 	}
@@ -289,6 +290,8 @@ walk_run(struct walk *w, uint64_t until, struct err *err)
 		else
 			result = step(w, err);
 	}
+	if (bounded_reads_are_late()) /* subjects may have been passed over */
+		return (read_is_late(err));
 	if (result != STORE_OK)
 		return (result);
 	if (w->failed)

@@ -53,11 +53,11 @@ make_room(struct stream *s)
 {
 	struct store *store = s->store;
 	struct subjects *t = &s->sums->subjects;
-	bool failed = false;
+	bool failed;
 
 	if (!exceeds_cache(s) || s->job != NULL)
 		return;
-	while (t->dirty > 0 && !failed) {
+	do {
 		struct sums_job j = { .batch = BUF_INIT(0) };
 
 		failed = stream_sums_cut(s, &j) != 0;
@@ -70,7 +70,7 @@ make_room(struct stream *s)
 			stream_sums_landed(s, &j, failed);
 		}
 		buf_free(&j.batch);
-	}
+	} while (t->dirty > t->behind && !failed);
 	if (failed) {
 		s->sums->recount.state = RECOUNT_INDEX_FAILED;
 		return;
@@ -243,10 +243,12 @@ recount_slice(struct stream *s, struct err *err)
 			return (store_unfinished(err));
 		if (s->sums->recount.state == RECOUNT_NOT_BEGUN || s->sums->recount.state == RECOUNT_INDEX_FAILED)
 			begin(s);
-		if ((b = next_block(s)) == NULL)
+		if ((b = next_block(s)) == NULL) {
 			end(s);
-		else if ((s->sums->recount.unreadable = count_some(b, err) != STORE_OK))
+		} else if ((s->sums->recount.unreadable = count_some(b, err) != STORE_OK)) {
+			s->sums->recount.unreadable = !bounded_reads_are_late(); /* a read that timed out is repeated */
 			return (STORE_ERROR);
+		}
 	}
 	return (STORE_OK);
 }
@@ -271,8 +273,7 @@ recount_tend(struct store *store)
 		if (!stream_is_recounting(s))
 			continue;
 		if (!(store->subjects->recount_advanced && steps_spent()) && !waits_for_checkpoint(s)) {
-			if (STORE_TRY(recount_slice(s, NULL)) == STORE_BUSY)
-				s->sums->recount.unreadable = false; /* a read that timed out is repeated */
+			(void)STORE_TRY(recount_slice(s, NULL));
 			store->subjects->recount_advanced = true;
 		}
 		store->subjects->recounting |= stream_is_recounting(s);

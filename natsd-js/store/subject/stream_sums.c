@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "natsd-js/store/block/block.h"
 #include "natsd-js/store/subject/stream_sums.h"
 
 #define BEHIND_MAX 2048u /* sums of a stream; beyond them an append asks the index itself */
@@ -62,7 +63,8 @@ stream_sums_open(struct stream *s, struct err *err)
 static enum sums_result
 ask(struct stream *s, struct str subject, struct sum *found)
 {
-	enum sums_result result = sums_find(s->store->subjects->index, s->uid, subject, found);
+	enum sums_result result = bounded_reads_are_late() ? SUMS_LATE :
+	    sums_find(s->store->subjects->index, s->uid, subject, found);
 
 	if (result != SUMS_ERROR)
 		return (result);
@@ -86,6 +88,7 @@ fetch(struct stream *s, struct str subject)
 
 	switch (ask(s, subject, &found)) {
 	case SUMS_NONE:
+	case SUMS_LATE:
 		return (NULL);
 	case SUMS_ERROR:
 		return (subjects_find(&s->sums->subjects, subject));
@@ -104,7 +107,7 @@ fetch(struct stream *s, struct str subject)
 	return (sum);
 }
 
-/* What the index has of it is added to what came since; NULL: the index was made again. */
+/* What the index has of it is added to what came since; NULL: the index was made again, or is late. */
 static struct subject_sum *
 catch_up(struct stream *s, struct subject_sum *sum)
 {
@@ -113,6 +116,7 @@ catch_up(struct stream *s, struct subject_sum *sum)
 
 	switch (ask(s, subject_text(sum), &found)) {
 	case SUMS_ERROR:
+	case SUMS_LATE:
 		return (NULL);
 	case SUMS_NONE:
 		break;
@@ -136,13 +140,25 @@ stream_sums_catch_up(struct stream *s)
 {
 	while (s->sums->subjects.behind > 0) {
 		(void)catch_up(s, LIST_FIRST(&s->sums->subjects.behind_list));
-		if (steps_spent())
+		if (steps_spent() || bounded_reads_are_late())
 			return (false);
 	}
 	return (true);
 }
 
-/* There are at most BEHIND_MAX, but while the sums are replayed or made again. */
+/* For work that can leave some behind. */
+static bool
+catch_up_in_time(struct stream *s)
+{
+	bool done;
+
+	bounded_reads_begin();
+	done = stream_sums_catch_up(s);
+	(void)bounded_reads_end();
+	return (done);
+}
+
+/* There are at most BEHIND_MAX, but while the sums are replayed or made again, or after the disk has hung. */
 static void
 catch_up_all(struct stream *s)
 {
@@ -160,7 +176,7 @@ store_sums_catch_up(struct store *store)
 	store->subjects->behind = false;
 	/* Who has some waits for a checkpoint, too. */
 	for (struct stream *s = store->dirty; s != NULL; s = s->next_dirty)
-		if (s->sums->subjects.behind > 0 && !stream_sums_catch_up(s)) {
+		if (s->sums->subjects.behind > 0 && !catch_up_in_time(s)) {
 			store->subjects->behind = true;
 			return;
 		}
@@ -169,7 +185,7 @@ store_sums_catch_up(struct store *store)
 uint64_t
 stream_sums_count(struct stream *s)
 {
-	catch_up_all(s);
+	STEPS_UNIT((void)catch_up_in_time(s));
 	return (s->sums->subjects.count);
 }
 
@@ -183,20 +199,28 @@ stream_sums_ready(struct stream *s, struct err *err)
 	if (s->sums->doubtful && (result = recount_slice(s, err)) != STORE_OK)
 		return (result);
 	catch_up_all(s);
-	return (STORE_OK);
+	return (bounded_reads_are_late() ? read_is_late(err) : STORE_OK);
+}
+
+static struct subject_sum *
+get_unasked(struct stream *s, struct str subject, bool *added)
+{
+	struct subject_sum *sum = subjects_get(&s->sums->subjects, subject, added);
+
+	if (*added && s->sums->subjects.partial) {
+		subjects_behind(&s->sums->subjects, sum, true);
+		s->store->subjects->behind = true;
+	}
+	return (sum);
 }
 
 struct subject_sum *
 stream_sum_later(struct stream *s, struct str subject)
 {
 	bool added;
-	struct subject_sum *sum = subjects_get(&s->sums->subjects, subject, &added);
+	struct subject_sum *sum = get_unasked(s, subject, &added);
 
-	if (!added || !s->sums->subjects.partial)
-		return (sum);
-	subjects_behind(&s->sums->subjects, sum, true);
-	s->store->subjects->behind = true;
-	if (s->sums->subjects.behind > BEHIND_MAX && !s->store->replaying && !s->sums->doubtful)
+	if (added && s->sums->subjects.behind > BEHIND_MAX && !s->store->replaying && !s->sums->doubtful)
 		return (stream_sum_get(s, subject));
 	return (sum);
 }
@@ -211,7 +235,7 @@ find(struct stream *s, struct str subject)
 		return (NULL);
 	sum = subjects_recent(&s->sums->subjects, subject);
 	if (sum != NULL && sum->behind && catch_up(s, sum) == NULL)
-		sum = subjects_find(&s->sums->subjects, subject);
+		sum = bounded_reads_are_late() ? NULL : subjects_find(&s->sums->subjects, subject);
 	if (sum == NULL && s->sums->subjects.partial)
 		sum = fetch(s, subject);
 	return (sum);
@@ -228,8 +252,18 @@ stream_sum(struct stream *s, struct str subject)
 struct subject_sum *
 stream_sum_get(struct stream *s, struct str subject)
 {
-	struct subject_sum *sum = find(s, subject);
+	struct subject_sum *sum = NULL;
+	bool added, late = false;
 
+	if (!s->sums->doubtful) {
+		bounded_reads_begin();
+		sum = find(s, subject);
+		late = bounded_reads_end();
+	}
+	if (s->sums->doubtful)
+		sum = find(s, subject);
+	else if (late)
+		return (get_unasked(s, subject, &added));
 	return (sum != NULL ? sum : subjects_add(&s->sums->subjects, subject));
 }
 
@@ -246,6 +280,7 @@ stream_sum_look(struct stream *s, struct str subject, struct sum *sum)
 	if (at == NULL && s->sums->subjects.partial) {
 		switch (ask(s, subject, sum)) {
 		case SUMS_NONE:
+		case SUMS_LATE:
 			return (false);
 		case SUMS_OK:
 			return (true);
@@ -298,15 +333,16 @@ sums_at_once(const struct store *store)
 	return (share > SUMS_AT_ONCE ? share : SUMS_AT_ONCE);
 }
 
-/* Dirty sums are encoded for the next cut.  1: the slice of steps is used up; -1: no memory. */
+/* Dirty sums are encoded for the next cut, except those that a late index leaves behind.
+ * 1: the slice of steps is used up; -1: no memory. */
 static int
 stage(struct stream *s)
 {
 	struct subjects *t = &s->sums->subjects;
 
-	if (!stream_sums_catch_up(s))
+	if (!catch_up_in_time(s) && steps_spent())
 		return (1);
-	while (t->dirty > 0 && s->sums->staged_count < sums_at_once(s->store)) {
+	while (t->dirty > t->behind && s->sums->staged_count < sums_at_once(s->store)) {
 		struct subject_sum *at = LIST_FIRST(&t->dirty_list);
 		struct sum sum = sum_of(at);
 
@@ -483,8 +519,10 @@ verify_some(struct store *store)
 	if (s == NULL)
 		return;
 	steps_take(4 * VERIFY_AT_ONCE);
+	bounded_reads_begin();
 	result = sums_verify(store->subjects->index, s->uid, VERIFY_AT_ONCE);
-	s->sums->unseen = result == SUMS_OK;
+	(void)bounded_reads_end();
+	s->sums->unseen = result == SUMS_OK || result == SUMS_LATE;
 	if (result != SUMS_ERROR)
 		return;
 	store_report(store, false, "stream %016" PRIx64 ": its index is damaged, and made again",

@@ -49,15 +49,17 @@ struct sums_job { /* the part of one stream in a checkpoint */
 };
 
 /* stream_sum - of a subject that has messages; NULL.  stream_sum_get - also when it has none; NULL:
- * no memory.  Both until the next of these calls. */
+ * no memory.  Both until the next of these calls.
+ * After a bounded read has timed out, "no messages" says nothing.  stream_sum_get bounds its own wait, and then gives
+ * a sum that is behind. */
 struct subject_sum *stream_sum(struct stream *, struct str subject);
 struct subject_sum *stream_sum_get(struct stream *, struct str subject);
 /* stream_sum_later - as stream_sum_get, for a message that comes: the index is not asked yet.
  * store_sums_catch_up - it is, for some of those, in each turn; before they are written for all.
- * stream_sums_count - how many subjects there are. */
+ * stream_sums_count - how many subjects there are; while the disk does not answer, perhaps too many. */
 struct subject_sum *stream_sum_later(struct stream *, struct str subject);
 void store_sums_catch_up(struct store *);
-bool stream_sums_catch_up(struct stream *); /* false: the slice of steps is used up */
+bool stream_sums_catch_up(struct stream *); /* false: the slice of steps is used up, or a read is late */
 uint64_t stream_sums_count(struct stream *);
 /* stream_sum_look - a copy of what is known of it, which brings nothing into memory: who only reads
  * pushes out nothing that is written.  false: it has no messages. */

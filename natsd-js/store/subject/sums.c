@@ -201,6 +201,26 @@ seal_open(struct sums *s, MDB_txn *txn, const struct coding_keys *keys, bool *ot
 	return (s->seal == NULL ? ENOMEM : 0);
 }
 
+static size_t
+used_bytes(const struct sums *s)
+{
+	MDB_envinfo info;
+
+	return (mdb_env_info(s->env, &info) == 0 ? (info.me_last_pgno + 1) * s->page : 0);
+}
+
+/* The main table always has the entry of `fresh`. */
+static void
+table_pages_open(struct sums *s)
+{
+	char name[] = "fresh";
+	MDB_val value;
+
+	s->bytes = used_bytes(s);
+	if (mdb_get(s->reader, s->table, &(MDB_val){ .mv_size = strlen(name), .mv_data = name }, &value) == 0)
+		sums_pages_open(&s->pages, s->env, value.mv_data, s->page, s->bytes);
+}
+
 static int
 try_open(struct sums *s, const char *folder, const struct coding_keys *keys, bool *other,
     struct err *err)
@@ -244,6 +264,7 @@ try_open(struct sums *s, const char *folder, const struct coding_keys *keys, boo
 	if (error != 0)
 		return (failed(err, "open its table", error));
 	s->reader_error = 0;
+	table_pages_open(s);
 	return (0);
 }
 
@@ -254,6 +275,8 @@ env_close(struct sums *s)
 	sums_merges_end(s);
 	sums_set_drop(&s->runs);
 	sums_set_drop(&s->seen);
+	sums_retired_drop(s, true);
+	sums_pages_close(&s->pages);
 	if (s->reader != NULL)
 		mdb_txn_abort(s->reader);
 	if (s->env != NULL)
@@ -404,7 +427,15 @@ sums_reader_move(struct sums *s)
 	pthread_mutex_lock(&s->reading);
 	mdb_txn_reset(s->reader);
 	s->reader_error = mdb_txn_renew(s->reader);
+	s->bytes = used_bytes(s);
 	pthread_mutex_unlock(&s->reading);
+}
+
+bool
+sums_table_fetch(struct sums *s, struct mono now)
+{
+	sums_pages_grow(&s->pages, s->bytes);
+	return (sums_pages_fetch_all(&s->pages, now));
 }
 
 int
@@ -450,7 +481,7 @@ sums_point(struct sums *s, uint64_t uid, struct sums_point *p)
 
 /* The newest run that has the key says what it is, unless all that the stream had then is void. */
 static int
-runs_get(struct sums *s, uint64_t uid, MDB_val *key, MDB_val *value)
+runs_get(struct sums *s, uint64_t uid, MDB_val *key, MDB_val *value, struct mono now)
 {
 	const struct sums_set *runs = sums_runs_see(s);
 	uint64_t hash = runs->count > 0 ? run_hash(key) : 0, since;
@@ -462,11 +493,12 @@ runs_get(struct sums *s, uint64_t uid, MDB_val *key, MDB_val *value)
 	for (i = 0; i < runs->count; i++)
 		places_near(&runs->list[i]->places, hash);
 	for (i = 0; i < runs->count && error == MDB_NOTFOUND; i++)
-		error = run_get(runs->list[i], hash, key, value);
+		error = run_get(runs->list[i], hash, key, value, now);
 	if (error != 0 || runs->list[i - 1]->serial >= atomic_load_explicit(&s->since, memory_order_acquire))
 		return (error);
 	switch (point_get(s, uid, &p, &since)) {
 	case SUMS_ERROR:
+	case SUMS_LATE:
 		return (MDB_CORRUPTED);
 	case SUMS_NONE:
 		return (MDB_NOTFOUND);
@@ -489,10 +521,12 @@ sums_find(struct sums *s, uint64_t uid, struct str subject, struct sum *sum)
 
 	steps_take(SEEK_STEPS + (s->seal == NULL ? 0 : SEAL_STEPS));
 	if (error == 0)
-		error = mdb_get(s->reader, s->fresh, &key, &value);
+		error = sums_table_fetch(s, began) ? mdb_get(s->reader, s->fresh, &key, &value) : ETIMEDOUT;
 	if (error == MDB_NOTFOUND)
-		error = runs_get(s, uid, &key, &value);
-	if (error == MDB_NOTFOUND || (error == 0 && value.mv_size == 0))
+		error = runs_get(s, uid, &key, &value, began);
+	if (error == ETIMEDOUT)
+		result = SUMS_LATE;
+	else if (error == MDB_NOTFOUND || (error == 0 && value.mv_size == 0))
 		result = SUMS_NONE;
 	else if (error != 0 || sums_value_read(s, &key, &value, sum, &text) != 0)
 		result = SUMS_ERROR;
@@ -502,7 +536,7 @@ sums_find(struct sums *s, uint64_t uid, struct str subject, struct sum *sum)
 }
 
 static enum sums_result
-each(struct sums *s, struct sums_merge *m, struct sums_cursor *cursor,
+each(struct sums *s, struct sums_merge *m, struct sums_cursor *cursor, struct mono now,
     bool (*fn)(void *, struct str, bool, const struct sum *), void *arg)
 {
 	const struct merge_part *p;
@@ -516,8 +550,11 @@ each(struct sums *s, struct sums_merge *m, struct sums_cursor *cursor,
 		if (p->key.mv_size > KEY_MAX ||
 		    (!removed && sums_value_read(s, &p->key, &p->value, &sum, &text) != 0))
 			return (SUMS_ERROR);
-		if (removed ? !steps_spent() : fn(arg, text, text.n > 0 && text.n <= KEY_TEXT_MAX, &sum))
+		if (removed ? !steps_spent() : fn(arg, text, text.n > 0 && text.n <= KEY_TEXT_MAX, &sum)) {
+			if (!merge_can_move(m, now))
+				return (SUMS_LATE);
 			continue;
+		}
 		cursor->ended = false;
 		memcpy(cursor->key, p->key.mv_data, p->key.mv_size);
 		cursor->key[p->key.mv_size] = 0; /* the lowest key above it */
@@ -563,21 +600,23 @@ sums_each_from(struct sums *s, uint64_t uid, struct str prefix, struct sums_curs
 	struct sums_merge m;
 	struct sums_point p;
 	enum sums_result result = SUMS_ERROR;
+	struct mono now = mono_now();
 	uint64_t since;
 
 	cursor->ended = true;
 	steps_take(2 * SEEK_STEPS);
 	if (sums_read_begin(s) == 0)
-		result = point_get(s, uid, &p, &since);
+		result = sums_table_fetch(s, now) ? point_get(s, uid, &p, &since) : SUMS_LATE;
 	if (result == SUMS_OK) {
 		runs = sums_runs_see(s);
 		merge_begin(&m, bytes, n);
 		if (cursor->n > 0)
 			m.from = (MDB_val){ .mv_size = cursor->n, .mv_data = cursor->key };
 		merge_add(&m, UINT64_MAX, s->reader, s->fresh);
-		for (unsigned i = 0; i < runs->count && runs->list[i]->serial >= since; i++)
-			merge_add(&m, runs->list[i]->serial, runs->list[i]->txn, runs->list[i]->table);
-		result = each(s, &m, cursor, fn, arg);
+		for (unsigned i = 0; i < runs->count && runs->list[i]->serial >= since && result == SUMS_OK; i++)
+			result = merge_add_run(&m, runs->list[i], now) ? SUMS_OK : SUMS_LATE;
+		if (result == SUMS_OK)
+			result = each(s, &m, cursor, now, fn, arg);
 		merge_end(&m);
 	}
 	sums_read_end(s);

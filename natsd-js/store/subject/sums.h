@@ -7,6 +7,9 @@
  *
  * sums_find, sums_each and sums_put are the owner's; sums_write and sums_remove are of any thread, mostly that of
  * the jobs.
+ *
+ * Within bounded reads (common/disk/bounded_read.h), sums_find, sums_each and sums_verify touch no page before it is
+ * in memory.  SUMS_LATE: the disk has not answered in time.  That says nothing about the index; a cursor is void.
  */
 #ifndef NATSD_JS_STORE_SUBJECT_SUMS_H
 #define NATSD_JS_STORE_SUBJECT_SUMS_H
@@ -39,7 +42,7 @@ struct sums_batch {
 	struct sums_point point;
 };
 
-enum sums_result { SUMS_OK, SUMS_NONE, SUMS_ERROR };
+enum sums_result { SUMS_OK, SUMS_NONE, SUMS_ERROR, SUMS_LATE };
 
 /*
  * sums_open - the folder is made when it is absent; a table that is damaged is set aside (renamed),

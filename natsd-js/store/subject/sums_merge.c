@@ -89,6 +89,25 @@ merge_add_pairs(struct sums_merge *m, const struct sums_pair *pairs, size_t n)
 	pairs_move(p);
 }
 
+bool
+merge_add_run(struct sums_merge *m, struct sums_run *r, struct mono now)
+{
+	if (!sums_pages_seek(r, &m->from, now))
+		return (false);
+	merge_add(m, r->serial, r->txn, r->table);
+	m->parts[m->count - 1].run = r;
+	return (true);
+}
+
+bool
+merge_can_move(const struct sums_merge *m, struct mono now)
+{
+	for (const struct merge_part *p = m->parts; p < m->parts + m->count; p++)
+		if (p->same && p->run != NULL && !sums_pages_step(p->run, &p->key, now))
+			return (false);
+	return (true);
+}
+
 static int
 compare(const MDB_val *a, const MDB_val *b)
 {

@@ -9,11 +9,13 @@
 #include <stdint.h>
 
 #include "natsd-js/store/subject/sums_pairs.h"
+#include "natsd-js/store/subject/sums_run.h"
 
 #define SUMS_RUNS_MAX 64u
 
 struct merge_part {
 	uint64_t serial;    /* of the run; UINT64_MAX: it is none */
+	struct sums_run *run; /* of merge_add_run; else NULL */
 	MDB_txn *txn;	    /* of the cursor, and the caller's */
 	MDB_cursor *cursor; /* or */
 	const struct sums_pair *pairs; /* behind the key of the moment */
@@ -33,11 +35,15 @@ struct sums_merge {
 
 /* merge_begin - of keys that begin so; of none: all but those of stream 0.
  * merge_add, merge_add_pairs - the next part, older than those before.  A txn that reads.
+ * merge_add_run - the same, for the owner.  merge_can_move - before merge_next on such parts.
+ *	false: a bounded read has timed out, and nothing has happened.
  * merge_next - the next key; NULL: there is none, or an error.
  * merge_end - closes the cursors. */
 void merge_begin(struct sums_merge *, const uint8_t *prefix, size_t n);
 void merge_add(struct sums_merge *, uint64_t serial, MDB_txn *, MDB_dbi);
 void merge_add_pairs(struct sums_merge *, const struct sums_pair *, size_t n);
+bool merge_add_run(struct sums_merge *, struct sums_run *, struct mono now);
+bool merge_can_move(const struct sums_merge *, struct mono now);
 const struct merge_part *merge_next(struct sums_merge *);
 void merge_end(struct sums_merge *);
 

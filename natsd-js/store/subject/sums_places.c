@@ -66,12 +66,17 @@ is_whole(const uint8_t *bucket)
 	    bucket[COUNT_AT] % GOES_ON <= PLACES_SLOTS);
 }
 
+const uint8_t *
+places_bucket(const struct places *p, uint64_t hash)
+{
+	return (p->at[places_part(hash, p->parts)] + bucket_of(hash, p->buckets) * PLACES_BUCKET);
+}
+
 void
 places_near(const struct places *p, uint64_t hash)
 {
 	if (p->parts > 0)
-		__builtin_prefetch(p->at[places_part(hash, p->parts)] +
-		    bucket_of(hash, p->buckets) * PLACES_BUCKET);
+		__builtin_prefetch(places_bucket(p, hash));
 }
 
 int

@@ -31,9 +31,12 @@ unsigned places_part(uint64_t hash, unsigned parts);
 bool places_add(uint8_t *part, size_t buckets, uint64_t hash, int32_t place);
 void places_seal(uint8_t *part, size_t buckets);
 
-/* places_near - the processor begins to fetch what places_find will read.
+/* places_bucket - where places_find begins; it rarely reads more than PLACES_REACH bytes.
+ * places_near - the processor begins to fetch what places_find will read.
  * places_find - asks `is_it` of each that may be it until that says yes.  1: it did; 0: there is no such key; -1: the
  * table is damaged there. */
+#define PLACES_REACH (4u * PLACES_BUCKET)
+const uint8_t *places_bucket(const struct places *, uint64_t hash);
 void places_near(const struct places *, uint64_t hash);
 int places_find(const struct places *, uint64_t hash, bool (*is_it)(void *, int32_t place), void *arg);
 

@@ -58,9 +58,11 @@ struct sums {
 	 * LMDB's lock file is written through a mapping, which raises SIGBUS on a full disk, so it is not
 	 * used.  LMDB then preserves only the latest snapshot: each commit moves the one reader there.
 	 */
-	pthread_mutex_t reading; /* of the next two; recursive */
+	pthread_mutex_t reading; /* of the next three; recursive */
 	MDB_txn *reader;
 	int reader_error; /* of LMDB, when it was last moved */
+	size_t bytes;	  /* of the file then */
+	struct sums_pages pages; /* the owner's */
 	char folder[RUN_PATH - 32];
 	size_t memory; /* that the table of a run may take while it is made */
 	char deaths[RUN_PATH]; /* path of the file that counts them; empty: this life is good */
@@ -71,6 +73,7 @@ struct sums {
 	uint64_t serial; /* the highest one ever used */
 	uint64_t digest; /* of all that is fresh: an older page of the file, which is right in itself, is found out */
 	struct sums_merging merging[MERGES_MAX];
+	struct sums_run *retired; /* held, so that the owner is not the one to free their space on the disk */
 	unsigned rest; /* so many batches, after a merge that failed */
 	pthread_mutex_t lock;
 	_Atomic unsigned version; /* of runs */
@@ -101,9 +104,11 @@ uint64_t sums_check(const MDB_val *key, const void *value, size_t n);
 int sums_value_read(struct sums *, const MDB_val *key, const MDB_val *value, struct sum *, struct str *text);
 int sums_point_read(const MDB_val *key, const MDB_val *value, struct sums_point *, uint64_t *since);
 /* sums_read_begin - 0: `reader` may be used; else an error of LMDB.  sums_read_end - in either case.
+ * sums_table_fetch - between them: all of data.mdb is in memory.  false: a bounded read has timed out.
  * sums_reader_move - after each commit, before the next transaction that writes. */
 int sums_read_begin(struct sums *);
 void sums_read_end(struct sums *);
+bool sums_table_fetch(struct sums *, struct mono now);
 void sums_reader_move(struct sums *);
 /* sums_runs_see - the owner's view of them; not before its txn began: what was in `fresh` then, and is not any
  * more, is in one of them. */
@@ -114,6 +119,7 @@ void sums_set_drop(struct sums_set *);
 /* sums_write.c */
 int sums_runs_load(struct sums *, MDB_txn *); /* as the table lists them; an error of LMDB */
 void sums_merges_end(struct sums *);
+void sums_retired_drop(struct sums *, bool all); /* or those that nobody else holds */
 
 /* sums_verify.c */
 void sums_walk_end(struct sums *);

@@ -245,34 +245,49 @@ try_open(struct sums_run *r, const char *path)
 		error = mdb_txn_begin(r->env, NULL, MDB_RDONLY, &r->txn);
 	if (error == 0)
 		error = first_find(r);
+	if (error == 0 && r->first != NULL)
+		sums_pages_open(&r->pages, r->env, r->first, r->page, (size_t)st.st_size);
 	return (error != 0 ? error : own_read(r, own));
 }
 
 struct asking {
-	const struct sums_run *run;
+	struct sums_run *run;
 	const MDB_val *key;
 	MDB_val *value;
+	struct mono now;
+	bool late;
 };
 
 static bool
 is_it(void *arg, int32_t place)
 {
 	struct asking *x = arg;
+	const uint8_t *at;
 	MDB_val k;
 
 	if (place < x->run->low || place > x->run->high)
 		return (false);
-	node_read(x->run->first + 2 * (ptrdiff_t)place, &k, x->value);
+	at = x->run->first + 2 * (ptrdiff_t)place;
+	if ((x->late = !sums_pages_fetch(&x->run->pages, at, 1, x->now)))
+		return (true);
+	node_read(at, &k, x->value);
 	return (k.mv_size == x->key->mv_size &&
 	    memcmp(k.mv_data, x->key->mv_data, k.mv_size) == 0);
 }
 
 int
-run_get(const struct sums_run *r, uint64_t hash, MDB_val *key, MDB_val *value)
+run_get(struct sums_run *r, uint64_t hash, MDB_val *key, MDB_val *value, struct mono now)
 {
-	struct asking x = { .run = r, .key = key, .value = value };
-	int found = r->places.parts == 0 ? -1 : places_find(&r->places, hash, is_it, &x);
+	struct asking x = { .run = r, .key = key, .value = value, .now = now };
+	int found = -1;
 
+	if (r->places.parts > 0) {
+		if (!sums_pages_fetch(&r->pages, places_bucket(&r->places, hash), PLACES_REACH, now))
+			return (ETIMEDOUT);
+		found = places_find(&r->places, hash, is_it, &x);
+	}
+	if (x.late || (found < 0 && !sums_pages_seek(r, key, now)))
+		return (ETIMEDOUT);
 	if (found < 0)
 		return (mdb_get(r->txn, r->table, key, value));
 	return (found > 0 ? 0 : MDB_NOTFOUND);
@@ -310,6 +325,7 @@ run_drop(struct sums_run *r)
 		mdb_txn_abort(r->txn);
 	if (r->env != NULL)
 		mdb_env_close(r->env);
+	sums_pages_close(&r->pages);
 	free(r);
 }
 

@@ -15,6 +15,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "natsd-js/store/subject/sums_pages.h"
 #include "natsd-js/store/subject/sums_places.h"
 
 /* LMDB reads through a mapping, so it must also write there if the mapping misses write(2). */
@@ -32,7 +33,9 @@ struct sums_run {
 	const uint8_t *first;  /* key */
 	int32_t low, high;     /* places are between them */
 	struct places places;
+	struct sums_pages pages;
 	_Atomic unsigned holders;
+	struct sums_run *next_retired;
 	bool busy; /* it is being merged, or cannot be; of the thread of the jobs */
 };
 
@@ -43,9 +46,10 @@ void run_hold(struct sums_run *);
 void run_drop(struct sums_run *);
 void run_unlink(const char *folder, uint64_t serial);
 
-/* run_hash - of a key.  run_get - its value; 0, MDB_NOTFOUND or another error of LMDB. */
+/* run_hash - of a key.  run_get - its value; 0, MDB_NOTFOUND or another error of LMDB;
+ * within bounded reads also ETIMEDOUT. */
 uint64_t run_hash(const MDB_val *key);
-int run_get(const struct sums_run *, uint64_t hash, MDB_val *key, MDB_val *value);
+int run_get(struct sums_run *, uint64_t hash, MDB_val *key, MDB_val *value, struct mono now);
 
 /*
  * run_lengthen - of any file of LMDB, behind a commit: pages at its end that were given up again before they were written are

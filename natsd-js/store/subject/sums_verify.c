@@ -8,6 +8,8 @@
 
 #include "natsd-js/store/subject/sums_priv.h"
 
+#define LATE (-2) /* beside -1 for damage: a bounded read has timed out */
+
 void
 sums_walk_end(struct sums *s)
 {
@@ -47,7 +49,7 @@ fresh_copy(struct sums *s)
 
 /* Within sums_read_begin(), which has returned `error`. */
 static int
-walk_begin(struct sums *s, uint64_t uid, int error)
+walk_begin(struct sums *s, uint64_t uid, int error, struct mono now)
 {
 	uint8_t bytes[9];
 	MDB_val key = { .mv_size = sums_key_begin(bytes, uid, TAG_POINT), .mv_data = bytes };
@@ -58,6 +60,8 @@ walk_begin(struct sums *s, uint64_t uid, int error)
 
 	if (error != 0)
 		return (-1);
+	if (!sums_table_fetch(s, now))
+		return (LATE);
 	s->walk_fresh = BUF_INIT((size_t)1 << 30);
 	sums_set_hold(&s->walk_runs, sums_runs_see(s));
 	merge_begin(m, s->walk_prefix, sums_key_begin(s->walk_prefix, uid, TAG_WHOLE));
@@ -74,8 +78,10 @@ walk_begin(struct sums *s, uint64_t uid, int error)
 	for (unsigned i = 0; i < s->walk_runs.count; i++) {
 		struct sums_run *r = s->walk_runs.list[i];
 
-		if (r->serial >= since)
-			merge_add(m, r->serial, r->txn, r->table);
+		if (r->serial >= since && !merge_add_run(m, r, now)) {
+			sums_walk_end(s);
+			return (LATE);
+		}
 	}
 	return (0);
 }
@@ -135,17 +141,18 @@ walk_one(struct sums *s)
 enum sums_result
 sums_verify(struct sums *s, uint64_t uid, unsigned n)
 {
+	struct mono now = mono_now();
 	int ended = 0;
 
 	if (s->walk_uid != uid) {
 		sums_walk_end(s);
-		ended = walk_begin(s, uid, sums_read_begin(s));
+		ended = walk_begin(s, uid, sums_read_begin(s), now);
 		sums_read_end(s);
 	}
 	while (n-- > 0 && ended == 0)
-		ended = walk_one(s);
-	if (ended == 0)
-		return (SUMS_OK);
+		ended = merge_can_move(&s->walk_merge, now) ? walk_one(s) : LATE;
+	if (ended == 0 || ended == LATE)
+		return (ended == 0 ? SUMS_OK : SUMS_LATE);
 	/* One of several parts (commit 0) counts more than is there yet. */
 	if (ended > 0 && s->walk_point.commit != 0 && s->walk_seen != s->walk_point.subjects)
 		ended = -1;

@@ -157,6 +157,28 @@ runs_publish(struct sums *s, const struct sums_set *next)
 	sums_set_drop(&before);
 }
 
+static void
+run_retire(struct sums *s, struct sums_run *r)
+{
+	run_unlink(s->folder, r->serial);
+	run_hold(r);
+	r->next_retired = s->retired;
+	s->retired = r;
+}
+
+void
+sums_retired_drop(struct sums *s, bool all)
+{
+	for (struct sums_run **at = &s->retired, *r; (r = *at) != NULL;) {
+		if (all || r->holders == 1) {
+			*at = r->next_retired;
+			run_drop(r);
+		} else {
+			at = &r->next_retired;
+		}
+	}
+}
+
 /* `gone` neighbours from `at` on are replaced by the run, if there is one; whatever else is in txn happens with
  * it.  The run is the set's then.  An error: nothing happened. */
 static int
@@ -181,7 +203,7 @@ runs_replace(struct sums *s, MDB_txn *txn, unsigned at, unsigned gone, struct su
 			runs_publish(s, &before);
 	}
 	for (unsigned i = at; i < at + gone && error == 0; i++)
-		run_unlink(s->folder, before.list[i]->serial);
+		run_retire(s, before.list[i]);
 	if (error != 0)
 		run_unlink(s->folder, r->serial);
 	run_drop(r);
@@ -669,6 +691,7 @@ sums_write(struct sums *s, const struct sums_batch *batches, unsigned n, struct 
 		s->digest = digest;
 	else
 		merges_go_on(s, MERGE_LEAST + MERGE_EFFORT * count);
+	sums_retired_drop(s, false);
 	pthread_mutex_unlock(&s->writing);
 	return (error == 0 ? 0 : failed(err, "write", error));
 }

@@ -231,6 +231,112 @@ def a_get_by_subject_that_times_out_leaves_the_index_alone():
 		equal(sorted(m.json.get("message", m.json)["seq"] for m in replies.take(2)), [1, 5])
 
 
+def await_stuck_reads(js):
+	js.flush()
+	wait_until(lambda: "does not complete its reads" in page(js.server, "healthz").get("error", ""), "health")
+
+
+def nothing_is_damaged(js):
+	becomes(lambda: page(js.server, "healthz")["status"], "ok")
+	equal([word for word in ("damaged", "made again", "lost") if word in js.server.log()], [])
+
+
+@case
+def requests_wait_for_the_subject_index_while_other_streams_go_on():
+	def subject(n):
+		return f"s.{n % 1000}.{n}.".ljust(300, "x")
+
+	with slow_disk() as (a, b, disk):
+		a.stream(verb="UPDATE", max_msgs_per_subject=1)
+		for n in range(4000):  # more than the index keeps outside its runs
+			a.post(subject(n), "old")
+		a.reaches("S", 4000)
+		restart_all(a, b)
+		a.store(subject(0), body="new")
+		replies = {name: a.listen() for name in ("first", "get", "absent", "put", "list")}
+		disk.set_stalled(volatile_disk.READS)
+		a.post("$JS.API.STREAM.MSG.GET.S", {"seq": 2000}, reply=replies["first"].subject)
+		await_stuck_reads(a)  # by now no page is believed to be in memory any more
+		a.post("$JS.API.STREAM.MSG.GET.S", {"last_by_subj": subject(7)}, reply=replies["get"].subject)
+		a.post("$JS.API.STREAM.MSG.GET.S", {"last_by_subj": "s.none"}, reply=replies["absent"].subject)
+		a.flush()
+		turn_the_ring(b)
+		disk.set_stalled(volatile_disk.FAULTS)
+		a.post("$JS.API.STREAM.INFO.S", {"subjects_filter": "s.5.>"}, reply=replies["list"].subject)
+		a.post(subject(3999), "new", reply=replies["put"].subject)
+		await_stuck_reads(a)
+		turn_the_ring(b)
+		equal(page(a.server, "jsz?streams=1")["streams"], 2)
+		disk.set_stalled(False)
+		equal([replies[name].next().json["message"]["seq"] for name in ("first", "get")], [2000, 8])
+		equal((code(replies["absent"].next().json), replies["put"].next().json["seq"]), (10037, 4002))
+		equal(replies["list"].next().json["state"]["subjects"], {subject(n): 1 for n in range(5, 4000, 1000)})
+		becomes(lambda: [a.state()[key] for key in ("messages", "num_subjects")], [4000, 4000])
+		nothing_is_damaged(a)
+
+
+@case
+def subjects_are_counted_right_although_the_index_was_late():
+	with slow_disk() as (a, b, disk):
+		a.stream(verb="UPDATE", max_msgs_per_subject=2)
+		for letter in "aabbcc":
+			a.store(f"s.{letter}", body=letter * 20000)
+		restart_all(a, b)
+		a.store("s.d")
+		replies = a.listen()
+		disk.set_stalled(volatile_disk.READS)
+		a.post("$JS.API.STREAM.MSG.GET.S", {"seq": 3}, reply="unused")
+		await_stuck_reads(a)
+		a.post("s.a", reply=replies.subject)
+		a.post("$JS.API.STREAM.MSG.DELETE.S", {"seq": 5, "no_erase": True}, reply=replies.subject)
+		a.flush()
+		turn_the_ring(b)
+		equal(page(a.server, "jsz?streams=1")["streams"], 2)
+		disk.set_stalled(False)
+		equal([m.json.get("error") for m in replies.take(2)], [None, None])
+		for _ in range(2):
+			equal(a.api("STREAM.INFO.S", {"subjects_filter": ">"})["state"]["subjects"], {"s.a": 2, "s.b": 2, "s.c": 1, "s.d": 1})
+			nothing_is_damaged(a)
+			a.restart()
+
+
+def first_reads_wait(stalled):
+	with slow_disk() as (a, b, disk):
+		a.stream("G")
+		for n in range(100):
+			a.post(f"g.{n % 2}")
+			a.post("s.a", str(n))
+		a.reaches("S", 100)
+		a.api("STREAM.PURGE.G", {"filter": "g.0"})  # more gaps than the state file lists
+		restart_all(a, b)
+		got, ack = a.listen(), a.listen()
+		disk.set_stalled(stalled)
+		equal(page(a.server, "jsz?streams=1")["messages"], 150)
+		a.post("$JS.API.STREAM.MSG.GET.S", {"seq": 2}, reply=got.subject)
+		a.post("s.a", reply=ack.subject)
+		await_stuck_reads(a)
+		turn_the_ring(b)
+		disk.set_stalled(False)
+		equal((base64.b64decode(got.next().json["message"]["data"]), ack.next().json["seq"]), (b"1", 101))
+		has(a.state("G"), first_seq=2, messages=50)
+		nothing_is_damaged(a)
+
+
+@case
+def the_first_reading_of_a_block_holds_up_no_other_stream():
+	first_reads_wait(volatile_disk.READS)
+
+
+@case
+def opening_a_file_holds_up_no_other_stream():
+	first_reads_wait(volatile_disk.OPENS)
+
+
+@case
+def a_file_system_that_cannot_tell_a_miss_holds_up_no_other_stream():
+	first_reads_wait(volatile_disk.READS_WITHOUT_NOWAIT)
+
+
 @case
 def a_disk_that_stalls_under_a_lone_publisher_stops_nothing_else():
 	"""The hub's own thread commits for a client that publishes one message after the other."""

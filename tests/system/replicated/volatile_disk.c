@@ -9,15 +9,19 @@
 
 #include <sys/mman.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
 #include <sys/uio.h>
 
 #include <errno.h>
 #include <fcntl.h>
+#include <lmdb.h>
 #include <poll.h>
+#include <stdarg.h>
 #include <stdatomic.h>
 #include <stdbool.h>
 #include <stdint.h>
 #include <stdlib.h>
+#include <string.h>
 #include <unistd.h>
 
 #define SECTOR 512
@@ -32,8 +36,22 @@ ssize_t real_pread(int, void *, size_t, off_t) __asm__("__real_pread");
 ssize_t stalling_pread(int, void *, size_t, off_t) __asm__("__wrap_pread");
 ssize_t real_preadv2(int, const struct iovec *, int, off_t, int) __asm__("__real_preadv2");
 ssize_t uncached_preadv2(int, const struct iovec *, int, off_t, int) __asm__("__wrap_preadv2");
+int real_openat(int, const char *, int, ...) __asm__("__real_openat");
+int stalling_openat(int, const char *, int, ...) __asm__("__wrap_openat");
+long real_syscall(long, ...) __asm__("__real_syscall");
+long uncached_syscall(long, ...) __asm__("__wrap_syscall");
+int real_mincore(void *, size_t, unsigned char *) __asm__("__real_mincore");
+int uncached_mincore(void *, size_t, unsigned char *) __asm__("__wrap_mincore");
+int real_cursor_get(MDB_cursor *, MDB_val *, MDB_val *, MDB_cursor_op) __asm__("__real_mdb_cursor_get")
+    __attribute__((weak));
+int stalling_cursor_get(MDB_cursor *, MDB_val *, MDB_val *, MDB_cursor_op) __asm__("__wrap_mdb_cursor_get");
 
-enum { STALLED_SYNCS = 1, STALLED_READS, STALLED_LARGE_READS };
+/* natsd-raft has no LMDB. */
+#pragma weak mdb_cursor_txn
+#pragma weak mdb_env_get_flags
+#pragma weak mdb_txn_env
+
+enum { STALLED_SYNCS = 1, STALLED_READS, STALLED_LARGE_READS, STALLED_FAULTS, STALLED_OPENS, STALLED_WITHOUT_NOWAIT };
 enum { UNFINISHED, OVERWRITTEN, EXTENDED, SYNCED };
 
 struct record {
@@ -46,7 +64,7 @@ struct record {
 
 static struct {
 	_Atomic uint32_t full;	  /* set by the test: every write fails */
-	_Atomic uint32_t stalled; /* likewise: no sync ends; STALLED_READS: nor does a read, and nothing is cached */
+	_Atomic uint32_t stalled; /* likewise: no sync ends; volatile_disk.py says what else does not */
 	_Atomic uint64_t count;
 	struct record records[];
 } *undo;
@@ -130,9 +148,10 @@ recorded_fdatasync(int fd)
 static bool
 stalls_read(int fd, size_t n)
 {
+	uint32_t how = undo->stalled;
 	struct stat st;
 
-	return ((undo->stalled == STALLED_READS || (undo->stalled == STALLED_LARGE_READS && n > LARGE_READ)) &&
+	return ((how == STALLED_READS || how == STALLED_WITHOUT_NOWAIT || (how == STALLED_LARGE_READS && n > LARGE_READ)) &&
 	    fstat(fd, &st) == 0 && st.st_dev == device);
 }
 
@@ -150,7 +169,77 @@ uncached_preadv2(int fd, const struct iovec *parts, int count, off_t offset, int
 {
 	if (!stalls_read(fd, parts[0].iov_len))
 		return (real_preadv2(fd, parts, count, offset, flags));
-	errno = EAGAIN;
+	errno = undo->stalled == STALLED_WITHOUT_NOWAIT ? EOPNOTSUPP : EAGAIN;
 	return (-1);
 }
 #endif
+
+int
+stalling_openat(int dir, const char *name, int flags, ...)
+{
+	unsigned mode = 0;
+	va_list ap;
+
+	va_start(ap, flags);
+	if ((flags & O_CREAT) != 0)
+		mode = va_arg(ap, unsigned);
+	va_end(ap);
+	while (undo->stalled == STALLED_OPENS)
+		(void)poll(NULL, 0, 5);
+	return (real_openat(dir, name, flags, mode));
+}
+
+#ifdef __linux__
+/* No call of the programs has more than four arguments. */
+long
+uncached_syscall(long number, ...)
+{
+	long arg[4];
+	va_list ap;
+
+#ifdef SYS_openat2
+	if (number == SYS_openat2 && undo->stalled == STALLED_OPENS) {
+		errno = EAGAIN;
+		return (-1);
+	}
+#endif
+	va_start(ap, number);
+	for (unsigned i = 0; i < 4; i++)
+		arg[i] = va_arg(ap, long);
+	va_end(ap);
+	return (real_syscall(number, arg[0], arg[1], arg[2], arg[3]));
+}
+#endif
+
+static bool
+stalls_faults(void)
+{
+	uint32_t how = undo->stalled;
+
+	return (how == STALLED_READS || how == STALLED_FAULTS);
+}
+
+#if COHERENT_MMAP
+int
+uncached_mincore(void *at, size_t n, unsigned char *cached)
+{
+	size_t page = (size_t)sysconf(_SC_PAGESIZE);
+
+	if (!stalls_faults())
+		return (real_mincore(at, n, cached));
+	memset(cached, 0, (n + page - 1) / page);
+	return (0);
+}
+#endif
+
+/* A search in a run of the subject index stands for its page faults. */
+int
+stalling_cursor_get(MDB_cursor *at, MDB_val *key, MDB_val *value, MDB_cursor_op how)
+{
+	unsigned flags = 0;
+
+	(void)mdb_env_get_flags(mdb_txn_env(mdb_cursor_txn(at)), &flags);
+	while (how == MDB_SET_RANGE && (flags & MDB_RDONLY) != 0 && stalls_faults())
+		(void)poll(NULL, 0, 5);
+	return (real_cursor_get(at, key, value, how));
+}

@@ -7,7 +7,7 @@ from pathlib import Path
 
 HEAD, RECORD = struct.Struct("QQ"), struct.Struct("IIQQ512s")
 OVERWRITTEN, EXTENDED, SYNCED = 1, 2, 3
-READS, LARGE_READS = 2, 3
+READS, LARGE_READS, FAULTS, OPENS, READS_WITHOUT_NOWAIT = 2, 3, 4, 5, 6
 LOG_BYTES = 1 << 31  # sparse
 
 
@@ -34,7 +34,10 @@ class VolatileDisk:
 			log.write(bytes([full]))
 
 	def set_stalled(self, stalled):
-		"""True: syncs hang.  READS or LARGE_READS: these do, too."""
+		"""True: syncs hang.  One of the constants: such calls do, too, and find nothing cached.
+
+		READS includes FAULTS, which are those of the subject index.
+		"""
 		with self.log.open("r+b") as log:
 			os.pwrite(log.fileno(), bytes([stalled]), 4)
 
