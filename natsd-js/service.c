@@ -35,10 +35,10 @@ service_new(void)
 }
 
 static struct disk *
-disk_of(int dir)
+disk_of(int dir, struct disk *(*of_directory)(int))
 {
 	int copy = fcntl(dir, F_DUPFD_CLOEXEC, 3);
-	struct disk *disk = copy == -1 ? NULL : disk_is_directory(copy) ? disk_posix(copy) : disk_shm(copy);
+	struct disk *disk = copy == -1 ? NULL : disk_is_directory(copy) ? of_directory(copy) : disk_shm(copy);
 
 	if (disk == NULL)
 		fatal("no descriptor or memory for a store");
@@ -73,7 +73,7 @@ service_open(void *ctx, struct hub *h, int store, struct err *e)
 		s->storage.outbox = kept;
 		blame_attach(kept + HUB_OUTBOX_BYTES, hub_after_fault(h), hub_life(h));
 		hub_use_spill(h, kept + HUB_OUTBOX_BYTES + HUB_BLAME_BYTES, HUB_SPILL_BYTES);
-		s->storage.memory = disk_of(store);
+		s->storage.memory = disk_of(store, disk_posix_unbounded);
 		s->storage.owners = owner_count(hub_options(h));
 		zones_load();
 	}
@@ -81,7 +81,7 @@ service_open(void *ctx, struct hub *h, int store, struct err *e)
 		/* LMDB opens by path, in the working directory that the sandbox would set. */
 		if (killpoint_no_sandbox() && fchdir(hub_file_store(h)) != 0)
 			return (err_sys(e, "the store directory"));
-		s->storage.files = disk_of(hub_file_store(h));
+		s->storage.files = disk_of(hub_file_store(h), disk_posix);
 		s->storage.index = "index";
 	}
 	return (hub_dev(h) ? echo_role.open(s->echo = echo_new(), h, store, e) : 0);

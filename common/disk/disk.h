@@ -100,8 +100,10 @@ struct disk {
 };
 
 /* disk_posix - the files beneath dirfd, which becomes the handle `root` of disk_root(); yours to
- * disk_free().  NULL: no memory (dirfd is then still yours). */
+ * disk_free().  NULL: no memory (dirfd is then still yours).
+ * disk_posix_unbounded - the same for a file system in memory, which takes no part in bounded reads. */
 struct disk *disk_posix(int dirfd);
+struct disk *disk_posix_unbounded(int dirfd);
 bool disk_is_directory(int fd); /* as disk_posix needs it; -1 is none */
 
 /* disk_is_at_fault - the error says that the disk is full or fails, which may pass without a change of ours. */

@@ -23,6 +23,7 @@
 struct posix {
 	struct disk disk;
 	int root;
+	bool bounded;
 	struct direct direct;
 };
 
@@ -49,6 +50,14 @@ fd_of(struct disk *disk, int handle)
 }
 
 static int
+open_at(struct disk *disk, int dir, const char *name, int flags)
+{
+	int at = fd_of(disk, dir);
+
+	return (posix_of(disk)->bounded ? bounded_openat(at, name, flags, 0600) : openat(at, name, flags, 0600));
+}
+
+static int
 posix_open(struct disk *disk, int dir, const char *name, enum disk_open how)
 {
 	static const int flags[] = {
@@ -59,10 +68,10 @@ posix_open(struct disk *disk, int dir, const char *name, enum disk_open how)
 		[DISK_CREATE_PACKED] = O_RDWR | O_CREAT | O_EXCL,
 	};
 	int all = flags[how] | O_NOFOLLOW | O_CLOEXEC, high;
-	int fd = bounded_openat(fd_of(disk, dir), name, all | NO_ACCESS_TIME, 0600);
+	int fd = open_at(disk, dir, name, all | NO_ACCESS_TIME);
 
 	if (fd == -1 && errno == EPERM) /* only a file's owner may ask for that */
-		fd = bounded_openat(fd_of(disk, dir), name, all, 0600);
+		fd = open_at(disk, dir, name, all);
 	if (fd == DISK_ROOT) {
 		high = fcntl(fd, F_DUPFD_CLOEXEC, 3);
 		close(fd);
@@ -81,8 +90,7 @@ posix_close(struct disk *disk, int handle)
 static ssize_t
 posix_pread(struct disk *disk, int handle, void *to, size_t n, uint64_t at)
 {
-	(void)disk;
-	return (bounded_pread(handle, to, n, at));
+	return (posix_of(disk)->bounded ? bounded_pread(handle, to, n, at) : pread(handle, to, n, (off_t)at));
 }
 
 static ssize_t
@@ -288,13 +296,25 @@ disk_is_directory(int fd)
 	return (fd != -1 && fstat(fd, &st) == 0 && S_ISDIR(st.st_mode));
 }
 
-struct disk *
-disk_posix(int dirfd)
+static struct disk *
+posix_new(int dirfd, bool bounded)
 {
 	struct posix *p = malloc(sizeof(*p));
 
 	if (p == NULL)
 		return (NULL);
-	*p = (struct posix){ .disk = { .ops = &posix_ops }, .root = dirfd };
+	*p = (struct posix){ .disk = { .ops = &posix_ops }, .root = dirfd, .bounded = bounded };
 	return (&p->disk);
+}
+
+struct disk *
+disk_posix(int dirfd)
+{
+	return (posix_new(dirfd, true));
+}
+
+struct disk *
+disk_posix_unbounded(int dirfd)
+{
+	return (posix_new(dirfd, false));
 }

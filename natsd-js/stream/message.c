@@ -96,7 +96,7 @@ store_last(struct js_stream *s)
 void
 message_restore_last(struct js_stream *s, int64_t time, struct str id)
 {
-	if (message_last_used(s)->time == time && str_eq(buf_str(&s->last.id), id))
+	if (!message_last_waits(s) && message_last_used(s)->time == time && str_eq(buf_str(&s->last.id), id))
 		return;
 	set_last(s, time, id);
 	store_last(s);

@@ -178,13 +178,14 @@ int
 stalling_openat(int dir, const char *name, int flags, ...)
 {
 	unsigned mode = 0;
+	struct stat st;
 	va_list ap;
 
 	va_start(ap, flags);
 	if ((flags & O_CREAT) != 0)
 		mode = va_arg(ap, unsigned);
 	va_end(ap);
-	while (undo->stalled == STALLED_OPENS)
+	while (undo->stalled == STALLED_OPENS && fstat(dir, &st) == 0 && st.st_dev == device)
 		(void)poll(NULL, 0, 5);
 	return (real_openat(dir, name, flags, mode));
 }

@@ -294,6 +294,7 @@ START_TEST(map_of_a_file)
 {
 	struct disk *d = body_open(BODY_POSIX), *memory = disk_memory(1 << 20);
 	int h = make(d, DISK_ROOT, "f", "begin"), other = make(memory, DISK_ROOT, "f", "begin");
+	struct mono forgets = mono_add_ms(mono_now(), RESIDENCY_MS); /* that the page was there */
 	struct file_map map;
 	char buf[16] = "";
 
@@ -311,7 +312,7 @@ START_TEST(map_of_a_file)
 	ck_assert_int_eq(disk_truncate(d, h, 100), 0);
 	for (unsigned i = 0; i < 3; i++) {
 		ck_assert_int_eq(file_map_copy(&map, buf, 3, 20000), -1);
-		ck_assert_int_eq(errno, EIO);
+		ck_assert(errno == EIO || (errno == EAGAIN && !mono_before(mono_now(), forgets)));
 		ck_assert_int_eq(file_map_copy(&map, buf, 5, 0), 0);
 	}
 	file_map_close(&map);
