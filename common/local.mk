@@ -66,6 +66,7 @@ common_libcommon_a_SOURCES = \
 	common/json/json_out.h common/json/json_out.c common/json/json_in.h common/json/json_in.c \
 	common/json/json_record.h common/json/json_record.c common/json/json_record_write.c common/json/json_when.h common/json/json_when.c \
 	common/message/account_table.h common/message/account_table.c \
+	common/message/capability.h \
 	common/disk/foreign_store.h common/disk/foreign_store.c \
 	common/base/wheel.h common/base/wheel.c \
 	common/hub/echo_answer.h common/hub/echo_answer.c \

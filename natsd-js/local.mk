@@ -49,6 +49,7 @@ natsd_js_libjetstream_a_SOURCES = \
 	natsd-js/catalog/assignment.c natsd-js/catalog/assignment.h \
 	natsd-js/catalog/catalog.c natsd-js/catalog/catalog.h \
 	natsd-js/catalog/nodes.c natsd-js/catalog/nodes.h \
+	natsd-js/catalog/support.c natsd-js/catalog/support.h \
 	natsd-js/catalog/tally.c natsd-js/catalog/tally.h \
 	natsd-js/catalog/visit.c natsd-js/catalog/visit.h \
 	natsd-js/cluster/adopt.c \

@@ -3,9 +3,8 @@
 #include "natsd-front/base/server_info.h"
 
 #include <string.h>
+#include "common/message/capability.h"
 #include "natsd-front/base/cluster_name.h"
-
-#define JETSTREAM_FLAGS 7u /* the capability bits of every nats-server that runs JetStream */
 
 /* "a\nb" as a list. */
 void
@@ -93,7 +92,7 @@ server_info_value(struct json_out *j, const struct options *o)
 	server_info_metadata(j, o);
 	server_info_features(j, o);
 	json_kbool(j, "jetstream", o->jetstream);
-	json_ku64(j, "flags", o->jetstream ? JETSTREAM_FLAGS : 0);
+	json_ku64(j, "flags", o->jetstream ? CAPABLE_OF_JETSTREAM | CAPABLE_OF_CONSUMER_EXTENSIONS : 0);
 	json_ku64(j, "seq", 0);
 	json_ktime(j, "time", wall_now(), false);
 	json_object_end(j);

@@ -4,7 +4,7 @@
 #include "config.h"
 
 #include "natsd-js/admin/admin.h"
-#include "natsd-js/api/consumer_extension.h"
+#include "natsd-js/catalog/support.h"
 #include "natsd-js/cluster/awaited.h"
 #include "natsd-js/cluster/leader.h"
 
@@ -17,6 +17,8 @@ meta_create_consumer(struct api_call *c, struct str name, struct consumer_config
 	struct assignment as = { .account = stream->account, .stream = stream->stream, .consumer = name,
 		.created = wall_now().ns, .consumer_config = *config };
 
+	if (support_check(call_asset(c, STR_NONE), *config, NULL, &c->why) != 0)
+		return (-1);
 	if (!consumer_place(c->js->cluster, stream, &as))
 		return (api_refuse(c, API_INSUFFICIENT_RESOURCES));
 	return (propose_for(c, OP_ASSIGN_CONSUMER, &as));
@@ -77,6 +79,8 @@ meta_update_consumer(struct api_call *c, void *asset, struct consumer_config **c
 
 	if (asset_is_offline(asset))
 		return (refuse_later(c, API_CONSUMER_OFFLINE, NULL));
+	if (support_check(call_asset(c, STR_NONE), *config, old->consumer_config, &c->why) != 0)
+		return (-1);
 	as.consumer_config = *config;
 	as.config = as.state = STR_NONE;
 	if (n != consumer_replicas(old->consumer_config, stream->stream_config) && scale(c, stream, &as, n) != 0)

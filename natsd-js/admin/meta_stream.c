@@ -16,7 +16,7 @@ static const char *const retention_names[] = { "limits", "interest", "workqueue"
 static int
 place(struct api_call *c, struct stream_config *config, struct placing *p)
 {
-	*p = (struct placing){ .config = config, .asset = call_asset(c, STR_NONE),
+	*p = (struct placing){ .config = config, .asset = call_asset(c, STR_NONE), .account = c->account->name,
 		.replicas = (unsigned)config->num_replicas,
 		.cluster = pick_str(pick_document(c->rq->msg.tail.client), "cluster", &config->memory) };
 	if (p->cluster.n == 0)

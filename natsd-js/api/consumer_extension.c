@@ -6,7 +6,6 @@
 #include "natsd-js/api/reserved.h"
 
 #define POLICY "natsd.max_deliver_policy"
-#define DEAD_LETTER "natsd.dead_letter"
 #define BURST "natsd.rate_limit_burst"
 
 enum exhaust_policy
@@ -22,7 +21,7 @@ consumer_exhaust_policy(const struct consumer_config *c)
 struct str
 consumer_dead_letter(const struct consumer_config *c)
 {
-	return (json_pairs_get(&c->metadata, STR(DEAD_LETTER)));
+	return (json_pairs_get(&c->metadata, STR(DEAD_LETTER_KEY)));
 }
 
 int64_t
@@ -32,6 +31,12 @@ consumer_burst(const struct consumer_config *c)
 	int64_t bytes;
 
 	return (text.n > 0 && num_parse_i64(text, 1, INT64_MAX, &bytes) == 0 ? bytes : 0);
+}
+
+const char *
+consumer_natsd_only(const struct consumer_config *c)
+{
+	return (consumer_dead_letter(c).n > 0 ? DEAD_LETTER_KEY : NULL);
 }
 
 static const char *
@@ -45,9 +50,9 @@ refusal(const struct consumer_config *c)
 	if (policy != EXHAUST_KEEP && (c->max_deliver <= 0 || c->ack_policy == ACK_NONE))
 		return (POLICY " needs max_deliver and acknowledgements");
 	if ((policy == EXHAUST_DEAD_LETTER) != (subject.n > 0))
-		return (DEAD_LETTER " and " POLICY " dead_letter need each other");
+		return (DEAD_LETTER_KEY " and " POLICY " dead_letter need each other");
 	if (subject.n > 0 && (!subject_valid_publish(subject) || js_is_reserved(subject)))
-		return (DEAD_LETTER " must be a literal subject that is not reserved");
+		return (DEAD_LETTER_KEY " must be a literal subject that is not reserved");
 	if (json_pairs_get(&c->metadata, STR(BURST)).n > 0 &&
 	    (consumer_burst(c) == 0 || c->rate_limit_bps == 0))
 		return (BURST " must be a positive number of bytes, and needs rate_limit_bps");

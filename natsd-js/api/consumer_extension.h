@@ -11,11 +11,17 @@
 
 #include "natsd-js/api/consumer_config.h"
 
+#define DEAD_LETTER_KEY "natsd.dead_letter"
+
 enum exhaust_policy { EXHAUST_KEEP, EXHAUST_DROP, EXHAUST_DEAD_LETTER };
 
 enum exhaust_policy consumer_exhaust_policy(const struct consumer_config *);
 struct str consumer_dead_letter(const struct consumer_config *); /* empty: not set */
 int64_t consumer_burst(const struct consumer_config *);		 /* 0: not set */
+
+/* consumer_natsd_only - the name of a setting that every server of the consumer must support (catalog/support.h);
+ * NULL: it has none.  `drop` is none: a server that ignores it only keeps the message. */
+const char *consumer_natsd_only(const struct consumer_config *);
 
 /* consumer_extension_check - refuses a setting that is invalid or would have no effect.  0; -1. */
 int consumer_extension_check(const struct consumer_config *, struct api_failure *);

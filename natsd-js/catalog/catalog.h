@@ -5,6 +5,7 @@
  *	assignment.h	one assignment; tally.h: sums and indexes over all
  *	visit.h		work on all consumers of a stream
  *	nodes.h		the servers
+ *	support.h	which of them may host a consumer with natsd's own settings
  *	answer.h	requests that wait for a change of an asset
  */
 #ifndef NATSD_JS_CATALOG_CATALOG_H
@@ -34,6 +35,7 @@ struct catalog { /* the assets of one account */
 	struct filter_tree subjects;
 	struct filter_tree subjectless; /* the other streams, by their names */
 	struct filter_tree mirrors; /* by the name of their origin */
+	struct filter_tree dead_letters; /* consumers, by the subject of those */
 };
 
 struct probe { /* whether a deliver subject has a subscriber */
@@ -55,6 +57,7 @@ struct asset {
 	uint32_t public_consumers;  /* kept by tally.h: all but those of mirrors and sources ... */
 	struct filter_tree filters; /* ... and, in a work queue, their filters */
 	struct id_table hosted;	    /* likewise: the tallies of all its consumers, by server */
+	uint32_t extended_consumers; /* likewise: those with a setting that consumer_natsd_only() names */
 	struct visit visits[VISIT_KINDS];
 
 	uint64_t proposal;	     /* number of this meta leader's last one for it */

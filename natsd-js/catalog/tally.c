@@ -1,6 +1,8 @@
 #include "config.h"
 
 #include "common/base/num.h"
+#include "common/subject/subject.h"
+#include "natsd-js/api/consumer_extension.h"
 #include "natsd-js/catalog/catalog.h"
 
 #define HALF (INT64_C(1) << 32)
@@ -47,6 +49,9 @@ tally_remove(struct asset *a)
 	filter_tree_remove(&a->catalog->subjects, &a->share.subjects);
 	filter_tree_remove(&a->catalog->subjectless, &a->share.name);
 	filter_tree_remove(&a->catalog->mirrors, &a->share.origin);
+	filter_tree_remove(&a->catalog->dead_letters, &a->share.dead_letter);
+	if (a->share.is_extended)
+		a->parent->extended_consumers--;
 	if (a->share.is_public) {
 		a->parent->public_consumers--;
 		filter_tree_remove(&a->parent->filters, &a->share.filters);
@@ -75,12 +80,25 @@ enter_stream(struct asset *a, const struct stream_config *c)
 }
 
 static void
+enter_extended(struct asset *a, const struct consumer_config *c)
+{
+	struct str subject = consumer_dead_letter(c);
+
+	a->share.is_extended = true;
+	a->parent->extended_consumers++;
+	if (subject_valid_publish(subject))
+		must(filter_tree_add(&a->catalog->dead_letters, subject, a, &a->share.dead_letter));
+}
+
+static void
 enter_consumer(struct asset *a, const struct consumer_config *c)
 {
 	const struct str *filters;
 	unsigned n;
 
 	a->share.replicas = a->parent->share.replicas;
+	if (c != NULL && consumer_natsd_only(c) != NULL)
+		enter_extended(a, c);
 	if (c == NULL || consumer_is_internal(c))
 		return;
 	a->share.is_public = true;

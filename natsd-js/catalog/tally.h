@@ -26,7 +26,8 @@ struct share { /* what one asset has added; zeroed: nothing */
 	bool keeps_by_limits;  /* likewise */
 	bool work_queue;       /* likewise */
 	bool is_public;	       /* a consumer that its stream counts */
-	struct filter_entry *subjects, *name, *origin; /* in the trees of its catalogue */
+	bool is_extended;      /* likewise, among its extended_consumers */
+	struct filter_entry *subjects, *name, *origin, *dead_letter; /* in the trees of its catalogue */
 	struct filter_entry *filters;		/* in that of its stream */
 };
 

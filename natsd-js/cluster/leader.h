@@ -22,7 +22,8 @@ void propose_removal_of(struct cluster *, const struct assignment *); /* nobody 
 
 struct placing {
 	const struct stream_config *config;
-	const struct asset *asset;  /* NULL: it is new */
+	const struct asset *asset;  /* NULL: it is new ... */
+	struct str account;	    /* ... in this account */
 	struct str cluster;
 	unsigned replicas;
 	struct peers peers;	    /* that stay; the chosen ones are added */

@@ -7,14 +7,16 @@
 #include <stdlib.h>
 
 #include "common/base/num.h"
+#include "natsd-js/catalog/support.h"
 #include "natsd-js/cluster/leader.h"
 
 #define TAGS_REPORTED 64u
 
-enum reason { OFFLINE, EXCLUDED, NO_STORAGE, NOT_UNIQUE, MISCELLANEOUS, REASONS };
+enum reason { OFFLINE, EXCLUDED, NO_STORAGE, NOT_UNIQUE, MISCELLANEOUS, PLAIN, REASONS };
 
 static const char *const reason_texts[REASONS] = { "peer offline", "exclude tag set",
-	"insufficient storage", "server tag not unique", "miscellaneous issue" };
+	"insufficient storage", "server tag not unique", "miscellaneous issue",
+	"server does not support the natsd.* settings of a consumer" };
 
 struct candidate {
 	const struct node *node;
@@ -132,6 +134,12 @@ free_space(const struct candidate *c, enum storage storage)
 }
 
 static bool
+needs_support(const struct cluster *cl, const struct placing *p)
+{
+	return (support_is_needed(p->asset != NULL ? p->asset->catalog : catalog_of(cl, p->account), p->asset, p->config));
+}
+
+static bool
 qualifies(const struct cluster *cl, struct placing *p, uint64_t id, struct candidate *c)
 {
 	int64_t most = cl->js->options->js_max_ha_assets;
@@ -148,6 +156,8 @@ qualifies(const struct cluster *cl, struct placing *p, uint64_t id, struct candi
 		return (pass_over(p, EXCLUDED));
 	if (!has_tags(p, n))
 		return (false);
+	if (n->plain && needs_support(cl, p))
+		return (pass_over(p, PLAIN));
 	c->hosted = tally_of_server(cl, id, p->asset);
 	c->available = free_space(c, p->config->storage);
 	if (p->config->max_bytes > 0 && (uint64_t)p->config->max_bytes > c->available)

@@ -417,7 +417,7 @@ const struct group_ops consumer_group_ops = { apply, changed, snapshot, replica_
 static bool
 has_room(const struct js_consumer *c)
 {
-	return (!consumer_is_replicated(c) || group_has_room(&c->replica->group));
+	return (!consumer_is_replicated(c) || (group_has_room(&c->replica->group) && !replica_is_held_back(c->replica)));
 }
 
 static bool

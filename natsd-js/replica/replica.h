@@ -94,6 +94,7 @@ struct replica {
 	bool stepping_down; /* likewise the leadership, to `successor` */
 	bool took_ledger;   /* a consumer that is leaving has the committed state as its own */
 	bool unrestored;    /* its restore may have ended with the server: only a peer could have the messages */
+	bool held_back;	    /* the log has said that a member would ignore a setting of the consumer */
 	bool unannounced;   /* its creation has had no advisory */
 	uint64_t successor, joined_commit, left_commit;
 	int64_t quorum_advised_at;
@@ -181,6 +182,9 @@ void replica_listen(struct replica *); /* subscribes as its duty and configurati
 void replica_write_cluster(struct json_out *, const struct replica *);
 void replica_advise(const struct replica *, bool elected); /* else: the quorum is lost */
 const char *replica_fault(const struct replica *);	   /* NULL: it is healthy */
+
+/* replica_is_held_back - its consumer must not deliver, since a member would ignore a setting.  This is logged once. */
+bool replica_is_held_back(struct replica *);
 
 /* ---- replica_answer.c ---- */
 

@@ -5,8 +5,10 @@
 
 #include <stdio.h>
 
+#include "natsd-js/api/consumer_extension.h"
 #include "natsd-js/api/pick.h"
 #include "natsd-js/backup/consumers.h"
+#include "natsd-js/catalog/support.h"
 #include "natsd-js/replica/replica.h"
 #include "natsd-js/stream/advisory.h"
 #include "natsd-js/stream/stream_info.h"
@@ -120,12 +122,33 @@ replica_advise(const struct replica *r, bool elected)
 	advise_in(r, elected, r->stream->js->system);
 }
 
+/* 0: none. */
+static uint64_t
+ignoring_member(const struct replica *r)
+{
+	return (r->consumer == NULL || !r->logged || consumer_natsd_only(r->consumer->config) == NULL ? 0 :
+	    support_plain_host(asset_of(r)));
+}
+
+bool
+replica_is_held_back(struct replica *r)
+{
+	uint64_t member = ignoring_member(r);
+
+	if (member != 0 && !r->held_back)
+		log_error("JetStream " REPLICA_FMT " delivers nothing: %s is not supported by its server " STR_FMT,
+		    REPLICA_ARG(r), consumer_natsd_only(r->consumer->config), STR_ARG(node_of(r->cluster, member)->name));
+	return (r->held_back = member != 0);
+}
+
 const char *
 replica_fault(const struct replica *r)
 {
 	const struct group *g = &r->group;
 	int64_t since = g->js->now - g->leader_changed_at;
 
+	if (ignoring_member(r) != 0)
+		return ("one of its servers does not support its natsd.* settings");
 	if (!r->logged || (r->created > r->cluster->started_wall &&
 	    g->js->wall - r->created < NEW_GRACE_NS && r->failure == NULL))
 		return (NULL);

@@ -1,0 +1,12 @@
+/*
+ * capability - the bits of "flags" in the server info of system events.  Servers ignore bits that they do not know.
+ */
+#ifndef COMMON_MESSAGE_CAPABILITY_H
+#define COMMON_MESSAGE_CAPABILITY_H
+
+#include <stdint.h>
+
+#define CAPABLE_OF_JETSTREAM UINT64_C(7)		   /* those of every nats-server that runs JetStream */
+#define CAPABLE_OF_CONSUMER_EXTENSIONS (UINT64_C(1) << 32) /* see consumer_natsd_only() */
+
+#endif
