@@ -299,6 +299,26 @@ def systemd_takes_its_files():
 		true(float(re.search(r"natsd.service: (\d+\.\d)", said).group(1)) <= 1.5, said)
 
 
+def system_calls(names):
+	"""With the members of systemd's groups in place of their names."""
+	calls = {name for name in names if not name.startswith("@")}
+	for group in set(names) - calls:
+		calls |= system_calls(re.findall(r"^ +([@\w-]+)$", systemd("systemd-analyze", "syscall-filter", group), re.M))
+	return calls
+
+
+@test(server=False, natsd_only=True)
+def its_unit_allows_the_system_calls_of_the_sandbox():
+	allowed = set()
+	for denies, names in re.findall(r"^SystemCallFilter=(~?)(.*)", read_text(os.path.join(CONTRIB, "natsd.service.in")), re.M):
+		calls = system_calls(names.split())
+		allowed = allowed - calls if denies else allowed | calls
+	source = read_text(os.path.join(CONTRIB, "..", "common", "sandbox", "sandbox_calls.c"))
+	needed = set(re.findall(r"CALL\((\w+)\),", source.partition("sandbox_calls_fatal")[0]))
+	true("openat" in needed, "the lists are found")
+	equal(sorted((needed & system_calls(["@known"])) - allowed), [])
+
+
 @test(start=False, natsd_only=True, dev_roles=True)
 def with_the_rights_of_its_unit(server):
 	"""The service file takes capabilities away: what it leaves is enough for every program."""
