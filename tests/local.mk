@@ -43,7 +43,7 @@ KILL_TESTS = $(SYSTEM_KILL_TESTS) tests/system/containment/work.py tests/system/
 	tests/system/replicated/work.py
 THREAD_TESTS = tests/unit/natsd-js/test_store_journal tests/unit/natsd-js/test_store_owners tests/unit/natsd-js/test_store_model tests/unit/natsd-js/test_store_snapshot tests/unit/common/test_ring tests/unit/common/test_inbox tests/unit/common/test_qsbr tests/unit/common/test_trie \
 	tests/unit/common/test_trie_cache tests/unit/common/test_err_log tests/unit/natsd-front/test_worker tests/unit/natsd-front/test_order tests/unit/natsd-front/test_gather tests/unit/natsd-front/test_tls \
-	tests/system/jetstream/threads.py \
+	tests/unit/common/test_bounded_read tests/system/jetstream/threads.py \
 	tests/system/core.py tests/system/deliver.py tests/system/limits.py \
 	tests/system/gateway/topologies.py \
 	tests/system/tls.py tests/system/kills/random_kills.py

@@ -339,8 +339,9 @@ bounded_reads_are_late(void)
 	return (depth > 0 && timed_out);
 }
 
+/* After `false`, closing a descriptor is ordered behind the abandoned call that used it. */
 bool
 bounded_reads_are_stuck(void)
 {
-	return (atomic_load_explicit(&reader.stuck, memory_order_relaxed));
+	return (atomic_load_explicit(&reader.stuck, memory_order_acquire));
 }

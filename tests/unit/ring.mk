@@ -31,6 +31,12 @@ tests_unit_common_test_err_log_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
 tests_unit_common_test_err_log_LDADD = $(TEST_LIBS)
 TESTS += tests/unit/common/test_err_log
 
+check_PROGRAMS += tests/unit/common/test_bounded_read
+tests_unit_common_test_bounded_read_SOURCES = tests/unit/common/test_bounded_read.c
+tests_unit_common_test_bounded_read_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
+tests_unit_common_test_bounded_read_LDADD = $(TEST_LIBS)
+TESTS += tests/unit/common/test_bounded_read
+
 check_PROGRAMS += tests/unit/common/test_shm
 tests_unit_common_test_shm_SOURCES = tests/unit/common/test_shm.c
 tests_unit_common_test_shm_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
