@@ -109,7 +109,10 @@ natsd_js_libjetstream_a_SOURCES = \
 	natsd-js/replica/consumer_log.c \
 	natsd-js/replica/consumer_start.c \
 	natsd-js/replica/ledger.c natsd-js/replica/ledger.h \
+	natsd-js/replica/letter_receive.c \
+	natsd-js/replica/letter_send.c natsd-js/replica/letters.h \
 	natsd-js/replica/migrate.c \
+	natsd-js/replica/receipts.c \
 	natsd-js/replica/replica.c natsd-js/replica/replica.h \
 	natsd-js/replica/replica_answer.c \
 	natsd-js/replica/replica_info.c \

@@ -205,8 +205,9 @@ create_or_update(struct api_call *c, struct consumer_config **taken)
 		return (-1);
 	if (check_config(c, config, s.config, old == NULL ? NULL : d->consumer_config(old)) != 0)
 		return (-1);
-	if (!c->js->standalone && consumer_exhaust_policy(config) == EXHAUST_DEAD_LETTER)
-		return (api_fail(&c->why, API_CONSUMER_CREATE, "dead letters are not supported in a cluster", NULL));
+	if (!c->js->standalone && config->direct && consumer_natsd_only(config) != NULL)
+		return (api_failf(&c->why, API_CONSUMER_CREATE, "%s is not supported for a direct consumer in a cluster",
+		    consumer_natsd_only(config)));
 	return (old == NULL ? create(c, &s, taken) : update(c, &s, old, taken));
 }
 

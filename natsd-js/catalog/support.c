@@ -1,5 +1,6 @@
 #include "config.h"
 
+#include "common/subject/subject.h"
 #include "natsd-js/api/consumer_extension.h"
 #include "natsd-js/catalog/nodes.h"
 #include "natsd-js/catalog/support.h"
@@ -33,7 +34,8 @@ const struct asset *
 support_letter_target(const struct asset *stream, const struct consumer_config *config)
 {
 	struct str subject = consumer_dead_letter(config);
-	const struct asset *target = subject.n == 0 ? NULL : filter_tree_first(&stream->catalog->subjects, subject);
+	const struct asset *target =
+	    subject_valid_publish(subject) ? filter_tree_first(&stream->catalog->subjects, subject) : NULL;
 
 	return (target == stream ? NULL : target);
 }

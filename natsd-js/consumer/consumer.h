@@ -396,6 +396,7 @@ void consumer_take_ack(struct request *, void *consumer);
 
 /* consumer_propose_ack - 0; -1: it cannot be recorded, and must not be confirmed. */
 int consumer_propose_ack(struct js_consumer *, enum ack_kind, struct position);
+int consumer_propose_overdue(struct js_consumer *, struct position); /* likewise: its ack_wait has passed */
 
 /* consumer_ack_older - before ACK_UP_TO that position, acknowledges all but a few deliveries.  false: call again. */
 bool consumer_ack_older(struct js_consumer *, struct position);
@@ -412,6 +413,11 @@ void consumer_undelivered(struct js_consumer *, struct str to, const struct ack_
  * consumer_exhaust - ends its deliveries by the consumer's policy.  false: not now. */
 bool consumer_is_last_attempt(const struct js_consumer *, const struct delivery *);
 bool consumer_exhaust(struct js_consumer *, struct delivery *);
+
+/* consumer_end_delivery - announces it as exhausted; with `drop` it counts as acknowledged.  false: not now. */
+bool consumer_end_delivery(struct js_consumer *, struct delivery *, bool drop);
+struct str consumer_letter_headers(const struct js_consumer *, const struct store_message *, uint64_t deliveries,
+    struct arena *);
 
 /* ---- consumer_subject.c ---- */
 

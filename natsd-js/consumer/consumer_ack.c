@@ -49,7 +49,7 @@ consumer_deadline(const struct js_consumer *c, const struct delivery *d)
 {
 	const struct json_ints *backoff = &c->config->backoff;
 
-	if (c->config->ack_policy == ACK_FLOW_CONTROL)
+	if (c->config->ack_policy == ACK_FLOW_CONTROL || d->letter)
 		return (TIMER_NEVER);
 	if (backoff->n == 0)
 		return (later(d->at, c->config->ack_wait));
@@ -126,6 +126,12 @@ consumer_propose_ack(struct js_consumer *c, enum ack_kind kind, struct position 
 	return (propose_at(c, kind, at, c->js->wall));
 }
 
+int
+consumer_propose_overdue(struct js_consumer *c, struct position at)
+{
+	return (propose_at(c, ACK_POSTPONE, at, NS_PER_S));
+}
+
 static struct position
 position_of(const struct ack_subject *a)
 {
@@ -138,7 +144,7 @@ pending(struct js_consumer *c, uint64_t seq)
 {
 	struct delivery *d = deliveries_find(&c->progress.open, seq);
 
-	return (d == NULL || d->given_up ? NULL : d);
+	return (d == NULL || d->given_up || d->letter ? NULL : d);
 }
 
 /* Like the other verbs below: 0 if a client that asks for a confirmation gets it. */
@@ -147,7 +153,7 @@ settle(struct js_consumer *c, const struct ack_subject *a)
 {
 	if (a->seq >= c->progress.next_seq)
 		return (-1);
-	return (consumer_propose_ack(c, c->config->ack_policy == ACK_ALL ? ACK_UP_TO : ACK_ONE,
+	return (consumer_propose_ack(c, c->config->ack_policy == ACK_ALL && c->progress.open.letters == 0 ? ACK_UP_TO : ACK_ONE,
 	    position_of(a)));
 }
 
@@ -260,9 +266,29 @@ ack_given_up(struct js_consumer *c, struct position at)
 	return (true);
 }
 
+/* The acknowledgement of a later message must not withdraw a dead letter that waits.  false: call again. */
+static bool
+ack_around_letters(struct js_consumer *c, struct position at)
+{
+	struct delivery *d;
+
+	for (uint64_t from = 0; at.seq > 0 && (d = deliveries_within(&c->progress.open, from, at.seq - 1)) != NULL;) {
+		from = d->seq + 1;
+		if (d->letter)
+			continue;
+		if (consumer_propose_ack(c, ACK_ONE, (struct position){ d->number, d->seq }) != 0)
+			break;
+		if (must_pause(c))
+			return (false);
+	}
+	return (true);
+}
+
 bool
 consumer_ack_older(struct js_consumer *c, struct position at)
 {
+	if (c->progress.open.letters > 0)
+		return (ack_around_letters(c, at));
 	while (at.number > c->progress.floor.number) {
 		struct delivery *d;
 		uint32_t before;

@@ -13,12 +13,12 @@ enum copied { COPY_STORED, COPY_REFUSED, COPY_LATER };
 bool
 consumer_is_last_attempt(const struct js_consumer *c, const struct delivery *d)
 {
-	return (c->config->max_deliver > 0 && (int64_t)d->again + !d->unseen >= c->config->max_deliver);
+	return (d->letter || (c->config->max_deliver > 0 && (int64_t)d->again + !d->unseen >= c->config->max_deliver));
 }
 
 /* JetStream's own headers were meant for the first stream, and would act on the second. */
-static struct str
-letter_headers(const struct js_consumer *c, const struct store_message *m, uint64_t deliveries,
+struct str
+consumer_letter_headers(const struct js_consumer *c, const struct store_message *m, uint64_t deliveries,
     struct arena *memory)
 {
 	static const char *const own[] = { "Nats-", NULL };
@@ -50,7 +50,7 @@ store_dead_letter(struct js_consumer *c, uint64_t seq, uint64_t deliveries)
 	}
 	if ((r = STORE_TRY(stream_load(s->stored, seq, &m, &err))) != STORE_OK)
 		return (r == STORE_BUSY ? COPY_LATER : COPY_REFUSED);
-	m.headers = letter_headers(c, &m, deliveries, &memory);
+	m.headers = consumer_letter_headers(c, &m, deliveries, &memory);
 	m.payload = must_copy(&memory, m.payload);
 	if (!js_stream_is_busy(to) && lane_has_room(to->lane, m.headers.n + m.payload.n))
 		result = publish_own(to, subject, m.headers, m.payload) ? COPY_REFUSED : COPY_STORED;
@@ -58,28 +58,53 @@ store_dead_letter(struct js_consumer *c, uint64_t seq, uint64_t deliveries)
 	return (result);
 }
 
-bool
-consumer_exhaust(struct js_consumer *c, struct delivery *d)
+/* In a cluster the delivery stays open until the target has confirmed the letter. */
+static bool
+send_dead_letter(struct js_consumer *c, struct delivery *d)
 {
-	enum exhaust_policy policy = consumer_exhaust_policy(c->config);
+	struct position at = { d->number, d->seq };
+
+	deliveries_mark_letter(&c->progress.open, d, true);
+	if (consumer_propose_overdue(c, at) != 0) {
+		deliveries_mark_letter(&c->progress.open, d, false);
+		return (false);
+	}
+	c->log->send_letter(c, at.seq);
+	return (true);
+}
+
+bool
+consumer_end_delivery(struct js_consumer *c, struct delivery *d, bool drop)
+{
 	struct position at = { d->number, d->seq };
 	uint64_t deliveries = (uint64_t)d->again + 1;
-	bool drop = policy == EXHAUST_DROP;
 
-	if (!lane_has_room(c->stream->lane, 0) ||
-	    (policy == EXHAUST_DEAD_LETTER && consumer_leaves_fork(c)))
-		return (false);
-	if (policy == EXHAUST_DEAD_LETTER && stream_fenced(c->stream->stored) == NULL) {
-		enum copied copied = store_dead_letter(c, at.seq, deliveries);
-
-		if (copied == COPY_LATER)
-			return (false);
-		if (deliveries_find(&c->progress.open, at.seq) == NULL)
-			return (true); /* reading it found it lost */
-		drop = copied == COPY_STORED;
-	}
 	if (consumer_propose_ack(c, drop ? ACK_ONE : ACK_EXHAUSTED, at) != 0)
 		return (false);
 	advise_max_deliveries(c, at.seq, deliveries);
 	return (true);
+}
+
+bool
+consumer_exhaust(struct js_consumer *c, struct delivery *d)
+{
+	enum exhaust_policy policy = consumer_exhaust_policy(c->config);
+	bool drop = policy == EXHAUST_DROP;
+	uint64_t seq = d->seq;
+
+	if (!lane_has_room(c->stream->lane, 0) ||
+	    (policy == EXHAUST_DEAD_LETTER && consumer_leaves_fork(c)))
+		return (false);
+	if (policy == EXHAUST_DEAD_LETTER && c->log->send_letter != NULL)
+		return (send_dead_letter(c, d));
+	if (policy == EXHAUST_DEAD_LETTER && stream_fenced(c->stream->stored) == NULL) {
+		enum copied copied = store_dead_letter(c, seq, (uint64_t)d->again + 1);
+
+		if (copied == COPY_LATER)
+			return (false);
+		if ((d = deliveries_find(&c->progress.open, seq)) == NULL)
+			return (true); /* reading it found it lost */
+		drop = copied == COPY_STORED;
+	}
+	return (consumer_end_delivery(c, d, drop));
 }

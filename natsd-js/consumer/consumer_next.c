@@ -354,7 +354,7 @@ consumer_next(struct js_consumer *c, struct next_message *next)
 	}
 	next->left = consumer_left(c);
 	if ((r = next_redelivery(c, next, &err)) == STORE_NONE) {
-		if (most > 0 && c->progress.open.open >= most)
+		if (most > 0 && c->progress.open.open - c->progress.open.letters >= most)
 			return (NEXT_LIMIT);
 		next->attempt = 1;
 		next->left -= next->left > 0;

@@ -45,7 +45,7 @@ inactive_at(struct js_consumer *c)
 	bool push = consumer_is_push(c->config);
 
 	/* A push consumer first waits for the front to report on its subscribers. */
-	if (threshold <= 0 || has_clients(c) || (push && c->push.watch.change == 0))
+	if (threshold <= 0 || has_clients(c) || c->progress.open.letters > 0 || (push && c->push.watch.change == 0))
 		return (TIMER_NEVER);
 	if (!push || threshold == EPHEMERAL_THRESHOLD)
 		threshold = later(threshold, INACTIVE_SLACK);

@@ -138,6 +138,7 @@ deliveries_drop(struct deliveries *d, struct delivery *e)
 {
 	deliveries_unqueue(d, e);
 	deliveries_count(d, e, 0);
+	deliveries_mark_letter(d, e, false);
 	d->open -= !e->given_up;
 	e->number = 0;
 	while (d->first < d->end && d->list[d->first].number == 0)
@@ -150,8 +151,16 @@ void
 deliveries_give_up(struct deliveries *d, struct delivery *e)
 {
 	deliveries_unqueue(d, e);
+	deliveries_mark_letter(d, e, false);
 	d->open -= !e->given_up;
 	e->given_up = true;
+}
+
+void
+deliveries_mark_letter(struct deliveries *d, struct delivery *e, bool letter)
+{
+	d->letters += (uint32_t)letter - e->letter;
+	e->letter = letter;
 }
 
 void

@@ -20,6 +20,7 @@ struct delivery {
 	uint32_t queued; /* its ticket among those that are delivered again; 0: it has none */
 	bool given_up;	 /* delivered as often as it may be: it waits for nothing */
 	bool unseen;	 /* its last delivery reached nobody, and does not count */
+	bool letter;	 /* exhausted, and open until its dead letter is stored (replica/letters.h); not stored */
 };
 
 struct delivery_again {
@@ -31,6 +32,7 @@ struct deliveries {
 	struct delivery *list;
 	uint32_t first, end, room; /* of the list */
 	uint32_t open;	   /* neither acknowledged nor given up */
+	uint32_t letters;  /* of those, with that mark */
 	uint32_t repeated; /* delivered more than once */
 	struct delivery_again *again; /* a ring; a ticket that its delivery has no more counts for nothing */
 	uint32_t again_first, again_count, again_room;
@@ -55,6 +57,7 @@ struct delivery *deliveries_within(struct deliveries *, uint64_t first, uint64_t
 struct delivery *deliveries_after(struct deliveries *, struct delivery *);
 void deliveries_drop(struct deliveries *, struct delivery *);
 void deliveries_give_up(struct deliveries *, struct delivery *);
+void deliveries_mark_letter(struct deliveries *, struct delivery *, bool);
 
 /* deliveries_count - it was delivered n times after the first. */
 void deliveries_count(struct deliveries *, struct delivery *, uint32_t n);

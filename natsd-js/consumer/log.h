@@ -22,6 +22,8 @@ struct consumer_log_ops {
 	void (*record_loss)(struct js_consumer *, const struct delivery *); /* its message is gone */
 	void (*record_position)(struct js_consumer *);			    /* and its bounds */
 	void (*record_pull)(const struct pull *, bool waits);
+	/* send_letter - for the delivery that has got that mark.  NULL: a letter is stored with the acknowledgement. */
+	void (*send_letter)(struct js_consumer *, uint64_t seq);
 	bool (*has_room)(const struct js_consumer *);
 	bool (*is_parked)(const struct js_consumer *); /* its leadership changes: it has to wait */
 

@@ -144,13 +144,26 @@ call_cancel(struct call *call)
 	call->id = 0;
 }
 
-/* The request of a stream leaves when what that stream has stored is durable. */
-void
-call_send(const struct call *call, struct str subject, uint64_t part, struct str body)
+static void
+send_request(const struct call *call, struct gate *gate, struct lane *lane, struct str subject, uint64_t part,
+    struct str body)
 {
 	char reply[CALL_INBOX_MAX + 2 * 21];
 
 	(void)snprintf(reply, sizeof(reply), "%s.%" PRIu64 ".%" PRIu64, call->js->calls->inbox, call->id, part);
-	lane_publish(call->stream != NULL ? call->stream->lane : js_memory_lane(call->js),
+	gate_publish(gate, lane,
 	    &(struct frame_pub){ .account = ACCOUNT_SYSTEM, .subject = subject, .reply = str_of(reply), .payload = body });
+}
+
+/* The request of a stream leaves when what that stream has stored is durable. */
+void
+call_send(const struct call *call, struct str subject, uint64_t part, struct str body)
+{
+	send_request(call, NULL, call->stream != NULL ? call->stream->lane : js_memory_lane(call->js), subject, part, body);
+}
+
+void
+call_send_through(const struct call *call, struct gate *gate, struct lane *lane, struct str subject, struct str body)
+{
+	send_request(call, gate, lane, subject, 0, body);
 }

@@ -47,6 +47,9 @@ call_is_open(const struct call *call)
 void call_send(const struct call *, struct str subject, uint64_t part, struct str body);
 uint64_t call_part(const struct request *);
 
+/* call_send_through - the request passes the gate or, if that is NULL, leaves with the lane's commit. */
+void call_send_through(const struct call *, struct gate *, struct lane *, struct str subject, struct str body);
+
 /* call_publish - a message outside a call. */
 void call_publish(struct jetstream *, struct str subject, struct str reply, struct str payload);
 

@@ -33,6 +33,8 @@ op_message_size(const struct op_message *m)
 
 	if (m->flags & MESSAGE_DRAWN)
 		bytes += 2 + m->drawn.n;
+	if (m->flags & MESSAGE_LETTER)
+		bytes += 2 + m->receipt.n;
 	if (m->batch.n == 0)
 		return (bytes);
 	for (uint64_t rest = m->batch_seq; rest >= 0x80; rest >>= 7)
@@ -58,6 +60,8 @@ op_message_encode(struct wr *out, const struct op_message *m)
 	wr_u8(out, (uint8_t)m->flags);
 	if (m->flags & MESSAGE_DRAWN)
 		wr_str16(out, m->drawn);
+	if (m->flags & MESSAGE_LETTER)
+		wr_str16(out, m->receipt);
 }
 
 static int
@@ -74,6 +78,8 @@ decode_body(struct rd in, struct op_message *m)
 	m->flags = rd_uvarint(&in) & 0x7f; /* older servers send none */
 	if (m->flags & MESSAGE_DRAWN)
 		m->drawn = rd_str16(&in);
+	if (m->flags & MESSAGE_LETTER)
+		m->receipt = rd_str16(&in);
 	return (0);
 }
 

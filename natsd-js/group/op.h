@@ -40,6 +40,7 @@ unsigned op_cut(struct str *bytes);
 
 enum { /* nats-server reads only the first */
 	MESSAGE_MIRRORED = 1,
+	MESSAGE_LETTER = 4,	/* `receipt` comes last */
 	MESSAGE_DRAWN = 8,	/* `drawn` follows the flags */
 	MESSAGE_WANTED = 16,	/* the leader has found interest in it ... */
 	MESSAGE_UNWANTED = 32,	/* ... or none; with neither, each replica looks for itself */
@@ -52,6 +53,7 @@ struct op_message {
 	struct str subject, reply, headers, payload; /* without a subject and a time it is a gap */
 	uint64_t flags;				     /* below 128 */
 	struct str drawn;			     /* what a random transform has made of the subject */
+	struct str receipt;			     /* of a dead letter, see replica/letters.h */
 	struct str batch;			     /* empty: it is in no atomic batch */
 	uint64_t batch_seq;
 	bool batch_ends;

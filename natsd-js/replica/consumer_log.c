@@ -6,7 +6,7 @@
 #include <sys/param.h>
 
 #include "common/base/varint.h"
-#include "natsd-js/replica/replica.h"
+#include "natsd-js/replica/letters.h"
 #include "natsd-js/stream/retention.h"
 
 #define EXPIRY_ATTEMPTS 3u
@@ -95,6 +95,8 @@ record(const struct proposal *p)
 	struct position at = { p->progress.number, p->progress.seq };
 	struct js_consumer *c = p->consumer;
 
+	if (p->kind == PROPOSE_CONSUMER_RESET)
+		letters_reset(c->replica);
 	if (!is_leading(c))
 		return;
 	if (p->kind == PROPOSE_ACK) {
@@ -495,6 +497,7 @@ const struct consumer_log_ops replica_consumer_log = {
 	.record_loss = record_loss,
 	.record_position = record_position,
 	.record_pull = record_pull,
+	.send_letter = letters_due,
 	.has_room = has_room,
 	.is_parked = is_parked,
 	.has_started = has_started,

@@ -2,7 +2,7 @@
 
 #include <stdio.h>
 
-#include "natsd-js/replica/replica.h"
+#include "natsd-js/replica/letters.h"
 #include "natsd-js/stream/markers.h"
 #include "natsd-js/stream/retention.h"
 
@@ -57,6 +57,8 @@ replica_free(struct replica *r)
 	if (r->stream->js->announced) /* else natsd-js is restarting, and will lead on */
 		group_observe(&r->group, true);
 	close_group(r);
+	letters_stop(r);
+	receipts_free(r);
 	r->stream->waits -= r->parks;
 	replica_set_logged(r, false);
 	if (r->consumer != NULL) {
@@ -232,8 +234,12 @@ replica_set_duty(struct replica *r, enum duty duty)
 	r->resume_until = r->stream->js->now + RESUME_NS;
 	if (r->consumer != NULL) {
 		consumer_set_standby(r->consumer, duty == DUTY_FOLLOW);
+		letters_stop(r);
+		if (duty == DUTY_LEAD)
+			letters_resume(r);
 	} else {
 		catchup_stop_sending(r);
+		receipts_void_tickets(r);
 		js_stream_set_standby(r->stream, duty == DUTY_FOLLOW);
 	}
 	replica_listen(r);

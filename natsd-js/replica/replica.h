@@ -18,6 +18,7 @@
  *	consumer_start.c	when a new consumer may choose its first sequence
  *	catchup_receive.c	messages that the log no longer has; catchup_send.c: the leader's end
  *	audit.c			compares digests with the leader, and repairs
+ *	letters.h		dead letters, from a consumer's leader to that of their target
  *	roll_call.c		which members answer now
  *	migrate.c		walks the group to the members that the meta leader wants
  */
@@ -104,6 +105,8 @@ struct replica {
 	struct roll_call *roll_call; /* before a consumer is announced; NULL: none is running */
 	struct founding *founding;   /* a consumer's state is prepared for its first log; NULL: it is not */
 	struct migration *migration; /* NULL: the members are as assigned */
+	struct letters *letters;     /* that a consumer sends; NULL: none */
+	struct receipts *receipts;   /* of those that a stream has got; NULL: it never had any */
 	union {
 		struct stream_log log;
 		struct ledger ledger;
@@ -210,6 +213,7 @@ void note_positions(struct js_stream *);
 /* note_config - the leader proposes the assignment's configuration, if that is new or the term begins. */
 void note_config(struct replica *, bool begins_term);
 bool note_config_is_in_flight(const struct replica *);
+void note_forget_receipts(struct replica *, struct str origin);
 
 /* These are called again until they return true.  note_precedes - before each item that is no note. */
 bool note_apply(struct replica *, struct json_value note, uint64_t term, bool own);

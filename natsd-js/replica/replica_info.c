@@ -9,7 +9,7 @@
 #include "natsd-js/api/pick.h"
 #include "natsd-js/backup/consumers.h"
 #include "natsd-js/catalog/support.h"
-#include "natsd-js/replica/replica.h"
+#include "natsd-js/replica/letters.h"
 #include "natsd-js/stream/advisory.h"
 #include "natsd-js/stream/stream_info.h"
 
@@ -255,6 +255,8 @@ listen_as_stream(struct replica *r)
 		listen_for_gets(r, c->mirror->name);
 	if (r->logged && r->duty == DUTY_LEAD && as != NULL)
 		call_listen(r->cluster->js, &r->endpoints, &catchups, r, "%s", as->sync.p);
+	if (r->duty != DUTY_FOLLOW && c->subjects.n > 0)
+		letters_listen(r);
 	if (r->logged)
 		call_listen(r->cluster->js, &r->endpoints, &digests, r, "$JSC.DIGEST.%s", r->name);
 }

@@ -4,7 +4,7 @@
  */
 #include "config.h"
 
-#include "natsd-js/replica/replica.h"
+#include "natsd-js/replica/letters.h"
 
 #define KEY_PREFIX  STR("replica/")
 #define LOAD_STEPS  64u
@@ -125,8 +125,10 @@ replicas_load(struct js_stream *s)
 {
 	struct str value;
 
-	if (stream_get(s->stored, KEY_PREFIX, &value) == STORE_OK)
+	if (stream_get(s->stored, KEY_PREFIX, &value) == STORE_OK) {
 		(void)load(s, STR_NONE, value);
+		receipts_load(s->replica);
+	}
 	if (s->loading == NULL)
 		js_stream_read_keys(s, KEY_PREFIX, load_of_consumer, s);
 }

@@ -9,7 +9,7 @@
 #include <xxhash.h>
 
 #include "natsd-js/api/pick.h"
-#include "natsd-js/replica/replica.h"
+#include "natsd-js/replica/letters.h"
 #include "natsd-js/source/source.h"
 #include "natsd-js/stream/message_get.h"
 #include "natsd-js/stream/publish.h"
@@ -172,8 +172,13 @@ take_message(struct replica *r, const struct log_item *item, unsigned op)
 
 	if (op_message_decode(item->bytes, &m, &r->cluster->unpacked) != 0)
 		return (malformed(r, op));
-	if (m.batch.n == 0)
-		return (apply_message(r, &m, item->index));
+	if (m.batch.n == 0) {
+		if (!apply_message(r, &m, item->index))
+			return (false);
+		if (m.receipt.n > 0)
+			receipts_add(r, m.receipt);
+		return (true);
+	}
 	if (!r->log.batch.complete)
 		add_to_batch(r, &m, item->bytes);
 	return (!r->log.batch.complete || store_batch(r, item->index));
@@ -431,7 +436,8 @@ snapshot(struct group *g, struct buf *out)
 		result = list_gaps(r);
 	if ((r->log.summarizing = result == SNAPSHOT_UNFINISHED))
 		return (result);
-	if (result == SNAPSHOT_TAKEN && (g->js->options->js_snapshot_sources || nodes_read_sources(r->cluster))) {
+	if (result == SNAPSHOT_TAKEN &&
+	    (g->js->options->js_snapshot_sources || nodes_read_sources(r->cluster) || receipts_exist(r))) {
 		s->source_count = sources_summarize(r->stream, &r->cluster->text);
 		note_summarize(r, s, &r->cluster->text);
 	}

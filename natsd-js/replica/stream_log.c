@@ -164,12 +164,15 @@ propose_message(struct replica *r, const struct proposed_message *pm)
 		.subject = pm->sent_subject.n > 0 ? pm->sent_subject : pm->m.subject,
 		.reply = c->no_ack ? STR_NONE : pm->reply, .headers = pm->m.headers,
 		.payload = pm->m.payload, .flags = c->mirror != NULL ? MESSAGE_MIRRORED : 0,
-		.batch = pm->batch, .batch_seq = pm->batch_seq, .batch_ends = pm->batch_ends, .drawn = pm->m.subject };
+		.batch = pm->batch, .batch_seq = pm->batch_seq, .batch_ends = pm->batch_ends, .drawn = pm->m.subject,
+		.receipt = pm->receipt };
 
 	propose_gap(r, pm->m.seq + (m.subject.n == 0));
 	r->log.last_proposed = pm->m.seq;
 	if (m.subject.n == 0)
 		return;
+	if (m.receipt.n > 0)
+		m.flags |= MESSAGE_LETTER;
 	if (c->retention == RETENTION_INTEREST)
 		m.flags |= pm->skipped ? MESSAGE_UNWANTED : MESSAGE_WANTED;
 	if (r->stream->transform != NULL && pm->sent_subject.n == 0)

@@ -11,6 +11,8 @@
  *	term		in a snapshot: of the leader whose notes order the configuration
  *	time		what is due by then expires
  *	annex		see stream/annex.h
+ *	letters		in a snapshot: the receipts of dead letters (letters.h)
+ *	forget		an origin whose receipts end here
  *
  * A natsd leader begins its term with a note.  Under any other leader a replica takes its configuration
  * from the meta log, and expires by its own clock while it is current with both logs.
@@ -18,7 +20,7 @@
 #include "config.h"
 
 #include "natsd-js/api/pick.h"
-#include "natsd-js/replica/replica.h"
+#include "natsd-js/replica/letters.h"
 #include "natsd-js/source/position.h"
 #include "natsd-js/stream/annex.h"
 #include "natsd-js/stream/markers.h"
@@ -61,6 +63,30 @@ write_annex(struct json_out *j, struct js_stream *s)
 	annex_write(j, s);
 }
 
+static void
+begin_note(struct replica *r, struct json_out *j, struct buf *item)
+{
+	r->log.last_proposed = r->stream->log->last_seq(r->stream);
+	must(buf_add(item, &(uint8_t){ OP_DELETE_RANGE }, 1));
+	json_begin(j, item, 0);
+	json_object_begin(j);
+	json_ku64(j, "First", 0);
+	json_ku64(j, "Num", 0);
+	json_key(j, "natsd");
+	json_object_begin(j);
+	json_ku64(j, "last_seq", r->log.last_proposed);
+}
+
+static void
+end_note(struct replica *r, struct json_out *j, struct buf *item)
+{
+	json_object_end(j);
+	json_object_end(j);
+	must(json_end(j));
+	group_propose_bytes(&r->group, ITEM_NORMAL, buf_str(item));
+	buf_free(item);
+}
+
 /* config: NULL if it is not part of this note. */
 static void
 propose_note(struct replica *r, const struct stream_config *config, uint64_t meta_index, bool annex)
@@ -69,25 +95,24 @@ propose_note(struct replica *r, const struct stream_config *config, uint64_t met
 	struct buf item = BUF_UNBOUNDED;
 	struct json_out j;
 
-	r->log.last_proposed = s->log->last_seq(s);
-	must(buf_add(&item, &(uint8_t){ OP_DELETE_RANGE }, 1));
-	json_begin(&j, &item, 0);
-	json_object_begin(&j);
-	json_ku64(&j, "First", 0);
-	json_ku64(&j, "Num", 0);
-	json_key(&j, "natsd");
-	json_object_begin(&j);
-	json_ku64(&j, "last_seq", r->log.last_proposed);
+	begin_note(r, &j, &item);
 	json_ki64(&j, "time", stream_expiry_time(s->stored, s->js->wall));
 	if (config != NULL)
 		write_config(&j, config, meta_index);
 	if (annex)
 		write_annex(&j, s);
-	json_object_end(&j);
-	json_object_end(&j);
-	must(json_end(&j));
-	group_propose_bytes(&r->group, ITEM_NORMAL, buf_str(&item));
-	buf_free(&item);
+	end_note(r, &j, &item);
+}
+
+void
+note_forget_receipts(struct replica *r, struct str origin)
+{
+	struct buf item = BUF_UNBOUNDED;
+	struct json_out j;
+
+	begin_note(r, &j, &item);
+	json_kstr(&j, "forget", origin);
+	end_note(r, &j, &item);
 }
 
 /* NULL: the stream has it, or this server is behind the meta log. */
@@ -218,6 +243,15 @@ apply_config(struct replica *r, struct str text)
 	return (true);
 }
 
+static void
+apply_forget(struct replica *r, struct json_value note)
+{
+	struct arena memory = ARENA_INIT;
+
+	receipts_forget(r, pick_str(note, "forget", &memory));
+	arena_free(&memory);
+}
+
 bool
 note_apply(struct replica *r, struct json_value note, uint64_t term, bool own)
 {
@@ -239,6 +273,7 @@ note_apply(struct replica *r, struct json_value note, uint64_t term, bool own)
 	}
 	if (config.n > 0)
 		r->log.noted_term = term;
+	apply_forget(r, note);
 	return (true);
 }
 
@@ -257,6 +292,7 @@ note_summarize(struct replica *r, struct stream_summary *to, struct buf *memory)
 	if (r->log.noted_term != 0)
 		write_config(&j, r->stream->config, r->log.configured);
 	write_annex(&j, r->stream);
+	STEPS_UNIT(receipts_write(&j, r));
 	json_object_end(&j);
 	must(json_end(&j) | source_position_encode(memory, &(struct source_position){ SNAPSHOT_SOURCE,
 	    buf_str(&text), 1 }));
@@ -286,6 +322,7 @@ note_apply_summary(struct replica *r, struct str text)
 
 	if (note.kind == JSON_OBJECT && !note_apply(r, note, term, false))
 		return (false);
+	STEPS_UNIT(receipts_read(r, note));
 	if (term == 0 && r->log.noted_term != 0)
 		follow_meta_log(r);
 	else if (term != 0)

@@ -55,6 +55,7 @@ struct proposed_message {
 	/* For a replicated log, which acknowledges it. */
 	struct str sent_subject; /* before the stream's transform; empty: that did not apply */
 	struct str reply, batch;
+	struct str receipt; /* of a dead letter */
 	uint64_t batch_seq;
 	bool batch_ends;
 

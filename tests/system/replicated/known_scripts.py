@@ -57,6 +57,11 @@ SCRIPTS = {
 	"a_purge_with_keep_ends_alike_after_a_catch_up": [
 		("begin", 3), PLAIN, ("stop", 2), *publish(*["s.a", "s.b"] * 16), ("purge", "S", {"keep": 3, "filter": "s.a"}),
 		("remove", "S", 17), ("remove", "S", 15), ("resume",), ("read", "S")],
+	"dead_letters_arrive_once": [
+		("begin", 3), QUEUE, ("stream", "L", {"subjects": ["l.>"]}), *publish(*["q.a"] * 4),
+		("consumer", "Q", "C", {"max_deliver": 1, "metadata": {"natsd.max_deliver_policy": "dead_letter", "natsd.dead_letter": "l.a"}}),
+		("fetch", "Q", "C", 100), ("nak", "Q", "C", 1), ("elect", "Q.C", 1), ("nak", "Q", "C", 0), ("backup", "Q"),
+		("backup", "L"), ("nak", "Q", "C", 0), ("restart_js", 0), ("nak", "Q", "C", 0), ("read", "L")],
 	"a_sealed_stream_stays_in_service": [
 		("begin", 3), ("stream", "S", PLAIN[2] | {"allow_msg_schedules": True}), *publish("s.a"),
 		("stream", "S", {"sealed": True}), ("backup", "S"), ("read", "S")],

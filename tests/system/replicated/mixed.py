@@ -11,7 +11,7 @@ from stage import copies_on
 from workload import Workload
 
 # isort: split
-from harness import LONG, SECOND, becomes, has, in_batch, seqs
+from harness import LONG, SECOND, becomes, code, dead_letters, has, in_batch, seqs
 from natsd import Skip, equal, main, server_binary, test
 from topology import nats_server
 
@@ -161,6 +161,43 @@ def scaling_and_moving_under_each_kind_of_leader():
 				c.js.api("STREAM.DELETE.S")
 				for node in c.servers:
 					becomes(node.copy_of, None)
+
+
+@case
+def natsd_settings_keep_away_from_nats_server():
+	with cluster("dds") as c:
+		js, (first, second, plain) = c.js, c.servers
+		settings = {"max_deliver": 1, "metadata": dead_letters("d.a")}
+
+		def refusal(reply):
+			return code(reply), reply["error"]["description"]
+		c.elect(first, META)
+		js.stream()
+		js.stream("T", num_replicas=1, placement={"tags": [first.name]})
+		js.stream("D", num_replicas=1, placement={"tags": [plain.name]})
+		equal(refusal(js.try_consumer(**settings)), (10012, "natsd.dead_letter is not supported by server n2 of stream S"))
+		equal(refusal(js.try_consumer("C", "T", **settings)), (10012, "natsd.dead_letter is not supported by server n2 of stream D"))
+		js.consumer(max_deliver=1, metadata={"natsd.max_deliver_policy": "drop"})
+		equal(code(js.try_consumer(**settings)), 10012)
+		js.api("STREAM.DELETE.D")
+		js.consumer("C", "T", **settings)
+		for name, verb in ("T", "UPDATE"), ("D", "CREATE"):
+			equal(refusal(js.try_stream(name, verb)),
+			      (10005, "no suitable peers for placement, server does not support the natsd.* settings of a consumer"))
+		js.stream("D", num_replicas=2)
+		equal(set(c.hosts("D", 2)), {first, second})
+
+		c.elect(plain, META)
+		js.consumer(**settings)
+		c.elect(first, "S.C")
+		js.store("s.a")
+		becomes(lambda: "does not support its natsd.* settings" in first.health(), True)
+		inbox = js.pull()
+		becomes(lambda: "natsd.dead_letter is not supported by its server n2" in first.log(), True)
+		has(first.copy_of("S.C"), delivered=0)
+		js.consumer(max_deliver=1)
+		equal(inbox.next().seq, 1)
+		becomes(first.health, "ok")
 
 
 @case

@@ -20,8 +20,7 @@ from topology import page
 FILES = ("acks", "api", "batches", "delivery", "extremes", "schedules", "sources")
 # Why a scenario holds only on a single server.
 SINGLE = {
-	"exhausted_is_a_dead_letter": "a cluster refuses dead letters",
-	"exhausted_stays_if_its_letter_is_refused": "a cluster refuses dead letters",
+	"exhausted_stays_if_its_letter_is_refused": "in a cluster the target may have another storage",
 	"audit_events": "the log does not carry the body of a purge",
 	"advisories": "elections are announced too",
 	"refused_configurations": "it expects replicas to be refused",

@@ -2,7 +2,7 @@
 
 A script is a list of steps, each a tuple (verb, arguments...).  Any part of a script is a script too, since
 a request that has lost its meaning fails alike everywhere.  The streams are S, with limits; Q, of any
-retention and perhaps with S as its source; and M, a mirror of S.
+retention and perhaps with S as its source; M, a mirror of S; and L, which takes dead letters.
 """
 
 import itertools
@@ -28,23 +28,29 @@ class Author:
 		self.consumers = pick("C", "C", "CD")
 		self.pushed = pick("", "", "", "C", "D")
 		self.storage = pick(*["file"] * 6, "memory")
+		self.target = "L" if random.Random(f"letters {seed}").random() < 0.3 else ""
 
 	def script(self, length):
-		steps = [("begin", self.replicas), *map(self.create, self.streams), self.consumer()]
+		steps = [("begin", self.replicas), *map(self.create, self.streams + self.target), self.consumer()]
 		while len(steps) < length:
 			steps += self.request() if self.chance.random() < 0.78 else self.event()
+			if self.target and self.chance.random() < 0.3:
+				steps += self.nak((self.consumed, self.pick(*self.consumers)), self.chance.randrange(100))
 		steps += [("resume",), *(("elect", name, 1) for name in self.assets() if self.replicas)]
 		steps += [("publish", name.lower() + ".a", next(self.texts)) for name in self.streams if name != "M"]
-		return steps + [("fetch", self.consumed, name, 100) for name in self.consumers] + [("read", name) for name in self.streams]
+		return steps + [("fetch", self.consumed, name, 100) for name in self.consumers] + [
+			("read", name) for name in self.streams + self.target]
 
 	def assets(self):
-		return [*self.streams, *(f"{self.consumed}.{name}" for name in self.consumers)]
+		return [*self.streams, *self.target, *(f"{self.consumed}.{name}" for name in self.consumers)]
 
 	# ---- requests ----
 
 	def create(self, name):
 		if name == "M":
 			return "stream", name, {"mirror": {"name": "S"}, "storage": self.storage}
+		if name == "L":
+			return "stream", name, {"subjects": ["l.>"], "storage": self.storage}
 		config = {"subjects": [name.lower() + ".>"], "allow_atomic": True, "allow_msg_ttl": True, "allow_rollup_hdrs": True,
 		          "storage": self.storage}
 		if name == "S":
@@ -83,9 +89,16 @@ class Author:
 			config["opt_start_seq"] = self.pick(2, 5)
 		if config.get("deliver_policy") == "by_start_time":
 			config["opt_start_time"] = self.pick(2, 5)  # the time of that message
+		if self.target and config.get("ack_policy") != "none":
+			config |= {"max_deliver": self.pick(1, 1, 2), "metadata": {
+				"natsd.max_deliver_policy": "dead_letter", "natsd.dead_letter": self.pick("l.a", "l.a", "l.b", "nowhere")}}
 		if (name := self.pick(*self.consumers)) == self.pushed:
 			config |= {"deliver_subject": "pushed." + name, "idle_heartbeat": 100_000_000}
 		return "consumer", self.consumed, name, config
+
+	def nak(self, consumer, number):
+		"""In a cluster the next delivery would overtake a dead letter's acknowledgement, so none is left."""
+		return [*([("fetch", *consumer, 100)] if self.target else []), ("nak", *consumer, number)]
 
 	def purge(self):
 		name = self.pick(*self.streams)
@@ -106,7 +119,7 @@ class Author:
 			(4, lambda: [("fetch", *consumer, self.pick(1, 2, 100))]),
 			(4, lambda: [("work", *consumer)]),
 			(3, lambda: [("ack", *consumer, number, self.pick("+ACK", "+ACK", "+TERM"))]),
-			(2, lambda: [("nak", *consumer, self.pick(0, number))]),
+			(2, lambda: self.nak(consumer, self.pick(0, number))),
 			(2, lambda: [self.consumer()]),
 			(3, lambda: [("consumer", *consumer, {"filter_subject": self.filter()})]),
 			(0.3, lambda: [("consumer", *consumer, {"max_deliver": self.pick(-1, 1, 3)})]),
@@ -120,7 +133,7 @@ class Author:
 	# ---- events ----
 
 	def event(self):
-		node, stream = self.chance.randrange(3), self.pick(self.consumed, *self.streams)
+		node, stream = self.chance.randrange(3), self.pick(self.consumed, *self.streams, *self.target)
 		consumer = f"{self.consumed}.{self.pick(*self.consumers)}"
 		anywhere = [[("restart_js", node)], [("crash", node)], [("restart", node)], [("backup", self.consumed)]]
 		if self.storage == "memory":  # its last copy must stay

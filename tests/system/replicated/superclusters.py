@@ -7,7 +7,7 @@ from rig import ACCOUNTS, META, Cluster, Node, Shared
 from workload import Workload
 
 # isort: split
-from harness import LONG, becomes, code, has
+from harness import LONG, becomes, code, dead_letters, has
 from natsd import Server, Skip, equal, test
 from topology import nats_server, page
 
@@ -38,6 +38,18 @@ class SuperCluster(Cluster):
 
 shared = Shared(SuperCluster, size=6)
 case = shared.case
+
+
+@case(natsd_only=True)
+def dead_letters_reach_another_cluster(c):
+	east, west = c.connect(c.east[1]), c.connect(c.west[1])
+	east.stream(retention="workqueue")
+	has(west.stream("D")["cluster"], name="west")
+	east.consumer(max_deliver=1, ack_wait=10**6, metadata=dead_letters("d.a"))
+	east.fill(3)
+	east.fetch(3)
+	east.reaches("S", 0)
+	equal(west.texts("D"), ["0", "1", "2"])
 
 
 @case()

@@ -1,0 +1,374 @@
+/*
+ * The leader of a consumer sends its dead letters, in the order of the stream.  The deliveries that wait have the mark
+ * `letter`, which is neither stored nor logged: a new leader finds them overdue, and marks them again.
+ */
+#include "config.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "common/base/killpoint.h"
+#include "natsd-js/api/consumer_extension.h"
+#include "natsd-js/catalog/support.h"
+#include "natsd-js/replica/letters.h"
+
+#define ROUND_BYTES ((size_t)256 << 10) /* after which no further letter joins it */
+#define PATIENCE_FIRST_NS (250 * NS_PER_MS)
+#define PATIENCE_MOST_NS (4 * NS_PER_S)
+#define LETTER_STEPS 8u
+
+struct letters { /* while some wait, or the target may have receipts */
+	struct replica *replica;
+	struct js_consumer *consumer;
+	struct timer timer;
+	struct call call;	     /* open while a round is in flight */
+	int64_t patience;	     /* with the next one */
+	uint64_t ticket;	     /* 0: none */
+	uint64_t from;		     /* no delivery below has the mark */
+	struct fifo stored, refused; /* u64: of the last reply, and not settled yet */
+	bool ended;		     /* the last reply had no ticket, so the target has no receipts */
+	bool after_reset;	     /* the next receipts are void */
+	bool warned;		     /* of a server of the target */
+};
+
+static void on_timer(struct timer *);
+
+static void
+due_in(struct letters *l, int64_t ns)
+{
+	timer_set(&l->consumer->stream->lane->timers, &l->timer, l->consumer->js->now + ns);
+}
+
+static void
+be_patient(struct letters *l)
+{
+	due_in(l, l->patience);
+	l->patience = earlier_of(2 * l->patience, PATIENCE_MOST_NS);
+}
+
+/* ---- its life ---- */
+
+static void
+begin(struct replica *r)
+{
+	r->letters = must_alloc(sizeof(*r->letters));
+	*r->letters = (struct letters){ .replica = r, .consumer = r->consumer, .timer.fire = on_timer,
+		.patience = PATIENCE_FIRST_NS };
+	due_in(r->letters, 0);
+}
+
+void
+letters_due(struct js_consumer *c, uint64_t seq)
+{
+	struct letters *l = c->replica->letters;
+
+	if (l == NULL)
+		begin(c->replica);
+	else if (seq < l->from)
+		l->from = seq;
+}
+
+void
+letters_resume(struct replica *r)
+{
+	if (consumer_dead_letter(r->consumer->config).n > 0 || r->consumer->progress.open.letters > 0)
+		begin(r);
+}
+
+void
+letters_reset(struct replica *r)
+{
+	struct letters *l = r->letters;
+
+	if (l == NULL)
+		return;
+	call_cancel(&l->call);
+	fifo_free(&l->stored);
+	fifo_free(&l->refused);
+	l->ticket = 0;
+	l->after_reset = true;
+	due_in(l, 0);
+}
+
+void
+letters_stop(struct replica *r)
+{
+	struct letters *l = r->letters;
+
+	if (l == NULL)
+		return;
+	call_cancel(&l->call);
+	fifo_free(&l->stored);
+	fifo_free(&l->refused);
+	timer_stop(&r->stream->lane->timers, &l->timer);
+	free(l);
+	r->letters = NULL;
+}
+
+static void
+finish(struct letters *l)
+{
+	consumer_due(l->consumer, l->consumer->js->now); /* it may be inactive by now */
+	letters_stop(l->replica);
+}
+
+/* ---- replies ---- */
+
+static void
+keep_list(struct fifo *to, struct str seqs)
+{
+	struct wr out;
+
+	if (seqs.n == 0)
+		return;
+	out = fifo_push(to, seqs.n);
+	wr_bytes(&out, seqs.p, seqs.n);
+}
+
+static void
+take_reply(struct request *rq, void *letters)
+{
+	struct rd in = rd_of(rq->msg.payload.p, rq->msg.payload.n);
+	uint64_t ticket = rd_u64(&in);
+	struct str stored = rd_str16(&in), refused = rd_str16(&in), why = rd_str16(&in);
+	struct letters *l = letters;
+
+	if (in.short_ || stored.n % sizeof(uint64_t) != 0 || refused.n % sizeof(uint64_t) != 0)
+		return;
+	if (refused.n > 0)
+		log_warn("JetStream " REPLICA_FMT " keeps %zu dead letters, which their stream refuses: " STR_FMT,
+		    REPLICA_ARG(l->replica), refused.n / sizeof(uint64_t), STR_ARG(why));
+	call_cancel(&l->call);
+	keep_list(&l->stored, l->after_reset ? STR_NONE : stored);
+	keep_list(&l->refused, refused);
+	l->ticket = ticket;
+	l->ended = ticket == 0;
+	l->after_reset = l->warned = false;
+	l->patience = PATIENCE_FIRST_NS;
+	due_in(l, 0);
+}
+
+static bool
+has_room(const struct letters *l)
+{
+	return (!steps_spent() && !js_stream_holds_consumers(l->consumer->stream) && lane_has_room(l->consumer->stream->lane, 0));
+}
+
+/* A receipt also counts for a delivery without the mark, which this leader has not found overdue yet.
+ * false: call again. */
+static bool
+settle(struct letters *l, struct fifo *seqs, bool stored)
+{
+	while (fifo_size(seqs) > 0) {
+		struct rd in = fifo_peek(seqs);
+		struct delivery *d = deliveries_find(&l->consumer->progress.open, rd_u64(&in));
+
+		if (!has_room(l) || (d != NULL && !d->given_up && !consumer_end_delivery(l->consumer, d, stored)))
+			return (false);
+		steps_take(LETTER_STEPS);
+		fifo_drop_to(seqs, &in);
+		KILL_POINT("js: letter settled");
+	}
+	return (true);
+}
+
+/* ---- the deliveries that wait ---- */
+
+/* NULL: none, or the slice has ended. */
+static struct delivery *
+marked_from(struct deliveries *open, uint64_t *from)
+{
+	struct delivery *d = open->letters == 0 ? NULL : deliveries_from(open, *from);
+
+	for (; d != NULL && !d->letter && !steps_spent(); d = deliveries_after(open, d))
+		steps_take(1);
+	if (d != NULL)
+		*from = d->seq;
+	return (d != NULL && d->letter ? d : NULL);
+}
+
+/* Without a target the messages stay.  If the consumer no longer asks for letters, they time out again. */
+static void
+withdraw(struct letters *l)
+{
+	struct js_consumer *c = l->consumer;
+	bool asked = consumer_exhaust_policy(c->config) == EXHAUST_DEAD_LETTER;
+	uint32_t before = c->progress.open.letters;
+	struct delivery *d;
+
+	while (has_room(l) && (d = marked_from(&c->progress.open, &l->from)) != NULL) {
+		steps_take(LETTER_STEPS);
+		if (!asked) {
+			deliveries_mark_letter(&c->progress.open, d, false);
+			consumer_await(c, d, NS_PER_S);
+		} else if (!consumer_end_delivery(c, d, false)) {
+			break;
+		}
+	}
+	if (asked && c->progress.open.letters < before)
+		log_warn("JetStream " REPLICA_FMT " keeps %" PRIu32 " dead letters: no other stream takes their subject",
+		    REPLICA_ARG(l->replica), before - c->progress.open.letters);
+	if (c->progress.open.letters == 0)
+		finish(l);
+	else
+		due_in(l, steps_spent() ? 1 : BUSY_RETRY_NS);
+}
+
+/* ---- requests ---- */
+
+static struct wr
+append(struct buf *body, size_t bytes)
+{
+	struct wr out = wr_of(must_have(buf_room(body, bytes)), bytes);
+
+	body->len += bytes;
+	return (out);
+}
+
+static void
+write_head(const struct letters *l, struct buf *body)
+{
+	const struct js_consumer *c = l->consumer;
+	struct str subject = consumer_dead_letter(c->config);
+	char origin[ORIGIN_MAX];
+	struct wr out;
+
+	(void)snprintf(origin, sizeof(origin), "%s.%s.%" PRId64, c->stream->name.p, c->name.p, l->replica->created);
+	body->len = 0;
+	out = append(body, 8 + 8 + 1 + 2 + strlen(origin) + 4 + subject.n);
+	wr_u64(&out, l->ticket);
+	wr_u64(&out, l->replica->assigned);
+	wr_u8(&out, c->progress.open.letters > 0);
+	wr_str16(&out, str_of(origin));
+	wr_str32(&out, subject);
+}
+
+static void
+write_letter(const struct js_consumer *c, const struct delivery *d, const struct store_message *m, struct buf *body)
+{
+	struct arena memory = ARENA_INIT;
+	struct str headers = consumer_letter_headers(c, m, (uint64_t)d->again + 1, &memory);
+	struct wr out = append(body, 8 + 4 + headers.n + 4 + m->payload.n);
+
+	wr_u64(&out, m->seq);
+	wr_str32(&out, headers);
+	wr_str32(&out, m->payload);
+	steps_take(LETTER_STEPS);
+	steps_take_bytes(m->payload.n);
+	arena_free(&memory);
+}
+
+/* false: it is not in the round. */
+static bool
+add_letter(struct letters *l, uint64_t seq, struct buf *body)
+{
+	struct js_consumer *c = l->consumer;
+	struct js_stream *s = c->stream;
+	struct store_message m;
+	enum store_result r;
+	struct delivery *d;
+	struct err err;
+
+	if (seq > stream_last_seq(s->stored))
+		return (false); /* this copy of the stream is behind */
+	r = STORE_TRY(stream_load(s->stored, seq, &m, &err));
+	if (r == STORE_BUSY || (d = deliveries_find(&c->progress.open, seq)) == NULL)
+		return (false);
+	if (r == STORE_OK) {
+		write_letter(c, d, &m, body);
+	} else if (r != STORE_NONE) {
+		log_warn("JetStream " REPLICA_FMT " keeps a dead letter: %s", REPLICA_ARG(l->replica), err.text);
+		(void)consumer_end_delivery(c, d, false);
+	} else if (!s->log->awaits_repair(s, seq)) {
+		consumer_lose_delivery(c, d);
+	}
+	return (r == STORE_OK);
+}
+
+/* Returns how many. */
+static unsigned
+add_letters(struct letters *l, struct buf *body)
+{
+	struct deliveries *open = &l->consumer->progress.open;
+	const struct delivery *d = marked_from(open, &l->from);
+	uint64_t seq = l->from;
+	unsigned n = 0;
+
+	while (d != NULL && add_letter(l, seq++, body) && ++n < ROUND_LETTERS && n < open->letters &&
+	    body->len < ROUND_BYTES && !steps_spent())
+		d = marked_from(open, &seq);
+	return (n);
+}
+
+static void
+send_round(struct letters *l, const struct asset *target)
+{
+	struct js_consumer *c = l->consumer;
+	struct buf body = BUF_UNBOUNDED;
+	char subject[CALL_SUBJECT_MAX];
+
+	write_head(l, &body);
+	if (l->ticket != 0 && c->progress.open.letters > 0 && add_letters(l, &body) == 0) {
+		due_in(l, steps_spent() ? 1 : BUSY_RETRY_NS);
+	} else {
+		(void)snprintf(subject, sizeof(subject), LETTERS_SUBJECT, target->catalog->name.p, target->name.p);
+		if (consumer_is_replicated(c))
+			group_confirm_read(&l->replica->group);
+		call_begin(&l->call, c->js, take_reply, l);
+		call_send_through(&l->call, c->gate, c->stream->lane, str_of(subject), buf_str(&body));
+		l->ticket = 0;
+		l->ended = false;
+		be_patient(l);
+	}
+	buf_free(&body);
+}
+
+/* ---- the timer ---- */
+
+/* Such a server would lose the receipts. */
+static bool
+has_plain_host(struct letters *l, const struct asset *target)
+{
+	uint64_t host = support_plain_host(target);
+
+	if (host != 0 && !l->warned)
+		log_error("JetStream " REPLICA_FMT " holds its dead letters back: " DEAD_LETTER_KEY
+		    " is not supported by server " STR_FMT " of stream %s", REPLICA_ARG(l->replica),
+		    STR_ARG(node_of(target->cluster, host)->name), target->name.p);
+	return (l->warned = host != 0);
+}
+
+static void
+go_on(struct letters *l)
+{
+	const struct consumer_config *config = l->consumer->config;
+	const struct cluster *cl = l->replica->cluster;
+	const struct asset *stream = cl->recovered ? asset_of(l->consumer->stream->replica) : NULL;
+	const struct asset *target = stream == NULL ? NULL : support_letter_target(stream, config);
+
+	if (l->ended && l->consumer->progress.open.letters == 0)
+		finish(l);
+	else if (target != NULL && !has_plain_host(l, target))
+		send_round(l, target);
+	else if (consumer_dead_letter(config).n == 0 || (target == NULL && stream != NULL && cl->current))
+		withdraw(l);
+	else
+		be_patient(l);
+}
+
+static void
+on_timer(struct timer *t)
+{
+	struct letters *l = OWNER_OF(t, struct letters, timer);
+	struct js_consumer *c = l->consumer;
+	const struct replica *r = l->replica;
+
+	consumer_at_work(c, WORK_TIMER);
+	call_cancel(&l->call);
+	if (r->duty != DUTY_LEAD || r->parks || (r->logged && (!r->group.leading || !group_has_room(&r->group))) ||
+	    js_stream_holds_consumers(c->stream) || !consumer_catch_up(c) || !settle(l, &l->stored, true) ||
+	    !settle(l, &l->refused, false) || !has_room(l) || !lane_has_room(js_memory_lane(c->js), 0))
+		due_in(l, steps_spent() ? 1 : BUSY_RETRY_NS);
+	else
+		go_on(l);
+}
