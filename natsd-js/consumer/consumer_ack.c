@@ -270,16 +270,20 @@ ack_given_up(struct js_consumer *c, struct position at)
 static bool
 ack_around_letters(struct js_consumer *c, struct position at)
 {
-	struct delivery *d;
+	struct deliveries *open = &c->progress.open;
 
-	for (uint64_t from = 0; at.seq > 0 && (d = deliveries_within(&c->progress.open, from, at.seq - 1)) != NULL;) {
-		from = d->seq + 1;
-		if (d->letter)
+	for (struct delivery *d = deliveries_from(open, 0); d != NULL && d->seq < at.seq;) {
+		struct position older = { d->number, d->seq };
+
+		if (d->letter) {
+			d = deliveries_after(open, d);
 			continue;
-		if (consumer_propose_ack(c, ACK_ONE, (struct position){ d->number, d->seq }) != 0)
+		}
+		if (consumer_propose_ack(c, ACK_ONE, older) != 0)
 			break;
 		if (must_pause(c))
 			return (false);
+		d = deliveries_from(open, older.seq + 1);
 	}
 	return (true);
 }

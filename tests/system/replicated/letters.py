@@ -138,18 +138,19 @@ def letters_wait_for_their_target(c):
 	js.stream(**alone_on(origin))
 	js.stream("D", **alone_on(target))
 	js.consumer(ack_policy="all", max_deliver=1, max_ack_pending=1, metadata=dead_letters("d.a"))
-	js.fill(4)
+	js.fill(5)
 	exhausted = js.advisories("CONSUMER.MAX_DELIVERIES")
 	with frozen(target, "js"):
 		first, second, third = (js.ack(m, "-NAK") or m for _ in range(3) for m in js.fetch())
-		js.ack(js.fetch()[0])
+		js.consumer(ack_policy="all", max_deliver=1, max_ack_pending=2, metadata=dead_letters("d.a"))
+		js.ack(js.fetch(2)[1])
 		js.ack(second)
 		js.ack(first, "+WPI")
 		js.ack(third, "-NAK")
 		has(js.progress(), num_ack_pending=2)
 		equal(exhausted.rest(), [])
 		origin.restart_role("js")
-	js.settles(num_ack_pending=0, ack_floor=(4, 4))
+	js.settles(num_ack_pending=0, ack_floor=(5, 5))
 	equal((js.texts("D"), [m.json["stream_seq"] for m in exhausted.take(2)]), (["0", "2"], [1, 3]))
 
 
