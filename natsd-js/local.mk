@@ -76,12 +76,15 @@ natsd_js_libjetstream_a_SOURCES = \
 	natsd-js/consumer/consumer_keep.c \
 	natsd-js/consumer/consumer_news.c \
 	natsd-js/consumer/consumer_next.c \
+	natsd-js/consumer/consumer_order.c natsd-js/consumer/consumer_order.h \
+	natsd-js/consumer/consumer_order_count.c \
 	natsd-js/consumer/consumer_pull.c \
 	natsd-js/consumer/consumer_push.c \
 	natsd-js/consumer/consumer_subject.c \
 	natsd-js/consumer/consumer_timer.c \
 	natsd-js/consumer/deliveries.c natsd-js/consumer/deliveries.h \
 	natsd-js/consumer/log.c natsd-js/consumer/log.h \
+	natsd-js/consumer/order_keys.c natsd-js/consumer/order_keys.h \
 	natsd-js/consumer/progress.c natsd-js/consumer/progress.h \
 	natsd-js/core/blame.c natsd-js/core/blame.h \
 	natsd-js/core/crew.c natsd-js/core/crew.h \

@@ -10,7 +10,7 @@
 #include "common/base/mono.h"
 #include "common/base/num.h"
 #include "common/subject/subject.h"
-#include "natsd-js/api/consumer_config.h"
+#include "natsd-js/api/consumer_extension.h"
 #include "natsd-js/api/overlap.h"
 #include "natsd-js/api/reserved.h"
 
@@ -550,6 +550,7 @@ consumer_config_may_replace(const struct consumer_config *old, const struct cons
 		{ !consumer_is_push(c) && consumer_is_push(old),
 		    "can not update push consumer to pull based" },
 		{ c->max_waiting != old->max_waiting, "max waiting can not be updated" },
+		{ consumer_order_tokens(c) != consumer_order_tokens(old), ORDER_KEY " can not be updated" },
 	};
 
 	for (size_t i = 0; i < sizeof(rules) / sizeof(*rules); i++)

@@ -33,9 +33,43 @@ consumer_burst(const struct consumer_config *c)
 	return (text.n > 0 && num_parse_i64(text, 1, INT64_MAX, &bytes) == 0 ? bytes : 0);
 }
 
+/* Sets *tokens unless it refuses. */
+static const char *
+read_order_key(const struct consumer_config *c, uint32_t *tokens)
+{
+	struct str text = json_pairs_get(&c->metadata, STR(ORDER_KEY));
+	uint32_t found = 0;
+	uint64_t position;
+
+	if (text.n == 0)
+		return (NULL);
+	for (; text.p != NULL; found |= UINT32_C(1) << (position - 1))
+		if (num_parse_u64(str_cut(&text, ','), 1, 32, &position) != 0 || (found >> (position - 1) & 1))
+			return (ORDER_KEY " must list different token positions from 1 to 32, such as 2 or 2,3");
+	if (c->ack_policy != ACK_EXPLICIT)
+		return (ORDER_KEY " needs ack_policy explicit");
+	if (c->deliver_policy == DELIVER_LAST_PER_SUBJECT)
+		return (ORDER_KEY " does not support deliver_policy last_per_subject");
+	if (c->replay_policy == REPLAY_ORIGINAL)
+		return (ORDER_KEY " does not support replay_policy original");
+	*tokens = found;
+	return (NULL);
+}
+
+uint32_t
+consumer_order_tokens(const struct consumer_config *c)
+{
+	uint32_t tokens = 0;
+
+	(void)read_order_key(c, &tokens);
+	return (tokens);
+}
+
 const char *
 consumer_natsd_only(const struct consumer_config *c)
 {
+	if (consumer_order_tokens(c) != 0)
+		return (ORDER_KEY);
 	return (consumer_dead_letter(c).n > 0 ? DEAD_LETTER_KEY : NULL);
 }
 
@@ -56,7 +90,7 @@ refusal(const struct consumer_config *c)
 	if (json_pairs_get(&c->metadata, STR(BURST)).n > 0 &&
 	    (consumer_burst(c) == 0 || c->rate_limit_bps == 0))
 		return (BURST " must be a positive number of bytes, and needs rate_limit_bps");
-	return (NULL);
+	return (read_order_key(c, &(uint32_t){ 0 }));
 }
 
 int

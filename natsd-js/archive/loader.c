@@ -170,6 +170,8 @@ loader_store_consumer(struct loader *l, const struct saved_consumer *from, struc
 		p->delivered.seq = l->last_seq;
 		p->floor.seq = p->floor.seq < l->last_seq ? p->floor.seq : l->last_seq;
 	}
+	if (p->key_seed != 0 && p->delivered.number > 0 && p->next_seq > l->last_seq)
+		p->next_seq = l->last_seq + 1;
 	result = consumer_store_detached(restore_stream(l->restore), &c, l->epoch, err);
 	deliveries_free(&p->open);
 	return (result);

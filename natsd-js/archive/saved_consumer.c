@@ -103,7 +103,8 @@ state_finish(struct saved_consumer *c, struct saved_merging *m, struct err *err)
 		if (m->at > from && steps_spent())
 			return (1);
 		steps_take(1);
-		if (d->stream_seq == 0 || d->stream_seq > s->delivered.stream_seq)
+		if (d->stream_seq == 0 ||
+		    (d->stream_seq > s->delivered.stream_seq && !(d->is_mark && d->stream_seq < s->bounds.next_seq)))
 			continue;
 		if (m->kept > 0 && s->list[m->kept - 1].stream_seq == d->stream_seq)
 			s->list[m->kept - 1].redeliveries = d->redeliveries;
@@ -163,7 +164,7 @@ static struct bounds
 read_bounds(struct json_value object, bool *bad)
 {
 	return ((struct bounds){ sequence(object, "next_seq", bad), sequence(object, "lasts_until", bad),
-	    sequence(object, "settled_from", bad) });
+	    sequence(object, "settled_from", bad), sequence(object, "key_seed", bad) });
 }
 
 static void
@@ -181,6 +182,8 @@ read_delivery(struct saved_state *s, struct saved_reading *r, struct str key, st
 	if (d.pending) {
 		d.consumer_seq = number(member(value, "sequence"), &r->bad_number);
 		d.time = (int64_t)number(member(value, "timestamp"), &r->bad_number);
+		d.key = sequence(value, "natsd_key", &r->bad_number);
+		d.is_mark = d.key != 0 && sequence(value, "natsd_held", &r->bad_number) != 0;
 	} else {
 		d.redeliveries = number(value, &r->bad_number);
 	}
@@ -390,6 +393,8 @@ saved_delivery_write(struct json_out *out, const struct saved_delivery *d, bool 
 	json_object_begin(out);
 	json_ku64(out, "Sequence", d->consumer_seq);
 	json_ki64(out, "Timestamp", d->time);
+	json_ku64_oe(out, "natsd_key", d->key);
+	json_ku64_oe(out, "natsd_held", d->is_mark);
 	json_object_end(out);
 }
 
@@ -411,6 +416,7 @@ write_bounds(struct json_out *out, const struct bounds *b)
 	json_ku64(out, "next_seq", b->next_seq);
 	json_ku64_oe(out, "lasts_until", b->lasts_until);
 	json_ku64_oe(out, "settled_from", b->settled_from);
+	json_ku64_oe(out, "key_seed", b->key_seed);
 	json_object_end(out);
 }
 
@@ -488,16 +494,42 @@ decode_delivery(struct saved_state *s, struct saved_decoding *r, struct rd *in)
 	return (add_delivery(s, &d, &r->unordered));
 }
 
+static void
+decode_key(struct saved_state *s, struct saved_decoding *r, struct rd *in)
+{
+	struct saved_delivery *d = &s->list[r->pending - r->left--];
+
+	d->key = rd_u64(in);
+	d->is_mark = rd_u8(in) != 0 && d->key != 0;
+}
+
+static void
+begin_next_list(struct saved_state *s, struct saved_decoding *r, struct rd *in)
+{
+	struct rd ahead = *in;
+
+	if (++r->stage == DECODING_REDELIVERED) {
+		r->pending = s->count;
+		r->left = rd_uvarint(in);
+	} else if (r->stage == DECODING_KEYS && rd_u64(&ahead) == SAVED_KEYS_FOLLOW) {
+		*in = ahead;
+		s->bounds.key_seed = rd_u64(in);
+		r->left = r->pending;
+	}
+}
+
 static int
 decode_next(struct saved_state *s, struct saved_decoding *r, struct rd *in)
 {
 	steps_take(1);
 	if (r->stage == DECODING_HEAD)
 		return (decode_head(s, r, in));
-	if (r->left > 0)
+	if (r->left == 0)
+		begin_next_list(s, r, in);
+	else if (r->stage == DECODING_KEYS)
+		decode_key(s, r, in);
+	else
 		return (decode_delivery(s, r, in));
-	if (++r->stage == DECODING_REDELIVERED)
-		r->left = rd_uvarint(in);
 	return (0);
 }
 

@@ -20,6 +20,8 @@ struct saved_delivery {
 	uint64_t consumer_seq;
 	int64_t time; /* ns since the epoch */
 	uint64_t redeliveries;
+	uint64_t key; /* of a pending one with an order per key; else 0 */
+	bool is_mark; /* as in struct delivery; it is saved as pending */
 };
 
 struct saved_state { /* zeroed: nothing was delivered */
@@ -67,13 +69,15 @@ struct saved_reading { /* zeroed at first */
 };
 int saved_consumer_read_part(struct saved_consumer *, struct saved_reading *, struct str json, struct err *);
 
-/* saved_consumer_decode_part - likewise of saved_consumer_read_state. */
+/* saved_consumer_decode_part - likewise of saved_consumer_read_state.  replica/ledger.h has the bytes of the keys. */
+#define SAVED_KEYS_FOLLOW UINT64_MAX
 struct saved_decoding { /* zeroed at first */
-	enum { DECODING_HEAD, DECODING_PENDING, DECODING_REDELIVERED, DECODING_MERGE } stage;
+	enum { DECODING_HEAD, DECODING_PENDING, DECODING_REDELIVERED, DECODING_KEYS, DECODING_MERGE } stage;
 	size_t at;
 	unsigned version;
 	uint64_t left; /* of the list at hand */
 	uint64_t base; /* of the times */
+	size_t pending; /* how many of those there were */
 	bool unordered;
 	struct saved_merging merging;
 };

@@ -22,8 +22,9 @@ saved_delivery_of(const struct js_consumer *c, const struct deliveries *shown, c
 {
 	int64_t time = later(d->at, shown == &c->progress.open ? c->js->wall - c->js->now : 0);
 
-	return ((struct saved_delivery){ .stream_seq = d->seq, .pending = !d->given_up, .consumer_seq = d->number,
-	    .redeliveries = d->again, .time = d->queued != 0 || time < 1 ? 1 : time });
+	return ((struct saved_delivery){ .stream_seq = d->seq, .pending = !d->given_up || d->is_mark,
+	    .consumer_seq = d->number, .redeliveries = d->again, .time = d->queued != 0 || d->is_mark || time < 1 ? 1 : time,
+	    .key = deliveries_key_of(shown, d), .is_mark = d->is_mark });
 }
 
 void
@@ -47,6 +48,7 @@ saved_state_unpack_part(const struct saved_state *s, struct progress *p)
 	p->next_seq = s->bounds.next_seq > s->delivered.stream_seq ? s->bounds.next_seq : s->delivered.stream_seq + 1;
 	p->lasts_until = s->bounds.lasts_until;
 	p->settled_from = s->bounds.settled_from;
+	p->key_seed = s->bounds.key_seed;
 	p->delivered = (struct position){ s->delivered.consumer_seq, s->delivered.stream_seq };
 	p->floor = (struct position){ s->ack_floor.consumer_seq, s->ack_floor.stream_seq };
 	while (open->end < s->count) {
@@ -58,6 +60,7 @@ saved_state_unpack_part(const struct saved_state *s, struct progress *p)
 		    from->redeliveries < INT32_MAX ? (uint32_t)from->redeliveries : INT32_MAX);
 		if (!from->pending)
 			deliveries_give_up(open, d);
+		(void)deliveries_set_key(open, d, from->key, from->is_mark);
 		steps_take(1);
 		if (steps_spent())
 			break;

@@ -2,6 +2,7 @@
 
 #include "common/base/checksum.h"
 #include "common/subject/subject.h"
+#include "natsd-js/consumer/consumer_order.h"
 #include "natsd-js/stream/advisory.h"
 #include "natsd-js/stream/retention.h"
 #include "natsd-js/stream/task.h"
@@ -50,6 +51,8 @@ consumer_new(struct js_stream *s, struct str name, uint64_t id, int64_t created,
 	if (config->replay_policy == REPLAY_ORIGINAL)
 		c->replay.until = stream_last_seq(s->stored);
 	STEPS_UNIT(index_filters(c));
+	consumer_order_configure(c);
+	c->progress.key_seed = consumer_order_seed(c);
 	c->blame = blame_key(s->blame, name);
 	c->suspect = blame_is_suspect(c->blame);
 	if ((c->offline = blame_reason(c->blame)) != NULL) {
@@ -177,6 +180,7 @@ consumer_free(struct js_consumer *c)
 	buf_free(&c->chunks);
 	free(c->lasts.seqs);
 	free(c->latency);
+	free(c->order);
 	free(c);
 }
 
@@ -316,6 +320,7 @@ consumer_apply_update(struct proposal *p)
 	struct consumer_config *old = c->config;
 
 	c->config = p->definition.config;
+	consumer_order_configure(c);
 	if (consumer_is_push(old) && !c->standby)
 		follow_deliver_subject(c, old);
 	if (!same_filters(old, c->config)) {
@@ -374,6 +379,8 @@ consumer_apply_reset(struct proposal *p)
 	uint64_t needed = lowest_needed(c);
 
 	progress_rewind(&c->progress, p->progress.seq);
+	if (consumer_order_is_foreign(c))
+		c->progress.key_seed = consumer_order_seed(c);
 	consumer_seek(c, p->progress.seq);
 	if (consumer_is_replicated(c)) {
 		consumer_replace_deliveries(c, &(struct deliveries){ .list = NULL });

@@ -6,6 +6,7 @@
  *	consumer_timer.c	everything that is due, by one timer
  *	consumer_follow.c	messages come into the stream, and go; consumer_news.c: for very many consumers
  *	consumer_next.c		which message is next, and how many are left
+ *	consumer_order.h	order per key
  *	consumer_deliver.c	a message leaves
  *	consumer_pull.c		waiting pull requests; consumer_group.c: which is served first
  *	consumer_push.c		flow control, heartbeats and the rate limit
@@ -104,7 +105,8 @@ struct js_consumer {
 	struct lasts lasts;
 	struct stream_filter *filter; /* made when it is needed */
 	uint64_t skip_to;	      /* no message below matches; UINT64_MAX: none at all */
-	int64_t left; /* num_pending */
+	struct order *order;	      /* NULL: it has no order per key */
+	int64_t left, held;	      /* num_pending: from next_seq on, and below it */
 	bool left_known;
 	bool suspect; /* a death counts against it */
 	struct {      /* until it is known: the part of it up to a sequence; 0: none */
@@ -312,7 +314,7 @@ void consumer_recount(struct js_consumer *);
 static inline uint64_t
 consumer_left(const struct js_consumer *c)
 {
-	return (c->left < 0 ? 0 : (uint64_t)c->left);
+	return ((c->left < 0 ? 0 : (uint64_t)c->left) + (c->held < 0 ? 0 : (uint64_t)c->held));
 }
 
 enum next {
@@ -325,10 +327,13 @@ struct next_message {
 	struct store_message m; /* borrowed until the next call on the store */
 	uint32_t attempt;	/* from 1 */
 	uint64_t left;		/* behind it */
+	uint64_t key;		/* of a first delivery with an order per key; else 0 */
+	uint64_t successor;	/* with a key: its next held message; 0: none */
 };
 
 /* consumer_next - the message to deliver.  It stays the next one until it is delivered. */
 enum next consumer_next(struct js_consumer *, struct next_message *);
+void consumer_retry(struct js_consumer *, enum store_result); /* sets its timer after a read with that result */
 
 /* ---- consumer_deliver.c ---- */
 

@@ -19,7 +19,7 @@ static void
 note_released(struct js_consumer *c, uint64_t seq)
 {
 	consumer_changed(c, seq);
-	if (c->limited)
+	if (c->limited || c->progress.open.marks > 0)
 		consumer_wake(c);
 }
 
@@ -151,7 +151,9 @@ pending(struct js_consumer *c, uint64_t seq)
 static int
 settle(struct js_consumer *c, const struct ack_subject *a)
 {
-	if (a->seq >= c->progress.next_seq)
+	const struct delivery *d = c->progress.open.marks > 0 ? deliveries_find(&c->progress.open, a->seq) : NULL;
+
+	if (a->seq >= c->progress.next_seq || (d != NULL && d->is_mark))
 		return (-1);
 	return (consumer_propose_ack(c, c->config->ack_policy == ACK_ALL && c->progress.open.letters == 0 ? ACK_UP_TO : ACK_ONE,
 	    position_of(a)));

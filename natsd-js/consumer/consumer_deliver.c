@@ -7,7 +7,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-#include "natsd-js/consumer/consumer.h"
+#include "natsd-js/consumer/consumer_order.h"
 #include "natsd-js/stream/headers.h"
 #include "natsd-js/stream/retention.h"
 
@@ -67,7 +67,9 @@ consumer_apply_delivery(struct proposal *p)
 
 	c->left -= here.seq >= c->progress.next_seq;
 	c->delivered_wall = p->time;
-	if ((d = progress_deliver(&c->progress, here, p->progress.attempt, c->config->ack_policy != ACK_NONE)) == NULL) {
+	d = p->progress.key != 0 ? consumer_order_apply_delivery(c, p) :
+	    progress_deliver(&c->progress, here, p->progress.attempt, c->config->ack_policy != ACK_NONE);
+	if (d == NULL) {
 		consumer_changed(c, 0);
 		return;
 	}
@@ -95,7 +97,7 @@ consumer_deliver(struct js_consumer *c, struct str to, const struct outgoing *ou
 	const struct next_message *next = &out->next;
 	struct proposal p = { .kind = PROPOSE_DELIVERY, .time = c->js->wall, .stream = c->stream,
 		.consumer = c, .progress = { .seq = next->m.seq, .number = c->progress.delivered.number + 1,
-		    .attempt = next->attempt } };
+		    .attempt = next->attempt, .key = next->key, .successor = next->successor } };
 	struct frame_pub pub = { .account = c->stream->account->id, .flags = FRAME_PUB_TELL,
 		.subject = next->m.subject, .reply = out->reply, .headers = out->headers,
 		.payload = out->payload, .tail.to = to };
@@ -162,6 +164,8 @@ consumer_serve(struct js_consumer *c)
 	c->limited = false;
 	if (consumer_pause_left(c) > 0)
 		return (NEXT_NONE);
+	if (consumer_order_is_foreign(c))
+		return (postpone(c, c->js->now));
 	for (unsigned n = 0; push ? consumer_push_ready(c) : c->waiting > 0; n++) {
 		if (n == TURN_MESSAGES || (n > 0 && steps_spent()) || !lane_has_room(c->stream->lane, 0))
 			return (postpone(c, c->js->now + 1));

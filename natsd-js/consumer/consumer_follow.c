@@ -5,6 +5,7 @@
 #include "config.h"
 
 #include "common/subject/subject.h"
+#include "natsd-js/consumer/consumer_order.h"
 #include "natsd-js/stream/advisory.h"
 #include "natsd-js/stream/message_get.h"
 
@@ -79,6 +80,8 @@ see(void *arg, void *item)
 
 	if (arrival->seq < c->progress.next_seq) {
 		arrival->passed = true;
+		if (c->order != NULL)
+			consumer_order_follow(c, &(struct stream_change){ arrival->seq, arrival->seq, .arrives = true });
 	} else if (first_visit(c)) {
 		steps_take(1);
 		gain_pending(c, arrival->seq);
@@ -118,7 +121,7 @@ lose_if_open(struct js_consumer *c, const struct stream_change *loss)
 {
 	struct delivery *d = deliveries_find(&c->progress.open, loss->first);
 
-	if (d == NULL)
+	if (d == NULL || d->is_mark)
 		return;
 	lose_delivery(c, d, loss->purged);
 	steps_take(CURSOR_STEPS);
@@ -130,7 +133,8 @@ consumer_drop_outdated(struct js_consumer *c)
 	uint64_t first = stream_first_seq(c->stream->stored);
 	struct delivery *d;
 
-	while ((d = deliveries_from(&c->progress.open, 0)) != NULL && d->seq < first) {
+	for (uint64_t from = 0; (d = deliveries_sent_from(&c->progress.open, from)) != NULL && d->seq < first;) {
+		from = d->seq;
 		if (steps_spent() || !lane_has_room(c->stream->lane, 0))
 			return (false);
 		steps_take(LOSS_STEPS);
@@ -162,6 +166,8 @@ lose_matching(struct js_consumer *c, const struct stream_change *loss)
 	const struct lasts *l = &c->lasts;
 	uint64_t seq = loss->first;
 
+	if (c->order != NULL)
+		consumer_order_follow(c, loss);
 	if (seq < c->progress.next_seq)
 		lose_if_open(c, loss);
 	else if (seq <= c->progress.lasts_until && loss->uncovers)
@@ -182,6 +188,8 @@ lose_one(void *loss, void *consumer)
 static void
 lose_unknown(struct js_consumer *c, const struct stream_change *loss, bool maybe_pending)
 {
+	if (c->order != NULL)
+		consumer_order_follow(c, loss);
 	if (maybe_pending) {
 		c->left_known = false;
 		c->counted.upto = 0;
@@ -247,6 +255,8 @@ consumer_follow_late(struct js_consumer *c, const struct stream_change *change)
 	if (change->subject.n == 0) {
 		lose_unknown(c, change, true);
 	} else if (change->first < c->progress.next_seq) {
+		if (c->order != NULL && consumer_matches(c, change->subject))
+			consumer_order_follow(c, change);
 		if (!change->arrives)
 			lose_if_open(c, change);
 	} else if (consumer_matches(c, change->subject)) {

@@ -1,6 +1,6 @@
 #include "config.h"
 
-#include "natsd-js/consumer/consumer.h"
+#include "natsd-js/consumer/consumer_order.h"
 
 static void
 write_position(struct json_out *j, const char *key, const struct position *p, int64_t last_wall)
@@ -36,7 +36,7 @@ consumer_info_is_ready(struct js_consumer *c)
 {
 	if (c->count_timer.place == 0)
 		(void)c->log->shown(c, true);
-	return (consumer_count(c));
+	return (consumer_count(c) && (c->order == NULL || consumer_order_is_tended(c)));
 }
 
 void

@@ -11,7 +11,7 @@
  */
 #include "config.h"
 
-#include "natsd-js/consumer/consumer.h"
+#include "natsd-js/consumer/consumer_order.h"
 
 #define CURSOR_KEYS "cursor/"
 #define OPEN_KEYS "open/"
@@ -27,11 +27,12 @@
 #define CHUNK_STEPS 8u
 #define FORGET_STEPS 64u /* of one chunk */
 #define OPEN_BYTES 26u
-#define CURSOR_BYTES (11 * 8 + 2 + NAME_LONG + 5 * 8)
+#define KEYED_BYTES (OPEN_BYTES + 8u)
+#define CURSOR_BYTES (11 * 8 + 2 + NAME_LONG + 6 * 8)
 #define BACKLOG_LONG 1024u /* sequences */
 #define PULL_BYTES (8 * 8 + 2 + 2 + NAME_LONG + 2) /* and the reply subject */
 
-enum { OPEN_GIVEN_UP = 1, OPEN_UNSEEN = 2 };
+enum { OPEN_GIVEN_UP = 1, OPEN_UNSEEN = 2, OPEN_KEYED = 4, OPEN_MARK = 8 };
 enum { PULL_NO_WAIT = 1, PULL_GROUPED = 2, PULL_SERVED = 4 };
 
 static uint64_t
@@ -140,7 +141,7 @@ static void
 count_encode(struct wr *out, const struct js_consumer *c)
 {
 	wr_u64(out, c->filters_hash);
-	wr_u64(out, consumer_left(c));
+	wr_u64(out, c->left < 0 ? 0 : (uint64_t)c->left);
 	wr_u64(out, stream_last_seq(c->stream->stored));
 	wr_u64(out, sequences_without_message(c->stream->stored));
 }
@@ -172,16 +173,19 @@ cursor_encode(const struct js_consumer *c, char bytes[CURSOR_BYTES])
 		(uint64_t)c->acked_wall, c->pin.id[0] == '\0' ? 0 : epoch_of(c->stream),
 		(uint64_t)c->pin.since_wall, (uint64_t)c->pin.until };
 	struct wr out = wr_of(bytes, CURSOR_BYTES);
+	bool has_tail = c->progress.settled_from != 0 || c->progress.key_seed != 0;
 
 	for (size_t i = 0; i < sizeof(numbers) / sizeof(*numbers); i++)
 		wr_u64(&out, numbers[i]);
 	wr_str16(&out, str_of(c->pin.id));
 	if (keeps_count(c) && !consumer_is_behind(c))
 		count_encode(&out, c);
-	else if (c->progress.settled_from != 0)
+	else if (has_tail)
 		wr_bytes(&out, (uint64_t[4]){ 0 }, sizeof(uint64_t[4]));
-	if (c->progress.settled_from != 0)
+	if (has_tail)
 		wr_u64(&out, c->progress.settled_from);
+	if (c->progress.key_seed != 0)
+		wr_u64(&out, c->progress.key_seed);
 	return (written(bytes, &out));
 }
 
@@ -208,6 +212,7 @@ cursor_decode(struct js_consumer *c, uint64_t number, struct rd *in)
 		c->pin = pin;
 	count_decode(c, in);
 	c->progress.settled_from = rd_u64(in);
+	c->progress.key_seed = rd_u64(in);
 	return (true);
 }
 
@@ -228,11 +233,11 @@ consumer_record_progress(struct proposal *p, struct api_failure *why)
 /* ---- open deliveries ---- */
 
 static struct str
-chunk_encode(struct js_consumer *c, uint64_t chunk, int64_t to_wall, char bytes[CHUNK * OPEN_BYTES])
+chunk_encode(struct js_consumer *c, uint64_t chunk, int64_t to_wall, char bytes[CHUNK * KEYED_BYTES])
 {
 	uint64_t first = chunk * CHUNK, last = first + CHUNK - 1;
 	const struct delivery *d = deliveries_within(&c->progress.open, first, last);
-	struct wr out = wr_of(bytes, (size_t)CHUNK * OPEN_BYTES);
+	struct wr out = wr_of(bytes, (size_t)CHUNK * KEYED_BYTES);
 
 	for (; d != NULL && d < c->progress.open.list + c->progress.open.end && d->seq <= last; d++) {
 		if (d->number == 0)
@@ -242,7 +247,10 @@ chunk_encode(struct js_consumer *c, uint64_t chunk, int64_t to_wall, char bytes[
 		wr_u64(&out, (uint64_t)later(d->at, to_wall));
 		wr_u32(&out, d->again);
 		wr_u32(&out, d->queued);
-		wr_u8(&out, (uint8_t)((d->given_up ? OPEN_GIVEN_UP : 0) | (d->unseen ? OPEN_UNSEEN : 0)));
+		wr_u8(&out, (uint8_t)((d->given_up ? OPEN_GIVEN_UP : 0) | (d->unseen ? OPEN_UNSEEN : 0) |
+		    (d->key != 0 ? OPEN_KEYED : 0) | (d->is_mark ? OPEN_MARK : 0)));
+		if (d->key != 0)
+			wr_u64(&out, deliveries_key_of(&c->progress.open, d));
 	}
 	return (written(bytes, &out));
 }
@@ -257,6 +265,7 @@ chunk_decode(struct js_consumer *c, uint64_t chunk, struct rd *in)
 		uint64_t seq = chunk * CHUNK + rd_u8(in), number = rd_u64(in);
 		int64_t at = later((int64_t)rd_u64(in), c->js->now - c->js->wall);
 		uint32_t again = rd_u32(in), ticket = rd_u32(in), flags = rd_u8(in);
+		uint64_t key = flags & OPEN_KEYED ? rd_u64(in) : 0;
 		struct delivery *d;
 
 		/* After damage or an interrupted rewrite a chunk may be newer or older than the cursor.
@@ -273,6 +282,8 @@ chunk_decode(struct js_consumer *c, uint64_t chunk, struct rd *in)
 			deliveries_give_up(open, d);
 		else if (ticket != 0)
 			must(deliveries_restore(open, d, ticket));
+		if (!deliveries_set_key(open, d, key, (flags & OPEN_MARK) != 0))
+			consumer_changed(c, seq);
 	}
 	return (true);
 }
@@ -332,7 +343,7 @@ pull_decode(struct js_consumer *c, uint64_t id, struct rd *in)
 static bool
 flush_chunks(struct js_consumer *c)
 {
-	char bytes[CHUNK * OPEN_BYTES];
+	char bytes[CHUNK * KEYED_BYTES];
 	uint64_t chunk;
 
 	for (; c->chunks.len > 0; c->chunks.len -= sizeof(chunk)) {
@@ -395,7 +406,8 @@ consumer_changed(struct js_consumer *c, uint64_t seq)
 	}
 	if (seq != 0 && !is_listed(c, chunk)) {
 		must(buf_add(&c->chunks, &chunk, sizeof(chunk)));
-		lane_dirty(c->stream->lane, &c->dirty, CHUNK * OPEN_BYTES + STORE_CHANGE_BYTES);
+		lane_dirty(c->stream->lane, &c->dirty,
+		    CHUNK * (c->order != NULL ? KEYED_BYTES : OPEN_BYTES) + STORE_CHANGE_BYTES);
 	}
 }
 
@@ -591,7 +603,7 @@ consumer_forget_config(const struct js_consumer *c)
 int
 consumer_store_deliveries(struct stream *stored, struct js_consumer *c, struct err *err)
 {
-	char key[SMALL_KEY_MAX], bytes[CHUNK * OPEN_BYTES];
+	char key[SMALL_KEY_MAX], bytes[CHUNK * KEYED_BYTES];
 	const struct delivery *d;
 
 	for (uint64_t chunk = 0; (d = deliveries_from(&c->progress.open, chunk * CHUNK)) != NULL; chunk++) {
@@ -660,6 +672,8 @@ complete_state(struct consumers_loading *l)
 	if (!deliveries_restored(&l->partial->progress.open, &l->sorting))
 		return;
 	consumer_note_refiltered(l->partial);
+	if (l->partial->order != NULL)
+		consumer_order_forget(l->partial);
 	l->partial = NULL;
 	l->kind = 0;
 	l->sorting = (struct sorting){ .at = 0 };

@@ -4,7 +4,7 @@
 #include "config.h"
 
 #include "common/json/json_when.h"
-#include "natsd-js/consumer/consumer.h"
+#include "natsd-js/consumer/consumer_order.h"
 #include "natsd-js/stream/task.h"
 
 #define READ_RETRY_NS (250 * NS_PER_MS)
@@ -44,6 +44,8 @@ consumer_drop_filter(struct js_consumer *c)
 	STEPS_UNIT(stream_filter_free(c->filter));
 	c->filter = NULL;
 	consumer_recount(c);
+	if (c->order != NULL)
+		consumer_order_forget(c);
 }
 
 void
@@ -122,14 +124,31 @@ count_slice(struct js_consumer *c)
 	return (STORE_OK);
 }
 
+static enum store_result
+count_with_held(struct js_consumer *c)
+{
+	enum store_result r = count_slice(c);
+
+	return (r == STORE_OK && c->order != NULL ? held_count_slice(c) : r);
+}
+
+/* Held messages are counted one by one, which is too slow for deliveries to wait. */
+static bool
+counts_only_held(const struct js_consumer *c)
+{
+	return (c->order != NULL && c->left_known && !consumer_is_behind(c) && c->order->count.state != HELD_KNOWN);
+}
+
 static void
 on_count(struct timer *t)
 {
 	struct js_consumer *c = OWNER_OF(t, struct js_consumer, count_timer);
 
 	consumer_at_work(c, WORK_TIMER);
-	if (count_slice(c) == STORE_BUSY) {
+	if (count_with_held(c) == STORE_BUSY) {
 		timer_set(&c->stream->lane->background, t, c->js->now + 1);
+		if (counts_only_held(c))
+			consumer_wake(c);
 		return;
 	}
 	consumer_keep_count(c);
@@ -139,9 +158,10 @@ on_count(struct timer *t)
 bool
 consumer_count(struct js_consumer *c)
 {
-	if ((c->left_known && !consumer_is_behind(c)) || c->offline != NULL)
+	if ((c->left_known && !consumer_is_behind(c) && (c->order == NULL || held_count_is_known(c))) ||
+	    c->offline != NULL)
 		return (true);
-	if (!steps_spent() && count_slice(c) != STORE_BUSY)
+	if (!steps_spent() && count_with_held(c) != STORE_BUSY)
 		return (true);
 	c->count_timer.fire = on_count;
 	timer_advance(&c->stream->lane->background, &c->count_timer, c->js->now);
@@ -151,7 +171,7 @@ consumer_count(struct js_consumer *c)
 bool
 consumer_count_for_reply(struct js_consumer *c)
 {
-	bool known = consumer_count(c);
+	bool known = consumer_count(c) && (c->order == NULL || consumer_order_is_tended(c));
 
 	if (known && c->held_until != 0)
 		consumer_wake(c);
@@ -245,6 +265,8 @@ consumer_seek(struct js_consumer *c, uint64_t seq)
 
 	set_lasts(c, listed ? stream_last_seq(c->stream->stored) : 0);
 	consumer_recount(c);
+	if (c->order != NULL)
+		consumer_order_forget(c);
 	c->limited = false;
 	c->delivered_wall = c->acked_wall = 0;
 	start_at(c, seq != 0 ? seq : 1);
@@ -263,6 +285,7 @@ consumer_set_bounds(struct js_consumer *c, const struct bounds *b)
 	}
 	c->progress.next_seq = b->next_seq;
 	c->progress.settled_from = b->settled_from;
+	c->progress.key_seed = b->key_seed;
 }
 
 /* ---- the next one ---- */
@@ -339,6 +362,28 @@ next_new(struct js_consumer *c, struct store_message *m, struct err *err)
 	return (STORE_NONE);
 }
 
+static enum store_result
+next_in_order(struct js_consumer *c, struct next_message *next, struct err *err)
+{
+	enum store_result r = consumer_order_next(c, next, err);
+	uint64_t passed_to = 0;
+
+	while (r == STORE_NONE && (r = next_new(c, &next->m, err)) == STORE_OK && consumer_order_pass(c, next)) {
+		passed_to = c->progress.next_seq;
+		r = steps_spent() || !lane_has_room(c->stream->lane, 0) ? STORE_BUSY : STORE_NONE;
+	}
+	if (r != STORE_OK && passed_to == c->progress.next_seq)
+		consumer_moved(c);
+	return (r);
+}
+
+/* What cannot be read is not skipped: the store reports it as lost if it is. */
+void
+consumer_retry(struct js_consumer *c, enum store_result r)
+{
+	consumer_due(c, c->js->now + (r == STORE_ERROR ? READ_RETRY_NS : steps_spent() ? 1 : BUSY_RETRY_NS));
+}
+
 enum next
 consumer_next(struct js_consumer *c, struct next_message *next)
 {
@@ -346,23 +391,23 @@ consumer_next(struct js_consumer *c, struct next_message *next)
 	enum store_result r;
 	struct err err;
 
-	if (!consumer_count(c))
+	if (!(counts_only_held(c) && c->count_timer.place != 0) && !consumer_count(c))
 		return (NEXT_LATER);
 	if (c->held_until > c->js->now) {
 		consumer_due(c, c->held_until);
 		return (NEXT_LATER);
 	}
 	next->left = consumer_left(c);
+	next->key = next->successor = 0;
 	if ((r = next_redelivery(c, next, &err)) == STORE_NONE) {
 		if (most > 0 && c->progress.open.open - c->progress.open.letters >= most)
 			return (NEXT_LIMIT);
 		next->attempt = 1;
 		next->left -= next->left > 0;
-		r = next_new(c, &next->m, &err);
+		r = c->order == NULL ? next_new(c, &next->m, &err) : next_in_order(c, next, &err);
 	}
 	if (r == STORE_OK || r == STORE_NONE)
 		return (r == STORE_OK ? NEXT_MESSAGE : NEXT_NONE);
-	/* What cannot be read is not skipped: the store reports it as lost if it is. */
-	consumer_due(c, c->js->now + (r == STORE_ERROR ? READ_RETRY_NS : steps_spent() ? 1 : BUSY_RETRY_NS));
+	consumer_retry(c, r);
 	return (NEXT_LATER);
 }

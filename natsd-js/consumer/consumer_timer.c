@@ -6,6 +6,7 @@
 
 #include "common/json/json_when.h"
 #include "natsd-js/api/consumer_extension.h"
+#include "natsd-js/consumer/consumer_order.h"
 #include "natsd-js/stream/advisory.h"
 
 #define EPHEMERAL_THRESHOLD (5 * NS_PER_S)
@@ -89,8 +90,14 @@ on_timer(struct timer *t)
 		consumer_due(c, c->js->now + 1);
 		return;
 	}
+	if (consumer_order_is_foreign(c)) {
+		consumer_order_restart(c);
+		return;
+	}
 	tend_pause(c);
 	consumer_tend_deliveries(c);
+	if (c->order != NULL)
+		consumer_order_tend(c);
 	consumer_tend_pin(c);
 	stopped = consumer_serve(c);
 	if (consumer_is_push(c->config))

@@ -6,15 +6,18 @@
 
 #include "common/base/steps.h"
 #include "natsd-js/consumer/deliveries.h"
+#include "natsd-js/core/must.h"
 #include "natsd-js/core/timer.h"
 
 #define ROOM_FIRST 16u
+#define MOVES_PER_STEP 32u
 
 void
 deliveries_free(struct deliveries *d)
 {
 	free(d->list);
 	free(d->again);
+	order_keys_free(d->keys);
 	*d = (struct deliveries){ .list = NULL };
 }
 
@@ -95,6 +98,8 @@ deliveries_copy(struct deliveries *to, const struct deliveries *from, int64_t ns
 		steps_take(1);
 		to->list[to->end++] = (struct delivery){ .seq = d->seq, .number = d->number, .at = later(d->at, ns),
 			.again = d->again, .given_up = d->given_up };
+		if (d->key != 0)
+			(void)deliveries_set_key(to, &to->list[to->end - 1], deliveries_key_of(from, d), d->is_mark);
 	}
 	to->open = from->open;
 	to->repeated = from->repeated;
@@ -133,9 +138,22 @@ deliveries_find(struct deliveries *d, uint64_t seq)
 	return (i < d->end && d->list[i].seq == seq && d->list[i].number != 0 ? &d->list[i] : NULL);
 }
 
+static void
+release_key(struct deliveries *d, struct delivery *e)
+{
+	const struct order_key *k = &d->keys->at[e->key];
+
+	order_keys_set(d->keys, e->key, e->is_mark ? k->number : 0, e->is_mark && k->held == e->seq ? 0 : k->held);
+	d->marks -= e->is_mark;
+	e->is_mark = false;
+	e->key = 0;
+}
+
 void
 deliveries_drop(struct deliveries *d, struct delivery *e)
 {
+	if (e->key != 0)
+		release_key(d, e);
 	deliveries_unqueue(d, e);
 	deliveries_count(d, e, 0);
 	deliveries_mark_letter(d, e, false);
@@ -150,6 +168,8 @@ deliveries_drop(struct deliveries *d, struct delivery *e)
 void
 deliveries_give_up(struct deliveries *d, struct delivery *e)
 {
+	if (e->key != 0 && !e->is_mark)
+		release_key(d, e);
 	deliveries_unqueue(d, e);
 	deliveries_mark_letter(d, e, false);
 	d->open -= !e->given_up;
@@ -169,6 +189,113 @@ deliveries_count(struct deliveries *d, struct delivery *e, uint32_t n)
 	d->repeated += n > 0;
 	d->repeated -= e->again > 0;
 	e->again = n;
+}
+
+/* ---- keys and marks ---- */
+
+/* Shifts the list up to the nearest gap.  Returns the free place, which is where seq belongs. */
+static struct delivery *
+open_place(struct deliveries *d, uint64_t seq)
+{
+	uint32_t at, n;
+
+	must(make_room(d));
+	at = place_of(d, seq);
+	for (n = 0; at + n < d->end && d->list[at + n].number != 0; n++) {
+		if (n >= at || (at - n > d->first && d->list[at - n - 1].number != 0))
+			continue;
+		d->first -= at - n == d->first;
+		memmove(&d->list[at - n - 1], &d->list[at - n], n * sizeof(*d->list));
+		steps_take(n / MOVES_PER_STEP);
+		return (&d->list[at - 1]);
+	}
+	d->end += at + n == d->end;
+	memmove(&d->list[at + 1], &d->list[at], n * sizeof(*d->list));
+	steps_take(n / MOVES_PER_STEP);
+	return (&d->list[at]);
+}
+
+static void
+add_mark(struct deliveries *d, uint32_t slot, uint64_t seq)
+{
+	*open_place(d, seq) = (struct delivery){ .seq = seq, .number = 1, .given_up = true, .is_mark = true, .key = slot };
+	d->marks++;
+}
+
+bool
+deliveries_set_key(struct deliveries *d, struct delivery *e, uint64_t key, bool is_mark)
+{
+	const struct order_key *k;
+	uint32_t slot;
+
+	if (key == 0 || (e->given_up && !is_mark))
+		return (true);
+	slot = order_keys_slot(&d->keys, key);
+	k = &d->keys->at[slot];
+	if (is_mark && k->held != 0) {
+		deliveries_drop(d, e);
+		return (false);
+	}
+	if (is_mark)
+		deliveries_give_up(d, e);
+	else if (k->number != 0)
+		return (true);
+	order_keys_set(d->keys, slot, is_mark ? k->number : e->number, is_mark ? e->seq : k->held);
+	e->key = slot;
+	e->is_mark = is_mark;
+	d->marks += is_mark;
+	return (true);
+}
+
+void
+deliveries_mark(struct deliveries *d, uint64_t key, uint64_t seq)
+{
+	const struct order_key *k = order_keys_find(d->keys, key);
+	uint64_t old = k != NULL ? k->held : 0;
+	uint32_t slot;
+
+	if (seq != 0) {
+		slot = order_keys_slot(&d->keys, key);
+		order_keys_set(d->keys, slot, d->keys->at[slot].number, seq);
+		add_mark(d, slot, seq);
+	}
+	if (old != 0)
+		deliveries_drop(d, deliveries_find(d, old));
+}
+
+struct delivery *
+deliveries_unmark(struct deliveries *d, struct delivery *e, uint64_t number, uint64_t successor)
+{
+	uint64_t seq = e->seq, other = d->keys->at[e->key].number;
+	uint32_t slot = e->key;
+
+	deliveries_count(d, e, 0);
+	*e = (struct delivery){ .seq = seq, .number = number, .key = other == 0 ? slot : 0 };
+	d->open++;
+	d->marks--;
+	order_keys_set(d->keys, slot, other == 0 ? number : other, successor);
+	if (successor == 0)
+		return (e);
+	add_mark(d, slot, successor);
+	return (deliveries_find(d, seq));
+}
+
+bool
+deliveries_hold(const struct deliveries *d, uint64_t key, uint64_t seq)
+{
+	const struct order_key *k = order_keys_find(d->keys, key);
+
+	return (k != NULL && k->held != 0 && k->held <= seq);
+}
+
+struct delivery *
+deliveries_sent_from(struct deliveries *d, uint64_t seq)
+{
+	struct delivery *e = deliveries_from(d, seq);
+
+	while (e != NULL && e->is_mark)
+		e = deliveries_after(d, e);
+	return (e);
 }
 
 /* ---- what is delivered again ---- */

@@ -3,6 +3,9 @@
  * (jetstream-consumers.md 11, 13 and 19).
  *
  * In the order of the stream.  Adding behind the last one, and dropping, cost the same whatever there is; finding halves.
+ *
+ * With an order per key (consumer_order.h) each awaited delivery has a key, and the list also has a mark for the
+ * first held message of each key.  A mark counts as given up, since it waits for nothing.
  */
 #ifndef NATSD_JS_JETSTREAM_DELIVERIES_H
 #define NATSD_JS_JETSTREAM_DELIVERIES_H
@@ -11,6 +14,7 @@
 #include <stdint.h>
 
 #include "common/base/sort.h"
+#include "natsd-js/consumer/order_keys.h"
 
 struct delivery {
 	uint64_t seq;	 /* in the stream */
@@ -21,6 +25,8 @@ struct delivery {
 	bool given_up;	 /* delivered as often as it may be: it waits for nothing */
 	bool unseen;	 /* its last delivery reached nobody, and does not count */
 	bool letter;	 /* exhausted, and open until its dead letter is stored (replica/letters.h); not stored */
+	bool is_mark;	 /* its message was never delivered; its number means nothing */
+	uint32_t key;	 /* its slot among the keys; 0: it has none */
 };
 
 struct delivery_again {
@@ -38,6 +44,8 @@ struct deliveries {
 	uint32_t again_first, again_count, again_room;
 	uint32_t queued;      /* those that count */
 	uint32_t last_ticket;
+	uint32_t marks;
+	struct order_keys *keys; /* NULL: none so far */
 };
 
 void deliveries_free(struct deliveries *); /* and empty again */
@@ -58,6 +66,27 @@ struct delivery *deliveries_after(struct deliveries *, struct delivery *);
 void deliveries_drop(struct deliveries *, struct delivery *);
 void deliveries_give_up(struct deliveries *, struct delivery *);
 void deliveries_mark_letter(struct deliveries *, struct delivery *, bool);
+
+/*
+ * deliveries_set_key - of one that was just added, which may become a mark; 0: it has none.  A key takes one delivery
+ *	and one mark.  false: this is its second mark, and is dropped.
+ * deliveries_mark - the key's mark moves on to seq, which is not in the list; 0: it goes.  Ends pointers as adding does.
+ * deliveries_unmark - it becomes the key's open delivery, and the mark moves on to `successor`.  Returns that delivery.
+ * deliveries_hold - the message is at or behind its key's mark.
+ */
+bool deliveries_set_key(struct deliveries *, struct delivery *, uint64_t key, bool is_mark);
+void deliveries_mark(struct deliveries *, uint64_t key, uint64_t seq);
+struct delivery *deliveries_unmark(struct deliveries *, struct delivery *, uint64_t number, uint64_t successor);
+bool deliveries_hold(const struct deliveries *, uint64_t key, uint64_t seq);
+
+static inline uint64_t
+deliveries_key_of(const struct deliveries *d, const struct delivery *e)
+{
+	return (e->key == 0 ? 0 : d->keys->at[e->key].hash);
+}
+
+/* deliveries_sent_from - as deliveries_from, but no mark. */
+struct delivery *deliveries_sent_from(struct deliveries *, uint64_t seq);
 
 /* deliveries_count - it was delivered n times after the first. */
 void deliveries_count(struct deliveries *, struct delivery *, uint32_t n);

@@ -19,6 +19,14 @@ record_loss(struct js_consumer *c, const struct delivery *d)
 }
 
 static void
+record_mark(struct js_consumer *c, uint64_t key, uint64_t seq)
+{
+	(void)c;
+	(void)key;
+	(void)seq;
+}
+
+static void
 record_pull(const struct pull *p, bool waits)
 {
 	(void)p;
@@ -93,6 +101,7 @@ const struct consumer_log_ops journal_consumer_log = {
 	.record = record,
 	.record_loss = record_loss,
 	.record_position = do_nothing,
+	.record_mark = record_mark,
 	.record_pull = record_pull,
 	.has_room = always,
 	.is_parked = never,

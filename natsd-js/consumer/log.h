@@ -21,6 +21,7 @@ struct consumer_log_ops {
 	void (*record)(const struct proposal *); /* before it is applied */
 	void (*record_loss)(struct js_consumer *, const struct delivery *); /* its message is gone */
 	void (*record_position)(struct js_consumer *);			    /* and its bounds */
+	void (*record_mark)(struct js_consumer *, uint64_t key, uint64_t seq); /* after progress_mark */
 	void (*record_pull)(const struct pull *, bool waits);
 	/* send_letter - for the delivery that has got that mark.  NULL: a letter is stored with the acknowledgement. */
 	void (*send_letter)(struct js_consumer *, uint64_t seq);

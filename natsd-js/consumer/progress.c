@@ -42,6 +42,22 @@ progress_reset(struct progress *p, uint64_t seq)
 
 /* ---- deliveries ---- */
 
+/* Held messages are delivered late, so the oldest open delivery need not be the first in the stream. */
+static void
+raise_keyed_floor(struct progress *p)
+{
+	struct delivery *d = deliveries_from(&p->open, p->floor.seq + 1);
+	uint64_t oldest = order_keys_first_number(p->open.keys);
+
+	while (d != NULL && d->given_up && !d->is_mark)
+		d = deliveries_after(&p->open, d);
+	p->floor = p->delivered;
+	if (oldest != 0)
+		position_limit(&p->floor, (struct position){ oldest - 1, UINT64_MAX });
+	if (d != NULL)
+		position_limit(&p->floor, (struct position){ UINT64_MAX, d->seq - 1 });
+}
+
 static void
 count_attempt(struct progress *p, struct delivery *d, uint64_t attempt)
 {
@@ -70,6 +86,45 @@ progress_deliver(struct progress *p, struct position at, uint64_t attempt, bool 
 		return (NULL);
 	count_attempt(p, d, attempt);
 	return (d);
+}
+
+static bool
+may_mark(struct progress *p, uint64_t seq)
+{
+	return (seq == 0 || (seq < UINT64_MAX - 1 && deliveries_find(&p->open, seq) == NULL));
+}
+
+struct delivery *
+progress_deliver_first(struct progress *p, struct position at, uint64_t key, uint64_t successor)
+{
+	struct delivery *d;
+
+	if (at.seq >= p->next_seq) {
+		d = progress_deliver(p, at, 1, true);
+		(void)deliveries_set_key(&p->open, d, key, false);
+		return (d);
+	}
+	if ((d = deliveries_find(&p->open, at.seq)) == NULL || !d->is_mark || at.number == 0 || !may_mark(p, successor))
+		return (NULL);
+	d = deliveries_unmark(&p->open, d, at.number, successor);
+	progress_skip(p, successor + 1);
+	p->delivered.number = at.number > p->delivered.number ? at.number : p->delivered.number;
+	p->delivered.seq = at.seq > p->delivered.seq ? at.seq : p->delivered.seq;
+	raise_keyed_floor(p);
+	return (d);
+}
+
+void
+progress_mark(struct progress *p, uint64_t key, uint64_t seq)
+{
+	bool moves = deliveries_hold(&p->open, key, UINT64_MAX);
+
+	if (key == 0 || !may_mark(p, seq))
+		return;
+	deliveries_mark(&p->open, key, seq);
+	progress_skip(p, seq + 1);
+	if (moves)
+		raise_keyed_floor(p);
 }
 
 void
@@ -101,7 +156,9 @@ progress_ack(struct progress *p, struct delivery *d)
 	deliveries_drop(&p->open, d);
 	if (!awaited)
 		return;
-	if (p->open.open == 0) {
+	if (p->key_seed != 0) {
+		raise_keyed_floor(p);
+	} else if (p->open.open == 0) {
 		p->floor = p->delivered;
 	} else if (was.number == p->floor.number + 1) {
 		next = first_awaited(&p->open, was.seq + 1);
@@ -125,7 +182,7 @@ progress_ack_up_to(struct progress *p, struct position acked, progress_settled *
 		return;
 	if ((d = deliveries_find(&p->open, acked.seq)) != NULL)
 		acked.number = d->number; /* a redelivery carries a higher one */
-	while ((d = deliveries_within(&p->open, 0, acked.seq)) != NULL) {
+	while ((d = deliveries_sent_from(&p->open, 0)) != NULL && d->seq <= acked.seq) {
 		uint64_t seq = d->seq;
 
 		progress_ack(p, d);
@@ -148,9 +205,13 @@ void
 progress_skip_purged(struct progress *p, uint64_t seq)
 {
 	progress_skip(p, seq);
+	p->delivered.seq = p->next_seq - 1;
+	if (p->key_seed != 0) {
+		raise_keyed_floor(p);
+		return;
+	}
 	if (p->floor.seq < seq - 1)
 		p->floor.seq = seq - 1;
-	p->delivered.seq = p->next_seq - 1;
 	if (p->open.open == 0)
 		p->floor = p->delivered;
 }

@@ -6,12 +6,13 @@
 #include <sys/param.h>
 
 #include "common/base/varint.h"
+#include "natsd-js/consumer/consumer_order.h"
 #include "natsd-js/replica/letters.h"
 #include "natsd-js/stream/retention.h"
 
 #define EXPIRY_ATTEMPTS 3u
 #define LOSS_STEPS 4u
-#define ITEM_MAX (1 + 4 * VARINT_MAX + 1)
+#define ITEM_MAX (1 + 5 * VARINT_MAX + 1 + 8)
 
 static bool
 is_leading(const struct js_consumer *c)
@@ -21,17 +22,37 @@ is_leading(const struct js_consumer *c)
 
 /* ---- into the log ---- */
 
-static void
-log_delivered(struct js_consumer *c, struct position at, uint64_t attempt, int64_t time, bool given_up)
+static struct wr
+begin_delivered(char item[ITEM_MAX], struct position at, uint64_t attempt, int64_t time)
 {
-	char item[ITEM_MAX];
-	struct wr out = wr_of(item, sizeof(item));
+	struct wr out = wr_of(item, ITEM_MAX);
 
 	wr_u8(&out, OP_DELIVERED);
 	wr_uvarint(&out, at.number);
 	wr_uvarint(&out, at.seq);
 	wr_uvarint(&out, attempt);
 	wr_varint(&out, time);
+	return (out);
+}
+
+static void
+log_delivered_with_key(struct js_consumer *c, struct position at, const struct proposal *p)
+{
+	char item[ITEM_MAX];
+	struct wr out = begin_delivered(item, at, 1, p->time);
+
+	wr_u8(&out, 0);
+	wr_u64(&out, p->progress.key);
+	wr_uvarint(&out, p->progress.successor);
+	group_propose_bytes(&c->replica->group, ITEM_NORMAL, (struct str){ item, wr_len(&out) });
+}
+
+static void
+log_delivered(struct js_consumer *c, struct position at, uint64_t attempt, int64_t time, bool given_up)
+{
+	char item[ITEM_MAX];
+	struct wr out = begin_delivered(item, at, attempt, time);
+
 	if (attempt > 1)
 		wr_u8(&out, given_up);
 	group_propose_bytes(&c->replica->group, ITEM_NORMAL, (struct str){ item, wr_len(&out) });
@@ -103,6 +124,8 @@ record(const struct proposal *p)
 		log_ack(c, p, at);
 	} else if (p->kind == PROPOSE_CONSUMER_RESET) {
 		(void)log_start(c, OP_RESET, at.seq, 0);
+	} else if (p->kind == PROPOSE_DELIVERY && p->progress.key != 0) {
+		log_delivered_with_key(c, at, p);
 	} else if (p->kind == PROPOSE_DELIVERY) {
 		log_delivered(c, at, p->progress.attempt, p->time, false);
 		if (c->config->ack_policy == ACK_NONE &&
@@ -120,17 +143,28 @@ record_loss(struct js_consumer *c, const struct delivery *d)
 		founding_note(c->replica, d);
 }
 
+/* Without a key, only the position. */
 static void
-record_position(struct js_consumer *c)
+record_mark(struct js_consumer *c, uint64_t key, uint64_t seq)
 {
+	const uint64_t numbers[] = { c->progress.key_seed, key, seq };
+	size_t count = key != 0 ? 3 : c->progress.key_seed != 0;
 	struct wr out;
 
 	if (!is_leading(c)) {
 		founding_note(c->replica, NULL);
 		return;
 	}
-	out = log_start(c, OP_SKIP, c->progress.next_seq, LEDGER_TRAILER_BYTES);
+	out = log_start(c, OP_SKIP, c->progress.next_seq, count * sizeof(*numbers) + LEDGER_TRAILER_BYTES);
+	for (size_t i = 0; i < count; i++)
+		wr_u64(&out, numbers[i]);
 	ledger_write_trailer(&out, &c->progress, c->filters_hash);
+}
+
+static void
+record_position(struct js_consumer *c)
+{
+	record_mark(c, 0, 0);
 }
 
 static void
@@ -215,6 +249,10 @@ consumer_take_ledger(struct js_consumer *c, struct ledger *l)
 	consumer_replace_deliveries(c, &l->copy);
 	take_positions(c, l);
 	consumer_note_refiltered(c);
+	if (c->order != NULL) {
+		consumer_order_forget(c);
+		consumer_due(c, c->js->now);
+	}
 	c->overdue_at = 0;
 	c->overdue.from = 0;
 	consumer_changed(c, 0);
@@ -284,7 +322,8 @@ lose_outdated(struct js_consumer *c)
 	uint64_t first = stream_first_seq(c->stream->stored), phase = steps_begin_item();
 	struct delivery *d;
 
-	while (first > 0 && (d = deliveries_within(&c->progress.open, 0, first - 1)) != NULL) {
+	for (uint64_t from = 0; (d = deliveries_sent_from(&c->progress.open, from)) != NULL && d->seq < first;) {
+		from = d->seq;
 		if (steps_spent()) {
 			c->outdated = true;
 			consumer_due(c, c->js->now);
@@ -496,6 +535,7 @@ const struct consumer_log_ops replica_consumer_log = {
 	.record = record,
 	.record_loss = record_loss,
 	.record_position = record_position,
+	.record_mark = record_mark,
 	.record_pull = record_pull,
 	.send_letter = letters_due,
 	.has_room = has_room,

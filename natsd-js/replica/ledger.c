@@ -76,6 +76,23 @@ is_given_up(const struct change *c, uint64_t attempt, struct rd *verdict)
 	return (rd_left(verdict) > 0 ? rd_u8(verdict) == 1 : most > 0 && attempt > (uint64_t)most);
 }
 
+static bool
+has_key(const struct rd *in)
+{
+	return (rd_left(in) > 1 + sizeof(uint64_t));
+}
+
+static struct delivery *
+deliver_with_key(struct progress *p, struct position at, struct rd *in)
+{
+	uint64_t key, successor;
+
+	(void)rd_u8(in);
+	key = rd_u64(in);
+	successor = rd_uvarint(in);
+	return (progress_deliver_first(p, at, key, successor));
+}
+
 static void
 apply_delivered(const struct change *c, struct rd *in)
 {
@@ -88,7 +105,7 @@ apply_delivered(const struct change *c, struct rd *in)
 
 	if (in->short_ || (at.seq >= p->next_seq && at.number == 0))
 		return;
-	d = progress_deliver(p, at, attempt, awaits_ack);
+	d = has_key(in) ? deliver_with_key(p, at, in) : progress_deliver(p, at, attempt, awaits_ack);
 	if (!awaits_ack && at.seq <= p->delivered.seq)
 		c->settled(c->arg, at.seq);
 	if (d == NULL)
@@ -116,7 +133,7 @@ apply_acked(const struct change *c, struct rd *in)
 		return;
 	if (!alone) {
 		progress_ack_up_to(p, at, c->settled, c->arg);
-	} else if ((d = deliveries_find(&p->open, at.seq)) != NULL) {
+	} else if ((d = deliveries_find(&p->open, at.seq)) != NULL && !d->is_mark) {
 		progress_ack(p, d);
 		c->settled(c->arg, at.seq);
 	}
@@ -128,11 +145,24 @@ apply_reset(struct ledger *l, uint64_t next)
 	progress_reset(&l->progress, next > 0 ? next : 1);
 }
 
+static void
+apply_mark(struct progress *p, struct rd *in)
+{
+	uint64_t key;
+
+	p->key_seed = rd_left(in) >= LEDGER_TRAILER_BYTES + sizeof(uint64_t) ? rd_u64(in) : 0;
+	if (rd_left(in) < LEDGER_TRAILER_BYTES + 2 * sizeof(uint64_t))
+		return;
+	key = rd_u64(in);
+	progress_mark(p, key, rd_u64(in));
+}
+
 /* nats-server counts what it has passed over as delivered. */
 static void
 apply_skip(struct ledger *l, struct rd *in)
 {
 	progress_skip(&l->progress, rd_u64(in));
+	apply_mark(&l->progress, in);
 	if (take_trailer(l, rd_bytes(in, rd_left(in)), l->progress.delivered.seq))
 		return;
 	l->progress.delivered.seq = l->progress.next_seq - 1;
@@ -243,6 +273,16 @@ struct ledger_reading {
 	struct progress unpacked;
 };
 
+static uint64_t
+last_sent(const struct saved_state *s)
+{
+	size_t n = s->count;
+
+	while (n > 0 && s->list[n - 1].is_mark)
+		n--;
+	return (n == 0 ? 0 : s->list[n - 1].stream_seq);
+}
+
 int
 ledger_decode(struct ledger *l, struct str snapshot)
 {
@@ -255,7 +295,7 @@ ledger_decode(struct ledger *l, struct str snapshot)
 		return (1);
 	if (r->saved.has_state) {
 		replace_progress(l, &r->unpacked, s, 0);
-		(void)take_trailer(l, snapshot, s->count == 0 ? 0 : s->list[s->count - 1].stream_seq);
+		(void)take_trailer(l, snapshot, last_sent(s));
 	}
 	ledger_cancel_decoding(l);
 	return (rc);
@@ -291,8 +331,8 @@ encode_head(const struct ledger *l, struct buf *to)
 	wr_uvarint(&out, p->floor.seq);
 	wr_uvarint(&out, p->delivered.number);
 	wr_uvarint(&out, l->bounded ? p->next_seq - 1 : p->delivered.seq);
-	wr_uvarint(&out, p->open.open);
-	if (p->open.open > 0)
+	wr_uvarint(&out, p->open.open + p->open.marks);
+	if (p->open.open + p->open.marks > 0)
 		wr_varint(&out, l->writing.seconds);
 	to->len += wr_len(&out);
 }
@@ -313,6 +353,16 @@ encode_delivery(const struct ledger *l, const struct delivery *d, struct buf *to
 	to->len += wr_len(&out);
 }
 
+static void
+encode_key(const struct ledger *l, const struct delivery *d, struct buf *to)
+{
+	struct wr out = room_in(to);
+
+	wr_u64(&out, deliveries_key_of(&l->progress.open, d));
+	wr_u8(&out, d->is_mark);
+	to->len += wr_len(&out);
+}
+
 /* Those of the present stage.  false: call again. */
 static bool
 encode_deliveries(struct ledger *l, struct buf *to)
@@ -325,7 +375,11 @@ encode_deliveries(struct ledger *l, struct buf *to)
 			return (false);
 		}
 		steps_take(1);
-		if (l->writing.stage == LEDGER_PENDING ? !d->given_up : d->again > 0)
+		if (l->writing.stage == LEDGER_REPEATED ? d->again == 0 : d->given_up && !d->is_mark)
+			continue;
+		if (l->writing.stage == LEDGER_KEYS)
+			encode_key(l, d, to);
+		else
 			encode_delivery(l, d, to);
 	}
 	l->writing.from = 0;
@@ -350,7 +404,16 @@ ledger_encode(struct ledger *l, int64_t now, struct buf *to)
 		wr_uvarint(&out, l->progress.open.repeated);
 		to->len += wr_len(&out);
 	}
-	if (l->progress.open.repeated > 0 && !encode_deliveries(l, to))
+	if (l->writing.stage == LEDGER_REPEATED && l->progress.open.repeated > 0 && !encode_deliveries(l, to))
+		return (false);
+	if (l->writing.stage == LEDGER_REPEATED && l->progress.key_seed != 0) {
+		l->writing.stage = LEDGER_KEYS;
+		out = room_in(to);
+		wr_u64(&out, SAVED_KEYS_FOLLOW);
+		wr_u64(&out, l->progress.key_seed);
+		to->len += wr_len(&out);
+	}
+	if (l->writing.stage == LEDGER_KEYS && !encode_deliveries(l, to))
 		return (false);
 	l->writing.stage = LEDGER_HEAD;
 	out = room_in(to);

@@ -8,6 +8,12 @@
  * natsd appends a trailer to OP_SKIP and to snapshots, which other servers ignore.  It has seven u64:
  * the last delivered sequence, the floor's number and sequence, lasts_until, settled_from, the hash of
  * the filters, and a mark.  A redelivery ends in a byte that is 1 if the message is given up.
+ *
+ * A consumer with an order per key adds:
+ *	to a first delivery	a byte 0, u64 its key, uvarint where the key's mark moves (0: it has none)
+ *	to OP_SKIP		before the trailer, u64 the seed; if a mark moves, u64 its key and u64 where to
+ *	to a snapshot		its marks as pending deliveries; before the trailer, u64 SAVED_KEYS_FOLLOW, u64 the seed,
+ *				and for each pending delivery u64 its key and a byte that is 1 for a mark
  */
 #ifndef NATSD_JS_REPLICA_LEDGER_H
 #define NATSD_JS_REPLICA_LEDGER_H
@@ -25,7 +31,7 @@ struct ledger { /* zeroed: no leader has chosen the first sequence yet */
 	struct deliveries copy; /* of the open ones so far, for the consumer that is about to lead */
 	struct ledger_reading *reading; /* a snapshot that is being read; NULL: none */
 	struct {		/* a snapshot that is being written */
-		enum { LEDGER_HEAD, LEDGER_PENDING, LEDGER_REPEATED } stage;
+		enum { LEDGER_HEAD, LEDGER_PENDING, LEDGER_REPEATED, LEDGER_KEYS } stage;
 		uint64_t from; /* the next delivery */
 		int64_t seconds;
 	} writing;

@@ -523,6 +523,9 @@ void stream_filter_free(struct stream_filter *); /* before its stream goes */
  * that if more than `most` such filters have one of its subjects, unless a call is unfinished. */
 void stream_filter_rest(struct stream_filter *, uint64_t most);
 
+/* stream_pattern - a filter that matches all its subjects; borrowed until the next append. */
+struct str stream_pattern(const struct stream *);
+
 /* stream_next - the first message at or after seq that matches.  Sliced, unless the filter is empty.
  * stream_last - the last message of a literal subject, at or below `upto` (UINT64_MAX: any). */
 enum store_result stream_next(struct stream_filter *, uint64_t seq, struct store_message *,

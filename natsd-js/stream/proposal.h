@@ -111,6 +111,7 @@ struct proposal {
 			enum ack_kind ack;
 			uint64_t seq, number; /* in the stream, and among the deliveries */
 			uint32_t attempt;     /* DELIVERY: from 1 */
+			uint64_t key, successor; /* DELIVERY: as in struct next_message */
 		} progress;
 	};
 };

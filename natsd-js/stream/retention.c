@@ -1,5 +1,6 @@
 #include "config.h"
 
+#include "natsd-js/consumer/consumer_order.h"
 #include "natsd-js/stream/retention.h"
 #include "natsd-js/stream/task.h"
 
@@ -60,25 +61,27 @@ remove_all(struct js_stream *s)
 
 /* A message that has used up its deliveries is still needed. */
 static bool
-has_finished(struct js_consumer *c, uint64_t seq)
+has_finished(struct js_consumer *c, const struct store_message *m)
 {
 	struct progress *committed = c->log->committed(c);
 
 	if (!c->log->has_started(c))
 		c->stream->retention_waited = true;
-	return (committed != NULL && progress_has_finished(committed, seq));
+	return (committed != NULL && progress_has_finished(committed, m->seq) &&
+	    !consumer_order_holds(committed, m->seq, m->subject));
 }
 
 static bool
 needs(struct js_consumer *c, const struct store_message *m)
 {
-	return (consumer_matches(c, m->subject) && !has_finished(c, m->seq));
+	return (consumer_matches(c, m->subject) && !has_finished(c, m));
 }
 
 enum demand { DEMAND_NONE, DEMAND_SOME, DEMAND_UNKNOWN /* too many consumers to ask at once */ };
 
 struct inquiry {
-	uint64_t seq, left;
+	const struct store_message *m;
+	uint64_t left;
 	enum demand found;
 };
 
@@ -89,7 +92,7 @@ ask(void *arg, void *consumer)
 
 	if (q->left-- == 0)
 		q->found = DEMAND_UNKNOWN;
-	else if (!has_finished(consumer, q->seq))
+	else if (!has_finished(consumer, q->m))
 		q->found = DEMAND_SOME;
 	return (q->found == DEMAND_NONE);
 }
@@ -111,7 +114,7 @@ ask_sample(const struct js_stream *s, const struct store_message *m)
 static enum demand
 demand_for(const struct js_stream *s, const struct store_message *m)
 {
-	struct inquiry q = { m->seq, consumers_at_once(s), DEMAND_NONE };
+	struct inquiry q = { m, consumers_at_once(s), DEMAND_NONE };
 
 	STEPS_UNIT((void)filter_tree_match(&s->filters, m->subject, ask, &q));
 	if (q.found == DEMAND_UNKNOWN)

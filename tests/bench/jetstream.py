@@ -41,6 +41,7 @@ class JetStream:
 			"durable": self.durable_publish,
 			"memory": partial(self.publish, "memory", 2.5, 1 / 3),
 			**{style: partial(self.consume, style) for style in CONSUMERS},
+			"keyed": self.order_per_key,
 			"kv": self.key_value,
 			"latency": self.core_latency,
 			"idle": self.idle_memory,
@@ -50,7 +51,7 @@ class JetStream:
 		}
 
 	def method(self):
-		return f"medians of {self.slow_samples} for kv, idle, start, slices and growth"
+		return f"medians of {self.slow_samples} for keyed, kv, idle, start, slices and growth"
 
 	def medians(self, sample, slow=False, durable=False, with_peer=True):
 		"""The medians of the named figures that sample(server) gives, for natsd and for the peer if any."""
@@ -101,6 +102,22 @@ class JetStream:
 			return server.measure(style, "-F", 200, "-n", count)
 		for storage in STORAGES:
 			self.speed_rows(f"{storage} {style} consumer", self.medians(partial(sample, storage)), 2.5, 1 / 3)
+
+	def order_per_key(self):
+		"""In the place of the peer stands a plain pull consumer of natsd.  With few keys nearly all messages are held."""
+		count = 1_000_000 // self.divisor
+
+		def sample(keys, batch, server):
+			server.client.ask(*stream("S", "file"))
+			server.fill(count, keys)
+			for name, metadata in ("plain", {}), ("keyed", {"natsd.order_key": "2"}):
+				server.client.ask(*consumer("C", max_ack_pending=10_000, metadata=metadata))
+				yield name, server.measure("pull", "-F", batch, "-n", count)["ops_per_s"]
+				server.client.ask(f"{API}.CONSUMER.DELETE.S.C")
+		for keys, batch, least in (count, 200, 0.7), (1000, 200, None), (1000, 2000, None), (10, 200, None):
+			natsd, _ = self.medians(partial(sample, keys, batch), slow=True, with_peer=False)
+			self.ratio_row(f"order per key against a plain pull consumer, {keys:,} keys, batches of {batch:,}, per second",
+			               natsd["keyed"], natsd["plain"], least)
 
 	def key_value(self):
 		keys = 1_000_000 // self.divisor

@@ -27,7 +27,8 @@ JS_TESTS += tests/unit/common/test_collections
 tests_unit_common_test_collections_SOURCES = tests/unit/common/test_collections.c
 tests_unit_common_test_collections_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
 tests_unit_common_test_collections_LDADD = $(JETSTREAM_LIBS) $(TEST_LIBS)
-tests_unit_natsd_js_test_js_parts_SOURCES = tests/unit/natsd-js/test_js_parts.c natsd-js/consumer/deliveries.c natsd-js/serve/names.c
+tests_unit_natsd_js_test_js_parts_SOURCES = tests/unit/natsd-js/test_js_parts.c natsd-js/consumer/deliveries.c \
+	natsd-js/consumer/order_keys.c natsd-js/serve/names.c
 tests_unit_natsd_js_test_js_parts_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
 tests_unit_natsd_js_test_js_parts_LDADD = natsd-js/api/libapi.a $(TEST_LIBS)
 

@@ -45,6 +45,12 @@ covers(const struct stream_filter *f, struct str pattern)
 	return (false);
 }
 
+struct str
+stream_pattern(const struct stream *s)
+{
+	return (s->sums->pattern.len == 0 ? STR(">") : pattern_text(&s->sums->pattern));
+}
+
 /* ---- what it remembers ---- */
 
 int

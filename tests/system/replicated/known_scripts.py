@@ -27,6 +27,13 @@ SCRIPTS = {
 		("begin", 3), PLAIN, ("consumer", "S", "C", {"max_deliver": 1}), *publish(*["s.a"] * 4), ("fetch", "S", "C", 1),
 		("nak", "S", "C", 0), ("fetch", "S", "C", 2), ("ack", "S", "C", 0, "+ACK"), ("ack", "S", "C", 0, "+ACK"),
 		("consumer", "S", "C", {"max_deliver": 5}), ("restart_js", 0), ("elect", "S.C", 1), ("fetch", "S", "C", 100)],
+	"held_messages_stay_held": [
+		("begin", 3), QUEUE, ("consumer", "Q", "C", {"metadata": {"natsd.order_key": "2"}}),
+		*publish("q.a", "q.b", "q.a", "q.c", "q.b", "q.a", "q.a", "q.b", "q.c"), ("fetch", "Q", "C", 100),
+		("ack", "Q", "C", 1, "+ACK"), ("elect", "Q.C", 1), ("stop", 2), ("fetch", "Q", "C", 100), ("remove", "Q", 1),
+		("nak", "Q", "C", 0), *publish("q.a"), ("work", "Q", "C"), ("resume",), ("elect", "Q", 1), ("scale", "Q", 1),
+		("ack", "Q", "C", 0, "+ACK"), ("crash", 0), ("scale", "Q", 3), ("elect", "Q.C", 2), ("backup", "Q"),
+		("ack", "Q", "C", 0, "+ACK"), ("ack", "Q", "C", 0, "+ACK"), *[("work", "Q", "C")] * 4],
 	"a_wider_filter_removes_no_job": [
 		("begin", 3), QUEUE, *publish("q.b", "q.a", "q.b", "q.a"), ("consumer", "Q", "C", {"filter_subject": "q.a"}),
 		("work", "Q", "C"), ("consumer", "Q", "C", {"filter_subject": "q.>"}), ("elect", "Q", 1), ("backup", "Q"),

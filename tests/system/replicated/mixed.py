@@ -201,6 +201,25 @@ def natsd_settings_keep_away_from_nats_server():
 
 
 @case
+def order_key_beside_nats_server():
+	with cluster("dds") as c:
+		js, (first, _, plain) = c.js, c.servers
+		c.elect(first, META)
+		js.stream("T")
+		equal(js.try_consumer("C", "T", metadata={"natsd.order_key": "2"})["error"]["description"],
+		      "natsd.order_key is not supported by server n2 of stream T")
+		js.api("STREAM.DELETE.T")
+		js.stream(num_replicas=1, placement={"tags": [first.name]})
+		js.consumer(metadata={"natsd.order_key": "2"})
+		js.store("s.a.x", "s.a.y", "s.b.x")
+		equal(seqs(js.fetch(2)), [1, 3])
+		c.elect(plain, META)
+		for metadata, again in ({"natsd.order_key": "3"}, [1, 2]), ({}, [1, 2, 3]), ({"natsd.order_key": "2"}, [1, 3]):
+			js.consumer(metadata=metadata)
+			equal(seqs(js.fetch(len(again))), again)
+
+
+@case
 def each_leader_is_killed_and_cut_off():
 	for kinds in "dss", "dds":
 		with cluster(kinds, relayed=True) as c:

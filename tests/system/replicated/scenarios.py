@@ -17,7 +17,7 @@ import harness
 import natsd
 from topology import page
 
-FILES = ("acks", "api", "batches", "delivery", "extremes", "schedules", "sources")
+FILES = ("acks", "api", "batches", "delivery", "extremes", "order", "schedules", "sources")
 # Why a scenario holds only on a single server.
 SINGLE = {
 	"exhausted_stays_if_its_letter_is_refused": "in a cluster the target may have another storage",

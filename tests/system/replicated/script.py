@@ -29,6 +29,7 @@ class Author:
 		self.pushed = pick("", "", "", "C", "D")
 		self.storage = pick(*["file"] * 6, "memory")
 		self.target = "L" if random.Random(f"letters {seed}").random() < 0.3 else ""
+		self.order_key = {0: "2", 3: "1"}.get(seed % 6)
 
 	def script(self, length):
 		steps = [("begin", self.replicas), *map(self.create, self.streams + self.target), self.consumer()]
@@ -85,12 +86,16 @@ class Author:
 		config = {"filter_subject": self.filter(), "max_deliver": self.pick(-1, -1, 1, 2)}
 		if self.consumed != "Q" or self.retention != "workqueue":
 			config |= {"deliver_policy": self.pick(*POLICIES), "ack_policy": self.pick("explicit", "explicit", "all", "none")}
+		if self.order_key:
+			config |= {"ack_policy": "explicit", "metadata": {"natsd.order_key": self.order_key}}
+			if config.get("deliver_policy") == "last_per_subject":
+				config["deliver_policy"] = "all"
 		if config.get("deliver_policy") == "by_start_sequence":
 			config["opt_start_seq"] = self.pick(2, 5)
 		if config.get("deliver_policy") == "by_start_time":
 			config["opt_start_time"] = self.pick(2, 5)  # the time of that message
 		if self.target and config.get("ack_policy") != "none":
-			config |= {"max_deliver": self.pick(1, 1, 2), "metadata": {
+			config |= {"max_deliver": self.pick(1, 1, 2), "metadata": config.get("metadata", {}) | {
 				"natsd.max_deliver_policy": "dead_letter", "natsd.dead_letter": self.pick("l.a", "l.a", "l.b", "nowhere")}}
 		if (name := self.pick(*self.consumers)) == self.pushed:
 			config |= {"deliver_subject": "pushed." + name, "idle_heartbeat": 100_000_000}

@@ -160,6 +160,8 @@ class Requests:
 		def sends_heartbeat():
 			while (message := self.js.poll(inbox, seconds(0.3))) and not message.status:
 				got.append(message)
+			if message and "natsd.order_key" in self.configs[f"{stream}.{name}"].get("metadata", {}):
+				return int(message.headers["Nats-Last-Stream"]) >= self.js.state(stream)["last_seq"]  # held messages stay pending
 			return message and self.js.progress(name, stream)["num_pending"] == 0
 		inbox, got = self.js.listen("pushed." + name), []
 		eventually(sends_heartbeat, "a heartbeat behind the last message")

@@ -139,6 +139,73 @@ START_TEST(ack_subjects)
 }
 END_TEST
 
+#define KEYS 40u
+
+struct model_key {
+	uint64_t open, number, mark;
+};
+
+/* Sequences are the key modulo KEYS. */
+static void
+change_key(struct deliveries *d, struct model_key *m, uint64_t key, uint64_t number, unsigned chance)
+{
+	uint64_t later = (m->mark != 0 ? m->mark : m->open) + KEYS * (1 + chance / 4 % 50);
+
+	if (m->open != 0 && chance % 4 != 0) {
+		deliveries_drop(d, deliveries_find(d, m->open));
+		m->open = m->number = 0;
+	} else if (m->open == 0 && m->mark != 0 && chance % 4 != 0) {
+		*m = (struct model_key){ m->mark, number, chance % 3 == 0 ? 0 : later };
+		ck_assert_uint_eq(deliveries_unmark(d, deliveries_find(d, m->open), number, m->mark)->seq, m->open);
+	} else {
+		m->mark = m->mark != 0 && chance % 5 == 0 ? 0 : m->mark != 0 || m->open != 0 ? later : later + key;
+		deliveries_mark(d, key, m->mark);
+	}
+}
+
+static bool
+agrees(struct deliveries *d, const struct model_key *model)
+{
+	const struct order_key *ready = order_keys_first_ready(d->keys);
+	uint64_t oldest = UINT64_MAX, first = UINT64_MAX, last = 0;
+	uint32_t open = 0, marks = 0, listed = 0;
+
+	for (const struct delivery *e = deliveries_from(d, 0); e != NULL; e = deliveries_from(d, last + 1), listed++) {
+		const struct model_key *m = &model[deliveries_key_of(d, e) - 1];
+
+		if ((last = e->seq) != (e->is_mark ? m->mark : m->open))
+			return (false);
+	}
+	for (const struct model_key *m = model; m < model + KEYS; m++) {
+		open += m->open != 0;
+		marks += m->mark != 0;
+		oldest = m->open != 0 && m->number < oldest ? m->number : oldest;
+		first = m->open == 0 && m->mark != 0 && m->mark < first ? m->mark : first;
+	}
+	return (d->open == open && d->marks == marks && listed == open + marks &&
+	    order_keys_first_number(d->keys) == (open == 0 ? 0 : oldest) && (ready == NULL ? UINT64_MAX : ready->held) == first);
+}
+
+START_TEST(marks_and_keys_follow_a_model)
+{
+	struct deliveries d = { .list = NULL }, copy = { .list = NULL };
+	struct model_key model[KEYS] = { { .open = 0 } };
+	unsigned seed = 1;
+	bool same = true;
+
+	for (uint64_t number = 1; number <= 20000 && same; number++) {
+		unsigned key = (unsigned)rand_r(&seed) % KEYS;
+
+		change_key(&d, &model[key], key + 1, number, (unsigned)rand_r(&seed));
+		same = agrees(&d, model);
+	}
+	ck_assert(same && d.room <= 8 * KEYS);
+	ck_assert(deliveries_copy(&copy, &d, 0) == 0 && agrees(&copy, model));
+	deliveries_free(&copy);
+	deliveries_free(&d);
+}
+END_TEST
+
 START_TEST(short_names)
 {
 	char name[NAME_SHORT], other[NAME_SHORT];
@@ -157,5 +224,6 @@ UNIT_MAIN("js_parts",
     tcase_add_test(tc, room_is_used_again);
     tcase_add_test(tc, again_in_the_order_of_asking);
     tcase_add_test(tc, given_up_and_repeated_are_counted);
+    tcase_add_test(tc, marks_and_keys_follow_a_model);
     tcase_add_test(tc, ack_subjects);
     tcase_add_test(tc, short_names);)
