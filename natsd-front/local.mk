@@ -247,6 +247,7 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/tls/context.c natsd-front/tls/context.h \
 	natsd-front/conn/handshake.c natsd-front/conn/handshake.h \
 	natsd-front/tls/alert.c natsd-front/tls/alert.h \
+	natsd-front/base/peer_uid.h \
 	natsd-front/tls/key.c natsd-front/tls/key.h \
 	natsd-front/tls/library.c natsd-front/tls/library.h \
 	natsd-front/tls/peer.c natsd-front/tls/peer.h \
@@ -273,9 +274,9 @@ else
 natsd_front_libfront_a_SOURCES += natsd-front/base/heap_none.c
 endif
 if LINUX
-natsd_front_libfront_a_SOURCES += natsd-front/loop/base_fd_epoll.c
+natsd_front_libfront_a_SOURCES += natsd-front/loop/base_fd_epoll.c natsd-front/base/peer_uid_linux.c
 else
-natsd_front_libfront_a_SOURCES += natsd-front/loop/base_fd_none.c
+natsd_front_libfront_a_SOURCES += natsd-front/loop/base_fd_none.c natsd-front/base/peer_uid_openbsd.c
 endif
 EXTRA_DIST += natsd-front/auth/bcrypt_openbsd.c natsd-front/auth/bcrypt_crypt.c \
 	natsd-front/loop/base_fd_epoll.c natsd-front/loop/base_fd_none.c natsd-front/base/heap_glibc.c natsd-front/base/heap_none.c

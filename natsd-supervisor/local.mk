@@ -17,6 +17,7 @@ SUPERVISOR_OPTIONS = \
 	natsd-supervisor/config/cautions.h natsd-supervisor/config/cautions.c \
 	natsd-supervisor/config/cli.h natsd-supervisor/config/cli.c natsd-supervisor/config/cli_usage.c \
 	natsd-supervisor/config/websocket_rules.h natsd-supervisor/config/websocket_rules.c \
+	natsd-supervisor/config/unix_rules.h natsd-supervisor/config/unix_rules.c \
 	natsd-supervisor/config/mqtt_rules.h natsd-supervisor/config/mqtt_rules.c \
 	natsd-supervisor/config/features.h natsd-supervisor/config/features.c \
 	natsd-supervisor/config/jetstream_rules.h natsd-supervisor/config/jetstream_rules.c \
@@ -47,6 +48,7 @@ natsd_supervisor_natsd_supervisor_SOURCES = natsd-supervisor/main.c \
 	natsd-supervisor/children/supervise_keeper.c natsd-supervisor/children/supervise_lookup.c \
 	natsd-supervisor/keeper/keeper.h natsd-supervisor/keeper/keeper.c \
 	natsd-supervisor/children/listen.h natsd-supervisor/children/listen.c \
+	natsd-supervisor/children/listen_unix.c \
 	natsd-supervisor/log/logfile.h natsd-supervisor/log/logfile.c \
 	natsd-supervisor/log/logserver.h natsd-supervisor/log/logserver.c \
 	natsd-supervisor/log/syslog_sink.h natsd-supervisor/log/syslog_sink.c \

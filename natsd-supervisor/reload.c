@@ -74,7 +74,7 @@ reload_check(const struct server *s, struct options *next, struct err *e)
 	int64_t port;
 	struct err why;
 
-	for (enum listener_id id = 0; id < LISTENER_COUNT; id++)
+	for (enum listener_id id = 0; id < LISTENER_TCP_COUNT; id++)
 		if (*options_port_slot(next, id) == -1 && s->listeners[id].fd != -1)
 			*options_port_slot(next, id) = s->listeners[id].port;
 	next->processors = s->options.processors;

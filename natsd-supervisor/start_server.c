@@ -340,8 +340,22 @@ start_leafnodes(struct server *s)
 }
 
 static void
+start_unix_socket(struct server *s)
+{
+	struct listener *l = &s->listeners[LISTENER_UNIX];
+	struct err e;
+
+	if (s->options.unix_path[0] == '\0')
+		return;
+	if (listen_unix_open(l, &s->options, &e) != 0)
+		fatal("Unable to listen for local connections: %s", e.text);
+	log_info("Listening for client connections on the Unix-domain socket %s", l->address);
+}
+
+static void
 close_listeners(struct server *s)
 {
+	listen_unix_close(&s->listeners[LISTENER_UNIX]);
 	for (size_t i = 0; i < LISTENER_COUNT; i++)
 		listen_close(&s->listeners[i]);
 }
@@ -370,6 +384,7 @@ start_listeners(struct server *s)
 	client->scheme = server_client_scheme(&s->options);
 	log_client_listener(s);
 	start_cluster(s);
+	start_unix_socket(s);
 }
 
 /* ---- the other programs ---- */
@@ -443,6 +458,13 @@ on_reload_ask(void *ctx, uint64_t token)
 	reload_asked(ctx, token);
 }
 
+static _Noreturn void
+give_up(struct server *s, const struct err *e)
+{
+	close_listeners(s);
+	fatal("%s", e->text);
+}
+
 void
 start_children(struct server *s)
 {
@@ -452,9 +474,9 @@ start_children(struct server *s)
 
 	if ((s->options.jetstream || s->cli.dev_roles) &&
 	    storage_open(&s->storage, &s->options, s->cli.dev_roles, &e) != 0)
-		fatal("%s", e.text);
+		give_up(s, &e);
 	if (server_resolve(s, &s->options, &resolved, &e) != 0)
-		fatal("%s", e.text);
+		give_up(s, &e);
 	if (resolved.jetstream)
 		jetstream_log_banner(&resolved);
 	setup = (struct supervise_setup){
@@ -479,7 +501,7 @@ start_children(struct server *s)
 	if ((s->supervise = supervise_new(&setup, &e)) == NULL ||
 	    supervise_start(s->supervise, &e) != 0) {
 		storage_close(&s->storage);
-		fatal("%s", e.text);
+		give_up(s, &e);
 	}
 	options_free(&resolved);
 }

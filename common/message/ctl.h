@@ -47,7 +47,7 @@
  * the control messages, of keep.h, key_op.h and lookup.h, and of what natsd-js keeps in the memory
  * that STORE hands over.
  */
-#define CTL_VERSION 11u
+#define CTL_VERSION 12u
 #define CTL_STAMP (0x6e000000u | CTL_VERSION << 16 | FRAME_VERSION << 8 | RING_VERSION)
 
 #define CTL_FDS_MAX 2

@@ -2,6 +2,7 @@
 
 #include "common/options/listener.h"
 
+#include "common/base/num.h"
 #include "common/options/access.h"
 #include "common/options/options.h"
 #include "common/options/tls_options.h"
@@ -32,6 +33,8 @@ options_listener(const struct options *o, enum listener_id id)
 		[LISTENER_GATEWAY] = { .name = "gateway", .host = o->gateway_host,
 		    .port = o->gateway_port, .tls = o->gateway_tls,
 		    .auth_timeout_ns = o->gateway_auth_timeout },
+		[LISTENER_UNIX] = { .name = "unix_socket", .host = "",
+		    .access_type = ACCESS_STANDARD },
 	};
 
 	return (all[id]);
@@ -66,10 +69,38 @@ options_mapped_types(const struct options *o)
 	return (types);
 }
 
+struct str
+unix_users_find(const char *unix_users, uint32_t uid)
+{
+	char digits[20];
+	struct str wanted = { digits, num_put_u64(digits, uid) };
+
+	for (struct str rest = str_of(unix_users); rest.n > 0;) {
+		struct str line = str_cut(&rest, '\n');
+
+		if (str_eq(str_cut(&line, '\t'), wanted))
+			return (line);
+	}
+	return (STR_NONE);
+}
+
+bool
+unix_users_have(const char *unix_users, struct str user)
+{
+	for (struct str rest = str_of(unix_users); rest.n > 0;) {
+		struct str line = str_cut(&rest, '\n');
+
+		(void)str_cut(&line, '\t');
+		if (str_eq(line, user))
+			return (true);
+	}
+	return (false);
+}
+
 int64_t *
 options_port_slot(struct options *o, enum listener_id id)
 {
-	int64_t *const all[LISTENER_COUNT] = { &o->port, &o->ws_port, &o->mqtt_port,
+	int64_t *const all[LISTENER_TCP_COUNT] = { &o->port, &o->ws_port, &o->mqtt_port,
 		&o->cluster_port, &o->leaf_port, &o->gateway_port };
 
 	return (all[id]);
@@ -78,7 +109,7 @@ options_port_slot(struct options *o, enum listener_id id)
 struct tls_options **
 options_tls_slot(struct options *o, enum listener_id id)
 {
-	struct tls_options **const all[LISTENER_COUNT] = { &o->tls, &o->ws_tls, &o->mqtt_tls,
+	struct tls_options **const all[LISTENER_TCP_COUNT] = { &o->tls, &o->ws_tls, &o->mqtt_tls,
 		&o->cluster_tls, &o->leaf_tls, &o->gateway_tls };
 
 	return (all[id]);

@@ -5,6 +5,7 @@
 #ifndef COMMON_OPTIONS_LISTENER_H
 #define COMMON_OPTIONS_LISTENER_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 #include "common/base/str.h"
@@ -19,8 +20,11 @@ enum listener_id {
 	LISTENER_ROUTE,
 	LISTENER_LEAF,
 	LISTENER_GATEWAY,
+	LISTENER_UNIX, /* NATS clients; it has neither a port nor TLS */
 	LISTENER_COUNT,
 };
+
+#define LISTENER_TCP_COUNT LISTENER_UNIX
 
 /* Borrowed from a struct options. */
 struct listener_options {
@@ -43,7 +47,11 @@ bool options_have_leaf_users(const struct options *);
 /* The connection types (enum access_type bits) whose user comes from their certificate. */
 unsigned options_mapped_types(const struct options *);
 
-/* Where the options keep a listener's port and tls block. */
+/* In the option unix_users: the user of a uid, or STR_NONE; whether any uid has this user. */
+struct str unix_users_find(const char *unix_users, uint32_t uid);
+bool unix_users_have(const char *unix_users, struct str user);
+
+/* Where the options keep a TCP listener's port and tls block. */
 int64_t *options_port_slot(struct options *, enum listener_id);
 struct tls_options **options_tls_slot(struct options *, enum listener_id);
 

@@ -187,7 +187,7 @@ options_have_links(const struct options *o)
 bool
 options_check_peers(const struct options *o)
 {
-	for (enum listener_id id = 0; id < LISTENER_COUNT; id++) {
+	for (enum listener_id id = 0; id < LISTENER_TCP_COUNT; id++) {
 		const struct tls_options *tls = options_listener(o, id).tls;
 
 		if (tls != NULL && tls->ocsp_peer.verify)
@@ -283,7 +283,7 @@ options_free(struct options *o)
 	access_free(o->access);
 	leaf_options_free(&o->leaf);
 	gateway_remotes_free(&o->gateways);
-	for (enum listener_id id = 0; id < LISTENER_COUNT; id++)
+	for (enum listener_id id = 0; id < LISTENER_TCP_COUNT; id++)
 		tls_options_free(*options_tls_slot(o, id));
 	memset(o, 0, sizeof(*o));
 }
@@ -315,7 +315,7 @@ own_tls(struct options *o, struct err *e)
 {
 	int rc = 0;
 
-	for (enum listener_id id = 0; id < LISTENER_COUNT; id++) {
+	for (enum listener_id id = 0; id < LISTENER_TCP_COUNT; id++) {
 		struct tls_options **slot = options_tls_slot(o, id);
 
 		if (*slot != NULL && (*slot = tls_options_copy(*slot, e)) == NULL)
@@ -409,7 +409,7 @@ encode(struct wr *out, const struct options *o, enum role role)
 		leaf_options_encode(&o->leaf, out);
 		gateway_remotes_encode(&o->gateways, out);
 	}
-	for (enum listener_id id = 0; id < LISTENER_COUNT; id++)
+	for (enum listener_id id = 0; id < LISTENER_TCP_COUNT; id++)
 		encode_tls(out, role == ROLE_FRONT ? options_listener(o, id).tls : NULL);
 }
 
@@ -499,7 +499,7 @@ decode_parts(struct rd *in, struct options *o, enum role role, struct err *e)
 	if (role == ROLE_FRONT && (leaf_options_decode(&o->leaf, in, e) != 0 ||
 	    gateway_remotes_decode(&o->gateways, in, e) != 0))
 		return (-1);
-	for (enum listener_id id = 0; id < LISTENER_COUNT; id++)
+	for (enum listener_id id = 0; id < LISTENER_TCP_COUNT; id++)
 		if (decode_tls(in, options_tls_slot(o, id), role, e) != 0)
 			return (-1);
 	return (0);

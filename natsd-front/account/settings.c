@@ -25,7 +25,7 @@ static int
 settings_advertise(struct settings *s, enum listener_id id, struct err *e)
 {
 	struct listener_settings *l = &s->listeners[id];
-	bool client = id == LISTENER_CLIENT;
+	bool client = id == LISTENER_CLIENT || id == LISTENER_UNIX;
 	struct str host = str_of(client ? s->o.bound_host : l->o.host);
 	struct str told = str_of(client ? s->o.client_advertise : "");
 

@@ -48,6 +48,21 @@ says_nothing(const struct auth_creds *c)
 
 /* ---- whom it names ---- */
 
+/* True: the peer's uid is mapped, and it sent no credentials. */
+static bool
+find_uid(const struct auth_table *t, const struct auth_creds *c, const struct auth_facts *f,
+    struct auth_decision *d)
+{
+	struct str name = f->has_uid ? unix_users_find(f->unix_users, f->uid) : STR_NONE;
+
+	if (name.n == 0 || !says_nothing(c) || c->nkey.n != 0)
+		return (false);
+	if ((d->user = auth_table_nkey(t, name)) == NULL)
+		d->user = auth_table_user(t, name);
+	d->by_uid = true;
+	return (true);
+}
+
 /* True: the nkey, or no_auth_user as one, decides. */
 static bool
 find_nkey(const struct auth_table *t, const struct auth_creds *c, struct auth_decision *d)
@@ -124,19 +139,30 @@ lacks_certificate(const struct auth_table *t, const struct auth_user *u, const s
 	    u != t->no_auth && auth_user_allows(u, f->mapped_types));
 }
 
+/* Nor one whom the Unix-domain socket knows by uid. */
+static bool
+lacks_uid(const struct auth_table *t, const struct auth_facts *f, const struct auth_decision *d)
+{
+	const struct auth_user *u = d->user;
+
+	return (!d->by_cert && !u->is_nkey && u->said->password.n == 0 && u != t->no_auth &&
+	    unix_users_have(f->unix_users, u->name));
+}
+
 static void
 check_found(const struct auth_table *t, const struct auth_creds *c, const struct auth_facts *f,
     struct auth_decision *d)
 {
 	if (d->user == NULL)
 		refuse_unknown(d, c);
-	else if (!auth_user_allows(d->user, f->type) || lacks_certificate(t, d->user, f))
+	else if (!auth_user_allows(d->user, f->type) ||
+	    (!d->by_uid && (lacks_certificate(t, d->user, f) || lacks_uid(t, f, d))))
 		refuse(d, REASON_AUTH_FAILURE);
 	else if (d->user->said->proxy_required && f->proxy.n == 0)
 		refuse(d, REASON_PROXY_REQUIRED);
-	else if (d->user->is_nkey)
+	else if (d->user->is_nkey && !d->by_uid)
 		check_nkey(t, c, d);
-	else if (d->by_no_auth)
+	else if (d->by_no_auth || d->by_uid)
 		d->verdict = AUTH_ACCEPT;
 	else
 		compare(d, d->user->said->password, d->user->hashed, c->pass);
@@ -189,7 +215,7 @@ auth_decide(const struct auth_table *t, const struct auth_creds *c, const struct
 		return;
 	if (t->by_jwt)
 		d->verdict = AUTH_JWT;
-	else if (find_nkey(t, c, d) || find_user(t, c, f, d))
+	else if (find_uid(t, c, f, d) || find_nkey(t, c, d) || find_user(t, c, f, d))
 		check_found(t, c, f, d);
 	else
 		check_single(t, c, f, d);

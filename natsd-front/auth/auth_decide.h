@@ -26,6 +26,9 @@ struct auth_facts {
 	unsigned mapped_types; /* of all listeners that do so */
 	const struct cert_identity *cert; /* NULL: none was shown */
 	struct str proxy; /* the key that proxy_sig was found to be by; empty: not known yet */
+	const char *unix_users; /* that option; NULL: none */
+	bool has_uid;		/* it came through the Unix-domain socket */
+	uint32_t uid;
 };
 
 enum auth_verdict {
@@ -43,7 +46,7 @@ struct auth_decision {
 	const char *why;	   /* AUTH_REFUSE: for who debugs; NULL: nothing to add */
 	const char *why_first;	   /* what is told before that; NULL: nothing */
 	const struct auth_user *user; /* who it is, or would be; NULL: nobody of a list */
-	bool by_no_auth, by_cert;  /* where the user comes from, when not from the credentials */
+	bool by_no_auth, by_cert, by_uid; /* where the user comes from, if not from credentials */
 	struct str secret;	   /* AUTH_BCRYPT: what is to fit */
 	struct str proof;	   /* AUTH_BCRYPT: the hash; AUTH_NKEY: the key's text */
 	uint8_t sig[NKEY_SIG_BYTES]; /* AUTH_NKEY, AUTH_PROXY */

@@ -21,7 +21,7 @@ info_fill_tls(struct json_out *j, const struct conn *c, enum info_kind kind)
 	bool tls = conn_listener(c)->tls != NULL;
 
 	json_kbool_oe(j, "tls_required", tls && (!o->allow_non_tls || first || c->ws != NULL));
-	json_kbool_oe(j, "tls_verify", o->tls != NULL && o->tls->verify);
+	json_kbool_oe(j, "tls_verify", c->listener != LISTENER_UNIX && o->tls != NULL && o->tls->verify);
 	json_kbool_oe(j, "tls_available", tls && (o->allow_non_tls || c->ws != NULL));
 }
 

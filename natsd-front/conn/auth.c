@@ -26,6 +26,7 @@
 
 struct auth {
 	struct connect_options said;
+	struct json_text uid_user;  /* whom its uid made it; empty: nobody */
 	const struct auth_job *job; /* under way; NULL: none */
 	bool connecting;	    /* CONNECT is not done with */
 	bool has_signed;	    /* let in as an nkey user */
@@ -94,7 +95,8 @@ auth_settle(struct conn *c)
 
 	a->connecting = false;
 	json_text_wipe(&a->said.jwt); /* the login has its copy */
-	if (c->jwt == NULL && !says_anything(&a->said) && a->nonce[0] == '\0')
+	if (c->jwt == NULL && !says_anything(&a->said) && a->nonce[0] == '\0' &&
+	    a->uid_user.n == 0)
 		auth_free(c);
 }
 
@@ -105,6 +107,7 @@ auth_free(struct conn *c)
 	if (c->auth == NULL)
 		return;
 	connect_options_free(&c->auth->said);
+	free(c->auth->uid_user.p);
 	free(c->auth);
 	c->auth = NULL;
 }
@@ -125,6 +128,8 @@ auth_shown(const struct conn *c)
 
 	if (o == NULL)
 		return ("");
+	if (c->auth->uid_user.n != 0)
+		return (c->auth->uid_user.p);
 	if (l != NULL && l->by_callout && l->name[0] != '\0')
 		return (l->name);
 	if (o->nkey.n != 0)
@@ -274,6 +279,7 @@ decide_leaf(const struct settings *s, const struct auth_creds *creds, struct aut
 	if (s->leaf_users != NULL) {
 		facts->maps &= s->o.leaf.nusers > 0;
 		facts->mapped_types = 0;
+		facts->unix_users = NULL;
 	} else if (facts->type == ACCESS_LEAFNODE_WS && s->o.ws_no_auth_user[0] != '\0') {
 		t.no_auth = s->listeners[LISTENER_WEBSOCKET].auth.no_auth;
 	}
@@ -290,7 +296,8 @@ decide(const struct conn *c, const struct settings *s, struct auth_decision *d)
 		.mapped_types = options_mapped_types(&s->o),
 		.cert = (c->flags & CONN_TLS_READY) == 0 || c->tls->peer == NULL
 		    ? NULL : &c->tls->peer->identity,
-		.proxy = str_of(auth_proxy(c)) };
+		.proxy = str_of(auth_proxy(c)), .unix_users = s->o.unix_users,
+		.has_uid = c->listener == LISTENER_UNIX, .uid = c->uid };
 
 	if (c->listener == LISTENER_LEAF)
 		decide_leaf(s, &creds, &facts, d);
@@ -319,6 +326,10 @@ take_user(struct conn *c, const struct auth_decision *d)
 	char quoted[QUOTE_TEXT_MAX];
 	struct connect_options *o;
 
+	if (d->by_uid) /* kept apart, so that a reload asks for its uid again */
+		return (block_of(c) == NULL ? -1 : say(&c->auth->uid_user, d->user->name));
+	if (c->auth != NULL)
+		c->auth->uid_user.n = 0;
 	if (!d->by_no_auth && !d->by_cert)
 		return (0);
 	if (block_of(c) == NULL)
@@ -396,7 +407,7 @@ accept_as(struct conn *c, const struct auth_decision *d)
 	if (is_delegated(c, d->user, true))
 		return (delegate(c));
 	if (c->auth != NULL)
-		c->auth->has_signed = d->user != NULL && d->user->is_nkey;
+		c->auth->has_signed = d->user != NULL && d->user->is_nkey && !d->by_uid;
 	c->kind->authenticated(c);
 	return (AUTH_DONE);
 }
@@ -529,6 +540,7 @@ auth_connect(struct conn *c)
 	c->due_at = (struct mono){ 0 };
 	c->auth->connecting = true;
 	c->auth->proxy[0] = '\0';
+	c->auth->uid_user.n = 0;
 	if (take_cookies(c) != 0) {
 		conn_no_memory(c, REASON_READ_ERROR, "its credentials");
 		return (AUTH_OVER);
@@ -583,16 +595,18 @@ on_answer(const struct auth_job *job, struct worker *w)
 void
 auth_first(struct conn *c, uint8_t first)
 {
-	const struct auth_user *u;
-	struct auth_decision d = { .by_no_auth = true };
+	struct auth_decision d = { .by_uid = false };
 
 	if (first == 'C' || first == 'c')
 		return;
-	u = auth_decide_first(&conn_listener(c)->auth, conn_access_type(c));
-	if (u == NULL || is_delegated(c, u, true))
+	if (c->listener == LISTENER_UNIX)
+		decide(c, c->worker->settings, &d);
+	if (!d.by_uid)
+		d = (struct auth_decision){ .verdict = AUTH_ACCEPT, .by_no_auth = true,
+			.user = auth_decide_first(&conn_listener(c)->auth, conn_access_type(c)) };
+	if (d.verdict != AUTH_ACCEPT || d.user == NULL || is_delegated(c, d.user, true))
 		return;
 	c->due_at = (struct mono){ 0 };
-	d.user = u;
 	c->flags |= CONN_CONNECTED;
 	c->parser.connect_only = false;
 	accept_as(c, &d);

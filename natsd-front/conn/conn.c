@@ -88,7 +88,7 @@ void
 conn_log_bytes(const struct conn *c, enum log_level level, struct str text)
 {
 	static const char *const id_names[LISTENER_COUNT] = { "cid", "wid", "mid", "rid", "lid",
-		"gid" };
+		"gid", "cid" };
 	const char *label = c->labels != NULL && c->labels->text != NULL ? c->labels->text : "";
 	const char *forwarded = conn_ws_forwarded_for(c);
 	char via[CONN_IP_MAX] = "", ip[CONN_IP_MAX], line[LOG_TEXT_MAX];
@@ -97,12 +97,15 @@ conn_log_bytes(const struct conn *c, enum log_level level, struct str text)
 
 	if (!has_line(c, level))
 		return;
-	conn_ip(c, ip);
+	if (c->listener == LISTENER_UNIX)
+		snprintf(ip, sizeof(ip), "uid");
+	else
+		conn_ip(c, ip);
 	if (forwarded != NULL)
 		snprintf(via, sizeof(via), strchr(forwarded, ':') != NULL ? "[%s]/" : "%s/", forwarded);
 	head = snprintf(line, sizeof(line),
 	    c->family == AF_INET6 ? "%s[%s]:%u - %s%s:%llu%s - " : "%s%s:%u - %s%s:%llu%s - ", via, ip,
-	    c->port, id_names[c->listener],
+	    c->listener == LISTENER_UNIX ? c->uid : c->port, id_names[c->listener],
 	    c->ws != NULL && c->listener != LISTENER_WEBSOCKET ? "_ws" : "",
 	    (unsigned long long)c->cid, label);
 	if (head < 0)
@@ -207,6 +210,7 @@ conn_alloc(struct worker *w, const struct local_adopt *a)
 	c->state = CONN_OPEN;
 	c->family = a->family;
 	c->port = a->port;
+	c->uid = a->uid;
 	memcpy(c->addr, a->addr, sizeof(c->addr));
 	c->started = w->now;
 	c->start_wall_ns = c->last_wall_ns = wall_now().ns;

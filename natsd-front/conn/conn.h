@@ -114,6 +114,7 @@ struct conn {
 	bool waits_write; /* EV_WRITE is armed */
 	uint16_t port;
 	uint8_t addr[16];
+	uint32_t uid; /* of the peer, on LISTENER_UNIX */
 
 	struct tls *tls;	 /* NULL: plain.  A helper has it during the handshake */
 	struct tls *tunnel;	 /* NULL, or the TLS to a proxy that carries the one above */

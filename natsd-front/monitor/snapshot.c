@@ -246,6 +246,8 @@ snapshot_conn_of(struct snapshot_conn *to, const struct conn *c, bool with_subs)
 		.kind = c->kind->name,
 		.type = conn_type_name(c),
 		.port = conn_client_port(c),
+		.has_uid = c->listener == LISTENER_UNIX,
+		.uid = c->uid,
 		.start_wall_ns = c->start_wall_ns,
 		.last_wall_ns = c->last_wall_ns,
 		.rtt_ns = c->rtt_ns,

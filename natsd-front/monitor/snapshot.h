@@ -50,6 +50,8 @@ struct snapshot_conn {
 	const char *kind, *type; /* "Client", "nats" */
 	char ip[64];
 	uint16_t port;
+	bool has_uid; /* on the Unix-domain socket, in place of ip and port */
+	uint32_t uid;
 	int64_t start_wall_ns, last_wall_ns;
 	int64_t stop_wall_ns; /* 0: open */
 	const char *reason;   /* NULL: open */

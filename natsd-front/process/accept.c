@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "common/base/log.h"
+#include "natsd-front/base/peer_uid.h"
 #include "natsd-front/base/reserve.h"
 #include "natsd-front/client/client.h"
 #include "natsd-front/leaf/leaves.h"
@@ -68,6 +69,11 @@ hand_over(struct front *f, enum listener_id id, int fd, const struct sockaddr_st
 		.cid = next_cid(f), .listener = (uint8_t)id };
 	unsigned to = least_loaded(f);
 
+	if (id == LISTENER_UNIX && peer_uid(fd, &a.uid) != 0) {
+		log_error("Unable to read the uid of a local client: %s", strerror(errno));
+		close(fd);
+		return;
+	}
 	if (id == LISTENER_MQTT)
 		a.kind = &mqtt_kind;
 	/* A WebSocket may turn out to carry MQTT, and connections do not move between workers. */
@@ -114,7 +120,7 @@ accept_later(struct front *f, enum listener_id id, int error)
 static int
 accept_one(struct front *f, enum listener_id id)
 {
-	struct sockaddr_storage ss;
+	struct sockaddr_storage ss = { .ss_family = AF_UNSPEC };
 	socklen_t n = sizeof(ss);
 	int fd = reserve_accept(f->listen_fds[id], (struct sockaddr *)&ss, &n,
 	    RESERVE_CLIENTS(f->shared->nworkers));
@@ -173,7 +179,7 @@ accept_settings(struct front *f)
 	unsigned most = ms < INT32_MAX / times ? (unsigned)(ms * times) : INT32_MAX;
 
 	/* Accepted sockets inherit it; 0, or a failure: the kernel's own patience. */
-	for (size_t i = 0; i < LISTENER_COUNT; i++)
+	for (size_t i = 0; i < LISTENER_TCP_COUNT; i++)
 		if (f->listen_fds[i] >= 0)
 			setsockopt(f->listen_fds[i], IPPROTO_TCP, TCP_USER_TIMEOUT, &most,
 			    sizeof(most));

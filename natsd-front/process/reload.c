@@ -133,7 +133,8 @@ tell_workers(struct front *f)
 {
 	uint32_t counts[SHARED_WORKERS_MAX] = { 0 };
 	struct local_settings m = { .settings = f->settings,
-		.access_changed = access_differs(f->old->o.access, f->settings->o.access) };
+		.access_changed = access_differs(f->old->o.access, f->settings->o.access) ||
+		    strcmp(f->old->o.unix_users, f->settings->o.unix_users) != 0 };
 	unsigned i;
 
 	spread_closing(f, f->settings, counts);

@@ -135,6 +135,7 @@ struct local_adopt { /* a fresh socket; the receiver owns it */
 	uint8_t listener; /* enum listener_id */
 	bool refuse; /* max_connections: INFO, the error, the end */
 	uint8_t addr[16];
+	uint32_t uid; /* of the peer, on LISTENER_UNIX */
 };
 
 /* local_adopt_address - sets family, addr and port. */

@@ -11,7 +11,6 @@
 #include <time.h>
 #include <unistd.h>
 
-#define BACKLOG 4096 /* the kernel cuts it to its own bound */
 #define IN_USE_TRIES 60
 #define IN_USE_WAIT_NS 5000000
 
@@ -57,7 +56,7 @@ open_socket(const struct sockaddr *sa, socklen_t len, const char **call)
 	if (bind(fd, sa, len) != 0)
 		goto fail;
 	*call = "listen";
-	if (listen(fd, BACKLOG) != 0)
+	if (listen(fd, LISTEN_BACKLOG) != 0)
 		goto fail;
 	return (fd);
 fail:

@@ -201,11 +201,11 @@ is_bcrypt(struct str s)
 	    s.p[5] <= '9' && s.p[6] == '$');
 }
 
-/* A user without password whom a certificate can name is no reason to warn. */
+/* A user without password whom a certificate or a uid can name is no reason to warn. */
 static bool
 user_warns(const struct options *o, const struct access_user *u)
 {
-	bool mapped = false;
+	bool mapped = unix_users_have(o->unix_users, u->name);
 
 	for (enum listener_id id = 0; id < LISTENER_COUNT; id++) {
 		struct listener_options l = options_listener(o, id);

@@ -16,6 +16,7 @@
 #include "natsd-supervisor/config/jetstream_tree.h"
 #include "natsd-supervisor/config/loader.h"
 #include "natsd-supervisor/config/mqtt_rules.h"
+#include "natsd-supervisor/config/unix_rules.h"
 #include "natsd-supervisor/config/websocket_rules.h"
 
 /* ---- values by type ---- */
@@ -499,6 +500,10 @@ static const struct special specials[] = {
 	{ "gateway_auth_timeout", set_auth_timeout },
 	{ "gateway_ping_interval", set_gateway_ping_interval },
 	{ "gateway_backoff", gateway_set_backoff },
+	{ "unix_mode", unix_set_mode },
+	{ "unix_owner", unix_set_id },
+	{ "unix_group", unix_set_id },
+	{ "unix_users", unix_set_users },
 	{ "ws_allowed_origins", websocket_set_origins },
 	{ "ws_handshake_timeout", websocket_set_timeout },
 	{ "ws_auth_timeout", set_auth_timeout },

@@ -15,6 +15,7 @@
 #include "natsd-supervisor/config/leaf.h"
 #include "natsd-supervisor/config/options_tree.h"
 #include "natsd-supervisor/config/mqtt_rules.h"
+#include "natsd-supervisor/config/unix_rules.h"
 #include "natsd-supervisor/config/websocket_rules.h"
 #include "natsd-supervisor/config/operator.h"
 #include "natsd-supervisor/config/ocsp_tree.h"
@@ -175,6 +176,8 @@ options_check(const struct options *o, struct err *e)
 		return (-1);
 	if (access_check(o, e) != 0 || jetstream_check(o, e) != 0 || websocket_check(o, e) != 0 ||
 	    leaf_check(o, e) != 0 || mqtt_check(o, e) != 0 || gateway_check(o, e) != 0)
+		return (-1);
+	if (unix_check(o, e) != 0)
 		return (-1);
 	if ((o->ring_bytes & (o->ring_bytes - 1)) != 0)
 		return (err_set(e, "natsd.ring_bytes (%lld) is not a power of two",

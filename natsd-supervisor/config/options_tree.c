@@ -90,6 +90,7 @@ struct block {
 	const char *prefix;	   /* of its keys in the table */
 	const char *key, *name;	   /* of an inner block: in the file, in error texts */
 	const struct block *inner; /* NULL: none */
+	const struct block *next;  /* another inner block of the same outer one */
 	const struct unbuilt *unbuilt; /* ends with a NULL key; NULL: none */
 	struct listen_key listen;      /* of a block with a listener; otherwise its key is NULL */
 	enum listener_id listener;
@@ -111,8 +112,10 @@ static const struct block gateway_auth_block = { .prefix = "gateway.authorizatio
 static const struct block gateway_block = { .prefix = "gateway.", .name = "gateway",
 	.inner = &gateway_auth_block, .listen = { "listen", "gateway_host", "gateway_port" },
 	.listener = LISTENER_GATEWAY, .own_item = gateway_item };
+static const struct block unix_block = { .prefix = "natsd.unix_socket.", .key = "unix_socket",
+	.name = "unix_socket" };
 static const struct block compact_block = { .prefix = "natsd.raft_compact.", .key = "raft_compact",
-	.name = "raft_compact" };
+	.name = "raft_compact", .next = &unix_block };
 static const struct block natsd_block = { .prefix = "natsd.", .inner = &compact_block };
 static const struct block batch_block = { .prefix = "jetstream.limits.batch.", .key = "batch",
 	.name = "batch limits" };
@@ -180,14 +183,17 @@ set_block(struct loader *l, const struct block *b, const struct conf_value *map)
 		return;
 	for (size_t i = 0; i < map->map.n; i++) {
 		const struct conf_item *item = &map->map.at[i];
+		const struct block *inner = b->inner;
 
 		loader_item(l, item);
-		if (b->inner == NULL || !loader_key(item->key, b->inner->key))
+		while (inner != NULL && !loader_key(item->key, inner->key))
+			inner = inner->next;
+		if (inner == NULL)
 			block_item(l, b, item);
 		else if (item->value->kind == CONF_MAP)
-			set_block(l, b->inner, item->value);
+			set_block(l, inner, item->value);
 		else
-			loader_error(l, "Expected a map to define %s, got %s", b->inner->name,
+			loader_error(l, "Expected a map to define %s, got %s", inner->name,
 			    conf_type_name(item->value));
 	}
 }

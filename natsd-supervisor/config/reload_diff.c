@@ -19,6 +19,7 @@
 #include "natsd-supervisor/config/loader.h"
 #include "natsd-supervisor/config/operator.h"
 #include "natsd-supervisor/config/cluster_rules.h"
+#include "natsd-supervisor/config/unix_rules.h"
 
 #define VALUE_TEXT_MAX CLI_VALUE_MAX
 #define NS_PER_S 1000000000.0
@@ -340,6 +341,7 @@ static const struct part parts[] = {
 	{ "operators", NULL, operator_log_reload },
 	{ "feature_flags", NULL, features_log_reload },
 	{ "front_threads", NULL, log_proxies },
+	{ "unix_users", NULL, unix_log_reload },
 };
 
 static const struct part *

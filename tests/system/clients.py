@@ -330,6 +330,19 @@ def through_restarts(server):
 
 add("through_restarts", through_restarts, workers=(2,), config=JS, natsd_only=True)
 
+
+def go_unix_socket(server):
+	program = Program(command_of("go") + [os.path.join(server.dir, "s"), "unix"])
+	try:
+		program.finish()
+	finally:
+		program.stop()
+
+
+if os.geteuid() != 65534:  # which cannot be mapped
+	add("go_unix_socket", go_unix_socket, natsd_only=True, config="""authorization { users: [{ user: app }] }
+		natsd { unix_socket { path: s, users: [{ uid: %d, user: app }] } }""" % os.geteuid())
+
 if shutil.which("node") is None:
 	CLIENTS["js"] = (["node"], "/nonexistent")
 main()

@@ -28,6 +28,7 @@ SYSTEM_TESTS = \
 	tests/system/lookup.py \
 	tests/system/tls_keys.py \
 	tests/system/callout.py \
+	tests/system/unix_socket.py \
 	tests/system/limits.py \
 	tests/system/auth.py \
 	tests/system/preauth.py \

@@ -18,7 +18,7 @@ HEADERS = {"verbose": False, "pedantic": False, "headers": True, "no_responders"
 class Client:
 	"""One connection.
 
-	server	a natsd.Server, or a port
+	server	a natsd.Server, a port, or the path of a Unix-domain socket
 	connect	options of CONNECT as a dict; None: no CONNECT is sent
 	timeout	seconds that every expectation may take
 	auto_pong	PINGs of the server are answered and hidden from expectations
@@ -30,13 +30,16 @@ class Client:
 		self.buffer = b""
 		self.eof = False
 		self.sid = 0
-		port = server if isinstance(server, int) else server.port
-		self.socket = socket.socket()
+		local = isinstance(server, str)
+		self.socket = socket.socket(socket.AF_UNIX if local else socket.AF_INET)
 		if rcvbuf is not None:
 			self.socket.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, rcvbuf)
 		self.socket.settimeout(seconds(timeout))
-		self.socket.connect(("127.0.0.1", port))
-		self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+		if local:
+			self.socket.connect(server)
+		else:
+			self.socket.connect(("127.0.0.1", server if isinstance(server, int) else server.port))
+			self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
 		self.info = self.read_info() if info else None
 		if connect is not None:
 			self.connect(**connect)

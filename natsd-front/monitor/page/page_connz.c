@@ -464,6 +464,24 @@ conns_json(struct json_out *j, const struct page_connz *o, const struct facts *f
 	json_array_end(j);
 }
 
+static void
+uids_json(struct json_out *j, const struct selection *s)
+{
+	json_key(j, "unix_connections");
+	json_array_begin(j);
+	for (size_t i = 0; i < s->shown; i++) {
+		const struct snapshot_conn *c = s->list[s->first + i];
+
+		if (!c->has_uid)
+			continue;
+		json_object_begin(j);
+		json_ku64(j, "cid", c->cid);
+		json_ku64(j, "uid", c->uid);
+		json_object_end(j);
+	}
+	json_array_end(j);
+}
+
 static int
 connz_build(struct page_call *call, const struct facts *f, struct buf *out)
 {
@@ -485,7 +503,10 @@ connz_build(struct page_call *call, const struct facts *f, struct buf *out)
 		json_put_null(&j);
 	else
 		conns_json(&j, o, f, &s);
-	page_natsd(&j, call, f);
+	if (page_natsd_begin(&j, call, f)) {
+		uids_json(&j, &s);
+		json_object_end(&j);
+	}
 	json_object_end(&j);
 	free(s.list);
 	return (s.failed ? -1 : json_end(&j));

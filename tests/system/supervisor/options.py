@@ -206,6 +206,9 @@ OWN = (
      "F:1:8: slow_consumer_event value -1 is not between 0 and 1000000000"),
     ("natsd { front_threads: 129 }", "F:1:8: front_threads value 129 is not between 0 and 128"),
     ("natsd { ring_bytes: 2GiB }", "F:1:8: ring_bytes value is too big"),
+    ("natsd { unix_socket { path: s, mode: '0660', owner: root, group: 0 } }", None),
+    ("natsd { unix_socket { path: s, mode: 680 } }", 'F:1:31: mode must be octal permissions such as "0660"'),
+    ("natsd { unix_socket { path: s, owner: no-such } }", 'F:1:31: this system has no user "no-such"'),
     ("natsd { frobnicate: 1 }", 'F:1:8: unknown field "frobnicate"'),
     ("natsd: 5", "F:1:0: interface conversion: interface {} is int64, not map[string]interface {}"),
     ("front_threads: 2", 'F:1:0: unknown field "front_threads"'),
@@ -261,6 +264,23 @@ def warnings_that_do_not_fail_the_check():
 		code, said = check_file(text)
 		equal(code, 0, said)
 		true(said.startswith("warning: " + warning) and "configuration file F is valid" in said, said)
+
+
+@test(server=False, natsd_only=True)
+def unix_socket_rules():
+	users = "authorization { users: [{ user: a }, { user: w, allowed_connection_types: [WEBSOCKET] }] }\n"
+	for block, why in (
+		("mode: 660", "natsd.unix_socket needs a path"),
+		("path: " + "x" * 200, "natsd.unix_socket.path has 200 bytes, and this system allows"),
+		("path: s, users: [{ uid: 1, user: b }]", 'user "b" is not among the configured users'),
+		("path: s, users: [{ uid: 1, user: w }]", 'user "w" lacks the connection type STANDARD'),
+		("path: s, users: [{ uid: 0, user: a }, { uid: root, user: a }]", "uid 0 is mapped twice"),
+		("path: s, users: [{ uid: 65534, user: a }]", "uid 65534 cannot be mapped"),
+		("path: s, users: [{ uid: -1, user: a }]", "uid must be the name or number of a user"),
+		("path: s, users: [{ user: a }]", "needs a uid and a user"),
+	):
+		code, said = check_file(users + "natsd { unix_socket { %s } }" % block)
+		true(code == 1 and why in said, said)
 
 
 @test(server=False)

@@ -8,6 +8,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"sync/atomic"
 	"time"
@@ -270,10 +271,22 @@ func restarts(url string) {
 	insist(info.NumPending == 0 && info.NumAckPending == 0, "messages left over")
 }
 
+type unixDialer string
+
+func (path unixDialer) Dial(_, _ string) (net.Conn, error) { return net.Dial("unix", string(path)) }
+
+// The server's Unix-domain socket logs this client in as the user app.
+func unix(path string) {
+	nc := connect("127.0.0.1", nats.SetCustomDialer(unixDialer(path)))
+	m, err := nc.Request("$SYS.REQ.USER.INFO", nil, wait)
+	check(err)
+	insist(bytes.Contains(m.Data, []byte(`"user":"app"`)), string(m.Data))
+}
+
 func main() {
 	scenarios := map[string]func(string){"publish": publish, "request": request, "queue": queue,
 		"headers": headers, "drain": drain, "reconnect": reconnect, "jetstream": streams,
-		"restarts": restarts}
+		"restarts": restarts, "unix": unix}
 	scenarios[os.Args[2]](os.Args[1])
 	fmt.Println("DONE")
 }
