@@ -50,7 +50,7 @@ common_libcommon_a_SOURCES = \
 	common/text/server_url.h common/text/server_url.c \
 	common/conf/conf_charset.h common/conf/conf_charset.c \
 	common/text/origin.h common/text/origin.c \
-	common/options/tls_options.h common/options/tls_options.c \
+	common/options/tls_expiry.h common/options/tls_options.h common/options/tls_options.c \
 	common/options/option_list.h common/options/options.h common/options/options.c \
 	common/text/utf8.h common/text/utf8.c \
 	common/subject/subject.h common/subject/subject.c common/subject/subject_set.h common/subject/subject_set.c \

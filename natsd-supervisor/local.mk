@@ -56,6 +56,9 @@ natsd_supervisor_natsd_supervisor_SOURCES = natsd-supervisor/main.c \
 	natsd-supervisor/notify.h natsd-supervisor/notify.c \
 	natsd-supervisor/pidfile.h natsd-supervisor/pidfile.c \
 	natsd-supervisor/portsfile.h natsd-supervisor/portsfile.c \
+	natsd-supervisor/tls_watch.h natsd-supervisor/tls_watch.c \
+	natsd-supervisor/config/tls_renew.h natsd-supervisor/config/tls_renew.c \
+	natsd-supervisor/config/tls_expiries.h natsd-supervisor/config/tls_expiries.c \
 	natsd-supervisor/reload.h natsd-supervisor/reload.c \
 	natsd-supervisor/config/reload_diff.h natsd-supervisor/config/reload_diff.c \
 	natsd-supervisor/children/rings.h natsd-supervisor/children/rings.c \

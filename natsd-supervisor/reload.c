@@ -21,6 +21,7 @@
 #include "natsd-supervisor/config/reload_diff.h"
 #include "natsd-supervisor/requests.h"
 #include "natsd-supervisor/server.h"
+#include "natsd-supervisor/tls_watch.h"
 
 /* ---- may it be taken? ---- */
 
@@ -187,12 +188,12 @@ on_done(void *ctx, const char *why)
 	options_set_log(&s->options);
 	reload_diff_log(&old, &s->options); /* into the log as it was, as nats-server tells it */
 	cautions_inert(&s->options, cautions_log);
-	cautions_certificates(&s->options, cautions_log);
 	if (s->options.jetstream && !old.jetstream)
 		jetstream_log_banner(supervise_options(s->supervise));
 	apply_log(s, &old, &s->options);
 	apply_files(s, &old, &s->options);
 	options_free(&old);
+	tls_watch_reloaded(s->tls_watch);
 	log_info("Reloaded server configuration (%s)", s->options.config_digest);
 	finish(s);
 }
@@ -284,4 +285,44 @@ reload_asked(struct server *s, uint64_t token)
 	}
 	s->reload_next_token = token;
 	reload_begin(s);
+}
+
+/* ---- renewed certificates ---- */
+
+static void
+on_certificates_done(void *ctx, const char *why)
+{
+	struct server *s = ctx;
+
+	if (why[0] == '\0') {
+		options_free(&s->options);
+		s->options = s->next;
+		memset(&s->next, 0, sizeof(s->next));
+	}
+	options_free(&s->next);
+	s->reloading = false;
+	tls_watch_applied(s->tls_watch, why);
+	if (!s->reload_again)
+		return;
+	s->reload_again = false;
+	reload_begin(s);
+}
+
+void
+reload_certificates(struct server *s, struct options *next)
+{
+	struct options offer;
+	struct err e;
+
+	s->reloading = true;
+	s->next = *next;
+	memset(next, 0, sizeof(*next));
+	if (server_resolve(s, &s->next, &offer, &e) != 0) {
+		on_certificates_done(s, e.text);
+		return;
+	}
+	offer.config_load_wall_ns = supervise_options(s->supervise)->config_load_wall_ns;
+	if (supervise_reload(s->supervise, &offer, on_certificates_done, s, &e) != 0)
+		on_certificates_done(s, e.text);
+	options_free(&offer);
 }

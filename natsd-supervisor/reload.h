@@ -21,4 +21,8 @@ void reload_begin(struct server *);
 /* reload_asked - the same, on behalf of the front, which is told the outcome with its token. */
 void reload_asked(struct server *, uint64_t token);
 
+/* reload_certificates - offers options that differ from the running ones only in what tls_renew() has
+ * read, and leaves *next empty.  No reload may be under way.  tls_watch_applied() gets the outcome. */
+void reload_certificates(struct server *, struct options *next);
+
 #endif

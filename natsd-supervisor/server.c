@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "common/base/mono.h"
+#include "natsd-supervisor/config/tls_expiries.h"
 
 static int
 set(char **field, const char *value, struct err *e)
@@ -35,7 +36,7 @@ server_resolve(struct server *s, const struct options *configured, struct option
 	    set(&o->server_seed, s->identity.server_seed, e) != 0 ||
 	    set(&o->xkey_seed, s->identity.xkey_seed, e) != 0 ||
 	    set(&o->bound_host, configured->host, e) != 0 ||
-	    storage_resolve(&s->storage, o, e) != 0) {
+	    tls_expiries_resolve(o, e) != 0 || storage_resolve(&s->storage, o, e) != 0) {
 		options_free(o);
 		return (-1);
 	}

@@ -24,6 +24,7 @@ struct event;
 struct event_base;
 struct requests;
 struct signals;
+struct tls_watch;
 
 struct server {
 	const char *argv0;
@@ -47,6 +48,7 @@ struct server {
 	struct logserver *log;
 	struct signals *signals;
 	struct requests *requests;
+	struct tls_watch *tls_watch;
 	struct event *child_event, *watchdog_event;
 	struct supervise *supervise;
 

@@ -37,6 +37,7 @@
 #include "natsd-supervisor/server.h"
 #include "natsd-supervisor/signals.h"
 #include "natsd-supervisor/start.h"
+#include "natsd-supervisor/tls_watch.h"
 #include "natsd-supervisor/children/wrapper.h"
 #include "natsd-supervisor/config/operator.h"
 
@@ -187,7 +188,6 @@ log_banner(const struct server *s)
 		log_info("Authentication is off: every client is let in");
 	log_missing_protections();
 	cautions_inert(o, cautions_log);
-	cautions_certificates(o, cautions_log);
 	log_debug("Usable processors: %lld", (long long)o->processors);
 	if (access_warns(o))
 		log_warn("Plaintext passwords detected, use nkeys or bcrypt");
@@ -612,7 +612,8 @@ start_signals(struct server *s)
 	s->child_event = evsignal_new(s->base, SIGCHLD, on_child, s);
 	if (s->child_event == NULL || event_add(s->child_event, NULL) != 0)
 		fatal("signals: out of memory");
-	if ((s->requests = requests_new(s, &e)) == NULL)
+	if ((s->requests = requests_new(s, &e)) == NULL ||
+	    (s->tls_watch = tls_watch_new(s, &e)) == NULL)
 		fatal("%s", e.text);
 	start_watchdog(s);
 	supervise_reap(s->supervise); /* who died before we listened */
@@ -631,6 +632,7 @@ start_end(struct server *s)
 	logserver_drain(s->log);
 	log_info("Server Exiting..");
 	requests_free(s->requests);
+	tls_watch_free(s->tls_watch);
 	signals_free(s->signals);
 	event_free(s->child_event);
 	if (s->watchdog_event != NULL)

@@ -255,6 +255,8 @@
 	O(unix_owner,             INT,    "natsd.unix_socket.owner",                -1,                0,                UINT32_MAX - 1, 0,             NO,   "natsd.unix_socket.owner", "its owner") \
 	O(unix_group,             INT,    "natsd.unix_socket.group",                -1,                0,                UINT32_MAX - 1, 0,             NO,   "natsd.unix_socket.group", "its group") \
 	O(unix_users,             MAP,    "natsd.unix_socket.users",                "",                0,                65535,      FRONT,             RULE, "natsd.unix_socket.users", "the user of each uid") \
+	O(tls_watch,              DUR,    "natsd.tls_watch",                        0,                 OPTION_NS_S / 100, 86400 * OPTION_NS_S, 0,       LIVE, "natsd.tls_watch", "time between looks at the TLS files") \
+	O(tls_expiries,           STR,    "",                                       "",                0,                1048576,    FRONT,             RULE, "TLSExpiries", "when the certificates expire (tls_expiry.h)") \
 	O(leaf_reauth,            BOOL,   "natsd.leaf_reauth",                      0,                 0,                1,          FRONT,             LIVE, "natsd.leaf_reauth", "a reload closes leaf nodes whose user has changed") \
 	O(gateway_backoff,        BOOL,   "natsd.gateway_backoff",                  0,                 0,                1,          FRONT,             LIVE, "natsd.gateway_backoff", "dial lost gateways after growing delays") \
 	O(gateway_backoff_initial, DUR,    "",                                       OPTION_NS_S,       1000000,          86400 * OPTION_NS_S, FRONT,             LIVE, "natsd.gateway_backoff", "the first delay") \

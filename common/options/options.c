@@ -285,6 +285,7 @@ options_free(struct options *o)
 	gateway_remotes_free(&o->gateways);
 	for (enum listener_id id = 0; id < LISTENER_TCP_COUNT; id++)
 		tls_options_free(*options_tls_slot(o, id));
+	tls_options_free(o->resolver_tls);
 	memset(o, 0, sizeof(*o));
 }
 
@@ -321,6 +322,8 @@ own_tls(struct options *o, struct err *e)
 		if (*slot != NULL && (*slot = tls_options_copy(*slot, e)) == NULL)
 			rc = -1;
 	}
+	if (o->resolver_tls != NULL && (o->resolver_tls = tls_options_copy(o->resolver_tls, e)) == NULL)
+		rc = -1;
 	return (rc);
 }
 

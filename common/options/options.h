@@ -62,6 +62,7 @@ struct options {
 	struct tls_options *tls;  /* of clients and of monitoring; NULL: none */
 	struct tls_options *ws_tls, *mqtt_tls, *cluster_tls;
 	struct tls_options *leaf_tls, *gateway_tls;
+	struct tls_options *resolver_tls; /* the source of resolver_ca and resolver_cert; supervisor only */
 	struct gateway_remotes gateways;
 	struct leaf_options leaf;
 };

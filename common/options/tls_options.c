@@ -83,9 +83,14 @@ tls_options_free(struct tls_options *t)
 	if (t == NULL)
 		return;
 	free(t->cert_pem);
-	for (size_t i = 0; i < t->nmore; i++)
+	for (size_t i = 0; i < t->nmore; i++) {
 		free(t->more[i].cert_pem);
+		free(t->more[i].cert_file);
+		free(t->more[i].key_file);
+	}
 	free(t->more);
+	free(t->key_file);
+	free(t->ca_file);
 	for (unsigned i = 0; i < NSTRINGS; i++)
 		free(*string_at(t, i));
 	free(t->pins);
@@ -95,14 +100,19 @@ tls_options_free(struct tls_options *t)
 static int
 copy_certs(struct tls_options *to, const struct tls_options *from, struct err *e)
 {
-	if (tls_string(&to->cert_pem, from->cert_pem, e) != 0)
+	if (tls_string(&to->cert_pem, from->cert_pem, e) != 0 ||
+	    tls_string(&to->key_file, from->key_file, e) != 0 ||
+	    tls_string(&to->ca_file, from->ca_file, e) != 0)
 		return (-1);
 	if (from->nmore == 0)
 		return (0);
 	if ((to->more = calloc(from->nmore, sizeof(*to->more))) == NULL)
 		return (err_set(e, "out of memory"));
-	for (; to->nmore < from->nmore; to->nmore++)
-		if (tls_string(&to->more[to->nmore].cert_pem, from->more[to->nmore].cert_pem, e) != 0)
+	to->nmore = from->nmore;
+	for (size_t i = 0; i < from->nmore; i++)
+		if (tls_string(&to->more[i].cert_pem, from->more[i].cert_pem, e) != 0 ||
+		    tls_string(&to->more[i].cert_file, from->more[i].cert_file, e) != 0 ||
+		    tls_string(&to->more[i].key_file, from->more[i].key_file, e) != 0)
 			return (-1);
 	return (0);
 }

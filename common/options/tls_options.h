@@ -24,6 +24,7 @@
 
 struct tls_own_cert {
 	char *cert_pem;
+	char *cert_file, *key_file; /* supervisor only */
 };
 
 struct tls_ocsp_peer {
@@ -55,6 +56,7 @@ struct tls_options {
 	size_t npins;		/* 0: no pinning */
 	int64_t not_after_s;	/* of our leaf certificate, seconds since the epoch */
 	char *cert_file;	/* as the file says it; for monitoring, reload texts and the log */
+	char *key_file, *ca_file; /* supervisor only, and not compared; NULL: none */
 };
 
 /* tls_string - puts a copy of s in the place of *at, which is freed; NULL stays NULL.  0; -1. */

@@ -259,7 +259,8 @@ read_resolver_tls(struct loader *l, const struct conf_value *v)
 	}
 	store(l, "resolver_ca", str_of(tls->ca_pem));
 	store(l, "resolver_cert", str_of(tls->cert_pem));
-	tls_options_free(tls);
+	tls_options_free(l->o->resolver_tls);
+	l->o->resolver_tls = tls;
 }
 
 bool

@@ -19,6 +19,8 @@
 #include "natsd-supervisor/config/unix_rules.h"
 #include "natsd-supervisor/config/websocket_rules.h"
 
+#define TLS_WATCH_NS (10 * OPTION_NS_S) /* tls_watch: true */
+
 /* ---- values by type ---- */
 
 static void
@@ -459,6 +461,20 @@ set_gateway_ping_interval(struct loader *l, const struct option_row *r, const st
 		    "Gateway 'ping_interval' will reset to 15s which is the max for gateways");
 }
 
+static void
+set_tls_watch(struct loader *l, const struct option_row *r, const struct conf_value *v)
+{
+	int64_t ns;
+
+	if (v->kind == CONF_BOOL)
+		option_set_number(l->o, r, v->boolean ? TLS_WATCH_NS : 0);
+	else if (v->kind == CONF_STRING && duration_parse(v->string, &ns, NULL) == 0 &&
+	    option_in_bounds(r, ns))
+		option_set_number(l->o, r, ns);
+	else
+		loader_error(l, "tls_watch must be true, false or a duration from \"10ms\" to \"24h\"");
+}
+
 typedef void option_setter(struct loader *, const struct option_row *, const struct conf_value *);
 
 struct special {
@@ -500,6 +516,7 @@ static const struct special specials[] = {
 	{ "gateway_auth_timeout", set_auth_timeout },
 	{ "gateway_ping_interval", set_gateway_ping_interval },
 	{ "gateway_backoff", gateway_set_backoff },
+	{ "tls_watch", set_tls_watch },
 	{ "unix_mode", unix_set_mode },
 	{ "unix_owner", unix_set_id },
 	{ "unix_group", unix_set_id },

@@ -31,19 +31,18 @@ check_suites(const struct tls_block *b, struct err *e)
 	return (0);
 }
 
+/* The first pair is in the block's own members, the others in more[]. */
 static int
-load_pair(const struct tls_block_pair *p, char **cert_pem, char **keys, int64_t *not_after_s, struct err *e)
+load_pair(struct tls_block *b, const struct tls_block_pair *p, struct tls_own_cert *more, struct err *e)
 {
-	char *cert = text_of(p->cert), *key = text_of(p->key);
-	int rc = -1;
+	struct tls_options *t = b->t;
+	char **cert = more == NULL ? &t->cert_file : &more->cert_file;
+	char **key = more == NULL ? &t->key_file : &more->key_file;
 
-	if (cert == NULL || key == NULL)
-		err_set(e, "out of memory");
-	else
-		rc = tls_files_pair(cert, key, cert_pem, keys, not_after_s, e);
-	free(cert);
-	free(key);
-	return (rc);
+	if ((*cert = text_of(p->cert)) == NULL || (*key = text_of(p->key)) == NULL)
+		return (err_set(e, "out of memory"));
+	return (tls_files_pair(*cert, *key, more == NULL ? &t->cert_pem : &more->cert_pem,
+	    &b->l->o->tls_keys, more == NULL ? &t->not_after_s : NULL, e));
 }
 
 static int
@@ -55,9 +54,9 @@ load_single(struct tls_block *b, struct err *e)
 		return (err_set(e, "missing 'key_file' in TLS configuration"));
 	if (tls_block_empty(b->cert_file))
 		return (err_set(e, "missing 'cert_file' in TLS configuration"));
-	if (load_pair(&p, &b->t->cert_pem, &b->l->o->tls_keys, &b->t->not_after_s, e) != 0)
+	if (load_pair(b, &p, NULL, e) != 0)
 		return (err_wrap(e, "error parsing X509 certificate/key pair"));
-	return ((b->t->cert_file = text_of(b->cert_file)) == NULL ? err_set(e, "out of memory") : 0);
+	return (0);
 }
 
 static int
@@ -69,22 +68,18 @@ load_several(struct tls_block *b, struct err *e)
 		return (0);
 	if (b->npairs > 1 && (t->more = calloc(b->npairs - 1, sizeof(*t->more))) == NULL)
 		return (err_set(e, "out of memory"));
-	for (size_t i = 0; i < b->npairs; i++) {
-		bool first = i == 0;
-		struct tls_own_cert *more = first ? NULL : &t->more[t->nmore];
-
-		if (load_pair(&b->pairs[i], first ? &t->cert_pem : &more->cert_pem,
-		    &b->l->o->tls_keys, first ? &t->not_after_s : NULL, e) != 0)
+	for (size_t i = 0; i < b->npairs; i++)
+		if (load_pair(b, &b->pairs[i], i == 0 ? NULL : &t->more[t->nmore++], e) != 0)
 			return (err_wrap(e, "error parsing X509 certificate/key pair %zu/%zu", i + 1,
 			    b->npairs));
-		t->nmore += !first;
-	}
-	return ((t->cert_file = text_of(b->pairs[0].cert)) == NULL ? err_set(e, "out of memory") : 0);
+	return (0);
 }
 
 static int
 load_authorities(struct tls_options *t, const char *file, struct err *e)
 {
+	if (tls_string(&t->ca_file, file, e) != 0)
+		return (-1);
 	if (file != NULL)
 		return (tls_files_authorities(file, &t->ca_pem, e));
 	if ((t->verify || t->verify_optional) && (t->ca_pem = tls_files_system(e)) == NULL)
@@ -160,7 +155,7 @@ tls_from_flags(struct options *o, const char *cert, const char *key, const char 
 	else if (tls_files_pair(cert, key, &t->cert_pem, &o->tls_keys, &t->not_after_s, e) != 0)
 		err_wrap(e, "error parsing X509 certificate/key pair");
 	else if (load_authorities(t, ca[0] != '\0' ? ca : NULL, e) == 0 &&
-	    tls_string(&t->cert_file, cert, e) == 0 &&
+	    tls_string(&t->cert_file, cert, e) == 0 && tls_string(&t->key_file, key, e) == 0 &&
 	    tls_names_set(t, tls_suites_default(), tls_groups_default(), e) == 0)
 		return (t);
 	tls_options_free(t);

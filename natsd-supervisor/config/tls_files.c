@@ -267,11 +267,11 @@ check_pair(X509 *leaf, EVP_PKEY *key, struct err *e)
 }
 
 static int64_t
-not_after(const X509 *leaf)
+seconds_of(const ASN1_TIME *t)
 {
 	struct tm tm;
 
-	if (ASN1_TIME_to_tm(X509_get0_notAfter(leaf), &tm) != 1)
+	if (ASN1_TIME_to_tm(t, &tm) != 1)
 		return (0);
 	return (timegm(&tm));
 }
@@ -339,7 +339,7 @@ tls_files_pair(const char *cert_file, const char *key_file, char **cert_pem, cha
 	    read_key(key_file, &key, key_out, e) == 0 && check_pair(leaf, key, e) == 0)
 		rc = texts_of(cert_out, key_out, cert_pem, keys, e);
 	if (rc == 0 && not_after_s != NULL)
-		*not_after_s = not_after(leaf);
+		*not_after_s = seconds_of(X509_get0_notAfter(leaf));
 	X509_free(leaf);
 	EVP_PKEY_free(key);
 	BIO_free(cert_out);
@@ -392,6 +392,74 @@ tls_files_authorities(const char *file, char **pem, struct err *e)
 		rc = 0;
 	BIO_free(out);
 	close_pem(in, data, n);
+	return (rc);
+}
+
+/* ---- checks for a renewal ---- */
+
+/* A line that begins with a dash is a boundary, or what was written of one so far. */
+static size_t
+count_boundaries(struct str text)
+{
+	size_t n = 0;
+
+	while (text.n > 0) {
+		struct str line = str_trim(str_cut(&text, '\n'));
+
+		n += str_starts(line, STR("-----BEGIN ")) || str_starts(line, STR("-----END ")) ||
+		    (text.n == 0 && str_starts(line, STR("-")));
+	}
+	return (n);
+}
+
+int
+tls_files_whole(const char *file, bool parse, struct err *e)
+{
+	size_t n, blocks = 0, boundaries;
+	struct stat st;
+	char *data;
+	BIO *in;
+
+	if (stat(file, &st) == 0 && !S_ISREG(st.st_mode))
+		return (err_set(e, "%s is not a regular file", file));
+	if ((in = open_pem(file, &data, &n, e)) == NULL)
+		return (-1);
+	for (struct pem p; pem_next(in, &p); pem_free(&p)) {
+		bool parsed = parse && pem_is_cert(&p);
+		X509 *cert = parsed ? parse_certificate(&p) : NULL;
+
+		blocks += !parsed || cert != NULL;
+		X509_free(cert);
+	}
+	boundaries = count_boundaries((struct str){ data, n });
+	close_pem(in, data, n);
+	if (boundaries != 2 * blocks)
+		return (err_set(e, "%s has an unfinished or damaged PEM block", file));
+	return (0);
+}
+
+int
+tls_files_dates(const char *pem, struct tls_dates *d)
+{
+	BIO *in = BIO_new_mem_buf(pem, -1);
+	int rc = in == NULL ? -1 : 0;
+	bool first = true;
+
+	*d = (struct tls_dates){ .earliest_until_s = 0 };
+	for (struct pem p; in != NULL && pem_next(in, &p); pem_free(&p)) {
+		X509 *cert = parse_certificate(&p);
+		int64_t until = cert == NULL ? 0 : seconds_of(X509_get0_notAfter(cert));
+
+		if (cert == NULL)
+			rc = -1;
+		else if (first)
+			*d = (struct tls_dates){ seconds_of(X509_get0_notBefore(cert)), until, until };
+		else if (until < d->earliest_until_s)
+			d->earliest_until_s = until;
+		first = false;
+		X509_free(cert);
+	}
+	BIO_free(in);
 	return (rc);
 }
 

@@ -23,6 +23,18 @@ int tls_files_pair(const char *cert_file, const char *key_file, char **cert_pem,
 /* tls_files_authorities - those of a file, malloc'ed, yours.  0; -1. */
 int tls_files_authorities(const char *file, char **pem, struct err *);
 
+/* tls_files_whole - a regular file without a damaged or unfinished PEM block.  parse: every
+ * certificate in it parses too.  0; -1. */
+int tls_files_whole(const char *file, bool parse, struct err *);
+
+struct tls_dates { /* seconds since the epoch */
+	int64_t leaf_from_s, leaf_until_s;
+	int64_t earliest_until_s;
+};
+
+/* tls_files_dates - of the certificates in a PEM text.  0; -1: some did not parse, and are left out. */
+int tls_files_dates(const char *pem, struct tls_dates *);
+
 /* tls_files_system - those of the system, malloc'ed, yours; "" where there are none.  NULL: no
  * memory. */
 char *tls_files_system(struct err *);

@@ -27,6 +27,7 @@ SYSTEM_TESTS = \
 	tests/system/ocsp.py \
 	tests/system/lookup.py \
 	tests/system/tls_keys.py \
+	tests/system/tls_watch.py \
 	tests/system/callout.py \
 	tests/system/unix_socket.py \
 	tests/system/limits.py \

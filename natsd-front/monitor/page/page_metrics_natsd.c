@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "common/base/num.h"
+#include "common/options/tls_expiry.h"
 #include "natsd-front/monitor/page/js_report.h"
 #include "natsd-front/monitor/page/page_metrics.h"
 
@@ -146,6 +147,25 @@ disk(struct metrics *m, const struct facts *f)
 	metrics_u64(m, f->usage.disk_free_bytes);
 }
 
+static void
+certificates(struct metrics *m, const struct facts *f)
+{
+	struct str rest = str_of(f->o->tls_expiries);
+	struct tls_expiry x;
+
+	if (rest.n == 0)
+		return;
+	family(m, "tls_expiry_timestamp_seconds", METRICS_GAUGE,
+	    "when the first certificate of a file in use expires");
+	while (tls_expiry_next(&rest, &x)) {
+		metrics_sample(m);
+		metrics_label(m, "block", x.block);
+		metrics_label(m, "kind", x.kind);
+		metrics_label(m, "file", x.file);
+		metrics_i64(m, x.at_s);
+	}
+}
+
 static uint64_t
 figure(struct json_value v)
 {
@@ -216,6 +236,7 @@ page_metrics_natsd(struct metrics *m, const struct facts *f)
 	metrics_u64(m, 1);
 	roles(m, f);
 	disk(m, f);
+	certificates(m, f);
 	rings(m, f);
 	waiting(m, f);
 	workers(m, f);
