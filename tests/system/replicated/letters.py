@@ -30,7 +30,7 @@ def exhaust_all(c):
 	"""A pull request ends with its leader, so it is repeated."""
 	def is_empty():
 		if c.js.progress()["num_pending"] > 0:
-			c.js.pull(100000, expires=SECOND)
+			c.js.pull(100000, no_wait=True)
 		return c.js.state()["messages"] == 0
 	eventually(is_empty, "the end of all messages")
 
@@ -56,7 +56,7 @@ def disturb(c, faults, count=400):
 	for n, fault in enumerate(faults):
 		leaders = {asset: c.leader(asset) for asset in ("S.C", "D")}
 		c.js.fill(count, first=n * count)
-		c.js.pull(count).next()
+		c.js.poll(c.js.pull(count, no_wait=True), seconds(1))
 		fault(leaders)
 		c.close_sessions()
 		c.recover()
@@ -207,8 +207,8 @@ def send_round(c, ticket=0, letters=(), meta_index=NEVER):
 def store_letter(c, seq, **more):
 	"""Returns the ticket that it has used."""
 	def stored():
-		ticket, receipts = send_round(c, **more)
-		return (seq in receipts or seq in send_round(c, ticket, [seq], **more)[1]) and ticket
+		ticket, _ = send_round(c, **more)
+		return seq in send_round(c, ticket, [seq], **more)[1] and ticket
 	return eventually(stored, "a receipt")
 
 
@@ -238,7 +238,7 @@ def receipts_outlive_letters_snapshots_and_restarts(c):
 	c.js.stream("D", "UPDATE")
 	c.change_leader("D")
 	remembers(7)
-	send_round(c, send_round(c)[0])
+	becomes(lambda: send_round(c, send_round(c)[0])[1], [], PATIENCE)
 	remembers()
 
 

@@ -199,6 +199,16 @@ def natsd_settings_keep_away_from_nats_server():
 		equal(inbox.next().seq, 1)
 		becomes(first.health, "ok")
 
+		js.api("STREAM.DELETE.D")
+		js.stream("D", num_replicas=1, placement={"tags": [plain.name]})
+		js.consumer("C", "T", ack_wait=10**6, **settings)
+		js.store("t.a", body="held")
+		js.fetch(1, "C", "T")
+		becomes(lambda: "holds its dead letters back" in first.log(), True)
+		js.stream("D", "UPDATE", num_replicas=1, placement={"tags": [second.name]})
+		js.reaches("D", 1)
+		equal(js.texts("D"), ["held"])
+
 
 @case
 def order_key_beside_nats_server():

@@ -28,7 +28,7 @@ class Author:
 		self.consumers = pick("C", "C", "CD")
 		self.pushed = pick("", "", "", "C", "D")
 		self.storage = pick(*["file"] * 6, "memory")
-		self.target = "L" if random.Random(f"letters {seed}").random() < 0.3 else ""
+		self.target = "L" if seed % 4 == 2 else ""
 		self.order_key = {0: "2", 3: "1"}.get(seed % 6)
 
 	def script(self, length):
