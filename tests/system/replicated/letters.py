@@ -121,6 +121,20 @@ def through_kill_points(c):
 
 
 @case(natsd_only=True)
+def the_letters_of_a_key_keep_their_order(c):
+	keys, total = 20, 200
+	prepare(c, metadata=dead_letters("d.a") | {"natsd.order_key": "2"})
+	for n in range(total):
+		c.js.store(f"s.{n % keys}", body=str(n))
+	for asset in "S.C", "D":
+		c.js.poll(c.js.pull(total // 4), seconds(1))
+		c.change_leader(asset)
+	exhaust_all(c)
+	becomes(lambda: c.js.progress("C", "D")["num_pending"], total)
+	equal(sorted(take_letters(c), key=lambda n: n % keys), sorted(range(total), key=lambda n: n % keys))
+
+
+@case(natsd_only=True)
 def many_share_a_round_and_large_ones_fit(c):
 	prepare(c, target={"storage": "memory"}, max_ack_pending=-1)
 	rounds = c.watch("$JSC.LETTERS.A.D", "SYS")

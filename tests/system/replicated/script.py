@@ -28,7 +28,7 @@ class Author:
 		self.consumers = pick("C", "C", "CD")
 		self.pushed = pick("", "", "", "C", "D")
 		self.storage = pick(*["file"] * 6, "memory")
-		self.target = "L" if seed % 4 == 2 else ""
+		self.target = "L" if seed % 6 == 4 else ""  # not with an order key, whose next message waits for the letter
 		self.order_key = {0: "2", 3: "1"}.get(seed % 6)
 
 	def script(self, length):
@@ -95,7 +95,7 @@ class Author:
 		if config.get("deliver_policy") == "by_start_time":
 			config["opt_start_time"] = self.pick(2, 5)  # the time of that message
 		if self.target and config.get("ack_policy") != "none":
-			config |= {"max_deliver": self.pick(1, 1, 2), "metadata": config.get("metadata", {}) | {
+			config |= {"max_deliver": self.pick(1, 1, 2), "metadata": {
 				"natsd.max_deliver_policy": "dead_letter", "natsd.dead_letter": self.pick("l.a", "l.a", "l.b", "nowhere")}}
 		if (name := self.pick(*self.consumers)) == self.pushed:
 			config |= {"deliver_subject": "pushed." + name, "idle_heartbeat": 100_000_000}
