@@ -28,7 +28,7 @@ class Author:
 		self.consumers = pick("C", "C", "CD")
 		self.pushed = pick("", "", "", "C", "D")
 		self.storage = pick(*["file"] * 6, "memory")
-		self.target = "L" if seed % 6 == 4 else ""  # not with an order key, whose next message waits for the letter
+		self.target = "L" if seed % 6 == 4 or seed % 12 == 6 else ""
 		self.order_key = {0: "2", 3: "1"}.get(seed % 6)
 
 	def script(self, length):
@@ -95,7 +95,7 @@ class Author:
 		if config.get("deliver_policy") == "by_start_time":
 			config["opt_start_time"] = self.pick(2, 5)  # the time of that message
 		if self.target and config.get("ack_policy") != "none":
-			config |= {"max_deliver": self.pick(1, 1, 2), "metadata": {
+			config |= {"max_deliver": self.pick(1, 1, 2), "metadata": config.get("metadata", {}) | {
 				"natsd.max_deliver_policy": "dead_letter", "natsd.dead_letter": self.pick("l.a", "l.a", "l.b", "nowhere")}}
 		if (name := self.pick(*self.consumers)) == self.pushed:
 			config |= {"deliver_subject": "pushed." + name, "idle_heartbeat": 100_000_000}
@@ -103,6 +103,8 @@ class Author:
 
 	def nak(self, consumer, number):
 		"""In a cluster the next delivery would overtake a dead letter's acknowledgement, so none is left."""
+		if self.target and self.order_key:  # the letter keeps its key: it is exhausted by time, before the pull
+			return [("fetch", *consumer, 100), ("ack", *consumer, number, "-NAK 1ns"), ("fetch", *consumer, 1)]
 		return [*([("fetch", *consumer, 100)] if self.target else []), ("nak", *consumer, number)]
 
 	def purge(self):
