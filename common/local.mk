@@ -47,6 +47,7 @@ common_libcommon_a_SOURCES = \
 	common/options/gateway_options.h common/options/gateway_options.c \
 	common/options/leaf_options.h common/options/leaf_options.c \
 	common/options/listener.h common/options/listener.c \
+	common/options/rate_rule.h common/options/rate_rule.c \
 	common/text/server_url.h common/text/server_url.c \
 	common/conf/conf_charset.h common/conf/conf_charset.c \
 	common/text/origin.h common/text/origin.c \

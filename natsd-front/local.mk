@@ -34,6 +34,7 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/conn/conn.c natsd-front/conn/conn.h \
 	natsd-front/conn/conn_input.c natsd-front/conn/conn_input.h \
 	natsd-front/conn/conn_out.c natsd-front/conn/conn_wait.c \
+	natsd-front/conn/throttle.c natsd-front/conn/throttle.h \
 	natsd-front/conn/conn_tls.c natsd-front/conn/conn_tls.h \
 	natsd-front/conn/conn_ws.c natsd-front/conn/conn_ws.h \
 	natsd-front/websocket/codec.c natsd-front/websocket/codec.h \
@@ -215,6 +216,7 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/process/reload.c \
 	natsd-front/base/server_info.c natsd-front/base/server_info.h \
 	natsd-front/account/settings.c natsd-front/account/settings.h \
+	natsd-front/account/rate_limit.c natsd-front/account/rate_limit.h \
 	natsd-front/worker/shared.c natsd-front/worker/shared.h \
 	natsd-front/base/reply_path.h \
 	natsd-front/base/reserve.c natsd-front/base/reserve.h \
@@ -223,6 +225,7 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/event/peer_event.c natsd-front/event/peer_event.h \
 	natsd-front/event/slow_event.c natsd-front/event/slow_event.h \
 	natsd-front/monitor/snapshot.c natsd-front/monitor/snapshot.h \
+	natsd-front/monitor/snapshot_conn.c \
 	natsd-front/monitor/snapshot_gateways.c \
 	natsd-front/monitor/snapshot_gateways.h \
 	natsd-front/monitor/status.c natsd-front/monitor/status.h \

@@ -19,6 +19,7 @@ SUPERVISOR_OPTIONS = \
 	natsd-supervisor/config/websocket_rules.h natsd-supervisor/config/websocket_rules.c \
 	natsd-supervisor/config/unix_rules.h natsd-supervisor/config/unix_rules.c \
 	natsd-supervisor/config/mqtt_rules.h natsd-supervisor/config/mqtt_rules.c \
+	natsd-supervisor/config/rate_tree.h natsd-supervisor/config/rate_tree.c \
 	natsd-supervisor/config/features.h natsd-supervisor/config/features.c \
 	natsd-supervisor/config/jetstream_rules.h natsd-supervisor/config/jetstream_rules.c \
 	natsd-supervisor/config/jetstream_tree.h natsd-supervisor/config/jetstream_tree.c \

@@ -257,6 +257,7 @@
 	O(unix_users,             MAP,    "natsd.unix_socket.users",                "",                0,                65535,      FRONT,             RULE, "natsd.unix_socket.users", "the user of each uid") \
 	O(tls_watch,              DUR,    "natsd.tls_watch",                        0,                 OPTION_NS_S / 100, 86400 * OPTION_NS_S, 0,       LIVE, "natsd.tls_watch", "time between looks at the TLS files") \
 	O(tls_expiries,           STR,    "",                                       "",                0,                1048576,    FRONT,             RULE, "TLSExpiries", "when the certificates expire (tls_expiry.h)") \
+	O(rate_limits,            TAGS,   "natsd.rate_limits",                      "",                0,                16777216,   FRONT,             LIVE, "natsd.rate_limits", "messages and bytes a second of users and accounts") \
 	O(leaf_reauth,            BOOL,   "natsd.leaf_reauth",                      0,                 0,                1,          FRONT,             LIVE, "natsd.leaf_reauth", "a reload closes leaf nodes whose user has changed") \
 	O(gateway_backoff,        BOOL,   "natsd.gateway_backoff",                  0,                 0,                1,          FRONT,             LIVE, "natsd.gateway_backoff", "dial lost gateways after growing delays") \
 	O(gateway_backoff_initial, DUR,    "",                                       OPTION_NS_S,       1000000,          86400 * OPTION_NS_S, FRONT,             LIVE, "natsd.gateway_backoff", "the first delay") \
@@ -291,6 +292,7 @@
 	B("imports", "stream|service|prefix|to|share|allow_trace") \
 	B("limits", "max_connections|max_conn|max_subscriptions|max_subs|max_payload|max_pay|" \
 	    "max_leafnodes|max_leafs") \
+	B("rate_limits", "user|account|msgs|bytes|burst") \
 	B("msg_trace", "dest|sampling") \
 	B("mappings", "destination|dest|weight|cluster") \
 	B("websocket", "listen|tls|authorization|authentication") \

@@ -281,6 +281,7 @@ settings_free(struct settings *s)
 	if (s->trust != NULL)
 		trust_free(s->trust);
 	free(s->trust);
+	rate_limits_free(&s->rates);
 	options_free(&s->o);
 	free(s->info_tail);
 	free(s->count);
@@ -308,7 +309,7 @@ settings_new(const uint8_t *p, size_t n, struct err *e)
 		goto fail;
 	}
 	settings_limits(s);
-	if (settings_access(s, e) != 0) {
+	if (settings_access(s, e) != 0 || rate_limits_init(&s->rates, s->o.rate_limits, e) != 0) {
 		err_wrap(e, "configuration");
 		goto fail;
 	}

@@ -14,6 +14,7 @@
 #include "common/base/err.h"
 #include "common/options/options.h"
 #include "common/base/str.h"
+#include "natsd-front/account/rate_limit.h"
 #include "natsd-front/auth/auth_table.h"
 
 struct account;
@@ -56,6 +57,7 @@ struct settings {
 	struct access leaf_access;     /* what that table borrows from */
 	struct account_settings *accounts; /* [o.access->naccounts]; [0] is $G */
 	struct imports *imports; /* NULL: none.  For workers only: see imports_open() */
+	struct rate_limits rates;
 	struct listener_settings listeners[LISTENER_COUNT];
 	struct tls_context **gateway_tls; /* [o.gateways.n]; NULL for a remote without its own */
 	int32_t max_payload;	  /* -1: no limit */

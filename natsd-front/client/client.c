@@ -13,6 +13,7 @@
 #include "natsd-front/conn/trace.h"
 #include "natsd-front/deliver/confirm.h"
 #include "natsd-front/conn/conn.h"
+#include "natsd-front/conn/throttle.h"
 #include "natsd-front/deliver/deliver.h"
 #include "natsd-front/auth/grants.h"
 #include "natsd-front/base/text.h"
@@ -389,6 +390,8 @@ client_opened(struct conn *c)
 {
 	auth_expect(c);
 	c->ping_at = mono_add_ns(c->worker->now, conn_listener(c)->o.ping_interval_ns);
+	if (!c->parser.connect_only) /* it may publish without a CONNECT */
+		throttle_bind(c);
 }
 
 static void

@@ -4,6 +4,7 @@
 #include "natsd-front/client/client.h"
 #include "natsd-front/conn/trace.h"
 #include "natsd-front/conn/conn.h"
+#include "natsd-front/conn/throttle.h"
 #include "natsd-front/base/text.h"
 
 #define FIRST_PING_NS (2 * NS_PER_S)
@@ -74,7 +75,11 @@ client_ping_due(struct conn *c)
 	int64_t interval = conn_listener(c)->o.ping_interval_ns;
 
 	conn_log(c, LOG_LVL_DEBUG, "Client Ping Timer");
-	if (ping_needless(c, interval)) {
+	if (throttle_held_within(c, interval)) {
+		/* Its PONG would wait behind its messages, and a PING resets a socket that was closed. */
+		c->pings_out = 0;
+		ping_again(c, c->worker->now, interval);
+	} else if (ping_needless(c, interval)) {
 		ping_log_delay(c);
 		/* From its last life on, so that a vanished peer costs ping_max + 1 intervals. */
 		ping_again(c, c->active_in, interval);

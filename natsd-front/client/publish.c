@@ -11,6 +11,7 @@
 #include "common/subject/subject.h"
 #include "natsd-front/client/client.h"
 #include "natsd-front/client/client_priv.h"
+#include "natsd-front/conn/throttle.h"
 #include "natsd-front/conn/trace.h"
 #include "natsd-front/deliver/deliver.h"
 #include "natsd-front/deliver/fan.h"
@@ -290,10 +291,14 @@ client_pub(struct conn *c, const struct parser_pub *p)
 	struct worker *w = c->worker;
 	struct parser_pub space;
 
+	if (c->throttle != NULL && !throttle_admit(c, p->size))
+		return (PARSER_HOLD);
 	if (c->limits->mappings != NULL)
 		p = mapped(c, p, &space);
-	if (w->roles_unready && client_must_hold(c, p))
+	if (w->roles_unready && client_must_hold(c, p)) {
+		throttle_defer(c);
 		return (PARSER_HOLD);
+	}
 	client_active(c);
 	if (p->hdr != 0 && trace_request_likely((struct str){ p->body.p, p->hdr })) {
 		publish_asked(c, sent, p);

@@ -5,6 +5,7 @@
 #include "natsd-front/auth/auth_table.h"
 #include "natsd-front/conn/conn.h"
 #include "natsd-front/conn/tally.h"
+#include "natsd-front/conn/throttle.h"
 
 #define SUBS_OVER_MS 20 /* between the error and the end of who has too many subscriptions */
 #define SUBS_LOG_NS (2 * NS_PER_S)
@@ -139,7 +140,8 @@ auth_bind_to(struct conn *c, const struct account_settings *to, const struct aut
 	}
 	c->worker->hooks->conns_changed(c->worker, c->account);
 	check_subs(c);
-	return (true);
+	throttle_bind(c);
+	return (c->state != CONN_CLOSING);
 }
 
 void

@@ -22,6 +22,7 @@
 #include "natsd-front/conn/conn_ws.h"
 #include "natsd-front/auth/grants.h"
 #include "natsd-front/conn/opening.h"
+#include "natsd-front/conn/throttle.h"
 #include "natsd-front/tls/tls.h"
 #include "natsd-front/conn/conn_s2.h"
 
@@ -404,6 +405,7 @@ conn_unregister(struct conn *c)
 		w->hooks->conn_closed(c);
 	c->kind->end(c);
 	trace_this(c, false);
+	throttle_end(c);
 	auth_end(c);
 	slots_remove(&w->conns, c->handle);
 	atomic_fetch_sub(&w->shared->pub[w->index].conns, 1);
@@ -488,11 +490,14 @@ void
 conn_set_timer(struct conn *c)
 {
 	struct mono when = c->state == CONN_OPENING ? opening_until(c) : c->ping_at;
+	struct mono wake = throttle_wake(c);
 
 	if (c->due_at.ns != 0 && (when.ns == 0 || mono_before(c->due_at, when)))
 		when = c->due_at;
 	if (c->write_by.ns != 0 && (when.ns == 0 || mono_before(c->write_by, when)))
 		when = c->write_by;
+	if (wake.ns != 0 && (when.ns == 0 || mono_before(wake, when)))
+		when = wake;
 	if (when.ns == 0)
 		wheel_stop(c->worker->wheel, &c->timer);
 	else
@@ -514,6 +519,8 @@ conn_on_timer(struct wheel_timer *t, void *worker)
 	if ((c->state == CONN_OPEN || c->state == CONN_AUTHENTICATING) &&
 	    !mono_before(w->now, c->ping_at))
 		c->kind->ping_due(c);
+	if (c->state != CONN_CLOSING)
+		throttle_on_timer(c);
 	if (c->state != CONN_CLOSING || (c->flags & CONN_LINGER) != 0)
 		conn_set_timer(c);
 }

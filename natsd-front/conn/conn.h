@@ -33,6 +33,7 @@ struct auth;
 struct auth_user;
 struct grants;
 struct permit;
+struct throttle;
 
 enum conn_state { CONN_OPENING, CONN_AUTHENTICATING, CONN_OPEN, CONN_CLOSING };
 
@@ -45,6 +46,7 @@ enum conn_pause {
 	CONN_PAUSE_MARK = 16, /* its PONG waits for other workers (confirm.h) */
 	CONN_PAUSE_ORDER = 32, /* older messages of another worker come first (loop/order.h) */
 	CONN_PAUSE_SESSION = 64, /* MQTT waits for JetStream */
+	CONN_PAUSE_RATE = 128, /* it is over a rate limit (throttle.h) */
 };
 
 #define CONN_ROLE_WAIT_MS 2000
@@ -101,6 +103,7 @@ struct conn {
 	struct auth *auth;   /* what it said of itself; NULL: nothing */
 	struct auth_jwt *jwt; /* NULL, or the owner of permit, limits and user (auth_jwt.h) */
 	struct grants *grants; /* NULL: none needed yet */
+	struct throttle *throttle; /* NULL: no rate limit applies */
 	struct handle handle;
 	uint64_t cid;
 	int fd;
@@ -134,7 +137,7 @@ struct conn {
 	uint32_t batch_chunks; /* likewise */
 	struct mono write_by;
 
-	struct wheel_timer timer; /* at the earliest of ping_at, due_at and write_by */
+	struct wheel_timer timer; /* at the earliest of ping_at, due_at, write_by and throttle_wake() */
 	struct mono ping_at;
 	struct mono due_at; /* end of its patience for authentication, or of itself; 0: none */
 	struct mono started, rtt_from, active_in; /* active_in: PING, messages, subscriptions */

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "natsd-front/conn/tally.h"
+#include "natsd-front/conn/throttle.h"
 #include "natsd-front/conn/trace.h"
 #include "natsd-front/conn/conn.h"
 #include "natsd-front/conn/conn_tls.h"
@@ -235,6 +236,12 @@ conn_write_failed(struct conn *c)
 {
 	if (c->state == CONN_CLOSING) {
 		conn_forget_output(c);
+		return;
+	}
+	if ((errno == EPIPE || errno == ECONNRESET) && throttle_peer_closed(c)) {
+		conn_forget_output(c);
+		if ((c->flags & CONN_GATED) != 0)
+			conn_gate_opens(c);
 		return;
 	}
 	conn_log(c, LOG_LVL_DEBUG, "Error flushing: %s", strerror(errno));

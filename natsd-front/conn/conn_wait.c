@@ -20,6 +20,8 @@ wait_list(struct worker *w, unsigned bits)
 		return (&w->stall_wait);
 	if (bits & CONN_PAUSE_MARK)
 		return (&w->mark_wait);
+	if (bits & CONN_PAUSE_RATE)
+		return (&w->rate_wait);
 	return (&w->ring_wait);
 }
 

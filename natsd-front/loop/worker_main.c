@@ -7,6 +7,7 @@
 #include "natsd-front/conn/auth.h"
 #include "natsd-front/conn/auth_bind.h"
 #include "natsd-front/conn/conn.h"
+#include "natsd-front/conn/throttle.h"
 #include "natsd-front/deliver/sequencer.h"
 #include "natsd-front/event/event.h"
 #include "natsd-front/gateway/gateways.h"
@@ -88,6 +89,7 @@ on_settings(struct worker *w, const struct local_settings *m)
 		if ((c = slots_at(&w->conns, i)) == NULL)
 			continue;
 		auth_reload(c, old, m->access_changed);
+		throttle_bind(c);
 		c->kind->reloaded(c);
 		if (pins[tls_listener(c)] && c->link == NULL)
 			check_pins(c);

@@ -19,6 +19,7 @@
 #include "common/message/frame.h"
 #include "common/crypto/nkey.h"
 #include "natsd-front/conn/tally.h"
+#include "natsd-front/conn/throttle.h"
 #include "natsd-front/worker/shared.h"
 #include "natsd-front/worker/worker.h"
 
@@ -58,6 +59,7 @@ struct snapshot_conn {
 	int64_t rtt_ns;
 	uint64_t pending_bytes;
 	uint64_t in_msgs, out_msgs, in_bytes, out_bytes, stalls;
+	struct throttle_report throttle;
 	const char *tls_version, *tls_cipher; /* "1.3", ...; NULL: no TLS, or still in its handshake */
 	bool tls_first;
 	struct snapshot_cert *tls_certs; /* of the client, leaf first; of open connections */

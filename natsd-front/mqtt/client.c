@@ -9,6 +9,7 @@
 #include "natsd-front/auth/connect_json.h"
 #include "natsd-front/auth/grants.h"
 #include "natsd-front/conn/auth.h"
+#include "natsd-front/conn/throttle.h"
 #include "natsd-front/deliver/fan.h"
 #include "natsd-front/event/client_event.h"
 #include "natsd-front/event/slow_event.h"
@@ -278,6 +279,30 @@ dispatch(struct mqtt_device *d, struct mqtt_packet *p)
 	return (true);
 }
 
+/* The time after which a client that a rate limit holds gets a PINGRESP; see on_timer(). */
+static struct mono
+next_reassurance(const struct conn *c)
+{
+	return (mono_add_ms(c->worker->now, (int64_t)client_of(c)->keep_alive_s * 500));
+}
+
+/* Like dispatch(), under a rate limit. */
+static bool
+dispatch_limited(struct mqtt_device *d, struct mqtt_packet *p)
+{
+	struct conn *c = mqtt_conn(d);
+
+	if (throttle_admit(c, (uint32_t)(p->publish.properties.n + p->publish.payload.n))) {
+		if (dispatch(d, p))
+			return (true);
+		throttle_defer(c);
+	} else if (mono_before(next_reassurance(c), c->ping_at)) {
+		c->ping_at = next_reassurance(c);
+		conn_set_timer(c);
+	}
+	return (false);
+}
+
 static enum mqtt_code
 check_order(const struct mqtt_device *d, struct str input, struct err *why)
 {
@@ -318,6 +343,8 @@ feed_packet(struct mqtt_device *d, struct str input)
 	}
 	if (code != MQTT_OK)
 		mqtt_refuse(d, code, why.text);
+	if (c->throttle != NULL && code == MQTT_OK && p.type == MQTT_PUBLISH)
+		return (dispatch_limited(d, &p) ? p.size : 0);
 	return (code == MQTT_OK && dispatch(d, &p) ? p.size : 0);
 }
 
@@ -380,6 +407,13 @@ on_timer(struct conn *c)
 		client->delayed = false;
 		c->ping_at = (struct mono){ 0 };
 		join(c);
+		return;
+	}
+	if (throttle_is_behind(c)) {
+		/* Its PINGREQ may wait behind its messages, and it would give up on the server. */
+		mqtt_write_head(c->mqtt, MQTT_PINGRESP, STR_NONE, 0);
+		c->active_in = c->worker->now;
+		c->ping_at = next_reassurance(c);
 		return;
 	}
 	if (c->paused != 0)

@@ -37,6 +37,7 @@ offer_read(struct front *f, struct ctl_msg *m, struct err *e)
 	if (f->next == NULL || settings_bind(f->next, &f->shared->accounts, e) != 0 ||
 	    imports_open(f->next, f->shared, e) != 0)
 		return (-1);
+	rate_limits_inherit(&f->next->rates, &f->settings->rates);
 	return (requests_open(f->shared, f->next, e));
 }
 

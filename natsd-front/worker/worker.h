@@ -143,6 +143,7 @@ struct worker {
 	struct conn_list role_wait;	/* paused while a role is away or full */
 	struct conn_list auth_wait;	/* paused while a helper looks at its credentials */
 	struct conn_list mark_wait;	/* paused for marks of other workers */
+	struct conn_list rate_wait;	/* paused by a rate limit, each until its own timer */
 	struct conn_list stall_wait;	/* paused for a slow receiver */
 
 	struct snapshot_ask *copying;	/* the question whose connections it copies, turn by turn */

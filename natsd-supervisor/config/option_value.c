@@ -16,6 +16,7 @@
 #include "natsd-supervisor/config/jetstream_tree.h"
 #include "natsd-supervisor/config/loader.h"
 #include "natsd-supervisor/config/mqtt_rules.h"
+#include "natsd-supervisor/config/rate_tree.h"
 #include "natsd-supervisor/config/unix_rules.h"
 #include "natsd-supervisor/config/websocket_rules.h"
 
@@ -516,6 +517,7 @@ static const struct special specials[] = {
 	{ "gateway_auth_timeout", set_auth_timeout },
 	{ "gateway_ping_interval", set_gateway_ping_interval },
 	{ "gateway_backoff", gateway_set_backoff },
+	{ "rate_limits", rate_set_limits },
 	{ "tls_watch", set_tls_watch },
 	{ "unix_mode", unix_set_mode },
 	{ "unix_owner", unix_set_id },

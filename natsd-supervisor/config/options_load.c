@@ -15,6 +15,7 @@
 #include "natsd-supervisor/config/leaf.h"
 #include "natsd-supervisor/config/options_tree.h"
 #include "natsd-supervisor/config/mqtt_rules.h"
+#include "natsd-supervisor/config/rate_tree.h"
 #include "natsd-supervisor/config/unix_rules.h"
 #include "natsd-supervisor/config/websocket_rules.h"
 #include "natsd-supervisor/config/operator.h"
@@ -172,7 +173,7 @@ options_check(const struct options *o, struct err *e)
 		    (long long)o->max_payload, (long long)o->max_pending));
 	if (strchr(o->server_name, ' ') != NULL)
 		return (err_set(e, "server name cannot contain spaces"));
-	if (operator_check(o, e) != 0 || ocsp_check(o, e) != 0)
+	if (operator_check(o, e) != 0 || ocsp_check(o, e) != 0 || rate_check(o, e) != 0)
 		return (-1);
 	if (access_check(o, e) != 0 || jetstream_check(o, e) != 0 || websocket_check(o, e) != 0 ||
 	    leaf_check(o, e) != 0 || mqtt_check(o, e) != 0 || gateway_check(o, e) != 0)

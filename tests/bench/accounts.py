@@ -15,6 +15,7 @@ import time
 import urllib.request
 
 import jwt_rows
+import rate_rows
 from server import START_S, BenchError, Server, build_dir
 
 CPU_NEED = 0.50  # of nats-server's
@@ -110,4 +111,5 @@ def handshakes(bench):
 
 
 ROWS = {"import": service_import, "handshakes": handshakes,
-        "login": jwt_rows.login, "tenants": jwt_rows.tenants, "websocket": websocket}
+        "login": jwt_rows.login, "tenants": jwt_rows.tenants, "websocket": websocket,
+        "rate": rate_rows.rate, "neighbour": rate_rows.neighbour}

@@ -32,7 +32,7 @@ from claims import (
 	token,
 	user,
 )
-from natsd import equal, main, seconds, test, true
+from natsd import equal, main, seconds, test, true, wait_until
 
 SUBJECT = "$SYS.REQ.USER.AUTH"
 SODIUM = ctypes.CDLL(ctypes.util.find_library("sodium"))
@@ -106,6 +106,17 @@ def service_places_the_client(server):
 	c.expect_err("maximum subscriptions exceeded")
 	reload(server, configured().replace("user: app", "user: other"))
 	c.expect_eof()
+
+
+@test(natsd_only=True, http=True, config=configured() + "natsd { rate_limits: [{ user: known, bytes: 1 }] }")
+def rate_limit_follows_the_name(server):
+	service = Service(server)
+	known, other = (service.admit({"aud": "APP", "name": name}) for name in ("known", "other"))
+	for c in (known, known, other, other):
+		c.pub("x", bytes(1000))
+	other.silent()
+	wait_until(lambda: [(c["cid"], c["held"]) for c in page(server, "connz?natsd=1")["natsd"]["rate_limited"]] ==
+	           [(known.info["client_id"], True)], "one client to be held")
 
 
 @test(config=configured())

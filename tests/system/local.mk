@@ -44,6 +44,7 @@ SYSTEM_TESTS = \
 	tests/system/streams.py \
 	tests/system/consumers.py \
 	tests/system/storm.py \
+	tests/system/rate_limits.py \
 	tests/system/log_texts.py \
 	tests/system/mappings.py \
 	tests/system/edges.py \

@@ -4,6 +4,7 @@ FRONT_TESTS = \
 	tests/unit/natsd-front/test_connect_json \
 	tests/unit/natsd-front/test_out \
 	tests/unit/natsd-front/test_permit \
+	tests/unit/natsd-front/test_rate_limit \
 	tests/unit/natsd-front/test_front_parts \
 	tests/unit/natsd-front/test_worker tests/unit/natsd-front/test_order tests/unit/natsd-front/test_gather tests/unit/natsd-front/test_seating \
 	tests/unit/natsd-front/test_front_allocs
@@ -33,6 +34,9 @@ tests_unit_natsd_front_test_gather_LDADD = $(FRONT_TEST_LIBS)
 tests_unit_natsd_front_test_seating_SOURCES = tests/unit/natsd-front/test_seating.c
 tests_unit_natsd_front_test_seating_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
 tests_unit_natsd_front_test_seating_LDADD = $(FRONT_TEST_LIBS)
+tests_unit_natsd_front_test_rate_limit_SOURCES = tests/unit/natsd-front/test_rate_limit.c
+tests_unit_natsd_front_test_rate_limit_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
+tests_unit_natsd_front_test_rate_limit_LDADD = $(FRONT_TEST_LIBS)
 tests_unit_natsd_front_test_order_SOURCES = tests/unit/natsd-front/test_order.c $(FRONT_RIG)
 tests_unit_natsd_front_test_order_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
 tests_unit_natsd_front_test_order_LDADD = $(FRONT_TEST_LIBS)

@@ -482,6 +482,26 @@ uids_json(struct json_out *j, const struct selection *s)
 	json_array_end(j);
 }
 
+/* Those of the page that have a rate limit. */
+static void
+limited_json(struct json_out *j, const struct selection *s)
+{
+	json_key(j, "rate_limited");
+	json_array_begin(j);
+	for (size_t i = 0; i < s->shown; i++) {
+		const struct snapshot_conn *c = s->list[s->first + i];
+
+		if (!c->throttle.limited)
+			continue;
+		json_object_begin(j);
+		json_ku64(j, "cid", c->cid);
+		json_kbool(j, "held", c->throttle.behind && c->stop_wall_ns == 0);
+		json_ki64(j, "held_ns", c->throttle.held_ns);
+		json_object_end(j);
+	}
+	json_array_end(j);
+}
+
 static int
 connz_build(struct page_call *call, const struct facts *f, struct buf *out)
 {
@@ -505,6 +525,8 @@ connz_build(struct page_call *call, const struct facts *f, struct buf *out)
 		conns_json(&j, o, f, &s);
 	if (page_natsd_begin(&j, call, f)) {
 		uids_json(&j, &s);
+		if (f->settings->rates.rules.n > 0)
+			limited_json(&j, &s);
 		json_object_end(&j);
 	}
 	json_object_end(&j);

@@ -135,6 +135,31 @@ discards(struct metrics *m, const struct facts *f)
 }
 
 static void
+rate_sample(struct metrics *m, const struct rate_rule *r)
+{
+	metrics_sample(m);
+	metrics_label(m, "kind", str_of(rate_kind_name(r->kind)));
+	metrics_label(m, "name", r->name);
+}
+
+static void
+rate_limits(struct metrics *m, const struct rate_limits *all)
+{
+	if (all->rules.n == 0)
+		return;
+	family(m, "rate_limit_held_seconds_total", METRICS_COUNTER, "that publishers have waited for the limit");
+	for (size_t i = 0; i < all->rules.n; i++) {
+		rate_sample(m, &all->rules.at[i]);
+		metrics_num(m, (double)all->at[i]->held_us / 1e6);
+	}
+	family(m, "rate_limit_held_connections", METRICS_GAUGE, "that the limit is slowing down");
+	for (size_t i = 0; i < all->rules.n; i++) {
+		rate_sample(m, &all->rules.at[i]);
+		metrics_u64(m, all->at[i]->contenders);
+	}
+}
+
+static void
 disk(struct metrics *m, const struct facts *f)
 {
 	if (f->usage.disk_bytes == 0)
@@ -243,6 +268,7 @@ page_metrics_natsd(struct metrics *m, const struct facts *f)
 	if (f->o->jetstream)
 		jetstream(m, f);
 	discards(m, f);
+	rate_limits(m, &f->settings->rates);
 	family(m, "closed_connections_total", METRICS_COUNTER, "that are gone");
 	metrics_sample(m);
 	metrics_u64(m, f->closed_total);

@@ -1,0 +1,44 @@
+/*
+ * throttle - holds a client to the rate limits of its user and its account (account/rate_limit.h).
+ *
+ * Only a connection with a limit has a struct throttle.  A message that comes too early stays in its
+ * input; the connection is paused (CONN_PAUSE_RATE) and resumed by its own timer.  Only its worker
+ * comes here.
+ */
+#ifndef FRONT_CONN_THROTTLE_H
+#define FRONT_CONN_THROTTLE_H
+
+#include "natsd-front/conn/conn.h"
+
+struct throttle_report {
+	bool limited, behind; /* it has a limit; throttle_is_behind() */
+	int64_t held_ns;      /* in all */
+};
+
+/* throttle_bind - looks its limits up: after a login, and under new settings, which own them.
+ * Without memory the connection is closed.  throttle_end - it has none any more. */
+void throttle_bind(struct conn *);
+void throttle_end(struct conn *);
+
+/* throttle_admit - for a connection with a throttle.  False: it is paused, and has to offer the
+ * same message again. */
+bool throttle_admit(struct conn *, uint32_t bytes);
+
+/* throttle_defer - the admitted message waits for something else, and is not to be charged again. */
+void throttle_defer(struct conn *);
+
+/* throttle_wake - when its timer has to fire; 0: never.  throttle_on_timer - that timer has fired. */
+struct mono throttle_wake(const struct conn *);
+void throttle_on_timer(struct conn *);
+
+/* throttle_is_behind - it is held, or was a moment ago, so more input may wait in its socket.
+ * throttle_held_within - it was held during the last ns. */
+bool throttle_is_behind(const struct conn *);
+bool throttle_held_within(const struct conn *, int64_t ns);
+
+/* throttle_peer_closed - a write has found that out.  True: it stays until its input has ended. */
+bool throttle_peer_closed(struct conn *);
+
+struct throttle_report throttle_report(const struct conn *);
+
+#endif
