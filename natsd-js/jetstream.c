@@ -227,15 +227,19 @@ jetstream_nobody(struct jetstream *js, const struct frame_nobody *f)
 	struct js_account *a = id_table_get(&js->account_by_id, f->account);
 	struct ack_subject delivery;
 	struct js_consumer *c;
-	struct js_stream *s;
 
 	if (js->clocks_stale)
 		read_clocks(js);
 	parallel_settle(js);
-	if (a != NULL && ack_subject_read(f->reply, &delivery) &&
-	    (s = js_stream_find(a, delivery.stream)) != NULL &&
-	    (c = js_consumer_find(s, delivery.consumer)) != NULL)
+	if (a == NULL)
+		return;
+	c = consumer_of_delivery(a, f->reply, &delivery);
+	if (!f->denied && c != NULL)
 		consumer_undelivered(c, f->to, &delivery);
+	else if (f->denied && c != NULL && !c->standby)
+		consumer_note_denial(c, &delivery);
+	else if (f->denied && js->cluster != NULL)
+		denials_forward(js->cluster, a, f->reply);
 }
 
 static void

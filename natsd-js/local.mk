@@ -14,6 +14,7 @@ natsd_js_libjetstream_a_SOURCES = \
 	natsd-js/admin/api.c \
 	natsd-js/admin/api_account.c \
 	natsd-js/admin/api_consumer.c \
+	natsd-js/admin/api_diagnosis.c \
 	natsd-js/admin/api_list.c \
 	natsd-js/admin/api_message.c \
 	natsd-js/admin/api_orphan.c \
@@ -55,6 +56,7 @@ natsd_js_libjetstream_a_SOURCES = \
 	natsd-js/cluster/adopt.c \
 	natsd-js/cluster/awaited.c natsd-js/cluster/awaited.h \
 	natsd-js/cluster/cluster.c natsd-js/cluster/cluster.h \
+	natsd-js/cluster/denials.c \
 	natsd-js/cluster/desired.c \
 	natsd-js/cluster/host.c natsd-js/cluster/host.h \
 	natsd-js/cluster/leader.c natsd-js/cluster/leader.h \
@@ -69,6 +71,7 @@ natsd_js_libjetstream_a_SOURCES = \
 	natsd-js/consumer/consumer.c natsd-js/consumer/consumer.h \
 	natsd-js/consumer/consumer_ack.c \
 	natsd-js/consumer/consumer_deliver.c \
+	natsd-js/consumer/consumer_diagnosis.c \
 	natsd-js/consumer/consumer_exhaust.c \
 	natsd-js/consumer/consumer_follow.c \
 	natsd-js/consumer/consumer_group.c \
@@ -118,6 +121,7 @@ natsd_js_libjetstream_a_SOURCES = \
 	natsd-js/replica/receipts.c \
 	natsd-js/replica/replica.c natsd-js/replica/replica.h \
 	natsd-js/replica/replica_answer.c \
+	natsd-js/replica/replica_diagnosis.c \
 	natsd-js/replica/replica_info.c \
 	natsd-js/replica/replica_keep.c \
 	natsd-js/replica/roll_call.c \
@@ -139,11 +143,13 @@ natsd_js_libjetstream_a_SOURCES = \
 	natsd-js/source/position.c natsd-js/source/position.h \
 	natsd-js/source/source.c natsd-js/source/source.h \
 	natsd-js/source/source_copy.c \
+	natsd-js/source/source_diagnosis.c \
 	natsd-js/source/source_setup.c \
 	natsd-js/stream/account_limits.c natsd-js/stream/account_limits.h \
 	natsd-js/stream/advisory.c natsd-js/stream/advisory.h \
 	natsd-js/stream/annex.c natsd-js/stream/annex.h \
 	natsd-js/stream/counter.c natsd-js/stream/counter.h \
+	natsd-js/stream/diagnosis.c natsd-js/stream/diagnosis.h \
 	natsd-js/stream/direct.c \
 	natsd-js/stream/headers.c natsd-js/stream/headers.h \
 	natsd-js/stream/ingest.c \

@@ -213,6 +213,8 @@ write_consumer(struct report *r, struct js_consumer *c)
 	STEPS_UNIT(consumer_info_write(r->j, c, (parts & QUERY_CONFIG) ? CONFIG_STORED : CONFIG_NONE));
 	if ((parts & QUERY_LATENCY) && c->latency != NULL)
 		write_latency(r->j, c->latency);
+	if (parts & QUERY_DIAGNOSIS)
+		STEPS_UNIT(consumer_write_diagnosis(r->j, c));
 	json_object_end(r->j);
 	return (true);
 }
@@ -274,7 +276,7 @@ finish_stream(struct report *r, struct js_stream *s)
 		bool wanted = s != NULL && (r->query->parts & needs[r->array]) == needs[r->array];
 
 		if (r->consumer_list.key == NULL && s != NULL && r->array == 2) {
-			STEPS_UNIT(sources_write(r->j, s));
+			STEPS_UNIT(sources_write(r->j, s, (r->query->parts & QUERY_DIAGNOSIS) != 0));
 			if (wanted && s->replica != NULL)
 				json_kstr(r->j, "stream_raft_group", str_of(s->replica->name));
 		}

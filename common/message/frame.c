@@ -478,12 +478,12 @@ frame_status_decode(struct rd *in, struct frame_status *f)
 	return (tail_decode(in, &f->tail));
 }
 
-/* ---- NOBODY: account u32, to str16, reply str16 ---- */
+/* ---- NOBODY: account u32, to str16, reply str16, denied u8 ---- */
 
 size_t
 frame_nobody_size(const struct frame_nobody *f)
 {
-	return (sum(8, f->to, f->reply, 0, tail_size(&f->tail)));
+	return (sum(9, f->to, f->reply, 0, tail_size(&f->tail)));
 }
 
 void
@@ -492,16 +492,20 @@ frame_nobody_encode(struct wr *out, const struct frame_nobody *f)
 	wr_u32(out, f->account);
 	wr_str16(out, f->to);
 	wr_str16(out, f->reply);
+	wr_u8(out, f->denied);
 	tail_encode(out, &f->tail);
 }
 
 int
 frame_nobody_decode(struct rd *in, struct frame_nobody *f)
 {
+	uint8_t denied;
+
 	f->account = rd_u32(in);
 	f->to = rd_str16(in);
 	f->reply = rd_str16(in);
-	if (!account_is_possible(f->account))
+	f->denied = (denied = rd_u8(in)) != 0;
+	if (!account_is_possible(f->account) || denied > 1)
 		return (-1);
 	return (tail_decode(in, &f->tail));
 }

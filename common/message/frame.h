@@ -135,6 +135,7 @@ enum frame_query_part {
 	QUERY_HEALTH = 1 << 7,	  /* "faults", "stream_found", "consumer_found" */
 	QUERY_PAST_LOSSES = 1 << 8, /* among the faults, losses before a stream's first message */
 	QUERY_LATENCY = 1 << 9,	    /* "delivery_latency" in consumers that sample */
+	QUERY_DIAGNOSIS = 1 << 10,  /* "natsd" in consumers, mirrors and sources */
 	QUERY_GROUPS = 1 << 14,	    /* the names of the groups, in streams */
 	QUERY_LED = 1 << 15,	    /* only the streams that this server leads */
 	QUERY_RAFTZ = 1 << 20, /* alone, and to natsd-raft: "raftz", with `stream` naming a group */
@@ -177,6 +178,7 @@ struct frame_nobody { /* nobody took that PUB */
 	uint32_t account;
 	struct str to; /* whom it was for */
 	struct str reply;
+	bool denied; /* only a notice: permissions have dropped a delivery of a consumer on any server */
 	struct frame_tail tail;
 };
 

@@ -12,7 +12,7 @@
 #ifndef COMMON_FRAME_LIST_H
 #define COMMON_FRAME_LIST_H
 
-#define FRAME_VERSION 6u /* grows with every change of a frame; part of CTL_STAMP */
+#define FRAME_VERSION 7u /* grows with every change of a frame; part of CTL_STAMP */
 
 #define FRAME_PAYLOAD_MAX (64u << 20) /* headers and payload of one message */
 #define FRAME_MESSAGE_MAX (FRAME_PAYLOAD_MAX + (1u << 20)) /* subject, reply and tail too */
@@ -31,7 +31,7 @@
 	F(ACCOUNT,    account,	   7,	 FRONT | JS,	      FRONT | JS | RAFT, 8,   4096)		\
 	F(STATUS_ASK, status_ask,  8,	 FRONT,		      JS | RAFT,	 34,  4096)		\
 	F(STATUS,     status,	   9,	 JS | RAFT,	      FRONT,		 17,  FRAME_STATUS_MAX) \
-	F(NOBODY,     nobody,	   10,	 FRONT,		      JS | RAFT,	 8,   FRAME_SUBJECT_MAX) \
+	F(NOBODY,     nobody,	   10,	 FRONT,		      JS | RAFT,	 9,   FRAME_SUBJECT_MAX) \
 	F(WATCH,      watch,	   11,	 JS,		      FRONT,		 20,  FRAME_SUBJECT_MAX) \
 	F(UNWATCH,    unwatch,	   12,	 JS,		      FRONT,		 12,  1024)		\
 	F(HEARD,      heard,	   13,	 FRONT,		      JS,		 24,  1024)		\

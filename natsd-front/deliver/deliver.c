@@ -262,6 +262,8 @@ deliver(struct worker *w, struct account *a, const struct msg *m, struct conn *p
 	taken |= send_away(&d, !taken && !d.meets_import);
 	if (d.meets_import)
 		taken |= w->hooks->cross(&d, r);
+	if (!taken)
+		delivery_untaken(&d);
 	delivery_end(&d);
 	return (taken ? DELIVER_TAKEN : DELIVER_NOBODY);
 }

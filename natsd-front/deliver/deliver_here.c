@@ -120,7 +120,7 @@ note_reply(const struct delivery *d, struct conn *c)
 
 /* Counts the discard.  A consumer's delivery is barred by where it goes, not by what it shows. */
 static bool
-is_forbidden(const struct delivery *d, const struct conn *c, const struct sub *sub)
+is_forbidden(struct delivery *d, const struct conn *c, const struct sub *sub)
 {
 	if (is_denied(d, c, sub))
 		discard(d->w, DISCARD_SUBSCRIBER_DENIED, d->account, d->msg->subject);
@@ -128,12 +128,23 @@ is_forbidden(const struct delivery *d, const struct conn *c, const struct sub *s
 		discard(d->w, DISCARD_MQTT_ISOLATION, d->account, msg_to(d->msg));
 	else
 		return (false);
+	d->denied = true;
 	return (true);
+}
+
+/* A delivery from a leaf node may be of a namesake in another domain. */
+void
+delivery_untaken(const struct delivery *d)
+{
+	const struct msg *m = d->msg;
+
+	if (d->denied && m->to.n != 0 && (m->source == MSG_FROM_JETSTREAM || msg_is_routed(m)))
+		d->w->hooks->delivery_denied(d->w, d->account, m->reply);
 }
 
 /* Why it does not take the message, in the words of a trace; NULL: it may. */
 static const char *
-refusal(const struct delivery *d, const struct conn *c, const struct sub *sub)
+refusal(struct delivery *d, const struct conn *c, const struct sub *sub)
 {
 	if (c == d->publisher && (c->flags & CONN_ECHO) == 0)
 		return ("Not delivered because of no echo");

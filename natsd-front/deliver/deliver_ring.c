@@ -338,8 +338,10 @@ on_msg(struct worker *w, const struct ring_rec *rec)
 	}
 	if (!taken && rec->type == LOCAL_QUEUE)
 		taken = choose_again(&d, queue, s, &head);
-	if (!taken && (head.flags & LOCAL_SOLE) != 0)
+	if (!taken && (head.flags & LOCAL_SOLE) != 0) {
 		say_nobody(&d);
+		delivery_untaken(&d);
+	}
 	joint_drop(&d, head.joint, taken && !d.passed_on);
 	delivery_end(&d);
 	if (head.blob != NULL)

@@ -49,6 +49,7 @@ struct delivery {
 	struct local_source source;
 	uint64_t cid, subs_made; /* of the publisher, when it published */
 	bool meets_import; /* set by a SUB_IMPORT among its receivers */
+	bool denied; /* permissions have kept it from a receiver */
 	bool several; /* more than one subscription matched */
 	bool streamed; /* came through a stream import: the server takes no request from it */
 	const struct import *via; /* that import */
@@ -87,6 +88,9 @@ void delivery_end(struct delivery *);
 
 /* deliver_here - writes to a subscription of this worker.  False: it did not take it. */
 bool deliver_here(struct delivery *, struct sub *);
+
+/* delivery_untaken - nobody took it.  If it is a consumer's and permissions are a cause, natsd-js is told. */
+void delivery_untaken(const struct delivery *);
 
 /* deliver_fan_out - records for all other workers that fan names; sole: see LOCAL_SOLE. */
 void deliver_fan_out(struct delivery *, bool sole);

@@ -68,6 +68,7 @@ static const struct worker_hooks hooks = {
 	.tracked_request = latency_note_request,
 	.conn_closed = record_closed,
 	.role_status = snapshot_status,
+	.delivery_denied = peer_tell_denial,
 	.mqtt_imported = mqtt_imported,
 	.task_done = snapshot_task_done,
 	.mqtt_kind = &mqtt_kind,

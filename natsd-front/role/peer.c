@@ -379,6 +379,15 @@ peer_send_heard(struct worker *w, const struct frame_heard *f)
 		peer_sent(w, p);
 }
 
+void
+peer_tell_denial(struct worker *w, const struct account *a, struct str reply)
+{
+	struct frame_nobody f = { .account = a->id, .reply = reply, .denied = true };
+
+	if (peer_ready(w, PEER_JS) && frame_send_nobody(w->peers[PEER_JS]->to, &f, NULL) == 0)
+		peer_sent(w, w->peers[PEER_JS]);
+}
+
 static void
 tell_account(struct worker *w, uint32_t account, uint32_t what)
 {

@@ -99,6 +99,9 @@ void peer_fresh_rings(struct worker *, const struct local_peer_rings *);
 /* peer_send_heard - to natsd-js, if it is there: each of its lives asks anew. */
 void peer_send_heard(struct worker *, const struct frame_heard *);
 
+/* peer_tell_denial - tells natsd-js, if it has room, that permissions dropped the delivery with this reply subject. */
+void peer_tell_denial(struct worker *, const struct account *, struct str reply);
+
 /* peer_ask_status - STATUS_ASK; the answer reaches snapshot_status().  False: it cannot be
  * asked. */
 bool peer_ask_status(struct worker *, unsigned index, const struct frame_status_ask *);

@@ -81,6 +81,7 @@ struct worker_hooks {
 	void (*tracked_request)(struct worker *, struct str reply); /* import/latency.h */
 	void (*conn_closed)(struct conn *);
 	void (*role_status)(struct worker *, unsigned role, const struct frame_status *);
+	void (*delivery_denied)(struct worker *, const struct account *, struct str reply); /* role/peer.h */
 	void (*mqtt_imported)(const struct delivery *origin, const struct delivery *arrival);
 	void (*task_done)(struct worker *, void *task, int result); /* snapshot_task_done() */
 	const struct conn_kind *mqtt_kind; /* of a WebSocket that asks for /mqtt */

@@ -84,6 +84,19 @@ int api_with_config(struct api_call *, struct str json, int (*decide)(struct api
 
 void alternates_write(const struct api_call *); /* that member of stream info, if there are mirrors */
 
+/* ---- api_diagnosis.c, for info requests ---- */
+
+bool diagnosis_is_asked(const struct request *);
+bool diagnosis_is_only_member(struct str body);
+
+/* diagnosis_route - makes such a request REQUEST_URGENT, and one of no stream, while the stream's disk hangs. */
+void diagnosis_route(struct request *);
+
+/* diagnosis_stand_by - this server does not lead, and answers later if it finds that nobody does.  -1. */
+int diagnosis_stand_by(struct api_call *, bool member);
+
+void diagnosis_write_error(const struct api_call *); /* the member "natsd", if it is asked for and explains call->why */
+
 /* ---- loaded.c ---- */
 
 /* loaded_awaits_count - after a change: true if the request has yielded until the consumer's num_pending is known.

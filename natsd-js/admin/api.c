@@ -169,6 +169,8 @@ route(struct request *rq)
 		rq->stream = (row->kind & ADMIN) ? NULL : js_stream_find(rq->account, stream);
 		if (row->handle == get_directly && (rq->stream == NULL || !rq->stream->config->allow_direct))
 			rq->stream = filter_tree_first(&rq->account->direct_mirrors, stream);
+		else if (row->responder == ASSET_INFO)
+			diagnosis_route(rq);
 		return;
 	}
 }
@@ -192,6 +194,8 @@ write_error(struct api_call *c, const struct row *row)
 	api_failure_write(c->j, &c->why);
 	if (row->beside_error != NULL)
 		must(buf_addf(&c->js->reply, ",%s", row->beside_error));
+	if (row->responder == ASSET_INFO)
+		diagnosis_write_error(c);
 	json_object_end(c->j);
 }
 
@@ -272,7 +276,7 @@ handle(struct api_call *c, void *arg)
 		return (-1);
 	if (row->type != NULL && api_check_call(c) != 0)
 		return (-1);
-	return (row->handle(c));
+	return ((c->rq->kind & REQUEST_URGENT) ? api_refuse(c, API_CLUSTER_NOT_AVAIL) : row->handle(c));
 }
 
 /* As in nats-server, a subject that no handler knows gets no reply. */

@@ -25,14 +25,17 @@ api_consumer_info(struct api_call *c)
 {
 	struct js_consumer *o;
 
-	if (!api_is_empty(c->rq->msg.payload))
+	if (!api_is_empty(c->rq->msg.payload) && !diagnosis_is_only_member(c->rq->msg.payload))
 		return (api_refuse(c, API_NOT_EMPTY_REQUEST));
 	if ((o = find_online(c)) == NULL)
 		return (-1);
-	if (consumer_info_is_ready(o))
-		consumer_info_write(c->j, o, CONFIG_WITH_VERSIONS);
-	else
+	if (!consumer_info_is_ready(o)) {
 		request_yield(c->rq, 0);
+		return (0);
+	}
+	consumer_info_write(c->j, o, CONFIG_WITH_VERSIONS);
+	if (diagnosis_is_asked(c->rq))
+		consumer_write_diagnosis(c->j, o);
 	return (0);
 }
 

@@ -17,11 +17,11 @@
 struct paged {
 	int64_t offset;
 	struct str subjects_filter;
-	bool deleted_details;
+	bool deleted_details, natsd_diagnose;
 };
 
 static const struct json_field info_fields[] = { ALWAYS(paged, INT, offset), ALWAYS(paged, BOOL, deleted_details),
-	ALWAYS(paged, STR, subjects_filter) };
+	ALWAYS(paged, STR, subjects_filter), ALWAYS(paged, BOOL, natsd_diagnose) };
 static const struct json_record info_record = JSON_RECORD("JSApiStreamInfoRequest", info_fields);
 
 struct purge {
@@ -221,7 +221,8 @@ api_stream_info(struct api_call *c)
 	if (api_read_optional(c, &info_record, &asked, &memory) == 0 && (s = api_stream(c)) != NULL &&
 	    subject_page_read(&page, c->rq, asked.subjects_filter, asked.offset, asked.deleted_details)) {
 		(void)api_write_page(c->j, page.total, asked.offset, page.total > 0 ? SUBJECTS_PAGE : 0);
-		stream_info_write(c->j, s, INFO_VERSIONS | INFO_DOMAIN | INFO_CLUSTER, &page);
+		stream_info_write(c->j, s, INFO_VERSIONS | INFO_DOMAIN | INFO_CLUSTER |
+		    (asked.natsd_diagnose ? INFO_DIAGNOSIS : 0), &page);
 		if (!c->js->standalone)
 			alternates_write(c);
 		rc = 0;

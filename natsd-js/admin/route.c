@@ -116,15 +116,20 @@ refuse_missing(struct api_call *c, const struct asset *a)
 static int
 as_follower(struct api_call *c, const struct asset *a, const struct replica *r, bool info)
 {
+	bool diagnoses = info && diagnosis_is_asked(c->rq);
 	struct cluster *cl = c->js->cluster;
 
-	if (r != NULL && (group_is_elected(&r->group) || (!r->logged && cl->current)) && r->failure == NULL)
-		return (wait_a_moment(c));
+	if (r != NULL && (group_is_elected(&r->group) || (!r->logged && cl->current)) && r->failure == NULL) {
+		(void)wait_a_moment(c);
+		return (diagnoses && !c->rq->deferred ? diagnosis_stand_by(c, true) : -1);
+	}
 	if (r != NULL && replica_is_leaderless(r))
 		return (info && a->parent == NULL ? 0 : api_refuse(c, API_CLUSTER_NOT_AVAIL));
 	if (r != NULL && info && r->group.leader_since == 0 &&
 	    membership_preferred(&a->applied->group) == cl->self && c->js->wall - r->created < NEW_GROUP_NS)
 		return (0);
+	if (diagnoses)
+		return (diagnosis_stand_by(c, r != NULL));
 	if (cl->leading && asset_is_offline(a))
 		return (refuse_later(c, a->parent == NULL ? API_STREAM_OFFLINE : API_CONSUMER_OFFLINE, NULL));
 	return (meta_is_leaderless(cl) ? refuse_later(c, API_CLUSTER_NOT_AVAIL, NULL) : stay_silent(c));

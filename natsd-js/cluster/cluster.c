@@ -113,6 +113,7 @@ cluster_start(struct cluster *cl)
 	meta_open(cl);
 	nodes_start(cl);
 	usage_start(cl);
+	denials_start(cl);
 	timer_set(&js_memory_lane(cl->js)->timers, &cl->control->tick, cl->js->now);
 }
 
@@ -128,6 +129,7 @@ cluster_stop(struct cluster *cl)
 	timer_stop(&js_memory_lane(cl->js)->timers, &cl->settle_timer);
 	timer_stop(&js_memory_lane(cl->js)->timers, &cl->groups.open_timer);
 	visits_stop(cl);
+	denials_stop(cl);
 	for (enum pass_kind kind = 0; kind < PASS_KINDS; kind++)
 		pass_cancel(cl, kind);
 	group_close(&cl->meta);

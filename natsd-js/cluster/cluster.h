@@ -11,6 +11,7 @@
  *	listing.h	reads the meta group's snapshot
  *	usage.c		what an account uses over all servers
  *	report.c	monitoring and health
+ *	denials.c	tells a consumer's leader of deliveries that permissions deny
  */
 #ifndef NATSD_JS_CLUSTER_CLUSTER_H
 #define NATSD_JS_CLUSTER_CLUSTER_H
@@ -58,6 +59,11 @@ struct control {
 	struct buf kept_logs;		  /* names, while the others are looked for */
 	struct pass passes[PASS_KINDS];
 	LIST_HEAD(, awaited) awaited;
+	struct { /* the one that is about to be forwarded */
+		struct js_account *account; /* NULL: none is */
+		struct buf reply;
+		struct timer timer;
+	} denial;
 
 	struct {		       /* a snapshot of the meta group that is being written ... */
 		struct buf text;       /* its JSON, as far as it is written */
@@ -125,6 +131,12 @@ void report_meta(struct json_out *, struct cluster *);
 void report_meta_replicas(struct json_out *, struct cluster *);
 const char *report_meta_fault(const struct cluster *); /* NULL: healthy */
 const char *report_asset_fault(const struct asset *);
+
+/* ---- denials.c ---- */
+
+void denials_start(struct cluster *);
+void denials_stop(struct cluster *);
+void denials_forward(struct cluster *, struct js_account *, struct str reply); /* of the delivery */
 
 /* ---- leaf_link.c ---- */
 

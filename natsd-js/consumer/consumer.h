@@ -13,7 +13,7 @@
  *	consumer_ack.c		acknowledgements and redelivery; consumer_exhaust.c: its end
  *	consumer_subject.c	its subscriptions and reply subjects
  *	consumer_keep.c		its state in the store
- *	consumer_info.c		its JSON
+ *	consumer_info.c		its JSON; consumer_diagnosis.c: why it delivers nothing
  *	progress.h		the rules of its positions; log.h: where they are logged
  *
  * Times are nanoseconds of the monotonic clock unless they say "wall".
@@ -74,6 +74,24 @@ struct replay {		   /* at the original speed; not stored */
 	uint64_t until;	   /* the last sequence when it began; 0: not, or over */
 	int64_t last_wall; /* time of the message before; 0: none */
 	int64_t sent_at;   /* when that left */
+	int64_t due_at;	   /* when the one that was last held back may leave */
+};
+
+/* Events that only its diagnosis reads; not stored.  A `wall` of 0: there was none. */
+struct hitches {
+	struct {	      /* the first delivery with which it last reached max_ack_pending */
+		uint64_t seq;
+		int64_t wall;
+	} filled;
+	struct denial { /* the last delivery that permissions kept from its subscriber */
+		struct position at;
+		int64_t wall, since_wall;
+	} denied;
+	struct oversize { /* the last pull that got nothing because of its max_bytes */
+		uint64_t number; /* of the delivery before */
+		int64_t wall, max_bytes;
+		size_t size;
+	} oversize;
 };
 
 /* deliver_policy last_per_subject: up to progress.lasts_until, only the listed sequences are delivered. */
@@ -132,6 +150,7 @@ struct js_consumer {
 	struct pin pin;
 	struct push push;
 	struct replay replay;
+	struct hitches hitches;
 	struct histogram *latency; /* from storing to delivery; only with sample_freq */
 
 	struct timer timer;
@@ -431,6 +450,9 @@ struct str consumer_ack_subject(const struct js_consumer *, const struct next_me
     char text[CONSUMER_SUBJECT_MAX]);
 struct str consumer_flow_subject(const struct js_consumer *, char text[CONSUMER_SUBJECT_MAX]);
 
+/* consumer_of_delivery - by the reply subject, which it reads.  NULL: this server has none. */
+struct js_consumer *consumer_of_delivery(const struct js_account *, struct str reply, struct ack_subject *);
+
 /* ---- consumer_keep.c ---- */
 
 /* consumer_changed - it is written with the commit, and the delivery of `seq` too unless that is 0. */
@@ -484,5 +506,10 @@ enum consumer_info_config { CONFIG_NONE, CONFIG_STORED, CONFIG_WITH_VERSIONS };
 void consumer_info_write(struct json_out *, struct js_consumer *, enum consumer_info_config);
 
 void consumer_reply_created(struct api_call *, struct js_consumer *); /* or updated */
+
+/* ---- consumer_diagnosis.c ---- */
+
+void consumer_write_diagnosis(struct json_out *, struct js_consumer *); /* the member "natsd", after its info */
+void consumer_note_denial(struct js_consumer *, const struct ack_subject *); /* permissions have dropped that delivery */
 
 #endif

@@ -84,6 +84,10 @@ note_sent(struct js_consumer *c, const struct next_message *next)
 	c->replay.last_wall = next->m.time;
 	if (c->progress.next_seq > c->replay.until)
 		c->replay.until = 0;
+	if (c->progress.open.open >= c->config->max_ack_pending && next->attempt == 1) {
+		c->hitches.filled.seq = c->progress.delivered.seq;
+		c->hitches.filled.wall = c->js->wall;
+	}
 	if (c->config->sample_freq.n == 0 || next->attempt > 1)
 		return;
 	if (c->latency == NULL)
@@ -176,7 +180,7 @@ consumer_serve(struct js_consumer *c)
 			return (found);
 		}
 		if ((at = replay_at(&c->replay, out.next.m.time)) > c->js->now)
-			return (postpone(c, at));
+			return (postpone(c, c->replay.due_at = at));
 		prepare(c, &out);
 		if (!(push ? consumer_offer_push(c, &out) : consumer_offer_pulls(c, &out)))
 			break;

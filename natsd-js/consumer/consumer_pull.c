@@ -181,6 +181,14 @@ consumer_tend_pulls(struct js_consumer *c, bool at_end)
 
 /* ---- serving ---- */
 
+static void
+end_too_small(struct js_consumer *c, struct pull *p, size_t size)
+{
+	if (!p->served)
+		c->hitches.oversize = (struct oversize){ c->progress.delivered.number, c->js->wall, p->max_bytes, size };
+	end(p, "409 Message Size Exceeds MaxBytes", true);
+}
+
 /* The first request that takes the message; those that never will are ended on the way. */
 static struct pull *
 choose(struct js_consumer *c, const struct outgoing *out)
@@ -195,7 +203,7 @@ choose(struct js_consumer *c, const struct outgoing *out)
 		else if (turn == TURN_NEVER)
 			end(p, "423 Nats-Wrong-Pin-Id", true);
 		else if (turn == TURN_NOW && p->max_bytes > 0 && out->size > (uint64_t)p->max_bytes)
-			end(p, "409 Message Size Exceeds MaxBytes", true);
+			end_too_small(c, p, out->size);
 		else if (turn == TURN_NOW)
 			return (p);
 	}

@@ -108,3 +108,11 @@ consumer_flow_subject(const struct js_consumer *c, char text[CONSUMER_SUBJECT_MA
 	(void)str_place(&at, str_of(c->push.flow));
 	return ((struct str){ text, (size_t)(at - text) });
 }
+
+struct js_consumer *
+consumer_of_delivery(const struct js_account *a, struct str reply, struct ack_subject *delivery)
+{
+	const struct js_stream *s = ack_subject_read(reply, delivery) ? js_stream_find(a, delivery->stream) : NULL;
+
+	return (s == NULL ? NULL : js_consumer_find(s, delivery->consumer));
+}

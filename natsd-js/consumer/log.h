@@ -10,6 +10,7 @@
 #include "common/json/json_out.h"
 #include "natsd-js/consumer/progress.h"
 
+struct diagnosis;
 struct js_consumer;
 struct proposal;
 struct pull;
@@ -36,6 +37,7 @@ struct consumer_log_ops {
 	/* shown - the open deliveries for its info.  move: a follower takes the committed positions. */
 	struct deliveries *(*shown)(struct js_consumer *, bool move);
 	void (*write_info)(struct json_out *, const struct js_consumer *); /* the member "cluster", if it has one */
+	bool (*diagnose)(const struct js_consumer *, struct diagnosis *); /* stream/diagnosis.h; may be NULL */
 
 	/* ---- its end ---- */
 	void (*expired)(struct js_consumer *); /* it has been inactive, and is deleted now or soon */

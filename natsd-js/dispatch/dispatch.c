@@ -18,7 +18,7 @@ lane_for(const struct request *rq)
 	const struct js_stream *s = rq->stream;
 
 	/* What a replicated log makes durable does not wait for the store either. */
-	if (rq->gate != NULL || (rq->kind & REQUEST_CLUSTER) ||
+	if (rq->gate != NULL || (rq->kind & (REQUEST_CLUSTER | REQUEST_URGENT)) ||
 	    (s != NULL && stream_is_replicated(s) && (rq->kind & REQUEST_READS)))
 		return (memory);
 	/* While the journal fails, a read does not wait for the stream's last changes. */

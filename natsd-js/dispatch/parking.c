@@ -42,7 +42,7 @@ queue_of(const struct request *rq)
 bool
 request_is_next(const struct request *rq)
 {
-	return (rq->js->queue_count == 0 || (rq->kind & REQUEST_CLUSTER) || queue_of(rq)->count == 0);
+	return (rq->js->queue_count == 0 || (rq->kind & (REQUEST_CLUSTER | REQUEST_URGENT)) || queue_of(rq)->count == 0);
 }
 
 static struct js_account *

@@ -566,6 +566,12 @@ group_peer(const struct group *g, uint64_t id)
 	return (&unknown);
 }
 
+bool
+group_hears_leader(const struct group *g)
+{
+	return (group_is_elected(g) || (g->status.leader != 0 && (group_peer(g, g->status.leader)->state & PEER_LIVE)));
+}
+
 struct peers
 group_peers(const struct group *g, unsigned state)
 {

@@ -142,6 +142,7 @@ void group_take_frame(struct jetstream *, const struct frame_group *);
  * group_is_current - it has a leader, and has caught up with it. */
 bool group_is_elected(const struct group *);
 bool group_is_current(const struct group *);
+bool group_hears_leader(const struct group *); /* it is elected, or has a leader that is not silent */
 
 const struct group_peer *group_peer(const struct group *, uint64_t id); /* never NULL */
 struct peers group_peers(const struct group *, unsigned state);		/* with all these bits */

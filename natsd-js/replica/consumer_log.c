@@ -545,6 +545,7 @@ const struct consumer_log_ops replica_consumer_log = {
 	.settled_from = settled_from,
 	.shown = shown,
 	.write_info = write_info,
+	.diagnose = replica_diagnose_consumer,
 	.expired = expired,
 	.erase = erase,
 	.free = free_replica,

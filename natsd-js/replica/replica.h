@@ -10,6 +10,7 @@
  *	replica.c		leading and following; joining and leaving a group
  *	replica_keep.c		its state in the store
  *	replica_info.c		the member "cluster" of info; requests of other servers; health
+ *	replica_diagnosis.c	why its group keeps a consumer or source from working
  *	replica_answer.c	replies to its creation and updates
  *	stream_log.c		the leader's proposals; stream_apply.c: committed items
  *	stream_note.c		configuration and expiry, at the same place of the log for all
@@ -188,6 +189,11 @@ const char *replica_fault(const struct replica *);	   /* NULL: it is healthy */
 
 /* replica_is_held_back - its consumer must not deliver, since a member would ignore a setting.  This is logged once. */
 bool replica_is_held_back(struct replica *);
+
+/* ---- replica_diagnosis.c, for the tables of the logs ---- */
+
+bool replica_diagnose_stream(const struct js_stream *, bool for_consumer, struct diagnosis *);
+bool replica_diagnose_consumer(const struct js_consumer *, struct diagnosis *);
 
 /* ---- replica_answer.c ---- */
 

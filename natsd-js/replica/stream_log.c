@@ -366,6 +366,7 @@ const struct stream_log_ops replica_stream_log = {
 	.consumer_count = assigned_consumers,
 	.requested_config = requested_config,
 	.write_info = write_info,
+	.diagnose = replica_diagnose_stream,
 	.load_consumer_logs = replicas_load_consumers,
 	.free = free_replica,
 };

@@ -23,6 +23,7 @@ enum request_kind {	  /* bits */
 	REQUEST_LOCAL = 32,  /* touches only its stream, so it may run in a fork (dispatch/parallel.h) */
 	REQUEST_CLUSTER = 64, /* from another server: it overtakes parked requests */
 	REQUEST_FREES = 128,  /* gives disk space back, so it runs when the store is exhausted */
+	REQUEST_URGENT = 0x10000, /* it overtakes parked requests, and its reply waits for no disk */
 };
 
 /* Output that waits for a replicated log, and is dropped if this server stops leading it. */

@@ -376,6 +376,7 @@ source_free(struct source *src)
 		transform_free(src->transforms[i]);
 	arena_free(&src->memory);
 	free(src->error);
+	free(src->refusal);
 	free(src);
 }
 
@@ -429,6 +430,8 @@ sources_configure(struct js_stream *s, const struct stream_config *c)
 void
 source_set_error(struct source *src, struct str json)
 {
+	if (src->error == NULL || json.n == 0)
+		src->failing_wall = json.n == 0 ? 0 : src->stream->js->wall;
 	free(src->error);
 	src->error = json.n == 0 ? NULL : must_have(strndup(json.p, json.n));
 }
@@ -458,7 +461,7 @@ write_pair(struct json_out *j, const char *first, struct str a, const char *seco
 }
 
 static void
-write_source(struct json_out *j, const struct source *src)
+write_source(struct json_out *j, const struct source *src, bool with_diagnosis)
 {
 	const struct stream_source *c = src->config;
 
@@ -484,11 +487,13 @@ write_source(struct json_out *j, const struct source *src)
 			    source_transform_at(c, i)->dest);
 		json_array_end(j);
 	}
+	if (with_diagnosis)
+		source_write_diagnosis(j, src);
 	json_object_end(j);
 }
 
 void
-sources_write(struct json_out *j, const struct js_stream *s)
+sources_write(struct json_out *j, const struct js_stream *s, bool with_diagnosis)
 {
 	const struct source *src = name_list_last(&s->sources);
 
@@ -496,11 +501,11 @@ sources_write(struct json_out *j, const struct js_stream *s)
 		return;
 	json_key(j, src->mirror ? "mirror" : "sources");
 	if (src->mirror) {
-		write_source(j, src);
+		write_source(j, src, with_diagnosis);
 		return;
 	}
 	json_array_begin(j);
 	NAME_LIST_FOREACH(src, &s->sources)
-		write_source(j, src);
+		write_source(j, src, with_diagnosis);
 	json_array_end(j);
 }

@@ -9,6 +9,7 @@
  *	source.c	the sources of a stream, their stored state and their info
  *	source_setup.c	asks for the consumer, again and again
  *	source_copy.c	takes its messages and heartbeats
+ *	source_diagnosis.c	why it copies nothing
  */
 #ifndef NATSD_JS_SOURCE_SOURCE_H
 #define NATSD_JS_SOURCE_SOURCE_H
@@ -46,7 +47,7 @@ enum store_result source_store_detached(struct stream *, struct str name, uint64
     const char *identity, struct err *);
 
 /* sources_write - the member "mirror" or "sources" of stream info, if it has one. */
-void sources_write(struct json_out *, const struct js_stream *);
+void sources_write(struct json_out *, const struct js_stream *, bool with_diagnosis);
 
 /* ---- within this folder ---- */
 
@@ -95,13 +96,21 @@ struct source {
 	unsigned stalls;
 	uint64_t refused_seq; /* the last one whose refusal was logged */
 	char *error; /* as JSON; NULL: none */
+
+	/* For its diagnosis. */
+	char *refusal;			    /* why refused_seq was refused; NULL: none was */
+	int64_t refused_wall, failing_wall; /* since when it is, and since when there is an error */
+	uint64_t passed_seq;		    /* the position of the consumer in its last heartbeat */
 };
+
+#define SOURCE_TIMEOUT "timeout waiting for the origin"
 
 uint64_t source_taken(struct source *); /* `seq`, after a mirror's has followed its stream */
 void source_changed(struct source *); /* it is written with the commit */
 void source_set_error(struct source *, struct str json);
 void source_fail(struct source *, enum api_error, const char *text);
 void source_search(struct source *); /* one slice */
+void source_write_diagnosis(struct json_out *, const struct source *); /* the member "natsd" */
 
 void source_on_timer(struct timer *);
 void source_restart(struct source *); /* soon, with a new consumer */

@@ -68,6 +68,7 @@ take_heartbeat(struct source *src, struct str headers)
 		source_restart(src);
 		return;
 	}
+	(void)num_parse_u64(header_get(headers, STR("Nats-Last-Stream")), 0, STORE_SEQ_MAX, &src->passed_seq);
 	if (stalled.n == 0 && src->lag == 0)
 		src->silences = 0;
 	note_stall(src, stalled);
@@ -95,6 +96,19 @@ copied_headers(const struct source *src, const struct frame_msg *from, uint64_t 
 	return (must_copy(memory, headers_end(out)));
 }
 
+static void
+note_refusal(struct source *src, uint64_t seq, const char *why)
+{
+	free(src->refusal);
+	src->refusal = must_have(strdup(why));
+	if (src->refused_seq == seq)
+		return;
+	src->refused_seq = seq;
+	src->refused_wall = src->stream->js->wall;
+	log_warn("stream " STREAM_FMT " refuses message %" PRIu64 " of \"" STR_FMT "\": %s",
+	    STREAM_ARG(src->stream), seq, STR_ARG(src->config->name), why);
+}
+
 static int
 store_copy(struct source *src, struct request *rq, const struct ack_subject *of)
 {
@@ -116,10 +130,8 @@ store_copy(struct source *src, struct request *rq, const struct ack_subject *of)
 	p.rq = rq;
 	if ((rq->deferred = src->stream->log->defers(&p))) {
 		rc = -1;
-	} else if ((rc = publish_now(&p)) != 0 && !rq->deferred && src->refused_seq != of->seq) {
-		src->refused_seq = of->seq;
-		log_warn("stream " STREAM_FMT " refuses message %" PRIu64 " of \"" STR_FMT "\": %s",
-		    STREAM_ARG(src->stream), of->seq, STR_ARG(src->config->name), p.why.text);
+	} else if ((rc = publish_now(&p)) != 0 && !rq->deferred) {
+		note_refusal(src, of->seq, p.why.text);
 	}
 	publish_end(&p);
 	arena_free(&memory);

@@ -321,7 +321,7 @@ source_on_timer(struct timer *t)
 			ask(src);
 		break;
 	case SOURCE_ASKING:
-		setup_failed(src, "timeout waiting for the origin");
+		setup_failed(src, SOURCE_TIMEOUT);
 		break;
 	case SOURCE_COPYING:
 		if (s->js->now - src->heard_at >= silence)
@@ -360,7 +360,7 @@ origin_recreated(struct source *src)
 {
 	log_warn("JetStream source stream \"" STR_FMT "\" for stream " STREAM_FMT
 	    " was recreated, resetting source state", STR_ARG(src->config->name), STREAM_ARG(src->stream));
-	src->seq = src->committed_seq = 0;
+	src->seq = src->committed_seq = src->refused_seq = src->passed_seq = 0;
 	src->identity[0] = '\0';
 	src->recreated = true;
 	src->failures = 0;

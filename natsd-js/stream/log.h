@@ -10,6 +10,7 @@
 #include "common/json/json_out.h"
 #include "natsd-js/api/stream_config.h"
 
+struct diagnosis;
 struct js_stream;
 struct proposal;
 struct publish;
@@ -55,6 +56,8 @@ struct stream_log_ops {
 	/* requested_config - with a new retention policy that is still held back. */
 	const struct stream_config *(*requested_config)(const struct js_stream *);
 	void (*write_info)(struct json_out *, const struct js_stream *); /* the member "cluster" */
+	/* diagnose - why its sources or, with for_consumer, a consumer on this server get nothing.  May be NULL. */
+	bool (*diagnose)(const struct js_stream *, bool for_consumer, struct diagnosis *);
 
 	/* load_consumer_logs - a slice of them, after the last consumer of a sliced load.  false: call again. */
 	bool (*load_consumer_logs)(struct js_stream *, struct stream_keys_cursor *);

@@ -8,6 +8,7 @@ enum info_part {	   /* bits */
 	INFO_VERSIONS = 1, /* the server's version and API level, in the metadata */
 	INFO_DOMAIN = 2,
 	INFO_CLUSTER = 4,
+	INFO_DIAGNOSIS = 8, /* of each source, or the mirror */
 };
 
 #define SUBJECTS_PAGE 100000u

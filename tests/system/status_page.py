@@ -69,8 +69,23 @@ def figures_and_hostile_names(server):
 	true(["natsd-js", "up", "1", "killed by signal 9 (Killed)"] in table(document, "processes"), document)
 	equal(table(document, "streams"), [["<img", "$G", "3", "93 B", "1", "3"]])
 	equal(table(document, "consumers"), [["&lt;", "<img", "$G", "3", "0", "0"]])
+	equal([row[:4] for row in table(document, "held")], [["Consumer &lt;", "<img", "$G", "no_pull"]])
 	equal(sorted(row[1] for row in table(document, "connections")), ["", MARKUP])
 	true(re.search(r'id="in-line"[^>]* points="0,[\d.]+ [\d.]+,', document), "the chart has no line")
+
+
+@test(config=JS, http=True, natsd_only=True)
+def what_is_held_up(server):
+	with Session(server) as s:
+		s.add_stream("M", mirror={"name": "<img"}, subjects=None)
+		s.add_stream("S")
+		for n in range(25):
+			s.add_consumer("S", f"C{n}", filter_subject="<img")
+		document = render(server)
+	rows = table(document, "held")
+	equal([rows[0][0], rows[0][-1]], ["Mirror of <img", "The stream <img does not exist."])
+	equal([row[3] for row in rows], ["origin_missing"] + ["filter_cannot_match"] * 19)
+	contains(document, "The first 20 of 26")
 
 
 @test(server=False, natsd_only=True)

@@ -59,7 +59,7 @@ account_needs(const struct page_call *call, struct facts_needs *needs)
 	if (o->config)
 		needs->js.parts |= QUERY_CONFIG;
 	if (call->natsd)
-		needs->js.parts |= QUERY_LATENCY;
+		needs->js.parts |= QUERY_LATENCY | QUERY_DIAGNOSIS;
 }
 
 /* The range applies unless the named account has JetStream; a limit of 0 then lists none. */

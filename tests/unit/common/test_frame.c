@@ -34,6 +34,7 @@ static const struct frame_status_ask full_status_ask = { .token = 1234,
 static const struct frame_status full_status = { .token = 1234, .offset = 7, .more = true,
 	.json = STR("{\"a\":1}"), .tail = TAIL_FULL };
 static const struct frame_nobody full_nobody = { .account = 3, .to = STR("_INBOX.x"), .reply = STR("$JS.ACK.S.c.1"),
+	.denied = true,
 	.tail = TAIL_FULL };
 static const struct frame_watch full_watch = { .account = 1, .id = 1ULL << 63, .subject = STR("d"), .queue = STR("q"),
 	.tail = TAIL_FULL };

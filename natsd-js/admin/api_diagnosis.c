@@ -1,0 +1,125 @@
+/*
+ * Info requests with "natsd_diagnose" (stream/diagnosis.h).  Where no info can be given, the reply is an error
+ * that carries the diagnosis.
+ */
+#include "config.h"
+
+#include "natsd-js/admin/admin.h"
+#include "natsd-js/api/pick.h"
+#include "natsd-js/cluster/awaited.h"
+#include "natsd-js/replica/replica.h"
+#include "natsd-js/stream/diagnosis.h"
+
+/* The leader answers first, then the members, then the servers without a replica. */
+#define MEMBER_NS (200 * NS_PER_MS)
+#define OUTSIDER_NS (800 * NS_PER_MS)
+#define NOTICE_NS (3300 * NS_PER_MS) /* until the silence of a server is noticed */
+
+bool
+diagnosis_is_asked(const struct request *rq)
+{
+	return (rq->msg.payload.n > 0 && pick_bool(pick_document(rq->msg.payload), "natsd_diagnose"));
+}
+
+bool
+diagnosis_is_only_member(struct str body)
+{
+	struct json_value object = pick_document(body), member;
+	struct str key;
+	size_t at = 0;
+
+	return (pick(object, "natsd_diagnose").kind == JSON_BOOL && json_in_next_member(&object, &at, &key, &member) &&
+	    !json_in_next_member(&object, &at, &key, &member));
+}
+
+/* ---- a disk that hangs ---- */
+
+void
+diagnosis_route(struct request *rq)
+{
+	struct diagnosis d;
+
+	if (rq->stream == NULL || rq->msg.payload.n == 0 || !stream_diagnose_hang(rq->stream, &d) || !diagnosis_is_asked(rq))
+		return;
+	rq->stream = NULL;
+	rq->kind |= REQUEST_URGENT;
+}
+
+/* ---- a leader that does not answer ---- */
+
+static bool
+is_in_contact(const struct asset *a)
+{
+	PEERS_FOREACH(id, &a->applied->group.peers)
+		if (id == a->cluster->self || node_is_in_contact(a->cluster, id))
+			return (true);
+	return (false);
+}
+
+/* Only the meta leader hears from all servers. */
+static bool
+diagnose_from_outside(const struct cluster *cl, const struct asset *a, struct diagnosis *d)
+{
+	if (!group_hears_leader(&cl->meta))
+		return (diagnose(d, CAUSE_NO_QUORUM, 0, "This server has no replica, and the cluster has no meta leader, "
+		    "which %" PRIu32 " of its %" PRIu32 " servers must elect.", cl->meta.status.quorum, cl->meta.status.size));
+	if (!cl->leading || a == NULL || a->applied == NULL || a->applied->group.peers.n == 0 || is_in_contact(a))
+		return (false);
+	return (diagnose(d, CAUSE_OFFLINE, 0, "No server of the %s answers (" STR_FMT "%s).",
+	    a->parent == NULL ? "stream" : "consumer", STR_ARG(node_of(cl, a->applied->group.peers.id[0])->name),
+	    a->applied->group.peers.n > 1 ? ", ..." : ""));
+}
+
+static bool
+diagnose_absence(const struct api_call *c, struct diagnosis *d)
+{
+	const struct asset *a = asset_find(c->js->cluster, c->account->name, c->stream, c->consumer);
+	const struct replica *r = a == NULL ? NULL : asset_replica(a);
+
+	if (r == NULL)
+		return (diagnose_from_outside(c->js->cluster, a, d));
+	return ((r->consumer != NULL ? replica_diagnose_consumer(r->consumer, d) :
+	    replica_diagnose_stream(r->stream, false, d)) && d->cause != CAUSE_FOLLOWER);
+}
+
+static int
+write_absence(struct api_call *c, void *arg)
+{
+	struct diagnosis d;
+
+	(void)arg;
+	c->silent = !diagnose_absence(c, &d);
+	return (api_refuse(c, API_CLUSTER_NOT_AVAIL));
+}
+
+/* A leader that has just died still counts as alive, so a server that sees no fault looks once more. */
+int
+diagnosis_stand_by(struct api_call *c, bool member)
+{
+	struct diagnosis d;
+
+	(void)awaited_new(c, write_absence, 1, (member ? MEMBER_NS : OUTSIDER_NS) + (diagnose_absence(c, &d) ? 0 : NOTICE_NS));
+	return (-1);
+}
+
+/* ---- the error ---- */
+
+static bool
+diagnose_error(const struct api_call *c, struct diagnosis *d)
+{
+	const struct js_stream *s = js_stream_find(c->account, c->stream);
+
+	if (c->why.error == API_STREAM_OFFLINE_REASON || c->why.error == API_CONSUMER_OFFLINE_REASON)
+		return (diagnose(d, CAUSE_OFFLINE, 0, "The %s.", c->why.text));
+	return (c->why.error == API_CLUSTER_NOT_AVAIL &&
+	    ((s != NULL && stream_diagnose_hang(s, d)) || (!c->js->standalone && diagnose_absence(c, d))));
+}
+
+void
+diagnosis_write_error(const struct api_call *c)
+{
+	struct diagnosis d;
+
+	if (diagnosis_is_asked(c->rq) && diagnose_error(c, &d))
+		diagnosis_write(c->j, &d);
+}

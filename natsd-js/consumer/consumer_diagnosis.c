@@ -1,0 +1,257 @@
+/*
+ * Why a consumer delivers nothing (stream/diagnosis.h).  The first cause that holds is the answer.
+ */
+#include "config.h"
+
+#include "common/text/duration.h"
+#include "natsd-js/consumer/consumer.h"
+#include "natsd-js/stream/diagnosis.h"
+
+#define DENIAL_NS (500 * NS_PER_MS) /* for which the denials of later deliveries may still be on their way */
+#define PULLS_SEEN 512u
+
+static const char *
+duration_text(int64_t ns, char text[DURATION_TEXT_MAX])
+{
+	return (duration_print(diagnosis_round(ns), text));
+}
+
+static uint64_t
+undelivered(const struct js_consumer *c)
+{
+	return (consumer_left(c) + c->progress.open.queued);
+}
+
+/* ---- permissions ---- */
+
+static bool
+is_denial_recent(const struct js_consumer *c)
+{
+	return (c->js->wall - c->hitches.denied.wall < DENIAL_NS && c->acked_wall < c->hitches.denied.wall);
+}
+
+void
+consumer_note_denial(struct js_consumer *c, const struct ack_subject *a)
+{
+	struct denial *last = &c->hitches.denied;
+
+	if (c->standby || a->number > c->progress.delivered.number)
+		return;
+	if (last->wall == 0 || (a->number != last->at.number + 1 && !is_denial_recent(c)))
+		last->since_wall = c->js->wall;
+	last->at = (struct position){ a->number, a->seq };
+	last->wall = c->js->wall;
+}
+
+/* The front reports no successes.  So a denial ends with a later delivery that is not denied too, or when a
+ * subscriber on another server acknowledges the message. */
+static bool
+is_denied(struct js_consumer *c, struct diagnosis *d)
+{
+	const struct denial *last = &c->hitches.denied;
+
+	if (last->wall == 0 || (consumer_is_push(c->config) && !c->push.bound) ||
+	    (c->config->ack_policy != ACK_NONE && deliveries_find(&c->progress.open, last->at.seq) == NULL))
+		return (false);
+	return (((last->at.number == c->progress.delivered.number && last->wall >= c->delivered_wall) ||
+	    is_denial_recent(c)) && diagnose(d, CAUSE_PERMISSION_DENIED, last->since_wall,
+	    "Message %" PRIu64 " was dropped, because the permissions of the subscriber deny its subject.", last->at.seq));
+}
+
+/* ---- the consumer cannot work at all ---- */
+
+static bool
+is_out_of_service(struct js_consumer *c, struct diagnosis *d)
+{
+	if (c->offline != NULL)
+		return (diagnose(d, CAUSE_OFFLINE, 0, "The consumer is offline: %s.", c->offline));
+	return ((c->log->diagnose != NULL && c->log->diagnose(c, d)) || stream_diagnose_store(c->stream, d));
+}
+
+static bool
+is_paused(const struct js_consumer *c, struct diagnosis *d)
+{
+	int64_t left = consumer_pause_left(c);
+	char text[DURATION_TEXT_MAX], until[WALL_TEXT_MAX];
+
+	return (left > 0 && diagnose(d, CAUSE_PAUSED, 0, "The consumer is paused for another %s, until %s.",
+	    duration_text(left, text), WALL_TEXT));
+}
+
+static bool
+is_busy(const struct js_consumer *c, struct diagnosis *d)
+{
+	if (js_stream_holds_consumers(c->stream))
+		return (diagnose(d, CAUSE_BUSY, 0, "The stream is busy with a long task, such as a purge or a backup."));
+	return (!c->left_known && diagnose(d, CAUSE_BUSY, 0, "The consumer has not finished counting its messages."));
+}
+
+/* ---- it has no message to deliver ---- */
+
+static bool
+gets_no_input(const struct js_stream *s, struct diagnosis *d)
+{
+	if (s->log->diagnose != NULL && s->log->diagnose(s, true, d))
+		return (true);
+	return (stream_diagnose_intake(s, d));
+}
+
+static bool
+has_delivered_all(const struct js_consumer *c, struct diagnosis *d)
+{
+	const struct deliveries *open = &c->progress.open;
+	char text[DURATION_TEXT_MAX];
+
+	if (open->open > 0 && c->overdue_at > c->js->now && c->overdue_at != TIMER_NEVER)
+		return (diagnose(d, CAUSE_AWAITING_ACK, c->delivered_wall, "All is delivered, with " COUNT_FMT
+		    " unacknowledged; %s allows no redelivery for another %s.", COUNT_ARG(open->open, "message"),
+		    c->config->backoff.n > 0 ? "backoff" : "ack_wait", duration_text(c->overdue_at - c->js->now, text)));
+	if (open->open > 0)
+		return (diagnose(d, CAUSE_AWAITING_ACK, c->delivered_wall,
+		    "All is delivered, with " COUNT_FMT " unacknowledged.", COUNT_ARG(open->open, "message")));
+	/* No delivery is open, so those that remain were given up. */
+	return (open->first < open->end && diagnose(d, CAUSE_EXHAUSTED, 0,
+	    "Nothing is left but " COUNT_FMT " whose max_deliver of %" PRId64 " is used up.",
+	    COUNT_ARG(open->repeated, "message"), c->config->max_deliver));
+}
+
+/* Until the first delivery, `delivered.seq` is the sequence before the consumer's start. */
+static void
+explain_idleness(const struct js_consumer *c, struct diagnosis *d)
+{
+	const struct progress *p = &c->progress;
+	uint64_t last = stream_last_seq(c->stream->stored);
+	unsigned n;
+	const struct str *filters = consumer_filters(c->config, &n);
+
+	if (gets_no_input(c->stream, d) || has_delivered_all(c, d) || stream_diagnose_filters(c->stream, filters, n, d))
+		return;
+	if (p->next_seq - 1 > last)
+		(void)diagnose(d, CAUSE_FUTURE_START, 0, "The consumer starts at sequence %" PRIu64
+		    ", and the stream has only reached %" PRIu64 ".", p->next_seq, last);
+	else if (stream_messages(c->stream->stored) == 0)
+		(void)diagnose(d, CAUSE_STREAM_EMPTY, 0, "The stream holds no messages.");
+	else if (n > 0 && p->delivered.number == 0 && p->delivered.seq < last)
+		(void)diagnose(d, CAUSE_NO_MATCH, 0, "No stored message from sequence %" PRIu64 " to %" PRIu64
+		    " matches the filter (" STR_FMT "%s).", p->delivered.seq + 1, last, STR_ARG(filters[0]), n > 1 ? ", ..." : "");
+	else
+		(void)diagnose(d, CAUSE_CAUGHT_UP, c->delivered_wall,
+		    "The consumer has reached the end of the stream, at sequence %" PRIu64 ".", last);
+}
+
+/* ---- it has messages to deliver ---- */
+
+static bool
+is_at_ack_limit(const struct js_consumer *c)
+{
+	return (c->config->max_ack_pending > 0 && c->progress.open.queued == 0 &&
+	    c->progress.open.open >= c->config->max_ack_pending);
+}
+
+static bool
+awaits_acks(const struct js_consumer *c, struct diagnosis *d)
+{
+	const struct hitches *h = &c->hitches;
+
+	return (is_at_ack_limit(c) && diagnose(d, CAUSE_MAX_ACK_PENDING,
+	    h->filled.seq == c->progress.delivered.seq ? h->filled.wall : 0,
+	    "max_ack_pending of %" PRId64 " is reached, with " COUNT_FMT " unacknowledged and %" PRIu64 " waiting.",
+	    c->config->max_ack_pending, COUNT_ARG(c->progress.open.open, "message"), consumer_left(c)));
+}
+
+static bool
+holds_push(const struct js_consumer *c, struct diagnosis *d)
+{
+	const struct consumer_config *config = c->config;
+	const struct push *p = &c->push;
+
+	if (!p->bound)
+		return (diagnose(d, CAUSE_NO_SUBSCRIBER, 0, "Nobody subscribes to exactly " STR_FMT "%s" STR_FMT ", with "
+		    COUNT_FMT " to deliver.", STR_ARG(config->deliver_subject),
+		    config->deliver_group.n > 0 ? " in the queue group " : "", STR_ARG(config->deliver_group),
+		    COUNT_ARG(undelivered(c), "message")));
+	if (!consumer_push_ready(c) || (config->ack_policy == ACK_FLOW_CONTROL && is_at_ack_limit(c)))
+		return (diagnose(d, CAUSE_FLOW_CONTROL, diagnosis_wall(c->js, p->sent_at),
+		    "The subscriber has not answered flow control, with " COUNT_FMT " on the way.", COUNT_ARG(p->bytes, "byte")));
+	return (awaits_acks(c, d) || (p->short_of_tokens && config->rate_limit_bps > 0 &&
+	    diagnose(d, CAUSE_RATE_LIMIT, 0, "rate_limit_bps of %" PRIu64 " delays " COUNT_FMT ".",
+	    (uint64_t)config->rate_limit_bps, COUNT_ARG(undelivered(c), "message"))));
+}
+
+static bool
+lacks_pulls(const struct js_consumer *c, struct diagnosis *d)
+{
+	const struct oversize *o = &c->hitches.oversize;
+
+	if (c->waiting > c->abandoned)
+		return (false);
+	if (o->wall != 0 && o->number == c->progress.delivered.number && o->wall >= c->delivered_wall)
+		return (diagnose(d, CAUSE_MAX_BYTES, o->wall, "The next message has %zu bytes, and the last pull allowed "
+		    "max_bytes of %" PRId64 ".", o->size, o->max_bytes));
+	if (c->abandoned > 0)
+		return (diagnose(d, CAUSE_NO_SUBSCRIBER, 0, "Nobody subscribes to the reply subject of " COUNT_FMT ".",
+		    COUNT_ARG(c->abandoned, "waiting pull")));
+	return (diagnose(d, CAUSE_NO_PULL, diagnosis_wall(c->js, c->active_at), "No pull is waiting, with " COUNT_FMT
+	    " to deliver.", COUNT_ARG(undelivered(c), "message")));
+}
+
+static bool
+passes_pulls_over(const struct js_consumer *c, struct diagnosis *d)
+{
+	struct outgoing out = { .next.left = consumer_left(c) - (c->progress.open.queued == 0) };
+	const struct pull *p, *first = NULL;
+	char text[DURATION_TEXT_MAX];
+	unsigned seen = 0;
+
+	for (p = TAILQ_FIRST(&c->pulls); p != NULL && seen++ < PULLS_SEEN; p = TAILQ_NEXT(p, link)) {
+		if (!p->abandoned && consumer_turn_of(c, p, &out) == TURN_NOW)
+			return (false);
+		if (!p->abandoned && first == NULL)
+			first = p;
+	}
+	steps_take(seen / 8);
+	if (first == NULL)
+		return (false);
+	if (c->config->priority_policy == PRIORITY_OVERFLOW)
+		return (diagnose(d, CAUSE_OVERFLOW, 0, "The pull asks for min_pending %" PRId64 " or min_ack_pending %" PRId64
+		    ", and the consumer has %" PRIu64 " and %" PRIu32 ".", first->min_pending, first->min_ack_pending,
+		    consumer_left(c), c->progress.open.open));
+	return (c->pin.id[0] != '\0' && diagnose(d, CAUSE_PINNED, c->pin.since_wall,
+	    "The pinned client has no pull waiting, and keeps its pin for another %s.",
+	    duration_text(c->pin.until - c->js->now, text)));
+}
+
+static bool
+holds_pulls(const struct js_consumer *c, struct diagnosis *d)
+{
+	return (awaits_acks(c, d) || lacks_pulls(c, d) || passes_pulls_over(c, d));
+}
+
+static void
+explain_backlog(const struct js_consumer *c, struct diagnosis *d)
+{
+	char text[DURATION_TEXT_MAX];
+
+	if (consumer_is_push(c->config) ? holds_push(c, d) : holds_pulls(c, d))
+		return;
+	if (c->replay.until != 0 && c->replay.due_at > c->js->now)
+		(void)diagnose(d, CAUSE_REPLAY, c->delivered_wall, "replay_policy original delays the next message for "
+		    "another %s.", duration_text(c->replay.due_at - c->js->now, text));
+	else
+		(void)diagnose(d, CAUSE_DELIVERING, 0, "The consumer is delivering, with " COUNT_FMT " left.",
+		    COUNT_ARG(undelivered(c), "message"));
+}
+
+void
+consumer_write_diagnosis(struct json_out *j, struct js_consumer *c)
+{
+	struct diagnosis d;
+
+	if (!is_out_of_service(c, &d) && !is_paused(c, &d) && !is_busy(c, &d) && !is_denied(c, &d)) {
+		if (undelivered(c) == 0)
+			explain_idleness(c, &d);
+		else
+			explain_backlog(c, &d);
+	}
+	diagnosis_write(j, &d);
+}

@@ -1,0 +1,83 @@
+/*
+ * The causes of stream/diagnosis.h that lie in a group.
+ */
+#include "config.h"
+
+#include "natsd-js/api/consumer_extension.h"
+#include "natsd-js/catalog/support.h"
+#include "natsd-js/replica/replica.h"
+#include "natsd-js/stream/diagnosis.h"
+
+static struct str
+leader_name(const struct replica *r)
+{
+	return (node_of(r->cluster, r->group.status.leader)->name);
+}
+
+/* Only a leader knows which members answer.  A follower knows that of its leader. */
+static bool
+lacks_quorum(const struct replica *r, enum cause cause, struct diagnosis *d)
+{
+	const char *what = r->consumer == NULL ? "stream" : "consumer";
+	const struct group *g = &r->group;
+	struct peers live = group_peers(g, PEER_MEMBER | PEER_LIVE);
+
+	if (!r->logged || !g->known)
+		return (false);
+	if (g->status.leader == 0)
+		return (diagnose(d, cause, diagnosis_wall(g->js, g->leader_changed_at), "The %s has no leader, and needs %"
+		    PRIu32 " of its %" PRIu32 " servers to elect one.", what, g->status.quorum, g->status.size));
+	if (!group_is_elected(g))
+		return (!group_hears_leader(g) && diagnose(d, cause, 0, "The leader of the %s, " STR_FMT ", is silent, and %"
+		    PRIu32 " of its %" PRIu32 " servers are needed to elect another.", what, STR_ARG(leader_name(r)),
+		    g->status.quorum, g->status.size));
+	peers_add(&live, r->cluster->self);
+	return (live.n < g->status.quorum && diagnose(d, cause, 0, "The %s needs %" PRIu32 " of its %" PRIu32
+	    " servers, and its leader reaches only %u.", what, g->status.quorum, g->status.size, live.n));
+}
+
+/* It has a quorum, and does not serve. */
+static bool
+explain_standby(const struct replica *r, struct diagnosis *d)
+{
+	if (r->failure != NULL)
+		return (diagnose(d, CAUSE_OFFLINE, 0, "The replica on this server is offline: %s.", r->failure));
+	if (r->logged && r->group.status.leader != 0 && !group_is_elected(&r->group))
+		return (diagnose(d, CAUSE_FOLLOWER, 0, "This server follows " STR_FMT ", which knows more.",
+		    STR_ARG(leader_name(r))));
+	return (diagnose(d, CAUSE_STARTING, 0, "This server is about to take the lead."));
+}
+
+bool
+replica_diagnose_stream(const struct js_stream *s, bool for_consumer, struct diagnosis *d)
+{
+	const struct replica *r = s->replica;
+
+	if (lacks_quorum(r, for_consumer ? CAUSE_STREAM_NO_QUORUM : CAUSE_NO_QUORUM, d))
+		return (true);
+	if (!for_consumer)
+		return (r->duty != DUTY_LEAD && explain_standby(r, d));
+	if (r->failure != NULL)
+		return (diagnose(d, CAUSE_OFFLINE, 0, "The stream's replica on this server is offline: %s.", r->failure));
+	return (r->log.catchup != NULL && diagnose(d, CAUSE_CATCHING_UP, 0,
+	    "The stream's replica on this server is catching up, and has reached sequence %" PRIu64 ".",
+	    stream_last_seq(s->stored)));
+}
+
+bool
+replica_diagnose_consumer(const struct js_consumer *c, struct diagnosis *d)
+{
+	const struct replica *r = c->replica;
+	const char *setting = consumer_natsd_only(c->config);
+	uint64_t plain;
+
+	if (lacks_quorum(r, CAUSE_NO_QUORUM, d))
+		return (true);
+	if (r->logged && setting != NULL && (plain = support_plain_host(asset_of(r))) != 0)
+		return (diagnose(d, CAUSE_UNSUPPORTED, 0, "The consumer's server " STR_FMT " does not support %s.",
+		    STR_ARG(node_of(r->cluster, plain)->name), setting));
+	/* Its first leader chooses the start only from a current copy of the stream. */
+	if (r->unstarted && c->stream->replica != NULL && replica_diagnose_stream(c->stream, true, d))
+		return (true);
+	return (r->duty != DUTY_LEAD && explain_standby(r, d));
+}
