@@ -69,7 +69,8 @@ struct facts {
 	size_t nclosed;
 	char *js_report;       /* well-formed JSON; NULL: not needed, JetStream off, or no reply */
 	bool js_too_large;     /* so it lacks the details of accounts */
-	struct mono js_ask_at; /* after a timeout natsd-js is not asked before this */
+	struct mono js_ask_at; /* after a timeout natsd-js is not asked before this ... */
+	uint32_t js_silent_life; /* ... unless it has another process by then */
 };
 
 struct facts_source { /* lives longer than who gathers */

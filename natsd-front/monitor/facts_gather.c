@@ -31,7 +31,8 @@ gather_js(struct facts *f, struct shared *shared, const struct frame_query *quer
 	struct mono asked = mono_now();
 	char why[JSON_IN_WHY];
 
-	if (!f->o->jetstream || query->parts == 0 || mono_before(asked, f->js_ask_at))
+	if (!f->o->jetstream || query->parts == 0 ||
+	    (mono_before(asked, f->js_ask_at) && f->roles[PEER_JS].life == f->js_silent_life))
 		return;
 	f->js_report = snapshot_js(shared, query, FACTS_JS_PATIENCE_MS);
 	if (f->js_report != NULL && strcmp(f->js_report, FRAME_STATUS_TOO_LARGE) == 0) {
@@ -45,6 +46,7 @@ gather_js(struct facts *f, struct shared *shared, const struct frame_query *quer
 			gather_js(f, shared, &less);
 	} else if (f->js_report == NULL) {
 		f->js_ask_at = mono_add_ns(mono_now(), mono_diff_ns(mono_now(), asked) / 2);
+		f->js_silent_life = f->roles[PEER_JS].life;
 	} else if (json_in_check(str_of(f->js_report), why) != 0) {
 		log_error("monitoring: the reply of natsd-js is not JSON: %s", why);
 		free(f->js_report);

@@ -329,9 +329,9 @@ snapshot_status(struct worker *w, unsigned role, const struct frame_status *f)
 	struct snapshot_ask *ask = w->roles_ask;
 	bool added;
 
-	if (ask == NULL || ask->token != f->token || role != role_asked(ask))
+	if (ask == NULL || role != role_asked(ask) || (f == NULL ? ask->pieces.len == 0 : ask->token != f->token))
 		return;
-	if ((added = add_piece(&ask->pieces, f)) && f->more) {
+	if ((added = f != NULL && add_piece(&ask->pieces, f)) && f->more) {
 		atomic_fetch_add(&ask->notices, 1);
 		return;
 	}

@@ -154,7 +154,8 @@ void snapshot_obey(struct worker *);
 /* snapshot_forget - the worker ends: questions it holds are given back. */
 void snapshot_forget(struct worker *);
 
-/* snapshot_status - a role's STATUS frame arrived at this worker. */
+/* snapshot_status - a role's STATUS frame arrived at this worker.  NULL: the role has a new process, which
+ * finds a question that was not begun in its inbox, but does not finish the report of the last one. */
 void snapshot_status(struct worker *, unsigned role, const struct frame_status *);
 
 #endif

@@ -566,7 +566,7 @@ on_synced(struct worker *w, struct peer *p, struct rd *in, struct err *e)
 }
 
 static int
-on_hello(struct peer *p, struct rd *in, struct err *e)
+on_hello(struct worker *w, struct peer *p, struct rd *in, struct err *e)
 {
 	struct frame_hello f;
 
@@ -576,6 +576,7 @@ on_hello(struct peer *p, struct rd *in, struct err *e)
 		return (err_set(e, "HELLO of life %llu after life %llu", (unsigned long long)f.life,
 		    (unsigned long long)p->hello_life));
 	p->hello_life = f.life;
+	w->hooks->role_status(w, p->index, NULL);
 	return (0);
 }
 
@@ -698,7 +699,7 @@ on_frame(struct worker *w, struct peer *p, const struct ring_rec *rec, struct er
 		return (err_set(e, "%s before HELLO", frame_name(rec->type)));
 	switch ((enum frame_type)rec->type) {
 	case FRAME_HELLO:
-		return (on_hello(p, &in, e));
+		return (on_hello(w, p, &in, e));
 	case FRAME_SUB:
 		return (on_sub(w, p, &in, e));
 	case FRAME_UNSUB:

@@ -6,12 +6,13 @@ Needs a build with kill points, in which work on an asset named fault-<work>-<n>
 
 import os
 import signal
+import time
 
 from common import fetch, need_kill_points, page, restart_js
 
 # isort: split
 from harness import JetStream, becomes, code, has, seqs, settings
-from natsd import Server, add, equal, main, true, wait_until
+from natsd import Server, add, equal, main, seconds, true, wait_until
 from rig import Cluster, eventually
 
 STREAM_OFFLINE, CONSUMER_OFFLINE = 10194, 10195
@@ -105,6 +106,19 @@ def a_consumer_that_crashes_reports_leaves_the_pages_working(js):
 	has(js.api("CONSUMER.LIST.S"), missing=[name])
 	js.api(f"CONSUMER.DELETE.S.{name}")
 	equal(health(js.server), "ok")
+
+
+@on_one_server
+def a_page_does_not_wait_for_a_report_whose_writer_has_died(js):
+	js.stream(storage="memory")
+	for n in range(60):  # the report has sent its first pieces when it comes to the last consumer
+		js.consumer(f"C{n}")
+	js.consumer("kill-report-1")
+	began = time.monotonic()
+	true("unavailable" in fetch(js.server, "jsz?consumers=1"), "the page fails")
+	true(time.monotonic() - began < seconds(2.5), "the page has waited for its timeouts")
+	js.server.wait_log("natsd-js is back")
+	true("kill-report-1" in fetch(js.server, "jsz?consumers=1"), "the next page works")
 
 
 @on_one_server
