@@ -92,6 +92,7 @@ struct hitches {
 		int64_t wall, max_bytes;
 		size_t size;
 	} oversize;
+	int64_t unheard_wall; /* when the last pull came, if nobody subscribed to its reply subject */
 };
 
 /* deliver_policy last_per_subject: up to progress.lasts_until, only the listed sequences are delivered. */
@@ -334,6 +335,13 @@ static inline uint64_t
 consumer_left(const struct js_consumer *c)
 {
 	return ((c->left < 0 ? 0 : (uint64_t)c->left) + (c->held < 0 ? 0 : (uint64_t)c->held));
+}
+
+/* consumer_unacknowledged - as max_ack_pending counts them. */
+static inline uint32_t
+consumer_unacknowledged(const struct js_consumer *c)
+{
+	return (c->progress.open.open - c->progress.open.letters);
 }
 
 enum next {

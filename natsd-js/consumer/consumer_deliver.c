@@ -84,7 +84,7 @@ note_sent(struct js_consumer *c, const struct next_message *next)
 	c->replay.last_wall = next->m.time;
 	if (c->progress.next_seq > c->replay.until)
 		c->replay.until = 0;
-	if (c->progress.open.open >= c->config->max_ack_pending && next->attempt == 1) {
+	if (consumer_unacknowledged(c) == c->config->max_ack_pending && next->attempt == 1) {
 		c->hitches.filled.seq = c->progress.delivered.seq;
 		c->hitches.filled.wall = c->js->wall;
 	}

@@ -3,7 +3,10 @@
  */
 #include "config.h"
 
+#include <time.h>
+
 #include "common/text/duration.h"
+#include "natsd-js/api/consumer_extension.h"
 #include "natsd-js/consumer/consumer.h"
 #include "natsd-js/stream/diagnosis.h"
 
@@ -72,10 +75,16 @@ static bool
 is_paused(const struct js_consumer *c, struct diagnosis *d)
 {
 	int64_t left = consumer_pause_left(c);
-	char text[DURATION_TEXT_MAX], until[WALL_TEXT_MAX];
+	char text[DURATION_TEXT_MAX], until[sizeof("9999-12-31T23:59:59Z")];
+	struct tm tm;
 
-	return (left > 0 && diagnose(d, CAUSE_PAUSED, 0, "The consumer is paused for another %s, until %s.",
-	    duration_text(left, text), WALL_TEXT));
+	if (left == 0)
+		return (false);
+	if (gmtime_r(&(time_t){ c->config->pause_until.seconds }, &tm) == NULL ||
+	    strftime(until, sizeof(until), "%FT%TZ", &tm) == 0)
+		until[0] = '\0';
+	return (diagnose(d, CAUSE_PAUSED, 0, "The consumer is paused for another %s, until %s.", duration_text(left, text),
+	    until));
 }
 
 static bool
@@ -102,6 +111,9 @@ has_delivered_all(const struct js_consumer *c, struct diagnosis *d)
 	const struct deliveries *open = &c->progress.open;
 	char text[DURATION_TEXT_MAX];
 
+	if (open->letters > 0)
+		return (diagnose(d, CAUSE_DEAD_LETTER, 0, "The stream of " STR_FMT " has yet to confirm " COUNT_FMT ".",
+		    STR_ARG(consumer_dead_letter(c->config)), COUNT_ARG(open->letters, "dead letter")));
 	if (open->open > 0 && c->overdue_at > c->js->now && c->overdue_at != TIMER_NEVER)
 		return (diagnose(d, CAUSE_AWAITING_ACK, c->delivered_wall, "All is delivered, with " COUNT_FMT
 		    " unacknowledged; %s allows no redelivery for another %s.", COUNT_ARG(open->open, "message"),
@@ -145,7 +157,7 @@ static bool
 is_at_ack_limit(const struct js_consumer *c)
 {
 	return (c->config->max_ack_pending > 0 && c->progress.open.queued == 0 &&
-	    c->progress.open.open >= c->config->max_ack_pending);
+	    consumer_unacknowledged(c) >= c->config->max_ack_pending);
 }
 
 static bool
@@ -156,7 +168,7 @@ awaits_acks(const struct js_consumer *c, struct diagnosis *d)
 	return (is_at_ack_limit(c) && diagnose(d, CAUSE_MAX_ACK_PENDING,
 	    h->filled.seq == c->progress.delivered.seq ? h->filled.wall : 0,
 	    "max_ack_pending of %" PRId64 " is reached, with " COUNT_FMT " unacknowledged and %" PRIu64 " waiting.",
-	    c->config->max_ack_pending, COUNT_ARG(c->progress.open.open, "message"), consumer_left(c)));
+	    c->config->max_ack_pending, COUNT_ARG(consumer_unacknowledged(c), "message"), consumer_left(c)));
 }
 
 static bool
@@ -185,12 +197,12 @@ lacks_pulls(const struct js_consumer *c, struct diagnosis *d)
 
 	if (c->waiting > c->abandoned)
 		return (false);
+	if (c->hitches.unheard_wall > c->delivered_wall)
+		return (diagnose(d, CAUSE_NO_SUBSCRIBER, c->hitches.unheard_wall,
+		    "Nobody subscribed to the reply subject of the last pull."));
 	if (o->wall != 0 && o->number == c->progress.delivered.number && o->wall >= c->delivered_wall)
 		return (diagnose(d, CAUSE_MAX_BYTES, o->wall, "The next message has %zu bytes, and the last pull allowed "
 		    "max_bytes of %" PRId64 ".", o->size, o->max_bytes));
-	if (c->abandoned > 0)
-		return (diagnose(d, CAUSE_NO_SUBSCRIBER, 0, "Nobody subscribes to the reply subject of " COUNT_FMT ".",
-		    COUNT_ARG(c->abandoned, "waiting pull")));
 	return (diagnose(d, CAUSE_NO_PULL, diagnosis_wall(c->js, c->active_at), "No pull is waiting, with " COUNT_FMT
 	    " to deliver.", COUNT_ARG(undelivered(c), "message")));
 }

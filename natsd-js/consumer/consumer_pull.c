@@ -339,6 +339,7 @@ enqueue(struct js_consumer *c, const struct frame_msg *m, const struct pull_body
 	if (q->idle_heartbeat > 0)
 		p.heartbeat = q->idle_heartbeat > HEARTBEAT_MIN ? q->idle_heartbeat : HEARTBEAT_MIN;
 	str_terminate(p.pin, sizeof(p.pin), q->id);
+	c->hitches.unheard_wall = p.abandoned ? c->js->wall : 0;
 	pull_changed(pull_add(c, &p));
 	if (c->config->priority_policy == PRIORITY_PRIORITIZED)
 		consumer_wake(c); /* a more urgent request may follow in this turn */

@@ -1,7 +1,9 @@
 #include "config.h"
 
+#include <errno.h>
 #include <stdarg.h>
 #include <stdio.h>
+#include <string.h>
 
 #include "common/subject/subject.h"
 #include "natsd-js/stream/diagnosis.h"
@@ -59,6 +61,12 @@ diagnosis_round(int64_t ns)
 
 /* ---- causes in the stream ---- */
 
+static enum cause
+cause_of(const char *write_error)
+{
+	return (strstr(write_error, strerror(ENOSPC)) != NULL ? CAUSE_DISK_FULL : CAUSE_DISK_ERROR);
+}
+
 bool
 stream_diagnose_hang(const struct js_stream *s, struct diagnosis *d)
 {
@@ -73,7 +81,7 @@ bool
 stream_diagnose_store(const struct js_stream *s, struct diagnosis *d)
 {
 	if (s->lane->failure != NULL)
-		return (diagnose(d, CAUSE_DISK_ERROR, 0, "The store cannot write: %s.", s->lane->failure));
+		return (diagnose(d, cause_of(s->lane->failure), 0, "The store cannot write: %s.", s->lane->failure));
 	if (lane_is_exhausted(s->lane))
 		return (diagnose(d, CAUSE_DISK_FULL, 0, "The disk is full, and the store can record nothing."));
 	return (stream_diagnose_hang(s, d));
@@ -85,7 +93,7 @@ stream_diagnose_intake(const struct js_stream *s, struct diagnosis *d)
 	const char *fenced = stream_fenced(s->stored);
 
 	if (fenced != NULL)
-		return (diagnose(d, CAUSE_DISK_ERROR, 0, "The stream takes no new messages: %s.", fenced));
+		return (diagnose(d, cause_of(fenced), 0, "The stream takes no new messages: %s.", fenced));
 	return (s->lane->index == STORAGE_FILE && store_is_full(s->lane->store) &&
 	    diagnose(d, CAUSE_DISK_FULL, 0, "The disk is full, so the stream takes no new messages."));
 }

@@ -39,6 +39,7 @@
 	C(RATE_LIMIT, "rate_limit", false)			\
 	C(REPLAY, "replay_timing", false)			\
 	C(DELIVERING, "delivering", false)			\
+	C(DEAD_LETTER, "dead_letter_waits", true)		\
 	C(AWAITING_ACK, "awaiting_ack", false)			\
 	C(EXHAUSTED, "deliveries_used_up", true)		\
 	C(FILTER_MISMATCH, "filter_cannot_match", true)		\

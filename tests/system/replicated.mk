@@ -2,6 +2,7 @@
 REPLICATED_TESTS = \
 	tests/system/replicated/churn.py \
 	tests/system/replicated/currency.py \
+	tests/system/replicated/diagnosis.py \
 	tests/system/replicated/faults.py \
 	tests/system/replicated/formats.py \
 	tests/system/replicated/invisible.py \
