@@ -106,14 +106,19 @@ gets_no_input(const struct js_stream *s, struct diagnosis *d)
 }
 
 static bool
+awaits_letters(const struct js_consumer *c, struct diagnosis *d)
+{
+	return (c->progress.open.letters > 0 && diagnose(d, CAUSE_DEAD_LETTER, 0, "The stream of " STR_FMT
+	    " has yet to confirm " COUNT_FMT ".", STR_ARG(consumer_dead_letter(c->config)),
+	    COUNT_ARG(c->progress.open.letters, "dead letter")));
+}
+
+static bool
 has_delivered_all(const struct js_consumer *c, struct diagnosis *d)
 {
 	const struct deliveries *open = &c->progress.open;
 	char text[DURATION_TEXT_MAX];
 
-	if (open->letters > 0)
-		return (diagnose(d, CAUSE_DEAD_LETTER, 0, "The stream of " STR_FMT " has yet to confirm " COUNT_FMT ".",
-		    STR_ARG(consumer_dead_letter(c->config)), COUNT_ARG(open->letters, "dead letter")));
 	if (open->open > 0 && c->overdue_at > c->js->now && c->overdue_at != TIMER_NEVER)
 		return (diagnose(d, CAUSE_AWAITING_ACK, c->delivered_wall, "All is delivered, with " COUNT_FMT
 		    " unacknowledged; %s allows no redelivery for another %s.", COUNT_ARG(open->open, "message"),
@@ -121,8 +126,8 @@ has_delivered_all(const struct js_consumer *c, struct diagnosis *d)
 	if (open->open > 0)
 		return (diagnose(d, CAUSE_AWAITING_ACK, c->delivered_wall,
 		    "All is delivered, with " COUNT_FMT " unacknowledged.", COUNT_ARG(open->open, "message")));
-	/* No delivery is open, so those that remain were given up. */
-	return (open->first < open->end && diagnose(d, CAUSE_EXHAUSTED, 0,
+	/* No delivery is open, so those that count as repeated were given up. */
+	return (open->repeated > 0 && diagnose(d, CAUSE_EXHAUSTED, 0,
 	    "Nothing is left but " COUNT_FMT " whose max_deliver of %" PRId64 " is used up.",
 	    COUNT_ARG(open->repeated, "message"), c->config->max_deliver));
 }
@@ -136,7 +141,8 @@ explain_idleness(const struct js_consumer *c, struct diagnosis *d)
 	unsigned n;
 	const struct str *filters = consumer_filters(c->config, &n);
 
-	if (gets_no_input(c->stream, d) || has_delivered_all(c, d) || stream_diagnose_filters(c->stream, filters, n, d))
+	if (gets_no_input(c->stream, d) || awaits_letters(c, d) || has_delivered_all(c, d) ||
+	    stream_diagnose_filters(c->stream, filters, n, d))
 		return;
 	if (p->next_seq - 1 > last)
 		(void)diagnose(d, CAUSE_FUTURE_START, 0, "The consumer starts at sequence %" PRIu64
@@ -152,6 +158,18 @@ explain_idleness(const struct js_consumer *c, struct diagnosis *d)
 }
 
 /* ---- it has messages to deliver ---- */
+
+static bool
+awaits_keys(const struct js_consumer *c, struct diagnosis *d)
+{
+	const struct deliveries *open = &c->progress.open;
+
+	if (c->order == NULL || c->left > 0 || open->queued > 0 || order_keys_first_ready(open->keys) != NULL)
+		return (false);
+	return (awaits_letters(c, d) || diagnose(d, CAUSE_KEYS_IN_USE, c->delivered_wall, ORDER_KEY " holds " COUNT_FMT
+	    " back, behind the unacknowledged deliveries of " COUNT_FMT ".", COUNT_ARG(consumer_left(c), "message"),
+	    COUNT_ARG(open->marks, "key")));
+}
 
 static bool
 is_at_ack_limit(const struct js_consumer *c)
@@ -244,7 +262,7 @@ explain_backlog(const struct js_consumer *c, struct diagnosis *d)
 {
 	char text[DURATION_TEXT_MAX];
 
-	if (consumer_is_push(c->config) ? holds_push(c, d) : holds_pulls(c, d))
+	if (awaits_keys(c, d) || (consumer_is_push(c->config) ? holds_push(c, d) : holds_pulls(c, d)))
 		return;
 	if (c->replay.until != 0 && c->replay.due_at > c->js->now)
 		(void)diagnose(d, CAUSE_REPLAY, c->delivered_wall, "replay_policy original delays the next message for "

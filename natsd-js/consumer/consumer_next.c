@@ -400,7 +400,7 @@ consumer_next(struct js_consumer *c, struct next_message *next)
 	next->left = consumer_left(c);
 	next->key = next->successor = 0;
 	if ((r = next_redelivery(c, next, &err)) == STORE_NONE) {
-		if (most > 0 && c->progress.open.open - c->progress.open.letters >= most)
+		if (most > 0 && consumer_unacknowledged(c) >= most)
 			return (NEXT_LIMIT);
 		next->attempt = 1;
 		next->left -= next->left > 0;

@@ -29,6 +29,7 @@
 	C(PAUSED, "paused", true)				\
 	C(BUSY, "busy", false)					\
 	C(PERMISSION_DENIED, "permission_denied", true)		\
+	C(KEYS_IN_USE, "order_key", true)				\
 	C(NO_SUBSCRIBER, "no_subscriber", true)			\
 	C(FLOW_CONTROL, "flow_control", true)			\
 	C(MAX_ACK_PENDING, "max_ack_pending", true)		\

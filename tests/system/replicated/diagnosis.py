@@ -12,6 +12,7 @@ from rig import ACCOUNTS, META, Cluster
 # isort: split
 import volatile_disk
 from harness import LONG, SECOND, JetStream, becomes, code, dead_letters, from_now, has, scenario, settings
+from monitor.web import get
 from natsd import Server, Skip, build_dir, equal, main, seconds, test, true
 from topology import nats_server, page, reload
 
@@ -60,7 +61,7 @@ def only_on_request(js):
 		for verb in "CONSUMER.INFO.S.C", "STREAM.INFO.M":
 			true("natsd" not in str(js.api(verb, body)), "nothing is added")
 	for body in ASK | {"x": 1}, {"x": 1} | ASK, {"natsd_diagnose": 1}, [ASK], "{":
-		equal(code(js.ask("CONSUMER.INFO.S.C", body)), 10003)
+		equal(code(js.ask("CONSUMER.INFO.S.C", body)), 10038)
 	equal(code(js.ask("STREAM.INFO.M", {"natsd_diagnose": 1})), 10025)
 	equal(list(js.ask("CONSUMER.INFO.S.X", ASK)), ["type", "error"])
 	for query, wanted in ("", None), ("&natsd=1", diagnosis(js, "S.C")):
@@ -168,6 +169,17 @@ def priority_groups(js):
 
 
 @case
+def order_per_key(js):
+	js.stream()
+	js.consumer(ack_wait=HOUR, metadata={"natsd.order_key": "2"})
+	js.store("s.a", "s.a", "s.a", "s.b")
+	first, _ = js.fetch(2)
+	expect(js, "order_key", "2 messages", "1 key")
+	js.ack(first)
+	expect(js, "no_pull")
+
+
+@case
 def no_subscriber(js):
 	js.stream()
 	js.fill(1)
@@ -256,7 +268,7 @@ def permissions_deny_the_delivery():
 def disks():
 	with (
 		tempfile.TemporaryDirectory() as top,
-		Server(settings(), workers=1, start=False, binary=volatile_disk.install(build_dir(), top)) as server,
+		Server(settings(), workers=1, http=True, start=False, binary=volatile_disk.install(build_dir(), top)) as server,
 	):
 		disk = volatile_disk.VolatileDisk(server.dir)
 		server.start()
@@ -279,7 +291,7 @@ def disks():
 			expect(js, "no_pull")
 			disk.set_full(True)
 			js.post("s.a")
-			server.wait_log("No space left")
+			becomes(lambda: "write error" in get(server, "/healthz").body, True)
 			expect(js, "disk_full")
 			disk.set_full(False)
 			expect(js, "no_pull")
@@ -449,7 +461,7 @@ def a_nats_server_refuses_the_request():
 			expect(js, "stream_empty")
 			expect(js, "caught_up", asset="M")
 		c.elect(peer, "S.C", "M")
-		equal([code(js.ask(verb, ASK)) for verb in ("CONSUMER.INFO.S.C", "STREAM.INFO.M")], [10003, 10025])
+		equal([code(js.ask(verb, ASK)) for verb in ("CONSUMER.INFO.S.C", "STREAM.INFO.M")], [10038, 10025])
 
 
 main()
