@@ -112,7 +112,7 @@ diagnose_error(const struct api_call *c, struct diagnosis *d)
 	if (c->why.error == API_STREAM_OFFLINE_REASON || c->why.error == API_CONSUMER_OFFLINE_REASON)
 		return (diagnose(d, CAUSE_OFFLINE, 0, "The %s.", c->why.text));
 	return (c->why.error == API_CLUSTER_NOT_AVAIL &&
-	    ((s != NULL && stream_diagnose_hang(s, d)) || (!c->js->standalone && diagnose_absence(c, d))));
+	    ((s != NULL && stream_diagnose_store(s, d)) || (!c->js->standalone && diagnose_absence(c, d))));
 }
 
 void

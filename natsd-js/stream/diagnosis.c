@@ -64,7 +64,7 @@ diagnosis_round(int64_t ns)
 static enum cause
 cause_of(const char *write_error)
 {
-	return (strstr(write_error, strerror(ENOSPC)) != NULL ? CAUSE_DISK_FULL : CAUSE_DISK_ERROR);
+	return (strcasestr(write_error, strerror(ENOSPC)) != NULL ? CAUSE_DISK_FULL : CAUSE_DISK_ERROR);
 }
 
 bool
