@@ -1,6 +1,5 @@
 #include "config.h"
 
-#include <errno.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
@@ -64,7 +63,7 @@ diagnosis_round(int64_t ns)
 static enum cause
 cause_of(const char *write_error)
 {
-	return (strcasestr(write_error, strerror(ENOSPC)) != NULL ? CAUSE_DISK_FULL : CAUSE_DISK_ERROR);
+	return (strcasestr(write_error, "no space left") != NULL ? CAUSE_DISK_FULL : CAUSE_DISK_ERROR);
 }
 
 bool

@@ -462,6 +462,11 @@ def a_nats_server_refuses_the_request():
 			expect(js, "caught_up", asset="M")
 		c.elect(peer, "S.C", "M")
 		equal([code(js.ask(verb, ASK)) for verb in ("CONSUMER.INFO.S.C", "STREAM.INFO.M")], [10038, 10025])
+		js.consumer("KEYED", metadata={"natsd.order_key": "2"})  # this meta leader checks nothing
+		c.elect(ours, "S.KEYED")
+		expect(js, "unsupported", peer.name, "natsd.order_key", asset="S.KEYED")
+		js.consumer("KEYED")
+		expect(js, "stream_empty", asset="S.KEYED")
 
 
 main()
