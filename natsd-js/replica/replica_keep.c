@@ -105,6 +105,7 @@ load(void *stream, struct str consumer, struct str value)
 	replica_set_logged(r, (flags & STATE_LOGGED) != 0 && r->name[0] != '\0');
 	if (s->offline == NULL && (c == NULL || c->offline == NULL) && epoch == s->lane->epoch)
 		replica_set_duty(r, r->logged ? DUTY_RESUME : DUTY_LEAD);
+	lane_clean(s->lane, &r->dirty); /* the store has this already */
 	return (true);
 }
 
