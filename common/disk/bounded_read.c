@@ -40,6 +40,7 @@ struct reader {
 
 static struct reader reader = READER_INIT;
 static _Atomic(pthread_mutex_t *) stuck_lock; /* a wait for it has timed out, and it was not taken since */
+static _Atomic int64_t stuck_lock_ns;	      /* when a caller last gave up on it */
 static _Thread_local unsigned depth;
 static _Thread_local bool timed_out;
 
@@ -303,6 +304,7 @@ bounded_lock(pthread_mutex_t *mutex)
 		error = pthread_mutex_timedlock(mutex, &until);
 	}
 	if (error != 0) {
+		stuck_lock_ns = mono_now().ns;
 		stuck_lock = mutex;
 		return (time_out());
 	}
@@ -343,5 +345,6 @@ bounded_reads_are_late(void)
 bool
 bounded_reads_are_stuck(void)
 {
-	return (atomic_load_explicit(&reader.stuck, memory_order_acquire));
+	return (atomic_load_explicit(&reader.stuck, memory_order_acquire) ||
+	    (stuck_lock != NULL && mono_now().ns - stuck_lock_ns < BOUNDED_READ_MS * NS_PER_MS));
 }

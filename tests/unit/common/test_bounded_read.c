@@ -52,5 +52,34 @@ START_TEST(an_abandoned_call_has_ended_when_the_reader_is_no_longer_stuck)
 }
 END_TEST
 
+static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
+
+static void *
+fail_to_lock(void *stuck)
+{
+	bounded_reads_begin();
+	for (unsigned i = 0; i < 10 && !*(bool *)stuck; i++)
+		*(bool *)stuck = bounded_lock(&mutex) != 0 && bounded_reads_are_stuck();
+	(void)bounded_reads_end();
+	return (NULL);
+}
+
+START_TEST(a_lock_that_stays_held_counts_as_a_stuck_disk)
+{
+	bool stuck = false;
+	pthread_t thread;
+
+	pthread_mutex_lock(&mutex);
+	ck_assert_int_eq(pthread_create(&thread, NULL, fail_to_lock, &stuck), 0);
+	pthread_join(thread, NULL);
+	pthread_mutex_unlock(&mutex);
+	ck_assert(stuck);
+	ck_assert_int_eq(bounded_lock(&mutex), 0);
+	pthread_mutex_unlock(&mutex);
+	ck_assert(!bounded_reads_are_stuck());
+}
+END_TEST
+
 UNIT_MAIN("bounded_read",
+    tcase_add_test(tc, a_lock_that_stays_held_counts_as_a_stuck_disk);
     tcase_add_test(tc, an_abandoned_call_has_ended_when_the_reader_is_no_longer_stuck);)
