@@ -85,16 +85,9 @@ unix_users_find(const char *unix_users, uint32_t uid)
 }
 
 bool
-unix_users_have(const char *unix_users, struct str user)
+options_map_uids(const struct options *o)
 {
-	for (struct str rest = str_of(unix_users); rest.n > 0;) {
-		struct str line = str_cut(&rest, '\n');
-
-		(void)str_cut(&line, '\t');
-		if (str_eq(line, user))
-			return (true);
-	}
-	return (false);
+	return (o->unix_path[0] != '\0' && o->callout_issuer[0] == '\0');
 }
 
 int64_t *

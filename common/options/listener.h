@@ -47,9 +47,11 @@ bool options_have_leaf_users(const struct options *);
 /* The connection types (enum access_type bits) whose user comes from their certificate. */
 unsigned options_mapped_types(const struct options *);
 
-/* In the option unix_users: the user of a uid, or STR_NONE; whether any uid has this user. */
+/* In the option unix_users: the user of a uid, or STR_NONE. */
 struct str unix_users_find(const char *unix_users, uint32_t uid);
-bool unix_users_have(const char *unix_users, struct str user);
+
+/* Whether uids can be mapped to users, even if none is now. */
+bool options_map_uids(const struct options *);
 
 /* Where the options keep a TCP listener's port and tls block. */
 int64_t *options_port_slot(struct options *, enum listener_id);

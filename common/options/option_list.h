@@ -250,7 +250,7 @@
 	O(write_cache,            SIZE,   "natsd.write_cache",                      67108864,          0,                INT64_MAX,  JS,                NO,   "natsd.write_cache", "bytes of recent writes kept in memory") \
 	O(write_cache_age,        DUR,    "natsd.write_cache_age",                  2 * OPTION_NS_S,   0,                INT64_MAX,  JS,                NO,   "natsd.write_cache_age", "for how long") \
 	O(api_forward_timeout,    DUR,    "natsd.api_forward_timeout",              0,                 0,                3600 * OPTION_NS_S, FRONT,    LIVE, "natsd.api_forward_timeout", "after which an unanswered JetStream request fails") \
-	O(unix_path,              STR,    "natsd.unix_socket.path",                 "",                0,                4095,       0,                 NO,   "natsd.unix_socket.path", "Unix-domain socket for clients") \
+	O(unix_path,              STR,    "natsd.unix_socket.path",                 "",                0,                4095,       FRONT,             NO,   "natsd.unix_socket.path", "Unix-domain socket for clients") \
 	O(unix_mode,              STR,    "natsd.unix_socket.mode",                 "0600",            0,                4,          0,                 NO,   "natsd.unix_socket.mode", "its permissions, in octal") \
 	O(unix_owner,             INT,    "natsd.unix_socket.owner",                -1,                0,                UINT32_MAX - 1, 0,             NO,   "natsd.unix_socket.owner", "its owner") \
 	O(unix_group,             INT,    "natsd.unix_socket.group",                -1,                0,                UINT32_MAX - 1, 0,             NO,   "natsd.unix_socket.group", "its group") \

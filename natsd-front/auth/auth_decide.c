@@ -139,14 +139,14 @@ lacks_certificate(const struct auth_table *t, const struct auth_user *u, const s
 	    u != t->no_auth && auth_user_allows(u, f->mapped_types));
 }
 
-/* Nor one whom the Unix-domain socket knows by uid. */
+/* Nor a user who may be meant for a uid: taking its mapping away must not open it to everybody. */
 static bool
 lacks_uid(const struct auth_table *t, const struct auth_facts *f, const struct auth_decision *d)
 {
 	const struct auth_user *u = d->user;
 
-	return (!d->by_cert && !u->is_nkey && u->said->password.n == 0 && u != t->no_auth &&
-	    unix_users_have(f->unix_users, u->name));
+	return (f->maps_uids && !d->by_cert && !u->is_nkey && u->said->password.n == 0 &&
+	    u != t->no_auth);
 }
 
 static void

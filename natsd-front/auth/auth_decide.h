@@ -26,6 +26,7 @@ struct auth_facts {
 	unsigned mapped_types; /* of all listeners that do so */
 	const struct cert_identity *cert; /* NULL: none was shown */
 	struct str proxy; /* the key that proxy_sig was found to be by; empty: not known yet */
+	bool maps_uids;		/* options_map_uids() */
 	const char *unix_users; /* that option; NULL: none */
 	bool has_uid;		/* it came through the Unix-domain socket */
 	uint32_t uid;

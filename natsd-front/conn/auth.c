@@ -279,7 +279,7 @@ decide_leaf(const struct settings *s, const struct auth_creds *creds, struct aut
 	if (s->leaf_users != NULL) {
 		facts->maps &= s->o.leaf.nusers > 0;
 		facts->mapped_types = 0;
-		facts->unix_users = NULL;
+		facts->maps_uids = false;
 	} else if (facts->type == ACCESS_LEAFNODE_WS && s->o.ws_no_auth_user[0] != '\0') {
 		t.no_auth = s->listeners[LISTENER_WEBSOCKET].auth.no_auth;
 	}
@@ -296,8 +296,8 @@ decide(const struct conn *c, const struct settings *s, struct auth_decision *d)
 		.mapped_types = options_mapped_types(&s->o),
 		.cert = (c->flags & CONN_TLS_READY) == 0 || c->tls->peer == NULL
 		    ? NULL : &c->tls->peer->identity,
-		.proxy = str_of(auth_proxy(c)), .unix_users = s->o.unix_users,
-		.has_uid = c->listener == LISTENER_UNIX, .uid = c->uid };
+		.proxy = str_of(auth_proxy(c)), .maps_uids = options_map_uids(&s->o),
+		.unix_users = s->o.unix_users, .has_uid = c->listener == LISTENER_UNIX, .uid = c->uid };
 
 	if (c->listener == LISTENER_LEAF)
 		decide_leaf(s, &creds, &facts, d);

@@ -150,6 +150,14 @@ def reloads():
 
 
 @test(server=False, natsd_only=True)
+def removing_a_mapping_opens_no_door():
+	with Server(config()) as server:
+		reload(server, config(user=None))
+		for where in (server, path_of(server)):
+			is_refused(where, user="app")
+
+
+@test(server=False, natsd_only=True)
 def life_of_the_file():
 	server = Server(config(more=f"mode: 660, group: {os.getegid()}"), start=False)
 	with socket.socket(socket.AF_UNIX) as stale:
