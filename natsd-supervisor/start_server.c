@@ -188,6 +188,7 @@ log_banner(const struct server *s)
 		log_info("Authentication is off: every client is let in");
 	log_missing_protections();
 	cautions_inert(o, cautions_log);
+	cautions_certificates(o, cautions_log);
 	log_debug("Usable processors: %lld", (long long)o->processors);
 	if (access_warns(o))
 		log_warn("Plaintext passwords detected, use nkeys or bcrypt");

@@ -8,6 +8,8 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "common/base/mono.h"
+
 void
 cautions_log(const char *text)
 {
@@ -61,4 +63,20 @@ cautions_files(const struct options *o, caution_fn *tell)
 {
 	check_file("log_file", o->log_file, tell);
 	check_file("pid_file", o->pid_file, tell);
+}
+
+void
+cautions_certificates(const struct options *o, caution_fn *tell)
+{
+	const struct tls_options *const blocks[] = { o->tls, o->ws_tls, o->mqtt_tls, o->cluster_tls,
+		o->leaf_tls, o->gateway_tls };
+	struct err e;
+
+	for (size_t i = 0; i < sizeof(blocks) / sizeof(blocks[0]); i++) {
+		if (blocks[i] == NULL || blocks[i]->not_after_s == 0 ||
+		    blocks[i]->not_after_s >= wall_now().ns / NS_PER_S)
+			continue;
+		err_set(&e, "the certificate in \"%s\" has expired, so peers will refuse it", blocks[i]->cert_file);
+		tell(e.text);
+	}
 }

@@ -19,4 +19,7 @@ void cautions_inert(const struct options *, caution_fn *);
  * tested on another machine, or by another user, than the one that will run it. */
 void cautions_files(const struct options *, caution_fn *);
 
+/* cautions_certificates - those of listeners that have expired. */
+void cautions_certificates(const struct options *, caution_fn *);
+
 #endif

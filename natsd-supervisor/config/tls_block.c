@@ -41,8 +41,9 @@ load_pair(struct tls_block *b, const struct tls_block_pair *p, struct tls_own_ce
 
 	if ((*cert = text_of(p->cert)) == NULL || (*key = text_of(p->key)) == NULL)
 		return (err_set(e, "out of memory"));
-	return (tls_files_pair(*cert, *key, more == NULL ? &t->cert_pem : &more->cert_pem,
-	    &b->l->o->tls_keys, more == NULL ? &t->not_after_s : NULL, e));
+	return (tls_files_pair(&conf_reader_files, *cert, *key,
+	    more == NULL ? &t->cert_pem : &more->cert_pem, &b->l->o->tls_keys,
+	    more == NULL ? &t->not_after_s : NULL, e));
 }
 
 static int
@@ -81,7 +82,7 @@ load_authorities(struct tls_options *t, const char *file, struct err *e)
 	if (tls_string(&t->ca_file, file, e) != 0)
 		return (-1);
 	if (file != NULL)
-		return (tls_files_authorities(file, &t->ca_pem, e));
+		return (tls_files_authorities(&conf_reader_files, file, &t->ca_pem, e));
 	if ((t->verify || t->verify_optional) && (t->ca_pem = tls_files_system(e)) == NULL)
 		return (-1);
 	return (0);
@@ -152,7 +153,8 @@ tls_from_flags(struct options *o, const char *cert, const char *key, const char 
 		err_set(e, "TLS Server certificate must be present and valid");
 	else if (key[0] == '\0')
 		err_set(e, "TLS Server private key must be present and valid");
-	else if (tls_files_pair(cert, key, &t->cert_pem, &o->tls_keys, &t->not_after_s, e) != 0)
+	else if (tls_files_pair(&conf_reader_files, cert, key, &t->cert_pem, &o->tls_keys,
+	    &t->not_after_s, e) != 0)
 		err_wrap(e, "error parsing X509 certificate/key pair");
 	else if (load_authorities(t, ca[0] != '\0' ? ca : NULL, e) == 0 &&
 	    tls_string(&t->cert_file, cert, e) == 0 && tls_string(&t->key_file, key, e) == 0 &&

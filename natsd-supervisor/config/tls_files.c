@@ -5,6 +5,7 @@
 #include <sys/stat.h>
 
 #include <dirent.h>
+#include <fcntl.h>
 #include <limits.h>
 #include <openssl/bio.h>
 #include <openssl/evp.h>
@@ -18,7 +19,58 @@
 
 #include "common/base/buf.h"
 #include "common/base/id_table.h"
-#include "common/conf/conf.h"
+
+/* ---- reading without waiting ---- */
+
+static int
+check_regular(const struct stat *st, const char *file, struct err *e)
+{
+	if (!S_ISREG(st->st_mode))
+		return (err_set(e, "%s is not a regular file", file));
+	if (st->st_size > TLS_PEM_MAX)
+		return (err_set(e, "read %s: larger than %u bytes", file, TLS_PEM_MAX));
+	return (0);
+}
+
+static int
+read_opened(int fd, const char *file, char **data, size_t *n, struct err *e)
+{
+	struct stat st;
+	ssize_t got = 0;
+
+	if (fstat(fd, &st) != 0)
+		return (err_sys(e, "stat %s", file));
+	if (check_regular(&st, file, e) != 0)
+		return (-1);
+	if ((*data = malloc((size_t)st.st_size + 1)) == NULL)
+		return (err_set(e, "out of memory"));
+	for (*n = 0; (got = read(fd, *data + *n, (size_t)st.st_size - *n)) > 0;)
+		*n += (size_t)got;
+	if (got == 0)
+		return (0);
+	err_sys(e, "read %s", file);
+	free(*data);
+	return (-1);
+}
+
+/* The first check keeps devices from being opened; the name may lead elsewhere right after it. */
+static int
+read_regular(void *ctx, const char *file, char **data, size_t *n, struct err *e)
+{
+	struct stat st;
+	int fd, rc;
+
+	(void)ctx;
+	if (stat(file, &st) == 0 && check_regular(&st, file, e) != 0)
+		return (-1);
+	if ((fd = open(file, O_RDONLY | O_NONBLOCK | O_NOCTTY | O_CLOEXEC)) == -1)
+		return (err_sys(e, "open %s", file));
+	rc = read_opened(fd, file, data, n, e);
+	close(fd);
+	return (rc);
+}
+
+const struct conf_reader tls_files_regular = { .read = read_regular };
 
 /* ---- PEM ---- */
 
@@ -60,11 +112,11 @@ pem_is_cert(const struct pem *p)
 
 /* The whole file, to be read; *data: what it stands on, which the caller wipes and frees. */
 static BIO *
-open_pem(const char *file, char **data, size_t *n, struct err *e)
+open_pem(const struct conf_reader *from, const char *file, char **data, size_t *n, struct err *e)
 {
 	BIO *in;
 
-	if (conf_reader_files.read(conf_reader_files.ctx, file, data, n, e) != 0)
+	if (from->read(from->ctx, file, data, n, e) != 0)
 		return (NULL);
 	if (*n > TLS_PEM_MAX) {
 		err_set(e, "read %s: larger than %u bytes", file, TLS_PEM_MAX);
@@ -277,11 +329,11 @@ seconds_of(const ASN1_TIME *t)
 }
 
 static int
-read_chain(const char *file, X509 **leaf, BIO *out, struct err *e)
+read_chain(const struct conf_reader *from, const char *file, X509 **leaf, BIO *out, struct err *e)
 {
 	char *data;
 	size_t n;
-	BIO *in = open_pem(file, &data, &n, e);
+	BIO *in = open_pem(from, file, &data, &n, e);
 	int rc;
 
 	if (in == NULL)
@@ -292,11 +344,11 @@ read_chain(const char *file, X509 **leaf, BIO *out, struct err *e)
 }
 
 static int
-read_key(const char *file, EVP_PKEY **key, BIO *out, struct err *e)
+read_key(const struct conf_reader *from, const char *file, EVP_PKEY **key, BIO *out, struct err *e)
 {
 	char *data;
 	size_t n;
-	BIO *in = open_pem(file, &data, &n, e);
+	BIO *in = open_pem(from, file, &data, &n, e);
 	int rc;
 
 	if (in == NULL)
@@ -325,8 +377,8 @@ texts_of(BIO *cert_out, BIO *key_out, char **cert_pem, char **keys, struct err *
 }
 
 int
-tls_files_pair(const char *cert_file, const char *key_file, char **cert_pem, char **keys,
-    int64_t *not_after_s, struct err *e)
+tls_files_pair(const struct conf_reader *from, const char *cert_file, const char *key_file,
+    char **cert_pem, char **keys, int64_t *not_after_s, struct err *e)
 {
 	BIO *cert_out = BIO_new(BIO_s_mem()), *key_out = BIO_new(BIO_s_secmem());
 	EVP_PKEY *key = NULL;
@@ -335,8 +387,8 @@ tls_files_pair(const char *cert_file, const char *key_file, char **cert_pem, cha
 
 	if (cert_out == NULL || key_out == NULL || BIO_puts(key_out, *keys) != (int)strlen(*keys))
 		err_set(e, "out of memory");
-	else if (read_chain(cert_file, &leaf, cert_out, e) == 0 &&
-	    read_key(key_file, &key, key_out, e) == 0 && check_pair(leaf, key, e) == 0)
+	else if (read_chain(from, cert_file, &leaf, cert_out, e) == 0 &&
+	    read_key(from, key_file, &key, key_out, e) == 0 && check_pair(leaf, key, e) == 0)
 		rc = texts_of(cert_out, key_out, cert_pem, keys, e);
 	if (rc == 0 && not_after_s != NULL)
 		*not_after_s = seconds_of(X509_get0_notAfter(leaf));
@@ -372,7 +424,7 @@ take_authorities(BIO *in, BIO *out, unsigned *taken, struct err *e)
 }
 
 int
-tls_files_authorities(const char *file, char **pem, struct err *e)
+tls_files_authorities(const struct conf_reader *from, const char *file, char **pem, struct err *e)
 {
 	BIO *in, *out;
 	unsigned taken;
@@ -380,7 +432,7 @@ tls_files_authorities(const char *file, char **pem, struct err *e)
 	size_t n;
 	int rc = -1;
 
-	if ((in = open_pem(file, &data, &n, e)) == NULL)
+	if ((in = open_pem(from, file, &data, &n, e)) == NULL)
 		return (-1);
 	if ((out = BIO_new(BIO_s_mem())) == NULL)
 		err_set(e, "out of memory");
@@ -401,11 +453,14 @@ tls_files_authorities(const char *file, char **pem, struct err *e)
 static size_t
 count_boundaries(struct str text)
 {
+	const struct str mark = STR("\xef\xbb\xbf");
 	size_t n = 0;
 
 	while (text.n > 0) {
 		struct str line = str_trim(str_cut(&text, '\n'));
 
+		if (str_starts(line, mark)) /* OpenSSL skips a byte order mark before each block */
+			line = (struct str){ line.p + mark.n, line.n - mark.n };
 		n += str_starts(line, STR("-----BEGIN ")) || str_starts(line, STR("-----END ")) ||
 		    (text.n == 0 && str_starts(line, STR("-")));
 	}
@@ -416,13 +471,10 @@ int
 tls_files_whole(const char *file, bool parse, struct err *e)
 {
 	size_t n, blocks = 0, boundaries;
-	struct stat st;
 	char *data;
 	BIO *in;
 
-	if (stat(file, &st) == 0 && !S_ISREG(st.st_mode))
-		return (err_set(e, "%s is not a regular file", file));
-	if ((in = open_pem(file, &data, &n, e)) == NULL)
+	if ((in = open_pem(&tls_files_regular, file, &data, &n, e)) == NULL)
 		return (-1);
 	for (struct pem p; pem_next(in, &p); pem_free(&p)) {
 		bool parsed = parse && pem_is_cert(&p);
@@ -478,7 +530,7 @@ add_root_file(struct roots *r, const char *file)
 	bool any = false;
 	char *data;
 	size_t n;
-	BIO *in = open_pem(file, &data, &n, NULL);
+	BIO *in = open_pem(&conf_reader_files, file, &data, &n, NULL);
 
 	if (in == NULL)
 		return (false);

@@ -11,17 +11,22 @@
 #include <stdint.h>
 
 #include "common/base/err.h"
+#include "common/conf/conf.h"
 #include "common/options/tls_options.h"
+
+/* For reads that nobody has asked for: it takes only regular files up to TLS_PEM_MAX, and does not
+ * wait to open one.  A start or a reload uses conf_reader_files, which also reads pipes. */
+extern const struct conf_reader tls_files_regular;
 
 /*
  * tls_files_pair - reads a certificate with its chain into *cert_pem (malloc'ed), and appends the
  * key that belongs to it to the malloc'ed text *keys.  not_after_s: of the leaf; may be NULL.  0; -1.
  */
-int tls_files_pair(const char *cert_file, const char *key_file, char **cert_pem, char **keys,
-    int64_t *not_after_s, struct err *);
+int tls_files_pair(const struct conf_reader *, const char *cert_file, const char *key_file,
+    char **cert_pem, char **keys, int64_t *not_after_s, struct err *);
 
 /* tls_files_authorities - those of a file, malloc'ed, yours.  0; -1. */
-int tls_files_authorities(const char *file, char **pem, struct err *);
+int tls_files_authorities(const struct conf_reader *, const char *file, char **pem, struct err *);
 
 /* tls_files_whole - a regular file without a damaged or unfinished PEM block.  parse: every
  * certificate in it parses too.  0; -1. */

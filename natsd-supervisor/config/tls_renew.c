@@ -8,7 +8,6 @@
 #include <xxhash.h>
 
 #include "common/base/mono.h"
-#include "common/conf/conf.h"
 #include "common/jwt/jwt.h"
 #include "natsd-supervisor/config/tls_files.h"
 
@@ -51,7 +50,7 @@ hash_metadata(const struct stat *st, uint64_t seed)
 	return (XXH3_64bits_withSeed(facts, sizeof(facts), seed));
 }
 
-/* Links are followed anew each time.  A pipe is not opened, since that would block. */
+/* Links are followed anew each time. */
 static void
 hash_file(const char *file, uint64_t *hash)
 {
@@ -62,8 +61,7 @@ hash_file(const char *file, uint64_t *hash)
 	if (file == NULL || stat(file, &st) != 0)
 		return;
 	*hash = hash_metadata(&st, *hash);
-	if (!S_ISREG(st.st_mode) ||
-	    conf_reader_files.read(conf_reader_files.ctx, file, &data, &n, NULL) != 0)
+	if (tls_files_regular.read(NULL, file, &data, &n, NULL) != 0)
 		return;
 	*hash = XXH3_64bits_withSeed(data, n, *hash);
 	explicit_bzero(data, n);
@@ -139,7 +137,8 @@ renew_pair(struct renewal *r, const char *cert_file, const char *key_file, char 
 
 	if (tls_files_whole(cert_file, false, r->e) != 0 || tls_files_whole(key_file, false, r->e) != 0)
 		return (-1);
-	if (tls_files_pair(cert_file, key_file, &pem, &r->o->tls_keys, not_after_s, r->e) != 0)
+	if (tls_files_pair(&tls_files_regular, cert_file, key_file, &pem, &r->o->tls_keys,
+	    not_after_s, r->e) != 0)
 		return (err_wrap(r->e, "%s and %s", cert_file, key_file));
 	if (replace(r, cert_pem, pem) && check_chain(pem, r->e) != 0)
 		return (err_wrap(r->e, "%s", cert_file));
@@ -153,7 +152,7 @@ renew_authorities(struct renewal *r, struct tls_options *t)
 
 	if (tls_files_whole(t->ca_file, false, r->e) != 0)
 		return (-1);
-	if (tls_files_authorities(t->ca_file, &pem, r->e) != 0)
+	if (tls_files_authorities(&tls_files_regular, t->ca_file, &pem, r->e) != 0)
 		return (err_wrap(r->e, "%s", t->ca_file));
 	return (replace(r, &t->ca_pem, pem) ? tls_files_whole(t->ca_file, true, r->e) : 0);
 }

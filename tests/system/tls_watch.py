@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """natsd.tls_watch: renewed certificates take effect, broken ones do not; expiry in /metrics and the log."""
 
+import fcntl
 import hashlib
 import os
 import re
@@ -11,7 +12,8 @@ import time
 import urllib.request
 
 from certs import Authority, make
-from natsd import Failure, Server, equal, main, read_text, seconds, test, true
+from claims import page
+from natsd import Failure, Server, Skip, equal, main, read_text, seconds, test, true, wait_until
 from wire import QUIET, Client
 from wire_tls import TlsClient
 
@@ -33,11 +35,12 @@ class Files(tempfile.TemporaryDirectory):
 	def __enter__(self):
 		return self
 
-	def swap(self, cert, ca=ROOT, **texts):
+	def swap(self, cert, ca=ROOT, prepare=lambda folder: None, **texts):
 		folder = tempfile.mkdtemp(dir=self.name)
 		for name, source in (("cert", cert.cert), ("key", cert.key), ("ca", ca.cert)):
-			with open(os.path.join(folder, name), "w") as f:
+			with open(os.path.join(folder, name), "w", encoding="utf-8") as f:
 				f.write(texts.get(name + "_text", read_text(source)))
+		prepare(folder)
 		os.symlink(folder, self.name + "/next")
 		os.rename(self.name + "/next", self.name + "/data")
 
@@ -104,6 +107,63 @@ def broken_sets_change_nothing():
 
 
 @test(server=False, natsd_only=True)
+def files_that_keep_changing_are_not_taken():
+	def rewrite():
+		files.swap(NEW)
+		times.append(time.monotonic())
+		return times[-1] - times[0] > 3 * interval
+
+	interval = 0.25
+	with Files(OLD) as files, Server(f"natsd {{ tls_watch: '{interval}s' }}\n" + files.block()) as server:
+		times = [time.monotonic()]
+		wait_until(rewrite, "three looks", every=0.01)
+		taken = APPLIED in server.log()
+		times += [time.monotonic()] * 2
+		longest_life = max(end - begin for begin, end in zip(times, times[2:]))
+		true(not taken or longest_life > 0.8 * interval, "files were taken at the first look")
+		server.wait_log(APPLIED)
+
+
+@test(server=False, natsd_only=True)
+def files_as_editors_save_them():
+	chain = (read_text(NEW.cert), read_text(ROOT.cert))
+	with Files(OLD) as files, Server(WATCH + files.block()) as server:
+		files.swap(NEW, cert_text="".join("\ufeff" + text.replace("\n", "\r\n") for text in chain),
+		           key_text="\ufeff" + read_text(NEW.key), ca_text="# root\n" + chain[1].rstrip())
+		wait_until(lambda: APPLIED in server.log() or REFUSED in server.log(), "a verdict")
+		equal(served(server), NEW.sha256())
+
+
+@test(server=False, natsd_only=True)
+def no_file_blocks_the_supervisor():
+	def pipe(folder):
+		os.unlink(folder + "/key")
+		os.mkfifo(folder + "/key")
+
+	def huge(folder):
+		os.truncate(folder + "/key", 1 << 30)
+
+	def leased(folder):
+		"""As by a file server: a plain open() waits until the lease is given up."""
+		held.append(os.open(folder + "/key", os.O_RDWR))
+		try:
+			fcntl.fcntl(held[0], fcntl.F_SETLEASE, fcntl.F_WRLCK)
+		except OSError as e:
+			raise Skip(f"no file leases: {e}") from e
+
+	held = []
+	signal.signal(signal.SIGIO, signal.SIG_IGN)
+	cases = ((pipe, "not a regular file"), (huge, "larger than 8388608 bytes"), (leased, "temporarily unavailable"))
+	with Files(OLD) as files, Server(WATCH + files.block()) as server:
+		for n, (prepare, why) in enumerate(cases, 1):
+			files.swap(NEW, prepare=prepare)
+			server.wait_log(REFUSED, count=n)
+			true(why in server.log().split(REFUSED)[n], server.log())
+		os.close(held[0])
+		server.wait_log(APPLIED)
+
+
+@test(server=False, natsd_only=True)
 def authorities_and_switching_on():
 	other = Authority("other")
 	stranger = other.issue("stranger")
@@ -149,7 +209,8 @@ def every_block():
 			links = f"""{WATCH} cluster {{ name: c, {port} }}
 				gateway {{ name: c, {port} gateways: [{{ name: c, url: 'nats://127.0.0.1:1', {tls} }}] }}\n"""
 			with Server(text, http=True) as spoke, Server(links, http=True) as member, Client(member, QUIET) as c:
-				hub.wait_log("Leafnode connection created")
+				wait_until(lambda: page(spoke, "leafz")["leafs"], "the leaf node", every=0.02)
+				failed_attempts = spoke.log().count("Leafnode connection closed")
 				files.swap(make("soon", ROOT, "subjectAltName=IP:127.0.0.1"))
 				for server in (spoke, member):
 					server.wait_log(APPLIED)
@@ -158,7 +219,7 @@ def every_block():
 				equal(sorted(block for (block, kind), (_, left) in shown.items() if left <= 3600),
 				      ["cluster.tls", "gateway.gateways.tls", "gateway.tls", "leafnodes.remotes.tls",
 				       "leafnodes.tls", "mqtt.tls", "resolver_tls", "tls", "websocket.tls"])
-				true("Leafnode connection closed" not in spoke.log(), "the leaf node was disconnected")
+				equal(spoke.log().count("Leafnode connection closed"), failed_attempts, "ends of the leaf node")
 				true(APPLIED not in hub.log(), "a server without tls_watch has reloaded")
 
 
@@ -173,6 +234,12 @@ def expiry_without_watching():
 		server.signal(signal.SIGHUP)
 		server.wait_log("Reloaded server configuration")
 		equal(re.findall(r'A certificate in "(.*)" \(tls\) expires at', server.log()), [files.name + "/cert"])
+
+
+@test(server=False, natsd_only=True)
+def start_with_an_expired_certificate():
+	with Files(make("late", ROOT, start=-7200, end=-3600)) as files, Server(files.block()) as server:
+		server.wait_log(f'the certificate in "{files.name}/cert" has expired, so peers will refuse it')
 
 
 main()
