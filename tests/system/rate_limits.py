@@ -36,7 +36,10 @@ def limits(*entries, rest=ACCOUNTS):
 
 
 def client(server, user, kind=Client):
-	return kind(server, dict(HEADERS, user=user, **{"pass": "p"}))
+	"""The flush ends the turn that read CONNECT, so no message is charged at a time before it was sent."""
+	c = kind(server, dict(HEADERS, user=user, **{"pass": "p"}))
+	c.flush()
+	return c
 
 
 def listener(server, subject="n", kind=Client):
