@@ -40,10 +40,28 @@ saved_state_of(struct js_consumer *c, struct saved_state *s)
 	}
 }
 
+/* The length of the list does not tell, because a key's second mark is dropped from it. */
+static size_t
+count_unpacked(const struct saved_state *s, const struct deliveries *open)
+{
+	size_t low = 0, high = open->end == 0 ? 0 : s->count;
+
+	while (low < high) {
+		size_t mid = low + (high - low) / 2;
+
+		if (s->list[mid].stream_seq <= open->list[open->end - 1].seq)
+			low = mid + 1;
+		else
+			high = mid;
+	}
+	return (low);
+}
+
 bool
 saved_state_unpack_part(const struct saved_state *s, struct progress *p)
 {
 	struct deliveries *open = &p->open;
+	size_t done = count_unpacked(s, open);
 
 	p->next_seq = s->bounds.next_seq > s->delivered.stream_seq ? s->bounds.next_seq : s->delivered.stream_seq + 1;
 	p->lasts_until = s->bounds.lasts_until;
@@ -51,8 +69,8 @@ saved_state_unpack_part(const struct saved_state *s, struct progress *p)
 	p->key_seed = s->bounds.key_seed;
 	p->delivered = (struct position){ s->delivered.consumer_seq, s->delivered.stream_seq };
 	p->floor = (struct position){ s->ack_floor.consumer_seq, s->ack_floor.stream_seq };
-	while (open->end < s->count) {
-		const struct saved_delivery *from = &s->list[open->end];
+	while (done < s->count) {
+		const struct saved_delivery *from = &s->list[done++];
 		uint64_t number = from->consumer_seq != 0 ? from->consumer_seq : p->floor.number + 1;
 		struct delivery *d = must_have(deliveries_add(open, from->stream_seq, number, from->time));
 
@@ -65,7 +83,7 @@ saved_state_unpack_part(const struct saved_state *s, struct progress *p)
 		if (steps_spent())
 			break;
 	}
-	return (open->end == s->count);
+	return (done == s->count);
 }
 
 void

@@ -406,7 +406,7 @@ ledger_encode(struct ledger *l, int64_t now, struct buf *to)
 	}
 	if (l->writing.stage == LEDGER_REPEATED && l->progress.open.repeated > 0 && !encode_deliveries(l, to))
 		return (false);
-	if (l->writing.stage == LEDGER_REPEATED && l->progress.key_seed != 0) {
+	if (l->writing.stage == LEDGER_REPEATED && (l->progress.key_seed != 0 || l->progress.open.marks > 0)) {
 		l->writing.stage = LEDGER_KEYS;
 		out = room_in(to);
 		wr_u64(&out, SAVED_KEYS_FOLLOW);
