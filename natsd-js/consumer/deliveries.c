@@ -11,6 +11,7 @@
 
 #define ROOM_FIRST 16u
 #define MOVES_PER_STEP 32u
+#define SHIFT_SHORT 256u /* entries; a longer shift may also reach the square root of the list's length */
 
 void
 deliveries_free(struct deliveries *d)
@@ -193,15 +194,35 @@ deliveries_count(struct deliveries *d, struct delivery *e, uint32_t n)
 
 /* ---- keys and marks ---- */
 
-/* Shifts the list up to the nearest gap.  Returns the free place, which is where seq belongs. */
+/* Puts a gap behind every second entry.  A gap repeats the sequence before it, so a search finds the entry first. */
+static void
+spread(struct deliveries *d)
+{
+	uint32_t count;
+
+	close_gaps(d);
+	if ((count = d->end) > d->room / 2) {
+		d->room *= 2;
+		d->list = must_have(reallocarray(d->list, d->room, sizeof(*d->list)));
+	}
+	d->end = count + count / 2;
+	for (uint32_t i = count; i-- > 1;) {
+		d->list[i + i / 2] = d->list[i];
+		if (i % 2 == 1)
+			d->list[i + i / 2 + 1] = (struct delivery){ .seq = d->list[i].seq };
+	}
+	steps_take(count / MOVES_PER_STEP);
+}
+
+/* Shifts the list up to the nearest gap.  Returns the free place, which is where seq belongs; NULL: no gap is near. */
 static struct delivery *
 open_place(struct deliveries *d, uint64_t seq)
 {
-	uint32_t at, n;
+	uint32_t at = place_of(d, seq), n;
 
-	must(make_room(d));
-	at = place_of(d, seq);
 	for (n = 0; at + n < d->end && d->list[at + n].number != 0; n++) {
+		if (n > SHIFT_SHORT && (uint64_t)n * n > d->end - d->first)
+			return (NULL);
 		if (n >= at || (at - n > d->first && d->list[at - n - 1].number != 0))
 			continue;
 		d->first -= at - n == d->first;
@@ -218,7 +239,12 @@ open_place(struct deliveries *d, uint64_t seq)
 static void
 add_mark(struct deliveries *d, uint32_t slot, uint64_t seq)
 {
-	*open_place(d, seq) = (struct delivery){ .seq = seq, .number = 1, .given_up = true, .is_mark = true, .key = slot };
+	struct delivery *e;
+
+	must(make_room(d));
+	while ((e = open_place(d, seq)) == NULL)
+		spread(d);
+	*e = (struct delivery){ .seq = seq, .number = 1, .given_up = true, .is_mark = true, .key = slot };
 	d->marks++;
 }
 

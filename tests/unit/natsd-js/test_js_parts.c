@@ -5,6 +5,7 @@
 
 #include <stdlib.h>
 
+#include "common/base/steps.h"
 #include "natsd-js/api/ack_subject.h"
 #include "natsd-js/consumer/deliveries.h"
 #include "natsd-js/serve/names.h"
@@ -206,6 +207,24 @@ START_TEST(marks_and_keys_follow_a_model)
 }
 END_TEST
 
+START_TEST(marks_enter_a_long_list_cheaply)
+{
+	const uint64_t count = 20000;
+	struct deliveries d = { .list = NULL };
+	uint64_t began = steps_taken(), seq = 0;
+
+	for (uint64_t i = 0; i < count; i++)
+		(void)deliveries_add(&d, 2 * i + 1, i + 1, 0);
+	for (uint64_t i = 0; i < count; i++)
+		deliveries_mark(&d, i + 1, 2 * (i * 7919 % count) + 2);
+	ck_assert_uint_lt(steps_taken() - began, 10 * count);
+	for (struct delivery *e = deliveries_from(&d, 0); e != NULL && e == deliveries_find(&d, seq + 1); seq++)
+		e = deliveries_after(&d, e);
+	ck_assert(seq == 2 * count && d.room <= 8 * count);
+	deliveries_free(&d);
+}
+END_TEST
+
 START_TEST(short_names)
 {
 	char name[NAME_SHORT], other[NAME_SHORT];
@@ -225,5 +244,6 @@ UNIT_MAIN("js_parts",
     tcase_add_test(tc, again_in_the_order_of_asking);
     tcase_add_test(tc, given_up_and_repeated_are_counted);
     tcase_add_test(tc, marks_and_keys_follow_a_model);
+    tcase_add_test(tc, marks_enter_a_long_list_cheaply);
     tcase_add_test(tc, ack_subjects);
     tcase_add_test(tc, short_names);)
