@@ -25,6 +25,7 @@ REPLICATED_TESTS = \
 	tests/system/replicated/mixed.py
 TESTS += $(REPLICATED_TESTS)
 dist_check_SCRIPTS += $(REPLICATED_TESTS) tests/system/replicated/capture.py
+EXTRA_DIST += tests/system/replicated/letter_rounds.py
 EXTRA_DIST += tests/system/replicated/rig.py tests/system/replicated/workload.py
 EXTRA_DIST += tests/system/replicated/known_scripts.py tests/system/replicated/script.py
 EXTRA_DIST += tests/system/replicated/stage.py tests/system/replicated/data

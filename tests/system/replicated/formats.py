@@ -2,47 +2,81 @@
 """The stores and logs that a cluster of an earlier release left behind still open.
 
 	formats.py --record FILE.tar.xz	writes a sample with this build; kept samples never change
+	formats.py --record-extensions FILE.tar.xz	likewise, with an order per key and receipts of dead letters
 """
 
 import sys
 import tarfile
 from pathlib import Path
 
+from letter_rounds import NEVER, send_round, store_letter
 from rig import Cluster
 
 # isort: split
-from harness import seqs
+from harness import has, seqs
 from natsd import equal, main, test
 
 SAMPLES = Path(__file__).resolve().parent / "data"
+CENTURY = 100 * 365 * 86400 * 10**9
+KEYED = {"C": 3, "ALONE": 1}  # consumers, and their replicas
+
+
+def restart(c):
+	for node in c.servers:
+		node.finish()
+	c.recover()
+
+
+def crash_and_save(c, path):
+	for node in c.servers:
+		node.crash()
+	with tarfile.open(path, "w:xz", preset=1) as archive:
+		for node in c.servers:
+			archive.add(node.data, node.name)
+	c.recover()
 
 
 def record(path):
 	"""A clean restart leaves snapshots, and the crash at the end leaves entries behind them."""
 	with Cluster() as c:
 		c.js.stream()
-		c.js.consumer(ack_wait=100 * 365 * 86400 * 10**9)
+		c.js.consumer(ack_wait=CENTURY)
 		c.js.fill(5)
 		c.js.ack(c.js.fetch(2)[0])
-		for node in c.servers:
-			node.finish()
-		c.recover()
+		restart(c)
 		c.js.fill(5, first=5)
 		c.js.remove(7)
 		c.agreed_state()
-		for node in c.servers:
-			node.crash()
-		with tarfile.open(path, "w:xz", preset=1) as archive:
-			for node in c.servers:
-				archive.add(node.data, node.name)
-		c.recover()
+		crash_and_save(c, path)
+
+
+def record_extensions(path):
+	"""Before the restart, and again after it, a key gets an open delivery and two held messages."""
+	with Cluster() as c:
+		c.js.stream()
+		c.js.stream("D")
+		for name, replicas in KEYED.items():
+			c.js.consumer(name, ack_wait=CENTURY, num_replicas=replicas, metadata={"natsd.order_key": "2"})
+		for origin, key in enumerate("ab"):
+			restart(c)
+			c.js.store(*[f"s.{key}"] * 3, f"s.after-{key}")
+			for name in KEYED:
+				c.js.ack(c.js.fetch(2, name)[1])
+			store_letter(c, 5 + origin, meta_index=NEVER + origin)
+		for asset in "S", "S.C", "D":
+			c.agreed_state(asset)
+		crash_and_save(c, path)
 
 
 class Restored(Cluster):
+	def __init__(self, sample):
+		super().__init__()
+		self.sample = SAMPLES / sample
+
 	def create(self):
 		super().create()
 		home = Path(self.servers[0].dir)
-		with tarfile.open(SAMPLES / "format1.tar.xz") as archive:
+		with tarfile.open(self.sample) as archive:
 			archive.extractall(home)
 		for node in self.servers:
 			(home / node.name).rename(node.data)
@@ -50,13 +84,28 @@ class Restored(Cluster):
 
 @test(server=False, natsd_only=True)
 def format_1_opens():
-	with Restored() as c:
+	with Restored("format1.tar.xz") as c:
 		equal(c.agreed_messages(), {seq: str(seq - 1) for seq in range(1, 11) if seq != 7})
 		equal(c.agreed_state("S.C"), {"delivered": 2, "pending": 1})
 		equal(seqs(c.js.fetch(1)), [3])
 
 
+@test(server=False, natsd_only=True)
+def order_keys_and_receipts_open():
+	with Restored("extensions.tar.xz") as c:
+		c.js.store("s.a", "s.b", "s.c")
+		for name in KEYED:
+			equal(seqs(c.js.fetch(1, name)), [11])
+			has(c.js.progress(name), num_pending=6, num_ack_pending=3)
+			for number, seq in (1, 1), (3, 5):
+				c.js.request(f"$JS.ACK.S.{name}.1.{seq}.{number}.1.0", "+ACK")
+			equal(seqs(c.js.fetch(2, name)), [2, 6])
+		equal([send_round(c, meta_index=NEVER + origin)[1] for origin in (0, 1)], [[5], [6]])
+
+
 if sys.argv[1:2] == ["--record"]:
 	record(sys.argv[2])
+elif sys.argv[1:2] == ["--record-extensions"]:
+	record_extensions(sys.argv[2])
 else:
 	main()

@@ -1,9 +1,9 @@
 #!/usr/bin/env python3
 """Dead letters in a cluster: each exhausted message of S arrives once in D."""
 
-import struct
 from pathlib import Path
 
+from letter_rounds import send_round, store_letter
 from rig import META, PATIENCE, Node, Shared, eventually, frozen
 
 # isort: split
@@ -12,7 +12,6 @@ from natsd import Skip, build_dir, equal, seconds, true
 
 shared = Shared()
 case = shared.case
-NEVER = 1 << 62  # an index that the meta log does not reach
 
 
 def prepare(c, origin=None, target=None, **consumer):
@@ -206,24 +205,6 @@ def a_reset_or_new_consumer_sends_the_letter_again(c):
 
 
 # ---- the target alone, with the test as the consumer's leader ----
-
-
-def send_round(c, ticket=0, letters=(), meta_index=NEVER):
-	"""The next ticket, and the receipts."""
-	origin, subject = b"S.C.%d" % meta_index, b"d.a"
-	body = struct.pack("<QQBH", ticket, meta_index, 1, len(origin)) + origin + struct.pack("<I", len(subject)) + subject
-	body += b"".join(struct.pack("<QII", seq, 0, 1) + b"x" for seq in letters)
-	reply = eventually(lambda: (m := c.system.attempt("$JSC.LETTERS.A.D", body, timeout=seconds(2))) and m.payload, "a reply")
-	ticket, size = struct.unpack_from("<QH", reply)
-	return ticket, list(struct.unpack_from(f"<{size // 8}Q", reply, 10))
-
-
-def store_letter(c, seq, **more):
-	"""Returns the ticket that it has used."""
-	def stored():
-		ticket, _ = send_round(c, **more)
-		return seq in send_round(c, ticket, [seq], **more)[1] and ticket
-	return eventually(stored, "a receipt")
 
 
 @case(natsd_only=True)
