@@ -7,6 +7,7 @@
 
 #include "natsd-js/admin/admin.h"
 #include "natsd-js/backup/transfer.h"
+#include "natsd-js/catalog/support.h"
 #include "natsd-js/cluster/host.h"
 #include "natsd-js/stream/account_limits.h"
 #include "natsd-js/stream/stream_info.h"
@@ -213,10 +214,19 @@ check_restored(struct api_call *c, struct stream_config *config)
 	return (api_stream_check(c, config));
 }
 
+/* The stream was placed before its consumers were known. */
+static int
+admit_restored(const struct js_account *a, struct str name, const struct consumer_config *config, struct api_failure *why)
+{
+	const struct asset *stream = a->js->standalone ? NULL : asset_find(a->js->cluster, a->name, name, STR_NONE);
+
+	return (stream == NULL ? 0 : support_check(stream, config, config, why));
+}
+
 static int
 restore_stream(struct api_call *c, struct stream_config **config, struct str resume)
 {
-	static const struct restore_ops ops = { check_restored, host_load_stream };
+	static const struct restore_ops ops = { check_restored, admit_restored, host_load_stream };
 
 	if (transfer_may_begin(c) != 0 || !request_claims(c->rq, js_account_lane(c->account, *config)))
 		return (-1);

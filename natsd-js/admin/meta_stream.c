@@ -26,6 +26,15 @@ place(struct api_call *c, struct stream_config *config, struct placing *p)
 
 /* ---- new streams ---- */
 
+/* Only a natsd can refuse a backup whose consumers need the support of all servers. */
+static void
+prefer_supporting(struct cluster *cl, struct membership *m)
+{
+	PEERS_FOREACH(id, &m->peers)
+		if (node_of(cl, m->preferred)->plain && !node_of(cl, id)->plain)
+			m->preferred = id;
+}
+
 static int
 assign(struct api_call *c, struct stream_config *config, struct str restore_state)
 {
@@ -39,6 +48,8 @@ assign(struct api_call *c, struct stream_config *config, struct str restore_stat
 		return (-1);
 	membership_begin(c->js->cluster, &as, &p.peers, p.cluster);
 	as.group.scale_up = restore_state.n > 0; /* only the server with the data may lead */
+	if (restore_state.n > 0)
+		prefer_supporting(c->js->cluster, &as.group);
 	return (propose_for(c, OP_ASSIGN_STREAM, &as));
 }
 

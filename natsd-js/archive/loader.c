@@ -104,7 +104,7 @@ loader_consumer(struct loader *l, struct str name, size_t bytes, struct err *err
 }
 
 static int
-check_consumer(const struct loader *l, const struct saved_consumer *c, struct err *err)
+check_consumer(struct loader *l, const struct saved_consumer *c, struct err *err)
 {
 	struct api_failure why;
 
@@ -114,7 +114,8 @@ check_consumer(const struct loader *l, const struct saved_consumer *c, struct er
 	    memchr(c->name.p, '\0', c->name.n) != NULL ||
 	    (c->config->durable_name.n > 0 && !str_eq(c->config->durable_name, c->name)))
 		return (err_set(err, "invalid name"));
-	if (consumer_config_check(c->config, &l->around, &why) != 0)
+	if (consumer_config_check(c->config, &l->around, &why) != 0 ||
+	    (l->admit != NULL && l->admit(l, c->config, &why) != 0))
 		return (err_set(err, "%s", why.text));
 	return (0);
 }

@@ -28,6 +28,8 @@ struct loader {
 	/* The caller may change these after loader_begin. */
 	uint64_t max_payload;
 	struct consumer_around around;
+	/* admit - a further check of each consumer.  May be NULL. */
+	int (*admit)(struct loader *, const struct consumer_config *, struct api_failure *);
 	bool keep_expired; /* the server expires them, and so writes their delete markers */
 	struct saved_progress *progress; /* sees the messages; then the loader's.  May be NULL */
 	uint64_t epoch; /* of the outbox: consumers in memory end with it */

@@ -147,6 +147,14 @@ fits_limits(struct receiver *x)
 	return (js_account_may_store(x->t.account, x->config, 0, &why) == 0);
 }
 
+static int
+admit_consumer(struct loader *l, const struct consumer_config *config, struct api_failure *why)
+{
+	const struct receiver *x = OWNER_OF(l, struct receiver, loader);
+
+	return (x->ops->admit(x->t.account, x->t.name, config, why));
+}
+
 /* 1: a slice is done, and more is left; 0; -1. */
 static int
 complete(struct receiver *x, struct err *err)
@@ -393,6 +401,7 @@ restore_receive(struct api_call *c, struct stream_config *config, struct str res
 	else if (loader_begin(&x->loader, x->t.lane->store, c->account->name, config, &err) != 0)
 		fail(x, API_STREAM_RESTORE, err.text);
 	x->loader.max_payload = (uint64_t)o->max_payload;
+	x->loader.admit = admit_consumer;
 	x->loader.epoch = x->t.lane->epoch;
 	x->loader.around.max_ack_pending = o->js_max_ack_pending;
 	x->loader.around.account_max_ack_pending =

@@ -12,7 +12,7 @@ from workload import Workload
 
 # isort: split
 from harness import LONG, SECOND, becomes, code, dead_letters, has, in_batch, seqs
-from natsd import Skip, equal, main, server_binary, test
+from natsd import Skip, equal, main, server_binary, test, true
 from topology import nats_server
 
 ASSETS = ("S", "S.C", "KV")
@@ -223,6 +223,13 @@ def order_key_beside_nats_server():
 		js.consumer(metadata={"natsd.order_key": "2"})
 		js.store("s.a.x", "s.a.y", "s.b.x")
 		equal(seqs(js.fetch(2)), [1, 3])
+		request, archive = js.backup()
+		js.api("STREAM.DELETE.S")
+		refusal = str(js.restore({"config": {"name": "S", "subjects": ["s.>"], "num_replicas": 3}}, archive).get("error"))
+		true("natsd.order_key is not supported by server n2 of stream S" in refusal, refusal)
+		becomes(lambda: js.api("STREAM.NAMES")["streams"] or [], [])
+		js.checked(js.restore(request, archive))
+		c.hosts("S.C", 1)
 		c.elect(plain, META)
 		for metadata, again in ({"natsd.order_key": "3"}, [1, 2]), ({}, [1, 2, 3]), ({"natsd.order_key": "2"}, [1, 3]):
 			js.consumer(metadata=metadata)
