@@ -8,19 +8,11 @@
 
 #include "common/base/killpoint.h"
 #include "common/base/num.h"
-#include "common/subject/subject.h"
-#include "natsd-js/replica/letters.h"
+#include "natsd-js/replica/letter_round.h"
 #include "natsd-js/stream/publish.h"
 
 #define LIST_BYTES (ROUND_LETTERS * sizeof(uint64_t))
 #define SWEEP_STEPS 8u
-
-struct round {
-	uint64_t ticket, meta_index;
-	bool more;
-	struct str origin, subject;
-	struct rd letters;
-};
 
 struct outcome {
 	struct wr stored, refused;
@@ -46,16 +38,6 @@ forget(struct replica *r, struct letter_origin *o)
 
 /* ---- the letters ---- */
 
-/* false: the round has no further one. */
-static bool
-next_letter(struct round *round, uint64_t *seq, struct store_message *m)
-{
-	*seq = rd_u64(&round->letters);
-	*m = (struct store_message){ .subject = round->subject, .headers = rd_str32(&round->letters) };
-	m->payload = rd_str32(&round->letters);
-	return (!round->letters.short_);
-}
-
 /* The next letter cannot be decided before the log has committed more. */
 static bool
 next_defers(struct js_stream *s, struct round round)
@@ -65,7 +47,7 @@ next_defers(struct js_stream *s, struct round round)
 	uint64_t seq;
 	bool defers;
 
-	if (!next_letter(&round, &seq, &m))
+	if (!round_next(&round, &seq, &m))
 		return (false);
 	publish_begin(&p, s, FROM_SERVER, &m);
 	defers = s->log->defers(&p);
@@ -104,7 +86,7 @@ store_letters(struct replica *r, struct letter_origin *o, struct round *round, s
 	uint64_t seq;
 
 	forget(r, o);
-	for (unsigned n = 0; n < ROUND_LETTERS && next_letter(round, &seq, &m); n++)
+	for (unsigned n = 0; n < ROUND_LETTERS && round_next(round, &seq, &m); n++)
 		if (!store_letter(r, o, seq, &m, done) || steps_spent() || js_stream_is_busy(s) ||
 		    !lane_has_room(s->lane, rd_left(&round->letters)) || next_defers(s, *round))
 			break;
@@ -113,20 +95,6 @@ store_letters(struct replica *r, struct letter_origin *o, struct round *round, s
 }
 
 /* ---- a request ---- */
-
-static bool
-read_round(struct str body, struct round *round)
-{
-	struct rd in = rd_of(body.p, body.n);
-
-	round->ticket = rd_u64(&in);
-	round->meta_index = rd_u64(&in);
-	round->more = rd_u8(&in) != 0;
-	round->origin = rd_str16(&in);
-	round->subject = rd_str32(&in);
-	round->letters = in;
-	return (!in.short_ && round->origin.n > 0 && round->origin.n <= ORIGIN_MAX && subject_valid_publish(round->subject));
-}
 
 static void
 reply(struct request *rq, uint64_t ticket, struct str receipts, const struct outcome *done)
@@ -167,7 +135,7 @@ take(struct request *rq, void *replica)
 	struct letter_origin *o;
 	struct round round;
 
-	if (r->duty != DUTY_LEAD || !r->stream->log->leads(r->stream) || !read_round(rq->msg.payload, &round))
+	if (r->duty != DUTY_LEAD || !r->stream->log->leads(r->stream) || !round_read(rq->msg.payload, &round))
 		return;
 	if ((o = receipts_find(r, round.origin)) == NULL && r->receipts != NULL && r->receipts->origins.count >= ORIGINS_MAX)
 		return;

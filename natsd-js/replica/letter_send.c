@@ -10,7 +10,7 @@
 #include "common/base/killpoint.h"
 #include "natsd-js/api/consumer_extension.h"
 #include "natsd-js/catalog/support.h"
-#include "natsd-js/replica/letters.h"
+#include "natsd-js/replica/letter_round.h"
 
 #define ROUND_BYTES ((size_t)256 << 10) /* after which no further letter joins it */
 #define PATIENCE_FIRST_NS (250 * NS_PER_MS)
@@ -128,21 +128,19 @@ keep_list(struct fifo *to, struct str seqs)
 static void
 take_reply(struct request *rq, void *letters)
 {
-	struct rd in = rd_of(rq->msg.payload.p, rq->msg.payload.n);
-	uint64_t ticket = rd_u64(&in);
-	struct str stored = rd_str16(&in), refused = rd_str16(&in), why = rd_str16(&in);
 	struct letters *l = letters;
+	struct round_reply reply;
 
-	if (in.short_ || stored.n % sizeof(uint64_t) != 0 || refused.n % sizeof(uint64_t) != 0)
+	if (!round_reply_read(rq->msg.payload, &reply))
 		return;
-	if (refused.n > 0)
+	if (reply.refused.n > 0)
 		log_warn("JetStream " REPLICA_FMT " keeps %zu dead letters, which their stream refuses: " STR_FMT,
-		    REPLICA_ARG(l->replica), refused.n / sizeof(uint64_t), STR_ARG(why));
+		    REPLICA_ARG(l->replica), reply.refused.n / sizeof(uint64_t), STR_ARG(reply.why));
 	call_cancel(&l->call);
-	keep_list(&l->stored, l->after_reset ? STR_NONE : stored);
-	keep_list(&l->refused, refused);
-	l->ticket = ticket;
-	l->ended = ticket == 0;
+	keep_list(&l->stored, l->after_reset ? STR_NONE : reply.stored);
+	keep_list(&l->refused, reply.refused);
+	l->ticket = reply.ticket;
+	l->ended = reply.ticket == 0;
 	l->after_reset = l->warned = false;
 	l->patience = PATIENCE_FIRST_NS;
 	due_in(l, 0);

@@ -29,6 +29,7 @@
  *
  *	letter_send.c		the consumer's leader
  *	letter_receive.c	the target's leader
+ *	letter_round.h		reads requests and replies
  *	receipts.c		the receipts, on each member of the target
  */
 #ifndef NATSD_JS_REPLICA_LETTERS_H

@@ -409,6 +409,19 @@ tests_fuzz_fuzz_ledger_LDFLAGS = $(AM_LDFLAGS) $(FUZZ_FLAGS)
 tests_fuzz_fuzz_ledger_LDADD = $(JETSTREAM_LIBS) $(COMMON_LIBS)
 endif
 
+check_PROGRAMS += tests/fuzz/replay_letters
+tests_fuzz_replay_letters_SOURCES = tests/fuzz/fuzz_letters.c tests/fuzz/fuzz.h tests/fuzz/replay.c
+tests_fuzz_replay_letters_LDADD = $(JETSTREAM_LIBS) $(COMMON_LIBS)
+TESTS += tests/fuzz/replay_letters
+
+if FUZZING
+noinst_PROGRAMS += tests/fuzz/fuzz_letters
+tests_fuzz_fuzz_letters_SOURCES = tests/fuzz/fuzz_letters.c tests/fuzz/fuzz.h
+tests_fuzz_fuzz_letters_CFLAGS = $(AM_CFLAGS) $(FUZZ_FLAGS)
+tests_fuzz_fuzz_letters_LDFLAGS = $(AM_LDFLAGS) $(FUZZ_FLAGS)
+tests_fuzz_fuzz_letters_LDADD = $(JETSTREAM_LIBS) $(COMMON_LIBS)
+endif
+
 check_PROGRAMS += tests/fuzz/replay_lookup
 tests_fuzz_replay_lookup_SOURCES = tests/fuzz/fuzz_lookup.c tests/fuzz/fuzz.h tests/fuzz/replay.c
 tests_fuzz_replay_lookup_LDADD = $(FRONT_FUZZ_LIBS)
