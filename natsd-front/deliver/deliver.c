@@ -211,7 +211,7 @@ send_away(struct delivery *d, bool only)
 	uint32_t away = fan->remote + fan->nqueues;
 
 	if (away != 0) {
-		if (only && away > 1 && !fan->sure && wants_to_know(d->publisher, d->msg))
+		if (only && away > 1 && !fan->sure && (wants_to_know(d->publisher, d->msg) || is_from_own_consumer(d->msg)))
 			d->joint = joint_new();
 		deliver_fan_out(d, only && away == 1);
 		joint_drop(d, d->joint, false);

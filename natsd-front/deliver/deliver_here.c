@@ -132,14 +132,11 @@ is_forbidden(struct delivery *d, const struct conn *c, const struct sub *sub)
 	return (true);
 }
 
-/* A delivery from a leaf node may be of a namesake in another domain. */
 void
 delivery_untaken(const struct delivery *d)
 {
-	const struct msg *m = d->msg;
-
-	if (d->denied && m->to.n != 0 && (m->source == MSG_FROM_JETSTREAM || msg_is_routed(m)))
-		d->w->hooks->delivery_denied(d->w, d->account, m->reply);
+	if (d->denied && is_from_own_consumer(d->msg))
+		d->w->hooks->delivery_denied(d->w, d->account, d->msg->reply);
 }
 
 /* Why it does not take the message, in the words of a trace; NULL: it may. */

@@ -233,10 +233,15 @@ joint_drop(struct delivery *d, struct joint *j, bool taken)
 		return;
 	if (taken)
 		atomic_store(&j->taken, true);
+	else if (d != NULL && d->denied)
+		atomic_store(&j->denied, true);
 	if (atomic_fetch_sub(&j->holders, 1) != 1)
 		return;
-	if (d != NULL && !atomic_load(&j->taken))
+	if (d != NULL && !atomic_load(&j->taken)) {
 		say_nobody(d);
+		d->denied = atomic_load(&j->denied);
+		delivery_untaken(d);
+	}
 	free(j);
 }
 

@@ -26,7 +26,7 @@ struct fan_queue { /* a queue member of another worker */
  */
 struct joint {
 	_Atomic uint32_t holders;
-	_Atomic bool taken;
+	_Atomic bool taken, denied;
 };
 
 struct fan {
@@ -88,6 +88,13 @@ void delivery_end(struct delivery *);
 
 /* deliver_here - writes to a subscription of this worker.  False: it did not take it. */
 bool deliver_here(struct delivery *, struct sub *);
+
+/* A delivery from a leaf node may be of a namesake in another domain. */
+static inline bool
+is_from_own_consumer(const struct msg *m)
+{
+	return (m->to.n != 0 && (m->source == MSG_FROM_JETSTREAM || msg_is_routed(m)));
+}
 
 /* delivery_untaken - nobody took it.  If it is a consumer's and permissions are a cause, natsd-js is told. */
 void delivery_untaken(const struct delivery *);
