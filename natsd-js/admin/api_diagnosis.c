@@ -14,6 +14,8 @@
 #define MEMBER_NS (200 * NS_PER_MS)
 #define OUTSIDER_NS (800 * NS_PER_MS)
 #define NOTICE_NS (3300 * NS_PER_MS) /* until the silence of a server is noticed */
+#define KEPT_BYTES (4u << 20)	     /* of requests that begin to wait in one second */
+#define REQUEST_BYTES 4096u	     /* counted for each, beside its body */
 
 bool
 diagnosis_is_asked(const struct request *rq)
@@ -78,6 +80,8 @@ diagnose_absence(const struct api_call *c, struct diagnosis *d)
 
 	if (r == NULL)
 		return (diagnose_from_outside(c->js->cluster, a, d));
+	if (r->duty == DUTY_LEAD) /* it was elected while the request waited */
+		return (diagnose(d, CAUSE_STARTING, 0, "The leader has just changed; ask again."));
 	return ((r->consumer != NULL ? replica_diagnose_consumer(r->consumer, d) :
 	    replica_diagnose_stream(r->stream, false, d)) && d->cause != CAUSE_FOLLOWER);
 }
@@ -92,13 +96,33 @@ write_absence(struct api_call *c, void *arg)
 	return (api_refuse(c, API_CLUSTER_NOT_AVAIL));
 }
 
+/* Most requests are answered by a leader.  They get half of the room, so that those which meet a fault find some. */
+static bool
+take_room(const struct api_call *c, bool fault)
+{
+	struct control *control = c->js->cluster->control;
+	size_t bytes = REQUEST_BYTES + c->rq->msg.payload.n;
+
+	if (c->js->now >= control->stood_by.until) {
+		control->stood_by.until = c->js->now + NS_PER_S;
+		control->stood_by.bytes = 0;
+	}
+	if (control->stood_by.bytes + bytes > (fault ? KEPT_BYTES : KEPT_BYTES / 2))
+		return (false);
+	control->stood_by.bytes += bytes;
+	return (true);
+}
+
 /* A leader that has just died still counts as alive, so a server that sees no fault looks once more. */
 int
 diagnosis_stand_by(struct api_call *c, bool member)
 {
 	struct diagnosis d;
+	bool fault = diagnose_absence(c, &d);
 
-	(void)awaited_new(c, write_absence, 1, (member ? MEMBER_NS : OUTSIDER_NS) + (diagnose_absence(c, &d) ? 0 : NOTICE_NS));
+	if (take_room(c, fault))
+		(void)awaited_new(c, write_absence, 1, (member ? MEMBER_NS : OUTSIDER_NS) + (fault ? 0 : NOTICE_NS));
+	c->silent = true;
 	return (-1);
 }
 

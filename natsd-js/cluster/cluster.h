@@ -59,6 +59,10 @@ struct control {
 	struct buf kept_logs;		  /* names, while the others are looked for */
 	struct pass passes[PASS_KINDS];
 	LIST_HEAD(, awaited) awaited;
+	struct { /* the requests for a diagnosis that joined those in the current second */
+		int64_t until;
+		size_t bytes;
+	} stood_by;
 	struct { /* the one that is about to be forwarded */
 		struct js_account *account; /* NULL: none is */
 		struct buf reply;

@@ -136,6 +136,7 @@ consumer_set_standby(struct js_consumer *c, bool standby)
 	watch_end(c->js, &c->push.watch);
 	endpoints_close(&c->endpoints);
 	c->push.bound = false;
+	c->hitches.pull.kind = PULL_FINE;
 	c->pin = (struct pin){ .until = 0 };
 }
 

@@ -87,12 +87,18 @@ struct hitches {
 		struct position at;
 		int64_t wall, since_wall;
 	} denied;
-	struct oversize { /* the last pull that got nothing because of its max_bytes */
-		uint64_t number; /* of the delivery before */
-		int64_t wall, max_bytes;
-		size_t size;
-	} oversize;
-	int64_t unheard_wall; /* when the last pull came, if nobody subscribed to its reply subject */
+	struct failed_pull { /* the last pull, if it could get nothing and no delivery has followed */
+		enum { PULL_FINE, PULL_REFUSED, PULL_UNHEARD, PULL_TOO_SMALL } kind;
+		int64_t wall;
+		union {
+			char status[64]; /* PULL_REFUSED */
+			struct {	 /* PULL_TOO_SMALL: for this message */
+				uint64_t seq;
+				size_t size;
+				int64_t max_bytes;
+			};
+		};
+	} pull;
 };
 
 /* deliver_policy last_per_subject: up to progress.lasts_until, only the listed sequences are delivered. */

@@ -81,6 +81,7 @@ static void
 note_sent(struct js_consumer *c, const struct next_message *next)
 {
 	c->active_at = c->replay.sent_at = c->js->now;
+	c->hitches.pull.kind = PULL_FINE;
 	c->replay.last_wall = next->m.time;
 	if (c->progress.next_seq > c->replay.until)
 		c->replay.until = 0;

@@ -140,6 +140,7 @@ explain_idleness(const struct js_consumer *c, struct diagnosis *d)
 	uint64_t last = stream_last_seq(c->stream->stored);
 	unsigned n;
 	const struct str *filters = consumer_filters(c->config, &n);
+	const char *origins = c->stream->sources.count > 0 ? "; the stream's own diagnosis says whether it is copying" : "";
 
 	if (gets_no_input(c->stream, d) || awaits_letters(c, d) || has_delivered_all(c, d) ||
 	    stream_diagnose_filters(c->stream, filters, n, d))
@@ -148,13 +149,17 @@ explain_idleness(const struct js_consumer *c, struct diagnosis *d)
 		(void)diagnose(d, CAUSE_FUTURE_START, 0, "The consumer starts at sequence %" PRIu64
 		    ", and the stream has only reached %" PRIu64 ".", p->next_seq, last);
 	else if (stream_messages(c->stream->stored) == 0)
-		(void)diagnose(d, CAUSE_STREAM_EMPTY, 0, "The stream holds no messages.");
+		(void)diagnose(d, CAUSE_STREAM_EMPTY, 0, "The stream holds no messages%s.", origins);
 	else if (n > 0 && p->delivered.number == 0 && p->delivered.seq < last)
 		(void)diagnose(d, CAUSE_NO_MATCH, 0, "No stored message from sequence %" PRIu64 " to %" PRIu64
 		    " matches the filter (" STR_FMT "%s).", p->delivered.seq + 1, last, STR_ARG(filters[0]), n > 1 ? ", ..." : "");
+	else if (n > 0 && p->delivered.seq < last)
+		(void)diagnose(d, CAUSE_CAUGHT_UP, c->delivered_wall, "The consumer has reached the end of the stream: no stored "
+		    "message from sequence %" PRIu64 " to %" PRIu64 " matches the filter (" STR_FMT "%s)%s.", p->delivered.seq + 1,
+		    last, STR_ARG(filters[0]), n > 1 ? ", ..." : "", origins);
 	else
 		(void)diagnose(d, CAUSE_CAUGHT_UP, c->delivered_wall,
-		    "The consumer has reached the end of the stream, at sequence %" PRIu64 ".", last);
+		    "The consumer has reached the end of the stream, at sequence %" PRIu64 "%s.", last, origins);
 }
 
 /* ---- it has messages to deliver ---- */
@@ -178,23 +183,53 @@ is_at_ack_limit(const struct js_consumer *c)
 	    consumer_unacknowledged(c) >= c->config->max_ack_pending);
 }
 
-static bool
-awaits_acks(const struct js_consumer *c, struct diagnosis *d)
+/* A new process or leader knows only the time of the last message's delivery, until that is repeated. */
+static int64_t
+ack_limit_wall(struct js_consumer *c)
 {
-	const struct hitches *h = &c->hitches;
+	const struct delivery *last = deliveries_find(&c->progress.open, c->progress.delivered.seq);
 
-	return (is_at_ack_limit(c) && diagnose(d, CAUSE_MAX_ACK_PENDING,
-	    h->filled.seq == c->progress.delivered.seq ? h->filled.wall : 0,
+	if (c->hitches.filled.seq == c->progress.delivered.seq)
+		return (c->hitches.filled.wall);
+	return (last == NULL || last->again > 0 || last->letter || last->at > c->js->now ? 0 : diagnosis_wall(c->js, last->at));
+}
+
+static bool
+awaits_acks(struct js_consumer *c, struct diagnosis *d)
+{
+	return (is_at_ack_limit(c) && diagnose(d, CAUSE_MAX_ACK_PENDING, ack_limit_wall(c),
 	    "max_ack_pending of %" PRId64 " is reached, with " COUNT_FMT " unacknowledged and %" PRIu64 " waiting.",
 	    c->config->max_ack_pending, COUNT_ARG(consumer_unacknowledged(c), "message"), consumer_left(c)));
 }
 
 static bool
-holds_push(const struct js_consumer *c, struct diagnosis *d)
+explain_last_pull(const struct js_consumer *c, struct diagnosis *d)
+{
+	const struct failed_pull *last = &c->hitches.pull;
+
+	switch (last->kind) {
+	case PULL_REFUSED:
+		return (diagnose(d, CAUSE_PULL_REFUSED, last->wall, "The last pull was refused: %s.", last->status));
+	case PULL_UNHEARD:
+		return (diagnose(d, CAUSE_NO_SUBSCRIBER, last->wall, "Nobody subscribed to the reply subject of the last pull."));
+	case PULL_TOO_SMALL:
+		return (last->seq >= stream_first_seq(c->stream->stored) && diagnose(d, CAUSE_MAX_BYTES, last->wall,
+		    "The last pull allowed max_bytes of %" PRId64 ", and message %" PRIu64 " needed %zu.", last->max_bytes,
+		    last->seq, last->size));
+	case PULL_FINE:
+		break;
+	}
+	return (false);
+}
+
+static bool
+holds_push(struct js_consumer *c, struct diagnosis *d)
 {
 	const struct consumer_config *config = c->config;
 	const struct push *p = &c->push;
 
+	if (!p->bound && explain_last_pull(c, d))
+		return (true);
 	if (!p->bound)
 		return (diagnose(d, CAUSE_NO_SUBSCRIBER, 0, "Nobody subscribes to exactly " STR_FMT "%s" STR_FMT ", with "
 		    COUNT_FMT " to deliver.", STR_ARG(config->deliver_subject),
@@ -211,16 +246,10 @@ holds_push(const struct js_consumer *c, struct diagnosis *d)
 static bool
 lacks_pulls(const struct js_consumer *c, struct diagnosis *d)
 {
-	const struct oversize *o = &c->hitches.oversize;
-
 	if (c->waiting > c->abandoned)
 		return (false);
-	if (c->hitches.unheard_wall > c->delivered_wall)
-		return (diagnose(d, CAUSE_NO_SUBSCRIBER, c->hitches.unheard_wall,
-		    "Nobody subscribed to the reply subject of the last pull."));
-	if (o->wall != 0 && o->number == c->progress.delivered.number && o->wall >= c->delivered_wall)
-		return (diagnose(d, CAUSE_MAX_BYTES, o->wall, "The next message has %zu bytes, and the last pull allowed "
-		    "max_bytes of %" PRId64 ".", o->size, o->max_bytes));
+	if (explain_last_pull(c, d))
+		return (true);
 	return (diagnose(d, CAUSE_NO_PULL, diagnosis_wall(c->js, c->active_at), "No pull is waiting, with " COUNT_FMT
 	    " to deliver.", COUNT_ARG(undelivered(c), "message")));
 }
@@ -252,13 +281,13 @@ passes_pulls_over(const struct js_consumer *c, struct diagnosis *d)
 }
 
 static bool
-holds_pulls(const struct js_consumer *c, struct diagnosis *d)
+holds_pulls(struct js_consumer *c, struct diagnosis *d)
 {
 	return (awaits_acks(c, d) || lacks_pulls(c, d) || passes_pulls_over(c, d));
 }
 
 static void
-explain_backlog(const struct js_consumer *c, struct diagnosis *d)
+explain_backlog(struct js_consumer *c, struct diagnosis *d)
 {
 	char text[DURATION_TEXT_MAX];
 

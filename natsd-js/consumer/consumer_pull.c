@@ -4,6 +4,7 @@
 #include "config.h"
 
 #include <inttypes.h>
+#include <string.h>
 
 #include "common/base/num.h"
 #include "common/json/json_in.h"
@@ -142,6 +143,8 @@ on_interest(struct watch *w, bool interest)
 	if (p->abandoned != interest)
 		return;
 	p->abandoned = !interest;
+	if (interest && c->hitches.pull.kind == PULL_UNHEARD)
+		c->hitches.pull.kind = PULL_FINE;
 	c->abandoned = interest ? c->abandoned - 1 : c->abandoned + 1;
 	note_activity(c);
 }
@@ -182,10 +185,11 @@ consumer_tend_pulls(struct js_consumer *c, bool at_end)
 /* ---- serving ---- */
 
 static void
-end_too_small(struct js_consumer *c, struct pull *p, size_t size)
+end_too_small(struct js_consumer *c, struct pull *p, const struct outgoing *out)
 {
 	if (!p->served)
-		c->hitches.oversize = (struct oversize){ c->progress.delivered.number, c->js->wall, p->max_bytes, size };
+		c->hitches.pull = (struct failed_pull){ .kind = PULL_TOO_SMALL, .wall = c->js->wall,
+			.seq = out->next.m.seq, .size = out->size, .max_bytes = p->max_bytes };
 	end(p, "409 Message Size Exceeds MaxBytes", true);
 }
 
@@ -203,7 +207,7 @@ choose(struct js_consumer *c, const struct outgoing *out)
 		else if (turn == TURN_NEVER)
 			end(p, "423 Nats-Wrong-Pin-Id", true);
 		else if (turn == TURN_NOW && p->max_bytes > 0 && out->size > (uint64_t)p->max_bytes)
-			end_too_small(c, p, out->size);
+			end_too_small(c, p, out);
 		else if (turn == TURN_NOW)
 			return (p);
 	}
@@ -308,15 +312,35 @@ check_no_wait(struct js_consumer *c, const struct pull_body *q, struct err *stat
 	return (0);
 }
 
+/* The faults of the request itself, which its client would repeat. */
 static int
-admit(struct js_consumer *c, const struct pull_body *q, struct err *status)
+check_request(struct js_consumer *c, const struct request *rq, struct str body, struct pull_body *q,
+    struct arena *memory, struct err *status)
 {
 	const char *refusal;
 
-	if (check_limits(c->config, q, status) != 0)
+	if (consumer_is_push(c->config))
+		return (err_set(status, "409 Consumer is push based"));
+	if (api_level_asked(header_get(rq->msg.headers, STR("Nats-Required-Api-Level"))))
+		return (err_set(status, "412 Required Api Level"));
+	if (read_body(body, q, memory, status) != 0 || check_limits(c->config, q, status) != 0)
 		return (-1);
-	if ((refusal = consumer_group_refusal(c, q)) != NULL)
-		return (err_set(status, "%s", refusal));
+	return ((refusal = consumer_group_refusal(c, q)) == NULL ? 0 : err_set(status, "%s", refusal));
+}
+
+static void
+note_refusal(struct js_consumer *c, const char *status)
+{
+	struct failed_pull *last = &c->hitches.pull;
+
+	*last = (struct failed_pull){ .kind = PULL_REFUSED, .wall = c->js->wall };
+	memcpy(last->status, status, strnlen(status, sizeof(last->status) - 1));
+}
+
+static int
+admit(struct js_consumer *c, const struct pull_body *q, struct err *status)
+{
+	c->hitches.pull.kind = PULL_FINE;
 	if (q->no_wait && check_no_wait(c, q, status) != 0)
 		return (-1);
 	if (c->waiting < c->config->max_waiting)
@@ -339,7 +363,8 @@ enqueue(struct js_consumer *c, const struct frame_msg *m, const struct pull_body
 	if (q->idle_heartbeat > 0)
 		p.heartbeat = q->idle_heartbeat > HEARTBEAT_MIN ? q->idle_heartbeat : HEARTBEAT_MIN;
 	str_terminate(p.pin, sizeof(p.pin), q->id);
-	c->hitches.unheard_wall = p.abandoned ? c->js->wall : 0;
+	if (p.abandoned)
+		c->hitches.pull = (struct failed_pull){ .kind = PULL_UNHEARD, .wall = c->js->wall };
 	pull_changed(pull_add(c, &p));
 	if (c->config->priority_policy == PRIORITY_PRIORITIZED)
 		consumer_wake(c); /* a more urgent request may follow in this turn */
@@ -358,13 +383,11 @@ consumer_pull(struct js_consumer *c, const struct request *rq, struct str body)
 		return;
 	c->active_at = c->js->now;
 	drop_abandoned(c);
-	if (consumer_is_push(c->config))
-		request_status(rq, "409 Consumer is push based");
-	else if (api_level_asked(header_get(rq->msg.headers, STR("Nats-Required-Api-Level"))))
-		request_status(rq, "412 Required Api Level");
-	else if (read_body(body, &q, &memory, &status) == 0 && admit(c, &q, &status) == 0)
+	if (check_request(c, rq, body, &q, &memory, &status) != 0)
+		note_refusal(c, status.text);
+	else if (admit(c, &q, &status) == 0)
 		enqueue(c, &rq->msg, &q);
-	else if (status.text[0] != '\0')
+	if (status.text[0] != '\0')
 		request_status(rq, status.text);
 	arena_free(&memory);
 }

@@ -29,11 +29,12 @@
 	C(PAUSED, "paused", true)				\
 	C(BUSY, "busy", false)					\
 	C(PERMISSION_DENIED, "permission_denied", true)		\
-	C(KEYS_IN_USE, "order_key", true)				\
+	C(KEYS_IN_USE, "order_key", true)			\
 	C(NO_SUBSCRIBER, "no_subscriber", true)			\
 	C(FLOW_CONTROL, "flow_control", true)			\
 	C(MAX_ACK_PENDING, "max_ack_pending", true)		\
 	C(MAX_BYTES, "max_bytes_too_small", true)		\
+	C(PULL_REFUSED, "pull_refused", true)			\
 	C(NO_PULL, "no_pull", true)				\
 	C(PINNED, "pinned_elsewhere", true)			\
 	C(OVERFLOW, "below_overflow", true)			\

@@ -2,6 +2,7 @@
 """Why a consumer, mirror or source gets nothing: each staged fault has its own code, which ends with the fault."""
 
 import contextlib
+import json
 import signal
 import tempfile
 import time
@@ -151,6 +152,68 @@ def pulls_that_get_nothing(js):
 
 
 @case
+def refused_pulls(js):
+	js.stream()
+	js.fill(2)
+	js.consumer(max_batch=5)
+	js.consumer("GROUP", priority_groups=["g"], priority_policy="overflow")
+	js.consumer("PUSH", deliver_subject="d")
+	for name, text in ("C", "MaxRequestBatch of 5"), ("GROUP", "Priority Group missing"), ("PUSH", "push based"):
+		js.pull(6, name).next()
+		expect(js, "pull_refused", text, asset="S." + name)
+	js.fetch()
+	expect(js, "no_pull")
+
+
+@case
+def failed_pulls_that_no_longer_matter(js):
+	js.stream()
+	js.consumer()
+	js.store("s.a", "s.a", body="x" * 1000)
+	js.pull(max_bytes=100).next()
+	expect(js, "max_bytes_too_small", "message 1 ")
+	js.api("STREAM.PURGE.S")
+	js.store("s.a")
+	expect(js, "no_pull")
+	js.consumer("OVER", priority_groups=["g"], priority_policy="overflow", deliver_policy="new")
+	js.post("$JS.API.CONSUMER.MSG.NEXT.S.OVER", {"batch": 1, "group": "g", "min_pending": 9}, reply="late")
+	js.settles("OVER", num_pending=0)
+	late = js.listen("late")
+
+	def waiting():
+		return js.progress("OVER")["num_waiting"]
+	becomes(waiting, 1)
+	js.store("s.a")
+	expect(js, "below_overflow", asset="S.OVER")
+	late.close()
+	expect(js, "no_pull", asset="S.OVER")
+
+
+@case
+def an_end_that_has_a_cause(js):
+	js.stream()
+	js.stream("M", mirror={"name": "GONE"})
+	js.consumer(stream="M")
+	expect(js, "stream_empty", "stream's own diagnosis", asset="M.C")
+	js.consumer(filter_subject="s.a")
+	js.store("s.a", "s.renamed", "s.renamed")
+	js.ack(js.fetch()[0])
+	expect(js, "caught_up", "2 to 3", "(s.a)")
+
+
+@scenario(settings(), natsd_only=True)
+def the_time_of_the_limit_outlasts_the_process(js):
+	js.stream()
+	js.consumer(max_ack_pending=1, ack_wait=HOUR)
+	js.fill(2)
+	before = from_now(-1)
+	js.fetch()
+	js.store("s.a")
+	js.kill_js()
+	true(is_between(before, expect(js, "max_ack_pending")["since"]), "since")
+
+
+@case
 def priority_groups(js):
 	js.stream()
 	js.consumer(ack_policy="explicit", priority_groups=["g"], priority_policy="pinned_client", priority_timeout=HOUR)
@@ -254,6 +317,13 @@ def permissions_deny_the_delivery():
 			client.fetch(name=f"PULL{n}")
 			expect(js, "awaiting_ack", "2 messages", asset=f"S.PUSH{n}")
 			expect(js, "caught_up", asset=f"S.PULL{n}")
+
+		for n, client in enumerate(clients):
+			for each in client, clients[n - 1]:
+				each.listen(f"pair.{n}")
+				each.flush()
+			js.consumer(f"PAIR{n}", deliver_subject=f"pair.{n}", filter_subject="s.secret", ack_wait=HOUR)
+			expect(js, "permission_denied", asset=f"S.PAIR{n}")
 
 		js.consumer(deliver_subject="d", filter_subject="s.secret", ack_wait=SECOND // 10)
 		expect(js, "no_subscriber")
@@ -402,8 +472,27 @@ def denial_on_another_server(c, home, far):
 	expect(js, "permission_denied", "Message 3 ", asset="S.FAR")
 	js.store("s.open")
 	expect(js, "caught_up", asset="S.FAR")
-	(stream,) = page(far, "jsz?acc=A&consumers=1&natsd=1")["account_details"][0]["stream_detail"]
-	has(next(o for o in stream["consumer_detail"] if o["name"] == "FAR")["natsd"], code="follower")
+
+	def code_on_page():
+		(stream,) = page(far, "jsz?acc=A&consumers=1&natsd=1")["account_details"][0]["stream_detail"]
+		return next((o["natsd"]["code"] for o in stream["consumer_detail"] if o["name"] == "FAR"), None)
+	becomes(code_on_page, "follower")
+
+
+def expect_at_once(js, want, asset):
+	"""The first request comes before the silence is noticed.  On an overloaded machine that may take too long for it."""
+	if LONG:
+		has(diagnosis(js, asset), code=want)
+	expect(js, want, asset=asset)
+
+
+def only_some_requests_are_kept(js, asset):
+	"""Each waits on the servers that do not lead.  A second has room for four of this size."""
+	replies, began = js.listen(), time.monotonic()
+	for _ in range(20):
+		js.post("$JS.API.STREAM.INFO." + asset, json.dumps(ASK).ljust(1000000), reply=replies.subject)
+	expect(js, "offline", asset=asset)
+	true(len(replies.queue) <= 4 * (time.monotonic() - began + 1), f"{len(replies.queue)} replies")
 
 
 @test(server=False, natsd_only=True)
@@ -428,12 +517,14 @@ def servers_that_are_away():
 			third.signal_all(signal.SIGSTOP)
 			js.ack(js.fetch(name="LETTERS")[0], "-NAK")
 			js.pull(name="LETTERS")
-			has(diagnosis(js, "ONE.C"), code="offline")  # before the silence is noticed
+			expect_at_once(js, "offline", "ONE.C")
+			if LONG:
+				only_some_requests_are_kept(js, "ONE")
 			expect(js, "origin_unreachable", asset="M")
 			expect(js, "dead_letter_waits", "one.dead", "1 dead letter.", asset="S.LETTERS")
 			expect(js, "no_pull")
 			second.signal_all(signal.SIGSTOP)
-			has(diagnosis(js, "S.LED"), code="no_quorum")
+			expect_at_once(js, "no_quorum", "S.LED")
 			expect(js, "no_quorum", "2 of its 3")
 			expect(js, "stream_no_quorum", "2 of its 3", asset="S.ALONE")
 			expect(js, "no_quorum", "stream", asset="M")
@@ -443,6 +534,23 @@ def servers_that_are_away():
 		for asset, want in (("S.C", "no_pull"), ("S.LED", "no_pull"), ("S.ALONE", "filter_matches_nothing"),
 		                    ("ONE.C", "no_pull"), ("S.LETTERS", "caught_up"), ("M", "caught_up")):
 			expect(js, want, asset=asset)
+
+
+@test(server=False, natsd_only=True)
+def a_request_that_the_last_leader_took_along():
+	if not LONG:
+		raise Skip("only with NATSD_LONG")
+	with Cluster() as c:
+		c.js.stream()
+		c.js.consumer()
+		leader, follower, _ = c.hosts("S.C")
+		js = c.connect(follower)
+		replies = js.listen()
+		leader.signal_all(signal.SIGSTOP)
+		js.post("$JS.API.CONSUMER.INFO.S.C", ASK, reply=replies.subject)
+		js.flush()
+		leader.crash()
+		true(replies.next().json["natsd"]["code"] in ("starting", "no_quorum", "stream_empty"), "a diagnosis")
 
 
 @test(server=False, natsd_only=True)
