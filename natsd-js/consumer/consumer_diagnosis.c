@@ -12,6 +12,7 @@
 
 #define DENIAL_NS (500 * NS_PER_MS) /* for which the denials of later deliveries may still be on their way */
 #define PULLS_SEEN 512u
+#define DELIVERIES_SEEN 512u
 
 static const char *
 duration_text(int64_t ns, char text[DURATION_TEXT_MAX])
@@ -113,6 +114,22 @@ awaits_letters(const struct js_consumer *c, struct diagnosis *d)
 	    COUNT_ARG(c->progress.open.letters, "dead letter")));
 }
 
+/* True if a later message was delivered after the last of the exhausted ones had timed out. */
+static bool
+has_moved_on(const struct js_consumer *c)
+{
+	const struct deliveries *open = &c->progress.open;
+
+	for (uint32_t i = open->end; i > open->first && open->end - i < DELIVERIES_SEEN; i--) {
+		const struct delivery *last = &open->list[i - 1];
+
+		if (last->number != 0)
+			return (last->seq < c->progress.delivered.seq &&
+			    c->delivered_wall > later(diagnosis_wall(c->js, last->at), c->config->ack_wait));
+	}
+	return (true);
+}
+
 static bool
 has_delivered_all(const struct js_consumer *c, struct diagnosis *d)
 {
@@ -127,7 +144,7 @@ has_delivered_all(const struct js_consumer *c, struct diagnosis *d)
 		return (diagnose(d, CAUSE_AWAITING_ACK, c->delivered_wall,
 		    "All is delivered, with " COUNT_FMT " unacknowledged.", COUNT_ARG(open->open, "message")));
 	/* No delivery is open, so those that count as repeated were given up. */
-	return (open->repeated > 0 && diagnose(d, CAUSE_EXHAUSTED, 0,
+	return (open->repeated > 0 && !has_moved_on(c) && diagnose(d, CAUSE_EXHAUSTED, 0,
 	    "Nothing is left but " COUNT_FMT " whose max_deliver of %" PRId64 " is used up.",
 	    COUNT_ARG(open->repeated, "message"), c->config->max_deliver));
 }

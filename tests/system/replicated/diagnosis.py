@@ -136,6 +136,19 @@ def backoff_and_the_last_delivery(js):
 
 
 @case
+def an_exhausted_message_of_the_past(js):
+	js.stream()
+	js.consumer(max_deliver=1, ack_wait=SECOND // 10)
+	js.fill(1)
+	js.fetch()
+	waiting = js.pull()
+	expect(js, "deliveries_used_up")
+	js.store("s.a")
+	js.ack(waiting.next())
+	expect(js, "caught_up")
+
+
+@case
 def pulls_that_get_nothing(js):
 	js.stream()
 	js.consumer(ack_policy="none")
