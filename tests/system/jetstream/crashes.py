@@ -22,6 +22,7 @@ from harness import (
 	settings,
 )
 from natsd import Skip, equal, gone, kill_quietly, main, proc_stat, tree, wait_until
+from topology import page
 
 SEED = int(os.environ.get("NATSD_SEED") or random.randrange(1 << 32))
 KILLS = 100 if LONG else 6
@@ -133,6 +134,15 @@ def fill_many(js, name="S"):
 	js.reaches(name, MANY + 1)
 
 
+def await_removals(js):
+	"""Until each stream has lost a message, or has only those left that stay."""
+	def counts():
+		(account,) = page(js.server, "jsz?streams=1")["account_details"]
+		return {s["name"]: s["state"]["messages"] for s in account["stream_detail"]}
+	before = counts()
+	wait_until(lambda: all(n < before[name] or n <= KILLS + 1 for name, n in counts().items()), "the removals to advance")
+
+
 @scenario(settings(), natsd_only=True)
 def long_purge_and_sweep(js):
 	js.stream()
@@ -145,6 +155,8 @@ def long_purge_and_sweep(js):
 	js.post("$JS.API.STREAM.PURGE.S", {"filter": "s.a"}, reply=purged.subject)
 	js.post("$JS.API.CONSUMER.DELETE.I.C", reply=deleted.subject)
 	for n in rounds(js):
+		if n > 0 and n % 2 == 0:  # a third death within one slice would take its stream offline
+			await_removals(js)
 		js.post("s.a", str(n))
 		js.post("i.kept", str(n))
 	has(purged.next().json, purged=MANY)
