@@ -47,20 +47,11 @@ cluster_set_routes(struct loader *l, const struct option_row *r, const struct co
 	buf_free(&list);
 }
 
-static void
-store(struct loader *l, const struct option_row *r, struct str text)
-{
-	struct err e;
-
-	if (option_set_string(l->o, r, text, &e) != 0)
-		loader_error(l, "%s", e.text);
-}
-
 void
 cluster_set_accounts(struct loader *l, const struct option_row *r, const struct conf_value *v)
 {
 	if (v->kind == CONF_STRING)
-		store(l, r, v->string);
+		loader_set_string(l, r, v->string);
 	else
 		cluster_set_routes(l, r, v);
 }
@@ -83,7 +74,7 @@ cluster_set_compression(struct loader *l, const struct option_row *r, const stru
 	char mode[COMPRESSION_TEXT_MAX];
 
 	if (compression_read(l, v, "s2_fast", mode))
-		store(l, r, str_of(mode));
+		loader_set_string(l, r, str_of(mode));
 }
 
 static void
@@ -158,7 +149,7 @@ cluster_set_permissions(struct loader *l, const struct option_row *r, const stru
 	    write_direction(l, &text, exports) != 0)
 		loader_error(l, "too many cluster permissions");
 	else
-		store(l, r, buf_str(&text));
+		loader_set_string(l, r, buf_str(&text));
 	buf_free(&text);
 }
 

@@ -226,3 +226,12 @@ loader_seconds(struct loader *l, const struct conf_value *v, const char *what, i
 	loader_error(l, "error parsing %s config, 'timeout' wrong type", what);
 	return (false);
 }
+
+void
+loader_set_string(struct loader *l, const struct option_row *r, struct str text)
+{
+	struct err e;
+
+	if (option_set_string(l->o, r, text, &e) != 0)
+		loader_error(l, "%s", e.text);
+}

@@ -57,6 +57,9 @@ bool loader_key(struct str key, const char *names);
 const char *loader_number_text(double, char out[LOADER_TEXT_MAX]);
 const char *loader_text(const struct conf_value *, char out[LOADER_TEXT_MAX]);
 
+/* loader_set_string - sets the option, or reports why it cannot. */
+void loader_set_string(struct loader *, const struct option_row *, struct str);
+
 /*
  * loader_seconds - a number of seconds or a duration (config.md 3, secs), in nanoseconds.
  * what: the block's name in the error texts.  False: told.

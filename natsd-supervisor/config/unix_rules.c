@@ -19,15 +19,6 @@
 
 /* ---- reading ---- */
 
-static void
-store(struct loader *l, const struct option_row *r, struct str text)
-{
-	struct err e;
-
-	if (option_set_string(l->o, r, text, &e) != 0)
-		loader_error(l, "%s", e.text);
-}
-
 /* The file has no octal numbers: 660 and "0660" both mean rw-rw----. */
 void
 unix_set_mode(struct loader *l, const struct option_row *r, const struct conf_value *v)
@@ -41,7 +32,7 @@ unix_set_mode(struct loader *l, const struct option_row *r, const struct conf_va
 		return;
 	}
 	str_terminate(mode + strlen(mode) - n, n + 1, str_of(digits));
-	store(l, r, str_of(mode));
+	loader_set_string(l, r, str_of(mode));
 }
 
 /* -1: there is none. */
@@ -141,7 +132,7 @@ unix_set_users(struct loader *l, const struct option_row *r, const struct conf_v
 		return;
 	for (size_t i = 0; i < v->array.n; i++)
 		read_entry(l, &lines, v->array.at[i]);
-	store(l, r, buf_str(&lines));
+	loader_set_string(l, r, buf_str(&lines));
 	buf_free(&lines);
 }
 
