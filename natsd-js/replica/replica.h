@@ -300,6 +300,7 @@ bool audit_awaits_repair(struct js_stream *, uint64_t seq); /* see struct stream
  * is applied.  The replica's timer fires for each answer, and when it is time to poll again. */
 struct peers roll_call_poll(struct roll_call **, struct replica *);
 uint64_t roll_call_last_seq(const struct roll_call *); /* of the stream, when they answered */
+bool roll_call_is_ahead(const struct roll_call *); /* one had applied more of its log than this server has now */
 void roll_call_end(struct roll_call **); /* also of none */
 bool roll_call_may_answer(const struct replica *stream, struct json_value question);
 

@@ -47,6 +47,7 @@ announce(const struct replica *r)
 /*
  * The leader of an interest stream drops what no consumer that it knows wants, so it must know this one
  * before a client does.  So must the members that could lead next, unless they know that they are behind.
+ * The reply counts from this server's copy, so that must have the removals which a new filter has caused.
  */
 static bool
 awaits_stream(struct replica *r, const struct answer *oldest)
@@ -63,7 +64,8 @@ awaits_stream(struct replica *r, const struct answer *oldest)
 		if (!peers_has(&present, id) && (id == g->status.leader ||
 		    (node_is_in_contact(r->cluster, id) && g->js->now - oldest->at < CUT_OFF_NS)))
 			return (true);
-	return (retention_is_withdrawing(r->stream));
+	return (retention_is_withdrawing(r->stream) ||
+	    (roll_call_is_ahead(r->roll_call) && g->js->now - oldest->at < CUT_OFF_NS));
 }
 
 void

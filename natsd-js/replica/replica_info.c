@@ -206,6 +206,7 @@ take_info_request(struct request *rq, void *replica)
 		if (!roll_call_may_answer(r, question))
 			return;
 		write_peer(&j, "peer", r->cluster->self);
+		json_ku64(&j, "applied", r->group.applied.index);
 		json_key(&j, "state");
 		json_object_begin(&j);
 		json_ku64(&j, "last_seq", stream_last_seq(r->stream->stored));

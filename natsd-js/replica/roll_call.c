@@ -16,7 +16,7 @@ struct roll_call {
 	uint64_t meta_index;
 	int64_t ask_at, interval;
 	struct peers present;
-	uint64_t last_seq; /* the highest among the answers */
+	uint64_t last_seq, applied; /* the highest among the answers */
 	struct call question;
 };
 
@@ -33,6 +33,8 @@ take_answer(struct request *rq, void *roll_call)
 		return;
 	if (last_seq > call->last_seq && !peers_has(&call->present, peer))
 		call->last_seq = last_seq;
+	if (pick_u64(body, "applied") > call->applied && !peers_has(&call->present, peer))
+		call->applied = pick_u64(body, "applied");
 	peers_add(&call->present, peer != 0 ? peer : r->stream->replica->group.status.leader);
 	replica_due(r, rq->js->now);
 }
@@ -83,6 +85,12 @@ uint64_t
 roll_call_last_seq(const struct roll_call *call)
 {
 	return (call->last_seq);
+}
+
+bool
+roll_call_is_ahead(const struct roll_call *call)
+{
+	return (call->applied > call->replica->stream->replica->group.applied.index);
 }
 
 void

@@ -67,6 +67,27 @@ def a_filter_update_is_answered_after_its_removals(c):
 
 
 @case(natsd_only=True)
+def a_filter_update_waits_for_the_copy_of_the_consumers_server(c):
+	js, (leader, follower, _) = c.js, c.servers
+	js.stream(retention="interest")
+	js.consumer(filter_subject="s.a")
+	js.store("s.a", "s.a")
+	js.fetch(2)
+	c.elect(leader, META, "S")
+	c.elect(follower, "S.C")
+	log = "$NRG.*." + c.group("S")["raft_group"]
+	reload(follower, withholding(follower, log).replace("export {", "import {"))
+	try:
+		c.connect(follower).state()  # a round trip, behind the new permissions
+		began = time.monotonic()
+		pending = js.consumer(filter_subject="s.b")["num_ack_pending"]
+		true(pending == 0 or time.monotonic() - began > 1, "an early reply from a copy without the removals")
+	finally:
+		reload(follower, follower.text)
+	js.settles(num_ack_pending=0)
+
+
+@case(natsd_only=True)
 def a_long_sweep_waits_for_the_log_and_outlives_its_leader(c):
 	js, (other, leader, follower), count = c.js, c.servers, 10000
 	js.stream(num_replicas=2, retention="interest", placement={"tags": ["!n0"]})
