@@ -33,7 +33,7 @@ endif
 check_PROGRAMS += tests/tools/list_options
 tests_tools_list_options_SOURCES = tests/tools/list_options.c
 tests_tools_list_options_LDADD = $(COMMON_LIBS)
-dist_check_SCRIPTS += $(HOUSE_TESTS)
+dist_check_SCRIPTS += $(HOUSE_TESTS) tests/tools/jitter
 # It reads what all others said: a log that is being written says something else.
 CONFORMANCE_LOG = tests/check-conformance.log
 $(CONFORMANCE_LOG): $(filter-out $(CONFORMANCE_LOG),$(TEST_LOGS))

@@ -7,7 +7,7 @@ Needs a build with --enable-killpoints (make check-kills).  NATSD_LONG=1: 50 tim
 import asyncio
 import os
 
-from load import Load, long_run, report_times
+from load import OUTSTANDING, Load, long_run, report_times
 
 from natsd import Failure, Server, Skip, add, build_dir, main, read_text, true
 
@@ -31,7 +31,8 @@ def once(role, point, turn):
 	workers = (2, 1, 8)[turn % 3]
 	with Server(workers=workers, dev_roles=True, env={"NATSD_KILL": spec}) as server:
 		server.tolerant = True
-		load = Load(server, role, total=100)
+		# Some places are visited once for a batch, which can hold all outstanding requests.
+		load = Load(server, role, total=max(100, OUTSTANDING * (visit(point, turn) + 1)))
 		try:
 			asyncio.run(load.run())
 		except Failure as e:

@@ -353,6 +353,9 @@ def healthz_while_leaving(server):
 
 @test(http=True, workers=(2,), natsd_only=True, dev_roles=True)
 def roles_when_asked(server):
+	# Without JetStream the server is ready before these two are.
+	wait_until(lambda: all(page(server, "/varz?natsd=1")["natsd"]["roles"][role]["state"] == "up"
+	                       for role in ("js", "raft")), "natsd-js and natsd-raft are up")
 	for target in ("/varz", "/connz", "/subsz", "/healthz"):
 		p = page(server, target + "?natsd=1")
 		equal(list(p)[-1], "natsd", target)
