@@ -16,6 +16,7 @@ common_libcommon_a_SOURCES = \
 	common/disk/disk.h common/disk/disk.c common/disk/direct.h common/disk/direct.c \
 	common/disk/disk_posix.c common/disk/disk_shm.h common/disk/disk_shm.c \
 	common/disk/bounded_read.h common/disk/bounded_read.c \
+	common/disk/disk_wait.h common/disk/disk_wait.c \
 	common/disk/file_map.h common/disk/file_map.c common/disk/residency.h common/disk/residency.c \
 	common/crypto/coding.h common/crypto/coding.c \
 	common/disk/disk_coded.h common/disk/disk_coded_priv.h common/disk/disk_coded.c common/disk/coded_format.c \

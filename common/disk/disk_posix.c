@@ -16,9 +16,9 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
-#include "common/disk/bounded_read.h"
 #include "common/disk/direct.h"
 #include "common/disk/disk.h"
+#include "common/disk/disk_wait.h"
 
 struct posix {
 	struct disk disk;
@@ -54,6 +54,7 @@ open_at(struct disk *disk, int dir, const char *name, int flags)
 {
 	int at = fd_of(disk, dir);
 
+	disk_may_wait(posix_of(disk)->bounded && ((flags & O_CREAT) != 0 || !bounded_reads_apply()));
 	return (posix_of(disk)->bounded ? bounded_openat(at, name, flags, 0600) : openat(at, name, flags, 0600));
 }
 
@@ -90,25 +91,28 @@ posix_close(struct disk *disk, int handle)
 static ssize_t
 posix_pread(struct disk *disk, int handle, void *to, size_t n, uint64_t at)
 {
+	disk_may_read(posix_of(disk)->bounded);
 	return (posix_of(disk)->bounded ? bounded_pread(handle, to, n, at) : pread(handle, to, n, (off_t)at));
 }
 
 static ssize_t
 posix_pwritev(struct disk *disk, int handle, const struct iovec *iov, int n, uint64_t at)
 {
-	(void)disk;
+	disk_may_wait(posix_of(disk)->bounded);
 	return (pwritev(handle, iov, n, (off_t)at));
 }
 
 static ssize_t
 posix_pread_direct(struct disk *disk, int handle, void *to, size_t n, uint64_t at)
 {
+	disk_may_wait(posix_of(disk)->bounded);
 	return (direct_pread(&posix_of(disk)->direct, handle, to, n, at));
 }
 
 static ssize_t
 posix_pwritev_direct(struct disk *disk, int handle, const struct iovec *iov, int n, uint64_t at)
 {
+	disk_may_wait(posix_of(disk)->bounded);
 	return (direct_pwritev(&posix_of(disk)->direct, handle, iov, n, at));
 }
 
@@ -118,7 +122,7 @@ posix_allocate(struct disk *disk, int handle, uint64_t bytes)
 {
 	int result;
 
-	(void)disk;
+	disk_may_wait(posix_of(disk)->bounded);
 	while ((result = fallocate(handle, 0, 0, (off_t)bytes)) != 0 && errno == EINTR)
 		;
 	if (result != 0 && (errno == ENOSYS || errno == EPERM || errno == EINVAL))
@@ -138,6 +142,7 @@ posix_sync(struct disk *disk, int handle)
 {
 	int fd = fd_of(disk, handle);
 
+	disk_may_wait(posix_of(disk)->bounded);
 	return (handle == DISK_ROOT || (handle & DIR_MARK) != 0 ? fsync(fd) : fdatasync(fd));
 }
 
@@ -146,7 +151,7 @@ posix_sync(struct disk *disk, int handle)
 static int
 posix_push(struct disk *disk, int handle)
 {
-	(void)disk;
+	disk_may_wait(posix_of(disk)->bounded);
 	if (sync_file_range(handle, 0, 0, SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE) == 0)
 		return (0);
 	/* The call is a hint that a kernel or sandbox may lack.  An I/O error is reported only once. */
@@ -159,7 +164,7 @@ posix_push(struct disk *disk, int handle)
 static int
 posix_truncate(struct disk *disk, int handle, uint64_t bytes)
 {
-	(void)disk;
+	disk_may_wait(posix_of(disk)->bounded);
 	return (ftruncate(handle, (off_t)bytes));
 }
 
@@ -178,18 +183,21 @@ posix_size(struct disk *disk, int handle, uint64_t *bytes)
 static int
 posix_rename(struct disk *disk, int from_dir, const char *from, int to_dir, const char *to)
 {
+	disk_may_wait(posix_of(disk)->bounded);
 	return (renameat(fd_of(disk, from_dir), from, fd_of(disk, to_dir), to));
 }
 
 static int
 posix_unlink(struct disk *disk, int dir, const char *name, bool is_dir)
 {
+	disk_may_wait(posix_of(disk)->bounded);
 	return (unlinkat(fd_of(disk, dir), name, is_dir ? AT_REMOVEDIR : 0));
 }
 
 static int
 posix_mkdir(struct disk *disk, int dir, const char *name)
 {
+	disk_may_wait(posix_of(disk)->bounded);
 	return (mkdirat(fd_of(disk, dir), name, 0700));
 }
 
@@ -210,6 +218,7 @@ posix_list(struct disk *disk, int dir, disk_list_fn *fn, void *arg)
 	DIR *d = fd < 0 ? NULL : fdopendir(fd);
 	struct dirent *entry;
 
+	disk_may_wait(posix_of(disk)->bounded);
 	if (d == NULL) {
 		error = errno;
 		if (fd >= 0)

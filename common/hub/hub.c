@@ -9,6 +9,7 @@
 
 #include "common/base/steps.h"
 #include "common/disk/disk.h"
+#include "common/disk/disk_wait.h"
 #include "common/hub/hub_priv.h"
 #include "common/base/killpoint.h"
 #include "common/base/leaks.h"
@@ -212,9 +213,10 @@ hub_turn(struct hub *h)
 
 	if (h->role->slice_steps != NULL)
 		measure_turn(&h->turns);
+	(void)disk_waits_ban(h->role->slice_steps != NULL);
 	(void)work(h);
 	hub_ctl_flush(h);
-	hub_run_adopted(h);
+	DISK_WAIT("the deputy covers it", hub_run_adopted(h));
 	if (h->stopping) /* the deputy has taken the order */
 		return;
 	event_base_loop(h->base, hub_may_sleep(h) ? EVLOOP_ONCE : EVLOOP_NONBLOCK);
@@ -270,6 +272,7 @@ hub_run(struct hub *h)
 	while (!h->stopping)
 		hub_turn(h);
 	h->deputy.may_adopt = false;
+	(void)disk_waits_ban(false);
 	finish(h);
 	ctl_send_stopped(h->ctl, &stopped, &e);
 	leaks_search(h);

@@ -115,13 +115,22 @@ blocks_open(struct blocks *b, uint32_t number, struct str file, struct err *err)
 }
 
 static int
+remove_loaded(struct blocks *b, uint64_t first, uint64_t last, struct err *err)
+{
+	int result;
+
+	DISK_WAIT("tombstones of a restore", result = restore_remove(b->loader->restore, first, last, err));
+	return (result);
+}
+
+static int
 record_load(struct blocks *b, const struct store_message *m, struct err *err)
 {
 	uint64_t seq = m->seq & ~(ERASED | TOMBSTONE);
 
 	loader_reach(b->loader, seq, m->time);
 	if ((m->seq & TOMBSTONE) != 0)
-		return (restore_remove(b->loader->restore, seq, seq, err));
+		return (remove_loaded(b, seq, seq, err));
 	if ((m->seq & ERASED) != 0 || seq <= b->loader->stored_seq || seqset_has(&b->deleted, seq))
 		return (0);
 	if (b->idx_number == b->number && seqset_has(&b->idx_deleted, seq))
@@ -157,7 +166,7 @@ blocks_finish(struct blocks *b, struct err *err)
 	if (!b->index_late || b->deleted_done == b->deleted.count)
 		return (STEP_DONE);
 	range = &b->deleted.ranges[b->deleted_done++];
-	if (restore_remove(b->loader->restore, range->first, range->last, err) != 0)
+	if (remove_loaded(b, range->first, range->last, err) != 0)
 		return (STEP_FAILED);
 	return (STEP_AGAIN);
 }

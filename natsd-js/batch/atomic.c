@@ -48,6 +48,7 @@ decide_all(const struct batch *b, struct publish *all, struct str reply, struct 
 	struct rd in = rd_of(b->staged.data, b->staged.len);
 	struct publish *end = all + b->progress.count, *p;
 	struct in_flight before = { .count = 0 };
+	int rc;
 
 	for (p = all; p < end; p++) {
 		struct store_message m = { .subject = rd_str32(&in), .journalled = true };
@@ -67,7 +68,8 @@ decide_all(const struct batch *b, struct publish *all, struct str reply, struct 
 		p->proposed.batch_seq = before.count + 1;
 		if ((p->proposed.batch_ends = p + 1 == end))
 			p->proposed.reply = reply;
-		if (publish_decide(p) != 0) {
+		DISK_WAIT("the checks of an atomic batch", rc = publish_decide(p));
+		if (rc != 0) {
 			*why = p->why;
 			break;
 		}

@@ -127,10 +127,12 @@ news_load(struct js_stream *s)
 		return;
 	for (struct rd in = rd_of(value.p, value.n); rd_left(&in) >= LOSS_BYTES;) {
 		struct stream_change loss = { .first = rd_u64(&in) };
+		bool gone;
 
 		loss.last = rd_u64(&in);
 		loss.purged = rd_u8(&in) != 0;
-		if (is_gone(s, &loss))
+		DISK_WAIT("loading a stream's news", gone = is_gone(s, &loss));
+		if (gone)
 			news_add(s, &loss);
 	}
 	if (s->news == NULL)

@@ -81,8 +81,10 @@ work(void *arg, unsigned number)
 	struct jetstream *js = arg;
 	struct owner *o = &js->parallel->owners[number];
 
-	if (number > 0)
+	if (number > 0) {
 		steps_begin_turn(js_slice_steps(js->options));
+		(void)disk_waits_ban(true);
+	}
 	while (o->taken < o->end && !steps_spent() && request_try(entry_at(o, o->taken)))
 		o->taken += entry_bytes(entry_at(o, o->taken));
 	for (unsigned i = 0; i < STORAGES && js->parallel->with_timers; i++)

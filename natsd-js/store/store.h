@@ -33,7 +33,7 @@
 #include "common/disk/disk.h"
 #include "common/ring/doorbell.h"
 #include "common/base/err.h"
-#include "common/disk/bounded_read.h"
+#include "common/disk/disk_wait.h"
 #include "common/journal/journal.h"
 #include "common/base/mono.h"
 #include "common/base/str.h"

@@ -447,7 +447,13 @@ decide_or_defer(struct publish *p)
 int
 publish_now(struct publish *p)
 {
-	return ((p->rq != NULL ? decide_or_defer(p) : publish_decide(p)) != 0 ? -1 : publish_propose(p));
+	int rc;
+
+	if (p->rq != NULL)
+		rc = decide_or_defer(p);
+	else
+		DISK_WAIT("the checks of a marker, scheduled message or dead letter", rc = publish_decide(p));
+	return (rc != 0 ? -1 : publish_propose(p));
 }
 
 bool

@@ -329,6 +329,7 @@ enum store_result block_learn(struct block *, struct err *);
 static inline enum store_result
 block_know(struct block *b, struct err *err)
 {
+	disk_may_read(!b->stream->store->options.in_memory); /* even if the block is in memory this time */
 	b->used = true;
 	return (block_is_known(b) ? STORE_OK : block_learn(b, err));
 }

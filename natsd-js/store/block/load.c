@@ -291,7 +291,10 @@ block_know_in_time(struct block *b)
 {
 	const struct store *store = b->stream->store;
 
-	if (block_is_known(b) || store->replaying || store->options.read_only)
+	b->used = true;
+	if (block_is_known(b))
+		return (STORE_OK);
+	if (store->replaying || store->options.read_only)
 		return (block_know(b, NULL));
 	return (STORE_TRY(block_know(b, NULL)));
 }

@@ -445,7 +445,7 @@ cut_end(struct store *store, struct mono now)
 	if (!store->checkpoint->owes_erasure)
 		store->checkpoint->cuts = store->cuts_begun;
 	if (store->subjects->index != NULL)
-		sums_good(store->subjects->index);
+		DISK_WAIT("the first checkpoint of a process", sums_good(store->subjects->index));
 	if (store->checkpoint->stuck_records == STUCK_RECORDS_HELD)
 		return;
 	journal_release(store->writer, store->checkpoint->commit);

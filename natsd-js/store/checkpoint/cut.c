@@ -175,10 +175,12 @@ cut_gone(struct stream *s, struct job *j)
 static int
 cut_mend(struct stream *s, struct err *err)
 {
-	for (uint32_t i = 0; i < s->blocks->count; i++)
-		if (s->blocks->list[i]->broken && block_rewrite(s->blocks->list[i], err) != 0)
-			return (-1);
-	return (0);
+	int result = 0;
+
+	for (uint32_t i = 0; i < s->blocks->count && result == 0; i++)
+		if (s->blocks->list[i]->broken)
+			DISK_WAIT("a block whose write has failed", result = block_rewrite(s->blocks->list[i], err));
+	return (result == 0 ? 0 : -1);
 }
 
 static void

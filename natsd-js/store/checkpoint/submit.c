@@ -78,7 +78,7 @@ large_void(struct large *l)
 	    record_decode(l->data, l->bytes, record_place(l->uid, RECORD_IN_BLOCK, l->number,
 		l->at), &r) != 0)
 		return;
-	block_void(b, l->seq, &r);
+	DISK_WAIT("a failed large write", block_void(b, l->seq, &r));
 }
 
 /* The checkpoint that counts on the stream's large records must not be written. */

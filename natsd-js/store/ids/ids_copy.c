@@ -118,9 +118,11 @@ copy_log(struct stream *s)
 bool
 store_ids_stage(struct store *store)
 {
-	for (struct stream *s = store->dirty; s != NULL; s = s->next_dirty)
+	bool done = true;
+
+	for (struct stream *s = store->dirty; s != NULL && done; s = s->next_dirty)
 		if (s->ids != NULL && s->ids->renew && s->ids->window != 0 && !stream_is_stuck(s) &&
-		    s->ids->copy.state < COPY_COMPLETE && !copy_log(s))
-			return (false);
-	return (true);
+		    s->ids->copy.state < COPY_COMPLETE)
+			DISK_WAIT("rewriting the id log", done = copy_log(s));
+	return (done);
 }

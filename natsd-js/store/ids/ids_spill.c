@@ -77,7 +77,7 @@ void
 stream_ids_drop(struct stream *s, uint32_t parts)
 {
 	for (uint32_t i = 0; i < parts; i++)
-		spill_remove(s, &s->ids->parts[i]);
+		DISK_WAIT("deleting spilled ids", spill_remove(s, &s->ids->parts[i]));
 	ids_drop(s->ids, parts);
 	stream_ids_count(s);
 }
@@ -148,6 +148,7 @@ store_ids_spill(struct store *store, uint64_t bytes)
 {
 	struct stream *s;
 	struct err err;
+	int result;
 
 	if (store->ids->bytes <= bytes || store->replaying || store->options.read_only ||
 	    store_is_full(store) || mono_diff_ns(mono_now(), store->ids->spill_at) < 0)
@@ -157,7 +158,8 @@ store_ids_spill(struct store *store, uint64_t bytes)
 			store->cut_wanted = true;
 			return;
 		}
-		if (spill(s, &err) != 0) {
+		DISK_WAIT("spilling ids", result = spill(s, &err));
+		if (result != 0) {
 			if (!store->ids->spill_failing)
 				store_report(store, false, "message ids stay in memory: %s", err.text);
 			store->ids->spill_failing = true;

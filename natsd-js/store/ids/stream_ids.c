@@ -488,7 +488,7 @@ stream_ids_cut(struct stream *s, struct ids_job *j)
 		return (cut_copy(s, j));
 	ids_copy_forget(ids);
 	/* One that cannot be read is left as it is. */
-	whole = ids->renew && stream_ids_list(s, &all, NULL) == STORE_OK;
+	DISK_WAIT("rewriting the id log", whole = ids->renew && stream_ids_list(s, &all, NULL) == STORE_OK);
 	j->is_new = ids->renew || wants_new_file(ids);
 	if (j->is_new)
 		ids->writing = (struct id_file){ .number = ++ids->last_file,
@@ -632,6 +632,7 @@ stream_id(struct stream *s, struct str id, int64_t now, uint64_t *seq, struct er
 	struct id_entry e = ids_entry(id, 0, 0);
 	enum store_result result;
 
+	disk_may_read(!s->store->options.in_memory);
 	if (stream_is_offline(s))
 		return (stream_ready(s, err));
 	if (s->ids == NULL || s->ids->window == 0)

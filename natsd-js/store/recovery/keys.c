@@ -420,7 +420,7 @@ store_rotation_tend(struct store *store, struct mono now)
 	}
 	if (atomic_load(&store->shared->rekeying) > 0 || journal_wiping(store->journal))
 		return;
-	c->rotating = !old_keys_forget(store);
+	DISK_WAIT("the end of a key rotation", c->rotating = !old_keys_forget(store));
 	if (!c->rotating) {
 		store_report(store, false, "key rotation is complete after %" PRIu64 " MiB: "
 		    "no file needs the previous key", mib);
@@ -438,7 +438,7 @@ stream_compress(struct stream *s, bool on, struct err *err)
 
 	pthread_mutex_lock(&shared->lock);
 	if (on && !shared->coding.packs) {
-		result = key_name(s->store, 0, err);
+		DISK_WAIT("the first compressed stream", result = key_name(s->store, 0, err));
 		if (result == 0)
 			disk_coded_look(shared->disk);
 		shared->coding.packs = result == 0;

@@ -136,7 +136,7 @@ count_record(void *arg, const struct record *r, uint32_t offset)
 	if (count_message(s, r) != 0)
 		return (-1);
 	if (!c->in_turn)
-		make_room(s);
+		DISK_WAIT("rebuilding a stream's index at once", make_room(s));
 	return (0);
 }
 
@@ -257,8 +257,9 @@ int
 recount_finish(struct stream *s, struct err *err)
 {
 	struct steps_held held = steps_hold();
-	enum store_result result = recount_slice(s, err);
+	enum store_result result;
 
+	DISK_WAIT("rebuilding a stream's index at once", result = recount_slice(s, err));
 	steps_release(held);
 	return (result == STORE_OK ? 0 : -1);
 }

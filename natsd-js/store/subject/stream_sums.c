@@ -457,7 +457,7 @@ store_sums_renew(struct store *store)
 {
 	if (store->subjects->index == NULL || !sums_worn(store->subjects->index))
 		return;
-	sums_renew(store->subjects->index, &store->shared->keys);
+	DISK_WAIT("replacing a worn index", sums_renew(store->subjects->index, &store->shared->keys));
 	store->subjects->verify_uid = 0;
 	store->subjects->damaged = sums_worn(store->subjects->index);
 	if (!store->subjects->damaged)

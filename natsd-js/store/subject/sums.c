@@ -13,6 +13,7 @@
 #include "common/base/cursor.h"
 #include "common/base/mono.h"
 #include "common/base/steps.h"
+#include "common/disk/disk_wait.h"
 #include "natsd-js/store/subject/sums_priv.h"
 
 #define MAP_BYTES ((size_t)64 << 30) /* of address space; nothing is written through it */
@@ -332,6 +333,7 @@ deaths_count(struct sums *s, const char *folder)
 void
 sums_good(struct sums *s)
 {
+	disk_may_wait(s->deaths[0] != '\0');
 	if (s->deaths[0] != '\0')
 		(void)remove(s->deaths);
 	s->deaths[0] = '\0';
@@ -354,6 +356,7 @@ sums_renew(struct sums *s, const struct coding_keys *keys)
 {
 	bool other = false;
 
+	disk_may_wait(true);
 	env_close(s);
 	throw_away(s->folder);
 	if (try_open(s, s->folder, keys, &other, NULL) != 0)
@@ -434,6 +437,7 @@ sums_reader_move(struct sums *s)
 bool
 sums_table_fetch(struct sums *s, struct mono now)
 {
+	disk_may_read(true);
 	sums_pages_grow(&s->pages, s->bytes);
 	return (sums_pages_fetch_all(&s->pages, now));
 }

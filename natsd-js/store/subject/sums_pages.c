@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "common/base/str.h"
-#include "common/disk/bounded_read.h"
+#include "common/disk/disk_wait.h"
 #include "natsd-js/store/subject/sums_run.h"
 
 #define SEEK_KEYS 128u /* of a probe; about two pages */
@@ -120,6 +120,7 @@ reach(struct sums_run *r, const MDB_val *key, unsigned keys, struct mono now)
 	struct sums_pages *p = &r->pages;
 	struct probe *x;
 
+	disk_may_read(true);
 	if (mono_before(now, p->resident.whole_until) || !bounded_reads_apply() || key->mv_size > PROBE_KEY_MAX ||
 	    is_probed(p, key, now) || residency_is_whole(&p->resident, now) || (x = malloc(sizeof(*x))) == NULL)
 		return (true);

@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "common/base/cursor.h"
+#include "common/disk/disk_wait.h"
 #include "natsd-js/store/subject/sums_priv.h"
 
 #define FRESH_BYTES (1u << 20) /* of pages: a transaction may keep all of them in memory */
@@ -319,6 +320,7 @@ sums_remove(struct sums *s, uint64_t uid)
 	enum sums_result result;
 	uint64_t digest;
 
+	disk_may_wait(true);
 	pthread_mutex_lock(&s->writing);
 	digest = s->digest;
 	result = remove_some(s, uid);
@@ -680,6 +682,7 @@ sums_write(struct sums *s, const struct sums_batch *batches, unsigned n, struct 
 	uint64_t digest;
 	int error = list == NULL ? ENOMEM : 0;
 
+	disk_may_wait(true);
 	pthread_mutex_lock(&s->writing);
 	digest = s->digest;
 	if (error == 0)
