@@ -1,9 +1,11 @@
 #include "config.h"
 
+#include "common/base/killpoint.h"
 #include "common/base/log.h"
 #include "common/base/steps.h"
 
 _Thread_local struct steps steps_of_thread;
+static bool uses_clock; /* set before threads take steps */
 
 void
 steps_begin_turn(uint64_t slice)
@@ -23,6 +25,19 @@ void
 steps_end_turn(void)
 {
 	steps_of_thread.slice = 0;
+}
+
+void
+steps_use_clock(void)
+{
+	uses_clock = !KILLPOINT_BUILD;
+}
+
+void
+steps_take_time(int64_t ns)
+{
+	if (uses_clock)
+		steps_take((uint64_t)ns / 100);
 }
 
 #ifdef NATSD_KILLPOINTS

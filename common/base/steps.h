@@ -90,12 +90,12 @@ void steps_take_checked(uint64_t n, const char *place);
 #endif
 #define steps_take_bytes(bytes) steps_take(1 + (bytes) / STEPS_BYTES)
 
-/* steps_take_time - for work whose cost cannot be counted, such as page faults.  Test builds stay without clocks. */
-#ifdef NATSD_KILLPOINTS
-#define steps_take_time(ns) ((void)(ns))
-#else
-#define steps_take_time(ns) steps_take((uint64_t)(ns) / 100)
-#endif
+/*
+ * steps_take_time - for work whose cost cannot be counted, such as page faults.  It counts only in a program that has
+ * called steps_use_clock() and has no kill points, so that the counts of tests do not depend on the machine.
+ */
+void steps_use_clock(void);
+void steps_take_time(int64_t ns);
 
 /*
  * steps_hold, steps_release - the steps between them count like one steps_take(), and steps_spent()
