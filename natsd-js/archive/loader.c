@@ -22,7 +22,8 @@ loader_begin(struct loader *l, struct store *store, struct str account,
 		.around = { .stream = config, .standalone = true, .existing = true }, .annex = BUF_UNBOUNDED };
 	if (restore_begin(store, &id, &l->restore, err) != STORE_OK)
 		return (-1);
-	return (stream_compress(restore_stream(l->restore), compress, err) == STORE_OK ? 0 : -1);
+	stream_compress(restore_stream(l->restore), compress);
+	return (0);
 }
 
 void

@@ -172,7 +172,8 @@ enum store_result store_wait(struct store *, struct err *);
 /* store_process_ends - from now on large tables are not freed, which would only delay the exit. */
 void store_process_ends(void);
 
-/* stream_should_pause - its changes are about to use up the room of all streams, until the next checkpoint. */
+/* stream_should_pause - its changes are about to use up the room of all streams, until the next checkpoint
+ * or until its message ids have moved to files. */
 bool stream_should_pause(struct stream *);
 
 /* store_is_full - it refuses messages until the disk has more free space. */
@@ -299,7 +300,7 @@ bool stream_is_recounting(const struct stream *);
 uint64_t stream_lost(struct stream *, bool ever);
 
 /* stream_compress - its blocks are compressed from the next one on; for this life of the store. */
-enum store_result stream_compress(struct stream *, bool, struct err *);
+void stream_compress(struct stream *, bool);
 
 /* stream_lost_after - the next sequence that damage has taken since the store was opened; 0: none. */
 uint64_t stream_lost_after(const struct stream *, uint64_t seq);

@@ -1,5 +1,5 @@
 /*
- * The work of the store in each turn of its owner.
+ * The work of the store in each turn of its owner, and which streams wait for it.
  */
 #include "config.h"
 
@@ -17,6 +17,14 @@ store_has_slices(const struct store *store)
 	    (store->subjects->recounting && store->subjects->recount_advanced));
 }
 
+bool
+stream_should_pause(struct stream *s)
+{
+	bool sums = stream_sums_reach(s, 3) && (checkpoint_runs(s->store) || store_is_dirty(s->store));
+
+	return ((sums || stream_ids_wait(s)) && !journal_error(s->store->journal, NULL));
+}
+
 void
 store_tend(struct store *store, struct mono now)
 {
@@ -26,7 +34,6 @@ store_tend(struct store *store, struct mono now)
 		store_sums_trim(store);
 	store_sums_tend(store);
 	discard_more(&store->discarded);
-	store_ids_spill(store, store->options.id_cache);
 	pages_tend(store, now);
 	store_known_trim(store);
 	store_spares_trim(store, now);
@@ -49,6 +56,6 @@ store_turn(struct store *store, struct mono now)
 {
 	store_tend(store, now);
 	if (checkpoint_is_due(store, now) && compaction_stage(store) && store_ids_stage(store) &&
-	    store_sums_stage(store))
+	    store_sums_stage(store) && store_mend_stage(store))
 		checkpoint_begin(store, now);
 }

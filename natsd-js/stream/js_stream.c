@@ -105,14 +105,11 @@ configure_store(struct js_stream *s)
 {
 	const struct stream_config *c = s->config;
 	int64_t now = wall_now().ns; /* after an earlier time, the store would see its clock jump */
-	struct err err;
 
 	stream_ignore_ttl(s->stored, !c->allow_msg_ttl);
 	stream_max_age(s->stored, c->max_age, now);
 	stream_ids(s->stored, c->duplicate_window, now);
-	if (c->storage == STORAGE_FILE &&
-	    stream_compress(s->stored, c->compression != 0, &err) != STORE_OK)
-		log_error("stream " STREAM_FMT ": %s", STREAM_ARG(s), err.text);
+	stream_compress(s->stored, c->storage == STORAGE_FILE && c->compression != 0);
 }
 
 enum store_result

@@ -63,9 +63,9 @@ uint8_t *large_load(struct store *, uint64_t uid, const struct large_head *, str
     struct err *);
 bool large_is_absent(const struct err *);
 
-/* The side of the sync thread.  larges_new - `streams` is a handle of the store. */
+/* The side of the sync thread. */
 struct larges;
-struct larges *larges_new(struct disk *, int streams);
+struct larges *larges_new(struct store *);
 void larges_free(struct larges *); /* NULL is fine */
 /* larges_sync_error - for the owner: the errno of a failed sync of the interval, once; 0: none. */
 int larges_sync_error(struct larges *);

@@ -11,6 +11,7 @@
 
 #include "common/base/cursor.h"
 #include "natsd-js/store/block/large.h"
+#include "natsd-js/store/core/keys_file.h"
 
 #define FAILED_KEPT 16u
 #define RUN_MAX 64 /* records in one write */
@@ -23,6 +24,7 @@ struct large_file {
 };
 
 struct larges {
+	struct store *store; /* only for what its owners share */
 	struct disk *disk;
 	int streams;
 	struct large_file failed[FAILED_KEPT]; /* the last ones: never written again */
@@ -33,14 +35,15 @@ struct larges {
 };
 
 struct larges *
-larges_new(struct disk *disk, int streams)
+larges_new(struct store *store)
 {
 	struct larges *w = calloc(1, sizeof(*w));
 
 	if (w == NULL)
 		return (NULL);
-	w->disk = disk;
-	w->streams = streams;
+	w->store = store;
+	w->disk = store->disk;
+	w->streams = store->streams_dir;
 	return (w);
 }
 
@@ -202,7 +205,7 @@ file_do(struct larges *w, struct large *first, bool sync)
 
 	if (has_failed(w, first))
 		err_set(&err, "block %08" PRIx32 " could not be written before", f.number);
-	else
+	else if (!f.packed || keys_allow_packing(w->store, &err) == 0)
 		folder = folder_of(w, f.uid, &err);
 	if (folder >= 0)
 		handle = file_open(w, folder, &f, &err);

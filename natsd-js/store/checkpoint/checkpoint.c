@@ -364,6 +364,13 @@ store_landed(struct store *store, struct job *j)
 }
 
 static void
+errand_landed(struct store *store, struct job *j)
+{
+	j->errand->end(j->errand, store);
+	j->errand = NULL;
+}
+
+static void
 cut_take(struct store *store)
 {
 	struct job *j = jobs_take(store->checkpoint->jobs), *next;
@@ -373,7 +380,9 @@ cut_take(struct store *store)
 	for (; j != NULL; j = next) {
 		next = j->next;
 		store->checkpoint->running--;
-		if (j->space != SPACE_NOTHING)
+		if (j->errand != NULL)
+			errand_landed(store, j);
+		else if (j->space != SPACE_NOTHING)
 			space_landed(store, j->space, j->space_bytes, j->failed);
 		else if (j->uid == 0)
 			store_landed(store, j);
@@ -434,7 +443,7 @@ cut_end(struct store *store, struct mono now)
 	store->checkpoint->writes_early = false;
 	if (aside)
 		return;
-	store_sums_renew(store);
+	checkpoint_errand(store, store_sums_renewal(store));
 	store_sums_trim(store);
 	if (store->cut_failed) {
 		store->checkpoint->retry_at = mono_add_ms(now, RETRY_MS);
@@ -444,8 +453,6 @@ cut_end(struct store *store, struct mono now)
 	store->checkpoint->retry_at = now;
 	if (!store->checkpoint->owes_erasure)
 		store->checkpoint->cuts = store->cuts_begun;
-	if (store->subjects->index != NULL)
-		DISK_WAIT("the first checkpoint of a process", sums_good(store->subjects->index));
 	if (store->checkpoint->stuck_records == STUCK_RECORDS_HELD)
 		return;
 	journal_release(store->writer, store->checkpoint->commit);
@@ -486,6 +493,20 @@ aside_begin(struct store *store, struct job *first, uint32_t count)
 	jobs_put(store->checkpoint->jobs, first);
 	if (!store->options.thread)
 		jobs_run(store->checkpoint->jobs);
+}
+
+void
+checkpoint_errand(struct store *store, struct errand *errand)
+{
+	struct job *j = errand == NULL ? NULL : job_new(0);
+
+	assert(!checkpoint_runs(store));
+	if (j != NULL) {
+		j->errand = errand;
+		aside_begin(store, j, 1);
+	} else if (errand != NULL) {
+		errand->end(errand, store);
+	}
 }
 
 static struct job *
@@ -645,6 +666,17 @@ checkpoint_tend(struct store *store, struct mono now)
 		cut_go_on(store, now);
 }
 
+/* Spills and checkpoints take turns, unless the ids are far beyond their memory: then writers have to wait anyway. */
+static void
+spill_begin(struct store *store, struct mono now)
+{
+	if (checkpoint_runs(store) || !store_ids_want_errand(store) ||
+	    (store->checkpoint->spilled_after == store->cuts_begun && wants(store, now) && !store_ids_overflow(store)))
+		return;
+	store->checkpoint->spilled_after = store->cuts_begun;
+	checkpoint_errand(store, store_ids_errand(store));
+}
+
 void
 checkpoint_tend_aside(struct store *store, struct mono now)
 {
@@ -652,6 +684,7 @@ checkpoint_tend_aside(struct store *store, struct mono now)
 	if (!checkpoint_runs(store) && store->commit->stuck_count > 0 &&
 	    mono_diff_ns(now, store->checkpoint->probe_at) >= 0)
 		probes_begin(store, now, false);
+	spill_begin(store, now);
 	if (store->blocks->early_wanted && !checkpoint_runs(store) && !wants(store, now) &&
 	    store->checkpoint->early_closed != journal_ticket(store->writer))
 		early_begin(store);
@@ -708,7 +741,12 @@ static enum store_result
 checkpoint(struct store *store, struct err *err)
 {
 	enum store_result result = cut_wait(store, err);
+	struct errand *spill;
 
+	while (result == STORE_OK && store_ids_overflow(store) && (spill = store_ids_errand(store)) != NULL) {
+		checkpoint_errand(store, spill);
+		result = cut_wait(store, err);
+	}
 	/* What failed was wanted before: the second and third try go to other files. */
 	for (unsigned i = 0; i < 3 && result == STORE_OK; i++) {
 		space_begin(store, mono_now());

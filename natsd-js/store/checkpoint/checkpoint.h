@@ -39,6 +39,7 @@ struct checkpoint {
 	uint64_t quiet_ticket;	 /* has been the open one ... */
 	struct mono quiet_since; /* ... since then */
 	struct mono probe_at;
+	uint64_t spilled_after; /* the cut behind which message ids last had the thread */
 };
 
 struct stream_files {
@@ -57,7 +58,9 @@ struct stream_files {
 /*
  * checkpoint_is_due - none runs, one is wanted, and the journal works.
  * checkpoint_tend - in each turn: takes the running one a step further.
- * checkpoint_tend_aside - in each turn: probes stuck streams, changes the reserve and writes early, between checkpoints.
+ * checkpoint_tend_aside - in each turn: probes stuck streams, changes the reserve, spills ids and writes early,
+ *	between checkpoints.
+ * checkpoint_errand - while none runs: the thread takes the errand, if there is one.  Without memory it ends at once.
  * checkpoint_note - before each submit.
  * checkpoint_free - what is on its way is waited for, and forgotten.
  */
@@ -65,6 +68,7 @@ bool checkpoint_is_due(const struct store *, struct mono now);
 void checkpoint_begin(struct store *, struct mono now);
 void checkpoint_tend(struct store *, struct mono now);
 void checkpoint_tend_aside(struct store *, struct mono now);
+void checkpoint_errand(struct store *, struct errand *);
 void checkpoint_note(struct store *);
 void checkpoint_free(struct store *);
 
@@ -74,6 +78,8 @@ bool store_is_durable(struct store *); /* all its changes are synced in the jour
 void store_sleep(struct store *); /* until something is done, or for a while */
 
 /* cut.c */
+/* store_mend_stage - before a checkpoint: rewrites broken blocks.  false: the disk has not answered in time. */
+bool store_mend_stage(struct store *);
 struct job *cut_stream(struct stream *, struct err *);
 int cut_gone(struct stream *, struct job *); /* only the files that go; -1: no memory */
 struct job *cut_early(struct stream *);      /* only its tails; NULL: none can be written now */

@@ -177,10 +177,26 @@ cut_mend(struct stream *s, struct err *err)
 {
 	int result = 0;
 
+	bounded_reads_begin();
 	for (uint32_t i = 0; i < s->blocks->count && result == 0; i++)
 		if (s->blocks->list[i]->broken)
-			DISK_WAIT("a block whose write has failed", result = block_rewrite(s->blocks->list[i], err));
-	return (result == 0 ? 0 : -1);
+			result = block_rewrite(s->blocks->list[i], err);
+	(void)bounded_reads_end();
+	return (result);
+}
+
+/* A cut cannot wait: there a late read would count as a failure of the stream.  Other errors are left to it. */
+bool
+store_mend_stage(struct store *store)
+{
+	struct steps_held held = steps_hold();
+
+	bounded_reads_begin();
+	for (struct stream *s = store->dirty; s != NULL && !bounded_reads_are_late(); s = s->next_dirty)
+		if (!stream_is_stuck(s))
+			(void)cut_mend(s, NULL);
+	steps_release(held);
+	return (!bounded_reads_end());
 }
 
 static void

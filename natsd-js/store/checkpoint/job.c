@@ -48,6 +48,8 @@ job_free(struct job *j)
 		free(j->blocks[i].holes);
 		contents_known_free(j->blocks[i].known);
 	}
+	if (j->errand != NULL)
+		j->errand->end(j->errand, NULL);
 	small_release(j->hold);
 	free(j->blocks);
 	free(j->gone);
@@ -200,6 +202,8 @@ store_do(const struct job_place *at, struct job *j)
 		return (space_do(at, j, &j->err));
 	if (j->with_mark && mark_write(j->store, j->mark, j->keep_upto, &j->err) != 0)
 		return (-1);
+	if (at->sums != NULL)
+		sums_good(at->sums);
 	if (!j->with_catalogue)
 		return (0);
 	if (catalogue_write(j->store, &j->catalogue, &j->err) != 0 || keep_do(at, j) != 0)
@@ -214,6 +218,8 @@ jobs_do(struct jobs *js, struct job *list)
 {
 	if (list->uid != 0)
 		return (job_streams_do(&js->place, list));
+	if (list->errand != NULL)
+		return (list->errand->run(list->errand));
 	list->failed = store_do(&js->place, list) != 0;
 	for (uint32_t i = 0; list->failed && job_lacks_space(list) && i < list->remove_count; i++)
 		blocks_remove(&js->place, list->remove[i]);

@@ -75,7 +75,8 @@ struct job {
 	uint64_t probe_bytes; /* that it would take */
 	/* for the store itself, with uid 0 */
 	struct store *store;
-	enum space_job space; /* nothing but this */
+	struct errand *errand; /* nothing but this */
+	enum space_job space;  /* or this */
 	uint64_t space_bytes;
 	bool with_mark, with_catalogue;
 	struct store_mark mark;
@@ -122,6 +123,7 @@ job_state_parts(const struct job *j, struct iovec parts[2])
 
 /* Where the thread does them; sums may be NULL. */
 struct job_place {
+	struct store *store; /* only for what its owners share */
 	struct disk *disk;
 	struct disk *below; /* for bytes as they are: the journal, zeros; the same handles */
 	int top, streams, journal_dir; /* handles of the store */

@@ -16,6 +16,7 @@
 #include "natsd-js/store/block/block.h"
 #include "natsd-js/store/checkpoint/checkpoint.h"
 #include "natsd-js/store/commit/keep.h"
+#include "natsd-js/store/core/keys_file.h"
 
 #define STATE "state"
 #define STATE_FRESH "state.new"
@@ -398,6 +399,16 @@ make_room(struct disk *disk, struct job *list)
 
 /* ---- all of them ---- */
 
+static void
+packing_do(const struct job_place *at, struct job *list)
+{
+	struct err err;
+
+	for (struct job *j = list; j != NULL; j = j->next)
+		if (!j->failed && j->packed && j->block_count > 0 && keys_allow_packing(at->store, &err) != 0)
+			fail(j, &err);
+}
+
 /* The blocks are durable. */
 static void
 blocks_do(struct disk *disk, struct job *list)
@@ -437,6 +448,8 @@ sums_do(const struct job_place *at, struct job *list)
 	failed = n > 0 && sums_write(at->sums, batches, n, NULL) != 0;
 	for (struct job *j = list; j != NULL; j = j->next)
 		j->sums.failed = failed;
+	if (n > 0)
+		sums_good(at->sums);
 }
 
 typedef int step(struct disk *, struct job *, struct err *);
@@ -490,6 +503,7 @@ job_streams_do(const struct job_place *at, struct job *list)
 	if (!list->progress.begun) {
 		list->progress.begun = true;
 		folders_do(at, list);
+		packing_do(at, list);
 		if (list->probe)
 			each(disk, list, keep_probe);
 		else

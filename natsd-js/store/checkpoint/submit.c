@@ -78,7 +78,9 @@ large_void(struct large *l)
 	    record_decode(l->data, l->bytes, record_place(l->uid, RECORD_IN_BLOCK, l->number,
 		l->at), &r) != 0)
 		return;
-	DISK_WAIT("a failed large write", block_void(b, l->seq, &r));
+	bounded_reads_begin(); /* if the index is late, the subjects are counted again */
+	block_void(b, l->seq, &r);
+	(void)bounded_reads_end();
 }
 
 /* The checkpoint that counts on the stream's large records must not be written. */

@@ -29,13 +29,6 @@ is_behind(const struct store *store)
 }
 
 bool
-stream_should_pause(struct stream *s)
-{
-	return (stream_sums_reach(s, 3) && (checkpoint_runs(s->store) || store_is_dirty(s->store)) &&
-	    !journal_error(s->store->journal, NULL));
-}
-
-bool
 stream_must_wait(struct stream *s)
 {
 	struct store *store = s->store;

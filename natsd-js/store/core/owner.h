@@ -49,7 +49,7 @@ struct store_coding { /* what `keys` says */
 	uint64_t ids[STORE_KEYS]; /* of keys that may have sealed files, 0: files may be compressed */
 	unsigned count;
 	enum cipher last; /* of the life before */
-	bool packs;   /* files may be coded */
+	atomic_bool packs; /* files may be coded */
 	bool changed; /* what is written from now on is coded in another way than some files */
 	bool rotating; /* and the end of that was not reported yet */
 	struct mono report_at;
@@ -87,7 +87,14 @@ enum checkpoint_phase {
 	CHECKPOINT_COMMITTING, /* the cut is made; its last commit is in flight */
 	CHECKPOINT_SYNCING,    /* that commit is done; with a sync interval it is not durable yet */
 	CHECKPOINT_WRITING,    /* the jobs run */
-	CHECKPOINT_ASIDE,      /* no checkpoint, but its thread probes streams, changes the reserve or writes early */
+	CHECKPOINT_ASIDE,      /* no checkpoint, but its thread probes streams, changes the reserve, writes early or runs an errand */
+};
+
+/* Work on files that a layer hands to the thread of the jobs, between two checkpoints.  It is the first member of a
+ * struct with all that run() uses, and says "failed" until run() has found otherwise. */
+struct errand {
+	bool (*run)(struct errand *); /* false: the slice of steps is used up, call again */
+	void (*end)(struct errand *, struct store *); /* takes the result and frees it; NULL: the store is closing */
 };
 
 struct store {

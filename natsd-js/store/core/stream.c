@@ -65,6 +65,12 @@ stream_folder(struct stream *s, struct err *err)
 }
 
 void
+stream_compress(struct stream *s, bool on)
+{
+	s->packed = on;
+}
+
+void
 stream_tell(struct stream *s, store_told *fn, void *arg)
 {
 	s->told = fn;

@@ -129,7 +129,11 @@ ids_drop(struct ids *ids, uint32_t parts)
 		return;
 	for (struct id_part *p = ids->parts; p < ids->parts + parts; p++) {
 		ids->bytes -= p->slots == NULL ? 0 : p->size * sizeof(*p->slots);
-		free(p->slots);
+		ids->lent -= p->lent ? p->size * sizeof(*p->slots) : 0;
+		if (p->file != 0)
+			ids->spills_dropped = p->file;
+		if (!p->lent)
+			free(p->slots);
 		free(p->filter);
 		free(p->checks);
 	}

@@ -55,8 +55,9 @@ struct id_part {
 	bool closed;	     /* its slots do not change any more */
 	uint64_t last_seq;   /* ids of higher sequences are void */
 	int64_t first_time, last_time;
-	uint32_t file, written; /* its number, 0: none; slots that are in it */
-	uint32_t *checks;	/* of each page of the file */
+	bool lent;	  /* its slots belong to the errand that writes them */
+	uint32_t file;	  /* its number, 0: none; they rise with the parts */
+	uint32_t *checks; /* of each page of the file */
 };
 
 struct id_key { /* where an id is looked for; keyed, since clients can choose the stored hash */
@@ -84,8 +85,9 @@ struct ids {
 	struct id_part *parts; /* the oldest first */
 	uint32_t part_count, part_room;
 	uint32_t part_slots_max;
-	size_t bytes;	     /* of the slots in memory */
+	size_t bytes, lent;  /* of the slots in memory; of those that are being written */
 	uint32_t last_spill; /* number of a part's file; never used again */
+	uint32_t spills_dropped, spills_removed; /* up to these numbers the parts are gone; their files too */
 	bool known;	     /* the whole log is in the parts */
 	struct ids_reading reading;
 	struct id_list fresh, flight; /* the end of the log: not in a file yet; on its way there */

@@ -1,9 +1,11 @@
 /*
  * After a failed write or a change of key, a stream's log of message ids moves to one new file.  Its
  * records are copied in slices before the checkpoint that writes the file.  If one of them does not
- * verify, that checkpoint encodes the ids from memory instead.
+ * verify, the ids are encoded from their tables instead.  The checkpoint waits for a read that is late.
  */
 #include "config.h"
+
+#include <stdlib.h>
 
 #include "natsd-js/store/base/record.h"
 #include "natsd-js/store/ids/stream_ids.h"
@@ -87,7 +89,25 @@ copy_file(struct stream *s, const struct id_file *from)
 	return (result);
 }
 
-/* false: the slice of steps is used up. */
+/* The checkpoint appends the ids that are in no file yet.  To read those twice changes nothing. */
+static int
+copy_tables(struct stream *s)
+{
+	struct ids_copy *c = &s->ids->copy;
+	struct steps_held held = steps_hold();
+	struct id_list all;
+	int result = -1;
+
+	if (stream_ids_list(s, &all, NULL) == STORE_OK) {
+		c->bytes.len = c->to.bytes = c->to.link = 0;
+		result = stream_ids_encode(s, &all, &c->to, &c->bytes);
+	}
+	free(all.list);
+	steps_release(held);
+	return (result);
+}
+
+/* false: the slice of steps is used up, or a read is late. */
 static bool
 copy_log(struct stream *s)
 {
@@ -95,7 +115,7 @@ copy_log(struct stream *s)
 	struct ids_copy *c = &ids->copy;
 
 	/* The checkpoint removes the old files, so no lookup may need them any more. */
-	if (stream_ids_load_log(s, NULL) == STORE_BUSY)
+	if (stream_ids_load_log(s, NULL) == STORE_BUSY || bounded_reads_are_late())
 		return (false);
 	if (c->state == COPY_NONE)
 		*c = (struct ids_copy){ .state = COPY_RUNNING, .bytes = BUF_INIT(COPY_BYTES_MAX),
@@ -107,7 +127,11 @@ copy_log(struct stream *s)
 			c->from++;
 			c->offset = 0;
 		} else if (copy_file(s, &ids->files[c->from]) != 0) {
-			c->state = COPY_FAILED;
+			bool listed = !bounded_reads_are_late() && copy_tables(s) == 0;
+
+			if (!listed && bounded_reads_are_late())
+				return (false);
+			c->state = listed ? COPY_COMPLETE : COPY_FAILED;
 		} else if (steps_spent()) {
 			return (false);
 		}
@@ -120,9 +144,11 @@ store_ids_stage(struct store *store)
 {
 	bool done = true;
 
+	bounded_reads_begin();
 	for (struct stream *s = store->dirty; s != NULL && done; s = s->next_dirty)
 		if (s->ids != NULL && s->ids->renew && s->ids->window != 0 && !stream_is_stuck(s) &&
 		    s->ids->copy.state < COPY_COMPLETE)
-			DISK_WAIT("rewriting the id log", done = copy_log(s));
+			done = copy_log(s);
+	(void)bounded_reads_end();
 	return (done);
 }

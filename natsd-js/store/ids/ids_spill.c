@@ -3,11 +3,12 @@
  *
  * Such a file is a cache of this process alone: it is never synced, its checks stay in memory, and if it
  * fails the log is read again.  The stream that takes the most memory gives up its oldest part first, so
- * one stream's ids slow down no other.
+ * one stream's ids slow down no other.  Files are written and removed by errands, on the thread of the jobs.
  */
 #include "config.h"
 
 #include <errno.h>
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -21,6 +22,25 @@
 #define FILE_STEPS 60u /* to open one */
 #define RETRY_MS 1000
 #define SUFFIX ".spill"
+#define SPILLS_MAX 64u /* of one errand */
+
+struct spill { /* for one stream: files to remove, or a part to write */
+	uint64_t uid;
+	uint32_t removed, dropped; /* the files behind the first number go, up to the second */
+	uint32_t file;
+	struct id_entry *slots; /* the part reads them meanwhile, unless it is dropped */
+	uint32_t size, written;
+	uint32_t *checks;
+};
+
+struct spills {
+	struct errand errand;
+	struct disk *disk;
+	int streams_dir;
+	struct spill list[SPILLS_MAX];
+	uint32_t count, done; /* those behind `done` have failed */
+	struct err err;
+};
 
 static void
 spill_name(char name[IDS_NAME_BYTES], uint32_t number)
@@ -34,38 +54,6 @@ ids_spill_is_named(const char *name)
 	return (strlen(name) == 8 + strlen(SUFFIX) && strcmp(name + 8, SUFFIX) == 0);
 }
 
-static int
-spill_open(struct stream *s, const struct id_part *p, enum disk_open how, struct err *err)
-{
-	int folder = stream_folder(s, err), handle;
-	char name[IDS_NAME_BYTES];
-
-	steps_take(FILE_STEPS);
-	if (folder < 0)
-		return (-1);
-	spill_name(name, p->file);
-	if (how != DISK_READ)
-		handle = store_file_open(s->store->disk, folder, name, how, err);
-	else if ((handle = disk_open(s->store->disk, folder, name, how)) < 0)
-		err_sys(err, "open %s", name);
-	disk_close(s->store->disk, folder);
-	return (handle);
-}
-
-/* One that stays is removed when the stream is next opened. */
-static void
-spill_remove(struct stream *s, struct id_part *p)
-{
-	int folder = p->file == 0 ? -1 : stream_folder(s, NULL);
-	char name[IDS_NAME_BYTES];
-
-	spill_name(name, p->file);
-	if (folder >= 0)
-		(void)disk_unlink(s->store->disk, folder, name);
-	disk_close(s->store->disk, folder);
-	p->file = p->written = 0;
-}
-
 void
 stream_ids_count(struct stream *s)
 {
@@ -76,57 +64,160 @@ stream_ids_count(struct stream *s)
 void
 stream_ids_drop(struct stream *s, uint32_t parts)
 {
-	for (uint32_t i = 0; i < parts; i++)
-		DISK_WAIT("deleting spilled ids", spill_remove(s, &s->ids->parts[i]));
 	ids_drop(s->ids, parts);
+	s->store->ids->dropped |= s->ids->spills_dropped > s->ids->spills_removed;
 	stream_ids_count(s);
 }
 
-/* ---- writing ---- */
+/* ---- the errand, on the thread of the jobs ---- */
+
+/* One that stays is removed when the stream is next opened. */
+static void
+file_remove(struct disk *disk, int folder, uint32_t number)
+{
+	char name[IDS_NAME_BYTES];
+
+	spill_name(name, number);
+	(void)disk_unlink(disk, folder, name);
+}
 
 static int
-write_slots(struct disk *disk, int handle, struct id_part *p, struct err *err)
+write_slots(struct disk *disk, int handle, struct spill *x, struct err *err)
 {
-	uint32_t n = p->size < WRITE_SLOTS ? p->size : WRITE_SLOTS;
+	uint32_t n = x->size < WRITE_SLOTS ? x->size : WRITE_SLOTS;
 
 	do {
-		if (disk_write_all(disk, handle, p->slots + p->written, n * sizeof(*p->slots),
-			p->written * sizeof(*p->slots)) != 0)
-			return (err_sys(err, "write %08x" SUFFIX, p->file));
-		for (uint32_t end = p->written + n; p->written < end; p->written += PAGE_SLOTS)
-			p->checks[p->written / PAGE_SLOTS] =
-			    (uint32_t)XXH3_64bits(p->slots + p->written, PAGE_BYTES);
-		steps_take_bytes(2 * sizeof(*p->slots) * n);
-	} while (p->written < p->size && !steps_spent());
+		if (disk_write_all(disk, handle, x->slots + x->written, n * sizeof(*x->slots),
+			x->written * sizeof(*x->slots)) != 0)
+			return (err_sys(err, "write %08x" SUFFIX, x->file));
+		for (uint32_t end = x->written + n; x->written < end; x->written += PAGE_SLOTS)
+			x->checks[x->written / PAGE_SLOTS] =
+			    (uint32_t)XXH3_64bits(x->slots + x->written, PAGE_BYTES);
+		steps_take_bytes(2 * sizeof(*x->slots) * n);
+	} while (x->written < x->size && !steps_spent());
 	return (0);
 }
 
-/* Some more of the stream's oldest part in memory. */
 static int
-spill(struct stream *s, struct err *err)
+file_write(struct disk *disk, int folder, struct spill *x, struct err *err)
 {
-	struct id_part *p = s->ids->parts;
+	char name[IDS_NAME_BYTES];
 	int handle, result;
 
-	while (p->slots == NULL)
-		p++;
-	p->closed = true;
-	if (p->checks == NULL && (p->checks = calloc(p->size / PAGE_SLOTS, sizeof(uint32_t))) == NULL)
-		return (err_set(err, "out of memory"));
-	if (p->written == 0)
-		p->file = ++s->ids->last_spill;
-	handle = spill_open(s, p, p->written == 0 ? DISK_CREATE : DISK_WRITE, err);
-	result = handle < 0 ? -1 : write_slots(s->store->disk, handle, p, err);
-	disk_close(s->store->disk, handle);
-	if (result != 0) {
-		spill_remove(s, p);
-	} else if (p->written == p->size) {
-		free(p->slots);
-		p->slots = NULL;
-		s->ids->bytes -= p->size * sizeof(struct id_entry);
-		stream_ids_count(s);
-	}
+	spill_name(name, x->file);
+	handle = store_file_open(disk, folder, name, x->written == 0 ? DISK_CREATE : DISK_WRITE, err);
+	result = handle < 0 ? -1 : write_slots(disk, handle, x, err);
+	disk_close(disk, handle);
+	if (result != 0)
+		file_remove(disk, folder, x->file);
 	return (result);
+}
+
+static int
+spill_do(struct spills *all, struct spill *x)
+{
+	char name[20];
+	int folder, result;
+
+	steps_take(FILE_STEPS);
+	(void)snprintf(name, sizeof(name), "%016" PRIx64, x->uid);
+	folder = disk_open(all->disk, all->streams_dir, name, DISK_DIR);
+	if (folder < 0)
+		return (x->slots == NULL ? 0 : err_sys(&all->err, "open the folder of stream %s", name));
+	while (x->removed < x->dropped)
+		file_remove(all->disk, folder, ++x->removed);
+	result = x->slots == NULL ? 0 : file_write(all->disk, folder, x, &all->err);
+	disk_close(all->disk, folder);
+	return (result);
+}
+
+static bool
+spills_run(struct errand *errand)
+{
+	struct spills *all = (struct spills *)errand;
+
+	while (all->done < all->count && spill_do(all, &all->list[all->done]) == 0) {
+		all->done += all->list[all->done].written == all->list[all->done].size;
+		if (all->done < all->count && steps_spent())
+			return (false);
+	}
+	return (true);
+}
+
+/* ---- its end ---- */
+
+/* The part, if it is still there, takes the checks of its file, or else its slots back. */
+static void
+spill_landed(struct stream *s, struct spill *x, bool written)
+{
+	struct ids *ids = s->ids;
+	uint32_t i = 0;
+
+	while (i < ids->part_count && ids->parts[i].file != x->file)
+		i++;
+	if (i == ids->part_count)
+		return;
+	ids->parts[i].lent = false;
+	ids->lent -= x->size * sizeof(*x->slots);
+	if (!written) {
+		x->slots = NULL;
+		return;
+	}
+	ids->parts[i].slots = NULL;
+	ids->parts[i].checks = x->checks;
+	x->checks = NULL;
+	ids->bytes -= x->size * sizeof(*x->slots);
+	stream_ids_count(s);
+}
+
+/* After a failure the ids stay in memory: a stream without room on the disk soon takes no more. */
+static void
+spills_landed(struct store *store, struct spills *all)
+{
+	bool failed = all->done < all->count;
+
+	for (uint32_t i = 0; i < all->count; i++) {
+		struct stream *s = store_by_uid(store, all->list[i].uid);
+
+		if (s != NULL && all->list[i].slots != NULL)
+			spill_landed(s, &all->list[i], i < all->done);
+	}
+	if (all->list[all->count - 1].file == 0)
+		return; /* only removals */
+	if (failed && !store->ids->spill_failing)
+		store_report(store, false, "message ids stay in memory: %s", all->err.text);
+	if (failed)
+		store->ids->spill_at = mono_add_ms(mono_now(), RETRY_MS);
+	store->ids->spill_failing = failed;
+}
+
+static void
+spills_end(struct errand *errand, struct store *store)
+{
+	struct spills *all = (struct spills *)errand;
+
+	if (store != NULL)
+		spills_landed(store, all);
+	for (uint32_t i = 0; i < all->count; i++) {
+		free(all->list[i].slots);
+		free(all->list[i].checks);
+	}
+	free(all);
+}
+
+/* ---- what it gets to do ---- */
+
+static bool
+must_spill(const struct store *store, uint64_t bytes)
+{
+	return (store->ids->bytes > bytes && !store->options.read_only && !store_is_full(store) &&
+	    mono_diff_ns(mono_now(), store->ids->spill_at) >= 0);
+}
+
+static size_t
+spillable_bytes(const struct stream *s)
+{
+	return (s->ids == NULL || stream_is_stuck(s) || stream_is_offline(s) ? 0 : s->ids->bytes - s->ids->lent);
 }
 
 static struct stream *
@@ -135,44 +226,121 @@ largest(const struct store *store)
 	struct stream *found = NULL;
 
 	for (struct stream *s = store->all; s != NULL; s = s->next_all)
-		if (s->ids != NULL && !stream_is_stuck(s) && !stream_is_offline(s) &&
-		    s->ids->bytes > (found == NULL ? 0 : found->ids->bytes))
+		if (spillable_bytes(s) > (found == NULL ? 0 : spillable_bytes(found)))
 			found = s;
 	steps_take(store->stream_count / 4);
 	return (found);
 }
 
-/* Where that fails they stay in memory: a stream without room on the disk soon takes no more. */
-void
-store_ids_spill(struct store *store, uint64_t bytes)
+static void
+add_removals(struct store *store, struct spills *all)
 {
 	struct stream *s;
-	struct err err;
-	int result;
 
-	if (store->ids->bytes <= bytes || store->replaying || store->options.read_only ||
-	    store_is_full(store) || mono_diff_ns(mono_now(), store->ids->spill_at) < 0)
-		return;
-	while (store->ids->bytes > bytes && (s = largest(store)) != NULL) {
-		if (!stream_has_folder(s)) {
-			store->cut_wanted = true;
+	for (s = store->all; s != NULL && all->count < SPILLS_MAX / 2; s = s->next_all) {
+		if (s->ids == NULL || s->ids->spills_removed == s->ids->spills_dropped)
+			continue;
+		all->list[all->count++] = (struct spill){ .uid = s->uid, .removed = s->ids->spills_removed,
+			.dropped = s->ids->spills_dropped };
+		s->ids->spills_removed = s->ids->spills_dropped;
+	}
+	steps_take(store->stream_count / 4);
+	store->ids->dropped = s != NULL;
+}
+
+/* The stream's oldest part in memory.  Its bytes; 0: no memory. */
+static size_t
+add_part(struct stream *s, struct spills *all)
+{
+	struct id_part *p = s->ids->parts;
+	uint32_t *checks;
+
+	while (p->slots == NULL || p->lent)
+		p++;
+	if ((checks = calloc(p->size / PAGE_SLOTS, sizeof(*checks))) == NULL)
+		return (0);
+	p->closed = p->lent = true;
+	if (p->file == 0)
+		p->file = ++s->ids->last_spill;
+	s->ids->lent += p->size * sizeof(*p->slots);
+	all->list[all->count++] = (struct spill){ .uid = s->uid, .file = p->file, .slots = p->slots,
+		.size = p->size, .checks = checks };
+	return (p->size * sizeof(*p->slots));
+}
+
+static void
+add_parts(struct store *store, struct spills *all)
+{
+	uint64_t lent = 0;
+	struct stream *s;
+	size_t bytes;
+
+	while (all->count < SPILLS_MAX && (lent == 0 || !steps_spent()) &&
+	    must_spill(store, store->options.id_cache + lent) && (s = largest(store)) != NULL) {
+		store->cut_wanted |= !stream_has_folder(s);
+		if (!stream_has_folder(s) || (bytes = add_part(s, all)) == 0)
 			return;
-		}
-		DISK_WAIT("spilling ids", result = spill(s, &err));
-		if (result != 0) {
-			if (!store->ids->spill_failing)
-				store_report(store, false, "message ids stay in memory: %s", err.text);
-			store->ids->spill_failing = true;
-			store->ids->spill_at = mono_add_ms(mono_now(), RETRY_MS);
-			return;
-		}
-		store->ids->spill_failing = false;
-		if (steps_spent())
-			return;
+		lent += bytes;
 	}
 }
 
+struct errand *
+store_ids_errand(struct store *store)
+{
+	struct spills *all = malloc(sizeof(*all));
+
+	if (all == NULL)
+		return (NULL);
+	*all = (struct spills){ .errand = { spills_run, spills_end }, .disk = store->disk,
+		.streams_dir = store->streams_dir };
+	err_set(&all->err, "out of memory"); /* if it is never run */
+	if (store->ids->dropped)
+		add_removals(store, all);
+	add_parts(store, all);
+	if (all->count > 0)
+		return (&all->errand);
+	free(all);
+	return (NULL);
+}
+
+bool
+store_ids_want_errand(const struct store *store)
+{
+	return (store->ids->dropped || must_spill(store, store->options.id_cache));
+}
+
+bool
+store_ids_overflow(const struct store *store)
+{
+	return (!store->ids->spill_failing && must_spill(store, store->options.id_cache / 2 * 3));
+}
+
+bool
+stream_ids_wait(const struct stream *s)
+{
+	const struct store *store = s->store;
+
+	return (s->ids != NULL && store_ids_overflow(store) && !stream_is_stuck(s) && !stream_is_offline(s) &&
+	    s->ids->bytes > store->options.id_cache / 2 / store->stream_count);
+}
+
 /* ---- reading ---- */
+
+static int
+spill_open(struct stream *s, const struct id_part *p, struct err *err)
+{
+	int folder = stream_folder(s, err), handle;
+	char name[IDS_NAME_BYTES];
+
+	steps_take(FILE_STEPS);
+	if (folder < 0)
+		return (-1);
+	spill_name(name, p->file);
+	if ((handle = disk_open(s->store->disk, folder, name, DISK_READ)) < 0)
+		err_sys(err, "open %s", name);
+	disk_close(s->store->disk, folder);
+	return (handle);
+}
 
 static enum store_result
 read_page(struct stream *s, int handle, const struct id_part *p, uint32_t page,
@@ -201,7 +369,7 @@ static enum store_result
 find_in_file(struct stream *s, const struct id_part *p, uint32_t at, const struct id_entry *e,
     struct id_entry *found, struct err *err)
 {
-	int handle = spill_open(s, p, DISK_READ, err);
+	int handle = spill_open(s, p, err);
 	enum store_result result = handle < 0 ? not_opened() : STORE_OK;
 	struct id_entry page[PAGE_SLOTS], *slot = NULL;
 
@@ -275,7 +443,7 @@ list_slots(const struct ids *ids, const struct id_part *p, const struct id_entry
 static enum store_result
 list_file(struct stream *s, const struct id_part *p, struct id_list *l, struct err *err)
 {
-	int handle = spill_open(s, p, DISK_READ, err);
+	int handle = spill_open(s, p, err);
 	enum store_result result = handle < 0 ? not_opened() : STORE_OK;
 	struct id_entry page[PAGE_SLOTS];
 

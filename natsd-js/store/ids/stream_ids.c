@@ -46,24 +46,10 @@ ids_of(struct stream *s)
 	return (s->ids);
 }
 
-/* Turns move parts to files in slices.  Where that does not keep up, it is done here. */
-static void
-account(struct stream *s)
-{
-	struct steps_held held;
-
-	if (s->ids->counted == s->ids->bytes)
-		return;
-	stream_ids_count(s);
-	held = steps_hold();
-	store_ids_spill(s->store, s->store->options.id_cache / 2 * 3);
-	steps_release(held);
-}
-
 static int
 reserve(struct stream *s)
 {
-	account(s);
+	stream_ids_count(s);
 	return (ids_reserve(s->ids));
 }
 
@@ -148,7 +134,7 @@ record_take(struct stream *s, const struct record *r, struct err *err)
 	}
 	steps_take_bytes(r->bytes);
 	steps_release(held);
-	account(s);
+	stream_ids_count(s);
 	return (result == 0 ? STORE_OK : store_no_memory(err));
 }
 
@@ -309,10 +295,10 @@ stream_ids_load_log(struct stream *s, struct err *err)
 	result = files_read(s, err);
 	if (result == STORE_OK)
 		result = lists_take(s, err);
-	if (result == STORE_ERROR)
+	if (result == STORE_ERROR && !bounded_reads_are_late())
 		forget(s);
 	s->ids->known = result == STORE_OK;
-	account(s);
+	stream_ids_count(s);
 	return (result);
 }
 
@@ -396,7 +382,7 @@ gather(struct ids *ids)
 }
 
 static int
-put_record(struct stream *s, struct ids_job *j, struct id_file *f, const struct id_entry *list,
+put_record(struct stream *s, struct buf *to, struct id_file *f, const struct id_entry *list,
     uint32_t count)
 {
 	struct record r = { .type = RECORD_IDS, .link = f->link, .seq = count };
@@ -415,10 +401,10 @@ put_record(struct stream *s, struct ids_job *j, struct id_file *f, const struct 
 	}
 	r.payload = (struct str){ .p = (const char *)p, .n = (size_t)count * IDS_ENTRY_BYTES };
 	n = record_length(&r);
-	p = buf_room(&j->bytes, n);
+	p = buf_room(to, n);
 	if (p != NULL) {
 		record_encode(p, record_place(s->uid, RECORD_IN_IDS, f->number, f->bytes), &r);
-		j->bytes.len += n;
+		to->len += n;
 		steps_take_bytes(3 * n);
 		f->bytes += (uint32_t)n;
 		f->link = (uint32_t)r.check;
@@ -427,15 +413,15 @@ put_record(struct stream *s, struct ids_job *j, struct id_file *f, const struct 
 	return (p == NULL ? -1 : 0);
 }
 
-static int
-put_records(struct stream *s, struct ids_job *j, const struct id_list *l)
+int
+stream_ids_encode(struct stream *s, const struct id_list *l, struct id_file *f, struct buf *to)
 {
 	uint32_t count;
 
 	for (uint32_t i = 0; i < l->count; i += count) {
 		count = l->count - i;
 		count = count < IDS_RECORD_MAX ? count : IDS_RECORD_MAX;
-		if (put_record(s, j, &s->ids->writing, l->list + i, count) != 0)
+		if (put_record(s, to, f, l->list + i, count) != 0)
 			return (-1);
 	}
 	return (0);
@@ -461,7 +447,7 @@ cut_copy(struct stream *s, struct ids_job *j)
 	j->bytes = ids->copy.bytes;
 	ids->copy = (struct ids_copy){ .state = COPY_NONE };
 	j->number = j->unlink_to = ids->writing.number;
-	if (put_records(s, j, &ids->flight) != 0)
+	if (stream_ids_encode(s, &ids->flight, &ids->writing, &j->bytes) != 0)
 		return (-1);
 	j->wanted = j->is_new = ids->alone = ids->is_writing = ids->changed = true;
 	return (0);
@@ -488,7 +474,9 @@ stream_ids_cut(struct stream *s, struct ids_job *j)
 		return (cut_copy(s, j));
 	ids_copy_forget(ids);
 	/* One that cannot be read is left as it is. */
-	DISK_WAIT("rewriting the id log", whole = ids->renew && stream_ids_list(s, &all, NULL) == STORE_OK);
+	bounded_reads_begin();
+	whole = ids->renew && stream_ids_list(s, &all, NULL) == STORE_OK;
+	(void)bounded_reads_end();
 	j->is_new = ids->renew || wants_new_file(ids);
 	if (j->is_new)
 		ids->writing = (struct id_file){ .number = ++ids->last_file,
@@ -501,7 +489,7 @@ stream_ids_cut(struct stream *s, struct ids_job *j)
 	if (whole)
 		j->unlink_to = ids->writing.number;
 	ids->alone = whole;
-	result = put_records(s, j, whole ? &all : &ids->flight);
+	result = stream_ids_encode(s, whole ? &all : &ids->flight, &ids->writing, &j->bytes);
 	free(all.list);
 	if (result != 0)
 		return (-1);

@@ -11,6 +11,7 @@ struct store_ids {
 	uint64_t bytes;	      /* that the tables of all streams take */
 	struct mono spill_at; /* after a failure none is moved to a file before */
 	bool spill_failing;
+	bool dropped; /* some stream may have files of parts that are gone */
 };
 
 struct ids_job { /* the part of one stream in a checkpoint */
@@ -52,11 +53,13 @@ size_t stream_ids_state(const struct stream *, uint8_t *to, uint32_t *first);
 int stream_ids_load(struct stream *, struct str payload);
 void stream_ids_free(struct stream *);
 enum store_result stream_ids_load_log(struct stream *, struct err *); /* into the parts; sliced */
+/* stream_ids_encode - as records at the end of that file, behind what `to` holds.  -1: no memory. */
+int stream_ids_encode(struct stream *, const struct id_list *, struct id_file *, struct buf *to);
 
 /* ids_copy.c */
 /*
  * store_ids_stage - before a checkpoint: copies the logs that get a new file.  false: the slice of steps
- *	is used up.
+ *	is used up, or the disk has not answered in time.
  * ids_copy_forget - the copy was taken, or is outdated.
  */
 bool store_ids_stage(struct store *);
@@ -66,16 +69,22 @@ void ids_copy_forget(struct ids *);
 /*
  * stream_ids_find - in the parts.  stream_ids_copy - all of them, to be freed in any case.  Both return
  *	STORE_DAMAGED when a part's file is of no use.
- * stream_ids_drop - so many of the oldest parts, with their files.
+ * stream_ids_drop - so many of the oldest parts.  An errand removes their files.
  * stream_ids_count - the store learns how much memory they take.
- * store_ids_spill - a slice of moving parts to files, until at most so many bytes are in memory.
+ * store_ids_want_errand - files are to be removed, or parts beyond id_cache to be moved to files.
+ * store_ids_errand - some of that, while no other errand runs; NULL: nothing can be done now.
+ * store_ids_overflow - the parts take half as much again as id_cache, and errands can change that.
+ * stream_ids_wait - and this stream has more than its share, so it should get no more ids.
  */
 enum store_result stream_ids_find(struct stream *, const struct id_entry *, uint64_t *seq,
     struct err *);
 enum store_result stream_ids_copy(struct stream *, struct id_list *, struct err *);
 void stream_ids_drop(struct stream *, uint32_t parts);
 void stream_ids_count(struct stream *);
-void store_ids_spill(struct store *, uint64_t bytes);
+bool store_ids_want_errand(const struct store *);
+struct errand *store_ids_errand(struct store *);
+bool store_ids_overflow(const struct store *);
+bool stream_ids_wait(const struct stream *);
 bool ids_spill_is_named(const char *name);
 
 /* ids_file.c: of the thread of the jobs */

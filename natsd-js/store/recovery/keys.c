@@ -9,75 +9,18 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <xxhash.h>
 
 #include "common/base/cursor.h"
 #include "common/disk/disk_coded.h"
 #include "natsd-js/store/block/block.h"
+#include "natsd-js/store/checkpoint/checkpoint.h"
+#include "natsd-js/store/core/keys_file.h"
 #include "natsd-js/store/ids/stream_ids.h"
 #include "natsd-js/store/reclaim/reclaim.h"
 #include "natsd-js/store/recovery/recovery.h"
 
-#define KEYS_MAGIC "NATSDKEY"
 #define PREVIOUS "keys.previous"
 #define REPORT_MS 10000
-#define KEYS_VERSION 1u
-#define KEYS_HEAD 24u
-#define KEYS_BYTES (KEYS_HEAD + 8u * STORE_KEYS + 8u)
-
-/* ---- the file ---- */
-
-/* ENOENT: there is none; EINVAL: it is damaged; ENOTSUP: it is of a later format. */
-static int
-keys_load(struct store *store)
-{
-	struct store_coding *c = &store->shared->coding;
-	uint32_t version, count, cipher;
-	struct rd in, check;
-	size_t n;
-	uint8_t *p = disk_load(store->below, store->top, "keys", KEYS_BYTES, &n);
-
-	if (p == NULL)
-		return (-1);
-	in = rd_of(p, n);
-	check = rd_of(p + (n < 8 ? 0 : n - 8), n < 8 ? 0 : 8);
-	if (n < KEYS_HEAD + 8 || memcmp(rd_bytes(&in, 8).p, KEYS_MAGIC, 8) != 0 ||
-	    rd_u64(&check) != XXH3_64bits(p, n - 8)) {
-		free(p);
-		errno = EINVAL;
-		return (-1);
-	}
-	version = rd_u32(&in);
-	count = rd_u32(&in);
-	cipher = rd_u32(&in);
-	(void)rd_u32(&in);
-	c->last = (enum cipher)cipher;
-	c->count = 0;
-	for (uint32_t i = 0; i < count && i < STORE_KEYS; i++)
-		c->ids[c->count++] = rd_u64(&in);
-	n = rd_left(&in);
-	free(p);
-	errno = version > KEYS_VERSION ? ENOTSUP : EINVAL;
-	return (version == KEYS_VERSION && n == 8 ? 0 : -1);
-}
-
-static int
-keys_save(struct store *store, struct err *err)
-{
-	const struct store_coding *c = &store->shared->coding;
-	uint8_t bytes[KEYS_BYTES];
-	struct wr out = wr_of(bytes, sizeof(bytes));
-
-	wr_bytes(&out, KEYS_MAGIC, 8);
-	wr_u32(&out, KEYS_VERSION);
-	wr_u32(&out, c->count);
-	wr_u32(&out, store->shared->keys.cipher);
-	wr_u32(&out, 0);
-	for (unsigned i = 0; i < c->count; i++)
-		wr_u64(&out, c->ids[i]);
-	wr_u64(&out, XXH3_64bits(bytes, wr_len(&out)));
-	return (disk_replace(store->below, store->top, "keys", bytes, wr_len(&out), err));
-}
 
 /* ---- which are needed, file by file: when one is not there ---- */
 
@@ -264,25 +207,6 @@ last_guess(const struct store_coding *c)
 	return (CIPHER_NONE);
 }
 
-/* The id stands in the file from now on. */
-static int
-key_name(struct store *store, uint64_t id, struct err *err)
-{
-	struct store_coding *c = &store->shared->coding;
-	unsigned i = 0;
-
-	while (i < c->count && c->ids[i] != id)
-		i++;
-	if (i == c->count && c->count == STORE_KEYS)
-		return (err_set(err, "the store has files of %u keys", STORE_KEYS));
-	if (i == c->count)
-		c->ids[c->count++] = id;
-	/* The first is that of the last life. */
-	memmove(c->ids + 1, c->ids, i * sizeof(*c->ids));
-	c->ids[0] = id;
-	return (keys_save(store, err));
-}
-
 /* The file is written before the journal has its folder: without it a store that is not new has lost it. */
 static bool
 is_new(const struct store *store)
@@ -329,7 +253,7 @@ store_coding_open(struct store *store, struct err *err)
 	/* A crash at the end of a rotation can leave the old keys behind when `keys` names them no more. */
 	c->rotating = !store->options.read_only && (kept || has_old_keys(store) || (c->changed && !is_new(store)));
 	if (!store->options.read_only && (c->changed || (store->options.packed && !c->packs))) {
-		if (key_name(store, id, err) != 0)
+		if (keys_name(store, id, err) != 0)
 			return (-1);
 		c->packs = true;
 	} else if (!store->options.read_only && save && keys_save(store, err) != 0) {
@@ -381,24 +305,49 @@ store_coding_settle(struct store *store)
 
 /* ---- the end of a rotation ---- */
 
-/* false: some file still has one, or cannot be looked at. */
+struct forgetting {
+	struct errand errand;
+	struct store *store;
+	bool done; /* false: some file still has an old key, or cannot be looked at */
+};
+
 static bool
-old_keys_forget(struct store *store)
+old_keys_forget(struct errand *errand)
 {
-	struct store_coding *c = &store->shared->coding, before;
-	bool done;
+	struct forgetting *x = (struct forgetting *)errand;
+	struct store *store = x->store;
+	struct store_coding *c = &store->shared->coding;
+	uint64_t ids[STORE_KEYS];
+	unsigned count;
 
 	pthread_mutex_lock(&store->shared->lock);
-	before = *c;
-	done = files_look(store, NULL) == 0 && !has_old_keys(store) &&
-	    key_name(store, current_id(store), NULL) == 0 &&
+	memcpy(ids, c->ids, sizeof(ids));
+	count = c->count;
+	x->done = files_look(store, NULL) == 0 && !has_old_keys(store) &&
+	    keys_name(store, current_id(store), NULL) == 0 &&
 	    (disk_unlink(store->disk, store->top, PREVIOUS) == 0 || errno == ENOENT);
-	if (!done) {
-		memcpy(c->ids, before.ids, sizeof(c->ids));
-		c->count = before.count;
+	if (!x->done) {
+		memcpy(c->ids, ids, sizeof(ids));
+		c->count = count;
 	}
 	pthread_mutex_unlock(&store->shared->lock);
-	return (done);
+	return (true);
+}
+
+static void
+rotation_end(struct errand *errand, struct store *store)
+{
+	struct forgetting *x = (struct forgetting *)errand;
+
+	if (store != NULL && x->done) {
+		store->shared->coding.rotating = false;
+		store_report(store, false, "key rotation is complete after %" PRIu64 " MiB: "
+		    "no file needs the previous key", atomic_load(&store->shared->rekeyed_bytes) >> 20);
+	} else if (store != NULL) {
+		rekey_begin(store);
+		store->reclaim->rekey.next_at = mono_add_ms(mono_now(), 6 * REPORT_MS);
+	}
+	free(x);
 }
 
 void
@@ -407,6 +356,7 @@ store_rotation_tend(struct store *store, struct mono now)
 	struct store_coding *c = &store->shared->coding;
 	struct rekey *r = &store->reclaim->rekey;
 	uint64_t mib = atomic_load(&store->shared->rekeyed_bytes) >> 20;
+	struct forgetting *x;
 
 	if (r->state == REKEY_WRITING && store_cuts(store) >= r->cut && !checkpoint_runs(store)) {
 		r->state = REKEY_DONE;
@@ -418,34 +368,9 @@ store_rotation_tend(struct store *store, struct mono now)
 		store_report(store, false, "key rotation has rewritten %" PRIu64 " MiB so far", mib);
 		c->report_at = mono_add_ms(now, 6 * REPORT_MS);
 	}
-	if (atomic_load(&store->shared->rekeying) > 0 || journal_wiping(store->journal))
+	if (atomic_load(&store->shared->rekeying) > 0 || journal_wiping(store->journal) || checkpoint_runs(store) ||
+	    (x = malloc(sizeof(*x))) == NULL)
 		return;
-	DISK_WAIT("the end of a key rotation", c->rotating = !old_keys_forget(store));
-	if (!c->rotating) {
-		store_report(store, false, "key rotation is complete after %" PRIu64 " MiB: "
-		    "no file needs the previous key", mib);
-		return;
-	}
-	rekey_begin(store);
-	r->next_at = mono_add_ms(now, 6 * REPORT_MS);
-}
-
-enum store_result
-stream_compress(struct stream *s, bool on, struct err *err)
-{
-	struct store_shared *shared = s->store->shared;
-	int result = 0;
-
-	pthread_mutex_lock(&shared->lock);
-	if (on && !shared->coding.packs) {
-		DISK_WAIT("the first compressed stream", result = key_name(s->store, 0, err));
-		if (result == 0)
-			disk_coded_look(shared->disk);
-		shared->coding.packs = result == 0;
-	}
-	pthread_mutex_unlock(&shared->lock);
-	if (result != 0)
-		return (STORE_ERROR);
-	s->packed = on;
-	return (STORE_OK);
+	*x = (struct forgetting){ .errand = { old_keys_forget, rotation_end }, .store = store };
+	checkpoint_errand(store, &x->errand);
 }

@@ -55,7 +55,7 @@ make_room(struct stream *s)
 	struct subjects *t = &s->sums->subjects;
 	bool failed;
 
-	if (!exceeds_cache(s) || s->job != NULL)
+	if (!exceeds_cache(s) || s->job != NULL || store->subjects->renewing)
 		return;
 	do {
 		struct sums_job j = { .batch = BUF_INIT(0) };

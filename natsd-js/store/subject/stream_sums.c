@@ -3,6 +3,7 @@
  */
 #include "config.h"
 
+#include <assert.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -44,8 +45,8 @@ stream_sums_open(struct stream *s, struct err *err)
 		recount_request(s);
 		return (0);
 	}
-	if (store->subjects->index == NULL || sums_point(store->subjects->index, s->uid, &p) != SUMS_OK ||
-	    p.life != store->id || p.commit < s->point_commit || p.commit == 0) {
+	if (store->subjects->index == NULL || store->subjects->renewing ||
+	    sums_point(store->subjects->index, s->uid, &p) != SUMS_OK || p.life != store->id || p.commit < s->point_commit || p.commit == 0) {
 		recount_request(s);
 		return (s->messages > store->options.recount_at_open ? 0 : recount_finish(s, err));
 	}
@@ -63,9 +64,10 @@ stream_sums_open(struct stream *s, struct err *err)
 static enum sums_result
 ask(struct stream *s, struct str subject, struct sum *found)
 {
-	enum sums_result result = bounded_reads_are_late() ? SUMS_LATE :
-	    sums_find(s->store->subjects->index, s->uid, subject, found);
+	enum sums_result result;
 
+	assert(!s->store->subjects->renewing);
+	result = bounded_reads_are_late() ? SUMS_LATE : sums_find(s->store->subjects->index, s->uid, subject, found);
 	if (result != SUMS_ERROR)
 		return (result);
 	s->store->subjects->damaged = true;
@@ -439,31 +441,64 @@ stream_sums_landed(struct stream *s, const struct sums_job *j, bool failed)
 	dirty_again(t, s->sums->landed + 1);
 }
 
-/* What was only in the old index is counted again when it is next needed. */
+/* What was only in the old index is counted again.  All other sums are dirty, so they stay in memory and
+ * nobody asks the index before the next checkpoint. */
 static void
 index_lost(struct stream *s)
 {
 	struct subjects *t = &s->sums->subjects;
 
 	s->sums->unseen = false;
-	if (t->partial)
+	if (t->partial || t->behind > 0) {
 		recount_request(s);
+		stream_sums_clear(s);
+	}
 	staged_drop(s);
 	dirty_again(t, 0);
 }
 
-void
-store_sums_renew(struct store *store)
+struct renewal {
+	struct errand errand;
+	struct sums *index;
+	const struct coding_keys *keys;
+};
+
+static bool
+renewal_run(struct errand *errand)
 {
-	if (store->subjects->index == NULL || !sums_worn(store->subjects->index))
+	struct renewal *x = (struct renewal *)errand;
+
+	sums_renew(x->index, x->keys);
+	return (true);
+}
+
+static void
+renewal_end(struct errand *errand, struct store *store)
+{
+	free(errand);
+	if (store == NULL)
 		return;
-	DISK_WAIT("replacing a worn index", sums_renew(store->subjects->index, &store->shared->keys));
-	store->subjects->verify_uid = 0;
+	store->subjects->renewing = false;
 	store->subjects->damaged = sums_worn(store->subjects->index);
 	if (!store->subjects->damaged)
 		store_report(store, false, "the subject index was replaced and will be rebuilt");
+}
+
+struct errand *
+store_sums_renewal(struct store *store)
+{
+	struct subject_cache *c = store->subjects;
+	struct renewal *x;
+
+	if (c->index == NULL || !sums_worn(c->index) || (x = malloc(sizeof(*x))) == NULL)
+		return (NULL);
+	*x = (struct renewal){ .errand = { renewal_run, renewal_end }, .index = c->index, .keys = &store->shared->keys };
+	c->renewing = true;
+	c->damaged = false;
+	c->verify_uid = 0;
 	for (struct stream *s = store->all; s != NULL; s = s->next_all)
 		index_lost(s);
+	return (&x->errand);
 }
 
 /* Streams that take more than an equal share of the cache give up the excess, each by what it has. */
@@ -536,6 +571,6 @@ store_sums_verify(struct store *store)
 {
 	if (store->subjects->verify_uid != 0)
 		verify_some(store);
-	else if (store->subjects->index != NULL)
+	else if (store->subjects->index != NULL && !store->subjects->renewing)
 		sums_settled(store->subjects->index);
 }

@@ -29,6 +29,7 @@ struct subject_cache { /* of one owner */
 	struct sums *index; /* NULL: all sums are in memory */
 	bool failing;	    /* the last batch could not be written */
 	bool damaged;
+	bool renewing; /* the thread of the jobs has it to itself */
 	uint64_t verify_uid; /* the stream whose part is being verified; 0: none is left */
 	unsigned fetched;    /* sums read from it since the last trim */
 	bool full;	     /* so many sums are dirty that it is time for a checkpoint */
@@ -71,7 +72,8 @@ int stream_sums_cut(struct stream *, struct sums_job *);  /* -1: no memory */
 void stream_sums_landed(struct stream *, const struct sums_job *, bool failed);
 void store_sums_trim(struct store *); /* begins to give up what exceeds the cache */
 void store_sums_tend(struct store *); /* in each turn: a slice of that */
-void store_sums_renew(struct store *); /* replaces a worn index; between two checkpoints */
+/* store_sums_renewal - between two checkpoints: the errand that replaces a worn index; NULL: none. */
+struct errand *store_sums_renewal(struct store *);
 /* store_sums_stage - before a checkpoint: encodes dirty sums for it.  false: the slice of steps is used
  * up, and too many are left. */
 bool store_sums_stage(struct store *);

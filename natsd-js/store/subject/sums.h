@@ -6,7 +6,7 @@
  * says up to which commit of the journal it counts.
  *
  * sums_find, sums_each and sums_put are the owner's; sums_write and sums_remove are of any thread, mostly that of
- * the jobs.
+ * the jobs, which also calls sums_good and sums_renew.
  *
  * Within bounded reads (common/disk/bounded_read.h), sums_find, sums_each and sums_verify touch no page before it is
  * in memory.  SUMS_LATE: the disk has not answered in time.  That says nothing about the index; a cursor is void.

@@ -7,6 +7,7 @@ import os
 import signal
 import sys
 import tempfile
+from pathlib import Path
 
 from common import fetch, metric, page
 
@@ -42,6 +43,7 @@ def slow_disk(jetstream=""):
 				yield a, b, disk
 			finally:
 				disk.set_stalled(False)
+				disk.set_faults(0)
 
 
 def restart_all(a, b):
@@ -355,6 +357,137 @@ def a_disk_that_stalls_under_a_lone_publisher_stops_nothing_else():
 			has(b.api("INFO"), streams=1)
 			disk.set_stalled(False)
 			equal(acks.next().json["seq"], stored)
+
+
+def others_go_on(b, disk):
+	wait_until(disk.hangs, "the call that hangs", 30)
+	for _ in range(20):
+		b.store("m.a")
+	has(b.api("INFO"), streams=1)
+
+
+def stored_files(js, pattern):
+	return [path for folder in Path(js.server.dir).glob("data/**/streams/*") for path in folder.glob(pattern)]
+
+
+def is_duplicate(js, n):
+	return js.publish("s.a", headers={"Nats-Msg-Id": n}).get("duplicate", False)
+
+
+@case
+def moving_message_ids_to_files_holds_up_only_their_stream():
+	count = 5000
+	with slow_disk() as (a, b, disk):
+		disk.set_id_cache(64 << 10)
+		restart_all(a, b)
+		disk.set_faults(volatile_disk.CREATION_HANGS, ".spill")
+		acks = a.listen()
+		for n in range(count):
+			a.post("s.a", headers={"Nats-Msg-Id": n}, reply=acks.subject)
+		a.flush()
+		others_go_on(b, disk)
+		a.stream("T")
+		a.store("t.a")
+		true(page(a.server, "jsz")["messages"] < count * 3 // 4, "the ids in memory are bounded")
+		disk.set_faults(0)
+		equal([m.json.get("seq") for m in acks.take(count)], list(range(1, count + 1)))
+		true(stored_files(a, "*.spill") and all(is_duplicate(a, n) for n in range(0, count, 250)), "the ids are in files")
+
+
+@case
+def removing_the_files_of_message_ids_holds_up_no_other_stream():
+	with slow_disk() as (a, b, disk):
+		disk.set_id_cache(16 << 10)
+		restart_all(a, b)
+		for n in range(1000):
+			a.post("s.a", headers={"Nats-Msg-Id": n})
+		a.reaches("S", 1000)
+		wait_until(lambda: stored_files(a, "*.spill"), "files of ids")
+		disk.set_faults(volatile_disk.REMOVAL_HANGS, ".spill")
+		windows = iter(range(10**8, 10**9))
+		wait_until(lambda: a.stream(verb="UPDATE", duplicate_window=next(windows)) and disk.hangs(), "expiry", every=0.05)
+		others_go_on(b, disk)
+		disk.set_faults(0)
+		wait_until(lambda: a.stream(verb="UPDATE", duplicate_window=next(windows)) and not stored_files(a, "*.spill"),
+		           "their removal", every=0.05)
+
+
+@case
+def the_first_compressed_stream_holds_up_no_other_stream():
+	body = "x" * 50000
+	with slow_disk() as (a, b, disk):
+		disk.set_faults(volatile_disk.CREATION_HANGS, "keys.new")
+		a.stream("Z", compression="s2")
+		for _ in range(30):
+			a.store("z.a", body=body)
+		others_go_on(b, disk)
+		a.stream("T")  # although the hung thread has the lock that the owners share
+		disk.set_faults(0)
+		a.restart()
+		equal(base64.b64decode(a.api("STREAM.MSG.GET.Z", {"seq": 1})["message"]["data"]).decode(), body)
+		true(0 < sum(path.stat().st_size for path in stored_files(a, "*.blk")) < 5 * len(body), "the blocks are compressed")
+
+
+def rotation_waits(fault, suffix):
+	with slow_disk("key: old") as (a, b, disk):
+		true(not is_duplicate(a, 1), "a new id")
+		a.server.finish()
+		a.server.configure(settings("key: new, prev_key: old", SMALL_RINGS + ACCOUNTS))
+		disk.set_faults(fault, suffix)
+		a.server.start()
+		for js in a, b:
+			js.close()
+			js.open()
+		b.stream("M", storage="memory", max_msgs=10)
+		others_go_on(b, disk)
+		true("rotation is complete" not in a.server.log(), "the rotation waits")
+		disk.set_faults(0)
+		a.server.wait_log("key rotation is complete", 30)
+		a.server.configure(settings("key: new", SMALL_RINGS + ACCOUNTS))
+		a.restart()
+		true(is_duplicate(a, 1), "the id is known")
+
+
+@case
+def rewriting_the_log_of_message_ids_holds_up_no_other_stream():
+	rotation_waits(volatile_disk.READING_HANGS, ".ids")
+
+
+@case
+def the_end_of_a_key_rotation_holds_up_no_other_stream():
+	rotation_waits(volatile_disk.REMOVAL_HANGS, "keys.previous")
+
+
+@case
+def replacing_the_subject_index_holds_up_no_stream():
+	with slow_disk() as (a, b, disk):
+		a.store("s.a", "s.b")
+		restart_all(a, b)
+		disk.set_faults(volatile_disk.INDEX_FAILS | volatile_disk.REMOVAL_HANGS, "data.mdb")
+		a.store("s.c", body="x" * 50000)
+		others_go_on(b, disk)
+		a.store("s.a")
+		subjects = {"s.a": 2, "s.b": 1, "s.c": 1}
+		equal(a.api("STREAM.INFO.S", {"subjects_filter": ">"})["state"]["subjects"], subjects)
+		disk.set_faults(0)
+		a.server.wait_log("the subject index was replaced")
+		a.restart()
+		equal(a.api("STREAM.INFO.S", {"subjects_filter": ">"})["state"]["subjects"], subjects)
+
+
+@case
+def moving_a_block_after_a_failed_large_message_holds_up_no_other_stream():
+	with slow_disk() as (a, b, disk):
+		a.store("s.a", body="kept")
+		becomes(lambda: page(a.server, "jsz?natsd=1")["write_cache_bytes"], 0)
+		disk.set_faults(volatile_disk.WRITING_FAILS | volatile_disk.READING_HANGS, ".blk")
+		true("error" in a.publish("s.a", "x" * 100000), "the write fails")
+		others_go_on(b, disk)
+		disk.set_faults(0)
+		wait_until(lambda: "error" not in a.publish("s.a"), "the fence to fall", every=0.05)
+		a.restart()
+		has(a.state(), messages=2)
+		equal(base64.b64decode(a.api("STREAM.MSG.GET.S", {"seq": 1})["message"]["data"]), b"kept")
 
 
 @case

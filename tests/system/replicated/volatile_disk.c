@@ -24,6 +24,8 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "natsd-js/store/store.h"
+
 #define SECTOR 512
 #define LARGE_READ 32768u
 
@@ -45,6 +47,15 @@ int uncached_mincore(void *, size_t, unsigned char *) __asm__("__wrap_mincore");
 int real_cursor_get(MDB_cursor *, MDB_val *, MDB_val *, MDB_cursor_op) __asm__("__real_mdb_cursor_get")
     __attribute__((weak));
 int stalling_cursor_get(MDB_cursor *, MDB_val *, MDB_val *, MDB_cursor_op) __asm__("__wrap_mdb_cursor_get");
+int real_unlinkat(int, const char *, int) __asm__("__real_unlinkat");
+int hanging_unlinkat(int, const char *, int) __asm__("__wrap_unlinkat");
+int real_remove(const char *) __asm__("__real_remove");
+int hanging_remove(const char *) __asm__("__wrap_remove");
+int real_txn_renew(MDB_txn *) __asm__("__real_mdb_txn_renew") __attribute__((weak));
+int failing_txn_renew(MDB_txn *) __asm__("__wrap_mdb_txn_renew");
+struct store *real_store_open(struct disk *, const struct store_options *, struct err *) __asm__("__real_store_open")
+    __attribute__((weak));
+struct store *small_store_open(struct disk *, const struct store_options *, struct err *) __asm__("__wrap_store_open");
 
 /* natsd-raft has no LMDB. */
 #pragma weak mdb_cursor_txn
@@ -52,6 +63,7 @@ int stalling_cursor_get(MDB_cursor *, MDB_val *, MDB_val *, MDB_cursor_op) __asm
 #pragma weak mdb_txn_env
 
 enum { STALLED_SYNCS = 1, STALLED_READS, STALLED_LARGE_READS, STALLED_FAULTS, STALLED_OPENS, STALLED_WITHOUT_NOWAIT };
+enum { CREATION_HANGS = 1, READING_HANGS = 2, REMOVAL_HANGS = 4, WRITING_FAILS = 8, INDEX_FAILS = 16 };
 enum { UNFINISHED, OVERWRITTEN, EXTENDED, SYNCED };
 
 struct record {
@@ -66,6 +78,10 @@ static struct {
 	_Atomic uint32_t full;	  /* set by the test: every write fails */
 	_Atomic uint32_t stalled; /* likewise: no sync ends; volatile_disk.py says what else does not */
 	_Atomic uint64_t count;
+	_Atomic uint32_t faults;   /* set by the test, for the files whose names end in `suffix` */
+	_Atomic uint32_t hung;	   /* a call has begun to hang by one of them */
+	_Atomic uint64_t id_cache; /* set by the test; 0: the default */
+	char suffix[16];
 	struct record records[];
 } *undo;
 static uint64_t capacity;
@@ -174,6 +190,52 @@ uncached_preadv2(int fd, const struct iovec *parts, int count, off_t offset, int
 }
 #endif
 
+static bool
+has_fault(const char *name, uint32_t fault)
+{
+	return ((undo->faults & fault) != 0 && str_ends(str_of(name), str_of(undo->suffix)));
+}
+
+static void
+hang(const char *name, uint32_t fault)
+{
+	while (has_fault(name, fault)) {
+		undo->hung = 1;
+		(void)poll(NULL, 0, 5);
+	}
+}
+
+int
+hanging_unlinkat(int dir, const char *name, int flags)
+{
+	hang(name, REMOVAL_HANGS);
+	return (real_unlinkat(dir, name, flags));
+}
+
+int
+hanging_remove(const char *path)
+{
+	hang(path, REMOVAL_HANGS);
+	return (real_remove(path));
+}
+
+/* As after a failed write of LMDB's meta page. */
+int
+failing_txn_renew(MDB_txn *txn)
+{
+	return ((undo->faults & INDEX_FAILS) != 0 ? MDB_PANIC : real_txn_renew(txn));
+}
+
+struct store *
+small_store_open(struct disk *disk, const struct store_options *options, struct err *err)
+{
+	struct store_options o = *options;
+
+	if (undo->id_cache != 0)
+		o.id_cache = undo->id_cache;
+	return (real_store_open(disk, &o, err));
+}
+
 int
 stalling_openat(int dir, const char *name, int flags, ...)
 {
@@ -185,6 +247,14 @@ stalling_openat(int dir, const char *name, int flags, ...)
 	if ((flags & O_CREAT) != 0)
 		mode = va_arg(ap, unsigned);
 	va_end(ap);
+	if ((flags & O_CREAT) != 0) {
+		hang(name, CREATION_HANGS);
+	} else if ((flags & O_ACCMODE) == O_RDONLY) {
+		hang(name, READING_HANGS);
+	} else if (has_fault(name, WRITING_FAILS)) {
+		errno = EIO;
+		return (-1);
+	}
 	while (undo->stalled == STALLED_OPENS && fstat(dir, &st) == 0 && st.st_dev == device)
 		(void)poll(NULL, 0, 5);
 	return (real_openat(dir, name, flags, mode));
@@ -199,7 +269,7 @@ uncached_syscall(long number, ...)
 	va_list ap;
 
 #ifdef SYS_openat2
-	if (number == SYS_openat2 && undo->stalled == STALLED_OPENS) {
+	if (number == SYS_openat2 && (undo->stalled == STALLED_OPENS || undo->faults != 0)) {
 		errno = EAGAIN;
 		return (-1);
 	}

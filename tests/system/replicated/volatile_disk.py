@@ -5,9 +5,10 @@ import shutil
 import struct
 from pathlib import Path
 
-HEAD, RECORD = struct.Struct("QQ"), struct.Struct("IIQQ512s")
+HEAD, RECORD = struct.Struct("QQ32x"), struct.Struct("IIQQ512s")
 OVERWRITTEN, EXTENDED, SYNCED = 1, 2, 3
 READS, LARGE_READS, FAULTS, OPENS, READS_WITHOUT_NOWAIT = 2, 3, 4, 5, 6
+CREATION_HANGS, READING_HANGS, REMOVAL_HANGS, WRITING_FAILS, INDEX_FAILS = 1, 2, 4, 8, 16
 LOG_BYTES = 1 << 31  # sparse
 
 
@@ -40,6 +41,25 @@ class VolatileDisk:
 		"""
 		with self.log.open("r+b") as log:
 			os.pwrite(log.fileno(), bytes([stalled]), 4)
+
+	def set_faults(self, faults, suffix=""):
+		"""Only for the files whose names end so.  Opening a file stands for reading or writing it."""
+		with self.log.open("r+b") as log:
+			os.pwrite(log.fileno(), bytes(1), 16)
+			if faults:
+				os.pwrite(log.fileno(), struct.pack("16s", suffix.encode()), 32)
+				os.pwrite(log.fileno(), bytes(4), 20)
+				os.pwrite(log.fileno(), bytes([faults]), 16)
+
+	def hangs(self):
+		"""A call has met the faults that were set last."""
+		with self.log.open("rb") as log:
+			return any(os.pread(log.fileno(), 4, 20))
+
+	def set_id_cache(self, size):
+		"""From the next start on."""
+		with self.log.open("r+b") as log:
+			os.pwrite(log.fileno(), struct.pack("Q", size), 24)
 
 	def unsynced(self):
 		"""The newest first."""

@@ -81,7 +81,7 @@ life_stream(void *arg, struct stream *s)
 {
 	struct life *l = arg;
 
-	ck_assert(stream_compress(s, seed_below(&l->seed, 3) == 0, NULL) == STORE_OK);
+	stream_compress(s, seed_below(&l->seed, 3) == 0);
 	return (true);
 }
 

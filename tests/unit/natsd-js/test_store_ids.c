@@ -400,6 +400,22 @@ expect_known(struct stream *s, uint64_t count, uint64_t upto)
 			ck_abort_msg("id %u", (unsigned)k);
 }
 
+/* As publishes wait for the log to be read.  One of its records is read at once. */
+static void
+load_in_turns(struct store *store, struct stream *s)
+{
+	enum store_result result = STORE_BUSY;
+	uint64_t seq;
+
+	for (uint64_t k = 0; k < 20000; k += result == STORE_BUSY ? 0 : 7) {
+		steps_begin_turn(STEPS_SLICE_MIN);
+		result = stream_should_pause(s) ? STORE_BUSY : stream_id(s, id_of(k), 1, &seq, NULL);
+		steps_end_turn();
+		ck_assert_uint_le(store->ids->bytes, id_cache / 2 * 3 + 2 * sizeof(struct id_entry) * IDS_RECORD_MAX);
+		small_turn(store);
+	}
+}
+
 /* Ids beyond the budget go to files.  None is refused or forgotten, and a small stream's stay in memory. */
 START_TEST(memory_is_bounded)
 {
@@ -427,15 +443,21 @@ START_TEST(memory_is_bounded)
 	expect_known(s, COUNT + 1000, COUNT);
 	must(stream_truncate(s, COUNT / 2, &err), &err);
 	any_disk_each(d, spoil_spills, NULL);
+	load_in_turns(store, s);
 	expect_known(s, COUNT, COUNT / 2);
 	ck_assert_uint_gt(spills(d), 0);
 	ck_assert_int_eq(store_close(store, &err), 0);
 	store = open_store(d);
 	ck_assert_uint_eq(spills(d), 0);
 	s = find(store, 1);
+	load_in_turns(store, s);
 	expect_known(s, COUNT, COUNT / 2);
 	ck_assert_uint_le(store->ids->bytes, 2 * id_cache);
+	ck_assert_uint_gt(spills(d), 0);
 	stream_ids(s, WINDOW, 2 * WINDOW);
+	do
+		small_turn(store);
+	while (checkpoint_runs(store) || store_ids_want_errand(store));
 	ck_assert_uint_eq(spills(d), 0);
 	ck_assert_uint_eq(damage_reports, 0);
 	store_abandon(store);

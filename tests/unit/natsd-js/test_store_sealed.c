@@ -301,8 +301,7 @@ START_TEST(blocks_say_themselves_how_they_are_coded)
 	index_dir[0] = '\0';
 	fill(store, 0, 1);
 	if (_i == 0)
-		ck_assert(stream_compress(stream_find(store, STR("MARKaccount"), STR("MARKname")), true,
-		    NULL) == STORE_OK);
+		stream_compress(stream_find(store, STR("MARKaccount"), STR("MARKname")), true);
 	fill(store, 1, MESSAGES);
 	ck_assert_int_eq(store_close(store, NULL), 0);
 	store = must_open(d, CIPHER_NONE, NULL, "key");
@@ -539,7 +538,7 @@ START_TEST(erased_is_gone)
 	o.thread = false;
 	store = store_open(d, &o, NULL);
 	ck_assert(stream_create(store, &c, &s, NULL) == STORE_OK);
-	ck_assert(stream_compress(s, true, NULL) == STORE_OK);
+	stream_compress(s, true);
 	for (unsigned i = 0; i < 30; i++) {
 		m = (struct store_message){ .subject = STR("s"), .time = 1,
 			.payload = i == 7 ? (struct str){ (const char *)x.bytes, sizeof(x.bytes) } :
