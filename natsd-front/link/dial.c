@@ -15,12 +15,29 @@
 
 static void try_next(struct dial *, int error);
 
+/* The start of a turn applies reloads, which can cancel or free the dial.  If they do not, the event comes again. */
 static void
-await(struct dial *d, int fd, event_callback_fn fn, int64_t ms)
+on_event(evutil_socket_t fd, short what, void *arg)
+{
+	struct dial *d = arg;
+	struct worker *w = d->links->w;
+
+	(void)fd;
+	if (w->in_turn) {
+		d->next_step(d, what);
+		return;
+	}
+	event_active(&d->ev, what, 0);
+	w->hooks->enter(w);
+}
+
+static void
+await(struct dial *d, int fd, void (*step)(struct dial *, short), int64_t ms)
 {
 	struct timeval tv = { .tv_sec = ms / 1000, .tv_usec = ms % 1000 * 1000 };
 
-	event_assign(&d->ev, d->links->w->base, fd, fd < 0 ? 0 : EV_WRITE, fn, d);
+	d->next_step = step;
+	event_assign(&d->ev, d->links->w->base, fd, fd < 0 ? 0 : EV_WRITE, on_event, d);
 	if (event_add(&d->ev, &tv) != 0)
 		event_active(&d->ev, EV_TIMEOUT, 0);
 }
@@ -35,14 +52,12 @@ finish(struct dial *d, const struct local_adopt *socket, const char *why)
 /* ---- the addresses, one after another ---- */
 
 static void
-on_connected(evutil_socket_t fd, short what, void *arg)
+on_connected(struct dial *d, short what)
 {
-	struct dial *d = arg;
 	struct local_adopt socket = d->socket;
-	int error = ETIMEDOUT;
+	int error = ETIMEDOUT, fd = socket.fd;
 	socklen_t n = sizeof(error);
 
-	d->links->w->hooks->enter(d->links->w);
 	d->connecting = false;
 	if ((what & EV_WRITE) != 0 && getsockopt(fd, SOL_SOCKET, SO_ERROR, &error, &n) != 0)
 		error = errno;
@@ -105,27 +120,38 @@ try_next(struct dial *d, int error)
 }
 
 static void
-try_all(struct dial *d, struct str addresses)
+keep_addresses(struct dial *d, struct str addresses)
 {
 	d->addresses = (unsigned)(addresses.n / LOOKUP_ADDRESS_BYTES);
 	d->untried = BUF_INIT(addresses.n);
 	(void)buf_add_str(&d->untried, addresses);
-	try_next(d, ENOMEM);
 }
 
 /* ---- the name ---- */
 
 static void
+after_lookup(struct dial *d, short what)
+{
+	struct err failure = d->lookup_failure;
+
+	(void)what;
+	if (failure.text[0] != '\0')
+		finish(d, NULL, failure.text);
+	else
+		try_next(d, ENOMEM);
+}
+
+/* This may run outside a turn. */
+static void
 on_resolved(void *arg, const struct lookup_result *r)
 {
 	struct dial *d = arg;
 
-	d->links->w->hooks->enter(d->links->w);
 	d->lookup = NULL;
-	if (r->failure != NULL)
-		finish(d, NULL, r->failure);
-	else
-		try_all(d, r->data);
+	err_set(&d->lookup_failure, "%s", r->failure != NULL ? r->failure : "");
+	if (r->failure == NULL)
+		keep_addresses(d, r->data);
+	await(d, -1, after_lookup, 0);
 }
 
 static bool
@@ -140,23 +166,22 @@ parse_address(const char *host, uint8_t out[LOOKUP_ADDRESS_BYTES])
 }
 
 static void
-on_due(evutil_socket_t fd, short what, void *arg)
+on_due(struct dial *d, short what)
 {
-	struct dial *d = arg;
 	const struct lookup_request rq = { .type = LOOKUP_HOST, .text = str_of(d->host),
 		.timeout_ns = LOOKUP_NS, .done = on_resolved, .arg = d };
 	uint8_t address[LOOKUP_ADDRESS_BYTES];
 	struct err e;
 
-	(void)fd;
 	(void)what;
-	d->links->w->hooks->enter(d->links->w);
 	if (d->links->w->stopping || (d->wanted != NULL && !d->wanted(d)))
 		return;
-	if (parse_address(d->host, address))
-		try_all(d, (struct str){ (const char *)address, sizeof(address) });
-	else if ((d->lookup = lookup_start(d->links->hosts, &rq, &e)) == NULL)
+	if (parse_address(d->host, address)) {
+		keep_addresses(d, (struct str){ (const char *)address, sizeof(address) });
+		try_next(d, ENOMEM);
+	} else if ((d->lookup = lookup_start(d->links->hosts, &rq, &e)) == NULL) {
 		finish(d, NULL, e.text);
+	}
 }
 
 /* ---- attempts ---- */

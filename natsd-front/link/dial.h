@@ -18,7 +18,9 @@ struct dial {
 
 	struct links *links;
 	struct event ev;
+	void (*next_step)(struct dial *, short what);
 	struct lookup *lookup; /* NULL: none under way */
+	struct err lookup_failure;
 	struct buf untried;    /* encoded addresses */
 	struct local_adopt socket;
 	bool connecting;

@@ -202,13 +202,12 @@ static int
 make_census(struct front *f, struct err *e)
 {
 	struct worker *w = f->threads[ROUTE_WORKER].worker;
-	bool restarted = f->hello.cid_base != 0;
 
 	if (f->settings->o.access->system_account == ACCESS_NO_ACCOUNT)
 		return (0);
-	if (restarted)
+	if (f->shared->restarted)
 		sequencer_resume(f->shared->sequencer, f->settings->o.start_wall_ns);
-	f->shared->census = census_new(w, restarted);
+	f->shared->census = census_new(w, f->shared->restarted);
 	f->shared->conns_events = conns_events_new(w);
 	return (f->shared->census == NULL || f->shared->conns_events == NULL ? err_set(e, "no memory") : 0);
 }
@@ -317,6 +316,7 @@ front_make(struct front *f, struct err *e)
 	if (f->shared == NULL)
 		return (err_set(e, "no memory"));
 	f->shared->last_cid = f->hello.cid_base;
+	f->shared->restarted = f->hello.cid_base != 0;
 	if (options_have_links(o) && (f->shared->sub_log = sub_log_new(e)) == NULL)
 		return (-1);
 	if (o->tls != NULL)

@@ -412,11 +412,16 @@ peer_leaf_news(struct worker *w, struct account *a, uint32_t what)
 	a->leaf_news = what;
 }
 
+/* An earlier front may have reported a remote as cut off that is no longer configured. */
 static void
-repeat_leaf_news(struct account *a, void *w)
+repeat_leaf_news(struct account *a, void *arg)
 {
+	struct worker *w = arg;
+
 	if (a->leaf_news != 0)
 		tell_account(w, a->id, a->leaf_news);
+	else if (w->shared->restarted && w->shared->links != NULL)
+		tell_account(w, a->id, FRAME_ACCOUNT_LINKED);
 }
 
 bool

@@ -80,6 +80,7 @@ struct shared {
 	_Atomic uint64_t pinned_account_fails;
 	struct ocsp_cache_stats ocsp_cache;
 	uint64_t natsd_life;
+	bool restarted; /* an earlier front of this server has run */
 	int64_t start_mono_ns;
 	struct tls_rate tls_rate; /* of handshakes with clients */
 	_Atomic uint32_t unpinned; /* connections closed in the reload under way, for their pins */

@@ -72,7 +72,9 @@ struct tallies { /* traffic of connections that are gone (conn/tally.h) */
 
 /* Calls from the lower layers to the higher ones; loop/assembly.c names the functions. */
 struct worker_hooks {
-	void (*enter)(struct worker *); /* first in every callback of the event loop */
+	/* First in every callback of the event loop.  It applies reloads, so a callback whose object a reload can
+	 * free must not touch that afterwards (link/dial.c). */
+	void (*enter)(struct worker *);
 	void (*drain)(struct worker *); /* between reading input and acting on it */
 	bool (*cross)(struct delivery *, const struct trie_result *); /* it matched an import */
 	void (*interest_changed)(struct worker *, struct account *, struct str subject, bool added);

@@ -2,6 +2,7 @@
 """Remotes: their configuration, and the dialling end of a leaf connection with the test as the hub."""
 
 import re
+import socket
 import tempfile
 import urllib.error
 
@@ -167,6 +168,21 @@ def reloads():
 		second.until_eof()
 		equal(page(spoke, "varz")["leaf"]["remotes"][0]["urls"], ["127.0.0.1:7422"])
 		true("secret" not in spoke.log(), "no password in the log")
+
+
+@test(server=False, natsd_only=True)
+def reloads_remove_remotes_that_are_being_dialled():
+	with socket.socket() as closed:
+		closed.bind(("127.0.0.1", 0))
+		url = f"nats://127.0.0.1:{closed.getsockname()[1]}"
+
+		def config(first):
+			remotes = (f'{{ url: "{url}/{n}" }}' for n in range(first, first + 200))
+			return block(*remotes).replace('"50ms"', '"1ms"')
+		with start(config(0)) as spoke:
+			for n in range(1, 30):
+				reload(spoke, config(200 * n))
+			equal(spoke.complaints(), [])
 
 
 @test(server=False, natsd_only=True)
