@@ -215,7 +215,7 @@ def hangs_faults_63(workers):
 		core = Client(server, QUIET)
 		core.sub("core")
 		with asker(server) as c:
-			data = ask(c, "js", "hang", 60)
+			data = ask(c, "js", "hang", 180)  # the watchdog counts processor time
 			equal((data["payload"], data["verdict"]), ("hang", "error"))
 			core_goes_on(core)
 			equal(ask(c, "js", "after")["verdict"], "stored")

@@ -216,7 +216,7 @@ def stale_connection_22(server):
 	c.expect_eof()
 
 
-@test(config='ping_interval: "200ms"\nping_max: 1')
+@test(config='ping_interval: "600ms"\nping_max: 1')
 def pong_keeps_a_connection_22(server):
 	c = Client(server, QUIET, auto_pong=False)
 	for _ in range(5):

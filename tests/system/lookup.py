@@ -142,7 +142,7 @@ def runs_only_for_names():
 	with hub() as server, leaf("127.0.0.1") as by_address, leaf("hub", http=True) as by_name:
 		connects(server, 2)
 		equal([sorted(s.roles()) for s in (server, by_address, by_name)], [["front"], ["front"], ["front", "lookup"]])
-		equal(page(by_name, "varz?natsd=1")["natsd"]["roles"]["lookup"]["state"], "up")
+		wait_until(lambda: page(by_name, "varz?natsd=1")["natsd"]["roles"]["lookup"]["state"] == "up", "its state")
 
 
 @test(server=False, natsd_only=True)

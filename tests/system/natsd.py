@@ -100,6 +100,13 @@ class Bystander(threading.Thread):
 			self.late = max(self.late, time.monotonic() - begin - self.EVERY)
 
 
+def contention():
+	"""By which factor waiting for a processor has slowed this thread down so far; 1 where the system does not tell."""
+	fields = read_text("/proc/thread-self/schedstat").split()
+	ran, waited = (int(fields[0]), int(fields[1])) if fields else (0, 0)
+	return (ran + waited) / ran if ran else 1
+
+
 def in_time(measure, most, times, what):
 	"""Passes when `times` of the measured times are at most `most` seconds: a busy machine makes some longer,
 	and none shorter.  measure() gives a time, and whether the machine was quick while it was taken: of those one

@@ -146,8 +146,11 @@ def effects(server):
 	"""How many requests natsd-js has executed, this one included, and in which of its lives."""
 	with Client(server, HEADERS) as c:
 		c.sub("re")
-		c.pub(ECHO, "how many", "re")
-		data = json.loads(c.msg().payload)["data"]
+
+		def ask():  # a new front answers 503 until natsd-js has subscribed
+			c.pub(ECHO, "how many", "re")
+			return c.msg().payload
+		data = json.loads(wait_until(ask, "natsd-js subscribes", every=0.02))["data"]
 		return data["sequence"], data["life"]
 
 

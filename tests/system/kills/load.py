@@ -13,7 +13,7 @@ import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 
-from natsd import Failure, seconds  # noqa: E402
+from natsd import Failure, contention, seconds  # noqa: E402
 
 CONNECT = b'CONNECT {"verbose":false,"pedantic":false,"headers":true,"no_responders":true}\r\n'
 ECHO = {"js": "$SYS.REQ.DEV.ECHO.JS", "raft": "$SYS.REQ.DEV.ECHO.RAFT"}
@@ -284,9 +284,9 @@ def report_times(what, times, median_max):
 	median = ordered[len(ordered) // 2]
 	print("# %s: %d times, median %.1f ms, max %.1f ms" %
 	      (what, len(ordered), median * 1e3, ordered[-1] * 1e3), flush=True)
-	if median > seconds(median_max):
-		raise Failure("%s: median %.1f ms, at most %g wanted" %
-		              (what, median * 1e3, seconds(median_max) * 1e3))
+	most = seconds(median_max) * contention()
+	if median > most:
+		raise Failure("%s: median %.1f ms, at most %.0f wanted" % (what, median * 1e3, most * 1e3))
 
 
 def long_run():
