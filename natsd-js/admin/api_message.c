@@ -123,12 +123,10 @@ api_message_delete(struct api_call *c)
 	if (read_body(c, &delete_record, &d, NULL) != 0 || (p.stream = api_stream(c)) == NULL ||
 	    decide_delete(c, p.stream, d.seq) != 0)
 		return (-1);
-	if ((c->rq->deferred = stream_removal_waits(p.stream->stored, d.seq)))
-		return (0);
 	p.removal.seq = d.seq;
 	p.removal.erase = !d.no_erase;
 	if (propose(&p, &c->why) != 0)
-		return (-1);
+		return ((c->rq->deferred = p.late) ? 0 : -1);
 	if (!removal_defers_reply(c))
 		json_kbool(c->j, "success", true);
 	return (0);

@@ -142,7 +142,7 @@ proceed(struct api_call *c, void *collection)
 		return (defer(c, x, ask_missing(x, c) ? REPEAT_NS : 1));
 	if (s->standby)
 		return (api_refuse(c, API_CLUSTER_NOT_LEADER));
-	if (js_stream_is_busy(s) || s->waits > 0 || !lane_has_room(s->lane, 0))
+	if (js_stream_is_busy(s) || s->waits > 0 || !lane_has_room(s->lane, 0) || message_last_waits(s))
 		return (!late ? defer(c, x, BUSY_RETRY_NS) : api_refuse(c, API_STREAM_TOO_MANY_REQUESTS));
 	c->rq->lane = s->lane;
 	drop_deleted(x, s);

@@ -114,15 +114,21 @@ blocks_open(struct blocks *b, uint32_t number, struct str file, struct err *err)
 	return (b->damaged ? err_wrap(err, "block %" PRIu32, number) : 0);
 }
 
+/* 0; -1; 1: the disk is late, so the slice ends and the step is repeated. */
 static int
 remove_loaded(struct blocks *b, uint64_t first, uint64_t last, struct err *err)
 {
 	int result;
 
-	DISK_WAIT("tombstones of a restore", result = restore_remove(b->loader->restore, first, last, err));
-	return (result);
+	bounded_reads_begin();
+	result = restore_remove(b->loader->restore, first, last, err);
+	if (!bounded_reads_end())
+		return (result);
+	steps_take(steps_slice());
+	return (1);
 }
 
+/* Results as of remove_loaded. */
 static int
 record_load(struct blocks *b, const struct store_message *m, struct err *err)
 {
@@ -143,6 +149,7 @@ blocks_step(struct blocks *b, struct err *err)
 {
 	struct store_message m;
 	size_t length;
+	int result;
 
 	if (b->rest.n == 0)
 		return (STEP_DONE);
@@ -153,22 +160,25 @@ blocks_step(struct blocks *b, struct err *err)
 		    " begin with a damaged record", b->number, b->rest.n, b->loader->stored_seq);
 		return (STEP_FAILED);
 	}
-	b->rest.p += length;
-	b->rest.n -= length;
-	return (record_load(b, &m, err) == 0 ? STEP_AGAIN : STEP_FAILED);
+	if ((result = record_load(b, &m, err)) != 1) {
+		b->rest.p += length;
+		b->rest.n -= length;
+	}
+	return (result < 0 ? STEP_FAILED : STEP_AGAIN);
 }
 
 enum step
 blocks_finish(struct blocks *b, struct err *err)
 {
 	const struct seqrange *range;
+	int result;
 
 	if (!b->index_late || b->deleted_done == b->deleted.count)
 		return (STEP_DONE);
-	range = &b->deleted.ranges[b->deleted_done++];
-	if (remove_loaded(b, range->first, range->last, err) != 0)
-		return (STEP_FAILED);
-	return (STEP_AGAIN);
+	range = &b->deleted.ranges[b->deleted_done];
+	result = remove_loaded(b, range->first, range->last, err);
+	b->deleted_done += result != 1;
+	return (result < 0 ? STEP_FAILED : STEP_AGAIN);
 }
 
 /* ---- index.db ---- */

@@ -43,12 +43,11 @@ stage(struct batch *b, const struct publish *p)
 
 /* Begins all of them, whatever the result. */
 static int
-decide_all(const struct batch *b, struct publish *all, struct str reply, struct api_failure *why)
+decide_all(const struct batch *b, struct publish *all, struct request *rq, struct api_failure *why)
 {
 	struct rd in = rd_of(b->staged.data, b->staged.len);
 	struct publish *end = all + b->progress.count, *p;
 	struct in_flight before = { .count = 0 };
-	int rc;
 
 	for (p = all; p < end; p++) {
 		struct store_message m = { .subject = rd_str32(&in), .journalled = true };
@@ -67,9 +66,9 @@ decide_all(const struct batch *b, struct publish *all, struct str reply, struct 
 		p->proposed.batch = b->id;
 		p->proposed.batch_seq = before.count + 1;
 		if ((p->proposed.batch_ends = p + 1 == end))
-			p->proposed.reply = reply;
-		DISK_WAIT("the checks of an atomic batch", rc = publish_decide(p));
-		if (rc != 0) {
+			p->proposed.reply = rq->msg.reply;
+		if (publish_decide(p) != 0) {
+			rq->deferred = p->late;
 			*why = p->why;
 			break;
 		}
@@ -129,15 +128,14 @@ commit(struct request *rq, struct batch *b)
 	struct api_failure why;
 	bool stored;
 
-	STEPS_UNIT(stored = decide_all(b, all, rq->msg.reply, &why) == 0 && propose_all(all, &ack, &why) == 0);
-	if (!stored)
+	STEPS_UNIT(stored = decide_all(b, all, rq, &why) == 0 && propose_all(all, &ack, &why) == 0);
+	if (!stored && !rq->deferred)
 		publish_nak(rq, &why);
-	else if (!stream_is_replicated(b->stream))
+	else if (stored && !stream_is_replicated(b->stream))
 		publish_ack(rq, &ack);
 	for (uint64_t i = 0; i < ack.count; i++)
 		publish_end(&all[i]);
 	free(all);
-	batch_close(b);
 }
 
 /* ---- one message ---- */
@@ -214,6 +212,20 @@ add(struct publish *p, struct batch *b, uint64_t seq)
 	return (0);
 }
 
+/* A request that is deferred will add its message again. */
+static void
+commit_or_unstage(struct request *rq, struct publish *p, struct batch *b, uint64_t seq)
+{
+	commit(rq, b);
+	if (!rq->deferred || seq == 1) {
+		batch_close(b);
+	} else if (b->progress.count == seq) {
+		b->staged.len -= staged_size(&p->proposed.m);
+		b->progress.count--;
+		b->progress.journal_bytes -= journal_size(p);
+	}
+}
+
 void
 batch_take_atomic(struct request *rq, struct publish *p)
 {
@@ -227,7 +239,7 @@ batch_take_atomic(struct request *rq, struct publish *p)
 	if (find_or_open(p, &b, &seq) != 0 || add(p, b, seq) != 0) {
 		publish_nak(rq, &p->why);
 	} else if (commits) {
-		commit(rq, b);
+		commit_or_unstage(rq, p, b, seq);
 	} else {
 		batch_changed(b, staged_size(&p->proposed.m));
 		if (!rq->stream->config->no_ack)

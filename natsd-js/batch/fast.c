@@ -198,10 +198,13 @@ static void
 store(const struct fast *f)
 {
 	struct batch_progress *at = &f->b->progress;
+	int rc = publish_decide(f->p);
 
+	if ((f->rq->deferred = f->p->late))
+		return;
 	if (f->operation == OP_START)
 		tell_flow(f);
-	if (publish_now(f->p) != 0) {
+	if (rc != 0 || publish_propose(f->p) != 0) {
 		refused(f);
 		return;
 	}

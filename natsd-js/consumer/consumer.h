@@ -298,9 +298,11 @@ void consumer_note_refiltered(struct js_consumer *);
 /* ---- consumer_news.c ---- */
 
 /* news_add - a copy of the change, which the consumers get later.
- * news_load - the removals that some had not got before a crash; all consumers are loaded. */
+ * news_load - the removals that some had not got before a crash; all consumers are loaded.
+ * news_load_waits - before that: reads what it needs.  true: the disk is late. */
 void news_add(struct js_stream *, const struct stream_change *);
 void news_load(struct js_stream *);
+bool news_load_waits(struct js_stream *);
 void news_free(struct js_stream *); /* what is stored stays */
 
 /* consumer_catch_up - with its stream's news.  false: call again.

@@ -52,8 +52,9 @@ store_dead_letter(struct js_consumer *c, uint64_t seq, uint64_t deliveries)
 		return (r == STORE_BUSY ? COPY_LATER : COPY_REFUSED);
 	m.headers = consumer_letter_headers(c, &m, deliveries, &memory);
 	m.payload = must_copy(&memory, m.payload);
-	if (!js_stream_is_busy(to) && lane_has_room(to->lane, m.headers.n + m.payload.n))
-		result = publish_own(to, subject, m.headers, m.payload) ? COPY_REFUSED : COPY_STORED;
+	if (!js_stream_is_busy(to) && lane_has_room(to->lane, m.headers.n + m.payload.n) &&
+	    (r = publish_own(to, subject, m.headers, m.payload)) != STORE_BUSY)
+		result = r == STORE_OK ? COPY_STORED : COPY_REFUSED;
 	arena_free(&memory);
 	return (result);
 }

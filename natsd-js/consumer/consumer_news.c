@@ -114,27 +114,46 @@ is_gone(struct js_stream *s, const struct stream_change *loss)
 	struct err err;
 	uint64_t live;
 
-	return (loss->first != loss->last || stream_count_range(s->stored, loss->first, loss->last, &live, &err) != STORE_OK ||
-	    live == 0);
+	return (loss->first != loss->last ||
+	    STORE_TRY(stream_count_range(s->stored, loss->first, loss->last, &live, &err)) != STORE_OK || live == 0);
+}
+
+static bool
+next_loss(struct rd *in, struct stream_change *loss)
+{
+	if (rd_left(in) < LOSS_BYTES)
+		return (false);
+	*loss = (struct stream_change){ .first = rd_u64(in) };
+	loss->last = rd_u64(in);
+	loss->purged = rd_u8(in) != 0;
+	return (true);
+}
+
+bool
+news_load_waits(struct js_stream *s)
+{
+	struct stream_change loss;
+	struct str value;
+
+	if (stream_get(s->stored, LOSSES_KEY, &value) != STORE_OK)
+		return (false);
+	bounded_reads_begin();
+	for (struct rd in = rd_of(value.p, value.n); next_loss(&in, &loss);)
+		(void)is_gone(s, &loss);
+	return (bounded_reads_end());
 }
 
 void
 news_load(struct js_stream *s)
 {
+	struct stream_change loss;
 	struct str value;
 
 	if (stream_get(s->stored, LOSSES_KEY, &value) != STORE_OK)
 		return;
-	for (struct rd in = rd_of(value.p, value.n); rd_left(&in) >= LOSS_BYTES;) {
-		struct stream_change loss = { .first = rd_u64(&in) };
-		bool gone;
-
-		loss.last = rd_u64(&in);
-		loss.purged = rd_u8(&in) != 0;
-		DISK_WAIT("loading a stream's news", gone = is_gone(s, &loss));
-		if (gone)
+	for (struct rd in = rd_of(value.p, value.n); next_loss(&in, &loss);)
+		if (is_gone(s, &loss))
 			news_add(s, &loss);
-	}
 	if (s->news == NULL)
 		(void)js_stream_flush(s, LOSSES_KEY, STR_NONE);
 }

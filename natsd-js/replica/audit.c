@@ -211,9 +211,8 @@ audit_continue_repair(struct replica *r)
 {
 	struct js_stream *s = r->stream;
 	struct err err;
-	enum store_result result;
+	enum store_result result = STORE_TRY(stream_truncate(s->stored, s->repair_from - 1, &err));
 
-	DISK_WAIT("cutting a stream for a repair", result = stream_truncate(s->stored, s->repair_from - 1, &err));
 	js_stream_drop_filters(s);
 	js_stream_changed(s);
 	if (result == STORE_BUSY) {

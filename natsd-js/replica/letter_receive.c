@@ -15,6 +15,7 @@
 #define SWEEP_STEPS 8u
 
 struct outcome {
+	bool waits; /* the first letter does, for the disk */
 	struct wr stored, refused;
 	struct api_failure why; /* of the last refusal */
 	char stored_bytes[LIST_BYTES], refused_bytes[LIST_BYTES];
@@ -70,7 +71,10 @@ store_letter(struct replica *r, const struct letter_origin *o, uint64_t seq, con
 		if (!stream_is_replicated(r->stream))
 			receipts_add(r, p.proposed.receipt);
 		wr_u64(&done->stored, seq);
-	} else if ((decided = p.why.error != API_STREAM_TOO_MANY_REQUESTS && p.why.error != API_CLUSTER_NOT_LEADER)) {
+	} else if (p.late || p.why.error == API_STREAM_TOO_MANY_REQUESTS || p.why.error == API_CLUSTER_NOT_LEADER) {
+		done->waits = p.late && wr_len(&done->stored) + wr_len(&done->refused) == 0;
+		decided = false;
+	} else {
 		done->why = p.why;
 		wr_u64(&done->refused, seq);
 	}
@@ -121,6 +125,8 @@ answer(struct request *rq, struct replica *r, struct letter_origin *o, struct ro
 	done.refused = wr_of(done.refused_bytes, LIST_BYTES);
 	if (o->ticket != 0 && o->ticket == round->ticket) {
 		store_letters(r, o, round, &done);
+		if ((rq->deferred = done.waits))
+			return;
 		receipts = (struct str){ done.stored_bytes, wr_len(&done.stored) };
 	}
 	o->ticket = round->more || receipts.n > 0 ? random_u64() | 1 : 0;

@@ -348,7 +348,8 @@ replica_group_changed(struct replica *r)
 	    (g->status.leader == 0 && (!g->known || r->unlogged || is_only_member(r)));
 
 	r->unrestored &= g->status.leader == 0 || group_is_elected(g);
-	if (g->leading && r->failure == NULL && !abandons_restore(r) && consumer_start(r) && consumer_log_prepare_lead(r))
+	if (g->leading && r->failure == NULL && !abandons_restore(r) && consumer_start(r) && consumer_log_prepare_lead(r) &&
+	    stream_log_prepare_lead(r))
 		replica_set_duty(r, DUTY_LEAD);
 	else if (r->duty == DUTY_LEAD || !expected)
 		replica_set_duty(r, DUTY_FOLLOW);

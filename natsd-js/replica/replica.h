@@ -203,6 +203,8 @@ void answers_send(struct replica *); /* if it leads; they are dropped once anoth
 
 extern const struct stream_log_ops replica_stream_log;
 
+/* stream_log_prepare_lead - reads what the first entries of a term need.  false: the disk is late. */
+bool stream_log_prepare_lead(struct replica *);
 void stream_log_lead(struct replica *);
 void stream_log_forget_applied(struct replica *);
 

@@ -271,11 +271,11 @@ apply_removal(struct replica *r, unsigned op, struct json_value body, struct are
 	if (op == OP_DELETE_MESSAGE) {
 		done.p.removal.seq = pick_u64(body, "seq");
 		done.p.removal.erase = !pick_bool(body, "no_erase");
-		if (stream_removal_waits(s->stored, done.p.removal.seq))
-			return (false);
 	}
 	if (op == OP_DELETE_MESSAGE || read_purge(r, body, &done.p.purge.what, memory))
 		done.result = propose(&done.p, &done.why);
+	if (done.p.late)
+		return (false);
 	replica_fail(r, done.result == 0 ? NULL : stream_fenced(s->stored));
 	if (op == OP_PURGE && done.result == 0 && r->group.leading)
 		note_end_of_purge(r, &done.p);
@@ -434,6 +434,8 @@ snapshot(struct group *g, struct buf *out)
 	if ((r->unlogged && g->leading) || (r->log.batch.count == 0 && r->log.catchup == NULL && !r->log.replaying &&
 	    !js_stream_is_busy(r->stream) && (g->status.size <= 1 || stream_lost(r->stream->stored, false) == 0)))
 		result = list_gaps(r);
+	if (result == SNAPSHOT_TAKEN && message_last_waits(r->stream))
+		result = SNAPSHOT_UNFINISHED;
 	if ((r->log.summarizing = result == SNAPSHOT_UNFINISHED))
 		return (result);
 	if (result == SNAPSHOT_TAKEN &&

@@ -246,6 +246,28 @@ propose_to_group(struct proposal *p, struct api_failure *why)
 	return (0);
 }
 
+static void
+read_for_term(const struct replica *r)
+{
+	struct js_stream *s = r->stream;
+	uint64_t first, last = 0;
+	struct err err;
+
+	(void)message_last_used(s);
+	while (r->unlogged && stream_next_run(s->stored, last + 1, &first, &last, &err) == STORE_OK)
+		;
+}
+
+bool
+stream_log_prepare_lead(struct replica *r)
+{
+	if (r->consumer != NULL || r->duty == DUTY_LEAD)
+		return (true);
+	bounded_reads_begin();
+	STEPS_UNIT(read_for_term(r));
+	return (!bounded_reads_end());
+}
+
 /* What the stream held before it had a log reaches the other members by a snapshot in the log. */
 void
 stream_log_lead(struct replica *r)

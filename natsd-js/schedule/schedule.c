@@ -242,8 +242,8 @@ fire(struct schedule *e, struct store_message m, struct arena *memory)
 	    repeats ? time_text(next - next % NS_PER_S, text) : STR("purge"), memory);
 	if (!lane_has_room(s->lane, m.headers.n + m.payload.n))
 		return (STORE_BUSY);
-	if (publish_own(s, h.schedule_target, m.headers, m.payload) != 0)
-		return (STORE_ERROR);
+	if ((r = publish_own(s, h.schedule_target, m.headers, m.payload)) != STORE_OK)
+		return (r);
 	if (!repeats) /* a replicated one ends when its message is committed */
 		return (stream_is_replicated(s) ? STORE_BUSY : STORE_NONE);
 	e->at = next;

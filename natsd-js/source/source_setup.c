@@ -94,6 +94,16 @@ consumer_name(const struct source *src, struct arena *memory)
 	return (format(memory, "JS_%s_%s%s", src->mirror ? "MIRROR" : "SRC", hash, suffix));
 }
 
+/* Reads what set_start needs. */
+static bool
+start_waits(const struct source *src)
+{
+	bounded_reads_begin();
+	(void)message_last_used(src->stream);
+	(void)stream_first_seq(src->stream->stored);
+	return (bounded_reads_end());
+}
+
 /* A source that is new to a used stream begins at that stream's last message. */
 static void
 set_start(const struct source *src, struct consumer_config *c)
@@ -315,7 +325,7 @@ source_on_timer(struct timer *t)
 	case SOURCE_WAITING:
 		src->api_level = src->mirror ? LEVEL_SOURCING : LEVEL_IDENTITY;
 		/* Until the front has our subscriptions, a request to a local origin is lost. */
-		if (s->waits > 0 || !s->js->announced)
+		if (s->waits > 0 || !s->js->announced || start_waits(src))
 			timer_set(&s->lane->timers, t, s->js->now + BUSY_RETRY_NS);
 		else if (!s->config->sealed && !s->standby)
 			ask(src);

@@ -392,10 +392,6 @@ enum store_result stream_count_range(struct stream *, uint64_t first, uint64_t l
 
 enum store_result stream_remove(struct stream *, uint64_t seq, struct err *);
 
-/* stream_removal_waits - before a removal or erasure that cannot be repeated: reads what it needs.  true: the disk
- * has not answered in time; ask again later. */
-bool stream_removal_waits(struct stream *, uint64_t seq);
-
 /*
  * stream_erase - removes it, and its bytes are overwritten: in its block, and in the journal.  The
  *	removal is durable with its ticket, the erasure when store_cuts() >= *cut.

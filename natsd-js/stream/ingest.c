@@ -157,10 +157,7 @@ dry_run(struct request *rq, const struct hub_request *from)
 		if (is_trace_only(m.headers))
 			f.error = STR("batch publish does not support trace-only messages");
 	} else {
-		int rc;
-
-		DISK_WAIT("the checks of a traced message", rc = publish_decide(&p));
-		if (rc != 0)
+		if (publish_decide(&p) != 0)
 			f.error = str_of(p.why.text);
 		else if (p.duplicate != 0)
 			f.error = STR("msgid is duplicate");

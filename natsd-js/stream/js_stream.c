@@ -321,6 +321,15 @@ fail_load(struct js_stream *s, const char *why)
 	set_offline(s, why);
 }
 
+static bool
+completion_waits(struct js_stream *s)
+{
+	bool waits;
+
+	STEPS_UNIT(waits = news_load_waits(s));
+	return (waits);
+}
+
 static void
 load_more(struct timer *t)
 {
@@ -330,7 +339,7 @@ load_more(struct timer *t)
 
 	js_stream_at_work(s, WORK_LOAD);
 	if ((more = consumers_load(s, &s->loading->consumers, &err)) > 0 ||
-	    (more == 0 && !s->log->load_consumer_logs(s, &s->loading->logs))) {
+	    (more == 0 && (completion_waits(s) || !s->log->load_consumer_logs(s, &s->loading->logs)))) {
 		timer_set(&js_memory_lane(s->js)->background, t, s->js->now + 1);
 		return;
 	}
@@ -393,7 +402,7 @@ load(struct js_stream *s)
 		return;
 	}
 	STEPS_UNIT(set_config(s, c));
-	if (more > 0)
+	if (more > 0 || completion_waits(s))
 		load_rest_later(s, &consumers);
 	else
 		STEPS_UNIT(complete_load(s));

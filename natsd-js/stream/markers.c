@@ -77,7 +77,7 @@ markers_expire_at(struct js_stream *s, int64_t time)
 	all.n = 0;
 	done = STORE_TRY(stream_expire_at(s->stored, time, marks ? may_go : NULL, &all, &err)) != STORE_BUSY;
 	for (unsigned i = 0; i < all.n; i++) {
-		if (lane_has_room(s->lane, 0)) /* else the store asks again */
+		if (lane_has_room(s->lane, 0)) /* else, and if the disk is late, the store asks again */
 			mark(s, all.subjects[i]);
 		free(all.subjects[i]);
 	}

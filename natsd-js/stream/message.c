@@ -47,7 +47,6 @@ const struct last_message *
 message_last_used(struct js_stream *s)
 {
 	uint64_t seq = stream_last_seq(s->stored);
-	enum store_result r = STORE_NONE;
 	struct store_message m;
 	struct str value;
 	struct err err;
@@ -61,9 +60,7 @@ message_last_used(struct js_stream *s)
 			set_last(s, time, rd_bytes(&in, rd_left(&in)));
 		}
 	}
-	if (!s->last.known && seq > 0)
-		DISK_WAIT("a stream's last message", r = stream_load(s->stored, seq, &m, &err));
-	if (r == STORE_OK)
+	if (!s->last.known && seq > 0 && STORE_TRY(stream_load(s->stored, seq, &m, &err)) == STORE_OK)
 		set_last(s, m.time, header_get(m.headers, STR("Nats-Msg-Id")));
 	return (&s->last);
 }

@@ -373,8 +373,8 @@ join_batch(struct publish *p)
 		must(name_list_add(&p->before->ids, m->id, p));
 }
 
-int
-publish_decide(struct publish *p)
+static int
+decide(struct publish *p)
 {
 	struct store_message *m = &p->proposed.m;
 	struct js_stream *s = p->stream;
@@ -401,6 +401,21 @@ publish_decide(struct publish *p)
 	if (p->before != NULL)
 		join_batch(p);
 	return (0);
+}
+
+/* Whatever was decided on a read that timed out is void. */
+int
+publish_decide(struct publish *p)
+{
+	int rc;
+
+	bounded_reads_begin();
+	rc = decide(p);
+	if (!(p->late = bounded_reads_end()))
+		return (rc);
+	if (p->rq != NULL)
+		p->rq->deferred = true;
+	return (store_refuses(p, "the disk does not answer"));
 }
 
 void
@@ -430,30 +445,10 @@ publish_propose(struct publish *p)
 	return (p->duplicate != 0 ? 0 : propose(&proposal, &p->why));
 }
 
-/* Whatever was decided on a read that timed out is void. */
-static int
-decide_or_defer(struct publish *p)
-{
-	int rc;
-
-	bounded_reads_begin();
-	rc = publish_decide(p);
-	if (!bounded_reads_end())
-		return (rc);
-	p->rq->deferred = true;
-	return (-1);
-}
-
 int
 publish_now(struct publish *p)
 {
-	int rc;
-
-	if (p->rq != NULL)
-		rc = decide_or_defer(p);
-	else
-		DISK_WAIT("the checks of a marker, scheduled message or dead letter", rc = publish_decide(p));
-	return (rc != 0 ? -1 : publish_propose(p));
+	return (publish_decide(p) != 0 ? -1 : publish_propose(p));
 }
 
 bool
@@ -466,7 +461,7 @@ publish_reads_wait(struct request *rq, const struct store_message *m)
 		return (false);
 	publish_begin(&p, s, FROM_CLIENT, m);
 	p.rq = rq;
-	(void)decide_or_defer(&p);
+	(void)publish_decide(&p);
 	publish_end(&p);
 	return (rq->deferred);
 }
@@ -483,6 +478,7 @@ publish_begin(struct publish *p, struct js_stream *s, enum origin origin,
 	p->origin = origin;
 	p->before = NULL;
 	p->rq = NULL;
+	p->late = false;
 	p->memory = ARENA_INIT;
 	p->h = &none;
 	p->proposed = (struct proposed_message){ .m = *m };
@@ -517,7 +513,7 @@ publish_is_large(const struct publish *p)
 	    p->stream->lane->large_bytes);
 }
 
-int
+enum store_result
 publish_own(struct js_stream *s, struct str subject, struct str headers, struct str payload)
 {
 	struct store_message m = { .subject = subject, .headers = headers, .payload = payload };
@@ -525,9 +521,9 @@ publish_own(struct js_stream *s, struct str subject, struct str headers, struct 
 	int rc;
 
 	publish_begin(&p, s, FROM_SERVER, &m);
-	if ((rc = publish_now(&p)) != 0)
+	if ((rc = publish_now(&p)) != 0 && !p.late)
 		log_warn("stream " STREAM_FMT " refuses a message of the server: %s", STREAM_ARG(s),
 		    p.why.text);
 	publish_end(&p);
-	return (rc);
+	return (rc == 0 ? STORE_OK : p.late ? STORE_BUSY : STORE_ERROR);
 }

@@ -39,6 +39,7 @@ struct publish {
 	uint64_t duplicate;  /* sequence of the message that has its id; 0: none */
 	struct str total;    /* of a counter */
 	uint64_t on_subject; /* in an atomic batch: messages of its subject, with it */
+	bool late;	     /* nothing is decided, since a read has timed out: begin again later */
 	struct api_failure why;
 	struct js_headers parsed;
 };
@@ -53,13 +54,13 @@ void publish_end(struct publish *);
  * publish_decide - fills in `proposed`, or `duplicate`.
  * publish_propose - stores what was decided.
  * publish_now - both.
- * 0; -1: p->why, or p->rq is deferred.
+ * 0; -1: p->why, or p->rq is deferred, or p->late, which also defers it.
  */
 int publish_decide(struct publish *);
 int publish_propose(struct publish *);
 int publish_now(struct publish *);
 
-/* publish_reads_wait - reads what deciding the message needs, for a batch, which cannot wait in the middle.
+/* publish_reads_wait - reads in slices what deciding the message needs, for a batch, whose searches are not sliced.
  *	true: the request is deferred. */
 bool publish_reads_wait(struct request *, const struct store_message *);
 
@@ -77,8 +78,8 @@ publish_refuse(struct publish *p, enum api_error error)
 /* publish_admissible - the checks that need no header: sealed, size, storage.  0; -1: p->why. */
 int publish_admissible(struct publish *);
 
-/* publish_own - a message of the server; a refusal is logged.  0; -1. */
-int publish_own(struct js_stream *, struct str subject, struct str headers, struct str payload);
+/* publish_own - a message of the server; a refusal is logged, and is STORE_ERROR.  STORE_BUSY: the disk is late. */
+enum store_result publish_own(struct js_stream *, struct str subject, struct str headers, struct str payload);
 
 /* The reply to a publisher (ingest.c); none if the stream has no_ack. */
 struct pub_ack {
@@ -94,7 +95,8 @@ void publish_nak(struct request *, const struct api_failure *);
 /* publish_is_large - its write can still fail after it was proposed: see lane_only_if. */
 bool publish_is_large(const struct publish *);
 
-/* message_last_used - the id and time that go with the stream's last sequence (message.c). */
+/* message_last_used - the id and time that go with the stream's last sequence (message.c).  They are
+ *	unknown while message_last_waits. */
 const struct last_message *message_last_used(struct js_stream *);
 bool message_last_waits(struct js_stream *); /* for the disk, from which it has to be read */
 int64_t message_last_time(struct js_stream *); /* also without that record; 0: unknown */

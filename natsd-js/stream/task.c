@@ -565,8 +565,10 @@ removal_record(struct proposal *p, struct api_failure *why)
 	struct err err;
 	enum store_result r;
 
-	DISK_WAIT("removing a message that was just read", r = p->removal.erase ?
-	    stream_erase(stored, p->removal.seq, &p->removal.cut, &err) : stream_remove(stored, p->removal.seq, &err));
+	bounded_reads_begin();
+	r = p->removal.erase ? stream_erase(stored, p->removal.seq, &p->removal.cut, &err) :
+	    stream_remove(stored, p->removal.seq, &err);
+	p->late = bounded_reads_end() && r != STORE_OK;
 	if (r == STORE_NONE)
 		return (api_failf(why, API_SEQUENCE_NOT_FOUND, "%" PRIu64, p->removal.seq));
 	return (r == STORE_OK ? 0 : api_fail(why, API_STREAM_MSG_DELETE_FAILED, err.text, NULL));

@@ -429,17 +429,6 @@ stream_remove(struct stream *s, uint64_t seq, struct err *err)
 	return (result != STORE_OK ? result : stream_remove_range(s, seq, seq, err));
 }
 
-bool
-stream_removal_waits(struct stream *s, uint64_t seq)
-{
-	struct store_message m;
-
-	bounded_reads_begin();
-	if (stream_load(s, seq, &m, NULL) == STORE_OK)
-		(void)sum_prepare(s, m.subject, NULL);
-	return (bounded_reads_end());
-}
-
 static int
 apply_sequence(struct stream *s, enum store_journal type, uint64_t seq, uint64_t *done,
     struct err *err)
@@ -490,7 +479,8 @@ stream_erase(struct stream *s, uint64_t seq, uint64_t *cut, struct err *err)
 	if (result != STORE_OK)
 		return (result);
 	result = put_sequence(s, STORE_J_ERASE, seq, err);
-	*cut = store_cut_soon(s->store);
+	if (result == STORE_OK || !bounded_reads_are_late()) /* or each attempt would cause a checkpoint */
+		*cut = store_cut_soon(s->store);
 	return (result);
 }
 

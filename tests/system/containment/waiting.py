@@ -13,12 +13,13 @@ from common import fetch, metric, page
 
 # isort: split
 import volatile_disk
-from harness import JetStream, becomes, code, from_now, has, in_batch, schedule, settings
+from harness import MS, SECOND, JetStream, becomes, code, dead_letters, from_now, has, in_batch, schedule, settings
 from natsd import Server, Skip, add, build_dir, equal, main, seconds, true, wait_until
 from rig import Cluster, eventually, frozen
 
 RING = 2 << 20
 SMALL_RINGS = f"natsd {{ ring_bytes: {RING} }}\n"
+ONE_OWNER = f"natsd {{ ring_bytes: {RING}, js_threads: 1 }}\n"  # each keeps the message that it has read last
 ACCOUNTS = "accounts { a { jetstream: on, users: [{user: a, pass: a}] }, b { jetstream: on, users: [{user: b, pass: b}] } }\n"
 
 
@@ -27,11 +28,11 @@ def case(function):
 
 
 @contextlib.contextmanager
-def slow_disk(jetstream=""):
+def slow_disk(jetstream="", natsd=SMALL_RINGS):
 	"""Yields clients of two accounts, with a file stream S and a memory stream M, and the disk."""
 	with (
 		tempfile.TemporaryDirectory() as top,
-		Server(settings(jetstream, SMALL_RINGS + ACCOUNTS), workers=1, http=True, start=False,
+		Server(settings(jetstream, natsd + ACCOUNTS), workers=1, http=True, start=False,
 		       binary=volatile_disk.install(build_dir(), top)) as server,
 	):
 		disk = volatile_disk.VolatileDisk(server.dir)
@@ -300,6 +301,122 @@ def subjects_are_counted_right_although_the_index_was_late():
 			equal(a.api("STREAM.INFO.S", {"subjects_filter": ">"})["state"]["subjects"], {"s.a": 2, "s.b": 2, "s.c": 1, "s.d": 1})
 			nothing_is_damaged(a)
 			a.restart()
+
+
+REPUBLISH = {"republish": {"src": ">", "dest": "seen.>"}}  # it reads the previous message of the subject
+
+
+def store_large(js, *subjects):
+	js.store(*subjects, body="x" * 40000)
+
+
+def outlast_stuck_reads(a, b, disk):
+	await_stuck_reads(a)
+	turn_the_ring(b)
+	disk.set_stalled(False)
+
+
+@case
+def messages_of_the_server_wait_for_what_their_checks_read():
+	with slow_disk(natsd=ONE_OWNER) as (a, b, disk):
+		a.stream("W", allow_msg_schedules=True, **REPUBLISH)
+		a.stream("D", **REPUBLISH)
+		a.stream("K", subject_delete_marker_ttl=3600 * SECOND, max_msgs_per_subject=1, **REPUBLISH)
+		a.consumer(max_deliver=1, ack_wait=3600 * SECOND, metadata=dead_letters("d.a"))
+		store_large(a, "w.out", "d.a")
+		restart_all(a, b)
+		a.store("w.z", "d.z", "s.a")
+		job, = a.fetch()
+		seen = {name: a.listen("seen." + name) for name in ("w.out", "d.a", "k.a")}
+		disk.set_stalled(volatile_disk.ONLY_LARGE_READS)
+		a.post("w.plan", headers=schedule("@at " + from_now(0), "w.out"))
+		a.post(job.reply, "-NAK")
+		a.pull()
+		a.post("k.a", headers={"Nats-TTL": 1})
+		outlast_stuck_reads(a, b, disk)
+		equal([seen[name].next().headers["Nats-Last-Sequence"] for name in ("w.out", "d.a")], ["1", "1"])
+		has(seen["k.a"].take(2)[1].headers, **{"Nats-Marker-Reason": "MaxAge", "Nats-Last-Sequence": "1"})
+		equal(([a.state(name)["last_seq"] for name in "WD"], "refuses" in a.server.log()), ([4, 3], False))
+
+
+@case
+def a_commit_an_erasure_and_a_trace_wait_for_what_they_read():
+	with slow_disk("limits { batch { timeout: 1h } }", ONE_OWNER) as (a, b, disk):
+		a.stream("B", allow_atomic=True)
+		a.stream("T")
+		store_large(a, "b.a", "b.b", "s.a", "t.a")
+		restart_all(a, b)
+		a.store("b.z", "s.z", "t.z")
+		for seq, subject in enumerate(("b.a", "b.b"), 1):
+			a.request(subject, headers=in_batch("b", seq) | {"Nats-Expected-Last-Subject-Sequence": seq})
+		committed, erased, events = a.listen(), a.listen(), a.listen("trace")
+		disk.set_stalled(volatile_disk.ONLY_LARGE_READS)
+		a.post("b.c", "last", headers=in_batch("b", 3, 1), reply=committed.subject)
+		a.post("$JS.API.STREAM.MSG.DELETE.S", {"seq": 1}, reply=erased.subject)
+		a.post("t.a", headers={"Nats-Trace-Dest": "trace", "Nats-Trace-Only": 1, "Nats-Expected-Last-Subject-Sequence": 1})
+		true("the disk does not answer" in events.next().text, "the reason in the trace")
+		outlast_stuck_reads(a, b, disk)
+		has(committed.next().json, seq=6, count=3)
+		has(erased.next().json, success=True)
+		equal((a.texts("B")[3:], a.state()["messages"]), (["", "", "last"], 1))
+
+
+@case
+def a_new_source_waits_for_the_last_message_of_its_stream():
+	"""It asks as soon as its stream is loaded, so the account is enabled only when the disk hangs."""
+	with slow_disk() as (a, b, disk):
+		asked = a.listen("far.>")
+		a.stream("T", max_msgs=1)
+		store_large(a, "t.a", "t.a")
+		a.stream("T", verb="UPDATE", sources=[{"name": "O", "external": {"api": "far", "deliver": "here"}}])
+		start = asked.next().json["config"]["opt_start_time"]
+		a.server.configure(settings(other=SMALL_RINGS + ACCOUNTS.replace("jetstream: on", "jetstream: off", 1)))
+		restart_all(a, b)
+		asked = a.listen("far.>")
+		a.flush()
+		disk.set_stalled(volatile_disk.ONLY_LARGE_READS)
+		a.server.configure(settings(other=SMALL_RINGS + ACCOUNTS))
+		a.server.signal(signal.SIGHUP)
+		outlast_stuck_reads(a, b, disk)
+		equal(asked.next().json["config"]["opt_start_time"], start)
+
+
+@case
+def a_new_leader_and_a_dead_letter_wait_for_what_they_read():
+	def is_exhausted():
+		c.js.pull(stream="Q", no_wait=True)
+		return c.js.state("Q")["messages"] == 0
+
+	def is_elected():
+		c.js.attempt("$JS.API.STREAM.LEADER.STEPDOWN.S", {"placement": {"preferred": slow.name}}, timeout=0.2)
+		return page(slow, "raftz?acc=A")["A"][group]["state"] == "LEADER"
+
+	with Cluster(volatile=True) as c:
+		slow = c.servers[2]
+		alone = {"num_replicas": 1, "placement": {"tags": [slow.name]}}
+		c.js.stream()
+		c.js.stream("D", **alone, **REPUBLISH)
+		c.js.stream("Q", storage="memory", retention="workqueue")
+		c.js.consumer(stream="Q", max_deliver=1, ack_wait=MS, metadata=dead_letters("d.a"))
+		c.elect(c.servers[0], "S")
+		group = c.js.group()["raft_group"]
+		store_large(c.js, "s.a", "d.z", "d.z", "d.a", "d.z", "d.z")  # what is near either end is read earlier
+		c.agreed_state()
+		slow.finish()
+		c.recover()
+		c.js.store("d.z", "q.a")
+		before = c.js.state("D")["last_seq"]
+		c.js.stream("M", storage="memory", **alone)
+		slow.disk.set_stalled(volatile_disk.ONLY_LARGE_READS)
+		try:
+			eventually(lambda: not is_exhausted() and "does not complete its reads" in slow.health(), "its health")
+			eventually(is_elected, "the election")
+			c.js.store(*["m.a"] * 20)
+		finally:
+			slow.disk.set_stalled(False)
+		eventually(is_exhausted, "the letter")
+		equal(c.js.state("D")["last_seq"] - before, c.js.state("Q")["last_seq"])
+		c.agreed_state()
 
 
 def first_reads_wait(stalled):

@@ -62,7 +62,8 @@ struct store *small_store_open(struct disk *, const struct store_options *, stru
 #pragma weak mdb_env_get_flags
 #pragma weak mdb_txn_env
 
-enum { STALLED_SYNCS = 1, STALLED_READS, STALLED_LARGE_READS, STALLED_FAULTS, STALLED_OPENS, STALLED_WITHOUT_NOWAIT };
+enum { STALLED_SYNCS = 1, STALLED_READS, STALLED_LARGE_READS, STALLED_FAULTS, STALLED_OPENS, STALLED_WITHOUT_NOWAIT,
+	STALLED_ONLY_LARGE_READS };
 enum { CREATION_HANGS = 1, READING_HANGS = 2, REMOVAL_HANGS = 4, WRITING_FAILS = 8, INDEX_FAILS = 16 };
 enum { UNFINISHED, OVERWRITTEN, EXTENDED, SYNCED };
 
@@ -145,6 +146,14 @@ undoable_pwritev(int fd, const struct iovec *parts, int count, off_t offset)
 	return (real_pwritev(fd, parts, count, offset));
 }
 
+static bool
+stalls_syncs(void)
+{
+	uint32_t how = undo->stalled;
+
+	return (how != 0 && how != STALLED_ONLY_LARGE_READS);
+}
+
 int
 recorded_fdatasync(int fd)
 {
@@ -153,7 +162,7 @@ recorded_fdatasync(int fd)
 
 	if (fstat(fd, &st) != 0)
 		return (-1);
-	while (undo->stalled && st.st_dev == device) /* memory streams are on another one */
+	while (stalls_syncs() && st.st_dev == device) /* memory streams are on another one */
 		(void)poll(NULL, 0, 5);
 	if (real_fdatasync(fd) != 0)
 		return (-1);
@@ -167,7 +176,8 @@ stalls_read(int fd, size_t n)
 	uint32_t how = undo->stalled;
 	struct stat st;
 
-	return ((how == STALLED_READS || how == STALLED_WITHOUT_NOWAIT || (how == STALLED_LARGE_READS && n > LARGE_READ)) &&
+	return ((how == STALLED_READS || how == STALLED_WITHOUT_NOWAIT ||
+	    ((how == STALLED_LARGE_READS || how == STALLED_ONLY_LARGE_READS) && n > LARGE_READ)) &&
 	    fstat(fd, &st) == 0 && st.st_dev == device);
 }
 

@@ -7,7 +7,7 @@ from pathlib import Path
 
 HEAD, RECORD = struct.Struct("QQ32x"), struct.Struct("IIQQ512s")
 OVERWRITTEN, EXTENDED, SYNCED = 1, 2, 3
-READS, LARGE_READS, FAULTS, OPENS, READS_WITHOUT_NOWAIT = 2, 3, 4, 5, 6
+READS, LARGE_READS, FAULTS, OPENS, READS_WITHOUT_NOWAIT, ONLY_LARGE_READS = 2, 3, 4, 5, 6, 7
 CREATION_HANGS, READING_HANGS, REMOVAL_HANGS, WRITING_FAILS, INDEX_FAILS = 1, 2, 4, 8, 16
 LOG_BYTES = 1 << 31  # sparse
 
@@ -37,7 +37,7 @@ class VolatileDisk:
 	def set_stalled(self, stalled):
 		"""True: syncs hang.  One of the constants: such calls do, too, and find nothing cached.
 
-		READS includes FAULTS, which are those of the subject index.
+		READS includes FAULTS, which are those of the subject index.  With ONLY_LARGE_READS, syncs go on.
 		"""
 		with self.log.open("r+b") as log:
 			os.pwrite(log.fileno(), bytes([stalled]), 4)
