@@ -2,7 +2,7 @@
  * disk_wait - finds calls that can wait for the disk on a thread that has other work.
  *
  * In builds with kill points such a call aborts while its thread has banned them, whether or not it would have
- * missed a cache.  The message names the call, and its callers as addresses for `addr2line -fpe PROGRAM`.
+ * missed a cache.  The message names the call, and its callers as addresses for `addr2line -fipe PROGRAM`.
  * In any other build all of this is nothing.  All state belongs to the calling thread.
  */
 #ifndef NATSD_COMMON_DISK_DISK_WAIT_H

@@ -2,10 +2,13 @@
 
 #include <fcntl.h>
 #include <poll.h>
+#include <signal.h>
 #include <stdatomic.h>
 #include <unistd.h>
 
-#include "common/disk/bounded_read.h"
+#include "common/base/killpoint.h"
+#include "common/disk/disk.h"
+#include "common/disk/disk_wait.h"
 #include "tests/unit/unit.h"
 
 struct hung_read {
@@ -80,6 +83,55 @@ START_TEST(a_lock_that_stays_held_counts_as_a_stuck_disk)
 }
 END_TEST
 
+static struct disk *
+banned_disk(void)
+{
+	struct disk *disk = disk_posix(open("/dev", O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+
+	(void)disk_waits_ban(true);
+	return (disk);
+}
+
+START_TEST(bounded_and_exempt_calls_pass_the_ban)
+{
+	struct disk *disk = banned_disk();
+	char byte;
+	int file;
+
+	DISK_WAIT("a test", (void)disk_sync(disk, DISK_ROOT));
+	bounded_reads_begin();
+	if ((file = disk_open(disk, DISK_ROOT, "zero", DISK_READ)) >= 0)
+		(void)disk_read(disk, file, &byte, 1, 0);
+	(void)bounded_reads_end();
+	ck_assert(disk_waits_ban(false) == KILLPOINT_BUILD);
+	disk_close(disk, file);
+	disk_free(disk);
+}
+END_TEST
+
+START_TEST(an_unbounded_open_aborts_a_test_build)
+{
+	struct disk *disk = banned_disk();
+
+	ck_assert_int_eq(disk_open(disk, DISK_ROOT, "absent", DISK_READ), -1);
+	disk_free(disk);
+}
+END_TEST
+
+START_TEST(a_sync_aborts_a_test_build_even_among_bounded_reads)
+{
+	struct disk *disk = banned_disk();
+
+	bounded_reads_begin();
+	(void)disk_sync(disk, DISK_ROOT);
+	(void)bounded_reads_end();
+	disk_free(disk);
+}
+END_TEST
+
 UNIT_MAIN("bounded_read",
+    tcase_add_test(tc, bounded_and_exempt_calls_pass_the_ban);
+    tcase_add_test_raise_signal(tc, an_unbounded_open_aborts_a_test_build, KILLPOINT_BUILD ? SIGABRT : 0);
+    tcase_add_test_raise_signal(tc, a_sync_aborts_a_test_build_even_among_bounded_reads, KILLPOINT_BUILD ? SIGABRT : 0);
     tcase_add_test(tc, a_lock_that_stays_held_counts_as_a_stuck_disk);
     tcase_add_test(tc, an_abandoned_call_has_ended_when_the_reader_is_no_longer_stuck);)
