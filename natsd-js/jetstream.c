@@ -106,6 +106,7 @@ jetstream_open(struct hub *hub, const struct jetstream_storage *storage, struct 
 	pthread_mutex_init(&js->watch_lock, NULL);
 	js->reply = BUF_INIT(FRAME_PAYLOAD_MAX / 2);
 	TAILQ_INIT(&js->queues);
+	TAILQ_INIT(&js->endpoint_list);
 	if (storage->files != NULL && open_files(js, storage, err) != 0) {
 		disk_free(storage->memory);
 	} else if (open_memory(js, storage, err) == 0) {
@@ -178,9 +179,17 @@ jetstream_catalogue(struct jetstream *js)
 {
 	js->announced = false;
 	jetstream_configured(js);
-	endpoints_announce(js);
-	js_accounts_want(js);
+	endpoints_begin_announcing(js);
 	js->announced = true;
+}
+
+bool
+jetstream_announce(struct jetstream *js)
+{
+	if (!endpoints_announce(js))
+		return (false);
+	STEPS_UNIT(js_accounts_want(js));
+	return (true);
 }
 
 void

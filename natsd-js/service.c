@@ -112,6 +112,14 @@ service_catalogue(void *ctx, struct hub *h)
 		jetstream_catalogue(s->jetstream);
 }
 
+static bool
+service_announce(void *ctx)
+{
+	struct service *s = ctx;
+
+	return (s->jetstream == NULL || jetstream_announce(s->jetstream));
+}
+
 static void
 service_message(void *ctx, struct hub *h, const struct hub_request *rq)
 {
@@ -226,6 +234,7 @@ const struct hub_role service_role = {
 	.open = service_open,
 	.recover = service_recover,
 	.catalogue = service_catalogue,
+	.announce = service_announce,
 	.message = service_message,
 	.turn = service_turn,
 	.nobody = service_nobody,

@@ -155,10 +155,12 @@ role_turn(struct hub *h)
 	struct timeval soon;
 	int ms = -1;
 
+	steps_begin_slice();
+	hub_link_announce(h);
 	if (h->role->turn != NULL)
 		ms = h->role->turn(h->ctx, h);
 	steps_begin_slice();
-	if (hub_query_turn(h))
+	if (hub_query_turn(h) || h->announcing)
 		ms = 0;
 	TAILQ_FOREACH_SAFE(l, &h->links, entry, next)
 		if (l->in != NULL && l->out != NULL)
@@ -243,6 +245,7 @@ finish(struct hub *h)
 	struct mono until = mono_add_ms(mono_now(), FINISH_MS);
 	struct hub_link *l;
 
+	hub_link_announce(h);
 	for (bool more = !h->restarting; more && mono_before(mono_now(), until);)
 		more = work(h);
 	hub_query_end(h, NULL);
@@ -267,6 +270,7 @@ hub_run(struct hub *h)
 	TAILQ_FOREACH_SAFE(l, &h->links, entry, next)
 		if (l->in != NULL && l->out != NULL && !l->peer_gone)
 			hub_link_greet(h, l);
+	hub_link_announce(h);
 	if (ctl_send_ready(h->ctl, &ready, &e) != 0)
 		fatal("control: %s", e.text);
 	h->deputy.may_adopt = true;

@@ -54,6 +54,9 @@ struct hub_role {
 	int (*recover)(void *ctx, struct err *);
 	/* catalogue - say all interest with hub_subscribe(). */
 	void (*catalogue)(void *ctx, struct hub *);
+	/* announce - a slice of the interest that catalogue() has left.  false: it is called again in the next turn,
+	 * and the links with the front are held meanwhile.  May be NULL. */
+	bool (*announce)(void *ctx);
 	void (*message)(void *ctx, struct hub *, const struct hub_request *);
 	/* turn - when all that has arrived was handed over, and when somebody rang hub_bell(): requests are finished
 	 * here that could not be at once.  In how many ms it wants to be called again at the latest; -1: when
@@ -127,7 +130,8 @@ bool hub_adopt(struct hub *, void (*fn)(void *), void *arg);
 
 /*
  * hub_front - the link with that thread of the running front, good until the next turn; NULL: there is none.
- * hub_is_held - so much waits for room there that more should wait with its sender; a turn follows when there is some.
+ * hub_is_held - so much waits for room there, or so much interest has yet to be announced, that more should wait
+ *	with its sender; a turn follows when it may go.
  */
 struct hub_link *hub_front(struct hub *, uint32_t thread);
 bool hub_is_held(const struct hub_link *);
@@ -155,7 +159,8 @@ void hub_done(struct hub_link *, uint64_t at, uint64_t end);
 
 /*
  * hub_send - a frame that is already encoded.  -1: it is larger than the ring, or the list is full.
- * hub_flush - makes what was sent visible to its readers.  false: some of it still waits for room.
+ * hub_flush - makes what was sent visible to its readers.  false: some of it still waits for room, or the
+ *	interest is being announced.
  */
 int hub_send(struct hub_link *, uint16_t type, struct str frame);
 bool hub_flush(struct hub *);

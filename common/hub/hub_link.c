@@ -158,18 +158,34 @@ void
 hub_link_greet(struct hub *h, struct hub_link *l)
 {
 	struct frame_hello hello = { .life = hub_life(h) };
-	struct frame_synced synced = { .life = hub_life(h) };
 
 	l->greeted = true;
 	if (frame_send_hello(l->out, &hello, NULL) != 0)
 		fatal("hello to %s: %s", role_name(l->peer), ring_why(ring_out_ring(l->out)));
 	if (l == hub_link_main(h)) {
-		STEPS_UNIT(h->role->catalogue(h->ctx, h));
-		ring_out_flush(l->out); /* interest counts from when it is said, not from SYNCED */
-		KILL_POINT(h->role->role == ROLE_JS ? "js: catalogue" : "raft: catalogue");
-		if (frame_send_synced(l->out, &synced, NULL) != 0)
-			fatal("synced: %s", ring_why(ring_out_ring(l->out)));
+		h->role->catalogue(h->ctx, h);
+		h->announcing = true;
+		if (h->role->announce == NULL)
+			hub_link_announce(h);
 	}
+	ring_out_flush(l->out);
+}
+
+void
+hub_link_announce(struct hub *h)
+{
+	struct frame_synced synced = { .life = hub_life(h) };
+	struct hub_link *l = h->announcing ? hub_link_main(h) : NULL;
+
+	h->announcing = l != NULL && h->role->announce != NULL && !h->role->announce(h->ctx);
+	if (l == NULL)
+		return;
+	ring_out_flush(l->out); /* interest counts from when it is said, not from SYNCED */
+	if (h->announcing)
+		return;
+	KILL_POINT(h->role->role == ROLE_JS ? "js: catalogue" : "raft: catalogue");
+	if (frame_send_synced(l->out, &synced, NULL) != 0)
+		fatal("synced: %s", ring_why(ring_out_ring(l->out)));
 	ring_out_flush(l->out);
 }
 
@@ -329,7 +345,7 @@ bool
 hub_flush(struct hub *h)
 {
 	struct hub_link *l;
-	bool all = true;
+	bool all = !h->announcing;
 
 	TAILQ_FOREACH(l, &h->links, entry)
 		if (!l->peer_gone && link_is_whole(l))
@@ -518,10 +534,12 @@ link_join(struct hub *h, struct hub_link *l, const struct ring_rec *rec, struct 
 	return (rc);
 }
 
+/* No output may overtake the interest: the answer to it would find no subscription. */
 bool
 hub_is_held(const struct hub_link *l)
 {
-	return (!l->peer_gone && ring_out_listed_bytes(l->out) > HUB_LISTED_HIGH);
+	return (!l->peer_gone &&
+	    (ring_out_listed_bytes(l->out) > HUB_LISTED_HIGH || (l->peer == ROLE_FRONT && l->hub->announcing)));
 }
 
 /* Siblings always read each other: if both waited for room, neither would make any. */

@@ -93,6 +93,7 @@ struct hub {
 	uint64_t natsd_life;
 	bool dev;
 	bool has_options, running, stopping;
+	bool announcing; /* the newest front has yet to get the rest of the interest, and SYNCED */
 	uint64_t useful;
 	char *kill_spec;
 	bool after_fault;
@@ -120,6 +121,7 @@ void hub_run_adopted(struct hub *);
 void hub_link_add(struct hub *, const struct ctl_ring *, int memory, int bell);
 void hub_link_peer_gone(struct hub *, enum role peer, uint32_t newest_life);
 void hub_link_greet(struct hub *, struct hub_link *);
+void hub_link_announce(struct hub *); /* a slice of what a greeting has left; outside a turn all of it */
 /* hub_link_take - handles the next record, and those behind it that have this stamp.  How many. */
 unsigned hub_link_take(struct hub *, struct hub_link *, uint64_t stamp, unsigned most);
 void hub_link_end_turn(struct hub *, struct hub_link *); /* may free it */

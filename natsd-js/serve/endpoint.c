@@ -42,8 +42,9 @@ endpoint_open(struct endpoint **list, const struct endpoint_owner *owner, struct
 	    JETSTREAM_SID | (owner->ops->takes_deliveries ? FRAME_SID_DELIVERIES : 0);
 	e = must_alloc(sizeof(*e) + subject.n);
 	text = (char *)(e + 1);
-	*e = (struct endpoint){ *list, *owner, sub.sid, str_place(&text, subject) };
+	*e = (struct endpoint){ .next = *list, .owner = *owner, .sid = sub.sid, .subject = str_place(&text, subject) };
 	*list = e;
+	TAILQ_INSERT_TAIL(&js->endpoint_list, e, link);
 	steps_take(ENDPOINT_STEPS);
 	/* Logins wait for an account that is being loaded, and must not wait for a commit too. */
 	if (js->announced && owner->account->loading != NULL && hub_front(js->hub, 0) != NULL)
@@ -67,6 +68,9 @@ endpoints_close(struct endpoint **list)
 			if (js->announced)
 				lane_unsubscribe(lane_of(&e->owner), &unsub);
 		}
+		if (js->next_endpoint == e)
+			js->next_endpoint = TAILQ_NEXT(e, link);
+		TAILQ_REMOVE(&js->endpoint_list, e, link);
 		*list = e->next;
 		free(e);
 	}
@@ -99,6 +103,7 @@ watch_begin(struct js_account *a, struct watch *w, struct str subject, struct st
 	w->subject = subject;
 	w->queue = queue;
 	must(id_table_put(&js->watches, w->id, w));
+	LIST_INSERT_HEAD(&js->watch_list, w, link);
 	if (js->announced)
 		watch_send(js, w);
 	pthread_mutex_unlock(&js->watch_lock);
@@ -113,6 +118,9 @@ watch_end(struct jetstream *js, struct watch *w)
 		return;
 	pthread_mutex_lock(&js->watch_lock);
 	id_table_remove(&js->watches, w->id);
+	if (js->next_watch == w)
+		js->next_watch = LIST_NEXT(w, link);
+	LIST_REMOVE(w, link);
 	if (js->announced && (link = hub_front(js->hub, 0)) != NULL)
 		hub_unwatch(link, w->account, w->id);
 	pthread_mutex_unlock(&js->watch_lock);
@@ -130,14 +138,28 @@ watch_report(struct jetstream *js, const struct frame_heard *f)
 	w->changed(w, f->heard != 0);
 }
 
+/* An endpoint that takes a subject over tells the front nothing, so it has to be ahead of the cursor.  A new
+ * watch is sent at once, so it has to be behind. */
 void
+endpoints_begin_announcing(struct jetstream *js)
+{
+	js->next_endpoint = TAILQ_FIRST(&js->endpoint_list);
+	js->next_watch = LIST_FIRST(&js->watch_list);
+}
+
+bool
 endpoints_announce(struct jetstream *js)
 {
 	const struct endpoint *e;
-	struct watch *w;
 
-	for (size_t i = 0; (e = id_table_next(&js->endpoints, &i)) != NULL;)
-		hub_subscribe(js->hub, e->owner.account->id, e->sid, e->subject, e->owner.queue);
-	for (size_t i = 0; (w = id_table_next(&js->watches, &i)) != NULL;)
-		watch_send(js, w);
+	for (; (e = js->next_endpoint) != NULL && !steps_spent(); js->next_endpoint = TAILQ_NEXT(e, link)) {
+		steps_take(ENDPOINT_STEPS);
+		if (id_table_get(&js->endpoints, e->sid) == e)
+			hub_subscribe(js->hub, e->owner.account->id, e->sid, e->subject, e->owner.queue);
+	}
+	for (; js->next_watch != NULL && !steps_spent(); js->next_watch = LIST_NEXT(js->next_watch, link)) {
+		steps_take(ENDPOINT_STEPS);
+		watch_send(js, js->next_watch);
+	}
+	return (js->next_endpoint == NULL && js->next_watch == NULL);
 }

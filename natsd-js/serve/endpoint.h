@@ -38,6 +38,7 @@ struct endpoint {
 	struct endpoint_owner owner;
 	uint64_t sid;
 	struct str subject;
+	TAILQ_ENTRY(endpoint) link;
 };
 
 /*
@@ -57,6 +58,7 @@ struct watch { /* a member of its owner, who sets `changed` */
 	bool matching;		   /* any subscription that matches counts, not only an equal one */
 	bool doubts;		   /* a matching watch that does not presume interest */
 	struct str subject, queue; /* borrowed until watch_end */
+	LIST_ENTRY(watch) link;
 };
 
 /* watch_begin - `changed` is called soon, and whenever interest appears or goes.  A matching
@@ -66,6 +68,8 @@ void watch_begin(struct js_account *, struct watch *, struct str subject, struct
 void watch_end(struct jetstream *, struct watch *);
 void watch_report(struct jetstream *, const struct frame_heard *);
 
-void endpoints_announce(struct jetstream *); /* subscriptions and watches, to a new front */
+/* endpoints_announce - a slice of the subscriptions and watches, to a new front.  false: call again. */
+void endpoints_begin_announcing(struct jetstream *);
+bool endpoints_announce(struct jetstream *);
 
 #endif

@@ -53,9 +53,13 @@ struct jetstream {
 	_Atomic int64_t full_advised_at; /* when a full store was last reported */
 
 	struct id_table endpoints, watches;
+	TAILQ_HEAD(, endpoint) endpoint_list; /* the oldest first */
+	LIST_HEAD(, watch) watch_list;	      /* the newest first */
+	struct endpoint *next_endpoint;	      /* that a new front has yet to get; NULL: it has all */
+	struct watch *next_watch;	      /* likewise */
 	uint64_t watch_count;
 	pthread_mutex_t watch_lock; /* owners begin and end watches in a fork */
-	bool announced; /* the front has the catalogue, and is told of each change */
+	bool announced; /* the front has the catalogue or is getting it, and is told of each change */
 
 	TAILQ_HEAD(, request_queue) queues; /* those that are not empty, in turn */
 	uint64_t queue_count;
