@@ -91,18 +91,21 @@ load_meta(struct tar *t, struct str body, struct err *err)
 	return (t->has_meta ? 0 : err_set(err, "stream names do not match"));
 }
 
+/* Like the two functions below: 1 if it has to be called again with the same file. */
 static int
-load_consumer_file(struct loader *l, const char *path, struct str body, struct err *err)
+load_consumer_file(struct tar *t, const char *path, struct str body, struct err *err)
 {
 	struct str name = { path, strcspn(path, "/") };
-	struct saved_consumer *c = loader_consumer(l, name, body.n, err);
+	struct saved_consumer *c = t->consumer != NULL ? t->consumer : loader_consumer(t->blocks.loader, name, body.n, err);
 	int result = c == NULL ? -1 : 0;
 
 	if (c != NULL && strcmp(path + name.n, "/meta.inf") == 0)
 		result = saved_consumer_read_meta(c, body, err);
 	else if (c != NULL && strcmp(path + name.n, "/o.dat") == 0)
-		result = saved_consumer_read_state(c, body, err);
-	if (result != 0)
+		result = saved_consumer_decode_part(c, &t->decoding, body, err);
+	if ((t->consumer = result > 0 ? c : NULL) == NULL)
+		t->decoding = (struct saved_decoding){ .at = 0 };
+	if (result < 0)
 		err_wrap(err, "error restoring consumer [\"%.*s\"]", (int)name.n, name.p);
 	return (result);
 }
@@ -118,7 +121,7 @@ load_file(struct tar *t, const char *path, struct str body, struct err *err)
 	if (strcmp(path, "errors.txt") == 0)
 		return (err_set(err, "the backup is incomplete: %.*s", (int)body.n, body.p));
 	if (strncmp(path, "obs/", 4) == 0)
-		return (load_consumer_file(l, path + 4, body, err));
+		return (load_consumer_file(t, path + 4, body, err));
 	if (strncmp(path, "msgs/", 5) != 0)
 		return (0);
 	/* nats-server does without an index that is damaged, too. */
@@ -144,7 +147,8 @@ load_member(struct tar *t, const struct header *h, struct str body, struct err *
 	    strstr(t->path, "..") != NULL)
 		return (err_set(err, "unexpected content"));
 	result = load_file(t, t->path, body, err);
-	t->path[0] = '\0';
+	if (result <= 0)
+		t->path[0] = '\0';
 	return (result);
 }
 
@@ -164,6 +168,7 @@ tar_step(struct tar *t, struct str *in, struct err *err)
 	struct header h;
 	struct str body;
 	size_t length;
+	int more;
 
 	if (step != STEP_DONE)
 		return (step);
@@ -178,6 +183,7 @@ tar_step(struct tar *t, struct str *in, struct err *err)
 	length = SECTOR + (body.n + SECTOR - 1) / SECTOR * SECTOR;
 	if (in->n < length)
 		return (STEP_HUNGRY);
-	*in = (struct str){ in->p + length, in->n - length };
-	return (load_member(t, &h, body, err) == 0 ? STEP_AGAIN : STEP_FAILED);
+	if ((more = load_member(t, &h, body, err)) == 0)
+		*in = (struct str){ in->p + length, in->n - length };
+	return (more < 0 ? STEP_FAILED : STEP_AGAIN);
 }

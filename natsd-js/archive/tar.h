@@ -13,6 +13,8 @@
 struct tar { /* a reader; zeroed, but for blocks.loader */
 	struct blocks blocks;
 	char path[TAR_PATH_MAX]; /* of the next member, from an extended header; or empty */
+	struct saved_consumer *consumer; /* whose state is partly decoded; NULL: none */
+	struct saved_decoding decoding;
 	bool has_meta;
 };
 

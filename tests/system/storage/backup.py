@@ -48,12 +48,18 @@ def archive(rest=b"\0" * 5, **state):
 	return s2(b"NATSARC1" + entry(b"state.json", json.dumps(state).encode()) + rest)
 
 
-def tar(name, data):
-	out, member = io.BytesIO(), tarfile.TarInfo(name)
-	member.size = len(data)
+def tar(name, data, more=()):
+	out = io.BytesIO()
 	with tarfile.open(fileobj=out, mode="w") as writer:
-		writer.addfile(member, io.BytesIO(data))
+		for path, content in (name, data), *more:
+			member = tarfile.TarInfo(path)
+			member.size = len(content)
+			writer.addfile(member, io.BytesIO(content))
 	return s2(out.getvalue())
+
+
+def uvarint(n):
+	return bytes([n]) if n < 128 else bytes([n & 127 | 128]) + uvarint(n >> 7)
 
 
 def renamed(request, name, **config):
@@ -85,6 +91,19 @@ def backups_of_nats_server_are_restored(server):
 			check_sample(js, expected)
 			check_sample_goes_on(js)
 			js.must("STREAM.DELETE.S")
+
+
+@on_files
+def a_tar_with_many_open_deliveries_is_read_in_slices(server):
+	count, name = 17000, "n" * 150
+	config = {"name": "S", "subjects": ["S.>"], "first_seq": count + 1}
+	head = b"\x16\2\0\0" + uvarint(count) * 3 + uvarint(2 * 10**9)
+	state = head + b"".join(uvarint(seq) * 2 + b"\0" for seq in range(1, count + 1)) + b"\0"
+	consumer = json.dumps({"durable_name": name, "ack_policy": "explicit", "max_ack_pending": -1}).encode()
+	data = tar("meta.inf", json.dumps(config).encode(), [(f"obs/{name}/o.dat", state), (f"obs/{name}/meta.inf", consumer)])
+	with JetStream(server) as js:
+		restored(js.restore({"config": config, "state": {}}, data))
+		equal(js.must(f"CONSUMER.INFO.S.{name}")["delivered"]["consumer_seq"], count)
 
 
 @on_files
