@@ -49,6 +49,7 @@ natsd_js_libjetstream_a_SOURCES = \
 	natsd-js/catalog/answer.c natsd-js/catalog/answer.h \
 	natsd-js/catalog/assignment.c natsd-js/catalog/assignment.h \
 	natsd-js/catalog/catalog.c natsd-js/catalog/catalog.h \
+	natsd-js/catalog/location.c natsd-js/catalog/location.h \
 	natsd-js/catalog/nodes.c natsd-js/catalog/nodes.h \
 	natsd-js/catalog/support.c natsd-js/catalog/support.h \
 	natsd-js/catalog/tally.c natsd-js/catalog/tally.h \
@@ -113,6 +114,7 @@ natsd_js_libjetstream_a_SOURCES = \
 	natsd-js/replica/catchup_send.c \
 	natsd-js/replica/consumer_founding.c \
 	natsd-js/replica/consumer_log.c \
+	natsd-js/replica/consumer_saving.c \
 	natsd-js/replica/consumer_start.c \
 	natsd-js/replica/ledger.c natsd-js/replica/ledger.h \
 	natsd-js/replica/letter_receive.c \

@@ -5,8 +5,10 @@
 #include "config.h"
 
 #include <stdio.h>
+#include <sys/param.h>
 
 #include "common/base/num.h"
+#include "common/text/header.h"
 #include "natsd-js/admin/admin.h"
 #include "natsd-js/api/pick.h"
 #include "natsd-js/backup/consumers.h"
@@ -19,14 +21,92 @@
 #define COLLECT_NS (4 * NS_PER_S)
 #define REPEAT_NS  (500 * NS_PER_MS)
 #define ASK_STEPS  16u
+#define LIST_STEPS 2u
 
 struct collection {
 	struct awaited *awaited;
 	int64_t deadline;
-	size_t count, missing;
-	size_t asked; /* the place of the round of questions that is under way */
+	struct backup_choice choice;
 	struct backup_consumer *consumers;
+	size_t count, room, missing;
+	bool listed;
+	char last_name[JS_NAME_MAX + 1]; /* that the listing has reached */
+	size_t asked;			 /* the place of the round of questions that is under way */
+	struct { /* the search for consumers of this server that were deleted since they were listed */
+		uint64_t stream_id, deletions; /* when the last one began */
+		bool running;
+		bool frozen; /* the stream is, until the next slice */
+		size_t at, kept;
+	} check;
 };
+
+/* ---- listing ---- */
+
+static uint32_t
+first_above(const struct name_list *list, struct str name)
+{
+	uint32_t low = 0, high = list->count;
+
+	while (low < high) {
+		uint32_t mid = low + (high - low) / 2;
+
+		if (str_cmp(list->at[mid].name, name) <= 0)
+			low = mid + 1;
+		else
+			high = mid;
+	}
+	return (low);
+}
+
+static void
+reserve(struct collection *x, struct arena *memory, size_t room)
+{
+	struct backup_consumer *list = must_have(arena_get(memory, room * sizeof(*list)));
+
+	if (x->count > 0)
+		memcpy(list, x->consumers, x->count * sizeof(*list));
+	x->consumers = list;
+	x->room = room;
+}
+
+/* Those of a restored stream have no assignment at first.  c: NULL if this server has none of that name. */
+static void
+list_one(struct collection *x, struct arena *memory, struct str name, bool assigned, const struct js_consumer *c)
+{
+	bool remote = assigned && (c == NULL || c->replica == NULL || c->replica->duty != DUTY_LEAD);
+
+	steps_take(LIST_STEPS);
+	str_terminate(x->last_name, sizeof(x->last_name), name);
+	if ((!assigned && (c->replica != NULL || c->config->direct)) || !backup_includes(&x->choice, name))
+		return;
+	if (x->count == x->room)
+		reserve(x, memory, 2 * x->room);
+	x->consumers[x->count++] = (struct backup_consumer){ .name = must_copy(memory, name), .remote = remote };
+	x->missing += remote;
+}
+
+/* A slice of the assigned consumers and those of this server, merged by name. */
+static void
+list_consumers(struct collection *x, struct arena *memory, const struct api_call *c)
+{
+	const struct name_list *own = &c->rq->stream->consumers, none = { .count = 0 };
+	const struct asset *stream = call_asset(c, STR_NONE);
+	const struct name_list *assigned = stream == NULL ? &none : &stream->listed;
+	uint32_t i = first_above(assigned, str_of(x->last_name)), k = first_above(own, str_of(x->last_name));
+
+	if (x->room == 0)
+		reserve(x, memory, 1 + (size_t)MAX(assigned->count, own->count));
+	while (!(x->listed = i >= assigned->count && k >= own->count) && !steps_spent()) {
+		int order = i >= assigned->count ? 1 : k >= own->count ? -1 : str_cmp(assigned->at[i].name, own->at[k].name);
+
+		list_one(x, memory, (order <= 0 ? assigned->at[i] : own->at[k]).name, order <= 0,
+		    order >= 0 ? own->at[k].item : NULL);
+		i += order <= 0;
+		k += order >= 0;
+	}
+}
+
+/* ---- the states of other servers ---- */
 
 /* Info does not tell which messages are pending, so all above the floor are then delivered again. */
 static struct str
@@ -45,25 +125,56 @@ entry_from_info(struct buf *text, struct json_value info)
 static bool
 is_missing(const struct backup_consumer *c)
 {
-	return (c->remote && c->entry.n == 0);
+	return (c->remote && !c->complete);
 }
 
-/* The part is the consumer's place.  Other servers than natsd answer with info. */
+static uint64_t
+header_number(const struct request *rq, struct str name)
+{
+	uint64_t n;
+
+	return (num_parse_u64(header_get(rq->msg.headers, name), 0, UINT64_MAX, &n) == 0 ? n : 0);
+}
+
+/* Other servers than natsd answer with info.  Empty: it is neither that nor an entry. */
+static struct str
+whole_entry(const struct request *rq)
+{
+	struct json_value body = pick_document(rq->msg.payload);
+
+	return (pick(body, "state").kind == JSON_OBJECT ? body.text : entry_from_info(&rq->js->scratch, body));
+}
+
+static void
+add_piece(struct backup_consumer *c, struct arena *memory, struct str text, bool first)
+{
+	struct backup_piece *piece = must_have(arena_get(memory, sizeof(*piece)));
+
+	*piece = (struct backup_piece){ .text = must_copy(memory, text) };
+	*(first ? &c->first : &c->last->next) = piece;
+	c->last = piece;
+	c->bytes = (first ? 0 : c->bytes) + text.n;
+	c->arriving = true;
+}
+
+/* The part is the consumer's place.  After a lost piece the others are ignored, and so it is asked again. */
 static void
 take_state(struct request *rq, void *collection)
 {
-	struct json_value body = pick_document(rq->msg.payload);
+	uint64_t i = call_part(rq), of = header_number(rq, STR(PIECE_OF)), at = header_number(rq, STR(PIECE_AT));
+	bool whole = header_get(rq->msg.headers, STR(PIECE_OF)).n == 0;
 	struct collection *x = collection;
-	uint64_t i = call_part(rq);
-	struct str entry;
+	struct backup_consumer *c;
+	struct str text;
 
-	if (i >= x->count || !is_missing(&x->consumers[i]))
+	if (i >= x->count || !is_missing(c = &x->consumers[i]) || (at > 0 && (at != c->bytes || of != c->pieces_of)))
 		return;
-	entry = pick(body, "state").kind == JSON_OBJECT ? body.text : entry_from_info(&rq->js->scratch, body);
-	if (entry.n == 0)
+	if ((text = whole ? whole_entry(rq) : rq->msg.payload).n == 0)
 		return;
-	x->consumers[i].entry = must_copy(&x->awaited->taken, entry);
-	if (--x->missing == 0)
+	add_piece(c, &x->awaited->taken, text, at == 0);
+	c->pieces_of = of;
+	c->complete = whole || header_number(rq, STR(PIECE_LAST)) != 0;
+	if (c->complete && --x->missing == 0)
 		awaited_answer(x->awaited);
 }
 
@@ -75,13 +186,15 @@ ask_missing(struct collection *x, const struct api_call *c)
 	const struct asset *a;
 
 	for (; x->asked < x->count; x->asked++) {
-		const struct backup_consumer *next = &x->consumers[x->asked];
+		struct backup_consumer *next = &x->consumers[x->asked];
 
 		if (steps_spent())
 			return (false);
 		steps_take(is_missing(next) ? ASK_STEPS : 1);
-		if (is_missing(next) && (a = call_asset(c, next->name)) != NULL)
-			call_send(&x->awaited->call, asset_info_subject(a, subject), x->asked, STR("{\"saved\":true}"));
+		if (is_missing(next) && !next->arriving && (a = call_asset(c, next->name)) != NULL)
+			call_send(&x->awaited->call, asset_info_subject(a, subject), x->asked,
+			    STR("{\"saved\":true,\"pieces\":true}"));
+		next->arriving = false;
 	}
 	x->asked = 0;
 	return (true);
@@ -97,16 +210,47 @@ first_missing(const struct collection *x)
 	return (c->name.p);
 }
 
-/* Those of this server that were deleted while the others were asked. */
-static void
-drop_deleted(struct collection *x, const struct js_stream *s)
-{
-	size_t kept = 0;
+/* ---- the beginning of the archive ---- */
 
-	for (size_t i = 0; i < x->count; i++)
-		if (x->consumers[i].remote || js_consumer_find(s, x->consumers[i].name) != NULL)
-			x->consumers[kept++] = x->consumers[i];
-	x->count = kept;
+static uint64_t
+deletions_in(const struct js_stream *s)
+{
+	return (s->consumers_added - s->consumers.count);
+}
+
+static void
+thaw(struct collection *x, struct js_stream *s)
+{
+	if (x->check.frozen && s != NULL && s->id == x->check.stream_id && s->frozen > 0)
+		s->frozen--;
+	x->check.frozen = false;
+}
+
+/* The stream is frozen between the slices, or steady deletions would keep this from ending.  false: call again. */
+static bool
+drop_deleted(struct collection *x, struct js_stream *s)
+{
+	if (!x->check.running && x->check.stream_id == s->id && x->check.deletions == deletions_in(s))
+		return (true);
+	if (!x->check.running) {
+		x->check.stream_id = s->id;
+		x->check.deletions = deletions_in(s);
+		x->check.at = x->check.kept = 0;
+	}
+	for (; x->check.at < x->count && !steps_spent(); x->check.at++) {
+		const struct backup_consumer *c = &x->consumers[x->check.at];
+
+		steps_take(LIST_STEPS);
+		if (c->remote || js_consumer_find(s, c->name) != NULL)
+			x->consumers[x->check.kept++] = *c;
+	}
+	if (!(x->check.running = x->check.at < x->count))
+		x->count = x->check.kept;
+	if (!x->check.running && x->check.stream_id == s->id && x->check.deletions == deletions_in(s))
+		return (true);
+	x->check.frozen = x->check.stream_id == s->id;
+	s->frozen += x->check.frozen;
+	return (false);
 }
 
 static int
@@ -134,8 +278,13 @@ proceed(struct api_call *c, void *collection)
 	struct js_stream *s = api_stream(c);
 	bool late = c->js->now >= x->deadline;
 
+	thaw(x, c->rq->stream);
 	if (s == NULL)
 		return (-1);
+	if (!x->listed) {
+		list_consumers(x, &x->awaited->taken, c);
+		return (defer(c, x, 1));
+	}
 	if (x->missing > 0 && late)
 		return (api_failf(&c->why, API_STREAM_SNAPSHOT, "consumer \"%s\" does not answer", first_missing(x)));
 	if (x->missing > 0)
@@ -144,35 +293,10 @@ proceed(struct api_call *c, void *collection)
 		return (api_refuse(c, API_CLUSTER_NOT_LEADER));
 	if (js_stream_is_busy(s) || s->waits > 0 || !lane_has_room(s->lane, 0) || message_last_waits(s))
 		return (!late ? defer(c, x, BUSY_RETRY_NS) : api_refuse(c, API_STREAM_TOO_MANY_REQUESTS));
+	if (!drop_deleted(x, s))
+		return (defer(c, x, 1));
 	c->rq->lane = s->lane;
-	drop_deleted(x, s);
 	return (begin(c, x, &x->awaited->taken));
-}
-
-static void
-add(struct collection *x, struct arena *memory, struct str name, bool remote)
-{
-	x->consumers[x->count++] = (struct backup_consumer){ .name = must_copy(memory, name), .remote = remote };
-	x->missing += remote;
-}
-
-/* Those of a restored stream have no assignment at first. */
-static void
-list_consumers(struct collection *x, struct arena *memory, struct js_stream *s, const struct name_list *assigned,
-    struct json_value request)
-{
-	struct backup_choice choice = backup_choice_of(request, memory);
-	struct js_consumer *c;
-	const struct asset *a;
-
-	x->consumers = must_have(arena_get(memory, (1 + (size_t)assigned->count + s->consumers.count) * sizeof(*x->consumers)));
-	NAME_LIST_FOREACH(a, assigned)
-		if (backup_includes(&choice, a->name))
-			add(x, memory, a->name, (c = js_consumer_find(s, a->name)) == NULL || c->replica == NULL ||
-			    c->replica->duty != DUTY_LEAD);
-	NAME_LIST_FOREACH(c, &s->listed_consumers)
-		if (c->replica == NULL && backup_includes(&choice, c->name) && name_list_find(assigned, c->name) == NULL)
-			add(x, memory, c->name, false);
 }
 
 /* The awaited request takes the arena over. */
@@ -205,7 +329,7 @@ int
 api_stream_snapshot(struct api_call *c)
 {
 	struct json_value request = pick_document(c->rq->msg.payload);
-	struct collection x = { .deadline = c->js->now + COLLECT_NS };
+	struct collection x = { .deadline = c->js->now + COLLECT_NS, .listed = true };
 	struct arena memory = ARENA_INIT;
 	int result = 0;
 
@@ -215,9 +339,12 @@ api_stream_snapshot(struct api_call *c)
 	if (c->rq->stream != NULL && request.kind == JSON_OBJECT && !api_is_empty(c->rq->msg.payload)) {
 		if (c->js->standalone)
 			return (begin_alone(c, request));
-		STEPS_UNIT(list_consumers(&x, &memory, c->rq->stream, &call_asset(c, STR_NONE)->listed, request));
+		x.choice = backup_choice_of(request, &memory);
+		x.check.stream_id = c->rq->stream->id;
+		x.check.deletions = deletions_in(c->rq->stream);
+		list_consumers(&x, &memory, c);
 	}
-	if (x.missing == 0)
+	if (x.listed && x.missing == 0)
 		result = begin(c, &x, &memory);
 	else
 		await_missing(c, &x, &memory);

@@ -143,40 +143,26 @@ write_members(struct json_out *j, struct backup_entry *e, struct js_consumer *c)
 	return (true);
 }
 
-void
-backup_write_consumer(struct json_out *j, struct js_consumer *c)
+/* After a change of leader the deliveries are others than those that the head counts, so it begins anew. */
+bool
+backup_write_entry(struct backup_entry *e, struct js_consumer *c, struct buf *text)
 {
-	struct backup_entry e = { .stage = ENTRY_HEAD };
-
-	STEPS_UNIT((void)write_members(j, &e, c));
+	if (e->shown_changes != c->shown_changes)
+		e->stage = ENTRY_HEAD;
+	if (e->stage == ENTRY_HEAD) {
+		text->len = 0;
+		e->shown_changes = c->shown_changes;
+		json_begin(&e->json, text, 0);
+		json_object_begin(&e->json);
+	}
+	if ((c->being_saved = !write_members(&e->json, e, c)))
+		return (false);
+	json_object_end(&e->json);
+	must(json_end(&e->json));
+	return (true);
 }
 
 /* ---- all entries ---- */
-
-/* Empty: call again. */
-static struct str
-entry_of(struct backup_saving *x, struct js_consumer *c)
-{
-	/* It has lost the lead.  Its ledger lacks deliveries that the head counts, and changes between slices. */
-	bool follows = c->standby && consumer_is_replicated(c);
-
-	if (follows)
-		x->entry.stage = ENTRY_HEAD;
-	if (x->entry.stage == ENTRY_HEAD && !consumer_catch_up(c))
-		return (STR_NONE);
-	if (x->entry.stage == ENTRY_HEAD) {
-		x->text.len = 0;
-		json_begin(&x->json, &x->text, 0);
-		json_object_begin(&x->json);
-	}
-	if (follows)
-		backup_write_consumer(&x->json, c);
-	else if (!write_members(&x->json, &x->entry, c))
-		return (STR_NONE);
-	json_object_end(&x->json);
-	must(json_end(&x->json));
-	return (buf_str(&x->text));
-}
 
 /* 0: its entry is ready; 1: call again; -1: it has been deleted. */
 static int
@@ -188,11 +174,12 @@ prepare(struct backup_saving *x, const struct backup_consumer *next, const struc
 
 	if (!next->remote && c == NULL)
 		return (-1);
-	if ((x->rest = next->remote ? next->entry : entry_of(x, c)).n == 0)
+	if (!next->remote && (!consumer_catch_up(c) || !backup_write_entry(&x->entry, c, &x->text)))
 		return (1);
+	x->rest = next->remote ? *next->first : (struct backup_piece){ .text = buf_str(&x->text) };
 	snprintf(name, sizeof(name), NATSARC_CONSUMERS STR_FMT, STR_ARG(next->name));
 	must(natsarc_write_head(archive, &(struct store_message){ .subject = str_of(name), .time = time,
-	    .payload = x->rest }));
+	    .payload.n = next->remote ? next->bytes : x->text.len }));
 	x->done++;
 	return (0);
 }
@@ -217,22 +204,25 @@ prepare_next(struct backup_saving *x, const struct js_stream *s, int64_t time, s
 static void
 append_piece(struct backup_saving *x, struct buf *archive)
 {
-	size_t n = x->rest.n < PIECE_BYTES ? x->rest.n : PIECE_BYTES;
+	struct str text = x->rest.text;
+	size_t n = text.n < PIECE_BYTES ? text.n : PIECE_BYTES;
 
-	must(buf_add(archive, x->rest.p, n));
-	x->rest = (struct str){ x->rest.p + n, x->rest.n - n };
+	must(buf_add(archive, text.p, n));
+	x->rest.text = (struct str){ text.p + n, text.n - n };
+	if (n == text.n && x->rest.next != NULL)
+		x->rest = *x->rest.next;
 	steps_take_bytes(16 * n); /* it is compressed, too */
 }
 
 int
 backup_save_consumers(struct backup_saving *x, const struct js_stream *s, int64_t time, struct buf *archive)
 {
-	while (x->rest.n > 0 || x->done < x->consumers.count) {
+	while (x->rest.text.n > 0 || x->done < x->consumers.count) {
 		int more;
 
 		if (steps_spent())
 			return (1);
-		if (x->rest.n > 0)
+		if (x->rest.text.n > 0)
 			append_piece(x, archive);
 		else if ((more = prepare_next(x, s, time, archive)) != 0)
 			return (more);

@@ -92,6 +92,9 @@ asset_apply(struct asset *a, struct assignment *as)
 {
 	if (a->parent != NULL)
 		a->parent->applied_consumers += (uint32_t)(as != NULL) - (a->applied != NULL);
+	location_leave(&a->applied_location);
+	if (a->parent != NULL && as != NULL)
+		a->applied_location = location_enter(&a->parent->applied_locations, as);
 	if (!is_listed(as))
 		name_list_remove(listing_of(a), a->name);
 	else if (!is_listed(a->applied))
@@ -141,6 +144,7 @@ asset_free(struct asset *a)
 	name_list_remove(listing_of(a), a->name);
 	visits_cancel(a);
 	tally_remove(a);
+	location_leave(&a->applied_location);
 	tallies_free(&a->hosted);
 	answers_drop(a);
 	assignment_free(a->applied);

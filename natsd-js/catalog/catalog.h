@@ -3,6 +3,7 @@
  * assignments.  It is kept in memory, and rebuilt from the meta log at each start.
  *
  *	assignment.h	one assignment; tally.h: sums and indexes over all
+ *	location.h	where the consumers of a stream are
  *	visit.h		work on all consumers of a stream
  *	nodes.h		the servers
  *	support.h	which of them may host a consumer with natsd's own settings
@@ -58,6 +59,9 @@ struct asset {
 	struct filter_tree filters; /* ... and, in a work queue, their filters */
 	struct id_table hosted;	    /* likewise: the tallies of all its consumers, by server */
 	uint32_t extended_consumers; /* likewise: those with a setting that consumer_natsd_only() names */
+	struct locations locations;  /* likewise: of its consumers, by their latest assignments */
+	struct locations applied_locations;
+	struct location *applied_location; /* of a consumer: among those of its stream */
 	struct visit visits[VISIT_KINDS];
 
 	uint64_t proposal;	     /* number of this meta leader's last one for it */

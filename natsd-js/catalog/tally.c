@@ -56,6 +56,7 @@ tally_remove(struct asset *a)
 		a->parent->public_consumers--;
 		filter_tree_remove(&a->parent->filters, &a->share.filters);
 	}
+	location_leave(&a->share.location);
 	a->share = (struct share){ .replicas = 0 };
 }
 
@@ -91,12 +92,14 @@ enter_extended(struct asset *a, const struct consumer_config *c)
 }
 
 static void
-enter_consumer(struct asset *a, const struct consumer_config *c)
+enter_consumer(struct asset *a, const struct assignment *as)
 {
+	const struct consumer_config *c = as->consumer_config;
 	const struct str *filters;
 	unsigned n;
 
 	a->share.replicas = a->parent->share.replicas;
+	a->share.location = location_enter(&a->parent->locations, as);
 	if (c != NULL && consumer_natsd_only(c) != NULL)
 		enter_extended(a, c);
 	if (c == NULL || consumer_is_internal(c))
@@ -121,7 +124,7 @@ recount(struct asset *a)
 		.consumers = a->parent != NULL, .replicated = asset_replicas(a, as) > 1 };
 	a->share.hosts = *membership_target(&as->group);
 	if (a->parent != NULL)
-		enter_consumer(a, as->consumer_config);
+		enter_consumer(a, as);
 	else if (as->stream_config != NULL)
 		enter_stream(a, as->stream_config);
 	book(a, 1);

@@ -5,7 +5,7 @@
 #ifndef NATSD_JS_CATALOG_TALLY_H
 #define NATSD_JS_CATALOG_TALLY_H
 
-#include "natsd-js/catalog/assignment.h"
+#include "natsd-js/catalog/location.h"
 #include "natsd-js/serve/account.h"
 
 struct asset;
@@ -29,6 +29,7 @@ struct share { /* what one asset has added; zeroed: nothing */
 	bool is_extended;      /* likewise, among its extended_consumers */
 	struct filter_entry *subjects, *name, *origin, *dead_letter; /* in the trees of its catalogue */
 	struct filter_entry *filters;		/* in that of its stream */
+	struct location *location;		/* among its stream's locations */
 };
 
 /* tally_update - asset_latest() may have changed.  tally_update_consumers - likewise that of its consumers.

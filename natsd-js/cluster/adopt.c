@@ -11,6 +11,7 @@
 #include "natsd-js/replica/replica.h"
 
 #define REGISTER_STEPS 100u
+#define OFFERS_MAX 10u /* one a second; an older natsd ignores them */
 #define PRUNE_RETRY_NS (60 * NS_PER_S)
 
 /* ---- restoring ---- */
@@ -50,16 +51,14 @@ host_cancel_restore(struct asset *a)
 }
 
 /* Every member starts from the state in the assignment, and keeps it by an early snapshot. */
-void
-host_restore_consumer(struct js_consumer *c, const struct assignment *as)
+static void
+take_assigned_state(struct js_consumer *c, const struct assignment *as)
 {
 	struct saved_consumer *saved;
 	struct buf entry = BUF_UNBOUNDED;
 	struct replica *r = c->replica;
 	struct err err;
 
-	if (as->state.n == 0)
-		return;
 	saved = must_have(saved_consumer_new(c->name));
 	must(buf_addf(&entry, "{\"config\":%s,\"state\":%s}", as->config.p, as->state.p));
 	if (saved_consumer_read_entry(saved, buf_str(&entry), &err) == 0)
@@ -74,6 +73,15 @@ host_restore_consumer(struct js_consumer *c, const struct assignment *as)
 		ledger_free(&r->ledger);
 	saved_consumer_free(saved);
 	buf_free(&entry);
+}
+
+void
+host_restore_consumer(struct js_consumer *c, const struct assignment *as)
+{
+	if (as->state.n > 0)
+		take_assigned_state(c, as);
+	else if (c->offline == NULL && !c->replica->unstarted && as->group.peers.n == 1 && as->group.desired.set)
+		replica_set_duty(c->replica, DUTY_LEAD); /* see offer_consumer: it joins as one that has served alone */
 }
 
 /* ---- adopting ---- */
@@ -119,6 +127,17 @@ host_load_stream(struct js_account *a, struct lane *lane, struct stream *stored)
 }
 
 static void
+begin_registration(struct json_out *j, const struct js_consumer *c)
+{
+	call_body_begin(c->js, j);
+	json_kstr(j, "account", c->stream->account->name);
+	json_kstr(j, "stream", c->stream->name);
+	json_kstr(j, "consumer", c->name);
+	json_ktime(j, "created", (struct wall){ c->created_wall }, false);
+}
+
+/* Its state goes into the assignment. */
+static void
 register_consumer(struct cluster *cl, struct js_consumer *c)
 {
 	struct buf packed = BUF_UNBOUNDED;
@@ -126,16 +145,36 @@ register_consumer(struct cluster *cl, struct js_consumer *c)
 	struct json_out j;
 
 	saved_state_of(c, &state);
-	call_body_begin(cl->js, &j);
-	json_kstr(&j, "account", c->stream->account->name);
-	json_kstr(&j, "stream", c->stream->name);
-	json_kstr(&j, "consumer", c->name);
-	json_ktime(&j, "created", (struct wall){ c->created_wall }, false);
+	steps_take(state.count);
+	begin_registration(&j, c);
 	saved_consumer_write_members(&j, c->config, &state);
 	must(buf_add(&packed, "\1", 1) || s2_write(&packed, call_body_end(&j), S2_FAST));
 	call_publish(cl->js, STR(CONSUMER_ASSIGNMENT "CREATE"), STR_NONE, buf_str(&packed));
 	buf_free(&packed);
 	free(state.list);
+}
+
+/* Its state stays here.  It is assigned to this server, and gains its other replicas as in scaling up. */
+static void
+offer_consumer(struct cluster *cl, struct js_consumer *c)
+{
+	struct json_out j;
+
+	c->offers += cl->meta.status.leader != 0;
+	begin_registration(&j, c);
+	saved_consumer_write_members(&j, c->config, &(struct saved_state){ .count = 0 });
+	write_peer(&j, "host", cl->self);
+	call_publish(cl->js, STR(CONSUMER_ASSIGNMENT "ADOPT"), STR_NONE, call_body_end(&j));
+}
+
+/* Every server would read a long assignment in one turn.  A consumer in memory needs it after a restart. */
+static bool
+keeps_its_state(const struct cluster *cl, const struct js_consumer *c)
+{
+	const struct deliveries *open = &c->progress.open;
+
+	return (open->end - open->first > consumers_at_once(c->stream) && !c->config->mem_storage &&
+	    !node_of(cl, cl->meta.status.leader)->plain && c->offers < OFFERS_MAX);
 }
 
 static void
@@ -145,7 +184,7 @@ register_if_stray(struct js_consumer *c)
 		return;
 	if (!js_stream_is_busy(c->stream)) { /* it may be new, and search for its start */
 		steps_take(REGISTER_STEPS);
-		register_consumer(c->js->cluster, c);
+		(keeps_its_state(c->js->cluster, c) ? offer_consumer : register_consumer)(c->js->cluster, c);
 	}
 	c->js->cluster->control->has_strays = true;
 	c->js->cluster->control->strays_await_load |= c->stream->loading != NULL;

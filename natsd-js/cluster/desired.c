@@ -62,9 +62,9 @@ desire_without(struct cluster *cl, struct assignment *as, const struct peers *go
 /* ---- consumers ---- */
 
 static unsigned
-wanted_on(const struct assignment *as, const struct stream_config *config, const struct peers *target)
+wanted_on(const struct consumer_config *consumer, const struct stream_config *config, const struct peers *target)
 {
-	unsigned n = consumer_replicas(as->consumer_config, config);
+	unsigned n = consumer_replicas(consumer, config);
 
 	return (n < target->n ? n : target->n);
 }
@@ -73,14 +73,16 @@ bool
 consumers_have_followed(const struct asset *stream, const struct stream_config *config,
     const struct peers *target)
 {
-	const struct assignment *as;
-	const struct asset *c;
+	const struct location *l;
 
-	NAME_LIST_FOREACH(c, &stream->consumers)
-		if ((as = asset_latest(c)) != NULL && as->unsupported == NULL &&
-		    (as->group.desired.set || !peers_within(&as->group.peers, target) ||
-		    as->group.peers.n != wanted_on(as, config, target)))
+	LIST_FOREACH(l, &stream->locations, link) {
+		struct consumer_config alike = { .num_replicas = l->num_replicas,
+			.durable_name = l->durable ? STR("durable") : STR_NONE };
+
+		if (l->supported &&
+		    (l->moving || !peers_within(&l->peers, target) || l->peers.n != wanted_on(&alike, config, target)))
 			return (false);
+	}
 	return (true);
 }
 
@@ -126,7 +128,7 @@ follow_stream(struct asset *c)
 	own = membership_target(&as->group);
 	gone = peers_without(&as->group.peers, &stream->group.peers);
 	gone = peers_without(&gone, target);
-	n = wanted_on(as, stream->stream_config, target);
+	n = wanted_on(as->consumer_config, stream->stream_config, target);
 	if (gone.n > 0 || (!early && (!peers_within(own, target) || (own->n != n && !as->group.desired.scale_down))))
 		remap(c->cluster, stream, *as, n, &gone);
 }
@@ -178,16 +180,15 @@ static struct peers
 allowed_peers(const struct asset *a, const struct membership *m, struct peers peers)
 {
 	const struct assignment *as;
-	const struct asset *c;
+	const struct location *l;
 
 	if ((as = asset_latest(a->parent)) != NULL)
 		return (peers_common(&peers, &as->group.peers));
-	NAME_LIST_FOREACH(c, &a->consumers)
-		if ((as = asset_latest(c)) != NULL) {
-			struct peers hosts = peers_common(&as->group.peers, &m->peers);
+	LIST_FOREACH(l, &a->locations, link) {
+		struct peers hosts = peers_common(&l->peers, &m->peers);
 
-			peers = peers_union(&peers, &hosts);
-		}
+		peers = peers_union(&peers, &hosts);
+	}
 	return (peers);
 }
 
@@ -243,12 +244,10 @@ desired_take_report(struct asset *a, struct json_value body)
 {
 	struct assignment as = *asset_latest(a);
 	struct arena memory = ARENA_INIT;
-	bool changed;
 
 	if (as.unsupported != NULL)
 		return;
-	STEPS_UNIT(changed = take_report(a, &as, body, pick_str(body, "id", &memory)));
-	if (changed)
+	if (take_report(a, &as, body, pick_str(body, "id", &memory)))
 		meta_propose(a->cluster, a->parent == NULL ? OP_UPDATE_STREAM : OP_ASSIGN_CONSUMER, &as);
 	if (a->parent == NULL)
 		consumers_follow_stream(a);

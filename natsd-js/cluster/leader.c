@@ -109,12 +109,29 @@ take_lag(struct request *rq, void *cluster)
 	a->behind_until = rq->js->now + 2 * LAG_REPORT_NS;
 }
 
-/* A consumer that came with a restored stream. */
+/* The consumer begins on the server that has its state, and is scaled up to its placement.  false: it cannot. */
+static bool
+begin_on(struct cluster *cl, const struct assignment *stream, struct assignment *as, uint64_t host)
+{
+	struct peers alone = { 1, { host } }, target = alone;
+
+	if (!peers_has(&stream->group.peers, host))
+		return (false);
+	(void)place_among(cl, &stream->group, as->group.peers, &target, as->group.peers.n);
+	membership_begin(cl, as, &alone, as->group.cluster);
+	as->state = STR_NONE;
+	if (target.n > 1)
+		desire(cl, as, target, as->group.cluster);
+	return (true);
+}
+
+/* A consumer that came with a restored stream.  With a "host", its state is not in the request. */
 static void
 take_consumer(struct request *rq, void *cluster)
 {
 	struct str text = rq->msg.payload, packed = text;
 	struct json_value body = pick_document(op_cut(&packed) == 1 ? meta_unpack(cluster, packed) : text);
+	uint64_t host = pick_peer(body, "host");
 	const struct assignment *stream = asset_latest(asset_named_in(cluster, body, false));
 	struct api_failure why;
 	struct assignment as;
@@ -126,7 +143,8 @@ take_consumer(struct request *rq, void *cluster)
 		.config = pick_object(body, "config"), .state = pick_object(body, "state") };
 	as.consumer = pick_str(body, "consumer", &as.memory);
 	if (as.config.n > 0 && (as.consumer_config = assignment_consumer_config(&as, &why)) != NULL &&
-	    js_name_valid(as.consumer) && consumer_place(cluster, stream, &as))
+	    js_name_valid(as.consumer) && consumer_place(cluster, stream, &as) &&
+	    (host == 0 || begin_on(cluster, stream, &as, host)))
 		meta_propose(cluster, OP_ASSIGN_CONSUMER, &as);
 	consumer_config_free(as.consumer_config);
 	arena_free(&as.memory);
@@ -150,6 +168,7 @@ leader_begin(struct cluster *cl)
 	call_listen(cl->js, list, &failures, cl, "$SYS.JSC.*.ASSIGNMENT.RESULT");
 	call_listen(cl->js, list, &expiries, cl, CONSUMER_ASSIGNMENT "DELETE");
 	call_listen(cl->js, list, &consumers, cl, CONSUMER_ASSIGNMENT "CREATE");
+	call_listen(cl->js, list, &consumers, cl, CONSUMER_ASSIGNMENT "ADOPT");
 	call_listen(cl->js, list, &restores, cl, STREAM_ASSIGNMENT "ABANDON");
 	call_listen(cl->js, list, &lags, cl, STREAM_ASSIGNMENT "BEHIND");
 	cl->repair_due = true;

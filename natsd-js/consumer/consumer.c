@@ -119,6 +119,7 @@ consumer_set_standby(struct js_consumer *c, bool standby)
 {
 	if (c->standby == standby || c->offline != NULL)
 		return;
+	c->shown_changes++;
 	if (!c->config->direct)
 		c->stream->consumers_led += standby ? UINT32_MAX : 1;
 	if (!(c->standby = standby)) {
@@ -306,12 +307,8 @@ follow_deliver_subject(struct js_consumer *c, const struct consumer_config *old)
 	c->push.watch.queue = c->config->deliver_group;
 	if (moved || !str_eq(old->deliver_group, c->config->deliver_group))
 		consumer_push_begin(c);
-	for (struct delivery *d = deliveries_from(&c->progress.open, 0); moved && d != NULL;
-	     d = deliveries_after(&c->progress.open, d))
-		if (!d->given_up) {
-			must(deliveries_queue(&c->progress.open, d));
-			consumer_changed(c, d->seq);
-		}
+	if (moved)
+		task_requeue(c);
 }
 
 void
@@ -338,7 +335,7 @@ consumer_apply_update(struct proposal *p)
 	consumer_config_free(old);
 	c->paused = consumer_pause_left(c) > 0;
 	c->overdue_at = 0;
-	c->overdue.from = 0;
+	c->overdue.from = c->idle.from = 0;
 	consumer_due(c, c->js->now);
 }
 

@@ -61,6 +61,7 @@ struct push { /* not stored: flow control and rate begin anew after a restart */
 	struct watch watch;
 	bool bound; /* the deliver subject has a subscriber */
 	bool fresh; /* just created, and the front has not reported on that yet */
+	bool unsorted; /* it has got a subscriber since its timer last ran */
 	int64_t heartbeat_at, sent_at;
 	double tokens; /* bytes that the rate limit allowed at tokens_at */
 	int64_t tokens_at;
@@ -119,6 +120,9 @@ struct js_consumer {
 	const struct consumer_log_ops *log;
 	struct replica *replica; /* the state behind that table, if it is assigned */
 	struct gate *gate;	 /* NULL: it is not replicated */
+	uint32_t shown_changes;	 /* counts its changes of leader, and the items that it has applied as a follower */
+	bool being_saved;	 /* a backup reads its ledger, so it applies nothing while the stream is frozen */
+	uint32_t offers;	 /* to the meta leader, after a restore (cluster/adopt.c) */
 	struct endpoint *endpoints;
 	struct filter_entry *filters; /* in the stream's tree */
 	uint64_t search;	      /* the last search of that tree that found it */
@@ -162,6 +166,10 @@ struct js_consumer {
 
 	struct timer timer;
 	int64_t active_at;
+	struct {	       /* the search for the latest deadline, before a pull consumer counts as inactive */
+		uint64_t from; /* 0: none is under way */
+		int64_t active_at, latest;
+	} idle;
 	bool paused;  /* when its timer last looked */
 	bool standby; /* it does not lead: no subscriptions, no timer */
 	bool limited; /* delivery stopped at max_ack_pending */
@@ -425,6 +433,11 @@ const char *consumer_group_refusal(struct js_consumer *, const struct pull_body 
 /* ---- consumer_push.c ---- */
 
 void consumer_push_begin(struct js_consumer *); /* also with another deliver subject */
+void consumer_sort_redeliveries(struct js_consumer *); /* if it has got a subscriber */
+
+/* consumer_requeue - queues a slice of its open deliveries, from *from on, for task.c.  true: the last. */
+bool consumer_requeue(struct js_consumer *, uint64_t *from);
+
 bool consumer_push_ready(const struct js_consumer *);
 bool consumer_offer_push(struct js_consumer *, struct outgoing *); /* false: not now */
 void consumer_tend_push(struct js_consumer *);

@@ -311,7 +311,7 @@ next_redelivery(struct js_consumer *c, struct next_message *next, struct err *er
 		if (steps_spent())
 			return (STORE_BUSY);
 	}
-	return (STORE_NONE);
+	return (c->progress.open.queued > 0 && steps_spent() ? STORE_BUSY : STORE_NONE);
 }
 
 static enum store_result

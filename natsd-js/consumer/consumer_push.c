@@ -11,6 +11,7 @@
 #define WINDOW_MAX (INT64_C(32) << 20) /* bytes on their way before the subscriber has to reply */
 #define WINDOW_FIRST (WINDOW_MAX / 16)
 #define BURST_DEFAULT (1 << 20)
+#define REQUEUE_STEPS 2u
 
 static void
 restart_heartbeat(struct js_consumer *c)
@@ -28,8 +29,7 @@ on_interest(struct watch *w, bool interest)
 {
 	struct js_consumer *c = OWNER_OF(w, struct js_consumer, push.watch);
 
-	if (interest && c->progress.open.queued > 1)
-		deliveries_sort_queue(&c->progress.open);
+	c->push.unsorted |= interest;
 	c->push.bound = interest;
 	c->push.fresh = false;
 	c->active_at = c->js->now;
@@ -44,6 +44,34 @@ consumer_push_begin(struct js_consumer *c)
 	c->push = (struct push){ .watch.changed = on_interest, .window = WINDOW_FIRST };
 	watch_begin(c->stream->account, &c->push.watch, c->config->deliver_subject,
 	    c->config->deliver_group);
+}
+
+void
+consumer_sort_redeliveries(struct js_consumer *c)
+{
+	if (c->push.unsorted && c->progress.open.queued > 1)
+		deliveries_sort_queue(&c->progress.open);
+	c->push.unsorted = false;
+}
+
+bool
+consumer_requeue(struct js_consumer *c, uint64_t *from)
+{
+	struct deliveries *open = &c->progress.open;
+	struct delivery *d = deliveries_from(open, *from);
+
+	for (unsigned n = 0; d != NULL; d = deliveries_after(open, d), n++) {
+		if (n > 0 && (steps_spent() || !lane_has_room(c->stream->lane, 0)))
+			break;
+		steps_take(REQUEUE_STEPS);
+		*from = d->seq + 1;
+		if (d->given_up)
+			continue;
+		must(deliveries_queue(open, d));
+		consumer_changed(c, d->seq);
+	}
+	STEPS_UNIT(consumer_write_changes(c));
+	return (d == NULL);
 }
 
 /* ---- flow control ---- */

@@ -39,6 +39,30 @@ tend_pause(struct js_consumer *c)
 	c->paused = left > 0;
 }
 
+/* A client may still be working on what it has pulled, so the latest deadline counts as activity.
+ * false: call again. */
+static bool
+count_deadlines(struct js_consumer *c)
+{
+	struct deliveries *open = &c->progress.open;
+
+	if (c->idle.from == 0 || c->idle.active_at != c->active_at) {
+		c->idle.from = 0;
+		c->idle.latest = c->idle.active_at = c->active_at;
+	}
+	for (struct delivery *d = deliveries_from(open, c->idle.from); d != NULL; d = deliveries_after(open, d)) {
+		if (!d->given_up && consumer_deadline(c, d) > c->idle.latest)
+			c->idle.latest = consumer_deadline(c, d);
+		c->idle.from = d->seq + 1;
+		steps_take(1);
+		if (steps_spent())
+			return (false);
+	}
+	c->idle.from = 0;
+	c->active_at = c->idle.latest;
+	return (true);
+}
+
 static int64_t
 inactive_at(struct js_consumer *c)
 {
@@ -52,12 +76,7 @@ inactive_at(struct js_consumer *c)
 		threshold = later(threshold, INACTIVE_SLACK);
 	if (push || later(c->active_at, threshold) > c->js->now)
 		return (later(c->active_at, threshold));
-	/* A client may still be working on what it has pulled. */
-	for (struct delivery *d = deliveries_from(&c->progress.open, 0); d != NULL;
-	     d = deliveries_after(&c->progress.open, d))
-		if (!d->given_up && consumer_deadline(c, d) > c->active_at)
-			c->active_at = consumer_deadline(c, d);
-	return (later(c->active_at, threshold));
+	return (count_deadlines(c) ? later(c->active_at, threshold) : c->js->now + 1);
 }
 
 static void
@@ -95,6 +114,7 @@ on_timer(struct timer *t)
 		return;
 	}
 	tend_pause(c);
+	consumer_sort_redeliveries(c);
 	consumer_tend_deliveries(c);
 	if (c->order != NULL)
 		consumer_order_tend(c);

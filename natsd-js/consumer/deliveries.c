@@ -334,15 +334,12 @@ again_room(struct deliveries *d)
 
 	if (d->again_count < d->again_room)
 		return (0);
-	ring = calloc(room, sizeof(*ring));
+	ring = reallocarray(d->again, room, sizeof(*ring));
 	if (ring == NULL)
 		return (-1);
-	for (uint32_t i = 0; i < d->again_count; i++)
-		ring[i] = d->again[(d->again_first + i) % d->again_room];
-	free(d->again);
+	memcpy(ring + d->again_room, ring, d->again_first * sizeof(*ring)); /* the part that had wrapped around */
 	d->again = ring;
 	d->again_room = room;
-	d->again_first = 0;
 	return (0);
 }
 
@@ -375,33 +372,59 @@ deliveries_unqueue(struct deliveries *d, struct delivery *e)
 	e->queued = 0;
 }
 
-/* The ring has room for them, and keeps no stale ticket that deliveries_peek would have to pass. */
 void
 deliveries_sort_queue(struct deliveries *d)
 {
 	d->again_first = d->again_count = 0;
-	for (uint32_t i = d->first; i < d->end && d->again_count < d->queued; i++) {
-		struct delivery *e = &d->list[i];
-
-		if (e->queued == 0)
-			continue;
-		e->queued = next_ticket(d);
-		d->again[d->again_count++] = (struct delivery_again){ .seq = e->seq, .ticket = e->queued };
-	}
+	d->sorted_ticket = d->last_ticket;
+	d->sorted_from = 1;
 }
 
-struct delivery *
-deliveries_peek(struct deliveries *d)
+static struct delivery *
+peek_sorted(struct deliveries *d)
 {
-	for (; d->again_count > 0; d->again_count--) {
+	for (struct delivery *e = deliveries_from(d, d->sorted_from); e != NULL; e = deliveries_after(d, e)) {
+		d->sorted_from = e->seq;
+		if (e->queued != 0 && (int32_t)(e->queued - d->sorted_ticket) <= 0)
+			return (e);
+		d->sorted_from++;
+		steps_take(1);
+		if (steps_spent())
+			return (NULL);
+	}
+	d->sorted_from = 0;
+	return (NULL);
+}
+
+static struct delivery *
+peek_ring(struct deliveries *d)
+{
+	while (d->again_count > 0) {
 		const struct delivery_again *first = &d->again[d->again_first];
 		struct delivery *e = deliveries_find(d, first->seq);
 
 		if (e != NULL && e->queued == first->ticket)
 			return (e);
 		d->again_first = (d->again_first + 1) % d->again_room;
+		d->again_count--;
+		steps_take(1);
+		if (steps_spent())
+			break;
 	}
 	return (NULL);
+}
+
+struct delivery *
+deliveries_peek(struct deliveries *d)
+{
+	struct delivery *e;
+
+	if (d->queued == 0) {
+		d->sorted_from = d->again_count = 0;
+		return (NULL);
+	}
+	e = d->sorted_from != 0 ? peek_sorted(d) : NULL;
+	return (d->sorted_from != 0 ? e : peek_ring(d));
 }
 
 int

@@ -44,6 +44,8 @@ struct deliveries {
 	uint32_t again_first, again_count, again_room;
 	uint32_t queued;      /* those that count */
 	uint32_t last_ticket;
+	uint32_t sorted_ticket; /* those with a ticket up to this one are not in the ring, but ahead of it, ... */
+	uint64_t sorted_from;	/* ... in the order of the list from this sequence on; 0: there are none */
 	uint32_t marks;
 	struct order_keys *keys; /* NULL: none so far */
 };
@@ -92,11 +94,13 @@ struct delivery *deliveries_sent_from(struct deliveries *, uint64_t seq);
 void deliveries_count(struct deliveries *, struct delivery *, uint32_t n);
 
 /* deliveries_queue - it is delivered again, behind the others; fine when it waits already.  -1: no memory.
- * deliveries_unqueue - not any more.  deliveries_peek - the first one in the queue; NULL: none. */
+ * deliveries_unqueue - not any more.
+ * deliveries_peek - the first one in the queue.  NULL: none or, if some are queued, the slice has ended first.
+ * deliveries_sort_queue - into the order of the stream.  It costs nothing; deliveries_peek does the work. */
 int deliveries_queue(struct deliveries *, struct delivery *);
 void deliveries_unqueue(struct deliveries *, struct delivery *);
 struct delivery *deliveries_peek(struct deliveries *);
-void deliveries_sort_queue(struct deliveries *); /* into the order of the stream */
+void deliveries_sort_queue(struct deliveries *);
 
 /* While loading: deliveries_restore queues one with the ticket it had (-1: no memory), and
  * deliveries_restored then puts the queue into the order of the tickets (false: call again). */

@@ -1,6 +1,8 @@
 /*
  * A consumer that gains a log begins it with a snapshot of its state, which is prepared in slices.  It serves
  * nobody meanwhile, but its messages may go.  Those changes are noted, and logged behind the snapshot.
+ *
+ * If all members have lost the log, the snapshot is made of the ledger that this one still has.
  */
 #include "config.h"
 
@@ -9,8 +11,11 @@
 static void
 begin(struct replica *r)
 {
-	struct saved_state positions = saved_positions_of(r->consumer);
+	struct saved_state positions;
 
+	if (r->ledger.started)
+		consumer_take_positions(r->consumer, &r->ledger);
+	positions = saved_positions_of(r->consumer);
 	r->founding = must_alloc(sizeof(*r->founding));
 	r->founding->snapshot = r->founding->lost = BUF_UNBOUNDED;
 	ledger_set(&r->founding->state, &positions, r->consumer->filters_hash);
@@ -18,9 +23,9 @@ begin(struct replica *r)
 
 /* false: call again. */
 static bool
-copy_deliveries(struct founding *f, struct js_consumer *c)
+copy_deliveries(struct founding *f, struct js_consumer *c, struct deliveries *open)
 {
-	struct deliveries *open = &c->progress.open, *to = &f->state.progress.open;
+	struct deliveries *to = &f->state.progress.open;
 
 	for (struct delivery *d = deliveries_from(open, f->from); d != NULL; d = deliveries_after(open, d)) {
 		struct delivery *copy = must_have(deliveries_add(to, d->seq, d->number, saved_delivery_of(c, open, d).time));
@@ -47,7 +52,8 @@ founding_advance(struct replica *r)
 	f = r->founding;
 	if (f->encoded)
 		return (true);
-	f->copied = f->copied || copy_deliveries(f, r->consumer);
+	f->copied = f->copied ||
+	    copy_deliveries(f, r->consumer, r->ledger.started ? &r->ledger.progress.open : &r->consumer->progress.open);
 	if (!f->copied || !ledger_encode(&f->state, r->stream->js->wall, &f->snapshot))
 		return (false);
 	f->encoded = true;

@@ -196,8 +196,8 @@ committed_settled_from(const struct js_consumer *c)
 	return (l->filters_hash == c->filters_hash ? l->progress.settled_from : l->progress.next_seq);
 }
 
-static void
-take_positions(struct js_consumer *c, const struct ledger *l)
+void
+consumer_take_positions(struct js_consumer *c, const struct ledger *l)
 {
 	struct bounds b = progress_bounds(&l->progress);
 
@@ -234,7 +234,7 @@ consumer_log_prepare_lead(struct replica *r)
 	if (r->consumer == NULL || r->duty == DUTY_LEAD)
 		return (true);
 	phase = steps_begin_item();
-	if (!(done = r->ledger.started ? copy_ledger(r) : !needs_snapshot(r) || founding_advance(r)))
+	if (!(done = (!needs_snapshot(r) || founding_advance(r)) && (!r->ledger.started || copy_ledger(r))))
 		replica_due(r, r->stream->js->now + 1);
 	steps_end_item(phase);
 	return (done);
@@ -247,7 +247,7 @@ consumer_take_ledger(struct js_consumer *c, struct ledger *l)
 		return;
 	STEPS_UNIT((void)ledger_copy(l, c->js->now - c->js->wall));
 	consumer_replace_deliveries(c, &l->copy);
-	take_positions(c, l);
+	consumer_take_positions(c, l);
 	consumer_note_refiltered(c);
 	if (c->order != NULL) {
 		consumer_order_forget(c);
@@ -268,19 +268,17 @@ shown(struct js_consumer *c, bool move)
 	if (move && c->progress.open.list != NULL && c->rewrite == NULL)
 		consumer_replace_deliveries(c, &(struct deliveries){ .list = NULL });
 	if (move)
-		take_positions(c, &c->replica->ledger);
+		consumer_take_positions(c, &c->replica->ledger);
 	return (&c->replica->ledger.progress.open);
 }
 
-/* It is prepared, unless all members have lost a log from which this one has a ledger. */
+/* consumer_log_prepare_lead has encoded it. */
 static void
 log_snapshot(struct replica *r)
 {
-	const struct founding *f;
+	const struct founding *f = r->founding;
 	struct position at;
 
-	(void)founding_advance(r);
-	f = r->founding;
 	group_propose_bytes(&r->group, ITEM_SNAPSHOT, buf_str(&f->snapshot));
 	for (size_t i = 0; i < f->lost.len; i += sizeof(at)) {
 		memcpy(&at, f->lost.data + i, sizeof(at));
@@ -395,7 +393,10 @@ apply(struct group *g, const struct log_item *item)
 	struct err err;
 	int rc = 0;
 
+	if (r->consumer->standby && r->consumer->being_saved && r->stream->frozen > 0)
+		return (false);
 	consumer_at_work(r->consumer, WORK_APPLY);
+	r->consumer->shown_changes += r->consumer->standby;
 	r->took_ledger = false;
 	if (item->type == ITEM_NORMAL && !apply_parts(r, item->bytes))
 		return (false);
@@ -430,7 +431,7 @@ changed(struct group *g)
 {
 	struct replica *r = OWNER_OF(g, struct replica, group);
 
-	if (!g->leading || r->ledger.started)
+	if (!g->leading || !needs_snapshot(r))
 		founding_free(r);
 	if (r->ledger.replaying && group_is_current(g)) {
 		r->ledger.replaying = false;

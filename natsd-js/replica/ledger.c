@@ -197,6 +197,7 @@ ledger_apply(struct ledger *l, const struct consumer_config *config, struct str 
 		return (0);
 	}
 	l->started = true;
+	l->acked_from = 0;
 	if (l->copy.list != NULL)
 		deliveries_free(&l->copy);
 	progress_skip(&l->progress, 1);
@@ -213,21 +214,35 @@ ledger_apply(struct ledger *l, const struct consumer_config *config, struct str 
 	return (in.short_ ? -1 : 0);
 }
 
+/* Dropping a delivery that was given up moves no floor.  false: none is left below `seq`. */
+static bool
+drop_given_up(struct ledger *l, uint64_t seq, progress_settled *settled, void *arg)
+{
+	struct deliveries *open = &l->progress.open;
+	struct delivery *d;
+	unsigned n = 0;
+
+	for (; n < ACKED_PART && (d = deliveries_within(open, l->acked_from, seq - 1)) != NULL; n++) {
+		l->acked_from = d->seq + 1;
+		if (!d->given_up || d->is_mark)
+			continue;
+		deliveries_free(&l->copy);
+		progress_ack(&l->progress, d);
+		settled(arg, l->acked_from - 1);
+	}
+	steps_take(n);
+	return (n == ACKED_PART);
+}
+
 /* A delivery stays open and the floor stays below the item's position, so the item still takes effect. */
-bool
-ledger_apply_part(struct ledger *l, const struct consumer_config *config, struct str item,
-    progress_settled *settled, void *arg)
+static bool
+ack_oldest(struct ledger *l, struct position at, progress_settled *settled, void *arg)
 {
 	struct deliveries *open = &l->progress.open;
 	const struct delivery *last, *next;
-	struct position at, part;
-	struct rd in;
+	struct position part;
 
-	if (open->open <= ACKED_PART + 2 || op_cut(&item) != OP_ACKED)
-		return (false);
-	in = rd_of(item.p, item.n);
-	at = read_position(&in);
-	if (is_acked_alone(config, &in) || in.short_ || progress_floor_has_reached(&l->progress, at))
+	if (open->open <= ACKED_PART + 2)
 		return (false);
 	last = deliveries_from(open, open->list[open->first + ACKED_PART].seq);
 	next = deliveries_from(open, last->seq + 1);
@@ -238,6 +253,24 @@ ledger_apply_part(struct ledger *l, const struct consumer_config *config, struct
 	steps_take(ACKED_PART);
 	progress_ack_up_to(&l->progress, part, settled, arg);
 	return (true);
+}
+
+bool
+ledger_apply_part(struct ledger *l, const struct consumer_config *config, struct str item,
+    progress_settled *settled, void *arg)
+{
+	const struct deliveries *open = &l->progress.open;
+	uint32_t far = open->first + ACKED_PART + 2;
+	struct position at;
+	struct rd in;
+
+	if (open->end <= far || op_cut(&item) != OP_ACKED)
+		return (false);
+	in = rd_of(item.p, item.n);
+	at = read_position(&in);
+	if (is_acked_alone(config, &in) || in.short_ || progress_floor_has_reached(&l->progress, at))
+		return (false);
+	return (ack_oldest(l, at, settled, arg) || (open->list[far].seq < at.seq && drop_given_up(l, at.seq, settled, arg)));
 }
 
 /* ---- snapshots ---- */

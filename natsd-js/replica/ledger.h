@@ -29,6 +29,7 @@ struct ledger { /* zeroed: no leader has chosen the first sequence yet */
 	uint64_t filters_hash; /* for which settled_from holds */
 	struct name_list pulls; /* reply subjects of waiting requests; not in snapshots */
 	struct deliveries copy; /* of the open ones so far, for the consumer that is about to lead */
+	uint64_t acked_from;	/* below it, ledger_apply_part has dropped all that were given up */
 	struct ledger_reading *reading; /* a snapshot that is being read; NULL: none */
 	struct {		/* a snapshot that is being written */
 		enum { LEDGER_HEAD, LEDGER_PENDING, LEDGER_REPEATED, LEDGER_KEYS } stage;

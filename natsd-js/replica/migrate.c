@@ -241,10 +241,10 @@ report_members(const struct step *x)
 static bool
 wait_for_consumers(const struct step *x)
 {
-	const struct asset *c;
+	const struct location *l;
 
-	NAME_LIST_FOREACH(c, &x->asset->consumers)
-		if (c->applied != NULL && !peers_within(&c->applied->group.peers, &x->desired->peers)) {
+	LIST_FOREACH(l, &x->asset->applied_locations, link)
+		if (!peers_within(&l->peers, &x->desired->peers)) {
 			(void)report(x, NULL, NULL, false, NULL);
 			return (wait_for(x, "blocked", "waiting for consumers to migrate"));
 		}

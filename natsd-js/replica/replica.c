@@ -58,6 +58,7 @@ replica_free(struct replica *r)
 		group_observe(&r->group, true);
 	close_group(r);
 	letters_stop(r);
+	saving_stop(r);
 	receipts_free(r);
 	r->stream->waits -= r->parks;
 	replica_set_logged(r, false);
@@ -235,6 +236,7 @@ replica_set_duty(struct replica *r, enum duty duty)
 	if (r->consumer != NULL) {
 		consumer_set_standby(r->consumer, duty == DUTY_FOLLOW);
 		letters_stop(r);
+		saving_stop(r);
 		if (duty == DUTY_LEAD)
 			letters_resume(r);
 	} else {
@@ -425,7 +427,7 @@ on_timer(struct timer *t)
 		tend_step_down(r, now);
 	if (r->group.status.leader == 0)
 		tend_quorum(r, now);
-	STEPS_UNIT(migration_tend(r));
+	migration_tend(r);
 	if (r->consumer == NULL) {
 		note_tend(r);
 		audit_tend(r);

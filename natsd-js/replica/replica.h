@@ -16,6 +16,7 @@
  *	stream_note.c		configuration and expiry, at the same place of the log for all
  *	consumer_log.c		both, for a consumer; ledger.h: the committed state
  *	consumer_founding.c	the state of a consumer that has served alone, for its first log
+ *	consumer_saving.c	a consumer's state goes to the server that makes a backup
  *	consumer_start.c	when a new consumer may choose its first sequence
  *	catchup_receive.c	messages that the log no longer has; catchup_send.c: the leader's end
  *	audit.c			compares digests with the leader, and repairs
@@ -105,6 +106,7 @@ struct replica {
 	struct endpoint *endpoints;
 	struct roll_call *roll_call; /* before a consumer is announced; NULL: none is running */
 	struct founding *founding;   /* a consumer's state is prepared for its first log; NULL: it is not */
+	struct saving *saving;	     /* it is being sent for a backup; NULL: it is not */
 	struct migration *migration; /* NULL: the members are as assigned */
 	struct letters *letters;     /* that a consumer sends; NULL: none */
 	struct receipts *receipts;   /* of those that a stream has got; NULL: it never had any */
@@ -249,6 +251,13 @@ bool consumer_log_prepare_lead(struct replica *); /* a slice of that; false: its
 void consumer_log_lead(struct replica *);
 bool consumer_log_leave(struct replica *); /* false: the open commit does not have all of its state yet */
 void consumer_take_ledger(struct js_consumer *, struct ledger *); /* it continues from that state */
+void consumer_take_positions(struct js_consumer *, const struct ledger *); /* without the deliveries */
+
+/* ---- consumer_saving.c ---- */
+
+/* saving_begin - ignored unless it leads, and while it answers an earlier request.  saving_stop - fine if none runs. */
+void saving_begin(struct replica *, struct str reply, bool in_pieces);
+void saving_stop(struct replica *);
 
 /* ---- consumer_founding.c ---- */
 

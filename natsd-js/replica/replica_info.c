@@ -7,7 +7,6 @@
 
 #include "natsd-js/api/consumer_extension.h"
 #include "natsd-js/api/pick.h"
-#include "natsd-js/backup/consumers.h"
 #include "natsd-js/catalog/support.h"
 #include "natsd-js/replica/letters.h"
 #include "natsd-js/stream/advisory.h"
@@ -172,18 +171,6 @@ replica_fault(const struct replica *r)
 /* ---- subscriptions ---- */
 
 static void
-reply_with_saved_state(struct request *rq, struct replica *r)
-{
-	struct json_out j;
-
-	if (r->duty != DUTY_LEAD)
-		return;
-	call_body_begin(r->cluster->js, &j);
-	backup_write_consumer(&j, r->consumer);
-	request_reply(rq, STR_NONE, call_body_end(&j));
-}
-
-static void
 take_info_request(struct request *rq, void *replica)
 {
 	struct replica *r = replica;
@@ -192,7 +179,7 @@ take_info_request(struct request *rq, void *replica)
 	struct json_out j;
 
 	if (r->consumer != NULL && pick_bool(question, "saved")) {
-		reply_with_saved_state(rq, r);
+		saving_begin(r, rq->msg.reply, pick_bool(question, "pieces"));
 		return;
 	}
 	if (r->consumer != NULL && !consumer_info_is_ready(r->consumer)) {

@@ -17,15 +17,17 @@
 #define EXHAUSTED_NS (100 * NS_PER_MS)
 #define REQUEST_KEPT_MAX ((size_t)256 << 10) /* of the request's body, for the audit event */
 
-enum task_kind { TASK_PURGE = 1, TASK_ERASE, TASK_LIMITS, TASK_SWEEP, TASK_SWEEP_UNWANTED, TASK_START, TASK_RESET };
+enum task_kind { TASK_PURGE = 1, TASK_ERASE, TASK_LIMITS, TASK_SWEEP, TASK_SWEEP_UNWANTED, TASK_START, TASK_RESET,
+	TASK_REQUEUE };
 
 struct task {
 	STAILQ_ENTRY(task) link;
 	enum task_kind kind;
-	struct str filter;		/* of TASK_START and TASK_RESET: the consumer's name */
+	struct str filter;		/* from TASK_START on: the consumer's name */
 	struct sweep_progress sweep;
-	uint64_t seq; /* a purge: below it; a sweep: from it; an erasure: the store's cut; a reset: the consumer's id */
-	uint64_t keep, purged;
+	uint64_t seq; /* a purge: below it; a sweep: from it; an erasure: the store's cut; else: the consumer's id */
+	uint64_t keep; /* a purge: so many messages; a sweep: below it; TASK_REQUEUE: the next delivery */
+	uint64_t purged;
 	struct purge_followers followers; /* once a purge has removed its messages */
 	int64_t queued_at; /* monotonic; not stored */
 	struct frame_msg request; /* to reply to; without a subject: none */
@@ -130,6 +132,17 @@ reset_slice(struct js_stream *s, const struct task *t)
 	return (c == NULL || c->id != t->seq || consumer_is_replicated(c) || consumer_finish_reset(c) ? STORE_OK : STORE_BUSY);
 }
 
+/* The queue is not replicated, so a consumer that has lost the lead has none. */
+static enum store_result
+requeue_slice(struct js_stream *s, struct task *t)
+{
+	struct js_consumer *c = js_consumer_find(s, t->filter);
+
+	if (c == NULL || c->id != t->seq || c->offline != NULL || (c->standby && consumer_is_replicated(c)))
+		return (STORE_OK);
+	return (consumer_requeue(c, &t->keep) ? STORE_OK : STORE_BUSY);
+}
+
 static enum store_result
 slice(struct js_stream *s, struct task *t, struct err *err)
 {
@@ -147,6 +160,8 @@ slice(struct js_stream *s, struct task *t, struct err *err)
 		return (start_slice(s, t));
 	case TASK_RESET:
 		return (reset_slice(s, t));
+	case TASK_REQUEUE:
+		return (requeue_slice(s, t));
 	}
 	(void)err_set(err, "a stored task of the unknown kind %d", (int)t->kind);
 	return (STORE_ERROR);
@@ -465,6 +480,12 @@ void
 task_finish_reset(struct js_consumer *c)
 {
 	start(c->stream, &(struct task){ .kind = TASK_RESET, .filter = c->name, .seq = c->id });
+}
+
+void
+task_requeue(struct js_consumer *c)
+{
+	start(c->stream, &(struct task){ .kind = TASK_REQUEUE, .filter = c->name, .seq = c->id });
 }
 
 bool

@@ -1,6 +1,7 @@
 /*
  * task - removals that may take more than one commit: a purge, an erasure, lowered limits, a sweep
- * of an interest stream.  Also the search for a new consumer's first message, and the end of a reset.
+ * of an interest stream.  Also the search for a new consumer's first message, the end of a reset, and the
+ * redeliveries to a new deliver subject.
  *
  * Most are finished at once.  The rest of a long one is stored with the stream and done in slices, so
  * it is completed after any crash.  Meanwhile the stream is busy and all other streams go on.
@@ -25,6 +26,9 @@ void task_find_start(struct js_consumer *);
 
 /* task_finish_reset - drops the consumer's deliveries; it makes no new ones meanwhile. */
 void task_finish_reset(struct js_consumer *);
+
+/* task_requeue - queues all open deliveries of a push consumer; it delivers nothing meanwhile. */
+void task_requeue(struct js_consumer *);
 
 /* task_defers_reply - true: the purge, message deletion or stream update has left a task, which
  * replies to the request when it ends. */

@@ -5,6 +5,7 @@ In a build with kill points a turn has a small budget, and natsd-js aborts when 
 """
 
 import json
+import os
 import re
 import signal
 
@@ -583,6 +584,58 @@ def a_reload_keeps_an_unfinished_purge_and_the_order_of_redeliveries(js):
 	has(purged.next().json, purged=1000)
 	has(wait_until(lambda: js.ask("STREAM.INFO.S").get("state"), "the stream"), consumer_count=401, messages=3000)
 	true(seqs(js.fetch(3000, "Z")) == seqs([*most, last]), "in the order of the requests")
+
+
+SMALLEST_SLICE = settings(other="natsd { js_slice_steps: 100 }")
+PATIENT = {"ack_policy": "explicit", "max_ack_pending": -1, "ack_wait": 3600 * 10**9}
+
+
+@scenario(SMALLEST_SLICE, natsd_only=True)
+def many_open_deliveries_follow_a_new_deliver_subject_across_a_crash(js):
+	count = 4000
+	js.stream()
+	js.fill(count)
+	first = js.push(**PATIENT)
+	js.ack(first.take(count)[6])
+	first.close()
+	wait_until(lambda: not js.progress().get("push_bound"), "the subscriber to go")
+	js.store("s.a")
+	second = js.listen()
+	updated = ask_across_a_crash(js, "CONSUMER.CREATE.S.C", {"stream_name": "S", "config": {
+		"durable_name": "C", "deliver_subject": second.subject, **PATIENT}})
+	true(seqs(second.take(count)) == [seq for seq in range(1, count + 2) if seq != 7], f"each once, in order, after {updated}")
+
+
+@scenario(SMALLEST_SLICE, natsd_only=True)
+def the_last_of_many_deadlines_keeps_a_pull_consumer(js):
+	count, config = 4000, PATIENT | {"ack_wait": 1, "backoff": [1, 3600 * 10**9]}
+	js.stream()
+	js.fill(count)
+	for name in "CD":
+		js.consumer(name, **PATIENT)
+		last = js.fetch(count, name)[-1]
+	js.ack(last, "-NAK")
+	js.fetch(1, "D")
+	for name in "DC":
+		js.consumer(name, **config, inactive_threshold=10**8)
+	wait_until(lambda: "C" not in js.api("CONSUMER.NAMES.S")["consumers"], "the one without a deadline to go")
+	has(js.progress("D"), num_ack_pending=count)
+
+
+@scenario(SMALLEST_SLICE, natsd_only=True)
+def a_new_front_gets_the_subscriptions_of_many_consumers(js):
+	js.stream()
+	names = make_consumers(js, 900, **PATIENT)
+	js.consumer("P", deliver_subject="pushed", **PATIENT)
+	js.store("s.a")
+	front, js.server.tolerant = js.server.role("front"), True
+	os.kill(front, signal.SIGKILL)
+	js.close()
+	js.server.role("front", other_than=front)
+	js.open()
+	for name in names[0], "C499", names[-1]:
+		js.ack(js.fetch(1, name)[0])
+	equal(js.listen("pushed").next().seq, 1)
 
 
 @scenario(settings(), natsd_only=True)

@@ -8,7 +8,7 @@ from rig import META, PATIENCE, Shared, eventually
 
 # isort: split
 from harness import SECOND, becomes, has
-from natsd import equal, wait_until
+from natsd import equal, true, wait_until
 from topology import page, reload
 
 shared = Shared(jetstream="meta_compact: 8192")
@@ -120,6 +120,66 @@ def a_consumer_with_many_open_deliveries_gains_a_log_while_messages_go(c):
 	c.elect(follower, "S.C")
 	equal(c.agreed_state("S.C"), state)
 	has(c.js.api("CONSUMER.INFO.S.C"), num_redelivered=1)
+
+
+PATIENT = {"max_ack_pending": -1, "ack_wait": 3600 * SECOND}
+
+
+@case(natsd_only=True)
+def many_open_deliveries_reach_a_backup_in_pieces_and_stay_out_of_the_meta_log(c):
+	count, consumers = 4000, {"C": 3, "D": 1}
+	c.js.stream()
+	c.js.fill(count)
+	for name, replicas in consumers.items():
+		c.js.consumer(name, **PATIENT, num_replicas=replicas)
+		deliveries = c.js.fetch(count, name)
+		c.js.ack(deliveries[1])
+		c.js.ack(deliveries[-1], "-NAK")
+		c.js.fetch(1, name)
+	c.elect(host := c.leader("S.D"), "S.C")
+	c.elect(c.others(host)[0], "S")
+	replies = c.watch("$JSC.R.>", "SYS")
+	backup = c.js.backup()
+	eventually(lambda: (m := replies.js.poll(replies, 1)) and m.headers.get("Natsd-Piece-Last") == "1", "pieces")
+	c.js.api("STREAM.DELETE.S")
+	assignments = c.watch("$SYS.JSC.CONSUMER.ASSIGNMENT.*", "SYS")
+	c.js.checked(c.js.restore(*backup))
+	true(assignments.next().subject.endswith("ADOPT"), "no state goes to the meta leader")
+	eventually(lambda: c.js.api("CONSUMER.NAMES.S")["consumers"] == list(consumers), "the assignments")
+	c.change_leader("S.C")
+	for name, replicas in consumers.items():
+		c.hosts("S." + name, replicas)[0].restart_role("js")
+		c.recover()
+		equal(c.agreed_state("S." + name, replicas), {"delivered": count, "pending": count - 1})
+		has(c.js.api("CONSUMER.INFO.S." + name), num_redelivered=1, num_pending=0)
+
+
+@case(natsd_only=True)
+def a_backup_lists_many_consumers_while_one_is_deleted(c):
+	c.js.stream(num_replicas=1)
+	names = make_consumers(c.js, 600)
+	js = c.connect(c.leader())
+	js.post("$JS.API.CONSUMER.DELETE.S." + names[0], "", reply=js.listen().subject)
+	backup = js.backup()
+	js.api("STREAM.DELETE.S")
+	js.checked(js.restore(*backup))
+	eventually(lambda: (js.api("CONSUMER.NAMES.S")["consumers"] or [])[-599:] == names[1:], "the others")
+
+
+@case(natsd_only=True)
+def many_open_deliveries_outlive_the_logs_of_all_members(c):
+	count = 4000
+	c.js.stream()
+	c.js.consumer(**PATIENT, mem_storage=True)
+	c.js.fill(count)
+	c.js.ack(c.js.fetch(count)[1])
+	state = {"delivered": count, "pending": count - 1}
+	becomes(lambda: c.agreed_state("S.C"), state, PATIENCE)
+	for node in c.servers:
+		node.kill_role("raft")
+	c.recover()
+	c.change_leader("S.C")
+	equal(c.agreed_state("S.C"), state)
 
 
 shared.main()

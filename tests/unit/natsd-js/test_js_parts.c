@@ -8,6 +8,7 @@
 #include "common/base/steps.h"
 #include "natsd-js/api/ack_subject.h"
 #include "natsd-js/consumer/deliveries.h"
+#include "natsd-js/core/must.h"
 #include "natsd-js/serve/names.h"
 #include "tests/unit/unit.h"
 
@@ -84,6 +85,42 @@ START_TEST(again_in_the_order_of_asking)
 	ck_assert_int_eq(deliveries_queue(&d, deliveries_find(&d, 7)), 0);
 	deliveries_drop(&d, deliveries_find(&d, 7));
 	ck_assert_ptr_null(dequeue(&d));
+	deliveries_free(&d);
+}
+END_TEST
+
+/* Each call is a turn with the smallest slice. */
+static uint64_t
+dequeue_in_turns(struct deliveries *d)
+{
+	struct delivery *e;
+
+	do {
+		steps_begin_turn(STEPS_SLICE_MIN);
+		e = dequeue(d);
+		steps_end_turn();
+	} while (e == NULL && d->queued > 0);
+	return (e == NULL ? 0 : e->seq);
+}
+
+START_TEST(a_long_queue_is_sorted_and_searched_in_slices)
+{
+	const uint64_t count = 10000;
+	struct deliveries d = { .last_ticket = UINT32_MAX - 1 };
+
+	for (uint64_t seq = 1; seq <= count; seq++)
+		ck_assert_ptr_nonnull(deliveries_add(&d, seq, seq, 0));
+	must(deliveries_queue(&d, deliveries_find(&d, count)) || deliveries_queue(&d, deliveries_find(&d, 5000)) ||
+	    deliveries_queue(&d, deliveries_find(&d, 2)));
+	deliveries_sort_queue(&d);
+	for (uint64_t seq = 3; seq < 5000; seq++)
+		must(deliveries_queue(&d, deliveries_find(&d, seq)));
+	must(deliveries_queue(&d, deliveries_find(&d, 1)));
+	for (uint64_t seq = 4; seq < 5000; seq++)
+		deliveries_unqueue(&d, deliveries_find(&d, seq));
+	for (const uint64_t *want = (const uint64_t[]){ 2, 5000, count, 3, 1, 0 }; *want != 0; want++)
+		ck_assert_uint_eq(dequeue_in_turns(&d), *want);
+	ck_assert_uint_eq(dequeue_in_turns(&d), 0);
 	deliveries_free(&d);
 }
 END_TEST
@@ -242,6 +279,7 @@ UNIT_MAIN("js_parts",
     tcase_add_test(tc, dropped_ones_leave_no_trace);
     tcase_add_test(tc, room_is_used_again);
     tcase_add_test(tc, again_in_the_order_of_asking);
+    tcase_add_test(tc, a_long_queue_is_sorted_and_searched_in_slices);
     tcase_add_test(tc, given_up_and_repeated_are_counted);
     tcase_add_test(tc, marks_and_keys_follow_a_model);
     tcase_add_test(tc, marks_enter_a_long_list_cheaply);

@@ -10,7 +10,7 @@
 #include "common/base/varint.h"
 #include "common/s2/s2.h"
 #include "natsd-js/api/pick.h"
-#include "natsd-js/catalog/assignment.h"
+#include "natsd-js/catalog/location.h"
 #include "natsd-js/group/op.h"
 #include "natsd-js/replica/ledger.h"
 #include "tests/unit/unit.h"
@@ -314,8 +314,65 @@ START_TEST(one_acknowledgement_of_many_is_applied_in_parts)
 }
 END_TEST
 
+static void
+count_any(void *count, uint64_t seq)
+{
+	(void)seq;
+	++*(uint64_t *)count;
+}
+
+START_TEST(one_acknowledgement_of_many_exhausted_is_applied_in_parts)
+{
+	const struct consumer_config config = { .ack_policy = ACK_ALL };
+	struct ledger l = { .started = true };
+	uint64_t settled = 0, last = MANY - 10;
+	char bytes[1 + 2 * VARINT_MAX];
+	struct wr out = wr_of(bytes, sizeof(bytes));
+	struct str item;
+
+	wr_u8(&out, OP_ACKED);
+	wr_uvarint(&out, last);
+	wr_uvarint(&out, last);
+	item = (struct str){ bytes, wr_len(&out) };
+	for (uint64_t seq = 1; seq <= MANY; seq++) {
+		struct delivery *d = progress_deliver(&l.progress, (struct position){ seq, seq }, 1, true);
+
+		if (seq % 1000 != 1 && seq < last)
+			deliveries_give_up(&l.progress.open, d);
+	}
+	for (uint64_t before = 0; ledger_apply_part(&l, &config, item, count_any, &settled); before = settled)
+		ck_assert_uint_lt(settled - before, 400);
+	ck_assert(settled > last - 400 && settled < last);
+	ck_assert_int_eq(ledger_apply(&l, &config, item, count_any, &settled), 0);
+	ck_assert(settled == last && l.progress.floor.number == last && l.progress.floor.seq == last);
+	ck_assert_uint_eq(l.progress.open.open, MANY - last);
+	ledger_free(&l);
+}
+END_TEST
+
+START_TEST(consumers_that_are_alike_share_a_location)
+{
+	struct consumer_config config = { .durable_name = STR("C") };
+	struct assignment as = { .consumer_config = &config, .group.peers = { 2, { 7, 8 } } };
+	struct locations all = { NULL };
+	struct location *first = location_enter(&all, &as), *second, *moving;
+
+	as.group.peers = (struct peers){ 2, { 8, 7 } };
+	ck_assert_ptr_eq(second = location_enter(&all, &as), first);
+	as.group.desired.set = true;
+	ck_assert_ptr_ne(moving = location_enter(&all, &as), first);
+	location_leave(&first);
+	location_leave(&moving);
+	ck_assert(LIST_FIRST(&all) == second && LIST_NEXT(second, link) == NULL && second->consumers == 1);
+	location_leave(&second);
+	ck_assert(LIST_EMPTY(&all));
+}
+END_TEST
+
 UNIT_MAIN("replication", tcase_add_test(tc, a_snapshot_is_written_and_read_in_slices);
     tcase_add_test(tc, one_acknowledgement_of_many_is_applied_in_parts);
+    tcase_add_test(tc, one_acknowledgement_of_many_exhausted_is_applied_in_parts);
+    tcase_add_test(tc, consumers_that_are_alike_share_a_location);
     tcase_add_test(tc, assignments_are_written_byte_for_byte);
     tcase_add_test(tc, the_meta_snapshot_lists_assignments);
     tcase_add_test(tc, plain_packed_and_batched_messages);

@@ -1,0 +1,93 @@
+/*
+ * A consumer's leader sends its state to the server that makes a backup.  A long state is written in slices, while
+ * this server's copy of the stream is frozen.  If the lead is lost meanwhile, the asker repeats its request.
+ */
+#include "config.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "natsd-js/backup/consumers.h"
+#include "natsd-js/replica/replica.h"
+
+struct saving {
+	struct replica *replica;
+	struct timer timer;
+	struct backup_entry entry;
+	struct buf text; /* not sent yet */
+	struct str reply;
+	bool in_pieces; /* the asker understands those */
+	uint64_t id, sent;
+};
+
+static void
+send_text(struct saving *x, bool last)
+{
+	char headers[160] = "";
+
+	if (!last || x->sent > 0)
+		(void)snprintf(headers, sizeof(headers),
+		    "NATS/1.0\r\n" PIECE_OF ": %" PRIu64 "\r\n" PIECE_AT ": %" PRIu64 "\r\n" PIECE_LAST ": %d\r\n\r\n",
+		    x->id, x->sent, last);
+	lane_publish(js_memory_lane(x->replica->stream->js), &(struct frame_pub){ .account = ACCOUNT_SYSTEM,
+	    .subject = x->reply, .headers = str_of(headers), .payload = buf_str(&x->text) });
+	x->sent += x->text.len;
+	x->text.len = 0;
+}
+
+static void
+write_slice(struct saving *x)
+{
+	bool last = backup_write_entry(&x->entry, x->replica->consumer, &x->text);
+
+	if (last || (x->in_pieces && x->text.len > 0))
+		send_text(x, last);
+	if (last)
+		saving_stop(x->replica);
+}
+
+static void
+on_timer(struct timer *t)
+{
+	struct saving *x = OWNER_OF(t, struct saving, timer);
+	struct jetstream *js = x->replica->stream->js;
+	bool has_room = lane_has_room(js_memory_lane(js), 0);
+
+	consumer_at_work(x->replica->consumer, WORK_REQUEST);
+	timer_set(&js_memory_lane(js)->background, t, js->now + (has_room ? 1 : NS_PER_MS));
+	if (has_room)
+		write_slice(x);
+}
+
+void
+saving_begin(struct replica *r, struct str reply, bool in_pieces)
+{
+	struct jetstream *js = r->stream->js;
+	struct saving *x;
+	char *text;
+
+	if (r->duty != DUTY_LEAD || r->saving != NULL || reply.n == 0 || str_starts(reply, STR("$JS.")))
+		return;
+	r->saving = x = must_alloc(sizeof(*x) + reply.n + 1);
+	text = (char *)(x + 1);
+	*x = (struct saving){ .replica = r, .timer.fire = on_timer, .text = BUF_UNBOUNDED,
+		.reply = str_place(&text, reply), .in_pieces = in_pieces, .id = random_u64() };
+	r->stream->frozen++;
+	timer_set(&js_memory_lane(js)->background, &x->timer, js->now + 1);
+	write_slice(x);
+}
+
+void
+saving_stop(struct replica *r)
+{
+	struct saving *x = r->saving;
+
+	if (x == NULL)
+		return;
+	r->saving = NULL;
+	r->stream->frozen--;
+	r->consumer->being_saved = false;
+	timer_stop(&js_memory_lane(r->stream->js)->background, &x->timer);
+	buf_free(&x->text);
+	free(x);
+}
