@@ -335,8 +335,7 @@ void
 conn_write_late(struct conn *c)
 {
 	const struct settings *s = c->worker->settings;
-	size_t batch = c->out.pending < OUT_BATCH_MAX ? c->out.pending : OUT_BATCH_MAX;
-	bool nothing = c->batch_left >= batch;
+	bool nothing = c->batch_left == c->batch_bytes;
 	char deadline[TEXT_DURATION_MAX];
 
 	if (c->state == CONN_CLOSING) {

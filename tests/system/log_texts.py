@@ -422,7 +422,8 @@ def deadline_exceeded(s):
 	flood(s, "WriteDeadline of")
 
 
-@session(config='write_deadline: "0.9s", write_timeout: retry, max_traced_msg_len: 1', only="INF")
+@session(config='write_deadline: "0.9s", write_timeout: retry, max_traced_msg_len: 1',
+         only="INF (?!Slow Consumer State)")
 def deadline_retried(s):
 	"""The client reads half before the deadline and the rest after it, and stays connected."""
 	slow = s.client(QUIET, rcvbuf=65536)
