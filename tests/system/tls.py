@@ -104,8 +104,8 @@ def allow_non_tls(server):
 @test(workers=WORKERS, config=block(timeout="0.5") + "allow_non_tls: true\n")
 def allow_non_tls_waits(server):
 	"""A client in clear that sends fewer than six bytes is served after tls.timeout."""
+	begin = time.monotonic()  # the timeout runs from the connection on
 	with Client(server) as c:
-		begin = time.monotonic()
 		c.send("PING\n")
 		c.expect("PONG\r\n")
 		true(time.monotonic() - begin > 0.4, "it was not waited for the rest")
