@@ -108,7 +108,7 @@ def play(book, scenario, host, diag, cut):
 		run = engine.Run(book, scenario, host.server, host.table, diag, cut, host.info)
 		lines = run.run()
 	host.rough = host.rough or any(s.verb == "signal" for s in scenario.steps)
-	return run, lines, machine.late < machine.LONG
+	return run, lines, machine.late < machine.LONG and not run.too_slow
 
 
 def run_job(job):

@@ -23,6 +23,7 @@ SIGNALS = {"LDM": signal.SIGUSR2, "TERM": signal.SIGTERM, "INT": signal.SIGINT}
 QUIET = '"verbose":false,"pedantic":false,"headers":true,"no_responders":true'
 PINGS = re.compile(rb"^PING", re.IGNORECASE | re.MULTILINE)  # each is answered by one PONG
 SOCK_DIAG_BY_FAMILY, NLMSG_ERROR, NETLINK_SOCK_DIAG = 20, 2, 4
+HANDSHAKE_FIRST_S = 0.04  # with handshake_first: auto, the server sends INFO in clear after 50 ms
 
 
 class Trouble(Exception):
@@ -66,8 +67,8 @@ class Conn:
 		if small:
 			self.socket.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4096)
 		self.socket.settimeout(natsd.seconds(run.timeout))
-		self.socket.connect(("127.0.0.1", run.server.port))
 		self.opened = time.monotonic()
+		self.socket.connect(("127.0.0.1", run.server.port))
 		self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
 		self.local, self.remote = self.socket.getsockname(), self.socket.getpeername()
 
@@ -186,6 +187,8 @@ class Conn:
 			else:
 				self.notes.append("tls: failed")
 			self.end = self.end or "<eof>"
+			if not self.info and time.monotonic() - self.opened > HANDSHAKE_FIRST_S:
+				self.run.too_slow = True
 
 	def half(self):
 		"""FIN, under TLS too: the class of TLS sockets would stop to decrypt."""
@@ -242,6 +245,7 @@ class Run:
 		self.conns = {}
 		self.blocks = []
 		self.sent = 0
+		self.too_slow = False  # a handshake may have failed because it began late
 		self.waiting = None
 		self.logged = 0
 

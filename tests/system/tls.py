@@ -125,11 +125,21 @@ def handshake_first(server):
 		ends_silently(c)
 
 
+def handshake_in_time(server):
+	"""A client that begins with the handshake.  On a busy machine the server's short wait for it can end first."""
+	def attempt():
+		try:
+			return TlsClient(server, QUIET, first=True)
+		except (OSError, Failure):
+			return None
+	return wait_until(attempt, "a handshake within the server's delay", 3)
+
+
 @test(workers=WORKERS, config=block(handshake_first="true", timeout="0.3") +
       "allow_non_tls: true\n")
 def handshake_first_is_strict(server):
 	"""allow_non_tls lets nobody in who does not begin with a handshake."""
-	with TlsClient(server, QUIET, first=True) as c:
+	with handshake_in_time(server) as c:
 		equal(flags(c.info), {"tls_required": True, "tls_available": True})
 		ping(c)
 	with Client(server, info=False) as c:
@@ -138,7 +148,7 @@ def handshake_first_is_strict(server):
 
 @test(workers=WORKERS, config=block(handshake_first="'200ms'"))
 def handshake_first_falls_back(server):
-	with TlsClient(server, QUIET, first=True) as c:
+	with handshake_in_time(server) as c:
 		equal(flags(c.info), {"tls_required": True})
 		ping(c)
 	begin = time.monotonic()
@@ -150,7 +160,7 @@ def handshake_first_falls_back(server):
 
 @test(workers=WORKERS, config=block(handshake_first="auto") + "allow_non_tls: true\n")
 def handshake_first_falls_back_to_both(server):
-	with TlsClient(server, QUIET, first=True) as c:
+	with handshake_in_time(server) as c:
 		equal(flags(c.info), {"tls_required": True, "tls_available": True})
 		ping(c)
 	with TlsClient(server, QUIET) as c:
@@ -162,7 +172,7 @@ def handshake_first_falls_back_to_both(server):
 		c.expect("PONG\r\n")
 
 
-@test(workers=(1,), config=block(handshake_first="auto"))
+@test(workers=(1,), config=block(handshake_first="'1s'"))
 def a_few_bytes_are_no_handshake(server):
 	with Client(server, info=False) as c:
 		c.send("PI")

@@ -13,6 +13,7 @@ import signal
 import socket
 import threading
 import types
+import urllib.error
 import urllib.request
 from collections import Counter
 
@@ -41,8 +42,16 @@ def route_port(server):
 
 
 def page(server, path):
-	with urllib.request.urlopen(f"http://127.0.0.1:{server.http}/{path}", timeout=seconds(10)) as reply:
-		return json.load(reply)
+	"""/raftz is asked again while natsd-raft starts, for which "Server is ready" does not wait."""
+	def attempt():
+		try:
+			with urllib.request.urlopen(f"http://127.0.0.1:{server.http}/{path}", timeout=seconds(10)) as reply:
+				return [json.load(reply)]
+		except urllib.error.HTTPError as e:
+			if e.code != 503 or not path.startswith("raftz"):
+				raise
+			return None
+	return wait_until(attempt, path, every=0.02)[0]
 
 
 def remotes(server):

@@ -27,11 +27,12 @@ class TlsClient(Client):
 
 	def __init__(self, server, connect=None, first=False, cert=None, ctx=None, begin=b"",
 	             shake=True, **kw):
+		ctx = ctx or (context(cert) if shake else None)  # before the server's timeout runs
 		super().__init__(server, None, info=not first, **kw)
 		if begin:
 			self.socket.sendall(begin)
 		if shake:
-			self.shake(ctx or context(cert))
+			self.shake(ctx)
 		if first:
 			self.info = self.read_info()
 		if connect is not None:

@@ -147,7 +147,9 @@ class Session(JetStream):
 			replies = {int(m.subject.rsplit(".", 1)[1]): m.json
 			           for m in itertools.islice(iter(lambda: self.poll(inbox, 1), None), len(window))}
 			for seq in window:
-				reply = replies.get(seq) or self.request(subject, {"seq": seq}).json
+				reply = replies.get(seq)
+				if reply is None or code(reply) == 10008:
+					reply = self.request(subject, {"seq": seq}).json
 				if code(reply) != 10037:
 					found[seq] = self.checked(reply)["message"]
 		return found

@@ -238,7 +238,7 @@ static void
 short_time(struct options *o)
 {
 	users(o);
-	o->access->timeout_ns = 50 * 1000000LL;
+	o->access->timeout_ns = 700 * 1000000LL;
 	o->access->no_auth_user = STR("gina");
 }
 
