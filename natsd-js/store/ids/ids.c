@@ -3,6 +3,7 @@
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <xxhash.h>
 
 #include "common/base/keyed_hash.h"
@@ -12,6 +13,8 @@
 #define SLOTS_LEAST 64u
 #define SLOTS_SMALL 4096u /* of a part that is gone through at once */
 #define SLOTS_QUICK 65536u /* below it parts grow faster, so that there are few of them */
+#define PARTS_RECENT 16u /* for which a part that was closed early limits the size of new ones */
+#define GROWTH_MAX 4u	 /* from one part to the next */
 #define FILTER_BITS 6u
 #define FREED_PER_STEP 1024u /* bytes */
 
@@ -76,13 +79,38 @@ live_ids(const struct ids *ids)
 	return (live);
 }
 
+static bool
+is_full(const struct id_part *p)
+{
+	return (p->used >= p->size / 4 * 3);
+}
+
+/* When the open parts of all streams exceed the budget, they go to files before they are full.  A new part of
+ * the same size would follow at once, and so each id would cost a file. */
+static uint32_t
+next_slots_max(const struct ids *ids)
+{
+	uint32_t most = ids->part_slots_max;
+
+	for (uint32_t age = 0; age < MIN(ids->part_count, PARTS_RECENT); age++) {
+		const struct id_part *p = &ids->parts[ids->part_count - 1 - age];
+
+		if (!is_full(p))
+			most = MIN(most, p->size / 2);
+		else if (age == 0)
+			most = MIN(most, GROWTH_MAX * p->size);
+	}
+	return (most);
+}
+
 static int
 part_add(struct ids *ids)
 {
 	struct id_part p = { .size = SLOTS_LEAST, .last_seq = UINT64_MAX }, *parts = ids->parts;
 	double live = ids->part_count == 0 ? 0 : live_ids(ids);
+	uint32_t most = next_slots_max(ids);
 
-	while (2 * p.size <= ids->part_slots_max && p.size < (p.size < SLOTS_QUICK ? 3 * live : live))
+	while (2 * p.size <= most && p.size < (p.size < SLOTS_QUICK ? 3 * live : live))
 		p.size *= 2;
 	if (ids->part_count == ids->part_room) {
 		parts = reallocarray(parts, 2 * (size_t)ids->part_room + 2, sizeof(*parts));
@@ -205,7 +233,7 @@ take(struct ids *ids, const struct id_entry *e)
 	if (e->time > p->last_time)
 		p->last_time = e->time;
 	p->used += ids_is_free(slot);
-	p->closed = p->used >= p->size / 4 * 3;
+	p->closed = is_full(p);
 	*slot = *e;
 	*ids_filter_word(p, key) |= key.bits;
 }

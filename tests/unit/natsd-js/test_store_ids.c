@@ -466,6 +466,44 @@ START_TEST(memory_is_bounded)
 }
 END_TEST
 
+/* Tables as large as each stream's ids call for would not fit, and would go to files while they are nearly empty. */
+START_TEST(many_streams_share_the_budget)
+{
+	enum { STREAMS = 40, COUNT = 600 };
+	struct disk *d = any_disk(64u << 20);
+	struct stream *all[STREAMS];
+	struct store *store;
+	struct err err;
+
+	id_cache = 512u << 10;
+	store = open_store(d);
+	for (unsigned i = 0; i < STREAMS; i++) {
+		must(stream_create(store, &(struct stream_identity){ .account = STR("A"), .name = id_of(i), .created = 1 },
+		    &all[i], &err), &err);
+		stream_ids(all[i], WINDOW, 0);
+	}
+	must(store_checkpoint(store, &err), &err);
+	for (uint64_t k = 0; k < COUNT; k++) {
+		for (unsigned i = 0; i < STREAMS; i++) {
+			uint64_t slots = 0;
+
+			put(store, all[i], k, 1);
+			for (uint32_t n = 0; n < all[i]->ids->part_count; n++)
+				slots += all[i]->ids->parts[n].size;
+			ck_assert_uint_le(slots, 6 * COUNT);
+		}
+		do
+			small_turn(store);
+		while (checkpoint_runs(store) || store_ids_want_errand(store));
+	}
+	for (unsigned i = 0; i < STREAMS; i++)
+		expect_known(all[i], COUNT + 100, COUNT);
+	store_abandon(store);
+	disk_free(d);
+	id_cache = 0;
+}
+END_TEST
+
 /* Meanwhile more ids come, and go to the log. */
 START_TEST(the_log_is_read_in_slices)
 {
@@ -501,6 +539,7 @@ END_TEST
 
 UNIT_MAIN("store_ids",
     tcase_add_test(tc, memory_is_bounded);
+    tcase_add_test(tc, many_streams_share_the_budget);
     tcase_add_test(tc, the_log_is_read_in_slices);
     tcase_add_loop_test(tc, an_id_outlives_its_message, 0, 3);
     tcase_add_test(tc, files_go_when_they_are_over);
