@@ -390,7 +390,7 @@ check_stream(struct list *faults, const struct js_stream *s, uint32_t parts)
 		write_fault(faults, s, "could not be recovered", s->offline);
 	} else if (fenced != NULL || s->lane->failure != NULL) {
 		write_fault(faults, s, "write error", fenced != NULL ? fenced : s->lane->failure);
-	} else if (lane_is_stalled(s->lane, s->js->now)) {
+	} else if (js_stream_is_stalled(s)) {
 		write_fault(faults, s, "write error", "the disk does not complete its writes");
 	} else if (s->lane->index == STORAGE_FILE && bounded_reads_are_stuck()) {
 		write_fault(faults, s, "read error", "the disk does not complete its reads");

@@ -173,8 +173,10 @@ enum store_result store_wait(struct store *, struct err *);
 void store_process_ends(void);
 
 /* stream_should_pause - its changes are about to use up the room of all streams, until the next checkpoint
- * or until its message ids have moved to files. */
+ * or until its message ids have moved to files.
+ * stream_ids_are_stalled - it pauses for the latter, and the current work of the checkpoint's thread began before `since`. */
 bool stream_should_pause(struct stream *);
+bool stream_ids_are_stalled(const struct stream *, struct mono since);
 
 /* store_is_full - it refuses messages until the disk has more free space. */
 bool store_is_full(const struct store *);

@@ -25,6 +25,12 @@ stream_should_pause(struct stream *s)
 	return ((sums || stream_ids_wait(s)) && !journal_error(s->store->journal, NULL));
 }
 
+bool
+stream_ids_are_stalled(const struct stream *s, struct mono since)
+{
+	return (checkpoint_writes(s->store) && mono_before(s->store->checkpoint->sent_at, since) && stream_ids_wait(s));
+}
+
 void
 store_tend(struct store *store, struct mono now)
 {

@@ -69,9 +69,10 @@ cause_of(const char *write_error)
 bool
 stream_diagnose_hang(const struct js_stream *s, struct diagnosis *d)
 {
-	if (lane_is_stalled(s->lane, s->js->now))
-		return (diagnose(d, CAUSE_DISK_STALLED, diagnosis_wall(s->js, s->lane->first->in_flight.since),
-		    "The disk does not complete its writes."));
+	int64_t since = lane_is_stalled(s->lane, s->js->now) ? s->lane->first->in_flight.since : 0;
+
+	if (js_stream_is_stalled(s))
+		return (diagnose(d, CAUSE_DISK_STALLED, diagnosis_wall(s->js, since), "The disk does not complete its writes."));
 	return (s->lane->index == STORAGE_FILE && bounded_reads_are_stuck() &&
 	    diagnose(d, CAUSE_DISK_STALLED, 0, "The disk does not complete its reads."));
 }

@@ -135,6 +135,14 @@ js_stream_is_busy(const struct js_stream *s)
 	return (js_stream_holds_consumers(s) || s->news_full);
 }
 
+/* js_stream_is_stalled - its publishes wait for a write that has taken LANE_STALLED_NS. */
+static inline bool
+js_stream_is_stalled(const struct js_stream *s)
+{
+	return (lane_is_stalled(s->lane, s->js->now) ||
+	    (s->stored != NULL && stream_ids_are_stalled(s->stored, (struct mono){ s->js->now - LANE_STALLED_NS })));
+}
+
 /* js_stream_touch - reads of the stream wait for the open commit.
  * js_stream_changed - the same, and its bytes are counted anew. */
 static inline void

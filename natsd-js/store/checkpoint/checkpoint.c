@@ -429,6 +429,7 @@ cut_send(struct store *store)
 	if (store->checkpoint->waiting != NULL)
 		jobs_put(store->checkpoint->jobs, store->checkpoint->waiting);
 	store->checkpoint->waiting = NULL;
+	store->checkpoint->sent_at = mono_now();
 	store->phase = CHECKPOINT_WRITING;
 }
 
@@ -490,6 +491,7 @@ aside_begin(struct store *store, struct job *first, uint32_t count)
 {
 	store->phase = CHECKPOINT_ASIDE;
 	store->checkpoint->running = count;
+	store->checkpoint->sent_at = mono_now();
 	jobs_put(store->checkpoint->jobs, first);
 	if (!store->options.thread)
 		jobs_run(store->checkpoint->jobs);

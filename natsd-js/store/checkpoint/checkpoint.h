@@ -20,6 +20,7 @@ struct checkpoint {
 	uint64_t ticket, commit; /* the last ones that it includes */
 	struct job *waiting;	 /* until that commit is durable */
 	uint32_t running;	 /* jobs */
+	struct mono sent_at;	 /* when the thread got them */
 	enum stuck_records stuck_records;
 	bool erasing;	   /* it has erasures, so the journal is wiped behind it */
 	bool owes_erasure; /* a stuck stream has one that it leaves out */

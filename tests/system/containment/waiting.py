@@ -506,6 +506,7 @@ def moving_message_ids_to_files_holds_up_only_their_stream():
 		a.stream("T")
 		a.store("t.a")
 		true(page(a.server, "jsz")["messages"] < count * 3 // 4, "the ids in memory are bounded")
+		wait_until(lambda: "does not complete its writes" in page(a.server, "healthz").get("error", ""), "health", 30, every=0.2)
 		disk.set_faults(0)
 		equal([m.json.get("seq") for m in acks.take(count)], list(range(1, count + 1)))
 		true(stored_files(a, "*.spill") and all(is_duplicate(a, n) for n in range(0, count, 250)), "the ids are in files")
