@@ -8,5 +8,6 @@
 
 #define CAPABLE_OF_JETSTREAM UINT64_C(7)		   /* those of every nats-server that runs JetStream */
 #define CAPABLE_OF_CONSUMER_EXTENSIONS (UINT64_C(1) << 32) /* see consumer_natsd_only() */
+#define CAPABLE_OF_ADOPTING (UINT64_C(1) << 33)		   /* a restored consumer whose state stays on its host */
 
 #endif

@@ -11,11 +11,13 @@
 #include "natsd-js/api/pick.h"
 #include "natsd-js/archive/unpack.h"
 #include "natsd-js/backup/transfer.h"
+#include "natsd-js/consumer/consumer.h"
 #include "natsd-js/stream/account_limits.h"
 #include "natsd-js/stream/annex.h"
 #include "natsd-js/stream/stream_info.h"
 
 #define RESUMABLE_NS (600 * NS_PER_S)
+#define SPREADING_NS (60 * NS_PER_S) /* for each consumer to reach its replicas */
 #define REPLIES_MAX ((size_t)1 << 20)
 #define BYTES_MAX (UINT64_C(1) << 56) /* keeps the sums of used bytes from wrapping */
 
@@ -34,6 +36,8 @@ struct receiver {
 	struct str end_reply; /* empty until the end has come */
 	struct str resume;    /* the client's token; empty: none */
 	int64_t gives_up_at;  /* 0: it does not wait for the client */
+	struct consumer_round spread; /* over the consumers that the reply waits for */
+	int64_t spread_until;	      /* for the current one; 0: the wait has not begun */
 };
 
 static struct request
@@ -249,7 +253,35 @@ try_to_show(struct receiver *x)
 	}
 }
 
-/* The reply counts its consumers. */
+/* true: the timer is set. */
+static bool
+awaits_replicas(struct receiver *x, const struct js_stream *s)
+{
+	const struct js_consumer *c;
+	struct err err;
+
+	while ((c = consumer_round_at(s, &x->spread)) != NULL && !x->ops->is_spreading(c)) {
+		x->spread.left--;
+		x->spread_until = 0;
+		if (steps_spent()) {
+			transfer_wake(&x->t, 0);
+			return (true);
+		}
+	}
+	if (c == NULL)
+		return (false);
+	if (x->spread_until == 0)
+		x->spread_until = s->js->now + SPREADING_NS;
+	if (s->js->now < x->spread_until) {
+		transfer_wake(&x->t, BUSY_RETRY_NS);
+		return (true);
+	}
+	err_set(&err, "the stream exists, but its consumer \"" STR_FMT "\" is not replicated yet", STR_ARG(c->name));
+	fail(x, API_STREAM_RESTORE, err.text);
+	return (false);
+}
+
+/* The reply counts the stream's consumers.  true: the timer is set. */
 static bool
 awaits_consumers(struct receiver *x)
 {
@@ -257,7 +289,9 @@ awaits_consumers(struct receiver *x)
 
 	if (s == NULL)
 		fail(x, API_STREAM_RESTORE, "the stream was deleted");
-	return (s != NULL && s->loading != NULL);
+	else if (s->loading != NULL)
+		transfer_wake(&x->t, 0);
+	return (s != NULL && (s->loading != NULL || awaits_replicas(x, s)));
 }
 
 static void
@@ -289,9 +323,7 @@ on_timer(struct timer *timer)
 		await_client(x);
 	else if (x->phase == WRITING)
 		transfer_wake(&x->t, BUSY_RETRY_NS);
-	else if (x->phase == SHOWN && awaits_consumers(x))
-		transfer_wake(&x->t, 0);
-	else
+	else if (x->phase != SHOWN || !awaits_consumers(x))
 		finish(x);
 }
 

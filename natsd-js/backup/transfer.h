@@ -49,10 +49,12 @@ void transfer_advisory_send(struct advisory *, const struct transfer *, const ch
 void transfers_cancel(struct js_account *);
 
 struct consumer_config;
+struct js_consumer;
 struct restore_ops { /* for the end of a restore */
 	int (*check)(struct api_call *, struct stream_config *); /* 0: the stream may still be created */
 	int (*admit)(const struct js_account *, struct str stream, const struct consumer_config *, struct api_failure *);
 	struct js_stream *(*load)(struct js_account *, struct lane *, struct stream *);
+	bool (*is_spreading)(const struct js_consumer *); /* the reply waits until its state is on its replicas */
 };
 
 /* These write the reply.  `resume` is the client's token, or empty.

@@ -63,8 +63,10 @@ describe(struct node *n, struct json_value server, struct json_value js)
 	n->tags = pick_document(must_copy(&n->memory, pick(server, "tags").text));
 	n->jetstream = pick_bool(server, "jetstream");
 	n->dated = pick(pick(server, "feature_flags"), "js_snapshot_sources").kind == JSON_NULL;
-	if (n->jetstream)
+	if (n->jetstream) {
 		n->plain = !(pick_u64(server, "flags") & CAPABLE_OF_CONSUMER_EXTENSIONS);
+		n->ignores_offers = !(pick_u64(server, "flags") & CAPABLE_OF_ADOPTING);
+	}
 	arena_free(&before);
 	if (pick(js, "stats").kind != JSON_OBJECT)
 		return;

@@ -11,7 +11,7 @@
 #include "natsd-js/replica/replica.h"
 
 #define REGISTER_STEPS 100u
-#define OFFERS_MAX 10u /* one a second; an older natsd ignores them */
+#define OFFERS_MAX 10u /* one a second; after a downgrade, natsd-js may be older than its front says */
 #define PRUNE_RETRY_NS (60 * NS_PER_S)
 
 /* ---- restoring ---- */
@@ -160,21 +160,37 @@ offer_consumer(struct cluster *cl, struct js_consumer *c)
 {
 	struct json_out j;
 
-	c->offers += cl->meta.status.leader != 0;
+	c->offers += c->offers == 0 || cl->meta.status.leader != 0;
 	begin_registration(&j, c);
 	saved_consumer_write_members(&j, c->config, &(struct saved_state){ .count = 0 });
 	write_peer(&j, "host", cl->self);
 	call_publish(cl->js, STR(CONSUMER_ASSIGNMENT "ADOPT"), STR_NONE, call_body_end(&j));
 }
 
+static bool
+has_many_deliveries(const struct js_consumer *c)
+{
+	return (c->progress.open.end - c->progress.open.first > consumers_at_once(c->stream));
+}
+
 /* Every server would read a long assignment in one turn.  A consumer in memory needs it after a restart. */
 static bool
 keeps_its_state(const struct cluster *cl, const struct js_consumer *c)
 {
-	const struct deliveries *open = &c->progress.open;
+	return (has_many_deliveries(c) && !c->config->mem_storage &&
+	    !node_of(cl, cl->meta.status.leader)->ignores_offers && c->offers < OFFERS_MAX);
+}
 
-	return (open->end - open->first > consumers_at_once(c->stream) && !c->config->mem_storage &&
-	    !node_of(cl, cl->meta.status.leader)->plain && c->offers < OFFERS_MAX);
+bool
+host_is_spreading(const struct js_consumer *c)
+{
+	const struct assignment *as;
+
+	if (c->js->standalone || c->stream->replica == NULL || c->offline != NULL)
+		return (false);
+	if (c->replica == NULL)
+		return (!c->config->direct && has_many_deliveries(c));
+	return (c->offers > 0 && (as = replica_assignment(c->replica)) != NULL && as->group.desired.set);
 }
 
 static void

@@ -181,7 +181,10 @@ class Session(JetStream):
 		return subject
 
 	def restore(self, request, archive):
-		return self.request(self.upload(request, archive)).json
+		"""The last request is not repeated: its reply may wait for consumers to gain their replicas."""
+		reply = self.attempt(self.upload(request, archive), timeout=seconds(PATIENCE))
+		true(reply is not None, "a reply to the end of the restore")
+		return reply.json
 
 	def group(self, asset="S"):
 		return self.ask(verb_for(asset, "INFO")).get("cluster", {})

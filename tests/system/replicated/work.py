@@ -144,6 +144,7 @@ def many_open_deliveries_reach_a_backup_in_pieces_and_stay_out_of_the_meta_log(c
 	c.js.api("STREAM.DELETE.S")
 	assignments = c.watch("$SYS.JSC.CONSUMER.ASSIGNMENT.*", "SYS")
 	c.js.checked(c.js.restore(*backup))
+	true(len(copies := [node for node in c.servers if node.copy_of("S.C")]) > 1, f"the reply waits for more than {copies}")
 	true(assignments.next().subject.endswith("ADOPT"), "no state goes to the meta leader")
 	eventually(lambda: c.js.api("CONSUMER.NAMES.S")["consumers"] == list(consumers), "the assignments")
 	c.change_leader("S.C")
