@@ -136,6 +136,17 @@ begin_registration(struct json_out *j, const struct js_consumer *c)
 	json_ktime(j, "created", (struct wall){ c->created_wall }, false);
 }
 
+/* nats-server drops a request with members that it does not know. */
+static void
+strip_extensions(struct saved_state *s)
+{
+	s->bounds = (struct bounds){ .next_seq = 0 };
+	for (size_t i = 0; i < s->count; i++) {
+		s->list[i].key = 0;
+		s->list[i].is_mark = false;
+	}
+}
+
 /* Its state goes into the assignment. */
 static void
 register_consumer(struct cluster *cl, struct js_consumer *c)
@@ -146,6 +157,8 @@ register_consumer(struct cluster *cl, struct js_consumer *c)
 
 	saved_state_of(c, &state);
 	steps_take(state.count);
+	if (node_of(cl, cl->meta.status.leader)->plain)
+		strip_extensions(&state);
 	begin_registration(&j, c);
 	saved_consumer_write_members(&j, c->config, &state);
 	must(buf_add(&packed, "\1", 1) || s2_write(&packed, call_body_end(&j), S2_FAST));
@@ -181,6 +194,7 @@ keeps_its_state(const struct cluster *cl, const struct js_consumer *c)
 	    !node_of(cl, cl->meta.status.leader)->ignores_offers && c->offers < OFFERS_MAX);
 }
 
+/* Another leader of an interest stream would remove the messages of a consumer that has no assignment. */
 bool
 host_is_spreading(const struct js_consumer *c)
 {
@@ -189,7 +203,7 @@ host_is_spreading(const struct js_consumer *c)
 	if (c->js->standalone || c->stream->replica == NULL || c->offline != NULL)
 		return (false);
 	if (c->replica == NULL)
-		return (!c->config->direct && has_many_deliveries(c));
+		return (!c->config->direct && (has_many_deliveries(c) || c->stream->config->retention == RETENTION_INTEREST));
 	return (c->offers > 0 && (as = replica_assignment(c->replica)) != NULL && as->group.desired.set);
 }
 
@@ -203,14 +217,14 @@ register_if_stray(struct js_consumer *c)
 		(keeps_its_state(c->js->cluster, c) ? offer_consumer : register_consumer)(c->js->cluster, c);
 	}
 	c->js->cluster->control->has_strays = true;
-	c->js->cluster->control->strays_await_load |= c->stream->loading != NULL;
+	c->js->cluster->control->strays_await_stream |= js_stream_is_busy(c->stream);
 }
 
 /* A pass that is under way may be beyond a new one; the next will find that. */
 void
 host_register_strays(struct cluster *cl)
 {
-	cl->control->strays_await_load = false;
+	cl->control->strays_await_stream = false;
 	cl->control->has_strays = pass_is_running(cl, PASS_STRAYS);
 	if (!cl->control->has_strays)
 		pass_begin(cl, PASS_STRAYS, (struct pass_ops){ .consumer = register_if_stray });

@@ -51,7 +51,7 @@ struct control {
 	uint64_t logged_leader;
 	char *meta_failure;
 	bool has_strays; /* consumers that came with a restored stream have no assignment yet */
-	bool strays_await_load; /* of their stream: they are registered when it is settled */
+	bool strays_await_stream; /* which is busy: they are registered when it is settled */
 	struct endpoint *leader_endpoints;
 	struct timer tick;
 	uint64_t ticks;

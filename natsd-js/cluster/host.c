@@ -252,7 +252,7 @@ update_stream(struct asset *a, struct js_stream *s)
 	    s->replica->log.configured <= a->cluster->meta_index && configure_stream(&s, s->account, a, &why) != 0)
 		(void)fail(a, &why);
 	outcome = follow(s->replica, a);
-	if (a->restoring && a->cluster->control->strays_await_load)
+	if (a->restoring && a->cluster->control->strays_await_stream)
 		host_register_strays(a->cluster);
 	return (noted && !note_orders_config(s->replica) ? LATER : outcome);
 }

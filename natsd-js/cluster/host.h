@@ -27,7 +27,7 @@ bool host_restore(struct asset *, struct js_account *);
 void host_cancel_restore(struct asset *);
 void host_restore_consumer(struct js_consumer *, const struct assignment *);
 
-/* host_is_spreading - the restored consumer has many deliveries, and does not have all its replicas yet. */
+/* host_is_spreading - the restored consumer lacks an assignment or replicas, which the reply has to wait for. */
 bool host_is_spreading(const struct js_consumer *);
 
 /* host_adopt - the stream becomes the asset's first copy.  false: it would differ from the others. */

@@ -123,6 +123,22 @@ def change_and_read(c, leader):
 
 
 @case
+def nats_server_as_meta_leader_assigns_the_consumers_that_natsd_restores():
+	with cluster("sdd") as c:
+		c.elect(c.servers[0], META)
+		c.js.stream(num_replicas=1, placement={"tags": ["n1"]})
+		c.js.consumer(ack_wait=3600 * SECOND)
+		c.js.fill(3)
+		c.js.ack(c.js.fetch(3)[1])
+		backup = c.js.backup()
+		c.js.api("STREAM.DELETE.S")
+		becomes(c.servers[1].copy_of, None)
+		c.js.checked(c.js.restore(*backup))
+		becomes(lambda: c.js.api("CONSUMER.NAMES.S")["consumers"], ["C"])
+		equal(c.agreed_state("S.C", 1), {"delivered": 3, "pending": 2})
+
+
+@case
 def nats_server_passes_over_what_natsd_adds_to_the_logs():
 	with cluster("sdd") as c:
 		for leader in c.servers[:2]:

@@ -156,6 +156,18 @@ def many_open_deliveries_reach_a_backup_in_pieces_and_stay_out_of_the_meta_log(c
 
 
 @case(natsd_only=True)
+def a_restored_interest_stream_has_its_consumers_at_the_time_of_the_reply(c):
+	c.js.stream(retention="interest")
+	c.js.consumer()
+	c.js.fill(50)
+	backup = c.js.backup()
+	c.js.api("STREAM.DELETE.S")
+	c.js.checked(c.js.restore(*backup))
+	equal(c.js.api("CONSUMER.NAMES.S")["consumers"], ["C"])
+	has(c.agreed_state(), messages=50)
+
+
+@case(natsd_only=True)
 def a_backup_lists_many_consumers_while_one_is_deleted(c):
 	c.js.stream(num_replicas=1)
 	names = make_consumers(c.js, 600)
