@@ -3,6 +3,7 @@
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "common/base/steps.h"
 #include "natsd-js/consumer/deliveries.h"
@@ -12,6 +13,7 @@
 #define ROOM_FIRST 16u
 #define MOVES_PER_STEP 32u
 #define SHIFT_SHORT 256u /* entries; a longer shift may also reach the square root of the list's length */
+#define SPREAD_REACH 32768u /* entries on each side */
 
 void
 deliveries_free(struct deliveries *d)
@@ -24,16 +26,23 @@ deliveries_free(struct deliveries *d)
 
 /* ---- the list ---- */
 
-static void
-close_gaps(struct deliveries *d)
+/* Moves the entries of a part, without its gaps, down to `place`.  Returns their number. */
+static uint32_t
+pack(struct deliveries *d, uint32_t from, uint32_t to, uint32_t place)
 {
 	uint32_t kept = 0;
 
-	for (uint32_t i = d->first; i < d->end; i++)
+	for (uint32_t i = from; i < to; i++)
 		if (d->list[i].number != 0)
-			d->list[kept++] = d->list[i];
+			d->list[place + kept++] = d->list[i];
+	return (kept);
+}
+
+static void
+close_gaps(struct deliveries *d)
+{
+	d->end = pack(d, d->first, d->end, 0);
 	d->first = 0;
-	d->end = kept;
 }
 
 static int
@@ -194,22 +203,35 @@ deliveries_count(struct deliveries *d, struct delivery *e, uint32_t n)
 
 /* ---- keys and marks ---- */
 
-/* Puts a gap behind every second entry.  A gap repeats the sequence before it, so a search finds the entry first. */
+/* Moves the entries from `at` on by n places. */
 static void
-spread(struct deliveries *d)
+move_tail(struct deliveries *d, uint32_t at, uint32_t n)
 {
-	uint32_t count;
-
-	close_gaps(d);
-	if ((count = d->end) > d->room / 2) {
+	if (d->end + n >= d->room) {
 		d->room *= 2;
 		d->list = must_have(reallocarray(d->list, d->room, sizeof(*d->list)));
 	}
-	d->end = count + count / 2;
-	for (uint32_t i = count; i-- > 1;) {
-		d->list[i + i / 2] = d->list[i];
-		if (i % 2 == 1)
-			d->list[i + i / 2 + 1] = (struct delivery){ .seq = d->list[i].seq };
+	memmove(&d->list[at + n], &d->list[at], (d->end - at) * sizeof(*d->list));
+	steps_take((d->end - at) / MOVES_PER_STEP);
+	d->end += n;
+}
+
+/* Puts a gap behind every second entry near `at`.  A gap repeats the sequence before it, so a search finds the entry
+ * first. */
+static void
+spread(struct deliveries *d, uint32_t at)
+{
+	uint32_t from = at - MIN(at - d->first, SPREAD_REACH), to = at + MIN(d->end - at, SPREAD_REACH);
+	uint32_t count = pack(d, from, to, from), length = MAX(to - from, count + count / 2);
+	struct delivery *part;
+
+	if (from + length > to)
+		move_tail(d, to, from + length - to);
+	part = &d->list[from];
+	for (uint32_t i = count; i-- > 0; length = i + i / 2) {
+		while (--length > i + i / 2)
+			part[length] = (struct delivery){ .seq = part[i].seq };
+		part[length] = part[i];
 	}
 	steps_take(count / MOVES_PER_STEP);
 }
@@ -243,7 +265,7 @@ add_mark(struct deliveries *d, uint32_t slot, uint64_t seq)
 
 	must(make_room(d));
 	while ((e = open_place(d, seq)) == NULL)
-		spread(d);
+		spread(d, place_of(d, seq));
 	*e = (struct delivery){ .seq = seq, .number = 1, .given_up = true, .is_mark = true, .key = slot };
 	d->marks++;
 }

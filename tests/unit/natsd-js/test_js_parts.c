@@ -262,6 +262,26 @@ START_TEST(marks_enter_a_long_list_cheaply)
 }
 END_TEST
 
+START_TEST(a_mark_spreads_only_a_part_of_a_very_long_list)
+{
+	const uint64_t count = 200000;
+	struct deliveries d = { .list = NULL };
+	uint64_t seq = 0;
+
+	for (uint64_t i = 0; i < count; i++)
+		(void)deliveries_add(&d, 2 * i + 1, i + 1, 0);
+	for (uint64_t i = 0; i < count; i++) {
+		deliveries_mark(&d, i + 1, 2 * ((count / 2 + i * 7919) % count) + 2);
+		if (i == 0)
+			ck_assert_uint_lt(d.end - d.first, count + count / 4);
+	}
+	for (struct delivery *e = deliveries_from(&d, 0); e != NULL && e == deliveries_find(&d, seq + 1); seq++)
+		e = deliveries_after(&d, e);
+	ck_assert(seq == 2 * count && d.room <= 8 * count);
+	deliveries_free(&d);
+}
+END_TEST
+
 START_TEST(short_names)
 {
 	char name[NAME_SHORT], other[NAME_SHORT];
@@ -283,5 +303,6 @@ UNIT_MAIN("js_parts",
     tcase_add_test(tc, given_up_and_repeated_are_counted);
     tcase_add_test(tc, marks_and_keys_follow_a_model);
     tcase_add_test(tc, marks_enter_a_long_list_cheaply);
+    tcase_add_test(tc, a_mark_spreads_only_a_part_of_a_very_long_list);
     tcase_add_test(tc, ack_subjects);
     tcase_add_test(tc, short_names);)
