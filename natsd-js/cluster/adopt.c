@@ -186,12 +186,12 @@ has_many_deliveries(const struct js_consumer *c)
 	return (c->progress.open.end - c->progress.open.first > consumers_at_once(c->stream));
 }
 
-/* Every server would read a long assignment in one turn.  A consumer in memory needs it after a restart. */
+/* Every server would read a long assignment in one turn. */
 static bool
 keeps_its_state(const struct cluster *cl, const struct js_consumer *c)
 {
-	return (has_many_deliveries(c) && !c->config->mem_storage &&
-	    !node_of(cl, cl->meta.status.leader)->ignores_offers && c->offers < OFFERS_MAX);
+	return (has_many_deliveries(c) && !node_of(cl, cl->meta.status.leader)->ignores_offers &&
+	    c->offers < OFFERS_MAX);
 }
 
 /* Another leader of an interest stream would remove the messages of a consumer that has no assignment. */

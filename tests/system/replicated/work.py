@@ -127,11 +127,11 @@ PATIENT = {"max_ack_pending": -1, "ack_wait": 3600 * SECOND}
 
 @case(natsd_only=True)
 def many_open_deliveries_reach_a_backup_in_pieces_and_stay_out_of_the_meta_log(c):
-	count, consumers = 4000, {"C": 3, "D": 1}
+	count, consumers = 4000, {"C": 3, "D": 1, "M": 3}
 	c.js.stream()
 	c.js.fill(count)
 	for name, replicas in consumers.items():
-		c.js.consumer(name, **PATIENT, num_replicas=replicas)
+		c.js.consumer(name, **PATIENT, num_replicas=replicas, mem_storage=name == "M")
 		deliveries = c.js.fetch(count, name)
 		c.js.ack(deliveries[1])
 		c.js.ack(deliveries[-1], "-NAK")
@@ -145,7 +145,11 @@ def many_open_deliveries_reach_a_backup_in_pieces_and_stay_out_of_the_meta_log(c
 	assignments = c.watch("$SYS.JSC.CONSUMER.ASSIGNMENT.*", "SYS")
 	c.js.checked(c.js.restore(*backup))
 	true(len(copies := [node for node in c.servers if node.copy_of("S.C")]) > 1, f"the reply waits for more than {copies}")
-	true(assignments.next().subject.endswith("ADOPT"), "no state goes to the meta leader")
+	offered = set()
+	while len(offered) < len(consumers):
+		if (m := assignments.next()).subject.endswith(("ADOPT", "CREATE")):
+			true(m.subject.endswith("ADOPT"), "no state goes to the meta leader")
+			offered.add(m.json["consumer"])
 	eventually(lambda: c.js.api("CONSUMER.NAMES.S")["consumers"] == list(consumers), "the assignments")
 	c.change_leader("S.C")
 	for name, replicas in consumers.items():
