@@ -3,6 +3,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+#include "common/disk/bounded_read.h"
 #include "natsd-js/cluster/awaited.h"
 #include "natsd-js/cluster/host.h"
 #include "natsd-js/cluster/leader.h"
@@ -15,31 +16,33 @@
 #define LOG_BUDGET_MIN ((uint64_t)1 << 20)
 #define LOG_BUDGET_MAX ((uint64_t)64 << 20)
 
-static void
-resign(struct group *g)
+static bool
+can_hand_over(const struct group *g)
 {
-	if (g->id != 0 && g->lane == g->js->lanes[STORAGE_FILE] && group_is_elected(g) && g->status.size > 1)
-		group_command(g, GROUP_STEP_DOWN, 0, STR_NONE);
+	return (g->id != 0 && g->lane->index == STORAGE_FILE && g->status.size > 1);
 }
 
 static void
-resign_replica(struct replica *r)
+abstain_if_stuck(struct replica *r)
 {
-	resign(&r->group);
+	group_abstain(&r->group, r->cluster->control->stuck && can_hand_over(&r->group));
 }
 
-/* A store that has failed and is full, or whose disk hangs, applies nothing, while natsd-raft may still be
- * able to lead. */
+/* A store that has failed and is full, or whose disk hangs, serves nothing, while natsd-raft may still be
+ * able to lead.  The meta group reads no stream. */
 static void
 resign_if_stuck(struct cluster *cl)
 {
 	struct lane *files = cl->js->lanes[STORAGE_FILE];
+	bool writes = lane_is_stalled(files, cl->js->now) || (files->failure != NULL && !lane_has_room(files, 0));
+	bool stuck = writes || cl->js->now - cl->control->reads_worked_at > LANE_STALLED_NS;
+	bool changed = stuck != cl->control->stuck;
 
-	if (!lane_is_stalled(files, cl->js->now) && (files->failure == NULL || lane_has_room(files, 0)))
-		return;
-	resign(&cl->meta);
-	if (!pass_is_running(cl, PASS_STUCK))
-		pass_begin(cl, PASS_STUCK, (struct pass_ops){ .replica = resign_replica });
+	cl->control->stuck = stuck;
+	if (writes && can_hand_over(&cl->meta) && group_is_elected(&cl->meta))
+		group_command(&cl->meta, GROUP_STEP_DOWN, 0, STR_NONE);
+	if (changed || (stuck && !pass_is_running(cl, PASS_STUCK)))
+		pass_begin(cl, PASS_STUCK, (struct pass_ops){ .replica = abstain_if_stuck });
 }
 
 /* An exhausted lane fires no timers, but the logs have to go on up to the purge or deletion that frees space. */
@@ -74,6 +77,8 @@ on_tick(struct timer *t)
 		measure_log_budget(cl);
 	nodes_tick(cl);
 	apply_while_exhausted(cl);
+	if (!bounded_reads_are_stuck())
+		cl->control->reads_worked_at = cl->js->now;
 	if (cl->control->ticks % TICKS_PER_SECOND == 0)
 		resign_if_stuck(cl);
 	if (cl->control->has_strays && cl->control->ticks % TICKS_PER_SECOND == 0)
@@ -97,7 +102,7 @@ cluster_new(struct jetstream *js)
 		.calls.body = BUF_UNBOUNDED, .started_at = js->now, .started_wall = js->options->start_wall_ns,
 		.settle_timer.fire = host_settle, .text = BUF_UNBOUNDED, .unpacked = BUF_UNBOUNDED };
 	*cl->control = (struct control){ .cluster = cl, .replay_end = UINT64_MAX, .intact_end = UINT64_MAX,
-		.tick.fire = on_tick, .kept_logs = BUF_UNBOUNDED };
+		.tick.fire = on_tick, .reads_worked_at = js->now, .kept_logs = BUF_UNBOUNDED };
 	js->groups = &cl->groups;
 	js->calls = &cl->calls;
 	group_init(&cl->meta, js);

@@ -55,6 +55,8 @@ struct control {
 	struct endpoint *leader_endpoints;
 	struct timer tick;
 	uint64_t ticks;
+	int64_t reads_worked_at; /* the last tick at which no read was stuck */
+	bool stuck;		 /* the replicas in files are told to abstain */
 	bool repeats_usage, usage_is_due; /* unchanged figures are published by this pass; by the next */
 	struct buf kept_logs;		  /* names, while the others are looked for */
 	struct pass passes[PASS_KINDS];

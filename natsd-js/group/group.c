@@ -68,6 +68,12 @@ group_opening(const struct group *g)
 	return (o);
 }
 
+static bool
+is_barred(const struct group *g)
+{
+	return (g->observer || g->abstains);
+}
+
 static void
 set_opening(struct group *g, struct group_open o)
 {
@@ -75,7 +81,7 @@ set_opening(struct group *g, struct group_open o)
 	struct buf encoded = BUF_INIT(bytes);
 	struct wr out = wr_of(must_have(buf_room(&encoded, bytes)), bytes);
 
-	o.options = (o.options & ~(uint32_t)GROUP_OBSERVER) | (g->observer ? GROUP_OBSERVER : 0);
+	o.options = (o.options & ~(uint32_t)GROUP_OBSERVER) | (is_barred(g) ? GROUP_OBSERVER : 0);
 	group_open_encode(&out, &o);
 	encoded.len = bytes;
 	buf_free(&g->opening);
@@ -153,14 +159,26 @@ group_close(struct group *g)
 	group_init(g, g->js);
 }
 
+static void
+set_bar(struct group *g, bool *bar, bool value)
+{
+	if (g->id == 0 || *bar == value)
+		return;
+	*bar = value;
+	set_opening(g, group_opening(g));
+	group_command(g, GROUP_OBSERVE, is_barred(g), STR_NONE);
+}
+
 void
 group_observe(struct group *g, bool observer)
 {
-	if (g->id == 0 || g->observer == observer)
-		return;
-	g->observer = observer;
-	set_opening(g, group_opening(g));
-	group_command(g, GROUP_OBSERVE, observer, STR_NONE);
+	set_bar(g, &g->observer, observer);
+}
+
+void
+group_abstain(struct group *g, bool abstains)
+{
+	set_bar(g, &g->abstains, abstains);
 }
 
 /* With the peers of the first opening, a group that grew from this server would elect it alone. */

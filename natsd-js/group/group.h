@@ -75,7 +75,7 @@ struct group {
 	struct buf opening; /* struct group_open */
 	uint32_t raft_life; /* to which that was sent last */
 	TAILQ_ENTRY(group) link;
-	bool observer;
+	bool observer, abstains; /* with either it gives up the leadership and does not campaign */
 
 	bool known; /* the running natsd-raft has sent a status */
 	struct group_status status;
@@ -128,7 +128,8 @@ void group_prune(struct jetstream *, struct str kept); /* all others that this p
 bool groups_are_open(const struct groups *); /* the running natsd-raft was told of all */
 void group_wake(struct group *);
 void group_compact_soon(struct group *);
-void group_observe(struct group *, bool);
+void group_observe(struct group *, bool); /* by the state of its owner */
+void group_abstain(struct group *, bool); /* by the state of the disk */
 void group_move_traffic(struct group *, uint32_t account);
 struct group_open group_opening(const struct group *);
 
