@@ -269,6 +269,13 @@ await_account(struct asset *a)
 	return (a->created ? fail(a, &why) : SETTLED);
 }
 
+/* Such a stream is busy until its files can be read again, which may be never. */
+static bool
+ends_failed_repair(struct js_stream *s, const struct asset *a)
+{
+	return (s->repair_fails && is_obsolete(s->replica, a) && lane_admits_removal(s->lane));
+}
+
 static enum outcome
 settle_stream(struct asset *a)
 {
@@ -285,7 +292,7 @@ settle_stream(struct asset *a)
 		return (asset_is_here(a) ? await_account(a) : SETTLED);
 	if ((s = js_stream_find(account, a->name)) != NULL)
 		js_stream_at_work(s, WORK_APPLY);
-	if (s != NULL && (is_ahead(s->replica, a) || !is_ready(s, a->applied)))
+	if (s != NULL && (is_ahead(s->replica, a) || !(is_ready(s, a->applied) || ends_failed_repair(s, a))))
 		return (LATER);
 	if (s != NULL && s->replica != NULL && is_obsolete(s->replica, a)) {
 		if (!consumers_shed(s, a->removed))

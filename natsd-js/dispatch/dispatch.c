@@ -114,13 +114,15 @@ refusal_of(const struct request *rq)
 {
 	if (rq->lane->failure != NULL)
 		return (rq->lane->failure);
+	if (rq->stream != NULL && rq->stream->repair_fails && !(rq->kind & REQUEST_FREES))
+		return ("this replica cannot be repaired");
 	return (is_exhausted(rq) && !(rq->kind & (REQUEST_FREES | REQUEST_READS)) ? "the disk is full" : NULL);
 }
 
 static bool
 is_busy_for(const struct request *rq)
 {
-	return (js_stream_is_busy(rq->stream) &&
+	return (js_stream_is_busy(rq->stream) && !rq->stream->repair_fails &&
 	    !((rq->kind & (REQUEST_FREES | REQUEST_READS)) && tasks_admit_removal(rq->stream)));
 }
 

@@ -206,30 +206,61 @@ ask_for_room(struct replica *r, struct audit *a, int64_t now)
 	replica_due(r, a->room_at);
 }
 
+/* Its consumers cannot deliver here meanwhile.  NULL: it works. */
+static void
+set_repair_failure(struct replica *r, const char *why)
+{
+	struct js_consumer *c;
+
+	replica_fail(r, why);
+	if (r->stream->repair_fails == (why != NULL))
+		return;
+	r->stream->repair_fails = why != NULL;
+	STEPS_UNIT(NAME_LIST_FOREACH(c, &r->stream->consumers) if (c->replica != NULL) replica_update_observing(c->replica));
+}
+
+/* A cut that is interrupted may leave a gap, so the repair ends only with a complete one. */
 void
 audit_continue_repair(struct replica *r)
 {
 	struct js_stream *s = r->stream;
+	enum store_result result;
 	struct err err;
-	enum store_result result = STORE_TRY(stream_truncate(s->stored, s->repair_from - 1, &err));
 
-	js_stream_drop_filters(s);
-	js_stream_changed(s);
-	if (result == STORE_BUSY) {
-		replica_due(r, s->js->now + 1);
+	if (s->loading != NULL) {
+		replica_due(r, s->js->now + BUSY_RETRY_NS);
 		return;
 	}
-	if (result != STORE_OK)
-		log_error("JetStream " REPLICA_FMT " cannot be repaired: %s", REPLICA_ARG(r), err.text);
+	result = STORE_TRY(stream_truncate(s->stored, s->repair_from - 1, &err));
+	js_stream_drop_filters(s);
+	js_stream_changed(s);
+	if (result != STORE_OK) {
+		if (result != STORE_BUSY)
+			set_repair_failure(r, err.text);
+		replica_due(r, s->js->now + (result == STORE_BUSY ? 1 : STEP_NS));
+		return;
+	}
 	s->repair_from = 0;
 	stream_forget_time(s->stored);
+	replica_changed(r);
+	set_repair_failure(r, NULL);
 	replica_update_observing(r);
 	group_wake(&r->group);
 }
 
+void
+audit_resume_repair(struct replica *r, uint64_t from)
+{
+	if (from == 0 || r->stream->offline != NULL)
+		return;
+	log_warn("JetStream " REPLICA_FMT " continues its repair from sequence %" PRIu64, REPLICA_ARG(r), from);
+	r->stream->repair_from = from;
+	replica_due(r, r->stream->js->now);
+}
+
 /*
- * The messages come back, so consumers keep their open deliveries.  The position in the log is reset before
- * any is removed: after a crash the replica must not take itself for complete.
+ * The messages come back, so consumers keep their open deliveries.  The repair is stored, and the position in the
+ * log is reset, before any is removed: after a crash the replica must not take itself for complete.
  */
 static void
 repair(struct replica *r, uint64_t from)

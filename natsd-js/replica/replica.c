@@ -184,7 +184,7 @@ replica_update_observing(struct replica *r)
 {
 	group_observe(&r->group, r->failure != NULL || r->stream->account->isolated ||
 	    (r->consumer == NULL ? r->log.catchup != NULL || r->stream->repair_from != 0 :
-	    consumer_start_is_barred(r)));
+	    r->stream->repair_fails || consumer_start_is_barred(r)));
 }
 
 void

@@ -302,6 +302,7 @@ void audit_tend(struct replica *);
 void audit_take_request(struct request *, void *replica);
 void audit_free(struct replica *);
 void audit_continue_repair(struct replica *); /* one slice, while its stream has `repair_from` */
+void audit_resume_repair(struct replica *, uint64_t from); /* after it is loaded; 0: none was running */
 
 bool audit_awaits_repair(struct js_stream *, uint64_t seq); /* see struct stream_log_ops */
 

@@ -8,7 +8,7 @@
 
 #define KEY_PREFIX  STR("replica/")
 #define LOAD_STEPS  64u
-#define STATE_BYTES (7 * 8 + 4 + 1 + 2 + GROUP_NAME_MAX)
+#define STATE_BYTES (9 * 8 + 4 + 1 + 2 + GROUP_NAME_MAX)
 
 enum { STATE_LOGGED = 1, STATE_UNLOGGED = 2, STATE_UNSTARTED = 4 };
 
@@ -53,6 +53,8 @@ flush(struct dirty *d)
 		wr_u64(&out, r->log.noted_term);
 		wr_u64(&out, r->log.configured);
 	}
+	if (r->consumer == NULL && r->stream->repair_from != 0)
+		wr_u64(&out, r->stream->repair_from);
 	return (put(r, (struct str){ bytes, wr_len(&out) }));
 }
 
@@ -99,6 +101,7 @@ load(void *stream, struct str consumer, struct str value)
 	if (c == NULL) {
 		r->log.noted_term = rd_u64(&in);
 		r->log.configured = rd_u64(&in);
+		audit_resume_repair(r, rd_u64(&in));
 	}
 	r->unlogged = (flags & STATE_UNLOGGED) != 0;
 	r->unstarted = (flags & STATE_UNSTARTED) != 0;

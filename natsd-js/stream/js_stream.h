@@ -57,6 +57,7 @@ struct js_stream {
 	struct replica *replica;  /* the state behind that table, if it is assigned */
 	struct gate *gate;	  /* NULL: it is not replicated */
 	uint64_t repair_from;	  /* not 0: the messages from there on are being removed, and will come back */
+	bool repair_fails;	  /* the last attempt at that met an error: requests are refused, except for its deletion */
 	uint32_t waits;		  /* replicas, its own or its consumers', that park requests */
 	bool standby;		  /* it does not lead: no publishers, no sources */
 	bool consumers_elsewhere; /* it cannot tell which messages are needed ... */
