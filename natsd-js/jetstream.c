@@ -192,6 +192,12 @@ jetstream_announce(struct jetstream *js)
 	return (true);
 }
 
+bool
+jetstream_is_loading(const struct jetstream *js)
+{
+	return (js->loading_streams > 0);
+}
+
 void
 jetstream_account(struct jetstream *js, const struct frame_account *f)
 {

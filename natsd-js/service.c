@@ -120,6 +120,14 @@ service_announce(void *ctx)
 	return (s->jetstream == NULL || jetstream_announce(s->jetstream));
 }
 
+static bool
+service_is_loading(void *ctx)
+{
+	const struct service *s = ctx;
+
+	return (s->jetstream != NULL && jetstream_is_loading(s->jetstream));
+}
+
 static void
 service_message(void *ctx, struct hub *h, const struct hub_request *rq)
 {
@@ -235,6 +243,7 @@ const struct hub_role service_role = {
 	.recover = service_recover,
 	.catalogue = service_catalogue,
 	.announce = service_announce,
+	.is_loading = service_is_loading,
 	.message = service_message,
 	.turn = service_turn,
 	.nobody = service_nobody,

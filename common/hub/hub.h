@@ -57,6 +57,9 @@ struct hub_role {
 	/* announce - a slice of the interest that catalogue() has left.  false: it is called again in the next turn,
 	 * and the links with the front are held meanwhile.  May be NULL. */
 	bool (*announce)(void *ctx);
+	/* is_loading - it serves, but has yet to say some interest, so the front keeps that of earlier lives.  May be
+	 * NULL. */
+	bool (*is_loading)(void *ctx);
 	void (*message)(void *ctx, struct hub *, const struct hub_request *);
 	/* turn - when all that has arrived was handed over, and when somebody rang hub_bell(): requests are finished
 	 * here that could not be at once.  In how many ms it wants to be called again at the latest; -1: when

@@ -171,20 +171,26 @@ hub_link_greet(struct hub *h, struct hub_link *l)
 	ring_out_flush(l->out);
 }
 
+static bool
+role_is_loading(const struct hub *h)
+{
+	return (h->role->is_loading != NULL && h->role->is_loading(h->ctx));
+}
+
 void
 hub_link_announce(struct hub *h)
 {
-	struct frame_synced synced = { .life = hub_life(h) };
-	struct hub_link *l = h->announcing ? hub_link_main(h) : NULL;
+	struct hub_link *l = h->announcing || (h->owes_sweep && !role_is_loading(h)) ? hub_link_main(h) : NULL;
 
-	h->announcing = l != NULL && h->role->announce != NULL && !h->role->announce(h->ctx);
+	h->announcing = h->announcing && l != NULL && h->role->announce != NULL && !h->role->announce(h->ctx);
 	if (l == NULL)
 		return;
 	ring_out_flush(l->out); /* interest counts from when it is said, not from SYNCED */
 	if (h->announcing)
 		return;
 	KILL_POINT(h->role->role == ROLE_JS ? "js: catalogue" : "raft: catalogue");
-	if (frame_send_synced(l->out, &synced, NULL) != 0)
+	h->owes_sweep = role_is_loading(h);
+	if (frame_send_synced(l->out, &(struct frame_synced){ .life = h->owes_sweep ? 0 : hub_life(h) }, NULL) != 0)
 		fatal("synced: %s", ring_why(ring_out_ring(l->out)));
 	ring_out_flush(l->out);
 }

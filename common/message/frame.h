@@ -79,7 +79,7 @@ struct frame_unsub {
 };
 
 struct frame_synced { /* all interest of this life has been said */
-	uint64_t life;
+	uint64_t life; /* 0: the role serves, but more interest and another SYNCED follow */
 	struct frame_tail tail;
 };
 

@@ -12,7 +12,7 @@
 #ifndef COMMON_FRAME_LIST_H
 #define COMMON_FRAME_LIST_H
 
-#define FRAME_VERSION 7u /* grows with every change of a frame; part of CTL_STAMP */
+#define FRAME_VERSION 8u /* grows with every change of a frame; part of CTL_STAMP */
 
 #define FRAME_PAYLOAD_MAX (64u << 20) /* headers and payload of one message */
 #define FRAME_MESSAGE_MAX (FRAME_PAYLOAD_MAX + (1u << 20)) /* subject, reply and tail too */

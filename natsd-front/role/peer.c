@@ -558,7 +558,7 @@ on_synced(struct worker *w, struct peer *p, struct rd *in, struct err *e)
 
 	if (frame_synced_decode(in, &f) != 0)
 		return (err_set(e, "broken SYNCED"));
-	if (f.life != p->hello_life)
+	if (f.life != p->hello_life && f.life != 0)
 		return (err_set(e, "SYNCED of life %llu in life %llu", (unsigned long long)f.life,
 		    (unsigned long long)p->hello_life));
 	interest_synced(w->shared->interest, w->shared, p->index, w->index, f.life);

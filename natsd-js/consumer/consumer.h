@@ -482,6 +482,9 @@ struct str consumer_flow_subject(const struct js_consumer *, char text[CONSUMER_
 /* consumer_of_delivery - by the reply subject, which it reads.  NULL: this server has none. */
 struct js_consumer *consumer_of_delivery(const struct js_account *, struct str reply, struct ack_subject *);
 
+/* consumer_subject_stream - the stream that a subject of consumer_listen names.  NULL: none. */
+struct js_stream *consumer_subject_stream(const struct js_account *, struct str subject);
+
 /* ---- consumer_keep.c ---- */
 
 /* consumer_changed - it is written with the commit, and the delivery of `seq` too unless that is 0. */

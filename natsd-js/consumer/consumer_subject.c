@@ -10,6 +10,11 @@
 #include "common/base/num.h"
 #include "natsd-js/consumer/consumer.h"
 
+#define ACK_PREFIX   "$JS.ACK"
+#define FLOW_PREFIX  "$JS.FC"
+#define PULL_PREFIX  "$JS.API.CONSUMER.MSG.NEXT"
+#define RESET_PREFIX "$JS.API.CONSUMER.RESET"
+
 static char *
 put_token(char *at, struct str token)
 {
@@ -36,7 +41,8 @@ static struct endpoint_owner
 owner_of(struct js_consumer *c, const struct endpoint_ops *ops)
 {
 	return ((struct endpoint_owner){ .account = c->stream->account, .stream = c->stream,
-	    .lane = c->stream->lane, .consumer = c, .id = c->id, .ops = ops, .arg = c });
+	    .lane = c->stream->lane, .consumer = c, .id = c->id, .ops = ops, .arg = c,
+	    .is_loading = c->stream->loading != NULL });
 }
 
 /* In a cluster these requests go to the leader alone. */
@@ -76,12 +82,12 @@ consumer_listen(struct js_consumer *c)
 					 flow = { .route = route, .take = consumer_take_flow };
 
 	if (c->config->ack_policy == ACK_EXPLICIT || c->config->ack_policy == ACK_ALL)
-		listen_on(c, STR("$JS.ACK"), '>', &acks);
+		listen_on(c, STR(ACK_PREFIX), '>', &acks);
 	if (c->config->flow_control)
-		listen_on(c, STR("$JS.FC"), '*', &flow);
+		listen_on(c, STR(FLOW_PREFIX), '*', &flow);
 	if (!c->js->standalone) {
-		listen_for(c, STR("$JS.API.CONSUMER.MSG.NEXT"));
-		listen_for(c, STR("$JS.API.CONSUMER.RESET"));
+		listen_for(c, STR(PULL_PREFIX));
+		listen_for(c, STR(RESET_PREFIX));
 	}
 }
 
@@ -91,7 +97,7 @@ consumer_ack_subject(const struct js_consumer *c, const struct next_message *nex
 {
 	const uint64_t numbers[] = { next->attempt, next->m.seq, c->progress.delivered.number + 1,
 		(uint64_t)next->m.time, next->left };
-	char *at = put_head(text, c, STR("$JS.ACK"), c->js->options->js_ack_fc_v2);
+	char *at = put_head(text, c, STR(ACK_PREFIX), c->js->options->js_ack_fc_v2);
 
 	for (size_t i = 0; i < sizeof(numbers) / sizeof(*numbers); i++) {
 		at += num_put_u64(at, numbers[i]);
@@ -103,7 +109,7 @@ consumer_ack_subject(const struct js_consumer *c, const struct next_message *nex
 struct str
 consumer_flow_subject(const struct js_consumer *c, char text[CONSUMER_SUBJECT_MAX])
 {
-	char *at = put_head(text, c, STR("$JS.FC"), c->js->options->js_ack_fc_v2);
+	char *at = put_head(text, c, STR(FLOW_PREFIX), c->js->options->js_ack_fc_v2);
 
 	(void)str_place(&at, str_of(c->push.flow));
 	return ((struct str){ text, (size_t)(at - text) });
@@ -115,4 +121,26 @@ consumer_of_delivery(const struct js_account *a, struct str reply, struct ack_su
 	const struct js_stream *s = ack_subject_read(reply, delivery) ? js_stream_find(a, delivery->stream) : NULL;
 
 	return (s == NULL ? NULL : js_consumer_find(s, delivery->consumer));
+}
+
+static struct js_stream *
+stream_in(const struct js_account *a, struct str names)
+{
+	struct str first = str_cut(&names, '.'), second = str_cut(&names, '.');
+
+	return (js_stream_find(a, str_eq(second, str_of(a->hash)) ? str_cut(&names, '.') : first));
+}
+
+struct js_stream *
+consumer_subject_stream(const struct js_account *a, struct str subject)
+{
+	static const char *const prefixes[] = { ACK_PREFIX ".", FLOW_PREFIX ".", PULL_PREFIX ".", RESET_PREFIX "." };
+
+	for (size_t i = 0; i < sizeof(prefixes) / sizeof(*prefixes); i++) {
+		struct str prefix = str_of(prefixes[i]);
+
+		if (str_starts(subject, prefix))
+			return (stream_in(a, (struct str){ subject.p + prefix.n, subject.n - prefix.n }));
+	}
+	return (NULL);
 }

@@ -33,6 +33,19 @@ lane_for(const struct request *rq)
 	return (js_account_is_unsettled(rq->account) ? files : memory);
 }
 
+/* The front has the subscriptions of the previous process, so a request may come before its consumer is loaded. */
+static void
+await_consumer(struct request *rq)
+{
+	struct js_account *a = id_table_get(&rq->js->account_by_id, rq->msg.account);
+	struct js_stream *s = a == NULL ? NULL : consumer_subject_stream(a, rq->msg.subject);
+
+	if (s != NULL && s->loading != NULL) {
+		rq->account = a;
+		rq->stream = s;
+	}
+}
+
 void
 request_route(struct request *rq)
 {
@@ -46,7 +59,9 @@ request_route(struct request *rq)
 	rq->gate = rq->stream == NULL ? NULL :
 	    e->owner.consumer != NULL ? e->owner.consumer->gate : rq->stream->gate;
 	rq->kind = 0;
-	if (e != NULL && e->owner.ops->route != NULL)
+	if (e == NULL)
+		await_consumer(rq);
+	else if (e->owner.ops->route != NULL)
 		e->owner.ops->route(rq);
 }
 
@@ -67,7 +82,9 @@ is_stale(const struct request *rq)
 {
 	if (!(rq->msg.flags & FRAME_MSG_KEPT) || rq->js->standalone || rq->progress != 0)
 		return (false);
-	if (rq->endpoint == NULL || ((rq->kind & REQUEST_API) && blame_absence() > API_ABSENCE_NS))
+	if (rq->endpoint == NULL)
+		return (rq->stream == NULL);
+	if ((rq->kind & REQUEST_API) && blame_absence() > API_ABSENCE_NS)
 		return (true);
 	return (rq->gate != NULL && (rq->gate->overtaken || blame_absence() > LEADER_ABSENCE_NS));
 }

@@ -23,6 +23,14 @@ lane_of(const struct endpoint_owner *o)
 	return (o->lane != NULL && js->standalone ? o->lane : js->lanes[STORAGE_MEMORY]);
 }
 
+/* Logins wait for an account that is being loaded, and must not wait for a commit too.  After the last stream is
+ * loaded, the front removes the subscriptions that were not repeated. */
+static bool
+is_awaited(const struct endpoint_owner *o)
+{
+	return (o->account->loading != NULL || o->is_loading);
+}
+
 void
 endpoint_open(struct endpoint **list, const struct endpoint_owner *owner, struct str subject)
 {
@@ -46,8 +54,7 @@ endpoint_open(struct endpoint **list, const struct endpoint_owner *owner, struct
 	*list = e;
 	TAILQ_INSERT_TAIL(&js->endpoint_list, e, link);
 	steps_take(ENDPOINT_STEPS);
-	/* Logins wait for an account that is being loaded, and must not wait for a commit too. */
-	if (js->announced && owner->account->loading != NULL && hub_front(js->hub, 0) != NULL)
+	if (js->announced && is_awaited(owner) && hub_front(js->hub, 0) != NULL)
 		hub_subscribe(js->hub, sub.account, sub.sid, subject, sub.queue);
 	else if (js->announced && id_table_get(&js->endpoints, e->sid) == NULL)
 		lane_subscribe(lane_of(owner), &sub);

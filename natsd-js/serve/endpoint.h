@@ -31,6 +31,7 @@ struct endpoint_owner {
 	void *arg;
 	struct js_consumer *consumer; /* of that stream, whose requests they are; may be NULL */
 	struct str queue;	      /* a constant; empty: none */
+	bool is_loading;	      /* its stream is */
 };
 
 struct endpoint {

@@ -56,7 +56,7 @@ struct request {
 	/* Set anew for each attempt. */
 	struct js_account *account;
 	struct js_stream *stream; /* NULL: it names none that exists */
-	const struct endpoint *endpoint; /* NULL: it is closed */
+	const struct endpoint *endpoint; /* NULL: it is closed or, with a stream, not loaded yet */
 	unsigned kind;
 	const void *route; /* from its endpoint's route() to its take() */
 	struct lane *lane;

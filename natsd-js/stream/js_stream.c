@@ -223,6 +223,7 @@ end_loading(struct js_stream *s)
 	id_table_free(&s->loading->consumers.ids);
 	free(s->loading);
 	s->loading = NULL;
+	s->js->loading_streams--;
 	s->consumers_elsewhere = s->log->assigned; /* until its asset is settled, which waits for this */
 }
 
@@ -356,6 +357,7 @@ begin_loading(struct js_stream *s)
 {
 	s->loading = must_alloc(sizeof(*s->loading));
 	*s->loading = (struct stream_loading){ .stream = s, .timer.fire = load_more };
+	s->js->loading_streams++;
 	s->consumers_elsewhere = true;
 }
 
