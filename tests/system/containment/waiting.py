@@ -387,6 +387,9 @@ def a_new_leader_and_a_dead_letter_wait_for_what_they_read():
 		c.js.pull(stream="Q", no_wait=True)
 		return c.js.state("Q")["messages"] == 0
 
+	def abstains():
+		return page(slow, "raftz?acc=A")["A"][group].get("observer")
+
 	def is_elected():
 		c.js.attempt("$JS.API.STREAM.LEADER.STEPDOWN.S", {"placement": {"preferred": slow.name}}, timeout=0.2)
 		return page(slow, "raftz?acc=A")["A"][group]["state"] == "LEADER"
@@ -410,13 +413,63 @@ def a_new_leader_and_a_dead_letter_wait_for_what_they_read():
 		slow.disk.set_stalled(volatile_disk.ONLY_LARGE_READS)
 		try:
 			eventually(lambda: not is_exhausted() and "does not complete its reads" in slow.health(), "its health")
-			eventually(is_elected, "the election")
+			eventually(lambda: is_elected() or abstains(), "the election")
 			c.js.store(*["m.a"] * 20)
+			eventually(abstains, "its resignation")
+			eventually(lambda: (m := c.js.attempt("s.a", headers={"Nats-Msg-Id": "2"})) and '"seq":2' in m.text, "another leader")
 		finally:
 			slow.disk.set_stalled(False)
 		eventually(is_exhausted, "the letter")
 		equal(c.js.state("D")["last_seq"] - before, c.js.state("Q")["last_seq"])
 		c.agreed_state()
+		c.elect(slow, "S")
+
+
+@case
+def an_interrupted_repair_goes_on_after_a_crash():
+	"""The cut has removed the small messages of the first block when it meets the large one."""
+	def extent():
+		return (copy := victim.copy_of()) and [copy["messages"], copy["last_seq"]]
+
+	with Cluster(volatile=True) as c:
+		victim = c.servers[2]
+		victim.disk.set_block_bytes(16 << 10)
+		victim.finish()
+		c.recover()
+		c.js.stream(allow_direct=True)
+		c.js.stream("F", num_replicas=1, placement={"tags": [victim.name]})
+		c.elect(c.servers[0], "S")
+		texts = dict(enumerate(["a", "the damaged one", "b", "c", "x" * 40000, "d"], 1))
+		for seq, text in texts.items():
+			c.js.store("s.a", body=text, headers={"Nats-Msg-Id": seq})
+		c.agreed_state()
+		victim.finish()
+		true(victim.damage("natsd/streams/*/*.blk", b"the damaged one"), "the message is in a block")
+		large = max(victim.data.glob("natsd/streams/*/*.blk"), key=os.path.getsize)
+		try:
+			victim.disk.set_faults(volatile_disk.READING_HANGS, large.name)
+			c.start(victim)
+			victim.wait_log("sequence 2 is lost", 30)  # the recount that follows holds the repair back
+			for node in c.others(victim):
+				node.crash()
+			victim.disk.set_faults(0)
+			equal(c.js.request("$JS.API.DIRECT.GET.S", {"seq": 1}).text, "a")  # after the recount
+			victim.disk.set_stalled(volatile_disk.ONLY_LARGE_READS)
+			c.start(*c.servers[:2])
+			becomes(extent, [3, 6])
+			c.js.store("f.a")  # the gap is durable
+			for node in c.servers:
+				node.crash()
+		finally:
+			victim.disk.set_faults(0)
+			victim.disk.set_stalled(False)
+		victim.disk.set_faults(volatile_disk.READING_FAILS, large.name)
+		c.start(victim)
+		victim.wait_log("'A > S' is stopped", 30)
+		victim.disk.set_faults(0)
+		eventually(lambda: (found := extent()) and found[0] == found[1], "a copy without a gap, before any leader compares it")
+		c.recover()
+		equal(c.agreed_messages(), texts)
 
 
 def first_reads_wait(stalled):
@@ -714,6 +767,32 @@ def an_account_that_fills_the_buffer_leaves_room_for_the_others():
 			b.post("s.a", reply=b.replies.subject)
 			b.flush()
 		has(b.replies.next().json, seq=1)
+
+
+@case
+def requests_wait_for_their_consumer_to_be_loaded():
+	with Cluster(size=2, volatile=True) as c:
+		node = c.servers[0]
+		node.kills = 99
+		js = c.connect(node)
+		js.stream(num_replicas=1, placement={"tags": [node.name]})
+		js.consumer(ack_wait=3600 * SECOND, max_ack_pending=2)
+		js.fill(3)
+		(kept, later), confirmed = js.fetch(2), js.listen()
+		node.disk.set_faults(volatile_disk.LOADS_WAIT)
+		with js_away(node):
+			backs = node.log().count("natsd-js is back")
+			js.post(kept.reply, "+ACK", reply=confirmed.subject)
+			js.flush()
+		node.wait_log("natsd-js is back", timeout=30, count=backs + 1)
+		eventually(lambda: "streams" in fetch(node, "jsz"), "its first turns")
+		js.post(later.reply, "+ACK", reply=confirmed.subject)
+		pulled = js.pull()
+		js.flush()
+		fetch(node, "jsz")  # natsd-js has seen them
+		node.disk.set_faults(0)
+		equal(([m.status for m in confirmed.take(2)], pulled.next().seq), (["", ""], 3))
+		has(js.progress(), num_ack_pending=1)
 
 
 @case

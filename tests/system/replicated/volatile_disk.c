@@ -56,6 +56,9 @@ int failing_txn_renew(MDB_txn *) __asm__("__wrap_mdb_txn_renew");
 struct store *real_store_open(struct disk *, const struct store_options *, struct err *) __asm__("__real_store_open")
     __attribute__((weak));
 struct store *small_store_open(struct disk *, const struct store_options *, struct err *) __asm__("__wrap_store_open");
+struct js_stream;
+bool real_news_load_waits(struct js_stream *) __asm__("__real_news_load_waits") __attribute__((weak));
+bool late_news_load_waits(struct js_stream *) __asm__("__wrap_news_load_waits");
 
 /* natsd-raft has no LMDB. */
 #pragma weak mdb_cursor_txn
@@ -64,7 +67,8 @@ struct store *small_store_open(struct disk *, const struct store_options *, stru
 
 enum { STALLED_SYNCS = 1, STALLED_READS, STALLED_LARGE_READS, STALLED_FAULTS, STALLED_OPENS, STALLED_WITHOUT_NOWAIT,
 	STALLED_ONLY_LARGE_READS };
-enum { CREATION_HANGS = 1, READING_HANGS = 2, REMOVAL_HANGS = 4, WRITING_FAILS = 8, INDEX_FAILS = 16 };
+enum { CREATION_HANGS = 1, READING_HANGS = 2, REMOVAL_HANGS = 4, WRITING_FAILS = 8, INDEX_FAILS = 16, LOADS_WAIT = 32,
+	READING_FAILS = 64 };
 enum { UNFINISHED, OVERWRITTEN, EXTENDED, SYNCED };
 
 struct record {
@@ -83,6 +87,7 @@ static struct {
 	_Atomic uint32_t hung;	   /* a call has begun to hang by one of them */
 	_Atomic uint64_t id_cache; /* set by the test; 0: the default */
 	char suffix[16];
+	_Atomic uint64_t block_bytes; /* as id_cache */
 	struct record records[];
 } *undo;
 static uint64_t capacity;
@@ -236,6 +241,13 @@ failing_txn_renew(MDB_txn *txn)
 	return ((undo->faults & INDEX_FAILS) != 0 ? MDB_PANIC : real_txn_renew(txn));
 }
 
+/* As if the last read of a stream's load were late. */
+bool
+late_news_load_waits(struct js_stream *s)
+{
+	return ((undo->faults & LOADS_WAIT) != 0 || real_news_load_waits(s));
+}
+
 struct store *
 small_store_open(struct disk *disk, const struct store_options *options, struct err *err)
 {
@@ -243,6 +255,8 @@ small_store_open(struct disk *disk, const struct store_options *options, struct 
 
 	if (undo->id_cache != 0)
 		o.id_cache = undo->id_cache;
+	if (undo->block_bytes != 0)
+		o.block_bytes = (uint32_t)undo->block_bytes;
 	return (real_store_open(disk, &o, err));
 }
 
@@ -259,11 +273,11 @@ stalling_openat(int dir, const char *name, int flags, ...)
 	va_end(ap);
 	if ((flags & O_CREAT) != 0) {
 		hang(name, CREATION_HANGS);
-	} else if ((flags & O_ACCMODE) == O_RDONLY) {
-		hang(name, READING_HANGS);
-	} else if (has_fault(name, WRITING_FAILS)) {
+	} else if (has_fault(name, (flags & O_ACCMODE) == O_RDONLY ? READING_FAILS : WRITING_FAILS)) {
 		errno = EIO;
 		return (-1);
+	} else if ((flags & O_ACCMODE) == O_RDONLY) {
+		hang(name, READING_HANGS);
 	}
 	while (undo->stalled == STALLED_OPENS && fstat(dir, &st) == 0 && st.st_dev == device)
 		(void)poll(NULL, 0, 5);

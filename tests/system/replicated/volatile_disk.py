@@ -5,10 +5,10 @@ import shutil
 import struct
 from pathlib import Path
 
-HEAD, RECORD = struct.Struct("QQ32x"), struct.Struct("IIQQ512s")
+HEAD, RECORD = struct.Struct("QQ40x"), struct.Struct("IIQQ512s")
 OVERWRITTEN, EXTENDED, SYNCED = 1, 2, 3
 READS, LARGE_READS, FAULTS, OPENS, READS_WITHOUT_NOWAIT, ONLY_LARGE_READS = 2, 3, 4, 5, 6, 7
-CREATION_HANGS, READING_HANGS, REMOVAL_HANGS, WRITING_FAILS, INDEX_FAILS = 1, 2, 4, 8, 16
+CREATION_HANGS, READING_HANGS, REMOVAL_HANGS, WRITING_FAILS, INDEX_FAILS, LOADS_WAIT, READING_FAILS = 1, 2, 4, 8, 16, 32, 64
 LOG_BYTES = 1 << 31  # sparse
 
 
@@ -60,6 +60,11 @@ class VolatileDisk:
 		"""From the next start on."""
 		with self.log.open("r+b") as log:
 			os.pwrite(log.fileno(), struct.pack("Q", size), 24)
+
+	def set_block_bytes(self, size):
+		"""From the next start on."""
+		with self.log.open("r+b") as log:
+			os.pwrite(log.fileno(), struct.pack("Q", size), 48)
 
 	def unsynced(self):
 		"""The newest first."""
