@@ -26,6 +26,7 @@
 #define STEP_NS		NS_PER_S
 #define FIRST_PASS_NS	(2 * NS_PER_S)
 #define PASS_NS		(3600 * NS_PER_S) /* between two passes */
+#define ASK_AGAIN_NS	(5 * NS_PER_S) /* about lost messages: a new leader does not answer at once */
 #define HAND_OVER_NS	(60 * NS_PER_S)
 #define WITHHOLD_NS	(30 * NS_PER_S) /* for which consumers wait for lost messages */
 #define CONFIRMATIONS	3u
@@ -280,10 +281,13 @@ step(struct replica *r, struct audit *a, int64_t now)
 {
 	a->term = r->group.status.term;
 	a->at = now + PASS_NS;
-	if (a->last != 0 || choose_slice(r->stream->stored, a))
-		ask(r, a);
-	else
+	if (a->last == 0 && !choose_slice(r->stream->stored, a)) {
 		a->first = 0;
+		return;
+	}
+	if (stream_lost(r->stream->stored, false) > 0)
+		a->at = now + ASK_AGAIN_NS;
+	ask(r, a);
 }
 
 /* A loss at the start of the stream looks like a removal, so each new one begins a pass. */
