@@ -170,7 +170,9 @@ hole(struct ring_shared *base)
 static void
 hole_in_the_head(struct ring_shared *base)
 {
-	usleep(50000); /* what was written before has been read */
+	/* A write cursor of zero breaks no rule until something has been read. */
+	for (unsigned i = 0; i < 200 && (i == 0 || atomic_load(&base->released) == 0); i++)
+		usleep(50000);
 	madvise(base, RING_HEAD_BYTES, MADV_REMOVE);
 }
 
