@@ -172,6 +172,20 @@ host_delete_orphan(struct js_stream *s, struct api_failure *why)
 	return (rc);
 }
 
+/* Other streams may not have followed their lowered limits or their removal here yet.  That is no reason to refuse,
+ * since a refusal takes back a creation that the other hosts may have confirmed. */
+static int
+may_reserve(const struct asset *a, const struct stream_config *config, const struct js_stream *old,
+    struct api_failure *why)
+{
+	const struct jetstream *js = a->cluster->js;
+	struct tally others = tally_of_server(a->cluster, a->cluster->self, a);
+
+	if (js_server_may_reserve(js, config, old == NULL ? NULL : old->config, why) == 0)
+		return (0);
+	return (js_server_may_reserve_beside(js, config, (uint64_t)tally_reserved(&others, config->storage), why));
+}
+
 static int
 configure_stream(struct js_stream **s, struct js_account *account, const struct asset *a,
     struct api_failure *why)
@@ -187,9 +201,7 @@ configure_stream(struct js_stream **s, struct js_account *account, const struct 
 		stream_config_free(config);
 		return (0);
 	}
-	if ((!STAILQ_EMPTY(&a->answers) &&
-	    js_server_may_reserve(account->js, config, *s == NULL ? NULL : (*s)->config, why) != 0) ||
-	    propose(&p, why) != 0) {
+	if ((!STAILQ_EMPTY(&a->answers) && may_reserve(a, config, *s, why) != 0) || propose(&p, why) != 0) {
 		stream_config_free(config);
 		return (-1);
 	}

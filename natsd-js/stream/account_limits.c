@@ -59,10 +59,17 @@ int
 js_server_may_reserve(const struct jetstream *js, const struct stream_config *c,
     const struct stream_config *old, struct api_failure *why)
 {
-	uint64_t others = js->lanes[c->storage]->reserved_bytes - reservation_of(old), bytes = reservation_of(c);
-
-	if (old != NULL && bytes <= reservation_of(old))
+	if (old != NULL && reservation_of(c) <= reservation_of(old))
 		return (0);
+	return (js_server_may_reserve_beside(js, c, js->lanes[c->storage]->reserved_bytes - reservation_of(old), why));
+}
+
+int
+js_server_may_reserve_beside(const struct jetstream *js, const struct stream_config *c, uint64_t others,
+    struct api_failure *why)
+{
+	uint64_t bytes = reservation_of(c);
+
 	if (c->storage == STORAGE_FILE && bytes > 0 && reserve(others, bytes, volume_limit(js), c->storage, why) != 0)
 		return (-1);
 	return (reserve(others, bytes, server_limit(js, c->storage), c->storage, why));

@@ -13,9 +13,12 @@
 int js_account_may_reserve(const struct js_account *, const struct stream_config *,
     const struct account_figures *others, bool joins, struct api_failure *);
 
-/* js_server_may_reserve - on this server, for a new stream or for the update of `old`. */
+/* js_server_may_reserve - on this server, for a new stream or for the update of `old`.
+ * js_server_may_reserve_beside - if the server's other streams of that storage reserve so many bytes. */
 int js_server_may_reserve(const struct jetstream *, const struct stream_config *,
     const struct stream_config *old, struct api_failure *);
+int js_server_may_reserve_beside(const struct jetstream *, const struct stream_config *, uint64_t others,
+    struct api_failure *);
 
 /* js_account_may_store - `bytes` more in a stream of that configuration. */
 int js_account_may_store(const struct js_account *, const struct stream_config *, uint64_t bytes,

@@ -3,6 +3,7 @@
 
 import json
 import re
+import signal
 import threading
 import time
 import urllib.request
@@ -94,6 +95,25 @@ def subjects_and_reservations_follow_updates_and_deletions(c):
 	js.api("STREAM.DELETE.S")
 	js.stream("U", subjects=["a.a"])
 	has(js.api("INFO"), streams=2, consumers=0, reserved_storage=600 << 20)
+
+
+@case(natsd_only=True)
+def a_member_that_lags_does_not_take_a_new_stream_back(c):
+	"""It hears of the new stream before its copy of the old one has the lower limit."""
+	c.js.stream(max_bytes=600 << 20)
+	leader, lagging, _ = c.hosts()
+	c.elect(leader, META)
+	js, results = c.connect(leader), c.watch("$SYS.JSC.STREAM.ASSIGNMENT.RESULT", "SYS", leader)
+	lagging.signal_all(signal.SIGSTOP)
+	try:
+		js.fill(2000)
+		js.stream(verb="UPDATE", max_bytes=1 << 20)
+		js.post("$JS.API.STREAM.CREATE.T", {"name": "T", "num_replicas": 3, "max_bytes": 600 << 20}, reply="unheard")
+		becomes(lambda: js.api("STREAM.NAMES")["streams"], ["S", "T"])
+	finally:
+		lagging.signal_all(signal.SIGCONT)
+	c.hosts("T")
+	equal(results.js.poll(results, 0), None)
 
 
 @case()
