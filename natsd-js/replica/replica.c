@@ -539,6 +539,38 @@ is_unseen(const struct replica *r, const struct membership *m)
 	return (a != NULL && a->unseen && !m->scale_up && !m->desired.set);
 }
 
+static bool
+lacks_assignment(const struct js_consumer *c)
+{
+	const struct asset *a;
+
+	if (c->replica != NULL || c->config->direct || c->offline != NULL)
+		return (false);
+	a = asset_find(c->js->cluster, c->stream->account->name, c->stream->name, c->name);
+	return (a == NULL || a->applied == NULL);
+}
+
+/* Another leader of an interest stream would remove the messages of a restored consumer that it does not know.
+ * So the others get no message before all are assigned, and learn how far they must have followed the meta log. */
+static bool
+may_share_messages(struct replica *r)
+{
+	const struct js_consumer *c;
+
+	if (r->consumer != NULL || !r->unlogged || r->stream->config->retention != RETENTION_INTEREST)
+		return (true);
+	if (r->stream->loading != NULL)
+		return (false);
+	while ((c = consumer_round_at(r->stream, &r->log.assigned)) != NULL) {
+		if (lacks_assignment(c) || (--r->log.assigned.left > 0 && steps_spent()))
+			return (false);
+	}
+	r->log.assigned.begun = false;
+	if (r->log.configured < r->cluster->meta_index)
+		r->log.configured = r->cluster->meta_index;
+	return (true);
+}
+
 /* A copy that has served alone first stores that it has a group.  After a crash it would otherwise
  * serve alone again, and give out sequences that the log has used.  false: call again. */
 static bool
@@ -558,7 +590,7 @@ join(struct replica *r, const struct membership *m, bool created, bool has_serve
 			lane_hurry(lane);
 		}
 	}
-	if (lane->durable < r->joined_commit)
+	if (lane->durable < r->joined_commit || !may_share_messages(r))
 		return (false);
 	if (is_joining(r, m, created))
 		options = GROUP_JOINING;

@@ -43,7 +43,7 @@ struct stream_log {
 	/* Stored. */
 	uint64_t failed;     /* message entries that got no sequence: those of broken batches */
 	uint64_t noted_term; /* of the leader whose notes order the configuration; 0: the meta log does */
-	uint64_t configured; /* index of the meta log from which the last noted configuration is */
+	uint64_t configured; /* index of the meta log that has the last noted configuration, and the first consumers */
 
 	bool replaying; /* the store is ahead of the log position */
 
@@ -70,6 +70,8 @@ struct stream_log {
 	bool summarizing, was_current;
 	uint32_t consumers; /* that have a replica here */
 	uint64_t counted_in; /* the cluster's `currency` when they were last compared with the assignments */
+	uint64_t counted_at; /* the entry of the meta log that was applied then */
+	struct consumer_round assigned; /* over the consumers whose assignments a first log waits for */
 };
 
 struct replica {

@@ -304,7 +304,8 @@ is_behind_meta(const struct js_stream *s)
 {
 	const struct replica *r = s->replica;
 
-	return (r->logged && (!r->cluster->current || r->log.counted_in != r->cluster->currency));
+	return (r->logged && (!r->cluster->current || r->log.counted_in != r->cluster->currency ||
+	    r->log.counted_at < r->log.configured));
 }
 
 static bool

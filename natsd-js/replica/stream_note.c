@@ -27,6 +27,7 @@
 
 #define SNAPSHOT_SOURCE STR(" natsd")
 #define FIRST_NOTE_NS	(3 * NS_PER_S) /* after which a leader without one is taken not to write notes */
+#define META_POLL_NS	(100 * NS_PER_MS)
 
 static bool
 is_in_flight(const struct replica *r, uint64_t proposal)
@@ -140,7 +141,7 @@ note_config(struct replica *r, bool begins_term)
 	struct stream_config *config = newer_config(r, &meta_index);
 
 	if (config != NULL) {
-		propose_note(r, config, meta_index, begins_term);
+		propose_note(r, config, meta_index > r->log.configured ? meta_index : r->log.configured, begins_term);
 		r->log.config_note = r->group.proposed;
 		replica_update_parking(r);
 	} else if (begins_term) {
@@ -204,12 +205,25 @@ note_precedes(struct replica *r, const struct log_item *item)
 	return (false);
 }
 
+/* An interest stream removes nothing until its consumers are counted at the noted place of the meta log. */
+static void
+tend_count(struct replica *r)
+{
+	if (r->log.counted_at >= r->log.configured || r->stream->config->retention != RETENTION_INTEREST)
+		return;
+	if (r->cluster->meta.applied.index >= r->log.configured)
+		replica_unsettle(r);
+	else
+		replica_due(r, r->stream->js->now + META_POLL_NS);
+}
+
 void
 note_tend(struct replica *r)
 {
 	const struct group *g = &r->group;
 	int64_t at = g->leader_changed_at + FIRST_NOTE_NS;
 
+	tend_count(r);
 	if (r->log.noted_term == 0 || r->log.noted_term == g->status.term || group_is_elected(g) ||
 	    !group_is_current(g) || g->applied.index < g->status.commit)
 		return;

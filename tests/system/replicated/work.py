@@ -4,7 +4,7 @@ aborts on a long turn, and has such small slices that these sizes span many."""
 
 import itertools
 
-from rig import META, PATIENCE, Shared, eventually
+from rig import META, PATIENCE, Shared, eventually, frozen
 
 # isort: split
 from harness import SECOND, becomes, has
@@ -169,6 +169,42 @@ def a_restored_interest_stream_has_its_consumers_at_the_time_of_the_reply(c):
 	c.js.checked(c.js.restore(*backup))
 	equal(c.js.api("CONSUMER.NAMES.S")["consumers"], ["C"])
 	has(c.agreed_state(), messages=50)
+
+
+def upload_anew(c, backup):
+	"""The subject for the end of the restore, and the server that receives it."""
+	c.js.ask("STREAM.DELETE.S")
+	for node in c.servers:
+		becomes(node.copy_of, None)
+	end = c.js.upload(*backup)
+	return end, eventually(lambda: len(rest := [n for n in c.servers if not n.copy_of()]) == 1 and rest[0], "two empty replicas")
+
+
+@case(natsd_only=True)
+def a_restored_interest_stream_gets_no_leader_that_lacks_its_consumers(c):
+	c.js.stream(retention="interest")
+	c.js.consumer()
+	c.js.fill(50)
+	backup = c.js.backup()
+	for meta in itertools.cycle(c.servers):
+		c.elect(meta, META)
+		end, host = upload_anew(c, backup)
+		if host is not meta:
+			break
+	other, = c.others(host, meta)
+	js = c.connect(host)
+	reply = js.listen()
+	with frozen(meta, "js"):  # no consumer is assigned meanwhile
+		js.pub(end, b"", reply.subject)
+		for _ in range(5):
+			js.poll(js.replies, 0.2)
+			if other.copy_of()["messages"] > 0:
+				js.attempt("$JS.API.STREAM.LEADER.STEPDOWN.S", {"placement": {"preferred": other.name}})
+	js.checked(eventually(lambda: js.poll(reply, 1), "the end of the restore").json)
+	has(c.agreed_state(), messages=50)
+	c.elect(other)
+	c.js.ack(c.js.fetch(1)[0])
+	becomes(lambda: c.agreed_state()["messages"], 49)
 
 
 @case(natsd_only=True)
