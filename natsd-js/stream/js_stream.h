@@ -57,8 +57,8 @@ struct js_stream {
 	struct replica *replica;  /* the state behind that table, if it is assigned */
 	struct gate *gate;	  /* NULL: it is not replicated */
 	uint64_t repair_from;	  /* not 0: the messages from there on are being removed, and will come back */
-	bool repair_fails;	  /* the last attempt at that met an error: requests are refused, except for its deletion */
 	uint32_t waits;		  /* replicas, its own or its consumers', that park requests */
+	bool repair_fails;	  /* the last attempt at a repair met an error: requests are refused, except for its deletion */
 	bool standby;		  /* it does not lead: no publishers, no sources */
 	bool consumers_elsewhere; /* it cannot tell which messages are needed ... */
 	bool retention_waited;	  /* ... and has therefore kept some */
@@ -93,12 +93,12 @@ struct js_stream {
 	struct filter_tree filters; /* of its consumers */
 	uint64_t searches;	    /* of that tree, to visit each consumer once */
 	uint64_t refiltered_below;  /* pending messages may no longer match their consumer */
+	uint64_t consumers_added;   /* ever, for a struct consumer_round */
 	uint32_t exempt_consumers;  /* of mirrors and sources: not counted against limits */
 	uint32_t consumers_led, consumers_offline;
-	uint64_t consumers_added; /* ever, for a struct consumer_round */
+	bool news_full;		  /* so much news is outstanding that further changes have to wait */
 	struct news *news;	  /* consumer_news.c; NULL: there never were any */
 	uint64_t news_end;	  /* the number of the next one */
-	bool news_full;		  /* there are so many that further changes have to wait */
 	LIST_HEAD(, forgotten) forgotten; /* deleted ones whose deliveries are still being removed from the store */
 };
 
