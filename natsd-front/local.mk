@@ -292,7 +292,7 @@ natsd_front_natsd_front_SOURCES += natsd-front/process/alloc_plan.c
 natsd_front_natsd_front_LDFLAGS = $(AM_LDFLAGS) -Wl,--wrap=malloc,--wrap=calloc,--wrap=realloc \
 	-Wl,--wrap=reallocarray,--wrap=aligned_alloc,--wrap=strdup,--wrap=strndup,--wrap=front_attach
 else
-natsd_front_natsd_front_LDFLAGS = $(OPTIMISED_LDFLAGS)
+natsd_front_natsd_front_LDFLAGS = $(OPTIMISED_LINK)
 endif
 dist_man_MANS += natsd-front/natsd-front.8
 natsd_front_libfront_a_SOURCES += \

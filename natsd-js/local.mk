@@ -1,7 +1,7 @@
 natsdexec_PROGRAMS += natsd-js/natsd-js
 natsd_js_natsd_js_SOURCES = natsd-js/main.c natsd-js/echo/echo.h natsd-js/echo/echo.c \
 	natsd-js/echo/echo_file.h natsd-js/echo/echo_file.c natsd-js/service.h natsd-js/service.c
-natsd_js_natsd_js_LDFLAGS = $(OPTIMISED_LDFLAGS)
+natsd_js_natsd_js_LDFLAGS = $(OPTIMISED_LINK)
 natsd_js_natsd_js_LDADD = $(JETSTREAM_LIBS) $(COMMON_LIBS)
 JETSTREAM_LIBS = natsd-js/libjetstream.a natsd-js/api/libapi.a natsd-js/store/libstore.a \
 	$(STORE_LIBS) $(JANSSON_LIBS)

@@ -14,7 +14,7 @@ natsdexec_PROGRAMS += natsd-raft/natsd-raft
 natsd_raft_natsd_raft_SOURCES = natsd-raft/main.c natsd-raft/echo.h natsd-raft/echo.c \
 	natsd-raft/group/groups.h natsd-raft/group/groups_priv.h natsd-raft/group/groups.c \
 	natsd-raft/group/command.c natsd-raft/group/report.c natsd-raft/group/raftz.c
-natsd_raft_natsd_raft_LDFLAGS = $(OPTIMISED_LDFLAGS)
+natsd_raft_natsd_raft_LDFLAGS = $(OPTIMISED_LINK)
 natsd_raft_natsd_raft_LDADD = $(RAFT_LIBS)
 dist_man_MANS += natsd-raft/natsd-raft.8
 EXTRA_DIST += natsd-raft/log/FORMAT
