@@ -59,7 +59,7 @@ loading_new(struct js_account *a, void (*slice)(struct timer *))
 static void
 run_first_slice(struct loading *l)
 {
-	bool between_turns = steps_slice() == 0;
+	bool between_turns = !steps_in_turn();
 
 	if (between_turns)
 		steps_begin_turn(js_slice_steps(l->account->js->options));

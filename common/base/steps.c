@@ -12,6 +12,7 @@ steps_begin_turn(uint64_t slice)
 {
 	steps_of_thread.slice = slice > STEPS_SLICE_MIN ? slice : STEPS_SLICE_MIN;
 	steps_of_thread.checked = 0;
+	steps_of_thread.in_turn = true;
 	steps_begin_slice();
 }
 
@@ -25,6 +26,7 @@ void
 steps_end_turn(void)
 {
 	steps_of_thread.slice = 0;
+	steps_of_thread.in_turn = false;
 }
 
 void

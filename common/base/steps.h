@@ -34,6 +34,7 @@ struct steps { /* private */
 	uint64_t slice_end;
 	uint64_t slice;	  /* 0: outside a turn */
 	uint64_t checked; /* in this turn, towards its limit */
+	bool in_turn;
 };
 extern _Thread_local struct steps steps_of_thread;
 
@@ -41,6 +42,13 @@ extern _Thread_local struct steps steps_of_thread;
 void steps_begin_turn(uint64_t slice);
 void steps_begin_slice(void);
 void steps_end_turn(void);
+
+/* steps_in_turn - also between steps_hold() and steps_release(). */
+static inline bool
+steps_in_turn(void)
+{
+	return (steps_of_thread.in_turn);
+}
 
 /* steps_spent - the slice is used up.  Never true outside a turn. */
 static inline bool

@@ -341,6 +341,12 @@ bounded_reads_are_late(void)
 	return (depth > 0 && timed_out);
 }
 
+void
+bounded_reads_give_up(void)
+{
+	timed_out = true;
+}
+
 /* After `false`, closing a descriptor is ordered behind the abandoned call that used it. */
 bool
 bounded_reads_are_stuck(void)

@@ -28,6 +28,9 @@ bool bounded_reads_end(void);
 bool bounded_reads_apply(void);
 bool bounded_reads_are_late(void);
 
+/* bounded_reads_give_up - within a pair: as if a read had timed out, for data that is not available yet. */
+void bounded_reads_give_up(void);
+
 bool bounded_reads_are_stuck(void);
 
 /* As pread(2), openat(2) and pthread_mutex_lock(3), which they are outside a pair; -1 with errno.  An open that

@@ -294,8 +294,8 @@ int64_t stream_created(const struct stream *);
  * is not known, which is not the same as nothing. */
 const char *stream_fenced(const struct stream *);
 
-/* stream_is_recounting - its subject sums are being rebuilt, in the store's turns.  Calls that are not
- * sliced and need a subject's sum would finish that at once; stream_state has too few subjects. */
+/* stream_is_recounting - its subject sums are being rebuilt, in the store's turns.  Calls that need
+ * a subject's sum are late, as on a hung disk (STORE_TRY); stream_state has too few subjects. */
 bool stream_is_recounting(const struct stream *);
 
 /* stream_lost - sequences that the medium lost: ever, or only from the first message on. */

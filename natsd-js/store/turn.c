@@ -46,8 +46,8 @@ store_tend(struct store *store, struct mono now)
 	store_sums_catch_up(store);
 	/* A checkpoint that is due needs the slice first: other streams wait for it. */
 	store->subjects->recount_advanced = false;
-	if (store->subjects->recounting && !checkpoint_is_due(store, now))
-		recount_tend(store);
+	if ((store->subjects->recounting || store->subjects->recount_failed) && !checkpoint_is_due(store, now))
+		recount_tend(store, now);
 	later_turn(store);
 	store_sums_verify(store);
 	compaction_tend(store, now);

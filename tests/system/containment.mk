@@ -2,6 +2,7 @@
 CONTAINMENT_TESTS = \
 	tests/system/containment/work.py \
 	tests/system/containment/crash_loops.py \
+	tests/system/containment/damaged_index.py \
 	tests/system/containment/waiting.py
 TESTS += $(CONTAINMENT_TESTS)
 dist_check_SCRIPTS += $(CONTAINMENT_TESTS)

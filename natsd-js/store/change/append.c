@@ -117,13 +117,14 @@ prepare(struct stream *s, const struct record *r, size_t n, bool large, struct b
 		return (store_no_memory(err));
 	if (s->sums->skip)
 		return (STORE_OK);
-	if (recount_is_deferred(s)) {
+	/* No append waits for the index, unless a reader needs its sum or the sums are not right. */
+	if (!recount_is_deferred(s))
+		*sum = s->store->replaying || (!s->sums->doubtful && s->find->append_watchers == 0) ?
+		    stream_sum_later(s, r->subject) : stream_sum_get(s, r->subject);
+	if (recount_is_deferred(s)) { /* perhaps since that lookup */
 		s->epoch++;
 		return (STORE_OK);
 	}
-	/* No append waits for the index, unless a reader needs its sum or the sums are not right. */
-	*sum = s->store->replaying || (!s->sums->doubtful && s->find->append_watchers == 0) ?
-	    stream_sum_later(s, r->subject) : stream_sum_get(s, r->subject);
 	if (*sum != NULL && (*sum)->behind && s->find->append_watchers > 0)
 		s->epoch++; /* the index is late, so those readers begin again */
 	return (*sum == NULL ? store_no_memory(err) : STORE_OK);

@@ -46,6 +46,8 @@ stream_admits(struct stream *s, const struct stream_limits *l, const struct stor
 		return ("message size exceeds maximum allowed");
 	if (!l->discard_new)
 		return (NULL);
+	if (by_subject && s->sums->doubtful)
+		return ("the messages of the subject cannot be counted");
 	if (full && l->discard_new_per_subject)
 		return ("maximum messages per subject exceeded");
 	if (l->max_msgs > 0 && s->messages >= l->max_msgs && !full)

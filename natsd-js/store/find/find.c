@@ -213,19 +213,20 @@ stream_last(struct stream *s, struct str subject, uint64_t upto, struct store_me
 
 	for (unsigned i = 0; i < 2; i++) {
 		result = last_of(s, subject, upto, &m->seq, err);
-		if (bounded_reads_are_late())
-			return (read_is_late(err));
-		if (result != STORE_OK)
+		if (result != STORE_OK || (result = stream_sums_answered(s, err)) != STORE_OK)
 			return (result);
 		if (m->seq == 0)
 			return (STORE_NONE);
 		result = stream_load(s, m->seq, m, err);
 		if (result == STORE_DAMAGED || result == STORE_ERROR || (result == STORE_OK && str_eq(m->subject, subject)))
 			return (result);
-		/* An index that leads elsewhere is made again. */
+		/* An index that leads elsewhere is made again, but once: the request is repeated after that. */
+		if (s->sums->misled_to == m->seq)
+			break;
+		s->sums->misled_to = m->seq;
 		recount_request(s);
 	}
-	return (result == STORE_OK ? STORE_NONE : result);
+	return (STORE_NONE);
 }
 
 /* The live message of the block in the middle of low..high, or one before it; INDEX_NONE. */

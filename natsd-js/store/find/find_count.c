@@ -396,9 +396,9 @@ count_literal(struct stream_filter *f, uint64_t from, struct filter_state *st, s
 	struct subject_sum *sum = stream_sum(f->stream, f->subjects[0]);
 	enum store_result result = sum == NULL ? STORE_OK : subject_settle(f->stream, sum, err);
 
-	if (bounded_reads_are_late())
-		return (read_is_late(err));
-	if (sum == NULL || result != STORE_OK || from > sum->last)
+	if (result != STORE_OK || (result = stream_sums_answered(f->stream, err)) != STORE_OK)
+		return (result);
+	if (sum == NULL || from > sum->last)
 		return (result);
 	if (from <= sum->first)
 		*st = (struct filter_state){ sum->count, sum->first, sum->last };

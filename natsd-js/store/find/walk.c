@@ -229,8 +229,7 @@ next_keys(struct walk *w, struct level *l, struct err *err)
 	w->misses_max = MISSES_LEAST;
 	if (sums_each_from(s->store->subjects->index, s->uid, buf_str(&w->prefix), &l->cursor, see_key, w) ==
 	    SUMS_ERROR) {
-		s->store->subjects->damaged = true;
-		recount_request(s);
+		stream_sums_damaged(s);
 		result = stream_sums_ready(s, err);
 		return (result == STORE_OK ? STORE_NONE : result);
 	}

@@ -5,6 +5,8 @@
 
 #define ROOM_LEAST 4096u /* sums that are worth the syncs of writing the index */
 #define COUNT_STEPS 3u
+#define SMALL_MESSAGES 1000u /* streams up to this size are recounted in any order */
+#define RETRY_MS 1000 /* after a block could not be read */
 
 /* ---- the state ---- */
 
@@ -25,7 +27,7 @@ recount_missed(struct stream *s, uint64_t seq)
 bool
 recount_is_deferred(const struct stream *s)
 {
-	return (s->sums->doubtful && (steps_slice() != 0 || s->store->replaying));
+	return (s->sums->doubtful && (steps_in_turn() || s->store->replaying));
 }
 
 bool
@@ -94,7 +96,6 @@ waits_for_checkpoint(struct stream *s)
 
 struct counting {
 	struct block *b;
-	bool in_turn;
 	uint32_t next; /* number that may come next */
 	uint32_t found;
 	uint64_t bytes;
@@ -135,8 +136,8 @@ count_record(void *arg, const struct record *r, uint32_t offset)
 		return (0);
 	if (count_message(s, r) != 0)
 		return (-1);
-	if (!c->in_turn)
-		DISK_WAIT("rebuilding a stream's index at once", make_room(s));
+	if (!steps_in_turn())
+		make_room(s);
 	return (0);
 }
 
@@ -144,7 +145,7 @@ count_record(void *arg, const struct record *r, uint32_t offset)
 static enum store_result
 count_block(struct block *b, struct err *err)
 {
-	struct counting c = { .b = b, .in_turn = steps_slice() != 0 };
+	struct counting c = { .b = b };
 	struct stream *s = b->stream;
 	struct steps_held held = steps_hold();
 	enum store_result result = block_know(b, err);
@@ -231,11 +232,23 @@ next_block(const struct stream *s)
 	return (NULL);
 }
 
-enum store_result
-recount_slice(struct stream *s, struct err *err)
+static enum store_result
+fail_block(struct stream *s)
+{
+	if (bounded_reads_are_late()) /* it is repeated */
+		return (STORE_ERROR);
+	s->sums->recount.unreadable = true;
+	s->store->subjects->recount_failed = true;
+	return (STORE_ERROR);
+}
+
+static enum store_result
+count_on(struct stream *s, struct err *err)
 {
 	struct block *b;
 
+	s->sums->recount.unreadable = false;
+	s->store->subjects->recounting = true;
 	for (bool first = true; s->sums->doubtful; first = false) {
 		if (!first && steps_spent())
 			return (store_unfinished(err));
@@ -243,40 +256,87 @@ recount_slice(struct stream *s, struct err *err)
 			return (store_unfinished(err));
 		if (s->sums->recount.state == RECOUNT_NOT_BEGUN || s->sums->recount.state == RECOUNT_INDEX_FAILED)
 			begin(s);
-		if ((b = next_block(s)) == NULL) {
+		if ((b = next_block(s)) == NULL)
 			end(s);
-		} else if ((s->sums->recount.unreadable = count_some(b, err) != STORE_OK)) {
-			s->sums->recount.unreadable = !bounded_reads_are_late(); /* a read that timed out is repeated */
-			return (STORE_ERROR);
-		}
+		else if (count_some(b, err) != STORE_OK)
+			return (fail_block(s));
 	}
 	return (STORE_OK);
 }
 
-int
-recount_finish(struct stream *s, struct err *err)
+enum store_result
+recount_slice(struct stream *s, struct err *err)
 {
-	struct steps_held held = steps_hold();
+	if (steps_slice() == 0)
+		return (recount_await(s, err));
+	return (waits_for_checkpoint(s) ? store_unfinished(err) : count_on(s, err));
+}
+
+enum store_result
+recount_await(struct stream *s, struct err *err)
+{
 	enum store_result result;
 
-	DISK_WAIT("rebuilding a stream's index at once", result = recount_slice(s, err));
-	steps_release(held);
-	return (result == STORE_OK ? 0 : -1);
+	if (!s->sums->doubtful)
+		return (STORE_OK);
+	if (!steps_in_turn() || !bounded_reads_apply()) {
+		disk_may_wait(true);
+		STEPS_UNIT(result = count_on(s, err));
+		return (result);
+	}
+	if (!stream_is_recounting(s))
+		return (recount_failure(err));
+	bounded_reads_give_up();
+	return (store_unfinished(err));
+}
+
+enum store_result
+recount_failure(struct err *err)
+{
+	err_set(err, "the subjects cannot be counted, since a block cannot be read");
+	return (STORE_ERROR);
+}
+
+/* ---- in each turn ---- */
+
+static void
+retry_unreadable(struct store *store, struct mono now)
+{
+	store->subjects->recount_failed = false;
+	store->subjects->recounting = true;
+	store->subjects->recount_retry_at = mono_add_ms(now, RETRY_MS);
+	for (struct stream *s = store->all; s != NULL; s = s->next_all)
+		s->sums->recount.unreadable = false;
+}
+
+/* The messages of the smallest stream that is being recounted; UINT64_MAX: there is none. */
+static uint64_t
+least_messages(const struct store *store)
+{
+	uint64_t least = UINT64_MAX;
+
+	for (const struct stream *s = store->all; s != NULL; s = s->next_all)
+		if (stream_is_recounting(s) && s->messages < least)
+			least = s->messages;
+	return (least);
 }
 
 void
-recount_tend(struct store *store)
+recount_tend(struct store *store, struct mono now)
 {
-	if (store->options.read_only)
+	struct subject_cache *c = store->subjects;
+	uint64_t least;
+
+	if (c->recount_failed && !mono_before(now, c->recount_retry_at))
+		retry_unreadable(store, now);
+	if (!c->recounting || store->options.read_only)
 		return;
-	store->subjects->recounting = false;
-	for (struct stream *s = store->all; s != NULL; s = s->next_all) {
-		if (!stream_is_recounting(s))
-			continue;
-		if (!(store->subjects->recount_advanced && steps_spent()) && !waits_for_checkpoint(s)) {
-			(void)STORE_TRY(recount_slice(s, NULL));
-			store->subjects->recount_advanced = true;
+	least = least_messages(store);
+	c->recounting = least != UINT64_MAX;
+	for (struct stream *s = store->all; s != NULL && !(c->recount_advanced && steps_spent()); s = s->next_all)
+		if (stream_is_recounting(s) && (s->messages <= SMALL_MESSAGES || s->messages / 2 <= least) &&
+		    !waits_for_checkpoint(s)) {
+			(void)STORE_TRY(count_on(s, NULL));
+			c->recount_advanced = true;
 		}
-		store->subjects->recounting |= stream_is_recounting(s);
-	}
 }

@@ -2,8 +2,8 @@
  * recount - rebuilds the subject sums of a stream from its blocks.
  *
  * It is needed after a message or the index was lost, and at each start where there is no index.  It
- * runs in slices, in the store's turns.  Meanwhile appends and removals leave the sums alone; a
- * lookup that cannot return STORE_BUSY finishes the recount at once.
+ * runs in slices, in the store's turns.  Meanwhile appends and removals leave the sums alone, and a
+ * lookup fails like a bounded read that has timed out, so that its caller repeats it.
  */
 #ifndef NATSD_JS_STORE_SUBJECT_RECOUNT_H
 #define NATSD_JS_STORE_SUBJECT_RECOUNT_H
@@ -20,7 +20,7 @@ enum recount_state {
 
 struct recount {
 	enum recount_state state;
-	bool unreadable; /* a block could not be read: only lookups try again */
+	bool unreadable; /* a block could not be read: lookups fail until a later attempt succeeds */
 	uint64_t next;	 /* the live messages below this sequence are counted */
 	uint32_t block;	 /* number of the one that is counted in part */
 	uint64_t block_bytes;
@@ -37,12 +37,13 @@ void recount_missed(struct stream *, uint64_t seq);
 bool recount_is_deferred(const struct stream *);
 
 /*
- * recount_slice - STORE_OK: the sums are right.  STORE_BUSY, STORE_ERROR.
- * recount_finish - all that is left, as one piece of work.  0; -1.
- * recount_tend - in each turn: a slice for the streams that need one.
+ * recount_slice - STORE_OK: the sums are right.  STORE_BUSY, STORE_ERROR.  Outside a turn it does all that is left.
+ * recount_await - the same for a lookup, which counts nothing within a turn.  With STORE_BUSY the bounded reads are late.
+ * recount_tend - in each turn: a slice for the streams that need one, the smallest first.
  */
 enum store_result recount_slice(struct stream *, struct err *);
-int recount_finish(struct stream *, struct err *);
-void recount_tend(struct store *);
+enum store_result recount_await(struct stream *, struct err *);
+enum store_result recount_failure(struct err *); /* STORE_ERROR, for a lookup while a block is unreadable */
+void recount_tend(struct store *, struct mono now);
 
 #endif

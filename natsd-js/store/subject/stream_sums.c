@@ -33,6 +33,14 @@ stream_sums_clear(struct stream *s)
 	s->epoch++;
 }
 
+void
+stream_sums_damaged(struct stream *s)
+{
+	store_report(s->store, false, "stream %016" PRIx64 ": its index is damaged, and made again", s->uid);
+	s->store->subjects->damaged = true;
+	recount_request(s);
+}
+
 /* What the index says of it counts from here on, or it is made again. */
 int
 stream_sums_open(struct stream *s, struct err *err)
@@ -48,7 +56,9 @@ stream_sums_open(struct stream *s, struct err *err)
 	if (store->subjects->index == NULL || store->subjects->renewing ||
 	    sums_point(store->subjects->index, s->uid, &p) != SUMS_OK || p.life != store->id || p.commit < s->point_commit || p.commit == 0) {
 		recount_request(s);
-		return (s->messages > store->options.recount_at_open ? 0 : recount_finish(s, err));
+		if (s->messages > store->options.recount_at_open || steps_in_turn())
+			return (0);
+		return (recount_slice(s, err) == STORE_OK ? 0 : -1);
 	}
 	s->sums->commit = p.commit;
 	s->sums->subjects.count = p.subjects;
@@ -60,26 +70,25 @@ stream_sums_open(struct stream *s, struct err *err)
 
 /* ---- looking up ---- */
 
-/* What the index says; SUMS_ERROR: it was made again, what there is is in memory. */
+/* Never SUMS_ERROR: a damaged index makes the sums doubtful, and has no answers until the recount begins. */
 static enum sums_result
 ask(struct stream *s, struct str subject, struct sum *found)
 {
 	enum sums_result result;
 
 	assert(!s->store->subjects->renewing);
+	if (s->sums->doubtful && s->sums->recount.state == RECOUNT_NOT_BEGUN)
+		return (SUMS_NONE);
 	result = bounded_reads_are_late() ? SUMS_LATE : sums_find(s->store->subjects->index, s->uid, subject, found);
 	if (result != SUMS_ERROR)
 		return (result);
-	s->store->subjects->damaged = true;
 	if (s->sums->doubtful) {
+		s->store->subjects->damaged = true;
 		s->sums->recount.state = RECOUNT_INDEX_FAILED;
-		return (SUMS_NONE);
+	} else {
+		stream_sums_damaged(s);
 	}
-	store_report(s->store, false, "stream %016llx: its index is made again",
-	    (unsigned long long)s->uid);
-	recount_request(s);
-	(void)recount_finish(s, NULL);
-	return (SUMS_ERROR);
+	return (SUMS_NONE);
 }
 
 static struct subject_sum *
@@ -88,15 +97,8 @@ fetch(struct stream *s, struct str subject)
 	struct subject_sum *sum;
 	struct sum found;
 
-	switch (ask(s, subject, &found)) {
-	case SUMS_NONE:
-	case SUMS_LATE:
+	if (ask(s, subject, &found) != SUMS_OK)
 		return (NULL);
-	case SUMS_ERROR:
-		return (subjects_find(&s->sums->subjects, subject));
-	case SUMS_OK:
-		break;
-	}
 	sum = subjects_add(&s->sums->subjects, subject);
 	if (sum == NULL)
 		return (NULL);
@@ -109,20 +111,17 @@ fetch(struct stream *s, struct str subject)
 	return (sum);
 }
 
-/* What the index has of it is added to what came since; NULL: the index was made again, or is late. */
-static struct subject_sum *
+/* What the index has of it is added to what came since; false: the index is late. */
+static bool
 catch_up(struct stream *s, struct subject_sum *sum)
 {
 	struct subjects *t = &s->sums->subjects;
 	struct sum found;
+	enum sums_result result = ask(s, subject_text(sum), &found);
 
-	switch (ask(s, subject_text(sum), &found)) {
-	case SUMS_ERROR:
-	case SUMS_LATE:
-		return (NULL);
-	case SUMS_NONE:
-		break;
-	case SUMS_OK:
+	if (result == SUMS_LATE)
+		return (false);
+	if (result == SUMS_OK) {
 		t->count -= sum->count > 0; /* it was there, and is counted there */
 		sum->first = found.first;
 		sum->first_old = found.first_old;
@@ -131,10 +130,9 @@ catch_up(struct stream *s, struct subject_sum *sum)
 			sum->last_old = found.last_old;
 		}
 		sum->count += found.count;
-		break;
 	}
 	subjects_behind(t, sum, false);
-	return (sum);
+	return (true);
 }
 
 bool
@@ -198,10 +196,20 @@ stream_sums_ready(struct stream *s, struct err *err)
 
 	if (stream_is_offline(s))
 		return (stream_ready(s, err));
-	if (s->sums->doubtful && (result = recount_slice(s, err)) != STORE_OK)
-		return (result);
-	catch_up_all(s);
-	return (bounded_reads_are_late() ? read_is_late(err) : STORE_OK);
+	do {
+		if (s->sums->doubtful && (result = recount_slice(s, err)) != STORE_OK)
+			return (result);
+		catch_up_all(s);
+	} while (s->sums->doubtful);
+	return (stream_sums_answered(s, err));
+}
+
+enum store_result
+stream_sums_answered(const struct stream *s, struct err *err)
+{
+	if (bounded_reads_are_late())
+		return (read_is_late(err));
+	return (s->sums->doubtful ? recount_failure(err) : STORE_OK);
 }
 
 static struct subject_sum *
@@ -227,74 +235,74 @@ stream_sum_later(struct stream *s, struct str subject)
 	return (sum);
 }
 
-/* In memory now, also when it is gone. */
+/* In memory now, also when it is gone.  Means nothing if the sums are doubtful afterwards. */
 static struct subject_sum *
 find(struct stream *s, struct str subject)
 {
-	struct subject_sum *sum;
+	struct subject_sum *sum = subjects_recent(&s->sums->subjects, subject);
 
-	if (s->sums->doubtful && recount_finish(s, NULL) != 0)
-		return (NULL);
-	sum = subjects_recent(&s->sums->subjects, subject);
-	if (sum != NULL && sum->behind && catch_up(s, sum) == NULL)
-		sum = bounded_reads_are_late() ? NULL : subjects_find(&s->sums->subjects, subject);
-	if (sum == NULL && s->sums->subjects.partial)
-		sum = fetch(s, subject);
-	return (sum);
+	if (sum != NULL)
+		return (!sum->behind || catch_up(s, sum) ? sum : NULL);
+	return (s->sums->subjects.partial ? fetch(s, subject) : NULL);
 }
 
 struct subject_sum *
 stream_sum(struct stream *s, struct str subject)
 {
-	struct subject_sum *sum = find(s, subject);
+	struct subject_sum *sum;
 
+	disk_may_read(true);
+	do {
+		if (s->sums->doubtful && (s->store->replaying || recount_await(s, NULL) != STORE_OK))
+			return (NULL);
+		sum = find(s, subject);
+	} while (s->sums->doubtful);
 	return (sum != NULL && sum->count > 0 ? sum : NULL);
 }
 
 struct subject_sum *
 stream_sum_get(struct stream *s, struct str subject)
 {
-	struct subject_sum *sum = NULL;
-	bool added, late = false;
+	struct subject_sum *sum;
+	bool added, late;
 
-	if (!s->sums->doubtful) {
+	do {
+		if (s->sums->doubtful && (recount_is_deferred(s) || recount_await(s, NULL) != STORE_OK))
+			return (NULL);
 		bounded_reads_begin();
 		sum = find(s, subject);
 		late = bounded_reads_end();
-	}
-	if (s->sums->doubtful)
-		sum = find(s, subject);
-	else if (late)
+	} while (s->sums->doubtful);
+	if (late)
 		return (get_unasked(s, subject, &added));
 	return (sum != NULL ? sum : subjects_add(&s->sums->subjects, subject));
+}
+
+static bool
+look(struct stream *s, struct str subject, struct sum *sum)
+{
+	struct subject_sum *at = subjects_find(&s->sums->subjects, subject);
+
+	if (at == NULL)
+		return (s->sums->subjects.partial && ask(s, subject, sum) == SUMS_OK);
+	if (at->behind && !catch_up(s, at))
+		return (false);
+	*sum = sum_of(at);
+	return (at->count > 0);
 }
 
 bool
 stream_sum_look(struct stream *s, struct str subject, struct sum *sum)
 {
-	struct subject_sum *at;
+	bool found;
 
-	if (s->sums->doubtful && recount_finish(s, NULL) != 0)
-		return (false);
-	at = subjects_find(&s->sums->subjects, subject);
-	if (at != NULL && at->behind)
-		at = find(s, subject);
-	if (at == NULL && s->sums->subjects.partial) {
-		switch (ask(s, subject, sum)) {
-		case SUMS_NONE:
-		case SUMS_LATE:
+	disk_may_read(true);
+	do {
+		if (s->sums->doubtful && recount_await(s, NULL) != STORE_OK)
 			return (false);
-		case SUMS_OK:
-			return (true);
-		case SUMS_ERROR:
-			at = subjects_find(&s->sums->subjects, subject);
-			break;
-		}
-	}
-	if (at == NULL || at->count == 0)
-		return (false);
-	*sum = sum_of(at);
-	return (true);
+		found = look(s, subject, sum);
+	} while (s->sums->doubtful);
+	return (found);
 }
 
 /* ---- to the disk ---- */
@@ -558,12 +566,8 @@ verify_some(struct store *store)
 	result = sums_verify(store->subjects->index, s->uid, VERIFY_AT_ONCE);
 	(void)bounded_reads_end();
 	s->sums->unseen = result == SUMS_OK || result == SUMS_LATE;
-	if (result != SUMS_ERROR)
-		return;
-	store_report(store, false, "stream %016" PRIx64 ": its index is damaged, and made again",
-	    s->uid);
-	store->subjects->damaged = true;
-	recount_request(s);
+	if (result == SUMS_ERROR)
+		stream_sums_damaged(s);
 }
 
 void

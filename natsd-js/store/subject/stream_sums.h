@@ -14,6 +14,7 @@ struct stream_sums {
 	struct pattern pattern;	  /* covers them all */
 	bool doubtful;		  /* they are wrong until the recount ends */
 	struct recount recount;
+	uint64_t misled_to; /* the sequence at which a wrong sum last caused a recount */
 	bool skip; /* replay: the index has this change already */
 
 	/* The stream's part of the index. */
@@ -38,6 +39,8 @@ struct subject_cache { /* of one owner */
 	/* Some stream has such work left for the turns. */
 	bool trimming, behind, recounting;
 	bool recount_advanced; /* in the last turn */
+	bool recount_failed;   /* some recount could not read a block */
+	struct mono recount_retry_at;
 };
 
 struct sums_job { /* the part of one stream in a checkpoint */
@@ -51,8 +54,8 @@ struct sums_job { /* the part of one stream in a checkpoint */
 
 /* stream_sum - of a subject that has messages; NULL.  stream_sum_get - also when it has none; NULL:
  * no memory.  Both until the next of these calls.
- * After a bounded read has timed out, "no messages" says nothing.  stream_sum_get bounds its own wait, and then gives
- * a sum that is behind. */
+ * "No messages" says nothing unless stream_sums_answered() is STORE_OK.  stream_sum_get bounds its own wait, and then
+ * gives a sum that is behind; it also gives NULL when it has caused a recount that is deferred. */
 struct subject_sum *stream_sum(struct stream *, struct str subject);
 struct subject_sum *stream_sum_get(struct stream *, struct str subject);
 /* stream_sum_later - as stream_sum_get, for a message that comes: the index is not asked yet.
@@ -65,6 +68,8 @@ uint64_t stream_sums_count(struct stream *);
 /* stream_sum_look - a copy of what is known of it, which brings nothing into memory: who only reads
  * pushes out nothing that is written.  false: it has no messages. */
 bool stream_sum_look(struct stream *, struct str subject, struct sum *);
+/* stream_sums_answered - after lookups; STORE_ERROR: a read is late, or the sums are not right. */
+enum store_result stream_sums_answered(const struct stream *, struct err *);
 /* stream_sums_ready - they are right, and none is behind; STORE_BUSY: a recount is unfinished. */
 enum store_result stream_sums_ready(struct stream *, struct err *);
 int stream_sums_open(struct stream *, struct err *); /* after its state */
@@ -78,6 +83,7 @@ struct errand *store_sums_renewal(struct store *);
  * up, and too many are left. */
 bool store_sums_stage(struct store *);
 void stream_sums_clear(struct stream *); /* none are in memory, and the index's are void */
+void stream_sums_damaged(struct stream *); /* reports that its index is, and requests a recount */
 void store_sums_verify(struct store *);  /* in each turn: a slice of what the index held at opening */
 /* stream_sums_reach - its dirty sums take so many quarters of their room.  stream_sums_wait - all of it. */
 bool stream_sums_reach(struct stream *, unsigned quarters);

@@ -4,6 +4,9 @@
  */
 #include "config.h"
 
+#include <sys/stat.h>
+#include <unistd.h>
+
 #include "natsd-js/store/ids/stream_ids.h"
 #include "natsd-js/store/find/filter.h"
 #include "tests/unit/natsd-js/slice_rig.h"
@@ -136,6 +139,86 @@ START_TEST(a_count_waits_for_the_recount)
 	ck_assert_uint_gt(calls, 50);
 	ck_assert_uint_eq(found.messages, counts[17]);
 	stream_filter_free(f);
+	slice_rig_end(&rig);
+}
+END_TEST
+
+static enum store_result
+last_in_turn(struct str subject, struct store_message *m)
+{
+	enum store_result result;
+
+	IN_TURN(result, STORE_TRY(stream_last(rig.stream, subject, UINT64_MAX, m, NULL)));
+	return (result);
+}
+
+START_TEST(a_lookup_counts_nothing_itself)
+{
+	struct store_message m;
+	enum store_result result;
+	uint64_t before;
+
+	reopen_without_sums((enum sums_place)_i);
+	before = steps_taken();
+	ck_assert(last_in_turn(STR("k.17"), &m) == STORE_BUSY);
+	ck_assert_uint_lt(steps_taken() - before, STEPS_SLICE_MIN);
+	for (unsigned turns = 0; (result = last_in_turn(STR("k.17"), &m)) == STORE_BUSY; turns++) {
+		turn();
+		ck_assert_uint_lt(turns, 50000);
+	}
+	ck_assert(result == STORE_OK);
+	ck_assert_uint_eq(m.seq, 3 * SUBJECTS + 17);
+	slice_rig_end(&rig);
+}
+END_TEST
+
+START_TEST(the_smallest_stream_is_recounted_first)
+{
+	struct stream *large, *small[2];
+
+	reopen_without_sums(SUMS_IN_MEMORY);
+	large = rig.stream;
+	for (unsigned i = 0; i < 2; i++) {
+		struct stream_identity id = { .account = STR("A"), .name = i == 0 ? STR("R") : STR("T") };
+
+		ck_assert(stream_create(rig.store, &id, &small[i], NULL) == STORE_OK);
+		rig.stream = small[i];
+		for (unsigned n = 0; n < 2000; n++)
+			append_next();
+		recount_request(small[i]);
+	}
+	for (unsigned turns = 0; stream_is_recounting(small[0]) || stream_is_recounting(small[1]); turns++) {
+		turn();
+		ck_assert_uint_lt(turns, 50000);
+	}
+	ck_assert(large->sums->recount.state == RECOUNT_NOT_BEGUN && stream_is_recounting(large));
+	slice_rig_end(&rig);
+}
+END_TEST
+
+/* "No such message" would let a publish that expects none overwrite one. */
+START_TEST(a_lookup_fails_while_the_recount_cannot_read_a_block)
+{
+	struct store_message m;
+	char path[128], aside[136];
+
+	reopen_without_sums(SUMS_IN_MEMORY);
+	snprintf(path, sizeof(path), "%s/natsd/streams/%016" PRIx64 "/00000003.blk", rig.dir, stream_uid(rig.stream));
+	snprintf(aside, sizeof(aside), "%s/aside", rig.dir);
+	ck_assert(rename(path, aside) == 0 && mkdir(path, 0700) == 0);
+	for (unsigned turns = 0; stream_is_recounting(rig.stream); turns++) {
+		turn();
+		ck_assert_uint_lt(turns, 50000);
+	}
+	ck_assert(last_in_turn(STR("k.17"), &m) == STORE_ERROR);
+	ck_assert(rmdir(path) == 0 && rename(aside, path) == 0);
+	store_handles_drop(rig.store, stream_uid(rig.stream), 3);
+	now = mono_add_ms(now, 1000);
+	for (unsigned turns = 0; last_in_turn(STR("k.17"), &m) != STORE_OK; turns++) {
+		turn();
+		ck_assert_uint_lt(turns, 50000);
+	}
+	expect_counts();
 	slice_rig_end(&rig);
 }
 END_TEST
@@ -278,6 +361,9 @@ UNIT_MAIN("store_rebuild",
     tcase_set_timeout(tc, 60);
     tcase_add_loop_test(tc, sums_are_rebuilt_in_slices_beside_changes, 0, SUMS_PLACES);
     tcase_add_test(tc, a_recount_passes_a_missing_block);
+    tcase_add_loop_test(tc, a_lookup_counts_nothing_itself, 0, SUMS_PLACES);
+    tcase_add_test(tc, the_smallest_stream_is_recounted_first);
+    tcase_add_test(tc, a_lookup_fails_while_the_recount_cannot_read_a_block);
     tcase_add_test(tc, a_count_waits_for_the_recount);
     tcase_add_test(tc, the_id_log_moves_to_a_new_key_in_slices);
     tcase_add_loop_test(tc, a_bulk_removal_is_sliced_by_bytes, 0, 2);

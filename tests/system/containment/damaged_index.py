@@ -1,0 +1,191 @@
+#!/usr/bin/env python3
+"""Whatever finds a stream's subject index damaged waits for the recount, alone, and then gets the right result.
+
+A build with kill points also aborts if a recount runs in one piece.
+"""
+
+import contextlib
+import re
+import struct
+from pathlib import Path
+
+from common import page
+
+# isort: split
+from harness import JetStream, becomes, code, in_batch, seqs, settings
+from natsd import Server, add, equal, main, true
+from rig import Cluster
+
+OTHERS = 600  # subjects; the subject `key` has the sequences 1 and 2
+LAST = OTHERS + 2
+EXPECT = "Nats-Expected-Last-Subject-Sequence"
+USES = {}
+
+
+def use(**config):
+	"""Declares a use of a stream with that configuration.  It is called with a client, the stream's name and its key."""
+	def declare(function):
+		USES[function.__name__] = function, config
+	return declare
+
+
+def key_seqs(js, name, key):
+	return [m.seq for m in js.contents(name, key)]
+
+
+@use()
+def get(js, name, key):
+	equal(js.api("STREAM.MSG.GET." + name, {"last_by_subj": key})["message"]["seq"], 2)
+
+
+@use(allow_direct=True)
+def direct(js, name, key):
+	equal(js.request(f"$JS.API.DIRECT.GET.{name}.{key}").headers["Nats-Sequence"], "2")
+
+
+@use()
+def listing(js, name, key):
+	equal(js.api("STREAM.INFO." + name, {"subjects_filter": name + ".*"})["state"]["subjects"], {key: 2})
+
+
+@use()
+def create(js, _, key):
+	equal(code(js.publish(key, headers={EXPECT: 0})), 10071)
+
+
+@use()
+def update(js, _, key):
+	equal(js.publish(key, headers={EXPECT: 2}).get("seq"), LAST + 1)
+
+
+@use(max_msgs_per_subject=2)
+def put(js, name, key):
+	js.store(key)
+	becomes(lambda: key_seqs(js, name, key), [2, LAST + 1])
+
+
+@use(max_msgs_per_subject=2, discard="new", discard_new_per_subject=True)
+def lock(js, _, key):
+	equal(js.publish(key)["error"]["description"], "maximum messages per subject exceeded")
+
+
+@use(max_msgs=LAST)
+def evict(js, name, key):
+	js.store(name + ".n.0")
+	becomes(lambda: key_seqs(js, name, key), [2])
+
+
+@use(allow_rollup_hdrs=True)
+def rollup(js, name, key):
+	js.store(key, headers={"Nats-Rollup": "sub"})
+	becomes(lambda: key_seqs(js, name, key), [LAST + 1])
+
+
+@use(allow_atomic=True)
+def batch(js, name, key):
+	js.post(name + ".n.0", headers=in_batch("b", 1) | {EXPECT: 2, EXPECT + "-Subject": name + ".*"})
+	equal(js.publish(key, headers=in_batch("b", 2, 1)).get("seq"), LAST + 2)
+
+
+@use()
+def delete(js, name, key):
+	js.remove(2, stream=name)
+	equal(js.api("STREAM.MSG.GET." + name, {"last_by_subj": key})["message"]["seq"], 1)
+
+
+@use()
+def purge(js, name, key):
+	equal(js.api("STREAM.PURGE." + name, {"filter": key, "keep": 1})["purged"], 1)
+	equal(key_seqs(js, name, key), [2])
+
+
+@use()
+def consume(js, name, key):
+	equal(js.consumer(stream=name, filter_subject=key)["num_pending"], 2)
+	equal(seqs(js.fetch(2, stream=name)), [1, 2])
+
+
+@use()
+def watch(js, name, key):
+	js.consumer(stream=name, filter_subject=key, deliver_policy="last_per_subject")
+	equal(seqs(js.fetch(1, stream=name)), [2])
+
+
+def create_streams(js, names):
+	for name in names:
+		js.stream(name, **USES[name][1])
+		js.store(name + ".key", name + ".key")
+		js.fill(OTHERS, name + ".n.{}")
+
+
+def pass_verification(js):
+	"""After a start each turn verifies 1,000 keys of one stream, which would find the damage first."""
+	js.stream("M", storage="memory")
+	js.store(*["m.a"] * 4 * len(USES))
+
+
+def damage(server, key):
+	"""Changes the last sequence in the key's entry, beneath the running server."""
+	entry = re.compile(re.escape(key.encode()) + b"\0?" + re.escape(struct.pack("<QQ", 1, 2)))
+	found = 0
+	for path in Path(server.dir).glob("**/index/**/*"):
+		with contextlib.suppress(FileNotFoundError, IsADirectoryError), path.open("r+b") as file:
+			for match in entry.finditer(file.read()):
+				file.seek(match.end() - 8)
+				found += file.write(b"\x07")
+	true(found, f"the index has {key}")
+
+
+def recounts(server):
+	return server.log().count("its index is damaged")
+
+
+def each_use_waits_for_the_recount():
+	with Server(settings(), http=True) as server, JetStream(server) as js:
+		create_streams(js, USES)
+		js.restart()
+		pass_verification(js)
+		for done, (name, (function, _)) in enumerate(USES.items(), 1):
+			damage(server, name + ".key")
+			function(js, name, name + ".key")
+			equal((name, js.state(name)["num_subjects"], recounts(server)), (name, OTHERS + 1, done))
+		equal(page(server, "healthz")["status"], "ok")
+
+
+def another_stream_is_served_first():
+	with Server(settings()) as server, JetStream(server) as js:
+		js.stream()
+		js.store("s.key", "s.key")
+		js.fill(30000, "s.n.{}")
+		js.restart()
+		pass_verification(js)
+		damage(server, "s.key")
+		replies = js.listen()
+		js.post("$JS.API.STREAM.MSG.GET.S", {"last_by_subj": "s.key"}, reply=replies.subject)
+		js.post("$JS.API.STREAM.MSG.GET.M", {"seq": 1}, reply=replies.subject)
+		equal([m.json["message"]["subject"] for m in replies.take(2)], ["m.a", "s.key"])
+
+
+def replicas_agree_after_each_has_found_damage():
+	names = ["put", "evict", "rollup", "delete", "purge"]
+	with Cluster() as c:
+		create_streams(c.js, names)
+		for name in names:
+			c.agreed_state(name)
+		for node in c.servers:
+			node.finish()
+		c.recover()
+		pass_verification(c.js)
+		for name in names:
+			c.hosts(name)
+			for node in c.servers:
+				damage(node, name + ".key")
+			USES[name][0](c.js, name, name + ".key")
+			c.agreed_state(name)
+		becomes(lambda: [recounts(node) for node in c.servers], [len(names)] * 3)
+
+
+for case in (each_use_waits_for_the_recount, another_stream_is_served_first, replicas_agree_after_each_has_found_damage):
+	add(case.__name__, case, server=False, natsd_only=True)
+
+main()
