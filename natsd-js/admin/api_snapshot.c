@@ -18,10 +18,10 @@
 #include "natsd-js/replica/replica.h"
 #include "natsd-js/stream/publish.h"
 
-#define COLLECT_NS (4 * NS_PER_S)
-#define REPEAT_NS  (500 * NS_PER_MS)
-#define ASK_STEPS  16u
-#define LIST_STEPS 2u
+#define COLLECT_NS  (4 * NS_PER_S)
+#define REPEAT_NS   (500 * NS_PER_MS)
+#define ASK_STEPS   16u
+#define CHECK_STEPS 2u
 
 struct collection {
 	struct awaited *awaited;
@@ -30,8 +30,8 @@ struct collection {
 	struct backup_consumer *consumers;
 	size_t count, room, missing;
 	bool listed;
-	char last_name[JS_NAME_MAX + 1]; /* that the listing has reached */
-	size_t asked;			 /* the place of the round of questions that is under way */
+	struct name_walk listing; /* at the last name that was listed */
+	size_t asked;		  /* the place of the round of questions that is under way */
 	struct { /* the search for consumers of this server that were deleted since they were listed */
 		uint64_t stream_id, deletions; /* when the last one began */
 		bool running;
@@ -41,22 +41,6 @@ struct collection {
 };
 
 /* ---- listing ---- */
-
-static uint32_t
-first_above(const struct name_list *list, struct str name)
-{
-	uint32_t low = 0, high = list->count;
-
-	while (low < high) {
-		uint32_t mid = low + (high - low) / 2;
-
-		if (str_cmp(list->at[mid].name, name) <= 0)
-			low = mid + 1;
-		else
-			high = mid;
-	}
-	return (low);
-}
 
 static void
 reserve(struct collection *x, struct arena *memory, size_t room)
@@ -75,14 +59,29 @@ list_one(struct collection *x, struct arena *memory, struct str name, bool assig
 {
 	bool remote = assigned && (c == NULL || c->replica == NULL || c->replica->duty != DUTY_LEAD);
 
-	steps_take(LIST_STEPS);
-	str_terminate(x->last_name, sizeof(x->last_name), name);
 	if ((!assigned && (c->replica != NULL || c->config->direct)) || !backup_includes(&x->choice, name))
 		return;
 	if (x->count == x->room)
 		reserve(x, memory, 2 * x->room);
 	x->consumers[x->count++] = (struct backup_consumer){ .name = must_copy(memory, name), .remote = remote };
 	x->missing += remote;
+}
+
+/* A walk keeps its place by name, so one serves both lists.  false: both have ended. */
+static bool
+list_next(struct collection *x, struct arena *memory, const struct name_list *assigned, const struct name_list *own)
+{
+	struct name_walk in_assigned = x->listing, in_own = x->listing;
+	const struct name_entry *a = name_walk_next(&in_assigned, assigned, NULL) ? &assigned->at[in_assigned.place[0]] : NULL;
+	const struct name_entry *o = name_walk_next(&in_own, own, NULL) ? &own->at[in_own.place[0]] : NULL;
+	int order;
+
+	if (a == NULL && o == NULL)
+		return (false);
+	order = a == NULL ? 1 : o == NULL ? -1 : str_cmp(a->name, o->name);
+	x->listing = order <= 0 ? in_assigned : in_own;
+	list_one(x, memory, (order <= 0 ? a : o)->name, order <= 0, order >= 0 ? o->item : NULL);
+	return (true);
 }
 
 /* A slice of the assigned consumers and those of this server, merged by name. */
@@ -92,18 +91,12 @@ list_consumers(struct collection *x, struct arena *memory, const struct api_call
 	const struct name_list *own = &c->rq->stream->consumers, none = { .count = 0 };
 	const struct asset *stream = call_asset(c, STR_NONE);
 	const struct name_list *assigned = stream == NULL ? &none : &stream->listed;
-	uint32_t i = first_above(assigned, str_of(x->last_name)), k = first_above(own, str_of(x->last_name));
 
 	if (x->room == 0)
 		reserve(x, memory, 1 + (size_t)MAX(assigned->count, own->count));
-	while (!(x->listed = i >= assigned->count && k >= own->count) && !steps_spent()) {
-		int order = i >= assigned->count ? 1 : k >= own->count ? -1 : str_cmp(assigned->at[i].name, own->at[k].name);
-
-		list_one(x, memory, (order <= 0 ? assigned->at[i] : own->at[k]).name, order <= 0,
-		    order >= 0 ? own->at[k].item : NULL);
-		i += order <= 0;
-		k += order >= 0;
-	}
+	do
+		x->listed = !list_next(x, memory, assigned, own);
+	while (!x->listed && !steps_spent());
 }
 
 /* ---- the states of other servers ---- */
@@ -240,7 +233,7 @@ drop_deleted(struct collection *x, struct js_stream *s)
 	for (; x->check.at < x->count && !steps_spent(); x->check.at++) {
 		const struct backup_consumer *c = &x->consumers[x->check.at];
 
-		steps_take(LIST_STEPS);
+		steps_take(CHECK_STEPS);
 		if (c->remote || js_consumer_find(s, c->name) != NULL)
 			x->consumers[x->check.kept++] = *c;
 	}
