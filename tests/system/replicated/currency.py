@@ -7,11 +7,11 @@ import os
 import signal
 import time
 
-from rig import ACCOUNTS, META, Cluster, Node, Session, Shared, eventually
+from rig import ACCOUNTS, META, PATIENCE, Cluster, Node, Session, Shared, chance, eventually, frozen, text_of
 
 # isort: split
 from harness import LONG, SECOND, becomes, code, has, schedule, seqs
-from natsd import equal, seconds, test, true
+from natsd import equal, seconds, test, true, wait_until
 from topology import page, reload
 
 shared = Shared()
@@ -105,6 +105,72 @@ def a_backup_fails_without_one_of_its_consumers(c):
 	host.crash()
 	true('"C" does not answer' in js.ask("STREAM.SNAPSHOT.S", {"deliver_subject": "x"})["error"]["description"], "the reason")
 	js.api("STREAM.SNAPSHOT.S", {"deliver_subject": "x", "natsd_exclude": ["C"]})
+
+
+def ask_for_backup(js, **options):
+	"""The inboxes of its chunks and of its reply."""
+	chunks, reply = js.listen(), js.listen()
+	js.post("$JS.API.STREAM.SNAPSHOT.S", {"deliver_subject": chunks.subject, **options}, reply=reply.subject)
+	return chunks, reply
+
+
+def leads_and_stores_again(c, node):
+	c.elect(node)
+	c.js.store("s.a")
+	c.agreed_state()
+
+
+@case(natsd_only=True)
+def a_backup_goes_on_when_its_server_steps_down(c):
+	"""The step-down arrives while the consumer is saved, and the chunks last until another server leads."""
+	count = 2000
+	c.js.stream()
+	c.js.consumer(max_ack_pending=-1, ack_wait=3600 * SECOND)
+	c.js.fill(count)
+	c.js.fetch(count)
+	c.js.store("s.a", body=(text := chance.randbytes(150000).hex()))
+	becomes(lambda: c.agreed_state("S.C"), {"delivered": count, "pending": count}, PATIENCE)
+	old, new, _ = c.hosts()
+	c.elect(old, "S.C")
+	js = c.connect(old)
+	chunks, reply = ask_for_backup(js, chunk_size=1024, window_size=4096)
+	js.post("$JS.API.STREAM.LEADER.STEPDOWN.S", {"placement": {"preferred": new.name}}, reply=js.listen().subject)
+	begun, other = js.checked(reply.next().json), c.connect(new)
+
+	def has_moved():
+		"""One chunk is acknowledged each time, or the server would give the client up."""
+		taken.append(m := chunks.next())
+		true(m.reply, f"an early end: {m.status}")
+		js.pub(m.reply)
+		return (info := other.attempt("$JS.API.STREAM.INFO.S")) and info.text and \
+			info.json.get("cluster", {}).get("leader") not in (None, old.name)
+	taken = []
+	wait_until(has_moved, "another leader", PATIENCE, every=0.1)
+	request, rest = js.download(chunks, begun)
+	leads_and_stores_again(c, old)
+	c.js.api("STREAM.DELETE.S")
+	await_no_stream(c)
+	c.js.checked(c.js.restore(request, b"".join(m.payload for m in taken) + rest))
+	has(c.agreed_state(), messages=count + 1)
+	equal(text_of(c.js.api("STREAM.MSG.GET.S", {"seq": count + 1})["message"]), text)
+	equal(c.agreed_state("S.C"), {"delivered": count, "pending": count})
+
+
+@case(natsd_only=True)
+def a_backup_is_refused_if_its_server_steps_down_while_it_asks_for_consumers(c):
+	c.js.stream()
+	c.js.consumer(num_replicas=1)
+	host = c.leader("S.C")
+	old, new = c.others(host)
+	c.elect(old, META, "S")
+	js = c.connect(old)
+	with frozen(host, "js"):
+		_, reply = ask_for_backup(js)
+		js.api("STREAM.LEADER.STEPDOWN.S", {"placement": {"preferred": new.name}})
+	error = reply.next().json["error"]
+	true(error["err_code"] == 10009 or "does not answer" in error["description"], error)  # the latter on a slow machine
+	leads_and_stores_again(c, old)
+	c.js.backup()
 
 
 def backup_and_delete(c):

@@ -164,8 +164,12 @@ class Session(JetStream):
 
 	def backup(self, name="S"):
 		"""The body of the matching restore request, and the archive."""
-		inbox, chunks = self.listen(), []
-		reply = self.api("STREAM.SNAPSHOT." + name, {"deliver_subject": inbox.subject})
+		inbox = self.listen()
+		return self.download(inbox, self.api("STREAM.SNAPSHOT." + name, {"deliver_subject": inbox.subject}))
+
+	def download(self, inbox, reply):
+		"""The rest of backup(), after that reply to its request."""
+		chunks = []
 		while (m := eventually(lambda: self.poll(inbox, 1), "a chunk")).payload:
 			chunks.append(m.payload)
 			if m.reply:

@@ -2,13 +2,14 @@
 """Work that grows with the assignments or with a consumer's deliveries runs in slices.  A build with kill points
 aborts on a long turn, and has such small slices that these sizes span many."""
 
+import contextlib
 import itertools
 
 from rig import META, PATIENCE, Shared, eventually, frozen
 
 # isort: split
-from harness import SECOND, becomes, has
-from natsd import equal, true, wait_until
+from harness import SECOND, becomes, code, has
+from natsd import equal, seconds, true, wait_until
 from topology import page, reload
 
 shared = Shared(jetstream="meta_compact: 8192")
@@ -207,6 +208,27 @@ def a_restored_interest_stream_gets_no_leader_that_lacks_its_consumers(c):
 	becomes(lambda: c.agreed_state()["messages"], 49)
 
 
+@case(natsd_only=True, long=True)
+def a_restore_fails_after_a_minute_if_a_large_consumer_gets_no_replicas(c):
+	count = 3000
+	c.js.stream()
+	c.js.consumer(**PATIENT)
+	c.js.fill(count)
+	c.js.fetch(count)
+	state = {"delivered": count, "pending": count}
+	becomes(lambda: c.agreed_state("S.C"), state, PATIENCE)
+	end, host = upload_anew(c, c.js.backup())
+	for node in c.others(host):
+		node.finish()
+	reply = c.connect(host).attempt(end, timeout=60 + seconds(PATIENCE))
+	true(reply is not None, "a reply to the end of the restore")
+	equal(code(reply.json), 10062)
+	true('its consumer "C" is not replicated yet' in reply.json["error"]["description"], reply.text)
+	c.recover()
+	has(c.agreed_state(), messages=count)
+	equal(c.agreed_state("S.C"), state)
+
+
 @case(natsd_only=True)
 def a_backup_lists_many_consumers_while_one_is_deleted(c):
 	c.js.stream(num_replicas=1)
@@ -221,15 +243,19 @@ def a_backup_lists_many_consumers_while_one_is_deleted(c):
 
 @case(natsd_only=True)
 def many_open_deliveries_outlive_the_logs_of_all_members(c):
-	count = 4000
+	count = 18000
 	c.js.stream()
 	c.js.consumer(**PATIENT, mem_storage=True)
-	c.js.fill(count)
+	for first in range(0, count, 3000):
+		c.js.fill(3000, first=first)
 	c.js.ack(c.js.fetch(count)[1])
 	state = {"delivered": count, "pending": count - 1}
 	becomes(lambda: c.agreed_state("S.C"), state, PATIENCE)
-	for node in c.servers:
-		node.kill_role("raft")
+	with contextlib.ExitStack() as stack:
+		for node in c.servers:  # or a new natsd-raft would get the log from one that still runs
+			stack.enter_context(frozen(node, "raft"))
+		for node in c.servers:
+			node.kill_role("raft")
 	c.recover()
 	c.change_leader("S.C")
 	equal(c.agreed_state("S.C"), state)
