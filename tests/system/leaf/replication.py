@@ -3,6 +3,8 @@
 
 import contextlib
 import json
+import os
+import signal
 import socket
 
 from leaves import RawHub, accounts, block, client, listener, nats_server, port, raw_leaf, remote, start
@@ -107,6 +109,25 @@ def own_domain_and_migration():
 			equal(page(server, "jsz?natsd=1")["immovable"], [{"account": "A", "stream": "STAYS"}])
 		reload(server, configs[name].replace("account: A,", "account: A, disabled: true,"))
 		wait_until(lambda: api(server, "$JS.API.STREAM.LEADER.STEPDOWN.MOVES") and leader() == name, "its return", 30)
+
+
+@test(server=False, natsd_only=True)
+def a_new_front_ends_the_migration_that_the_last_one_began():
+	"""natsd-js logs a migration only for an account that was not cut off, so a second line shows that the first ended."""
+	def migrates_anew():
+		os.kill(front := b.role("front"), signal.SIGKILL)
+		b.role("front", other_than=front)
+		with contextlib.suppress(Failure):  # on a slow machine the delay may pass before the front reaches natsd-js
+			return wait_until(lambda: b.log().count(line) > 1, "a second migration", 3)
+
+	hub, line = RawHub(), "Moving the leaders of account A away"
+	links = block(remote(hub, 'account: A, jetstream_cluster_migrate: {leader_migrate_delay: "1s"}'))
+	with start(member("a")) as a, start(member("b", a) + links) as b:
+		b.tolerant = True
+		create(b, "S", num_replicas=2)
+		hub.socket.close()
+		b.wait_log(line)
+		wait_until(migrates_anew, "the end of the first migration", 15)
 
 
 main()
