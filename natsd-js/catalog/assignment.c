@@ -4,6 +4,7 @@
 #include "common/message/account_table.h"
 #include "natsd-js/api/api_level.h"
 #include "natsd-js/api/pick.h"
+#include "natsd-js/api/reserved.h"
 #include "natsd-js/catalog/assignment.h"
 #include "natsd-js/core/blame.h"
 #include "natsd-js/core/must.h"
@@ -128,6 +129,11 @@ assignment_consumer_config(const struct assignment *as, struct api_failure *why)
 	buf_free(&request);
 	if (c == NULL)
 		return (NULL);
+	if (js_is_reserved(c->deliver_subject)) { /* an older nats-server accepts that as meta leader */
+		consumer_config_free(c);
+		(void)api_fail(why, API_CONSUMER_INVALID_DELIVER_SUBJECT, NULL, NULL);
+		return (NULL);
+	}
 	if (c->durable_name.n == 0 && c->inactive_threshold == 0)
 		c->inactive_threshold = EPHEMERAL_THRESHOLD;
 	c->pause_until.zone = 0;

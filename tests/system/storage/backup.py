@@ -290,6 +290,7 @@ def a_consumer_is_read_in_any_order_and_refused_when_malformed(server):
 			(b'{%s,"state":{},}' % config, "invalid character"), (b'{%s "state":{}}' % config, "invalid character"),
 			(b'{%s,"state":{}}}' % config, "after top-level"), (b'{%s,"state":{1:2}}' % config, "invalid character"),
 			(b'{%s,"state":{"pending":{"x":{}}}}' % config, "invalid number"),
+			(b'{"config":{"deliver_subject":"$JS.API.INFO"},"state":{}}', "invalid push consumer deliver subject"),
 		):
 			reply = restore(text)
 			true(cause in reply.get("error", {}).get("description", ""), f"{text}: {reply}")

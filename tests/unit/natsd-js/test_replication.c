@@ -89,6 +89,18 @@ START_TEST(assignments_are_written_byte_for_byte)
 }
 END_TEST
 
+START_TEST(a_consumer_with_a_reserved_deliver_subject_is_unsupported)
+{
+	struct assignment *as = assignment_read(pick_document(STR("{\"client\":{\"acc\":\"A\"},\"stream\":\"S\","
+	    "\"name\":\"C\",\"group\":{\"name\":\"G\",\"peers\":[\"12345678\"]},"
+	    "\"consumer\":{\"deliver_subject\":\"$JS.API.INFO\"}}")), &STR("S"));
+
+	ck_assert_ptr_nonnull(as);
+	ck_assert_pstr_eq(as->unsupported, "unsupported - config error: invalid push consumer deliver subject");
+	assignment_free(as);
+}
+END_TEST
+
 START_TEST(the_meta_snapshot_lists_assignments)
 {
 	struct buf text = BUF_INIT(SIZE_MAX);
@@ -374,6 +386,7 @@ UNIT_MAIN("replication", tcase_add_test(tc, a_snapshot_is_written_and_read_in_sl
     tcase_add_test(tc, one_acknowledgement_of_many_exhausted_is_applied_in_parts);
     tcase_add_test(tc, consumers_that_are_alike_share_a_location);
     tcase_add_test(tc, assignments_are_written_byte_for_byte);
+    tcase_add_test(tc, a_consumer_with_a_reserved_deliver_subject_is_unsupported);
     tcase_add_test(tc, the_meta_snapshot_lists_assignments);
     tcase_add_test(tc, plain_packed_and_batched_messages);
     tcase_add_test(tc, a_gap_of_a_mirror_is_a_range);
