@@ -116,6 +116,58 @@ def an_unreadable_stream_is_offline_and_untouched(server):
 
 
 @on_files
+def an_unreadable_block_returns_and_an_overwritten_one_is_lost(server):
+	with JetStream(server) as js:
+		block = two_streams(server, js)
+	server.stop()
+	away = block.rename(store_of(server).parent / "away")
+	block.symlink_to(block.name)  # not even root can open it
+	server.start()
+	with JetStream(server) as js:
+		true("open block" in js.ask("STREAM.MSG.GET.BAD", seq=20)["error"]["description"], "the reason")
+		js.must("CONSUMER.CREATE.BAD.C", stream_name="BAD", config={"durable_name": "C", "ack_policy": "explicit"})
+		equal(js.request("$JS.API.CONSUMER.MSG.NEXT.BAD.C", b'{"batch":1,"expires":50000000}').payload, b"")
+		true("error" not in js.store("GOOD.x") and js.get("GOOD", 1), "the other stream is affected")
+	server.stop()
+	away.replace(block)
+	server.start()
+	with JetStream(server) as js:
+		equal([js.pull("BAD", "C").payload, js.get("BAD", 20)], [b"<BAD 1>", b"<BAD 20>"])
+	server.stop()
+	block.write_bytes(b"rubbish")
+	server.start()
+	with JetStream(server) as js:
+		equal([js.get("BAD", seq) for seq in (1, 20)], [None, None])
+		equal((js.state("BAD")["lost"]["msgs"], js.store("BAD.x")["seq"]), (list(range(1, 21)), 21))
+		true("error" not in js.store("GOOD.x") and js.get("GOOD", 1), "the other stream is affected")
+
+
+@on_files
+def a_consumer_outlives_damage_to_one_copy_and_its_loss_spares_the_others(server):
+	def positions_after(damage):
+		server.stop()
+		state.write_bytes(damage(state.read_bytes()))
+		server.start()
+		with JetStream(server) as js:
+			return {c["name"]: c["ack_floor"]["stream_seq"] for c in js.must("CONSUMER.LIST.BAD")["consumers"]}
+
+	with JetStream(server) as js:
+		state = two_streams(server, js).parent / "state"
+		for name in "CD":
+			js.must(f"CONSUMER.CREATE.BAD.{name}", stream_name="BAD", config={"durable_name": name, "ack_policy": "explicit"})
+			js.request(js.pull("BAD", name).reply, b"+ACK")
+	for key in b"cursor/", b"consumer/C":
+		equal(positions_after(lambda data, key=key: key.upper().join(data.rsplit(key, 1))), {"C": 1, "D": 1})
+	equal(positions_after(lambda data: data), {"C": 1, "D": 1})
+	with JetStream(server) as js:
+		js.store("BAD.x")  # a last batch without a whole copy would count as unfinished
+	equal(positions_after(lambda data: data.replace(b"consumer/C", b"CONSUMER/C")), {"D": 1})
+	server.wait_log("batches of its state file are damaged")
+	with JetStream(server) as js:
+		equal(js.pull("BAD", "D").payload, b"<BAD 2>")
+
+
+@on_files
 def a_configuration_of_a_later_release_is_offline(server):
 	with JetStream(server) as js:
 		folder = two_streams(server, js).parent
