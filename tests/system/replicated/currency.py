@@ -114,6 +114,19 @@ def ask_for_backup(js, **options):
 	return chunks, reply
 
 
+def step_down(js, successor):
+	js.post("$JS.API.STREAM.LEADER.STEPDOWN.S", {"placement": {"preferred": successor.name}}, reply="unused")
+
+
+def has_given_way(js, successor):
+	"""Whether another server than the session's leads.  If a transfer has failed, it is asked for again."""
+	info = js.attempt("$JS.API.STREAM.INFO.S")
+	leader = info and info.text and info.json.get("cluster", {}).get("leader")
+	if leader == js.server.name:
+		step_down(js, successor)
+	return leader and leader != js.server.name
+
+
 def leads_and_stores_again(c, node):
 	c.elect(node)
 	c.js.store("s.a")
@@ -134,17 +147,15 @@ def a_backup_goes_on_when_its_server_steps_down(c):
 	c.elect(old, "S.C")
 	js = c.connect(old)
 	chunks, reply = ask_for_backup(js, chunk_size=1024, window_size=4096)
-	js.post("$JS.API.STREAM.LEADER.STEPDOWN.S", {"placement": {"preferred": new.name}}, reply=js.listen().subject)
-	begun, other = js.checked(reply.next().json), c.connect(new)
+	step_down(js, new)
+	begun, taken = js.checked(reply.next().json), []
 
 	def has_moved():
 		"""One chunk is acknowledged each time, or the server would give the client up."""
 		taken.append(m := chunks.next())
 		true(m.reply, f"an early end: {m.status}")
 		js.pub(m.reply)
-		return (info := other.attempt("$JS.API.STREAM.INFO.S")) and info.text and \
-			info.json.get("cluster", {}).get("leader") not in (None, old.name)
-	taken = []
+		return has_given_way(js, new)
 	wait_until(has_moved, "another leader", PATIENCE, every=0.1)
 	request, rest = js.download(chunks, begun)
 	leads_and_stores_again(c, old)
@@ -166,7 +177,7 @@ def a_backup_is_refused_if_its_server_steps_down_while_it_asks_for_consumers(c):
 	js = c.connect(old)
 	with frozen(host, "js"):
 		_, reply = ask_for_backup(js)
-		js.api("STREAM.LEADER.STEPDOWN.S", {"placement": {"preferred": new.name}})
+		eventually(lambda: has_given_way(js, new), "another leader")
 	error = reply.next().json["error"]
 	true(error["err_code"] == 10009 or "does not answer" in error["description"], error)  # the latter on a slow machine
 	leads_and_stores_again(c, old)
