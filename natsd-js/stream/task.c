@@ -392,11 +392,18 @@ waits_for_batch(const struct js_stream *s)
 	    (js_stream_is_busy(s) || !lane_has_room(s->lane, s->batch_bytes)));
 }
 
+/* What one message displaces is removed in the same order on every replica, also where a part of that has to wait. */
+static bool
+waits_for_earlier_task(const struct js_stream *s, const struct task *t)
+{
+	return (!STAILQ_EMPTY(&s->tasks) && t->filter.n > 0 && (t->kind == TASK_PURGE || t->kind == TASK_LIMITS));
+}
+
 static void
 start(struct js_stream *s, struct task *t)
 {
 	struct err err;
-	enum store_result r = waits_for_batch(s) ? STORE_BUSY : slice(s, t, &err);
+	enum store_result r = waits_for_batch(s) || waits_for_earlier_task(s, t) ? STORE_BUSY : slice(s, t, &err);
 
 	drop_progress(t);
 	if (r == STORE_BUSY)
@@ -418,7 +425,8 @@ task_enforce_limits(struct js_stream *s, const struct str *subject)
 	struct err err;
 
 	/* Nearly always the first call is enough. */
-	if (waits_for_batch(s) || STORE_TRY(stream_enforce(s->stored, &s->limits, subject, &err)) != STORE_OK)
+	if (waits_for_batch(s) || !STAILQ_EMPTY(&s->tasks) ||
+	    STORE_TRY(stream_enforce(s->stored, &s->limits, subject, &err)) != STORE_OK)
 		start(s, &(struct task){ .kind = TASK_LIMITS,
 		    .filter = subject != NULL ? *subject : STR_NONE });
 }

@@ -12,7 +12,7 @@ from pathlib import Path
 from common import page
 
 # isort: split
-from harness import JetStream, becomes, code, in_batch, seqs, settings
+from harness import JetStream, becomes, code, from_now, has, in_batch, schedule, seqs, settings
 from natsd import Server, add, equal, main, true
 from rig import Cluster
 
@@ -124,11 +124,11 @@ def pass_verification(js):
 	js.store(*["m.a"] * 4 * len(USES))
 
 
-def damage(server, key):
+def damage(server, key, first=1):
 	"""Changes the last sequence in the key's entry, beneath the running server."""
-	entry = re.compile(re.escape(key.encode()) + b"\0?" + re.escape(struct.pack("<QQ", 1, 2)))
+	entry = re.compile(re.escape(key.encode()) + b"\0?" + re.escape(struct.pack("<QQ", first, 2)))
 	found = 0
-	for path in Path(server.dir).glob("**/index/**/*"):
+	for path in Path(server.dir).glob("**/index*/**/*"):
 		with contextlib.suppress(FileNotFoundError, IsADirectoryError), path.open("r+b") as file:
 			for match in entry.finditer(file.read()):
 				file.seek(match.end() - 8)
@@ -166,16 +166,20 @@ def another_stream_is_served_first():
 		equal([m.json["message"]["subject"] for m in replies.take(2)], ["m.a", "s.key"])
 
 
+def restart_cluster(c):
+	for node in c.servers:
+		node.finish()
+	c.recover()
+	pass_verification(c.js)
+
+
 def replicas_agree_after_each_has_found_damage():
 	names = ["put", "evict", "rollup", "delete", "purge"]
 	with Cluster() as c:
 		create_streams(c.js, names)
 		for name in names:
 			c.agreed_state(name)
-		for node in c.servers:
-			node.finish()
-		c.recover()
-		pass_verification(c.js)
+		restart_cluster(c)
 		for name in names:
 			c.hosts(name)
 			for node in c.servers:
@@ -185,7 +189,24 @@ def replicas_agree_after_each_has_found_damage():
 		becomes(lambda: [recounts(node) for node in c.servers], [len(names)] * 3)
 
 
-for case in (each_use_waits_for_the_recount, another_stream_is_served_first, replicas_agree_after_each_has_found_damage):
+def a_schedule_that_ends_displaces_no_other_message():
+	"""On a follower its purge finds the damage, and the limit must wait for that purge."""
+	with Cluster() as c:
+		c.js.stream(allow_msg_schedules=True, max_msgs=LAST)
+		c.js.store("s.oldest")
+		c.js.store("s.key", headers=schedule("@at " + from_now(3600)))
+		c.js.fill(OTHERS, "s.n.{}")
+		c.agreed_state()
+		restart_cluster(c)
+		_, follower, _ = c.hosts()
+		damage(follower, "s.key", first=2)
+		c.js.store("s.cancel", headers={"Nats-Schedule-Next": "purge", "Nats-Scheduler": "s.key"})
+		has(c.agreed_state(), first_seq=1, messages=LAST)
+		equal((recounts(follower), re.findall(r".*(?:differs|repair).*", follower.log())), (1, []))
+
+
+for case in (each_use_waits_for_the_recount, another_stream_is_served_first, replicas_agree_after_each_has_found_damage,
+             a_schedule_that_ends_displaces_no_other_message):
 	add(case.__name__, case, server=False, natsd_only=True)
 
 main()
