@@ -298,20 +298,25 @@ check_headers(struct publish *p)
 
 /* ---- the stream's limits ---- */
 
-static uint64_t
-count_subject(const struct publish *p)
+/* Sets p->on_subject. */
+static int
+count_subject(struct publish *p)
 {
 	const struct publish *earlier = in_flight_on(p, p->proposed.m.subject);
 	struct filter_state found = { .messages = 0 };
 	struct stream_filter *f;
+	enum store_result r;
 	struct err err;
 
-	if (earlier != NULL)
-		return (earlier->on_subject);
+	if (earlier != NULL) {
+		p->on_subject = earlier->on_subject + 1;
+		return (0);
+	}
 	f = must_have(stream_filter_new(p->stream->stored, &p->proposed.m.subject, 1));
-	(void)stream_filtered(f, 0, &found, &err);
+	r = stream_filtered(f, 0, &found, &err);
 	stream_filter_free(f);
-	return (found.messages);
+	p->on_subject = found.messages + 1;
+	return (r == STORE_OK ? 0 : -1);
 }
 
 /* What stream_admits says, with the earlier messages of the batch counted. */
@@ -320,7 +325,9 @@ batch_refusal(struct publish *p, const struct stream_limits *l)
 {
 	struct stream *stored = p->stream->stored;
 
-	if (l->max_per_subject > 0 && (p->on_subject = count_subject(p) + 1) > l->max_per_subject) {
+	if (l->max_per_subject > 0 && count_subject(p) != 0)
+		return ("the messages of the subject cannot be counted");
+	if (l->max_per_subject > 0 && p->on_subject > l->max_per_subject) {
 		if (l->discard_new_per_subject)
 			return ("maximum messages per subject exceeded");
 	} else if (l->max_msgs > 0 && stream_messages(stored) + ++p->before->added > l->max_msgs) {

@@ -15,6 +15,7 @@ struct stream_removal {
 	struct over *over;     /* subjects that are still above their limit */
 	struct expiry *expiry; /* an unfinished stream_expire */
 
+	bool limit_missed; /* a subject could not be counted, so it may be above its limit */
 	bool ttl_ignored;
 	int64_t max_age;  /* ns; 0: none */
 	uint64_t ageless; /* no message below this sequence will ever be too old */

@@ -182,6 +182,8 @@ expire_one(struct expiring *x, const struct store_message *m, enum removal why)
 
 	if (bounded_reads_are_late())
 		return (read_is_late(x->err));
+	if (x->may != NULL && s->sums->doubtful) /* it may be the last one */
+		return (recount_failure(x->err));
 	/* A replica that has restarted knows no refusals, and must remove the same messages. */
 	if (last && was_refused(s, seq)) {
 		x->refused = true;

@@ -88,6 +88,7 @@ enforce_subject(struct enforcing *e, struct str subject, uint64_t max)
 		sum = stream_sum(e->stream, subject);
 		if (bounded_reads_are_late())
 			return (read_is_late(e->err));
+		e->stream->removal->limit_missed |= e->stream->sums->doubtful;
 		if (sum == NULL || sum->count <= max)
 			break;
 		result = subject_settle(e->stream, sum, e->err);
@@ -233,8 +234,13 @@ enum store_result
 stream_enforce(struct stream *s, const struct stream_limits *l, const struct str *subject,
     struct err *err)
 {
-	enum store_result result = enforce(s, l, subject, err);
+	enum store_result result;
 
+	if (s->removal->limit_missed && !s->sums->doubtful)
+		subject = NULL;
+	result = enforce(s, l, subject, err);
+	if (subject == NULL && result == STORE_OK && !s->sums->doubtful)
+		s->removal->limit_missed = false;
 	/* Until now it remembered that the subjects were done. */
 	if (subject == NULL && result != STORE_BUSY)
 		over_forget(s);

@@ -205,8 +205,25 @@ def a_schedule_that_ends_displaces_no_other_message():
 		equal((recounts(follower), re.findall(r".*(?:differs|repair).*", follower.log())), (1, []))
 
 
+def a_batch_is_refused_while_its_subject_cannot_be_counted():
+	with Server(settings()) as server, JetStream(server) as js:
+		js.stream(allow_atomic=True, max_msgs_per_subject=2, discard="new", discard_new_per_subject=True)
+		js.store("s.key", "s.key")
+		js.fill(OTHERS, "s.n.{}")
+		js.store(*(f"s.large.{n}" for n in range(20)), body="x" * 1000000)  # three blocks
+		js.restart()
+		pass_verification(js)
+		block, = Path(server.dir).glob("**/00000002.blk")
+		block.unlink()
+		block.mkdir()
+		damage(server, "s.key")
+		for headers in (in_batch("b", 1, 1), None):
+			equal(js.publish("s.key", headers=headers).get("error", {}).get("description"),
+			      "the messages of the subject cannot be counted")
+
+
 for case in (each_use_waits_for_the_recount, another_stream_is_served_first, replicas_agree_after_each_has_found_damage,
-             a_schedule_that_ends_displaces_no_other_message):
+             a_schedule_that_ends_displaces_no_other_message, a_batch_is_refused_while_its_subject_cannot_be_counted):
 	add(case.__name__, case, server=False, natsd_only=True)
 
 main()

@@ -196,29 +196,110 @@ START_TEST(the_smallest_stream_is_recounted_first)
 }
 END_TEST
 
-/* "No such message" would let a publish that expects none overwrite one. */
-START_TEST(a_lookup_fails_while_the_recount_cannot_read_a_block)
+static void
+turn_while_recounting(void)
 {
-	struct store_message m;
-	char path[128], aside[136];
-
-	reopen_without_sums(SUMS_IN_MEMORY);
-	snprintf(path, sizeof(path), "%s/natsd/streams/%016" PRIx64 "/00000003.blk", rig.dir, stream_uid(rig.stream));
-	snprintf(aside, sizeof(aside), "%s/aside", rig.dir);
-	ck_assert(rename(path, aside) == 0 && mkdir(path, 0700) == 0);
 	for (unsigned turns = 0; stream_is_recounting(rig.stream); turns++) {
 		turn();
 		ck_assert_uint_lt(turns, 50000);
 	}
-	ck_assert(last_in_turn(STR("k.17"), &m) == STORE_ERROR);
-	ck_assert(rmdir(path) == 0 && rename(aside, path) == 0);
+}
+
+static char block_path[128], block_aside[136];
+
+static void
+fail_recount(void)
+{
+	reopen_without_sums(SUMS_IN_MEMORY);
+	snprintf(block_path, sizeof(block_path), "%s/natsd/streams/%016" PRIx64 "/00000003.blk", rig.dir,
+	    stream_uid(rig.stream));
+	snprintf(block_aside, sizeof(block_aside), "%s/aside", rig.dir);
+	ck_assert(rename(block_path, block_aside) == 0 && mkdir(block_path, 0700) == 0);
+	turn_while_recounting();
+}
+
+static void
+mend_recount(void)
+{
+	struct store_message m;
+
+	ck_assert(rmdir(block_path) == 0 && rename(block_aside, block_path) == 0);
 	store_handles_drop(rig.store, stream_uid(rig.stream), 3);
 	now = mono_add_ms(now, 1000);
 	for (unsigned turns = 0; last_in_turn(STR("k.17"), &m) != STORE_OK; turns++) {
 		turn();
 		ck_assert_uint_lt(turns, 50000);
 	}
+}
+
+/* "No such message" would let a publish that expects none overwrite one. */
+START_TEST(a_lookup_fails_while_the_recount_cannot_read_a_block)
+{
+	struct store_message m;
+
+	fail_recount();
+	ck_assert(last_in_turn(STR("k.17"), &m) == STORE_ERROR);
+	mend_recount();
 	expect_counts();
+	slice_rig_end(&rig);
+}
+END_TEST
+
+static bool
+may_expire(void *arg, const struct store_message *m, enum removal why, bool last)
+{
+	(void)arg;
+	(void)m;
+	(void)why;
+	return (!last);
+}
+
+/* The last message of a subject would go without its delete marker. */
+START_TEST(nothing_that_may_need_a_marker_expires_while_the_recount_fails)
+{
+	enum store_result result;
+
+	fail_recount();
+	stream_max_age(rig.stream, 1, 1);
+	IN_TURN(result, STORE_TRY(stream_expire_at(rig.stream, INT64_MAX / 2, may_expire, NULL, NULL)));
+	ck_assert_uint_eq(stream_messages(rig.stream), MESSAGES);
+	ck_assert(result == STORE_ERROR);
+	slice_rig_end(&rig);
+}
+END_TEST
+
+static void
+append_within(const struct stream_limits *limits)
+{
+	enum store_result result;
+	char text[16];
+	struct str subject = name_of((unsigned)(stream_last_seq(rig.stream) + 1) % SUBJECTS, text);
+
+	steps_begin_turn(STEPS_SLICE_MIN);
+	append_next();
+	steps_end_turn();
+	do {
+		IN_TURN(result, STORE_TRY(stream_enforce(rig.stream, limits, &subject, NULL)));
+		turn();
+	} while (result == STORE_BUSY);
+	ck_assert(result == STORE_OK);
+}
+
+START_TEST(a_limit_per_subject_is_made_up_for_after_a_failed_recount)
+{
+	const struct stream_limits limits = { .max_per_subject = 4 };
+	const uint64_t full = 4 * SUBJECTS;
+
+	fail_recount();
+	steps_begin_turn(UINT32_MAX);
+	while (stream_messages(rig.stream) < full)
+		append_next();
+	steps_end_turn();
+	append_within(&limits);
+	ck_assert_uint_eq(stream_messages(rig.stream), full + 1);
+	mend_recount();
+	append_within(&limits);
+	ck_assert_uint_eq(stream_messages(rig.stream), full);
 	slice_rig_end(&rig);
 }
 END_TEST
@@ -364,6 +445,8 @@ UNIT_MAIN("store_rebuild",
     tcase_add_loop_test(tc, a_lookup_counts_nothing_itself, 0, SUMS_PLACES);
     tcase_add_test(tc, the_smallest_stream_is_recounted_first);
     tcase_add_test(tc, a_lookup_fails_while_the_recount_cannot_read_a_block);
+    tcase_add_test(tc, nothing_that_may_need_a_marker_expires_while_the_recount_fails);
+    tcase_add_test(tc, a_limit_per_subject_is_made_up_for_after_a_failed_recount);
     tcase_add_test(tc, a_count_waits_for_the_recount);
     tcase_add_test(tc, the_id_log_moves_to_a_new_key_in_slices);
     tcase_add_loop_test(tc, a_bulk_removal_is_sliced_by_bytes, 0, 2);
