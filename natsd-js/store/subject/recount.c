@@ -45,8 +45,7 @@ exceeds_cache(const struct stream *s)
 	const struct store *store = s->store;
 
 	return (s->sums->subjects.bytes > store->options.subject_cache && s->sums->subjects.dirty >= ROOM_LEAST &&
-	    s->sums->recount.state == RECOUNT_RUNNING && store->subjects->index != NULL && !store->subjects->failing &&
-	    !store->subjects->damaged);
+	    s->sums->recount.state == RECOUNT_RUNNING && store->subjects->index != NULL && !store->subjects->failing);
 }
 
 /* Outside a turn: writes the sums counted so far to the index, unless older ones are on their way there. */
@@ -325,6 +324,7 @@ void
 recount_tend(struct store *store, struct mono now)
 {
 	struct subject_cache *c = store->subjects;
+	bool tried = false;
 	uint64_t least;
 
 	if (c->recount_failed && !mono_before(now, c->recount_retry_at))
@@ -333,10 +333,12 @@ recount_tend(struct store *store, struct mono now)
 		return;
 	least = least_messages(store);
 	c->recounting = least != UINT64_MAX;
-	for (struct stream *s = store->all; s != NULL && !(c->recount_advanced && steps_spent()); s = s->next_all)
+	for (struct stream *s = store->all; s != NULL && !(tried && steps_spent()); s = s->next_all)
 		if (stream_is_recounting(s) && (s->messages <= SMALL_MESSAGES || s->messages / 2 <= least) &&
 		    !waits_for_checkpoint(s)) {
-			(void)STORE_TRY(count_on(s, NULL));
-			c->recount_advanced = true;
+			bounded_reads_begin();
+			(void)count_on(s, NULL);
+			c->recount_advanced |= !bounded_reads_end();
+			tried = true;
 		}
 }

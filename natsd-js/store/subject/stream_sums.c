@@ -37,7 +37,6 @@ void
 stream_sums_damaged(struct stream *s)
 {
 	store_report(s->store, false, "stream %016" PRIx64 ": its index is damaged, and made again", s->uid);
-	s->store->subjects->damaged = true;
 	recount_request(s);
 }
 
@@ -82,12 +81,10 @@ ask(struct stream *s, struct str subject, struct sum *found)
 	result = bounded_reads_are_late() ? SUMS_LATE : sums_find(s->store->subjects->index, s->uid, subject, found);
 	if (result != SUMS_ERROR)
 		return (result);
-	if (s->sums->doubtful) {
-		s->store->subjects->damaged = true;
+	if (s->sums->doubtful)
 		s->sums->recount.state = RECOUNT_INDEX_FAILED;
-	} else {
+	else
 		stream_sums_damaged(s);
-	}
 	return (SUMS_NONE);
 }
 
@@ -487,8 +484,7 @@ renewal_end(struct errand *errand, struct store *store)
 	if (store == NULL)
 		return;
 	store->subjects->renewing = false;
-	store->subjects->damaged = sums_worn(store->subjects->index);
-	if (!store->subjects->damaged)
+	if (!sums_worn(store->subjects->index))
 		store_report(store, false, "the subject index was replaced and will be rebuilt");
 }
 
@@ -502,7 +498,6 @@ store_sums_renewal(struct store *store)
 		return (NULL);
 	*x = (struct renewal){ .errand = { renewal_run, renewal_end }, .index = c->index, .keys = &store->shared->keys };
 	c->renewing = true;
-	c->damaged = false;
 	c->verify_uid = 0;
 	for (struct stream *s = store->all; s != NULL; s = s->next_all)
 		index_lost(s);

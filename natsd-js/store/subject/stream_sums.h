@@ -29,7 +29,6 @@ struct stream_sums {
 struct subject_cache { /* of one owner */
 	struct sums *index; /* NULL: all sums are in memory */
 	bool failing;	    /* the last batch could not be written */
-	bool damaged;
 	bool renewing; /* the thread of the jobs has it to itself */
 	uint64_t verify_uid; /* the stream whose part is being verified; 0: none is left */
 	unsigned fetched;    /* sums read from it since the last trim */
@@ -38,7 +37,7 @@ struct subject_cache { /* of one owner */
 
 	/* Some stream has such work left for the turns. */
 	bool trimming, behind, recounting;
-	bool recount_advanced; /* in the last turn */
+	bool recount_advanced; /* in the last turn, without a late read */
 	bool recount_failed;   /* some recount could not read a block */
 	struct mono recount_retry_at;
 };

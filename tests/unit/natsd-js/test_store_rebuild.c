@@ -304,6 +304,36 @@ START_TEST(a_limit_per_subject_is_made_up_for_after_a_failed_recount)
 }
 END_TEST
 
+/* The owner would spin for as long as the disk hangs. */
+START_TEST(a_recount_whose_read_is_late_asks_for_no_turn_at_once)
+{
+	reopen_without_sums(SUMS_IN_MEMORY);
+	bounded_reads_begin();
+	bounded_reads_give_up();
+	turn();
+	(void)bounded_reads_end();
+	ck_assert(stream_is_recounting(rig.stream) && !store_has_slices(rig.store));
+	turn_while_recounting();
+	expect_counts();
+	slice_rig_end(&rig);
+}
+END_TEST
+
+START_TEST(the_recount_of_a_damaged_index_keeps_to_the_cache)
+{
+	reopen_without_sums((enum sums_place)_i);
+	turn_while_recounting();
+	stream_sums_damaged(rig.stream);
+	for (unsigned turns = 0; stream_is_recounting(rig.stream); turns++) {
+		turn();
+		ck_assert_uint_lt(turns, 50000);
+		ck_assert(turns == 0 || rig.stream->sums->subjects.dirty < SUBJECTS);
+	}
+	expect_counts();
+	slice_rig_end(&rig);
+}
+END_TEST
+
 /* The recount finds the loss, and goes on. */
 START_TEST(a_recount_passes_a_missing_block)
 {
@@ -447,6 +477,8 @@ UNIT_MAIN("store_rebuild",
     tcase_add_test(tc, a_lookup_fails_while_the_recount_cannot_read_a_block);
     tcase_add_test(tc, nothing_that_may_need_a_marker_expires_while_the_recount_fails);
     tcase_add_test(tc, a_limit_per_subject_is_made_up_for_after_a_failed_recount);
+    tcase_add_test(tc, a_recount_whose_read_is_late_asks_for_no_turn_at_once);
+    tcase_add_loop_test(tc, the_recount_of_a_damaged_index_keeps_to_the_cache, SUMS_IN_INDEX, SUMS_PLACES);
     tcase_add_test(tc, a_count_waits_for_the_recount);
     tcase_add_test(tc, the_id_log_moves_to_a_new_key_in_slices);
     tcase_add_loop_test(tc, a_bulk_removal_is_sliced_by_bytes, 0, 2);
