@@ -109,6 +109,8 @@ def removals_cure_it(kind, reserve):
 			server.wait_log("the disk is full")
 			true(js.get("S", 1) == first, "a read")
 			for verb in "STREAM.PURGE.T", "STREAM.DELETE.U":
+				if kind == "btrfs" and "DELETE" in verb:  # it needs free space even to overwrite the journal
+					wait_until((store_of(server) / "reserve").exists, "a new reserve")
 				fill(server)
 				left = real_bytes(store_of(server), ".blk") - 8e6
 				wait_until(lambda verb=verb: "error" not in js.ask(verb), verb, every=0.1)
