@@ -565,8 +565,8 @@ fold(char b)
 	return (b >= 'A' && b <= 'Z' ? (char)(b | 0x20) : b);
 }
 
-bool
-json_in_key_is(struct str quoted, const char *name)
+static bool
+decoded_key_is(struct str quoted, const char *name)
 {
 	char text[JSON_IN_TEXT_MAX(KEY_MAX * 6)];
 	size_t n, i = 0;
@@ -586,4 +586,20 @@ json_in_key_is(struct str quoted, const char *name)
 		name++;
 	}
 	return (i == n && *name == '\0');
+}
+
+/* A key is compared with each field of its record, and nearly always differs in its first bytes. */
+bool
+json_in_key_is(struct str quoted, const char *name)
+{
+	const char *key = quoted.p + 1;
+	size_t n = quoted.n - 2;
+
+	for (size_t i = 0; i < n; i++) {
+		if (key[i] == '\\' || (uint8_t)key[i] >= 0x80)
+			return (decoded_key_is(quoted, name));
+		if (name[i] == '\0' || fold(key[i]) != name[i])
+			return (false);
+	}
+	return (name[n] == '\0');
 }
