@@ -17,6 +17,7 @@
 
 #define WRAPPER_WORDS_MAX 16
 #define PROGRAM_FD (CTL_LOG_FD + 1) /* until it runs */
+#define DESCRIPTOR_TABLE 16384
 
 /* A sanitizer makes every turn of a role longer by about that factor (tests/system/local.mk). */
 #ifdef NATSD_SANITIZED
@@ -120,6 +121,17 @@ place_descriptors(int ctl, int log, const struct program *p)
 	closefrom(PROGRAM_FD + 1);
 }
 
+/* Once a process has threads, Linux stops the caller for 10 to 20 ms each time it doubles this table. */
+static void
+grow_descriptor_table(void)
+{
+	long most = sysconf(_SC_OPEN_MAX);
+	int fd = fcntl(CTL_FD, F_DUPFD, (most > 0 && most < DESCRIPTOR_TABLE ? (int)most : DESCRIPTOR_TABLE) - 1);
+
+	if (fd != -1)
+		close(fd);
+}
+
 static void
 standard_descriptors(int err)
 {
@@ -206,6 +218,7 @@ become(enum role role, const struct program *p, char *const *wrapper, pid_t pare
 		_exit(127);
 	standard_descriptors(err);
 	place_descriptors(ctl, log, p);
+	grow_descriptor_table();
 	leave_signals_to_us();
 	make_environment(role, envp);
 	for (; wrapper != NULL && wrapper[n] != NULL && n < WRAPPER_WORDS_MAX; n++)

@@ -130,6 +130,16 @@ def reload_without_descriptors(server):
 		equal(page(server, "/healthz"), {"status": "ok"})
 
 
+@test(workers=(2,), start=False, natsd_only=True)
+def the_descriptor_table_is_grown_before_any_thread(server):
+	if not Path("/proc/self/status").exists():
+		raise Skip("needs Linux")
+	under(server, "sh", "-c", 'ulimit -n 1000 && exec "$@"', "sh")
+	server.start()
+	status = Path(f"/proc/{server.role('front')}/status").read_text()
+	true(int(re.search(r"FDSize:\s*(\d+)", status)[1]) >= 1000, status)
+
+
 @test(http=True)
 def cpu_is_measured_over_a_second(server):
 	begin = time.monotonic()
