@@ -394,6 +394,8 @@ check_stream(struct list *faults, const struct js_stream *s, uint32_t parts)
 		write_fault(faults, s, "write error", "the disk does not complete its writes");
 	} else if (s->lane->index == STORAGE_FILE && bounded_reads_are_stuck()) {
 		write_fault(faults, s, "read error", "the disk does not complete its reads");
+	} else if (stream_unreadable(s->stored) != NULL) {
+		write_fault(faults, s, "read error", stream_unreadable(s->stored));
 	} else if (s->lane->index == STORAGE_FILE && store_is_full(s->lane->store)) {
 		write_fault(faults, s, "write error", "the disk is full");
 	} else if ((lost = stream_lost(s->stored, (parts & QUERY_PAST_LOSSES) != 0)) > 0) {

@@ -11,6 +11,7 @@
 
 #define TICK_NS		 (250 * NS_PER_MS)
 #define TICKS_PER_SECOND 4u
+#define GIVE_WAY_NS	 (60 * NS_PER_S)
 
 #define LOG_BUDGET_PART 64u /* of the room; images and the previous generation multiply it */
 #define LOG_BUDGET_MIN ((uint64_t)1 << 20)
@@ -43,6 +44,29 @@ resign_if_stuck(struct cluster *cl)
 		group_command(&cl->meta, GROUP_STEP_DOWN, 0, STR_NONE);
 	if (changed || (stuck && !pass_is_running(cl, PASS_STUCK)))
 		pass_begin(cl, PASS_STUCK, (struct pass_ops){ .replica = abstain_if_stuck });
+}
+
+/* The replica stays eligible, because the copies of the others may be no better.  Then each leads for a while. */
+static void
+give_way_if_unreadable(struct replica *r)
+{
+	int64_t now = r->cluster->js->now;
+
+	if (!r->group.leading || r->stepping_down || !can_hand_over(&r->group) || now < r->gives_way_at ||
+	    r->stream->stored == NULL || stream_unreadable(r->stream->stored) == NULL)
+		return;
+	r->gives_way_at = now + GIVE_WAY_NS;
+	replica_step_down(r, 0);
+}
+
+static void
+resign_if_unreadable(struct cluster *cl)
+{
+	struct store *owner;
+
+	for (unsigned i = 0; (owner = store_owner_at(cl->js->lanes[STORAGE_FILE]->store, i)) != NULL; i++)
+		if (store_has_unreadable(owner) && !pass_is_running(cl, PASS_UNREADABLE))
+			pass_begin(cl, PASS_UNREADABLE, (struct pass_ops){ .replica = give_way_if_unreadable });
 }
 
 /* An exhausted lane fires no timers, but the logs have to go on up to the purge or deletion that frees space. */
@@ -79,8 +103,10 @@ on_tick(struct timer *t)
 	apply_while_exhausted(cl);
 	if (!bounded_reads_are_stuck())
 		cl->control->reads_worked_at = cl->js->now;
-	if (cl->control->ticks % TICKS_PER_SECOND == 0)
+	if (cl->control->ticks % TICKS_PER_SECOND == 0) {
 		resign_if_stuck(cl);
+		resign_if_unreadable(cl);
+	}
 	if (cl->control->has_strays && cl->control->ticks % TICKS_PER_SECOND == 0)
 		host_register_strays(cl);
 	if (cl->js->now >= cl->groups.prune_at)

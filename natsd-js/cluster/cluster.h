@@ -24,7 +24,7 @@ struct replica;
 
 enum pass_kind {
 	PASS_REPAIR, PASS_PROPOSALS, PASS_CONSUMERS, PASS_ORPHANS, PASS_EXHAUSTED, PASS_STUCK, PASS_STRAYS, PASS_LOGS,
-	PASS_USAGE, PASS_KINDS
+	PASS_USAGE, PASS_UNREADABLE, PASS_KINDS
 };
 
 struct pass_ops { /* one of the first four is set */

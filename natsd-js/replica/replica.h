@@ -91,6 +91,7 @@ struct replica {
 	struct group group;
 	enum duty duty;
 	int64_t resume_until;
+	int64_t gives_way_at; /* not before: its next step-down for an unreadable block */
 	bool parks;	    /* it is counted in its stream's `waits` */
 	bool confirmed;	    /* its assignment is known to have held after the server's start */
 	bool seeking;	    /* a task searches for the consumer's first sequence */

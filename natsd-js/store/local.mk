@@ -16,6 +16,7 @@ natsd_js_store_libstore_a_SOURCES = \
 	natsd-js/store/block/large.c natsd-js/store/block/large.h natsd-js/store/block/large_write.c \
 	natsd-js/store/block/load.c natsd-js/store/block/messages.c natsd-js/store/block/pin.c \
 	natsd-js/store/block/pin.h natsd-js/store/block/read.c natsd-js/store/block/tail.c \
+	natsd-js/store/block/unreadable.c \
 	natsd-js/store/subject/prefixes.c natsd-js/store/subject/prefixes.h natsd-js/store/subject/recount.c \
 	natsd-js/store/subject/recount.h natsd-js/store/subject/stream_sums.c natsd-js/store/subject/stream_sums.h \
 	natsd-js/store/subject/subjects.c natsd-js/store/subject/subjects.h natsd-js/store/subject/sums.c \

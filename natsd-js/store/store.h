@@ -294,6 +294,12 @@ int64_t stream_created(const struct stream *);
  * is not known, which is not the same as nothing. */
 const char *stream_fenced(const struct stream *);
 
+/* stream_unreadable - why one of its block files cannot be read; NULL: none has failed.  The store tries such
+ *	files again each second.  A read that has only timed out does not count.
+ * store_has_unreadable - that may be so for a stream of this owner. */
+const char *stream_unreadable(const struct stream *);
+bool store_has_unreadable(const struct store *);
+
 /* stream_is_recounting - its subject sums are being rebuilt, in the store's turns.  Calls that need
  * a subject's sum are late, as on a hung disk (STORE_TRY); stream_state has too few subjects. */
 bool stream_is_recounting(const struct stream *);

@@ -21,7 +21,7 @@ STORE_TESTS = tests/unit/natsd-js/test_store_model tests/unit/natsd-js/test_stor
 	tests/unit/natsd-js/test_store_kill tests/unit/natsd-js/test_store_limits tests/unit/natsd-js/test_store_later tests/unit/natsd-js/test_store_sums \
 	tests/unit/natsd-js/test_store_slices tests/unit/natsd-js/test_store_costs \
 	tests/unit/natsd-js/test_store_room tests/unit/natsd-js/test_store_upkeep \
-	tests/unit/natsd-js/test_store_space tests/unit/natsd-js/test_store_rebuild \
+	tests/unit/natsd-js/test_store_space tests/unit/natsd-js/test_store_rebuild tests/unit/natsd-js/test_store_reports \
 	tests/unit/natsd-js/test_store_coding tests/unit/natsd-js/test_store_coded tests/unit/natsd-js/test_store_sealed
 check_PROGRAMS += $(STORE_TESTS)
 TESTS += $(STORE_TESTS)
@@ -104,6 +104,10 @@ tests_unit_natsd_js_test_store_later_SOURCES = tests/unit/natsd-js/test_store_la
 	tests/unit/natsd-js/store_rig.h tests/unit/natsd-js/store_rig.c
 tests_unit_natsd_js_test_store_later_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
 tests_unit_natsd_js_test_store_later_LDADD = $(STORE_TEST_LIBS)
+tests_unit_natsd_js_test_store_reports_SOURCES = tests/unit/natsd-js/test_store_reports.c tests/unit/natsd-js/store_dir.h \
+	tests/unit/natsd-js/store_rig.h tests/unit/natsd-js/store_rig.c
+tests_unit_natsd_js_test_store_reports_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
+tests_unit_natsd_js_test_store_reports_LDADD = $(STORE_TEST_LIBS)
 tests_unit_natsd_js_test_store_limits_SOURCES = tests/unit/natsd-js/test_store_limits.c tests/unit/natsd-js/store_dir.h \
 	tests/unit/natsd-js/store_rig.h tests/unit/natsd-js/store_rig.c
 tests_unit_natsd_js_test_store_limits_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)

@@ -61,7 +61,8 @@ struct block {
 	bool broken;	     /* a write or sync of its file failed: it is never written again */
 	bool changed;	     /* since the state file was written */
 	bool ends_early;     /* its last message was appended since then, with RECORD_EARLY */
-	bool unreadable;     /* as it was last reported */
+	bool unreadable;     /* a read of its file has failed, and no retry has succeeded since */
+	bool has_strays;     /* its file has messages that no state names, so it is set aside in the end */
 
 	/* Its bytes. */
 	uint32_t synced, cut, len; /* in the file; with those of the running job; all */
@@ -148,6 +149,7 @@ struct block_list { /* of one stream */
 	struct pins *pins;	     /* of running snapshots */
 	struct block *ghosts;
 	struct early early;
+	char read_error[120]; /* of one of its unreadable blocks; empty: it has none */
 };
 
 struct open_block {
@@ -183,6 +185,12 @@ struct spares {
 	struct mono looked_at;
 };
 
+struct read_retry { /* the pass over the streams with unreadable blocks */
+	bool wanted;
+	struct mono at; /* of the next one */
+	uint64_t uid;	/* where the running one goes on; 0: none runs */
+};
+
 struct block_cache { /* of one owner */
 	uint64_t tail_bytes; /* in all blocks, waiting or on their way */
 	struct spares spares;
@@ -193,6 +201,7 @@ struct block_cache { /* of one owner */
 	struct open_block open[STORE_HANDLES]; /* at the hash of uid and number, or not at all */
 	struct window window;
 	struct contents_page pages[4];
+	struct read_retry retry;
 
 	struct larges *larges;			/* the sync thread's */
 	struct large *large_first, *large_last; /* on their way */
@@ -320,6 +329,14 @@ enum store_result block_scan(struct block *,
 bool stream_has_readers(const struct stream *);
 void store_handles_drop(struct store *, uint64_t uid, uint32_t number); /* number 0: all of it */
 void open_block_close(struct store *, struct open_block *); /* also when it is none */
+
+/* block_open - 0: its file can be opened; -1, also if it is missing. */
+int block_open(struct block *, struct err *);
+
+/* unreadable.c */
+/* block_read_failed - a read has ended with STORE_ERROR.  store_retry_reads - in each turn. */
+void block_read_failed(struct block *, const struct err *);
+void store_retry_reads(struct store *, struct mono now);
 
 /* load.c: what it holds */
 /* block_know - dead is known; block_steps - and where the messages are.

@@ -58,6 +58,7 @@ block_lost(struct block *b, uint64_t seq)
 	if (s->told != NULL && !s->store->replaying)
 		s->told(s->told_arg, seq, seq, STR_NONE, REMOVAL_LOST);
 	s->store->blocks->on_loss(s, seq);
+	s->point_moves = true; /* so that an index without the loss is seen to be outdated */
 	s->epoch++;
 	s->messages--;
 	b->live--;

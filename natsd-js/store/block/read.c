@@ -139,6 +139,12 @@ file_read(struct block *b, int handle, void *to, size_t n, uint32_t at)
 }
 
 int
+block_open(struct block *b, struct err *err)
+{
+	return (handle_get(b->stream, b->number, err) < 0 ? -1 : 0);
+}
+
+int
 block_file_read(struct block *b, void *to, size_t n, uint32_t at)
 {
 	int handle = handle_get(b->stream, b->number, NULL);
@@ -335,14 +341,19 @@ block_scan(struct block *b, int (*fn)(void *, const struct record *, uint32_t), 
 	struct scan x = { .fn = fn, .arg = arg };
 	enum store_result result = STORE_OK;
 	struct steps_held held = steps_hold();
+	struct err why;
 	int bad = 0;
 
 	steps_take(block_numbers(b) / 2 + b->len / STEPS_BYTES);
 	if (b->synced > 0)
-		result = scan_file(b, &x, &bad, err);
+		result = scan_file(b, &x, &bad, &why);
 	if (result == STORE_OK && bad == 0)
-		result = scan_rest(b, &x, &bad, err);
+		result = scan_rest(b, &x, &bad, &why);
 	steps_release(held);
+	if (result != STORE_OK)
+		block_read_failed(b, &why);
+	if (result != STORE_OK && err != NULL)
+		*err = why;
 	if (gaps != NULL)
 		*gaps = x.gaps;
 	if (bad != 0)
@@ -663,15 +674,6 @@ block_place(struct block *b, uint64_t seq, uint32_t *offset, struct record *r, s
 	return (result);
 }
 
-/* why: NULL when it works again. */
-static void
-report_reading(struct block *b, const struct err *why)
-{
-	b->unreadable = why != NULL;
-	store_report(b->stream->store, false, "stream %016" PRIx64 ": block %08x %s%s", b->stream->uid, b->number,
-	    why != NULL ? "cannot be read: " : "is read again", why != NULL ? why->text : "");
-}
-
 enum store_result
 read_is_late(struct err *err)
 {
@@ -698,8 +700,8 @@ block_read(struct block *b, uint64_t seq, struct record *r, struct err *err)
 	if (bounded_reads_are_late())
 		result = read_is_late(&why);
 	steps_take_bytes(result == STORE_OK ? r->bytes : 0);
-	if (b->unreadable != (result == STORE_ERROR))
-		report_reading(b, result == STORE_ERROR ? &why : NULL);
+	if (result == STORE_ERROR)
+		block_read_failed(b, &why);
 	if (result == STORE_OK) {
 		if (store->blocks->window.uid == 0 || store->blocks->window.uid != b->stream->uid ||
 		    store->blocks->window.number != b->number) {

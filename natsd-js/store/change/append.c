@@ -182,6 +182,7 @@ append_large(struct stream *s, struct record *r, size_t n, bool id, bool promise
 	extent_add(b, l);
 	take(s, b, sum, r, l->at);
 	large_send(s->store, l, s->uid);
+	s->point_moves = true;
 	stream_touch(s);
 	return (STORE_OK);
 }
@@ -236,6 +237,7 @@ append_whole(struct stream *s, struct record *r, size_t n, bool id, bool promise
 	/* It is hashed once, for both. */
 	journal_end_hashed(s->store->writer, STORE_J_MESSAGE, s->uid, PLACE_BYTES + r->bytes,
 	    PLACE_BYTES + RECORD_HASHED, record_hash(r, place));
+	s->point_moves = true;
 	stream_touch(s);
 	return (STORE_OK);
 }

@@ -57,8 +57,8 @@ block_gone(struct stream *s, struct block *b)
 {
 	if (b->last >= b->first)
 		removed_add(s, b->first, b->last);
-	if (block_has_file(b) && stream_gone_add(s, b->number, false) == 0)
-		s->blocks->gone[s->blocks->gone_count - 1].emptied = true;
+	if (block_has_file(b) && stream_gone_add(s, b->number, b->has_strays) == 0)
+		s->blocks->gone[s->blocks->gone_count - 1].emptied = !b->has_strays;
 	block_free(s->store, b);
 }
 

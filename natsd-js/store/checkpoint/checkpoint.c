@@ -277,13 +277,14 @@ stream_landed(struct store *store, struct job *j)
 		s->writes = WRITES_GOOD;
 		s->files->failures = 0;
 		keep_done(s);
-		s->point_commit = store->checkpoint->commit;
+		s->point_commit = j->commit;
 		stream_unfence(s);
 		compaction_landed(s);
 		return;
 	}
 	/* What the state file holds is not known: it is written anew. */
 	s->state_whole = s->files->resync = true;
+	s->point_moves |= j->commit != s->point_commit;
 	erasures_again(s, j);
 	for (uint32_t i = 0; i < j->gone_count; i++)
 		(void)stream_gone_add(s, j->gone[i].number, j->gone[i].keep);
@@ -421,10 +422,12 @@ cut_send(struct store *store)
 	for (j = store->checkpoint->waiting; j != NULL; j = j->next) {
 		store->checkpoint->running++;
 		j->keep_upto = store->checkpoint->commit;
+		if (j->commit > store->checkpoint->commit)
+			j->commit = store->checkpoint->commit;
 		if (j->uid != 0)
-			state_seal(j, store->checkpoint->commit);
+			state_seal(j, j->commit);
 		if (j->sums.whole)
-			j->sums.point.commit = store->checkpoint->commit;
+			j->sums.point.commit = j->commit;
 	}
 	if (store->checkpoint->waiting != NULL)
 		jobs_put(store->checkpoint->jobs, store->checkpoint->waiting);

@@ -43,12 +43,19 @@ struct checkpoint {
 	uint64_t spilled_after; /* the cut behind which message ids last had the thread */
 };
 
+/* Opening: the signs of a later batch than the last one that counts in the state file. */
+struct dropped_batch {
+	uint64_t commit;   /* as its point or the index says; 0: there is none, or the journal has made up for it */
+	uint64_t last_seq; /* as its point says; 0: that is damaged too */
+};
+
 struct stream_files {
 	bool resync;	   /* what they hold may be in the page cache only */
 	unsigned failures; /* jobs in a row */
 	struct mono probe_at;
 	uint8_t state_serial;		  /* of the state file's last batch */
 	uint64_t state_bytes, state_live; /* its size, and that when it was last written anew */
+	struct dropped_batch dropped;
 
 	/* As the catalogue had them at opening. */
 	char *said; /* the subjects; NULL: none */

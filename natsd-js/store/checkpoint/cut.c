@@ -199,6 +199,14 @@ store_mend_stage(struct store *store)
 	return (!bounded_reads_end());
 }
 
+/* A point names a new commit only if the journal has records of the stream up to it, so opening can tell a batch that
+ * was lost from one that was never finished.  A restore puts no records. */
+static uint64_t
+cut_commit(const struct stream *s)
+{
+	return (s->point_moves || s->hidden || s->point_commit == 0 ? UINT64_MAX : s->point_commit);
+}
+
 static void
 cut_done(struct stream *s)
 {
@@ -209,7 +217,7 @@ cut_done(struct stream *s)
 	small_written(s);
 	s->blocks->early = (struct early){ .on = s->blocks->early.bytes >= early_bytes(s->store) };
 	seqset_clear(&s->blocks->removed_fresh);
-	s->state_whole = false;
+	s->state_whole = s->point_moves = false;
 	s->blocks->erasure_count = 0;
 	if (s->ids != NULL)
 		s->ids->changed = false;
@@ -261,6 +269,7 @@ cut_stream(struct stream *s, struct err *err)
 		err_set(err, "out of memory");
 		return (NULL);
 	}
+	j->commit = cut_commit(s);
 	j->make_folder = !stream_has_folder(s);
 	/* What was unlinked stays away from now on: a state that is written anew does not know it. */
 	j->sync_folder |= (j->ids.wanted && j->ids.is_new) || s->files->resync ||

@@ -59,6 +59,7 @@ struct job {
 	uint32_t erasure_count;
 	struct job_gone *gone;
 	uint32_t gone_count;
+	uint64_t commit; /* that its points name; until it is sent, the most that they may */
 	struct buf state;
 	uint64_t state_at; /* where it is appended */
 	bool state_whole;  /* the file is written anew */

@@ -429,6 +429,7 @@ struct points {
 	uint8_t serial;
 	unsigned copies, whole; /* of the last batch */
 	unsigned damaged;	/* copies of those before it */
+	struct dropped_batch last; /* what the last point says */
 };
 
 static void
@@ -439,6 +440,7 @@ point_add(struct points *x, const struct record *r, size_t end, int64_t before)
 
 	(void)rd_u32(&in);
 	records = rd_u32(&in);
+	x->last = (struct dropped_batch){ .commit = rd_u64(&in), .last_seq = r->seq };
 	if (x->copies == 0 || r->flags != x->serial) {
 		x->damaged += x->copies == 0 || x->whole >= COPIES ? 0 : COPIES - x->whole;
 		x->last_end = x->end;
@@ -451,8 +453,8 @@ point_add(struct points *x, const struct record *r, size_t end, int64_t before)
 }
 
 /*
- * Which batches count.  Of the last one nothing does when no copy of it is whole: it was on its way
- * when the process ended, and the journal has all of it.
+ * Which batches count.  Of the last one nothing does when no copy of it is whole: it may have been on its way
+ * when the process ended, and then the journal has all of it.  The first one was synced before it got its name.
  */
 static struct points
 points_find(const struct record_bytes *p)
@@ -476,6 +478,8 @@ points_find(const struct record_bytes *p)
 	}
 	if (x.copies > 0 && x.whole == 0 && x.last_end > 0)
 		x.end = x.last_end;
+	else if (x.copies > 0 && x.whole == 0)
+		x.damaged = COPIES;
 	return (x);
 }
 
@@ -538,6 +542,7 @@ state_load(struct stream *s, int folder, struct err *err)
 	if (result == 0 && !e.point)
 		return (err_set(err, "state: no point of it stands"));
 	s->files->state_bytes = s->files->state_live = points.end;
+	s->files->dropped = points.last;
 	small_written(s);
 	blocks_order(s);
 	if (points.damaged > 0 || points.whole != COPIES) {

@@ -76,6 +76,7 @@ store_end(struct stream *s, enum store_journal type, size_t n)
 {
 	steps_take_bytes(n);
 	journal_end(s->store->writer, (uint16_t)type, s->uid, n);
+	s->point_moves = true;
 	s->store->commit->loose_bytes += LOOSE_BYTES + n;
 	if (s->why == REMOVAL_TTL)
 		s->store->commit->expiry_bytes += LOOSE_BYTES + n;

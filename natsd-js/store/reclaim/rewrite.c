@@ -132,7 +132,7 @@ blocks_rewrite(struct stream *s, uint32_t at, uint32_t count, struct err *err)
 		result = move_block(&m, s->blocks->list[i], err);
 		had = s->blocks->list[i]->live; /* known by now */
 		live += had;
-		damaged = m.to->live - before < had;
+		damaged = m.to->live - before < had || s->blocks->list[i]->has_strays;
 		if (result == 0 && block_has_file(s->blocks->list[i]) &&
 		    stream_gone_add(s, s->blocks->list[i]->number, damaged) != 0)
 			result = err_set(err, "out of memory");

@@ -99,8 +99,11 @@ stream_recover(struct stream *s, struct err *err)
 		s->messages += s->blocks->list[i]->live;
 		s->bytes += s->blocks->list[i]->bytes;
 	}
-	if (result == 0)
-		result = stream_sums_open(s, err);
+	/* A recount that an unreadable block has stopped is tried again in the turns. */
+	if (result == 0 && stream_sums_open(s, err) != 0 && stream_unreadable(s) == NULL)
+		result = -1;
+	if (s->sums->commit > s->files->dropped.commit)
+		s->files->dropped.commit = s->sums->commit;
 	disk_close(s->store->disk, folder);
 	if (result != 0)
 		stream_offline(s, err);
@@ -116,18 +119,24 @@ struct extras {
 		uint64_t last; /* highest sequence */
 		bool foreign;  /* nothing in it is of a block of this stream and number */
 		bool unread;   /* what it holds is not known */
+		bool doubtful; /* a batch of the state that is lost may have named it */
 	} *list;
 	uint32_t count, room;
+	uint32_t needed; /* files found of blocks with live messages */
 	bool no_memory;
 	struct buf spills; /* names of files of ids that an earlier process left */
 };
 
 static bool
-is_known(struct stream *s, uint32_t number)
+is_known(struct extras *x, uint32_t number)
 {
+	struct stream *s = x->stream;
+
 	for (uint32_t i = 0; i < s->blocks->count; i++)
-		if (s->blocks->list[i]->number == number && !block_is_new(s->blocks->list[i]))
+		if (s->blocks->list[i]->number == number && !block_is_new(s->blocks->list[i])) {
+			x->needed += s->blocks->list[i]->live > 0;
 			return (true); /* its end is looked at by itself */
+		}
 	for (uint32_t i = 0; i < s->blocks->gone_count; i++)
 		if (s->blocks->gone[i].number == number)
 			return (s->blocks->gone[i].there = true);
@@ -158,7 +167,7 @@ file_found(void *arg, const char *name, bool is_dir)
 	if (!is_dir && ids_spill_is_named(name))
 		(void)buf_add(&x->spills, name, strlen(name) + 1);
 	if (is_dir || strlen(name) != 12 || !number_parse(name, &number) ||
-	    is_known(x->stream, number))
+	    is_known(x, number))
 		return (true);
 	if (x->count == x->room) {
 		x->room = x->room * 2 + 16;
@@ -243,6 +252,19 @@ extra_span(struct stream *s, int folder, struct extra *e, uint64_t from)
 	free(data);
 }
 
+/* The sequences up to `last` were given out, and their messages are gone. */
+static void
+lose_up_to(struct stream *s, uint64_t last)
+{
+	struct block *b = s->blocks->count == 0 ? NULL : s->blocks->list[s->blocks->count - 1];
+	uint64_t before = s->last_seq;
+
+	if (b != NULL)
+		b->sealed = b->changed = true;
+	if (stream_apply_advance(s, last) == 0)
+		seqset_add(&s->blocks->lost, before + 1, last);
+}
+
 /*
  * A file that no point names: of a checkpoint that was not finished, and then the journal brought
  * back all that is in it.  If it did not, something is lost: the file gets another name, and its
@@ -252,9 +274,7 @@ extra_span(struct stream *s, int folder, struct extra *e, uint64_t from)
 static void
 extra_settle(struct stream *s, const struct extra *e, bool is_file)
 {
-	struct block *b = s->blocks->count == 0 ? NULL : s->blocks->list[s->blocks->count - 1];
 	bool lost = e->last > s->last_seq && e->last > s->blocks->cut_seq;
-	uint64_t before = s->last_seq;
 
 	if (e->number > s->blocks->last_number)
 		s->blocks->last_number = e->number;
@@ -262,11 +282,9 @@ extra_settle(struct stream *s, const struct extra *e, bool is_file)
 		store_report(s->store, true, "stream %016" PRIx64 ": block %08x holds sequences up to %"
 		    PRIu64 " that belong to nothing", s->uid, e->number, e->last);
 		for (uint32_t i = 0; i < s->blocks->count; i++)
-			s->blocks->list[i]->broken |= s->blocks->list[i]->number == e->number;
-		if (b != NULL)
-			b->sealed = b->changed = true;
-		if (stream_apply_advance(s, e->last) == 0)
-			seqset_add(&s->blocks->lost, before + 1, e->last);
+			if (s->blocks->list[i]->number == e->number)
+				s->blocks->list[i]->broken = s->blocks->list[i]->has_strays = true;
+		lose_up_to(s, e->last);
 	}
 	for (uint32_t i = 0; i < s->blocks->count; i++) {
 		if (!is_file || s->blocks->list[i]->number != e->number)
@@ -279,7 +297,10 @@ extra_settle(struct stream *s, const struct extra *e, bool is_file)
 	if (is_file && e->foreign && !lost)
 		store_report(s->store, true, "stream %016" PRIx64 ": file %08x.blk is no block of it",
 		    s->uid, e->number);
-	if (is_file && !e->unread && stream_gone_add(s, e->number, lost || e->foreign) == 0)
+	if (is_file && e->doubtful && !lost)
+		store_report(s->store, true, "stream %016" PRIx64 ": block %08x is not in its state file, "
+		    "and is set aside", s->uid, e->number);
+	if (is_file && !e->unread && stream_gone_add(s, e->number, lost || e->foreign || e->doubtful) == 0)
 		stream_touch(s);
 }
 
@@ -327,10 +348,56 @@ files_are_gone(struct stream *s)
 	store_report(s->store, true, "stream %016" PRIx64 ": %s", s->uid, s->fence);
 }
 
+/*
+ * The journal keeps the records of a batch until that is synced.  If it had none of them, the batch was finished and
+ * is damaged.  The index is then ahead of the stream.
+ */
+static bool
+batch_settle(struct stream *s)
+{
+	const struct dropped_batch *d = &s->files->dropped;
+
+	if (d->commit <= s->point_commit)
+		return (false);
+	store_report(s->store, true, "stream %016" PRIx64 " (" STR_FMT " > " STR_FMT "): the end of its state file is "
+	    "damaged, and its last changes to consumers, configuration and messages are lost", s->uid,
+	    STR_ARG(s->account), STR_ARG(s->name));
+	s->state_whole = s->point_moves = true;
+	recount_request(s);
+	stream_touch(s);
+	return (true);
+}
+
+/* A message that was removed before its checkpoint is in no block: only the point knows of its sequence. */
+static void
+sequences_settle(struct stream *s)
+{
+	uint64_t last = s->files->dropped.last_seq;
+
+	if (last <= s->last_seq || last <= s->blocks->cut_seq || last > STORE_SEQ_MAX)
+		return;
+	store_report(s->store, true, "stream %016" PRIx64 ": sequences %" PRIu64 " to %" PRIu64 " are lost", s->uid,
+	    s->last_seq + 1, last);
+	lose_up_to(s, last);
+}
+
+/* A compaction removes the old files only when the state names the new one. */
+static bool
+files_are_missing(const struct extras *x)
+{
+	const struct block_list *blocks = x->stream->blocks;
+	uint32_t needed = 0;
+
+	for (uint32_t i = 0; i < blocks->count; i++)
+		needed += !block_is_new(blocks->list[i]) && blocks->list[i]->live > 0;
+	return (x->needed < needed);
+}
+
 void
 stream_settle(struct stream *s)
 {
 	struct extras x = { .stream = s, .spills = BUF_INIT(1u << 20) };
+	bool batch_is_lost, doubt;
 	int folder;
 
 	s->sums->skip = false;
@@ -348,16 +415,30 @@ stream_settle(struct stream *s)
 			extra_span(s, folder, &x.list[i], 0);
 	else
 		x.count = 0;
+	batch_is_lost = batch_settle(s);
+	doubt = batch_is_lost || files_are_missing(&x);
 	gone_keep_found(s);
 	ends_settle(s, folder);
-	for (uint32_t i = 0; i < x.count; i++)
+	for (uint32_t i = 0; i < x.count; i++) {
+		x.list[i].doubtful = doubt && x.list[i].last != 0;
 		extra_settle(s, &x.list[i], true);
+	}
+	if (batch_is_lost)
+		sequences_settle(s);
 	spills_remove(&x, folder);
 	disk_close(s->store->disk, folder);
 	free(x.list);
 }
 
 /* ---- the journal ---- */
+
+void
+stream_replays(struct stream *s, uint64_t commit)
+{
+	s->point_moves = true;
+	if (commit <= s->files->dropped.commit)
+		s->files->dropped.commit = 0;
+}
 
 static int
 replay_create(struct store *store, const struct journal_entry *e, struct err *err)
@@ -373,6 +454,7 @@ replay_create(struct store *store, const struct journal_entry *e, struct err *er
 	s = store_by_uid(store, e->owner);
 	if (s != NULL && stream_is_young(s) && rd_end(&in) == 0) {
 		settle_folder(s);
+		stream_replays(s, e->commit);
 		stream_touch(s); /* the journal is all that has it */
 		return (first < 2 || stream_apply_advance(s, first - 1) == 0 ? 0 :
 		    err_set(err, "out of memory"));
@@ -621,6 +703,7 @@ store_replay(struct store *store, const struct journal_entry *e, struct err *err
 	stream_touch(s);
 	if (e->commit <= s->point_commit)
 		return (0);
+	stream_replays(s, e->commit);
 	s->sums->skip = e->commit <= s->sums->commit;
 	if (replay_change(s, e, &why) == 0)
 		return (0);

@@ -64,6 +64,28 @@ def the_audit_restores_lost_first_messages(c):
 
 
 @case(natsd_only=True)
+def a_leader_with_an_unreadable_block_hands_over(c):
+	js, node = c.js, c.servers[0]
+	js.stream()
+	js.fill(1, "s.unreadable")
+	js.consumer()
+	c.elect(node, "S", "S.C")
+
+	def blocks():
+		return [path for path in node.data.glob("**/*.blk") if b"s.unreadable" in path.read_bytes()]
+	block = wait_until(blocks, "a checkpoint", PATIENCE, every=0.1)[0]
+	os.link(block, away := block.with_name("away"))
+	(loop := block.with_name("loop")).symlink_to(block.name)
+	loop.replace(block)
+	node.restart_role("js")  # which may have the file open
+	eventually(lambda: "message" in js.request("$JS.API.STREAM.MSG.GET.S", {"seq": 1}).json, "another leader")
+	equal(js.fetch()[0].subject, "s.unreadable")
+	true("read error" in node.health(), node.health())
+	away.replace(block)
+	eventually(lambda: node.health() == "ok", "health")
+
+
+@case(natsd_only=True)
 def a_consumer_does_not_start_on_a_copy_that_is_behind(c):
 	js, late = c.js, c.servers[2]
 	js.stream()

@@ -5,6 +5,7 @@ and the kept stores of format 1."""
 import json
 import os
 import pwd
+import re
 import shutil
 import signal
 import subprocess
@@ -127,12 +128,12 @@ def an_unreadable_block_returns_and_an_overwritten_one_is_lost(server):
 		true("open block" in js.ask("STREAM.MSG.GET.BAD", seq=20)["error"]["description"], "the reason")
 		js.must("CONSUMER.CREATE.BAD.C", stream_name="BAD", config={"durable_name": "C", "ack_policy": "explicit"})
 		equal(js.request("$JS.API.CONSUMER.MSG.NEXT.BAD.C", b'{"batch":1,"expires":50000000}').payload, b"")
-		true("error" not in js.store("GOOD.x") and js.get("GOOD", 1), "the other stream is affected")
-	server.stop()
-	away.replace(block)
-	server.start()
-	with JetStream(server) as js:
+		only_bad_is_named(server, js)
+		away.replace(block)
+		wait_until(lambda: page(server, "/healthz")["status"] == "ok", "health", every=0.05)
 		equal([js.pull("BAD", "C").payload, js.get("BAD", 20)], [b"<BAD 1>", b"<BAD 20>"])
+	server.wait_log("can be read again")
+	equal(len(re.findall(r"\[ERR\].*\(\$G > BAD\) cannot be read: open block", server.log())), 1)
 	server.stop()
 	block.write_bytes(b"rubbish")
 	server.start()
@@ -140,6 +141,41 @@ def an_unreadable_block_returns_and_an_overwritten_one_is_lost(server):
 		equal([js.get("BAD", seq) for seq in (1, 20)], [None, None])
 		equal((js.state("BAD")["lost"]["msgs"], js.store("BAD.x")["seq"]), (list(range(1, 21)), 21))
 		true("error" not in js.store("GOOD.x") and js.get("GOOD", 1), "the other stream is affected")
+
+
+@on_files
+def a_recount_waits_for_an_unreadable_block(server):
+	with JetStream(server) as js:
+		block = two_streams(server, js)
+	server.stop()
+	away = block.rename(store_of(server).parent / "away")
+	block.symlink_to(".")  # a folder in its place
+	shutil.rmtree(store_of(server) / "index")
+	server.start()
+	server.wait_log("cannot be read")
+	with JetStream(server) as js:
+		only_bad_is_named(server, js)
+		away.replace(block)
+		wait_until(lambda: page(server, "/healthz")["status"] == "ok", "health", every=0.05)
+		wait_until(lambda: "message" in js.ask("STREAM.MSG.GET.BAD", last_by_subj="BAD.7"), "the recount", every=0.05)
+
+
+@on_files
+def the_loss_of_the_last_batch_of_a_state_file_is_reported(server):
+	with JetStream(server) as js:
+		state = two_streams(server, js).parent / "state"
+	server.stop()
+	server.configure(settings() + "\nnatsd { write_cache_age: 1h }")
+	server.start()
+	with JetStream(server) as js:
+		js.must("CONSUMER.CREATE.BAD.C", stream_name="BAD", config={"durable_name": "C", "ack_policy": "explicit"})
+	server.stop()
+	state.write_bytes(state.read_bytes().replace(b"consumer/C", b"CONSUMER/C"))
+	server.start()
+	with JetStream(server) as js:
+		equal((js.must("CONSUMER.LIST.BAD")["total"], js.get("BAD", 20), js.store("BAD.x")["seq"]), (0, b"<BAD 20>", 21))
+	server.wait_log("the end of its state file is damaged")
+	equal(len(re.findall(r"\[ERR\].*\(\$G > BAD\)", server.log())), 1)
 
 
 @on_files
@@ -160,7 +196,7 @@ def a_consumer_outlives_damage_to_one_copy_and_its_loss_spares_the_others(server
 		equal(positions_after(lambda data, key=key: key.upper().join(data.rsplit(key, 1))), {"C": 1, "D": 1})
 	equal(positions_after(lambda data: data), {"C": 1, "D": 1})
 	with JetStream(server) as js:
-		js.store("BAD.x")  # a last batch without a whole copy would count as unfinished
+		js.store("BAD.x")  # a last batch without a whole copy would be dropped altogether
 	equal(positions_after(lambda data: data.replace(b"consumer/C", b"CONSUMER/C")), {"D": 1})
 	server.wait_log("batches of its state file are damaged")
 	with JetStream(server) as js:
