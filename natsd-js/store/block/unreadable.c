@@ -52,13 +52,21 @@ report_fault(const struct stream *s, const char *why)
 	o->fault(o->arg, text);
 }
 
+/* These errors say nothing about the file. */
+static bool
+is_passing(int error)
+{
+	return (error == 0 || error == ENOMEM || error == EMFILE || error == ENFILE || error == EINTR ||
+	    error == ETIMEDOUT || bounded_reads_are_late());
+}
+
 /* A ghost is no part of its stream any more: the snapshot that reads it fails by itself. */
 void
 block_read_failed(struct block *b, const struct err *why)
 {
 	struct stream *s = b->stream;
 
-	if (b->ghost || why->sys == 0 || why->sys == ENOMEM || bounded_reads_are_late())
+	if (b->ghost || is_passing(why->sys))
 		return;
 	if (!is_reported(s))
 		report_fault(s, why->text);
