@@ -432,12 +432,20 @@ stream_settle(struct stream *s)
 
 /* ---- the journal ---- */
 
+/*
+ * Even a record that the files have shows that a dropped batch was unfinished: a job may fail after its batch is
+ * written, and the next try names a later commit without further records.  The next point must not stay behind that.
+ */
 void
 stream_replays(struct stream *s, uint64_t commit)
 {
-	s->point_moves = true;
-	if (commit <= s->files->dropped.commit)
-		s->files->dropped.commit = 0;
+	struct dropped_batch *d = &s->files->dropped;
+
+	s->point_moves |= commit > s->point_commit || d->commit > s->point_commit;
+	if (commit <= d->commit)
+		d->commit = 0;
+	if (s->point_moves && !stream_is_offline(s))
+		stream_touch(s);
 }
 
 static int
@@ -452,9 +460,10 @@ replay_create(struct store *store, const struct journal_entry *e, struct err *er
 	/* The catalogue that knows it already may be in the page cache only: it is written again. */
 	store->catalogue_dirty = true;
 	s = store_by_uid(store, e->owner);
+	if (s != NULL)
+		stream_replays(s, e->commit);
 	if (s != NULL && stream_is_young(s) && rd_end(&in) == 0) {
 		settle_folder(s);
-		stream_replays(s, e->commit);
 		stream_touch(s); /* the journal is all that has it */
 		return (first < 2 || stream_apply_advance(s, first - 1) == 0 ? 0 :
 		    err_set(err, "out of memory"));
@@ -701,9 +710,9 @@ store_replay(struct store *store, const struct journal_entry *e, struct err *err
 	/* What its files hold may be in the page cache only: they are synced again. */
 	s->files->resync = true;
 	stream_touch(s);
+	stream_replays(s, e->commit);
 	if (e->commit <= s->point_commit)
 		return (0);
-	stream_replays(s, e->commit);
 	s->sums->skip = e->commit <= s->sums->commit;
 	if (replay_change(s, e, &why) == 0)
 		return (0);

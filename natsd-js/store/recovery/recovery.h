@@ -65,7 +65,7 @@ void stream_read(struct stream *);
 void stream_offline(struct stream *, const struct err *);
 int stream_recover(struct stream *, struct err *); /* from its files */
 void stream_settle(struct stream *);		   /* after the journal */
-void stream_replays(struct stream *, uint64_t commit); /* the journal has a record of it that its files may lack */
+void stream_replays(struct stream *, uint64_t commit); /* the journal has a record of it */
 int store_replay(struct store *, const struct journal_entry *, struct err *);
 /* owner_of_entry - whose stream the record is about.  large_holds - as journal_replay wants it.
  * keep_replay - the files of natsd/kept/, before the journal.  carry_replay - options.carry, after it. */

@@ -13,9 +13,11 @@ Against nats-server (-s), nothing is killed, which checks the model itself.
 import contextlib
 import os
 import random
+import re
 import signal
 import sys
 import time
+from pathlib import Path
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 
@@ -77,6 +79,9 @@ def checked_server(label, env=None):
 		driver.compare_state()
 		crashes = [line for line in deaths(server) if signal.strsignal(signal.SIGKILL) not in line]
 		true(not crashes, f"natsd-js died by itself: {crashes}")
+		damage = re.findall(r".*\[ERR\].*stream [0-9a-f]{16}.*", server.log())
+		true(not damage, f"the store reported damage: {damage}")
+		true(not any(Path(server.dir).rglob("*.set-aside")), "a block was set aside")
 		print(f"# {driver.sent.total()} requests of {len(driver.sent)} kinds, {len(deaths(server))} kills")
 
 

@@ -191,6 +191,61 @@ START_TEST(random_operations)
 }
 END_TEST
 
+/* ---- checkpoints that fail ---- */
+
+/* Until the next plan, one of the next calls that change a file fails, or all from that one on. */
+static void
+plan_fault(struct disk *d, struct seed *seed)
+{
+	static const enum fault faults[] = { FAULT_ERROR, FAULT_ERROR, FAULT_DIE, FAULT_DIE_AFTER };
+	static const uint32_t kinds[] = { FAULT_CHANGES, 1u << DISK_CALL_SYNC, 1u << DISK_CALL_UNLINK };
+	struct fault_plan plan = { .what = faults[seed_below(seed, 4)], .error = EIO };
+
+	plan.kinds = kinds[seed_below(seed, 3)];
+	plan.nth = 1 + seed_below(seed, 12);
+	plan.for_good = seed_below(seed, 2) == 0;
+	disk_faulty_plan(d, &plan);
+}
+
+/* The index is written before the state files, so it is often ahead of them here.  That is no damage. */
+START_TEST(failed_checkpoints)
+{
+	struct seed seed = seed_start("failed_checkpoints");
+	struct disk *below = any_disk(64u << 20), *d = disk_faulty(below);
+	struct model *m = calloc(1, sizeof(*m));
+	char dir[] = STORE_DIR_INIT;
+	const char *index = store_dir_make(dir);
+	struct mono now_mono = mono_now();
+	int64_t now = 1000;
+
+	damage_reports = 0;
+	life = life_begin(_i == 0 ? 0 : seed.state);
+	for (unsigned i = is_long() ? 500 : 60 / unit_step(3); i > 0; i--) {
+		struct store *store = open_with(d, false, index);
+
+		ck_assert_msg(damage_reports == 0, "%s", last_report);
+		must_equal(m, store, "after a failed checkpoint");
+		if (seed_below(&seed, 2) == 0)
+			ck_assert(checkpoint_all(store, true, NULL) == STORE_OK);
+		for (unsigned rounds = 1 + seed_below(&seed, 3); rounds > 0; rounds--) {
+			for (unsigned n = seed_below(&seed, 6); n > 0; n--)
+				(void)model_step(m, store, &seed, now += 3);
+			ck_assert(wait_all(store));
+			plan_fault(d, &seed);
+			turn_all(store, now_mono = mono_add_ms(now_mono, 7200 * 1000));
+			if (seed_below(&seed, 4) == 0)
+				(void)checkpoint_all(store, true, NULL);
+			disk_faulty_plan(d, &(struct fault_plan){ .what = FAULT_NONE });
+		}
+		store_abandon(store);
+	}
+	store_dir_remove(index);
+	disk_free(d);
+	disk_free(below);
+	free(m);
+}
+END_TEST
+
 /* ---- power cuts ---- */
 
 struct cuts {
@@ -548,6 +603,7 @@ add_tests(TCase *tc)
 	tcase_add_loop_test(tc, random_operations, 0, 6);
 	if (unit_threads_only())
 		return;
+	tcase_add_loop_test(tc, failed_checkpoints, 0, 2);
 	tcase_add_loop_test(tc, power_cuts, 0, 2);
 	unit_rows(tc, power_cuts_again, found_once);
 	tcase_add_test(tc, unlinked_blocks_stay_away);

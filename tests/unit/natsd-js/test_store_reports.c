@@ -170,6 +170,20 @@ START_TEST(a_late_read_is_no_fault)
 }
 END_TEST
 
+START_TEST(a_lack_of_resources_is_no_fault)
+{
+	static const int errors[] = { EMFILE, ENFILE, ENOMEM, EINTR, ETIMEDOUT };
+
+	begin(true);
+	fail_calls(1u << DISK_CALL_OPEN, errors[_i]);
+	ck_assert(!rig_load(s, 1));
+	ck_assert(faults == 0 && stream_unreadable(s) == NULL);
+	fail_calls(0, 0);
+	ck_assert(rig_load(s, 1));
+	end();
+}
+END_TEST
+
 START_TEST(the_retry_waits_for_a_file_that_was_taken_away)
 {
 	begin(true);
@@ -383,13 +397,46 @@ START_TEST(an_unfinished_batch_is_no_damage)
 }
 END_TEST
 
+/* A sync fails, but its batch is in the file.  The next try gets as far as the index, with a later commit. */
+START_TEST(a_batch_behind_a_failed_one_is_no_damage)
+{
+	bool hit = true;
+
+	for (uint64_t nth = 1; hit; nth++) {
+		begin(true);
+		begin_work((enum work)_i);
+		disk_faulty_plan(disk, &(struct fault_plan){ .what = FAULT_ERROR, .error = EIO, .nth = nth,
+		    .kinds = 1u << DISK_CALL_SYNC });
+		store_turn(store, mono_add_ms(now, 7200 * 1000));
+		hit = disk_faulty_hit(disk);
+		fail_calls(0, 0);
+		(void)rig_make(store, "T");
+		ck_assert(store_wait(store, NULL) == STORE_OK);
+		fail_calls(1u << DISK_CALL_RENAME, EIO);
+		store_turn(store, mono_add_ms(now, 14400 * 1000));
+		store_abandon(store);
+		fail_calls(0, 0);
+		for (unsigned life = 0; life < 2; life++) {
+			open_store(true);
+			ck_assert_msg(rig_damage == 0, "call %" PRIu64 ": %s", nth, rig_report);
+			ck_assert(has_small() == (_i == CHANGE) && rig_load(s, 1) && files_set_aside() == 0);
+			if (life == 0)
+				close_store();
+		}
+		end();
+	}
+}
+END_TEST
+
 UNIT_MAIN("store_reports",
     tcase_add_loop_test(tc, an_unreadable_block_is_reported_once_and_clears_by_itself, 0, 2);
     tcase_add_test(tc, a_scan_reports_it_too_and_a_purge_clears_it);
     tcase_add_test(tc, a_late_read_is_no_fault);
+    tcase_add_loop_test(tc, a_lack_of_resources_is_no_fault, 0, 5);
     tcase_add_loop_test(tc, the_retry_waits_for_a_file_that_was_taken_away, 0, 2);
     tcase_add_loop_test(tc, a_lost_last_batch_is_reported_once, 0, 3);
     tcase_add_test(tc, a_first_batch_without_a_whole_copy_is_damage);
     tcase_add_test(tc, a_lost_batch_keeps_its_sequences_and_its_blocks);
     tcase_add_test(tc, the_block_of_a_lost_compaction_is_kept);
-    tcase_add_loop_test(tc, an_unfinished_batch_is_no_damage, 0, 2 * WORKS);)
+    tcase_add_loop_test(tc, an_unfinished_batch_is_no_damage, 0, 2 * WORKS);
+    tcase_add_loop_test(tc, a_batch_behind_a_failed_one_is_no_damage, 0, WORKS);)
