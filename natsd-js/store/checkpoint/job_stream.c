@@ -46,15 +46,29 @@ folder_name(char name[20], const struct job *j)
 	snprintf(name, 20, "%016" PRIx64, j->uid);
 }
 
+/* The state file of an earlier try names files that this job replaces, so no opening may find it.  The journal has it all. */
+static int
+stale_state_remove(const struct job_place *at, const char *name, struct err *err)
+{
+	int folder = disk_open(at->disk, at->streams, name, DISK_DIR), result = 0;
+
+	if (folder < 0)
+		return (err_sys(err, "open folder %s", name));
+	if ((disk_unlink(at->disk, folder, STATE) != 0 && errno != ENOENT) || disk_sync(at->disk, folder) != 0)
+		result = err_sys(err, "remove the old state of %s", name);
+	disk_close(at->disk, folder);
+	return (result);
+}
+
 static int
 folder_make(const struct job_place *at, const struct job *j, struct err *err)
 {
 	char name[20];
 
 	folder_name(name, j);
-	if (disk_mkdir(at->disk, at->streams, name) != 0 && errno != EEXIST)
-		return (err_sys(err, "make folder %s", name));
-	return (0);
+	if (disk_mkdir(at->disk, at->streams, name) == 0)
+		return (0);
+	return (errno == EEXIST ? stale_state_remove(at, name, err) : err_sys(err, "make folder %s", name));
 }
 
 static void

@@ -208,9 +208,9 @@ plan_fault(struct disk *d, struct seed *seed)
 }
 
 /* The index is written before the state files, so it is often ahead of them here.  That is no damage. */
-START_TEST(failed_checkpoints)
+static void
+failures_run(struct seed seed, uint64_t lives, unsigned count)
 {
-	struct seed seed = seed_start("failed_checkpoints");
 	struct disk *below = any_disk(64u << 20), *d = disk_faulty(below);
 	struct model *m = calloc(1, sizeof(*m));
 	char dir[] = STORE_DIR_INIT;
@@ -219,8 +219,8 @@ START_TEST(failed_checkpoints)
 	int64_t now = 1000;
 
 	damage_reports = 0;
-	life = life_begin(_i == 0 ? 0 : seed.state);
-	for (unsigned i = is_long() ? 500 : 60 / unit_step(3); i > 0; i--) {
+	life = life_begin(lives);
+	while (count-- > 0) {
 		struct store *store = open_with(d, false, index);
 
 		ck_assert_msg(damage_reports == 0, "%s", last_report);
@@ -243,6 +243,23 @@ START_TEST(failed_checkpoints)
 	disk_free(d);
 	disk_free(below);
 	free(m);
+}
+
+/* All but the first two leave the state file of a stream that no catalogue knows, whose files the next life replaces. */
+static const uint64_t failure_seeds[] = { 1, 2, 0x445523b032fce5ee, 0x1a866bf9a0f25e82, 0x2ef5223b35b8b7c9,
+	0xd5c57c0d461f2d6b, 0x546e3e076b1b4bfd };
+
+START_TEST(failed_checkpoints)
+{
+	failures_run((struct seed){ .state = failure_seeds[_i] }, 0, _i < 2 ? 60 / unit_step(3) : 10);
+}
+END_TEST
+
+START_TEST(failed_checkpoints_at_random)
+{
+	struct seed seed = seed_start("failed_checkpoints_at_random");
+
+	failures_run(seed, _i % 2 == 0 ? 0 : seed.state, _i < 2 ? 500 : 10);
 }
 END_TEST
 
@@ -603,7 +620,9 @@ add_tests(TCase *tc)
 	tcase_add_loop_test(tc, random_operations, 0, 6);
 	if (unit_threads_only())
 		return;
-	tcase_add_loop_test(tc, failed_checkpoints, 0, 2);
+	unit_rows(tc, failed_checkpoints, failure_seeds);
+	if (is_long())
+		tcase_add_loop_test(tc, failed_checkpoints_at_random, 0, 2000);
 	tcase_add_loop_test(tc, power_cuts, 0, 2);
 	unit_rows(tc, power_cuts_again, found_once);
 	tcase_add_test(tc, unlinked_blocks_stay_away);
