@@ -193,8 +193,12 @@ def many_at_once(server):
 	for _ in range(50):
 		server.signal(signal.SIGHUP)
 	server.wait_log("Reloaded: ping_max = 9")
-	server.wait_log("Reloaded server configuration")
-	accepted(reload(server))
+	with open(server.conf_path, "a") as conf:  # reloads for the earlier signals may still be reading it
+		conf.write("\nping_max: 8\n")
+	server.signal(signal.SIGHUP)
+	wait_until(lambda: "Reloaded server configuration" in server.log().partition("Reloaded: ping_max = 8")[2], "the last reload")
+	log = server.log()
+	true(log.count("Reloaded server configuration") <= log.count(TRAPPED), log)
 
 
 @test(natsd_only=True, dev_roles=True, workers=(1, 2))
