@@ -145,7 +145,10 @@ memory_node_make(struct memory *m, bool is_dir)
 {
 	struct node *n = must(calloc(1, sizeof(*n)));
 
-	assert(m->node_count < NODES_MAX);
+	if (m->node_count == m->node_room) {
+		m->node_room = m->node_room * 2 + 16;
+		m->nodes = must(reallocarray(m->nodes, m->node_room, sizeof(*m->nodes)));
+	}
 	n->is_dir = is_dir;
 	m->nodes[m->node_count] = n;
 	return (m->node_count++);
@@ -544,6 +547,7 @@ memory_free(struct disk *disk)
 
 	for (unsigned i = 0; i < m->node_count; i++)
 		node_free(m->nodes[i]);
+	free(m->nodes);
 	free(m->log);
 	pthread_mutex_destroy(&m->lock);
 	free(m);

@@ -8,7 +8,6 @@
 
 #include "common/disk/disk_memory.h"
 
-#define NODES_MAX 16384
 #define HANDLES_MAX 4096
 #define SECTOR ((size_t)DISK_SECTOR)
 
@@ -53,8 +52,8 @@ struct name_change {
 struct memory {
 	struct disk disk;
 	pthread_mutex_t lock; /* of all below */
-	struct node *nodes[NODES_MAX];
-	unsigned node_count;
+	struct node **nodes; /* every file and folder that was ever made */
+	unsigned node_count, node_room;
 	unsigned handles[HANDLES_MAX]; /* node + 1; handle 0 is the root */
 	struct name_change *log;
 	size_t log_count, log_room;
