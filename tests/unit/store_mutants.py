@@ -108,7 +108,7 @@ MUTANTS = [
     ("journal released before the files are written", "natsd-js/store/checkpoint/checkpoint.c", "\tstore->phase = CHECKPOINT_WRITING;", "\tstore->phase = CHECKPOINT_WRITING;\n\tjournal_release(store->writer, store->checkpoint->commit);",
      [MODEL, DAMAGE]),
     ("what a killed process left is trusted", "natsd-js/store/recovery/recover.c",
-     "\ts->files->resync = true;\n\tstream_touch(s);\n\tif (e->commit", "\tif (e->commit", [MODEL]),
+     "\ts->files->resync = true;\n\tstream_touch(s);\n\tstream_replays(s, e->commit", "\tstream_replays(s, e->commit", [MODEL]),
     ("bytes not checked when read", "natsd-js/store/base/record.c", "if ((XXH3_64bits(p + RECORD_HASHED, r->bytes - RECORD_HASHED) ^ place) != r->check)",
      "if (false)", [DAMAGE]),
     ("large record not synced", "natsd-js/store/block/large_write.c", "if (disk_sync(w->disk, handle) != 0)", "if (false)", [LARGE, MODEL]),
