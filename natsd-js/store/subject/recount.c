@@ -279,7 +279,7 @@ recount_await(struct stream *s, struct err *err)
 	if (!s->sums->doubtful)
 		return (STORE_OK);
 	if (!steps_in_turn() || !bounded_reads_apply()) {
-		disk_may_wait(true);
+		disk_may_wait(s->sums->doubtful);
 		STEPS_UNIT(result = count_on(s, err));
 		return (result);
 	}
