@@ -44,16 +44,28 @@ class Replicated(harness.JetStream):
 	def __init__(self, node, account, servers):
 		super().__init__(node, account)
 		self.node, self.account, self.servers = node, account, servers
+		self.has_stored = False
+
+	def await_copies(self):
+		self.has_stored = False
+		eventually(lambda: all(map(self.is_current, self.servers)), "the copies from which consumers deliver")
+
+	def store(self, *subjects, **more):
+		result = super().store(*subjects, **more)
+		self.has_stored = True
+		return result
 
 	def ask(self, verb, body=""):
 		reply = super().ask(verb, body)
 		if verb.startswith(("STREAM.PURGE.", "STREAM.MSG.DELETE.")) and "error" not in reply:
-			eventually(lambda: all(map(self.is_current, self.servers)), "the copies from which consumers deliver")
+			self.await_copies()
 		return reply
 
 	def post(self, subject, *args, **more):
 		if subject.startswith("$JS.API.DIRECT.GET."):
 			eventually(lambda: self.is_current(self.node), "the copy that answers direct gets")
+		elif self.has_stored and subject.startswith("$JS.API.CONSUMER."):
+			self.await_copies()
 		super().post(subject, *args, **more)
 
 	def is_current(self, node):
