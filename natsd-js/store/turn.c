@@ -44,11 +44,12 @@ store_tend(struct store *store, struct mono now)
 	store_known_trim(store);
 	store_spares_trim(store, now);
 	store_sums_catch_up(store);
-	store_retry_reads(store, now);
+	if (store_retry_reads(store, now))
+		recount_retry(store);
 	/* A checkpoint that is due needs the slice first: other streams wait for it. */
 	store->subjects->recount_advanced = false;
-	if ((store->subjects->recounting || store->subjects->recount_failed) && !checkpoint_is_due(store, now))
-		recount_tend(store, now);
+	if (store->subjects->recounting && !checkpoint_is_due(store, now))
+		recount_tend(store);
 	later_turn(store);
 	store_sums_verify(store);
 	compaction_tend(store, now);

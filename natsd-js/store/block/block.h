@@ -334,9 +334,11 @@ void open_block_close(struct store *, struct open_block *); /* also when it is n
 int block_open(struct block *, struct err *);
 
 /* unreadable.c */
-/* block_read_failed - a read has ended with STORE_ERROR.  store_retry_reads - in each turn. */
+/* block_read_failed - a read has ended with STORE_ERROR.  store_want_retry - another round is needed, also without
+ * such a block.  store_retry_reads - in each turn; true: a round has ended, which happens at most once a second. */
 void block_read_failed(struct block *, const struct err *);
-void store_retry_reads(struct store *, struct mono now);
+void store_want_retry(struct store *);
+bool store_retry_reads(struct store *, struct mono now);
 
 /* load.c: what it holds */
 /* block_know - dead is known; block_steps - and where the messages are.

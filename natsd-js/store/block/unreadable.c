@@ -123,6 +123,12 @@ retry_stream(struct stream *s, uint64_t began)
 }
 
 void
+store_want_retry(struct store *store)
+{
+	store->blocks->retry.wanted = true;
+}
+
+bool
 store_retry_reads(struct store *store, struct mono now)
 {
 	struct read_retry *x = &store->blocks->retry;
@@ -130,7 +136,7 @@ store_retry_reads(struct store *store, struct mono now)
 	struct stream *s;
 
 	if (!store_has_unreadable(store) || mono_before(now, x->at) || bounded_reads_are_stuck())
-		return;
+		return (false);
 	if ((s = store_by_uid(store, x->uid)) == NULL) {
 		s = store->all;
 		x->wanted = false;
@@ -138,9 +144,10 @@ store_retry_reads(struct store *store, struct mono now)
 	for (; s != NULL; s = s->next_all) {
 		x->uid = s->uid;
 		if (slice_is_over(began) || (is_reported(s) && !retry_stream(s, began)))
-			return;
+			return (false);
 		steps_take(1);
 	}
 	x->uid = 0;
 	x->at = mono_add_ms(now, RETRY_MS);
+	return (true);
 }

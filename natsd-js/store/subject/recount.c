@@ -6,7 +6,6 @@
 #define ROOM_LEAST 4096u /* sums that are worth the syncs of writing the index */
 #define COUNT_STEPS 3u
 #define SMALL_MESSAGES 1000u /* streams up to this size are recounted in any order */
-#define RETRY_MS 1000 /* after a block could not be read */
 
 /* ---- the state ---- */
 
@@ -237,7 +236,7 @@ fail_block(struct stream *s)
 	if (bounded_reads_are_late()) /* it is repeated */
 		return (STORE_ERROR);
 	s->sums->recount.unreadable = true;
-	s->store->subjects->recount_failed = true;
+	store_want_retry(s->store);
 	return (STORE_ERROR);
 }
 
@@ -298,12 +297,10 @@ recount_failure(struct err *err)
 
 /* ---- in each turn ---- */
 
-static void
-retry_unreadable(struct store *store, struct mono now)
+void
+recount_retry(struct store *store)
 {
-	store->subjects->recount_failed = false;
 	store->subjects->recounting = true;
-	store->subjects->recount_retry_at = mono_add_ms(now, RETRY_MS);
 	for (struct stream *s = store->all; s != NULL; s = s->next_all)
 		s->sums->recount.unreadable = false;
 }
@@ -321,15 +318,13 @@ least_messages(const struct store *store)
 }
 
 void
-recount_tend(struct store *store, struct mono now)
+recount_tend(struct store *store)
 {
 	struct subject_cache *c = store->subjects;
 	bool tried = false;
 	uint64_t least;
 
-	if (c->recount_failed && !mono_before(now, c->recount_retry_at))
-		retry_unreadable(store, now);
-	if (!c->recounting || store->options.read_only)
+	if (store->options.read_only)
 		return;
 	least = least_messages(store);
 	c->recounting = least != UINT64_MAX;

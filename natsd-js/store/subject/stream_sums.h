@@ -38,8 +38,6 @@ struct subject_cache { /* of one owner */
 	/* Some stream has such work left for the turns. */
 	bool trimming, behind, recounting;
 	bool recount_advanced; /* in the last turn, without a late read */
-	bool recount_failed;   /* some recount could not read a block */
-	struct mono recount_retry_at;
 };
 
 struct sums_job { /* the part of one stream in a checkpoint */
@@ -82,7 +80,7 @@ struct errand *store_sums_renewal(struct store *);
  * up, and too many are left. */
 bool store_sums_stage(struct store *);
 void stream_sums_clear(struct stream *); /* none are in memory, and the index's are void */
-void stream_sums_damaged(struct stream *); /* reports that its index is, and requests a recount */
+void stream_sums_damaged(struct stream *); /* logs the damage of its index, and requests a recount */
 void store_sums_verify(struct store *);  /* in each turn: a slice of what the index held at opening */
 /* stream_sums_reach - its dirty sums take so many quarters of their room.  stream_sums_wait - all of it. */
 bool stream_sums_reach(struct stream *, unsigned quarters);

@@ -172,6 +172,23 @@ START_TEST(a_lookup_counts_nothing_itself)
 }
 END_TEST
 
+/* Otherwise a request that is repeated after each recount might never end. */
+START_TEST(a_sum_that_leads_elsewhere_causes_one_recount)
+{
+	struct store_message m;
+
+	reopen_without_sums(SUMS_IN_MEMORY);
+	stream_sum(rig.stream, STR("k.17"))->last++;
+	ck_assert(last_in_turn(STR("k.17"), &m) == STORE_BUSY);
+	ck_assert(stream_last(rig.stream, STR("k.17"), UINT64_MAX, &m, NULL) == STORE_OK);
+	ck_assert_uint_eq(m.seq, 3 * SUBJECTS + 17);
+	stream_sum(rig.stream, STR("k.17"))->last++;
+	ck_assert(last_in_turn(STR("k.17"), &m) == STORE_NONE);
+	ck_assert(!stream_is_recounting(rig.stream));
+	slice_rig_end(&rig);
+}
+END_TEST
+
 START_TEST(the_smallest_stream_is_recounted_first)
 {
 	struct stream *large, *small[2];
@@ -473,6 +490,7 @@ UNIT_MAIN("store_rebuild",
     tcase_add_loop_test(tc, sums_are_rebuilt_in_slices_beside_changes, 0, SUMS_PLACES);
     tcase_add_test(tc, a_recount_passes_a_missing_block);
     tcase_add_loop_test(tc, a_lookup_counts_nothing_itself, 0, SUMS_PLACES);
+    tcase_add_test(tc, a_sum_that_leads_elsewhere_causes_one_recount);
     tcase_add_test(tc, the_smallest_stream_is_recounted_first);
     tcase_add_test(tc, a_lookup_fails_while_the_recount_cannot_read_a_block);
     tcase_add_test(tc, nothing_that_may_need_a_marker_expires_while_the_recount_fails);
