@@ -4,6 +4,7 @@
  */
 #include "config.h"
 
+#include <sys/resource.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -351,6 +352,28 @@ START_TEST(the_recount_of_a_damaged_index_keeps_to_the_cache)
 }
 END_TEST
 
+/* No block counts as unreadable then. */
+START_TEST(a_recount_goes_on_after_a_lack_of_descriptors)
+{
+	struct rlimit limit;
+	enum store_result result;
+
+	reopen_without_sums(SUMS_IN_MEMORY);
+	store_handles_drop(rig.store, stream_uid(rig.stream), 0);
+	ck_assert_int_eq(getrlimit(RLIMIT_NOFILE, &limit), 0);
+	(void)setrlimit(RLIMIT_NOFILE, &(struct rlimit){ .rlim_cur = 3, .rlim_max = limit.rlim_max });
+	IN_TURN(result, stream_sums_ready(rig.stream, NULL));
+	ck_assert_int_eq(setrlimit(RLIMIT_NOFILE, &limit), 0);
+	ck_assert(result == STORE_ERROR && stream_unreadable(rig.stream) == NULL);
+	for (unsigned turns = 0; rig.stream->sums->doubtful; turns++) {
+		turn();
+		ck_assert_uint_lt(turns, 50000);
+	}
+	expect_counts();
+	slice_rig_end(&rig);
+}
+END_TEST
+
 /* The recount finds the loss, and goes on. */
 START_TEST(a_recount_passes_a_missing_block)
 {
@@ -491,6 +514,7 @@ UNIT_MAIN("store_rebuild",
     tcase_add_test(tc, a_recount_passes_a_missing_block);
     tcase_add_loop_test(tc, a_lookup_counts_nothing_itself, 0, SUMS_PLACES);
     tcase_add_test(tc, a_sum_that_leads_elsewhere_causes_one_recount);
+    tcase_add_test(tc, a_recount_goes_on_after_a_lack_of_descriptors);
     tcase_add_test(tc, the_smallest_stream_is_recounted_first);
     tcase_add_test(tc, a_lookup_fails_while_the_recount_cannot_read_a_block);
     tcase_add_test(tc, nothing_that_may_need_a_marker_expires_while_the_recount_fails);
