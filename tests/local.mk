@@ -44,9 +44,9 @@ KILL_TESTS = $(SYSTEM_KILL_TESTS) tests/system/containment/work.py tests/system/
 THREAD_TESTS = tests/unit/natsd-js/test_store_journal tests/unit/natsd-js/test_store_owners tests/unit/natsd-js/test_store_model tests/unit/natsd-js/test_store_snapshot tests/unit/common/test_ring tests/unit/common/test_inbox tests/unit/common/test_qsbr tests/unit/common/test_trie \
 	tests/unit/common/test_trie_cache tests/unit/common/test_err_log tests/unit/natsd-front/test_worker tests/unit/natsd-front/test_order tests/unit/natsd-front/test_gather tests/unit/natsd-front/test_tls \
 	tests/unit/common/test_bounded_read tests/system/jetstream/threads.py \
-	tests/system/core.py tests/system/deliver.py tests/system/limits.py \
+	tests/system/core/protocol.py tests/system/core/deliver.py tests/system/core/limits.py \
 	tests/system/gateway/topologies.py \
-	tests/system/tls.py tests/system/kills/random_kills.py
+	tests/system/tls/tls.py tests/system/kills/random_kills.py
 check-kills: all-am $(ATTACKERS) $(check_DATA)
 	$(MAKE) $(AM_MAKEFLAGS) check-TESTS TESTS="$(KILL_TESTS)"
 # What has threads, for a build with --enable-tsan.

@@ -1,5 +1,5 @@
 /*
- * Test builds (--enable-killpoints): allocations that fail by order of a test (tests/system/memory.py).
+ * Test builds (--enable-killpoints): allocations that fail by order of a test (tests/system/programs/memory.py).
  *
  * The linker sends the allocations of this program through here (-Wl,--wrap), libevent and jansson are told to
  * come too.  $NATSD_ALLOC_PLAN, which only a wrapper of the supervisor's can set, names a file of one struct

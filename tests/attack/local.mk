@@ -1,4 +1,4 @@
-# Programs that stand in for a role and attack its peers; tests/system/attacks.py starts them.
+# Programs that stand in for a role and attack its peers; tests/system/programs/attacks.py starts them.
 ATTACKERS = tests/attack/js_attacker tests/attack/raft_attacker tests/attack/front_attacker
 check_PROGRAMS += $(ATTACKERS)
 ATTACK_SOURCES = tests/attack/attack.h tests/attack/attack.c

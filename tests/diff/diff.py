@@ -21,7 +21,7 @@ import sys
 import traceback
 
 import engine
-import natsd
+import harness
 import normal
 import script
 import servers
@@ -46,7 +46,7 @@ def golden(book):
 	for stem in book.files:
 		path = os.path.join(GOLDEN, stem + ".txt")
 		name = None
-		for line in natsd.read_text(path).splitlines():
+		for line in harness.read_text(path).splitlines():
 			if line.startswith("=== "):
 				name = line[4:]
 				found[name] = []
@@ -97,18 +97,18 @@ class Results:
 def start(job, book, results):
 	try:
 		return servers.Host(book, job.config, job.binary, job.workers, not job.own)
-	except (natsd.Failure, OSError) as e:
+	except (harness.Failure, OSError) as e:
 		results.trouble = str(e)
 		return None
 
 
 def play(book, scenario, host, diag, cut):
-	"""A run, and whether the machine let everybody do his part."""
-	with natsd.Bystander() as machine:
+	"""A run, its transcript, and the longest pause of the machine meanwhile."""
+	with harness.Bystander() as machine:
 		run = engine.Run(book, scenario, host.server, host.table, diag, cut, host.info)
 		lines = run.run()
 	host.rough = host.rough or any(s.verb == "signal" for s in scenario.steps)
-	return run, lines, machine.late < machine.LONG and not run.too_slow
+	return run, lines, machine.late
 
 
 def run_job(job):
@@ -118,7 +118,7 @@ def run_job(job):
 		for name in job.names:
 			scenario = book.scenarios[name]
 			found = results.of.setdefault(name, [])
-			cuts, again = [""], natsd.AGAIN
+			cuts, again = [""], harness.runner.REPEATS
 			while cuts:
 				if host is None or not host.alive():
 					if host is not None:
@@ -129,11 +129,12 @@ def run_job(job):
 						break
 					results.info = results.info or host.info
 				host.quiet()
-				run, lines, fair = play(book, scenario, host, diag, cuts[0])
+				run, lines, pause = play(book, scenario, host, diag, cuts[0])
 				if job.own:
 					host.end()
 					host = None
-				if not fair and again > 0:
+				if run.timed_out and again > 0 and (pause >= harness.Bystander.LONG or run.began_late):
+					harness.runner.announce_repeat(name, pause, run.timed_out)
 					again -= 1
 					continue
 				cut = cuts.pop(0)
@@ -145,7 +146,7 @@ def run_job(job):
 	try:
 		if host is not None:
 			host.end()
-	except natsd.Failure as e:
+	except harness.Failure as e:
 		results.trouble = str(e)
 	return results
 
@@ -291,11 +292,11 @@ def check(book, names, args, live):
 	todo = []
 	for workers in args.workers:
 		ready = [n for n in names if n not in waiting and (LONG or not SANITIZED or workers == plan.home(n))]
-		todo += jobs_for(book, ready, natsd.server_binary(), workers, plan)
+		todo += jobs_for(book, ready, harness.server_binary(), workers, plan)
 	for name in [n for n in names if n in waiting]:
 		s = book.scenarios[name]
 		counts, how = (args.workers, plan) if args.prune else (args.workers[-1:], Plan(0, 0))
-		todo += [Job([name], s.config, s.own, natsd.server_binary(), w, how) for w in counts]
+		todo += [Job([name], s.config, s.own, harness.server_binary(), w, how) for w in counts]
 	verdicts = {name: Verdict() for name in names}
 	troubles = compare(want, run_all(todo, args.jobs), verdicts)
 	for name in [n for n in verdicts if n.startswith("config/") and n not in waiting]:

@@ -8,14 +8,12 @@ import socket
 import ssl
 import struct
 import subprocess
-import sys
 import time
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path.insert(0, os.path.join(HERE, "..", "system"))
 
-import natsd
-import nkeys
+import harness
+from harness import nkeys
 import script
 import stream
 
@@ -66,7 +64,7 @@ class Conn:
 		self.socket = socket.socket()
 		if small:
 			self.socket.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4096)
-		self.socket.settimeout(natsd.seconds(run.timeout))
+		self.socket.settimeout(harness.seconds(run.timeout))
 		self.opened = time.monotonic()
 		self.socket.connect(("127.0.0.1", run.server.port))
 		self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
@@ -80,7 +78,7 @@ class Conn:
 			return False
 		left = deadline - time.monotonic()
 		if left <= 0:
-			raise Trouble("%s waits in vain; has %r" % (self.name, self.raw[-300:]))
+			raise harness.Timeout("%s waits in vain; has %r" % (self.name, self.raw[-300:]))
 		self.socket.settimeout(left)
 		try:
 			data = self.socket.recv(1 << 18)
@@ -100,7 +98,7 @@ class Conn:
 		return True
 
 	def deadline(self):
-		return time.monotonic() + natsd.seconds(self.run.timeout)
+		return time.monotonic() + harness.seconds(self.run.timeout)
 
 	def read_info(self):
 		deadline = self.deadline()
@@ -137,14 +135,14 @@ class Conn:
 	def write(self, data):
 		self.written += data
 		try:
-			self.socket.settimeout(natsd.seconds(self.run.timeout))
+			self.socket.settimeout(harness.seconds(self.run.timeout))
 			self.socket.sendall(data)
 		except (ConnectionResetError, BrokenPipeError, ssl.SSLError, OSError):
 			pass  # what it said before is still to be read
 
 	def wait_taken(self):
 		"""Until the server has read all that was sent."""
-		deadline, looks = time.monotonic() + natsd.seconds(2), 0
+		deadline, looks = time.monotonic() + harness.seconds(2), 0
 		while self.run.diag.unread(self.remote, self.local):
 			if time.monotonic() > deadline:
 				return  # it holds this connection back
@@ -178,7 +176,7 @@ class Conn:
 		if "curve" in options:
 			context.set_ecdh_curve(options["curve"])
 		try:
-			self.socket.settimeout(natsd.seconds(self.run.timeout))
+			self.socket.settimeout(harness.seconds(self.run.timeout))
 			self.socket = context.wrap_socket(self.socket, server_hostname=options.get("name", "localhost"))
 			self.notes.append("tls %s %s" % (self.socket.version(), self.socket.cipher()[0]))
 		except (ssl.SSLError, OSError) as e:
@@ -188,7 +186,8 @@ class Conn:
 				self.notes.append("tls: failed")
 			self.end = self.end or "<eof>"
 			if not self.info and time.monotonic() - self.opened > HANDSHAKE_FIRST_S:
-				self.run.too_slow = True
+				self.run.began_late = True
+				self.run.timed_out = harness.Timeout("the TLS handshake began after the server's deadline")
 
 	def half(self):
 		"""FIN, under TLS too: the class of TLS sockets would stop to decrypt."""
@@ -208,7 +207,7 @@ class Conn:
 
 def http(port, request):
 	"""Sends a request as it is, reads until the server closes: status line, headers, body."""
-	with socket.create_connection(("127.0.0.1", port), natsd.seconds(10)) as s:
+	with socket.create_connection(("127.0.0.1", port), harness.seconds(10)) as s:
 		s.sendall(request)
 		data = b""
 		while True:
@@ -245,7 +244,8 @@ class Run:
 		self.conns = {}
 		self.blocks = []
 		self.sent = 0
-		self.too_slow = False  # a handshake may have failed because it began late
+		self.timed_out = None  # why the run missed a deadline, its own or that of the server
+		self.began_late = False  # a TLS handshake, for which the server waits only briefly
 		self.waiting = None
 		self.logged = 0
 
@@ -373,7 +373,7 @@ class Run:
 		self.server.configure(self.book.config(name))
 		self.server.signal(signal.SIGHUP)
 		done = re.compile(r"(?:Failed to reload server configuration: .*|Reloaded server configuration)")
-		found = natsd.wait_until(lambda: done.search(self.server.log(), before), "end of the reload")
+		found = harness.wait_until(lambda: done.search(self.server.log(), before), "end of the reload")
 		self.blocks.append(("reload " + name, [self.text(found.group())]))
 
 	def text(self, line):
@@ -381,11 +381,11 @@ class Run:
 
 	def step_gone(self, name):
 		local = self.conns[name].local
-		natsd.wait_until(lambda: '"port": %d,' % local[1] not in
+		harness.wait_until(lambda: '"port": %d,' % local[1] not in
 		                 http(self.server.http, b"GET /connz HTTP/1.0\r\n\r\n")[2], "%s to be gone" % name)
 
 	def step_closed(self, n):
-		natsd.wait_until(lambda: '"total": %d,' % n in
+		harness.wait_until(lambda: '"total": %d,' % n in
 		                 http(self.server.http, b"GET /connz?state=closed HTTP/1.0\r\n\r\n")[2],
 		                 "%d closed connections" % n)
 
@@ -394,7 +394,7 @@ class Run:
 		with open(path, "w", encoding="utf-8") as f:
 			f.write(self.book.config(name))
 		done = subprocess.run([self.server.binary, "-t", "-c", path], capture_output=True, text=True,
-		                      timeout=natsd.seconds(20))
+		                      timeout=harness.seconds(20))
 		lines = [self.text(line) for line in done.stderr.splitlines()]
 		self.blocks.append(("test " + name, ["exit %d" % done.returncode] + [x for x in lines if x is not None]))
 
@@ -431,7 +431,9 @@ class Run:
 			self.flush()
 			self.settle()
 			return self.transcript()
-		except (Trouble, natsd.Failure, OSError, subprocess.TimeoutExpired) as e:
+		except (Trouble, harness.Failure, OSError, subprocess.TimeoutExpired) as e:
+			if isinstance(e, harness.runner.TIMEOUTS):
+				self.timed_out = e
 			return self.transcript() + ["trouble: %s" % e]
 		finally:
 			for c in self.conns.values():

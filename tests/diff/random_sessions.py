@@ -22,7 +22,7 @@ import sys
 
 import diff
 import engine
-import natsd
+import harness
 import normal
 import script
 import servers
@@ -227,7 +227,7 @@ class Player:
 			for c in conns.values():
 				c.half()
 				c.to_end()
-		except (engine.Trouble, OSError) as e:
+		except (engine.Trouble, harness.Timeout, OSError) as e:
 			return {"trouble": [str(e)]}
 		finally:
 			for c in conns.values():
@@ -282,7 +282,7 @@ class Pair:
 		self.book.configs = {"random": config.split("\n")}
 		table = normal.Table()
 		self.hosts = [servers.Host(self.book, "random", binary, w) for binary, w in
-		              ((diff.peer_binary(), None), (natsd.server_binary(), workers))]
+		              ((diff.peer_binary(), None), (harness.server_binary(), workers))]
 		self.players = [Player(h.server, table, not h.server.peer) for h in self.hosts]
 
 	def difference(self, session, key):
@@ -347,9 +347,9 @@ def run_share(seed, numbers, full, workers):
 def takes(config):
 	"""Does natsd take this configuration?"""
 	try:
-		natsd.Server(config, http=True).cleanup()
+		harness.Server(config, http=True).cleanup()
 		return True
-	except natsd.Failure:
+	except harness.Failure:
 		return False
 
 

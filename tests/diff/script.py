@@ -53,7 +53,7 @@ import functools
 import os
 import re
 
-import nkeys
+from harness import nkeys
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 FOLDER = os.path.join(HERE, "scenarios")

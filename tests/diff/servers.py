@@ -5,7 +5,7 @@ import re
 import socket
 
 import engine
-import natsd
+import harness
 import normal
 import stream
 
@@ -17,7 +17,7 @@ class Host:
 	"""
 
 	def __init__(self, book, name, binary, workers, probe=True):
-		self.server = natsd.Server(book.config(name), workers=workers, http=True, binary=binary)
+		self.server = harness.Server(book.config(name), workers=workers, http=True, binary=binary)
 		self.table = normal.Table()
 		self.web = None
 		self.rough = False  # a scenario has broken it on purpose: it does not end in an orderly way
@@ -34,7 +34,7 @@ class Host:
 			c.socket.shutdown(socket.SHUT_WR)
 			c.to_end()
 			c.close()
-		except (engine.Trouble, OSError):
+		except (engine.Trouble, harness.Timeout, OSError):
 			return None
 		if not c.info:
 			return None
@@ -60,7 +60,7 @@ class Host:
 		"""Until nothing of the last scenario is left.  (natsd closes a socket after it has forgotten the
 		connection, so whoever has seen the end of it knows; nats-server closes it before.)"""
 		if self.server.peer and self.base is not None:
-			natsd.wait_until(lambda: self._load() == self.base, "the server to be empty", every=0.0005)
+			harness.wait_until(lambda: self._load() == self.base, "the server to be empty", every=0.0005)
 
 	def alive(self):
 		return self.server.process is not None and self.server.process.poll() is None

@@ -6,4 +6,3 @@ CONTAINMENT_TESTS = \
 	tests/system/containment/waiting.py
 TESTS += $(CONTAINMENT_TESTS)
 dist_check_SCRIPTS += $(CONTAINMENT_TESTS)
-EXTRA_DIST += tests/system/containment/common.py

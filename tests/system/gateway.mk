@@ -5,4 +5,3 @@ GATEWAY_SYSTEM_TESTS = \
 	tests/system/gateway/topologies.py
 TESTS += $(GATEWAY_SYSTEM_TESTS)
 dist_check_SCRIPTS += $(GATEWAY_SYSTEM_TESTS)
-EXTRA_DIST += tests/system/gateway/rig.py tests/system/ocsp_responder.py

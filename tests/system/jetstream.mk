@@ -12,4 +12,4 @@ JETSTREAM_SYSTEM_TESTS = \
 	tests/system/jetstream/order.py \
 	tests/system/jetstream/imports.py
 TESTS += $(JETSTREAM_SYSTEM_TESTS)
-dist_check_SCRIPTS += $(JETSTREAM_SYSTEM_TESTS) tests/system/jetstream/harness.py
+dist_check_SCRIPTS += $(JETSTREAM_SYSTEM_TESTS)

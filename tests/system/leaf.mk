@@ -8,4 +8,3 @@ LEAF_SYSTEM_TESTS = \
 	tests/system/leaf/replication.py
 TESTS += $(LEAF_SYSTEM_TESTS)
 dist_check_SCRIPTS += $(LEAF_SYSTEM_TESTS)
-EXTRA_DIST += tests/system/leaf/leaves.py

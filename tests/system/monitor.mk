@@ -6,4 +6,4 @@ MONITOR_SYSTEM_TESTS = \
 	tests/system/monitor/fields.py \
 	tests/system/monitor/pages.py
 TESTS += $(MONITOR_SYSTEM_TESTS)
-dist_check_SCRIPTS += $(MONITOR_SYSTEM_TESTS) tests/system/monitor/web.py
+dist_check_SCRIPTS += $(MONITOR_SYSTEM_TESTS)

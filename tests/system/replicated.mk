@@ -26,10 +26,7 @@ REPLICATED_TESTS = \
 	tests/system/replicated/mixed.py
 TESTS += $(REPLICATED_TESTS)
 dist_check_SCRIPTS += $(REPLICATED_TESTS) tests/system/replicated/capture.py
-EXTRA_DIST += tests/system/replicated/letter_rounds.py
-EXTRA_DIST += tests/system/replicated/rig.py tests/system/replicated/workload.py
-EXTRA_DIST += tests/system/replicated/known_scripts.py tests/system/replicated/script.py
-EXTRA_DIST += tests/system/replicated/stage.py tests/system/replicated/data
+EXTRA_DIST += tests/system/replicated/data
 
 # A natsd-js and a natsd-raft whose disk a test can fill, or whose power it can cut.
 VOLATILE_DISK_FLAGS = $(AM_LDFLAGS) -Wl,--wrap=pwritev,--wrap=fdatasync,--wrap=pread,--wrap=preadv2 \
@@ -44,4 +41,3 @@ tests_system_replicated_natsd_raft_SOURCES = $(natsd_raft_natsd_raft_SOURCES) \
 	tests/system/replicated/volatile_disk.c
 tests_system_replicated_natsd_raft_LDADD = $(natsd_raft_natsd_raft_LDADD)
 tests_system_replicated_natsd_raft_LDFLAGS = $(VOLATILE_DISK_FLAGS)
-EXTRA_DIST += tests/system/replicated/volatile_disk.py

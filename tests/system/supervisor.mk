@@ -7,15 +7,14 @@ SUPERVISOR_TESTS = \
 	tests/system/supervisor/flags.py \
 	tests/system/supervisor/reload.py \
 	tests/system/supervisor/reload_access.py \
-	tests/system/js_setup.py \
-	tests/system/js_restart.py \
-	tests/system/upgrade.py \
-	tests/system/js_monitor.py \
-	tests/system/machines.py \
+	tests/system/supervisor/js_setup.py \
+	tests/system/supervisor/js_restart.py \
+	tests/system/supervisor/upgrade.py \
+	tests/system/monitor/js_monitor.py \
+	tests/system/supervisor/machines.py \
 	tests/system/supervisor/life.py
 TESTS += $(SUPERVISOR_TESTS)
 dist_check_SCRIPTS += $(SUPERVISOR_TESTS)
-EXTRA_DIST += tests/system/certs.py tests/system/operate.py
 
 check_PROGRAMS += tests/tools/failing_js
 tests_tools_failing_js_SOURCES = tests/tools/failing_js.c

@@ -208,11 +208,9 @@ STORAGE_TESTS = tests/system/storage/backup.py tests/system/storage/importing.py
 	tests/system/storage/power_cut.py tests/system/storage/files.py \
 	tests/system/storage/full_disk.py tests/system/storage/long_requests.py \
 	tests/system/storage/large.py tests/system/storage/space.py
-EXTRA_DIST += tests/system/storage/volumes.py
 TESTS += $(STORAGE_TESTS)
 dist_check_SCRIPTS += $(STORAGE_TESTS)
-EXTRA_DIST += tests/system/storage/storage_client.py tests/system/storage/make_data.py \
-	tests/system/storage/history.py tests/system/storage/data
+EXTRA_DIST += tests/system/storage/make_data.py tests/system/storage/data
 check_PROGRAMS += tests/system/storage/natsd-js
 tests_system_storage_natsd_js_SOURCES = $(natsd_js_natsd_js_SOURCES) \
 	tests/system/storage/power_cut_disk.c

@@ -1,4 +1,4 @@
-// The page of tests/system/browser.py: nats.js over the browser's WebSocket.
+// The page of tests/system/clients/browser.py: nats.js over the browser's WebSocket.
 // It posts "ok" or the error to the server that it was loaded from.
 import { headers, wsconnect } from "@nats-io/nats-core";
 

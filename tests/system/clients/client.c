@@ -1,5 +1,5 @@
 /*
- * The scenarios of tests/system/clients.py with the official C client.
+ * The scenarios of tests/system/clients/official.py with the official C client.
  *
  *	c-client URL SCENARIO
  */

@@ -1,4 +1,4 @@
-// The scenarios of tests/system/clients.py with the official JavaScript client.
+// The scenarios of tests/system/clients/official.py with the official JavaScript client.
 //
 //	node client.mjs MODULES URL SCENARIO
 import { createRequire } from "node:module";

@@ -1,4 +1,4 @@
-"""The scenarios of tests/system/clients.py with the official Python client.
+"""The scenarios of tests/system/clients/official.py with the official Python client.
 
 	client.py URL SCENARIO
 """

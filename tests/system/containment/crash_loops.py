@@ -8,12 +8,10 @@ import os
 import signal
 import time
 
-from common import fetch, need_kill_points, page, restart_js
-
-# isort: split
-from harness import JetStream, becomes, code, has, seqs, settings
-from natsd import Server, add, equal, main, seconds, true, wait_until
-from rig import Cluster, eventually
+from harness import Server, add, equal, main, seconds, true, wait_until
+from harness.cluster import Cluster, eventually
+from harness.containment import fetch, need_kill_points, page, restart_js
+from harness.jetstream import JetStream, becomes, code, has, seqs, settings
 
 STREAM_OFFLINE, CONSUMER_OFFLINE = 10194, 10195
 

@@ -9,12 +9,10 @@ import re
 import struct
 from pathlib import Path
 
-from common import page
-
-# isort: split
-from harness import JetStream, becomes, code, from_now, has, in_batch, schedule, seqs, settings
-from natsd import Server, add, equal, main, true
-from rig import Cluster
+from harness import Server, add, equal, main, true
+from harness.cluster import Cluster
+from harness.containment import page
+from harness.jetstream import JetStream, becomes, code, from_now, has, in_batch, schedule, seqs, settings
 
 OTHERS = 600  # subjects; the subject `key` has the sequences 1 and 2
 LAST = OTHERS + 2

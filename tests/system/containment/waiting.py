@@ -9,13 +9,22 @@ import sys
 import tempfile
 from pathlib import Path
 
-from common import fetch, metric, page
-
-# isort: split
-import volatile_disk
-from harness import MS, SECOND, JetStream, becomes, code, dead_letters, from_now, has, in_batch, schedule, settings
-from natsd import Server, Skip, add, build_dir, equal, main, seconds, true, wait_until
-from rig import Cluster, eventually, frozen
+from harness import Server, Skip, add, build_dir, equal, main, seconds, true, volatile_disk, wait_until
+from harness.cluster import Cluster, eventually, frozen
+from harness.containment import fetch, metric, page
+from harness.jetstream import (
+	MS,
+	SECOND,
+	JetStream,
+	becomes,
+	code,
+	dead_letters,
+	from_now,
+	has,
+	in_batch,
+	schedule,
+	settings,
+)
 
 RING = 2 << 20
 SMALL_RINGS = f"natsd {{ ring_bytes: {RING} }}\n"

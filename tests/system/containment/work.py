@@ -9,11 +9,9 @@ import os
 import re
 import signal
 
-from common import fetch, metric, page, restart_js
-
-# isort: split
-from harness import code, has, in_batch, scenario, seqs, settings
-from natsd import equal, main, true, wait_until
+from harness import equal, main, true, wait_until
+from harness.containment import fetch, metric, page, restart_js
+from harness.jetstream import code, has, in_batch, scenario, seqs, settings
 
 COUNT, TENANTS = 24000, 40
 

@@ -7,7 +7,9 @@ import os
 import select
 import time
 
-from rig import (
+from harness import Server, equal, main, seconds, test, true, wait_until
+from harness.claims import page, reload
+from harness.gateways import (
 	COMPLETE,
 	GOSSIP,
 	START,
@@ -23,12 +25,8 @@ from rig import (
 	outbound,
 	reply_prefix,
 )
-
-# isort: split
-from claims import page, reload
-from natsd import Server, equal, main, seconds, test, true, wait_until
-from topology import peer
-from wire import Client, parse_msgs
+from harness.topology import peer
+from harness.wire import Client, parse_msgs
 
 PLAIN = "no_sys_acc: true\nserver_name: a1\n"
 EMPTY = ('INFO {"server_id":"%s","server_name":"","version":"","proto":0,"go":"","host":"","port":0,'

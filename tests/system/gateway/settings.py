@@ -3,15 +3,13 @@
 
 import signal
 
-from rig import SuperCluster, config, gateway_port, inbound, outbound
-
-# isort: split
-from certs import Authority
-from claims import rejection, reload
-from natsd import Server, equal, main, seconds, test, true, wait_until
-from ocsp_responder import CA, Checked
-from wire import Client
-from wire_tls import TlsClient
+from harness import Server, equal, main, seconds, test, true, wait_until
+from harness.certs import Authority
+from harness.claims import rejection, reload
+from harness.gateways import SuperCluster, config, gateway_port, inbound, outbound
+from harness.ocsp_responder import CA, Checked
+from harness.wire import Client
+from harness.wire_tls import TlsClient
 
 LOOPBACK = "DNS:localhost,IP:127.0.0.1"
 ONE, TWO = CA.issue("one", LOOPBACK), CA.issue("two", "IP:127.0.0.1")

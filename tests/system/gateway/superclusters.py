@@ -9,13 +9,10 @@ import signal
 import subprocess
 import urllib.request
 
-from rig import SuperCluster, dial, gateway_port, inbound, login, outbound, reply_prefix
-
-# isort: split
-import claims
-from natsd import Server, add, equal, main, seconds, test, true, wait_until
-from topology import nats_server, page
-from wire import parse_msgs
+from harness import Server, add, claims, equal, main, seconds, test, true, wait_until
+from harness.gateways import SuperCluster, dial, gateway_port, inbound, login, outbound, reply_prefix
+from harness.topology import nats_server, page
+from harness.wire import parse_msgs
 
 ACCOUNTS = """
 accounts {

@@ -9,11 +9,9 @@ import json
 import os
 import random
 
-from rig import SuperCluster, config, gateway_port
-
-# isort: split
-from natsd import Server, is_peer, main, test
-from topology import ACCOUNTS, Relay, check_traffic, nats_server, page, route_port
+from harness import Server, is_peer, main, test
+from harness.gateways import SuperCluster, config, gateway_port
+from harness.topology import ACCOUNTS, Relay, check_traffic, nats_server, page, route_port
 
 LISTEN = 'listen: "127.0.0.1:-1"'
 WORKERS = (8,) if os.environ.get("NATSD_THREADS_ONLY") else (1, 2, 8)  # eight have a thread each

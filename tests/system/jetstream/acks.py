@@ -1,9 +1,9 @@
 #!/usr/bin/env python3
 """Acknowledgements, exhausted deliveries, resets, and consumers whose stream changes under them."""
 
-from harness import MS, SECOND, STORAGES, code, dead_letters, has, scenario, seqs, settings
-from natsd import equal, main, true
-from operate import reload
+from harness import equal, main, true
+from harness.jetstream import MS, SECOND, STORAGES, code, dead_letters, has, scenario, seqs, settings
+from harness.operate import reload
 
 
 def prepare(js, count, retention="limits", **config):

@@ -3,8 +3,8 @@
 
 import time
 
-from harness import SECOND, STORAGES, JetStream, becomes, code, from_now, has, scenario, seqs, settings
-from natsd import equal, main, seconds
+from harness import equal, main, seconds
+from harness.jetstream import SECOND, STORAGES, JetStream, becomes, code, from_now, has, scenario, seqs, settings
 
 WITH_SYSTEM = """accounts { A { users: [{user: A, pass: A}], jetstream: on }, B { users: [{user: B, pass: B}], jetstream: on }
 	SYS { users: [{user: SYS, pass: SYS}] } }, system_account: SYS, no_auth_user: A"""

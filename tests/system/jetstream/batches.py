@@ -3,8 +3,8 @@
 
 import time
 
-from harness import STORAGES, code, has, in_batch, scenario, seqs, settings
-from natsd import equal, main, true
+from harness import equal, main, true
+from harness.jetstream import STORAGES, code, has, in_batch, scenario, seqs, settings
 
 START, APPEND, COMMIT, COMMIT_EMPTY, PING = range(5)
 WRONG_STREAM = {"Nats-Expected-Stream": "X"}

@@ -7,7 +7,8 @@ import random
 import signal
 import time
 
-from harness import (
+from harness import Skip, equal, gone, kill_quietly, main, proc_stat, tree, wait_until
+from harness.jetstream import (
 	LONG,
 	MS,
 	STORAGES,
@@ -21,8 +22,7 @@ from harness import (
 	schedule,
 	settings,
 )
-from natsd import Skip, equal, gone, kill_quietly, main, proc_stat, tree, wait_until
-from topology import page
+from harness.topology import page
 
 SEED = int(os.environ.get("NATSD_SEED") or random.randrange(1 << 32))
 KILLS = 100 if LONG else 6

@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 """Absurd and very large values are accepted or refused, and end no process: that would fail the server's final check."""
 
-from harness import MS, STORAGES, becomes, code, dead_letters, has, in_batch, scenario, schedule, settings
-from natsd import equal, main, true
+from harness import equal, main, true
+from harness.jetstream import MS, STORAGES, becomes, code, dead_letters, has, in_batch, scenario, schedule, settings
 
 NUMBERS = (0, -1, 2**31, 2**32, 2**62, 2**63 - 2, 2**63 - 1, 2**63, 2**64 - 2, 2**64 - 1, 2**64, -2**63, "1e9", "+1")
 LONG_SUBJECTS = ("s." + "x" * 5000, "s." + "x" * 60000, "s" + ".x" * 30000, "s." + "x" * 70000)

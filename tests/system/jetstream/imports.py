@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 """The account B uses the JetStream of the account A through imports."""
 
-from harness import JetStream, becomes, has, in_batch, scenario, seqs, settings
-from natsd import equal, main
+from harness import equal, main
+from harness.jetstream import JetStream, becomes, has, in_batch, scenario, seqs, settings
 
 CONFIG = settings(other="""no_auth_user: A, accounts {
 	A { users: [{user: A, pass: A}], jetstream: on, exports: [

@@ -6,8 +6,8 @@ import os
 import random
 import statistics
 
-from harness import LONG, MS, SECOND, becomes, code, has, scenario, seqs, settings
-from natsd import build_dir, equal, gone, kill_quietly, main, proc_stat, read_text, tree, true, wait_until
+from harness import build_dir, equal, gone, kill_quietly, main, proc_stat, read_text, tree, true, wait_until
+from harness.jetstream import LONG, MS, SECOND, becomes, code, has, scenario, seqs, settings
 
 HINTS = 32  # ORDER_HINTS: behind so many held messages of a key the store is searched
 

@@ -6,8 +6,8 @@ import time
 from datetime import datetime
 from zoneinfo import ZoneInfo
 
-from harness import becomes, code, from_now, has, scenario, schedule, settings
-from natsd import Skip, equal, main, seconds, true
+from harness import Skip, equal, main, seconds, true
+from harness.jetstream import becomes, code, from_now, has, scenario, schedule, settings
 
 PAST = "@at 2020-01-01T00:00:00Z"
 

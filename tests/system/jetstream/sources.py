@@ -6,9 +6,9 @@ import re
 import string
 import time
 
-from harness import SECOND, STORAGES, becomes, code, has, scenario, seqs, settings
-from monitor.web import page
-from natsd import equal, main, true, wait_until
+from harness import equal, main, true, wait_until
+from harness.jetstream import SECOND, STORAGES, becomes, code, has, scenario, seqs, settings
+from harness.web import page
 
 ORIGIN = {"name": "S"}
 IDENTITY = "Nats-Stream-Identity"

@@ -8,11 +8,11 @@ import subprocess
 import threading
 import time
 
-from load import long_run
+from harness.load import long_run
 
-from natsd import (Failure, Server, Skip, build_dir, equal, gone, in_time, main, read_text, seconds,
+from harness import (Failure, Server, Skip, build_dir, equal, gone, in_time, main, read_text, seconds,
                    test, true, wait_until)
-from wire import HEADERS, QUIET, Client
+from harness.wire import HEADERS, QUIET, Client
 
 KILLS = 50 if long_run() else 8
 CONNECT_S = 0.25

@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 """Every JetStream request takes effect exactly once, wherever natsd-js is killed.
 
-A random mix of requests (model_requests.py) is compared with a model (model_state.py), reply by reply
-(model_driver.py).  Each case ends with SIGKILL for the whole server and compares what is in files.
+A random mix of requests (harness/model/requests.py) is compared with a model (state.py), reply by reply
+(driver.py).  Each case ends with SIGKILL for the whole server and compares what is in files.
 Against nats-server (-s), nothing is killed, which checks the model itself.
 
 	NATSD_SEED=N	repeats the requests of an earlier run
@@ -15,17 +15,14 @@ import os
 import random
 import re
 import signal
-import sys
 import time
 from pathlib import Path
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-
-from load import long_run
-from model_copies import Copies
-from model_driver import Driver
-from model_requests import KINDS
-from natsd import Server, Skip, add, build_dir, gone, kill_quietly, main, read_text, test, tree, true, wait_until
+from harness import Server, Skip, add, build_dir, gone, kill_quietly, main, read_text, test, tree, true, wait_until
+from harness.load import long_run
+from harness.model.copies import Copies
+from harness.model.driver import Driver
+from harness.model.requests import KINDS
 
 SEED = int(os.environ.get("NATSD_SEED") or random.randrange(1 << 32))
 KILLS = int(os.environ.get("NATSD_KILLS") or (1000 if long_run() else 30))

@@ -7,9 +7,9 @@ Needs a build with --enable-killpoints (make check-kills).  NATSD_LONG=1: 50 tim
 import asyncio
 import os
 
-from load import OUTSTANDING, Load, long_run, report_times
+from harness.load import OUTSTANDING, Load, long_run, report_times
 
-from natsd import Failure, Server, Skip, add, build_dir, main, read_text, true
+from harness import Failure, Server, Skip, add, build_dir, main, read_text, true
 
 POINTS = {
 	"js": ("js: before effect", "js: effect, verdict", "js: verdict, answer",

@@ -7,10 +7,10 @@ import random
 import signal
 import time
 
-from load import ECHO, Load, long_run, report_times
+from harness.load import ECHO, Load, long_run, report_times
 
-from natsd import add, gone, main, wait_until
-from wire import HEADERS, Client
+from harness import add, gone, main, wait_until
+from harness.wire import HEADERS, Client
 
 KILLS = 50 if long_run() else 6
 BACK_S = 0.1

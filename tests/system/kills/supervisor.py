@@ -11,10 +11,8 @@ import time
 import urllib.error
 import urllib.request
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-
-from natsd import Skip, children, equal, gone, in_time, main, seconds, test, true, wait_until  # noqa: E402
-from wire import QUIET, Client  # noqa: E402
+from harness import Skip, children, equal, gone, in_time, main, seconds, test, true, wait_until
+from harness.wire import QUIET, Client
 
 GONE_S = 0.1
 CONTROL_S = 0.01  # what a machine with time to spare takes to end a process that does nothing

@@ -8,7 +8,9 @@ import signal
 import tempfile
 import urllib.request
 
-from leaves import (
+from harness import claims, equal, main, seconds, test, true, wait_until
+from harness.claims import VIOLATION, ask, page, reload
+from harness.leaves import (
 	RawHub,
 	RawLink,
 	accounts,
@@ -23,13 +25,8 @@ from leaves import (
 	remote,
 	start,
 )
-
-# isort: split
-import claims
-from claims import VIOLATION, ask, page, reload
-from natsd import equal, main, seconds, test, true, wait_until
-from topology import ALONE, peer
-from wire import parse_msgs
+from harness.topology import ALONE, peer
+from harness.wire import parse_msgs
 
 ACK = "$JS.ACK.s.c.1.1.1.1.0"
 PREFIX = "_GR_.aaaaaa.bbbbbb."

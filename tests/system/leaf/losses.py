@@ -9,13 +9,23 @@ import tempfile
 import time
 import urllib.request
 
-from leaves import RawHub, accounts, block, client, leafs, listener, nats_server, port, raw_leaf, remote, settle, start
-
-# isort: split
-import claims
-from claims import ask
-from natsd import Skip, equal, main, read_text, seconds, test, true, wait_until
-from topology import Relay
+from harness import Skip, claims, equal, main, read_text, seconds, test, true, wait_until
+from harness.claims import ask
+from harness.leaves import (
+	RawHub,
+	accounts,
+	block,
+	client,
+	leafs,
+	listener,
+	nats_server,
+	port,
+	raw_leaf,
+	remote,
+	settle,
+	start,
+)
+from harness.topology import Relay
 
 USERS = """authorization { users: [{user: c, password: p}, {user: l, password: p,
 	permissions: { publish: { allow: ["site.>", "mark.>", "$JS.>", "$JSC.>", "$MQTT.>"] }, subscribe: { deny: secret } }},

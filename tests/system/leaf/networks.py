@@ -11,7 +11,9 @@ import random
 import signal
 from collections import Counter
 
-from leaves import (
+from harness import add, equal, main, test, true, wait_until
+from harness.claims import ask, page, reload
+from harness.leaves import (
 	RawHub,
 	RawLink,
 	accounts,
@@ -26,10 +28,6 @@ from leaves import (
 	settle,
 	start,
 )
-
-# isort: split
-from claims import ask, page, reload
-from natsd import add, equal, main, test, true, wait_until
 
 
 def cluster(name, *seeds):

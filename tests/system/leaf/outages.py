@@ -12,20 +12,15 @@ import os
 import random
 import select
 import socket
-import sys
 import threading
 import time
 
-from leaves import block, client, listener, port, start
-
-sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "mqtt"))
-
-# isort: split
-from certs import Authority
-from claims import ask, page
-from device import CONNACK, PUBACK, PUBCOMP, PUBREC, PUBREL, Device
-from natsd import Failure, add, equal, main, seconds, true, wait_until
-from wire import parse_msgs
+from harness import Failure, add, equal, main, seconds, true, wait_until
+from harness.certs import Authority
+from harness.claims import ask, page
+from harness.leaves import block, client, listener, port, start
+from harness.mqtt import CONNACK, PUBACK, PUBCOMP, PUBREC, PUBREL, Device
+from harness.wire import parse_msgs
 
 LONG = bool(os.environ.get("NATSD_LONG"))
 JOBS = 400 if LONG else 30

@@ -7,11 +7,9 @@ import os
 import signal
 import socket
 
-from leaves import RawHub, accounts, block, client, listener, nats_server, port, raw_leaf, remote, start
-
-# isort: split
-from claims import page, reload
-from natsd import Failure, add, equal, main, test, wait_until
+from harness import Failure, add, equal, main, test, wait_until
+from harness.claims import page, reload
+from harness.leaves import RawHub, accounts, block, client, listener, nats_server, port, raw_leaf, remote, start
 
 ACCOUNTS = accounts(A="jetstream: enabled")
 

@@ -6,13 +6,10 @@ import socket
 import tempfile
 import urllib.error
 
-from leaves import RawHub, accounts, block, client, leafs, refused_reload, relevant, remote, start
-
-# isort: split
-import claims
-from claims import page, rejection, reload
-from natsd import equal, main, test, true
-from wire import parse_msgs
+from harness import claims, equal, main, test, true
+from harness.claims import page, rejection, reload
+from harness.leaves import RawHub, accounts, block, client, leafs, refused_reload, relevant, remote, start
+from harness.wire import parse_msgs
 
 URL = 'url: "nats://u:secret@127.0.0.1:1"'
 PROXY = 'url: "http://127.0.0.1:1"'

@@ -12,14 +12,23 @@ import socketserver
 import ssl
 import threading
 
-from leaves import accounts, block, client, leafs, listener, nats_server, port, refused_reload, remote, settle, start
-
-# isort: split
-import claims
-from certs import Authority
-from claims import VIOLATION, reload
-from natsd import add, equal, main, test, true
-from wire_ws import BINARY, CLOSE, CONTINUATION, FIN, WsClient, close_payload, frame, ws_config
+from harness import add, claims, equal, main, test, true
+from harness.certs import Authority
+from harness.claims import VIOLATION, reload
+from harness.leaves import (
+	accounts,
+	block,
+	client,
+	leafs,
+	listener,
+	nats_server,
+	port,
+	refused_reload,
+	remote,
+	settle,
+	start,
+)
+from harness.wire_ws import BINARY, CLOSE, CONTINUATION, FIN, WsClient, close_payload, frame, ws_config
 
 CA = Authority()
 CERT = CA.issue("a", san="IP:127.0.0.1")

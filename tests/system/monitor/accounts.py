@@ -4,11 +4,11 @@
 import re
 import signal
 
-from web import get, page
+from harness.web import get, page
 
-from natsd import equal, main, test, true, wait_until
-from nkeys import Key
-from wire import Client
+from harness import equal, main, test, true, wait_until
+from harness.nkeys import Key
+from harness.wire import Client
 
 KEY = Key("one")
 CONFIG = """

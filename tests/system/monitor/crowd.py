@@ -6,10 +6,10 @@ import os
 import re
 import resource
 
-from web import Web, page
+from harness.web import Web, page
 
-from natsd import Skip, build_dir, equal, main, read_text, test, true, wait_until
-from wire import QUIET, Client
+from harness import Skip, build_dir, equal, main, read_text, test, true, wait_until
+from harness.wire import QUIET, Client
 
 SANITIZED = "define NATSD_SANITIZED 1" in read_text(os.path.join(build_dir(), "config.h"))
 SHOWN = 2500  # more than two pages of the usual size

@@ -3,10 +3,10 @@
 
 import re
 
-from web import page
+from harness.web import page
 
-from natsd import equal, main, test, true
-from wire import QUIET, Client
+from harness import equal, main, test, true
+from harness.wire import QUIET, Client
 
 CONFIG = """
 accounts { A { users: [ { user: a, password: pw } ] } }

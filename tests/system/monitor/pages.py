@@ -8,10 +8,10 @@ import socket
 import struct
 import threading
 
-from web import Web, get, page
+from harness.web import Web, get, page
 
-from natsd import equal, main, test, true, wait_until
-from wire import QUIET, Client
+from harness import equal, main, test, true, wait_until
+from harness.wire import QUIET, Client
 
 RFC3339 = re.compile(r"^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d{1,9})?(Z|[+-]\d\d:\d\d)$")
 NAMED = dict(QUIET, name="n1", lang="py", version="1.0")

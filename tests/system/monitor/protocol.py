@@ -4,9 +4,9 @@
 import socket
 import time
 
-from web import Web, get
+from harness.web import Web, get
 
-from natsd import Failure, equal, main, seconds, test, true
+from harness import Failure, equal, main, seconds, test, true
 
 
 @test(http=True)

@@ -9,7 +9,10 @@ import signal
 import ssl
 import time
 
-from device import (
+from harness import Server, claims, equal, main, seconds, test, true, wait_until
+from harness.certs import Authority
+from harness.claims import page, reload
+from harness.mqtt import (
 	CONNACK,
 	PUBACK,
 	PUBREC,
@@ -25,13 +28,7 @@ from device import (
 	port,
 	wait_empty,
 )
-
-# isort: split
-import claims
-from certs import Authority
-from claims import page, reload
-from natsd import Server, equal, main, seconds, test, true, wait_until
-from wire_ws import WsClient, request, ws_config
+from harness.wire_ws import WsClient, request, ws_config
 
 
 def limited(permissions=""):

@@ -12,7 +12,9 @@ import signal
 import threading
 from concurrent.futures import ThreadPoolExecutor
 
-from device import (
+from harness import equal, main, test, wait_until
+from harness.claims import page
+from harness.mqtt import (
 	DISCONNECT,
 	MESSAGE_EXPIRY,
 	PUBACK,
@@ -33,10 +35,6 @@ from device import (
 	u16,
 	wait_empty,
 )
-
-# isort: split
-from claims import page
-from natsd import equal, main, test, wait_until
 
 ROUNDS = int(os.environ.get("NATSD_CHURN_ROUNDS") or 30)
 KILL_EVERY = 30

@@ -8,8 +8,9 @@ import signal
 import time
 from concurrent.futures import ThreadPoolExecutor
 
-from cluster_rig import LEAF_PORT, cluster, hub_server, leaf_of
-from device import (
+from harness import Server, Skip, equal, main, read_text, test, true, wait_until
+from harness.claims import page
+from harness.mqtt import (
 	CONNACK,
 	PUBACK,
 	PUBREC,
@@ -26,10 +27,7 @@ from device import (
 	u16,
 	wait_empty,
 )
-
-# isort: split
-from claims import page
-from natsd import Server, Skip, equal, main, read_text, test, true, wait_until
+from harness.mqtt_cluster import LEAF_PORT, cluster, hub_server, leaf_of
 
 
 def nats_server():

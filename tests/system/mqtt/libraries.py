@@ -9,9 +9,9 @@ import shutil
 import subprocess
 from pathlib import Path
 
-from device import config, port
-from natsd import Failure, Skip, build_dir, equal, is_peer, main, seconds, test
-from wire_ws import ws_config, ws_port
+from harness import Failure, Skip, build_dir, equal, is_peer, main, seconds, test
+from harness.mqtt import config, port
+from harness.wire_ws import ws_config, ws_port
 
 HERE = Path(__file__).resolve().parent
 MQTT_JS = Path(os.environ.get("NATSD_CLIENTS_DIR") or Path(build_dir(), "clients"), "mqttjs").resolve()

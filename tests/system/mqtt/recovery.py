@@ -8,7 +8,8 @@ import signal
 import threading
 from concurrent.futures import ThreadPoolExecutor
 
-from device import (
+from harness import equal, main, test, wait_until
+from harness.mqtt import (
 	PUBACK,
 	PUBCOMP,
 	PUBLISH,
@@ -33,7 +34,6 @@ from device import (
 	u16,
 	wait_empty,
 )
-from natsd import equal, main, test, wait_until
 
 PLAIN = config()
 

@@ -6,8 +6,9 @@ import json
 import os
 import signal
 
-from cluster_rig import cluster, hub_server, leaf_of
-from device import (
+from harness import claims, equal, main, seconds, test, true, wait_until
+from harness.claims import ask, page, reload
+from harness.mqtt import (
 	PUBACK,
 	PUBREC,
 	RECEIVE_MAXIMUM,
@@ -26,11 +27,7 @@ from device import (
 	u16,
 	wait_empty,
 )
-
-# isort: split
-import claims
-from claims import ask, page, reload
-from natsd import equal, main, seconds, test, true, wait_until
+from harness.mqtt_cluster import cluster, hub_server, leaf_of
 
 PLAIN = config()
 LASTING = [(SESSION_EXPIRY, 1000)]

@@ -6,7 +6,9 @@ import json
 import re
 import time
 
-from device import (
+from harness import equal, main, test, true, wait_until
+from harness.claims import ask, page, reload
+from harness.mqtt import (
 	CONNECT,
 	PUBACK,
 	PUBCOMP,
@@ -27,10 +29,6 @@ from device import (
 	varint,
 	wait_empty,
 )
-
-# isort: split
-from claims import ask, page, reload
-from natsd import equal, main, test, true, wait_until
 
 PLAIN = config()
 

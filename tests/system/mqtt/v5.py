@@ -4,8 +4,9 @@
 import functools
 import time
 
-import device
-from device import (
+from harness import equal, main, test, true, wait_until
+from harness import mqtt as device
+from harness.mqtt import (
 	ALIAS,
 	ALIAS_MAXIMUM,
 	ASSIGNED_ID,
@@ -32,7 +33,6 @@ from device import (
 	u16,
 	wait_empty,
 )
-from natsd import equal, main, test, true, wait_until
 
 Device = functools.partial(device.Device, v5=True)
 case = functools.partial(test, config=config(), natsd_only=True)

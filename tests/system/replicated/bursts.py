@@ -1,11 +1,9 @@
 #!/usr/bin/env python3
 """Publishes without a reply subject that reach a stream's leader over a route, faster than it stores them."""
 
-from rig import Cluster, Shared, eventually
-
-# isort: split
-from harness import LONG
-from natsd import equal
+from harness import equal
+from harness.cluster import Cluster, Shared, eventually
+from harness.jetstream import LONG
 
 COUNT = 200000 if LONG else 10000
 

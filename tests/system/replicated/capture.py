@@ -4,11 +4,9 @@
 import struct
 from pathlib import Path
 
-from rig import Cluster, entry_items
-
-# isort: split
-from harness import in_batch
-from topology import nats_server
+from harness.cluster import Cluster, entry_items
+from harness.jetstream import in_batch
+from harness.topology import nats_server
 
 CORPUS = Path(__file__).resolve().parents[2] / "fuzz/corpus"
 NORMAL, SNAPSHOT = 0, 6

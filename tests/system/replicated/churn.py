@@ -14,12 +14,10 @@ import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 
-from rig import META, PATIENCE, SEED, Cluster, Session, chance, eventually, text_of, verb_for
-
-# isort: split
-from harness import SECOND, becomes, code
-from natsd import Failure, equal, main, test, true
-from topology import page
+from harness import Failure, equal, main, test, true
+from harness.cluster import META, PATIENCE, SEED, Cluster, Session, chance, eventually, text_of, verb_for
+from harness.jetstream import SECOND, becomes, code
+from harness.topology import page
 
 MINUTES = float(os.environ.get("NATSD_FAULT_MINUTES", "0"))
 SERVERS, REPLICAS = 5, (1, 1, 2, 3, 3, 5)

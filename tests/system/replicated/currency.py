@@ -7,12 +7,22 @@ import os
 import signal
 import time
 
-from rig import ACCOUNTS, META, PATIENCE, Cluster, Node, Session, Shared, chance, eventually, frozen, text_of
-
-# isort: split
-from harness import LONG, SECOND, becomes, code, has, schedule, seqs
-from natsd import equal, seconds, test, true, wait_until
-from topology import page, reload
+from harness import equal, seconds, test, true, wait_until
+from harness.cluster import (
+	ACCOUNTS,
+	META,
+	PATIENCE,
+	Cluster,
+	Node,
+	Session,
+	Shared,
+	chance,
+	eventually,
+	frozen,
+	text_of,
+)
+from harness.jetstream import LONG, SECOND, becomes, code, has, schedule, seqs
+from harness.topology import page, reload
 
 shared = Shared()
 case = shared.case

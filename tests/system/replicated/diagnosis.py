@@ -8,14 +8,11 @@ import tempfile
 import time
 from datetime import datetime
 
-from rig import ACCOUNTS, META, Cluster
-
-# isort: split
-import volatile_disk
-from harness import LONG, SECOND, JetStream, becomes, code, dead_letters, from_now, has, scenario, settings
-from monitor.web import get
-from natsd import Server, Skip, build_dir, equal, main, seconds, test, true
-from topology import nats_server, page, reload
+from harness import Server, Skip, build_dir, equal, main, seconds, test, true, volatile_disk
+from harness.cluster import ACCOUNTS, META, Cluster
+from harness.jetstream import LONG, SECOND, JetStream, becomes, code, dead_letters, from_now, has, scenario, settings
+from harness.topology import nats_server, page, reload
+from harness.web import get
 
 ASK = {"natsd_diagnose": True}
 HOUR = 3600 * SECOND

@@ -3,10 +3,8 @@
 
 import itertools
 
-from rig import Shared, chance, eventually
-
-# isort: split
-from natsd import equal, true
+from harness import equal, true
+from harness.cluster import Shared, chance, eventually
 
 # With this cache, 18 KiB in one commit are written early.
 shared = Shared(volatile=True, jetstream="}\nnatsd { write_cache: 2MB")

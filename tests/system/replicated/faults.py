@@ -11,11 +11,9 @@ import os
 import signal
 import time
 
-from rig import SEED, Cluster, chance
-from workload import Workload, porcupine
-
-# isort: split
-from natsd import equal, kill_quietly, main, test, true
+from harness import equal, kill_quietly, main, test, true
+from harness.cluster import SEED, Cluster, chance
+from harness.workload import Workload, porcupine
 
 MINUTES = float(os.environ.get("NATSD_FAULT_MINUTES", "0"))
 SERVERS = int(os.environ.get("NATSD_FAULT_SERVERS", "3"))

@@ -4,12 +4,10 @@
 import json
 import struct
 
-from rig import META, Shared, eventually, next_item
-
-# isort: split
-from harness import MS, SECOND, STORAGES, becomes, code, from_now, has, in_batch, schedule, seqs
-from natsd import equal, true
-from topology import page
+from harness import equal, true
+from harness.cluster import META, Shared, eventually, next_item
+from harness.jetstream import MS, SECOND, STORAGES, becomes, code, from_now, has, in_batch, schedule, seqs
+from harness.topology import page
 
 shared = Shared()
 case = shared.case

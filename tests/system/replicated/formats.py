@@ -9,12 +9,10 @@ import sys
 import tarfile
 from pathlib import Path
 
-from letter_rounds import NEVER, send_round, store_letter
-from rig import Cluster
-
-# isort: split
-from harness import has, seqs
-from natsd import equal, main, test
+from harness import equal, main, test
+from harness.cluster import Cluster
+from harness.jetstream import has, seqs
+from harness.letter_rounds import NEVER, send_round, store_letter
 
 SAMPLES = Path(__file__).resolve().parent / "data"
 CENTURY = 100 * 365 * 86400 * 10**9

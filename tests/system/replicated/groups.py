@@ -9,12 +9,10 @@ import time
 import urllib.request
 from concurrent.futures import ThreadPoolExecutor
 
-from rig import META, Cluster, Node, Shared, entry_items, eventually, frozen, next_item
-
-# isort: split
-from harness import becomes, code, has
-from natsd import equal, test, true
-from topology import page, reload
+from harness import equal, test, true
+from harness.cluster import META, Cluster, Node, Shared, entry_items, eventually, frozen, next_item
+from harness.jetstream import becomes, code, has
+from harness.topology import page, reload
 
 shared = Shared()
 case = shared.case

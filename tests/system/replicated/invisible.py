@@ -15,13 +15,11 @@ import os
 import sys
 from pathlib import Path
 
-from known_scripts import SCRIPTS
-from rig import PATIENCE, SEED
-from script import EVENTS, random_script, shrink
-from stage import Replicated, Single, copies_on, expect_copies
-
-# isort: split
-from natsd import Failure, add, equal, main
+from harness import Failure, add, equal, main
+from harness.cluster import PATIENCE, SEED
+from harness.scripts.known_scripts import SCRIPTS
+from harness.scripts.script import EVENTS, random_script, shrink
+from harness.scripts.stage import Replicated, Single, copies_on, expect_copies
 
 QUICK_SEEDS = (23, 32, 37, 41)
 LENGTH = 45

@@ -7,12 +7,10 @@ The numbers are issues of nats-server.
 import base64
 import signal
 
-from rig import META, PATIENCE, Shared, chance
-from workload import Workload
-
-# isort: split
-from harness import becomes, code
-from natsd import equal, true
+from harness import equal, true
+from harness.cluster import META, PATIENCE, Shared, chance
+from harness.jetstream import becomes, code
+from harness.workload import Workload
 
 shared = Shared(size=5, relayed=True, volatile=True, jetstream="meta_compact: 2")
 case = shared.case(natsd_only=True)

@@ -15,12 +15,10 @@ import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 
-from rig import PATIENCE, SEED, Cluster, Session, chance, eventually, text_of
-
-# isort: split
-from harness import SECOND, becomes, in_batch
-from natsd import Failure, equal, main, test, true
-from topology import nats_server
+from harness import Failure, equal, main, test, true
+from harness.cluster import PATIENCE, SEED, Cluster, Session, chance, eventually, text_of
+from harness.jetstream import SECOND, becomes, in_batch
+from harness.topology import nats_server
 
 MINUTES = float(os.environ.get("NATSD_FAULT_MINUTES", "0"))
 KINDS = os.environ.get("NATSD_FAULT_KINDS", "ddd")

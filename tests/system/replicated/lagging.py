@@ -5,12 +5,10 @@ import contextlib
 import json
 import time
 
-from rig import META, Shared, eventually, frozen, next_item
-
-# isort: split
-from harness import MS, becomes, code, has, seqs
-from natsd import equal, seconds, true
-from topology import page, reload
+from harness import equal, seconds, true
+from harness.cluster import META, Shared, eventually, frozen, next_item
+from harness.jetstream import MS, becomes, code, has, seqs
+from harness.topology import page, reload
 
 shared = Shared(relayed=True)
 case = shared.case

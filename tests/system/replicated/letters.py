@@ -3,12 +3,10 @@
 
 from pathlib import Path
 
-from letter_rounds import send_round, store_letter
-from rig import META, PATIENCE, Node, Shared, eventually, frozen
-
-# isort: split
-from harness import LONG, MS, SECOND, becomes, dead_letters, has, seqs
-from natsd import Skip, build_dir, equal, seconds, true
+from harness import Skip, build_dir, equal, seconds, true
+from harness.cluster import META, PATIENCE, Node, Shared, eventually, frozen
+from harness.jetstream import LONG, MS, SECOND, becomes, dead_letters, has, seqs
+from harness.letter_rounds import send_round, store_letter
 
 shared = Shared()
 case = shared.case

@@ -4,11 +4,9 @@
 import json
 import struct
 
-from rig import PATIENCE, Cluster, Shared, entry_items, eventually
-
-# isort: split
-from natsd import equal, test, true
-from topology import page, reload
+from harness import equal, test, true
+from harness.cluster import PATIENCE, Cluster, Shared, entry_items, eventually
+from harness.topology import page, reload
 
 ITEM_NORMAL, OP_MESSAGE, OP_DELETE_RANGE = 0, 4, 15
 shared = Shared(volatile=True)

@@ -6,14 +6,12 @@ One needs NATSD_OLD instead, the natsd-supervisor of an earlier release.
 
 import os
 
-from rig import META, SEED, Cluster
-from stage import copies_on
-from workload import Workload
-
-# isort: split
-from harness import LONG, SECOND, becomes, code, dead_letters, has, in_batch, seqs
-from natsd import Skip, equal, main, server_binary, test, true
-from topology import nats_server
+from harness import Skip, equal, main, server_binary, test, true
+from harness.cluster import META, SEED, Cluster
+from harness.jetstream import LONG, SECOND, becomes, code, dead_letters, has, in_batch, seqs
+from harness.scripts.stage import copies_on
+from harness.topology import nats_server
+from harness.workload import Workload
 
 ASSETS = ("S", "S.C", "KV")
 case = test(server=False, natsd_only=True)

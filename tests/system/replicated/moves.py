@@ -1,13 +1,11 @@
 #!/usr/bin/env python3
 """Placement, scaling and moves among five servers."""
 
-from rig import LOAD_STORAGES, META, Shared, eventually
-from workload import Workload
-
-# isort: split
-from harness import becomes, code, has
-from natsd import equal, true
-from topology import page
+from harness import equal, true
+from harness.cluster import LOAD_STORAGES, META, Shared, eventually
+from harness.jetstream import becomes, code, has
+from harness.topology import page
+from harness.workload import Workload
 
 shared = Shared(size=5, jetstream="limits { max_ha_assets: 4 }")
 case = shared.case

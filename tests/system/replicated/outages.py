@@ -3,12 +3,10 @@
 
 import signal
 
-from rig import META, Cluster, eventually
-
-# isort: split
-from harness import becomes, code, has
-from natsd import equal, main, test, true
-from topology import reload
+from harness import equal, main, test, true
+from harness.cluster import META, Cluster, eventually
+from harness.jetstream import becomes, code, has
+from harness.topology import reload
 
 NO_META_LEADER = "JetStream has not established contact with a meta leader"
 

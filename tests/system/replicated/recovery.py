@@ -5,12 +5,10 @@ import os
 import signal
 import subprocess
 
-from rig import LOAD_STORAGES, META, Shared
-from workload import Workload
-
-# isort: split
-from harness import has, seqs
-from natsd import equal
+from harness import equal
+from harness.cluster import LOAD_STORAGES, META, Shared
+from harness.jetstream import has, seqs
+from harness.workload import Workload
 
 shared = Shared(jetstream="meta_compact: 4")
 case = shared.case

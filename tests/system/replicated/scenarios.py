@@ -1,21 +1,18 @@
 #!/usr/bin/env python3
 """The scenarios of ../jetstream that need no server of their own, on streams with three replicas.
 
-They share one cluster.  On a busy machine its leaders may change, and requests in flight then get no reply, so a
-scenario that fails there is played once more on a cluster of its own.
+They share one cluster.
 """
 
+import itertools
 import runpy
 import sys
 from concurrent.futures import ThreadPoolExecutor
-from pathlib import Path
 
-from rig import META, Cluster, eventually
-
-# isort: split
 import harness
-import natsd
-from topology import page
+from harness import jetstream
+from harness.cluster import META, Cluster, eventually
+from harness.topology import page
 
 FILES = ("acks", "api", "batches", "delivery", "extremes", "order", "schedules", "sources")
 # Why a scenario holds only on a single server.
@@ -38,7 +35,7 @@ SINGLE = {
 HEAVY = ("atomic_megabytes", "atomic_rollup_of_many", "subject_pages", "stream_pages", "inactive_short_threshold")
 
 
-class Replicated(harness.JetStream):
+class Replicated(jetstream.JetStream):
 	"""Waits for what a cluster does a moment later, and one server at once."""
 
 	def __init__(self, node, account, servers):
@@ -90,12 +87,12 @@ class Accounts(Cluster):
 
 def collect():
 	"""Loads the files without declaring or running their cases."""
-	harness.add, main = lambda *_, **__: None, natsd.main
-	natsd.main = lambda: None
+	jetstream.add, main = lambda *_, **__: None, harness.main
+	harness.main = lambda: None
 	for name in FILES:
-		runpy.run_path(str(Path(harness.__file__).with_name(name + ".py")))
-	natsd.main = main
-	return [s for s in harness._waiting if s.config is None and s.name not in (*SINGLE, *(() if harness.LONG else HEAVY))]
+		runpy.run_path(str(harness.SOURCE / f"tests/system/jetstream/{name}.py"))
+	harness.main = main
+	return [s for s in jetstream._waiting if s.config is None and s.name not in (*SINGLE, *(() if harness.LONG else HEAVY))]
 
 
 def play_together(scenarios):
@@ -111,14 +108,11 @@ def play_together(scenarios):
 
 def report(s):
 	if s.name not in outcomes:
-		play_together(chosen if len(sys.argv) == 1 and not outcomes else [s])
-	if failure := outcomes[s.name].exception():
-		print(f"# beside the others: {str(failure)!r}")
-		play_together([s])
-	outcomes[s.name].result()
+		play_together(chosen if len(sys.argv) == 1 and s is chosen[0] and not next(rounds) else [s])
+	outcomes.pop(s.name).result()
 
 
-chosen, outcomes = collect(), {}
+chosen, outcomes, rounds = collect(), {}, itertools.count()
 for scenario in chosen:
-	natsd.add(scenario.name, lambda s=scenario: report(s), server=False, natsd_only=True)
-natsd.main()
+	harness.add(scenario.name, lambda s=scenario: report(s), server=False, natsd_only=True)
+harness.main()

@@ -3,13 +3,11 @@
 
 import json
 
-from rig import ACCOUNTS, META, Cluster, Node, Shared
-from workload import Workload
-
-# isort: split
-from harness import LONG, becomes, code, dead_letters, has
-from natsd import Server, Skip, equal, test
-from topology import nats_server, page
+from harness import Server, Skip, equal, test
+from harness.cluster import ACCOUNTS, META, Cluster, Node, Shared
+from harness.jetstream import LONG, becomes, code, dead_letters, has
+from harness.topology import nats_server, page
+from harness.workload import Workload
 
 
 class SuperCluster(Cluster):

@@ -11,13 +11,11 @@ import tarfile
 import time
 from pathlib import Path
 
-from rig import META, Cluster
-
-# isort: split
-from harness import becomes
-from natsd import build_dir, equal, main, seconds, test, true
-from operate import contains, refuses_to_start
-from topology import page
+from harness import build_dir, equal, main, seconds, test, true
+from harness.cluster import META, Cluster
+from harness.jetstream import becomes
+from harness.operate import contains, refuses_to_start
+from harness.topology import page
 
 VOLUME = Path(__file__).parent / "data/member.tar.xz"
 case = test(server=False, natsd_only=True)

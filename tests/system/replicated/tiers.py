@@ -1,13 +1,11 @@
 #!/usr/bin/env python3
 """The bytes of an account with tiers count for the tier of their stream, on all servers."""
 
-from rig import META, PATIENCE, Cluster, Session
-
-# isort: split
-from claims import JETSTREAM, A, B, account, config, user
-from harness import becomes
-from natsd import equal, main, test
-from topology import page
+from harness import equal, main, test
+from harness.claims import JETSTREAM, A, B, account, config, user
+from harness.cluster import META, PATIENCE, Cluster, Session
+from harness.jetstream import becomes
+from harness.topology import page
 
 TIERS = ("R1", "R2", "R3")
 

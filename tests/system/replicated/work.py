@@ -5,12 +5,10 @@ aborts on a long turn, and has such small slices that these sizes span many."""
 import contextlib
 import itertools
 
-from rig import META, PATIENCE, Shared, eventually, frozen
-
-# isort: split
-from harness import SECOND, becomes, code, has
-from natsd import equal, seconds, true, wait_until
-from topology import page, reload
+from harness import equal, seconds, true, wait_until
+from harness.cluster import META, PATIENCE, Shared, eventually, frozen
+from harness.jetstream import SECOND, becomes, code, has
+from harness.topology import page, reload
 
 shared = Shared(jetstream="meta_compact: 8192")
 case = shared.case

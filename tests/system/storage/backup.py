@@ -5,14 +5,11 @@ import io
 import json
 import os
 import random
-import sys
 import tarfile
 from pathlib import Path
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-
-from natsd import Skip, equal, main, test, true, wait_until
-from storage_client import (
+from harness import Skip, equal, main, test, true, wait_until
+from harness.storage import (
 	JetStream,
 	check_sample,
 	check_sample_goes_on,

@@ -9,12 +9,9 @@ import re
 import shutil
 import signal
 import subprocess
-import sys
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-
-from natsd import add, build_dir, equal, main, read_text, seconds, test, true, wait_until
-from storage_client import (
+from harness import add, build_dir, equal, main, read_text, seconds, test, true, wait_until
+from harness.storage import (
 	JetStream,
 	check_sample,
 	check_sample_goes_on,

@@ -4,18 +4,13 @@
 import contextlib
 import itertools
 import os
-import sys
 import time
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-
-from natsd import add, equal, main, seconds, test, true, wait_until
-from storage_client import JetStream, crash, file_server, page, store_of
-from volumes import SmallCluster, fill_folder, real_bytes, volume
-from wire import HEADERS, Client
-
-# isort: split
-from rig import frozen
+from harness import add, equal, main, seconds, test, true, wait_until
+from harness.cluster import frozen
+from harness.storage import JetStream, crash, file_server, page, store_of
+from harness.volumes import SmallCluster, fill_folder, real_bytes, volume
+from harness.wire import HEADERS, Client
 
 
 @contextlib.contextmanager

@@ -5,17 +5,13 @@ import os
 import shutil
 import struct
 import subprocess
-import sys
 import tarfile
 import time
 from pathlib import Path
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-
-import history
-from natsd import Failure, add, equal, main, test, true, wait_until
-from operate import contains, refuses_to_start
-from storage_client import (
+from harness import Failure, add, equal, history, main, test, true, wait_until
+from harness.operate import contains, refuses_to_start
+from harness.storage import (
 	DATA,
 	JetStream,
 	check_sample,

@@ -5,14 +5,11 @@
 import os
 import re
 import statistics
-import sys
 import time
 from pathlib import Path
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-
-from natsd import equal, main, read_text, test, true
-from storage_client import JetStream, crash, settings
+from harness import equal, main, read_text, test, true
+from harness.storage import JetStream, crash, settings
 
 LONG = bool(os.environ.get("NATSD_LONG"))
 BATCH = 5000

@@ -5,13 +5,10 @@ import datetime
 import json
 import os
 import signal
-import sys
 import time
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-
-from natsd import equal, main, seconds, test, true, wait_until
-from storage_client import JetStream, settings
+from harness import equal, main, seconds, test, true, wait_until
+from harness.storage import JetStream, settings
 
 on_files = test(config=settings(), natsd_only=True)
 

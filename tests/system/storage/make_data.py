@@ -15,10 +15,8 @@ import tarfile
 import time
 from pathlib import Path
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-
-import history
-from storage_client import DATA, JetStream, crash, describe, file_server, fill_sample
+from harness import history
+from harness.storage import DATA, JetStream, crash, describe, file_server, fill_sample
 
 VARIANTS = {
 	"plain": ("", {}),

@@ -11,18 +11,14 @@ import os
 import random
 import shutil
 import signal
-import sys
 import tempfile
 import types
 from pathlib import Path
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-sys.path.insert(0, os.path.join(sys.path[0], "kills"))
-
-from model_driver import Driver
-from model_requests import KINDS
-from natsd import build_dir, equal, gone, main, test, true, wait_until
-from storage_client import JetStream, crash, file_server, store_of
+from harness import build_dir, equal, gone, main, test, true, wait_until
+from harness.model.driver import Driver
+from harness.model.requests import KINDS
+from harness.storage import JetStream, crash, file_server, store_of
 
 SEED = int(os.environ.get("NATSD_SEED") or random.randrange(1 << 32))
 CUTS = int(os.environ.get("NATSD_CUTS") or 15)

@@ -5,14 +5,11 @@ import contextlib
 import os
 import random
 import signal
-import sys
 from pathlib import Path
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-
-from natsd import add, equal, kill_quietly, main, test, true, wait_until
-from storage_client import JetStream, file_server, page, store_of
-from volumes import SmallCluster, real_bytes, volume
+from harness import add, equal, kill_quietly, main, test, true, wait_until
+from harness.storage import JetStream, file_server, page, store_of
+from harness.volumes import SmallCluster, real_bytes, volume
 
 SEED = int(os.environ.get("NATSD_SEED") or random.randrange(1 << 32))
 ROUNDS = 2000 if os.environ.get("NATSD_LONG") else 100

@@ -11,14 +11,11 @@ import json
 import os
 import re
 import subprocess
-import sys
 import tempfile
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-
-import certs  # noqa: E402
-import nkeys  # noqa: E402
-from natsd import Server, equal, main, seconds, server_binary, test, true  # noqa: E402
+from harness import certs
+from harness import nkeys
+from harness import Server, equal, main, seconds, server_binary, test, true
 
 USER_KEY = "UDXU4RCSJNZOIQHZNWXHXORDPRTGNJAHAHFRGZNEEJCPQTT2M7NLCNF4"
 

@@ -5,14 +5,11 @@ import os
 import shutil
 import signal
 import subprocess
-import sys
 from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-
-from monitor.web import get
-from natsd import Skip, equal, main, read_text, seconds, test
-from operate import Session, contains
+from harness import Skip, equal, main, read_text, seconds, test
+from harness.operate import Session, contains
+from harness.web import get
 
 TOP = Path(__file__).resolve().parents[3]
 ENTRY = TOP / "contrib/image/docker-entrypoint.sh"

@@ -7,14 +7,11 @@ import os
 import re
 import signal
 import subprocess
-import sys
 
-HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path[:0] = [os.path.join(HERE, ".."), os.path.join(HERE, "..", "monitor")]
 
-from natsd import Failure, Server, equal, main, read_text, seconds, server_binary, test, true, wait_until  # noqa: E402
-from web import page  # noqa: E402
-from wire import QUIET, Client  # noqa: E402
+from harness import Failure, Server, equal, main, read_text, seconds, server_binary, test, true, wait_until
+from harness.web import page
+from harness.wire import QUIET, Client
 
 WARNING = 'invalid use of field "write_deadline": write_deadline should be converted to a duration'
 

@@ -7,11 +7,8 @@ import re
 import signal
 import socket
 import subprocess
-import sys
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-
-from natsd import Server, equal, main, seconds, server_binary, test, true, wait_until  # noqa: E402
+from harness import Server, equal, main, seconds, server_binary, test, true, wait_until
 
 # arguments, exit code, standard error
 WRONG = (

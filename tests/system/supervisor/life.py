@@ -11,18 +11,16 @@ import shutil
 import signal
 import socket
 import subprocess
-import sys
 import tempfile
 import time
 import tty
 import urllib.request
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path.insert(0, os.path.join(HERE, ".."))
 
-from natsd import (Failure, Server, Skip, add, build_dir, children, equal, gone, main,  # noqa: E402
+from harness import (Failure, Server, Skip, add, build_dir, children, equal, gone, main,
                    proc_stat, read_text, seconds, test, true, wait_until)
-from wire import HEADERS, QUIET, Client  # noqa: E402
+from harness.wire import HEADERS, QUIET, Client
 
 
 def info(port):

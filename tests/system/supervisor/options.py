@@ -7,12 +7,9 @@ and what `-t` says about it, in any order; None: it is valid.  F stands for the 
 
 import os
 import subprocess
-import sys
 import tempfile
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-
-from natsd import equal, main, seconds, server_binary, test, true  # noqa: E402
+from harness import equal, main, seconds, server_binary, test, true
 
 CASES = (
     ("port: 70000, http_port: -5", None),

@@ -4,12 +4,9 @@
 import os
 import re
 import signal
-import sys
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-
-from natsd import equal, main, read_text, test, true, wait_until  # noqa: E402
-from wire import QUIET, Client  # noqa: E402
+from harness import equal, main, read_text, test, true, wait_until
+from harness.wire import QUIET, Client
 
 TRAPPED = 'Trapped "hangup" signal'
 

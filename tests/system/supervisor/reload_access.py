@@ -6,13 +6,10 @@ import os
 import re
 import shutil
 import signal
-import sys
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-
-import certs  # noqa: E402
-import nkeys  # noqa: E402
-from natsd import Server, equal, main, test, true, wait_until  # noqa: E402
+from harness import certs
+from harness import nkeys
+from harness import Server, equal, main, test, true, wait_until
 
 T = 'tls { cert_file: "CERT", key_file: "KEY" }\n'
 

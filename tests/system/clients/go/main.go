@@ -1,4 +1,4 @@
-// The scenarios of tests/system/clients.py with the official Go client.
+// The scenarios of tests/system/clients/official.py with the official Go client.
 //
 //	go-client URL SCENARIO
 package main

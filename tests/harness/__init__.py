@@ -1,0 +1,52 @@
+"""What the system tests share.  Python's standard library only.
+
+A test file is a program, which `tests/run FILE [CASE ...]` starts:
+
+	from harness import main, test
+	from harness.wire import Client
+
+	@test(workers=(1, 2, 8))
+	def order(server):
+		...
+
+	main()
+
+The names that every test needs are imported here.  tests/README.md lists the other modules.
+"""
+
+from harness.checks import Failure, Skip, Timeout, equal, factor, refused, seconds, true, wait_until
+from harness.machine import Bystander, contention, in_time
+from harness.processes import children, gone, kill_quietly, proc_stat, read_text, tree
+from harness.runner import LONG, WORKERS, add, main, test
+from harness.server import SOURCE, Server, build_dir, is_peer, server_binary
+
+__all__ = [
+	"LONG",
+	"SOURCE",
+	"WORKERS",
+	"Bystander",
+	"Failure",
+	"Server",
+	"Skip",
+	"Timeout",
+	"add",
+	"build_dir",
+	"children",
+	"contention",
+	"equal",
+	"factor",
+	"gone",
+	"in_time",
+	"is_peer",
+	"kill_quietly",
+	"main",
+	"proc_stat",
+	"read_text",
+	"refused",
+	"seconds",
+	"server_binary",
+	"test",
+	"tree",
+	"true",
+	"wait_until",
+]

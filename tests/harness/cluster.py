@@ -1,0 +1,554 @@
+"""A JetStream cluster on loopback, of which any node may be a nats-server.
+
+An asset is named "S" (a stream), "S.C" (a consumer) or META.  NATSD_SEED repeats the random choices.
+"""
+
+import base64
+import contextlib
+import itertools
+import json
+import os
+import random
+import re
+import select
+import shutil
+import signal
+import socket
+import struct
+import subprocess
+import tempfile
+import time
+import urllib.error
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+from harness import (
+	Failure,
+	Server,
+	Skip,
+	Timeout,
+	add,
+	build_dir,
+	equal,
+	gone,
+	is_peer,
+	kill_quietly,
+	main,
+	seconds,
+	topology,
+	tree,
+	true,
+	volatile_disk,
+	wait_until,
+)
+from harness.jetstream import LONG, JetStream, Message, becomes, code
+from harness.topology import page
+
+META = "_meta_"
+PATIENCE = 30
+LOAD_STORAGES = ("file", "memory") if LONG else ("file",)
+SEED = int(os.environ.get("NATSD_SEED") or random.randrange(1 << 32))
+ACCOUNTS = """accounts {
+	A { users: [{user: A, pass: A}], jetstream: on }
+	LIMITED { users: [{user: LIMITED, pass: LIMITED}], jetstream: {max_file: 100000, max_streams: 2, max_consumers: 1} }
+	SYS { users: [{user: SYS, pass: SYS}] }
+}
+system_account: SYS
+"""
+chance = random.Random(SEED)
+
+
+def eventually(predicate, what):
+	return wait_until(predicate, what, PATIENCE, every=0.03)
+
+
+def verb_for(asset, verb):
+	return f"META.{verb}" if asset == META else f"{'CONSUMER' if '.' in asset else 'STREAM'}.{verb}.{asset}"
+
+
+class Session(JetStream):
+	"""In a cluster a request may get several replies or none, so each has a reply subject of its own."""
+
+	def open(self):
+		super().open()
+		self.prefix, self.numbers = self.replies.subject, itertools.count()
+		self.replies = self.listen(self.prefix + ".*")
+
+	def msg(self, timeout=None):
+		if not self.has_message(time.monotonic() + seconds(PATIENCE)):
+			raise Timeout("no message")
+		return super().msg(timeout)
+
+	def has_message(self, end):
+		while True:
+			self._skip_pings()
+			if b"\r\n" not in self.buffer:
+				if not select.select([self.socket], [], [], max(0, end - time.monotonic()))[0]:
+					return False
+				self._more(self._deadline(), "a message")
+			elif self.buffer.startswith(b"INFO "):
+				self.line()
+			else:
+				return True
+
+	def poll(self, inbox, timeout):
+		"""The inbox's next message, or None."""
+		end = time.monotonic() + timeout
+		while not inbox.queue and self.has_message(end):
+			m = self.msg()
+			message = Message(m.subject, m.header, m.payload, m.reply)
+			self.inboxes[m.sid].queue.append(message)
+		return inbox.queue.popleft() if inbox.queue else None
+
+	def attempt(self, subject, body="", headers=None, timeout=1):
+		"""The first reply, or None."""
+		reply = f"{self.prefix}.{next(self.numbers)}"
+		if isinstance(body, bytes):
+			self.pub(subject, body, reply)
+		else:
+			self.post(subject, body, headers, reply)
+		while (m := self.poll(self.replies, timeout)) and m.subject != reply:
+			pass
+		return m
+
+	def request(self, subject, body="", headers=None):
+		"""Repeated while there is no responder or no leader.  An election may also lose it."""
+		reads = ".INFO" in subject or ".GET." in subject
+
+		def answered():
+			m = self.attempt(subject, body, headers, 1 if reads else seconds(6))
+			if m is None and not reads:
+				print(f"# no reply to {subject}")
+			return m and m.status != "503" and '"err_code":10008' not in m.text and m
+		return eventually(answered, f"a reply to {subject}")
+
+	def try_stream(self, name="S", verb="CREATE", **config):
+		return super().try_stream(name, verb, **{"num_replicas": 3} | config)
+
+	def fill(self, count, subject="s.a", first=0, size=0):
+		self.store(subject.format(first), body=str(first).ljust(size))
+		acks = self.listen()
+		for n in range(first + 1, first + count):
+			self.pub(subject.format(n), str(n).ljust(size), acks.subject)
+		for ack in acks.take(count - 1):
+			self.checked(ack.json)
+
+	def messages(self, stream="S"):
+		"""{sequence: stored message}, as the leader has them."""
+		state, found, subject = self.state(stream), {}, "$JS.API.STREAM.MSG.GET." + stream
+		inbox = self.listen(f"_INBOX.{os.urandom(6).hex()}.*")
+		wanted = range(max(1, state["first_seq"]), state["last_seq"] + 1)
+		for at in range(0, len(wanted), 200):
+			window = wanted[at:at + 200]
+			for seq in window:
+				self.post(subject, {"seq": seq}, reply=inbox.subject[:-1] + str(seq))
+			replies = {int(m.subject.rsplit(".", 1)[1]): m.json
+			           for m in itertools.islice(iter(lambda: self.poll(inbox, 1), None), len(window))}
+			for seq in window:
+				reply = replies.get(seq)
+				if reply is None or code(reply) == 10008:
+					reply = self.request(subject, {"seq": seq}).json
+				if code(reply) != 10037:
+					found[seq] = self.checked(reply)["message"]
+		return found
+
+	def fetch(self, batch=1, name="C", stream="S"):
+		"""A new leader's subscription may still be on its way."""
+		def served():
+			inbox = self.pull(batch, name, stream)
+			first = self.poll(inbox, seconds(6))
+			return first and not first.status and [first, *inbox.take(batch - 1)]
+		return eventually(served, "a delivery")
+
+	def backup(self, name="S"):
+		"""The body of the matching restore request, and the archive."""
+		inbox = self.listen()
+		return self.download(inbox, self.api("STREAM.SNAPSHOT." + name, {"deliver_subject": inbox.subject}))
+
+	def download(self, inbox, reply):
+		"""The rest of backup(), after that reply to its request."""
+		chunks = []
+		while (m := eventually(lambda: self.poll(inbox, 1), "a chunk")).payload:
+			chunks.append(m.payload)
+			if m.reply:
+				self.pub(m.reply)
+		true(m.status in ("", "204"), m.status)
+		return {key: reply[key] for key in ("config", "state")}, b"".join(chunks)
+
+	def upload(self, request, archive):
+		"""A restore without its end.  Returns the subject for that."""
+		subject = self.api("STREAM.RESTORE." + request["config"]["name"], request)["deliver_subject"]
+		for at in range(0, len(archive), 1 << 16):
+			self.request(subject, archive[at:at + (1 << 16)])
+		return subject
+
+	def restore(self, request, archive):
+		"""The last request is not repeated: its reply may wait for consumers to gain their replicas."""
+		reply = self.attempt(self.upload(request, archive), timeout=seconds(PATIENCE))
+		true(reply is not None, "a reply to the end of the restore")
+		return reply.json
+
+	def group(self, asset="S"):
+		return self.ask(verb_for(asset, "INFO")).get("cluster", {})
+
+
+def text_of(message):
+	return base64.b64decode(message.get("data", "")).decode()
+
+
+def entry_items(entry):
+	"""(type, bytes) of each item in an append of the Raft protocol."""
+	at = 42
+	for _ in range(struct.unpack_from("<H", entry, 40)[0]):
+		length, kind = struct.unpack_from("<IB", entry, at)
+		yield kind, entry[at + 5:at + 4 + length]
+		at += 4 + length
+
+
+def next_item(inbox, op):
+	"""The body of the next item with that operation that is appended to a log."""
+	def find():
+		for m in iter(lambda: inbox.js.poll(inbox, 1), None):
+			for kind, item in entry_items(m.payload):
+				if kind == 0 and item[0] == op:
+					return item[1:]
+		return None
+	return eventually(find, f"an item with operation {op}")
+
+
+@contextlib.contextmanager
+def frozen(node, role):
+	"""One program stands still.  Yields a function that ends this early."""
+	os.kill(pid := node.role(role), signal.SIGSTOP)
+	with contextlib.ExitStack() as stack:
+		stack.callback(kill_quietly, pid, signal.SIGCONT)
+		yield stack.close
+
+
+class Node(Server):
+	def __init__(self, name, config, port, binary, relay):
+		self.name, self.text, self.relay, self.id, self.disk = name, config, relay, None, None
+		super().__init__(config, workers=1, port=port, http=True, binary=binary, start=False)
+		self.data, self.kills = Path(self.dir, "data"), 0
+		self.tolerant = True
+
+	def __repr__(self):
+		return self.name
+
+	@property
+	def up(self):
+		return self.process is not None and self.process.poll() is None
+
+	def wait_ready(self):
+		super().wait_ready()
+		self.id = page(self, "varz")["server_id"]
+
+	def complaints(self):
+		deaths = re.findall(r"natsd-\w+, life \d+: .*", self.log())
+		return super().complaints() + (deaths if len(deaths) > self.kills else [])
+
+	def report(self):
+		return f"==== {self.name}\n{super().report()}"
+
+	def signal_all(self, number):
+		for pid in (pids := tree(self.pid)):
+			kill_quietly(pid, number)
+		return pids
+
+	def crash(self, alone=False):
+		"""alone: only the supervisor is killed."""
+		pids = tree(self.pid) if alone else self.signal_all(signal.SIGKILL)
+		self.kill()
+		wait_until(lambda: all(map(gone, pids)), "the end of all processes")
+
+	def kill_role(self, role):
+		self.kills += 1
+		os.kill(pid := self.role(role), signal.SIGKILL)
+		self.role(role, other_than=pid)
+
+	def restart_role(self, role):
+		pid = self.role(role)
+		subprocess.run([self.binary, "--signal", f"restart-{role}={self.pid}"], check=True, timeout=seconds(60))
+		self.role(role, other_than=pid)
+
+	def wipe(self):
+		shutil.rmtree(self.data)
+		if self.disk:
+			self.disk.reset()
+
+	def replace(self, binary, wipe=True):
+		"""By a server of another kind with the same name."""
+		self.finish()
+		if wipe:
+			self.wipe()
+		self.binary, self.peer = binary, is_peer(binary)
+		self.workers = None if self.peer else 1
+		self.configure(self.text)
+
+	def damage(self, pattern, text):
+		"""Flips a bit wherever the text stands in these files.  Returns how often."""
+		count = 0
+		for path in self.data.glob(pattern):
+			content, at = path.read_bytes(), -1
+			with path.open("r+b") as file:
+				while (at := content.find(text, at + 1)) >= 0:
+					count += os.pwrite(file.fileno(), bytes([text[0] ^ 1]), at)
+		return count
+
+	def health(self):
+		try:
+			return page(self, "healthz")["status"]
+		except urllib.error.HTTPError as error:
+			return json.load(error)["error"]
+
+	def meta(self):
+		return page(self, "jsz").get("meta_cluster", {})
+
+	def terms(self):
+		return {name: group["term"] for account in ("SYS", "A")
+		        for name, group in page(self, f"raftz?acc={account}")[account].items()}
+
+	def copy_of(self, asset="S"):
+		"""The state of this server's own replica, or None."""
+		name, _, consumer = asset.partition(".")
+		accounts = page(self, "jsz?acc=A&consumers=1").get("account_details", [])
+		stream = next((s for a in accounts for s in a.get("stream_detail", []) if s["name"] == name), None)
+		if not stream or not consumer:
+			return stream and {key: stream["state"][key] for key in ("messages", "bytes", "first_seq", "last_seq")}
+		return next(({"delivered": c["delivered"]["stream_seq"], "pending": c["num_ack_pending"]}
+		             for c in stream.get("consumer_detail", []) if c["name"] == consumer), None)
+
+
+class Cluster(topology.Cluster):
+	"""Node i is called n<i>, and has the tags n<i> and zone:<i modulo 3>."""
+
+	accounts = ACCOUNTS
+
+	def __init__(self, size=3, binaries=None, relayed=False, volatile=False, jetstream=""):
+		super().__init__(relayed=relayed)
+		self.binaries, self.volatile, self.jetstream = binaries or [None] * size, volatile, jetstream
+		self.sessions, self.admins = [], {}
+
+	def __enter__(self):
+		with contextlib.ExitStack() as on_failure:
+			on_failure.push(self)
+			self.create()
+			self.recover()
+			on_failure.pop_all()
+		return self
+
+	def reserve_port(self):
+		"""No other program gets it while its server is down."""
+		reservation = self.enter_context(socket.socket())
+		reservation.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+		reservation.bind(("127.0.0.1", 0))
+		return reservation.getsockname()[1]
+
+	def create(self):
+		own = self.volatile and volatile_disk.install(build_dir(), self.enter_context(tempfile.TemporaryDirectory()))
+		ports = [self.reserve_port() for _ in self.binaries]
+		relays = [self.relayed and self.enter_context(contextlib.closing(topology.Relay())) for _ in ports]
+		addresses = [f"127.0.0.1:{relay.port if relay else port}" for relay, port in zip(relays, ports)]
+		for i, binary in enumerate(self.binaries):
+			config = f"""{self.accounts}server_name: n{i}, server_tags: [n{i}, "zone:{i % 3}"]
+				jetstream {{ store_dir: data, max_file_store: 1GB, max_memory_store: 256MB\n{self.jetstream} }}
+				cluster {{ name: c, listen: "127.0.0.1:{ports[i]}", advertise: "{addresses[i]}", pool_size: 1
+					routes: {json.dumps(["nats://" + address for address in addresses])} }}\n"""
+			node = self.enter_context(Node(f"n{i}", config, self.reserve_port(), binary or own, relays[i]))
+			if self.relayed:
+				node.relay.target = ports[i]
+			if self.volatile:
+				node.disk = volatile_disk.VolatileDisk(node.dir)
+			self.servers.append(node)
+		self.push(self.finish)
+
+	def finish(self, failure, *_):
+		self.close_sessions()
+		if failure is None:
+			with ThreadPoolExecutor() as pool:
+				list(pool.map(Node.finish, self.servers))
+
+	def close_sessions(self):
+		self.admins.clear()
+		while self.sessions:
+			self.sessions.pop().close()
+
+	# ---- nodes and clients ----
+
+	def others(self, *nodes):
+		"""Those that run."""
+		return [node for node in self.servers if node.up and node not in nodes]
+
+	def named(self, name):
+		return next((node for node in self.servers if node.name == name), None)
+
+	def connect(self, node=None, user="A"):
+		self.sessions.append(Session(node or chance.choice(self.others()), user))
+		return self.sessions[-1]
+
+	def admin(self, user):
+		node = self.others()[0]
+		key = (user, node.pid, node.kills)
+		if key not in self.admins:
+			self.admins[key] = self.connect(node, user)
+		return self.admins[key]
+
+	@property
+	def js(self):
+		return self.admin("A")
+
+	@property
+	def system(self):
+		return self.admin("SYS")
+
+	def watch(self, subject, user="A", on=None):
+		"""An inbox whose interest has reached all servers."""
+		inbox = self.connect(on, user).listen(subject)
+		mark = inbox.js.listen()
+		for node in self.others():
+			with Session(node, user) as js:
+				eventually(lambda js=js: js.post(mark.subject, js.server.name) or
+				           (m := inbox.js.poll(mark, 0.05)) and m.text == js.server.name, "interest")
+		return inbox
+
+	def start(self, *nodes):
+		for node in nodes:
+			for stale in Path(node.dir).glob("*.ports"):  # of a killed server, whose pid may come again
+				stale.unlink()
+			node.start(wait=False)
+		for node in nodes:
+			node.wait_ready()
+
+	def is_linked(self, node):
+		return page(node, "routez")["num_routes"] == 2 * (len(self.servers) - 1)
+
+	def recover(self):
+		"""Until all servers run, and are connected and healthy."""
+		self.start(*[node for node in self.servers if not node.up])
+		if self.relayed:
+			self.heal()
+		eventually(lambda: all(map(self.is_linked, self.servers)), "all routes")
+		for node in self.servers:
+			becomes(node.health, "ok", PATIENCE)
+		self.hosts(META, len(self.servers))
+
+	def cut_power(self, *nodes):
+		"""Returns the number of lost writes."""
+		for node in nodes:
+			node.signal_all(signal.SIGSTOP)
+		for node in nodes:
+			node.crash()
+		return sum(node.disk.lose_unsynced(chance) for node in nodes)
+
+	# ---- assets ----
+
+	def group(self, asset):
+		if asset != META:
+			return self.js.group(asset)
+		return next((meta for node in self.others() if (meta := node.meta()).get("leader") == node.name), {})
+
+	def leader(self, asset="S"):
+		return eventually(lambda: (node := self.named(self.group(asset).get("leader"))) and node.up and node,
+		                  f"a leader of {asset}")
+
+	def hosts(self, asset="S", count=3):
+		"""Waits until the asset rests on so many current replicas.  The leader comes first."""
+		group = {}
+
+		def rests():
+			nonlocal group
+			group = self.group(asset)
+			followers = group.get("replicas", [])
+			nodes = [self.named(name) for name in (group.get("leader"), *(r["name"] for r in followers))]
+			return (len(nodes) == count and all(nodes) and "desired" not in group and
+			        all(r["current"] or not self.named(r["name"]).up for r in followers) and nodes)
+		try:
+			return eventually(rests, f"{count} replicas of {asset}")
+		except Failure as failure:
+			raise type(failure)(f"{failure}: {group}") from None
+
+	def elect(self, node, *assets):
+		def leads(asset):
+			if self.leader(asset) is not node:
+				(self.system if asset == META else self.js).attempt(
+					"$JS.API." + verb_for(asset, "LEADER.STEPDOWN"), {"placement": {"preferred": node.name}}, timeout=2)
+			return self.leader(asset) is node
+		for asset in assets or ["S"]:
+			eventually(lambda asset=asset: leads(asset), f"{node} as the leader of {asset}")
+
+	def change_leader(self, asset="S"):
+		self.elect(self.hosts(asset)[1], asset)
+
+	def compact(self, stream):
+		"""Passes so many bytes through the stream that its log is replaced by a snapshot."""
+		name, subject = self.group(stream)["raft_group"], stream.lower() + ".ballast"
+
+		def log_starts():
+			return [page(node, "raftz?acc=A")["A"][name]["wal"]["first_seq"] for node in self.others()]
+
+		def is_cut():
+			self.js.store(subject, body=chance.randbytes(500000).hex())
+			self.js.api("STREAM.PURGE." + stream, {"filter": subject})
+			return all(now > then + 1 for now, then in zip(log_starts(), before))
+		before = log_starts()
+		eventually(is_cut, "a snapshot")
+
+	def agreed_state(self, asset="S", count=3):
+		hosts = self.hosts(asset, count)
+
+		def differences():
+			states = {node: node.copy_of(asset) for node in hosts}
+			return states if any(state != states[hosts[0]] for state in states.values()) else None
+		becomes(differences, None, PATIENCE)
+		return hosts[0].copy_of(asset)
+
+	def agreed_messages(self, stream="S", count=3):
+		"""Each replica is read as the leader, and all must be equal.  {sequence: text}"""
+		self.agreed_state(stream, count)
+		first, *rest = self.hosts(stream, count)
+		wanted = self.js.messages(stream)
+		for node in rest:
+			self.elect(node, stream)
+			found = self.js.messages(stream)
+			equal([(found.get(seq), wanted.get(seq)) for seq in found | wanted if found.get(seq) != wanted.get(seq)][:3],
+			      [], f"differences between {node} and {first}")
+		return {seq: text_of(message) for seq, message in wanted.items()}
+
+
+class Shared(contextlib.ExitStack):
+	"""The cases of a file run on one cluster, which is replaced only after a failure."""
+
+	def __init__(self, kind=Cluster, **options):
+		super().__init__()
+		self.kind, self.options, self.cluster = kind, options, None
+
+	def play(self, function):
+		with self:
+			cluster, self.cluster = self.cluster or self.enter_context(self.kind(**self.options)), None
+			function(cluster)
+			cluster.recover()
+			for js in map(cluster.admin, ("A", "LIMITED")):
+				for name in js.api("STREAM.NAMES")["streams"] or []:
+					js.ask("STREAM.DELETE." + name)
+			cluster.close_sessions()
+			equal([line for node in cluster.servers for line in node.complaints()], [])
+			self.cluster, kept = cluster, self.pop_all()
+		self.push(kept)
+
+	def case(self, natsd_only=False, long=False):
+		def declare(function):
+			def run():
+				if long and not LONG:
+					raise Skip("only with NATSD_LONG")
+				print(f"# seed {SEED}")
+				chance.seed(SEED)
+				self.play(function)
+			add(function.__name__, run, server=False, natsd_only=natsd_only)
+			return function
+		return declare
+
+	def main(self):
+		try:
+			main()
+		finally:
+			self.close()

@@ -1,0 +1,143 @@
+"""Declares and runs the cases of a test file.
+
+	prog [-l] [-s SERVER] [name ...]	-l lists the cases; a name picks the cases that hold it
+
+It prints one TAP line a case and exits 0, 1 (a case failed) or 77 (nothing to run here).  With a nats-server as the
+server a case runs once, without the `natsd { }` block, which is how a test is checked against the peer.
+"""
+
+import argparse
+import os
+import signal
+import subprocess
+import sys
+import time
+import traceback
+
+from harness.checks import Failure, Skip, Timeout
+from harness.machine import Bystander
+from harness.server import Server, is_peer, server_binary
+
+WORKERS = (1, 2, 8)
+LONG = bool(os.environ.get("NATSD_LONG"))
+# The harness's deadlines, and those of sockets and child processes.
+TIMEOUTS = (Timeout, TimeoutError, subprocess.TimeoutExpired)
+# A run of many minutes always meets some pause, so it is not repeated.
+REPEATS = 0 if os.environ.get("NATSD_FAULT_MINUTES") else 2
+
+_cases = []
+
+
+class Case:
+	def __init__(self, function, workers, server, natsd_only, peer_only, options):
+		self.function = function
+		self.name = function.__name__
+		self.workers = workers
+		self.server = server
+		self.natsd_only = natsd_only
+		self.peer_only = peer_only
+		self.options = options
+
+	def variants(self):
+		"""$NATSD_WORKERS, "8" or "1,2,8": with so many instead, where a case is not for one number only."""
+		if not self.workers or is_peer():
+			return (None,)
+		wanted = os.environ.get("NATSD_WORKERS")
+		return tuple(int(n) for n in wanted.split(",")) if wanted and len(self.workers) > 1 else self.workers
+
+	def run(self, workers):
+		if self.natsd_only and is_peer():
+			raise Skip("only for natsd")
+		if self.peer_only and not is_peer():
+			raise Skip("only for nats-server")
+		if self.server:
+			with Server(workers=workers, **self.options) as server:
+				self.function(server)
+		elif self.workers:
+			self.function(workers)
+		else:
+			self.function()
+
+
+def test(workers=None, server=True, natsd_only=False, peer_only=False, **options):
+	"""Declares a case.  workers: the worker counts to repeat it with; server: start one and pass
+	it, with `options` of Server; else the function gets the worker count, if any."""
+	def wrap(function):
+		_cases.append(Case(function, workers, server, natsd_only, peer_only, options))
+		return function
+	return wrap
+
+
+def add(name, function, **kw):
+	"""test() for cases made in a loop."""
+	function.__name__ = name
+	test(**kw)(function)
+
+
+def repeating_timeouts(function, label):
+	"""Calls the function, and again after a time-out during which the machine stood still.  Any other failure is final."""
+	for repeats_left in range(REPEATS, -1, -1):
+		with Bystander() as machine:
+			try:
+				return function()
+			except TIMEOUTS as e:
+				if machine.late < Bystander.LONG or not repeats_left:
+					raise
+				announce_repeat(label, machine.late, e)
+
+
+def announce_repeat(label, pause, timeout):
+	"""tests/totals collects these lines."""
+	reason = str(timeout).partition("\n")[0][:200]
+	print(f"# REPEATED: {label}, after a pause of {pause:.1f} s: {reason}", flush=True)
+
+
+def _run_one(case, workers, number):
+	label = case.name + ("" if workers is None else f" workers={workers}")
+	begin = time.monotonic()
+	try:
+		repeating_timeouts(lambda: case.run(workers), label)
+	except Skip as why:
+		print(f"ok {number} - {label} # SKIP {why}", flush=True)
+		return "skip"
+	except Exception as e:  # noqa: BLE001 - whatever a case raises is its failure
+		if isinstance(e, Failure):
+			where = traceback.extract_tb(e.__traceback__)
+			at = " < ".join(f"{os.path.basename(f.filename)}:{f.lineno}" for f in reversed(where))
+			text = f"{e}\nat {at}"
+		else:
+			text = traceback.format_exc()
+		print(f"not ok {number} - {label}")
+		print("\n".join("# " + line for line in text.splitlines()), flush=True)
+		return "fail"
+	print(f"ok {number} - {label} # {time.monotonic() - begin:.2f} s", flush=True)
+	return "pass"
+
+
+def main():
+	parser = argparse.ArgumentParser()
+	parser.add_argument("-s", "--server")
+	parser.add_argument("-l", "--list", action="store_true")
+	parser.add_argument("names", nargs="*")
+	args = parser.parse_args()
+	if args.server:
+		os.environ["NATSD_SERVER"] = args.server
+	if args.list:
+		print("\n".join(case.name for case in _cases))
+		sys.exit(0)
+	if not os.access(server_binary(), os.X_OK):
+		print(f"Bail out! no server to test: {server_binary()}")
+		sys.exit(1)
+	signal.signal(signal.SIGTERM, lambda *a: sys.exit(1))
+	begin = time.monotonic()
+	counts = {"pass": 0, "fail": 0, "skip": 0}
+	runs = [(case, w) for case in _cases for w in case.variants()
+	        if not args.names or any(n in case.name for n in args.names)]
+	print(f"1..{len(runs)}", flush=True)
+	for number, (case, workers) in enumerate(runs, 1):
+		counts[_run_one(case, workers, number)] += 1
+	print("# {pass} passed, {fail} failed, {skip} skipped".format_map(counts))
+	print(f"# {time.monotonic() - begin:.1f} s, with {sum(os.times()[:4]):.1f} s of CPU")
+	if counts["fail"]:
+		sys.exit(1)
+	sys.exit(0 if counts["pass"] else 77)

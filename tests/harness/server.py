@@ -1,0 +1,234 @@
+"""A server under test, in a temporary directory of its own.
+
+Its program is $NATSD_SERVER, which may be a nats-server, else natsd-supervisor of the build tree $NATSD_BUILD.
+"""
+
+import json
+import os
+import pathlib
+import re
+import shutil
+import signal
+import subprocess
+import tempfile
+
+from harness.checks import Failure, Skip, Timeout, seconds, wait_until
+from harness.processes import children, gone, kill_quietly, read_text, tree
+
+SOURCE = pathlib.Path(__file__).resolve().parents[2]
+SANITIZER = re.compile(r"(AddressSanitizer|ThreadSanitizer|LeakSanitizer|runtime error:|"
+                       r"SUMMARY: \w*Sanitizer|Assertion .* failed)")
+
+
+def build_dir():
+	return os.environ.get("NATSD_BUILD") or str(SOURCE / "build/release")
+
+
+def server_binary():
+	return os.path.abspath(os.environ.get("NATSD_SERVER") or
+	                       os.path.join(build_dir(), "natsd-supervisor", "natsd-supervisor"))
+
+
+_peers = {}
+
+
+def is_peer(binary=None):
+	"""nats-server, not natsd: its -v does not name natsd."""
+	binary = binary or server_binary()
+	if binary not in _peers:
+		out = subprocess.run([binary, "-v"], capture_output=True, text=True, timeout=seconds(20))
+		_peers[binary] = "natsd" not in out.stdout + out.stderr
+	return _peers[binary]
+
+
+class Server:
+	"""One running server on 127.0.0.1 with a free port, in a temporary directory of its own.
+
+	config	text put into its configuration file
+	workers	front_threads of natsd; None leaves the default
+	args	more of the command line
+	env	more of the environment
+	dev_roles	natsd-js and natsd-raft run too (natsd only)
+	port	-1 picks a free one
+	"""
+
+	def __init__(self, config="", workers=None, args=(), env=None, dev_roles=False, port=-1,
+	             http=False, binary=None, start=True):
+		self.binary = binary or server_binary()
+		self.peer = is_peer(self.binary)
+		self.workers = None if self.peer else workers
+		self.dir = tempfile.mkdtemp(prefix="natsd-test-")
+		os.chmod(self.dir, 0o755)
+		self.log_path = os.path.join(self.dir, "log")
+		self.err_path = os.path.join(self.dir, "stderr")
+		self.conf_path = os.path.join(self.dir, "natsd.conf")
+		self.asked_port = port
+		self.port = None
+		self.http = None
+		self.process = None
+		self.tolerant = False  # set by a test that kills or provokes on purpose
+		self.leaks_at_exit = False  # a role outside its sandbox: it ends without freeing all
+		self._http = http
+		self._args = list(args)
+		self._env = dict(os.environ, **(env or {}))
+		if dev_roles and not self.peer:
+			self._args.append("--dev-roles")
+		self.configure(config)
+		if start:
+			try:
+				self.start()
+			except BaseException:
+				self.cleanup()
+				raise
+
+	def configure(self, config):
+		"""A block of natsd's own takes the number of workers in; a second block would replace it.  Few
+		workers share a thread when they like; of many each has its own."""
+		if self.workers is not None:
+			own = "front_threads: %d, gather: %s" % (self.workers, "true" if self.workers < 8 else "false")
+			if os.environ.get("NATSD_JS_THREADS") and "js_threads" not in config:
+				own += ", js_parallel_work: 0, js_threads: " + os.environ["NATSD_JS_THREADS"]
+			if os.environ.get("NATSD_SLICE_STEPS") and "js_slice_steps" not in config:
+				own += ", js_slice_steps: " + os.environ["NATSD_SLICE_STEPS"]
+			if "natsd {" in config:
+				config = config.replace("natsd {", "natsd { %s," % own, 1)
+			else:
+				config += "\nnatsd { %s }\n" % own
+		with open(self.conf_path, "w") as f:
+			f.write(config)
+
+	def command(self):
+		command = [self.binary, "-a", "127.0.0.1", "-p", str(self.asked_port), "-c",
+		           self.conf_path, "-l", self.log_path, "--ports_file_dir", self.dir]
+		if self._http:
+			command += ["-m", "-1"]
+		return command + self._args
+
+	def start(self, wait=True):
+		with open(self.err_path, "ab") as err:
+			self.process = subprocess.Popen(self.command(), stdin=subprocess.DEVNULL, stdout=err,
+			                                stderr=err, cwd=self.dir, env=self._env)
+		if wait:
+			self.wait_ready()
+
+	@property
+	def pid(self):
+		return self.process.pid
+
+	@property
+	def ports_path(self):
+		name = "%s_%d.ports" % (os.path.basename(self.binary), self.pid)
+		return os.path.join(self.dir, name)
+
+	def wait_ready(self):
+		def ready():
+			if self.process.poll() is not None:
+				raise Failure("the server ended with %d before it was ready\n%s" %
+				              (self.process.returncode, self.report()))
+			if not os.path.exists(self.ports_path):
+				return None  # asked first: what is read after that must be whole
+			text = read_text(self.ports_path)
+			if self.peer and not text.endswith("}"):
+				return None  # nats-server's file may be seen half written; natsd's may not
+			return json.loads(text)
+		ports = wait_until(ready, "ports file", 30)
+		self.port = int(ports["nats"][0].rsplit(":", 1)[1])
+		if "monitoring" in ports:
+			self.http = int(ports["monitoring"][0].rsplit(":", 1)[1])
+		self.wait_log("Server is ready")
+
+	@property
+	def url(self):
+		return "nats://127.0.0.1:%d" % self.port
+
+	def log(self):
+		return read_text(self.log_path)
+
+	def wait_log(self, text, timeout=10, count=1):
+		return wait_until(lambda: self.log().count(text) >= count,
+		                  "log line %r, %d times" % (text, count), timeout)
+
+	def roles(self):
+		"""{"front": pid, ...} of the children that live now."""
+		return {name.rsplit("-", 1)[1]: pid for pid, name in children(self.pid).items()
+		        if name.startswith("natsd-")}
+
+	def role(self, name, other_than=None, timeout=10):
+		"""The pid of that child; waits for one that is not `other_than`."""
+		def living():
+			pid = self.roles().get(name)
+			return pid if pid != other_than else None
+		return wait_until(living, "a life of natsd-%s" % name, timeout)
+
+	def signal(self, sig):
+		self.process.send_signal(sig)
+
+	def stop(self, timeout=20):
+		"""SIGTERM; the exit code."""
+		if self.process.poll() is None:
+			self.process.send_signal(signal.SIGTERM)
+		try:
+			return self.process.wait(seconds(timeout))
+		except subprocess.TimeoutExpired:
+			raise Timeout("SIGTERM did not end the server in %g s" % seconds(timeout))
+
+	def kill(self):
+		if self.process is not None and self.process.poll() is None:
+			self.process.kill()
+			self.process.wait()
+
+	def complaints(self):
+		"""What no run may leave behind: sanitizer reports, children that died unasked."""
+		text = self.log() + read_text(self.err_path)
+		found = [line for line in text.splitlines() if SANITIZER.search(line)]
+		if self.leaks_at_exit:
+			found = [line for line in found if not re.search(r"LeakSanitizer|leaked in", line)]
+		if not self.tolerant:
+			found += [line for line in text.splitlines()
+			          if re.search(r"natsd-\w+, life \d+: ", line)]
+		return found
+
+	def report(self):
+		out = []
+		for name, path in (("log", self.log_path), ("stderr", self.err_path)):
+			lines = read_text(path).splitlines()[-60:]
+			out += ["---- %s" % name] + lines
+		return "\n".join(out)
+
+	def cleanup(self):
+		if self.process is not None:
+			pids = tree(self.pid) if self.process.poll() is None else []
+			self.kill()
+			for pid in pids[1:]:
+				kill_quietly(pid)
+		if os.environ.get("NATSD_KEEP"):
+			print("# kept: %s" % self.dir)
+		else:
+			shutil.rmtree(self.dir, ignore_errors=True)
+
+	def finish(self):
+		"""A clean end: SIGTERM gives 0, nothing is left, nothing was reported."""
+		if self.process is None or self.process.poll() is not None:
+			return
+		pids = list(children(self.pid))
+		code = self.stop()
+		if code != 0:
+			raise Failure("SIGTERM ended the server with %d" % code)
+		wait_until(lambda: all(gone(p) for p in pids), "children to end with the supervisor", 5)
+		found = self.complaints()
+		if found:
+			raise Failure("the server complained:\n" + "\n".join(found))
+
+	def __enter__(self):
+		return self
+
+	def __exit__(self, kind, value, tb):
+		try:
+			if kind is None:
+				self.finish()
+			elif not issubclass(kind, Skip):
+				print(self.report(), flush=True)
+				if found := self.complaints():  # a time-out behind a crash must not be repeated
+					raise Failure("%s\nand the server complained:\n%s" % (value, "\n".join(found))) from value
+		finally:
+			self.cleanup()

@@ -1,0 +1,135 @@
+#!/usr/bin/env python3
+"""natsd-raft among real processes.  The mixed case needs a nats-server, named by $NATSD_PEER."""
+
+import contextlib
+import json
+import os
+import shutil
+import signal
+import socket
+import urllib.error
+import urllib.request
+
+from harness import Server, Skip, equal, main, seconds, test, true, wait_until
+from harness.operate import JS, Session, contains, run
+
+ACCOUNTS = """accounts { A { jetstream: on, users: [{user: A, password: A}] }, S { users: [{user: S, password: S}] } }
+system_account: S
+"""
+
+
+def group(server, account="A"):
+	"""The account's only group in /raftz; empty while there is none."""
+	try:
+		with urllib.request.urlopen(f"http://127.0.0.1:{server.http}/raftz?acc={account}", timeout=seconds(10)) as page:
+			return next(iter(json.load(page).get(account, {}).values()), {})
+	except urllib.error.HTTPError:
+		return {}
+
+
+def leader_of(servers, account="A"):
+	"""Waits until these servers agree on a leader among them and have applied its whole log."""
+	def level():
+		groups = [group(server, account) for server in servers]
+		if len({(g.get("leader"), g.get("term"), g.get("pindex")) for g in groups}) > 1:
+			return None
+		if any(not g or g["applied"] != g["pindex"] or g.get("catching_up") or len(g["peers"]) != 2 for g in groups):
+			return None
+		return next((server for server, g in zip(servers, groups) if g["state"] == "LEADER"), None)
+	return wait_until(level, "a leader with level followers", timeout=30, every=0.02)
+
+
+def publish(server):
+	with Session(server, "A") as session:
+		return wait_until(lambda: (session.request("R") or {}).get("seq"), "an acknowledgement", every=0.02)
+
+
+@contextlib.contextmanager
+def cluster(binaries=(None, None, None)):
+	"""Three servers with the stream R on all of them."""
+	with contextlib.ExitStack() as stack:
+		ports = []
+		for _ in binaries:
+			reservation = stack.enter_context(socket.socket())
+			reservation.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+			reservation.bind(("127.0.0.1", 0))
+			ports.append(reservation.getsockname()[1])
+		routes = json.dumps([f"nats://127.0.0.1:{port}" for port in ports])
+		servers = [stack.enter_context(Server(
+			f'{JS}{ACCOUNTS}server_name: n{i + 1}\ncluster {{ name: c, listen: "127.0.0.1:{port}", routes: {routes} }}\n',
+			binary=binary, http=True)) for i, (port, binary) in enumerate(zip(ports, binaries))]
+		with Session(leader_of(servers, "S"), "A") as session:
+			wait_until(lambda: "config" in (session.request("$JS.API.STREAM.CREATE.R", {"name": "R", "num_replicas": 3}) or {}),
+			           "the stream", every=0.1)
+		yield servers
+
+
+def others(servers, server):
+	return [other for other in servers if other is not server]
+
+
+@test(server=False, natsd_only=True)
+def restarts_and_handovers():
+	with cluster() as servers:
+		leader = leader_of(servers)
+		equal([(g["id"], g["size"], g["quorum_needed"]) for g in (group(server, "S") for server in servers)],
+		      [("fjFyEjc1", 3, 2), ("44jzkV9D", 3, 2), ("BXScrY9i", 3, 2)])
+		equal(group(leader)["traffic_account"], "S")
+		equal(publish(leader), 1)
+		term, process = group(leader)["term"], leader.role("raft")
+		equal(run(leader, "--signal", f"restart-raft={leader.pid}"), (0, ""))
+		process = leader.role("raft", other_than=process)
+		equal(publish(leader_of(servers)), 2)
+		equal(group(leader)["term"], term, "the term after restart-raft")
+
+		leader.tolerant = True
+		os.kill(process, signal.SIGKILL)
+		wait_until(lambda: group(leader).get("term", 0) > term, "a new term", every=0.02)
+		leader = leader_of(servers)
+		equal(publish(leader), 3)
+
+		with Session(leader, "A"):
+			leader.signal(signal.SIGUSR2)
+			equal(publish(leader_of(others(servers, leader))), 4)
+			true(group(leader)["observer"], "a lame duck observes")
+			leader.kill()
+		leader.start()
+		equal(publish(leader_of(servers)), 5)
+
+
+def replace_each_disk(servers):
+	for count, server in enumerate(servers):
+		equal(publish(leader_of(servers)), 2 * count + 1)
+		server.kill()
+		equal(publish(leader_of(others(servers, server))), 2 * count + 2)
+		shutil.rmtree(os.path.join(server.dir, "data"))
+		server.start()
+		leader_of(servers, "S")
+	with Session(leader_of(servers), "A") as session:
+		equal(session.api("STREAM.INFO.R")["state"]["messages"], 6)
+
+
+@test(server=False, natsd_only=True)
+def every_disk_is_replaced_in_turn():
+	with cluster() as servers:
+		replace_each_disk(servers)
+
+
+@test(server=False, natsd_only=True)
+def every_disk_of_a_mixed_cluster_is_replaced_in_turn():
+	peer = os.environ.get("NATSD_PEER")
+	if not peer or "NATSD_LONG" not in os.environ:
+		raise Skip("needs NATSD_PEER and NATSD_LONG")
+	for binaries in (None, peer, None), (peer, None, peer):
+		with cluster(binaries) as servers:
+			replace_each_disk(servers)
+
+
+@test(natsd_only=True, config=JS)
+def restart_raft_needs_a_cluster(server):
+	status, output = run(server, "--signal", f"restart-raft={server.pid}")
+	equal(status, 1)
+	contains(output, "JetStream is not clustered")
+
+
+main()

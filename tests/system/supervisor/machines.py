@@ -1,0 +1,196 @@
+#!/usr/bin/env python3
+"""The server and its surroundings: syslog, capabilities, descriptors, the service manager."""
+
+import contextlib
+import itertools
+import os
+import re
+import shutil
+import signal
+import socket
+import subprocess
+import time
+from pathlib import Path
+
+from harness import Server, Skip, equal, main, seconds, test, true, wait_until
+from harness.certs import Authority
+from harness.operate import JS, Session, contains, refuses_to_start, reload, restart_js, run, under
+from harness.web import Web, page
+from harness.wire import Client
+
+UNIT = Path(__file__).resolve().parents[3] / "contrib/separate-users.conf"
+
+
+def receive_until(receiver, mark):
+	receiver.settimeout(seconds(20))
+	text = ""
+	while mark not in text:
+		data = receiver.recv(65536)
+		true(data, f"closed before {mark!r}: {text}")
+		text += data.decode()
+	return text
+
+
+def log_to_syslog(server, url):
+	server.command = lambda: [server.binary, "-a", "127.0.0.1", "-p", "-1", "-r", url]
+
+
+@test(server=False)
+def remote_syslog():
+	for scheme, family, kind, stamp in (("udp", socket.AF_INET, socket.SOCK_DGRAM, r"\d{4}-\S+ \S+"),
+	                                   ("tcp", socket.AF_INET, socket.SOCK_STREAM, r"\d{4}-\S+ \S+"),
+	                                   ("unix", socket.AF_UNIX, socket.SOCK_STREAM, r"\w{3} [ \d]\d [\d:]{8}")):
+		with socket.socket(family, kind) as daemon, Server(start=False) as server:
+			daemon.settimeout(seconds(20))
+			daemon.bind(server.dir + "/syslog" if scheme == "unix" else ("127.0.0.1", 0))
+			address = daemon.getsockname()
+			log_to_syslog(server, f"unix://{address}" if scheme == "unix" else f"{scheme}://127.0.0.1:{address[1]}")
+			if kind == socket.SOCK_STREAM:
+				daemon.listen()
+			server.start(wait=False)
+			with daemon.accept()[0] if kind == socket.SOCK_STREAM else daemon.dup() as receiver:
+				text = receive_until(receiver, "Server is ready\n")
+			true(re.search(rf"(?m)^<5>{stamp} {Path(server.binary).name}\[{server.pid}\]: Server is ready$", text), text)
+
+
+@test(start=False)
+def syslog_of_an_unknown_kind(server):
+	log_to_syslog(server, "ftp://127.0.0.1")
+	refuses_to_start(server, 'invalid network type: "ftp"')
+
+
+@test(server=False, natsd_only=True)
+def root_with_few_capabilities():
+	if os.geteuid() != 0 or not shutil.which("setpriv"):
+		raise Skip("needs root and setpriv")
+	of_unit = re.findall(r"CAP_(\w+)", UNIT.read_text())
+	for names in ([], ["setuid", "setgid", "chown", "kill"], of_unit):
+		with Server(JS, start=False) as server:
+			under(server, "setpriv", "--inh-caps=-all", "--bounding-set=" + ",+".join(["-all", *names]).lower())
+			for count in (1, 2):
+				server.start()
+				with Session(server) as s:
+					s.add_stream("S")
+					equal((restart_js(server), s.request("S")["seq"]), ((0, ""), count))
+				server.finish()
+			equal("All programs stay root" in server.log(), names is not of_unit)
+
+
+def with_mounts(server, script, *wrapper):
+	"""The server starts in a mount namespace of its own, after the script."""
+	if os.geteuid() != 0 or subprocess.run("unshare -m setpriv true", shell=True, check=False).returncode != 0:
+		raise Skip("needs root, mount namespaces and setpriv")
+	under(server, "unshare", "-m", "sh", "-ec", script + '; exec "$@"', "sh", *wrapper)
+
+
+@test(config=JS, start=False, natsd_only=True)
+def read_only_file_system(server):
+	with_mounts(server, "mkdir -p data/natsd; mount --bind -o ro data data")
+	refuses_to_start(server, "make it writable or choose another store_dir")
+
+
+@test(config=JS, start=False, http=True, natsd_only=True, args=("-D",))
+def small_shared_memory(server):
+	"""Docker's default: memory streams are not confined to /dev/shm."""
+	with_mounts(server, "mount -t tmpfs -o size=64m none /dev/shm", "setpriv", "--inh-caps=-all", "--bounding-set=-sys_admin")
+	server.start()
+	with Session(server) as s:
+		s.add_stream("M", storage="memory")
+		for _ in range(160):
+			true("error" not in (reply := s.request("M", "x" * 500000)), reply)
+
+
+@test(config=JS, start=False, http=True, natsd_only=True, args=("-D",))
+def memory_streams_in_a_directory(server):
+	"""A limit on file sizes rules out the memfd.  Memory streams reach their limit before the tmpfs is full."""
+	with_mounts(server, "mount -t tmpfs -o size=64m none /dev/shm; echo x >/dev/shm/other", "prlimit", "--fsize=4000000000")
+	server.start()
+	if "Volatile store: /dev/shm" not in server.log():
+		raise Skip("this machine has a larger tmpfs")
+	limit = page(server, "/jsz")["config"]["max_memory"]
+	true(35 << 20 < limit < 36 << 20, f"a limit of {limit}")
+	with Session(server) as s:
+		s.add_stream("M", storage="memory")
+		while "error" not in (reply := s.request("M", "x" * 30000)):
+			pass
+		used = page(server, "/jsz")["memory"]
+		true(used > 0.99 * limit, f"{reply} at {used} of {limit} bytes")
+
+
+@test(workers=(2,), start=False, http=True, natsd_only=True)
+def reload_without_descriptors(server):
+	under(server, "sh", "-c", 'ulimit -n 100 && exec "$@"', "sh")
+	server.start()
+	with Session(server) as s, contextlib.ExitStack() as crowd:
+		for _ in range(100):
+			crowd.enter_context(Client(server, info=False))
+		server.wait_log("Accept Error")
+		reload(server, JS)
+		s.add_stream("S")
+		equal(page(server, "/healthz"), {"status": "ok"})
+
+
+@test(workers=(2,), start=False, natsd_only=True)
+def the_descriptor_table_is_grown_before_any_thread(server):
+	if not Path("/proc/self/status").exists():
+		raise Skip("needs Linux")
+	under(server, "sh", "-c", 'ulimit -n 1000 && exec "$@"', "sh")
+	server.start()
+	status = Path(f"/proc/{server.role('front')}/status").read_text()
+	true(int(re.search(r"FDSize:\s*(\d+)", status)[1]) >= 1000, status)
+
+
+@test(http=True)
+def cpu_is_measured_over_a_second(server):
+	begin = time.monotonic()
+	figures = [page(server, "/varz")["cpu"] for _ in range(100)]
+	changes = sum(a != b for a, b in itertools.pairwise(figures))
+	true(changes <= time.monotonic() - begin + 1, f"{changes} changes: {figures}")
+
+
+@test(http=True)
+def bad_first_line_is_refused_at_once(server):
+	with Web(server) as web:
+		web.socket.settimeout(4)  # an incomplete head is refused after five seconds
+		web.send("CONNECT {}\r\nPING\r\n")
+		equal(web.answer().status, 400)
+
+
+@test(http=True, natsd_only=True)
+def reload_wait_reports_the_outcome(server):
+	for config, status, reason, max_payload in (("max_payload: 1000", 0, "", 1000),
+	                                            ("no_such_option: 1", 1, "no_such_option", 1000),
+	                                            ("server_name: other", 1, "not supported", 1000),
+	                                            ("max_payload: 2000", 0, "", 2000)):
+		server.configure(config)
+		code, output = run(server, "--signal", f"reload-wait={server.pid}")
+		equal((code, page(server, "/varz")["max_payload"]), (status, max_payload), output)
+		contains(output, reason)
+
+
+@test(server=False, natsd_only=True)
+def restarts_of_the_keeper_are_shown():
+	def keeper():
+		role = page(server, "/varz?natsd=1")["natsd"]["roles"].get("keeper", {})
+		return role.get("state"), role.get("restarts")
+
+	cert = Authority().issue("server")
+	with Server(f"tls {{ cert_file: '{cert.cert}', key_file: '{cert.key}' }}", http=True) as server:
+		server.tolerant = True
+		wait_until(lambda: keeper() == ("up", 0), "the first keeper")
+		os.kill(server.role("keeper"), signal.SIGKILL)
+		wait_until(lambda: keeper() == ("up", 1), "the second keeper")
+
+
+@test(config='lame_duck_duration: "10m"', start=False, natsd_only=True)
+def lame_duck_asks_systemd_for_time(server):
+	with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as manager:
+		manager.bind(server.dir + "/notify")
+		under(server, "env", f"NOTIFY_SOCKET={server.dir}/notify")
+		server.start()
+		server.signal(signal.SIGUSR2)
+		contains(receive_until(manager, "EXTEND_"), "EXTEND_TIMEOUT_USEC=630000000")
+		equal(server.process.wait(seconds(20)), 0)
+
+
+main()

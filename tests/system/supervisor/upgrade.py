@@ -1,0 +1,171 @@
+#!/usr/bin/env python3
+"""--signal upgrade, on a server that runs every program from a copy of the build."""
+
+import contextlib
+import os
+import re
+import shutil
+import signal
+import socket
+import subprocess
+import sys
+import tempfile
+import threading
+from pathlib import Path
+
+from harness import Server, Skip, build_dir, certs, equal, main, seconds, test, true, wait_until
+from harness.operate import JS, Session, contains, reload
+from harness.wire import QUIET
+from harness.wire_tls import TlsClient
+
+BUILD = Path(build_dir())
+SOURCE = Path(__file__).resolve().parents[3]
+PROGRAMS = ("supervisor", "front", "js", "raft", "lookup")
+CERT = certs.Authority().issue("server", san="IP:127.0.0.1")
+TLS = f'allow_non_tls: true\ntls {{ cert_file: "{CERT.cert}", key_file: "{CERT.key}", timeout: {seconds(10)} }}\n'
+REFUSING = socket.socket()
+REFUSING.bind(("127.0.0.1", 0))
+NAMED_REMOTE = f'leafnodes {{ remotes: [{{ url: "nats://localhost:{REFUSING.getsockname()[1]}" }}] }}\n'  # starts natsd-lookup
+OLD = "these run the previous release until the server is restarted: "
+
+
+class Installation:
+	def __init__(self, root):
+		self.root = root
+		self.install()
+
+	def path(self, role):
+		name = "natsd-" + ("supervisor" if role == "keeper" else role)
+		return Path(self.root, name, name)
+
+	def install(self, **other):
+		"""As dpkg does: new files take the place of the old ones."""
+		for role in PROGRAMS:
+			path = self.path(role)
+			path.parent.mkdir(exist_ok=True)
+			path.unlink(missing_ok=True)
+			shutil.copy(BUILD / path.name / path.name, path)
+			if role in other:
+				path.write_bytes(other[role])
+
+	def outdated(self, server):
+		"""The replaced executables that the supervisor still holds."""
+		held = {os.readlink(fd) for fd in Path(f"/proc/{server.pid}/fd").iterdir() if fd.is_file()}
+		return [role for role in PROGRAMS if f"{self.path(role)} (deleted)" in held]
+
+
+@contextlib.contextmanager
+def installed(config, **options):
+	with tempfile.TemporaryDirectory(dir=BUILD) as root:
+		files = Installation(root)
+		with Server(config, binary=str(files.path("supervisor")), **options) as server:
+			yield server, files
+
+
+@contextlib.contextmanager
+def everything_running():
+	"""A client publishes all the time, and must get every acknowledgement, once and in order."""
+	with installed(JS + "\n" + TLS + NAMED_REMOTE, dev_roles=True) as (server, files), Session(server) as s:
+		server.wait_log("Error trying to connect as leafnode")
+		s.add_stream("M", storage="memory")
+		acked, over = [], threading.Event()
+
+		def publish():
+			while not over.wait(0.002):
+				acked.append(s.request("M").get("seq"))
+
+		publisher = threading.Thread(target=publish)
+		publisher.start()
+		try:
+			yield server, files
+			so_far = len(acked)
+			wait_until(lambda: len(acked) > so_far, "another acknowledgement")
+		finally:
+			over.set()
+			publisher.join()
+		equal(acked, list(range(1, len(acked) + 1)))
+		TlsClient(server, QUIET).flush()
+
+
+def upgrade(server):
+	done = subprocess.run([server.binary, "--signal", f"upgrade={server.pid}"], capture_output=True, text=True, check=False,
+	                      timeout=seconds(60))
+	return done.returncode, (done.stdout + done.stderr).strip()
+
+
+def replaced(server, before):
+	return sorted(role for role, pid in server.roles().items() if pid != before[role])
+
+
+@test(natsd_only=True)
+def a_waiting_command_is_not_taken_for_a_server(server):
+	"""--signal without a pid finds servers by their name."""
+	os.kill(server.pid, signal.SIGSTOP)
+	with subprocess.Popen([server.binary, "--signal", f"upgrade={server.pid}"], stdout=subprocess.DEVNULL) as command:
+		try:
+			wait_until(lambda: Path(f"/proc/{command.pid}/comm").read_text() == "natsd-signal\n", "another name")
+		finally:
+			os.kill(server.pid, signal.SIGCONT)
+	equal(command.returncode, 0)
+
+
+@test(server=False, natsd_only=True)
+def replaces_all_but_the_front():
+	with everything_running() as (server, files):
+		equal(upgrade(server), (0, "all programs are the installed ones"))
+		for _ in range(2):
+			before = server.roles()
+			files.install()
+			equal(upgrade(server), (0, OLD + "natsd-supervisor, natsd-front"))
+			equal(replaced(server, before), ["js", "keeper", "lookup", "raft"])
+			equal(files.outdated(server), ["supervisor", "front"])
+		for role in ("js", "raft", "keeper", "lookup") if os.geteuid() == 0 else ():
+			equal(os.readlink(f"/proc/{server.role(role)}/exe"), str(files.path(role)))
+
+
+@test(server=False, natsd_only=True)
+def changes_nothing_if_one_program_has_other_frames():
+	if os.uname().machine != "x86_64":
+		raise Skip("the stamp does not stand in the executable as four bytes")
+	stamp = 0x6e
+	for header in ("message/ctl.h", "message/frame_list.h", "ring/ring.h"):
+		stamp = stamp << 8 | int(re.search(r"#define \w+_VERSION (\d+)", (SOURCE / "common" / header).read_text())[1])
+	ours, other = (n.to_bytes(4, sys.byteorder) for n in (stamp, stamp + 1))
+	with everything_running() as (server, files):
+		before = server.roles()
+		for role, name in (("js", "js"), ("raft", "raft"), ("supervisor", "keeper"), ("lookup", "lookup")):
+			files.install(**{role: (BUILD / f"natsd-{role}/natsd-{role}").read_bytes().replace(ours, other)})
+			status, output = upgrade(server)
+			equal(status, 1, output)
+			true(re.search(f"nothing was replaced, since .*natsd-{name} cannot be used: .*another build", output), output)
+			contains(output, OLD + "natsd-supervisor, natsd-front, natsd-js, natsd-raft, natsd-keeper, natsd-lookup")
+			equal((replaced(server, before), files.outdated(server)), ([], list(PROGRAMS)))
+
+
+@test(server=False, natsd_only=True)
+def stops_at_a_program_that_does_not_start():
+	with installed(JS + "\n" + TLS) as (server, files):
+		server.tolerant = server.leaks_at_exit = True
+		before = server.roles()
+		files.install(js=(BUILD / "tests/tools/failing_js").read_bytes())
+		status, output = upgrade(server)
+		equal((status, replaced(server, before)), (1, ["js"]), output)
+		contains(output, "back to the previous executable of natsd-js")
+		contains(output, OLD + "natsd-supervisor, natsd-front, natsd-js, natsd-keeper")
+
+
+@test(server=False, natsd_only=True)
+def a_later_reload_starts_programs_that_fit():
+	"""Before an upgrade they are the previous ones, and after it the new ones."""
+	for upgraded in (False, True):
+		with installed("") as (server, files):
+			if upgraded:
+				files.install()
+				equal(upgrade(server), (0, OLD + "natsd-supervisor, natsd-front"))
+				equal(files.outdated(server), ["supervisor", "front"])
+			files.install(js=b"another release", supervisor=b"another release")
+			reload(server, JS + "\n" + TLS.replace("allow_non_tls: true\n", ""), "Reloaded server configuration")
+			TlsClient(server, QUIET).flush()
+
+
+main()
