@@ -1,5 +1,6 @@
 # From file and command line to options; unit tests link it too.
-SUPERVISOR_OPTIONS = \
+noinst_LIBRARIES += natsd-supervisor/libconfig.a
+natsd_supervisor_libconfig_a_SOURCES = \
 	natsd-supervisor/config/access_resolve.h natsd-supervisor/config/access_resolve.c \
 	natsd-supervisor/config/access_tree.h natsd-supervisor/config/access_tree.c \
 	natsd-supervisor/config/access_tree_users.c natsd-supervisor/config/access_tree_permissions.c \
@@ -37,7 +38,6 @@ SUPERVISOR_OPTIONS = \
 
 sbin_PROGRAMS += natsd-supervisor/natsd-supervisor
 natsd_supervisor_natsd_supervisor_SOURCES = natsd-supervisor/main.c \
-	$(SUPERVISOR_OPTIONS) \
 	natsd-supervisor/children/child.h natsd-supervisor/children/child.c \
 	natsd-supervisor/children/identity.h natsd-supervisor/children/identity.c \
 	natsd-supervisor/keeper/jwt_dir.h natsd-supervisor/keeper/jwt_dir.c \
@@ -94,7 +94,7 @@ endif
 # Only here, so that a build with another prefix has all other objects in common with this one.
 natsd_supervisor_natsd_supervisor_CPPFLAGS = $(AM_CPPFLAGS) -DLIBEXECDIR='"$(libexecdir)/natsd"' \
 	-DSBINDIR='"$(sbindir)"'
-natsd_supervisor_natsd_supervisor_LDADD = $(COMMON_LIBS)
+natsd_supervisor_natsd_supervisor_LDADD = natsd-supervisor/libconfig.a $(COMMON_LIBS)
 dist_man_MANS += natsd-supervisor/natsd-supervisor.8 natsd-supervisor/natsd.conf.5 \
 	natsd-supervisor/nats-server.8 natsd-supervisor/natsd-keeper.8
 

@@ -1,4 +1,5 @@
 TEST_LIBS = $(CHECK_LIBS) $(COMMON_LIBS)
+BENCHMARKS =
 include tests/unit/ring.mk
 include tests/unit/conf.mk
 include tests/unit/access.mk
@@ -47,7 +48,8 @@ THREAD_TESTS = tests/unit/natsd-js/test_store_journal tests/unit/natsd-js/test_s
 	tests/system/core/protocol.py tests/system/core/deliver.py tests/system/core/limits.py \
 	tests/system/gateway/topologies.py \
 	tests/system/tls/tls.py tests/system/kills/random_kills.py
-check-kills: all-am $(ATTACKERS) $(check_DATA)
+kill-programs: all-am $(ATTACKERS) $(check_DATA) $(filter %/load,$(BENCHMARKS))
+check-kills: kill-programs
 	$(MAKE) $(AM_MAKEFLAGS) check-TESTS TESTS="$(KILL_TESTS)"
 # What has threads, for a build with --enable-tsan.
 check-threads: thread-programs

@@ -1,12 +1,12 @@
 /*
- * disk - the only way from the journal and the store to a file: one table of functions, five
+ * disk - the only way from the journal and the store to a file: one table of functions, three
  * bodies.
  *
  * disk_posix	 the machine's file system
  * disk_shm	 files in one object of shared memory, for memory streams (disk_shm.h)
- * disk_memory	 files in memory, with a model of what a power cut may leave (disk_memory.h)
- * disk_faulty	 another disk whose n-th call fails (disk_faulty.h)
  * disk_coded	 another disk, on which files are compressed and sealed (disk_coded.h)
+ *
+ * tests/support has two more: files in memory that model a power cut, and calls that fail.
  *
  * Every call goes through the table, so that every one of them can be made to fail in a test
  * (faults.md 4).  No mapped writing.  Handles are small numbers that the disk hands out;

@@ -1,6 +1,6 @@
 # the load generator; tests/bench/run drives it
 if LINUX
-noinst_PROGRAMS += tests/bench/load
+BENCHMARKS += tests/bench/load
 tests_bench_load_SOURCES = \
 	tests/bench/load.h tests/bench/load.c \
 	tests/bench/load_conn.h tests/bench/load_conn.c \
@@ -10,10 +10,14 @@ tests_bench_load_SOURCES = \
 	tests/bench/load_stream.c tests/bench/load_consumer.c \
 	tests/bench/load_flow.c tests/bench/load_request.c tests/bench/load_idle.c
 tests_bench_load_LDADD = common/libcommon.a $(LIBSSL_LIBS) $(LIBCRYPTO_LIBS)
-noinst_PROGRAMS += tests/bench/relay
+BENCHMARKS += tests/bench/relay
 tests_bench_relay_SOURCES = tests/bench/relay.c
 tests_bench_relay_LDADD = common/libcommon.a
 endif
+# `make all` leaves them out.  `make check` builds them, so that they always compile.
+check_PROGRAMS += $(BENCHMARKS)
+bench-programs: all-am $(BENCHMARKS)
+.PHONY: bench-programs
 dist_check_SCRIPTS += tests/bench/run tests/bench/callgrind tests/bench/server.py \
 	tests/bench/store.py tests/bench/jetstream.py tests/bench/js_client.py \
 	tests/bench/js_growth.py tests/bench/js_server.py tests/bench/accounts.py tests/bench/cluster.py tests/bench/leaves.py tests/bench/jwt_rows.py tests/bench/chart.py

@@ -1,7 +1,7 @@
 """A server under measurement: where the programs are, starting one, and what its processes cost.
 
 $NATSD_BUILD names the build tree (as made by configure, or the folder of contrib/debian that holds
-release/ and kill/); without it the current directory and build/ of the source tree are tried.
+bench/ and kill/); without it the current directory and build/ of the source tree are tried.
 $NATSD_SERVER is measured instead of the supervisor there (nats-server itself, to see what the noise is).
 $NATS_SERVER names the peer, nats-server.
 """
@@ -48,7 +48,7 @@ def natsd_program(build):
 def load_program(build):
 	path = os.path.join(build, "tests", "bench", "load")
 	if not os.path.exists(path):
-		raise BenchError("%s is not built" % path)
+		raise BenchError("%s is not built: run make bench-programs" % path)
 	return path
 
 

@@ -8,7 +8,7 @@
 #include <stdlib.h>
 
 #include "common/base/cursor.h"
-#include "common/disk/disk_memory.h"
+#include "tests/support/disk_memory.h"
 #include "common/text/snappy.h"
 #include "natsd-js/archive/blocks.h"
 #include "natsd-js/archive/decrypt.h"

@@ -9,7 +9,7 @@
 
 #include "common/base/cursor.h"
 #include "common/disk/disk_coded_priv.h"
-#include "common/disk/disk_memory.h"
+#include "tests/support/disk_memory.h"
 #include "tests/fuzz/fuzz.h"
 
 #define FILE_BYTES (256u << 10)

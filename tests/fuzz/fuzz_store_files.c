@@ -9,7 +9,7 @@
 
 #include "common/base/checksum.h"
 #include "common/base/cursor.h"
-#include "common/disk/disk_memory.h"
+#include "tests/support/disk_memory.h"
 #include "common/journal/journal_priv.h"
 #include "natsd-js/store/base/record.h"
 #include "natsd-js/store/store.h"

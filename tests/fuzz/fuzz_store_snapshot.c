@@ -9,7 +9,7 @@
 #include <string.h>
 
 #include "common/base/cursor.h"
-#include "common/disk/disk_memory.h"
+#include "tests/support/disk_memory.h"
 #include "natsd-js/store/base/record.h"
 #include "natsd-js/store/restore.h"
 #include "natsd-js/store/snapshot.h"

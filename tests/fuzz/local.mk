@@ -11,7 +11,6 @@ EXTRA_DIST += tests/fuzz/corpus
 if FUZZING
 noinst_PROGRAMS += tests/fuzz/fuzz_conf
 tests_fuzz_fuzz_conf_SOURCES = tests/fuzz/fuzz_conf.c tests/fuzz/fuzz.h
-tests_fuzz_fuzz_conf_CFLAGS = $(AM_CFLAGS) $(FUZZ_FLAGS)
 tests_fuzz_fuzz_conf_LDFLAGS = $(AM_LDFLAGS) $(FUZZ_FLAGS)
 tests_fuzz_fuzz_conf_LDADD = $(COMMON_LIBS)
 endif
@@ -26,11 +25,9 @@ TESTS += tests/fuzz/replay_subject tests/fuzz/replay_header
 if FUZZING
 noinst_PROGRAMS += tests/fuzz/fuzz_subject tests/fuzz/fuzz_header
 tests_fuzz_fuzz_subject_SOURCES = tests/fuzz/fuzz_subject.c tests/fuzz/fuzz.h
-tests_fuzz_fuzz_subject_CFLAGS = $(AM_CFLAGS) $(FUZZ_FLAGS)
 tests_fuzz_fuzz_subject_LDFLAGS = $(AM_LDFLAGS) $(FUZZ_FLAGS)
 tests_fuzz_fuzz_subject_LDADD = $(COMMON_LIBS)
 tests_fuzz_fuzz_header_SOURCES = tests/fuzz/fuzz_header.c tests/fuzz/fuzz.h
-tests_fuzz_fuzz_header_CFLAGS = $(AM_CFLAGS) $(FUZZ_FLAGS)
 tests_fuzz_fuzz_header_LDFLAGS = $(AM_LDFLAGS) $(FUZZ_FLAGS)
 tests_fuzz_fuzz_header_LDADD = $(COMMON_LIBS)
 endif
@@ -43,7 +40,6 @@ TESTS += tests/fuzz/replay_js_headers
 if FUZZING
 noinst_PROGRAMS += tests/fuzz/fuzz_js_headers
 tests_fuzz_fuzz_js_headers_SOURCES = tests/fuzz/fuzz_js_headers.c tests/fuzz/fuzz.h
-tests_fuzz_fuzz_js_headers_CFLAGS = $(AM_CFLAGS) $(FUZZ_FLAGS)
 tests_fuzz_fuzz_js_headers_LDFLAGS = $(AM_LDFLAGS) $(FUZZ_FLAGS)
 tests_fuzz_fuzz_js_headers_LDADD = $(JETSTREAM_LIBS) $(COMMON_LIBS)
 endif
@@ -60,15 +56,12 @@ TESTS += tests/fuzz/replay_ring tests/fuzz/replay_frame tests/fuzz/replay_ctl
 if FUZZING
 noinst_PROGRAMS += tests/fuzz/fuzz_ring tests/fuzz/fuzz_frame tests/fuzz/fuzz_ctl
 tests_fuzz_fuzz_ring_SOURCES = tests/fuzz/fuzz_ring.c tests/fuzz/fuzz.h
-tests_fuzz_fuzz_ring_CFLAGS = $(AM_CFLAGS) $(FUZZ_FLAGS)
 tests_fuzz_fuzz_ring_LDFLAGS = $(AM_LDFLAGS) $(FUZZ_FLAGS)
 tests_fuzz_fuzz_ring_LDADD = $(COMMON_LIBS)
 tests_fuzz_fuzz_frame_SOURCES = tests/fuzz/fuzz_frame.c tests/fuzz/fuzz.h
-tests_fuzz_fuzz_frame_CFLAGS = $(AM_CFLAGS) $(FUZZ_FLAGS)
 tests_fuzz_fuzz_frame_LDFLAGS = $(AM_LDFLAGS) $(FUZZ_FLAGS)
 tests_fuzz_fuzz_frame_LDADD = $(COMMON_LIBS)
 tests_fuzz_fuzz_ctl_SOURCES = tests/fuzz/fuzz_ctl.c tests/fuzz/fuzz.h
-tests_fuzz_fuzz_ctl_CFLAGS = $(AM_CFLAGS) $(FUZZ_FLAGS)
 tests_fuzz_fuzz_ctl_LDFLAGS = $(AM_LDFLAGS) $(FUZZ_FLAGS)
 tests_fuzz_fuzz_ctl_LDADD = $(COMMON_LIBS)
 endif
@@ -82,7 +75,6 @@ TESTS += tests/fuzz/replay_http
 if FUZZING
 noinst_PROGRAMS += tests/fuzz/fuzz_http
 tests_fuzz_fuzz_http_SOURCES = tests/fuzz/fuzz_http.c tests/fuzz/fuzz.h
-tests_fuzz_fuzz_http_CFLAGS = $(AM_CFLAGS) $(FUZZ_FLAGS)
 tests_fuzz_fuzz_http_LDFLAGS = $(AM_LDFLAGS) $(FUZZ_FLAGS)
 tests_fuzz_fuzz_http_LDADD = $(HTTP_FUZZED)
 endif
@@ -95,7 +87,6 @@ TESTS += tests/fuzz/replay_options
 if FUZZING
 noinst_PROGRAMS += tests/fuzz/fuzz_options
 tests_fuzz_fuzz_options_SOURCES = tests/fuzz/fuzz_options.c tests/fuzz/fuzz.h
-tests_fuzz_fuzz_options_CFLAGS = $(AM_CFLAGS) $(FUZZ_FLAGS)
 tests_fuzz_fuzz_options_LDFLAGS = $(AM_LDFLAGS) $(FUZZ_FLAGS)
 tests_fuzz_fuzz_options_LDADD = $(COMMON_LIBS)
 endif
@@ -111,11 +102,9 @@ TESTS += tests/fuzz/replay_parser tests/fuzz/replay_connect
 if FUZZING
 noinst_PROGRAMS += tests/fuzz/fuzz_parser tests/fuzz/fuzz_connect
 tests_fuzz_fuzz_parser_SOURCES = tests/fuzz/fuzz_parser.c tests/fuzz/fuzz.h
-tests_fuzz_fuzz_parser_CFLAGS = $(AM_CFLAGS) $(FUZZ_FLAGS)
 tests_fuzz_fuzz_parser_LDFLAGS = $(AM_LDFLAGS) $(FUZZ_FLAGS)
 tests_fuzz_fuzz_parser_LDADD = $(FRONT_FUZZ_LIBS)
 tests_fuzz_fuzz_connect_SOURCES = tests/fuzz/fuzz_connect.c tests/fuzz/fuzz.h
-tests_fuzz_fuzz_connect_CFLAGS = $(AM_CFLAGS) $(FUZZ_FLAGS)
 tests_fuzz_fuzz_connect_LDFLAGS = $(AM_LDFLAGS) $(FUZZ_FLAGS)
 tests_fuzz_fuzz_connect_LDADD = $(FRONT_FUZZ_LIBS)
 endif
@@ -130,11 +119,9 @@ TESTS += tests/fuzz/replay_access tests/fuzz/replay_tls_options
 if FUZZING
 noinst_PROGRAMS += tests/fuzz/fuzz_access tests/fuzz/fuzz_tls_options
 tests_fuzz_fuzz_access_SOURCES = tests/fuzz/fuzz_access.c tests/fuzz/fuzz.h
-tests_fuzz_fuzz_access_CFLAGS = $(AM_CFLAGS) $(FUZZ_FLAGS)
 tests_fuzz_fuzz_access_LDFLAGS = $(AM_LDFLAGS) $(FUZZ_FLAGS)
 tests_fuzz_fuzz_access_LDADD = $(COMMON_LIBS)
 tests_fuzz_fuzz_tls_options_SOURCES = tests/fuzz/fuzz_tls_options.c tests/fuzz/fuzz.h
-tests_fuzz_fuzz_tls_options_CFLAGS = $(AM_CFLAGS) $(FUZZ_FLAGS)
 tests_fuzz_fuzz_tls_options_LDFLAGS = $(AM_LDFLAGS) $(FUZZ_FLAGS)
 tests_fuzz_fuzz_tls_options_LDADD = $(COMMON_LIBS)
 endif
@@ -148,7 +135,6 @@ TESTS += tests/fuzz/replay_proxy_header
 if FUZZING
 noinst_PROGRAMS += tests/fuzz/fuzz_proxy_header
 tests_fuzz_fuzz_proxy_header_SOURCES = tests/fuzz/fuzz_proxy_header.c tests/fuzz/fuzz.h
-tests_fuzz_fuzz_proxy_header_CFLAGS = $(AM_CFLAGS) $(FUZZ_FLAGS)
 tests_fuzz_fuzz_proxy_header_LDFLAGS = $(AM_LDFLAGS) $(FUZZ_FLAGS)
 tests_fuzz_fuzz_proxy_header_LDADD = $(FRONT_FUZZ_LIBS)
 endif
@@ -161,7 +147,6 @@ TESTS += tests/fuzz/replay_transform
 if FUZZING
 noinst_PROGRAMS += tests/fuzz/fuzz_transform
 tests_fuzz_fuzz_transform_SOURCES = tests/fuzz/fuzz_transform.c tests/fuzz/fuzz.h
-tests_fuzz_fuzz_transform_CFLAGS = $(AM_CFLAGS) $(FUZZ_FLAGS)
 tests_fuzz_fuzz_transform_LDFLAGS = $(AM_LDFLAGS) $(FUZZ_FLAGS)
 tests_fuzz_fuzz_transform_LDADD = $(COMMON_LIBS)
 endif
@@ -174,30 +159,27 @@ TESTS += tests/fuzz/replay_auth_text
 if FUZZING
 noinst_PROGRAMS += tests/fuzz/fuzz_auth_text
 tests_fuzz_fuzz_auth_text_SOURCES = tests/fuzz/fuzz_auth_text.c tests/fuzz/fuzz.h
-tests_fuzz_fuzz_auth_text_CFLAGS = $(AM_CFLAGS) $(FUZZ_FLAGS)
 tests_fuzz_fuzz_auth_text_LDFLAGS = $(AM_LDFLAGS) $(FUZZ_FLAGS)
 tests_fuzz_fuzz_auth_text_LDADD = $(FRONT_FUZZ_LIBS)
 endif
 
 check_PROGRAMS += tests/fuzz/replay_options_tree
 tests_fuzz_replay_options_tree_SOURCES = tests/fuzz/fuzz_options_tree.c tests/fuzz/fuzz.h \
-	tests/fuzz/replay.c $(SUPERVISOR_OPTIONS)
-tests_fuzz_replay_options_tree_LDADD = $(COMMON_LIBS)
+	tests/fuzz/replay.c
+tests_fuzz_replay_options_tree_LDADD = natsd-supervisor/libconfig.a $(COMMON_LIBS)
 TESTS += tests/fuzz/replay_options_tree
 
 if FUZZING
 noinst_PROGRAMS += tests/fuzz/fuzz_options_tree
-tests_fuzz_fuzz_options_tree_SOURCES = tests/fuzz/fuzz_options_tree.c tests/fuzz/fuzz.h \
-	$(SUPERVISOR_OPTIONS)
-tests_fuzz_fuzz_options_tree_CFLAGS = $(AM_CFLAGS) $(FUZZ_FLAGS)
+tests_fuzz_fuzz_options_tree_SOURCES = tests/fuzz/fuzz_options_tree.c tests/fuzz/fuzz.h
 tests_fuzz_fuzz_options_tree_LDFLAGS = $(AM_LDFLAGS) $(FUZZ_FLAGS)
-tests_fuzz_fuzz_options_tree_LDADD = $(COMMON_LIBS)
+tests_fuzz_fuzz_options_tree_LDADD = natsd-supervisor/libconfig.a $(COMMON_LIBS)
 endif
 
 # Seeds in the form of this build: `make fuzz-seeds` writes them into corpus/{access,options,tls_options}.
 EXTRA_PROGRAMS = tests/fuzz/make_seeds
-tests_fuzz_make_seeds_SOURCES = tests/fuzz/make_seeds.c $(SUPERVISOR_OPTIONS)
-tests_fuzz_make_seeds_LDADD = $(COMMON_LIBS)
+tests_fuzz_make_seeds_SOURCES = tests/fuzz/make_seeds.c
+tests_fuzz_make_seeds_LDADD = natsd-supervisor/libconfig.a $(COMMON_LIBS)
 CLEANFILES += tests/fuzz/make_seeds
 fuzz-seeds: tests/fuzz/make_seeds
 	rm -f $(srcdir)/tests/fuzz/corpus/*/made-*
@@ -219,15 +201,12 @@ TESTS += tests/fuzz/replay_subject_set tests/fuzz/replay_snappy tests/fuzz/repla
 if FUZZING
 noinst_PROGRAMS += tests/fuzz/fuzz_subject_set tests/fuzz/fuzz_snappy tests/fuzz/fuzz_trace_request
 tests_fuzz_fuzz_subject_set_SOURCES = tests/fuzz/fuzz_subject_set.c tests/fuzz/fuzz.h
-tests_fuzz_fuzz_subject_set_CFLAGS = $(AM_CFLAGS) $(FUZZ_FLAGS)
 tests_fuzz_fuzz_subject_set_LDFLAGS = $(AM_LDFLAGS) $(FUZZ_FLAGS)
 tests_fuzz_fuzz_subject_set_LDADD = $(COMMON_LIBS)
 tests_fuzz_fuzz_snappy_SOURCES = tests/fuzz/fuzz_snappy.c tests/fuzz/fuzz.h tests/unit/unsnappy.h
-tests_fuzz_fuzz_snappy_CFLAGS = $(AM_CFLAGS) $(FUZZ_FLAGS)
 tests_fuzz_fuzz_snappy_LDFLAGS = $(AM_LDFLAGS) $(FUZZ_FLAGS)
 tests_fuzz_fuzz_snappy_LDADD = $(COMMON_LIBS)
 tests_fuzz_fuzz_trace_request_SOURCES = tests/fuzz/fuzz_trace_request.c tests/fuzz/fuzz.h
-tests_fuzz_fuzz_trace_request_CFLAGS = $(AM_CFLAGS) $(FUZZ_FLAGS)
 tests_fuzz_fuzz_trace_request_LDFLAGS = $(AM_LDFLAGS) $(FUZZ_FLAGS)
 tests_fuzz_fuzz_trace_request_LDADD = $(FRONT_FUZZ_LIBS)
 endif
@@ -239,7 +218,6 @@ tests_fuzz_replay_s2_LDADD = $(COMMON_LIBS)
 if FUZZING
 noinst_PROGRAMS += tests/fuzz/fuzz_s2
 tests_fuzz_fuzz_s2_SOURCES = tests/fuzz/fuzz_s2.c tests/fuzz/fuzz.h
-tests_fuzz_fuzz_s2_CFLAGS = $(AM_CFLAGS) $(FUZZ_FLAGS)
 tests_fuzz_fuzz_s2_LDFLAGS = $(AM_LDFLAGS) $(FUZZ_FLAGS)
 tests_fuzz_fuzz_s2_LDADD = $(COMMON_LIBS)
 endif
@@ -252,7 +230,6 @@ tests_fuzz_replay_route_LDADD = $(FRONT_FUZZ_LIBS)
 if FUZZING
 noinst_PROGRAMS += tests/fuzz/fuzz_route
 tests_fuzz_fuzz_route_SOURCES = tests/fuzz/fuzz_route.c tests/fuzz/fuzz.h $(LINK_FUZZ_RIG)
-tests_fuzz_fuzz_route_CFLAGS = $(AM_CFLAGS) $(FUZZ_FLAGS)
 tests_fuzz_fuzz_route_LDFLAGS = $(AM_LDFLAGS) $(FUZZ_FLAGS)
 tests_fuzz_fuzz_route_LDADD = $(FRONT_FUZZ_LIBS)
 endif
@@ -264,7 +241,6 @@ tests_fuzz_replay_gateway_LDADD = $(FRONT_FUZZ_LIBS)
 if FUZZING
 noinst_PROGRAMS += tests/fuzz/fuzz_gateway
 tests_fuzz_fuzz_gateway_SOURCES = tests/fuzz/fuzz_gateway.c tests/fuzz/fuzz.h $(LINK_FUZZ_RIG)
-tests_fuzz_fuzz_gateway_CFLAGS = $(AM_CFLAGS) $(FUZZ_FLAGS)
 tests_fuzz_fuzz_gateway_LDFLAGS = $(AM_LDFLAGS) $(FUZZ_FLAGS)
 tests_fuzz_fuzz_gateway_LDADD = $(FRONT_FUZZ_LIBS)
 endif
@@ -277,7 +253,6 @@ TESTS += tests/fuzz/replay_request
 if FUZZING
 noinst_PROGRAMS += tests/fuzz/fuzz_request
 tests_fuzz_fuzz_request_SOURCES = tests/fuzz/fuzz_request.c tests/fuzz/fuzz.h
-tests_fuzz_fuzz_request_CFLAGS = $(AM_CFLAGS) $(FUZZ_FLAGS)
 tests_fuzz_fuzz_request_LDFLAGS = $(AM_LDFLAGS) $(FUZZ_FLAGS)
 tests_fuzz_fuzz_request_LDADD = $(FRONT_FUZZ_LIBS)
 endif
@@ -291,7 +266,6 @@ TESTS += tests/fuzz/replay_js_config
 if FUZZING
 noinst_PROGRAMS += tests/fuzz/fuzz_js_config
 tests_fuzz_fuzz_js_config_SOURCES = tests/fuzz/fuzz_js_config.c tests/fuzz/fuzz.h
-tests_fuzz_fuzz_js_config_CFLAGS = $(AM_CFLAGS) $(FUZZ_FLAGS)
 tests_fuzz_fuzz_js_config_LDFLAGS = $(AM_LDFLAGS) $(FUZZ_FLAGS)
 tests_fuzz_fuzz_js_config_LDADD = $(JS_API_FUZZED)
 endif
@@ -305,7 +279,6 @@ TESTS += tests/fuzz/replay_websocket
 if FUZZING
 noinst_PROGRAMS += tests/fuzz/fuzz_websocket
 tests_fuzz_fuzz_websocket_SOURCES = tests/fuzz/fuzz_websocket.c tests/fuzz/fuzz.h
-tests_fuzz_fuzz_websocket_CFLAGS = $(AM_CFLAGS) $(FUZZ_FLAGS)
 tests_fuzz_fuzz_websocket_LDFLAGS = $(AM_LDFLAGS) $(FUZZ_FLAGS)
 tests_fuzz_fuzz_websocket_LDADD = $(FRONT_FUZZ_LIBS)
 endif
@@ -319,7 +292,6 @@ TESTS += tests/fuzz/replay_leaf
 if FUZZING
 noinst_PROGRAMS += tests/fuzz/fuzz_leaf
 tests_fuzz_fuzz_leaf_SOURCES = tests/fuzz/fuzz_leaf.c tests/fuzz/fuzz.h
-tests_fuzz_fuzz_leaf_CFLAGS = $(AM_CFLAGS) $(FUZZ_FLAGS)
 tests_fuzz_fuzz_leaf_LDFLAGS = $(AM_LDFLAGS) $(FUZZ_FLAGS)
 tests_fuzz_fuzz_leaf_LDADD = $(FRONT_FUZZ_LIBS)
 endif
@@ -332,7 +304,6 @@ TESTS += tests/fuzz/replay_jwt
 if FUZZING
 noinst_PROGRAMS += tests/fuzz/fuzz_jwt
 tests_fuzz_fuzz_jwt_SOURCES = tests/fuzz/fuzz_jwt.c tests/fuzz/fuzz.h
-tests_fuzz_fuzz_jwt_CFLAGS = $(AM_CFLAGS) $(FUZZ_FLAGS)
 tests_fuzz_fuzz_jwt_LDFLAGS = $(AM_LDFLAGS) $(FUZZ_FLAGS)
 tests_fuzz_fuzz_jwt_LDADD = $(COMMON_LIBS)
 endif
@@ -351,7 +322,6 @@ tests_fuzz_fuzz_keeper_SOURCES = tests/fuzz/fuzz_keeper.c tests/fuzz/fuzz.h \
 	natsd-supervisor/keeper/jwt_dir.c natsd-supervisor/keeper/files.c \
 	natsd-supervisor/keeper/keyring.c natsd-supervisor/keeper/ocsp_file.c \
 	natsd-supervisor/keeper/staple_dir.c
-tests_fuzz_fuzz_keeper_CFLAGS = $(AM_CFLAGS) $(FUZZ_FLAGS)
 tests_fuzz_fuzz_keeper_LDFLAGS = $(AM_LDFLAGS) $(FUZZ_FLAGS)
 tests_fuzz_fuzz_keeper_LDADD = $(COMMON_LIBS)
 endif
@@ -365,7 +335,6 @@ TESTS += tests/fuzz/replay_mqtt
 if FUZZING
 noinst_PROGRAMS += tests/fuzz/fuzz_mqtt
 tests_fuzz_fuzz_mqtt_SOURCES = tests/fuzz/fuzz_mqtt.c tests/fuzz/fuzz.h
-tests_fuzz_fuzz_mqtt_CFLAGS = $(AM_CFLAGS) $(FUZZ_FLAGS)
 tests_fuzz_fuzz_mqtt_LDFLAGS = $(AM_LDFLAGS) $(FUZZ_FLAGS)
 tests_fuzz_fuzz_mqtt_LDADD = $(FRONT_FUZZ_LIBS)
 endif
@@ -378,7 +347,6 @@ TESTS += tests/fuzz/replay_assignment
 if FUZZING
 noinst_PROGRAMS += tests/fuzz/fuzz_assignment
 tests_fuzz_fuzz_assignment_SOURCES = tests/fuzz/fuzz_assignment.c tests/fuzz/fuzz.h
-tests_fuzz_fuzz_assignment_CFLAGS = $(AM_CFLAGS) $(FUZZ_FLAGS)
 tests_fuzz_fuzz_assignment_LDFLAGS = $(AM_LDFLAGS) $(FUZZ_FLAGS)
 tests_fuzz_fuzz_assignment_LDADD = $(JETSTREAM_LIBS) $(COMMON_LIBS)
 endif
@@ -391,7 +359,6 @@ TESTS += tests/fuzz/replay_stream_op
 if FUZZING
 noinst_PROGRAMS += tests/fuzz/fuzz_stream_op
 tests_fuzz_fuzz_stream_op_SOURCES = tests/fuzz/fuzz_stream_op.c tests/fuzz/fuzz.h
-tests_fuzz_fuzz_stream_op_CFLAGS = $(AM_CFLAGS) $(FUZZ_FLAGS)
 tests_fuzz_fuzz_stream_op_LDFLAGS = $(AM_LDFLAGS) $(FUZZ_FLAGS)
 tests_fuzz_fuzz_stream_op_LDADD = $(JETSTREAM_LIBS) $(COMMON_LIBS)
 endif
@@ -404,7 +371,6 @@ TESTS += tests/fuzz/replay_ledger
 if FUZZING
 noinst_PROGRAMS += tests/fuzz/fuzz_ledger
 tests_fuzz_fuzz_ledger_SOURCES = tests/fuzz/fuzz_ledger.c tests/fuzz/fuzz.h
-tests_fuzz_fuzz_ledger_CFLAGS = $(AM_CFLAGS) $(FUZZ_FLAGS)
 tests_fuzz_fuzz_ledger_LDFLAGS = $(AM_LDFLAGS) $(FUZZ_FLAGS)
 tests_fuzz_fuzz_ledger_LDADD = $(JETSTREAM_LIBS) $(COMMON_LIBS)
 endif
@@ -417,7 +383,6 @@ TESTS += tests/fuzz/replay_letters
 if FUZZING
 noinst_PROGRAMS += tests/fuzz/fuzz_letters
 tests_fuzz_fuzz_letters_SOURCES = tests/fuzz/fuzz_letters.c tests/fuzz/fuzz.h
-tests_fuzz_fuzz_letters_CFLAGS = $(AM_CFLAGS) $(FUZZ_FLAGS)
 tests_fuzz_fuzz_letters_LDFLAGS = $(AM_LDFLAGS) $(FUZZ_FLAGS)
 tests_fuzz_fuzz_letters_LDADD = $(JETSTREAM_LIBS) $(COMMON_LIBS)
 endif
@@ -430,7 +395,6 @@ TESTS += tests/fuzz/replay_lookup
 if FUZZING
 noinst_PROGRAMS += tests/fuzz/fuzz_lookup
 tests_fuzz_fuzz_lookup_SOURCES = tests/fuzz/fuzz_lookup.c tests/fuzz/fuzz.h
-tests_fuzz_fuzz_lookup_CFLAGS = $(AM_CFLAGS) $(FUZZ_FLAGS)
 tests_fuzz_fuzz_lookup_LDFLAGS = $(AM_LDFLAGS) $(FUZZ_FLAGS)
 tests_fuzz_fuzz_lookup_LDADD = $(FRONT_FUZZ_LIBS)
 endif

@@ -7,15 +7,12 @@ EXTRA_DIST += tests/unit/natsd-raft/log-v1
 
 tests_sim_test_sim_SOURCES = tests/sim/test_sim.c tests/sim/sim.h tests/sim/sim.c \
 	tests/sim/network.c tests/sim/oracle.c tests/sim/chaos.c
-tests_sim_test_sim_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
 tests_sim_test_sim_LDADD = $(CHECK_LIBS) $(RAFT_LIBS)
 
 tests_unit_natsd_raft_test_protocol_SOURCES = tests/unit/natsd-raft/test_protocol.c
-tests_unit_natsd_raft_test_protocol_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
 tests_unit_natsd_raft_test_protocol_LDADD = $(CHECK_LIBS) $(RAFT_LIBS)
 
 tests_unit_natsd_raft_test_log_SOURCES = tests/unit/natsd-raft/test_log.c
-tests_unit_natsd_raft_test_log_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
 tests_unit_natsd_raft_test_log_LDADD = tests/libdisktest.a $(CHECK_LIBS) $(RAFT_LIBS)
 
 tests_fuzz_replay_raft_SOURCES = tests/fuzz/fuzz_raft.c tests/fuzz/fuzz.h tests/fuzz/replay.c
@@ -24,7 +21,6 @@ tests_fuzz_replay_raft_LDADD = $(RAFT_LIBS)
 if FUZZING
 noinst_PROGRAMS += tests/fuzz/fuzz_raft
 tests_fuzz_fuzz_raft_SOURCES = tests/fuzz/fuzz_raft.c tests/fuzz/fuzz.h
-tests_fuzz_fuzz_raft_CFLAGS = $(AM_CFLAGS) $(FUZZ_FLAGS)
 tests_fuzz_fuzz_raft_LDFLAGS = $(AM_LDFLAGS) $(FUZZ_FLAGS)
 tests_fuzz_fuzz_raft_LDADD = $(RAFT_LIBS)
 endif
@@ -34,5 +30,4 @@ check_PROGRAMS += tests/sim/mqtt/test_mqtt
 TESTS += tests/sim/mqtt/test_mqtt
 tests_sim_mqtt_test_mqtt_SOURCES = tests/sim/mqtt/test_mqtt.c tests/sim/mqtt/sim.h tests/sim/mqtt/sim.c \
 	tests/sim/mqtt/server.c tests/sim/mqtt/jetstream.c tests/sim/mqtt/client.c tests/sim/mqtt/chaos.c
-tests_sim_mqtt_test_mqtt_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
 tests_sim_mqtt_test_mqtt_LDADD = $(CHECK_LIBS) natsd-front/libfront.a $(COMMON_LIBS) $(JANSSON_LIBS)

@@ -115,4 +115,4 @@ include tests/system/gateway.mk
 include tests/system/mqtt.mk
 
 # It looks at the outcome of the tests that the tables name.
-EXTRA_DIST += tests/conformance tests/harness tests/run
+EXTRA_DIST += tests/conformance tests/harness tests/run tests/totals

@@ -2,7 +2,6 @@
 check_PROGRAMS += tests/unit/common/test_oom
 TESTS += tests/unit/common/test_oom
 tests_unit_common_test_oom_SOURCES = tests/unit/common/test_oom.c tests/unit/unit.h
-tests_unit_common_test_oom_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
 tests_unit_common_test_oom_LDADD = $(TEST_LIBS)
 tests_unit_common_test_oom_LDFLAGS = $(AM_LDFLAGS) -Wl,--wrap=malloc,--wrap=calloc,--wrap=realloc \
 	-Wl,--wrap=reallocarray,--wrap=aligned_alloc,--wrap=strdup,--wrap=strndup,--wrap=free

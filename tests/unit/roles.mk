@@ -2,13 +2,11 @@
 if LINUX
 check_PROGRAMS += tests/unit/common/test_sandbox
 tests_unit_common_test_sandbox_SOURCES = tests/unit/common/test_sandbox.c
-tests_unit_common_test_sandbox_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
 tests_unit_common_test_sandbox_LDADD = $(TEST_LIBS)
 TESTS += tests/unit/common/test_sandbox
 
 check_PROGRAMS += tests/unit/common/test_sandbox_lookup
 tests_unit_common_test_sandbox_lookup_SOURCES = tests/unit/common/test_sandbox_lookup.c
-tests_unit_common_test_sandbox_lookup_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
 tests_unit_common_test_sandbox_lookup_LDADD = $(TEST_LIBS)
 TESTS += tests/unit/common/test_sandbox_lookup
 
@@ -16,14 +14,12 @@ check_PROGRAMS += tests/unit/natsd-supervisor/test_volatile
 tests_unit_natsd_supervisor_test_volatile_SOURCES = tests/unit/natsd-supervisor/test_volatile.c \
 	natsd-supervisor/children/volatile.h natsd-supervisor/children/volatile.c \
 	natsd-supervisor/platform/memory_fs_linux.c
-tests_unit_natsd_supervisor_test_volatile_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
 tests_unit_natsd_supervisor_test_volatile_LDADD = $(TEST_LIBS)
 TESTS += tests/unit/natsd-supervisor/test_volatile
 
 check_PROGRAMS += tests/unit/natsd-supervisor/test_cgroup
 tests_unit_natsd_supervisor_test_cgroup_SOURCES = tests/unit/natsd-supervisor/test_cgroup.c \
 	natsd-supervisor/children/cgroup.h natsd-supervisor/children/cgroup.c
-tests_unit_natsd_supervisor_test_cgroup_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
 tests_unit_natsd_supervisor_test_cgroup_LDADD = $(TEST_LIBS)
 TESTS += tests/unit/natsd-supervisor/test_cgroup
 endif

@@ -3,9 +3,9 @@ EXTRA_DIST += tests/unit/store_mutants.py tests/unit/natsd-js/store_coding.h tes
 dist_check_SCRIPTS += tests/unit/store_codings tests/unit/store_disks
 TESTS += tests/unit/store_codings tests/unit/store_disks
 check_LIBRARIES += tests/libdisktest.a
-tests_libdisktest_a_SOURCES = common/disk/disk_memory.h common/disk/disk_memory_priv.h \
-	common/disk/disk_memory.c common/disk/disk_memory_image.c \
-	common/disk/disk_faulty.h common/disk/disk_faulty.c \
+tests_libdisktest_a_SOURCES = tests/support/disk_memory.h tests/support/disk_memory_priv.h \
+	tests/support/disk_memory.c tests/support/disk_memory_image.c \
+	tests/support/disk_faulty.h tests/support/disk_faulty.c \
 	tests/unit/natsd-js/any_disk.h tests/unit/natsd-js/any_disk.c
 STORE_TEST_LIBS = natsd-js/store/libstore.a $(STORE_LIBS) tests/libdisktest.a $(TEST_LIBS)
 
@@ -27,128 +27,94 @@ check_PROGRAMS += $(STORE_TESTS)
 TESTS += $(STORE_TESTS)
 
 tests_unit_natsd_js_test_store_disk_SOURCES = tests/unit/natsd-js/test_store_disk.c
-tests_unit_natsd_js_test_store_disk_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
 tests_unit_natsd_js_test_store_disk_LDADD = $(STORE_TEST_LIBS)
 tests_unit_natsd_js_test_store_direct_SOURCES = tests/unit/natsd-js/test_store_direct.c tests/unit/seed.h \
 	tests/unit/natsd-js/journal_rig.h tests/unit/natsd-js/journal_rig.c
-tests_unit_natsd_js_test_store_direct_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
 tests_unit_natsd_js_test_store_direct_LDADD = $(STORE_TEST_LIBS)
 tests_unit_natsd_js_test_store_direct_LDFLAGS = $(AM_LDFLAGS) -Wl,--wrap=pwritev,--wrap=fallocate
 tests_unit_natsd_js_test_store_coding_SOURCES = tests/unit/natsd-js/test_store_coding.c
-tests_unit_natsd_js_test_store_coding_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
 tests_unit_natsd_js_test_store_coding_LDADD = $(STORE_TEST_LIBS)
 tests_unit_natsd_js_test_store_coded_SOURCES = tests/unit/natsd-js/test_store_coded.c tests/unit/seed.h
-tests_unit_natsd_js_test_store_coded_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
 tests_unit_natsd_js_test_store_coded_LDADD = $(STORE_TEST_LIBS)
 tests_unit_natsd_js_test_store_sealed_SOURCES = tests/unit/natsd-js/test_store_sealed.c tests/unit/natsd-js/store_dir.h
-tests_unit_natsd_js_test_store_sealed_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
 tests_unit_natsd_js_test_store_sealed_LDADD = $(STORE_TEST_LIBS)
 tests_unit_natsd_js_test_store_journal_SOURCES = tests/unit/natsd-js/test_store_journal.c \
 	tests/unit/natsd-js/journal_rig.h tests/unit/natsd-js/journal_rig.c
-tests_unit_natsd_js_test_store_journal_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
 tests_unit_natsd_js_test_store_journal_LDADD = $(STORE_TEST_LIBS)
 tests_unit_natsd_js_test_store_journal_faults_SOURCES = tests/unit/natsd-js/test_store_journal_faults.c tests/unit/seed.h \
 	tests/unit/natsd-js/journal_rig.h tests/unit/natsd-js/journal_rig.c
-tests_unit_natsd_js_test_store_journal_faults_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
 tests_unit_natsd_js_test_store_journal_faults_LDADD = $(STORE_TEST_LIBS)
 tests_unit_natsd_js_test_store_model_SOURCES = tests/unit/natsd-js/test_store_model.c tests/unit/natsd-js/store_model.h \
 	tests/unit/natsd-js/store_dir.h \
 	tests/unit/natsd-js/store_model.c tests/unit/seed.h
-tests_unit_natsd_js_test_store_model_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
 tests_unit_natsd_js_test_store_model_LDADD = $(STORE_TEST_LIBS)
 tests_unit_natsd_js_test_store_owners_SOURCES = tests/unit/natsd-js/test_store_owners.c tests/unit/seed.h \
 	tests/unit/natsd-js/store_rig.h tests/unit/natsd-js/store_rig.c
-tests_unit_natsd_js_test_store_owners_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
 tests_unit_natsd_js_test_store_owners_LDADD = $(STORE_TEST_LIBS)
 tests_unit_natsd_js_test_store_parts_SOURCES = tests/unit/natsd-js/test_store_parts.c tests/unit/seed.h
-tests_unit_natsd_js_test_store_parts_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
 tests_unit_natsd_js_test_store_parts_LDADD = $(STORE_TEST_LIBS)
 tests_unit_natsd_js_test_store_damage_SOURCES = tests/unit/natsd-js/test_store_damage.c tests/unit/natsd-js/damage_rig.h \
 	tests/unit/natsd-js/store_model.h tests/unit/natsd-js/store_model.c tests/unit/seed.h
-tests_unit_natsd_js_test_store_damage_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
 tests_unit_natsd_js_test_store_damage_LDADD = $(STORE_TEST_LIBS)
 tests_unit_natsd_js_test_store_refused_SOURCES = tests/unit/natsd-js/test_store_refused.c tests/unit/natsd-js/damage_rig.h \
 	tests/unit/natsd-js/store_model.h tests/unit/natsd-js/store_model.c tests/unit/seed.h
-tests_unit_natsd_js_test_store_refused_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
 tests_unit_natsd_js_test_store_refused_LDADD = $(STORE_TEST_LIBS)
 tests_unit_natsd_js_test_store_tool_SOURCES = tests/unit/natsd-js/test_store_tool.c tests/unit/natsd-js/store_dir.h
-tests_unit_natsd_js_test_store_tool_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
 tests_unit_natsd_js_test_store_tool_LDADD = $(STORE_TEST_LIBS)
 tests_unit_natsd_js_test_store_care_SOURCES = tests/unit/natsd-js/test_store_care.c
-tests_unit_natsd_js_test_store_care_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
 tests_unit_natsd_js_test_store_care_LDADD = $(STORE_TEST_LIBS)
 tests_unit_natsd_js_test_store_large_SOURCES = tests/unit/natsd-js/test_store_large.c tests/unit/seed.h
-tests_unit_natsd_js_test_store_large_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
 tests_unit_natsd_js_test_store_large_LDADD = $(STORE_TEST_LIBS)
 tests_unit_natsd_js_test_store_open_commit_SOURCES = tests/unit/natsd-js/test_store_open_commit.c tests/unit/seed.h \
 	tests/unit/natsd-js/store_rig.h tests/unit/natsd-js/store_rig.c
-tests_unit_natsd_js_test_store_open_commit_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
 tests_unit_natsd_js_test_store_open_commit_LDADD = $(STORE_TEST_LIBS)
 tests_unit_natsd_js_test_store_faults_SOURCES = tests/unit/natsd-js/test_store_faults.c tests/unit/seed.h \
 	tests/unit/natsd-js/store_rig.h tests/unit/natsd-js/store_rig.c
-tests_unit_natsd_js_test_store_faults_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
 tests_unit_natsd_js_test_store_faults_LDADD = $(STORE_TEST_LIBS)
 tests_unit_natsd_js_test_store_stuck_SOURCES = tests/unit/natsd-js/test_store_stuck.c tests/unit/seed.h \
 	tests/unit/natsd-js/store_rig.h tests/unit/natsd-js/store_rig.c
-tests_unit_natsd_js_test_store_stuck_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
 tests_unit_natsd_js_test_store_stuck_LDADD = $(STORE_TEST_LIBS)
 tests_unit_natsd_js_test_store_full_SOURCES = tests/unit/natsd-js/test_store_full.c tests/unit/natsd-js/store_dir.h \
 	tests/unit/natsd-js/store_rig.h tests/unit/natsd-js/store_rig.c
-tests_unit_natsd_js_test_store_full_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
 tests_unit_natsd_js_test_store_full_LDADD = $(STORE_TEST_LIBS)
 tests_unit_natsd_js_test_store_kill_SOURCES = tests/unit/natsd-js/test_store_kill.c tests/unit/natsd-js/store_dir.h \
 	tests/unit/natsd-js/store_rig.h tests/unit/natsd-js/store_rig.c
-tests_unit_natsd_js_test_store_kill_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
 tests_unit_natsd_js_test_store_kill_LDADD = $(STORE_TEST_LIBS)
 tests_unit_natsd_js_test_store_later_SOURCES = tests/unit/natsd-js/test_store_later.c \
 	tests/unit/natsd-js/store_rig.h tests/unit/natsd-js/store_rig.c
-tests_unit_natsd_js_test_store_later_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
 tests_unit_natsd_js_test_store_later_LDADD = $(STORE_TEST_LIBS)
 tests_unit_natsd_js_test_store_reports_SOURCES = tests/unit/natsd-js/test_store_reports.c tests/unit/natsd-js/store_dir.h \
 	tests/unit/natsd-js/store_rig.h tests/unit/natsd-js/store_rig.c
-tests_unit_natsd_js_test_store_reports_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
 tests_unit_natsd_js_test_store_reports_LDADD = $(STORE_TEST_LIBS)
 tests_unit_natsd_js_test_store_limits_SOURCES = tests/unit/natsd-js/test_store_limits.c tests/unit/natsd-js/store_dir.h \
 	tests/unit/natsd-js/store_rig.h tests/unit/natsd-js/store_rig.c
-tests_unit_natsd_js_test_store_limits_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
 tests_unit_natsd_js_test_store_limits_LDADD = $(STORE_TEST_LIBS)
 tests_unit_natsd_js_test_store_sums_SOURCES = tests/unit/natsd-js/test_store_sums.c tests/unit/natsd-js/store_dir.h tests/unit/seed.h
-tests_unit_natsd_js_test_store_sums_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
 tests_unit_natsd_js_test_store_sums_LDADD = $(STORE_TEST_LIBS)
 tests_unit_natsd_js_test_store_index_SOURCES = tests/unit/natsd-js/test_store_index.c tests/unit/natsd-js/store_dir.h
-tests_unit_natsd_js_test_store_index_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
 tests_unit_natsd_js_test_store_index_LDADD = $(STORE_TEST_LIBS)
 tests_unit_natsd_js_test_store_memory_SOURCES = tests/unit/natsd-js/test_store_memory.c tests/unit/natsd-js/store_dir.h
-tests_unit_natsd_js_test_store_memory_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
 tests_unit_natsd_js_test_store_memory_LDADD = $(STORE_TEST_LIBS)
 tests_unit_natsd_js_test_store_room_SOURCES = tests/unit/natsd-js/test_store_room.c \
 	tests/unit/natsd-js/store_rig.h tests/unit/natsd-js/store_rig.c
-tests_unit_natsd_js_test_store_room_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
 tests_unit_natsd_js_test_store_room_LDADD = $(STORE_TEST_LIBS)
 tests_unit_natsd_js_test_store_upkeep_SOURCES = tests/unit/natsd-js/test_store_upkeep.c \
 	tests/unit/natsd-js/store_rig.h tests/unit/natsd-js/store_rig.c
-tests_unit_natsd_js_test_store_upkeep_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
 tests_unit_natsd_js_test_store_upkeep_LDADD = $(STORE_TEST_LIBS)
 SNAPSHOT_RIG = tests/unit/natsd-js/snapshot_rig.h tests/unit/natsd-js/snapshot_rig.c tests/unit/natsd-js/store_coding.h
 tests_unit_natsd_js_test_store_restore_SOURCES = tests/unit/natsd-js/test_store_restore.c $(SNAPSHOT_RIG) \
 	tests/unit/natsd-js/store_model.h tests/unit/natsd-js/store_model.c tests/unit/seed.h
-tests_unit_natsd_js_test_store_restore_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
 tests_unit_natsd_js_test_store_restore_LDADD = $(STORE_TEST_LIBS)
 tests_unit_natsd_js_test_store_snapshot_SOURCES = tests/unit/natsd-js/test_store_snapshot.c tests/unit/natsd-js/store_dir.h \
 	tests/unit/natsd-js/store_model.h tests/unit/natsd-js/store_model.c tests/unit/seed.h $(SNAPSHOT_RIG)
-tests_unit_natsd_js_test_store_snapshot_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
 tests_unit_natsd_js_test_store_snapshot_LDADD = $(STORE_TEST_LIBS)
 tests_unit_natsd_js_test_store_ids_SOURCES = tests/unit/natsd-js/test_store_ids.c
-tests_unit_natsd_js_test_store_ids_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
 tests_unit_natsd_js_test_store_ids_LDADD = $(STORE_TEST_LIBS)
 tests_unit_natsd_js_test_store_read_SOURCES = tests/unit/natsd-js/test_store_read.c tests/unit/seed.h tests/unit/natsd-js/store_dir.h
-tests_unit_natsd_js_test_store_read_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
 tests_unit_natsd_js_test_store_read_LDADD = $(STORE_TEST_LIBS)
 tests_unit_natsd_js_test_store_find_SOURCES = tests/unit/natsd-js/test_store_find.c tests/unit/seed.h
-tests_unit_natsd_js_test_store_find_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
 tests_unit_natsd_js_test_store_find_LDADD = $(STORE_TEST_LIBS)
 tests_unit_natsd_js_test_store_oom_SOURCES = tests/unit/natsd-js/test_store_oom.c tests/unit/natsd-js/store_dir.h
-tests_unit_natsd_js_test_store_oom_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
 tests_unit_natsd_js_test_store_oom_LDADD = $(STORE_TEST_LIBS)
 tests_unit_natsd_js_test_store_oom_LDFLAGS = $(AM_LDFLAGS) -Wl,--wrap=malloc,--wrap=calloc,--wrap=realloc \
 	-Wl,--wrap=reallocarray,--wrap=posix_memalign,--wrap=free
@@ -171,22 +137,19 @@ TESTS += tests/fuzz/replay_coded
 if FUZZING
 noinst_PROGRAMS += tests/fuzz/fuzz_coded
 tests_fuzz_fuzz_coded_SOURCES = tests/fuzz/fuzz_coded.c tests/fuzz/fuzz.h
-tests_fuzz_fuzz_coded_CFLAGS = $(AM_CFLAGS) $(FUZZ_FLAGS)
 tests_fuzz_fuzz_coded_LDFLAGS = $(AM_LDFLAGS) $(FUZZ_FLAGS)
 tests_fuzz_fuzz_coded_LDADD = tests/libdisktest.a $(COMMON_LIBS)
 noinst_PROGRAMS += tests/fuzz/fuzz_store_snapshot
 tests_fuzz_fuzz_store_snapshot_SOURCES = tests/fuzz/fuzz_store_snapshot.c tests/fuzz/fuzz.h
-tests_fuzz_fuzz_store_snapshot_CFLAGS = $(AM_CFLAGS) $(FUZZ_FLAGS)
 tests_fuzz_fuzz_store_snapshot_LDFLAGS = $(AM_LDFLAGS) $(FUZZ_FLAGS)
 tests_fuzz_fuzz_store_snapshot_LDADD = natsd-js/store/libstore.a $(STORE_LIBS) tests/libdisktest.a $(COMMON_LIBS)
 noinst_PROGRAMS += tests/fuzz/fuzz_store_files
 tests_fuzz_fuzz_store_files_SOURCES = tests/fuzz/fuzz_store_files.c tests/fuzz/fuzz.h
-tests_fuzz_fuzz_store_files_CFLAGS = $(AM_CFLAGS) $(FUZZ_FLAGS)
 tests_fuzz_fuzz_store_files_LDFLAGS = $(AM_LDFLAGS) $(FUZZ_FLAGS)
 tests_fuzz_fuzz_store_files_LDADD = natsd-js/store/libstore.a $(STORE_LIBS) tests/libdisktest.a $(COMMON_LIBS)
 endif
 
-noinst_PROGRAMS += tests/bench/bench_store
+BENCHMARKS += tests/bench/bench_store
 tests_bench_bench_store_SOURCES = tests/bench/bench_store.h tests/bench/bench_store.c \
 	tests/bench/bench_store_append.c tests/bench/bench_store_large.c
 tests_bench_bench_store_LDADD = natsd-js/store/libstore.a $(STORE_LIBS) $(COMMON_LIBS)
@@ -198,7 +161,6 @@ TESTS += tests/fuzz/replay_archive
 if FUZZING
 noinst_PROGRAMS += tests/fuzz/fuzz_archive
 tests_fuzz_fuzz_archive_SOURCES = tests/fuzz/fuzz_archive.c tests/fuzz/fuzz.h
-tests_fuzz_fuzz_archive_CFLAGS = $(AM_CFLAGS) $(FUZZ_FLAGS)
 tests_fuzz_fuzz_archive_LDFLAGS = $(AM_LDFLAGS) $(FUZZ_FLAGS)
 tests_fuzz_fuzz_archive_LDADD = $(tests_fuzz_replay_archive_LDADD)
 endif
@@ -221,16 +183,12 @@ tests_system_storage_set_config_SOURCES = tests/system/storage/set_config.c
 tests_system_storage_set_config_LDADD = natsd-js/store/libstore.a $(STORE_LIBS) $(COMMON_LIBS)
 tests_unit_natsd_js_test_store_slices_SOURCES = tests/unit/natsd-js/test_store_slices.c \
 	tests/unit/natsd-js/slice_rig.h tests/unit/natsd-js/slice_rig.c
-tests_unit_natsd_js_test_store_slices_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
 tests_unit_natsd_js_test_store_slices_LDADD = $(STORE_TEST_LIBS)
 tests_unit_natsd_js_test_store_costs_SOURCES = tests/unit/natsd-js/test_store_costs.c \
 	tests/unit/natsd-js/slice_rig.h tests/unit/natsd-js/slice_rig.c
-tests_unit_natsd_js_test_store_costs_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
 tests_unit_natsd_js_test_store_costs_LDADD = $(STORE_TEST_LIBS)
 tests_unit_natsd_js_test_store_space_SOURCES = tests/unit/natsd-js/test_store_space.c tests/unit/seed.h
-tests_unit_natsd_js_test_store_space_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
 tests_unit_natsd_js_test_store_space_LDADD = $(STORE_TEST_LIBS)
 tests_unit_natsd_js_test_store_rebuild_SOURCES = tests/unit/natsd-js/test_store_rebuild.c tests/unit/seed.h \
 	tests/unit/natsd-js/slice_rig.h tests/unit/natsd-js/slice_rig.c
-tests_unit_natsd_js_test_store_rebuild_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
 tests_unit_natsd_js_test_store_rebuild_LDADD = $(STORE_TEST_LIBS)

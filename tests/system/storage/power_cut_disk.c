@@ -13,7 +13,7 @@
 #include <string.h>
 
 #include "common/base/log.h"
-#include "common/disk/disk_memory.h"
+#include "tests/support/disk_memory.h"
 #include "natsd-js/store/store.h"
 
 #define CAPACITY ((size_t)1 << 30)

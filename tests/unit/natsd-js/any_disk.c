@@ -13,7 +13,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "common/disk/disk_faulty.h"
+#include "tests/support/disk_faulty.h"
 #include "tests/unit/natsd-js/any_disk.h"
 #include "tests/unit/seed.h"
 #include "tests/unit/natsd-js/store_dir.h"

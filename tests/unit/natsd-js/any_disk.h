@@ -13,7 +13,7 @@
 #ifndef TESTS_UNIT_ANY_DISK_H
 #define TESTS_UNIT_ANY_DISK_H
 
-#include "common/disk/disk_memory.h"
+#include "tests/support/disk_memory.h"
 
 struct disk *any_disk(uint64_t capacity_bytes);
 

@@ -9,7 +9,7 @@
 #include <string.h>
 
 #include "common/disk/disk_coded.h"
-#include "common/disk/disk_faulty.h"
+#include "tests/support/disk_faulty.h"
 #include "tests/unit/natsd-js/any_disk.h"
 #include "tests/unit/seed.h"
 #include "tests/unit/unit.h"

@@ -13,8 +13,8 @@
 #include <unistd.h>
 
 #include "common/disk/disk.h"
-#include "common/disk/disk_faulty.h"
-#include "common/disk/disk_memory.h"
+#include "tests/support/disk_faulty.h"
+#include "tests/support/disk_memory.h"
 #include "common/disk/disk_shm.h"
 #include "common/ring/shm_object.h"
 #include "tests/unit/unit.h"

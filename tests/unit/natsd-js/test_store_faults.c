@@ -12,7 +12,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "common/disk/disk_faulty.h"
+#include "tests/support/disk_faulty.h"
 #include "natsd-js/store/store.h"
 #include "tests/unit/natsd-js/any_disk.h"
 #include "tests/unit/seed.h"

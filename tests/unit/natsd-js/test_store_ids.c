@@ -9,7 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/disk/disk_faulty.h"
+#include "tests/support/disk_faulty.h"
 #include "common/base/steps.h"
 #include "natsd-js/store/ids/stream_ids.h"
 #include "natsd-js/store/core/stream.h"

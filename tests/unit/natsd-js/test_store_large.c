@@ -10,7 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/disk/disk_faulty.h"
+#include "tests/support/disk_faulty.h"
 #include "natsd-js/store/block/block.h"
 #include "natsd-js/store/store.h"
 #include "tests/unit/natsd-js/any_disk.h"

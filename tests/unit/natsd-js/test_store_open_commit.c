@@ -8,8 +8,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/disk/disk_faulty.h"
-#include "common/disk/disk_memory.h"
+#include "tests/support/disk_faulty.h"
+#include "tests/support/disk_memory.h"
 #include "natsd-js/store/store.h"
 #include "tests/unit/natsd-js/store_rig.h"
 #include "tests/unit/seed.h"

@@ -6,7 +6,7 @@
 #include <errno.h>
 #include <inttypes.h>
 
-#include "common/disk/disk_faulty.h"
+#include "tests/support/disk_faulty.h"
 #include "natsd-js/store/checkpoint/checkpoint.h"
 #include "natsd-js/store/reclaim/reclaim.h"
 #include "natsd-js/store/restore.h"

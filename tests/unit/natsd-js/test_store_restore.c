@@ -9,7 +9,7 @@
 #include <string.h>
 
 #include "common/base/cursor.h"
-#include "common/disk/disk_faulty.h"
+#include "tests/support/disk_faulty.h"
 #include "natsd-js/store/base/record.h"
 #include "tests/unit/natsd-js/any_disk.h"
 #include "tests/unit/natsd-js/snapshot_rig.h"

@@ -7,8 +7,8 @@
 #include <errno.h>
 #include <string.h>
 
-#include "common/disk/disk_faulty.h"
-#include "common/disk/disk_memory.h"
+#include "tests/support/disk_faulty.h"
+#include "tests/support/disk_memory.h"
 #include "natsd-js/store/block/block.h"
 #include "natsd-js/store/commit/commit.h"
 #include "tests/unit/natsd-js/store_dir.h"

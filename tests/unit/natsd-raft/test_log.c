@@ -5,8 +5,8 @@
 #include <limits.h>
 
 #include "common/base/log.h"
-#include "common/disk/disk_faulty.h"
-#include "common/disk/disk_memory.h"
+#include "tests/support/disk_faulty.h"
+#include "tests/support/disk_memory.h"
 #include "natsd-raft/log/store.h"
 #include "tests/unit/seed.h"
 #include "tests/unit/unit.h"

@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "common/disk/disk_memory_priv.h"
+#include "tests/support/disk_memory_priv.h"
 
 struct choice
 choice_all(void)

@@ -5,8 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/disk/disk_faulty.h"
-#include "common/disk/disk_memory.h"
+#include "tests/support/disk_faulty.h"
+#include "tests/support/disk_memory.h"
 
 #define HANDLES 4096
 

@@ -1,12 +1,12 @@
 /*
  * What the files of disk_memory share; the lock of the disk is held for all of it.
  */
-#ifndef COMMON_DISK_MEMORY_PRIV_H
-#define COMMON_DISK_MEMORY_PRIV_H
+#ifndef TESTS_SUPPORT_DISK_MEMORY_PRIV_H
+#define TESTS_SUPPORT_DISK_MEMORY_PRIV_H
 
 #include <pthread.h>
 
-#include "common/disk/disk_memory.h"
+#include "tests/support/disk_memory.h"
 
 #define HANDLES_MAX 4096
 #define SECTOR ((size_t)DISK_SECTOR)

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/disk/disk_memory_priv.h"
+#include "tests/support/disk_memory_priv.h"
 
 /* A test that runs out of memory here has nothing to learn. */
 static void *

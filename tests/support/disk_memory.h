@@ -19,8 +19,8 @@
  *
  * Any thread may use the disk.  Handles of a disk do not exist in its images.
  */
-#ifndef COMMON_DISK_MEMORY_H
-#define COMMON_DISK_MEMORY_H
+#ifndef TESTS_SUPPORT_DISK_MEMORY_H
+#define TESTS_SUPPORT_DISK_MEMORY_H
 
 #include <stdbool.h>
 #include <stdint.h>

@@ -5,8 +5,8 @@
  * `for_good` all later ones of these kinds too.  A dead disk fails every call with EIO and has no
  * effect: what a process that was killed at that call would have done.
  */
-#ifndef COMMON_DISK_FAULTY_H
-#define COMMON_DISK_FAULTY_H
+#ifndef TESTS_SUPPORT_DISK_FAULTY_H
+#define TESTS_SUPPORT_DISK_FAULTY_H
 
 #include <stdbool.h>
 #include <stdint.h>
