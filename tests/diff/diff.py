@@ -28,7 +28,6 @@ import servers
 
 GOLDEN = os.path.join(engine.HERE, "golden")
 WORKERS = (1, 2, 8)
-LONG = bool(os.environ.get("NATSD_LONG"))
 # A sanitized build is looked at for other things: there each scenario meets one number of workers, and is cut once.
 SANITIZED = os.environ.get("NATSD_SANITIZED") == "yes"
 SAMPLE = 1 if SANITIZED else 3
@@ -291,7 +290,7 @@ def check(book, names, args, live):
 		want = expectations(run_all(jobs_for(book, names, peer_binary(), None, Plan(0, 0)), args.jobs))
 	todo = []
 	for workers in args.workers:
-		ready = [n for n in names if n not in waiting and (LONG or not SANITIZED or workers == plan.home(n))]
+		ready = [n for n in names if n not in waiting and (harness.LONG or not SANITIZED or workers == plan.home(n))]
 		todo += jobs_for(book, ready, harness.server_binary(), workers, plan)
 	for name in [n for n in names if n in waiting]:
 		s = book.scenarios[name]
@@ -321,7 +320,7 @@ def arguments():
 	parser.add_argument("-l", "--list", action="store_true")
 	parser.add_argument("-j", "--jobs", type=int, default=6)
 	parser.add_argument("-w", "--workers", default=",".join(map(str, WORKERS)))
-	parser.add_argument("--cuts", default="all" if LONG else str(SAMPLE))
+	parser.add_argument("--cuts", default="all" if harness.LONG else str(SAMPLE))
 	parser.add_argument("--seed", default=os.environ.get("NATSD_SEED") or
 	                    str(int.from_bytes(os.urandom(4), "big")))
 	parser.add_argument("names", nargs="*")

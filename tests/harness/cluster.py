@@ -23,6 +23,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from harness import (
+	LONG,
 	Failure,
 	Server,
 	Skip,
@@ -41,7 +42,7 @@ from harness import (
 	volatile_disk,
 	wait_until,
 )
-from harness.jetstream import LONG, JetStream, Message, becomes, code
+from harness.jetstream import JetStream, Message, becomes, code
 from harness.topology import page
 
 META = "_meta_"

@@ -1,12 +1,11 @@
 """What the tests of containment share."""
 
 import json
-import os
 import subprocess
 import urllib.error
 import urllib.request
 
-from harness import Skip, build_dir, read_text, seconds
+from harness import seconds
 
 
 def fetch(server, path):
@@ -29,8 +28,3 @@ def restart_js(server):
 	pid = server.role("js")
 	subprocess.run([server.binary, "--signal", f"restart-js={server.pid}"], check=True, timeout=seconds(60))
 	server.role("js", other_than=pid)
-
-
-def need_kill_points():
-	if "#define NATSD_KILLPOINTS" not in read_text(os.path.join(build_dir(), "config.h")):
-		raise Skip("needs a build with --enable-killpoints")

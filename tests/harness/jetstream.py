@@ -19,7 +19,6 @@ from harness.runner import TIMEOUTS, announce_repeat
 from harness.wire import HEADERS, Client
 
 MS, SECOND = 10**6, 10**9
-LONG = bool(os.environ.get("NATSD_LONG"))
 STORAGES = ("file", "memory")
 
 

@@ -7,7 +7,6 @@ out of order, a connection closed, a request answered never or twice, an effect 
 
 import asyncio
 import json
-import os
 import time
 
 from harness import Failure, contention, seconds
@@ -284,7 +283,3 @@ def report_times(what, times, median_max):
 	most = seconds(median_max) * contention()
 	if median > most:
 		raise Failure("%s: median %.1f ms, at most %.0f wanted" % (what, median * 1e3, most * 1e3))
-
-
-def long_run():
-	return os.environ.get("NATSD_LONG") == "1"

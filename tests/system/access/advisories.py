@@ -14,8 +14,9 @@ import subprocess
 import time
 
 from harness.certs import Authority
-from harness import Failure, build_dir, children, equal, main, read_text, seconds, test, true
-from harness.web import Web, get, page
+from harness import Failure, children, equal, main, read_text, seconds, test, true
+from harness.build import SANITIZED
+from harness.web import Web, get
 from harness.wire import HEADERS, QUIET, Client, parse_msgs
 from harness.wire_tls import TlsClient, context
 
@@ -28,10 +29,6 @@ OVER = "-ERR 'Authorization Violation'\r\n"
 def tls_block(**fields):
 	lines = ["cert_file: '%s'" % OWN.cert, "key_file: '%s'" % OWN.key]
 	return "tls {\n%s\n}\n" % "\n".join(lines + ["%s: %s" % (k, v) for k, v in fields.items()])
-
-
-def sanitized():
-	return "define NATSD_SANITIZED 1" in read_text(os.path.join(build_dir(), "config.h"))
 
 
 def user(server, name, headers=False, **more):
@@ -418,7 +415,7 @@ def closed_connections_remember_so_much_advisory_memory(server):
 			c.silent()
 		sizes.append(resident())
 	print("# KiB after each: %s" % sizes)
-	true(sanitized() or max(sizes) <= sizes[0] + (100 << 10), "it grows: %s KiB" % sizes)
+	true(SANITIZED or max(sizes) <= sizes[0] + (100 << 10), "it grows: %s KiB" % sizes)
 
 
 @test(workers=(1, 2))

@@ -16,7 +16,8 @@ import time
 import urllib.request
 
 from harness.certs import Authority
-from harness import Server, Skip, build_dir, equal, main, read_text, seconds, test, true, wait_until
+from harness import Server, Skip, equal, main, read_text, seconds, test, true, wait_until
+from harness.build import SANITIZED
 from harness.wire import QUIET, Client
 from harness.wire_tls import TlsClient
 
@@ -27,10 +28,6 @@ USERS = "authorization { user: joe, password: secret, timeout: %s }\n"
 PER_CONNECTION = 12 << 10  # bytes: a control line of 4 KiB, the place to read it into, the connection itself
 HANDSHAKE = 96 << 10	   # bytes: the same, and what the TLS library keeps of a handshake
 OVER = "-ERR 'Authorization Violation'\r\n"
-
-
-def sanitized():
-	return "define NATSD_SANITIZED 1" in read_text(os.path.join(build_dir(), "config.h"))
 
 
 def front(server):
@@ -111,13 +108,13 @@ def cost_of_a_crowd(server, n, data, bound, timeout):
 			finally:
 				for s in sockets:
 					s.close()
-			if not sanitized():
+			if not SANITIZED:
 				true(each <= bound, "%d bytes a connection, %d are the bound" % (each, bound))
 			friend.flush()
 
 
 def many():
-	return 500 if sanitized() else 10000
+	return 500 if SANITIZED else 10000
 
 
 @test(workers=(2,), config=USERS % 10)
@@ -145,7 +142,7 @@ def half_a_handshake_each_faults_79(server):
 			equal(all_told(sockets, 30), n, "closed by the server in time")
 			each = (resident(server) - before) / n
 			print("# %d bytes a connection at its end" % each)
-			true(sanitized() or each <= HANDSHAKE, "%d bytes a connection" % each)
+			true(SANITIZED or each <= HANDSHAKE, "%d bytes a connection" % each)
 		finally:
 			for s in sockets:
 				s.close()

@@ -9,8 +9,9 @@ import signal
 import time
 
 from harness import Server, add, equal, main, seconds, true, wait_until
+from harness.build import need_kill_points
 from harness.cluster import Cluster, eventually
-from harness.containment import fetch, need_kill_points, page, restart_js
+from harness.containment import fetch, page, restart_js
 from harness.jetstream import JetStream, becomes, code, has, seqs, settings
 
 STREAM_OFFLINE, CONSUMER_OFFLINE = 10194, 10195

@@ -1,7 +1,6 @@
 #!/usr/bin/env python3
 """Rows of the capabilities beyond the feature list; a number in a name is a row of tests/conformance/capabilities.tsv."""
 
-import os
 import re
 import signal
 import socket
@@ -9,7 +8,8 @@ import struct
 import threading
 
 from harness.certs import Authority, make
-from harness import Failure, Skip, build_dir, equal, main, read_text, test, true, wait_until
+from harness import Failure, equal, main, read_text, test, true, wait_until
+from harness.build import need_no_sanitizer
 from harness.web import page
 from harness.wire import QUIET, Client, parse_msgs
 from harness.wire_tls import TlsClient
@@ -224,8 +224,7 @@ def resident(server):
 def who_was_busy_and_is_idle_keeps_no_buffer_5_10(server):
 	"""A thousand connections, each in the midst of a message of 60 KB and with as much to be written to it; when
 	they are idle again, they cost what one costs that never was busy: memory for a message is lent."""
-	if "define NATSD_SANITIZED 1" in read_text(os.path.join(build_dir(), "config.h")):
-		raise Skip("memory of a sanitized program")
+	need_no_sanitizer()
 	clients = [Client(server, QUIET, rcvbuf=4096) for _ in range(BUSY)]
 	for i, c in enumerate(clients):
 		c.sub("to.%d" % i)

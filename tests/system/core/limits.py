@@ -5,15 +5,15 @@ import ctypes
 import datetime
 import itertools
 import math
-import os
 import re
 import socket
 import statistics
 import struct
 import time
 
-from harness import (Failure, Skip, build_dir, equal, main, read_text, seconds, test, true,
+from harness import (Failure, Skip, equal, main, read_text, seconds, test, true,
                    wait_until)
+from harness.build import need_no_sanitizer
 from harness.topology import ALONE, peer
 from harness.web import page
 from harness.wire import HEADERS, QUIET, Client, parse_msgs
@@ -391,8 +391,7 @@ def by_chance(k, n):
 def check_p99(ratios):
 	"""Beside it the p99 is higher by a tenth in fewer than half of the rounds.  What else the machine does falls on
 	both sides alike, so that it takes more rounds then, until chance is out of the question."""
-	if "define NATSD_SANITIZED 1" in read_text(os.path.join(build_dir(), "config.h")):
-		raise Skip("a sanitizer's time is measured there")
+	need_no_sanitizer()
 	moved = []
 	for ratio in ratios:
 		moved.append(ratio)

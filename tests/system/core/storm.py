@@ -12,7 +12,7 @@ import threading
 import time
 
 from harness.certs import Authority
-from harness import Failure, Skip, equal, main, read_text, seconds, test, true, wait_until
+from harness import LONG, Failure, Skip, equal, main, read_text, seconds, test, true
 from harness.nkeys import Key
 from harness.wire import QUIET, Client
 from harness.wire_tls import TlsClient
@@ -24,7 +24,7 @@ CERTS = [CA.issue("localhost", san="DNS:localhost,IP:127.0.0.1") for _ in range(
 RELOADS = 50
 STAYING = 100
 LAST_PAYLOAD = 2000000
-SOAK_S = float(os.environ.get("NATSD_SOAK_S", "600" if os.environ.get("NATSD_LONG") == "1" else "0"))
+SOAK_S = float(os.environ.get("NATSD_SOAK_S", "600" if LONG else "0"))
 
 
 def config(n):

@@ -3,11 +3,10 @@
 
 import itertools
 import json
-import os
 import select
 import time
 
-from harness import Server, equal, main, seconds, test, true, wait_until
+from harness import LONG, Server, equal, main, seconds, test, true, wait_until
 from harness.claims import page, reload
 from harness.gateways import (
 	COMPLETE,
@@ -372,7 +371,7 @@ def reply_mappings_are_bounded(server):
 	equal((sent.count(b"RMSG"), sent.count(b"_GR_.")), (10000, 4096))
 	equal(reply_tables(server), (4096, 1))
 	wait_until(lambda: reply_tables(server) == (0, 1), "the timer to remove the mappings", every=0.1)
-	if os.environ.get("NATSD_LONG"):
+	if LONG:
 		wait_until(lambda: into.flush() + out.flush() is not None and reply_tables(server) == (0, 0),
 		           "the timer to remove the prefix", 310, every=5)
 
@@ -552,7 +551,7 @@ def backoff_by_default():
 			return page(server, "gatewayz?natsd=1")["natsd"]["gateways"]["B"]["last_delay"] / 1e9
 
 		link = remote.accept()
-		for wanted in (1, 2, 4, 8, 16, 32, 60, 60) if os.environ.get("NATSD_LONG") else (1,):
+		for wanted in (1, 2, 4, 8, 16, 32, 60, 60) if LONG else (1,):
 			link.close()
 			true(select.select([remote.socket], [], [], 2 * wanted + seconds(10))[0], "the next attempt")
 			link = remote.accept()

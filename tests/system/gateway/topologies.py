@@ -9,7 +9,7 @@ import json
 import os
 import random
 
-from harness import Server, is_peer, main, test
+from harness import LONG, Server, is_peer, main, test
 from harness.gateways import SuperCluster, config, gateway_port
 from harness.topology import ACCOUNTS, Relay, check_traffic, nats_server, page, route_port
 
@@ -87,7 +87,7 @@ def check_networks(binaries):
 	print(f"# NATSD_SEED={seed}")
 	chance = random.Random(seed)
 	check_network(chance, binaries, "XXY", chance.randint(1, 2))
-	for size in range(2, 8) if os.environ.get("NATSD_LONG") else ():
+	for size in range(2, 8) if LONG else ():
 		leaves = chance.randint(0, size // 2)
 		check_network(chance, binaries, chance.choices("XYZ", k=size - leaves), leaves)
 

@@ -7,9 +7,8 @@ import random
 import signal
 import time
 
-from harness import Skip, equal, gone, kill_quietly, main, proc_stat, tree, wait_until
+from harness import LONG, Skip, equal, gone, kill_quietly, main, proc_stat, tree, wait_until
 from harness.jetstream import (
-	LONG,
 	MS,
 	STORAGES,
 	JetStream,

@@ -5,8 +5,8 @@ import json
 import re
 import time
 
-from harness import equal, main, read_text, seconds, true
-from harness.jetstream import LONG, MS, SECOND, becomes, code, from_now, has, scenario, seqs, settings
+from harness import LONG, equal, main, read_text, seconds, true
+from harness.jetstream import MS, SECOND, becomes, code, from_now, has, scenario, seqs, settings
 
 HEARTBEAT = "100 Idle Heartbeat"
 

@@ -6,8 +6,9 @@ import os
 import random
 import statistics
 
-from harness import build_dir, equal, gone, kill_quietly, main, proc_stat, read_text, tree, true, wait_until
-from harness.jetstream import LONG, MS, SECOND, becomes, code, has, scenario, seqs, settings
+from harness import LONG, equal, gone, kill_quietly, main, proc_stat, tree, true, wait_until
+from harness.build import SANITIZED
+from harness.jetstream import MS, SECOND, becomes, code, has, scenario, seqs, settings
 
 HINTS = 32  # ORDER_HINTS: behind so many held messages of a key the store is searched
 
@@ -256,8 +257,7 @@ def stuck_key_takes_no_memory(js):
 		before = resident()
 		equal(seqs(js.fetch(1, name)), [count + 1])
 		growth.append(resident() - before)
-	sanitized = "define NATSD_SANITIZED 1" in read_text(os.path.join(build_dir(), "config.h"))
-	true(sanitized or statistics.median(growth) < 4 * count, f"it grows by {growth} bytes")
+	true(SANITIZED or statistics.median(growth) < 4 * count, f"it grows by {growth} bytes")
 	js.restart()
 	has(js.progress(), num_pending=count - 1, num_ack_pending=2)
 	js.ack(stuck)

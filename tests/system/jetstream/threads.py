@@ -10,8 +10,8 @@ import random
 import time
 import urllib.request
 
-from harness import equal, main, true
-from harness.jetstream import LONG, MS, STORAGES, becomes, code, dead_letters, has, scenario, settings
+from harness import LONG, equal, main, true
+from harness.jetstream import MS, STORAGES, becomes, code, dead_letters, has, scenario, settings
 
 SEED = int(os.environ.get("NATSD_SEED") or random.randrange(1 << 32))
 NAMES = [f"S{n}" for n in range(8)]

@@ -8,13 +8,24 @@ import subprocess
 import threading
 import time
 
-from harness.load import long_run
 
-from harness import (Failure, Server, Skip, build_dir, equal, gone, in_time, main, read_text, seconds,
-                   test, true, wait_until)
+from harness import (
+	LONG,
+	Failure,
+	Server,
+	equal,
+	gone,
+	in_time,
+	main,
+	seconds,
+	test,
+	true,
+	wait_until,
+)
+from harness.build import need_kill_points
 from harness.wire import HEADERS, QUIET, Client
 
-KILLS = 50 if long_run() else 8
+KILLS = 50 if LONG else 8
 CONNECT_S = 0.25
 START_S = 0.008  # what a machine with time to spare takes to start a program that says its version
 
@@ -194,8 +205,7 @@ def rings_of_two_dead_fronts_outlive_two_lives_of_js(server):
 
 @test(server=False, natsd_only=True)
 def js_dies_within_the_rings_of_a_dead_front():
-	if "define NATSD_KILLPOINTS 1" not in read_text(os.path.join(build_dir(), "config.h")):
-		raise Skip("needs --enable-killpoints")
+	need_kill_points()
 	for point in ("js: before effect@7", "js: effect, verdict@20", "js: answer, release@1"):
 		with Server(workers=2, dev_roles=True, env={"NATSD_KILL": point}) as server:
 			server.tolerant = True

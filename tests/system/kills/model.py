@@ -18,16 +18,27 @@ import signal
 import time
 from pathlib import Path
 
-from harness import Server, Skip, add, build_dir, gone, kill_quietly, main, read_text, test, tree, true, wait_until
-from harness.load import long_run
+from harness import (
+	LONG,
+	Server,
+	add,
+	gone,
+	kill_quietly,
+	main,
+	test,
+	tree,
+	true,
+	wait_until,
+)
+from harness.build import need_kill_points
 from harness.model.copies import Copies
 from harness.model.driver import Driver
 from harness.model.requests import KINDS
 
 SEED = int(os.environ.get("NATSD_SEED") or random.randrange(1 << 32))
-KILLS = int(os.environ.get("NATSD_KILLS") or (1000 if long_run() else 30))
+KILLS = int(os.environ.get("NATSD_KILLS") or (1000 if LONG else 30))
 WITHOUT = os.environ.get("NATSD_WITHOUT", "").split(",")
-KILLS_PER_POINT = 20 if long_run() else 1
+KILLS_PER_POINT = 20 if LONG else 1
 ROUNDS_TO_POINT = 500
 # The visit that kills is drawn up to this number: some points are passed per request, some per commit.
 POINTS = {
@@ -89,7 +100,7 @@ def deaths(server):
 @test(server=False)
 def undisturbed():
 	with checked_server("no kills") as driver:
-		while driver.sent.total() < (30000 if long_run() else 3000):
+		while driver.sent.total() < (30000 if LONG else 3000):
 			driver.round()
 		true(not deaths(driver.server), "natsd-js died")
 
@@ -144,8 +155,7 @@ def mirrors_and_sources():
 
 def killed_at(point):
 	def case():
-		if "define NATSD_KILLPOINTS 1" not in read_text(os.path.join(build_dir(), "config.h")):
-			raise Skip("needs --enable-killpoints")
+		need_kill_points()
 		rng = random.Random(f"{SEED} {point}")
 		for _ in range(KILLS_PER_POINT):
 			spec = f"{point}@{rng.randint(1, POINTS[point])}"

@@ -5,11 +5,11 @@ Needs a build with --enable-killpoints (make check-kills).  NATSD_LONG=1: 50 tim
 """
 
 import asyncio
-import os
 
-from harness.load import OUTSTANDING, Load, long_run, report_times
+from harness.load import OUTSTANDING, Load, report_times
 
-from harness import Failure, Server, Skip, add, build_dir, main, read_text, true
+from harness import LONG, Failure, Server, add, main, true
+from harness.build import need_kill_points
 
 POINTS = {
 	"js": ("js: before effect", "js: effect, verdict", "js: verdict, answer",
@@ -17,7 +17,7 @@ POINTS = {
 	"raft": ("raft: before effect", "raft: verdict, answer", "raft: answer, release",
 	         "raft: after release", "raft: catalogue"),
 }
-TIMES = 50 if long_run() else 6
+TIMES = 50 if LONG else 6
 BACK_S = 0.1
 
 
@@ -43,8 +43,7 @@ def once(role, point, turn):
 
 def run_point(role, point):
 	def run():
-		if "define NATSD_KILLPOINTS 1" not in read_text(os.path.join(build_dir(), "config.h")):
-			raise Skip("needs --enable-killpoints")
+		need_kill_points()
 		pauses = []
 		for turn in range(TIMES):
 			pauses += once(role, point, turn)

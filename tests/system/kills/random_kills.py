@@ -7,12 +7,12 @@ import random
 import signal
 import time
 
-from harness.load import ECHO, Load, long_run, report_times
+from harness.load import ECHO, Load, report_times
 
-from harness import add, gone, main, wait_until
+from harness import LONG, add, gone, main, wait_until
 from harness.wire import HEADERS, Client
 
-KILLS = 50 if long_run() else 6
+KILLS = 50 if LONG else 6
 BACK_S = 0.1
 HELD_BACK_S = 0.25  # a tenth useless life in a row would wait for 0.9 s, the median for more than 0.4 s
 

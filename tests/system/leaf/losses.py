@@ -2,14 +2,13 @@
 """Nothing is lost silently at a leaf connection: sources resume, credentials are renewed, discards are counted."""
 
 import contextlib
-import os
 import pathlib
 import re
 import tempfile
 import time
 import urllib.request
 
-from harness import Skip, claims, equal, main, read_text, seconds, test, true, wait_until
+from harness import LONG, Skip, claims, equal, main, read_text, seconds, test, true, wait_until
 from harness.claims import ask
 from harness.leaves import (
 	RawHub,
@@ -254,7 +253,7 @@ def a_mirror_outlasts_a_slow_link():
 					sink.sendall(data)
 					time.sleep(len(data) / 60000)
 
-	if not os.environ.get("NATSD_LONG"):
+	if not LONG:
 		raise Skip("needs NATSD_LONG")
 	with start(domain("hub") + listener("compression: off")) as hub, contextlib.closing(SlowRelay()) as relay:
 		relay.target, owner = port(hub), client(hub)

@@ -15,14 +15,13 @@ import socket
 import threading
 import time
 
-from harness import Failure, add, equal, main, seconds, true, wait_until
+from harness import LONG, Failure, add, equal, main, seconds, true, wait_until
 from harness.certs import Authority
 from harness.claims import ask, page
 from harness.leaves import block, client, listener, port, start
 from harness.mqtt import CONNACK, PUBACK, PUBCOMP, PUBREC, PUBREL, Device
 from harness.wire import parse_msgs
 
-LONG = bool(os.environ.get("NATSD_LONG"))
 JOBS = 400 if LONG else 30
 WINDOW = 5
 ACCOUNTS = """accounts {

@@ -8,10 +8,10 @@ import resource
 
 from harness.web import Web, page
 
-from harness import Skip, build_dir, equal, main, read_text, test, true, wait_until
+from harness import Skip, equal, main, read_text, test, true, wait_until
+from harness.build import SANITIZED
 from harness.wire import QUIET, Client
 
-SANITIZED = "define NATSD_SANITIZED 1" in read_text(os.path.join(build_dir(), "config.h"))
 SHOWN = 2500  # more than two pages of the usual size
 CROWD = 2000 if SANITIZED else 10000
 FEW = CROWD // 10

@@ -2,14 +2,13 @@
 """The MQTT listener: logins, permissions, TLS, WebSocket, reload and monitoring."""
 
 import json
-import os
 import re
 import select
 import signal
 import ssl
 import time
 
-from harness import Server, claims, equal, main, seconds, test, true, wait_until
+from harness import LONG, Server, claims, equal, main, seconds, test, true, wait_until
 from harness.certs import Authority
 from harness.claims import page, reload
 from harness.mqtt import (
@@ -332,7 +331,7 @@ def retained_from_a_source_stream(server):
 
 @test(config=config(rest="natsd { mqtt_flapper: true }"), natsd_only=True)
 def back_off(server):
-	delays = [0, 0, 0, 1, 2] + ([4, 8, 16, 30, 30] if os.environ.get("NATSD_LONG") else [])
+	delays = [0, 0, 0, 1, 2] + ([4, 8, 16, 30, 30] if LONG else [])
 	for delay in delays:
 		begin = time.monotonic()
 		d = Device(server, "d", code=None)

@@ -12,8 +12,9 @@ import re
 import shutil
 import tempfile
 
-from harness import (Failure, Server, Skip, add, build_dir, equal, main, read_text, true,
+from harness import (Failure, Server, Skip, add, build_dir, equal, main, true,
                    wait_until)
+from harness.build import KILL_POINTS, SANITIZED, need_kill_points
 from harness.wire import HEADERS, QUIET, Client
 
 ECHO = {"js": "$SYS.REQ.DEV.ECHO.JS", "raft": "$SYS.REQ.DEV.ECHO.RAFT"}
@@ -23,10 +24,6 @@ AS_PRODUCER = ("write-back", "write-two-rings-ahead", "write-not-aligned", "writ
                "skip-far", "hole", "hole-in-the-head", "flipping")
 ASKERS = 6  # at once, so that each of two workers has some, however the others are spread
 AS_CONSUMER = ("released-back", "released-ahead", "released-not-aligned")
-
-
-def is_test_build():
-	return "define NATSD_KILLPOINTS 1" in read_text(os.path.join(build_dir(), "config.h"))
 
 
 class Tree:
@@ -107,8 +104,7 @@ def small_rings(workers):
 def attack_front(role, side, how):
 	"""natsd-js or natsd-raft attacks natsd-front: it goes on with all its clients."""
 	def run(workers):
-		if not is_test_build():
-			raise Skip("needs --enable-killpoints")
+		need_kill_points()
 		with Tree(role) as tree, \
 		     Server(binary=tree.supervisor, config=small_rings(workers), dev_roles=True,
 		            env={"NATSD_KILL": "nosandbox"}) as server:
@@ -139,8 +135,7 @@ def attack_front(role, side, how):
 def attack_role(role, side, how):
 	"""natsd-front attacks: the victim stops using the ring and comes back on fresh ones."""
 	def run(workers):
-		if not is_test_build():
-			raise Skip("needs --enable-killpoints")
+		need_kill_points()
 		with Tree("front") as tree, \
 		     Server(binary=tree.supervisor, config=small_rings(workers),
 		            dev_roles=True) as server:
@@ -196,8 +191,7 @@ def in_the_store(server, name):
 
 def quarantined_faults_61(workers):
 	"""A record on which natsd-js dies again and again is set aside, whole."""
-	if not is_test_build():
-		raise Skip("needs --enable-killpoints")
+	need_kill_points()
 	with Server(workers=workers, dev_roles=True,
 	            env={"NATSD_KILL": "js: before effect@1*"}) as server:
 		server.tolerant = True
@@ -224,7 +218,7 @@ def hangs_faults_63(workers):
 
 def breaks_the_sandbox_faults_89(workers):
 	"""execve(2) is the end of that life, told with the number of the call; of the record too."""
-	if is_test_build():
+	if KILL_POINTS:
 		raise Skip("there fatal calls are only refused, so that they can be probed")
 	call = {"x86_64": 59, "aarch64": 221}[os.uname().machine]
 	with Tree("js") as tree, Server(binary=tree.supervisor, workers=workers, dev_roles=True) as server:
@@ -243,13 +237,9 @@ def forges_no_log_line_faults_93(workers):
 		server.tolerant = True
 		with asker(server) as c:
 			equal(ask(c, "js", "forge")["verdict"], "stored")
-		wait_until(lambda: server.log().count("forged") >= (1 if sanitized() else 2), "the lines")
+		wait_until(lambda: server.log().count("forged") >= (1 if SANITIZED else 2), "the lines")
 		for line in server.log().splitlines():
 			true(line.startswith("[%d] 2" % server.pid), "a forged line: %r" % line)
-
-
-def sanitized():
-	return "define NATSD_SANITIZED 1" in read_text(os.path.join(build_dir(), "config.h"))
 
 
 def bell_without_end(workers):

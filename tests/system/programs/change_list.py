@@ -4,7 +4,8 @@
 import time
 from pathlib import Path
 
-from harness import Server, Skip, build_dir, main, read_text, test, true
+from harness import Server, build_dir, main, test, true
+from harness.build import need_kill_points, need_no_sanitizer
 from harness.wire import QUIET, Client
 
 TICK = 1  # seconds; a socket that nobody watches is noticed about this late
@@ -12,9 +13,8 @@ TICK = 1  # seconds; a socket that nobody watches is noticed about this late
 
 @test(server=False, natsd_only=True)
 def new_clients_do_not_wait():
-	config = read_text(Path(build_dir(), "config.h"))
-	if "define NATSD_KILLPOINTS 1" not in config or "define NATSD_SANITIZED 1" in config:
-		raise Skip("needs --enable-killpoints, without sanitizers")
+	need_kill_points()
+	need_no_sanitizer()
 	library = Path(build_dir(), "tests/system/programs/change_list.so")
 	true(library.exists(), f"not built: {library}")
 	with Server(workers=4, env={"NATSD_FRONT_WRAPPER": f"/usr/bin/env LD_PRELOAD={library}"}) as server:

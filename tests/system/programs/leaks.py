@@ -5,16 +5,14 @@ Needs --enable-asan and --enable-killpoints: the roles run without their sandbox
 into them (common/base/leaks.h).
 """
 
-import os
-
-from harness import Failure, Server, Skip, build_dir, equal, main, read_text, test
+from harness import Failure, Server, Skip, equal, main, read_text, test
+from harness.build import ASAN, KILL_POINTS
 from harness.steps import STEPS
 
 
 @test(workers=(1, 2), server=False, natsd_only=True)
 def nothing_leaks_faults_77(workers):
-	config = read_text(os.path.join(build_dir(), "config.h"))
-	if "define NATSD_KILLPOINTS 1" not in config or "define NATSD_ASAN 1" not in config:
+	if not (KILL_POINTS and ASAN):
 		raise Skip("needs --enable-asan and --enable-killpoints")
 	with Server(workers=workers, dev_roles=True, http=True, env={"NATSD_KILL": "nosandbox"}) as server:
 		for _ in range(2):

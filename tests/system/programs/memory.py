@@ -12,11 +12,11 @@ import os
 import struct
 import tempfile
 
-from harness import Failure, Server, Skip, build_dir, equal, main, read_text, test, true, wait_until
+from harness import LONG, Failure, Server, equal, main, test, true, wait_until
+from harness.build import need_kill_points
 from harness.steps import STEPS, Answered, Lost
 from harness.wire import QUIET, Client, parse_msgs
 
-LONG = os.environ.get("NATSD_LONG") == "1"
 STRIDE = 1 if LONG else 11
 STEPS_MAX = 3000  # allocations of one step: more means that it never ends
 TOLD = ("memory", "allocate")
@@ -26,8 +26,7 @@ class Starved(Server):
 	"""A server whose front's allocations fail by order.  start() may be told to fail the n-th."""
 
 	def __init__(self, **options):
-		if "define NATSD_KILLPOINTS 1" not in read_text(os.path.join(build_dir(), "config.h")):
-			raise Skip("needs --enable-killpoints")
+		need_kill_points()
 		self.file = tempfile.NamedTemporaryFile()
 		self.file.write(b"\0" * mmap.PAGESIZE)
 		self.file.flush()

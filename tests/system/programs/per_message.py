@@ -11,7 +11,8 @@ import tempfile
 import threading
 
 from harness.certs import Authority
-from harness import Server, Skip, add, build_dir, main, read_text, true
+from harness import Server, add, build_dir, main, true
+from harness.build import need_kill_points, need_no_sanitizer
 from harness.wire import HEADERS, QUIET, Client
 from harness.wire_tls import TlsClient
 
@@ -27,9 +28,8 @@ class Counted(Server):
 	"""A server whose front counts its calls."""
 
 	def __init__(self, **options):
-		config = read_text(os.path.join(build_dir(), "config.h"))
-		if "define NATSD_KILLPOINTS 1" not in config or "define NATSD_SANITIZED 1" in config:
-			raise Skip("needs --enable-killpoints, without sanitizers")
+		need_kill_points()
+		need_no_sanitizer()
 		true(os.path.exists(LIBRARY), "not built: " + LIBRARY)
 		self.counts = tempfile.NamedTemporaryFile()
 		self.counts.write(b"\0" * 4096)

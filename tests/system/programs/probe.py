@@ -9,7 +9,8 @@ import os
 import re
 import shutil
 
-from harness import Server, Skip, build_dir, equal, main, read_text, test, true
+from harness import Server, Skip, equal, main, test, true
+from harness.build import need_kill_points
 
 ROLES = ("front", "js", "raft")
 TARGET = "/tmp/natsd-probe-target"
@@ -19,11 +20,6 @@ REFUSED = ("EPERM", "EACCES")
 ACTS = {"open-file", "create-file", "read-key", "read-proc", "leave-root", "socket", "socket-udp",
         "socket-unix", "connect", "bind", "listen", "exec", "fork", "ptrace", "kill", "mount",
         "unlink", "chroot", "setuid", "grow-ring", "shrink-ring", "seal-ring"}
-
-
-def need_test_build():
-	if "define NATSD_KILLPOINTS 1" not in read_text(os.path.join(build_dir(), "config.h")):
-		raise Skip("needs --enable-killpoints")
 
 
 def probe(user):
@@ -65,7 +61,7 @@ def ask_all(Probed, user):
 
 @test(server=False, natsd_only=True)
 def as_root_faults_87_88():
-	need_test_build()
+	need_kill_points()
 	if os.geteuid() != 0:
 		raise Skip("not root")
 	probe([])
@@ -73,7 +69,7 @@ def as_root_faults_87_88():
 
 @test(server=False, natsd_only=True)
 def not_as_root_faults_87_88():
-	need_test_build()
+	need_kill_points()
 	if os.geteuid() != 0:
 		probe([])
 		return

@@ -1,9 +1,8 @@
 #!/usr/bin/env python3
 """Publishes without a reply subject that reach a stream's leader over a route, faster than it stores them."""
 
-from harness import equal
+from harness import LONG, equal
 from harness.cluster import Cluster, Shared, eventually
-from harness.jetstream import LONG
 
 COUNT = 200000 if LONG else 10000
 

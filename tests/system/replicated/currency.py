@@ -7,7 +7,7 @@ import os
 import signal
 import time
 
-from harness import equal, seconds, test, true, wait_until
+from harness import LONG, equal, seconds, test, true, wait_until
 from harness.cluster import (
 	ACCOUNTS,
 	META,
@@ -21,7 +21,7 @@ from harness.cluster import (
 	frozen,
 	text_of,
 )
-from harness.jetstream import LONG, SECOND, becomes, code, has, schedule, seqs
+from harness.jetstream import SECOND, becomes, code, has, schedule, seqs
 from harness.topology import page, reload
 
 shared = Shared()

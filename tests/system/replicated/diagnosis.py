@@ -8,9 +8,9 @@ import tempfile
 import time
 from datetime import datetime
 
-from harness import Server, Skip, build_dir, equal, main, seconds, test, true, volatile_disk
+from harness import LONG, Server, Skip, build_dir, equal, main, seconds, test, true, volatile_disk
 from harness.cluster import ACCOUNTS, META, Cluster
-from harness.jetstream import LONG, SECOND, JetStream, becomes, code, dead_letters, from_now, has, scenario, settings
+from harness.jetstream import SECOND, JetStream, becomes, code, dead_letters, from_now, has, scenario, settings
 from harness.topology import nats_server, page, reload
 from harness.web import get
 

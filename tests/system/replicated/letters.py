@@ -1,11 +1,11 @@
 #!/usr/bin/env python3
 """Dead letters in a cluster: each exhausted message of S arrives once in D."""
 
-from pathlib import Path
 
-from harness import Skip, build_dir, equal, seconds, true
+from harness import LONG, equal, seconds, true
+from harness.build import need_kill_points
 from harness.cluster import META, PATIENCE, Node, Shared, eventually, frozen
-from harness.jetstream import LONG, MS, SECOND, becomes, dead_letters, has, seqs
+from harness.jetstream import MS, SECOND, becomes, dead_letters, has, seqs
 from harness.letter_rounds import send_round, store_letter
 
 shared = Shared()
@@ -99,8 +99,7 @@ def through_scaling(c):
 
 @case(natsd_only=True)
 def through_kill_points(c):
-	if "define NATSD_KILLPOINTS 1" not in Path(build_dir(), "config.h").read_text():
-		raise Skip("needs --enable-killpoints")
+	need_kill_points()
 	prepare(c)
 	points = {"S.C": (c.servers[1], "js: letter settled@5"), "D": (c.servers[2], "js: letters stored@2")}
 	for node, point in points.values():

@@ -10,7 +10,7 @@ import socket
 import urllib.error
 import urllib.request
 
-from harness import Server, Skip, equal, main, seconds, test, true, wait_until
+from harness import LONG, Server, Skip, equal, main, seconds, test, true, wait_until
 from harness.operate import JS, Session, contains, run
 
 ACCOUNTS = """accounts { A { jetstream: on, users: [{user: A, password: A}] }, S { users: [{user: S, password: S}] } }
@@ -118,7 +118,7 @@ def every_disk_is_replaced_in_turn():
 @test(server=False, natsd_only=True)
 def every_disk_of_a_mixed_cluster_is_replaced_in_turn():
 	peer = os.environ.get("NATSD_PEER")
-	if not peer or "NATSD_LONG" not in os.environ:
+	if not peer or not LONG:
 		raise Skip("needs NATSD_PEER and NATSD_LONG")
 	for binaries in (None, peer, None), (peer, None, peer):
 		with cluster(binaries) as servers:

@@ -3,9 +3,9 @@
 
 import json
 
-from harness import Server, Skip, equal, test
+from harness import LONG, Server, Skip, equal, test
 from harness.cluster import ACCOUNTS, META, Cluster, Node, Shared
-from harness.jetstream import LONG, becomes, code, dead_letters, has
+from harness.jetstream import becomes, code, dead_letters, has
 from harness.topology import nats_server, page
 from harness.workload import Workload
 

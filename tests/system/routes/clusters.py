@@ -5,14 +5,13 @@ import datetime
 import gzip
 import itertools
 import json
-import os
 import pathlib
 import random
 import signal
 import tempfile
 import time
 
-from harness import Skip, add, certs, claims, equal, main, ocsp_responder, test, true, wait_until
+from harness import LONG, Skip, add, certs, claims, equal, main, ocsp_responder, test, true, wait_until
 from harness.topology import (
 	ACCOUNTS,
 	ALONE,
@@ -382,7 +381,6 @@ def sent_at(message):
 @test(config=ALONE + ACCOUNTS + "no_auth_user: g\nauthorization { users: [{user: g}] }", http=True)
 def periodic_events(server):
 	"""$NATSD_LONG also waits for the longer intervals."""
-	long = bool(os.environ.get("NATSD_LONG"))
 	started = datetime.datetime.fromisoformat(page(server, "varz")["start"]).timestamp()
 	figures = listen(server, "S", f"$SYS.SERVER.{Client(server).info['server_id']}.STATSZ")
 	counts = [listen(server, "S", subject) for subject in ("$SYS.SERVER.ACCOUNT.A.CONNS", "$SYS.ACCOUNT.A.SERVER.CONNS")]
@@ -393,11 +391,11 @@ def periodic_events(server):
 	with listen(server, "A", "x"), Client(server, {}):
 		equal(reported(), [1, 1])
 		times = [sent_at(figures.msg(15))]
-		while len(times) < 3 or (long and times[-1] < started + 30):
+		while len(times) < 3 or (LONG and times[-1] < started + 30):
 			times.append(sent_at(figures.msg(15)))
 		gaps = " ".join(str(round(b - a)) for a, b in itertools.pairwise(times))
 		true(gaps in "1 2 4 8 10 10 10", f"intervals of {gaps} s")
-		if long:
+		if LONG:
 			equal(reported(), [1, 1])
 	equal(reported(), [0, 0])
 	never.silent()
@@ -407,7 +405,7 @@ def periodic_events(server):
 def a_killed_server_is_forgotten(cluster, binaries):
 	def active():
 		return claims.ask(login(b, "S"), f"$SYS.REQ.SERVER.{b.id}.STATSZ")["statsz"]["active_servers"]
-	if not os.environ.get("NATSD_LONG"):
+	if not LONG:
 		raise Skip("takes minutes; set NATSD_LONG")
 	a, b = join(cluster, binaries)
 	wait_until(lambda: active() == 2, "both servers", every=0.1)

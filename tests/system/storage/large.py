@@ -8,10 +8,9 @@ import statistics
 import time
 from pathlib import Path
 
-from harness import equal, main, read_text, test, true
+from harness import LONG, equal, main, read_text, test, true
 from harness.storage import JetStream, crash, settings
 
-LONG = bool(os.environ.get("NATSD_LONG"))
 BATCH = 5000
 REPEATS = 10  # messages of a subject
 on_files = test(config=settings(), natsd_only=True)

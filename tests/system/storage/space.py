@@ -7,12 +7,12 @@ import random
 import signal
 from pathlib import Path
 
-from harness import add, equal, kill_quietly, main, test, true, wait_until
+from harness import LONG, add, equal, kill_quietly, main, test, true, wait_until
 from harness.storage import JetStream, file_server, page, store_of
 from harness.volumes import SmallCluster, real_bytes, volume
 
 SEED = int(os.environ.get("NATSD_SEED") or random.randrange(1 << 32))
-ROUNDS = 2000 if os.environ.get("NATSD_LONG") else 100
+ROUNDS = 2000 if LONG else 100
 MIB = 1 << 20
 
 
