@@ -6,7 +6,6 @@ import signal
 import subprocess
 import tempfile
 import time
-import urllib.request
 
 from harness import equal, nkeys, seconds, server_binary
 from harness.wire import HEADERS, Client, parse_msgs
@@ -126,11 +125,6 @@ def arrives(publisher, subject, subscriber):
 	publisher.pub(subject)
 	publisher.flush()
 	return [m.subject for m in parse_msgs(subscriber.flush())]
-
-
-def page(server, path):
-	with urllib.request.urlopen(f"http://127.0.0.1:{server.http}/{path}") as reply:
-		return json.load(reply)
 
 
 def reload(server, text):

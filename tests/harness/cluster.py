@@ -18,7 +18,6 @@ import struct
 import subprocess
 import tempfile
 import time
-import urllib.error
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
@@ -43,7 +42,7 @@ from harness import (
 	wait_until,
 )
 from harness.jetstream import JetStream, Message, becomes, code
-from harness.topology import page
+from harness.web import health, page, raftz
 
 META = "_meta_"
 PATIENCE = 30
@@ -297,17 +296,15 @@ class Node(Server):
 		return count
 
 	def health(self):
-		try:
-			return page(self, "healthz")["status"]
-		except urllib.error.HTTPError as error:
-			return json.load(error)["error"]
+		report = health(self)
+		return report.get("error", report["status"])
 
 	def meta(self):
 		return page(self, "jsz").get("meta_cluster", {})
 
 	def terms(self):
 		return {name: group["term"] for account in ("SYS", "A")
-		        for name, group in page(self, f"raftz?acc={account}")[account].items()}
+		        for name, group in raftz(self, f"acc={account}")[account].items()}
 
 	def copy_of(self, asset="S"):
 		"""The state of this server's own replica, or None."""
@@ -485,7 +482,7 @@ class Cluster(topology.Cluster):
 		name, subject = self.group(stream)["raft_group"], stream.lower() + ".ballast"
 
 		def log_starts():
-			return [page(node, "raftz?acc=A")["A"][name]["wal"]["first_seq"] for node in self.others()]
+			return [raftz(node, "acc=A")["A"][name]["wal"]["first_seq"] for node in self.others()]
 
 		def is_cut():
 			self.js.store(subject, body=chance.randbytes(500000).hex())

@@ -10,7 +10,7 @@ import socket
 import string
 
 from harness import Server, seconds, wait_until
-from harness.claims import page
+from harness.web import page
 from harness.wire import HEADERS, Accepted, Client, parse_msgs
 
 GOSSIP, START, COMPLETE = 1, 2, 3

@@ -9,7 +9,7 @@ import signal
 import socket
 
 from harness import Server, Skip, seconds, wait_until
-from harness.claims import page
+from harness.web import page
 from harness.wire import HEADERS, Client, parse_msgs
 
 numbers = itertools.count()

@@ -6,8 +6,8 @@ import re
 import socket
 
 from harness import Server, wait_until
-from harness.claims import page
 from harness.mqtt import api, config
+from harness.web import page
 
 PATIENT = 'js_api_timeout: "30s"'
 LEAF_PORT = 'leafnodes { listen: "127.0.0.1:-1" }\n'

@@ -6,12 +6,10 @@ import os
 import random
 import subprocess
 import tarfile
-import urllib.error
-import urllib.request
 import zlib
 from pathlib import Path
 
-from harness import SOURCE, Server, build_dir, equal, gone, kill_quietly, seconds, tree, true, wait_until
+from harness import SOURCE, Server, build_dir, equal, gone, kill_quietly, tree, true, wait_until
 from harness.wire import HEADERS, Client
 
 DATA = SOURCE / "tests/system/storage/data"
@@ -49,14 +47,6 @@ def crash(server):
 		kill_quietly(pid)
 	server.kill()
 	wait_until(lambda: all(gone(pid) for pid in pids), "all processes to end")
-
-
-def page(server, path):
-	try:
-		with urllib.request.urlopen(f"http://127.0.0.1:{server.http}{path}", timeout=seconds(20)) as reply:
-			return json.load(reply)
-	except urllib.error.HTTPError as reply:
-		return json.load(reply)
 
 
 def tool(*args):

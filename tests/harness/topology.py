@@ -13,11 +13,10 @@ import signal
 import socket
 import threading
 import types
-import urllib.error
-import urllib.request
 from collections import Counter
 
-from harness import Server, Skip, equal, seconds, wait_until
+from harness import Server, Skip, equal, wait_until
+from harness.web import page
 from harness.wire import HEADERS, Client, parse_msgs
 
 ACCOUNTS = """accounts { A { users: [{user: A, password: p}] }, B { users: [{user: B, password: p}] }
@@ -39,19 +38,6 @@ def nats_server():
 def route_port(server):
 	ports = json.loads(pathlib.Path(server.ports_path).read_text())
 	return int(ports["cluster"][0].rsplit(":", 1)[1])
-
-
-def page(server, path):
-	"""/raftz is asked again while natsd-raft starts, for which "Server is ready" does not wait."""
-	def attempt():
-		try:
-			with urllib.request.urlopen(f"http://127.0.0.1:{server.http}/{path}", timeout=seconds(10)) as reply:
-				return [json.load(reply)]
-		except urllib.error.HTTPError as e:
-			if e.code != 503 or not path.startswith("raftz"):
-				raise
-			return None
-	return wait_until(attempt, path, every=0.02)[0]
 
 
 def remotes(server):

@@ -3,7 +3,7 @@
 import json
 import socket
 
-from harness import Failure, equal, seconds
+from harness import Failure, equal, seconds, wait_until
 
 
 class Answer:
@@ -25,8 +25,8 @@ class Answer:
 class Web:
 	"""One connection to the monitoring port of a natsd.Server."""
 
-	def __init__(self, server):
-		self.socket = socket.create_connection(("127.0.0.1", server.http), seconds(10))
+	def __init__(self, server, timeout=10):
+		self.socket = socket.create_connection(("127.0.0.1", server.http), seconds(timeout))
 		self.buffer = b""
 
 	def __enter__(self):
@@ -95,8 +95,9 @@ class Web:
 
 
 def get(server, target):
-	with Web(server) as web:
-		return web.get(target)
+	"""The answer, whatever its status.  The target's first slash may be left out."""
+	with Web(server, 30) as web:
+		return web.get("/" + target.removeprefix("/"))
 
 
 def page(server, target):
@@ -106,3 +107,30 @@ def page(server, target):
 	equal(answer.headers["content-type"], "application/json")
 	equal(answer.headers["access-control-allow-origin"], "*")
 	return answer.json()
+
+
+def health(server, query=""):
+	"""/healthz, which is JSON also when it reports a fault."""
+	return get(server, "/healthz" + (query and "?" + query)).json()
+
+
+def raftz(server, query=""):
+	"""Waits for natsd-raft, which may start after "Server is ready"; until then the status is 503."""
+	def served():
+		answer = get(server, "/raftz" + (query and "?" + query))
+		return answer.status != 503 and answer
+	answer = wait_until(served, "natsd-raft", every=0.02)
+	equal(answer.status, 200, answer.body)
+	return answer.json()
+
+
+def metrics(server, query=""):
+	answer = get(server, "/metrics" + (query and "?" + query))
+	equal(answer.status, 200, answer.body)
+	return answer.body
+
+
+def metric(server, name):
+	"""The value of a metric without labels."""
+	lines = metrics(server, "jsz=server").splitlines()
+	return float(next(line for line in lines if line.startswith(name + " ")).split()[1])

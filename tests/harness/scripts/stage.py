@@ -7,7 +7,7 @@ import signal
 from harness import Failure, equal, seconds, wait_until
 from harness.cluster import ACCOUNTS, META, Cluster, Node, Session, eventually
 from harness.jetstream import SECOND, code, in_batch, schedule
-from harness.topology import page
+from harness.web import page
 
 HOUR = 3600 * SECOND
 CONFIGURED = ("max_msgs", "max_msgs_per_subject", "discard", "subject_transform", "sealed", "deny_purge", "sources")

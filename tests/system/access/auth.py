@@ -8,10 +8,10 @@ import json
 import signal
 import statistics
 import time
-import urllib.request
 
-from harness import Server, equal, main, seconds, test, true, wait_until
+from harness import equal, main, seconds, test, true, wait_until
 from harness.nkeys import Key
+from harness.web import page
 from harness.wire import Client
 
 OVER = "Authorization Violation"
@@ -529,8 +529,7 @@ def monitoring_shows_issuers(server):
 
 
 def connz(server, query):
-	with urllib.request.urlopen("http://127.0.0.1:%d/connz?%s" % (server.http, query)) as page:
-		return json.load(page)
+	return page(server, "/connz?" + query)
 
 
 @test(workers=(1, 2), http=True, config=ACCOUNTS)

@@ -23,7 +23,6 @@ from harness.claims import (
 	ends,
 	login,
 	may_publish,
-	page,
 	payload_of,
 	push,
 	refuses,
@@ -32,6 +31,7 @@ from harness.claims import (
 	token,
 	user,
 )
+from harness.web import page
 
 SUBJECT = "$SYS.REQ.USER.AUTH"
 SODIUM = ctypes.CDLL(ctypes.util.find_library("sodium"))

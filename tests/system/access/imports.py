@@ -10,10 +10,10 @@ import re
 import signal
 import subprocess
 import tempfile
-import urllib.request
 from collections import Counter
 
 from harness import Server, equal, main, seconds, server_binary, test, true, wait_until
+from harness.web import page
 from harness.wire import HEADERS, Client, parse_msgs
 
 WORKERS = (1, 8)
@@ -59,9 +59,7 @@ def request_info(msg):
 
 
 def detail(server, name):
-	url = f"http://127.0.0.1:{server.http}/accountz?natsd=1&acc={name}"
-	with urllib.request.urlopen(url, timeout=seconds(10)) as reply:
-		return json.load(reply)["account_detail"]
+	return page(server, f"/accountz?natsd=1&acc={name}")["account_detail"]
 
 
 def reload(server, config, outcome="Reloaded server configuration"):

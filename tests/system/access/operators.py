@@ -26,7 +26,6 @@ from harness.claims import (
 	ends,
 	login,
 	may_publish,
-	page,
 	payload_of,
 	push,
 	refuses,
@@ -39,6 +38,7 @@ from harness.claims import (
 	token,
 	user,
 )
+from harness.web import page
 from harness.wire_ws import WsClient, ws_config
 
 PLAIN = config(account(A), account(B))

@@ -13,11 +13,11 @@ import resource
 import select
 import socket
 import time
-import urllib.request
 
 from harness.certs import Authority
 from harness import Server, Skip, equal, main, read_text, seconds, test, true, wait_until
 from harness.build import SANITIZED
+from harness.web import page
 from harness.wire import QUIET, Client
 from harness.wire_tls import TlsClient
 
@@ -281,8 +281,7 @@ def said_aloud_whether_there_are_users_advisory_57(server):
 			c.expect(OVER)
 			c.expect_eof()
 	true("Authentication is off" not in server.log(), "the log says that it is off")
-	with urllib.request.urlopen("http://127.0.0.1:%d/varz" % server.http, timeout=seconds(10)) as answer:
-		equal(json.load(answer)["auth_required"], True)
+	equal(page(server, "/varz")["auth_required"], True)
 
 
 # ---- floods ----

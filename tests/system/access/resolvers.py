@@ -32,7 +32,6 @@ from harness.claims import (
 	ends,
 	login,
 	manage,
-	page,
 	push,
 	refuses,
 	reload,
@@ -40,6 +39,7 @@ from harness.claims import (
 	token,
 	user,
 )
+from harness.web import page
 
 FAILED = "jwt update resulted in error - "
 

@@ -11,8 +11,8 @@ import time
 from harness import Server, add, equal, main, seconds, true, wait_until
 from harness.build import need_kill_points
 from harness.cluster import Cluster, eventually
-from harness.containment import fetch, page, restart_js
 from harness.jetstream import JetStream, becomes, code, has, seqs, settings
+from harness.web import get
 
 STREAM_OFFLINE, CONSUMER_OFFLINE = 10194, 10195
 
@@ -34,7 +34,7 @@ def deaths(server):
 
 
 def health(server):
-	return page(server, "healthz").get("error", "ok")
+	return get(server, "healthz").json().get("error", "ok")
 
 
 def expect_offline(js, verb, error, work, died):
@@ -53,7 +53,7 @@ def a_stream_that_cannot_be_loaded_is_tried_again_on_request(js):
 	expect_offline(js, f"STREAM.INFO.{name}", STREAM_OFFLINE, "loading it", 3)
 	has(js.api("STREAM.LIST"), missing=[name])
 	equal(code(js.try_stream("T", subjects=["s.a"])), 10065)
-	restart_js(js.server)
+	js.server.restart_role("js")
 	has(js.state(name), messages=1)
 	equal(health(js.server), "ok")
 
@@ -90,7 +90,7 @@ def a_consumer_whose_timer_crashes_keeps_its_messages(js):
 	js.ack(js.fetch()[0])
 	equal(js.pull(name=name).next().status, "503")
 	equal(code(js.try_consumer(name)), CONSUMER_OFFLINE)
-	restart_js(js.server)
+	js.server.restart_role("js")
 	equal(seqs(js.fetch(name=name)), [1])
 
 
@@ -100,7 +100,7 @@ def a_consumer_that_crashes_reports_leaves_the_pages_working(js):
 	js.stream()
 	js.consumer(name)
 	js.consumer()
-	wait_until(lambda: '"name": "C"' in fetch(js.server, "jsz?consumers=1"), "a page", 60)
+	wait_until(lambda: '"name": "C"' in get(js.server, "jsz?consumers=1").body, "a page", 60)
 	expect_offline(js, f"CONSUMER.INFO.S.{name}", CONSUMER_OFFLINE, "reporting on it", 2)
 	has(js.api("CONSUMER.LIST.S"), missing=[name])
 	js.api(f"CONSUMER.DELETE.S.{name}")
@@ -114,10 +114,10 @@ def a_page_does_not_wait_for_a_report_whose_writer_has_died(js):
 		js.consumer(f"C{n}")
 	js.consumer("kill-report-1")
 	began = time.monotonic()
-	true("unavailable" in fetch(js.server, "jsz?consumers=1"), "the page fails")
+	true("unavailable" in get(js.server, "jsz?consumers=1").body, "the page fails")
 	true(time.monotonic() - began < seconds(2.5), "the page has waited for its timeouts")
 	js.server.wait_log("natsd-js is back")
-	true("kill-report-1" in fetch(js.server, "jsz?consumers=1"), "the next page works")
+	true("kill-report-1" in get(js.server, "jsz?consumers=1").body, "the next page works")
 
 
 @on_one_server

@@ -11,8 +11,8 @@ from pathlib import Path
 
 from harness import Server, add, equal, main, true
 from harness.cluster import Cluster
-from harness.containment import page
 from harness.jetstream import JetStream, becomes, code, from_now, has, in_batch, schedule, seqs, settings
+from harness.web import health
 
 OTHERS = 600  # subjects; the subject `key` has the sequences 1 and 2
 LAST = OTHERS + 2
@@ -147,7 +147,7 @@ def each_use_waits_for_the_recount():
 			damage(server, name + ".key")
 			function(js, name, name + ".key")
 			equal((name, js.state(name)["num_subjects"], recounts(server)), (name, OTHERS + 1, done))
-		equal(page(server, "healthz")["status"], "ok")
+		equal(health(server)["status"], "ok")
 
 
 def another_stream_is_served_first():

@@ -11,7 +11,6 @@ from pathlib import Path
 
 from harness import Server, Skip, add, build_dir, equal, main, seconds, true, volatile_disk, wait_until
 from harness.cluster import Cluster, eventually, frozen
-from harness.containment import fetch, metric, page
 from harness.jetstream import (
 	MS,
 	SECOND,
@@ -25,6 +24,7 @@ from harness.jetstream import (
 	schedule,
 	settings,
 )
+from harness.web import get, health, metric, page, raftz
 
 RING = 2 << 20
 SMALL_RINGS = f"natsd {{ ring_bytes: {RING} }}\n"
@@ -83,7 +83,7 @@ def reads_go_on_while_the_journal_fails():
 		a.store("s.a", body="durable")
 		disk.set_full(True)
 		a.post("s.a")
-		wait_until(lambda: "write error" in str(page(a.server, "healthz")), "the failure")
+		wait_until(lambda: "write error" in str(health(a.server)), "the failure")
 		equal(base64.b64decode(a.api("STREAM.MSG.GET.S", {"seq": 1})["message"]["data"]), b"durable")
 		equal(a.api("STREAM.INFO.S")["state"]["first_seq"], 1)
 		disk.set_full(False)
@@ -102,11 +102,11 @@ def other_streams_and_the_api_go_on_beside_a_stalled_disk():
 		b.stream("N", storage="memory")
 		equal(len(b.api("STREAM.LIST")["streams"]), 2)
 		has(b.api("INFO"), streams=2)
-		wait_until(lambda: "does not complete its writes" in page(a.server, "healthz").get("error", ""), "health", 30, every=0.2)
+		wait_until(lambda: "does not complete its writes" in health(a.server).get("error", ""), "health", 30, every=0.2)
 		disk.set_stalled(False)
 		stored, created, listed = (m.json for m in acks.take(3))
 		equal((stored["seq"], created["did_create"], listed["total"]), (1, True, 2))
-		becomes(lambda: page(a.server, "healthz")["status"], "ok")
+		becomes(lambda: health(a.server)["status"], "ok")
 
 
 @case
@@ -126,14 +126,14 @@ def reads_wait_for_a_hung_disk_while_other_streams_go_on():
 		a.post("$JS.API.DIRECT.GET.S", {"seq": 1, "batch": 4}, reply=batch.subject)
 		a.post("$JS.API.DIRECT.GET.S", {"multi_last": ["s.*"]}, reply=lasts.subject)
 		a.flush()
-		wait_until(lambda: "does not complete its reads" in page(a.server, "healthz").get("error", ""), "health")
+		wait_until(lambda: "does not complete its reads" in health(a.server).get("error", ""), "health")
 		turn_the_ring(b)
 		equal(page(a.server, "jsz?streams=1")["streams"], 2)
 		disk.set_stalled(False)
 		equal(base64.b64decode(got.next().json["message"]["data"]).decode(), bodies[1])
 		for inbox in pulled, batch, lasts:
 			equal([m.text for m in inbox.take(4)], bodies)
-		becomes(lambda: page(a.server, "healthz")["status"], "ok")
+		becomes(lambda: health(a.server)["status"], "ok")
 
 
 @case
@@ -159,7 +159,7 @@ def removals_and_backups_wait_for_a_hung_disk_while_other_streams_go_on():
 		a.post("$JS.API.STREAM.MSG.DELETE.D", {"seq": 1, "no_erase": True}, reply=replies.subject)
 		a.post(job.reply, "+ACK")
 		a.flush()
-		wait_until(lambda: "does not complete" in page(a.server, "healthz").get("error", ""), "health")
+		wait_until(lambda: "does not complete" in health(a.server).get("error", ""), "health")
 		turn_the_ring(b)
 		disk.set_stalled(False)
 		outcome = {key: value for m in replies.take(4) for key, value in m.json.items()}
@@ -198,7 +198,7 @@ def publishes_and_new_consumers_wait_for_the_messages_that_they_depend_on():
 		a.post("$JS.API.CONSUMER.CREATE.T.C", {"stream_name": "T", "config": config}, reply=replies["T"].subject)
 		a.post("$JS.API.DIRECT.GET.D", {"multi_last": ["d.b"], "up_to_time": until}, reply=replies["D"].subject)
 		a.flush()
-		wait_until(lambda: "does not complete" in page(a.server, "healthz").get("error", ""), "health")
+		wait_until(lambda: "does not complete" in health(a.server).get("error", ""), "health")
 		turn_the_ring(b)
 		disk.set_stalled(False)
 		equal([replies[name].next().json.get("seq") for name in "EBFI"], [5, 5, 5, 2])
@@ -219,7 +219,7 @@ def a_backup_is_whole_although_its_read_ahead_times_out():
 		disk.set_stalled(volatile_disk.LARGE_READS)
 		a.post("$JS.API.STREAM.SNAPSHOT.S", {"deliver_subject": chunks.subject, "chunk_size": 1 << 20}, reply="unused")
 		a.flush()
-		wait_until(lambda: "does not complete" in page(a.server, "healthz").get("error", ""), "health")
+		wait_until(lambda: "does not complete" in health(a.server).get("error", ""), "health")
 		disk.set_stalled(False)
 		equal(len(chunks.next().payload) // 10000, 20)
 
@@ -235,7 +235,7 @@ def a_get_by_subject_that_times_out_leaves_the_index_alone():
 		disk.set_stalled(volatile_disk.READS)
 		a.post("$JS.API.STREAM.MSG.GET.S", {"last_by_subj": "s.a"}, reply=replies.subject)
 		a.flush()
-		wait_until(lambda: "does not complete" in page(a.server, "healthz").get("error", ""), "health")
+		wait_until(lambda: "does not complete" in health(a.server).get("error", ""), "health")
 		a.post("s.d", headers={"Nats-Expected-Last-Subject-Sequence": "4"}, reply=replies.subject)
 		a.flush()
 		turn_the_ring(b)
@@ -245,11 +245,11 @@ def a_get_by_subject_that_times_out_leaves_the_index_alone():
 
 def await_stuck_reads(js):
 	js.flush()
-	wait_until(lambda: "does not complete its reads" in page(js.server, "healthz").get("error", ""), "health")
+	wait_until(lambda: "does not complete its reads" in health(js.server).get("error", ""), "health")
 
 
 def nothing_is_damaged(js):
-	becomes(lambda: page(js.server, "healthz")["status"], "ok")
+	becomes(lambda: health(js.server)["status"], "ok")
 	equal([word for word in ("damaged", "made again", "lost") if word in js.server.log()], [])
 
 
@@ -397,11 +397,11 @@ def a_new_leader_and_a_dead_letter_wait_for_what_they_read():
 		return c.js.state("Q")["messages"] == 0
 
 	def abstains():
-		return page(slow, "raftz?acc=A")["A"][group].get("observer")
+		return raftz(slow, "acc=A")["A"][group].get("observer")
 
 	def is_elected():
 		c.js.attempt("$JS.API.STREAM.LEADER.STEPDOWN.S", {"placement": {"preferred": slow.name}}, timeout=0.2)
-		return page(slow, "raftz?acc=A")["A"][group]["state"] == "LEADER"
+		return raftz(slow, "acc=A")["A"][group]["state"] == "LEADER"
 
 	with Cluster(volatile=True) as c:
 		slow = c.servers[2]
@@ -568,7 +568,7 @@ def moving_message_ids_to_files_holds_up_only_their_stream():
 		a.stream("T")
 		a.store("t.a")
 		true(page(a.server, "jsz")["messages"] < count * 3 // 4, "the ids in memory are bounded")
-		wait_until(lambda: "does not complete its writes" in page(a.server, "healthz").get("error", ""), "health", 30, every=0.2)
+		wait_until(lambda: "does not complete its writes" in health(a.server).get("error", ""), "health", 30, every=0.2)
 		disk.set_faults(0)
 		equal([m.json.get("seq") for m in acks.take(count)], list(range(1, count + 1)))
 		true(stored_files(a, "*.spill") and all(is_duplicate(a, n) for n in range(0, count, 250)), "the ids are in files")
@@ -739,7 +739,7 @@ def js_away(server):
 		backs, old = server.log().count("natsd-js is back"), server.role("js")
 		os.kill(old, signal.SIGKILL)
 		os.kill(new := server.role("js", other_than=old), signal.SIGSTOP)
-		if "unavailable" in page(server, "healthz").get("error", "") and server.log().count("natsd-js is back") == backs:
+		if "unavailable" in health(server).get("error", "") and server.log().count("natsd-js is back") == backs:
 			break
 		os.kill(new, signal.SIGCONT)
 	try:
@@ -794,11 +794,11 @@ def requests_wait_for_their_consumer_to_be_loaded():
 			js.post(kept.reply, "+ACK", reply=confirmed.subject)
 			js.flush()
 		node.wait_log("natsd-js is back", timeout=30, count=backs + 1)
-		eventually(lambda: "streams" in fetch(node, "jsz"), "its first turns")
+		eventually(lambda: "streams" in get(node, "jsz").body, "its first turns")
 		js.post(later.reply, "+ACK", reply=confirmed.subject)
 		pulled = js.pull()
 		js.flush()
-		fetch(node, "jsz")  # natsd-js has seen them
+		get(node, "jsz")  # natsd-js has seen them
 		node.disk.set_faults(0)
 		equal(([m.status for m in confirmed.take(2)], pulled.next().seq), (["", ""], 3))
 		has(js.progress(), num_ack_pending=1)
@@ -809,7 +809,7 @@ def a_query_whose_page_has_given_up_is_dropped():
 	with Server(settings(), workers=1, http=True) as server, JetStream(server) as js:
 		js.stream("fault-report-99")  # a build with kill points would crash on it
 		with frozen(server, "js"):
-			fetch(server, "jsz?streams=1")
+			get(server, "jsz?streams=1")
 		js.store("fault-report-99.a")
 
 

@@ -10,8 +10,8 @@ import re
 import signal
 
 from harness import equal, main, true, wait_until
-from harness.containment import fetch, metric, page, restart_js
 from harness.jetstream import code, has, in_batch, scenario, seqs, settings
+from harness.web import health, metric, metrics, page
 
 COUNT, TENANTS = 24000, 40
 
@@ -49,7 +49,7 @@ def reading_consumers(js):
 def backlogs_are_counted_exactly_after_every_kind_of_restart(js):
 	fill(js)
 	want = reading_consumers(js)
-	for first, restart in (1000, js.restart), (2000, js.kill_js), (3000, lambda: restart_js(js.server)):
+	for first, restart in (1000, js.restart), (2000, js.kill_js), (3000, lambda: js.server.restart_role("js")):
 		for seq in range(first, first + TENANTS):
 			js.remove(seq)
 		js.store(*(f"s.{n}.more" for n in range(TENANTS)), "s.0.again")
@@ -253,8 +253,8 @@ def many_streams(js):
 	streams = page(js.server, "jsz?consumers=1&config=1")["account_details"][0]["stream_detail"]
 	equal([(s["name"], len(s["consumer_detail"])) for s in streams], sorted((f"S{n}", 1) for n in range(count)))
 	has(page(js.server, "jsz"), streams=count, consumers=count)
-	equal(fetch(js.server, "metrics").count("\njetstream_consumer_num_pending{"), count)
-	has(page(js.server, "healthz"), status="ok")
+	equal(metrics(js.server).count("\njetstream_consumer_num_pending{"), count)
+	has(health(js.server), status="ok")
 	equal(len(js.api("STREAM.LIST")["streams"]), 256)
 	with type(js)(js.server, "sys") as system:
 		has(json.loads(system.request("$JS.API.ACCOUNT.PURGE.A").text), initiated=True)
@@ -640,7 +640,7 @@ def a_new_front_gets_the_subscriptions_of_many_consumers(js):
 def turns_are_measured(js):
 	js.stream()
 	js.fill(100)
-	text = fetch(js.server, "metrics")
+	text = metrics(js.server)
 	buckets = [float(line.split()[1]) for line in text.splitlines() if line.startswith("natsd_jetstream_turn_cpu_seconds_bucket")]
 	true("# TYPE natsd_jetstream_turn_cpu_seconds histogram" in text and 'le="+Inf"' in text, "a histogram")
 	true(buckets == sorted(buckets) and buckets[-1] > 1, f"cumulative: {buckets}")

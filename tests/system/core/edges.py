@@ -8,9 +8,9 @@ import pathlib
 import signal
 import subprocess
 import tempfile
-import urllib.request
 
 from harness import Server, claims, equal, main, seconds, server_binary, test, true, wait_until
+from harness.web import page
 from harness.wire import HEADERS, QUIET, Client
 
 USERS = """authorization { users: [
@@ -18,11 +18,6 @@ USERS = """authorization { users: [
 	{ user: deny, password: p, permissions: { subscribe: { deny: "foo.*" } } }
 ] }"""
 LAME = "lame_duck_duration: '2m', lame_duck_grace_period: '1m'"
-
-
-def page(server, path):
-	with urllib.request.urlopen(f"http://127.0.0.1:{server.http}{path}", timeout=seconds(10)) as reply:
-		return json.load(reply)
 
 
 def login(server, user):

@@ -5,12 +5,12 @@ import contextlib
 import re
 import signal
 import time
-import urllib.request
 
 from harness import Server, claims, equal, main, seconds, test, true, wait_until
 from harness import mqtt as device
 from harness.certs import Authority
-from harness.claims import OTHER_USER, USER, A, B, ask, page, reload
+from harness.claims import OTHER_USER, USER, A, B, ask, reload
+from harness.web import metrics, page
 from harness.wire import HEADERS, Client
 from harness.wire_tls import TlsClient
 from harness.wire_ws import WsClient, ws_config
@@ -87,8 +87,7 @@ def goes_freely(c):
 
 
 def metric(server, name, kind, of):
-	with urllib.request.urlopen(f"http://127.0.0.1:{server.http}/metrics") as reply:
-		text = reply.read().decode()
+	text = metrics(server)
 	return float(re.search(rf'^natsd_rate_limit_{name}{{kind="{kind}",name="{of}"}} (\S+)$', text, re.MULTILINE).group(1))
 
 

@@ -6,11 +6,11 @@ import os
 import signal
 import socket
 import stat
-import urllib.request
 
 from harness import Failure, Server, Skip, equal, main, read_text, seconds, test, true, wait_until
 from harness.certs import Authority
 from harness.nkeys import ACCOUNT, Key
+from harness.web import page
 from harness.wire import QUIET, Client
 
 OPERATOR = 14 << 3
@@ -39,11 +39,6 @@ def local(server, **options):
 	c = Client(path_of(server), dict(QUIET, **options))
 	c.flush()
 	return c
-
-
-def page(server, target):
-	with urllib.request.urlopen(f"http://127.0.0.1:{server.http}{target}", timeout=seconds(10)) as r:
-		return json.load(r)
 
 
 def who(c):

@@ -11,12 +11,12 @@ import re
 import signal
 import ssl
 import time
-import urllib.request
 
 from harness import Failure, Server, equal, main, read_text, seconds, test, true, wait_until
 from harness.certs import Authority
 from harness.nkeys import Key
 from harness.operate import contains, refuses_to_start, reload
+from harness.web import page
 from harness.wire import QUIET, Client
 from harness.wire_tls import TlsClient, context
 from harness.wire_ws import (
@@ -63,11 +63,6 @@ def seeded():
 	seed = int(os.environ.get("NATSD_SEED") or random.getrandbits(32))
 	print(f"# NATSD_SEED={seed}")
 	return random.Random(seed)
-
-
-def page(server, path):
-	with urllib.request.urlopen(f"http://127.0.0.1:{server.http}/{path}", timeout=seconds(10)) as reply:
-		return json.load(reply)
 
 
 def status_of(server, headers, tls=None):

@@ -7,7 +7,7 @@ import select
 import time
 
 from harness import LONG, Server, equal, main, seconds, test, true, wait_until
-from harness.claims import page, reload
+from harness.claims import reload
 from harness.gateways import (
 	COMPLETE,
 	GOSSIP,
@@ -25,6 +25,7 @@ from harness.gateways import (
 	reply_prefix,
 )
 from harness.topology import peer
+from harness.web import page
 from harness.wire import Client, parse_msgs
 
 PLAIN = "no_sys_acc: true\nserver_name: a1\n"

@@ -7,11 +7,11 @@ import os
 import re
 import signal
 import subprocess
-import urllib.request
 
 from harness import Server, add, claims, equal, main, seconds, test, true, wait_until
 from harness.gateways import SuperCluster, dial, gateway_port, inbound, login, outbound, reply_prefix
-from harness.topology import nats_server, page
+from harness.topology import nats_server
+from harness.web import metrics, page
 from harness.wire import parse_msgs
 
 ACCOUNTS = """
@@ -221,9 +221,8 @@ def jetstream_metrics_and_a_killed_front():
 		reader.close()
 		wait_until(lambda: not bound(), "the consumer to lose its subscriber")
 
-		with urllib.request.urlopen(f"http://127.0.0.1:{b.http}/metrics") as reply:
-			samples = [line for line in reply.read().decode().splitlines()
-			           if line.startswith("gnatsd_gatewayz_outbound_gateway_conn_out_msgs{")]
+		samples = [line for line in metrics(b).splitlines()
+		           if line.startswith("gnatsd_gatewayz_outbound_gateway_conn_out_msgs{")]
 		true(len(samples) == 2 and 'remote_gateway_name="A"' in samples[0] and int(samples[0].split()[-1]) > 5, samples)
 
 		for server in (b, a):

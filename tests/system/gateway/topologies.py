@@ -11,7 +11,8 @@ import random
 
 from harness import LONG, Server, is_peer, main, test
 from harness.gateways import SuperCluster, config, gateway_port
-from harness.topology import ACCOUNTS, Relay, check_traffic, nats_server, page, route_port
+from harness.topology import ACCOUNTS, Relay, check_traffic, nats_server, route_port
+from harness.web import page
 
 LISTEN = 'listen: "127.0.0.1:-1"'
 WORKERS = (8,) if os.environ.get("NATSD_THREADS_ONLY") else (1, 2, 8)  # eight have a thread each

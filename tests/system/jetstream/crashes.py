@@ -21,7 +21,7 @@ from harness.jetstream import (
 	schedule,
 	settings,
 )
-from harness.topology import page
+from harness.web import page
 
 SEED = int(os.environ.get("NATSD_SEED") or random.randrange(1 << 32))
 KILLS = 100 if LONG else 6

@@ -4,14 +4,13 @@
 With NATSD_JS_THREADS=4 in the environment, the other system tests run on four threads too.
 """
 
-import json
 import os
 import random
 import time
-import urllib.request
 
 from harness import LONG, equal, main, true
 from harness.jetstream import MS, STORAGES, becomes, code, dead_letters, has, scenario, settings
+from harness.web import page
 
 SEED = int(os.environ.get("NATSD_SEED") or random.randrange(1 << 32))
 NAMES = [f"S{n}" for n in range(8)]
@@ -22,8 +21,7 @@ def threads(count, jetstream=""):
 
 
 def jsz(js):
-	with urllib.request.urlopen(f"http://127.0.0.1:{js.server.http}/jsz?natsd=1", timeout=30) as page:
-		return json.load(page)
+	return page(js.server, "/jsz?natsd=1")
 
 
 def burst(js, numbers, reply=""):

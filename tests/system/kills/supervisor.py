@@ -1,17 +1,15 @@
 #!/usr/bin/env python3
 """The supervisor is killed; a child hangs (faults 60, 63)."""
 
-import json
 import os
 import signal
 import subprocess
 import sys
 import threading
 import time
-import urllib.error
-import urllib.request
 
 from harness import Skip, children, equal, gone, in_time, main, seconds, test, true, wait_until
+from harness.web import health
 from harness.wire import QUIET, Client
 
 GONE_S = 0.1
@@ -147,15 +145,6 @@ def starving_is_not_hanging(server):
 	equal(server.role("front"), front, "natsd-front was not killed")
 
 
-def health(server):
-	url = "http://127.0.0.1:%d/healthz?natsd=1" % server.http
-	try:
-		with urllib.request.urlopen(url, timeout=seconds(10)) as answer:
-			return json.load(answer)
-	except urllib.error.HTTPError as answer:  # not well just now, and says why
-		return json.load(answer)
-
-
 @test(workers=(2,), natsd_only=True, dev_roles=True, http=True)
 def healthz_tells_faults_64(server):
 	server.tolerant = True
@@ -166,12 +155,12 @@ def healthz_tells_faults_64(server):
 			server.role(role, other_than=pid)
 
 			def told():
-				page = health(server).get("natsd", {}).get("roles", {}).get(role)
+				page = health(server, "natsd=1").get("natsd", {}).get("roles", {}).get(role)
 				return page if page and page["restarts"] == times and page["state"] == "up" else None
 			page = wait_until(told, "%s up after %d restarts" % (role, times))
 			equal(page["life"], times + 1)
 			true("signal 9" in page["why"], page["why"])
-	equal(health(server)["status"], "ok")
+	equal(health(server, "natsd=1")["status"], "ok")
 
 
 @test(workers=(2,), natsd_only=True)

@@ -6,10 +6,9 @@ import json
 import re
 import signal
 import tempfile
-import urllib.request
 
 from harness import claims, equal, main, seconds, test, true, wait_until
-from harness.claims import VIOLATION, ask, page, reload
+from harness.claims import VIOLATION, ask, reload
 from harness.leaves import (
 	RawHub,
 	RawLink,
@@ -26,6 +25,7 @@ from harness.leaves import (
 	start,
 )
 from harness.topology import ALONE, peer
+from harness.web import metrics, page
 from harness.wire import parse_msgs
 
 ACK = "$JS.ACK.s.c.1.1.1.1.0"
@@ -248,8 +248,7 @@ def monitoring_and_events(hub):
 	equal((stat["conns"], stat["leafnodes"], stat["total_conns"], stat["received"]["leafs"]),
 	      (0, 1, 1, {"msgs": 1, "bytes": 2}))
 	if not hub.peer:
-		with urllib.request.urlopen(f"http://127.0.0.1:{hub.http}/metrics") as metrics:
-			true(re.search(rb'\ngnatsd_leafz_conn_in_bytes{.*account="A".*name="edge"} 2\n', metrics.read()), "a metric")
+		true(re.search(r'\ngnatsd_leafz_conn_in_bytes{.*account="A".*name="edge"} 2\n', metrics(hub)), "a metric")
 	equal(page(hub, "accountz?acc=A")["account_detail"]["leafnode_connections"], 1)
 	ask(client(hub, "S"), f"$SYS.REQ.SERVER.{varz['server_id']}.KICK", {"cid": cid})
 	leaf.until_eof()

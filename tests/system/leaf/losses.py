@@ -6,7 +6,6 @@ import pathlib
 import re
 import tempfile
 import time
-import urllib.request
 
 from harness import LONG, Skip, claims, equal, main, read_text, seconds, test, true, wait_until
 from harness.claims import ask
@@ -25,6 +24,7 @@ from harness.leaves import (
 	start,
 )
 from harness.topology import Relay
+from harness.web import metrics
 
 USERS = """authorization { users: [{user: c, password: p}, {user: l, password: p,
 	permissions: { publish: { allow: ["site.>", "mark.>", "$JS.>", "$JSC.>", "$MQTT.>"] }, subscribe: { deny: secret } }},
@@ -46,8 +46,7 @@ def info(c, name):
 
 
 def discarded(server):
-	with urllib.request.urlopen(f"http://127.0.0.1:{server.http}/metrics") as reply:
-		rows = re.findall(r'\nnatsd_discarded_messages_total\S*reason="(\w+)"\S* ([1-9][0-9]*)', reply.read().decode())
+	rows = re.findall(r'\nnatsd_discarded_messages_total\S*reason="(\w+)"\S* ([1-9][0-9]*)', metrics(server))
 	return {reason: int(count) for reason, count in rows}
 
 

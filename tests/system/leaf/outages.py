@@ -17,9 +17,10 @@ import time
 
 from harness import LONG, Failure, add, equal, main, seconds, true, wait_until
 from harness.certs import Authority
-from harness.claims import ask, page
+from harness.claims import ask
 from harness.leaves import block, client, listener, port, start
 from harness.mqtt import CONNACK, PUBACK, PUBCOMP, PUBREC, PUBREL, Device
+from harness.web import page
 from harness.wire import parse_msgs
 
 JOBS = 400 if LONG else 30

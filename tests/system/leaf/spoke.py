@@ -4,11 +4,11 @@
 import re
 import socket
 import tempfile
-import urllib.error
 
 from harness import claims, equal, main, test, true
-from harness.claims import page, rejection, reload
+from harness.claims import rejection, reload
 from harness.leaves import RawHub, accounts, block, client, leafs, refused_reload, relevant, remote, start
+from harness.web import get, page
 from harness.wire import parse_msgs
 
 URL = 'url: "nats://u:secret@127.0.0.1:1"'
@@ -126,11 +126,11 @@ def discovered_servers():
 
 
 def is_healthy(spoke):
-	try:
-		return page(spoke, "healthz?leaf-remotes-connected=1")["status"] == "ok"
-	except urllib.error.HTTPError as error:
-		equal((error.code, b"secret" in error.read()), (503, False))
-		return False
+	answer = get(spoke, "healthz?leaf-remotes-connected=1")
+	if answer.status == 200:
+		return answer.json()["status"] == "ok"
+	equal((answer.status, "secret" in answer.body), (503, False))
+	return False
 
 
 @test(server=False)

@@ -28,6 +28,7 @@ from harness.leaves import (
 	settle,
 	start,
 )
+from harness.web import page
 from harness.wire_ws import BINARY, CLOSE, CONTINUATION, FIN, WsClient, close_payload, frame, ws_config
 
 CA = Authority()
@@ -197,7 +198,7 @@ def websocket_close_codes_and_a_leaf_that_stops_reading(hub):
 	for _ in range(24):
 		c.pub("a", bytes(1 << 20))
 	leafs(hub, 0)
-	true(claims.page(hub, "varz")["slow_consumer_stats"]["leafs"] > 0, "counted as a slow leaf node")
+	true(page(hub, "varz")["slow_consumer_stats"]["leafs"] > 0, "counted as a slow leaf node")
 	c.silent()
 
 

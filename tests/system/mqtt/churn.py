@@ -13,7 +13,6 @@ import threading
 from concurrent.futures import ThreadPoolExecutor
 
 from harness import equal, main, test, wait_until
-from harness.claims import page
 from harness.mqtt import (
 	DISCONNECT,
 	MESSAGE_EXPIRY,
@@ -35,6 +34,7 @@ from harness.mqtt import (
 	u16,
 	wait_empty,
 )
+from harness.web import page
 
 ROUNDS = int(os.environ.get("NATSD_CHURN_ROUNDS") or 30)
 KILL_EVERY = 30

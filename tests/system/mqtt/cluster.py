@@ -9,7 +9,6 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 from harness import Server, Skip, equal, main, read_text, test, true, wait_until
-from harness.claims import page
 from harness.mqtt import (
 	CONNACK,
 	PUBACK,
@@ -28,6 +27,7 @@ from harness.mqtt import (
 	wait_empty,
 )
 from harness.mqtt_cluster import LEAF_PORT, cluster, hub_server, leaf_of
+from harness.web import page
 
 
 def nats_server():

@@ -17,7 +17,7 @@ from concurrent.futures import ThreadPoolExecutor
 from harness import Failure, equal, main, test, true
 from harness.cluster import META, PATIENCE, SEED, Cluster, Session, chance, eventually, text_of, verb_for
 from harness.jetstream import SECOND, becomes, code
-from harness.topology import page
+from harness.web import page, raftz
 
 MINUTES = float(os.environ.get("NATSD_FAULT_MINUTES", "0"))
 SERVERS, REPLICAS = 5, (1, 1, 2, 3, 3, 5)
@@ -168,7 +168,7 @@ def holdings(node):
 		for stream in account.get("stream_detail", []):
 			yield stream["name"]
 			yield from (f"{stream['name']}.{consumer['name']}" for consumer in stream.get("consumer_detail", []))
-	yield from page(node, "raftz?acc=A").get("A", {})
+	yield from raftz(node, "acc=A").get("A", {})
 
 
 def disorder(c, streams):
@@ -200,7 +200,7 @@ def settle(c, streams):
 		eventually(lambda: not unsettled(), "the end of all changes")
 	except Failure as failure:
 		for node in c.servers:
-			print(f"# {node}: {page(node, 'raftz?acc=A')}")
+			print(f"# {node}: {raftz(node, 'acc=A')}")
 		raise Failure(f"{failure}: {unsettled()}") from None
 
 

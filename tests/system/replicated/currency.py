@@ -22,7 +22,8 @@ from harness.cluster import (
 	text_of,
 )
 from harness.jetstream import SECOND, becomes, code, has, schedule, seqs
-from harness.topology import page, reload
+from harness.topology import reload
+from harness.web import page, raftz
 
 shared = Shared()
 case = shared.case
@@ -453,10 +454,10 @@ def snapshots_travel_in_pieces():
 		for number in range(streams):
 			c.js.stream(f"T{number}", num_replicas=1, metadata={"text": base64.b64encode(os.urandom(96000)).decode()})
 		for node in c.others():
-			end = page(node, "raftz")["SYS"][META]["wal"]["last_seq"]
+			end = raftz(node)["SYS"][META]["wal"]["last_seq"]
 			reload(node, node.text.replace("meta_compact: 8192", "meta_compact: 1"))
 			c.js.stream(verb="UPDATE")
-			eventually(lambda node=node, end=end: page(node, "raftz")["SYS"][META]["wal"]["first_seq"] > end, "a snapshot")
+			eventually(lambda node=node, end=end: raftz(node)["SYS"][META]["wal"]["first_seq"] > end, "a snapshot")
 		c.recover()
 		c.elect(c.servers[absent], META)
 		equal(c.js.api("STREAM.NAMES")["total"], streams + 1)
@@ -490,7 +491,7 @@ def empty_servers_found_no_cluster_beside_an_old_one():
 		becomes(c.servers[0].health, "JetStream has not established contact with a meta leader")
 		c.start(*(new := [c.add_node(3), c.add_node(4)]))
 		for node in new:
-			eventually(lambda node=node: page(node, "raftz?acc=SYS").get("SYS", {}).get(META, {}).get("observer"), "its waiting")
+			eventually(lambda node=node: raftz(node, "acc=SYS").get("SYS", {}).get(META, {}).get("observer"), "its waiting")
 		c.recover()
 		has(c.js.state(), messages=1)
 

@@ -7,7 +7,7 @@ import struct
 from harness import equal, true
 from harness.cluster import META, Shared, eventually, next_item
 from harness.jetstream import MS, SECOND, STORAGES, becomes, code, from_now, has, in_batch, schedule, seqs
-from harness.topology import page
+from harness.web import page
 
 shared = Shared()
 case = shared.case

@@ -6,13 +6,13 @@ import re
 import signal
 import threading
 import time
-import urllib.request
 from concurrent.futures import ThreadPoolExecutor
 
 from harness import equal, test, true
 from harness.cluster import META, Cluster, Node, Shared, entry_items, eventually, frozen, next_item
 from harness.jetstream import becomes, code, has
-from harness.topology import page, reload
+from harness.topology import reload
+from harness.web import get, page, raftz
 
 shared = Shared()
 case = shared.case
@@ -22,7 +22,7 @@ ADD_PEER, SNAPSHOT = 3, 6
 
 def groups_are(c, *names):
 	for node in c.servers:
-		becomes(lambda node=node: set(page(node, "raftz?acc=A").get("A", [])), set(names))
+		becomes(lambda node=node: set(raftz(node, "acc=A").get("A", [])), set(names))
 
 
 def varints(data):
@@ -163,7 +163,7 @@ def a_move_in_the_form_of_version_2_14_is_finished(c):
 		hosts = c.hosts("S", replicas)
 		new = c.others(*hosts)[0]
 		c.elect(hosts[0], META)  # another could get the stream leader's report before it has applied the entry
-		assignment["group"]["peers"].append(page(new, "raftz")["SYS"][META]["id"])
+		assignment["group"]["peers"].append(raftz(new)["SYS"][META]["id"])
 		propose(c, UPDATE_STREAM, assignment)
 		eventually(lambda new=new, replicas=replicas: new in c.hosts("S", replicas), "the new server")
 		equal(len(c.agreed_messages("S", replicas)), 3)
@@ -251,9 +251,8 @@ def the_meta_group_on_monitoring_pages(c):
 			true(all(r["current"] for r in meta["replicas"] if r["name"] == leader.name), str(meta))
 		event = c.system.request(f"$SYS.REQ.SERVER.{node.id}.STATSZ").json
 		equal("replicas" in event["statsz"]["jetstream"]["meta"], node is leader)
-	equal(page(leader, "raftz?group=x"), {})
-	with urllib.request.urlopen(f"http://127.0.0.1:{leader.http}/raftz") as reply:
-		equal(reply.read().splitlines()[1], b'   "SYS": {')
+	equal(raftz(leader, "group=x"), {})
+	equal(get(leader, "/raftz").body.splitlines()[1], '   "SYS": {')
 
 
 @case()

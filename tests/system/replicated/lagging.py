@@ -8,14 +8,15 @@ import time
 from harness import equal, seconds, true
 from harness.cluster import META, Shared, eventually, frozen, next_item
 from harness.jetstream import MS, becomes, code, has, seqs
-from harness.topology import page, reload
+from harness.topology import reload
+from harness.web import raftz
 
 shared = Shared(relayed=True)
 case = shared.case
 
 
 def log_of(node, group, account="A"):
-	return page(node, f"raftz?acc={account}")[account][group]
+	return raftz(node, f"acc={account}")[account][group]
 
 
 def withholding(node, subject):

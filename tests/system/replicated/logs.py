@@ -6,7 +6,8 @@ import struct
 
 from harness import equal, test, true
 from harness.cluster import PATIENCE, Cluster, Shared, entry_items, eventually
-from harness.topology import page, reload
+from harness.topology import reload
+from harness.web import raftz
 
 ITEM_NORMAL, OP_MESSAGE, OP_DELETE_RANGE = 0, 4, 15
 shared = Shared(volatile=True)
@@ -28,7 +29,7 @@ def operations(append):
 
 
 def wal(node):
-	(group,) = page(node, "raftz?acc=A")["A"].values()
+	(group,) = raftz(node, "acc=A")["A"].values()
 	return group["wal"]
 
 

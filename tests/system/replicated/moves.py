@@ -4,7 +4,7 @@
 from harness import equal, true
 from harness.cluster import LOAD_STORAGES, META, Shared, eventually
 from harness.jetstream import becomes, code, has
-from harness.topology import page
+from harness.web import page
 from harness.workload import Workload
 
 shared = Shared(size=5, jetstream="limits { max_ha_assets: 4 }")

@@ -7,11 +7,10 @@ import os
 import shutil
 import signal
 import socket
-import urllib.error
-import urllib.request
 
-from harness import LONG, Server, Skip, equal, main, seconds, test, true, wait_until
+from harness import LONG, Server, Skip, equal, main, test, true, wait_until
 from harness.operate import JS, Session, contains, run
+from harness.web import get
 
 ACCOUNTS = """accounts { A { jetstream: on, users: [{user: A, password: A}] }, S { users: [{user: S, password: S}] } }
 system_account: S
@@ -20,11 +19,8 @@ system_account: S
 
 def group(server, account="A"):
 	"""The account's only group in /raftz; empty while there is none."""
-	try:
-		with urllib.request.urlopen(f"http://127.0.0.1:{server.http}/raftz?acc={account}", timeout=seconds(10)) as page:
-			return next(iter(json.load(page).get(account, {}).values()), {})
-	except urllib.error.HTTPError:
-		return {}
+	answer = get(server, f"/raftz?acc={account}")
+	return next(iter(answer.json().get(account, {}).values()), {}) if answer.status == 200 else {}
 
 
 def leader_of(servers, account="A"):

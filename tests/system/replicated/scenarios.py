@@ -12,7 +12,7 @@ from concurrent.futures import ThreadPoolExecutor
 import harness
 from harness import jetstream
 from harness.cluster import META, Cluster, eventually
-from harness.topology import page
+from harness.web import page
 
 FILES = ("acks", "api", "batches", "delivery", "extremes", "order", "schedules", "sources")
 # Why a scenario holds only on a single server.

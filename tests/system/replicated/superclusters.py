@@ -6,7 +6,8 @@ import json
 from harness import LONG, Server, Skip, equal, test
 from harness.cluster import ACCOUNTS, META, Cluster, Node, Shared
 from harness.jetstream import becomes, code, dead_letters, has
-from harness.topology import nats_server, page
+from harness.topology import nats_server
+from harness.web import page
 from harness.workload import Workload
 
 

@@ -15,7 +15,7 @@ from harness import build_dir, equal, main, seconds, test, true
 from harness.cluster import META, Cluster
 from harness.jetstream import becomes
 from harness.operate import contains, refuses_to_start
-from harness.topology import page
+from harness.web import raftz
 
 VOLUME = Path(__file__).parent / "data/member.tar.xz"
 case = test(server=False, natsd_only=True)
@@ -88,7 +88,7 @@ def members_that_switch_together_do_not_found_an_empty_cluster():
 		c.start(*c.servers)
 		for node in c.servers:
 			becomes(lambda node=node: c.is_linked(node), True)
-			becomes(lambda node=node: page(node, "raftz")["SYS"][META].get("observer"), True)
+			becomes(lambda node=node: raftz(node)["SYS"][META].get("observer"), True)
 			true(node.health() != "ok", "it is healthy without its streams")
 
 
@@ -104,7 +104,7 @@ def a_member_without_streams_does_not_found_an_empty_cluster():
 			becomes(lambda node=node: c.is_linked(node), True)
 		until = time.monotonic() + 3  # an election takes a fraction of that
 		while time.monotonic() < until:
-			equal([page(node, "raftz").get("SYS", {}).get(META, {}).get("leader") for node in c.servers], [None] * 3)
+			equal([raftz(node).get("SYS", {}).get(META, {}).get("leader") for node in c.servers], [None] * 3)
 			time.sleep(0.1)
 
 

@@ -5,7 +5,7 @@ from harness import equal, main, test
 from harness.claims import JETSTREAM, A, B, account, config, user
 from harness.cluster import META, PATIENCE, Cluster, Session
 from harness.jetstream import becomes
-from harness.topology import page
+from harness.web import page
 
 TIERS = ("R1", "R2", "R3")
 

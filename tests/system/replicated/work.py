@@ -8,7 +8,8 @@ import itertools
 from harness import equal, seconds, true, wait_until
 from harness.cluster import META, PATIENCE, Shared, eventually, frozen
 from harness.jetstream import SECOND, becomes, code, has
-from harness.topology import page, reload
+from harness.topology import reload
+from harness.web import page, raftz
 
 shared = Shared(jetstream="meta_compact: 8192")
 case = shared.case
@@ -29,7 +30,7 @@ def consumers_on(node):
 
 
 def meta_log(node):
-	return page(node, "raftz")["SYS"][META]["wal"]
+	return raftz(node)["SYS"][META]["wal"]
 
 
 def take_meta_snapshot(c, node):

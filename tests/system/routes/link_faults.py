@@ -13,23 +13,12 @@ import struct
 import tempfile
 import threading
 import time
-import urllib.request
 
 from harness import Skip, add, equal, main, seconds, test, true, wait_until
 from harness.claims import ask
 from harness.leaves import RawLink, listener, port, raw_leaf, start
-from harness.topology import (
-	ALONE,
-	Cluster,
-	Relay,
-	check_traffic,
-	hang_up,
-	login,
-	nats_server,
-	page,
-	peer,
-	remotes,
-)
+from harness.topology import ALONE, Cluster, Relay, check_traffic, hang_up, login, nats_server, peer, remotes
+from harness.web import metrics, page
 from harness.wire import HEADERS, Client, parse_msgs
 
 PENDING_MAX = 4096
@@ -128,8 +117,7 @@ def stored(c):
 
 
 def dropped(server):
-	with urllib.request.urlopen(f"http://127.0.0.1:{server.http}/metrics", timeout=seconds(10)) as reply:
-		return int(re.search(rb"\nnatsd_link_dropped_messages_total\S* ([0-9]+)", reply.read())[1])
+	return int(re.search(r"\nnatsd_link_dropped_messages_total\S* ([0-9]+)", metrics(server))[1])
 
 
 @test(server=False, natsd_only=True)

@@ -22,12 +22,12 @@ from harness.topology import (
 	login,
 	nats_server,
 	numbers,
-	page,
 	peer,
 	reload,
 	remotes,
 	route_socket,
 )
+from harness.web import page
 from harness.wire import HEADERS, Accepted, Client, parse_msgs
 from harness.wire_ws import WsClient
 

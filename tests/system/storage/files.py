@@ -20,12 +20,12 @@ from harness.storage import (
 	describe,
 	file_server,
 	fill_sample,
-	page,
 	settings,
 	store_of,
 	tool,
 	unpack,
 )
+from harness.web import get, health, page
 
 on_files = test(config=settings() + "\nnatsd { write_cache_age: 50ms }", natsd_only=True, http=True)
 
@@ -54,7 +54,7 @@ def two_streams(server, js):
 
 def only_bad_is_named(server, js):
 	for path in ("/healthz", "/jsz"):
-		text = str(page(server, path))
+		text = str(get(server, path).json())
 		true("$G > BAD" in text and "GOOD" not in text, f"{path}: {text}")
 	true("error" not in js.store("GOOD.x") and js.get("GOOD", 1), "the other stream is affected")
 
@@ -85,7 +85,7 @@ def a_write_error_fences_one_stream(server):
 		only_bad_is_named(server, js)
 		away.rename(folder)
 		last = wait_until(lambda: js.store("BAD.x", b"after").get("seq"), "the fence to fall", every=0.05)
-		equal(page(server, "/healthz")["status"], "ok")
+		equal(health(server)["status"], "ok")
 	crash(server)
 	server.start()
 	with JetStream(server) as js:
@@ -110,7 +110,7 @@ def an_unreadable_stream_is_offline_and_untouched(server):
 	(folder / "state").write_bytes(state)
 	server.start()
 	with JetStream(server) as js:
-		equal((js.get("BAD", 20), page(server, "/healthz")["status"]), (b"<BAD 20>", "ok"))
+		equal((js.get("BAD", 20), health(server)["status"]), (b"<BAD 20>", "ok"))
 
 
 @on_files
@@ -127,7 +127,7 @@ def an_unreadable_block_returns_and_an_overwritten_one_is_lost(server):
 		equal(js.request("$JS.API.CONSUMER.MSG.NEXT.BAD.C", b'{"batch":1,"expires":50000000}').payload, b"")
 		only_bad_is_named(server, js)
 		away.replace(block)
-		wait_until(lambda: page(server, "/healthz")["status"] == "ok", "health", every=0.05)
+		wait_until(lambda: health(server)["status"] == "ok", "health", every=0.05)
 		equal([js.pull("BAD", "C").payload, js.get("BAD", 20)], [b"<BAD 1>", b"<BAD 20>"])
 	server.wait_log("can be read again")
 	equal(len(re.findall(r"\[ERR\].*\(\$G > BAD\) cannot be read: open block", server.log())), 1)
@@ -153,7 +153,7 @@ def a_recount_waits_for_an_unreadable_block(server):
 	with JetStream(server) as js:
 		only_bad_is_named(server, js)
 		away.replace(block)
-		wait_until(lambda: page(server, "/healthz")["status"] == "ok", "health", every=0.05)
+		wait_until(lambda: health(server)["status"] == "ok", "health", every=0.05)
 		wait_until(lambda: "message" in js.ask("STREAM.MSG.GET.BAD", last_by_subj="BAD.7"), "the recount", every=0.05)
 
 
@@ -220,7 +220,7 @@ def a_configuration_of_a_later_release_is_offline(server):
 			true(all(path.read_bytes() == data for path, data in before.items() if path.suffix == ".blk"), "blocks changed")
 	with JetStream(server) as js:
 		js.must("STREAM.DELETE.BAD")
-		equal(page(server, "/healthz")["status"], "ok")
+		equal(health(server)["status"], "ok")
 
 
 def with_account(jetstream):

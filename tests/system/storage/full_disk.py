@@ -8,8 +8,9 @@ import time
 
 from harness import add, equal, main, seconds, test, true, wait_until
 from harness.cluster import frozen
-from harness.storage import JetStream, crash, file_server, page, store_of
+from harness.storage import JetStream, crash, file_server, store_of
 from harness.volumes import SmallCluster, fill_folder, real_bytes, volume
+from harness.web import health
 from harness.wire import HEADERS, Client
 
 
@@ -54,7 +55,7 @@ def filled_by_another_program():
 		filler = fill(server)
 		last = publish_until_refused(js, "S.x", b"during") or 10
 		within(10 * 0.1, lambda: all("error" in js.store("S.x") for _ in range(10)), "ten refusals")
-		true("write error" in page(server, "/healthz").get("error", ""), "/healthz is silent")
+		true("write error" in health(server).get("error", ""), "/healthz is silent")
 		equal(js.get("S", 1), b"before")
 		equal(js.request(js.pull("S", "C").reply, b"+ACK").header, b"")
 		equal(js.must("STREAM.PURGE.T")["purged"], 10)
@@ -187,10 +188,10 @@ def core_runs_without_jetstream(kind):
 			core.sub("a")
 			core.pub("a", b"core")
 			equal(core.msg().payload, b"core")
-		true(page(server, "/healthz")["status"] != "ok", "/healthz is silent")
+		true(health(server)["status"] != "ok", "/healthz is silent")
 		time.sleep(0.5)  # several retries, none of which may be logged
 		filler.unlink()
-		wait_until(lambda: page(server, "/healthz")["status"] == "ok", "JetStream", 20, 0.05)
+		wait_until(lambda: health(server)["status"] == "ok", "JetStream", 20, 0.05)
 		server.wait_log("natsd-js is back")
 		equal((server.log().count("natsd-js, life"), server.log().count("[FTL]")), (1, int(kind == "tmpfs")))
 		with JetStream(server) as js:
@@ -213,12 +214,12 @@ def a_purge_cures_a_follower_that_alone_is_full():
 		follower.tolerant = True
 		wait_until(lambda: real_bytes(follower.data, ".blk") > 23e6, "the blocks")
 		fill_folder(follower.data)
-		wait_until(lambda: "write error" in str(page(follower, "/healthz")), "a full follower")
+		wait_until(lambda: "write error" in str(health(follower)), "a full follower")
 		for _ in range(5):
 			js.store("s.a", body="y" * 400000)
 		equal(js.api("STREAM.PURGE.S", {"keep": 7})["purged"], 58)
 		js.store("s.a", body="after")
-		wait_until(lambda: page(follower, "/healthz") == {"status": "ok"}, "the follower", 20)
+		wait_until(lambda: health(follower) == {"status": "ok"}, "the follower", 20)
 		equal(len(cluster.agreed_messages()), 8)
 
 
@@ -233,7 +234,7 @@ def a_purge_cures_the_full_disks_of_all_replicas():
 			wait_until(lambda node=node: sum(f.stat().st_size for f in node.data.rglob("*.blk")) > 23e6, "the blocks")
 			fill_folder(node.data)
 		leader = cluster.leader()
-		wait_until(lambda: "write error" in str(page(leader, "/healthz")), "a full leader")
+		wait_until(lambda: "write error" in str(health(leader)), "a full leader")
 		equal(js.publish("s.a", "refused")["error"]["err_code"], 10023)
 		equal(js.api("STREAM.PURGE.S", {"keep": 1})["purged"], 59)
 		wait_until(lambda: "error" not in js.publish("s.a", "after"), "publishing again")
@@ -298,7 +299,7 @@ def a_removal_cures_replicas_whose_journals_consumers_used_up(verb, body):
 		use_up_journals(cluster, hosts.values())
 		equal(js.api("STREAM.MSG.GET.S", {"seq": 1})["message"]["seq"], 1)
 		js.api(f"STREAM.{verb}.T", body)
-		wait_until(lambda: all(page(node, "/healthz") == {"status": "ok"} for node in cluster.servers), "health", 20)
+		wait_until(lambda: all(health(node) == {"status": "ok"} for node in cluster.servers), "health", 20)
 		js.store("s.a")
 
 

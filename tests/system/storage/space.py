@@ -8,8 +8,9 @@ import signal
 from pathlib import Path
 
 from harness import LONG, add, equal, kill_quietly, main, test, true, wait_until
-from harness.storage import JetStream, file_server, page, store_of
+from harness.storage import JetStream, file_server, store_of
 from harness.volumes import SmallCluster, real_bytes, volume
+from harness.web import health, page
 
 SEED = int(os.environ.get("NATSD_SEED") or random.randrange(1 << 32))
 ROUNDS = 2000 if LONG else 100
@@ -78,7 +79,7 @@ def hold_bound(server, storage, measure, overhead):
 			if number % 30 == 0:
 				kill_quietly(pid := server.role("js"))
 				server.role("js", other_than=pid)
-				wait_until(lambda: page(server, "/healthz") == {"status": "ok"}, "natsd-js")
+				wait_until(lambda: health(server) == {"status": "ok"}, "natsd-js")
 		work.check_values()
 		print(f"# at most {worst >> 10} KiB beyond twice the live bytes")
 	equal([line for line in server.complaints() if signal.strsignal(signal.SIGKILL) not in line], [])

@@ -12,8 +12,9 @@ import tempfile
 import time
 
 from harness import Failure, Server, certs, equal, main, seconds, test, true, wait_until
-from harness.claims import page, rejection, reload
+from harness.claims import rejection, reload
 from harness.ocsp_responder import CA, Checked, openssl
+from harness.web import page
 from harness.wire import QUIET
 from harness.wire_tls import TlsClient, context
 

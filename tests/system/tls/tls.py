@@ -15,6 +15,7 @@ import warnings
 
 from harness.certs import Authority
 from harness import Failure, WORKERS, add, equal, factor, main, seconds, test, true, wait_until
+from harness.web import page
 from harness.wire import QUIET, Client
 from harness.wire_tls import TlsClient, context
 
@@ -64,10 +65,7 @@ def ends_silently(c, timeout=10):
 
 
 def connz(server, query=""):
-	import urllib.request
-	with urllib.request.urlopen("http://127.0.0.1:%d/connz%s" % (server.http, query),
-	                            timeout=seconds(10)) as r:
-		return json.load(r)
+	return page(server, "/connz" + query)
 
 
 # ---- the matrix of client.md 2.3 ----

@@ -9,11 +9,10 @@ import shutil
 import signal
 import tempfile
 import time
-import urllib.request
 
-from harness import Failure, Server, Skip, equal, main, read_text, seconds, test, true, wait_until
+from harness import Failure, Server, Skip, equal, main, read_text, test, true, wait_until
 from harness.certs import Authority, make
-from harness.claims import page
+from harness.web import metrics, page
 from harness.wire import QUIET, Client
 from harness.wire_tls import TlsClient
 
@@ -56,9 +55,8 @@ def served(server, **kw):
 
 
 def expiries(server):
-	with urllib.request.urlopen(f"http://127.0.0.1:{server.http}/metrics", timeout=seconds(10)) as r:
-		found = re.findall(r'^natsd_tls_expiry_timestamp_seconds{block="(.*)",kind="(.*)",file="(.*)"} (\d+)$',
-		                   r.read().decode(), re.MULTILINE)
+	found = re.findall(r'^natsd_tls_expiry_timestamp_seconds{block="(.*)",kind="(.*)",file="(.*)"} (\d+)$',
+	                   metrics(server), re.MULTILINE)
 	equal(len({x[:3] for x in found}), len(found), "samples with the same labels")
 	return {(block, kind): (file, int(at) - time.time()) for block, kind, file, at in found}
 
