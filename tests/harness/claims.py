@@ -2,7 +2,6 @@
 
 import base64
 import json
-import signal
 import subprocess
 import tempfile
 import time
@@ -125,13 +124,6 @@ def arrives(publisher, subject, subscriber):
 	publisher.pub(subject)
 	publisher.flush()
 	return [m.subject for m in parse_msgs(subscriber.flush())]
-
-
-def reload(server, text):
-	done = server.log().count("Reloaded server configuration")
-	server.configure(text)
-	server.signal(signal.SIGHUP)
-	server.wait_log("Reloaded server configuration", count=done + 1)
 
 
 def rejection(text):

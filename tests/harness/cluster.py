@@ -15,7 +15,6 @@ import shutil
 import signal
 import socket
 import struct
-import subprocess
 import tempfile
 import time
 from concurrent.futures import ThreadPoolExecutor
@@ -264,11 +263,6 @@ class Node(Server):
 	def kill_role(self, role):
 		self.kills += 1
 		os.kill(pid := self.role(role), signal.SIGKILL)
-		self.role(role, other_than=pid)
-
-	def restart_role(self, role):
-		pid = self.role(role)
-		subprocess.run([self.binary, "--signal", f"restart-{role}={self.pid}"], check=True, timeout=seconds(60))
 		self.role(role, other_than=pid)
 
 	def wipe(self):

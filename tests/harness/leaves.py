@@ -5,7 +5,6 @@ import json
 import os
 import re
 import shutil
-import signal
 import socket
 
 from harness import Server, Skip, seconds, wait_until
@@ -88,12 +87,6 @@ def settle(*clients):
 		c.unsub(sids[i])
 		collect(i)
 	return received
-
-
-def refused_reload(server, text, error):
-	server.configure(text)
-	server.signal(signal.SIGHUP)
-	server.wait_log(error)
 
 
 def relevant(data):

@@ -46,23 +46,25 @@ def contains(text, part):
 	true(part in text, f"{part!r} is not in:\n{text}")
 
 
-def reload(server, config, expected="Reloaded server configuration"):
-	"""Reloads; what that logs must contain `expected`."""
-	server.configure(config)
+def reload(server, config=None, expected="Reloaded server configuration"):
+	"""Reloads, with a new configuration if one is given.  Returns what that logs, which must contain `expected`."""
+	if config is not None:
+		server.configure(config)
 	start = len(server.log())
 	server.signal(signal.SIGHUP)
-	wait_until(lambda: re.search(r"(Reloaded|Failed to reload) server conf.*\n", server.log()[start:]), "the reload")
-	contains(server.log()[start:], expected)
+
+	def logged():
+		text = server.log()[start:]
+		return re.search(r"(Reloaded|Failed to reload) server conf", text) and text.endswith("\n") and text
+	text = wait_until(logged, "the end of the reload")
+	contains(text, expected)
+	return text
 
 
 def run(server, *args):
 	"""The exit status and the error output of the server's executable."""
 	done = subprocess.run([server.binary, *args], capture_output=True, text=True, check=False, timeout=seconds(60))
 	return done.returncode, done.stderr
-
-
-def restart_js(server):
-	return run(server, "--signal", f"restart-js={server.pid}")
 
 
 def refuses_to_start(server, reason):

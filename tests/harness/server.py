@@ -12,7 +12,7 @@ import signal
 import subprocess
 import tempfile
 
-from harness.checks import Failure, Skip, Timeout, seconds, wait_until
+from harness.checks import Failure, Skip, Timeout, equal, seconds, wait_until
 from harness.processes import children, gone, kill_quietly, read_text, tree
 
 SOURCE = pathlib.Path(__file__).resolve().parents[2]
@@ -159,6 +159,14 @@ class Server:
 			pid = self.roles().get(name)
 			return pid if pid != other_than else None
 		return wait_until(living, "a life of natsd-%s" % name, timeout)
+
+	def restart_role(self, name):
+		"""--signal restart-js or restart-raft, which must succeed."""
+		pid = self.role(name)
+		done = subprocess.run([self.binary, "--signal", f"restart-{name}={self.pid}"], capture_output=True, text=True,
+		                      check=False, timeout=seconds(60))
+		equal((done.returncode, done.stderr), (0, ""), f"restart-{name}")
+		self.role(name, other_than=pid)
 
 	def signal(self, sig):
 		self.process.send_signal(sig)

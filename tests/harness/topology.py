@@ -9,7 +9,6 @@ import json
 import os
 import pathlib
 import shutil
-import signal
 import socket
 import threading
 import types
@@ -49,13 +48,6 @@ def config(seeds=(), host="127.0.0.1", inside="", outside=ACCOUNTS):
 	ports = [seed.relay.port if seed.relay else route_port(seed) for seed in seeds]
 	urls = json.dumps([f"nats://Route:p%40ss@{host}:{port}" for port in ports])
 	return outside + f'cluster {{ name: c, listen: "127.0.0.1:-1", routes: {urls}, {LOGIN}\n{inside}\n}}\n'
-
-
-def reload(server, text, outcome="Reloaded server configuration"):
-	count = server.log().count(outcome)
-	server.configure(text)
-	server.signal(signal.SIGHUP)
-	server.wait_log(outcome, count=count + 1)
 
 
 def login(server, user="A"):

@@ -5,12 +5,12 @@ The numbers in the names of the cases are those of the client checklist (docs: t
 """
 
 import json
-import signal
 import statistics
 import time
 
 from harness import equal, main, seconds, test, true, wait_until
 from harness.nkeys import Key
+from harness.operate import reload
 from harness.web import page
 from harness.wire import Client
 
@@ -402,13 +402,6 @@ def endless_bcrypt_holds_up_no_stop(server):
 
 
 # ---- reload ----
-
-
-def reload(server, config):
-	count = server.log().count("Reloaded server configuration")
-	server.configure(config)
-	server.signal(signal.SIGHUP)
-	server.wait_log("Reloaded server configuration", count=count + 1)
 
 
 @test(workers=ALL, config=ACCOUNTS)

@@ -26,11 +26,11 @@ from harness.claims import (
 	payload_of,
 	push,
 	refuses,
-	reload,
 	scope,
 	token,
 	user,
 )
+from harness.operate import reload
 from harness.web import page
 
 SUBJECT = "$SYS.REQ.USER.AUTH"

@@ -13,6 +13,7 @@ import tempfile
 from collections import Counter
 
 from harness import Server, equal, main, seconds, server_binary, test, true, wait_until
+from harness.operate import reload
 from harness.web import page
 from harness.wire import HEADERS, Client, parse_msgs
 
@@ -60,13 +61,6 @@ def request_info(msg):
 
 def detail(server, name):
 	return page(server, f"/accountz?natsd=1&acc={name}")["account_detail"]
-
-
-def reload(server, config, outcome="Reloaded server configuration"):
-	count = server.log().count(outcome)
-	server.configure(config)
-	server.signal(signal.SIGHUP)
-	server.wait_log(outcome, count=count + 1)
 
 
 # ---- configuration ----

@@ -30,7 +30,6 @@ from harness.claims import (
 	push,
 	refuses,
 	rejection,
-	reload,
 	request,
 	scope,
 	sign,
@@ -38,6 +37,7 @@ from harness.claims import (
 	token,
 	user,
 )
+from harness.operate import reload
 from harness.web import page
 from harness.wire_ws import WsClient, ws_config
 

@@ -7,9 +7,9 @@ faults.md); NATSD_SEED=<number> repeats one.  The numbers in names are those of 
 
 import os
 import random
-import signal
 
 from harness import Server, equal, main, test, true, wait_until
+from harness.operate import reload
 from harness.wire import HEADERS, Client, parse_msgs
 
 ALL = (1, 2, 8)
@@ -264,13 +264,6 @@ def many_replies(server):
 
 
 # ---- reload on live connections ----
-
-
-def reload(server, config):
-	server.configure(config)
-	count = server.log().count("Reloaded server configuration")
-	server.signal(signal.SIGHUP)
-	server.wait_log("Reloaded server configuration", count=count + 1)
 
 
 @test(workers=ALL, config=account({"u": {"publish": ">", "subscribe": ">", "responses": "{ max: 5 }"}}))

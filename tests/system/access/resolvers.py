@@ -34,11 +34,11 @@ from harness.claims import (
 	manage,
 	push,
 	refuses,
-	reload,
 	request,
 	token,
 	user,
 )
+from harness.operate import reload
 from harness.web import page
 
 FAILED = "jwt update resulted in error - "

@@ -16,7 +16,7 @@ from harness.certs import Authority
 from harness.nkeys import Key
 from harness.transcripts import streams
 from harness import Failure, Skip, add, build_dir, equal, main, seconds, true, wait_until
-from harness.operate import JS, Session, restart_js
+from harness.operate import JS, Session
 from harness.wire import Client
 
 DIR = os.environ.get("NATSD_CLIENTS_DIR") or os.path.join(build_dir(), "clients")
@@ -317,7 +317,7 @@ def through_restarts(server):
 		for _ in range(50):
 			for program, rounds in [(p, p.output.count("ROUND")) for p in programs]:
 				program.wait_for("ROUND %d\n" % (rounds + 1))
-			equal(restart_js(server), (0, ""))
+			server.restart_role("js")
 		with Session(server) as session:
 			session.pub("stop")
 			session.flush()

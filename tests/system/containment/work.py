@@ -11,6 +11,7 @@ import signal
 
 from harness import equal, main, true, wait_until
 from harness.jetstream import code, has, in_batch, scenario, seqs, settings
+from harness.operate import reload
 from harness.web import health, metric, metrics, page
 
 COUNT, TENANTS = 24000, 40
@@ -268,22 +269,19 @@ def two_accounts(a):
 
 @scenario(two_accounts("on"), natsd_only=True)
 def a_reload_takes_many_streams_out_of_service_and_back(js):
-	def reload(*values):
+	def switch(*values):
 		for value in values:
-			count = js.server.log().count("Reloaded server configuration")
-			js.server.configure(two_accounts(value))
-			js.server.signal(signal.SIGHUP)
-			js.server.wait_log("Reloaded server configuration", count=count + 1)
+			reload(js.server, two_accounts(value))
 
 	for n in range(400):
 		js.post(f"$JS.API.STREAM.CREATE.S{n}", {"name": f"S{n}", "storage": "memory" if n % 4 else "file"},
 		        reply=js.replies.subject)
 	equal([m.text for m in js.replies.take(400) if "error" in m.json], [])
 	js.store("S396")
-	reload("off")
+	switch("off")
 	wait_until(lambda: page(js.server, "jsz")["streams"] == 0, "the streams to go")
 	for values in ["on"], ["off", "on", "off", "on"]:
-		reload(*values)
+		switch(*values)
 		wait_until(lambda: js.ask("INFO").get("streams") == 100, "the file streams")
 	wait_until(lambda: js.ask("STREAM.INFO.S396").get("state", {}).get("messages") == 1, "the message")
 

@@ -10,17 +10,12 @@ import threading
 from harness.certs import Authority, make
 from harness import Failure, equal, main, read_text, test, true, wait_until
 from harness.build import need_no_sanitizer
+from harness.operate import reload
 from harness.web import page
 from harness.wire import QUIET, Client, parse_msgs
 from harness.wire_tls import TlsClient
 
 CA = Authority("capabilities")
-
-
-def reload(server, config, count):
-	server.configure(config)
-	server.signal(signal.SIGHUP)
-	server.wait_log("Reloaded server configuration", count=count)
 
 
 def user(server, name):
@@ -93,7 +88,7 @@ def verdicts_of_before_do_not_pass_5_8(server):
 	joe.silent()
 	for turn in range(1, 9):
 		taken = turn % 2 == 1
-		reload(server, RIGHTS % (('"a.1"', '"b.*"') if taken else ("", "")), turn)
+		reload(server, RIGHTS % (('"a.1"', '"b.*"') if taken else ("", "")))
 		joe.flush()
 		joe.pub("a.1", "x")
 		joe.send("SUB b.1 t%d\r\n" % turn)
@@ -133,7 +128,7 @@ def reload_closes_only_whom_it_must_14_2(server):
 	thread = threading.Thread(target=publish)
 	thread.start()
 	try:
-		reload(server, users(gone, moved, denied), 1)
+		reload(server, users(gone, moved, denied))
 		for i, c in enumerate(clients):
 			if i % 20 in gone + moved:
 				c.until_eof()
@@ -168,7 +163,7 @@ def certificates_change_under_load_14_3(server):
 		c.sub("a")
 		c.silent()
 	equal(shown(), FIRST.der())
-	reload(server, with_certificate(SECOND), 1)
+	reload(server, with_certificate(SECOND))
 	equal(shown(), SECOND.der())
 	server.configure(with_certificate(FIRST, SECOND))
 	server.signal(signal.SIGHUP)
@@ -191,7 +186,7 @@ def log_levels_change_at_once_14_5(server):
 		talk.clients.append(c)  # whose end would be told some time later
 		c.pub("subject.of.note", "payload")
 		c.flush()
-		reload(server, talk.config, talk.turn)
+		reload(server, talk.config)
 		talk.turn += 1
 		return lines()[before:]
 	talk.turn, talk.config, talk.clients = 1, "debug: true\n", []
@@ -346,7 +341,7 @@ def the_newest_closed_connections_are_kept_10_1(server):
 @test(http=True, config=with_certificate(FIRST), natsd_only=True)
 def an_expired_certificate_is_taken_with_a_warning_14_3(server):
 	before = page(server, "/varz")["tls_cert_not_after"]
-	reload(server, with_certificate(make("old", CA, "subjectAltName=DNS:localhost", end=-60)), 1)
+	reload(server, with_certificate(make("old", CA, "subjectAltName=DNS:localhost", end=-60)))
 	true(re.search(r"\[WRN\].*expired", server.log()), "a warning")
 	true(page(server, "/varz")["tls_cert_not_after"] < before, "its end in /varz")
 

@@ -10,6 +10,7 @@ import subprocess
 import tempfile
 
 from harness import Server, claims, equal, main, seconds, server_binary, test, true, wait_until
+from harness.operate import reload
 from harness.web import page
 from harness.wire import HEADERS, QUIET, Client
 
@@ -198,7 +199,7 @@ def reload_of_jetstream_tuning():
 	def config(more=""):
 		return f'jetstream {{ store_dir: "{store}"\n{more}\n}}'
 	with tempfile.TemporaryDirectory() as store, Server(config()) as server:
-		claims.reload(server, config("meta_compact: 100, limits { max_ack_pending: 5 }"))
+		reload(server, config("meta_compact: 100, limits { max_ack_pending: 5 }"))
 		server.wait_log("Reloaded: JetStream limits")
 		server.configure(config("max_concurrent_io: 8"))
 		server.signal(signal.SIGHUP)

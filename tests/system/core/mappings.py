@@ -10,6 +10,7 @@ import signal
 import subprocess
 
 from harness import Server, equal, main, server_binary, test, true
+from harness.operate import reload
 from harness.wire import HEADERS, Client, parse_msgs
 
 ALL = (1, 2, 8)
@@ -194,13 +195,6 @@ def queue_reply_and_headers(server):
 
 
 # ---- reload ----
-
-
-def reload(server, config):
-	server.configure(config)
-	count = server.log().count("Reloaded server configuration")
-	server.signal(signal.SIGHUP)
-	server.wait_log("Reloaded server configuration", count=count + 1)
 
 
 @test(workers=ALL, config=ACCOUNTS)

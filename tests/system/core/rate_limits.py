@@ -9,7 +9,8 @@ import time
 from harness import Server, claims, equal, main, seconds, test, true, wait_until
 from harness import mqtt as device
 from harness.certs import Authority
-from harness.claims import OTHER_USER, USER, A, B, ask, reload
+from harness.claims import OTHER_USER, USER, A, B, ask
+from harness.operate import reload
 from harness.web import metrics, page
 from harness.wire import HEADERS, Client
 from harness.wire_tls import TlsClient

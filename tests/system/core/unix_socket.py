@@ -10,6 +10,7 @@ import stat
 from harness import Failure, Server, Skip, equal, main, read_text, seconds, test, true, wait_until
 from harness.certs import Authority
 from harness.nkeys import ACCOUNT, Key
+from harness.operate import reload
 from harness.web import page
 from harness.wire import QUIET, Client
 
@@ -52,13 +53,6 @@ def who(c):
 def is_refused(where, **options):
 	with Client(where, dict(QUIET, **options)) as c:
 		c.expect_err("Authorization Violation")
-
-
-def reload(server, text):
-	done = server.log().count("Reloaded server configuration")
-	server.configure(text)
-	server.signal(signal.SIGHUP)
-	server.wait_log("Reloaded server configuration", count=done + 1)
 
 
 def does_not_start(text, why):

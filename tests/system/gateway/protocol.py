@@ -7,7 +7,6 @@ import select
 import time
 
 from harness import LONG, Server, equal, main, seconds, test, true, wait_until
-from harness.claims import reload
 from harness.gateways import (
 	COMPLETE,
 	GOSSIP,
@@ -24,6 +23,7 @@ from harness.gateways import (
 	outbound,
 	reply_prefix,
 )
+from harness.operate import reload
 from harness.topology import peer
 from harness.web import page
 from harness.wire import Client, parse_msgs

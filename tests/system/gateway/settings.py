@@ -5,9 +5,10 @@ import signal
 
 from harness import Server, equal, main, seconds, test, true, wait_until
 from harness.certs import Authority
-from harness.claims import rejection, reload
+from harness.claims import rejection
 from harness.gateways import SuperCluster, config, gateway_port, inbound, outbound
 from harness.ocsp_responder import CA, Checked
+from harness.operate import reload
 from harness.wire import Client
 from harness.wire_tls import TlsClient
 

@@ -8,7 +8,7 @@ import signal
 import tempfile
 
 from harness import claims, equal, main, seconds, test, true, wait_until
-from harness.claims import VIOLATION, ask, reload
+from harness.claims import VIOLATION, ask
 from harness.leaves import (
 	RawHub,
 	RawLink,
@@ -24,6 +24,7 @@ from harness.leaves import (
 	remote,
 	start,
 )
+from harness.operate import reload
 from harness.topology import ALONE, peer
 from harness.web import metrics, page
 from harness.wire import parse_msgs

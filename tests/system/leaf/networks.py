@@ -12,7 +12,7 @@ import signal
 from collections import Counter
 
 from harness import add, equal, main, test, true, wait_until
-from harness.claims import ask, reload
+from harness.claims import ask
 from harness.leaves import (
 	RawHub,
 	RawLink,
@@ -28,6 +28,7 @@ from harness.leaves import (
 	settle,
 	start,
 )
+from harness.operate import reload
 from harness.web import page
 
 

@@ -8,8 +8,8 @@ import signal
 import socket
 
 from harness import Failure, add, equal, main, test, wait_until
-from harness.claims import reload
 from harness.leaves import RawHub, accounts, block, client, listener, nats_server, port, raw_leaf, remote, start
+from harness.operate import reload
 from harness.web import page
 
 ACCOUNTS = accounts(A="jetstream: enabled")

@@ -6,8 +6,9 @@ import socket
 import tempfile
 
 from harness import claims, equal, main, test, true
-from harness.claims import rejection, reload
-from harness.leaves import RawHub, accounts, block, client, leafs, refused_reload, relevant, remote, start
+from harness.claims import rejection
+from harness.leaves import RawHub, accounts, block, client, leafs, relevant, remote, start
+from harness.operate import reload
 from harness.web import get, page
 from harness.wire import parse_msgs
 
@@ -156,9 +157,9 @@ def reloads():
 		true(not b.is_dialled() and is_healthy(spoke), "a disabled remote is left alone")
 		reload(spoke, config(kept, remote(b, "account: B")))
 		second = b.accept().greet().admit()
-		refused_reload(spoke, config(remote(a, "hub: true", "u:secret@")),
-		               f'xxxxx@127.0.0.1:{a.port}"], account="$G": field "Hub": old=false, new=true')
-		refused_reload(spoke, config(kept, options='ping_interval: "5s"'), 'LeafNode: field "PingInterval"')
+		reload(spoke, config(remote(a, "hub: true", "u:secret@")),
+		       f'xxxxx@127.0.0.1:{a.port}"], account="$G": field "Hub": old=false, new=true')
+		reload(spoke, config(kept, options='ping_interval: "5s"'), 'LeafNode: field "PingInterval"')
 		link.tell()
 		reload(spoke, config('{ url: "ws://127.0.0.1", disabled: true }'))
 		link.until_eof()

@@ -14,20 +14,9 @@ import threading
 
 from harness import add, claims, equal, main, test, true
 from harness.certs import Authority
-from harness.claims import VIOLATION, reload
-from harness.leaves import (
-	accounts,
-	block,
-	client,
-	leafs,
-	listener,
-	nats_server,
-	port,
-	refused_reload,
-	remote,
-	settle,
-	start,
-)
+from harness.claims import VIOLATION
+from harness.leaves import accounts, block, client, leafs, listener, nats_server, port, remote, settle, start
+from harness.operate import reload
 from harness.web import page
 from harness.wire_ws import BINARY, CLOSE, CONTINUATION, FIN, WsClient, close_payload, frame, ws_config
 
@@ -144,7 +133,7 @@ def certificates_are_verified_and_reloaded():
 			equal(first["account"], "A")
 			reload(hub, hub_config(other.issue("renewed", san="IP:127.0.0.1")))
 			true(first["id"] in [entry["id"] for entry in leafs(hub, 2)], "the open connection stays")
-			refused_reload(spoke, config(tls() + proxy.option(timeout="9s")), "only the proxy TLS configuration")
+			reload(spoke, config(tls() + proxy.option(timeout="9s")), "only the proxy TLS configuration")
 			reload(spoke, accounts("B") + block(remote(hub, proxy.option("wrong"), "x@")))
 			spoke.wait_log("proxy CONNECT failed: 407 Proxy Authentication Required")
 

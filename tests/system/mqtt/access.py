@@ -10,7 +10,6 @@ import time
 
 from harness import LONG, Server, claims, equal, main, seconds, test, true, wait_until
 from harness.certs import Authority
-from harness.claims import reload
 from harness.mqtt import (
 	CONNACK,
 	PUBACK,
@@ -27,6 +26,7 @@ from harness.mqtt import (
 	port,
 	wait_empty,
 )
+from harness.operate import reload
 from harness.web import page
 from harness.wire_ws import WsClient, request, ws_config
 

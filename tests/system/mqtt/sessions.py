@@ -7,7 +7,7 @@ import os
 import signal
 
 from harness import claims, equal, main, seconds, test, true, wait_until
-from harness.claims import ask, reload
+from harness.claims import ask
 from harness.mqtt import (
 	PUBACK,
 	PUBREC,
@@ -28,6 +28,7 @@ from harness.mqtt import (
 	wait_empty,
 )
 from harness.mqtt_cluster import cluster, hub_server, leaf_of
+from harness.operate import reload
 from harness.web import page
 
 PLAIN = config()

@@ -7,7 +7,7 @@ import re
 import time
 
 from harness import equal, main, test, true, wait_until
-from harness.claims import ask, reload
+from harness.claims import ask
 from harness.mqtt import (
 	CONNECT,
 	PUBACK,
@@ -29,6 +29,7 @@ from harness.mqtt import (
 	varint,
 	wait_empty,
 )
+from harness.operate import reload
 from harness.web import page
 
 PLAIN = config()

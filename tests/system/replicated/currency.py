@@ -22,7 +22,7 @@ from harness.cluster import (
 	text_of,
 )
 from harness.jetstream import SECOND, becomes, code, has, schedule, seqs
-from harness.topology import reload
+from harness.operate import reload
 from harness.web import page, raftz
 
 shared = Shared()

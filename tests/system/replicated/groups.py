@@ -11,7 +11,7 @@ from concurrent.futures import ThreadPoolExecutor
 from harness import equal, test, true
 from harness.cluster import META, Cluster, Node, Shared, entry_items, eventually, frozen, next_item
 from harness.jetstream import becomes, code, has
-from harness.topology import reload
+from harness.operate import reload
 from harness.web import get, page, raftz
 
 shared = Shared()

@@ -8,7 +8,7 @@ import time
 from harness import equal, seconds, true
 from harness.cluster import META, Shared, eventually, frozen, next_item
 from harness.jetstream import MS, becomes, code, has, seqs
-from harness.topology import reload
+from harness.operate import reload
 from harness.web import raftz
 
 shared = Shared(relayed=True)

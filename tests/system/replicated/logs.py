@@ -6,7 +6,7 @@ import struct
 
 from harness import equal, test, true
 from harness.cluster import PATIENCE, Cluster, Shared, entry_items, eventually
-from harness.topology import reload
+from harness.operate import reload
 from harness.web import raftz
 
 ITEM_NORMAL, OP_MESSAGE, OP_DELETE_RANGE = 0, 4, 15

@@ -6,7 +6,7 @@ import signal
 from harness import equal, main, test, true
 from harness.cluster import META, Cluster, eventually
 from harness.jetstream import becomes, code, has
-from harness.topology import reload
+from harness.operate import reload
 
 NO_META_LEADER = "JetStream has not established contact with a meta leader"
 

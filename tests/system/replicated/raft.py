@@ -73,7 +73,7 @@ def restarts_and_handovers():
 		equal(group(leader)["traffic_account"], "S")
 		equal(publish(leader), 1)
 		term, process = group(leader)["term"], leader.role("raft")
-		equal(run(leader, "--signal", f"restart-raft={leader.pid}"), (0, ""))
+		leader.restart_role("raft")
 		process = leader.role("raft", other_than=process)
 		equal(publish(leader_of(servers)), 2)
 		equal(group(leader)["term"], term, "the term after restart-raft")

@@ -8,7 +8,7 @@ import itertools
 from harness import equal, seconds, true, wait_until
 from harness.cluster import META, PATIENCE, Shared, eventually, frozen
 from harness.jetstream import SECOND, becomes, code, has
-from harness.topology import reload
+from harness.operate import reload
 from harness.web import page, raftz
 
 shared = Shared(jetstream="meta_compact: 8192")

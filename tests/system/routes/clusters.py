@@ -12,7 +12,8 @@ import tempfile
 import time
 
 from harness import LONG, Skip, add, certs, claims, equal, main, ocsp_responder, test, true, wait_until
-from harness.topology import ACCOUNTS, ALONE, Cluster, check_traffic, config, login, nats_server, peer, reload, remotes
+from harness.operate import reload
+from harness.topology import ACCOUNTS, ALONE, Cluster, check_traffic, config, login, nats_server, peer, remotes
 from harness.web import page
 from harness.wire import Client, parse_msgs
 

@@ -14,6 +14,7 @@ import threading
 import time
 
 from harness import Server, equal, main, seconds, test, true, wait_until
+from harness.operate import reload
 from harness.topology import (
 	ALONE,
 	Cluster,
@@ -23,7 +24,6 @@ from harness.topology import (
 	nats_server,
 	numbers,
 	peer,
-	reload,
 	remotes,
 	route_socket,
 )

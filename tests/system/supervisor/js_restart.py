@@ -12,7 +12,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from harness import Server, Skip, build_dir, equal, main, test, true
-from harness.operate import JS, Session, contains, restart_js
+from harness.operate import JS, Session, contains, run
 
 BUILD = Path(build_dir())
 SOURCE = Path(__file__).resolve().parents[3]
@@ -40,7 +40,7 @@ def replace(path, content):
 
 
 def fails(server, reason):
-	status, output = restart_js(server)
+	status, output = run(server, "--signal", f"restart-js={server.pid}")
 	equal(status, 1, output)
 	contains(output, reason)
 	true(re.search("Failed to restart natsd-js: .*" + reason, server.log()), "the reason is not in the log")
@@ -51,7 +51,7 @@ def runs_the_new_executable():
 	with installed() as (server, path):
 		old = server.role("js")
 		replace(path, path.read_bytes())
-		equal(restart_js(server), (0, ""))
+		server.restart_role("js")
 		true(server.role("js") != old, "the same process")
 		held = [os.readlink(fd) for fd in Path(f"/proc/{server.pid}/fd").iterdir() if fd.is_file()]
 		equal([name for name in held if name.startswith(str(path))], [str(path)])
@@ -105,10 +105,10 @@ def needs_jetstream(server):
 def several_at_once_and_reloads(server):
 	def restart_and_reload(_):
 		server.signal(signal.SIGHUP)
-		return restart_js(server)
+		server.restart_role("js")
 
 	with ThreadPoolExecutor(3) as pool:
-		equal(set(pool.map(restart_and_reload, range(9))), {(0, "")})
+		list(pool.map(restart_and_reload, range(9)))
 	server.wait_log("Reloaded server configuration")
 	true("[ERR]" not in server.log(), "an error in the log")
 

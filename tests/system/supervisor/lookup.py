@@ -22,7 +22,7 @@ import tempfile
 import threading
 
 from harness import Failure, Server, Skip, build_dir, certs, equal, main, seconds, test, true, wait_until
-from harness.claims import SYS, A, account, config, login, reload, user
+from harness.claims import SYS, A, account, config, login, user
 from harness.wire import QUIET
 from harness.wire_tls import TlsClient
 
@@ -56,6 +56,7 @@ os.umask(0o022)
 ISOLATED = isolate()
 
 from harness.ocsp_responder import CA, HTTPD, Checked, Responder  # it listens, so it needs the new network
+from harness.operate import reload
 from harness.web import page
 
 

@@ -14,7 +14,7 @@ from pathlib import Path
 
 from harness import Server, Skip, equal, main, seconds, test, true, wait_until
 from harness.certs import Authority
-from harness.operate import JS, Session, contains, refuses_to_start, reload, restart_js, run, under
+from harness.operate import JS, Session, contains, refuses_to_start, reload, run, under
 from harness.web import Web, page
 from harness.wire import Client
 
@@ -71,7 +71,8 @@ def root_with_few_capabilities():
 				server.start()
 				with Session(server) as s:
 					s.add_stream("S")
-					equal((restart_js(server), s.request("S")["seq"]), ((0, ""), count))
+					server.restart_role("js")
+					equal(s.request("S")["seq"], count)
 				server.finish()
 			equal("All programs stay root" in server.log(), names is not of_unit)
 

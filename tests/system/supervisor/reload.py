@@ -5,7 +5,7 @@ import os
 import re
 import signal
 
-from harness import equal, main, read_text, test, true, wait_until
+from harness import equal, main, operate, read_text, test, true, wait_until
 from harness.wire import QUIET, Client
 
 TRAPPED = 'Trapped "hangup" signal'
@@ -13,16 +13,7 @@ TRAPPED = 'Trapped "hangup" signal'
 
 def reload(server, config=None):
 	"""The log lines of one reload, without their heads."""
-	if config is not None:
-		server.configure(config)
-	n = len(server.log())
-	server.signal(signal.SIGHUP)
-
-	def outcome():
-		text = server.log()[n:]
-		return text if re.search(r"Reloaded server configuration|Failed to reload", text) and \
-			text.endswith("\n") else None
-	text = wait_until(outcome, "the outcome of a reload")
+	text = operate.reload(server, config, expected="")
 	return [re.sub(r"^\[\d+\] \S+ \S+ ", "", line) for line in text.splitlines()]
 
 

@@ -5,11 +5,10 @@
 import os
 import re
 import shutil
-import signal
 
-from harness import certs
+from harness import certs, operate
 from harness import nkeys
-from harness import Server, equal, main, test, true, wait_until
+from harness import Server, equal, main, test, true
 
 T = 'tls { cert_file: "CERT", key_file: "KEY" }\n'
 
@@ -155,15 +154,7 @@ def put(text):
 
 def reload(server, config):
 	"""The log lines of one reload, without their heads, and with names for what is made up."""
-	n = len(server.log())
-	server.configure(put(config))
-	server.signal(signal.SIGHUP)
-
-	def outcome():
-		text = server.log()[n:]
-		return text if re.search(r"Reloaded server configuration|Failed to reload", text) and \
-			text.endswith("\n") else None
-	text = wait_until(outcome, "the outcome of a reload").replace(server.conf_path, "F")
+	text = operate.reload(server, put(config), expected="").replace(server.conf_path, "F")
 	for name, path in files().items():
 		text = text.replace(path, name)
 	text = re.sub(r"nats-[0-9A-Za-z]{8}\b", "GUEST", text)

@@ -12,8 +12,9 @@ import tempfile
 import time
 
 from harness import Failure, Server, certs, equal, main, seconds, test, true, wait_until
-from harness.claims import rejection, reload
+from harness.claims import rejection
 from harness.ocsp_responder import CA, Checked, openssl
+from harness.operate import reload
 from harness.web import page
 from harness.wire import QUIET
 from harness.wire_tls import TlsClient, context
@@ -56,12 +57,6 @@ def must_staple(status="good"):
 	return Checked(status, "tlsfeature=status_request")
 
 
-def refused_reload(server, text, why):
-	server.configure(text)
-	server.signal(signal.SIGHUP)
-	server.wait_log(why)
-
-
 @test(server=False, natsd_only=True)
 def stapling_modes_and_reload():
 	first, ordinary = must_staple(), Checked()
@@ -72,7 +67,7 @@ def stapling_modes_and_reload():
 		                       (tls(must_staple("revoked")), "revoked"), (tls(ordinary) + "ocsp { mode: always }", "good")):
 			reload(server, text)
 			equal(staple(server), expected)
-		refused_reload(server, tls(must_staple("away")), "bad OCSP status update")
+		reload(server, tls(must_staple("away")), "bad OCSP status update")
 		equal(staple(server), "good")
 	with Server(tls(ordinary)) as server:
 		reload(server, tls(must_staple()))

@@ -15,6 +15,7 @@ import warnings
 
 from harness.certs import Authority
 from harness import Failure, WORKERS, add, equal, factor, main, seconds, test, true, wait_until
+from harness.operate import reload
 from harness.web import page
 from harness.wire import QUIET, Client
 from harness.wire_tls import TlsClient, context
@@ -276,18 +277,14 @@ def mapping_skips_other_types(server):
 @test(workers=WORKERS)
 def turned_on_and_off(server):
 	"""A reload: connections live on, INFO of new ones says how it is now."""
-	def reload(config, count):
-		server.configure(config)
-		server.signal(signal.SIGHUP)
-		server.wait_log("Reloaded server configuration", count=count)
 	with Client(server, QUIET) as plain:
 		ping(plain)
-		reload(block(), 1)
+		reload(server, block())
 		ping(plain)
 		with TlsClient(server, QUIET) as inside:
 			equal(flags(inside.info), {"tls_required": True})
 			ping(inside)
-			reload("", 2)
+			reload(server, "")
 			ping(inside)
 			ping(plain)
 			with Client(server, QUIET) as c:

@@ -10,7 +10,7 @@ import ssl
 import subprocess
 
 from harness import Server, Skip, certs, equal, main, seconds, test, true
-from harness.claims import reload
+from harness.operate import reload
 from harness.wire import QUIET
 from harness.wire_tls import TlsClient, context
 
