@@ -251,8 +251,8 @@ class Server:
 		shutil.rmtree(self.folder, ignore_errors=True)
 
 
-class Relay:
-	"""with Relay(program) as r: tests/bench/relay, in the place of a Server."""
+class RelayProcess:
+	"""with RelayProcess(program) as r: tests/bench/relay, in the place of a Server."""
 
 	def __init__(self, program):
 		with socket.create_server(("127.0.0.1", 0)) as listener:

@@ -100,13 +100,15 @@ class Relay:
 			back.join()
 			self.greetings.pop(near, None)
 
-	@staticmethod
-	def copy(source, sink):
+	def copy(self, source, sink):
 		with contextlib.suppress(OSError):
 			sink.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
 			while data := source.recv(1 << 18):
-				sink.sendall(data)
+				self.forward(sink, data)
 		hang_up(source, sink)
+
+	def forward(self, sink, data):
+		sink.sendall(data)
 
 
 class Cluster(contextlib.ExitStack):

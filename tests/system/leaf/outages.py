@@ -11,8 +11,6 @@ import contextlib
 import os
 import random
 import select
-import socket
-import threading
 import time
 
 from harness import LONG, Failure, add, equal, main, seconds, true, wait_until
@@ -20,6 +18,7 @@ from harness.certs import Authority
 from harness.claims import ask
 from harness.leaves import block, client, listener, port, start
 from harness.mqtt import CONNACK, PUBACK, PUBCOMP, PUBREC, PUBREL, Device
+from harness.topology import Relay, hang_up
 from harness.web import page
 from harness.wire import parse_msgs
 
@@ -47,43 +46,32 @@ def jetstream(domain):
 	return f"jetstream {{ domain: {domain}, store_dir: data }}\n"
 
 
-class Cable(contextlib.closing):
-	"""A relay to the port `target`.  cut() ends its connections, with whatever is under way, and refuses new ones for a while."""
+class Cable(Relay, contextlib.closing):
+	"""cut() ends its connections, with whatever is under way, and refuses new ones for a while."""
 
 	def __init__(self):
-		super().__init__(self)
-		self.listener, self.ends, self.target, self.down_until = socket.create_server(("127.0.0.1", 0)), [], None, 0
-		self.port = self.listener.getsockname()[1]
-		threading.Thread(target=self.serve, daemon=True).start()
+		self.ends, self.down_until = [], 0
+		Relay.__init__(self)
+		contextlib.closing.__init__(self, self)
 
-	def serve(self):
-		with contextlib.suppress(OSError):
-			while near := self.listener.accept()[0]:
-				if self.target is None or time.monotonic() < self.down_until:
-					near.close()
-					continue
-				pair = near, socket.create_connection(("127.0.0.1", self.target))
-				self.ends += pair
-				for ends in (pair, pair[::-1]):
-					threading.Thread(target=self.copy, args=ends, daemon=True).start()
+	def serve(self, near):
+		if self.target is None or time.monotonic() < self.down_until:
+			near.close()
+		else:
+			super().serve(near)
 
-	@staticmethod
-	def copy(source, sink):
-		with contextlib.suppress(OSError):
-			sink.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-			while data := source.recv(65536):
-				sink.sendall(data)
-			sink.shutdown(socket.SHUT_RDWR)
+	def copy(self, source, sink):
+		self.ends += source, sink
+		super().copy(source, sink)
 
 	def cut(self, duration=0):
 		self.down_until = time.monotonic() + duration
 		while self.ends:
-			with contextlib.suppress(OSError):
-				self.ends.pop().shutdown(socket.SHUT_RDWR)
+			hang_up(self.ends.pop())
 
 	def close(self):
 		self.cut()
-		self.listener.close()
+		super().close()
 
 
 class Network(contextlib.ExitStack):

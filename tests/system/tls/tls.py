@@ -1,5 +1,6 @@
 """TLS of clients and of monitoring, and how a connection begins (client.md 2)."""
 
+import contextlib
 import http.client
 import json
 import os
@@ -16,6 +17,7 @@ import warnings
 from harness.certs import Authority
 from harness import Failure, WORKERS, add, equal, factor, main, seconds, test, true, wait_until
 from harness.operate import reload
+from harness.topology import Relay
 from harness.web import page
 from harness.wire import QUIET, Client
 from harness.wire_tls import TlsClient, context
@@ -510,44 +512,22 @@ def many_messages(server):
 		sender.join()
 
 
-class Relay:
-	"""Passes bytes between a client and the server, `size` at a time towards the server."""
+class SplittingRelay(Relay):
+	"""Passes bytes between a client and the server, `size` at a time."""
 
 	def __init__(self, server, size):
-		self.listener = socket.create_server(("127.0.0.1", 0))
-		self.port = self.listener.getsockname()[1]
-		self.size = size
-		self.server_port = server.port
-		threading.Thread(target=self.run, daemon=True).start()
+		super().__init__()
+		self.target, self.size = server.port, size
 
-	def run(self):
-		a = self.listener.accept()[0]
-		b = socket.create_connection(("127.0.0.1", self.server_port))
-		b.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-		try:
-			while True:
-				for s in select.select([a, b], [], [])[0]:
-					data = s.recv(65536)
-					if not data:
-						return
-					if s is b:
-						a.sendall(data)
-						continue
-					for i in range(0, len(data), self.size):
-						b.sendall(data[i:i + self.size])
-		except OSError:
-			pass
-		finally:
-			a.close()
-			b.close()
-			self.listener.close()
+	def forward(self, sink, data):
+		for i in range(0, len(data), self.size):
+			sink.sendall(data[i:i + self.size])
 
 
 @test(workers=(1, 2), config=block())
 def byte_by_byte(server):
 	for size in (1, 3, 1000):
-		relay = Relay(server, size)
-		with TlsClient(relay.port, QUIET) as c:
+		with contextlib.closing(SplittingRelay(server, size)) as relay, TlsClient(relay.port, QUIET) as c:
 			c.sub("a")
 			c.pub("a", "hello")
 			c.expect("MSG a 1 5\r\nhello\r\n")
