@@ -1,21 +1,14 @@
-"""A JetStream client, and scenarios: test cases that run side by side, because most of them wait for timers.
-
-Each scenario has an account of its own on a shared server, or a whole server if it names a configuration.
-"""
+"""The JetStream client of all tests, and helpers for its requests and replies."""
 
 import base64
 import collections
-import contextlib
 import json
 import os
 import signal
-import sys
 import time
-from concurrent.futures import ThreadPoolExecutor
 from datetime import UTC, datetime
 
-from harness import Bystander, Failure, Server, Skip, add, equal, is_peer, true, wait_until
-from harness.runner import TIMEOUTS, announce_repeat
+from harness import Failure, equal, true, wait_until
 from harness.wire import HEADERS, Client
 
 MS, SECOND = 10**6, 10**9
@@ -253,51 +246,3 @@ class JetStream(Client):
 
 def seqs(messages):
 	return [m.seq for m in messages]
-
-
-Scenario = collections.namedtuple("Scenario", "name function config limits natsd_only")
-_waiting, _outcomes = [], {}
-
-
-def _play(s, shared):
-	if s.natsd_only and is_peer():
-		raise Skip("only for natsd")
-	with contextlib.ExitStack() as stack:
-		server = shared if s.config is None else stack.enter_context(Server(s.config, workers=2, http=True))
-		s.function(stack.enter_context(JetStream(server, s.name if s.config is None else None)))
-
-
-def _play_together(scenarios):
-	accounts = "".join(f"{s.name} {{ users: [{{user: {s.name}, pass: {s.name}}}], jetstream: {s.limits} }}\n"
-	                   for s in scenarios if s.config is None)
-	with (
-		Server(settings(other=f"accounts {{\n{accounts}}}"), workers=2, http=True, start=bool(accounts)) as shared,
-		Bystander() as machine,
-		ThreadPoolExecutor(len(scenarios)) as pool,
-	):
-		futures = {s.name: pool.submit(_play, s, shared) for s in scenarios}
-	# The runner repeats the first scenario itself.  Any other that has no outcome runs again.
-	for name, future in futures.items():
-		if name != scenarios[0].name and machine.late >= Bystander.LONG and isinstance(future.exception(), TIMEOUTS):
-			announce_repeat(name, machine.late, future.exception())
-		else:
-			_outcomes[name] = future
-
-
-def _report(s):
-	"""The first case plays all scenarios, or only itself if the command line selects cases."""
-	if s.name not in _outcomes:
-		others = [other for other in _waiting if other is not s and len(sys.argv) == 1]
-		_waiting.clear()
-		_play_together([s, *others])
-	_outcomes.pop(s.name).result()
-
-
-def scenario(config=None, limits="on", natsd_only=False):
-	"""Declares a case that is called with a JetStream client.  limits: of its account on the shared server."""
-	def declare(function):
-		s = Scenario(function.__name__, function, config, limits, natsd_only)
-		_waiting.append(s)
-		add(s.name, lambda: _report(s), server=False)
-		return function
-	return declare

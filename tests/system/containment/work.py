@@ -10,8 +10,9 @@ import re
 import signal
 
 from harness import equal, main, true, wait_until
-from harness.jetstream import code, has, in_batch, scenario, seqs, settings
+from harness.jetstream import code, has, in_batch, seqs, settings
 from harness.operate import reload
+from harness.scenario import scenario
 from harness.web import health, metric, metrics, page
 
 COUNT, TENANTS = 24000, 40

@@ -2,8 +2,9 @@
 """Acknowledgements, exhausted deliveries, resets, and consumers whose stream changes under them."""
 
 from harness import equal, main, true
-from harness.jetstream import MS, SECOND, STORAGES, code, dead_letters, has, scenario, seqs, settings
+from harness.jetstream import MS, SECOND, STORAGES, code, dead_letters, has, seqs, settings
 from harness.operate import reload
+from harness.scenario import scenario
 
 
 def prepare(js, count, retention="limits", **config):
@@ -289,4 +290,5 @@ def both_forms_of_ack_subject(js):
 	js.settles(ack_floor=(3, 3))
 
 
-main()
+if __name__ == "__main__":  # replicated/scenarios.py borrows the scenarios
+	main()

@@ -4,7 +4,8 @@
 import time
 
 from harness import equal, main, seconds
-from harness.jetstream import SECOND, STORAGES, JetStream, becomes, code, from_now, has, scenario, seqs, settings
+from harness.jetstream import SECOND, STORAGES, JetStream, becomes, code, from_now, has, seqs, settings
+from harness.scenario import scenario
 
 WITH_SYSTEM = """accounts { A { users: [{user: A, pass: A}], jetstream: on }, B { users: [{user: B, pass: B}], jetstream: on }
 	SYS { users: [{user: SYS, pass: SYS}] } }, system_account: SYS, no_auth_user: A"""
@@ -300,4 +301,5 @@ def purge_bounds(js):
 		has(js.state(), messages=1, last_seq=8)
 
 
-main()
+if __name__ == "__main__":  # replicated/scenarios.py borrows the scenarios
+	main()

@@ -4,7 +4,8 @@
 import time
 
 from harness import equal, main, true
-from harness.jetstream import STORAGES, code, has, in_batch, scenario, seqs, settings
+from harness.jetstream import STORAGES, code, has, in_batch, seqs, settings
+from harness.scenario import scenario
 
 START, APPEND, COMMIT, COMMIT_EMPTY, PING = range(5)
 WRONG_STREAM = {"Nats-Expected-Stream": "X"}
@@ -240,4 +241,5 @@ def trace_only_is_a_gap(js):
 	Fast(js, "a").send(1, START, flow(0)).send(2, APPEND, headers=traced).send(3, APPEND, gap(2, 3), done(1, 1))
 
 
-main()
+if __name__ == "__main__":  # replicated/scenarios.py borrows the scenarios
+	main()

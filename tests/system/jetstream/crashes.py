@@ -8,19 +8,8 @@ import signal
 import time
 
 from harness import LONG, Skip, equal, gone, kill_quietly, main, proc_stat, tree, wait_until
-from harness.jetstream import (
-	MS,
-	STORAGES,
-	JetStream,
-	code,
-	dead_letters,
-	from_now,
-	has,
-	in_batch,
-	scenario,
-	schedule,
-	settings,
-)
+from harness.jetstream import MS, STORAGES, JetStream, code, dead_letters, from_now, has, in_batch, schedule, settings
+from harness.scenario import scenario
 from harness.web import page
 
 SEED = int(os.environ.get("NATSD_SEED") or random.randrange(1 << 32))

@@ -6,7 +6,8 @@ import re
 import time
 
 from harness import LONG, equal, main, read_text, seconds, true
-from harness.jetstream import MS, SECOND, becomes, code, from_now, has, scenario, seqs, settings
+from harness.jetstream import MS, SECOND, becomes, code, from_now, has, seqs, settings
+from harness.scenario import scenario
 
 HEARTBEAT = "100 Idle Heartbeat"
 
@@ -355,4 +356,5 @@ def restart_of_natsd_js(js):
 	equal(waiting.next().seq, 2)
 
 
-main()
+if __name__ == "__main__":  # replicated/scenarios.py borrows the scenarios
+	main()

@@ -2,7 +2,8 @@
 """Absurd and very large values are accepted or refused, and end no process: that would fail the server's final check."""
 
 from harness import equal, main, true
-from harness.jetstream import MS, STORAGES, becomes, code, dead_letters, has, in_batch, scenario, schedule, settings
+from harness.jetstream import MS, STORAGES, becomes, code, dead_letters, has, in_batch, schedule, settings
+from harness.scenario import scenario
 
 NUMBERS = (0, -1, 2**31, 2**32, 2**62, 2**63 - 2, 2**63 - 1, 2**63, 2**64 - 2, 2**64 - 1, 2**64, -2**63, "1e9", "+1")
 LONG_SUBJECTS = ("s." + "x" * 5000, "s." + "x" * 60000, "s" + ".x" * 30000, "s." + "x" * 70000)
@@ -180,4 +181,5 @@ def largest_messages(js):
 			js.api("STREAM.DELETE." + name)
 
 
-main()
+if __name__ == "__main__":  # replicated/scenarios.py borrows the scenarios
+	main()

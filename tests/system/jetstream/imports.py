@@ -2,7 +2,8 @@
 """The account B uses the JetStream of the account A through imports."""
 
 from harness import equal, main
-from harness.jetstream import JetStream, becomes, has, in_batch, scenario, seqs, settings
+from harness.jetstream import JetStream, becomes, has, in_batch, seqs, settings
+from harness.scenario import scenario
 
 CONFIG = settings(other="""no_auth_user: A, accounts {
 	A { users: [{user: A, pass: A}], jetstream: on, exports: [

@@ -8,7 +8,8 @@ import statistics
 
 from harness import LONG, equal, gone, kill_quietly, main, proc_stat, tree, true, wait_until
 from harness.build import SANITIZED
-from harness.jetstream import MS, SECOND, becomes, code, has, scenario, seqs, settings
+from harness.jetstream import MS, SECOND, becomes, code, has, seqs, settings
+from harness.scenario import scenario
 
 HINTS = 32  # ORDER_HINTS: behind so many held messages of a key the store is searched
 
@@ -264,4 +265,5 @@ def stuck_key_takes_no_memory(js):
 	equal(seqs(available(js)), [2])
 
 
-main()
+if __name__ == "__main__":  # replicated/scenarios.py borrows the scenarios
+	main()

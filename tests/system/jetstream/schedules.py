@@ -7,7 +7,8 @@ from datetime import datetime
 from zoneinfo import ZoneInfo
 
 from harness import Skip, equal, main, seconds, true
-from harness.jetstream import becomes, code, from_now, has, scenario, schedule, settings
+from harness.jetstream import becomes, code, from_now, has, schedule, settings
+from harness.scenario import scenario
 
 PAST = "@at 2020-01-01T00:00:00Z"
 
@@ -128,4 +129,5 @@ def survive_a_restart(js):
 	has(js.push("T", filter_subject="s.tick", deliver_policy="new").next().headers, **{"Nats-Scheduler": "s.often"})
 
 
-main()
+if __name__ == "__main__":  # replicated/scenarios.py borrows the scenarios
+	main()

@@ -7,7 +7,8 @@ import string
 import time
 
 from harness import equal, main, true, wait_until
-from harness.jetstream import SECOND, STORAGES, becomes, code, has, scenario, seqs, settings
+from harness.jetstream import SECOND, STORAGES, becomes, code, has, seqs, settings
+from harness.scenario import scenario
 from harness.web import page
 
 ORIGIN = {"name": "S"}
@@ -356,4 +357,5 @@ def mirror_answers_direct_gets(js):
 	becomes(lambda: js.request("$JS.API.DIRECT.GET.S", {"seq": 1}).headers.get("Nats-Stream"), "M")
 
 
-main()
+if __name__ == "__main__":  # replicated/scenarios.py borrows the scenarios
+	main()

@@ -9,7 +9,8 @@ import random
 import time
 
 from harness import LONG, equal, main, true
-from harness.jetstream import MS, STORAGES, becomes, code, dead_letters, has, scenario, settings
+from harness.jetstream import MS, STORAGES, becomes, code, dead_letters, has, settings
+from harness.scenario import scenario
 from harness.web import page
 
 SEED = int(os.environ.get("NATSD_SEED") or random.randrange(1 << 32))

@@ -10,8 +10,9 @@ from datetime import datetime
 
 from harness import LONG, Server, Skip, build_dir, equal, main, seconds, test, true, volatile_disk
 from harness.cluster import ACCOUNTS, META, Cluster
-from harness.jetstream import SECOND, JetStream, becomes, code, dead_letters, from_now, has, scenario, settings
+from harness.jetstream import SECOND, JetStream, becomes, code, dead_letters, from_now, has, settings
 from harness.operate import reload
+from harness.scenario import scenario
 from harness.topology import nats_server
 from harness.web import get, page
 

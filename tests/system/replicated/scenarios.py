@@ -4,14 +4,12 @@
 They share one cluster.
 """
 
-import itertools
-import runpy
-import sys
-from concurrent.futures import ThreadPoolExecutor
+import contextlib
 
-import harness
-from harness import jetstream
-from harness.cluster import META, Cluster, eventually
+from harness import LONG, SOURCE, main
+from harness.cluster import ACCOUNTS, META, Cluster, eventually
+from harness.jetstream import JetStream
+from harness.scenario import Troupe, accounts_of, borrow
 from harness.web import page
 
 FILES = ("acks", "api", "batches", "delivery", "extremes", "order", "schedules", "sources")
@@ -35,7 +33,7 @@ SINGLE = {
 HEAVY = ("atomic_megabytes", "atomic_rollup_of_many", "subject_pages", "stream_pages", "inactive_short_threshold")
 
 
-class Replicated(jetstream.JetStream):
+class Replicated(JetStream):
 	"""Waits for what a cluster does a moment later, and one server at once."""
 
 	def __init__(self, node, account, servers):
@@ -77,42 +75,25 @@ class Replicated(jetstream.JetStream):
 		return super().try_stream(name, verb, **{"num_replicas": 3} | config)
 
 
-class Accounts(Cluster):
-	def create(self):
-		super().create()
-		accounts = "".join(f"{s.name} {{ users: [{{user: {s.name}, pass: {s.name}}}], jetstream: {s.limits} }}\n" for s in chosen)
-		for node in self.servers:
-			node.configure(node.text.replace("accounts {\n", "accounts {\n" + accounts, 1))
+@contextlib.contextmanager
+def one_cluster(scenarios):
+	class Accounts(Cluster):
+		accounts = ACCOUNTS.replace("accounts {\n", "accounts {\n" + accounts_of(scenarios), 1)
 
-
-def collect():
-	"""Loads the files without declaring or running their cases."""
-	jetstream.add, main = lambda *_, **__: None, harness.main
-	harness.main = lambda: None
-	for name in FILES:
-		runpy.run_path(str(harness.SOURCE / f"tests/system/jetstream/{name}.py"))
-	harness.main = main
-	return [s for s in jetstream._waiting if s.config is None and s.name not in (*SINGLE, *(() if harness.LONG else HEAVY))]
-
-
-def play_together(scenarios):
 	def play(s):
 		with Replicated(node, s.name, c.servers) as js:
 			s.function(js)
-	with Accounts() as c, ThreadPoolExecutor(8) as pool:
-		node = c.leader(META)
-		outcomes.update({s.name: pool.submit(play, s) for s in scenarios})
-		if any(outcomes[s.name].exception() for s in scenarios):
+		passed.add(s.name)
+	with Accounts() as c:
+		node, passed = c.leader(META), set()
+		yield play
+		if len(passed) < len(scenarios):
 			print(*(f"# {n}: {line}" for n in c.servers for line in n.log().splitlines() if "[INF]" not in line), sep="\n")
 
 
-def report(s):
-	if s.name not in outcomes:
-		play_together(chosen if len(sys.argv) == 1 and s is chosen[0] and not next(rounds) else [s])
-	outcomes.pop(s.name).result()
-
-
-chosen, outcomes, rounds = collect(), {}, itertools.count()
-for scenario in chosen:
-	harness.add(scenario.name, lambda s=scenario: report(s), server=False, natsd_only=True)
-harness.main()
+troupe = Troupe(one_cluster, at_once=8)
+for name in FILES:
+	for s in borrow(SOURCE / f"tests/system/jetstream/{name}.py"):
+		if s.config is None and s.name not in SINGLE and (LONG or s.name not in HEAVY):
+			troupe.add(s, natsd_only=True)
+main()
