@@ -10,7 +10,6 @@ import json
 import os
 import random
 import re
-import select
 import shutil
 import signal
 import socket
@@ -40,7 +39,7 @@ from harness import (
 	volatile_disk,
 	wait_until,
 )
-from harness.jetstream import JetStream, Message, becomes, code
+from harness.jetstream import JetStream, becomes, code
 from harness.web import health, page, raftz
 
 META = "_meta_"
@@ -68,6 +67,8 @@ def verb_for(asset, verb):
 class Session(JetStream):
 	"""In a cluster a request may get several replies or none, so each has a reply subject of its own."""
 
+	chunk_size = 1 << 16
+
 	def open(self):
 		super().open()
 		self.prefix, self.numbers = self.replies.subject, itertools.count()
@@ -78,34 +79,10 @@ class Session(JetStream):
 			raise Timeout("no message")
 		return super().msg(timeout)
 
-	def has_message(self, end):
-		while True:
-			self._skip_pings()
-			if b"\r\n" not in self.buffer:
-				if not select.select([self.socket], [], [], max(0, end - time.monotonic()))[0]:
-					return False
-				self._more(self._deadline(), "a message")
-			elif self.buffer.startswith(b"INFO "):
-				self.line()
-			else:
-				return True
-
-	def poll(self, inbox, timeout):
-		"""The inbox's next message, or None."""
-		end = time.monotonic() + timeout
-		while not inbox.queue and self.has_message(end):
-			m = self.msg()
-			message = Message(m.subject, m.header, m.payload, m.reply)
-			self.inboxes[m.sid].queue.append(message)
-		return inbox.queue.popleft() if inbox.queue else None
-
 	def attempt(self, subject, body="", headers=None, timeout=1):
 		"""The first reply, or None."""
 		reply = f"{self.prefix}.{next(self.numbers)}"
-		if isinstance(body, bytes):
-			self.pub(subject, body, reply)
-		else:
-			self.post(subject, body, headers, reply)
+		self.post(subject, body, headers, reply)
 		while (m := self.poll(self.replies, timeout)) and m.subject != reply:
 			pass
 		return m
@@ -158,28 +135,6 @@ class Session(JetStream):
 			first = self.poll(inbox, seconds(6))
 			return first and not first.status and [first, *inbox.take(batch - 1)]
 		return eventually(served, "a delivery")
-
-	def backup(self, name="S"):
-		"""The body of the matching restore request, and the archive."""
-		inbox = self.listen()
-		return self.download(inbox, self.api("STREAM.SNAPSHOT." + name, {"deliver_subject": inbox.subject}))
-
-	def download(self, inbox, reply):
-		"""The rest of backup(), after that reply to its request."""
-		chunks = []
-		while (m := eventually(lambda: self.poll(inbox, 1), "a chunk")).payload:
-			chunks.append(m.payload)
-			if m.reply:
-				self.pub(m.reply)
-		true(m.status in ("", "204"), m.status)
-		return {key: reply[key] for key in ("config", "state")}, b"".join(chunks)
-
-	def upload(self, request, archive):
-		"""A restore without its end.  Returns the subject for that."""
-		subject = self.api("STREAM.RESTORE." + request["config"]["name"], request)["deliver_subject"]
-		for at in range(0, len(archive), 1 << 16):
-			self.request(subject, archive[at:at + (1 << 16)])
-		return subject
 
 	def restore(self, request, archive):
 		"""The last request is not repeated: its reply may wait for consumers to gain their replicas."""

@@ -4,6 +4,7 @@ import base64
 import collections
 import json
 import os
+import select
 import signal
 import time
 from datetime import UTC, datetime
@@ -58,7 +59,7 @@ class Message:
 	def __init__(self, subject, header, payload, reply=None):
 		first, *lines = header.decode(errors="replace").split("\r\n")
 		self.subject, self.reply, self.text = subject, reply, payload.decode(errors="replace")
-		self.payload = payload
+		self.header, self.payload = header, payload
 		self.status = first[len("NATS/1.0 "):]
 		self.headers = {name: value.strip() for name, _, value in (line.partition(":") for line in lines if line)}
 		self.seq = self.time = None
@@ -67,6 +68,7 @@ class Message:
 
 	@property
 	def json(self):
+		true(self.payload, f"an empty message on {self.subject} instead of JSON, with the status {self.status!r}")
 		return json.loads(self.text)
 
 
@@ -78,8 +80,7 @@ class Inbox:
 
 	def next(self):
 		while not self.queue:
-			m = self.js.msg()
-			self.js.inboxes[m.sid].queue.append(Message(m.subject, m.header, m.payload, m.reply))
+			self.js.receive()
 		return self.queue.popleft()
 
 	def take(self, count):
@@ -96,6 +97,8 @@ class Inbox:
 
 class JetStream(Client):
 	"""Headers are dicts.  A user's password is its name.  The stream is S and the consumer C unless others are named."""
+
+	chunk_size = 3000  # of a restore
 
 	def __init__(self, server, user=None):
 		self.server, self.user = server, user
@@ -115,6 +118,29 @@ class JetStream(Client):
 		self.buffer = early + self.buffer
 		return early
 
+	def receive(self):
+		m = self.msg()
+		self.inboxes[m.sid].queue.append(Message(m.subject, m.header, m.payload, m.reply))
+
+	def has_message(self, end):
+		while True:
+			self._skip_pings()
+			if b"\r\n" not in self.buffer:
+				if not select.select([self.socket], [], [], max(0, end - time.monotonic()))[0]:
+					return False
+				self._more(self._deadline(), "a message")
+			elif self.buffer.startswith(b"INFO "):
+				self.line()
+			else:
+				return True
+
+	def poll(self, inbox, timeout):
+		"""The inbox's next message, or None."""
+		end = time.monotonic() + timeout
+		while not inbox.queue and self.has_message(end):
+			self.receive()
+		return inbox.queue.popleft() if inbox.queue else None
+
 	def listen(self, subject=None):
 		return Inbox(self, subject or f"_INBOX.{os.urandom(6).hex()}")
 
@@ -122,7 +148,8 @@ class JetStream(Client):
 		return self.listen(f"$JS.EVENT.ADVISORY.{kind}.>")
 
 	def post(self, subject, body="", headers=None, reply=None):
-		payload = (body if isinstance(body, str) else json.dumps(body)).encode()
+		"""A body that is neither text nor bytes is sent as JSON."""
+		payload = body if isinstance(body, bytes) else (body if isinstance(body, str) else json.dumps(body)).encode()
 		if headers:
 			lines = "".join(f"{name}: {value}\r\n" for name, value in headers.items())
 			self.hpub(subject, f"NATS/1.0\r\n{lines}\r\n".encode(), payload, reply)
@@ -132,6 +159,16 @@ class JetStream(Client):
 	def request(self, subject, body="", headers=None):
 		self.post(subject, body, headers, self.replies.subject)
 		return self.replies.next()
+
+	def pipeline(self, requests):
+		"""Sends (subject, payload) pairs, 500 at a time; none may fail."""
+		inbox = self.listen()
+		frames = [f"PUB {s} {inbox.subject} {len(p)}\r\n".encode() + p + b"\r\n" for s, p in requests]
+		for at in range(0, len(frames), 500):
+			self.send(b"".join(frames[at:at + 500]))
+			for reply in inbox.take(len(frames[at:at + 500])):
+				self.checked(reply.json)
+		inbox.close()
 
 	def ask(self, verb, body=""):
 		return self.request("$JS.API." + verb, body).json
@@ -155,8 +192,8 @@ class JetStream(Client):
 	def stream(self, name="S", verb="CREATE", **config):
 		return self.checked(self.try_stream(name, verb, **config))
 
-	def state(self, stream="S"):
-		return self.api("STREAM.INFO." + stream)["state"]
+	def state(self, stream="S", **options):
+		return self.api("STREAM.INFO." + stream, options or "")["state"]
 
 	def reaches(self, stream, messages):
 		becomes(lambda: self.state(stream)["messages"], messages, timeout=60)
@@ -174,6 +211,11 @@ class JetStream(Client):
 			*most, last = range(start, min(start + 10000, first + count))
 			self.send("".join(f"PUB {subject.format(n)} {len(str(n))}\r\n{n}\r\n" for n in most))
 			self.store(subject.format(last), body=str(last))
+
+	def get(self, stream, seq):
+		"""A stored message's payload, or None."""
+		message = self.ask("STREAM.MSG.GET." + stream, {"seq": seq}).get("message")
+		return message and base64.b64decode(message.get("data", ""))
 
 	def contents(self, stream="S", subject=">"):
 		found = []
@@ -227,6 +269,46 @@ class JetStream(Client):
 
 	def ack(self, message, verb="+ACK"):
 		equal(self.request(message.reply, verb).status, "")
+
+	# ---- backups ----
+
+	def backup(self, name="S", **options):
+		"""The body of the matching restore request, and the archive."""
+		return self.download(*self.begin_backup(name, **options))
+
+	def begin_backup(self, name="S", **options):
+		"""The inbox of the chunks, and the reply."""
+		inbox = self.listen()
+		return inbox, self.api("STREAM.SNAPSHOT." + name, {"deliver_subject": inbox.subject, **options})
+
+	def chunks(self, inbox):
+		"""The remaining messages of a backup, the empty one at its end included."""
+		found = []
+		while not found or found[-1].payload:
+			found.append(inbox.next())
+			if found[-1].reply:
+				self.pub(found[-1].reply)
+		return found
+
+	def download(self, inbox, reply):
+		"""The rest of backup(), after begin_backup()."""
+		chunks = self.chunks(inbox)
+		true(chunks[-1].status in ("", "204"), chunks[-1].status)
+		return {key: reply[key] for key in ("config", "state")}, b"".join(m.payload for m in chunks)
+
+	def restore(self, request, archive):
+		return self.request(self.upload(request, archive)).json
+
+	def upload(self, request, archive):
+		"""A restore without its end.  Returns the subject for that."""
+		subject = self.api("STREAM.RESTORE." + request["config"]["name"], request)["deliver_subject"]
+		self.send_chunks(subject, archive)
+		return subject
+
+	def send_chunks(self, subject, data):
+		for at in range(0, len(data), self.chunk_size):
+			reply = self.request(subject, data[at:at + self.chunk_size])
+			equal((reply.header, reply.payload), (b"", b""), "the reply to a chunk")
 
 	# ---- for a scenario with a server of its own ----
 

@@ -5,7 +5,7 @@ import collections
 import re
 
 from harness import equal, wait_until
-from harness.claims import ask
+from harness.jetstream import JetStream
 from harness.wire import HEADERS, Client
 
 CONNECT, CONNACK, PUBLISH, PUBACK, PUBREC, PUBREL, PUBCOMP = 0x10, 0x20, 0x30, 0x40, 0x50, 0x62, 0x70
@@ -255,8 +255,8 @@ def nats(server, subject=None, **login):
 
 
 def api(server, operation, body=b""):
-	with nats(server) as c:
-		return ask(c, "$JS.API." + operation, body)
+	with JetStream(server) as js:
+		return js.ask(operation, body)
 
 
 def state(server, stream):

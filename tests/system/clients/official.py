@@ -16,7 +16,8 @@ from harness.certs import Authority
 from harness.nkeys import Key
 from harness.transcripts import streams
 from harness import Failure, Skip, add, build_dir, equal, main, seconds, true, wait_until
-from harness.operate import JS, Session
+from harness.jetstream import JetStream
+from harness.operate import JS
 from harness.wire import Client
 
 DIR = os.environ.get("NATSD_CLIENTS_DIR") or os.path.join(build_dir(), "clients")
@@ -318,7 +319,7 @@ def through_restarts(server):
 			for program, rounds in [(p, p.output.count("ROUND")) for p in programs]:
 				program.wait_for("ROUND %d\n" % (rounds + 1))
 			server.restart_role("js")
-		with Session(server) as session:
+		with JetStream(server) as session:
 			session.pub("stop")
 			session.flush()
 		for program in programs:

@@ -187,9 +187,8 @@ def log_levels_change_at_once_14_5(server):
 		c.pub("subject.of.note", "payload")
 		c.flush()
 		reload(server, talk.config)
-		talk.turn += 1
 		return lines()[before:]
-	talk.turn, talk.config, talk.clients = 1, "debug: true\n", []
+	talk.config, talk.clients = "debug: true\n", []
 	equal([line for line in talk() if "[DBG]" in line or "[TRC]" in line], [])
 	talk.config = "debug: true\ntrace: true\n"
 	said = talk()

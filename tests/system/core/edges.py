@@ -10,6 +10,7 @@ import subprocess
 import tempfile
 
 from harness import Server, claims, equal, main, seconds, server_binary, test, true, wait_until
+from harness.jetstream import JetStream
 from harness.operate import reload
 from harness.web import page
 from harness.wire import HEADERS, QUIET, Client
@@ -89,11 +90,6 @@ def pages_of_lists_fit_together(server):
 	      [(cid, sid) for cid in cids[::2] for sid in "ab"])
 
 
-def ask(c, verb, **body):
-	c.pub("$JS.API." + verb, json.dumps(body) if body else "", reply="inbox")
-	return json.loads(c.msg().payload)
-
-
 @test(workers=(2,), server=False)
 def trace_into_a_stream(workers):
 	def trace(more):
@@ -103,17 +99,21 @@ def trace_into_a_stream(workers):
 		return stream.get("subject"), stream.get("error")
 
 	with tempfile.TemporaryDirectory() as store, Server("", workers, ("-js", "-sd", store)) as server:
-		admin, c = Client(server, HEADERS), Client(server, HEADERS)
+		js, c = JetStream(server), Client(server, HEADERS)
 		c.sub("inbox")
-		ask(c, "STREAM.CREATE.S", name="S", subjects=["in"], storage="memory",
-		    subject_transform={"src": "in", "dest": "kept"})
+		js.stream(subjects=["in"], storage="memory", subject_transform={"src": "in", "dest": "kept"})
 		equal(trace("Nats-Trace-Only: true"), ("kept", None))
 		equal(trace("Nats-Msg-Id: 1"), ("kept", None))
 		equal(trace("Nats-Msg-Id: 1"), (None, "msgid is duplicate"))
 		equal(trace("Nats-Expected-Stream: T"), (None, "expected stream does not match"))
-		admin.sub("inbox")
-		stored = ask(admin, "STREAM.MSG.GET.S", last_by_subj="kept")["message"]
+		stored = js.api("STREAM.MSG.GET.S", {"last_by_subj": "kept"})["message"]
 		equal((stored["seq"], b"trace disabled" in base64.b64decode(stored["hdrs"])), (1, True))
+
+
+def ask(c, verb, **body):
+	"""With the one inbox that the user may have."""
+	c.pub("$JS.API." + verb, json.dumps(body) if body else "", reply="inbox")
+	return json.loads(c.msg().payload)
 
 
 @test(server=False)

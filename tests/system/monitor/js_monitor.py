@@ -8,7 +8,8 @@ import time
 from pathlib import Path
 
 from harness import equal, main, proc_stat, test, true, wait_until
-from harness.operate import JS, Session, contains
+from harness.jetstream import JetStream
+from harness.operate import JS, contains
 from harness.web import get, page
 
 CONFIG = """
@@ -34,12 +35,12 @@ DASHBOARD_JETSTREAM = ("consumer_delivered_consumer_seq", "consumer_num_ack_pend
 
 
 def fill(server):
-	with Session(server, "A") as a, Session(server, "B") as b:
-		a.add_stream("S", max_bytes=4096)
-		a.add_consumer("S", "C", description='a "b"')
-		b.add_stream("M", storage="memory")
+	with JetStream(server, "A") as a, JetStream(server, "B") as b:
+		a.stream("S", subjects=["S"], max_bytes=4096)
+		a.consumer(description='a "b"')
+		b.stream("M", subjects=["M"], storage="memory")
 		for session, subject in ((a, "S"), (a, "S"), (b, "M")):
-			session.request(subject, "hello")
+			session.publish(subject, "hello")
 
 
 @test(config=CONFIG, http=True)
@@ -84,14 +85,14 @@ def jsz(server):
 
 @test(config=JS + "natsd { ring_bytes: 4MiB }", http=True, natsd_only=True)
 def large_jsz(server):
-	with Session(server) as s:
+	with JetStream(server) as s:
 		for n in range(100):
-			s.add_stream(f"S{n}", storage="memory", metadata={"text": "x" * 30000})
+			s.stream(f"S{n}", subjects=[f"S{n}"], storage="memory", metadata={"text": "x" * 30000})
 	streams = page(server, "/jsz?streams=1&config=1")["account_details"][0]["stream_detail"]
 	equal(sum(len(stream["config"]["metadata"]["text"]) for stream in streams), 3000000)
-	with Session(server) as s:
+	with JetStream(server) as s:
 		for n in range(50):
-			s.add_stream(f"T{n}", storage="memory", metadata={"text": "x" * 30000})
+			s.stream(f"T{n}", subjects=[f"T{n}"], storage="memory", metadata={"text": "x" * 30000})
 	contains(get(server, "/jsz?streams=1&config=1").body, "ask for fewer accounts or details")
 	true(re.search(r"jetstream_server_total_streams{.*} 150\n", get(server, "/metrics").body), "the totals")
 
@@ -127,23 +128,23 @@ def healthz_while_js_hangs(server):
 
 @test(config=JS, http=True, natsd_only=True)
 def damaged_stream_is_named(server):
-	with Session(server) as s:
+	with JetStream(server) as s:
 		for name in ("GOOD", "BAD"):
-			s.add_stream(name)
+			s.stream(name, subjects=[name])
 			for n in range(3):
-				s.request(name, f"payload {n} of {name}" + "." * 100000)
+				s.publish(name, f"payload {n} of {name}" + "." * 100000)
 	equal(server.stop(), 0)
 	for path in Path(server.dir, "data").rglob("*"):
 		if path.is_file() and b"payload 1 of BAD" in (data := path.read_bytes()):
 			path.write_bytes(data.replace(b"payload 1 of BAD", b"PAYLOAD 1 of BAD"))
 	server.start()
-	with Session(server) as s:
-		contains(s.request("$JS.API.STREAM.MSG.GET.BAD", {"seq": 2}), "error")
+	with JetStream(server) as s:
+		contains(s.ask("STREAM.MSG.GET.BAD", {"seq": 2}), "error")
 	wait_until(lambda: get(server, "/healthz").status == 503, "the fault")
 	contains(get(server, "/healthz").json()["error"], "'$G > BAD'")
 	equal([fault["stream"] for fault in page(server, "/jsz")["faults"]], ["BAD"])
 	equal(page(server, "/healthz?account=$G&stream=GOOD"), {"status": "ok"})
-	with Session(server) as s:
+	with JetStream(server) as s:
 		s.api("STREAM.PURGE.BAD", {"keep": 1})
 	equal(page(server, "/healthz"), {"status": "ok"})
 
@@ -151,17 +152,17 @@ def damaged_stream_is_named(server):
 @test(config=CONFIG)
 def system_requests(server):
 	fill(server)
-	with Session(server, "SYS") as s:
-		reply = s.request("$SYS.REQ.SERVER.PING", {"domain": "hub"})
+	with JetStream(server, "SYS") as s:
+		reply = s.request("$SYS.REQ.SERVER.PING", {"domain": "hub"}).json
 		equal([reply["server"][key] for key in ("domain", "jetstream", "flags")], ["hub", True, 7 if server.peer else 7 | 3 << 32])
 		js = reply["statsz"]["jetstream"]
 		equal((list(js), js["stats"], "store_dir" in js["config"]), (["config", "stats", "limits"], STATS, False))
-		data = s.request("$SYS.REQ.SERVER.PING.JSZ", {"account": "A", "consumer": True, "leader_only": True})["data"]
+		data = s.request("$SYS.REQ.SERVER.PING.JSZ", {"account": "A", "consumer": True, "leader_only": True}).json["data"]
 		equal(data["account_details"][0]["stream_detail"][0]["consumer_detail"][0]["name"], "C")
-		equal(s.request("$SYS.REQ.ACCOUNT.B.JSZ", {"streams": True})["data"]["stream_detail"][0]["name"], "M")
-		equal(s.request("$SYS.REQ.ACCOUNT.OFF.JSZ")["error"]["description"], 'account "OFF" not jetstream enabled')
+		equal(s.request("$SYS.REQ.ACCOUNT.B.JSZ", {"streams": True}).json["data"]["stream_detail"][0]["name"], "M")
+		equal(s.request("$SYS.REQ.ACCOUNT.OFF.JSZ").json["error"]["description"], 'account "OFF" not jetstream enabled')
 		for options, code in (({"account": "X"}, 404), ({"account": "X", "js-enabled-only": True}, 200)):
-			equal(s.request("$SYS.REQ.SERVER.PING.HEALTHZ", options)["data"]["status_code"], code)
+			equal(s.request("$SYS.REQ.SERVER.PING.HEALTHZ", options).json["data"]["status_code"], code)
 
 
 @test(config=CONFIG, http=True, natsd_only=True)
@@ -198,16 +199,15 @@ def delivery_latency(server):
 	def consumer(query):
 		return page(server, "/jsz?consumers=1" + query)["account_details"][0]["stream_detail"][0]["consumer_detail"][0]
 
-	with Session(server) as s:
-		s.add_stream("S")
+	with JetStream(server) as s:
+		s.stream("S", subjects=["S"])
 		before_store = time.time_ns()
-		s.request("S")
+		s.publish("S")
 		after_store = time.time_ns()
-		s.add_consumer("S", "C", sample_freq="100%")
+		s.consumer(sample_freq="100%")
 		true("p50_ns{" not in get(server, "/metrics").body, "a latency without a delivery")
 		least = time.time_ns() - after_store
-		s.pub("$JS.API.CONSUMER.MSG.NEXT.S.C", "1", s.inbox)
-		s.msg()
+		s.fetch()
 		most = time.time_ns() - before_store
 	true("delivery_latency" not in consumer(""), "natsd's own key was not asked for")
 	text = get(server, "/metrics").body
@@ -219,10 +219,10 @@ def delivery_latency(server):
 
 @test(config=JS, http=True, natsd_only=True)
 def mirrors_and_sources(server):
-	with Session(server) as s:
-		s.add_stream("A")
-		s.add_stream("B", mirror={"name": "A"})
-		s.add_stream("C", sources=[{"name": "A"}])
+	with JetStream(server) as s:
+		s.stream("A", subjects=["A"])
+		s.stream("B", mirror={"name": "A"})
+		s.stream("C", sources=[{"name": "A"}])
 	_, b, c = page(server, "/jsz?streams=1")["account_details"][0]["stream_detail"]
 	equal((b["mirror"]["name"], c["sources"][0]["name"]), ("A", "A"))
 	text = get(server, "/metrics").body

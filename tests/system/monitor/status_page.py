@@ -12,7 +12,8 @@ from pathlib import Path
 from harness import Server, Skip, build_dir, equal, main, read_text, seconds, test, true, wait_until
 from harness.chromium import chromium_command
 from harness.cluster import META, Cluster, eventually
-from harness.operate import JS, Session, contains, under
+from harness.jetstream import JetStream
+from harness.operate import JS, contains, under
 from harness.web import page
 from harness.wire import Client
 
@@ -54,12 +55,12 @@ def shows(server, *texts):
 @test(config=JS, http=True, natsd_only=True)
 def figures_and_hostile_names(server):
 	server.tolerant = True
-	with Session(server) as s, Client(server, {"verbose": False, "name": MARKUP}):
-		s.add_stream("<img", subjects=["s"])
-		s.add_consumer("<img", "&lt;")
+	with JetStream(server) as s, Client(server, {"verbose": False, "name": MARKUP}):
+		s.stream("<img", subjects=["s"])
+		s.consumer("&lt;", "<img")
 		os.kill(server.role("js"), signal.SIGKILL)
 		for _ in range(3):
-			s.request("s")
+			s.publish("s")
 		document = render(server)
 	contains(document, 'class="good">ok<')
 	true(re.search(r'id="age"[^>]*>updated \d s ago<', document), "the age of the data is not shown")
@@ -73,11 +74,11 @@ def figures_and_hostile_names(server):
 
 @test(config=JS, http=True, natsd_only=True)
 def what_is_held_up(server):
-	with Session(server) as s:
-		s.add_stream("M", mirror={"name": "<img"}, subjects=None)
-		s.add_stream("S")
+	with JetStream(server) as s:
+		s.stream("M", mirror={"name": "<img"})
+		s.stream("S", subjects=["S"])
 		for n in range(25):
-			s.add_consumer("S", f"C{n}", filter_subject="<img")
+			s.consumer(f"C{n}", "S", filter_subject="<img")
 		document = render(server)
 	rows = table(document, "held")
 	equal([rows[0][0], rows[0][-1]], ["Mirror of <img", "The stream <img does not exist."])
@@ -145,8 +146,8 @@ def a_nearly_full_disk(server):
 
 @test(config=JS, http=True, natsd_only=True)
 def an_offline_stream(server):
-	with Session(server) as s:
-		s.add_stream("S")
+	with JetStream(server) as s:
+		s.stream("S", subjects=["S"])
 	server.stop()
 	store = Path(server.dir, "data/natsd")
 	subprocess.run([Path(build_dir(), "tests/system/storage/set_config"), store.parent, "S", '{"novelty": 1}'],

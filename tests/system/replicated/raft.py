@@ -9,7 +9,8 @@ import signal
 import socket
 
 from harness import LONG, Server, Skip, equal, main, test, true, wait_until
-from harness.operate import JS, Session, contains, run
+from harness.jetstream import JetStream
+from harness.operate import JS, contains, run
 from harness.web import get
 
 ACCOUNTS = """accounts { A { jetstream: on, users: [{user: A, password: A}] }, S { users: [{user: S, password: S}] } }
@@ -36,8 +37,9 @@ def leader_of(servers, account="A"):
 
 
 def publish(server):
-	with Session(server, "A") as session:
-		return wait_until(lambda: (session.request("R") or {}).get("seq"), "an acknowledgement", every=0.02)
+	"""A new leader's interest may still be crossing a route."""
+	with JetStream(server, "A") as session:
+		return wait_until(lambda: not (m := session.request("R")).status and m.json.get("seq"), "an acknowledgement", every=0.02)
 
 
 @contextlib.contextmanager
@@ -54,8 +56,8 @@ def cluster(binaries=(None, None, None)):
 		servers = [stack.enter_context(Server(
 			f'{JS}{ACCOUNTS}server_name: n{i + 1}\ncluster {{ name: c, listen: "127.0.0.1:{port}", routes: {routes} }}\n',
 			binary=binary, http=True)) for i, (port, binary) in enumerate(zip(ports, binaries))]
-		with Session(leader_of(servers, "S"), "A") as session:
-			wait_until(lambda: "config" in (session.request("$JS.API.STREAM.CREATE.R", {"name": "R", "num_replicas": 3}) or {}),
+		with JetStream(leader_of(servers, "S"), "A") as session:
+			wait_until(lambda: "config" in session.try_stream("R", subjects=["R"], num_replicas=3),
 			           "the stream", every=0.1)
 		yield servers
 
@@ -84,7 +86,7 @@ def restarts_and_handovers():
 		leader = leader_of(servers)
 		equal(publish(leader), 3)
 
-		with Session(leader, "A"):
+		with JetStream(leader, "A"):
 			leader.signal(signal.SIGUSR2)
 			equal(publish(leader_of(others(servers, leader))), 4)
 			true(group(leader)["observer"], "a lame duck observes")
@@ -101,7 +103,7 @@ def replace_each_disk(servers):
 		shutil.rmtree(os.path.join(server.dir, "data"))
 		server.start()
 		leader_of(servers, "S")
-	with Session(leader_of(servers), "A") as session:
+	with JetStream(leader_of(servers), "A") as session:
 		equal(session.api("STREAM.INFO.R")["state"]["messages"], 6)
 
 

@@ -9,11 +9,12 @@ import tarfile
 from pathlib import Path
 
 from harness import Skip, equal, main, test, true, wait_until
+from harness.jetstream import JetStream
 from harness.storage import (
-	JetStream,
 	check_sample,
 	check_sample_goes_on,
 	crash,
+	create,
 	describe,
 	file_server,
 	fill_sample,
@@ -64,7 +65,7 @@ def renamed(request, name, **config):
 
 
 def fill_random(js, count=100):
-	js.create("S")
+	create(js, "S")
 	js.pipeline((f"S.{i}", random.randbytes(1000)) for i in range(count))
 
 
@@ -87,7 +88,7 @@ def backups_of_nats_server_are_restored(server):
 		with JetStream(server) as js:
 			check_sample(js, expected)
 			check_sample_goes_on(js)
-			js.must("STREAM.DELETE.S")
+			js.api("STREAM.DELETE.S")
 
 
 @on_files
@@ -100,7 +101,7 @@ def a_tar_with_many_open_deliveries_is_read_in_slices(server):
 	data = tar("meta.inf", json.dumps(config).encode(), [(f"obs/{name}/o.dat", state), (f"obs/{name}/meta.inf", consumer)])
 	with JetStream(server) as js:
 		restored(js.restore({"config": config, "state": {}}, data))
-		equal(js.must(f"CONSUMER.INFO.S.{name}")["delivered"]["consumer_seq"], count)
+		equal(js.api(f"CONSUMER.INFO.S.{name}")["delivered"]["consumer_seq"], count)
 
 
 @on_files
@@ -118,7 +119,7 @@ def nats_server_restores_our_backup(server):
 def name_and_storage_may_change(server):
 	with JetStream(server) as js:
 		fill_sample(js, storage="memory")
-		js.must("CONSUMER.CREATE.S", stream_name="S", config={"mem_storage": True, "inactive_threshold": 10**12})
+		js.api("CONSUMER.CREATE.S", {"stream_name": "S", "config": {"mem_storage": True, "inactive_threshold": 10**12}})
 		for source, name, storage in (("S", "F", "file"), ("F", "M", "memory")):
 			request, data = js.backup(source)
 			restored(js.restore(renamed(request, name, storage=storage), data))
@@ -133,26 +134,26 @@ def consumers_can_be_left_out(server):
 		                       ({"natsd_exclude": ["idle"]}, ["busy", "n" * 150])):
 			request, data = js.backup("S", **options)
 			restored(js.restore(renamed(request, "T"), data))
-			equal(js.must("CONSUMER.NAMES.T")["consumers"], names)
-			js.must("STREAM.DELETE.T")
+			equal(js.api("CONSUMER.NAMES.T")["consumers"], names)
+			js.api("STREAM.DELETE.T")
 
 
 @on_files
 def chunks_follow_the_window_and_show_one_moment(server):
 	with JetStream(server) as js, JetStream(server) as other:
-		js.create("E")
-		js.begin_backup("E")
-		equal([(bool(m.reply), m.header) for m in js.chunks()], [(False, b"")] * 2, "a small backup")
+		create(js, "E")
+		inbox, _ = js.begin_backup("E")
+		equal([(bool(m.reply), m.header) for m in js.chunks(inbox)], [(False, b"")] * 2, "a small backup")
 		fill_random(js, 600)
 		expected = describe(js)
-		request = js.begin_backup("S", chunk_size=4096, window_size=8192)
-		chunks = js.msgs(2)
-		other.must("STREAM.PURGE.S")
-		other.store("S.later")
+		inbox, reply = js.begin_backup("S", chunk_size=4096, window_size=8192)
+		request, chunks = {key: reply[key] for key in ("config", "state")}, inbox.take(2)
+		other.api("STREAM.PURGE.S")
+		other.publish("S.later")
 		js.silent()
 		for chunk in chunks:
 			js.pub(chunk.reply)
-		chunks += js.chunks()
+		chunks += js.chunks(inbox)
 		full = [m for m in chunks if len(m.payload) == 4096]
 		true(all(m.reply.startswith("$JS.SNAPSHOT.ACK.S.") and m.reply.endswith(f".4096.{i}") for i, m in enumerate(full, 1)),
 		     "reply subjects")
@@ -165,24 +166,24 @@ def chunks_follow_the_window_and_show_one_moment(server):
 @on_files
 def chunks_wait_for_their_own_subscription(server):
 	with JetStream(server) as js:
-		js.create("S")
-		js.sub("replies.*")
-		js.must("STREAM.SNAPSHOT.S", deliver_subject="replies.backup")
+		create(js, "S")
+		wildcard = js.listen("replies.*")
+		js.api("STREAM.SNAPSHOT.S", {"deliver_subject": "replies.backup"})
 		for _ in range(5):
 			js.state("S")
-		sid = js.sub("replies.backup")
-		equal([bool(m.payload) for m in js.msgs(4) if m.sid == sid], [True, False])
+		equal(wildcard.rest(), [])
+		equal([bool(m.payload) for m in js.listen("replies.backup").take(2)], [True, False])
 
 
 @on_files
 def a_backup_ends_with_its_deadline_or_its_stream(server):
 	with JetStream(server) as js, JetStream(server) as other:
 		fill_random(js, 600)
-		js.begin_backup("S", chunk_size=1024, window_size=1024, natsd_deadline=10**7)
-		equal(wait_until(lambda: js.msg().header, "the end"), b"NATS/1.0 408 Deadline Exceeded\r\n\r\n")
-		js.begin_backup("S", chunk_size=1024, window_size=1024)
-		other.must("STREAM.DELETE.S")
-		true(js.chunks()[-1].header.startswith(b"NATS/1.0 500 "), "the end of a deleted stream")
+		inbox, _ = js.begin_backup("S", chunk_size=1024, window_size=1024, natsd_deadline=10**7)
+		equal(wait_until(lambda: inbox.next().header, "the end"), b"NATS/1.0 408 Deadline Exceeded\r\n\r\n")
+		inbox, _ = js.begin_backup("S", chunk_size=1024, window_size=1024)
+		other.api("STREAM.DELETE.S")
+		true(js.chunks(inbox)[-1].header.startswith(b"NATS/1.0 500 "), "the end of a deleted stream")
 
 
 @on_files
@@ -194,13 +195,12 @@ def stalled_transfers_are_given_up(server):
 		js.state("S")
 		events.sub("$JS.EVENT.ADVISORY.STREAM.>")
 		events.flush()
-		js.send_chunks(js.must("STREAM.RESTORE.T", **request)["deliver_subject"], data[:5000])
+		js.send_chunks(js.api("STREAM.RESTORE.T", request)["deliver_subject"], data[:5000])
 		true(b" 503" in js.request("T.x").header, "the stream takes messages while it is restored")
 		with JetStream(server) as leaver:
-			leaver.begin_backup("S", chunk_size=1024, window_size=1024)
-			leaver.msg()
-		js.begin_backup("S", chunk_size=1024, window_size=1024)
-		equal(js.msgs(2)[1].header, b"NATS/1.0 408 No Flow Response\r\n\r\n")
+			leaver.begin_backup("S", chunk_size=1024, window_size=1024)[0].next()
+		inbox, _ = js.begin_backup("S", chunk_size=1024, window_size=1024)
+		equal(inbox.take(2)[1].header, b"NATS/1.0 408 No Flow Response\r\n\r\n")
 		seen = [(m.subject.split(".", 4)[4], json.loads(m.payload)) for m in events.msgs(6)]
 		equal({(what, e.get("error"), e.get("bytes")) for what, e in seen}, {
 			("RESTORE_CREATE.T", None, None), ("RESTORE_COMPLETE.T", None, 5000), ("SNAPSHOT_CREATE.S", None, None),
@@ -217,19 +217,19 @@ def a_restore_is_resumed(server):
 		fill_random(js)
 		request, data = js.backup("S")
 		request = {**renamed(request, "T"), "natsd_resume": "token"}
-		js.send_chunks(js.must("STREAM.RESTORE.T", **request)["deliver_subject"], data[:50000])
+		js.send_chunks(js.api("STREAM.RESTORE.T", request)["deliver_subject"], data[:50000])
 	with JetStream(server) as js:
-		reply = js.must("STREAM.RESTORE.T", **request)
+		reply = js.api("STREAM.RESTORE.T", request)
 		equal(reply["natsd_offset"], 50000)
 		js.send_chunks(reply["deliver_subject"], data[50000:])
-		restored(js.store(reply["deliver_subject"]))
+		restored(js.publish(reply["deliver_subject"]))
 		equal(describe(js, "T"), describe(js))
 
 
 @on_files
 def bad_requests_are_refused(server):
 	with JetStream(server) as js:
-		js.create("S")
+		create(js, "S")
 		for code, verb, body in (
 			(10003, "SNAPSHOT.S", {}), (10059, "SNAPSHOT.X", {"deliver_subject": "a"}),
 			(10025, "SNAPSHOT.S", {"deliver_subject": 1}), (10015, "SNAPSHOT.S", {"deliver_subject": "a.*"}),
@@ -237,29 +237,29 @@ def bad_requests_are_refused(server):
 			(10003, "RESTORE.T", {}), (10025, "RESTORE.T", {"config": 1}), (10056, "RESTORE.T", {"config": {"name": "U"}}),
 			(10130, "RESTORE.S", {"config": {"name": "S"}}), (10047, "RESTORE.T", {"config": {"max_bytes": 1 << 60}}),
 		):
-			equal(js.ask(f"STREAM.{verb}", **body)["error"]["err_code"], code, f"{verb} {body}")
-		subject = js.must("STREAM.RESTORE.T", config={"name": "T"})["deliver_subject"]
-		js.create("T", storage="memory")
+			equal(js.ask(f"STREAM.{verb}", body or "")["error"]["err_code"], code, f"{verb} {body}")
+		subject = js.api("STREAM.RESTORE.T", {"config": {"name": "T"}})["deliver_subject"]
+		create(js, "T", storage="memory")
 		js.send_chunks(subject, archive())
-		equal(js.store(subject)["error"]["err_code"], 10130, "the name was taken meanwhile")
+		equal(js.publish(subject)["error"]["err_code"], 10130, "the name was taken meanwhile")
 
 
 @test(config=settings() + "\nmax_payload: 4096", natsd_only=True)
 def whatever_is_held_can_be_restored(server):
 	with JetStream(server) as js:
-		js.create("ORIGIN")
-		config = js.create("S", sources=[{"name": "ORIGIN"}])["config"]
-		js.store("ORIGIN.a", bytes(4096))
+		create(js, "ORIGIN")
+		config = create(js, "S", sources=[{"name": "ORIGIN"}])["config"]
+		js.publish("ORIGIN.a", bytes(4096))
 		wait_until(lambda: js.state("S")["messages"], "the copy, with its header")
 		for name, more in ("far", {"deliver_policy": "by_start_sequence", "opt_start_seq": 2**64 - 1}), ("push", {"deliver_subject": "out"}):
-			js.must(f"CONSUMER.CREATE.S.{name}", stream_name="S", config={"durable_name": name} | more)
-		js.must("STREAM.UPDATE.S", **config | {"max_consumers": 1, "max_msg_size": 100, "subjects": ["S.>", "out"]})
-		js.must("STREAM.UPDATE.COUNTS", **js.create("COUNTS", allow_msg_counter=True)["config"] | {"subject_delete_marker_ttl": 10**9})
-		js.create("HIGH", first_seq=2**63 + 5)
-		js.store("HIGH.a")
+			js.api(f"CONSUMER.CREATE.S.{name}", {"stream_name": "S", "config": {"durable_name": name} | more})
+		js.api("STREAM.UPDATE.S", config | {"max_consumers": 1, "max_msg_size": 100, "subjects": ["S.>", "out"]})
+		js.api("STREAM.UPDATE.COUNTS", create(js, "COUNTS", allow_msg_counter=True)["config"] | {"subject_delete_marker_ttl": 10**9})
+		create(js, "HIGH", first_seq=2**63 + 5)
+		js.publish("HIGH.a")
 		for name in "S", "COUNTS", "HIGH":
 			before, (request, data) = js.state(name), js.backup(name)
-			js.must(f"STREAM.DELETE.{name}")
+			js.api(f"STREAM.DELETE.{name}")
 			reply = js.restore(request, data)
 			true("error" not in reply, f"{name}: {reply}")
 			equal(js.state(name), before)
@@ -279,8 +279,8 @@ def a_consumer_is_read_in_any_order_and_refused_when_malformed(server):
 		for text in (b'{%s,"state":{%s,%s,"redelivered":{"2":1}}}' % (config, delivered, pending),
 		             b' { "x":[{}], "State" : { "redelivered":{"2":1} , %s,"pending":7,%s } ,%s } ' % (pending, delivered, config)):
 			restored(restore(text))
-			equal([js.must("CONSUMER.INFO.S.C")[key] for key in ("num_ack_pending", "num_redelivered")], [2, 1])
-			js.must("STREAM.DELETE.S")
+			equal([js.api("CONSUMER.INFO.S.C")[key] for key in ("num_ack_pending", "num_redelivered")], [2, 1])
+			js.api("STREAM.DELETE.S")
 		for text, cause in (
 			(b"", "unexpected end"), (b"[]", "missing config"), (b'{"state":{}}', "missing config"),
 			(b'{%s,"state":null}' % config, "missing state"), (b'{%s,"state":{}' % config, "unexpected end"),
@@ -299,8 +299,8 @@ def bad_backups_leave_nothing(server):
 		fill_random(js)
 		request, large = js.backup("S")
 		request = renamed(request, "T")
-		js.create("E")
-		js.store("E.x", b"hello")
+		create(js, "E")
+		js.publish("E.x", b"hello")
 		small = js.backup("E")[1]
 		for data, cause in (
 			(b"rubbish", "restore failed: s2: corrupt input"),
@@ -320,8 +320,8 @@ def bad_backups_leave_nothing(server):
 		):
 			reply = js.restore(request, data)
 			true(cause in reply.get("error", {}).get("description", ""), f"{cause}: {reply}")
-		equal(js.must("STREAM.NAMES")["streams"], ["E", "S"])
-		equal(js.must("INFO")["storage"], js.state("S")["bytes"] + js.state("E")["bytes"])
+		equal(js.api("STREAM.NAMES")["streams"], ["E", "S"])
+		equal(js.api("INFO")["storage"], js.state("S")["bytes"] + js.state("E")["bytes"])
 		wait_until(lambda: len(os.listdir(store_of(server) / "streams")) == 2, "the folders to go")
 
 

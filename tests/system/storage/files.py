@@ -11,12 +11,13 @@ import signal
 import subprocess
 
 from harness import add, build_dir, equal, main, read_text, seconds, test, true, wait_until
+from harness.jetstream import JetStream
 from harness.storage import (
-	JetStream,
 	check_sample,
 	check_sample_goes_on,
 	contents,
 	crash,
+	create,
 	describe,
 	file_server,
 	fill_sample,
@@ -46,7 +47,7 @@ def cached_bytes(server):
 def two_streams(server, js):
 	"""Returns the block file of BAD."""
 	for name in ("BAD", "GOOD"):
-		js.create(name, allow_direct=True)
+		create(js, name, allow_direct=True)
 		js.pipeline((f"{name}.{i}", f"<{name} {i}>".encode()) for i in range(1, 21))
 	wait_until(lambda: cached_bytes(server) == 0, "a checkpoint")
 	return files_with(server, b"<BAD 20>", "streams")[0]
@@ -56,7 +57,7 @@ def only_bad_is_named(server, js):
 	for path in ("/healthz", "/jsz"):
 		text = str(get(server, path).json())
 		true("$G > BAD" in text and "GOOD" not in text, f"{path}: {text}")
-	true("error" not in js.store("GOOD.x") and js.get("GOOD", 1), "the other stream is affected")
+	true("error" not in js.publish("GOOD.x") and js.get("GOOD", 1), "the other stream is affected")
 
 
 @on_files
@@ -69,8 +70,8 @@ def a_damaged_record_is_never_served(server):
 		js.get("GOOD", 1)
 		equal(js.get("BAD", 5), None)
 		equal(js.request("$JS.API.DIRECT.GET.BAD.BAD.9").payload, b"")
-		js.must("CONSUMER.CREATE.BAD.C", stream_name="BAD", config={"durable_name": "C", "ack_policy": "explicit"})
-		equal([js.pull("BAD", "C").payload for _ in range(17)], [b"<BAD %d>" % i for i in range(1, 21) if i not in (5, 9, 13)])
+		js.consumer("C", "BAD")
+		equal([js.fetch(1, "C", "BAD")[0].payload for _ in range(17)], [b"<BAD %d>" % i for i in range(1, 21) if i not in (5, 9, 13)])
 		state = js.state("BAD")
 		equal((state["messages"], state["lost"]["msgs"]), (17, [5, 9, 13]))
 		only_bad_is_named(server, js)
@@ -81,10 +82,10 @@ def a_write_error_fences_one_stream(server):
 	with JetStream(server) as js:
 		folder = two_streams(server, js).parent
 		away = folder.rename(store_of(server).parent / "away")
-		wait_until(lambda: "error" in js.store("BAD.x", b"meanwhile"), "the fence", every=0.05)
+		wait_until(lambda: "error" in js.publish("BAD.x", b"meanwhile"), "the fence", every=0.05)
 		only_bad_is_named(server, js)
 		away.rename(folder)
-		last = wait_until(lambda: js.store("BAD.x", b"after").get("seq"), "the fence to fall", every=0.05)
+		last = wait_until(lambda: js.publish("BAD.x", b"after").get("seq"), "the fence to fall", every=0.05)
 		equal(health(server)["status"], "ok")
 	crash(server)
 	server.start()
@@ -122,13 +123,13 @@ def an_unreadable_block_returns_and_an_overwritten_one_is_lost(server):
 	block.symlink_to(block.name)  # not even root can open it
 	server.start()
 	with JetStream(server) as js:
-		true("open block" in js.ask("STREAM.MSG.GET.BAD", seq=20)["error"]["description"], "the reason")
-		js.must("CONSUMER.CREATE.BAD.C", stream_name="BAD", config={"durable_name": "C", "ack_policy": "explicit"})
+		true("open block" in js.ask("STREAM.MSG.GET.BAD", {"seq": 20})["error"]["description"], "the reason")
+		js.consumer("C", "BAD")
 		equal(js.request("$JS.API.CONSUMER.MSG.NEXT.BAD.C", b'{"batch":1,"expires":50000000}').payload, b"")
 		only_bad_is_named(server, js)
 		away.replace(block)
 		wait_until(lambda: health(server)["status"] == "ok", "health", every=0.05)
-		equal([js.pull("BAD", "C").payload, js.get("BAD", 20)], [b"<BAD 1>", b"<BAD 20>"])
+		equal([js.fetch(1, "C", "BAD")[0].payload, js.get("BAD", 20)], [b"<BAD 1>", b"<BAD 20>"])
 	server.wait_log("can be read again")
 	equal(len(re.findall(r"\[ERR\].*\(\$G > BAD\) cannot be read: open block", server.log())), 1)
 	server.stop()
@@ -136,8 +137,8 @@ def an_unreadable_block_returns_and_an_overwritten_one_is_lost(server):
 	server.start()
 	with JetStream(server) as js:
 		equal([js.get("BAD", seq) for seq in (1, 20)], [None, None])
-		equal((js.state("BAD")["lost"]["msgs"], js.store("BAD.x")["seq"]), (list(range(1, 21)), 21))
-		true("error" not in js.store("GOOD.x") and js.get("GOOD", 1), "the other stream is affected")
+		equal((js.state("BAD")["lost"]["msgs"], js.publish("BAD.x")["seq"]), (list(range(1, 21)), 21))
+		true("error" not in js.publish("GOOD.x") and js.get("GOOD", 1), "the other stream is affected")
 
 
 @on_files
@@ -154,7 +155,7 @@ def a_recount_waits_for_an_unreadable_block(server):
 		only_bad_is_named(server, js)
 		away.replace(block)
 		wait_until(lambda: health(server)["status"] == "ok", "health", every=0.05)
-		wait_until(lambda: "message" in js.ask("STREAM.MSG.GET.BAD", last_by_subj="BAD.7"), "the recount", every=0.05)
+		wait_until(lambda: "message" in js.ask("STREAM.MSG.GET.BAD", {"last_by_subj": "BAD.7"}), "the recount", every=0.05)
 
 
 @on_files
@@ -165,12 +166,12 @@ def the_loss_of_the_last_batch_of_a_state_file_is_reported(server):
 	server.configure(settings() + "\nnatsd { write_cache_age: 1h }")
 	server.start()
 	with JetStream(server) as js:
-		js.must("CONSUMER.CREATE.BAD.C", stream_name="BAD", config={"durable_name": "C", "ack_policy": "explicit"})
+		js.consumer("C", "BAD")
 	server.stop()
 	state.write_bytes(state.read_bytes().replace(b"consumer/C", b"CONSUMER/C"))
 	server.start()
 	with JetStream(server) as js:
-		equal((js.must("CONSUMER.LIST.BAD")["total"], js.get("BAD", 20), js.store("BAD.x")["seq"]), (0, b"<BAD 20>", 21))
+		equal((js.api("CONSUMER.LIST.BAD")["total"], js.get("BAD", 20), js.publish("BAD.x")["seq"]), (0, b"<BAD 20>", 21))
 	server.wait_log("the end of its state file is damaged")
 	equal(len(re.findall(r"\[ERR\].*\(\$G > BAD\)", server.log())), 1)
 
@@ -182,29 +183,29 @@ def a_consumer_outlives_damage_to_one_copy_and_its_loss_spares_the_others(server
 		state.write_bytes(damage(state.read_bytes()))
 		server.start()
 		with JetStream(server) as js:
-			return {c["name"]: c["ack_floor"]["stream_seq"] for c in js.must("CONSUMER.LIST.BAD")["consumers"]}
+			return {c["name"]: c["ack_floor"]["stream_seq"] for c in js.api("CONSUMER.LIST.BAD")["consumers"]}
 
 	with JetStream(server) as js:
 		state = two_streams(server, js).parent / "state"
 		for name in "CD":
-			js.must(f"CONSUMER.CREATE.BAD.{name}", stream_name="BAD", config={"durable_name": name, "ack_policy": "explicit"})
-			js.request(js.pull("BAD", name).reply, b"+ACK")
+			js.consumer(name, "BAD")
+			js.request(js.fetch(1, name, "BAD")[0].reply, b"+ACK")
 	for key in b"cursor/", b"consumer/C":
 		equal(positions_after(lambda data, key=key: key.upper().join(data.rsplit(key, 1))), {"C": 1, "D": 1})
 	equal(positions_after(lambda data: data), {"C": 1, "D": 1})
 	with JetStream(server) as js:
-		js.store("BAD.x")  # a last batch without a whole copy would be dropped altogether
+		js.publish("BAD.x")  # a last batch without a whole copy would be dropped altogether
 	equal(positions_after(lambda data: data.replace(b"consumer/C", b"CONSUMER/C")), {"D": 1})
 	server.wait_log("batches of its state file are damaged")
 	with JetStream(server) as js:
-		equal(js.pull("BAD", "D").payload, b"<BAD 2>")
+		equal(js.fetch(1, "D", "BAD")[0].payload, b"<BAD 2>")
 
 
 @on_files
 def a_configuration_of_a_later_release_is_offline(server):
 	with JetStream(server) as js:
 		folder = two_streams(server, js).parent
-		config = js.must("STREAM.INFO.BAD")["config"]
+		config = js.api("STREAM.INFO.BAD")["config"]
 	for change, reason in (({"novelty": 1}, '"novelty"'), ({"retention": "x"}, 'invalid value "x" for field "retention"'),
 	                       ({"metadata": {"_nats.req.level": "99"}}, "99")):
 		server.stop()
@@ -216,10 +217,10 @@ def a_configuration_of_a_later_release_is_offline(server):
 		with JetStream(server) as js:
 			error = js.ask("STREAM.INFO.BAD").get("error", {})
 			true(error.get("err_code") == 10194 and reason in error["description"], f"{change}: {error}")
-			equal(js.must("STREAM.NAMES")["streams"], ["BAD", "GOOD"])
+			equal(js.api("STREAM.NAMES")["streams"], ["BAD", "GOOD"])
 			true(all(path.read_bytes() == data for path, data in before.items() if path.suffix == ".blk"), "blocks changed")
 	with JetStream(server) as js:
-		js.must("STREAM.DELETE.BAD")
+		js.api("STREAM.DELETE.BAD")
 		equal(health(server)["status"], "ok")
 
 
@@ -231,9 +232,9 @@ def with_account(jetstream):
 def the_last_of_many_consumers_is_of_a_later_release(server):
 	"""At a reload it is found when the stream is already configured."""
 	with JetStream(server) as js:
-		js.create("S", max_bytes=1 << 20, allow_msg_schedules=True, republish={"src": "S.>", "dest": "copy.>"})
+		create(js, "S", max_bytes=1 << 20, allow_msg_schedules=True, republish={"src": "S.>", "dest": "copy.>"})
 		for n in range(200):
-			js.must(f"CONSUMER.CREATE.S.C{n}", stream_name="S", config={"durable_name": f"C{n}"})
+			js.api(f"CONSUMER.CREATE.S.C{n}", {"stream_name": "S", "config": {"durable_name": f"C{n}"}})
 	server.stop()
 	subprocess.run([f"{build_dir()}/tests/system/storage/set_config", store_of(server).parent, "S",
 	                '{"config":{"novelty":1}}', "A", "Z"], check=True)
@@ -245,8 +246,8 @@ def the_last_of_many_consumers_is_of_a_later_release(server):
 	server.wait_log("Reloaded server configuration")
 	with JetStream(server) as js:
 		wait_until(lambda: 'unsupported consumer "Z"' in js.ask("STREAM.INFO.S")["error"]["description"], "the reason")
-		js.must("STREAM.DELETE.S")
-		equal([js.must("INFO")[key] for key in ("streams", "consumers", "reserved_storage")], [0, 0, 0])
+		js.api("STREAM.DELETE.S")
+		equal([js.api("INFO")[key] for key in ("streams", "consumers", "reserved_storage")], [0, 0, 0])
 
 
 @on_files
@@ -258,7 +259,7 @@ def a_shortened_block_loses_only_its_end(server):
 	for seq in (21, 22):
 		server.start()
 		with JetStream(server) as js:
-			equal(js.store("BAD.x", b"new")["seq"], seq)
+			equal(js.publish("BAD.x", b"new")["seq"], seq)
 			equal([js.get("BAD", i) for i in (1, 18, 19, 20, 21)], [b"<BAD 1>", b"<BAD 18>", None, None, b"new"])
 		server.stop()
 
@@ -267,7 +268,7 @@ def a_shortened_block_loses_only_its_end(server):
 def only_memory_streams_go_with_a_crash_and_the_index(server):
 	with JetStream(server) as js:
 		fill_sample(js, compression="s2")
-		js.create("M", storage="memory")
+		create(js, "M", storage="memory")
 		expected = describe(js)
 	for seq in (102, 103):
 		crash(server)
@@ -275,20 +276,20 @@ def only_memory_streams_go_with_a_crash_and_the_index(server):
 		shutil.rmtree(store_of(server) / "index")
 		server.start()
 		with JetStream(server) as js:
-			equal(js.must("STREAM.NAMES")["streams"], ["S"])
+			equal(js.api("STREAM.NAMES")["streams"], ["S"])
 			check_sample(js, expected)
-			equal(js.store("S.more", b"more")["seq"], seq)
+			equal(js.publish("S.more", b"more")["seq"], seq)
 			expected = describe(js)
 
 
 @on_files
 def deletions_survive_and_an_erased_message_is_in_no_file(server):
 	with JetStream(server) as js:
-		js.create("S")
+		create(js, "S")
 		js.pipeline(("S.x", b"<message %d>" % i) for i in range(1, 2002))
 		js.pipeline(("$JS.API.STREAM.MSG.DELETE.S", b'{"seq":%d,"no_erase":true}' % i) for i in range(4, 2001, 2))
 		true(files_with(server, b"<message 2>"), "the message cannot be seen in the files")
-		js.must("STREAM.MSG.DELETE.S", seq=2)
+		js.api("STREAM.MSG.DELETE.S", {"seq": 2})
 	crash(server)
 	equal(files_with(server, b"<message 2>"), [])
 	server.start()
@@ -300,7 +301,7 @@ def deletions_survive_and_an_erased_message_is_in_no_file(server):
 def the_write_cache_is_bounded_and_empties(server):
 	with JetStream(server) as js:
 		for i in range(20):
-			js.create(f"S{i}")
+			create(js, f"S{i}")
 		seen = []
 		for _ in range(20):
 			js.pipeline((f"S{i}.x", bytes(50000)) for i in range(20))
@@ -313,7 +314,7 @@ def the_write_cache_is_bounded_and_empties(server):
 def compression_makes_blocks_smaller(server):
 	payloads = [b"text %d " % i * 100 for i in range(1000)]
 	with JetStream(server) as js:
-		js.create("S", compression="s2")
+		create(js, "S", compression="s2")
 		js.pipeline(("S.x", payload) for payload in payloads)
 	server.stop()
 	stored = sum(map(len, contents(store_of(server) / "streams").values()))
@@ -375,7 +376,7 @@ def kept(variant):
 			server.start()
 			with JetStream(server) as js:
 				check_sample(js, expected)
-				equal(js.must("STREAM.INFO.S")["created"], expected["created"])
+				equal(js.api("STREAM.INFO.S")["created"], expected["created"])
 				check_sample_goes_on(js)
 			true("[ERR]" not in server.log(), "errors in the log")
 	return case

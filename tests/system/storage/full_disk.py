@@ -8,7 +8,8 @@ import time
 
 from harness import add, equal, main, seconds, test, true, wait_until
 from harness.cluster import frozen
-from harness.storage import JetStream, crash, file_server, store_of
+from harness.jetstream import JetStream
+from harness.storage import crash, create, file_server, store_of
 from harness.volumes import SmallCluster, fill_folder, real_bytes, volume
 from harness.web import health
 from harness.wire import HEADERS, Client
@@ -25,7 +26,7 @@ def publish_until_refused(js, subject, payload):
 	"""The last sequence that was acknowledged.  A checkpoint can bring room back after a refusal."""
 	last = refusals = 0
 	while refusals < 10:
-		reply = js.store(subject, payload)
+		reply = js.publish(subject, payload)
 		last, refusals = (last, refusals + 1) if "error" in reply else (reply["seq"], 0)
 		time.sleep(0.02 if refusals else 0)
 	return last
@@ -47,30 +48,30 @@ def fill(server):
 def filled_by_another_program():
 	with small_server() as server, JetStream(server) as js:
 		for name in ("S", "T", "U"):
-			js.create(name)
+			create(js, name)
 			js.pipeline([(f"{name}.x", b"before")] * 10)
-		js.create("M", storage="memory")
-		js.must("CONSUMER.CREATE.S.C", stream_name="S", config={"durable_name": "C", "ack_policy": "explicit"})
+		create(js, "M", storage="memory")
+		js.consumer()
 		wait_until((store_of(server) / "reserve").exists, "the reserve")
 		filler = fill(server)
 		last = publish_until_refused(js, "S.x", b"during") or 10
-		within(10 * 0.1, lambda: all("error" in js.store("S.x") for _ in range(10)), "ten refusals")
+		within(10 * 0.1, lambda: all("error" in js.publish("S.x") for _ in range(10)), "ten refusals")
 		true("write error" in health(server).get("error", ""), "/healthz is silent")
 		equal(js.get("S", 1), b"before")
-		equal(js.request(js.pull("S", "C").reply, b"+ACK").header, b"")
-		equal(js.must("STREAM.PURGE.T")["purged"], 10)
-		js.must("STREAM.MSG.DELETE.S", seq=2)
-		js.must("STREAM.DELETE.U")
-		equal(js.store("M.x")["seq"], 1)
+		equal(js.request(js.fetch()[0].reply, b"+ACK").header, b"")
+		equal(js.api("STREAM.PURGE.T")["purged"], 10)
+		js.api("STREAM.MSG.DELETE.S", {"seq": 2})
+		js.api("STREAM.DELETE.U")
+		equal(js.publish("M.x")["seq"], 1)
 		filler.unlink()
-		within(1, lambda: "error" not in js.store("S.x", b"after"), "publishing again")
+		within(1, lambda: "error" not in js.publish("S.x", b"after"), "publishing again")
 		equal(server.complaints(), [])
 		fill(server)
 		crash(server)
 		server.start()
 		with JetStream(server) as again:
 			equal((again.state("S")["messages"], again.get("S", last + 1)), (last, b"after"))
-			again.must("STREAM.DELETE.T")
+			again.api("STREAM.DELETE.T")
 		filler.unlink()
 
 
@@ -78,12 +79,12 @@ def filled_by_another_program():
 def filled_by_a_stream():
 	for size in (60000, 500000):
 		with small_server() as server, JetStream(server) as js:
-			js.create("S")
+			create(js, "S")
 			last = publish_until_refused(js, "S.x", b"x" * size)
 			print(f"# {last * size >> 20} MiB stored in messages of {size} bytes")
 			equal(js.get("S", last), b"x" * size)
-			equal(js.must("STREAM.PURGE.S")["purged"], last)
-			within(1, lambda: "error" not in js.store("S.x"), "publishing after a purge")
+			equal(js.api("STREAM.PURGE.S")["purged"], last)
+			within(1, lambda: "error" not in js.publish("S.x"), "publishing after a purge")
 
 
 def removals_cure_it(kind, reserve):
@@ -91,7 +92,7 @@ def removals_cure_it(kind, reserve):
 		server.tolerant = True
 		with JetStream(server) as js:
 			for name in ("S", "T", "U"):
-				js.create(name)
+				create(js, name)
 				js.pipeline([(f"{name}.x", os.urandom(50000))] * (2 if name == "S" else 250))
 			wait_until((store_of(server) / "reserve").exists, "the reserve")
 			first = js.get("S", 1)
@@ -111,7 +112,7 @@ def removals_cure_it(kind, reserve):
 				left = real_bytes(store_of(server), ".blk") - 8e6
 				wait_until(lambda verb=verb: "error" not in js.ask(verb), verb, every=0.1)
 				wait_until(lambda left=left: real_bytes(store_of(server), ".blk") < left, f"the space of {verb}")
-			wait_until(lambda: "error" not in js.store("S.x", b"after"), "publishing again", 10, 0.05)
+			wait_until(lambda: "error" not in js.publish("S.x", b"after"), "publishing again", 10, 0.05)
 			true(js.get("S", 1) == first, "a read")
 		equal([line for line in server.complaints() if "cannot be written" not in line], [])
 
@@ -127,15 +128,15 @@ def a_removal_cures_a_journal_that_consumers_used_up(verb, restarts=False):
 	with file_server(start=False) as server, volume(store_of(server).parent, 32):
 		server.start()
 		with JetStream(server) as js:
-			js.create("S")
-			js.create("T")
-			js.must("CONSUMER.CREATE.S.C", stream_name="S", config={"durable_name": "C", "ack_policy": "explicit"})
+			create(js, "S")
+			create(js, "T")
+			js.consumer()
 			js.pipeline([("S.x", b"x")] * 20000 + [("T.x", bytes(50000))] * 200)
 			wait_until(lambda: real_bytes(store_of(server), ".blk") > 10.5e6, "the blocks")
 			for number in range(20000):
 				if number % 20 == 0:
 					fill(server)
-				if not (reply := js.pull("S", "C").reply):
+				if not (reply := js.fetch()[0].reply):
 					break
 				js.pub(reply, b"+ACK")
 			print(f"# {number} deliveries")
@@ -146,7 +147,7 @@ def a_removal_cures_a_journal_that_consumers_used_up(verb, restarts=False):
 		with JetStream(server) as js:
 			equal(js.get("S", 1), b"x")
 			wait_until(lambda: "error" not in js.ask(f"STREAM.{verb}.T"), verb, every=0.1)
-			wait_until(lambda: "error" not in js.store("S.x"), "publishing again", 10, 0.05)
+			wait_until(lambda: "error" not in js.publish("S.x"), "publishing again", 10, 0.05)
 
 
 for name in ("PURGE", "DELETE"):
@@ -161,20 +162,20 @@ def a_whole_purge_overtakes_a_filtered_one_that_used_up_the_journal():
 	with file_server(start=False) as server, volume(store_of(server).parent, 32):
 		server.start()
 		with JetStream(server) as js, Client(server, HEADERS) as other:
-			js.create("T")
+			create(js, "T")
 			for _ in range(30):
 				other.send("PUB T.a 1\r\nx\r\nPUB T.b 1\r\nx\r\n" * 5000)
 				other.flush()
-				js.store("T.c")
+				js.publish("T.c")
 			wait_until(lambda: real_bytes(store_of(server), ".blk") > 9e6, "the blocks")
 			for _ in range(20):
 				fill(server)
-				js.store("T.c")
+				js.publish("T.c")
 				time.sleep(0.06)  # the store gives up its reserve in parts
 			other.pub("$JS.API.STREAM.PURGE.T", b'{"filter": "T.a"}', "unused")
 			other.flush()
-			js.must("STREAM.PURGE.T")
-			wait_until(lambda: "error" not in js.store("T.c"), "publishing again", 10, 0.05)
+			js.api("STREAM.PURGE.T")
+			wait_until(lambda: "error" not in js.publish("T.c"), "publishing again", 10, 0.05)
 
 
 def core_runs_without_jetstream(kind):
@@ -195,7 +196,7 @@ def core_runs_without_jetstream(kind):
 		server.wait_log("natsd-js is back")
 		equal((server.log().count("natsd-js, life"), server.log().count("[FTL]")), (1, int(kind == "tmpfs")))
 		with JetStream(server) as js:
-			wait_until(lambda: "error" not in js.ask("STREAM.CREATE.S", name="S"), "a stream")
+			wait_until(lambda: "error" not in js.ask("STREAM.CREATE.S", {"name": "S"}), "a stream")
 
 
 for name in ("tmpfs", "ext4"):

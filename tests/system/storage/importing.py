@@ -10,18 +10,9 @@ import time
 from pathlib import Path
 
 from harness import Failure, add, equal, history, main, test, true, wait_until
+from harness.jetstream import JetStream
 from harness.operate import contains, refuses_to_start
-from harness.storage import (
-	DATA,
-	JetStream,
-	check_sample,
-	check_sample_goes_on,
-	contents,
-	file_server,
-	store_of,
-	tool,
-	unpack,
-)
+from harness.storage import DATA, check_sample, check_sample_goes_on, contents, file_server, store_of, tool, unpack
 
 
 def key_flag(server, key):
@@ -48,7 +39,7 @@ def imported(name, cipher):
 			server.start()
 			with JetStream(server) as js:
 				check_sample(js, expected)
-				equal(js.must("STREAM.INFO.S")["created"], expected["created"])
+				equal(js.api("STREAM.INFO.S")["created"], expected["created"])
 				check_sample_goes_on(js)
 	return case
 
@@ -103,7 +94,7 @@ def serves_as_nats_server(server, expected):
 	server.start()
 	with JetStream(server) as js:
 		# A source without a position starts at a time, so the new message must not come before it asks.
-		wait_until(lambda: js.must("STREAM.INFO.BEHIND")["sources"][0]["active"] >= 0, "the source", 30)
+		wait_until(lambda: js.api("STREAM.INFO.BEHIND")["sources"][0]["active"] >= 0, "the source", 30)
 		history.go_on(js)
 		try:
 			wait_until(lambda: served() == expected["served"], "the same streams", 30, every=0.05)
@@ -161,7 +152,7 @@ def deliveries_of_removed_messages_are_dropped():
 		run_import(0, top)
 		server.start()
 		with JetStream(server) as js:
-			info = js.must("CONSUMER.INFO.DELETED.busy")
+			info = js.api("CONSUMER.INFO.DELETED.busy")
 			equal((info["num_ack_pending"], info["ack_floor"]["stream_seq"]), (1, 10))
 
 

@@ -9,7 +9,8 @@ import time
 from pathlib import Path
 
 from harness import LONG, equal, main, read_text, test, true
-from harness.storage import JetStream, crash, settings
+from harness.jetstream import JetStream
+from harness.storage import crash, create, settings
 
 BATCH = 5000
 REPEATS = 10  # messages of a subject
@@ -24,7 +25,7 @@ def send_all(js, stream, count, frame_of):
 
 def fill(js, stream, count, size):
 	frame = b"PUB %s.%%d.v %d\r\n%s\r\n" % (stream.encode(), size, b"x" * size)
-	js.create(stream)
+	create(js, stream)
 	send_all(js, stream, count, lambda i: frame % (i % (count // REPEATS)))
 	equal(js.state(stream)["messages"], count)
 
@@ -69,12 +70,12 @@ def count_by_info(js, stream, subject):
 
 
 def count_by_consumer(js, stream, subject):
-	made = js.must(f"CONSUMER.CREATE.{stream}", stream_name=stream, config={"filter_subject": subject})
+	made = js.api(f"CONSUMER.CREATE.{stream}", {"stream_name": stream, "config": {"filter_subject": subject}})
 	equal(made["num_pending"], REPEATS)
 
 
 def get_last(js, stream, subject):
-	equal(js.must(f"STREAM.MSG.GET.{stream}", last_by_subj=subject)["message"]["subject"], subject)
+	equal(js.api(f"STREAM.MSG.GET.{stream}", {"last_by_subj": subject})["message"]["subject"], subject)
 
 
 def open_blocks(server):

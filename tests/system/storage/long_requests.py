@@ -8,7 +8,8 @@ import signal
 import time
 
 from harness import equal, main, seconds, test, true, wait_until
-from harness.storage import JetStream, settings
+from harness.jetstream import JetStream
+from harness.storage import create, settings
 
 on_files = test(config=settings(), natsd_only=True)
 
@@ -18,14 +19,15 @@ def other_streams_answer_during_long_work(server):
 	count = 30000
 	with JetStream(server) as js:
 		for name in "ST":
-			js.create(name, storage="memory")
+			create(js, name, storage="memory")
 		for start in range(0, count, 5000):
 			js.send(b"".join(b"PUB S.%05d 0\r\n\r\n" % i for i in range(start, start + 5000)))
 			equal(js.state("S")["messages"], start + 5000)
 
 		def beside(verb, body):
-			js.send(f"PUB $JS.API.STREAM.{verb}.S {js.inbox} {len(body)}\r\n{body}\r\nPUB T.x {js.inbox} 0\r\n\r\n".encode())
-			first, second = (json.loads(m.payload) for m in js.msgs(2))
+			inbox = js.replies.subject
+			js.send(f"PUB $JS.API.STREAM.{verb}.S {inbox} {len(body)}\r\n{body}\r\nPUB T.x {inbox} 0\r\n\r\n".encode())
+			first, second = (m.json for m in js.replies.take(2))
 			equal(first.get("stream"), "T", "the first reply")
 			return second
 
@@ -37,13 +39,13 @@ def other_streams_answer_during_long_work(server):
 @on_files
 def a_repeated_request_id_gets_the_first_reply(server):
 	with JetStream(server) as js, JetStream(server) as audit:
-		js.create("S")
+		create(js, "S")
 		js.pipeline([("S.x", b"")] * 3)
 		audit.sub("$JS.EVENT.ADVISORY.API")
 		audit.flush()
 
 		def ask(verb, body=b"", request_id="one"):
-			return js.store(f"$JS.API.STREAM.{verb}.S", body, {"Nats-Request-Id": request_id})
+			return js.publish(f"$JS.API.STREAM.{verb}.S", body, {"Nats-Request-Id": request_id})
 
 		equal([ask("MSG.DELETE", b'{"seq":1}').get("success") for _ in range(2)], [True, True], "a deferred reply")
 		begin = time.monotonic()
@@ -58,16 +60,16 @@ def a_repeated_request_id_gets_the_first_reply(server):
 def a_pause_outlasts_natsd_js(server):
 	server.tolerant = True
 	with JetStream(server) as js, JetStream(server) as events:
-		js.create("S")
-		js.store("S.x", b"held")
-		js.must("CONSUMER.CREATE.S.C", stream_name="S", config={"durable_name": "C", "ack_policy": "explicit"})
+		create(js, "S")
+		js.publish("S.x", b"held")
+		js.consumer()
 		events.sub("$JS.EVENT.ADVISORY.CONSUMER.PAUSE.S.C")
 		events.flush()
 		until = time.time() + seconds(1.5)
 		text = datetime.datetime.fromtimestamp(until, datetime.UTC).isoformat()
-		true(js.must("CONSUMER.PAUSE.S.C", pause_until=text)["paused"], "not paused")
+		true(js.api("CONSUMER.PAUSE.S.C", {"pause_until": text})["paused"], "not paused")
 		os.kill(server.role("js"), signal.SIGKILL)
-		equal(js.pull("S", "C").payload, b"held")
+		equal(js.fetch()[0].payload, b"held")
 		true(time.time() >= until - 0.001, "delivered during the pause")
 		equal([json.loads(m.payload)["paused"] for m in events.msgs(2)], [True, False])
 

@@ -16,7 +16,8 @@ import time
 from pathlib import Path
 
 from harness import history
-from harness.storage import DATA, JetStream, crash, describe, file_server, fill_sample
+from harness.jetstream import JetStream
+from harness.storage import DATA, crash, describe, file_server, fill_sample
 
 VARIANTS = {
 	"plain": ("", {}),
@@ -51,8 +52,8 @@ def make(path, binary, variant):
 			server.start()
 		with JetStream(server) as js:
 			if not server.peer:
-				js.must("STREAM.MSG.DELETE.S", seq=99, no_erase=True)  # stays in the journal
-			expected = {**describe(js), "created": js.must("STREAM.INFO.S")["created"]}
+				js.api("STREAM.MSG.DELETE.S", {"seq": 99, "no_erase": True})  # stays in the journal
+			expected = {**describe(js), "created": js.api("STREAM.INFO.S")["created"]}
 		(folder / "expected.json").write_text(json.dumps(expected))
 		if variant == "killed" or not server.peer:
 			crash(server)

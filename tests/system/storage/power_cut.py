@@ -16,9 +16,10 @@ import types
 from pathlib import Path
 
 from harness import build_dir, equal, gone, main, test, true, wait_until
+from harness.jetstream import JetStream
 from harness.model.driver import Driver
 from harness.model.requests import KINDS
-from harness.storage import JetStream, crash, file_server, store_of
+from harness.storage import crash, create, file_server, store_of
 
 SEED = int(os.environ.get("NATSD_SEED") or random.randrange(1 << 32))
 CUTS = int(os.environ.get("NATSD_CUTS") or 15)
@@ -66,7 +67,7 @@ def cut_now(driver, js):
 def cut_everything(driver):
 	"""The model expects no redelivery, so a publish first makes the last deliveries durable."""
 	with JetStream(driver.server) as js:
-		js.store("TRIGGER.x")
+		js.publish("TRIGGER.x")
 		cut_now(driver, js)
 	driver.reconnect()
 
@@ -77,7 +78,7 @@ def nothing_acknowledged_is_lost():
 	with programs() as binary, file_server(binary=binary) as server, contextlib.closing(Driver(server, SEED, KINDS)) as driver:
 		server.tolerant = True
 		with JetStream(server) as js:
-			js.create("TRIGGER")
+			create(js, "TRIGGER")
 		for cut in range(1, CUTS + 1):
 			driver.round()
 			driver.consume()
@@ -95,7 +96,7 @@ def overwritten_keys_survive_cuts_during_compaction():
 	rng, values = random.Random(SEED), {}
 	with programs() as binary, file_server("}\nnatsd { write_cache: 2MB", binary=binary) as server, JetStream(server) as js:
 		server.tolerant = True
-		js.create("KV", max_msgs_per_subject=1)
+		create(js, "KV", max_msgs_per_subject=1)
 		for _ in range(CUTS // 3):
 			pid = server.role("js")
 			order_cut(types.SimpleNamespace(server=server, rng=rng, note=lambda _: None), rng.randrange(20, 200))
@@ -105,7 +106,7 @@ def overwritten_keys_survive_cuts_during_compaction():
 					wait_until(lambda key=key, value=value: b"seq" in js.request(key, value).payload, "a put")
 				values.update(puts)
 			for key, value in values.items():
-				seq = js.must("STREAM.MSG.GET.KV", last_by_subj=key)["message"]["seq"]
+				seq = js.api("STREAM.MSG.GET.KV", {"last_by_subj": key})["message"]["seq"]
 				equal(js.get("KV", seq) == value, True, key)
 			equal(js.state("KV")["messages"], len(values))
 
@@ -129,12 +130,12 @@ PROMISES = {
 	"its confirmed repetition": (lambda js, m: ack_then(js, m, lambda: js.request(m.reply, b"+ACK")), is_acknowledged),
 	"consumer info": (lambda js, m: ack_then(js, m, lambda: consumer_info(js)), is_acknowledged),
 	"stream info": (lambda js, m: ack_then(js, m, lambda: js.state("Q")), is_acknowledged),
-	"a deletion": (lambda js, _: js.must("STREAM.MSG.DELETE.Q", seq=2, no_erase=True), lambda js: js.get("Q", 2) is None),
-	"a purge": (lambda js, _: js.must("STREAM.PURGE.Q"), lambda js: js.state("Q")["messages"] == 0),
-	"a deleted consumer": (lambda js, _: js.must("CONSUMER.DELETE.Q.C"), lambda js: "error" in consumer_info(js)),
+	"a deletion": (lambda js, _: js.api("STREAM.MSG.DELETE.Q", {"seq": 2, "no_erase": True}), lambda js: js.get("Q", 2) is None),
+	"a purge": (lambda js, _: js.api("STREAM.PURGE.Q"), lambda js: js.state("Q")["messages"] == 0),
+	"a deleted consumer": (lambda js, _: js.api("CONSUMER.DELETE.Q.C"), lambda js: "error" in consumer_info(js)),
 	# Message 1 is acknowledged, waits for that, or comes again under the same consumer sequence.
-	"no promise": (lambda js, m: ack_then(js, m, lambda: js.pull("Q", "C")), lambda js: is_acknowledged(js) or
-	               consumer_info(js)["num_ack_pending"] == 1 or js.pull("Q", "C").reply.split(".")[-5:-2] == ["1", "1", "1"]),
+	"no promise": (lambda js, m: ack_then(js, m, lambda: js.fetch(1, "C", "Q")[0]), lambda js: is_acknowledged(js) or
+	               consumer_info(js)["num_ack_pending"] == 1 or js.fetch(1, "C", "Q")[0].reply.split(".")[-5:-2] == ["1", "1", "1"]),
 }
 
 
@@ -146,12 +147,12 @@ def only_deliveries_leave_before_their_sync():
 		driver = types.SimpleNamespace(server=server, rng=random.Random(SEED), note=lambda _: None)
 		for name, (request, holds) in PROMISES.items():
 			with JetStream(server) as js:
-				js.create("TRIGGER")
+				create(js, "TRIGGER")
 				js.ask("STREAM.DELETE.Q")
-				js.create("Q", retention="workqueue")
-				js.must("CONSUMER.CREATE.Q.C", stream_name="Q", config={"durable_name": "C", "ack_policy": "explicit"})
+				create(js, "Q", retention="workqueue")
+				js.consumer("C", "Q")
 				js.pipeline([("Q.a", b"job")] * 3)
-				request(js, js.pull("Q", "C"))
+				request(js, js.fetch(1, "C", "Q")[0])
 				cut_now(driver, js)
 			with JetStream(server) as js:
 				true(holds(js), name)

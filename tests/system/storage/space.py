@@ -8,7 +8,8 @@ import signal
 from pathlib import Path
 
 from harness import LONG, add, equal, kill_quietly, main, test, true, wait_until
-from harness.storage import JetStream, file_server, store_of
+from harness.jetstream import JetStream
+from harness.storage import create, file_server, store_of
 from harness.volumes import SmallCluster, real_bytes, volume
 from harness.web import health, page
 
@@ -23,11 +24,10 @@ class Workload:
 	def __init__(self, js, storage):
 		print(f"# NATSD_SEED={SEED}", flush=True)
 		self.js, self.rng, self.values = js, random.Random(SEED), {}
-		js.create("KV", storage=storage, max_msgs_per_subject=1)
-		js.create("RING", storage=storage, max_bytes=self.rng.choice((65536, MIB)))
-		js.create("QUEUE", storage=storage, retention="workqueue")
-		js.must("CONSUMER.CREATE.QUEUE.C", stream_name="QUEUE",
-		        config={"durable_name": "C", "ack_policy": "explicit", "ack_wait": 10**15})
+		create(js, "KV", storage=storage, max_msgs_per_subject=1)
+		create(js, "RING", storage=storage, max_bytes=self.rng.choice((65536, MIB)))
+		create(js, "QUEUE", storage=storage, retention="workqueue")
+		js.consumer("C", "QUEUE", ack_wait=10**15)
 
 	def payload(self):
 		return self.rng.randbytes(self.rng.choice((10, 1000, 20000, 20000, 70000)))
@@ -40,7 +40,7 @@ class Workload:
 
 	def delete(self):
 		for key in self.rng.sample(sorted(self.values), min(2, len(self.values))):
-			self.js.must("STREAM.PURGE.KV", filter=key)
+			self.js.api("STREAM.PURGE.KV", {"filter": key})
 			del self.values[key]
 
 	def rotate(self):
@@ -49,7 +49,7 @@ class Workload:
 	def acknowledge(self):
 		"""One message of each batch stays, and would pin its block."""
 		self.js.pipeline([("QUEUE.x", b"stays")] + [("QUEUE.x", self.payload()) for _ in range(20)])
-		for message in [self.js.pull("QUEUE", "C") for _ in range(21)][1:]:
+		for message in [self.js.fetch(1, "C", "QUEUE")[0] for _ in range(21)][1:]:
 			self.js.request(message.reply, b"+ACK")
 
 	def step(self):
@@ -62,7 +62,7 @@ class Workload:
 	def check_values(self):
 		equal(self.js.state("KV")["messages"], len(self.values))
 		for key, value in self.values.items():
-			seq = self.js.must("STREAM.MSG.GET.KV", last_by_subj=key)["message"]["seq"]
+			seq = self.js.api("STREAM.MSG.GET.KV", {"last_by_subj": key})["message"]["seq"]
 			true(self.js.get("KV", seq) == value, f"the value of {key}")
 
 
@@ -113,9 +113,9 @@ def memory_stays_within_the_bound():
 @test(server=False)
 def memory_streams_count_as_memory():
 	with file_server(http=True) as server, JetStream(server) as js:
-		js.create("M", storage="memory")
+		create(js, "M", storage="memory")
 		for _ in range(200):
-			js.store("M.x", bytes(500000))
+			js.publish("M.x", bytes(500000))
 		wait_until(lambda: page(server, "/varz")["mem"] > 100e6, "/varz to count them")
 
 
@@ -125,13 +125,13 @@ def the_largest_stream_that_is_accepted_rotates():
 		server.start()
 		with JetStream(server) as js:
 			for mib in range(64, 0, -1):
-				reply = js.ask("STREAM.CREATE.S", name="S", subjects=["S.>"], max_bytes=mib * MIB)
+				reply = js.ask("STREAM.CREATE.S", {"name": "S", "subjects": ["S.>"], "max_bytes": mib * MIB})
 				if "error" not in reply:
 					break
 				equal(reply["error"]["err_code"], 10047)
 			true(48 <= mib < 64, f"{mib} MiB can be reserved")
 			for _ in range(3 * mib * MIB // 50000):
-				wait_until(lambda: "error" not in js.store("S.x", bytes(50000)), "room")
+				wait_until(lambda: "error" not in js.publish("S.x", bytes(50000)), "room")
 			true(js.state("S")["bytes"] > (mib - 1) * MIB, "the stream has reached its limit")
 
 
@@ -143,9 +143,9 @@ def a_bucket_of_two_thirds_of_the_volume_takes_overwrites():
 	with file_server(start=False) as server, volume(store_of(server).parent, 64):
 		server.start()
 		with JetStream(server) as js:
-			js.create("KV", max_msgs_per_subject=1, max_bytes=45 * MIB)
+			create(js, "KV", max_msgs_per_subject=1, max_bytes=45 * MIB)
 			for key in [*range(keys), *(rng.randrange(keys) for _ in range(keys))]:
-				wait_until(lambda key=key: "error" not in js.store(f"KV.{key}", bytes(50000)), "room")
+				wait_until(lambda key=key: "error" not in js.publish(f"KV.{key}", bytes(50000)), "room")
 			equal(js.state("KV")["messages"], keys)
 
 
@@ -155,9 +155,9 @@ def compaction_gets_the_reserve_when_garbage_has_filled_the_volume():
 	with file_server(start=False, http=True) as server, volume(top := store_of(server).parent, 64):
 		server.start()
 		with JetStream(server) as js:
-			js.create("KV", max_msgs_per_subject=1)
+			create(js, "KV", max_msgs_per_subject=1)
 			for key in [*range(keys), *range(0, keys, 3)]:
-				wait_until(lambda key=key: "error" not in js.store(f"KV.{key}", bytes(50000)), "room")
+				wait_until(lambda key=key: "error" not in js.publish(f"KV.{key}", bytes(50000)), "room")
 			wait_until(lambda: page(server, "/jsz?natsd=1")["write_cache_bytes"] == 0, "a checkpoint")
 			before = server.log().count("the disk is full")
 			with contextlib.suppress(OSError), (top / "filler").open("wb", buffering=0) as filler:
@@ -165,7 +165,7 @@ def compaction_gets_the_reserve_when_garbage_has_filled_the_volume():
 				filler.write(bytes(free.f_bavail * free.f_frsize - 200000))
 			wait_until(lambda: js.state("KV") and server.log().count("the disk is full") > before, "the store to notice")
 			for key in range(1, 150, 3):
-				wait_until(lambda key=key: "error" not in js.store(f"KV.{key}", bytes(50000)), "room")
+				wait_until(lambda key=key: "error" not in js.publish(f"KV.{key}", bytes(50000)), "room")
 			equal(js.state("KV")["messages"], keys)
 
 
@@ -188,9 +188,9 @@ def a_key_is_changed_with_one_start():
 	"""The old key is given once; the stop comes before or after the blocks are rewritten."""
 	with file_server("key: old") as server:
 		with JetStream(server) as js:
-			js.create("S")
+			create(js, "S")
 			for number in range(60):
-				js.store("S.x", b"%d" % number * 300000, {"Nats-Msg-Id": str(number)})
+				js.publish("S.x", b"%d" % number * 300000, {"Nats-Msg-Id": str(number)})
 		for keys in ("key: new, prev_key: old", "key: new"):
 			equal(server.stop(), 0)
 			server.configure(f"jetstream {{ store_dir: store, {keys} }}")

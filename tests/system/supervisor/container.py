@@ -8,7 +8,8 @@ import subprocess
 from pathlib import Path
 
 from harness import Skip, equal, main, read_text, seconds, test
-from harness.operate import Session, contains
+from harness.jetstream import JetStream
+from harness.operate import contains
 from harness.web import get
 
 TOP = Path(__file__).resolve().parents[3]
@@ -74,9 +75,9 @@ def defaults_of_the_chart(server):
 	server.start()
 	for probe in ("/healthz", "/healthz?js-server-only=true", "/healthz?js-enabled-only=true"):
 		equal(get(server, probe).status, 200, probe)
-	with Session(server) as s:
-		s.add_stream("S")
-		equal(s.request("S")["seq"], 1)
+	with JetStream(server) as s:
+		s.stream("S", subjects=["S"])
+		equal(s.publish("S")["seq"], 1)
 	os.kill(int(read_text(os.path.join(server.dir, "nats.pid"))), signal.SIGHUP)  # as the reloader does
 	server.wait_log("Reloaded server configuration")
 	subprocess.run([server.binary, "-sl=ldm=nats.pid"], cwd=server.dir, timeout=seconds(20), check=True)

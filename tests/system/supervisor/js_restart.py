@@ -12,7 +12,8 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from harness import Server, Skip, build_dir, equal, main, test, true
-from harness.operate import JS, Session, contains, run
+from harness.jetstream import JetStream
+from harness.operate import JS, contains, run
 
 BUILD = Path(build_dir())
 SOURCE = Path(__file__).resolve().parents[3]
@@ -26,11 +27,11 @@ def installed():
 		for name in ("natsd-supervisor", "natsd-front", "natsd-js"):
 			Path(root, name).mkdir()
 			shutil.copy(BUILD / name / name, Path(root, name))
-		with Server(JS, binary=f"{root}/natsd-supervisor/natsd-supervisor") as server, Session(server) as s:
-			s.add_stream("M", storage="memory")
-			equal(s.request("M")["seq"], 1)
+		with Server(JS, binary=f"{root}/natsd-supervisor/natsd-supervisor") as server, JetStream(server) as s:
+			s.stream("M", subjects=["M"], storage="memory")
+			equal(s.publish("M")["seq"], 1)
 			yield server, Path(root, "natsd-js/natsd-js")
-			equal(s.request("M")["seq"], 2)
+			equal(s.publish("M")["seq"], 2)
 
 
 def replace(path, content):

@@ -10,7 +10,8 @@ import tempfile
 from pathlib import Path
 
 from harness import Server, Skip, equal, main, proc_stat, test, true, wait_until
-from harness.operate import JS, Session, contains, refuses_to_start, reload, run, under
+from harness.jetstream import JetStream
+from harness.operate import JS, contains, refuses_to_start, reload, run, under
 from harness.web import page
 
 ERRORS = (
@@ -68,20 +69,20 @@ def option_errors(server):
 def banner_info_and_domain(server):
 	for line in ("Starting JetStream", "Max Memory:      64.00 MB", "Max Storage:     1.00 GB", 'Directory: "a/b/'):
 		contains(server.log(), line)
-	with Session(server) as s:
+	with JetStream(server) as s:
 		equal((s.info["jetstream"], s.info["domain"]), (True, "hub"))
-		equal(s.request("$JS.hub.API.INFO")["domain"], "hub")
-		equal(s.request("$JS.other.API.INFO"), None)
+		equal(s.request("$JS.hub.API.INFO").json["domain"], "hub")
+		equal(s.request("$JS.other.API.INFO").status, "503")
 
 
 @test(config="jetstream { store_dir: data, max_mem: 8K, max_file: 8KB, limits { default_max_consumers: 1 } }", http=True)
 def sizes_and_consumer_limit(server):
 	config = page(server, "/jsz")["config"]
 	equal((config["max_memory"], config["max_storage"]), (8000, 8192))
-	with Session(server) as s:
-		s.add_stream("S")
-		s.add_consumer("S", "C")
-		equal(s.request("$JS.API.CONSUMER.CREATE.S", {"stream_name": "S", "config": {}})["error"]["err_code"], 10026)
+	with JetStream(server) as s:
+		s.stream("S", subjects=["S"])
+		s.consumer()
+		equal(s.ask("CONSUMER.CREATE.S", {"stream_name": "S", "config": {}})["error"]["err_code"], 10026)
 
 
 @test(args=("-js",), env={"TMPDIR": "tmp"}, natsd_only=True)
@@ -121,8 +122,8 @@ def account_limits_must_fit(server):
 
 @test(config=JS + accounts(A="on", S="off") + "system_account: S")
 def system_account_of_another_name(server):
-	with Session(server, "A") as a, Session(server, "S") as system:
-		a.add_stream("X")
+	with JetStream(server, "A") as a, JetStream(server, "S") as system:
+		a.stream("X", subjects=["X"])
 		system.api("ACCOUNT.PURGE.A")
 		equal(a.api("INFO")["streams"], 0)
 
@@ -147,14 +148,14 @@ def unusable_directories():
 def locked_directory(server):
 	with Server(args=("-js", "-sd", server.dir + "/data"), start=False) as second:
 		refuses_to_start(second, "is in use by another process")
-	with Session(server) as s:
-		s.add_stream("S")
+	with JetStream(server) as s:
+		s.stream("S", subjects=["S"])
 
 
 def store_one(server):
-	with Session(server) as s:
-		s.add_stream("S")
-		return s.request("S", "x")["seq"]
+	with JetStream(server) as s:
+		s.stream("S", subjects=["S"])
+		return s.publish("S", "x")["seq"]
 
 
 @test(config="jetstream { store_dir: data, key: right }", natsd_only=True)
@@ -167,8 +168,8 @@ def wrong_key(server):
 	server.configure("jetstream { store_dir: data, key: wrong, enabled: false }")
 	server.start()
 	reload(server, "jetstream { store_dir: data, key: wrong }", "configuration: Can't start JetStream")
-	with Session(server) as s:
-		equal(s.request("$JS.API.INFO"), None)
+	with JetStream(server) as s:
+		equal(s.request("$JS.API.INFO").status, "503")
 	true(contents(Path(server.dir, "data")) == before, "the store has changed")
 
 
@@ -201,34 +202,34 @@ def reload_rules(server):
 		reload(server, f"jetstream {{ {block} }}", "config reload not supported for " + error)
 	true(server.peer or "secret" not in server.log(), "the key is in the log")
 	stream = {"name": "S", "storage": "memory", "max_bytes": 2 << 20}
-	with Session(server) as s:
-		equal(s.request("$JS.API.STREAM.CREATE.S", stream)["error"]["err_code"], 10028)
+	with JetStream(server) as s:
+		equal(s.ask("STREAM.CREATE.S", stream)["error"]["err_code"], 10028)
 		reload(server, "jetstream { store_dir: data, max_mem: 4MB }", "Reloaded: JetStream max_mem_store = 4.00 MB")
-		s.add_stream(**stream)
+		s.stream(**stream)
 		reload(server, "jetstream { store_dir: data, max_mem: 4MB, limits { max_ack_pending: 7 } }",
 		       "Reloaded: JetStream limits")
-		s.add_consumer("S", "C")
+		s.consumer()
 		equal(s.api("CONSUMER.INFO.S.C")["config"]["max_ack_pending"], 7)
 
 
 @test(workers=(1, 8), natsd_only=True)
 def reload_turns_it_on_and_off(server):
-	with Session(server) as s:
+	with JetStream(server) as s:
 		for count in (1, 2, 3):
 			reload(server, JS, "Reloaded: JetStream")
-			s.add_stream("M", storage="memory")
-			equal((store_one(server), s.request("M")["seq"]), (count, 1))
+			s.stream("M", subjects=["M"], storage="memory")
+			equal((store_one(server), s.publish("M")["seq"]), (count, 1))
 			reload(server, "", "Reloaded: JetStream")
-			equal((s.request("$JS.API.INFO"), s.request("S"), list(server.roles())), (None, None, ["front"]))
+			equal((s.request("$JS.API.INFO").status, s.request("S").status, list(server.roles())), ("503", "503", ["front"]))
 
 
 @test(workers=(2,), config=JS + accounts(A="off"))
 def reload_changes_accounts(server):
-	with Session(server, "A") as a:
-		equal(a.request("$JS.API.INFO")["error"]["err_code"], 10039)
+	with JetStream(server, "A") as a:
+		equal(a.ask("INFO")["error"]["err_code"], 10039)
 	reload(server, JS + accounts(A="on", B="{ streams: 3, disk: 1MB }"))
-	with Session(server, "A") as a, Session(server, "B") as b:
-		a.add_stream("S")
+	with JetStream(server, "A") as a, JetStream(server, "B") as b:
+		a.stream("S", subjects=["S"])
 		info = b.api("INFO")
 		equal((info["streams"], info["limits"]["max_streams"], info["limits"]["max_storage"]), (0, 3, 1 << 20))
 
@@ -239,10 +240,9 @@ def feature_flags(server):
 	contains(server.log(), "Unsupported:   other")
 	true("other" not in page(server, "/varz")["feature_flags"], "an unsupported flag in /varz")
 	store_one(server)
-	with Session(server) as s:
-		s.add_consumer("S", "C")
-		s.pub("$JS.API.CONSUMER.MSG.NEXT.S.C", "1", s.inbox)
-		contains(s.msg().reply, "$JS.ACK._.")
+	with JetStream(server) as s:
+		s.consumer()
+		contains(s.fetch()[0].reply, "$JS.ACK._.")
 	reload(server, JS + "feature_flags { js_api_reply_v2: true, js_raft_delete_range: true }",
 	       "Reloaded: feature_flags js_api_reply_v2 = true")
 	equal(list(page(server, "/varz")["feature_flags"].values()), [False, True, True, False])
@@ -261,39 +261,39 @@ def clients_before_jetstream(server):
 	wait_until(lambda: proc_stat(js)[0] == "T", "natsd-js to halt")
 	os.kill(server.role("front"), signal.SIGKILL)
 	server.wait_log("natsd-front is back")
-	with Session(server) as s, Session(server) as api:
-		api.pub("$JS.API.INFO", "", api.inbox)
+	with JetStream(server) as s, JetStream(server) as api:
+		api.pub("$JS.API.INFO", "", api.replies.subject)
 		s.pub("S", "unheard")
 		sid = s.sub("S")
 		s.pub("S", "heard")
 		equal(s.msg().payload, b"heard")
 		s.unsub(sid)
-		s.pub("S", "request", s.inbox)
+		s.pub("S", "request", s.replies.subject)
 		s.wait_taken()
 		os.kill(js, signal.SIGCONT)
-		equal((s.reply()["seq"], api.reply()["streams"], s.request("nobody")), (4, 1, None))
+		equal((s.replies.next().json["seq"], api.replies.next().json["streams"], s.request("nobody").status), (4, 1, "503"))
 		equal([base64.b64decode(s.api("STREAM.MSG.GET.S", {"seq": n})["message"]["data"]) for n in (2, 3, 4)],
 		      [b"unheard", b"heard", b"request"])
 
 
 @test(workers=(1, 8), config=JS)
 def shutdown_ends_waiting_pulls(server):
-	with Session(server) as s, Session(server) as puller:
-		s.add_stream("S")
-		s.add_consumer("S", "C")
-		puller.pub("$JS.API.CONSUMER.MSG.NEXT.S.C", "1", puller.inbox)
+	with JetStream(server) as s, JetStream(server) as puller:
+		s.stream("S", subjects=["S"])
+		s.consumer()
+		inbox = puller.pull()
 		wait_until(lambda: s.api("CONSUMER.INFO.S.C")["num_waiting"], "the pull")
 		server.finish()
-		contains(puller.msg().header, b"409 Server Shutdown")
+		contains(inbox.next().header, b"409 Server Shutdown")
 
 
 @test(config=JS + 'lame_duck_grace_period: "100s"')
 def lame_duck_keeps_jetstream(server):
-	with Session(server) as s:
-		s.add_stream("S")
+	with JetStream(server) as s:
+		s.stream("S", subjects=["S"])
 		server.signal(signal.SIGUSR2)
 		server.wait_log("Entering lame duck mode")
-		equal(s.request("S")["seq"], 1)
+		equal(s.publish("S")["seq"], 1)
 	server.signal(signal.SIGINT)
 
 

@@ -14,7 +14,8 @@ from pathlib import Path
 
 from harness import Server, Skip, equal, main, seconds, test, true, wait_until
 from harness.certs import Authority
-from harness.operate import JS, Session, contains, refuses_to_start, reload, run, under
+from harness.jetstream import JetStream
+from harness.operate import JS, contains, refuses_to_start, reload, run, under
 from harness.web import Web, page
 from harness.wire import Client
 
@@ -69,10 +70,10 @@ def root_with_few_capabilities():
 			under(server, "setpriv", "--inh-caps=-all", "--bounding-set=" + ",+".join(["-all", *names]).lower())
 			for count in (1, 2):
 				server.start()
-				with Session(server) as s:
-					s.add_stream("S")
+				with JetStream(server) as s:
+					s.stream("S", subjects=["S"])
 					server.restart_role("js")
-					equal(s.request("S")["seq"], count)
+					equal(s.publish("S")["seq"], count)
 				server.finish()
 			equal("All programs stay root" in server.log(), names is not of_unit)
 
@@ -95,10 +96,10 @@ def small_shared_memory(server):
 	"""Docker's default: memory streams are not confined to /dev/shm."""
 	with_mounts(server, "mount -t tmpfs -o size=64m none /dev/shm", "setpriv", "--inh-caps=-all", "--bounding-set=-sys_admin")
 	server.start()
-	with Session(server) as s:
-		s.add_stream("M", storage="memory")
+	with JetStream(server) as s:
+		s.stream("M", subjects=["M"], storage="memory")
 		for _ in range(160):
-			true("error" not in (reply := s.request("M", "x" * 500000)), reply)
+			true("error" not in (reply := s.publish("M", "x" * 500000)), reply)
 
 
 @test(config=JS, start=False, http=True, natsd_only=True, args=("-D",))
@@ -110,9 +111,9 @@ def memory_streams_in_a_directory(server):
 		raise Skip("this machine has a larger tmpfs")
 	limit = page(server, "/jsz")["config"]["max_memory"]
 	true(35 << 20 < limit < 36 << 20, f"a limit of {limit}")
-	with Session(server) as s:
-		s.add_stream("M", storage="memory")
-		while "error" not in (reply := s.request("M", "x" * 30000)):
+	with JetStream(server) as s:
+		s.stream("M", subjects=["M"], storage="memory")
+		while "error" not in (reply := s.publish("M", "x" * 30000)):
 			pass
 		used = page(server, "/jsz")["memory"]
 		true(used > 0.99 * limit, f"{reply} at {used} of {limit} bytes")
@@ -122,12 +123,12 @@ def memory_streams_in_a_directory(server):
 def reload_without_descriptors(server):
 	under(server, "sh", "-c", 'ulimit -n 100 && exec "$@"', "sh")
 	server.start()
-	with Session(server) as s, contextlib.ExitStack() as crowd:
+	with JetStream(server) as s, contextlib.ExitStack() as crowd:
 		for _ in range(100):
 			crowd.enter_context(Client(server, info=False))
 		server.wait_log("Accept Error")
 		reload(server, JS)
-		s.add_stream("S")
+		s.stream("S", subjects=["S"])
 		equal(page(server, "/healthz"), {"status": "ok"})
 
 

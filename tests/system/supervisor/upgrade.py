@@ -14,7 +14,8 @@ import threading
 from pathlib import Path
 
 from harness import Server, Skip, build_dir, certs, equal, main, seconds, test, true, wait_until
-from harness.operate import JS, Session, contains, reload
+from harness.jetstream import JetStream
+from harness.operate import JS, contains, reload
 from harness.wire import QUIET
 from harness.wire_tls import TlsClient
 
@@ -65,14 +66,14 @@ def installed(config, **options):
 @contextlib.contextmanager
 def everything_running():
 	"""A client publishes all the time, and must get every acknowledgement, once and in order."""
-	with installed(JS + "\n" + TLS + NAMED_REMOTE, dev_roles=True) as (server, files), Session(server) as s:
+	with installed(JS + "\n" + TLS + NAMED_REMOTE, dev_roles=True) as (server, files), JetStream(server) as s:
 		server.wait_log("Error trying to connect as leafnode")
-		s.add_stream("M", storage="memory")
+		s.stream("M", subjects=["M"], storage="memory")
 		acked, over = [], threading.Event()
 
 		def publish():
 			while not over.wait(0.002):
-				acked.append(s.request("M").get("seq"))
+				acked.append(s.publish("M").get("seq"))
 
 		publisher = threading.Thread(target=publish)
 		publisher.start()
