@@ -1,0 +1,90 @@
+/*
+ * What both sides of the lockstep link: the baton, and doorbells that are flags in shared memory.
+ */
+#include "config.h"
+
+#include <linux/futex.h>
+#include <sys/mman.h>
+#include <sys/syscall.h>
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "common/ring/doorbell.h"
+#include "tests/sim/cluster/shim/lockstep.h"
+
+struct lockstep *lockstep;
+
+void
+lockstep_fail(const char *why)
+{
+	fprintf(stderr, "simulator: %s (errno %d)\n", why, errno);
+	abort();
+}
+
+void
+baton_give(_Atomic uint32_t *word)
+{
+	atomic_store(word, 1);
+	(void)syscall(SYS_futex, word, FUTEX_WAKE, 1, NULL, NULL, 0);
+}
+
+void
+baton_await(_Atomic uint32_t *word)
+{
+	while (atomic_exchange(word, 0) == 0)
+		(void)syscall(SYS_futex, word, FUTEX_WAIT, 0, NULL, NULL, 0);
+}
+
+struct task *
+task_new(unsigned process)
+{
+	unsigned i = 0;
+
+	while (i < lockstep->task_count && lockstep->tasks[i].used)
+		i++;
+	if (i == TASKS_MAX)
+		lockstep_fail("too many threads");
+	if (i == lockstep->task_count)
+		lockstep->task_count++;
+	lockstep->tasks[i] = (struct task){ .used = true, .process = process,
+		.deadline = lockstep->now, .woken_at = NEVER };
+	return (&lockstep->tasks[i]);
+}
+
+/* A bell is an empty file whose size is its number, which thus travels with the descriptor. */
+uint32_t
+bell_number(int fd)
+{
+	off_t size = lseek(fd, 0, SEEK_END);
+
+	if (size <= 0 || size > lockstep->bell_count)
+		lockstep_fail("a wait for a descriptor that is not a doorbell");
+	return ((uint32_t)size);
+}
+
+WRAP(int, doorbell_make, (struct doorbell *bell, struct err *err))
+{
+	int fd = memfd_create("bell", MFD_CLOEXEC);
+
+	(void)err;
+	if (++lockstep->bell_count == BELLS_MAX || fd == -1 ||
+	    ftruncate(fd, lockstep->bell_count) != 0)
+		lockstep_fail("no more doorbells");
+	*bell = (struct doorbell){ .wait = fd, .ring = fd };
+	return (0);
+}
+
+WRAP(void, doorbell_ring, (const struct doorbell *bell))
+{
+	if (bell->ring != -1)
+		lockstep->rung[bell_number(bell->ring)] = true;
+}
+
+WRAP(void, doorbell_clear, (const struct doorbell *bell))
+{
+	if (bell->wait != -1)
+		lockstep->rung[bell_number(bell->wait)] = false;
+}
