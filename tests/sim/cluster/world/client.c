@@ -1,0 +1,262 @@
+#include "config.h"
+
+#include <sys/param.h>
+
+#include <stdlib.h>
+
+#include "common/base/num.h"
+#include "common/text/header.h"
+#include "tests/sim/cluster/world/client.h"
+#include "tests/sim/cluster/world/trace.h"
+
+#define REQUESTS_MAX (1u << 20)
+#define PAUSE_MAX_NS (2 * SECONDS) /* for which the front holds a client back */
+#define RETRY_NS (5 * MS)
+#define SHOWN_BYTES 400
+
+static struct request *requests[REQUESTS_MAX];
+static unsigned request_count, avoided;
+
+static struct str
+shown(struct str text)
+{
+	const char *padding = text.n == 0 ? NULL : memchr(text.p, '~', text.n);
+
+	if (padding != NULL)
+		text.n = (size_t)(padding - text.p);
+	return ((struct str){ text.n == 0 ? "" : text.p, MIN(text.n, SHOWN_BYTES) });
+}
+
+static struct str
+shown_headers(struct str headers)
+{
+	size_t version = MIN(headers.n, strlen("NATS/1.0"));
+
+	return (shown((struct str){ headers.p + version, headers.n - version }));
+}
+
+/* ---- replies ---- */
+
+json_t *
+reply_member(const struct reply *r, const char *path)
+{
+	json_t *value = r->json;
+
+	for (struct str rest = str_of(path); rest.n > 0;) {
+		char key[64];
+
+		str_terminate(key, sizeof(key), str_cut(&rest, '.'));
+		value = json_object_get(value, key);
+	}
+	return (value);
+}
+
+uint64_t
+reply_number(const struct reply *r, const char *path)
+{
+	return ((uint64_t)json_integer_value(reply_member(r, path)));
+}
+
+const char *
+reply_text(const struct reply *r, const char *path)
+{
+	const char *text = json_string_value(reply_member(r, path));
+
+	return (text == NULL ? "" : text);
+}
+
+const char *
+reply_header(const struct reply *r, const char *key)
+{
+	struct str name, value, last = STR("");
+
+	for (size_t at = 0; header_next(r->packet->headers, &at, &name, &value);)
+		if (str_eq(name, str_of(key)))
+			last = value;
+	return (text_of(STR_FMT, STR_ARG(last)));
+}
+
+static struct reply *
+read_reply(const struct packet *packet)
+{
+	struct reply *r = allocate(sizeof(*r));
+	uint64_t status;
+
+	r->packet = packet_copy(packet);
+	if (str_starts(packet->headers, STR("NATS/1.0 ")) &&
+	    num_parse_u64((struct str){ packet->headers.p + 9, 3 }, 100, 999, &status) == 0)
+		r->status = (unsigned)status;
+	if (str_starts(packet->payload, STR("{")))
+		r->json = json_loadb(packet->payload.p, packet->payload.n, 0, NULL);
+	r->error = r->status;
+	if (reply_member(r, "error") != NULL)
+		r->error = (unsigned)MAX(reply_number(r, "error.err_code"), 1);
+	return (r);
+}
+
+static void
+add_reply(struct request *rq, const struct packet *packet)
+{
+	struct reply *r = read_reply(packet);
+	const char *type_end = reply_member(r, "type") == NULL ?
+	    NULL : strchr(r->packet->payload.p, ',');
+
+	trace(rq->topic, "%s #%u  <- " STR_FMT STR_FMT " " STR_FMT, rq->client->name, rq->number,
+	    STR_ARG(shown_headers(packet->headers)),
+	    STR_ARG(shown(type_end == NULL ? packet->payload : str_of(type_end + 1))),
+	    STR_ARG(shown(packet->reply)));
+	*(rq->last == NULL ? &rq->first : &rq->last->next) = r;
+	rq->last = r;
+	rq->replies++;
+	if (rq->on_reply != NULL)
+		rq->on_reply(rq, r);
+	if (rq->client->waiting != NULL)
+		fiber_wake(rq->client->waiting);
+}
+
+static bool
+take_reply(const struct subscription *s, const struct packet *packet)
+{
+	struct str to = packet->to.n > 0 ? packet->to : packet->subject;
+	size_t prefix = s->subject.n - strlen("*");
+	uint64_t number;
+
+	if (num_parse_u64((struct str){ to.p + prefix, to.n - prefix }, 1, request_count,
+	    &number) != 0)
+		violation("stray", NULL, "a reply to " STR_FMT ", which nobody asked for",
+		    STR_ARG(to));
+	else
+		add_reply(requests[number], packet);
+	return (true);
+}
+
+const struct reply *
+request_next(struct request *rq, int64_t patience_ns)
+{
+	rq->client->waiting = fiber_self();
+	while (rq->read == rq->last && now() < rq->sent_at + patience_ns)
+		fiber_wait(rq->sent_at + patience_ns);
+	rq->client->waiting = NULL;
+	if (rq->read == rq->last) {
+		trace(rq->topic, "%s #%u  times out", rq->client->name, rq->number);
+		if (rq->client->on_time_out != NULL)
+			rq->client->on_time_out(rq);
+		return (NULL);
+	}
+	rq->read = rq->read == NULL ? rq->first : rq->read->next;
+	return (rq->read);
+}
+
+/* ---- the connection ---- */
+
+static bool
+is_connected(const struct client *c)
+{
+	return (c->server != NULL && c->server->up && c->server->starts == c->server_starts);
+}
+
+void
+client_connect(struct client *c, struct server *s)
+{
+	if (is_connected(c))
+		router_unsubscribe(c->inbox);
+	c->server = s;
+	c->server_starts = s->starts;
+	c->inbox = router_subscribe(s->index, &(struct subscription){ .account = c->account,
+	    .subject = str_of(text_of("_INBOX.%s.*", c->name)), .take = take_reply, .owner = c });
+}
+
+void
+clients_avoid(unsigned bits)
+{
+	avoided = bits;
+}
+
+static bool
+connect_anywhere(struct client *c)
+{
+	unsigned first = dice_below(&c->dice, cluster.servers);
+
+	if (is_connected(c) && (avoided & 1u << c->server->index) == 0)
+		return (true);
+	for (unsigned i = 0; i < cluster.servers; i++) {
+		struct server *s = &servers[(first + i) % cluster.servers];
+
+		if (s->up && (avoided & 1u << s->index) == 0) {
+			client_connect(c, s);
+			return (true);
+		}
+	}
+	return (false);
+}
+
+/* ---- requests ---- */
+
+static void
+publish(struct client *c, struct request *rq)
+{
+	const struct packet *p = rq->packet;
+
+	trace(rq->topic, "%s #%u via %s -> " STR_FMT STR_FMT " " STR_FMT, c->name, rq->number,
+	    c->server->label, STR_ARG(p->subject), STR_ARG(shown_headers(p->headers)),
+	    STR_ARG(shown(p->payload)));
+	if (!front_publish(c->server, p))
+		add_reply(rq, &(struct packet){ .headers = STR("NATS/1.0 503\r\n\r\n") });
+}
+
+/* A request that finds no server for too long is dropped. */
+static void
+send_unsent(void *client)
+{
+	struct client *c = client;
+	struct request *rq;
+
+	while ((rq = STAILQ_FIRST(&c->unsent)) != NULL) {
+		bool connected = connect_anywhere(c);
+
+		if ((!connected || front_holds_back(c->server, rq->packet->subject)) &&
+		    now() < rq->sent_at + PAUSE_MAX_NS) {
+			schedule_at(now() + RETRY_NS, send_unsent, c);
+			return;
+		}
+		STAILQ_REMOVE_HEAD(&c->unsent, unsent);
+		if (connected)
+			publish(c, rq);
+		free(rq->packet);
+		rq->packet = NULL;
+	}
+}
+
+struct request *
+client_send(struct client *c, const char *topic, const char *subject, const char *headers,
+    struct str payload)
+{
+	struct request *rq = allocate(sizeof(*rq));
+
+	if (++request_count == REQUESTS_MAX)
+		lockstep_fail("too many requests");
+	trace_verdict()->requests++;
+	*rq = (struct request){ .client = c, .number = request_count, .topic = topic,
+	    .sent_at = now() };
+	rq->packet = packet_copy(&(struct packet){ .account = c->account, .source = FROM_CLIENT,
+	    .stays_local = c->stays_local, .subject = str_of(subject), .payload = payload,
+	    .reply = str_of(text_of("_INBOX.%s.%u", c->name, rq->number)),
+	    .headers = headers[0] == '\0' ?
+	    STR_NONE : str_of(text_of("NATS/1.0\r\n%s\r\n", headers)) });
+	requests[rq->number] = rq;
+	if (STAILQ_EMPTY(&c->unsent))
+		schedule_at(now() + dice_between(&c->dice, 10, 100) * NS_PER_US, send_unsent, c);
+	STAILQ_INSERT_TAIL(&c->unsent, rq, unsent);
+	return (rq);
+}
+
+struct client *
+client_new(const char *name, uint32_t account)
+{
+	struct client *c = allocate(sizeof(*c));
+
+	*c = (struct client){ .name = name, .account = account,
+	    .dice = dice_for(cluster.seed, name, 0) };
+	STAILQ_INIT(&c->unsent);
+	return (c);
+}

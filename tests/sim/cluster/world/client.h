@@ -1,0 +1,76 @@
+/*
+ * client - a connection that sends requests and collects their replies.
+ *
+ * It connects to a random server, and to another one when that is gone.  What it sends keeps its
+ * order.  It repeats nothing by itself.
+ */
+#ifndef SIM_CLUSTER_CLIENT_H
+#define SIM_CLUSTER_CLIENT_H
+
+#include <sys/queue.h>
+
+#include <jansson.h>
+
+#include "tests/sim/cluster/world/server.h"
+
+#define STATUS_NO_RESPONDERS 503u
+
+struct reply {
+	struct reply *next;
+	const struct packet *packet; /* its texts are terminated */
+	unsigned status;	     /* of its headers; 0: none */
+	json_t *json;		     /* NULL: the payload is no JSON object */
+	unsigned error;		     /* the API's err_code, or else the status; 0: none */
+};
+
+struct request {
+	STAILQ_ENTRY(request) unsent;
+	struct client *client;
+	unsigned number;
+	const char *topic;
+	struct packet *packet; /* until it has left */
+	int64_t sent_at;
+	struct reply *first, *last, *read;
+	unsigned replies;
+	/* Called for each reply, also for one that nobody waits for any more.  May be NULL. */
+	void (*on_reply)(struct request *, const struct reply *);
+	void *arg;
+};
+
+struct client {
+	const char *name;
+	uint32_t account;
+	struct dice dice;
+	struct server *server; /* NULL: not connected */
+	unsigned server_starts;
+	struct subscription *inbox;
+	bool stays_local; /* its requests take no route */
+	void (*on_time_out)(const struct request *); /* may be NULL */
+	struct fiber *waiting;
+	STAILQ_HEAD(, request) unsent;
+};
+
+struct client *client_new(const char *name, uint32_t account);
+
+/* client_connect - to just that server, which is up. */
+void client_connect(struct client *, struct server *);
+
+/* clients_avoid - clients leave the servers with these bits, as for a failing health check. */
+void clients_avoid(unsigned servers);
+
+/* client_send - headers: "Key: value\r\n" for each, or empty.  topic: for the trace. */
+struct request *client_send(struct client *, const char *topic, const char *subject,
+    const char *headers, struct str payload);
+
+/* request_next - waits for its next reply, until so long after it was sent.  NULL: none came. */
+const struct reply *request_next(struct request *, int64_t patience_ns);
+
+/* reply_header - the last of that key, since a server appends its own; "": none. */
+const char *reply_header(const struct reply *, const char *key);
+
+/* reply_member - by a path such as "state.last_seq".  NULL, 0 and "" stand for none. */
+json_t *reply_member(const struct reply *, const char *path);
+uint64_t reply_number(const struct reply *, const char *path);
+const char *reply_text(const struct reply *, const char *path);
+
+#endif

@@ -1,0 +1,228 @@
+#include "config.h"
+
+#include <sys/mman.h>
+#include <sys/param.h>
+
+#include <stdlib.h>
+#include <ucontext.h>
+#include <unistd.h>
+
+#include "tests/sim/cluster/world/schedule.h"
+#include "tests/sim/cluster/world/trace.h"
+
+#define EVENTS_MAX (1u << 20)
+#define STACK_BYTES ((size_t)256 << 10)
+#define LAG_MIN_NS (5 * NS_PER_US)
+#define STEPS_MAX 20000000u
+
+struct event {
+	int64_t time;
+	uint64_t number;
+	void (*fn)(void *);
+	void *arg;
+};
+
+struct fiber {
+	ucontext_t context;
+	void (*fn)(void *);
+	void *arg;
+	int64_t deadline; /* NEVER: it runs, or has ended */
+};
+
+static struct event events[EVENTS_MAX]; /* a heap */
+static unsigned event_count;
+static uint64_t events_set;
+static struct pace paces[SERVERS_MAX * PROGRAMS_EACH];
+static struct dice dice;
+static int64_t usual_lag_ns;
+static ucontext_t main_context;
+static struct fiber *running;
+
+/* ---- events ---- */
+
+static bool
+is_before(const struct event *a, const struct event *b)
+{
+	return (a->time != b->time ? a->time < b->time : a->number < b->number);
+}
+
+void
+schedule_at(int64_t time, void (*fn)(void *), void *arg)
+{
+	struct event e = { time, events_set++, fn, arg };
+	unsigned i = event_count++;
+
+	if (i == EVENTS_MAX)
+		lockstep_fail("too many events");
+	for (; i > 0 && is_before(&e, &events[(i - 1) / 2]); i = (i - 1) / 2)
+		events[i] = events[(i - 1) / 2];
+	events[i] = e;
+}
+
+static void
+run_first_event(void)
+{
+	struct event first = events[0], last = events[--event_count];
+	unsigned i = 0;
+
+	for (unsigned child = 1; child < event_count; i = child, child = 2 * i + 1) {
+		child += child + 1 < event_count && is_before(&events[child + 1], &events[child]);
+		if (!is_before(&events[child], &last))
+			break;
+		events[i] = events[child];
+	}
+	events[i] = last;
+	lockstep->now = MAX(now(), first.time);
+	first.fn(first.arg);
+}
+
+/* ---- fibers ---- */
+
+/* The event of an earlier wait finds a later deadline. */
+static void
+resume(void *fiber)
+{
+	struct fiber *f = fiber;
+
+	if (f->deadline > now())
+		return;
+	f->deadline = NEVER;
+	running = f;
+	swapcontext(&main_context, &f->context);
+	running = NULL;
+}
+
+static void
+enter_fiber(void)
+{
+	running->fn(running->arg);
+}
+
+void
+fiber_start(void (*fn)(void *), void *arg)
+{
+	struct fiber *f = allocate(sizeof(*f));
+
+	*f = (struct fiber){ .fn = fn, .arg = arg, .deadline = now() };
+	getcontext(&f->context);
+	f->context.uc_stack = (stack_t){ .ss_sp = allocate(STACK_BYTES), .ss_size = STACK_BYTES };
+	f->context.uc_link = &main_context;
+	makecontext(&f->context, enter_fiber, 0);
+	schedule_at(now(), resume, f);
+}
+
+struct fiber *
+fiber_self(void)
+{
+	return (running);
+}
+
+void
+fiber_wait(int64_t deadline)
+{
+	running->deadline = deadline;
+	schedule_at(deadline, resume, running);
+	swapcontext(&running->context, &main_context);
+}
+
+void
+fiber_wake(struct fiber *f)
+{
+	if (f->deadline == NEVER)
+		return;
+	f->deadline = now();
+	schedule_at(now(), resume, f);
+}
+
+void
+fiber_sleep(int64_t ns)
+{
+	for (int64_t until = now() + ns; now() < until;)
+		fiber_wait(until);
+}
+
+/* ---- the threads of the programs ---- */
+
+struct pace *
+pace_of(unsigned process)
+{
+	return (&paces[process]);
+}
+
+static bool
+is_woken(const struct task *t)
+{
+	for (unsigned i = 0; i < TASK_BELLS; i++)
+		if (lockstep->rung[t->bells[i]])
+			return (true);
+	return (t->signalled || (t->wants_mail && lockstep->processes[t->process].has_mail));
+}
+
+static int64_t
+due_time(struct task *t)
+{
+	int64_t time;
+
+	if (t->woken_at == NEVER && is_woken(t))
+		t->woken_at = now();
+	time = MIN(t->deadline, t->woken_at);
+	return (time == NEVER ? NEVER : MAX(time, paces[t->process].paused_until) + t->lag);
+}
+
+static void
+step(struct task *t, int64_t time)
+{
+	struct pace *pace = &paces[t->process];
+
+	if (++trace_verdict()->steps == STEPS_MAX)
+		violation("spins", NULL, "the programs have taken %u steps", STEPS_MAX);
+	lockstep->now = MAX(now(), time);
+	t->woken_at = NEVER;
+	t->lag = dice_between(&dice, LAG_MIN_NS, usual_lag_ns + pace->lag_ns);
+	baton_give(&t->has_baton);
+	baton_await(&lockstep->simulator_has_baton);
+	pace->stepped(pace->arg);
+}
+
+void
+schedule_run(void)
+{
+	for (;;) {
+		struct task *next = NULL;
+		int64_t first = event_count > 0 ? events[0].time : NEVER;
+
+		for (struct task *t = lockstep->tasks; t < lockstep->tasks + lockstep->task_count;
+		    t++) {
+			int64_t time = t->used ? due_time(t) : NEVER;
+
+			if (time < first) {
+				first = time;
+				next = t;
+			}
+		}
+		if (first == NEVER)
+			lockstep_fail("nothing is left to run");
+		if (next != NULL)
+			step(next, first);
+		else
+			run_first_event();
+	}
+}
+
+int
+schedule_begin(uint64_t seed, int64_t lag_ns)
+{
+	int fd = memfd_create("lockstep", MFD_CLOEXEC);
+
+	if (fd == -1 || ftruncate(fd, sizeof(*lockstep)) != 0)
+		lockstep_fail("no shared memory");
+	lockstep = mmap(NULL, sizeof(*lockstep), PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
+	if (lockstep == MAP_FAILED)
+		lockstep_fail("no shared memory");
+	lockstep->now = TIME_ORIGIN;
+	dice = dice_for(seed, "threads", 0);
+	usual_lag_ns = lag_ns;
+	for (unsigned i = 0; i < SERVERS_MAX * PROGRAMS_EACH; i++)
+		lockstep->processes[i].dice = dice_for(seed, "process", i);
+	return (fd);
+}
