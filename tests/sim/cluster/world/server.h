@@ -1,0 +1,140 @@
+/*
+ * server - one simulated natsd: a real natsd-js and natsd-raft, with stand-ins for the rest.
+ *
+ *	server.c	its configuration, its start and its ends
+ *	program.c	what natsd-supervisor does for one program: handover, watchdog, restarts
+ *	front.c		what natsd-front does: the rings, and its part in JetStream
+ *	volume.c	its files, as seen from outside
+ */
+#ifndef SIM_CLUSTER_SERVER_H
+#define SIM_CLUSTER_SERVER_H
+
+#include <sys/types.h>
+
+#include "common/message/ctl.h"
+#include "common/options/options.h"
+#include "tests/sim/cluster/world/router.h"
+
+#define CLIENT_ACCOUNTS 3u
+#define FIRST_CLIENT_ACCOUNT 3u /* behind $G and $SYS */
+
+enum { JS, RAFT };
+
+enum program_state { PROGRAM_GONE, PROGRAM_WAITING, PROGRAM_STARTING, PROGRAM_UP };
+
+struct program {
+	struct server *server;
+	enum role role;
+	unsigned process; /* in struct lockstep */
+	enum program_state state;
+	pid_t pid;
+	struct ctl *ctl;
+	int log;
+	uint32_t life, restarts;
+	bool seems_up; /* to the front, which is not told of an orderly restart */
+	bool stopping, restarting, after_fault;
+	unsigned silent_ticks, short_lives;
+	int64_t started_at, start_at;
+	int64_t crashed_at; /* when it last ended without being asked to */
+};
+
+struct server {
+	unsigned index;
+	const char *label; /* "n1": its name in the trace */
+	const char *name;  /* its server_name at the next start; at first the label */
+	bool up;
+	bool had_disk_fault; /* so its programs may exit with an error */
+	unsigned starts;
+	struct options options;
+	struct program programs[PROGRAMS_EACH];
+	struct rings *rings;
+	struct front *front;
+	int accounts, memory_store, outbox;
+};
+
+/* What all servers of a run have in common. */
+struct cluster_setup {
+	uint64_t seed;
+	unsigned servers;
+	const char *programs; /* the folder of the two executables */
+	const char *folder;   /* for the stores */
+	int lockstep_fd;
+	int64_t volume_bytes, sync_ns;
+	void (*configure)(struct options *); /* at each start of a server */
+};
+
+extern struct cluster_setup cluster;
+extern struct server servers[SERVERS_MAX];
+
+static inline struct machine *
+machine_of(const struct server *s)
+{
+	return (&lockstep->machines[s->index]);
+}
+
+static inline struct disk_faults *
+disk_faults_of(const struct program *p)
+{
+	return (&lockstep->processes[p->process].faults);
+}
+
+/* ---- server.c ---- */
+
+void cluster_begin(const struct cluster_setup *);
+const char *account_name(uint32_t account);
+
+void server_start(struct server *);
+void server_stop(struct server *); /* in order; from a fiber, which waits for the end */
+void server_kill(struct server *);
+void server_cut_power(struct server *, struct dice *);
+
+/* server_is_ready - it is up, and so are its programs. */
+bool server_is_ready(const struct server *);
+
+/* ---- program.c ---- */
+
+void program_init(struct program *, struct server *, unsigned which);
+void program_start(struct program *);
+void program_kill(struct program *); /* it is restarted if its server is up */
+void program_stop(struct program *, bool restart);
+
+/* ---- front.c ---- */
+
+void front_start(struct server *);
+void front_stop(struct server *);
+void front_announce_shutdown(struct server *);
+void front_interest_changed(unsigned server);
+
+/* front_serve - handles what the program has written to its ring. */
+void front_serve(struct program *);
+
+/* front_publish - for a client.  false: no responders. */
+bool front_publish(struct server *, const struct packet *);
+
+/* front_holds_back - natsd-front would pause a client that publishes this. */
+bool front_holds_back(const struct server *, struct str subject);
+
+unsigned front_subscriptions(const struct program *);
+
+/* ---- volume.c ---- */
+
+enum damage { DAMAGE_BIT, DAMAGE_ZEROED_END, DAMAGE_TRUNCATED, DAMAGE_MISSING, DAMAGES };
+
+/* volume_open - the store directory of a program, which is made if need be. */
+int volume_open(const struct program *);
+
+/* volume_lose_unsynced - each sector of each write that was not synced may be undone. */
+void volume_lose_unsynced(struct server *, struct dice *);
+
+/* volume_damage - one file of that program whose name ends so.  false: there is none. */
+bool volume_damage(const struct program *, const char *suffix, enum damage, struct dice *);
+
+/* volume_wipe - replaces the disk of a server that is down. */
+void volume_wipe(struct server *);
+
+/* volume_usage - the bytes of the files below a folder of the program; *example: one of them. */
+int64_t volume_usage(const struct program *, const char *folder, const char **example);
+
+void volume_remove_tree(const char *path);
+
+#endif
