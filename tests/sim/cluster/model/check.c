@@ -1,0 +1,267 @@
+/*
+ * The check of a whole history: first the bounds of each message's life, then each reading.
+ */
+#include "config.h"
+
+#include <sys/param.h>
+
+#include <inttypes.h>
+
+#include "tests/sim/cluster/model/model.h"
+#include "tests/sim/cluster/world/schedule.h"
+#include "tests/sim/cluster/world/trace.h"
+
+#define EXPIRY_SLACK_NS (1500 * MS)
+
+#define EACH_MESSAGE(m, h) for (struct message *m = (h)->messages; (m) != NULL; (m) = (m)->next)
+
+static const char *
+describe(const struct message *m)
+{
+	return (text_of("m%u (key %" PRIu32 ", sequence %" PRIu64 ", sent at %.6f, stored by %.6f)",
+	    m->number, m->key, m->seq, seconds_of(m->sent_at), seconds_of(m->stored_by)));
+}
+
+static bool
+has_key(const struct message *m, uint32_t key)
+{
+	return (key == ANY_KEY || m->key == key);
+}
+
+static bool
+is_refused(const struct message *m)
+{
+	return (m->refusals == m->attempts);
+}
+
+static bool
+may_follow(const struct message *later, const struct message *m)
+{
+	if (later->seq != 0 && m->seq != 0)
+		return (later->seq > m->seq);
+	return (later != m && !is_refused(later) && later->stored_by > m->sent_at);
+}
+
+static bool
+follows(const struct message *later, const struct message *m)
+{
+	return (m->seq != 0 && later->seq > m->seq);
+}
+
+/* ---- when a message may first have been removed ---- */
+
+/* When n messages of that key had been sent that may follow m. */
+static int64_t
+followed_at(const struct message *m, uint32_t key, unsigned n)
+{
+	EACH_MESSAGE(later, m->history)
+		if (has_key(later, key) && may_follow(later, m) && --n == 0)
+			return (later->sent_at);
+	return (NEVER);
+}
+
+static bool
+covers(const struct removal *r, const struct message *m)
+{
+	return (has_key(m, r->key) && m->seq >= r->first_seq && m->seq <= r->last_seq);
+}
+
+static int64_t
+removable_by(const struct removal *r, const struct message *m)
+{
+	bool may_cover = m->seq != 0 ? covers(r, m) : has_key(m, r->key) && r->first_seq == 0;
+	int64_t time = MAX(r->sent_at, m->sent_at);
+
+	if (r->outcome == REFUSED || !may_cover)
+		return (NEVER);
+	if (r->keep > 0)
+		time = MAX(time, followed_at(m, r->key, r->keep));
+	return (r->is_deferred || time < r->answered_at ? time : NEVER);
+}
+
+static void
+derive_removable(struct message *m, const struct model_clocks *clocks)
+{
+	const struct history *h = m->history;
+
+	m->removable_at = m->replaceable_at = m->gone_by = NEVER;
+	if (m->ttl_ns > 0)
+		m->removable_at = m->sent_at + (clocks->were_wrong ? 0 : m->ttl_ns);
+	if (h->max_messages > 0)
+		m->removable_at = MIN(m->removable_at, followed_at(m, ANY_KEY, h->max_messages));
+	for (const struct removal *r = h->removals; r != NULL; r = r->next)
+		m->removable_at = MIN(m->removable_at, removable_by(r, m));
+	if (h->max_per_key > 0)
+		m->replaceable_at = followed_at(m, m->key, h->max_per_key);
+	EACH_MESSAGE(later, h)
+		if (later->rolls_up && later->key == m->key && may_follow(later, m))
+			m->replaceable_at = MIN(m->replaceable_at, later->sent_at);
+}
+
+/* ---- when it must have been ---- */
+
+static void
+gone_by(struct message *m, int64_t time, const char *why, unsigned number)
+{
+	if (time >= m->gone_by)
+		return;
+	m->gone_by = time;
+	m->why_gone = text_of("%s%u", why, number);
+}
+
+/* A limit of n removes m once n later messages are there at the same time. */
+static void
+apply_limit(struct message *m, uint32_t key, unsigned n)
+{
+	int64_t all_stored = 0, first_removable = NEVER;
+
+	EACH_MESSAGE(later, m->history) {
+		if (!has_key(later, key) || !follows(later, m))
+			continue;
+		all_stored = MAX(all_stored, later->stored_by);
+		if (--n == 0) {
+			if (all_stored < first_removable)
+				gone_by(m, all_stored, "the limit, after m", later->number);
+			return;
+		}
+		first_removable = MIN(first_removable, later->removable_at);
+		if (key == ANY_KEY)
+			first_removable = MIN(first_removable, later->replaceable_at);
+	}
+}
+
+static void
+apply_removals(struct message *m)
+{
+	const struct removal *exact = NULL;
+
+	for (const struct removal *r = m->history->removals; r != NULL; r = r->next) {
+		if (r->outcome != SUCCEEDED || r->is_deferred || r->keep > 0 || !covers(r, m))
+			continue;
+		if (r->is_exact && exact != NULL)
+			violation("twice", m->history->name, "#%u and #%u have both removed %s",
+			    r->request, exact->request, describe(m));
+		if (r->is_exact)
+			exact = r;
+		if (r->is_exact || m->stored_by < r->sent_at)
+			gone_by(m, r->answered_at, "request #", r->request);
+	}
+}
+
+static void
+derive_gone(struct message *m, const struct model_clocks *clocks)
+{
+	const struct history *h = m->history;
+
+	apply_removals(m);
+	if (h->max_messages > 0)
+		apply_limit(m, ANY_KEY, h->max_messages);
+	if (h->max_per_key > 0)
+		apply_limit(m, m->key, h->max_per_key);
+	EACH_MESSAGE(later, h)
+		if (later->rolls_up && later->key == m->key && follows(later, m))
+			gone_by(m, later->stored_by, "the roll-up m", later->number);
+	if (m->ttl_ns > 0 && m->sent_at >= clocks->right_since)
+		gone_by(m, MAX(m->stored_by + m->ttl_ns, clocks->calm_since) + EXPIRY_SLACK_NS,
+		    "the TTL of m", m->number);
+}
+
+/* ---- readings ---- */
+
+static bool
+is_missing(const struct reading *r, const struct message *m)
+{
+	return (m->seq != 0 && has_key(m, r->key) && m->seq >= r->first_seq &&
+	    m->seq <= r->last_seq && (m->seq <= r->stored_up_to ||
+	    (!r->may_be_stale && m->stored_by < r->sent_at)));
+}
+
+/* Replacing a message leaves a later one, so a key loses its last one only by a removal. */
+static bool
+may_have_lost_its_end(const struct reading *r, const struct message *m)
+{
+	EACH_MESSAGE(x, m->history)
+		if (x->key == m->key && (x == m || may_follow(x, m)) && x->seq <= r->last_seq &&
+		    x->removable_at < r->answered_at)
+			return (true);
+	return (false);
+}
+
+static void
+check_missing(struct history *h, const struct reading *r, const char *who)
+{
+	EACH_MESSAGE(m, h) {
+		if (!is_missing(r, m))
+			continue;
+		if (r->is_last ? !may_have_lost_its_end(r, m) :
+		    MIN(m->removable_at, m->replaceable_at) > r->answered_at)
+			violation(r->rule != NULL ? r->rule : "lost", h->name,
+			    "%s%u, from %.6f to %.6f, misses %s, which nothing may have removed",
+			    who, r->request, seconds_of(r->sent_at), seconds_of(r->answered_at),
+			    describe(m));
+		if (!r->may_be_stale)
+			gone_by(m, r->answered_at, text_of("being missed by %s", who), r->request);
+	}
+}
+
+static void
+check_found(const struct history *h, const struct reading *r, const char *who)
+{
+	const struct message *m = r->found;
+
+	if (m != NULL && !r->may_be_stale && m->gone_by < r->sent_at)
+		violation(r->rule != NULL ? r->rule : "returned", h->name,
+		    "%s%u, sent at %.6f, finds %s, which was gone by %.6f through %s", who,
+		    r->request, seconds_of(r->sent_at), describe(m), seconds_of(m->gone_by),
+		    m->why_gone);
+}
+
+/* ---- stored messages ---- */
+
+/* Storing it was also a reading of its key. */
+static void
+check_expectations(struct message *m)
+{
+	struct reading r = { .request = m->number, .rule = "expectation", .key = m->key,
+		.first_seq = m->expects_key_seq + 1, .last_seq = m->seq - 1, .is_last = true,
+		.stored_up_to = m->seq, .sent_at = m->sent_at, .answered_at = m->stored_by };
+
+	if (m->expects_seq != NO_SEQ && m->seq != m->expects_seq + 1)
+		violation("expectation", m->history->name, "%s was to follow sequence %" PRIu64,
+		    describe(m), m->expects_seq);
+	if (m->expects_key_seq == NO_SEQ)
+		return;
+	if (m->expects_key_seq != 0)
+		r.found = history_find(m->history, m->expects_key_seq);
+	check_missing(m->history, &r, "the expectation of m");
+	check_found(m->history, &r, "the expectation of m");
+}
+
+static void
+check_stored(struct message *m)
+{
+	if (is_refused(m))
+		violation("refused", m->history->name, "%s was refused", describe(m));
+	EACH_MESSAGE(later, m->history)
+		if (follows(later, m) && later->stored_by < m->sent_at)
+			violation("sequence", m->history->name, "%s is ordered before %s",
+			    describe(m), describe(later));
+	check_expectations(m);
+}
+
+void
+history_check(struct history *h, const struct model_clocks *clocks)
+{
+	EACH_MESSAGE(m, h)
+		derive_removable(m, clocks);
+	EACH_MESSAGE(m, h)
+		if (m->seq != 0)
+			derive_gone(m, clocks);
+	for (const struct reading *r = h->readings; r != NULL; r = r->next)
+		check_missing(h, r, "#");
+	EACH_MESSAGE(m, h)
+		if (m->seq != 0)
+			check_stored(m);
+	for (const struct reading *r = h->readings; r != NULL; r = r->next)
+		check_found(h, r, "#");
+}

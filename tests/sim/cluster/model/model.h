@@ -1,0 +1,125 @@
+/*
+ * model - what clients did to a stream and saw of it, and whether a correct stream explains that.
+ *
+ * It knows nothing of natsd or its protocol.  Clients record three things: messages, removals and
+ * readings, each with the time at which it was asked for and answered.  A request takes effect at
+ * some moment in between, or at any later one or never if it has no answer.
+ *
+ * From that the check derives for each message when it was stored at the latest, when it may first
+ * have been removed, and when it must have been.  Every reading has to agree with those bounds.  So
+ * a violation is certain.  The reverse does not hold: the check judges each reading by itself, and
+ * does not search for one order that explains all of them.
+ *
+ *	rule		violated when
+ *	twice		a message has two sequences, or two requests have removed it
+ *	sequence	two messages have one sequence, or theirs contradict real time
+ *	refused		a message is stored although every attempt was refused
+ *	expectation	a message is stored although its expected sequence was wrong
+ *	lost		a reading misses a message that nothing may have removed
+ *	returned	a reading shows a message that must have been removed
+ *	redelivered	a message is delivered after its acknowledgement was confirmed
+ */
+#ifndef SIM_CLUSTER_MODEL_H
+#define SIM_CLUSTER_MODEL_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#define ANY_KEY UINT32_MAX
+#define NO_SEQ UINT64_MAX
+
+struct message {
+	struct message *next; /* of its stream, in the order in which they were first sent */
+	struct history *history;
+	unsigned number; /* of the run */
+	uint32_t key;	 /* stands for its subject */
+	uint32_t bytes;
+	bool rolls_up;			      /* it replaces all earlier ones of its key */
+	int64_t ttl_ns;			      /* 0: none */
+	uint64_t expects_seq, expects_key_seq; /* as the last of the stream, of its key; NO_SEQ */
+	struct message *batch;		      /* the first of its atomic batch; NULL */
+	unsigned attempts, refusals;
+	int64_t sent_at;
+
+	uint64_t seq;		 /* 0: unknown */
+	int64_t stored_by;	 /* when it was first seen or acknowledged */
+	unsigned deliveries;	 /* the highest count that one has shown */
+	int64_t ack_confirmed_at; /* NEVER */
+	uint64_t letter_seq;	  /* of its dead letter; 0: none was seen */
+
+	/* Derived by the check: */
+	int64_t removable_at; /* otherwise than by a later message of its key */
+	int64_t replaceable_at;
+	int64_t gone_by;
+	const char *why_gone;
+};
+
+enum outcome { UNANSWERED, SUCCEEDED, REFUSED };
+
+/*
+ * A request that removes the messages of a key and a range of sequences, but for the last `keep`.
+ */
+struct removal {
+	struct removal *next;
+	unsigned request;
+	uint32_t key;
+	uint64_t first_seq, last_seq;
+	unsigned keep;
+	bool is_exact;	  /* it succeeds only if it removes its one message */
+	bool is_deferred; /* it takes effect some time after its answer */
+	enum outcome outcome;
+	int64_t sent_at, answered_at;
+};
+
+/* A reply which says that `found` is there, and no message of a key and a range of sequences. */
+struct reading {
+	struct reading *next;
+	unsigned request;
+	const char *rule; /* if a missing message does not mean "lost" */
+	struct message *found; /* may be NULL */
+	uint32_t key;
+	uint64_t first_seq, last_seq;
+	bool is_last;	       /* the range reaches the end of that key */
+	bool may_be_stale;     /* it shows some earlier state */
+	uint64_t stored_up_to; /* that state has had all sequences up to this one */
+	int64_t sent_at, answered_at;
+};
+
+struct history {
+	const char *name;
+	unsigned max_messages, max_per_key; /* the oldest ones go; 0: no limit */
+	struct message *messages, *last_message;
+	struct removal *removals;
+	struct reading *readings;
+};
+
+/* What the faults of a run allow of TTLs. */
+struct model_clocks {
+	bool were_wrong;
+	int64_t right_since;  /* only messages from then on have to expire in time */
+	int64_t calm_since;   /* and none has to before that */
+};
+
+/*
+ * These three copy the record, and set the time to now: of sending, but for a reading of its
+ * answer.
+ */
+struct message *history_add_message(struct history *, const struct message *);
+struct removal *history_add_removal(struct history *, const struct removal *);
+void history_add_reading(struct history *, const struct reading *);
+
+/* message_numbered - NULL: there is none. */
+struct message *message_numbered(uint64_t number);
+
+/* history_find - the message that is known to have this sequence; NULL. */
+struct message *history_find(const struct history *, uint64_t seq);
+
+/* message_has_seq - the reply to that request says so. */
+void message_has_seq(struct message *, uint64_t seq, unsigned request);
+
+/* message_delivered - for the count-th time, to a pull request that was sent then. */
+void message_delivered(struct message *, unsigned count, int64_t pulled_at, unsigned request);
+
+void history_check(struct history *, const struct model_clocks *);
+
+#endif

@@ -1,0 +1,151 @@
+/*
+ * The clients of a run.  Each works on one stream, with its own mix of the operations.
+ */
+#include "config.h"
+
+#include "tests/sim/cluster/work/faults.h"
+#include "tests/sim/cluster/work/work.h"
+
+#define ALWAYS FEATURES
+#define PUBLISHED (LOG | BUCKET | QUEUE)
+
+struct operation {
+	void (*run)(struct client *, struct stream *);
+	unsigned kinds; /* of streams */
+	enum feature feature;
+	unsigned weight;
+};
+
+struct worker {
+	struct client *client;
+	struct stream *stream;
+	int64_t end;
+};
+
+static const struct operation operations[] = {
+	{ op_publish, PUBLISHED, ALWAYS, 30 },
+	{ op_burst, PUBLISHED, ALWAYS, 4 },
+	{ op_repeat, PUBLISHED, FEATURE_LATE_REPEAT, 8 },
+	{ op_append, LOG, FEATURE_EXPECT, 8 },
+	{ op_compare_and_set, BUCKET, FEATURE_EXPECT, 25 },
+	{ op_batch, PUBLISHED, FEATURE_BATCH, 4 },
+	{ op_purge, LOG | BUCKET, FEATURE_PURGE, 4 },
+	{ op_delete, LOG | BUCKET, FEATURE_DELETE, 8 },
+	{ op_get, PUBLISHED, ALWAYS, 10 },
+	{ op_get_last, LOG | BUCKET, ALWAYS, 10 },
+	{ op_direct_get, PUBLISHED, ALWAYS, 6 },
+	{ op_multi_get, LOG | BUCKET, FEATURE_MULTI_GET, 10 },
+	{ op_consume, LOG | QUEUE, ALWAYS, 15 },
+};
+#define OPERATIONS (sizeof(operations) / sizeof(operations[0]))
+
+static unsigned working;
+
+static void
+run_one(struct client *c, struct stream *s, const unsigned *weights)
+{
+	const struct operation *picked = &operations[0];
+	unsigned sum = 0;
+
+	for (unsigned i = 0; i < OPERATIONS; i++) {
+		const struct operation *o = &operations[i];
+
+		if ((o->kinds & s->kind) != 0 && (o->feature == ALWAYS || planned(o->feature)) &&
+		    dice_below(&c->dice, sum += weights[i]) < weights[i])
+			picked = o;
+	}
+	picked->run(c, s);
+}
+
+/*
+ * A stream is created again only after a confirmed deletion, when no request to delete it is left.
+ * Otherwise the next one gets another name.
+ */
+static struct stream *
+replace(struct client *c, struct stream *old)
+{
+	struct stream settings = *old, *s;
+	bool existed = old->exists;
+
+	old->exists = false;
+	if (!existed || !succeeded(api_ask(c, old, "STREAM.DELETE", "")))
+		settings.name = text_of("CHURN%s", strchr(old->prefix, '.') + 1);
+	s = stream_add(&settings);
+	s->exists = succeeded(stream_configure(c, s, "CREATE"));
+	return (s);
+}
+
+/* Late removals and stale reads could reach a later stream of the same name. */
+static void
+churn(struct worker *w)
+{
+	struct client *c = w->client;
+
+	if (!w->stream->exists)
+		fiber_sleep(500 * MS);
+	if (!w->stream->exists || dice_percent(&c->dice, 8))
+		w->stream = replace(c, w->stream);
+	else if (planned(FEATURE_PIPELINE) && cluster.servers == 1 && dice_percent(&c->dice, 5))
+		op_read_and_purge(c, w->stream);
+	else if (dice_percent(&c->dice, 60))
+		(dice_percent(&c->dice, 10) ? op_burst : op_publish)(c, w->stream);
+	else
+		op_get(c, w->stream);
+}
+
+static void
+work(void *worker)
+{
+	struct worker *w = worker;
+	struct client *c = w->client;
+	int64_t pause = dice_scale(&c->dice, 400 * MS, 2 * SECONDS);
+	unsigned weights[OPERATIONS];
+
+	for (unsigned i = 0; i < OPERATIONS; i++)
+		weights[i] = operations[i].weight * (unsigned)dice_scale(&c->dice, 1, 8);
+	while (now() < w->end) {
+		if (w->stream->is_private)
+			churn(w);
+		else
+			run_one(c, w->stream, weights);
+		fiber_sleep(dice_scale(&c->dice, 100 * NS_PER_US, pause));
+	}
+	working--;
+}
+
+static void
+judge_time_out(const struct request *rq)
+{
+	if (!faults_have_begun(INVISIBLE))
+		violation("unanswered", rq->topic,
+		    "#%u, sent at %.6f, has no reply, and nothing has failed", rq->number,
+		    seconds_of(rq->sent_at));
+}
+
+static void
+start_worker(const char *name, struct stream *s, int64_t end)
+{
+	struct worker *w = allocate(sizeof(*w));
+
+	*w = (struct worker){ client_new(name, s->account), s, end };
+	w->client->on_time_out = judge_time_out;
+	working++;
+	fiber_start(work, w);
+}
+
+void
+clients_work_until(int64_t end)
+{
+	for (unsigned i = 0; i < plan.clients; i++) {
+		struct dice dice = dice_for(plan.seed, "stream of client", i);
+		struct stream *s = stream_pick(&dice, PUBLISHED, 0);
+
+		if (s != NULL)
+			start_worker(text_of("c%u", i + 1), s, end);
+	}
+	EACH_STREAM(s)
+		if (s->is_private)
+			start_worker("churn", s, end);
+	while (working > 0)
+		fiber_sleep(50 * MS);
+}

@@ -1,0 +1,305 @@
+/*
+ * Requests that change a stream.  Replies are recorded when they arrive, however late that is.
+ */
+#include "config.h"
+
+#include <sys/param.h>
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "tests/sim/cluster/work/work.h"
+
+#define LARGE_BYTES (64 << 10) /* above it a message goes straight to its block file */
+#define ATTEMPTS_MAX 3u
+#define BURST_MAX 24
+
+/* ---- messages ---- */
+
+static uint32_t
+choose_size(struct dice *dice)
+{
+	if (!planned(FEATURE_LARGE) || !dice_percent(dice, 6))
+		return ((uint32_t)dice_scale(dice, 12, 2000));
+	if (dice_percent(dice, 50))
+		return ((uint32_t)dice_between(dice, LARGE_BYTES - 300, LARGE_BYTES + 100));
+	return ((uint32_t)dice_between(dice, LARGE_BYTES, MESSAGE_BYTES_MAX));
+}
+
+struct message
+message_plain(struct client *c, uint32_t key)
+{
+	return ((struct message){ .key = key, .bytes = choose_size(&c->dice), .expects_seq = NO_SEQ,
+	    .expects_key_seq = NO_SEQ });
+}
+
+struct message *
+message_new(struct stream *s, struct message given)
+{
+	return (history_add_message(&s->history, &given));
+}
+
+static struct message
+choose_message(struct client *c, const struct stream *s)
+{
+	struct message m = message_plain(c, dice_below(&c->dice, s->keys));
+
+	m.rolls_up = s->kind != QUEUE && planned(FEATURE_ROLLUP) && dice_percent(&c->dice, 5);
+	if (s->kind != QUEUE && planned(FEATURE_TTL) && dice_percent(&c->dice, 10))
+		m.ttl_ns = dice_between(&c->dice, 1, TTL_MAX_NS / SECONDS) * SECONDS;
+	return (m);
+}
+
+/* "m17~", and letters that depend on the number. */
+char *
+message_payload(const struct message *m)
+{
+	char *text = allocate(m->bytes);
+
+	for (uint32_t i = (uint32_t)snprintf(text, m->bytes, "m%u~", m->number); i < m->bytes; i++)
+		text[i] = (char)('a' + ((m->number + i) * 2654435761u >> 28));
+	return (text);
+}
+
+static const char *
+headers_of(const struct message *m)
+{
+	const char *h = "";
+
+	if (planned(FEATURE_IDS) && m->batch == NULL)
+		h = text_of("Nats-Msg-Id: m%u\r\n", m->number);
+	if (m->rolls_up)
+		h = text_of("%sNats-Rollup: sub\r\n", h);
+	if (m->ttl_ns > 0)
+		h = text_of("%sNats-TTL: %" PRId64 "s\r\n", h, m->ttl_ns / SECONDS);
+	if (m->expects_seq != NO_SEQ)
+		h = text_of("%sNats-Expected-Last-Sequence: %" PRIu64 "\r\n", h, m->expects_seq);
+	if (m->expects_key_seq != NO_SEQ)
+		h = text_of("%sNats-Expected-Last-Subject-Sequence: %" PRIu64 "\r\n", h,
+		    m->expects_key_seq);
+	return (h);
+}
+
+/* ---- replies ---- */
+
+static bool
+js_has_crashed_since(int64_t time)
+{
+	for (unsigned i = 0; i < cluster.servers; i++)
+		if (servers[i].programs[JS].crashed_at >= time)
+			return (true);
+	return (false);
+}
+
+/* A duplicate's acknowledgement confirms no change. */
+static void
+check_confirmed_once(const struct request *rq)
+{
+	unsigned count = 0;
+
+	for (const struct reply *r = rq->first; r != NULL; r = r->next)
+		count += succeeded(r) && r->json != NULL && reply_member(r, "duplicate") == NULL;
+	if (count > 1 && !js_has_crashed_since(rq->sent_at))
+		violation("answered", rq->topic, "#%u, sent at %.6f, is confirmed a second time",
+		    rq->number, seconds_of(rq->sent_at));
+}
+
+/*
+ * Any server may say that it knows no leader, while the leader serves the request.  An erasure that
+ * fails says whether it has removed its message.
+ */
+static bool
+is_refusal(const struct request *rq, const struct reply *r)
+{
+	return (r == rq->first && r->error != 0 && r->error != ERROR_UNAVAILABLE &&
+	    strstr(reply_text(r, "error.description"), "removed but not yet erased") == NULL);
+}
+
+static void
+take_acknowledgement(struct request *rq, const struct reply *r)
+{
+	struct message *m = rq->arg;
+
+	check_confirmed_once(rq);
+	if (succeeded(r) && reply_number(r, "seq") != 0)
+		message_has_seq(m, reply_number(r, "seq"), rq->number);
+	if (!is_refusal(rq, r))
+		return;
+	for (struct message *x = m->batch; x != NULL && x != m; x = x->next)
+		x->refusals++;
+	m->refusals++;
+}
+
+static void
+take_removal_answer(struct request *rq, const struct reply *r)
+{
+	struct removal *removal = rq->arg;
+
+	check_confirmed_once(rq);
+	if (removal->outcome != UNANSWERED || (!succeeded(r) && !is_refusal(rq, r)))
+		return;
+	removal->outcome = succeeded(r) ? SUCCEEDED : REFUSED;
+	removal->answered_at = now();
+}
+
+void
+removal_follow(struct request *rq, struct removal *removal)
+{
+	removal->request = rq->number;
+	rq->on_reply = take_removal_answer;
+	rq->arg = removal;
+}
+
+/* ---- publishing ---- */
+
+static struct request *
+send_message(struct client *c, const struct stream *s, struct message *m, const char *more_headers)
+{
+	char *payload = message_payload(m);
+	struct request *rq = client_send(c, s->name, stream_subject(s, m->key),
+	    text_of("%s%s", headers_of(m), more_headers), (struct str){ payload, m->bytes });
+
+	free(payload);
+	m->attempts++;
+	rq->on_reply = take_acknowledgement;
+	rq->arg = m;
+	return (rq);
+}
+
+static bool
+await_acknowledgement(struct stream *s, struct request *rq)
+{
+	const struct reply *r = request_next(rq, PATIENCE_NS);
+
+	if (succeeded(r))
+		s->highest_seq = MAX(s->highest_seq, reply_number(r, "seq"));
+	return (succeeded(r));
+}
+
+bool
+publish(struct client *c, struct stream *s, struct message *m)
+{
+	for (unsigned attempt = 1;; attempt++) {
+		struct request *rq = send_message(c, s, m, "");
+
+		if (await_acknowledgement(s, rq))
+			return (true);
+		if (!planned(FEATURE_IDS) || attempt == ATTEMPTS_MAX || rq->replies > 0)
+			return (false);
+	}
+}
+
+void
+op_publish(struct client *c, struct stream *s)
+{
+	(void)publish(c, s, message_new(s, choose_message(c, s)));
+}
+
+void
+op_burst(struct client *c, struct stream *s)
+{
+	struct request *last = NULL;
+
+	for (int64_t n = dice_scale(&c->dice, 2, BURST_MAX); last == NULL || n > 0; n--)
+		last = send_message(c, s, message_new(s, choose_message(c, s)), "");
+	(void)await_acknowledgement(s, last);
+}
+
+void
+op_repeat(struct client *c, struct stream *s)
+{
+	struct message *m = history_find(&s->history,
+	    1 + dice_next(&c->dice) % (s->highest_seq + 1));
+
+	if (planned(FEATURE_IDS) && m != NULL && m->batch == NULL)
+		(void)publish(c, s, m);
+}
+
+void
+op_append(struct client *c, struct stream *s)
+{
+	struct message m = choose_message(c, s);
+
+	m.expects_seq = s->highest_seq;
+	(void)publish(c, s, message_new(s, m));
+}
+
+/* Without the reading it is the creation of a key, as for a lock. */
+void
+op_compare_and_set(struct client *c, struct stream *s)
+{
+	struct message m = choose_message(c, s), *last = NULL;
+
+	if (dice_percent(&c->dice, 60) && !read_last(c, s, m.key, &last))
+		return;
+	m.expects_key_seq = last == NULL ? 0 : last->seq;
+	(void)publish(c, s, message_new(s, m));
+}
+
+/* Only the reply to the commit says anything of the messages. */
+void
+op_batch(struct client *c, struct stream *s)
+{
+	unsigned count = (unsigned)dice_between(&c->dice, 2, MAX(2, MIN(s->keys, BURST_MAX)));
+	struct message *first = NULL;
+
+	for (unsigned i = 1; i <= count; i++) {
+		struct message *m = message_new(s, message_plain(c, i % s->keys));
+		struct request *rq;
+
+		m->batch = first = first == NULL ? m : first;
+		rq = send_message(c, s, m,
+		    text_of("Nats-Batch-Id: b%u\r\nNats-Batch-Sequence: %u\r\n%s", first->number, i,
+		    i == count ? "Nats-Batch-Commit: 1\r\n" : ""));
+		if (i == count)
+			(void)await_acknowledgement(s, rq);
+		else
+			rq->on_reply = NULL;
+	}
+}
+
+/* ---- removing ---- */
+
+static void
+remove_messages(struct client *c, struct stream *s, const char *operation, const char *body,
+    const struct removal *removal)
+{
+	struct request *rq = api_send(c, s, operation, body);
+
+	removal_follow(rq, history_add_removal(&s->history, removal));
+	(void)request_next(rq, PATIENCE_NS);
+}
+
+void
+op_purge(struct client *c, struct stream *s)
+{
+	struct removal r = { .key = ANY_KEY, .last_seq = NO_SEQ };
+	unsigned bound = dice_below(&c->dice, 3);
+	const char *filter = "";
+
+	if (dice_percent(&c->dice, 60)) {
+		r.key = dice_below(&c->dice, s->keys);
+		filter = stream_subject(s, r.key);
+	}
+	if (bound == 1)
+		r.keep = (unsigned)dice_scale(&c->dice, 1, 20);
+	if (bound == 2)
+		r.last_seq = 1 + dice_next(&c->dice) % (s->highest_seq + 1);
+	remove_messages(c, s, "STREAM.PURGE",
+	    text_of("{\"filter\":\"%s\",\"keep\":%u,\"seq\":%" PRIu64 "}", filter, r.keep,
+	    r.last_seq + 1), &r);
+}
+
+void
+op_delete(struct client *c, struct stream *s)
+{
+	uint64_t seq = s->highest_seq + 1 - (uint64_t)dice_scale(&c->dice, 1, 64);
+
+	if (seq == 0 || history_find(&s->history, seq) == NULL)
+		return;
+	remove_messages(c, s, "STREAM.MSG.DELETE",
+	    text_of("{\"seq\":%" PRIu64 ",\"no_erase\":%s}", seq, dice_percent(&c->dice, 70) ?
+	    "true" : "false"), &(struct removal){ .key = ANY_KEY, .first_seq = seq, .last_seq = seq,
+	    .is_exact = true });
+}

@@ -1,0 +1,237 @@
+/*
+ * Gets.  STREAM.MSG.GET is linearizable; a direct get may show any earlier state, but only one.
+ */
+#include "config.h"
+
+#include <sys/param.h>
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "common/base/num.h"
+#include "common/text/base64.h"
+#include "tests/sim/cluster/work/work.h"
+
+/* ---- which message a reply shows ---- */
+
+static struct message *
+message_with(struct str payload)
+{
+	struct str rest = payload, name = str_cut(&rest, '~');
+	struct message *m;
+	uint64_t number;
+	char *expected;
+
+	if (name.n < 2 || num_parse_u64((struct str){ name.p + 1, name.n - 1 }, 1, UINT32_MAX,
+	    &number) != 0 || (m = message_numbered(number)) == NULL)
+		return (NULL);
+	expected = message_payload(m);
+	if (!str_eq(payload, (struct str){ expected, m->bytes }))
+		m = NULL;
+	free(expected);
+	return (m);
+}
+
+/* A dead letter has the payload of its job.  That the job may be gone is known only from it. */
+static void
+note_letter(struct message *job, const struct request *rq, uint64_t seq)
+{
+	if (job->letter_seq != 0 && job->letter_seq != seq)
+		violation("letter", job->history->name,
+		    "m%u has the dead letters %" PRIu64 " and %" PRIu64, job->number,
+		    job->letter_seq, seq);
+	if (job->letter_seq == 0)
+		history_add_removal(job->history,
+		    &(struct removal){ .request = rq->number, .key = job->key, .first_seq =
+		    job->seq, .last_seq = job->seq, .is_deferred = true })->sent_at = job->sent_at;
+	job->letter_seq = seq;
+}
+
+struct message *
+stream_recognise(struct stream *s, const struct request *rq, const char *subject, uint64_t seq,
+    struct str payload)
+{
+	struct message *m = message_with(payload);
+
+	if (m != NULL && s->kind == LETTERS) {
+		note_letter(m, rq, seq);
+		return (m);
+	}
+	if (m == NULL || m->history != &s->history ||
+	    strcmp(subject, stream_subject(s, m->key)) != 0) {
+		violation("corrupt", s->name,
+		    "#%u shows at sequence %" PRIu64 " what nobody has published", rq->number, seq);
+		return (NULL);
+	}
+	message_has_seq(m, seq, rq->number);
+	s->highest_seq = MAX(s->highest_seq, seq);
+	return (m);
+}
+
+struct message *
+direct_message(struct stream *s, const struct request *rq, const struct reply *r)
+{
+	uint64_t seq = 0;
+
+	(void)num_parse_u64(str_of(reply_header(r, "Nats-Sequence")), 1, UINT64_MAX, &seq);
+	return (stream_recognise(s, rq, reply_header(r, "Nats-Subject"), seq, r->packet->payload));
+}
+
+/* ---- linearizable gets ---- */
+
+/* Fills in what the reply says, but not the range.  false: it says nothing. */
+static bool
+get(struct client *c, struct stream *s, const char *body, struct reading *reading)
+{
+	static uint8_t payload[MESSAGE_BYTES_MAX];
+	struct request *rq = api_send(c, s, "STREAM.MSG.GET", body);
+	const struct reply *r = request_next(rq, PATIENCE_NS);
+	size_t n;
+
+	reading->request = rq->number;
+	reading->sent_at = rq->sent_at;
+	if (!succeeded(r))
+		return (r != NULL && r->error == ERROR_NO_MESSAGE);
+	n = base64_decode_std(str_of(reply_text(r, "message.data")), payload, sizeof(payload));
+	reading->stored_up_to = reply_number(r, "message.seq");
+	reading->found = stream_recognise(s, rq, reply_text(r, "message.subject"),
+	    reading->stored_up_to, (struct str){ (char *)payload, n == SIZE_MAX ? 0 : n });
+	return (reading->found != NULL);
+}
+
+bool
+read_last(struct client *c, struct stream *s, uint32_t key, struct message **found)
+{
+	struct reading r = { .key = key, .last_seq = NO_SEQ, .is_last = true };
+
+	if (!get(c, s, text_of("{\"last_by_subj\":\"%s\"}", stream_subject(s, key)), &r))
+		return (false);
+	r.first_seq = r.stored_up_to + 1;
+	history_add_reading(&s->history, &r);
+	*found = r.found;
+	return (true);
+}
+
+bool
+read_next(struct client *c, struct stream *s, uint64_t from_seq, struct message **found)
+{
+	struct reading r = { .key = ANY_KEY, .first_seq = from_seq };
+
+	if (!get(c, s, text_of("{\"seq\":%" PRIu64 ",\"next_by_subj\":\">\"}", from_seq), &r))
+		return (false);
+	r.last_seq = r.found == NULL ? NO_SEQ : r.stored_up_to - 1;
+	if (s->kind != LETTERS)
+		history_add_reading(&s->history, &r);
+	*found = r.found;
+	return (true);
+}
+
+static uint64_t
+choose_seq(struct client *c, const struct stream *s)
+{
+	int64_t newest = (int64_t)s->highest_seq + 1;
+
+	return ((uint64_t)(newest + 1 - dice_scale(&c->dice, 1, newest)));
+}
+
+void
+op_get(struct client *c, struct stream *s)
+{
+	uint64_t seq = choose_seq(c, s);
+	struct reading r = { .key = ANY_KEY, .first_seq = seq };
+	struct message *found;
+
+	if (dice_percent(&c->dice, 50)) {
+		(void)read_next(c, s, seq, &found);
+	} else if (get(c, s, text_of("{\"seq\":%" PRIu64 "}", seq), &r)) {
+		r.last_seq = r.found == NULL ? seq : 0;
+		history_add_reading(&s->history, &r);
+	}
+}
+
+void
+op_get_last(struct client *c, struct stream *s)
+{
+	struct message *found;
+
+	(void)read_last(c, s, dice_below(&c->dice, s->keys), &found);
+}
+
+/* ---- direct gets ---- */
+
+void
+op_direct_get(struct client *c, struct stream *s)
+{
+	struct request *rq = api_send(c, s, "DIRECT.GET",
+	    text_of("{\"seq\":%" PRIu64 "}", choose_seq(c, s)));
+	const struct reply *r = request_next(rq, PATIENCE_NS);
+
+	if (succeeded(r))
+		(void)direct_message(s, rq, r);
+}
+
+/* A state that has one message of a batch has had all of them. */
+static uint64_t
+end_of_batch(const struct message *m)
+{
+	while (m->batch != NULL && m->next != NULL && m->next->batch == m->batch)
+		m = m->next;
+	return (m->seq);
+}
+
+void
+op_multi_get(struct client *c, struct stream *s)
+{
+	struct request *rq = api_send(c, s, "DIRECT.GET",
+	    text_of("{\"multi_last\":[\"%s\"]}", stream_subject(s, ANY_KEY)));
+	struct reading reading = { .request = rq->number, .rule = "snapshot", .last_seq = NO_SEQ,
+		.is_last = true, .may_be_stale = true, .sent_at = rq->sent_at };
+	uint64_t *lasts = allocate((s->keys + 1) * sizeof(*lasts));
+	const struct message *m;
+	const struct reply *r;
+	bool complete = true;
+
+	while (succeeded(r = request_next(rq, PATIENCE_NS)) &&
+	    (m = direct_message(s, rq, r)) != NULL) {
+		const char *before = reply_header(r, "Nats-Last-Sequence");
+
+		/* A route that closes and opens again may lose some of the replies. */
+		complete &= strcmp(before, text_of("%" PRIu64, reading.first_seq)) == 0;
+		reading.first_seq = lasts[m->key] = m->seq;
+		reading.stored_up_to = MAX(reading.stored_up_to, end_of_batch(m));
+	}
+	complete &= r != NULL && r->status == STATUS_END_OF_BATCH &&
+	    strcmp(reply_header(r, "Nats-Last-Sequence"),
+	    text_of("%" PRIu64, reading.first_seq)) == 0;
+	for (reading.key = 0; complete && reading.key < s->keys; reading.key++) {
+		reading.first_seq = lasts[reading.key] + 1;
+		history_add_reading(&s->history, &reading);
+	}
+	free(lasts);
+}
+
+/* The purge is recorded only after the read, which it must not overtake. */
+void
+op_read_and_purge(struct client *c, struct stream *s)
+{
+	struct request *rq = api_send(c, s, "DIRECT.GET", GET_ALL);
+	struct request *purge = api_send(c, s, "STREAM.PURGE", "");
+	struct reading gap = { .request = rq->number, .rule = "overtaken", .key = ANY_KEY,
+		.sent_at = rq->sent_at };
+	const struct message *m;
+	const struct reply *r;
+
+	while (succeeded(r = request_next(rq, PATIENCE_NS)) &&
+	    (m = direct_message(s, rq, r)) != NULL) {
+		gap.last_seq = m->seq - 1;
+		history_add_reading(&s->history, &gap);
+		gap.first_seq = m->seq + 1;
+	}
+	gap.last_seq = NO_SEQ;
+	if (r != NULL && r->status == STATUS_END_OF_BATCH)
+		history_add_reading(&s->history, &gap);
+	fiber_sleep(NS_PER_US);
+	(void)history_add_removal(&s->history, &(struct removal){ .request = purge->number,
+	    .key = ANY_KEY, .last_seq = NO_SEQ, .is_deferred = true });
+	(void)request_next(purge, PATIENCE_NS);
+}

@@ -1,0 +1,231 @@
+/*
+ * The streams and consumers of a run: which there are, their creation and their deletion.
+ */
+#include "config.h"
+
+#include <inttypes.h>
+
+#include "tests/sim/cluster/work/faults.h"
+#include "tests/sim/cluster/work/work.h"
+
+#define DUPLICATE_WINDOW_NS (7200 * SECONDS) /* longer than any run or error of a clock */
+#define RETRY_NS (200 * MS)
+
+struct stream *streams;
+
+const char *
+stream_subject(const struct stream *s, uint32_t key)
+{
+	return (key == ANY_KEY ? text_of("%s.*", s->prefix) :
+	    text_of("%s.k%" PRIu32, s->prefix, key));
+}
+
+struct stream *
+stream_pick(struct dice *dice, unsigned kinds, uint32_t account)
+{
+	struct stream *picked = NULL;
+	unsigned count = 0;
+
+	EACH_STREAM(s)
+		if ((s->kind & kinds) != 0 && !s->is_private &&
+		    (account == 0 || s->account == account) && dice_below(dice, ++count) == 0)
+			picked = s;
+	return (picked);
+}
+
+/* ---- the API ---- */
+
+struct request *
+api_send(struct client *c, const struct stream *s, const char *operation, const char *body)
+{
+	bool of_consumer = str_starts(str_of(operation), STR("CONSUMER."));
+
+	return (client_send(c, s->name,
+	    text_of("$JS.API.%s.%s%s", operation, s->name, of_consumer ? "." CONSUMER : ""), "",
+	    str_of(body)));
+}
+
+const struct reply *
+api_ask(struct client *c, const struct stream *s, const char *operation, const char *body)
+{
+	return (request_next(api_send(c, s, operation, body), PATIENCE_NS));
+}
+
+const struct reply *
+api_insist(struct client *c, const struct stream *s, const char *operation, const char *body,
+    unsigned harmless)
+{
+	int64_t deadline = now() + RECOVERY_NS;
+	const struct reply *r;
+
+	while (!succeeded(r = api_ask(c, s, operation, body)) &&
+	    (r == NULL || r->error != harmless)) {
+		if (now() > deadline) {
+			violation("recovery", s->name, "%s keeps failing: %s", operation,
+			    r == NULL ? "no reply" : r->packet->payload.p);
+			return (NULL);
+		}
+		fiber_sleep(RETRY_NS);
+	}
+	return (r);
+}
+
+/* ---- configurations ---- */
+
+static const char *
+stream_config(const struct stream *s)
+{
+	bool is_full = s->refuses && strcmp(s->retention, "limits") == 0;
+
+	return (text_of("{\"name\":\"%s\",\"subjects\":[\"%s\"],\"num_replicas\":%u,"
+	    "\"retention\":\"%s\",\"storage\":\"%s\",\"max_msgs\":%u,\"max_msgs_per_subject\":%u,"
+	    "\"discard\":\"%s\",\"compression\":\"%s\",\"duplicate_window\":%" PRId64 ","
+	    "\"allow_direct\":true,\"allow_rollup_hdrs\":true,\"allow_msg_ttl\":true,"
+	    "\"allow_atomic\":true}", s->name, stream_subject(s, ANY_KEY), s->replicas,
+	    s->retention, s->in_memory ? "memory" : "file", is_full ? 1 : s->history.max_messages,
+	    s->history.max_per_key, is_full ? "new" : "old", s->compressed ? "s2" : "none",
+	    DUPLICATE_WINDOW_NS));
+}
+
+static const char *
+consumer_config(const struct stream *s)
+{
+	const char *metadata = s->orders_keys ? "\"natsd.order_key\":\"3\"" : "\"natsd\":\"\"";
+
+	if (s->letters != NULL)
+		metadata = text_of("%s,\"natsd.max_deliver_policy\":\"dead_letter\","
+		    "\"natsd.dead_letter\":\"%s\"", metadata, stream_subject(s->letters, 0));
+	return (text_of("{\"stream_name\":\"%s\",\"config\":{\"durable_name\":\"" CONSUMER "\","
+	    "\"ack_policy\":\"explicit\",\"ack_wait\":%" PRId64
+	    ",\"max_deliver\":%d,\"metadata\":{%s}}}", s->name, ACK_WAIT_NS,
+	    s->letters != NULL ? (int)MAX_DELIVER : -1, metadata));
+}
+
+const struct reply *
+stream_configure(struct client *c, const struct stream *s, const char *verb)
+{
+	return (api_ask(c, s, text_of("STREAM.%s", verb), stream_config(s)));
+}
+
+void
+stream_take_letters(struct client *c, struct stream *s)
+{
+	s->refuses = false;
+	if (strcmp(s->retention, "limits") == 0)
+		(void)api_insist(c, s, "STREAM.UPDATE", stream_config(s), 0);
+	else
+		(void)api_insist(c, s, "CONSUMER.CREATE", consumer_config(s), 0);
+}
+
+/* ---- which there are ---- */
+
+struct stream *
+stream_add(const struct stream *given)
+{
+	static unsigned count;
+	struct stream *s = allocate(sizeof(*s));
+
+	*s = *given;
+	s->next = streams;
+	s->prefix = text_of("%s.%u", s->name, ++count);
+	s->exists = false;
+	s->highest_seq = 0;
+	s->history = (struct history){ .name = s->name, .max_messages = given->history.max_messages,
+		.max_per_key = given->history.max_per_key };
+	streams = s;
+	return (s);
+}
+
+static struct stream
+choose_basics(const char *name, enum stream_kind kind, struct dice *dice)
+{
+	struct stream s = { .name = name, .kind = kind, .retention = "limits" };
+	bool single = dice_percent(dice, 30), in_memory = dice_percent(dice, 40);
+
+	s.account = FIRST_CLIENT_ACCOUNT + dice_below(dice, CLIENT_ACCOUNTS);
+	s.keys = (unsigned)dice_scale(dice, 1, 48);
+	s.replicas = dice_percent(dice, 50) && cluster.servers == 5 ? 5 : 3;
+	s.compressed = dice_percent(dice, 50) && planned(FEATURE_SEALED);
+	if (cluster.servers < 3 || (single && planned(FEATURE_SINGLE) &&
+	    !faults_include(DESTROYS_COPY)))
+		s.replicas = 1;
+	s.in_memory = in_memory && planned(FEATURE_MEMORY) && !faults_include(LOSES_MEMORY);
+	return (s);
+}
+
+static void
+add_log(const char *name, bool is_private)
+{
+	struct dice dice = dice_for(plan.seed, name, 0);
+	struct stream s = choose_basics(name, LOG, &dice);
+
+	s.is_private = is_private;
+	s.has_consumer = dice_percent(&dice, 50) && !is_private;
+	if (planned(FEATURE_LIMITS))
+		s.history.max_messages = (unsigned)dice_scale(&dice, 2, 100);
+	(void)stream_add(&s);
+}
+
+static void
+add_bucket(void)
+{
+	struct dice dice = dice_for(plan.seed, "KV", 0);
+	struct stream s = choose_basics("KV", BUCKET, &dice);
+
+	s.history.max_per_key = (unsigned)dice_scale(&dice, 1, 4);
+	(void)stream_add(&s);
+}
+
+static void
+add_queue(void)
+{
+	struct dice dice = dice_for(plan.seed, "JOBS", 0);
+	struct stream s = choose_basics("JOBS", QUEUE, &dice), letters = s;
+
+	s.retention = dice_percent(&dice, 70) ? "workqueue" : "interest";
+	s.has_consumer = true;
+	s.orders_keys = planned(FEATURE_ORDER);
+	if (planned(FEATURE_LETTERS)) {
+		letters.name = "DEAD";
+		letters.kind = LETTERS;
+		letters.refuses = planned(FEATURE_REFUSED_LETTERS);
+		letters.retention = letters.refuses &&
+		    dice_percent(&dice, 50) ? "interest" : "limits";
+		s.letters = stream_add(&letters);
+	}
+	(void)stream_add(&s);
+}
+
+void
+streams_create(void)
+{
+	if (planned(FEATURE_KV))
+		add_bucket();
+	if (planned(FEATURE_QUEUE))
+		add_queue();
+	if (planned(FEATURE_LOG) || (streams == NULL && !planned(FEATURE_CHURN)))
+		add_log("LOG", false);
+	if (planned(FEATURE_CHURN))
+		add_log("CHURN", true);
+	EACH_STREAM(s)
+		s->exists = api_insist(client_new(text_of("create-%s", s->name), s->account), s,
+		    "STREAM.CREATE", stream_config(s), 0) != NULL;
+	EACH_STREAM(s)
+		if (s->has_consumer)
+			(void)api_insist(client_new(text_of("consume-%s", s->name), s->account), s,
+			    "CONSUMER.CREATE", consumer_config(s), 0);
+}
+
+void
+streams_delete(void)
+{
+	const char *last = "";
+
+	EACH_STREAM(s) {
+		if (strcmp(s->name, last) != 0)
+			(void)api_insist(client_new(text_of("delete-%s", s->name), s->account), s,
+			    "STREAM.DELETE", "", ERROR_NO_STREAM);
+		s->exists = false;
+		last = s->name;
+	}
+}
