@@ -1,0 +1,127 @@
+/*
+ * simulate - runs a JetStream cluster from seeds.  README.md describes the words that it takes.
+ */
+#include "config.h"
+
+#include <sys/personality.h>
+#include <sys/prctl.h>
+
+#include <inttypes.h>
+#include <libgen.h>
+#include <sched.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <time.h>
+
+#include "common/base/num.h"
+#include "tests/sim/cluster/plan.h"
+
+struct campaign {
+	const char *command, *programs;
+	uint64_t seed, seeds;
+	uint64_t real_seconds; /* after which no further seed begins */
+	bool survey; /* a failing seed gets one line, and the next one follows */
+	bool twice;  /* each seed runs twice, and fails only if its histories differ */
+	char **words;
+};
+
+static bool
+take_number(const char *word, struct str name, uint64_t *number)
+{
+	return (str_starts(str_of(word), name) &&
+	    num_parse_u64(str_of(word + name.n), 0, UINT32_MAX, number) == 0);
+}
+
+static bool
+parse_words(struct campaign *c)
+{
+	for (char **word = c->words; *word != NULL; word++) {
+		if (strcmp(*word, "survey") == 0) {
+			c->survey = true;
+		} else if (strcmp(*word, "twice") == 0) {
+			c->twice = true;
+		} else if (!take_number(*word, STR("seed="), &c->seed) &&
+		    !take_number(*word, STR("seeds="), &c->seeds) &&
+		    !take_number(*word, STR("for="), &c->real_seconds) && !plan_is_word(*word)) {
+			fprintf(stderr,
+			    "simulate: cannot use \"%s\"; see tests/sim/cluster/README.md\n",
+			    *word);
+			return (false);
+		}
+	}
+	return (true);
+}
+
+/* The baton passes fastest on one processor, and if a thread that is woken preempts nobody. */
+static void
+prepare_process(void)
+{
+	int processor = sched_getcpu();
+	cpu_set_t set;
+
+	CPU_ZERO(&set);
+	CPU_SET((size_t)(processor < 0 ? 0 : processor), &set);
+	(void)sched_setaffinity(0, sizeof(set), &set);
+	(void)sched_setscheduler(0, SCHED_BATCH, &(struct sched_param){ 0 });
+	(void)personality(ADDR_NO_RANDOMIZE);
+	(void)prctl(PR_SET_CHILD_SUBREAPER, 1);
+}
+
+static void
+explain(const struct campaign *c, const struct plan *failed, const struct verdict *first)
+{
+	struct plan small = plan_shrink(*failed, first->rule, c->programs);
+	struct verdict v = plan_run(&small, c->programs);
+
+	small.trace.level = TRACE_EVENTS;
+	small.trace.topic = v.topic;
+	(void)plan_run(&small, c->programs);
+	printf("%s: %s\nShrunk to:\n\t%s %s\n", v.rule, v.text, c->command, plan_words(&small));
+}
+
+static bool
+passes(const struct campaign *c, uint64_t seed, struct verdict *total)
+{
+	struct plan p = plan_make(seed, c->words);
+	struct verdict v = plan_run(&p, c->programs);
+
+	total->digest = total->digest * 31 + v.digest;
+	total->steps += v.steps;
+	total->requests += v.requests;
+	total->virtual_ns += v.virtual_ns;
+	if (c->twice && plan_run(&p, c->programs).digest != v.digest) {
+		printf("seed %" PRIu64 " has two histories\n\t%s\n", seed, plan_words(&p));
+		return (false);
+	}
+	if (v.rule[0] == '\0' || c->twice)
+		return (true);
+	printf("seed %" PRIu64 " fails, %s%s%s: %s\n\t%s\n", seed, v.rule,
+	    v.topic[0] != '\0' ? " in " : "", v.topic, v.text, plan_words(&p));
+	if (!c->survey && p.trace.level == TRACE_NOTHING)
+		explain(c, &p, &v);
+	return (false);
+}
+
+int
+main(int argc, char *argv[])
+{
+	struct campaign c = { .command = argv[0], .seed = 1, .seeds = 1,
+		.real_seconds = UINT32_MAX, .words = argv + (argc > 0) };
+	char *self = realpath("/proc/self/exe", NULL);
+	struct verdict total = { .digest = 0 };
+	uint64_t done = 0, failed = 0;
+	time_t start = time(NULL);
+
+	if (self == NULL || !parse_words(&c))
+		return (2);
+	c.programs = dirname(self);
+	setlinebuf(stdout);
+	prepare_process();
+	while (done < c.seeds && (failed == 0 || c.survey) &&
+	    time(NULL) - start < (time_t)c.real_seconds)
+		failed += !passes(&c, c.seed + done++, &total);
+	printf("%" PRIu64 " seeds, %" PRIu64 " failed: %" PRIu64 " requests and %" PRIu64
+	    " steps in %" PRId64 " virtual seconds, digest %016" PRIx64 "\n", done, failed,
+	    total.requests, total.steps, total.virtual_ns / 1000000000, total.digest);
+	return (failed > 0);
+}

@@ -1,0 +1,170 @@
+/*
+ * One run, from the start of the servers to the verdict.
+ */
+#include "config.h"
+
+#include <sys/mman.h>
+#include <sys/prctl.h>
+#include <sys/wait.h>
+
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "tests/sim/cluster/plan.h"
+#include "tests/sim/cluster/work/faults.h"
+#include "tests/sim/cluster/work/work.h"
+
+#define REAL_SECONDS_MAX 900u /* ends a run in which a thread waits without the shim */
+#define KIB ((int64_t)1 << 10)
+#define MIB ((int64_t)1 << 20)
+#define GIB ((int64_t)1 << 30)
+
+/* ---- the sizes and speeds of a seed ---- */
+
+/* Each size is tiny in half of the seeds that have tiny ones. */
+static int64_t
+size_of(const char *what, int64_t least, int64_t most, int64_t usual)
+{
+	struct dice dice = dice_for(plan.seed, what, 0);
+
+	return (planned(FEATURE_TINY) && dice_percent(&dice, 50) ? dice_scale(&dice, least, most) :
+	    usual);
+}
+
+static int64_t
+speed_of(const char *what, int64_t least, int64_t most)
+{
+	struct dice dice = dice_for(plan.seed, what, 0);
+
+	return (dice_scale(&dice, least, most));
+}
+
+static void
+configure(struct options *o)
+{
+	o->max_payload = 2 * MESSAGE_BYTES_MAX;
+	o->ring_bytes = MIB << size_of("rings", 1, 3, 4);
+	o->js_slice_steps = size_of("slices", 20, 2000, 0);
+	o->js_meta_compact = size_of("meta log", 1, 20, 0);
+	o->raft_compact_count = size_of("logs", 2, 100, 0);
+	o->js_max_catchup = size_of("catch-up", KIB, MIB, o->js_max_catchup);
+	o->write_cache = size_of("write cache", 16 * KIB, 2 * MIB, o->write_cache);
+	o->write_cache_age = size_of("checkpoints", 20 * MS, SECONDS, o->write_cache_age);
+	o->js_threads = size_of("threads", 2, 4, 1);
+	o->js_parallel_work = size_of("forks", 1, 16, o->js_parallel_work);
+	if (planned(FEATURE_SEALED) && plan.seed % 2 == 0 &&
+	    option_set_string(o, options_row("js_key"), STR("simulated"), NULL) != 0)
+		lockstep_fail("no memory");
+}
+
+static void
+build_world(const char *programs, const char *folder)
+{
+	int shared = schedule_begin(plan.seed,
+	    speed_of("processors", 20 * NS_PER_US, 300 * NS_PER_US));
+
+	lockstep->tuning = (struct tuning){
+		.preempt_permille = (unsigned)speed_of("preemption", 1, 64) - 1,
+		.miss_percent = (unsigned)size_of("page cache", 1, 100, 0),
+		.tracks_unsynced = faults_include(CUTS_POWER),
+		.block_bytes = (uint32_t)size_of("blocks", KIB, 256 * KIB, 0),
+		.read_cache = (uint64_t)size_of("read cache", 1, 64 * KIB, 0),
+		.id_cache = (uint64_t)size_of("id cache", 4 * KIB, 256 * KIB, 0),
+	};
+	router_begin(plan.seed, speed_of("network", 50 * NS_PER_US, 5 * MS),
+	    front_interest_changed);
+	cluster_begin(&(struct cluster_setup){ .seed = plan.seed, .servers = (unsigned)plan.servers,
+	    .programs = programs, .folder = folder, .lockstep_fd = shared, .configure = configure,
+	    .volume_bytes = size_of("volume", 256 * MIB, GIB, 16 * GIB),
+	    .sync_ns = speed_of("disk", 50 * NS_PER_US, 8 * MS) });
+}
+
+/* ---- the course of a run ---- */
+
+static void
+course(void *unused)
+{
+	int64_t end;
+
+	(void)unused;
+	for (unsigned i = 0; i < cluster.servers; i++)
+		server_start(&servers[i]);
+	leftovers_note_start();
+	streams_create();
+
+	trace(NULL, "---- clients and faults");
+	end = now() + (int64_t)plan.seconds * SECONDS;
+	faults_begin(end);
+	clients_work_until(end);
+	faults_await_end();
+
+	trace(NULL, "---- recovery");
+	audit_await_recovery();
+	if (faults_begin_lasting()) {
+		trace(NULL, "---- progress beside a fault that stays");
+		audit_progress(true);
+		faults_await_end();
+		audit_await_recovery();
+	}
+
+	trace(NULL, "---- audit");
+	audit_progress(false);
+	audit_contents();
+
+	trace(NULL, "---- deletion");
+	streams_delete();
+	leftovers_check();
+	trace_end();
+}
+
+/* A file system in memory is several times faster. */
+static char *
+make_folder(void)
+{
+	const char *const places[] = { getenv("NATSD_SIM_DIR"), "/dev/shm", getenv("TMPDIR"),
+	    "/tmp" };
+
+	for (unsigned i = 0; i < sizeof(places) / sizeof(places[0]); i++) {
+		char *folder = places[i] == NULL ? NULL : text_of("%s/natsd-sim-XXXXXX", places[i]);
+
+		if (folder != NULL && mkdtemp(folder) != NULL)
+			return (folder);
+		free(folder);
+	}
+	lockstep_fail("no folder for the stores");
+}
+
+struct verdict
+plan_run(const struct plan *p, const char *programs)
+{
+	struct verdict verdict, *shared = mmap(NULL, sizeof(verdict), PROT_READ | PROT_WRITE,
+	    MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+	char *folder = make_folder();
+	int status;
+	pid_t pid;
+
+	fflush(stdout);
+	if (shared == MAP_FAILED || (pid = fork()) == -1)
+		lockstep_fail("no process for a run");
+	if (pid == 0) {
+		(void)prctl(PR_SET_PDEATHSIG, SIGKILL);
+		(void)alarm(REAL_SECONDS_MAX);
+		plan = *p;
+		trace_begin(&plan.trace, shared);
+		build_world(programs, folder);
+		fiber_start(course, NULL);
+		schedule_run();
+	}
+	if (waitpid(pid, &status, 0) != pid || status != 0)
+		*shared = (struct verdict){ .rule = "simulator",
+		    .text = "the simulator itself has failed" };
+	while (wait(NULL) != -1) /* the programs, which are our children now */
+		continue;
+	verdict = *shared;
+	munmap(shared, sizeof(verdict));
+	volume_remove_tree(folder);
+	free(folder);
+	return (verdict);
+}

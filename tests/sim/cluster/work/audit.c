@@ -1,0 +1,335 @@
+/*
+ * The checks after the clients have finished: recovery, progress, and what the streams hold.
+ */
+#include "config.h"
+
+#include <sys/param.h>
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "common/base/buf.h"
+#include "tests/sim/cluster/work/faults.h"
+#include "tests/sim/cluster/work/work.h"
+
+#define RETRY_NS (500 * MS)
+#define LISTING_BYTES (1u << 20)
+#define STATUS_NOT_FOUND 404u
+
+/* A condition that is asked again and again: NULL if it holds, or else what is wrong. */
+typedef const char *condition(struct client *, struct stream *);
+
+struct job {
+	void (*run)(struct client *, struct stream *);
+	struct stream *stream;
+};
+
+static unsigned running;
+static bool only_replicated;
+static int64_t calm_since;
+
+/* Before the end, it is not known which jobs have left as dead letters. */
+static void
+check_histories(bool at_end)
+{
+	struct model_clocks clocks = faults_clocks();
+
+	clocks.calm_since = !at_end ? now() : faults_have_begun(0) ? calm_since : 0;
+	EACH_STREAM(s)
+		if (at_end || s->letters == NULL)
+			history_check(&s->history, &clocks);
+}
+
+/* If safety is violated too, that is the better report. */
+static void
+await(struct client *c, struct stream *s, condition *holds, const char *rule, int64_t patience_ns)
+{
+	int64_t deadline = now() + patience_ns;
+	const char *wrong;
+
+	while ((wrong = holds(c, s)) != NULL && now() < deadline)
+		fiber_sleep(RETRY_NS);
+	if (wrong == NULL)
+		return;
+	check_histories(false);
+	violation(rule, s->name, "after %" PRId64 " s, %s", patience_ns / SECONDS, wrong);
+}
+
+static void
+run_job(void *job)
+{
+	static unsigned count;
+	const struct job *j = job;
+
+	j->run(client_new(text_of("audit%u", ++count), j->stream->account), j->stream);
+	running--;
+}
+
+/* Side by side, each with a client of its own. */
+static void
+for_each_stream(void (*run)(struct client *, struct stream *))
+{
+	EACH_STREAM(s) {
+		struct job *j = allocate(sizeof(*j));
+
+		*j = (struct job){ run, s };
+		running += s->exists;
+		if (s->exists)
+			fiber_start(run_job, j);
+	}
+	while (running > 0)
+		fiber_sleep(10 * MS);
+}
+
+/* ---- recovery ---- */
+
+static const char *
+group_is_whole(const struct reply *info, const char *what, uint64_t replicas)
+{
+	json_t *others = succeeded(info) ? reply_member(info, "cluster.replicas") : NULL;
+
+	if (!succeeded(info))
+		return (text_of("the %s's info fails: %s", what,
+		    info == NULL ? "no reply" : info->packet->payload.p));
+	if (cluster.servers == 1)
+		return (NULL);
+	if (reply_text(info, "cluster.leader")[0] == '\0')
+		return (text_of("the %s has no leader", what));
+	for (size_t i = 0; i < json_array_size(others); i++)
+		if (!json_is_true(json_object_get(json_array_get(others, i), "current")))
+			return (text_of("a replica of the %s is not current: %s", what,
+			    json_dumps(json_array_get(others, i), JSON_COMPACT)));
+	if (json_array_size(others) + 1 != replicas)
+		return (text_of("the %s has %zu replicas", what, json_array_size(others) + 1));
+	return (NULL);
+}
+
+static const char *
+is_whole(struct client *c, struct stream *s)
+{
+	const struct reply *info = api_ask(c, s, "STREAM.INFO", "");
+	const char *wrong;
+
+	if (info != NULL && info->error == ERROR_NO_STREAM && now() > calm_since + RECOVERY_NS / 2)
+		violation("lost", s->name,
+		    "the stream was confirmed, and is gone without a request");
+	if (succeeded(info))
+		s->replicas = (unsigned)reply_number(info, "config.num_replicas");
+	if ((wrong = group_is_whole(info, "stream", s->replicas)) != NULL || !s->has_consumer)
+		return (wrong);
+	return (group_is_whole(api_ask(c, s, "CONSUMER.INFO", ""), "consumer", s->replicas));
+}
+
+static void
+await_whole(struct client *c, struct stream *s)
+{
+	await(c, s, is_whole, "recovery", RECOVERY_NS);
+}
+
+void
+audit_await_recovery(void)
+{
+	int64_t deadline = now() + RECOVERY_NS;
+
+	calm_since = now();
+	for (struct server *s = servers; s < servers + cluster.servers; s++) {
+		while (!server_is_ready(s) && now() < deadline)
+			fiber_sleep(RETRY_NS);
+		if (!server_is_ready(s))
+			violation("recovery", NULL, "a program of %s does not start", s->label);
+	}
+	for_each_stream(await_whole);
+	calm_since = now();
+}
+
+/* ---- progress ---- */
+
+static const char *
+serves(struct client *c, struct stream *s)
+{
+	struct message probe = message_plain(c, s->keys), *found;
+
+	probe.ttl_ns = planned(FEATURE_TTL) && !s->has_consumer ? SECONDS : 0;
+	if (!publish(c, s, message_new(s, probe)))
+		return ("a publish is not acknowledged");
+	if (!read_last(c, s, probe.key, &found))
+		return ("a get is not answered");
+	return (s->has_consumer && consume(c, s, true) == 0 ? "the consumer delivers nothing" :
+	    NULL);
+}
+
+/* One reply proves little: the consumer may have had a backlog on its own server. */
+static const char *
+keeps_serving(struct client *c, struct stream *s)
+{
+	const char *wrong = serves(c, s);
+
+	while (wrong == NULL && s->has_consumer && s->history.last_message->deliveries == 0)
+		if (consume(c, s, true) == 0)
+			wrong = "the consumer does not deliver a new message";
+	return (wrong);
+}
+
+static void
+await_service(struct client *c, struct stream *s)
+{
+	if (s->kind != LETTERS && (s->replicas >= 3 || !only_replicated))
+		await(c, s, keeps_serving, "progress", PROGRESS_NS);
+}
+
+static const char *
+has_no_exhausted_job(struct client *c, struct stream *s)
+{
+	struct message *found;
+
+	for (const struct message *m = s->history.messages; m != NULL; m = m->next)
+		if (m->deliveries >= MAX_DELIVER &&
+		    (!read_next(c, s, m->seq, &found) || found == m))
+			return (text_of("m%u has used up its deliveries, and is still there",
+			    m->number));
+	return (NULL);
+}
+
+static void
+await_letters(struct client *c, struct stream *s)
+{
+	if (s->letters == NULL)
+		return;
+	if (s->letters->refuses)
+		stream_take_letters(c, s->letters);
+	if (planned(FEATURE_IDLE_LETTERS))
+		await(c, s, has_no_exhausted_job, "letter", PROGRESS_NS);
+}
+
+void
+audit_progress(bool replicated_only)
+{
+	only_replicated = replicated_only;
+	if (!replicated_only)
+		for_each_stream(await_letters);
+	for_each_stream(await_service);
+}
+
+/* ---- contents ---- */
+
+static const char *
+is_drained(struct client *c, struct stream *s)
+{
+	const struct reply *info;
+	struct message *found;
+
+	while (consume(c, s, true) > 0)
+		continue;
+	if (!succeeded(info = api_ask(c, s, "CONSUMER.INFO", "")))
+		return ("the consumer's info fails");
+	if (reply_number(info, "num_pending") + reply_number(info, "num_ack_pending") > 0)
+		return (text_of("the consumer delivers nothing, with %" PRIu64
+		    " pending and %" PRIu64 " unacknowledged", reply_number(info, "num_pending"),
+		    reply_number(info, "num_ack_pending")));
+	if (s->kind == QUEUE && !read_next(c, s, 1, &found))
+		return ("a get is not answered");
+	if (s->kind == QUEUE && found != NULL)
+		return (text_of("m%u is neither delivered nor removed", found->number));
+	return (NULL);
+}
+
+static uint64_t
+seq_in(const struct stream *s, const struct message *m)
+{
+	return (s->kind == LETTERS ? m->letter_seq : m->seq);
+}
+
+static bool
+list_by_leader(struct client *c, struct stream *s, struct buf *list)
+{
+	struct message *m;
+
+	for (uint64_t seq = 1; read_next(c, s, seq, &m); seq = seq_in(s, m) + 1) {
+		if (m == NULL)
+			return (true);
+		if (s->has_consumer && m->deliveries == 0)
+			violation("skipped", s->name,
+			    "m%u, at sequence %" PRIu64 ", was never delivered", m->number, m->seq);
+		(void)buf_addf(list, " %" PRIu64, seq_in(s, m));
+	}
+	return (false);
+}
+
+static const char *
+list_copy(struct stream *s, struct server *server, struct buf *list)
+{
+	static unsigned count;
+	struct client *c = client_new(text_of("copy%u", ++count), s->account);
+	const struct message *m;
+	const struct reply *r;
+	struct request *rq;
+
+	client_connect(c, server);
+	c->stays_local = true;
+	rq = api_send(c, s, "DIRECT.GET", GET_ALL);
+	while (succeeded(r = request_next(rq, PROGRESS_NS)) &&
+	    (m = direct_message(s, rq, r)) != NULL)
+		(void)buf_addf(list, " %" PRIu64, seq_in(s, m));
+	router_unsubscribe(c->inbox);
+	if (r != NULL && (r->status == STATUS_END_OF_BATCH || r->status == STATUS_NOT_FOUND))
+		return (NULL);
+	return (r != NULL && r->status == STATUS_NO_RESPONDERS ? "" : "a direct get fails");
+}
+
+static const char *
+difference(const struct server *server, struct str copy, struct str leader)
+{
+	size_t same = 0;
+
+	for (size_t i = 0; i < copy.n && i < leader.n && copy.p[i] == leader.p[i]; i++)
+		same = copy.p[i] == ' ' ? i : same;
+	return (text_of("%s has the sequences ...%.*s where the leader has ...%.*s", server->label,
+	    (int)MIN(copy.n - same, 40), copy.p + same, (int)MIN(leader.n - same, 40),
+	    leader.p + same));
+}
+
+static const char *
+has_equal_copies(struct client *c, struct stream *s)
+{
+	struct buf leader = BUF_INIT(LISTING_BYTES), copy = BUF_INIT(LISTING_BYTES);
+	const char *wrong = list_by_leader(c, s, &leader) ? NULL : "a get is not answered";
+	unsigned copies = 0;
+
+	for (struct server *x = servers; x < servers + cluster.servers && wrong == NULL; x++) {
+		copy.len = 0;
+		wrong = list_copy(s, x, &copy);
+		copies += wrong == NULL;
+		if (wrong == NULL && !str_eq(buf_str(&copy), buf_str(&leader)))
+			wrong = difference(x, buf_str(&copy), buf_str(&leader));
+		else if (wrong != NULL && wrong[0] == '\0') /* it has no copy */
+			wrong = NULL;
+	}
+	buf_free(&leader);
+	buf_free(&copy);
+	if (wrong == NULL && copies != s->replicas)
+		return (text_of("%u of %u copies answer a direct get", copies, s->replicas));
+	return (wrong);
+}
+
+static void
+drain(struct client *c, struct stream *s)
+{
+	if (s->has_consumer)
+		await(c, s, is_drained, "progress", PROGRESS_NS);
+}
+
+static void
+compare_copies(struct client *c, struct stream *s)
+{
+	await(c, s, has_equal_copies, "replicas", RECOVERY_NS);
+}
+
+void
+audit_contents(void)
+{
+	for_each_stream(drain);
+	if (planned(FEATURE_TTL))
+		fiber_sleep(TTL_MAX_NS + 3 * SECONDS);
+	for_each_stream(compare_copies);
+	check_histories(true);
+}

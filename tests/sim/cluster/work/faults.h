@@ -1,0 +1,42 @@
+/*
+ * faults - what happens to the cluster while clients use it: faults, and an operator's requests.
+ *
+ * A run has up to FAULTS_MAX at random times, which may overlap on any servers.  Those that destroy
+ * data all strike the same server of a cluster, so that a majority keeps everything.
+ */
+#ifndef SIM_CLUSTER_FAULTS_H
+#define SIM_CLUSTER_FAULTS_H
+
+#include "tests/sim/cluster/model/model.h"
+#include "tests/sim/cluster/world/server.h"
+
+enum fault_trait {
+	NEEDS_CLUSTER = 1,
+	CAN_LAST = 2,	   /* a majority has to serve while it stays */
+	LOSES_MEMORY = 4,  /* memory streams need not survive it */
+	DESTROYS_COPY = 8, /* nor need streams with one replica */
+	CUTS_POWER = 16,
+	INVISIBLE = 32, /* every request gets its reply all the same */
+};
+
+/* fault_name - of each kind; NULL behind the last. */
+const char *fault_name(unsigned kind);
+
+/* faults_include - whether the plan has a kind with that trait. */
+bool faults_include(enum fault_trait);
+
+/* faults_have_begun - whether any has so far, but for those with one of these traits. */
+bool faults_have_begun(unsigned except);
+
+/* faults_begin - schedules those of the run, between now and the end. */
+void faults_begin(int64_t end);
+
+/* faults_begin_lasting - one that stays, and which clients avoid.  false: the plan has none. */
+bool faults_begin_lasting(void);
+
+/* faults_await_end - ends a lasting one, and waits until all are over. */
+void faults_await_end(void);
+
+struct model_clocks faults_clocks(void);
+
+#endif
