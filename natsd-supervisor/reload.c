@@ -187,6 +187,7 @@ on_done(void *ctx, const char *why)
 	memset(&s->next, 0, sizeof(s->next));
 	options_set_log(&s->options);
 	reload_diff_log(&old, &s->options); /* into the log as it was, as nats-server tells it */
+	cautions_logins(&s->options, cautions_log);
 	cautions_inert(&s->options, cautions_log);
 	if (s->options.jetstream && !old.jetstream)
 		jetstream_log_banner(supervise_options(s->supervise));
@@ -217,13 +218,14 @@ load_next(struct server *s, struct report *report)
 	return (-1);
 }
 
-/* Warnings are not told at a reload: nats-server drops them too. */
+/* nats-server's own warnings are not logged at a reload: it drops them too. */
 static int
 load(struct server *s)
 {
 	struct report report = REPORT_INIT;
 	int rc = load_next(s, &report);
 
+	cautions_lines(buf_str(&report.cautions), cautions_log);
 	if (rc != 0) {
 		(void)buf_add(&report.errors, "", 1);
 		fail(s, report.errors.data == NULL ? "out of memory" : (const char *)report.errors.data);

@@ -36,6 +36,7 @@ struct server {
 	char reload_why[CTL_TEXT_MAX]; /* it failed */
 	uint32_t generation; /* of the last configuration offered */
 	int64_t start_wall_ns;
+	struct buf cautions; /* about the configuration file, until there is a log */
 	char guest[ACCESS_GUEST_TEXT];
 
 	struct identity identity;

@@ -155,6 +155,7 @@ end_test(struct server *s, const struct report *r)
 		die_of(r);
 	if (check_start(&s->options, &e) != 0)
 		die(e.text);
+	cautions_lines(buf_str(&r->cautions), print_caution);
 	cautions_inert(&s->options, print_caution);
 	cautions_files(&s->options, print_caution);
 	if (s->cli.test_reload != NULL)
@@ -186,6 +187,8 @@ start_configuration(struct server *s)
 	if (rc != 0)
 		die_of(&report);
 	fprintf(stderr, STR_FMT, STR_ARG(buf_str(&report.warnings)));
+	s->cautions = report.cautions;
+	report.cautions = BUF_INIT(0);
 	report_free(&report);
 	if (options_check(&s->options, &e) != 0 || operator_check_start(&s->options, &e) != 0 ||
 	    access_check_system(&s->options, &e) != 0 ||

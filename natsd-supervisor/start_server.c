@@ -187,6 +187,8 @@ log_banner(const struct server *s)
 	if (!access_required(o->access) && !options_operator_mode(o) && o->callout_issuer[0] == '\0')
 		log_info("Authentication is off: every client is let in");
 	log_missing_protections();
+	cautions_lines(buf_str(&s->cautions), cautions_log);
+	cautions_logins(o, cautions_log);
 	cautions_inert(o, cautions_log);
 	cautions_certificates(o, cautions_log);
 	log_debug("Usable processors: %lld", (long long)o->processors);
@@ -207,6 +209,7 @@ start_identity(struct server *s)
 	if (identity_make(&s->identity, &e) != 0)
 		fatal("%s", e.text);
 	log_banner(s);
+	buf_free(&s->cautions);
 	if (s->options.pid_file[0] != '\0' && pidfile_write(s->options.pid_file, &e) != 0)
 		fatal("Could not write pidfile: %s", e.text);
 }

@@ -7,10 +7,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <strings.h>
 
 #include "common/conf/conf_charset.h"
 #include "common/conf/conf_lex.h"
+#include "common/conf/conf_map.h"
 #include "common/conf/conf_scalar.h"
 #include "common/base/path.h"
 
@@ -19,6 +19,7 @@
  * memory while it is open and copied into a block when it is closed.
  */
 #define BLOCK_BYTES 16384u
+#define MERGED_ITEMS_MAX 65536u
 
 struct block {
 	struct block *next;
@@ -32,6 +33,7 @@ struct conf {
 	size_t bytes;	   /* of all files */
 	struct conf_value *root;
 	struct err warning; /* the first; its text is empty without one */
+	struct conf_repeats repeats;
 };
 
 /* An open map or array. */
@@ -55,6 +57,8 @@ struct parser {
 	unsigned level;		    /* how many of them */
 	const char *file;	    /* in the tree; NULL: an environment variable's value */
 	const char *variable;	    /* its name */
+	bool at_top;		    /* its keys belong to the root of the tree */
+	bool in_natsd;		    /* the open maps are a natsd block, or within one */
 	struct open open[CONF_DEPTH_MAX + 2];
 	unsigned depth;
 	struct key *keys; /* seen, and without a value yet */
@@ -147,48 +151,6 @@ open_top(struct parser *p)
 	return (&p->open[p->depth - 1]);
 }
 
-struct ranked {
-	const struct conf_item *item;
-	size_t rank;
-};
-
-static int
-ranked_compare(const void *va, const void *vb)
-{
-	const struct ranked *a = va, *b = vb;
-	int c = str_cmp(a->item->key, b->item->key);
-
-	return (c != 0 ? c : (a->rank > b->rank) - (a->rank < b->rank));
-}
-
-/* Of items with one key the last counts, at the place of the first. */
-static int
-items_unique(struct conf_item *items, size_t *n)
-{
-	struct ranked *sorted = reallocarray(NULL, *n + 1, sizeof(*sorted));
-	size_t kept = 0;
-
-	if (sorted == NULL)
-		return (-1);
-	for (size_t i = 0; i < *n; i++)
-		sorted[i] = (struct ranked){ .item = &items[i], .rank = i };
-	qsort(sorted, *n, sizeof(*sorted), ranked_compare);
-	for (size_t i = 0, next; i < *n; i = next) {
-		for (next = i + 1; next < *n; next++) {
-			if (!str_eq(sorted[next].item->key, sorted[i].item->key))
-				break;
-			items[sorted[i].rank] = items[sorted[next].rank];
-			items[sorted[next].rank].value = NULL;
-		}
-	}
-	for (size_t i = 0; i < *n; i++)
-		if (items[i].value != NULL)
-			items[kept++] = items[i];
-	*n = kept;
-	free(sorted);
-	return (0);
-}
-
 /* Counts `in` as part of `v`; refuses what repeated variables have made too large or deep. */
 static int
 value_count(const struct parser *p, struct conf_value *v, const struct conf_value *in)
@@ -213,7 +175,7 @@ open_close(struct parser *p, struct conf_value *v)
 
 	v->kind = o->is_map ? CONF_MAP : CONF_ARRAY;
 	v->values = 1;
-	if (o->is_map && items_unique(o->items, &o->n) != 0)
+	if (o->is_map && conf_map_unique(o->items, &o->n, p->in_natsd, &p->conf->repeats) != 0)
 		return (no_memory(p));
 	for (size_t i = 0; i < o->n; i++)
 		if (value_count(p, v, o->is_map ? o->items[i].value : o->values[i]) != 0)
@@ -231,7 +193,61 @@ open_close(struct parser *p, struct conf_value *v)
 		v->array.n = o->n;
 	}
 	open_drop(o);
-	p->depth--;
+	if (--p->depth == 1 && p->at_top)
+		p->in_natsd = false;
+	return (0);
+}
+
+static int
+open_add(struct parser *p, struct conf_item item)
+{
+	struct open *o = open_top(p);
+
+	if (grow((void **)&o->items, o->n, &o->size, sizeof(*o->items)) != 0)
+		return (no_memory(p));
+	o->items[o->n++] = item;
+	return (0);
+}
+
+static int
+open_add_all(struct parser *p, const struct conf_value *map)
+{
+	if (open_top(p)->n + map->map.n > MERGED_ITEMS_MAX)
+		return (err_set(p->err, "natsd blocks have more than %u keys", MERGED_ITEMS_MAX));
+	for (size_t i = 0; i < map->map.n; i++)
+		if (open_add(p, map->map.at[i]) != 0)
+			return (-1);
+	return (0);
+}
+
+/* Replaces the natsd blocks of the open root with one that has the items of all. */
+static int
+merge_blocks(struct parser *p)
+{
+	struct open *root = open_top(p);
+	size_t blocks = 0, kept = 0;
+
+	for (size_t i = 0; i < root->n; i++)
+		blocks += conf_map_merges(&root->items[i]);
+	if (blocks < 2)
+		return (0);
+	if (open_push(p, true) != 0)
+		return (-1);
+	p->in_natsd = true;
+	for (size_t i = 0; i < root->n; i++) {
+		struct conf_item item = root->items[i];
+
+		if (conf_map_merges(&item)) {
+			if (open_add_all(p, item.value) != 0)
+				return (-1);
+			if (--blocks > 0)
+				continue;
+			if (open_close(p, item.value) != 0)
+				return (-1);
+		}
+		root->items[kept++] = item;
+	}
+	root->n = kept;
 	return (0);
 }
 
@@ -267,11 +283,8 @@ value_put(struct parser *p, struct conf_value *v)
 	if (p->nkeys == 0)
 		return (err_set(p->err, "a value without a key on line %u", v->pos.line));
 	key = p->keys[--p->nkeys];
-	if (grow((void **)&o->items, o->n, &o->size, sizeof(*o->items)) != 0)
-		return (no_memory(p));
 	v->pos = key.pos;
-	o->items[o->n++] = (struct conf_item){ .key = key.name, .key_pos = key.pos, .value = v };
-	return (0);
+	return (open_add(p, (struct conf_item){ .key = key.name, .key_pos = key.pos, .value = v }));
 }
 
 static struct conf_pos
@@ -524,6 +537,8 @@ include_file(struct parser *p, const char *path, struct err *e)
 		return (err_set(e, "more than %u includes", CONF_INCLUDES_MAX));
 	if ((inner = parser_new(p, p->conf, e)) == NULL)
 		return (err_set(e, "out of memory"));
+	inner->at_top = p->at_top && p->depth == 1;
+	inner->in_natsd = p->in_natsd;
 	map = parse_file(inner, path);
 	parser_free(inner);
 	if (map == NULL)
@@ -566,6 +581,8 @@ take_token(struct parser *p, const struct conf_token *tok)
 	case CONF_TOKEN_KEY:
 		return (key_push(p, tok->text, token_pos(p, tok)));
 	case CONF_TOKEN_MAP:
+		if (p->at_top && p->depth == 1 && p->nkeys > 0)
+			p->in_natsd = conf_map_is_natsd(p->keys[p->nkeys - 1].name);
 		return (open_push(p, true));
 	case CONF_TOKEN_ARRAY:
 		return (open_push(p, false));
@@ -636,6 +653,8 @@ parse_text(struct parser *p, struct str text)
 	}
 	while (p->depth > 1)
 		open_drop(&p->open[--p->depth]);
+	if (p->at_top && merge_blocks(p) != 0)
+		goto out;
 	if ((root = value_new(p, &tok, CONF_MAP)) != NULL && open_close(p, root) != 0)
 		root = NULL;
 out:
@@ -685,6 +704,7 @@ conf_parse_file(const char *path, const struct conf_reader *reader, struct err *
 		return (NULL);
 	}
 	p->reader = reader;
+	p->at_top = true;
 	p->err = e == NULL ? &own : e;
 	c->root = parse_file(p, path);
 	if (c->root == NULL && conf_warning(c) != NULL)
@@ -756,37 +776,8 @@ conf_root(const struct conf *c)
 	return (c->root);
 }
 
-const struct conf_item *
-conf_find(const struct conf_value *map, const char *key)
+const struct conf_repeats *
+conf_repeats(const struct conf *c)
 {
-	size_t n = strlen(key);
-
-	if (map->kind != CONF_MAP)
-		return (NULL);
-	for (size_t i = 0; i < map->map.n; i++)
-		if (map->map.at[i].key.n == n && strncasecmp(map->map.at[i].key.p, key, n) == 0)
-			return (&map->map.at[i]);
-	return (NULL);
-}
-
-const char *
-conf_type_name(const struct conf_value *v)
-{
-	switch (v->kind) {
-	case CONF_STRING:
-		return ("string");
-	case CONF_INT:
-		return ("int64");
-	case CONF_FLOAT:
-		return ("float64");
-	case CONF_BOOL:
-		return ("bool");
-	case CONF_TIME:
-		return ("time.Time");
-	case CONF_ARRAY:
-		return ("[]interface {}");
-	case CONF_MAP:
-		return ("map[string]interface {}");
-	}
-	return ("?");
+	return (&c->repeats);
 }

@@ -3,6 +3,7 @@
  *
  * The grammar is nats-server's, quirks included (config.md 1): bare and quoted strings, numbers with
  * sizes, block strings, maps, arrays, variables, includes.  What the values mean is options.h.
+ * A repeated key replaces the earlier value, except that the natsd blocks at the top are merged.
  */
 #ifndef COMMON_CONF_H
 #define COMMON_CONF_H
@@ -83,6 +84,18 @@ void conf_free(struct conf *);
 
 /* conf_warning - about the first character that only looks like syntax, with its place; or NULL. */
 const char *conf_warning(const struct conf *);
+
+/* conf_repeats - what a later key of the same map has replaced: maps, arrays, and any value in a natsd
+ * block.  To override another plain value, as that of an included file, is common with nats-server. */
+#define CONF_REPEATS_KEPT 20u
+struct conf_repeats {
+	struct conf_repeat {
+		struct str key;
+		struct conf_pos lost, later;
+	} first[CONF_REPEATS_KEPT];
+	size_t n; /* all of them */
+};
+const struct conf_repeats *conf_repeats(const struct conf *);
 
 const struct conf_value *conf_root(const struct conf *); /* a map */
 

@@ -38,7 +38,7 @@ enum access_type {
 	ACCESS_LEAFNODE_WS = 8,
 	ACCESS_MQTT = 16,
 	ACCESS_MQTT_WS = 32,
-	ACCESS_IN_PROCESS = 64,
+	ACCESS_IN_PROCESS = 64, /* a login by uid on the Unix-domain socket */
 };
 
 struct access_subject {

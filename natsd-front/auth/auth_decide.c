@@ -155,7 +155,7 @@ check_found(const struct auth_table *t, const struct auth_creds *c, const struct
 {
 	if (d->user == NULL)
 		refuse_unknown(d, c);
-	else if (!auth_user_allows(d->user, f->type) ||
+	else if (!auth_user_allows(d->user, f->type | (d->by_uid ? ACCESS_IN_PROCESS : 0)) ||
 	    (!d->by_uid && (lacks_certificate(t, d->user, f) || lacks_uid(t, f, d))))
 		refuse(d, REASON_AUTH_FAILURE);
 	else if (d->user->said->proxy_required && f->proxy.n == 0)

@@ -205,7 +205,7 @@ is_bcrypt(struct str s)
 static bool
 user_warns(const struct options *o, const struct access_user *u)
 {
-	bool mapped = options_map_uids(o);
+	bool mapped = options_map_uids(o) || u->types == ACCESS_IN_PROCESS;
 
 	for (enum listener_id id = 0; id < LISTENER_COUNT; id++) {
 		struct listener_options l = options_listener(o, id);

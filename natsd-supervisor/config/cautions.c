@@ -17,6 +17,17 @@ cautions_log(const char *text)
 }
 
 void
+cautions_lines(struct str lines, caution_fn *tell)
+{
+	char text[LOG_TEXT_MAX];
+
+	while (lines.n > 0) {
+		str_terminate(text, sizeof(text), str_cut(&lines, '\n'));
+		tell(text);
+	}
+}
+
+void
 cautions_inert(const struct options *o, caution_fn *tell)
 {
 	static const char *const fields[] = { "prof_port", "prof_block_rate", "js_max_concurrent_io",

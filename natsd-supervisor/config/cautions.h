@@ -12,6 +12,9 @@ typedef void caution_fn(const char *text);
 /* cautions_log - a caution_fn that logs a warning. */
 void cautions_log(const char *text);
 
+/* cautions_lines - one for each line of a report's cautions. */
+void cautions_lines(struct str lines, caution_fn *);
+
 /* cautions_inert - one for each option that is set and only tunes Go's runtime. */
 void cautions_inert(const struct options *, caution_fn *);
 
@@ -21,5 +24,8 @@ void cautions_files(const struct options *, caution_fn *);
 
 /* cautions_certificates - those of listeners that have expired. */
 void cautions_certificates(const struct options *, caution_fn *);
+
+/* cautions_logins - one that names the users who can log in over the network by name alone. */
+void cautions_logins(const struct options *, caution_fn *);
 
 #endif

@@ -26,6 +26,7 @@ report_free(struct report *r)
 {
 	buf_free(&r->warnings);
 	buf_free(&r->errors);
+	buf_free(&r->cautions);
 }
 
 static void

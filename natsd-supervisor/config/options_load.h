@@ -15,9 +15,11 @@
 struct report {
 	struct buf warnings;
 	struct buf errors;
+	struct buf cautions; /* warnings that nats-server lacks, for cautions_lines */
 };
 
-#define REPORT_INIT ((struct report){ .warnings = BUF_INIT(1u << 20), .errors = BUF_INIT(1u << 20) })
+#define REPORT_INIT ((struct report){ .warnings = BUF_INIT(1u << 20), .errors = BUF_INIT(1u << 20), \
+	.cautions = BUF_INIT(1u << 20) })
 void report_free(struct report *);
 
 /*

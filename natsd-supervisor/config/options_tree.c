@@ -5,6 +5,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "common/text/quote.h"
 #include "natsd-supervisor/config/access_tree.h"
 #include "natsd-supervisor/config/gateway_rules.h"
 #include "natsd-supervisor/config/jetstream_tree.h"
@@ -260,6 +261,21 @@ root_item(struct loader *l, struct access_tree *access, const struct conf_item *
 		loader_unknown(l, item);
 }
 
+static void
+warn_of_repeats(struct buf *lines, const struct conf_repeats *all)
+{
+	char quoted[QUOTE_TEXT_MAX];
+
+	for (size_t i = 0; i < all->n && i < CONF_REPEATS_KEPT; i++) {
+		const struct conf_repeat *r = &all->first[i];
+
+		(void)buf_addf(lines, "%s:%u: %s is given again, so the one at %s:%u is ignored\n",
+		    r->later.file, r->later.line, quote(r->key, quoted), r->lost.file, r->lost.line);
+	}
+	if (all->n > CONF_REPEATS_KEPT)
+		(void)buf_addf(lines, "%zu more settings are given twice\n", all->n - CONF_REPEATS_KEPT);
+}
+
 void
 options_tree(struct options *o, const struct conf *c, const char *file, struct report *report,
     bool *authorization)
@@ -270,6 +286,7 @@ options_tree(struct options *o, const struct conf *c, const char *file, struct r
 
 	if (root->map.n == 0)
 		(void)buf_addf(&report->warnings, "%s: config has no values or is empty\n", file);
+	warn_of_repeats(&report->cautions, conf_repeats(c));
 	access_tree_init(&access, &l);
 	for (size_t i = 0; i < root->map.n; i++)
 		root_item(&l, &access, &root->map.at[i]);

@@ -151,8 +151,9 @@ check_user(const struct access *a, struct str name, struct err *e)
 			continue;
 		if (u->proxy_required)
 			return (err_set(e, "user %s requires a proxy", quoted));
-		if (u->types != 0 && (u->types & ACCESS_STANDARD) == 0)
-			return (err_set(e, "user %s lacks the connection type STANDARD", quoted));
+		if (u->types != 0 && (u->types & (ACCESS_STANDARD | ACCESS_IN_PROCESS)) == 0)
+			return (err_set(e, "user %s lacks the connection type STANDARD or IN_PROCESS",
+			    quoted));
 		return (0);
 	}
 	return (err_set(e, "user %s is not among the configured users", quoted));

@@ -172,6 +172,8 @@ def check(before, after, expected, args=()):
 			equal(lines, ["[ERR] Failed to reload server configuration: " + why], what)
 			return
 		true(lines[-1].startswith("[INF] Reloaded server configuration (sha256:"), lines)
+		if after.count("authorization {") == 2:
+			true("is given again" in lines.pop(0), what)
 		equal(lines[:-1], ["[INF] Reloaded: " + text for text in expected], what)
 
 
