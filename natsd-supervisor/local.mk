@@ -40,6 +40,11 @@ natsd_supervisor_libconfig_a_SOURCES = \
 sbin_PROGRAMS += natsd-supervisor/natsd-supervisor
 natsd_supervisor_natsd_supervisor_SOURCES = natsd-supervisor/main.c \
 	natsd-supervisor/children/child.h natsd-supervisor/children/child.c \
+	natsd-supervisor/children/program.h natsd-supervisor/children/program.c \
+	natsd-supervisor/children/supervise_asks.c \
+	natsd-supervisor/chore/chore.h natsd-supervisor/chore/chore.c \
+	natsd-supervisor/log/logqueue.h natsd-supervisor/log/logqueue.c \
+	natsd-supervisor/run_files.h natsd-supervisor/run_files.c \
 	natsd-supervisor/children/identity.h natsd-supervisor/children/identity.c \
 	natsd-supervisor/keeper/jwt_dir.h natsd-supervisor/keeper/jwt_dir.c \
 	natsd-supervisor/keeper/files.h natsd-supervisor/keeper/files.c \

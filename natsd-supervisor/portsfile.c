@@ -102,12 +102,28 @@ write_whole(const char *path, struct str text, struct err *e)
 	return (rc);
 }
 
-int
-portsfile_write(struct portsfile *p, const char *dir, const char *argv0,
-    const struct listener listeners[LISTENER_COUNT], const struct listener *monitor, struct err *e)
+struct buf
+portsfile_text(const struct listener listeners[LISTENER_COUNT], const struct listener *monitor)
 {
 	struct buf text = BUF_INIT(TEXT_MAX);
 	struct json_out j;
+
+	json_begin(&j, &text, 0);
+	json_object_begin(&j);
+	put_listener(&j, "nats", &listeners[LISTENER_CLIENT]);
+	put_listener(&j, "monitoring", monitor);
+	put_listener(&j, "cluster", &listeners[LISTENER_ROUTE]);
+	put_listener(&j, "websocket", &listeners[LISTENER_WEBSOCKET]);
+	json_object_end(&j);
+	if (json_end(&j) != 0)
+		buf_free(&text);
+	return (text);
+}
+
+int
+portsfile_write(struct portsfile *p, const char *dir, const char *argv0, struct str text,
+    struct err *e)
+{
 	char name[512];
 	int rc;
 
@@ -117,18 +133,7 @@ portsfile_write(struct portsfile *p, const char *dir, const char *argv0,
 	snprintf(name, sizeof(name), "%s_%d.ports", path_base(argv0), (int)getpid());
 	if ((p->path = path_join(dir, name)) == NULL)
 		return (err_set(e, "out of memory"));
-	json_begin(&j, &text, 0);
-	json_object_begin(&j);
-	put_listener(&j, "nats", &listeners[LISTENER_CLIENT]);
-	put_listener(&j, "monitoring", monitor);
-	put_listener(&j, "cluster", &listeners[LISTENER_ROUTE]);
-	put_listener(&j, "websocket", &listeners[LISTENER_WEBSOCKET]);
-	json_object_end(&j);
-	if (json_end(&j) != 0)
-		rc = err_set(e, "out of memory");
-	else
-		rc = write_whole(p->path, buf_str(&text), e);
-	buf_free(&text);
+	rc = text.n == 0 ? err_set(e, "out of memory") : write_whole(p->path, text, e);
 	if (rc != 0) {
 		err_wrap(e, "(%s)", p->path);
 		free(p->path);

@@ -6,6 +6,7 @@
 #ifndef SUPERVISOR_PORTSFILE_H
 #define SUPERVISOR_PORTSFILE_H
 
+#include "common/base/buf.h"
 #include "common/base/err.h"
 #include "common/options/listener.h"
 #include "natsd-supervisor/children/listen.h"
@@ -16,10 +17,14 @@ struct portsfile {
 
 #define PORTSFILE_NONE ((struct portsfile){ .path = NULL })
 
-/* portsfile_write - takes away what it wrote before and writes anew; dir "" writes nothing.  monitor
- * may have no socket.  0; -1. */
-int portsfile_write(struct portsfile *, const char *dir, const char *argv0,
-    const struct listener listeners[LISTENER_COUNT], const struct listener *monitor, struct err *);
+/* portsfile_text - the contents, in a buffer to be freed; empty without memory.  monitor may have no
+ * socket. */
+struct buf portsfile_text(const struct listener listeners[LISTENER_COUNT],
+    const struct listener *monitor);
+
+/* portsfile_write - takes away what it wrote before and writes anew; dir "" writes nothing.  0; -1. */
+int portsfile_write(struct portsfile *, const char *dir, const char *argv0, struct str text,
+    struct err *);
 
 void portsfile_remove(struct portsfile *);
 

@@ -17,7 +17,6 @@
 #include "natsd-supervisor/log/syslog_sink.h"
 #include "natsd-supervisor/notify.h"
 #include "natsd-supervisor/config/options_load.h"
-#include "natsd-supervisor/pidfile.h"
 #include "natsd-supervisor/config/reload_diff.h"
 #include "natsd-supervisor/requests.h"
 #include "natsd-supervisor/server.h"
@@ -65,7 +64,7 @@ prepare_storage(struct server *s, const struct options *next, struct err *e)
 		return (0);
 	if (s->cli.dev_roles)
 		return (err_set(e, "config reload not supported for JetStream with --dev-roles"));
-	return (next->jetstream ? storage_open(&s->storage, next, false, e) : 0);
+	return (next->jetstream ? storage_open(&s->reading.storage, next, false, e) : 0);
 }
 
 int
@@ -76,8 +75,8 @@ reload_check(const struct server *s, struct options *next, struct err *e)
 	struct err why;
 
 	for (enum listener_id id = 0; id < LISTENER_TCP_COUNT; id++)
-		if (*options_port_slot(next, id) == -1 && s->listeners[id].fd != -1)
-			*options_port_slot(next, id) = s->listeners[id].port;
+		if (*options_port_slot(next, id) == -1 && options_listener(&s->options, id).port != 0)
+			*options_port_slot(next, id) = options_listener(&s->options, id).port;
 	next->processors = s->options.processors;
 	if (next->front_threads == 0)
 		next->front_threads = s->options.front_threads;
@@ -107,33 +106,16 @@ check_next(struct server *s, struct options *next, struct err *e)
 /* ---- what changed ---- */
 
 static void
-apply_files(struct server *s, const struct options *old, const struct options *next)
-{
-	struct err e;
-
-	if (next->pid_file[0] != '\0' && strcmp(old->pid_file, next->pid_file) != 0 &&
-	    pidfile_write(next->pid_file, &e) != 0)
-		log_error("Failed to write pidfile: %s", e.text);
-	s->listeners[LISTENER_CLIENT].scheme = server_client_scheme(next);
-	if (strcmp(old->ports_file_dir, next->ports_file_dir) != 0 &&
-	    portsfile_write(&s->ports, next->ports_file_dir, s->argv0, s->listeners, &s->monitor,
-		&e) != 0)
-		log_error("Error writing ports file %s", e.text);
-}
-
-static void
 apply_log(struct server *s, const struct options *old, const struct options *next)
 {
 	struct logfile_options o;
-	struct err e;
 
 	if (strcmp(old->log_file, next->log_file) == 0 && old->logtime == next->logtime &&
 	    old->logtime_utc == next->logtime_utc && old->syslog == next->syslog &&
 	    strcmp(old->remote_syslog, next->remote_syslog) == 0)
 		return;
 	server_log_options(next, &o);
-	if (logfile_reconfigure(s->logfile, &o, &e) != 0)
-		log_error("the log stays where it is: %s", e.text);
+	logqueue_reconfigure(s->logqueue, &o);
 }
 
 /* ---- one reload ---- */
@@ -158,7 +140,7 @@ finish(struct server *s)
 	s->reloading = false;
 	if (!s->options.jetstream && !s->cli.dev_roles)
 		storage_close(&s->storage);
-	if (s->ready)
+	if (s->ready && !s->stopping && !s->lame_duck)
 		notify_send("READY=1");
 	if (s->reload_token != 0)
 		supervise_reloaded(s->supervise, s->reload_token, s->reload_why);
@@ -192,8 +174,18 @@ on_done(void *ctx, const char *why)
 	if (s->options.jetstream && !old.jetstream)
 		jetstream_log_banner(supervise_options(s->supervise));
 	apply_log(s, &old, &s->options);
-	apply_files(s, &old, &s->options);
 	options_free(&old);
+	s->listeners[LISTENER_CLIENT].scheme = server_client_scheme(&s->options);
+	s->reload_awaits_files = true;
+	run_files_update(s);
+}
+
+void
+reload_files_settled(struct server *s)
+{
+	if (!s->reload_awaits_files)
+		return;
+	s->reload_awaits_files = false;
 	tls_watch_reloaded(s->tls_watch);
 	log_info("Reloaded server configuration (%s)", s->options.config_digest);
 	finish(s);
@@ -218,20 +210,48 @@ load_next(struct server *s, struct report *report)
 	return (-1);
 }
 
-/* nats-server's own warnings are not logged at a reload: it drops them too. */
-static int
-load(struct server *s)
+/* A chore. */
+static void
+read_files(void *ctx)
 {
-	struct report report = REPORT_INIT;
-	int rc = load_next(s, &report);
+	struct server *s = ctx;
+
+	s->reading.result = load_next(s, &s->reading.report);
+}
+
+static int
+offer_next(struct server *s, struct err *e)
+{
+	struct options offer;
+	int rc;
+
+	if (s->stopping || s->lame_duck)
+		return (err_set(e, "the server is shutting down"));
+	if (server_resolve(s, &s->next, &offer, e) != 0)
+		return (-1);
+	rc = supervise_reload(s->supervise, &offer, on_done, s, e);
+	options_free(&offer);
+	return (rc);
+}
+
+/* nats-server's own warnings are not logged at a reload: it drops them too. */
+static void
+on_files_read(void *ctx)
+{
+	struct server *s = ctx;
+	struct report report = s->reading.report;
+	struct err e;
 
 	cautions_lines(buf_str(&report.cautions), cautions_log);
-	if (rc != 0) {
+	if (s->reading.storage.outbox != -1)
+		s->storage = s->reading.storage;
+	if (s->reading.result != 0) {
 		(void)buf_add(&report.errors, "", 1);
-		fail(s, report.errors.data == NULL ? "out of memory" : (const char *)report.errors.data);
+		on_done(s, report.errors.len < 2 ? "out of memory" : (const char *)report.errors.data);
+	} else if (offer_next(s, &e) != 0) {
+		on_done(s, e.text);
 	}
 	report_free(&report);
-	return (rc);
 }
 
 /* The manager wants to know when by its own clock. */
@@ -248,34 +268,18 @@ tell_manager(void)
 void
 reload_begin(struct server *s)
 {
-	struct options offer;
-	struct err e;
-
 	if (s->reloading) {
 		s->reload_again = true;
 		return;
 	}
-	tell_manager();
+	if (!s->stopping && !s->lame_duck)
+		tell_manager();
 	s->reloading = true;
 	s->reload_token = s->reload_next_token;
 	s->reload_next_token = 0;
 	s->reload_why[0] = '\0';
-	if (load(s) != 0) {
-		finish(s);
-		return;
-	}
-	if (server_resolve(s, &s->next, &offer, &e) != 0) {
-		fail(s, e.text);
-		options_free(&s->next);
-		finish(s);
-		return;
-	}
-	if (supervise_reload(s->supervise, &offer, on_done, s, &e) != 0) {
-		fail(s, e.text);
-		options_free(&s->next);
-		finish(s);
-	}
-	options_free(&offer);
+	s->reading = (struct reading){ .report = REPORT_INIT, .storage = STORAGE_CLOSED };
+	chore_start(s->chores, &s->reading.chore, read_files, on_files_read, s);
 }
 
 void
@@ -291,6 +295,25 @@ reload_asked(struct server *s, uint64_t token)
 
 /* ---- renewed certificates ---- */
 
+bool
+reload_hold(struct server *s)
+{
+	if (s->reloading)
+		return (false);
+	s->reloading = true;
+	return (true);
+}
+
+void
+reload_release(struct server *s)
+{
+	s->reloading = false;
+	if (!s->reload_again)
+		return;
+	s->reload_again = false;
+	reload_begin(s);
+}
+
 static void
 on_certificates_done(void *ctx, const char *why)
 {
@@ -302,12 +325,8 @@ on_certificates_done(void *ctx, const char *why)
 		memset(&s->next, 0, sizeof(s->next));
 	}
 	options_free(&s->next);
-	s->reloading = false;
 	tls_watch_applied(s->tls_watch, why);
-	if (!s->reload_again)
-		return;
-	s->reload_again = false;
-	reload_begin(s);
+	reload_release(s);
 }
 
 void
@@ -316,7 +335,6 @@ reload_certificates(struct server *s, struct options *next)
 	struct options offer;
 	struct err e;
 
-	s->reloading = true;
 	s->next = *next;
 	memset(next, 0, sizeof(*next));
 	if (server_resolve(s, &s->next, &offer, &e) != 0) {

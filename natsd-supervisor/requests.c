@@ -11,12 +11,14 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/base/mono.h"
 #include "natsd-supervisor/platform/callback.h"
 #include "natsd-supervisor/reload.h"
 #include "natsd-supervisor/server.h"
 
 #define SIGNAL_TRIES 30
 #define SIGNAL_WAIT_MS 500
+#define LOG_WAIT_MS 1000
 #define UPGRADE_REASON_MAX 300 /* leaves room for the names of the programs */
 
 struct requests {
@@ -26,6 +28,12 @@ struct requests {
 	int requester; /* -1: none */
 	enum role restarting;
 	bool awaits_reload;
+
+	/* A script may read the log when the command returns, so the outcome waits for it a little. */
+	char outcome[ERR_TEXT_MAX + 1];
+	struct event *log_check;
+	uint64_t log_end;
+	struct mono log_deadline;
 };
 
 /* ---- the command ---- */
@@ -101,16 +109,36 @@ requests_send(pid_t server, const char *request, struct err *e)
 /* ---- the server ---- */
 
 static void
-send_outcome(struct requests *r, bool success, const char *text)
+deliver_outcome(struct requests *r)
 {
-	char outcome[ERR_TEXT_MAX + 1];
-
-	snprintf(outcome, sizeof(outcome), "%c%s", success ? '+' : '-', text);
-	(void)send(r->requester, outcome, strlen(outcome), MSG_NOSIGNAL); /* it may have left */
+	(void)send(r->requester, r->outcome, strlen(r->outcome), MSG_NOSIGNAL); /* it may have left */
 	close(r->requester);
 	r->requester = -1;
-	r->awaits_reload = false;
+	r->outcome[0] = '\0';
 	event_add(r->readable, NULL);
+}
+
+static void
+on_log_check(evutil_socket_t fd, short what, void *arg)
+{
+	const struct timeval soon = { .tv_usec = 1000 };
+	struct requests *r = arg;
+
+	(void)fd;
+	(void)what;
+	if (logqueue_passed(r->server->logqueue, r->log_end) ||
+	    !mono_before(mono_now(), r->log_deadline) || event_add(r->log_check, &soon) != 0)
+		deliver_outcome(r);
+}
+
+static void
+send_outcome(struct requests *r, bool success, const char *text)
+{
+	snprintf(r->outcome, sizeof(r->outcome), "%c%s", success ? '+' : '-', text);
+	r->awaits_reload = false;
+	r->log_end = logqueue_end(r->server->logqueue);
+	r->log_deadline = mono_add_ms(mono_now(), LOG_WAIT_MS);
+	event_active(r->log_check, EV_TIMEOUT, 0);
 }
 
 static void
@@ -241,7 +269,8 @@ requests_new(struct server *s, struct err *e)
 	*r = (struct requests){ .server = s, .requester = -1, .signals = callback_watch() };
 	if (r->signals != -1)
 		r->readable = event_new(s->base, r->signals, EV_READ | EV_PERSIST, on_signal, r);
-	if (r->readable == NULL || event_add(r->readable, NULL) != 0) {
+	r->log_check = evtimer_new(s->base, on_log_check, r);
+	if (r->readable == NULL || r->log_check == NULL || event_add(r->readable, NULL) != 0) {
 		err_sys(e, "signals: wait for requests");
 		requests_free(r);
 		return (NULL);
@@ -252,6 +281,10 @@ requests_new(struct server *s, struct err *e)
 void
 requests_free(struct requests *r)
 {
+	if (r->outcome[0] != '\0')
+		deliver_outcome(r);
+	if (r->log_check != NULL)
+		event_free(r->log_check);
 	if (r->readable != NULL)
 		event_free(r->readable);
 	if (r->signals != -1)

@@ -1,7 +1,8 @@
 /*
  * server - what the supervisor's own files share: one running natsd.
  *
- * Made by main() phase by phase and passed along; one thread.
+ * Made by main() phase by phase and passed along.  It belongs to the loop's thread, except
+ * for what is lent to a chore.
  */
 #ifndef SUPERVISOR_SERVER_H
 #define SUPERVISOR_SERVER_H
@@ -15,9 +16,10 @@
 #include "natsd-supervisor/config/cli.h"
 #include "natsd-supervisor/children/identity.h"
 #include "natsd-supervisor/children/listen.h"
-#include "natsd-supervisor/log/logfile.h"
+#include "natsd-supervisor/config/options_load.h"
+#include "natsd-supervisor/log/logqueue.h"
 #include "natsd-supervisor/log/logserver.h"
-#include "natsd-supervisor/portsfile.h"
+#include "natsd-supervisor/run_files.h"
 #include "natsd-supervisor/children/supervise.h"
 
 struct event;
@@ -31,7 +33,14 @@ struct server {
 	struct cli cli;
 	struct options options; /* as configured, ports and thread count resolved; committed ones */
 	struct options next;	/* offered by the reload under way */
-	bool reloading, reload_again;
+	bool reloading;		/* `options` stay as they are, so a chore may read them */
+	bool reload_again, reload_awaits_files;
+	struct reading {	/* the first step of a reload; it also fills `next` */
+		struct chore chore;
+		struct report report;
+		struct storage storage; /* open if `next` turns JetStream on */
+		int result;
+	} reading;
 	uint64_t reload_token, reload_next_token; /* who wants to know the outcome of it, of the next one; 0 */
 	char reload_why[CTL_TEXT_MAX]; /* it failed */
 	uint32_t generation; /* of the last configuration offered */
@@ -41,11 +50,14 @@ struct server {
 
 	struct identity identity;
 	struct listener listeners[LISTENER_COUNT], monitor;
-	struct portsfile ports;
+	struct listener old_socket; /* the Unix-domain one, while its file is being removed */
+	struct chore socket_removal;
+	struct run_files files;
 	struct storage storage;
 
 	struct event_base *base;
-	struct logfile *logfile;
+	struct chores *chores;
+	struct logqueue *logqueue;
 	struct logserver *log;
 	struct signals *signals;
 	struct requests *requests;
@@ -53,7 +65,7 @@ struct server {
 	struct event *child_event, *watchdog_event;
 	struct supervise *supervise;
 
-	bool ready, stopping, lame_duck;
+	bool programs_up, ready, stopping, lame_duck;
 	bool failed; /* stopping because it could not start */
 };
 

@@ -31,7 +31,6 @@
 #include "natsd-supervisor/config/leaf.h"
 #include "natsd-supervisor/config/options_load.h"
 #include "natsd-supervisor/notify.h"
-#include "natsd-supervisor/pidfile.h"
 #include "natsd-supervisor/reload.h"
 #include "natsd-supervisor/requests.h"
 #include "natsd-supervisor/server.h"
@@ -42,6 +41,7 @@
 #include "natsd-supervisor/config/operator.h"
 
 #define PAYLOAD_FRIENDLY (8 << 20)
+#define CHORES_END_MS 5000
 #define LAME_DUCK_SPARE_US 30000000 /* for the shutdown that follows it */
 
 /* ---- the process ---- */
@@ -95,13 +95,14 @@ hold_signals(int how)
 	sigemptyset(&set);
 	for (size_t i = 0; i < sizeof(held) / sizeof(held[0]); i++)
 		sigaddset(&set, held[i]);
-	sigprocmask(how, &set, NULL);
+	pthread_sigmask(how, &set, NULL);
 }
 
 void
 start_process(struct server *s)
 {
 	struct sigaction ignore = { .sa_handler = SIG_IGN };
+	struct err e;
 
 	hold_signals(SIG_BLOCK);
 	open_standard_fds();
@@ -112,13 +113,14 @@ start_process(struct server *s)
 	for (size_t i = 0; i < LISTENER_COUNT; i++)
 		s->listeners[i] = LISTENER_NONE;
 	s->monitor = LISTENER_NONE;
-	s->ports = PORTSFILE_NONE;
 	s->storage = STORAGE_CLOSED;
 	s->options.processors = usable_processors();
 	if (s->options.front_threads == 0)
 		s->options.front_threads = default_threads(s->options.processors);
 	if ((s->base = event_base_new()) == NULL)
 		fatal("event loop: out of memory");
+	if ((s->chores = chores_new(s->base, &e)) == NULL)
+		fatal("%s", e.text);
 }
 
 /* There is no log yet to say it in. */
@@ -139,12 +141,14 @@ void
 start_log(struct server *s)
 {
 	struct logfile_options o;
+	struct logfile *file;
 	struct err e;
 
 	server_log_options(&s->options, &o);
-	if ((s->logfile = logfile_open(&o, &e)) == NULL)
+	if ((file = logfile_open(&o, &e)) == NULL)
 		refuse_log(o.path[0] != '\0' ? "opening file" : "connecting to syslog", &e);
-	if ((s->log = logserver_new(s->base, s->logfile, &e)) == NULL)
+	if ((s->logqueue = logqueue_new(file, &e)) == NULL ||
+	    (s->log = logserver_new(s->base, s->logqueue, &e)) == NULL)
 		fatal("%s", e.text);
 	options_set_log(&s->options);
 }
@@ -201,6 +205,18 @@ log_banner(const struct server *s)
 		    "performance");
 }
 
+/* Tools read the ports file as soon as the log says that the server is ready. */
+static void
+on_files_settled(struct server *s)
+{
+	if (s->programs_up && !s->ready && !s->stopping) {
+		s->ready = true;
+		log_info("Server is ready");
+		notify_send("READY=1");
+	}
+	reload_files_settled(s);
+}
+
 void
 start_identity(struct server *s)
 {
@@ -210,7 +226,7 @@ start_identity(struct server *s)
 		fatal("%s", e.text);
 	log_banner(s);
 	buf_free(&s->cautions);
-	if (s->options.pid_file[0] != '\0' && pidfile_write(s->options.pid_file, &e) != 0)
+	if (run_files_start(s, on_files_settled, &e) != 0)
 		fatal("Could not write pidfile: %s", e.text);
 }
 
@@ -357,9 +373,26 @@ start_unix_socket(struct server *s)
 }
 
 static void
+remove_socket(void *listener)
+{
+	listen_unix_close(listener);
+}
+
+static void
+on_socket_removed(void *listener)
+{
+	(void)listener;
+}
+
+static void
 close_listeners(struct server *s)
 {
-	listen_unix_close(&s->listeners[LISTENER_UNIX]);
+	if (s->listeners[LISTENER_UNIX].fd != -1) {
+		s->old_socket = s->listeners[LISTENER_UNIX];
+		s->listeners[LISTENER_UNIX] = LISTENER_NONE;
+		chore_start(s->chores, &s->socket_removal, remove_socket, on_socket_removed,
+		    &s->old_socket);
+	}
 	for (size_t i = 0; i < LISTENER_COUNT; i++)
 		listen_close(&s->listeners[i]);
 }
@@ -399,17 +432,12 @@ on_ready(void *ctx)
 {
 	struct server *s = ctx;
 	char took[DURATION_TEXT_MAX];
-	struct err e;
 
-	s->ready = true;
+	s->programs_up = true;
 	if (s->options.jetstream)
 		log_info("Took %s to start JetStream",
 		    duration_print(wall_now().ns - s->start_wall_ns, took));
-	if (portsfile_write(&s->ports, s->options.ports_file_dir, s->argv0, s->listeners, &s->monitor,
-	    &e) != 0)
-		log_error("Error writing ports file %s", e.text);
-	log_info("Server is ready");
-	notify_send("READY=1");
+	run_files_update(s);
 }
 
 static void
@@ -428,7 +456,7 @@ stop(struct server *s)
 	s->stopping = true;
 	notify_send("STOPPING=1");
 	log_info("Initiating Shutdown...");
-	portsfile_remove(&s->ports);
+	run_files_update(s);
 	supervise_stop(s->supervise);
 }
 
@@ -465,7 +493,7 @@ on_reload_ask(void *ctx, uint64_t token)
 static _Noreturn void
 give_up(struct server *s, const struct err *e)
 {
-	close_listeners(s);
+	listen_unix_close(&s->listeners[LISTENER_UNIX]);
 	fatal("%s", e->text);
 }
 
@@ -488,6 +516,7 @@ start_children(struct server *s)
 		.options = &resolved,
 		.identity = &s->identity,
 		.log = s->log,
+		.chores = s->chores,
 		.storage = &s->storage,
 		.listeners = s->listeners,
 		.monitor_listener = s->monitor.fd,
@@ -532,10 +561,8 @@ static void
 on_reopen(void *ctx)
 {
 	struct server *s = ctx;
-	struct err e;
 
-	if (logfile_reopen(s->logfile, &e) != 0)
-		log_error("File log not re-opened: %s", e.text);
+	logqueue_reopen(s->logqueue);
 }
 
 static void
@@ -624,26 +651,41 @@ start_signals(struct server *s)
 	hold_signals(SIG_UNBLOCK);
 }
 
+/* A thread that waits for a disk still uses its data, so nothing is freed. */
+static _Noreturn void
+end_at_once(struct server *s, int status)
+{
+	storage_close(&s->storage);
+	logserver_drain(s->log);
+	log_warn("Server Exiting, although a file system does not respond");
+	(void)logqueue_flush(s->logqueue);
+	_exit(status);
+}
+
 int
 start_end(struct server *s)
 {
+	int status = s->failed ? 1 : 0;
+
 	hold_signals(SIG_BLOCK);
-	portsfile_remove(&s->ports);
 	close_listeners(s);
 	listen_close(&s->monitor);
+	if (!chores_finish(s->chores, CHORES_END_MS))
+		end_at_once(s, status);
 	supervise_free(s->supervise);
 	storage_close(&s->storage);
 	logserver_drain(s->log);
 	log_info("Server Exiting..");
+	if (!logqueue_close(s->logqueue))
+		_exit(status);
+	logserver_free(s->log);
 	requests_free(s->requests);
 	tls_watch_free(s->tls_watch);
 	signals_free(s->signals);
 	event_free(s->child_event);
 	if (s->watchdog_event != NULL)
 		event_free(s->watchdog_event);
-	logserver_free(s->log);
-	logfile_close(s->logfile);
 	event_base_free(s->base);
 	options_free(&s->options);
-	return (s->failed ? 1 : 0);
+	return (status);
 }

@@ -26,6 +26,10 @@ struct tls_watch {
 	uint64_t logged; /* whose refusal is in the log */
 	struct mono offer_at;
 
+	struct chore chore;  /* one look; it has the members above, and holds off reloads */
+	struct options next; /* what it has read, if `renewed` */
+	bool renewed;
+
 	uint64_t expiries; /* hash of the option that warn_at is for */
 	struct mono warn_at;
 };
@@ -66,25 +70,23 @@ log_refusal(struct tls_watch *w, const char *why)
 static void
 renew(struct tls_watch *w)
 {
-	struct server *s = w->server;
-	struct options next;
+	const struct options *o = &w->server->options;
 	struct err e;
 	int changed;
 
-	if (options_copy(&next, &s->options, &e) != 0) {
+	if (options_copy(&w->next, o, &e) != 0) {
 		log_refusal(w, e.text);
 		return;
 	}
-	changed = tls_renew(&next, &e);
-	if (tls_renew_fingerprint(&s->options) != w->seen)
+	changed = tls_renew(&w->next, &e);
+	if (tls_renew_fingerprint(o) != w->seen)
 		w->seen = 0;
 	else if (changed < 0)
 		log_refusal(w, e.text);
 	else if (changed == 0)
 		w->in_use = w->seen;
 	else
-		reload_certificates(s, &next);
-	options_free(&next);
+		w->renewed = true;
 }
 
 /* Each look starts the timer anew, so that two are never less than the interval apart. */
@@ -102,8 +104,9 @@ schedule_look(struct tls_watch *w)
 }
 
 static void
-look(struct tls_watch *w)
+look(void *ctx)
 {
+	struct tls_watch *w = ctx;
 	uint64_t before = w->seen;
 
 	w->seen = tls_renew_fingerprint(&w->server->options);
@@ -114,16 +117,32 @@ look(struct tls_watch *w)
 }
 
 static void
+on_looked(void *ctx)
+{
+	struct tls_watch *w = ctx;
+	struct server *s = w->server;
+
+	if (w->renewed && !s->stopping && !s->lame_duck)
+		reload_certificates(s, &w->next);
+	else
+		reload_release(s);
+	w->renewed = false;
+	options_free(&w->next);
+	schedule_look(w);
+}
+
+static void
 on_look(evutil_socket_t fd, short what, void *ctx)
 {
 	struct tls_watch *w = ctx;
-	const struct server *s = w->server;
+	struct server *s = w->server;
 
 	(void)fd;
 	(void)what;
-	if (s->ready && !s->reloading && !s->stopping && !s->lame_duck)
-		look(w);
-	schedule_look(w);
+	if (s->ready && !s->stopping && !s->lame_duck && reload_hold(s))
+		chore_start(s->chores, &w->chore, look, on_looked, w);
+	else
+		schedule_look(w);
 }
 
 void

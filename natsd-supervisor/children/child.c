@@ -48,52 +48,7 @@ child_state_name(enum child_state state)
 	return (names[state]);
 }
 
-/* ---- where the programs are ---- */
-
-static int
-open_program(struct program *p, struct err *e)
-{
-	if (access(p->path, X_OK) != 0 || (p->fd = process_open_executable(p->path)) == -1)
-		return (err_sys(e, "execute %s", p->path));
-	return (0);
-}
-
-int
-child_own_program(struct program *p, struct err *e)
-{
-	ssize_t n = readlink(process_own_executable, p->path, sizeof(p->path) - 1);
-
-	if (n > 0)
-		p->path[n] = '\0';
-	else
-		snprintf(p->path, sizeof(p->path), "%s", process_own_executable);
-	p->fd = process_open_executable(process_own_executable);
-	return (p->fd == -1 ? err_sys(e, "open %s", process_own_executable) : 0);
-}
-
-int
-child_program(enum role role, const char *own, struct program *p, struct err *e)
-{
-	const char *name = role_program(role);
-	char top[PATH_MAX], *end;
-
-	if (role == ROLE_KEEPER) { /* our own executable under another name */
-		snprintf(p->path, sizeof(p->path), "%s", name);
-		p->fd = process_open_executable(own);
-		return (p->fd == -1 ? err_sys(e, "execute %s as %s", own, name) : 0);
-	}
-	snprintf(top, sizeof(top), "%s", own);
-	for (int up = 0; up < 2; up++)
-		if ((end = strrchr(top, '/')) != NULL)
-			*end = '\0';
-	/* In a build tree every program stands in a folder of its own name. */
-	snprintf(p->path, sizeof(p->path), "%.*s/%s/%s", PATH_MAX - 64, top, name, name);
-	if (access(p->path, F_OK) != 0)
-		snprintf(p->path, sizeof(p->path), "%s/%s", LIBEXECDIR, name);
-	return (open_program(p, e));
-}
-
-/* ---- the new process, between fork and exec; the one thread there was is this one ---- */
+/* ---- the new process, between fork and exec; other threads may have held locks ---- */
 
 /* Told as the program itself would: its last words. */
 static void __attribute__((noreturn))

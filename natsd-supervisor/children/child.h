@@ -19,6 +19,7 @@
 #include "common/message/ctl.h"
 #include "common/base/err.h"
 #include "common/base/mono.h"
+#include "natsd-supervisor/children/program.h"
 #include "natsd-supervisor/log/logserver.h"
 
 enum child_state { CHILD_WAITING, CHILD_STARTING, CHILD_UP, CHILD_STOPPING, CHILD_GONE };
@@ -45,15 +46,6 @@ struct child {
 	char killed_for[CHILD_WHY_MAX]; /* why we are killing this life; "" */
 	char why[CHILD_WHY_MAX];	/* of the last death */
 	struct last_words words;	/* of this life */
-};
-
-/*
- * A role's executable, opened at our start: an upgrade that puts another file in its place is no
- * upgrade of a running server, whose programs must be of one build.
- */
-struct program {
-	char path[PATH_MAX];
-	int fd;
 };
 
 /* The policy is data (STYLE.md 31). */
@@ -83,13 +75,6 @@ void child_kill(struct child *, const char *why); /* SIGKILL; "": its own death 
 
 /* child_not_started - there was no process to begin with: waits as after a useless life. */
 void child_not_started(struct child *, const char *why);
-
-/* child_own_program - our own executable, and the path where it was installed.  0; -1. */
-int child_own_program(struct program *, struct err *);
-
-/* child_program - opens the executable that is installed for a role now: beside `own`, our own path,
- * in a build tree, else in LIBEXECDIR.  0; -1: it cannot be executed. */
-int child_program(enum role, const char *own, struct program *, struct err *);
 
 const char *child_state_name(enum child_state);
 

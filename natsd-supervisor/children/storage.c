@@ -41,12 +41,12 @@ close_dirs(struct storage *st)
 }
 
 static int
-open_dirs(struct storage *st, const struct options *o, struct err *e)
+open_dirs(struct storage *st, struct err *e)
 {
-	if (switching_check(st->store_dir, o->js_cluster_size > 0, &st->replaces, e) != 0 ||
+	if (switching_check(st->store_dir, st->clustered, &st->replaces, e) != 0 ||
 	    (st->files = store_dir_open(st->store_dir, ROLE_JS, e)) == -1)
 		return (-1);
-	if (o->js_cluster_size > 0 && (st->logs = store_dir_open(st->store_dir, ROLE_RAFT, e)) == -1)
+	if (st->clustered && (st->logs = store_dir_open(st->store_dir, ROLE_RAFT, e)) == -1)
 		return (-1);
 	return (0);
 }
@@ -57,19 +57,19 @@ open_named(struct storage *st, const struct options *o, struct err *e)
 	snprintf(st->store_dir, sizeof(st->store_dir), "%s", o->store_dir);
 	for (size_t n = strlen(st->store_dir); n > 1 && st->store_dir[n - 1] == '/'; n--)
 		st->store_dir[n - 1] = '\0';
-	return (open_dirs(st, o, e));
+	return (open_dirs(st, e));
 }
 
 /* The first free one of nats, nats-2, nats-3...: tests of applications start servers side by side. */
 static int
-open_default(struct storage *st, const struct options *o, struct err *e)
+open_default(struct storage *st, struct err *e)
 {
 	const char *env = getenv("TMPDIR"), *tmp = env == NULL || env[0] == '\0' ? "/tmp" : env;
 	unsigned number = 1;
 
 	log_warn("Temporary storage directory used, data could be lost on system reboot");
 	snprintf(st->store_dir, sizeof(st->store_dir), "%s/nats", tmp);
-	while ((st->claim = store_dir_claim(st->store_dir, e)) == -1 || open_dirs(st, o, e) != 0) {
+	while ((st->claim = store_dir_claim(st->store_dir, e)) == -1 || open_dirs(st, e) != 0) {
 		if (e->sys != EWOULDBLOCK || ++number > DEFAULT_DIRS_MAX)
 			return (-1);
 		close_dirs(st);
@@ -84,7 +84,7 @@ open_default(struct storage *st, const struct options *o, struct err *e)
 static int
 open_files(struct storage *st, const struct options *o, struct err *e)
 {
-	if ((o->store_dir[0] != '\0' ? open_named : open_default)(st, o, e) != 0) {
+	if ((o->store_dir[0] != '\0' ? open_named(st, o, e) : open_default(st, e)) != 0) {
 		if (!disk_is_at_fault(e))
 			return (-1);
 		st->postponed = true;
@@ -115,6 +115,7 @@ int
 storage_open(struct storage *st, const struct options *o, bool for_echo, struct err *e)
 {
 	*st = STORAGE_CLOSED;
+	st->clustered = o->js_cluster_size > 0;
 	if (o->jetstream)
 		log_info("Starting JetStream");
 	if ((o->jetstream && open_files(st, o, e) != 0) || open_memory(st, for_echo, e) != 0) {
@@ -125,14 +126,27 @@ storage_open(struct storage *st, const struct options *o, bool for_echo, struct 
 }
 
 int
-storage_complete(struct storage *st, const struct options *o, struct err *e)
+storage_complete(struct storage *st, struct err *e)
 {
-	if (st->postponed && open_dirs(st, o, e) != 0) {
+	if (st->postponed && open_dirs(st, e) != 0) {
 		close_dirs(st);
 		return (-1);
 	}
 	st->postponed = false;
 	return (0);
+}
+
+void
+storage_take_dirs(struct storage *st, struct storage *copy)
+{
+	if (!st->postponed || strcmp(st->store_dir, copy->store_dir) != 0) {
+		close_dirs(copy);
+		return;
+	}
+	st->files = copy->files;
+	st->logs = copy->logs;
+	st->replaces = copy->replaces;
+	st->postponed = false;
 }
 
 void

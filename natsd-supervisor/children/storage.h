@@ -17,6 +17,7 @@ struct storage {
 	int logs;		      /* <store_dir>/natsd-raft; -1: not clustered */
 	int claim;		      /* the lock on a default store_dir; -1: it was named */
 	bool postponed;		      /* files and logs, until the disk allows them */
+	bool clustered;
 	bool replaces;		      /* as of switching_check */
 	char store_dir[PATH_MAX];
 	int64_t default_max_memory, default_max_store; /* measured when it was opened */
@@ -30,8 +31,10 @@ struct storage {
 int storage_open(struct storage *, const struct options *, bool for_echo, struct err *);
 
 /* storage_complete - before a program gets them, opens the directories that a failing disk has refused so far.
- * 0; -1. */
-int storage_complete(struct storage *, const struct options *, struct err *);
+ * 0; -1.
+ * storage_take_dirs - from a copy that was completed.  They are closed if the storage has been closed since. */
+int storage_complete(struct storage *, struct err *);
+void storage_take_dirs(struct storage *, struct storage *copy);
 
 /* storage_close - discards memory streams and unlocks the directory; a closed one is fine. */
 void storage_close(struct storage *);

@@ -24,7 +24,7 @@
 #define STARTING_SILENT 6     /* times the policy's silence: a recovery is no hang */
 #define RING_BESIDE_PAYLOAD (64u << 10) /* names and heads of a message of max_payload */
 
-static void start_child(struct supervise *, struct supervised *);
+static void start_waiting(struct supervise *);
 
 void
 supervise_tell_front(struct supervise *s, const struct supervised *about)
@@ -147,11 +147,6 @@ report_death(struct supervised *sd, unsigned life)
 static int
 spawn(struct supervise *s, struct supervised *sd, struct err *e)
 {
-	if (sd->child.role != ROLE_FRONT && has_rings(sd) && s->setup.storage != NULL &&
-	    storage_complete(s->setup.storage, &s->options, e) != 0) {
-		sd->awaits_disk = disk_is_at_fault(e);
-		return (-1);
-	}
 	if (supervise_spawn(s, &sd->child, &sd->program, e) != 0)
 		return (-1);
 	sd->child.words.quiet = sd->disk_reported;
@@ -208,6 +203,18 @@ tell_lost(struct supervise *s, struct supervised *sd)
 }
 
 static void
+not_started(struct supervise *s, struct supervised *sd, const char *why)
+{
+	child_not_started(&sd->child, why);
+	report_death(sd, sd->child.life + 1);
+	sd->crashed |= sd->awaits_disk;
+	if (sd->awaits_disk)
+		supervise_tell_front(s, sd);
+	give_up_hopeless(s, sd);
+	tell_lost(s, sd);
+}
+
+static void
 start_child(struct supervise *s, struct supervised *sd)
 {
 	bool next_front = sd->child.role == ROLE_FRONT && sd->child.life > 0;
@@ -230,13 +237,54 @@ start_child(struct supervise *s, struct supervised *sd)
 		child_kill(&sd->child, e.text);
 		return; /* buried, told and tried again like any other death */
 	}
-	child_not_started(&sd->child, e.text);
-	report_death(sd, sd->child.life + 1);
-	sd->crashed |= sd->awaits_disk;
-	if (sd->awaits_disk)
-		supervise_tell_front(s, sd);
-	give_up_hopeless(s, sd);
-	tell_lost(s, sd);
+	not_started(s, sd, e.text);
+}
+
+/* A failing disk has refused its directories so far. */
+static bool
+lacks_store(const struct supervise *s, const struct supervised *sd)
+{
+	return (sd->child.role != ROLE_FRONT && has_rings(sd) && s->setup.storage != NULL &&
+	    s->setup.storage->postponed);
+}
+
+static void
+open_store(void *ctx)
+{
+	struct store_opening *o = &((struct supervise *)ctx)->store;
+
+	if (storage_complete(&o->storage, &o->why) == 0)
+		o->why.text[0] = '\0';
+}
+
+static void
+on_store_opened(void *ctx)
+{
+	struct supervise *s = ctx;
+	const struct err *why = &s->store.why;
+
+	if (why->text[0] == '\0')
+		storage_take_dirs(s->setup.storage, &s->store.storage);
+	for (unsigned i = 0; i < SUPERVISE_CHILDREN && why->text[0] != '\0' && !s->stopping; i++) {
+		struct supervised *sd = &s->children[i];
+
+		if (!sd->wanted || sd->child.state != CHILD_WAITING || !lacks_store(s, sd))
+			continue;
+		sd->awaits_disk = disk_is_at_fault(why);
+		not_started(s, sd, why->text);
+	}
+	start_waiting(s);
+}
+
+static void
+start_or_open_store(struct supervise *s, struct supervised *sd)
+{
+	if (!lacks_store(s, sd)) {
+		start_child(s, sd);
+	} else if (!s->store.chore.busy) {
+		s->store.storage = *s->setup.storage;
+		chore_start(s->setup.chores, &s->store.chore, open_store, on_store_opened, s);
+	}
 }
 
 /* Starts who has waited long enough, and comes again for who has not. */
@@ -255,7 +303,9 @@ start_waiting(struct supervise *s)
 		if (!sd->wanted || sd->child.state != CHILD_WAITING)
 			continue;
 		if (!mono_before(now, sd->child.wait_until))
-			start_child(s, sd);
+			start_or_open_store(s, sd);
+		if (lacks_store(s, sd) && s->store.chore.busy)
+			continue;
 		if (sd->child.state == CHILD_WAITING && mono_before(sd->child.wait_until, next))
 			next = sd->child.wait_until;
 	}
@@ -451,6 +501,7 @@ on_tick(evutil_socket_t fd, short what, void *arg)
 	for (unsigned i = 0; i < SUPERVISE_CHILDREN; i++)
 		if (s->children[i].wanted && !s->stopping)
 			watch(s, &s->children[i]);
+	usage_answer(s);
 }
 
 /* ---- the begin ---- */
@@ -526,7 +577,7 @@ supervise_new(const struct supervise_setup *setup, struct err *e)
 	}
 	s->setup = *setup;
 	s->setup.options = NULL; /* ours is the copy */
-	s->keeper.jwt_dir = s->keeper.peers.fd = s->keeper.staples.fd = s->keeper.updates = -1;
+	s->keeper.jwt_dir = s->keeper.ocsp.peers.fd = s->keeper.ocsp.staples.fd = s->keeper.updates = -1;
 	s->lookup = (struct lookup_parts){ .roots = -1, .key_channel = { -1, -1 } };
 	s->accounts = s->own.fd = -1;
 	s->usage_asked = mono_now();
@@ -574,6 +625,7 @@ supervise_free(struct supervise *s)
 		close(s->own.fd);
 	keeper_parts_free(&s->keeper);
 	lookup_parts_free(&s->lookup);
+	buf_free(&s->creds.waiting);
 	options_free(&s->options);
 	options_free(&s->next);
 	free(s);
@@ -583,15 +635,20 @@ supervise_free(struct supervise *s)
 int
 supervise_start(struct supervise *s, struct err *e)
 {
-	if (child_own_program(&s->own, e) != 0)
+	int roots;
+
+	if (program_open_own(&s->own, e) != 0)
 		return (-1);
 	for (unsigned i = 0; i < SUPERVISE_CHILDREN; i++) {
 		struct supervised *sd = &s->children[i];
 
-		if (child_program(sd->child.role, s->own.path, &sd->program, e) != 0 && sd->wanted)
+		if (program_open(sd->child.role, s->own.path, &sd->program, e) != 0 &&
+		    (sd->wanted || (i == SUPERVISE_LOOKUP && lookup_may_run(&s->options))))
 			return (-1);
+		sd->installed = sd->program.id;
 	}
-	if (lookup_prepare(s, &s->options, e) != 0)
+	if (lookup_read_roots(&s->options, &roots, e) != 0 ||
+	    lookup_prepare(s, &s->options, roots, e) != 0)
 		return (-1);
 	start_waiting(s);
 	return (0);

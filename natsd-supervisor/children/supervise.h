@@ -2,7 +2,7 @@
  * supervise - the other programs as one: started, handed what they need, watched, replaced, reloaded,
  * stopped (docs/supervisor.md).
  *
- * One thread, in the supervisor's event loop.  Nothing here waits.
+ * One thread, in the supervisor's event loop.  Nothing here waits once that loop runs.
  */
 #ifndef SUPERVISOR_SUPERVISE_H
 #define SUPERVISOR_SUPERVISE_H
@@ -18,6 +18,7 @@
 #include "natsd-supervisor/children/identity.h"
 #include "natsd-supervisor/log/logserver.h"
 
+struct chores;
 struct event_base;
 struct supervise;
 
@@ -26,6 +27,7 @@ struct supervise_setup {
 	const struct options *options;	 /* copied */
 	const struct identity *identity; /* borrowed */
 	struct logserver *log;		 /* borrowed */
+	struct chores *chores;		 /* borrowed; all must have ended before supervise_free */
 	struct storage *storage;	 /* borrowed; open while natsd-js runs */
 	const struct listener *listeners; /* [LISTENER_COUNT]; borrowed */
 	int monitor_listener;		 /* borrowed; -1: none */
@@ -58,7 +60,7 @@ void supervise_reap(struct supervise *);
 /*
  * supervise_reload - offers the next options to every program; when all can use them they are
  * committed and everybody switches (js and raft before the front), else nothing changes.  done is
- * called once, later or at once; why is empty when it was taken.  One at a time: -1 while another
+ * called once, later; why is empty when it was taken.  One at a time: -1 while another
  * one is under way.
  */
 int supervise_reload(struct supervise *, const struct options *next,
@@ -70,7 +72,7 @@ void supervise_reloaded(struct supervise *, uint64_t token, const char *why);
 /*
  * supervise_restart - replaces natsd-js or natsd-raft with the executable on disk; if that fails,
  * the previous one goes on.  One at a time.  0: done will be called once, with an empty why on
- * success, later or at once, unless the server stops first.  -1: the reason; nothing has changed.
+ * success, later, unless the server stops first.  -1: the reason; nothing has changed.
  */
 int supervise_restart(struct supervise *, enum role, void (*done)(void *ctx, const char *why),
     void *ctx, struct err *);
@@ -80,7 +82,8 @@ int supervise_restart(struct supervise *, enum role, void (*done)(void *ctx, con
 int supervise_upgrade(struct supervise *, void (*done)(void *ctx, const char *why), void *ctx,
     struct err *);
 
-/* supervise_outdated - lists the running programs whose executable is no longer the installed one. */
+/* supervise_outdated - lists the running programs whose executable is not the one that the last
+ * upgrade found installed. */
 void supervise_outdated(const struct supervise *, struct buf *names);
 
 void supervise_lame_duck(struct supervise *);

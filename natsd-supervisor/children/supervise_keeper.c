@@ -47,33 +47,52 @@ make_channels(struct supervise *s, struct err *e)
 	return (0);
 }
 
-/* Returns whether the directory has changed.  The server can run without it. */
-static bool
+/* The server can run without it. */
+static void
 open_cache(struct cache_dir *d, const char *path, int like)
 {
 	struct err e;
 
 	if (strcmp(path, d->path) == 0)
-		return (false);
+		return;
 	snprintf(d->path, sizeof(d->path), "%s", path);
-	close_fd(&d->fd);
+	d->fd = -1;
 	if (path[0] != '\0' && (d->fd = keeper_dir_open(path, "their", like, &e)) == -1)
 		log_error("Unable to save OCSP responses: %s", e.text);
-	return (true);
+}
+
+void
+keeper_open_ocsp(const struct keeper_parts *k, const struct options *o, struct ocsp_dirs *dirs)
+{
+	struct ocsp_dirs next = k->ocsp;
+	char staples[PATH_MAX] = "";
+
+	next.kept = options_keep_ocsp(o);
+	if (next.kept && o->store_dir[0] != '\0' && options_need_staples(o))
+		snprintf(staples, sizeof(staples), "%s/ocsp", o->store_dir);
+	open_cache(&next.peers, options_cache_peers(o) ? o->ocsp_store : "", k->jwt_dir);
+	open_cache(&next.staples, staples, k->jwt_dir != -1 ? k->jwt_dir : next.peers.fd);
+	*dirs = next;
+}
+
+void
+keeper_drop_ocsp(struct ocsp_dirs *dirs, const struct ocsp_dirs *kept)
+{
+	if (dirs->peers.fd != kept->peers.fd)
+		close_fd(&dirs->peers.fd);
+	if (dirs->staples.fd != kept->staples.fd)
+		close_fd(&dirs->staples.fd);
 }
 
 /* Returns whether a running keeper has to be replaced. */
 static bool
-configure_ocsp(struct keeper_parts *k, const struct options *o)
+use_ocsp(struct keeper_parts *k, const struct ocsp_dirs *next)
 {
-	bool changed = k->keeps_ocsp != options_keep_ocsp(o);
-	char staples[PATH_MAX] = "";
+	bool changed = k->ocsp.kept != next->kept || strcmp(k->ocsp.peers.path, next->peers.path) != 0 ||
+	    strcmp(k->ocsp.staples.path, next->staples.path) != 0;
 
-	k->keeps_ocsp ^= changed;
-	if (k->keeps_ocsp && o->store_dir[0] != '\0' && options_need_staples(o))
-		snprintf(staples, sizeof(staples), "%s/ocsp", o->store_dir);
-	changed |= open_cache(&k->peers, options_cache_peers(o) ? o->ocsp_store : "", k->jwt_dir);
-	changed |= open_cache(&k->staples, staples, k->jwt_dir != -1 ? k->jwt_dir : k->peers.fd);
+	keeper_drop_ocsp(&k->ocsp, next);
+	k->ocsp = *next;
 	return (changed);
 }
 
@@ -96,7 +115,7 @@ keeper_parts_make(struct supervise *s, struct err *e)
 		if ((k->updates = shm_make("natsd-jwt-updates", CTL_UPDATES_BYTES, e)) == -1)
 			return (-1);
 	}
-	(void)configure_ocsp(k, o);
+	keeper_open_ocsp(k, o, &k->ocsp);
 	return (o->tls_keys[0] == '\0' ? 0 : make_channels(s, e));
 }
 
@@ -104,8 +123,8 @@ void
 keeper_parts_free(struct keeper_parts *k)
 {
 	close_fd(&k->jwt_dir);
-	close_fd(&k->peers.fd);
-	close_fd(&k->staples.fd);
+	close_fd(&k->ocsp.peers.fd);
+	close_fd(&k->ocsp.staples.fd);
 	close_fd(&k->updates);
 	for (unsigned i = 0; i < k->nchannels; i++) {
 		close(k->channels[i][0]);
@@ -128,8 +147,8 @@ keeper_handover(struct supervise *s, struct supervised *sd, struct err *e)
 			handover_store(sd, CTL_STORE_KEY_CHANNEL, k->channels[i][0]);
 	} else {
 		handover_store(sd, CTL_STORE_FILE, k->jwt_dir);
-		handover_store(sd, CTL_STORE_OCSP_DIR, k->peers.fd);
-		handover_store(sd, CTL_STORE_STAPLE_DIR, k->staples.fd);
+		handover_store(sd, CTL_STORE_OCSP_DIR, k->ocsp.peers.fd);
+		handover_store(sd, CTL_STORE_STAPLE_DIR, k->ocsp.staples.fd);
 	}
 	if (ctl_send_go(sd->child.ctl, &(struct ctl_go){ 0 }, e) != 0)
 		return (-1);
@@ -140,7 +159,7 @@ keeper_handover(struct supervise *s, struct supervised *sd, struct err *e)
 		handover_store(sd, CTL_STORE_LOOKUP_KEY, s->lookup.key_channel[1]);
 	if (k->jwt_dir != -1 && handover_link(s, keeper, CTL_STORE_KEEPER, e) != 0)
 		return (-1);
-	return (k->keeps_ocsp ? handover_link(s, keeper, CTL_STORE_OCSP_LINK, e) : 0);
+	return (k->ocsp.kept ? handover_link(s, keeper, CTL_STORE_OCSP_LINK, e) : 0);
 }
 
 /* ---- a reload ---- */
@@ -148,13 +167,7 @@ keeper_handover(struct supervise *s, struct supervised *sd, struct err *e)
 int
 keeper_prepare(struct supervise *s, const struct options *next, struct err *e)
 {
-	struct supervised *keeper = &s->children[SUPERVISE_KEEPER];
-
-	if (next->tls_keys[0] != '\0' && make_channels(s, e) != 0)
-		return (-1);
-	if (!keeper_wanted(next) || keeper->program.fd != -1)
-		return (0);
-	return (child_program(ROLE_KEEPER, s->own.path, &keeper->program, e));
+	return (next->tls_keys[0] == '\0' ? 0 : make_channels(s, e));
 }
 
 void
@@ -162,7 +175,9 @@ keeper_follow(struct supervise *s)
 {
 	struct supervised *keeper = &s->children[SUPERVISE_KEEPER];
 
-	if (configure_ocsp(&s->keeper, &s->options))
+	if (s->refused[0] != '\0')
+		keeper_drop_ocsp(&s->files.ocsp, &s->keeper.ocsp);
+	else if (use_ocsp(&s->keeper, &s->files.ocsp))
 		stop_ask(keeper, true);
 	if (!keeper->wanted && keeper_wanted(&s->options)) {
 		keeper->wanted = true;

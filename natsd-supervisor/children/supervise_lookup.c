@@ -33,20 +33,24 @@ start(struct supervise *s)
 	supervise_start_soon(s, lookup);
 }
 
-static int
-read_roots(struct supervise *s, struct err *e)
+bool
+lookup_may_run(const struct options *o)
 {
-	char *pem = tls_files_system_unchecked(e);
-	int fd = pem == NULL ? -1 : shm_make_sealed_copy("natsd-roots", pem, strlen(pem) + 1, e);
+	return (uses_http(o) || options_have_links(o));
+}
 
+int
+lookup_read_roots(const struct options *o, int *roots, struct err *e)
+{
+	char *pem;
+
+	*roots = -1;
+	if (!uses_http(o))
+		return (0);
+	if ((pem = tls_files_system_unchecked(e)) != NULL)
+		*roots = shm_make_sealed_copy("natsd-roots", pem, strlen(pem) + 1, e);
 	free(pem);
-	if (fd == -1)
-		return (-1);
-	if (s->lookup.roots != -1)
-		close(s->lookup.roots);
-	s->lookup.roots = fd;
-	handover_store(&s->children[SUPERVISE_LOOKUP], CTL_STORE_ROOTS, fd);
-	return (0);
+	return (*roots == -1 ? -1 : 0);
 }
 
 /* We keep both ends, as of the front's channels, so that a request survives the keeper. */
@@ -63,19 +67,14 @@ make_key_channel(struct supervise *s, struct err *e)
 }
 
 int
-lookup_prepare(struct supervise *s, const struct options *o, struct err *e)
+lookup_prepare(struct supervise *s, const struct options *o, int roots, struct err *e)
 {
-	struct program *program = &s->children[SUPERVISE_LOOKUP].program;
-	bool http = uses_http(o);
-
-	if (!http && !options_have_links(o))
+	if (!uses_http(o))
 		return (0);
-	if (program->fd == -1 && child_program(ROLE_LOOKUP, s->own.path, program, e) != 0)
-		return (-1);
-	if (!http)
-		return (0);
-	if (read_roots(s, e) != 0)
-		return (-1);
+	if (s->lookup.roots != -1)
+		close(s->lookup.roots);
+	s->lookup.roots = roots;
+	handover_store(&s->children[SUPERVISE_LOOKUP], CTL_STORE_ROOTS, roots);
 	if (o->resolver_cert[0] != '\0' && s->lookup.key_channel[0] == -1 && make_key_channel(s, e) != 0)
 		return (-1);
 	start(s);

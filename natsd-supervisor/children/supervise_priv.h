@@ -8,6 +8,7 @@
 #include "common/message/key_op.h"
 #include "natsd-supervisor/children/child.h"
 #include "natsd-supervisor/children/rings.h"
+#include "natsd-supervisor/chore/chore.h"
 #include "natsd-supervisor/children/supervise.h"
 
 enum {
@@ -25,6 +26,7 @@ struct supervised {
 	struct event *readable, *writable;
 	struct program program;
 	struct program spare; /* in a restart: the new executable until it runs, then the previous one */
+	struct file_id installed; /* at the start, or at the last restart */
 	bool wanted;	   /* runs in this natsd at all */
 	bool was_up;	   /* in any of its lives */
 	bool crashed;	   /* since it was last up */
@@ -42,12 +44,14 @@ has_rings(const struct supervised *sd)
 	return (sd->child.role != ROLE_KEEPER && sd->child.role != ROLE_LOOKUP);
 }
 
-enum reload_step { RELOAD_IDLE, RELOAD_OFFER, RELOAD_ENABLE, RELOAD_HUBS, RELOAD_FRONT };
-enum restart_step { RESTART_IDLE, RESTART_TRIAL, RESTART_STOP, RESTART_START, RESTART_FALLBACK };
+enum reload_step { RELOAD_IDLE, RELOAD_FILES, RELOAD_OFFER, RELOAD_ENABLE, RELOAD_HUBS, RELOAD_FRONT };
+enum restart_step { RESTART_IDLE, RESTART_OPEN, RESTART_TRIAL, RESTART_STOP, RESTART_START,
+	RESTART_FALLBACK };
 
 struct restart {
 	enum restart_step step;
 	bool upgrade;
+	struct chore opening; /* fills each program's `spare` and `installed`, or else `why` */
 	unsigned untried, unchanged; /* sets of roles that still wait for these steps */
 	struct supervised *target;
 	struct child trial;
@@ -58,23 +62,65 @@ struct restart {
 	void *ctx;
 };
 
+struct ocsp_dirs {
+	struct cache_dir {
+		int fd;
+		char path[PATH_MAX]; /* "": not needed */
+	} peers, staples;
+	bool kept; /* the keeper has OCSP responses at all */
+};
+
 /* What outlives the keeper and the front; a descriptor is -1 if the options do not need it. */
 struct keeper_parts {
 	int jwt_dir;
 	int updates;			   /* pushed JWTs, if there is no directory for them */
 	int channels[KEY_CHANNELS_MAX][2]; /* the front's end, the keeper's end */
 	unsigned nchannels;
-	struct cache_dir {
-		int fd;
-		char path[PATH_MAX]; /* "": not needed */
-	} peers, staples;
-	bool keeps_ocsp;
+	struct ocsp_dirs ocsp;
 };
 
 /* What outlives natsd-lookup; a descriptor is -1 until options need it. */
 struct lookup_parts {
 	int roots;	    /* the system's authorities, in sealed memory */
 	int key_channel[2]; /* its end, the keeper's end */
+};
+
+/* What a reload needs from the disk. */
+struct reload_files {
+	struct chore chore;
+	unsigned missing; /* roles that it needs, and whose executable is not open */
+	struct program programs[SUPERVISE_CHILDREN];
+	int roots;
+	struct ocsp_dirs ocsp;
+	struct err why; /* its text is empty unless the chore has failed */
+};
+
+/* Another attempt to open the store's directories. */
+struct store_opening {
+	struct chore chore;
+	struct storage storage;
+	struct err why; /* likewise */
+};
+
+struct disk_space {
+	struct chore chore;
+	int dir;
+	uint64_t measured[2], known[2]; /* all bytes and the free ones; the first is the chore's */
+	uint64_t token;			/* of the front's question that waits for it; 0: none */
+	uint32_t life;			/* of that front */
+};
+
+/* The credentials files that the front has asked for. */
+struct creds_asks {
+	struct chore chore;
+	struct buf waiting; /* each: a length u32, the name */
+	uint32_t life;	    /* of the front that waits for those */
+	uint32_t file_life; /* and for this one: */
+	char file[CTL_TEXT_MAX + 1];
+	size_t file_len;
+	bool configured;
+	int fd;
+	struct err why;
 };
 
 struct supervise {
@@ -96,9 +142,13 @@ struct supervise {
 	uint64_t stop_ping; /* the front is stopped when it has answered this one; 0: not sent */
 
 	struct restart restart;
+	struct store_opening store;
+	struct disk_space space;
+	struct creds_asks creds;
 
 	enum reload_step reload;
 	struct options next;
+	struct reload_files files;
 	char refused[CTL_TEXT_MAX];
 	void (*reload_done)(void *ctx, const char *why);
 	void *reload_ctx;
@@ -120,7 +170,11 @@ void handover_store(struct supervised *to, enum ctl_store, int fd);
 int handover_link(struct supervise *, struct supervised *other, enum ctl_store, struct err *);
 
 /* supervise_lookup.c */
-int lookup_prepare(struct supervise *, const struct options *, struct err *); /* first or offered */
+bool lookup_may_run(const struct options *);
+/* lookup_read_roots - reads the system's authorities if the options need them, else sets -1.  0; -1. */
+int lookup_read_roots(const struct options *, int *roots, struct err *);
+/* lookup_prepare - for the first options, or offered ones; takes the roots over.  0; -1. */
+int lookup_prepare(struct supervise *, const struct options *, int roots, struct err *);
 void lookup_asked(struct supervise *); /* by the front */
 int lookup_handover(struct supervise *, struct supervised *, struct err *); /* GO included */
 int lookup_connect(struct supervise *, struct err *); /* after GO to the front or natsd-lookup */
@@ -132,6 +186,10 @@ int keeper_parts_make(struct supervise *, struct err *);
 void keeper_parts_free(struct keeper_parts *);
 /* keeper_handover - the end of the handover to the keeper or the front, GO included. */
 int keeper_handover(struct supervise *, struct supervised *, struct err *);
+/* keeper_open_ocsp - the directories for these options; those that stay are shared with the parts.
+ * keeper_drop_ocsp - closes those that are not shared with `kept`. */
+void keeper_open_ocsp(const struct keeper_parts *, const struct options *, struct ocsp_dirs *);
+void keeper_drop_ocsp(struct ocsp_dirs *, const struct ocsp_dirs *kept);
 int keeper_prepare(struct supervise *, const struct options *next, struct err *); /* of a reload */
 void keeper_follow(struct supervise *); /* the reload is decided */
 
@@ -153,6 +211,11 @@ void stop_ask(struct supervised *, bool restart); /* sends STOP */
 void stop_hubs(struct supervise *);
 void stop_next(struct supervise *); /* during a shutdown: after an exit or the front's PONG */
 void stop_overdue(evutil_socket_t, short, void *supervise);
+
+/* supervise_asks.c: questions of the front that need the disk. */
+void usage_asked(struct supervise *, uint64_t token);
+void usage_answer(struct supervise *); /* the waiting question, if any, with what is known */
+void creds_asked(struct supervise *, struct str file);
 
 /* supervise_said.c: one message.  0; -1: the child broke the rules. */
 int supervise_said(struct supervise *, struct supervised *, struct ctl_msg *);

@@ -2,6 +2,7 @@
  * supervise_reload - changes the options of all programs or of none.  Each step ends when no child
  * is awaited any more:
  *
+ *	FILES	a chore opens what the next options need: programs, authorities, OCSP directories
  *	OFFER	every program keeps the next options and says whether it can use them
  *	ENABLE	if they turn JetStream on, natsd-js starts with them; its failure refuses the reload
  *	HUBS	they are committed; natsd-js and natsd-raft change over, or natsd-js stops
@@ -13,6 +14,7 @@
 
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "common/base/log.h"
 #include "natsd-supervisor/children/supervise_priv.h"
@@ -63,8 +65,7 @@ enable_js(struct supervise *s, struct supervised *js)
 {
 	struct err e;
 
-	if ((js->program.fd == -1 && child_program(ROLE_JS, s->own.path, &js->program, &e) != 0) ||
-	    rings_add(s->rings, ROLE_JS, s->setup.front_threads, &e) != 0) {
+	if (rings_add(s->rings, ROLE_JS, s->setup.front_threads, &e) != 0) {
 		rings_remove(s->rings, ROLE_JS);
 		refuse(s, "Can't start JetStream: ", str_of(e.text));
 		return;
@@ -152,6 +153,7 @@ next_step(struct supervise *s)
 		s->reload = RELOAD_IDLE;
 		s->reload_done(s->reload_ctx, s->refused);
 		break;
+	case RELOAD_FILES:
 	case RELOAD_IDLE:
 		break;
 	}
@@ -160,7 +162,7 @@ next_step(struct supervise *s)
 static void
 advance(struct supervise *s)
 {
-	while (s->reload != RELOAD_IDLE) {
+	while (s->reload != RELOAD_IDLE && s->reload != RELOAD_FILES) {
 		for (unsigned i = 0; i < SUPERVISE_CHILDREN; i++)
 			if (s->children[i].awaited)
 				return;
@@ -227,22 +229,100 @@ reload_lost(struct supervise *s, struct supervised *sd)
 	advance(s);
 }
 
+/* ---- the begin ---- */
+
+static unsigned
+missing_programs(const struct supervise *s)
+{
+	unsigned roles = (s->next.jetstream ? ROLE_JS : 0) | (keeper_wanted(&s->next) ? ROLE_KEEPER : 0) |
+	    (lookup_may_run(&s->next) ? ROLE_LOOKUP : 0);
+
+	for (unsigned i = 0; i < SUPERVISE_CHILDREN; i++)
+		if (s->children[i].program.fd != -1)
+			roles &= ~(unsigned)s->children[i].child.role;
+	return (roles);
+}
+
+static void
+open_files(void *ctx)
+{
+	struct supervise *s = ctx;
+	struct reload_files *f = &s->files;
+
+	for (unsigned i = 0; i < SUPERVISE_CHILDREN; i++) {
+		enum role role = s->children[i].child.role;
+
+		if ((f->missing & role) == 0 ||
+		    program_open(role, s->own.path, &f->programs[i], &f->why) == 0)
+			continue;
+		if (role == ROLE_JS)
+			err_wrap(&f->why, "Can't start JetStream");
+		return;
+	}
+	if (lookup_read_roots(&s->next, &f->roots, &f->why) != 0)
+		return;
+	keeper_open_ocsp(&s->keeper, &s->next, &f->ocsp);
+	f->why.text[0] = '\0';
+}
+
+/* An upgrade may have opened a program meanwhile. */
+static void
+take_programs(struct supervise *s)
+{
+	for (unsigned i = 0; i < SUPERVISE_CHILDREN; i++) {
+		const struct program *opened = &s->files.programs[i];
+
+		if (opened->fd != -1 && s->children[i].program.fd == -1)
+			s->children[i].program = *opened;
+		else if (opened->fd != -1)
+			close(opened->fd);
+	}
+}
+
+static int
+use_files(struct supervise *s, struct err *e)
+{
+	take_programs(s);
+	if (e->text[0] != '\0' || lookup_prepare(s, &s->next, s->files.roots, e) != 0)
+		return (-1);
+	return (s->stopping ? err_set(e, "the server is shutting down") : keeper_prepare(s, &s->next, e));
+}
+
+static void
+on_files_opened(void *ctx)
+{
+	struct supervise *s = ctx;
+	struct err why = s->files.why;
+
+	if (use_files(s, &why) != 0) {
+		keeper_drop_ocsp(&s->files.ocsp, &s->keeper.ocsp);
+		options_free(&s->next);
+		s->reload = RELOAD_IDLE;
+		s->reload_done(s->reload_ctx, why.text);
+		return;
+	}
+	s->reload = RELOAD_OFFER;
+	for (unsigned i = 0; i < SUPERVISE_CHILDREN; i++)
+		offer(s, &s->children[i]);
+	advance(s);
+}
+
 int
 supervise_reload(struct supervise *s, const struct options *next,
     void (*done)(void *ctx, const char *why), void *ctx, struct err *e)
 {
 	if (s->reload != RELOAD_IDLE)
 		return (err_set(e, "another reload is under way"));
-	if (keeper_prepare(s, next, e) != 0 || lookup_prepare(s, next, e) != 0 ||
-	    options_copy(&s->next, next, e) != 0)
+	if (options_copy(&s->next, next, e) != 0)
 		return (-1);
-	s->reload = RELOAD_OFFER;
+	s->reload = RELOAD_FILES;
 	s->refused[0] = '\0';
 	s->reload_done = done;
 	s->reload_ctx = ctx;
+	s->files = (struct reload_files){ .missing = missing_programs(s), .ocsp = s->keeper.ocsp };
 	for (unsigned i = 0; i < SUPERVISE_CHILDREN; i++)
-		offer(s, &s->children[i]);
-	advance(s);
+		s->files.programs[i].fd = -1;
+	chore_start(s->setup.chores, &s->files.chore, open_files, on_files_opened, s);
 	return (0);
 }
 

@@ -3,6 +3,7 @@
  * restart, all but the front for an upgrade.  Nothing is replaced until all have passed their trial.
  * Then each in turn takes the other steps:
  *
+ *	OPEN		a chore opens the installed executables
  *	TRIAL		a process of the new executable gets HELLO, CONFIG and PING but neither rings
  *			nor stores; its PONG shows that it runs and that the versions match
  *	STOP		the running process finishes its work and exits
@@ -11,8 +12,6 @@
  *			remaining programs are left alone
  */
 #include "config.h"
-
-#include <sys/stat.h>
 
 #include <unistd.h>
 
@@ -221,23 +220,44 @@ proceed(struct supervise *s)
 		finish(s, "");
 }
 
+static void
+open_programs(void *ctx)
+{
+	struct supervise *s = ctx;
+	struct restart *r = &s->restart;
+	bool failed = false;
+
+	for (unsigned i = 0; i < SUPERVISE_CHILDREN; i++) {
+		struct supervised *sd = &s->children[i];
+
+		sd->installed = program_installed(sd->child.role, s->own.path);
+		if (!failed && (r->untried & sd->child.role) != 0)
+			failed = program_open(sd->child.role, s->own.path, &sd->spare, &r->why) != 0;
+	}
+}
+
+static void
+on_programs_opened(void *ctx)
+{
+	struct supervise *s = ctx;
+
+	if (s->stopping)
+		finish(s, "the server is shutting down");
+	else if (s->restart.why.text[0] != '\0')
+		finish(s, s->restart.why.text);
+	else
+		proceed(s);
+}
+
 static int
 begin(struct supervise *s, const struct restart *wanted, struct err *e)
 {
-	unsigned roles = wanted->untried;
-	struct supervised *sd;
-
 	if (s->restart.step != RESTART_IDLE)
 		return (err_set(e, "another restart is under way"));
-	while ((sd = take_first(s, &roles)) != NULL) {
-		if (child_program(sd->child.role, s->own.path, &sd->spare, e) != 0) {
-			close_spares(s);
-			return (-1);
-		}
-	}
 	s->restart = *wanted;
 	s->restart.unchanged = wanted->untried;
-	proceed(s);
+	s->restart.step = RESTART_OPEN;
+	chore_start(s->setup.chores, &s->restart.opening, open_programs, on_programs_opened, s);
 	return (0);
 }
 
@@ -263,24 +283,20 @@ supervise_upgrade(struct supervise *s, void (*done)(void *ctx, const char *why),
 /* ---- what is left ---- */
 
 static bool
-is_installed(const struct program *p, const char *path)
+is_installed(const struct program *p, const struct supervised *sd)
 {
-	struct stat held, installed;
-
-	return (fstat(p->fd, &held) == 0 && stat(path, &installed) == 0 &&
-	    held.st_dev == installed.st_dev && held.st_ino == installed.st_ino);
+	return (file_id_equal(p->id, sd->installed));
 }
 
 void
 supervise_outdated(const struct supervise *s, struct buf *names)
 {
-	if (!is_installed(&s->own, s->own.path))
+	if (!is_installed(&s->own, &s->children[SUPERVISE_KEEPER]))
 		(void)buf_addf(names, "%s", role_program(ROLE_SUPERVISOR));
 	for (unsigned i = 0; i < SUPERVISE_CHILDREN; i++) {
 		const struct supervised *sd = &s->children[i];
 
-		if (sd->wanted &&
-		    !is_installed(&sd->program, i == SUPERVISE_KEEPER ? s->own.path : sd->program.path))
+		if (sd->wanted && !is_installed(&sd->program, sd))
 			(void)buf_addf(names, "%s%s", names->len > 0 ? ", " : "",
 			    role_program(sd->child.role));
 	}

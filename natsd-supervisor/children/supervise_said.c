@@ -1,14 +1,9 @@
 /* supervise_said - what the programs say to us, one function a message. */
 #include "config.h"
 
-#include <unistd.h>
-
 #include "common/base/log.h"
 #include "common/sandbox/sandbox.h"
-#include "natsd-supervisor/children/store_dir.h"
 #include "natsd-supervisor/children/supervise_priv.h"
-#include "natsd-supervisor/config/leaf.h"
-#include "natsd-supervisor/platform/usage.h"
 
 static bool
 all_up(const struct supervise *s)
@@ -129,37 +124,12 @@ on_peer_fault(struct supervise *s, struct supervised *sd, struct ctl_msg *msg)
 static int
 on_usage_ask(struct supervise *s, struct supervised *sd, struct ctl_msg *msg)
 {
-	struct ctl_usage_ask asked;
-	pid_t pids[SUPERVISE_CHILDREN + 1];
-	struct mono now = mono_now();
-	int64_t passed = mono_diff_ns(now, s->usage_asked);
-	struct ctl_usage m = { .token = 0 };
-	unsigned n = 0;
-	struct usage u;
-	struct err e;
+	struct ctl_usage_ask m;
 
-	if (ctl_get_usage_ask(msg, &asked) != 0)
+	(void)sd;
+	if (ctl_get_usage_ask(msg, &m) != 0)
 		return (-1);
-	m.token = asked.token;
-	pids[n++] = getpid();
-	for (unsigned i = 0; i < SUPERVISE_CHILDREN; i++)
-		if (s->children[i].child.pid != 0)
-			pids[n++] = s->children[i].child.pid;
-	u = usage_of(pids, n);
-	m.cpu_ns = u.cpu_ns;
-	m.rss_bytes = u.rss_bytes + (s->setup.storage == NULL ? 0 : volatile_bytes(&s->setup.storage->memory));
-	if (s->setup.storage != NULL && s->setup.storage->files != -1)
-		store_dir_space(s->setup.storage->files, &m.disk_bytes, &m.disk_free_bytes);
-	m.log_dropped = logserver_dropped(s->setup.log);
-	if (passed >= NS_PER_S) { /* the kernel counts in ticks, too coarse for a shorter time */
-		s->usage_permille = u.cpu_ns > s->usage_cpu_ns ?
-		    (u.cpu_ns - s->usage_cpu_ns) * 1000 / (uint64_t)passed : 0;
-		s->usage_asked = now;
-		s->usage_cpu_ns = u.cpu_ns;
-	}
-	m.cpu_permille = s->usage_permille;
-	if (ctl_send_usage(sd->child.ctl, &m, &e) != 0)
-		log_warn("usage: %s", e.text);
+	usage_asked(s, m.token);
 	return (0);
 }
 
@@ -200,22 +170,15 @@ on_lookup_ask(struct supervise *s, struct supervised *sd, struct ctl_msg *msg)
 	return (0);
 }
 
-/* The front's remote waits for the answer, so a front that cannot get it is replaced. */
 static int
 on_creds_ask(struct supervise *s, struct supervised *sd, struct ctl_msg *msg)
 {
 	struct ctl_creds_ask m;
-	struct err e;
-	int fd;
 
+	(void)sd;
 	if (ctl_get_creds_ask(msg, &m) != 0)
 		return (-1);
-	fd = leaf_share_credentials(&s->options, m.file, &e);
-	if (fd == -1 || ctl_send_creds(sd->child.ctl, &(struct ctl_creds){ m.file }, fd, &e) != 0)
-		child_kill(&sd->child, e.text);
-	if (fd != -1)
-		(void)close(fd);
-	supervise_flush(sd);
+	creds_asked(s, m.file);
 	return (0);
 }
 

@@ -19,10 +19,12 @@ int leaf_check_version(struct str, struct err *);
 int leaf_check_proxy(const struct leaf_remote *, struct err *);
 
 /* leaf_read_credentials - at the start and at a reload.  An unusable file is logged.
- * leaf_share_credentials - reads one of the configured files again.  A descriptor as struct ctl_creds
- *	describes it; -1. */
+ * leaf_has_credentials - whether a remote has this file.
+ * leaf_share_credentials - reads such a file again; NULL stands for an unusable one.  A descriptor as
+ *	struct ctl_creds describes it; -1. */
 void leaf_read_credentials(struct options *);
-int leaf_share_credentials(const struct options *, struct str file, struct err *);
+bool leaf_has_credentials(const struct options *, struct str file);
+int leaf_share_credentials(const char *file, struct err *);
 void leaf_log_warnings(const struct options *);
 
 int leaf_check_reload(const struct options *old, const struct options *next, struct err *);

@@ -112,17 +112,23 @@ leaf_read_credentials(struct options *o)
 			read_file(&o->leaf, &o->leaf.remotes[i]);
 }
 
+bool
+leaf_has_credentials(const struct options *o, struct str file)
+{
+	for (uint32_t i = 0; i < o->leaf.nremotes; i++)
+		if (str_eq(o->leaf.remotes[i].credentials, file))
+			return (true);
+	return (false);
+}
+
 int
-leaf_share_credentials(const struct options *o, struct str file, struct err *e)
+leaf_share_credentials(const char *file, struct err *e)
 {
 	struct leaf_options scratch = { .given = false };
-	struct leaf_remote fresh = { .disabled = false };
+	struct leaf_remote fresh = { .credentials = str_of(file) };
 	struct buf text = BUF_INIT(INT32_MAX);
 	int fd;
 
-	for (uint32_t i = 0; i < o->leaf.nremotes; i++)
-		if (str_eq(o->leaf.remotes[i].credentials, file))
-			fresh.credentials = o->leaf.remotes[i].credentials;
 	if (fresh.credentials.n != 0)
 		read_file(&scratch, &fresh);
 	if (buf_room(&text, fresh.jwt.n + fresh.seed.n + 2) == NULL ||

@@ -41,6 +41,7 @@ struct logfile {
 	int64_t size;	/* of the file in use */
 	int64_t limit;	/* grows when a rotation fails */
 	uint64_t dropped, dropped_told;
+	uint64_t missed; /* lost elsewhere, and not told yet */
 };
 
 static const struct {
@@ -301,15 +302,16 @@ own_line(struct logfile *l, enum log_level level, const char *fmt, ...)
 static void
 tell_dropped(struct logfile *l)
 {
-	uint64_t missing = l->dropped - l->dropped_told, before = l->dropped;
+	uint64_t missing = l->missed + l->dropped - l->dropped_told, before = l->dropped;
 
 	if (missing == 0 || !log_wants(LOG_LVL_WARN))
 		return;
 	own_line(l, LOG_LVL_WARN, "%llu log lines could not be written", (unsigned long long)missing);
-	if (l->dropped == before)
+	if (l->dropped == before) {
 		l->dropped_told = before;
-	else
-		l->dropped = before; /* this one was lost too, but says nothing new */
+		l->missed = 0;
+	}
+	l->dropped = before; /* if this one was lost too, it says nothing new */
 }
 
 /* ---- rotation ---- */
@@ -436,6 +438,13 @@ logfile_write(struct logfile *l, enum log_level level, int64_t wall_ns, struct s
 	put_line(l, level, wall_ns, text, "\n");
 	if (l->path != NULL && l->regular && l->limit > 0 && l->size > l->limit)
 		rotate(l);
+}
+
+void
+logfile_missed(struct logfile *l, uint64_t lines)
+{
+	l->missed += lines;
+	tell_dropped(l);
 }
 
 int

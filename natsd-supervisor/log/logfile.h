@@ -5,8 +5,9 @@
  *	[<pid>] <YYYY/MM/DD HH:MM:SS.uuuuuu> [INF] <text>\n
  *
  * pid is the supervisor's in every line.  A line that cannot be written (full disk, reader gone) is
- * dropped and counted; the first line that fits again says how many are missing.  Nothing here waits:
- * a pipe, a terminal or a socket that nobody reads takes what it has room for.
+ * dropped and counted; the first line that fits again says how many are missing.  A pipe, a
+ * terminal or a socket that nobody reads takes what it has room for.  A disk is waited for, so the
+ * supervisor's loop goes through logqueue.h.
  */
 #ifndef SUPERVISOR_LOGFILE_H
 #define SUPERVISOR_LOGFILE_H
@@ -40,6 +41,9 @@ int logfile_reopen(struct logfile *, struct err *);
 int logfile_reconfigure(struct logfile *, const struct logfile_options *, struct err *);
 
 void logfile_write(struct logfile *, enum log_level, int64_t wall_ns, struct str text);
+
+/* logfile_missed - says that so many lines were lost before they got here. */
+void logfile_missed(struct logfile *, uint64_t lines);
 
 uint64_t logfile_dropped(const struct logfile *); /* lines, since the start */
 

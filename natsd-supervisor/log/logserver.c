@@ -25,7 +25,7 @@ struct reader {
 
 struct logserver {
 	struct event_base *base;
-	struct logfile *file;
+	struct logqueue *queue;
 	LIST_HEAD(, reader) readers;
 	uint8_t record[LOG_RECORD_HEAD + LOG_TEXT_MAX];
 	char line[LOG_TEXT_MAX];
@@ -68,7 +68,7 @@ put_text(struct reader *r, enum log_level level, int64_t wall_ns, const uint8_t 
 	keep_words(r, level);
 	if (level == LOG_LVL_FATAL && r->words != NULL && r->words->quiet)
 		return;
-	logfile_write(s->file, level, wall_ns, (struct str){ .p = s->line, .n = len });
+	logqueue_write(s->queue, level, wall_ns, (struct str){ .p = s->line, .n = len });
 }
 
 /* Nor is its clock believed further than a line may have waited for us. */
@@ -122,11 +122,13 @@ own_line(enum log_level level, int64_t wall_ns, const char *line, void *arg)
 {
 	struct logserver *s = arg;
 
-	logfile_write(s->file, level, wall_ns, str_of(line));
+	logqueue_write(s->queue, level, wall_ns, str_of(line));
+	if (level == LOG_LVL_FATAL)
+		(void)logqueue_flush(s->queue);
 }
 
 struct logserver *
-logserver_new(struct event_base *base, struct logfile *file, struct err *e)
+logserver_new(struct event_base *base, struct logqueue *queue, struct err *e)
 {
 	struct logserver *s = calloc(1, sizeof(*s));
 
@@ -135,7 +137,7 @@ logserver_new(struct event_base *base, struct logfile *file, struct err *e)
 		return (NULL);
 	}
 	s->base = base;
-	s->file = file;
+	s->queue = queue;
 	LIST_INIT(&s->readers);
 	log_to_function(own_line, s);
 	return (s);
@@ -220,5 +222,5 @@ logserver_drain(struct logserver *s)
 uint64_t
 logserver_dropped(const struct logserver *s)
 {
-	return (logfile_dropped(s->file));
+	return (logqueue_dropped(s->queue));
 }

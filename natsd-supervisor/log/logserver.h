@@ -8,7 +8,7 @@
 #define SUPERVISOR_LOGSERVER_H
 
 #include "common/base/err.h"
-#include "natsd-supervisor/log/logfile.h"
+#include "natsd-supervisor/log/logqueue.h"
 
 #define LOGSERVER_BATCH 64
 
@@ -24,8 +24,9 @@ struct last_words {
 	bool quiet; /* a fatal line is only kept, not logged */
 };
 
-/* logserver_new - from now on the supervisor's own log_*() lines go to the file too. */
-struct logserver *logserver_new(struct event_base *, struct logfile *, struct err *);
+/* logserver_new - from now on the supervisor's own log_*() lines go to the queue too, from any
+ * thread.  A fatal one is flushed, since the process is about to end. */
+struct logserver *logserver_new(struct event_base *, struct logqueue *, struct err *);
 void logserver_free(struct logserver *);
 
 /*
@@ -42,7 +43,7 @@ int logserver_stderr(struct logserver *, struct last_words *, struct err *);
 /* logserver_bury - these children are dead: reads what they still had to say. */
 void logserver_bury(struct logserver *, const struct last_words *);
 
-/* logserver_dropped - lines that the file could not take, since the start. */
+/* logserver_dropped - lines that the log could not take, since the start. */
 uint64_t logserver_dropped(const struct logserver *);
 
 /* logserver_drain - reads what is there now: before the process exits. */

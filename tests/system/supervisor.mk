@@ -10,6 +10,7 @@ SUPERVISOR_TESTS = \
 	tests/system/supervisor/reload_access.py \
 	tests/system/supervisor/js_setup.py \
 	tests/system/supervisor/js_restart.py \
+	tests/system/supervisor/stalls.py \
 	tests/system/supervisor/upgrade.py \
 	tests/system/monitor/js_monitor.py \
 	tests/system/supervisor/machines.py \

@@ -17,6 +17,13 @@ tests_unit_natsd_supervisor_test_volatile_SOURCES = tests/unit/natsd-supervisor/
 tests_unit_natsd_supervisor_test_volatile_LDADD = $(TEST_LIBS)
 TESTS += tests/unit/natsd-supervisor/test_volatile
 
+check_PROGRAMS += tests/unit/natsd-supervisor/test_logqueue
+tests_unit_natsd_supervisor_test_logqueue_SOURCES = tests/unit/natsd-supervisor/test_logqueue.c \
+	natsd-supervisor/log/logqueue.c natsd-supervisor/chore/chore.c
+tests_unit_natsd_supervisor_test_logqueue_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
+tests_unit_natsd_supervisor_test_logqueue_LDADD = $(TEST_LIBS)
+TESTS += tests/unit/natsd-supervisor/test_logqueue
+
 check_PROGRAMS += tests/unit/natsd-supervisor/test_cgroup
 tests_unit_natsd_supervisor_test_cgroup_SOURCES = tests/unit/natsd-supervisor/test_cgroup.c \
 	natsd-supervisor/children/cgroup.h natsd-supervisor/children/cgroup.c

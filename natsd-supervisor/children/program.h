@@ -1,0 +1,44 @@
+/*
+ * program - finds and opens the executables.  They are opened at the start, so replacing them on the
+ * disk does not change a running server.  These calls may wait for a disk.
+ *
+ * `own` is the path of a natsd-supervisor without links.  The other programs of its release are in a
+ * build tree around it, or else in LIBEXECDIR.
+ */
+#ifndef SUPERVISOR_PROGRAM_H
+#define SUPERVISOR_PROGRAM_H
+
+#include <sys/types.h>
+
+#include <limits.h>
+#include <stdbool.h>
+
+#include "common/base/err.h"
+#include "common/base/role.h"
+
+struct file_id { /* zeros: no file */
+	dev_t dev;
+	ino_t ino;
+};
+
+struct program {
+	char path[PATH_MAX];
+	int fd;
+	struct file_id id;
+};
+
+static inline bool
+file_id_equal(struct file_id a, struct file_id b)
+{
+	return (a.dev == b.dev && a.ino == b.ino);
+}
+
+/* program_open_own - our own executable, and the path where it was installed.  0; -1. */
+int program_open_own(struct program *, struct err *);
+
+/* program_open - the executable that is installed for a role now.  0; -1: it cannot be executed.
+ * program_installed - only which file that is. */
+int program_open(enum role, const char *own, struct program *, struct err *);
+struct file_id program_installed(enum role, const char *own);
+
+#endif

@@ -1,0 +1,176 @@
+/* supervise_asks - questions of the front whose answers need the disk. */
+#include "config.h"
+
+#include <fcntl.h>
+#include <unistd.h>
+
+#include "common/base/cursor.h"
+#include "natsd-supervisor/children/store_dir.h"
+#include "natsd-supervisor/children/supervise_priv.h"
+#include "natsd-supervisor/config/leaf.h"
+#include "natsd-supervisor/platform/usage.h"
+
+#define CREDS_WAITING_BYTES ((size_t)16 << 20)
+
+/* ---- processor, memory and disk ---- */
+
+static struct usage
+usage_of_all(const struct supervise *s)
+{
+	pid_t pids[SUPERVISE_CHILDREN + 1];
+	unsigned n = 0;
+
+	pids[n++] = getpid();
+	for (unsigned i = 0; i < SUPERVISE_CHILDREN; i++)
+		if (s->children[i].child.pid != 0)
+			pids[n++] = s->children[i].child.pid;
+	return (usage_of(pids, n));
+}
+
+static uint64_t
+cpu_permille(struct supervise *s, uint64_t cpu_ns)
+{
+	struct mono now = mono_now();
+	int64_t passed = mono_diff_ns(now, s->usage_asked);
+
+	if (passed >= NS_PER_S) { /* the kernel counts in ticks, too coarse for a shorter time */
+		s->usage_permille = cpu_ns > s->usage_cpu_ns ?
+		    (cpu_ns - s->usage_cpu_ns) * 1000 / (uint64_t)passed : 0;
+		s->usage_asked = now;
+		s->usage_cpu_ns = cpu_ns;
+	}
+	return (s->usage_permille);
+}
+
+void
+usage_answer(struct supervise *s)
+{
+	struct supervised *front = &s->children[SUPERVISE_FRONT];
+	const struct storage *st = s->setup.storage;
+	struct ctl_usage m = { .token = s->space.token };
+	struct usage u;
+	struct err e;
+
+	s->space.token = 0;
+	if (m.token == 0 || front->child.ctl == NULL || front->child.life != s->space.life)
+		return;
+	u = usage_of_all(s);
+	m.cpu_ns = u.cpu_ns;
+	m.cpu_permille = cpu_permille(s, u.cpu_ns);
+	m.rss_bytes = u.rss_bytes + (st == NULL ? 0 : volatile_bytes(&st->memory));
+	if (st != NULL && st->files != -1) {
+		m.disk_bytes = s->space.known[0];
+		m.disk_free_bytes = s->space.known[1];
+	}
+	m.log_dropped = logserver_dropped(s->setup.log);
+	if (ctl_send_usage(front->child.ctl, &m, &e) != 0)
+		log_warn("usage: %s", e.text);
+	supervise_flush(front);
+}
+
+static void
+measure_space(void *ctx)
+{
+	struct disk_space *d = &((struct supervise *)ctx)->space;
+
+	store_dir_space(d->dir, &d->measured[0], &d->measured[1]);
+	close(d->dir);
+}
+
+static void
+on_space_measured(void *ctx)
+{
+	struct supervise *s = ctx;
+
+	s->space.known[0] = s->space.measured[0];
+	s->space.known[1] = s->space.measured[1];
+	usage_answer(s);
+}
+
+/* If the file system does not respond, the next tick or question gets the last known space. */
+void
+usage_asked(struct supervise *s, uint64_t token)
+{
+	const struct storage *st = s->setup.storage;
+	struct disk_space *d = &s->space;
+
+	d->token = token;
+	d->life = s->children[SUPERVISE_FRONT].child.life;
+	if (!d->chore.busy && st != NULL && st->files != -1 &&
+	    (d->dir = fcntl(st->files, F_DUPFD_CLOEXEC, 0)) != -1)
+		chore_start(s->setup.chores, &d->chore, measure_space, on_space_measured, s);
+	else
+		usage_answer(s);
+}
+
+/* ---- credentials of leaf remotes ---- */
+
+static void read_next_creds(struct supervise *);
+
+static void
+read_creds(void *ctx)
+{
+	struct creds_asks *c = &((struct supervise *)ctx)->creds;
+
+	c->fd = leaf_share_credentials(c->configured ? c->file : NULL, &c->why);
+}
+
+/* The front's remote waits for the answer, so a front that cannot get it is replaced. */
+static void
+on_creds_read(void *ctx)
+{
+	struct supervise *s = ctx;
+	struct supervised *front = &s->children[SUPERVISE_FRONT];
+	struct creds_asks *c = &s->creds;
+	struct ctl_creds m = { { c->file, c->file_len } };
+
+	if (front->child.ctl != NULL && front->child.life == c->file_life &&
+	    (c->fd == -1 || ctl_send_creds(front->child.ctl, &m, c->fd, &c->why) != 0))
+		child_kill(&front->child, c->why.text);
+	if (c->fd != -1)
+		close(c->fd);
+	supervise_flush(front);
+	read_next_creds(s);
+}
+
+static void
+read_next_creds(struct supervise *s)
+{
+	struct creds_asks *c = &s->creds;
+	struct rd in = rd_of(c->waiting.data, c->waiting.len);
+	struct str file;
+
+	if (c->chore.busy || c->waiting.len == 0 || s->stopping)
+		return;
+	file = rd_str32(&in);
+	str_terminate(c->file, sizeof(c->file), file);
+	c->file_len = strlen(c->file);
+	c->file_life = c->life;
+	c->configured = leaf_has_credentials(&s->options, file);
+	buf_drop_front(&c->waiting, c->waiting.len - rd_left(&in));
+	chore_start(s->setup.chores, &c->chore, read_creds, on_creds_read, s);
+}
+
+void
+creds_asked(struct supervise *s, struct str file)
+{
+	struct child *front = &s->children[SUPERVISE_FRONT].child;
+	struct creds_asks *c = &s->creds;
+	size_t bytes = sizeof(uint32_t) + file.n;
+	uint8_t *room;
+	struct wr out;
+
+	if (c->life != front->life) {
+		buf_free(&c->waiting);
+		c->waiting = BUF_INIT(CREDS_WAITING_BYTES);
+		c->life = front->life;
+	}
+	if ((room = buf_room(&c->waiting, bytes)) == NULL) {
+		child_kill(front, "too many requests for credentials");
+		return;
+	}
+	out = wr_of(room, bytes);
+	wr_str32(&out, file);
+	c->waiting.len += bytes;
+	read_next_creds(s);
+}
