@@ -12,12 +12,16 @@
 #include <unistd.h>
 
 #include "common/base/mono.h"
+#include "natsd-supervisor/children/program.h"
 #include "natsd-supervisor/platform/callback.h"
+#include "natsd-supervisor/platform/process.h"
 #include "natsd-supervisor/reload.h"
 #include "natsd-supervisor/server.h"
 
 #define SIGNAL_TRIES 30
 #define SIGNAL_WAIT_MS 500
+/* '+' or '-', a text, a NUL, and after an upgrade the path of supervise_installation. */
+#define OUTCOME_MAX (ERR_TEXT_MAX + PATH_MAX + 2)
 #define LOG_WAIT_MS 1000
 #define UPGRADE_REASON_MAX 300 /* leaves room for the names of the programs */
 
@@ -30,7 +34,8 @@ struct requests {
 	bool awaits_reload;
 
 	/* A script may read the log when the command returns, so the outcome waits for it a little. */
-	char outcome[ERR_TEXT_MAX + 1];
+	char outcome[OUTCOME_MAX];
+	size_t outcome_len; /* 0: none waits */
 	struct event *log_check;
 	uint64_t log_end;
 	struct mono log_deadline;
@@ -86,23 +91,36 @@ reach_server(struct callback *c, struct err *e)
 	return (fd);
 }
 
+/* A server that was not started through a link cannot follow it. */
+static void
+compare_installations(const char *servers)
+{
+	struct file_id theirs = program_installed(ROLE_KEEPER, servers);
+
+	if (theirs.ino != 0 &&
+	    !file_id_equal(theirs, program_installed(ROLE_KEEPER, process_own_executable)))
+		printf("the server takes natsd-js and its other programs from the installation of %s, "
+		    "not from that of this command\n", servers);
+}
+
 int
 requests_send(pid_t server, const char *request, struct err *e)
 {
 	int fd = reach_server(&(struct callback){ .request = request, .server = server }, e);
-	char outcome[ERR_TEXT_MAX];
+	char outcome[OUTCOME_MAX + 2] = "";
 	ssize_t n;
 
 	if (fd == -1)
 		return (-1);
-	n = recv(fd, outcome, sizeof(outcome), 0);
+	n = recv(fd, outcome, OUTCOME_MAX, 0);
 	close(fd);
 	if (n <= 0)
 		return (err_set(e, "the server exited before it was done"));
 	if (outcome[0] != '+')
-		return (err_set(e, "%.*s", (int)n - 1, outcome + 1));
-	if (n > 1)
-		printf("%.*s\n", (int)n - 1, outcome + 1);
+		return (err_set(e, "%s", outcome + 1));
+	if (outcome[1] != '\0')
+		printf("%s\n", outcome + 1);
+	compare_installations(outcome + strlen(outcome) + 1);
 	return (0);
 }
 
@@ -111,10 +129,10 @@ requests_send(pid_t server, const char *request, struct err *e)
 static void
 deliver_outcome(struct requests *r)
 {
-	(void)send(r->requester, r->outcome, strlen(r->outcome), MSG_NOSIGNAL); /* it may have left */
+	(void)send(r->requester, r->outcome, r->outcome_len, MSG_NOSIGNAL); /* it may have left */
 	close(r->requester);
 	r->requester = -1;
-	r->outcome[0] = '\0';
+	r->outcome_len = 0;
 	event_add(r->readable, NULL);
 }
 
@@ -132,9 +150,10 @@ on_log_check(evutil_socket_t fd, short what, void *arg)
 }
 
 static void
-send_outcome(struct requests *r, bool success, const char *text)
+send_outcome(struct requests *r, bool success, const char *text, const char *installation)
 {
-	snprintf(r->outcome, sizeof(r->outcome), "%c%s", success ? '+' : '-', text);
+	r->outcome_len = (size_t)snprintf(r->outcome, sizeof(r->outcome), "%c%.*s%c%.*s",
+	    success ? '+' : '-', ERR_TEXT_MAX - 1, text, '\0', PATH_MAX - 1, installation);
 	r->awaits_reload = false;
 	r->log_end = logqueue_end(r->server->logqueue);
 	r->log_deadline = mono_add_ms(mono_now(), LOG_WAIT_MS);
@@ -144,7 +163,7 @@ send_outcome(struct requests *r, bool success, const char *text)
 static void
 reply(struct requests *r, const char *why)
 {
-	send_outcome(r, why[0] == '\0', why);
+	send_outcome(r, why[0] == '\0', why, "");
 }
 
 static void
@@ -167,7 +186,7 @@ on_upgraded(void *ctx, const char *why)
 		log_info("Upgraded; %s", text);
 	else
 		log_error("Failed to upgrade: %s", text);
-	send_outcome(r, success, text);
+	send_outcome(r, success, text, supervise_installation(r->server->supervise));
 }
 
 static void
@@ -281,7 +300,7 @@ requests_new(struct server *s, struct err *e)
 void
 requests_free(struct requests *r)
 {
-	if (r->outcome[0] != '\0')
+	if (r->outcome_len > 0)
 		deliver_outcome(r);
 	if (r->log_check != NULL)
 		event_free(r->log_check);

@@ -520,6 +520,7 @@ start_children(struct server *s)
 		.storage = &s->storage,
 		.listeners = s->listeners,
 		.monitor_listener = s->monitor.fd,
+		.argv0 = s->argv0,
 		.front_threads = (uint32_t)s->options.front_threads,
 		.dev_roles = s->cli.dev_roles,
 		.on_ready = on_ready,

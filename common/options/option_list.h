@@ -2,7 +2,8 @@
  * option_list - every option that natsd knows, one row each: the one place where an option is named.
  *
  * O(field, TYPE, keys, default, min, max, roles, reload, name, text)
- *  field	member of struct options (options.h)
+ *  field	member of struct options (options.h), and its name between programs of different
+ *		releases: it stays, unless the unit or meaning changes
  *  TYPE	BOOL INT SIZE DUR STR TAGS MAP POLICY LEVEL
  *  keys	where it stands in the file, aliases after '|'; a '.' leads into a block; "": see LISTEN
  *  default	in the unit of the type: DUR in nanoseconds, SIZE in bytes

@@ -9,6 +9,7 @@
 #include "common/options/access.h"
 #include "common/base/cursor.h"
 #include "common/base/log.h"
+#include "common/options/positional.h"
 #include "common/options/tls_options.h"
 #include "common/ring/shm.h"
 
@@ -35,7 +36,12 @@ static const struct option_row rows[] = { OPTION_LIST(ROW) };
 
 #define NROWS (sizeof(rows) / sizeof(rows[0]))
 
-#define ENCODING_VERSION 0x6f707404u /* grows with any change that the table does not show */
+/*
+ * These grow with a change of what follows the rows.  An upgrade replaces every program but the
+ * front, so the first one must stay readable: prefer a new row, or keep a decoder for it.
+ */
+#define ENCODING_VERSION 0x6f707405u
+#define ENCODING_VERSION_FRONT 0x6f706601u
 #define ENCODED_FIRST (64u << 10) /* bytes taken at first; most files need less */
 
 const struct option_row *
@@ -358,18 +364,33 @@ fail:
 
 /* ---- to a child ---- */
 
-/* The encoding begins with a hash of its layout, so that another build refuses it. */
-static uint32_t
-stamp(void)
-{
-	uint32_t hash = ENCODING_VERSION;
+enum {
+	VALUE_STRING = 1,
+	VALUE_SET = 2,	    /* it is not the sender's default */
+	VALUE_WITHHELD = 4, /* it is for other roles, so only the name is told */
+};
 
-	for (size_t i = 0; i < NROWS; i++) {
-		for (const char *c = rows[i].field; *c != '\0'; c++)
-			hash = hash * 31 + (uint8_t)*c;
-		hash = (hash * 31 + (uint32_t)rows[i].type) * 31 + rows[i].roles;
-	}
-	return (hash);
+static uint32_t
+version_for(uint32_t role)
+{
+	return (role == ROLE_FRONT ? ENCODING_VERSION_FRONT : ENCODING_VERSION);
+}
+
+static void
+encode_row(struct wr *out, const struct options *o, const struct option_row *r, enum role role)
+{
+	bool string = option_is_string(r), told = (r->roles & role) != 0;
+	bool set = string ? strcmp(option_string(o, r), r->string) != 0 : option_number(o, r) != r->number;
+
+	if (!told && !set)
+		return;
+	wr_str16(out, str_of(r->field));
+	wr_u8(out, (uint8_t)((string ? VALUE_STRING : 0) | (set ? VALUE_SET : 0) |
+	    (told ? 0 : VALUE_WITHHELD)));
+	if (told && string)
+		wr_str32(out, str_of(option_string(o, r)));
+	else if (told)
+		wr_u64(out, (uint64_t)option_number(o, r));
 }
 
 static void
@@ -381,25 +402,20 @@ encode_tls(struct wr *out, const struct tls_options *tls)
 }
 
 /*
- *	| stamp u32 | role u32 | values of the rows that the role is told, in their order |
+ *	| version u32 | role u32 | rows: name str16, flags u8, value | an empty name |
  *	| generation u32 | start i64 | load i64 | made strings | port i64 | http port i64 |
- *	| access | for the front: leaf options, gateways | for each listener: has tls u8, tls |
+ *	| access | for the front: leaf options, gateways, and for each listener: has tls u8, tls |
  *
  * A number is 8 bytes, a string its length in 4 and its bytes; little endian.
  */
 static void
 encode(struct wr *out, const struct options *o, enum role role)
 {
-	wr_u32(out, stamp());
+	wr_u32(out, version_for(role));
 	wr_u32(out, (uint32_t)role);
-	for (size_t i = 0; i < NROWS; i++) {
-		if ((rows[i].roles & role) == 0)
-			continue;
-		if (option_is_string(&rows[i]))
-			wr_str32(out, str_of(option_string(o, &rows[i])));
-		else
-			wr_u64(out, (uint64_t)option_number(o, &rows[i]));
-	}
+	for (size_t i = 0; i < NROWS; i++)
+		encode_row(out, o, &rows[i], role);
+	wr_str16(out, STR(""));
 	wr_u32(out, o->generation);
 	wr_u64(out, (uint64_t)o->start_wall_ns);
 	wr_u64(out, (uint64_t)o->config_load_wall_ns);
@@ -408,12 +424,12 @@ encode(struct wr *out, const struct options *o, enum role role)
 	wr_u64(out, (uint64_t)o->bound_port);
 	wr_u64(out, (uint64_t)o->bound_http_port);
 	access_encode(o->access, role, out);
-	if (role == ROLE_FRONT) {
-		leaf_options_encode(&o->leaf, out);
-		gateway_remotes_encode(&o->gateways, out);
-	}
+	if (role != ROLE_FRONT)
+		return;
+	leaf_options_encode(&o->leaf, out);
+	gateway_remotes_encode(&o->gateways, out);
 	for (enum listener_id id = 0; id < LISTENER_TCP_COUNT; id++)
-		encode_tls(out, role == ROLE_FRONT ? options_listener(o, id).tls : NULL);
+		encode_tls(out, options_listener(o, id).tls);
 }
 
 int
@@ -474,12 +490,77 @@ decode_row(struct rd *in, struct options *o, const struct option_row *r, struct 
 	return (0);
 }
 
+/* The rows usually arrive in their order, so the search begins behind the last one. */
+static const struct option_row *
+find_row(struct str field, size_t *next)
+{
+	for (size_t tried = 0; tried < NROWS; tried++) {
+		const struct option_row *r = &rows[(*next)++ % NROWS];
+
+		if (str_eq(field, str_of(r->field)))
+			return (r);
+	}
+	return (NULL);
+}
+
+struct decoding {
+	struct rd *in;
+	struct options *o;
+	uint32_t role;
+	size_t next;
+};
+
+/* Two releases may differ in any option that has its default.  One that is set must take effect. */
 static int
-decode_tls(struct rd *in, struct tls_options **slot, enum role role, struct err *e)
+decode_named(struct decoding *d, struct str field, unsigned flags, struct err *e)
+{
+	const struct option_row *r = find_row(field, &d->next);
+	bool string = (flags & VALUE_STRING) != 0, used = r != NULL && (r->roles & d->role) != 0;
+
+	if ((flags & VALUE_WITHHELD) != 0)
+		return (!used ? 0 : err_set(e, "option %s is set, and the supervisor is of a release "
+		    "that does not pass it to this program; restart the whole server", r->field));
+	if (used && option_is_string(r) == string)
+		return (decode_row(d->in, d->o, r, e));
+	if ((flags & VALUE_SET) != 0)
+		return (err_set(e, "option " STR_FMT " is set, and this program is of a release that "
+		    "does not know it", STR_ARG(field)));
+	if (string)
+		(void)rd_str32(d->in);
+	else
+		(void)rd_u64(d->in);
+	return (0);
+}
+
+static int
+decode_rows(struct decoding *d, struct err *e)
+{
+	for (struct str field; (field = rd_str16(d->in)).n > 0;)
+		if (decode_named(d, field, rd_u8(d->in), e) != 0)
+			return (-1);
+	return (0);
+}
+
+static int
+decode_positional_rows(struct decoding *d, struct err *e)
+{
+	for (struct str rest = str_of(positional_rows((enum role)d->role)); rest.n > 0;) {
+		struct str field = str_cut(&rest, ' ');
+		bool string = field.p[0] == POSITIONAL_STRING;
+
+		if (decode_named(d, (struct str){ field.p + string, field.n - string },
+		    VALUE_SET | (string ? VALUE_STRING : 0), e) != 0)
+			return (-1);
+	}
+	return (0);
+}
+
+static int
+decode_tls(struct rd *in, struct tls_options **slot, struct err *e)
 {
 	uint8_t has_tls = rd_u8(in);
 
-	if (in->short_ || has_tls > (role == ROLE_FRONT))
+	if (in->short_ || has_tls > 1)
 		return (err_set(e, "options: TLS is said wrongly"));
 	if (has_tls == 0)
 		return (0);
@@ -499,11 +580,12 @@ decode_parts(struct rd *in, struct options *o, enum role role, struct err *e)
 	o->access = access;
 	leaf_options_free(&o->leaf);
 	gateway_remotes_free(&o->gateways);
-	if (role == ROLE_FRONT && (leaf_options_decode(&o->leaf, in, e) != 0 ||
-	    gateway_remotes_decode(&o->gateways, in, e) != 0))
+	if (role != ROLE_FRONT)
+		return (0);
+	if (leaf_options_decode(&o->leaf, in, e) != 0 || gateway_remotes_decode(&o->gateways, in, e) != 0)
 		return (-1);
 	for (enum listener_id id = 0; id < LISTENER_TCP_COUNT; id++)
-		if (decode_tls(in, options_tls_slot(o, id), role, e) != 0)
+		if (decode_tls(in, options_tls_slot(o, id), e) != 0)
 			return (-1);
 	return (0);
 }
@@ -512,18 +594,18 @@ int
 options_decode(struct options *o, const uint8_t *p, size_t n, struct err *e)
 {
 	struct rd in = rd_of(p, n);
+	uint32_t version = rd_u32(&in), role = rd_u32(&in);
+	bool positional = version == POSITIONAL_STAMP && role != ROLE_FRONT;
+	struct decoding d = { .in = &in, .o = o, .role = role };
 	struct str s;
-	uint32_t role;
 
-	if (rd_u32(&in) != stamp())
+	if (version != version_for(role) && !positional)
 		return (err_set(e, "options of another build"));
-	role = rd_u32(&in);
 	if (role != ROLE_FRONT && role != ROLE_JS && role != ROLE_RAFT && role != ROLE_KEEPER &&
 	    role != ROLE_LOOKUP)
 		return (err_set(e, "options for nobody"));
-	for (size_t i = 0; i < NROWS; i++)
-		if ((rows[i].roles & role) != 0 && decode_row(&in, o, &rows[i], e) != 0)
-			return (-1);
+	if ((positional ? decode_positional_rows : decode_rows)(&d, e) != 0)
+		return (-1);
 	o->generation = rd_u32(&in);
 	o->start_wall_ns = (int64_t)rd_u64(&in);
 	o->config_load_wall_ns = (int64_t)rd_u64(&in);
@@ -536,6 +618,8 @@ options_decode(struct options *o, const uint8_t *p, size_t n, struct err *e)
 	o->bound_http_port = (int64_t)rd_u64(&in);
 	if (decode_parts(&in, o, (enum role)role, e) != 0)
 		return (-1);
+	if (positional)
+		(void)rd_bytes(&in, POSITIONAL_TAIL_BYTES);
 	if (rd_end(&in) != 0)
 		return (err_set(e, "options of a wrong length"));
 	if (o->bound_port < 0 || o->bound_port > UINT16_MAX || o->bound_http_port < 0 ||

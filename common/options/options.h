@@ -75,8 +75,10 @@ int options_copy(struct options *, const struct options *from, struct err *);
 /*
  * options_encode - what `role` may know, malloc'ed, yours: there are secrets in it, so give it back
  *	with options_encoded_free, which wipes it.  0; -1.
- * options_decode - into an initialised struct; refuses what is short, too long, of another build or
- * out of the table's bounds.  0; -1: the struct may hold part of it, options_free it.
+ * options_decode - into an initialised struct; refuses what is short, too long or out of the
+ *	table's bounds.  Options travel by name, so the encoder may be of another release: a missing
+ *	option keeps its default, and an unknown one is refused only if it is set.  0; -1: the struct
+ *	may hold part of it, options_free it.
  */
 int options_encode(const struct options *, enum role, uint8_t **p, size_t *n, struct err *);
 void options_encoded_free(uint8_t *, size_t);

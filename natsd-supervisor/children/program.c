@@ -5,9 +5,13 @@
 #include <sys/stat.h>
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
+#include "common/base/log.h"
+#include "common/base/path.h"
+#include "common/base/str.h"
 #include "natsd-supervisor/platform/process.h"
 
 static struct file_id
@@ -48,16 +52,46 @@ in_build_tree(const char *name, const char *own, char path[PATH_MAX])
 	return (access(path, F_OK) == 0);
 }
 
-/* The keeper is the supervisor's executable under another name. */
-static void
+/* An installation may have been moved as a whole, from the folder that has both directories. */
+static bool
+in_installation(const char *name, const char *own, char path[PATH_MAX])
+{
+	const char *sbin = SBINDIR "/", *libexec = LIBEXECDIR;
+	struct str folder = { own, (size_t)(path_base(own) - own) };
+	size_t shared = 0;
+
+	for (size_t i = 0; sbin[i] != '\0' && sbin[i] == libexec[i]; i++)
+		if (sbin[i] == '/')
+			shared = i;
+	if (!str_ends(folder, str_of(sbin + shared)))
+		return (false);
+	folder.n -= strlen(sbin + shared);
+	return (snprintf(path, PATH_MAX, STR_FMT "%s/%s", STR_ARG(folder), libexec + shared, name) <
+	    PATH_MAX && access(path, F_OK) == 0);
+}
+
+/* False: it is not beside `own`.  The keeper is the supervisor's executable under another name. */
+static bool
 find(enum role role, const char *own, char path[PATH_MAX])
 {
 	const char *name = role_program(role);
 
-	if (role == ROLE_KEEPER)
+	if (role == ROLE_KEEPER) {
 		snprintf(path, PATH_MAX, "%s", own);
-	else if (!in_build_tree(name, own, path))
-		snprintf(path, PATH_MAX, "%s/%s", LIBEXECDIR, name);
+		return (true);
+	}
+	if (in_build_tree(name, own, path) || in_installation(name, own, path))
+		return (true);
+	snprintf(path, PATH_MAX, "%s/%s", LIBEXECDIR, name);
+	return (false);
+}
+
+bool
+program_is_beside(enum role role, const char *own)
+{
+	char path[PATH_MAX];
+
+	return (find(role, own, path));
 }
 
 int
@@ -69,7 +103,7 @@ program_open(enum role role, const char *own, struct program *p, struct err *e)
 		snprintf(p->path, sizeof(p->path), "%s", name);
 		return (open_file(p, own) != 0 ? err_sys(e, "execute %s as %s", own, name) : 0);
 	}
-	find(role, own, p->path);
+	(void)find(role, own, p->path);
 	if (access(p->path, X_OK) != 0 || open_file(p, p->path) != 0)
 		return (err_sys(e, "execute %s", p->path));
 	return (0);
@@ -80,7 +114,7 @@ program_installed(enum role role, const char *own)
 {
 	char path[PATH_MAX];
 
-	find(role, own, path);
+	(void)find(role, own, path);
 	return (id_of(path));
 }
 
@@ -98,4 +132,57 @@ program_open_own(struct program *p, struct err *e)
 	if (open_file(p, process_own_executable) != 0)
 		return (err_sys(e, "open %s", process_own_executable));
 	return (0);
+}
+
+/* A shell's $PWD has the links by which the directory was entered. */
+static bool
+make_absolute(const char *name, char path[PATH_MAX])
+{
+	const char *dir = getenv("PWD");
+	char real[PATH_MAX];
+
+	if (name[0] == '/')
+		return (snprintf(path, PATH_MAX, "%s", name) < PATH_MAX);
+	if (dir == NULL || dir[0] != '/' || !file_id_equal(id_of(dir), id_of(".")))
+		dir = getcwd(real, sizeof(real));
+	return (dir != NULL && snprintf(path, PATH_MAX, "%s/%s", dir, name) < PATH_MAX);
+}
+
+static bool
+leads_to(const char *name, const struct program *own, char path[PATH_MAX])
+{
+	return (make_absolute(name, path) && file_id_equal(id_of(path), own->id));
+}
+
+static bool
+search_path(const char *name, const struct program *own, char path[PATH_MAX])
+{
+	char candidate[PATH_MAX];
+
+	for (struct str rest = str_of(getenv("PATH")); rest.n > 0;) {
+		struct str dir = str_cut(&rest, ':');
+
+		if (snprintf(candidate, sizeof(candidate), STR_FMT "/%s", STR_ARG(dir), name) < PATH_MAX &&
+		    leads_to(candidate, own, path))
+			return (true);
+	}
+	return (false);
+}
+
+void
+program_started_as(const char *argv0, const struct program *own, char path[PATH_MAX])
+{
+	if (!(strchr(argv0, '/') != NULL ? leads_to : search_path)(argv0, own, path))
+		snprintf(path, PATH_MAX, "%s", own->path);
+}
+
+/* A link named nats-server may have been turned to another server, which must not be run. */
+void
+program_follow(const char *started_as, const struct program *own, char path[PATH_MAX])
+{
+	if (realpath(started_as, path) != NULL && strcmp(path_base(path), path_base(own->path)) == 0)
+		return;
+	log_warn("%s no longer leads to a %s, so the programs of %s are used", started_as,
+	    path_base(own->path), own->path);
+	snprintf(path, PATH_MAX, "%s", own->path);
 }

@@ -3,7 +3,7 @@
  * disk does not change a running server.  These calls may wait for a disk.
  *
  * `own` is the path of a natsd-supervisor without links.  The other programs of its release are in a
- * build tree around it, or else in LIBEXECDIR.
+ * build tree around it, or stand to it as LIBEXECDIR stands to SBINDIR, or else are in LIBEXECDIR.
  */
 #ifndef SUPERVISOR_PROGRAM_H
 #define SUPERVISOR_PROGRAM_H
@@ -35,6 +35,16 @@ file_id_equal(struct file_id a, struct file_id b)
 
 /* program_open_own - our own executable, and the path where it was installed.  0; -1. */
 int program_open_own(struct program *, struct err *);
+
+/* program_started_as - the absolute path by which we were started, with its links.  That of `own`,
+ * if argv0 does not lead to it. */
+void program_started_as(const char *argv0, const struct program *own, char path[PATH_MAX]);
+
+/* program_follow - the supervisor to which that path leads now; that of `own`, if to none. */
+void program_follow(const char *started_as, const struct program *own, char path[PATH_MAX]);
+
+/* program_is_beside - whether a role's executable was found by its place relative to `own`. */
+bool program_is_beside(enum role, const char *own);
 
 /* program_open - the executable that is installed for a role now.  0; -1: it cannot be executed.
  * program_installed - only which file that is. */

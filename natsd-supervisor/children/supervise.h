@@ -31,6 +31,7 @@ struct supervise_setup {
 	struct storage *storage;	 /* borrowed; open while natsd-js runs */
 	const struct listener *listeners; /* [LISTENER_COUNT]; borrowed */
 	int monitor_listener;		 /* borrowed; -1: none */
+	const char *argv0;		 /* borrowed */
 	uint32_t front_threads;
 	bool dev_roles;
 
@@ -85,6 +86,9 @@ int supervise_upgrade(struct supervise *, void (*done)(void *ctx, const char *wh
 /* supervise_outdated - lists the running programs whose executable is not the one that the last
  * upgrade found installed. */
 void supervise_outdated(const struct supervise *, struct buf *names);
+
+/* supervise_installation - the path of the supervisor whose programs the last upgrade looked for. */
+const char *supervise_installation(const struct supervise *);
 
 void supervise_lame_duck(struct supervise *);
 void supervise_stop(struct supervise *); /* the front last; who is slow is killed */

@@ -51,7 +51,7 @@ enum restart_step { RESTART_IDLE, RESTART_OPEN, RESTART_TRIAL, RESTART_STOP, RES
 struct restart {
 	enum restart_step step;
 	bool upgrade;
-	struct chore opening; /* fills each program's `spare` and `installed`, or else `why` */
+	struct chore opening; /* fills `installation`, each `installed` and `spare`, or `why` */
 	unsigned untried, unchanged; /* sets of roles that still wait for these steps */
 	struct supervised *target;
 	struct child trial;
@@ -130,6 +130,8 @@ struct supervise {
 	struct rings *rings;
 	int accounts;
 	struct program own; /* the executable that we run */
+	char started_as[PATH_MAX];
+	char installation[PATH_MAX]; /* to which supervisor that path led at the last restart */
 	struct keeper_parts keeper;
 	struct lookup_parts lookup;
 	struct event *tick, *wake, *deadline;

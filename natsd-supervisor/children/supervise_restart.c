@@ -220,6 +220,16 @@ proceed(struct supervise *s)
 		finish(s, "");
 }
 
+/* If a link has led to another release that lacks a program, ours is not the installed one. */
+static struct file_id
+find_installed(const struct supervise *s, enum role role)
+{
+	if (strcmp(s->installation, s->own.path) == 0 || program_is_beside(role, s->installation))
+		return (program_installed(role, s->installation));
+	log_warn("%s was not found beside %s", role_program(role), s->installation);
+	return ((struct file_id){ 0 });
+}
+
 static void
 open_programs(void *ctx)
 {
@@ -227,12 +237,14 @@ open_programs(void *ctx)
 	struct restart *r = &s->restart;
 	bool failed = false;
 
+	program_follow(s->started_as, &s->own, s->installation);
+	log_info("Using the programs that are installed with %s", s->installation);
 	for (unsigned i = 0; i < SUPERVISE_CHILDREN; i++) {
 		struct supervised *sd = &s->children[i];
 
-		sd->installed = program_installed(sd->child.role, s->own.path);
+		sd->installed = find_installed(s, sd->child.role);
 		if (!failed && (r->untried & sd->child.role) != 0)
-			failed = program_open(sd->child.role, s->own.path, &sd->spare, &r->why) != 0;
+			failed = program_open(sd->child.role, s->installation, &sd->spare, &r->why) != 0;
 	}
 }
 
@@ -300,6 +312,12 @@ supervise_outdated(const struct supervise *s, struct buf *names)
 			(void)buf_addf(names, "%s%s", names->len > 0 ? ", " : "",
 			    role_program(sd->child.role));
 	}
+}
+
+const char *
+supervise_installation(const struct supervise *s)
+{
+	return (s->installation);
 }
 
 void

@@ -1,6 +1,6 @@
 /*
- * The options as a child is handed them: whatever decodes is within the table's bounds, and encodes to
- * the same bytes again.
+ * The options as a child is handed them: whatever decodes is within the table's bounds, and a copy
+ * encodes to the same bytes.
  */
 #include "config.h"
 
@@ -56,8 +56,6 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		check_bounds(&o);
 		role = (enum role)data[4];
 		assert(options_encode(&o, role, &again, &n, NULL) == 0);
-		/* booleans are one of two values, however they were written */
-		assert(n == size);
 		check_copy(&o, role, again, n);
 		free(again);
 	}

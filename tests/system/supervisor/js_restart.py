@@ -79,7 +79,7 @@ def keeps_the_process_if_versions_differ():
 	with installed() as (server, path):
 		old, program = server.role("js"), path.read_bytes()
 		replace(path, program.replace(b"js_max_memory\0", b"js_max_MEMORY\0"))
-		fails(server, "options of another build")
+		fails(server, "option js_max_memory is set, and this program is of a release that does not know it")
 		if os.uname().machine != "x86_64":
 			raise Skip("the stamp does not stand in the executable as four bytes")
 		replace(path, program.replace(ours, other))

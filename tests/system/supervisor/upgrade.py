@@ -169,4 +169,57 @@ def a_later_reload_starts_programs_that_fit():
 			TlsClient(server, QUIET).flush()
 
 
+@test(server=False, natsd_only=True)
+def releases_may_differ_in_options_that_are_not_set():
+	"""With another name, the new natsd-js lacks one of the server's options, and has one that the server lacks."""
+	other = (BUILD / "natsd-js/natsd-js").read_bytes().replace(b"write_cache_age\0", b"write_cache_AGE\0")
+	with installed(JS) as (server, files), JetStream(server) as s:
+		before = server.roles()
+		files.install(js=other)
+		equal(upgrade(server), (0, OLD + "natsd-supervisor, natsd-front"))
+		equal(replaced(server, before), ["js"])
+		s.stream()
+	with installed(JS + '\nnatsd { write_cache_age: "1s" }') as (server, files):
+		before = server.roles()
+		files.install(js=other)
+		status, output = upgrade(server)
+		equal((status, replaced(server, before)), (1, []), output)
+		contains(output, "option write_cache_age is set")
+
+
+def install_release(prefix):
+	"""As make install does."""
+	for role in PROGRAMS:
+		folder = prefix / ("sbin" if role == "supervisor" else "libexec/natsd")
+		folder.mkdir(parents=True, exist_ok=True)
+		shutil.copy(BUILD / f"natsd-{role}/natsd-{role}", folder)
+	(prefix / "sbin/nats-server").symlink_to("natsd-supervisor")
+
+
+def runs_from(server, prefix):
+	"""The supervisor holds each program's executable."""
+	held = set()
+	for fd in Path(f"/proc/{server.pid}/fd").iterdir():
+		with contextlib.suppress(FileNotFoundError):
+			held.add(fd.readlink())
+	return prefix / "libexec/natsd/natsd-js" in held
+
+
+@test(server=False, natsd_only=True)
+def follows_a_switched_link_or_says_that_it_did_not():
+	with tempfile.TemporaryDirectory(dir=BUILD) as top:
+		old, new, link = (Path(top, name).resolve() for name in ("1", "2", "current"))
+		install_release(old)
+		install_release(new)
+		link.symlink_to(old)
+		with Server(JS, binary=str(link / "sbin/nats-server")) as linked, \
+		     Server(JS, binary=str(old / "sbin/nats-server")) as direct:
+			link.unlink()
+			link.symlink_to(new)
+			equal(upgrade(linked), (0, OLD + "natsd-supervisor, natsd-front"))
+			equal((runs_from(linked, old), runs_from(linked, new)), (False, True))
+			direct.binary = linked.binary
+			contains(upgrade(direct)[1], f"installation of {old}/sbin/natsd-supervisor, not from that of this command")
+
+
 main()

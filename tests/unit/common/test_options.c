@@ -1,9 +1,11 @@
 #include "config.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/text/duration.h"
+#include "common/options/access.h"
 #include "common/options/options.h"
 #include "common/text/quote.h"
 #include "tests/unit/unit.h"
@@ -120,6 +122,58 @@ START_TEST(short_long_and_wild_are_refused)
 }
 END_TEST
 
+/* The role field is changed, as if the sender's release had these rows for other programs. */
+START_TEST(a_set_option_is_never_lost)
+{
+	struct options o, got;
+	struct err e;
+	uint8_t *p;
+	size_t n;
+
+	ck_assert_int_eq(options_init(&o, NULL), 0);
+	o.js_threads = _i;
+	for (int from_js = 0; from_js < 2; from_js++) {
+		ck_assert_int_eq(options_encode(&o, from_js ? ROLE_JS : ROLE_RAFT, &p, &n, NULL), 0);
+		p[4] = from_js ? ROLE_RAFT : ROLE_JS;
+		ck_assert_int_eq(options_init(&got, NULL), 0);
+		ck_assert_int_eq(options_decode(&got, p, n, &e), -_i);
+		ck_assert(_i == 0 || strstr(e.text, "option js_threads is set") != NULL);
+		options_free(&got);
+		free(p);
+	}
+	options_free(&o);
+}
+END_TEST
+
+/* What running supervisors send.  A program that cannot read one of these breaks their upgrade. */
+static const char *const samples[] = { "positional-js", "positional-raft", "positional-keeper",
+	"positional-lookup", "named-js", "named-raft", "named-keeper", "named-lookup" };
+
+START_TEST(earlier_supervisors_are_understood)
+{
+	const char *top = getenv("srcdir");
+	uint8_t bytes[16384];
+	struct options o;
+	char path[4096];
+	struct err e;
+	size_t n;
+	FILE *f;
+
+	snprintf(path, sizeof(path), "%s/tests/fuzz/corpus/options/%s", top == NULL ? "." : top,
+	    samples[_i]);
+	ck_assert_ptr_nonnull(f = fopen(path, "rb"));
+	n = fread(bytes, 1, sizeof(bytes), f);
+	fclose(f);
+	ck_assert_int_eq(options_init(&o, NULL), 0);
+	ck_assert_msg(options_decode(&o, bytes, n, &e) == 0, "%s", e.text);
+	ck_assert_int_eq(o.ring_bytes, bytes[4] <= ROLE_RAFT ? 1 << 20 : options_row("ring_bytes")->number);
+	ck_assert_str_eq(o.resolver_cert, bytes[4] > ROLE_RAFT ? "cert" : "");
+	ck_assert_int_eq(o.bound_port, 4222);
+	ck_assert(str_eq(o.access->accounts[0].name, STR("$G")));
+	options_free(&o);
+}
+END_TEST
+
 START_TEST(copies_are_equal_and_apart)
 {
 	const struct option_row *r;
@@ -197,6 +251,8 @@ END_TEST
 UNIT_MAIN("options", tcase_add_test(tc, defaults_are_in_bounds);
     tcase_add_test(tc, each_role_gets_its_share);
     tcase_add_test(tc, short_long_and_wild_are_refused);
+    tcase_add_loop_test(tc, a_set_option_is_never_lost, 0, 2);
+    unit_rows(tc, earlier_supervisors_are_understood, samples);
     tcase_add_test(tc, copies_are_equal_and_apart);
     tcase_add_loop_test(tc, duration, 0, (int)(sizeof(durations) / sizeof(durations[0])));
     tcase_add_test(tc, quoting);)
