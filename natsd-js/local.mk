@@ -78,6 +78,7 @@ natsd_js_libjetstream_a_SOURCES = \
 	natsd-js/consumer/consumer_group.c \
 	natsd-js/consumer/consumer_info.c \
 	natsd-js/consumer/consumer_keep.c \
+	natsd-js/consumer/consumer_marks.h natsd-js/consumer/consumer_marks.c \
 	natsd-js/consumer/consumer_news.c \
 	natsd-js/consumer/consumer_next.c \
 	natsd-js/consumer/consumer_order.c natsd-js/consumer/consumer_order.h \

@@ -4,14 +4,45 @@
 #include "common/subject/subject.h"
 #include "natsd-js/api/consumer_extension.h"
 #include "natsd-js/api/reserved.h"
+#include "natsd-js/api/stored_feature.h"
 
 #define POLICY "natsd.max_deliver_policy"
 #define BURST "natsd.rate_limit_burst"
 
+enum setting { SETTING_POLICY, SETTING_DEAD_LETTER, SETTING_BURST, SETTING_ORDER_KEY, SETTINGS };
+
+/* Each setting says how the store marks it, on a single server and in a cluster. */
+static const struct {
+	const char *key;
+	enum stored_feature alone, clustered;
+} settings[SETTINGS] = {
+	[SETTING_POLICY] = { POLICY, STORED_HARMLESS, STORED_HARMLESS },
+	[SETTING_DEAD_LETTER] = { DEAD_LETTER_KEY, STORED_HARMLESS, STORED_CLUSTER_LETTERS },
+	[SETTING_BURST] = { BURST, STORED_HARMLESS, STORED_HARMLESS },
+	[SETTING_ORDER_KEY] = { ORDER_KEY, STORED_ORDER_KEY, STORED_ORDER_KEY },
+};
+
+static struct str
+setting(const struct consumer_config *c, enum setting which)
+{
+	return (json_pairs_get(&c->metadata, str_of(settings[which].key)));
+}
+
+unsigned
+consumer_stored_features(const struct consumer_config *c, bool clustered)
+{
+	unsigned features = 0;
+
+	for (enum setting i = 0; i < SETTINGS; i++)
+		if (setting(c, i).n > 0)
+			features |= clustered ? settings[i].clustered : settings[i].alone;
+	return (features);
+}
+
 enum exhaust_policy
 consumer_exhaust_policy(const struct consumer_config *c)
 {
-	struct str text = json_pairs_get(&c->metadata, STR(POLICY));
+	struct str text = setting(c, SETTING_POLICY);
 
 	if (str_eq(text, STR("drop")))
 		return (EXHAUST_DROP);
@@ -21,13 +52,13 @@ consumer_exhaust_policy(const struct consumer_config *c)
 struct str
 consumer_dead_letter(const struct consumer_config *c)
 {
-	return (json_pairs_get(&c->metadata, STR(DEAD_LETTER_KEY)));
+	return (setting(c, SETTING_DEAD_LETTER));
 }
 
 int64_t
 consumer_burst(const struct consumer_config *c)
 {
-	struct str text = json_pairs_get(&c->metadata, STR(BURST));
+	struct str text = setting(c, SETTING_BURST);
 	int64_t bytes;
 
 	return (text.n > 0 && num_parse_i64(text, 1, INT64_MAX, &bytes) == 0 ? bytes : 0);
@@ -37,7 +68,7 @@ consumer_burst(const struct consumer_config *c)
 static const char *
 read_order_key(const struct consumer_config *c, uint32_t *tokens)
 {
-	struct str text = json_pairs_get(&c->metadata, STR(ORDER_KEY));
+	struct str text = setting(c, SETTING_ORDER_KEY);
 	uint32_t found = 0;
 	uint64_t position;
 
@@ -79,7 +110,7 @@ refusal(const struct consumer_config *c)
 	enum exhaust_policy policy = consumer_exhaust_policy(c);
 	struct str subject = consumer_dead_letter(c);
 
-	if (policy == EXHAUST_KEEP && json_pairs_get(&c->metadata, STR(POLICY)).n > 0)
+	if (policy == EXHAUST_KEEP && setting(c, SETTING_POLICY).n > 0)
 		return (POLICY " must be drop or dead_letter");
 	if (policy != EXHAUST_KEEP && (c->max_deliver <= 0 || c->ack_policy == ACK_NONE))
 		return (POLICY " needs max_deliver and acknowledgements");
@@ -87,7 +118,7 @@ refusal(const struct consumer_config *c)
 		return (DEAD_LETTER_KEY " and " POLICY " dead_letter need each other");
 	if (subject.n > 0 && (!subject_valid_publish(subject) || js_is_reserved(subject)))
 		return (DEAD_LETTER_KEY " must be a literal subject that is not reserved");
-	if (json_pairs_get(&c->metadata, STR(BURST)).n > 0 &&
+	if (setting(c, SETTING_BURST).n > 0 &&
 	    (consumer_burst(c) == 0 || c->rate_limit_bps == 0))
 		return (BURST " must be a positive number of bytes, and needs rate_limit_bps");
 	return (read_order_key(c, &(uint32_t){ 0 }));

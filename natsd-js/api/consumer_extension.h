@@ -28,6 +28,9 @@ uint32_t consumer_order_tokens(const struct consumer_config *);
  * NULL: it has none.  `drop` is none: a server that ignores it only keeps the message. */
 const char *consumer_natsd_only(const struct consumer_config *);
 
+/* consumer_stored_features - those of stored_feature.h that its settings use. */
+unsigned consumer_stored_features(const struct consumer_config *, bool clustered);
+
 /* consumer_extension_check - refuses a setting that is invalid or would have no effect.  0; -1. */
 int consumer_extension_check(const struct consumer_config *, struct api_failure *);
 

@@ -1,7 +1,7 @@
 /*
  * A consumer in the small state of its stream; natsd-js/store/FORMAT has the bytes.
  *
- *	consumer/<name>		id, creation time, configuration
+ *	consumer/<name>		id, creation time, configuration, marks (api/stored_feature.h)
  *	cursor/<id>		its position, its pin, and the count of a long backlog
  *	open/<id><chunk>	the open deliveries among CHUNK sequences
  *	pull/<id><ticket>	a waiting request
@@ -11,6 +11,7 @@
  */
 #include "config.h"
 
+#include "natsd-js/consumer/consumer_marks.h"
 #include "natsd-js/consumer/consumer_order.h"
 
 #define CURSOR_KEYS "cursor/"
@@ -81,7 +82,7 @@ put(const struct js_consumer *c, struct str prefix, uint64_t number, struct str 
 static enum store_result
 config_put(struct stream *stored, const struct js_consumer *c, uint64_t epoch, struct err *err)
 {
-	char key[SMALL_KEY_MAX], head[24];
+	char key[SMALL_KEY_MAX], head[STORED_HEAD_BYTES];
 	struct wr out = wr_of(head, sizeof(head));
 	struct buf value = BUF_UNBOUNDED;
 	enum store_result r;
@@ -91,6 +92,7 @@ config_put(struct stream *stored, const struct js_consumer *c, uint64_t epoch, s
 	wr_u64(&out, c->config->mem_storage || c->config->direct ? epoch : 0);
 	must(buf_add(&value, head, sizeof(head)));
 	STEPS_UNIT(must(consumer_config_encode(&value, c->config)));
+	must(stored_features_add(&value, consumer_features(c)));
 	r = stream_put(stored, config_key(key, c->name), buf_str(&value), err);
 	buf_free(&value);
 	return (r);
@@ -99,8 +101,8 @@ config_put(struct stream *stored, const struct js_consumer *c, uint64_t epoch, s
 int
 consumer_record_config(struct proposal *p, struct api_failure *why)
 {
-	const struct js_consumer proposed = { .config = p->definition.config, .id = p->definition.id,
-		.name = p->definition.name, .created_wall = p->definition.created };
+	const struct js_consumer proposed = { .js = p->stream->js, .config = p->definition.config,
+		.id = p->definition.id, .name = p->definition.name, .created_wall = p->definition.created };
 	struct err err;
 
 	if (config_put(p->stream->stored, &proposed, epoch_of(p->stream), &err) == STORE_OK)
@@ -375,8 +377,10 @@ static bool
 flush(struct dirty *d)
 {
 	struct js_consumer *c = OWNER_OF(d, struct js_consumer, dirty);
-	char bytes[CURSOR_BYTES];
+	char bytes[CURSOR_BYTES], key[SMALL_KEY_MAX];
 
+	if (c->marks_changed && !consumer_flush_marks(c, config_key(key, c->name)))
+		return (false);
 	return (flush_chunks(c) && (!c->pulls_changed || flush_pulls(c)) &&
 	    put(c, CURSOR_PREFIX, 0, cursor_encode(c, bytes)));
 }
@@ -685,15 +689,25 @@ load_consumer(struct js_stream *s, struct consumers_loading *l, struct str value
 	struct str key = { l->cursor.key, l->cursor.n }, name = { key.p + CONFIG_PREFIX.n, key.n - CONFIG_PREFIX.n };
 	struct rd in = rd_of(value.p, value.n);
 	uint64_t id = rd_u64(&in), created = rd_u64(&in), epoch = rd_u64(&in);
+	struct str text = rd_bytes(&in, rd_left(&in));
 	struct consumer_config *config;
 	struct api_failure why;
+	unsigned features;
 
 	if (epoch != 0 && epoch != epoch_of(s)) {
 		if (lane_has_room(s->lane, 0))
 			(void)js_stream_flush(s, key, STR_NONE);
 		return (0);
 	}
-	config = consumer_config_read(rd_bytes(&in, rd_left(&in)), true, &why);
+	if (stored_features_cut(&text, &features, err) != 0) {
+		consumers_free(s);
+		return (-1);
+	}
+	if (str_eq(key, STREAM_MARKS_KEY)) {
+		s->marks = features;
+		return (0);
+	}
+	config = consumer_config_read(text, true, &why);
 	if (config == NULL || name.n > JS_NAME_MAX) {
 		consumer_config_free(config);
 		consumers_free(s);
@@ -702,6 +716,11 @@ load_consumer(struct js_stream *s, struct consumers_loading *l, struct str value
 	l->partial = consumer_new(s, name, id, (int64_t)created, config);
 	must(id_table_put(&l->ids, id, l->partial));
 	load_states(l); /* the cursor, in the same turn: a monitoring page may count from it, and store the count */
+	if (features != consumer_features(l->partial)) {
+		l->partial->marks_changed = true;
+		consumer_changed(l->partial, 0);
+		lane_dirty(s->lane, &l->partial->dirty, value.n + STORE_CHANGE_BYTES);
+	}
 	return (0);
 }
 

@@ -4,6 +4,7 @@
  */
 #include "config.h"
 
+#include "natsd-js/api/stored_feature.h"
 #include "natsd-js/replica/letters.h"
 
 #define KEY_PREFIX  STR("replica/")
@@ -55,6 +56,9 @@ flush(struct dirty *d)
 	}
 	if (r->consumer == NULL && r->stream->repair_from != 0)
 		wr_u64(&out, r->stream->repair_from);
+	if (r->consumer == NULL && r->stream->offline == NULL &&
+	    !js_stream_flush_mark(r->stream, STORED_REPAIR, r->stream->repair_from != 0))
+		return (false);
 	return (put(r, (struct str){ bytes, wr_len(&out) }));
 }
 

@@ -4,6 +4,7 @@
 
 #include "common/json/json_in.h"
 #include "natsd-js/api/api_level.h"
+#include "natsd-js/api/stored_feature.h"
 #include "natsd-js/batch/batch.h"
 #include "natsd-js/schedule/schedule.h"
 #include "natsd-js/serve/queue.h"
@@ -572,6 +573,25 @@ js_stream_flush(struct js_stream *s, struct str key, struct str value)
 	if (stream_fenced(s->stored) == NULL)
 		fatal("stream " STREAM_FMT ": state cannot be stored: %s", STREAM_ARG(s), err.text);
 	return (true); /* proposals were refused beforehand: consumer_record_progress */
+}
+
+bool
+js_stream_flush_mark(struct js_stream *s, unsigned feature, bool used)
+{
+	static const char consumer_head[STORED_HEAD_BYTES];
+	unsigned marks = used ? s->marks | feature : s->marks & ~feature;
+	struct buf value = BUF_UNBOUNDED;
+
+	if (marks == s->marks)
+		return (true);
+	if (marks != 0) {
+		must(buf_add(&value, consumer_head, sizeof(consumer_head)));
+		must(stored_features_add(&value, marks));
+	}
+	if (js_stream_flush(s, STREAM_MARKS_KEY, buf_str(&value)))
+		s->marks = marks;
+	buf_free(&value);
+	return (s->marks == marks);
 }
 
 struct reading {

@@ -76,6 +76,7 @@ struct js_stream {
 	struct task *newest_task;  /* that the last removal has left; may be NULL */
 	struct timer task_timer;
 	struct dirty tasks_dirty;
+	unsigned marks; /* the features that are stored under STREAM_MARKS_KEY */
 	struct stream_loading *loading; /* NULL: all of its consumers are loaded, and stay */
 	unsigned frozen;		/* backups that are saving its consumers */
 	bool purging; /* what the store removes now is part of a purge */
@@ -196,6 +197,12 @@ enum store_result js_stream_store_config(struct stream *, const struct stream_co
 /* js_stream_flush - sets small state, or removes it if the value is empty, for a struct dirty.
  * false: the commit is full. */
 bool js_stream_flush(struct js_stream *, struct str key, struct str value);
+
+/* js_stream_flush_mark - likewise, notes whether the stream's own state uses a feature of
+ * api/stored_feature.h.  The key is that of a consumer with an impossible name, since every release
+ * reads those. */
+#define STREAM_MARKS_KEY STR("consumer/natsd.features")
+bool js_stream_flush_mark(struct js_stream *, unsigned feature, bool used);
 
 /* js_stream_read_keys - calls `read` for the small state under a prefix, in order and without the
  * prefix.  A key for which it returns false is stale, and is removed.

@@ -2,6 +2,7 @@
 
 #include <inttypes.h>
 
+#include "natsd-js/api/stored_feature.h"
 #include "natsd-js/consumer/consumer.h"
 #include "natsd-js/stream/retention.h"
 #include "natsd-js/stream/stream_info.h"
@@ -209,12 +210,32 @@ task_decode(struct rd *in, struct task *t, uint64_t epoch)
 	return (!in->short_);
 }
 
+/* An earlier release drops a task of a kind that it does not know. */
+static enum stored_feature
+feature_of(enum task_kind kind)
+{
+	switch (kind) {
+	case TASK_PURGE:
+	case TASK_ERASE:
+	case TASK_LIMITS:
+	case TASK_SWEEP:
+	case TASK_SWEEP_UNWANTED:
+	case TASK_REQUEUE: /* the deliveries time out by themselves */
+		break;
+	case TASK_START:
+	case TASK_RESET:
+		return (STORED_CONSUMER_TASK);
+	}
+	return (STORED_HARMLESS);
+}
+
 static bool
 flush_tasks(struct dirty *d)
 {
 	struct js_stream *s = OWNER_OF(d, struct js_stream, tasks_dirty);
 	struct buf *value = &s->lane->scratch;
 	const struct task *t;
+	unsigned features = 0;
 
 	value->len = 0;
 	STAILQ_FOREACH(t, &s->tasks, link) {
@@ -224,8 +245,10 @@ flush_tasks(struct dirty *d)
 			break; /* the rest is stored as the list gets shorter */
 		task_encode(&out, t, s->lane->epoch);
 		value->len += wr_len(&out);
+		features |= feature_of(t->kind);
 	}
-	return (js_stream_flush(s, TASKS_KEY, buf_str(value)));
+	return (js_stream_flush_mark(s, features, true) && js_stream_flush(s, TASKS_KEY, buf_str(value)) &&
+	    js_stream_flush_mark(s, STORED_CONSUMER_TASK & ~features, false));
 }
 
 enum store_result

@@ -168,6 +168,7 @@ endif
 # the store through the running server
 STORAGE_TESTS = tests/system/storage/backup.py tests/system/storage/importing.py \
 	tests/system/storage/power_cut.py tests/system/storage/files.py \
+	tests/system/storage/releases.py \
 	tests/system/storage/full_disk.py tests/system/storage/long_requests.py \
 	tests/system/storage/large.py tests/system/storage/space.py
 TESTS += $(STORAGE_TESTS)
