@@ -42,6 +42,7 @@ common_libcommon_a_SOURCES = \
 	common/base/path.h common/base/path.c common/conf/conf_char.h common/conf/conf_char.c common/conf/conf_scalar.h common/conf/conf_scalar.c \
 	common/conf/conf.h common/conf/lex.h common/conf/lex.c common/conf/conf_lex.h common/conf/conf_lex.c common/conf/conf_lex_value.c \
 	common/options/positional.h common/options/positional.c \
+	common/disk/shm_chunks.h common/disk/shm_chunks.c \
 	common/conf/conf_map.h common/conf/conf_map.c \
 	common/conf/conf.c common/conf/conf_file.c common/conf/conf_print.c \
 	common/text/duration.h common/text/duration.c common/text/quote.h common/text/quote.c common/text/quote_runes.c \

@@ -84,7 +84,7 @@ service_open(void *ctx, struct hub *h, int store, struct err *e)
 		s->storage.files = disk_of(hub_file_store(h), disk_posix);
 		s->storage.index = "index";
 	}
-	return (hub_dev(h) ? echo_role.open(s->echo = echo_new(), h, store, e) : 0);
+	return (hub_dev(h) ? echo_role.open(s->echo = echo_new(s->storage.memory), h, store, e) : 0);
 }
 
 /* With --dev-roles alone, the echo serves even if JetStream cannot. */

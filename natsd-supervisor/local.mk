@@ -84,15 +84,15 @@ natsd_supervisor_natsd_supervisor_SOURCES = natsd-supervisor/main.c \
 	natsd-supervisor/children/volatile.h natsd-supervisor/children/volatile.c \
 	natsd-supervisor/children/wrapper.h natsd-supervisor/children/wrapper.c
 natsd_supervisor_natsd_supervisor_SOURCES += \
-	natsd-supervisor/platform/callback.h natsd-supervisor/platform/memory_fs.h \
+	natsd-supervisor/platform/callback.h \
 	natsd-supervisor/platform/process.h natsd-supervisor/platform/usage.h
 if LINUX
 natsd_supervisor_natsd_supervisor_SOURCES += \
-	natsd-supervisor/platform/callback_linux.c natsd-supervisor/platform/memory_fs_linux.c \
+	natsd-supervisor/platform/callback_linux.c \
 	natsd-supervisor/platform/process_linux.c natsd-supervisor/platform/usage_linux.c
 else
 natsd_supervisor_natsd_supervisor_SOURCES += \
-	natsd-supervisor/platform/callback_openbsd.c natsd-supervisor/platform/memory_fs_openbsd.c \
+	natsd-supervisor/platform/callback_openbsd.c \
 	natsd-supervisor/platform/process_openbsd.c natsd-supervisor/platform/usage_openbsd.c
 natsd_supervisor_natsd_supervisor_SOURCES += \
 	natsd-supervisor/platform/kinfo_openbsd.h natsd-supervisor/platform/kinfo_openbsd.c

@@ -64,7 +64,7 @@ prepare_storage(struct server *s, const struct options *next, struct err *e)
 		return (0);
 	if (s->cli.dev_roles)
 		return (err_set(e, "config reload not supported for JetStream with --dev-roles"));
-	return (next->jetstream ? storage_open(&s->reading.storage, next, false, e) : 0);
+	return (next->jetstream ? storage_open(&s->reading.storage, next, e) : 0);
 }
 
 int

@@ -505,7 +505,7 @@ start_children(struct server *s)
 	struct err e;
 
 	if ((s->options.jetstream || s->cli.dev_roles) &&
-	    storage_open(&s->storage, &s->options, s->cli.dev_roles, &e) != 0)
+	    storage_open(&s->storage, &s->options, &e) != 0)
 		give_up(s, &e);
 	if (server_resolve(s, &s->options, &resolved, &e) != 0)
 		give_up(s, &e);

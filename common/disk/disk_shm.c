@@ -3,6 +3,7 @@
 #include <sys/param.h>
 #include <sys/queue.h>
 #include <sys/resource.h>
+#include <sys/statvfs.h>
 
 #include <errno.h>
 #include <fcntl.h>
@@ -15,10 +16,12 @@
 
 #include "common/base/id_table.h"
 #include "common/disk/disk_shm.h"
+#include "common/disk/shm_chunks.h"
 
 #define SLOT_BYTES (UINT64_C(1) << 32)
 #define SLOTS (1u << 24)
 #define PAGE_BYTES 4096u
+#define SPARE_SLOTS 64u /* beside two for each chunk: for directories and empty files */
 
 enum kind { KIND_UNUSED, KIND_FREE, KIND_FILE, KIND_DIR }; /* the first unused entry ends the table */
 
@@ -39,6 +42,7 @@ struct node { /* a handle is its slot */
 	unsigned handles; /* a removed file keeps its slot and bytes until the last one is closed */
 	LIST_ENTRY(node) link; /* among the children of its parent, or the free slots */
 	LIST_HEAD(, node) children;
+	struct buf chunks;
 };
 
 struct shm_disk {
@@ -50,6 +54,8 @@ struct shm_disk {
 	struct id_table by_name;
 	LIST_HEAD(, node) free_slots;
 	uint64_t used, serial;
+	uint32_t slots;
+	struct shm_chunks chunks;
 };
 
 static int
@@ -101,10 +107,71 @@ entry_write(int fd, uint32_t slot, const struct entry *e)
 	return (pwrite(fd, e, sizeof(*e), (off_t)(slot * sizeof(*e))) == (ssize_t)sizeof(*e) ? 0 : -1);
 }
 
-static uint64_t
-pages_of(uint64_t bytes)
+static bool
+is_sparse(const struct shm_disk *d)
 {
-	return ((bytes + PAGE_BYTES - 1) / PAGE_BYTES * PAGE_BYTES);
+	return (d->chunks.count == 0);
+}
+
+static uint32_t
+slots_for(uint64_t chunks)
+{
+	return (chunks == 0 ? SLOTS : (uint32_t)MIN(SLOTS, 2 * chunks + SPARE_SLOTS));
+}
+
+/* The space that a file of this size takes. */
+static uint64_t
+space_of(const struct shm_disk *d, uint64_t bytes)
+{
+	uint64_t unit = is_sparse(d) ? PAGE_BYTES : CHUNK_BYTES;
+
+	return ((bytes + unit - 1) / unit * unit);
+}
+
+/* Gives back what lies beyond `size`. */
+static int
+trim(struct shm_disk *d, struct node *n, uint64_t size)
+{
+	if (is_sparse(d))
+		return (punch(d->fd, n->slot, size));
+	return (shm_chunks_fit(&d->chunks, &n->chunks, n->slot, size));
+}
+
+/* Makes room up to `end`, with zeros between the file's size and `at`.  A sparse object has both. */
+static int
+extend(struct shm_disk *d, struct node *n, uint64_t at, uint64_t end)
+{
+	if (is_sparse(d) || end <= n->e.size)
+		return (0);
+	if (shm_chunks_fit(&d->chunks, &n->chunks, n->slot, end) != 0)
+		return (-1);
+	return (shm_chunks_write(&d->chunks, &n->chunks, NULL, at - MIN(at, n->e.size), n->e.size));
+}
+
+/* After a failure.  Keeps errno. */
+static int
+undo_extension(struct shm_disk *d, struct node *n)
+{
+	int error = errno;
+
+	(void)trim(d, n, n->e.size);
+	return (fail(error));
+}
+
+static ssize_t
+write_chunks(struct shm_disk *d, struct node *n, const struct iovec *iov, int parts, uint64_t at,
+    uint64_t end)
+{
+	uint64_t to = at;
+
+	if (at == end)
+		return (0);
+	if (extend(d, n, at, end) != 0)
+		return (undo_extension(d, n));
+	for (int i = 0; i < parts; to += iov[i++].iov_len)
+		if (shm_chunks_write(&d->chunks, &n->chunks, iov[i].iov_base, iov[i].iov_len, to) != 0)
+			return (undo_extension(d, n));
+	return ((ssize_t)(end - at));
 }
 
 static uint64_t
@@ -149,8 +216,9 @@ free_if_unused(struct shm_disk *d, struct node *n)
 {
 	if (n->e.kind != KIND_FREE || n->handles > 0)
 		return;
-	(void)punch(d->fd, n->slot, 0);
-	d->used -= pages_of(n->e.size);
+	(void)trim(d, n, 0);
+	buf_free(&n->chunks);
+	d->used -= space_of(d, n->e.size);
 	n->e.size = 0;
 	LIST_INSERT_HEAD(&d->free_slots, n, link);
 }
@@ -180,6 +248,7 @@ slot_add(struct shm_disk *d, const struct entry *e)
 		return (NULL);
 	n->e = *e;
 	n->slot = d->count;
+	n->chunks = CHUNK_LIST_INIT;
 	d->nodes[d->count++] = n;
 	return (n);
 }
@@ -192,7 +261,7 @@ have_free_slot(struct shm_disk *d)
 
 	if (!LIST_EMPTY(&d->free_slots))
 		return (0);
-	if (d->count == SLOTS)
+	if (d->count == d->slots)
 		return (fail(ENOSPC));
 	if (entry_write(d->fd, d->count, &e) != 0 || (n = slot_add(d, &e)) == NULL)
 		return (-1);
@@ -230,13 +299,13 @@ may_grow(const struct shm_disk *d, const struct node *n, uint64_t size)
 {
 	if (size >= SLOT_BYTES)
 		return (fail(EFBIG));
-	return (pages_of(size) > pages_of(n->e.size) + room_left(d) ? fail(ENOSPC) : 0);
+	return (space_of(d, size) > space_of(d, n->e.size) + room_left(d) ? fail(ENOSPC) : 0);
 }
 
 static void
 resize(struct shm_disk *d, struct node *n, uint64_t size)
 {
-	d->used += pages_of(size) - pages_of(n->e.size);
+	d->used += space_of(d, size) - space_of(d, n->e.size);
 	n->e.size = size;
 	(void)entry_write(d->fd, n->slot, &n->e);
 }
@@ -281,12 +350,14 @@ shm_size(struct disk *disk, int handle, uint64_t *bytes)
 static ssize_t
 shm_pread(struct disk *disk, int handle, void *to, size_t n, uint64_t at)
 {
-	uint64_t size;
+	struct shm_disk *d = enter(disk);
+	const struct node *file = d->nodes[handle];
 
-	(void)shm_size(disk, handle, &size);
-	if (at >= size)
-		return (0);
-	return (pread(((struct shm_disk *)disk)->fd, to, MIN(n, size - at), offset_of((uint32_t)handle, at)));
+	n = (size_t)MIN(n, file->e.size - MIN(at, file->e.size));
+	if (!is_sparse(d))
+		return (leave(d, shm_chunks_read(&d->chunks, &file->chunks, to, n, at)) != 0 ? -1 : (ssize_t)n);
+	(void)leave(d, 0);
+	return (n == 0 ? 0 : pread(d->fd, to, n, offset_of((uint32_t)handle, at)));
 }
 
 static ssize_t
@@ -301,7 +372,8 @@ shm_pwritev(struct disk *disk, int handle, const struct iovec *iov, int parts, u
 		end += iov[i].iov_len;
 	if (may_grow(d, n, end) != 0)
 		return (leave(d, -1));
-	written = pwritev(d->fd, iov, parts, offset_of(n->slot, at));
+	written = is_sparse(d) ? pwritev(d->fd, iov, parts, offset_of(n->slot, at)) :
+	    write_chunks(d, n, iov, parts, at, end);
 	if (written > 0 && at + (uint64_t)written > n->e.size)
 		resize(d, n, at + (uint64_t)written);
 	(void)leave(d, 0);
@@ -316,8 +388,10 @@ shm_truncate(struct disk *disk, int handle, uint64_t bytes)
 
 	if (may_grow(d, n, bytes) != 0)
 		return (leave(d, -1));
+	if (extend(d, n, bytes, bytes) != 0)
+		return (leave(d, undo_extension(d, n)));
 	resize(d, n, bytes);
-	return (leave(d, punch(d->fd, n->slot, bytes)));
+	return (leave(d, trim(d, n, bytes)));
 }
 
 static int
@@ -410,8 +484,11 @@ shm_free(struct disk *disk)
 {
 	struct shm_disk *d = (struct shm_disk *)disk;
 
-	for (uint32_t i = 0; i < d->count; i++)
+	for (uint32_t i = 0; i < d->count; i++) {
+		buf_free(&d->nodes[i]->chunks);
 		free(d->nodes[i]);
+	}
+	buf_free(&d->chunks.free);
 	free(d->nodes);
 	id_table_free(&d->by_name);
 	pthread_mutex_destroy(&d->lock);
@@ -440,17 +517,45 @@ static const struct disk_ops shm_ops = {
 
 /* ---- opening ---- */
 
-int
-disk_shm_format(int fd, uint64_t capacity)
+/* The longest that the object can be.  Exceeding the limit on file sizes would raise SIGXFSZ. */
+static uint64_t
+length_allowed(void)
 {
 	struct rlimit limit;
 
-	/* Exceeding that limit would raise SIGXFSZ. */
-	if (getrlimit(RLIMIT_FSIZE, &limit) != 0 || limit.rlim_cur != RLIM_INFINITY)
-		return (fail(EFBIG));
-	if (punch(fd, 1, 0) != 0 || ftruncate(fd, offset_of(SLOTS, 0)) != 0)
+	if (getrlimit(RLIMIT_FSIZE, &limit) != 0 || limit.rlim_cur == RLIM_INFINITY)
+		return (UINT64_MAX);
+	return ((uint64_t)limit.rlim_cur);
+}
+
+static int
+format_chunks(int fd, uint64_t *capacity)
+{
+	const uint64_t each = CHUNK_BYTES + CHUNK_OWNER_BYTES + 2 * sizeof(struct entry);
+	const uint64_t fixed = SPARE_SLOTS * sizeof(struct entry) + CHUNK_BYTES;
+	uint64_t room = length_allowed(), count;
+	struct shm_chunks chunks;
+	struct statvfs fs;
+
+	if (fstatvfs(fd, &fs) == 0 && fs.f_blocks != 0)
+		room = MIN(room, (uint64_t)fs.f_bavail * fs.f_frsize);
+	count = MIN(*capacity / CHUNK_BYTES, (room - MIN(room, fixed)) / each);
+	if ((count = MIN(count, UINT32_MAX - 1)) == 0)
+		return (fail(ENOSPC));
+	*capacity = count * CHUNK_BYTES;
+	shm_chunks_init(&chunks, fd, (uint32_t)count, (off_t)(slots_for(count) * sizeof(struct entry)));
+	if (ftruncate(fd, chunks.chunks_at) != 0)
 		return (-1);
-	return (entry_write(fd, 0, &(struct entry){ .kind = KIND_DIR, .size = capacity }));
+	return (entry_write(fd, 0, &(struct entry){ .kind = KIND_DIR, .size = *capacity, .serial = count }));
+}
+
+int
+disk_shm_format(int fd, uint64_t *capacity)
+{
+	if (length_allowed() != UINT64_MAX || punch(fd, 1, 0) != 0 ||
+	    ftruncate(fd, offset_of(SLOTS, 0)) != 0)
+		return (format_chunks(fd, capacity));
+	return (entry_write(fd, 0, &(struct entry){ .kind = KIND_DIR, .size = *capacity }));
 }
 
 static int
@@ -458,7 +563,7 @@ table_read(struct shm_disk *d)
 {
 	struct entry e;
 
-	while (d->count < SLOTS) {
+	for (d->slots = SLOTS; d->count < d->slots; d->slots = slots_for(d->nodes[0]->e.serial)) {
 		if (pread(d->fd, &e, sizeof(e), (off_t)(d->count * sizeof(e))) != (ssize_t)sizeof(e))
 			return (fail(EIO));
 		if (e.kind == KIND_UNUSED)
@@ -470,6 +575,33 @@ table_read(struct shm_disk *d)
 	return (d->count == 0 ? fail(EINVAL) : 0);
 }
 
+static struct buf *
+chunks_of(void *disk, uint32_t slot)
+{
+	struct shm_disk *d = disk;
+
+	return (slot < d->count ? &d->nodes[slot]->chunks : NULL);
+}
+
+static int
+chunks_read(struct shm_disk *d)
+{
+	shm_chunks_init(&d->chunks, d->fd, (uint32_t)d->nodes[0]->e.serial,
+	    (off_t)(d->slots * sizeof(struct entry)));
+	for (uint32_t slot = 1; slot < d->count && !is_sparse(d); slot++) {
+		struct node *n = d->nodes[slot];
+		size_t bytes = space_of(d, n->e.size % SLOT_BYTES) / CHUNK_BYTES * sizeof(uint32_t);
+
+		if (n->e.kind != KIND_FILE || bytes == 0)
+			continue;
+		if (buf_room(&n->chunks, bytes) == NULL)
+			return (fail(ENOMEM));
+		memset(n->chunks.data, 0, bytes);
+		n->chunks.len = bytes;
+	}
+	return (shm_chunks_load(&d->chunks, chunks_of, d));
+}
+
 /* Finishes what a killed process began: bytes beyond a size, and the file that a rename replaced. */
 static int
 node_recover(struct shm_disk *d, struct node *n)
@@ -478,7 +610,7 @@ node_recover(struct shm_disk *d, struct node *n)
 
 	if (n->e.kind > KIND_DIR || n->e.parent >= d->count || n->e.size >= SLOT_BYTES)
 		return (fail(EINVAL));
-	d->used += pages_of(n->e.size);
+	d->used += space_of(d, n->e.size);
 	d->serial = MAX(d->serial, n->e.serial);
 	twin = n->e.kind == KIND_FREE ? NULL : find(d, (int)n->e.parent, n->e.name);
 	if (twin != NULL && twin->e.serial < n->e.serial) {
@@ -488,7 +620,7 @@ node_recover(struct shm_disk *d, struct node *n)
 		(void)entry_write(d->fd, n->slot, &n->e);
 	}
 	if (n->e.kind != KIND_FREE)
-		return (punch(d->fd, n->slot, n->e.size) != 0 ? -1 : attach(d, n));
+		return (trim(d, n, n->e.size) != 0 ? -1 : attach(d, n));
 	free_if_unused(d, n);
 	return (0);
 }
@@ -504,7 +636,7 @@ disk_shm(int fd)
 	d->disk.ops = &shm_ops;
 	d->fd = fd;
 	pthread_mutex_init(&d->lock, NULL);
-	result = table_read(d);
+	result = table_read(d) != 0 ? -1 : chunks_read(d);
 	for (uint32_t slot = 1; slot < d->count && result == 0; slot++)
 		result = node_recover(d, d->nodes[slot]);
 	if (result == 0)

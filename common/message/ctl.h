@@ -99,7 +99,7 @@ struct ctl_accounts { uint32_t unused; };	/* fd: account_table.h */
 #define CTL_EXIT_DISK 74 /* the status of a program that a full or failing disk keeps from starting */
 
 enum ctl_store {
-	CTL_STORE_VOLATILE = 1, /* a disk in shared memory, or a directory, that outlives natsd-js */
+	CTL_STORE_VOLATILE = 1, /* a disk in shared memory that outlives natsd-js; from b2547ad6 also a directory */
 	CTL_STORE_FILE,		/* the directory <store_dir>/natsd, or the keeper's */
 	CTL_STORE_OUTBOX,	/* HUB_KEPT_BYTES of shared memory (shm.h), kept like the first */
 	CTL_STORE_UPDATES,	/* CTL_UPDATES_BYTES of shared memory that outlives the front */

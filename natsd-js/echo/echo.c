@@ -5,22 +5,24 @@
 #include "common/hub/echo_answer.h"
 #include "common/base/killpoint.h"
 #include "common/base/log.h"
+#include "common/disk/disk_shm.h"
 #include "natsd-js/echo/echo.h"
 #include "natsd-js/echo/echo_file.h"
 
 struct echo {
-	int store; /* until it is recovered */
+	struct disk *memory;
 	struct echo_file *file;	  /* NULL without a volatile store */
 	uint64_t applied, replayed;
 };
 
 struct echo *
-echo_new(void)
+echo_new(struct disk *memory)
 {
 	struct echo *ec = calloc(1, sizeof(*ec));
 
 	if (ec == NULL)
 		fatal("no memory");
+	ec->memory = memory;
 	return (ec);
 }
 
@@ -32,7 +34,8 @@ echo_open(void *ctx, struct hub *h, int store, struct err *e)
 	(void)h;
 	if (store == -1)
 		return (err_set(e, "no volatile store"));
-	ec->store = store;
+	if (ec->memory == NULL && (ec->memory = disk_shm(store)) == NULL)
+		return (err_sys(e, "volatile store"));
 	return (0);
 }
 
@@ -41,8 +44,7 @@ echo_recover(void *ctx, struct err *e)
 {
 	struct echo *ec = ctx;
 
-	/* As the store's owner: root without its wide rights may not make a file there. */
-	if ((ec->file = echo_file_open(ec->store, e)) == NULL)
+	if ((ec->file = echo_file_open(ec->memory, e)) == NULL)
 		return (-1);
 	return (echo_file_recover(ec->file, e));
 }

@@ -11,9 +11,11 @@
 
 #define ECHO_SUBJECT "$SYS.REQ.DEV.ECHO.JS"
 
+struct disk;
 struct echo;
 
-struct echo *echo_new(void);
+/* echo_new - `memory` is the volatile store, if it is open already; borrowed. */
+struct echo *echo_new(struct disk *memory);
 extern const struct hub_role echo_role; /* its context is a struct echo */
 
 #endif

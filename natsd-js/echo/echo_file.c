@@ -1,17 +1,15 @@
 #include "config.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <sys/uio.h>
-#include <unistd.h>
 #define XXH_STATIC_LINKING_ONLY /* a state on the stack */
 #include <xxhash.h>
 
 #include "common/base/cursor.h"
 #include "common/base/log.h"
+#include "common/disk/disk.h"
 #include "natsd-js/echo/echo_file.h"
 
 #define MAGIC 0x4f484345u /* "ECHO" */
@@ -26,8 +24,8 @@ struct mark {
 };
 
 struct echo_file {
-	int fd;
-	int dir; /* where it stands; -1: the store is the file */
+	struct disk *disk;
+	int handle;
 	uint64_t size; /* bytes of whole records */
 	uint64_t last; /* sequence */
 	struct mark *marks;
@@ -147,7 +145,7 @@ window_at(const struct echo_file *f, struct window *w, uint64_t offset, size_t n
 		w->room = want;
 	}
 	errno = ENODATA;
-	got = pread(f->fd, w->data, want, (off_t)offset);
+	got = disk_read(f->disk, f->handle, w->data, want, offset);
 	w->from = offset;
 	w->n = got < 0 ? 0 : (size_t)got;
 	if (w->n >= n)
@@ -207,16 +205,16 @@ recover_one(struct echo_file *f, const struct head *h, void *arg)
 int
 echo_file_recover(struct echo_file *f, struct err *e)
 {
-	struct stat st;
+	uint64_t size;
 
-	if (fstat(f->fd, &st) != 0)
+	if (disk_size(f->disk, f->handle, &size) != 0)
 		return (err_sys(e, "echo file"));
-	if (walk(f, (uint64_t)st.st_size, recover_one, e, &f->size, e) != 0)
+	if (walk(f, size, recover_one, e, &f->size, e) != 0)
 		return (-1);
-	if (f->size < (uint64_t)st.st_size) {
+	if (f->size < size) {
 		log_warn("echo file: torn tail of %llu bytes dropped",
-		    (unsigned long long)((uint64_t)st.st_size - f->size));
-		if (ftruncate(f->fd, (off_t)f->size) != 0)
+		    (unsigned long long)(size - f->size));
+		if (disk_truncate(f->disk, f->handle, f->size) != 0)
 			return (err_sys(e, "echo file: cut"));
 	}
 	return (0);
@@ -251,36 +249,35 @@ echo_file_find(struct echo_file *f, uint64_t ring, uint64_t position)
 
 /* ---- writing ---- */
 
+static int
+open_or_create(struct disk *disk, const char *name)
+{
+	int handle = disk_open(disk, DISK_ROOT, name, DISK_WRITE);
+
+	return (handle != -1 ? handle : disk_open(disk, DISK_ROOT, name, DISK_CREATE));
+}
+
 struct echo_file *
-echo_file_open(int store, struct err *e)
+echo_file_open(struct disk *disk, struct err *e)
 {
 	struct echo_file *f = calloc(1, sizeof(*f));
-	struct stat st;
 
-	if (f == NULL || fstat(store, &st) != 0) {
-		free(f);
-		err_sys(e, "volatile store");
-		return (NULL);
-	}
-	f->fd = store;
-	f->dir = S_ISDIR(st.st_mode) ? store : -1;
-	if (f->dir != -1)
-		f->fd = openat(store, "echo", O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
-	if (f->fd == -1) {
+	if (f == NULL || (f->handle = open_or_create(disk, "echo")) == -1) {
 		err_sys(e, "volatile store: echo");
 		free(f);
 		return (NULL);
 	}
+	f->disk = disk;
 	return (f);
 }
 
 /* One record at an offset of a file, by one write. */
 static int
-record_write(int fd, uint64_t offset, struct head *h, struct str payload, struct err *e)
+record_write(struct disk *disk, int handle, uint64_t offset, struct head *h, struct str payload,
+    struct err *e)
 {
 	uint8_t raw[HEAD_BYTES];
 	struct iovec iov[2] = { { raw, HEAD_BYTES }, { 0 } };
-	ssize_t n;
 
 	if (payload.n > PAYLOAD_MAX)
 		return (err_set(e, "payload of %zu bytes", payload.n));
@@ -292,11 +289,8 @@ record_write(int fd, uint64_t offset, struct head *h, struct str payload, struct
 	head_encode(raw, h);
 	memcpy(&iov[1].iov_base, &payload.p, sizeof(payload.p));
 	iov[1].iov_len = payload.n;
-	n = pwritev(fd, iov, 2, (off_t)offset);
-	if (n == (ssize_t)(HEAD_BYTES + payload.n))
+	if (disk_writev_all(disk, handle, iov, 2, offset) == 0)
 		return (0);
-	if (n >= 0)
-		errno = ENOSPC;
 	return (err_sys(e, "write %zu bytes", HEAD_BYTES + payload.n));
 }
 
@@ -306,7 +300,7 @@ echo_file_append(struct echo_file *f, uint64_t ring, uint64_t position, struct s
 {
 	struct head h = { .ring = ring, .position = position, .sequence = f->last + 1 };
 
-	if (record_write(f->fd, f->size, &h, payload, e) != 0) {
+	if (record_write(f->disk, f->handle, f->size, &h, payload, e) != 0) {
 		err_wrap(e, "echo file: append");
 		return (0);
 	}
@@ -321,19 +315,16 @@ echo_file_quarantine(struct echo_file *f, uint64_t ring, uint64_t position, stru
     struct err *e)
 {
 	struct head h = { .ring = ring, .position = position };
-	struct stat st;
-	int fd, rc;
+	int handle = open_or_create(f->disk, "quarantine"), rc;
+	uint64_t size;
 
-	if (f->dir == -1)
-		return (err_set(e, "quarantine: the store is one memory file"));
-	fd = openat(f->dir, "quarantine", O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
-	if (fd == -1)
+	if (handle == -1)
 		return (err_sys(e, "quarantine"));
-	if ((rc = fstat(fd, &st)) != 0)
+	if ((rc = disk_size(f->disk, handle, &size)) != 0)
 		err_sys(e, "quarantine");
-	else if ((rc = record_write(fd, (uint64_t)st.st_size, &h, payload, e)) != 0)
+	else if ((rc = record_write(f->disk, handle, size, &h, payload, e)) != 0)
 		err_wrap(e, "quarantine");
-	close(fd);
+	disk_close(f->disk, handle);
 	return (rc);
 }
 

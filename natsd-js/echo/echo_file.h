@@ -23,13 +23,14 @@
 #include "common/base/err.h"
 #include "common/base/str.h"
 
+struct disk;
 struct echo_file;
 
 /*
- * echo_file_open - store is a directory (the file `echo` in it) or itself the file; taken over.
+ * echo_file_open - the file `echo` of that disk, which is borrowed.
  * echo_file_recover - reads all records: marks and sequence.  0; -1.
  */
-struct echo_file *echo_file_open(int store, struct err *);
+struct echo_file *echo_file_open(struct disk *, struct err *);
 int echo_file_recover(struct echo_file *, struct err *);
 
 /* echo_file_mark - the highest position applied of this ring; false: none yet. */
@@ -44,8 +45,7 @@ uint64_t echo_file_append(struct echo_file *, uint64_t ring, uint64_t position, 
 
 /*
  * echo_file_quarantine - a request that has killed earlier lives is set aside, in the same format, in the
- * file `quarantine` beside the echo; nothing but an operator's hand removes it.  0; -1: the reason (a
- * store that is one memory file has no beside).
+ * file `quarantine` beside the echo; nothing but an operator's hand removes it.  0; -1.
  */
 int echo_file_quarantine(struct echo_file *, uint64_t ring, uint64_t position, struct str payload,
     struct err *);

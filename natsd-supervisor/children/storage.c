@@ -13,7 +13,6 @@
 #include "common/disk/disk.h"
 #include "common/message/ctl.h"
 #include "common/ring/shm.h"
-#include "common/sandbox/sandbox.h"
 #include "natsd-supervisor/children/memory_limit.h"
 #include "natsd-supervisor/children/store_dir.h"
 #include "natsd-supervisor/children/switching.h"
@@ -96,15 +95,12 @@ open_files(struct storage *st, const struct options *o, struct err *e)
 }
 
 static int
-open_memory(struct storage *st, bool for_echo, struct err *e)
+open_memory(struct storage *st, struct err *e)
 {
 	uint64_t limit = memory_limit(), room;
 
-	/* The echo of --dev-roles keeps files of its own there. */
-	if ((for_echo || volatile_make_shm(&st->memory, limit + STORE_OVERHEAD) != 0) &&
-	    volatile_make_dir(&st->memory, sandbox_user_id(ROLE_JS), sandbox_group_id(ROLE_JS), e) != 0)
+	if (volatile_make(&st->memory, limit + STORE_OVERHEAD, e) != 0)
 		return (-1);
-	log_debug("Volatile store: %s", volatile_text(&st->memory));
 	room = st->memory.room - MIN(st->memory.room, STORE_OVERHEAD);
 	st->default_max_memory = share(MIN(limit, room));
 	st->outbox = shm_make("natsd-outbox", HUB_KEPT_BYTES, e);
@@ -112,13 +108,13 @@ open_memory(struct storage *st, bool for_echo, struct err *e)
 }
 
 int
-storage_open(struct storage *st, const struct options *o, bool for_echo, struct err *e)
+storage_open(struct storage *st, const struct options *o, struct err *e)
 {
 	*st = STORAGE_CLOSED;
 	st->clustered = o->js_cluster_size > 0;
 	if (o->jetstream)
 		log_info("Starting JetStream");
-	if ((o->jetstream && open_files(st, o, e) != 0) || open_memory(st, for_echo, e) != 0) {
+	if ((o->jetstream && open_files(st, o, e) != 0) || open_memory(st, e) != 0) {
 		storage_close(st);
 		return (err_wrap(e, "Can't start JetStream"));
 	}
@@ -166,8 +162,8 @@ storage_resolve(const struct storage *st, struct options *o, struct err *e)
 		return (0);
 	if (o->js_max_memory > st->default_max_memory)
 		log_warn("max_memory_store is above the %lld MB that memory streams have room for in "
-		    "%s; lower it, or provide more memory there",
-		    (long long)(st->default_max_memory >> 20), volatile_text(&st->memory));
+		    "shared memory; lower it, or provide more memory there",
+		    (long long)(st->default_max_memory >> 20));
 	if (o->js_max_memory < 0)
 		o->js_max_memory = st->default_max_memory;
 	if (o->js_max_store < 0 || (st->files == -1 && !st->postponed))

@@ -28,7 +28,7 @@ struct storage {
 
 /* storage_open - for the configured options.  0; -1: the reason, and it is closed.  A full or failing disk is no
  * such reason: the directories are then postponed. */
-int storage_open(struct storage *, const struct options *, bool for_echo, struct err *);
+int storage_open(struct storage *, const struct options *, struct err *);
 
 /* storage_complete - before a program gets them, opens the directories that a failing disk has refused so far.
  * 0; -1.

@@ -6,5 +6,5 @@
 int
 main(void)
 {
-	return (role_attacker_main(&echo_role, echo_new()));
+	return (role_attacker_main(&echo_role, echo_new(NULL)));
 }

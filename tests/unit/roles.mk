@@ -10,17 +10,9 @@ tests_unit_common_test_sandbox_lookup_SOURCES = tests/unit/common/test_sandbox_l
 tests_unit_common_test_sandbox_lookup_LDADD = $(TEST_LIBS)
 TESTS += tests/unit/common/test_sandbox_lookup
 
-check_PROGRAMS += tests/unit/natsd-supervisor/test_volatile
-tests_unit_natsd_supervisor_test_volatile_SOURCES = tests/unit/natsd-supervisor/test_volatile.c \
-	natsd-supervisor/children/volatile.h natsd-supervisor/children/volatile.c \
-	natsd-supervisor/platform/memory_fs_linux.c
-tests_unit_natsd_supervisor_test_volatile_LDADD = $(TEST_LIBS)
-TESTS += tests/unit/natsd-supervisor/test_volatile
-
 check_PROGRAMS += tests/unit/natsd-supervisor/test_logqueue
 tests_unit_natsd_supervisor_test_logqueue_SOURCES = tests/unit/natsd-supervisor/test_logqueue.c \
 	natsd-supervisor/log/logqueue.c natsd-supervisor/chore/chore.c
-tests_unit_natsd_supervisor_test_logqueue_CFLAGS = $(AM_CFLAGS) $(CHECK_CFLAGS)
 tests_unit_natsd_supervisor_test_logqueue_LDADD = $(TEST_LIBS)
 TESTS += tests/unit/natsd-supervisor/test_logqueue
 

@@ -10,6 +10,7 @@ import json
 import os
 import re
 import shutil
+import struct
 import tempfile
 
 from harness import (Failure, Server, Skip, add, build_dir, equal, main, true,
@@ -179,13 +180,15 @@ def died_twice_faults_61(workers):
 
 
 def in_the_store(server, name):
-	"""What a file of the volatile store holds: the supervisor has its directory open."""
+	"""What a file of the volatile store holds; common/disk/disk_shm.h has the layout."""
 	fds = "/proc/%d/fd" % server.pid
 	for fd in os.listdir(fds):
-		path = os.path.join(fds, fd, name)
-		if os.path.isfile(path):
-			with open(path, "rb") as f:
-				return f.read()
+		if "natsd-memory-streams" not in os.path.realpath(os.path.join(fds, fd)):
+			continue
+		with open(os.path.join(fds, fd), "rb") as f:
+			for slot, (size, found) in enumerate(struct.iter_unpack("=Q16x64s40x", f.read(1 << 16))):
+				if found.rstrip(b"\0") == name.encode():
+					return os.pread(f.fileno(), size, slot << 32)
 	return b""
 
 

@@ -103,20 +103,20 @@ def small_shared_memory(server):
 
 
 @test(config=JS, start=False, http=True, natsd_only=True, args=("-D",))
-def memory_streams_in_a_directory(server):
-	"""A limit on file sizes rules out the memfd.  Memory streams reach their limit before the tmpfs is full."""
-	with_mounts(server, "mount -t tmpfs -o size=64m none /dev/shm; echo x >/dev/shm/other", "prlimit", "--fsize=4000000000")
+def memory_streams_in_chunks(server):
+	"""A limit on file sizes rules out a sparse object, as OpenBSD does.  The streams still have no file with a
+	name, and survive natsd-js."""
+	under(server, "prlimit", f"--fsize={2 << 30}")
 	server.start()
-	if "Volatile store: /dev/shm" not in server.log():
-		raise Skip("this machine has a larger tmpfs")
 	limit = page(server, "/jsz")["config"]["max_memory"]
-	true(35 << 20 < limit < 36 << 20, f"a limit of {limit}")
+	true(limit < 1536 << 20, f"a limit of {limit}")
 	with JetStream(server) as s:
-		s.stream("M", subjects=["M"], storage="memory")
-		while "error" not in (reply := s.publish("M", "x" * 30000)):
-			pass
-		used = page(server, "/jsz")["memory"]
-		true(used > 0.99 * limit, f"{reply} at {used} of {limit} bytes")
+		s.stream("M", storage="memory", max_bytes=10 << 20)
+		s.store(*["m.a"] * 1000, body="x" * 30000)
+		server.restart_role("js")
+		equal(s.get("M", 1000), b"x" * 30000)
+	held = {fd.resolve() for fd in Path(f"/proc/{server.pid}/fd").iterdir() if fd.is_dir()}
+	equal(held, {Path(server.dir, "data/natsd").resolve()})
 
 
 @test(workers=(2,), start=False, http=True, natsd_only=True)

@@ -7,6 +7,7 @@
 #include <fcntl.h>
 #include <ftw.h>
 #include <stdio.h>
+#include <sys/resource.h>
 #include <sys/wait.h>
 #include <signal.h>
 #include <string.h>
@@ -19,8 +20,8 @@
 #include "common/ring/shm_object.h"
 #include "tests/unit/unit.h"
 
-enum body { BODY_POSIX, BODY_MEMORY, BODY_FAULTY, BODY_SHM };
-static const enum body bodies[] = { BODY_POSIX, BODY_MEMORY, BODY_FAULTY, BODY_SHM };
+enum body { BODY_POSIX, BODY_MEMORY, BODY_FAULTY, BODY_SHM, BODY_CHUNKS };
+static const enum body bodies[] = { BODY_POSIX, BODY_MEMORY, BODY_FAULTY, BODY_SHM, BODY_CHUNKS };
 static const enum body locking[] = { BODY_POSIX, BODY_MEMORY, BODY_FAULTY };
 
 static struct disk *below;
@@ -36,22 +37,26 @@ remove_one(const char *name, const struct stat *st, int type, struct FTW *where)
 }
 
 static int
-shm_formatted(void)
+shm_formatted(bool in_chunks)
 {
 	int fd = shm_object_make("test", NULL);
+	struct rlimit before, limit;
 
-	return (disk_shm_format(fd, 1 << 20) == 0 ? fd : -1);
+	ck_assert_int_eq(getrlimit(RLIMIT_FSIZE, &before), 0);
+	limit = (struct rlimit){ in_chunks ? 1 << 30 : before.rlim_cur, before.rlim_max };
+	ck_assert_int_eq(setrlimit(RLIMIT_FSIZE, &limit), 0);
+	ck_assert_int_eq(disk_shm_format(fd, &(uint64_t){ 1 << 20 }), 0);
+	ck_assert_int_eq(setrlimit(RLIMIT_FSIZE, &before), 0);
+	return (fd);
 }
 
 static struct disk *
 body_open(enum body body)
 {
-	int fd = body == BODY_SHM ? shm_formatted() : -1;
-
-	if (fd != -1)
-		return (disk_shm(fd));
 	switch (body) {
-	case BODY_SHM: /* not on this system */
+	case BODY_SHM:
+	case BODY_CHUNKS:
+		return (disk_shm(shm_formatted(body == BODY_CHUNKS)));
 	case BODY_POSIX:
 		ck_assert_ptr_nonnull(mkdtemp(path));
 		return (disk_posix(open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC)));
@@ -377,10 +382,10 @@ replace_for_ever(int fd, int started)
 
 START_TEST(shared_memory_outlives_its_process)
 {
-	int fd = shm_formatted(), started[2];
+	int fd = shm_formatted(_i == 1), started[2];
 
 	ck_assert_int_eq(pipe(started), 0);
-	for (unsigned round = 0; fd != -1 && round < 100; round++) {
+	for (unsigned round = 0; round < 100; round++) {
 		pid_t pid = fork();
 		struct stat st;
 		struct disk *d;
@@ -397,7 +402,7 @@ START_TEST(shared_memory_outlives_its_process)
 		ck_assert_ptr_nonnull(bytes = disk_load(d, DISK_ROOT, "file", 10000, &n));
 		ck_assert_uint_eq(n, 100 * (bytes[0] + 1u));
 		ck_assert_uint_eq(bytes[n - 1], bytes[0]);
-		ck_assert(fstat(fd, &st) == 0 && st.st_blocks * 512 <= 7 * sysconf(_SC_PAGESIZE));
+		ck_assert(fstat(fd, &st) == 0 && st.st_blocks * 512 <= (_i == 1 ? 12 : 7) * sysconf(_SC_PAGESIZE));
 		free(bytes);
 		disk_free(d);
 	}
@@ -406,7 +411,7 @@ END_TEST
 
 START_TEST(shared_memory_tells_similar_names_apart)
 {
-	int fd = shm_formatted();
+	int fd = shm_formatted(false);
 	struct disk *d = fd == -1 ? NULL : disk_shm(fd);
 
 	for (char folder[] = "a"; d != NULL && folder[0] <= 'z'; folder[0]++) {
@@ -423,9 +428,61 @@ START_TEST(shared_memory_tells_similar_names_apart)
 }
 END_TEST
 
+/* One random change of one of four files.  Returns the result of its call. */
+static int
+change_at_random(struct disk *d, unsigned seed, const uint8_t *bytes)
+{
+	char name[] = { (char)('a' + rand_r(&seed) % 4), '\0' };
+	unsigned what = (unsigned)rand_r(&seed) % 8, at = (unsigned)rand_r(&seed) % 100000;
+	int h, result;
+
+	if (what == 0)
+		return (disk_unlink(d, DISK_ROOT, name));
+	if ((h = disk_open(d, DISK_ROOT, name, DISK_WRITE)) == -1)
+		h = disk_open(d, DISK_ROOT, name, DISK_CREATE);
+	result = what < 3 ? disk_truncate(d, h, at) :
+	    disk_write_all(d, h, bytes + at % 1000, (size_t)rand_r(&seed) % 50000, at);
+	disk_close(d, h);
+	return (result);
+}
+
+/* Used chunks come back with old bytes in them, unless the system can punch holes. */
+START_TEST(chunks_act_like_a_sparse_object)
+{
+	int fds[] = { shm_formatted(false), shm_formatted(true) };
+	static uint8_t bytes[51000], dirt[1 << 20];
+	struct stat st;
+
+	for (size_t i = 0; i < sizeof(bytes); i++)
+		bytes[i] = (uint8_t)(1 + i % 251);
+	memset(dirt, 0xee, sizeof(dirt));
+	ck_assert_int_eq(fstat(fds[1], &st), 0);
+	ck_assert_int_eq(pwrite(fds[1], dirt, sizeof(dirt), st.st_size), sizeof(dirt));
+	for (unsigned round = 0; round < 200; round++) {
+		struct disk *d[] = { disk_shm(dup(fds[0])), disk_shm(dup(fds[1])) };
+
+		for (unsigned seed = round * 5; seed < round * 5 + 5; seed++)
+			ck_assert_int_eq(change_at_random(d[0], seed, bytes), change_at_random(d[1], seed, bytes));
+		for (char name[] = "a"; name[0] <= 'd'; name[0]++) {
+			size_t n[2] = { 0 };
+			uint8_t *a = disk_load(d[0], DISK_ROOT, name, 1 << 20, &n[0]);
+			uint8_t *b = disk_load(d[1], DISK_ROOT, name, 1 << 20, &n[1]);
+
+			ck_assert((a == NULL) == (b == NULL) && n[0] == n[1]);
+			ck_assert(a == NULL || memcmp(a, b, n[0]) == 0);
+			free(a);
+			free(b);
+		}
+		disk_free(d[0]);
+		disk_free(d[1]);
+	}
+}
+END_TEST
+
 UNIT_MAIN("store_disk",
     tcase_add_test(tc, shared_memory_tells_similar_names_apart);
-    tcase_add_test(tc, shared_memory_outlives_its_process);
+    tcase_add_loop_test(tc, shared_memory_outlives_its_process, 0, 2);
+    tcase_add_test(tc, chunks_act_like_a_sparse_object);
     unit_rows(tc, files_and_directories, bodies);
     unit_rows(tc, vectors, bodies);
     unit_rows(tc, replaces_as_one, bodies);

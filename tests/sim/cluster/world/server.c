@@ -91,7 +91,7 @@ make_shared_memory(struct server *s)
 	need((s->rings = rings_new(1, roles, (uint32_t)s->options.ring_bytes, &err)) != NULL);
 	need((s->outbox = shm_make("outbox", HUB_KEPT_BYTES, &err)) != -1);
 	need((s->memory_store = shm_object_make("memory streams", &err)) != -1);
-	need(disk_shm_format(s->memory_store, 2 * MEMORY_BYTES) == 0);
+	need(disk_shm_format(s->memory_store, &(uint64_t){ 2 * MEMORY_BYTES }) == 0);
 }
 
 void
