@@ -8,6 +8,7 @@ Everything lies in one temporary directory that goes with the process.
 """
 
 import atexit
+import base64
 import hashlib
 import itertools
 import os
@@ -30,7 +31,8 @@ def _path(name):
 
 
 def _openssl(*args, text=None):
-	run = subprocess.run(["openssl", *args], input=text, capture_output=True, timeout=60)
+	env = dict(os.environ, SSL_CERT_FILE=os.devnull)  # reading the system's roots takes longer than the work
+	run = subprocess.run(["openssl", *args], input=text, capture_output=True, timeout=60, env=env)
 	if run.returncode != 0:
 		raise RuntimeError("openssl %s: %s" % (args[0], run.stderr.decode(errors="replace")))
 	return run.stdout
@@ -49,7 +51,7 @@ class Cert:
 		return hashlib.sha256(_openssl("pkey", "-pubin", "-outform", "DER", text=public)).hexdigest()
 
 	def sha256(self):
-		return hashlib.sha256(_openssl("x509", "-in", self.cert, "-outform", "DER")).hexdigest()
+		return hashlib.sha256(self.der()).hexdigest()
 
 	def with_chain(self, *others):
 		"""The same with other certificates behind it."""
@@ -61,7 +63,8 @@ class Cert:
 		return Cert(path, self.key)
 
 	def der(self):
-		return _openssl("x509", "-in", self.cert, "-outform", "DER")
+		with open(self.cert) as f:
+			return base64.b64decode(f.read().split("-----BEGIN CERTIFICATE-----")[1].split("-----")[0])
 
 
 def _key(kind, path):

@@ -29,16 +29,20 @@ def seconds(n):
 	return n * factor()
 
 
-def wait_until(predicate, what, timeout=10, every=0.002):
-	"""The predicate's first true value; Timeout when there is none in time."""
-	end = time.monotonic() + seconds(timeout)
+def wait_until(predicate, what, timeout=10, every=0.002, slowing_to=0):
+	"""The predicate's first true value; Timeout when there is none in time.
+
+	slowing_to: the pauses grow with the wait, up to so many seconds.  That suits a condition that lasts.
+	"""
+	begin = time.monotonic()
+	end = begin + seconds(timeout)
 	while True:
 		value = predicate()
 		if value:
 			return value
 		if time.monotonic() > end:
 			raise Timeout(f"waited {seconds(timeout):g} s in vain: {what}")
-		time.sleep(every)
+		time.sleep(max(every, min(slowing_to, (time.monotonic() - begin) / 10)))
 
 
 def equal(got, want, what=""):

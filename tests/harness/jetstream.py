@@ -115,7 +115,7 @@ class JetStream(Client):
 	def flush(self):
 		"""Messages that arrive ahead of the PONG are kept for their inboxes."""
 		early = super().flush()
-		self.buffer = early + self.buffer
+		self.buffer[:0] = early
 		return early
 
 	def receive(self):

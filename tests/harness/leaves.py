@@ -121,7 +121,7 @@ def raw_leaf(hub, user=None, **connect):
 class Dialled(RawLink):
 	def __init__(self, accepted):
 		self.socket, self.timeout = accepted, 10
-		self.auto_pong, self.buffer, self.eof = True, b"", False
+		self.auto_pong, self.buffer, self.eof = True, bytearray(), False
 
 	def send_info(self, **more):
 		info = {"server_id": "hub", "proto": 3, "headers": True, "client_id": 1, "nonce": "abc",

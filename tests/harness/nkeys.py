@@ -4,6 +4,7 @@ For tests only: neither fast nor safe against who measures it.
 """
 
 import base64
+import functools
 import hashlib
 
 P = 2 ** 255 - 19
@@ -38,18 +39,25 @@ def _add(p, q):
 	return (e * f % P, g * h % P, f * g % P, e * h % P)
 
 
-def _times(n, p):
+@functools.cache
+def _digit(value, place):
+	"""BASE times a hexadecimal digit, other than 0, at that place."""
+	if value > 1:
+		return _add(_digit(value - 1, place), _digit(1, place))
+	return _add(_digit(8, place - 1), _digit(8, place - 1)) if place else BASE
+
+
+def _base_times(n):
 	sum_ = (0, 1, 1, 0)
-	while n:
-		if n & 1:
-			sum_ = _add(sum_, p)
-		p = _add(p, p)
-		n >>= 1
+	for place in range(64):
+		_digit(1, place)  # in rising order, which keeps the recursion shallow
+		if value := n >> 4 * place & 15:
+			sum_ = _add(sum_, _digit(value, place))
 	return sum_
 
 
 def _bytes(p):
-	z = pow(p[2], P - 2, P)
+	z = pow(p[2], -1, P)
 	return (p[1] * z % P | (p[0] * z % P & 1) << 255).to_bytes(32, "little")
 
 
@@ -81,13 +89,13 @@ class Key:
 		scalar = int.from_bytes(digest[:32], "little")
 		self._scalar = scalar & (1 << 254) - 8 | 1 << 254
 		self._nonce = digest[32:]
-		self.raw = _bytes(_times(self._scalar, BASE))
+		self.raw = _bytes(_base_times(self._scalar))
 		self.public = text(prefix, self.raw)
 		self.seed = text(SEED | prefix >> 5, bytes([(prefix & 31) << 3]) + seed)
 
 	def sign(self, message):
 		r = _hash(self._nonce, message) % ORDER
-		point = _bytes(_times(r, BASE))
+		point = _bytes(_base_times(r))
 		k = _hash(point, self.raw, message) % ORDER
 		return point + ((r + k * self._scalar) % ORDER).to_bytes(32, "little")
 
@@ -105,7 +113,7 @@ if __name__ == "__main__":
 	digest = hashlib.sha512(seed).digest()
 	key._scalar = int.from_bytes(digest[:32], "little") & (1 << 254) - 8 | 1 << 254
 	key._nonce = digest[32:]
-	key.raw = _bytes(_times(key._scalar, BASE))
+	key.raw = _bytes(_base_times(key._scalar))
 	assert key.raw.hex() == "d75a980182b10ab7d54bfed3c964073a0ee172f3daa62325af021a68f707511a"
 	assert key.sign(b"").hex().startswith("e5564300c360ac729086e2cc806e828a84877f1eb8e5d974d873e0652249015")
 	print("ok")

@@ -21,12 +21,27 @@ def proc_stat(pid):
 		return None
 
 
+def _listed_children(pid):
+	try:
+		return {child for task in os.listdir(f"/proc/{pid}/task")
+		        for child in read_text(f"/proc/{pid}/task/{task}/children").split()}
+	except (FileNotFoundError, ProcessLookupError):
+		return set()
+
+
+def _possible_children(pid):
+	if not os.path.exists("/proc/thread-self/children"):
+		return filter(str.isdigit, os.listdir("/proc"))
+	listed = _listed_children(pid)
+	while listed != (listed := _listed_children(pid)):  # the kernel may skip one while another ends
+		pass
+	return sorted(listed, key=int)
+
+
 def children(pid):
 	"""Living processes whose parent is pid: {pid: program name}."""
 	found = {}
-	for entry in os.listdir("/proc"):
-		if not entry.isdigit():
-			continue
+	for entry in _possible_children(pid):
 		stat = proc_stat(int(entry))
 		if stat is None or int(stat[1]) != pid or stat[0] in "ZX":
 			continue

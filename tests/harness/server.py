@@ -131,7 +131,7 @@ class Server:
 			if self.peer and not text.endswith("}"):
 				return None  # nats-server's file may be seen half written; natsd's may not
 			return json.loads(text)
-		ports = wait_until(ready, "ports file", 30)
+		ports = wait_until(ready, "ports file", 30, slowing_to=0.02)
 		self.port = int(ports["nats"][0].rsplit(":", 1)[1])
 		if "monitoring" in ports:
 			self.http = int(ports["monitoring"][0].rsplit(":", 1)[1])
@@ -146,7 +146,7 @@ class Server:
 
 	def wait_log(self, text, timeout=10, count=1):
 		return wait_until(lambda: self.log().count(text) >= count,
-		                  "log line %r, %d times" % (text, count), timeout)
+		                  "log line %r, %d times" % (text, count), timeout, slowing_to=0.02)
 
 	def roles(self):
 		"""{"front": pid, ...} of the children that live now."""

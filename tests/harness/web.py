@@ -52,19 +52,23 @@ class Web:
 		return piece
 
 	def exactly(self, n):
+		pieces = []
 		while len(self.buffer) < n:
+			pieces.append(self.buffer)
+			n, self.buffer = n - len(self.buffer), b""
 			if not self.more():
-				raise Failure("closed %d bytes early" % (n - len(self.buffer)))
-		piece, self.buffer = self.buffer[:n], self.buffer[n:]
-		return piece
+				raise Failure("closed %d bytes early" % n)
+		pieces.append(self.buffer[:n])
+		self.buffer = self.buffer[n:]
+		return b"".join(pieces)
 
 	def chunked(self):
-		body = b""
+		chunks = []
 		while True:
 			n = int(self.until(b"\r\n"), 16)
-			body += self.exactly(n + 2)[:n]
+			chunks.append(self.exactly(n + 2)[:n])
 			if n == 0:
-				return body
+				return b"".join(chunks)
 
 	def answer(self, body=True):
 		head = self.until(b"\r\n\r\n").decode()[:-4]

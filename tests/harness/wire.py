@@ -11,6 +11,8 @@ from harness import Failure, Timeout, equal, seconds
 
 Msg = collections.namedtuple("Msg", "subject sid reply header payload")
 
+READ_BYTES = 1 << 16  # recv() allocates what it is asked for, and malloc maps larger blocks anew each time
+
 QUIET = {"verbose": False, "pedantic": False}
 HEADERS = {"verbose": False, "pedantic": False, "headers": True, "no_responders": True}
 
@@ -27,7 +29,7 @@ class Client:
 	def __init__(self, server, connect=None, timeout=10, auto_pong=True, info=True, rcvbuf=None):
 		self.timeout = timeout
 		self.auto_pong = auto_pong
-		self.buffer = b""
+		self.buffer = bytearray()
 		self.eof = False
 		self.sid = 0
 		local = isinstance(server, str)
@@ -133,7 +135,7 @@ class Client:
 			raise Failure("end of connection instead of %s; have %r" % (what, self.buffer[:400]))
 		self.socket.settimeout(left)
 		try:
-			data = self.socket.recv(1 << 20)
+			data = self.socket.recv(max(READ_BYTES, len(self.buffer)))
 		except socket.timeout:
 			return
 		except ConnectionResetError:
@@ -142,12 +144,18 @@ class Client:
 			self.eof = True
 		self.buffer += data
 
+	def _take(self, n, skip=0):
+		"""The first n bytes of the buffer, which loses `skip` more."""
+		taken = bytes(self.buffer[:n])
+		del self.buffer[:n + skip]
+		return taken
+
 	def _deadline(self, timeout=None):
 		return time.monotonic() + seconds(timeout or self.timeout)
 
 	def _skip_pings(self):
 		while self.auto_pong and self.buffer.startswith(b"PING\r\n"):
-			self.buffer = self.buffer[6:]
+			del self.buffer[:6]
 			self.send(b"PONG\r\n")
 
 	def line(self, timeout=None):
@@ -155,9 +163,8 @@ class Client:
 		end = self._deadline(timeout)
 		while True:
 			self._skip_pings()
-			if b"\r\n" in self.buffer:
-				line, self.buffer = self.buffer.split(b"\r\n", 1)
-				return line
+			if (at := self.buffer.find(b"\r\n")) >= 0:
+				return self._take(at, 2)
 			self._more(end, "line")
 
 	def read_info(self):
@@ -179,7 +186,7 @@ class Client:
 			if not want.startswith(self.buffer) and not b"PING\r\n".startswith(self.buffer):
 				break
 			self._more(end, repr(want[:200]))
-		got, self.buffer = self.buffer[:len(want)], self.buffer[len(want):]
+		got = self._take(len(want))
 		if got != want:
 			raise Failure("got  %r\nwant %r\nthen %r" % (got[:600], want[:600], self.buffer[:200]))
 
@@ -189,9 +196,9 @@ class Client:
 		pattern = re.compile(pattern.encode() if isinstance(pattern, str) else pattern, re.DOTALL)
 		while True:
 			self._skip_pings()
-			found = pattern.match(self.buffer)
+			found = pattern.match(bytes(self.buffer))
 			if found:
-				self.buffer = self.buffer[found.end():]
+				del self.buffer[:found.end()]
 				return found
 			self._more(end, "match of %r" % pattern.pattern)
 
@@ -203,8 +210,7 @@ class Client:
 			self._skip_pings()
 			at = self.buffer.find(mark, max(0, seen - len(mark)))
 			if at >= 0:
-				before, self.buffer = self.buffer[:at], self.buffer[at + len(mark):]
-				return before
+				return self._take(at, len(mark))
 			seen = len(self.buffer)
 			self._more(end, repr(mark))
 
@@ -226,7 +232,7 @@ class Client:
 		end = self._deadline(timeout)
 		while not self.eof:
 			self._more(end, "end of connection")
-		return self.buffer
+		return bytes(self.buffer)
 
 	def flush_events(self):
 		"""Like flush(), and behind the events and traces so far, which the server publishes in order with its replies.
@@ -242,16 +248,11 @@ class Client:
 		equal(self.flush(), b"", "expected nothing")
 
 	def bytes(self, n, timeout=None):
-		end = self._deadline(timeout)
-		pieces, have = [], 0
-		while have + len(self.buffer) < n:  # in pieces: each byte is copied once, however many come
-			have += len(self.buffer)
-			pieces.append(self.buffer)
-			self.buffer = b""
-			self._more(end, "%d bytes, but %d" % (n, have))
-		pieces.append(self.buffer[:n - have])
-		self.buffer = self.buffer[n - have:]
-		return b"".join(pieces)
+		if len(self.buffer) < n:
+			end = self._deadline(timeout)
+			while len(self.buffer) < n:
+				self._more(end, "%d bytes, but %d" % (n, len(self.buffer)))
+		return self._take(n)
 
 	def stream(self, n, timeout=None):
 		"""n bytes of messages none of which holds a PING, without those of the server among them."""
@@ -264,7 +265,7 @@ class Client:
 			if at == 0:
 				self._more(end, "%d bytes, but %d" % (n, have))
 				continue
-			piece, self.buffer = self.buffer[:at], self.buffer[at:]
+			piece = self._take(at)
 			if self.auto_pong and b"PING\r\n" in piece:
 				piece = piece.replace(b"PING\r\n", b"")
 				self.send(b"PONG\r\n")
@@ -298,7 +299,7 @@ class Accepted(Client):
 	"""A connection that the server made to a port of the test."""
 
 	def __init__(self, sock):
-		self.socket, self.timeout, self.auto_pong, self.buffer, self.eof = sock, 10, True, b"", False
+		self.socket, self.timeout, self.auto_pong, self.buffer, self.eof = sock, 10, True, bytearray(), False
 		sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
 
 	def tell(self, text):
@@ -308,9 +309,10 @@ class Accepted(Client):
 
 def parse_msgs(data):
 	"""All messages in what flush() returned; Failure on anything else but a PING of a server that had to wait."""
-	found = []
-	while data:
-		line, data = data.split(b"\r\n", 1)
+	found, at = [], 0
+	while at < len(data):
+		end = data.index(b"\r\n", at)
+		line, at = data[at:end], end + 2
 		if line == b"PING":
 			continue
 		words = line.split()
@@ -319,9 +321,9 @@ def parse_msgs(data):
 		size = int(words[-1])
 		header_size = int(words[-2]) if words[0] == b"HMSG" else 0
 		names = words[1:-2] if words[0] == b"HMSG" else words[1:-1]
-		equal(data[size:size + 2], b"\r\n", "end of message")
+		equal(data[at + size:at + size + 2], b"\r\n", "end of message")
 		found.append(Msg(names[0].decode(), names[1].decode(),
 		                 names[2].decode() if len(names) > 2 else None,
-		                 data[:header_size], data[header_size:size]))
-		data = data[size + 2:]
+		                 data[at:at + header_size], data[at + header_size:at + size]))
+		at += size + 2
 	return found

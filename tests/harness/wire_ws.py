@@ -76,7 +76,7 @@ class WsClient(Client):
 		if tls:
 			self.raw.socket = tls.wrap_socket(self.raw.socket, server_hostname="localhost")
 		self.socket, self.timeout = self.raw.socket, self.raw.timeout
-		self.auto_pong, self.buffer, self.eof, self.sid = True, b"", False, 0
+		self.auto_pong, self.buffer, self.eof, self.sid = True, bytearray(), False, 0
 		self.frames, self.controls, self.response = [], [], []
 		self.inflater = self.info = None
 		if upgrade:
