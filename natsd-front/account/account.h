@@ -33,6 +33,7 @@ struct account {
 	uint32_t id;
 	struct trie *trie;
 	_Atomic uint32_t conns; /* bound to it, of all workers */
+	_Atomic uint32_t leftovers; /* conn/throttle.h; they are not among those */
 	_Atomic int64_t subs_logged_ns; /* rate of "maximum subscriptions exceeded" in the log */
 	_Atomic uint64_t slow_minute; /* slow_event.c: second in which it began, slow consumers since */
 	_Atomic uint32_t leafs; /* the established leaf connections among those */

@@ -5,8 +5,14 @@
 #include <stdlib.h>
 
 #define DEBT_MAX_NS (NS_PER_S * 86400 * 3650) /* so that sums cannot overflow */
-#define PACE_LAG_NS (100 * NS_PER_MS)	      /* of its share that a late publisher may catch up on */
-#define PACE_STEP_MAX_NS NS_PER_S	      /* the other contenders may be gone by then */
+#define SPARE_TURNS 8			      /* by which one may lead while half of the burst is free */
+#define ROUND_NS (100 * NS_PER_MS)	      /* the cost of one turn of all contenders together */
+#define PLACE_MAX_NS NS_PER_MS		      /* of sleep, for each contender that is ahead */
+
+struct cost { /* of one message in one limit */
+	int64_t ns[RATE_UNITS];
+	int64_t largest_ns; /* which is what turns are measured in */
+};
 
 /* ---- the limits of a configuration ---- */
 
@@ -26,6 +32,7 @@ rate_limits_init(struct rate_limits *all, const char *option, struct err *e)
 		memcpy(l->per_second, all->rules.at[i].per_second, sizeof(l->per_second));
 		l->burst_ns = all->rules.at[i].burst_ns;
 		l->refs = 1;
+		(void)pthread_mutex_init(&l->lock, NULL);
 	}
 	return (0);
 }
@@ -33,8 +40,10 @@ rate_limits_init(struct rate_limits *all, const char *option, struct err *e)
 static void
 release(struct rate_limit *l)
 {
-	if (l != NULL && atomic_fetch_sub(&l->refs, 1) == 1)
-		free(l);
+	if (l == NULL || atomic_fetch_sub(&l->refs, 1) != 1)
+		return;
+	(void)pthread_mutex_destroy(&l->lock);
+	free(l);
 }
 
 void
@@ -70,7 +79,7 @@ rate_limits_find(const struct rate_limits *all, enum rate_kind kind, struct str 
 	return (r == NULL ? NULL : all->at[r - all->rules.at]);
 }
 
-/* ---- charging ---- */
+/* ---- costs ---- */
 
 static int64_t
 larger(int64_t a, int64_t b)
@@ -84,58 +93,245 @@ smaller(int64_t a, int64_t b)
 	return (a < b ? a : b);
 }
 
-/* Adds the cost; returns when all earlier messages are paid off. */
-static int64_t
-enqueue(_Atomic int64_t *paid_off, int64_t cost, int64_t now)
+static struct cost
+cost_of(const struct rate_limit *l, uint32_t bytes)
 {
-	int64_t was = atomic_load_explicit(paid_off, memory_order_relaxed), begin;
+	const int64_t amounts[RATE_UNITS] = { [RATE_MSGS] = 1, [RATE_BYTES] = bytes };
+	struct cost cost = { .largest_ns = 0 };
 
-	do {
-		begin = larger(was, now);
-	} while (!atomic_compare_exchange_weak_explicit(paid_off, &was, smaller(begin + cost, now + DEBT_MAX_NS),
-	    memory_order_relaxed, memory_order_relaxed));
-	return (begin);
-}
+	for (size_t unit = 0; unit < RATE_UNITS; unit++) {
+		int64_t rate = l->per_second[unit];
 
-/* Returns when the publisher's own share allows the message. */
-static int64_t
-pace(int64_t *paced, int64_t cost, uint32_t sharers, int64_t now)
-{
-	int64_t begin = larger(*paced, now - PACE_LAG_NS);
-
-	*paced = begin + smaller(smaller(cost, PACE_STEP_MAX_NS) * sharers, PACE_STEP_MAX_NS);
-	return (begin);
+		if (rate != 0)
+			cost.ns[unit] = smaller((amounts[unit] * NS_PER_S + rate - 1) / rate, DEBT_MAX_NS);
+		cost.largest_ns = larger(cost.largest_ns, cost.ns[unit]);
+	}
+	return (cost);
 }
 
 static int64_t
-charge(struct rate_share *s, enum rate_unit unit, int64_t amount, int64_t now)
+paid_off(const struct rate_limit *l, size_t unit)
+{
+	return (atomic_load_explicit(&l->paid_off_ns[unit], memory_order_relaxed));
+}
+
+static int64_t
+opens_at(const struct rate_limit *l)
+{
+	return (larger(paid_off(l, RATE_MSGS), paid_off(l, RATE_BYTES)) - l->burst_ns);
+}
+
+static bool
+leaves_half_free(const struct rate_limit *l, const struct cost *cost, int64_t now)
+{
+	for (size_t unit = 0; unit < RATE_UNITS; unit++)
+		if (larger(paid_off(l, unit) - now, 0) + cost->ns[unit] > l->burst_ns / 2)
+			return (false);
+	return (true);
+}
+
+static void
+charge(struct rate_limit *l, const struct cost *cost, int64_t now)
+{
+	for (size_t unit = 0; unit < RATE_UNITS; unit++) {
+		int64_t was = paid_off(l, unit);
+
+		while (cost->ns[unit] != 0 && !atomic_compare_exchange_weak_explicit(&l->paid_off_ns[unit],
+		    &was, larger(was, now) + cost->ns[unit], memory_order_relaxed, memory_order_relaxed))
+			continue;
+	}
+}
+
+/* ---- the queue; its limit is locked ---- */
+
+static int
+by_tag(const void *key, const struct tree_node *node)
+{
+	const struct rate_share *a = key, *b = (const struct rate_share *)node;
+
+	if (a->tag != b->tag)
+		return (a->tag < b->tag ? -1 : 1);
+	return ((a->arrival > b->arrival) - (a->arrival < b->arrival));
+}
+
+static int64_t
+tag_at(const struct rate_limit *l, size_t rank)
+{
+	return (((const struct rate_share *)tree_at(&l->queue, rank))->tag);
+}
+
+static void
+set_contends(struct rate_share *s, bool contends)
 {
 	struct rate_limit *l = s->limit;
-	int64_t rate = l->per_second[unit], cost, begin;
-	uint32_t sharers;
 
-	if (rate == 0)
-		return (now);
-	cost = (amount * NS_PER_S + rate - 1) / rate;
-	begin = enqueue(&l->paid_off_ns[unit], cost, now);
-	sharers = atomic_load_explicit(&l->contenders, memory_order_relaxed) + (s->contends ? 0 : 1);
-	if (sharers == 1 || begin - now <= l->burst_ns / 2)
-		return (begin - l->burst_ns);
-	return (larger(begin - l->burst_ns, pace(&s->paced_ns[unit], cost, sharers, now)));
+	if (contends && !s->contends) {
+		s->arrival = ++l->arrivals;
+		tree_add(&l->queue, &s->node, s, by_tag);
+	} else if (!contends && s->contends) {
+		tree_remove(&l->queue, s, by_tag);
+	}
+	s->contends = contends;
+	atomic_store_explicit(&l->contenders, (uint32_t)tree_count(&l->queue), memory_order_relaxed);
 }
 
-struct mono
-rate_charge(struct rate_share *s, uint32_t bytes, struct mono now)
+/* Who has not contended has saved nothing up.  An open limit without contenders forgets all leads. */
+static void
+catch_up(struct rate_share *s, int64_t now)
 {
-	return ((struct mono){ larger(charge(s, RATE_MSGS, 1, now.ns), charge(s, RATE_BYTES, bytes, now.ns)) });
+	struct rate_limit *l = s->limit;
+	size_t n = tree_count(&l->queue);
+
+	if (n > 0)
+		l->entry_tag = smaller(larger(l->entry_tag, tag_at(l, 0)), tag_at(l, n - 1));
+	else if (opens_at(l) <= now)
+		l->entry_tag = l->highest_tag;
+	if (!s->contends)
+		s->tag = larger(s->tag, l->entry_tag);
+}
+
+static int64_t
+per_contender(const struct rate_limit *l, int64_t ns)
+{
+	int64_t n = (int64_t)tree_count(&l->queue);
+
+	return (n > 1 ? ns / n : ns);
+}
+
+/* Timers are coarse, so a turn is long enough for a round of all to outlast a few ticks. */
+static int64_t
+turn_ns(const struct rate_limit *l)
+{
+	return (per_contender(l, ROUND_NS));
+}
+
+static bool
+may_pass(struct rate_share *s, const struct cost *cost, int64_t now)
+{
+	const struct rate_limit *l = s->limit;
+	const struct rate_share *head;
+
+	catch_up(s, now);
+	if (opens_at(l) > now)
+		return (false);
+	if ((head = (const struct rate_share *)tree_at(&l->queue, 0)) == NULL)
+		return (true);
+	if (!leaves_half_free(l, cost, now))
+		return (s->tag - head->tag <= turn_ns(l));
+	return (s->tag - head->tag <= SPARE_TURNS * turn_ns(l) || head->waits_elsewhere);
+}
+
+static void
+join(struct rate_share *s)
+{
+	set_contends(s, true);
+	s->leaves_at = (struct mono){ 0 };
+}
+
+/* Returns when to try again.  Those ahead may leave at any time, so the guess is an early one. */
+static struct mono
+wait_in_queue(struct rate_share *s, const struct cost *cost, int64_t now)
+{
+	const struct rate_limit *l = s->limit;
+	int64_t ahead, each;
+
+	join(s);
+	ahead = (int64_t)tree_rank(&l->queue, s, by_tag, false);
+	each = smaller(larger(cost->largest_ns / 2, turn_ns(l) / 8), PLACE_MAX_NS);
+	return ((struct mono){ larger(opens_at(l), now + 1) + ahead * each });
+}
+
+/* The entry tag follows the mean of the contenders, so that newcomers cannot starve them. */
+static void
+advance(struct rate_share *s, const struct cost *cost, int64_t now)
+{
+	struct rate_limit *l = s->limit;
+	bool contends = s->contends;
+
+	if (contends) {
+		l->entry_tag += per_contender(l, cost->largest_ns);
+		if (s->leaves_at.ns == 0)
+			s->leaves_at.ns = now + RATE_LINGER_NS;
+		set_contends(s, false);
+	}
+	s->tag += cost->largest_ns;
+	l->highest_tag = larger(l->highest_tag, s->tag);
+	if (contends && now < s->leaves_at.ns)
+		set_contends(s, true);
+}
+
+/* ---- publishers ---- */
+
+static void
+leave(struct rate_share *s)
+{
+	if (s->limit == NULL || !s->contends)
+		return;
+	pthread_mutex_lock(&s->limit->lock);
+	set_contends(s, false);
+	pthread_mutex_unlock(&s->limit->lock);
 }
 
 void
-rate_contend(struct rate_share *s, bool contends)
+rate_set_limit(struct rate_publisher *p, enum rate_kind kind, struct rate_limit *limit)
 {
-	if (contends && !s->contends)
-		atomic_fetch_add_explicit(&s->limit->contenders, 1, memory_order_relaxed);
-	else if (!contends && s->contends)
-		atomic_fetch_sub_explicit(&s->limit->contenders, 1, memory_order_relaxed);
-	s->contends = contends;
+	leave(&p->shares[kind]);
+	p->shares[kind] = (struct rate_share){ .limit = limit };
+}
+
+/* A publisher keeps its user's turn while it waits for its account's, or it might never have both. */
+bool
+rate_admit(struct rate_publisher *p, uint32_t bytes, struct mono now, struct mono *retry)
+{
+	struct cost costs[RATE_KINDS];
+	bool locked[RATE_KINDS] = { false }, passes = true;
+
+	for (enum rate_kind kind = 0; kind < RATE_KINDS; kind++) {
+		struct rate_share *s = &p->shares[kind];
+
+		if (s->limit == NULL || !passes) {
+			leave(s);
+			continue;
+		}
+		costs[kind] = cost_of(s->limit, bytes);
+		if (!s->contends && leaves_half_free(s->limit, &costs[kind], now.ns))
+			continue;
+		pthread_mutex_lock(&s->limit->lock);
+		locked[kind] = true;
+		if (!(passes = may_pass(s, &costs[kind], now.ns))) {
+			*retry = wait_in_queue(s, &costs[kind], now.ns);
+			p->holder = kind;
+		}
+	}
+	for (enum rate_kind kind = 0; kind < RATE_KINDS; kind++) {
+		struct rate_share *s = &p->shares[kind];
+
+		if (s->limit == NULL)
+			continue;
+		if (passes)
+			charge(s->limit, &costs[kind], now.ns);
+		if (!locked[kind])
+			continue;
+		if (passes)
+			advance(s, &costs[kind], now.ns);
+		s->waits_elsewhere = !passes && p->holder != kind;
+		if (s->waits_elsewhere && !leaves_half_free(s->limit, &costs[kind], now.ns))
+			join(s);
+		pthread_mutex_unlock(&s->limit->lock);
+	}
+	return (passes);
+}
+
+struct mono
+rate_rest(struct rate_publisher *p, struct mono now)
+{
+	struct mono next = { 0 };
+
+	for (struct rate_share *s = p->shares; s < p->shares + RATE_KINDS; s++) {
+		if (!mono_before(now, s->leaves_at))
+			leave(s);
+		else if (s->contends && (next.ns == 0 || mono_before(s->leaves_at, next)))
+			next = s->leaves_at;
+	}
+	return (next);
 }

@@ -1,31 +1,46 @@
 /*
- * rate_limit - the limits of natsd.rate_limits at run time, and their arithmetic.  It has no clock and
- * knows no connection.  All workers charge the same limit, without a lock.
+ * rate_limit - the limits of natsd.rate_limits at run time, and the order in which publishers pass
+ * them.  It has no clock and knows no connection.  All workers use the same limit.
  *
- * A message costs time: 1 / msgs, and its size / bytes.  For each unit a limit keeps the time at which
- * all messages so far are paid off (GCRA).  A message is charged once, and may pass when those before
- * it are paid off except for the burst.  So waiting publishers form a queue, each knows its own time,
- * and a message of any size passes.
+ * A message costs time: 1 / msgs, and its size / bytes.  For each unit a limit keeps the time at
+ * which the messages that have passed are paid off (GCRA).  The limit is open while that time is at
+ * most the burst ahead.  A message passes when all limits of its publisher allow it, and is charged
+ * to all of them at that moment.  So a message of any size passes, and one that waits costs nothing.
  *
- * Timers are coarse, and the first publisher to wake would take all that has become free since the
- * last tick.  So while n publishers contend, each is also paced to 1/n of the rate.  Pacing ends when
- * half of the burst is free, so a share that one of them leaves goes to the others.
+ * A publisher that a limit holds becomes one of its contenders.  They take turns by virtual time:
+ * each has a tag, which grows by the cost of its messages, and those with the lowest tags are in
+ * turn.  A publisher that its user's limit holds is no contender for its account's.
+ *
+ * For a message that leaves half of the burst free, a contender may be several turns ahead, so that
+ * one whose timer is late wastes nothing, and any number ahead of one that waits for its account.
+ * Any other publisher then needs neither a turn nor a lock.
  */
 #ifndef FRONT_ACCOUNT_RATE_LIMIT_H
 #define FRONT_ACCOUNT_RATE_LIMIT_H
 
+#include <pthread.h>
 #include <stdatomic.h>
 #include <stdbool.h>
 
+#include "common/base/tree.h"
 #include "common/options/rate_rule.h"
+
+/* After a wait, a publisher stays a contender for so long, since more input may be in its socket. */
+#define RATE_LINGER_NS (40 * NS_PER_MS)
 
 struct rate_limit {
 	int64_t per_second[RATE_UNITS]; /* these two as in its rule */
 	int64_t burst_ns;
 	_Atomic int64_t paid_off_ns[RATE_UNITS]; /* monotonic clock */
-	_Atomic uint32_t contenders;
-	_Atomic uint32_t refs;	  /* generations of the settings that have it */
-	_Atomic uint64_t held_us; /* of all publishers */
+	_Atomic uint32_t contenders;		 /* the size of the queue */
+	_Atomic uint32_t refs;			 /* generations of the settings that have it */
+	_Atomic uint64_t held_us;		 /* of all publishers */
+
+	pthread_mutex_t lock; /* of the rest; a user's limit is locked before an account's */
+	struct tree queue;    /* of struct rate_share, by tag and arrival */
+	int64_t entry_tag;    /* the lowest that a new contender gets */
+	int64_t highest_tag;
+	uint64_t arrivals;
 };
 
 struct rate_limits { /* of one generation of the settings */
@@ -33,10 +48,19 @@ struct rate_limits { /* of one generation of the settings */
 	struct rate_limit **at; /* [rules.n] */
 };
 
-struct rate_share { /* one publisher's part in a limit; starts zeroed */
-	struct rate_limit *limit;
-	int64_t paced_ns[RATE_UNITS];
+struct rate_share { /* one publisher's part in a limit */
+	struct tree_node node;
+	struct rate_limit *limit; /* NULL: there is none of this kind */
+	int64_t tag;
+	uint64_t arrival;
+	struct mono leaves_at; /* of a contender; 0: its message is still waiting */
 	bool contends;
+	bool waits_elsewhere; /* it has its turn here, and the other limit holds it */
+};
+
+struct rate_publisher { /* starts zeroed; one thread at a time */
+	struct rate_share shares[RATE_KINDS];
+	enum rate_kind holder; /* the limit that has held it last */
 };
 
 /* rate_limits_init - borrows from the option's text.  0; -1: the reason.  Free it either way. */
@@ -49,10 +73,15 @@ void rate_limits_inherit(struct rate_limits *, const struct rate_limits *old);
 /* rate_limits_find - NULL: there is none. */
 struct rate_limit *rate_limits_find(const struct rate_limits *, enum rate_kind, struct str name);
 
-/* rate_charge - for one message; returns when it may pass, which may be in the past. */
-struct mono rate_charge(struct rate_share *, uint32_t bytes, struct mono now);
+/* rate_set_limit - replaces one of the publisher's limits.  Set both to NULL before freeing it. */
+void rate_set_limit(struct rate_publisher *, enum rate_kind, struct rate_limit *);
 
-/* rate_contend - whether the publisher wants more than it gets.  False before the share is dropped. */
-void rate_contend(struct rate_share *, bool);
+/* rate_admit - true: the message is charged and passes.  False: it must be offered again at *retry,
+ * since other publishers may be waiting for this one to take its turn. */
+bool rate_admit(struct rate_publisher *, uint32_t bytes, struct mono now, struct mono *retry);
+
+/* rate_rest - for a publisher whose last message has passed: it stops contending where
+ * RATE_LINGER_NS is over.  Returns when to call this again; 0: it is no contender. */
+struct mono rate_rest(struct rate_publisher *, struct mono now);
 
 #endif

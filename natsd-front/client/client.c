@@ -158,7 +158,7 @@ op_sub(void *ctx, struct str subject, struct str queue, struct str sid)
 
 	trace_args(c, "SUB", subject.p, sid.p);
 	client_active(c);
-	if (!client_may_subscribe(c, subject, queue, sid))
+	if ((c->flags & CONN_LEFTOVER) != 0 || !client_may_subscribe(c, subject, queue, sid))
 		return (client_next_sub(c));
 	if (sub_map_find(&c->subs, sid) != NULL) {
 		conn_ok(c);
@@ -459,6 +459,7 @@ const struct conn_kind client_kind = {
 	.slow = client_slow,
 	.permit_moved = client_permit_moved,
 	.reloaded = client_settings,
+	.peer_closed = client_drop_subs,
 	.lame_duck = client_lame_duck,
 	.end = client_end,
 };

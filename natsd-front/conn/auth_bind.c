@@ -57,6 +57,7 @@ point_at(struct conn *c, const struct account_settings *to, const struct auth_us
 {
 	c->limits = to;
 	if (c->account != to->account) {
+		throttle_leave_account(c);
 		if (c->account != NULL)
 			tally_leave(c);
 		c->account = to->account;
@@ -130,6 +131,10 @@ auth_bind_to(struct conn *c, const struct account_settings *to, const struct aut
 
 	auth_unbind(c);
 	point_at(c, to, u);
+	if ((c->flags & CONN_LEFTOVER) != 0) {
+		throttle_bind(c);
+		return (c->state != CONN_CLOSING);
+	}
 	others = atomic_fetch_add_explicit(&to->account->conns, 1, memory_order_relaxed);
 	c->flags |= CONN_COUNTED;
 	if (to->max_conns >= 0 && others + to->account->remote_conns >= to->max_conns &&

@@ -176,20 +176,36 @@ conn_on_event(evutil_socket_t fd, short what, void *arg)
 		opening_input(c);
 }
 
+static void
+conn_on_arrival(evutil_socket_t fd, short what, void *arg)
+{
+	struct conn *c = arg;
+
+	(void)fd;
+	(void)what;
+	c->worker->hooks->enter(c->worker);
+	c->worker->worked = true;
+	if (throttle_watches(c))
+		throttle_check_peer(c);
+}
+
+/* A connection that waits to write needs no watching, since the peer's close makes the write fail. */
 void
 conn_arm(struct conn *c)
 {
 	bool reads = (c->state == CONN_OPEN && c->paused == 0) ||
 	    (c->state == CONN_OPENING && opening_reads(c));
 	bool writes = c->waits_write && conn_unwritten(c);
-	short want = (short)(EV_PERSIST | (reads ? EV_READ : 0) | (writes ? EV_WRITE : 0));
+	bool watches = !writes && throttle_watches(c);
+	short want = (short)(EV_PERSIST | (reads ? EV_READ : 0) | (writes ? EV_WRITE : 0) |
+	    (watches ? EV_READ | EV_ET : 0));
 
 	if (event_initialized(&c->ev)) {
 		if (event_get_events(&c->ev) == want && event_pending(&c->ev, want, NULL) != 0)
 			return;
 		event_del(&c->ev);
 	}
-	event_assign(&c->ev, c->worker->base, c->fd, want, conn_on_event, c);
+	event_assign(&c->ev, c->worker->base, c->fd, want, watches ? conn_on_arrival : conn_on_event, c);
 	if (want != EV_PERSIST && event_add(&c->ev, NULL) != 0)
 		conn_no_memory(c, REASON_READ_ERROR, "its events");
 }

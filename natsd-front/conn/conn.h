@@ -76,6 +76,7 @@ enum conn_flag {
 	CONN_TLS_FIRST = 1u << 20, /* it came before INFO */
 	CONN_TLS_OVER = 1u << 21,  /* the client said that it ends */
 	CONN_TRACED = 1u << 22,	   /* though others may not be (trace_this) */
+	CONN_LEFTOVER = 1u << 23,  /* its peer has closed, and its input waits (throttle.h) */
 	CONN_FLUSH_LAST = 1u << 28, /* in a turn, after the others */
 	CONN_SERVER = 1u << 12,	   /* its handle is one of worker->server_conns */
 };

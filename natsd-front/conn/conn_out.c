@@ -238,7 +238,7 @@ conn_write_failed(struct conn *c)
 		conn_forget_output(c);
 		return;
 	}
-	if ((errno == EPIPE || errno == ECONNRESET) && throttle_peer_closed(c)) {
+	if ((errno == EPIPE || errno == ECONNRESET) && throttle_write_failed(c)) {
 		conn_forget_output(c);
 		if ((c->flags & CONN_GATED) != 0)
 			conn_gate_opens(c);

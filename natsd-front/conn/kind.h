@@ -48,6 +48,7 @@ struct conn_kind {
 	void (*slow)(struct conn *); /* it was counted as a slow consumer */
 	void (*permit_moved)(struct conn *, const struct permit *from);
 	void (*reloaded)(struct conn *);
+	void (*peer_closed)(struct conn *); /* of a client: it has become a leftover (throttle.h) */
 	void (*lame_duck)(struct conn *);
 	void (*end)(struct conn *); /* it is closed; account, user and counters are still valid */
 };

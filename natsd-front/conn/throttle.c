@@ -2,95 +2,70 @@
 
 #include "natsd-front/conn/throttle.h"
 
+#include <poll.h>
 #include <stdlib.h>
 
 #include "natsd-front/account/rate_limit.h"
 #include "natsd-front/conn/auth.h"
+#include "natsd-front/conn/auth_bind.h"
 #include "natsd-front/conn/auth_jwt.h"
 
-#define CONTEND_MS (2 * WHEEL_TICK_MS) /* after a hold, for so long it counts as a contender */
-
-struct throttle_part { /* for one limit */
-	struct rate_share share; /* its limit is NULL if there is none of this kind */
-	bool charged;		 /* for the next message, */
-	struct mono allowed;	 /* which may pass then */
-};
+#ifndef POLLRDHUP
+#define POLLRDHUP 0 /* then only a reset is noticed, which the next write brings about */
+#endif
 
 struct throttle {
-	struct throttle_part parts[RATE_KINDS];
-	struct mono wake;     /* end of the hold, or of contending; 0: neither */
-	struct mono held_at;  /* start of the hold; 0: it is not held */
-	struct mono released; /* end of the last one; 0: there was none */
+	struct rate_publisher publisher;
+	uint32_t bytes; /* of the message that is held */
+	bool admitted;	/* the next message has been charged */
+	bool write_failed;
+	struct mono wake;     /* the next attempt, or the end of contending; 0: neither */
+	struct mono held_at;  /* start of the wait for that attempt; 0: it is not held */
+	struct mono released; /* end of the last wait; 0: there was none */
 	int64_t held_ns;
-	bool peer_closed;
 };
 
 /* ---- holding ---- */
 
 static void
-hold(struct conn *c, struct mono until)
+end_wait(struct conn *c)
 {
 	struct throttle *t = c->throttle;
+	struct rate_limit *holder = t->publisher.shares[t->publisher.holder].limit;
+	int64_t ns = mono_diff_ns(c->worker->now, t->held_at);
 
-	t->held_at = c->worker->now;
-	t->wake = until;
-	for (struct throttle_part *p = t->parts; p < t->parts + RATE_KINDS; p++)
-		rate_contend(&p->share, mono_before(t->held_at, p->allowed));
-	conn_pause(c, CONN_PAUSE_RATE, (struct mono){ 0 });
-	conn_set_timer(c);
-}
-
-static void
-release(struct conn *c)
-{
-	struct throttle *t = c->throttle;
-	struct mono now = c->worker->now;
-	int64_t ns = mono_diff_ns(now, t->held_at);
-
-	if (t->held_at.ns == 0)
-		return;
-	for (struct throttle_part *p = t->parts; p < t->parts + RATE_KINDS; p++)
-		if (p->share.contends)
-			atomic_fetch_add_explicit(&p->share.limit->held_us, (uint64_t)(ns / NS_PER_US),
-			    memory_order_relaxed);
+	atomic_fetch_add_explicit(&holder->held_us, (uint64_t)(ns / NS_PER_US), memory_order_relaxed);
 	t->held_ns += ns;
 	t->held_at = (struct mono){ 0 };
-	t->released = c->active_in = now;
-	t->wake = mono_add_ms(now, CONTEND_MS);
-	conn_resume(c, CONN_PAUSE_RATE);
+	t->released = c->active_in = c->worker->now;
 }
 
-static void
-stop_contending(struct throttle *t)
+/* The caller sets the connection's timer. */
+static bool
+attempt(struct conn *c)
 {
-	for (struct throttle_part *p = t->parts; p < t->parts + RATE_KINDS; p++)
-		rate_contend(&p->share, false);
-	t->wake = (struct mono){ 0 };
-}
+	struct throttle *t = c->throttle;
 
-static void
-set_charged(struct throttle *t, bool charged)
-{
-	for (struct throttle_part *p = t->parts; p < t->parts + RATE_KINDS; p++)
-		p->charged = charged;
+	if (rate_admit(&t->publisher, t->bytes, c->worker->now, &t->wake))
+		return (true);
+	t->held_at = c->worker->now;
+	return (false);
 }
 
 bool
 throttle_admit(struct conn *c, uint32_t bytes)
 {
 	struct throttle *t = c->throttle;
-	struct mono now = c->worker->now, until = now;
 
-	for (struct throttle_part *p = t->parts; p < t->parts + RATE_KINDS; p++) {
-		if (p->share.limit != NULL && !p->charged)
-			p->allowed = rate_charge(&p->share, bytes, now);
-		if (mono_before(until, p->allowed))
-			until = p->allowed;
-	}
-	set_charged(t, until.ns != now.ns);
-	if (until.ns == now.ns)
+	if (t->admitted) {
+		t->admitted = false;
 		return (true);
-	hold(c, until);
+	}
+	t->bytes = bytes;
+	if (attempt(c))
+		return (true);
+	conn_pause(c, CONN_PAUSE_RATE, (struct mono){ 0 });
+	conn_set_timer(c);
 	return (false);
 }
 
@@ -98,7 +73,69 @@ void
 throttle_defer(struct conn *c)
 {
 	if (c->throttle != NULL)
-		set_charged(c->throttle, true);
+		c->throttle->admitted = true;
+}
+
+/* ---- a peer that has closed ---- */
+
+static void
+count_leftover(struct conn *c, bool counts)
+{
+	struct worker *w = c->worker;
+
+	if (counts == ((c->flags & CONN_LEFTOVER) != 0))
+		return;
+	c->flags ^= CONN_LEFTOVER;
+	if (counts) {
+		c->account->leftovers++;
+		w->shared->pub[w->index].leftovers++;
+	} else {
+		c->account->leftovers--;
+		w->shared->pub[w->index].leftovers--;
+	}
+}
+
+static void
+become_leftover(struct conn *c)
+{
+	if ((c->flags & CONN_LEFTOVER) != 0 || c->state == CONN_CLOSING)
+		return;
+	if (c->account->leftovers >= THROTTLE_LEFTOVERS_MAX) {
+		conn_log_seldom(c, LOG_LVL_WARN, "Discarding the unread input of a closed connection: "
+		    "%u others are waiting for their rate limit", THROTTLE_LEFTOVERS_MAX);
+		conn_close(c, REASON_CLIENT_CLOSED);
+		return;
+	}
+	count_leftover(c, true);
+	auth_unbind(c);
+	c->kind->peer_closed(c);
+	conn_arm(c);
+}
+
+void
+throttle_leave_account(struct conn *c)
+{
+	count_leftover(c, false);
+}
+
+void
+throttle_check_peer(struct conn *c)
+{
+	struct pollfd socket = { .fd = c->fd, .events = POLLRDHUP };
+
+	if (poll(&socket, 1, 0) == 1)
+		become_leftover(c);
+}
+
+/* The write may be part of a delivery, which needs the subscriptions to stay. */
+bool
+throttle_write_failed(struct conn *c)
+{
+	if (!throttle_held_within(c, INT64_MAX))
+		return (false);
+	c->throttle->write_failed = true;
+	conn_set_timer(c);
+	return (true);
 }
 
 /* ---- its timer ---- */
@@ -106,16 +143,11 @@ throttle_defer(struct conn *c)
 struct mono
 throttle_wake(const struct conn *c)
 {
-	return (c->throttle == NULL ? (struct mono){ 0 } : c->throttle->wake);
-}
+	const struct throttle *t = c->throttle;
 
-/* Queue groups would go on choosing a member that is gone.  Removing one may move another. */
-static void
-drop_subs(struct conn *c)
-{
-	for (uint32_t i = 0; c->subs.used != 0; i = (i + 1) & (c->subs.size - 1))
-		if (c->subs.at[i] != NULL)
-			c->kind->drop_sub(c, c->subs.at[i]);
+	if (t == NULL)
+		return ((struct mono){ 0 });
+	return (t->write_failed && (c->flags & CONN_LEFTOVER) == 0 ? c->worker->now : t->wake);
 }
 
 void
@@ -123,14 +155,17 @@ throttle_on_timer(struct conn *c)
 {
 	struct throttle *t = c->throttle;
 
-	if (!throttle_is_behind(c) || mono_before(c->worker->now, t->wake))
+	if (t != NULL && t->write_failed)
+		become_leftover(c);
+	if (c->state == CONN_CLOSING || !throttle_is_behind(c) || mono_before(c->worker->now, t->wake))
 		return;
-	if (t->peer_closed && c->kind->drop_sub != NULL)
-		drop_subs(c);
-	if (t->held_at.ns != 0)
-		release(c);
-	else
-		stop_contending(t);
+	if (t->held_at.ns != 0) {
+		end_wait(c);
+		if (!(t->admitted = attempt(c)))
+			return;
+		conn_resume(c, CONN_PAUSE_RATE);
+	}
+	t->wake = rate_rest(&t->publisher, c->worker->now);
 }
 
 /* ---- which limits ---- */
@@ -145,19 +180,34 @@ user_name(const struct conn *c)
 	return (c->user != NULL ? c->user->name : conn_listener(c)->auth.user);
 }
 
-/* A message that waits keeps its place in the queue of a limit that stays. */
+/* A message that waits is offered again, and keeps its place in the queue of a limit that stays. */
 static void
 set_limit(struct conn *c, enum rate_kind kind, struct rate_limit *limit)
 {
-	struct throttle_part *p = &c->throttle->parts[kind];
+	struct throttle *t = c->throttle;
 
-	if (p->share.limit == limit)
+	if (t->publisher.shares[kind].limit == limit)
 		return;
-	release(c);
-	rate_contend(&p->share, false);
-	*p = (struct throttle_part){ .share.limit = limit };
-	if (c->throttle->wake.ns != 0)
+	if (t->held_at.ns != 0) {
+		end_wait(c);
+		conn_resume(c, CONN_PAUSE_RATE);
+	}
+	rate_set_limit(&t->publisher, kind, limit);
+	if (t->wake.ns != 0) {
+		t->wake = mono_add_ns(c->worker->now, RATE_LINGER_NS);
 		conn_set_timer(c);
+	}
+}
+
+static void
+drop_limits(struct conn *c)
+{
+	if (c->throttle == NULL)
+		return;
+	set_limit(c, RATE_USER, NULL);
+	set_limit(c, RATE_ACCOUNT, NULL);
+	free(c->throttle);
+	c->throttle = NULL;
 }
 
 void
@@ -171,7 +221,7 @@ throttle_bind(struct conn *c)
 		of_account = rate_limits_find(all, RATE_ACCOUNT, str_of(c->account->name));
 	}
 	if (of_user == NULL && of_account == NULL) {
-		throttle_end(c);
+		drop_limits(c);
 		return;
 	}
 	if (c->throttle == NULL && (c->throttle = calloc(1, sizeof(*c->throttle))) == NULL) {
@@ -185,12 +235,8 @@ throttle_bind(struct conn *c)
 void
 throttle_end(struct conn *c)
 {
-	if (c->throttle == NULL)
-		return;
-	release(c);
-	stop_contending(c->throttle);
-	free(c->throttle);
-	c->throttle = NULL;
+	drop_limits(c);
+	count_leftover(c, false);
 }
 
 /* ---- for others ---- */
@@ -198,7 +244,7 @@ throttle_end(struct conn *c)
 bool
 throttle_is_behind(const struct conn *c)
 {
-	return (throttle_wake(c).ns != 0);
+	return (c->throttle != NULL && c->throttle->wake.ns != 0);
 }
 
 bool
@@ -208,15 +254,6 @@ throttle_held_within(const struct conn *c, int64_t ns)
 
 	return (t != NULL && (t->held_at.ns != 0 ||
 	    (t->released.ns != 0 && mono_diff_ns(c->worker->now, t->released) < ns)));
-}
-
-bool
-throttle_peer_closed(struct conn *c)
-{
-	if (!throttle_held_within(c, INT64_MAX))
-		return (false);
-	c->throttle->peer_closed = true;
-	return (true);
 }
 
 struct throttle_report

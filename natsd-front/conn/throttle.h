@@ -4,11 +4,17 @@
  * Only a connection with a limit has a struct throttle.  A message that comes too early stays in its
  * input; the connection is paused (CONN_PAUSE_RATE) and resumed by its own timer.  Only its worker
  * comes here.
+ *
+ * If the peer of a held connection closes, the connection becomes a leftover (CONN_LEFTOVER): it is
+ * read to its end at the limited rate, but has left its queue groups and counts against no
+ * max_connections.
  */
 #ifndef FRONT_CONN_THROTTLE_H
 #define FRONT_CONN_THROTTLE_H
 
 #include "natsd-front/conn/conn.h"
+
+#define THROTTLE_LEFTOVERS_MAX 1024u /* of one account; further ones are closed unread */
 
 struct throttle_report {
 	bool limited, behind; /* it has a limit; throttle_is_behind() */
@@ -16,7 +22,7 @@ struct throttle_report {
 };
 
 /* throttle_bind - looks its limits up: after a login, and under new settings, which own them.
- * Without memory the connection is closed.  throttle_end - it has none any more. */
+ * Without memory the connection is closed.  throttle_end - it is closed. */
 void throttle_bind(struct conn *);
 void throttle_end(struct conn *);
 
@@ -36,8 +42,22 @@ void throttle_on_timer(struct conn *);
 bool throttle_is_behind(const struct conn *);
 bool throttle_held_within(const struct conn *, int64_t ns);
 
-/* throttle_peer_closed - a write has found that out.  True: it stays until its input has ended. */
-bool throttle_peer_closed(struct conn *);
+/* throttle_watches - instead of being read, its socket is watched for the peer's close.
+ * throttle_check_peer - something has arrived on that socket. */
+static inline bool
+throttle_watches(const struct conn *c)
+{
+	return ((c->paused & CONN_PAUSE_RATE) != 0 && c->state == CONN_OPEN &&
+	    (c->flags & CONN_LEFTOVER) == 0);
+}
+
+void throttle_check_peer(struct conn *);
+
+/* throttle_leave_account - before it moves to another one, where it is no leftover until it is held. */
+void throttle_leave_account(struct conn *);
+
+/* throttle_write_failed - because the peer has closed.  True: it stays as a leftover. */
+bool throttle_write_failed(struct conn *);
 
 struct throttle_report throttle_report(const struct conn *);
 

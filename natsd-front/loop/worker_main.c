@@ -62,7 +62,7 @@ refuse(struct conn *c)
 {
 	if (conn_awaits_upgrade(c))
 		conn_close(c, REASON_MAX_CONNECTIONS);
-	else
+	else if ((c->flags & CONN_LEFTOVER) == 0)
 		c->kind->refuse(c);
 }
 
@@ -112,7 +112,7 @@ review(struct conn *c)
 		auth_jwt_review(c);
 	if (c->listener == LISTENER_LEAF)
 		c->kind->reloaded(c);
-	if (c->state != CONN_CLOSING && c->limits->max_conns >= 0 &&
+	if (c->state != CONN_CLOSING && (c->flags & CONN_LEFTOVER) == 0 && c->limits->max_conns >= 0 &&
 	    c->account->conns + c->account->remote_conns > c->limits->max_conns)
 		worker_say_main(c->worker, LOCAL_CONNECTED, &m, sizeof(m));
 }
@@ -123,7 +123,7 @@ each_in_account(struct worker *w, const struct local_account *m, void (*fn)(stru
 {
 	const struct account *a = accounts_get(&w->shared->accounts, m->id);
 
-	for (uint32_t i = 0; i < w->conns.size && a->conns > 0; i++) {
+	for (uint32_t i = 0; i < w->conns.size && a->conns + a->leftovers > 0; i++) {
 		struct conn *c = slots_at(&w->conns, i);
 
 		if (c != NULL && c->account == a && c->cid >= m->cid && c->state != CONN_CLOSING)

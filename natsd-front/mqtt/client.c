@@ -458,6 +458,13 @@ on_reloaded(struct conn *c)
 }
 
 static void
+on_peer_closed(struct conn *c)
+{
+	(void)mqtt_enter(c->worker);
+	mqtt_device_peer_closed(c->mqtt);
+}
+
+static void
 nothing(struct conn *c)
 {
 	(void)c;
@@ -477,6 +484,7 @@ const struct conn_kind mqtt_kind = {
 	.slow = on_slow,
 	.permit_moved = on_permit_moved,
 	.reloaded = on_reloaded,
+	.peer_closed = on_peer_closed,
 	.lame_duck = nothing,
 	.end = on_end,
 };

@@ -57,9 +57,11 @@ least_loaded(const struct front *f)
 static bool
 is_one_too_many(const struct front *f)
 {
-	int64_t max = f->settings->max_conns;
+	int64_t max = f->settings->max_conns, clients = 0;
 
-	return (max < 0 || (max > 0 && front_conns(f) >= (uint64_t)max + f->shared->leaf_conns));
+	for (unsigned i = 0; i < f->shared->nworkers; i++)
+		clients += front_clients(f, i);
+	return (max < 0 || (max > 0 && clients >= max));
 }
 
 static void

@@ -56,6 +56,16 @@ front_conns(const struct front *f)
 	return (n);
 }
 
+uint32_t
+front_clients(const struct front *f, unsigned worker)
+{
+	const struct shared *sh = f->shared;
+	uint32_t others = sh->pub[worker].leftovers + (worker == ROUTE_WORKER ? sh->leaf_conns : 0);
+	uint32_t all = sh->pub[worker].conns;
+
+	return (all > others ? all - others : 0);
+}
+
 void
 front_flush(struct front *f)
 {

@@ -134,6 +134,9 @@ void front_flush(struct front *);
 /* front_conns - registered connections of all workers. */
 uint64_t front_conns(const struct front *);
 
+/* front_clients - the connections of one worker that count against max_connections. */
+uint32_t front_clients(const struct front *, unsigned worker);
+
 /* front_random - uniform in [0, n), n > 0; nothing secret. */
 uint64_t front_random(uint64_t n);
 

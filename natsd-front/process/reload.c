@@ -83,14 +83,6 @@ reload_prepared(struct front *f, const char *failure)
 	}
 }
 
-static uint32_t
-clients_of(const struct shared *sh, unsigned worker)
-{
-	uint32_t leafs = worker == ROUTE_WORKER ? sh->leaf_conns : 0, all = sh->pub[worker].conns;
-
-	return (all > leafs ? all - leafs : 0);
-}
-
 /* How many have to go when max_connections became smaller, and from which worker. */
 static void
 spread_closing(struct front *f, const struct settings *s, uint32_t *counts)
@@ -100,16 +92,16 @@ spread_closing(struct front *f, const struct settings *s, uint32_t *counts)
 	uint32_t n;
 
 	for (i = 0; i < f->shared->nworkers; i++)
-		all += clients_of(f->shared, i);
+		all += front_clients(f, i);
 	max = s->max_conns < 0 ? 0 : s->max_conns == 0 ? all : (uint64_t)s->max_conns;
 	over = left = all > max ? all - max : 0;
 	for (i = 0; i < f->shared->nworkers; i++) {
-		n = clients_of(f->shared, i);
+		n = front_clients(f, i);
 		counts[i] = all == 0 ? 0 : (uint32_t)(over * n / all);
 		left -= counts[i];
 	}
 	for (i = 0; left > 0; i = (i + 1) % f->shared->nworkers) {
-		n = clients_of(f->shared, i);
+		n = front_clients(f, i);
 		if (counts[i] < n || i + 1 == f->shared->nworkers)
 			counts[i]++;
 		left--;

@@ -36,6 +36,7 @@ struct worker;
 struct worker_public {
 	_Alignas(64) struct doorbell bell;
 	_Atomic uint32_t conns;	 /* registered connections; main adds, the worker takes away */
+	_Atomic uint32_t leftovers; /* among those (conn/throttle.h) */
 	_Atomic uint64_t useful; /* messages routed: proof of work for the watchdog */
 	struct snapshot_ask *_Atomic ask; /* snapshot.h; set by who asks, cleared by the worker */
 	struct worker *worker;		  /* for the thread that runs it */

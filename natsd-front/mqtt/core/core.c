@@ -239,6 +239,14 @@ mqtt_device_reloaded(struct mqtt_device *d)
 }
 
 void
+mqtt_device_peer_closed(struct mqtt_device *d)
+{
+	d->peer_closed = true;
+	if (d->accepted && d->session != NULL && d->session->device == d)
+		mqtt_filters_leave_groups(d->session);
+}
+
+void
 mqtt_device_end(struct mqtt_device *d)
 {
 	mqtt_session_leave(d);

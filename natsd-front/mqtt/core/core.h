@@ -58,6 +58,7 @@ void mqtt_tenant_evict(struct mqtt_tenant *, const char *id, void *token);
  * mqtt_device_take - any later packet.  False: it is paused, and the packet has to be offered again.
  * mqtt_device_review - its permissions have changed.
  * mqtt_device_reloaded - so may options and mappings.
+ * mqtt_device_peer_closed - it can receive no more, but its input has not ended yet.
  * mqtt_device_end - its connection is gone, at any stage.  The caller then frees it.
  */
 int mqtt_device_connect(struct mqtt_device *, const struct mqtt_packet *);
@@ -66,6 +67,7 @@ bool mqtt_device_join(struct mqtt_device *, struct mqtt_tenant *);
 bool mqtt_device_take(struct mqtt_device *, struct mqtt_packet *);
 void mqtt_device_review(struct mqtt_device *);
 void mqtt_device_reloaded(struct mqtt_device *);
+void mqtt_device_peer_closed(struct mqtt_device *);
 void mqtt_device_end(struct mqtt_device *);
 
 /* mqtt_part_take - a message of its subscription.  The bytes of payload that were sent; -1: none. */

@@ -171,6 +171,8 @@ mqtt_filter_start(struct mqtt_filter *f)
 	struct mqtt_session *s = f->session;
 	enum mqtt_code code = listen_to(s, &s->releases, false) == 0 ? MQTT_OK : MQTT_FAILED;
 
+	if (f->shared && s->device->peer_closed)
+		return (code);
 	for (size_t i = 0; i < f->nparts && code == MQTT_OK; i++)
 		code = start_part(s->device, &f->parts[i]);
 	if (code != MQTT_OK)
@@ -395,6 +397,17 @@ mqtt_filters_suspend(struct mqtt_session *s)
 	mqtt_inbox_close(s->tenant, &s->releases.inbox);
 	NAME_LIST_FOREACH(f, &s->filters)
 		stop(f);
+}
+
+void
+mqtt_filters_leave_groups(struct mqtt_session *s)
+{
+	struct mqtt_filter *f;
+
+	NAME_LIST_FOREACH(f, &s->filters)
+		if (f->shared)
+			stop(f);
+	mqtt_flights_return_shared(s);
 }
 
 void

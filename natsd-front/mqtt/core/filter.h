@@ -35,6 +35,7 @@ void mqtt_filter_remove(struct mqtt_filter *, bool erase);
 void mqtt_filters_repair(struct mqtt_session *);
 void mqtt_filters_resume(struct mqtt_session *);
 void mqtt_filters_suspend(struct mqtt_session *);
+void mqtt_filters_leave_groups(struct mqtt_session *); /* suspends only the shared ones */
 void mqtt_filters_clear(struct mqtt_session *, bool erase);
 void mqtt_filters_review(struct mqtt_session *); /* after a change of permissions */
 

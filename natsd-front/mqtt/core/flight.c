@@ -230,10 +230,27 @@ mqtt_flights_suspend(struct mqtt_session *s)
 		    (f->part != NULL && !f->part->filter->shared)) {
 			mqtt_flight_move(s, f, &s->dormant);
 		} else {
-			mqtt_answer(s, str_of(f->ack_subject), MQTT_NAK);
-			mqtt_flight_free(s, f);
+			mqtt_flight_return(s, f);
 		}
 	}
+}
+
+void
+mqtt_flight_return(struct mqtt_session *s, struct mqtt_flight *f)
+{
+	mqtt_answer(s, str_of(f->ack_subject), MQTT_NAK);
+	mqtt_flight_free(s, f);
+}
+
+void
+mqtt_flights_return_shared(struct mqtt_session *s)
+{
+	struct mqtt_flights *const queues[] = { &s->sent, &s->waiting, &s->held, &s->dormant };
+
+	for (size_t i = 0; i < sizeof(queues) / sizeof(queues[0]); i++)
+		MQTT_FOREACH_FLIGHT(f, queues[i])
+			if (f->part != NULL && f->part->filter->shared)
+				mqtt_flight_return(s, f);
 }
 
 void

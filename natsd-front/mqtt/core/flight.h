@@ -63,6 +63,11 @@ int mqtt_flight_restore_retained(struct mqtt_part *, uint64_t seq, uint16_t id, 
 void mqtt_flights_suspend(struct mqtt_session *);
 void mqtt_flights_recall(struct mqtt_session *, bool repeats);
 
+/* mqtt_flight_return - frees it, and has JetStream repeat its message to any member.
+ * mqtt_flights_return_shared - the same for all flights of shared subscriptions. */
+void mqtt_flight_return(struct mqtt_session *, struct mqtt_flight *);
+void mqtt_flights_return_shared(struct mqtt_session *);
+
 /* mqtt_flights_disown - the part gives up its consumer.  pass_on: other members still use it. */
 void mqtt_flights_disown(struct mqtt_part *, bool pass_on);
 void mqtt_flights_clear(struct mqtt_session *);

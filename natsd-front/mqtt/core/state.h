@@ -109,6 +109,7 @@ struct mqtt_device {
 	bool clean_start, assigned_id;
 	bool accepted;	 /* CONNACK was sent */
 	bool left;	 /* by a DISCONNECT that discards the Will */
+	bool peer_closed; /* only its remaining input is still read */
 	bool replaced;	 /* by another connection with its client ID */
 	uint8_t refusal; /* enum mqtt_code for its last packet; 0: it follows from how it ended */
 	uint16_t receive_max;

@@ -4,6 +4,8 @@
 import contextlib
 import re
 import signal
+import socket
+import struct
 import time
 
 from harness import Server, claims, equal, main, seconds, test, true, wait_until
@@ -186,6 +188,90 @@ def closed_client_loses_nothing(server):
 			alice.wait_taken()
 		receives(bob, 300)
 		wait_until(lambda: not limited(server), "the connection to go")
+
+
+def members(server, subject):
+	return sum(s["subject"] == subject for s in page(server, "subsz?subs=1").get("subscriptions_list", ()))
+
+
+@test(natsd_only=True, workers=(2,), http=True, config=limits("user: alice, bytes: 1"))
+def closed_client_leaves_its_queue_group(server):
+	bob = client(server, "bob")
+	bob.sub("jobs", "workers")
+	bob.flush()
+	for resets in (False, True):
+		alice = client(server, "alice")
+		alice.sub("jobs", "workers")
+		gets_held(server, alice).sub("jobs", "workers")
+		alice.socket.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", resets, 0))
+		alice.close()
+		wait_until(lambda: members(server, "jobs") == 1, "the member to leave")
+		bob.send(numbered(20, b"jobs"))
+		receives(bob, 20)
+	rest = listener(server)
+	reload(server, ACCOUNTS)
+	rest.msgs(3)
+	wait_until(lambda: page(server, "connz")["total"] == 2, "their input to end")
+
+
+@test(natsd_only=True, workers=(2,), http=True, config=device.config() + limits("user: alice, bytes: 1"))
+def closed_device_leaves_its_shared_subscription(server):
+	first = device.Device(server, "first", user="alice").subscribe("$share/g/jobs", 1)
+	second = device.Device(server, "second", user="bob")
+	second.publish("jobs", "begun", 1)
+	first.message()
+	second.subscribe("$share/g/jobs", 1)
+	first.offer("m", LONG)
+	first.offer("m", LONG)
+	wait_until(lambda: page(server, "connz?natsd=1")["natsd"]["num_held"], "the device to be held")
+	first.link.close()
+	second.expect("jobs", "begun")
+	sender = device.Device(server, "sender", user="bob")
+	for n in range(20):
+		sender.publish("jobs", str(n), n % 2)
+		second.expect("jobs", str(n))
+
+
+FEW = "max_connections: 3\n" + ACCOUNTS.replace("jetstream: on,", "limits { max_connections: 2 },")
+
+
+@test(natsd_only=True, workers=(2,), http=True, config=limits("user: alice, bytes: 1", rest=FEW))
+def closed_clients_use_up_no_connection_limit(server):
+	def counted():
+		return page(server, "accountz?acc=A")["account_detail"]["client_connections"]
+	bob = listener(server)
+	for _ in range(5):
+		gets_held(server, client(server, "alice")).close()
+		wait_until(lambda: counted() == 1, "it to count no more")
+	others = [client(server, "bob"), client(server, "sys")]
+	reload(server, limits("user: alice, bytes: 1", rest=FEW.replace("sys, password: p", "sys, password: p }, { user: x")))
+	equal([counted(), len(limited(server))], [2, 5])
+	for c in others:
+		c.flush()
+	reload(server, FEW)
+	bob.msgs(10)
+
+
+@test(natsd_only=True, workers=(2,), http=True, config=limits("user: alice, bytes: 1"))
+def closed_clients_of_an_account_are_bounded(server):
+	gets_held(server, client(server, "alice"))
+	for _ in range(1030):
+		with Client(server, {"verbose": False, "user": "alice", "pass": "p"}) as alice:
+			alice.pub("n", "x")
+	server.wait_log("Discarding the unread input of a closed connection")
+	wait_until(lambda: page(server, "varz")["connections"] < 1031 and page(server, "connz?limit=1")["total"] <= 1026,
+	           "the surplus to be closed")
+
+
+@test(natsd_only=True, workers=(2,), http=True, config=limits("account: A, bytes: 100000", "user: alice, bytes: 1"))
+def limited_user_does_not_stall_its_account(server):
+	"""Their messages would take the account's limit a minute."""
+	importers = [client(server, "alice") for _ in range(12)]
+	gets_held(server, importers[0])
+	for c in importers[1:]:
+		c.pub("n", LONG * 60)
+	wait_until(lambda: metric(server, "held_connections", "user", "alice") == 12, "all to be held")
+	goes_freely(client(server, "bob"))
 
 
 @test(natsd_only=True, workers=(2,), http=True, config=limits("user: alice, bytes: 1"))
