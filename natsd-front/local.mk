@@ -141,6 +141,7 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/mqtt/core/retained.c natsd-front/mqtt/core/retained.h \
 	natsd-front/mqtt/core/session.c natsd-front/mqtt/core/session.h \
 	natsd-front/mqtt/core/setup.c natsd-front/mqtt/core/setup.h \
+	natsd-front/mqtt/core/relay.c natsd-front/mqtt/core/relay.h \
 	natsd-front/mqtt/core/share.c natsd-front/mqtt/core/share.h \
 	natsd-front/mqtt/core/state.h \
 	natsd-front/mqtt/core/streams.c natsd-front/mqtt/core/streams.h \

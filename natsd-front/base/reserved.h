@@ -40,11 +40,13 @@ reserved_mqtt(struct str subject)
 	return (str_starts(subject, STR("$MQTT.")));
 }
 
-/* reserved_mqtt_content - the subject inside that of a stored or retained message; or empty. */
+/* reserved_mqtt_content - the subject inside that of a stored, retained or relayed message; or empty. */
 static inline struct str
 reserved_mqtt_content(struct str subject)
 {
-	if (!str_starts(subject, STR("$MQTT.msgs.")) && !str_starts(subject, STR("$MQTT.rmsgs.")))
+	if (str_starts(subject, STR("$MQTT.relay.")))
+		(void)str_cut(&subject, '.');
+	else if (!str_starts(subject, STR("$MQTT.msgs.")) && !str_starts(subject, STR("$MQTT.rmsgs.")))
 		return (STR_NONE);
 	(void)str_cut(&subject, '.');
 	(void)str_cut(&subject, '.');

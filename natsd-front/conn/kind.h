@@ -40,6 +40,8 @@ struct conn_kind {
 
 	/* Delivery.  write_msg returns the size of the body as written, or -1. */
 	ssize_t (*write_msg)(struct delivery *, struct sub *);
+	/* Optional: it may not receive the message.  True: another member of its queue group will. */
+	bool (*pass_on)(struct delivery *, struct sub *);
 	void (*write_no_responders)(struct sub *, struct str subject, struct str reply);
 	void (*drop_sub)(struct conn *, struct sub *); /* it reached its limit */
 	void (*confirmed)(struct conn *);	       /* see deliver/confirm.h */

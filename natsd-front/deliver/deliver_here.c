@@ -171,7 +171,8 @@ refuse(struct delivery *d, struct conn *c, struct sub *sub, const char *why)
 	/* What its publisher's worker claimed, and it does not take, is given back. */
 	if (d->claimed)
 		sub_unclaim(sub);
-	return (false);
+	return (c->kind->pass_on != NULL && is_denied(d, c, sub) &&
+	    (d->msg->trace == NULL || !msg_trace_only(d->msg->trace)) && c->kind->pass_on(d, sub));
 }
 
 bool

@@ -172,6 +172,7 @@ const struct mqtt_env mqtt_bridge = {
 	.must_wait = must_wait,
 	.deliver = deliver_now,
 	.choose_shares = mqtt_choose_shares,
+	.list_queues = mqtt_list_queues,
 	.publish = mqtt_agent_publish,
 	.servers = count_servers,
 	.random = fill_random,

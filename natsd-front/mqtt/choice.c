@@ -67,3 +67,17 @@ mqtt_choose_shares(struct mqtt_tenant *t, struct str subject, struct buf *header
 	}
 	return (0);
 }
+
+/* This runs inside a delivery, whose match in the worker's cache has to stay. */
+int
+mqtt_list_queues(struct mqtt_tenant *t, struct str subject, struct str content, struct buf *names)
+{
+	struct trie_result r = { .subs = NULL };
+	int rc = trie_match(t->account->trie, subject, &r);
+
+	for (uint32_t i = 0; rc == 0 && i < r.nqueues; i++)
+		if (distance_of(mqtt_worker(t->broker), &r, &r.queues[i], content) != DISTANCE_UNREACHABLE)
+			rc = buf_addf(names, STR_FMT " ", STR_ARG(r.queues[i].name));
+	trie_result_free(&r);
+	return (rc);
+}

@@ -7,5 +7,6 @@
 #include "natsd-front/mqtt/host.h"
 
 int mqtt_choose_shares(struct mqtt_tenant *, struct str subject, struct buf *headers);
+int mqtt_list_queues(struct mqtt_tenant *, struct str subject, struct str content, struct buf *names);
 
 #endif

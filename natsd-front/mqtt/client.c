@@ -392,6 +392,14 @@ on_message(struct delivery *d, struct sub *sub)
 	return (mqtt_part_take(sub->owner, d->msg));
 }
 
+static bool
+on_denied(struct delivery *d, struct sub *sub)
+{
+	(void)mqtt_enter(d->w);
+	return ((msg_is_routed(d->msg) || d->msg->source == MSG_FROM_LEAF) &&
+	    mqtt_part_relay(sub->owner, d->msg));
+}
+
 static void
 on_timer(struct conn *c)
 {
@@ -480,6 +488,7 @@ const struct conn_kind mqtt_kind = {
 	.authenticated = client_event_connect,
 	.connected = on_authenticated,
 	.write_msg = on_message,
+	.pass_on = on_denied,
 	.ping_due = on_timer,
 	.slow = on_slow,
 	.permit_moved = on_permit_moved,

@@ -14,7 +14,7 @@ LEAF_PORT = 'leafnodes { listen: "127.0.0.1:-1" }\n'
 
 
 @contextlib.contextmanager
-def cluster(*binaries, options=""):
+def cluster(*binaries, options="", rest=""):
 	def reserve_port():
 		reservation = stack.enter_context(socket.socket())
 		reservation.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
@@ -25,7 +25,7 @@ def cluster(*binaries, options=""):
 		ports = [reserve_port() for _ in binaries]
 		routes = json.dumps([f"nats://127.0.0.1:{port}" for port in ports])
 		servers = [stack.enter_context(Server(config(f"{PATIENT}\n{options}", (
-			f'server_name: s{port}, cluster {{ name: c, listen: "127.0.0.1:{port}", routes: {routes} }}')),
+			f'server_name: s{port}, cluster {{ name: c, listen: "127.0.0.1:{port}", routes: {routes} }}\n{rest}')),
 			binary=binary, http=True)) for port, binary in zip(ports, binaries)]
 		wait_until(lambda: all(page(s, "jsz").get("meta_cluster", {}).get("leader") for s in servers), "a leader", 30, 0.05)
 		wait_until(lambda: "error" not in api(servers[0], "STREAM.CREATE.S", {"name": "S", "num_replicas": len(ports)}),

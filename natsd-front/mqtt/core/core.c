@@ -12,6 +12,7 @@
 #include "natsd-front/mqtt/core/orphans.h"
 #include "natsd-front/mqtt/core/publish.h"
 #include "natsd-front/mqtt/core/record.h"
+#include "natsd-front/mqtt/core/relay.h"
 #include "natsd-front/mqtt/core/request.h"
 #include "natsd-front/mqtt/core/session.h"
 #include "natsd-front/mqtt/core/sweep.h"
@@ -260,4 +261,10 @@ ssize_t
 mqtt_part_take(const struct mqtt_part *p, const struct msg *m)
 {
 	return (mqtt_take_live(p, m));
+}
+
+bool
+mqtt_part_relay(const struct mqtt_part *p, const struct msg *m)
+{
+	return (mqtt_relay_live(p, m));
 }

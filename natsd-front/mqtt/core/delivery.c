@@ -357,7 +357,7 @@ mqtt_take_retained(struct mqtt_part *p, struct mqtt_message *m, uint64_t seq)
 	}
 }
 
-/* f: of an earlier attempt, or NULL.  False: the message needs no flight. */
+/* f: of an earlier attempt, or NULL.  seq 0: no consumer repeats it.  False: the message needs no flight. */
 static bool
 send_stored(struct mqtt_part *p, struct mqtt_flight *f, const struct mqtt_message *m, uint64_t seq,
     struct str ack_subject)
@@ -365,8 +365,7 @@ send_stored(struct mqtt_part *p, struct mqtt_flight *f, const struct mqtt_messag
 	struct mqtt_session *s = p->filter->session;
 	struct mqtt_encoded e;
 
-	if (!subject_matches(m->subject, p->subject) || mqtt_share_is_elsewhere(p, m->headers) ||
-	    !mqtt_part_wants(p, m))
+	if (!subject_matches(m->subject, p->subject) || !mqtt_part_wants(p, m))
 		return (false);
 	if (!mqtt_encode(p->filter, m, &e))
 		return (mqtt_is_closing(s->device));
@@ -378,7 +377,7 @@ send_stored(struct mqtt_part *p, struct mqtt_flight *f, const struct mqtt_messag
 	if (f != NULL && f->queue == &s->sent) {
 		f->qos = (uint8_t)MQTT_QOS(m->flags);
 		transmit(s, f, &e);
-	} else if (f != NULL || (f = mqtt_flight_new(s, p, seq, ack_subject)) != NULL) {
+	} else if (f != NULL || (f = mqtt_flight_new(s, seq != 0 ? p : NULL, seq, ack_subject)) != NULL) {
 		f->expires_ms = mqtt_headers_expiry(m->headers);
 		f->renewed = s->tenant->broker->now;
 		if (p->filter->shared)
@@ -399,16 +398,25 @@ may_repeat(const struct mqtt_session *s, const struct mqtt_flight *f)
 }
 
 void
-mqtt_take_stored(void *part, const struct msg *stored)
+mqtt_deliver_once(struct mqtt_part *p, const struct msg *relayed)
 {
-	const struct str prefix = STR(MQTT_MESSAGES_PREFIX);
-	struct mqtt_part *p = part;
+	struct mqtt_message m = message_of(relayed);
+
+	m.flags = flags_for(p->filter, m.flags);
+	m.reply = relayed->reply;
+	(void)send_stored(p, NULL, &m, 0, STR_NONE);
+	mqtt_deliveries_launch(p->filter->session);
+}
+
+void
+mqtt_deliver_stored(struct mqtt_part *p, const struct msg *stored)
+{
 	struct mqtt_session *s = p->filter->session;
 	struct mqtt_message m = message_of(stored);
 	struct mqtt_flight *f;
 	struct mqtt_delivery ack;
 
-	if (!str_starts(m.subject, prefix) || !mqtt_delivery_of(stored->reply, &ack))
+	if (!mqtt_delivery_of(stored->reply, &ack))
 		return;
 	f = id_table_get(&p->flights, ack.seq);
 	if (f != NULL && f->release_sent)
@@ -417,7 +425,6 @@ mqtt_take_stored(void *part, const struct msg *stored)
 		mqtt_deliveries_launch(s);
 		return;
 	}
-	m.subject = (struct str){ m.subject.p + prefix.n, m.subject.n - prefix.n };
 	if (ack.attempt == 1)
 		mqtt_backlog_note_live(p, &m);
 	m.flags = flags_for(p->filter, m.flags);
@@ -432,6 +439,27 @@ mqtt_take_stored(void *part, const struct msg *stored)
 			mqtt_answer(s, stored->reply, MQTT_ACK);
 	}
 	mqtt_deliveries_launch(s);
+}
+
+bool
+mqtt_unwrap_stored(const struct msg *stored, struct msg *m)
+{
+	const struct str prefix = STR(MQTT_MESSAGES_PREFIX);
+
+	if (!str_starts(stored->subject, prefix))
+		return (false);
+	*m = *stored;
+	m->subject = (struct str){ m->subject.p + prefix.n, m->subject.n - prefix.n };
+	return (true);
+}
+
+void
+mqtt_take_stored(void *part, const struct msg *stored)
+{
+	struct msg m;
+
+	if (mqtt_unwrap_stored(stored, &m))
+		mqtt_deliver_stored(part, &m);
 }
 
 /* ---- acknowledgements ---- */
@@ -514,13 +542,22 @@ mqtt_deliveries_resume(struct mqtt_session *s)
 			mqtt_flight_move(s, f, &s->waiting);
 }
 
+static void
+review(struct mqtt_session *s, struct mqtt_flight *f)
+{
+	if (!is_revoked(s, f))
+		return;
+	if (f->part != NULL && f->part->filter->shared)
+		mqtt_flight_return(s, f);
+	else
+		abandon(s, f);
+}
+
 void
 mqtt_deliveries_review(struct mqtt_session *s)
 {
 	MQTT_FOREACH_FLIGHT(f, &s->waiting)
-		if (is_revoked(s, f))
-			abandon(s, f);
+		review(s, f);
 	MQTT_FOREACH_FLIGHT(f, &s->held)
-		if (is_revoked(s, f))
-			abandon(s, f);
+		review(s, f);
 }

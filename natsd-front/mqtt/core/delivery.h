@@ -16,13 +16,21 @@ void mqtt_take_stored(void *part, const struct msg *);
 void mqtt_take_release(void *session, const struct msg *);
 void mqtt_take_retained(struct mqtt_part *, struct mqtt_message *, uint64_t seq);
 
+/* The steps of mqtt_take_stored(), for relay.h.
+ * mqtt_unwrap_stored - the message with its published subject.  False: it is no stored one.
+ * mqtt_deliver_stored - of that; the reply subject takes its acknowledgement.
+ * mqtt_deliver_once - the same for a message that no consumer repeats. */
+bool mqtt_unwrap_stored(const struct msg *, struct msg *out);
+void mqtt_deliver_stored(struct mqtt_part *, const struct msg *);
+void mqtt_deliver_once(struct mqtt_part *, const struct msg *);
+
 /* mqtt_on_ack - PUBACK, PUBREC or PUBCOMP. */
 void mqtt_on_ack(struct mqtt_session *, const struct mqtt_packet *);
 
 /*
  * mqtt_deliveries_launch - sends waiting ones as far as there is room.
  * mqtt_deliveries_resume - after CONNACK, and after a change of filters.
- * mqtt_deliveries_review - drops the waiting ones that the device may no longer receive.
+ * mqtt_deliveries_review - drops, or returns to their group, the waiting ones that the device may no longer receive.
  */
 void mqtt_deliveries_launch(struct mqtt_session *);
 void mqtt_deliveries_resume(struct mqtt_session *);

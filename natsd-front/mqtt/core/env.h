@@ -73,11 +73,13 @@ struct mqtt_env {
 	/* Messages.  map - the device may be NULL; valid until the next call; empty: it is dropped.
 	 * must_wait - true, and the device is paused, if a receiver is away or full.
 	 * deliver - in the device's name.  choose_shares - share.h.  Both: 0; -1: no memory.
+	 * list_queues - appends, each with a blank, the queues of `subject` that `content` may reach.  Likewise.
 	 * publish - in the server's name. */
 	struct str (*map)(struct mqtt_tenant *, const struct mqtt_device *, struct str subject);
 	bool (*must_wait)(struct mqtt_device *, struct str subject);
 	int (*deliver)(struct mqtt_device *, const struct mqtt_message *, struct str headers);
 	int (*choose_shares)(struct mqtt_tenant *, struct str subject, struct buf *headers);
+	int (*list_queues)(struct mqtt_tenant *, struct str subject, struct str content, struct buf *);
 	enum mqtt_outcome (*publish)(struct mqtt_broker *, struct account *, struct msg *, bool may_wait);
 
 	/* The server.  servers - in its cluster; 0: it has none.

@@ -12,6 +12,7 @@
 #include "natsd-front/mqtt/core/env.h"
 #include "natsd-front/mqtt/core/flight.h"
 #include "natsd-front/mqtt/core/recall.h"
+#include "natsd-front/mqtt/core/relay.h"
 #include "natsd-front/mqtt/core/share.h"
 #include "natsd-front/mqtt/core/streams.h"
 
@@ -57,7 +58,8 @@ add_consumer(struct mqtt_part *p)
 	(void)snprintf(p->consumer.name, MQTT_NAME_MAX, "%.11s_%s",
 	    is_shared(p) ? MQTT_SHARE_NAME : s->hash, unique);
 	(void)snprintf(p->consumer.deliver_subject, MQTT_NAME_MAX, MQTT_DELIVER_PREFIX "%s", unique);
-	p->consumer.inbox = (struct mqtt_inbox){ .take = mqtt_take_stored, .ctx = p };
+	p->consumer.inbox = (struct mqtt_inbox){ .ctx = p,
+		.take = is_shared(p) ? mqtt_relay_take_stored : mqtt_take_stored };
 	mqtt_consumer_init(s->tenant, &p->consumer);
 	if (is_shared(p) && mqtt_share_join(p) != 0) {
 		p->consumer.name[0] = '\0';
@@ -145,7 +147,7 @@ start_part(struct mqtt_device *d, struct mqtt_part *p)
 		return (code);
 	if (exists(&p->consumer) && !mqtt_permits(d, MQTT_MAY_RECEIVE, str_of(p->consumer.deliver_subject)))
 		return (MQTT_NOT_AUTHORIZED);
-	if (is_shared(p) && mqtt_share_appear(p) != 0)
+	if (is_shared(p) && (mqtt_share_appear(p) != 0 || mqtt_relay_listen(p) != 0))
 		return (MQTT_FAILED);
 	return (listen_to(p->filter->session, &p->consumer, is_shared(p)) == 0 ? MQTT_OK : MQTT_FAILED);
 }
@@ -162,6 +164,7 @@ stop(struct mqtt_filter *f)
 		p->live = NULL;
 		mqtt_inbox_close(t, &p->consumer.inbox);
 		mqtt_inbox_close(t, &p->presence);
+		mqtt_inbox_close(t, &p->relay);
 	}
 }
 

@@ -24,17 +24,23 @@ member_subject(const struct mqtt_tenant *t, const char *consumer, const char *me
 	return (out);
 }
 
-static size_t *
+static struct mqtt_members *
 members_of(const struct mqtt_tenant *t, const char *consumer)
 {
 	return (id_table_get(&t->shares, mqtt_hash_key(str_of(consumer))));
 }
 
+const struct mqtt_members *
+mqtt_share_members(const struct mqtt_part *p)
+{
+	return (members_of(p->filter->session->tenant, p->consumer.name));
+}
+
 int
-mqtt_share_join(const struct mqtt_part *p)
+mqtt_share_join(struct mqtt_part *p)
 {
 	struct mqtt_session *s = p->filter->session;
-	size_t *members = members_of(s->tenant, p->consumer.name);
+	struct mqtt_members *members = members_of(s->tenant, p->consumer.name);
 
 	if (members == NULL) {
 		members = calloc(1, sizeof(*members));
@@ -44,7 +50,7 @@ mqtt_share_join(const struct mqtt_part *p)
 			return (-1);
 		}
 	}
-	++*members;
+	LIST_INSERT_HEAD(members, p, member);
 	s->shared++;
 	return (0);
 }
@@ -124,15 +130,16 @@ withdraw(const struct mqtt_part *p)
 }
 
 bool
-mqtt_share_leave(const struct mqtt_part *p, bool erase)
+mqtt_share_leave(struct mqtt_part *p, bool erase)
 {
 	struct mqtt_session *s = p->filter->session;
-	size_t *members = members_of(s->tenant, p->consumer.name);
+	struct mqtt_members *members = members_of(s->tenant, p->consumer.name);
 
 	if (erase && mqtt_has_peers(s->tenant))
 		withdraw(p);
 	s->shared--;
-	if (--*members > 0)
+	LIST_REMOVE(p, member);
+	if (!LIST_EMPTY(members))
 		return (true);
 	id_table_remove(&s->tenant->shares, mqtt_hash_key(str_of(p->consumer.name)));
 	free(members);
@@ -190,8 +197,8 @@ mqtt_share_group(struct str queue)
 	return (str_cut(&queue, '@'));
 }
 
-bool
-mqtt_share_is_elsewhere(const struct mqtt_part *p, struct str headers)
+enum mqtt_choice
+mqtt_share_choice(const struct mqtt_part *p, struct str headers)
 {
 	struct str name, value;
 	char queue[QUEUE_MAX];
@@ -199,8 +206,8 @@ mqtt_share_is_elsewhere(const struct mqtt_part *p, struct str headers)
 	for (size_t at = 0; p->presence.sub != NULL && header_next(headers, &at, &name, &value);)
 		if (str_eq(name, MQTT_SHARE_CHOICE) &&
 		    str_eq(mqtt_share_group(value), str_of(p->consumer.name)))
-			return (!str_eq(value, queue_of(p, queue)));
-	return (false);
+			return (str_eq(value, queue_of(p, queue)) ? MQTT_CHOSEN_HERE : MQTT_CHOSEN_ELSEWHERE);
+	return (MQTT_NOT_CHOSEN);
 }
 
 /* ---- one member for each message ---- */

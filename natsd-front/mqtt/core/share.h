@@ -1,7 +1,7 @@
 /*
  * share - the members of a shared subscription, whose consumer lasts as long as there is one.
  *
- * The sessions of this server are counted in memory.  With peers, each member also has an empty
+ * The sessions of this server are listed in memory.  With peers, each member also has an empty
  * message on "$MQTT.sess.[<domain>.]<consumer>.<session hash>".
  *
  * Every domain with MQTT streams stores a message, and has its own consumer for the group.  So the
@@ -20,14 +20,21 @@
 
 struct mqtt_call;
 
-/* mqtt_share_join - counts the part, whose consumer is named.  0; -1: no memory. */
-int mqtt_share_join(const struct mqtt_part *);
+LIST_HEAD(mqtt_members, mqtt_part);
+
+enum mqtt_choice { MQTT_NOT_CHOSEN, MQTT_CHOSEN_HERE, MQTT_CHOSEN_ELSEWHERE };
+
+/* mqtt_share_join - lists the part, whose consumer is named.  0; -1: no memory. */
+int mqtt_share_join(struct mqtt_part *);
+
+/* mqtt_share_members - those of the part's group on this server, with or without a device. */
+const struct mqtt_members *mqtt_share_members(const struct mqtt_part *);
 
 /* mqtt_share_announce - tells the peers, if there are any; the reply goes to the call. */
 void mqtt_share_announce(const struct mqtt_part *, const struct mqtt_call *);
 
 /* mqtt_share_leave - erase: for good, not just from memory.  True: other members may remain. */
-bool mqtt_share_leave(const struct mqtt_part *, bool erase);
+bool mqtt_share_leave(struct mqtt_part *, bool erase);
 
 /* mqtt_share_appear - opens p->presence, if there are peers.  0; -1: no memory. */
 int mqtt_share_appear(struct mqtt_part *);
@@ -38,8 +45,8 @@ int mqtt_share_appear(struct mqtt_part *);
 struct str mqtt_share_presence(struct mqtt_tenant *, struct str subject);
 struct str mqtt_share_group(struct str queue);
 
-/* mqtt_share_is_elsewhere - these headers give the message to the part's group in another domain. */
-bool mqtt_share_is_elsewhere(const struct mqtt_part *, struct str headers);
+/* mqtt_share_choice - in which domain these headers give the message to the part's group. */
+enum mqtt_choice mqtt_share_choice(const struct mqtt_part *, struct str headers);
 
 /* mqtt_share_await_renewal - the part has a new flight; sets the session's timer.
  * mqtt_share_renew - from that timer: keeps JetStream from giving the messages of a connected member

@@ -162,7 +162,9 @@ struct mqtt_part { /* filter.h */
 	struct id_table flights; /* by stream sequence */
 	struct mqtt_backlog backlog;
 	uint32_t retained_flights;
-	struct mqtt_inbox presence; /* share.h */
+	LIST_ENTRY(mqtt_part) member; /* share.h, like the next */
+	struct mqtt_inbox presence;
+	struct mqtt_inbox relay; /* relay.h */
 };
 
 struct mqtt_filter {

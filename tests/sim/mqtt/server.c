@@ -158,6 +158,13 @@ choose_shares(struct mqtt_tenant *t, struct str subject, struct buf *headers)
 	return (0);
 }
 
+static int
+list_queues(struct mqtt_tenant *t, struct str subject, struct str content, struct buf *names)
+{
+	(void)t, (void)subject, (void)content, (void)names;
+	return (0);
+}
+
 static enum mqtt_outcome
 publish(struct mqtt_broker *b, struct account *account, struct msg *from, bool may_wait)
 {
@@ -217,7 +224,8 @@ static const struct mqtt_env env = { .link = link_of, .write = put, .accept = ac
 	.pause = set_paused, .close = close_device, .starve = starve, .user_name = user_name,
 	.permits = permits, .admits = admits, .denies = denies, .standing = standing,
 	.subscribe = subscribe, .listen = listen_to, .unsubscribe = unsubscribe, .map = map,
-	.must_wait = must_wait, .deliver = deliver, .choose_shares = choose_shares, .publish = publish,
+	.must_wait = must_wait, .deliver = deliver, .choose_shares = choose_shares,
+	.list_queues = list_queues, .publish = publish,
 	.servers = servers, .random = fill_random, .count = count, .log = log_line, .evicted = evicted };
 
 /* ---- inputs ---- */

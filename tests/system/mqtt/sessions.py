@@ -15,6 +15,7 @@ from harness.mqtt import (
 	SESSION_EXPIRY,
 	SUBACK,
 	SUBSCRIBE,
+	USER,
 	Device,
 	Message,
 	api,
@@ -218,6 +219,81 @@ def a_shared_subscription_spans_domains():
 		wait_until(lambda: not present(leaf), "the end of the hub's member", every=0.02)
 		Device(hub).publish("jobs", "far", 1)
 		workers[1].expect("jobs", "far")
+
+
+MEMBERS = """no_auth_user: staff, authorization { users: [ { user: staff, password: p },
+	{ user: guest, password: p, permissions { subscribe { deny: "jobs.secret" } } } ] }
+"""
+JOBS = "$share/g/jobs/+"
+
+
+def worker(server, user, qos=1):
+	return Device(server, v5=True, user=user).subscribe(JOBS, qos)
+
+
+def gets_every_secret_job(staff, publisher, qos_levels=(0, 1, 2)):
+	sent = [(str(n), qos) for qos in qos_levels for n in range(12)]
+	for payload, qos in sent:
+		publisher.publish("jobs/secret", f"{payload}.{qos}", qos, properties=[(USER, ("key", "value"))])
+	got = [staff.expect("jobs/secret") for _ in sent]
+	equal(sorted((m.payload, m.qos) for m in got), sorted((f"{p}.{qos}", min(qos, 1)) for p, qos in sent))
+	equal({str(m.properties) for m in got}, {str([(USER, ("key", "value"))])})
+
+
+@test(config=config(rest=MEMBERS), natsd_only=True)
+def a_shared_job_goes_to_a_member_who_may_receive_it(server):
+	guests, staff = [worker(server, "guest") for _ in range(3)], worker(server, "staff")
+	gets_every_secret_job(staff, Device(server, v5=True))
+	wait_empty(server, "msgs")
+	for d in (*guests, staff):
+		d.silent()
+
+
+@test(config=config(rest=MEMBERS.replace("jobs.secret", "other")), natsd_only=True)
+def a_waiting_shared_job_moves_on_when_its_member_is_denied(server):
+	guest = Device(server, v5=True, user="guest", properties=[(RECEIVE_MAXIMUM, 1)]).subscribe(JOBS, 1)
+	for topic in ("jobs/open", "jobs/secret"):
+		Device(server).publish(topic, "x", 1)
+	wait_until(lambda: consumers(server)[0]["num_ack_pending"] == 2, "deliveries", every=0.02)
+	staff = worker(server, "staff")
+	reload(server, config(rest=MEMBERS))
+	staff.expect("jobs/secret")
+	guest.expect("jobs/open")
+
+
+def relays(server, links, count):
+	wait_until(lambda: str(page(server, links + "?subs=1")).count("$MQTT.relay.") >= count, "interest", every=0.02)
+
+
+@test(server=False, natsd_only=True)
+def a_shared_job_finds_its_member_on_another_server():
+	with cluster(None, None, None, rest=MEMBERS) as (a, b, c):
+		guests, staff = [worker(a, "guest"), worker(b, "guest")], worker(c, "staff")
+		for server in (a, b, c):
+			relays(server, "routez", 2)
+		publisher = Device(a, v5=True)
+		gets_every_secret_job(staff, publisher)
+		wait_empty(a, "msgs")
+		staff.leave()
+		for _ in range(6):  # nobody may have these, and they do not block the group
+			publisher.publish("jobs/secret", "x", 1)
+		wait_empty(a, "msgs")
+		for d in (*guests, publisher):
+			d.silent()
+			d.leave()
+		wait_empty(a, "msgs", "consumer_count")
+
+
+@test(server=False, natsd_only=True)
+def a_shared_job_finds_its_member_in_another_domain():
+	with hub_server(rest=MEMBERS) as hub, leaf_of(hub, "", OWN_DOMAIN) as leaf:
+		guest, staff = worker(hub, "guest"), worker(leaf, None)
+		relays(hub, "leafz", 1)
+		relays(leaf, "leafz", 1)
+		gets_every_secret_job(staff, Device(hub, v5=True), (0, 1))
+		for server, d in ((hub, guest), (leaf, staff)):
+			wait_empty(server, "msgs")
+			d.silent()
 
 
 @test(server=False, natsd_only=True)

@@ -1,0 +1,274 @@
+#include "config.h"
+
+#include "natsd-front/mqtt/core/relay.h"
+
+#include <stdio.h>
+
+#include "common/base/num.h"
+#include "common/subject/subject.h"
+#include "common/text/header.h"
+#include "natsd-front/mqtt/codec/headers.h"
+#include "natsd-front/mqtt/core/delivery.h"
+#include "natsd-front/mqtt/core/device.h"
+#include "natsd-front/mqtt/core/domain.h"
+#include "natsd-front/mqtt/core/flight.h"
+#include "natsd-front/mqtt/core/request.h"
+#include "natsd-front/mqtt/core/share.h"
+
+#define PREFIX "$MQTT.relay."
+#define PREFIX_MAX (sizeof(PREFIX) + MQTT_NAME_MAX + 2) /* with the consumer and a wildcard */
+#define STOP_CHARS (2 * NAME_HASH_CHARS + 1)
+#define STOPS_MAX 64u
+#define ROUTE_HEADER STR("Nmqtt-Relay")
+#define SIZE_HEADER STR("Nmqtt-Headers")
+#define REPLY_HEADER STR("Nmqtt-Reply")
+
+/* ---- names ---- */
+
+static struct str
+subject_of(const struct mqtt_part *p, const char *end, char out[PREFIX_MAX])
+{
+	(void)snprintf(out, PREFIX_MAX, PREFIX "%s.%s", p->consumer.name, end);
+	return (str_of(out));
+}
+
+static struct str
+own_stop(const struct mqtt_tenant *t, char out[STOP_CHARS + 1])
+{
+	char domain[NAME_HASH_CHARS + 1];
+
+	(void)name_hash(mqtt_sessions_domain(t), domain);
+	(void)snprintf(out, STOP_CHARS + 1, "%s@%s", t->broker->node, domain);
+	return (str_of(out));
+}
+
+static bool
+is_same_domain(struct str a, struct str b)
+{
+	return (a.n == STOP_CHARS && b.n == STOP_CHARS &&
+	    memcmp(a.p + NAME_HASH_CHARS, b.p + NAME_HASH_CHARS, STOP_CHARS - NAME_HASH_CHARS) == 0);
+}
+
+/* Any other reply subject in that form would have the server acknowledge for a stranger. */
+static bool
+is_stored(const struct mqtt_part *p, const struct msg *m)
+{
+	struct mqtt_delivery ack;
+
+	return (mqtt_delivery_of(m->reply, &ack) && str_eq(ack.consumer, str_of(p->consumer.name)));
+}
+
+/* ---- on this server ---- */
+
+static bool
+may_receive(const struct mqtt_part *p, struct str subject)
+{
+	const struct mqtt_device *d = p->filter->session->device;
+
+	return (p->live != NULL && !mqtt_is_closing(d) && mqtt_permits(d, MQTT_MAY_RECEIVE, subject));
+}
+
+/* A random one; NULL: there is none. */
+static struct mqtt_part *
+permitted_member(const struct mqtt_part *denied, struct str subject)
+{
+	const struct mqtt_members *members = mqtt_share_members(denied);
+	struct mqtt_part *p;
+	uint32_t n = 0;
+
+	LIST_FOREACH(p, members, member)
+		n += may_receive(p, subject);
+	if (n == 0)
+		return (NULL);
+	n = mqtt_random(denied->filter->session->tenant->broker) % n;
+	LIST_FOREACH(p, members, member)
+		if (may_receive(p, subject) && n-- == 0)
+			break;
+	return (p);
+}
+
+/* ---- to other servers ---- */
+
+/* Appends the stops of the own domain, or of all others, from a random one on. */
+static int
+add_stops(struct mqtt_tenant *t, struct str queues, bool near, struct buf *route)
+{
+	char room[STOP_CHARS + 1];
+	struct str own = own_stop(t, room), stops[STOPS_MAX];
+	uint32_t n = 0, first = mqtt_random(t->broker) % UINT16_MAX;
+
+	while (queues.n > 0 && n < STOPS_MAX) {
+		stops[n] = str_cut(&queues, ' ');
+		n += stops[n].n == STOP_CHARS && mqtt_is_header_value(stops[n]) &&
+		    !str_eq(stops[n], own) && is_same_domain(stops[n], own) == near;
+	}
+	for (uint32_t i = 0; i < n; i++)
+		if (buf_addf(route, "%s" STR_FMT, route->len > 0 ? " " : "",
+		    STR_ARG(stops[(first + i) % n])) != 0)
+			return (-1);
+	return (0);
+}
+
+/* Leaves the route empty if there is no other server.  0; -1: no memory. */
+static int
+plan_route(const struct mqtt_part *p, const struct msg *m, bool leaves_domain, struct buf *route)
+{
+	struct mqtt_tenant *t = p->filter->session->tenant;
+	struct buf queues = MQTT_BUF;
+	char subject[PREFIX_MAX];
+	int rc = 0;
+
+	if (mqtt_has_peers(t))
+		rc = t->broker->env->list_queues(t, subject_of(p, "_", subject), m->subject, &queues);
+	if (rc == 0)
+		rc = add_stops(t, buf_str(&queues), true, route);
+	if (rc == 0 && leaves_domain)
+		rc = add_stops(t, buf_str(&queues), false, route);
+	buf_free(&queues);
+	return (rc);
+}
+
+/* False: no memory. */
+static bool
+forward(const struct mqtt_part *p, const struct msg *m, struct str reply, struct str route)
+{
+	char prefix[PREFIX_MAX], size[24];
+	struct buf headers = MQTT_BUF;
+	bool ok = buf_add_str(&headers, STR("NATS/1.0\r\n")) == 0 &&
+	    mqtt_header_add(&headers, ROUTE_HEADER, route) == 0 &&
+	    mqtt_header_add(&headers, SIZE_HEADER, (struct str){ size, num_put_u64(size, m->hdr) }) == 0 &&
+	    (!mqtt_is_header_value(reply) || mqtt_header_add(&headers, REPLY_HEADER, reply) == 0) &&
+	    buf_add_str(&headers, STR("\r\n")) == 0;
+
+	if (ok)
+		mqtt_send(p->filter->session->tenant, &(struct mqtt_request){
+		    .prefix = subject_of(p, "", prefix), .subject = m->subject,
+		    .headers = buf_str(&headers), .payload = m->body }, NULL);
+	buf_free(&headers);
+	return (ok);
+}
+
+/* To the first stop of the route.  An empty route ends the search. */
+static void
+move_on(const struct mqtt_part *p, const struct msg *m, struct str route)
+{
+	struct mqtt_session *s = p->filter->session;
+	struct mqtt_broker *b = s->tenant->broker;
+	char own[STOP_CHARS + 1];
+	struct str rest = route, next = str_cut(&rest, ' ');
+	bool settles = is_stored(p, m) && !is_same_domain(next, own_stop(s->tenant, own));
+
+	if (route.n == 0) {
+		b->env->count(b, s->device, MQTT_COUNT_DENIED, m->subject, m->body.n - m->hdr);
+	} else if (!forward(p, m, settles ? STR_NONE : m->reply, route)) {
+		mqtt_count_lost(b);
+		return;
+	}
+	if (settles)
+		mqtt_answer(s, m->reply, MQTT_ACK);
+}
+
+static void
+relay_stored(struct mqtt_part *p, const struct msg *m)
+{
+	struct mqtt_part *other = permitted_member(p, m->subject);
+	bool only_copy = mqtt_share_choice(p, (struct str){ m->body.p, m->hdr }) == MQTT_CHOSEN_HERE;
+	struct buf route = MQTT_BUF;
+
+	if (other != NULL)
+		mqtt_deliver_stored(other, m);
+	else if (plan_route(p, m, only_copy, &route) == 0) /* otherwise JetStream repeats it */
+		move_on(p, m, buf_str(&route));
+	buf_free(&route);
+}
+
+void
+mqtt_relay_take_stored(void *part, const struct msg *stored)
+{
+	struct mqtt_part *p = part;
+	struct mqtt_session *s = p->filter->session;
+	struct mqtt_delivery ack;
+	struct mqtt_flight *earlier;
+	struct msg m;
+
+	if (!mqtt_unwrap_stored(stored, &m) || !mqtt_delivery_of(m.reply, &ack))
+		return;
+	if (mqtt_share_choice(p, (struct str){ m.body.p, m.hdr }) == MQTT_CHOSEN_ELSEWHERE) {
+		mqtt_answer(s, m.reply, MQTT_ACK);
+	} else if (mqtt_permits(s->device, MQTT_MAY_RECEIVE, m.subject)) {
+		mqtt_deliver_stored(p, &m);
+	} else {
+		if ((earlier = id_table_get(&p->flights, ack.seq)) != NULL) /* under other permissions */
+			mqtt_flight_free(s, earlier);
+		relay_stored(p, &m);
+		mqtt_deliveries_launch(s);
+	}
+}
+
+bool
+mqtt_relay_live(const struct mqtt_part *p, const struct msg *m)
+{
+	struct buf route = MQTT_BUF;
+	bool sent;
+
+	if (!p->filter->shared || MQTT_QOS(mqtt_headers_flags((struct str){ m->body.p, m->hdr })) > 0 ||
+	    str_starts(m->reply, STR("$JS.ACK.")) || permitted_member(p, m->subject) != NULL)
+		return (false);
+	sent = plan_route(p, m, true, &route) == 0 && route.len > 0 &&
+	    forward(p, m, m->reply, buf_str(&route));
+	buf_free(&route);
+	return (sent);
+}
+
+/* ---- from other servers ---- */
+
+/* False: it is malformed. */
+static bool
+unwrap(const struct mqtt_part *p, const struct msg *wrapper, struct msg *m)
+{
+	struct str headers = { wrapper->body.p, wrapper->hdr };
+	char room[PREFIX_MAX];
+	struct str prefix = subject_of(p, "", room);
+	uint64_t size;
+
+	if (!str_starts(wrapper->subject, prefix) ||
+	    num_parse_u64(header_get(headers, SIZE_HEADER), 0, wrapper->body.n - headers.n, &size) != 0)
+		return (false);
+	*m = (struct msg){ .hdr = (uint32_t)size, .reply = header_get(headers, REPLY_HEADER),
+		.subject = { wrapper->subject.p + prefix.n, wrapper->subject.n - prefix.n },
+		.body = { headers.p + headers.n, wrapper->body.n - headers.n } };
+	return (m->reply.n == 0 || subject_valid(m->reply));
+}
+
+static void
+on_relayed(void *part, const struct msg *wrapper)
+{
+	const struct mqtt_part *p = part;
+	struct str route = header_get((struct str){ wrapper->body.p, wrapper->hdr }, ROUTE_HEADER);
+	char own[STOP_CHARS + 1];
+	struct mqtt_part *member;
+	struct msg m;
+
+	if (!str_eq(str_cut(&route, ' '), own_stop(p->filter->session->tenant, own)) ||
+	    !unwrap(p, wrapper, &m))
+		return;
+	if ((member = permitted_member(p, m.subject)) == NULL)
+		move_on(p, &m, route);
+	else if (is_stored(p, &m))
+		mqtt_deliver_stored(member, &m);
+	else
+		mqtt_deliver_once(member, &m);
+}
+
+int
+mqtt_relay_listen(struct mqtt_part *p)
+{
+	struct mqtt_tenant *t = p->filter->session->tenant;
+	char subject[PREFIX_MAX], queue[STOP_CHARS + 1];
+
+	if (!mqtt_has_peers(t))
+		return (0);
+	p->relay.take = on_relayed;
+	p->relay.ctx = p;
+	return (mqtt_inbox_open(t, &p->relay, subject_of(p, ">", subject), own_stop(t, queue)));
+}

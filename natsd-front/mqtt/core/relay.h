@@ -1,0 +1,33 @@
+/*
+ * relay - finds a member of a shared subscription who may receive a message, after it has reached
+ * one who may not.
+ *
+ * Another member on this server comes first.  Otherwise the message visits the other servers that
+ * have members, until one has a permitted member.  They are known by their subscriptions to
+ * "$MQTT.relay.<consumer>.>", in the queue "<node>@<hash of the domain>".  The message goes to
+ * "$MQTT.relay.<consumer>.<subject>", whole, as the payload under these headers:
+ *
+ *	Nmqtt-Relay	the queues that it has yet to visit; all but the first ignore it
+ *	Nmqtt-Headers	the bytes of its own headers
+ *	Nmqtt-Reply	its reply subject, if it has one
+ *
+ * A stored message is acknowledged by the member that gets it or by the last server, so JetStream
+ * repeats it if it is lost on the way.  No acknowledgement crosses to another domain: there, the
+ * message is sent once.
+ */
+#ifndef FRONT_MQTT_CORE_RELAY_H
+#define FRONT_MQTT_CORE_RELAY_H
+
+#include "natsd-front/mqtt/core/state.h"
+
+/* mqtt_relay_listen - opens p->relay, if there are peers.  0; -1: no memory. */
+int mqtt_relay_listen(struct mqtt_part *);
+
+/* mqtt_relay_take_stored - in place of mqtt_take_stored(), for a shared consumer. */
+void mqtt_relay_take_stored(void *part, const struct msg *);
+
+/* mqtt_relay_live - the part may not receive this message, which another server has sent for its group.
+ * False: it is left to the other members on this server, or to nobody. */
+bool mqtt_relay_live(const struct mqtt_part *, const struct msg *);
+
+#endif
