@@ -10,6 +10,7 @@
 #include "common/sandbox/sandbox.h"
 #include "common/tls/key_channel.h"
 #include "natsd-lookup/control.h"
+#include "natsd-lookup/sources.h"
 #include "natsd-lookup/system_files.h"
 
 static int
@@ -96,6 +97,8 @@ on_go(struct control *c, struct err *e)
 	struct sandbox_request rq = { .role = ROLE_LOOKUP, .readable = system_files, .connects = true };
 
 	system_files_note();
+	if (sources_choose(e) != 0)
+		log_warn("%s", e->text);
 	if (!killpoint_no_sandbox() && sandbox_enter(&rq, e) != 0)
 		return (-1);
 	c->confined = true;

@@ -3,6 +3,7 @@
 #include <netdb.h>
 
 #include "natsd-lookup/host.h"
+#include "natsd-lookup/sources.h"
 
 /*
  * glibc sends the questions for IPv4 and IPv6 over one TCP connection, and gives up if the name
@@ -30,6 +31,8 @@ host_resolve(const char *name, struct buf *out, struct err *e)
 	struct addrinfo *found;
 	int error = resolve(name, &found);
 
+	if (error != 0 && sources_is_own_name(name)) /* no name stands for the loopback addresses */
+		error = getaddrinfo(NULL, "0", &(struct addrinfo){ .ai_socktype = SOCK_STREAM }, &found);
 	if (error != 0) {
 		err_set(e, "lookup %s: %s", name, gai_strerror(error));
 		return (LOOKUP_FAILED);

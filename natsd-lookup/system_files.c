@@ -4,10 +4,12 @@
 
 #include <fcntl.h>
 #include <stddef.h>
+#include <string.h>
 
+#include "natsd-lookup/sources.h"
 #include "natsd-lookup/system_files.h"
 
-const char *const system_files[] = { "/etc/resolv.conf", "/etc/hosts", "/etc/nsswitch.conf",
+const char *const system_files[] = { "/etc/resolv.conf", "/etc/hosts", SOURCES_FILE,
 	"/etc/host.conf", "/etc/gai.conf", NULL };
 
 static struct stat noted[sizeof(system_files) / sizeof(system_files[0])]; /* zeros: it was missing */
@@ -24,6 +26,13 @@ system_files_note(void)
 	}
 }
 
+static bool
+is_edited(const struct stat *now, const struct stat *was)
+{
+	return (now->st_size != was->st_size || now->st_mtim.tv_sec != was->st_mtim.tv_sec ||
+	    now->st_mtim.tv_nsec != was->st_mtim.tv_nsec);
+}
+
 const char *
 system_files_replaced(void)
 {
@@ -31,7 +40,8 @@ system_files_replaced(void)
 
 	for (size_t i = 0; system_files[i] != NULL; i++)
 		if (stat(system_files[i], &now) == 0 &&
-		    (now.st_dev != noted[i].st_dev || now.st_ino != noted[i].st_ino))
+		    (now.st_dev != noted[i].st_dev || now.st_ino != noted[i].st_ino ||
+			(strcmp(system_files[i], SOURCES_FILE) == 0 && is_edited(&now, &noted[i]))))
 			return (system_files[i]);
 	return (NULL);
 }

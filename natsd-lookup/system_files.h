@@ -3,6 +3,7 @@
  *
  * Landlock allows a file, not its name.  A file that is edited in place stays readable.  When one is
  * replaced or newly created, as DHCP clients and editors do, only a new process can read it.
+ * nsswitch.conf is read only once (sources.h), so an edit of it counts as a replacement.
  */
 #ifndef LOOKUP_SYSTEM_FILES_H
 #define LOOKUP_SYSTEM_FILES_H

@@ -8,6 +8,7 @@
 #include <fcntl.h>
 #include <grp.h>
 #include <linux/capability.h>
+#include <linux/sockios.h>
 #include <netinet/in.h>
 #include <pthread.h>
 #include <pwd.h>
@@ -380,7 +381,8 @@ allow_connecting(scmp_filter_ctx f)
 	return (rc != 0 ? rc : allow_ip_sockets(f, IPPROTO_IP));
 }
 
-/* libcurl wakes itself through a socket pair.  A pair for datagrams could reach other sockets. */
+/* libcurl wakes itself through a socket pair.  A pair for datagrams could reach other sockets.
+ * SIOCGIFINDEX finds the interface in "fe80::1%eth0". */
 static int
 allow_client(scmp_filter_ctx f)
 {
@@ -390,7 +392,9 @@ allow_client(scmp_filter_ctx f)
 	if ((rc = allow_list(f, sandbox_calls_client, SCMP_ACT_ALLOW)) != 0 ||
 	    (rc = allow_ip_sockets(f, IPPROTO_TCP)) != 0 ||
 	    (rc = seccomp_rule_add(f, SCMP_ACT_ALLOW, SCMP_SYS(ioctl), 1,
-		SCMP_A1(SCMP_CMP_EQ, FIONREAD, 0))) != 0)
+		SCMP_A1(SCMP_CMP_EQ, FIONREAD, 0))) != 0 ||
+	    (rc = seccomp_rule_add(f, SCMP_ACT_ALLOW, SCMP_SYS(ioctl), 1,
+		SCMP_A1(SCMP_CMP_EQ, SIOCGIFINDEX, 0))) != 0)
 		return (rc);
 	return (seccomp_rule_add(f, SCMP_ACT_ALLOW, SCMP_SYS(socketpair), 2,
 	    SCMP_A0(SCMP_CMP_EQ, AF_UNIX, 0), SCMP_A1(SCMP_CMP_MASKED_EQ, type, SOCK_STREAM)));

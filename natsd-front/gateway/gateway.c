@@ -97,7 +97,7 @@ on_pong(struct server_link *l)
 static const char *
 address_of(const struct remote_cluster *r, char out[LINK_ADDRESS_MAX])
 {
-	return (r != NULL ? link_address(out, str_of(r->url.host), r->url.port) : NULL);
+	return (r != NULL ? link_url_address(out, &r->url) : NULL);
 }
 
 static void

@@ -64,7 +64,8 @@ is_new_url(const struct remote_cluster *r, struct str text)
 	if (memchr(text.p, '\n', text.n) != NULL || server_url_parse(text, &url, NULL) != 0)
 		return (false);
 	for (struct url_cursor c = urls_of(r); next_url(&c, &known);)
-		if (known.port == url.port && strcmp(known.host, url.host) == 0)
+		if (known.port == url.port && strcmp(known.host, url.host) == 0 &&
+		    (url.zone[0] == '\0' || strcmp(known.zone, url.zone) == 0))
 			return (false);
 	return (true);
 }
@@ -100,7 +101,7 @@ remote_write_urls(const struct remote_cluster *r, struct json_out *j)
 
 	json_array_begin(j);
 	for (struct url_cursor c = urls_of(r); next_url(&c, &url);)
-		json_str(j, str_of(link_address(address, str_of(url.host), url.port)));
+		json_str(j, str_of(link_url_address(address, &url)));
 	json_array_end(j);
 }
 
@@ -161,7 +162,7 @@ dial_next(struct remote_cluster *r, int64_t delay_ms)
 	}
 	for (unsigned left = r->next_url++ % n + 1; left > 0; left--)
 		(void)next_url(&c, &r->url);
-	dial_start(&r->dial, r->all->links, r->url.host, r->url.port, delay_ms);
+	dial_start(&r->dial, r->all->links, &r->url, delay_ms);
 }
 
 static void
@@ -208,7 +209,7 @@ log_attempt(const struct remote_cluster *r, const char *why)
 	enum log_level level = why != NULL ? LOG_LVL_ERROR : LOG_LVL_INFO;
 	char address[LINK_ADDRESS_MAX], text[LOG_TEXT_MAX];
 
-	link_address(address, str_of(r->url.host), r->url.port);
+	link_url_address(address, &r->url);
 	snprintf(text, sizeof(text), "%s to %s gateway \"%s\" (%s) at %s (attempt %lld)%s%s",
 	    why != NULL ? "Error connecting" : "Connecting", r->configured ? "explicit" : "implicit",
 	    r->name, address, address, (long long)r->failures + 1, why != NULL ? ": " : "",

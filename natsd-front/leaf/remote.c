@@ -3,6 +3,7 @@
 
 #include <arpa/inet.h>
 #include <stdlib.h>
+#include <strings.h>
 #include <unistd.h>
 
 #include "common/ring/shm.h"
@@ -59,6 +60,10 @@ read_address(struct str text, struct server_url *to)
 	if (leaf_cluster_fault(text) != NULL || address_split(text, &host, &digits, NULL) != 0 ||
 	    address_number(digits, &port, NULL) != 0 || host.n == 0 || port < 1 || port > UINT16_MAX)
 		return (false);
+	if (strncasecmp(host.p, "fe80:", strlen("fe80:")) == 0)
+		host = str_cut(&host, '%'); /* the hub's interface; ours is in the configured URL */
+	else
+		memset(to->zone, 0, sizeof(to->zone));
 	str_terminate(to->host, sizeof(to->host), host);
 	to->port = (uint16_t)port;
 	return (true);
@@ -123,7 +128,7 @@ choose_url(struct remote *r)
 	if (i >= configured)
 		(void)read_address(nth_line(buf_str(&r->discovered), i - configured), &r->url);
 	borrow_missing(r, r->turn++ / known % 2 == 0);
-	link_address(r->address, str_of(r->url.host), r->url.port);
+	link_url_address(r->address, &r->url);
 }
 
 /* ---- attempts ---- */
@@ -140,7 +145,7 @@ attempt(struct remote *r, int64_t delay_ms)
 	if (r->config->proxy_url.n != 0 && server_url_parse(r->config->proxy_url, &proxy, NULL) == 0)
 		first_hop = &proxy;
 	r->dial.timeout_ms = r->config->proxy_timeout / NS_PER_MS + 1; /* or else dial_timeout */
-	dial_start(&r->dial, r->all->w->shared->links, first_hop->host, first_hop->port, delay_ms);
+	dial_start(&r->dial, r->all->w->shared->links, first_hop, delay_ms);
 }
 
 static int64_t

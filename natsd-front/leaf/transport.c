@@ -38,6 +38,13 @@ send_request(struct leaf *l, struct buf *request, int made)
 	buf_free(request);
 }
 
+/* A zone means nothing to the other end. */
+static const char *
+http_host(const struct remote *r, char out[LINK_ADDRESS_MAX])
+{
+	return (link_address(out, str_of(r->url.host), r->url.port));
+}
+
 /* ---- the steps, last one first ---- */
 
 static void
@@ -45,7 +52,9 @@ after_tls(struct leaf *l)
 {
 	const struct leaf_remote *config = l->remote->config;
 	struct ws_offer *offer = &l->greeting->offer;
+	struct server_url_parts url = remote_url_parts(l->remote);
 	struct buf request = BUF_INIT(REQUEST_MAX);
+	char host[LINK_ADDRESS_MAX];
 
 	if (!leaf_url_is_websocket(config->urls)) {
 		wait_for(l, LEAF_FIRST_INFO, config->first_info_timeout);
@@ -54,7 +63,7 @@ after_tls(struct leaf *l)
 	offer->mode = (struct ws_mode){ .deflate = config->ws_compression,
 		.unmasked = config->ws_no_masking };
 	send_request(l, &request,
-	    ws_leaf_request(offer, l->remote->address, remote_url_parts(l->remote).path, &request));
+	    ws_leaf_request(offer, http_host(l->remote, host), url.path, url.query, &request));
 	wait_for(l, LEAF_UPGRADE_RESPONSE, config->first_info_timeout);
 }
 

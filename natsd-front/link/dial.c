@@ -187,12 +187,12 @@ on_due(struct dial *d, short what)
 /* ---- attempts ---- */
 
 void
-dial_start(struct dial *d, struct links *all, const char *host, uint16_t port, int64_t delay_ms)
+dial_start(struct dial *d, struct links *all, const struct server_url *to, int64_t delay_ms)
 {
 	dial_cancel(d);
 	d->links = all;
-	d->port = port;
-	str_terminate(d->host, sizeof(d->host), str_of(host));
+	d->port = to->port;
+	(void)server_url_host(to, d->host);
 	await(d, -1, on_due, delay_ms);
 }
 

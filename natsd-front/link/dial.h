@@ -26,10 +26,10 @@ struct dial {
 	bool connecting;
 	unsigned addresses; /* that the name had last */
 	uint16_t port;
-	char host[SERVER_URL_PART_MAX];
+	char host[SERVER_URL_HOST_MAX];
 };
 
-void dial_start(struct dial *, struct links *, const char *host, uint16_t port, int64_t delay_ms);
+void dial_start(struct dial *, struct links *, const struct server_url *, int64_t delay_ms);
 void dial_cancel(struct dial *); /* also of one that is over or never began */
 
 /* dial_retry_ms - after so many failures in a row: a second, with back-off doubled up to 30.

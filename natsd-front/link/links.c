@@ -21,6 +21,14 @@ link_address(char out[LINK_ADDRESS_MAX], struct str host, int64_t port)
 	return (out);
 }
 
+const char *
+link_url_address(char out[LINK_ADDRESS_MAX], const struct server_url *url)
+{
+	char host[SERVER_URL_HOST_MAX];
+
+	return (link_address(out, str_of(server_url_host(url, host)), url->port));
+}
+
 /* False for loopback and link-local addresses, which are of no use on another machine. */
 static bool
 reachable_host(const struct sockaddr *sa, char out[CONN_IP_MAX])

@@ -12,7 +12,7 @@
 #include "natsd-front/conn/conn.h"
 #include "natsd-front/net/lookup_link.h"
 
-#define LINK_ADDRESS_MAX (SERVER_URL_PART_MAX + 16)
+#define LINK_ADDRESS_MAX (SERVER_URL_HOST_MAX + 16)
 #define LINKS_RECENT_ACCOUNTS 1024u
 
 struct link_msg;
@@ -50,5 +50,6 @@ struct account *links_account(struct links *, struct str name);
 struct account *links_account_for_interest(struct links *, struct str name);
 
 const char *link_address(char out[LINK_ADDRESS_MAX], struct str host, int64_t port); /* host:port */
+const char *link_url_address(char out[LINK_ADDRESS_MAX], const struct server_url *); /* with its zone */
 
 #endif

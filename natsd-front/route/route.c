@@ -79,7 +79,7 @@ on_pong(struct server_link *l)
 static const char *
 address_of(const struct target *t, char out[LINK_ADDRESS_MAX])
 {
-	return (t != NULL ? link_address(out, str_of(t->url.host), t->url.port) : NULL);
+	return (t != NULL ? link_url_address(out, &t->url) : NULL);
 }
 
 static void

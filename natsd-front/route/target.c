@@ -15,7 +15,7 @@ static void
 dial_in(struct target *t, int64_t ms)
 {
 	t->dialling = true;
-	dial_start(&t->dial, t->cluster->links, t->url.host, t->url.port, ms);
+	dial_start(&t->dial, t->cluster->links, &t->url, ms);
 }
 
 static void
@@ -56,7 +56,7 @@ on_dialled(struct dial *d, const struct local_adopt *socket, const char *why)
 		return;
 	}
 	t->failures++;
-	link_address(address, str_of(t->url.host), t->url.port);
+	link_url_address(address, &t->url);
 	if (why != NULL && dial_reports(cluster_options(t->cluster), t->failures, t->id[0] != '\0'))
 		log_error("Error trying to connect to route (attempt %lld): %s: %s",
 		    (long long)t->failures, address, why);
@@ -124,6 +124,19 @@ is_worth_adding(const struct cluster *cl, struct str id, const struct server_url
 	return (id.n != 0 && member_find(cl, id) == NULL);
 }
 
+/* An introduction cannot name our interface, so a link-local address is sought on a configured one. */
+static void
+borrow_zone(const struct cluster *cl, struct server_url *url)
+{
+	const struct target *t;
+
+	if (strncasecmp(url->host, "fe80:", strlen("fe80:")) != 0)
+		return;
+	LIST_FOREACH(t, &cl->targets, entry)
+		if (t->configured && t->url.zone[0] != '\0')
+			memcpy(url->zone, t->url.zone, sizeof(url->zone));
+}
+
 void
 targets_discover(struct cluster *cl, const struct link_info *info)
 {
@@ -131,8 +144,10 @@ targets_discover(struct cluster *cl, const struct link_info *info)
 	struct server_url url;
 	struct target *t;
 
-	if (server_url_parse(info->ip, &url, NULL) != 0 ||
-	    !is_worth_adding(cl, info->server_id, &url) || (t = target_new(cl, &url)) == NULL)
+	if (server_url_parse(info->ip, &url, NULL) != 0)
+		return;
+	borrow_zone(cl, &url);
+	if (!is_worth_adding(cl, info->server_id, &url) || (t = target_new(cl, &url)) == NULL)
 		return;
 	if (info->auth_required) {
 		str_terminate(t->url.user, sizeof(url.user), str_of(o->cluster_user));

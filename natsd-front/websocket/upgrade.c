@@ -252,7 +252,8 @@ ws_upgrade(struct str head, const struct options *o, struct ws_upgrade *u, struc
 /* ---- as the client ---- */
 
 int
-ws_leaf_request(struct ws_offer *offer, const char *host, struct str path, struct buf *out)
+ws_leaf_request(struct ws_offer *offer, const char *host, struct str path, struct str query,
+    struct buf *out)
 {
 	char raw[KEY_BYTES];
 
@@ -260,9 +261,10 @@ ws_leaf_request(struct ws_offer *offer, const char *host, struct str path, struc
 		return (-1);
 	offer->key[base64_encode_std(offer->key, (struct str){ raw, sizeof(raw) })] = '\0';
 	path.n -= str_ends(path, STR("/"));
-	if (buf_addf(out, "GET " STR_FMT "/leafnode HTTP/1.1\r\nHost: %s\r\nUser-Agent: natsd\r\n"
-	    "Upgrade: websocket\r\nConnection: Upgrade\r\nSec-WebSocket-Key: %s\r\n"
-	    "Sec-WebSocket-Version: 13\r\n", STR_ARG(path), host, offer->key) != 0)
+	if (buf_addf(out, "GET " STR_FMT "/leafnode" STR_FMT " HTTP/1.1\r\nHost: %s\r\n"
+	    "User-Agent: natsd\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n"
+	    "Sec-WebSocket-Key: %s\r\nSec-WebSocket-Version: 13\r\n",
+	    STR_ARG(path), STR_ARG(query), host, offer->key) != 0)
 		return (-1);
 	return (add_options(out, &(struct ws_upgrade){ .mode = offer->mode }, STR_NONE));
 }

@@ -42,9 +42,10 @@ struct ws_offer {
 	char key[sizeof("dGhlIHNhbXBsZSBub25jZQ==")];
 };
 
-/* ws_leaf_request - draws a key and appends the request for <path>/leafnode.  0; -1.
+/* ws_leaf_request - draws a key and appends the request for <path>/leafnode<query>.  0; -1.
  * ws_check_response - of a whole head.  NULL, or a static reason. */
-int ws_leaf_request(struct ws_offer *, const char *host, struct str path, struct buf *request);
+int ws_leaf_request(struct ws_offer *, const char *host, struct str path, struct str query,
+    struct buf *request);
 const char *ws_check_response(struct ws_offer *, struct str head);
 
 #endif

@@ -156,12 +156,13 @@ cluster_set_permissions(struct loader *l, const struct option_row *r, const stru
 static int
 apply_listen_url(struct options *o, struct str text, struct err *e)
 {
+	char host[SERVER_URL_HOST_MAX];
 	struct server_url url;
 
 	if (server_url_parse(text, &url, e) != 0)
 		return (err_wrap(e, "flag -cluster"));
 	o->cluster_port = url.port == 0 ? -1 : url.port;
-	if (set_text(o, "cluster_host", str_of(url.host), e) != 0)
+	if (set_text(o, "cluster_host", str_of(server_url_host(&url, host)), e) != 0)
 		return (-1);
 	if (url.user[0] == '\0' && url.password[0] == '\0')
 		return (0); /* the file's login stays required */

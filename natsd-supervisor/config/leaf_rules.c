@@ -40,7 +40,7 @@ default_wait(int64_t *ns, int64_t otherwise)
 		*ns = WAIT_MAX_NS;
 }
 
-/* A user without a password may be a token, so it is hidden too. */
+/* A user without a password may be a token, so it is hidden too, and so is the query. */
 static struct str
 show_urls(struct leaf_options *o, struct str urls)
 {

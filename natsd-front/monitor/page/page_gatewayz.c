@@ -261,7 +261,7 @@ urls_json(struct json_out *j, const struct snapshot_gateways *all, const struct 
 	json_array_begin(j);
 	for (struct str rest = str_of(r->urls); rest.n > 0;)
 		if (server_url_parse(str_cut(&rest, '\n'), &url, NULL) == 0)
-			json_str(j, str_of(link_address(address, str_of(url.host), url.port)));
+			json_str(j, str_of(link_url_address(address, &url)));
 	json_array_end(j);
 }
 

@@ -181,7 +181,7 @@ route_urls(struct json_out *j, struct str urls)
 	json_array_begin(j);
 	while (urls.n > 0)
 		if (server_url_parse(str_cut(&urls, '\n'), &url, NULL) == 0)
-			json_str(j, str_of(link_address(address, str_of(url.host), url.port)));
+			json_str(j, str_of(link_url_address(address, &url)));
 	json_array_end(j);
 }
 
