@@ -63,7 +63,7 @@ enter_sandbox(const struct front *f, struct err *e)
 int
 main(void)
 {
-	struct front f = { .monitor_fd = -1, .bell = DOORBELL_NONE };
+	struct front f = { .monitor_fd = -1, .hosts_fd = -1, .bell = DOORBELL_NONE };
 	struct err e;
 	int status;
 

@@ -98,7 +98,7 @@ check_next(struct server *s, struct options *next, struct err *e)
 		return (-1);
 	if (check_log_file(&s->options, next, e) != 0 || check_syslog(&s->options, next, e) != 0)
 		return (-1);
-	next->leaf.given = s->options.leaf.given;
+	next->leaf.given = s->options.leaf.given || next->leaf.nremotes > 0;
 	leaf_read_credentials(next);
 	return (prepare_storage(s, next, e));
 }

@@ -301,6 +301,8 @@ handle(struct hub *h, struct ctl_msg *m)
 	case CTL_LOOKUP_ASK:
 	case CTL_CREDS_ASK:
 	case CTL_CREDS:
+	case CTL_DIAL_ASK:
+	case CTL_DIAL:
 	case CTL_STOPPED:
 	case CTL_USAGE_ASK:
 	case CTL_USAGE:

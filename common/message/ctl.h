@@ -167,6 +167,12 @@ struct ctl_reloaded { uint64_t token; struct str why; /* it was not taken; empty
 struct ctl_creds_ask { struct str file; };
 struct ctl_creds { struct str file; };
 
+/* For a front that was confined before a reload added its first leaf remote, and may not connect.
+ * The address is encoded as in lookup.h.  The answer comes with a socket on which connect(2) has
+ * begun, or has failed with that error number. */
+struct ctl_dial_ask { uint64_t token; uint16_t port; struct str address; };
+struct ctl_dial { uint64_t token; uint16_t error; };
+
 struct ctl_probe { struct str what; };	/* test builds: try a forbidden act, see sandbox.h */
 struct ctl_probed { struct str result; };
 struct ctl_cid { uint64_t highest; };	/* so that the next front goes on above it */
@@ -224,6 +230,7 @@ int ctl_send_ring(struct ctl *, const struct ctl_ring *, int memory_fd, int bell
 int ctl_send_accounts(struct ctl *, const struct ctl_accounts *, int fd, struct err *);
 int ctl_send_store(struct ctl *, const struct ctl_store_msg *, int fd, struct err *);
 int ctl_send_creds(struct ctl *, const struct ctl_creds *, int fd, struct err *);
+int ctl_send_dial(struct ctl *, const struct ctl_dial *, int fd, struct err *);
 #define CTL_SEND_PLAIN(name) int ctl_send_##name(struct ctl *, const struct ctl_##name *, struct err *)
 CTL_SEND_PLAIN(go);
 CTL_SEND_PLAIN(ready);
@@ -241,6 +248,7 @@ CTL_SEND_PLAIN(mqtt_stop);
 CTL_SEND_PLAIN(mqtt_stopped);
 CTL_SEND_PLAIN(lookup_ask);
 CTL_SEND_PLAIN(creds_ask);
+CTL_SEND_PLAIN(dial_ask);
 CTL_SEND_PLAIN(stop);
 CTL_SEND_PLAIN(stopped);
 CTL_SEND_PLAIN(usage_ask);
@@ -280,6 +288,8 @@ CTL_GET(mqtt_stopped);
 CTL_GET(lookup_ask);
 CTL_GET(creds_ask);
 CTL_GET(creds);
+CTL_GET(dial_ask);
+CTL_GET(dial);
 CTL_GET(stop);
 CTL_GET(stopped);
 CTL_GET(usage_ask);

@@ -2,6 +2,7 @@
 
 #include "common/message/ctl.h"
 #include "common/options/listener.h"
+#include "common/message/lookup.h"
 
 #define FRONT_THREADS_MAX 256u
 #define BUFFER_BYTES (64u + CTL_TEXT_MAX)
@@ -480,6 +481,46 @@ get_creds(struct rd *in, struct ctl_creds *m)
 }
 
 GETTER(creds, ctl_creds)
+
+static void
+put_dial_ask(struct wr *out, const struct ctl_dial_ask *m)
+{
+	wr_u64(out, m->token);
+	wr_u16(out, m->port);
+	wr_bytes(out, m->address.p, m->address.n);
+}
+
+static bool
+get_dial_ask(struct rd *in, struct ctl_dial_ask *m)
+{
+	m->token = rd_u64(in);
+	m->port = rd_u16(in);
+	m->address = rd_bytes(in, LOOKUP_ADDRESS_BYTES);
+	return (true);
+}
+
+PLAIN(DIAL_ASK, dial_ask)
+
+int
+ctl_send_dial(struct ctl *ctl, const struct ctl_dial *m, int fd, struct err *err)
+{
+	uint8_t bytes[sizeof(m->token) + sizeof(m->error)];
+	struct wr out = wr_of(bytes, sizeof(bytes));
+
+	wr_u64(&out, m->token);
+	wr_u16(&out, m->error);
+	return (send_payload(ctl, CTL_DIAL, &out, &fd, 1, err));
+}
+
+static bool
+get_dial(struct rd *in, struct ctl_dial *m)
+{
+	m->token = rd_u64(in);
+	m->error = rd_u16(in);
+	return (true);
+}
+
+GETTER(dial, ctl_dial)
 
 static void
 put_usage(struct wr *out, const struct ctl_usage *m)

@@ -48,7 +48,9 @@
 	C(MQTT_STOPPED,	mqtt_stopped,  31,   FRONT,		 8,		      0)	\
 	C(LOOKUP_ASK,	lookup_ask,    32,   FRONT,		 8,		      0)	\
 	C(CREDS_ASK,	creds_ask,     33,   FRONT,		 8 + CTL_TEXT_MAX,    0)	\
-	C(CREDS,	creds,	       34,   SUPERVISOR,	 8 + CTL_TEXT_MAX,    1)
+	C(CREDS,	creds,	       34,   SUPERVISOR,	 8 + CTL_TEXT_MAX,    1)	\
+	C(DIAL_ASK,	dial_ask,      35,   FRONT,		 48,		      0)	\
+	C(DIAL,		dial,	       36,   SUPERVISOR,	 16,		      1)
 /* clang-format on */
 
 #endif

@@ -1,6 +1,7 @@
 #include "config.h"
 
 #include <arpa/inet.h>
+#include <errno.h>
 #include <event2/buffer.h>
 #include <strings.h>
 
@@ -178,4 +179,15 @@ lookup_address_decode(union lookup_address *a, const uint8_t in[LOOKUP_ADDRESS_B
 		.sin6_scope_id = rd_u32(&scope) };
 	memcpy(&a->v6.sin6_addr, in, sizeof(a->v6.sin6_addr));
 	return (sizeof(a->v6));
+}
+
+int
+lookup_address_connect(const uint8_t address[LOOKUP_ADDRESS_BYTES], uint16_t port, int *error)
+{
+	union lookup_address to;
+	socklen_t n = lookup_address_decode(&to, address, port);
+	int fd = socket(to.any.sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+
+	*error = fd < 0 || (connect(fd, &to.any, n) != 0 && errno != EINPROGRESS) ? errno : 0;
+	return (fd);
 }

@@ -76,4 +76,7 @@ bool lookup_address_encode(uint8_t out[LOOKUP_ADDRESS_BYTES], const struct socka
 socklen_t lookup_address_decode(union lookup_address *, const uint8_t in[LOOKUP_ADDRESS_BYTES],
     uint16_t port);
 
+/* lookup_address_connect - a TCP socket that does not block; -1: none.  *error 0: it is connecting. */
+int lookup_address_connect(const uint8_t address[LOOKUP_ADDRESS_BYTES], uint16_t port, int *error);
+
 #endif

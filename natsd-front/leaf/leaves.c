@@ -109,6 +109,7 @@ cluster_renamed(void *ctx)
 struct leaves *
 leaves_new(struct worker *w, struct err *e)
 {
+	unsigned ignored = ~w->shared->links->observed;
 	struct leaves *all = malloc(sizeof(*all));
 
 	if (all == NULL) {
@@ -122,6 +123,7 @@ leaves_new(struct worker *w, struct err *e)
 		    .renamed = cluster_renamed, .ctx = all } };
 	find_own_address(all);
 	interest_observe(w->shared->links, &all->interest);
+	link_report_subs(w, ignored);
 	cluster_observe(cluster_of(w), &all->cluster);
 	remotes_configure(all);
 	return (all);

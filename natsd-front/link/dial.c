@@ -69,25 +69,85 @@ on_connected(struct dial *d, short what)
 	try_next(d, error);
 }
 
+static int64_t
+timeout_ms(const struct dial *d)
+{
+	return (d->timeout_ms > 0 ? d->timeout_ms : CONNECT_MS);
+}
+
+/* Takes over the socket, if there is one.  Returns the error. */
+static int
+await_connection(struct dial *d, int fd, int error)
+{
+	if (error != 0 && fd >= 0)
+		close(fd);
+	if (error != 0)
+		return (error);
+	d->connecting = true;
+	d->socket.fd = fd;
+	await(d, fd, on_connected, timeout_ms(d));
+	return (0);
+}
+
+static void
+stop_asking(struct dial *d)
+{
+	if (d->token != 0)
+		id_table_remove(&d->links->asking, d->token);
+	d->token = 0;
+}
+
+static void
+on_unanswered(struct dial *d, short what)
+{
+	(void)what;
+	stop_asking(d);
+	try_next(d, ETIMEDOUT);
+}
+
+static int
+ask_supervisor(struct dial *d, const uint8_t *address)
+{
+	struct local_dial ask = { .token = ++d->links->last_id, .port = d->port };
+
+	if (id_table_put(&d->links->asking, ask.token, d) != 0)
+		return (ENOMEM);
+	d->token = ask.token;
+	memcpy(ask.address, address, sizeof(ask.address));
+	worker_say_main(d->links->w, LOCAL_DIAL_ASK, &ask, sizeof(ask));
+	await(d, -1, on_unanswered, timeout_ms(d));
+	return (0);
+}
+
+void
+dial_take_socket(struct links *all, const struct local_dial *m)
+{
+	struct dial *d = id_table_get(&all->asking, m->token);
+
+	if (d == NULL) {
+		close(m->fd);
+		return;
+	}
+	stop_asking(d);
+	event_del(&d->ev);
+	if (await_connection(d, m->fd, m->error) != 0)
+		try_next(d, m->error);
+}
+
 /* Returns 0 if the connection is under way, or else the error number. */
 static int
 connect_to(struct dial *d, const uint8_t *address)
 {
 	union lookup_address to;
-	socklen_t n = lookup_address_decode(&to, address, d->port);
-	int fd = socket(to.any.sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0), error;
+	int fd, error;
 
-	if (fd < 0)
-		return (errno);
-	if (connect(fd, &to.any, n) != 0 && (error = errno) != EINPROGRESS) {
-		close(fd);
-		return (error);
-	}
-	d->connecting = true;
-	d->socket = (struct local_adopt){ .fd = fd };
+	(void)lookup_address_decode(&to, address, d->port);
+	d->socket = (struct local_adopt){ .fd = -1 };
 	local_adopt_address(&d->socket, &to.any);
-	await(d, fd, on_connected, d->timeout_ms > 0 ? d->timeout_ms : CONNECT_MS);
-	return (0);
+	if (d->links->may_not_connect)
+		return (ask_supervisor(d, address));
+	fd = lookup_address_connect(address, d->port, &error);
+	return (await_connection(d, fd, error));
 }
 
 /* Any fixed order could run in step with the rotation of URLs, or with that of a name server. */
@@ -202,6 +262,7 @@ dial_cancel(struct dial *d)
 	if (d->links != NULL)
 		event_del(&d->ev);
 	lookup_cancel(d->lookup);
+	stop_asking(d);
 	buf_free(&d->untried);
 	if (d->connecting)
 		close(d->socket.fd);

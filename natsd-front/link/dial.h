@@ -23,6 +23,7 @@ struct dial {
 	struct err lookup_failure;
 	struct buf untried;    /* encoded addresses */
 	struct local_adopt socket;
+	uint64_t token; /* of the socket that the supervisor has been asked for; 0: none */
 	bool connecting;
 	unsigned addresses; /* that the name had last */
 	uint16_t port;
@@ -31,6 +32,9 @@ struct dial {
 
 void dial_start(struct dial *, struct links *, const struct server_url *, int64_t delay_ms);
 void dial_cancel(struct dial *); /* also of one that is over or never began */
+
+/* dial_take_socket - the supervisor's answer. */
+void dial_take_socket(struct links *, const struct local_dial *);
 
 /* dial_retry_ms - after so many failures in a row: a second, with back-off doubled up to 30.
  * dial_reports - whether this failure is to be logged as an error. */

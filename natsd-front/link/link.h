@@ -86,6 +86,10 @@ void link_apply_sub(struct server_link *, struct account *, const struct link_su
 void link_drop_subs(struct server_link *, bool (*unwanted)(const struct sub *, void *), void *);
 void link_write_sub(struct server_link *, const char *verb, const struct link_sub *);
 
+/* link_report_subs - adds what routes and gateways have subscribed so far to the interest set, which
+ * has ignored these sources for lack of an observer. */
+void link_report_subs(struct worker *, unsigned sources);
+
 struct link_msg {
 	struct msg msg;
 	struct msg_origin origin; /* msg.origin points here */

@@ -105,6 +105,7 @@ links_free(struct links *all)
 	if (all->log_event != NULL)
 		event_free(all->log_event);
 	interest_set_free(all);
+	id_table_free(&all->asking);
 	buf_free(&all->interfaces);
 	buf_free(&all->queues);
 	free(all);

@@ -29,7 +29,9 @@ struct links {
 	struct lookup_link *hosts;
 	struct buf interfaces; /* this machine's public addresses, each followed by a line feed */
 	struct buf queues;     /* of the message being delivered: an array of struct str */
-	uint64_t last_id;      /* of a link */
+	uint64_t last_id;      /* of a link, or of a request in `asking` */
+	bool may_not_connect;  /* made by a reload, inside the sandbox; the supervisor connects for us */
+	struct id_table asking; /* dial.c: those that wait for its socket, by token */
 	struct account *recent[LINKS_RECENT_ACCOUNTS]; /* by the hash of the name */
 
 	/* interest_set.c */
@@ -39,7 +41,7 @@ struct links {
 	unsigned observed; /* the sources of all observers */
 };
 
-/* links_new - before the sandbox and the threads.  NULL: the reason.
+/* links_new - before the sandbox and the threads, or on its worker.  NULL: the reason.
  * links_free - after routes, leaf nodes and gateways, and before the worker.  NULL is fine. */
 struct links *links_new(struct worker *, struct err *);
 void links_free(struct links *);

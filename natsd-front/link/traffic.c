@@ -154,6 +154,21 @@ link_apply_sub(struct server_link *l, struct account *a, const struct link_sub *
 		conn_no_memory(c, REASON_READ_ERROR, "a subscription");
 }
 
+void
+link_report_subs(struct worker *w, unsigned sources)
+{
+	for (uint32_t i = 0; i < w->server_conns.size; i++) {
+		const struct conn *c = slots_at(&w->server_conns, i);
+
+		for (uint32_t k = 0; c != NULL && c->link != NULL && k < c->subs.size; k++) {
+			const struct sub *s = c->subs.at[k];
+
+			if (s != NULL && (sources & INTEREST_BIT(s->source)) != 0)
+				report(c->link, s, (int64_t)s->weight);
+		}
+	}
+}
+
 /* A removal may move another subscription into the same place. */
 void
 link_drop_subs(struct server_link *l, bool (*unwanted)(const struct sub *, void *), void *ctx)

@@ -8,6 +8,9 @@
 #include "natsd-front/conn/auth_bind.h"
 #include "natsd-front/conn/conn.h"
 #include "natsd-front/conn/throttle.h"
+#include "natsd-front/account/sub_log.h"
+#include "natsd-front/link/dial.h"
+#include "natsd-front/role/interest.h"
 #include "natsd-front/deliver/sequencer.h"
 #include "natsd-front/event/event.h"
 #include "natsd-front/gateway/gateways.h"
@@ -66,6 +69,53 @@ refuse(struct conn *c)
 		c->kind->refuse(c);
 }
 
+/* For a reload that adds the first leaf remote.  Subscriptions made since the log exists are in it. */
+static void
+announce_subs(struct worker *w)
+{
+	for (uint32_t i = 0; i < w->subs.size; i++) {
+		struct sub *s = slots_at(&w->subs, i);
+
+		if (s != NULL && !s->announced && !sub_log_add(w->shared->sub_log, s))
+			fatal("no memory to announce the subscriptions");
+	}
+}
+
+static void
+begin_links(struct worker *w)
+{
+	struct shared *sh = w->shared;
+	struct links *links;
+	struct err e;
+
+	if ((links = links_new(w, &e)) == NULL || interest_announce(sh->interest, sh) != 0 ||
+	    census_listen(sh->census) != 0)
+		fatal("no memory for links to other servers");
+	links->may_not_connect = true;
+	sh->links = links;
+	interest_swap_imports(w, NULL, NULL, w->settings->imports);
+	for (uint32_t id = 1; w->claimed_imports != NULL && id <= sh->accounts.highest; id++)
+		interest_swap_imports(w, accounts_get(&sh->accounts, id), NULL, w->claimed_imports[id]);
+}
+
+/* The server had no leafnodes block so far. */
+static void
+begin_leaves(struct worker *w, const struct settings *old)
+{
+	struct err e;
+
+	if (!options_have_links(&old->o))
+		announce_subs(w);
+	if (w->index != ROUTE_WORKER)
+		return;
+	if (w->shared->links == NULL)
+		begin_links(w);
+	if ((w->shared->leaves = leaves_new(w, &e)) == NULL)
+		fatal("%s", e.text);
+	if (w->lame || w->stopping)
+		leaves_stop(w->shared->leaves);
+}
+
 static void
 on_settings(struct worker *w, const struct local_settings *m)
 {
@@ -95,7 +145,10 @@ on_settings(struct worker *w, const struct local_settings *m)
 			check_pins(c);
 	}
 	w->reloading = false;
-	leaves_reload(leaves_of(w), old);
+	if (w->settings->o.leaf.given && !old->o.leaf.given)
+		begin_leaves(w, old);
+	else
+		leaves_reload(leaves_of(w), old);
 	gateways_reload(gateways_of(w));
 	cluster_reload(cluster_of(w), old);
 	for (i = 0; i < m->close_random; i++)
@@ -183,6 +236,7 @@ worker_from_main(struct worker *w, const struct ring_rec *rec)
 		struct local_peer_state state;
 		struct local_peer_rings rings;
 		struct local_creds creds;
+		struct local_dial dial;
 		int fd;
 	} m;
 
@@ -242,6 +296,9 @@ worker_from_main(struct worker *w, const struct ring_rec *rec)
 	case LOCAL_CREDS:
 		leaves_take_credentials(leaves_of(w), &m.creds);
 		return;
+	case LOCAL_DIAL:
+		dial_take_socket(w->shared->links, &m.dial);
+		return;
 	case LOCAL_MQTT_STOP:
 		if (w->mqtt != NULL)
 			mqtt_stop(w);
@@ -267,6 +324,7 @@ worker_from_main(struct worker *w, const struct ring_rec *rec)
 	case LOCAL_OCSP:
 	case LOCAL_LOOKUP_ASK:
 	case LOCAL_CREDS_ASK:
+	case LOCAL_DIAL_ASK:
 	case LOCAL_CONNECTED:
 	case LOCAL_REVIEWED:
 	case LOCAL_JS_SERVES:

@@ -48,7 +48,7 @@ mqtt_enter(struct worker *w)
 	b->wall_ns = w->wall_ns;
 	b->options = &w->settings->o;
 	b->max_pending = w->settings->max_pending;
-	b->has_peers = w->shared->links != NULL;
+	b->has_peers = w->shared->sub_log != NULL;
 	return (b);
 }
 

@@ -155,11 +155,23 @@ on_accounts(struct front *f, struct ctl_msg *m, struct err *e)
 	return (f->accounts == NULL ? -1 : 0);
 }
 
-static void
-pass_lookup_socket(struct front *f, int fd)
+void
+front_pass_lookup_socket(struct front *f)
 {
-	local_say(&f->threads[ROUTE_WORKER].link, LOCAL_LOOKUP_SOCKET, &fd, sizeof(fd));
+	if (f->hosts_fd < 0 || !options_have_links(&f->settings->o))
+		return;
+	local_say(&f->threads[ROUTE_WORKER].link, LOCAL_LOOKUP_SOCKET, &f->hosts_fd, sizeof(f->hosts_fd));
+	f->hosts_fd = -1;
 	front_flush(f);
+}
+
+static void
+take_lookup_socket(struct front *f, int fd)
+{
+	if (f->hosts_fd >= 0)
+		close(f->hosts_fd);
+	f->hosts_fd = fd;
+	front_pass_lookup_socket(f);
 }
 
 int
@@ -182,8 +194,8 @@ front_attach_store(struct front *f, struct ctl_msg *m, struct err *e)
 		ocsp_cache_keeper(&f->ocsp_cache, f->base, take_fd(m, 0));
 	else if (store.kind == CTL_STORE_LOOKUP_HTTP && f->http != NULL)
 		lookup_link_connect(f->http, take_fd(m, 0));
-	else if (store.kind == CTL_STORE_LOOKUP_HOSTS && f->shared != NULL && f->shared->links != NULL)
-		pass_lookup_socket(f, take_fd(m, 0));
+	else if (store.kind == CTL_STORE_LOOKUP_HOSTS && f->shared != NULL)
+		take_lookup_socket(f, take_fd(m, 0));
 	else
 		return (-1);
 	return (0);
@@ -227,6 +239,8 @@ attach_one(struct front *f, struct ctl_msg *m, struct err *e)
 	case CTL_LOOKUP_ASK:
 	case CTL_CREDS_ASK:
 	case CTL_CREDS:
+	case CTL_DIAL_ASK:
+	case CTL_DIAL:
 	case CTL_STOP:
 	case CTL_STOPPED:
 	case CTL_USAGE_ASK:

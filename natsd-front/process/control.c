@@ -131,6 +131,20 @@ on_creds(struct front *f, struct ctl_msg *m)
 }
 
 static void
+on_dial(struct front *f, struct ctl_msg *m)
+{
+	struct local_dial record = { .fd = m->fds[0] };
+	struct ctl_dial d;
+
+	if (ctl_get_dial(m, &d) != 0)
+		fatal("broken DIAL");
+	record.token = d.token;
+	record.error = d.error;
+	if (local_say(&f->threads[ROUTE_WORKER].link, LOCAL_DIAL, &record, sizeof(record)))
+		m->fds[0] = -1;
+}
+
+static void
 on_probe(struct front *f, struct ctl_msg *m)
 {
 	struct ctl_probe p;
@@ -203,6 +217,9 @@ control_one(struct front *f, struct ctl_msg *m)
 	case CTL_CREDS:
 		on_creds(f, m);
 		return;
+	case CTL_DIAL:
+		on_dial(f, m);
+		return;
 	case CTL_PROBE:
 		on_probe(f, m);
 		return;
@@ -224,6 +241,7 @@ control_one(struct front *f, struct ctl_msg *m)
 	case CTL_MQTT_STOPPED:
 	case CTL_LOOKUP_ASK:
 	case CTL_CREDS_ASK:
+	case CTL_DIAL_ASK:
 	case CTL_STOPPED:
 	case CTL_USAGE_ASK:
 	case CTL_PROBED:
@@ -313,6 +331,7 @@ said(struct front *f, unsigned worker, const struct ring_rec *rec)
 	struct local_account account;
 	struct local_errand errand;
 	struct local_ocsp ocsp;
+	struct local_dial dial;
 	struct local_peer_state st;
 	struct local_number n;
 
@@ -356,6 +375,11 @@ said(struct front *f, unsigned worker, const struct ring_rec *rec)
 	case LOCAL_CREDS_ASK:
 		ctl_send_creds_ask(f->ctl,
 		    &(struct ctl_creds_ask){ { (const char *)rec->data, rec->len } }, NULL);
+		return;
+	case LOCAL_DIAL_ASK:
+		memcpy(&dial, rec->data, sizeof(dial));
+		ctl_send_dial_ask(f->ctl, &(struct ctl_dial_ask){ dial.token, dial.port,
+		    { (const char *)dial.address, sizeof(dial.address) } }, NULL);
 		return;
 	case LOCAL_MQTT_STOPPED:
 		ctl_send_mqtt_stopped(f->ctl, &(struct ctl_mqtt_stopped){ 0 }, NULL);

@@ -314,6 +314,15 @@ make_gather(struct front *f)
 }
 
 int
+front_begin_sub_log(struct front *f, struct err *e)
+{
+	if (!options_have_links(&f->settings->o) || f->shared->sub_log != NULL)
+		return (0);
+	f->shared->sub_log = sub_log_new(e);
+	return (f->shared->sub_log == NULL ? -1 : 0);
+}
+
+int
 front_make(struct front *f, struct err *e)
 {
 	const struct options *o = &f->settings->o;
@@ -327,7 +336,7 @@ front_make(struct front *f, struct err *e)
 		return (err_set(e, "no memory"));
 	f->shared->last_cid = f->hello.cid_base;
 	f->shared->restarted = f->hello.cid_base != 0;
-	if (options_have_links(o) && (f->shared->sub_log = sub_log_new(e)) == NULL)
+	if (front_begin_sub_log(f, e) != 0)
 		return (-1);
 	if (o->tls != NULL)
 		f->shared->tls_rate.most = o->tls->rate_limit;
@@ -351,9 +360,11 @@ front_make(struct front *f, struct err *e)
 		return (-1);
 	if (n > 1 && o->gather)
 		make_gather(f);
-	if (options_have_links(o) &&
-	    (f->shared->links = links_new(f->threads[ROUTE_WORKER].worker, e)) == NULL)
-		return (-1);
+	if (options_have_links(o)) {
+		f->shared->links = links_new(f->threads[ROUTE_WORKER].worker, e);
+		if (f->shared->links == NULL)
+			return (-1);
+	}
 	interest_swap_imports(f->threads[ROUTE_WORKER].worker, NULL, NULL, f->settings->imports);
 	if (o->cluster_port != 0 &&
 	    (f->shared->cluster = cluster_new(f->threads[ROUTE_WORKER].worker, e)) == NULL)

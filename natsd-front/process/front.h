@@ -68,6 +68,7 @@ struct front {
 	bool unsettled; /* they will be asked for a second look (LOCAL_SETTLE) */
 
 	int listen_fds[LISTENER_COUNT], monitor_fd; /* -1: none */
+	int hosts_fd; /* to natsd-lookup, kept until there are links; -1: none */
 	bool monitor_tls; /* https */
 	struct event *accept_events[LISTENER_COUNT], *retry_event;
 	int64_t retry_ms;     /* pause after a failed accept */
@@ -133,6 +134,12 @@ void front_flush(struct front *);
 
 /* front_conns - registered connections of all workers. */
 uint64_t front_conns(const struct front *);
+
+/* front_begin_sub_log - makes it when the settings first have links.  0; -1: the reason. */
+int front_begin_sub_log(struct front *, struct err *);
+
+/* front_pass_lookup_socket - gives hosts_fd to its worker, if the settings have links. */
+void front_pass_lookup_socket(struct front *);
 
 /* front_clients - the connections of one worker that count against max_connections. */
 uint32_t front_clients(const struct front *, unsigned worker);

@@ -143,6 +143,8 @@ tell_workers(struct front *f)
 void
 reload_use(struct front *f, uint32_t generation)
 {
+	struct err e;
+
 	if (f->next == NULL || f->next->o.generation != generation)
 		fatal("CONFIG_USE of generation %u, which was not offered", generation);
 	f->old = f->settings;
@@ -152,7 +154,10 @@ reload_use(struct front *f, uint32_t generation)
 	options_set_log(&f->settings->o);
 	accept_settings(f);
 	front_ocsp_use(f);
+	if (front_begin_sub_log(f, &e) != 0)
+		fatal("%s", e.text);
 	tell_workers(f);
+	front_pass_lookup_socket(f);
 	if (f->resolver != NULL)
 		resolver_reload(f->resolver, f->settings);
 }

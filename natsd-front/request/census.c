@@ -319,6 +319,12 @@ subscribe(struct shared *sh, const struct options *o)
 	return (0);
 }
 
+int
+census_listen(struct census *c)
+{
+	return (c == NULL ? 0 : subscribe(c->w->shared, &c->w->settings->o));
+}
+
 struct census *
 census_new(struct worker *w, bool restarted)
 {
@@ -328,7 +334,7 @@ census_new(struct worker *w, bool restarted)
 		return (NULL);
 	*c = (struct census){ .w = w, .restarted = restarted, .repeated = w->now };
 	randombytes_buf(c->secret, sizeof(c->secret));
-	if ((w->shared->links != NULL && subscribe(w->shared, &w->settings->o) != 0) ||
+	if ((w->shared->links != NULL && census_listen(c) != 0) ||
 	    (c->welcome = evtimer_new(w->base, on_welcome, c)) == NULL) {
 		free(c);
 		return (NULL);

@@ -13,7 +13,10 @@
 /* census_new - `restarted`: other servers may still count connections of the front before this one.
  * NULL: no memory. */
 struct census *census_new(struct worker *, bool restarted);
-void census_free(struct census *); /* NULL is fine */
+void census_free(struct census *);
+
+/* census_listen - the server has got links after its start.  NULL is fine.  0; -1: no memory. */
+int census_listen(struct census *); /* NULL is fine */
 
 bool census_take(struct delivery *, struct sub *); /* of its own subscriptions */
 void census_tick(struct worker *);		   /* at least every ten seconds */

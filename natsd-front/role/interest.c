@@ -194,6 +194,19 @@ interest_sub(struct interest *in, struct shared *sh, unsigned role, unsigned rin
 	return (rc);
 }
 
+int
+interest_announce(struct interest *in, struct shared *sh)
+{
+	bool ok = true;
+
+	pthread_mutex_lock(&in->lock);
+	for (uint32_t i = 0; i < in->size; i++)
+		for (struct entry *e = in->buckets[i]; e != NULL; e = e->next)
+			ok &= e->sub->announced || sub_log_add(sh->sub_log, e->sub);
+	pthread_mutex_unlock(&in->lock);
+	return (ok ? 0 : -1);
+}
+
 struct str
 interest_unsub(struct interest *in, struct shared *sh, unsigned role, struct account *a,
     uint64_t sid)

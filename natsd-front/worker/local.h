@@ -16,6 +16,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "common/message/lookup.h"
 #include "common/ring/ring_out.h"
 #include "natsd-front/base/blob.h"
 #include "natsd-front/base/msg.h"
@@ -57,6 +58,8 @@ enum local_type {
 	LOCAL_LOOKUP_SOCKET, /* to ROUTE_WORKER: an int, the socket to a new natsd-lookup */
 	LOCAL_CREDS_ASK,     /* to main: the name of a leaf remote's credentials file */
 	LOCAL_CREDS,	     /* to ROUTE_WORKER: a struct local_creds */
+	LOCAL_DIAL_ASK,	     /* to main, and the next to ROUTE_WORKER: a struct local_dial */
+	LOCAL_DIAL,
 	/* Operator mode; all but the first carry a struct local_account. */
 	LOCAL_ERRAND,	 /* to main */
 	LOCAL_CLAIMS,	 /* to workers: the account has other claims */
@@ -71,6 +74,13 @@ enum local_type {
 struct local_creds {
 	uint64_t file; /* subject_hash() of its name */
 	int fd;	       /* as in struct ctl_creds; the receiver closes it */
+};
+
+struct local_dial { /* as in struct ctl_dial_ask and its answer */
+	uint64_t token;
+	uint8_t address[LOOKUP_ADDRESS_BYTES];
+	uint16_t port;
+	int fd, error; /* the receiver owns the socket */
 };
 
 /* Who published: a connection of some worker, or nobody that can be told anything (life 0). */

@@ -63,8 +63,10 @@ struct shared {
 	struct press *press; /* pages; NULL: in tests, none */
 	struct closed_ring *closed;
 	struct sequencer *sequencer;
-	struct sub_log *sub_log; /* NULL, like the next, without links to other servers */
-	struct links *links;
+	/* NULL without links to other servers.  For a first leaf remote, a reload makes the log on the
+	 * main thread, and then the links on their worker. */
+	struct sub_log *_Atomic sub_log;
+	struct links *_Atomic links;
 	struct cluster *cluster; /* NULL: no routes */
 	struct gateways *gateways; /* NULL: none */
 	struct census *census;	 /* NULL, like the next, without a system account */

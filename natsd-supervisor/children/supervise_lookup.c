@@ -93,7 +93,7 @@ lookup_connect(struct supervise *s, struct err *e)
 {
 	struct supervised *lookup = &s->children[SUPERVISE_LOOKUP];
 
-	if (options_have_links(&s->options) && handover_link(s, lookup, CTL_STORE_LOOKUP_HOSTS, e) != 0)
+	if (handover_link(s, lookup, CTL_STORE_LOOKUP_HOSTS, e) != 0)
 		return (-1);
 	return (handover_link(s, lookup, CTL_STORE_LOOKUP_HTTP, e));
 }

@@ -1,8 +1,11 @@
 /* supervise_said - what the programs say to us, one function a message. */
 #include "config.h"
 
+#include <unistd.h>
+
 #include "common/base/log.h"
 #include "common/sandbox/sandbox.h"
+#include "common/message/lookup.h"
 #include "natsd-supervisor/children/supervise_priv.h"
 
 static bool
@@ -170,6 +173,24 @@ on_lookup_ask(struct supervise *s, struct supervised *sd, struct ctl_msg *msg)
 	return (0);
 }
 
+/* A restarted front could make the same connection itself.  Without an answer, its attempt times out. */
+static int
+on_dial_ask(struct supervise *s, struct supervised *sd, struct ctl_msg *msg)
+{
+	struct ctl_dial_ask m;
+	int fd, error;
+
+	if (ctl_get_dial_ask(msg, &m) != 0)
+		return (-1);
+	if (s->options.leaf.nremotes == 0 ||
+	    (fd = lookup_address_connect((const uint8_t *)m.address.p, m.port, &error)) == -1)
+		return (0);
+	(void)ctl_send_dial(sd->child.ctl, &(struct ctl_dial){ m.token, (uint16_t)error }, fd, NULL);
+	(void)close(fd);
+	supervise_flush(sd);
+	return (0);
+}
+
 static int
 on_creds_ask(struct supervise *s, struct supervised *sd, struct ctl_msg *msg)
 {
@@ -266,6 +287,7 @@ supervise_said(struct supervise *s, struct supervised *sd, struct ctl_msg *m)
 		[CTL_MQTT_STOPPED] = on_mqtt_stopped,
 		[CTL_LOOKUP_ASK] = on_lookup_ask,
 		[CTL_CREDS_ASK] = on_creds_ask,
+		[CTL_DIAL_ASK] = on_dial_ask,
 		[CTL_STOPPED] = on_stopped,
 		[CTL_USAGE_ASK] = on_usage_ask,
 		[CTL_PROBED] = on_probed,

@@ -78,9 +78,6 @@ leaf_check_reload(const struct options *old, const struct options *next, struct 
 	if (old->jetstream && next->jetstream &&
 	    (old->js_cluster_size > 0) != (next->js_cluster_size > 0))
 		return (err_set(e, NOT_RELOADED ": JetStream would join or leave its hub's cluster"));
-	if (!old->leaf.given && next->leaf.nremotes > 0)
-		return (err_set(e, NOT_RELOADED ": remotes can be added only to a server that started "
-				   "with a leafnodes block, even an empty one"));
 	for (uint32_t i = 0; i < next->leaf.nremotes; i++) {
 		const struct leaf_remote *r = &next->leaf.remotes[i];
 		const struct leaf_remote *was = leaf_options_find(&old->leaf, r);

@@ -40,9 +40,11 @@ make_worker(void)
 	struct worker *w;
 
 	must(sh != NULL && settings_bind(s, &sh->accounts, &e) == 0);
-	must(doorbell_make(&sh->pub[0].bell, &e) == 0 && (sh->sub_log = sub_log_new(&e)) != NULL);
+	sh->sub_log = sub_log_new(&e);
+	must(doorbell_make(&sh->pub[0].bell, &e) == 0 && sh->sub_log != NULL);
 	must((w = assembly_worker_new(sh, 0, s, &e)) != NULL);
-	must((sh->links = links_new(w, &e)) != NULL && (sh->cluster = cluster_new(w, &e)) != NULL);
+	sh->links = links_new(w, &e);
+	must(sh->links != NULL && (sh->cluster = cluster_new(w, &e)) != NULL);
 	return (w);
 }
 

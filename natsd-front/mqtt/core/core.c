@@ -236,6 +236,7 @@ mqtt_device_reloaded(struct mqtt_device *d)
 	if (!d->accepted || mqtt_is_closing(d))
 		return;
 	mqtt_will_review(d);
+	mqtt_filters_meet_peers(d->session);
 	mqtt_deliveries_launch(d->session);
 }
 

@@ -403,6 +403,24 @@ mqtt_filters_suspend(struct mqtt_session *s)
 }
 
 void
+mqtt_filters_meet_peers(struct mqtt_session *s)
+{
+	struct mqtt_filter *f;
+	struct mqtt_part *p;
+
+	if (s->shared == 0 || !mqtt_has_peers(s->tenant))
+		return;
+	NAME_LIST_FOREACH(f, &s->filters)
+		FOREACH_PART(p, f) {
+			if (!f->shared || p->live == NULL || p->relay.sub != NULL)
+				continue;
+			mqtt_share_announce(p, NULL);
+			if (mqtt_share_appear(p) != 0 || mqtt_relay_listen(p) != 0)
+				mqtt_starve(s->device, "a subscription");
+		}
+}
+
+void
 mqtt_filters_leave_groups(struct mqtt_session *s)
 {
 	struct mqtt_filter *f;

@@ -36,6 +36,7 @@ void mqtt_filters_repair(struct mqtt_session *);
 void mqtt_filters_resume(struct mqtt_session *);
 void mqtt_filters_suspend(struct mqtt_session *);
 void mqtt_filters_leave_groups(struct mqtt_session *); /* suspends only the shared ones */
+void mqtt_filters_meet_peers(struct mqtt_session *); /* a reload may have brought the first */
 void mqtt_filters_clear(struct mqtt_session *, bool erase);
 void mqtt_filters_review(struct mqtt_session *); /* after a change of permissions */
 

@@ -1,13 +1,14 @@
 #!/usr/bin/env python3
 """Remotes: their configuration, and the dialling end of a leaf connection with the test as the hub."""
 
+import json
 import re
 import socket
 import tempfile
 
-from harness import claims, equal, main, test, true
+from harness import claims, equal, main, read_text, seconds, test, true, wait_until
 from harness.claims import rejection
-from harness.leaves import RawHub, accounts, block, client, leafs, relevant, remote, start
+from harness.leaves import RawHub, accounts, block, client, leafs, listener, relevant, remote, settle, start
 from harness.operate import reload
 from harness.web import get, page
 from harness.wire import parse_msgs
@@ -166,6 +167,64 @@ def reloads():
 		second.until_eof()
 		equal(page(spoke, "varz")["leaf"]["remotes"][0]["urls"], ["127.0.0.1:7422"])
 		true("secret" not in spoke.log(), "no password in the log")
+
+
+SHARING = accounts(A='exports: [{stream: "news.>"}]', B='imports: [{stream: {account: A, subject: "news.>"}}]')
+
+
+@test(server=False)
+def a_reload_adds_the_first_remote():
+	"""What was subscribed before is announced: on any worker, through an import, and by JetStream."""
+	plain = "jetstream { store_dir: data, domain: site }\n" + SHARING.replace("exports:", "jetstream: on, exports:")
+	with start(listener()) as hub, start(plain) as site:
+		near, importer, far = [client(site, "A") for _ in range(2)], client(site, "B"), client(hub)
+		for c, subject in ((near[0], "zero"), (near[1], "one"), (importer, "news.today")):
+			c.sub(subject)
+			c.flush()
+		claims.ask(near[0], "$JS.API.STREAM.CREATE.S", {"name": "S", "subjects": ["stored"]})
+		by_name = remote(hub, "account: A").replace("127.0.0.1", "localhost")
+		reload(site, plain + f"leafnodes {{ remotes: [{by_name}] }}")
+		wait_until(lambda: {"zero", "one", "news.today", "stored"} <= set(leafs(hub, 1)[0].get("subscriptions_list", ())),
+		           "the earlier subscriptions")
+		equal(claims.ask(far, "stored")["seq"], 1)
+		for c, subject in ((near[0], "zero"), (near[1], "one"), (importer, "news.today")):
+			far.pub(subject, "x")
+			equal(c.msg().subject, subject)
+		near[1].close()
+		wait_until(lambda: "one" not in leafs(hub, 1)[0]["subscriptions_list"], "the end of a subscription")
+		reload(site, plain)
+		leafs(hub, 0)
+
+
+@test(server=False, natsd_only=True)
+def the_first_remote_is_retried_and_learns_the_interest_of_routes():
+	cluster = 'cluster { name: C, listen: "127.0.0.1:-1", routes: %s }\n'
+	hub = RawHub()
+	with start(cluster % []) as first, start(cluster % json.loads(read_text(first.ports_path))["cluster"]) as second:
+		behind = client(second)
+		behind.sub("behind")
+		settle(behind, client(first))
+		reload(first, cluster % [] + f"leafnodes {{ remotes: [{remote(hub, 'hub: true')}] }}")
+		link = hub.accept().greet().admit()
+		true("LS+ behind" in relevant(link.first), link.first)
+		behind.close()
+		link.until(b"LS- behind\r\n")
+	with start("") as alone, socket.socket() as closed:
+		closed.bind(("127.0.0.1", 0))
+		reload(alone, f'leafnodes {{ remotes: [{{ url: "nats://127.0.0.1:{closed.getsockname()[1]}" }}] }}')
+		alone.wait_log("connection refused")
+		closed.listen()
+		closed.settimeout(seconds(10))
+		closed.accept()[0].close()
+
+
+@test(server=False, natsd_only=True)
+def a_websocket_url_keeps_its_query():
+	for rest, target in (("/edge/?site=7&to=/x#top", "/edge/leafnode?site=7&to=/x"), ("?key=secret", "/leafnode?key=secret")):
+		hub = RawHub()
+		with start(block(remote(hub, scheme="ws", path=rest))) as spoke:
+			equal(hub.accept().line().strip(), f"GET {target} HTTP/1.1".encode())
+			true("secret" not in str(page(spoke, "leafz?natsd=1")), "a query may hold a key")
 
 
 @test(server=False, natsd_only=True)

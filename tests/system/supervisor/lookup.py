@@ -8,6 +8,7 @@ import atexit
 import contextlib
 import ctypes
 import fcntl
+import functools
 import http.server
 import os
 import pathlib
@@ -27,7 +28,7 @@ from harness.wire import QUIET
 from harness.wire_tls import TlsClient
 
 NEW_MOUNTS, NEW_USER, NEW_NETWORK = 0x20000, 0x10000000, 0x40000000
-SET_INTERFACE_FLAGS, UP_AND_RUNNING = 0x8914, 0x41
+SET_INTERFACE_FLAGS, ADD_ADDRESS, UP_AND_RUNNING = 0x8914, 0x8916, 0x41
 SERVER_FAILURE, NO_SUCH_NAME, AAAA = 2, 3, 28
 ETC = pathlib.Path(tempfile.mkdtemp(prefix="natsd-etc-"))
 atexit.register(shutil.rmtree, ETC, ignore_errors=True)
@@ -46,7 +47,6 @@ def isolate():
 	(ETC / "ssl/certs").mkdir(parents=True)
 	for name in ("passwd", "group", "ld.so.cache", "ssl/openssl.cnf"):
 		shutil.copy(f"/etc/{name}", ETC / name)
-	(ETC / "nsswitch.conf").write_text("passwd: files\nhosts: files dns\n")
 	(ETC / "host.conf").write_text("multi on\n")
 	ETC.chmod(0o755)
 	return subprocess.run(f"mount --make-rprivate / && mount --bind {ETC} /etc", shell=True, check=False).returncode == 0
@@ -60,10 +60,15 @@ from harness.operate import reload
 from harness.web import page
 
 
-def etc(hosts="", resolv_conf=None):
+def sources(entry):
+	(ETC / "nsswitch.conf").write_text(f"passwd: files\nhosts: {entry}\n")
+
+
+def etc(hosts="", resolv_conf=None, nsswitch="files dns"):
 	"""Every case begins with this."""
 	if not ISOLATED:
 		raise Skip("needs mount and network namespaces")
+	sources(nsswitch)
 	(ETC / "hosts").write_text(hosts)
 	(ETC / "resolv.conf").unlink(missing_ok=True)
 	if resolv_conf is not None:
@@ -112,8 +117,15 @@ def name_server(address, answer):
 			reply = dns_reply(self.rfile.read(int.from_bytes(self.rfile.read(2), "big")), answer, 65535)
 			self.wfile.write(len(reply).to_bytes(2, "big") + reply)
 
-	socketserver.ThreadingTCPServer.allow_reuse_address = True
-	with serving(socketserver.UDPServer((address, 53), Datagram)), serving(socketserver.ThreadingTCPServer((address, 53), Stream)):
+	family, _, _, _, at = socket.getaddrinfo(address, 53, flags=socket.AI_NUMERICHOST)[0]
+
+	class Udp(socketserver.UDPServer):
+		address_family = family
+
+	class Tcp(socketserver.ThreadingTCPServer):
+		address_family, allow_reuse_address = family, True
+
+	with serving(Udp(at, Datagram)), serving(Tcp(at, Stream)):
 		yield
 
 
@@ -187,6 +199,84 @@ def one_attempt_tries_every_address():
 		connects(server)
 		with web(Accounts) as httpd, Server(by_url(f"http://accounts.test:{httpd.server_port}/jwt")) as operated:
 			login(operated, user(A))
+
+
+@test(server=False, natsd_only=True)
+def modules_in_nsswitch_conf():
+	"""The long answer needs a second attempt, which the failure of a later module must not hide."""
+	for entry in ("files resolve myhostname", "files dns myhostname", "mymachines resolve [!UNAVAIL=return] files dns",
+	              "files mdns4_minimal [NOTFOUND=return] dns # resolve"):
+		etc("127.0.0.1 listed\n", "nameserver 127.0.0.53\n", entry)
+		with (name_server("127.0.0.53", lambda name: [f"127.0.0.{n}" for n in range(1, 61)] if name == "hub.test" else NO_SUCH_NAME),
+		      hub() as server, leaf("hub.test", "listed")):
+			connects(server, 2)
+
+
+@test(server=False, natsd_only=True)
+def only_the_listed_sources_are_asked():
+	asked = []
+	with contextlib.ExitStack() as stack:
+		etc(resolv_conf="nameserver 127.0.0.53\n", nsswitch="files myhostname")
+		stack.enter_context(name_server("127.0.0.53", lambda name: asked.append(name) or ["127.0.0.1"]))
+		server = stack.enter_context(hub())
+		dialler = stack.enter_context(leaf(socket.gethostname(), "hub.test", reconnect="50ms"))
+		dialler.wait_log("lookup hub.test")
+		connects(server)
+		equal(asked, [])
+		sources("files resolve")
+		connects(server, 2)
+
+
+@functools.cache
+def link_local():
+	"""An address on the loopback of this file's network, which needs its interface like any other."""
+	try:
+		with socket.socket(socket.AF_INET6) as any_socket:
+			fcntl.ioctl(any_socket, ADD_ADDRESS, socket.inet_pton(socket.AF_INET6, "fe80::53") +
+			            struct.pack("Ii", 64, socket.if_nametoindex("lo")))
+	except OSError as error:
+		raise Skip(f"needs IPv6: {error}") from None
+
+	def is_usable():
+		with socket.socket(socket.AF_INET6) as s, contextlib.suppress(OSError):
+			return not s.bind(("fe80::53", 0, 0, socket.if_nametoindex("lo")))
+	wait_until(is_usable, "the address")
+	return "fe80::53"
+
+
+@test(server=False, natsd_only=True)
+def link_local_name_servers_and_hubs():
+	etc(resolv_conf="nameserver fe80::53%lo\n")
+	address = link_local()
+	with (name_server(address + "%lo", lambda name: ["127.0.0.1"]),
+	      Server('leafnodes { listen: "[::]:7422" }', http=True) as server):
+		with leaf("hub.test"):
+			connects(server)
+		connects(server, 0)
+		with leaf(f"[{address}%25lo]", f"[{address}%lo]"):
+			connects(server, 2)
+
+
+@test(server=False, natsd_only=True)
+def link_local_routes_without_a_scheme():
+	"""The second and third learn of each other from the first, which cannot name their interface."""
+	def member(n, routes):
+		return Server(f'server_name: n{n}, cluster {{ name: C, listen: "[::]:{6222 + n}", routes: [{routes}] }}', http=True)
+	etc()
+	seed = f'"//[{link_local()}%25lo]:6222"'
+	with member(0, ""), member(1, seed) as second, member(2, seed):
+		wait_until(lambda: {r["remote_name"] for r in page(second, "routez")["routes"] or ()} == {"n0", "n2"}, "a full mesh")
+		equal(page(second, "varz")["cluster"]["urls"], ["[fe80::53%lo]:6222"])
+
+
+@test(server=False, natsd_only=True)
+def a_reload_adds_the_first_remote_beside_a_url_resolver():
+	"""natsd-lookup is running before the front has a use for host names."""
+	etc("127.0.0.1 hub\n")
+	with hub() as server, web(Accounts) as httpd, Server(text := by_url(f"http://127.0.0.1:{httpd.server_port}/jwt")) as site:
+		login(site, user(A))
+		reload(site, text + f'\nleafnodes {{ remotes: [{{ url: "nats://hub:7422", account: {A.public} }}] }}')
+		connects(server)
 
 
 @test(server=False, natsd_only=True)

@@ -80,6 +80,9 @@ static const struct ctl_mqtt_stopped full_mqtt_stopped;
 static const struct ctl_lookup_ask full_lookup_ask;
 static const struct ctl_creds_ask full_creds_ask = { .file = STR("leaf.creds") };
 static const struct ctl_creds full_creds = { .file = STR("leaf.creds") };
+static const struct ctl_dial_ask full_dial_ask = { .token = 7, .port = 7422,
+	.address = STR("twenty bytes of text") };
+static const struct ctl_dial full_dial = { .token = 7, .error = 111 };
 static const struct ctl_stop full_stop;
 static const struct ctl_stopped full_stopped;
 static const struct ctl_usage_ask full_usage_ask = { .token = 5 };
@@ -113,6 +116,8 @@ send_example(struct ctl *ctl, uint16_t type, int fd, struct err *err)
 		return (ctl_send_store(ctl, &full_store, fd, err));
 	case CTL_CREDS:
 		return (ctl_send_creds(ctl, &full_creds, fd, err));
+	case CTL_DIAL:
+		return (ctl_send_dial(ctl, &full_dial, fd, err));
 #define SEND_PLAIN(NAME, name)						\
 	case CTL_##NAME:						\
 		return (ctl_send_##name(ctl, &full_##name, err));
@@ -132,6 +137,7 @@ send_example(struct ctl *ctl, uint16_t type, int fd, struct err *err)
 	SEND_PLAIN(MQTT_STOPPED, mqtt_stopped)
 	SEND_PLAIN(LOOKUP_ASK, lookup_ask)
 	SEND_PLAIN(CREDS_ASK, creds_ask)
+	SEND_PLAIN(DIAL_ASK, dial_ask)
 	SEND_PLAIN(STOP, stop)
 	SEND_PLAIN(STOPPED, stopped)
 	SEND_PLAIN(USAGE_ASK, usage_ask)
@@ -181,6 +187,8 @@ union any_msg {
 	struct ctl_lookup_ask lookup_ask;
 	struct ctl_creds_ask creds_ask;
 	struct ctl_creds creds;
+	struct ctl_dial_ask dial_ask;
+	struct ctl_dial dial;
 	struct ctl_drained drained;
 };
 
