@@ -5,6 +5,7 @@
 #include "natsd-js/archive/loader.h"
 #include "natsd-js/consumer/consumer.h"
 #include "natsd-js/stream/headers.h"
+#include "natsd-js/stream/stream_info.h"
 #include "natsd-js/stream/task.h"
 
 #define CONSUMERS_BYTES_MAX ((size_t)512 << 20)
@@ -216,6 +217,8 @@ loader_complete(struct loader *l, struct err *err)
 		return (-1);
 	if (js_stream_store_config(stored, l->config, err) != STORE_OK ||
 	    tasks_store_cleanup(stored, l->config, err) != STORE_OK)
+		return (-1);
+	if (l->begins_at_one && stream_info_begin_at_one(stored, err) != STORE_OK)
 		return (-1);
 	return (restore_complete(l->restore, l->created, l->last_seq, l->last_time, err));
 }

@@ -39,6 +39,7 @@ struct loader {
 	uint64_t announced_bytes; /* by the archive, before its messages */
 	uint64_t stored_seq;	  /* of the last message */
 	uint64_t last_seq;	  /* the highest one used */
+	bool begins_at_one;	  /* none is used, and the archive says first_seq 1 instead of 0 */
 	int64_t last_time;
 	struct name_list consumers; /* struct saved_consumer */
 	uint32_t consumers_stored;

@@ -88,6 +88,7 @@ load_state(struct natsarc *a, const struct store_message *entry, struct err *err
 	a->first_seq = state.first_seq;
 	a->consumers_left = state.consumer_count;
 	a->loader->announced_bytes = state.bytes;
+	a->loader->begins_at_one = state.first_seq == 1 && state.last_seq == 0;
 	loader_reach(a->loader, state.last_seq, 0);
 	return (0);
 }

@@ -6,6 +6,8 @@
 #include "natsd-js/stream/publish.h"
 #include "natsd-js/stream/stream_info.h"
 
+#define AT_ONE_KEY STR("at-one")
+
 #define LOST_SHOWN 10000u
 #define SUBJECTS_AT_ONCE 128u
 
@@ -132,6 +134,20 @@ write_lost(struct json_out *j, const struct stream *stored)
 	json_object_end(j);
 }
 
+enum store_result
+stream_info_begin_at_one(struct stream *stored, struct err *err)
+{
+	return (stream_put(stored, AT_ONE_KEY, STR("1"), err));
+}
+
+static uint64_t
+first_seq_while_unused(struct js_stream *s)
+{
+	struct str value;
+
+	return (stream_get(s->stored, AT_ONE_KEY, &value) == STORE_OK ? 1 : s->config->first_seq);
+}
+
 void
 stream_info_write_counts(struct json_out *j, struct js_stream *s, const struct subject_page *page,
     uint64_t consumers)
@@ -148,7 +164,7 @@ stream_info_write_counts(struct json_out *j, struct js_stream *s, const struct s
 		st.last_time = s->last.time;
 	json_ku64(j, "messages", st.messages);
 	json_ku64(j, "bytes", st.bytes);
-	json_ku64(j, "first_seq", st.last_seq == 0 ? s->config->first_seq : st.first_seq);
+	json_ku64(j, "first_seq", st.last_seq == 0 ? first_seq_while_unused(s) : st.first_seq);
 	write_time(j, "first_ts", first.time);
 	json_ku64(j, "last_seq", st.last_seq);
 	write_time(j, "last_ts", st.last_time);

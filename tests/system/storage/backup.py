@@ -116,6 +116,24 @@ def nats_server_restores_our_backup(server):
 
 
 @on_files
+def an_empty_stream_keeps_its_first_sequence(server):
+	def sequences(name):
+		return [js.state(name)[key] for key in ("first_seq", "last_seq")]
+	with JetStream(server) as js:
+		create(js, "S")
+		request = js.backup("S")[0]
+		for name, first in (("ZERO", 0), ("ONE", 1)):
+			restored(js.restore(renamed(request, name), archive(first_seq=first, last_seq=0)))
+			equal(sequences(name), [first, 0])
+		request, data = js.backup("ONE")
+		restored(js.restore(renamed(request, "COPY"), data))
+	crash(server)
+	server.start()
+	with JetStream(server) as js:
+		equal([sequences("ONE"), sequences("COPY")], [[1, 0]] * 2)
+
+
+@on_files
 def name_and_storage_may_change(server):
 	with JetStream(server) as js:
 		fill_sample(js, storage="memory")
