@@ -264,5 +264,6 @@ throttle_report(const struct conn *c)
 	if (t == NULL)
 		return ((struct throttle_report){ .limited = false });
 	return ((struct throttle_report){ .limited = true, .behind = throttle_is_behind(c),
+	    .holder = t->publisher.holder,
 	    .held_ns = t->held_ns + (t->held_at.ns != 0 ? mono_diff_ns(c->worker->now, t->held_at) : 0) });
 }

@@ -12,6 +12,7 @@
 #ifndef FRONT_CONN_THROTTLE_H
 #define FRONT_CONN_THROTTLE_H
 
+#include "common/options/rate_rule.h"
 #include "natsd-front/conn/conn.h"
 
 #define THROTTLE_LEFTOVERS_MAX 1024u /* of one account; further ones are closed unread */
@@ -19,6 +20,7 @@
 struct throttle_report {
 	bool limited, behind; /* it has a limit; throttle_is_behind() */
 	int64_t held_ns;      /* in all */
+	enum rate_kind holder; /* the limit that has held it last */
 };
 
 /* throttle_bind - looks its limits up: after a login, and under new settings, which own them.

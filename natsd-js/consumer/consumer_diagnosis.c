@@ -3,6 +3,7 @@
  */
 #include "config.h"
 
+#include <stdio.h>
 #include <time.h>
 
 #include "common/text/duration.h"
@@ -11,6 +12,7 @@
 #include "natsd-js/stream/diagnosis.h"
 
 #define DENIAL_NS (500 * NS_PER_MS) /* for which the denials of later deliveries may still be on their way */
+#define BACKLOG_TEXT_MAX 96
 #define PULLS_SEEN 512u
 #define DELIVERIES_SEEN 512u
 
@@ -24,6 +26,21 @@ static uint64_t
 undelivered(const struct js_consumer *c)
 {
 	return (consumer_left(c) + c->progress.open.queued);
+}
+
+/* The first number is the consumer's num_pending. */
+static const char *
+backlog_text(const struct js_consumer *c, char text[BACKLOG_TEXT_MAX])
+{
+	uint64_t left = consumer_left(c), again = c->progress.open.queued;
+
+	if (left == 0 || again == 0)
+		(void)snprintf(text, BACKLOG_TEXT_MAX, COUNT_FMT " to %s", COUNT_ARG(left + again, "message"),
+		    again == 0 ? "deliver" : "redeliver");
+	else
+		(void)snprintf(text, BACKLOG_TEXT_MAX, COUNT_FMT " to deliver and %" PRIu64 " to redeliver",
+		    COUNT_ARG(left, "message"), again);
+	return (text);
 }
 
 /* ---- permissions ---- */
@@ -194,10 +211,16 @@ awaits_keys(const struct js_consumer *c, struct diagnosis *d)
 }
 
 static bool
+has_most_unacknowledged(const struct js_consumer *c)
+{
+	return (c->config->max_ack_pending > 0 && consumer_unacknowledged(c) >= c->config->max_ack_pending);
+}
+
+/* Redeliveries are not held by the limit. */
+static bool
 is_at_ack_limit(const struct js_consumer *c)
 {
-	return (c->config->max_ack_pending > 0 && c->progress.open.queued == 0 &&
-	    consumer_unacknowledged(c) >= c->config->max_ack_pending);
+	return (c->progress.open.queued == 0 && has_most_unacknowledged(c));
 }
 
 /* A new process or leader knows only the time of the last message's delivery, until that is repeated. */
@@ -244,14 +267,15 @@ holds_push(struct js_consumer *c, struct diagnosis *d)
 {
 	const struct consumer_config *config = c->config;
 	const struct push *p = &c->push;
+	char text[BACKLOG_TEXT_MAX];
 
 	if (!p->bound && explain_last_pull(c, d))
 		return (true);
 	if (!p->bound)
-		return (diagnose(d, CAUSE_NO_SUBSCRIBER, 0, "Nobody subscribes to exactly " STR_FMT "%s" STR_FMT ", with "
-		    COUNT_FMT " to deliver.", STR_ARG(config->deliver_subject),
+		return (diagnose(d, CAUSE_NO_SUBSCRIBER, 0, "Nobody subscribes to exactly " STR_FMT "%s" STR_FMT ", with %s.",
+		    STR_ARG(config->deliver_subject),
 		    config->deliver_group.n > 0 ? " in the queue group " : "", STR_ARG(config->deliver_group),
-		    COUNT_ARG(undelivered(c), "message")));
+		    backlog_text(c, text)));
 	if (!consumer_push_ready(c) || (config->ack_policy == ACK_FLOW_CONTROL && is_at_ack_limit(c)))
 		return (diagnose(d, CAUSE_FLOW_CONTROL, diagnosis_wall(c->js, p->sent_at),
 		    "The subscriber has not answered flow control, with " COUNT_FMT " on the way.", COUNT_ARG(p->bytes, "byte")));
@@ -261,14 +285,19 @@ holds_push(struct js_consumer *c, struct diagnosis *d)
 }
 
 static bool
-lacks_pulls(const struct js_consumer *c, struct diagnosis *d)
+lacks_pulls(struct js_consumer *c, struct diagnosis *d)
 {
+	char text[BACKLOG_TEXT_MAX];
+
 	if (c->waiting > c->abandoned)
 		return (false);
 	if (explain_last_pull(c, d))
 		return (true);
-	return (diagnose(d, CAUSE_NO_PULL, diagnosis_wall(c->js, c->active_at), "No pull is waiting, with " COUNT_FMT
-	    " to deliver.", COUNT_ARG(undelivered(c), "message")));
+	if (has_most_unacknowledged(c) && consumer_left(c) > 0)
+		return (diagnose(d, CAUSE_MAX_ACK_PENDING, ack_limit_wall(c), "max_ack_pending of %" PRId64
+		    " is reached and no pull is waiting, with %s.", c->config->max_ack_pending, backlog_text(c, text)));
+	return (diagnose(d, CAUSE_NO_PULL, diagnosis_wall(c->js, c->active_at), "No pull is waiting, with %s.",
+	    backlog_text(c, text)));
 }
 
 static bool

@@ -502,6 +502,30 @@ limited_json(struct json_out *j, const struct selection *s)
 	json_array_end(j);
 }
 
+/* Of all selected connections, whatever the offset; the list has the page's limit. */
+static void
+held_json(struct json_out *j, const struct selection *s, int64_t limit)
+{
+	int64_t held = 0;
+
+	json_key(j, "held");
+	json_array_begin(j);
+	for (size_t i = 0; i < s->n; i++) {
+		const struct snapshot_conn *c = s->list[i];
+
+		if (!c->throttle.behind || c->stop_wall_ns != 0 || ++held > limit)
+			continue;
+		json_object_begin(j);
+		json_ku64(j, "cid", c->cid);
+		json_kstr_oe(j, "name", str_of(c->name != NULL ? c->name : c->mqtt_client));
+		json_kstr(j, "limit", str_of(rate_kind_name(c->throttle.holder)));
+		json_ki64(j, "held_ns", c->throttle.held_ns);
+		json_object_end(j);
+	}
+	json_array_end(j);
+	json_ki64(j, "num_held", held);
+}
+
 static int
 connz_build(struct page_call *call, const struct facts *f, struct buf *out)
 {
@@ -525,8 +549,10 @@ connz_build(struct page_call *call, const struct facts *f, struct buf *out)
 		conns_json(&j, o, f, &s);
 	if (page_natsd_begin(&j, call, f)) {
 		uids_json(&j, &s);
-		if (f->settings->rates.rules.n > 0)
+		if (f->settings->rates.rules.n > 0) {
 			limited_json(&j, &s);
+			held_json(&j, &s, o->limit);
+		}
 		json_object_end(&j);
 	}
 	json_object_end(&j);

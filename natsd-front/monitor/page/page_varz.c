@@ -8,6 +8,7 @@
 
 #include "common/options/access.h"
 #include "common/options/tls_options.h"
+#include "common/options/tls_expiry.h"
 #include "natsd-front/monitor/page/js_report.h"
 #include "natsd-front/monitor/page/page.h"
 #include "natsd-front/base/server_info.h"
@@ -360,6 +361,26 @@ proxies(struct json_out *j, const struct access *a)
 	json_object_end(j);
 }
 
+static void
+certificates(struct json_out *j, struct str lines)
+{
+	struct tls_expiry x;
+
+	if (lines.n == 0)
+		return;
+	json_key(j, "certificates");
+	json_array_begin(j);
+	while (tls_expiry_next(&lines, &x)) {
+		json_object_begin(j);
+		json_kstr(j, "block", x.block);
+		json_kstr(j, "kind", x.kind);
+		json_kstr(j, "file", x.file);
+		expiry(j, x.at_s);
+		json_object_end(j);
+	}
+	json_array_end(j);
+}
+
 static int
 varz_build(struct page_call *call, const struct facts *f, struct buf *out)
 {
@@ -387,7 +408,10 @@ varz_build(struct page_call *call, const struct facts *f, struct buf *out)
 	proxies(&j, f->o->access);
 	if (f->o->tls != NULL)
 		expiry(&j, f->o->tls->not_after_s);
-	page_natsd(&j, call, f);
+	if (page_natsd_begin(&j, call, f)) {
+		certificates(&j, str_of(f->o->tls_expiries));
+		json_object_end(&j);
+	}
 	json_object_end(&j);
 	return (json_end(&j));
 }

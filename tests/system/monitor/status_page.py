@@ -9,7 +9,7 @@ import signal
 import subprocess
 from pathlib import Path
 
-from harness import Server, Skip, build_dir, equal, main, read_text, seconds, test, true, wait_until
+from harness import Server, Skip, build_dir, certs, equal, main, read_text, seconds, test, true, wait_until
 from harness.chromium import chromium_command
 from harness.cluster import META, Cluster, eventually
 from harness.jetstream import JetStream
@@ -33,7 +33,7 @@ def render(server, path="/"):
 def table(document, name):
 	"""The rows of a section, as lists of texts.  A cell that holds an element is left out."""
 	section = document.split(f'<section id="{name}"')[1].split("</section>")[0]
-	return [[html.unescape(text) for text in re.findall(r'<td(?: \w+="[^"]*")*>([^<]*)</td>', row)]
+	return [[html.unescape(text) for text in re.findall(r'<td(?: [\w-]+="[^"]*")*>([^<]*)</td>', row)]
 	        for row in section.split("<tr>")[2:]]
 
 
@@ -113,7 +113,11 @@ def dead_peers_and_missing_leaders():
 			equal([row[0] for row in table(document, "peers")][-1], "n2 (lost)")
 			contains(document, ">degraded<")
 		second.crash()
-		contains(shows(first, "Stream A > S has no leader"), 'class="bad">none<')
+		document = shows(first, "There is no leader for the JetStream cluster and stream A > S")
+		contains(document, 'class="bad" data-heading="Leader">none<')
+		equal([line.split(";")[0] for line in problems(document)[:-1]], ["Server n1 is offline", "Server n2 is offline"])
+		first.kill_role("js")
+		true("name unknown" not in shows(first, "is offline").split("<script>")[0], "a server without a name")
 
 
 @test(server=False, natsd_only=True)
@@ -125,8 +129,26 @@ def a_replica_that_lags():
 		js = c.connect(c.servers[0])
 		for n in range(1100):
 			js.store("s.a", body=str(n))
-		shows(c.servers[0], "Stream A > S: replica n2 is 1,1")
+		shows(c.servers[0], "Server n2 is ", "behind in ", "stream A > S.")
 		c.servers[2].signal_all(signal.SIGCONT)
+
+
+@test(server=False, natsd_only=True)
+def an_expired_certificate():
+	old = certs.make("old", None, start=-7200, end=-3600)
+	with Server(f"tls {{ cert_file: '{old.cert}', key_file: '{old.key}' }}", http=True) as server:
+		contains(shows(server, "cert.pem expired on 20"), ">degraded<")
+
+
+@test(config='natsd { rate_limits: [{account: "$G", bytes: 1}] }', http=True, natsd_only=True)
+def a_client_that_a_rate_limit_holds(server):
+	with Client(server, {"verbose": False, "name": "flood"}) as c:
+		for _ in range(2):
+			c.pub("s", bytes(10000))
+		wait_until(lambda: page(server, "/connz?natsd=1")["natsd"]["num_held"], "the hold")
+		document, cid = render(server), c.info["client_id"]
+	equal([row[:4] for row in table(document, "held")], [[f"Client {cid} (flood)", "", "", "rate_limited"]])
+	equal(table(document, "connections")[0][0], f"{cid} (rate limited)")
 
 
 @test(config="leafnodes { remotes: [{url: 'nats://127.0.0.1:1'}] }", http=True, natsd_only=True)

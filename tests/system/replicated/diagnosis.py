@@ -81,7 +81,7 @@ def from_an_empty_stream_to_its_end(js):
 	since = expect(js, "max_ack_pending", "of 2", "1 waiting")["since"]
 	true(is_between(before, since), since)
 	js.ack(first, "-NAK")
-	expect(js, "no_pull", "2 messages")
+	expect(js, "max_ack_pending", "no pull is waiting", "1 message to deliver and 1 to redeliver")
 	first = js.fetch()[0]
 	equal(expect(js, "max_ack_pending")["since"], since, "after a redelivery")
 	js.ack(first)
