@@ -45,7 +45,8 @@
 /*
  * Programs work together only if their stamps are equal.  CTL_VERSION grows with every change of
  * the control messages, of keep.h, key_op.h and lookup.h, and of what natsd-js keeps in the memory
- * that STORE hands over.
+ * that STORE hands over.  A new message between the supervisor and the front needs no new version,
+ * since an upgrade replaces neither.
  */
 #define CTL_VERSION 12u
 #define CTL_STAMP (0x6e000000u | CTL_VERSION << 16 | FRAME_VERSION << 8 | RING_VERSION)
